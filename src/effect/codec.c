@@ -64,7 +64,7 @@ static bool place_is_valid(const struct effect *e)
 		       (e->db < BH_DBS || (e->db == EFFECT_ALL_DBS && e->kind == EFFECT_FLUSH));
 	if ((e->db & ~STAGED_DB) >= BH_DBS)
 		return (e->db & ~STAGED_DB) < ALL_DBS && e->partition < BH_PARTITIONS;
-	return key_slot(e->key, e->key_len) >> 6 == e->partition;
+	return key_partition(e->key, e->key_len) == e->partition;
 }
 
 bool effect_is_valid(const struct effect *e)
@@ -81,7 +81,7 @@ bool effect_is_valid(const struct effect *e)
 		return e->offset < BH_DBS;
 	case EFFECT_KEY_MOVE:
 		return e->db < BH_DBS && e->offset < BH_DBS &&
-		       key_slot(e->member, e->member_len) >> 6 == e->partition;
+		       key_partition(e->member, e->member_len) == e->partition;
 	case EFFECT_LIBRARY_PUT:
 		return is_library(e);
 	case EFFECT_MEMBERSHIP:

@@ -35,7 +35,6 @@ START_TEST(test_slots)
 	ck_assert_uint_eq(key_slot("foo{}{bar}", 10), crc16_xmodem("foo{}{bar}", 10) & 16383);
 	ck_assert_uint_ne(key_slot("a{", 2), key_slot("b{", 2));
 	struct key k = key_of("foo");
-	ck_assert_uint_eq(k.slot, 12182);
 	ck_assert_uint_eq(k.partition, 12182 >> 6);
 }
 END_TEST

@@ -21,7 +21,7 @@ static inline bool subscribers_are_shared(struct channel_name name)
 /* Its shard reports the count, also of a pattern. */
 static inline unsigned subscribers_partition(struct channel_name name)
 {
-	return key_slot(name.ptr, name.len) >> 6u;
+	return key_partition(name.ptr, name.len);
 }
 
 static inline void subscribers_put(struct buf *out, struct channel_name name, uint64_t clients)

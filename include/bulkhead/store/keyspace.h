@@ -16,11 +16,13 @@
 struct key {
 	const uint8_t *ptr; /* the caller's bytes, not copied */
 	uint32_t len;
-	uint16_t slot;     /* Redis Cluster hash slot, hash tags honoured */
-	uint8_t partition; /* slot >> 6 */
+	uint8_t partition;
 	uint64_t hash;
 };
+/* Returns the Redis Cluster hash slot. Only the cluster protocol uses it. */
 uint16_t key_slot(const void *ptr, size_t len);
+/* Returns the partition of a key or channel. */
+unsigned key_partition(const void *ptr, size_t len);
 /* Returns true if the name has a hash tag, so that no suffix can change its slot. */
 bool key_has_tag(const void *ptr, size_t len);
 void key_init(struct key *k, const void *ptr, size_t len);

@@ -168,7 +168,7 @@ static void run_everywhere(struct exec *x, struct exec *y)
 
 static unsigned owner(const struct exec *x, const struct arg *a)
 {
-	return partition_shard(key_slot(a->ptr, a->len) >> 6, x->shards);
+	return partition_shard(key_partition(a->ptr, a->len), x->shards);
 }
 
 static uint64_t all_shards(const struct exec *x)

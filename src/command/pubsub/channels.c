@@ -20,7 +20,7 @@ enum {
 
 static unsigned owner_of(const struct exec *x, const void *name, uint32_t len)
 {
-	return partition_shard(key_slot(name, len) >> 6, x->shards);
+	return partition_shard(key_partition(name, len), x->shards);
 }
 
 static bool owns(const struct exec *x, enum channel_kind kind, const void *name, uint32_t len)

@@ -37,7 +37,7 @@ static bool reads(const struct exec *x)
 
 static unsigned owner_of(const struct exec *x, const struct arg *a)
 {
-	return partition_shard(key_slot(a->ptr, a->len) >> 6, x->shards);
+	return partition_shard(key_partition(a->ptr, a->len), x->shards);
 }
 
 /* Another shard took part, and remembers its own keys. */

@@ -350,7 +350,7 @@ unsigned command_home(const struct arg *argv, const struct key_ref *keys, int n,
 {
 	int chosen = written_key(keys, n);
 	const struct arg *a = &argv[keys[chosen < 0 ? 0 : chosen].index];
-	return partition_shard(key_slot(a->ptr, a->len) >> 6, shards);
+	return partition_shard(key_partition(a->ptr, a->len), shards);
 }
 
 /* ---- keys that are made up ---- */
@@ -382,7 +382,7 @@ static void visit_pattern(const struct arg *pattern,
 	if (star == NULL)
 		return;
 	if (fixed_tag(pattern, star, &tag, &len))
-		visit(key_slot(tag, len) >> 6, key_slot(tag, len) >> 6, arg);
+		visit(key_partition(tag, len), key_partition(tag, len), arg);
 	else
 		visit(0, BH_PARTITIONS - 1, arg);
 }

@@ -204,7 +204,7 @@ static bool published(struct shard *sh, enum channel_kind kind, const void *chan
 	if (replica_is_read_only(r))
 		return true; /* a script's, which stays on this node */
 	struct buf *out = op_begin_tagged(r, TAG_PUBLISH);
-	wire_put_u8(out, key_slot(channel, channel_len) >> 6u);
+	wire_put_u8(out, key_partition(channel, channel_len));
 	wire_put_u8(out, kind);
 	wire_put_bytes(out, (struct slice){ channel, channel_len });
 	buf_append(out, message, len);

@@ -108,7 +108,7 @@ bool import_strings_add(struct import *im, const struct rdb_file *f)
 	    f->freq >= 0 || f->name.len > STRING_BYTES_MAX || f->value_len > STRING_BYTES_MAX ||
 	    !rdb_text_read(&p, p + f->value_len, STRING_BYTES_MAX, &s->value))
 		return false;
-	b = &s->open[partition_shard(key_slot(f->name.data, f->name.len) >> 6, s->shards)];
+	b = &s->open[partition_shard(key_partition(f->name.data, f->name.len), s->shards)];
 	resp_write_bulk(&b->pairs, f->name.data, f->name.len);
 	resp_write_bulk(&b->pairs, s->value.data, s->value.len);
 	if (++b->keys == BATCH_KEYS || b->pairs.len >= BATCH_BYTES)

@@ -39,7 +39,7 @@ enum { KEYS_ON_STACK = 64, ARGS_ON_STACK = 16, NO_HOME = -1 };
 
 unsigned route_shard_of(const void *key, size_t len)
 {
-	return partition_shard(key_slot(key, len) >> 6, proxy.shard_count);
+	return partition_shard(key_partition(key, len), proxy.shard_count);
 }
 
 uint64_t route_all_shards(void)

@@ -32,6 +32,11 @@ uint16_t key_slot(const void *ptr, size_t len)
 	return crc16_xmodem(key, len) & ((1u << SLOT_BITS) - 1);
 }
 
+unsigned key_partition(const void *ptr, size_t len)
+{
+	return key_slot(ptr, len) >> PARTITION_SHIFT;
+}
+
 bool key_has_tag(const void *ptr, size_t len)
 {
 	const uint8_t *key = ptr;
@@ -43,8 +48,7 @@ void key_init(struct key *k, const void *ptr, size_t len)
 	BH_ASSERT(len <= UINT32_MAX);
 	k->ptr = ptr;
 	k->len = (uint32_t)len;
-	k->slot = key_slot(ptr, len);
-	k->partition = (uint8_t)(k->slot >> PARTITION_SHIFT);
+	k->partition = (uint8_t)key_partition(ptr, len);
 	k->hash = hash_bytes(ptr, len);
 }
 

@@ -105,7 +105,7 @@ static bool owns(enum channel_kind kind, const struct channel *c, void *arg)
 {
 	const struct worker *w = arg;
 	return channels_are_everywhere(kind) ||
-	       partition_shard(key_slot(c->name, c->len) >> 6, w->shards) == w->index;
+	       partition_shard(key_partition(c->name, c->len), w->shards) == w->index;
 }
 
 /* Before the first contact nobody waits for this proxy's publications, so it must send none: multis
