@@ -313,11 +313,16 @@ BENCHMARKS = \
 	tests/bench/bench_resp \
 	tests/bench/bench_sandbox \
 	tests/bench/bench_store \
-	tests/bench/bench_store_tx
+	tests/bench/bench_store_tx \
+	tests/bench/cpu_count.so
 tests_bench_bench_checkpoint_SOURCES = tests/bench/bench_checkpoint.c tests/unit/harness.c
 tests_bench_bench_checkpoint_LDADD = $(LOG_LIBS) $(LDADD)
 tests_bench_bench_client_LDADD = $(TLS_LIBS) $(RESP_LIBS)
 tests_bench_bench_sandbox_LDADD = $(SANDBOX_LIBS)
+tests_bench_cpu_count_so_SOURCES = tests/bench/cpu_count.c
+tests_bench_cpu_count_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
+tests_bench_cpu_count_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
+tests_bench_cpu_count_so_LDADD =
 EXTRA_PROGRAMS += $(BENCHMARKS)
 bench: $(BENCHMARKS)
 .PHONY: bench
@@ -356,6 +361,15 @@ EXTRA_DIST += \
 	tests/bench/strong.py \
 	tests/bench/sweep.py \
 	tests/bench/sweep_commands.py \
+	tests/bench/workloads/__init__.py \
+	tests/bench/workloads/bullmq_app.js \
+	tests/bench/workloads/celery_app.py \
+	tests/bench/workloads/drivers.py \
+	tests/bench/workloads/loads.py \
+	tests/bench/workloads/nodes.py \
+	tests/bench/workloads/report.py \
+	tests/bench/workloads/sidekiq_app.rb \
+	tests/bench/workloads/traffic.py \
 	tests/integration/members.py \
 	tests/integration/test_member.py \
 	tests/redis-tcl-member.skip \

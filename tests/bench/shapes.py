@@ -103,7 +103,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--rows", default=".*", metavar="REGEX,...",
                         help="of the sweep, or of shapes: " + " ".join(row.name for row in ROWS))
     parser.add_argument("--peers", default=",".join(PEERS), help="of shapes and the sweep (default: %(default)s)")
-    parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a Bulkhead setting, for shapes and the sweep")
+    parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a Bulkhead setting, for applications, shapes and the sweep")
     parser.add_argument("--wal", action="store_true", help="run shapes and the sweep with the WAL or AOF at everysec")
 
 
