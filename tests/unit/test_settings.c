@@ -294,8 +294,8 @@ END_TEST
 static const struct {
 	int cpus, proxies, shards, spin_usec;
 } machines[] = {
-	{ 1, 1, 2, 0 },  { 2, 1, 2, 50 },    { 3, 1, 2, 50 },     { 4, 2, 2, 50 },
-	{ 6, 3, 3, 50 }, { 64, 16, 48, 50 }, { 256, 16, 64, 50 },
+	{ 1, 1, 2, 0 },  { 2, 1, 2, 50 },   { 3, 1, 2, 50 },    { 4, 2, 2, 50 },
+	{ 8, 4, 2, 50 }, { 32, 16, 2, 50 }, { 256, 16, 2, 50 },
 };
 
 START_TEST(processes_follow_the_cpus)
@@ -318,12 +318,19 @@ START_TEST(computed_values_follow_written_ones)
 
 	ck_assert(parse("proxies = 3\nmaxmemory = 10000000001\n"));
 	settings_resolve_for(&s, &m);
-	ck_assert_int_eq(s.shards, 13);
+	ck_assert_int_eq(s.shards, 2);
 	ck_assert_int_eq(s.arena_gib, 80);
 	ck_assert(parse("maxmemory = 0\nshards = auto\n"));
 	settings_resolve_for(&s, &m);
 	ck_assert_uint_eq(s.maxmemory, 0);
 	ck_assert_int_eq(s.arena_gib, 512);
+	ck_assert_int_eq(s.shards, 16);
+	ck_assert(parse("maxmemory = 129gb\n"));
+	settings_resolve_for(&s, &m);
+	ck_assert_int_eq(s.shards, 3);
+	ck_assert(parse("node-memory = 1gb\n"));
+	settings_resolve_for(&s, &m);
+	ck_assert_int_eq(s.shards, 2);
 	ck_assert(parse("maxmemory = AUTO\narena-gib = 7"));
 	m.memory_bytes = 3 << 20;
 	settings_resolve_for(&s, &m);
@@ -337,16 +344,16 @@ START_TEST(defaults_follow_node_memory)
 	struct settings_machine m = { 64, 128 << 20 };
 
 	settings_resolve_for(&s, &m);
-	ck_assert(s.proxies == 4 && s.shards == 4 && s.peer_backlog_size == 8 << 20);
+	ck_assert(s.proxies == 4 && s.shards == 2 && s.peer_backlog_size == 8 << 20);
 	m.memory_bytes = 64ull << 30;
 	settings_resolve_for(&s, &m);
-	ck_assert(s.proxies == 16 && s.shards == 48 && s.peer_backlog_size == 128 << 20);
+	ck_assert(s.proxies == 16 && s.shards == 2 && s.peer_backlog_size == 128 << 20);
 	ck_assert(parse("node-memory = 15mb\n"));
 	settings_resolve_for(&s, &m);
 	ck_assert(s.proxies == 1 && s.shards == 2 && s.peer_backlog_size == 1 << 20);
 	ck_assert(parse("node-memory = 0\n"));
 	settings_resolve_for(&s, &m);
-	ck_assert(s.proxies == 16 && s.shards == 48 && s.peer_backlog_size == 128 << 20);
+	ck_assert(s.proxies == 16 && s.shards == 2 && s.peer_backlog_size == 128 << 20);
 }
 END_TEST
 

@@ -3,7 +3,7 @@
  *
  * A setting whose text is "auto" is marked is_auto and computed by settings_resolve(), which the
  * supervisor calls once everything that an operator wrote has been applied. So a computed value
- * follows the written ones: with proxies = 3, the shards get the CPUs that are left.
+ * follows the written ones: a lower maxmemory needs fewer shards.
  */
 #include "settings-local.h"
 
@@ -17,7 +17,8 @@
 #define MIB (1ull << 20)
 #define SPIN_USEC 50    /* above the time in which a sleeping worker or local client responds */
 #define SPIN_CPUS_MIN 2 /* on one CPU, a wake-up needs no interrupt and is cheap */
-#define BYTES_PER_CPU (16 * MIB) /* so that idle roles take at most a quarter of node-memory */
+#define BYTES_PER_CPU (16 * MIB)   /* so that idle roles take at most a quarter of node-memory */
+#define BYTES_PER_SHARD (64 * GIB) /* fit the largest arena, whatever the sizes of the values */
 #define BACKLOG_SHARE 16
 #define BACKLOG_MAX (128 * MIB)
 
@@ -54,6 +55,19 @@ static int auto_arena_gib(const struct settings *s, const struct settings_machin
 	return gib >= 64 ? 512 : clamp((int)gib * 8, 64, 512);
 }
 
+/* Each further shard makes requests with several keys dearer, so CPUs add none. Two isolate faults,
+ * and more are needed only to hold the data. */
+static int auto_shards(const struct settings *s, const struct settings_machine *m)
+{
+	uint64_t bytes = m->memory_bytes;
+
+	if (s->node_memory != 0 && s->node_memory < bytes)
+		bytes = s->node_memory;
+	if (s->maxmemory != 0 && s->maxmemory < bytes)
+		bytes = s->maxmemory;
+	return clamp((int)(bytes / BYTES_PER_SHARD) + (bytes % BYTES_PER_SHARD != 0), 2, 64);
+}
+
 /* A small container without a CPU limit sees all CPUs of its host. */
 static int usable_cpus(const struct settings *s, const struct settings_machine *m)
 {
@@ -79,12 +93,12 @@ void settings_resolve_for(struct settings *s, const struct settings_machine *m)
 		s->node_memory = m->memory_bytes / MIB * MIB;
 	if (is_auto[SETTING_ID_proxies])
 		s->proxies = clamp(usable_cpus(s, m) / 2, 1, 16);
-	if (is_auto[SETTING_ID_shards])
-		s->shards = clamp(usable_cpus(s, m) - s->proxies, 2, 64);
 	if (is_auto[SETTING_ID_spin_usec])
 		s->spin_usec = m->cpus >= SPIN_CPUS_MIN ? SPIN_USEC : 0;
 	if (is_auto[SETTING_ID_maxmemory])
 		s->maxmemory = m->memory_bytes / MIB * 3 / 4 * MIB;
+	if (is_auto[SETTING_ID_shards])
+		s->shards = auto_shards(s, m);
 	if (is_auto[SETTING_ID_peer_backlog_size])
 		s->peer_backlog_size = auto_backlog_bytes(s);
 	if (is_auto[SETTING_ID_arena_gib])
