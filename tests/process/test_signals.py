@@ -199,10 +199,13 @@ def publish_until_stopped(s, pid, request):
 def test_stopped_supervisor_is_not_missed(make_cluster):
     """Traffic needs no supervisor. A worker that dies meanwhile comes back when it goes on."""
     cluster = make_cluster(shards=2, proxies=2)
-    load = cluster.load(clients=20, probes=1).await_running()
+    every_command = cluster.load(clients=20, probes=1).await_running()
+    # MGET can take a two-phase commit, and only the supervisor aborts that of a dead coordinator (PROTOCOLS 4).
+    load = cluster.load(clients=20, probes=1, mix="set=4,get=4,incr=5,mset=2").await_running()
     slot = cluster.slot("worker", 1)
     with stopped(cluster.process.pid):
-        load.await_progress(500)
+        every_command.await_progress(500)
+        every_command.stop_clean()
         cluster.kill_slot(slot)
         load.await_progress(1, shards=[0])
         load.await_progress(20, shards=[0])
