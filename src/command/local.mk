@@ -28,8 +28,6 @@ src_command_libcommand_a_SOURCES = \
 	src/command/acl/acl_rules.c \
 	src/command/acl/acl_user.c \
 	src/command/acl/permission.c \
-	src/command/exec/bundle.c \
-	src/command/exec/bundle.h \
 	src/command/exec/exec-local.h \
 	src/command/exec/exec.c \
 	src/command/exec/handlers.c \

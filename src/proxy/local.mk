@@ -168,8 +168,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/drain.h \
 	src/proxy/routing/group.c \
 	src/proxy/routing/group.h \
-	src/proxy/routing/guess.c \
-	src/proxy/routing/guess.h \
 	src/proxy/routing/loaded.c \
 	src/proxy/routing/loaded.h \
 	src/proxy/routing/peer_wait.c \
@@ -182,6 +180,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/scripts.h \
 	src/proxy/routing/shards.c \
 	src/proxy/routing/shards.h \
+	src/proxy/routing/undeclared.c \
+	src/proxy/routing/undeclared.h \
 	src/proxy/routing/used.c \
 	src/proxy/routing/used.h \
 	src/proxy/sentinel/channels.c \

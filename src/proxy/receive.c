@@ -165,9 +165,10 @@ static void deliver_waiting(struct shard_link *l, struct pending *p, const struc
 static void deliver_needs_all(struct shard_link *l, struct pending *p,
 			      const struct reply_head *head, const uint8_t *payload)
 {
+	const struct arg key = { payload, head->kind == REPLY_INLINE ? head->len : 0 };
 	p->wants_all = true;
-	scripts_note_spread(p,
-			    &(struct arg){ payload, head->kind == REPLY_INLINE ? head->len : 0 });
+	if (p->again)
+		again_widen(p, &key, head->usec);
 	end_part(p, l->index, false);
 	shards_note_reply(l);
 }

@@ -39,6 +39,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/crossshard/group.h \
 	src/worker/crossshard/order.c \
 	src/worker/crossshard/order.h \
+	src/worker/crossshard/part_reply.c \
+	src/worker/crossshard/part_reply.h \
 	src/worker/crossshard/wait.c \
 	src/worker/crossshard/wait.h \
 	src/worker/exit_pipe.c \

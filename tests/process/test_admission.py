@@ -6,7 +6,7 @@ from test_groups import await_pause
 from test_one_instant import start
 from test_pipeline_order import allow_early_reply, call, pipeline, stopped
 
-STRAY = "redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])"  # is retried with all shards
+STRAY = "redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])"  # is retried with a second shard
 
 
 def is_silent(wire):

@@ -154,6 +154,8 @@ struct exec {
 	bool needs_all;
 	/* One of several parts that shards run independently: it cannot be refused as a whole. */
 	bool is_part;
+	/* A deferred command of EXEC, whose shard sends the reply to the proxy itself. */
+	bool is_reply_direct;
 	bool is_reply_unused; /* by the calling script, unless it is an error */
 	uint8_t reach;        /* enum script_reach; set by EVAL and EVALSHA */
 };

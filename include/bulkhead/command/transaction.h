@@ -5,6 +5,10 @@
  *   2 …          the arguments of all commands, one after the other
  *
  * The reply is an array with each command's reply, or nil if a watched key was changed.
+ *
+ * Participants send the replies of deferred commands themselves. The coordinator's array then has
+ * the type TRANSACTION_PARTIAL, and two bytes in place of each such reply: TRANSACTION_REFERENCE
+ * and the shard. That shard's reply is TRANSACTION_PART_HEAD, followed by those replies in order.
  */
 #ifndef BULKHEAD_COMMAND_TRANSACTION_H
 #define BULKHEAD_COMMAND_TRANSACTION_H
@@ -33,7 +37,13 @@ struct transaction_entry {
 enum {
 	TRANSACTION_ARGS = 2, /* in front of those of the commands */
 	TRANSACTION_BY_KEYS = 255,
+	TRANSACTION_PARTIAL = '>',
+	TRANSACTION_REFERENCE = '@', /* no RESP type */
+	TRANSACTION_REFERENCE_BYTES = 2,
 };
+
+/* Without it, a first command that fails would look like a failure of the transaction. */
+#define TRANSACTION_PART_HEAD ">0\r\n"
 
 #define ERR_MALFORMED_REQUEST "ERR internal error: malformed request; see the server log"
 

@@ -87,7 +87,8 @@ struct fence_message {
 	uint8_t is_home; /* may name keys of others, which it reads; what is to be changed there, it
 			  * tells */
 	uint8_t in_script;
-	uint8_t pad[3];
+	uint8_t is_reply_direct; /* see struct exec */
+	uint8_t pad[2];
 };
 _Static_assert(sizeof(struct fence_message) == 24, "the lengths are aligned");
 

@@ -7,6 +7,7 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/command/run.h"
+#include "bulkhead/command/transaction.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/exec-local.h"
 
@@ -117,7 +118,7 @@ bool remote_may_have_events(const struct exec *y)
 }
 
 /* These fail only for lack of memory. */
-bool remote_may_always_defer(const struct exec *y)
+static bool may_always_defer(const struct exec *y)
 {
 	return !(y->sh->notify &
 		 (NOTIFY_STRING | NOTIFY_NEW | NOTIFY_OVERWRITTEN | NOTIFY_TYPE_CHANGED)) &&
@@ -125,12 +126,32 @@ bool remote_may_always_defer(const struct exec *y)
 		(y->cmd->id == COMMAND_mset && y->argc % 2 == 1));
 }
 
+bool remote_defer_queued(struct exec *y, unsigned shard)
+{
+	const struct exec_home *home = y->home;
+	if (!home->put_off || shard >= y->shards || shard == y->sh->index ||
+	    !(home->shards >> shard & 1))
+		return false;
+	/* Messages are created in order, and a read is tracked before the next write. */
+	if (y->cmd->where == RUN_CHANNEL || remote_may_have_events(y) || y->tracks)
+		return false;
+	/* These need no reply from the shard at all. */
+	if (may_always_defer(y) || (only_reads_entries(y->cmd) && !home->is_behind))
+		return false;
+	y->is_reply_direct = true; /* for put_off() */
+	y->is_reply_direct = home->put_off(y, shard, y->cmd, y->argc, y->argv);
+	if (y->is_reply_direct && !y->is_aborted)
+		buf_append(y->reply, (const uint8_t[]){ TRANSACTION_REFERENCE, (uint8_t)shard },
+			   TRANSACTION_REFERENCE_BYTES);
+	return y->is_reply_direct;
+}
+
 void remote_run(struct exec *y, unsigned shard)
 {
 	const struct exec_home *home = y->home;
 	bool may_defer = home->put_off && (home->shards >> shard & 1);
 	bool may_guess = may_defer && home->is_optimistic && !remote_may_have_events(y);
-	bool is_ok = (may_defer && remote_may_always_defer(y)) || (may_guess && y->is_reply_unused);
+	bool is_ok = (may_defer && may_always_defer(y)) || (may_guess && y->is_reply_unused);
 	int64_t number = 0;
 	bool is_number = !is_ok && may_guess && predict_integer(y, &number);
 	if (y->is_aborted)

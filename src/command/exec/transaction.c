@@ -22,9 +22,9 @@
 #include "bulkhead/command/run.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
-#include "exec/bundle.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "exec/remote.h"
 
 #define NOT_RUN "EXECABORT Transaction discarded because of: "
 
@@ -126,8 +126,8 @@ void run_shard_exec(struct exec *x)
 		resp_write_nil_array(x->reply, x->resp);
 		return;
 	}
+	const size_t type_at = x->reply->len;
 	resp_write_array_head(x->reply, h.count);
-	bundle_reset();
 	for (uint32_t i = 0; i < h.count && !x->is_aborted && !x->is_foreign; i++) {
 		struct transaction_entry e = transaction_entry_at(x, i);
 		struct exec y = *x;
@@ -140,8 +140,9 @@ void run_shard_exec(struct exec *x)
 		at += e.argc;
 		buf_clear(&reply);
 		uint64_t begin_ns = clock_mono_ns();
-		const bool is_bundled = bundle_run(x, &y, i, h.count, e.shard);
-		if (!is_bundled)
+		if (x->home && remote_defer_queued(&y, e.shard))
+			x->reply->data[type_at] = TRANSACTION_PARTIAL;
+		else
 			command_run(x, &y, e.shard);
 		/* A deferred command that fails must abort EXEC like any other. An optimistic
 		 * transaction is retried then, so the next member of a group need not wait. */
@@ -149,12 +150,15 @@ void run_shard_exec(struct exec *x)
 		    !x->home->is_optimistic)
 			exec_catch_up(&y);
 		exec_track(&y);
-		if (!is_bundled)
+		if (!y.is_reply_direct)
 			command_count(&y, begin_ns);
 		x->is_foreign |= y.is_foreign;
 		x->needs_all |= y.needs_all; /* a script of it */
-		if (x->needs_all)
+		if (x->needs_all) {
+			buf_clear(x->reply); /* the script's reply is the key that it needs */
+			buf_append(x->reply, reply.data, reply.len);
 			break;
+		}
 		add_reply(x, &y);
 	}
 	buf_free(&reply);

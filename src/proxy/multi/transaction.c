@@ -25,6 +25,7 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "routing/undeclared.h"
 #include "util/request_text.h"
 
 enum {
@@ -160,8 +161,7 @@ static uint64_t shards_of(const struct command *cmd, uint32_t argc, const struct
 {
 	struct key_ref few[KEYS_ON_STACK], *keys = few;
 	uint64_t shards = 0;
-	if (cmd->where == RUN_ALL || cmd->where == RUN_HOME_ALL || cmd->where == RUN_SCAN ||
-	    ((cmd->flags & CMD_SCRIPT) && scripts_wants_all(&argv[1])))
+	if (cmd->where == RUN_ALL || cmd->where == RUN_HOME_ALL || cmd->where == RUN_SCAN)
 		return route_all_shards();
 	if (cmd->where == RUN_CHANNEL)
 		return 1ull << route_shard_of(argv[1].ptr, argv[1].len);
@@ -179,6 +179,8 @@ static uint64_t shards_of(const struct command *cmd, uint32_t argc, const struct
 				   : command_home(argv, keys, n, proxy.shard_count);
 	if (keys != few)
 		mem_free(keys);
+	if (cmd->where == RUN_SCRIPT)
+		return undeclared_shards(argc, argv, shards);
 	return shards | command_unnamed_shards(cmd, argc, argv, proxy.shard_count);
 }
 

@@ -9,6 +9,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/command/transaction.h"
 #include "bulkhead/resp/writer.h"
 #include "proxy.h"
 #include "reply/loan.h"
@@ -32,6 +33,7 @@ struct merge {
 	uint8_t *key_part;
 	uint32_t key_count, key; /* MERGE_BY_KEY: which one is next */
 	bool has_begun;
+	bool has_references; /* the first part is an EXEC's, and refers to the others */
 };
 
 static size_t part_len(const struct part *part)
@@ -52,16 +54,21 @@ static bool is_there(const struct part *part)
 /* Where the parts' elements begin, and the head of the whole. */
 static bool begin(struct merge *m, struct buf *out)
 {
+	const char type = m->has_references ? TRANSACTION_PARTIAL : '*';
 	size_t count = 0;
 	for (unsigned i = 0; i < m->part_count; i++) {
 		struct resp_head head;
+		if (m->has_references && part_len(&m->parts[i]) == 0)
+			continue;
 		if (resp_read_head(part_at(&m->parts[i], 0), part_len(&m->parts[i]), &head) !=
 			    RESP_READ_DONE ||
-		    head.type != '*' || head.is_nil || !is_there(&m->parts[i]))
+		    head.type != type || head.is_nil || !is_there(&m->parts[i]))
 			return false;
 		m->at[i] = head.bytes;
 		count += (size_t)head.value;
 	}
+	if (m->has_references)
+		m->key_count = (uint32_t)count;
 	resp_write_array_head(out, m->how == MERGE_BY_KEY ? m->key_count : count);
 	m->has_begun = true;
 	return true;
@@ -102,12 +109,31 @@ static enum merge_result next_of_concat(struct merge *m, struct buf *bytes, size
 	return m->part < m->part_count ? MERGE_MORE : MERGE_ENDED;
 }
 
+/* Returns the part that has the next element, or part_count if there is none. */
+static unsigned next_part(struct merge *m)
+{
+	if (!m->has_references)
+		return m->key_part[m->key];
+	const char *element = part_at(&m->parts[0], m->at[0]);
+	if (part_len(&m->parts[0]) - m->at[0] < TRANSACTION_REFERENCE_BYTES ||
+	    element[0] != TRANSACTION_REFERENCE)
+		return 0;
+	m->at[0] += TRANSACTION_REFERENCE_BYTES;
+	unsigned i = 1;
+	while (i < m->part_count && m->parts[i].shard != (uint8_t)element[1])
+		i++;
+	return i < m->part_count && m->at[i] > 0 && is_there(&m->parts[0]) ? i : m->part_count;
+}
+
 /* One element per key: taken from each key's part in turn. */
 static enum merge_result next_by_key(struct merge *m, struct buf *bytes, size_t max,
 				     struct chunk **piece)
 {
 	while (m->key < m->key_count && bytes->len < max && !*piece) {
-		unsigned i = m->key_part[m->key++];
+		const unsigned i = next_part(m);
+		if (i == m->part_count)
+			return MERGE_LOST;
+		m->key++;
 		const struct part *part = &m->parts[i];
 		size_t used;
 		enum resp_read r =
@@ -139,11 +165,20 @@ void merge_free(struct merge *m)
 	mem_free(m);
 }
 
+static bool has_references(const struct pending *p)
+{
+	const struct part *first = &p->parts[0];
+	/* A loan that is lost has any first byte, and fails either way. */
+	return p->command == COMMAND_shard_exec && part_len(first) > 0 &&
+	       *part_at(first, 0) == TRANSACTION_PARTIAL;
+}
+
 /* Takes the parts over. */
 static struct merge *create(struct pending *p)
 {
 	struct merge *m = mem_calloc(1, sizeof(*m));
-	m->how = (enum merge_how)p->merge;
+	m->has_references = p->command == COMMAND_shard_exec;
+	m->how = m->has_references ? MERGE_BY_KEY : (enum merge_how)p->merge;
 	m->parts = p->parts;
 	m->part_count = p->parts_total;
 	m->at = mem_calloc(m->part_count, sizeof(*m->at));
@@ -315,7 +350,12 @@ void merge_parts(struct pending *p)
 		stats_count_error(bad->reply.data + 1, bad->reply.len - 1);
 		return;
 	}
-	if (!merge(p, &p->reply)) {
+	if (has_references(p)) {
+		if (merge_arrays(p))
+			return;
+		buf_clear(&p->reply); /* a participant has had a cold start */
+		buf_append_str(&p->reply, LOST_REPLY);
+	} else if (!merge(p, &p->reply)) {
 		log_error("the shards' replies to %s are inconsistent",
 			  command_table[p->command].name);
 		buf_clear(&p->reply);

@@ -20,6 +20,7 @@
 #include "routing/busy.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
+#include "routing/undeclared.h"
 #include "session/replicaof.h"
 #include "session/trial.h"
 #include "stats/slowlog.h"
@@ -32,6 +33,8 @@ enum { PATIENCE_MS = 10000 };
 enum { HELD_UP_MS = 1000 };
 /* One that took this long has probably met a worker's timeout. */
 enum { SLOW_MS = 100 };
+/* After so many retries with one more shard, a script gets all. */
+enum { WIDENINGS_MAX = 2 };
 
 struct again {
 	struct list link; /* in `waiting`, when it could not be sent */
@@ -40,7 +43,10 @@ struct again {
 	uint32_t argc;
 	uint32_t flags; /* of what it runs (enum command_flag) */
 	bool is_of_loader;
-	bool is_paused; /* while in `waiting` */
+	bool is_of_aborted_group;
+	uint8_t widenings;
+	uint64_t wider_shards; /* for the next attempt */
+	bool is_paused;        /* while in `waiting` */
 	/* How many of the pending's first slab blocks `args` may point into. */
 	uint32_t block_count;
 	uint64_t until_ms; /* monotonic */
@@ -214,6 +220,26 @@ static bool is_wanted(const struct pending *p)
 	return pending_wants_reply(p) || (p->state == PENDING_OPEN && !p->is_confined && writes);
 }
 
+void again_widen(struct pending *p, const struct arg *key, uint32_t usec)
+{
+	struct again *a = p->again;
+	const uint64_t tried = a->head.shards;
+	const uint64_t missing = key->len > 0 ? 1ull << route_shard_of(key->ptr, key->len) : 0;
+	const bool adds_one = (missing & ~tried) != 0 && a->widenings++ < WIDENINGS_MAX;
+	a->wider_shards = adds_one ? tried | missing : route_all_shards();
+	if (command_table[p->command].where != RUN_SCRIPT)
+		return;
+	const struct undeclared_miss miss = { .key = *key,
+					      .tried = tried,
+					      .needed = a->wider_shards,
+					      .usec = usec,
+					      .has_aborted_group = a->is_of_aborted_group };
+	uint32_t argc;
+	struct arg *argv = again_args(p, &argc);
+	undeclared_note_miss(argc, argv, &miss);
+	mem_free(argv);
+}
+
 bool again_begin(struct pending *p)
 {
 	struct again *a = p->again;
@@ -221,6 +247,7 @@ bool again_begin(struct pending *p)
 		return false;
 	if (p->is_member) {
 		proxy_stats()->sent_again++;
+		a->is_of_aborted_group = true;
 		pending_renew(p, 1);
 		again_send_in_turn(p);
 		return true;
@@ -239,7 +266,7 @@ bool again_begin(struct pending *p)
 	proxy_stats()->sent_again++;
 	if (p->wants_all) {
 		/* It came to a key that nobody had told of. */
-		a->head.shards = route_all_shards();
+		a->head.shards = a->wider_shards;
 		a->until_ms = proxy.mono_ms + PATIENCE_MS;
 	} else {
 		a->head.flags |= REQUEST_IS_RETRY;

@@ -24,6 +24,9 @@ void again_keep(struct pending *p, const struct request_head *head, uint32_t fla
 /* All parts have answered and the shard that ran the command has undone it. False: it has been
  * tried for too long, or nobody waits for it and it cannot write. */
 bool again_begin(struct pending *p);
+/* The attempt has needed another shard after `usec`: that of `key`, or all if it is empty. Chooses
+ * the shards for again_begin(). */
+void again_widen(struct pending *p, const struct arg *key, uint32_t usec);
 /* The same, now, for a command that has found nothing: a first attempt of its own. p may be
  * answered at once, with an error. */
 void again_now(struct pending *p);

@@ -27,6 +27,7 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "routing/undeclared.h"
 #include "session/replicaof.h"
 #include "session/session.h"
 #include "stats/slowlog.h"
@@ -655,13 +656,15 @@ enum dispatch_result route_transaction(struct client *c, uint32_t flags, unsigne
 static enum dispatch_result route_script(struct client *c, const struct command *cmd, uint32_t argc,
 					 const struct arg *argv, const struct key_ref *keys, int n)
 {
-	uint64_t shards = scripts_wants_all(&argv[1]) ? route_all_shards() : 0;
-	unsigned home = n > 0 ? command_home(argv, keys, n, proxy.shard_count)
-			      : scripts_likely_shard(argc, argv);
+	uint64_t shards = 0;
 	for (int i = 0; i < n; i++) {
 		const struct arg *a = &argv[keys[i].index];
 		shards |= 1ull << route_shard_of(a->ptr, a->len);
 	}
+	shards = undeclared_shards(argc, argv, shards);
+	const unsigned home = n > 0         ? command_home(argv, keys, n, proxy.shard_count)
+			      : shards != 0 ? (unsigned)__builtin_ctzll(shards)
+					    : shards_any();
 	if ((shards & ~(1ull << home)) == 0)
 		return route_single(c, cmd, cmd->flags, home, argc, argv);
 	return route_at_home(c, cmd, cmd->flags, home, shards, argc, argv);

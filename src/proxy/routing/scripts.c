@@ -27,21 +27,13 @@
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/again.h"
-#include "routing/guess.h"
 #include "routing/route.h"
 #include "routing/shards.h"
 #include "routing/used.h"
 #include "session/pause.h"
 #include "session/session.h"
 
-enum {
-	KNOWN_PLACES = 1024,
-	ALL_PLACES = 1024,
-	PROOF_PLACES = 4096,
-	TRY_EVERY_MIN = 251,
-	TRY_EVERY_MAX = 64 * TRY_EVERY_MIN,
-	TRY_MS = 20,
-};
+enum { KNOWN_PLACES = 1024, PROOF_PLACES = 4096 };
 
 #define BUSY_SCRIPT \
 	"BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
@@ -62,73 +54,6 @@ static uint64_t hash_of(const void *p, size_t n)
 {
 	uint64_t h = hash_bytes(p, n);
 	return h ? h : 1;
-}
-
-/* ---- keys that are not declared ---- */
-
-static struct spreading {
-	uint64_t hash;
-	uint64_t until_ms; /* monotonic; UINT64_MAX unless a call tries without all shards */
-	uint32_t calls, try_every;
-} needs_all[ALL_PLACES];
-
-bool scripts_wants_all(const struct arg *script)
-{
-	if (proxy.shard_count == 1)
-		return false;
-	uint64_t h = hash_of(script->ptr, script->len);
-	struct spreading *s = &needs_all[h % ALL_PLACES];
-	if (s->hash != h || proxy.mono_ms >= s->until_ms)
-		return false;
-	if (++s->calls % s->try_every != 0)
-		return true;
-	/* It may have been one call of thousands that did, and all shards wait for each. So this
-	 * call tries without them, and the entry expires unless it fails. */
-	if (s->until_ms == UINT64_MAX)
-		s->until_ms = proxy.mono_ms + TRY_MS;
-	return false;
-}
-
-static void note_all(const struct arg *script)
-{
-	uint64_t h = hash_of(script->ptr, script->len);
-	struct spreading *s = &needs_all[h % ALL_PLACES];
-	/* A try that fails aborts a whole group, so they become rarer. */
-	if (s->hash != h)
-		s->try_every = TRY_EVERY_MIN;
-	else if (s->until_ms != UINT64_MAX && s->try_every < TRY_EVERY_MAX)
-		s->try_every *= 2;
-	s->hash = h;
-	s->until_ms = UINT64_MAX;
-	s->calls = 0;
-}
-
-static int guessed_shard(uint32_t argc, const struct arg *argv)
-{
-	uint8_t key[GUESS_KEY_MAX];
-	const int len = guess_key(argc, argv, key);
-	return len < 0 ? -1 : (int)route_shard_of(key, (size_t)len);
-}
-
-unsigned scripts_likely_shard(uint32_t argc, const struct arg *argv)
-{
-	const int shard = proxy.shard_count > 1 ? guessed_shard(argc, argv) : -1;
-	return shard >= 0 && !shards_refusal((unsigned)shard) ? (unsigned)shard : shards_any();
-}
-
-void scripts_note_spread(const struct pending *p, const struct arg *key)
-{
-	uint32_t argc;
-	if (!p->again || command_table[p->command].where != RUN_SCRIPT)
-		return;
-	struct arg *argv = again_args(p, &argc);
-	const bool has_hint = key->len > 0 && key->len <= GUESS_KEY_MAX && arg_is(&argv[2], "0");
-	/* One shard may do, unless the script has left the one that was guessed. */
-	if (!has_hint || guessed_shard(argc, argv) == (int)again_head(p)->home)
-		note_all(&argv[1]);
-	if (has_hint)
-		guess_learn(argc, argv, key);
-	mem_free(argv);
 }
 
 /* ---- texts ---- */

@@ -1,4 +1,4 @@
-/* What a proxy knows of scripts: which texts all shards know, which scripts need all shards, and
+/* What a proxy knows of scripts: which texts all shards know, which scripts stay on one, and
  * which shards are occupied by a slow one. */
 #ifndef BULKHEAD_PROXY_ROUTING_SCRIPTS_H
 #define BULKHEAD_PROXY_ROUTING_SCRIPTS_H
@@ -12,15 +12,6 @@
 struct client;
 struct pending;
 struct shardpage;
-
-/* Does this script (its text, SHA-1 or function) touch keys that it does not declare, as far as is
- * known? Now and then the answer is no, to see whether it still does. */
-bool scripts_wants_all(const struct arg *script);
-/* p's request came to a shard that took no part; for a script, because of `key` unless it is
- * empty. */
-void scripts_note_spread(const struct pending *p, const struct arg *key);
-/* Returns the shard for a script without declared keys. */
-unsigned scripts_likely_shard(uint32_t argc, const struct arg *argv);
 
 /* A worker has proved `reach` (enum script_reach, not ANY) for the script of p's request. */
 void scripts_note_reach(const struct pending *p, unsigned reach);

@@ -133,6 +133,7 @@ void fence_write_message(struct worker *w, struct buf *out, const struct exec *x
 		.keeps_expired = x->sh->keeps_expired,
 		.is_home = is_home,
 		.in_script = x->in_script,
+		.is_reply_direct = x->is_reply_direct,
 	};
 	const struct group_place place = take_place(&w->group, is_home ? 4 * STAMPS : STAMPS);
 	buf_append(out, &msg, sizeof(msg));

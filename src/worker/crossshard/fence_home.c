@@ -338,6 +338,9 @@ static bool put_off_command(struct exec *x, unsigned shard, const struct command
 	struct fence_order o = { shard, fence_message_bytes(argc, argv) };
 	if (o.bytes > PUT_OFF_BYTES_MAX)
 		return false;
+	/* A slow log of all commands shows them in order, so one shard must report them. */
+	if (x->is_reply_direct && ld->op.w->settings.slowlog_log_slower_than == 0)
+		return false;
 	if (b->len + o.bytes > PUT_OFF_BYTES_MAX) {
 		exec_catch_up(x);
 		if (x->is_aborted)
@@ -465,7 +468,8 @@ static void retry(struct worker *w, struct link *l, const struct request_head *h
 		  uint64_t position, struct exec *x)
 {
 	uint16_t flags = REPLY_IS_RETRY;
-	buf_clear(&w->reply);
+	if (!x->needs_all || !(exec_flags(x) & CMD_SCRIPT) || w->is_lost)
+		buf_clear(&w->reply); /* else it is the key that the script needs */
 	x->is_error = false;
 	if (x->needs_all)
 		flags |= REPLY_NEEDS_ALL;

@@ -13,6 +13,7 @@
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
 #include "crossshard/group.h"
+#include "crossshard/part_reply.h"
 #include "crossshard/wait.h"
 #include "memory/room.h"
 #include "request/blob.h"
@@ -164,6 +165,7 @@ static bool run_message(struct part *p, const uint8_t *at, uint64_t bytes)
 	serve_mark_open(w, p->link, position, &x);
 	serve_set_origin(w, head);
 	struct tx_savepoint before = tx_save(&w->shard);
+	const uint64_t begin_ns = msg.is_reply_direct ? clock_mono_ns() : 0;
 	FAULT_POINT("fence.run");
 	enum tx_shortage shortage = tx_try(&w->shard, handle, &x);
 	if (shortage != TX_SHORT_OF_NOTHING)
@@ -172,10 +174,14 @@ static bool run_message(struct part *p, const uint8_t *at, uint64_t bytes)
 	p->is_over_limit |= shortage != TX_SHORT_OF_NOTHING && shortage != TX_SHORT_OF_MEMORY;
 	if (x.is_aborted)
 		tx_rollback_to(&w->shard, &before);
+	/* In EXEC, a command's error is a reply like any other. */
+	const bool is_good = msg.is_reply_direct && !p->is_over_limit
+				     ? part_reply_add(w, p->link, &x, begin_ns)
+				     : !x.is_error;
 	w->running = NULL;
 	if (is_group(p) && !group_goes_on(w, head))
 		return false;
-	return !x.is_error && !x.is_foreign;
+	return is_good && !x.is_foreign;
 }
 
 /* Whatever goes wrong is the home's to judge: it may have everything undone. */
@@ -216,10 +222,13 @@ static void write_record(struct part *p)
 		group_settle(w, p->link, p->head, p->position);
 		return;
 	}
-	buf_clear(&w->reply);
-	if (w->is_lost)
-		fence_answer_lost(w, &x);
 	w->last_ns = clock_mono_ns(); /* only the home's time counts */
+	if (!w->is_lost) {
+		part_reply_record(w, p->link, p->head, p->position);
+		return;
+	}
+	buf_clear(&w->reply);
+	fence_answer_lost(w, &x);
 	(void)serve_record(w, p->link, p->head, p->position, &x, 0);
 }
 
@@ -253,8 +262,10 @@ static void reopen(struct part *p)
 static bool may_prepare_eagerly(const struct part *p)
 {
 	const struct shard *sh = &p->op.w->shard;
+	if (p->op.w->notes.len > 0)
+		return false; /* reopening would lose these slow commands and errors */
 	return p->prepares < EAGER_PREPARES_MAX &&
-	       sh->tx.undo_len + sh->journal.frame.len <= PROMISE_BYTES_MAX;
+	       sh->tx.undo_len + sh->journal.frame.len + part_reply_bytes() <= PROMISE_BYTES_MAX;
 }
 
 /* False: the home has started, or may have. */
@@ -301,6 +312,7 @@ static void end(struct part *p, enum fence_verdict verdict)
 	struct worker *w = p->op.w;
 	struct shard *sh = &w->shard;
 	FAULT_POINT("fence.verdict");
+	part_reply_clear(w);
 	if (p->is_open && verdict == FENCE_COMMIT && own_state(p) == FENCE_PREPARED) {
 		tx_commit(sh);
 		group_end(w, true);

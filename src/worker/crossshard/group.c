@@ -14,6 +14,7 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
 #include "blocking/waiters.h"
+#include "crossshard/part_reply.h"
 #include "memory/budget.h"
 #include "request/blob.h"
 #include "request/links.h"
@@ -165,10 +166,9 @@ void group_run_next(struct worker *w, struct exec_home *home)
 	const struct request_head *head = &ahead_find(&ahead, &g->link->reader, g->position)->head;
 	g->member = head->member;
 	if (head->kind == REQUEST_JOINT && !home) {
-		const struct exec none = { 0 }; /* a participant's part has an empty reply */
 		g->has_failed |= head->home == w->index || may_pass_waiter(w, head);
-		buf_clear(&w->reply);
-		(void)serve_record(w, g->link, head, g->position, &none, 0);
+		part_reply_record(w, g->link, head, g->position);
+		part_reply_clear(w);
 	} else if (!run(w, head, home)) {
 		g->has_failed = true;
 	}

@@ -260,7 +260,7 @@ static void conclude(const struct attempt *a)
 		tx_rollback(sh);
 		tx_begin(sh);
 	}
-	if (a->x->needs_all && a->x->cmd->where != RUN_SCRIPT)
+	if (a->x->needs_all && !(exec_flags(a->x) & CMD_SCRIPT))
 		buf_clear(&a->w->reply); /* a script's is the key that it came to */
 	a->x->is_error &= !a->x->needs_all;
 	if (a->x->is_foreign)
