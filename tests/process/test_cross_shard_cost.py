@@ -58,10 +58,11 @@ def test_a_participant_that_dies_after_reading_causes_a_retry(make_cluster):
     cluster, (a, b), wire, other = start(make_cluster, shards=2)
     # The script lasts until the participant has been killed. DBSIZE makes it read first; an absent key leaves no undo data.
     wait = "local function s() return redis.call('INFO', 'commandstats') end repeat until s():find('cmdstat_echo')"
+    client = cluster.client()
+    before = client.info("bulkhead")["cross_shard_round_trips"]
     pipeline(wire, *transaction(("INCR", a), ("GETRANGE", b, "0", "2"), ("DBSIZE",), ("EVAL", wait, "1", a)))
     await_event("the script has had the participant reopen its part",
-                lambda: cluster.client().info("bulkhead")["cross_shard_round_trips"] >= 2
-                and b"cmdstat_getrange" in call(other, "INFO", "commandstats"))
+                lambda: client.info("bulkhead")["cross_shard_round_trips"] >= before + 2)
     cluster.kill("worker", 1)
     call(other, "ECHO", "go on")
     assert [wire.read() for _ in range(6)][-1] == [1, b"", 1, None]
