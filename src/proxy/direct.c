@@ -6,7 +6,7 @@
  * LRU and LFU know that the keys are in use.
  *
  * A long value is copied once this way, and three times through the worker. But any write to its
- * shard spoils the copy, so the snapshot is checked after each piece, and there is one attempt.
+ * partition spoils the copy, so the snapshot is checked after each piece, and there is one attempt.
  *
  * PUBLISH is done here if nobody else's clients are subscribed to anything of that shard: then this
  * proxy knows all who get the message, and gives messages their order. What any shard has sent here
@@ -43,11 +43,11 @@ enum { READ_ARGS_MAX = 128, READ_TRIES = 3 };
 /* Of all long replies in one turn. The others go through the worker, and are sent in slices. */
 enum { TURN_LONG_BYTES = 4 << 20 };
 
-/* A direct read in progress. The arrays have an element for each key, except `seq`. */
+/* A direct read in progress. The arrays have an element for each key. */
 struct read {
 	unsigned count;
 	uint64_t shards;
-	uint64_t seq[BH_SHARDS_MAX];
+	uint64_t seq[READ_ARGS_MAX];
 	struct read_lookup lookups[READ_ARGS_MAX];
 	struct read_entry entries[READ_ARGS_MAX];
 	const struct read_entry *found[READ_ARGS_MAX]; /* NULL: absent */
@@ -175,9 +175,9 @@ void direct_sample_foreign(const struct client *c, const struct command *cmd, ui
  * Likewise, a round that one shard has merged was staged on the others (crdt/round.h). */
 static bool begin_snapshot(struct read *r)
 {
-	for (uint64_t left = r->shards; left != 0; left &= left - 1) {
-		unsigned s = (unsigned)__builtin_ctzll(left);
-		if (!arena_read_begin(&proxy.shards[s].view, &r->seq[s]))
+	for (unsigned i = 0; i < r->count; i++) {
+		const struct read_lookup *l = &r->lookups[i];
+		if (!arena_read_begin(l->view, l->key.partition, &r->seq[i]))
 			return false;
 	}
 	for (uint64_t left = r->shards; left != 0; left &= left - 1) {
@@ -191,9 +191,9 @@ static bool begin_snapshot(struct read *r)
 
 static bool is_snapshot_valid(const struct read *r)
 {
-	for (uint64_t left = r->shards; left != 0; left &= left - 1) {
-		unsigned s = (unsigned)__builtin_ctzll(left);
-		if (!arena_read_is_valid(&proxy.shards[s].view, r->seq[s]))
+	for (unsigned i = 0; i < r->count; i++) {
+		const struct read_lookup *l = &r->lookups[i];
+		if (!arena_read_is_valid(l->view, l->key.partition, r->seq[i]))
 			return false;
 	}
 	return true;

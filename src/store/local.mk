@@ -131,8 +131,10 @@ src_store_libstore_a_SOURCES = \
 	src/store/stream/value_stream_group.c \
 	src/store/string/mutate_string.c \
 	src/store/string/value_string.c \
+	src/store/tx/lock_check.c \
 	src/store/tx/tx-local.h \
 	src/store/tx/tx.c \
+	src/store/tx/tx_lock.c \
 	src/store/tx/tx_recover.c \
 	src/store/tx/undo_check.c \
 	src/store/zset/mutate_zset.c \

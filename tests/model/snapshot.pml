@@ -1,24 +1,37 @@
-/* A direct read of several shards (PROTOCOLS 3, "Direct reads").
+/* A direct read of several partitions (PROTOCOLS 3, "Direct reads").
  *
- * A proxy publishes MULTIS transactions, each of which writes its number to `shared` on both shards.
- * Another client writes `own` on shard 0 and, after the reply, on shard 1. A reader looks at both
- * shards. Drawing tickets is verified by order.pml, and one shard's sequence lock by commit.pml.
+ * Shard 0 has the partitions 0 and 1, and shard 1 has partition 2. A proxy publishes MULTIS
+ * transactions, each of which writes its number to `shared` in all three. Another client writes
+ * `own` in both partitions of shard 0 in one transaction and, after the reply, on shard 1. Shard
+ * 0's worker may once roll a transaction back, or die in it; a cross-shard one then runs again.
+ * A reader looks at two partitions, together or in two commands. Drawing tickets is verified by
+ * order.pml, and the undo area by commit.pml.
  *
- * ATOMIC   A validated read sees each transaction on both shards or on neither.
- * CAUSAL   It does not see the client's second write without the first.
- * FRESH    It sees every transaction that was published before it began.
+ * COMMITTED  A validated read sees nothing that is rolled back.
+ * ATOMIC     It sees each transaction in both partitions or in neither.
+ * CAUSAL     It does not see the client's second write without the first.
+ * FRESH      It sees every transaction that was published before it began.
+ * MONOTONIC  A later command sees every transaction that an earlier one saw.
  *
  * Mutants:
  *   HORIZON_FIRST   the horizons are read before the sequence locks
  *   NOHORIZON       they are not compared
- *   ONE_BY_ONE      each shard is read and validated on its own
+ *   OPEN_DONE       they are compared with `done`, which a transaction stores before it commits
+ *   ONE_BY_ONE      each partition is read and validated on its own
  *   NOVALIDATE      the sequence locks are not read again
+ *   LATE_LOCK       a partition is locked after its first change
+ *   EARLY_UNLOCK    it is unlocked before the transaction locks the next one
+ *   UNDO_UNLOCKED   it is unlocked before the rollback
  */
-#define MULTIS 2
+#ifndef MULTIS
+#define MULTIS 1
+#endif
+#define DIRTY 9
+#define SHARD(p) (p / 2)
 
-byte published, last_multi[2];
-byte seq[2], done[2], shared[2];
-bool own[2];
+byte published, last_multi[2], done[2], committed_done[2];
+byte seq[3], shared[3];
+bool own[3], is_own_answered, has_failed;
 
 active proctype proxy() {
 	do
@@ -30,51 +43,111 @@ active proctype proxy() {
 	od
 }
 
-proctype worker(byte s) {
+inline lock(p) { seq[p] = seq[p] | 1 }
+inline unlock(p) { seq[p] = seq[p] + seq[p] % 2 }
+
+inline write(p, word, value) {
+#ifdef LATE_LOCK
+	word = value; lock(p)
+#else
+	lock(p); word = value
+#endif
+}
+
+/* The failed attempt writes less than the next one, as a script may. */
+inline fail() {
+	has_failed = true;
+	write(0, shared[0], DIRTY);
+	done[0] = done[0] + (done[0] < published);
+#ifdef UNDO_UNLOCKED
+	unlock(0);
+#endif
+	d_step { done[0] = committed_done[0]; shared[0] = done[0] }
+	unlock(0)
+}
+
+active proctype worker0() {
 end:	do
-	:: done[s] < published -> seq[s]++; shared[s] = done[s] + 1; done[s]++; seq[s]++
-	:: !own[s] && (s == 0 || own[0]) -> seq[s]++; own[s] = true; seq[s]++
+	:: done[0] < published ->
+		write(0, shared[0], done[0] + 1);
+		write(1, shared[1], done[0] + 1);
+		done[0]++;
+		committed_done[0] = done[0];
+		unlock(0); unlock(1)
+	:: !has_failed -> fail()
+	:: !own[0] ->
+		write(0, own[0], true);
+#ifdef EARLY_UNLOCK
+		unlock(0);
+#endif
+		write(1, own[1], true);
+		unlock(0); unlock(1);
+		is_own_answered = true
 	od
 }
 
-inline begin(s) { atomic { seq[s] % 2 == 0 -> began[s] = seq[s] } }
-inline look(s) { saw_shared[s] = shared[s]; saw_own[s] = own[s] }
+active proctype worker1() {
+end:	do
+	:: done[1] < published ->
+		write(2, shared[2], done[1] + 1);
+		done[1]++;
+		committed_done[1] = done[1];
+		unlock(2)
+	:: !own[2] && is_own_answered -> write(2, own[2], true); unlock(2)
+	od
+}
+
+inline begin(p) { atomic { seq[p] % 2 == 0 -> began[p] = seq[p] } }
+inline look(p) { atomic { saw_shared[p] = shared[p]; saw_own[p] = own[p] } }
+/* A failed read goes to the worker. */
 inline require(condition) { if :: atomic { !(condition) -> goto ask } :: else fi }
 
-inline include(s) {
+inline include(p) {
 #ifndef HORIZON_FIRST
-	horizon[s] = last_multi[s];
+	horizon[p] = last_multi[SHARD(p)];
 #endif
-#ifndef NOHORIZON
-	require(done[s] >= horizon[s]);
+#if defined(OPEN_DONE)
+	require(done[SHARD(p)] >= horizon[p]);
+#elif !defined(NOHORIZON)
+	require(committed_done[SHARD(p)] >= horizon[p]);
 #endif
-	horizon[s] = 0
+	horizon[p] = 0
 }
+
+inline read_one(p) { begin(p); include(p); look(p); require(seq[p] == began[p]); began[p] = 0 }
 
 active proctype reader() {
-	byte before, began[2], horizon[2], saw_shared[2];
-	bool saw_own[2];
+	byte a, b, before, began[3], horizon[3], saw_shared[3];
+	bool saw_own[3];
 
-	before = published;
+	atomic {
+		if :: a = 0 :: a = 1 fi;
+		b = a + 1;
+		before = published
+	}
 #ifdef HORIZON_FIRST
-	horizon[0] = last_multi[0];
-	horizon[1] = last_multi[1];
+	horizon[a] = last_multi[SHARD(a)];
+	horizon[b] = last_multi[SHARD(b)];
 #endif
-#ifdef ONE_BY_ONE
-	begin(0); include(0); look(0); require(seq[0] == began[0]);
-	begin(1); include(1); look(1); require(seq[1] == began[1]);
-#else
-	begin(0); begin(1);
-	include(0); include(1);
-	look(0); look(1);
+	if
+	:: read_one(a); read_one(b);
+		assert(saw_shared[b] >= saw_shared[a] && (b == 2 || saw_own[b] >= saw_own[a]));	/* MONOTONIC */
+#ifndef ONE_BY_ONE
+		goto ask
+#endif
+	:: begin(a); begin(b);
+		include(a); include(b);
+		look(a); look(b);
 #ifndef NOVALIDATE
-	require(seq[0] == began[0]); require(seq[1] == began[1]);
+		require(seq[a] == began[a]); require(seq[b] == began[b])
 #endif
-#endif
-	assert(saw_shared[0] == saw_shared[1]);	/* ATOMIC */
-	assert(saw_own[0] || !saw_own[1]);	/* CAUSAL */
-	assert(saw_shared[0] >= before);	/* FRESH */
+	fi;
+	atomic {
+		assert(saw_shared[a] != DIRTY);			/* COMMITTED */
+		assert(saw_shared[a] == saw_shared[b]);		/* ATOMIC */
+		assert(b == 2 || saw_own[a] == saw_own[b]);
+		assert(saw_own[a] || !saw_own[b]);		/* CAUSAL */
+		assert(saw_shared[a] >= before)			/* FRESH */
+	}
 ask:	skip
 }
-
-init { atomic { run worker(0); run worker(1) } }

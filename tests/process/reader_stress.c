@@ -274,9 +274,9 @@ static bool read_collection(const struct arena_view *view, struct rng *rng)
 	uint64_t seq, v = 0;
 	key_name(&lookup.key, name, KEYS + rng_below(rng, COLLECTIONS));
 	arena_read_prefetch(&lookup, 1, 0);
-	bool has_begun = arena_read_begin(view, &seq);
+	bool has_begun = arena_read_begin(view, lookup.key.partition, &seq);
 	enum collection_check check = check_collection(view, &lookup.key, rng_u64(rng), &v);
-	if (!has_begun || !arena_read_is_valid(view, seq))
+	if (!has_begun || !arena_read_is_valid(view, lookup.key.partition, seq))
 		return false;
 	if (check != COLLECTION_RIGHT || v % 2 != 0)
 		panic("%s: wrong read of version %llu", name, (unsigned long long)v);

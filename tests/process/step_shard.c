@@ -300,6 +300,12 @@ void shard_verify(const struct shard *sh, const char *when)
 		panic("%s: %s", when, why);
 	if ((atomic_load_explicit(&sh->page->seq, memory_order_relaxed) & 1) != 0)
 		panic("%s: readers are locked out", when);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (sh->page->partition[p].seq % 2 != 0)
+			panic("%s: readers are locked out of partition %u", when, p);
+	}
+	if (sh->page->committed_done != sh->page->done)
+		panic("%s: readers have an old `done`", when);
 }
 
 static void add_text(void *item, void *arg)

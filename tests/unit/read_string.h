@@ -13,12 +13,12 @@ static inline enum read_result read_string(const struct arena_view *view, unsign
 	struct read_text text;
 	uint64_t seq;
 	size_t before = out->len;
-	if (!arena_read_begin(view, &seq) || !arena_read_includes(view, horizon))
+	if (!arena_read_begin(view, k->partition, &seq) || !arena_read_includes(view, horizon))
 		return READ_ASK;
 	enum read_result result = arena_read_entry(view, db, k, now_ms, &e);
 	if (result == READ_FOUND && !(arena_read_text(&e, &text) && arena_read_append(&text, out)))
 		result = READ_ASK;
-	if (arena_read_is_valid(view, seq))
+	if (arena_read_is_valid(view, k->partition, seq))
 		return result;
 	out->len = before;
 	return READ_ASK;

@@ -2,6 +2,7 @@
  * the same time: tests/process/reader_stress.c. */
 
 #include "../../src/store/container/dict-local.h"
+#include "test_child.h"
 #include "test_keyspace.h"
 #include "read_collection.h"
 #include "read_string.h"
@@ -122,13 +123,16 @@ START_TEST(test_horizon)
 	struct key k = key_of("key");
 	setup();
 	put(&store, 0, "key", "value", TTL_NONE);
+	tx_begin(&store.sh);
+	tx_touch(&store.sh, &store.sh.page->done, sizeof(store.sh.page->done));
 	atomic_store(&store.sh.page->done, 100);
+	ck_assert_int_eq(read_string(&view, 0, &k, 100, TEST_NOW_MS, &out), READ_ASK);
+	tx_commit(&store.sh);
 	ck_assert_int_eq(read_string(&view, 0, &k, 100, TEST_NOW_MS, &out), READ_FOUND);
 	ck_assert_int_eq(read_string(&view, 0, &k, 101, TEST_NOW_MS, &out), READ_ASK);
 	ck_assert(!arena_read_is_empty(&view, 0, 100));
 	ck_assert(arena_read_is_empty(&view, 1, 100));
 	ck_assert(!arena_read_is_empty(&view, 1, 101));
-	atomic_store(&store.sh.page->done, 0);
 	teardown();
 }
 END_TEST
@@ -149,6 +153,73 @@ START_TEST(test_busy)
 	teardown();
 }
 END_TEST
+
+START_TEST(test_only_written_partitions_are_locked)
+{
+	const unsigned written = key_of("key").partition, other = key_of("other").partition;
+	uint64_t written_seq, other_seq;
+	setup();
+	put(&store, 0, "key", "value", TTL_NONE);
+	put(&store, 0, "other", "value", TTL_NONE);
+	ck_assert(arena_read_begin(&view, written, &written_seq));
+	ck_assert(arena_read_begin(&view, other, &other_seq));
+	tx_begin(&store.sh);
+	const struct tx_savepoint point = tx_save(&store.sh);
+	set_bytes(&store, 0, "key", "new", 3, TTL_NONE);
+	assert_found(0, "other", "value", 5);
+	tx_rollback_to(&store.sh, &point);
+	assert_result(0, "key", READ_ASK);
+	tx_commit(&store.sh);
+	ck_assert(!arena_read_is_valid(&view, written, written_seq));
+	ck_assert(arena_read_is_valid(&view, other, other_seq));
+
+	tx_begin(&store.sh);
+	mut_flush(&store.sh, 0);
+	assert_result(0, "other", READ_ASK);
+	tx_rollback(&store.sh);
+	tx_begin(&store.sh);
+	mut_swapdb(&store.sh, 0, 1);
+	assert_result(1, "other", READ_ASK);
+	store_crash(&store);
+	ck_assert_int_eq(store_attach(&store), TX_RECOVERY_ROLLED_BACK);
+	assert_found(0, "other", "value", 5);
+	teardown();
+}
+END_TEST
+
+#ifdef BH_UNDO_CHECK
+enum { IN_ENTRY, IN_VALUE, IN_BUCKET, IN_EMPTY_SLOT, IN_ROW_NUMBER, BY_FREEING, UNLOCKED_CHANGES };
+static unsigned unlocked_change;
+
+static void change_under_another_lock(void)
+{
+	const struct key k = key_of("key");
+	setup();
+	tx_begin(&store.sh);
+	struct entry *e = write_collection(&store.sh, &k, 4);
+	tx_commit(&store.sh);
+	const struct db_group *group = keyspace_group(store.sh.arena->root, 0);
+	const void *targets[] = { e, entry_value(e), group->space[0][k.partition]->keys.table,
+				  &group->space[1][k.partition], group->row_of };
+	tx_begin(&store.sh);
+	tx_lock_partition(&store.sh, k.partition ^ 1u);
+	if (unlocked_change == BY_FREEING)
+		arena_free(&store.sh, entry_value(e));
+	else
+		tx_touch(&store.sh, targets[unlocked_change], 1);
+}
+
+START_TEST(test_a_missing_lock_is_found)
+{
+	for (unlocked_change = 0; unlocked_change < UNLOCKED_CHANGES; unlocked_change++) {
+		struct child c;
+		child_run(&c, change_under_another_lock);
+		assert_killed_by(&c, SIGABRT);
+		ck_assert_ptr_nonnull(strstr(c.text, "lock check"));
+	}
+}
+END_TEST
+#endif
 
 START_TEST(test_not_a_string)
 {
@@ -293,11 +364,20 @@ END_TEST
 int main(void)
 {
 	const struct test_entry tests[] = {
-		TEST(test_values),    TEST(test_many_keys),
-		TEST(test_horizon),   TEST(test_expired_is_the_owners_business),
-		TEST(test_busy),      TEST(test_not_a_string),
-		TEST(test_long_keys), TEST(test_endless_chain),
-		TEST(test_garbage),   TEST(test_collections),
+		TEST(test_values),
+		TEST(test_many_keys),
+		TEST(test_horizon),
+		TEST(test_expired_is_the_owners_business),
+		TEST(test_busy),
+		TEST(test_not_a_string),
+		TEST(test_long_keys),
+		TEST(test_endless_chain),
+		TEST(test_garbage),
+		TEST(test_collections),
+		TEST(test_only_written_partitions_are_locked),
+#ifdef BH_UNDO_CHECK
+		TEST(test_a_missing_lock_is_found),
+#endif
 	};
 
 	return RUN_TESTS("store/reader", tests);

@@ -407,6 +407,11 @@ struct shardpage {
 	uint64_t held_tenure; /* in which the unpublished replies were written; 0: as a replica */
 	/* Recovery has found the WAL damaged, and the replica has yet to record that. */
 	_Atomic bool has_lost_writes;
+	/* For direct reads: `done` as of the last commit, and the partitions' sequence locks. */
+	_Alignas(64) _Atomic uint64_t committed_done;
+	struct {
+		_Alignas(64) _Atomic uint64_t seq;
+	} partition[BH_PARTITIONS];
 	_Alignas(64) struct conflict_log conflict_log;
 	_Alignas(64) struct shard_claim claim;
 	/* Monotonic time of the oldest write that a client blocked on several shards has been told

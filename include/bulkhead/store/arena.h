@@ -118,7 +118,7 @@ bool arena_should_move(const struct shard *sh, const void *block, bool is_thorou
 bool arena_is_block(const struct shard *sh, const void *ptr);
 /* May a direct reader load [ptr, ptr+len)? True if all of it lies in memory that now belongs to
  * chunks with blocks, so the load cannot fault a page in. Any process that maps `bytes` of the
- * arena; trusts nothing in it; the answer is good only while seq does not move. */
+ * arena; trusts nothing in it; the answer is good only if the read turns out valid. */
 bool arena_may_read(const struct arena *arena, uint64_t bytes, const void *ptr, uint64_t len);
 /* Checks every table of the allocator and counts live blocks and bytes. False with a reason
  * (static text) if something contradicts. */

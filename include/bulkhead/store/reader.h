@@ -2,10 +2,10 @@
  * workers (PROTOCOLS 3). Nothing found in an arena is trusted: every pointer is checked and every
  * walk is bounded. No function blocks.
  *
- *   1. arena_read_begin() on every shard of the command
- *   2. arena_read_includes() on each, with a horizon that was read after all of step 1
+ *   1. arena_read_begin() on the partition of every key
+ *   2. arena_read_includes() on each shard, with a horizon that was read after all of step 1
  *   3. lookups, whose results may be arbitrary
- *   4. arena_read_is_valid() on each; only then do the results count
+ *   4. arena_read_is_valid() on each partition; only then do the results count
  */
 #ifndef BULKHEAD_STORE_READER_H
 #define BULKHEAD_STORE_READER_H
@@ -67,12 +67,12 @@ struct read_lookup {
 	const struct arena_view *view; /* NULL: the shard is unavailable */
 };
 
-/* Waits briefly for a running transaction. Returns false if it does not end. */
-bool arena_read_begin(const struct arena_view *view, uint64_t *ret_seq);
-/* Has the shard executed all cross-shard transactions up to this sequence number? */
+/* Waits briefly for a transaction that changes the partition. Returns false if it does not end. */
+bool arena_read_begin(const struct arena_view *view, unsigned partition, uint64_t *ret_seq);
+/* Has the shard committed all cross-shard transactions up to this sequence number? */
 bool arena_read_includes(const struct arena_view *view, uint64_t horizon);
-/* Is the shard unchanged since arena_read_begin()? */
-bool arena_read_is_valid(const struct arena_view *view, uint64_t seq);
+/* Is the partition unchanged since arena_read_begin()? */
+bool arena_read_is_valid(const struct arena_view *view, unsigned partition, uint64_t seq);
 
 /* Brings what the lookups will need into the cache. Needs no arena_read_begin(). */
 void arena_read_prefetch(const struct read_lookup *lookups, unsigned count, unsigned db);

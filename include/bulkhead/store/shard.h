@@ -41,6 +41,7 @@ static inline bool evict_policy_is_lrm(enum evict_policy policy)
 	return policy == EVICT_ALLKEYS_LRM || policy == EVICT_VOLATILE_LRM;
 }
 
+struct lock_check;
 struct tx_range;
 struct tx_refuge;
 struct tx_saved;
@@ -70,6 +71,9 @@ struct tx {
 	bool is_prepared;         /* the freed blocks have been returned */
 	bool made_odd;            /* this transaction made seq odd and has to make it even */
 	struct undo_check *check; /* NULL except with BH_UNDO_CHECK */
+	struct lock_check *lock_check; /* likewise */
+	unsigned locked_count;
+	uint8_t locked[BH_PARTITIONS]; /* the partitions that this transaction has to unlock */
 };
 
 /* For how long the arena has needed no chunk, and what it needed lately;

@@ -16,9 +16,10 @@
  * does so between two of its instructions, after which the kernel has made all its stores visible
  * to whoever learns of the death by waitid.
  *
- * Direct readers are different, they run at the same time. For them `seq` is a sequence lock: odd
- * before the first store that they could see, even again after the commit or rollback, with release
- * fences.
+ * Direct readers are different, they run at the same time. For them there are sequence locks, odd
+ * from before the first store until after the commit or rollback. Readers of keys use the lock of
+ * the partition, which mutators take with tx_lock_partition(). Readers of anything else use the
+ * shard's `seq`, which tx_touch() takes.
  *
  * All functions: worker only; they block for page faults at most.
  */
@@ -65,6 +66,18 @@ FAULT_FUNCTION void tx_begin(struct shard *sh);
 void tx_touch_any(struct shard *sh, const void *ptr, size_t len);
 void tx_touch_quiet_any(struct shard *sh, const void *ptr, size_t len);
 
+/* Keeps direct readers out of a partition, in all databases, until the transaction ends. Call it
+ * before changing, moving or freeing any of its tables, entries or values. Idempotent. */
+void tx_lock_partition(struct shard *sh, unsigned partition);
+void tx_lock_all_partitions(struct shard *sh);
+
+/* With BH_UNDO_CHECK, panics if the range belongs to a partition that is not locked. */
+#ifdef BH_UNDO_CHECK
+void tx_assert_locked(const struct shard *sh, const void *ptr, size_t len);
+#else
+#define tx_assert_locked(sh, ptr, len) ((void)0)
+#endif
+
 /* Appends a record for which there is room; not for direct use. */
 static inline __attribute__((always_inline)) void tx_record(struct shard *sh, const void *ptr,
 							    size_t len)
@@ -97,6 +110,7 @@ static inline __attribute__((always_inline)) void tx_touch(struct shard *sh, con
 							   size_t len)
 {
 	const struct tx *tx = &sh->tx;
+	tx_assert_locked(sh, ptr, len);
 	if (__builtin_constant_p(len) && (uintptr_t)ptr - tx->fast_base < tx->fast_span &&
 	    tx_is_quick(tx, len))
 		tx_record(sh, ptr, len);
@@ -105,7 +119,7 @@ static inline __attribute__((always_inline)) void tx_touch(struct shard *sh, con
 }
 
 /* The same for words that direct readers do not look at (link positions, counters): leaves seq
- * alone. */
+ * alone, and needs no partition's lock. */
 static inline __attribute__((always_inline)) void tx_touch_quiet(struct shard *sh, const void *ptr,
 								 size_t len)
 {
@@ -119,8 +133,7 @@ static inline __attribute__((always_inline)) void tx_touch_quiet(struct shard *s
 
 /* Declares [ptr, ptr+len) dead: nothing in it means anything now, so stores into it need no
  * touch (spare capacity beyond a string's length). What made it dead must have been so when the
- * transaction began. Costs nothing, except in a build with BH_UNDO_CHECK. The first store into
- * spare capacity still needs a touch of something before it, so that seq is odd. */
+ * transaction began. Costs nothing, except in a build with BH_UNDO_CHECK. */
 #ifdef BH_UNDO_CHECK
 void tx_fresh(struct shard *sh, const void *ptr, size_t len);
 #else
@@ -194,7 +207,7 @@ enum tx_recovery {
 /* Successor of a worker, after arena_attach() if the arena is kept: undoes what a dead
  * predecessor left open. Idempotent: may itself be killed at any instruction and run again. All
  * records are checked before the first is applied. With keep_arena the arena is usable
- * afterwards and seq is even; without (cold start) only words of the shardpage are restored, and
+ * afterwards and unlocked; without (cold start) only words of the shardpage are restored, and
  * readers stay stopped. After CORRUPT the caller goes cold by tx_discard(). */
 enum tx_recovery tx_recover(struct shard *sh, bool keep_arena);
 /* The same for a transaction that was prepared, if the others that take part in it have committed:
@@ -207,7 +220,7 @@ void tx_discard(struct shard *sh);
  * Changes nothing. Any process that has the page at its own address, while it has no worker. */
 uint64_t tx_word_before(struct shardpage *page, const void *word);
 
-/* Cold start: direct readers stay away (seq odd) between these two, whatever transactions run.
+/* Cold start: direct readers stay away between these two, whatever transactions run.
  * Both are idempotent. */
 void tx_readers_stop(struct shard *sh);
 void tx_readers_resume(struct shard *sh);

@@ -155,6 +155,7 @@ void arena_free(struct shard *sh, void *block)
 	if (block == NULL)
 		return;
 	BH_ASSERT(tx->is_open);
+	tx_assert_locked(sh, block, 1);
 	if (__builtin_expect(tx->freed_count == tx->freed_cap, 0)) {
 		tx->freed_cap = tx->freed_cap > 0 ? tx->freed_cap * 2 : 64;
 		tx->freed = mem_realloc(tx->freed, tx->freed_cap * sizeof(*tx->freed));

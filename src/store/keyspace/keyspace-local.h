@@ -38,9 +38,9 @@ static inline struct dict *keyspace_dict(struct keyspace *ks, enum keyspace_tabl
 	}
 }
 
-/* Returns the address of the pointer to a keyspace. In a transaction. */
+/* Locks the partition, and returns the address of the pointer to a keyspace. In a transaction. */
 struct keyspace **keyspace_slot(struct shard *sh, unsigned db, unsigned partition);
-/* Like keyspace_at(), but makes it if it is not there. In a transaction. */
+/* Like keyspace_at(), but locks the partition and makes a missing keyspace. In a transaction. */
 struct keyspace *keyspace_make(struct shard *sh, unsigned db, unsigned partition);
 
 /* One of the database's keyspaces with keys (or with keys that expire: no other table), each as

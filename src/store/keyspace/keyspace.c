@@ -68,6 +68,7 @@ static void add_group(struct shard *sh, unsigned first)
 	struct db_group **place = &keyspace_root_of(sh)->more[first / DB_GROUP];
 	struct db_group *group = arena_alloc(sh, sizeof(*group));
 	init_group(group, first);
+	tx_lock_all_partitions(sh);
 	tx_touch(sh, place, sizeof(*place));
 	*place = group;
 	if (first < shardpage_dbs(sh->page))
@@ -96,6 +97,7 @@ struct keyspace *keyspace_at(const struct shard *sh, unsigned db, unsigned parti
 
 struct keyspace **keyspace_slot(struct shard *sh, unsigned db, unsigned partition)
 {
+	tx_lock_partition(sh, partition);
 	return db < BH_DBS ? &keyspace_make_row(sh, db)[partition]
 			   : replicated_hidden_make(sh, db, partition);
 }

@@ -1,4 +1,7 @@
-/* What the mutators' files share. */
+/* What the mutators' files share.
+ *
+ * mut_place() and mut_detach() lock the key's partition. A type that changes a value in place calls
+ * tx_lock_partition() itself, where it opens the value. */
 #ifndef BULKHEAD_STORE_KEYSPACE_MUTATE_LOCAL_H
 #define BULKHEAD_STORE_KEYSPACE_MUTATE_LOCAL_H
 

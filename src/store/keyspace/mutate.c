@@ -116,6 +116,7 @@ void mut_renew(struct shard *sh, struct entry *e)
 void mut_detach(struct shard *sh, unsigned db, const struct key *k, struct entry *e)
 {
 	struct keyspace *ks = keyspace_at(sh, db, k->partition);
+	tx_lock_partition(sh, k->partition);
 	dict_remove(sh, &ks->keys, k->hash, e);
 	if (e->flags & ENTRY_TTL) {
 		dict_remove(sh, &ks->expires, k->hash, e);
@@ -230,6 +231,7 @@ struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct ke
 			     struct entry *old)
 {
 	struct entry_plan plan = entry_plan_of(from);
+	tx_lock_partition(sh, from_key->partition);
 	struct entry *e = dots_place_whole(sh, db, k, old, &plan, false);
 	mut_detach(sh, from_db, from_key, from);
 	/* Partitions are loaded independently, and peers need the contents under new dots. */

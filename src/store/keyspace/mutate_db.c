@@ -81,7 +81,7 @@ static void flush_one(struct shard *sh, unsigned db, unsigned first, unsigned la
 		if (row[p] == NULL)
 			continue;
 		add_counts(&lost, row[p]);
-		detach(sh, root, &row[p]);
+		detach(sh, root, keyspace_slot(sh, db, p));
 	}
 	recount(sh, db, &lost, &nothing);
 }
@@ -195,6 +195,7 @@ static uint16_t *touch_row_number(struct shard *sh, unsigned db)
 
 static void swap_rows(struct shard *sh, unsigned a, unsigned b)
 {
+	tx_lock_all_partitions(sh);
 	uint16_t *row_a = touch_row_number(sh, a), *row_b = touch_row_number(sh, b);
 	const uint16_t row = *row_a;
 	*row_a = *row_b;
@@ -239,6 +240,7 @@ void mut_swapdb_partitions(struct shard *sh, unsigned a, unsigned b, unsigned fi
 		struct keyspace *ks = row_a[p];
 		add_counts(&of_a, row_a[p]);
 		add_counts(&of_b, row_b[p]);
+		tx_lock_partition(sh, p);
 		tx_touch(sh, &row_a[p], sizeof(row_a[p]));
 		tx_touch(sh, &row_b[p], sizeof(row_b[p]));
 		row_a[p] = row_b[p];

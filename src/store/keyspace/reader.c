@@ -1,6 +1,6 @@
 /* Direct reads of a shard's arena by another process: a proxy or, for scripts, a worker.
  *
- * Consistency. The worker's transactions are a sequence lock (H.-J. Boehm, "Can Seqlocks Get Along
+ * Consistency. Each partition has a sequence lock, `seq` (H.-J. Boehm, "Can Seqlocks Get Along
  * With Programming Language Memory Models?", MSPC 2012):
  *
  *   worker                                        reader
@@ -11,10 +11,11 @@
  * If any load in (2) sees a store of a transaction, the fence after it (3) and the worker's release
  * fence make (4) see that transaction's odd value or a later one, which differs from (1): the copy
  * is thrown away. If (1) sees the even value that ended a transaction, (2) sees all its stores. So
- * a copy that is kept is the dataset as it was between two transactions, at some moment after the
- * read began; `done` was part of it, so `done >= tau` means that everything up to tau is in it.
+ * a copy that is kept is the partition as it was between two transactions, at some moment after the
+ * read began. `committed_done` is loaded between (1) and (2), and acquires the transactions up to
+ * it. `done` would not do: an open transaction stores it, and may be rolled back and run again.
  * Rollbacks and a successor's recovery are stores under an odd seq like any other. What is not
- * under seq is not read here: access words, counters, the allocator's residency.
+ * under seq cannot change a reply: access words, and the allocator's tables.
  *
  * No state is kept between two reads, so nothing can be left over from an arena that a cold start
  * has replaced: all of that happens under an odd seq too.
@@ -361,10 +362,10 @@ void arena_read_prefetch(const struct read_lookup *lookups, unsigned count, unsi
 
 /* --- the sequence lock ---------------------------------------------------------------------- */
 
-bool arena_read_begin(const struct arena_view *view, uint64_t *ret_seq)
+static bool begin(const _Atomic uint64_t *lock, uint64_t *ret_seq)
 {
 	for (unsigned i = 0; i < WAIT_SPINS; i++) {
-		*ret_seq = atomic_load_explicit(&view->page->seq, memory_order_acquire); /* (1) */
+		*ret_seq = atomic_load_explicit(lock, memory_order_acquire); /* (1) */
 		if ((*ret_seq & 1) == 0)
 			return true;
 #if defined(__x86_64__) || defined(__i386__)
@@ -374,15 +375,25 @@ bool arena_read_begin(const struct arena_view *view, uint64_t *ret_seq)
 	return false;
 }
 
-bool arena_read_includes(const struct arena_view *view, uint64_t horizon)
+static bool is_valid(const _Atomic uint64_t *lock, uint64_t seq)
 {
-	return atomic_load_explicit(&view->page->done, memory_order_relaxed) >= horizon;
+	atomic_thread_fence(memory_order_acquire);                      /* (3) */
+	return atomic_load_explicit(lock, memory_order_relaxed) == seq; /* (4) */
 }
 
-bool arena_read_is_valid(const struct arena_view *view, uint64_t seq)
+bool arena_read_begin(const struct arena_view *view, unsigned partition, uint64_t *ret_seq)
 {
-	atomic_thread_fence(memory_order_acquire);                                  /* (3) */
-	return atomic_load_explicit(&view->page->seq, memory_order_relaxed) == seq; /* (4) */
+	return begin(&view->page->partition[partition].seq, ret_seq);
+}
+
+bool arena_read_includes(const struct arena_view *view, uint64_t horizon)
+{
+	return atomic_load_explicit(&view->page->committed_done, memory_order_acquire) >= horizon;
+}
+
+bool arena_read_is_valid(const struct arena_view *view, unsigned partition, uint64_t seq)
+{
+	return is_valid(&view->page->partition[partition].seq, seq);
 }
 
 bool arena_read_listeners(const struct arena_view *view, enum channel_kind kind,
@@ -390,12 +401,12 @@ bool arena_read_listeners(const struct arena_view *view, enum channel_kind kind,
 {
 	for (unsigned try = 0; try < TRIES; try++) {
 		uint64_t seq;
-		if (!arena_read_begin(view, &seq))
+		if (!begin(&view->page->seq, &seq))
 			return false;
 		const struct keyspace_root *root = reader_root(view);
 		if (root != NULL)
 			*ret_links = LOAD(root->channels.links[kind]);
-		if (arena_read_is_valid(view, seq))
+		if (is_valid(&view->page->seq, seq))
 			return root != NULL;
 	}
 	return false;
@@ -404,6 +415,6 @@ bool arena_read_listeners(const struct arena_view *view, enum channel_kind kind,
 bool arena_read_is_empty(const struct arena_view *view, unsigned db, uint64_t tau)
 {
 	uint64_t seq;
-	return arena_read_begin(view, &seq) && arena_read_includes(view, tau) &&
-	       LOAD(view->page->keys[db]) == 0 && arena_read_is_valid(view, seq);
+	return begin(&view->page->seq, &seq) && arena_read_includes(view, tau) &&
+	       LOAD(view->page->keys[db]) == 0 && is_valid(&view->page->seq, seq);
 }

@@ -16,6 +16,7 @@ void mut_list_open(struct list_edit *ed, struct shard *sh, unsigned db, const st
 		   struct entry *e)
 {
 	*ed = (struct list_edit){ .sh = sh, .key = k, .entry = e, .db = db };
+	tx_lock_partition(sh, k->partition);
 	if (sh->sink != NULL)
 		ed->stamp = tx_stamp(sh);
 	if (e == NULL)

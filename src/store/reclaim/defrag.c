@@ -129,6 +129,7 @@ bool defrag_step(struct defrag *d)
 		return false;
 	struct keyspace *ks = keyspace_at(sh, d->db, d->partition);
 	tx_begin(sh);
+	tx_lock_partition(sh, d->partition);
 	if (ks == NULL) {
 		next_keyspace(d);
 	} else if (d->pending.len > 0) {

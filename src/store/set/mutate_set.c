@@ -22,6 +22,7 @@ void mut_set_open(struct set_edit *ed, struct shard *sh, unsigned db, const stru
 		  struct entry *e)
 {
 	*ed = (struct set_edit){ .sh = sh, .key = k, .entry = e, .db = db };
+	tx_lock_partition(sh, k->partition);
 	ed->writes_dots = dots_are_on(sh, db);
 	if (sh->sink != NULL || ed->writes_dots)
 		ed->stamp = tx_stamp(sh);

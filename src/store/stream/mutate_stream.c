@@ -27,6 +27,7 @@ static void place(struct stream_edit *ed, struct stream *s)
 /* Before the first change. */
 static void renew(struct stream_edit *ed)
 {
+	tx_lock_partition(ed->sh, ed->key->partition);
 	if (ed->is_renewed)
 		return;
 	ed->is_renewed = true;

@@ -179,8 +179,8 @@ void stream_group_set_standing(struct shard *sh, struct stream *s, struct stream
 {
 	if (g->standing == standing)
 		return;
-	tx_touch(sh, &s->quiet_groups, sizeof(s->quiet_groups));
-	tx_touch(sh, &g->standing, sizeof(g->standing));
+	tx_touch_quiet(sh, &s->quiet_groups, sizeof(s->quiet_groups));
+	tx_touch_quiet(sh, &g->standing, sizeof(g->standing));
 	s->quiet_groups -= g->standing == STANDING_QUIET;
 	s->quiet_groups += standing == STANDING_QUIET;
 	g->standing = standing;

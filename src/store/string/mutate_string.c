@@ -59,6 +59,7 @@ static struct entry *place_text(struct shard *sh, unsigned db, const struct key 
 		plan.bytes = text;
 		plan.len = (uint32_t)len;
 	} else {
+		tx_lock_partition(sh, k->partition);
 		plan.block = block_for(sh, old, text, len);
 	}
 	return mut_place(sh, db, k, old, &plan);
@@ -262,6 +263,7 @@ struct entry *mut_string_patch(struct shard *sh, unsigned db, const struct key *
 	struct patch p = { .offset = offset, .bytes = bytes, .len = len };
 	const uint8_t *old = e != NULL ? entry_string(e, digits, &p.old_len) : NULL;
 	replicated_before(sh, e, NULL, 0);
+	tx_lock_partition(sh, k->partition);
 	p.new_len = offset + len > p.old_len ? offset + len : p.old_len;
 	struct entry_plan plan = { .type = TYPE_STRING, .encoding = ENCODING_RAW };
 	plan.expire_ms = expire_for(e, TTL_KEEP);

@@ -29,8 +29,16 @@ bool tx_record_before(const struct shard *sh, uint64_t *at, struct tx_record *re
 bool tx_apply_undo(struct shard *sh, bool with_arena, uint64_t from);
 /* Appends to tx.fresh. */
 void tx_fresh_add(struct shard *sh, const void *ptr, uint64_t len, bool is_block);
+/* Makes the shard's `seq` odd until the transaction ends. */
+void tx_lock_shard(struct shard *sh);
+/* After the commit or rollback: publishes `done`, and releases the transaction's locks. */
+void tx_unlock(struct shard *sh);
 
 #ifdef BH_UNDO_CHECK
+/* Update, outdate and drop the map that tx_assert_locked() uses. */
+void lock_check_begin(struct shard *sh);
+void lock_check_end(struct shard *sh);
+void lock_check_fini(struct shard *sh);
 /* Proves that rolling back now would restore the state at the begin. */
 void undo_check_prepare(struct shard *sh);
 /* Right before the commit point: from here on this is the state to compare with. */
@@ -41,6 +49,9 @@ void undo_check_begin(struct shard *sh);
 void undo_check_reset(struct shard *sh);
 void undo_check_fini(struct shard *sh);
 #else
+#define lock_check_begin(sh) ((void)0)
+#define lock_check_end(sh) ((void)0)
+#define lock_check_fini(sh) ((void)0)
 static inline void undo_check_prepare(struct shard *sh)
 {
 	(void)sh;

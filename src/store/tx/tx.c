@@ -10,6 +10,8 @@
  *   > 0        odd    open: the images below undo_len, newest first, lead back to the begin
  *   > 0        even   open, and so far nothing that direct readers look at was touched
  *
+ * In each of them, any partitions may be locked. A successor locks and unlocks them all.
+ *
  * Panics: a touch outside the shard's memory or outside a transaction; outside of tx_try() also an
  * exhausted undo area. */
 #include "bulkhead/store/tx.h"
@@ -114,6 +116,7 @@ void tx_begin(struct shard *sh)
 	tx->fast_len = undo_max(sh) < 2 * SAVED_FROM ? 0 : SAVED_FROM;
 	tx->is_open = true;
 	undo_check_begin(sh);
+	lock_check_begin(sh);
 }
 
 bool tx_range_is_legal(const struct shard *sh, uint64_t address, uint64_t len)
@@ -175,31 +178,12 @@ void tx_touch_quiet_any(struct shard *sh, const void *ptr, size_t len)
 	tx_record(sh, ptr, len);
 }
 
-/* Direct readers must find seq odd if they see any store that follows. Pairs with the acquire fence
- * between their loads of data and their second load of seq. */
-static void make_seq_odd(struct shard *sh)
-{
-	uint64_t seq = atomic_load_explicit(&sh->page->seq, memory_order_relaxed);
-	if (seq & 1)
-		return;
-	atomic_store_explicit(&sh->page->seq, seq + 1, memory_order_relaxed);
-	atomic_thread_fence(memory_order_release);
-	sh->tx.made_odd = true;
-}
-
-/* Pairs with the acquire load of seq at the beginning of a direct read. */
-static void make_seq_even(struct shard *sh)
-{
-	uint64_t seq = atomic_load_explicit(&sh->page->seq, memory_order_relaxed);
-	if (seq & 1)
-		atomic_store_explicit(&sh->page->seq, seq + 1, memory_order_release);
-}
-
 void tx_touch_any(struct shard *sh, const void *ptr, size_t len)
 {
 	struct tx *tx = &sh->tx;
+	tx_assert_locked(sh, ptr, len);
 	if (tx->fast_span == 0 && tx->is_open) {
-		make_seq_odd(sh);
+		tx_lock_shard(sh);
 		if (sh->arena != NULL) {
 			tx->fast_base = (uintptr_t)sh->arena;
 			tx->fast_span = sh->arena->bytes - TX_INLINE_MAX;
@@ -278,10 +262,7 @@ static void finish(struct shard *sh, bool is_committed)
 		atomic_signal_fence(memory_order_seq_cst);
 		FAULT_POINT("tx-committed");
 	}
-	if (tx->made_odd) {
-		tx->made_odd = false;
-		make_seq_even(sh);
-	}
+	tx_unlock(sh);
 	if (sh->watches)
 		watch_settle(sh, is_committed);
 	if (sh->post.letters.len > 0)
@@ -380,19 +361,6 @@ void tx_unprepare(struct shard *sh, const struct tx_savepoint *point)
 	tx_rollback_to(sh, point);
 }
 
-void tx_readers_stop(struct shard *sh)
-{
-	BH_ASSERT(!sh->tx.is_open);
-	make_seq_odd(sh);
-	sh->tx.made_odd = false;
-}
-
-void tx_readers_resume(struct shard *sh)
-{
-	BH_ASSERT(!sh->tx.is_open);
-	make_seq_even(sh);
-}
-
 uint64_t tx_stamp(struct shard *sh)
 {
 	enum { ACTOR_BITS = 12, LOGICAL_BITS = 11 };
@@ -421,6 +389,7 @@ void tx_stamp_seen(struct shard *sh, uint64_t stamp)
 void tx_check_reset(struct shard *sh)
 {
 	undo_check_reset(sh);
+	lock_check_fini(sh);
 }
 
 void tx_fini(struct shard *sh)
@@ -434,5 +403,6 @@ void tx_fini(struct shard *sh)
 	buf_free(&sh->journal.frame);
 	buf_free(&sh->recording.ops);
 	undo_check_fini(sh);
+	lock_check_fini(sh);
 	*tx = (struct tx){ .id = tx->id };
 }

@@ -364,8 +364,10 @@ void undo_check_fini(struct shard *sh)
 
 void tx_fresh(struct shard *sh, const void *ptr, size_t len)
 {
-	if (len > 0)
-		tx_fresh_add(sh, ptr, len, false);
+	if (len == 0)
+		return;
+	tx_assert_locked(sh, ptr, len);
+	tx_fresh_add(sh, ptr, len, false);
 }
 
 #endif

@@ -35,6 +35,7 @@ struct target {
 
 static struct target target_of(struct shard *sh, unsigned db, const struct key *k, struct entry *e)
 {
+	tx_lock_partition(sh, k->partition);
 	return (struct target){
 		sh, db, k, e, dots_are_on(sh, db), e != NULL ? entry_dots(e) : NULL
 	};
