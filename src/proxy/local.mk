@@ -74,6 +74,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/direct/answer.h \
 	src/proxy/direct/lookahead.c \
 	src/proxy/direct/lookahead.h \
+	src/proxy/direct/range.c \
+	src/proxy/direct/range.h \
 	src/proxy/dispatch.c \
 	src/proxy/dispatch.h \
 	src/proxy/feature_hooks.c \

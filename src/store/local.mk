@@ -84,6 +84,7 @@ src_store_libstore_a_SOURCES = \
 	src/store/keyspace/reader-local.h \
 	src/store/keyspace/reader.c \
 	src/store/keyspace/reader_elements.c \
+	src/store/keyspace/reader_range.c \
 	src/store/keyspace/reader_scripts.c \
 	src/store/keyspace/value-local.h \
 	src/store/keyspace/value.c \

@@ -1,6 +1,7 @@
 """Reads that a proxy answers from the arena must be indistinguishable from the worker's."""
 import concurrent.futures
 import os
+import random
 
 import pytest
 
@@ -21,16 +22,18 @@ VALUES = [
     ("small list", "listpack", ["RPUSH", 1, 2, 3]), ("large list", "quicklist", ["RPUSH", *[LONG] * 100]),
     ("stream", "stream", ["XADD", "1-1", "a", "b"]),
 ]
+RANGES = "LRANGE ZRANGE ZREVRANGE ZRANGEBYSCORE ZREVRANGEBYSCORE ZCOUNT".split()
 KEYS = [key for key, _, _ in VALUES] + ["absent"]
 
 
 def reads_of(key):
     for command in "GET STRLEN EXISTS TYPE TTL PTTL LLEN HLEN SCARD ZCARD HGETALL".split():
         yield [command, key]
-    for command in "HGET", "HEXISTS", "SISMEMBER", "ZSCORE":
+    for command in "HGET", "HEXISTS", "SISMEMBER", "ZSCORE", "ZRANK", "ZREVRANK", "LINDEX":
         yield from ([command, key, element] for element in ELEMENTS)
     for command in "HMGET", "SMISMEMBER", "ZMSCORE":
         yield [command, key, *ELEMENTS[:-1]]
+    yield from ([command, key, *bounds] for command in RANGES for bounds in ([0, -1], ["-inf", "inf"]))
 
 
 def direct_reads(node, wire):
@@ -62,6 +65,42 @@ def test_replies_equal_the_workers(big_node, resp):
     assert wire.pipeline([words for words, _ in valid], wire.raw) == [reply for _, reply in valid]
 
 
+def random_range_read(rng, names):
+    def number():
+        if rng.random() < 0.1:
+            return rng.choice([2**63 - 1, -2**63, "", "x", " 1", "1 ", "+1", "01", "-0", "1e400", "nan", "0x10", "(", "1\0"])
+        return rng.choice([0, near, near, len(names), -len(names)]) + rng.randint(-40, 40) // rng.choice([1, 20])
+
+    def score():
+        return rng.choice(["", "("]) + str(rng.choice([number(), number(), near + 0.5, "-inf", "+inf"]))
+
+    near = rng.randint(-len(names), len(names))
+    command = rng.choice([*RANGES, "ZRANGE", "LINDEX", "ZRANK", "ZREVRANK"])
+    if command.startswith("L"):
+        return [command, "list", number(), number()][:4 if command == "LRANGE" else 3]
+    if command.endswith("RANK"):
+        return [command, "zset", rng.choice(names), *rng.choice([[], [], ["WITHSCORE"]])]
+    choices = [["withscores"], ["LIMIT", number(), number()]] * 3 + [["BYLEX"], ["LIMIT", 1]]
+    choices += [["REV"], ["ByScore"]] * (5 if command == "ZRANGE" else 1)
+    options = [word for option in rng.sample(choices, 0 if command == "ZCOUNT" else rng.randrange(4)) for word in option]
+    bound = number if command.endswith("RANGE") and "ByScore" not in options else score
+    return [command, "zset", bound(), bound(), *options]
+
+
+@pytest.mark.parametrize("count, resp", [(1, 2), (9, 3), (128, 2), (200, 3), (3000, 2)])
+def test_ranges_equal_the_workers(big_node, count, resp):
+    wire, rng = big_node.wire(resp), random.Random(count)
+    names = [rng.choice([i, -i * 1000, i << 20, i << 40, f"m{i}", f"\xff{i:050}"]) for i in range(count)]
+    wire("RPUSH", "list", *names, "", LONG, "y" * 5000, "last")
+    scores = ["inf", "-inf", *(i / 2 for i in range(-count // 2, count // 2))]
+    wire("ZADD", "zset", *(word for name in names for word in (rng.choice(scores), name)))
+    before = direct_reads(big_node, wire)
+    for words in (random_range_read(rng, names) for _ in range(800)):
+        expected = wire.pipeline([["MULTI"], words, ["EXEC"]], wire.raw)[-1].removeprefix(b"*1\r\n")
+        assert wire.raw_call(*words) == expected, words
+    assert direct_reads(big_node, wire) - before > 300
+
+
 def test_every_command_and_encoding_is_served_directly(big_node):
     wire = big_node.wire()
     create_values(wire)
@@ -72,6 +111,9 @@ def test_every_command_and_encoding_is_served_directly(big_node):
                   for command, kind in [("LLEN", "list"), ("HLEN", "hash"), ("SCARD", "set"), ("ZCARD", "zset")]]
         for kind, commands in ("hash", "HGET HMGET HEXISTS"), ("set", "SISMEMBER SMISMEMBER"), ("zset", "ZSCORE ZMSCORE"):
             reads += [[command, f"{size} {kind}", "a"] for command in commands.split()]
+        reads += [["LRANGE", f"{size} list", -50, -1], ["LINDEX", f"{size} list", 1], ["ZRANK", f"{size} zset", "a"],
+                  ["ZREVRANK", f"{size} zset", "a"], *([command, f"{size} zset", 0, 2] for command in RANGES[1:]),
+                  ["ZRANGE", f"{size} zset", "+inf", "(0.5", "BYSCORE", "REV", "LIMIT", 0, 1, "WITHSCORES"]]
     for words in reads:
         def is_direct(words=words):
             before = direct_reads(big_node, wire)

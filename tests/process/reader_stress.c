@@ -7,7 +7,7 @@
  * value is not exactly what some version of this key was, if a version was rolled back, if it is
  * older than what had been committed before the read began or than what the reader saw before, or
  * if a key that is always there is absent. Around the keys that are watched the tables grow and
- * shrink by thousands of others. Hashes, sets and sorted sets are checked in the same way. */
+ * shrink by thousands of others. Collections are checked in the same way. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>

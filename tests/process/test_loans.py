@@ -103,11 +103,11 @@ def test_requests_do_not_outrun_the_reading_of_replies(make_cluster):
     """The proxy copies a limited number of bytes per turn, so replies of this size queue up while it sends more requests."""
     cluster = make_cluster(shards=1, proxies=1, ring_bytes="64kb", appendonly="no")
     value, count = b"x" * 8000, 1000
-    cluster.client().rpush("list", value)
+    cluster.client().set("key", value)
     expected = count * (b"$8000\r\n%s\r\n" % value)
     connections = [cluster.connect() for _ in range(30)]
     for s in connections:
-        s.sendall(count * resp("LINDEX", "list", 0))
+        s.sendall(count * resp("GETRANGE", "key", 0, -1))  # not a direct read
     for s in connections:
         s.settimeout(60)
         assert s.makefile("rb").read(len(expected)) == expected

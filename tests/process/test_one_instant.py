@@ -1,9 +1,11 @@
 """A transaction, script or multi-key command uses one time on all its shards, and fails as a whole (ADR 13)."""
 import os
+import select
 import signal
 import time
 
-from harness import await_event
+from harness import await_event, process_state, step_kill_in_background
+from test_clock_steps import HOUR, Clock
 from test_failover import call as call_node, primary_of
 from test_groups import run
 from test_pipeline_order import call, connect, pipeline, stopped
@@ -39,6 +41,51 @@ def test_a_deadline_passes_while_one_shard_is_late(make_cluster):
             pipeline(wire, *commands)
             await_event("the deadline has passed", lambda at=deadline_ms: time.time() * 1000 > at + 1)
         assert [wire.read() for _ in commands][-1] == expected, commands[0][0]
+
+
+def test_a_direct_read_takes_its_time_inside_the_snapshot(make_cluster, tmp_path):
+    """Two keys expire together. One is removed after a proxy has received MGET, and before it reads them."""
+    clock = Clock(tmp_path / "clock", 0)
+    cluster = make_cluster(shards=2, proxies=2, enable_debug_command="yes", environment=clock.environment)
+    (wire,), (other,) = connect(cluster, 1)
+    keys, pid = cluster.keys_on(0, 1) + cluster.keys_on(1, 1), cluster.pid("proxy", 0)
+    deadline = str(int(time.time()) + HOUR)
+    run(other, ("DEBUG", "SET-ACTIVE-EXPIRE", "0"), *[("SET", key, "1", "EXAT", deadline) for key in keys])
+
+    def has_stopped_in_mget():
+        if select.select([wire.sock], [], [], 0)[0]:
+            assert wire.read() == [b"1", b"1"]
+            wire.send("MGET", *keys)
+        return process_state(pid) == "T"
+
+    try:
+        with step_kill_in_background("--pid", pid, "--at", cluster.function_address("proxy", 0, "arena_read_prefetch"),
+                                     "--steps", 0, "--signal", int(signal.SIGSTOP)):
+            wire.send("MGET", *keys)
+            await_event("the proxy has stopped", has_stopped_in_mget)
+        clock.set(2 * HOUR)
+        assert call(other, "DEL", keys[0]) == 0
+    finally:
+        os.kill(pid, signal.SIGCONT)
+    assert wire.read() == [None, None]
+
+
+def test_a_script_hides_only_the_partitions_that_it_has_written(make_cluster):
+    cluster = make_cluster(shards=1, proxies=2, busy_reply_threshold=10)
+    (wire,), (other,) = connect(cluster, 1)
+    run(wire, ("SET", "written", "old"), ("RPUSH", "read", "a"))
+    wire.send("EVAL", "redis.call('LLEN', 'read') redis.call('SET', 'written', 'new') while true do end", "0")
+
+    def is_hidden():
+        reply = call(other, "GET", "written")
+        assert reply != b"new"
+        return "BUSY" in str(reply)
+
+    await_event("the script has written", is_hidden)
+    assert call(other, "LRANGE", "read", "0", "-1") == [b"a"]
+    assert call(other, "SCRIPT", "KILL") == "OK"
+    wire.read()
+    assert call(other, "GET", "written") == b"old"
 
 
 def test_equal_ttls_of_one_exec_end_together(make_cluster):

@@ -7,6 +7,7 @@
 
 #include "bulkhead/store/mutate.h"
 #include "bulkhead/store/mutate_hash.h"
+#include "bulkhead/store/mutate_list.h"
 #include "bulkhead/store/mutate_set.h"
 #include "bulkhead/store/mutate_zset.h"
 #include "bulkhead/store/reader.h"
@@ -22,7 +23,7 @@ struct element_name {
 
 static inline enum value_type collection_type(uint64_t version)
 {
-	return (enum value_type[]){ TYPE_HASH, TYPE_SET, TYPE_ZSET }[version % 3];
+	return (enum value_type[]){ TYPE_HASH, TYPE_SET, TYPE_ZSET, TYPE_LIST }[version / 2 % 4];
 }
 
 static inline unsigned collection_count(uint64_t version)
@@ -51,6 +52,7 @@ static inline struct entry *write_collection(struct shard *sh, const struct key 
 	sh->limits = ENCODING_LIMITS_DEFAULT;
 	sh->limits.hash_listpack_value = sh->limits.set_listpack_value =
 		sh->limits.zset_listpack_value = 16;
+	sh->limits.list_listpack_size = 20;
 	for (unsigned i = 0; i < collection_count(version); i++) {
 		struct element_name name = element_name(version, i),
 				    value = element_name(version, i + 1);
@@ -63,6 +65,11 @@ static inline struct entry *write_collection(struct shard *sh, const struct key 
 		} else if (collection_type(version) == TYPE_ZSET) {
 			e = mut_zset_add(sh, 0, k, e, name.text, name.len, 0, &score,
 					 &(enum zset_added){ 0 });
+		} else if (collection_type(version) == TYPE_LIST) {
+			struct list_edit list;
+			mut_list_open(&list, sh, 0, k, e);
+			mut_list_push(&list, false, name.text, name.len);
+			e = mut_list_close(&list, LIST_FIT_NOT);
 		} else {
 			mut_set_open(&edit, sh, 0, k, e);
 			(void)mut_set_add(&edit, &member);
@@ -100,6 +107,32 @@ static inline enum collection_check check_element(const struct read_collection *
 	return is_right ? COLLECTION_RIGHT : COLLECTION_WRONG;
 }
 
+/* Checks up to 40 elements of a list or sorted set, and the rank of the first. */
+static inline enum collection_check check_range(const struct read_entry *e, uint64_t version,
+						unsigned first)
+{
+	static struct read_element elements[40];
+	static struct buf copy;
+	const unsigned left = collection_count(version) - first;
+	const struct read_range range = { first, left < 40 ? left : 40, e->type == TYPE_ZSET };
+	struct element_name name = element_name(version, first);
+	const struct read_bound bound = { (double)version + first / 4.0, (const uint8_t *)name.text,
+					  name.len, false };
+	uint64_t rank = first;
+	const bool has_rank = e->type == TYPE_LIST || arena_read_rank(e, &bound, &rank);
+	if (!arena_read_range(e, &range, elements) || !has_rank)
+		return COLLECTION_ASK;
+	bool is_right = rank == first;
+	for (unsigned i = 0; i < range.count; i++) {
+		name = element_name(version, first + i);
+		buf_clear(&copy);
+		is_right &= arena_read_append(&elements[i].text, &copy) && copy.len == name.len &&
+			    memcmp(copy.data, name.text, name.len) == 0 &&
+			    (!range.with_scores || elements[i].score == bound.score + i / 4.0);
+	}
+	return is_right ? COLLECTION_RIGHT : COLLECTION_WRONG;
+}
+
 /* Checks the count, the element that `choice` selects, and one that must be absent. The result is
  * not validated against the sequence lock. */
 static inline enum collection_check check_collection(const struct arena_view *view,
@@ -116,9 +149,13 @@ static inline enum collection_check check_collection(const struct arena_view *vi
 		return COLLECTION_ASK;
 	uint64_t version = e.expire_ms - VERSION_BASE_MS;
 	*ret_version = version;
-	enum collection_check check =
-		check_element(&c, version, (unsigned)(choice % collection_count(version)));
-	if (check == COLLECTION_RIGHT)
+	const unsigned chosen = (unsigned)(choice % collection_count(version));
+	enum collection_check check = COLLECTION_RIGHT;
+	if (e.type == TYPE_LIST || e.type == TYPE_ZSET)
+		check = check_range(&e, version, chosen);
+	if (check == COLLECTION_RIGHT && e.type != TYPE_LIST)
+		check = check_element(&c, version, chosen);
+	if (check == COLLECTION_RIGHT && e.type != TYPE_LIST)
 		check = check_element(&c, version, collection_count(version));
 	if (e.type != collection_type(version) || count != collection_count(version))
 		return COLLECTION_WRONG;

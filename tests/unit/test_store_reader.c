@@ -2,6 +2,7 @@
  * the same time: tests/process/reader_stress.c. */
 
 #include "../../src/store/container/dict-local.h"
+#include "../../src/store/keyspace/value-local.h"
 #include "test_child.h"
 #include "test_keyspace.h"
 #include "read_collection.h"
@@ -321,8 +322,31 @@ START_TEST(test_garbage)
 }
 END_TEST
 
-/* Every type, size and kind of name. Then the same with each word of the value's first block, and
- * of the entry, overwritten: the read must end without a fault. */
+static struct {
+	uint64_t *at[512];
+	unsigned count;
+} blocks;
+
+/* Leaves out small members, so that the nodes are chosen more often. */
+static bool note_block(struct value_check *c, const void *block, uint64_t bytes)
+{
+	(void)c;
+	if (blocks.count < 16 || bytes > 64)
+		blocks.at[blocks.count++] = (uint64_t *)block;
+	return true;
+}
+
+static void note_blocks(struct entry *e)
+{
+	struct value_check check = { .sh = &store.sh, .claim = note_block };
+	const char *why = "";
+	blocks.count = 0;
+	(void)note_block(&check, e, sizeof(*e));
+	ck_assert(value_ops_of(e->type_enc)->check(&check, entry_value(e), &why));
+}
+
+/* Every type, size and kind of name. Then the same with words of the entry and of the value's
+ * blocks overwritten: the read must end without a fault. */
 START_TEST(test_collections)
 {
 	struct rng rng;
@@ -330,7 +354,7 @@ START_TEST(test_collections)
 	unsigned encodings[TYPE__COUNT] = { 0 };
 	rng_seed(&rng, getenv("SEED") ? strtoull(getenv("SEED"), NULL, 10) : 1);
 	setup();
-	for (uint64_t version = 0; version < 3 * 5 * 7; version++) {
+	for (uint64_t version = 0; version < 8 * 5 * 7; version += 2) {
 		uint64_t seen = 0;
 		tx_begin(&store.sh);
 		struct entry *e = write_collection(&store.sh, &k, version);
@@ -340,13 +364,16 @@ START_TEST(test_collections)
 			ck_assert_int_eq(check_collection(&view, &k, i, &seen), COLLECTION_RIGHT);
 		ck_assert_uint_eq(seen, version);
 		TEST_UNPOISON(store.sh.arena, atomic_load(&store.sh.arena->brk));
-		for (unsigned i = 0; i < 600; i++) {
-			uint64_t *target = i % 4 ? (uint64_t *)entry_value(e) + rng_below(&rng, 12)
-						 : (uint64_t *)e + rng_below(&rng, 4);
+		note_blocks(e);
+		for (unsigned i = 0; i < 1000; i++) {
+			uint64_t *block = blocks.at[rng_below(&rng, i % 2 ? blocks.count : 2)];
+			const uint64_t words = arena_usable(&store.sh, block) / sizeof(*block);
+			uint64_t *target = block + rng_below(&rng, i % 3 ? 12 : words) % words;
 			uint64_t good = *target;
 			uint64_t kinds[] = { rng_u64(&rng), good ^ 1ull << rng_below(&rng, 64),
-					     (uintptr_t)e + 16 * rng_below(&rng, 1 << 14) };
-			*target = kinds[rng_below(&rng, 3)];
+					     (uintptr_t)e + 16 * rng_below(&rng, 1 << 14),
+					     (uintptr_t)block };
+			*target = kinds[rng_below(&rng, 4)];
 			arena_read_prefetch(&(struct read_lookup){ .key = k, .view = &view }, 1, 0);
 			(void)check_collection(&view, &k, i, &seen);
 			*target = good;
@@ -357,6 +384,7 @@ START_TEST(test_collections)
 	ck_assert_uint_eq(encodings[TYPE_HASH], pack | table);
 	ck_assert_uint_eq(encodings[TYPE_SET], pack | table | 1u << ENCODING_INTSET);
 	ck_assert_uint_eq(encodings[TYPE_ZSET], pack | 1u << ENCODING_SKIPLIST);
+	ck_assert_uint_eq(encodings[TYPE_LIST], pack | 1u << ENCODING_QUICKLIST);
 	teardown();
 }
 END_TEST

@@ -27,6 +27,7 @@ enum {
 	READ_VALUE_MAX = 16 << 10, /* copied at once; a longer value is read in pieces */
 	READ_PACK_MAX = 8 << 10,
 	READ_PACK_PADDING = 16,
+	READ_RANGE_MAX = 128,   /* elements */
 	READ_PREFETCH_MAX = 16, /* lookups whose cache misses overlap */
 };
 
@@ -59,6 +60,26 @@ struct read_collection {
 	const struct read_entry *entry;
 	uint32_t pack_bytes;
 	uint8_t pack[READ_PACK_MAX + READ_PACK_PADDING];
+};
+
+/* Consecutive elements of a list or sorted set. */
+struct read_range {
+	uint64_t first, count;
+	bool with_scores;
+};
+
+struct read_element {
+	struct read_text text;
+	double score; /* if the range asks for it */
+};
+
+/* A position in a sorted set: before the member with this score and name. Without a name, it is
+ * before all members with the score, or after them. */
+struct read_bound {
+	double score;
+	const uint8_t *name;
+	uint32_t len;
+	bool is_after;
 };
 
 struct read_lookup {
@@ -100,6 +121,12 @@ enum read_result arena_read_score(const struct read_collection *c, const uint8_t
 /* Iterates over a pack, from *cursor = 0 until READ_ABSENT. Other encodings give READ_ASK. */
 enum read_result arena_read_next(const struct read_collection *c, uint32_t *cursor,
 				 struct read_text *ret);
+/* Locates range->count > 0 elements of a list or sorted set; the caller has checked the type. False
+ * above READ_RANGE_MAX, or if it takes many steps to reach the first. */
+bool arena_read_range(const struct read_entry *e, const struct read_range *range,
+		      struct read_element *ret);
+/* Counts the members of a sorted set that precede the bound. */
+bool arena_read_rank(const struct read_entry *e, const struct read_bound *bound, uint64_t *ret);
 
 /* These two are complete reads, with their own validation. */
 

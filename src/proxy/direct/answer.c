@@ -3,6 +3,7 @@
 #include "direct/answer.h"
 
 #include "bulkhead/resp/writer.h"
+#include "direct/range.h"
 
 enum { BULK_FRAME_BYTES = 32 }; /* at most, around a string's bytes */
 
@@ -291,7 +292,9 @@ static const struct answer_kind kinds[COMMAND__COUNT] = {
 	[COMMAND_hgetall] = { answer_hgetall, true },
 	[COMMAND_hlen] = { answer_hlen, true },
 	[COMMAND_hmget] = { answer_hmget, true },
+	[COMMAND_lindex] = { range_lindex, true },
 	[COMMAND_llen] = { answer_llen, true },
+	[COMMAND_lrange] = { range_lrange, true },
 	[COMMAND_mget] = { answer_mget, true },
 	[COMMAND_pttl] = { answer_pttl, false },
 	[COMMAND_scard] = { answer_scard, true },
@@ -301,7 +304,14 @@ static const struct answer_kind kinds[COMMAND__COUNT] = {
 	[COMMAND_ttl] = { answer_ttl, false },
 	[COMMAND_type] = { answer_type, false },
 	[COMMAND_zcard] = { answer_zcard, true },
+	[COMMAND_zcount] = { range_zcount, true },
 	[COMMAND_zmscore] = { answer_zmscore, true },
+	[COMMAND_zrange] = { range_zrange, true },
+	[COMMAND_zrangebyscore] = { range_zrangebyscore, true },
+	[COMMAND_zrank] = { range_zrank, true },
+	[COMMAND_zrevrange] = { range_zrevrange, true },
+	[COMMAND_zrevrangebyscore] = { range_zrevrangebyscore, true },
+	[COMMAND_zrevrank] = { range_zrevrank, true },
 	[COMMAND_zscore] = { answer_zscore, true },
 };
 

@@ -30,6 +30,7 @@
  * through libc's memcpy(), which is several times faster. */
 #include "keyspace/reader-local.h"
 
+#include "bulkhead/base/fault.h"
 #include "container/dict-local.h"
 #include "keyspace/entry-local.h"
 
@@ -353,7 +354,8 @@ static void prefetch_group(const struct read_lookup *lookups, unsigned count, un
 		prefetch_following_lines(at[i], 4);
 }
 
-void arena_read_prefetch(const struct read_lookup *lookups, unsigned count, unsigned db)
+FAULT_FUNCTION void arena_read_prefetch(const struct read_lookup *lookups, unsigned count,
+					unsigned db)
 {
 	for (unsigned i = 0; i < count; i += READ_PREFETCH_MAX)
 		prefetch_group(lookups + i,
