@@ -664,6 +664,7 @@ EXTRA_DIST += \
 	tests/process/test_top.py \
 	tests/process/test_unixsocket.py \
 	tests/process/test_upgrade.py \
+	tests/process/test_wakeups.py \
 	tests/process/tx_kill.c \
 	tests/quick.list \
 	tests/runner/cpu_report.py \

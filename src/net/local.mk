@@ -1,5 +1,7 @@
-# net: client sockets in an event loop. The only module that uses libev.
+# net: client sockets and timers in an event loop. The only module that uses libev.
 noinst_LIBRARIES += src/net/libnet.a
 src_net_libnet_a_SOURCES = \
 	include/bulkhead/net/linger.h \
-	src/net/linger.c
+	include/bulkhead/net/ticker.h \
+	src/net/linger.c \
+	src/net/ticker.c

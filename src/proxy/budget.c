@@ -15,7 +15,7 @@
 enum {
 	ARGUMENT_COPIES = 2,
 	TRIM_TICKS = 10,
-	IDLE_TICKS = 10, /* freed memory that nobody has needed for so long is returned */
+	IDLE_MS = 950, /* freed memory that nobody has needed for so long is returned */
 	MEASURE_PATIENCE_MS = 2000,  /* no client waits longer for a supervisor that is away */
 	CLIENT_SHARE = 32,           /* of node-memory: unread replies of one client */
 	READ_AHEAD_SHARE = 8,        /* of the free node-memory: input of one suspended client */
@@ -333,9 +333,12 @@ static uint64_t spare_bytes_max(void)
 
 void budget_cron(void)
 {
-	static unsigned ticks, idle_ticks;
+	static unsigned ticks;
+	static uint64_t checked_ms;
 	uint64_t share = budget_node_bytes() / CLIENT_SHARE;
-	bool checks_idle = ++idle_ticks % IDLE_TICKS == 0;
+	bool checks_idle = proxy.mono_ms - checked_ms >= IDLE_MS;
+	if (checks_idle)
+		checked_ms = proxy.mono_ms;
 	return_heap(checks_idle);
 	mem_afford(spare_bytes_max());
 	budget_count_subscriptions(0);

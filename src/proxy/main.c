@@ -30,6 +30,7 @@
 #include "bulkhead/ipc/startup.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/net/linger.h"
+#include "bulkhead/net/ticker.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/tls/context.h"
@@ -73,6 +74,7 @@
 #include "routing/blocked.h"
 #include "routing/group.h"
 #include "routing/busy.h"
+#include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "sentinel/events.h"
@@ -82,13 +84,14 @@
 #include "session/session.h"
 #include "yield.h"
 
-#define CRON_PERIOD_S 0.1
 #define STOPPING_TURN_S 0.001
 
 /* More requests share the cost of a wake-up, and their workers need the CPU. */
 enum { POLL_IN_FLIGHT_MAX = 128 };
+enum { CRON_HZ = 10 };
 
 static struct spinner spinner;
+static struct ticker ticker;
 
 static void on_control(struct ev_loop *loop, struct ev_io *io, int events)
 {
@@ -144,11 +147,13 @@ static void trim_idle_clients(void)
 	}
 }
 
-static void on_cron(struct ev_loop *loop, struct ev_timer *timer, int events)
+static void on_cron(void *unused)
 {
-	(void)loop;
-	(void)timer;
-	(void)events;
+	(void)unused;
+	crashpage_beat(proxy.crash);
+	proxy_read_clocks();
+	if (proxy.gossip != NULL)
+		(void)primary_step();
 	close_idle_clients();
 	hangups_find();
 	client_tls_cron();
@@ -172,6 +177,50 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *timer, int events)
 	migrate_cron();
 	migrator_cron();
 	redirect_cron();
+}
+
+static bool is_near_timeout(const struct client *c)
+{
+	const uint64_t limit_ms = (uint64_t)proxy.settings.timeout * 1000;
+	return limit_ms != 0 && !pubsub_is_on(c) && !(c->flags & CLIENT_MONITOR) &&
+	       proxy.mono_ms + TICKER_IDLE_MS > c->active_ms + limit_ms;
+}
+
+/* Returns true if only its socket, a shard's reply or a timer of its own can change its state. */
+static bool awaits_event(const struct client *c)
+{
+	if (!ev_is_active(&c->reader) || (c->flags & (CLIENT_PARKED | CLIENT_CLOSE_AFTER_REPLY)) ||
+	    output_bytes(&c->out) > 0)
+		return false;
+	return c->first ? blocked_is_idle(c) : !c->is_holding && !is_near_timeout(c);
+}
+
+/* Returns true if a job of on_cron() must not be delayed by a second. */
+static bool needs_cron(void)
+{
+	if (budget_is_tight() || shards_serving() != route_all_shards() || shards_to_read() != 0)
+		return true;
+	/* No event tells of the end of a lease, or of the growth of other proxies' clients. */
+	if (proxy.client_count > 0 && (proxy.has_primary || proxy.settings.maxmemory_clients != 0))
+		return true;
+	list_each (it, &proxy.clients) {
+		if (!awaits_event(list_container(it, struct client, all)))
+			return true;
+	}
+	return false;
+}
+
+static bool prepare_idle(void *unused)
+{
+	enum { TRIM_BYTES = 64 << 10 };
+	(void)unused;
+	if (needs_cron())
+		return false;
+	if (mem_peak() >= mem_used() + TRIM_BYTES)
+		mem_trim();
+	if (slab_freed_bytes() >= TRIM_BYTES)
+		slab_trim();
+	return true;
 }
 
 static void watch(struct ev_io *io, void (*cb)(struct ev_loop *, struct ev_io *, int), int fd)
@@ -221,8 +270,11 @@ static void start(void)
 	watch(&proxy.bell_watcher, on_bell, proxy.own_bell);
 	ev_signal_init(&proxy.term_watcher, on_term, SIGTERM);
 	ev_signal_start(proxy.loop, &proxy.term_watcher);
-	ev_timer_init(&proxy.cron_timer, on_cron, CRON_PERIOD_S, CRON_PERIOD_S);
-	ev_timer_start(proxy.loop, &proxy.cron_timer);
+	ticker = (struct ticker){ .loop = proxy.loop,
+				  .tick = on_cron,
+				  .prepare_idle = prepare_idle,
+				  .is_idle = &proxy.crash->is_idle };
+	ticker_start(&ticker, CRON_HZ);
 	pause_start();
 	monitor_recount();
 	redirect_start();
@@ -269,10 +321,16 @@ static bool poll_for_events(void)
 	return has_polled;
 }
 
+static void note_work(void)
+{
+	spinner_end_wait(&spinner);
+	ticker_note_work(&ticker);
+}
+
 static void look_for_events(bool has_work)
 {
 	if (has_work)
-		spinner_end_wait(&spinner);
+		note_work();
 	if (has_work || ev_pending_count(proxy.loop) > 0 || coalesce_nap()) {
 		ev_run(proxy.loop, EVRUN_NOWAIT);
 		return;
@@ -280,7 +338,10 @@ static void look_for_events(bool has_work)
 	if (poll_for_events())
 		return;
 	sleep_word_begin(&proxy.page->sleep);
-	ev_run(proxy.loop, shards_have_news() ? EVRUN_NOWAIT : EVRUN_ONCE);
+	if (!shards_have_news())
+		ticker_sleep(&ticker);
+	else
+		ev_run(proxy.loop, EVRUN_NOWAIT);
 	sleep_word_end(&proxy.page->sleep);
 }
 
@@ -333,7 +394,7 @@ static void turn(void)
 		look_for_events(any || !list_empty(&proxy.woken));
 	client_run_woken();
 	if (!list_empty(&proxy.readable))
-		spinner_end_wait(&spinner);
+		note_work();
 	client_read_some();
 	proxy_read_clocks();
 	if (proxy.turn_bytes > proxy_stats()->turn_bytes_max)

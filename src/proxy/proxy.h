@@ -396,7 +396,7 @@ struct proxy {
 	int listeners[PROXY_LISTENERS_MAX];
 	struct ev_io listener_watchers[PROXY_LISTENERS_MAX];
 	unsigned listener_count;
-	struct ev_timer accept_timer, cron_timer, held_timer;
+	struct ev_timer accept_timer, held_timer;
 	struct ev_io control_watcher, bell_watcher;
 	struct ev_signal term_watcher;
 	struct list clients, dirty, held, closing, readable, woken, parked[WAITS];

@@ -93,12 +93,18 @@ struct slot {
 	/* heartbeat, see heartbeat.c */
 	uint64_t beat;
 	uint32_t still_ms, eof_ms;
+	uint32_t idle_ms;   /* since the last heartbeat, in a sleep that it has announced */
 	bool is_frozen;     /* it was stopped by a signal or a debugger at the last tick */
 	uint32_t frozen_ms; /* since it was first seen so */
 	bool is_warned;
 	bool was_stalled; /* told to die because it gave no sign of life */
 	struct publication_watch publication;
 	bool was_halted; /* told to die because somebody had stopped it */
+
+	struct {
+		pid_t pid;
+		uint64_t beat, private_bytes, table_bytes;
+	} measured; /* shm/memory.c */
 
 	/* across generations */
 	int crashpage_fd;

@@ -22,7 +22,6 @@
 #include "memory/room.h"
 #include "request/link_set.h"
 #include "request/script.h"
-#include "upkeep.h"
 #include "wal/log.h"
 #include "worker.h"
 
@@ -183,8 +182,8 @@ void worker_apply_settings(struct worker *w)
 		eviction_publish_rank(w);
 		(void)upkeep_make_room(w); /* proxies go by what it tells */
 	}
-	if (w->upkeep_timer.data)
-		upkeep_start(w);
+	if (w->ticker.loop)
+		ticker_start(&w->ticker, (unsigned)w->settings.hz);
 }
 
 static void apply_settings(void *arg, const char *users, size_t len)

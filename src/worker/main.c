@@ -137,6 +137,7 @@ static void rest(struct worker *w)
 {
 	bool has_saved = saver_turn(w);
 	if (upkeep_idle_step(w) || has_saved) {
+		ticker_note_work(&w->ticker);
 		ev_run(w->loop, EVRUN_NOWAIT);
 		return;
 	}
@@ -152,7 +153,7 @@ static void rest(struct worker *w)
 		return;
 	sleep_word_begin(&w->page->sleep);
 	if (!links_have_work(w) && !log_has_news(w) && !saver_has_news(w) && !causal_has_work(w))
-		ev_run(w->loop, EVRUN_ONCE);
+		ticker_sleep(&w->ticker);
 	sleep_word_end(&w->page->sleep);
 }
 
@@ -166,6 +167,7 @@ static void run(struct worker *w)
 			rest(w);
 			continue;
 		}
+		ticker_note_work(&w->ticker);
 		upkeep_busy_step(w);
 		(void)saver_turn(w);
 		bool is_due = w->busy_ns >= WORKER_TURN_NS;

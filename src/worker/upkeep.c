@@ -7,19 +7,24 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/base/scratch.h"
+#include "bulkhead/ipc/region.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/script/script.h"
 #include "bulkhead/store/tracking.h"
+#include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
 #include "blocking/waiters.h"
 #include "checkpoint/saver.h"
+#include "crossshard/bell.h"
 #include "crossshard/order.h"
 #include "memory/room.h"
 #include "request/link_set.h"
 #include "scheduling.h"
 #include "upkeep.h"
+#include "wal/log.h"
 #include "worker.h"
 
 enum { EXPIRE_STEP_US = 500, LAZYFREE_STEP_US = 500 };
@@ -27,6 +32,8 @@ enum { EXPIRE_STEP_US = 500, LAZYFREE_STEP_US = 500 };
 enum { BUSY_SHARE = 4, SHARE_NS_MAX = 2000000 };
 enum { RESERVE_STEPS = 8 }; /* of filling up the allocator's reserve in one turn */
 enum { LOST_SHARE = 16 };   /* a worker may leak at most 1/n of node-memory */
+/* Of the free heap and of the undo area. */
+enum { IDLE_KEEP_BYTES = 64 << 10 };
 
 static uint64_t micros(const struct timeval *t)
 {
@@ -98,15 +105,16 @@ static void count_time_over_maxmemory(struct worker *w, unsigned ms)
 		st->over_maxmemory_ms = 0;
 		return;
 	}
+	if (st->over_maxmemory_ms == 0)
+		fence_ring(w, UINT64_MAX); /* proxies go by the pressure of idle shards too */
 	st->over_maxmemory_ms += ms;
 	st->over_maxmemory_total_ms += ms;
 }
 
-static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
+static void tick(void *arg)
 {
-	(void)loop;
-	(void)events;
-	struct worker *w = timer->data;
+	struct worker *w = arg;
+	crashpage_beat(w->crash);
 	shard_set_clock(&w->shard, clock_real_ms());
 	upkeep_look_at_pause(w);
 	w->expire_is_behind = !w->shard.expire_is_off && !w->is_paused;
@@ -119,6 +127,7 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	arena_tick(&w->shard, elapsed);
 	waiters_tick(w);
 	links_tick(w);
+	log_tick(w);
 	saver_tick(w);
 	defragger_tick(w);
 	scheduling_tick();
@@ -127,19 +136,45 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	look_at_lost_memory(w);
 }
 
+static bool is_short_of_memory(const struct worker *w)
+{
+	return w->is_tight || w->page->pressure != 0 || memory_is_over_maxmemory(&w->shard);
+}
+
+/* No event tells a worker that a pause or an import has ended, or that a long reply was read. A
+ * member's tick also collects the garbage of replication. */
+static bool needs_tick(const struct worker *w)
+{
+	return w->is_paused || w->shard.is_importing || w->shard.reply_bytes != 0 ||
+	       w->replication.replica != NULL || is_short_of_memory(w) || w->defragger.is_running ||
+	       waiters_need_tick(w) || saver_needs_tick(w) || log_needs_tick(w);
+}
+
+static bool prepare_idle(void *arg)
+{
+	struct worker *w = arg;
+	if (needs_tick(w) ||
+	    !expire_skip(&w->shard, (unsigned)w->settings.active_expire_effort,
+			 (unsigned)w->settings.hz - 1, clock_real_ms() + TICKER_IDLE_MS))
+		return false;
+	if (mem_peak() >= mem_used() + IDLE_KEEP_BYTES)
+		mem_trim();
+	BH_ASSERT(!w->shard.tx.is_open);
+	(void)region_punch(w->page, SHARDPAGE_UNDO_OFFSET + IDLE_KEEP_BYTES,
+			   TX_UNDO_KEEP_BYTES - IDLE_KEEP_BYTES);
+	return true;
+}
+
 void upkeep_start(struct worker *w)
 {
-	double period = 1.0 / w->settings.hz;
-	if (!w->upkeep_timer.data) {
-		ev_timer_init(&w->upkeep_timer, on_timer, period, period);
-		w->upkeep_timer.data = w;
-		publish_figures(w);
-		w->last_tick_ms = clock_mono_ms();
-		ev_timer_start(w->loop, &w->upkeep_timer);
-		return;
-	}
-	w->upkeep_timer.repeat = period;
-	ev_timer_again(w->loop, &w->upkeep_timer);
+	publish_figures(w);
+	w->last_tick_ms = clock_mono_ms();
+	w->ticker = (struct ticker){ .loop = w->loop,
+				     .tick = tick,
+				     .prepare_idle = prepare_idle,
+				     .arg = w,
+				     .is_idle = &w->crash->is_idle };
+	ticker_start(&w->ticker, (unsigned)w->settings.hz);
 }
 
 static void note_freeing(struct worker *w)

@@ -20,6 +20,7 @@
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/ipc/proxypage.h"
+#include "bulkhead/net/ticker.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/reader.h"
@@ -176,7 +177,7 @@ struct worker {
 	void *arena_memory;
 	uint64_t arena_bytes;
 	struct ev_io control_watcher, bell_watcher;
-	struct ev_timer upkeep_timer;
+	struct ticker ticker;
 	struct ev_signal term_watcher;
 	uint64_t busy_ns;    /* that requests have taken since upkeep had its share */
 	uint64_t freeing_at; /* bytes of data when last something waited to be freed; 0: nothing */

@@ -29,6 +29,30 @@ START_TEST(test_nothing_to_do)
 }
 END_TEST
 
+/* Cycles are skipped only if they would remove nothing. */
+START_TEST(test_skip)
+{
+	enum { KEYS = 20000, CYCLES = 10, SKIPS_PER_ROUND = 5 };
+	const uint64_t due_ms = TEST_NOW_MS + 1000;
+	keys_open(&store);
+	fill(3, 0, KEYS, due_ms + 3600000);
+	fill(3, KEYS, KEYS + 1, due_ms);
+	for (unsigned i = 0; i < 2 * SKIPS_PER_ROUND; i++)
+		ck_assert(expire_skip(&store.sh, EFFORT, CYCLES, due_ms - 1));
+	for (unsigned i = 0; expire_skip(&store.sh, EFFORT, CYCLES, due_ms + 1); i++)
+		ck_assert_uint_lt(i, SKIPS_PER_ROUND);
+	ck_assert_uint_eq(keyspace_count(&store.sh, 3), KEYS + 1);
+	store.sh.now_ms = due_ms + 1;
+	for (unsigned i = 0; i < CYCLES; i++)
+		(void)expire_cycle(&store.sh, EFFORT, PLENTY_US);
+	ck_assert_uint_eq(keyspace_count(&store.sh, 3), KEYS);
+
+	fill(4, 0, KEYS, due_ms + 3600000);
+	ck_assert(!expire_skip(&store.sh, EFFORT, 500, due_ms + 1)); /* too many to check */
+	keys_close(&store);
+}
+END_TEST
+
 START_TEST(test_removes_what_is_due)
 {
 	keys_open(&store);
@@ -167,7 +191,7 @@ int main(void)
 		TEST(test_nothing_to_do), TEST(test_removes_what_is_due),
 		TEST(test_small_budget),  TEST(test_few_among_many),
 		TEST(test_off),           TEST(test_one_partition),
-		TEST(test_effects),
+		TEST(test_effects),       TEST(test_skip),
 	};
 
 	return RUN_TESTS("store/expire", tests);

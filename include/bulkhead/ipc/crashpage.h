@@ -39,7 +39,8 @@ struct crashpage {
 	_Atomic uint32_t panicked;  /* panic mark: 0, the signal's number, UINT32_MAX: panic() */
 	_Atomic uint32_t progress;  /* with CRASH_PHASE_LOADING: thousandths */
 	struct crash_request request;
-	char text[4096]; /* zero-terminated last words */
+	char text[4096];          /* zero-terminated last words */
+	_Atomic uint32_t is_idle; /* asleep, with no heartbeat for a second: net/ticker.h */
 };
 _Static_assert(sizeof(struct crashpage) <= CRASHPAGE_BYTES, "fits its segment");
 

@@ -9,6 +9,9 @@
 /* Removes keys that have expired, at most `budget_us` long. `effort` 1…10 as active-expire-effort.
  * Returns true if many are still waiting. */
 bool expire_cycle(struct shard *sh, unsigned effort, uint64_t budget_us);
+/* Returns true if the next `cycles` calls of expire_cycle() would remove nothing up to
+ * `until_ms`. Their entries then count as visited. Also false if they are too many to check. */
+bool expire_skip(struct shard *sh, unsigned effort, unsigned cycles, uint64_t until_ms);
 
 enum evict_result { EVICT_OK, EVICT_FAILED };
 /* Brings the data under the shard's limits (store/memory.h) by the policy, at most `budget_us`

@@ -23,7 +23,7 @@ enum {
 	EVICTIONS_PER_TICK = 64,
 	LOOK_EVERY_MS = 5,
 	FULL_TICKS = 5,         /* what shards evict, and free pages, come first */
-	QUIET_TICKS = 10,       /* without a limit the figures are only for INFO */
+	QUIET_MS = 950,         /* without a limit the figures are only for INFO */
 	GREEDY_BYTES = 1 << 20, /* what a client may hold even then */
 	TIGHT_SHARE = 8,        /* of node-memory, for all clients together, while it is tight */
 };
@@ -117,13 +117,16 @@ void client_eviction_step(void)
 
 void client_eviction_cron(void)
 {
-	static unsigned ticks, full_ticks;
+	static unsigned full_ticks;
+	static uint64_t measured_ms;
 	uint64_t limit = limit_bytes();
 	full_ticks = budget_is_full() ? full_ticks + 1 : 0;
 	bool is_full = full_ticks > FULL_TICKS;
 	if (limit == 0 && !is_full) {
-		if (ticks++ % QUIET_TICKS == 0)
+		if (proxy.mono_ms - measured_ms >= QUIET_MS) {
+			measured_ms = proxy.mono_ms;
 			(void)measure();
+		}
 		return;
 	}
 	for (unsigned n = 0; n < EVICTIONS_PER_TICK && limit != 0; n++) {

@@ -17,7 +17,7 @@
 #include "session/loader.h"
 #include "session/session.h"
 
-enum { RATE_SAMPLES = 16, RECENT_SECONDS = 8 };
+enum { RATE_SAMPLES = 16, RATE_WINDOW_NS = 1600000000, RECENT_SECONDS = 8 };
 
 struct rate_sample {
 	uint64_t at_ns, commands, input, output;
@@ -110,8 +110,11 @@ static void publish_rates(void)
 	if (next_sample < 2)
 		return;
 	const struct rate_sample *last = &samples[(next_sample - 1) % RATE_SAMPLES];
-	const struct rate_sample *first =
-		&samples[next_sample < RATE_SAMPLES ? 0 : next_sample % RATE_SAMPLES];
+	unsigned oldest = next_sample < RATE_SAMPLES ? 0 : next_sample - RATE_SAMPLES;
+	while (oldest < next_sample - 2 &&
+	       last->at_ns - samples[oldest % RATE_SAMPLES].at_ns > RATE_WINDOW_NS)
+		oldest++; /* an idle proxy takes fewer samples */
+	const struct rate_sample *first = &samples[oldest % RATE_SAMPLES];
 	double seconds = (double)(last->at_ns - first->at_ns) / 1e9;
 	if (seconds <= 0)
 		return;

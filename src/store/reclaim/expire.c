@@ -21,6 +21,7 @@ enum {
 	STALE_PERCENT_MAX = 10, /* of a stretch, at effort 1: more make the sweep go on */
 	STALE_LOOKS = 20,       /* that the moving average of the expired share spans */
 	AVG_TTL_KEYS = 10000,   /* that the moving average spans, at most */
+	SKIP_STEPS_MAX = 32768, /* entries and buckets that expire_skip() visits */
 };
 
 enum expire_sweep { SWEEP_DONE, SWEEP_TIMEOUT_CALM, SWEEP_TIMEOUT_STALE };
@@ -179,4 +180,41 @@ bool expire_cycle(struct shard *sh, unsigned effort, uint64_t budget_us)
 	return sweep_dbs(sh, &expiring_keys, &sh->expire_db, sh->expire_cursor, effort,
 			 is_behind ? budget_us / 2 : budget_us) ||
 	       is_behind;
+}
+
+struct skip {
+	uint64_t entries, until_ms; /* of each index */
+	uint64_t steps;
+};
+
+static bool skip_db(const struct shard *sh, const struct expiring *what, unsigned db,
+		    uint64_t *cursor, struct skip *skip)
+{
+	struct expire_look look = { .what = what, .now_ms = skip->until_ms };
+	uint64_t next = *cursor;
+	unsigned ends = 0;
+	while (look.seen < skip->entries && (ends == 0 || (ends == 1 && next < *cursor))) {
+		next = keyspace_sweep(sh, db, what->table, next, look_at, &look);
+		ends += next == 0;
+		if (look.due_len > 0 || ++skip->steps + look.seen > SKIP_STEPS_MAX)
+			return false;
+	}
+	skip->steps += look.seen;
+	*cursor = next;
+	return true;
+}
+
+bool expire_skip(struct shard *sh, unsigned effort, unsigned cycles, uint64_t until_ms)
+{
+	struct skip skip = { .entries = (uint64_t)SAMPLE_ENTRIES * effort * cycles,
+			     .until_ms = until_ms };
+	for (unsigned db = 0; db < shardpage_dbs(sh->page) && !sh->expire_is_off; db++) {
+		if (sh->page->expires[db] != 0 &&
+		    !skip_db(sh, &expiring_keys, db, &sh->expire_cursor[db], &skip))
+			return false;
+		if (sh->page->subexpires[db] != 0 &&
+		    !skip_db(sh, &expiring_fields, db, &sh->subexpire_cursor[db], &skip))
+			return false;
+	}
+	return true;
 }

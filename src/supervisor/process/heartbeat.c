@@ -1,6 +1,7 @@
 /*
  * A role increments a counter in its crash page once per turn of its loop, at least several times a
- * second. A counter that stands still means a role that serves nobody.
+ * second. A counter that stands still means a role that serves nobody, unless the role has
+ * announced that it is idle. That excuses it for a second.
  *
  * Standing still is counted in ticks of this process, each of at most two tick lengths: when the
  * whole machine or control group was frozen for a minute, nobody is found guilty of that minute.
@@ -14,6 +15,7 @@
 #include <stdio.h>
 
 #include "bulkhead/base/log.h"
+#include "bulkhead/net/ticker.h"
 
 #include "process/proc.h"
 #include "process/roles.h"
@@ -102,12 +104,28 @@ static void check_beat(struct slot *slot, bool has_beaten, uint32_t elapsed_ms)
 	}
 }
 
+/* Other shards wait for a stopped worker, so it gets the test that also finds a debugger. */
+static bool is_asleep(struct slot *slot, uint32_t elapsed_ms)
+{
+	if (!atomic_load_explicit(&slot->crashpage->is_idle, memory_order_relaxed) ||
+	    slot->still_ms != 0 || slot->idle_ms > TICKER_IDLE_MS)
+		return false;
+	slot->idle_ms += elapsed_ms;
+	if (slot->role != ROLE_WORKER)
+		return !proc_is_stopped_by_signal(slot->pid);
+	const char state = proc_state(slot->pid);
+
+	return state == 'S' || state == 'R' || state == '?';
+}
+
 static void check(struct slot *slot, uint32_t elapsed_ms)
 {
 	const uint64_t beat =
 		atomic_load_explicit(&slot->crashpage->heartbeat, memory_order_relaxed);
-	const bool has_beaten = beat != slot->beat;
+	const bool has_beaten = beat != slot->beat || is_asleep(slot, elapsed_ms);
 
+	if (beat != slot->beat)
+		slot->idle_ms = 0;
 	slot->beat = beat;
 	check_channel(slot, elapsed_ms);
 	check_frozen(slot, has_beaten, elapsed_ms);

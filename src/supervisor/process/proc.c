@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "bulkhead/base/buf.h"
@@ -59,6 +60,14 @@ char proc_state(pid_t pid)
 	struct task_stat stat;
 
 	return read_stat(pid, pid, &stat) ? stat.state : '?';
+}
+
+bool proc_is_stopped_by_signal(pid_t pid)
+{
+	siginfo_t info = { 0 };
+
+	return waitid(P_PID, (id_t)pid, &info, WSTOPPED | WNOHANG | WNOWAIT) == 0 &&
+	       info.si_pid == pid;
 }
 
 /* Not by its stat file: reading that holds the address space for a moment, and if the last thread

@@ -8,6 +8,9 @@
 /* The state letter of /proc/PID/stat, as ps(1) shows it: R, S, D, T (stopped), t (traced) …; '?' if
  * it cannot be read. Reads a file of procfs, which does not block. */
 char proc_state(pid_t pid);
+/* Returns true if a signal has stopped the child `pid`. Far cheaper than proc_state(), but does not
+ * see a debugger. */
+bool proc_is_stopped_by_signal(pid_t pid);
 
 /* Returns true if every thread of `pid`, an unreaped child, is exiting and has left its address
  * space: then none runs program code or a system call again. *ret_status is as from waitpid(2).

@@ -24,6 +24,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/machine.h"
+#include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
 
@@ -119,14 +120,36 @@ static void add_segments(const struct supervisor *sup, struct figures *f)
 	}
 }
 
-/* Returns the process's private bytes. */
-static uint64_t add_process(struct figures *f, pid_t pid)
+static void add_process(struct figures *f, pid_t pid)
 {
 	struct process_memory m = memory_of_process(pid);
 
 	f->private += m.private_bytes;
 	f->page_tables += m.table_bytes;
-	return m.private_bytes;
+}
+
+static bool is_idle(const struct slot *slot)
+{
+	return slot->pid > 0 &&
+	       atomic_load_explicit(&slot->crashpage->is_idle, memory_order_relaxed);
+}
+
+/* Returns the process's private bytes. One that has slept since its last measurement keeps it. */
+static uint64_t add_slot(struct figures *f, struct slot *slot)
+{
+	const uint64_t beat = is_idle(slot) ? slot->crashpage->heartbeat : 0;
+
+	if (beat == 0 || beat != slot->measured.beat || slot->pid != slot->measured.pid) {
+		const struct process_memory m = memory_of_process(slot->pid);
+
+		slot->measured.pid = slot->pid;
+		slot->measured.beat = beat;
+		slot->measured.private_bytes = m.private_bytes;
+		slot->measured.table_bytes = m.table_bytes;
+	}
+	f->private += slot->measured.private_bytes;
+	f->page_tables += slot->measured.table_bytes;
+	return slot->measured.private_bytes;
 }
 
 static void add_processes(struct supervisor *sup, struct figures *f)
@@ -138,7 +161,7 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 	slots_each(slot, i, sup)
 	{
 		f->pages += segment_bytes(slot->crashpage_fd);
-		uint64_t bytes = slot->pid > 0 ? add_process(f, slot->pid) : 0;
+		uint64_t bytes = slot->pid > 0 ? add_slot(f, slot) : 0;
 
 		if (slot->role == ROLE_WORKER) {
 			f->of_shard[slot->index] += bytes;
@@ -300,6 +323,20 @@ static struct figures measure(struct supervisor *sup)
 	}
 }
 
+/* They hold keys and clients to evict, and would see the measurement up to a second later. */
+static void wake_idle_processes(struct supervisor *sup)
+{
+	struct slot *slot;
+
+	slots_each(slot, i, sup)
+	{
+		if (slot->role == ROLE_WORKER && is_idle(slot))
+			doorbell_kick(sup->segments.shard[slot->index].bell);
+		else if (slot->role == ROLE_PROXY && is_idle(slot))
+			doorbell_kick(sup->segments.proxy[slot->index].bell);
+	}
+}
+
 void memory_measure(struct supervisor *sup)
 {
 	struct node_memory *m = &sup->segments.clock_map->memory;
@@ -311,6 +348,8 @@ void memory_measure(struct supervisor *sup)
 	publish(m, &f, sup->settings.node_memory);
 	judge_progress(sup);
 	report(sup);
+	if (node_memory_room(m, NODE_TIGHT_PERCENT) < 0)
+		wake_idle_processes(sup);
 }
 
 uint64_t memory_load_limit(const struct supervisor *sup)

@@ -21,6 +21,8 @@ void waiters_serve_ready(struct worker *w);
 bool waiters_are_stuck(const struct worker *w);
 /* Called by the timer: what was kept for proxies that are late is others'. */
 void waiters_tick(struct worker *w);
+/* Returns true if a waiter has a deadline that waiters_tick() checks. */
+bool waiters_need_tick(const struct worker *w);
 
 /* The fence has opened for some keys, so their waiters may be served. */
 void waiters_mark_all(struct worker *w);

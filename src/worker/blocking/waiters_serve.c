@@ -276,3 +276,9 @@ void waiters_tick(struct worker *w)
 		mark_keys(t, wt);
 	}
 }
+
+bool waiters_need_tick(const struct worker *w)
+{
+	const struct waiters *t = w->waiters;
+	return t && (!list_empty(&t->claiming) || !list_empty(&t->told));
+}

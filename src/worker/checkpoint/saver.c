@@ -476,3 +476,10 @@ void saver_tick(struct worker *w)
 	saver_call(w);
 	s->is_due = saver_last_call(w) != load(&words(s)->heard) || saver_log_is_long(w);
 }
+
+bool saver_needs_tick(const struct worker *w)
+{
+	const struct saver *s = w->saver;
+	return s && (s->state != SAVER_RESTS || s->has_covered || base(s) != LOG_BASE_COUNTS ||
+		     saver_is_awaited(w));
+}

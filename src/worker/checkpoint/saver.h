@@ -13,6 +13,8 @@ bool saver_turn(struct worker *w);
 bool saver_has_news(const struct worker *w);
 /* Called by the timer: does the log need a checkpoint, or do others wait for this shard's log? */
 void saver_tick(struct worker *w);
+/* Returns true while a checkpoint is under way, or waits for the WAL on any shard. */
+bool saver_needs_tick(const struct worker *w);
 /* The worker leaves in order. */
 void saver_stop(struct worker *w);
 /* An answer of the supervisor; takes the descriptor. */

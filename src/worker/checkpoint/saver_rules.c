@@ -3,6 +3,7 @@
  * the others by a word in its page. */
 #include "bulkhead/base/settings.h"
 #include "checkpoint/saver-local.h"
+#include "crossshard/bell.h"
 #include "crossshard/order.h"
 #include "worker.h"
 
@@ -82,8 +83,10 @@ static bool is_point_reached(const struct worker *w)
 void saver_call(struct worker *w)
 {
 	_Atomic uint64_t *called = &w->page->checkpoint.called;
-	if (w->index == 0 && is_point_reached(w))
-		atomic_store_explicit(called, *called + 1, memory_order_release);
+	if (w->index != 0 || !is_point_reached(w))
+		return;
+	atomic_store_explicit(called, *called + 1, memory_order_release);
+	fence_ring(w, UINT64_MAX);
 }
 
 uint64_t saver_last_call(const struct worker *w)

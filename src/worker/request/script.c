@@ -125,11 +125,11 @@ static void look_at_stop(struct worker *w)
 {
 	ev_io_stop(w->loop, &w->control_watcher);
 	ev_io_stop(w->loop, &w->bell_watcher);
-	ev_timer_stop(w->loop, &w->upkeep_timer);
+	ev_timer_stop(w->loop, &w->ticker.timer);
 	ev_run(w->loop, EVRUN_NOWAIT);
 	ev_io_start(w->loop, &w->control_watcher);
 	ev_io_start(w->loop, &w->bell_watcher);
-	ev_timer_again(w->loop, &w->upkeep_timer);
+	ev_timer_again(w->loop, &w->ticker.timer);
 	if (w->is_stopping || w->hooks.glance_at_control(w))
 		w->hooks.stop(w);
 }

@@ -35,6 +35,8 @@ struct worker_log {
 	uint64_t last_writer;    /* the client of the last write */
 	uint64_t stopped_ms, watched_ms;
 	uint64_t released;         /* LSN below which the buffer's pages were given back */
+	uint64_t tick_end;         /* LSN at the last tick */
+	uint64_t busy_ms;          /* of the last tick after heavy writing */
 	uint64_t room_tx, room_ms; /* the transaction that waits for room, and since when */
 	struct wal_patience patience;
 	bool is_next_asked;

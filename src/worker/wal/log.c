@@ -42,6 +42,10 @@ enum {
 	WATCH_MS = 10,      /* between two looks for other shards' disk errors */
 	BUFFERS_SHARE = 32, /* the buffers stay resident if they take at most 1/n of node-memory */
 	RELEASE_BYTES = 256 << 10,
+	/* Below this rate, page faults cost so little that the buffer does not stay resident. */
+	BUSY_BYTES_PER_S = 1 << 20,
+	CALM_MS = 500,
+	TICK_RELEASE_BYTES = 4 << 20,
 };
 
 static uint64_t load(const _Atomic uint64_t *word)
@@ -337,21 +341,50 @@ static void free_long_frame(struct worker_log *log)
 	(void)region_punch(w->page, SHARDPAGE_LONG_FRAME_OFFSET, SHARDPAGE_LONG_FRAME_BYTES);
 }
 
-/* On a small node the buffers of all shards would take much of the memory that the data needs, so
- * their pages go back to the kernel once they are written. */
-static void release_buffer(struct worker_log *log)
+static bool has_pages_to_release(const struct worker_log *log)
+{
+	return SHARDPAGE_LOG_BYTES >= RELEASE_BYTES &&
+	       log->released + RELEASE_BYTES <= load(&words(log->w)->written);
+}
+
+/* Returns up to `bytes` of the buffer's written pages to the kernel. */
+static void release_buffer(struct worker_log *log, uint64_t bytes)
 {
 	struct worker *w = log->w;
-	const uint64_t size = SHARDPAGE_LOG_BYTES, memory = w->settings.node_memory;
-	if (memory == 0 || memory / BUFFERS_SHARE >= size * w->shards)
-		return;
-	uint64_t end = load(&words(w)->end), written = load(&words(w)->written);
+	const uint64_t size = SHARDPAGE_LOG_BYTES, end = load(&words(w)->end);
 	if (log->released + size < end) /* the ring has wrapped over these */
 		log->released = (end - size + RELEASE_BYTES - 1) / RELEASE_BYTES * RELEASE_BYTES;
-	for (; size >= RELEASE_BYTES && log->released + RELEASE_BYTES <= written;
-	     log->released += RELEASE_BYTES)
+	for (; bytes >= RELEASE_BYTES && has_pages_to_release(log); bytes -= RELEASE_BYTES) {
 		(void)region_punch(w->page, SHARDPAGE_LOG_OFFSET + log->released % size,
 				   RELEASE_BYTES);
+		log->released += RELEASE_BYTES;
+	}
+}
+
+/* Returns true if the buffers of all shards would take much of the memory that the data needs. */
+static bool is_node_small(const struct worker *w)
+{
+	const uint64_t memory = w->settings.node_memory;
+	return memory != 0 && memory / BUFFERS_SHARE < SHARDPAGE_LOG_BYTES * w->shards;
+}
+
+void log_tick(struct worker *w)
+{
+	struct worker_log *log = w->log;
+	if (!log || log->order == WRITER_WAITS)
+		return;
+	const uint64_t end = load(&words(w)->end), now_ms = clock_mono_ms();
+	if ((end - log->tick_end) * (uint64_t)w->settings.hz >= BUSY_BYTES_PER_S)
+		log->busy_ms = now_ms;
+	log->tick_end = end;
+	if (now_ms - log->busy_ms >= CALM_MS)
+		release_buffer(log, TICK_RELEASE_BYTES);
+}
+
+bool log_needs_tick(const struct worker *w)
+{
+	return w->log &&
+	       (words(w)->part_head != words(w)->part_tail || has_pages_to_release(w->log));
 }
 
 static bool wants_next(const struct worker_log *log)
@@ -403,7 +436,8 @@ void log_turn(struct worker *w)
 	hand_over(log);
 	end_group(log);
 	free_long_frame(log);
-	release_buffer(log);
+	if (is_node_small(w))
+		release_buffer(log, SHARDPAGE_LOG_BYTES);
 	uint64_t synced = load(&words(w)->synced);
 	if (synced != log->last_synced || words(w)->part_head != words(w)->part_tail ||
 	    words(w)->others_error != 0) {

@@ -20,6 +20,10 @@ bool log_has_data(const struct worker *w);
 void log_attach(struct worker *w);
 /* Between transactions, at least once a turn: what was committed is handed over. */
 void log_turn(struct worker *w);
+/* Called by the timer: returns the written pages of a buffer that is little used. */
+void log_tick(struct worker *w);
+/* Returns true while pages are left to return, or transactions wait for other shards' disks. */
+bool log_needs_tick(const struct worker *w);
 /* Before a request's commit, with a WAL: syncs wait for a group only if several clients write. */
 void log_note_client(struct worker *w, uint64_t client_id);
 /* Before an operation over several shards begins: with appendfsync always it may wait for the disk,
