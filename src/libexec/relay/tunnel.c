@@ -38,6 +38,8 @@ enum {
 	UP_SILENCE_MS = 5000,
 	REFUSED_MAX = 4, /* sockets that may linger beyond the limit */
 	REFRESH_MS = 10,
+	IDLE_REFRESH_MS = 100, /* after IDLE_REFRESHES without an event on any tunnel */
+	IDLE_REFRESHES = 100,
 	WARN_EVERY_MS = 10000,
 	KEEPALIVE_PROBES = 3,
 };
@@ -67,6 +69,7 @@ static struct {
 	unsigned open; /* in the state OPEN */
 	int keepalive_s;
 	ev_timer refresh; /* active while there are tunnels */
+	unsigned quiet_refreshes;
 } tunnels;
 
 static char slice[SLICE_BYTES];
@@ -299,12 +302,30 @@ static void read_first_byte(struct tunnel *t)
 
 /* ---- events ---- */
 
+static void refresh_every(unsigned ms)
+{
+	tunnels.refresh.repeat = ms / 1000.0;
+	ev_timer_again(EV_DEFAULT, &tunnels.refresh);
+}
+
+/* Returns true if the relay was idle until now. */
+static bool note_event(void)
+{
+	const bool was_idle = tunnels.quiet_refreshes == IDLE_REFRESHES;
+	tunnels.quiet_refreshes = 0;
+	if (was_idle)
+		refresh_every(REFRESH_MS);
+	return was_idle;
+}
+
 static void on_readable(struct ev_loop *loop, ev_io *io, int events)
 {
 	struct tunnel *t = io->data;
 	(void)loop;
 	(void)events;
-	if (t->state == NEW)
+	if (note_event())
+		follow_primary(); /* it may end the tunnel; if not, this event comes again */
+	else if (t->state == NEW)
 		read_first_byte(t);
 	else if (io == &t->client.reader)
 		read_client(t);
@@ -329,6 +350,7 @@ static void on_timer(struct ev_loop *loop, ev_timer *timer, int events)
 	struct tunnel *t = timer->data;
 	(void)loop;
 	(void)events;
+	(void)note_event();
 	if (t->state == NEW)
 		begin(t);
 	else if (t->state == WAITING)
@@ -346,6 +368,8 @@ static void on_refresh(struct ev_loop *loop, ev_timer *timer, int events)
 	(void)loop;
 	(void)timer;
 	(void)events;
+	if (tunnels.quiet_refreshes < IDLE_REFRESHES && ++tunnels.quiet_refreshes == IDLE_REFRESHES)
+		refresh_every(IDLE_REFRESH_MS);
 	follow_primary();
 }
 
