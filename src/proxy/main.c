@@ -323,14 +323,21 @@ static bool poll_for_events(void)
 
 static void note_work(void)
 {
-	spinner_end_wait(&spinner);
+	if (spinner.state != SPINNER_WORKING)
+		spinner_end_wait(&spinner, clock_mono_ns());
 	ticker_note_work(&ticker);
 }
 
 static void look_for_events(bool has_work)
 {
+	/* Under a light load, the sockets have rarely changed since the wake-up. */
+	static bool has_just_slept;
+	const bool skips_sockets = has_just_slept && spinner_is_load_light(&spinner);
+	has_just_slept = false;
 	if (has_work)
 		note_work();
+	if (has_work && skips_sockets)
+		return;
 	if (has_work || ev_pending_count(proxy.loop) > 0 || coalesce_nap()) {
 		ev_run(proxy.loop, EVRUN_NOWAIT);
 		return;
@@ -338,7 +345,8 @@ static void look_for_events(bool has_work)
 	if (poll_for_events())
 		return;
 	sleep_word_begin(&proxy.page->sleep);
-	if (!shards_have_news())
+	has_just_slept = !shards_have_news();
+	if (has_just_slept)
 		ticker_sleep(&ticker);
 	else
 		ev_run(proxy.loop, EVRUN_NOWAIT);

@@ -28,7 +28,7 @@ static bool wait_for(enum spinner_goal goal, uint64_t gap_ns, uint64_t yield_ns)
 	}
 	bool is_awake = now_ns >= due_ns;
 	now_ns = is_awake ? now_ns : due_ns;
-	spinner_end_wait(&spinner);
+	spinner_end_wait(&spinner, now_ns);
 	return is_awake;
 }
 
@@ -60,14 +60,27 @@ START_TEST(test_rare_requests_cost_little_and_polling_resumes)
 }
 END_TEST
 
-START_TEST(test_a_distant_client_does_not_stop_polling_for_replies)
+START_TEST(test_a_slow_client_does_not_stop_polling_for_replies)
 {
 	setup();
 	for (unsigned i = 0; i < WAITS; i++) {
-		ck_assert(!wait_for(SPIN_FOR_REQUEST, 300 * US, US));
+		ck_assert(!wait_for(SPIN_FOR_REQUEST, 120 * US, US));
 		ck_assert(wait_for(SPIN_FOR_REPLY, 20 * US, US));
 	}
 	ck_assert_uint_lt(polled_ns, 21 * US * WAITS);
+}
+END_TEST
+
+/* Most waits are short, as in a job queue: one job is several requests in a row. */
+START_TEST(test_a_light_load_stops_all_polling)
+{
+	setup();
+	for (unsigned i = 0; i < WAITS; i++) {
+		(void)wait_for(SPIN_FOR_REQUEST, i % 6 == 0 ? 400 * US : 20 * US, US);
+		(void)wait_for(SPIN_FOR_REPLY, 20 * US, US);
+	}
+	ck_assert_uint_lt(polled_ns, 2 * MS);
+	ck_assert_uint_gt(count_awake(20 * US, US), WAITS - 300);
 }
 END_TEST
 
@@ -91,7 +104,8 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST(test_an_idle_proxy_polls_once),
 		TEST(test_rare_requests_cost_little_and_polling_resumes),
-		TEST(test_a_distant_client_does_not_stop_polling_for_replies),
+		TEST(test_a_light_load_stops_all_polling),
+		TEST(test_a_slow_client_does_not_stop_polling_for_replies),
 		TEST(test_a_contended_cpu_pauses_polling),
 	};
 

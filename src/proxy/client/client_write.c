@@ -236,6 +236,8 @@ void client_flush_all(void)
 		else
 			write_out(c);
 	}
+	if (ev_is_active(&proxy.held_timer) && list_empty(&proxy.held))
+		ev_timer_stop(proxy.loop, &proxy.held_timer);
 	client_free_closed();
 }
 

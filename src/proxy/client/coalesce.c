@@ -33,28 +33,46 @@ enum {
 	BUSY_PERCENT = 60,
 };
 
-/* Clients that sent something in the current and in the last full millisecond. */
-static uint64_t window_ms;
-static unsigned clients_now, clients_before;
+/* Counts the clients that sent something in the current and in the last full window. */
+struct window {
+	unsigned shift; /* its length is 2^shift ms */
+	uint64_t number;
+	unsigned clients_now, clients_before;
+};
+
+static struct window short_window = { .shift = 0 }, long_window = { .shift = 4 };
 
 void coalesce_start(void)
 {
 	(void)prctl(PR_SET_TIMERSLACK, SLACK_NS);
 }
 
-static void turn_window(void)
+static void turn_window(struct window *w)
 {
-	if (proxy.mono_ms == window_ms)
+	const uint64_t number = proxy.mono_ms >> w->shift;
+	if (number == w->number)
 		return;
-	clients_before = proxy.mono_ms == window_ms + 1 ? clients_now : 0;
-	clients_now = 0;
-	window_ms = proxy.mono_ms;
+	w->clients_before = number == w->number + 1 ? w->clients_now : 0;
+	w->clients_now = 0;
+	w->number = number;
+}
+
+static void count_client(struct window *w, const struct client *c)
+{
+	turn_window(w);
+	w->clients_now += c->active_ms >> w->shift != w->number;
+}
+
+static bool has_many_clients(struct window *w)
+{
+	turn_window(w);
+	return w->clients_before >= COALESCE_CLIENTS || w->clients_now >= COALESCE_CLIENTS;
 }
 
 void coalesce_note(const struct client *c)
 {
-	turn_window();
-	clients_now += c->active_ms != proxy.mono_ms;
+	count_client(&short_window, c);
+	count_client(&long_window, c);
 }
 
 static uint64_t thread_cpu_ns(void)
@@ -94,14 +112,13 @@ static bool is_worth_gathering(void)
 
 bool coalesce_has_many_clients(void)
 {
-	turn_window();
-	return clients_before >= COALESCE_CLIENTS || clients_now >= COALESCE_CLIENTS;
+	return has_many_clients(&long_window);
 }
 
 bool coalesce_nap(void)
 {
 	if (!is_worth_gathering() || proxy.settings.coalesce_usec == 0 ||
-	    !coalesce_has_many_clients() || is_busy())
+	    !has_many_clients(&short_window) || is_busy())
 		return false;
 	proxy_stats()->naps++;
 	nanosleep(&(struct timespec){ .tv_nsec = proxy.settings.coalesce_usec * 1000L }, NULL);

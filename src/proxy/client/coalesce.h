@@ -13,7 +13,7 @@ void coalesce_note(const struct client *c);
 /* Instead of sleeping until something comes: naps for coalesce-usec and returns true, if so many
  * clients are at work that several requests will have come by then. */
 bool coalesce_nap(void);
-/* Are enough clients active for batching, whether or not it is enabled? */
+/* Returns true if 16 or more clients have sent something within the last 16 to 32 ms. */
 bool coalesce_has_many_clients(void);
 
 #endif

@@ -1,5 +1,8 @@
 /* Decides when an idle proxy polls. It backs off when work rarely comes in time, and when other
- * tasks want the CPU. */
+ * tasks want the CPU.
+ *
+ * Polling takes more CPU than sleeping, and raises the throughput only of clients that send back to
+ * back. So it also stops while long waits for requests make up over a fifth of the time. */
 #include "client/spinner.h"
 
 enum {
@@ -15,6 +18,34 @@ enum {
 #define PAUSE_MIN_NS 10000000ull
 #define PAUSE_MAX_NS 10000000000ull
 
+enum {
+	LONG_WAIT_LIMITS = 3, /* a long wait is so many times the limit for polling */
+	SLACK_DECAY = 4,
+	SLACK_STEP_NS = 500000, /* at most, so that a single pause does not stop the polling */
+	SLACK_LIGHT_NS = 2 * SLACK_STEP_NS,
+	SLACK_MAX_NS = 4 * SLACK_STEP_NS,
+};
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+static void update_slack(struct spinner *s, uint64_t now_ns)
+{
+	uint64_t long_ns = now_ns - s->began_ns;
+	if (s->goal != SPIN_FOR_REQUEST || long_ns < LONG_WAIT_LIMITS * s->limit_ns)
+		long_ns = 0;
+	s->slack_ns -= smaller(s->slack_ns, (now_ns - s->ended_ns - long_ns) / SLACK_DECAY);
+	s->slack_ns = smaller(s->slack_ns + smaller(long_ns, SLACK_STEP_NS), SLACK_MAX_NS);
+	s->ended_ns = now_ns;
+}
+
+bool spinner_is_load_light(const struct spinner *s)
+{
+	return s->slack_ns > SLACK_LIGHT_NS;
+}
+
 static void note_miss(struct spinner_history *h)
 {
 	if (h->credit >= MISS_COST) {
@@ -28,7 +59,8 @@ static void note_miss(struct spinner_history *h)
 static void begin_wait(struct spinner *s, enum spinner_goal goal, uint64_t now_ns)
 {
 	struct spinner_history *h = &s->history[goal];
-	s->state = h->skips > 0 || now_ns < s->paused_until_ns ? SPINNER_SLEEPING : SPINNER_POLLING;
+	const bool is_paused = now_ns < s->paused_until_ns || spinner_is_load_light(s);
+	s->state = h->skips > 0 || is_paused ? SPINNER_SLEEPING : SPINNER_POLLING;
 	s->goal = goal;
 	s->began_ns = now_ns;
 	h->skips -= h->skips > 0;
@@ -37,6 +69,7 @@ static void begin_wait(struct spinner *s, enum spinner_goal goal, uint64_t now_n
 bool spinner_should_poll(struct spinner *s, enum spinner_goal goal, uint64_t limit_ns,
 			 uint64_t now_ns)
 {
+	s->limit_ns = limit_ns;
 	if (s->state == SPINNER_WORKING)
 		begin_wait(s, goal, now_ns);
 	if (s->state == SPINNER_POLLING && now_ns - s->began_ns >= limit_ns) {
@@ -59,8 +92,10 @@ void spinner_note_yield(struct spinner *s, uint64_t before_ns, uint64_t after_ns
 	s->state = SPINNER_SLEEPING;
 }
 
-void spinner_end_wait(struct spinner *s)
+void spinner_end_wait(struct spinner *s, uint64_t now_ns)
 {
+	if (s->state != SPINNER_WORKING)
+		update_slack(s, now_ns);
 	if (s->state == SPINNER_POLLING) {
 		struct spinner_history *h = &s->history[s->goal];
 		h->credit += h->credit < CREDIT_MAX;

@@ -22,7 +22,8 @@ struct spinner_history {
 struct spinner {
 	enum spinner_state state;
 	enum spinner_goal goal;
-	uint64_t began_ns;
+	uint64_t began_ns, ended_ns, limit_ns; /* of the latest wait */
+	uint64_t slack_ns; /* long waits for requests add to it, all other time takes from it */
 	struct spinner_history history[SPIN_GOALS];
 	unsigned calm_waits; /* since the CPU was last lost */
 	uint64_t pause_ns, paused_until_ns;
@@ -33,6 +34,8 @@ bool spinner_should_poll(struct spinner *s, enum spinner_goal goal, uint64_t lim
 			 uint64_t now_ns);
 void spinner_note_yield(struct spinner *s, uint64_t before_ns, uint64_t after_ns);
 /* Call when work has come. */
-void spinner_end_wait(struct spinner *s);
+void spinner_end_wait(struct spinner *s, uint64_t now_ns);
+/* Returns true if the clients often leave the proxy without work. It does not poll then. */
+bool spinner_is_load_light(const struct spinner *s);
 
 #endif
