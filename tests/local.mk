@@ -478,6 +478,7 @@ EXTRA_DIST += \
 	tests/model/rollback.pml \
 	tests/model/round.pml \
 	tests/model/group.pml \
+	tests/model/peek.pml \
 	tests/model/pipeline.pml \
 	tests/model/snapshot.pml \
 	tests/model/run-spin \
@@ -616,6 +617,7 @@ EXTRA_DIST += \
 	tests/process/test_member_down.py \
 	tests/process/test_min_replicas.py \
 	tests/process/test_monitoring.py \
+	tests/process/test_narrowed_pops.py \
 	tests/process/test_node_memory.py \
 	tests/process/test_backup_tools.py \
 	tests/process/test_containers.py \

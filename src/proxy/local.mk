@@ -172,8 +172,16 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/group.h \
 	src/proxy/routing/loaded.c \
 	src/proxy/routing/loaded.h \
+	src/proxy/routing/narrow.c \
+	src/proxy/routing/narrow.h \
+	src/proxy/routing/peek.c \
+	src/proxy/routing/peek.h \
 	src/proxy/routing/peer_wait.c \
 	src/proxy/routing/peer_wait.h \
+	src/proxy/routing/pop_form.c \
+	src/proxy/routing/pop_form.h \
+	src/proxy/routing/quiet.c \
+	src/proxy/routing/quiet.h \
 	src/proxy/routing/route.c \
 	src/proxy/routing/route.h \
 	src/proxy/routing/saving.c \
@@ -182,6 +190,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/scripts.h \
 	src/proxy/routing/shards.c \
 	src/proxy/routing/shards.h \
+	src/proxy/routing/sources.c \
+	src/proxy/routing/sources.h \
 	src/proxy/routing/undeclared.c \
 	src/proxy/routing/undeclared.h \
 	src/proxy/routing/used.c \

@@ -120,13 +120,13 @@ bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
 			   !pipeline_asks_only_shard(c, cmd)) ||
 			  message_order_must_wait(c, message_shards);
 	}
+	c->trial.is_wanted = blocks;
 	/* Most commands stop here: one of a single shard is never retried. */
 	const bool may_join = (depends || blocks || cmd->where != RUN_ONE) &&
 			      (!blocks || may_try(c)) && may_be_member(c, cmd, argc) &&
 			      group_accepts(c, cmd);
 	if (depends && !may_join)
 		return false;
-	c->trial.is_wanted = blocks;
 	if (!may_join)
 		*ret = GROUPING_NONE;
 	else if (depends || blocks)

@@ -28,6 +28,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/pack.h \
 	include/bulkhead/store/post.h \
 	include/bulkhead/store/reader.h \
+	include/bulkhead/store/reader_stream.h \
 	include/bulkhead/store/replicated.h \
 	include/bulkhead/store/scripts.h \
 	include/bulkhead/store/set.h \
@@ -86,6 +87,7 @@ src_store_libstore_a_SOURCES = \
 	src/store/keyspace/reader_elements.c \
 	src/store/keyspace/reader_range.c \
 	src/store/keyspace/reader_scripts.c \
+	src/store/keyspace/reader_stream.c \
 	src/store/keyspace/value-local.h \
 	src/store/keyspace/value.c \
 	src/store/list/list-local.h \

@@ -287,6 +287,7 @@ static const struct shapes all_shapes[] = {
 	{ COMMAND_shard_reload, { "shard_reload 1" } },
 	{ COMMAND_shard_resetstat, { "shard_resetstat" } },
 	{ COMMAND_shard_expire, { "shard_expire k" } },
+	{ COMMAND_shard_seen, { "shard_seen G C 9999999999999 X k" } },
 	{ COMMAND_shard_renamed, { "shard_renamed k" } },
 	{ COMMAND_publish, { "publish k v" } },
 	{ COMMAND_spublish, { "spublish k v" } },

@@ -26,7 +26,7 @@ def client_field(other, wire_id, name):
 def send_ahead(cluster, wire, other, commands):
     """Returns when the proxy has run all the commands, although no worker can answer. The last one's name must be unique."""
     wire_id = call(wire, "CLIENT", "ID")
-    with stopped(cluster, "worker", 0), stopped(cluster, "worker", 1):
+    with stopped(cluster, "worker", 0), stopped(cluster, "worker", cluster.shards - 1):
         pipeline(wire, *commands)
         await_event("the last command has run", lambda: client_field(other, wire_id, "cmd") == commands[-1][0].lower())
 
@@ -42,6 +42,18 @@ def test_blocking_commands_that_find_data_are_sent_ahead(make_cluster):
     a, b = a.encode(), b.encode()
     assert [wire.read() for _ in commands] == [2, [a, b"1"], b"2", [b, b"2"], 1, [a, b"m", b"1"], b"1-0",
                                                [[b, [[b"1-0", [b"f", b"v"]]]]], 1] * 3
+
+
+def test_one_shard_sends_them_ahead_too(make_cluster):
+    cluster, (a,), wire, other = start(make_cluster, shards=1)
+    script = "return redis.call('rpush', KEYS[1], 2)"
+    commands = [("RPUSH", a, "1"), ("BLPOP", a, "0"), ("EVAL", script, "1", a), ("DBSIZE",), ("SCAN", "0"), ("BRPOP", a, "0")]
+    expected = [1, [a.encode(), b"1"], 1, 1, [b"0", [a.encode()]], [a.encode(), b"2"]]
+    send_ahead(cluster, wire, other, commands + [("LLEN", a)])
+    assert [wire.read() for _ in range(7)] == expected + [0]
+    pipeline(wire, *commands[1:])
+    await_blocked(cluster)
+    assert [call(other, *commands[0])] + [wire.read() for _ in commands[1:]] == expected
 
 
 @pytest.mark.parametrize("follower", ["plain", "inline", "big", "incomplete", "malformed"])

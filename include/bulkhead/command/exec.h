@@ -58,6 +58,10 @@ enum exec_awaited {
 	AWAIT_GROUP,  /* the same, or it has not got the group that is read any more */
 };
 
+/* shard_await KIND GROUP key id [key id …]. KIND: a letter; GROUP and ids of streams only. With
+ * the letter c, each id is the idle time of XREADGROUP CLAIM. */
+enum { AWAIT_KIND_ARG = 1, AWAIT_GROUP_ARG = 2, AWAIT_FIRST_KEY_ARG = 3 };
+
 /* An argument that a waiting command is to be run with from now on; its bytes follow. Part of what
  * proxies are told. */
 struct exec_change {
@@ -68,6 +72,7 @@ struct exec_change {
  * the worker has written the reply. */
 struct exec_waiting {
 	bool is_waiting; /* by exec_wait(): there is no reply yet */
+	bool is_ready;   /* of shard_await: a key may have something already */
 	enum exec_awaited kind;
 	uint32_t first_key, key_count, key_step; /* its arguments that name keys */
 	uint64_t timeout_ms;                     /* 0: none */
@@ -140,6 +145,9 @@ struct exec {
 	struct exec_waiting *waiting;
 	/* It has waited, and this argument names the key that may be worth it; else 0. */
 	uint32_t woken_key;
+	/* Not 0: other shards' keys before this argument count as having nothing for the command,
+	 * and a later one sets needs_all. */
+	uint32_t assumed_end;
 	const struct exec_host *host; /* NULL: of a command that another shard asked for */
 	bool is_error;                /* set by exec_error(): counted as a failed call */
 	/* Set by exec_key(): a key was named of a shard that takes no part. No honest proxy sends

@@ -72,14 +72,35 @@ struct request_head {
 	uint16_t flags;     /* enum request_flag */
 	uint32_t body_unit; /* slab unit of the body, 0: the body follows this head */
 	uint32_t body_bytes;
-	uint32_t home;         /* with REQUEST_FENCED or REQUEST_JOINT */
+	union {
+		uint32_t home;       /* with REQUEST_FENCED or REQUEST_JOINT */
+		uint32_t versions;   /* with REQUEST_NARROWED: their sum over the assumed keys */
+		uint32_t arrival_us; /* of another single that may block: request_pack_arrival() */
+	};
 	uint8_t resp;          /* 2 or 3; of no meaning in a SAMPLE */
 	uint8_t slow_attempts; /* with REQUEST_FENCED: earlier ones that timed out */
-	/* With REQUEST_MEMBER: its index in the group. With REQUEST_GROUP: the index that follows
-	 * the last joint member. */
-	uint16_t member;
+	union {
+		/* With REQUEST_MEMBER: its index in the group. With REQUEST_GROUP: the index that
+		 * follows the last joint member. */
+		uint16_t member;
+		uint16_t assumed_end; /* with REQUEST_NARROWED */
+	};
 };
 _Static_assert(sizeof(struct request_head) == 64, "one cache line");
+
+/* A blocked command's monotonic time of arrival travels as 32 bits of microseconds. An older one
+ * counts as half an hour old, which leaves the request as long again to reach its worker. */
+static inline uint32_t request_pack_arrival(uint64_t arrival_ns, uint64_t now_ns)
+{
+	const uint64_t age_max_ns = 1800 * 1000000000ull;
+	return (uint32_t)((now_ns - arrival_ns > age_max_ns ? now_ns - age_max_ns : arrival_ns) /
+			  1000);
+}
+
+static inline uint64_t request_arrival_us(const struct request_head *head, uint64_t now_ns)
+{
+	return now_ns / 1000 - (uint32_t)(now_ns / 1000 - head->arrival_us);
+}
 
 static inline bool request_is_marker(const struct request_head *head)
 {
@@ -112,10 +133,15 @@ enum request_flag {
 	/* Of a single or joint request. Outside its group it is answered with REPLY_IS_RETRY. */
 	REQUEST_MEMBER = 1u << 9,
 	REQUEST_IS_FOLLOWED = 1u << 10, /* by another member of the same connection */
-	REQUEST_FLAGS_ALL = REQUEST_GROUP | REQUEST_MEMBER | REQUEST_IS_FOLLOWED |
-			    REQUEST_IS_RETRY | REQUEST_WITHDRAWN | REQUEST_READ_ONLY |
-			    REQUEST_NO_TOUCH | REQUEST_FENCED | REQUEST_MAY_DEBUG | REQUEST_TRACKS |
-			    REQUEST_HAS_RULES,
+	/* Of a single for which no doorbell rings. It runs before other rings' later requests. */
+	REQUEST_QUIET = 1u << 11,
+	/* Of a single pop with keys of other shards too. Those before argument `assumed_end` had
+	 * nothing for it. If one has changed or it needs a later one, it gets REPLY_IS_RETRY. */
+	REQUEST_NARROWED = 1u << 12,
+	REQUEST_FLAGS_ALL = REQUEST_QUIET | REQUEST_NARROWED | REQUEST_GROUP | REQUEST_MEMBER |
+			    REQUEST_IS_FOLLOWED | REQUEST_IS_RETRY | REQUEST_WITHDRAWN |
+			    REQUEST_READ_ONLY | REQUEST_NO_TOUCH | REQUEST_FENCED |
+			    REQUEST_MAY_DEBUG | REQUEST_TRACKS | REQUEST_HAS_RULES,
 };
 
 /* The body: argc of these, then the bytes of the inline arguments, one after the other. */

@@ -162,6 +162,11 @@ struct proxypage {
 	bool has_led;    /* it has been the primary, not just one of many writers */
 	struct span_ring spans;
 	struct awaited_keys awaited;
+	_Alignas(64) _Atomic uint64_t quiet_shards; /* whose rings may hold a REQUEST_QUIET */
+	/* Key of the last batch or split command that orders a write to any partition of a shard;
+	 * and to one partition. */
+	_Alignas(64) _Atomic uint64_t last_shard_write[BH_SHARDS_MAX];
+	_Atomic uint64_t last_partition_write[BH_PARTITIONS];
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");
@@ -204,6 +209,24 @@ static inline uint64_t bakery_horizon(const struct proxypage *const *pages, unsi
 			horizon = key;
 	}
 	return horizon;
+}
+
+/* The part of that horizon which can change `partition`. Two-phase commits do not count: they lock
+ * what they write before any shard commits. Any process. */
+static inline uint64_t bakery_write_horizon(const struct proxypage *const *pages, unsigned n,
+					    unsigned shard, unsigned partition)
+{
+	const uint64_t limit = bakery_horizon(pages, n, shard);
+	uint64_t horizon = 0;
+
+	for (unsigned i = 0; i < n && horizon < limit; i++) {
+		const uint64_t any = atomic_load(&pages[i]->last_shard_write[shard]),
+			       one = atomic_load(&pages[i]->last_partition_write[partition]);
+
+		horizon = any > horizon ? any : horizon;
+		horizon = one > horizon ? one : horizon;
+	}
+	return horizon < limit ? horizon : limit;
 }
 
 /* Writes the header of a fresh page, or takes over the page of a dead generation: then the ticket,

@@ -199,8 +199,12 @@ void exec_key(struct exec *x, uint32_t i, struct key *ret)
 	else
 		copy_key(a, ret);
 	unsigned shard = partition_shard(ret->partition, x->shards);
-	if (shard != x->sh->index && !(x->home && (x->home->shards >> shard & 1)))
+	if (shard == x->sh->index || (x->home && (x->home->shards >> shard & 1)))
+		return;
+	if (x->assumed_end == 0)
 		x->is_foreign = true;
+	else if (i >= x->assumed_end)
+		x->needs_all = true;
 }
 
 /* ---- keys ---- */

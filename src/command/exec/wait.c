@@ -75,13 +75,9 @@ bool exec_timeout_ms(struct exec *x, uint32_t i, uint64_t *ret_ms)
 
 /* ---- watching keys for a command that several shards are needed for ---- */
 
-/* shard_await KIND GROUP key id [key id …]. KIND: a letter; GROUP and ids of streams only. With
- * the letter c, each id is the idle time of XREADGROUP CLAIM. */
-enum { KIND_ARG = 1, GROUP_ARG = 2, FIRST_KEY_ARG = 3 };
-
 static bool read_kind(struct exec *x, enum exec_awaited *ret)
 {
-	const struct arg *a = &x->argv[KIND_ARG];
+	const struct arg *a = &x->argv[AWAIT_KIND_ARG];
 	switch (a->len == 1 ? a->ptr[0] : 0) {
 	case 'l':
 		*ret = AWAIT_LIST;
@@ -120,7 +116,7 @@ static bool is_worth_it(struct exec *x, enum exec_awaited kind, uint32_t i, cons
 	case AWAIT_GROUP:
 		if (!e || entry_type(e) != TYPE_STREAM)
 			return true;
-		g = stream_group_find(stream_of(e), stream_arg_name(&x->argv[GROUP_ARG]));
+		g = stream_group_find(stream_of(e), stream_arg_name(&x->argv[AWAIT_GROUP_ARG]));
 		return !g || (stream_of(e)->length > 0 &&
 			      stream_id_compare(stream_last_id(stream_of(e)), g->last) > 0);
 	}
@@ -134,11 +130,17 @@ static uint64_t claim_due_ms(struct exec *x, uint32_t i, const struct key *k)
 	struct stream_group *g = NULL;
 	int64_t idle_ms;
 	if (e && entry_type(e) == TYPE_STREAM)
-		g = stream_group_find(stream_of(e), stream_arg_name(&x->argv[GROUP_ARG]));
+		g = stream_group_find(stream_of(e), stream_arg_name(&x->argv[AWAIT_GROUP_ARG]));
 	if (!g || !num_parse_i64((const char *)x->argv[i + 1].ptr, x->argv[i + 1].len, &idle_ms) ||
 	    idle_ms < 0)
 		return UINT64_MAX;
 	return stream_claim_due_ms(x, stream_of(e), g, idle_ms);
+}
+
+static const struct entry *find_alive(const struct exec *x, const struct key *k)
+{
+	const struct entry *e = keyspace_find(x->sh, x->db, k);
+	return e && !entry_is_expired(e, shard_expiry_ms(x->sh)) ? e : NULL;
 }
 
 void run_shard_await(struct exec *x)
@@ -147,13 +149,13 @@ void run_shard_await(struct exec *x)
 	struct key k;
 	if (!read_kind(x, &kind))
 		return;
-	if ((x->argc - FIRST_KEY_ARG) % 2 != 0) {
+	if ((x->argc - AWAIT_FIRST_KEY_ARG) % 2 != 0) {
 		x->is_foreign = true; /* likewise */
 		return;
 	}
-	const bool claims = exec_arg_is(&x->argv[KIND_ARG], "c");
+	const bool claims = exec_arg_is(&x->argv[AWAIT_KIND_ARG], "c");
 	uint64_t first_due_ms = UINT64_MAX;
-	for (uint32_t i = FIRST_KEY_ARG; i < x->argc; i += 2) {
+	for (uint32_t i = AWAIT_FIRST_KEY_ARG; i < x->argc; i += 2) {
 		exec_key(x, i, &k);
 		uint64_t due_ms = claims && x->woken_key ? claim_due_ms(x, i, &k) : UINT64_MAX;
 		if (due_ms <= x->sh->now_ms ||
@@ -161,9 +163,13 @@ void run_shard_await(struct exec *x)
 			resp_write_int(x->reply, 1);
 			return;
 		}
+		/* Without a write, which a replica or a paused node must not make. */
+		if (x->waiting && x->woken_key == 0)
+			x->waiting->is_ready |=
+				claims || is_worth_it(x, kind, i, find_alive(x, &k));
 		first_due_ms = due_ms < first_due_ms ? due_ms : first_due_ms;
 	}
-	if (!exec_wait(x, kind, FIRST_KEY_ARG, (x->argc - FIRST_KEY_ARG) / 2, 2, 0))
+	if (!exec_wait(x, kind, AWAIT_FIRST_KEY_ARG, (x->argc - AWAIT_FIRST_KEY_ARG) / 2, 2, 0))
 		resp_write_int(x->reply, 0);
 	else if (claims)
 		x->waiting->claim_due_ms = first_due_ms;

@@ -69,7 +69,8 @@ struct source {
 	struct entry *entry;
 	const struct arg *id;
 	struct stream_id after;
-	bool is_new; /* the id ">" */
+	bool is_new;     /* the id ">" */
+	bool is_assumed; /* another shard's, in which the proxy has found nothing */
 };
 
 struct reading {
@@ -221,6 +222,11 @@ static bool find_source(struct exec *x, const struct reading *r, uint32_t i, str
 {
 	*src = (struct source){ 0 };
 	exec_key(x, r->first_arg + i, &src->key);
+	src->is_assumed = x->assumed_end != 0 && !exec_is_own(x, &src->key);
+	if (src->is_assumed) {
+		src->id = &x->argv[r->first_arg + r->count + i];
+		return true;
+	}
 	src->entry = exec_lookup(x, &src->key);
 	/* Of what it has waited for, something else may be there by now: it is not asked for. */
 	if (x->woken_key != 0 && !r->is_group && src->entry &&
@@ -539,8 +545,8 @@ static void read_sources(struct exec *x, struct reading *r)
 			return;
 	}
 	for (uint32_t i = 0; i < r->count; i++) {
-		bool is_served;
-		if (!serve(x, r, &r->sources[i], &is_served))
+		bool is_served = false;
+		if (!r->sources[i].is_assumed && !serve(x, r, &r->sources[i], &is_served))
 			return;
 		served += is_served;
 	}
@@ -571,4 +577,30 @@ void run_xread(struct exec *x)
 void run_xreadgroup(struct exec *x)
 {
 	read_streams(x, true);
+}
+
+/* shard_seen GROUP CONSUMER TIME_MS key [key …] */
+void run_shard_seen(struct exec *x)
+{
+	const struct stream_name name = stream_arg_name(&x->argv[2]);
+	int64_t ms;
+	if (!exec_i64(x, 3, NULL, &ms))
+		return;
+	ms = ms < (int64_t)x->sh->now_ms ? ms : (int64_t)x->sh->now_ms;
+	for (uint32_t i = 4; i < x->argc; i++) {
+		struct stream_edit ed;
+		struct key k;
+		exec_key(x, i, &k);
+		struct entry *e = exec_lookup_write(x, &k);
+		if (!e || entry_type(e) != TYPE_STREAM)
+			continue;
+		struct stream_group *g =
+			stream_group_find(stream_of(e), stream_arg_name(&x->argv[1]));
+		const struct stream_consumer *c = g ? stream_consumer_find(g, name) : NULL;
+		if (!c || c->seen_ms >= ms)
+			continue;
+		mut_stream_open(&ed, x->sh, x->db, &k, e);
+		(void)mut_consumer_set(&ed, g, name, ms, c->active_ms);
+	}
+	resp_write_int(x->reply, 0);
 }

@@ -7,11 +7,14 @@
 #include "reply/reply.h"
 #include "report/figures.h"
 #include "report/info.h"
+#include "routing/quiet.h"
 
 static void extend(const struct info *info, const char *section)
 {
 	if (strcmp(section, "stats") == 0)
 		info_tls(info);
+	else if (strcmp(section, "clients") == 0)
+		quiet_wake_all(); /* workers count the blocking keys, for the next call */
 	else if (strcmp(section, "replication") == 0)
 		info_peers(info);
 	else if (strcmp(section, "bulkhead") == 0)

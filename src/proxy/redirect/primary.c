@@ -9,6 +9,7 @@
 #include "routing/again.h"
 #include "routing/blocked.h"
 #include "routing/group.h"
+#include "routing/quiet.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "session/ending.h"
@@ -187,6 +188,8 @@ bool primary_step(void)
 void primary_note_drained(void)
 {
 	const struct topology *t = redirect_topology();
+	if (t->routes.is_draining && quiet_in_flight() > 0)
+		quiet_wake_all();
 	if (t->routes.is_draining && t->version == state.version && shards_in_flight() == 0 &&
 	    again_is_idle() && group_is_empty())
 		proxy.page->routes_drained = t->version;

@@ -17,7 +17,9 @@
 #include "proxy.h"
 #include "reply/pending.h"
 #include "routing/admit.h"
+#include "routing/blocked.h"
 #include "routing/busy.h"
+#include "routing/narrow.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/undeclared.h"
@@ -42,6 +44,7 @@ struct again {
 	struct request_head head; /* body_unit is 0 unless that block matches `args` */
 	uint32_t argc;
 	uint32_t flags; /* of what it runs (enum command_flag) */
+	struct narrowing narrowing;
 	bool is_of_loader;
 	bool is_of_aborted_group;
 	uint8_t widenings;
@@ -166,7 +169,7 @@ static bool hold(struct again *a)
 	return false;
 }
 
-/* Sends it, or leaves it waiting, or answers why not. Returns true in the last case. */
+/* Sends it, or leaves it waiting, or answers why not. Returns true if it may have ended. */
 static bool try(struct again *a)
 {
 	const char *refusal = NULL;
@@ -174,6 +177,8 @@ static bool try(struct again *a)
 	list_remove(&a->link);
 	list_init(&a->link);
 	pending_give_slab(p, a->block_count);
+	if (blocked_gives_up(p))
+		return true;
 	const enum admission verdict = admit_is_open() ? ADMIT_RUN : admit_retry(a);
 	a->is_paused = verdict == ADMIT_PAUSED;
 	switch (verdict) {
@@ -198,6 +203,8 @@ static bool try(struct again *a)
 		list_append(&waiting, &a->link);
 		return false;
 	}
+	if (narrow_retry(p))
+		return true;
 	if (route_again(p, &a->head, a->flags, a->args, a->argc, &refusal)) {
 		a->sent_ms = proxy.mono_ms;
 		return false;
@@ -280,6 +287,8 @@ bool again_begin(struct pending *p)
 void again_now(struct pending *p)
 {
 	p->again->head.slow_attempts = 0;
+	p->again->narrowing.attempts = 0;
+	p->again->sent_ms = proxy.mono_ms;
 	p->again->until_ms = proxy.mono_ms + PATIENCE_MS;
 	(void)try(p->again);
 }
@@ -328,6 +337,11 @@ static bool step_member(struct again *a)
 const struct request_source *again_sources(const struct pending *p)
 {
 	return p->again->args;
+}
+
+struct narrowing *again_narrowing(const struct pending *p)
+{
+	return &p->again->narrowing;
 }
 
 uint64_t again_argument_bytes(const struct pending *p)
@@ -419,6 +433,7 @@ void again_end(struct pending *p)
 	struct again *a = p->again;
 	if (!a)
 		return;
+	narrow_end(p);
 	list_remove(&a->link);
 	for (uint32_t i = 0; i < a->argc; i++)
 		disown(a, i);

@@ -16,6 +16,12 @@
 struct arg;
 struct pending;
 
+/* Of a pop on several shards: narrow.h. */
+struct narrowing {
+	unsigned attempts; /* on one shard, since it was received or woken */
+	uint64_t home;     /* that shard's bit, if the last attempt was one of them; else 0 */
+};
+
 /* Keeps what p's command needs to be sent again. p must own its slab blocks already, including the
  * body at head->body_unit, if there is one: they stay there. `flags` (enum command_flag) are those
  * of what it runs. */
@@ -40,6 +46,7 @@ void again_withdraw(struct pending *p, unsigned shard);
 const struct request_head *again_head(const struct pending *p);
 struct arg *again_args(const struct pending *p, uint32_t *ret_argc);
 const struct request_source *again_sources(const struct pending *p);
+struct narrowing *again_narrowing(const struct pending *p);
 uint64_t again_argument_bytes(const struct pending *p);
 struct arg again_arg(const struct pending *p, uint32_t i);
 /* If p has been slow and has no line for the slow log yet, makes one from the kept request. */

@@ -10,6 +10,8 @@
 
 static uint64_t open_shards;
 
+struct batch_writes batch_writes;
+
 static struct request_head *stage_marker(struct shard_link *l, enum request_kind kind)
 {
 	struct request_head *marker = request_writer_reserve(&l->writer, sizeof(*marker));
@@ -42,6 +44,27 @@ bool batch_join(struct client *c, unsigned shard, uint32_t record_bytes)
 	return true;
 }
 
+void batch_publish_shard_write(unsigned shard, uint64_t key)
+{
+	atomic_store_explicit(&proxy.page->last_shard_write[shard], key, memory_order_release);
+	batch_writes.shards &= ~(1ull << shard);
+}
+
+/* For bakery_write_horizon(). */
+static void publish_writes(unsigned shard, uint64_t key)
+{
+	struct partset *written = &batch_writes.partitions;
+	const unsigned end = partition_first(shard + 1, proxy.shard_count);
+	if (batch_writes.shards >> shard & 1)
+		batch_publish_shard_write(shard, key);
+	for (unsigned p = partset_next(written, partition_first(shard, proxy.shard_count)); p < end;
+	     p = partset_next(written, p)) {
+		atomic_store_explicit(&proxy.page->last_partition_write[p], key,
+				      memory_order_release);
+		partset_remove(written, p);
+	}
+}
+
 void batch_publish(void)
 {
 	if (open_shards == 0)
@@ -54,6 +77,7 @@ void batch_publish(void)
 		l->batch_begin = NULL;
 		stage_marker(l, REQUEST_BATCH_END)->order = key;
 		batch_submit(l);
+		publish_writes(l->index, key);
 		bakery_sent(proxy.page, l->index, key);
 	}
 	bakery_end(proxy.page);

@@ -41,6 +41,15 @@ static inline void batch_submit(struct shard_link *l)
 	proxy.bells_due |= 1ull << l->index;
 }
 
+/* What singles may have written since their shard's last batch. The next one orders them too. */
+extern struct batch_writes {
+	struct partset partitions;
+	uint64_t shards; /* any of their partitions */
+} batch_writes;
+
+/* While `key` is being published: it may order a write to any partition of the shard. */
+void batch_publish_shard_write(unsigned shard, uint64_t key);
+
 /* Publishes the open batch, if any. Call before ringing doorbells, and before reserving ring space
  * for a cross-shard transaction. */
 void batch_publish(void);

@@ -18,7 +18,6 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
-#include "bulkhead/base/panic.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
 #include "proxy.h"
@@ -26,9 +25,11 @@
 #include "routing/again.h"
 #include "routing/awaited.h"
 #include "routing/peer_wait.h"
+#include "routing/quiet.h"
 #include "routing/route.h"
 #include "routing/saving.h"
 #include "routing/shards.h"
+#include "routing/sources.h"
 #include "session/ending.h"
 #include "session/session.h"
 #include "stats/stats.h"
@@ -93,6 +94,7 @@ struct cancel {
 	struct list link; /* in its shard's `cancels`, until it could be sent */
 	unsigned shard;
 	uint64_t client, token;
+	bool is_quiet;
 };
 
 static struct {
@@ -150,7 +152,8 @@ bool blocked_is_idle(const struct client *c)
 bool blocked_must_queue(unsigned shard)
 {
 	bool is_up = proxy.shards[shard].state == SHARD_UP;
-	return shards[shard].unsent > 0 || (!is_up && !list_empty(&shards[shard].errands));
+	return shards[shard].unsent > 0 || !list_empty(&shards[shard].cancels) ||
+	       (!is_up && !list_empty(&shards[shard].errands));
 }
 
 /* ---- errands ---- */
@@ -163,90 +166,11 @@ static void set_state(struct errand *e, enum errand_state state)
 	e->state = state;
 }
 
-/* The letter by which run_shard_await() knows what is waited for. */
-static const char *kind_of(uint16_t command)
-{
-	switch (command) {
-	case COMMAND_bzpopmin:
-	case COMMAND_bzpopmax:
-	case COMMAND_bzmpop:
-		return "z";
-	case COMMAND_xread:
-		return "s";
-	case COMMAND_xreadgroup:
-		return "g";
-	default:
-		return "l";
-	}
-}
-
-static bool gives_to_second_key(uint16_t command)
-{
-	return command == COMMAND_blmove || command == COMMAND_brpoplpush;
-}
-
-/* The value of an option of XREADGROUP, or NULL. If it is repeated, the last one counts. */
-static const struct arg *option_of(uint32_t argc, const struct arg *argv, const char *name)
-{
-	const struct arg *value = NULL;
-	for (uint32_t i = 1; i + 1 < argc && !is_word(&argv[i], "streams");) {
-		if (is_word(&argv[i], name))
-			value = &argv[i + 1];
-		i += is_word(&argv[i], "group") ? 3 : is_word(&argv[i], "noack") ? 1 : 2;
-	}
-	return value;
-}
-
-/* The keys that the command waits for. A key that it writes follows them in *ret, which is the
- * caller's. */
-static int awaited_keys(const struct pending *p, uint32_t argc, const struct arg *argv,
-			struct key_ref **ret)
-{
-	const struct command *cmd = &command_table[p->command];
-	int n = command_keys(cmd, argc, argv, NULL, 0);
-	BH_ASSERT(n > 0);
-	*ret = mem_alloc((size_t)n * sizeof(**ret));
-	(void)command_keys(cmd, argc, argv, *ret, (uint32_t)n);
-	return gives_to_second_key(cmd->id) ? 1 : n;
-}
-
-/* Watches the command's keys that the errand's shard has. */
-static bool send_watch(struct errand *e)
-{
-	struct pending *p = e->blocked->pending;
-	uint32_t argc, n = 0;
-	struct arg *argv = again_args(p, &argc);
-	struct key_ref *keys;
-	int count = awaited_keys(p, argc, argv, &keys);
-	bool has_ids = p->command == COMMAND_xread || p->command == COMMAND_xreadgroup;
-	const struct arg none = { (const uint8_t *)"", 0 };
-	const struct arg *group = has_ids ? option_of(argc, argv, "group") : NULL;
-	const struct arg *claim = has_ids ? option_of(argc, argv, "claim") : NULL;
-	struct arg *out = mem_alloc((3 + 2 * (size_t)count) * sizeof(*out));
-	out[n++] = (struct arg){ (const uint8_t *)"shard_await", 11 };
-	out[n++] = (struct arg){ (const uint8_t *)(claim ? "c" : kind_of(p->command)), 1 };
-	out[n++] = group ? *group : none;
-	for (int i = 0; i < count; i++) {
-		const struct arg *key = &argv[keys[i].index];
-		if (route_shard_of(key->ptr, key->len) != e->shard)
-			continue;
-		out[n++] = *key;
-		out[n++] = claim ? *claim : has_ids ? argv[keys[i].index + (uint32_t)count] : none;
-	}
-	struct request_head head = *again_head(p);
-	head.command = COMMAND_shard_await;
-	bool is_sent = route_head(e->pending, e->shard, &head, n, out);
-	mem_free(out);
-	mem_free(keys);
-	mem_free(argv);
-	return is_sent;
-}
-
-static bool send_command(struct errand *e)
+static bool send_command(struct errand *e, const struct request_head *head)
 {
 	uint32_t argc;
 	struct arg *argv = again_args(e->pending, &argc);
-	bool is_sent = route_head(e->pending, e->shard, again_head(e->pending), argc, argv);
+	bool is_sent = route_head(e->pending, e->shard, head, argc, argv);
 	mem_free(argv);
 	return is_sent;
 }
@@ -258,9 +182,19 @@ static bool is_caught_up(unsigned shard)
 	return l->state == SHARD_UP && shards_has_read_to(l, shards[shard].up_tail);
 }
 
+/* A cancellation names only the client, so it must not follow that client's next command. */
+static bool may_send(unsigned shard)
+{
+	return is_caught_up(shard) && list_empty(&shards[shard].cancels);
+}
+
 static bool send(struct errand *e)
 {
-	bool is_sent = e->blocked->is_of_one ? send_command(e) : send_watch(e);
+	const struct blocked *b = e->blocked;
+	struct request_head head = *again_head(b->pending);
+	head.arrival_us = request_pack_arrival(b->arrival, clock_mono_ns());
+	bool is_sent = b->is_of_one ? send_command(e, &head)
+				    : sources_watch(b->pending, e->shard, head, e->pending);
 	if (is_sent) {
 		e->pending->is_waiting = false;
 		e->is_known = true;
@@ -272,8 +206,9 @@ static bool send(struct errand *e)
 /* Sends what is to be sent to the shard, in order. */
 static void send_unsent(unsigned shard)
 {
-	if (!is_caught_up(shard))
+	if (!may_send(shard))
 		return;
+	quiet_wake(shard);
 	list_each_safe (it, &shards[shard].errands) {
 		struct errand *e = list_container(it, struct errand, link);
 		if (e->state == ERRAND_UNSENT && !send(e))
@@ -308,6 +243,7 @@ static bool send_cancel(const struct cancel *x)
 	const struct command *cmd = &command_table[COMMAND_shard_cancel];
 	const struct arg name = { (const uint8_t *)"shard_cancel", 12 };
 	struct request_head head = { .command = cmd->id, .client_id = x->client, .resp = 2 };
+	head.flags = x->is_quiet ? REQUEST_QUIET : 0;
 	struct pending *q = pending_create(NULL, cmd, 1);
 	if (!route_head(q, x->shard, &head, 1, &name)) {
 		pending_finish(q);
@@ -318,12 +254,15 @@ static bool send_cancel(const struct cancel *x)
 	return true;
 }
 
-static void cancel(unsigned shard, uint64_t client, uint64_t token)
+static void cancel(unsigned shard, uint64_t client, uint64_t token, bool is_quiet)
 {
-	struct cancel x = { .shard = shard, .client = client, .token = token };
+	struct cancel x = {
+		.shard = shard, .client = client, .token = token, .is_quiet = is_quiet
+	};
 	if (list_empty(&shards[shard].cancels) && send_cancel(&x))
 		return;
 	struct cancel *later = mem_memdup(&x, sizeof(x));
+	later->is_quiet = false;
 	list_init(&later->link);
 	list_append(&shards[shard].cancels, &later->link);
 	due |= 1ull << shard;
@@ -390,6 +329,13 @@ static struct blocked *create(struct pending *p)
 	return b;
 }
 
+uint32_t blocked_arrival(const struct client *c)
+{
+	const uint64_t now_ns = clock_mono_ns();
+	return request_pack_arrival(blocked_is_suspended(c) ? c->suspended->arrival : now_ns,
+				    now_ns);
+}
+
 static void add_errand(struct blocked *b, unsigned shard)
 {
 	b->errands = mem_realloc(b->errands, (b->count + 1) * sizeof(*b->errands));
@@ -408,7 +354,7 @@ static void link_errands(struct blocked *b)
 void blocked_begin(struct pending *p)
 {
 	struct blocked *b = create(p);
-	b->is_of_one = p->parts_total == 1;
+	b->is_of_one = __builtin_popcountll(again_head(p)->shards) == 1;
 	b->is_trying = !b->is_of_one;
 	if (!b->is_of_one)
 		return;
@@ -544,7 +490,7 @@ static void end_waiting(struct blocked *b, enum ending ending)
 		finish(b);
 	} else {
 		b->is_cancelled = true;
-		cancel(e->shard, b->client, pending_token(b->pending));
+		cancel(e->shard, b->client, pending_token(b->pending), false);
 		if (proxy.shards[e->shard].has_timed_out)
 			pending_fail(b->pending, SHARD_TIMED_OUT_IN_FLIGHT);
 	}
@@ -572,14 +518,23 @@ void blocked_suspend(struct client *c)
 		end_waiting(p->blocked, ENDS_BY_HANDOVER);
 }
 
+/* Returns the shard that has the whole command in its ring or its table, or -1. */
+static int sole_shard(const struct blocked *b)
+{
+	const struct pending *p = b->pending;
+	if (b->is_of_one)
+		return b->errands[0].state != ERRAND_UNSENT ? (int)b->errands[0].shard : -1;
+	return p->parts_total == 1 && p->shard_mask != 0 ? __builtin_ctzll(p->shard_mask) : -1;
+}
+
 void blocked_recall(struct client *c)
 {
 	struct pending *p = c->flags & CLIENT_WAITING ? blocked_pending(c) : NULL;
 	if (!p || p->blocked->ending != NOT_ENDING)
 		return;
 	struct blocked *b = p->blocked;
-	const bool is_shard_down = b->is_of_one && b->errands[0].state != ERRAND_UNSENT &&
-				   proxy.shards[b->errands[0].shard].state != SHARD_UP;
+	const int shard = sole_shard(b);
+	const bool is_shard_down = shard >= 0 && proxy.shards[shard].state != SHARD_UP;
 	/* A client that has only half-closed may wait for the next worker's first attempt. */
 	if (is_shard_down &&
 	    (b->is_counted || c->is_unreachable || (c->flags & CLIENT_CLOSE_AFTER_REPLY))) {
@@ -653,8 +608,8 @@ static void blocked_abandon(struct pending *p)
 	struct errand *e = b->errands;
 	uncount(b);
 	/* The next worker would run it before it sees the cancellation, and pop for nobody. */
-	if (b->is_of_one && e->state == ERRAND_SENT)
-		again_withdraw(p, e->shard);
+	if (sole_shard(b) >= 0 && !p->is_waiting)
+		again_withdraw(p, (unsigned)sole_shard(b));
 	if (!b->is_of_one || b->is_cancelled)
 		return;
 	b->ending = ENDS_BY_TIMEOUT;
@@ -663,7 +618,21 @@ static void blocked_abandon(struct pending *p)
 		return;
 	}
 	b->is_cancelled = true;
-	cancel(e->shard, b->client, pending_token(p));
+	cancel(e->shard, b->client, pending_token(p), false);
+}
+
+/* The worker must hear of it at once only if the client's turn holds up others. Either the
+ * worker finds the cancellation before it sleeps, or this finds its told_ns. One that has served
+ * the client by itself has ended the turn. */
+static void cancel_watch(const struct errand *e)
+{
+	const struct pending *p = e->blocked->pending;
+	cancel(e->shard, e->blocked->client, e->pending ? pending_token(e->pending) : 0, true);
+	if (again_narrowing(p)->home == 1ull << e->shard && !p->wants_again)
+		return;
+	atomic_thread_fence(memory_order_seq_cst);
+	if (atomic_load(&proxy.shards[e->shard].page->told_ns) != 0)
+		quiet_wake(e->shard);
 }
 
 /* The shard is not asked any more. */
@@ -678,7 +647,7 @@ static void drop_errand(struct errand *e)
 	if (q)
 		q->on_done = NULL;
 	if (e->is_known)
-		cancel(e->shard, e->blocked->client, q ? pending_token(q) : 0);
+		cancel_watch(e);
 	else if (q && state == ERRAND_UNSENT)
 		pending_finish(q);
 }
@@ -764,45 +733,44 @@ static void on_told(struct pending *q, void *arg)
 	try(b);
 }
 
-/* The command over all its shards, unless it is under way: then what it misses will be told when
- * the shard is asked again. */
+/* Runs the command again, unless it is under way: then what it misses will be told when the shard
+ * is asked again. */
 static void try(struct blocked *b)
 {
 	if (b->is_trying || b->ending != NOT_ENDING)
 		return;
 	b->is_trying = true;
+	proxy.page->extra_parts[b->pending->command]++; /* its call has been counted */
 	again_now(b->pending);
 }
 
-static void watch(struct errand *e)
+/* `epochs` is NULL unless direct reads have just found the keys empty. */
+static void watch(struct errand *e, const uint32_t *epochs)
 {
 	struct pending *q = pending_create(NULL, &command_table[COMMAND_shard_await], 1);
 	q->on_done = on_told;
 	q->on_done_arg = e;
 	e->pending = q;
 	set_state(e, ERRAND_UNSENT);
+	const bool was_told = e->is_known;
+	if (shards[e->shard].unsent > 1 || !may_send(e->shard) || !send(e))
+		return;
+	if (epochs && !was_told)
+		quiet_confirm(e->shard, epochs[e->shard]);
+	else
+		quiet_wake(e->shard);
 }
 
 static void make_errands(struct blocked *b)
 {
-	uint32_t argc;
-	uint64_t mask = 0;
-	struct arg *argv = again_args(b->pending, &argc);
-	struct key_ref *keys;
-	int n = awaited_keys(b->pending, argc, argv, &keys);
-	for (int i = 0; i < n; i++) {
-		const struct arg *key = &argv[keys[i].index];
-		mask |= 1ull << route_shard_of(key->ptr, key->len);
-	}
+	uint64_t mask;
+	b->awaited = sources_publish(b->pending, &mask);
 	for (; mask != 0; mask &= mask - 1)
 		add_errand(b, (unsigned)__builtin_ctzll(mask));
 	link_errands(b);
-	b->awaited = awaited_create(argv, keys, n + gives_to_second_key(b->pending->command));
-	mem_free(keys);
-	mem_free(argv);
 }
 
-bool blocked_found_nothing(struct pending *p)
+static bool keep_waiting(struct pending *p, const uint32_t *epochs)
 {
 	struct blocked *b = p->blocked;
 	b->is_trying = false;
@@ -816,9 +784,33 @@ bool blocked_found_nothing(struct pending *p)
 		make_errands(b);
 	for (unsigned i = 0; i < b->count; i++) {
 		if (b->errands[i].state == ERRAND_IDLE)
-			watch(&b->errands[i]);
+			watch(&b->errands[i], epochs);
 	}
 	client_waits(p->client);
+	return true;
+}
+
+bool blocked_found_nothing(struct pending *p)
+{
+	return keep_waiting(p, NULL);
+}
+
+void blocked_found_empty(struct pending *p, uint64_t timeout_ms, const uint32_t *epochs)
+{
+	const bool is_ending = p->blocked->ending != NOT_ENDING;
+	(void)keep_waiting(p, epochs);
+	if (!is_ending)
+		count(p->blocked,
+		      timeout_ms); /* last: who sees it blocked pushes after its watches */
+}
+
+bool blocked_gives_up(struct pending *p)
+{
+	struct blocked *b = p->blocked;
+	if (!b || !b->awaited || b->ending == NOT_ENDING)
+		return false;
+	proxy.page->commands[p->command].calls++; /* try() has expected a worker to count one */
+	finish(b);
 	return true;
 }
 
@@ -927,6 +919,7 @@ uint64_t blocked_step(void)
 			seen[s] = proxy.shards[s].generation;
 			forget_registrations(s);
 		}
+		send_cancels(s);
 		if (shards[s].unsent == 0)
 			continue;
 		send_unsent(s);
@@ -935,7 +928,6 @@ uint64_t blocked_step(void)
 	}
 	for (uint64_t left = due; left != 0; left &= left - 1) {
 		unsigned s = (unsigned)__builtin_ctzll(left);
-		send_cancels(s);
 		if (seen[s] == proxy.shards[s].generation && shards[s].unsent == 0 &&
 		    list_empty(&shards[s].cancels))
 			due &= ~(1ull << s);

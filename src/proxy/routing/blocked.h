@@ -6,8 +6,8 @@
  *   one shard       the shard answers when there is something (worker/blocking/waiters.c). Its
  *                   successor does not know of it and is sent the command again.
  *   several shards  each shard tells when one of its keys may be worth it, and the command is tried
- *                   again over all of them; with nothing to show it goes on waiting. Later commands
- *                   on its keys wait for that attempt (yield.h).
+ *                   again, usually on that shard alone (narrow.h); with nothing to show it goes on
+ *                   waiting. Later commands on its keys wait for that attempt (yield.h).
  *
  * A timeout, CLIENT UNBLOCK or the end of the connection sends a cancellation after the command.
  * Only its answer ends the waiting, for the shard may have served it before.
@@ -51,6 +51,8 @@ bool blocked_is_idle(const struct client *c);
 bool blocked_must_queue(unsigned shard);
 /* p's command, which may wait, has been sent, and again_keep() has its arguments. */
 void blocked_begin(struct pending *p);
+/* Returns the arrival_us for the request of c's running command. */
+uint32_t blocked_arrival(const struct client *c);
 /* Waits for peers (WAIT) and takes over `wait`. A timeout of 0 is none. */
 void blocked_begin_peers(struct pending *p, struct peer_wait *wait, uint64_t timeout_ms);
 /* Waits for the disks (WAITAOF), and then ends the saving. */
@@ -59,6 +61,12 @@ void blocked_begin_saving(struct pending *p, const struct saving *saving, uint64
 void blocked_waiting(struct pending *p, unsigned shard, const uint8_t *bytes, size_t len);
 /* All parts have answered, and the home that there is nothing. False: p is to be answered. */
 bool blocked_found_nothing(struct pending *p);
+/* The same after direct reads, before which the workers had these quiet_epoch()s. p has a client,
+ * and may be finished on return. */
+void blocked_found_empty(struct pending *p, uint64_t timeout_ms, const uint32_t *epochs);
+/* Before p is sent again. Returns true if it was finished instead, because its client has timed out
+ * or left since it was woken. */
+bool blocked_gives_up(struct pending *p);
 /* The shard has a new worker, or will have none: `text` is then the error to answer. */
 void blocked_shard_up(unsigned shard);
 void blocked_shard_held(unsigned shard, const char *text);

@@ -4,6 +4,7 @@
 
 #include "routing/batch.h"
 #include "routing/group.h"
+#include "routing/quiet.h"
 #include "routing/shards.h"
 #include "session/pause.h"
 
@@ -21,6 +22,7 @@ static void take_order(const uint8_t *question, size_t len)
 		return;
 	group_publish();
 	batch_publish();
+	quiet_wake_all();
 	for (unsigned s = 0; s < proxy.shard_count; s++)
 		ends[s] = proxy.shards[s].writer.tail;
 	pause_apply(&order);

@@ -59,8 +59,11 @@ static bool are_all_ready(void)
 
 bool group_accepts(const struct client *c, const struct command *cmd)
 {
+	/* With one shard, only a blocking command makes the next one wait. */
+	if (proxy.shard_count == 1 && !c->trial.is_wanted && !c->trial.is_open)
+		return false;
 	/* MONITOR shows a command when it is sent, and a script when it ends. */
-	if (proxy.shard_count == 1 || proxy.is_monitored || replicaof_is_read_only(c))
+	if (proxy.is_monitored || replicaof_is_read_only(c))
 		return false;
 	if ((cmd->flags & CMD_ADMIN) || c->request_usec > USEC_MAX / WORTHWHILE_PART)
 		return false;

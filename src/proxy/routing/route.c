@@ -24,6 +24,8 @@
 #include "routing/blocks.h"
 #include "routing/draft.h"
 #include "routing/group.h"
+#include "routing/narrow.h"
+#include "routing/quiet.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
@@ -56,7 +58,10 @@ static inline void put(const struct draft *d, struct request_head *head)
 	head->body_bytes = (uint32_t)d->body_bytes;
 	bool ok = request_writer_put(&l->writer, head, d->args);
 	BH_ASSERT(ok);
-	batch_submit(l);
+	if (head->flags & REQUEST_QUIET)
+		quiet_submit(l);
+	else
+		batch_submit(l);
 	l->in_flight++;
 	proxy.in_flight++;
 }
@@ -183,6 +188,8 @@ static inline struct pending *send_single(struct client *c, const struct command
 	ret_head->kind = REQUEST_SINGLE;
 	ret_head->shards = p->shard_mask = 1ull << d->shard;
 	ret_head->order = shards_horizon(d->shard);
+	if (cmd->flags & CMD_BLOCKING)
+		ret_head->arrival_us = blocked_arrival(c);
 	c->busy_shards |= p->shard_mask;
 	c->written_shards |= command_is_logged(cmd) ? p->shard_mask : 0;
 	c->last_shards = p->shard_mask;
@@ -227,10 +234,11 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 		return DISPATCH_PARK;
 	struct request_head head;
 	struct pending *p = send_single(c, cmd, flags, &d, &head);
-	if (may_spread) {
-		head.home = shard;
+	head.home = shard;
+	if (flags & (CMD_WRITE | CMD_SCRIPT))
+		batch_writes.shards |= 1ull << shard;
+	if (may_spread)
 		c->flags |= is_confined ? CLIENT_IN_SCRIPT : CLIENT_FENCED;
-	}
 	p->is_confined = is_confined;
 	take_over(p, c, &t);
 	/* Outside a pipeline, a confined script can still be retried after a cold start. */
@@ -273,12 +281,15 @@ static bool route_plain(struct client *c, const struct command *cmd, uint32_t ar
 		args[i] = (struct request_source){ .data = argv[i].ptr, .len = argv[i].len };
 		d.body_bytes += sizeof(struct request_arg) + argv[i].len;
 	}
-	d.shard = route_shard_of(argv[1].ptr, argv[1].len);
+	const unsigned partition = key_partition(argv[1].ptr, argv[1].len);
+	d.shard = partition_shard(partition, proxy.shard_count);
 	if (shards_refusal(d.shard) || !draft_is_inline(&d) || !keep_order(c, &d) ||
 	    !draft_fits_ring(&d, true))
 		return false;
 	struct request_head head;
 	(void)send_single(c, cmd, cmd->flags, &d, &head);
+	if (cmd->flags & CMD_WRITE)
+		partset_add(&batch_writes.partitions, partition);
 	return true;
 }
 
@@ -301,7 +312,6 @@ bool route_head(struct pending *p, unsigned shard, const struct request_head *gi
 		head.shards = 1ull << shard;
 		head.order = shards_horizon(shard);
 		head.flags &= (uint16_t)~REQUEST_FENCED;
-		head.home = 0;
 		p->shard_mask |= head.shards;
 		if (p->parts_total == 1 && p->client)
 			p->client->busy_shards |= head.shards;
@@ -413,6 +423,8 @@ static void multi_send(const struct multi *m, struct request_head *head, struct 
 		if (m->parts > 1)
 			p->parts[i].shard = m->draft[i].shard;
 		put(&m->draft[i], head);
+		if (m->home == NO_HOME)
+			batch_publish_shard_write(m->draft[i].shard, head->order);
 		bakery_sent(proxy.page, m->draft[i].shard, head->order);
 	}
 	bakery_end(proxy.page);
@@ -574,6 +586,34 @@ static enum dispatch_result route_at_home(struct client *c, const struct command
 	return r;
 }
 
+/* Returns false, and does nothing, unless this is a pop that needs at most one of its shards. The
+ * request is kept as the two-phase commit that it may still become. */
+static bool route_narrowed(struct client *c, const struct command *cmd, unsigned home,
+			   uint64_t shards, uint32_t argc, const struct arg *argv)
+{
+	static struct scratch args;
+	if (c->first || c->grouping >= GROUPING_PIPELINED)
+		return false;
+	const struct peek *pk = peek_keys(c, c->db, cmd, argc, argv, shards, false);
+	if (!pk)
+		return false;
+	struct request_source *sources = scratch_take(&args, argc * sizeof(*sources));
+	for (uint32_t i = 0; i < argc; i++)
+		sources[i] = (struct request_source){ .data = argv[i].ptr, .len = argv[i].len };
+	struct pending *p = pending_create(c, cmd, 1);
+	struct request_head head = head_for(c, cmd, cmd->flags, p);
+	head.shards = c->last_shards = c->busy_shards = shards;
+	head.home = home;
+	c->flags |= CLIENT_FENCED;
+	again_keep(p, &head, cmd->flags, sources, argc);
+	if (pk->form.blocks)
+		blocked_begin(p);
+	proxy_stats()->commands_processed++;
+	if (!narrow_run(p, pk))
+		again_now(p);
+	return true;
+}
+
 /* `shards` are those that take part besides the ones of the keys. */
 static enum dispatch_result route_home(struct client *c, const struct command *cmd, uint32_t argc,
 				       const struct arg *argv, const struct key_ref *keys, int n,
@@ -583,8 +623,10 @@ static enum dispatch_result route_home(struct client *c, const struct command *c
 		const struct arg *a = &argv[keys[i].index];
 		shards |= 1ull << route_shard_of(a->ptr, a->len);
 	}
-	return route_at_home(c, cmd, cmd->flags, command_home(argv, keys, n, proxy.shard_count),
-			     shards, argc, argv);
+	const unsigned home = command_home(argv, keys, n, proxy.shard_count);
+	if (route_narrowed(c, cmd, home, shards, argc, argv))
+		return DISPATCH_DONE;
+	return route_at_home(c, cmd, cmd->flags, home, shards, argc, argv);
 }
 
 /* Could a shard run out of undo space, WAL space or memory for its part? The bound covers a value

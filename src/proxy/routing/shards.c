@@ -10,6 +10,7 @@
 #include "reply/pending.h"
 #include "routing/batch.h"
 #include "routing/blocked.h"
+#include "routing/quiet.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
@@ -139,7 +140,7 @@ bool shards_have_replies(void)
 
 uint64_t shards_in_flight(void)
 {
-	return proxy.in_flight;
+	return proxy.in_flight - quiet_in_flight();
 }
 
 void shards_note_reply(struct shard_link *l)
@@ -148,11 +149,14 @@ void shards_note_reply(struct shard_link *l)
 		return;
 	l->in_flight--;
 	proxy.in_flight--;
+	quiet_note_reply(l);
 }
 
 void shards_ring_bells(void)
 {
 	batch_publish();
+	if (proxy.is_stopping && quiet_in_flight() > 0)
+		quiet_wake_all();
 	for (; proxy.bells_due != 0; proxy.bells_due &= proxy.bells_due - 1)
 		doorbell_ring(&proxy.shards[__builtin_ctzll(proxy.bells_due)].bell);
 }

@@ -42,7 +42,8 @@ struct waiter {
 	uint64_t claim_due_ms; /* as in struct exec_waiting */
 	struct link *link;
 	uint64_t client, token;
-	uint64_t told_ns; /* monotonic time of the write that it was told of */
+	uint64_t arrival_us; /* at its proxy */
+	uint64_t told_ns;    /* monotonic time of the write that it was told of */
 	const struct command *cmd;
 	struct arg *argv; /* over the bytes behind `waits` */
 	uint32_t argc;

@@ -11,6 +11,7 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
@@ -22,6 +23,7 @@
 enum {
 	WAITERS_MAX = 1 << 20,     /* of a shard */
 	WAITER_KEYS_MAX = 1 << 16, /* of one of them */
+	PASSED_MAX = 1024,         /* later arrivals that a new waiter is put in front of */
 };
 
 static struct waiters *table(struct worker *w)
@@ -217,19 +219,29 @@ static struct awaited *awaited_of(struct waiters *t, unsigned db, const struct k
 	return a;
 }
 
-/* A key that the command names twice counts once: its first wait is the last in the list. */
+static const struct waiter *waiter_at(struct list *node)
+{
+	return list_container(node, struct wait, of_key)->waiter;
+}
+
+/* Quiet and resent requests do not come in the order of their clients' arrival. A key that the
+ * command names twice counts once: the search ends at its first wait. */
 static void join_key(struct waiters *t, struct waiter *wt, uint32_t arg)
 {
 	struct key k;
 	key_init(&k, wt->argv[arg].ptr, wt->argv[arg].len);
 	struct awaited *a = awaited_of(t, wt->db, &k);
-	if (!list_empty(&a->waits) &&
-	    list_container(a->waits.prev, struct wait, of_key)->waiter == wt)
+	struct list *before = a->waits.prev;
+	for (unsigned n = 0; n < PASSED_MAX && before != &a->waits &&
+			     waiter_at(before)->arrival_us > wt->arrival_us;
+	     n++)
+		before = before->prev;
+	if (before != &a->waits && waiter_at(before) == wt)
 		return;
 	struct wait *wait = &wt->waits[wt->wait_count++];
 	*wait = (struct wait){ .waiter = wt, .awaited = a, .arg = arg };
 	list_init(&wait->of_key);
-	list_append(&a->waits, &wait->of_key);
+	list_insert(before, &wait->of_key);
 	if (wt->kind == AWAIT_GROUP && a->groups++ == 0)
 		t->group_keys++;
 }
@@ -308,6 +320,7 @@ void waiters_add(struct worker *w, struct link *l, const struct request_head *he
 	*wt = (struct waiter){ .link = l,
 			       .client = head->client_id,
 			       .token = head->token,
+			       .arrival_us = request_arrival_us(head, clock_mono_ns()),
 			       .cmd = x->cmd,
 			       .kind = waiting->kind,
 			       .claim_due_ms = waiting->claim_due_ms,
@@ -326,8 +339,7 @@ void waiters_add(struct worker *w, struct link *l, const struct request_head *he
 		t->tap.sink.emit = emit;
 		effect_tap_attach(&w->shard.sink, &t->tap);
 	}
-	/* Who watches has not looked yet. */
-	for (uint32_t i = 0; waiter_only_watches(wt) && i < wt->wait_count; i++)
+	for (uint32_t i = 0; waiting->is_ready && i < wt->wait_count; i++)
 		waiters_mark_ready(t, wt->waits[i].awaited);
 	publish_count(t);
 }
@@ -338,6 +350,22 @@ bool waiters_cancel(struct worker *w, const struct link *l, uint64_t client)
 	if (wt)
 		waiters_remove(w->waiters, wt);
 	return wt != NULL;
+}
+
+void waiters_note_attempt(struct worker *w, const struct link *l, uint64_t client)
+{
+	struct waiters *t = w->waiters;
+	struct waiter *wt = t && !list_empty(&t->told) ? *client_place(t, l, client) : NULL;
+	if (!wt || wt->state != WAITER_TOLD)
+		return;
+	for (uint32_t i = 0; i < wt->wait_count; i++) {
+		if (keyspace_find(&w->shard, wt->db, &wt->waits[i].awaited->key))
+			return;
+	}
+	wt->state = WAITER_LATE;
+	list_remove(&wt->told);
+	if (list_empty(&t->ready))
+		waiters_publish_told(t);
 }
 
 void waiters_remove_link(struct worker *w, const struct link *l)

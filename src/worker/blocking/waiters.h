@@ -11,6 +11,9 @@ void waiters_add(struct worker *w, struct link *l, const struct request_head *he
 		 const struct exec *x);
 /* False: the client does not wait here. */
 bool waiters_cancel(struct worker *w, const struct link *l, uint64_t client);
+/* After a two-phase commit of this client. If its keys here are gone, its turn ends now, so that
+ * its cancellation need not wake the worker. */
+void waiters_note_attempt(struct worker *w, const struct link *l, uint64_t client);
 /* The link is gone. */
 void waiters_remove_link(struct worker *w, const struct link *l);
 /* Has something happened to a key that somebody waits for? */

@@ -14,6 +14,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/list.h"
 #include "bulkhead/store/memory.h"
+#include "bulkhead/store/stream.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/zset.h"
 #include "blocking/waiters-local.h"
@@ -21,6 +22,9 @@
 #include "request/blob.h"
 #include "request/calls.h"
 #include "request/reply.h"
+
+/* Of one stream: groups that have a quota, and consumers of each that are told at a time. */
+enum { QUOTAS_MAX = 64, GROUP_TOLD_MAX = 64 };
 
 enum serve_result {
 	SERVE_DONE,
@@ -168,6 +172,66 @@ static uint64_t supply(const struct entry *e)
 	return e && entry_type(e) == TYPE_STREAM ? UINT64_MAX : 0;
 }
 
+/* How many more watchers of each consumer group may be told: one for each unread entry. */
+struct quotas {
+	unsigned count;
+	struct quota {
+		struct stream_name group;
+		int64_t left;
+		bool is_used;
+	} of[QUOTAS_MAX];
+};
+
+/* Without the group, all its consumers get an error. */
+static int64_t count_unread(const struct entry *e, struct stream_name group)
+{
+	const struct stream_group *g =
+		fits(AWAIT_STREAM, e) ? stream_group_find(stream_of(e), group) : NULL;
+	struct stream_walk walk;
+	struct stream_entry entry;
+	int64_t n = 0;
+	if (!g)
+		return INT64_MAX;
+	struct stream_id from = g->last;
+	if (stream_id_compare(stream_of(e)->last, from) <= 0 || !stream_id_increment(&from))
+		return 0;
+	stream_walk_init(&walk, stream_of(e), from, STREAM_ID_MAX, false);
+	while (n < GROUP_TOLD_MAX && stream_walk_next(&walk, &entry))
+		n++;
+	return n;
+}
+
+/* Returns NULL if no quota applies to the waiter. */
+static struct quota *quota_of(struct quotas *q, const struct waiter *wt, const struct entry *e)
+{
+	if (wt->kind != AWAIT_GROUP || !waiter_only_watches(wt))
+		return NULL;
+	const struct arg *name = &wt->argv[AWAIT_GROUP_ARG];
+	const struct stream_name group = { name->ptr, name->len };
+	for (unsigned i = 0; i < q->count; i++) {
+		if (stream_name_compare(q->of[i].group, group) == 0)
+			return &q->of[i];
+	}
+	if (q->count == QUOTAS_MAX)
+		return NULL;
+	q->of[q->count] = (struct quota){ group, count_unread(e, group), false };
+	return &q->of[q->count++];
+}
+
+static void quota_use(struct quota *q)
+{
+	if (!q)
+		return;
+	q->left--;
+	q->is_used = true;
+}
+
+/* With CLAIM, consumers also come for pending entries, one at a time. */
+static bool quota_allows(const struct quota *q, const struct waiter *wt)
+{
+	return !q || q->left > 0 || (wt->claim_due_ms != 0 && !q->is_used);
+}
+
 /* One that gets its turn from an earlier waiter continues that one's time, so that the commands
  * that follow the write keep waiting (proxy/yield.c). */
 static void set_told(struct waiters *t, struct waiter *wt, const struct awaited *a)
@@ -187,13 +251,19 @@ static bool serve_key(struct waiters *t, struct awaited *a)
 	struct entry *e = find(w, a);
 	uint64_t kept = 0; /* for those who were told */
 	const bool is_fenced = shard_is_fenced(&w->shard, a->key.partition);
+	struct quotas quotas;
+	quotas.count = 0;
 	list_each_safe (it, &a->waits) {
 		struct wait *wait = list_container(it, struct wait, of_key);
 		struct waiter *wt = wait->waiter;
 		if (supply(e) <= kept && a->groups == 0)
 			break;
-		kept += wt->state == WAITER_TOLD;
-		if (wt->state != WAITER_WAITS || !fits(wt->kind, e))
+		struct quota *quota = quota_of(&quotas, wt, e);
+		if (wt->state == WAITER_TOLD) {
+			kept++;
+			quota_use(quota);
+		}
+		if (wt->state != WAITER_WAITS || !fits(wt->kind, e) || !quota_allows(quota, wt))
 			continue;
 		if (is_fenced && ((wt->cmd->flags & CMD_WRITE) || wt->kind != AWAIT_STREAM))
 			continue;
@@ -210,6 +280,7 @@ static bool serve_key(struct waiters *t, struct awaited *a)
 		crashpage_beat(w->crash);
 		if (waiter_only_watches(wt)) {
 			set_told(t, wt, a);
+			quota_use(quota);
 			kept++;
 		} else {
 			waiters_remove(t, wt);

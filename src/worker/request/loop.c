@@ -61,6 +61,37 @@ static bool prepare(struct worker *w, struct link *l, const struct request_head 
 	       link_position(w, l)->applied == before;
 }
 
+/* Runs the records at the head of a ring for which no doorbell has rung. */
+static void serve_quiet(struct worker *w, struct link *l)
+{
+	const uint64_t tail = request_reader_tail(&l->reader);
+	while (!l->is_broken && !shardpage_is_in_round(w->page)) {
+		uint64_t position = link_position(w, l)->applied;
+		struct request_head head;
+		if (request_ring_next(&l->reader, tail, &position, &head) != RING_RECORD)
+			return;
+		const bool is_quiet = head.kind == REQUEST_SAMPLE ||
+				      (head.kind == REQUEST_SINGLE && (head.flags & REQUEST_QUIET));
+		if (!is_quiet ||
+		    head.order > atomic_load_explicit(&w->page->done, memory_order_relaxed))
+			return;
+		serve_request(w, l, &head, position, false);
+	}
+}
+
+/* Before requests that have just been found in the ring of `next`. A push among them must see the
+ * clients that have blocked or left on other proxies, perhaps long ago. */
+static void catch_up(struct worker *w, const struct link *next)
+{
+	serve_look_around(w);
+	for (unsigned i = 0; i < w->links_used; i++) {
+		struct link *l = &w->links[i];
+		if (l != next && l->in_use && l->is_ready &&
+		    (atomic_load(&w->proxypages[l->slot]->quiet_shards) >> w->index & 1))
+			serve_quiet(w, l);
+	}
+}
+
 /* One link's turn. Returns how many records were run; sets *blocked if it waits for a publication.
  * */
 static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
@@ -77,7 +108,7 @@ static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
 		if ((int64_t)(tail - position) <= 0) {
 			tail = request_reader_tail(&l->reader);
 			if (tail != position)
-				serve_look_around(w);
+				catch_up(w, l);
 		}
 		if (shardpage_is_in_round(w->page) && tail != position) {
 			if (!causal_advance(w, l)) {

@@ -19,6 +19,7 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/mutate.h"
 #include "bulkhead/store/tx.h"
+#include "blocking/narrowed.h"
 #include "blocking/waiters.h"
 #include "causal_state.h"
 #include "crossshard/fence.h"
@@ -104,6 +105,11 @@ static bool load(struct worker *w, struct ahead *ahead, struct link *l,
 	}
 	if (head->command >= COMMAND__COUNT)
 		return false;
+	if (head->flags & REQUEST_NARROWED) {
+		if (!narrowed_is_allowed(head))
+			return false;
+		x->assumed_end = head->assumed_end;
+	}
 	x->argc = body->argc;
 	x->argv = body->argv;
 	x->cmd = &command_table[head->command];
@@ -155,13 +161,15 @@ static void finish(struct worker *w, struct link *l, const struct request_head *
 	if (w->log)
 		log_note_client(w, head->client_id);
 	if (x->needs_all)
-		flags = REPLY_IS_RETRY | REPLY_NEEDS_ALL;
+		flags = REPLY_IS_RETRY | (x->assumed_end != 0 ? 0 : REPLY_NEEDS_ALL);
 	uint32_t usec = serve_record(w, l, head, position, x, flags);
 	FAULT_POINT("worker.before_commit");
 	tx_commit(&w->shard);
 	FAULT_POINT("worker.after_commit");
 	if (flags && w->waiting.is_waiting && !l->is_dead && !l->is_broken)
 		waiters_add(w, l, head, x);
+	else if ((head->flags & REQUEST_NARROWED) && !x->needs_all)
+		(void)waiters_cancel(w, l, head->client_id); /* the next client's turn begins */
 	serve_close(w, head, x, has_run, usec);
 }
 
@@ -276,6 +284,8 @@ static void attempt(void *arg)
 	if (a->is_admitted) {
 		command_handler(a->x->cmd->id)(a->x);
 		exec_track(a->x);
+		if (a->x->assumed_end != 0)
+			narrowed_validate(a->w, a->l, a->head, a->x);
 	}
 	conclude(a);
 }
@@ -363,7 +373,10 @@ void serve_request(struct worker *w, struct link *l, const struct request_head *
 		   uint64_t position, bool is_void)
 {
 	const bool is_read_only = (head->flags & REQUEST_READ_ONLY) != 0;
+	const uint64_t fenced_client = (head->flags & REQUEST_FENCED) ? head->client_id : 0;
 	serve(w, l, head, position, is_void);
+	if (fenced_client != 0)
+		waiters_note_attempt(w, l, fenced_client);
 	if (is_read_only)
 		upkeep_look_at_pause(w); /* restores is_importing */
 	while (w->death_count > 0)

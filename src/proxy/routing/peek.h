@@ -1,0 +1,33 @@
+/* Finds out by direct reads which shard has something for a pop whose keys are on several
+ * (PROTOCOLS 3, "Pops"). Proxy only; nothing blocks. */
+#ifndef BULKHEAD_PROXY_ROUTING_PEEK_H
+#define BULKHEAD_PROXY_ROUTING_PEEK_H
+
+#include "bulkhead/store/effect.h"
+#include "proxy.h"
+#include "routing/pop_form.h"
+
+struct peek_key {
+	unsigned shard, partition;
+	uint64_t version; /* of its partition */
+	bool exists;
+	struct stream_id last_id; /* of a stream */
+};
+
+struct peek {
+	struct pop_form form;
+	bool is_empty; /* at one instant, no key had anything for the command */
+	unsigned home; /* otherwise: the only shard that it needs */
+	/* The keys that were read. Those that are not the home's had nothing. */
+	uint32_t count;
+	struct peek_key keys[POP_ARGS_MAX];
+	uint64_t empty_shards;          /* of the keys that had nothing, without the home */
+	uint32_t epochs[BH_SHARDS_MAX]; /* quiet_epoch() before the reads */
+};
+
+/* Reads the keys, which are on `shards`, of a command that has no earlier request of c in flight.
+ * Returns NULL if it needs a two-phase commit. The result is valid until the next call. */
+const struct peek *peek_keys(const struct client *c, unsigned db, const struct command *cmd,
+			     uint32_t argc, const struct arg *argv, uint64_t shards, bool is_retry);
+
+#endif
