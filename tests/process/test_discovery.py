@@ -288,6 +288,30 @@ def test_relay_loses_no_reply_in_planned_changes(make):
     assert replies == list(range(1, len(replies) + 1))
 
 
+def test_relay_resets_its_connection_to_a_silent_primary(make):
+    """After a plain close the kernel keeps the connection, and delivers its requests whenever it can."""
+    mesh = make(3)
+    primary = await_primary(mesh)
+    with connect(next(node for node in mesh if node is not primary), "primary_port") as s:
+        s.sendall(resp("CLIENT", "SETNAME", "relayed"))
+        assert receive_line(s) == b"+OK\r\n"
+        (address,) = (client["addr"] for client in primary.redis.client_list() if client["name"] == "relayed")
+
+        def primary_has_connection():
+            return subprocess.check_output([monitoring.program("ss"), "-Htn", "src", f":{primary.port}", "dst", address])
+
+        await_event("the connection is listed", primary_has_connection)
+        try:
+            for pid in primary.process.pid, *harness.children_of(primary.process.pid):
+                os.kill(pid, signal.SIGSTOP)
+                await_event("it is stopped", lambda: harness.process_state(pid) == "T")
+            s.sendall(resp("BRPOP", "jobs", 0))
+            assert is_closed(s)
+            await_event("the connection is reset", lambda: not primary_has_connection(), every=0.1)
+        finally:
+            primary.crash()
+
+
 def test_passwords_and_tls(make, tmp_path):
     ca = Authority(tmp_path / "ca")
     cert, key = ca.issue("client")
