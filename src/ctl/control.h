@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_CTL_CONTROL_H
 #define BULKHEAD_CTL_CONTROL_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 
@@ -9,7 +10,8 @@
 struct control_place {
 	const char *socket_path; /* NULL: dir/ADMIN_SOCKET_NAME */
 	const char *dir;
-	const char *user; /* NULL: the default user */
+	bool is_dir_given; /* by --dir, not by default */
+	const char *user;  /* NULL: the default user */
 };
 
 /* Returns an O_PATH descriptor of the socket's directory, or -1 with errno set. */

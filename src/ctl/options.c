@@ -16,6 +16,7 @@ static void set_socket(struct ctl_options *o, const char *value)
 static void set_dir(struct ctl_options *o, const char *value)
 {
 	o->place.dir = value;
+	o->place.is_dir_given = true;
 	o->place.socket_path = NULL;
 }
 

@@ -69,6 +69,21 @@ def test_time_forms(make_cluster, place):
         assert "invalid time" in verify(place, "--to-time", form, code=64), form
 
 
+def test_dir_may_precede_restore_but_has_no_default(make_cluster, place, tmp_path):
+    cluster = make_cluster(shards=1, **archived(place))
+    cluster.client().set("k", 1)
+    await_archived(cluster)
+    stop_archived(cluster)
+    before, after, unused = (tmp_path / name for name in ("before", "after", "unused"))
+    run("bulkheadctl", "--dir", before, "restore", "--from", place)
+    run("bulkheadctl", "--dir", unused, "restore", "--from", place, "--dir", after)
+    run("bulkheadctl", "--dir", unused, "restore", "--from", place, "--list")
+    run("bulkheadctl", "--dir", unused, "restore", "--help")
+    run("bulkheadctl", "restore", "--from", place, code=64, BULKHEAD_DIR=str(unused))
+    assert (before / "wal/shard-0").is_dir() and (after / "wal/shard-0").is_dir() and not unused.exists()
+    assert "wal" in run("bulkheadctl", "--dir", cluster.directory, "restore", "--from", place, code=73)
+
+
 def test_root_restores_for_the_owner(make_cluster, place, tmp_path):
     if os.geteuid() != 0:
         pytest.skip("needs root")
