@@ -75,6 +75,7 @@ struct replica {
 	bool is_reported[BH_PARTITIONS]; /* it knows the partition's vector */
 	bool wants_wake;
 	uint64_t wake_after;
+	uint64_t local_end; /* the backlog has only merged deltas after this position */
 	uint64_t received_ms, stable_ms;
 	bool has_peers;
 	struct retention retention;

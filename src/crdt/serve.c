@@ -29,6 +29,7 @@ void replica_connect(struct replica *r)
 {
 	memset(r->is_reported, 0, sizeof(r->is_reported));
 	r->wants_wake = r->is_cut_due = false;
+	r->local_end = r->sh->page->replica.end;
 	r->libraries_offered = 0;
 	subscribers_reset(r);
 	accesses_reset(r);
@@ -265,13 +266,22 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 	return !in.is_bad;
 }
 
+/* Gossip does not push merged deltas, but its cursors must pass them before the ring wraps. */
+static bool is_wake_due(const struct replica *r)
+{
+	const uint64_t end = r->sh->page->replica.end;
+	if (!r->wants_wake || end <= r->wake_after)
+		return false;
+	return r->local_end > r->wake_after || end - r->wake_after > r->config.backlog_bytes / 8;
+}
+
 void replica_flush(struct replica *r, struct buf *out)
 {
 	backlog_publish(r->sh);
 	subscribers_report(r, out);
 	accesses_report(r, false, out);
 	recent_note(r);
-	if (!cut_became_durable(r) && (!r->wants_wake || r->sh->page->replica.end <= r->wake_after))
+	if (!cut_became_durable(r) && !is_wake_due(r))
 		return;
 	r->wants_wake = false;
 	wire_end_section(out, worker_message_begin(out, WORKER_WAKE));

@@ -177,7 +177,10 @@ static bool dispatch(struct gossip *g, const struct control_message *msg)
 		return false;
 	case CONTROL_BELL:
 		BH_ASSERT(bell->index < BH_PROXIES_MAX);
-		g->proxy_bells[bell->index] = msg->fd;
+		if (bell->role == ROLE_GOSSIP)
+			g->bell = msg->fd;
+		else
+			g->proxy_bells[bell->index] = msg->fd;
 		return true;
 	case CONTROL_LISTENER:
 		BH_ASSERT(g->listener_count < SETTINGS_ADDRS_MAX);

@@ -49,7 +49,9 @@ struct gossip {
 	int proxy_bells[BH_PROXIES_MAX];
 	int listeners[SETTINGS_ADDRS_MAX];
 	unsigned shards, proxies, listener_count;
-	int dialer; /* -1: none */
+	int bell;           /* proxies ring it when clients use WAIT */
+	bool has_bell_rung; /* since the last step */
+	int dialer;         /* -1: none */
 	struct tls_context *tls;
 	struct mesh *mesh; /* NULL before GO */
 	struct list connections;

@@ -1,5 +1,5 @@
-/* Tells the mesh about the rest of the node, for `writers = primary`: whether it is stopping, and
- * what the proxies say in their pages. */
+/* Tells the mesh about the rest of the node: whether it is stopping, and what the proxies say in
+ * their pages. */
 #include "bulkhead/base/log.h"
 #include "gossip.h"
 
@@ -52,12 +52,14 @@ void host_report(struct gossip *g)
 				  .drained_version = g->routes_version };
 	host.is_restarting = g->is_stopping && !host.is_stopping;
 	host.has_no_proxy = true;
+	host.awaits_acks = g->has_bell_rung || g->is_stopping || g->clock->shutdown.is_waiting;
 	for (unsigned i = 0; i < g->proxies; i++) {
 		const struct proxypage *page = g->proxypages[i];
 		const uint64_t order = page->failover_order;
 		bool runs = page->alive_ms + PROXY_PATIENCE_MS > now_ms &&
 			    !(g->is_stopping && host.is_stopping);
 		host.has_no_proxy &= !runs;
+		host.awaits_acks |= page->peer_waits != 0;
 		if (runs && page->routes_drained != g->page->routes_version)
 			host.drained_version = 0;
 		if (order != g->failover_order[i] && order != 0)

@@ -18,6 +18,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/ipc/control.h"
+#include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/mesh/trim.h"
@@ -28,7 +29,7 @@
 
 enum { HANDSHAKE_BUDGET_NS = 1000 * 1000 }; /* per iteration */
 enum { LOAD_PERIOD_US = 1000 * 1000 };
-enum { POLLED_CONTROL, POLLED_DIALER, POLLED_FILE, POLLED_LISTENERS };
+enum { POLLED_CONTROL, POLLED_BELL, POLLED_DIALER, POLLED_FILE, POLLED_LISTENERS };
 
 static volatile sig_atomic_t is_terminated;
 
@@ -77,6 +78,7 @@ static void handle_events(struct gossip *g, uint64_t deadline_us)
 	static struct pollfd fds[POLLED_LISTENERS + SETTINGS_ADDRS_MAX + CONNECTIONS_MAX];
 	nfds_t count = POLLED_LISTENERS;
 	fds[POLLED_CONTROL] = (struct pollfd){ .fd = PROCFD_CONTROL, .events = POLLIN };
+	fds[POLLED_BELL] = (struct pollfd){ .fd = g->bell, .events = POLLIN };
 	fds[POLLED_DIALER] = (struct pollfd){ .fd = g->dialer, .events = POLLIN };
 	fds[POLLED_FILE] = (struct pollfd){ .fd = file_done_fd(), .events = POLLIN };
 	for (unsigned i = 0; i < g->listener_count && g->now.mono_us >= g->accept_after_us; i++)
@@ -102,6 +104,9 @@ static void handle_events(struct gossip *g, uint64_t deadline_us)
 		if (fds[i].revents != 0)
 			accept_connections(g, fds[i].fd);
 	}
+	g->has_bell_rung = fds[POLLED_BELL].revents != 0;
+	if (g->has_bell_rung)
+		doorbell_clear(g->bell);
 	if (fds[POLLED_DIALER].revents != 0)
 		dial_read_result(g);
 	if (fds[POLLED_FILE].revents != 0)
@@ -216,7 +221,7 @@ int main(int argc, char **argv, char **envp)
 	if (argc != 3 || !num_parse_u64(argv[2], strlen(argv[2]), &generation))
 		fatal(EX_USAGE, "usage: bulkhead-gossip SLOT GENERATION (started by bulkheadd)");
 	g.generation = (uint32_t)generation;
-	g.dialer = -1;
+	g.bell = g.dialer = -1;
 	list_init(&g.connections);
 	log_open("gossip", 0);
 	log_queue_start_for_logfile();

@@ -53,13 +53,14 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	m->self = (struct identity){ config->node_id, config->shards, config->instance,
 				     newer << PEER_HELLO_VERSION_SHIFT };
 	if (config->protocol_max == 0)
-		m->self.recoveries |= PEER_HELLO_LANES;
+		m->self.recoveries |= PEER_HELLO_LANES | PEER_HELLO_ACK_PACE;
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
 	m->escrow_key_bound = config->escrow_key_bound;
 	m->log = config->log;
 	m->log_context = config->log_context;
 	m->now = now;
 	m->created_us = now.mono_us;
+	ack_hasten(m); /* the previous process may have been asked to */
 	for (unsigned i = 0; i < config->shards; i++) {
 		struct worker_channel *channel = &m->channel[i];
 		channel->shard = i;
@@ -150,8 +151,8 @@ static void read_input(struct mesh *m, bool is_tick)
 	}
 }
 
-/* Returns true if there are new records. While they keep coming, it looks once per BATCH_US, and
- * less often above about 30,000 a second: wakeups and system calls cost more than the deltas. */
+/* Returns true if there are new records. While this node keeps writing, it looks once per BATCH_US,
+ * and less often above about 30,000 a second: wakeups and system calls cost more than deltas. */
 static bool scan_backlogs(struct mesh *m)
 {
 	enum { US_PER_RECORD = 32, BATCH_MAX_US = 8 * BATCH_US };
@@ -161,7 +162,7 @@ static bool scan_backlogs(struct mesh *m)
 		for (unsigned i = 0; i < m->self.shards; i++)
 			has_grown |= shard_view_scan(m, &m->channel[i], &records);
 		uint64_t pause_us = min_u64(records * US_PER_RECORD, BATCH_MAX_US);
-		if (has_grown && m->consensus == NULL)
+		if (has_grown && m->consensus == NULL && (records > 0 || m->causal != NULL))
 			m->batch_us = m->now.mono_us + max_u64(pause_us, BATCH_US);
 	}
 	if (m->now.mono_us < m->batch_us)

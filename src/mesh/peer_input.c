@@ -62,6 +62,8 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		quorum_on_lease(m, l, in);
 	else if (type == PEER_RECEIVED)
 		flow_on_received(m, l, in);
+	else if (type == PEER_ACK_PACE)
+		ack_on_pace(l, in);
 	else if (type == PEER_SUBSCRIBERS)
 		subscribers_on_peer_counts(m, l, in);
 	else if (type == PEER_ACCESSES)

@@ -17,6 +17,7 @@
 #include "placement/release.h"
 #include "primary/primary.h"
 #include "sync/accesses.h"
+#include "sync/ack.h"
 #include "sync/causal/library_set.h"
 #include "sync/causal/replace.h"
 #include "sync/causal/rounds.h"
@@ -31,8 +32,8 @@
 #include "util/containers.h"
 #include "util/events.h"
 
-/* Between polls while deltas are being merged. Bounds the delay of an acknowledgement. */
-enum { POLL_US = 2000 };
+/* Between polls while deltas are being merged: if acknowledgements are urgent, and if not. */
+enum { POLL_US = 2000, LAZY_POLL_US = TICK_US / 2 };
 
 void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 {
@@ -60,6 +61,22 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	subscribers_close_channel(m, channel);
 }
 
+/* Lazily, it polls just before a tick, so that the reports are current. In between, a poll only
+ * goes with other messages, which wake the worker anyway. */
+static bool is_ack_due(struct mesh *m, const struct worker_channel *channel)
+{
+	const uint64_t before_tick_us = m->tick_us - POLL_US - BATCH_US;
+	if (!channel->has_unpolled_deltas)
+		return false;
+	if (ack_is_urgent(m))
+		return true;
+	if (m->now.mono_us >= before_tick_us)
+		return channel->polled_us < before_tick_us;
+	wake_in(m, before_tick_us - m->now.mono_us);
+	return fifo_len(&channel->stream->out) > 0 &&
+	       elapsed_us(m, channel->polled_us) >= LAZY_POLL_US;
+}
+
 void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 {
 	if (channel->stream == NULL)
@@ -73,6 +90,7 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 					    sizeof(channel->committed) });
 		channel->is_sleeping = true;
 	}
+	channel->wants_poll |= is_ack_due(m, channel);
 	if (!channel->wants_poll || channel->is_polling)
 		return;
 	if (elapsed_us(m, channel->polled_us) < POLL_US) {
@@ -80,7 +98,7 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 		return;
 	}
 	channel_put(channel, WORKER_POLL, (struct slice){ 0 });
-	channel->wants_poll = false;
+	channel->wants_poll = channel->has_unpolled_deltas = false;
 	channel->is_polling = true;
 	channel->polled_us = m->now.mono_us;
 	channel->polled_membership_hash =
@@ -118,7 +136,7 @@ static bool scan_chunk(struct mesh *m, struct worker_channel *channel, uint64_t 
 			note_own_stamp(m, p, span.last);
 		}
 		channel->scanned = end - records.left;
-		++*count;
+		*count += record.kind != BACKLOG_MERGED;
 	}
 	return channel->chunk.len > 0 && channel->scanned == end;
 }

@@ -5,7 +5,8 @@
 
 void shard_view_read(struct mesh *m, struct worker_channel *channel);
 void shard_view_detach(struct mesh *m, struct worker_channel *channel);
-/* Looks at the backlog and counts the new records. Returns true if it has grown. */
+/* Looks at the backlog and counts the new records, except merged deltas. Returns true if it has
+ * grown. */
 bool shard_view_scan(struct mesh *m, struct worker_channel *channel, uint64_t *count);
 /* Completes the output of a step. */
 void shard_view_flush(struct mesh *m, struct worker_channel *channel);

@@ -26,6 +26,7 @@
 #include "proxy.h"
 #include "receive.h"
 #include "report/hotkeys.h"
+#include "routing/peer_wait.h"
 #include "routing/shards.h"
 
 static struct shard_link *shard_of(const struct control_segment *seg)
@@ -103,6 +104,8 @@ static void take_bell(struct control_message *msg)
 		panic("BELL message without a bell");
 	if (bell->role == ROLE_PROXY) {
 		proxy.own_bell = msg->fd;
+	} else if (bell->role == ROLE_GOSSIP) {
+		peer_wait_attach(msg->fd);
 	} else {
 		BH_ASSERT(bell->index < BH_SHARDS_MAX);
 		proxy.shards[bell->index].bell.fd = msg->fd;

@@ -153,7 +153,7 @@ struct segments {
 	int clock, clock_ro;
 	struct clockpage *clock_map;
 	struct crash_log *crashes_map;
-	int gossip, gossip_ro;
+	int gossip, gossip_ro, gossip_bell;
 	const struct gossippage *gossip_map;
 	struct shard_segments shard[BH_SHARDS_MAX];
 	struct proxy_segments proxy[BH_PROXIES_MAX];

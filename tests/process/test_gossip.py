@@ -1,6 +1,7 @@
 """The gossip role as an operator sees it: settings, supervision, status, WAIT and scripts/run --cluster."""
 import contextlib
 import os
+import re
 import select
 import signal
 import socket
@@ -308,6 +309,22 @@ def test_wait_counts_only_peers_that_have_applied(make_mesh):
         assert not select.select([waiting], [], [], 0.2)[0]
     assert receive_line(waiting) == b":2\r\n"
     assert c.redis.get("n") is not None
+
+
+def test_wait_wakes_gossip(make_mesh):
+    """Otherwise the peers would go on acknowledging lazily until its next tick."""
+    a, _ = make_mesh([1, 1])
+    descriptors = Path(f"/proc/{a.pid('gossip', 0)}/fdinfo")
+
+    def is_rung():
+        with contextlib.suppress(FileNotFoundError):
+            return any(re.search(r"eventfd-count: +[1-9a-f]", path.read_text()) for path in descriptors.iterdir())
+
+    with stopped(a, "gossip"):
+        assert a.redis.set("k", 1) and a.redis.wait(1, 1) == 0
+        assert is_rung()
+    assert a.redis.wait(1, 0) == 1
+    await_event("gossip has cleared its doorbell", lambda: is_rung() is False)
 
 
 def test_wait_does_not_count_a_peer_that_lacks_recovered_or_oversized_writes(make_mesh):

@@ -4,6 +4,7 @@
 #include "bulkhead/store/tx.h"
 #include "../unit/test_base.h"
 #include "hello.h"
+#include "primary.h"
 #include "sim.h"
 
 /* With 2, 3 and 1 shards. */
@@ -73,6 +74,13 @@ static size_t kill_and_weigh(struct node *n)
 	return before - mem_used();
 }
 
+/* Whether a client is in WAIT. */
+static void set_waiting(struct node *n, bool is_waiting)
+{
+	primaries.host[n->index].awaits_acks = is_waiting;
+	n->step_us = n->due_us = sim.now_us;
+}
+
 /* ---- a healthy cluster ---- */
 
 START_TEST(test_mesh_idle_cluster_is_quiet_and_current)
@@ -96,6 +104,8 @@ END_TEST
 START_TEST(test_mesh_writes_arrive_and_are_acknowledged_promptly)
 {
 	start_healthy();
+	EACH_NODE (n)
+		set_waiting(n, true);
 	unsigned first = workload_publish(a, FIRST_TAG);
 	sim_run(sim.latency_us);
 	ck_assert(node_has(b, first) && node_has(c, first));
@@ -105,6 +115,57 @@ START_TEST(test_mesh_writes_arrive_and_are_acknowledged_promptly)
 		sim_run(MS / 10);
 		ck_assert(i < 15 || (node_has(a, i - 15) && node_has(b, i - 15)));
 		ck_assert(i < 80 || __builtin_popcount(sim.write[i - 80].acked) == 2);
+	}
+	sim_heal_and_finish();
+}
+END_TEST
+
+START_TEST(test_mesh_a_lone_write_wakes_a_peer_once)
+{
+	enum { WRITES = 250, TICK_STEPS = 150 /* at most, in that second */ };
+	start_healthy();
+	const uint64_t origin_steps = a->steps, peer_steps = b->steps;
+	for (unsigned i = 0; i < WRITES; i++) {
+		(void)workload_increment(a, FIRST_TAG);
+		sim_run(MS);
+		ck_assert(node_has(b, i) && node_has(c, i));
+		sim_run(3 * MS);
+		ck_assert(i < 13 || sim.write[i - 13].acked == 6);
+	}
+	ck_assert_uint_le(b->steps - peer_steps, WRITES + TICK_STEPS);
+	ck_assert_uint_le(a->steps - origin_steps, 2 * WRITES + TICK_STEPS);
+	sim_heal_and_finish();
+}
+END_TEST
+
+START_TEST(test_mesh_a_late_wait_gets_its_acknowledgements_at_once)
+{
+	unsigned unacked = 0;
+	start_healthy();
+	for (unsigned i = 0; i < 10; i++) {
+		(void)workload_increment(a, FIRST_TAG);
+		sim_run(4 * MS);
+		unacked += sim.write[i].acked != 6;
+		set_waiting(a, true);
+		sim_run(3 * MS);
+		ck_assert_uint_eq(sim.write[i].acked, 6);
+		set_waiting(a, false);
+		sim_run((MESH_URGENT_ACKS_MS + 100) * MS);
+	}
+	ck_assert_uint_ge(unacked, 3);
+	sim_heal_and_finish();
+}
+END_TEST
+
+START_TEST(test_mesh_an_older_release_is_always_acknowledged_at_once)
+{
+	sim_init(1, 3);
+	a->protocol_max = PEER_VERSION_3; /* without the flags of PEER_HELLO */
+	start();
+	for (unsigned i = 0; i < 20; i++) {
+		(void)workload_increment(&sim.node[i % 2], FIRST_TAG);
+		sim_run(4 * MS);
+		ck_assert_int_eq(__builtin_popcount(sim.write[i].acked), 2);
 	}
 	sim_heal_and_finish();
 }
@@ -653,6 +714,9 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_mesh_idle_cluster_is_quiet_and_current),
 		TEST_SLOW(test_mesh_writes_arrive_and_are_acknowledged_promptly),
+		TEST_SLOW(test_mesh_a_lone_write_wakes_a_peer_once),
+		TEST_SLOW(test_mesh_a_late_wait_gets_its_acknowledgements_at_once),
+		TEST_SLOW(test_mesh_an_older_release_is_always_acknowledged_at_once),
 		TEST_SLOW(test_mesh_watermarks_follow_the_clock_without_peers),
 		TEST_SLOW(test_mesh_peer_lists_may_differ_and_change),
 		TEST_SLOW(test_mesh_cross_shard_parts_leave_together),

@@ -23,7 +23,8 @@ enum worker_message {
 	WORKER_DELTAS = 1,
 	/* No fields. Answered by WORKER_VECTORS. */
 	WORKER_POLL,
-	/* Backlog position u64. Answered by WORKER_WAKE once `committed` is beyond it. */
+	/* Backlog position u64. Answered by WORKER_WAKE once a record follows it that is not a
+	 * merged delta, or an eighth of the backlog does. */
 	WORKER_SLEEP,
 	/* Partition u8. Answered by WORKER_STATE or WORKER_REFUSED. */
 	WORKER_STATE_GET,

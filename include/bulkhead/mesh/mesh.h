@@ -139,11 +139,14 @@ void mesh_note_loading(struct mesh *m);
 
 /* ---- primaries; the driver publishes a step's routes before it writes the step's output ---- */
 
+enum { MESH_URGENT_ACKS_MS = 1000 };
+
 /* The rest of the node. */
 struct mesh_host {
 	bool is_stopping;   /* the node is shutting down */
 	bool is_restarting; /* this gossip process is about to be replaced */
 	bool has_no_proxy;
+	bool awaits_acks;         /* peers then acknowledge at once, for MESH_URGENT_ACKS_MS */
 	uint64_t stop_by_us;      /* when shutdown-timeout ends */
 	uint64_t failover_orders; /* passed on in the routes */
 	/* The mesh_routes_version() under which every proxy has drained (routes.h), or 0. */

@@ -16,6 +16,8 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 /* Added to that count if the sender knows PEER_FRAGMENT and credit. A link uses them if both ends
  * do, whatever the cluster's version. */
 #define PEER_HELLO_LANES (1ull << (PEER_HELLO_VERSION_SHIFT - 1))
+/* Likewise for PEER_ACK_PACE. */
+#define PEER_HELLO_ACK_PACE (PEER_HELLO_LANES >> 1)
 
 /* Longest message before and after the handshake. */
 #define PEER_HANDSHAKE_MAX (32ull << 10)
@@ -133,6 +135,8 @@ enum peer_type {
 	 * messages come in between: PEER_LEASE, PEER_RECEIVED, PEER_HEARTBEAT, PEER_ACCEPTED and
 	 * PEER_BYE. */
 	PEER_FRAGMENT,
+	/* is_lazy u8: whether PEER_ACK may wait for the next tick. On a new link it may not. */
+	PEER_ACK_PACE,
 };
 
 /* Added to the replication factor in PEER_HELLO. Strong mode sets both. */

@@ -296,6 +296,12 @@ static size_t count_idle_flushes(const struct replica *r, const struct tagged *o
 	return n;
 }
 
+static void append(struct replica *r, enum backlog_kind kind, struct slice payload)
+{
+	backlog_append(r->sh, kind, payload);
+	r->local_end = r->sh->page->replica.end;
+}
+
 static void prepare(struct shard *sh)
 {
 	struct replica *r = replica_of(sh);
@@ -310,16 +316,16 @@ static void prepare(struct shard *sh)
 		records += idle == 0;
 	}
 	if (deltas->len > DELTA_BYTES_MAX || !backlog_takes(sh, records, deltas->len)) {
-		backlog_append(sh, BACKLOG_OMITTED, (struct slice){ 0 });
+		append(r, BACKLOG_OMITTED, (struct slice){ 0 });
 		buf_clear(deltas);
 		records = 1;
 	}
 	for (struct wire in = wire_of(slice_of_buf(deltas)); in.left > 0;)
-		backlog_append(sh, BACKLOG_OWN, wire_section(&in));
+		append(r, BACKLOG_OWN, wire_section(&in));
 	for (uint64_t bytes = deltas->len; at < count; at++) {
 		bytes += ops[at].bytes.len;
 		if (backlog_takes(sh, ++records, bytes))
-			backlog_append(sh, BACKLOG_PUBLISH, ops[at].bytes);
+			append(r, BACKLOG_PUBLISH, ops[at].bytes);
 	}
 	replica_release(r, 0);
 }
@@ -331,9 +337,9 @@ void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_m
 	struct buf *delta = replica_buffer(r);
 	issue(r, partition, &span, delta);
 	if (backlog_takes(r->sh, 1, delta->len))
-		backlog_append(r->sh, BACKLOG_OWN, slice_of_buf(delta));
+		append(r, BACKLOG_OWN, slice_of_buf(delta));
 	else
-		backlog_append(r->sh, BACKLOG_OMITTED, (struct slice){ 0 });
+		append(r, BACKLOG_OMITTED, (struct slice){ 0 });
 }
 
 void record_end_epoch(struct replica *r, unsigned partition)
@@ -346,7 +352,7 @@ void record_end_epoch(struct replica *r, unsigned partition)
 void record_mark(struct replica *r)
 {
 	if (r->marked_tx != r->sh->tx.id)
-		backlog_append(r->sh, BACKLOG_MARK, (struct slice){ 0 });
+		append(r, BACKLOG_MARK, (struct slice){ 0 });
 	r->marked_tx = r->sh->tx.id;
 }
 

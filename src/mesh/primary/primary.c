@@ -16,6 +16,7 @@
 #include "primary/mode.h"
 #include "primary/quorum.h"
 #include "primary/rows.h"
+#include "sync/ack.h"
 
 /* The routes tell clients where the primary is, also without cluster mode. */
 static void turn_on(struct mesh *m)
@@ -174,6 +175,8 @@ void primary_step(struct mesh *m, bool is_tick)
 	struct primary *pr = &m->primary;
 	if (is_tick && m->consensus == NULL)
 		mode_tick(m);
+	if (pr->host.awaits_acks || !is_settled(pr))
+		ack_hasten(m);
 	if (!pr->is_due && !(is_tick && pr->is_on) && is_settled(pr))
 		return;
 	pr->is_due = false;

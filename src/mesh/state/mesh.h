@@ -187,6 +187,7 @@ struct link_report {
 };
 
 struct link_ack {
+	bool sends_lazily, allows_lazy; /* the last PEER_ACK_PACE: received, and sent */
 	struct partset changed;
 	uint64_t sent[BH_PARTITIONS]; /* the peer's stamp that we acknowledged */
 	/* A shard's `acked` becomes its `goal` once the peer has the awaited stamps. */
@@ -313,7 +314,7 @@ struct worker_channel {
 	struct mesh_stream *stream;
 	bool has_reported; /* ever */
 	bool is_ready;     /* it has on this stream */
-	bool is_polling, wants_poll, is_sleeping;
+	bool is_polling, wants_poll, has_unpolled_deltas, is_sleeping;
 	uint64_t polled_us, polled_membership_hash;
 	uint64_t answered_us; /* when the last poll that was answered was sent */
 	uint64_t clock_ms, membership_hash, arena_epoch; /* as of the last WORKER_VECTORS */
@@ -410,6 +411,7 @@ struct mesh {
 
 	struct mesh_time now;
 	uint64_t created_us, deadline_us, tick_us, batch_us;
+	uint64_t acks_urgent_until_us;
 
 	struct address *address[MESH_SEEDS_MAX];
 	struct mesh_stream *connection[MESH_CONNECTIONS_MAX];

@@ -3,6 +3,10 @@
  * Delivery is causal per partition, so a peer that has our latest stamp in a partition has all our
  * writes there, by whatever route. It acknowledges stamps; here they become backlog positions.
  *
+ * An acknowledgement takes more wake-ups than the write: a poll of the worker, its answer, and the
+ * message. So while nobody waits for them, a node lets its peers send them lazily, about twice
+ * per tick. The pace changes only when they arrive, never what they say.
+ *
  * Invariant: a link's acknowledged position never passes its goal, and it waits only for partitions
  * that the peer wants.
  */
@@ -11,6 +15,42 @@
 #include "state/causal.h"
 #include "transport/durable.h"
 #include "util/containers.h"
+
+void ack_hasten(struct mesh *m)
+{
+	m->acks_urgent_until_us = m->now.mono_us + MESH_URGENT_ACKS_MS * 1000ull;
+}
+
+/* In causal mode, rounds and the gate depend on current vectors. */
+static bool allows_lazy(const struct mesh *m)
+{
+	return m->causal == NULL && m->now.mono_us >= m->acks_urgent_until_us;
+}
+
+bool ack_is_urgent(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->links; i++) {
+		if (!m->link[i]->ack.sends_lazily)
+			return true;
+	}
+	return !allows_lazy(m);
+}
+
+static void send_pace(const struct mesh *m, struct peer_link *l)
+{
+	if (l->ack.allows_lazy == allows_lazy(m) || !link_has_room(l, OUTPUT_BYTES_MAX) ||
+	    !(m->self.recoveries & l->stream->remote.recoveries & PEER_HELLO_ACK_PACE))
+		return;
+	l->ack.allows_lazy = allows_lazy(m);
+	size_t begin = peer_begin(link_out(l), PEER_ACK_PACE);
+	wire_put_u8(link_out(l), l->ack.allows_lazy);
+	wire_end_section(link_out(l), begin);
+}
+
+void ack_on_pace(struct peer_link *l, struct wire *in)
+{
+	l->ack.sends_lazily = wire_u8(in) != 0;
+}
 
 static const struct span *latest_span(const struct vector *v, unsigned node_id)
 {
@@ -182,6 +222,7 @@ void ack_step(struct mesh *m, struct peer_link *l)
 		}
 		return;
 	}
+	send_pace(m, l);
 	if (!partset_is_empty(&l->ack.changed) && link_has_room(l, OUTPUT_BYTES_MAX))
 		send_acks(m, l);
 	if (m->ownership.factor != 0 && !l->ownership.has_arrived)

@@ -68,7 +68,7 @@ void channel_put_delta(struct worker_channel *channel, struct slice delta)
 	if (channel->open_batch == 0)
 		channel->open_batch = worker_message_begin(out, WORKER_DELTAS);
 	wire_put_bytes(out, delta);
-	channel->wants_poll = true;
+	channel->has_unpolled_deltas = true;
 }
 
 void channel_put(struct worker_channel *channel, enum worker_message type, struct slice fields)

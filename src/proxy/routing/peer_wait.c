@@ -1,5 +1,6 @@
 #include "routing/peer_wait.h"
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/mesh/page.h"
 #include "proxy.h"
@@ -15,6 +16,22 @@ struct peer_wait {
 };
 
 static uint32_t waits;
+static int gossip_bell = -1;
+
+void peer_wait_attach(int bell)
+{
+	gossip_bell = bell;
+}
+
+/* Peers acknowledge lazily unless gossip asks them not to. One ring covers the next waits too. */
+static void hasten_acks(void)
+{
+	static uint64_t due_ms;
+	if (gossip_bell < 0 || clock_mono_ms() < due_ms)
+		return;
+	due_ms = clock_mono_ms() + MESH_URGENT_ACKS_MS / 2;
+	doorbell_kick(gossip_bell);
+}
 
 static uint64_t undeclared_writes(void)
 {
@@ -57,6 +74,7 @@ struct peer_wait *peer_wait_create(struct client *c, int64_t wanted, bool is_dur
 	for (unsigned i = 0; i < proxy.shard_count; i++)
 		w->positions[i] = atomic_load(&proxy.shards[i].page->replica.committed_own);
 	atomic_store(&proxy.page->peer_waits, ++waits);
+	hasten_acks();
 	return w;
 }
 

@@ -17,6 +17,9 @@ struct client;
 struct partset;
 struct peer_wait;
 
+/* Takes the doorbell of the gossip process. */
+void peer_wait_attach(int bell);
+
 /* In cluster mode: the client is about to write to these partitions. A script may write
  * to others too. If any script does before the WAIT, that covers all partitions of this node. */
 void peer_wait_note(struct client *c, const struct partset *partitions, bool is_script);

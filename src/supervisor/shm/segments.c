@@ -237,6 +237,7 @@ static void create_gossip_segments(struct supervisor *sup)
 	if (err != 0)
 		fatal(EX_OSERR, "cannot create the shared segments of gossip: %s", strerror(-err));
 	seg->gossip_map = must_map(seg->gossip_ro, GOSSIPPAGE_BYTES, false, "gossip page");
+	seg->gossip_bell = must_create_bell();
 	sup->gossip.crashpage = must_map(ro, CRASHPAGE_BYTES, false, "crash page");
 	close(ro);
 }
@@ -396,9 +397,11 @@ void segments_send_proxy(struct slot *proxy)
 		send_bell(proxy, ROLE_WORKER, i, s->bell);
 	}
 	send_proxypages(proxy);
-	if (sup->has_gossip)
+	if (sup->has_gossip) {
 		send_segment(&proxy->channel, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, false,
 			     seg->gossip_ro);
+		send_bell(proxy, ROLE_GOSSIP, 0, seg->gossip_bell);
+	}
 	send_bell(proxy, ROLE_PROXY, proxy->index, seg->proxy[proxy->index].bell);
 	send_requests(&proxy->channel, proxy->index, req, true);
 	for (uint32_t i = 0; i < sup->listeners; i++) {
@@ -422,6 +425,7 @@ void segments_send_gossip(struct slot *gossip)
 		send_segment(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
 			     seg->shard[i].page_ro);
 	send_proxypages(gossip);
+	send_bell(gossip, ROLE_GOSSIP, 0, seg->gossip_bell);
 	for (uint32_t i = 0; i < sup->proxies; i++)
 		send_bell(gossip, ROLE_PROXY, i, seg->proxy[i].bell);
 	for (uint32_t i = 0; i < sup->peer_listeners; i++) {

@@ -15,6 +15,7 @@ ROUNDS, SECONDS = 3, 1.0  # a whole second includes one sync of the log
 NODES = "redis,valkey,2cpus,8cpus,32cpus,3xredis,3x2cpus"
 TOOLS = {"bullmq": "node", "sidekiq": "sidekiq", "celery": "celery"}
 REST_S, IDLE_S = 3, 2
+AFTER_WAIT_S = 1  # for so long after the benchmark's own WAIT, Bulkhead's replicas acknowledge every batch
 OVERWRITTEN_BYTES = 300 * 10**6
 
 
@@ -31,7 +32,6 @@ def measure(bench: ModuleType, servers: list[Any], load: loads.Load, seconds: fl
     os.sync()  # or the previous server's log would be written meanwhile
     with load.application.start(bench, servers[0]) as driver:
         driver.warm_up(load.rate)
-        nodes.await_replicas(servers)
         everyone, primary = nodes.Meter(bench, servers), nodes.Meter(bench, servers[:1])
         done = driver.run(load.rate, seconds)
         nodes.await_replicas(servers)
@@ -46,9 +46,13 @@ def compare(bench: ModuleType, options: argparse.Namespace, comparison: report.C
     for number in range(1, options.rounds + 1):
         with contextlib.ExitStack() as stack:
             servers = {setup: stack.enter_context(nodes.running(bench, setup)) for setup in comparison.setups}
+            waited_at = dict.fromkeys(servers, time.monotonic())
             for (load, setup), results in comparison.rounds.items():
+                if setup.hosts > 1:
+                    time.sleep(max(0, waited_at[setup] + AFTER_WAIT_S - time.monotonic()))
                 print(f"round {number}, {load}, {setup.title}:", end=" ", file=sys.stderr, flush=True)
                 results.append(measure(bench, servers[setup], load, options.seconds or SECONDS))
+                waited_at[setup] = time.monotonic()
                 print(f"{results[-1].cpu_us:,.1f} µs, {results[-1].per_second:,.0f}/s", file=sys.stderr)
     comparison.print()
 
