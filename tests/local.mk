@@ -71,6 +71,7 @@ UNIT_TESTS = \
 	tests/unit/test_store_tx \
 	tests/unit/test_supervisor_crashes \
 	tests/unit/test_supervisor_nodepage \
+	tests/unit/test_supervisor_packing \
 	tests/unit/test_supervisor_policy \
 	tests/unit/test_supervisor_users \
 	tests/unit/test_tls \
@@ -152,6 +153,8 @@ tests_model_test_replica_laws_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_unit_test_sandbox_LDADD = $(SANDBOX_LIBS) $(CHECK_LIBS)
 tests_unit_test_tls_LDADD = $(TLS_LIBS) $(SANDBOX_LIBS) $(CHECK_LIBS)
 tests_unit_test_tls_CPPFLAGS = $(AM_CPPFLAGS) $(OPENSSL_CFLAGS)
+tests_unit_test_supervisor_packing_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
+tests_unit_test_supervisor_packing_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_policy_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_policy_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_users_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
@@ -481,6 +484,7 @@ EXTRA_DIST += \
 	tests/model/peek.pml \
 	tests/model/pipeline.pml \
 	tests/model/snapshot.pml \
+	tests/model/transfer.pml \
 	tests/model/run-spin \
 	tests/process/applications/celery_app.py \
 	tests/process/applications/counter.go \
@@ -626,6 +630,7 @@ EXTRA_DIST += \
 	tests/process/test_otlp.py \
 	tests/process/test_oom.py \
 	tests/process/test_overrides.py \
+	tests/process/test_packing.py \
 	tests/process/test_peer_input.py \
 	tests/process/test_placement.py \
 	tests/process/test_groups.py \

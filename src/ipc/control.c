@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/balance.h"
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/hotkeys.h"
@@ -70,6 +71,8 @@ static const struct control_rule {
 	[CONTROL_CONNECTION] = { 0, true },
 	[CONTROL_HANDED_OVER] = { sizeof(struct control_takeover), false },
 	[CONTROL_TAKEOVER] = { sizeof(struct control_takeover), true },
+	[CONTROL_BALANCE] = { sizeof(struct control_balance), false },
+	[CONTROL_TRANSFER] = { sizeof(struct control_transfer), true },
 	[CONTROL_DIALER] = { 0, true },
 	[CONTROL_ROLLBACK_FILE] = { 0, true },
 	[CONTROL_STDERR] = { 0, true },
@@ -205,6 +208,9 @@ int control_recv(int socket, struct control_message *out)
 		return 0;
 	if ((msg.msg_flags & (MSG_TRUNC | MSG_CTRUNC)) == 0 &&
 	    message_valid(&out->head, (size_t)n, fds))
+		return 1;
+	if ((msg.msg_flags & (MSG_TRUNC | MSG_CTRUNC)) == MSG_CTRUNC && fds == 0 &&
+	    message_valid(&out->head, (size_t)n, 1) && out->head.type == CONTROL_TRANSFER)
 		return 1;
 	if (out->fd >= 0)
 		close(out->fd);

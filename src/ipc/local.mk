@@ -3,6 +3,7 @@ noinst_LIBRARIES += src/ipc/libipc.a
 IPC_LIBS = src/ipc/libipc.a $(BASE_LIBS)
 src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/admin.h \
+	include/bulkhead/ipc/balance.h \
 	include/bulkhead/ipc/clockpage.h \
 	include/bulkhead/ipc/control.h \
 	include/bulkhead/ipc/crashpage.h \

@@ -16,10 +16,13 @@
 #include "attach.h"
 #include "client/accept.h"
 #include "client/client_tls.h"
+#include "client/listeners.h"
 #include "commands/replicaof_commands.h"
 #include "control/relay.h"
 #include "handover/give.h"
+#include "handover/shed.h"
 #include "handover/take.h"
+#include "handover/transfer.h"
 #include "persist/export.h"
 #include "persist/migrate.h"
 #include "persist/snapshot.h"
@@ -131,6 +134,7 @@ static void apply_settings(void *arg, const char *users, size_t len)
 
 static void take_config(const struct control_message *msg)
 {
+	transfer_settle(); /* a change of the users must reach every client */
 	control_take_config(PROCFD_CONTROL, proxy.generation, msg, &proxy.settings, apply_settings,
 			    NULL);
 }
@@ -151,6 +155,38 @@ static void take_go(const struct control_message *msg)
 	command_set_renames(proxy.settings.rename_command);
 	command_hide_from(go->command_count);
 	proxy.is_going = true;
+}
+
+static void take_balance(const struct control_message *msg)
+{
+	const struct control_balance *plan = (const void *)msg->payload;
+	listeners_follow(plan);
+	shed_begin(&plan->order);
+}
+
+/* Returns false unless the message gives or takes connections. */
+static bool dispatch_connections(struct control_message *msg)
+{
+	switch (msg->head.type) {
+	case CONTROL_LOADER:
+		accept_loader(msg->fd);
+		msg->fd = -1; /* kept */
+		return true;
+	case CONTROL_HANDOVER:
+		handover_order(msg);
+		return true;
+	case CONTROL_TAKEOVER:
+		takeover_order(msg);
+		return true;
+	case CONTROL_BALANCE:
+		take_balance(msg);
+		return true;
+	case CONTROL_TRANSFER:
+		transfer_receive(msg);
+		return true;
+	default:
+		return false;
+	}
 }
 
 static void dispatch_control(struct control_message *msg)
@@ -184,6 +220,7 @@ static void dispatch_control(struct control_message *msg)
 			receive_shard_state(payload);
 		break;
 	case CONTROL_RELAY:
+		transfer_settle(); /* a question must find each client once */
 		relay_message(msg);
 		break;
 	case CONTROL_RESULT:
@@ -199,21 +236,11 @@ static void dispatch_control(struct control_message *msg)
 	case CONTROL_MIGRATOR:
 		migrate_given(msg);
 		break;
-	case CONTROL_LOADER:
-		accept_loader(msg->fd);
-		msg->fd = -1; /* kept */
-		break;
 	case CONTROL_STDERR:
 		logfile_adopt(msg->fd);
 		break;
 	case CONTROL_HOTKEYS:
 		hotkeys_start(msg);
-		break;
-	case CONTROL_HANDOVER:
-		handover_order(msg);
-		break;
-	case CONTROL_TAKEOVER:
-		takeover_order(msg);
 		break;
 	case CONTROL_STOP:
 		proxy.is_stopping = true;
@@ -242,7 +269,7 @@ void attach_read_control(void)
 		if (msg.head.generation != proxy.generation)
 			log_warn("dropped a control message for generation %u",
 				 msg.head.generation);
-		else
+		else if (!dispatch_connections(&msg))
 			dispatch_control(&msg);
 		if (msg.fd >= 0)
 			close(msg.fd);

@@ -239,12 +239,11 @@ void budget_note_reply(uint64_t bytes)
 bool budget_allows_replies(uint64_t bytes)
 {
 	int64_t room = node_memory_room(&proxy.clock->memory, NODE_FULL_PERCENT);
-	uint64_t proxies = proxy.page_count > 0 ? proxy.page_count : 1;
 	forget_measured();
 	/* Without any room it is not for us to say: one at a time is asked for. */
 	if (long_replies == 0 && bytes == 0)
 		return true;
-	return room >= 0 && long_replies + bytes <= (uint64_t)room / 4 / proxies;
+	return room >= 0 && long_replies + bytes <= (uint64_t)room / 4 / proxy_count_in_use();
 }
 
 uint64_t budget_node_bytes(void)
@@ -324,8 +323,7 @@ static void return_heap(bool checks_idle)
 
 static uint64_t spare_bytes_max(void)
 {
-	uint64_t share =
-		budget_node_bytes() / CLIENT_SHARE / (proxy.page_count ? proxy.page_count : 1);
+	uint64_t share = budget_node_bytes() / CLIENT_SHARE / proxy_count_in_use();
 	if (budget_is_tight())
 		return 0;
 	return share != 0 && share < SPARE_BYTES_MAX ? share : SPARE_BYTES_MAX;

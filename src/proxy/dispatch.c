@@ -179,7 +179,7 @@ static bool is_http(struct client *c, const struct arg *name)
 		last_log_ms = proxy.mono_ms;
 		log_warn("client %llu at %s sent an HTTP request (%.*s) and was disconnected: "
 			 "somebody may be trying to send commands through a web browser",
-			 (unsigned long long)c->id, c->peer, (int)name->len,
+			 (unsigned long long)c->public_id, c->peer, (int)name->len,
 			 (const char *)name->ptr);
 	}
 	client_close(c);

@@ -4,6 +4,7 @@
 #include "acl/acl_log.h"
 #include "commands/commands.h"
 #include "control/relay.h"
+#include "handover/transfer.h"
 #include "multi/transaction.h"
 #include "persist/export.h"
 #include "pubsub/monitor.h"
@@ -74,6 +75,7 @@ static void on_peer_started(unsigned slot)
 
 static const struct relay_hooks relay_hooks = {
 	.peer_started = on_peer_started,
+	.forbid_moves = transfer_forbid,
 	.answers = {
 		[RELAY_MONITOR_TEXT] = monitor_take_text,
 		[RELAY_MONITOR_TAKEN] = monitor_text_taken,

@@ -30,8 +30,12 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/client/handshaker.h \
 	src/proxy/client/hangups.c \
 	src/proxy/client/hangups.h \
+	src/proxy/client/listeners.c \
+	src/proxy/client/listeners.h \
 	src/proxy/client/spinner.c \
 	src/proxy/client/spinner.h \
+	src/proxy/client/unwatch.c \
+	src/proxy/client/unwatch.h \
 	src/proxy/commands/acl_commands.c \
 	src/proxy/commands/arguments.c \
 	src/proxy/commands/auth.c \
@@ -84,8 +88,12 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/handover/give.h \
 	src/proxy/handover/record.c \
 	src/proxy/handover/record.h \
+	src/proxy/handover/shed.c \
+	src/proxy/handover/shed.h \
 	src/proxy/handover/take.c \
 	src/proxy/handover/take.h \
+	src/proxy/handover/transfer.c \
+	src/proxy/handover/transfer.h \
 	src/proxy/memory/bigmem.c \
 	src/proxy/memory/bigmem.h \
 	src/proxy/memory/slab.c \

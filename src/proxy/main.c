@@ -44,13 +44,16 @@
 #include "client/client_write.h"
 #include "client/coalesce.h"
 #include "client/hangups.h"
+#include "client/listeners.h"
 #include "client/spinner.h"
 #include "commands/commands.h"
 #include "control/relay.h"
 #include "direct.h"
 #include "feature_hooks.h"
 #include "handover/give.h"
+#include "handover/shed.h"
 #include "handover/take.h"
+#include "handover/transfer.h"
 #include "memory/bigmem.h"
 #include "memory/slab.h"
 #include "multi/transaction.h"
@@ -99,6 +102,7 @@ static void on_control(struct ev_loop *loop, struct ev_io *io, int events)
 	(void)io;
 	(void)events;
 	attach_read_control();
+	listeners_review();
 }
 
 static void on_bell(struct ev_loop *loop, struct ev_io *io, int events)
@@ -157,6 +161,7 @@ static void on_cron(void *unused)
 	close_idle_clients();
 	hangups_find();
 	client_tls_cron();
+	listeners_cron();
 	trim_idle_clients();
 	shutdown_cron();
 	pause_cron();
@@ -254,6 +259,7 @@ static void start(void)
 	page->peer_waits = 0;
 	page->event_audiences = 0;
 	awaited_start();
+	transfer_start();
 	stats_start();
 	coalesce_start();
 	const struct settings *s = &proxy.settings;
@@ -283,6 +289,7 @@ static void start(void)
 	accept_start(takeover_connections());
 	sandbox_enter(ROLE_PROXY, s->sandbox);
 	takeover_clients();
+	listeners_start();
 	crashpage_set_phase(proxy.crash, CRASH_PHASE_RUNNING);
 	struct control_ready ready = { 0 };
 	if (control_send(PROCFD_CONTROL, proxy.generation, CONTROL_READY, &ready, sizeof(ready),
@@ -317,6 +324,7 @@ static bool poll_for_events(void)
 		(void)sched_yield();
 		spinner_note_yield(&spinner, now_ns, clock_mono_ns());
 		ev_run(proxy.loop, EVRUN_NOWAIT);
+		proxy.page->balance.polled_ns += clock_mono_ns() - now_ns;
 	}
 	return has_polled;
 }
@@ -393,7 +401,9 @@ static void turn(void)
 	client_run_woken();
 	if (proxy.has_primary)
 		primary_note_drained();
+	shed_choose();
 	client_flush_all();
+	shed_step();
 	changes_send();
 	audience_step();
 	group_publish();
@@ -455,7 +465,8 @@ static _Noreturn void stop(void)
 	ev_timer_init(&tick, on_tick, STOPPING_TURN_S, STOPPING_TURN_S);
 	ev_timer_start(proxy.loop, &tick);
 	crashpage_set_phase(proxy.crash, CRASH_PHASE_STOPPING);
-	accept_stop();
+	listeners_stop();
+	shed_stop();
 	shutdown_cron();
 	if (!handover_give(turn))
 		finish_requests();

@@ -254,7 +254,7 @@ struct written {
 };
 
 struct client {
-	uint64_t id;
+	uint64_t id; /* names this proxy's slot, so it changes when the client moves */
 	int fd;
 	uint32_t flags;
 	struct tls_session *tls; /* NULL: a plain connection */
@@ -288,8 +288,9 @@ struct client {
 		struct watch_hold *hold; /* NULL, unless a request that may be retried uses them */
 	} watch;
 	struct {
-		uint32_t options;  /* enum tracking_option */
-		uint64_t redirect; /* id of the client that gets the messages, 0: itself */
+		uint32_t options;         /* enum tracking_option */
+		uint64_t redirect;        /* id of the client that gets the messages, 0: itself */
+		uint64_t public_redirect; /* its public_id */
 	} tracking;
 	struct buf *capture; /* where the reply of a command of its transaction goes, else NULL */
 	struct buf in;
@@ -333,11 +334,14 @@ struct client {
 	uint32_t replconf; /* what it has said of itself: sync_commands.c */
 	char name[CLIENT_NAME_MAX], lib_name[64], lib_ver[64];
 	char peer[64], local[64];
+	uint64_t public_id;             /* its first id, which is the one that users see */
+	struct table_node by_public_id; /* if that differs from its id */
 	uint64_t created_ms, active_ms, written_ms, ending_since_ms;
 	uint64_t soft_limit_since_ms;
 	const struct command *last_command;
 	uint64_t total_in, total_out, total_commands;
 	bool is_unix;
+	bool is_pinned;   /* a tracking redirect has its id, so it does not move */
 	bool is_sentinel; /* it has connected to sentinel-port */
 	bool is_holding;  /* the parser's complete command has not been run yet */
 	struct sentinel_channels *sentinel_channels; /* NULL: it has subscribed to none there */
@@ -349,7 +353,7 @@ struct client {
 
 /* A connection that is not a client yet. */
 struct accepted {
-	uint64_t id; /* after a handover; 0: a new one */
+	uint64_t id, public_id; /* after a handover; 0: a new one */
 	int fd;
 	struct tls_session *tls;
 	bool is_unix, is_local, is_sentinel;
@@ -394,14 +398,13 @@ struct proxy {
 	unsigned shard_count;
 	int own_bell;
 	int listeners[PROXY_LISTENERS_MAX];
-	struct ev_io listener_watchers[PROXY_LISTENERS_MAX];
 	unsigned listener_count;
-	struct ev_timer accept_timer, held_timer;
+	struct ev_timer held_timer;
 	struct ev_io control_watcher, bell_watcher;
 	struct ev_signal term_watcher;
 	struct list clients, dirty, held, closing, readable, woken, parked[WAITS];
 	unsigned writers; /* clients that are owed more than the last write took */
-	uint64_t client_count, next_client_id;
+	uint64_t client_count, tls_clients;
 	uint64_t bells_due; /* shards that were sent something since their doorbell rang */
 	uint64_t in_flight; /* the sum over all shards */
 	uint64_t big_private, big_missing; /* the sums over all clients */
@@ -431,6 +434,10 @@ static inline struct proxy_stats *proxy_stats(void)
 {
 	return &proxy.page->stats;
 }
+
+/* Returns the number of proxies that share a limit of the node. With packed connections, those
+ * are this one and the others that have clients. */
+unsigned proxy_count_in_use(void);
 
 /* Sets now_ms and mono_ms. */
 void proxy_read_clocks(void);

@@ -17,6 +17,12 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin/slot_report.h \
 	src/supervisor/admin/status.c \
 	src/supervisor/admin/status.h \
+	src/supervisor/balance/balancer.c \
+	src/supervisor/balance/balancer.h \
+	src/supervisor/balance/cpu_time.c \
+	src/supervisor/balance/cpu_time.h \
+	src/supervisor/balance/packing.c \
+	src/supervisor/balance/packing.h \
 	src/supervisor/config/certificates.c \
 	src/supervisor/config/certificates.h \
 	src/supervisor/config/config_files.c \
@@ -81,6 +87,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/health/health.h \
 	src/supervisor/health/request_watch.c \
 	src/supervisor/health/request_watch.h \
+	src/supervisor/health/saturation.c \
+	src/supervisor/health/saturation.h \
 	src/supervisor/health/wal_watch.c \
 	src/supervisor/health/wal_watch.h \
 	src/supervisor/hooks.c \

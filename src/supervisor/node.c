@@ -22,6 +22,7 @@
 
 #include "admin/admin.h"
 #include "admin/status.h"
+#include "balance/balancer.h"
 #include "config/overrides.h"
 #include "config/settings_sync.h"
 #include "control/handshake.h"
@@ -327,6 +328,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	request_watch_tick(sup, elapsed_ms);
 	wal_watch_tick(sup, elapsed_ms);
 	checkpoint_watch_tick(sup, elapsed_ms);
+	balancer_tick(sup, elapsed_ms);
 	publication_tick(sup, elapsed_ms);
 	tickets_tick(sup);
 	handshake_retry(sup);

@@ -238,6 +238,8 @@ class Cluster:
         self.proxies = proxies
         # Most tests are about what lies in memory; those of the log say so.
         self.settings = settings if "appendonly" in config else {"appendonly": "no", **settings}
+        if proxies != 1:  # such a test wants clients on different proxies
+            self.settings = {"proxy_balance": "spread", **self.settings}
         # Tests stop workers on purpose, and a slow machine must not turn a restart into errors. None selects
         # the server's default.
         self.settings = {name: value for name, value in

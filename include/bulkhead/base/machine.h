@@ -7,4 +7,7 @@
 /* The machine's memory or this process' cgroup limit, whichever is lower. Reads /proc and /sys. */
 uint64_t machine_memory_bytes(void);
 
+/* The same for the number of CPUs that this process may use. */
+uint32_t machine_cpus(void);
+
 #endif

@@ -54,6 +54,7 @@ struct settings_percentiles {
 
 /* Values of the enum settings, in the order of the choices in settings.def. */
 enum settings_debug_command { DEBUG_COMMAND_NO, DEBUG_COMMAND_YES, DEBUG_COMMAND_LOCAL };
+enum settings_proxy_balance { PROXY_BALANCE_PACK, PROXY_BALANCE_SPREAD, PROXY_BALANCE_ROTATE };
 enum settings_loglevel {
 	LOGLEVEL_DEBUG,
 	LOGLEVEL_VERBOSE,

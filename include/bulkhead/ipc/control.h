@@ -80,6 +80,10 @@ enum control_type {
 	CONTROL_CLUSTER,        /* ↔ gossip: struct control_cluster, then words or the answer */
 	CONTROL_UPGRADING,      /* → worker: the stop that follows need not sync the WAL */
 	CONTROL_ROLLBACK_FILE,  /* → gossip: fd (mesh/file.h) */
+	CONTROL_BALANCE,        /* → proxy: struct control_balance (ipc/balance.h) */
+	/* proxy → supervisor → proxy: struct control_transfer + fd, a client's socket. A receiver
+	 * that is out of descriptors gets the message without it. */
+	CONTROL_TRANSFER,
 	CONTROL__COUNT
 };
 

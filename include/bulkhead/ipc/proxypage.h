@@ -24,6 +24,7 @@
 #include <stdint.h>
 
 #include "bulkhead/base/fault.h"
+#include "bulkhead/ipc/balance.h"
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/histogram.h"
 #include "bulkhead/ipc/limits.h"
@@ -56,6 +57,7 @@ struct proxy_stats {
 	/* MIGRATEs that run or wait; their connections; keys that have left; keys that were sent
 	 * again, because they had changed */
 	uint64_t migrations, migrators, migrated_keys, migrated_again;
+	uint64_t connections_moved; /* here, from other proxies */
 	uint64_t watching_clients, clients_with_timeout, used_memory_startup;
 	/* Largest buffers of one client in the last seconds. These do not add up. */
 	uint64_t recent_max_input_bytes, recent_max_output_bytes;
@@ -160,6 +162,7 @@ struct proxypage {
 	/* The proxy's own, for the next one that takes over its connections. */
 	bool was_writer; /* since clients were last disconnected */
 	bool has_led;    /* it has been the primary, not just one of many writers */
+	_Alignas(64) struct balance_words balance;
 	struct span_ring spans;
 	struct awaited_keys awaited;
 	_Alignas(64) _Atomic uint64_t quiet_shards; /* whose rings may hold a REQUEST_QUIET */

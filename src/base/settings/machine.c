@@ -203,6 +203,14 @@ void settings_machine_read(const char *root, struct settings_machine *m)
 	buf_free(&text);
 }
 
+uint32_t machine_cpus(void)
+{
+	struct settings_machine m;
+
+	settings_machine_read("", &m);
+	return (uint32_t)m.cpus;
+}
+
 uint64_t machine_memory_bytes(void)
 {
 	struct settings_machine m;

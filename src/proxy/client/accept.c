@@ -1,5 +1,4 @@
-/* Listeners and the limits on connections. The listening sockets are the supervisor's, shared by
- * all proxies.
+/* Accepting connections, and the limits on them. listeners.c decides when.
  *
  * A connection that cannot be served gets an error. The supervisor keeps maxclients within the open
  * file limit of all proxies together, and one that is at its own limit leaves new connections to
@@ -17,7 +16,6 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
@@ -33,7 +31,6 @@
 #include "session/loader.h"
 #include "session/session.h"
 
-#define ACCEPT_PAUSE_S 0.1
 #define ACCEPT_WARN_PERIOD_MS 60000
 #define ERR_FULL "-ERR max number of clients reached\r\n"
 
@@ -43,8 +40,7 @@ enum { TURN_AWAY_FDS = PROXY_FDS_RESERVED / 2 };
 /* Clients that descriptors allow; the rest is a reserve for what the supervisor sends. */
 static uint64_t clients_max = UINT32_MAX;
 static int spare_fd = -1;
-
-static int listener_port[PROXY_LISTENERS_MAX]; /* -1: a Unix socket */
+static bool is_starved; /* accept(2) has found no descriptor or memory */
 
 static uint64_t clients_of_all_proxies(void)
 {
@@ -54,8 +50,7 @@ static uint64_t clients_of_all_proxies(void)
 	return n;
 }
 
-/* Frees the descriptors of clients that have hung up and of lingering sockets, as necessary. */
-static bool has_descriptor(void)
+bool accept_has_descriptor(void)
 {
 	if (proxy.client_count + client_tls_handshakes() >= clients_max) {
 		hangups_find();
@@ -87,7 +82,7 @@ static bool has_another_proxy_room(void)
 /* Returns false if the next connection has to wait in the listener's queue. */
 static bool may_accept(bool is_tls)
 {
-	if (!has_descriptor() && has_another_proxy_room())
+	if (!accept_has_descriptor() && has_another_proxy_room())
 		return false;
 	const uint64_t sockets_max = clients_max + TURN_AWAY_FDS;
 	return !is_tls || client_tls_make_room(sockets_max - MIN(sockets_max, proxy.client_count));
@@ -149,7 +144,7 @@ void accept_admit(const struct accepted *connection)
 		"to listen on was not chosen: connections are only accepted from this machine. "
 		"Set requirepass, or bind, or protected-mode no.\r\n";
 	proxy_stats()->connections_received++;
-	if (!is_below_maxclients() || !has_descriptor()) {
+	if (!is_below_maxclients() || !accept_has_descriptor()) {
 		turn_away(connection, ERR_FULL);
 		return;
 	}
@@ -162,7 +157,7 @@ void accept_admit(const struct accepted *connection)
 }
 
 /* sentinel-port takes TLS if tls-port is open, and plain connections if port is. */
-static bool takes_tls(int port)
+bool accept_takes_tls(int port)
 {
 	const struct settings *s = &proxy.settings;
 	return port == s->tls_port || (port == s->sentinel_port && s->tls_port != 0);
@@ -181,19 +176,10 @@ static void welcome(int fd, const struct sockaddr_storage *from, int port)
 	connection.is_local = connection.is_unix || is_loopback(from);
 	if (!connection.is_unix)
 		set_options(fd);
-	if (takes_tls(port))
+	if (accept_takes_tls(port))
 		client_tls_begin(&connection);
 	else
 		accept_admit(&connection);
-}
-
-static void resume_later(void)
-{
-	if (ev_is_active(&proxy.accept_timer))
-		return;
-	/* A timer that has run out keeps no time of its own for the next start. */
-	ev_timer_set(&proxy.accept_timer, ACCEPT_PAUSE_S, 0);
-	ev_timer_start(proxy.loop, &proxy.accept_timer);
 }
 
 /* Said once per period, because a server at its limit comes here many times a second. */
@@ -230,61 +216,41 @@ static bool turn_away_with_spare(int listener, bool is_tls)
 	return has_helped;
 }
 
-static void on_connection(struct ev_loop *loop, struct ev_io *io, int events)
+bool accept_some(int listener, int port, bool has_substitute)
 {
-	(void)events;
-	const int port = listener_port[io - proxy.listener_watchers];
-	bool is_tls = takes_tls(port);
+	bool is_tls = accept_takes_tls(port);
 	for (unsigned n = 0; n < PROXY_ACCEPTS_PER_TURN; n++) {
-		if (!may_accept(is_tls)) {
-			ev_io_stop(loop, io);
-			resume_later();
-			return;
-		}
+		if (!may_accept(is_tls))
+			return false;
 		struct sockaddr_storage from;
 		socklen_t len = sizeof(from);
-		int fd = accept4(io->fd, (struct sockaddr *)&from, &len,
+		int fd = accept4(listener, (struct sockaddr *)&from, &len,
 				 SOCK_NONBLOCK | SOCK_CLOEXEC);
 		if (fd >= 0) {
 			welcome(fd, &from, port);
 			continue;
 		}
 		if (errno == EAGAIN)
-			return;
+			break;
 		if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
 			warn_of_shortage(errno);
-			if (!turn_away_with_spare(io->fd, is_tls)) {
-				accept_stop();
-				resume_later();
-			}
-			return;
+			is_starved = true;
+			return !has_substitute && turn_away_with_spare(listener, is_tls);
 		}
 		/* ECONNABORTED and the like: that connection's matter, not the listener's. */
 	}
+	return true;
 }
 
-static void on_pause_over(struct ev_loop *loop, struct ev_timer *timer, int events)
+uint64_t accept_room(void)
 {
-	(void)events;
-	ev_timer_stop(loop, timer);
-	if (proxy.is_stopping)
-		return;
-	for (unsigned i = 0; i < proxy.listener_count; i++)
-		ev_io_start(loop, &proxy.listener_watchers[i]);
-}
-
-static int port_of(int listener)
-{
-	union {
-		struct sockaddr any;
-		struct sockaddr_in in;
-		struct sockaddr_in6 in6;
-	} own = { .in6 = { 0 } };
-	socklen_t len = sizeof(own);
-	if (getsockname(listener, &own.any, &len) != 0)
-		fatal(EX_OSERR, "cannot read a listener's address: %s", strerror(errno));
-	in_port_t port = own.any.sa_family == AF_INET ? own.in.sin_port : own.in6.sin6_port;
-	return own.any.sa_family != AF_UNIX ? ntohs(port) : -1;
+	const uint64_t used = proxy_stats()->connected_clients + client_tls_handshakes();
+	const int probe = is_starved ? epoll_create1(EPOLL_CLOEXEC) : -1;
+	if (probe >= 0) {
+		close(probe);
+		is_starved = false;
+	}
+	return is_starved ? 0 : clients_max - MIN(clients_max, used);
 }
 
 void accept_start(uint32_t inherited)
@@ -297,18 +263,6 @@ void accept_start(uint32_t inherited)
 		clients_max = files.rlim_cur > taken ? files.rlim_cur - taken : 1;
 		close(lowest_free);
 	}
-	ev_timer_init(&proxy.accept_timer, on_pause_over, ACCEPT_PAUSE_S, 0);
-	for (unsigned i = 0; i < proxy.listener_count; i++) {
-		listener_port[i] = port_of(proxy.listeners[i]);
-		ev_io_init(&proxy.listener_watchers[i], on_connection, proxy.listeners[i], EV_READ);
-		ev_io_start(proxy.loop, &proxy.listener_watchers[i]);
-	}
-}
-
-void accept_stop(void)
-{
-	for (unsigned i = 0; i < proxy.listener_count; i++)
-		ev_io_stop(proxy.loop, &proxy.listener_watchers[i]);
 }
 
 void accept_loader(int fd)

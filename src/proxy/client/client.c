@@ -65,9 +65,8 @@ struct client *client_create(const struct accepted *connection)
 {
 	int fd = connection->fd;
 	struct client *c = mem_calloc(1, sizeof(*c));
-	/* Ids are unique over the node: the slot lies in the low bits. */
-	c->id = connection->id ? connection->id
-			       : ++proxy.next_client_id * BH_PROXIES_MAX + proxy.slot;
+	c->id = connection->id ? connection->id : client_next_id();
+	c->public_id = connection->id ? connection->public_id : c->id;
 	c->written_shards = connection->id ? UINT64_MAX : 0; /* unknown after a handover */
 	c->fd = fd;
 	c->tls = connection->tls;
@@ -282,7 +281,7 @@ static bool lend_memory(struct client *c)
 	void *memory = bigmem_take(bytes);
 	if (!memory) {
 		log_warn("client %llu closed: no memory for an argument of %zu bytes",
-			 (unsigned long long)c->id, c->parser.big_len);
+			 (unsigned long long)c->public_id, c->parser.big_len);
 		client_close(c);
 		return false;
 	}
@@ -548,7 +547,7 @@ static void read_client(struct client *c)
 	c->active_ms = proxy.mono_ms;
 	if (has_sent_too_much(c)) {
 		log_warn("client %llu closed: query buffer over client-query-buffer-limit",
-			 (unsigned long long)c->id);
+			 (unsigned long long)c->public_id);
 		st->query_buffer_limit_disconnections++;
 		client_close(c);
 		return;

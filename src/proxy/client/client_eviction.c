@@ -81,8 +81,8 @@ static bool is_our_turn(uint64_t limit)
 
 static void evict(struct client *c, const char *why)
 {
-	log_warn("client %llu at %s evicted: it holds %zu bytes, and %s", (unsigned long long)c->id,
-		 c->peer, client_memory(c), why);
+	log_warn("client %llu at %s evicted: it holds %zu bytes, and %s",
+		 (unsigned long long)c->public_id, c->peer, client_memory(c), why);
 	proxy_stats()->evicted_clients++;
 	client_close(c);
 }

@@ -59,7 +59,8 @@ static bool over_unauthenticated_limit(const struct client *c)
 
 static void close_over_limit(struct client *c)
 {
-	log_warn("client %llu closed: output buffer over its limit", (unsigned long long)c->id);
+	log_warn("client %llu closed: output buffer over its limit",
+		 (unsigned long long)c->public_id);
 	proxy_stats()->output_buffer_limit_disconnections++;
 	client_close(c);
 }
@@ -105,7 +106,7 @@ static bool send_slice(struct client *c, size_t *sent)
 	if (r == OUTPUT_LOST)
 		log_warn("client %llu closed in the middle of a reply: its shard lost the rest "
 			 "in a cold start",
-			 (unsigned long long)c->id);
+			 (unsigned long long)c->public_id);
 	if (r != OUTPUT_SENT) {
 		output_fini(&c->out);
 		output_init(&c->out);

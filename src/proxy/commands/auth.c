@@ -111,7 +111,7 @@ static void reply_hello(struct client *c)
 	resp_write_bulk_str(out, "proto");
 	resp_write_int(out, c->resp);
 	resp_write_bulk_str(out, "id");
-	resp_write_int(out, (int64_t)c->id);
+	resp_write_int(out, (int64_t)c->public_id);
 	resp_write_bulk_str(out, "mode");
 	if (c->is_sentinel) {
 		resp_write_bulk_str(out, "sentinel");

@@ -11,6 +11,7 @@
 #include "routing/blocked.h"
 #include "routing/drain.h"
 #include "session/pause.h"
+#include "session/session.h"
 
 /* ---- names ---- */
 
@@ -103,7 +104,7 @@ void proxy_client_id(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	(void)argc;
 	(void)argv;
-	reply_int(c, (int64_t)c->id);
+	reply_int(c, (int64_t)c->public_id);
 }
 
 void proxy_client_info(struct client *c, uint32_t argc, const struct arg *argv)
@@ -185,11 +186,10 @@ static void unblock_done(const struct relay_result *r, int resp, struct buf *out
 	resp_write_int(out, (int64_t)sum);
 }
 
-/* An id tells its client's proxy. */
 static void unblock(struct client *c, int64_t id, bool with_error)
 {
 	struct unblock_order order = { .client = (uint64_t)id, .with_error = with_error };
-	if ((uint64_t)id % BH_PROXIES_MAX == proxy.slot)
+	if (client_find_public(order.client))
 		reply_int(c, (int64_t)blocked_unblock(&order));
 	else
 		relay_ask(c, RELAY_CLIENT_UNBLOCK, &order, sizeof(order), unblock_done);

@@ -220,7 +220,7 @@ static struct client_filter *parse_filter(struct client *c, uint32_t argc, const
 	}
 	copy_ids(&argv[p.first_id[false]], ids, f->ids);
 	copy_ids(&argv[p.first_id[true]], excluded, f->ids + ids);
-	f->skip_id = p.skips_me ? c->id : 0;
+	f->skip_id = p.skips_me ? c->public_id : 0;
 	return f;
 }
 

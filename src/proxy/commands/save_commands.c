@@ -295,7 +295,8 @@ void save_then_shut_down(struct client *c, uint32_t flags)
 	struct save *s = have_done(c, COMMAND_shard_checkpoint, "OK", true);
 	if (!s)
 		return;
-	log_info("SHUTDOWN by client %llu at %s: saving first", (unsigned long long)c->id, c->peer);
+	log_info("SHUTDOWN by client %llu at %s: saving first", (unsigned long long)c->public_id,
+		 c->peer);
 	s->then_shut_down = true;
 	s->shutdown_flags = flags;
 }

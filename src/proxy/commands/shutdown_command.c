@@ -88,7 +88,7 @@ static bool request_and_wait(struct client *c, uint32_t flags)
 	if (!shutdown_request(flags))
 		return false;
 	log_info("SHUTDOWN%s by client %llu at %s", w.is_abort ? " ABORT" : "",
-		 (unsigned long long)c->id, c->peer);
+		 (unsigned long long)c->public_id, c->peer);
 	w.reply = pending_block(c);
 	struct waiter *kept = mem_memdup(&w, sizeof(w));
 	list_init(&kept->link);

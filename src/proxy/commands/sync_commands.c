@@ -98,7 +98,7 @@ static void begin(struct client *c, const char *greeting)
 	if (proxy.settings.replication_factor != 0 && !(flags & EXPORT_ONLY_LIBRARIES))
 		log_warn("the RDB file for client %llu at %s has only this node's partitions "
 			 "(replication-factor); export from every node",
-			 (unsigned long long)c->id, c->peer);
+			 (unsigned long long)c->public_id, c->peer);
 	export_begin(c, flags, greeting);
 }
 

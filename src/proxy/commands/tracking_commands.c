@@ -41,11 +41,6 @@ static uint32_t option_of(const struct arg *a)
 	return 0;
 }
 
-static bool is_of_this_proxy(uint64_t client)
-{
-	return client % BH_PROXIES_MAX == proxy.slot;
-}
-
 static const char *parse_redirect(const struct arg *a, uint64_t *redirect)
 {
 	int64_t id;
@@ -54,8 +49,8 @@ static const char *parse_redirect(const struct arg *a, uint64_t *redirect)
 	if (!arg_int(a, INT64_MIN, INT64_MAX, &id))
 		return "ERR value is not an integer or out of range";
 	*redirect = (uint64_t)id;
-	return id <= 0 || (is_of_this_proxy(*redirect) && !client_find(*redirect)) ? NO_SUCH_CLIENT
-										   : NULL;
+	return id <= 0 || (proxy.page_count == 1 && !client_find_public(*redirect)) ? NO_SUCH_CLIENT
+										    : NULL;
 }
 
 /* NULL, or the error. The order's prefixes have room for all arguments. */
@@ -177,18 +172,30 @@ struct question {
 	uint32_t options, prefix_count; /* of each its length (u32) and bytes follow */
 };
 
+/* Keeps that client on this proxy, and returns its id. Returns 0 if it is not here. */
+static uint64_t pin(uint64_t public_id)
+{
+	struct client *target = client_find_public(public_id);
+	if (!target)
+		return 0;
+	target->is_pinned = true;
+	return target->id;
+}
+
 static void on_found(const struct relay_result *r, int resp, struct buf *out)
 {
 	struct question q;
-	bool is_found = false;
 	(void)resp;
-	for (unsigned i = 0; i < r->answer_count; i++)
-		is_found |= r->answers[i].len > 0;
-	if (!is_found)
-		resp_write_error(out, NO_SUCH_CLIENT);
-	if (!is_found || !r->client)
-		return;
 	memcpy(&q, r->question, sizeof(q));
+	uint64_t target = pin(q.redirect); /* it may have moved here before the question began */
+	for (unsigned i = 0; i < r->answer_count; i++) {
+		if (r->answers[i].len == sizeof(target))
+			memcpy(&target, r->answers[i].data, sizeof(target));
+	}
+	if (target == 0)
+		resp_write_error(out, NO_SUCH_CLIENT);
+	if (target == 0 || !r->client)
+		return;
 	struct tracking_order order = { q.redirect, q.options, q.prefix_count, NULL };
 	const uint8_t *at = r->question + sizeof(q);
 	order.prefixes = mem_calloc(q.prefix_count + 1, sizeof(*order.prefixes));
@@ -198,7 +205,7 @@ static void on_found(const struct relay_result *r, int resp, struct buf *out)
 		a->ptr = at + sizeof(a->len);
 		at = a->ptr + a->len;
 	}
-	tracking_start(r->client, &order); /* its reply follows this one, which is empty */
+	tracking_start(r->client, &order, target); /* its reply follows this one, which is empty */
 	mem_free(order.prefixes);
 }
 
@@ -222,10 +229,10 @@ static void start(struct client *c, const struct tracking_order *order)
 		client_error(c, error);
 	else if (refuses_prefixes(c, order))
 		return;
-	else if (order->redirect != 0 && !is_of_this_proxy(order->redirect))
+	else if (order->redirect != 0 && !client_find_public(order->redirect))
 		ask_others(c, order);
 	else
-		tracking_start(c, order);
+		tracking_start(c, order, pin(order->redirect));
 }
 
 void proxy_client_tracking(struct client *c, uint32_t argc, const struct arg *argv)

@@ -140,6 +140,7 @@ static void finish(struct question *q)
 		if (q->answered >> i & 1)
 			given[r.answer_count++] = q->answers[i];
 	}
+	proxy.relay_hooks->forbid_moves(0);
 	present &= ~(q->awaited & ~q->answered);
 	if (q->is_complete && !q->is_complete(&r) && p->client) {
 		repeat_later(q);
@@ -167,6 +168,7 @@ static void start(struct question *q)
 	open_question = q;
 	q->awaited = present;
 	q->deadline_ms = clock_mono_ms() + RELAY_PATIENCE_MS;
+	proxy.relay_hooks->forbid_moves(q->deadline_ms + RELAY_PATIENCE_MS);
 	for (unsigned i = 0; i < BH_PROXIES_MAX; i++) {
 		if ((q->awaited >> i & 1) &&
 		    !send_relay(i, q->id, q->kind, true, q->bytes, q->sent_len))

@@ -32,7 +32,7 @@ enum {
 
 enum relay_kind {
 	RELAY_HELLO = 1,     /* notice: the sender has started */
-	RELAY_HERE,          /* notice: the answer to it */
+	RELAY_HERE,          /* notice: the answer to it; or the sender's balance flags changed */
 	RELAY_MONITOR_TEXT,  /* notice: lines for MONITOR clients */
 	RELAY_MONITOR_TAKEN, /* notice: the lines have been taken over */
 	RELAY_MONITORS,      /* question: count the MONITOR clients again */
@@ -62,6 +62,8 @@ struct relay_hooks {
 	relay_answer_fn answers[RELAY_KIND_COUNT];
 	/* A new proxy has started in that slot. */
 	void (*peer_started)(unsigned slot);
+	/* Keeps clients from moving between proxies until that monotonic time, or the next call. */
+	void (*forbid_moves)(uint64_t until_ms);
 };
 
 /* What came back. */

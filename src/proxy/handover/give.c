@@ -135,7 +135,7 @@ static void close_surplus(bool is_late)
 			reduce_to_socket(c); /* which joins the end of the list */
 			continue;
 		}
-		log_warn("client %llu closed by the restart: %s", (unsigned long long)c->id,
+		log_warn("client %llu closed by the restart: %s", (unsigned long long)c->public_id,
 			 c->first ? "its request did not finish in time"
 				  : "too many connections or buffered bytes to hand over");
 		client_close(c);
@@ -216,6 +216,7 @@ static struct record_head head_of(const struct client *c)
 {
 	struct record_head head = {
 		.id = c->id,
+		.public_id = c->public_id,
 		.created_ms = c->created_ms,
 		.active_ms = c->active_ms,
 		.total_in = c->total_in,
@@ -228,9 +229,10 @@ static struct record_head head_of(const struct client *c)
 					: (uint64_t)c->watch.named,
 		.watch_serial = c->watch.ended,
 		.redirect = c->tracking.redirect,
+		.public_redirect = c->tracking.public_redirect,
 		.flags = record_pack_flags(c->flags),
 		.marks = (c->is_unix ? MARK_UNIX : 0u) | (c->is_holding ? MARK_BEGUN : 0u) |
-			 (c->transaction ? MARK_MULTI : 0u) |
+			 (c->transaction ? MARK_MULTI : 0u) | (c->is_pinned ? MARK_PINNED : 0u) |
 			 (transaction_is_spoilt(c) ? MARK_MULTI_FAILED : 0u),
 		.tracking = c->tracking.options,
 		.db = c->db,
@@ -262,6 +264,17 @@ static bool write_fields(struct client *c, struct buf field[FIELDS])
 	return output_take(&c->out, &field[FIELD_OUTPUT]);
 }
 
+void handover_record(struct client *c, struct record_head *head, struct buf field[FIELDS])
+{
+	*head = head_of(c);
+	if (!write_fields(c, field)) {
+		head->flags |= record_pack_flags(CLIENT_CLOSE_AFTER_REPLY);
+		buf_clear(&field[FIELD_INPUT]);
+	}
+	for (unsigned i = 0; i < FIELDS; i++)
+		head->len[i] = (uint32_t)field[i].len;
+}
+
 /* ---- sending ---- */
 
 /* Blocks until the supervisor takes the message. Returns 0 or a negative errno. */
@@ -279,17 +292,12 @@ static int send_message(enum control_type type, const void *payload, size_t len,
 
 static int send_client(struct client *c)
 {
-	struct record_head head = head_of(c);
+	struct record_head head;
 	struct buf field[FIELDS] = { 0 };
 	struct stat st;
-	if (!write_fields(c, field)) {
-		head.flags |= record_pack_flags(CLIENT_CLOSE_AFTER_REPLY);
-		buf_clear(&field[FIELD_INPUT]);
-	}
+	handover_record(c, &head, field);
 	if (fstat(c->fd, &st) == 0)
 		head.inode = st.st_ino;
-	for (unsigned i = 0; i < FIELDS; i++)
-		head.len[i] = (uint32_t)field[i].len;
 	int rc = io_write_all(file, &head, sizeof(head));
 	for (unsigned i = 0; i < FIELDS; i++) {
 		if (rc == 0)
@@ -305,7 +313,7 @@ static int send_all(void)
 	struct control_takeover done = { .connections = (uint32_t)proxy.client_count,
 					 .keeps_link = is_link_idle() };
 	struct handover_head head = { .magic = HANDOVER_MAGIC,
-				      .next_client_id = proxy.next_client_id,
+				      .next_client_id = proxy.page->balance.last_client_number,
 				      .peers = relay_peers() };
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		const struct shard_link *l = &proxy.shards[s];

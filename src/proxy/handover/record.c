@@ -34,7 +34,8 @@ const char *record_head_error(const struct record_head *head)
 	if (bytes > RECORD_BYTES_MAX)
 		return "length";
 	if (head->id % BH_PROXIES_MAX != proxy.slot || head->id < BH_PROXIES_MAX ||
-	    head->id / BH_PROXIES_MAX > proxy.next_client_id)
+	    head->id / BH_PROXIES_MAX > proxy.page->balance.last_client_number ||
+	    head->public_id < BH_PROXIES_MAX || head->public_id > INT64_MAX)
 		return "client id";
 	if (head->flags >> KEPT_FLAGS != 0 || (head->marks & ~(uint32_t)MARKS_ALL) != 0 ||
 	    head->tracking >= 2 * TRACKING_BROKEN)

@@ -42,7 +42,8 @@ enum record_mark {
 	MARK_MULTI_FAILED = 1u << 2,
 	MARK_BEGUN = 1u << 3,   /* the first command of the input was dispatched, without effect */
 	MARK_BLOCKED = 1u << 4, /* and blocked: see deadline_ms and arrival */
-	MARKS_ALL = (1u << 5) - 1,
+	MARK_PINNED = 1u << 5,
+	MARKS_ALL = (1u << 6) - 1,
 };
 
 struct record_head {
@@ -54,6 +55,7 @@ struct record_head {
 	uint32_t marks, tracking, db, resp, replconf;
 	uint32_t last_command; /* BH_COMMANDS_MAX: none */
 	uint32_t len[FIELDS];
+	uint64_t public_id, public_redirect;
 };
 
 /* Converts between enum client_flag and the file's bits. Flags of requests in flight are

@@ -140,9 +140,14 @@ static void copy_text(char *to, const struct buf *from)
 		memcpy(to, from->data, from->len);
 }
 
-static void restore_session(struct client *c, const struct record_head *head,
-			    const struct buf field[FIELDS])
+static struct client *restore_session(int fd, const struct record_head *head,
+				      const struct buf field[FIELDS])
 {
+	struct client *c = client_create(&(struct accepted){ .fd = fd,
+							     .id = head->id,
+							     .public_id = head->public_id,
+							     .is_unix = head->marks & MARK_UNIX });
+	c->is_pinned = head->marks & MARK_PINNED;
 	c->created_ms = head->created_ms;
 	c->active_ms = head->active_ms;
 	c->total_in = head->total_in;
@@ -160,6 +165,7 @@ static void restore_session(struct client *c, const struct record_head *head,
 	copy_text(c->lib_ver, &field[FIELD_LIB_VER]);
 	copy_text(c->peer, &field[FIELD_PEER]);
 	copy_text(c->local, &field[FIELD_LOCAL]);
+	return c;
 }
 
 static void restore_features(struct client *c, const struct record_head *head,
@@ -170,6 +176,7 @@ static void restore_features(struct client *c, const struct record_head *head,
 		monitor_begin(c);
 	}
 	tracking_set(c, head->tracking, head->redirect);
+	c->tracking.public_redirect = head->public_redirect;
 	/* On a new link the shards do not know this watcher, so EXEC returns nil. */
 	c->watch.ended = head->watch_serial;
 	c->watch.shards = head->watched_shards;
@@ -219,6 +226,14 @@ static void restore_user(struct client *c, const struct buf *name)
 	users_enforce(c);
 }
 
+struct client *takeover_session(int fd, const struct record_head *head, struct buf field[FIELDS])
+{
+	struct client *c = restore_session(fd, head, field);
+	restore_streams(c, head, &field[FIELD_INPUT], &field[FIELD_OUTPUT]);
+	restore_user(c, &field[FIELD_USER]);
+	return c;
+}
+
 static int take_socket(struct keyed *sockets, uint64_t inode)
 {
 	struct keyed *found = bsearch(&(struct keyed){ .key = inode }, sockets, order.connections,
@@ -248,10 +263,7 @@ static struct keyed restore_client(struct keyed *sockets)
 		require(!error, error);
 	}
 	require(field[FIELD_USER].len > 0, "user");
-	struct client *c = client_create(&(struct accepted){ .fd = take_socket(sockets, head.inode),
-							     .id = head.id,
-							     .is_unix = head.marks & MARK_UNIX });
-	restore_session(c, &head, field);
+	struct client *c = restore_session(take_socket(sockets, head.inode), &head, field);
 	restore_features(c, &head, field);
 	restore_streams(c, &head, &field[FIELD_INPUT], &field[FIELD_OUTPUT]);
 	restore_user(c, &field[FIELD_USER]);
@@ -318,7 +330,7 @@ void takeover_clients(void)
 	require(head.magic == HANDOVER_MAGIC &&
 			head.next_client_id < INT64_MAX / 2 / BH_PROXIES_MAX,
 		"header");
-	proxy.next_client_id = head.next_client_id;
+	proxy.page->balance.last_client_number = head.next_client_id;
 	relay_expect((uint32_t)head.peers);
 	proxy_read_clocks();
 	struct keyed *sockets = list_sockets();

@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_PROXY_HANDOVER_TAKE_H
 #define BULKHEAD_PROXY_HANDOVER_TAKE_H
 
+#include "handover/record.h"
 #include "proxy.h"
 
 /* CONTROL_TAKEOVER; takes over its descriptor. */
@@ -17,5 +18,9 @@ bool takeover_link(void);
 /* Restores the clients; they run in the first turn. Inside the sandbox. Fatal if the state is
  * invalid: the next process then starts without connections. */
 void takeover_clients(void);
+
+/* Makes a client of the socket and a valid record without transaction, watches, subscriptions or
+ * tracking. It is closed if its user is gone. The caller frees the fields. */
+struct client *takeover_session(int fd, const struct record_head *head, struct buf field[FIELDS]);
 
 #endif

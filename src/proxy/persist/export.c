@@ -304,7 +304,7 @@ static void look_after_client(struct client *c)
 		x.since_ms = proxy.mono_ms;
 	} else if (client_owed(c) > 0 && proxy.mono_ms - x.since_ms > PATIENCE_MS) {
 		log_warn("client %llu closed: it has not read its RDB file for %d s",
-			 (unsigned long long)c->id, PATIENCE_MS / 1000);
+			 (unsigned long long)c->public_id, PATIENCE_MS / 1000);
 		client_close(c);
 	}
 }

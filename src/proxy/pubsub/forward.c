@@ -45,7 +45,7 @@ static void close_deceived(void)
 		if (!c)
 			continue;
 		log_warn("client %llu closed: its tracking messages could not be redirected",
-			 (unsigned long long)id);
+			 (unsigned long long)c->public_id);
 		client_close(c);
 	}
 	buf_clear(&deceived);

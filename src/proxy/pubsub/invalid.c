@@ -75,7 +75,7 @@ void invalid_broken(struct client *c)
 		return;
 	resp_write_push_head(&text, c->resp, 2);
 	resp_write_bulk_str(&text, "tracking-redir-broken");
-	resp_write_int(&text, (int64_t)c->tracking.redirect);
+	resp_write_int(&text, (int64_t)c->tracking.public_redirect);
 	push_give(c, &text, 0, PUSH_LAST);
 	buf_free(&text);
 }

@@ -34,7 +34,7 @@ void tracking_set(struct client *c, uint32_t options, uint64_t redirect)
 	decide(c);
 }
 
-void tracking_start(struct client *c, const struct tracking_order *order)
+void tracking_start(struct client *c, const struct tracking_order *order, uint64_t target)
 {
 	const struct arg all = { (const uint8_t *)"", 0 }; /* every name begins with it */
 	bool is_done = true;
@@ -44,8 +44,10 @@ void tracking_start(struct client *c, const struct tracking_order *order)
 		is_done = pubsub_subscribe(c, CHANNEL_PREFIX, 1, &all);
 	else
 		is_done = pubsub_subscribe(c, CHANNEL_PREFIX, order->prefix_count, order->prefixes);
-	if (is_done)
-		tracking_set(c, order->options, order->redirect);
+	if (!is_done)
+		return;
+	tracking_set(c, order->options, target);
+	c->tracking.public_redirect = order->redirect;
 }
 
 void tracking_stop(struct client *c)
@@ -60,7 +62,7 @@ void tracking_stop(struct client *c)
 
 int64_t tracking_redirect(const struct client *c)
 {
-	return c->tracking.options & TRACKING_ON ? (int64_t)c->tracking.redirect : -1;
+	return c->tracking.options & TRACKING_ON ? (int64_t)c->tracking.public_redirect : -1;
 }
 
 void tracking_close(struct client *c)
@@ -91,9 +93,10 @@ void tracking_find_answer(unsigned from, const uint8_t *question, size_t len, st
 		return;
 	}
 	memcpy(&id, question, sizeof(id));
-	struct client *c = client_find(id);
+	struct client *c = client_find_public(id);
 	if (!c)
 		return;
 	c->flags |= CLIENT_IS_TARGET;
-	buf_append(out, "1", 1);
+	c->is_pinned = true;
+	buf_append(out, &c->id, sizeof(c->id));
 }

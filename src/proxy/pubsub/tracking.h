@@ -41,8 +41,8 @@ struct tracking_order {
 
 /* Sets the options without a reply. The prefixes of BCAST are subscriptions. */
 void tracking_set(struct client *c, uint32_t options, uint64_t redirect);
-/* Takes effect, and is answered. */
-void tracking_start(struct client *c, const struct tracking_order *order);
+/* Takes effect, and is answered. `target` is the id of the client that the order redirects to. */
+void tracking_start(struct client *c, const struct tracking_order *order, uint64_t target);
 void tracking_stop(struct client *c);
 /* Who gets c's messages, as Redis tells it: 0 is c itself, -1 nobody. */
 int64_t tracking_redirect(const struct client *c);
@@ -53,8 +53,8 @@ void tracking_caching(struct client *c);
 /* c begins a command: CLIENT CACHING was for the one before, or the transaction. */
 void tracking_next_command(struct client *c);
 
-/* Question of RELAY_CLIENT_FIND, which begins with a client's id; an answer means that it is
- * there. */
+/* Question of RELAY_CLIENT_FIND, which begins with a client's public id. Its proxy answers
+ * with its id. */
 void tracking_find_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out);
 
 /* ---- invalid.c ---- */

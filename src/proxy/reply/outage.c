@@ -45,7 +45,8 @@ static void mute(struct client *c, const char *error)
 	if (logged_ms != 0 && proxy.mono_ms - logged_ms < LOG_PERIOD_MS)
 		return;
 	logged_ms = proxy.mono_ms;
-	log_warn("client %llu closed so that it reconnects: %s", (unsigned long long)c->id, error);
+	log_warn("client %llu closed so that it reconnects: %s", (unsigned long long)c->public_id,
+		 error);
 }
 
 void outage_note_error(struct client *c, const struct command *cmd, const char *text, size_t len)

@@ -84,7 +84,7 @@ void client_describe(const struct client *c, struct buf *out)
 	uint64_t now = proxy.mono_ms;
 	struct received r = received(c);
 	buf_printf(out, "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u",
-		   (unsigned long long)c->id, c->peer, c->local, c->fd, c->name,
+		   (unsigned long long)c->public_id, c->peer, c->local, c->fd, c->name,
 		   (unsigned long long)(now - c->created_ms) / 1000,
 		   (unsigned long long)(now - c->active_ms) / 1000, flag_letters(c, letters),
 		   c->db);
@@ -145,7 +145,8 @@ static bool meets(const struct client *c, enum client_property property,
 	char letters[16];
 	switch (property) {
 	case PROPERTY_ID:
-		return bsearch(&c->id, ids, k->number, sizeof(*ids), client_compare_ids) != NULL;
+		return bsearch(&c->public_id, ids, k->number, sizeof(*ids), client_compare_ids) !=
+		       NULL;
 	case PROPERTY_TYPE:
 		return k->number == (pubsub_is_on(c) ? CLIENT_TYPE_PUBSUB : CLIENT_TYPE_NORMAL);
 	case PROPERTY_DB:
@@ -189,7 +190,7 @@ static bool fits(const struct client_filter *f, const struct client *c)
 		    (f->is_not[p].is_given && meets(c, p, &f->is_not[p], excluded)))
 			return false;
 	}
-	return c->id != f->skip_id && !is_gone(c);
+	return c->public_id != f->skip_id && !is_gone(c);
 }
 
 void client_list(const struct client_filter *f, struct buf *out)

@@ -58,6 +58,7 @@ void info_bulkhead(const struct info *i)
 	info_number(i, "shards", proxy.shard_count);
 	info_number(i, "proxies", proxy.page_count);
 	info_number(i, "this_proxy", proxy.slot);
+	info_number(i, "connections_moved", p->connections_moved);
 	info_number(i, "direct_reads", p->direct_reads);
 	info_number(i, "direct_read_misses", p->direct_read_misses);
 	info_number(i, "parked_commands", p->parked);

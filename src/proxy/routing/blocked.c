@@ -581,7 +581,7 @@ void blocked_judge(struct client *c, refusal_fn refuse)
 
 uint64_t blocked_unblock(const struct unblock_order *order)
 {
-	const struct client *c = client_find(order->client);
+	const struct client *c = client_find_public(order->client);
 	struct pending *p = c ? blocked_pending(c) : NULL;
 	if (!p || p->blocked->ending != NOT_ENDING)
 		return 0;

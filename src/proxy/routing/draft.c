@@ -81,7 +81,7 @@ static bool fits_window(const struct client *c, const struct draft *drafts, unsi
 	bool is_large = c->parser.big_count > 0;
 	for (unsigned i = 0; i < n; i++)
 		is_large |= drafts[i].slab_bytes > 0 || !draft_is_inline(&drafts[i]);
-	return !is_large || pending_slab_bytes() * proxy.page_count < STRONG_WINDOW_BYTES;
+	return !is_large || pending_slab_bytes() * proxy_count_in_use() < STRONG_WINDOW_BYTES;
 }
 
 bool draft_secure(struct client *c, struct draft *drafts, unsigned n, struct blocks *t,

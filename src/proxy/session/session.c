@@ -28,7 +28,7 @@
  * moves what is expected of the next: up at once, down by this part of the difference. */
 enum { REPLY_BYTES_FIRST = 1 << 20, REPLY_BYTES_DECAY = 8 };
 
-static struct table by_id;
+static struct table by_id, moved_by_public_id;
 static struct list hung_up = { &hung_up, &hung_up }; /* oldest first */
 static uint64_t hung_up_count;
 
@@ -47,6 +47,20 @@ struct client *client_find(uint64_t id)
 	struct table_node *node = table_find(&by_id, hash_id(id));
 	struct client *c = node ? list_container(node, struct client, by_id) : NULL;
 	return c && c->id == id ? c : NULL;
+}
+
+struct client *client_find_public(uint64_t public_id)
+{
+	struct table_node *node = table_find(&moved_by_public_id, hash_id(public_id));
+	struct client *c = client_find(public_id);
+	for (; node && !(c && c->public_id == public_id); node = table_find_next(node))
+		c = list_container(node, struct client, by_public_id);
+	return c && c->public_id == public_id ? c : NULL;
+}
+
+uint64_t client_next_id(void)
+{
+	return ++proxy.page->balance.last_client_number * BH_PROXIES_MAX + proxy.slot;
 }
 
 /* The kernel cannot report input that the TLS session has buffered. A fed event is delivered with
@@ -71,6 +85,9 @@ void client_register(struct client *c)
 	list_init(&c->readable);
 	list_append(&proxy.clients, &c->all);
 	table_add(&by_id, &c->by_id, hash_id(c->id));
+	if (c->public_id != c->id)
+		table_add(&moved_by_public_id, &c->by_public_id, hash_id(c->public_id));
+	proxy.tls_clients += c->tls != NULL;
 	proxy.client_count++;
 	publish_count();
 }
@@ -112,6 +129,8 @@ int client_detach(struct client *c)
 	list_remove(&c->woken);
 	client_want_writable(c, false);
 	table_remove(&by_id, &c->by_id);
+	if (c->public_id != c->id)
+		table_remove(&moved_by_public_id, &c->by_public_id);
 	pending_abandon(c);
 	proxy.client_hooks->unsubscribe(c);
 	move_end(c);
@@ -131,6 +150,7 @@ int client_detach(struct client *c)
 		list_remove(&c->hung_up);
 		hung_up_count--;
 	}
+	proxy.tls_clients -= c->tls != NULL;
 	proxy.client_count--;
 	publish_count();
 	tls_session_destroy(c->tls);
@@ -180,7 +200,7 @@ void client_note_hangup(struct client *c)
 {
 	if (c->flags & (CLIENT_HUNG_UP | CLIENT_CLOSING))
 		return;
-	if (hung_up_count * proxy.page_count >= (uint64_t)proxy.settings.maxclients)
+	if (hung_up_count * proxy_count_in_use() >= (uint64_t)proxy.settings.maxclients)
 		(void)client_close_hung_up();
 	client_uncount(c);
 }

@@ -8,6 +8,10 @@
 void client_register(struct client *c);
 /* The client of this proxy, or NULL. */
 struct client *client_find(uint64_t id);
+/* The same for an id that a user has given. */
+struct client *client_find_public(uint64_t public_id);
+/* Returns a new id. Ids are unique over the node: the slot lies in the low bits. */
+uint64_t client_next_id(void);
 /* Closes the connection and frees it once no callback uses it: at the end of the turn. Replies that
  * have not been written are lost, so use ending.h unless they cannot be kept or completed. */
 void client_close(struct client *c);

@@ -108,7 +108,7 @@ static void set_line(struct node *n)
 	n->entry.line = (const uint8_t *)n->line.data;
 	n->entry.line_len = n->line.len;
 	log_bytes += n->line.cap;
-	uint64_t limit = budget_node_bytes() / NODE_MEMORY_SHARE / proxy.page_count;
+	uint64_t limit = budget_node_bytes() / NODE_MEMORY_SHARE / proxy_count_in_use();
 	while (limit != 0 && log_bytes > limit && count > 1)
 		drop(list_container(log_entries.prev, struct node, link));
 }

@@ -30,7 +30,7 @@ void spans_consider(const struct client *c, const struct command *cmd, uint64_t 
 		return;
 	struct command_span span = { .end_us = clock_real_us(),
 				     .duration_us = usec,
-				     .client_id = c ? c->id : 0,
+				     .client_id = c ? c->public_id : 0,
 				     .is_slow = is_slow,
 				     .is_error = is_error };
 	snprintf(span.command, sizeof(span.command), "%s", cmd->name);

@@ -17,6 +17,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/numbers.h"
 
+#include "balance/balancer.h"
 #include "config/settings_sync.h"
 #include "crossshard/proxydeath.h"
 #include "gossip/gossip.h"
@@ -227,6 +228,8 @@ void handshake_ready(struct slot *slot, const struct control_ready *ready)
 	else
 		log_info("%s: ready%s", slot_label(slot), pause);
 	slot_event(slot, SLOT_READY);
+	if (slot->role == ROLE_PROXY)
+		balancer_greet(slot);
 	gossip_reconcile(slot->sup);
 	restart_observe(slot, RESTART_READY);
 	logswitch_turn(slot->sup);

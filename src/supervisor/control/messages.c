@@ -10,6 +10,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/handover.h"
 
+#include "balance/balancer.h"
 #include "config/settings_sync.h"
 #include "control/handshake.h"
 #include "crossshard/proxydeath.h"
@@ -196,6 +197,8 @@ static const struct permission permissions[CONTROL__COUNT] = {
 	[CONTROL_CONNECTION] = { handover_on_connection, 0, true, false, false },
 	[CONTROL_HANDED_OVER] = { handover_on_done, sizeof(struct control_takeover), true, false,
 				  false },
+	[CONTROL_TRANSFER] = { balancer_on_transfer, sizeof(struct control_transfer), true, false,
+			       false },
 	[CONTROL_MIGRATE] = { on_migrate, sizeof(struct control_request), true, false, false },
 	[CONTROL_MEMBERS] = { member_file_take, sizeof(uint64_t), false, false, false },
 	[CONTROL_CLUSTER] = { cluster_command_take, sizeof(struct control_cluster), false, false,
@@ -226,7 +229,8 @@ static void handle(struct slot *slot, const struct control_message *msg)
 {
 	const struct permission *p = &permissions[msg->head.type];
 
-	if (msg->fd >= 0 && msg->head.type != CONTROL_CONNECTION) {
+	if (msg->fd >= 0 && msg->head.type != CONTROL_CONNECTION &&
+	    msg->head.type != CONTROL_TRANSFER) {
 		slot_violation(slot, "it sent an unexpected file descriptor");
 		return;
 	}

@@ -149,6 +149,7 @@ static void check_shard(const struct slot *worker, struct health *h)
 	const uint32_t pressure = page->pressure;
 	const uint64_t stalled_ms = checkpoint_watch_stalled_ms(sup, worker->index);
 	const uint64_t held_ms = request_watch_held_ms(sup, worker->index);
+	const uint64_t busy_ms = saturation_ms(&sup->request_watch[worker->index].saturation);
 	const int disk_error = slot_report_awaited_disk(worker);
 
 	if (disk_error != 0)
@@ -172,6 +173,11 @@ static void check_shard(const struct slot *worker, struct health *h)
 	if (held_ms != 0 && !answers_busy(sup, worker->index))
 		add(h, HEALTH_LONG_REQUEST, amount(held_ms / 1000, "s so far").text,
 		    "%s: one request or transaction holds the shard, other requests wait",
+		    slot_name(worker));
+	if (busy_ms != 0)
+		add(h, HEALTH_WORKER_SATURATED, amount(busy_ms / 1000, "s so far").text,
+		    "%s: uses a whole CPU; raise shards, unless bulkheadctl hotkeys "
+		    "shows one hot key",
 		    slot_name(worker));
 	if (pressure != 0)
 		add(h, HEALTH_OUT_OF_MEMORY, "", "%s: rejects writes with OOM: %s is reached",

@@ -50,6 +50,8 @@ static void watch_shard(struct supervisor *sup, uint32_t shard, uint32_t elapsed
 				 slot_name(worker), HELD_MS / 1000);
 	}
 	watch->loop_turns = loop_turns;
+	saturation_note(&watch->saturation, page->stats.cpu_user_us + page->stats.cpu_sys_us,
+			elapsed_ms);
 }
 
 void request_watch_tick(struct supervisor *sup, uint32_t elapsed_ms)

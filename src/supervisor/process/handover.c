@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -113,25 +114,44 @@ void handover_open(struct supervisor *sup)
 
 /* ---- the old proxy -------------------------------------------------------------------------- */
 
-/* An upgrade holds the connections of all proxies at once. */
-static uint32_t sockets_allowed(const struct supervisor *sup)
+/* Returns its clients, with a margin for those that are arriving or lingering. */
+static uint64_t weight_of(const struct supervisor *sup, uint32_t slot)
 {
+	const uint64_t clients = sup->segments.proxy[slot].page_map->stats.connected_clients;
+
+	return MIN(clients, INT32_MAX) + 2 * TRANSFER_LANES;
+}
+
+/* An upgrade holds the connections of all proxies at once. So the descriptors that no other
+ * handover may use are divided among the remaining proxies, in proportion to their clients. */
+static uint32_t sockets_allowed(const struct supervisor *sup, uint32_t slot)
+{
+	const uint64_t own = weight_of(sup, slot);
+	uint64_t all = own;
 	uint64_t reserved = FDS_RESERVED + FDS_PER_SLOT * (sup->shards + sup->proxies);
 	struct rlimit files;
 
+	for (uint32_t i = 0; i < sup->proxies; i++) {
+		const struct handover *h = &handovers[i];
+
+		if (h->state != NONE)
+			reserved += h->state == ASKED ? h->sockets_max : count(h);
+		else if (i != slot)
+			all += weight_of(sup, i);
+	}
 	if (getrlimit(RLIMIT_NOFILE, &files) != 0 || files.rlim_cur <= reserved)
 		return 0;
-	return (uint32_t)((files.rlim_cur - reserved) / sup->proxies);
+	return (uint32_t)(MIN(files.rlim_cur - reserved, INT32_MAX) * own / all);
 }
 
 void handover_ask(struct slot *slot, uint32_t deadline_ms)
 {
-	struct control_handover order = { .drain_ms = deadline_ms / 2,
-					  .connections_max = sockets_allowed(slot->sup) };
+	struct control_handover order = { .drain_ms = deadline_ms / 2 };
 	int file;
 
 	if (slot->role != ROLE_PROXY || !slot->is_granted || slot->policy.state > SLOT_UP)
 		return;
+	order.connections_max = sockets_allowed(slot->sup, slot->index);
 	file = region_create("bulkhead-handover", HANDOVER_FILE_BYTES);
 	if (file < 0) {
 		log_warn("%s: its connections will be closed: cannot create a handover file: %s",
