@@ -3,11 +3,17 @@
 A stopped worker stands for one that sleeps: a command that needs it gets no reply.
 """
 import binascii
+import os
+import select
+import signal
+import time
 
 import pytest
 
-from harness import await_event
+from harness import await_event, process_state, resp
+from test_blocked_first import TURN_S
 from test_groups import run
+from test_isolation import Outage
 from test_pipeline_order import allow_early_reply, call, connect, pipeline, stopped
 
 GROUPS = ["XGROUP CREATE {a} g $ MKSTREAM", "XGROUP CREATE {b} g $ MKSTREAM", "XREADGROUP GROUP g c STREAMS {a} {b} > >"]
@@ -112,6 +118,31 @@ def test_a_client_that_has_left_is_not_retried(scene):
     assert scene.do("CLIENT UNPAUSE", "LPOP {b}") == ["OK", b"job"]
 
 
+def test_the_next_worker_does_not_pop_for_a_client_that_has_failed(make_cluster, tmp_path):
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
+    cluster, client = outage.cluster, outage.cluster.client()
+    (queue,), (empty,), sock = cluster.keys_on(0, 1), cluster.keys_on(1, 1), cluster.connect()
+    client.rpush(queue, "job")
+    pid = cluster.pid("worker", 0)
+    os.kill(pid, signal.SIGSTOP)
+    await_event("the worker has stopped", lambda: process_state(pid) == "T")
+    sock.sendall(resp("BLPOP", empty, queue, "0"))
+    await_event("it is queued", lambda: any(c["cmd"] == "blpop" for c in client.client_list()))
+    outage.begin(0)
+    client.config_set("shard-timeout-ms", 1)
+    assert b"job" not in sock.recv(1000)
+    outage.end(0)
+    await_event("the proxy knows", lambda: cluster.shard_info(0)["state"] == "up")
+    assert client.lpop(queue) == "job"
+
+
+def test_a_deleted_last_entry_costs_few_attempts(scene):
+    before = scene.cluster.client().info("bulkhead")["commands_sent_again"]
+    scene.do("XADD {a} 1 f v", "XADD {a} 2 f v", "XDEL {a} 2-0")
+    assert scene.do("XREAD BLOCK 1 STREAMS {a} {b} 1 0") == [None]
+    assert scene.cluster.client().info("bulkhead")["commands_sent_again"] - before < 8
+
+
 def test_a_queued_write_to_another_key_does_not_matter(scene):
     def partition(key):
         return binascii.crc_hqx(key.encode(), 0) % 16384 // 64
@@ -126,15 +157,20 @@ def test_a_queued_write_to_another_key_does_not_matter(scene):
 def test_the_order_of_arrival_holds_while_the_worker_sleeps(scene, side):
     """All requests are in the rings when the worker wakes. It serves the last client itself, if that is its turn."""
     one, other = (scene.near, scene.far) if side else (scene.far, scene.near)
-    for _ in range(4):
+    for several in [[one[0], other[0], one[1]], [one[0]], [one[0], one[1]]] * 3:
         with stopped(scene.cluster, "worker", 1):
-            scene.send(one[0], "BLPOP {a} {b} 0")
-            scene.send(other[0], "BLPOP {a} {b} 0")
-            scene.send(one[1], "BLPOP {b} {a} 0")
+            for wire in several:
+                scene.send(wire, "BLPOP {a} {b} 0")
             scene.send(other[1], "BLPOP {b} 0")
             scene.send(other[2], "RPUSH {b} job")
-        for wire in one[0], other[0], one[1], other[1]:
+            began = time.monotonic()
+        waiting = [*several, other[1]]
+        while waiting:
+            (sock,) = select.select([wire.sock for wire in waiting], [], [], 60)[0]
+            wire = next(wire for wire in waiting if wire.sock is sock)
+            assert wire is waiting[0] or time.monotonic() - began >= TURN_S  # a slow machine can cost a client its turn
             assert other[2].read() == 1 and wire.read()[1] == b"job"
+            waiting.remove(wire)
             pipeline(other[2], *scene.words("RPUSH {b} job"))
         assert other[2].read() == 1 and scene.do("DEL {b}") == [1]
 
@@ -145,10 +181,10 @@ def test_an_entry_wakes_one_consumer_of_each_group(scene):
     consumers = [scene.cluster.connect() for _ in range(100)]
     scene.do(*GROUPS, "XGROUP CREATE {a} h $", "XGROUP CREATE {b} h $",
              *(f"XREADGROUP GROUP g c{i} STREAMS {{a}} {{b}} > >" for i in range(100)))
-    with stopped(scene.cluster, "worker", 0):  # the proxies find each consumer in the arenas
+    with stopped(scene.cluster, "worker", 0), stopped(scene.cluster, "worker", 1):  # the proxies find each consumer in the arenas
         for i, sock in enumerate(consumers):
             sock.sendall(f"XREADGROUP GROUP g c{i} BLOCK 0 STREAMS {scene.keys['a']} {scene.keys['b']} > >\r\n".encode())
-        scene.await_waiters(100)
+        await_event("all are blocked", lambda: b"blocked_clients:100\r\n" in scene.do("INFO clients")[0])
     scene.send(scene.near[0], "XREADGROUP GROUP h c BLOCK 0 STREAMS {a} {b} > >")
     scene.await_waiters(202)
     before = commands()

@@ -39,6 +39,23 @@ def groups(node, key):
     return client.execute_command("XINFO", "STREAM", key, "FULL", "COUNT", 0)[-1]
 
 
+def test_a_consumer_of_several_shards_is_woken_by_a_peer(make_mesh):
+    a, b = mesh = make_mesh([2, 1])
+    streams = {"a": ">", "b": ">"}  # on different shards
+    for key in streams:
+        a.redis.xgroup_create(key, "g", 0, mkstream=True)
+    assert not a.redis.xreadgroup("g", "c", streams)
+    mesh.await_converged()
+    with ThreadPoolExecutor() as pool:
+        for key in streams:
+            blocked = pool.submit(a.client().xreadgroup, "g", "c", streams, block=50000)
+            await_event("the consumer blocks", lambda: a.redis.info("clients")["blocked_clients"] == 1)
+            add(b.redis, key, 1)
+            assert len(blocked.result()) == 1
+    mesh.await_converged()
+    assert [b.redis.xpending(key, "g")["pending"] for key in streams] == [1, 1]
+
+
 def test_group_continues_exactly_on_another_node(make_mesh):
     a, b, c = mesh = make_mesh([2, 1, 1], start=False)
     a.start().redis.xgroup_create("s", "g", 0, mkstream=True)

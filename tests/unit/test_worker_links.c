@@ -34,7 +34,8 @@ static struct proxypage page[PROXIES];
 static const struct proxypage *const pages[PROXIES] = { &page[0], &page[1] };
 static struct request_segment *segment[PROXIES];
 static struct request_writer writer[PROXIES];
-static int supervisor; /* its end of the control socket */
+static uint16_t assumed_end; /* not 0: requests are narrowed */
+static int supervisor;       /* its end of the control socket */
 
 static void *memory(uint64_t address, uint64_t bytes)
 {
@@ -104,6 +105,8 @@ static void send_record(uint32_t slot, uint16_t kind, uint64_t order, unsigned c
 				     .flags = REQUEST_MAY_DEBUG,
 				     .resp = 2 };
 
+	head.flags |= assumed_end != 0 ? REQUEST_NARROWED : 0;
+	head.assumed_end = assumed_end;
 	for (; words[head.argc]; head.argc++)
 		args[head.argc] =
 			(struct request_source){ .data = words[head.argc],
@@ -236,6 +239,23 @@ START_TEST(a_rejected_record_does_not_drop_later_parts)
 	ck_assert_int_eq(accused(), -1);
 	ck_assert_uint_eq(w.page->stats.error_replies, 3);
 	ck_assert(has(OWN));
+}
+END_TEST
+
+START_TEST(only_pops_may_be_narrowed)
+{
+	start_worker();
+	assumed_end = 1;
+	SEND(0, REQUEST_SINGLE, 0, blpop, "blpop", OWN, FOREIGN, "0");
+	serve();
+	ck_assert_int_eq(accused(), -1);
+	ck_assert_uint_eq(w.page->stats.waiters, 0);
+	assumed_end = 2;
+	SEND(0, REQUEST_SINGLE, 0, set, "set", FOREIGN, "v");
+	assumed_end = 0;
+	serve();
+	ck_assert_int_eq(accused(), 0);
+	ck_assert(!has(FOREIGN));
 }
 END_TEST
 
@@ -461,6 +481,7 @@ int main(void)
 		TEST(a_key_of_another_shard_is_rejected),
 		TEST(any_key_counts_and_nothing_stays),
 		TEST(a_rejected_record_does_not_drop_later_parts),
+		TEST(only_pops_may_be_narrowed),
 		TEST(samples_are_checked_too),
 		TEST(debug_needs_the_setting),
 		TEST(a_horizon_that_never_comes_holds_nobody_up),

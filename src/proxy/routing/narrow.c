@@ -10,15 +10,17 @@
 #include "routing/again.h"
 #include "routing/blocked.h"
 #include "routing/route.h"
+#include "session/pause.h"
 #include "stats/slowlog.h"
 #include "stats/spans.h"
 #include "stats/stats.h"
 
-/* Other clients' writes can spoil each of these, but not the two-phase commit that follows. */
-enum { ATTEMPTS_MAX = 8 };
+/* Other clients' writes can spoil each of these, but not the two-phase commit that follows. A
+ * stream gets fewer, because it seems to have news while its last entry is a deleted one. */
+enum { ATTEMPTS_MAX = 8, STREAM_ATTEMPTS_MAX = 2 };
 
 /* XREADGROUP resets its consumer's idle time in the streams without news too. No reply depends on
- * that, so the request is quiet, and is dropped if the ring is full. */
+ * that, so the request is quiet, and is dropped if the ring is full or writes are paused. */
 static void send_seen(const struct pending *p, const struct pop_form *f, const struct arg *argv,
 		      unsigned shard)
 {
@@ -46,7 +48,7 @@ static void mark_seen(const struct pending *p, uint64_t shards)
 {
 	struct pop_form f;
 	uint32_t argc;
-	if (p->command != COMMAND_xreadgroup)
+	if (p->command != COMMAND_xreadgroup || pause_holds(CMD_WRITE))
 		return;
 	struct arg *argv = again_args(p, &argc);
 	if (pop_form_parse(&command_table[p->command], argc, argv, &f)) {
@@ -155,9 +157,10 @@ bool narrow_retry(struct pending *p)
 	const struct request_head *head = again_head(p);
 	struct narrowing *n = again_narrowing(p);
 	uint32_t argc;
+	const unsigned limit = (cmd->acl & ACL_STREAM) ? STREAM_ATTEMPTS_MAX : ATTEMPTS_MAX;
 	n->home = 0;
 	if (cmd->where != RUN_HOME || __builtin_popcountll(head->shards) == 1 ||
-	    n->attempts >= ATTEMPTS_MAX || !p->client || p->client->first != p)
+	    n->attempts >= limit || !p->client || p->client->first != p)
 		return false;
 	struct arg *argv = again_args(p, &argc);
 	const struct peek *pk =

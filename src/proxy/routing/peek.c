@@ -62,6 +62,8 @@ static bool has_nothing(struct peek *pk, unsigned db, const struct arg *argv, ui
 		return false;
 	const enum read_result result = arena_read_entry(view, db, &key, proxy.now_ms, &e);
 	k->exists = result != READ_ABSENT;
+	k->is_unreadable =
+		result == READ_ASK && arena_read_is_valid(view, k->partition, k->version);
 	if (pk->form.kind != POP_STREAMS || result == READ_ASK)
 		return !k->exists;
 	return stream_has_nothing(&pk->form, argv, i, k->exists ? &e : NULL, k);
@@ -106,7 +108,8 @@ static bool read_keys(struct peek *pk, unsigned db, const struct arg *argv, bool
 			pk->empty_shards |= 1ull << k->shard;
 			continue;
 		}
-		if ((looks_empty && is_retry) || pk->form.kind == POP_MOVE ||
+		const bool may_be_empty = looks_empty || k->is_unreadable;
+		if ((may_be_empty && is_retry) || pk->form.kind == POP_MOVE ||
 		    (!pk->is_empty && pk->home != k->shard))
 			return false;
 		pk->is_empty = false;

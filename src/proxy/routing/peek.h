@@ -11,6 +11,7 @@ struct peek_key {
 	unsigned shard, partition;
 	uint64_t version; /* of its partition */
 	bool exists;
+	bool is_unreadable;       /* such as an expired key */
 	struct stream_id last_id; /* of a stream */
 };
 
