@@ -8,6 +8,7 @@ EXTRA_DIST += \
 	docs/CHECKPOINTS.md \
 	docs/CHOOSING.md \
 	docs/CLUSTER.md \
+	docs/COLOCATION.md \
 	docs/COMMANDS.md \
 	docs/COMPATIBILITY.md \
 	docs/CONSISTENCY.md \
@@ -103,6 +104,7 @@ EXTRA_DIST += \
 	docs/adr/0110-saved-passwords-follow-requirepass.md \
 	docs/adr/0114-leases-overtake-data.md \
 	docs/adr/0116-a-replica-keeps-its-last-cut-on-disk.md \
+	docs/adr/0117-a-placement-rule-belongs-to-the-dataset.md \
 	docs/adr/0118-connections-are-packed.md \
 	docs/adr/0119-a-sequence-lock-per-partition.md \
 	docs/adr/README.md \

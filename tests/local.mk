@@ -6,6 +6,7 @@ UNIT_TESTS = \
 	tests/unit/test_base_buf \
 	tests/unit/test_base_clock \
 	tests/unit/test_base_fault \
+	tests/unit/test_base_colocate \
 	tests/unit/test_base_glob \
 	tests/unit/test_base_hash \
 	tests/unit/test_base_input \
@@ -340,6 +341,8 @@ EXTRA_DIST += \
 	tests/fixtures/v1/wal.tar.gz \
 	tests/fixtures/v2/README.md \
 	tests/fixtures/v2/members.tar.gz \
+	tests/fixtures/v3/README.md \
+	tests/fixtures/v3/colocated.tar.gz \
 	tests/fuzz/rdb_seeds.py \
 	tests/fuzz/restore_seeds.py \
 	tests/integration/conftest.py \
@@ -589,6 +592,8 @@ EXTRA_DIST += \
 	tests/process/test_maelstrom.py \
 	tests/process/test_pubsub.py \
 	tests/process/test_large_transactions.py \
+	tests/process/test_colocate.py \
+	tests/process/test_colocate_cluster.py \
 	tests/process/test_command_numbers.py \
 	tests/process/test_rename.py \
 	tests/process/test_request_memory.py \

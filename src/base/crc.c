@@ -111,6 +111,7 @@ uint16_t crc16_xmodem(const void *p, size_t n)
 		unsigned int next =
 			crc16_table[7][(crc >> 8) ^ at[0]] ^ crc16_table[6][(crc & 0xff) ^ at[1]];
 
+#pragma GCC unroll 8
 		for (size_t k = 2; k < CRC_SLICES; k++)
 			next ^= crc16_table[CRC_SLICES - 1 - k][at[k]];
 		crc = next;

@@ -8,6 +8,8 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/buf.h \
 	include/bulkhead/base/bytes.h \
 	include/bulkhead/base/clock.h \
+	include/bulkhead/base/colocate.def \
+	include/bulkhead/base/colocate.h \
 	include/bulkhead/base/commit.h \
 	include/bulkhead/base/credentials.h \
 	include/bulkhead/base/fault.h \
@@ -44,6 +46,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/bits.c \
 	src/base/buf.c \
 	src/base/clock.c \
+	src/base/colocate.c \
 	src/base/commit.c \
 	src/base/crc.c \
 	src/base/crc32c.c \

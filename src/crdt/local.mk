@@ -8,6 +8,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	include/bulkhead/crdt/copy.h \
 	include/bulkhead/crdt/delta.h \
 	include/bulkhead/crdt/library.h \
+	include/bulkhead/crdt/relocate.h \
 	include/bulkhead/crdt/channel.h \
 	include/bulkhead/crdt/replica.h \
 	include/bulkhead/crdt/round.h \
@@ -86,6 +87,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/object/walk.c \
 	src/crdt/object/walk.h \
 	src/crdt/partition.c \
+	src/crdt/relocate.c \
 	src/crdt/partition.h \
 	src/crdt/replica-local.h \
 	src/crdt/replica.c \

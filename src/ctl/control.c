@@ -115,7 +115,8 @@ static int take_answer(const char *bytes, size_t n, FILE *out)
 	}
 }
 
-int control_converse(int fd, const char *request, size_t len, FILE *out)
+/* Returns -1 if the connection ends before the answer does. */
+static int converse(int fd, const char *request, size_t len, FILE *out)
 {
 	static char answer[ADMIN_ANSWER_MAX];
 	int code = -1;
@@ -129,13 +130,34 @@ int control_converse(int fd, const char *request, size_t len, FILE *out)
 
 		if (n < 0 && errno == EINTR)
 			continue;
-		if (n <= 0) {
-			fprintf(stderr,
-				"bulkheadctl: the server closed the connection before the end "
-				"of its answer\n");
-			return EX_PROTOCOL;
-		}
+		if (n <= 0)
+			break;
 		code = take_answer(answer, (size_t)n, out);
 	}
+	return code;
+}
+
+int control_converse(int fd, const char *request, size_t len, FILE *out)
+{
+	const int code = converse(fd, request, len, out);
+
+	if (code >= 0)
+		return code;
+	fprintf(stderr,
+		"bulkheadctl: the server closed the connection before the end of its answer\n");
+	return EX_PROTOCOL;
+}
+
+int control_converse_across_restart(const struct control_place *place, const char *request,
+				    size_t len, FILE *out)
+{
+	int fd = control_connect_or_die(place), code = converse(fd, request, len, out);
+
+	if (code < 0) {
+		close(fd);
+		fd = control_connect_or_die(place);
+		code = control_converse(fd, request, len, out);
+	}
+	close(fd);
 	return code;
 }

@@ -26,4 +26,9 @@ int control_connect_or_die(const struct control_place *place);
 /* Sends one request and prints the answer to `out`, errors to stderr; returns the exit code. */
 int control_converse(int fd, const char *request, size_t len, FILE *out);
 
+/* The same for a request that can make the server restart itself. If the connection ends early,
+ * sends it once more, to the restarted server. */
+int control_converse_across_restart(const struct control_place *place, const char *request,
+				    size_t len, FILE *out);
+
 #endif

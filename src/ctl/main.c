@@ -184,6 +184,10 @@ static int run_on_server(const struct control_place *place, int argc, char **arg
 {
 	char request[ADMIN_REQUEST_MAX];
 	size_t len = build_request(request, argc, argv);
+
+	/* The node may have to adopt its cluster's placement rule first. */
+	if (argc > 1 && strcmp(argv[0], "cluster") == 0 && strcmp(argv[1], "join") == 0)
+		return control_converse_across_restart(place, request, len, stdout);
 	int fd = control_connect_or_die(place);
 	int code = control_converse(fd, request, len, stdout);
 

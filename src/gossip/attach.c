@@ -128,6 +128,7 @@ static void create_mesh(struct gossip *g)
 		.has_routes = settings_is_cluster(&g->settings),
 		.is_causal = g->settings.consistency == CONSISTENCY_CAUSAL,
 		.is_strong = g->settings.consistency == CONSISTENCY_STRONG,
+		.may_adopt_rule = g->may_adopt_rule,
 		.prefers_primary = settings_prefer_primary(&g->settings),
 		.writable = host_writable(g),
 		.log = log_line,
@@ -203,6 +204,9 @@ static bool dispatch(struct gossip *g, const struct control_message *msg)
 		return false;
 	case CONTROL_MEMBERS_SAVED:
 		membership_on_saved(g, msg);
+		return false;
+	case CONTROL_COLOCATE:
+		g->may_adopt_rule = true;
 		return false;
 	case CONTROL_CLUSTER:
 		membership_run_command(g, msg);

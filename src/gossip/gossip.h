@@ -63,6 +63,7 @@ struct gossip {
 	struct member_table membership;          /* as last exchanged with the supervisor */
 	uint64_t saved_version;
 	bool is_saving;
+	bool may_adopt_rule;
 	char local_host[INET6_ADDRSTRLEN]; /* of a peer connection; empty: there was none */
 };
 
@@ -84,6 +85,8 @@ void attach_configure_mesh(struct gossip *g);
 void membership_take(struct gossip *g, const struct control_message *msg);
 /* Asks the supervisor to save the table if it has changed. */
 void membership_save(struct gossip *g);
+/* Asks for a restart if the node must adopt a placement rule. Call it periodically. */
+void membership_request_rule(const struct gossip *g);
 void membership_on_saved(struct gossip *g, const struct control_message *msg);
 void membership_run_command(struct gossip *g, const struct control_message *msg);
 /* Returns mesh_options.address, valid until the next call. */

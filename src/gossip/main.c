@@ -166,6 +166,7 @@ static uint64_t step(struct gossip *g)
 	if (g->now.mono_us >= g->status_due_us) {
 		g->status_due_us = g->now.mono_us + GOSSIP_STATUS_PERIOD_MS * 1000;
 		accept_expire(g);
+		membership_request_rule(g);
 		pass_load(g);
 		return_memory(g);
 		publish_status(g);

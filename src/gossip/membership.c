@@ -35,6 +35,14 @@ void membership_save(struct gossip *g)
 	buf_free(&text);
 }
 
+void membership_request_rule(const struct gossip *g)
+{
+	const char *rule = mesh_rule_to_adopt(g->mesh);
+	if (rule != NULL)
+		(void)control_send(PROCFD_CONTROL, g->generation, CONTROL_COLOCATE, rule,
+				   strlen(rule), NULL, 0, -1);
+}
+
 void membership_on_saved(struct gossip *g, const struct control_message *msg)
 {
 	memcpy(&g->saved_version, msg->payload, sizeof(g->saved_version));

@@ -79,6 +79,7 @@ static const struct control_rule {
 	[CONTROL_HOTKEYS] = { sizeof(struct hotkeys_order), false },
 	[CONTROL_HOTKEYS_REPORT] = { sizeof(struct hotkeys_report), false },
 	[CONTROL_MEMBERS] = { sizeof(uint64_t), false },
+	[CONTROL_COLOCATE] = { 0, false },
 	[CONTROL_MEMBERS_SAVED] = { sizeof(uint64_t), false },
 	[CONTROL_CLUSTER] = { sizeof(struct control_cluster), false },
 	[CONTROL_DIALED] = { sizeof(struct control_dial), true },

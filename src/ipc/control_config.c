@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 #include <sysexits.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/settings.h"
 #include "bulkhead/ipc/control.h"
@@ -31,6 +32,7 @@ void control_take_config(int socket, uint32_t generation, const struct control_m
 	if (ack.accepted) {
 		*settings = next;
 		settings_apply_log_level(settings);
+		colocate_use(settings->colocate);
 		/* Who is told that they are set may count on it. */
 		apply(arg, rest > 0 ? text + len + 1 : NULL, rest);
 	}

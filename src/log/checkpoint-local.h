@@ -31,7 +31,7 @@ struct note {
 _Static_assert(sizeof(struct note) == 8, "part of files");
 
 enum note_kind {
-	NOTE_BEGIN,           /* struct note_begin */
+	NOTE_BEGIN,           /* struct note_begin and the text of the placement rule */
 	NOTE_END,             /* struct note_end */
 	NOTE_NO_LIBRARIES,    /* what was told of libraries is void */
 	NOTE_LIBRARY,         /* struct note_library and its data */
@@ -42,15 +42,27 @@ enum note_kind {
 	"is unknown to this release; if a newer one wrote it, the file is intact, so start that"
 
 #define CHECKPOINT_MAGIC 0x3174706b63484275ull
-/* Version 2 adds replication metadata; only members of a cluster write it. */
-enum { CHECKPOINT_VERSION = 1, CHECKPOINT_VERSION_REPLICATED = 2 };
+/* Version 2 adds replication metadata; only members of a cluster write it. Version 3 adds
+ * a placement rule that is not empty. */
+enum {
+	CHECKPOINT_VERSION = 1,
+	CHECKPOINT_VERSION_REPLICATED = 2,
+	CHECKPOINT_VERSION_COLOCATED = 3
+};
 
 struct note_begin {
 	uint64_t magic;
-	uint32_t version, shard, shards, pad;
+	uint32_t version, shard, shards, rule_crc;
 	uint64_t begun_ms;
 };
 _Static_assert(sizeof(struct note_begin) == 32, "part of files");
+
+/* How every file begins. */
+struct checkpoint_head {
+	struct block_head head;
+	struct note note;
+	struct note_begin begin;
+};
 
 struct note_end {
 	uint64_t cut, keys, hlc;
@@ -64,6 +76,9 @@ struct note_library_version {
 struct note_library {
 	uint32_t name_len, code_len, functions;
 };
+
+/* Returns the number of visible keys in the partitions `first` to `last`. */
+uint64_t checkpoint_count_keys(const struct shard *sh, unsigned first, unsigned last);
 
 /* ---- writing ---- */
 
@@ -94,7 +109,7 @@ struct found {
 struct checkpoint {
 	struct effect_tap tap;
 	struct shard *sh;
-	unsigned shards; /* of the node */
+	unsigned shard, shards; /* that the file is for; of the node */
 	/* It is the copy of one partition, `first`. Else it has all, and their staged databases. */
 	bool is_partition;
 	unsigned first, end;

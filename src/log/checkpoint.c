@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -404,9 +405,19 @@ static struct checkpoint *begin(struct shard *sh, uint64_t *followed)
 struct checkpoint *checkpoint_begin(struct shard *sh, unsigned shards)
 {
 	struct checkpoint *c = begin(sh, &sh->page->followed);
+	c->shard = sh->index;
 	c->shards = shards;
 	c->end = BH_PARTITIONS;
 	c->followed_max = CHECKPOINT_FOLLOWED_MAX;
+	return c;
+}
+
+struct checkpoint *checkpoint_begin_share(struct shard *sh, unsigned shard, unsigned shards)
+{
+	struct checkpoint *c = checkpoint_begin(sh, shards);
+	c->shard = shard;
+	c->first = c->partition = partition_first(shard, shards);
+	c->end = partition_first(shard + 1, shards);
 	return c;
 }
 
@@ -425,14 +436,18 @@ struct checkpoint *checkpoint_begin_partition(struct shard *sh, unsigned partiti
 static void write_begin(struct checkpoint *c)
 {
 	bool is_replicated = replicated_membership(c->sh) != 0;
-	const struct note_begin begin = {
+	const char *rule = colocate_current.text;
+	struct note_begin begin = {
 		.magic = CHECKPOINT_MAGIC,
 		.version = is_replicated ? CHECKPOINT_VERSION_REPLICATED : CHECKPOINT_VERSION,
-		.shard = c->sh->index,
+		.shard = c->shard,
 		.shards = c->shards,
+		.rule_crc = crc32c(0, rule, strlen(rule)),
 		.begun_ms = c->sh->now_ms,
 	};
-	checkpoint_note(c, NOTE_BEGIN, &begin, sizeof(begin), NULL, 0);
+	if (rule[0] != '\0')
+		begin.version = CHECKPOINT_VERSION_COLOCATED;
+	checkpoint_note(c, NOTE_BEGIN, &begin, sizeof(begin), rule, strlen(rule));
 	c->has_begun = true;
 	if (is_replicated) {
 		const struct effect membership = replicated_membership_effect(c->sh);
@@ -442,7 +457,7 @@ static void write_begin(struct checkpoint *c)
 
 static void write_vectors(struct checkpoint *c)
 {
-	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+	for (unsigned p = c->first; p < c->end; p++) {
 		const struct vector *v = replicated_vector(c->sh, p);
 		for (uint64_t i = 0; i < v->count; i++) {
 			const struct effect span = replicated_span_effect(c->sh, p, &v->span[i]);
@@ -457,7 +472,9 @@ static void write_end(struct checkpoint *c, uint64_t position)
 	struct note_end end = { .cut = position,
 				.hlc = page->hlc,
 				.operation = page->log.last_key };
-	end.keys = shardpage_sum(page, page->keys);
+	end.keys = c->end - c->first == BH_PARTITIONS
+			   ? shardpage_sum(page, page->keys)
+			   : checkpoint_count_keys(c->sh, c->first, c->end - 1);
 	const struct effect reached = replicated_cut_effect(c->sh);
 	write_vectors(c);
 	if (reached.id.ms != 0 || reached.count != 0)

@@ -1,6 +1,7 @@
 /* Reading a checkpoint: every record is judged, then applied like an effect of the log. */
 #include <string.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/mutate.h"
@@ -32,12 +33,15 @@ static void taken(const struct checkpoint_reader *r, unsigned *first, unsigned *
 static bool read_begin(struct checkpoint_reader *r, const uint8_t *p, uint32_t n)
 {
 	struct note_begin begin;
-	if (r->has_begun || n != sizeof(begin))
+	if (r->has_begun || n < sizeof(begin))
 		return damaged(r, "unexpected header record");
 	memcpy(&begin, p, sizeof(begin));
 	if (begin.magic != CHECKPOINT_MAGIC || begin.version < CHECKPOINT_VERSION ||
-	    begin.version > CHECKPOINT_VERSION_REPLICATED)
+	    begin.version > CHECKPOINT_VERSION_COLOCATED)
 		return damaged(r, "unsupported checkpoint format");
+	if (n - sizeof(begin) != strlen(colocate_current.text) ||
+	    memcmp(p + sizeof(begin), colocate_current.text, n - sizeof(begin)) != 0)
+		return damaged(r, "it was written with another colocate rule than the WAL");
 	if (begin.shards == 0 || begin.shards > BH_SHARDS_MAX || begin.shard >= begin.shards)
 		return damaged(r, "invalid shard number");
 	r->facts.shard = begin.shard;
@@ -47,7 +51,7 @@ static bool read_begin(struct checkpoint_reader *r, const uint8_t *p, uint32_t n
 	return true;
 }
 
-static uint64_t count_keys(const struct shard *sh, unsigned first, unsigned last)
+uint64_t checkpoint_count_keys(const struct shard *sh, unsigned first, unsigned last)
 {
 	uint64_t n = 0;
 	for (unsigned db = 0; db < shardpage_dbs(sh->page); db++) {
@@ -69,7 +73,7 @@ static bool read_end(struct checkpoint_reader *r, const uint8_t *p, uint32_t n)
 	taken(r, &first, &last);
 	bool has_all = last + 1 - first == partition_first(r->facts.shard + 1, r->facts.shards) -
 						   partition_first(r->facts.shard, r->facts.shards);
-	if (has_all && count_keys(r->sh, first, last) != end.keys)
+	if (has_all && checkpoint_count_keys(r->sh, first, last) != end.keys)
 		return damaged(r, "key count mismatch");
 	tx_stamp_seen(r->sh, end.hlc);
 	r->facts.cut = end.cut;

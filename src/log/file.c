@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/hash.h"
 
 const struct wal_io wal_disk = { pread, pwrite, fdatasync, fsync, close, ftruncate };
@@ -44,16 +45,38 @@ int wal_read_all(const struct wal_io *io, int fd, void *p, uint64_t n, off_t at,
 	return 0;
 }
 
+bool wal_head_is_whole(const struct wal_head *head)
+{
+	return head->magic == WAL_MAGIC &&
+	       head->crc == crc32c(0, head, offsetof(struct wal_head, crc));
+}
+
+static struct wal_head head_of(const struct wal_file *f, uint32_t shard, uint32_t shards)
+{
+	const uint32_t rule_len = (uint32_t)strlen(colocate_current.text);
+	struct wal_head head = { .magic = WAL_MAGIC,
+				 .version = rule_len > 0 ? WAL_VERSION_COLOCATED : WAL_VERSION,
+				 .shard = shard,
+				 .shards = shards,
+				 .rule_len = rule_len,
+				 .number = f->number,
+				 .begin = f->begin,
+				 .rule_crc = crc32c(0, colocate_current.text, rule_len) };
+	head.crc = crc32c(0, &head, offsetof(struct wal_head, crc));
+	return head;
+}
+
+int wal_write_rule(const struct wal_io *io, const struct wal_file *f)
+{
+	_Static_assert(WAL_RULE_AT + COLOCATE_TEXT_SIZE <= WAL_FRAMES_AT, "before the frames");
+	const char *text = colocate_current.text;
+	return wal_write_all(io, f->fd, text, strlen(text), WAL_RULE_AT);
+}
+
 int wal_write_head(const struct wal_io *io, const struct wal_file *f, uint32_t shard,
 		   uint32_t shards)
 {
-	struct wal_head head = { .magic = WAL_MAGIC,
-				 .version = WAL_VERSION,
-				 .shard = shard,
-				 .shards = shards,
-				 .number = f->number,
-				 .begin = f->begin };
-	head.crc = crc32c(0, &head, offsetof(struct wal_head, crc));
+	const struct wal_head head = head_of(f, shard, shards);
 	return wal_write_all(io, f->fd, &head, sizeof(head), 0);
 }
 
@@ -76,11 +99,10 @@ int wal_read_head(const struct wal_io *io, struct wal_file *f, uint32_t shard,
 		return err;
 	memcpy(&head, bytes, sizeof(head));
 	memcpy(&mark, bytes + WAL_MARK_AT, sizeof(mark));
-	bool is_whole = head.magic == WAL_MAGIC &&
-			head.crc == crc32c(0, &head, offsetof(struct wal_head, crc));
-	bool is_ours =
-		head.version == WAL_VERSION && head.shard == shard && head.number == f->number;
-	if (is_whole)
+	const struct wal_head own = head_of(f, shard, head.shards);
+	bool is_ours = head.version == own.version && head.rule_crc == own.rule_crc &&
+		       head.shard == shard && head.number == f->number;
+	if (wal_head_is_whole(&head))
 		*ret = is_ours ? WAL_HEAD_GOOD : WAL_HEAD_FOREIGN;
 	else /* the first write to a file is at the mark or after it */
 		*ret = got <= WAL_MARK_AT ? WAL_HEAD_NONE : WAL_HEAD_BAD;

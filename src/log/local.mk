@@ -12,6 +12,7 @@ src_log_liblog_a_SOURCES = \
 	include/bulkhead/log/parts.h \
 	include/bulkhead/log/reader.h \
 	include/bulkhead/log/recovery.h \
+	include/bulkhead/log/rule.h \
 	include/bulkhead/log/writer.h \
 	src/log/buffer.c \
 	src/log/checkpoint-local.h \
@@ -30,4 +31,5 @@ src_log_liblog_a_SOURCES = \
 	src/log/piecemeal_stream.c \
 	src/log/reader.c \
 	src/log/recovery.c \
+	src/log/rule.c \
 	src/log/writer.c

@@ -20,26 +20,21 @@ static uint32_t newer_wal(int fd)
 {
 	struct wal_head head;
 
-	if (pread(fd, &head, sizeof(head), 0) != sizeof(head) || head.magic != WAL_MAGIC ||
-	    head.crc != crc32c(0, &head, offsetof(struct wal_head, crc)))
+	if (pread(fd, &head, sizeof(head), 0) != sizeof(head) || !wal_head_is_whole(&head))
 		return 0;
-	return head.version > WAL_VERSION ? head.version : 0;
+	return head.version > WAL_VERSION_COLOCATED ? head.version : 0;
 }
 
 static uint32_t newer_checkpoint(int fd)
 {
-	struct {
-		struct block_head head;
-		struct note note;
-		struct note_begin begin;
-	} first;
+	struct checkpoint_head first;
 	const struct block_head *head = &first.head;
 	uint8_t *block;
 	bool is_whole;
 
 	if (pread(fd, &first, sizeof(first), 0) != sizeof(first) ||
 	    first.begin.magic != CHECKPOINT_MAGIC ||
-	    first.begin.version <= CHECKPOINT_VERSION_REPLICATED || head->bytes > BLOCK_BYTES_MAX)
+	    first.begin.version <= CHECKPOINT_VERSION_COLOCATED || head->bytes > BLOCK_BYTES_MAX)
 		return 0;
 	block = mem_alloc((size_t)head->bytes + 1);
 	is_whole = pread(fd, block, head->bytes, sizeof(*head)) == head->bytes &&

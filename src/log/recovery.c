@@ -109,11 +109,7 @@ static bool read_at(const struct checkpoint_file *f, void *p, uint64_t bytes, ui
 
 bool checkpoint_peek(const struct checkpoint_file *f, struct checkpoint_facts *ret)
 {
-	struct {
-		struct block_head head;
-		struct note note;
-		struct note_begin begin;
-	} first;
+	struct checkpoint_head first;
 	struct {
 		struct note note;
 		struct note_end end;

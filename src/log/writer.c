@@ -125,6 +125,8 @@ static int fill_next(struct wal_writer *w, const struct wal_file *next)
 	int err = w->file.fd >= 0 ? copy_unsynced(w, next) : 0;
 	if (err == 0)
 		err = wal_write_mark(w->io, next, stable);
+	if (err == 0)
+		err = wal_write_rule(w->io, next);
 	if (err == 0 && w->io->sync(next->fd) != 0)
 		err = -errno;
 	if (err == 0) {

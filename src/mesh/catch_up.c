@@ -69,13 +69,18 @@ void catch_up_open(struct mesh *m, const struct peer_link *l)
 	c->was_alone = c->is_refused = false;
 }
 
+void catch_up_refuse_clients(struct mesh *m)
+{
+	m->catch_up.is_refused = true;
+	begin(m, MESH_SYNCING);
+}
+
 /* A node with data or members may be a cluster of its own, whose clients must not be disturbed. */
 void catch_up_note_strong_seed(struct mesh *m)
 {
 	if (m->catch_up.is_refused || m->had_data || !is_alone(m) || m->consensus != NULL)
 		return;
-	m->catch_up.is_refused = true;
-	begin(m, MESH_SYNCING);
+	catch_up_refuse_clients(m);
 	events_log(m, true,
 		   "refusing clients: the peers have consistency = strong, and this "
 		   "node has not");

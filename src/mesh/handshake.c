@@ -16,6 +16,7 @@
 #include "membership/reach.h"
 #include "membership/version.h"
 #include "peer_link.h"
+#include "rule.h"
 #include "state/lookup.h"
 #include "transport/channel.h"
 #include "transport/connection.h"
@@ -205,7 +206,7 @@ void handshake_step(struct mesh *m, struct mesh_stream *s)
 	    (channels_have_reported(m) || elapsed_us(m, m->created_us) > WORKERS_WAIT_US))
 		send_hello(m, s);
 	if (s->phase < PHASE_IDENTIFIED || !cluster_id_check(m, s) || !members_check(m, s) ||
-	    !version_check(m, s))
+	    !version_check(m, s) || !rule_check(m, s))
 		return;
 	if (m->self.node_id < s->remote.node_id) {
 		if (s->is_welcomed && outlasts_rival(m, s, true) && reach_check(m, s))

@@ -100,6 +100,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/rebalance.c \
 	src/mesh/rebalance.h \
 	src/mesh/recover.c \
+	src/mesh/rule.c \
+	src/mesh/rule.h \
 	src/mesh/recover.h \
 	src/mesh/shard_view.c \
 	src/mesh/shard_view.h \

@@ -54,6 +54,9 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 				     newer << PEER_HELLO_VERSION_SHIFT };
 	if (config->protocol_max == 0)
 		m->self.recoveries |= PEER_HELLO_LANES | PEER_HELLO_ACK_PACE;
+	m->may_adopt_rule = config->may_adopt_rule;
+	if (m->may_adopt_rule || colocate_current.text[0] != '\0')
+		m->self.recoveries |= PEER_HELLO_RULE;
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
 	m->escrow_key_bound = config->escrow_key_bound;
 	m->log = config->log;

@@ -1,7 +1,7 @@
 /* Splits the bytes from a peer into messages, and passes each to its module.
  *
- * Invariant: only HELLO, WELCOME and BYE are accepted before the handshake is complete. A malformed
- * or oversized message ends the connection.
+ * Invariant: only HELLO, RULE, WELCOME and BYE are accepted before the handshake is complete. A
+ * malformed or oversized message ends the connection.
  */
 #include "peer_input.h"
 
@@ -19,6 +19,7 @@
 #include "placement/release.h"
 #include "primary/announce.h"
 #include "primary/quorum.h"
+#include "rule.h"
 #include "sync/accesses.h"
 #include "sync/ack.h"
 #include "sync/causal/cuts.h"
@@ -178,6 +179,8 @@ static void on_message(struct mesh *m, struct mesh_stream *s, struct slice messa
 		on_link_message(m, s->link, type, &in);
 	else if (type == PEER_HELLO && s->phase == PHASE_HELLO_SENT)
 		handshake_on_hello(m, s, &in);
+	else if (type == PEER_RULE && s->phase == PHASE_IDENTIFIED)
+		rule_on_offer(s, &in);
 	else if (wire_require(&in, type == PEER_WELCOME && s->phase >= PHASE_IDENTIFIED))
 		s->is_welcomed = true;
 

@@ -2,14 +2,18 @@
 
 #include <stdio.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/keyspace.h"
 
 enum { KEYS_ON_STACK = 16 };
 
+/* A node with a placement rule never redirects, so there any slot of the partition will do. */
 static void add_name(struct footprint *f, const struct arg *name)
 {
-	unsigned slot = key_slot(name->ptr, name->len);
+	unsigned slot = colocate_current.text[0] == '\0'
+				? key_slot(name->ptr, name->len)
+				: key_partition(name->ptr, name->len) * SLOTS_PER_PARTITION;
 	if (partset_is_empty(&f->partitions))
 		f->slot = slot;
 	partset_add(&f->partitions, slot / SLOTS_PER_PARTITION);

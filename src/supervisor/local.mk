@@ -23,6 +23,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/balance/cpu_time.h \
 	src/supervisor/balance/packing.c \
 	src/supervisor/balance/packing.h \
+	src/supervisor/colocation.c \
+	src/supervisor/colocation.h \
 	src/supervisor/config/certificates.c \
 	src/supervisor/config/certificates.h \
 	src/supervisor/config/config_files.c \

@@ -25,6 +25,7 @@
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -35,6 +36,7 @@
 
 #include "admin/admin.h"
 #include "admin/admin_commands.h"
+#include "colocation.h"
 #include "config/certificates.h"
 #include "config/options.h"
 #include "config/overrides.h"
@@ -209,11 +211,13 @@ static void create_node(struct supervisor *sup)
 	overrides_restore(sup);
 	certificates_open(sup, sup->dir);
 	databases_open(sup);
+	colocation_open(sup);
 	member_file_open(sup);
 	rollback_file_open(sup);
 	sup->is_adopted = nodepage_open(sup, logfiles_open);
 	if (!sup->is_adopted)
 		hold_end();
+	colocate_use(sup->settings.colocate);
 	sup->shards = (uint32_t)sup->settings.shards;
 	sup->proxies = (uint32_t)sup->settings.proxies;
 	sup->has_gossip = sup->settings.node_id != 0;

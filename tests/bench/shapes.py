@@ -56,7 +56,7 @@ def bulk(value: bytes) -> bytes:
 LOADS = {
     "eval": Load("EVAL with one key", [b"EVAL", b"return redis.call('INCR', KEYS[1])", b"1", b"counter:" + RANDOM],
                  b":1\r\n"),
-    "undeclared": Load("EVAL with six undeclared keys", [b"EVAL", UNDECLARED, b"0", b"queue:" + RANDOM], b":1\r\n", 1000),
+    "undeclared": Load("EVAL with six undeclared keys", [b"EVAL", UNDECLARED, b"0", b"tasks:" + RANDOM], b":1\r\n", 1000),
     "mget": Load("MGET of 10", [b"MGET"] + 10 * [b"key:" + RANDOM], b"*10\r\n" + 10 * bulk(VALUE)),
     "hget": Load("HGET", [b"HGET", b"hash:" + RANDOM, b"field3"], bulk(VALUE[:32])),
     "get": Load("GET", [b"GET", b"key:" + RANDOM], bulk(VALUE)),

@@ -11,7 +11,8 @@ from monitoring import program
 from prerequisites import unavailable
 
 WAYS = ["sentinel", "primary-port", "haproxy"]
-SETUPS = {"one primary": (WAYS, {"writers": "primary"}),
+# The other tests with one primary have the default placement rule.
+SETUPS = {"one primary": (WAYS, {"writers": "primary", "colocate": "none"}),
           "cluster mode": (["cluster"], {"writers": "primary", "cluster_enabled": "yes"})}
 if harness.IS_LONG:
     SETUPS["factor 2"] = (["cluster"], {"writers": "primary", "replication_factor": 2})
@@ -72,7 +73,7 @@ def test_checker_excuses_only_jobs_in_flight(tmp_path, program_, lost, is_excuse
 @pytest.mark.parametrize("timeout_ms", long_or_short([500, 0], [500]))
 def test_workers_outlast_a_shard_that_stays_down(applications, tmp_path, timeout_ms):
     history = trial.run(tmp_path, ["port"], ["lose_shards"], interval_ms=100, stalled_ms=6000, drain_s=10, standalone=True,
-                        shards=long_or_short(4, 2), shard_timeout_ms=timeout_ms)
+                        shards=long_or_short(4, 2), shard_timeout_ms=timeout_ms, colocate="none")
     if timeout_ms:
         history["celery/port"].exits = 0  # It exits if an acknowledgement fails, and must not hang instead.
     assert not history.violations_beyond_flight()

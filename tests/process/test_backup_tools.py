@@ -105,7 +105,7 @@ def test_check_tries_the_archive(place, tmp_path):
 
     assert "configuration is good" in check("archive") and not list(place.iterdir())
     assert "missing/check-" in check(tmp_path / "missing", code=78)
-    text = b"bulkhead-archive 3\nsomething new\n"
+    text = b"bulkhead-archive 9\nsomething new\n"
     (place / "manifest").write_bytes(text + b"end %08x\n" % crc32c(text))
     assert "has a newer format" in check(place, code=78)
     assert "has a newer format" in verify(place, code=65)
@@ -150,8 +150,8 @@ def test_verify_finds_damage(make_cluster, place, compression):
 
 
 def test_compression_can_be_switched(make_cluster, archive, place):
-    """Data that looks like a zstd frame is data."""
-    cluster = make_cluster(shards=2, enable_debug_command="yes", **archived(place))
+    """Data that looks like a zstd frame is data. With a placement rule, the manifest would have a later version."""
+    cluster = make_cluster(shards=2, colocate="none", enable_debug_command="yes", **archived(place))
     fill(cluster)
     for compression, version in (("no", 1), ("zstd", 2), ("no", 2)):
         restart_with(cluster, archived(place, archive_compression=compression, enable_debug_command="yes"))

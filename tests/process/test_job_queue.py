@@ -15,14 +15,15 @@ def modules():
     return npm_install(BULLMQ)
 
 
-def test_bullmq(make_cluster, modules):
+@pytest.mark.parametrize("colocate", ["default", "none"])
+def test_bullmq(make_cluster, modules, colocate):
     """A worker dies in the middle. Each job is done once, and no client hears of it."""
-    cluster = make_cluster(shards=4, proxies=2)
+    cluster = make_cluster(shards=4, proxies=2, colocate=colocate)
     program = ["timeout", "120", "node", Path(__file__).with_name("job_queue.js"), str(cluster.port)]
     with subprocess.Popen(program, text=True, stdout=subprocess.PIPE,
                           env={**os.environ, "JOB_QUEUE_MODULES": f"{modules}/"}) as jobs:
         assert jobs.stdout.readline() == "half\n"
-        slot, _ = cluster.kill("worker", 0)
+        slot, _ = cluster.kill("worker", *cluster.shards_of("bull:work"))
         report = json.loads(jobs.stdout.readline())
     cluster.await_successor(slot)
     assert report == {"done": {"simple": 25, "late": 25, "urgent": 25, "fails once": 25, "parent": 10, "child": 30},

@@ -4,6 +4,7 @@
  *
  *   0      struct wal_head
  *   64     struct wal_mark: how far the log was final when nothing more was to be written
+ *   128    the text of the placement rule (base/colocate.h)
  *   4096   frames
  *
  * All I/O goes through a table, so that tests can have a disk that fails and forgets.
@@ -16,15 +17,18 @@
 #include <sys/types.h>
 
 #define WAL_MAGIC 0x31676f6c70484275ull
-enum { WAL_VERSION = 1, WAL_MARK_AT = 64, WAL_FRAMES_AT = 4096 };
+/* A file with the empty placement rule has the first version, which older releases read. */
+enum { WAL_VERSION = 1, WAL_VERSION_COLOCATED = 2 };
+enum { WAL_MARK_AT = 64, WAL_RULE_AT = 128, WAL_FRAMES_AT = 4096 };
 /* Of a log that begins behind a checkpoint. One that begins at 0 needs none. */
 enum { WAL_FIRST_POSITION = 8 };
 
 struct wal_head {
 	uint64_t magic;
-	uint32_t version, shard, shards, pad;
+	uint32_t version, shard, shards, rule_len;
 	uint64_t number, begin;
-	uint32_t reserved, crc; /* CRC-32C of everything before it */
+	uint32_t rule_crc;
+	uint32_t crc; /* CRC-32C of everything before it */
 };
 _Static_assert(sizeof(struct wal_head) == 48, "part of files");
 
@@ -55,12 +59,16 @@ static inline off_t wal_offset(const struct wal_file *f, uint64_t lsn)
 	return (off_t)(lsn - f->begin + WAL_FRAMES_AT);
 }
 
+bool wal_head_is_whole(const struct wal_head *head);
+
 /* All of these return 0 or a negative errno. */
 
 int wal_write_all(const struct wal_io *io, int fd, const void *p, uint64_t n, off_t at);
 /* Fewer bytes only at the end of the file: *ret. */
 int wal_read_all(const struct wal_io *io, int fd, void *p, uint64_t n, off_t at, uint64_t *ret);
 
+/* Writes the rule of this process. It must be durable by the time that the head takes effect. */
+int wal_write_rule(const struct wal_io *io, const struct wal_file *f);
 int wal_write_head(const struct wal_io *io, const struct wal_file *f, uint32_t shard,
 		   uint32_t shards);
 int wal_write_mark(const struct wal_io *io, const struct wal_file *f, uint64_t stable);
@@ -69,7 +77,7 @@ enum wal_head_state {
 	WAL_HEAD_GOOD,
 	WAL_HEAD_NONE,    /* the file is empty: a segment that was never begun */
 	WAL_HEAD_BAD,     /* it was never finished, or is damaged */
-	WAL_HEAD_FOREIGN, /* whole, but of another shard, place or version */
+	WAL_HEAD_FOREIGN, /* whole, but of another shard, place, version or placement rule */
 };
 /* Sets *ret_stable to what the mark says, 0 without one; and, good for a good head only, f->begin
  * and *ret_shards, of the node that wrote it. */

@@ -82,6 +82,7 @@ struct mesh_config {
 	unsigned factor;           /* replication-factor; 0: every node holds every partition */
 	bool has_routes;           /* cluster-enabled, or a factor */
 	bool is_causal, is_strong; /* at most one */
+	bool may_adopt_rule;       /* colocate = auto */
 	struct mesh_commit commit;
 	bool prefers_primary;    /* if the cluster is new */
 	struct partset writable; /* by the workers, under the routes that they have now */
@@ -134,6 +135,8 @@ const char *mesh_check(const struct mesh *m);
 
 /* Publish the routes of a step before its result. */
 enum mesh_catch_up mesh_catch_up(const struct mesh *m);
+/* Returns the placement rule with which the node must restart to join its peers, or NULL. */
+const char *mesh_rule_to_adopt(const struct mesh *m);
 /* The node is still loading its files, so the time so far does not count as waiting for peers. */
 void mesh_note_loading(struct mesh *m);
 

@@ -18,6 +18,8 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 #define PEER_HELLO_LANES (1ull << (PEER_HELLO_VERSION_SHIFT - 1))
 /* Likewise for PEER_ACK_PACE. */
 #define PEER_HELLO_ACK_PACE (PEER_HELLO_LANES >> 1)
+/* Likewise if it has a placement rule or may adopt one. If both ends do, they send PEER_RULE. */
+#define PEER_HELLO_RULE (PEER_HELLO_LANES >> 2)
 
 /* Longest message before and after the handshake. */
 #define PEER_HANDSHAKE_MAX (32ull << 10)
@@ -137,6 +139,20 @@ enum peer_type {
 	PEER_FRAGMENT,
 	/* is_lazy u8: whether PEER_ACK may wait for the next tick. On a new link it may not. */
 	PEER_ACK_PACE,
+	/* Between PEER_HELLO and PEER_WELCOME. enum peer_claim u8, the text of the sender's
+	 * placement rule as a byte string. */
+	PEER_RULE,
+};
+
+/* Of two nodes with different placement rules, the one with the lower claim may adopt. */
+enum peer_claim {
+	PEER_CLAIM_NONE,      /* never sent */
+	PEER_CLAIM_LOADING,   /* another message follows if the rules differ */
+	PEER_CLAIM_NEW,       /* no keys and no other members */
+	PEER_CLAIM_MEMBER,    /* no keys and no links */
+	PEER_CLAIM_CONNECTED, /* no keys */
+	PEER_CLAIM_OWN_KEYS,  /* no other members */
+	PEER_CLAIM_FIXED,
 };
 
 /* Added to the replication factor in PEER_HELLO. Strong mode sets both. */

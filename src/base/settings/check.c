@@ -6,6 +6,7 @@
 #include "settings-local.h"
 
 #include <inttypes.h>
+#include "bulkhead/base/colocate.h"
 #include <string.h>
 
 /* What the roles need to work at all: shards begin with 2.2 MiB of arena, and there are their
@@ -109,6 +110,15 @@ static bool has_log_for_archive(const struct settings *s, char *reason)
 	       settings_refuse(reason, "archiving requires appendonly = yes");
 }
 
+static bool rule_keeps_slots(const struct settings *s, char *reason)
+{
+	return !settings_is_cluster(s) || strcmp(s->colocate, COLOCATE_NONE) == 0 ||
+	       settings_refuse(reason,
+			       "not available with cluster-enabled or a replication-factor, where "
+			       "clients find keys by hash slot; remove colocate, and give related "
+			       "keys a {hash tag}");
+}
+
 static const struct check {
 	enum settings_id id; /* of the setting that is blamed */
 	int other;           /* another one on which it depends, or -1 */
@@ -127,6 +137,7 @@ static const struct check {
 	{ SETTING_ID_appendonly, -1, settings_check_replication_wal },
 	{ SETTING_ID_replicaof, SETTING_ID_node_id, settings_check_replicaof },
 	{ SETTING_ID_databases, -1, settings_check_member_databases },
+	{ SETTING_ID_colocate, -1, rule_keeps_slots },
 	{ SETTING_ID_peers, -1, settings_check_peers },
 	{ SETTING_ID_peer_announce_address, -1, settings_check_peer_announce_address },
 	{ SETTING_ID_peer_port, -1, settings_check_peer_port },

@@ -66,8 +66,8 @@ static bool is_ignored(const char *name, size_t len)
 
 static bool takes_words(const struct settings_row *row)
 {
-	static const char *const strings[] = { "peers", "rename-command", "replicaof", "save",
-					       "tls-protocols" };
+	static const char *const strings[] = { "colocate",  "peers", "rename-command",
+					       "replicaof", "save",  "tls-protocols" };
 
 	for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++) {
 		if (strcmp(row->name, strings[i]) == 0)

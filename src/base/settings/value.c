@@ -13,6 +13,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/url.h"
 #include "bulkhead/base/panic.h"
@@ -195,6 +196,20 @@ static bool is_s3_url(const struct settings_row *row, const char *text)
 	       (row == &settings_rows[SETTING_ID_archive] && strncmp(text, "s3://", 5) == 0);
 }
 
+_Static_assert(sizeof(((struct settings *)0)->colocate) == COLOCATE_TEXT_SIZE &&
+		       COLOCATE_REASON_SIZE <= SETTINGS_REASON_MAX,
+	       "a rule and its refusal fit");
+
+static bool rule_parse(char field[COLOCATE_TEXT_SIZE], const char *text, char *reason)
+{
+	struct colocate_rule rule;
+
+	if (!colocate_parse(text, strlen(text), &rule, reason))
+		return false;
+	memcpy(field, rule.value, sizeof(rule.value));
+	return true;
+}
+
 static bool string_parse(const struct settings_row *row, void *field, const char *text,
 			 char *reason)
 {
@@ -208,6 +223,8 @@ static bool string_parse(const struct settings_row *row, void *field, const char
 				       row->max);
 	if (strpbrk(text, "\r\n"))
 		return settings_refuse(reason, "argument must not contain a line break");
+	if (row == &settings_rows[SETTING_ID_colocate])
+		return rule_parse(field, text, reason);
 	memset(field, 0, row->size);
 	memcpy(field, text, len);
 	if (row == &settings_rows[SETTING_ID_replicaof] && strcasecmp(text, "no one") == 0)

@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/rdb/file.h"
 #include "bulkhead/rdb/rdb.h"
@@ -38,10 +39,14 @@ struct import_strings {
 
 void import_strings_begin(struct import *im)
 {
-	char value[16];
+	char value[COLOCATE_TEXT_SIZE];
+	struct colocate_rule rule;
 	const unsigned long shards =
 		strtoul(client_setting(im->server, "shards", value, sizeof(value)), NULL, 10);
 
+	client_setting(im->server, "colocate", value, sizeof(value));
+	if (colocate_parse(value, strlen(value), &rule, NULL))
+		colocate_use(value);
 	im->strings = mem_calloc(1, sizeof(*im->strings));
 	im->strings->shards = shards >= 1 && shards <= BH_SHARDS_MAX ? (unsigned)shards : 1;
 }

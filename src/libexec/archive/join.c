@@ -11,6 +11,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/rand.h"
+#include "bulkhead/log/rule.h"
 
 static void begin_session(struct archiver *a)
 {
@@ -78,7 +79,8 @@ static enum tail_state look_at_end(struct tail *t, const struct history *h)
 
 static int is_continued(struct archiver *a, const struct history *h, bool *ret)
 {
-	bool has_frame = false, is_same = h->shards == a->shards;
+	bool has_frame = false;
+	bool is_same = h->shards == a->shards && strcmp(h->colocate, colocate_current.text) == 0;
 	int err = 0;
 
 	*ret = false;
@@ -117,6 +119,7 @@ static int begin_history(struct archiver *a)
 	struct history *h = manifest_add(&a->manifest, a->shards, clock_real_ms());
 	int err = 0;
 
+	memcpy(h->colocate, colocate_current.text, sizeof(h->colocate));
 	a->mine = a->manifest.histories - 1;
 	for (unsigned i = 0; i < a->shards && err == 0; i++)
 		err = begin_shard(a, h, i);
@@ -136,6 +139,8 @@ int archiver_join(struct archiver *a)
 	bool is_mine = false;
 	int err = read_manifest(a);
 
+	if (err == 0 && !wal_use_rule(a->dir_fd))
+		err = -EAGAIN; /* no worker has written a file yet */
 	/* Another history may have the same positions, and is removed at another time. */
 	begin_session(a);
 	archiver_drop_checkpoint(a);

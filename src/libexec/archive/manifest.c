@@ -11,7 +11,7 @@
 
 #define FIRST_WORD "bulkhead-archive"
 #define LAST_WORD "end "
-enum { CRC_DIGITS = 8, VERSION_PLAIN = 1, VERSION_COMPRESSED };
+enum { CRC_DIGITS = 8, VERSION_PLAIN = 1, VERSION_COMPRESSED, VERSION_COLOCATED };
 
 /* ---- memory --------------------------------------------------------------------------------- */
 
@@ -218,6 +218,8 @@ static void write_history(const struct history *h, struct buf *out)
 {
 	buf_printf(out, "history %u %" PRIu64 " %" PRIu64 "\n", h->shards, h->begun_ms,
 		   h->reached_ms);
+	if (h->colocate[0] != '\0')
+		buf_printf(out, "colocate %s\n", h->colocate);
 	for (unsigned i = 0; i < h->shards; i++) {
 		if (h->begins_empty[i])
 			buf_printf(out, "empty %u\n", i);
@@ -247,6 +249,8 @@ static int version_of(const struct manifest *m)
 	for (size_t i = 0; i < m->histories; i++) {
 		const struct history *h = &m->history[i];
 
+		if (h->colocate[0] != '\0')
+			return VERSION_COLOCATED;
 		for (size_t j = 0; j < h->logs; j++)
 			is_compressed |= session_is_compressed(h->log[j].session);
 		for (size_t j = 0; j < h->checkpoints; j++)
@@ -325,6 +329,16 @@ static bool read_history(struct line *l, struct manifest *m)
 	return true;
 }
 
+static bool read_colocate(struct line *l, struct history *h)
+{
+	struct colocate_rule rule;
+
+	if (!h || !colocate_parse(l->at, (size_t)(l->end - l->at), &rule, NULL))
+		return false;
+	memcpy(h->colocate, rule.text, sizeof(rule.text));
+	return true;
+}
+
 static bool read_empty(struct line *l, struct history *h)
 {
 	unsigned shard;
@@ -379,7 +393,8 @@ static bool read_line(struct line *l, struct manifest *m)
 	static const struct {
 		const char *word;
 		bool (*read)(struct line *l, struct history *h);
-	} kinds[] = { { "empty", read_empty },
+	} kinds[] = { { "colocate", read_colocate },
+		      { "empty", read_empty },
 		      { "last", read_last },
 		      { "log", read_log },
 		      { "checkpoint", read_checkpoint } };
@@ -435,7 +450,7 @@ const char *manifest_read(struct manifest *m, const char *text, size_t n)
 	at = read_version(text, end, &version);
 	if (!at)
 		return "is corrupt: it has no format version";
-	if (version > VERSION_COMPRESSED)
+	if (version > VERSION_COLOCATED)
 		return "has a newer format: use the release that wrote it, or a later one";
 	while (at < end) {
 		const char *lf = memchr(at, '\n', (size_t)(end - at));

@@ -2,6 +2,7 @@
  *
  *	bulkhead-archive 1
  *	history SHARDS BEGUN_MS REACHED_MS
+ *	colocate PATTERN...
  *	empty SHARD
  *	last SHARD POSITION CRC
  *	log SHARD FROM TO SESSION
@@ -21,7 +22,8 @@
  * A *session* is one life of an archiver, or of a history in that. It is part of the names of what
  * was copied, so two archivers never write the same object, and two histories never share one.
  *
- * The version in the first line is 2 while the manifest names a compressed session.
+ * The version in the first line is 2 while the manifest names a compressed session, and 3 while a
+ * history has a placement rule.
  *
  * Pure functions over memory; any process.
  */
@@ -32,6 +34,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/ipc/limits.h"
 
 struct buf;
@@ -70,7 +73,8 @@ struct archived_frame {
 
 struct history {
 	unsigned shards;
-	uint64_t begun_ms;   /* wall clock */
+	char colocate[COLOCATE_TEXT_SIZE]; /* the text of its placement rule */
+	uint64_t begun_ms;                 /* wall clock */
 	uint64_t reached_ms; /* all that had been changed then is there; 0: nothing yet */
 	bool begins_empty[BH_SHARDS_MAX];
 	struct archived_frame last[BH_SHARDS_MAX];

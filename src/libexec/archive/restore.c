@@ -162,6 +162,8 @@ static void finish_log(const struct download *j, const struct restored *log)
 	if (err == 0)
 		err = wal_write_mark(&wal_disk, &file, log->limit);
 	if (err == 0)
+		err = wal_write_rule(&wal_disk, &file);
+	if (err == 0)
 		err = wal_write_head(&wal_disk, &file, log->shard, log->shards);
 	if (err == 0 && fsync(log->fd) != 0)
 		err = -errno;
@@ -244,6 +246,7 @@ void restore(const struct restore_request *request)
 	j = (struct download){ .request = request };
 	read_manifest(request, &m);
 	choose(&j, &m);
+	colocate_use(j.history->colocate);
 	open_dir(&j, dir);
 	lock_dir(&j, dir);
 	download_run(&j);

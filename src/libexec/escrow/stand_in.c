@@ -4,6 +4,7 @@
  * The lock of the shard's directory says who writes the log: a worker has it from before it touches
  * the page until it is dead. The open transaction is left as it is, for the successor.
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/file.h>
@@ -15,6 +16,7 @@
 #include "bulkhead/log/buffer.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/reader.h"
+#include "bulkhead/log/rule.h"
 #include "bulkhead/log/writer.h"
 #include "bulkhead/store/tx.h"
 
@@ -51,6 +53,8 @@ static int write_rest(struct agent_shard *s, struct wal_writer *w)
 		return err;
 	files.first = there.log_first;
 	files.last = there.log_last;
+	if (!wal_use_rule_of_shard(s->dir))
+		return -ENODATA;
 	err = wal_resume_newest(w, &files);
 	if (err == 0 && w->is_spoiled) {
 		w->spare.fd = log_open_next(s->dir, files.last, &w->spare.number);

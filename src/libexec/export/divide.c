@@ -1,6 +1,6 @@
 /* Another number of shards: each of the new ones loads its partitions from the files of the old
  * ones and writes a checkpoint, behind which its log will begin. One shard is in memory at a
- * time. */
+ * time. With another placement rule, keys can move between any two, so all are. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -12,11 +12,14 @@
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/crdt/relocate.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/replicated.h"
 #include "export-local.h"
 
 enum { STEP_BYTES = 256 << 10, FIRST_FILE = 1 };
@@ -40,10 +43,10 @@ static void load(struct copy *c, const struct source *sources, unsigned n, unsig
 	}
 }
 
-static int write_checkpoint(struct shard *sh, unsigned shards, int fd)
+static int write_checkpoint(struct shard *sh, unsigned shard, unsigned shards, int fd)
 {
 	struct buf out = { 0 };
-	struct checkpoint *c = checkpoint_begin(sh, shards);
+	struct checkpoint *c = checkpoint_begin_share(sh, shard, shards);
 	enum checkpoint_state state = CHECKPOINT_GOES_ON;
 	int err = 0;
 	while (state == CHECKPOINT_GOES_ON && err == 0) {
@@ -58,37 +61,39 @@ static int write_checkpoint(struct shard *sh, unsigned shards, int fd)
 }
 
 /* Without frames; but its position tells a start that a checkpoint has to be there. */
-static int write_log(struct shard *sh, unsigned shards, int fd)
+static int write_log(struct shard *sh, unsigned shard, unsigned shards, int fd)
 {
 	const struct wal_file f = { .fd = fd, .number = FIRST_FILE, .begin = WAL_FIRST_POSITION };
-	return wal_write_head(&wal_disk, &f, sh->index, shards);
+	const int err = wal_write_rule(&wal_disk, &f);
+	(void)sh;
+	return err != 0 ? err : wal_write_head(&wal_disk, &f, shard, shards);
 }
 
-static int make_file(struct shard *sh, unsigned shards, int dir, const char *suffix,
-		     int (*fill)(struct shard *sh, unsigned shards, int fd))
+static int make_file(struct shard *sh, unsigned shard, unsigned shards, int dir, const char *suffix,
+		     int (*fill)(struct shard *sh, unsigned shard, unsigned shards, int fd))
 {
 	char name[LOG_NAME_BYTES];
 	log_file_name(name, FIRST_FILE, suffix);
 	int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0640);
 	if (fd < 0)
 		return -errno;
-	int err = fill(sh, shards, fd);
+	int err = fill(sh, shard, shards, fd);
 	if (err == 0 && fsync(fd) != 0)
 		err = -errno;
 	close(fd);
 	return err;
 }
 
-static int write_shard(struct shard *sh, unsigned shards, int new_dir)
+static int write_shard(struct shard *sh, unsigned shard, unsigned shards, int new_dir)
 {
 	char name[LOG_NAME_BYTES];
-	snprintf(name, sizeof(name), "shard-%u", sh->index);
+	snprintf(name, sizeof(name), "shard-%u", shard);
 	int dir = openat(new_dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (dir < 0)
 		return -errno;
-	int err = make_file(sh, shards, dir, CHECKPOINT_SUFFIX, write_checkpoint);
+	int err = make_file(sh, shard, shards, dir, CHECKPOINT_SUFFIX, write_checkpoint);
 	if (err == 0)
-		err = make_file(sh, shards, dir, LOG_SUFFIX, write_log);
+		err = make_file(sh, shard, shards, dir, LOG_SUFFIX, write_log);
 	if (err == 0 && fsync(dir) != 0)
 		err = -errno;
 	close(dir);
@@ -125,21 +130,9 @@ static void check_place(int dir_fd)
 		      strerror(err));
 }
 
-void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shards,
-	    void (*prepare)(struct shard *sh))
+/* Replaces the old files, unless writing the new ones has failed with `err`. */
+static void install(int dir_fd, int new_dir, int err)
 {
-	static struct copy copy;
-	uint64_t begun_ms = clock_mono_ms(), keys = 0;
-	check_place(dir_fd);
-	int new_dir = log_make_new_dir(dir_fd, shards), err = new_dir < 0 ? new_dir : 0;
-	for (unsigned i = 0; i < shards && err == 0; i++) {
-		load(&copy, sources, n, i, shards);
-		if (prepare != NULL)
-			prepare(&copy.sh);
-		keys += shardpage_sum(copy.sh.page, copy.sh.page->keys);
-		err = write_shard(&copy.sh, shards, new_dir);
-		copy_end(&copy);
-	}
 	if (err == 0)
 		(void)linkat(dir_fd, LOG_DIR "/" WAL_RDB_ID_NAME, new_dir, WAL_RDB_ID_NAME, 0);
 	/* In one step, so that there is never no log. */
@@ -152,6 +145,50 @@ void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shard
 	err = log_remove_new_dir(dir_fd); /* the old ones */
 	if (err != 0)
 		log_warn(LOG_NEW_DIR " cannot be removed: %s", strerror(-err));
+}
+
+void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shards,
+	    void (*prepare)(struct shard *sh))
+{
+	static struct copy copy;
+	uint64_t begun_ms = clock_mono_ms(), keys = 0;
+	check_place(dir_fd);
+	int new_dir = log_make_new_dir(dir_fd, shards), err = new_dir < 0 ? new_dir : 0;
+	for (unsigned i = 0; i < shards && err == 0; i++) {
+		load(&copy, sources, n, i, shards);
+		if (prepare != NULL)
+			prepare(&copy.sh);
+		keys += shardpage_sum(copy.sh.page, copy.sh.page->keys);
+		err = write_shard(&copy.sh, i, shards, new_dir);
+		copy_end(&copy);
+	}
+	install(dir_fd, new_dir, err);
 	log_info("resharded %" PRIu64 " keys from %u to %u shards in %" PRIu64 " ms", keys, n,
 		 shards, clock_mono_ms() - begun_ms);
+}
+
+void divide_by_rule(int dir_fd, const struct source *sources, unsigned n, unsigned shards,
+		    const char *rule, unsigned origin)
+{
+	static struct copy all;
+	struct colocate_rule parsed;
+	char reason[COLOCATE_REASON_SIZE];
+	uint64_t begun_ms = clock_mono_ms(), moved = 0;
+	if (!colocate_parse(rule, strlen(rule), &parsed, reason))
+		fatal(EX_USAGE, "--colocate: %s", reason);
+	check_place(dir_fd);
+	load(&all, sources, n, 0, 1);
+	if (origin == 0 && replicated_membership(&all.sh) != 0)
+		fatal(EX_CONFIG, "the data belongs to a cluster member; set its node-id");
+	colocate_use(rule);
+	const enum refusal refusal = relocate_keys(&all.sh, origin, &moved);
+	if (refusal != REFUSAL_NONE)
+		fatal(EX_DATAERR, "cannot move the keys: %s", refusal_text(refusal));
+	int new_dir = log_make_new_dir(dir_fd, shards), err = new_dir < 0 ? new_dir : 0;
+	for (unsigned i = 0; i < shards && err == 0; i++)
+		err = write_shard(&all.sh, i, shards, new_dir);
+	install(dir_fd, new_dir, err);
+	log_info("moved %" PRIu64 " of %" PRIu64 " keys to other partitions in %" PRIu64 " ms",
+		 moved, shardpage_sum(all.sh.page, all.sh.page->keys), clock_mono_ms() - begun_ms);
+	copy_end(&all);
 }

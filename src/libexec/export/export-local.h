@@ -8,7 +8,7 @@
  *   survey.c   whether a shard may need a newer RDB version
  *   output.c   the RDB file, and what stands around it
  *   file.c     the file that it goes to, if that gets a name
- *   divide.c   the same data for another number of shards
+ *   divide.c   the same data for another number of shards or placement rule
  *   revert.c   the same data without an unfinished conversion for replication
  */
 #ifndef BULKHEAD_LIBEXEC_EXPORT_EXPORT_LOCAL_H
@@ -113,6 +113,9 @@ void file_end(const char *name);
  * NULL, may change each new shard before it is written. */
 void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shards,
 	    void (*prepare)(struct shard *sh));
+/* The same with a new placement rule; `origin` is for relocate_keys(). */
+void divide_by_rule(int dir_fd, const struct source *sources, unsigned n, unsigned shards,
+		    const char *rule, unsigned origin);
 
 /* ---- revert.c ---- */
 

@@ -13,7 +13,8 @@
  *
  * With --shards it divides the data of a server that is about to start anew (divide.c). The caller
  * has the server's lock. With --standalone too, it does so only to undo an unfinished conversion
- * (revert.c), and exits with 0 if the data is now a standalone node's.
+ * (revert.c), and exits with 0 if the data is now a standalone node's. With --colocate, it
+ * moves the keys for that rule, a member's as writes of --origin (crdt/relocate.h).
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -41,9 +42,11 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/newer.h"
+#include "bulkhead/log/rule.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/vector.h"
 #include "export-local.h"
 
 enum { MARK_BYTES = 40, MEMORY_PER_BYTE = 2 /* of the files */ };
@@ -58,8 +61,10 @@ struct export
 	bool is_reverting;   /* --standalone */
 	bool has_lock;       /* the caller: nobody else changes the files */
 	uint64_t new_shards; /* no RDB file, but logs for so many shards; 0: not so */
-	uint64_t snapshots;  /* read the snapshots of this many shards; 0: read the WAL */
-	uint64_t memory;     /* for data at a time */
+	const char *rule;    /* a new placement rule for those; NULL: the same */
+	uint64_t origin;
+	uint64_t snapshots; /* read the snapshots of this many shards; 0: read the WAL */
+	uint64_t memory;    /* for data at a time */
 	int to_fd;
 	int dir_fd;
 	unsigned shards;
@@ -151,6 +156,7 @@ static void open_sources(struct export *x)
 		source_open(&x->sources[i], x->dir_fd, i, x->is_running);
 	if (x->is_running)
 		take_order(x);
+	(void)wal_use_rule(x->dir_fd);
 	for (unsigned i = 0; i < x->shards; i++)
 		source_open_log(&x->sources[i]);
 	if (x->is_running)
@@ -349,6 +355,7 @@ static void parse(struct export *x, int argc, char **argv)
 	} numbers[] = {
 		{ "--memory", &x->memory, 1, UINT64_MAX },
 		{ "--shards", &x->new_shards, 1, BH_SHARDS_MAX },
+		{ "--origin", &x->origin, 0, NODE_ID_MAX },
 		{ "--snapshot", &x->snapshots, 1, BH_SHARDS_MAX },
 		{ "--flags", &x->flags, 0, UINT32_MAX },
 		{ "--lfu-decay", &x->lfu_decay_minutes, 0, INT_MAX },
@@ -371,17 +378,21 @@ static void parse(struct export *x, int argc, char **argv)
 			i++;
 		else if (strcmp(argv[i], "--to") == 0 && i + 1 < argc)
 			x->to = argv[++i];
+		else if (strcmp(argv[i], "--colocate") == 0 && i + 1 < argc)
+			x->rule = argv[++i];
 		else if (!x->dir && argv[i][0] != '-')
 			x->dir = argv[i];
 		else
 			fatal(EX_USAGE, "unknown argument: %s", argv[i]);
 	}
-	if (!x->dir || (x->is_reverting && x->new_shards == 0))
+	if (!x->dir || ((x->is_reverting || x->rule) && x->new_shards == 0))
 		fatal(EX_USAGE,
 		      "usage: bulkhead-export [--running | --stopped] [--memory BYTES]\n"
 		      "                       [--snapshot SHARDS]\n"
 		      "                       [--flags N] [--lfu-decay MINUTES] DIR [--to NAME]\n"
 		      "       bulkhead-export --stopped --shards N [--standalone] DIR\n"
+		      "       bulkhead-export --stopped --shards N --colocate RULE\n"
+		      "                       --origin N DIR\n"
 		      "       bulkhead-export --verify DIR\n"
 		      "(started by bulkheadd and bulkheadctl)");
 }
@@ -416,7 +427,10 @@ int main(int argc, char **argv)
 	if (x.is_reverting)
 		return revert_conversion(x.dir_fd, x.sources, x.shards, new_shards) ? EX_OK
 										    : EX_CONFIG;
-	if (new_shards != 0)
+	if (x.rule)
+		divide_by_rule(x.dir_fd, x.sources, x.shards, new_shards, x.rule,
+			       (unsigned)x.origin);
+	else if (new_shards != 0)
 		divide(x.dir_fd, x.sources, x.shards, new_shards, NULL);
 	else if (x.is_verifying)
 		verify(&x);

@@ -13,6 +13,7 @@
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/log/rule.h"
 #include "export-local.h"
 
 static _Noreturn void refuse(const struct source *s, uint64_t number, const char *suffix,
@@ -72,6 +73,7 @@ void source_open_snapshot(struct source *s, unsigned shard)
 	if (err != 0)
 		fatal(EX_NOINPUT, "cannot read the snapshot of shard %u: %s", shard,
 		      strerror(-err));
+	(void)wal_use_rule_of_checkpoint(msg.fd);
 }
 
 static int open_again(void *arg, uint64_t number)

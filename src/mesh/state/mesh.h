@@ -11,6 +11,7 @@
 #ifndef BULKHEAD_MESH_STATE_MESH_H
 #define BULKHEAD_MESH_STATE_MESH_H
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/channel.h"
@@ -90,6 +91,10 @@ struct mesh_stream {
 	uint64_t incarnation;
 	uint64_t cluster_id; /* as of HELLO */
 	struct member claim; /* its own row, as of HELLO */
+	struct rule_exchange {
+		enum peer_claim own_claim, claim; /* as sent; as received */
+		char value[COLOCATE_TEXT_SIZE];   /* the peer's placement rule */
+	} rule;
 	char address[MESH_ADDRESS_SIZE];
 };
 
@@ -400,6 +405,8 @@ struct late_writes {
 struct mesh {
 	struct identity self;
 	char cluster_name[MESH_NAME_SIZE];
+	bool may_adopt_rule;
+	char rule_to_adopt[COLOCATE_TEXT_SIZE]; /* empty: this node keeps its own */
 	bool sends_only_durable;
 	struct causal *causal;       /* NULL in eventual mode */
 	struct consensus *consensus; /* NULL outside strong mode */

@@ -283,7 +283,7 @@ static const char *blocked_refusal(struct client *c, const struct command *cmd, 
 
 static bool is_moved_channel(const void *name, size_t len)
 {
-	return !partset_has(&topology.copies, key_slot(name, len) / SLOTS_PER_PARTITION);
+	return !partset_has(&topology.copies, key_partition(name, len));
 }
 
 void redirect_cron(void)

@@ -1,6 +1,7 @@
-/* Keys, slots and partitions: pure functions, the same in every role. */
+/* Keys, slots and partitions: the same in every role, given the placement rule. */
 #include <string.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/keyspace.h"
@@ -34,7 +35,10 @@ uint16_t key_slot(const void *ptr, size_t len)
 
 unsigned key_partition(const void *ptr, size_t len)
 {
-	return key_slot(ptr, len) >> PARTITION_SHIFT;
+	struct colocate_tag tag = { ptr, len };
+	if (!find_tag(&tag.ptr, &tag.len))
+		tag = colocate_tag_of(&colocate_current, ptr, len);
+	return (crc16_xmodem(tag.ptr, tag.len) >> PARTITION_SHIFT) % BH_PARTITIONS;
 }
 
 bool key_has_tag(const void *ptr, size_t len)

@@ -24,6 +24,7 @@
 #include "process/roles.h"
 #include "process/shutdown.h"
 #include "shm/segments.h"
+#include "upgrade/upgrade.h"
 #include "wal/logfiles.h"
 
 typedef void (*message_fn)(struct slot *slot, const struct control_message *msg);
@@ -201,6 +202,7 @@ static const struct permission permissions[CONTROL__COUNT] = {
 			       false },
 	[CONTROL_MIGRATE] = { on_migrate, sizeof(struct control_request), true, false, false },
 	[CONTROL_MEMBERS] = { member_file_take, sizeof(uint64_t), false, false, false },
+	[CONTROL_COLOCATE] = { upgrade_adopt_rule, 0, false, false, false },
 	[CONTROL_CLUSTER] = { cluster_command_take, sizeof(struct control_cluster), false, false,
 			      false },
 	[CONTROL_HOTKEYS_REPORT] = { hotkeys_take_report, sizeof(struct hotkeys_report), true,
@@ -212,7 +214,7 @@ static bool is_of_role(enum role role, const struct permission *p)
 	if (role == ROLE_GOSSIP)
 		return p->handle == on_hello || p->handle == on_ready ||
 		       p->handle == on_config_ack || p->handle == member_file_take ||
-		       p->handle == cluster_command_take;
+		       p->handle == cluster_command_take || p->handle == upgrade_adopt_rule;
 	return role == ROLE_PROXY ? p->by_proxy : p->by_worker;
 }
 

@@ -10,6 +10,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 
+#include "colocation.h"
 #include "process/spawn.h"
 
 enum { DIALER_RETRY_MS = 1000 };
@@ -96,6 +97,8 @@ void gossip_reconcile(struct supervisor *sup)
 			connect_worker(&sup->gossip, worker);
 	}
 	reconcile_dialer(sup);
+	if (colocation_is_partial() && gossip_catch_up(sup) == MESH_CAUGHT_UP)
+		colocation_note_caught_up(sup);
 }
 
 enum mesh_catch_up gossip_catch_up(const struct supervisor *sup)

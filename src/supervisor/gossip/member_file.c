@@ -6,12 +6,15 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/hash.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/mesh/table.h"
+#include "bulkhead/store/vector.h"
 
+#include "colocation.h"
 #include "disk/state_file.h"
 #include "process/roles.h"
 
@@ -153,6 +156,32 @@ void member_file_greet(struct slot *gossip)
 
 	channel_send_tail(&gossip->channel, CONTROL_MEMBERS, &version, sizeof(version),
 			  members.text.data, members.text.len, -1);
+	if (colocation_may_adopt(gossip->sup))
+		channel_send(&gossip->channel, CONTROL_COLOCATE, NULL, 0, -1);
+}
+
+static bool is_id_taken(unsigned node_id)
+{
+	for (unsigned i = 0; i < members.table.rows; i++) {
+		if (members.table.row[i].node_id == node_id)
+			return true;
+	}
+	return node_id == members.table.node_id;
+}
+
+/* Members of different releases must agree on this function. */
+unsigned member_file_origin(const char *old_rule, const char *new_rule)
+{
+	const struct member_table *t = &members.table;
+	const bool is_alone = t->cluster_id == 0 && t->rows <= 1;
+	const uint64_t owner = is_alone ? 2ull * t->node_id : t->cluster_id | 1;
+	uint32_t hash = crc32c(0, &owner, sizeof(owner));
+
+	hash = crc32c(hash, old_rule, strlen(old_rule) + 1);
+	hash = crc32c(hash, new_rule, strlen(new_rule) + 1);
+	while (is_id_taken(hash % NODE_ID_MAX + 1))
+		hash++;
+	return hash % NODE_ID_MAX + 1;
 }
 
 void member_file_take(struct slot *gossip, const struct control_message *msg)

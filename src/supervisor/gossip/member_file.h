@@ -31,4 +31,8 @@ void member_file_take(struct slot *gossip, const struct control_message *msg);
 /* Retries a save that has failed. */
 void member_file_retry(void);
 
+/* Returns the origin for a change of the placement rule (crdt/relocate.h). It is the same on all
+ * members, and most likely differs for another cluster or change. */
+unsigned member_file_origin(const char *old_rule, const char *new_rule);
+
 #endif

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -24,6 +25,13 @@ void rollback_file_open(const struct supervisor *sup)
 		file = openat(sup->dir_fd, FILE_NAME, flags | O_CREAT, 0600);
 	if (file < 0 || fsync(sup->dir_fd) != 0)
 		fatal(EX_CANTCREAT, "cannot open %s/" FILE_NAME ": %m", sup->dir);
+}
+
+bool rollback_file_is_in_use(void)
+{
+	struct stat st;
+
+	return file >= 0 && fstat(file, &st) == 0 && st.st_size > 0;
 }
 
 void rollback_file_greet(struct slot *gossip)

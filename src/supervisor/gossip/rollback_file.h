@@ -8,5 +8,7 @@
 void rollback_file_open(const struct supervisor *sup);
 /* Hands the file to a new gossip process. */
 void rollback_file_greet(struct slot *gossip);
+/* Returns true if the file holds a cut: the node has stopped in the middle of a state sync. */
+bool rollback_file_is_in_use(void);
 
 #endif

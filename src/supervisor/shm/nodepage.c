@@ -14,6 +14,7 @@
 #include "bulkhead/log/names.h"
 #include "bulkhead/store/arena.h"
 
+#include "colocation.h"
 #include "supervisor.h"
 #include "systemd/fdstore.h"
 #include "systemd/notify.h"
@@ -133,6 +134,23 @@ static struct node_shape shape_wanted(const struct settings *s, const struct nod
 	return shape;
 }
 
+static bool is_rule_changed(struct supervisor *sup, char *reason, size_t size)
+{
+	const char *text = sup->segments.node_map->colocate;
+	struct colocate_rule kept;
+
+	if (!colocate_parse(text, strnlen(text, COLOCATE_TEXT_SIZE), &kept, NULL))
+		snprintf(reason, size, "the node page is corrupt");
+	else if (colocation_choose(sup, kept.value))
+		snprintf(reason, size,
+			 "colocate is '%.200s'%s, but the data in memory was created with '%.200s'",
+			 sup->settings.colocate,
+			 settings_is_cluster(&sup->settings) ? " in cluster mode" : "", kept.value);
+	else
+		return false;
+	return true;
+}
+
 /* ---- the lifeline --------------------------------------------------------------------------- */
 
 /* A lock on an open file of its own: whoever holds the descriptor holds it, nobody else can let go
@@ -203,9 +221,11 @@ static void make_page(struct supervisor *sup)
 	sup->segments.node = fd;
 	map_page(sup);
 	page = sup->segments.node_map;
+	colocate_use(sup->settings.colocate);
 	page->abi = BH_ABI;
 	page->layout_hash = arena_layout_hash();
 	page->shape = shape_of(&sup->settings);
+	memcpy(page->colocate, colocate_current.text, sizeof(page->colocate));
 	page->magic = NODEPAGE_MAGIC;
 	await_end_of_earlier_node(sup); /* nobody else has it: takes the lock at once */
 	err = fdstore_put(STORE_NAME, fd, true);
@@ -284,7 +304,8 @@ bool nodepage_open(struct supervisor *sup, void (*open_wal)(struct supervisor *s
 	}
 	wanted = shape_wanted(&sup->settings, &sup->segments.node_map->shape);
 	if (nodepage_refuses(sup->segments.node_map, &wanted, arena_layout_hash(), reason,
-			     sizeof(reason))) {
+			     sizeof(reason)) ||
+	    is_rule_changed(sup, reason, sizeof(reason))) {
 		recover_instead(sup, reason, open_wal);
 		return false;
 	}

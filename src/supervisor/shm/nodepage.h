@@ -18,6 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/command/numbers.h"
 #include "bulkhead/ipc/limits.h"
 
@@ -57,8 +58,9 @@ struct nodepage {
 	_Atomic uint64_t worker[BH_SHARDS_MAX]; /* nodepage_pack() */
 	_Atomic uint64_t proxy[BH_PROXIES_MAX];
 	struct node_requests requests[BH_PROXIES_MAX][BH_RING_GENERATIONS];
-	_Atomic uint64_t log;            /* logswitch.h */
-	struct command_numbers commands; /* that the rings and counters may name */
+	_Atomic uint64_t log;              /* logswitch.h */
+	struct command_numbers commands;   /* that the rings and counters may name */
+	char colocate[COLOCATE_TEXT_SIZE]; /* the text of the arenas' placement rule */
 };
 _Static_assert(sizeof(struct nodepage) <= NODEPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct nodepage, worker) == 0x30, "docs/internals/SHM-LAYOUT.md");

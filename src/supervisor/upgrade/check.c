@@ -6,6 +6,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -78,6 +79,12 @@ static void compare(const struct supervisor *sup, const char *name, const char *
 	if (strcmp(value, running) != 0 &&
 	    strcmp(value, config_value(&sup->given_settings, id, given)) != 0)
 		buf_printf(errors, "%s would change from '%s' to '%s'\n", name, running, value);
+}
+
+bool upgrade_check_reads_rule(const struct supervisor *sup, const char *report)
+{
+	return strcmp(sup->settings.colocate, COLOCATE_NONE) == 0 ||
+	       !strstr(report, "\nsetting ") || strstr(report, "\nsetting colocate ");
 }
 
 void upgrade_check_settings(const struct supervisor *sup, const char *report, struct buf *errors)

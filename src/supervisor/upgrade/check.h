@@ -25,4 +25,8 @@ _Noreturn void upgrade_check_finish(struct supervisor *sup);
  * the running one. */
 void upgrade_check_settings(const struct supervisor *sup, const char *report, struct buf *errors);
 
+/* Running supervisor: returns false if the data has a placement rule, and the report lists
+ * settings without `colocate`. */
+bool upgrade_check_reads_rule(const struct supervisor *sup, const char *report);
+
 #endif

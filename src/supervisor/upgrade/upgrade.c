@@ -21,6 +21,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -33,6 +34,7 @@
 #include "bulkhead/store/arena.h"
 
 #include "admin/admin.h"
+#include "colocation.h"
 #include "disk/disk.h"
 #include "gossip/gossip.h"
 #include "gossip/sole_primary.h"
@@ -42,6 +44,7 @@
 #include "process/early_exit.h"
 #include "process/handover.h"
 #include "process/probe.h"
+#include "process/roles.h"
 #include "process/spawn.h"
 #include "systemd/fdstore.h"
 #include "systemd/notify.h"
@@ -369,6 +372,12 @@ static void on_checked(struct supervisor *sup, uint64_t client_id, const char *e
 		refuse(client, 1, error, report);
 		return;
 	}
+	if (!upgrade_check_reads_rule(sup, report)) {
+		refuse(client, 1, "the installed release cannot read data with a colocate rule",
+		       "Reinstall the running release, restart it with colocate = none, and then "
+		       "remove that setting.\n");
+		return;
+	}
 	if (!accept_report(client, report))
 		return;
 	if (sup->upgrade.is_check_only) {
@@ -479,6 +488,24 @@ void upgrade_begin(struct admin_client *client, bool is_check_only)
 				      .sup = sup,
 				      .client = client->id };
 	disk_submit(DISK_DATA, &check->job);
+}
+
+void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg)
+{
+	struct supervisor *sup = gossip->sup;
+	struct colocate_rule rule;
+
+	if (!colocation_may_adopt(sup) ||
+	    !colocate_parse((const char *)msg->payload, msg->head.len, &rule, NULL)) {
+		slot_violation(gossip, "it requested an invalid placement rule");
+		return;
+	}
+	if (sup->upgrade.phase != UPGRADE_IDLE || obstacle(sup) || !is_wal_complete(sup) ||
+	    colocation_hand_over(rule.value) != 0)
+		return; /* gossip asks again */
+	log_info("the cluster has colocate '%s': restarting to adopt it", rule.value);
+	sup->upgrade = (struct upgrade_state){ .phase = UPGRADE_STOPPING };
+	sup->node_hooks->stop(sup);
 }
 
 void upgrade_tell_workers(struct supervisor *sup)

@@ -25,14 +25,18 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/newer.h"
+#include "bulkhead/log/rule.h"
 
+#include "colocation.h"
 #include "disk/disk.h"
 #include "gossip/member_file.h"
+#include "gossip/rollback_file.h"
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
 #include "jobs/exports.h"
@@ -70,17 +74,15 @@ static void make_all(const struct supervisor *sup, uint32_t shards)
 }
 
 /* Another process does it, because this one parses no data. It takes as long as reading and writing
- * all of that. `option` is for bulkhead-export, or NULL. Returns true on success. */
-static bool rewrite(const struct supervisor *sup, uint32_t new_shards, const char *option)
+ * all of that. `options` are for bulkhead-export; unused ones are NULL. Returns true on success. */
+static bool rewrite(const struct supervisor *sup, uint32_t new_shards, const char *const options[4])
 {
 	char shards[16];
-	char *argv[] = { (char *)"bulkhead-export",
-			 (char *)"--stopped",
-			 (char *)"--shards",
-			 shards,
-			 (char *)sup->dir,
-			 (char *)option,
-			 NULL };
+	char *argv[] = { (char *)"bulkhead-export", (char *)"--stopped",
+			 (char *)"--shards",        shards,
+			 (char *)sup->dir,          (char *)options[0],
+			 (char *)options[1],        (char *)options[2],
+			 (char *)options[3],        NULL };
 	const struct helper divider = { .argv = argv,
 					.in = STDIN_FILENO,
 					.out = STDOUT_FILENO,
@@ -109,10 +111,36 @@ static void divide_anew(const struct supervisor *sup, uint32_t found)
 
 	log_info("the WAL in %s/%s has %u shards; resharding to %u", sup->dir, LOG_DIR, found,
 		 shards);
-	if (!rewrite(sup, shards, NULL))
+	if (!rewrite(sup, shards, (const char *[4]){ NULL }))
 		fatal(EX_CONFIG,
 		      "cannot reshard to %u shards: fix the error above, or set shards back to %u",
 		      shards, found);
+}
+
+/* Reads the files each time: a rolled-back load removes them, and resharding creates some. */
+static bool needs_new_rule(struct supervisor *sup)
+{
+	return wal_use_rule(sup->dir_fd) && colocation_choose(sup, colocate_current.value);
+}
+
+static void change_rule(const struct supervisor *sup, const char *stored)
+{
+	const struct settings *s = &sup->settings;
+	const char *undo = settings_is_cluster(s) ? "without cluster mode" : "with colocate = auto";
+	char origin[16];
+
+	if (colocation_is_partial() || rollback_file_is_in_use())
+		fatal(EX_CONFIG,
+		      "cannot change colocate from '%s' to '%s': this node may lack some of its "
+		      "cluster's data. Start it %s and let it catch up first, or start it empty",
+		      stored, s->colocate, undo);
+	log_info("the WAL in %s/%s has colocate '%s'; rewriting it for '%s'", sup->dir, LOG_DIR,
+		 stored, s->colocate);
+	snprintf(origin, sizeof(origin), "%u",
+		 s->node_id != 0 ? member_file_origin(stored, s->colocate) : 0);
+	if (!rewrite(sup, (uint32_t)s->shards,
+		     (const char *[4]){ "--colocate", s->colocate, "--origin", origin }))
+		fatal(EX_CONFIG, "cannot change colocate: fix the error above, or start %s", undo);
 }
 
 /* Somebody may have turned the log off and forgotten that the configuration turns it on. */
@@ -146,6 +174,7 @@ void logfiles_open(struct supervisor *sup)
 	uint32_t found = log_count_shards(sup->dir_fd);
 
 	log_refuse_newer(sup->dir_fd, sup->dir);
+	(void)wal_use_rule(sup->dir_fd);
 	loader_find(sup);
 	if (!s->appendonly)
 		return;
@@ -155,16 +184,17 @@ void logfiles_open(struct supervisor *sup)
 		return;
 	}
 	/* Undoes an unfinished conversion. The workers refuse data that stays a member's. */
-	if (s->node_id == 0 && member_file_exists(sup) && rewrite(sup, found, "--standalone"))
+	if (s->node_id == 0 && member_file_exists(sup) &&
+	    rewrite(sup, found, (const char *[4]){ "--standalone" }))
 		member_file_remove(sup);
-	if (found == (uint32_t)s->shards)
-		return;
-	if (s->is_auto[SETTING_ID_shards]) {
+	if (found != (uint32_t)s->shards && s->is_auto[SETTING_ID_shards]) {
 		log_info("shards: %u, taken from the WAL in %s", found, sup->dir);
 		s->shards = (int)found;
-		return;
 	}
-	divide_anew(sup, found);
+	if (found != (uint32_t)s->shards && !needs_new_rule(sup))
+		divide_anew(sup, found);
+	if (needs_new_rule(sup))
+		change_rule(sup, colocate_current.value);
 }
 
 /* ---- files ---------------------------------------------------------------------------------- */

@@ -7,7 +7,7 @@
  * Vectors can be compared only within the history of one primary: a node that leads twice extends
  * its span over its own void writes. So the test depends on the epoch of the replica's latest cut:
  *
- *   the primary's own                    nothing is void
+ *   the primary's own                    nothing is void, unless its placement rule has changed
  *   that of the primary's data (base)    the partitions that have more than the base
  *   any other, or the data is partial    those that differ from the base
  *
@@ -19,6 +19,7 @@
 #include "sync/causal/replace.h"
 
 #include "bulkhead/crdt/delta.h"
+#include "bulkhead/crdt/relocate.h"
 #include "sync/causal/log.h"
 #include "transport/connection.h"
 #include "util/events.h"
@@ -119,11 +120,24 @@ void replace_note_loss(struct mesh *m)
 	m->causal->pending.needs_reset = true;
 }
 
+/* Returns true if `own` has a relocation (crdt/relocate.c) that the base lacks. */
+static bool is_relocated(const struct vector *own, const struct vector *base)
+{
+	for (const struct span *s = own->span; s < own->span + own->count; s++) {
+		if (span_is_relocation(s) && !vector_covers_span(base, s))
+			return true;
+	}
+	return false;
+}
+
 /* Sorts the partitions that have data by how they compare with the base. */
 static bool compare(const struct mesh *m, struct wire *in, struct partset *ahead,
-		    struct partset *different)
+		    struct partset *different, struct partset *relocated)
 {
+	static const struct vector nothing;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (is_relocated(stored_get(&m->partition[p].applied), &nothing))
+			partset_add(relocated, p);
 		if (stored_get(&m->partition[p].applied)->count > 0)
 			partset_add(ahead, p);
 	}
@@ -134,6 +148,8 @@ static bool compare(const struct mesh *m, struct wire *in, struct partset *ahead
 		const struct vector *own = stored_get(&m->partition[p].applied);
 		if (!wire_vector(in, &base))
 			return false;
+		if (!is_relocated(own, &base))
+			partset_remove(relocated, p);
 		if (!vector_includes(&base, own))
 			continue;
 		partset_remove(ahead, p);
@@ -158,7 +174,7 @@ void replace_plan(struct mesh *m)
 {
 	struct cut_log *log = &m->consensus->log;
 	struct replacement *r = &log->replacement;
-	struct partset ahead = { 0 }, different;
+	struct partset ahead = { 0 }, relocated = { 0 }, different;
 	if (r->is_planned || r->is_refused || log->source == NULL ||
 	    !log->source->consensus.has_base || !log->is_known || log->led != 0 ||
 	    m->causal->pending.needs_reset || m->causal->gate.has_unanswered_flush ||
@@ -167,7 +183,7 @@ void replace_plan(struct mesh *m)
 	struct wire in = wire_of(slice_of_buf(&log->source->consensus.base));
 	const uint64_t base_epoch = wire_varint(&in);
 	const bool is_partial = log_is_partial(m);
-	if (!compare(m, &in, &ahead, &different)) {
+	if (!compare(m, &in, &ahead, &different, &relocated)) {
 		connection_end(m, log->source->stream, PEER_BYE_FAILED,
 			       "malformed message of type %u", PEER_BASE);
 		return;
@@ -177,7 +193,8 @@ void replace_plan(struct mesh *m)
 	if (r->is_refused)
 		events_log(m, true, OWN_DATA_ADVICE);
 	const bool is_trusted = m->members.table.ballot.recall != RECALL_NOTHING;
-	if (r->is_refused || (is_trusted && log->cut.epoch == log->epoch) ||
+	const bool is_current = is_trusted && log->cut.epoch == log->epoch;
+	if (r->is_refused || (is_current && partset_is_empty(&relocated)) ||
 	    FAULT_BREAKS("strong.truncate"))
 		return;
 	r->due = is_trusted && log->cut.epoch == base_epoch && !is_partial ? ahead : different;

@@ -1,0 +1,12 @@
+#ifndef BULKHEAD_MESH_RULE_H
+#define BULKHEAD_MESH_RULE_H
+
+#include "state/mesh.h"
+
+/* Handles PEER_RULE. */
+void rule_on_offer(struct mesh_stream *s, struct wire *in);
+/* After HELLO: returns true once both nodes are known to have the same placement rule. Ends the
+ * connection if they have not. */
+bool rule_check(struct mesh *m, struct mesh_stream *s);
+
+#endif

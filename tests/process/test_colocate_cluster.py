@@ -1,0 +1,207 @@
+"""The placement rule in a cluster: adopting it, refusing another one, and changing it."""
+import time
+
+import pytest
+
+import harness
+import test_strong_replies
+from cluster import contents
+from harness import await_event
+from test_colocate import fill, restart, rule_of, used_shards
+from test_failover import call, try_call
+from test_peer_input import await_cause
+from test_placement import await_at_rest, connect, stored_keys
+from test_replicated_queues import groups
+from test_rolling_upgrade import await_online
+from test_strong_replies import await_stale, serving_primary
+
+
+def await_formed(nodes):
+    """A node's stamps start 500 ms ahead. Writes within that time do not show which node's data is more recent."""
+    lead_ends = time.time() + 0.51
+    await_event("stamps follow the clock", lambda: time.time() > lead_ends, every=0.05)
+    await_event("the cluster has an id", lambda: all(node.cluster_status()["cluster_id"] for node in nodes), every=0.02)
+
+
+def await_adoption(node, starts=2):
+    await_event("it has restarted", lambda: node.log().count("ready: ") == starts, every=0.02)
+    node.await_state("ready")
+    node.await_all_up()
+
+
+def await_no_rollback(mesh):
+    await_event("no state sync runs", lambda: not any((node.directory / "bulkhead.rollback").stat().st_size for node in mesh))
+
+
+def assert_audit_passes(mesh):
+    """The audit also compares the metadata."""
+    mesh[0].redis.config_set("cluster-audit-interval", 1)
+    await_event("an audit has ended", lambda: mesh[0].cluster_status()["audit"]["audits"] >= 256, 180, every=0.1)
+    assert mesh[0].cluster_status()["audit"]["divergences"] == 0
+
+
+def test_a_new_member_adopts_the_rule(make_mesh):
+    a, b = mesh = make_mesh([2, 3], start=False)
+    b.settings["colocate"] = "{a}:*"
+    fill(b.start(), "a:")
+    a.launch()
+    await_adoption(a)
+    assert len(mesh.await_converged()) == b.redis.dbsize()
+    restart(a)
+    assert rule_of(a) == "{a}:*" and len(used_shards(a)) == 1 and a.log().count("restarting to adopt") == 1
+
+
+def test_a_node_with_its_own_keys_adopts_the_rule_when_it_joins(make_mesh):
+    cluster = make_mesh([1, 2], colocate="none")
+    (node,) = make_mesh([2], node_id=3)
+    fill(cluster[0], "rq:")
+    fill(node, "queue:")
+    expected = cluster.await_converged() | contents(node.port)
+    await_formed(cluster)
+    node.ctl("cluster", "join", cluster[0].peer_address)
+    await_adoption(node)
+    assert cluster.await_converged([*cluster, node]) == expected
+
+
+def test_different_rules_are_refused_until_one_is_changed(make_mesh):
+    a, b = mesh = make_mesh([2, 1], start=False)
+    a.settings["colocate"], b.settings["colocate"] = "{a}:*", "none"
+    fill(a.start(), "a:1")
+    fill(b.start(), "a:2")
+    expected = contents(a.port) | contents(b.port)
+    for node in mesh:
+        await_cause(node, "'{a}:*' on node 1")
+        await_cause(node, "set the same on all nodes")
+    restart(b, colocate="{a}:*")
+    assert mesh.await_converged() == expected
+
+
+@pytest.mark.parametrize("consistency", ["eventual", "causal"])
+@pytest.mark.parametrize("is_idle", [True, False], ids=["idle", "with_writes"])
+def test_members_change_the_rule_one_by_one(make_mesh, consistency, is_idle):
+    a, b = mesh = make_mesh([2, 3], colocate="none", consistency=consistency, consistency_wait=1, cluster_audit_interval=0)
+    await_formed(mesh)
+    fill(a, "queue:", "plain:")
+    fill(b, "bull:mail:", db=5)
+    mesh.await_converged()
+    b.redis.incr("queue:counter")
+    expected, pending = mesh.await_converged(), groups(a, "queue:stream")
+    restart(a, colocate="default")
+    if not is_idle:
+        b.redis.pipeline().lpop("queue:list").delete("queue:set").incr("queue:counter").rpush("plain:list", "d").execute()
+        expected = contents(b.port)
+    restart(b, colocate="default")
+    await_online(mesh)
+    assert mesh.await_converged() == expected
+    assert groups(a, "queue:stream") == groups(b, "queue:stream") == pending
+
+    a.redis.pipeline().rpop("queue:list").hdel("queue:hash", "a").incr("queue:counter").xack("queue:stream", "g", 1).execute()
+    expected = contents(a.port)
+    assert mesh.await_converged() == expected and b.redis.xpending("queue:stream", "g")["pending"] == 0
+    if harness.IS_LONG:
+        assert_audit_passes(mesh)
+
+
+def test_a_member_that_was_down_does_not_bring_old_values_back(make_mesh):
+    a, b = mesh = make_mesh([1, 2])
+    await_formed(mesh)
+    a.redis.rpush("queue:jobs", 1, 2, 3)
+    mesh.await_converged()
+    assert b.stop() == 0
+    a.redis.lpop("queue:jobs")
+    restart(a, colocate="none")
+    a.redis.lpop("queue:jobs")
+    restart(b, colocate="none")
+    assert mesh.await_converged()[0, b"queue:jobs"].value == [b"3"]
+
+
+def test_a_member_that_changes_back_rejoins(make_mesh):
+    _, b = mesh = make_mesh([1, 2])
+    fill(b, "queue:")
+    expected = mesh.await_converged()
+    restart(b, colocate="none")
+    restart(b, colocate="default")
+    await_online(mesh)
+    b.redis.rpush("queue:list", "d")
+    expected[0, b"queue:list"].value.append(b"d")
+    assert mesh.await_converged() == expected
+
+
+def test_a_replication_factor_is_turned_on_and_off(make_mesh):
+    mesh = make_mesh([1, 2], writers="any")
+    await_formed(mesh)
+    names = [f"queue:{i}" for i in range(100)]
+    for name in names:
+        mesh[0].redis.rpush(name, name)
+    expected = mesh.await_converged()
+    for node in mesh:
+        restart(node, replication_factor=1)
+    await_event("one copy is left", lambda: sum(map(stored_keys, mesh)) == len(names), every=0.05)
+    await_at_rest(mesh)
+    with connect(mesh[0]) as client:
+        assert [client.lrange(name, 0, -1) for name in names] == [[name.encode()] for name in names]
+
+    for node in mesh:
+        assert node.stop() == 0
+    for node in mesh:
+        node.expect_errors("may lack some of its cluster's data")
+        node.settings.update(replication_factor=0, colocate="default")
+        node.launch()
+        assert node.process.wait(60) == 78
+        node.settings["colocate"] = "auto"
+        node.start()
+    await_event("both are complete", lambda: not any((node.directory / "bulkhead.partial").exists() for node in mesh))
+    for node in mesh:
+        restart(node, colocate="default")
+    assert mesh.await_converged() == expected
+
+
+def test_strong_mode_changes_the_rule(make_mesh):
+    mesh, primary, (replica, _) = test_strong_replies.start(make_mesh, (2, 1, 1))
+    await_formed(mesh)
+    assert call(primary, "RPUSH", "queue:jobs", 1, 2, 3) == 3
+    await_stale(mesh, 3, "LLEN", "queue:jobs")
+    await_no_rollback(mesh)
+    for rule in "none", "default":  # by mistake, on one node
+        assert replica.stop() == 0
+        replica.settings["colocate"] = rule
+        replica.start()
+    assert call(serving_primary(mesh), "LPOP", "queue:jobs") == "1"
+    await_stale(mesh, ["2", "3"], "LRANGE", "queue:jobs", 0, -1)
+    await_no_rollback(mesh)
+
+    for node in mesh:
+        assert node.stop() == 0
+        node.settings["colocate"] = "none"
+    mesh.start()
+    assert call(serving_primary(mesh), "LPOP", "queue:jobs") == "2"
+    await_stale(mesh, ["3"], "LRANGE", "queue:jobs", 0, -1)
+
+
+@pytest.mark.parametrize("settings", [{"writers": "primary"}, {"consistency": "strong"}], ids=["primary", "strong"])
+def test_a_large_family_reaches_a_replaced_node(make_mesh, settings):
+    mesh = make_mesh([2, 2, 2], colocate="{a}:*", peer_backlog_size="1mb", maxmemory="24mb", **settings)
+    primary = serving_primary(mesh)
+    node = next(node for node in mesh if node is not primary)
+    for batch in range(160):
+        words = [word for i in range(100) for word in (f"a:{batch}:{i}", "x" * 1000)]
+        await_event("a primary takes the keys", lambda: any(try_call(each, "MSET", *words) == "OK" for each in (primary, *mesh)))
+    await_event("all have them", lambda: all(stored_keys(each) == 16000 for each in mesh), every=0.05)
+    assert node.stop() == 0
+    node.lose_disk()
+    del node.settings["colocate"]
+    node.launch()
+    await_adoption(node, starts=3)
+    await_event("it has the keys", lambda: stored_keys(node) == 16000, every=0.05)
+    assert rule_of(node) == "{a}:*" and len(used_shards(node)) == 1
+
+
+def test_an_empty_node_joins_a_cluster_of_the_last_release(make_mesh, released):
+    old, new = mesh = make_mesh([2, 3], start=False)
+    old.programs = released
+    fill(old.start(), "queue:")
+    new.launch()
+    await_adoption(new)
+    fill(new, "bull:mail:")
+    assert len(mesh.await_converged()) == 2 * len(old.redis.keys("queue:*")) > 0
+    assert rule_of(new) == "none" and "malformed" not in old.log()
