@@ -70,6 +70,7 @@ UNIT_TESTS = \
 	tests/unit/test_store_mutate \
 	tests/unit/test_store_reader \
 	tests/unit/test_store_tx \
+	tests/unit/test_supervisor_advice \
 	tests/unit/test_supervisor_crashes \
 	tests/unit/test_supervisor_nodepage \
 	tests/unit/test_supervisor_packing \
@@ -128,6 +129,8 @@ tests_unit_test_proxy_spinner_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_spinner_LDADD = $(PROXY_LIBS) $(LDADD)
 tests_unit_test_proxy_slowlog_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_slowlog_LDADD = $(PROXY_LIBS) $(LDADD)
+tests_unit_test_supervisor_advice_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
+tests_unit_test_supervisor_advice_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_crashes_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_crashes_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_nodepage_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)

@@ -56,6 +56,19 @@ static void write_node(const struct summary *s, struct buf *out)
 		   duration(s->load.p99_s).text, number(100 * s->hit_ratio, "%").text);
 }
 
+static void write_cross_shard(const struct summary *s, struct buf *out)
+{
+	double sum = 0;
+
+	for (unsigned kind = 0; kind < REQUEST_CLASSES; kind++)
+		sum += s->cross_shard_ratio[kind];
+	buf_printf(out, "cross-shard %s", number(100 * sum, "%").text);
+	for (unsigned kind = 0; sum > 0 && kind < REQUEST_CLASSES; kind++)
+		buf_printf(out, "%s %s %.0f%%", kind == 0 ? ":" : ",", request_class_name(kind),
+			   100 * s->cross_shard_ratio[kind]);
+	buf_append_str(out, "\n");
+}
+
 static void write_persistence(const struct summary_persistence *p, struct buf *out)
 {
 	if (isnan(p->wal_unsynced_bytes))
@@ -126,6 +139,7 @@ static void write_ranking(const char *heading, const struct summary_ranking *r, 
 void top_frame_write(const struct summary *s, struct buf *out)
 {
 	write_node(s, out);
+	write_cross_shard(s, out);
 	write_persistence(&s->persistence, out);
 	write_conditions(s, out);
 	write_processes(s, out);

@@ -14,6 +14,7 @@
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/hotkeys.h"
+#include "bulkhead/ipc/key_samples.h"
 #include "bulkhead/ipc/limits.h"
 
 /* More than one descriptor is refused, but room for some lets us close them ourselves; the kernel
@@ -77,6 +78,7 @@ static const struct control_rule {
 	[CONTROL_ROLLBACK_FILE] = { 0, true },
 	[CONTROL_STDERR] = { 0, true },
 	[CONTROL_HOTKEYS] = { sizeof(struct hotkeys_order), false },
+	[CONTROL_KEY_SAMPLES] = { sizeof(struct key_samples), false },
 	[CONTROL_HOTKEYS_REPORT] = { sizeof(struct hotkeys_report), false },
 	[CONTROL_MEMBERS] = { sizeof(uint64_t), false },
 	[CONTROL_COLOCATE] = { 0, false },

@@ -16,6 +16,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/handover.h \
 	include/bulkhead/ipc/histogram.h \
 	include/bulkhead/ipc/hotkeys.h \
+	include/bulkhead/ipc/key_samples.h \
 	include/bulkhead/ipc/limits.h \
 	include/bulkhead/ipc/link.h \
 	include/bulkhead/ipc/link_layout.h \
@@ -27,6 +28,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/procfd.h \
 	include/bulkhead/ipc/proxypage.h \
 	include/bulkhead/ipc/region.h \
+	include/bulkhead/ipc/request_class.h \
 	include/bulkhead/ipc/service.h \
 	include/bulkhead/ipc/shardpage.h \
 	include/bulkhead/ipc/spans.h \

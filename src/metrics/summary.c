@@ -171,6 +171,18 @@ static struct summary_persistence read_persistence(const struct snapshot *now)
 	};
 }
 
+/* The samples are in the order of the classes. */
+static void read_cross_shard(const struct interval *in, struct summary *s)
+{
+	const double requests = node_rate(in, "requests_total");
+	const struct sample *at = NULL;
+
+	for (unsigned kind = 0; kind < REQUEST_CLASSES; kind++) {
+		at = snapshot_next(in->now, "cross_shard_requests_total", at);
+		s->cross_shard_ratio[kind] = requests > 0 ? rate_of(in, at) / requests : NAN;
+	}
+}
+
 static void read_node(const struct interval *in, struct summary *s)
 {
 	const struct snapshot *now = in->now;
@@ -188,6 +200,7 @@ static void read_node(const struct interval *in, struct summary *s)
 	s->keys = sum_of(now, "shard_keys");
 	s->node_id = value_of(snapshot_next(now, "cluster_node_id", NULL));
 	s->persistence = read_persistence(now);
+	read_cross_shard(in, s);
 	read_conditions(now, s);
 }
 

@@ -42,6 +42,7 @@
 #include "session/ending.h"
 #include "session/loader.h"
 #include "session/session.h"
+#include "stats/cross_shard.h"
 #include "stats/slowlog.h"
 #include "stats/spans.h"
 #include "stats/stats.h"
@@ -407,6 +408,33 @@ __attribute__((noinline)) static enum admission admit_first(const struct client 
 	return admit(&r);
 }
 
+/* Returns the shards of the request that the command has sent, or 0. `before` was c->last. */
+static uint64_t shards_sent_to(const struct client *c, const struct command *cmd,
+			       const struct pending *before)
+{
+	if (c->last == before || !c->last || c->last->state == PENDING_DONE)
+		return 0;
+	const bool is_routed =
+		cmd->where != RUN_PROXY || cmd->id == COMMAND_exec || cmd->id == COMMAND_watch;
+	return is_routed ? c->last_shards : 0;
+}
+
+static enum dispatch_result run_and_count(struct client *c, const struct command *cmd,
+					  uint32_t argc, const struct arg *argv, int confined)
+{
+	const struct pending *before = c->last;
+	if (__builtin_expect(key_sampler != NULL, 0)) { /* first, because EXEC frees its queue */
+		cross_shard_clear_keys();
+		each_command(&(struct parsed){ c, cmd, argc, argv }, cross_shard_add_keys, NULL);
+	}
+	const enum dispatch_result r =
+		confined < 0 ? run(c, cmd, argc, argv)
+			     : run_confined(c, cmd, (unsigned)confined, argc, argv);
+	if (r == DISPATCH_DONE)
+		cross_shard_count(cmd, shards_sent_to(c, cmd, before));
+	return r;
+}
+
 /* A script that is called by name goes on if a shard knows that it does not write. */
 static enum dispatch_result hold(struct client *c, const struct command *cmd, uint32_t argc,
 				 const struct arg *argv)
@@ -559,8 +587,7 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 	}
 	bool awaits_release = budget_awaits_release(cmd->flags);
 	c->grouping = grouping;
-	r = confined < 0 ? run(c, cmd, argc, argv)
-			 : run_confined(c, cmd, (unsigned)confined, argc, argv);
+	r = run_and_count(c, cmd, argc, argv, confined);
 	c->grouping = GROUPING_NONE;
 	if (awaits_release && c->first)
 		c->flags |= CLIENT_FENCED;

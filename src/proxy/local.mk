@@ -228,6 +228,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/session/session.h \
 	src/proxy/session/trial.c \
 	src/proxy/session/trial.h \
+	src/proxy/stats/cross_shard.c \
+	src/proxy/stats/cross_shard.h \
 	src/proxy/stats/latency.c \
 	src/proxy/stats/latency.h \
 	src/proxy/stats/latency_series.c \

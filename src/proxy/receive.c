@@ -6,6 +6,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/ipc/procfd.h"
@@ -26,6 +27,7 @@
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "session/session.h"
+#include "stats/cross_shard.h"
 #include "stats/latency.h"
 #include "stats/slowlog.h"
 #include "stats/spans.h"
@@ -161,14 +163,29 @@ static void deliver_waiting(struct shard_link *l, struct pending *p, const struc
 	buf_free(&copy);
 }
 
+static void count_widening(const struct pending *p, const struct arg *key)
+{
+	const struct command *cmd = &command_table[p->command];
+	if (key_sampler) {
+		uint32_t argc;
+		struct arg *argv = again_args(p, &argc);
+		cross_shard_clear_keys();
+		cross_shard_add_keys(cmd, argc, argv, NULL);
+		mem_free(argv);
+	}
+	cross_shard_count_retry(cmd, again_head(p)->shards, key);
+}
+
 /* The payload is the key that a script came to, if any. */
 static void deliver_needs_all(struct shard_link *l, struct pending *p,
 			      const struct reply_head *head, const uint8_t *payload)
 {
 	const struct arg key = { payload, head->kind == REPLY_INLINE ? head->len : 0 };
 	p->wants_all = true;
-	if (p->again)
+	if (p->again) {
+		count_widening(p, &key);
 		again_widen(p, &key, head->usec);
+	}
 	end_part(p, l->index, false);
 	shards_note_reply(l);
 }

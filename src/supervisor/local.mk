@@ -123,10 +123,16 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/listeners.h \
 	src/supervisor/logfile.c \
 	src/supervisor/logfile.h \
+	src/supervisor/metrics/colocate_advice.c \
+	src/supervisor/metrics/colocate_advice.h \
+	src/supervisor/metrics/cross_shard_report.c \
+	src/supervisor/metrics/cross_shard_report.h \
 	src/supervisor/metrics/exposition.c \
 	src/supervisor/metrics/exposition.h \
 	src/supervisor/metrics/hotkeys.c \
 	src/supervisor/metrics/hotkeys.h \
+	src/supervisor/metrics/key_families.c \
+	src/supervisor/metrics/key_families.h \
 	src/supervisor/metrics/spans.c \
 	src/supervisor/metrics/spans.h \
 	src/supervisor/node.c \

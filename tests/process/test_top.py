@@ -1,6 +1,7 @@
 """bulkheadctl top and hotkeys."""
 import contextlib
 import fcntl
+import itertools
 import json
 import os
 import pty
@@ -111,6 +112,96 @@ def test_hotkeys_finds_hot_keys_among_many(make_cluster):
     # Each proxy can begin and end in the middle of a batch of 195 accesses.
     assert abs(read["reads"] - report["accesses"] * 50 / 195) <= report["missed_max"] + 4 * 50
     assert node.client().info("bulkhead")["direct_reads"] > 0
+
+
+KINDS = ("commands", "transactions", "scripts", "blocking")
+TOUCH_ALL = "for _, key in ipairs(KEYS) do redis.call('INCR', key) end"
+
+
+def cross_shard_counts(client):
+    info = client.info("bulkhead")
+    return [info[f"cross_shard_{kind}"] for kind in KINDS]
+
+
+def test_cross_shard_requests_are_counted_by_kind(make_cluster):
+    node = make_cluster()
+    client = node.client()
+    (a, near), (far,) = node.keys_on(0, 2), node.keys_on(1, 1)
+
+    def work(b):
+        client.pipeline().incr(a).incr(b).execute()
+        client.eval(TOUCH_ALL, 2, a, b)
+        client.pipeline(transaction=False).delete(a, b).ping().set(a, 1).set(b, 1).delete(a, b).execute()
+        client.blpop([a, b], 0.001)
+
+    work(near)
+    assert cross_shard_counts(client) == [0, 0, 0, 0]
+    before = client.info("bulkhead")["requests"]
+    work(far)
+    client.eval("return redis.call('GET', ARGV[1])", 1, a, far)
+    info = client.info("bulkhead")
+    assert info["requests"] - before == 10
+    assert info["cross_shard_perc"] == pytest.approx(600 / info["requests"], abs=0.01)
+    assert cross_shard_counts(client) == [2, 1, 2, 1]
+    assert 'bulkhead_cross_shard_requests_total{kind="scripts"} 2\n' in node.ctl("metrics")
+    expected = "cross-shard 100%: commands 0%, transactions 100%, scripts 0%, blocking 0%\n"
+    ctl_during(lambda: client.pipeline().incr(a).incr(far).execute(), lambda out: expected in out,
+               node, "top", "--interval", "0.2")
+
+
+def use_cache(client, n):
+    """After a write in the same pipeline, MGET goes to the workers."""
+    pages = [f"page:{n * 8 + i}" for i in range(8)]
+    client.pipeline(transaction=False).set(pages[0], 1).mget(pages).execute()
+
+
+def test_the_rule_that_hotkeys_prints_ends_cross_shard_requests(make_cluster):
+    node = make_cluster(shards=4, appendonly="yes", config="[cluster]\ncolocate = default old:{*}:*\n")
+    client, numbers = node.client(), itertools.count(100)
+    queues = [b"high", b"low", b'odd \n\x1b\xff*=#;"\\']
+
+    def use_related_keys(client, n):
+        client.pipeline().incr(f"cart:{n}").incr(f"user:{n}:orders").execute()
+        client.eval(TOUCH_ALL + " redis.call('INCR', 'shop:mail:' .. ARGV[1])", 2, "shop:mail:wait", "shop:mail:id", n)
+        client.eval(TOUCH_ALL + " redis.call('INCR', KEYS[1] .. ':time')", 1, f"limit:{n}")
+        client.rpush(queues[1], n)
+        client.blpop(queues, 0)
+
+    def work():
+        use_related_keys(client, next(numbers))
+        use_cache(client, next(numbers))
+
+    out = ctl_during(work, lambda out: int(out.split()[0]) > 800, node, "hotkeys", "--seconds", "2")
+    assert re.fullmatch(r"[ -~\n]*", out)
+    assert re.search(r"keep spread +page:\*\n", out) and re.search(r"colocate +cart:\*\n", out), out
+    assert all(cross_shard_counts(client))
+    line, keys = out.splitlines()[-1], client.dbsize()
+    assert line.startswith("colocate = default old:{*}:* "), out
+
+    node.stop()
+    node.config = f"[cluster]\n{line}\n"
+    node.start_again()
+    client = node.client()
+    assert client.dbsize() == keys
+    client.config_resetstat()
+    for n in range(50):
+        use_related_keys(client, n)
+        client.delete(f"old:{n}:a", f"old:{n}:b")
+    assert cross_shard_counts(client) == [0, 0, 0, 0], line
+    for prefix in "page", "cart":
+        client.flushall()
+        client.mset({f"{prefix}:{n}": 1 for n in range(200)})
+        assert all(node.shard_info(shard)["keys"] > 20 for shard in range(4)), line
+
+
+def test_hotkeys_advises_no_rule_for_a_cache(make_cluster):
+    node = make_cluster()
+    client, numbers = node.client(), itertools.count()
+    out = ctl_during(lambda: use_cache(client, next(numbers)), lambda out: json.loads(out)["accesses"] > 200,
+                     node, "hotkeys", "--seconds", "1", "--json")
+    report = json.loads(out)["cross_shard"]
+    assert report["colocate"] == "" and 0 < report["share"] < 0.6
+    assert [(row["names"], row["advice"]) for row in report["prefixes"]] == [("page:*", "keep spread")]
 
 
 def test_hotkeys_escapes_names_and_replaces_an_abandoned_run(make_cluster):

@@ -85,6 +85,7 @@ enum control_type {
 	/* proxy → supervisor → proxy: struct control_transfer + fd, a client's socket. A receiver
 	 * that is out of descriptors gets the message without it. */
 	CONTROL_TRANSFER,
+	CONTROL_KEY_SAMPLES,    /* ← proxy: struct key_samples (ipc/key_samples.h) */
 	CONTROL__COUNT
 };
 

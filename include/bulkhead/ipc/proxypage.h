@@ -28,6 +28,7 @@
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/histogram.h"
 #include "bulkhead/ipc/limits.h"
+#include "bulkhead/ipc/request_class.h"
 #include "bulkhead/ipc/spans.h"
 
 #define PROXYPAGE_MAGIC 0x7978727048427562ull
@@ -39,6 +40,7 @@ enum acl_log_reason { ACL_LOG_COMMAND, ACL_LOG_KEY, ACL_LOG_CHANNEL, ACL_LOG_AUT
 struct proxy_stats {
 	uint64_t connections_received, connections_rejected, connected_clients, blocked_clients;
 	uint64_t commands_processed, net_input_bytes, net_output_bytes, error_replies;
+	uint64_t requests, cross_shard[REQUEST_CLASSES]; /* a transaction is one request */
 	uint64_t script_code_errors; /* error replies whose code is not one of the server's */
 	uint64_t direct_reads, direct_read_misses, direct_read_retries, parked;
 	uint64_t keyspace_hits, keyspace_misses; /* of direct reads; workers count theirs */

@@ -4,6 +4,7 @@
 #define BULKHEAD_METRICS_SUMMARY_H
 
 #include "bulkhead/ipc/limits.h"
+#include "bulkhead/ipc/request_class.h"
 #include "bulkhead/metrics/snapshot.h"
 
 enum {
@@ -60,6 +61,7 @@ struct summary_persistence {
 struct summary {
 	char state[SUMMARY_WORD_MAX], version[SUMMARY_WORD_MAX];
 	double uptime_s, clients, keys, memory_bytes, memory_limit_bytes, hit_ratio;
+	double cross_shard_ratio[REQUEST_CLASSES]; /* of all requests */
 	double node_id;
 	unsigned condition_total,
 		condition_count; /* the node's; those in the array, errors first */

@@ -15,10 +15,12 @@
 #include "control/outbox.h"
 #include "proxy.h"
 #include "routing/route.h"
+#include "stats/cross_shard.h"
 
 enum { TRACKED_MAX = 2048, INDEX_SIZE = 2 * TRACKED_MAX, INLINE_KEYS = 16 };
 
 _Static_assert(sizeof(struct hotkeys_report) <= CONTROL_PAYLOAD_MAX, "fits one message");
+_Static_assert(sizeof(struct key_samples) <= CONTROL_PAYLOAD_MAX, "fits one message");
 
 struct hotkeys {
 	ev_timer deadline;
@@ -107,6 +109,7 @@ static void stop(void)
 		ev_timer_stop(proxy.loop, &hotkeys->deadline);
 	mem_free(hotkeys);
 	hotkeys = NULL;
+	cross_shard_stop_sampling();
 }
 
 static void on_deadline(struct ev_loop *loop, ev_timer *w, int events)
@@ -121,6 +124,9 @@ static void on_deadline(struct ev_loop *loop, ev_timer *w, int events)
 	memcpy(r->key, h->key, r->count * sizeof(*r->key));
 	if (h->count > r->count)
 		r->missed_max += h->key[r->count].reads + h->key[r->count].writes;
+	for (unsigned i = 0; i < KEY_STRATA; i++)
+		(void)outbox_send(CONTROL_KEY_SAMPLES, cross_shard_samples(i),
+				  sizeof(struct key_samples), NULL, 0);
 	(void)outbox_send(CONTROL_HOTKEYS_REPORT, r, sizeof(*r), NULL, 0);
 	stop();
 }
@@ -134,6 +140,7 @@ void hotkeys_start(const struct control_message *msg)
 		return;
 	hotkeys = mem_calloc(1, sizeof(*hotkeys));
 	hotkeys->report.id = order->id;
+	cross_shard_start_sampling(order->id);
 	ev_timer_init(&hotkeys->deadline, on_deadline, (double)order->duration_ms / 1000, 0);
 	hotkeys->deadline.data = hotkeys;
 	ev_timer_start(proxy.loop, &hotkeys->deadline);

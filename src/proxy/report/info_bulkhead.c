@@ -49,6 +49,20 @@ static void write_proxy(const struct info *i, unsigned slot, const struct proxy_
 		  (unsigned long long)st->turn_bytes_max);
 }
 
+static void write_cross_shard(const struct info *i, const struct proxy_stats *p)
+{
+	uint64_t sum = 0;
+	info_number(i, "requests", p->requests);
+	for (unsigned kind = 0; kind < REQUEST_CLASSES; kind++) {
+		char name[32];
+		snprintf(name, sizeof(name), "cross_shard_%s", request_class_name(kind));
+		info_number(i, name, p->cross_shard[kind]);
+		sum += p->cross_shard[kind];
+	}
+	info_line(i, "cross_shard_perc", "%.2f",
+		  p->requests > 0 ? 100.0 * (double)sum / (double)p->requests : 0);
+}
+
 void info_bulkhead(const struct info *i)
 {
 	const struct proxy_stats *p = &i->t->proxy;
@@ -73,6 +87,7 @@ void info_bulkhead(const struct info *i)
 	info_number(i, "slab_bytes_used", p->slab_bytes_used);
 	info_number(i, "slab_bytes_peak", p->slab_bytes_peak);
 	info_number(i, "rollbacks", s->rollbacks);
+	write_cross_shard(i, p);
 	info_number(i, "cross_shard_round_trips", s->round_trips);
 	info_number(i, "starts_warm", s->warm_starts);
 	info_number(i, "starts_cold", s->cold_starts);

@@ -12,6 +12,7 @@
 #include "proxy.h"
 #include "routing/route.h"
 #include "routing/shards.h"
+#include "stats/cross_shard.h"
 
 enum { PLACES = 1024, FIRST_ARGUMENT = 3, ARGUMENTS_MAX = 32, KEY_BYTES_MAX = 128 };
 enum { WASTE_MAX = 8, USEC_PER_WAKE_UP = 100 };
@@ -83,6 +84,7 @@ static uint64_t pattern_shard(const struct key_pattern *p, uint32_t argc, const 
 	memcpy(key, p->text, p->hole);
 	memcpy(key + p->hole, argv[p->argument].ptr, len);
 	memcpy(key + p->hole + len, p->text + p->hole, (size_t)(p->len - p->hole));
+	cross_shard_add_undeclared(&(struct arg){ key, (uint32_t)(p->len + len) });
 	return 1ull << route_shard_of(key, p->len + len);
 }
 

@@ -205,6 +205,8 @@ static const struct permission permissions[CONTROL__COUNT] = {
 	[CONTROL_COLOCATE] = { upgrade_adopt_rule, 0, false, false, false },
 	[CONTROL_CLUSTER] = { cluster_command_take, sizeof(struct control_cluster), false, false,
 			      false },
+	[CONTROL_KEY_SAMPLES] = { hotkeys_take_samples, sizeof(struct key_samples), true, false,
+				  false },
 	[CONTROL_HOTKEYS_REPORT] = { hotkeys_take_report, sizeof(struct hotkeys_report), true,
 				     false, false },
 };

@@ -255,11 +255,21 @@ static void put_errors(struct scrape *s)
 	metrics_sample(&s->w, (double)s->totals.proxy.script_code_errors);
 }
 
+static void label_class(struct scrape *s, enum request_class kind)
+{
+	metrics_label(&s->w, "kind", request_class_name(kind));
+}
+
 static void put_commands(struct scrape *s, const struct used_commands *used)
 {
 #define LABEL_COMMAND(s, i) metrics_label(&(s)->w, "command", command_table[used->id[i]].name)
 	put_count(s, "commands_processed_total", "Commands answered.",
 		  s->totals.proxy.commands_processed);
+	put_count(s, "requests_total", "Commands, with a whole transaction counted as one.",
+		  s->totals.proxy.requests);
+	PUT_EACH(s, kind, REQUEST_CLASSES, label_class, "cross_shard_requests_total",
+		 "Requests that needed several shards; see bulkheadctl hotkeys.",
+		 s->totals.proxy.cross_shard[kind]);
 	PUT_EACH(s, i, used->count, LABEL_COMMAND, "command_calls_total", "Executions.",
 		 used->counter[i].calls);
 	PUT_EACH(s, i, used->count, LABEL_COMMAND, "command_errors_total",

@@ -12,6 +12,8 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/metrics/writer.h"
 
+#include "metrics/cross_shard_report.h"
+
 enum { SECONDS_DEFAULT = 5, SECONDS_MAX = 60, COUNT_DEFAULT = 20, COUNT_MAX = 100, GRACE_S = 10 };
 
 struct request {
@@ -25,10 +27,11 @@ struct measurement {
 	struct request request;
 	ev_timer deadline;
 	uint32_t awaited; /* a bit per proxy */
-	uint32_t reports;
+	uint32_t reports, sample_sets;
 	uint64_t accesses, missed_max;
 	size_t count;
 	struct hotkey key[BH_PROXIES_MAX * HOTKEYS_REPORT_MAX];
+	struct key_samples samples[]; /* KEY_STRATA for each proxy */
 };
 
 static struct measurement *running;
@@ -55,6 +58,18 @@ static void append_name(struct buf *out, const struct hotkey *key)
 		buf_printf(out, "... (%u bytes)", key->len);
 }
 
+static void append_cross_shard(const struct measurement *m, struct buf *out)
+{
+	const struct cross_shard_query query = { .settings = &m->sup->settings,
+						 .sets = m->samples,
+						 .set_count = m->sample_sets,
+						 .seconds = m->request.seconds,
+						 .rows_max = m->request.count,
+						 .is_json = m->request.is_json };
+
+	cross_shard_report(&query, out);
+}
+
 static void format_text(const struct measurement *m, struct buf *out)
 {
 	buf_printf(out, "%" PRIu64 " key accesses in %" PRIu64 " s", m->accesses,
@@ -75,6 +90,7 @@ static void format_text(const struct measurement *m, struct buf *out)
 		append_name(out, key);
 		buf_append_str(out, "\n");
 	}
+	append_cross_shard(m, out);
 }
 
 static void format_json_key(const struct hotkey *key, struct buf *out)
@@ -104,6 +120,7 @@ static void format_json(const struct measurement *m, struct buf *out)
 	for (const struct hotkey *key = m->key; key < m->key + m->count; key++)
 		format_json_key(key, out);
 	json_end_rows(out);
+	append_cross_shard(m, out);
 	json_end_document(out);
 }
 
@@ -154,6 +171,16 @@ static void merge(struct measurement *m, const struct hotkey *key)
 	m->key[m->count++] = *key;
 }
 
+void hotkeys_take_samples(struct slot *proxy, const struct control_message *msg)
+{
+	const struct key_samples *set = (const void *)msg->payload;
+	struct measurement *m = running;
+
+	if (m && set->id == m->client && (m->awaited >> proxy->index & 1) &&
+	    set->stratum < KEY_STRATA)
+		m->samples[(uint64_t)proxy->index * KEY_STRATA + set->stratum] = *set;
+}
+
 void hotkeys_take_report(struct slot *proxy, const struct control_message *msg)
 {
 	const struct hotkeys_report *report = (const void *)msg->payload;
@@ -199,8 +226,10 @@ static void start(struct admin_client *client, const struct request *request)
 {
 	const struct hotkeys_order order = { client->id, request->seconds * 1000 };
 	struct supervisor *sup = client->sup;
-	struct measurement *m = mem_calloc(1, sizeof(*m));
+	const uint32_t sample_sets = sup->proxies * KEY_STRATA;
+	struct measurement *m = mem_calloc(1, sizeof(*m) + sample_sets * sizeof(*m->samples));
 
+	m->sample_sets = sample_sets;
 	m->sup = sup;
 	m->client = client->id;
 	m->request = *request;

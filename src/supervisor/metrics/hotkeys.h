@@ -3,13 +3,15 @@
 #define BULKHEAD_SUPERVISOR_METRICS_HOTKEYS_H
 
 #include "bulkhead/ipc/hotkeys.h"
+#include "bulkhead/ipc/key_samples.h"
 
 #include "admin/admin.h"
 
 /* Runs the command; `argv` are the words after its name. The answer comes later. */
 void hotkeys_run(struct admin_client *client, uint32_t argc, const char *const *argv);
 
-/* Handles CONTROL_HOTKEYS_REPORT, whose length has been checked. */
+/* Handle CONTROL_KEY_SAMPLES and CONTROL_HOTKEYS_REPORT, whose lengths have been checked. */
+void hotkeys_take_samples(struct slot *proxy, const struct control_message *msg);
 void hotkeys_take_report(struct slot *proxy, const struct control_message *msg);
 
 #endif
