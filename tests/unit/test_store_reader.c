@@ -3,6 +3,7 @@
 
 #include "../../src/store/container/dict-local.h"
 #include "../../src/store/keyspace/value-local.h"
+#include "bulkhead/store/replicated.h"
 #include "test_child.h"
 #include "test_keyspace.h"
 #include "read_collection.h"
@@ -184,6 +185,35 @@ START_TEST(test_only_written_partitions_are_locked)
 	store_crash(&store);
 	ck_assert_int_eq(store_attach(&store), TX_RECOVERY_ROLLED_BACK);
 	assert_found(0, "other", "value", 5);
+	teardown();
+}
+END_TEST
+
+/* With BH_UNDO_CHECK, this also proves that each lock comes before the first change. */
+START_TEST(test_rare_changes_lock_their_partitions)
+{
+	const struct key k = key_of("key"), to = key_of("other");
+	struct shard *sh = &store.sh;
+	setup();
+	tx_begin(sh);
+	mut_membership(sh, MEMBERSHIP_ALL, 1);
+	struct entry *e = write_collection(sh, &k, 0);
+	tx_commit(sh);
+	for (unsigned change = 0; change < 4; change++) {
+		uint64_t seq;
+		ck_assert(arena_read_begin(&view, k.partition, &seq));
+		tx_begin(sh);
+		if (change == 0)
+			mut_value_move(sh, 0, &k, e, 0, &to, NULL); /* rewrites the dots first */
+		else if (change == 1)
+			mut_swapdb_partitions(sh, 0, 1, k.partition, k.partition);
+		else if (change == 2)
+			mut_partition_adopt(sh, k.partition);
+		else
+			set_bytes(&store, DB_GROUP, "other", "v", 1, TTL_NONE); /* adds a group */
+		ck_assert(!arena_read_is_valid(&view, k.partition, seq));
+		tx_rollback(sh);
+	}
 	teardown();
 }
 END_TEST
@@ -402,6 +432,7 @@ int main(void)
 		TEST(test_endless_chain),
 		TEST(test_garbage),
 		TEST(test_collections),
+		TEST(test_rare_changes_lock_their_partitions),
 		TEST(test_only_written_partitions_are_locked),
 #ifdef BH_UNDO_CHECK
 		TEST(test_a_missing_lock_is_found),
