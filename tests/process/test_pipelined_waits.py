@@ -291,7 +291,7 @@ def test_messages_keep_their_place_in_a_long_pipeline(make_cluster, kind):
     name = "PUBLISH" if kind == "message" else "APPEND"
     done = cluster.keys_on(1, 1, "done")[0]
     with stopped(cluster, "worker", 0):
-        pipeline(wire, ("LRANGE", slow, "0", "0"), *[(name, key, key) for key in keys], ("RPUSH", done, "1"))
+        pipeline(wire, ("XRANGE", slow, "-", "+"), *[(name, key, key) for key in keys], ("RPUSH", done, "1"))
         await_event("shard 1 has run its commands", lambda: call(other, "LPOP", done))
     assert wire.read() == []
     for key in keys:

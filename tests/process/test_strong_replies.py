@@ -272,8 +272,8 @@ def test_the_lease_is_checked_after_the_read(make_mesh):
     assert call(primary, "RPUSH", "list", "old") == 1
     with contextlib.ExitStack() as gossip_is_frozen:
         with frozen_workers([primary]):
-            reader = send(primary, ["LINDEX", "list", "0"])
-            await_event("the proxy has it", lambda: "cmd=lindex" in call(primary, "CLIENT", "LIST"))
+            reader = send(primary, ["LPOS", "list", "old"])  # not a direct read
+            await_event("the proxy has it", lambda: "cmd=lpos" in call(primary, "CLIENT", "LIST"))
             gossip_is_frozen.enter_context(frozen([primary.pid("gossip")]))
             assert call(serving_primary(replicas), "LPUSH", "list", "new") == 2
         assert lines(reader, 1)[0].startswith("-NOQUORUM")
