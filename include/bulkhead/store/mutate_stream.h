@@ -80,7 +80,7 @@ void stream_group_set_standing(struct shard *sh, struct stream *s, struct stream
 
 /* Fills g->deliveries, which is then kept up to date until nothing is pending. So only groups that
  * use CLAIM pay for it. No effect is emitted. */
-void stream_group_index(struct shard *sh, struct stream_group *g);
+void stream_group_index(struct shard *sh, unsigned partition, struct stream_group *g);
 
 /* ---- building ---- */
 

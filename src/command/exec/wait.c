@@ -134,7 +134,7 @@ static uint64_t claim_due_ms(struct exec *x, uint32_t i, const struct key *k)
 	if (!g || !num_parse_i64((const char *)x->argv[i + 1].ptr, x->argv[i + 1].len, &idle_ms) ||
 	    idle_ms < 0)
 		return UINT64_MAX;
-	return stream_claim_due_ms(x, stream_of(e), g, idle_ms);
+	return stream_claim_due_ms(x, k, stream_of(e), g, idle_ms);
 }
 
 static const struct entry *find_alive(const struct exec *x, const struct key *k)

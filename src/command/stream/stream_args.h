@@ -51,8 +51,8 @@ static inline uint64_t stream_count_delivery(uint64_t count)
 }
 /* When the group's first entry will have been idle for so long; never 0, UINT64_MAX if none is
  * pending. The stream is this shard's. In stream_read.c. */
-uint64_t stream_claim_due_ms(struct exec *x, const struct stream *s, struct stream_group *g,
-			     int64_t idle_ms);
+uint64_t stream_claim_due_ms(struct exec *x, const struct key *k, const struct stream *s,
+			     struct stream_group *g, int64_t idle_ms);
 
 /* ---- stream_references.c ---- */
 

@@ -292,12 +292,12 @@ static uint64_t due_ms(const struct stream_delivery *d, int64_t idle_ms)
 	return d->time == 0 ? 1 : d->time - 1 + (uint64_t)idle_ms;
 }
 
-uint64_t stream_claim_due_ms(struct exec *x, const struct stream *s, struct stream_group *g,
-			     int64_t idle_ms)
+uint64_t stream_claim_due_ms(struct exec *x, const struct key *k, const struct stream *s,
+			     struct stream_group *g, int64_t idle_ms)
 {
 	struct stream_delivery first = { 0 };
 	struct stream_entry unused;
-	stream_group_index(x->sh, g);
+	stream_group_index(x->sh, k->partition, g);
 	if (!next_claimable(s, g, &first, &unused))
 		return UINT64_MAX;
 	return due_ms(&first, idle_ms) > 0 ? due_ms(&first, idle_ms) : 1;
@@ -428,8 +428,8 @@ static bool serve_group(struct exec *x, const struct reading *r, const struct so
 		if (d.group->deliveries.count == 0 && d.group->pending.count > PENDING_UNASKED &&
 		    !exec_may_store(x, 0, d.group->pending.count))
 			return false;
-		*ret_served |= stream_claim_due_ms(x, d.ed.stream, d.group, r->claim_idle_ms) <=
-			       x->sh->now_ms;
+		*ret_served |= stream_claim_due_ms(x, &src->key, d.ed.stream, d.group,
+						   r->claim_idle_ms) <= x->sh->now_ms;
 	}
 	if (*ret_served) {
 		if (src->is_new && !may_deliver(x, r, d.ed.stream))
@@ -511,8 +511,8 @@ static uint64_t first_claim_due_ms(struct exec *x, const struct reading *r)
 	for (const struct source *src = r->sources; src < r->sources + r->count; src++) {
 		if (!exec_is_own(x, &src->key))
 			continue;
-		uint64_t ms = stream_claim_due_ms(x, stream_of(src->entry), group_of(x, r, src),
-						  r->claim_idle_ms);
+		uint64_t ms = stream_claim_due_ms(x, &src->key, stream_of(src->entry),
+						  group_of(x, r, src), r->claim_idle_ms);
 		first_ms = ms < first_ms ? ms : first_ms;
 	}
 	return first_ms;

@@ -246,7 +246,7 @@ struct stream_delivery stream_delivery_of(struct stream_id id, const struct stre
 	return (struct stream_delivery){ time, p->order, id };
 }
 
-void stream_group_index(struct shard *sh, struct stream_group *g)
+void stream_group_index(struct shard *sh, unsigned partition, struct stream_group *g)
 {
 	static struct buf items; /* building may leave by a jump */
 	if (g->deliveries.count == g->pending.count)
@@ -259,6 +259,7 @@ void stream_group_index(struct shard *sh, struct stream_group *g)
 		buf_append(&items, &d, sizeof(d));
 	}
 	qsort(items.data, g->pending.count, sizeof(struct stream_delivery), compare_deliveries);
+	tx_lock_partition(sh, partition);
 	otree_build(sh, &g->deliveries, &stream_delivery_type, items.data, g->pending.count);
 	buf_free(&items);
 }
