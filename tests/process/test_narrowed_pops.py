@@ -103,6 +103,21 @@ def test_an_earlier_push_of_a_pipeline_comes_first(scene, first):
     assert scene.near[0].read()[1] == b"high"
 
 
+def neighbour_of_a(scene):
+    """A key of the same shard and another partition."""
+    def partition(key):
+        return binascii.crc_hqx(key.encode(), 0) % 16384 // 64
+    return next(key for key in scene.cluster.keys_on(0, 9) if partition(key) != partition(scene.keys["a"]))
+
+
+@pytest.mark.parametrize("push", ["LPUSH", "RPUSH"])
+def test_an_earlier_push_that_serves_a_move_comes_first(scene, push):
+    source = neighbour_of_a(scene)
+    scene.send(scene.near[1], f"BLMOVE {source} {{a}} LEFT LEFT 0")
+    scene.await_waiters(1)
+    test_an_earlier_push_of_a_pipeline_comes_first(scene, [f"{push} {source} high"])
+
+
 def test_a_client_that_has_left_is_not_retried(scene):
     scene.send(scene.near[0], "BLPOP {a} {b} 0")
     scene.await_waiters(2)
@@ -144,9 +159,7 @@ def test_a_deleted_last_entry_costs_few_attempts(scene):
 
 
 def test_a_queued_write_to_another_key_does_not_matter(scene):
-    def partition(key):
-        return binascii.crc_hqx(key.encode(), 0) % 16384 // 64
-    other = next(key for key in scene.cluster.keys_on(0, 9) if partition(key) != partition(scene.keys["a"]))
+    other = neighbour_of_a(scene)
     scene.send(scene.near[0], "BLPOP {a} {b} 0")
     with stopped(scene.cluster, "worker", 0):
         pipeline(scene.far[0], *scene.words(f"SADD {other} name", "RPUSH {b} job"))
