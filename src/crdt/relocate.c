@@ -180,7 +180,7 @@ static enum refusal move_as_origin(struct relocation *m, unsigned origin)
 	struct shard *sh = m->sh;
 	const struct cluster_member member = sh->arena->root->member;
 	const uint64_t now_ms = sh->now_ms, rank = rank_of(sh, origin);
-	m->dot = (rank + 1) * TICK + origin;
+	m->dot = ((rank + 2) | 1) * TICK + origin; /* odd, for relocation_has_keys() */
 	sh->now_ms = TX_STAMP_EPOCH_MS;
 	remove_hidden(m);
 	set_member(sh, (struct cluster_member){ .membership = member.membership,
@@ -195,7 +195,7 @@ static enum refusal move_as_origin(struct relocation *m, unsigned origin)
 	sh->now_ms = now_ms;
 	if (refusal != REFUSAL_NONE || (rank == 0 && m->moved == 0))
 		return refusal;
-	return add_dot(sh, m->dot);
+	return add_dot(sh, m->moved > 0 ? m->dot : m->dot - TICK);
 }
 
 enum refusal relocate_keys(struct shard *sh, unsigned origin, uint64_t *ret_moved)

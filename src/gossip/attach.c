@@ -12,6 +12,7 @@
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/mesh/colocation.h"
 #include "bulkhead/redis_cluster/topology.h"
 #include "file.h"
 #include "gossip.h"
@@ -143,6 +144,7 @@ static void create_mesh(struct gossip *g)
 	config.catch_up =
 		gossippage_catch_up(g->page, g->clock, &g->settings, g->now.mono_us / 1000);
 	g->mesh = mesh_create(&config, &options, g->now);
+	mesh_compare_rules(g->mesh);
 	file_attach(g->mesh);
 	host_start(g);
 }

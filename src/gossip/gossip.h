@@ -63,7 +63,7 @@ struct gossip {
 	struct member_table membership;          /* as last exchanged with the supervisor */
 	uint64_t saved_version;
 	bool is_saving;
-	bool may_adopt_rule;
+	bool may_adopt_rule, is_complete;
 	char local_host[INET6_ADDRSTRLEN]; /* of a peer connection; empty: there was none */
 };
 
@@ -87,6 +87,8 @@ void membership_take(struct gossip *g, const struct control_message *msg);
 void membership_save(struct gossip *g);
 /* Asks for a restart if the node must adopt a placement rule. Call it periodically. */
 void membership_request_rule(const struct gossip *g);
+/* Tells the supervisor once that data with the empty rule has all partitions. Likewise. */
+void membership_report_complete(struct gossip *g);
 void membership_on_saved(struct gossip *g, const struct control_message *msg);
 void membership_run_command(struct gossip *g, const struct control_message *msg);
 /* Returns mesh_options.address, valid until the next call. */

@@ -167,6 +167,7 @@ static uint64_t step(struct gossip *g)
 		g->status_due_us = g->now.mono_us + GOSSIP_STATUS_PERIOD_MS * 1000;
 		accept_expire(g);
 		membership_request_rule(g);
+		membership_report_complete(g);
 		pass_load(g);
 		return_memory(g);
 		publish_status(g);

@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
+#include "bulkhead/mesh/colocation.h"
 #include "gossip.h"
 
 _Static_assert(sizeof(uint64_t) + MEMBERSHIP_TEXT_MAX <= CONTROL_PAYLOAD_MAX, "fits a message");
@@ -41,6 +43,13 @@ void membership_request_rule(const struct gossip *g)
 	if (rule != NULL)
 		(void)control_send(PROCFD_CONTROL, g->generation, CONTROL_COLOCATE, rule,
 				   strlen(rule), NULL, 0, -1);
+}
+
+void membership_report_complete(struct gossip *g)
+{
+	if (!g->is_complete && colocate_current.text[0] == '\0' && mesh_poll_complete(g->mesh))
+		g->is_complete = control_send(PROCFD_CONTROL, g->generation, CONTROL_COLOCATE, NULL,
+					      0, NULL, 0, -1) == 0;
 }
 
 void membership_on_saved(struct gossip *g, const struct control_message *msg)

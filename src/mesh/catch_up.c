@@ -16,6 +16,7 @@
 
 #include <inttypes.h>
 
+#include "bulkhead/mesh/colocation.h"
 #include "membership/addresses.h"
 #include "membership/members.h"
 #include "membership/reach.h"
@@ -212,6 +213,21 @@ static struct partset find_missing(struct mesh *m)
 			partset_add(&missing, p);
 	}
 	return missing;
+}
+
+bool mesh_poll_complete(struct mesh *m)
+{
+	if (m->ownership.factor != 0 || m->catch_up.state != MESH_CAUGHT_UP || is_alone(m) ||
+	    m->links + 1 != members_count(m))
+		return false;
+	bool is_complete = true;
+	for (unsigned i = 0; i < m->links && m->consensus == NULL; i++) {
+		struct peer_link *l = m->link[i];
+		set_goals(m, l);
+		for (unsigned p = 0; p < BH_PARTITIONS && is_complete; p++)
+			is_complete = partset_has(&l->catch_up.has_goal, p) && !lacks_goal(m, l, p);
+	}
+	return is_complete;
 }
 
 /* One partition can take long to fetch or to merge. A repair ends when its source stalls. */

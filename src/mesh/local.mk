@@ -3,6 +3,7 @@ noinst_LIBRARIES += src/mesh/libmesh.a
 MESH_LIBS = src/mesh/libmesh.a $(CRDT_LIBS)
 src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/ballot.h \
+	include/bulkhead/mesh/colocation.h \
 	include/bulkhead/mesh/figures.def \
 	include/bulkhead/mesh/figures.h \
 	include/bulkhead/mesh/file.h \

@@ -21,6 +21,7 @@
 #include "placement/ownership.h"
 #include "primary/announce.h"
 #include "primary/primary.h"
+#include "rule.h"
 #include "shard_view.h"
 #include "state/mesh.h"
 #include "sync/accesses.h"
@@ -55,8 +56,6 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	if (config->protocol_max == 0)
 		m->self.recoveries |= PEER_HELLO_LANES | PEER_HELLO_ACK_PACE;
 	m->may_adopt_rule = config->may_adopt_rule;
-	if (m->may_adopt_rule || colocate_current.text[0] != '\0')
-		m->self.recoveries |= PEER_HELLO_RULE;
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
 	m->escrow_key_bound = config->escrow_key_bound;
 	m->log = config->log;
@@ -138,6 +137,7 @@ static void read_input(struct mesh *m, bool is_tick)
 			shard_view_read(m, &m->channel[i]);
 		}
 	}
+	rule_step(m);
 	for (unsigned i = 0; i < m->connections; i++) {
 		struct mesh_stream *s = m->connection[i];
 		note_traffic(m, s);

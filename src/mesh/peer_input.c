@@ -180,7 +180,7 @@ static void on_message(struct mesh *m, struct mesh_stream *s, struct slice messa
 	else if (type == PEER_HELLO && s->phase == PHASE_HELLO_SENT)
 		handshake_on_hello(m, s, &in);
 	else if (type == PEER_RULE && s->phase == PHASE_IDENTIFIED)
-		rule_on_offer(s, &in);
+		rule_on_offer(m, s, &in);
 	else if (wire_require(&in, type == PEER_WELCOME && s->phase >= PHASE_IDENTIFIED))
 		s->is_welcomed = true;
 

@@ -2,16 +2,63 @@
  *
  * A node that does not set PEER_HELLO_RULE, such as an older release, has the empty rule for good.
  *
+ * Nodes that have reached one rule in different steps hold the moved keys under different origins,
+ * and a merge would keep both copies. So two nodes with common writes are refused if each has a
+ * relocation that the other lacks, unless none of those moved a key. In strong mode the replica's
+ * data is replaced instead.
+ *
  * Invariant: both ends of a link have the same rule. At most one end of a connection adopts,
  * because both decide by the claims that were sent.
  */
 #include "rule.h"
 
+#include "bulkhead/crdt/delta.h"
+#include "bulkhead/crdt/relocate.h"
+#include "bulkhead/mesh/colocation.h"
 #include "catch_up.h"
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "transport/channel.h"
 #include "transport/connection.h"
+
+void mesh_compare_rules(struct mesh *m)
+{
+	m->self.recoveries |= PEER_HELLO_RULE;
+}
+
+static bool has_keys(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (shardpage_sum(m->channel[i].page, m->channel[i].page->keys) > 0)
+			return true;
+	}
+	return false;
+}
+
+/* A relocation is in all partitions, so one worker's report is enough. */
+static bool knows_relocations(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (m->channel[i].has_reported)
+			return true;
+	}
+	return false;
+}
+
+/* Finds none if they cannot double a key. */
+static void find_relocations(const struct mesh *m, struct vector *ret)
+{
+	ret->count = 0;
+	if (m->consensus != NULL || (channels_have_reported(m) && !has_keys(m)))
+		return;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct vector *v = stored_get(&m->partition[p].applied);
+		for (const struct span *s = v->span; s < v->span + v->count; s++) {
+			if (span_is_relocation(s))
+				(void)vector_add(ret, s);
+		}
+	}
+}
 
 static enum peer_claim own_claim(const struct mesh *m)
 {
@@ -20,10 +67,8 @@ static enum peer_claim own_claim(const struct mesh *m)
 		return PEER_CLAIM_FIXED;
 	if (!channels_have_reported(m))
 		return PEER_CLAIM_LOADING;
-	for (unsigned i = 0; i < m->self.shards; i++) {
-		if (shardpage_sum(m->channel[i].page, m->channel[i].page->keys) > 0)
-			return is_alone ? PEER_CLAIM_OWN_KEYS : PEER_CLAIM_FIXED;
-	}
+	if (has_keys(m))
+		return is_alone ? PEER_CLAIM_OWN_KEYS : PEER_CLAIM_FIXED;
 	return is_alone ? PEER_CLAIM_NEW : m->links == 0 ? PEER_CLAIM_MEMBER : PEER_CLAIM_CONNECTED;
 }
 
@@ -32,30 +77,21 @@ static bool exchanges_rules(const struct mesh *m, const struct mesh_stream *s)
 	return (m->self.recoveries & s->remote.recoveries & PEER_HELLO_RULE) != 0;
 }
 
-static void offer(const struct mesh *m, struct mesh_stream *s)
+static void offer(struct mesh *m, struct mesh_stream *s)
 {
 	const enum peer_claim claim = own_claim(m);
 	const char *text = colocate_current.text;
 	if (claim != s->rule.own_claim && exchanges_rules(m, s)) {
+		struct vector relocations;
+		find_relocations(m, &relocations);
+		m->has_blind_offers |= !knows_relocations(m);
 		const size_t begin = peer_begin(&s->out.buf, PEER_RULE);
 		wire_put_u8(&s->out.buf, claim);
 		wire_put_bytes(&s->out.buf, (struct slice){ (const uint8_t *)text, strlen(text) });
+		wire_put_vector(&s->out.buf, &relocations);
 		wire_end_section(&s->out.buf, begin);
 	}
 	s->rule.own_claim = claim;
-}
-
-void rule_on_offer(struct mesh_stream *s, struct wire *in)
-{
-	const unsigned claim = wire_u8(in);
-	const struct slice text = wire_bytes(in);
-	struct colocate_rule rule;
-	if (!wire_require(in,
-			  claim >= PEER_CLAIM_LOADING && claim <= PEER_CLAIM_FIXED &&
-				  colocate_parse((const char *)text.ptr, text.len, &rule, NULL)))
-		return;
-	s->rule.claim = claim;
-	memcpy(s->rule.value, rule.value, sizeof(rule.value));
 }
 
 static bool shares_writes(const struct nodeset *a, const struct nodeset *b)
@@ -64,6 +100,49 @@ static bool shares_writes(const struct nodeset *a, const struct nodeset *b)
 	for (size_t i = 0; i < sizeof(a->word) / sizeof(*a->word); i++)
 		common |= a->word[i] & b->word[i];
 	return common != 0;
+}
+
+/* Returns true if `a` has moved keys in a relocation that `b` lacks, and lacks one of `b`. */
+static bool has_diverged(const struct vector *a, const struct vector *b)
+{
+	for (const struct span *s = a->span; s < a->span + a->count; s++) {
+		if (relocation_has_keys(s) && !vector_covers_span(b, s))
+			return !vector_includes(a, b);
+	}
+	return false;
+}
+
+void rule_on_offer(const struct mesh *m, struct mesh_stream *s, struct wire *in)
+{
+	const unsigned claim = wire_u8(in);
+	const struct slice text = wire_bytes(in);
+	struct colocate_rule rule;
+	struct vector own, theirs;
+	if (!wire_vector(in, &theirs) ||
+	    !wire_require(in,
+			  claim >= PEER_CLAIM_LOADING && claim <= PEER_CLAIM_FIXED &&
+				  colocate_parse((const char *)text.ptr, text.len, &rule, NULL)))
+		return;
+	find_relocations(m, &own);
+	s->rule.would_double = (has_diverged(&own, &theirs) || has_diverged(&theirs, &own)) &&
+			       shares_writes(&m->origins.seen, &s->origins.seen);
+	s->rule.claim = claim;
+	memcpy(s->rule.value, rule.value, sizeof(rule.value));
+}
+
+void rule_step(struct mesh *m)
+{
+	if (!m->has_blind_offers || !knows_relocations(m))
+		return;
+	struct vector relocations;
+	find_relocations(m, &relocations);
+	m->has_blind_offers = false;
+	for (unsigned i = 0; i < m->connections && relocations.count > 0; i++) {
+		if (m->connection[i]->phase >= PHASE_HELLO_SENT)
+			connection_end(m, m->connection[i], PEER_BYE_FAILED,
+				       "node %u reconnects to compare changes of colocate",
+				       m->self.node_id);
+	}
 }
 
 struct side {
@@ -114,12 +193,22 @@ static void resolve_difference(struct mesh *m, struct mesh_stream *s)
 			colocate_current.value, own.node_id, s->rule.value, peer.node_id);
 }
 
+static bool check_relocations(struct mesh *m, struct mesh_stream *s)
+{
+	if (s->rule.would_double)
+		connection_end(m, s, PEER_BYE_REFUSED,
+			       "nodes %u and %u changed colocate in different ways, so lists would "
+			       "double; stop the one that differs from the other members, rename "
+			       "its wal directory and start it",
+			       m->self.node_id, s->remote.node_id);
+	return !s->rule.would_double;
+}
+
 bool rule_check(struct mesh *m, struct mesh_stream *s)
 {
 	struct rule_exchange *x = &s->rule;
 	if (x->own_claim == PEER_CLAIM_NONE)
 		offer(m, s);
-	/* If only this node lacks the flag, it is the peer that refuses. */
 	if (!exchanges_rules(m, s)) {
 		x->claim = PEER_CLAIM_FIXED;
 		strcpy(x->value, COLOCATE_NONE);
@@ -127,7 +216,7 @@ bool rule_check(struct mesh *m, struct mesh_stream *s)
 	if (x->claim == PEER_CLAIM_NONE || m->rule_to_adopt[0] != '\0')
 		return false;
 	if (strcmp(x->value, colocate_current.value) == 0)
-		return true;
+		return check_relocations(m, s);
 	if (x->own_claim == PEER_CLAIM_LOADING)
 		offer(m, s);
 	if (x->own_claim != PEER_CLAIM_LOADING && x->claim != PEER_CLAIM_LOADING &&

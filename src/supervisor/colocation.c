@@ -2,8 +2,9 @@
  * has just adopted; that of its data; the default.
  *
  * When a cluster changes its rule, one member's copy of the moved keys replaces all others
- * (crdt/relocate.c), so that member must hold every partition. A file marks a directory from its
- * first start with a replication factor until it has caught up without one.
+ * (crdt/relocate.c), so that member must hold every partition. Only a replication factor drops
+ * partitions, and it needs the empty rule. So data with that rule counts as partial, unless a file
+ * marks it as complete.
  */
 #include "colocation.h"
 
@@ -18,21 +19,27 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
 
-#include "disk/disk.h"
+#include "disk/state_file.h"
 #include "systemd/fdstore.h"
 #include "upgrade/inherit.h"
 
 #define ADOPTED_NAME "colocate"
-#define MARK_NAME "bulkhead.partial"
+#define MARK_NAME "bulkhead.complete"
+#define MARK_TEXT "This node holds all partitions.\n"
 
 /* A node adopts only once, so two peers with different rules cannot keep it restarting. */
-static bool has_adopted;
+static bool is_rule_final;
 static bool is_marked;
 
 bool colocation_may_adopt(const struct supervisor *sup)
 {
 	return sup->settings.is_auto[SETTING_ID_colocate] && !settings_is_cluster(&sup->settings) &&
-	       !has_adopted;
+	       !is_rule_final;
+}
+
+void colocation_forbid_adoption(void)
+{
+	is_rule_final = true;
 }
 
 bool colocation_choose(struct supervisor *sup, const char *stored)
@@ -66,39 +73,53 @@ static void take_adopted(struct supervisor *sup)
 
 	close(fd);
 	if (len > 0 && colocate_parse(text, (size_t)len, &rule, NULL))
-		has_adopted = !colocation_choose(sup, rule.value);
+		is_rule_final = !colocation_choose(sup, rule.value);
 }
 
-static void open_mark(const struct supervisor *sup)
+static void remove_mark(const struct supervisor *sup)
 {
-	const bool has_factor = sup->settings.replication_factor != 0;
-
-	if (!has_factor && log_count_shards(sup->dir_fd) == 0)
-		(void)unlinkat(sup->dir_fd, MARK_NAME, 0);
-	is_marked = faccessat(sup->dir_fd, MARK_NAME, F_OK, 0) == 0;
-	if (is_marked || !has_factor)
-		return;
-	const int fd = openat(sup->dir_fd, MARK_NAME, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-
-	if (fd < 0 || close(fd) != 0 || fsync(sup->dir_fd) != 0)
-		fatal(EX_CANTCREAT, "cannot create %s/" MARK_NAME ": %m", sup->dir);
+	if (is_marked && (unlinkat(sup->dir_fd, MARK_NAME, 0) != 0 || fsync(sup->dir_fd) != 0))
+		fatal(EX_IOERR, "cannot remove %s/" MARK_NAME ": %m", sup->dir);
+	is_marked = false;
 }
 
 void colocation_open(struct supervisor *sup)
 {
 	take_adopted(sup);
-	open_mark(sup);
+	is_marked = faccessat(sup->dir_fd, MARK_NAME, F_OK, 0) == 0;
+	if (log_count_shards(sup->dir_fd) == 0)
+		remove_mark(sup);
 }
 
-bool colocation_is_partial(void)
+void colocation_start(const struct supervisor *sup)
 {
-	return is_marked;
+	colocate_use(sup->settings.colocate);
+	if (sup->settings.replication_factor != 0)
+		remove_mark(sup);
 }
 
-void colocation_note_caught_up(const struct supervisor *sup)
+bool colocation_is_complete(void)
 {
-	if (!is_marked || sup->settings.replication_factor != 0)
-		return;
-	disk_remove(sup->dir_fd, MARK_NAME);
-	is_marked = false;
+	return is_marked || colocate_current.text[0] != '\0';
+}
+
+static void on_marked(void *arg, int err)
+{
+	(void)arg;
+	is_marked = err == 0;
+}
+
+static struct state_file mark = { .name = MARK_NAME,
+				  .what = "writing " MARK_NAME,
+				  .on_saved = on_marked };
+
+void colocation_note_complete(void)
+{
+	if (!is_marked)
+		state_file_save(&mark, MARK_TEXT, strlen(MARK_TEXT));
+}
+
+void colocation_retry(void)
+{
+	state_file_retry(&mark);
 }

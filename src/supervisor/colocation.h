@@ -6,6 +6,8 @@
 
 /* At the start, before the data is opened. */
 void colocation_open(struct supervisor *sup);
+/* After that, before any role starts. */
+void colocation_start(const struct supervisor *sup);
 
 /* Resolves `auto` for data that has the rule `stored`. Returns true if the data must be rewritten
  * for another rule. */
@@ -13,15 +15,18 @@ bool colocation_choose(struct supervisor *sup, const char *stored);
 
 /* Returns true if this process may replace its rule with that of its cluster. */
 bool colocation_may_adopt(const struct supervisor *sup);
+void colocation_forbid_adoption(void);
 
 /* Leaves the cluster's rule for the supervisor that this process executes next. Returns 0 or a
  * negative errno. */
 int colocation_hand_over(const char *rule);
 
-/* Returns true if a replication factor may have left this node without some partitions. */
-bool colocation_is_partial(void);
+/* Returns false if a replication factor may have left the data without some partitions. */
+bool colocation_is_complete(void);
 
-/* The node has caught up with its peers. */
-void colocation_note_caught_up(const struct supervisor *sup);
+/* Records that the node holds all partitions. */
+void colocation_note_complete(void);
+/* Retries that if it has failed. */
+void colocation_retry(void);
 
 #endif

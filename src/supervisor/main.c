@@ -25,7 +25,6 @@
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -217,7 +216,7 @@ static void create_node(struct supervisor *sup)
 	sup->is_adopted = nodepage_open(sup, logfiles_open);
 	if (!sup->is_adopted)
 		hold_end();
-	colocate_use(sup->settings.colocate);
+	colocation_start(sup);
 	sup->shards = (uint32_t)sup->settings.shards;
 	sup->proxies = (uint32_t)sup->settings.proxies;
 	sup->has_gossip = sup->settings.node_id != 0;

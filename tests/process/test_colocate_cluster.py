@@ -1,4 +1,6 @@
 """The placement rule in a cluster: adopting it, refusing another one, and changing it."""
+import os
+import signal
 import time
 
 import pytest
@@ -10,10 +12,13 @@ from harness import await_event
 from test_colocate import fill, restart, rule_of, used_shards
 from test_failover import call, try_call
 from test_peer_input import await_cause
+from test_pipeline_order import stopped
 from test_placement import await_at_rest, connect, stored_keys
 from test_replicated_queues import groups
 from test_rolling_upgrade import await_online
 from test_strong_replies import await_stale, serving_primary
+
+PARTIAL = "may lack some of its cluster's data"
 
 
 def await_formed(nodes):
@@ -21,6 +26,24 @@ def await_formed(nodes):
     lead_ends = time.time() + 0.51
     await_event("stamps follow the clock", lambda: time.time() > lead_ends, every=0.05)
     await_event("the cluster has an id", lambda: all(node.cluster_status()["cluster_id"] for node in nodes), every=0.02)
+
+
+def is_complete(node):
+    return (node.directory / "bulkhead.complete").exists()
+
+
+def await_complete(nodes):
+    await_event("they hold all partitions", lambda: all(map(is_complete, nodes)), every=0.02)
+
+
+def assert_refused(node, error, **settings):
+    """The stopped node does not start with these settings."""
+    before, count = dict(node.settings), node.log().count(error)
+    node.expect_errors(error)
+    node.settings.update(settings)
+    node.launch()
+    assert node.process.wait(60) == 78 and node.log().count(error) > count
+    node.settings = before
 
 
 def await_adoption(node, starts=2):
@@ -86,6 +109,7 @@ def test_members_change_the_rule_one_by_one(make_mesh, consistency, is_idle):
     mesh.await_converged()
     b.redis.incr("queue:counter")
     expected, pending = mesh.await_converged(), groups(a, "queue:stream")
+    await_complete(mesh)
     restart(a, colocate="default")
     if not is_idle:
         b.redis.pipeline().lpop("queue:list").delete("queue:set").incr("queue:counter").rpush("plain:list", "d").execute()
@@ -128,7 +152,7 @@ def test_a_member_that_changes_back_rejoins(make_mesh):
 
 
 def test_a_replication_factor_is_turned_on_and_off(make_mesh):
-    mesh = make_mesh([1, 2], writers="any")
+    mesh = make_mesh([1, 2, 1], writers="any")
     await_formed(mesh)
     names = [f"queue:{i}" for i in range(100)]
     for name in names:
@@ -143,16 +167,138 @@ def test_a_replication_factor_is_turned_on_and_off(make_mesh):
 
     for node in mesh:
         assert node.stop() == 0
-    for node in mesh:
-        node.expect_errors("may lack some of its cluster's data")
-        node.settings.update(replication_factor=0, colocate="default")
-        node.launch()
-        assert node.process.wait(60) == 78
-        node.settings["colocate"] = "auto"
+        node.settings["replication_factor"] = 0
+        assert_refused(node, PARTIAL, colocate="default")
+    for node in mesh[:2]:
         node.start()
-    await_event("both are complete", lambda: not any((node.directory / "bulkhead.partial").exists() for node in mesh))
+    for node in mesh[:2]:
+        node.await_catch_up()  # with each other only
+    mesh.await_converged()
+    assert mesh[0].stop() == 0
+    assert_refused(mesh[0], PARTIAL, colocate="default")
+    mesh[0].start()
+    assert not any(map(is_complete, mesh))
+    mesh[2].start()
+    await_complete(mesh)
     for node in mesh:
         restart(node, colocate="default")
+    assert mesh.await_converged() == expected
+
+
+def test_data_of_the_last_release_may_be_partial(make_mesh, released):
+    mesh = make_mesh([1, 1], programs=released, replication_factor=1, writers="any")
+    await_at_rest(mesh)
+    with connect(mesh[0]) as client:
+        for i in range(20):
+            client.rpush(f"queue:{i}", "job")
+    for node in mesh:
+        assert node.stop() == 0
+        node.programs = harness.BIN
+        node.settings["replication_factor"] = 0
+        assert_refused(node, PARTIAL, colocate="default")
+    await_complete(mesh.start())
+    for node in mesh:
+        restart(node, colocate="default")
+    assert [item.value for item in mesh.await_converged().values()] == [[b"job"]] * 20
+
+
+def test_a_first_factor_can_be_retried_after_a_failed_rewrite(make_mesh):
+    a, b = mesh = make_mesh([1, 1], writers="any")
+    await_formed(mesh)
+    a.redis.rpush("queue:jobs", 1)
+    mesh.await_converged()
+    restart(a, replication_factor=2)
+    assert b.stop() == 0
+    wal, elsewhere = b.directory / "wal", b.directory / "elsewhere"
+    wal.symlink_to(wal.rename(elsewhere))
+    b.expect_errors("is a symlink")
+    assert_refused(b, "fix the error above", replication_factor=2)
+    wal.unlink()
+    elsewhere.rename(wal)
+    b.settings["replication_factor"] = 2
+    b.start()
+    await_at_rest(mesh)
+    with connect(b) as client:
+        assert client.lrange("queue:jobs", 0, -1) == [b"1"]
+
+
+def test_a_partial_member_without_keys_does_not_adopt(make_mesh):
+    a, b = mesh = make_mesh([1, 1], replication_factor=1, writers="any")
+    await_formed(mesh)
+    for node in mesh:
+        assert node.stop() == 0
+        node.settings["replication_factor"] = 0
+    (b.directory / "wal").rename(b.directory / "wal.kept")
+    b.settings["colocate"] = "default"
+    a.start()
+    b.start()
+    await_cause(a, "set the same on all nodes")
+    restart(b, colocate="none")
+    await_complete(mesh)
+    assert "restarting to adopt" not in a.log()
+
+
+@pytest.mark.parametrize("setting", [{"replication_factor": 1}, {"cluster_enabled": "yes"}], ids=["factor", "cluster_enabled"])
+def test_turning_cluster_mode_on_loses_no_write_to_keys_that_stay(make_mesh, setting):
+    a, b = mesh = make_mesh([1, 2], writers="any")
+    await_formed(mesh)
+    a.redis.rpush("jobs", 1, 2)
+    mesh.await_converged()
+    restart(a, **setting)
+    await_event("it serves", lambda: try_call(a, "LPOP", "jobs") == "1", every=0.02)
+    b.redis.rpush("jobs", 3)
+    restart(b, **setting)
+    await_online(mesh)
+    await_event("both writes show", lambda: ["2", "3"] in [try_call(node, "LRANGE", "jobs", 0, -1) for node in mesh], every=0.02)
+
+
+@pytest.mark.parametrize("rules", [["{queue}:*", "none"], ["none"]], ids=["missed_a_change", "lost_its_members"])
+def test_a_member_whose_lists_would_double_is_refused(make_mesh, rules):
+    a, b = mesh = make_mesh([1, 2])
+    await_formed(mesh)
+    a.redis.rpush("queue:jobs", 1, 2, 3)
+    expected = mesh.await_converged()
+    assert b.stop() == 0
+    for rule in rules:
+        restart(a, colocate=rule)
+    if len(rules) == 1:
+        (b.directory / "bulkhead.members").unlink()
+    b.settings["colocate"] = "none"
+    b.start()
+    await_cause(a, "rename its wal directory and start it")
+    assert contents(a.port) == contents(b.port) == expected
+    assert b.stop() == 0
+    (b.directory / "wal").rename(b.directory / "wal.kept")
+    b.start()
+    assert mesh.await_converged() == expected
+
+
+def test_members_that_connect_before_their_workers_report_are_refused_then(make_mesh):
+    a, b = mesh = make_mesh([1, 1], worker_stall_ms=600_000)
+    a.redis.rpush("queue:jobs", 1, 2, 3)
+    expected = mesh.await_converged()
+    restart(a, colocate="{queue}:*")
+    for node in mesh:
+        restart(node, colocate="none")
+    await_cause(a, "lists would double")
+    with stopped(a, "worker", 0), stopped(b, "worker", 0):
+        for node in mesh:
+            node.expect_errors("killed by SIGKILL")
+            os.kill(node.pid("gossip"), signal.SIGKILL)
+        a.await_peers(1)
+        before = a.log().count("lists would double")
+    await_event("they refuse again", lambda: a.log().count("lists would double") > before, every=0.02)
+    assert contents(a.port) == contents(b.port) == expected
+
+
+def test_different_changes_that_move_no_key_are_accepted(make_mesh):
+    a, _ = mesh = make_mesh([1, 1])
+    a.redis.rpush("jobs", 1, 2, 3)
+    expected = mesh.await_converged()
+    restart(a, colocate="{queue}:*")
+    for node in mesh:
+        restart(node, colocate="none")
+    await_online(mesh)
     assert mesh.await_converged() == expected
 
 

@@ -18,7 +18,7 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 #define PEER_HELLO_LANES (1ull << (PEER_HELLO_VERSION_SHIFT - 1))
 /* Likewise for PEER_ACK_PACE. */
 #define PEER_HELLO_ACK_PACE (PEER_HELLO_LANES >> 1)
-/* Likewise if it has a placement rule or may adopt one. If both ends do, they send PEER_RULE. */
+/* Likewise if it knows placement rules. If both ends do, they send PEER_RULE. */
 #define PEER_HELLO_RULE (PEER_HELLO_LANES >> 2)
 
 /* Longest message before and after the handshake. */
@@ -140,7 +140,7 @@ enum peer_type {
 	/* is_lazy u8: whether PEER_ACK may wait for the next tick. On a new link it may not. */
 	PEER_ACK_PACE,
 	/* Between PEER_HELLO and PEER_WELCOME. enum peer_claim u8, the text of the sender's
-	 * placement rule as a byte string. */
+	 * placement rule as a byte string, and a vector of its relocations (crdt/relocate.h). */
 	PEER_RULE,
 };
 

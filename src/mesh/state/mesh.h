@@ -94,6 +94,7 @@ struct mesh_stream {
 	struct rule_exchange {
 		enum peer_claim own_claim, claim; /* as sent; as received */
 		char value[COLOCATE_TEXT_SIZE];   /* the peer's placement rule */
+		bool would_double;                /* a merge with the peer's moved keys */
 	} rule;
 	char address[MESH_ADDRESS_SIZE];
 };
@@ -406,6 +407,7 @@ struct mesh {
 	struct identity self;
 	char cluster_name[MESH_NAME_SIZE];
 	bool may_adopt_rule;
+	bool has_blind_offers;                  /* made before any worker had reported */
 	char rule_to_adopt[COLOCATE_TEXT_SIZE]; /* empty: this node keeps its own */
 	bool sends_only_durable;
 	struct causal *causal;       /* NULL in eventual mode */

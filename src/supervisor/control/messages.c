@@ -11,6 +11,7 @@
 #include "bulkhead/ipc/handover.h"
 
 #include "balance/balancer.h"
+#include "colocation.h"
 #include "config/settings_sync.h"
 #include "control/handshake.h"
 #include "crossshard/proxydeath.h"
@@ -28,6 +29,15 @@
 #include "wal/logfiles.h"
 
 typedef void (*message_fn)(struct slot *slot, const struct control_message *msg);
+
+/* Without a rule to adopt, the message says that the node holds all partitions. */
+static void on_colocate(struct slot *gossip, const struct control_message *msg)
+{
+	if (msg->head.len > 0)
+		upgrade_adopt_rule(gossip, msg);
+	else if (gossip->sup->settings.replication_factor == 0)
+		colocation_note_complete();
+}
 
 struct permission {
 	message_fn handle;
@@ -202,7 +212,7 @@ static const struct permission permissions[CONTROL__COUNT] = {
 			       false },
 	[CONTROL_MIGRATE] = { on_migrate, sizeof(struct control_request), true, false, false },
 	[CONTROL_MEMBERS] = { member_file_take, sizeof(uint64_t), false, false, false },
-	[CONTROL_COLOCATE] = { upgrade_adopt_rule, 0, false, false, false },
+	[CONTROL_COLOCATE] = { on_colocate, 0, false, false, false },
 	[CONTROL_CLUSTER] = { cluster_command_take, sizeof(struct control_cluster), false, false,
 			      false },
 	[CONTROL_KEY_SAMPLES] = { hotkeys_take_samples, sizeof(struct key_samples), true, false,
@@ -216,7 +226,7 @@ static bool is_of_role(enum role role, const struct permission *p)
 	if (role == ROLE_GOSSIP)
 		return p->handle == on_hello || p->handle == on_ready ||
 		       p->handle == on_config_ack || p->handle == member_file_take ||
-		       p->handle == cluster_command_take || p->handle == upgrade_adopt_rule;
+		       p->handle == cluster_command_take || p->handle == on_colocate;
 	return role == ROLE_PROXY ? p->by_proxy : p->by_worker;
 }
 

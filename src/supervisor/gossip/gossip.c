@@ -97,8 +97,7 @@ void gossip_reconcile(struct supervisor *sup)
 			connect_worker(&sup->gossip, worker);
 	}
 	reconcile_dialer(sup);
-	if (colocation_is_partial() && gossip_catch_up(sup) == MESH_CAUGHT_UP)
-		colocation_note_caught_up(sup);
+	colocation_retry();
 }
 
 enum mesh_catch_up gossip_catch_up(const struct supervisor *sup)

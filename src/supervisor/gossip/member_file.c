@@ -150,13 +150,27 @@ void member_file_publish(struct supervisor *sup)
 		*since_ms = members.table.is_read_only ? clock_mono_ms() : 0;
 }
 
+bool member_file_may_lack_partitions(void)
+{
+	const struct member_table *t = &members.table;
+	bool has_peers = false;
+
+	for (const struct member *row = t->row; row < t->row + t->rows; row++) {
+		if (row->node_id != t->node_id)
+			has_peers |= !member_is_removed(row);
+		else if (member_is_removed(row))
+			return false;
+	}
+	return has_peers && !colocation_is_complete();
+}
+
 void member_file_greet(struct slot *gossip)
 {
 	const uint64_t version = 0;
 
 	channel_send_tail(&gossip->channel, CONTROL_MEMBERS, &version, sizeof(version),
 			  members.text.data, members.text.len, -1);
-	if (colocation_may_adopt(gossip->sup))
+	if (colocation_may_adopt(gossip->sup) && !member_file_may_lack_partitions())
 		channel_send(&gossip->channel, CONTROL_COLOCATE, NULL, 0, -1);
 }
 

@@ -31,6 +31,9 @@ void member_file_take(struct slot *gossip, const struct control_message *msg);
 /* Retries a save that has failed. */
 void member_file_retry(void);
 
+/* Returns true if other members may hold partitions that this node does not. */
+bool member_file_may_lack_partitions(void);
+
 /* Returns the origin for a change of the placement rule (crdt/relocate.h). It is the same on all
  * members, and most likely differs for another cluster or change. */
 unsigned member_file_origin(const char *old_rule, const char *new_rule);

@@ -37,6 +37,8 @@
 #include "colocation.h"
 #include "disk/disk.h"
 #include "gossip/gossip.h"
+#include "gossip/member_file.h"
+#include "gossip/rollback_file.h"
 #include "gossip/sole_primary.h"
 #include "jobs/escrow.h"
 #include "jobs/follower.h"
@@ -498,6 +500,12 @@ void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg)
 	if (!colocation_may_adopt(sup) ||
 	    !colocate_parse((const char *)msg->payload, msg->head.len, &rule, NULL)) {
 		slot_violation(gossip, "it requested an invalid placement rule");
+		return;
+	}
+	/* The start would refuse the change. The next gossip process refuses the peer instead. */
+	if (member_file_may_lack_partitions() || rollback_file_is_in_use()) {
+		colocation_forbid_adoption();
+		slot_violation(gossip, "it requested a placement rule for incomplete data");
 		return;
 	}
 	if (sup->upgrade.phase != UPGRADE_IDLE || obstacle(sup) || !is_wal_complete(sup) ||

@@ -129,11 +129,20 @@ static void change_rule(const struct supervisor *sup, const char *stored)
 	const char *undo = settings_is_cluster(s) ? "without cluster mode" : "with colocate = auto";
 	char origin[16];
 
-	if (colocation_is_partial() || rollback_file_is_in_use())
+	if (member_file_may_lack_partitions())
 		fatal(EX_CONFIG,
-		      "cannot change colocate from '%s' to '%s': this node may lack some of its "
-		      "cluster's data. Start it %s and let it catch up first, or start it empty",
-		      stored, s->colocate, undo);
+		      "cannot change colocate to '%.64s': this node may lack some of its cluster's "
+		      "data. Run all members with colocate = none and no replication-factor until "
+		      "each has the file bulkhead.complete",
+		      s->colocate);
+	if (rollback_file_is_in_use())
+		fatal(EX_CONFIG,
+		      "cannot change colocate to '%.64s': this node stopped during a state sync. "
+		      "Start it %s and let it catch up. If a majority has the new rule already, "
+		      "give it a new data directory instead, so that it copies their data",
+		      s->colocate, undo);
+	if (s->node_id != 0 && s->replication_factor == 0 && colocation_is_complete())
+		colocation_note_complete(); /* so that it can change back from the empty rule */
 	log_info("the WAL in %s/%s has colocate '%s'; rewriting it for '%s'", sup->dir, LOG_DIR,
 		 stored, s->colocate);
 	snprintf(origin, sizeof(origin), "%u",
