@@ -305,6 +305,7 @@ struct client {
 	size_t pending_bytes; /* replies that are finished but not at their turn */
 	size_t reply_bytes;   /* what its next reply may be expected to take */
 	size_t last_reply_bytes;
+	bool is_multiplexed;     /* its last input came before the replies to the earlier one */
 	bool has_sent_all;       /* its input has ended */
 	bool is_unreachable;     /* its socket has failed: its input still runs, without replies */
 	bool is_muted;           /* it gets no more replies, and is about to end: reply/outage.h */

@@ -544,6 +544,7 @@ static void read_client(struct client *c)
 	st->reads++;
 	c->total_in += (uint64_t)n;
 	coalesce_note(c);
+	c->is_multiplexed = c->first != NULL;
 	c->active_ms = proxy.mono_ms;
 	if (has_sent_too_much(c)) {
 		log_warn("client %llu closed: query buffer over client-query-buffer-limit",

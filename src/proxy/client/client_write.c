@@ -18,7 +18,8 @@ enum {
 	SLICE_BYTES_MAX = 1 << 20, /* while the turn has moved little */
 	HOLD_BYTES_MAX = 16 << 10, /* output of a client that is held back */
 };
-#define HOLD_S 0.001 /* the longest that any is */
+#define HOLD_S 0.001 /* the longest that most are */
+enum { PIPELINE_HOLD_MS = 10 };
 
 /* ---- limits ---- */
 
@@ -182,11 +183,20 @@ void client_ending_cron(void)
 
 /* A client that sent several commands at once waits for all of them. What its first shards have
  * answered is held back until the others have, so that it leaves with one write(2) and is read with
- * one read(2); but not longer than the loop's timer takes, and never much. */
+ * one read(2); but not for long, and never much. */
 static bool may_hold(const struct client *c)
 {
 	return c->first && output_bytes(&c->out) > 0 && !ev_is_active(&c->writer) &&
 	       client_owed(c) < HOLD_BYTES_MAX;
+}
+
+/* Under load a pipeline takes longer than HOLD_S, and a second write would add to that load. Redis
+ * too answers the commands of one read together, unless one blocks. */
+static bool may_hold_longer(const struct client *c)
+{
+	return may_hold(c) && !c->is_multiplexed &&
+	       (c->first->shard_mask != 0 || c->first->is_member) && !c->first->is_waiting &&
+	       proxy.mono_ms - c->active_ms < PIPELINE_HOLD_MS;
 }
 
 static void on_held_too_long(struct ev_loop *loop, struct ev_timer *timer, int events)
@@ -194,8 +204,16 @@ static void on_held_too_long(struct ev_loop *loop, struct ev_timer *timer, int e
 	(void)loop;
 	(void)timer;
 	(void)events;
-	while (!list_empty(&proxy.held))
-		write_out(list_container(proxy.held.next, struct client, held));
+	struct list end;
+	list_append(&proxy.held, &end);
+	while (proxy.held.next != &end) {
+		struct client *c = list_container(proxy.held.next, struct client, held);
+		list_remove(&c->held);
+		list_append(&proxy.held, &c->held);
+		if (!may_hold_longer(c))
+			write_out(c);
+	}
+	list_remove(&end);
 }
 
 static void hold(struct client *c)
@@ -204,10 +222,8 @@ static void hold(struct client *c)
 		return;
 	c->flags |= CLIENT_HOLDS_OUTPUT;
 	list_append(&proxy.held, &c->held);
-	if (ev_is_active(&proxy.held_timer))
-		return;
-	ev_timer_set(&proxy.held_timer, HOLD_S, 0);
-	ev_timer_start(proxy.loop, &proxy.held_timer);
+	if (!ev_is_active(&proxy.held_timer))
+		ev_timer_again(proxy.loop, &proxy.held_timer);
 }
 
 /* End of the turn: continue what waited for replies, write what there is, free what was closed. */
@@ -245,5 +261,5 @@ void client_flush_all(void)
 void client_write_start(void)
 {
 	list_init(&proxy.held);
-	ev_timer_init(&proxy.held_timer, on_held_too_long, HOLD_S, 0);
+	ev_timer_init(&proxy.held_timer, on_held_too_long, HOLD_S, HOLD_S);
 }
