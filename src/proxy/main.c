@@ -366,7 +366,7 @@ static void turn(void)
 	crashpage_beat(proxy.crash);
 	changes_send();
 	audience_step();
-	group_publish();
+	group_publish_if_due();
 	shards_ring_bells();
 	bool any = receive_replies();
 	any = loans_step() || any;
@@ -406,7 +406,7 @@ static void turn(void)
 	shed_step();
 	changes_send();
 	audience_step();
-	group_publish();
+	group_publish_if_due();
 	shards_ring_bells(); /* clients that waited for replies may have sent more */
 	if (list_empty(&proxy.readable))
 		look_for_events(any || !list_empty(&proxy.woken));

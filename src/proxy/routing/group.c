@@ -23,6 +23,8 @@
 enum { USEC_MAX = 5000, BYTES_MAX = 1 << 20, REPLY_BYTES_MAX = 32 << 20, WORTHWHILE_PART = 8 };
 /* Its records take at most this part of a ring, plus one record. */
 enum { RING_PART = 8 };
+/* A group waits so long for the previous one. If nothing wakes the proxy, until its next tick. */
+enum { GATHER_MS = 2 };
 
 uint64_t group_number = 1;
 
@@ -35,6 +37,12 @@ static struct open_group {
 	uint32_t ring_bytes; /* an upper bound for each ring */
 	bool is_logged;      /* as a cross-shard transaction */
 } group;
+
+/* The last two-phase commit that was published here. */
+static struct {
+	unsigned home;
+	uint64_t key, at_ms;
+} previous;
 
 static struct group_member {
 	struct pending *pending;
@@ -271,6 +279,7 @@ void group_publish(void)
 		return;
 	group_number++;
 	batch_publish();
+	const uint64_t key_before = proxy.page->last_multi[group.home];
 	if (group.count == 1 && !members[0].pending->is_tentative &&
 	    again_head(members[0].pending)->shards == group.shards) {
 		again_send_alone(members[0].pending);
@@ -280,5 +289,27 @@ void group_publish(void)
 		for (unsigned i = 0; i < group.count; i++)
 			again_send_in_turn(members[i].pending);
 	}
+	const uint64_t key = proxy.page->last_multi[group.home];
+	previous.home = group.home;
+	previous.key = key != key_before && is_joint(group.shards) ? key : 0;
+	previous.at_ms = proxy.mono_ms;
 	group = (struct open_group){ 0 };
+}
+
+/* A two-phase commit costs far more than a member. So, as in a database's group commit, members
+ * gather while the previous one runs. Its coordinator's reply then wakes the proxy. */
+static bool is_gathering(void)
+{
+	const struct settings *s = &proxy.settings;
+	if ((s->appendonly && s->appendfsync == FSYNC_ALWAYS) ||
+	    s->consistency == CONSISTENCY_STRONG)
+		return false; /* that reply comes long after the commit */
+	return (group.shards >> previous.home & 1) && proxy.mono_ms - previous.at_ms < GATHER_MS &&
+	       !arena_read_includes(&proxy.shards[previous.home].view, previous.key);
+}
+
+void group_publish_if_due(void)
+{
+	if (group.count > 0 && !is_gathering())
+		group_publish();
 }

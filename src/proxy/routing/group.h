@@ -30,6 +30,8 @@ void group_add(struct pending *p, uint32_t flags);
 bool group_is_empty(void);
 /* Sends the open group, if any. Call before ringing doorbells at the end of a turn. */
 void group_publish(void);
+/* The same for the event loop. The group stays open for a moment if it could not start yet. */
+void group_publish_if_due(void);
 /* Returns the shard that runs c's last request, which `home` would run outside a group. */
 unsigned group_runner(const struct client *c, unsigned home);
 
