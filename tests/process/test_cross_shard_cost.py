@@ -25,6 +25,20 @@ def test_pipelined_transactions_share_their_round_trips(make_cluster):
     await_event("30 transactions take few round trips", is_cheap)
 
 
+def test_pipelined_mgets_share_their_round_trips(make_cluster):
+    cluster, (a, b), wire, _ = start(make_cluster, shards=2)
+    absent, a_list = cluster.keys_on(1, 3)[1:]
+    call(wire, "RPUSH", a_list, "x")
+
+    def is_cheap():
+        call(wire, "DEL", a, b)
+        replies, round_trips, _ = cost_of(wire, *[("INCR", a), ("DECR", b), ("MGET", a, b, absent, a_list, b)] * 30)
+        assert replies[2::3] == [[b"%d" % n, b"%d" % -n, None, None, b"%d" % -n] for n in range(1, 31)]
+        return round_trips < 10
+
+    await_event("30 MGETs take few round trips", is_cheap)
+
+
 def test_random_transactions_give_the_replies_of_one_shard(make_cluster):
     rng = seeded()
     _, keys, wire, _ = start(make_cluster)

@@ -9,6 +9,7 @@
  * Participants send the replies of deferred commands themselves. The coordinator's array then has
  * the type TRANSACTION_PARTIAL, and two bytes in place of each such reply: TRANSACTION_REFERENCE
  * and the shard. That shard's reply is TRANSACTION_PART_HEAD, followed by those replies in order.
+ * An MGET in a group uses the same form.
  */
 #ifndef BULKHEAD_COMMAND_TRANSACTION_H
 #define BULKHEAD_COMMAND_TRANSACTION_H

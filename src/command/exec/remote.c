@@ -13,6 +13,8 @@
 
 /* A prime: else a script that repeats itself might ask for one key only. */
 enum { ASK_EVERY = 31 };
+/* For more keys, one round trip costs less than a deferred command for each. */
+enum { MGET_KEYS_MAX = 32 };
 
 /* These handlers use no state of the shard but its clock, and write nothing. */
 static bool only_reads_entries(const struct command *cmd)
@@ -144,6 +146,31 @@ bool remote_defer_queued(struct exec *y, unsigned shard)
 		buf_append(y->reply, (const uint8_t[]){ TRANSACTION_REFERENCE, (uint8_t)shard },
 			   TRANSACTION_REFERENCE_BYTES);
 	return y->is_reply_direct;
+}
+
+bool remote_run_mget(struct exec *x)
+{
+	if (x->cmd->id != COMMAND_mget || !x->home->is_behind || x->argc - 1 > MGET_KEYS_MAX)
+		return false;
+	resp_write_array_head(x->reply, x->argc - 1);
+	for (uint32_t i = 1; i < x->argc && !x->is_aborted; i++) {
+		const struct arg argv[] = { x->argv[0], x->argv[i] };
+		struct exec y = *x;
+		struct key k;
+		y.argv = argv;
+		y.argc = 2;
+		exec_key(x, i, &k);
+		if (!remote_defer_queued(&y, partition_shard(k.partition, x->shards))) {
+			struct entry *e = exec_lookup(x, &k);
+			if (!exec_reply_string(x, e && entry_type(e) == TYPE_STRING ? e : NULL))
+				break;
+		} else if (y.is_aborted) {
+			x->is_aborted = true;
+		} else {
+			x->reply->data[0] = TRANSACTION_PARTIAL;
+		}
+	}
+	return true;
 }
 
 void remote_run(struct exec *y, unsigned shard)

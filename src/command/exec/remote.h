@@ -15,6 +15,10 @@ bool remote_may_have_events(const struct exec *y);
  * Appends a reference to that reply. Returns false if y has to run in another way. */
 bool remote_defer_queued(struct exec *y, unsigned shard);
 
+/* Runs a client's MGET whose keys other shards may still have to change. Their values are deferred
+ * like commands of EXEC. Returns false if x is no such command, and has not run. */
+bool remote_run_mget(struct exec *x);
+
 /* Defers y if its reply is unused or predictable, and otherwise sends it to `shard`. Appends the
  * reply. */
 void remote_run(struct exec *y, unsigned shard);

@@ -341,7 +341,8 @@ void command_run(struct exec *x, struct exec *y, unsigned shard)
 		run_here(y);
 		break;
 	default:
-		run_by_keys(x, y);
+		if (x != y || !x->home || !remote_run_mget(x))
+			run_by_keys(x, y);
 		/* Its deferred parts have their events before the transaction's next command. */
 		if (x != y && x->home && !y->is_aborted && remote_may_have_events(y))
 			exec_catch_up(y);

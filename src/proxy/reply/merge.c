@@ -33,7 +33,7 @@ struct merge {
 	uint8_t *key_part;
 	uint32_t key_count, key; /* MERGE_BY_KEY: which one is next */
 	bool has_begun;
-	bool has_references; /* the first part is an EXEC's, and refers to the others */
+	bool has_references; /* the first part is a coordinator's, and refers to the others */
 };
 
 static size_t part_len(const struct part *part)
@@ -169,15 +169,15 @@ static bool has_references(const struct pending *p)
 {
 	const struct part *first = &p->parts[0];
 	/* A loan that is lost has any first byte, and fails either way. */
-	return p->command == COMMAND_shard_exec && part_len(first) > 0 &&
-	       *part_at(first, 0) == TRANSACTION_PARTIAL;
+	return (p->command == COMMAND_shard_exec || p->command == COMMAND_mget) &&
+	       part_len(first) > 0 && *part_at(first, 0) == TRANSACTION_PARTIAL;
 }
 
 /* Takes the parts over. */
 static struct merge *create(struct pending *p)
 {
 	struct merge *m = mem_calloc(1, sizeof(*m));
-	m->has_references = p->command == COMMAND_shard_exec;
+	m->has_references = p->merge != MERGE_BY_KEY && p->merge != MERGE_CONCAT;
 	m->how = m->has_references ? MERGE_BY_KEY : (enum merge_how)p->merge;
 	m->parts = p->parts;
 	m->part_count = p->parts_total;

@@ -176,7 +176,7 @@ static bool run_message(struct part *p, const uint8_t *at, uint64_t bytes)
 		tx_rollback_to(&w->shard, &before);
 	/* In EXEC, a command's error is a reply like any other. */
 	const bool is_good = msg.is_reply_direct && !p->is_over_limit
-				     ? part_reply_add(w, p->link, &x, begin_ns)
+				     ? part_reply_add(w, p->link, head, &x, begin_ns)
 				     : !x.is_error;
 	w->running = NULL;
 	if (is_group(p) && !group_goes_on(w, head))

@@ -14,8 +14,12 @@ enum { KEEP_BYTES = 64 << 10 };
 
 static struct buf replies;
 
-bool part_reply_add(struct worker *w, struct link *l, struct exec *x, uint64_t begin_ns)
+bool part_reply_add(struct worker *w, struct link *l, const struct request_head *head,
+		    struct exec *x, uint64_t begin_ns)
 {
+	const bool is_element = head->command == COMMAND_mget; /* x reads one of its keys */
+	if (is_element && x->is_error)
+		return false;
 	if (exec_lacked_memory(x) || !memory_allows_reply(&w->shard, &replies, x->reply->len)) {
 		exec_abort(x, ERR_OOM_NODE);
 		return false;
@@ -26,9 +30,11 @@ bool part_reply_add(struct worker *w, struct link *l, struct exec *x, uint64_t b
 		tx_touch_quiet(&w->shard, link_position(w, l), sizeof(struct link_position));
 		buf_append_str(&replies, TRANSACTION_PART_HEAD);
 	}
-	buf_append(&replies, x->reply->data, x->reply->len);
+	const size_t skip = is_element ? sizeof("*1\r\n") - 1 : 0;
+	buf_append(&replies, x->reply->data + skip, x->reply->len - skip);
 	x->host = &w->host;
-	command_count(x, begin_ns);
+	if (!is_element)
+		command_count(x, begin_ns);
 	buf_clear(x->reply);
 	return true;
 }
@@ -42,7 +48,8 @@ void part_reply_record(struct worker *w, struct link *l, const struct request_he
 		       uint64_t position)
 {
 	/* If the reply finds no memory, the client must learn that the transaction has run. */
-	const struct exec x = { .cmd = &command_table[COMMAND_shard_exec], .is_part = true };
+	const unsigned command = head->command == COMMAND_mget ? COMMAND_mget : COMMAND_shard_exec;
+	const struct exec x = { .cmd = &command_table[command], .is_part = true };
 	const struct buf own = w->reply;
 	w->reply = replies;
 	w->running = replies.len > 0 ? &x : NULL;
