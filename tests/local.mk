@@ -77,7 +77,6 @@ UNIT_TESTS = \
 	tests/unit/test_supervisor_policy \
 	tests/unit/test_supervisor_users \
 	tests/unit/test_tls \
-	tests/unit/test_worker_cpu_sharing \
 	tests/unit/test_worker_eviction \
 	tests/unit/test_worker_links \
 	tests/unit/test_worker_scheduling
@@ -163,8 +162,6 @@ tests_unit_test_supervisor_policy_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_policy_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_users_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_users_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
-tests_unit_test_worker_cpu_sharing_CPPFLAGS = $(WORKER_CPPFLAGS)
-tests_unit_test_worker_cpu_sharing_LDADD = $(WORKER_LIBS) $(LDADD)
 tests_unit_test_worker_scheduling_CPPFLAGS = $(WORKER_CPPFLAGS)
 tests_unit_test_worker_scheduling_LDADD = $(WORKER_LIBS) $(LDADD)
 tests_unit_test_worker_eviction_CPPFLAGS = $(WORKER_CPPFLAGS)

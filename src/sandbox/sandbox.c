@@ -208,7 +208,6 @@ static const struct limited limited[] = {
 	{ PROXY | RELAY, SCMP_SYS(shutdown), { { 1, ALL, SHUT_WR } } },
 	{ PROXY | RELAY, SCMP_SYS(ioctl), { { 1, ALL, SIOCOUTQ } } },
 	{ WORKER, SCMP_SYS(sched_getaffinity), { { 0, ALL, 0 } } }, /* only its own */
-	{ WORKER, SCMP_SYS(sched_setaffinity), { { 0, ALL, 0 } } },
 	{ WORKER, SCMP_SYS(sched_getscheduler), { { 0, ALL, 0 } } },
 	{ WORKER, SCMP_SYS(sched_setscheduler), { { 0, ALL, 0 }, { 1, ALL, SCHED_OTHER } } },
 	{ WORKER, SCMP_SYS(sched_setscheduler), { { 0, ALL, 0 }, { 1, ALL, SCHED_BATCH } } },

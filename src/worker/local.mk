@@ -29,8 +29,6 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/crash.h \
 	src/worker/crossshard/bell.c \
 	src/worker/crossshard/bell.h \
-	src/worker/crossshard/cpu_sharing.c \
-	src/worker/crossshard/cpu_sharing.h \
 	src/worker/crossshard/fence-local.h \
 	src/worker/crossshard/fence.c \
 	src/worker/crossshard/fence.h \

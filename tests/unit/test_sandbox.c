@@ -76,7 +76,7 @@ START_TEST(arguments_count)
 	ck_assert_int_eq(fate(ROLE_PROXY, true, SYS_sendmsg, 3 | 1l << 32, 0, 0), SIGSYS);
 	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_kill, getppid(), 0, 0), SIGSYS);
 	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_sched_getaffinity, 0, 0, 0), 0);
-	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_sched_setaffinity, 0, 0, 0), 0);
+	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_sched_setaffinity, 0, 0, 0), SIGSYS);
 	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_sched_setaffinity, getppid(), 0, 0), SIGSYS);
 	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_sched_setscheduler, 0, SCHED_OTHER, 0), 0);
 	ck_assert_int_eq(fate(ROLE_WORKER, true, SYS_sched_setscheduler, 0, SCHED_BATCH, 0), 0);

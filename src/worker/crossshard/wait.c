@@ -1,6 +1,6 @@
 /* An answer from another worker takes about a microsecond if both are running, and a wake-up takes
  * ten times that. So a worker polls and yields before it sleeps. Each worker publishes its CPU,
- * because polling only delays a worker that needs the same one. cpu_sharing.c has the policy. */
+ * because polling only delays a worker that needs the same one. */
 #include "crossshard/wait.h"
 
 #include <errno.h>
@@ -10,7 +10,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
-#include "crossshard/cpu_sharing.h"
 #include "crossshard/fence-local.h"
 #include "request/publish.h"
 #include "scheduling.h"
@@ -18,11 +17,13 @@
 enum {
 	SPIN_NS = 10000,    /* between two yields */
 	SPINS_PER_LOOK = 8, /* at the clock */
-	POLL_NS = 80000,
-	SLEEP_MS_MAX = 20, /* a bell that was never rung costs no more than this */
+	POLL_NS = 20000,    /* about the cost of sleeping */
+	SLEEP_MS_MAX = 20,  /* a bell that was never rung costs no more than this */
 };
 
-static struct cpu_sharing sharing;
+/* On a busy host a yield can cost a time slice. A pause limits that to a ninth of the time. */
+enum { LOST_CPU_NS = 1000000, YIELD_PAUSE_FACTOR = 8 };
+static uint64_t yields_paused_until_ns;
 
 static inline void relax(void)
 {
@@ -77,22 +78,14 @@ static bool poll_for_a_while(struct worker *w, uint64_t shards, bool (*is_there)
 {
 	uint64_t now_ns = clock_mono_ns();
 	const uint64_t until_ns = now_ns + POLL_NS;
-	bool is_shared = shares_cpu(w, shards);
-	const uint64_t word = fence_ready(&w->page->fence);
-	/* The coordinator stays, or all might move together. */
-	if (fence_state_of(word) != FENCE_HOME &&
-	    cpu_sharing_note(&sharing, fence_key_of(word), is_shared, now_ns)) {
-		cpu_leave(sched_getcpu());
-		is_shared = shares_cpu(w, shards);
-	}
-	while (!(is_shared ? is_there(arg) : spin(is_there, arg, SPIN_NS))) {
+	while (!(shares_cpu(w, shards) ? is_there(arg) : spin(is_there, arg, SPIN_NS))) {
 		const uint64_t before_ns = now_ns;
-		if (now_ns >= until_ns || !cpu_sharing_may_yield(&sharing, now_ns))
+		if (now_ns >= until_ns || now_ns < yields_paused_until_ns)
 			return false;
 		(void)sched_yield();
 		now_ns = clock_mono_ns();
-		cpu_sharing_note_yield(&sharing, before_ns, now_ns);
-		is_shared = shares_cpu(w, shards);
+		if (now_ns - before_ns > LOST_CPU_NS)
+			yields_paused_until_ns = now_ns + YIELD_PAUSE_FACTOR * (now_ns - before_ns);
 	}
 	return true;
 }
