@@ -37,7 +37,7 @@ static inline struct element_name element_name(uint64_t version, unsigned i)
 	struct element_name name;
 	const char *prefix = version % 7 < 3 ? "" : version % 7 < 5 ? "m" : "a-longer-member-";
 	name.len = (uint32_t)snprintf(name.text, sizeof(name.text), "%s%lld", prefix,
-				      (long long)(version * version + i) - 70);
+				      (long long)(version * version + i - 70));
 	return name;
 }
 
