@@ -720,9 +720,9 @@ static const struct planted {
 	uint64_t seed;
 } planted[] = {
 	{ "strong.majority", 4 },
-	{ "strong.grant", 17 },
+	{ "strong.grant", 67 },
 	{ "strong.truncate", 44 },
-	{ "strong.forget", 18 },
+	{ "strong.forget", 25 },
 }, *bug;
 static uint64_t bug_seed;
 
