@@ -6,7 +6,7 @@
 # Every source file sees config.h first: a switch such as --enable-tiny-slabs changes the layout of
 # shared structures, so no file may miss it by forgetting an #include.
 AM_CPPFLAGS = -include $(top_builddir)/include/bulkhead/config.h \
-	-I$(top_builddir)/include -I$(top_srcdir)/include $(CHECK_INCLUDES)
+	-I$(top_builddir)/include -I$(top_srcdir)/include -I$(top_srcdir)/src $(CHECK_INCLUDES)
 # The prefix map keeps __FILE__ in assertions the same wherever the tree was built.
 AM_CFLAGS = -std=gnu11 -pipe -fmacro-prefix-map=$(top_srcdir)/= \
 	$(WARN_CFLAGS) $(WERROR_CFLAGS) $(SAN_CFLAGS) $(LTO_CFLAGS)
@@ -44,6 +44,7 @@ include src/script/local.mk
 include src/crdt/local.mk
 include src/mesh/local.mk
 include src/redis_cluster/local.mk
+include src/types/local.mk
 
 # Roles and tools: one program each.
 include src/supervisor/local.mk

@@ -8,7 +8,6 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/debug_protocol.h \
 	include/bulkhead/command/exec.h \
 	include/bulkhead/command/fingerprint.h \
-	include/bulkhead/command/hll.h \
 	include/bulkhead/command/migrate.h \
 	include/bulkhead/command/permission.h \
 	include/bulkhead/command/redis_version.h \
@@ -55,17 +54,6 @@ src_command_libcommand_a_SOURCES = \
 	src/command/generic/sort.c \
 	src/command/generic/sort.h \
 	src/command/generic/sort_pattern.c \
-	src/command/hash/hash-local.h \
-	src/command/hash/hash.c \
-	src/command/hash/hash_ex.c \
-	src/command/hash/hash_expire.c \
-	src/command/hash/hash_random.c \
-	src/command/hash/hash_scan.c \
-	src/command/list/list_change.c \
-	src/command/list/list_common.h \
-	src/command/list/list_get.c \
-	src/command/list/list_move.c \
-	src/command/list/list_push.c \
 	src/command/pubsub/channels.c \
 	src/command/pubsub/tracking.c \
 	src/command/scripting/functions.c \
@@ -77,34 +65,6 @@ src_command_libcommand_a_SOURCES = \
 	src/command/server/debug_protocol.c \
 	src/command/server/resetstat.c \
 	src/command/server/server.c \
-	src/command/set/set_algebra.c \
-	src/command/set/set_bag.c \
-	src/command/set/set_bag.h \
-	src/command/set/set_change.c \
-	src/command/set/set_common.h \
-	src/command/set/set_get.c \
-	src/command/stream/stream_add.c \
-	src/command/stream/stream_args.c \
-	src/command/stream/stream_args.h \
-	src/command/stream/stream_group.c \
-	src/command/stream/stream_idmp.c \
-	src/command/stream/stream_info.c \
-	src/command/stream/stream_pending.c \
-	src/command/stream/stream_read.c \
-	src/command/stream/stream_references.c \
-	src/command/string/bitfield.c \
-	src/command/string/bitmap.c \
-	src/command/string/bitmap.h \
-	src/command/string/hll.c \
-	src/command/string/hyperloglog.c \
-	src/command/string/string_change.c \
-	src/command/string/string_compare.c \
-	src/command/string/string_get.c \
-	src/command/string/string_increx.c \
-	src/command/string/string_lcs.c \
-	src/command/string/string_options.c \
-	src/command/string/string_options.h \
-	src/command/string/string_set.c \
 	include/bulkhead/command/arg.h \
 	include/bulkhead/command/queries.h \
 	src/command/table/absent.c \
@@ -121,21 +81,5 @@ src_command_libcommand_a_SOURCES = \
 	src/command/util/pattern.h \
 	src/command/util/collection_scan.h \
 	src/command/util/kept_text.c \
-	src/command/util/kept_text.h \
-	src/command/zset/geo.c \
-	src/command/zset/geo_args.h \
-	src/command/zset/geo_math.c \
-	src/command/zset/geo_math.h \
-	src/command/zset/geo_search.c \
-	src/command/zset/zset_args.c \
-	src/command/zset/zset_args.h \
-	src/command/zset/zset_combine.c \
-	src/command/zset/zset_member.c \
-	src/command/zset/zset_pop.c \
-	src/command/zset/zset_range.c \
-	src/command/zset/zset_scan.c \
-	src/command/zset/zset_source.c \
-	src/command/zset/zset_source.h \
-	src/command/zset/zset_table.c \
-	src/command/zset/zset_table.h
+	src/command/util/kept_text.h
 src_command_libcommand_a_CPPFLAGS = $(COMMAND_CPPFLAGS)

@@ -6,17 +6,17 @@
  */
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/dots.h"
-#include "bulkhead/store/list.h"
-#include "bulkhead/store/stream_idmp.h"
+#include "collection.h"
 #include "merge/transact.h"
 #include "object/key.h"
 #include "object/op.h"
 #include "object/scratch.h"
 #include "object/size.h"
 #include "object/walk.h"
+#include "registry.h"
 #include "replica-local.h"
-#include "types/collection.h"
-#include "types/registry.h"
+#include "types/list/store/list.h"
+#include "types/stream/store/stream_idmp.h"
 
 enum { ELEMENT_BYTES = 32 }; /* of metadata, roughly */
 

@@ -97,33 +97,9 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/serve.h \
 	src/crdt/upgrade.c \
 	src/crdt/upgrade.h \
-	src/crdt/types/collection.c \
-	src/crdt/types/collection.h \
-	src/crdt/types/hyperloglog.c \
-	src/crdt/types/hyperloglog.h \
-	src/crdt/types/list.c \
-	src/crdt/types/list_id.c \
-	src/crdt/types/list_id.h \
-	src/crdt/types/patch.c \
-	src/crdt/types/patch.h \
-	src/crdt/types/patch_merge.c \
-	src/crdt/types/ranges.c \
-	src/crdt/types/ranges.h \
-	src/crdt/types/registry.c \
-	src/crdt/types/registry.h \
-	src/crdt/types/stream-local.h \
-	src/crdt/types/stream.c \
-	src/crdt/types/stream_entries.c \
-	src/crdt/types/stream_groups.c \
-	src/crdt/types/stream_heads.c \
-	src/crdt/types/stream_idmp.c \
-	src/crdt/types/stream_limits.c \
-	src/crdt/types/stream_records.c \
-	src/crdt/types/string.c \
-	src/crdt/types/string_cell.c \
-	src/crdt/types/string_cell.h \
-	src/crdt/types/string_digest.c \
-	src/crdt/types/witness.c \
-	src/crdt/types/witness.h \
-	src/crdt/types/sweep.h
+	src/crdt/collection.c \
+	src/crdt/collection.h \
+	src/crdt/registry.c \
+	src/crdt/registry.h \
+	src/crdt/object/sweep.h
 src_crdt_libcrdt_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/crdt

@@ -7,6 +7,7 @@
  * unordered ranges (types/patch.h).
  */
 #include "bulkhead/store/arena.h"
+#include "collection.h"
 #include "copy/receiver.h"
 #include "copy/source.h"
 #include "libraries.h"
@@ -18,9 +19,8 @@
 #include "object/stamps.h"
 #include "object/walk.h"
 #include "replica-local.h"
-#include "types/collection.h"
-#include "types/patch.h"
-#include "types/string_cell.h"
+#include "types/string/crdt/patch.h"
+#include "types/string/crdt/string_cell.h"
 #include "upgrade.h"
 
 enum {

@@ -5,10 +5,5 @@ src_effect_libeffect_a_SOURCES = \
 	include/bulkhead/effect/effect.h \
 	src/effect/apply-local.h \
 	src/effect/apply.c \
-	src/effect/apply_list.c \
-	src/effect/apply_set.c \
-	src/effect/apply_hash.c \
-	src/effect/apply_stream.c \
-	src/effect/apply_string.c \
-	src/effect/apply_zset.c \
 	src/effect/codec.c
+src_effect_libeffect_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/effect

@@ -6,9 +6,9 @@
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/keyspace.h"
-#include "bulkhead/store/list.h"
 #include "bulkhead/store/replicated.h"
-#include "bulkhead/store/stream.h"
+#include "types/list/store/list.h"
+#include "types/stream/store/stream.h"
 
 /* ---- the file ---- */
 

@@ -18,7 +18,7 @@
 #include "bulkhead/store/image.h"
 #include "bulkhead/store/mutate.h"
 #include "bulkhead/store/tx.h"
-#include "bulkhead/store/zset.h"
+#include "types/zset/store/zset.h"
 
 enum {
 	LOOKS_MAX = 1024,         /* buckets in a step, should most of them be empty */

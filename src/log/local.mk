@@ -28,8 +28,8 @@ src_log_liblog_a_SOURCES = \
 	src/log/newer.c \
 	src/log/parts.c \
 	src/log/piecemeal.c \
-	src/log/piecemeal_stream.c \
 	src/log/reader.c \
 	src/log/recovery.c \
 	src/log/rule.c \
 	src/log/writer.c
+src_log_liblog_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/log

@@ -9,11 +9,11 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/dots.h"
-#include "bulkhead/store/hash.h"
-#include "bulkhead/store/list.h"
-#include "bulkhead/store/set.h"
-#include "bulkhead/store/zset.h"
 #include "checkpoint-local.h"
+#include "types/hash/store/hash.h"
+#include "types/list/store/list.h"
+#include "types/set/store/set.h"
+#include "types/zset/store/zset.h"
 
 enum { STRING_PIECE = 32768, BYTES_PER_SEEK = 32, SEEK_BYTES_MAX = 4 << 20 };
 

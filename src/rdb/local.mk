@@ -10,18 +10,11 @@ src_rdb_librdb_a_SOURCES = \
 	src/rdb/extent.c \
 	src/rdb/file-local.h \
 	src/rdb/file.c \
-	src/rdb/list.c \
-	src/rdb/hash.c \
 	src/rdb/listpack.c \
 	src/rdb/rdb-local.h \
 	src/rdb/save.c \
-	src/rdb/stream-local.h \
-	src/rdb/stream.c \
-	src/rdb/stream_parts.c \
-	src/rdb/stream_read.c \
-	src/rdb/set.c \
 	src/rdb/string.c \
 	src/rdb/text.c \
 	src/rdb/value.c \
-	src/rdb/ziplist.c \
-	src/rdb/zset.c
+	src/rdb/ziplist.c
+src_rdb_librdb_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/rdb

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
-#include "bulkhead/store/mutate_hash.h"
 #include "rdb-local.h"
-#include "stream-local.h"
+#include "types/hash/store/mutate_hash.h"
+#include "types/stream/rdb/stream-local.h"
 
 enum { DB_NONE = -1 };
 

@@ -3,7 +3,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "rdb-local.h"
-#include "stream-local.h"
+#include "types/stream/rdb/stream-local.h"
 
 typedef void (*write_fn)(struct buf *out, const struct entry *e);
 typedef bool (*read_fn)(struct rdb_target *target, uint8_t kind, struct rdb_reader *r);

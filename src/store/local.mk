@@ -12,29 +12,18 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/effect.def \
 	include/bulkhead/store/effect.h \
 	include/bulkhead/store/entry.h \
-	include/bulkhead/store/hash.h \
 	include/bulkhead/store/image.h \
 	include/bulkhead/store/keyspace.h \
-	include/bulkhead/store/list.h \
 	include/bulkhead/store/memory.h \
 	include/bulkhead/store/mutate.h \
-	include/bulkhead/store/mutate_hash.h \
-	include/bulkhead/store/mutate_list.h \
-	include/bulkhead/store/mutate_set.h \
-	include/bulkhead/store/mutate_stream.h \
-	include/bulkhead/store/mutate_zset.h \
 	include/bulkhead/store/notify.h \
 	include/bulkhead/store/otree.h \
 	include/bulkhead/store/pack.h \
 	include/bulkhead/store/post.h \
 	include/bulkhead/store/reader.h \
-	include/bulkhead/store/reader_stream.h \
 	include/bulkhead/store/replicated.h \
 	include/bulkhead/store/scripts.h \
-	include/bulkhead/store/set.h \
 	include/bulkhead/store/shard.h \
-	include/bulkhead/store/stream.h \
-	include/bulkhead/store/stream_idmp.h \
 	include/bulkhead/store/tracking.h \
 	include/bulkhead/store/tx.h \
 	include/bulkhead/store/unchanged.h \
@@ -42,7 +31,6 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/value.h \
 	include/bulkhead/store/vector.h \
 	include/bulkhead/store/watch.h \
-	include/bulkhead/store/zset.h \
 	src/store/arena/arena-local.h \
 	src/store/arena/arena.c \
 	src/store/arena/arena_chunks.c \
@@ -63,12 +51,6 @@ src_store_libstore_a_SOURCES = \
 	src/store/container/pack.c \
 	src/store/container/pack_element.c \
 	src/store/effect.c \
-	src/store/hash/hash-local.h \
-	src/store/hash/hash.c \
-	src/store/hash/hash_pack.c \
-	src/store/hash/hash_table.c \
-	src/store/hash/mutate_hash.c \
-	src/store/hash/value_hash.c \
 	src/store/keyspace/entry-local.h \
 	src/store/keyspace/entry.c \
 	src/store/keyspace/image.c \
@@ -87,13 +69,8 @@ src_store_libstore_a_SOURCES = \
 	src/store/keyspace/reader_elements.c \
 	src/store/keyspace/reader_range.c \
 	src/store/keyspace/reader_scripts.c \
-	src/store/keyspace/reader_stream.c \
 	src/store/keyspace/value-local.h \
 	src/store/keyspace/value.c \
-	src/store/list/list-local.h \
-	src/store/list/list.c \
-	src/store/list/mutate_list.c \
-	src/store/list/value_list.c \
 	src/store/notify/channel_counts.c \
 	src/store/notify/channels.c \
 	src/store/notify/notify.c \
@@ -117,31 +94,10 @@ src_store_libstore_a_SOURCES = \
 	src/store/replication/unchanged.c \
 	src/store/replication/vector.c \
 	src/store/scripts.c \
-	src/store/set/intset.c \
-	src/store/set/mutate_set.c \
-	src/store/set/set-local.h \
-	src/store/set/set.c \
-	src/store/set/set_table.c \
-	src/store/set/value_set.c \
-	src/store/stream/mutate_stream.c \
-	src/store/stream/stream-local.h \
-	src/store/stream/stream.c \
-	src/store/stream/stream_change.c \
-	src/store/stream/stream_group.c \
-	src/store/stream/stream_idmp.c \
-	src/store/stream/stream_tell.c \
-	src/store/stream/value_stream.c \
-	src/store/stream/value_stream_group.c \
-	src/store/string/mutate_string.c \
-	src/store/string/value_string.c \
 	src/store/tx/lock_check.c \
 	src/store/tx/tx-local.h \
 	src/store/tx/tx.c \
 	src/store/tx/tx_lock.c \
 	src/store/tx/tx_recover.c \
-	src/store/tx/undo_check.c \
-	src/store/zset/mutate_zset.c \
-	src/store/zset/value_zset.c \
-	src/store/zset/zset-local.h \
-	src/store/zset/zset.c
+	src/store/tx/undo_check.c
 src_store_libstore_a_CPPFLAGS = $(STORE_CPPFLAGS)

@@ -7,9 +7,9 @@
 #include "bulkhead/store/reader.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
-#include "bulkhead/store/zset.h"
 #include "keyspace/keyspace-local.h"
 #include "keyspace/mutate-local.h"
+#include "types/zset/store/zset.h"
 
 static uint64_t hash_text(const void *item)
 {

@@ -1,5 +1,5 @@
 /*
- * One bit of a string whose write stamps are dropped early (src/crdt/types/patch.h, ADR 82).
+ * One bit of a string whose write stamps are dropped early (src/types/string/crdt/patch.h, ADR 82).
  *
  * Any node may drop the bit's stamp at any time, while others are cut off and still writing. It
  * keeps only the set of dropped writes. Deltas arrive in causal order, and states at any time.

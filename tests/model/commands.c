@@ -5,7 +5,7 @@
 
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
-#include "bulkhead/store/stream.h"
+#include "types/stream/store/stream.h"
 
 /* Words of a shape. Single letters are made up at random, everything else stands for itself:
  *   k key   v value   b long value   i integer   f decimal   o offset   d database

@@ -12,12 +12,12 @@
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/store/dots.h"
-#include "bulkhead/store/mutate_hash.h"
-#include "bulkhead/store/mutate_set.h"
-#include "bulkhead/store/mutate_zset.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
 #include "commands.h"
+#include "types/hash/store/mutate_hash.h"
+#include "types/set/store/mutate_set.h"
+#include "types/zset/store/mutate_zset.h"
 
 #ifdef BH_UNDO_CHECK
 enum { SEEDS = 10 };

@@ -3,8 +3,8 @@
  * lookups and the sweep remove what has expired. SEED and ROUNDS come from the environment;
  * failures print the seed. */
 #include "../unit/test_keyspace.h"
-#include "bulkhead/store/mutate_hash.h"
 #include "bulkhead/store/upkeep.h"
+#include "types/hash/store/mutate_hash.h"
 
 enum { FIELDS = 120, OPS_PER_TX = 12, WAVE_ROUNDS = 60, CHECK_EVERY = 64, VALUE_MAX = 3000 };
 

@@ -6,8 +6,8 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/effect/effect.h"
-#include "bulkhead/store/mutate_list.h"
 #include "bulkhead/store/upkeep.h"
+#include "types/list/store/mutate_list.h"
 
 enum { VALUES = 300, LISTS = 3, ITEMS_MAX = 4000, OPS_PER_TX = 8 };
 

@@ -6,8 +6,8 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/effect/effect.h"
-#include "bulkhead/store/mutate_set.h"
 #include "bulkhead/store/upkeep.h"
+#include "types/set/store/mutate_set.h"
 
 enum {
 	MEMBERS = 300,

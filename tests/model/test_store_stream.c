@@ -8,9 +8,9 @@
 #include "../unit/test_store.h"
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/rand.h"
-#include "bulkhead/store/mutate_stream.h"
 #include "bulkhead/store/upkeep.h"
 #include "bulkhead/store/value.h"
+#include "types/stream/store/mutate_stream.h"
 
 enum {
 	ENTRIES = 600,

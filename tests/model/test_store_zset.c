@@ -8,9 +8,9 @@
 #include "../unit/test_base.h"
 #include "../unit/test_store.h"
 #include "bulkhead/base/rand.h"
-#include "bulkhead/store/mutate_zset.h"
 #include "bulkhead/store/upkeep.h"
 #include "bulkhead/store/value.h"
+#include "types/zset/store/mutate_zset.h"
 
 enum { MEMBERS = 400, SCORES = 40, OPS_PER_TX = 40, CHECK_EVERY = 40, NAME_MAX = 100 };
 

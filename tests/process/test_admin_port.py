@@ -62,7 +62,7 @@ def test_errors_of_scripts_neither_show_nor_displace_the_servers(make_cluster):
 def test_the_list_of_error_codes_is_complete():
     """An error text is a capitalized word followed by a sentence, where an error is sent or defined."""
     pattern = re.compile(r'(?:\b(?!log_)\w*(?:error|refuse|fail)\w*\([^";]*|#define ERR_\w+[\s\\]+|\[\] =\s+)"-?([A-Z]{3,}) [A-Za-z%]')
-    sources = [path for folder in ("include", "src/command", "src/proxy", "src/worker", "src/script")
+    sources = [path for folder in ("include", "src/command", "src/types", "src/proxy", "src/worker", "src/script")
                for path in (harness.TOP / folder).rglob("*.[ch]")]
     found = {code for path in sources for code in pattern.findall(path.read_text())}
     listed = set(re.findall(r'"([A-Z]+)",', (harness.TOP / "src/info/error_codes.c").read_text()))

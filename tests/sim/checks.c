@@ -2,15 +2,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "../unit/replica_net.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
-#include "bulkhead/store/set.h"
-#include "bulkhead/store/stream.h"
-#include "bulkhead/store/zset.h"
-#include "../unit/replica_net.h"
 #include "moves.h"
 #include "strong.h"
+#include "types/set/store/set.h"
+#include "types/stream/store/stream.h"
+#include "types/zset/store/zset.h"
 
 #define HEAL_LIMIT_US (20 * SECOND)
 #define RECLAIM_LIMIT_US (20 * SECOND)

@@ -6,11 +6,11 @@
 #include <stdio.h>
 
 #include "bulkhead/store/mutate.h"
-#include "bulkhead/store/mutate_hash.h"
-#include "bulkhead/store/mutate_list.h"
-#include "bulkhead/store/mutate_set.h"
-#include "bulkhead/store/mutate_zset.h"
 #include "bulkhead/store/reader.h"
+#include "types/hash/store/mutate_hash.h"
+#include "types/list/store/mutate_list.h"
+#include "types/set/store/mutate_set.h"
+#include "types/zset/store/mutate_zset.h"
 
 #define VERSION_BASE_MS (1ull << 44)
 

@@ -5,13 +5,13 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
-#include "bulkhead/command/hll.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/replicated.h"
-#include "bulkhead/store/stream.h"
 #include "bulkhead/store/tx.h"
+#include "types/stream/store/stream.h"
+#include "types/string/command/hll.h"
 
 static void emit(struct effect_sink *sink, const struct effect *e)
 {

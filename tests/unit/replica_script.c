@@ -5,7 +5,7 @@
 
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/keyspace.h"
-#include "bulkhead/store/stream.h"
+#include "types/stream/store/stream.h"
 
 enum { LINE_BYTES = 256, STEPS = 80 };
 

@@ -9,10 +9,10 @@
 #include "bulkhead/base/rand.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/store/keyspace.h"
-#include "bulkhead/store/mutate_stream.h"
 #include "bulkhead/store/tx.h"
 #include "harness.h"
 #include "test_base.h"
+#include "types/stream/store/mutate_stream.h"
 
 /* The proof that each changed byte was touched compares the whole shard after each command. */
 #ifdef BH_UNDO_CHECK

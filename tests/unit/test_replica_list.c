@@ -1,7 +1,7 @@
 /* Replicated lists. */
-#include "bulkhead/store/list.h"
 #include "bulkhead/store/replicated.h"
 #include "replica_script.h"
+#include "types/list/store/list.h"
 
 static struct net net;
 

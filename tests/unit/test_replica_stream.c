@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "bulkhead/store/keyspace.h"
-#include "bulkhead/store/stream.h"
 #include "bulkhead/store/tx.h"
 #include "replica_script.h"
+#include "types/stream/store/stream.h"
 
 static struct net net;
 

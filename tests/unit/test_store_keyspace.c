@@ -2,8 +2,8 @@
 #include "bulkhead/store/keyspace.h"
 
 #include "bulkhead/base/hash.h"
-#include "bulkhead/store/mutate_set.h"
 #include "test_keyspace.h"
+#include "types/set/store/mutate_set.h"
 
 static struct store store;
 

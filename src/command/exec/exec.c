@@ -8,10 +8,10 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/arena.h"
-#include "bulkhead/store/hash.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/value.h"
 #include "exec/exec-local.h"
+#include "types/hash/store/hash.h"
 
 enum {
 	ERROR_TEXT_MAX = 1024,

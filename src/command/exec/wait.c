@@ -11,9 +11,9 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/stream.h"
 #include "exec/handlers.h"
-#include "stream/stream_args.h"
+#include "types/stream/command/stream_args.h"
+#include "types/stream/store/stream.h"
 
 bool exec_wait(struct exec *x, enum exec_awaited kind, uint32_t first, uint32_t count,
 	       uint32_t step, uint64_t timeout_ms)

@@ -4,10 +4,10 @@
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/arena.h"
-#include "bulkhead/store/list.h"
 #include "bulkhead/store/value.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "types/list/store/list.h"
 
 #define POLICY_HINT \
 	"Please note that when switching between policies at runtime LRU and LFU data will take " \

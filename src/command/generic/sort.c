@@ -16,10 +16,10 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/mutate_list.h"
-#include "bulkhead/store/set.h"
-#include "bulkhead/store/zset.h"
 #include "exec/handlers.h"
+#include "types/list/store/mutate_list.h"
+#include "types/set/store/set.h"
+#include "types/zset/store/zset.h"
 #include "util/kept_text.h"
 
 /* Longest text that is looked at as a number. */

@@ -3,8 +3,8 @@
 #define BULKHEAD_COMMAND_GENERIC_SORT_H
 
 #include "bulkhead/base/num.h"
-#include "bulkhead/store/hash.h"
 #include "exec/exec-local.h"
+#include "types/hash/store/hash.h"
 
 /* Where SORT finds a weight (BY) or an answer (GET) for an element: "weight_*" is a string,
  * "object_*->field" a field of a hash, "#" the element. The element takes the place of the first

@@ -16,7 +16,7 @@
 #include "object/key.h"
 #include "object/object.h"
 #include "replica-local.h"
-#include "types/string_cell.h"
+#include "types/string/crdt/string_cell.h"
 
 #define SAVED_FOR_MS (7 * 24 * 3600 * 1000ull)
 

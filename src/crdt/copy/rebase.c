@@ -9,6 +9,7 @@
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/backlog.h"
+#include "collection.h"
 #include "merge/merge.h"
 #include "merge/settle.h"
 #include "merge/transact.h"
@@ -16,8 +17,7 @@
 #include "object/recent.h"
 #include "object/scratch.h"
 #include "object/size.h"
-#include "types/collection.h"
-#include "types/registry.h"
+#include "registry.h"
 
 void rebase_init(struct replica *r, struct rebase *b, unsigned partition,
 		 const struct vector *theirs)

@@ -21,8 +21,8 @@
 #include "object/scratch.h"
 #include "object/size.h"
 #include "object/stamps.h"
+#include "registry.h"
 #include "replica-local.h"
-#include "types/registry.h"
 
 struct merge {
 	struct replica *r;

@@ -11,7 +11,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/crdt/backlog.h"
-#include "bulkhead/store/mutate_stream.h"
+#include "collection.h"
 #include "merge/accesses.h"
 #include "object/dirty.h"
 #include "object/key.h"
@@ -20,11 +20,11 @@
 #include "object/scratch.h"
 #include "object/stamps.h"
 #include "object/subscribers.h"
+#include "registry.h"
 #include "replica-local.h"
-#include "types/collection.h"
-#include "types/hyperloglog.h"
-#include "types/registry.h"
-#include "types/string_cell.h"
+#include "types/stream/store/mutate_stream.h"
+#include "types/string/crdt/hyperloglog.h"
+#include "types/string/crdt/string_cell.h"
 
 /* In sh->recording.ops each section follows a 16-bit tag: its partition, or this for a message. */
 enum { TAG_PUBLISH = BH_PARTITIONS };

@@ -6,13 +6,13 @@
 
 #include "bulkhead/store/notify.h"
 #include "cell/conflicts.h"
+#include "collection.h"
 #include "object/key.h"
 #include "object/object.h"
 #include "object/op.h"
+#include "registry.h"
 #include "replica-local.h"
-#include "types/collection.h"
-#include "types/registry.h"
-#include "types/string_cell.h"
+#include "types/string/crdt/string_cell.h"
 
 /* Moves a value between its visible and its shadow database; its dots stay. */
 static void move(struct replica *r, unsigned from, unsigned to, const struct key *k)

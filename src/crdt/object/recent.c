@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "bulkhead/crdt/backlog.h"
-#include "bulkhead/store/zset.h"
 #include "object/op.h"
 #include "object/scratch.h"
+#include "types/zset/store/zset.h"
 
 enum { NEAREST_BYTES = 16 << 10, SEARCH_BYTES_MAX = 8 << 20, READ_BYTES = 64 << 10 };
 

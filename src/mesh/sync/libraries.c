@@ -10,9 +10,9 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/delta.h"
-#include "bulkhead/store/zset.h"
 #include "membership/version.h"
 #include "transport/channel.h"
+#include "types/zset/store/zset.h"
 #include "util/events.h"
 
 enum { NAMES_MAX = 65536, RETRY_US = 1000 * 1000 };

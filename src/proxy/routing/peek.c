@@ -4,13 +4,13 @@
 
 #include <string.h>
 
+#include "budget.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/mesh/page.h"
-#include "bulkhead/store/reader_stream.h"
-#include "budget.h"
 #include "routing/quiet.h"
 #include "routing/shards.h"
+#include "types/stream/store/reader_stream.h"
 
 /* ---- one key ---- */
 

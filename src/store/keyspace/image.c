@@ -2,9 +2,9 @@
 
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
-#include "hash/hash-local.h"
 #include "keyspace/mutate-local.h"
-#include "set/set-local.h"
+#include "types/hash/store/hash-local.h"
+#include "types/set/store/set-local.h"
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "images are the memory's own bytes");
 

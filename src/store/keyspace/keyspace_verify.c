@@ -9,12 +9,12 @@
 #include "keyspace/keyspace-local.h"
 #include "keyspace/value-local.h"
 #include "replication/dots-local.h"
-#include "set/set-local.h"
+#include "types/set/store/set-local.h"
 
 #include "bulkhead/base/mem.h"
-#include "bulkhead/store/hash.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/replicated.h"
+#include "types/hash/store/hash.h"
 
 enum { GRAIN_SHIFT = 4 }; /* no two blocks begin within the same 16 bytes */
 

@@ -7,8 +7,8 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/replicated.h"
-#include "hash/hash-local.h"
-#include "set/set-local.h"
+#include "types/hash/store/hash-local.h"
+#include "types/set/store/set-local.h"
 
 enum { LINE_BYTES = 64 };
 

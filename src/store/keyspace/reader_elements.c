@@ -5,10 +5,10 @@
 #include "keyspace/reader-local.h"
 
 #include "container/pack-local.h"
-#include "hash/hash-local.h"
-#include "list/list-local.h"
-#include "set/set-local.h"
-#include "zset/zset-local.h"
+#include "types/hash/store/hash-local.h"
+#include "types/list/store/list-local.h"
+#include "types/set/store/set-local.h"
+#include "types/zset/store/zset-local.h"
 
 #include "bulkhead/base/hash.h"
 

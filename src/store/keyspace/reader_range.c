@@ -6,8 +6,8 @@
 
 #include "container/otree-local.h"
 #include "container/pack-local.h"
-#include "list/list-local.h"
-#include "zset/zset-local.h"
+#include "types/list/store/list-local.h"
+#include "types/zset/store/zset-local.h"
 
 enum {
 	SKIPPED_ELEMENTS_MAX = 512, /* of a pack */

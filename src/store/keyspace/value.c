@@ -7,10 +7,10 @@
 #include "bulkhead/store/tx.h"
 #include "keyspace/keyspace-local.h"
 #include "keyspace/mutate-local.h"
-#include "list/list-local.h"
-#include "set/set-local.h"
-#include "stream/stream-local.h"
-#include "zset/zset-local.h"
+#include "types/list/store/list-local.h"
+#include "types/set/store/set-local.h"
+#include "types/stream/store/stream-local.h"
+#include "types/zset/store/zset-local.h"
 
 /* Values of more blocks are freed in steps, outside the request that gives them up. */
 enum { RELEASE_AT_ONCE_MAX = 64 };

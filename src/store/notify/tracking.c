@@ -12,7 +12,7 @@
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace/keyspace-local.h"
-#include "set/set-local.h"
+#include "types/set/store/set-local.h"
 
 enum {
 	BUCKETS_PER_STEP = 24, /* of a dead table */

@@ -3,11 +3,11 @@
 #include "reclaim/defrag-local.h"
 
 #include "bulkhead/base/panic.h"
-#include "hash/hash-local.h"
-#include "list/list-local.h"
-#include "set/set-local.h"
-#include "stream/stream-local.h"
-#include "zset/zset-local.h"
+#include "types/hash/store/hash-local.h"
+#include "types/list/store/list-local.h"
+#include "types/set/store/set-local.h"
+#include "types/stream/store/stream-local.h"
+#include "types/zset/store/zset-local.h"
 
 /* A consumer with more pending entries stays in place, because each of them points to it. */
 enum { CONSUMER_PENDING_MAX = 128 };

@@ -5,10 +5,10 @@
 #include "reclaim/expire-local.h"
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/store/hash.h"
-#include "bulkhead/store/mutate_hash.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace/entry-local.h"
+#include "types/hash/store/hash.h"
+#include "types/hash/store/mutate_hash.h"
 
 enum { FIELDS_PER_TX = 32 };
 

@@ -3,11 +3,11 @@
 #include "bulkhead/store/dots.h"
 
 #include "bulkhead/store/arena.h"
-#include "hash/hash-local.h"
 #include "keyspace/mutate-local.h"
 #include "replication/dots-local.h"
-#include "set/set-local.h"
-#include "zset/zset-local.h"
+#include "types/hash/store/hash-local.h"
+#include "types/set/store/set-local.h"
+#include "types/zset/store/zset-local.h"
 
 static bool is_table(enum value_encoding encoding)
 {

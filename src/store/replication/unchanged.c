@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "bulkhead/base/num.h"
-#include "bulkhead/store/mutate_hash.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/watch.h"
+#include "types/hash/store/mutate_hash.h"
 
 struct entry *mut_unchanged_bits(struct shard *sh, unsigned db, const struct key *k,
 				 struct entry *e, uint64_t first, uint64_t count)

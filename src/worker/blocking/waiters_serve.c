@@ -9,19 +9,19 @@
  * A key's waiters are served in the order of their arrival while it has something for them. What
  * one brings to another key (BLMOVE) goes on there: each is served at most once, so it ends.
  */
+#include "blocking/waiters-local.h"
+#include "blocking/waiters.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
-#include "bulkhead/store/list.h"
 #include "bulkhead/store/memory.h"
-#include "bulkhead/store/stream.h"
 #include "bulkhead/store/tx.h"
-#include "bulkhead/store/zset.h"
-#include "blocking/waiters-local.h"
-#include "blocking/waiters.h"
 #include "request/blob.h"
 #include "request/calls.h"
 #include "request/reply.h"
+#include "types/list/store/list.h"
+#include "types/stream/store/stream.h"
+#include "types/zset/store/zset.h"
 
 /* Of one stream: groups that have a quota, and consumers of each that are told at a time. */
 enum { QUOTAS_MAX = 64, GROUP_TOLD_MAX = 64 };

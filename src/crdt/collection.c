@@ -1,0 +1,616 @@
+/* Hashes, sets and sorted sets; the formats are in collection.h.
+ *
+ * Invariant: an element is in the data exactly while its cell exists.
+ */
+#include "collection.h"
+
+#include <math.h>
+
+#include "bulkhead/base/panic.h"
+#include "bulkhead/effect/effect.h"
+#include "bulkhead/store/dots.h"
+#include "cell/cell.h"
+#include "cell/cell_digest.h"
+#include "cell/change.h"
+#include "cell/conflicts.h"
+#include "cell/counter.h"
+#include "object/digest.h"
+#include "object/key.h"
+#include "object/nameset.h"
+#include "object/object.h"
+#include "object/op.h"
+#include "object/scratch.h"
+#include "replica-local.h"
+#include "types/hash/store/mutate_hash.h"
+#include "types/set/store/mutate_set.h"
+#include "types/zset/store/mutate_zset.h"
+
+/* One element with its cell. All bytes are private copies or the caller's. */
+struct slot {
+	struct slice member;
+	struct cell cell;
+	bool has_meta;
+	/* the data */
+	bool exists;
+	uint64_t dot, expire_ms;
+	struct slice value;
+};
+
+/* ---- the data ---- */
+
+static struct slice value_of(const struct object *o, const uint8_t *value, uint64_t len,
+			     const double *score)
+{
+	if (o->type == TYPE_ZSET)
+		return (struct slice){ (const uint8_t *)score, sizeof(*score) };
+	return o->type == TYPE_HASH ? (struct slice){ value, len } : (struct slice){ 0 };
+}
+
+static void read_element(const struct entry *e, uint64_t value_max, struct buf *value,
+			 struct slot *s)
+{
+	struct hash_item item;
+	double score;
+	s->dot = element_dot(e, s->member.ptr, s->member.len);
+	s->exists = s->dot != 0;
+	if (!s->exists)
+		return;
+	if (entry_type(e) == TYPE_ZSET && zset_score(e, s->member.ptr, s->member.len, &score))
+		buf_append(value, &score, sizeof(score));
+	if (entry_type(e) == TYPE_HASH &&
+	    hash_find(e, HASH_EVERY, s->member.ptr, s->member.len, &item)) {
+		s->expire_ms = item.expire_ms;
+		buf_append(value, item.value, item.value_len <= value_max ? item.value_len : 0);
+	}
+	s->value = slice_of_buf(value);
+}
+
+void collection_read(const struct entry *e, struct slice member, uint64_t value_max,
+		     struct prior *ret)
+{
+	struct slot s = { .member = member };
+	read_element(e, value_max, &ret->value, &s);
+	ret->exists = s.exists;
+	ret->dot = s.dot;
+	ret->expire_ms = s.expire_ms;
+}
+
+static void edit_set(const struct object *o, struct slice member,
+		     bool (*edit)(struct set_edit *ed, struct set_member *m))
+{
+	struct set_member m = set_member_of(member.ptr, member.len);
+	struct set_edit ed;
+	mut_set_open(&ed, o->sh, o->data_db, o->key, object_data(o));
+	(void)edit(&ed, &m);
+	(void)mut_set_close(&ed);
+}
+
+static void put_element(const struct object *o, struct slice member, struct slice value,
+			uint64_t expire_ms, uint64_t dot)
+{
+	uint64_t stamp = o->sh->tx.fixed_stamp;
+	o->sh->tx.fixed_stamp = dot;
+	if (o->type == TYPE_HASH) {
+		(void)mut_hash_set(o->sh, o->data_db, o->key, object_data(o), member.ptr,
+				   member.len, value.ptr, value.len, expire_ms, NULL);
+	} else if (o->type == TYPE_ZSET) {
+		enum zset_added added;
+		double score;
+		BH_ASSERT(value.len == sizeof(score));
+		memcpy(&score, value.ptr, sizeof(score));
+		(void)mut_zset_add(o->sh, o->data_db, o->key, object_data(o), member.ptr,
+				   member.len, 0, &score, &added);
+	} else {
+		edit_set(o, member, mut_set_add);
+	}
+	o->sh->tx.fixed_stamp = stamp;
+}
+
+/* The resets that precede a key's expiry or eviction have no event, but may empty the key. */
+static bool ends_key(const struct object *o)
+{
+	if (o->event != NULL || o->reason == REMOVE_DELETED || o->type == TYPE_SET)
+		return false;
+	const struct entry *e = object_data(o);
+	return (o->type == TYPE_HASH ? hash_count(e, HASH_EVERY) : zset_count(e)) == 1;
+}
+
+static void remove_element(const struct object *o, struct slice member)
+{
+	bool is_found;
+	if (ends_key(o))
+		object_drop(o, o->data_db, o->key);
+	else if (o->type == TYPE_HASH)
+		(void)mut_hash_remove(o->sh, o->data_db, o->key, object_data(o), member.ptr,
+				      member.len, o->reason);
+	else if (o->type == TYPE_ZSET)
+		(void)mut_zset_remove(o->sh, o->data_db, o->key, object_data(o), member.ptr,
+				      member.len, &is_found);
+	else
+		edit_set(o, member, mut_set_remove);
+}
+
+static void copy_element(const struct element *el, void *arg)
+{
+	const struct object *o = arg;
+	put_element(o, (struct slice){ el->member, el->member_len },
+		    value_of(o, el->value, el->value_len, &el->score), el->expire_ms, el->dot);
+}
+
+void collection_copy(struct object *o, const struct entry *from)
+{
+	elements_each(from, copy_element, o);
+}
+
+struct restamping {
+	const struct object *o;
+	struct buf *elements;
+};
+
+static void note_element(const struct element *el, void *arg)
+{
+	const struct restamping *r = arg;
+	wire_put_bytes(r->elements, (struct slice){ el->member, el->member_len });
+	wire_put_bytes(r->elements, value_of(r->o, el->value, el->value_len, &el->score));
+	wire_put_varint(r->elements, el->expire_ms);
+}
+
+uint64_t collection_restamp(struct object *o, uint64_t cursor, uint64_t bytes)
+{
+	struct restamping r = { o, replica_buffer(o->r) };
+	do
+		cursor = elements_scan(object_data(o), cursor, note_element, &r);
+	while (cursor != 0 && r.elements->len < bytes);
+	for (struct wire in = wire_of(slice_of_buf(r.elements)); in.left > 0;) {
+		const struct slice member = wire_bytes(&in), value = wire_bytes(&in);
+		put_element(o, member, value, wire_varint(&in), o->sh->tx.fixed_stamp);
+	}
+	return cursor;
+}
+
+/* ---- cells ---- */
+
+/* Completes a slot whose data is filled in. */
+static void load_cell(const struct object *o, const struct entry *meta, struct slot *s)
+{
+	struct hash_item field;
+	s->cell = cell_make(o->r);
+	s->has_meta =
+		meta != NULL && hash_find(meta, HASH_EVERY, s->member.ptr, s->member.len, &field);
+	if (s->has_meta) {
+		struct buf *copy = replica_buffer(o->r);
+		buf_append(copy, field.value, field.value_len);
+		BH_ASSERT(cell_decode(&s->cell, 0, slice_of_buf(copy)));
+		struct item *sole = cell_sole_value(&s->cell);
+		if (sole != NULL)
+			sole->value = s->value;
+	} else if (s->exists) {
+		cell_put(&s->cell,
+			 &(struct item){ .kind = ITEM_VALUE, .dot = s->dot, .value = s->value });
+		if (o->type == TYPE_HASH)
+			cell_put(&s->cell, &(struct item){ .kind = ITEM_TTL,
+							   .dot = s->dot,
+							   .expire_ms = s->expire_ms });
+	}
+}
+
+static struct slot load(const struct object *o, struct slice member)
+{
+	struct slot s = { .member = member };
+	const struct entry *data = object_data(o);
+	if (data != NULL)
+		read_element(data, UINT64_MAX, replica_buffer(o->r), &s);
+	load_cell(o, object_meta(o), &s);
+	return s;
+}
+
+static bool is_implicit(const struct object *o, const struct slot *s)
+{
+	return cell_is_single_write(&s->cell, o->type == TYPE_HASH);
+}
+
+static void store_meta(const struct object *o, const struct slot *s)
+{
+	if (s->cell.count > 0 && !is_implicit(o, s)) {
+		struct buf *bytes = replica_buffer(o->r);
+		cell_encode(&s->cell, 0, cell_sole_value(&s->cell) == NULL, bytes);
+		(void)mut_hash_set(o->sh, o->meta_db, o->key, object_meta(o), s->member.ptr,
+				   s->member.len, bytes->data, bytes->len, 0, NULL);
+	} else if (s->has_meta) {
+		(void)mut_hash_remove(o->sh, o->meta_db, o->key, object_meta(o), s->member.ptr,
+				      s->member.len, REMOVE_DELETED);
+	}
+}
+
+/* Stores the cell after a merge. Returns true if clients see a difference. */
+static bool store(const struct object *o, const struct slot *s, unsigned outcome)
+{
+	conflict_note_cell(o, &s->cell, outcome);
+	if (!(outcome & CHANGED_ANYTHING))
+		return false;
+	store_meta(o, s);
+	if (!cell_exists(&s->cell)) {
+		if (s->exists)
+			remove_element(o, s->member);
+		return s->exists;
+	}
+	struct slice value = counter_value(o, &s->cell);
+	uint64_t expire_ms = cell_expiry(&s->cell);
+	bool differs = !s->exists || expire_ms != s->expire_ms || !slice_equals(value, s->value);
+	if (is_implicit(o, s) && (differs || s->dot != s->cell.items->dot))
+		put_element(o, s->member, value, expire_ms, s->cell.items->dot);
+	else if (differs)
+		put_element(o, s->member, value, expire_ms, o->sh->tx.fixed_stamp);
+	return differs;
+}
+
+static bool is_score(struct slice value)
+{
+	double score = NAN;
+	if (value.len == sizeof(score))
+		memcpy(&score, value.ptr, sizeof(score));
+	return !isnan(score);
+}
+
+/* Returns true if a peer's items can belong to an element of this type. */
+static bool is_valid(const struct object *o, struct slice member, const struct cell *c)
+{
+	CELL_EACH (item, c) {
+		bool has_value = item->kind == ITEM_VALUE || item->value.len > 0;
+		uint64_t expire_ms =
+			item->kind == ITEM_TTL ? item->expire_ms : item->seen_expire_ms;
+		if ((item->kind == ITEM_TTL || expire_ms != 0) &&
+		    (o->type != TYPE_HASH || expire_ms > HASH_EXPIRE_MAX))
+			return false;
+		if (o->type == TYPE_SET && (item->kind != ITEM_VALUE || item->value.len > 0))
+			return false;
+		if (o->type == TYPE_ZSET && has_value && !is_score(item->value))
+			return false;
+	}
+	return member.len <= EFFECT_BYTES_MAX;
+}
+
+/* ---- all cells of an object ---- */
+
+struct visit {
+	const struct object *o;
+	const struct entry *data, *meta;
+	void (*fn)(const struct object *o, struct slot *s, void *arg);
+	void *arg;
+};
+
+static void visit_slot(const struct visit *v, struct slot *s)
+{
+	unsigned mark = replica_mark(v->o->r);
+	load_cell(v->o, v->meta, s);
+	v->fn(v->o, s, v->arg);
+	replica_release(v->o->r, mark);
+}
+
+static void visit_element(const struct element *el, void *arg)
+{
+	const struct visit *v = arg;
+	struct slot s = { .member = { el->member, el->member_len },
+			  .exists = true,
+			  .dot = el->dot,
+			  .expire_ms = el->expire_ms,
+			  .value = value_of(v->o, el->value, el->value_len, &el->score) };
+	visit_slot(v, &s);
+}
+
+static void visit_field(const struct hash_item *field, void *arg)
+{
+	const struct visit *v = arg;
+	struct slot s = { .member = { field->field, field->field_len } };
+	if (v->data == NULL || element_dot(v->data, field->field, field->field_len) == 0)
+		visit_slot(v, &s);
+}
+
+/* The function must not change the object. */
+static void visit_all(const struct object *o,
+		      void (*fn)(const struct object *o, struct slot *s, void *arg), void *arg)
+{
+	struct visit v = { o, object_data(o), object_meta(o), fn, arg };
+	if (v.data != NULL)
+		elements_each(v.data, visit_element, &v);
+	if (v.meta != NULL)
+		hash_each(v.meta, HASH_EVERY, visit_field, &v);
+}
+
+/* ---- local writes ---- */
+
+static void send_change(const struct object *o, const struct slot *s, const struct change *change,
+			enum change_event event)
+{
+	struct buf *out = object_op_begin(o);
+	wire_put_bytes(out, s->member);
+	change_encode(change, event, out);
+	object_op_end(o);
+}
+
+static void record(struct object *o, const struct effect *e)
+{
+	const struct prior *prior = op_prior(o->r);
+	const struct item value = { .kind = ITEM_VALUE,
+				    .dot = e->stamp,
+				    .value = value_of(o, e->value, e->value_len, &e->score) };
+	struct slot s = { .member = { e->member, e->member_len } };
+	if (prior != NULL) {
+		s.exists = prior->exists;
+		s.dot = prior->dot;
+		s.expire_ms = prior->expire_ms;
+		s.value = slice_of_buf(&prior->value);
+	}
+	load_cell(o, object_meta(o), &s);
+	const struct change change = change_record(o, &s.cell, e, &value);
+	store_meta(o, &s);
+	send_change(o, &s, &change, change_event_of(e));
+}
+
+/* Resetting a counter rewrites its cell and logs it with the key's name. Expiry and eviction cannot
+ * fail, so one removal may spend only this much on it. */
+enum { RESETS_BYTES_MAX = 8 << 20, RESET_OVERHEAD = 32 };
+
+static void copy_field(const struct hash_item *field, void *arg)
+{
+	struct buf *cells = arg;
+	if (cells->len > RESETS_BYTES_MAX)
+		return;
+	wire_put_bytes(cells, (struct slice){ field->field, field->field_len });
+	wire_put_bytes(cells, (struct slice){ field->value, field->value_len });
+}
+
+/* Copies the explicit cells. Returns false if they are too many to be reset. */
+static bool copy_cells(const struct object *o, struct buf *cells)
+{
+	const struct entry *meta = object_meta(o);
+	uint64_t overhead = hash_count(meta, HASH_EVERY) * (o->key->len + RESET_OVERHEAD);
+	if (overhead <= RESETS_BYTES_MAX)
+		hash_each(meta, HASH_EVERY, copy_field, cells);
+	return overhead + cells->len <= RESETS_BYTES_MAX;
+}
+
+/* Only the reset parts of other nodes' counters stay. If they are too many, they are removed as by
+ * a flush, and concurrent increments of those parts with them. */
+static void record_removal(struct object *o)
+{
+	struct buf *cells = replica_buffer(o->r);
+	unsigned mark = replica_mark(o->r);
+	if (o->type != TYPE_SET && !copy_cells(o, cells)) {
+		buf_clear(cells);
+		(void)object_op_begin(o);
+		object_op_end(o);
+	}
+	object_drop(o, o->meta_db, o->key);
+	for (struct wire in = wire_of(slice_of_buf(cells)); in.left > 0;) {
+		struct slot s = { .member = wire_bytes(&in), .cell = cell_make(o->r) };
+		BH_ASSERT(cell_decode(&s.cell, 0, wire_bytes(&in)));
+		const struct change change = change_make(o, &s.cell, CLEAR_OVERWRITE);
+		(void)cell_apply(&s.cell, &change);
+		store_meta(o, &s);
+		if (change.items.count > 0)
+			send_change(o, &s, &change, EVENT_NONE);
+		replica_release(o->r, mark);
+	}
+}
+
+static void list_field(const struct hash_item *field, void *arg)
+{
+	wire_put_bytes(arg, (struct slice){ field->field, field->field_len });
+}
+
+void collection_sweep(struct object *o, struct sweep *sweep)
+{
+	enum { BUCKETS = 16 };
+	const struct entry *meta = object_meta(o);
+	struct buf *members = replica_buffer(o->r);
+	uint64_t cursor =
+		hash_count(meta, HASH_EVERY) > BUCKETS ? sweep->random % HASH_CURSOR_END : 0;
+	unsigned buckets = 0, mark = replica_mark(o->r);
+	do
+		cursor = hash_scan(meta, HASH_EVERY, cursor, list_field, members);
+	while (cursor != 0 && ++buckets < BUCKETS);
+	for (struct wire in = wire_of(slice_of_buf(members)); in.left > 0; sweep->seen++) {
+		struct slot s = { .member = wire_bytes(&in) };
+		struct change change;
+		load_cell(o, object_meta(o), &s);
+		if (change_collect(o, &s.cell, !cell_exists(&s.cell), &change)) {
+			s = load(o, s.member);
+			(void)store(o, &s, cell_apply(&s.cell, &change));
+			send_change(o, &s, &change, EVENT_NONE);
+			sweep->removed++;
+		}
+		replica_release(o->r, mark);
+	}
+}
+
+/* ---- merging ---- */
+
+struct clearing {
+	const struct change *change;
+	const struct nameset *spared; /* or NULL */
+	struct buf *members;          /* whose cells change */
+	bool keeps_data, keeps_meta;
+};
+
+static void plan_clearing(const struct object *o, struct slot *s, void *arg)
+{
+	struct clearing *c = arg;
+	bool is_spared = c->spared != NULL && nameset_has(c->spared, s->member);
+	unsigned outcome = is_spared ? 0 : cell_apply(&s->cell, c->change);
+	conflict_note_cell(o, &s->cell, outcome & LOST_INCREMENT);
+	if (outcome & CHANGED_ANYTHING)
+		wire_put_bytes(c->members, s->member);
+	c->keeps_data |= cell_exists(&s->cell);
+	c->keeps_meta |= s->cell.count > 0;
+}
+
+/* Applies a change that only clears to all cells. What goes entirely is freed in the background. */
+static void clear_all(struct object *o, struct change change, const struct nameset *spared)
+{
+	change.items = cell_make(o->r);
+	struct clearing c = { .change = &change,
+			      .spared = spared,
+			      .members = replica_buffer(o->r) };
+	unsigned mark = replica_mark(o->r);
+	visit_all(o, plan_clearing, &c);
+	if (!c.keeps_data)
+		object_drop(o, o->data_db, o->key);
+	if (!c.keeps_meta) {
+		object_drop(o, o->meta_db, o->key);
+		return;
+	}
+	for (struct wire in = wire_of(slice_of_buf(c.members)); in.left > 0;) {
+		struct slot s = load(o, wire_bytes(&in));
+		if (store(o, &s, cell_apply(&s.cell, &change) & ~(unsigned)LOST_INCREMENT) &&
+		    o->event == NULL)
+			change_set_event(o, EVENT_REMOVE);
+		replica_release(o->r, mark);
+	}
+}
+
+static bool apply(struct object *o, struct op *op)
+{
+	if (op->payload.left == 0 && op->saw_everything) {
+		object_drop(o, o->data_db, o->key);
+		object_drop(o, o->meta_db, o->key);
+		return true;
+	}
+	if (op->payload.left == 0) {
+		clear_all(o, (struct change){ .seen = op->seen, .clear = CLEAR_SEEN }, NULL);
+		return true;
+	}
+	struct slice member = wire_bytes(&op->payload);
+	struct change change;
+	if (!change_decode(o, op, &change) || !is_valid(o, member, &change.items))
+		return false;
+	struct slot s = load(o, member);
+	if (!store(o, &s, cell_apply(&s.cell, &change)))
+		o->event = NULL;
+	if (o->type == TYPE_HASH)
+		o->event_field = member;
+	return true;
+}
+
+static void remove_seen(struct object *o, const struct op *op)
+{
+	if (op->saw_everything)
+		object_drop(o, o->data_db, o->key);
+	if (!op->saw_everything || object_meta(o) != NULL)
+		clear_all(o,
+			  (struct change){ .seen = op->seen,
+					   .origin = *op->origin,
+					   .clear = CLEAR_OVERWRITE },
+			  NULL);
+}
+
+static void dump_slot(const struct object *o, struct slot *s, void *arg)
+{
+	struct buf *cell = replica_buffer(o->r);
+	cell_encode(&s->cell, 0, true, cell);
+	wire_put_bytes(arg, s->member);
+	wire_put_bytes(arg, slice_of_buf(cell));
+}
+
+static void dump(struct object *o, struct buf *out)
+{
+	visit_all(o, dump_slot, out);
+}
+
+/* Whether a score of -0 keeps its sign depends on the encoding, which is each node's own. */
+static uint64_t digest_value(const struct object *o, struct digest *d, uint64_t hash,
+			     struct slice value)
+{
+	double score = 1;
+	if (o->type == TYPE_ZSET && value.len == sizeof(score))
+		memcpy(&score, value.ptr, sizeof(score));
+	return score == 0 ? digest_mix(hash, 0) : digest_bytes(d, hash, value);
+}
+
+static void digest_slot(const struct object *o, struct slot *s, void *arg)
+{
+	uint64_t hash = digest_items(digest_bytes(arg, s->exists, s->member), &s->cell);
+	CELL_EACH (item, &s->cell) {
+		if (item->kind == ITEM_VALUE && item != cell_sole_value(&s->cell))
+			hash = digest_value(o, arg, hash, item->value);
+	}
+	digest_add(arg, o, digest_mix(digest_value(o, arg, hash, s->value), s->expire_ms));
+}
+
+/* The parts are the elements, then the cells that have none. */
+bool collection_digest(struct object *o, struct digest *d)
+{
+	struct visit v = { o, object_data(o), object_meta(o), digest_slot, d };
+	uint64_t *cursor = &d->cursor.at;
+	if (d->cursor.part == 0) {
+		*cursor = elements_scan(v.data, *cursor, visit_element, &v);
+		d->cursor.part = *cursor == 0;
+		return *cursor == 0 && v.meta == NULL;
+	}
+	*cursor = v.meta != NULL ? hash_scan(v.meta, HASH_EVERY, *cursor, visit_field, &v) : 0;
+	return *cursor == 0;
+}
+
+static bool merge(struct object *o, struct wire *state, const struct sides *sides)
+{
+	bool had_cells = object_data(o) != NULL || object_meta(o) != NULL;
+	struct nameset members = nameset_make(o->r);
+	unsigned mark = replica_mark(o->r);
+	while (state->left > 0) {
+		struct slice member = wire_bytes(state);
+		struct cell theirs = cell_make(o->r);
+		if (!cell_decode(&theirs, 0, wire_bytes(state)) || !is_valid(o, member, &theirs))
+			return false;
+		struct slot s = load(o, member);
+		if (store(o, &s, cell_merge(&s.cell, &theirs, sides)))
+			change_set_event(o, EVENT_WRITE);
+		if (had_cells)
+			nameset_add(&members, member);
+		replica_release(o->r, mark);
+	}
+	if (had_cells) {
+		nameset_index(&members);
+		clear_all(o, (struct change){ .seen = sides->theirs, .clear = CLEAR_SEEN },
+			  &members);
+	}
+	return !state->is_bad;
+}
+
+static void list_element(const struct element *el, void *arg)
+{
+	wire_put_bytes(arg, (struct slice){ el->member, el->member_len });
+}
+
+/* The parts are the elements and the cells of one side, then those of the other. */
+static bool merge_piece(struct object *o, struct object *from, const struct sides *sides,
+			struct merge_cursor *c)
+{
+	if (c == NULL)
+		return false;
+	const struct object *side = c->part < 2 ? from : o;
+	const struct entry *e = c->part % 2 == 0 ? object_data(side) : object_meta(side);
+	struct buf *members = replica_buffer(o->r);
+	unsigned mark = replica_mark(o->r);
+	if (e != NULL && c->part % 2 != 0)
+		c->at = hash_scan(e, HASH_EVERY, c->at, list_field, members);
+	else
+		c->at = elements_scan(e, c->at, list_element, members);
+	for (struct wire in = wire_of(slice_of_buf(members)); in.left > 0;) {
+		struct slot s = load(o, wire_bytes(&in));
+		const struct slot theirs = load(from, s.member);
+		(void)store(o, &s, cell_merge(&s.cell, &theirs.cell, sides));
+		replica_release(o->r, mark);
+	}
+	c->part += c->at == 0;
+	return c->part == 4;
+}
+
+const struct object_type collection_object = {
+	.record = record,
+	.record_removal = record_removal,
+	.apply = apply,
+	.remove = remove_seen,
+	.dump = dump,
+	.merge = merge,
+	.merge_piece = merge_piece,
+};

@@ -1,0 +1,23 @@
+/* The implementation of each value type. */
+#include "registry.h"
+
+#include "object/key.h"
+#include "object/object.h"
+#include "replica-local.h"
+
+const struct object_type *const object_types[TYPE__COUNT] = {
+	[TYPE_STRING] = &string_object,   [TYPE_LIST] = &list_object,
+	[TYPE_SET] = &collection_object,  [TYPE_ZSET] = &collection_object,
+	[TYPE_HASH] = &collection_object, [TYPE_STREAM] = &stream_object,
+};
+
+void registry_remove_collections(struct replica *r, const struct effect *e, const struct key *k)
+{
+	for (unsigned type = TYPE_STRING + 1; type < TYPE__COUNT; type++) {
+		struct object o = key_object(r, e->db, k, type);
+		if (e->reason != REMOVE_OVERWRITTEN)
+			o.reason = e->reason;
+		if (object_meta(&o) != NULL)
+			object_types[type]->record_removal(&o);
+	}
+}

@@ -1,0 +1,21 @@
+TYPE_NAMES += hash
+src_store_libstore_a_SOURCES += \
+	src/types/hash/store/hash-local.h \
+	src/types/hash/store/hash.c \
+	src/types/hash/store/hash.h \
+	src/types/hash/store/hash_pack.c \
+	src/types/hash/store/hash_table.c \
+	src/types/hash/store/mutate_hash.c \
+	src/types/hash/store/mutate_hash.h \
+	src/types/hash/store/value_hash.c
+src_effect_libeffect_a_SOURCES += \
+	src/types/hash/effect/apply_hash.c
+src_rdb_librdb_a_SOURCES += \
+	src/types/hash/rdb/hash.c
+src_command_libcommand_a_SOURCES += \
+	src/types/hash/command/hash-local.h \
+	src/types/hash/command/hash.c \
+	src/types/hash/command/hash_ex.c \
+	src/types/hash/command/hash_expire.c \
+	src/types/hash/command/hash_random.c \
+	src/types/hash/command/hash_scan.c

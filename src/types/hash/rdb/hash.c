@@ -1,0 +1,215 @@
+/* Hashes in RDB files.
+ *
+ *   4    number of fields, then field and value of each, as strings
+ *   9    a string with a zipmap
+ *   13   a string with a ziplist: field, value, …
+ *   16   a string with a listpack: field, value, …
+ *   22   number of fields, then of each: field; value; its expiry, or -1 (8)
+ *   24   earliest expiry (8), number of fields, then of each: its expiry less the earliest plus
+ *        one, or 0 for none, as a length; field; value
+ *   25   earliest expiry (8), a string with a listpack: field, value, expiry or 0, …
+ *
+ * The last three are for hashes with fields that expire: 22 of Valkey 9, the others of Redis 7.4.
+ */
+#include "rdb-local.h"
+#include "types/hash/store/mutate_hash.h"
+
+/* ---- writing ---- */
+
+struct writing {
+	struct buf *out;
+	uint64_t earliest;
+	bool has_ttl;
+};
+
+static void write_field(const struct hash_item *item, void *arg)
+{
+	const struct writing *w = arg;
+	if (w->has_ttl)
+		rdb_put_len(w->out, item->expire_ms != 0 ? item->expire_ms - w->earliest + 1 : 0);
+	rdb_put_string(w->out, item->field, item->field_len);
+	rdb_put_string(w->out, item->value, item->value_len);
+}
+
+/* A table, or triples of which none expires any more: what Redis 7.0 reads, if it can. */
+static void write_fields(struct buf *out, const struct entry *e)
+{
+	struct writing w = { .out = out, .earliest = hash_first_expiry(e) };
+	w.has_ttl = w.earliest != 0;
+	rdb_put_byte(out, w.has_ttl ? RDB_HASH_METADATA : RDB_HASH);
+	if (w.has_ttl)
+		rdb_put_word(out, w.earliest);
+	rdb_put_len(out, hash_count(e, HASH_EVERY));
+	hash_each(e, HASH_EVERY, write_field, &w);
+}
+
+void rdb_write_hash(struct buf *out, const struct entry *e)
+{
+	uint64_t earliest = hash_first_expiry(e);
+	if (entry_encoding(e) == ENCODING_LISTPACK) {
+		rdb_put_byte(out, RDB_HASH_LISTPACK);
+		rdb_put_listpack(out, entry_value(e));
+	} else if (entry_encoding(e) == ENCODING_LISTPACK_EX && earliest != 0) {
+		rdb_put_byte(out, RDB_HASH_LISTPACK_EX);
+		rdb_put_word(out, earliest);
+		rdb_put_listpack(out, entry_value(e));
+	} else {
+		write_fields(out, e);
+	}
+}
+
+static void write_valkey_field(const struct hash_item *item, void *arg)
+{
+	struct buf *out = arg;
+	rdb_put_string(out, item->field, item->field_len);
+	rdb_put_string(out, item->value, item->value_len);
+	rdb_put_word(out, item->expire_ms != 0 ? item->expire_ms : RDB_VALKEY_NO_EXPIRY);
+}
+
+void rdb_write_valkey_hash(struct buf *out, const struct entry *e)
+{
+	rdb_put_byte(out, RDB_HASH_VALKEY);
+	rdb_put_len(out, hash_count(e, HASH_EVERY));
+	hash_each(e, HASH_EVERY, write_valkey_field, out);
+}
+
+/* ---- reading ---- */
+
+/* A field that is there already is a damaged value. */
+static bool add(struct rdb_target *t, uint64_t n, const struct rdb_string *field,
+		const struct rdb_string *value, uint64_t expire_ms)
+{
+	bool is_new;
+	if (expire_ms > HASH_EXPIRE_MAX || !rdb_may_add(t, n))
+		return false;
+	t->entry = mut_hash_set(t->sh, t->db, t->key, t->entry, field->bytes, field->len,
+				value->bytes, value->len, expire_ms, &is_new);
+	return is_new;
+}
+
+/* Valkey allows later times than Redis, whose limit is thousands of years away. */
+bool rdb_get_valkey_expiry(struct rdb_reader *r, uint64_t *ret)
+{
+	uint64_t at;
+	if (!rdb_get_word(r, &at) || (at > INT64_MAX && at != RDB_VALKEY_NO_EXPIRY))
+		return false;
+	if (at == RDB_VALKEY_NO_EXPIRY)
+		*ret = 0;
+	else if (at == 0)
+		*ret = 1;
+	else
+		*ret = at < HASH_EXPIRE_MAX ? at : HASH_EXPIRE_MAX;
+	return true;
+}
+
+static bool read_field(struct rdb_target *t, struct rdb_reader *r, uint64_t n, uint64_t earliest,
+		       uint8_t kind)
+{
+	struct rdb_string field = { 0 }, value = { 0 };
+	uint64_t ttl = 0;
+	if (kind == RDB_HASH_METADATA && (!rdb_get_len(r, &ttl) || ttl > HASH_EXPIRE_MAX + 1))
+		return false;
+	uint64_t expire_ms = ttl != 0 ? earliest + ttl - 1 : 0;
+	bool is_good = rdb_get_string(r, &field) && rdb_get_string(r, &value) &&
+		       (kind != RDB_HASH_VALKEY || rdb_get_valkey_expiry(r, &expire_ms)) &&
+		       add(t, n, &field, &value, expire_ms);
+	rdb_string_fini(&field);
+	rdb_string_fini(&value);
+	return is_good;
+}
+
+static bool read_fields(struct rdb_target *t, struct rdb_reader *r, uint8_t kind)
+{
+	uint64_t earliest = 0, count;
+	if (kind == RDB_HASH_METADATA &&
+	    (!rdb_get_word(r, &earliest) || earliest > HASH_EXPIRE_MAX))
+		return false;
+	if (!rdb_get_len(r, &count))
+		return false;
+	for (uint64_t i = 0; i < count; i++)
+		if (!read_field(t, r, i, earliest, kind))
+			return false;
+	return true;
+}
+
+/* The text of an element of a listpack, or no string if there is none. */
+static bool next_text(struct rdb_listpack *lp, struct rdb_string *ret)
+{
+	const uint8_t *at = rdb_listpack_next(lp);
+	*ret = (struct rdb_string){ 0 };
+	if (at != NULL)
+		ret->bytes = pack_text(at, ret->digits, &ret->len);
+	return at != NULL;
+}
+
+static bool next_expiry(struct rdb_listpack *lp, uint64_t *ret)
+{
+	const uint8_t *at = rdb_listpack_next(lp);
+	struct pack_value v = { .number = -1 };
+	if (at != NULL)
+		v = pack_get(at);
+	*ret = (uint64_t)v.number;
+	return v.bytes == NULL && v.number >= 0;
+}
+
+static bool read_listpack(struct rdb_target *t, const struct rdb_string *s, unsigned width)
+{
+	struct rdb_listpack lp;
+	struct rdb_string field, value;
+	uint64_t expire_ms = 0;
+	if (!rdb_listpack_open(s, &lp) || lp.count % width != 0)
+		return false;
+	for (uint64_t n = 0; next_text(&lp, &field); n++)
+		if (!next_text(&lp, &value) || (width == 3 && !next_expiry(&lp, &expire_ms)) ||
+		    !add(t, n, &field, &value, expire_ms))
+			return false;
+	return true;
+}
+
+static bool read_ziplist(struct rdb_target *t, const struct rdb_string *s)
+{
+	struct rdb_packed z;
+	struct rdb_string field, value;
+	if (!rdb_ziplist_open(&z, s->bytes, s->len) || z.count % 2 != 0)
+		return false;
+	for (uint64_t n = 0; rdb_ziplist_next(&z, &field); n++)
+		if (!rdb_ziplist_next(&z, &value) || !add(t, n, &field, &value, 0))
+			return false;
+	return true;
+}
+
+static bool read_zipmap(struct rdb_target *t, const struct rdb_string *s)
+{
+	struct rdb_packed z;
+	struct rdb_string field, value;
+	if (!rdb_zipmap_open(&z, s->bytes, s->len))
+		return false;
+	for (uint64_t n = 0; rdb_zipmap_next(&z, &field, &value); n++)
+		if (!add(t, n, &field, &value, 0))
+			return false;
+	return true;
+}
+
+static bool read_packed(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
+{
+	struct rdb_string s;
+	uint64_t earliest;
+	if (kind == RDB_HASH_LISTPACK_EX && !rdb_get_word(r, &earliest))
+		return false;
+	bool is_good = rdb_get_string(r, &s);
+	if (is_good && kind == RDB_HASH_ZIPMAP)
+		is_good = read_zipmap(t, &s);
+	else if (is_good && kind == RDB_HASH_ZIPLIST)
+		is_good = read_ziplist(t, &s);
+	else if (is_good)
+		is_good = read_listpack(t, &s, kind == RDB_HASH_LISTPACK_EX ? 3 : 2);
+	rdb_string_fini(&s);
+	return is_good;
+}
+
+bool rdb_read_hash(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
+{
+	if (kind == RDB_HASH || kind == RDB_HASH_METADATA || kind == RDB_HASH_VALKEY)
+		return read_fields(t, r, kind);
+	return read_packed(t, kind, r);
+}

@@ -1,0 +1,330 @@
+/* Hashes, for whoever treats values of all types alike. Worker only. */
+#include "types/hash/store/hash-local.h"
+
+#include "bulkhead/base/buf.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/tx.h"
+#include "keyspace/mutate-local.h"
+
+/* ---- digests and effects: the same for all encodings ---- */
+
+struct digest {
+	uint8_t *sum;
+	struct buf text;
+};
+
+static void digest_field(const struct hash_item *item, void *arg)
+{
+	struct digest *d = arg;
+	if (item->expire_ms == 0) {
+		value_digest_member(d->sum, item->field, item->field_len, item->value,
+				    item->value_len);
+		return;
+	}
+	buf_clear(&d->text);
+	buf_append(&d->text, &item->expire_ms, sizeof(item->expire_ms));
+	buf_append(&d->text, item->value, item->value_len);
+	value_digest_member(d->sum, item->field, item->field_len, d->text.data, d->text.len);
+}
+
+struct telling {
+	struct shard *sh;
+	const struct effect *base;
+};
+
+static void emit_field(const struct hash_item *item, void *arg)
+{
+	const struct telling *t = arg;
+	struct effect e = *t->base;
+	e.kind = EFFECT_HASH_SET;
+	e.scope = effect_scope(e.kind);
+	e.member = item->field;
+	e.member_len = item->field_len;
+	e.value = item->value;
+	e.value_len = item->value_len;
+	e.expire_ms = item->expire_ms;
+	mut_emit(t->sh, &e);
+}
+
+/* ---- packs ---- */
+
+static void pack_each(const void *value, unsigned width, hash_visit_fn visit, void *arg)
+{
+	const struct pack *pk = value;
+	const uint8_t *at = NULL;
+	while ((at = hash_pack_next(pk, width, at)) != NULL) {
+		struct hash_item item;
+		hash_pack_item(pk, width, at, &item);
+		visit(&item, arg);
+	}
+}
+
+static void *pack_copy(struct shard *sh, const void *value)
+{
+	const struct pack *pk = value;
+	return pack_create_from(sh, (const uint8_t *)pk + pk->begin, pack_bytes(pk), pk->count);
+}
+
+static void pack_digest(const void *value, unsigned width, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	struct digest d = { .sum = sum };
+	buf_init(&d.text);
+	pack_each(value, width, digest_field, &d);
+	buf_free(&d.text);
+}
+
+static void digest_pairs(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	pack_digest(value, 2, sum);
+}
+
+static void digest_triples(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	pack_digest(value, 3, sum);
+}
+
+static bool pack_check_fields(struct value_check *c, const void *value, unsigned width,
+			      const char **ret_why)
+{
+	const struct pack *pk = value;
+	if (!c->claim(c, pk, sizeof(*pk)))
+		return false;
+	if (!pack_verify(pk, arena_usable(c->sh, pk)) || pk->count == 0 || pk->count % width != 0) {
+		*ret_why = "a hash in a damaged pack";
+		return false;
+	}
+	return true;
+}
+
+static bool check_pairs(struct value_check *c, const void *value, const char **ret_why)
+{
+	return pack_check_fields(c, value, 2, ret_why);
+}
+
+/* By rising expiry, those without one last. */
+static bool check_triples(struct value_check *c, const void *value, const char **ret_why)
+{
+	const struct pack *pk = value;
+	const uint8_t *at = NULL;
+	uint64_t before = 1;
+	if (!pack_check_fields(c, value, 3, ret_why))
+		return false;
+	while ((at = hash_pack_next(pk, 3, at)) != NULL) {
+		struct pack_value ttl = pack_get(pack_next(pk, pack_next(pk, at)));
+		if (ttl.bytes != NULL || ttl.number < 0 ||
+		    (ttl.number != 0 && (before == 0 || (uint64_t)ttl.number < before))) {
+			*ret_why = "a hash whose fields are not in the order of their expiry";
+			return false;
+		}
+		before = (uint64_t)ttl.number;
+	}
+	return true;
+}
+
+static void emit_pairs(struct shard *sh, const struct effect *base, const void *value)
+{
+	struct telling t = { .sh = sh, .base = base };
+	pack_each(value, 2, emit_field, &t);
+}
+
+static void emit_triples(struct shard *sh, const struct effect *base, const void *value)
+{
+	struct telling t = { .sh = sh, .base = base };
+	pack_each(value, 3, emit_field, &t);
+}
+
+const struct value_ops value_ops_hash_pack = {
+	.copy = pack_copy,
+	.digest = digest_pairs,
+	.check = check_pairs,
+	.emit = emit_pairs,
+};
+
+const struct value_ops value_ops_hash_pack_ex = {
+	.copy = pack_copy,
+	.digest = digest_triples,
+	.check = check_triples,
+	.emit = emit_triples,
+};
+
+/* ---- tables ---- */
+
+static void table_each(const struct hash_table *t, void (*visit)(void *field, void *arg), void *arg)
+{
+	uint64_t cursor = 0;
+	do {
+		cursor = dict_scan(&t->fields, cursor, visit, arg);
+	} while (cursor != 0);
+}
+
+static uint64_t table_blocks(const void *value)
+{
+	const struct hash_table *t = value;
+	return t->fields.count + t->fields.chained + otree_blocks(&t->expiring, &hash_due_type);
+}
+
+static void free_field(void *field, void *arg)
+{
+	arena_free(arg, field);
+}
+
+/* The tree goes first: it names fields. */
+static bool table_shed(struct shard *sh, void *value, unsigned blocks)
+{
+	struct hash_table *t = value;
+	bool more = true;
+	tx_touch(sh, t, sizeof(*t));
+	t->is_shed = 1;
+	for (unsigned n = 0; t->expiring.count > 0; n++) {
+		if (n > blocks)
+			return false;
+		(void)otree_shed(sh, &t->expiring, &hash_due_type, NULL, NULL);
+	}
+	for (uint64_t n = 0; t->fields.table != NULL; n++) {
+		if (n > blocks)
+			return false;
+		n += dict_shed(sh, &t->fields, free_field, sh, &more);
+	}
+	return true;
+}
+
+static uint64_t table_bytes(const struct shard *sh, const void *value, uint64_t samples)
+{
+	enum { SAMPLES_MAX = 64, BUCKET_SHARE = 12 };
+	const struct hash_table *t = value;
+	void *some[SAMPLES_MAX];
+	uint64_t bytes = 0, count = t->fields.count;
+	if (samples == 0 || samples > SAMPLES_MAX)
+		samples = SAMPLES_MAX;
+	size_t n = dict_sample(&t->fields, 0, some, samples);
+	for (size_t i = 0; i < n; i++)
+		bytes += arena_usable(sh, some[i]);
+	if (n > 0)
+		bytes = (uint64_t)((unsigned __int128)bytes * count / n);
+	return bytes + arena_usable(sh, t) + count * BUCKET_SHARE +
+	       t->expiring.count * sizeof(struct hash_due);
+}
+
+struct copying {
+	struct shard *sh;
+	struct hash_table *to;
+};
+
+static void copy_field(void *field, void *arg)
+{
+	struct copying *c = arg;
+	struct hash_item item;
+	hash_table_item(field, &item);
+	(void)hash_table_put(c->sh, c->to, item.field, item.field_len, item.value, item.value_len,
+			     item.expire_ms);
+}
+
+struct hash_table *hash_table_copy(struct shard *sh, const struct hash_table *t, bool has_dots)
+{
+	struct copying c = { .sh = sh, .to = hash_table_create(sh, has_dots) };
+	table_each(t, copy_field, &c);
+	return c.to;
+}
+
+static void *table_copy(struct shard *sh, const void *value)
+{
+	const struct value_head *head = value;
+	return hash_table_copy(sh, value, head->has_dots);
+}
+
+static void digest_of_field(void *field, void *arg)
+{
+	struct hash_item item;
+	hash_table_item(field, &item);
+	digest_field(&item, arg);
+}
+
+static void table_digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	struct digest d = { .sum = sum };
+	buf_init(&d.text);
+	table_each(value, digest_of_field, &d);
+	buf_free(&d.text);
+}
+
+static void emit_of_field(void *field, void *arg)
+{
+	struct hash_item item;
+	hash_table_item(field, &item);
+	emit_field(&item, arg);
+}
+
+static void table_emit(struct shard *sh, const struct effect *base, const void *value)
+{
+	struct telling t = { .sh = sh, .base = base };
+	table_each(value, emit_of_field, &t);
+}
+
+/* ---- the check of a table ---- */
+
+struct audit {
+	struct value_check *c;
+	const struct hash_table *t;
+	uint64_t expiring;
+};
+
+static bool claim_block(const void *ptr, uint64_t bytes, void *arg)
+{
+	struct audit *a = arg;
+	return a->c->claim(a->c, ptr, bytes);
+}
+
+static bool fits_block(const struct audit *a, const struct hash_field *f)
+{
+	return hash_field_bytes(f->field_len, hash_field_value_len(f) + dot_bytes(&a->t->head),
+				(f->value_len & FIELD_TTL) != 0) <= arena_usable(a->c->sh, f);
+}
+
+static bool check_field(void *item, void *arg)
+{
+	struct audit *a = arg;
+	const struct hash_field *f = item;
+	if (!a->c->claim(a->c, f, sizeof(*f)) || !fits_block(a, f))
+		return false;
+	a->expiring += hash_field_expire(f) != 0;
+	return true;
+}
+
+/* The table was found good: what it holds can be looked at. */
+static bool check_due(void *item, void *arg)
+{
+	const struct audit *a = arg;
+	const struct hash_due *due = item;
+	const struct hash_field *f = due->field;
+	return arena_is_block(a->c->sh, f) && arena_usable(a->c->sh, f) >= sizeof(*f) &&
+	       fits_block(a, f) && hash_field_expire(f) == due->expire_ms &&
+	       dict_holds(&a->t->fields, hash_field_type.hash(f), f);
+}
+
+static bool table_check(struct value_check *c, const void *value, const char **ret_why)
+{
+	const struct hash_table *t = value;
+	struct audit a = { .c = c, .t = t };
+	const struct dict_check fields = { claim_block, check_field, &a };
+	const struct otree_check expiring = { claim_block, check_due, &a };
+	if (!c->claim(c, t, sizeof(*t)) ||
+	    !dict_verify(&t->fields, &hash_field_type, &fields, ret_why) ||
+	    !otree_verify(&t->expiring, &hash_due_type, &expiring, ret_why))
+		return false;
+	if (t->is_shed == 0 && (a.expiring != t->expiring.count || t->fields.count == 0)) {
+		*ret_why = "a hash whose index of expiring fields is not complete";
+		return false;
+	}
+	return true;
+}
+
+const struct value_ops value_ops_hash_table = {
+	.blocks = table_blocks,
+	.shed = table_shed,
+	.bytes = table_bytes,
+	.copy = table_copy,
+	.digest = table_digest,
+	.check = table_check,
+	.emit = table_emit,
+};

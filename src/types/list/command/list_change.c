@@ -1,0 +1,147 @@
+/* Commands that change lists inside: LSET, LINSERT, LREM, LTRIM. */
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/value.h"
+#include "bulkhead/store/watch.h"
+#include "exec/handlers.h"
+#include "types/list/command/list_common.h"
+
+/* Nodes looked at to estimate a list's memory. */
+enum { SAMPLES = 5 };
+/* A list above this may have to be copied pack by pack while many of its elements are removed. */
+#define SWEEP_IN_PLACE_MAX (32ull << 20)
+
+void run_lset(struct exec *x)
+{
+	struct key k;
+	int64_t index;
+	struct list_edit ed;
+	struct list_place place;
+	exec_key(x, 1, &k);
+	struct entry *e = exec_lookup_write(x, &k);
+	if (!e)
+		exec_error(x, ERR_NO_KEY);
+	if (!e || !exec_is_type(x, e, TYPE_LIST) || !exec_i64(x, 2, NULL, &index))
+		return;
+	if (!list_seek(e, index, &place)) {
+		exec_error(x, "ERR index out of range");
+		return;
+	}
+	mut_list_open(&ed, x->sh, x->db, &k, e);
+	mut_list_set(&ed, &place, x->argv[3].ptr, x->argv[3].len);
+	(void)mut_list_close(&ed, LIST_FIT_EXACTLY);
+	exec_notify(x, &k, NOTIFY_LIST, "lset");
+	resp_write_ok(x->reply);
+}
+
+void run_linsert(struct exec *x)
+{
+	struct key k;
+	struct list_edit ed;
+	struct list_place place;
+	const struct arg *pivot = &x->argv[3], *value = &x->argv[4];
+	bool is_behind = exec_arg_is(&x->argv[2], "after");
+	if (!is_behind && !exec_arg_is(&x->argv[2], "before")) {
+		exec_error(x, ERR_SYNTAX);
+		return;
+	}
+	exec_key(x, 1, &k);
+	struct entry *e = exec_lookup_write(x, &k);
+	if (!e)
+		resp_write_int(x->reply, 0);
+	if (!e || !exec_is_type(x, e, TYPE_LIST))
+		return;
+	bool is_there = list_seek(e, 0, &place);
+	while (is_there && !pack_equal(place.at, pivot->ptr, pivot->len))
+		is_there = list_next(&place);
+	if (!is_there) {
+		resp_write_int(x->reply, -1);
+		return;
+	}
+	mut_list_open(&ed, x->sh, x->db, &k, e);
+	mut_list_insert(&ed, &place, is_behind, value->ptr, value->len);
+	resp_write_int(x->reply, (int64_t)ed.count);
+	(void)mut_list_close(&ed, LIST_FIT_NOT);
+	exec_notify(x, &k, NOTIFY_LIST, "linsert");
+}
+
+/* Removes up to `max` elements equal to the argument on the way from the place on. */
+static uint64_t remove_equal(struct exec *x, struct list_edit *ed, struct list_place *place,
+			     bool to_head, uint64_t max)
+{
+	const struct arg *value = &x->argv[3];
+	uint64_t removed = 0;
+	bool goes_on = true;
+	while (goes_on && removed < max) {
+		if (pack_equal(place->at, value->ptr, value->len)) {
+			goes_on = mut_list_remove_at(ed, place, to_head);
+			removed++;
+		} else {
+			goes_on = to_head ? list_prev(place) : list_next(place);
+		}
+	}
+	return removed;
+}
+
+void run_lrem(struct exec *x)
+{
+	struct key k;
+	int64_t count;
+	struct list_edit ed;
+	struct list_place place;
+	if (!list_count_argument(x, 2, &count))
+		return;
+	exec_key(x, 1, &k);
+	struct entry *e = exec_lookup_write(x, &k);
+	if (!e)
+		resp_write_int(x->reply, 0);
+	if (!e || !exec_is_type(x, e, TYPE_LIST))
+		return;
+	uint64_t bytes = value_bytes(x->sh, e, SAMPLES);
+	if (bytes > SWEEP_IN_PLACE_MAX && !exec_may_store(x, bytes, 0))
+		return;
+	bool to_head = count < 0;
+	uint64_t max = count == 0 ? UINT64_MAX : (uint64_t)(to_head ? -count : count);
+	(void)list_seek(e, to_head ? -1 : 0, &place);
+	while (max > 0 && !pack_equal(place.at, x->argv[3].ptr, x->argv[3].len)) {
+		if (!(to_head ? list_prev(&place) : list_next(&place)))
+			max = 0;
+	}
+	uint64_t removed = 0;
+	if (max > 0) {
+		mut_list_open(&ed, x->sh, x->db, &k, e);
+		removed = remove_equal(x, &ed, &place, to_head, max);
+		exec_notify(x, &k, NOTIFY_LIST, "lrem");
+		(void)mut_list_close(&ed, LIST_FIT_HALF);
+	}
+	resp_write_int(x->reply, (int64_t)removed);
+}
+
+void run_ltrim(struct exec *x)
+{
+	struct key k;
+	int64_t start, end;
+	struct list_edit ed;
+	if (!exec_i64(x, 2, NULL, &start) || !exec_i64(x, 3, NULL, &end))
+		return;
+	exec_key(x, 1, &k);
+	struct entry *e = exec_lookup_write(x, &k);
+	if (!exec_is_type(x, e, TYPE_LIST))
+		return;
+	resp_write_ok(x->reply);
+	if (!e)
+		return;
+	int64_t count = (int64_t)list_count(e);
+	bool is_empty = !exec_clip_range(count, &start, &end);
+	exec_notify(x, &k, NOTIFY_LIST, "ltrim");
+	watch_touch(x->sh, x->db, &k);
+	if (!is_empty && start == 0 && end == count - 1)
+		return;
+	mut_list_open(&ed, x->sh, x->db, &k, e);
+	if (is_empty) {
+		mut_list_remove(&ed, 0, (uint64_t)count);
+	} else {
+		mut_list_remove(&ed, (uint64_t)end + 1, (uint64_t)(count - end - 1));
+		mut_list_remove(&ed, 0, (uint64_t)start);
+	}
+	(void)mut_list_close(&ed, LIST_FIT_HALF);
+}

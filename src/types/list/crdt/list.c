@@ -1,0 +1,567 @@
+/* Lists. An element lives until a node that has seen its dot removes it. Its value is
+ * last-writer-wins, and LSET does not keep it alive.
+ *
+ * Invariant: the metadata is a second list of the same length with the ids of the elements
+ * (list_id.h), in ascending order.
+ *
+ *   insertion, LSET   kind u8 | id | value
+ *   removal           kind u8 | first id | last id, unless it is the same
+ *   state             (id | value as a byte string) for each element
+ */
+#include "bulkhead/base/fault.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/store/notify.h"
+#include "cell/conflicts.h"
+#include "object/digest.h"
+#include "object/key.h"
+#include "object/object.h"
+#include "object/op.h"
+#include "object/scratch.h"
+#include "types/list/crdt/list_id.h"
+#include "types/list/store/mutate_list.h"
+
+/* The kinds of insertions, and those of removals, differ only in their keyspace event. */
+enum list_op { OP_LPUSH, OP_RPUSH, OP_LINSERT, OP_LSET, OP_LPOP, OP_RPOP, OP_LREM, OP__COUNT };
+static const char *const events[OP__COUNT] = { "lpush", "rpush", "linsert", "lset",
+					       "lpop",  "rpop",  "lrem" };
+
+/* An edit in the middle of a list seeks, and saves up to a pack for undo. A merge that needs more
+ * edits than this rewrites the rest of the list instead, in linear time. */
+enum { EDITS_IN_PLACE_MAX = 64 };
+#define VALUE_BYTES_MAX (512ull << 20)
+
+/* Both ends are included. */
+struct id_range {
+	struct list_id first, last;
+};
+
+static void set_event(struct object *o, enum list_op kind)
+{
+	o->event = events[kind];
+	o->event_class = NOTIFY_LIST;
+}
+
+/* ---- either list, by index ---- */
+
+static uint64_t length_of(const struct entry *e)
+{
+	return e != NULL ? list_count(e) : 0;
+}
+
+static struct list_place place_at(const struct entry *e, uint64_t index)
+{
+	struct list_place place;
+	bool is_found = e != NULL && list_seek(e, (int64_t)index, &place);
+	BH_ASSERT(is_found);
+	return place;
+}
+
+static void open_list(struct list_edit *ed, const struct object *o, unsigned db)
+{
+	mut_list_open(ed, o->sh, db, o->key, keyspace_find(o->sh, db, o->key));
+}
+
+static void insert_at(const struct object *o, unsigned db, uint64_t index, struct slice value)
+{
+	struct list_edit ed;
+	open_list(&ed, o, db);
+	if (index == 0 || index == ed.count) {
+		mut_list_push(&ed, index != ed.count, value.ptr, value.len);
+	} else {
+		const struct list_place place = place_at(ed.entry, index);
+		mut_list_insert(&ed, &place, false, value.ptr, value.len);
+	}
+	(void)mut_list_close(&ed, LIST_FIT_NOT);
+}
+
+static void set_at(const struct object *o, unsigned db, uint64_t index, struct slice value)
+{
+	struct list_edit ed;
+	open_list(&ed, o, db);
+	const struct list_place place = place_at(ed.entry, index);
+	mut_list_set(&ed, &place, value.ptr, value.len);
+	(void)mut_list_close(&ed, LIST_FIT_EXACTLY);
+}
+
+static void remove_at(const struct object *o, unsigned db, uint64_t index, uint64_t count)
+{
+	struct list_edit ed;
+	open_list(&ed, o, db);
+	if (count == ed.count) {
+		object_drop(o, db, o->key);
+		return;
+	}
+	mut_list_remove(&ed, index, count);
+	(void)mut_list_close(&ed, LIST_FIT_HALF);
+}
+
+/* ---- ids ---- */
+
+static struct slice text_of(const uint8_t *element, char digits[PACK_DIGITS_MAX])
+{
+	struct slice text;
+	text.ptr = pack_text(element, digits, &text.len);
+	return text;
+}
+
+/* The prefix lies in the pack: an id with a prefix never reads as a number, because a length byte
+ * that is a digit makes it too long for one. */
+static struct list_id id_of(const uint8_t *element)
+{
+	char digits[PACK_DIGITS_MAX];
+	struct wire in = wire_of(text_of(element, digits));
+	return wire_list_id(&in);
+}
+
+static struct list_id id_at(const struct entry *meta, uint64_t index)
+{
+	return id_of(place_at(meta, index).at);
+}
+
+static int compare_element(const uint8_t *element, const void *id)
+{
+	const struct list_id own = id_of(element);
+	return list_id_compare(&own, id);
+}
+
+/* ---- recording ---- */
+
+static void record_value(struct object *o, enum list_op kind, const struct list_id *id,
+			 const struct effect *e)
+{
+	struct buf *encoded = replica_buffer(o->r);
+	wire_put_list_id(encoded, id);
+	if (kind == OP_LSET)
+		set_at(o, o->meta_db, e->offset, slice_of_buf(encoded));
+	else
+		insert_at(o, o->meta_db, e->offset, slice_of_buf(encoded));
+	struct buf *out = object_op_begin(o);
+	wire_put_u8(out, kind);
+	buf_append(out, encoded->data, encoded->len);
+	buf_append(out, e->value, e->value_len);
+	object_op_end(o);
+}
+
+static void record_insert(struct object *o, const struct entry *meta, const struct effect *e)
+{
+	bool has_left = e->offset > 0, has_right = e->offset < length_of(meta);
+	struct list_id left, right;
+	enum list_op kind = OP_RPUSH;
+	if (has_left)
+		left = id_at(meta, e->offset - 1);
+	if (has_right) {
+		right = id_at(meta, e->offset);
+		kind = has_left ? OP_LINSERT : OP_LPUSH;
+	}
+	const struct list_id id =
+		list_id_between(has_left ? &left : NULL, has_right ? &right : NULL,
+				o->sh->tx.fixed_stamp, replica_buffer(o->r));
+	record_value(o, kind, &id, e);
+}
+
+static void record_remove(struct object *o, const struct entry *meta, const struct effect *e)
+{
+	enum list_op kind = OP_LPOP;
+	if (e->offset > 0)
+		kind = e->offset + e->count == length_of(meta) ? OP_RPOP : OP_LREM;
+	struct list_id id = id_at(meta, e->offset);
+	struct buf *out = object_op_begin(o);
+	wire_put_u8(out, kind);
+	wire_put_list_id(out, &id);
+	if (e->count > 1) {
+		id = id_at(meta, e->offset + e->count - 1);
+		wire_put_list_id(out, &id);
+	}
+	object_op_end(o);
+	remove_at(o, o->meta_db, e->offset, e->count);
+}
+
+static void record(struct object *o, const struct effect *e)
+{
+	const struct entry *meta = object_meta(o);
+	if (e->kind == EFFECT_LIST_INSERT) {
+		record_insert(o, meta, e);
+	} else if (e->kind == EFFECT_LIST_REMOVE) {
+		record_remove(o, meta, e);
+	} else {
+		BH_ASSERT(e->kind == EFFECT_LIST_SET);
+		struct list_id id = id_at(meta, e->offset);
+		id.set_stamp = o->sh->tx.fixed_stamp;
+		record_value(o, OP_LSET, &id, e);
+	}
+}
+
+static void record_removal(struct object *o)
+{
+	object_drop(o, o->meta_db, o->key);
+}
+
+/* ---- states ---- */
+
+struct element {
+	struct list_id id;
+	struct slice encoded_id, value;
+};
+
+static void dump(struct object *o, struct buf *out)
+{
+	const struct entry *meta = object_meta(o);
+	if (meta == NULL)
+		return;
+	struct list_place id = place_at(meta, 0), value = place_at(object_data(o), 0);
+	do {
+		char digits[PACK_DIGITS_MAX];
+		const struct slice encoded = text_of(id.at, digits);
+		buf_append(out, encoded.ptr, encoded.len);
+		wire_put_bytes(out, text_of(value.at, digits));
+	} while (list_next(&id) && list_next(&value));
+}
+
+/* The parts are the values, then the ids. A piece grows with the list, as its seek does. */
+bool list_digest(struct object *o, struct digest *d)
+{
+	const struct entry *e = d->cursor.part == 0 ? object_data(o) : object_meta(o);
+	uint64_t *index = &d->cursor.at, length = length_of(e);
+	uint64_t limit = d->work + DIGEST_PIECE + length / (4 * DIGEST_PIECE);
+	struct list_place place;
+	bool has_more = *index < length && list_seek(e, (int64_t)*index, &place);
+	for (; has_more && d->work < limit; has_more = list_next(&place)) {
+		char digits[PACK_DIGITS_MAX];
+		uint64_t hash = digest_mix(d->cursor.part, (*index)++);
+		digest_add(d, o, digest_bytes(d, hash, text_of(place.at, digits)));
+	}
+	if (has_more)
+		return false;
+	*index = 0;
+	return ++d->cursor.part == 2;
+}
+
+static void read_id(struct wire *in, struct element *ret)
+{
+	const uint8_t *begin = in->at;
+	ret->id = wire_list_id(in);
+	ret->encoded_id = (struct slice){ begin, (uint64_t)(in->at - begin) };
+}
+
+static bool read_element(struct wire *in, struct element *ret)
+{
+	if (in->left == 0)
+		return false;
+	read_id(in, ret);
+	ret->value = wire_bytes(in);
+	return wire_require(in, ret->value.len <= VALUE_BYTES_MAX);
+}
+
+static bool check_state(struct wire *in, const struct vector *seen)
+{
+	struct element e;
+	struct list_id previous = { 0 };
+	while (read_element(in, &e)) {
+		if (!vector_covers(seen, e.id.dot) ||
+		    (e.id.set_stamp != 0 && !vector_covers(seen, e.id.set_stamp)) ||
+		    (previous.dot != 0 && list_id_compare(&previous, &e.id) >= 0))
+			return false;
+		previous = e.id;
+	}
+	return !in->is_bad;
+}
+
+/* Turns one of the two lists into the merged one, from head to tail. Removals are put off until
+ * after the insertions at their place, so the key does not vanish in between. */
+struct rewrite {
+	struct object *o;
+	unsigned db;
+	uint64_t index;   /* everything before it is final */
+	uint64_t dropped; /* elements from `index` on that are to be removed */
+	unsigned edits;
+	bool is_inside;    /* the list goes on behind the merged part, so all edits are in place */
+	bool is_appending; /* all old elements from `index` on are dropped, and `tail` is open */
+	struct list_edit tail;
+};
+
+static void rewrite_flush(struct rewrite *w)
+{
+	if (w->dropped == 0)
+		return;
+	remove_at(w->o, w->db, w->index, w->dropped);
+	w->dropped = 0;
+	w->edits++;
+}
+
+static void rewrite_put(struct rewrite *w, const struct element *e, bool is_new)
+{
+	const struct slice bytes = w->db == w->o->meta_db ? e->encoded_id : e->value;
+	if (!w->is_appending && !w->is_inside && w->edits >= EDITS_IN_PLACE_MAX) {
+		open_list(&w->tail, w->o, w->db);
+		w->is_appending = true;
+	}
+	if (w->is_appending) {
+		mut_list_push(&w->tail, false, bytes.ptr, bytes.len);
+		w->dropped += !is_new;
+		return;
+	}
+	if (is_new) {
+		insert_at(w->o, w->db, w->index, bytes);
+		w->edits++;
+	} else {
+		rewrite_flush(w);
+	}
+	w->index++;
+}
+
+struct merge {
+	struct wire ours, theirs; /* well-formed states */
+	const struct sides *sides;
+	const struct id_range *range; /* that their state is about; NULL: the whole list */
+	uint64_t index;               /* of the first element of our state */
+	bool is_inside;
+};
+
+static bool is_removed(const struct merge *m, const struct list_id *id)
+{
+	return vector_covers(m->sides->theirs, id->dot) &&
+	       (m->range == NULL || (list_id_compare(&m->range->first, id) <= 0 &&
+				     list_id_compare(id, &m->range->last) <= 0));
+}
+
+static void merge_into(struct object *o, unsigned db, struct merge m)
+{
+	struct rewrite w = { .o = o, .db = db, .index = m.index, .is_inside = m.is_inside };
+	struct element ours = { 0 }, theirs = { 0 };
+	bool has_ours = read_element(&m.ours, &ours), has_theirs = read_element(&m.theirs, &theirs);
+	while (has_ours || has_theirs) {
+		int order = has_ours && has_theirs ? list_id_compare(&ours.id, &theirs.id)
+						   : has_theirs - has_ours;
+		if (order < 0 && is_removed(&m, &ours.id)) {
+			w.dropped++;
+			set_event(o, OP_LREM);
+		} else if (order == 0 && theirs.id.set_stamp > ours.id.set_stamp) {
+			w.dropped++;
+			rewrite_put(&w, &theirs, true);
+			set_event(o, OP_LSET);
+		} else if (order <= 0) {
+			rewrite_put(&w, &ours, false);
+		} else if (!vector_covers(m.sides->ours, theirs.id.dot) ||
+			   FAULT_BREAKS("list.removed_stays_removed")) {
+			rewrite_put(&w, &theirs, true);
+			set_event(o, has_ours ? OP_LINSERT : OP_RPUSH);
+		}
+		if (order <= 0)
+			has_ours = read_element(&m.ours, &ours);
+		if (order >= 0)
+			has_theirs = read_element(&m.theirs, &theirs);
+	}
+	if (w.is_appending)
+		(void)mut_list_close(&w.tail, LIST_FIT_NOT);
+	rewrite_flush(&w);
+}
+
+static void merge_range(struct object *o, struct slice theirs, const struct sides *sides,
+			const struct id_range *range)
+{
+	struct buf *ours = replica_buffer(o->r);
+	dump(o, ours);
+	if (slice_equals(slice_of_buf(ours), theirs))
+		return;
+	const struct merge m = { .ours = wire_of(slice_of_buf(ours)),
+				 .theirs = wire_of(theirs),
+				 .sides = sides,
+				 .range = range };
+	merge_into(o, o->meta_db, m);
+	merge_into(o, o->data_db, m);
+}
+
+static bool merge(struct object *o, struct wire *state, const struct sides *sides)
+{
+	const struct slice theirs = { state->at, state->left };
+	if (!check_state(state, sides->theirs))
+		return false;
+	merge_range(o, theirs, sides, NULL);
+	return true;
+}
+
+/* The elements between two encoded ids. An empty one stands for an end of the list. */
+struct window {
+	struct slice after;
+	struct buf *last;
+};
+
+static int compare_encoded(const uint8_t *element, struct slice encoded)
+{
+	struct wire in = wire_of(encoded);
+	const struct list_id id = wire_list_id(&in);
+	return compare_element(element, &id);
+}
+
+static int compare_after(const uint8_t *element, const void *after)
+{
+	const struct slice *id = after;
+	return id->len == 0 || compare_encoded(element, *id) > 0 ? 1 : -1;
+}
+
+/* Replaces `out` with the state of the window, which it narrows to one piece. Returns the index of
+ * its first element. */
+static uint64_t dump_window(const struct object *o, const struct window *w, struct buf *out)
+{
+	const struct entry *meta = object_meta(o);
+	struct list_place id;
+	buf_clear(out);
+	if (meta == NULL || !list_lower_bound(meta, compare_after, &w->after, &id))
+		return length_of(meta);
+	const uint64_t first = id.index;
+	struct list_place value = place_at(object_data(o), first);
+	while (w->last->len == 0 || compare_encoded(id.at, slice_of_buf(w->last)) <= 0) {
+		char id_digits[PACK_DIGITS_MAX], digits[PACK_DIGITS_MAX];
+		const struct slice encoded = text_of(id.at, id_digits);
+		buf_append(out, encoded.ptr, encoded.len);
+		wire_put_bytes(out, text_of(value.at, digits));
+		if (!list_next(&id) || !list_next(&value))
+			break;
+		if (id.index - first >= MERGE_PIECE_ELEMENTS ||
+		    out->len >= replica_piece_bytes(o->r)) {
+			buf_clear(w->last);
+			buf_append(w->last, encoded.ptr, encoded.len);
+			break;
+		}
+	}
+	return first;
+}
+
+static bool merge_piece(struct object *o, struct object *from, const struct sides *sides,
+			struct merge_cursor *c)
+{
+	if (c == NULL)
+		return false;
+	struct buf *ours = replica_buffer(o->r), *theirs = replica_buffer(o->r);
+	const struct window w = { slice_of_buf(&c->id), replica_buffer(o->r) };
+	(void)dump_window(from, &w, theirs);
+	struct merge m = { .sides = sides, .index = dump_window(o, &w, ours) };
+	(void)dump_window(from, &w, theirs); /* our side may have narrowed it */
+	m.ours = wire_of(slice_of_buf(ours));
+	m.theirs = wire_of(slice_of_buf(theirs));
+	m.is_inside = w.last->len > 0;
+	merge_into(o, o->meta_db, m);
+	merge_into(o, o->data_db, m);
+	buf_clear(&c->id);
+	buf_append(&c->id, w.last->data, w.last->len);
+	return !m.is_inside;
+}
+
+/* ---- operations ---- */
+
+static bool apply_value(struct object *o, enum list_op kind, struct op *op)
+{
+	const struct entry *meta = object_meta(o);
+	struct list_place place = { .index = length_of(meta) };
+	struct element e;
+	read_id(&op->payload, &e);
+	e.value = wire_take(&op->payload, op->payload.left);
+	if (op->payload.is_bad || e.id.set_stamp != (kind == OP_LSET ? op->dot : 0))
+		return false;
+	bool exists = meta != NULL && list_lower_bound(meta, compare_element, &e.id, &place) &&
+		      compare_element(place.at, &e.id) == 0;
+	if (kind != OP_LSET) {
+		if (exists || e.id.dot != op->dot)
+			return false;
+		insert_at(o, o->meta_db, place.index, e.encoded_id);
+		insert_at(o, o->data_db, place.index, e.value);
+		set_event(o, kind);
+		return true;
+	}
+	uint64_t old_stamp = exists ? id_of(place.at).set_stamp : 0;
+	if (!exists)
+		conflict_note(o, CONFLICT_CHANGE_LOST, 0, op->dot);
+	else if (old_stamp != 0 && !vector_covers(op->seen, old_stamp))
+		conflict_note_writes(o, op->dot, old_stamp);
+	if (exists && (op->dot >= old_stamp || FAULT_BREAKS("list.last_set_wins"))) {
+		set_at(o, o->meta_db, place.index, e.encoded_id);
+		set_at(o, o->data_db, place.index, e.value);
+		set_event(o, kind);
+	}
+	return true;
+}
+
+/* Removes the first run of elements in the range that the origin had seen, and returns its length.
+ * *ret_more: the range goes on behind it. */
+static uint64_t remove_run(struct object *o, const struct id_range *range, const struct op *op,
+			   bool *ret_more)
+{
+	const struct entry *meta = object_meta(o);
+	struct list_place place;
+	uint64_t end = 0, count = 0;
+	*ret_more = false;
+	if (meta == NULL || !list_lower_bound(meta, compare_element, &range->first, &place))
+		return 0;
+	do {
+		const struct list_id id = id_of(place.at);
+		if (list_id_compare(&id, &range->last) > 0)
+			break;
+		if (vector_covers(op->seen, id.dot) || FAULT_BREAKS("list.observed_remove")) {
+			end = place.index + 1;
+			count++;
+		} else {
+			*ret_more = count > 0;
+		}
+	} while (!*ret_more && list_next(&place));
+	if (count > 0) {
+		remove_at(o, o->meta_db, end - count, count);
+		remove_at(o, o->data_db, end - count, count);
+	}
+	return count;
+}
+
+static void remove_by_merge(struct object *o, const struct op *op, const struct id_range *range)
+{
+	const struct sides sides = { op->ours, op->seen };
+	merge_range(o, (struct slice){ 0 }, &sides, range);
+}
+
+static bool apply_remove(struct object *o, enum list_op kind, struct op *op)
+{
+	struct wire *in = &op->payload;
+	struct id_range range = { .first = wire_list_id(in) };
+	range.last = in->left > 0 ? wire_list_id(in) : range.first;
+	if (in->is_bad || in->left > 0 || list_id_compare(&range.first, &range.last) > 0)
+		return false;
+	uint64_t removed = 0;
+	bool has_more = true;
+	for (unsigned i = 0; has_more && i < EDITS_IN_PLACE_MAX; i++)
+		removed += remove_run(o, &range, op, &has_more);
+	if (has_more)
+		remove_by_merge(o, op, &range);
+	if (removed > 0)
+		set_event(o, kind);
+	else
+		conflict_note(o, CONFLICT_BOTH_REMOVED, 0, op->dot);
+	return true;
+}
+
+static bool apply(struct object *o, struct op *op)
+{
+	unsigned kind = wire_u8(&op->payload);
+	if (kind >= OP__COUNT)
+		return false;
+	return kind <= OP_LSET ? apply_value(o, kind, op) : apply_remove(o, kind, op);
+}
+
+static void remove_list(struct object *o, const struct op *op)
+{
+	if (op->saw_everything) {
+		object_drop(o, o->meta_db, o->key);
+		object_drop(o, o->data_db, o->key);
+		return;
+	}
+	remove_by_merge(o, op, NULL);
+	if (object_meta(o) == NULL)
+		o->event = NULL;
+}
+
+const struct object_type list_object = {
+	.record = record,
+	.record_removal = record_removal,
+	.apply = apply,
+	.remove = remove_list,
+	.dump = dump,
+	.merge = merge,
+	.merge_piece = merge_piece,
+};

@@ -1,0 +1,22 @@
+TYPE_NAMES += list
+src_store_libstore_a_SOURCES += \
+	src/types/list/store/list-local.h \
+	src/types/list/store/list.c \
+	src/types/list/store/list.h \
+	src/types/list/store/mutate_list.c \
+	src/types/list/store/mutate_list.h \
+	src/types/list/store/value_list.c
+src_effect_libeffect_a_SOURCES += \
+	src/types/list/effect/apply_list.c
+src_rdb_librdb_a_SOURCES += \
+	src/types/list/rdb/list.c
+src_crdt_libcrdt_a_SOURCES += \
+	src/types/list/crdt/list.c \
+	src/types/list/crdt/list_id.c \
+	src/types/list/crdt/list_id.h
+src_command_libcommand_a_SOURCES += \
+	src/types/list/command/list_change.c \
+	src/types/list/command/list_common.h \
+	src/types/list/command/list_get.c \
+	src/types/list/command/list_move.c \
+	src/types/list/command/list_push.c

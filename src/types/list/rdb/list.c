@@ -1,0 +1,115 @@
+/* Lists. Written as Redis 7.0 does: a number of nodes, each a listpack, or a large value as it
+ * is. */
+#include "rdb-local.h"
+#include "types/list/store/mutate_list.h"
+
+/* The form of a node of kind 18. */
+enum { NODE_PLAIN = 1, NODE_LISTPACK = 2 };
+/* Redis writes a value alone if it would not fit a listpack of this size. */
+enum { PLAIN_MIN = 8192 };
+
+static void write_node(struct buf *out, const struct list_place *place)
+{
+	struct pack_value v = pack_get(place->at);
+	if (place->pack->count == 1 && v.bytes != NULL && v.len > PLAIN_MIN) {
+		rdb_put_len(out, NODE_PLAIN);
+		rdb_put_len(out, v.len);
+		buf_append(out, v.bytes, v.len);
+		return;
+	}
+	rdb_put_len(out, NODE_LISTPACK);
+	rdb_put_listpack(out, place->pack);
+}
+
+void rdb_write_list(struct buf *out, const struct entry *e)
+{
+	struct list_place place;
+	uint64_t nodes = 0;
+	for (bool is_there = list_seek(e, 0, &place); is_there; is_there = list_next_pack(&place))
+		nodes++;
+	rdb_put_byte(out, RDB_LIST_QUICKLIST_2);
+	rdb_put_len(out, nodes);
+	for (bool is_there = list_seek(e, 0, &place); is_there; is_there = list_next_pack(&place))
+		write_node(out, &place);
+}
+
+/* ---- reading ---- */
+
+struct reading {
+	struct rdb_target *target;
+	struct list_edit ed;
+};
+
+static bool push(struct reading *rd, const void *bytes, uint64_t len)
+{
+	if (!rdb_may_add(rd->target, rd->ed.count))
+		return false;
+	mut_list_push(&rd->ed, false, bytes, len);
+	return true;
+}
+
+static bool push_value(struct reading *rd, const struct pack_value *v)
+{
+	char digits[NUM_I64_MAX];
+	if (v->bytes != NULL)
+		return push(rd, v->bytes, v->len);
+	return push(rd, digits, num_format_i64(digits, v->number));
+}
+
+static bool push_ziplist(struct reading *rd, const struct rdb_string *s)
+{
+	struct rdb_packed z;
+	struct rdb_string v;
+	bool is_good = rdb_ziplist_open(&z, s->bytes, s->len);
+	while (is_good && rdb_ziplist_next(&z, &v))
+		is_good = push(rd, v.bytes, v.len);
+	return is_good;
+}
+
+static bool push_listpack(struct reading *rd, const struct rdb_string *s)
+{
+	struct rdb_listpack lp;
+	const uint8_t *at;
+	bool is_good = rdb_listpack_open(s, &lp);
+	while (is_good && (at = rdb_listpack_next(&lp)) != NULL) {
+		struct pack_value v = pack_get(at);
+		is_good = push_value(rd, &v);
+	}
+	return is_good;
+}
+
+/* One element, or one node, in the form of the kind. */
+static bool read_part(struct reading *rd, uint8_t kind, struct rdb_reader *r)
+{
+	struct rdb_string s;
+	uint64_t form = NODE_LISTPACK;
+	if (kind == RDB_LIST_QUICKLIST_2 &&
+	    (!rdb_get_len(r, &form) || (form != NODE_PLAIN && form != NODE_LISTPACK)))
+		return false;
+	bool is_good = rdb_get_string(r, &s);
+	if (is_good) {
+		if (kind == RDB_LIST || form == NODE_PLAIN)
+			is_good = (kind == RDB_LIST || s.len > 0) && push(rd, s.bytes, s.len);
+		else if (kind == RDB_LIST_QUICKLIST_2)
+			is_good = push_listpack(rd, &s);
+		else
+			is_good = push_ziplist(rd, &s);
+	}
+	rdb_string_fini(&s);
+	return is_good;
+}
+
+bool rdb_read_list(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
+{
+	struct reading rd = { .target = t };
+	uint64_t parts = 1;
+	if (kind != RDB_LIST_ZIPLIST && !rdb_get_len(r, &parts))
+		return false;
+	mut_list_open(&rd.ed, t->sh, t->db, t->key, NULL);
+	for (; parts > 0; parts--) {
+		if (!read_part(&rd, kind, r))
+			return false;
+	}
+	t->entry = mut_list_close(&rd.ed, LIST_FIT_EXACTLY);
+	return t->entry != NULL;
+}

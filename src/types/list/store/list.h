@@ -1,0 +1,53 @@
+/* Lists, for looking: one pack while small ("listpack"), else a chain of packs ("quicklist").
+ * Changes are in mutate_list.h. Worker only; nothing here changes anything.
+ */
+#ifndef BULKHEAD_TYPES_LIST_STORE_LIST_H
+#define BULKHEAD_TYPES_LIST_STORE_LIST_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "bulkhead/store/pack.h"
+
+struct entry;
+struct list_node;
+
+/* An element of a list. Good until the list is changed. */
+struct list_place {
+	const struct list_node *node; /* NULL: the list is one pack */
+	const struct pack *pack;      /* that holds it */
+	const uint8_t *at;            /* in there */
+	uint64_t index;               /* from the head */
+};
+
+/* A node from which a walk can go on after the list has changed, without seeking from an end. It is
+ * taken and used between transactions. Its holder reports every change with list_mark_follow(). */
+struct list_mark {
+	const struct list_node *node; /* NULL: void */
+	uint64_t index;               /* of the node's first element */
+	uint64_t moves;
+};
+
+/* `e` is the live entry of a list. */
+uint64_t list_count(const struct entry *e);
+/* Element `index`, negative ones from the end; walks pack by pack from the nearer end. False: there
+ * is none. */
+bool list_seek(const struct entry *e, int64_t index, struct list_place *ret);
+struct list_mark list_mark_at(const struct entry *e, const struct list_place *place);
+/* At `index`, so many elements were removed and then so many inserted. */
+void list_mark_follow(struct list_mark *mark, uint64_t index, uint64_t removed, uint64_t inserted);
+/* list_seek() forwards from the mark. False: the mark is void, or there is no such element. */
+bool list_seek_from(const struct entry *e, const struct list_mark *mark, uint64_t index,
+		    struct list_place *ret);
+/* To the neighbour. False, and the place stays: there is none. */
+bool list_next(struct list_place *place);
+bool list_prev(struct list_place *place);
+/* To the first element of the next pack; place->index is not kept up. */
+bool list_next_pack(struct list_place *place);
+/* In a sorted list, finds the first element for which compare() is not negative. Searches from both
+ * ends at once. Returns false if there is none. */
+bool list_lower_bound(const struct entry *e,
+		      int (*compare)(const uint8_t *element, const void *key), const void *key,
+		      struct list_place *ret);
+
+#endif

@@ -1,0 +1,250 @@
+/* The mutators of lists. Worker only, in the open transaction.
+ *
+ * Between open and close the entry may name a block that is no longer the value's; nobody else
+ * looks at it. Effects are sent change by change under one stamp, which the entry gets in the
+ * end. */
+#include "keyspace/mutate-local.h"
+
+#include "bulkhead/base/panic.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/notify.h"
+#include "bulkhead/store/tx.h"
+#include "types/list/store/list-local.h"
+#include "types/list/store/mutate_list.h"
+
+void mut_list_open(struct list_edit *ed, struct shard *sh, unsigned db, const struct key *k,
+		   struct entry *e)
+{
+	*ed = (struct list_edit){ .sh = sh, .key = k, .entry = e, .db = db };
+	tx_lock_partition(sh, k->partition);
+	if (sh->sink != NULL)
+		ed->stamp = tx_stamp(sh);
+	if (e == NULL)
+		return;
+	ed->count = list_count(e);
+	if (entry_encoding(e) == ENCODING_LISTPACK)
+		ed->pack = entry_value(e);
+	else
+		ed->list = entry_value(e);
+}
+
+static void emit(const struct list_edit *ed, enum effect_kind kind, uint64_t offset,
+		 const void *bytes, uint64_t n)
+{
+	if (ed->stamp == 0)
+		return;
+	struct effect effect = {
+		.kind = kind,
+		.scope = effect_scope(kind),
+		.partition = ed->key->partition,
+		.db = (uint16_t)ed->db,
+		.stamp = ed->stamp,
+		.key = ed->key->ptr,
+		.key_len = ed->key->len,
+		.offset = offset,
+	};
+	if (kind == EFFECT_LIST_REMOVE) {
+		effect.count = n;
+	} else {
+		effect.value = bytes;
+		effect.value_len = n;
+	}
+	mut_emit(ed->sh, &effect);
+}
+
+/* --- encodings -------------------------------------------------------------------------------- */
+
+static void to_chain(struct list_edit *ed)
+{
+	ed->list = list_create(ed->sh, ed->pack);
+	ed->pack = NULL;
+}
+
+static void fit_into_pack(struct list_edit *ed, enum list_fit fit)
+{
+	struct list *list = ed->list;
+	if (fit == LIST_FIT_NOT || list == NULL || list->nodes != 1)
+		return;
+	struct pack *pk = list->first->pack;
+	if (!list_pack_is_within(ed->sh->limits.list_listpack_size, pack_bytes(pk), pk->count,
+				 fit == LIST_FIT_HALF ? 2 : 1))
+		return;
+	arena_free(ed->sh, list->first);
+	arena_free(ed->sh, list);
+	ed->list = NULL;
+	ed->pack = pk;
+}
+
+void mut_list_expect(struct list_edit *ed, uint64_t bytes, uint64_t n)
+{
+	uint64_t now = ed->pack != NULL ? pack_bytes(ed->pack) : 0;
+	if (ed->list == NULL &&
+	    !list_pack_is_within(ed->sh->limits.list_listpack_size, now + bytes, ed->count + n, 1))
+		to_chain(ed);
+}
+
+struct entry *mut_list_close(struct list_edit *ed, enum list_fit fit)
+{
+	struct shard *sh = ed->sh;
+	struct entry *e = ed->entry;
+	if (ed->count > 0)
+		fit_into_pack(ed, fit);
+	if (ed->list != NULL && ed->list->count != ed->count + ed->rest) {
+		tx_touch(sh, &ed->list->count, sizeof(ed->list->count));
+		ed->list->count = ed->count + ed->rest;
+	}
+	struct entry_plan plan = {
+		.type = TYPE_LIST,
+		.encoding = ed->list != NULL ? ENCODING_QUICKLIST : ENCODING_LISTPACK,
+		.block = ed->list != NULL ? (void *)ed->list : ed->pack,
+		.has_moved_old = true,
+	};
+	if (ed->count == 0) {
+		if (e == NULL)
+			return NULL;
+		mut_detach(sh, ed->db, ed->key, e);
+		notify(sh, ed->db, ed->key, NOTIFY_GENERIC, "del");
+		value_release(sh, (uint8_t)(plan.type << 4 | plan.encoding), plan.block);
+		return NULL;
+	}
+	if (e != NULL && entry_value(e) == plan.block && entry_encoding(e) == plan.encoding) {
+		mut_renew(sh, e);
+	} else {
+		plan.expire_ms = e != NULL ? entry_expire(e) : 0;
+		e = mut_place(sh, ed->db, ed->key, e, &plan);
+	}
+	if (ed->stamp != 0)
+		e->stamp = ed->stamp; /* saved by either */
+	return e;
+}
+
+/* --- changes ---------------------------------------------------------------------------------- */
+
+/* Where a place is now that the pack may have got a node. */
+static struct list_node *node_of(const struct list_edit *ed, const struct list_place *place)
+{
+	if (ed->list != NULL && place->node == NULL)
+		return ed->list->first;
+	return (struct list_node *)place->node;
+}
+
+void mut_list_push(struct list_edit *ed, bool at_head, const void *bytes, uint64_t len)
+{
+	struct shard *sh = ed->sh;
+	if (ed->list == NULL && ed->pack == NULL) {
+		mut_list_expect(ed, len, 1);
+		if (ed->list == NULL)
+			ed->pack = pack_create(sh, pack_element_bytes(bytes, len), !at_head);
+	} else if (ed->list == NULL) {
+		BH_ASSERT(ed->count > 0);
+		if (!list_pack_takes(sh, ed->pack, len))
+			mut_list_expect(ed, len, 1);
+	}
+	if (ed->list != NULL)
+		list_push(sh, ed->list, at_head, bytes, len);
+	else
+		pack_insert(sh, &ed->pack, at_head ? pack_first(ed->pack) : NULL, bytes, len,
+			    PACK_ROOMY);
+	emit(ed, EFFECT_LIST_INSERT, at_head ? 0 : ed->count, bytes, len);
+	ed->count++;
+}
+
+void mut_list_insert(struct list_edit *ed, const struct list_place *place, bool is_behind,
+		     const void *bytes, uint64_t len)
+{
+	uint64_t index = place->index + is_behind;
+	mut_list_expect(ed, len, 1);
+	const uint8_t *at = is_behind ? pack_next(place->pack, place->at) : place->at;
+	if (ed->list != NULL)
+		list_insert(ed->sh, ed->list, node_of(ed, place), at, bytes, len);
+	else
+		pack_insert(ed->sh, &ed->pack, at, bytes, len, PACK_ROOMY);
+	emit(ed, EFFECT_LIST_INSERT, index, bytes, len);
+	ed->count++;
+}
+
+void mut_list_set(struct list_edit *ed, const struct list_place *place, const void *bytes,
+		  uint64_t len)
+{
+	mut_list_expect(ed, len, 1);
+	if (ed->list != NULL)
+		list_replace(ed->sh, ed->list, node_of(ed, place), place->at, bytes, len);
+	else
+		pack_replace(ed->sh, &ed->pack, place->at, bytes, len, PACK_TIGHT);
+	emit(ed, EFFECT_LIST_SET, place->index, bytes, len);
+}
+
+void mut_list_remove(struct list_edit *ed, uint64_t index, uint64_t n)
+{
+	BH_ASSERT(n <= ed->count && index <= ed->count - n);
+	if (n == 0)
+		return;
+	if (n < ed->count) {
+		if (ed->list != NULL)
+			list_cut(ed->sh, ed->list, ed->count, index, n);
+		else
+			pack_remove(ed->sh, &ed->pack, pack_at(ed->pack, (int64_t)index),
+				    (uint32_t)n);
+	}
+	emit(ed, EFFECT_LIST_REMOVE, index, NULL, n);
+	ed->count -= n;
+	if (ed->count == 0)
+		ed->rest = n;
+}
+
+/* The place after the element before `at` of the pack was removed; `at` is NULL behind the last
+ * one. */
+static bool step_in_pack(struct list_place *place, const struct pack *pk, const uint8_t *at,
+			 bool to_head)
+{
+	place->pack = pk;
+	place->at = at;
+	if (to_head)
+		place->at = at != NULL ? pack_prev(pk, at) : pack_last(pk);
+	return place->at != NULL;
+}
+
+/* The first element in the walk's direction in the neighbour of a node. */
+static bool step_to_node(struct list_place *place, const struct list_node *node, bool to_head)
+{
+	if (node == NULL)
+		return false;
+	place->node = node;
+	place->pack = node->pack;
+	place->at = to_head ? pack_last(node->pack) : pack_first(node->pack);
+	return true;
+}
+
+static bool remove_from_chain(struct list_edit *ed, struct list_place *place, bool to_head)
+{
+	struct list_node *node = node_of(ed, place);
+	const struct list_node *neighbour = to_head ? node->prev : node->next;
+	struct pack *pk = node->pack;
+	if (pk->count == 1) {
+		list_drop(ed->sh, ed->list, node);
+		return step_to_node(place, neighbour, to_head);
+	}
+	const uint8_t *at = pack_remove(ed->sh, &pk, place->at, 1);
+	list_node_set_pack(ed->sh, node, pk);
+	return step_in_pack(place, pk, at, to_head) || step_to_node(place, neighbour, to_head);
+}
+
+bool mut_list_remove_at(struct list_edit *ed, struct list_place *place, bool to_head)
+{
+	bool goes_on = false;
+	emit(ed, EFFECT_LIST_REMOVE, place->index, NULL, 1);
+	if (ed->count > 1) {
+		if (ed->list != NULL) {
+			goes_on = remove_from_chain(ed, place, to_head);
+		} else {
+			const uint8_t *at = pack_remove(ed->sh, &ed->pack, place->at, 1);
+			goes_on = step_in_pack(place, ed->pack, at, to_head);
+		}
+	}
+	ed->count--;
+	if (ed->count == 0)
+		ed->rest = 1;
+	if (to_head)
+		place->index--;
+	return goes_on;
+}

@@ -1,0 +1,185 @@
+/* Lists, for whoever treats values of all types alike. */
+#include "types/list/store/list-local.h"
+
+#include "bulkhead/base/panic.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/tx.h"
+#include "keyspace/mutate-local.h"
+
+enum { BLOCKS_PER_NODE = 2 };
+
+/* --- packs ------------------------------------------------------------------------------------ */
+
+static struct pack *copy_pack(struct shard *sh, const struct pack *pk)
+{
+	return pack_create_from(sh, pack_first(pk), pack_bytes(pk), pk->count);
+}
+
+static void digest_pack(const struct pack *pk, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	char digits[PACK_DIGITS_MAX];
+	uint64_t len;
+	for (const uint8_t *at = pack_first(pk); at != NULL; at = pack_next(pk, at)) {
+		const uint8_t *text = pack_text(at, digits, &len);
+		value_digest_next(sum, text, len, NULL, 0);
+	}
+}
+
+static bool check_pack(struct value_check *c, const struct pack *pk, const char **ret_why)
+{
+	if (!c->claim(c, pk, sizeof(*pk)))
+		return false;
+	if (pack_verify(pk, arena_usable(c->sh, pk)) && pk->count > 0)
+		return true;
+	*ret_why = "a damaged or empty pack of a list";
+	return false;
+}
+
+static void emit_pack(struct shard *sh, struct effect *effect, const struct pack *pk)
+{
+	char digits[PACK_DIGITS_MAX];
+	for (const uint8_t *at = pack_first(pk); at != NULL; at = pack_next(pk, at)) {
+		effect->value = pack_text(at, digits, &effect->value_len);
+		mut_emit(sh, effect);
+		effect->offset++;
+	}
+}
+
+static struct effect insertion(const struct effect *base)
+{
+	struct effect effect = *base;
+	effect.kind = EFFECT_LIST_INSERT;
+	effect.scope = effect_scope(EFFECT_LIST_INSERT);
+	return effect;
+}
+
+/* --- one pack --------------------------------------------------------------------------------- */
+
+static void *pack_value_copy(struct shard *sh, const void *value)
+{
+	return copy_pack(sh, value);
+}
+
+static void pack_value_digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	digest_pack(value, sum);
+}
+
+static bool pack_value_check(struct value_check *c, const void *value, const char **ret_why)
+{
+	return check_pack(c, value, ret_why);
+}
+
+static void pack_value_emit(struct shard *sh, const struct effect *base, const void *value)
+{
+	struct effect effect = insertion(base);
+	emit_pack(sh, &effect, value);
+}
+
+const struct value_ops value_ops_list_pack = {
+	.copy = pack_value_copy,
+	.digest = pack_value_digest,
+	.check = pack_value_check,
+	.emit = pack_value_emit,
+};
+
+/* --- a chain of packs ------------------------------------------------------------------------- */
+
+static uint64_t blocks(const void *value)
+{
+	return ((const struct list *)value)->nodes * BLOCKS_PER_NODE;
+}
+
+static bool shed(struct shard *sh, void *value, unsigned limit)
+{
+	struct list *list = value;
+	struct list_node *node = list->first;
+	tx_touch(sh, &list->first, sizeof(struct list) - offsetof(struct list, first));
+	for (unsigned freed = 0; node != NULL && freed < limit; freed += BLOCKS_PER_NODE) {
+		struct list_node *next = node->next;
+		list->count -= node->pack->count;
+		list->nodes--;
+		arena_free(sh, node->pack);
+		arena_free(sh, node);
+		node = next;
+	}
+	list->first = node;
+	if (node == NULL) {
+		list->last = NULL;
+		return true;
+	}
+	tx_touch(sh, &node->prev, sizeof(node->prev));
+	node->prev = NULL;
+	return false;
+}
+
+static uint64_t bytes(const struct shard *sh, const void *value, uint64_t samples)
+{
+	const struct list *list = value;
+	uint64_t seen = 0, sum = 0;
+	for (const struct list_node *node = list->first;
+	     node != NULL && (samples == 0 || seen < samples); node = node->next, seen++)
+		sum += arena_usable(sh, node) + arena_usable(sh, node->pack);
+	if (seen > 0 && seen < list->nodes)
+		sum = (uint64_t)((double)sum / (double)seen * (double)list->nodes);
+	return arena_usable(sh, list) + sum;
+}
+
+static void *copy(struct shard *sh, const void *value)
+{
+	const struct list *list = value;
+	struct list *to = list_create(sh, NULL);
+	for (const struct list_node *node = list->first; node != NULL; node = node->next)
+		list_append_pack(sh, to, copy_pack(sh, node->pack));
+	to->count = list->count;
+	return to;
+}
+
+static void digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	const struct list *list = value;
+	for (const struct list_node *node = list->first; node != NULL; node = node->next)
+		digest_pack(node->pack, sum);
+}
+
+static bool check(struct value_check *c, const void *value, const char **ret_why)
+{
+	const struct list *list = value;
+	const struct list_node *prev = NULL;
+	uint64_t count = 0, nodes = 0;
+	if (!c->claim(c, list, sizeof(*list)))
+		return false;
+	for (const struct list_node *node = list->first; node != NULL; node = node->next) {
+		if (!c->claim(c, node, sizeof(*node)) || !check_pack(c, node->pack, ret_why))
+			return false;
+		if (node->prev != prev) {
+			*ret_why = "a list's links contradict each other";
+			return false;
+		}
+		count += node->pack->count;
+		nodes++;
+		prev = node;
+	}
+	if (list->last == prev && list->count == count && list->nodes == nodes)
+		return true;
+	*ret_why = "a list's counts differ from its nodes";
+	return false;
+}
+
+static void emit(struct shard *sh, const struct effect *base, const void *value)
+{
+	const struct list *list = value;
+	struct effect effect = insertion(base);
+	for (const struct list_node *node = list->first; node != NULL; node = node->next)
+		emit_pack(sh, &effect, node->pack);
+}
+
+const struct value_ops value_ops_list = {
+	.blocks = blocks,
+	.shed = shed,
+	.bytes = bytes,
+	.copy = copy,
+	.digest = digest,
+	.check = check,
+	.emit = emit,
+};

@@ -1,0 +1,168 @@
+/* Sets. Written as Redis 7.0 does: integers in one string, all others member by member. Read also
+ * as listpacks, which Redis 7.2 writes.
+ *
+ *   kind 11, in a string   width (4) | number of integers (4) | integers of that width, ascending
+ *
+ * all in little endian. */
+#include "bulkhead/base/bytes.h"
+#include "rdb-local.h"
+#include "types/set/store/mutate_set.h"
+
+enum { INTSET_HEAD_BYTES = 8 };
+
+/* ---- writing ---- */
+
+struct writing {
+	struct buf *out;
+	unsigned width; /* of integers */
+};
+
+static bool widen(struct set_member *m, void *arg)
+{
+	struct writing *w = arg;
+	if (m->number < INT32_MIN || m->number > INT32_MAX)
+		w->width = sizeof(int64_t);
+	else if (w->width < sizeof(int32_t) && (m->number < INT16_MIN || m->number > INT16_MAX))
+		w->width = sizeof(int32_t);
+	return w->width < sizeof(int64_t);
+}
+
+static bool write_number(struct set_member *m, void *arg)
+{
+	const struct writing *w = arg;
+	put_le(w->out, (uint64_t)m->number, w->width);
+	return true;
+}
+
+static bool write_member(struct set_member *m, void *arg)
+{
+	const struct writing *w = arg;
+	rdb_put_string(w->out, m->bytes, m->len);
+	return true;
+}
+
+void rdb_write_set(struct buf *out, const struct entry *e)
+{
+	struct writing w = { .out = out, .width = sizeof(int16_t) };
+	uint64_t n = set_count(e);
+	if (entry_encoding(e) != ENCODING_INTSET) {
+		rdb_put_byte(out, RDB_SET);
+		rdb_put_len(out, n);
+		(void)set_each(e, write_member, &w);
+		return;
+	}
+	(void)set_each(e, widen, &w);
+	rdb_put_byte(out, RDB_SET_INTSET);
+	rdb_put_len(out, INTSET_HEAD_BYTES + n * w.width);
+	put_le(out, w.width, 4);
+	put_le(out, n, 4);
+	(void)set_each(e, write_number, &w);
+}
+
+/* ---- reading ---- */
+
+struct reading {
+	struct rdb_target *target;
+	struct set_edit ed;
+	uint64_t n; /* members so far */
+};
+
+/* False also for a member that is there already: that is a damaged value. */
+static bool add(struct reading *rd, struct set_member *m)
+{
+	return rdb_may_add(rd->target, rd->n++) && mut_set_add(&rd->ed, m);
+}
+
+static bool read_members(struct reading *rd, struct rdb_reader *r)
+{
+	uint64_t n;
+	/* Each member takes a byte at least. */
+	if (!rdb_get_len(r, &n) || n > rdb_rest(r))
+		return false;
+	mut_set_expect(&rd->ed, n);
+	for (; n > 0; n--) {
+		struct rdb_string s;
+		bool is_good = rdb_get_string(r, &s);
+		if (is_good) {
+			struct set_member m = set_member_of(s.bytes, s.len);
+			is_good = add(rd, &m);
+		}
+		rdb_string_fini(&s);
+		if (!is_good)
+			return false;
+	}
+	return true;
+}
+
+bool rdb_intset_open(const struct rdb_string *s, struct rdb_intset *ret)
+{
+	if (s->len < INTSET_HEAD_BYTES)
+		return false;
+	uint64_t width = get_le(s->bytes, 4), n = get_le(s->bytes + 4, 4);
+	*ret = (struct rdb_intset){ s->bytes + INTSET_HEAD_BYTES, n, (unsigned)width };
+	return (width == sizeof(int16_t) || width == sizeof(int32_t) || width == sizeof(int64_t)) &&
+	       s->len - INTSET_HEAD_BYTES == n * width;
+}
+
+int64_t rdb_intset_get(const struct rdb_intset *set, uint64_t i)
+{
+	unsigned above = 64 - 8 * set->width;
+	return (int64_t)(get_le(set->numbers + i * set->width, set->width) << above) >> above;
+}
+
+static bool add_integers(struct reading *rd, const struct rdb_string *s)
+{
+	char digits[NUM_I64_MAX];
+	struct rdb_intset set;
+	int64_t before = 0;
+	if (!rdb_intset_open(s, &set))
+		return false;
+	mut_set_expect(&rd->ed, set.count);
+	for (uint64_t i = 0; i < set.count; i++) {
+		int64_t number = rdb_intset_get(&set, i);
+		struct set_member m = set_member_of(digits, num_format_i64(digits, number));
+		if ((i > 0 && number <= before) || !add(rd, &m))
+			return false;
+		before = number;
+	}
+	return true;
+}
+
+static bool add_listpack(struct reading *rd, const struct rdb_string *s)
+{
+	struct rdb_listpack lp;
+	char digits[NUM_I64_MAX];
+	const uint8_t *at;
+	if (!rdb_listpack_open(s, &lp))
+		return false;
+	mut_set_expect(&rd->ed, lp.count);
+	while ((at = rdb_listpack_next(&lp)) != NULL) {
+		struct pack_value v = pack_get(at);
+		struct set_member m = set_member_of(v.bytes, v.len);
+		if (v.bytes == NULL)
+			m = set_member_of(digits, num_format_i64(digits, v.number));
+		if (!add(rd, &m))
+			return false;
+	}
+	return true;
+}
+
+static bool read_packed(struct reading *rd, uint8_t kind, struct rdb_reader *r)
+{
+	struct rdb_string s;
+	bool is_good = rdb_get_string(r, &s);
+	if (is_good)
+		is_good = kind == RDB_SET_INTSET ? add_integers(rd, &s) : add_listpack(rd, &s);
+	rdb_string_fini(&s);
+	return is_good;
+}
+
+bool rdb_read_set(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
+{
+	struct reading rd = { .target = t };
+	mut_set_open(&rd.ed, t->sh, t->db, t->key, NULL);
+	if (!(kind == RDB_SET ? read_members(&rd, r) : read_packed(&rd, kind, r)))
+		return false;
+	t->entry = mut_set_close(&rd.ed);
+	return t->entry != NULL;
+}

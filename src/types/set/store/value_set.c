@@ -1,0 +1,237 @@
+/* Sets, for whoever treats values of all types alike. */
+#include "types/set/store/set-local.h"
+
+#include "bulkhead/store/arena.h"
+#include "keyspace/mutate-local.h"
+
+static bool digest_member(struct set_member *m, void *arg)
+{
+	value_digest_member(arg, m->bytes, m->len, NULL, 0);
+	return true;
+}
+
+struct emission {
+	struct shard *sh;
+	struct effect effect;
+};
+
+static bool emit_member(struct set_member *m, void *arg)
+{
+	struct emission *em = arg;
+	em->effect.member = m->bytes;
+	em->effect.member_len = m->len;
+	mut_emit(em->sh, &em->effect);
+	return true;
+}
+
+static void emit(struct shard *sh, const struct effect *base, enum value_encoding encoding,
+		 const void *value)
+{
+	struct emission em = { .sh = sh, .effect = *base };
+	em.effect.kind = EFFECT_SET_ADD;
+	em.effect.scope = effect_scope(EFFECT_SET_ADD);
+	(void)set_value_each(encoding, value, emit_member, &em);
+}
+
+/* --- intsets ---------------------------------------------------------------------------------- */
+
+static void *copy_block(struct shard *sh, const void *value, uint64_t bytes)
+{
+	void *to = arena_alloc(sh, bytes);
+	memcpy(to, value, bytes);
+	return to;
+}
+
+static void *copy_intset(struct shard *sh, const void *value)
+{
+	const struct intset *set = value;
+	return copy_block(sh, set, sizeof(*set) + (uint64_t)set->count * set->width);
+}
+
+static void digest_intset(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	(void)set_value_each(ENCODING_INTSET, value, digest_member, sum);
+}
+
+static bool check_intset(struct value_check *c, const void *value, const char **ret_why)
+{
+	if (!c->claim(c, value, sizeof(struct intset)))
+		return false;
+	if (intset_verify(value, arena_usable(c->sh, value)))
+		return true;
+	*ret_why = "a damaged or empty intset";
+	return false;
+}
+
+static void emit_intset(struct shard *sh, const struct effect *base, const void *value)
+{
+	emit(sh, base, ENCODING_INTSET, value);
+}
+
+const struct value_ops value_ops_set_intset = {
+	.copy = copy_intset,
+	.digest = digest_intset,
+	.check = check_intset,
+	.emit = emit_intset,
+};
+
+/* --- packs ------------------------------------------------------------------------------------ */
+
+static void *copy_pack(struct shard *sh, const void *value)
+{
+	const struct pack *pk = value;
+	return pack_create_from(sh, pack_first(pk), pack_bytes(pk), pk->count);
+}
+
+static void digest_pack(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	(void)set_value_each(ENCODING_LISTPACK, value, digest_member, sum);
+}
+
+static bool check_pack(struct value_check *c, const void *value, const char **ret_why)
+{
+	const struct pack *pk = value;
+	if (!c->claim(c, pk, sizeof(*pk)))
+		return false;
+	if (pack_verify(pk, arena_usable(c->sh, pk)) && pk->count > 0)
+		return true;
+	*ret_why = "a damaged or empty pack of a set";
+	return false;
+}
+
+static void emit_pack(struct shard *sh, const struct effect *base, const void *value)
+{
+	emit(sh, base, ENCODING_LISTPACK, value);
+}
+
+const struct value_ops value_ops_set_pack = {
+	.copy = copy_pack,
+	.digest = digest_pack,
+	.check = check_pack,
+	.emit = emit_pack,
+};
+
+/* --- tables ----------------------------------------------------------------------------------- */
+
+static uint64_t blocks(const void *value)
+{
+	return ((const struct set_table *)value)->dict.count;
+}
+
+static void free_item(void *item, void *arg)
+{
+	arena_free(arg, item);
+}
+
+static bool shed(struct shard *sh, void *value, unsigned limit)
+{
+	struct set_table *t = value;
+	bool more = true;
+	for (size_t freed = 0; more && freed < limit; freed++)
+		freed += dict_shed(sh, &t->dict, free_item, sh, &more);
+	return !more;
+}
+
+struct sizes {
+	const struct shard *sh;
+	uint64_t seen, bytes;
+};
+
+static void add_size(void *item, void *arg)
+{
+	struct sizes *s = arg;
+	s->bytes += arena_usable(s->sh, item);
+	s->seen++;
+}
+
+static uint64_t bytes(const struct shard *sh, const void *value, uint64_t samples)
+{
+	const struct set_table *t = value;
+	struct sizes s = { .sh = sh };
+	uint64_t cursor = 0;
+	do
+		cursor = dict_scan(&t->dict, cursor, add_size, &s);
+	while (cursor != 0 && (samples == 0 || s.seen < samples));
+	if (s.seen > 0 && s.seen < t->dict.count)
+		s.bytes = (uint64_t)((double)s.bytes / (double)s.seen * (double)t->dict.count);
+	return arena_usable(sh, t) + dict_bytes(&t->dict) + s.bytes;
+}
+
+struct filling {
+	struct shard *sh;
+	struct set_table *table;
+};
+
+static void copy_item(void *item, void *arg)
+{
+	struct filling *f = arg;
+	struct set_member m = set_item_member(item);
+	set_table_insert(f->sh, f->table, &m, 0);
+}
+
+struct set_table *set_table_copy(struct shard *sh, const struct set_table *t, bool has_dots)
+{
+	struct filling f = { .sh = sh, .table = set_table_create(sh, has_dots) };
+	uint64_t cursor = 0;
+	do
+		cursor = dict_scan(&t->dict, cursor, copy_item, &f);
+	while (cursor != 0);
+	return f.table;
+}
+
+static void *copy_table(struct shard *sh, const void *value)
+{
+	const struct value_head *head = value;
+	return set_table_copy(sh, value, head->has_dots);
+}
+
+static void digest_table(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	(void)set_value_each(ENCODING_HASHTABLE, value, digest_member, sum);
+}
+
+static bool claim_bucket(const void *ptr, uint64_t n, void *arg)
+{
+	struct value_check *c = arg;
+	return c->claim(c, ptr, n);
+}
+
+static bool check_item(void *item, void *arg)
+{
+	struct value_check *c = arg;
+	return c->claim(c, item, sizeof(struct set_item)) &&
+	       set_item_verify(item, arena_usable(c->sh, item));
+}
+
+static bool check_item_with_dot(void *item, void *arg)
+{
+	struct value_check *c = arg;
+	return c->claim(c, item, sizeof(struct set_item) + DOT_BYTES) &&
+	       set_item_verify(item, arena_usable(c->sh, item) - DOT_BYTES);
+}
+
+/* In the graveyard it may be empty. */
+static bool check_table(struct value_check *c, const void *value, const char **ret_why)
+{
+	const struct set_table *t = value;
+	if (!c->claim(c, t, sizeof(*t)))
+		return false;
+	const struct dict_check check = { claim_bucket,
+					  t->head.has_dots ? check_item_with_dot : check_item, c };
+	return dict_verify(&t->dict, &set_dict_type, &check, ret_why);
+}
+
+static void emit_table(struct shard *sh, const struct effect *base, const void *value)
+{
+	emit(sh, base, ENCODING_HASHTABLE, value);
+}
+
+const struct value_ops value_ops_set_table = {
+	.blocks = blocks,
+	.shed = shed,
+	.bytes = bytes,
+	.copy = copy_table,
+	.digest = digest_table,
+	.check = check_table,
+	.emit = emit_table,
+};

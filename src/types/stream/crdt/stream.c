@@ -1,0 +1,526 @@
+/* Streams: operations and states, made of heads, entries, groups, the groups' records and
+ * idempotency records (stream-local.h).
+ *
+ * A state is a section for each, in that order. The last two are left out at the end if they are
+ * empty, as they are in version 2 of the peer protocol. Unlike other types, record() reads the
+ * value: stream mutators emit an effect only when the value is consistent again.
+ */
+#include "bulkhead/store/notify.h"
+#include "object/digest.h"
+#include "object/key.h"
+#include "object/object.h"
+#include "object/op.h"
+#include "object/scratch.h"
+#include "types/stream/crdt/stream-local.h"
+#include "types/zset/store/zset.h"
+
+static void open_stream(struct replicated_stream *s, struct object *o)
+{
+	*s = (struct replicated_stream){ .o = o, .derived_db = hidden_db(o->db, HIDDEN_DERIVED) };
+	s->seen = replicated_vector(o->sh, o->key->partition);
+	s->versions_key = object_derive_key(o, STREAM_VERSIONS, replica_buffer(o->r));
+	s->marks_key = object_derive_key(o, STREAM_MARKS, replica_buffer(o->r));
+	/* When an overwrite is recorded, the key already has its new value. */
+	struct entry *e = object_data(o);
+	mut_stream_open(&s->data, o->sh, o->data_db, o->key,
+			e != NULL && entry_type(e) == TYPE_STREAM ? e : NULL);
+	if (s->data.stream != NULL)
+		s->last_before = s->data.stream->last;
+	stream_heads_load(s);
+	o->event_class = NOTIFY_STREAM;
+}
+
+static void drop_metadata(struct replicated_stream *s)
+{
+	object_drop(s->o, s->derived_db, &s->versions_key);
+	stream_groups_drop(s);
+	stream_idmp_drop_metadata(s);
+	object_drop(s->o, s->o->meta_db, s->o->key);
+}
+
+bool stream_object_was_delivered(struct object *o, struct slice group, struct stream_id id)
+{
+	struct replicated_stream s;
+	open_stream(&s, o);
+	return stream_groups_was_delivered(&s, group, id);
+}
+
+/* ---- recording ---- */
+
+/* Also stores the head, if the kind has one. */
+static struct buf *begin_op(struct replicated_stream *s, enum stream_op kind,
+			    const struct stream_head *head)
+{
+	if (head != NULL) {
+		stream_heads_replace(s, head, NULL, kind == OP_SET_ID);
+		stream_heads_store(s);
+	}
+	struct buf *out = object_op_begin(s->o);
+	wire_put_u8(out, kind);
+	if (head != NULL)
+		wire_put_stream_head(out, head);
+	return out;
+}
+
+static void send_group(struct replicated_stream *s, struct slice name,
+		       const struct stream_head *head)
+{
+	stream_groups_dump_one(s, name, begin_op(s, head != NULL ? OP_DEFINE : OP_GROUP, head));
+	object_op_end(s->o);
+}
+
+/* Returns how many of the group's consumers and pending entries only this node knows. */
+static uint64_t find_unshared(struct replicated_stream *s, struct slice name,
+			      struct group_records *ret)
+{
+	if (!replicated_has_local_groups(s->o->sh))
+		return 0;
+	stream_groups_open_records(s, name, ret);
+	return ret->generations.len > 0 ? stream_records_unshared(ret) : 0;
+}
+
+/* Returns false if there are too many for one transaction, and leaves them to the upgrade walk. */
+static bool share_records(struct replicated_stream *s, struct slice name)
+{
+	struct group_records records;
+	const uint64_t count = find_unshared(s, name, &records);
+	if (count > 0 && count <= STREAM_SHARE_MAX)
+		stream_records_share(&records, count);
+	return count <= STREAM_SHARE_MAX;
+}
+
+static void record_progress(struct replicated_stream *s, struct slice name, struct stream_id id)
+{
+	unsigned buffers = replica_mark(s->o->r);
+	/* Peers must not skip pending entries that they lack. */
+	if (share_records(s, name) && stream_groups_acknowledge(s, name, id))
+		send_group(s, name, NULL);
+	stream_groups_settle(s, name);
+	replica_release(s->o->r, buffers);
+}
+
+static void record_definition(struct replicated_stream *s, struct slice name)
+{
+	const struct stream_head head = stream_heads_next(s);
+	stream_groups_define(s, name);
+	send_group(s, name, stream_groups_find(s, name) != NULL ? &head : NULL);
+	struct group_records records;
+	stream_groups_open_records(s, name, &records);
+	stream_records_renew(&records);
+	(void)share_records(s, name);
+	if (records.group != NULL)
+		stream_groups_settle(s, name);
+}
+
+static void record_consumer_or_pending(struct replicated_stream *s, const struct effect *e)
+{
+	const struct slice group = { e->member, e->member_len };
+	struct group_records records;
+	if (!replicated_uses_version_3(s->o->sh)) {
+		if (e->kind == EFFECT_PENDING_REMOVE || e->kind == EFFECT_CONSUMER_REMOVE)
+			record_progress(s, group, e->id);
+		return;
+	}
+	stream_groups_open_records(s, group, &records);
+	if (e->kind == EFFECT_CONSUMER_SET || e->kind == EFFECT_CONSUMER_REMOVE)
+		stream_records_write_consumer(&records, (struct slice){ e->value, e->value_len });
+	else
+		stream_records_write_pending(&records, e->id);
+	/* Pending entries may have held the group's marks back. */
+	if (replicated_has_local_groups(s->o->sh))
+		record_progress(s, group, e->id);
+}
+
+void stream_object_share(struct object *o, uint64_t *budget)
+{
+	unsigned all_buffers = replica_mark(o->r);
+	struct replicated_stream s;
+	open_stream(&s, o);
+	unsigned buffers = replica_mark(o->r);
+	const struct stream_group *g;
+	for (uint64_t i = 0; *budget > 0 && (g = stream_groups_at(&s, i)) != NULL; i++) {
+		struct group_records records;
+		const uint64_t all = find_unshared(&s, slice_of_group(g), &records);
+		const uint64_t count = all < *budget ? all : *budget;
+		if (count > 0) {
+			stream_records_share(&records, count);
+			record_progress(&s, slice_of_group(g), g->last);
+			*budget -= count;
+		}
+		replica_release(o->r, buffers);
+	}
+	stream_idmp_share(&s);
+	replica_release(o->r, all_buffers);
+}
+
+static void record_add(struct replicated_stream *s, const struct effect *e)
+{
+	struct stream_head head = stream_heads_next(s);
+	head.last = e->id;
+	head.added++;
+	stream_entries_record_add(s, e->id);
+	buf_append(begin_op(s, OP_ADD, &head), e->value, e->value_len);
+	object_op_end(s->o);
+	/* A group that was set beyond the id skips the entry; peers must not deliver it. */
+	if (!stream_groups_may_be_ahead(s))
+		return;
+	const struct stream_group *g;
+	STREAM_EACH_GROUP (g, s->data.stream) {
+		if (!stream_id_is_below(g->last, e->id))
+			record_progress(s, slice_of_group(g), e->id);
+		else if (g->standing == STANDING_UNCHECKED)
+			stream_groups_settle(s, slice_of_group(g));
+	}
+}
+
+static void record_delete(struct replicated_stream *s, struct stream_id id)
+{
+	struct stream_head head = stream_heads_next(s);
+	head.max_deleted = stream_id_max(head.max_deleted, id);
+	wire_put_stream_id(begin_op(s, OP_DELETE, &head), id);
+	object_op_end(s->o);
+	stream_entries_record_remove(s, id, id);
+	stream_groups_follow(s);
+}
+
+static void record_trim(struct replicated_stream *s, struct stream_id low)
+{
+	struct stream_id high = stream_first_id(s->data.stream);
+	if (!stream_id_decrement(&high))
+		high = s->data.stream->last;
+	struct buf *out = begin_op(s, OP_TRIM, NULL);
+	wire_put_stream_id(out, low);
+	wire_put_stream_id(out, high);
+	object_op_end(s->o);
+	stream_entries_record_remove(s, low, high);
+	stream_groups_follow(s);
+}
+
+static void record_set_id(struct replicated_stream *s, const struct effect *e)
+{
+	const struct stream_head head = { s->o->sh->tx.fixed_stamp, e->id, e->id2, e->offset };
+	(void)begin_op(s, OP_SET_ID, &head);
+	object_op_end(s->o);
+}
+
+static void record_idmp(struct replicated_stream *s, const struct effect *e)
+{
+	if (!replicated_uses_version_3(s->o->sh))
+		return;
+	if (e->kind == EFFECT_IDMP_PUT)
+		stream_idmp_send_put(s, e);
+	else if (e->kind == EFFECT_IDMP_REMOVE)
+		stream_idmp_send_removal(s, e);
+	else if (e->count != 0) /* else only its counters have changed */
+		stream_idmp_send_limits(s);
+}
+
+static void record(struct object *o, const struct effect *e)
+{
+	const struct slice group = { e->member, e->member_len };
+	struct replicated_stream s;
+	open_stream(&s, o);
+	switch (e->kind) {
+	case EFFECT_STREAM_ADD:
+		record_add(&s, e);
+		break;
+	case EFFECT_STREAM_REMOVE:
+		record_delete(&s, e->id);
+		break;
+	case EFFECT_STREAM_TRIM:
+		record_trim(&s, e->id);
+		break;
+	case EFFECT_STREAM_SET_ID:
+		record_set_id(&s, e);
+		break;
+	case EFFECT_GROUP_SET:
+	case EFFECT_GROUP_REMOVE:
+		if (e->count == GROUP_SET_BY_READING)
+			record_progress(&s, group, e->id);
+		else
+			record_definition(&s, group);
+		break;
+	case EFFECT_CONSUMER_SET:
+	case EFFECT_CONSUMER_REMOVE:
+	case EFFECT_PENDING_SET:
+	case EFFECT_PENDING_REMOVE:
+		record_consumer_or_pending(&s, e);
+		break;
+	case EFFECT_IDMP_SET:
+	case EFFECT_IDMP_PUT:
+	case EFFECT_IDMP_REMOVE:
+		record_idmp(&s, e);
+		break;
+	default:
+		break;
+	}
+}
+
+static void record_removal(struct object *o)
+{
+	struct replicated_stream s;
+	open_stream(&s, o);
+	drop_metadata(&s);
+}
+
+/* ---- operations ---- */
+
+static bool apply_group(struct replicated_stream *s, struct op *op)
+{
+	const struct sides sides = { op->ours, op->seen };
+	const struct slice name = wire_bytes(&op->payload), marks = wire_bytes(&op->payload);
+	return stream_groups_merge_one(s, name, marks, &sides);
+}
+
+static void apply_remove(struct replicated_stream *s, enum stream_op kind, struct op *op)
+{
+	const struct stream_id low = wire_stream_id(&op->payload);
+	const struct stream_id high = kind == OP_TRIM ? wire_stream_id(&op->payload) : low;
+	stream_entries_remove(s, low, high, op->seen);
+	if (s->has_removed)
+		s->o->event = kind == OP_TRIM ? "xtrim" : "xdel";
+}
+
+static bool apply(struct object *o, struct op *op)
+{
+	struct wire *in = &op->payload;
+	struct replicated_stream s;
+	struct stream_head head = { 0 };
+	unsigned kind = wire_u8(in);
+	if (kind > OP_IDMP_REMOVE)
+		return false;
+	open_stream(&s, o);
+	s.seen = op->ours;
+	if (kind >= OP_RECORD)
+		replicated_begin_version_3(o->sh); /* gossip may not have said so yet */
+	if (kind > OP_RECORD)
+		return stream_idmp_apply(&s, kind, op) && in->left == 0;
+	if (kind == OP_RECORD) {
+		struct group_records records;
+		stream_groups_open_records(&s, wire_bytes(in), &records);
+		return stream_records_apply(&records, op) && in->left == 0;
+	}
+	if (kind <= OP_DEFINE) {
+		head = wire_stream_head(in, op->dot);
+		stream_heads_replace(&s, &head, op->seen, kind == OP_SET_ID);
+		stream_heads_store(&s);
+	}
+	if (kind == OP_ADD) {
+		if (!stream_entries_add(&s, head.last, op->dot, wire_take(in, in->left)))
+			return false;
+		o->event = "xadd";
+	} else if (kind == OP_DELETE || kind == OP_TRIM) {
+		apply_remove(&s, kind, op);
+	} else if (kind == OP_SET_ID && s.data.stream != NULL) {
+		o->event = "xsetid";
+	}
+	if (s.heads->len > 0)
+		(void)stream_heads_show(&s);
+	if (s.has_added || s.has_removed)
+		stream_groups_follow(&s);
+	if ((kind == OP_DEFINE || kind == OP_GROUP) && !apply_group(&s, op))
+		return false;
+	return wire_require(in, in->left == 0);
+}
+
+/* ---- states ---- */
+
+/* Of both kinds. */
+static void dump_records(struct replicated_stream *s, struct buf *out)
+{
+	unsigned buffers = replica_mark(s->o->r);
+	size_t start = out->len, section = wire_begin_section(out), empty = out->len;
+	const struct stream_group *g;
+	for (uint64_t i = 0; (g = stream_groups_at(s, i)) != NULL; i++) {
+		struct group_records records;
+		stream_records_open(&records, s, slice_of_group(g), (struct slice){ 0 });
+		stream_records_dump(&records, out);
+		replica_release(s->o->r, buffers);
+	}
+	struct buf *idmp = replica_buffer(s->o->r);
+	stream_idmp_dump(s, idmp);
+	if (out->len == empty && idmp->len == 0) {
+		out->len = start;
+		return;
+	}
+	wire_end_section(out, section);
+	if (idmp->len > 0) {
+		section = wire_begin_section(out);
+		buf_append(out, idmp->data, idmp->len);
+		wire_end_section(out, section);
+	}
+}
+
+static void dump_sections(struct object *o, bool has_entries, struct buf *out)
+{
+	struct replicated_stream s;
+	open_stream(&s, o);
+	if (s.heads->len == 0)
+		return;
+	size_t section = wire_begin_section(out);
+	stream_heads_dump(&s, out);
+	wire_end_section(out, section);
+	section = wire_begin_section(out);
+	if (has_entries)
+		stream_entries_dump(&s, out);
+	wire_end_section(out, section);
+	section = wire_begin_section(out);
+	stream_groups_dump(&s, out);
+	wire_end_section(out, section);
+	dump_records(&s, out);
+}
+
+static void dump(struct object *o, struct buf *out)
+{
+	dump_sections(o, true, out);
+}
+
+/* Adds a piece of the table in the cursor's `minor`, or after the tables the marks. Returns true
+ * after those. */
+static bool digest_group(struct replicated_stream *s, const struct stream_group *g,
+			 struct digest *d)
+{
+	struct group_records records;
+	if (d->cursor.minor == RECORD_TABLES) {
+		stream_groups_digest(s, g, d);
+		return true;
+	}
+	stream_records_open(&records, s, slice_of_group(g), (struct slice){ 0 });
+	d->cursor.minor += stream_records_digest(&records, d->cursor.minor, d);
+	return false;
+}
+
+/* The parts are the entries, then each group, then the heads. */
+bool stream_digest(struct object *o, struct digest *d)
+{
+	struct replicated_stream s;
+	open_stream(&s, o);
+	const struct stream_group *g = stream_groups_at(&s, d->cursor.part - 1);
+	if (d->cursor.part == 0 || g != NULL) {
+		if (g != NULL ? digest_group(&s, g, d) : stream_entries_digest(&s, d))
+			d->cursor = (struct digest_cursor){ .part = d->cursor.part + 1 };
+		return false;
+	}
+	struct buf *heads = replica_buffer(o->r);
+	stream_heads_dump(&s, heads);
+	digest_add(d, o, digest_bytes(d, 0, slice_of_buf(heads)));
+	return true;
+}
+
+/* Reads on to the group's tables. They are empty if the state does not list it. */
+static void seek_records(struct wire *in, struct slice group, struct slice ret[RECORD_TABLES])
+{
+	while (in->left > 0) {
+		struct wire next = *in;
+		const struct slice name = wire_bytes(&next);
+		int order = zset_compare_bytes(name.ptr, name.len, group.ptr, group.len);
+		if (order > 0)
+			return;
+		*in = next;
+		for (unsigned table = 0; table < RECORD_TABLES; table++) {
+			const struct slice records = wire_section(in);
+			if (order == 0)
+				ret[table] = records;
+		}
+	}
+}
+
+static bool merge_records(struct replicated_stream *s, struct slice state,
+			  const struct sides *sides)
+{
+	unsigned buffers = replica_mark(s->o->r);
+	struct wire in = wire_of(state);
+	const struct stream_group *g;
+	for (uint64_t i = 0; (g = stream_groups_at(s, i)) != NULL; i++) {
+		struct slice tables[RECORD_TABLES] = { 0 };
+		struct group_records records;
+		seek_records(&in, slice_of_group(g), tables);
+		stream_groups_open_records(s, slice_of_group(g), &records);
+		if (in.is_bad || !stream_records_merge(&records, tables, sides))
+			return false;
+		replica_release(s->o->r, buffers);
+	}
+	return true;
+}
+
+static bool merge_sections(struct object *o, bool has_entries, struct wire *state,
+			   const struct sides *sides)
+{
+	struct slice heads = { 0 }, entries = { 0 }, groups = { 0 }, records = { 0 }, idmp = { 0 };
+	struct replicated_stream s;
+	if (state->left > 0) {
+		heads = wire_section(state);
+		entries = wire_section(state);
+		groups = wire_section(state);
+		if (state->left > 0) {
+			records = wire_section(state);
+			replicated_begin_version_3(o->sh);
+		}
+		if (state->left > 0)
+			idmp = wire_section(state);
+		if (!wire_require(state, state->left == 0 && heads.len > 0))
+			return false;
+	}
+	open_stream(&s, o);
+	s.seen = sides->ours;
+	if (!stream_heads_merge(&s, heads, sides))
+		return false;
+	if (s.heads->len == 0) {
+		drop_metadata(&s);
+		object_drop(o, o->data_db, o->key);
+		return true;
+	}
+	stream_heads_store(&s);
+	if (has_entries && !stream_entries_merge(&s, entries, sides))
+		return false;
+	if (stream_heads_show(&s))
+		o->event = "xsetid";
+	stream_groups_follow(&s);
+	if (!stream_groups_merge(&s, groups, sides) || !merge_records(&s, records, sides) ||
+	    !stream_idmp_merge(&s, idmp, sides))
+		return false;
+	if (s.has_added || s.has_removed)
+		o->event = s.has_added ? "xadd" : "xdel";
+	return true;
+}
+
+static bool merge(struct object *o, struct wire *state, const struct sides *sides)
+{
+	return merge_sections(o, true, state, sides);
+}
+
+/* The heads and groups come first. The entries then arrive like late ones. */
+static bool merge_piece(struct object *o, struct object *from, const struct sides *sides,
+			struct merge_cursor *c)
+{
+	if (c == NULL) {
+		struct buf *state = replica_buffer(o->r);
+		dump_sections(from, false, state);
+		struct wire in = wire_of(slice_of_buf(state));
+		(void)merge_sections(o, false, &in, sides);
+		return false;
+	}
+	struct replicated_stream s, theirs;
+	struct wire id = wire_of(slice_of_buf(&c->id));
+	struct stream_id low = id.left > 0 ? wire_stream_id(&id) : STREAM_ID_MIN;
+	open_stream(&s, o);
+	open_stream(&theirs, from);
+	if (s.heads->len == 0)
+		return true;
+	s.seen = sides->ours;
+	bool is_last = stream_entries_merge_piece(&s, &theirs, sides, &low);
+	(void)stream_heads_show(&s);
+	stream_groups_follow(&s);
+	buf_clear(&c->id);
+	wire_put_stream_id(&c->id, low);
+	return is_last;
+}
+
+const struct object_type stream_object = {
+	.record = record,
+	.record_removal = record_removal,
+	.apply = apply,
+	.dump = dump,
+	.merge = merge,
+	.merge_piece = merge_piece,
+};

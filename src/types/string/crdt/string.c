@@ -1,0 +1,310 @@
+/* Strings, and the removal and TTL of keys of any type.
+ *
+ * SET replaces the values that it saw. APPEND, SETRANGE, SETBIT, BITFIELD and PFADD change those
+ * values in place and are removed with them, so their traffic is as long as the change.
+ *
+ *   operation:  enum string_op u8 | a change, a patch, registers, or a value's dot u64 and a patch
+ *   state:      the cell as a byte string | a section for each value with a floor (patch.h)
+ */
+#include "bulkhead/base/settings.h"
+#include "cell/cell.h"
+#include "cell/change.h"
+#include "cell/conflicts.h"
+#include "object/key.h"
+#include "object/object.h"
+#include "object/op.h"
+#include "object/scratch.h"
+#include "registry.h"
+#include "replica-local.h"
+#include "types/string/crdt/hyperloglog.h"
+#include "types/string/crdt/patch.h"
+#include "types/string/crdt/string_cell.h"
+
+/* ---- changes in place ---- */
+
+static bool is_target(const struct item *item, const struct vector *seen, bool is_hll)
+{
+	return item->kind == ITEM_VALUE && (item->use == STRING_HLL) == is_hll &&
+	       (seen == NULL || vector_covers(seen, item->dot));
+}
+
+/* Gives the values that are about to change a floor, which makes the cell explicit: the entry's
+ * stamp will no longer be its dot. Returns false if there is no such value. */
+static bool mark_targets(const struct object *o, struct string_cell *s, const struct vector *seen,
+			 bool is_hll)
+{
+	bool has_target = false, is_marked = true;
+	CELL_EACH (item, &s->cell) {
+		if (!is_target(item, seen, is_hll))
+			continue;
+		has_target = true;
+		is_marked &= item->floor != 0;
+		item->floor = item->floor != 0 ? item->floor : 1;
+	}
+	if (!is_marked)
+		string_store_meta(o, s);
+	return has_target;
+}
+
+/* Brings the data of a cell with several values up to date, in the patched range only. */
+static void show_patch(const struct object *o, const struct patch *p)
+{
+	const struct place data = { o->data_db, *o->key };
+	struct string_cell s = string_load(o);
+	if (cell_is_counter(&s.cell) || cell_winner(&s.cell)->use == STRING_HLL) {
+		(void)string_store(o, &s, CHANGED_VALUE);
+		return;
+	}
+	/* An empty patch only lengthens the string: its last byte shows that. */
+	uint64_t end = (p->to + 7) / 8, begin = p->from / 8 - (p->from == p->to && end > 0);
+	struct buf *bytes = replica_buffer(o->r);
+	string_visible_range(&s.cell, begin, end - begin, bytes);
+	if (bytes->len > 0)
+		patch_write_bytes(o, &data, begin, slice_of_buf(bytes));
+}
+
+/* On the origin the data has the change already, and is left alone. */
+static bool apply_patch(const struct object *o, struct string_cell *s, const struct vector *seen,
+			const struct patch *p)
+{
+	if (!mark_targets(o, s, seen, false))
+		return false;
+	CELL_EACH (item, &s->cell) {
+		if (is_target(item, seen, false))
+			patch_apply(o, &s->cell, item, p, seen);
+	}
+	if (cell_sole_value(&s->cell) == NULL)
+		show_patch(o, p);
+	return true;
+}
+
+static bool apply_registers(const struct object *o, struct string_cell *s,
+			    const struct vector *seen, struct slice registers)
+{
+	bool is_raised = false;
+	if (!mark_targets(o, s, seen, true))
+		return false;
+	CELL_EACH (item, &s->cell) {
+		if (!is_target(item, seen, true))
+			continue;
+		const struct place place = string_place(o, &s->cell, item);
+		is_raised |= hyperloglog_raise(o, &place, registers);
+	}
+	if (!is_raised || cell_sole_value(&s->cell) != NULL)
+		return is_raised;
+	if (cell_is_counter(&s->cell)) {
+		*s = string_load(o);
+		(void)string_store(o, s, CHANGED_VALUE);
+	} else if (cell_winner(&s->cell)->use == STRING_HLL) {
+		(void)hyperloglog_raise(o, &(struct place){ o->data_db, *o->key }, registers);
+	}
+	return true;
+}
+
+/* ---- local writes ---- */
+
+static void record_change(struct object *o, struct string_cell *s, const struct effect *e,
+			  enum string_use use)
+{
+	struct item value = { .kind = ITEM_VALUE,
+			      .dot = e->stamp,
+			      .value = { e->value, e->value_len } };
+	value.use = use == STRING_BITMAP ? use : hyperloglog_use_of(value.value);
+	const struct change change = change_record(o, &s->cell, e, &value);
+	bool is_overwrite = e->kind == EFFECT_STRING_SET || e->kind == EFFECT_KEY_REMOVE;
+	string_store_meta(o, s);
+	struct buf *out = is_overwrite ? object_op_begin_overwrite(o) : object_op_begin(o);
+	wire_put_u8(out, STRING_OP_CHANGE);
+	change_encode(&change, change_event_of(e), out);
+	object_op_end(o);
+}
+
+static void record_patch(struct object *o, struct string_cell *s, const struct effect *e)
+{
+	const struct string_intent *intent = &o->sh->recording.intent;
+	struct patch p = { e->offset * 8, (e->offset + e->value_len) * 8, e->stamp, e->value };
+	if (intent->use == STRING_BITMAP) {
+		p.from = intent->first_bit;
+		p.to = p.from + intent->bits;
+	}
+	(void)apply_patch(o, s, NULL, &p);
+	struct buf *out = object_op_begin(o);
+	wire_put_u8(out, STRING_OP_PATCH);
+	wire_put_u8(out, intent->use);
+	patch_encode(&p, out);
+	object_op_end(o);
+}
+
+static bool record_registers(struct object *o, struct string_cell *s, const struct effect *e,
+			     struct slice now)
+{
+	struct buf *registers = replica_buffer(o->r);
+	if (!hyperloglog_diff(slice_of_buf(&o->r->prior.value), now, e, registers))
+		return false;
+	(void)apply_registers(o, s, NULL, slice_of_buf(registers));
+	if (registers->len == 0)
+		return true; /* the cached estimate and the encoding are each node's own */
+	struct buf *out = object_op_begin(o);
+	wire_put_u8(out, STRING_OP_HLL);
+	buf_append(out, registers->data, registers->len);
+	object_op_end(o);
+	return true;
+}
+
+/* Without a value of the right kind to change, the result is sent whole, as by SET KEEPTTL. */
+static void record_in_place(struct object *o, struct string_cell *s, const struct effect *e)
+{
+	enum string_use use = o->sh->recording.intent.use;
+	const struct item *winner = cell_winner(&s->cell);
+	struct slice now = string_read(o, &(struct place){ o->db, *o->key });
+	if (winner != NULL && !cell_is_counter(&s->cell) &&
+	    is_target(winner, NULL, use == STRING_HLL)) {
+		if (use != STRING_HLL)
+			record_patch(o, s, e);
+		if (use != STRING_HLL || record_registers(o, s, e, now))
+			return;
+	}
+	struct effect whole = *e;
+	whole.kind = EFFECT_STRING_SET;
+	whole.value = now.ptr;
+	whole.value_len = now.len;
+	whole.expire_ms = entry_expire(object_data(o));
+	registry_remove_collections(o->r, &whole, o->key);
+	record_change(o, s, &whole, use);
+}
+
+static void record(struct object *o, const struct effect *e)
+{
+	const struct prior *prior = op_prior(o->r);
+	if (prior == NULL && effect_type(e->kind) == TYPE_STRING)
+		return; /* it follows a whole value and only sets the encoding */
+	if (e->kind == EFFECT_COUNTER_ADD && string_record_plain_increment(o, e, prior))
+		return;
+	struct string_cell s = string_load_prior(o, prior);
+	if (e->kind == EFFECT_STRING_PATCH || o->sh->recording.intent.use == STRING_HLL)
+		record_in_place(o, &s, e);
+	else
+		record_change(o, &s, e, STRING_PLAIN);
+}
+
+/* ---- merging ---- */
+
+static bool apply_patch_op(struct object *o, struct string_cell *s, struct op *op)
+{
+	const struct item *winner = cell_winner(&s->cell);
+	bool is_bitmap = wire_u8(&op->payload) == STRING_BITMAP;
+	struct patch p;
+	if (!patch_decode(&op->payload, op->dot, &p))
+		return false;
+	bool appends = winner != NULL && p.from == winner->value.len * 8;
+	bool is_unchanged = is_bitmap && winner != NULL && patch_is_in(&p, winner->value);
+	if (!apply_patch(o, s, op->seen, &p))
+		conflict_note(o, CONFLICT_CHANGE_LOST, winner != NULL ? winner->dot : 0, op->dot);
+	else if (!is_unchanged)
+		o->event = is_bitmap ? "setbit" : appends ? "append" : "setrange";
+	return true;
+}
+
+static bool apply_rewrite(const struct object *o, const struct string_cell *s, struct op *op)
+{
+	const struct item *value = cell_find(&s->cell, ITEM_VALUE, wire_u64(&op->payload));
+	struct patch p;
+	if (!patch_decode(&op->payload, op->dot, &p))
+		return false;
+	if (value == NULL)
+		return true;
+	if (value->floor == 0 || value->use == STRING_HLL)
+		return false;
+	patch_apply(o, &s->cell, value, &p, op->seen);
+	if (cell_sole_value(&s->cell) == NULL)
+		show_patch(o, &p);
+	return true;
+}
+
+static bool apply(struct object *o, struct op *op)
+{
+	struct string_cell s = string_load(o);
+	struct change change;
+	struct slice registers;
+	o->event_class = NOTIFY_STRING;
+	switch (wire_u8(&op->payload)) {
+	case STRING_OP_CHANGE:
+		if (!change_decode(o, op, &change))
+			return false;
+		if (!string_store(o, &s, cell_apply(&s.cell, &change)))
+			o->event = NULL;
+		return true;
+	case STRING_OP_PATCH:
+		return apply_patch_op(o, &s, op);
+	case STRING_OP_REWRITE:
+		return apply_rewrite(o, &s, op);
+	case STRING_OP_HLL:
+		registers = wire_take(&op->payload, op->payload.left);
+		if (!hyperloglog_registers_are_valid(registers))
+			return false;
+		o->event = apply_registers(o, &s, op->seen, registers) ? "pfadd" : NULL;
+		return true;
+	default:
+		return false;
+	}
+}
+
+static void dump(struct object *o, struct buf *out)
+{
+	const struct string_cell s = string_load(o);
+	struct buf *cell = replica_buffer(o->r);
+	cell_encode(&s.cell, 0, true, cell);
+	wire_put_bytes(out, slice_of_buf(cell));
+	CELL_EACH (item, &s.cell) {
+		if (item->kind != ITEM_VALUE || item->floor == 0)
+			continue;
+		size_t begin = wire_begin_section(out);
+		patch_dump(o, item, out);
+		wire_end_section(out, begin);
+	}
+}
+
+/* Merges what a peer has changed in place into the same value here. */
+static bool merge_in_place(struct object *o, const struct item *theirs, struct slice ranges,
+			   const struct sides *sides)
+{
+	struct string_cell s = string_load(o);
+	const struct item *own = cell_find(&s.cell, ITEM_VALUE, theirs->dot);
+	if (own == NULL)
+		return true;
+	if (own->use == STRING_HLL) {
+		const struct place place = string_place(o, &s.cell, own);
+		struct buf *registers = replica_buffer(o->r);
+		patch_note_dropped(o, own->dot, theirs->floor, (struct slice){ 0 });
+		hyperloglog_registers(theirs->value, registers);
+		(void)hyperloglog_raise(o, &place, slice_of_buf(registers));
+	} else if (!patch_merge(o, theirs, ranges, sides)) {
+		return false;
+	}
+	s = string_load(o);
+	(void)string_store(o, &s, CHANGED_VALUE);
+	return true;
+}
+
+static bool merge(struct object *o, struct wire *state, const struct sides *sides)
+{
+	struct string_cell s = string_load(o);
+	struct cell theirs = cell_make(o->r);
+	if (state->left > 0 && !cell_decode(&theirs, 0, wire_bytes(state)))
+		return false;
+	if (string_store(o, &s, cell_merge(&s.cell, &theirs, sides)))
+		change_set_event(o, EVENT_WRITE);
+	unsigned mark = replica_mark(o->r);
+	CELL_EACH (item, &theirs) {
+		if (item->kind == ITEM_VALUE && item->floor != 0 &&
+		    !merge_in_place(o, item, wire_section(state), sides))
+			return false;
+		replica_release(o->r, mark);
+	}
+	return !state->is_bad;
+}
+
+/* Removals are changes of the cell. */
+const struct object_type string_object = {
+	.record = record, .apply = apply, .dump = dump, .merge = merge
+};

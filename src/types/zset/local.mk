@@ -1,0 +1,29 @@
+TYPE_NAMES += zset
+src_store_libstore_a_SOURCES += \
+	src/types/zset/store/mutate_zset.c \
+	src/types/zset/store/mutate_zset.h \
+	src/types/zset/store/value_zset.c \
+	src/types/zset/store/zset-local.h \
+	src/types/zset/store/zset.c \
+	src/types/zset/store/zset.h
+src_effect_libeffect_a_SOURCES += \
+	src/types/zset/effect/apply_zset.c
+src_rdb_librdb_a_SOURCES += \
+	src/types/zset/rdb/zset.c
+src_command_libcommand_a_SOURCES += \
+	src/types/zset/command/geo.c \
+	src/types/zset/command/geo_args.h \
+	src/types/zset/command/geo_math.c \
+	src/types/zset/command/geo_math.h \
+	src/types/zset/command/geo_search.c \
+	src/types/zset/command/zset_args.c \
+	src/types/zset/command/zset_args.h \
+	src/types/zset/command/zset_combine.c \
+	src/types/zset/command/zset_member.c \
+	src/types/zset/command/zset_pop.c \
+	src/types/zset/command/zset_range.c \
+	src/types/zset/command/zset_scan.c \
+	src/types/zset/command/zset_source.c \
+	src/types/zset/command/zset_source.h \
+	src/types/zset/command/zset_table.c \
+	src/types/zset/command/zset_table.h

@@ -1,0 +1,250 @@
+/* Sorted sets in RDB files. The kinds that are read:
+ *
+ *   ZSET            count, then member and score as text, with a length byte for the text
+ *   ZSET_2          count, then member and score as a double
+ *   ZSET_LISTPACK   a listpack in a string: member, score, member, score …
+ *   ZSET_ZIPLIST    the same in the format before listpacks
+ *
+ * The order of members does not matter: it is made anew, and duplicates are refused.
+ */
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "bulkhead/base/mem.h"
+#include "rdb-local.h"
+#include "types/zset/store/mutate_zset.h"
+
+enum {
+	SCORE_NAN = 253, /* instead of the length of a score's text */
+	SCORE_PLUS_INF = 254,
+	SCORE_MINUS_INF = 255,
+	MEMBER_BYTES_MIN = 2,  /* of a member with its score, in any kind */
+	MEMBER_OVERHEAD = 128, /* of a member in memory, tables included */
+	SCORE_TEXT_MAX = 64,
+};
+
+/* The members that were read, with the strings that own their bytes. */
+struct members {
+	struct zset_element *elements;
+	struct rdb_string *strings;
+	uint64_t n, cap;
+};
+
+static bool members_init(struct members *m, struct rdb_target *t, const struct rdb_reader *r,
+			 uint64_t cap)
+{
+	*m = (struct members){ .cap = cap };
+	if (cap > rdb_rest(r) / MEMBER_BYTES_MIN)
+		return false;
+	if (!rdb_may_take(t, (cap + 1) * (sizeof(*m->elements) + sizeof(*m->strings)), 0))
+		return false;
+	m->elements = mem_calloc(cap + 1, sizeof(*m->elements));
+	m->strings = mem_calloc(cap + 1, sizeof(*m->strings));
+	return true;
+}
+
+static void members_fini(struct members *m)
+{
+	for (uint64_t i = 0; m->strings != NULL && i < m->n; i++)
+		rdb_string_fini(&m->strings[i]);
+	mem_free(m->strings);
+	mem_free(m->elements);
+}
+
+static int compare(const void *a, const void *b)
+{
+	return zset_compare(a, b);
+}
+
+static int compare_bytes(const void *a, const void *b)
+{
+	const struct zset_element *x = a, *y = b;
+	return zset_compare_bytes(x->bytes, x->len, y->bytes, y->len);
+}
+
+static bool has_duplicates(struct members *m)
+{
+	qsort(m->elements, m->n, sizeof(*m->elements), compare_bytes);
+	for (uint64_t i = 1; i < m->n; i++)
+		if (compare_bytes(&m->elements[i - 1], &m->elements[i]) == 0)
+			return true;
+	return false;
+}
+
+static bool store(struct rdb_target *t, struct members *m)
+{
+	uint64_t bytes = 0;
+	for (uint64_t i = 0; i < m->n; i++) {
+		if (isnan(m->elements[i].score))
+			return false;
+		bytes += m->elements[i].len + MEMBER_OVERHEAD;
+	}
+	if (has_duplicates(m) || !rdb_may_take(t, bytes, m->n * 2 + 1))
+		return false;
+	qsort(m->elements, m->n, sizeof(*m->elements), compare);
+	if (m->n > 0)
+		t->entry = mut_zset_build(t->sh, t->db, t->key, m->elements, m->n);
+	return true;
+}
+
+/* ---- one member after the other ---- */
+
+static bool text_score(const void *text, uint64_t len, double *ret)
+{
+	return len < SCORE_TEXT_MAX && num_parse_double(text, len, ret);
+}
+
+static bool get_text_score(struct rdb_reader *r, double *ret)
+{
+	uint8_t len;
+	if (!rdb_get_byte(r, &len) || len == SCORE_NAN)
+		return false;
+	if (len == SCORE_PLUS_INF || len == SCORE_MINUS_INF) {
+		*ret = len == SCORE_PLUS_INF ? INFINITY : -INFINITY;
+		return true;
+	}
+	if (len > rdb_rest(r) || !text_score(r->p, len, ret))
+		return false;
+	r->p += len;
+	return true;
+}
+
+static bool get_members(struct members *m, uint8_t kind, struct rdb_reader *r)
+{
+	for (; m->n < m->cap; m->n++) {
+		struct rdb_string *s = &m->strings[m->n];
+		struct zset_element *e = &m->elements[m->n];
+		if (!rdb_get_string(r, s)) {
+			rdb_string_fini(s);
+			return false;
+		}
+		e->bytes = s->bytes;
+		e->len = s->len;
+		if (kind == RDB_ZSET_2 ? !rdb_get_double(r, &e->score)
+				       : !get_text_score(r, &e->score)) {
+			rdb_string_fini(s);
+			return false;
+		}
+	}
+	return true;
+}
+
+/* ---- packs ---- */
+
+static bool get_elements(struct members *m, struct rdb_listpack *lp)
+{
+	const uint8_t *at;
+	for (; (at = rdb_listpack_next(lp)) != NULL; m->n++) {
+		struct zset_element *e = &m->elements[m->n];
+		char digits[PACK_DIGITS_MAX];
+		uint64_t len;
+		e->bytes = pack_text(at, m->strings[m->n].digits, &e->len);
+		const uint8_t *score = pack_text(rdb_listpack_next(lp), digits, &len);
+		if (!text_score(score, len, &e->score))
+			return false;
+	}
+	return true;
+}
+
+static bool read_listpack(struct rdb_target *t, const struct rdb_string *s)
+{
+	struct members m;
+	struct rdb_listpack lp;
+	if (!rdb_listpack_open(s, &lp) || lp.count == 0 || lp.count % 2 != 0)
+		return false;
+	const struct rdb_reader elements = { .p = lp.at, .end = lp.end };
+	bool is_good = members_init(&m, t, &elements, lp.count / 2) && get_elements(&m, &lp) &&
+		       store(t, &m);
+	members_fini(&m);
+	return is_good;
+}
+
+/* Numbers among the members are written to the strings' digits, so these are filled in place. */
+static bool get_ziplist(struct members *m, const struct rdb_string *s)
+{
+	struct rdb_packed z;
+	struct rdb_string score;
+	if (!rdb_ziplist_open(&z, s->bytes, s->len))
+		return false;
+	for (; rdb_ziplist_next(&z, &m->strings[m->n]); m->n++) {
+		struct zset_element *e = &m->elements[m->n];
+		e->bytes = m->strings[m->n].bytes;
+		e->len = m->strings[m->n].len;
+		if (!rdb_ziplist_next(&z, &score) || !text_score(score.bytes, score.len, &e->score))
+			return false;
+	}
+	return true;
+}
+
+static uint64_t ziplist_count(const struct rdb_string *s)
+{
+	struct rdb_packed z;
+	struct rdb_string one;
+	uint64_t n = 0;
+	if (rdb_ziplist_open(&z, s->bytes, s->len))
+		while (rdb_ziplist_next(&z, &one))
+			n++;
+	return n;
+}
+
+static bool read_ziplist(struct rdb_target *t, const struct rdb_string *s)
+{
+	struct members m;
+	const struct rdb_reader all = { .p = s->bytes, .end = s->bytes + s->len };
+	uint64_t count = ziplist_count(s);
+	bool is_good = count > 0 && members_init(&m, t, &all, count / 2 + 1) &&
+		       get_ziplist(&m, s) && store(t, &m);
+	if (count > 0)
+		members_fini(&m);
+	return is_good;
+}
+
+/* ---- whole values ---- */
+
+/* From the highest score down, as Redis does. */
+static void write_members(struct buf *out, const struct entry *e)
+{
+	uint64_t n = zset_count(e);
+	struct zset_iter it;
+	struct zset_element element;
+	rdb_put_byte(out, RDB_ZSET_2);
+	rdb_put_len(out, n);
+	zset_iter_init(&it, e, n - 1, true);
+	while (zset_iter_next(&it, &element)) {
+		rdb_put_string(out, element.bytes, element.len);
+		rdb_put_double(out, element.score);
+	}
+}
+
+void rdb_write_zset(struct buf *out, const struct entry *e)
+{
+	if (entry_encoding(e) == ENCODING_LISTPACK) {
+		rdb_put_byte(out, RDB_ZSET_LISTPACK);
+		rdb_put_listpack(out, entry_value(e));
+	} else {
+		write_members(out, e);
+	}
+}
+
+static bool read_pack(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
+{
+	struct rdb_string s;
+	bool is_good = rdb_get_string(r, &s) &&
+		       (kind == RDB_ZSET_LISTPACK ? read_listpack(t, &s) : read_ziplist(t, &s));
+	rdb_string_fini(&s);
+	return is_good;
+}
+
+bool rdb_read_zset(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
+{
+	struct members m;
+	uint64_t n;
+	if (kind == RDB_ZSET_LISTPACK || kind == RDB_ZSET_ZIPLIST)
+		return read_pack(t, kind, r);
+	if (!rdb_get_len(r, &n))
+		return false;
+	bool is_good = members_init(&m, t, r, n) && get_members(&m, kind, r) && store(t, &m);
+	members_fini(&m);
+	return is_good;
+}

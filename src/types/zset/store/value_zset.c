@@ -1,0 +1,259 @@
+/* Sorted sets, for whoever treats values of all types alike. Worker only. */
+#include <math.h>
+#include <string.h>
+
+#include "bulkhead/base/hash.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/store/arena.h"
+#include "keyspace/mutate-local.h"
+#include "types/zset/store/zset-local.h"
+
+/* Buckets of a dict by its members: it splits at 9 a bucket. */
+enum { MEMBERS_PER_BUCKET = 9 };
+
+static void digest_element(const struct zset_element *element, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	uint8_t score[sizeof(double)];
+	memcpy(score, &element->score, sizeof(score));
+	value_digest_member(sum, element->bytes, element->len, score, sizeof(score));
+}
+
+static void emit_element(struct shard *sh, const struct effect *base,
+			 const struct zset_element *element)
+{
+	struct effect effect = *base;
+	effect.kind = EFFECT_ZSET_SET;
+	effect.scope = effect_scope(EFFECT_ZSET_SET);
+	effect.score = element->score;
+	effect.member = element->bytes;
+	effect.member_len = element->len;
+	mut_emit(sh, &effect);
+}
+
+/* --- packs ---------------------------------------------------------------------------------- */
+
+static const uint8_t *next_pair(const struct pack *pk, const uint8_t *at)
+{
+	return pack_next(pk, pack_next(pk, at));
+}
+
+static void *pack_copy(struct shard *sh, const void *value)
+{
+	const struct pack *pk = value;
+	return pack_create_from(sh, pack_first(pk), pack_bytes(pk), pk->count);
+}
+
+static void pack_digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	char digits[PACK_DIGITS_MAX];
+	for (const uint8_t *at = pack_first(value); at != NULL; at = next_pair(value, at)) {
+		const struct zset_element element = zset_pack_element(value, at, digits);
+		digest_element(&element, sum);
+	}
+}
+
+static bool pack_check_value(struct value_check *c, const void *value, const char **ret_why)
+{
+	const struct pack *pk = value;
+	char digits[2][PACK_DIGITS_MAX];
+	struct zset_element before = { 0 };
+	unsigned n = 0;
+	if (!c->claim(c, pk, sizeof(*pk)))
+		return false;
+	if (!pack_verify(pk, arena_usable(c->sh, pk)) || pk->count == 0 || pk->count % 2 != 0) {
+		*ret_why = "a sorted set's pack is damaged";
+		return false;
+	}
+	for (const uint8_t *at = pack_first(pk); at != NULL; at = next_pair(pk, at), n++) {
+		struct zset_element element = zset_pack_element(pk, at, digits[n % 2]);
+		if (isnan(element.score) || (n > 0 && zset_compare(&before, &element) >= 0)) {
+			*ret_why = "a sorted set is out of order";
+			return false;
+		}
+		before = element;
+	}
+	return true;
+}
+
+static void pack_emit(struct shard *sh, const struct effect *base, const void *value)
+{
+	char digits[PACK_DIGITS_MAX];
+	for (const uint8_t *at = pack_first(value); at != NULL; at = next_pair(value, at)) {
+		const struct zset_element element = zset_pack_element(value, at, digits);
+		emit_element(sh, base, &element);
+	}
+}
+
+const struct value_ops value_ops_zset_pack = {
+	.copy = pack_copy,
+	.digest = pack_digest,
+	.check = pack_check_value,
+	.emit = pack_emit,
+};
+
+/* --- trees ---------------------------------------------------------------------------------- */
+
+static const struct zset_member *member_at(struct otree_pos pos)
+{
+	return ((const struct zset_item *)otree_item(&zset_order_type, pos))->member;
+}
+
+static uint64_t tree_blocks(const void *value)
+{
+	const struct zset *z = value;
+	return z->members.count + z->members.count / MEMBERS_PER_BUCKET + z->members.chained +
+	       otree_blocks(&z->order, &zset_order_type);
+}
+
+static void free_member(void *item, void *arg)
+{
+	arena_free(arg, ((struct zset_item *)item)->member);
+}
+
+static bool tree_shed(struct shard *sh, void *value, unsigned blocks)
+{
+	struct zset *z = value;
+	uint64_t done = 0;
+	bool more = z->members.table != NULL;
+	/* The dict first: it never names a member that is gone. */
+	for (; done < blocks && more; done++)
+		(void)dict_shed(sh, &z->members, NULL, NULL, &more);
+	while (done < blocks && z->order.count > 0)
+		done += 1 + otree_shed(sh, &z->order, &zset_order_type, free_member, sh);
+	return !more && z->order.count == 0;
+}
+
+static uint64_t tree_bytes(const struct shard *sh, const void *value, uint64_t samples)
+{
+	const struct zset *z = value;
+	uint64_t n = 0, members = 0;
+	struct otree_pos pos = otree_first(&z->order);
+	for (; !otree_is_end(pos) && (samples == 0 || n < samples); n++) {
+		members += arena_usable(sh, member_at(pos));
+		pos = otree_next(&zset_order_type, pos);
+	}
+	if (n > 0)
+		members = (uint64_t)((double)members / (double)n * (double)z->order.count);
+	return arena_usable(sh, z) + members + otree_bytes(&z->order, &zset_order_type) +
+	       dict_bytes(&z->members);
+}
+
+struct zset *zset_tree_copy(struct shard *sh, const struct zset *z, bool has_dots)
+{
+	uint64_t n = 0;
+	struct zset_element *elements = mem_alloc(z->order.count * sizeof(*elements));
+	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
+	     pos = otree_next(&zset_order_type, pos))
+		elements[n++] = zset_member_element(member_at(pos));
+	struct zset *copy = zset_tree_build(sh, elements, n, has_dots);
+	mem_free(elements);
+	return copy;
+}
+
+static void *tree_copy(struct shard *sh, const void *value)
+{
+	const struct value_head *head = value;
+	return zset_tree_copy(sh, value, head->has_dots);
+}
+
+static void tree_digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	const struct zset *z = value;
+	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
+	     pos = otree_next(&zset_order_type, pos)) {
+		const struct zset_element element = zset_member_element(member_at(pos));
+		digest_element(&element, sum);
+	}
+}
+
+static void tree_emit(struct shard *sh, const struct effect *base, const void *value)
+{
+	const struct zset *z = value;
+	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
+	     pos = otree_next(&zset_order_type, pos)) {
+		const struct zset_element element = zset_member_element(member_at(pos));
+		emit_element(sh, base, &element);
+	}
+}
+
+/* --- the check ------------------------------------------------------------------------------ */
+
+struct tree_check {
+	struct value_check *c;
+	const struct zset *z;
+};
+
+static bool claim_node(const void *ptr, uint64_t bytes, void *arg)
+{
+	struct tree_check *t = arg;
+	return t->c->claim(t->c, ptr, bytes);
+}
+
+static bool member_fits(const struct tree_check *t, const struct zset_member *m)
+{
+	return m->len + dot_bytes(&t->z->head) <= arena_usable(t->c->sh, m) - ZSET_MEMBER_HEAD &&
+	       !isnan(m->score);
+}
+
+static bool claim_item(void *item, void *arg)
+{
+	struct tree_check *t = arg;
+	const struct zset_item *i = item;
+	return t->c->claim(t->c, i->member, ZSET_MEMBER_HEAD) && member_fits(t, i->member) &&
+	       i->score == i->member->score;
+}
+
+/* A member of the dict: the tree, which was checked before, has claimed it. */
+static bool is_in_tree(void *item, void *arg)
+{
+	struct tree_check *t = arg;
+	const struct zset_member *m = item;
+	if (!arena_is_block(t->c->sh, m) || arena_usable(t->c->sh, m) < ZSET_MEMBER_HEAD ||
+	    !member_fits(t, m))
+		return false;
+	const struct zset_element key = zset_member_element(m);
+	const struct zset_item *found = otree_find(&t->z->order, &zset_order_type, &key);
+	return found != NULL && found->member == m;
+}
+
+static bool all_are_in_dict(const struct zset *z)
+{
+	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
+	     pos = otree_next(&zset_order_type, pos)) {
+		const struct zset_member *m = member_at(pos);
+		if (zset_find_member(z, m->bytes, m->len) != m)
+			return false;
+	}
+	return true;
+}
+
+static bool tree_check(struct value_check *c, const void *value, const char **ret_why)
+{
+	const struct zset *z = value;
+	struct tree_check t = { c, z };
+	const struct otree_check order = { claim_node, claim_item, &t };
+	const struct dict_check members = { claim_node, is_in_tree, &t };
+	if (!c->claim(c, z, sizeof(*z)) ||
+	    !otree_verify(&z->order, &zset_order_type, &order, ret_why) ||
+	    !dict_verify(&z->members, &zset_member_type, &members, ret_why))
+		return false;
+	if (z->head.type_enc != 0) /* given up, and perhaps taken apart in part */
+		return true;
+	if (z->order.count == 0)
+		*ret_why = "an empty sorted set";
+	else if (z->order.count != z->members.count || !all_are_in_dict(z))
+		*ret_why = "the tables of a sorted set differ";
+	else
+		return true;
+	return false;
+}
+
+const struct value_ops value_ops_zset_tree = {
+	.blocks = tree_blocks,
+	.shed = tree_shed,
+	.bytes = tree_bytes,
+	.copy = tree_copy,
+	.digest = tree_digest,
+	.check = tree_check,
+	.emit = tree_emit,
+};
