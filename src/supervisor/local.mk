@@ -3,7 +3,7 @@
 noinst_LIBRARIES += src/supervisor/libsupervisor.a
 SUPERVISOR_LIBS = src/supervisor/libsupervisor.a src/info/libinfo.a src/metrics/libmetrics.a \
 	src/log/liblog.a src/mesh/libmesh.a $(COMMAND_LIBS) $(EV_LIBS)
-SUPERVISOR_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/supervisor
+SUPERVISOR_CPPFLAGS = $(AM_CPPFLAGS) -iquote $(top_srcdir)/src/supervisor
 src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin/admin.c \
 	src/supervisor/admin/admin.h \
