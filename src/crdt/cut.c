@@ -29,9 +29,9 @@ void cut_start(struct replica *r)
 	struct shardpage *page = r->sh->page;
 	if (!r->config.is_strong) {
 		page->leads = 0;
-		if (member->cut.epoch != 0 || member->is_partial)
+		if (member->cut.term != 0 || member->is_partial)
 			set_cut(r, (struct cut_id){ 0 }, false);
-	} else if (r->config.has_lost_writes && (member->cut.epoch != 0 || page->cut.epoch != 0)) {
+	} else if (r->config.has_lost_writes && (member->cut.term != 0 || page->cut.term != 0)) {
 		/* Gossip may have staged a round already, which must not make the shard whole. */
 		page->gate.recoveries = page->gate.recoveries + !FAULT_BREAKS("strong.staged");
 		set_cut(r, member->cut, true);
@@ -90,7 +90,7 @@ static enum refusal merge_and_log(struct replica *r, void *arg)
 	const bool is_verified = page->gate.recoveries == page->gate.verified ||
 				 page->gate.recoveries == words->verifies;
 	log_round(r, round->key,
-		  words->cut.epoch != 0 && is_verified ? words->cut : member_of(r)->cut,
+		  words->cut.term != 0 && is_verified ? words->cut : member_of(r)->cut,
 		  words->closes || !is_verified);
 	return REFUSAL_NONE;
 }

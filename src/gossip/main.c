@@ -177,7 +177,7 @@ static uint64_t step(struct gossip *g)
 
 /* Gives connected peers time to acknowledge the writes made so far: what is left of a shutdown's
  * wait, but at least a short time. In strong mode they have all that was acknowledged, and it is
- * the ballot that has to be saved. */
+ * the vote state that has to be saved. */
 static void drain(struct gossip *g)
 {
 	uint64_t positions[BH_SHARDS_MAX] = { 0 };

@@ -62,9 +62,9 @@ void publish_catch_up(struct gossip *g)
 struct mesh_commit published_commit(const struct gossip *g)
 {
 	const struct gossip_commit *words = &g->page->commit;
-	struct mesh_commit commit = { .tenure = words->tenure,
+	struct mesh_commit commit = { .leadership = words->leadership,
 				      .progress_us = words->progress_us,
-				      .is_recall_saved = words->is_recall_saved != 0 };
+				      .is_recovery_saved = words->is_recovery_saved != 0 };
 	for (unsigned i = 0; i < g->shards; i++)
 		commit.position[i] = words->position[i];
 	return commit;
@@ -86,11 +86,11 @@ void publish_commit(struct gossip *g)
 	/* Peers may elect as soon as this step's output has told them that the lease has ended. */
 	if (mesh_lease_us(g->mesh) / 1000 < g->page->lease_ms)
 		atomic_store(&g->page->lease_ms, mesh_lease_us(g->mesh) / 1000);
-	update(&words->tenure, commit->tenure);
+	update(&words->leadership, commit->leadership);
 	for (unsigned i = 0; i < g->shards; i++)
 		update(&words->position[i], commit->position[i]);
 	update(&words->progress_us, commit->progress_us);
-	update(&words->is_recall_saved, commit->is_recall_saved);
+	update(&words->is_recovery_saved, commit->is_recovery_saved);
 }
 
 /* The proxies may be holding writes for it. */

@@ -51,7 +51,7 @@ uint64_t node_step(uint64_t now_us);
 
 /* Strong mode. What a reply depends on: the data as of the last command. */
 struct node_point {
-	uint64_t tenure, position;
+	uint64_t leadership, position;
 };
 /* Returns whether this node is the primary, and has its lease. */
 bool node_leads(uint64_t now_us);

@@ -175,19 +175,20 @@ uint64_t node_step(uint64_t now_us)
 
 bool node_leads(uint64_t now_us)
 {
-	return node.shard.page->leads != 0 && mesh_commit(node.mesh)->tenure != 0 &&
+	return node.shard.page->leads != 0 && mesh_commit(node.mesh)->leadership != 0 &&
 	       now_us < mesh_lease_us(node.mesh);
 }
 
 struct node_point node_point(void)
 {
-	return (struct node_point){ mesh_commit(node.mesh)->tenure, node.shard.page->replica.end };
+	return (struct node_point){ mesh_commit(node.mesh)->leadership,
+				    node.shard.page->replica.end };
 }
 
 enum commit_state node_commit_state(struct node_point point, uint64_t now_us)
 {
 	const struct mesh_commit *commit = mesh_commit(node.mesh);
-	if (commit->tenure != point.tenure)
+	if (commit->leadership != point.leadership)
 		return COMMIT_UNKNOWN;
 	bool is_committed = commit->position[0] >= point.position || FAULT_BREAKS("strong.commit");
 	return is_committed && now_us < mesh_lease_us(node.mesh) ? COMMIT_DONE : COMMIT_PENDING;

@@ -152,12 +152,12 @@ static const char *check_primary(const struct mesh *m)
 	if (!pr->is_on)
 		return NULL;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		const struct primary_row *row = &m->members.table.primary[p];
-		REQUIRE(partset_has(&pr->named, p) == (row->node_id == m->self.node_id),
-			"the named partitions are those whose rows name this node");
-		REQUIRE(!partset_has(&pr->active, p) ||
-				(partset_has(&pr->named, p) && row->instance == m->self.instance),
-			"the row of an active partition names this process");
+		const struct leadership_record *record = &m->members.table.primary[p];
+		REQUIRE(partset_has(&pr->named, p) == (record->node_id == m->self.node_id),
+			"the named partitions are those whose records name this node");
+		REQUIRE(!partset_has(&pr->active, p) || (partset_has(&pr->named, p) &&
+							 record->instance == m->self.instance),
+			"the record of an active partition names this process");
 	}
 	REQUIRE(pr->switching_us != 0 || partset_includes(&pr->active, &pr->writable),
 		"only active partitions are writable");

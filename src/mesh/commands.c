@@ -100,7 +100,7 @@ static unsigned count_active(const struct mesh *m)
 
 static bool is_voter(const struct mesh *m)
 {
-	return voters_have(&m->members.table.ballot.voters, m->self.node_id);
+	return voters_have(&m->members.table.vote_state.voters, m->self.node_id);
 }
 
 static void describe_handover(const struct mesh *m, struct buf *out)
@@ -268,7 +268,7 @@ static void describe_loss(const struct mesh *m, const struct peer *peer, struct 
 /* Forgetting changes no voter: only a majority can do that. */
 static bool is_needed_to_vote(const struct mesh *m, unsigned node_id)
 {
-	const struct voters *v = &m->members.table.ballot.voters;
+	const struct voters *v = &m->members.table.vote_state.voters;
 	unsigned others = 0;
 	for (unsigned i = 0; i < v->count; i++) {
 		const struct member *row = members_row(m, v->id[i]);

@@ -1,4 +1,4 @@
-/* `bulkheadctl cluster failover`: asks the primaries for a handover, and watches the rows. */
+/* `bulkheadctl cluster failover`: asks the primaries for a handover, and watches the records. */
 #include "failover.h"
 
 #include <inttypes.h>
@@ -8,8 +8,8 @@
 #include "membership/members.h"
 #include "primary/election.h"
 #include "primary/handover.h"
+#include "primary/leaders.h"
 #include "primary/quorum.h"
-#include "primary/rows.h"
 #include "state/lookup.h"
 
 enum { MOVE_MS = 5000, ACTIVATE_MS = 60000 };
@@ -34,7 +34,7 @@ static bool parse(const struct mesh_command *c, unsigned *ret_to, bool *ret_forc
 static bool has_moved(const struct mesh *m, unsigned p)
 {
 	const struct handover_request *request = &m->primary.stance.request;
-	unsigned node_id = row_of(m, p)->node_id;
+	unsigned node_id = leader_of(m, p)->node_id;
 	return request->to != 0 ? node_id == request->to : node_id != request->from;
 }
 
@@ -50,7 +50,7 @@ static unsigned find_unmoved(const struct mesh *m)
 
 static bool takes_writes(const struct mesh *m, unsigned p)
 {
-	const struct peer_link *l = link_of_node(m, row_of(m, p)->node_id);
+	const struct peer_link *l = link_of_node(m, leader_of(m, p)->node_id);
 	if (partset_has(&m->primary.named, p))
 		return partset_has(&m->primary.active, p);
 	return l != NULL && partset_has(&l->primary.stance.writing, p);
@@ -74,12 +74,12 @@ static bool is_reachable(const struct mesh *m, unsigned p)
 {
 	return !partset_has(&m->primary.vacant, p) &&
 	       (partset_has(&m->primary.named, p) ||
-		quorum_is_informed_by(m, link_of_node(m, row_of(m, p)->node_id)));
+		quorum_is_informed_by(m, link_of_node(m, leader_of(m, p)->node_id)));
 }
 
 static bool leads_all_it_holds(const struct mesh *m, unsigned node_id)
 {
-	const unsigned led = rows_share(m, node_id).partitions;
+	const unsigned led = leaders_share(m, node_id).partitions;
 	const bool is_self = node_id == m->self.node_id;
 	const struct peer_link *l = link_of_node(m, node_id);
 	if (led == 0 || (!is_self && !quorum_is_informed_by(m, l)))
@@ -95,7 +95,7 @@ static void force(struct mesh *m, struct partset *goal)
 	PARTSET_EACH (p, &m->ownership.serves) {
 		if (is_reachable(m, p))
 			continue;
-		rows_appoint(m, p, m->self.node_id, REASON_FORCED);
+		leaders_appoint(m, p, m->self.node_id, REASON_FORCED);
 		partset_add(goal, p);
 		pr->is_forced = true;
 	}
@@ -105,7 +105,8 @@ static enum mesh_result start(struct mesh *m, const struct mesh_command *c, unsi
 			      bool is_forced)
 {
 	struct primary *pr = &m->primary;
-	const unsigned self = m->self.node_id, from = pr->is_spread ? self : row_of(m, 0)->node_id;
+	const unsigned self = m->self.node_id,
+		       from = pr->is_spread ? self : leader_of(m, 0)->node_id;
 	const struct handover_request r = { .number = pr->stance.request.number + 1,
 					    .from = to != 0 ? 0 : from,
 					    .to = to };
@@ -120,7 +121,7 @@ static enum mesh_result start(struct mesh *m, const struct mesh_command *c, unsi
 				    "requires; if the others are down for good, add --force",
 				    pr->heard, quorum_size(m));
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		unsigned primary = row_of(m, p)->node_id;
+		unsigned primary = leader_of(m, p)->node_id;
 		if ((to != 0 ? primary != to : primary == from) && is_reachable(m, p) &&
 		    can_take(m, p, &r))
 			partset_add(&goal, p);
@@ -136,7 +137,7 @@ static enum mesh_result start(struct mesh *m, const struct mesh_command *c, unsi
 				    to);
 	if (partset_is_empty(&goal))
 		return command_fail(c, "%s; see cluster status",
-				    rows_share(m, from).partitions == 0
+				    leaders_share(m, from).partitions == 0
 					    ? "there is no primary here to replace"
 					    : "no other node is ready to take over");
 	pr->goal = pr->unchanged = goal;
@@ -159,20 +160,20 @@ static enum mesh_result watch(const struct mesh *m, const struct mesh_command *c
 		return command_fail(c,
 				    "the handover failed, or another one came first: node %u is "
 				    "the primary; see its log",
-				    row_of(m, unmoved)->node_id);
+				    leader_of(m, unmoved)->node_id);
 	PARTSET_EACH (p, goal) {
 		if (takes_writes(m, p))
 			continue;
 		buf_printf(c->out, "node %u does not take writes yet; see cluster status on it\n",
-			   row_of(m, p)->node_id);
+			   leader_of(m, p)->node_id);
 		return c->elapsed_ms < ACTIVATE_MS ? MESH_PENDING : MESH_FAILED;
 	}
-	const struct primary_row *row = row_of(m, partset_next(goal, 0));
+	const struct leadership_record *record = leader_of(m, partset_next(goal, 0));
 	if (m->primary.is_spread)
 		buf_printf(c->out, "%u partitions have a new primary\n", partset_count(goal));
 	else
-		buf_printf(c->out, "node %u is the primary, in epoch %" PRIu64 "\n", row->node_id,
-			   row->epoch);
+		buf_printf(c->out, "node %u is the primary, in epoch %" PRIu64 "\n",
+			   record->node_id, record->term);
 	return MESH_DONE;
 }
 

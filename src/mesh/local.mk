@@ -2,7 +2,7 @@
 noinst_LIBRARIES += src/mesh/libmesh.a
 MESH_LIBS = src/mesh/libmesh.a $(CRDT_LIBS)
 src_mesh_libmesh_a_SOURCES = \
-	include/bulkhead/mesh/ballot.h \
+	include/bulkhead/mesh/vote_state.h \
 	include/bulkhead/mesh/colocation.h \
 	include/bulkhead/mesh/figures.def \
 	include/bulkhead/mesh/figures.h \
@@ -26,8 +26,6 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/check.c \
 	src/mesh/commands.c \
 	src/mesh/commands.h \
-	src/mesh/consensus/ballot.c \
-	src/mesh/consensus/ballot.h \
 	src/mesh/consensus/campaign.c \
 	src/mesh/consensus/campaign.h \
 	src/mesh/consensus/commit.c \
@@ -36,10 +34,12 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/consensus/consensus.h \
 	src/mesh/consensus/describe.c \
 	src/mesh/consensus/describe.h \
+	src/mesh/consensus/election_state.c \
+	src/mesh/consensus/election_state.h \
 	src/mesh/consensus/source.c \
 	src/mesh/consensus/source.h \
-	src/mesh/consensus/standing.c \
-	src/mesh/consensus/standing.h \
+	src/mesh/consensus/vote_state.c \
+	src/mesh/consensus/vote_state.h \
 	src/mesh/consensus/voters.c \
 	src/mesh/consensus/voters.h \
 	src/mesh/failover.c \
@@ -90,14 +90,14 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/primary/election.h \
 	src/mesh/primary/handover.c \
 	src/mesh/primary/handover.h \
+	src/mesh/primary/leaders.c \
+	src/mesh/primary/leaders.h \
 	src/mesh/primary/mode.c \
 	src/mesh/primary/mode.h \
 	src/mesh/primary/primary.c \
 	src/mesh/primary/primary.h \
 	src/mesh/primary/quorum.c \
 	src/mesh/primary/quorum.h \
-	src/mesh/primary/rows.c \
-	src/mesh/primary/rows.h \
 	src/mesh/rebalance.c \
 	src/mesh/rebalance.h \
 	src/mesh/recover.c \

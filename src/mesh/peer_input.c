@@ -55,7 +55,7 @@ static void on_bye(struct mesh *m, struct mesh_stream *s, struct wire *in)
 
 static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
 {
-	if (type >= PEER_STANDING && type <= PEER_ACCEPTED)
+	if (type >= PEER_ELECTION_STATE && type <= PEER_ACCEPTED)
 		consensus_on_message(m, l, type, in);
 	else if (type == PEER_PRIMARY)
 		announce_on_primary(m, l, in);

@@ -11,7 +11,7 @@
 #include "placement/load.h"
 #include "placement/ownership.h"
 #include "placement/placement.h"
-#include "primary/rows.h"
+#include "primary/leaders.h"
 #include "state/lookup.h"
 
 /* Below this many commands per second, the load is noise and partitions count the same. */
@@ -30,7 +30,7 @@ static bool weigh(const struct mesh *m, uint64_t weight[BH_PARTITIONS])
 /* A handover or a failover may have put it elsewhere than the placement prefers. */
 static unsigned primary_now(const struct mesh *m, unsigned p)
 {
-	return m->primary.is_on ? row_of(m, p)->node_id : m->ownership.placement.rank[p][0];
+	return m->primary.is_on ? leader_of(m, p)->node_id : m->ownership.placement.rank[p][0];
 }
 
 static uint64_t load_now(const struct mesh *m, unsigned node_id, const uint64_t *weight)

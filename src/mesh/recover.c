@@ -7,9 +7,9 @@
 #include <inttypes.h>
 
 #include "commands.h"
-#include "consensus/ballot.h"
 #include "consensus/campaign.h"
-#include "consensus/standing.h"
+#include "consensus/election_state.h"
+#include "consensus/vote_state.h"
 #include "consensus/voters.h"
 #include "membership/members.h"
 #include "membership/reach.h"
@@ -19,8 +19,8 @@
 
 enum {
 	ELECTION_MS = 30000,
-	/* The lost nodes may have begun epochs that no survivor has heard of. */
-	EPOCHS_SKIPPED = 1000,
+	/* The lost nodes may have begun terms that no survivor has heard of. */
+	TERMS_SKIPPED = 1000,
 };
 
 static bool survives(const struct mesh *m, unsigned node_id)
@@ -34,7 +34,7 @@ static unsigned find_better(const struct mesh *m)
 	struct cut_id best = m->consensus->log.cut;
 	unsigned node_id = 0;
 	for (unsigned i = 0; i < m->links; i++) {
-		const struct standing *s = &m->link[i]->consensus.standing;
+		const struct election_state *s = &m->link[i]->consensus.election;
 		const bool is_whole_twin = node_id == 0 && log_is_partial(m) && s->can_lead &&
 					   !cut_precedes(s->cut, best);
 		if (cut_precedes(best, s->cut) || is_whole_twin) {
@@ -56,7 +56,7 @@ static void describe_loss(const struct mesh *m, struct buf *out)
 	buf_printf(out,
 		   "this node has the writes up to cut %" PRIu64 " of epoch %" PRIu64
 		   "; any that were acknowledged later are lost\n",
-		   cut.index, cut.epoch);
+		   cut.index, cut.term);
 	if (is_torn(m))
 		buf_append_str(
 			out,
@@ -73,8 +73,8 @@ static void describe_loss(const struct mesh *m, struct buf *out)
 
 static void take_over(struct mesh *m)
 {
-	const uint64_t epoch = campaign_latest_epoch(m) + EPOCHS_SKIPPED;
-	struct voters voters = { .epoch = epoch, .loss_epoch = epoch };
+	const uint64_t term = campaign_latest_term(m) + TERMS_SKIPPED;
+	struct voters voters = { .term = term, .loss_term = term };
 	for (unsigned i = 0; i < m->members.table.rows; i++) {
 		const struct member *row = &m->members.table.row[i];
 		if (member_is_removed(row))
@@ -85,18 +85,18 @@ static void take_over(struct mesh *m)
 			voters_add(&voters, row->node_id);
 	}
 	campaign_step_down(m);
-	ballot_change(m)->voters = voters;
+	vote_state_change(m)->voters = voters;
 	m->consensus->log.accepts_torn = is_torn(m);
 }
 
 static enum mesh_result watch(const struct mesh *m, const struct mesh_command *c)
 {
 	const struct consensus *own = m->consensus;
-	if (own->log.committed != 0 && own->log.epoch >= ballot_of(m)->voters.loss_epoch &&
+	if (own->log.committed != 0 && own->log.term >= vote_state_of(m)->voters.loss_term &&
 	    partset_is_empty(&m->primary.vacant) && m->primary.has_quorum) {
 		buf_printf(c->out,
 			   "node %u is the primary, in epoch %" PRIu64 "; voters: %" PRIu64 "\n",
-			   m->members.table.primary[0].node_id, own->log.epoch,
+			   m->members.table.primary[0].node_id, own->log.term,
 			   own->saved.voters.count);
 		return MESH_DONE;
 	}
@@ -117,12 +117,12 @@ enum mesh_result recover_run(struct mesh *m, const struct mesh_command *c)
 	if (elapsed_us(m, m->created_us) < PEER_DOWN_US || !m->consensus->log.is_known ||
 	    m->causal->rollback.stage == ROLLBACK_SCANNING)
 		return MESH_NOT_STARTED; /* too early to tell */
-	if (ballot_of(m)->voters.epoch == 0 || member_is_removed(members_self(m)))
+	if (vote_state_of(m)->voters.term == 0 || member_is_removed(members_self(m)))
 		return command_fail(c, "this node belongs to no cluster that has had a primary");
-	if (!standing_is_free(m))
+	if (!election_state_is_free(m))
 		return command_fail(c, "the cluster has a primary, so there is nothing to recover");
 	for (unsigned i = 0; i < m->links; i++) {
-		if (reach_hears(m, m->link[i]) && !m->link[i]->consensus.standing.is_free)
+		if (reach_hears(m, m->link[i]) && !m->link[i]->consensus.election.is_free)
 			return command_fail(c, "node %u is loading or follows a primary; try again",
 					    m->link[i]->peer->node_id);
 	}

@@ -292,9 +292,9 @@ static bool read_directly(struct client *c, const struct command *cmd, uint32_t 
 		r->shards |= 1ull << r->lookups[i].shard;
 	}
 	const struct answer a = { argc, argv, c->resp, r->found, &proxy.scratch, may_copy };
-	const uint64_t tenure = strong_is_on() ? gossippage_tenure(proxy.gossip) : 0;
+	const uint64_t leadership = strong_is_on() ? gossippage_leadership(proxy.gossip) : 0;
 	bool is_answered = build_reply(r, c->db, kind, &a) &&
-			   (!strong_is_on() || strong_confirms_read(c, r->shards, tenure));
+			   (!strong_is_on() || strong_confirms_read(c, r->shards, leadership));
 	if (a.out->len > ANSWER_SHORT_BYTES) {
 		long_replies.bytes += a.out->len;
 		proxy_worked(a.out->len);

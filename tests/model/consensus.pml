@@ -3,13 +3,13 @@
  * Each write adds one bit to the primary's data, so a copy is its own vector. A vote, an
  * acknowledgement or a grant counts for its receiver however the sender has changed since. Time is
  * reduced to its order: a primary stops counting a grant or a vote before the sender's wait ends.
- * Node 0 begins as the primary of epoch 1. VOTERS, CANDIDATES and MOVABLE are sets of nodes: the first
- * voters, the nodes that may stand, and those that may be added or removed.
+ * Node 0 begins as the primary of term 1. VOTERS, CANDIDATES and MOVABLE are sets of nodes: the first
+ * voters, the nodes that may campaign, and those that may be added or removed.
  *
  * Assumption: the nodes that have lost their promises, and do not count again yet, are fewer than
- * half of the voters. Otherwise nobody may remember an election, and its epoch can be used twice.
+ * half of the voters. Otherwise nobody may remember an election, and its term can be used twice.
  *
- * ONE PRIMARY: an epoch has at most one.
+ * ONE PRIMARY: a term has at most one.
  * DURABLE: a commit includes all earlier commits, unless at least half of the voters have lost writes
  * and an election has reported a possible loss.
  * FRESH: a primary that has a lease and has committed a cut has all commits.
@@ -19,7 +19,7 @@
  *   NO_MAJORITY    a cut is committed without a majority
  *   NO_LABEL       a vote ignores the candidate's latest cut
  *   NO_WAIT        a node votes while a lease that it granted runs
- *   NO_VOID        a replica keeps the writes that the new primary lacks
+ *   NO_TRUNCATE    a replica keeps the writes that the new primary lacks
  *   NO_SYNC        a restart loses a promise unnoticed
  *   VOTE_FORGOT    the vote of a node that may have lost writes counts
  *   ACK_FORGOT     the acknowledgement of a node that may have lost promises counts
@@ -31,8 +31,8 @@
 #ifndef N
 #define N 3
 #endif
-#ifndef EPOCHS
-#define EPOCHS 3
+#ifndef TERMS
+#define TERMS 3
 #endif
 #ifndef WRITES
 #define WRITES 1
@@ -61,8 +61,8 @@
 #define IS_MAJORITY(set, n) (2 * COUNT((set) & voters[n]) > COUNT(voters[n]))
 #define VOICE(n) (BIT(me) & voters[n]) /* answers that cannot matter are not stored, to save states */
 #define INCLUDES(a, b) (((b) & ~(a)) == 0)
-#define PAIR(epoch, number) ((epoch) * 8 + (number))
-#define EPOCH_OF(pair) ((pair) / 8)
+#define PAIR(term, number) ((term) * 8 + (number))
+#define TERM_OF(pair) ((pair) / 8)
 
 #define REPLICA 0
 #define CANDIDATE 1
@@ -71,15 +71,15 @@
 #define LOST_WRITES 1
 #define LOST_PROMISES 2
 
-byte epoch[N] = 1, memory[N], voters[N] = VOTERS, age[N] = PAIR(1, 0); /* the ballot */
+byte term[N] = 1, memory[N], voters[N] = VOTERS, age[N] = PAIR(1, 0); /* the vote state */
 byte data[N], label[N] = PAIR(1, 0);
 byte role[N], holder[N] = NOBODY;
 byte votes[N], whole_votes[N];             /* of a candidate */
-byte base[N], base_epoch[N] = 1;           /* of a primary */
+byte base[N], base_term[N] = 1;           /* of a primary */
 byte acks[N], grants[N], installed[N];     /* of its latest cut, its lease and its voters */
-bool is_active[N], is_committed[N];        /* a cut of its epoch; the latest one */
+bool is_active[N], is_committed[N];        /* a cut of its term; the latest one */
 byte is_fresh[N];                          /* nodes that restarted before its latest cut */
-byte committed, committed_epoch, led = BIT(1), writes, crashes, changes, forgetful;
+byte committed, committed_term, led = BIT(1), writes, crashes, changes, forgetful;
 byte crashed, erased;                      /* nodes that ever lost writes; that lack promises */
 byte fewest_voters = COUNT(VOTERS);
 hidden byte i;
@@ -105,12 +105,12 @@ hidden byte i;
 #define IS_FREE (holder[me] == NOBODY)
 #endif
 #define SERVES(n) (LEASES && is_active[n] && IS_MAJORITY(grants[n], n))
-#ifdef NO_VOID
-#define IS_VOID false
+#ifdef NO_TRUNCATE
+#define MUST_TRUNCATE false
 #else
-#define IS_VOID \
-	(EPOCH_OF(label[me]) != epoch[peer] && \
-	 (EPOCH_OF(label[me]) == base_epoch[peer] -> !INCLUDES(base[peer], data[me]) \
+#define MUST_TRUNCATE \
+	(TERM_OF(label[me]) != term[peer] && \
+	 (TERM_OF(label[me]) == base_term[peer] -> !INCLUDES(base[peer], data[me]) \
 						  : data[me] != base[peer]))
 #endif
 #ifdef VOTE_FORGOT
@@ -142,7 +142,7 @@ hidden byte i;
 
 inline step_down() {
 	role[me] = REPLICA;
-	votes[me] = 0; whole_votes[me] = 0; base[me] = 0; base_epoch[me] = 1;
+	votes[me] = 0; whole_votes[me] = 0; base[me] = 0; base_term[me] = 1;
 	acks[me] = 0; grants[me] = 0; installed[me] = 0; is_fresh[me] = 0;
 	is_active[me] = false; is_committed[me] = false
 }
@@ -179,21 +179,21 @@ inline drop_votes(n) {
 proctype node(byte me) {
 end:	do
 	:: d_step {
-		role[me] != PRIMARY && IS_FREE && (voters[me] & CANDIDATES & BIT(me)) && epoch[me] < EPOCHS ->
-		step_down(); role[me] = CANDIDATE; epoch[me]++; vote_for(me)
+		role[me] != PRIMARY && IS_FREE && (voters[me] & CANDIDATES & BIT(me)) && term[me] < TERMS ->
+		step_down(); role[me] = CANDIDATE; term[me]++; vote_for(me)
 	}
 	:: d_step {
 		role[me] == CANDIDATE &&
 		(IS_MAJORITY(whole_votes[me], me) || INCLUDES(votes[me], voters[me])) ->
-		assert(!(led & BIT(epoch[me]))); /* ONE PRIMARY */
-		led = led | BIT(epoch[me]);
+		assert(!(led & BIT(term[me]))); /* ONE PRIMARY */
+		led = led | BIT(term[me]);
 		committed = (MAY_LOSE -> committed & data[me] : committed);
 		step_down(); role[me] = PRIMARY;
 		memory[me] = WHOLE; forgetful = forgetful & ~BIT(me); erased = erased & ~BIT(me);
-		base[me] = data[me]; base_epoch[me] = EPOCH_OF(label[me]);
-		age[me] = PAIR(epoch[me], age[me] % 8);
+		base[me] = data[me]; base_term[me] = TERM_OF(label[me]);
+		age[me] = PAIR(term[me], age[me] % 8);
 		grants[me] = BIT(me); installed[me] = BIT(me);
-		make_cut(PAIR(epoch[me], 0))
+		make_cut(PAIR(term[me], 0))
 	}
 	:: d_step {
 		role[me] == PRIMARY && writes < WRITES ->
@@ -204,9 +204,9 @@ end:	do
 		role[me] == PRIMARY && !is_committed[me] && IS_HELD(me) ->
 		is_active[me] = true; is_committed[me] = true; acks[me] = 0;
 		if
-		:: epoch[me] >= committed_epoch ->
+		:: term[me] >= committed_term ->
 			assert(INCLUDES(data[me], committed)); /* DURABLE */
-			committed = data[me]; committed_epoch = epoch[me]
+			committed = data[me]; committed_term = term[me]
 		:: else -> assert(INCLUDES(committed, data[me]))
 		fi
 	}
@@ -218,10 +218,10 @@ end:	do
 	:: d_step { crashes < CRASHES -> crash(LOST_WRITES) }
 	:: d_step {
 		crashes < CRASHES && IS_MINORITY(erased | BIT(me), fewest_voters) ->
-		crash(LOST_PROMISES); epoch[me] = 0; voters[me] = 0; age[me] = 0
+		crash(LOST_PROMISES); term[me] = 0; voters[me] = 0; age[me] = 0
 	}
 #ifdef NO_SYNC
-	:: d_step { role[me] == REPLICA && epoch[me] > EPOCH_OF(label[me]) -> epoch[me]-- }
+	:: d_step { role[me] == REPLICA && term[me] > TERM_OF(label[me]) -> term[me]-- }
 #endif
 	od
 }
@@ -230,32 +230,32 @@ end:	do
 proctype link(byte me; byte peer) {
 end:	do
 	:: d_step {
-		role[peer] == CANDIDATE && epoch[peer] > epoch[me] && IS_FREE && IS_CURRENT &&
+		role[peer] == CANDIDATE && term[peer] > term[me] && IS_FREE && IS_CURRENT &&
 		KNOWS_VOTERS ->
-		step_down(); epoch[me] = epoch[peer]; vote_for(peer)
+		step_down(); term[me] = term[peer]; vote_for(peer)
 	}
 	:: d_step {
 		role[me] != PRIMARY && age[peer] > age[me] ->
 		step_down(); voters[me] = voters[peer]; age[me] = age[peer]
 	}
 	:: d_step {
-		role[peer] == PRIMARY && epoch[peer] >= epoch[me] ->
-		step_down(); epoch[me] = epoch[peer];
+		role[peer] == PRIMARY && term[peer] >= term[me] ->
+		step_down(); term[me] = term[peer];
 		holder[me] = (LEASES -> peer : NOBODY);
 		grants[peer] = grants[peer] | (MAY_ACK && LEASES -> BIT(me) : 0);
 		installed[peer] = installed[peer] |
 			(MAY_ACK && age[me] == age[peer] && changes < CHANGES -> VOICE(peer) : 0)
 	}
 	:: d_step {
-		role[peer] == PRIMARY && epoch[peer] == epoch[me] ->
+		role[peer] == PRIMARY && term[peer] == term[me] ->
 		step_down();
-		data[me] = (IS_VOID -> data[peer] : data[me] | data[peer]);
+		data[me] = (MUST_TRUNCATE -> data[peer] : data[me] | data[peer]);
 		label[me] = label[peer];
 		assert(data[me] == data[peer]); /* SAME */
 		acks[peer] = acks[peer] | (MAY_ACK && !is_committed[peer] -> VOICE(peer) : 0)
 	}
 	:: d_step {
-		memory[me] != WHOLE && role[peer] == PRIMARY && epoch[peer] == epoch[me] &&
+		memory[me] != WHOLE && role[peer] == PRIMARY && term[peer] == term[me] &&
 		(is_fresh[peer] & BIT(me)) && label[me] == label[peer] && IS_CONFIRMED ->
 		for (i : 0 .. N - 1) { drop_votes(i) }
 		memory[me] = WHOLE; forgetful = forgetful & ~BIT(me); erased = erased & ~BIT(me)

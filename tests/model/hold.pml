@@ -19,11 +19,11 @@ byte log; /* what a majority holds */
 bool is_deposed;
 
 /* The gossip page. */
-byte tenure = 1, position;
+byte leadership = 1, position;
 bool has_lease = true;
 
 /* The arena, the shardpage and the rings outlive the worker. */
-byte data, last, held_tenure = 1;
+byte data, last, held_leadership = 1;
 mtype = { NONE, READ, WRITE, HELD, PUBLISHED };
 mtype ring = NONE;
 byte number, reply;
@@ -37,31 +37,31 @@ inline may_die()
 	fi
 }
 
-/* Replies from another tenure are flagged before the new one is recorded. */
-inline follow_tenure()
+/* Replies from another leadership period are flagged before the new one is recorded. */
+inline follow_leadership()
 {
-	seen = tenure;
+	seen = leadership;
 	if
-	:: seen != held_tenure ->
+	:: seen != held_leadership ->
 #ifdef RECORD_FIRST
-		held_tenure = seen;
+		held_leadership = seen;
 		may_die();
 #endif
 #ifndef NO_FLAG
 		is_flagged = is_flagged || ring == HELD;
 #endif
 		may_die();
-		held_tenure = seen
+		held_leadership = seen
 	:: else
 	fi;
 	seen = 0
 }
 
-/* The tenure is loaded last: it vouches for the position and the lease. */
+/* The leadership period is loaded last: it vouches for the position and the lease. */
 inline confirm(at, since, ok)
 {
-#ifdef TENURE_FIRST
-	ok = since != 0 && tenure == since;
+#ifdef LEADERSHIP_FIRST
+	ok = since != 0 && leadership == since;
 #else
 	ok = since != 0;
 #endif
@@ -71,8 +71,8 @@ inline confirm(at, since, ok)
 #ifndef NO_LEASE
 	ok = ok && has_lease;
 #endif
-#ifndef TENURE_FIRST
-	ok = ok && tenure == since
+#ifndef LEADERSHIP_FIRST
+	ok = ok && leadership == since
 #endif
 }
 
@@ -86,13 +86,13 @@ start:
 #else
 	awaited = last;
 #endif
-#ifdef PRIVATE_TENURE
-	held_tenure = tenure;
+#ifdef PRIVATE_LEADERSHIP
+	held_leadership = leadership;
 #endif
 end:	do
 	:: ring == READ || ring == WRITE ->
 #ifndef FOLLOW_LATE
-		follow_tenure();
+		follow_leadership();
 #endif
 		d_step {
 			if
@@ -104,13 +104,13 @@ end:	do
 			is_flagged = false
 		};
 #ifdef FOLLOW_LATE
-		follow_tenure();
+		follow_leadership();
 #endif
 		ring = HELD;
 		may_die()
 	:: ring == HELD ->
-		follow_tenure();
-		confirm(awaited, held_tenure, ok);
+		follow_leadership();
+		confirm(awaited, held_leadership, ok);
 		if
 		:: d_step { ok || is_flagged -> ok = false; ring = PUBLISHED }
 		:: d_step { !ok -> is_flagged = true; ring = PUBLISHED } /* it has waited too long */
@@ -136,9 +136,9 @@ active proctype client()
 		::
 #ifdef DIRECT_LATE
 			d_step { saw = data; at = last };
-			since = tenure;
+			since = leadership;
 #else
-			since = tenure;
+			since = leadership;
 			d_step { saw = data; at = last }; /* under the sequence lock */
 #endif
 			confirm(at, since, ok)
@@ -164,11 +164,11 @@ end:	do
 	:: d_step { !is_deposed -> has_lease = !has_lease }
 	:: is_deposed -> break
 	od;
-	tenure = 0;
+	leadership = 0;
 	d_step { data = log; last++ }; /* the partitions are replaced */
 	d_step { log = data; position = last }; /* the first cut of its next term */
 	has_lease = true;
-	tenure = 2
+	leadership = 2
 }
 
 active proctype other_node()

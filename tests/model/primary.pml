@@ -1,56 +1,56 @@
 /* One writer for one partition (src/mesh/primary/).
  *
- * Three nodes. A row is a number, so that the higher one wins. There is one write, so a copy is
+ * Three nodes. A record is a number, so that the higher one wins. There is one write, so a copy is
  * its own vector. A node acts on what each peer last told it, however old that is. Its worker goes on
  * writing after a revocation until it is polled. The link between nodes 0 and 1 may break, any node
- * may take the next epoch at any time, and a restart of gossip loses every row since the first.
+ * may take the next term at any time, and a restart of gossip loses every record since the first.
  *
  * ONE WRITER: a node that may write has the write, and no other may write, unless there was a
  * failover: a node began to lead without hearing every member, and not by a handover to its
- * present gossip process, which the process that wrote the row has announced and whose node the
- * previous row named, while no peer could still use an earlier agreement of the successor. After such
+ * present gossip process, which the process that wrote the record has announced and whose node the
+ * previous record named, while no peer could still use an earlier agreement of the successor. After such
  * a handover a node may pass over any peer's agreement; the code does so only for a silent one.
  *
- * Assumption: an announcement does not arrive after its sender has restarted and agreed to a row.
+ * Assumption: an announcement does not arrive after its sender has restarted and agreed to a record.
  *
  * Mutants:
  *   NO_FENCE      the old primary does not wait for its worker
  *   NO_DELIVERY   it names the successor before that has its writes
- *   NO_AGREEMENT  a node leads before its peers have accepted the row
+ *   NO_AGREEMENT  a node leads before its peers have accepted the record
  *   NO_STEP_DOWN  a node leads while a peer's worker may still write
  *   NO_CATCH_UP   it leads without the writes that its peers have reported
- *   NO_INSTANCE   it trusts a row from before its restart
+ *   NO_INSTANCE   it trusts a record from before its restart
  *   RELAYED       it trusts a handover of which only a third node has told it (needs EVENTS=3)
- *   RIVAL         it trusts a handover although it has accepted a rival's row (likewise)
+ *   RIVAL         it trusts a handover although it has accepted a rival's record (likewise)
  *   AGREED        it does so although an earlier primary may still use its agreement (needs EVENTS=4)
  */
 #define N 3
 #ifndef EVENTS
 #define EVENTS 2 /* handovers, elections and restarts */
 #endif
-#define ROW(epoch, node) ((epoch) * N + (node))
-#define NEXT(row, node) ROW((row) / N + 1, node)
+#define RECORD(term, node) ((term) * N + (node))
+#define NEXT(record, node) RECORD((record) / N + 1, node)
 #define HEARS(a, b) (!(is_cut && (a) + (b) == 1))
 #define HEARS_ALL(a) (!is_cut || (a) == 2)
 #define VIEW(a, b) view[(a) * N + (b)]
-#define AGREED_ROW(a, b) agreed[(a) * N + (b)]
+#define AGREED_RECORD(a, b) agreed[(a) * N + (b)]
 #define P1 ((me + 1) % N)
 #define P2 ((me + 2) % N)
 
-/* Only the node that a row names looks at these. */
+/* Only the node that a record names looks at these. */
 typedef announcement {
 	bool agrees;
 	bool vector;
 	bool may_write
 };
 
-byte row[N] = ROW(1, 0);
-bool is_handed[N]; /* n has handed the row to its node's present process, or is that process */
-byte predecessor[N]; /* if the row names n: the node of its previous row */
+byte record[N] = RECORD(1, 0);
+bool is_handed[N]; /* n has handed the record to its node's present process, or is that process */
+byte predecessor[N]; /* if the record names n: the node of its previous record */
 bool is_active[N], is_handing[N], may_write[N];
 byte data[N], polled[N];
 announcement view[N * N];
-byte agreed[N * N]; /* a former row of a that names b, until b announces a later one; or 0 */
+byte agreed[N * N]; /* a former record of a that names b, until b announces a later one; or 0 */
 byte written, events;
 bool is_cut, has_failed_over;
 
@@ -90,17 +90,17 @@ inline forget(a, b) {
 
 inline unlink(a, b) {
 	forget(a, b); forget(b, a);
-	AGREED_ROW(a, b) = 0; AGREED_ROW(b, a) = 0
+	AGREED_RECORD(a, b) = 0; AGREED_RECORD(b, a) = 0
 }
 
-inline set_row(n, value, handed) {
+inline set_record(n, value, handed) {
 #if !defined(AGREED) && !defined(RIVAL) && !defined(RELAYED)
-	AGREED_ROW(n, row[n] % N) = (row[n] % N != n && HEARS(n, row[n] % N) -> row[n] : 0);
+	AGREED_RECORD(n, record[n] % N) = (record[n] % N != n && HEARS(n, record[n] % N) -> record[n] : 0);
 #endif
 	forget(n, (n + 1) % N);
 	forget(n, (n + 2) % N);
-	predecessor[n] = ((value) % N == n -> row[n] % N : n);
-	row[n] = value;
+	predecessor[n] = ((value) % N == n -> record[n] % N : n);
+	record[n] = value;
 	is_handed[n] = handed;
 	is_active[n] = false;
 	is_handing[n] = false
@@ -109,21 +109,21 @@ inline set_row(n, value, handed) {
 #if defined(RELAYED)
 #define BELIEVES(peer) true
 #elif defined(RIVAL)
-#define BELIEVES(peer) (row[me] % N == peer)
+#define BELIEVES(peer) (record[me] % N == peer)
 #else
-#define BELIEVES(peer) (predecessor[peer] == me && AGREED_ROW(peer, N - me - peer) == 0)
+#define BELIEVES(peer) (predecessor[peer] == me && AGREED_RECORD(peer, N - me - peer) == 0)
 #endif
 
 inline tell(peer) {
 	if
-	:: row[me] > row[peer] -> set_row(peer, row[me], false)
+	:: record[me] > record[peer] -> set_record(peer, record[me], false)
 	:: else
 	fi;
-	AGREED_ROW(peer, me) = (row[me] > AGREED_ROW(peer, me) -> 0 : AGREED_ROW(peer, me));
-	is_handed[peer] = is_handed[peer] || (row[me] == row[peer] && is_handed[me] && BELIEVES(peer));
+	AGREED_RECORD(peer, me) = (record[me] > AGREED_RECORD(peer, me) -> 0 : AGREED_RECORD(peer, me));
+	is_handed[peer] = is_handed[peer] || (record[me] == record[peer] && is_handed[me] && BELIEVES(peer));
 	if
-	:: row[peer] % N == peer ->
-		VIEW(peer, me).agrees = row[me] == row[peer];
+	:: record[peer] % N == peer ->
+		VIEW(peer, me).agrees = record[me] == record[peer];
 		VIEW(peer, me).vector = polled[me];
 		VIEW(peer, me).may_write = may_write[me]
 	:: else
@@ -136,12 +136,12 @@ inline fetch(peer) {
 }
 
 inline hand_over(peer) {
-	set_row(me, NEXT(row[me], peer), true)
+	set_record(me, NEXT(record[me], peer), true)
 }
 
 inline void_handover(n) {
 #ifndef NO_INSTANCE
-	is_handed[n] = is_handed[n] && row[n] % N != me
+	is_handed[n] = is_handed[n] && record[n] % N != me
 #else
 	skip
 #endif
@@ -163,7 +163,7 @@ end:	do
 	:: d_step { HEARS(me, P2) -> tell(P2) }
 	:: d_step { HEARS(me, P1) -> fetch(P1) }
 	:: d_step { HEARS(me, P2) -> fetch(P2) }
-	:: d_step { row[me] % N == me && !is_active[me] && CONFIRMS(P1) && CONFIRMS(P2) ->
+	:: d_step { record[me] % N == me && !is_active[me] && CONFIRMS(P1) && CONFIRMS(P2) ->
 		has_failed_over = has_failed_over || !(is_handed[me] || HEARS_ALL(me));
 		is_active[me] = true;
 		may_write[me] = true
@@ -178,16 +178,16 @@ end:	do
 		is_handing[me] = false;
 		may_write[me] = true
 	}
-	:: d_step { events < EVENTS && row[me] % N != me ->
+	:: d_step { events < EVENTS && record[me] % N != me ->
 		events++;
-		set_row(me, NEXT(row[me], me), false)
+		set_record(me, NEXT(record[me], me), false)
 	}
 	:: d_step { events < EVENTS ->
 		events++;
 #ifdef NO_INSTANCE
-		set_row(me, ROW(1, 0), true);
+		set_record(me, RECORD(1, 0), true);
 #else
-		set_row(me, ROW(1, 0), false);
+		set_record(me, RECORD(1, 0), false);
 #endif
 		polled[me] = data[me];
 		void_handover(P1);

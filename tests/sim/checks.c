@@ -143,7 +143,7 @@ void check_acks(struct node *n)
 	if (n->acked_version == mesh_acked_version(n->mesh) || sim.nodes > LISTED_MAX)
 		return;
 	n->acked_version = mesh_acked_version(n->mesh);
-	if (sim.is_strong) /* a position may be that of a void write */
+	if (sim.is_strong) /* a position may be that of an uncommitted write */
 		return;
 	unsigned peers = ((1u << sim.nodes) - 1) & ~(1u << n->index);
 	for (unsigned i = n->first_write; i < sim.writes; i++) {

@@ -42,7 +42,7 @@ void liveness_describe(void)
 			"node %u: %s of %s, cut %" PRIu64 ".%" PRIu64 ", %s, %" PRIu64
 			" of %" PRIu64 " KiB: %s\n",
 			n->id, mesh_vote_name(s->consensus.vote), s->consensus.voters,
-			s->consensus.cut.epoch, s->consensus.cut.index, mesh_gate_name(s->gate),
+			s->consensus.cut.term, s->consensus.cut.index, mesh_gate_name(s->gate),
 			node_data_bytes(n) >> 10, n->memory_bytes >> 10, s->primary.obstacle);
 	}
 }

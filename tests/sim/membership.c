@@ -52,7 +52,7 @@ const struct member_table *membership_load(struct node *n)
 	if (f->on_disk.len > 0)
 		BH_ASSERT(membership_decode(slice_of_buf(&f->on_disk), &table));
 	if (f->is_copy)
-		table.ballot.recall = RECALL_NOTHING;
+		table.vote_state.recovery = RECOVERING_VOTES;
 	f->is_read_only = table.is_read_only;
 	f->version = f->due_us = 0;
 	return &table;

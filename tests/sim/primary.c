@@ -33,23 +33,23 @@ static bool is_second_first(const struct node *n, unsigned p)
 	       sim_exempt(EXEMPT_SECOND_FIRST_ELECTION);
 }
 
-static void note_rows(const struct node *n)
+static void note_records(const struct node *n)
 {
 	static struct member_table table;
 	mesh_membership(n->mesh, &table);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		const struct primary_row *row = &table.primary[p];
-		if (row_rank(row) == primaries.rank[n->index][p] || row->instance == 0)
+		const struct leadership_record *record = &table.primary[p];
+		if (leadership_rank(record) == primaries.rank[n->index][p] || record->instance == 0)
 			continue;
-		primaries.rank[n->index][p] = row_rank(row);
-		if (row->node_id != n->id ||
-		    (row->reason == REASON_FIRST && !is_second_first(n, p)))
+		primaries.rank[n->index][p] = leadership_rank(record);
+		if (record->node_id != n->id ||
+		    (record->reason == REASON_FIRST && !is_second_first(n, p)))
 			continue;
-		if (!reason_is_handover(row->reason))
+		if (!reason_is_handover(record->reason))
 			partset_add(&primaries.failed_over, p);
 		if (p == sim.tag[0].partition)
-			++*(reason_is_handover(row->reason) ? &primaries.handovers
-							    : &primaries.failovers);
+			++*(reason_is_handover(record->reason) ? &primaries.handovers
+							       : &primaries.failovers);
 	}
 }
 
@@ -69,7 +69,7 @@ void primary_after_step(struct node *n)
 	f->is_draining = routes->is_draining;
 	f->writable = routes->writable;
 	memcpy(f->arena_epoch, routes->arena_epoch, sizeof(f->arena_epoch));
-	note_rows(n);
+	note_records(n);
 }
 
 void primary_note_power_off(struct node *n)

@@ -29,7 +29,7 @@ struct command_record {
 	bool is_write;
 	unsigned tag;     /* TAGS_MAX: all */
 	unsigned missing; /* a write that it should have seen, + 1; or 0 */
-	uint64_t tenure, position[SHARDS_MAX];
+	uint64_t leadership, position[SHARDS_MAX];
 	struct writes seen; /* with its own */
 };
 
@@ -138,7 +138,7 @@ static void check_reply(const struct command_record *c)
 static void review(struct command_record *c)
 {
 	const struct mesh_commit *commit = strong_commit(c->node);
-	if (commit->tenure != c->tenure) {
+	if (commit->leadership != c->leadership) {
 		c->state = DROPPED;
 		strong.uncertain++;
 		return;
@@ -168,10 +168,10 @@ static void release_replies(const struct node *n)
 /* The history starts over from what the new primary has. */
 static void excuse_loss(struct node *n)
 {
-	const uint64_t epoch = node_status(n)->consensus.loss_epoch;
-	if (epoch <= strong.loss_epoch)
+	const uint64_t term = node_status(n)->consensus.loss_term;
+	if (term <= strong.loss_term)
 		return;
-	strong.loss_epoch = epoch;
+	strong.loss_term = term;
 	for (unsigned i = 0; i < sim.writes; i++) {
 		unsigned forgetful = 0;
 		if (!contains(&history.shown, i) || node_has(n, i))
@@ -186,7 +186,7 @@ static void excuse_loss(struct node *n)
 		for (unsigned k = 0; k < history.commands; k++) {
 			if (contains(&commands[k].seen, i))
 				commands[k].state = DROPPED;
-			/* It has waited since an earlier epoch, and comes after the loss. */
+			/* It has waited since an earlier term, and comes after the loss. */
 			if (commands[k].node == n && commands[k].missing == i + 1)
 				commands[k].missing = 0;
 		}
@@ -195,10 +195,10 @@ static void excuse_loss(struct node *n)
 
 void strong_after_step(struct node *n)
 {
-	const bool had_lease = has_lease(n), had_tenure = strong_commit(n)->tenure != 0;
+	const bool had_lease = has_lease(n), had_leadership = strong_commit(n)->leadership != 0;
 	history.commit[n->index] = *mesh_commit(n->mesh);
 	history.lease_us[n->index] = mesh_lease_us(n->mesh);
-	if ((has_lease(n) && !had_lease) || (strong_commit(n)->tenure != 0 && !had_tenure))
+	if ((has_lease(n) && !had_lease) || (strong_commit(n)->leadership != 0 && !had_leadership))
 		excuse_loss(n);
 	(void)strong_primary();
 	release_replies(n);
@@ -235,7 +235,7 @@ bool strong_may_lose(const struct node *n, enum loss loss)
 static bool accepts(struct worker *w)
 {
 	const struct node *n = w->node;
-	if (!worker_is_running(w) || strong_commit(n)->tenure == 0 ||
+	if (!worker_is_running(w) || strong_commit(n)->leadership == 0 ||
 	    primaries.fence[n->index].is_draining || causal_is_gated(n))
 		return false;
 	causal_admit(w);
@@ -260,7 +260,9 @@ static struct command_record *record(struct node *n, unsigned tag)
 {
 	BH_ASSERT(history.commands < COMMANDS_MAX);
 	struct command_record *c = &commands[history.commands++];
-	*c = (struct command_record){ .node = n, .tag = tag, .tenure = strong_commit(n)->tenure };
+	*c = (struct command_record){ .node = n,
+				      .tag = tag,
+				      .leadership = strong_commit(n)->leadership };
 	for (unsigned i = 0; i < sim.writes; i++) {
 		if (!contains(&history.of_tag[tag], i))
 			continue;
@@ -273,7 +275,7 @@ static struct command_record *record(struct node *n, unsigned tag)
 		if (tag == TAGS_MAX || w == node_worker(n, sim.tag[tag].partition))
 			c->position[w->h.sh.index] = w->h.sh.page->replica.end;
 	}
-	if (c->tenure == 0) /* the second part of a transaction */
+	if (c->leadership == 0) /* the second part of a transaction */
 		c->state = DROPPED;
 	return c;
 }

@@ -9,7 +9,7 @@
 struct strong_counts {
 	uint64_t replies, uncertain; /* commands that were answered, and that never will be */
 	uint64_t replied_us;         /* of the last write */
-	uint64_t loss_epoch, lost_writes;
+	uint64_t loss_term, lost_writes;
 	bool is_torn; /* an operator had to go on with partial data */
 };
 

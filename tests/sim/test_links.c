@@ -235,14 +235,14 @@ static void lead_again_behind_data(void)
 			(void)workload_increment(a, 0);
 	}
 	const struct mesh_status *s = node_status(c);
-	sim_require(s->consensus.epoch == 1, "the value has arrived too soon");
+	sim_require(s->consensus.term == 1, "the value has arrived too soon");
 	sim_require(s->consensus.commit_index < 50,
-		    "a heartbeat overtakes the standing of its epoch");
-	sim_require(s->primary.heard == 1, "an echo overtakes new rows");
+		    "a heartbeat overtakes the election state of its term");
+	sim_require(s->primary.heard == 1, "an echo overtakes new leadership records");
 	finish();
 }
 
-START_TEST(test_links_heartbeats_follow_their_epoch)
+START_TEST(test_links_heartbeats_follow_their_term)
 {
 	lead_again_behind_data();
 }
@@ -271,7 +271,7 @@ int main(void)
 		  test_links_overtaking_is_safe_under_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_links_leases_outlast_any_load),
-		TEST_SLOW(test_links_heartbeats_follow_their_epoch),
+		TEST_SLOW(test_links_heartbeats_follow_their_term),
 #ifdef BH_FAULT
 		TEST_SLOW(test_links_catches_planted_bugs),
 #endif

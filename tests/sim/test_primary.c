@@ -218,7 +218,7 @@ static unsigned route_of(const struct node *n)
 	return index != ROUTE_NONE ? routes->node[index].node_id : 0;
 }
 
-/* The successor has all writes, and freezes before its row arrives. It would send clients back. */
+/* The successor has all writes, but freezes before its record arrives, so would refuse clients. */
 static void hand_over_to_a_frozen_node(bool is_cluster, uint64_t frozen_us)
 {
 	start(3, is_cluster, 0);
@@ -308,7 +308,7 @@ static void refuse_a_successor_that_is_down(void)
 	}
 }
 
-/* A successor can get its rows before the tick at which it updates its placement. */
+/* A successor can get its records before the tick at which it updates its placement. */
 static void return_nothing_to_a_leaving_node(void)
 {
 	for (unsigned ms = 0; ms < 100; ms += 25) {
@@ -319,8 +319,8 @@ static void return_nothing_to_a_leaving_node(void)
 		sim_run(SECOND);
 		for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 			const bool has_moved = before.node[before.primary[p]].node_id == a->id;
-			ck_assert_uint_eq(mesh_routes(b->mesh)->epoch[p],
-					  before.epoch[p] + has_moved);
+			ck_assert_uint_eq(mesh_routes(b->mesh)->term[p],
+					  before.term[p] + has_moved);
 		}
 		sim_finish();
 	}
@@ -517,7 +517,7 @@ static void elect_a_lagging_node(void)
 	finish(1);
 }
 
-/* The old primary still has the quorum, and learns of the new row through node 3. */
+/* The old primary still has the quorum, and learns of the new record through node 3. */
 static void force_beside_a_primary(void)
 {
 	start_with_a(3);
@@ -622,7 +622,7 @@ static void resume_beside_a_dead_shard(void)
 	sim_heal_and_finish();
 }
 
-/* The old primary restarts without the row of its handover, and hears only a node that has not
+/* The old primary restarts without the record of its handover, and hears only a node that has not
  * seen it either. To resume then must count as a failover. */
 static void forget_a_handover(void)
 {
@@ -650,7 +650,7 @@ static void forget_a_handover(void)
 	sim_heal_and_finish();
 }
 
-/* Only node 3 passes the row on. For all the successor knows, the old primary has lost it. */
+/* Only node 3 passes the record on. For all the successor knows, the old primary has lost it. */
 static void relay_a_handover(void)
 {
 	start_with_a(3);
@@ -670,7 +670,7 @@ static void set_traffic(struct node *x, struct node *y, uint64_t blocked_until_u
 	x->blocked_until_us[y->index] = y->blocked_until_us[x->index] = blocked_until_us;
 }
 
-static void restart_without_rows(struct node *n)
+static void restart_without_records(struct node *n)
 {
 	EACH_NODE (other) {
 		for (unsigned i = other->sockets; i-- > 0;) {
@@ -688,7 +688,7 @@ static bool a_hears_one_peer(void)
 }
 
 /* Node 2 agrees that node 1 resumes, and only then hears of two handovers, the second to itself.
- * Node 3 loses both rows and agrees too. */
+ * Node 3 loses both records and agrees too. */
 static void forget_two_handovers(void)
 {
 	start_with_a(3);
@@ -702,7 +702,7 @@ static void forget_two_handovers(void)
 	mesh_begin_failover(c->mesh, b->id, 1000, false);
 	network_cut(a, c);
 	sim_run(700 * MS);
-	restart_without_rows(a);
+	restart_without_records(a);
 	set_traffic(a, b, 0);
 	ck_assert(sim_run_until(a_hears_one_peer, 2 * SECOND));
 	sim_run(100 * MS);
@@ -710,7 +710,7 @@ static void forget_two_handovers(void)
 	set_traffic(c, b, 0);
 	sim_run(200 * MS);
 	network_cut(c, b);
-	restart_without_rows(c);
+	restart_without_records(c);
 	set_traffic(a, c, 0);
 	for (unsigned i = 0; i < 150 && primary_of(0) != a; i++)
 		sim_run(10 * MS);

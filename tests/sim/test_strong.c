@@ -188,9 +188,9 @@ static void isolate(struct node *n)
 		network_cut(n, other);
 }
 
-static uint64_t epoch_of(const struct node *n)
+static uint64_t term_of(const struct node *n)
 {
-	return node_status(n)->consensus.epoch;
+	return node_status(n)->consensus.term;
 }
 
 #define assert_says(text, part) ck_assert_msg(strstr(text, part) != NULL, "%s", text)
@@ -247,12 +247,12 @@ START_TEST(test_strong_fails_over_in_time)
 		ck_assert_ptr_nonnull(strong_primary());
 		ck_assert_ptr_ne(strong_primary(), a);
 		finish();
-		ck_assert_uint_eq(strong.loss_epoch, 0);
+		ck_assert_uint_eq(strong.loss_term, 0);
 	}
 }
 END_TEST
 
-START_TEST(test_strong_void_writes_are_replaced)
+START_TEST(test_strong_uncommitted_writes_are_replaced)
 {
 	start(3, false);
 	isolate(a);
@@ -270,7 +270,7 @@ START_TEST(test_strong_void_writes_are_replaced)
 }
 END_TEST
 
-START_TEST(test_strong_void_writes_that_return_are_replaced_again)
+START_TEST(test_strong_uncommitted_writes_that_return_are_replaced_again)
 {
 	start(3, false);
 	isolate(a);
@@ -290,7 +290,7 @@ END_TEST
 START_TEST(test_strong_restarts_keep_the_primary)
 {
 	start(3, false);
-	const uint64_t epoch = epoch_of(a);
+	const uint64_t term = term_of(a);
 	worker_kill(a->worker, 5 * MS);
 	ck_assert_uint_lt(write_for(SECOND), 100 * MS);
 	disk_reload(a->worker, LOSE_NOTHING, 5 * MS);
@@ -299,7 +299,7 @@ START_TEST(test_strong_restarts_keep_the_primary)
 	ck_assert_uint_lt(write_for(8 * SECOND), 100 * MS);
 	faults_heal();
 	ck_assert_uint_lt(write_for(3 * SECOND), 100 * MS);
-	ck_assert_uint_eq(epoch_of(a), epoch);
+	ck_assert_uint_eq(term_of(a), term);
 
 	node_kill_gossip(a, 5 * MS);
 	ck_assert_uint_lt(write_for(2 * SECOND), 500 * MS);
@@ -368,7 +368,7 @@ START_TEST(test_strong_survives_a_power_failure_of_all)
 		if (!always)
 			assert_says(node_status(b)->primary.obstacle, "may have lost writes");
 		finish();
-		ck_assert_int_eq(strong.loss_epoch == 0, always);
+		ck_assert_int_eq(strong.loss_term == 0, always);
 	}
 }
 END_TEST
@@ -394,7 +394,7 @@ START_TEST(test_strong_a_possible_loss_is_reported_by_any_primary)
 	sim_run(5 * SECOND);
 	ck_assert_ptr_null(strong_primary());
 	finish();
-	ck_assert_uint_ne(strong.loss_epoch, 0);
+	ck_assert_uint_ne(strong.loss_term, 0);
 }
 END_TEST
 
@@ -524,7 +524,7 @@ START_TEST(test_strong_withstands_hazards)
 {
 	for (hazard = hazards; hazard < hazards + COUNT_OF(hazards); hazard++) {
 		run_hazard();
-		ck_assert_uint_eq(strong.loss_epoch, 0);
+		ck_assert_uint_eq(strong.loss_term, 0);
 	}
 }
 END_TEST
@@ -576,7 +576,7 @@ START_TEST(test_strong_a_returned_voter_cannot_leave)
 }
 END_TEST
 
-START_TEST(test_strong_a_node_leaves_with_void_writes)
+START_TEST(test_strong_a_node_leaves_with_uncommitted_writes)
 {
 	prepare(4, false);
 	struct node *const d = &sim.node[3];
@@ -674,7 +674,7 @@ START_TEST(test_strong_is_entered_and_left)
 }
 END_TEST
 
-/* The cluster goes back in time and reaches the same epoch again. Then a node is restored from a
+/* The cluster goes back in time and reaches the same term again. Then a node is restored from a
  * backup of the abandoned history. */
 START_TEST(test_strong_distrusts_the_cut_of_a_restored_node)
 {
@@ -691,7 +691,7 @@ START_TEST(test_strong_distrusts_the_cut_of_a_restored_node)
 		disk_power_off(n, n == d ? LOSE_NOTHING : LOSE_DISK, n == d ? 4 * SECOND : SECOND);
 	membership_erase(d);
 	(void)write_for(8 * SECOND);
-	ck_assert_uint_eq(epoch_of(d), 1);
+	ck_assert_uint_eq(term_of(d), 1);
 	ck_assert_str_eq(workload_command(d, 0, "EXISTS @abandoned", 0), ":0\r\n");
 	finish();
 }
@@ -772,8 +772,8 @@ int main(void)
 		TEST_SLOW(test_strong_a_write_takes_one_round_trip),
 		TEST_SLOW(test_strong_a_replica_regains_an_idle_partition),
 		TEST_SLOW(test_strong_fails_over_in_time),
-		TEST_SLOW(test_strong_void_writes_are_replaced),
-		TEST_SLOW(test_strong_void_writes_that_return_are_replaced_again),
+		TEST_SLOW(test_strong_uncommitted_writes_are_replaced),
+		TEST_SLOW(test_strong_uncommitted_writes_that_return_are_replaced_again),
 		TEST_SLOW(test_strong_restarts_keep_the_primary),
 		TEST_SLOW(test_strong_outlasts_a_clock_that_jumps),
 		TEST_SLOW(test_strong_hands_over),
@@ -782,7 +782,7 @@ int main(void)
 		TEST_SLOW(test_strong_withstands_hazards),
 		TEST_SLOW(test_strong_keeps_an_odd_number_of_voters),
 		TEST_SLOW(test_strong_a_returned_voter_cannot_leave),
-		TEST_SLOW(test_strong_a_node_leaves_with_void_writes),
+		TEST_SLOW(test_strong_a_node_leaves_with_uncommitted_writes),
 		TEST_SLOW(test_strong_recovers_without_the_majority),
 		TEST_SLOW(test_strong_recovery_gives_all_shards_the_same_libraries),
 		TEST_SLOW(test_strong_is_entered_and_left),

@@ -20,14 +20,14 @@ struct replica;
 
 static inline void wire_put_cut_id(struct buf *out, struct cut_id cut)
 {
-	wire_put_u64(out, cut.epoch);
+	wire_put_u64(out, cut.term);
 	wire_put_u64(out, cut.index);
 }
 
 static inline struct cut_id wire_cut_id(struct wire *in)
 {
-	const uint64_t epoch = wire_u64(in);
-	return (struct cut_id){ epoch, wire_u64(in) };
+	const uint64_t term = wire_u64(in);
+	return (struct cut_id){ term, wire_u64(in) };
 }
 
 /* The node around a replica. It must outlive the replica. */

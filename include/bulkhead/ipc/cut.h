@@ -6,13 +6,13 @@
 #include <stdint.h>
 
 struct cut_id {
-	uint64_t epoch; /* of the primary that made it; 0: there is none */
-	uint64_t index; /* grows within the epoch */
+	uint64_t term;  /* of the primary that made it; 0: there is none */
+	uint64_t index; /* grows within the term */
 };
 
 static inline bool cut_precedes(struct cut_id a, struct cut_id b)
 {
-	return a.epoch != b.epoch ? a.epoch < b.epoch : a.index < b.index;
+	return a.term != b.term ? a.term < b.term : a.index < b.index;
 }
 
 #endif

@@ -62,13 +62,13 @@ static inline const char *mesh_catch_up_name(enum mesh_catch_up state)
 
 /* Strong mode: which replies may leave. The driver keeps it for the next mesh of a running node. */
 struct mesh_commit {
-	/* 0 on a replica. On the primary it stays the same until the node yields to another one,
-	 * and is never used again. */
-	uint64_t tenure;
+	/* The leadership period; 0 on a replica. On the primary it stays the same until the node
+	 * yields to another one, and is never used again. */
+	uint64_t leadership;
 	/* A majority has each shard's writes up to this position in its backlog. */
 	uint64_t position[BH_SHARDS_MAX];
-	uint64_t progress_us; /* grows while a majority copies the next cut's partitions */
-	bool is_recall_saved; /* the ballot accounts for what the node's last stop may have lost */
+	uint64_t progress_us;   /* grows while a majority copies the next cut's partitions */
+	bool is_recovery_saved; /* the vote state reflects what the last stop may have lost */
 };
 
 /* Fixed for the life of a mesh. */
@@ -319,9 +319,9 @@ static inline const char *mesh_vote_name(enum mesh_vote vote)
 struct mesh_consensus_status {
 	uint32_t vote;                 /* enum mesh_vote */
 	char voters[6 * VOTERS_ROOM];  /* their ids, separated by commas */
-	uint64_t epoch, loss_epoch;    /* as in the ballot */
+	uint64_t term, loss_term;      /* as in the vote state */
 	struct cut_id cut;             /* this node's latest */
-	uint64_t commit_index;         /* in `epoch` */
+	uint64_t commit_index;         /* in `term` */
 	char warning[MESH_ERROR_SIZE]; /* why fewer failures are tolerated than usual; or empty */
 };
 

@@ -44,11 +44,11 @@ struct gossip_acks {
 	_Atomic uint64_t holds[MESH_PEERS_MAX][PARTSET_WORDS];    /* mesh_slot_partitions() */
 };
 
-/* Strong mode: struct mesh_commit. A new tenure is stored before its positions. */
+/* Strong mode: struct mesh_commit. A new leadership period is stored before its positions. */
 struct gossip_commit {
-	_Atomic uint64_t tenure;
+	_Atomic uint64_t leadership;
 	_Atomic uint64_t position[BH_SHARDS_MAX];
-	_Atomic uint64_t progress_us, is_recall_saved;
+	_Atomic uint64_t progress_us, is_recovery_saved;
 };
 
 struct gossippage {
@@ -89,7 +89,7 @@ static inline bool gossippage_has_lease(const struct gossippage *page, uint64_t 
 static inline bool gossippage_is_recent(const struct gossippage *page, uint64_t mono_ms)
 {
 	const struct gossip_status *status = &page->status[atomic_load(&page->status_version) & 1];
-	if (atomic_load(&page->commit.is_recall_saved))
+	if (atomic_load(&page->commit.is_recovery_saved))
 		return mono_ms < status->mono_ms + GOSSIP_STATUS_STALE_MS;
 	return mono_ms < atomic_load(&page->lease_ms) + GOSSIP_RECENT_MS;
 }
@@ -101,27 +101,28 @@ enum commit_state {
 };
 
 /* Strong mode. Call it before a command runs. */
-static inline uint64_t gossippage_tenure(const struct gossippage *page)
+static inline uint64_t gossippage_leadership(const struct gossippage *page)
 {
-	return atomic_load_explicit(&page->commit.tenure, memory_order_acquire);
+	return atomic_load_explicit(&page->commit.leadership, memory_order_acquire);
 }
 
-/* Returns the shard's commit position. Only a later gossippage_tenure() says whose log it is in. */
+/* Returns the shard's commit position. Only a later gossippage_leadership() says whose log it is
+ * in. */
 static inline uint64_t gossippage_committed(const struct gossippage *page, unsigned shard)
 {
 	return atomic_load_explicit(&page->commit.position[shard], memory_order_acquire);
 }
 
 /* Says whether a reply may leave that shows the shard as of a backlog position. `mono_ms` must be
- * read after the command has run. A replica, with tenure 0, needs no lease: it may be stale. */
+ * read after the command has run. A replica, with leadership 0, needs no lease: it may be stale. */
 static inline enum commit_state gossippage_commit_state(const struct gossippage *page,
-							uint64_t tenure, unsigned shard,
+							uint64_t leadership, unsigned shard,
 							uint64_t position, uint64_t mono_ms)
 {
 	const bool is_done = atomic_load_explicit(&page->commit.position[shard],
 						  memory_order_acquire) >= position &&
-			     (tenure == 0 || gossippage_has_lease(page, mono_ms));
-	if (gossippage_tenure(page) != tenure)
+			     (leadership == 0 || gossippage_has_lease(page, mono_ms));
+	if (gossippage_leadership(page) != leadership)
 		return COMMIT_UNKNOWN;
 	return is_done ? COMMIT_DONE : COMMIT_PENDING;
 }

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define PRIMARY_EPOCH_MAX (1ull << 40)
+#define PRIMARY_TERM_MAX (1ull << 40)
 
 /* Why a node became primary. The numbers are part of the peer protocol and of the member file. */
 enum primary_reason {
@@ -17,7 +17,7 @@ enum primary_reason {
 	REASON_LEAVE,
 	REASON_PLACEMENT,
 	REASON_COMMAND,
-	REASON_SICK,
+	REASON_UNHEALTHY,
 	/* Failovers. */
 	REASON_DOWN,
 	REASON_UNFINISHED,
@@ -29,7 +29,7 @@ enum primary_reason {
 
 static inline bool reason_is_handover(enum primary_reason reason)
 {
-	return reason >= REASON_SHUTDOWN && reason <= REASON_SICK;
+	return reason >= REASON_SHUTDOWN && reason <= REASON_UNHEALTHY;
 }
 
 static inline const char *reason_text(enum primary_reason reason)
@@ -56,23 +56,24 @@ enum handover_kind {
 	HANDOVER_REQUESTED, /* by an operator; it may still wait for its turn */
 };
 
-/* The primary of one partition. The higher epoch wins, then the higher node id. */
-struct primary_row {
-	uint64_t epoch;    /* 0: there has been none, or the node is alone; never sent or saved */
+/* The primary of one partition. The higher term wins, then the higher node id. */
+struct leadership_record {
+	uint64_t term;     /* 0: there has been none, or the node is alone; never sent or saved */
 	uint64_t since_ms; /* wall clock */
 	uint64_t instance; /* of the gossip process that was named; not saved */
 	uint16_t node_id;
 	uint8_t reason; /* enum primary_reason */
 };
 
-static inline uint64_t row_rank(const struct primary_row *row)
+static inline uint64_t leadership_rank(const struct leadership_record *record)
 {
-	return row->epoch << 16 | row->node_id;
+	return record->term << 16 | record->node_id;
 }
 
-static inline bool row_equals(const struct primary_row *a, const struct primary_row *b)
+static inline bool leadership_equals(const struct leadership_record *a,
+				     const struct leadership_record *b)
 {
-	return row_rank(a) == row_rank(b) && a->since_ms == b->since_ms &&
+	return leadership_rank(a) == leadership_rank(b) && a->since_ms == b->since_ms &&
 	       a->instance == b->instance && a->reason == b->reason;
 }
 
@@ -82,10 +83,10 @@ struct writers_mode {
 	bool has_primary;
 };
 
-/* What one node is the primary of, and its latest row. */
+/* What one node is the primary of, and its latest record. */
 struct primary_share {
 	uint32_t node_id, partitions, reason;
-	uint64_t epoch, since_ms;
+	uint64_t term, since_ms;
 };
 
 #endif

@@ -92,8 +92,8 @@ enum peer_type {
 	 * lowest bit: has primaries, cluster mode, has resigned, is restarting). With primaries:
 	 * its sentinel-port varint; the partitions that the sender is ready to lead and those that
 	 * it may be writing; its request's number, from and to as varints; the ids that it
-	 * suspects, ended by 0; then repeated: first and last partition u8, epoch varint, node id
-	 * varint, reason u8 (plus 128 if the sending process wrote the row), since_ms varint,
+	 * suspects, ended by 0; then repeated: first and last partition u8, term varint, node id
+	 * varint, reason u8 (plus 128 if the sending process wrote the record), since_ms varint,
 	 * instance u64. */
 	PEER_PRIMARY,
 	/* Version 3. The sender's monotonic clock, and the receiver's latest or 0, as varints. */
@@ -122,14 +122,14 @@ enum peer_type {
 	PEER_PIECE,
 
 	/* ---- strong mode; numbers are varints unless stated ---- */
-	/* struct standing of src/mesh/state/consensus.h, field by field. */
-	PEER_STANDING,
-	/* The epoch that the primary's data was of when it was elected; then partition u8 and
-	 * vector for each partition, as of its first cut. Follows its first PEER_STANDING. */
+	/* struct election_state of src/mesh/state/consensus.h, field by field. */
+	PEER_ELECTION_STATE,
+	/* The term that the primary's data was of when it was elected; then partition u8 and
+	 * vector for each partition, as of its first cut. Follows its first PEER_ELECTION_STATE. */
 	PEER_BASE,
 	/* The primary's monotonic clock, or 0 if it asks for no lease; the committed index. */
 	PEER_HEARTBEAT,
-	/* Epoch; the index of the latest cut that the sender holds, or 0; the clock of the latest
+	/* Term; the index of the latest cut that the sender holds, or 0; the clock of the latest
 	 * PEER_HEARTBEAT for which it grants a lease, or 0. */
 	PEER_ACCEPTED,
 

@@ -46,11 +46,11 @@ struct mesh_routes {
 	uint64_t failover_orders; /* the sum of the proxies' `failover_order`, as last seen */
 	struct partset writable;  /* by this node's workers, while the lease lasts */
 	uint64_t arena_epoch[BH_SHARDS_MAX]; /* a shard that has another one must not write */
-	uint64_t epoch[BH_PARTITIONS];
+	uint64_t term[BH_PARTITIONS];
 };
 
 /* With `has_primary` and without cluster mode: returns the primary of all keys, or NULL if there is
- * none at the moment. It is this node if it is routes->node; routes->epoch[0] is its epoch. */
+ * none at the moment. It is this node if it is routes->node; routes->term[0] is its term. */
 static inline const struct route_node *routes_sole_primary(const struct mesh_routes *routes)
 {
 	return routes->primary[0] != ROUTE_NONE ? &routes->node[routes->primary[0]] : NULL;

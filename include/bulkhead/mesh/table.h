@@ -14,7 +14,7 @@
 
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/ipc/limits.h"
-#include "bulkhead/mesh/ballot.h"
+#include "bulkhead/mesh/vote_state.h"
 #include "bulkhead/mesh/primary.h"
 
 enum {
@@ -56,8 +56,8 @@ struct member_table {
 	unsigned protocol;   /* the version that the cluster uses; 0 stands for the oldest */
 	struct pins pins;
 	struct writers_mode writers;
-	struct ballot ballot; /* all 0 outside strong mode */
-	struct primary_row primary[BH_PARTITIONS];
+	struct vote_state vote_state; /* all 0 outside strong mode */
+	struct leadership_record primary[BH_PARTITIONS];
 	unsigned rows, seeds;
 	struct member row[MEMBER_ROWS_MAX]; /* in order of arrival */
 	/* The node that last answered at each address of `peers`. */

@@ -1,5 +1,5 @@
 /* Strong mode: a state or a copy from the primary replaces the partition. Merging it could not undo
- * the void writes of an earlier epoch. */
+ * the uncommitted writes of an earlier term. */
 #ifndef BULKHEAD_CRDT_COPY_REPLACEMENT_H
 #define BULKHEAD_CRDT_COPY_REPLACEMENT_H
 
@@ -9,8 +9,8 @@ struct replica;
 struct vector;
 
 /* Before the transaction that takes the state: ends the partition's copies and empties the backlog,
- * since void writes must never be sent. The vectors cannot tell if there are any: a merged span
- * covers them too. */
+ * since uncommitted writes must never be sent. The vectors cannot tell if there are any: a merged
+ * span covers them too. */
 void replacement_prepare(struct replica *r, struct slice state);
 /* Removes the partition's keys, metadata and vector for those of a state with the vector `theirs`.
  * In the open transaction. */

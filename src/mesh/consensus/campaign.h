@@ -3,10 +3,10 @@
 
 #include "state/mesh.h"
 
-/* Follows, votes, stands and wins, as the peers' standings allow. */
+/* Follows, votes, campaigns and wins, as the peers' election states allow. */
 void campaign_step(struct mesh *m);
-/* Returns the highest epoch that this node has heard of. */
-uint64_t campaign_latest_epoch(const struct mesh *m);
+/* Returns the highest term that this node has heard of. */
+uint64_t campaign_latest_term(const struct mesh *m);
 /* This node is no primary or candidate from now on, and its lease ends. */
 void campaign_step_down(struct mesh *m);
 

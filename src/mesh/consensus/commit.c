@@ -2,9 +2,9 @@
  * answers with the latest cut that it holds, and grants a lease by echoing the clock.
  *
  * A primary that does not hear a majority asks for no lease, so that the others are free to elect
- * (check-quorum). It keeps its epoch, and goes on if they return without having done so.
+ * (check-quorum). It keeps its term, and goes on if they return without having done so.
  *
- * Invariant: only cuts of the primary's own epoch are counted, and it has no lease before one of
+ * Invariant: only cuts of the primary's own term are counted, and it has no lease before one of
  * them is committed. The lease ends before any of its grants does.
  */
 #include "consensus/commit.h"
@@ -12,9 +12,9 @@
 #include <inttypes.h>
 
 #include "bulkhead/base/panic.h"
-#include "consensus/ballot.h"
-#include "consensus/standing.h"
-#include "primary/rows.h"
+#include "consensus/election_state.h"
+#include "consensus/vote_state.h"
+#include "primary/leaders.h"
 #include "state/lookup.h"
 #include "sync/causal/log.h"
 #include "transport/channel.h"
@@ -45,8 +45,8 @@ static void note_durable(struct mesh *m)
 static uint64_t acknowledge(struct mesh *m)
 {
 	struct consensus *c = m->consensus;
-	const bool is_volatile = c->saved.is_volatile && ballot_of(m)->is_volatile;
-	const struct cut_id cut = { c->log.epoch, is_volatile ? c->log.held : c->log.durable };
+	const bool is_volatile = c->saved.is_volatile && vote_state_of(m)->is_volatile;
+	const struct cut_id cut = { c->log.term, is_volatile ? c->log.held : c->log.durable };
 	BH_ASSERT(cut.index <= c->log.durable || c->saved.is_volatile);
 	if (cut.index != 0 && cut_precedes(c->acknowledged, cut))
 		c->acknowledged = cut;
@@ -100,7 +100,7 @@ static uint64_t majority_value(const struct mesh *m, uint64_t own, value_fn *val
 
 static bool counts(const struct peer_link *l)
 {
-	return l != NULL && l->consensus.standing.recall != RECALL_NOTHING;
+	return l != NULL && l->consensus.election.recovery != RECOVERING_VOTES;
 }
 
 static uint64_t accepted_by(const struct mesh *m, const struct peer *peer)
@@ -130,23 +130,23 @@ static uint64_t progress_of(const struct mesh *m, const struct peer *peer)
 
 static uint64_t could_follow(const struct mesh *m, const struct peer *peer)
 {
-	const struct peer_link *l = standing_link(m, peer->node_id);
-	return counts(l) && l->consensus.standing.epoch <= m->consensus->log.epoch;
+	const struct peer_link *l = election_state_link(m, peer->node_id);
+	return counts(l) && l->consensus.election.term <= m->consensus->log.term;
 }
 
 static void activate(struct mesh *m)
 {
 	struct consensus *c = m->consensus;
 	struct primary *pr = &m->primary;
-	if (c->commit.tenure == 0)
-		c->commit.tenure = c->log.epoch;
+	if (c->commit.leadership == 0)
+		c->commit.leadership = c->log.term;
 	c->interval_until_us = 0;
 	pr->active = pr->writable = partset_all();
 	pr->unfenced = (struct partset){ 0 };
 	pr->is_due = c->is_due = true;
 	m->routing.is_current = false;
-	events_log(m, false, "this node is the primary, in epoch %" PRIu64 " (%s)", c->log.epoch,
-		   reason_text(row_of(m, 0)->reason));
+	events_log(m, false, "this node is the primary, in epoch %" PRIu64 " (%s)", c->log.term,
+		   reason_text(leader_of(m, 0)->reason));
 }
 
 static void renew_lease(struct mesh *m)
@@ -170,7 +170,7 @@ static void renew_lease(struct mesh *m)
 static void lead(struct mesh *m, bool is_tick)
 {
 	struct consensus *c = m->consensus;
-	if (c->saved.voters.epoch != c->log.epoch)
+	if (c->saved.voters.term != c->log.term)
 		return;
 	if (is_tick || c->stamp == 0)
 		c->stamp = majority_value(m, true, could_follow) ? m->now.mono_us : 0;
@@ -216,7 +216,7 @@ static void send_heartbeat(struct mesh *m, struct peer_link *l, struct buf *out)
 		wake_in(m, COMMIT_NOTICE_US - waited_us);
 		return;
 	}
-	BH_ASSERT(c->role == ROLE_PRIMARY && own->led_epoch == c->log.epoch);
+	BH_ASSERT(c->role == ROLE_PRIMARY && own->led_term == c->log.term);
 	size_t begin = peer_begin(out, PEER_HEARTBEAT);
 	wire_put_varint(out, own->sent_stamp = c->stamp);
 	wire_put_varint(out, own->sent_commit = c->log.committed);
@@ -227,13 +227,13 @@ void commit_on_accepted(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	const struct cut_log *log = &m->consensus->log;
 	struct peer_consensus *peer = &l->peer->consensus;
-	const uint64_t epoch = wire_varint(in), index = wire_varint(in), stamp = wire_varint(in);
-	if (epoch != log->epoch || !sends_writes_to(m, l) ||
+	const uint64_t term = wire_varint(in), index = wire_varint(in), stamp = wire_varint(in);
+	if (term != log->term || !sends_writes_to(m, l) ||
 	    !wire_require(in, index <= log->held && stamp <= m->now.mono_us))
 		return;
 	l->consensus.accepted = max_u64(l->consensus.accepted, index);
 	if (index != 0)
-		peer->witness.cut = (struct cut_id){ epoch, index };
+		peer->witness.cut = (struct cut_id){ term, index };
 	if (counts(l))
 		peer->granted_us = max_u64(peer->granted_us, stamp);
 }
@@ -244,15 +244,15 @@ void commit_on_heartbeat(struct peer_link *l, struct wire *in)
 {
 	l->consensus.stamp = wire_varint(in);
 	l->consensus.committed = wire_varint(in);
-	(void)wire_require(in, l->consensus.standing.role == ROLE_PRIMARY);
+	(void)wire_require(in, l->consensus.election.role == ROLE_PRIMARY);
 }
 
 static void grant(struct mesh *m, struct peer_link *l)
 {
 	struct consensus *c = m->consensus;
-	c->is_due |= standing_is_free(m) || c->holder != l->peer->node_id;
+	c->is_due |= election_state_is_free(m) || c->holder != l->peer->node_id;
 	c->holder = l->peer->node_id;
-	c->holder_epoch = c->log.epoch;
+	c->holder_term = c->log.term;
 	c->granted_until_us = m->now.mono_us + GRANT_US;
 	c->campaign_us = 0; /* the election is over, and a handover need not wait */
 	l->consensus.granted_stamp = l->consensus.stamp;
@@ -262,7 +262,7 @@ static void send_accepted(struct mesh *m, struct peer_link *l, struct buf *out)
 {
 	struct cut_log *log = &m->consensus->log;
 	struct link_consensus *own = &l->consensus;
-	if (!ballot_is_promised(m) || ballot_of(m)->epoch != log->epoch)
+	if (!vote_state_is_promised(m) || vote_state_of(m)->term != log->term)
 		return;
 	const uint64_t index = acknowledge(m);
 	if (own->stamp > own->granted_stamp)
@@ -270,7 +270,7 @@ static void send_accepted(struct mesh *m, struct peer_link *l, struct buf *out)
 	else if (index == own->sent_accepted)
 		return;
 	size_t begin = peer_begin(out, PEER_ACCEPTED);
-	wire_put_varint(out, log->epoch);
+	wire_put_varint(out, log->term);
 	wire_put_varint(out, own->sent_accepted = index);
 	wire_put_varint(out, own->granted_stamp);
 	wire_end_section(out, begin);

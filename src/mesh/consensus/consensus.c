@@ -1,24 +1,24 @@
 /* The order of work in strong mode, and what primary/ and the workers are told of its outcome.
  *
- * Invariant: the workers may write only on a node that leads or still has its tenure, so a replica
- * that merges has stopped them first.
+ * Invariant: the workers may write only on a node that leads or still has its leadership period, so
+ * a replica that merges has stopped them first.
  */
 #include "consensus/consensus.h"
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
-#include "consensus/ballot.h"
 #include "consensus/campaign.h"
 #include "consensus/commit.h"
+#include "consensus/election_state.h"
 #include "consensus/source.h"
-#include "consensus/standing.h"
+#include "consensus/vote_state.h"
 #include "consensus/voters.h"
 #include "membership/reach.h"
-#include "primary/rows.h"
+#include "primary/leaders.h"
 #include "transport/lanes.h"
 #include "util/events.h"
 
-/* The predecessor may have granted a lease until its last moment: to the node that the ballot
+/* The predecessor may have granted a lease until its last moment: to the node that the vote state
  * names, if that can be trusted. */
 void consensus_open(struct mesh *m, const struct mesh_config *config)
 {
@@ -27,13 +27,13 @@ void consensus_open(struct mesh *m, const struct mesh_config *config)
 	struct consensus *c = m->consensus = mem_calloc(1, sizeof(*c));
 	c->commit = config->commit;
 	c->version = 1;
-	c->log.leads = c->commit.tenure;
-	ballot_open(m, config);
-	c->holder = ballot_of(m)->recall != RECALL_NOTHING ? ballot_of(m)->vote : 0;
-	c->holder_epoch = ballot_of(m)->epoch;
+	c->log.leads = c->commit.leadership;
+	vote_state_open(m, config);
+	c->holder = vote_state_of(m)->recovery != RECOVERING_VOTES ? vote_state_of(m)->vote : 0;
+	c->holder_term = vote_state_of(m)->term;
 	if (c->holder != m->self.node_id && !FAULT_BREAKS("strong.restart"))
 		c->granted_until_us = m->now.mono_us + GRANT_US;
-	if (c->commit.tenure != 0)
+	if (c->commit.leadership != 0)
 		c->interval_until_us = m->now.mono_us + GRANT_US;
 }
 
@@ -68,10 +68,10 @@ const struct mesh_commit *mesh_commit(const struct mesh *m)
 
 static unsigned count_heard(const struct mesh *m)
 {
-	const struct voters *v = &ballot_of(m)->voters;
+	const struct voters *v = &vote_state_of(m)->voters;
 	unsigned count = 0;
 	for (unsigned i = 0; i < v->count; i++)
-		count += v->id[i] == m->self.node_id || standing_link(m, v->id[i]) != NULL;
+		count += v->id[i] == m->self.node_id || election_state_link(m, v->id[i]) != NULL;
 	return count;
 }
 
@@ -83,7 +83,7 @@ static void assess_quorum(struct mesh *m, bool is_granting)
 	pr->has_quorum =
 		c->role == ROLE_PRIMARY
 			? c->leased_us == m->now.mono_us
-			: is_granting || pr->heard >= voters_majority(&ballot_of(m)->voters);
+			: is_granting || pr->heard >= voters_majority(&vote_state_of(m)->voters);
 	if (pr->has_quorum)
 		pr->quorum_us = m->now.mono_us;
 	const bool has_resigned = elapsed_us(m, pr->quorum_us) > SILENCE_US;
@@ -107,7 +107,7 @@ static void tell_routes(struct mesh *m)
 {
 	const struct consensus *c = m->consensus;
 	struct primary *pr = &m->primary;
-	const unsigned named = row_of(m, 0)->node_id;
+	const unsigned named = leader_of(m, 0)->node_id;
 	const bool is_granting = m->now.mono_us < c->granted_until_us && c->holder != 0;
 	const bool is_interval = m->now.mono_us < c->interval_until_us;
 	const bool is_led =
@@ -124,7 +124,7 @@ static void tell_routes(struct mesh *m)
 		partset_equals(&vacant, &pr->vacant) && holds_clients == pr->holds_clients;
 	pr->vacant = vacant;
 	pr->holds_clients = holds_clients;
-	pr->is_eligible = standing_can_lead(m) && ballot_recall(m) == RECALL_ALL;
+	pr->is_eligible = election_state_can_lead(m) && vote_state_recovery(m) == RECOVERED;
 	pr->is_due = true;
 }
 
@@ -143,12 +143,12 @@ void consensus_step(struct mesh *m, bool is_tick)
 	struct consensus *c = m->consensus;
 	if (c == NULL)
 		return;
-	ballot_note_saved(m);
+	vote_state_note_saved(m);
 	const bool reviews = c->is_due || is_tick || m->primary.is_due;
 	if (reviews) {
 		c->is_due = false;
 		c->version++;
-		ballot_review(m);
+		vote_state_review(m);
 		campaign_step(m);
 	}
 	commit_step(m, is_tick);
@@ -156,7 +156,7 @@ void consensus_step(struct mesh *m, bool is_tick)
 		voters_step(m);
 	if (reviews || c->is_due)
 		tell_routes(m);
-	c->log.leads = c->role >= ROLE_ELECTED ? c->log.epoch : c->commit.tenure;
+	c->log.leads = c->role >= ROLE_ELECTED ? c->log.term : c->commit.leadership;
 	if (m->primary.handover.stage == HANDOVER_FENCED)
 		c->log.leads = 0;
 	assert_role(m);
@@ -168,9 +168,9 @@ void consensus_send(struct mesh *m, struct peer_link *l)
 		return;
 	const bool was_leading = sends_writes_to(m, l);
 	const uint64_t unsent_bytes = link_unsent_bytes(l);
-	standing_send(m, l);
-	/* Heartbeats and their answers count under the sender's last standing. A primary's later
-	 * standings repeat its epoch, so only those may be overtaken. */
+	election_state_send(m, l);
+	/* Heartbeats and their answers count under the sender's last election state. A primary's
+	 * later election states repeat its term, so only those may be overtaken. */
 	if (link_unsent_bytes(l) > unsent_bytes && !was_leading)
 		lanes_put_barrier(l);
 	commit_send(m, l);
@@ -180,10 +180,10 @@ void consensus_on_message(struct mesh *m, struct peer_link *l, enum peer_type ty
 {
 	if (!wire_require(in, m->consensus != NULL))
 		return;
-	if (type == PEER_STANDING)
-		standing_on_standing(m, l, in);
+	if (type == PEER_ELECTION_STATE)
+		election_state_on_message(m, l, in);
 	else if (type == PEER_BASE)
-		standing_on_base(m, l, in);
+		election_state_on_base(m, l, in);
 	else if (type == PEER_HEARTBEAT)
 		commit_on_heartbeat(l, in);
 	else

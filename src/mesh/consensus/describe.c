@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "consensus/ballot.h"
-#include "consensus/standing.h"
+#include "consensus/election_state.h"
+#include "consensus/vote_state.h"
 #include "membership/members.h"
 #include "membership/reach.h"
 #include "state/causal.h"
@@ -23,27 +23,27 @@ static const char *founding_obstacle(const struct mesh *m)
 
 static unsigned count_recovering(const struct mesh *m)
 {
-	const struct voters *v = &ballot_of(m)->voters;
-	unsigned count = voters_have(v, m->self.node_id) && ballot_recall(m) != RECALL_ALL;
+	const struct voters *v = &vote_state_of(m)->voters;
+	unsigned count = voters_have(v, m->self.node_id) && vote_state_recovery(m) != RECOVERED;
 	for (unsigned i = 0; i < v->count; i++) {
-		const struct peer_link *l = standing_link(m, v->id[i]);
-		count += l != NULL && l->consensus.standing.recall != RECALL_ALL;
+		const struct peer_link *l = election_state_link(m, v->id[i]);
+		count += l != NULL && l->consensus.election.recovery != RECOVERED;
 	}
 	return count;
 }
 
 static bool is_behind(const struct mesh *m, unsigned node_id)
 {
-	const struct peer_link *l = standing_link(m, node_id);
-	return node_id == m->self.node_id ? standing_is_behind(m)
-					  : l != NULL && l->consensus.standing.is_behind;
+	const struct peer_link *l = election_state_link(m, node_id);
+	return node_id == m->self.node_id ? election_state_is_behind(m)
+					  : l != NULL && l->consensus.election.is_behind;
 }
 
 /* Returns true if there is no majority without a voter that is behind. Only the primary knows
  * whether a voter that this node does not hear still confirms writes. */
 static bool awaits_catching_up(const struct mesh *m)
 {
-	const struct voters *v = &ballot_of(m)->voters;
+	const struct voters *v = &vote_state_of(m)->voters;
 	const uint64_t up = m->consensus->role == ROLE_PRIMARY ? m->primary.heard : v->count;
 	unsigned behind = 0;
 	for (unsigned i = 0; i < v->count; i++)
@@ -54,12 +54,12 @@ static bool awaits_catching_up(const struct mesh *m)
 /* Returns a voter that cannot lead and has a later cut than all that can, or 0. */
 static unsigned find_blocker(const struct mesh *m)
 {
-	const struct voters *v = &ballot_of(m)->voters;
+	const struct voters *v = &vote_state_of(m)->voters;
 	struct cut_id best = m->consensus->log.cut;
-	unsigned node_id = standing_can_lead(m) ? 0 : m->self.node_id;
+	unsigned node_id = election_state_can_lead(m) ? 0 : m->self.node_id;
 	for (unsigned i = 0; i < v->count; i++) {
-		const struct peer_link *l = standing_link(m, v->id[i]);
-		const struct standing *s = l != NULL ? &l->consensus.standing : NULL;
+		const struct peer_link *l = election_state_link(m, v->id[i]);
+		const struct election_state *s = l != NULL ? &l->consensus.election : NULL;
 		if (s != NULL && !s->is_free)
 			return 0;
 		if (s == NULL ||
@@ -74,13 +74,13 @@ static unsigned find_blocker(const struct mesh *m)
 static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 {
 	const struct primary *pr = &m->primary;
-	const struct voters *v = &ballot_of(m)->voters;
+	const struct voters *v = &vote_state_of(m)->voters;
 	const unsigned majority = voters_majority(v), recovering = count_recovering(m);
 	const bool is_vacant = !partset_is_empty(&pr->vacant) || pr->stance.has_resigned;
 	text[0] = '\0';
 	if (m->consensus->log.replacement.is_refused)
 		snprintf(text, MESH_ERROR_SIZE, OWN_DATA_ADVICE);
-	else if (v->epoch == 0)
+	else if (v->term == 0)
 		snprintf(text, MESH_ERROR_SIZE, "%s", founding_obstacle(m));
 	else if (is_vacant && pr->heard < majority)
 		snprintf(text, MESH_ERROR_SIZE,
@@ -116,10 +116,10 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 
 static void describe_warning(const struct mesh *m, char text[MESH_ERROR_SIZE])
 {
-	const struct voters *v = &ballot_of(m)->voters;
+	const struct voters *v = &vote_state_of(m)->voters;
 	for (unsigned i = 0; i < v->count; i++) {
 		const struct member *row = members_row(m, v->id[i]);
-		const struct peer_link *l = standing_link(m, v->id[i]);
+		const struct peer_link *l = election_state_link(m, v->id[i]);
 		if (l == NULL && v->id[i] != m->self.node_id && reach_is_up(m, v->id[i]))
 			snprintf(text, MESH_ERROR_SIZE,
 				 "node %u is up, but votes need a direct link in both directions",
@@ -129,7 +129,7 @@ static void describe_warning(const struct mesh *m, char text[MESH_ERROR_SIZE])
 				text, MESH_ERROR_SIZE,
 				"node %u confirms no writes until it has caught up; see its status",
 				v->id[i]);
-		if (l != NULL && l->consensus.standing.recall != RECALL_ALL)
+		if (l != NULL && l->consensus.election.recovery != RECOVERED)
 			snprintf(text, MESH_ERROR_SIZE,
 				 "node %u has no vote until it has caught up; see its status",
 				 v->id[i]);
@@ -138,20 +138,20 @@ static void describe_warning(const struct mesh *m, char text[MESH_ERROR_SIZE])
 				 "node %u is no member but still counts as a voter; add a node",
 				 v->id[i]);
 	}
-	if (standing_stamps_ahead_ms(m) != 0)
+	if (election_state_stamps_ahead_ms(m) != 0)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "this node's clock was set back, so it leads only as a last resort "
 			 "for %" PRIu64 " s, or until it starts with an empty data directory",
-			 standing_stamps_ahead_ms(m) / 1000);
-	if (v->epoch != 0 && v->count < VOTERS_MIN)
+			 election_state_stamps_ahead_ms(m) / 1000);
+	if (v->term != 0 && v->count < VOTERS_MIN)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "with %" PRIu64 " voters no failure is tolerated; %s", v->count,
 			 members_count(m) < VOTERS_MIN ? "add nodes"
 						       : "the others are catching up");
-	if (voters_have(v, m->self.node_id) && ballot_recall(m) != RECALL_ALL)
+	if (voters_have(v, m->self.node_id) && vote_state_recovery(m) != RECOVERED)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "this node may have lost %s, and has no vote until it has caught up",
-			 ballot_recall(m) == RECALL_NOTHING ? "its promises" : "writes");
+			 vote_state_recovery(m) == RECOVERING_VOTES ? "its promises" : "writes");
 }
 
 void consensus_describe(const struct mesh *m, struct mesh_status *ret)
@@ -166,11 +166,12 @@ void consensus_describe(const struct mesh *m, struct mesh_status *ret)
 		len += (size_t)snprintf(s->voters + len, sizeof(s->voters) - len, "%s%u",
 					i > 0 ? "," : "", v->id[i]);
 	if (voters_have(v, m->self.node_id))
-		s->vote = ballot_recall(m) == RECALL_ALL ? MESH_VOTE_FULL : MESH_VOTE_RECOVERING;
-	s->epoch = c->saved.epoch;
-	s->loss_epoch = v->loss_epoch;
+		s->vote =
+			vote_state_recovery(m) == RECOVERED ? MESH_VOTE_FULL : MESH_VOTE_RECOVERING;
+	s->term = c->saved.term;
+	s->loss_term = v->loss_term;
 	s->cut = c->log.cut;
-	s->commit_index = c->log.epoch == s->epoch ? c->log.committed : 0;
+	s->commit_index = c->log.term == s->term ? c->log.committed : 0;
 	ret->primary.quorum = voters_majority(v);
 	describe_obstacle(m, ret->primary.obstacle);
 	describe_warning(m, s->warning);

@@ -1,5 +1,5 @@
 /* Where the cuts come from: this node, a peer, or nobody. A change drops what is on its way, since
- * data on a link does not name its epoch.
+ * data on a link does not name its term.
  *
  * Invariant: a node leads or follows, never both.
  */
@@ -12,18 +12,18 @@
 #include "sync/report.h"
 #include "transport/connection.h"
 
-static void enter_epoch(struct cut_log *log, uint64_t epoch)
+static void enter_term(struct cut_log *log, uint64_t term)
 {
-	if (epoch == log->epoch)
+	if (term == log->term)
 		return;
-	log->epoch = epoch;
+	log->term = term;
 	log->made = log->held = log->durable = log->committed = log->fence_index = 0;
 	log->unsynced.count = log->uncommitted.count = 0;
 	log->replacement = (struct replacement){ 0 };
 	buf_free(&log->base);
 }
 
-/* A state does not name its epoch, so none may be on its way when this node leads again. */
+/* A state does not name its term, so none may be on its way when this node leads again. */
 static void stop_serving(struct mesh *m, struct peer_link *l)
 {
 	bool is_sending = fifo_len(&l->transfer.chunks) > 0;
@@ -45,7 +45,7 @@ static void retarget_all(struct mesh *m, struct peer_link *l)
 	}
 }
 
-void source_follow(struct mesh *m, struct peer_link *l, uint64_t epoch)
+void source_follow(struct mesh *m, struct peer_link *l, uint64_t term)
 {
 	struct cut_log *log = &m->consensus->log;
 	struct peer_link *before = log->source;
@@ -62,14 +62,14 @@ void source_follow(struct mesh *m, struct peer_link *l, uint64_t epoch)
 	retarget_all(m, before);
 	retarget_all(m, l);
 	if (l != NULL)
-		enter_epoch(log, epoch);
+		enter_term(log, term);
 }
 
-void source_lead(struct mesh *m, uint64_t epoch)
+void source_lead(struct mesh *m, uint64_t term)
 {
 	struct cut_log *log = &m->consensus->log;
-	BH_ASSERT(log->source == NULL && epoch > log->epoch);
-	enter_epoch(log, epoch);
+	BH_ASSERT(log->source == NULL && term > log->term);
+	enter_term(log, term);
 	log->is_leading = log->wants_cut = true;
-	wire_put_varint(&log->base, log->cut.epoch);
+	wire_put_varint(&log->base, log->cut.term);
 }

@@ -2,9 +2,9 @@
  * no more failures than the odd one below it.
  *
  * The voters are not in the log. They change one at a time as in MongoRaftReconfig: each primary
- * marks them with its epoch, and nodes take the newest from any peer.
+ * marks them with its term, and nodes take the newest from any peer.
  *
- * Invariant: the voters change only when a majority of them has saved them and this epoch, and has
+ * Invariant: the voters change only when a majority of them has saved them and this term, and has
  * committed a cut since. So the majorities of any two sets that could still elect overlap.
  */
 #include "consensus/voters.h"
@@ -12,8 +12,8 @@
 #include <inttypes.h>
 
 #include "bulkhead/base/panic.h"
-#include "consensus/ballot.h"
-#include "consensus/standing.h"
+#include "consensus/election_state.h"
+#include "consensus/vote_state.h"
 #include "membership/members.h"
 #include "state/lookup.h"
 #include "util/events.h"
@@ -40,9 +40,9 @@ static void voters_remove(struct voters *v, unsigned node_id)
 
 bool voters_adopt(struct mesh *m, const struct voters *theirs)
 {
-	if (!voters_precede(&ballot_of(m)->voters, theirs))
+	if (!voters_precede(&vote_state_of(m)->voters, theirs))
 		return false;
-	ballot_change(m)->voters = *theirs;
+	vote_state_change(m)->voters = *theirs;
 	return true;
 }
 
@@ -64,19 +64,19 @@ static void found(const struct mesh *m, struct voters *v)
 
 void voters_take_over(struct mesh *m, bool needed_all)
 {
-	struct ballot *ballot = ballot_change(m);
-	struct voters *v = &ballot->voters;
-	if (v->epoch == 0) {
+	struct vote_state *vote_state = vote_state_change(m);
+	struct voters *v = &vote_state->voters;
+	if (v->term == 0) {
 		found(m, v);
 	} else if (needed_all) {
-		v->loss_epoch = ballot->epoch;
+		v->loss_term = vote_state->term;
 		events_log(
 			m, true,
 			"most voters may have lost writes, so acknowledged writes may be missing: "
 			"epoch %" PRIu64 " continues from the latest cut that any voter has",
-			ballot->epoch);
+			vote_state->term);
 	}
-	v->epoch = ballot->epoch;
+	v->term = vote_state->term;
 	m->consensus->voters_index = 0;
 }
 
@@ -85,7 +85,7 @@ void voters_take_over(struct mesh *m, bool needed_all)
 static bool is_settled(struct mesh *m)
 {
 	struct consensus *c = m->consensus;
-	const struct voters *v = &ballot_of(m)->voters;
+	const struct voters *v = &vote_state_of(m)->voters;
 	unsigned count = 1;
 	if (voters_precede(&c->saved.voters, v))
 		return false;
@@ -94,9 +94,9 @@ static bool is_settled(struct mesh *m)
 		c->log.wants_cut = true;
 	}
 	for (unsigned i = 0; i < v->count; i++) {
-		const struct peer_link *l = standing_link(m, v->id[i]);
-		const struct standing *s = l != NULL ? &l->consensus.standing : NULL;
-		count += s != NULL && s->epoch == v->epoch && s->recall != RECALL_NOTHING &&
+		const struct peer_link *l = election_state_link(m, v->id[i]);
+		const struct election_state *s = l != NULL ? &l->consensus.election : NULL;
+		count += s != NULL && s->term == v->term && s->recovery != RECOVERING_VOTES &&
 			 !voters_precede(&s->voters, v);
 	}
 	return count >= voters_majority(v) && c->log.committed >= c->voters_index;
@@ -110,8 +110,8 @@ static bool is_active(const struct mesh *m, unsigned node_id)
 
 static bool keeps_up(const struct mesh *m, unsigned node_id)
 {
-	const struct peer_link *l = standing_link(m, node_id);
-	return l != NULL && l->consensus.standing.recall == RECALL_ALL &&
+	const struct peer_link *l = election_state_link(m, node_id);
+	return l != NULL && l->consensus.election.recovery == RECOVERED &&
 	       l->consensus.accepted != 0 && elapsed_us(m, l->peer->acked_us[0]) < SILENCE_US;
 }
 
@@ -159,17 +159,17 @@ static void change_voters(struct mesh *m, struct voters next)
 {
 	struct consensus *c = m->consensus;
 	const struct voters *saved = &c->saved.voters;
-	BH_ASSERT(saved->epoch == c->log.epoch && saved->version == next.version);
+	BH_ASSERT(saved->term == c->log.term && saved->version == next.version);
 	BH_ASSERT(next.count == saved->count + 1 || next.count + 1 == saved->count);
 	BH_ASSERT(c->voters_index != 0 && c->log.committed >= c->voters_index);
 	next.version++;
-	ballot_change(m)->voters = next;
+	vote_state_change(m)->voters = next;
 	c->voters_index = 0;
 }
 
 void voters_step(struct mesh *m)
 {
-	struct voters next = ballot_of(m)->voters;
+	struct voters next = vote_state_of(m)->voters;
 	const unsigned node_id = choose_change(m, &next);
 	if (node_id == 0 || !is_settled(m))
 		return;

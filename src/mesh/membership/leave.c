@@ -39,7 +39,7 @@ static void take_goal(struct mesh *m)
 		if (!channel->is_ready || channel->answered_us < leave->read_only_us + DRAIN_US)
 			return;
 	}
-	/* In strong mode the voters have all that is committed, and the rest may become void. */
+	/* In strong mode the voters have all that is committed, and the rest may be undone. */
 	const bool has_own_writes = m->consensus == NULL && !FAULT_BREAKS("members.handover");
 	for (unsigned p = 0; p < BH_PARTITIONS && has_own_writes; p++)
 		stored_set(&leave->goal[p], stored_get(&m->partition[p].applied));

@@ -8,9 +8,9 @@
  *   pins VERSION ID... .
  *   seed ID ADDRESS
  *   writers VERSION primary|any
- *   ballot EPOCH VOTE RECALL IS-VOLATILE FLOOR-EPOCH FLOOR-INDEX .
- *   voters EPOCH VERSION LOSS-EPOCH ID... .
- *   primary FIRST LAST EPOCH ID REASON SINCE-MS .
+ *   ballot TERM VOTE RECOVERY IS-VOLATILE FLOOR-TERM FLOOR-INDEX .
+ *   voters TERM VERSION LOSS-TERM ID... .
+ *   primary FIRST LAST TERM ID REASON SINCE-MS .
  *   end
  *
  * Invariant: the order of rows is total, so the result of merging does not depend on their arrival.
@@ -166,7 +166,7 @@ static void writers_decode(struct wire *in, struct writers_mode *ret)
 {
 	if (!skip(in, "writers "))
 		return;
-	ret->version = read_number(in, 0, PRIMARY_EPOCH_MAX);
+	ret->version = read_number(in, 0, PRIMARY_TERM_MAX);
 	ret->has_primary = skip(in, "primary\n");
 	(void)wire_require(in, ret->has_primary || skip(in, "any\n"));
 }
@@ -181,16 +181,16 @@ struct writers_mode membership_writers(const struct member_table *saved, bool pr
 }
 
 /* Only strong mode has these lines. */
-static void ballot_encode(const struct ballot *b, struct buf *out)
+static void vote_state_encode(const struct vote_state *b, struct buf *out)
 {
-	if (b->epoch != 0)
+	if (b->term != 0)
 		buf_printf(out, "ballot %" PRIu64 " %u %u %" PRIu64 " %" PRIu64 " %" PRIu64 " .\n",
-			   b->epoch, b->vote, b->recall, b->is_volatile, b->floor.epoch,
+			   b->term, b->vote, b->recovery, b->is_volatile, b->floor.term,
 			   b->floor.index);
-	if (b->voters.epoch == 0)
+	if (b->voters.term == 0)
 		return;
-	buf_printf(out, "voters %" PRIu64 " %" PRIu64 " %" PRIu64 " ", b->voters.epoch,
-		   b->voters.version, b->voters.loss_epoch);
+	buf_printf(out, "voters %" PRIu64 " %" PRIu64 " %" PRIu64 " ", b->voters.term,
+		   b->voters.version, b->voters.loss_term);
 	for (unsigned i = 0; i < b->voters.count; i++)
 		buf_printf(out, "%u ", b->voters.id[i]);
 	buf_append_str(out, ".\n");
@@ -200,9 +200,9 @@ static void voters_decode(struct wire *in, struct voters *ret)
 {
 	if (!skip(in, "voters "))
 		return;
-	ret->epoch = read_number(in, 1, PRIMARY_EPOCH_MAX);
+	ret->term = read_number(in, 1, PRIMARY_TERM_MAX);
 	ret->version = read_number(in, 0, UINT64_MAX);
-	ret->loss_epoch = read_number(in, 0, PRIMARY_EPOCH_MAX);
+	ret->loss_term = read_number(in, 0, PRIMARY_TERM_MAX);
 	for (uint64_t id = 0; ret->count < VOTERS_ROOM && !in->is_bad; ret->count++) {
 		if (id != 0 && in->left > 0 && *in->at == '.')
 			break;
@@ -212,14 +212,14 @@ static void voters_decode(struct wire *in, struct voters *ret)
 	(void)wire_require(in, skip(in, ".\n"));
 }
 
-static void ballot_decode(struct wire *in, struct ballot *ret)
+static void vote_state_decode(struct wire *in, struct vote_state *ret)
 {
 	if (skip(in, "ballot ")) {
-		ret->epoch = read_number(in, 1, PRIMARY_EPOCH_MAX);
+		ret->term = read_number(in, 1, PRIMARY_TERM_MAX);
 		ret->vote = (uint32_t)read_number(in, 0, NODE_ID_MAX);
-		ret->recall = (uint32_t)read_number(in, 0, RECALL_ALL);
+		ret->recovery = (uint32_t)read_number(in, 0, RECOVERED);
 		ret->is_volatile = read_number(in, 0, 1);
-		ret->floor.epoch = read_number(in, 0, PRIMARY_EPOCH_MAX);
+		ret->floor.term = read_number(in, 0, PRIMARY_TERM_MAX);
 		ret->floor.index = read_number(in, 0, UINT64_MAX);
 		(void)wire_require(in, skip(in, ".\n"));
 	}
@@ -227,31 +227,33 @@ static void ballot_decode(struct wire *in, struct ballot *ret)
 }
 
 /* Rows that do not fit are left out, and learned from the peers again. */
-static void primaries_encode(const struct primary_row *rows, size_t len_max, struct buf *out)
+static void primaries_encode(const struct leadership_record *records, size_t len_max,
+			     struct buf *out)
 {
 	enum { LINE_BYTES_MAX = 80 };
 	for (unsigned first = 0, last = 0; first < BH_PARTITIONS; first = ++last) {
-		const struct primary_row *row = &rows[first];
-		while (last + 1 < BH_PARTITIONS && row_equals(row, &rows[last + 1]))
+		const struct leadership_record *record = &records[first];
+		while (last + 1 < BH_PARTITIONS && leadership_equals(record, &records[last + 1]))
 			last++;
-		if (row->epoch != 0 && out->len + LINE_BYTES_MAX <= len_max)
+		if (record->term != 0 && out->len + LINE_BYTES_MAX <= len_max)
 			buf_printf(out, "primary %u %u %" PRIu64 " %u %u %" PRIu64 " .\n", first,
-				   last, row->epoch, row->node_id, row->reason, row->since_ms);
+				   last, record->term, record->node_id, record->reason,
+				   record->since_ms);
 	}
 }
 
-static void primaries_decode(struct wire *in, struct primary_row *ret)
+static void primaries_decode(struct wire *in, struct leadership_record *ret)
 {
 	while (skip(in, "primary ")) {
-		struct primary_row row = { 0 };
+		struct leadership_record record = { 0 };
 		uint64_t first = read_number(in, 0, BH_PARTITIONS - 1);
 		uint64_t last = read_number(in, first, BH_PARTITIONS - 1);
-		row.epoch = read_number(in, 1, PRIMARY_EPOCH_MAX);
-		row.node_id = (uint16_t)read_number(in, 1, NODE_ID_MAX);
-		row.reason = (uint8_t)read_number(in, 0, REASON__COUNT - 1);
-		row.since_ms = read_number(in, 0, UINT64_MAX);
+		record.term = read_number(in, 1, PRIMARY_TERM_MAX);
+		record.node_id = (uint16_t)read_number(in, 1, NODE_ID_MAX);
+		record.reason = (uint8_t)read_number(in, 0, REASON__COUNT - 1);
+		record.since_ms = read_number(in, 0, UINT64_MAX);
 		while (!in->is_bad && first <= last)
-			ret[first++] = row;
+			ret[first++] = record;
 		(void)wire_require(in, skip(in, ".\n"));
 	}
 }
@@ -269,7 +271,7 @@ void membership_encode(const struct member_table *ms, struct buf *out)
 	for (unsigned i = 0; i < ms->seeds; i++)
 		buf_printf(out, "seed %u %s\n", ms->seed[i].node_id, ms->seed[i].address);
 	writers_encode(&ms->writers, out);
-	ballot_encode(&ms->ballot, out);
+	vote_state_encode(&ms->vote_state, out);
 	primaries_encode(ms->primary, len_max, out);
 	buf_append_str(out, "end\n");
 }
@@ -295,7 +297,7 @@ bool membership_decode(struct slice text, struct member_table *ret)
 		read_word(&in, "\n", seed->address, sizeof(seed->address));
 	}
 	writers_decode(&in, &ret->writers);
-	ballot_decode(&in, &ret->ballot);
+	vote_state_decode(&in, &ret->vote_state);
 	primaries_decode(&in, ret->primary);
 	return skip(&in, "end\n") && in.left == 0;
 }

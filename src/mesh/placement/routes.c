@@ -1,7 +1,7 @@
 /* Builds the routes for clients from what this node and its peers serve.
  *
  * Invariant: the first node is this one, and a partition's primary serves that partition. Under
- * `writers = primary` it is the node in the partition's row instead.
+ * `writers = primary` it is the node in the partition's record instead.
  */
 #include "placement/routes.h"
 
@@ -11,7 +11,7 @@
 #include "membership/members.h"
 #include "placement/ownership.h"
 #include "placement/placement.h"
-#include "primary/rows.h"
+#include "primary/leaders.h"
 #include "state/lookup.h"
 #include "transport/channel.h"
 #include "util/printable.h"
@@ -164,7 +164,7 @@ static void choose_placeholders(const struct mesh *m, struct mesh_routes *routes
 	}
 }
 
-static void follow_rows(const struct mesh *m, struct mesh_routes *routes)
+static void follow_records(const struct mesh *m, struct mesh_routes *routes)
 {
 	const struct primary *pr = &m->primary;
 	routes->has_primary = true;
@@ -177,12 +177,12 @@ static void follow_rows(const struct mesh *m, struct mesh_routes *routes)
 	for (unsigned i = 0; i < m->self.shards; i++)
 		routes->arena_epoch[i] = m->channel[i].arena_epoch;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		const struct primary_row *row = row_for_clients(m, p);
-		const struct route_node *node = find_node(routes, row->node_id);
+		const struct leadership_record *record = leader_for_clients(m, p);
+		const struct route_node *node = find_node(routes, record->node_id);
 		bool is_led = node != NULL && node->is_up && routes->has_quorum &&
 			      !partset_has(&pr->vacant, p);
 		routes->primary[p] = is_led ? (uint8_t)(node - routes->node) : ROUTE_NONE;
-		routes->epoch[p] = row->epoch;
+		routes->term[p] = record->term;
 	}
 }
 
@@ -201,13 +201,13 @@ static void build(const struct mesh *m, struct mesh_routes *routes)
 	for (unsigned i = 0; i < h->placement.count; i++)
 		add_peer(m, routes, h->placement.id[i]);
 	for (unsigned p = 0; p < BH_PARTITIONS && m->primary.is_on; p++) {
-		const unsigned node_id = row_for_clients(m, p)->node_id;
+		const unsigned node_id = leader_for_clients(m, p)->node_id;
 		if (!partset_has(&m->primary.vacant, p) && node_id != 0)
 			add_peer(m, routes, node_id);
 	}
 	qsort(routes->node + 1, routes->node_count - 1, sizeof(*routes->node), by_id);
 	if (m->primary.is_on) {
-		follow_rows(m, routes);
+		follow_records(m, routes);
 		return;
 	}
 	choose_primaries(m, routes);
@@ -241,7 +241,7 @@ static bool is_informed(const struct mesh *m)
 	uint64_t patience_us = channels_have_reported(m) ? START_US : WORKERS_START_US;
 	if (m->routing.version != 0 || elapsed_us(m, m->created_us) > patience_us)
 		return true;
-	/* The workers go on under the previous lease while this process confirms its rows. */
+	/* The workers go on under the previous lease while this process confirms its records. */
 	if (m->primary.is_on && !partset_is_empty(&m->primary.unfenced))
 		return elapsed_us(m, m->created_us) > LEASE_US && channels_have_reported(m);
 	if (!partset_is_empty(&m->primary.active))

@@ -1,22 +1,22 @@
 /* PEER_PRIMARY: all that a node says about primaries, sent whole whenever any of it changes.
  *
  * Invariant: a report precedes each announcement under `writers = primary`, and no echo overtakes
- * one with new rows. So a peer that counts this node for its quorum knows its rows, and one that
- * sees it stop writing knows its vectors.
+ * one with new records. So a peer that counts this node for its quorum knows its records, and one
+ * that sees it stop writing knows its vectors.
  */
 #include "primary/announce.h"
 
 #include "bulkhead/base/hash.h"
 #include "membership/version.h"
 #include "primary/handover.h"
+#include "primary/leaders.h"
 #include "primary/mode.h"
 #include "primary/quorum.h"
-#include "primary/rows.h"
 #include "sync/report.h"
 #include "transport/lanes.h"
 
 enum { HAS_PRIMARY = 1, IS_CLUSTER = 2, HAS_RESIGNED = 4, IS_RESTARTING = 8 };
-enum { IS_AUTHOR = 128 }; /* added to a row's reason */
+enum { IS_AUTHOR = 128 }; /* added to a record's reason */
 
 static void put_stance(struct buf *out, const struct stance *s)
 {
@@ -28,23 +28,24 @@ static void put_stance(struct buf *out, const struct stance *s)
 	nodeset_put(out, &s->suspects);
 }
 
-static void put_rows(const struct mesh *m, struct buf *out)
+static void put_records(const struct mesh *m, struct buf *out)
 {
 	for (unsigned first = 0, last = 0; first < BH_PARTITIONS; first = ++last) {
-		const struct primary_row *row = row_of(m, first);
+		const struct leadership_record *record = leader_of(m, first);
 		const bool is_author = partset_has(&m->primary.authored, first);
-		while (last + 1 < BH_PARTITIONS && row_equals(row, row_of(m, last + 1)) &&
+		while (last + 1 < BH_PARTITIONS &&
+		       leadership_equals(record, leader_of(m, last + 1)) &&
 		       partset_has(&m->primary.authored, last + 1) == is_author)
 			last++;
-		if (row->epoch == 0)
+		if (record->term == 0)
 			continue;
 		wire_put_u8(out, first);
 		wire_put_u8(out, last);
-		wire_put_varint(out, row->epoch);
-		wire_put_varint(out, row->node_id);
-		wire_put_u8(out, row->reason | is_author * IS_AUTHOR);
-		wire_put_varint(out, row->since_ms);
-		wire_put_u64(out, row->instance);
+		wire_put_varint(out, record->term);
+		wire_put_varint(out, record->node_id);
+		wire_put_u8(out, record->reason | is_author * IS_AUTHOR);
+		wire_put_varint(out, record->since_ms);
+		wire_put_u64(out, record->instance);
 	}
 }
 
@@ -62,10 +63,11 @@ void announce_update(struct mesh *m)
 	if (mode->has_primary) {
 		wire_put_varint(&next, m->ownership.endpoint.sentinel_port);
 		put_stance(&next, s);
-		const size_t rows = next.len;
-		put_rows(m, &next);
-		pr->rows_digest =
-			(hash_xxh3(next.data + rows, next.len - rows) + mode->version) << 1 | 1;
+		const size_t records = next.len;
+		put_records(m, &next);
+		pr->leaders_digest =
+			(hash_xxh3(next.data + records, next.len - records) + mode->version) << 1 |
+			1;
 	}
 	pr->version += !slice_equals(slice_of_buf(&next), slice_of_buf(&pr->announcement));
 	buf_free(&pr->announcement);
@@ -80,10 +82,10 @@ static void send_announcement(struct mesh *m, struct peer_link *l)
 	size_t begin = peer_begin(link_out(l), PEER_PRIMARY);
 	buf_append(link_out(l), pr->announcement.data, pr->announcement.len);
 	wire_end_section(link_out(l), begin);
-	if (l->primary.rows_digest != pr->rows_digest)
+	if (l->primary.leaders_digest != pr->leaders_digest)
 		lanes_put_barrier(l);
 	l->primary.version = pr->version;
-	l->primary.rows_digest = pr->rows_digest;
+	l->primary.leaders_digest = pr->leaders_digest;
 	l->primary.is_lease_due = true;
 }
 
@@ -95,7 +97,7 @@ void announce_send(struct mesh *m, struct peer_link *l, bool is_due)
 	if (l->primary.version != pr->version && link_has_room(l, OUTPUT_BYTES_MAX))
 		send_announcement(m, l);
 	if (pr->is_on && (is_due || l->primary.is_lease_due) &&
-	    l->primary.rows_digest == pr->rows_digest)
+	    l->primary.leaders_digest == pr->leaders_digest)
 		quorum_send_lease(m, l);
 }
 
@@ -117,28 +119,28 @@ static void read_stance(struct wire *in, struct stance *s)
 	nodeset_read(in, &s->suspects);
 }
 
-static void read_rows(struct mesh *m, struct peer_link *l, struct wire *in)
+static void read_records(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	memset(l->primary.rank, 0, sizeof(l->primary.rank));
 	while (in->left > 0) {
-		struct primary_row row = { 0 };
+		struct leadership_record record = { 0 };
 		unsigned first = wire_u8(in), last = wire_u8(in);
-		row.epoch = wire_varint(in);
-		row.node_id = (uint16_t)read_node(in);
+		record.term = wire_varint(in);
+		record.node_id = (uint16_t)read_node(in);
 		const unsigned reason = wire_u8(in);
-		row.reason = (uint8_t)(reason % IS_AUTHOR);
-		row.since_ms = wire_varint(in);
-		row.instance = wire_u64(in);
-		if (!wire_require(in, row.epoch >= 1 && row.epoch <= PRIMARY_EPOCH_MAX &&
-					      row.node_id != 0 && row.reason < REASON__COUNT))
+		record.reason = (uint8_t)(reason % IS_AUTHOR);
+		record.since_ms = wire_varint(in);
+		record.instance = wire_u64(in);
+		if (!wire_require(in, record.term >= 1 && record.term <= PRIMARY_TERM_MAX &&
+					      record.node_id != 0 && record.reason < REASON__COUNT))
 			return;
 		for (unsigned p = first; p <= last; p++) {
-			l->primary.rank[p] = row_rank(&row);
-			if (row_rank(&row) > row_rank(row_of(m, p)))
-				rows_store(m, p, &row);
-			if ((reason & IS_AUTHOR) && row_equals(&row, row_of(m, p)) &&
+			l->primary.rank[p] = leadership_rank(&record);
+			if (leadership_rank(&record) > leadership_rank(leader_of(m, p)))
+				leaders_store(m, p, &record);
+			if ((reason & IS_AUTHOR) && leadership_equals(&record, leader_of(m, p)) &&
 			    m->primary.previous[p].node_id == l->peer->node_id &&
-			    row.node_id == m->self.node_id && !rows_has_open_agreement(m, p))
+			    record.node_id == m->self.node_id && !leaders_have_open_agreement(m, p))
 				partset_add(&m->primary.vouched, p);
 		}
 	}
@@ -156,12 +158,12 @@ void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 			    .writing = partset_all() };
 	if (flags & HAS_PRIMARY)
 		read_stance(in, &s);
-	if (!wire_require(in, writers <= MESH_WRITERS_PRIMARY && version <= PRIMARY_EPOCH_MAX))
+	if (!wire_require(in, writers <= MESH_WRITERS_PRIMARY && version <= PRIMARY_TERM_MAX))
 		return;
 	if (!wire_require(in, m->consensus == NULL || (flags & HAS_PRIMARY)))
 		return;
 	mode_merge(m, (struct writers_mode){ version, flags & HAS_PRIMARY });
-	read_rows(m, l, in);
+	read_records(m, l, in);
 	if (theirs->has_arrived && s.request.number > theirs->stance.request.number)
 		handover_request(m, &s.request);
 	l->peer->primary.trusted_until_us = s.is_restarting && !FAULT_BREAKS("primary.grace")

@@ -3,7 +3,7 @@
 
 #include "state/mesh.h"
 
-/* Encodes this node's mode, stance and rows. They go to each link once they have changed. */
+/* Encodes this node's mode, stance and records. They go to each link once they have changed. */
 void announce_update(struct mesh *m);
 /* `is_due`: the lease is to be renewed. */
 void announce_send(struct mesh *m, struct peer_link *l, bool is_due);

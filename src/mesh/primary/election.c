@@ -1,18 +1,18 @@
 /* How a node becomes primary.
  *
- * The best of the ready nodes takes the next epoch of a vacant partition. Nodes may disagree about
- * who that is, so a row alone gives no right to write. Whatever made the row, its node leads only
- * once every peer that it hears has announced the same row and has stopped writing, and all that
- * those peers have reported has arrived. A peer's report precedes its announcement.
+ * The best of the ready nodes takes the next term of a vacant partition. Nodes may disagree about
+ * who that is, so a record alone gives no right to write. Whatever made the record, its node leads
+ * only once every peer that it hears has announced the same record and has stopped writing, and all
+ * that those peers have reported has arrived. A peer's report precedes its announcement.
  *
- * A row that a handover gave to this process needs no agreement from a silent peer: its predecessor
- * was the only writer, and a rival needs this node's agreement. So a frozen member delays nothing.
- * That holds only once the predecessor's process has announced the row, if this node's previous row
- * named it, and if each peer that an earlier row named has announced a later one. Otherwise this
- * node may have given its agreement already: to a rival, or to a former primary that has restarted
- * and lost its rows.
+ * A record that a handover gave to this process needs no agreement from a silent peer: its
+ * predecessor was the only writer, and a rival needs this node's agreement. So a frozen member
+ * delays nothing. That holds only once the predecessor's process has announced the record, if this
+ * node's previous record named it, and if each peer that an earlier record named has announced a
+ * later one. Otherwise this node may have given its agreement already: to a rival, or to a former
+ * primary that has restarted and lost its records.
  *
- * Invariant: an active partition has a row that names this gossip process.
+ * Invariant: an active partition has a record that names this gossip process.
  */
 #include "primary/election.h"
 
@@ -20,8 +20,8 @@
 
 #include "membership/members.h"
 #include "membership/reach.h"
+#include "primary/leaders.h"
 #include "primary/quorum.h"
-#include "primary/rows.h"
 #include "state/lookup.h"
 #include "util/events.h"
 
@@ -32,7 +32,7 @@ enum {
 	FROZEN_US = TICK_US + TICK_US / 2, /* a report has not come */
 };
 
-static const char *find_sickness(struct mesh *m)
+static const char *find_health_failure(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
 	bool is_wal_good = true, are_shards_good = true, has_wal_failed = false;
@@ -82,7 +82,7 @@ void election_assess(struct mesh *m)
 		const struct link_primary *theirs = &m->link[i]->primary;
 		pr->is_spread &= !theirs->has_arrived || theirs->stance.is_cluster;
 	}
-	pr->sickness = find_sickness(m);
+	pr->health_failure = find_health_failure(m);
 	pr->stance.ready = find_ready(m);
 }
 
@@ -129,16 +129,16 @@ static bool is_informed(const struct mesh *m)
 	return true;
 }
 
-/* A node that is alone leads under epoch 0, so that it cannot displace the primary of a cluster
- * that it joins later. If it is the one that is joined, it goes on under the first epoch. */
+/* A node that is alone leads under term 0, so that it cannot displace the primary of a cluster
+ * that it joins later. If it is the one that is joined, it goes on under the first term. */
 static void review_lone_row(struct mesh *m, unsigned p)
 {
 	struct primary *pr = &m->primary;
-	struct primary_row *row = &m->members.table.primary[p];
+	struct leadership_record *record = &m->members.table.primary[p];
 	if (!partset_has(&m->ownership.serves, p)) {
-		rows_store(m, p, &(struct primary_row){ 0 });
+		leaders_store(m, p, &(struct leadership_record){ 0 });
 	} else if (m->links > 0 && is_informed(m)) {
-		row->epoch = 1;
+		record->term = 1;
 		m->members.version++;
 		m->routing.is_current = false;
 		pr->is_due = true;
@@ -149,7 +149,7 @@ static void review_lone_row(struct mesh *m, unsigned p)
  * saves a handover. */
 static bool awaits_founder(const struct mesh *m, unsigned p)
 {
-	for (unsigned i = 0; i < m->links && row_of(m, p)->epoch == 0; i++) {
+	for (unsigned i = 0; i < m->links && leader_of(m, p)->term == 0; i++) {
 		const struct peer_link *l = m->link[i];
 		if (elapsed_us(m, l->stream->opened_us) < PEER_DOWN_US &&
 		    election_priority(m, p, l->peer->node_id) >
@@ -166,13 +166,14 @@ static void claim(struct mesh *m, unsigned p)
 		return;
 	if (awaits_founder(m, p))
 		return;
-	if (row_of(m, p)->epoch == 0 && members_count(m) == 1)
-		rows_store(m, p,
-			   &(struct primary_row){ .since_ms = m->now.wall_ms,
-						  .instance = m->self.instance,
-						  .node_id = (uint16_t)self });
+	if (leader_of(m, p)->term == 0 && members_count(m) == 1)
+		leaders_store(m, p,
+			      &(struct leadership_record){ .since_ms = m->now.wall_ms,
+							   .instance = m->self.instance,
+							   .node_id = (uint16_t)self });
 	else
-		rows_appoint(m, p, self, row_of(m, p)->epoch == 0 ? REASON_FIRST : REASON_DOWN);
+		leaders_appoint(m, p, self,
+				leader_of(m, p)->term == 0 ? REASON_FIRST : REASON_DOWN);
 	partset_remove(&m->primary.vacant, p);
 }
 
@@ -180,17 +181,18 @@ static void claim(struct mesh *m, unsigned p)
 
 static bool is_handed(const struct mesh *m, unsigned p)
 {
-	const struct primary_row *row = row_of(m, p);
-	return reason_is_handover(row->reason) && row->instance == m->self.instance &&
+	const struct leadership_record *record = leader_of(m, p);
+	return reason_is_handover(record->reason) && record->instance == m->self.instance &&
 	       partset_has(&m->primary.vouched, p);
 }
 
 static bool has_confirmed(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	const struct link_primary *theirs = &l->primary;
-	const struct primary_row *row = row_of(m, p);
+	const struct leadership_record *record = leader_of(m, p);
 	bool is_excused = is_handed(m, p) && elapsed_us(m, l->stream->received_us) > FROZEN_US;
-	bool agrees = theirs->has_arrived && (is_excused || theirs->rank[p] == row_rank(row)) &&
+	bool agrees = theirs->has_arrived &&
+		      (is_excused || theirs->rank[p] == leadership_rank(record)) &&
 		      !partset_has(&theirs->stance.writing, p);
 	if (!agrees && !FAULT_BREAKS("primary.agreement"))
 		return false;
@@ -231,9 +233,9 @@ static bool is_any_peer_stalled(const struct mesh *m)
 	return false;
 }
 
-/* This node may have handed the partition on before its restart, and lost that row. Only a member
- * that it does not hear could know, so to resume without one is a failover. The same goes for a
- * peer's stalled shard, which may hold writes that this node has lost. */
+/* This node may have handed the partition on before its restart, and lost that record. Only a
+ * member that it does not hear could know, so to resume without one is a failover. The same goes
+ * for a peer's stalled shard, which may hold writes that this node has lost. */
 static bool may_resume(struct mesh *m, unsigned p)
 {
 	if ((m->primary.heard >= members_count(m) && !is_any_peer_stalled(m)) ||
@@ -242,17 +244,17 @@ static bool may_resume(struct mesh *m, unsigned p)
 		return true;
 	}
 	if (!expects_member(m))
-		rows_appoint(m, p, m->self.node_id, REASON_RESTART);
+		leaders_appoint(m, p, m->self.node_id, REASON_RESTART);
 	return false;
 }
 
 /* Likewise only a member that is not heard could know of a rival to a doubtful handover. */
 static bool may_succeed(struct mesh *m, unsigned p)
 {
-	if (!reason_is_handover(row_of(m, p)->reason) || is_handed(m, p) ||
+	if (!reason_is_handover(leader_of(m, p)->reason) || is_handed(m, p) ||
 	    m->primary.heard >= members_count(m))
 		return true;
-	rows_appoint(m, p, m->self.node_id, REASON_UNFINISHED);
+	leaders_appoint(m, p, m->self.node_id, REASON_UNFINISHED);
 	return false;
 }
 
@@ -270,8 +272,8 @@ static void activate(struct mesh *m)
 	    (!pr->is_spread && !partset_equals(&confirmed, &waiting)))
 		return;
 	PARTSET_EACH (p, &confirmed) {
-		if (row_of(m, p)->instance == m->self.instance ? !may_succeed(m, p)
-							       : !may_resume(m, p))
+		if (leader_of(m, p)->instance == m->self.instance ? !may_succeed(m, p)
+								  : !may_resume(m, p))
 			partset_remove(&confirmed, p);
 	}
 	if (partset_is_empty(&confirmed))
@@ -280,16 +282,16 @@ static void activate(struct mesh *m)
 	partset_join(&pr->writable, &confirmed);
 	pr->unfenced = partset_without(pr->unfenced, &confirmed);
 	m->routing.is_current = false;
-	const struct primary_row *row = row_of(m, partset_next(&confirmed, 0));
+	const struct leadership_record *record = leader_of(m, partset_next(&confirmed, 0));
 	events_log(m, false, "this node is the primary of %u partitions, in epoch %" PRIu64 " (%s)",
-		   partset_count(&pr->active), row->epoch, reason_text(row->reason));
+		   partset_count(&pr->active), record->term, reason_text(record->reason));
 }
 
 void election_step(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
 	PARTSET_EACH (p, &pr->named) {
-		if (row_of(m, p)->epoch == 0)
+		if (leader_of(m, p)->term == 0)
 			review_lone_row(m, p);
 	}
 	if (!pr->has_quorum)

@@ -3,7 +3,7 @@
 
 #include "state/mesh.h"
 
-/* Finds out whether this node is sick, and which partitions it is ready to lead. */
+/* Finds out whether this node is unhealthy, and which partitions it is ready to lead. */
 void election_assess(struct mesh *m);
 /* Orders the nodes as primaries of a partition; the highest is preferred. */
 uint32_t election_priority(const struct mesh *m, unsigned p, unsigned node_id);
@@ -15,7 +15,7 @@ unsigned election_best_peer(const struct mesh *m, unsigned p);
 unsigned election_best_peer_within(const struct mesh *m, unsigned p, uint64_t silence_us);
 /* Returns a peer whose agreement or writes this node needs before it leads, or NULL. */
 const struct peer_link *election_awaited(const struct mesh *m, unsigned p);
-/* Claims the vacant partitions for which this node is the best, and activates its rows. */
+/* Claims the vacant partitions for which this node is the best, and activates its records. */
 void election_step(struct mesh *m);
 
 #endif

@@ -4,24 +4,24 @@
  *   1. The proxies hold new commands and finish those that they have sent.
  *   2. The workers are fenced, and answer a poll.
  *   3. Each successor acknowledges the vectors of that answer.
- *   4. The rows name the successors. Clients wait here until those have announced the rows.
+ *   4. The records name the successors. Clients wait here until those have announced the records.
  *
  * Nothing has left the node before step 4, so until then it can choose another successor, and at
- * the deadline it can simply go on as primary. A node that is sick or stopping takes step 4 anyway,
- * and so does FAILOVER FORCE. That is a failover.
+ * the deadline it can simply go on as primary. A node that is unhealthy or stopping takes step 4
+ * anyway, and so does FAILOVER FORCE. That is a failover.
  *
  * In strong mode the fence is a cut, and in step 4 the primary steps down and names the successor,
- * which then stands for election.
+ * which then campaigns.
  *
- * Invariant: a row with the reason of a handover names a node that has all earlier writes.
+ * Invariant: a record with the reason of a handover names a node that has all earlier writes.
  */
 #include "primary/handover.h"
 
 #include "bulkhead/base/panic.h"
 #include "placement/ownership.h"
 #include "primary/election.h"
+#include "primary/leaders.h"
 #include "primary/quorum.h"
-#include "primary/rows.h"
 #include "state/lookup.h"
 #include "util/events.h"
 
@@ -68,11 +68,11 @@ static unsigned for_shutdown(const struct mesh *m, unsigned p)
 	return m->primary.host.is_stopping ? best_successor(m, p) : 0;
 }
 
-static unsigned for_sickness(const struct mesh *m, unsigned p)
+static unsigned for_health_failure(const struct mesh *m, unsigned p)
 {
 	bool lacks_copy = !partset_has(&m->ownership.serves, p) &&
 			  elapsed_us(m, m->created_us) > PEER_DOWN_US;
-	return m->primary.sickness != NULL || lacks_copy ? best_successor(m, p) : 0;
+	return m->primary.health_failure != NULL || lacks_copy ? best_successor(m, p) : 0;
 }
 
 /* FAILOVER also waits for a node that has yet to catch up. */
@@ -116,10 +116,11 @@ static unsigned for_leave(const struct mesh *m, unsigned p)
  * gather on one node, in case the cluster has had that mode. */
 static unsigned for_placement(const struct mesh *m, unsigned p)
 {
-	const struct primary_row *row = row_of(m, p);
+	const struct leadership_record *record = leader_of(m, p);
 	if (!m->primary.is_spread)
-		return election_is_ready(m, p, row_of(m, 0)->node_id) ? row_of(m, 0)->node_id : 0;
-	if (row->reason == REASON_COMMAND && row->since_ms >= m->members.table.pins.version &&
+		return election_is_ready(m, p, leader_of(m, 0)->node_id) ? leader_of(m, 0)->node_id
+									 : 0;
+	if (record->reason == REASON_COMMAND && record->since_ms >= m->members.table.pins.version &&
 	    ownership_is_owner(m, p))
 		return 0;
 	unsigned best = better_peer(m, p);
@@ -133,14 +134,14 @@ static const struct cause {
 	enum primary_reason reason;
 	unsigned (*successor)(const struct mesh *m, unsigned p);
 } causes[] = {
-	{ REASON_SHUTDOWN, for_shutdown },   { REASON_SICK, for_sickness },
+	{ REASON_SHUTDOWN, for_shutdown },   { REASON_UNHEALTHY, for_health_failure },
 	{ REASON_COMMAND, for_request },     { REASON_LEAVE, for_leave },
 	{ REASON_PLACEMENT, for_placement },
 };
 
 static bool is_urgent(enum primary_reason reason)
 {
-	return reason == REASON_SHUTDOWN || reason == REASON_SICK;
+	return reason == REASON_SHUTDOWN || reason == REASON_UNHEALTHY;
 }
 
 static bool plan(struct mesh *m, const struct cause *cause)
@@ -169,9 +170,10 @@ static void begin(struct mesh *m)
 		cause++;
 	if (cause == end)
 		return;
-	if (cause->reason == REASON_SICK)
+	if (cause->reason == REASON_UNHEALTHY)
 		events_log(m, true, "this node gives up being primary: %s",
-			   pr->sickness != NULL ? pr->sickness : "it has not caught up");
+			   pr->health_failure != NULL ? pr->health_failure
+						      : "it has not caught up");
 	h->stage = HANDOVER_DRAINING;
 	h->reason = cause->reason;
 	h->choose = cause->successor;
@@ -268,7 +270,7 @@ static void complete(struct mesh *m, bool is_safe)
 		bool is_handover = is_safe && partset_has(&pr->active, p);
 		BH_ASSERT(!is_handover || !partset_has(&pr->writable, p));
 		BH_ASSERT(!is_handover || !partset_has(&pr->unfenced, p));
-		rows_appoint(m, p, h->successor[p], is_handover ? h->reason : REASON_UNFINISHED);
+		leaders_appoint(m, p, h->successor[p], is_handover ? h->reason : REASON_UNFINISHED);
 		count++;
 	}
 	if (count > 0)
@@ -297,7 +299,7 @@ static bool is_overdue(const struct mesh *m)
 {
 	const struct primary *pr = &m->primary;
 	const struct handover *h = &pr->handover;
-	const bool is_healthy = pr->sickness == NULL;
+	const bool is_healthy = pr->health_failure == NULL;
 	if (h->reason == REASON_COMMAND && h->request.until_us != 0 && is_healthy &&
 	    !pr->host.is_stopping)
 		return m->now.mono_us >= h->request.until_us;
@@ -333,7 +335,7 @@ void handover_step(struct mesh *m)
 	}
 	if (h->stage == HANDOVER_DRAINING && handover_is_drained(m)) {
 		h->stage = HANDOVER_FENCED;
-		rows_revoke(m, &h->partitions);
+		leaders_revoke(m, &h->partitions);
 		m->routing.is_current = false;
 	}
 	review_successors(m);
@@ -353,7 +355,7 @@ enum handover_kind handover_kind(const struct mesh *m)
 	const struct handover *h = &m->primary.handover;
 	if (h->request.number != 0 && !partset_is_empty(&m->primary.named))
 		return HANDOVER_REQUESTED;
-	if (rows_await_successor(m))
+	if (leaders_await_successor(m))
 		return h->reason == REASON_COMMAND ? HANDOVER_REQUESTED : HANDOVER_AUTOMATIC;
 	return h->stage != HANDOVER_NONE ? HANDOVER_AUTOMATIC : NO_HANDOVER;
 }

@@ -13,9 +13,9 @@
 #include "primary/announce.h"
 #include "primary/election.h"
 #include "primary/handover.h"
+#include "primary/leaders.h"
 #include "primary/mode.h"
 #include "primary/quorum.h"
-#include "primary/rows.h"
 #include "sync/ack.h"
 
 /* The routes tell clients where the primary is, also without cluster mode. */
@@ -35,8 +35,8 @@ void primary_open(struct mesh *m, const struct mesh_config *config)
 	if (config->is_strong && !table->writers.has_primary)
 		table->writers = (struct writers_mode){ table->writers.version + 1, true };
 	for (unsigned p = 0; p < BH_PARTITIONS && saved != NULL; p++) {
-		if (saved->primary[p].epoch != 0)
-			rows_store(m, p, &saved->primary[p]);
+		if (saved->primary[p].term != 0)
+			leaders_store(m, p, &saved->primary[p]);
 	}
 	pr->stance.is_cluster = config->has_routes || config->factor != 0;
 	pr->is_due = true;
@@ -80,10 +80,10 @@ uint64_t mesh_lease_us(const struct mesh *m)
 void primary_note_loss(struct mesh *m)
 {
 	PARTSET_EACH (p, &m->primary.named) {
-		struct primary_row row = *row_of(m, p);
-		row.instance = 0;
+		struct leadership_record record = *leader_of(m, p);
+		record.instance = 0;
 		if (!FAULT_BREAKS("primary.loss"))
-			rows_store(m, p, &row);
+			leaders_store(m, p, &record);
 	}
 }
 
@@ -111,7 +111,7 @@ static void continue_switch(struct mesh *m)
 	if (!handover_is_drained(m) && elapsed_us(m, pr->switching_us) < HANDOVER_US)
 		return;
 	pr->switching_us = 0;
-	rows_revoke(m, &all);
+	leaders_revoke(m, &all);
 }
 
 static void lead(struct mesh *m)
@@ -120,7 +120,7 @@ static void lead(struct mesh *m)
 	if (m->consensus == NULL)
 		quorum_step(m);
 	election_assess(m);
-	rows_confirm_fence(m);
+	leaders_confirm_fence(m);
 	if (pr->switching_us != 0) {
 		continue_switch(m);
 	} else if (m->consensus == NULL) {
@@ -131,8 +131,8 @@ static void lead(struct mesh *m)
 	} else {
 		pr->handover.request.number = 0; /* it was meant for the primary */
 	}
-	rows_confirm_fence(m);
-	rows_confirm_successors(m);
+	leaders_confirm_fence(m);
+	leaders_confirm_successors(m);
 	m->routing.is_current &= pr->handover_kind == handover_kind(m);
 	pr->handover_kind = handover_kind(m);
 	/* Peers would send clients to proxies that still have the previous process's routes. */
@@ -153,13 +153,13 @@ static void assert_invariants(const struct mesh *m)
 		  FAULT_BREAKS("primary.step_down"));
 	BH_ASSERT(pr->lease_us <= m->now.mono_us + LEASE_US);
 	if (m->consensus != NULL)
-		return; /* the election gives the right to write, whatever rows a peer sends */
+		return; /* the election gives the right to write, whatever records a peer sends */
 	BH_ASSERT(partset_includes(&pr->named, &pr->active));
 	BH_ASSERT(partset_includes(&pr->named, &pr->handover.partitions));
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		const struct primary_row *row = row_of(m, p);
-		BH_ASSERT(partset_has(&pr->named, p) == (row->node_id == m->self.node_id));
-		BH_ASSERT(!partset_has(&pr->active, p) || row->instance == m->self.instance);
+		const struct leadership_record *record = leader_of(m, p);
+		BH_ASSERT(partset_has(&pr->named, p) == (record->node_id == m->self.node_id));
+		BH_ASSERT(!partset_has(&pr->active, p) || record->instance == m->self.instance);
 	}
 }
 
@@ -219,7 +219,7 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 			 "this node hears %u of the %u members that failover-quorum requires",
 			 pr->heard, quorum_size(m));
 	else if (!partset_is_empty(&pr->vacant) &&
-		 row_of(m, partset_next(&pr->vacant, 0))->epoch == 0)
+		 leader_of(m, partset_next(&pr->vacant, 0))->term == 0)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "the first primary is elected once every address in peers has answered");
 	else if (!partset_is_empty(&pr->vacant))
@@ -248,12 +248,13 @@ void primary_describe(const struct mesh *m, struct mesh_status *ret)
 	s->quorum = quorum_size(m);
 	s->heard = pr->heard;
 	s->vacant = partset_count(&pr->vacant);
-	s->can_hand_over = pr->has_quorum && (handover_is_possible(m) || rows_await_successor(m));
-	s->own = rows_share(m, m->self.node_id);
-	s->sole = rows_share(m, row_for_clients(m, 0)->node_id);
+	s->can_hand_over =
+		pr->has_quorum && (handover_is_possible(m) || leaders_await_successor(m));
+	s->own = leaders_share(m, m->self.node_id);
+	s->sole = leaders_share(m, leader_for_clients(m, 0)->node_id);
 	if (s->sole.partitions != BH_PARTITIONS)
 		s->sole = (struct primary_share){ 0 };
 	for (unsigned i = 0; i < ret->peer_count; i++)
 		ret->peer[i].primary =
-			rows_share(m, ret->peer[i].is_member ? ret->peer[i].node_id : 0);
+			leaders_share(m, ret->peer[i].is_member ? ret->peer[i].node_id : 0);
 }

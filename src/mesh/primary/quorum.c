@@ -12,7 +12,7 @@
 
 #include "membership/members.h"
 #include "membership/reach.h"
-#include "primary/rows.h"
+#include "primary/leaders.h"
 #include "state/lookup.h"
 #include "transport/lanes.h"
 #include "util/events.h"
@@ -146,7 +146,7 @@ void quorum_step(struct mesh *m)
 		peer->primary.has_failed = is_suspected && is_suspect_everywhere(m, peer);
 	}
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		if (has_failed(m, row_of(m, p)->node_id))
+		if (has_failed(m, leader_of(m, p)->node_id))
 			partset_add(&vacant, p);
 	}
 	m->routing.is_current &= partset_equals(&vacant, &pr->vacant);

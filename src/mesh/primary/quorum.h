@@ -5,7 +5,7 @@
 
 /* Returns how many members a primary must hear, itself included. */
 unsigned quorum_size(const struct mesh *m);
-/* Returns true if the peer is heard and has announced its rows. `l` may be NULL. */
+/* Returns true if the peer is heard and has announced its records. `l` may be NULL. */
 bool quorum_is_informed_by(const struct mesh *m, const struct peer_link *l);
 /* Renews the lease, and finds the members that have failed and the vacant partitions. */
 void quorum_step(struct mesh *m);

@@ -30,16 +30,16 @@ enum consensus_role { ROLE_REPLICA, ROLE_CANDIDATE, ROLE_ELECTED, ROLE_PRIMARY }
 
 /* What one node has seen another commit itself to. */
 struct witness {
-	uint64_t epoch;
+	uint64_t term;
 	struct cut_id cut;
 };
 
-/* What a node announces in PEER_STANDING. It promises nothing that is not saved. */
-struct standing {
+/* What a node announces in PEER_ELECTION_STATE. It promises nothing that is not saved. */
+struct election_state {
 	enum consensus_role role; /* never ROLE_ELECTED */
-	uint64_t epoch;
+	uint64_t term;
 	unsigned vote;
-	enum recall recall;
+	enum recovery_state recovery;
 	bool is_free; /* no lease keeps it from voting */
 	bool can_lead;
 	bool is_behind;     /* it cannot confirm writes now */
@@ -54,14 +54,14 @@ struct standing {
 
 struct link_consensus {
 	bool has_arrived;
-	struct standing standing;
+	struct election_state election;
 	struct witness witness;
-	struct buf sent; /* the last PEER_STANDING */
+	struct buf sent; /* the last PEER_ELECTION_STATE */
 	uint64_t version;
 
 	/* This node is the primary. */
-	uint64_t led_epoch; /* of the PEER_BASE that was sent */
-	uint64_t accepted;  /* the index that the peer holds */
+	uint64_t led_term; /* of the PEER_BASE that was sent */
+	uint64_t accepted; /* the index that the peer holds */
 	uint64_t sent_commit, sent_stamp;
 
 	/* The peer is. */
@@ -69,7 +69,7 @@ struct link_consensus {
 	struct buf base;
 	uint64_t stamp, committed; /* of its last heartbeat */
 	uint64_t granted_stamp, sent_accepted;
-	uint64_t fresh_ask, fresh_index; /* ballot.c: a cut made for this node, and its index */
+	uint64_t fresh_ask, fresh_index; /* vote_state.c: a cut made for this node, and its index */
 };
 
 struct peer_consensus {
@@ -86,9 +86,9 @@ struct cut_queue {
 	} cut[CUT_QUEUE_MAX];
 };
 
-/* The partitions that may hold void writes, on their way to being replaced. */
+/* The partitions that may hold uncommitted writes, on their way to being replaced. */
 struct replacement {
-	bool is_planned; /* for the epoch of the log */
+	bool is_planned; /* for the term of the log */
 	bool is_refused; /* the data never belonged to the cluster */
 	struct partset due, pending, sent, in_round;
 	struct partset crowded; /* to be dropped, and then due (room.c) */
@@ -100,8 +100,8 @@ struct cut_log {
 	struct cut_id cut;
 	uint64_t led; /* its `leads` */
 
-	/* Indexes are of this epoch, and 0 stands for none. */
-	uint64_t epoch;
+	/* Indexes are of this term, and 0 stands for none. */
+	uint64_t term;
 	bool is_leading;
 	struct peer_link *source; /* of the primary that this node follows */
 	uint64_t made, reached;   /* by this primary; of the source's cuts */
@@ -123,25 +123,25 @@ struct cut_log {
 };
 
 struct consensus {
-	struct ballot saved;     /* the one in the member table may be ahead */
-	uint64_t ballot_version; /* of the table, while a change is being saved; else 0 */
-	bool has_saved;          /* until then, even the table that was loaded may not be on disk */
-	bool was_ending;         /* the floor for the next start has been set */
+	struct vote_state saved;     /* the one in the member table may be ahead */
+	uint64_t vote_state_version; /* of the table, while a change is being saved; else 0 */
+	bool has_saved;  /* until then, even the table that was loaded may not be on disk */
+	bool was_ending; /* the floor for the next start has been set */
 	struct cut_id acknowledged;
 	struct witness witness; /* the most that peers remember of this node */
-	uint64_t voted_epoch;   /* by this process */
+	uint64_t voted_term;    /* by this process */
 
 	enum consensus_role role;
 	bool is_unanimous;
 	bool is_due;      /* something has changed since the last step */
-	uint64_t version; /* grows when the standing may have changed */
+	uint64_t version; /* grows when the election state may have changed */
 
 	uint64_t electable_us; /* since when a majority would vote for this node, or 0 */
 	uint64_t campaign_us;  /* it begins none before this */
 	unsigned campaigns;    /* since there last was a primary */
 
 	unsigned holder; /* of the lease that this node has granted; 0: not known */
-	uint64_t holder_epoch, granted_until_us;
+	uint64_t holder_term, granted_until_us;
 	uint64_t stamp;     /* of the primary's heartbeats; 0: it asks for no lease */
 	uint64_t leased_us; /* when the primary last had a lease, or was elected */
 
@@ -168,7 +168,7 @@ static inline bool voters_have(const struct voters *v, unsigned node_id)
 
 static inline bool voters_precede(const struct voters *a, const struct voters *b)
 {
-	return a->epoch != b->epoch ? a->epoch < b->epoch : a->version < b->version;
+	return a->term != b->term ? a->term < b->term : a->version < b->version;
 }
 
 static inline unsigned voters_majority(const struct voters *v)

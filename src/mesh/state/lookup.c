@@ -45,7 +45,8 @@ bool ownership_is_empty(const struct mesh *m)
 {
 	if (m->primary.is_on && !partset_is_empty(&m->primary.named))
 		return false;
-	if (m->consensus != NULL && voters_have(&m->members.table.ballot.voters, m->self.node_id))
+	if (m->consensus != NULL &&
+	    voters_have(&m->members.table.vote_state.voters, m->self.node_id))
 		return false;
 	for (unsigned p = 0; p < BH_PARTITIONS && m->ownership.factor != 0; p++) {
 		if (m->ownership.state[p] != COPY_NONE || !m->partition[p].channel->is_ready ||

@@ -494,7 +494,7 @@ static inline bool takes_writes_from(const struct mesh *m, const struct peer_lin
 static inline bool sends_writes_to(const struct mesh *m, const struct peer_link *l)
 {
 	return m->consensus == NULL ||
-	       (m->consensus->log.is_leading && l->consensus.led_epoch == m->consensus->log.epoch);
+	       (m->consensus->log.is_leading && l->consensus.led_term == m->consensus->log.term);
 }
 
 static inline uint64_t min_u64(uint64_t a, uint64_t b)

@@ -1,8 +1,8 @@
 /* The state of primary/: one writer per partition (docs/internals/PEER-PROTOCOL.md, ADR 71,
- * tests/model/primary.pml). The rows and the mode are in the member table.
+ * tests/model/primary.pml). The records and the mode are in the member table.
  *
- *   a row names this node ──every peer that it hears agrees, has stopped writing, and its
- *                           writes have arrived──▶ active ──a handover, or a winning row──▶
+ *   a record names this node ──every peer that it hears agrees, has stopped writing, and its
+ *                           writes have arrived──▶ active ──a handover, or a winning record──▶
  *   unfenced ──the workers have answered a poll──▶ a replica
  *
  * The workers write the active partitions only while the lease lasts, which needs the quorum.
@@ -33,7 +33,7 @@ struct handover_request {
 	bool is_forced;    /* at that time, the successor is named anyway */
 };
 
-/* What a node announces in PEER_PRIMARY, apart from the mode and the rows. */
+/* What a node announces in PEER_PRIMARY, apart from the mode and the records. */
 struct stance {
 	enum mesh_writers writers; /* its setting */
 	bool is_cluster;           /* it answers the Redis Cluster protocol */
@@ -49,13 +49,13 @@ struct stance {
 struct link_primary {
 	bool has_arrived;
 	struct stance stance;
-	uint64_t rank[BH_PARTITIONS]; /* of the peer's rows */
-	uint64_t
-		agreed[BH_PARTITIONS]; /* rank of our last replaced row that named the peer, or 0 */
-	uint64_t version;              /* of the announcement that was sent */
-	uint64_t rows_digest;          /* likewise */
-	uint64_t stamp;                /* the peer's latest, to be echoed */
-	uint64_t echo_us;              /* the peer has heard this node at this time or later */
+	uint64_t rank[BH_PARTITIONS]; /* of the peer's records */
+	uint64_t agreed
+		[BH_PARTITIONS]; /* rank of our last replaced record that named the peer, or 0 */
+	uint64_t version;        /* of the announcement that was sent */
+	uint64_t leaders_digest; /* likewise */
+	uint64_t stamp;          /* the peer's latest, to be echoed */
+	uint64_t echo_us;        /* the peer has heard this node at this time or later */
 	bool is_lease_due;
 };
 
@@ -82,25 +82,25 @@ struct primary {
 	struct mesh_host host;
 	struct stance stance;
 	struct buf announcement;
-	uint64_t version;     /* of the announcement */
-	uint64_t rows_digest; /* of its mode and rows; never 0 */
-	bool is_due;          /* something has changed since the last step */
+	uint64_t version;        /* of the announcement */
+	uint64_t leaders_digest; /* of its mode and records; never 0 */
+	bool is_due;             /* something has changed since the last step */
 
 	bool is_on;            /* the mode has been applied */
 	uint64_t switching_us; /* since when proxies drain the writes of `writers = any`; or 0 */
 	bool is_spread;        /* each partition has a primary of its own */
 
-	struct partset named;       /* their rows name this node */
-	struct partset active;      /* of those */
-	struct partset writable;    /* of those, not fenced for a handover; all while switching */
-	struct partset unfenced;    /* no longer writable, but a worker may not know */
-	struct partset vacant;      /* they have no primary, or it has failed */
-	struct partset authored;    /* this process has written their rows */
-	struct partset vouched;     /* the predecessor has written their rows, and announced that */
-	struct partset unconfirmed; /* handed to a peer that has yet to announce their rows */
+	struct partset named;    /* their records name this node */
+	struct partset active;   /* of those */
+	struct partset writable; /* of those, not fenced for a handover; all while switching */
+	struct partset unfenced; /* no longer writable, but a worker may not know */
+	struct partset vacant;   /* they have no primary, or it has failed */
+	struct partset authored; /* this process has written their records */
+	struct partset vouched;  /* the predecessor has written their records, and announced that */
+	struct partset unconfirmed; /* handed to a peer that has yet to announce their records */
 	uint64_t handed_us;         /* when the last of those was added */
-	struct primary_row shown[BH_PARTITIONS]; /* to clients, while unconfirmed */
-	struct primary_row previous[BH_PARTITIONS];
+	struct leadership_record shown[BH_PARTITIONS]; /* to clients, while unconfirmed */
+	struct leadership_record previous[BH_PARTITIONS];
 	uint64_t revoked_us;
 	struct handover handover;
 	enum handover_kind handover_kind; /* as in the routes */
@@ -111,16 +111,16 @@ struct primary {
 	uint64_t lease_us;
 	uint64_t stepped_us, patient_until_us; /* it suspects nobody before the second */
 
-	/* Strong mode, where consensus/ also sets the rows, the quorum and the lease. */
+	/* Strong mode, where consensus/ also sets the records, the quorum and the lease. */
 	bool is_eligible;   /* this node could win an election */
 	bool holds_clients; /* until its successor is known, or its workers lead again */
 
-	const char *sickness; /* NULL: none */
+	const char *health_failure; /* NULL: none */
 	uint64_t wal_good_us, shards_good_us;
 
 	/* `cluster failover` */
 	struct partset goal;
-	struct partset unchanged; /* of those, with the rows that they had at the request */
+	struct partset unchanged; /* of those, with the records that they had at the request */
 	uint64_t asked_us;
 };
 

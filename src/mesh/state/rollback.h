@@ -9,7 +9,7 @@
 #ifndef BULKHEAD_MESH_STATE_ROLLBACK_H
 #define BULKHEAD_MESH_STATE_ROLLBACK_H
 
-#include "bulkhead/mesh/ballot.h"
+#include "bulkhead/mesh/vote_state.h"
 #include "bulkhead/mesh/file.h"
 #include "util/containers.h"
 

@@ -188,7 +188,7 @@ static void review_hold(struct mesh *m, unsigned p)
 }
 
 /* A state that arrives after its request was given up is still used if there is room, except in
- * strong mode, where it may be of another epoch. */
+ * strong mode, where it may be of another term. */
 bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 {
 	struct wire in = wire_of(slice_of_buf(state));

@@ -35,8 +35,8 @@ bool strong_is_stalled(void);
 bool strong_is_congested(void);
 void strong_look(void);
 
-/* After a direct read of `shards`: returns true if the client may have the reply. `tenure` is
- * gossippage_tenure() from before the read. */
-bool strong_confirms_read(const struct client *c, uint64_t shards, uint64_t tenure);
+/* After a direct read of `shards`: returns true if the client may have the reply. `leadership` is
+ * gossippage_leadership() from before the read. */
+bool strong_confirms_read(const struct client *c, uint64_t shards, uint64_t leadership);
 
 #endif

@@ -128,7 +128,7 @@ static bool read_keys(struct peek *pk, unsigned db, const struct arg *argv, bool
 
 /* Where replies wait for the disk or a majority, a key must not be empty by a write that can still
  * be lost. */
-static bool is_durable(unsigned shard, uint64_t tenure)
+static bool is_durable(unsigned shard, uint64_t leadership)
 {
 	const struct shardpage *page = proxy.shards[shard].page;
 	if (proxy.settings.consistency != CONSISTENCY_STRONG) {
@@ -136,8 +136,8 @@ static bool is_durable(unsigned shard, uint64_t tenure)
 		return atomic_load(&page->log.stable) >= end;
 	}
 	const uint64_t end = __atomic_load_n(&page->replica.end, __ATOMIC_ACQUIRE);
-	return tenure != 0 && gossippage_commit_state(proxy.gossip, tenure, shard, end,
-						      clock_mono_ms()) == COMMIT_DONE;
+	return leadership != 0 && gossippage_commit_state(proxy.gossip, leadership, shard, end,
+							  clock_mono_ms()) == COMMIT_DONE;
 }
 
 const struct peek *peek_keys(const struct client *c, unsigned db, const struct command *cmd,
@@ -151,12 +151,12 @@ const struct peek *peek_keys(const struct client *c, unsigned db, const struct c
 	    ((c->flags & CLIENT_TRACKS) || (proxy.settings.notify_keyspace_events & NOTIFY_MISS)))
 		return NULL;
 	const bool is_strong = proxy.settings.consistency == CONSISTENCY_STRONG;
-	const uint64_t tenure = is_strong ? gossippage_tenure(proxy.gossip) : 0;
+	const uint64_t leadership = is_strong ? gossippage_leadership(proxy.gossip) : 0;
 	if (!read_keys(&pk, db, argv, is_retry))
 		return NULL;
 	for (uint64_t s = pk.empty_shards; s != 0 && settings_holds_replies(&proxy.settings);
 	     s &= s - 1) {
-		if (!is_durable((unsigned)__builtin_ctzll(s), tenure))
+		if (!is_durable((unsigned)__builtin_ctzll(s), leadership))
 			return NULL;
 	}
 	return &pk;

@@ -122,9 +122,9 @@ static bool has_successor(const struct topology *t)
 static void run_failover(struct client *c, const struct topology *t)
 {
 	static const struct arg word = { (const uint8_t *)"failover", sizeof("failover") - 1 };
-	static uint64_t asked_ms, asked_epoch;
+	static uint64_t asked_ms, asked_term;
 	const bool was_asked =
-		asked_epoch == t->routes.epoch[0] && proxy.mono_ms - asked_ms < HANDOVER_MS;
+		asked_term == t->routes.term[0] && proxy.mono_ms - asked_ms < HANDOVER_MS;
 	const char *denial = users_refusal(c, &command_table[COMMAND_failover], 1, &word);
 	if (denial != NULL) {
 		client_error(c, denial);
@@ -136,7 +136,7 @@ static void run_failover(struct client *c, const struct topology *t)
 		client_error(c, "NOGOODSLAVE No suitable replica to promote");
 	} else {
 		asked_ms = proxy.mono_ms;
-		asked_epoch = t->routes.epoch[0];
+		asked_term = t->routes.term[0];
 		primary_order(ORDER_SENTINEL_FAILOVER, 0, 0);
 		reply_ok(c);
 	}

@@ -122,7 +122,7 @@ static void put_common(struct fields *f, const struct instance *i, enum instance
 static void put_master(struct fields *f, const struct topology *t)
 {
 	unsigned heard;
-	put_number(f, "config-epoch", t->routes.epoch[0]);
+	put_number(f, "config-epoch", t->routes.term[0]);
 	put_number(f, "num-slaves", view_count(t, INSTANCE_REPLICA));
 	put_number(f, "num-other-sentinels", view_count(t, INSTANCE_SENTINEL));
 	put_number(f, "quorum", view_quorum(&heard));

@@ -39,7 +39,7 @@ struct effect replicated_cut_effect(const struct shard *sh)
 		.scope = EFFECT_LOCAL,
 		.partition = EFFECT_ALL_PARTITIONS,
 		.stamp = tx_stamp_at(sh->now_ms),
-		.id = { member->cut.epoch, member->cut.index },
+		.id = { member->cut.term, member->cut.index },
 		.count = member->is_partial,
 	};
 }

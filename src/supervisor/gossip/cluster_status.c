@@ -112,7 +112,7 @@ static void text_share(const struct figure_source *v, const struct primary_share
 	buf_printf(out, "%sprimary%s: node %u%s, since %s, epoch %" PRIu64 " (%s)\n",
 		   is_former ? "last " : "", part, s->node_id,
 		   s->node_id == (unsigned)v->settings->node_id ? " (this node)" : "",
-		   ago(v, s->since_ms, when), s->epoch, reason_text(s->reason));
+		   ago(v, s->since_ms, when), s->term, reason_text(s->reason));
 }
 
 static void text_voters(const struct figure_source *v, struct buf *out)
@@ -128,12 +128,12 @@ static void text_voters(const struct figure_source *v, struct buf *out)
 		buf_append_str(out,
 			       "only 3, 5 or 7 members vote, since an even number tolerates no "
 			       "more failures; a new member first has to catch up\n");
-	buf_printf(out, "log: cut %" PRIu64 " of epoch %" PRIu64 "\n", c->cut.index, c->cut.epoch);
-	if (c->loss_epoch != 0)
+	buf_printf(out, "log: cut %" PRIu64 " of epoch %" PRIu64 "\n", c->cut.index, c->cut.term);
+	if (c->loss_term != 0)
 		buf_printf(out,
 			   "possible loss: acknowledged writes from before epoch %" PRIu64
 			   " may be missing\n",
-			   c->loss_epoch);
+			   c->loss_term);
 	if (c->warning[0])
 		buf_printf(out, "warning: %s\n", c->warning);
 }

@@ -76,10 +76,10 @@ static bool read_file(const struct supervisor *sup)
 		      "learns the members from its peers again",
 		      sup->dir,
 		      err != 0 ? strerror(-err) : "it is corrupt or from a newer version");
-	if (!is_original && members.table.ballot.recall != RECALL_NOTHING) {
+	if (!is_original && members.table.vote_state.recovery != RECOVERING_VOTES) {
 		log_warn("the data directory is a copy and may be old, so this node has no vote "
 			 "until it has caught up");
-		members.table.ballot.recall = RECALL_NOTHING;
+		members.table.vote_state.recovery = RECOVERING_VOTES;
 		members.is_dirty = true;
 	}
 	return true;
@@ -111,7 +111,7 @@ void member_file_open(struct supervisor *sup)
 		table->cluster_id = 0;
 		table->is_read_only = false;
 		table->writers = (struct writers_mode){ 0 };
-		table->ballot = (struct ballot){ 0 };
+		table->vote_state = (struct vote_state){ 0 };
 		memset(table->primary, 0, sizeof(table->primary));
 	}
 	if (!exists && log_count_shards(sup->dir_fd) == 0)

@@ -48,7 +48,7 @@ void upkeep_look_at_pause(struct worker *w)
 {
 	ownership_refresh();
 	if (w->hold.is_on)
-		hold_follow_tenure(w);
+		hold_follow_leadership(w);
 	w->is_paused = proxypage_is_paused(w->proxypages, w->proxy_count) ||
 		       log_words_refusal(&w->page->log) != 0;
 	w->shard.is_importing =

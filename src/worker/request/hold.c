@@ -7,8 +7,8 @@
  * A reply that cannot be confirmed is published with a flag, and the proxy decides what the client
  * gets: a SUBSCRIBE needs no majority, and a READONLY client no lease.
  *
- * Invariant: a record without a flag was written and published in one tenure, is committed, and the
- * lease was valid after it was written.
+ * Invariant: a record without a flag was written and published in one leadership period, is
+ * committed, and the lease was valid after it was written.
  */
 #include "request/hold.h"
 
@@ -39,18 +39,19 @@ static void give_up(struct worker *w, struct link *l)
 }
 
 /* Only a shard that may write removes the expired keys that it reads, so any other answers as a
- * replica. The tenure is recorded last, so that a successor flags what this worker has not. */
-void hold_follow_tenure(struct worker *w)
+ * replica. The leadership period is recorded last, so that a successor flags what this worker has
+ * not. */
+void hold_follow_leadership(struct worker *w)
 {
-	const uint64_t tenure = w->page->leads != 0 ? gossippage_tenure(w->gossip) : 0;
-	if (tenure == w->page->held_tenure || w->shard.tx.is_open)
+	const uint64_t leadership = w->page->leads != 0 ? gossippage_leadership(w->gossip) : 0;
+	if (leadership == w->page->held_tenure || w->shard.tx.is_open)
 		return;
 	for (unsigned i = 0; i < w->links_used; i++) {
 		if (w->links[i].in_use)
 			give_up(w, &w->links[i]);
 	}
 	atomic_signal_fence(memory_order_seq_cst);
-	w->page->held_tenure = tenure;
+	w->page->held_tenure = leadership;
 	w->hold.stalled_since_ms = 0;
 }
 
@@ -82,7 +83,7 @@ static bool is_overdue(struct worker *w, const struct verdict *v, uint64_t now_m
 	return !keeps_up && (has_resigned || now_ms >= h->stalled_since_ms + PATIENCE_MS);
 }
 
-/* The caller must then follow the tenure, which vouches for the other words. */
+/* The caller must then follow the leadership period, which vouches for the other words. */
 static struct verdict read_verdict(struct worker *w)
 {
 	const uint64_t now_ms = clock_mono_ms();
@@ -102,12 +103,12 @@ static struct verdict read_verdict(struct worker *w)
 static bool judge(const struct worker *w, const struct verdict *v, uint64_t end, uint16_t *ret)
 {
 	const bool is_replica = w->page->held_tenure == 0;
-	/* A replica empties its backlog when it drops void writes. */
-	const bool may_be_void = is_replica && end < w->page->replica.begin;
-	const bool is_committed = end <= v->committed && !may_be_void;
+	/* A replica empties its backlog when it drops uncommitted writes. */
+	const bool may_be_undone = is_replica && end < w->page->replica.begin;
+	const bool is_committed = end <= v->committed && !may_be_undone;
 	if (end == GIVEN_UP || (is_committed && v->is_primary))
 		*ret = 0;
-	else if (v->is_overdue || may_be_void || (is_committed && is_replica))
+	else if (v->is_overdue || may_be_undone || (is_committed && is_replica))
 		*ret = is_committed ? REPLY_IS_STALE : REPLY_IS_UNCOMMITTED;
 	else
 		return false;
@@ -122,7 +123,7 @@ bool hold_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *r
 		l->held_count--;
 	link_hold(l, (struct held_replies){ w->page->replica.end, *applied, *reply_tail });
 	const struct verdict v = read_verdict(w);
-	hold_follow_tenure(w);
+	hold_follow_leadership(w);
 	unsigned n = 0;
 	uint64_t from = l->published_tail;
 	for (uint16_t flags; n < l->held_count && judge(w, &v, l->held[n].end, &flags); n++) {

@@ -15,8 +15,9 @@ struct hold {
 	uint64_t stalled_since_ms; /* 0: the majority keeps up */
 };
 
-/* Before requests run, and outside a transaction: gives up the replies of an earlier tenure. */
-void hold_follow_tenure(struct worker *w);
+/* Before requests run, and outside a transaction: gives up the replies of an earlier leadership
+ * period. */
+void hold_follow_leadership(struct worker *w);
 /* Lowers the link's positions to those that may be shown. Returns false if none is new. */
 bool hold_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *reply_tail);
 

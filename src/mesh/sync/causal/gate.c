@@ -151,8 +151,8 @@ static void time_out(struct mesh *m)
 		   m->consistency_wait_us / (1000 * 1000));
 }
 
-/* Strong mode. A replica keeps its old cut until the new one is whole, so that it can stand for
- * election. Once a majority has a later cut that is no longer worth holding partitions twice. */
+/* Strong mode. A replica keeps its old cut until the new one is whole, so that it can campaign.
+ * Once a majority has a later cut that is no longer worth holding partitions twice. */
 static bool is_overtaken(const struct mesh *m)
 {
 	const struct cut_log *log = m->consensus != NULL ? &m->consensus->log : NULL;

@@ -44,7 +44,7 @@ void library_set_stage(struct mesh *m, struct buf *items)
 		wire_put_u8(items, WORKER_LIBRARIES);
 		wire_put_bytes(items, slice_of_buf(&sets->own));
 	}
-	if (log->is_leading || log->round_cut.epoch == 0 || sets->reached_version == sets->applied)
+	if (log->is_leading || log->round_cut.term == 0 || sets->reached_version == sets->applied)
 		return;
 	sets->in_round = sets->reached_version;
 	wire_put_u8(items, WORKER_LIBRARIES);

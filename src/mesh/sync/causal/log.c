@@ -2,7 +2,7 @@
  * replica takes writes from the primary alone, and names the cut that a round completes.
  *
  * Invariant: unless the gate is closed, the shards hold the cut in `cut`, and besides it only
- * writes that this node made as the primary of that epoch.
+ * writes that this node made as the primary of that term.
  */
 #include "sync/causal/log.h"
 
@@ -42,7 +42,7 @@ bool log_is_overtaken(const struct mesh *m)
 {
 	const struct cut_log *log = &m->consensus->log;
 	return log->committed != 0 &&
-	       cut_precedes(log->cut, (struct cut_id){ log->epoch, log->committed });
+	       cut_precedes(log->cut, (struct cut_id){ log->term, log->committed });
 }
 
 static bool is_mergeable(const struct mesh *m)
@@ -80,7 +80,7 @@ void log_begin_round(struct mesh *m, bool merges)
 		index = ++log->made;
 	else if (is_mergeable(m) && !m->causal->round.closes)
 		index = log->reached;
-	log->round_cut = (struct cut_id){ index != 0 ? log->epoch : 0, index };
+	log->round_cut = (struct cut_id){ index != 0 ? log->term : 0, index };
 	log->round_leads = log->leads;
 	log->wants_cut = false;
 	if (merges)
@@ -123,7 +123,7 @@ bool log_end_round(struct mesh *m)
 	struct cut_log *log = &m->consensus->log;
 	const struct cut_id cut = log->round_cut;
 	read_cut(m);
-	const bool is_held = cut.epoch != 0 && cut.epoch == log->epoch &&
+	const bool is_held = cut.term != 0 && cut.term == log->term &&
 			     !cut_precedes(log->cut, cut) && !log->is_torn;
 	replace_end_round(m, is_held);
 	if (is_held)

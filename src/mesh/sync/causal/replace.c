@@ -1,18 +1,19 @@
-/* Strong mode: the counterpart of truncating a log. Writes that a new primary lacks are void, and
- * merging cannot undo them, so a replica replaces each partition that may have some by the
- * primary's state.
+/* Strong mode: the counterpart of truncating a log. Writes that a new primary lacks are
+ * uncommitted, and merging cannot undo them, so a replica replaces each partition that may have
+ * some by the primary's state.
  *
  *   due ──the state arrives──▶ pending ──▶ sent ──a round begins──▶ in_round ──it ends──▶ done
  *
  * Vectors can be compared only within the history of one primary: a node that leads twice extends
- * its span over its own void writes. So the test depends on the epoch of the replica's latest cut:
+ * its span over its own uncommitted writes. So the test depends on the term of the replica's latest
+ * cut:
  *
- *   the primary's own                    nothing is void, unless its placement rule has changed
+ *   the primary's own                    nothing differs, unless its placement rule has changed
  *   that of the primary's data (base)    the partitions that have more than the base
  *   any other, or the data is partial    those that differ from the base
  *
  * The last rule also holds for a restored node. Its backup may be of a cluster that was since
- * founded again, and has used the same epochs.
+ * founded again, and has used the same terms.
  *
  * Invariant: `fed` is empty for a partition that is due, and no cut is reached while there is one.
  */
@@ -181,23 +182,23 @@ void replace_plan(struct mesh *m)
 	    !log->source->report.has_arrived || m->causal->rollback.stage == ROLLBACK_RESTORING)
 		return;
 	struct wire in = wire_of(slice_of_buf(&log->source->consensus.base));
-	const uint64_t base_epoch = wire_varint(&in);
+	const uint64_t base_term = wire_varint(&in);
 	const bool is_partial = log_is_partial(m);
 	if (!compare(m, &in, &ahead, &different, &relocated)) {
 		connection_end(m, log->source->stream, PEER_BYE_FAILED,
 			       "malformed message of type %u", PEER_BASE);
 		return;
 	}
-	r->is_refused = log->cut.epoch == 0 && !is_partial && is_foreign(m, &ahead);
+	r->is_refused = log->cut.term == 0 && !is_partial && is_foreign(m, &ahead);
 	r->is_planned = !r->is_refused;
 	if (r->is_refused)
 		events_log(m, true, OWN_DATA_ADVICE);
-	const bool is_trusted = m->members.table.ballot.recall != RECALL_NOTHING;
-	const bool is_current = is_trusted && log->cut.epoch == log->epoch;
+	const bool is_trusted = m->members.table.vote_state.recovery != RECOVERING_VOTES;
+	const bool is_current = is_trusted && log->cut.term == log->term;
 	if (r->is_refused || (is_current && partset_is_empty(&relocated)) ||
 	    FAULT_BREAKS("strong.truncate"))
 		return;
-	r->due = is_trusted && log->cut.epoch == base_epoch && !is_partial ? ahead : different;
+	r->due = is_trusted && log->cut.term == base_term && !is_partial ? ahead : different;
 	if (!partset_is_empty(&r->due))
 		events_log(
 			m, false,

@@ -9,7 +9,7 @@
 bool replace_blocks(const struct mesh *m, unsigned p);
 /* Returns true if that state is to be fetched now. */
 bool replace_is_due(const struct mesh *m, unsigned p);
-/* Returns true if the worker's vector may name void writes. */
+/* Returns true if the worker's vector may name uncommitted writes. */
 bool replace_is_unfinished(const struct mesh *m, unsigned p);
 /* A state is now pending. */
 void replace_note_state(struct mesh *m, unsigned p);
@@ -26,7 +26,7 @@ void replace_begin_round(struct mesh *m);
 void replace_end_round(struct mesh *m, bool has_reached_cut);
 /* The pending items are dropped, and `fed` starts over. */
 void replace_reset(struct mesh *m);
-/* The shards may be back at their void writes, after a recovery from files or a rollback. */
+/* The shards may be back at their uncommitted writes, after a recovery from files or a rollback. */
 void replace_note_loss(struct mesh *m);
 
 #endif

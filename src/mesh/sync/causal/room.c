@@ -34,7 +34,7 @@ void room_step(struct mesh *m)
 {
 	struct cut_log *log = &m->consensus->log;
 	const uint64_t source =
-		m->causal->rollback.stage == ROLLBACK_RESTORING ? UINT64_MAX : log->epoch;
+		m->causal->rollback.stage == ROLLBACK_RESTORING ? UINT64_MAX : log->term;
 	if (log->source == NULL)
 		log->replacement.crowded = (struct partset){ 0 };
 	if (source == log->copies_source)

@@ -33,7 +33,7 @@ void restore_begin(struct mesh *m)
 	events_log(m, true,
 		   "the primary was lost while this node was catching up: returning to cut %" PRIu64
 		   " of epoch %" PRIu64 ", so that it can be elected",
-		   r->cut.index, r->cut.epoch);
+		   r->cut.index, r->cut.term);
 	r->stage = ROLLBACK_RESTORING;
 	PARTSET_EACH (p, &m->repairing)
 		repair_cancel(m, p);

@@ -78,7 +78,7 @@ static bool is_obsolete(const struct mesh *m)
 		    cut_precedes(m->channel[i].cut, r->cut))
 			return true;
 	}
-	if (r->cut.epoch == 0 || log_is_overtaken(m))
+	if (r->cut.term == 0 || log_is_overtaken(m))
 		return true;
 	if (log_is_partial(m))
 		return false;
@@ -130,7 +130,7 @@ bool rollback_permits(struct mesh *m, const struct partset *partitions)
 {
 	struct rollback *r = &m->causal->rollback;
 	const struct cut_log *log = &m->consensus->log;
-	if (r->stage == ROLLBACK_NO_FILE || log->cut.epoch == 0 || log_is_overtaken(m) ||
+	if (r->stage == ROLLBACK_NO_FILE || log->cut.term == 0 || log_is_overtaken(m) ||
 	    (r->stage == ROLLBACK_NONE && (r->is_waived || log_is_partial(m))))
 		return true;
 	/* A node that could win an election must not spoil that for a primary without a lease. */
@@ -140,7 +140,7 @@ bool rollback_permits(struct mesh *m, const struct partset *partitions)
 		events_log(m, false,
 			   "the next cut does not fit in memory beside cut %" PRIu64
 			   " of epoch %" PRIu64 ": saving the partitions that it changes",
-			   log->cut.index, log->cut.epoch);
+			   log->cut.index, log->cut.term);
 		save_begin(m);
 	}
 	return save_step(m, partitions);

@@ -1,10 +1,10 @@
-/* The rows, and the fence that follows them.
+/* The records, and the fence that follows them.
  *
- * Invariant: `named` is the set of rows that name this node, and a partition that stops being
+ * Invariant: `named` is the set of records that name this node, and a partition that stops being
  * writable is unfenced until its worker has answered a later poll. The vectors of that answer
  * include all that clients wrote here.
  */
-#include "primary/rows.h"
+#include "primary/leaders.h"
 
 #include "membership/reach.h"
 #include "primary/quorum.h"
@@ -16,7 +16,7 @@ enum { FENCE_US = HANDOVER_US };
 /* Longer than a failover after silence. A successor that lasts longer is heard by other members. */
 enum { CONFIRM_US = PEER_DOWN_US + 500 * 1000 };
 
-void rows_revoke(struct mesh *m, const struct partset *partitions)
+void leaders_revoke(struct mesh *m, const struct partset *partitions)
 {
 	struct primary *pr = &m->primary;
 	const struct partset revoked = partset_common(pr->writable, partitions);
@@ -29,7 +29,7 @@ void rows_revoke(struct mesh *m, const struct partset *partitions)
 	m->routing.is_current = false;
 }
 
-void rows_confirm_fence(struct mesh *m)
+void leaders_confirm_fence(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
 	if (m->routing.version == 0)
@@ -47,10 +47,12 @@ void rows_confirm_fence(struct mesh *m)
 	}
 }
 
-/* A restarted gossip process can announce the row before it has routes, but is not ready then. */
-static bool has_confirmed(const struct peer_link *l, unsigned p, const struct primary_row *row)
+/* A restarted gossip process can announce the record before it has routes, but is not ready
+ * then. */
+static bool has_confirmed(const struct peer_link *l, unsigned p,
+			  const struct leadership_record *record)
 {
-	if (l == NULL || !l->primary.has_arrived || l->primary.rank[p] < row_rank(row))
+	if (l == NULL || !l->primary.has_arrived || l->primary.rank[p] < leadership_rank(record))
 		return false;
 	return partset_has(&l->primary.stance.ready, p) ||
 	       partset_has(&l->primary.stance.writing, p);
@@ -58,29 +60,30 @@ static bool has_confirmed(const struct peer_link *l, unsigned p, const struct pr
 
 static bool is_unconfirmed(const struct mesh *m, unsigned p)
 {
-	const struct primary_row *row = row_of(m, p);
+	const struct leadership_record *record = leader_of(m, p);
 	const unsigned predecessor = m->primary.shown[p].node_id;
 	if (predecessor != m->self.node_id &&
 	    !quorum_is_informed_by(m, link_of_node(m, predecessor)))
 		return false;
-	return !has_confirmed(link_of_node(m, row->node_id), p, row);
+	return !has_confirmed(link_of_node(m, record->node_id), p, record);
 }
 
 static void await_confirmation(struct mesh *m, unsigned p)
 {
-	const struct primary_row *row = row_of(m, p), *previous = &m->primary.previous[p];
-	if (partset_has(&m->primary.unconfirmed, p) && row->node_id == previous->node_id)
-		return; /* the successor has restarted and taken another epoch */
+	const struct leadership_record *record = leader_of(m, p),
+				       *previous = &m->primary.previous[p];
+	if (partset_has(&m->primary.unconfirmed, p) && record->node_id == previous->node_id)
+		return; /* the successor has restarted and taken another term */
 	m->primary.shown[p] = *previous;
 	partset_remove(&m->primary.unconfirmed, p);
-	if (m->consensus != NULL || !reason_is_handover(row->reason) ||
-	    !quorum_is_informed_by(m, link_of_node(m, row->node_id)) || !is_unconfirmed(m, p))
+	if (m->consensus != NULL || !reason_is_handover(record->reason) ||
+	    !quorum_is_informed_by(m, link_of_node(m, record->node_id)) || !is_unconfirmed(m, p))
 		return;
 	partset_add(&m->primary.unconfirmed, p);
 	m->primary.handed_us = m->now.mono_us;
 }
 
-void rows_confirm_successors(struct mesh *m)
+void leaders_confirm_successors(struct mesh *m)
 {
 	PARTSET_EACH (p, &m->primary.unconfirmed) {
 		if (is_unconfirmed(m, p) && elapsed_us(m, m->primary.handed_us) < CONFIRM_US)
@@ -90,7 +93,7 @@ void rows_confirm_successors(struct mesh *m)
 	}
 }
 
-bool rows_await_successor(const struct mesh *m)
+bool leaders_await_successor(const struct mesh *m)
 {
 	PARTSET_EACH (p, &m->primary.unconfirmed) {
 		if (m->primary.shown[p].node_id == m->self.node_id)
@@ -99,7 +102,7 @@ bool rows_await_successor(const struct mesh *m)
 	return false;
 }
 
-bool rows_has_open_agreement(const struct mesh *m, unsigned p)
+bool leaders_have_open_agreement(const struct mesh *m, unsigned p)
 {
 	for (unsigned i = 0; i < m->links && !FAULT_BREAKS("primary.agreed"); i++) {
 		const struct link_primary *theirs = &m->link[i]->primary;
@@ -110,24 +113,24 @@ bool rows_has_open_agreement(const struct mesh *m, unsigned p)
 	return false;
 }
 
-void rows_store(struct mesh *m, unsigned p, const struct primary_row *row)
+void leaders_store(struct mesh *m, unsigned p, const struct leadership_record *record)
 {
 	struct primary *pr = &m->primary;
 	struct partset one = { 0 };
 	partset_add(&one, p);
-	struct peer_link *former = link_of_node(m, row_of(m, p)->node_id);
+	struct peer_link *former = link_of_node(m, leader_of(m, p)->node_id);
 	if (former != NULL)
-		former->primary.agreed[p] = row_rank(row_of(m, p));
-	pr->previous[p] = *row_of(m, p);
-	m->members.table.primary[p] = *row;
-	m->members.version += row->epoch != 0;
-	if (row->node_id == m->self.node_id)
+		former->primary.agreed[p] = leadership_rank(leader_of(m, p));
+	pr->previous[p] = *leader_of(m, p);
+	m->members.table.primary[p] = *record;
+	m->members.version += record->term != 0;
+	if (record->node_id == m->self.node_id)
 		partset_add(&pr->named, p);
 	else
 		partset_remove(&pr->named, p);
 	await_confirmation(m, p);
 	if (partset_has(&pr->active, p) && !FAULT_BREAKS("primary.step_down"))
-		rows_revoke(m, &one);
+		leaders_revoke(m, &one);
 	partset_remove(&pr->active, p);
 	partset_remove(&pr->handover.partitions, p);
 	partset_remove(&pr->authored, p);
@@ -137,33 +140,33 @@ void rows_store(struct mesh *m, unsigned p, const struct primary_row *row)
 	m->routing.is_current = false;
 }
 
-void rows_appoint(struct mesh *m, unsigned p, unsigned node_id, enum primary_reason reason)
+void leaders_appoint(struct mesh *m, unsigned p, unsigned node_id, enum primary_reason reason)
 {
 	const struct identity *id =
 		node_id == m->self.node_id ? &m->self : &link_of_node(m, node_id)->stream->remote;
-	const struct primary_row row = {
-		.epoch = min_u64(row_of(m, p)->epoch + 1, PRIMARY_EPOCH_MAX),
+	const struct leadership_record record = {
+		.term = min_u64(leader_of(m, p)->term + 1, PRIMARY_TERM_MAX),
 		.since_ms = m->now.wall_ms,
 		.instance = id->instance,
 		.node_id = (uint16_t)node_id,
 		.reason = (uint8_t)reason,
 	};
-	rows_store(m, p, &row);
+	leaders_store(m, p, &record);
 	partset_add(&m->primary.authored, p);
 }
 
-struct primary_share rows_share(const struct mesh *m, unsigned node_id)
+struct primary_share leaders_share(const struct mesh *m, unsigned node_id)
 {
 	struct primary_share share = { .node_id = node_id };
 	for (unsigned p = 0; p < BH_PARTITIONS && m->primary.is_on && node_id != 0; p++) {
-		const struct primary_row *row = row_for_clients(m, p);
-		if (row->node_id != node_id || partset_has(&m->primary.vacant, p))
+		const struct leadership_record *record = leader_for_clients(m, p);
+		if (record->node_id != node_id || partset_has(&m->primary.vacant, p))
 			continue;
-		if (share.partitions++ > 0 && row->since_ms <= share.since_ms)
+		if (share.partitions++ > 0 && record->since_ms <= share.since_ms)
 			continue;
-		share.epoch = row->epoch;
-		share.since_ms = row->since_ms;
-		share.reason = row->reason;
+		share.term = record->term;
+		share.since_ms = record->since_ms;
+		share.reason = record->reason;
 	}
 	return share;
 }

@@ -1,0 +1,24 @@
+#ifndef BULKHEAD_MESH_CONSENSUS_VOTE_STATE_H
+#define BULKHEAD_MESH_CONSENSUS_VOTE_STATE_H
+
+#include "state/mesh.h"
+
+/* The vote state that this node acts on. It may be ahead of consensus.saved. */
+static inline const struct vote_state *vote_state_of(const struct mesh *m)
+{
+	return &m->members.table.vote_state;
+}
+
+void vote_state_open(struct mesh *m, const struct mesh_config *config);
+/* Returns the vote state for a change, which the driver then saves. */
+struct vote_state *vote_state_change(struct mesh *m);
+/* Returns true if the term and the vote are on disk. */
+bool vote_state_is_promised(const struct mesh *m);
+/* Returns what this node may claim to remember. */
+enum recovery_state vote_state_recovery(const struct mesh *m);
+/* Notices what the driver has saved. */
+void vote_state_note_saved(struct mesh *m);
+/* Finds out whether this node has forgotten something, or has made up for it. */
+void vote_state_review(struct mesh *m);
+
+#endif
