@@ -1,8 +1,5 @@
 /* From a parsed command to the place that runs it: the command table's checks, in Redis' order.
- *
- *   known? → arity → DEBUG allowed? → authenticated? → user's rules → quarantined? → loading?
- *     → served here? → enough peers? → paused? → blocked clients first → barrier
- *     → proxy handler | directly | shards
+ * dispatch(), at the end, lists the stages.
  */
 #include <stdio.h>
 #include <string.h>
@@ -344,14 +341,6 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 	return result;
 }
 
-static enum dispatch_result run_confined(struct client *c, const struct command *cmd,
-					 unsigned shard, uint32_t argc, const struct arg *argv)
-{
-	lap_ns = 0;
-	used_note(cmd, &argv[1]);
-	return route_confined(c, cmd, shard, argc, argv);
-}
-
 static enum dispatch_result enqueue(struct client *c, const struct command *cmd, uint32_t argc,
 				    const struct arg *argv)
 {
@@ -367,16 +356,6 @@ static enum dispatch_result enqueue(struct client *c, const struct command *cmd,
 	direct_sample_foreign(c, cmd, argc, argv);
 	transaction_queue(c, cmd, argc, argv);
 	return DISPATCH_DONE;
-}
-
-/* `confined` is the result of scripts_confined_shard(). */
-static uint64_t message_shards_of(struct client *c, const struct command *cmd,
-				  const struct arg *argv, int confined)
-{
-	if (confined >= 0)
-		return message_order_has_events(CMD_WRITE | CMD_READONLY) ? 1ull << confined : 0;
-	return cmd->id == COMMAND_exec ? transaction_message_shards(c)
-				       : message_order_shards(cmd, argv);
 }
 
 struct parsed {
@@ -406,33 +385,6 @@ __attribute__((noinline)) static enum admission admit_first(const struct client 
 	else if (!(c->flags & CLIENT_ONLY_READS) && scripts_may_write(cmd, argc, argv))
 		r.flags |= CMD_MAY_REPLICATE;
 	return admit(&r);
-}
-
-/* Returns the shards of the request that the command has sent, or 0. `before` was c->last. */
-static uint64_t shards_sent_to(const struct client *c, const struct command *cmd,
-			       const struct pending *before)
-{
-	if (c->last == before || !c->last || c->last->state == PENDING_DONE)
-		return 0;
-	const bool is_routed =
-		cmd->where != RUN_PROXY || cmd->id == COMMAND_exec || cmd->id == COMMAND_watch;
-	return is_routed ? c->last_shards : 0;
-}
-
-static enum dispatch_result run_and_count(struct client *c, const struct command *cmd,
-					  uint32_t argc, const struct arg *argv, int confined)
-{
-	const struct pending *before = c->last;
-	if (__builtin_expect(key_sampler != NULL, 0)) { /* first, because EXEC frees its queue */
-		cross_shard_clear_keys();
-		each_command(&(struct parsed){ c, cmd, argc, argv }, cross_shard_add_keys, NULL);
-	}
-	const enum dispatch_result r =
-		confined < 0 ? run(c, cmd, argc, argv)
-			     : run_confined(c, cmd, (unsigned)confined, argc, argv);
-	if (r == DISPATCH_DONE)
-		cross_shard_count(cmd, shards_sent_to(c, cmd, before));
-	return r;
 }
 
 /* A script that is called by name goes on if a shard knows that it does not write. */
@@ -492,26 +444,25 @@ __attribute__((noinline)) static bool needs_peers(const struct client *c, const 
 				       proxy.mono_ms - syncing_ms >= LOADING_PATIENCE_MS);
 }
 
-/* Returns false, and *ret, if the command waits for its primary or has been sent away. */
-__attribute__((noinline)) static bool runs_here(struct client *c, const struct command *cmd,
-						uint32_t argc, const struct arg *argv,
-						enum dispatch_result *ret)
+/* Holds the command for its primary, or sends the client to another node. */
+__attribute__((noinline)) static enum dispatch_result check_owner(struct client *c,
+								  const struct command *cmd,
+								  uint32_t argc,
+								  const struct arg *argv)
 {
 	const char *error = NULL;
 	if ((proxy.may_redirect && redirect_must_wait(cmd, argc, argv)) ||
 	    (primary_may_hold() && primary_holds(c, cmd, argc, argv, &error))) {
 		c->waits_for = WAIT_FOR_REPLIES;
-		*ret = DISPATCH_PARK;
-		return false;
+		return DISPATCH_PARK;
 	}
 	if (error) {
 		refuse(c, cmd, error);
 		primary_note_refusal(c);
 	} else if (!proxy.may_redirect || !redirect_command(c, cmd, argc, argv)) {
-		return true;
+		return DISPATCH_NEXT;
 	}
-	*ret = reject(c, cmd);
-	return false;
+	return reject(c, cmd);
 }
 
 __attribute__((noinline)) static enum dispatch_result run_as_sentinel(struct client *c,
@@ -531,12 +482,29 @@ __attribute__((noinline)) static enum dispatch_result run_as_sentinel(struct cli
 	return DISPATCH_DONE;
 }
 
-enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg *argv)
+/* ---- the stages: each returns DISPATCH_NEXT, or the result of dispatch() ---- */
+
+/* A command, and what the stages so far have found out about it. */
+struct call {
+	uint32_t argc;
+	const struct arg *argv;
+	const struct command *cmd;
+	enum admission admission;
+	int script_shard;        /* of a proven single-shard script; else -1 */
+	uint64_t message_shards; /* on which it may publish messages */
+	enum grouping grouping;
+};
+
+/* Looks the command up, and checks its arity and the client's rights. */
+static enum dispatch_result validate(struct client *c, struct call *call)
 {
+	const uint32_t argc = call->argc;
+	const struct arg *argv = call->argv;
 	bool unknown_sub = false;
 	const struct command *cmd = __builtin_expect(c->user == &loader_user, 0)
 					    ? command_find_original(argc, argv, &unknown_sub)
 					    : command_find(argc, argv, &unknown_sub);
+	call->cmd = cmd;
 	if (!c->is_holding) /* one that came back after waiting was prepared the first time */
 		before_command(c, cmd);
 	if (__builtin_expect(c->is_sentinel, 0))
@@ -547,56 +515,136 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 		transaction_spoil(c);
 		return DISPATCH_DONE;
 	}
-	if (refused(c, cmd, unknown_sub, argc, argv))
-		return reject(c, cmd);
-	const enum admission verdict =
-		admit_is_open() ? ADMIT_RUN : admit_first(c, cmd, argc, argv);
-	if (verdict == ADMIT_READ_ONLY)
+	return refused(c, cmd, unknown_sub, argc, argv) ? reject(c, cmd) : DISPATCH_NEXT;
+}
+
+/* Checks that this node has the data and may serve it. Refusals apply in MULTI too, but the waits
+ * that admit() asks for are left to schedule(). */
+static enum dispatch_result check_node(struct client *c, struct call *call)
+{
+	const struct command *cmd = call->cmd;
+	call->admission = admit_is_open() ? ADMIT_RUN : admit_first(c, cmd, call->argc, call->argv);
+	if (call->admission == ADMIT_READ_ONLY)
 		return reject_with(c, cmd, ERR_READ_ONLY_REPLICA);
 	const struct shard_link *loading = shards_loading();
-	if ((loading || loader_excludes(c, cmd)) && !(cmd->flags & CMD_LOADING))
-		return await_data(c, cmd, loading);
-	if (gated_ms != 0 && !(cmd->flags & CMD_LOADING))
-		return await_peers(c, cmd, gated_ms, ERR_CATCHING_UP);
-	if (syncing_ms != 0 && !(cmd->flags & CMD_LOADING) && needs_peers(c, cmd, argc, argv))
-		return await_peers(c, cmd, syncing_ms, ERR_SYNCING);
-	enum dispatch_result elsewhere;
-	if ((proxy.may_redirect || primary_may_hold()) &&
-	    !runs_here(c, cmd, argc, argv, &elsewhere))
-		return elsewhere;
-	if (verdict == ADMIT_NO_REPLICAS)
+	if (!(cmd->flags & CMD_LOADING)) {
+		if (loading || loader_excludes(c, cmd))
+			return await_data(c, cmd, loading);
+		if (gated_ms != 0)
+			return await_peers(c, cmd, gated_ms, ERR_CATCHING_UP);
+		if (syncing_ms != 0 && needs_peers(c, cmd, call->argc, call->argv))
+			return await_peers(c, cmd, syncing_ms, ERR_SYNCING);
+	}
+	if (proxy.may_redirect || primary_may_hold()) {
+		const enum dispatch_result r = check_owner(c, cmd, call->argc, call->argv);
+		if (r != DISPATCH_NEXT)
+			return r;
+	}
+	/* Last, because the node that the client is sent to may have enough replicas. */
+	if (call->admission == ADMIT_NO_REPLICAS)
 		return reject_with(c, cmd, ERR_NO_REPLICAS);
-	if (c->transaction && transaction_takes(cmd))
-		return enqueue(c, cmd, argc, argv);
-	if (verdict == ADMIT_PAUSED)
+	return DISPATCH_NEXT;
+}
+
+static uint64_t message_shards_of(struct client *c, const struct call *call)
+{
+	if (call->script_shard >= 0)
+		return message_order_has_events(CMD_WRITE | CMD_READONLY)
+			       ? 1ull << call->script_shard
+			       : 0;
+	return call->cmd->id == COMMAND_exec ? transaction_message_shards(c)
+					     : message_order_shards(call->cmd, call->argv);
+}
+
+/* Makes the command wait for whatever must come before it: the end of a pause, blocked clients,
+ * the connection's earlier requests, and eviction. */
+static enum dispatch_result schedule(struct client *c, struct call *call)
+{
+	const struct command *cmd = call->cmd;
+	const uint32_t argc = call->argc;
+	const struct arg *argv = call->argv;
+	if (call->admission == ADMIT_PAUSED)
 		return hold(c, cmd, argc, argv);
 	if (client_skips(c, cmd))
 		return DISPATCH_DONE;
-	enum dispatch_result r =
-		yield_concerns(cmd) ? yield_admit(c, cmd, argc, argv) : DISPATCH_DONE;
-	if (r != DISPATCH_DONE)
-		return r;
-	int confined = (cmd->flags & CMD_SCRIPT) ? scripts_confined_shard(cmd, argc, argv) : -1;
-	uint64_t message_shards = message_shards_of(c, cmd, argv, confined);
+	if (yield_concerns(cmd)) {
+		const enum dispatch_result r = yield_admit(c, cmd, argc, argv);
+		if (r != DISPATCH_DONE)
+			return r;
+	}
+	call->script_shard =
+		(cmd->flags & CMD_SCRIPT) ? scripts_confined_shard(cmd, argc, argv) : -1;
+	call->message_shards = message_shards_of(c, call);
 	enum grouping grouping;
-	if (!pipeline_admits(c, cmd, argc, argv, message_shards, &grouping))
+	if (!pipeline_admits(c, cmd, argc, argv, call->message_shards, &grouping))
 		return DISPATCH_WAIT;
-	if (verdict == ADMIT_EVICTING) {
+	call->grouping = grouping;
+	if (call->admission == ADMIT_EVICTING) {
 		c->waits_for = WAIT_FOR_EVICTION;
 		return DISPATCH_PARK;
 	}
-	bool awaits_release = budget_awaits_release(cmd->flags);
-	c->grouping = grouping;
-	r = run_and_count(c, cmd, argc, argv, confined);
+	return DISPATCH_NEXT;
+}
+
+static enum dispatch_result run_single_shard_script(struct client *c, const struct call *call)
+{
+	lap_ns = 0;
+	used_note(call->cmd, &call->argv[1]);
+	return route_confined(c, call->cmd, (unsigned)call->script_shard, call->argc, call->argv);
+}
+
+/* Returns the shards of the request that the command has sent, or 0. `before` was c->last. */
+static uint64_t shards_sent_to(const struct client *c, const struct command *cmd,
+			       const struct pending *before)
+{
+	if (c->last == before || !c->last || c->last->state == PENDING_DONE)
+		return 0;
+	const bool is_routed =
+		cmd->where != RUN_PROXY || cmd->id == COMMAND_exec || cmd->id == COMMAND_watch;
+	return is_routed ? c->last_shards : 0;
+}
+
+/* Answers the command or sends it to its shards, and then reports it. */
+static enum dispatch_result execute(struct client *c, const struct call *call)
+{
+	const struct command *cmd = call->cmd;
+	const uint32_t argc = call->argc;
+	const struct arg *argv = call->argv;
+	const struct pending *before = c->last;
+	const bool awaits_release = budget_awaits_release(cmd->flags);
+	if (__builtin_expect(key_sampler != NULL, 0)) { /* first, because EXEC frees its queue */
+		cross_shard_clear_keys();
+		each_command(&(struct parsed){ c, cmd, argc, argv }, cross_shard_add_keys, NULL);
+	}
+	c->grouping = call->grouping;
+	const enum dispatch_result r =
+		call->script_shard < 0 ? run(c, cmd, argc, argv) : run_single_shard_script(c, call);
 	c->grouping = GROUPING_NONE;
 	if (awaits_release && c->first)
 		c->flags |= CLIENT_FENCED;
-	if (r == DISPATCH_DONE) {
-		c->message_shards |= message_shards & c->busy_shards;
-		pipeline_note_sent(c, cmd);
-		hotkeys_note(c->db, cmd, argc, argv);
-	}
-	if (proxy.is_monitored && r == DISPATCH_DONE && monitor_shows(cmd))
+	if (r != DISPATCH_DONE)
+		return r;
+	cross_shard_count(cmd, shards_sent_to(c, cmd, before));
+	c->message_shards |= call->message_shards & c->busy_shards;
+	pipeline_note_sent(c, cmd);
+	hotkeys_note(c->db, cmd, argc, argv);
+	if (proxy.is_monitored && monitor_shows(cmd))
 		monitor_feed(c, cmd, argc, argv);
+	return DISPATCH_DONE;
+}
+
+/* A command that has had to wait passes all stages again, since any answer may have changed. */
+enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	struct call call = { .argc = argc, .argv = argv };
+	enum dispatch_result r = validate(c, &call);
+	if (r == DISPATCH_NEXT)
+		r = check_node(c, &call);
+	if (r == DISPATCH_NEXT && c->transaction && transaction_takes(call.cmd))
+		r = enqueue(c, call.cmd, argc, argv);
+	if (r == DISPATCH_NEXT)
+		r = schedule(c, &call);
+	if (r == DISPATCH_NEXT)
+		r = execute(c, &call);
 	return r;
 }

@@ -373,6 +373,7 @@ enum dispatch_result {
 	DISPATCH_PARK, /* no room: the same command again later */
 	DISPATCH_WAIT, /* barrier: the same command again when nothing is in flight */
 	DISPATCH_HELD, /* CLIENT PAUSE: the same command again when it is over */
+	DISPATCH_NEXT, /* only between the stages of dispatch(): the command goes on */
 };
 
 /* ---- the rest ---- */
