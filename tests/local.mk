@@ -39,6 +39,7 @@ UNIT_TESTS = \
 	tests/unit/test_log_checkpoint \
 	tests/unit/test_cluster \
 	tests/unit/test_proxy_figures \
+	tests/unit/test_proxy_group \
 	tests/unit/test_proxy_monitor \
 	tests/unit/test_proxy_table \
 	tests/unit/test_proxy_output \
@@ -116,6 +117,8 @@ tests_unit_test_archive_LDADD = $(ARCHIVER_LIBS) $(CHECK_LIBS)
 tests_unit_test_cluster_LDADD = $(REDIS_CLUSTER_LIBS) $(COMMAND_LIBS) $(LDADD)
 tests_unit_test_proxy_figures_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_figures_LDADD = $(PROXY_LIBS) $(LDADD)
+tests_unit_test_proxy_group_CPPFLAGS = $(PROXY_CPPFLAGS)
+tests_unit_test_proxy_group_LDADD = $(PROXY_LIBS) $(LDADD)
 tests_unit_test_proxy_monitor_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_monitor_LDADD = $(PROXY_LIBS) $(LDADD)
 tests_unit_test_proxy_table_CPPFLAGS = $(PROXY_CPPFLAGS)

@@ -270,6 +270,16 @@ def test_earlier_replies_do_not_wait_for_an_endless_script(make_cluster):
     assert wire.read() == 2
 
 
+@pytest.mark.parametrize("slow", ["single-shard request", "group"])
+def test_held_replies_leave_although_a_later_command_is_slow(make_cluster, slow):
+    cluster, (a, b), wire, _ = start(make_cluster, shards=2, worker_stall_ms=600000)
+    later = [push(b, 1), push(b, 2)] if slow == "group" else [("RPUSH", b, "1"), ("RPUSH", b, "2")]
+    with stopped(cluster, "worker", 1):
+        pipeline(wire, ("ECHO", "first"), ("INCR", a), *later)
+        assert [wire.read(), wire.read()] == [b"first", 1]
+    assert [wire.read(), wire.read()] == [1, 2]
+
+
 def await_pause(cluster):
     """A proxy puts its questions to the others in order, so the second CLIENT LIST follows the pause everywhere."""
     clients = [Connection(0, timeout=60, sock=sockets[0]) for sockets in cluster.connect_to_proxies(1).values()]
