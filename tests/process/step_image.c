@@ -7,6 +7,7 @@
 #include <sys/mman.h>
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/command/table.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/arena.h"
 
@@ -59,6 +60,24 @@ static void copy_pages(uint8_t *to, const uint8_t *from, uint64_t len)
 	}
 }
 
+/* The histograms of unused command numbers, which no program reads or writes. */
+enum {
+	SPARE_START = offsetof(struct shardpage, stats.latency[COMMAND__COUNT]),
+	SPARE_END = offsetof(struct shardpage, stats.latency[BH_COMMANDS_MAX]),
+};
+
+static void copy_header(uint8_t *to, const uint8_t *from)
+{
+	copy_pages(to, from, SPARE_START);
+	copy_pages(to + SPARE_END, from + SPARE_END, HEADER_BYTES - SPARE_END);
+}
+
+static bool is_header_equal(const uint8_t *a, const uint8_t *b)
+{
+	return memcmp(a, b, SPARE_START) == 0 &&
+	       memcmp(a + SPARE_END, b + SPARE_END, HEADER_BYTES - SPARE_END) == 0;
+}
+
 void image_take(struct image *image, struct segments *s)
 {
 	image->arena_len = arena_len(s);
@@ -70,7 +89,7 @@ void image_take(struct image *image, struct segments *s)
 		image->page = reserve(HEADER_BYTES);
 	}
 	copy_pages(image->arena, s->arena, image->arena_len);
-	copy_pages(image->page, s->page, HEADER_BYTES);
+	copy_header(image->page, s->page);
 	copy_pages(image->undo, s->page + SHARDPAGE_UNDO_OFFSET, image->undo_len);
 	if (image->arena_len > s->high)
 		s->high = image->arena_len;
@@ -80,7 +99,7 @@ void image_take(struct image *image, struct segments *s)
 bool image_update(struct image *image, struct segments *s)
 {
 	if (arena_len(s) == image->arena_len && undo_len(s) == image->undo_len &&
-	    memcmp(image->page, s->page, HEADER_BYTES) == 0 &&
+	    is_header_equal(image->page, s->page) &&
 	    memcmp(image->undo, s->page + SHARDPAGE_UNDO_OFFSET, image->undo_len) == 0 &&
 	    memcmp(image->arena, s->arena, image->arena_len) == 0)
 		return false;
@@ -97,6 +116,6 @@ void image_restore(const struct image *image, struct segments *s)
 	if (high > image->arena_len)
 		BH_ASSERT(region_punch(s->arena, image->arena_len, high - image->arena_len) == 0);
 	s->high = image->arena_len;
-	copy_pages(s->page, image->page, HEADER_BYTES);
+	copy_header(s->page, image->page);
 	copy_pages(s->page + SHARDPAGE_UNDO_OFFSET, image->undo, image->undo_len);
 }

@@ -132,8 +132,8 @@ START_TEST(test_shardpage)
 	DRAWN_AT(shardpage, channels, 0x1fc0);
 	DRAWN_AT(shardpage, tracked_keys, 0x1fe0);
 	DRAWN_AT(shardpage, stats, 0x1ff0);
-	ck_assert_uint_eq(SHARDPAGE_OUTBOX_OFFSET, 0x60100000);
-	ck_assert_uint_eq(SHARDPAGE_UNDO_OFFSET, 0x100000);
+	ck_assert_uint_eq(SHARDPAGE_OUTBOX_OFFSET, 0x60200000);
+	ck_assert_uint_eq(SHARDPAGE_UNDO_OFFSET, 0x200000);
 	ck_assert_uint_eq(SHARDPAGE_UNDO_BYTES, 3ull << 29);
 }
 END_TEST
@@ -150,7 +150,7 @@ START_TEST(test_proxypage)
 	DRAWN_AT(proxypage, pause_mode, 0x2c8);
 	DRAWN_AT(proxypage, stats, 0x300);
 	DRAWN_SIZE(sleep_word, 64);
-	ck_assert_uint_eq(PROXYPAGE_BYTES, 1 << 20);
+	ck_assert_uint_eq(PROXYPAGE_BYTES, 2 << 20);
 	ck_assert_uint_eq(bakery_key(5, 3), 5 << 8 | 3);
 }
 END_TEST

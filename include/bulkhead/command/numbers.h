@@ -12,7 +12,7 @@
 
 #include "bulkhead/command/table.h"
 
-enum { COMMAND_NUMBERS_MAX = 512, COMMAND_NUMBERS_WHY_MAX = 112 };
+enum { COMMAND_NUMBERS_MAX = 1024, COMMAND_NUMBERS_WHY_MAX = 112 };
 
 struct command_numbers {
 	uint32_t count;

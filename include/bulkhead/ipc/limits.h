@@ -12,8 +12,8 @@ enum {
 	BH_PROXIES_MAX = 16,
 	BH_PARTITIONS = 256, /* partition = hash slot >> 6; 64 Redis slots each */
 	BH_DBS = 4096,
-	BH_MEMBER_DBS = 16,    /* those that are replicated, and that every shard has tables for */
-	BH_COMMANDS_MAX = 512, /* rows of per-command counters */
+	BH_MEMBER_DBS = 16,     /* those that are replicated, and that every shard has tables for */
+	BH_COMMANDS_MAX = 1024, /* rows of per-command counters */
 	/* request segments of one proxy slot alive at once: one running, others draining */
 	BH_RING_GENERATIONS = 4,
 	/* links of one shard: a link's number is slot * BH_RING_GENERATIONS + ring index */

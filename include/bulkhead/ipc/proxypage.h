@@ -32,7 +32,7 @@
 #include "bulkhead/ipc/spans.h"
 
 #define PROXYPAGE_MAGIC 0x7978727048427562ull
-#define PROXYPAGE_BYTES 1048576u
+#define PROXYPAGE_BYTES 2097152u
 
 /* Counters of one proxy; every reader sums over the slots. Not reset by a restart of the proxy. */
 enum acl_log_reason { ACL_LOG_COMMAND, ACL_LOG_KEY, ACL_LOG_CHANNEL, ACL_LOG_AUTH };

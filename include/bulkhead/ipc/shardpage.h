@@ -6,7 +6,7 @@
  *
  *   0        header, seq, done, state, pressure
  *   ...      sleep word, link positions, statistics
- *   1 MiB    undo area (SHARDPAGE_UNDO_BYTES, sparse)
+ *   2 MiB    undo area (SHARDPAGE_UNDO_BYTES, sparse)
  *   …        outbox (SHARDPAGE_OUTBOX_BYTES, sparse): what other workers are to read; ipc/fence.h
  *   …        log buffer: frames on their way to the log's files; log/wal.h
  *   …        replication backlog (sparse); crdt/backlog.h
@@ -31,7 +31,7 @@
 #include "bulkhead/ipc/proxypage.h"
 
 #define SHARDPAGE_MAGIC 0x6472616873484275ull
-#define SHARDPAGE_UNDO_OFFSET 0x100000ull
+#define SHARDPAGE_UNDO_OFFSET 0x200000ull
 #define SHARDPAGE_UNDO_BYTES 0x60000000ull /* 1.5 GiB of address space, sparse */
 #define SHARDPAGE_OUTBOX_OFFSET (SHARDPAGE_UNDO_OFFSET + SHARDPAGE_UNDO_BYTES)
 #define SHARDPAGE_OUTBOX_BYTES 0x60000000ull /* 1.5 GiB */

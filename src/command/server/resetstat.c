@@ -16,7 +16,7 @@ void run_shard_resetstat(struct exec *x)
 	st->lazyfreed_objects = st->error_replies = 0;
 	st->expired_stale_ppm = st->evicted_scripts = st->over_maxmemory_total_ms = 0;
 	memset(st->commands, 0, sizeof(st->commands));
-	memset(st->latency, 0, sizeof(st->latency));
+	memset(st->latency, 0, COMMAND__COUNT * sizeof(st->latency[0]));
 	st->defrag_hits = st->defrag_misses = st->defrag_total_ms = 0;
 	st->defrag_key_hits = st->defrag_key_misses = 0;
 	resp_write_ok(x->reply);

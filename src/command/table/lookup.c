@@ -14,7 +14,7 @@
 enum {
 	WORD_BYTES = 8,
 	NAME_BYTES_MAX = 32,
-	SLOT_BITS = 10,
+	SLOT_BITS = 11,
 	SLOTS = 1 << SLOT_BITS,
 	NO_PARENT = -1,
 };

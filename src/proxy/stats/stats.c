@@ -88,7 +88,7 @@ void stats_reset(void)
 				    .migrators = old.migrators };
 	memset(proxy.page->direct_reads, 0, sizeof(proxy.page->direct_reads));
 	memset(proxy.page->commands, 0, sizeof(proxy.page->commands));
-	memset(proxy.page->latency, 0, sizeof(proxy.page->latency));
+	memset(proxy.page->latency, 0, COMMAND__COUNT * sizeof(proxy.page->latency[0]));
 	memset(proxy.page->extra_parts, 0, sizeof(proxy.page->extra_parts));
 	memset(proxy.page->errors, 0, sizeof(proxy.page->errors));
 	memset(&proxy.page->tls, 0, sizeof(proxy.page->tls));
