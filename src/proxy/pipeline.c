@@ -60,34 +60,22 @@ static bool must_wait(const struct client *c, const struct command *cmd, uint32_
 	return must_wait_to_publish(c, cmd, argv);
 }
 
-/* These use no shard, and change nothing that a retry of an earlier request would see. */
-static bool is_independent(const struct command *cmd)
-{
-	return cmd->id == COMMAND_ping || cmd->id == COMMAND_echo || cmd->id == COMMAND_multi ||
-	       cmd->id == COMMAND_select;
-}
-
 static bool may_be_member(const struct client *c, const struct command *cmd, uint32_t argc)
 {
-	switch (cmd->id) {
-	case COMMAND_exec:
+	if (cmd->id == COMMAND_exec)
 		return transaction_may_be_grouped(c);
-	case COMMAND_watch:
-		/* It changes the connection's state, which a trial cannot take back. */
+	/* It changes the connection's state, which a trial cannot take back. */
+	if (cmd->id == COMMAND_watch)
 		return !c->trial.is_open && transaction_watch_may_be_grouped(c, argc);
-	case COMMAND_dbsize:
-	case COMMAND_randomkey:
+	if (cmd->shard_command)
 		return !proxy.may_redirect;
-	default:
-		return cmd->where != RUN_PROXY && cmd->where != RUN_ALL &&
-		       !budget_awaits_release(cmd->flags);
-	}
+	return cmd->where != RUN_PROXY && cmd->where != RUN_ALL &&
+	       !budget_awaits_release(cmd->flags);
 }
 
 bool pipeline_asks_only_shard(const struct client *c, const struct command *cmd)
 {
-	return (cmd->id == COMMAND_dbsize || cmd->id == COMMAND_randomkey) && c->first &&
-	       proxy.shard_count == 1 && !proxy.may_redirect;
+	return cmd->shard_command && c->first && proxy.shard_count == 1 && !proxy.may_redirect;
 }
 
 static bool has_more_input(const struct client *c)
@@ -115,7 +103,8 @@ bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
 	if (c->first) {
 		if (must_wait(c, cmd, argc, argv))
 			return false;
-		depends = blocks || c->trial.is_open || (group_has(c) && !is_independent(cmd)) ||
+		depends = blocks || c->trial.is_open ||
+			  (group_has(c) && !(cmd->traits & TRAIT_INDEPENDENT)) ||
 			  ((cmd->flags & CMD_BARRIER) && !pubsub_may_join(c, cmd, argc, argv) &&
 			   !pipeline_asks_only_shard(c, cmd)) ||
 			  message_order_must_wait(c, message_shards);
@@ -138,8 +127,7 @@ bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
 
 void pipeline_note_sent(struct client *c, const struct command *cmd)
 {
-	if (c->first && (cmd->id == COMMAND_evalsha || cmd->id == COMMAND_evalsha_ro ||
-			 cmd->id == COMMAND_script_exists || cmd->id == COMMAND_exec))
+	if (c->first && (cmd->traits & TRAIT_FINDS_SCRIPT))
 		c->flags |= CLIENT_NAMES_SCRIPT;
 	else if (cmd->id == COMMAND_script_flush)
 		scripts_expect_flush();

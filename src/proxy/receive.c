@@ -40,7 +40,7 @@
  * found it in no other shard. Clients know from Redis' restarts how to recover from NOSCRIPT. */
 static const char *why_not_retried(const struct pending *p)
 {
-	bool is_by_sha = p->command == COMMAND_evalsha || p->command == COMMAND_evalsha_ro;
+	bool is_by_sha = command_table[p->command].traits & TRAIT_SCRIPT_SHA;
 	return is_by_sha && p->is_confined && p->wants_all ? ERR_NO_SCRIPT : AGAIN_TOO_LONG;
 }
 

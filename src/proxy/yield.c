@@ -25,22 +25,6 @@ void yield_look(void)
 	yield_categories = YIELD_PUSHERS | (awaited_any() ? ACL_READ | ACL_WRITE : 0u);
 }
 
-/* These take nothing from a blocked client, and a producer's pipeline must not wait. */
-static bool takes_nothing(const struct command *cmd)
-{
-	switch (cmd->id) {
-	case COMMAND_lpush:
-	case COMMAND_rpush:
-	case COMMAND_zadd:
-	case COMMAND_xadd:
-	case COMMAND_xack:
-	case COMMAND_xread:
-		return true;
-	default:
-		return false;
-	}
-}
-
 static bool may_push(const struct command *cmd)
 {
 	if (cmd->id == COMMAND_exec || (cmd->flags & CMD_SCRIPT))
@@ -53,7 +37,7 @@ static void check_keys(const struct command *cmd, uint32_t argc, const struct ar
 {
 	static struct scratch room;
 	bool *is_awaited = arg;
-	if (*is_awaited || !yield_concerns(cmd) || takes_nothing(cmd))
+	if (*is_awaited || !yield_concerns(cmd) || (cmd->traits & TRAIT_TAKES_NOTHING))
 		return;
 	struct key_ref *keys = scratch_take(&room, argc * sizeof(*keys));
 	const int n = command_keys(cmd, argc, argv, keys, argc);
@@ -67,7 +51,7 @@ static bool uses_awaited_key(const struct client *c, const struct command *cmd, 
 {
 	bool is_awaited = false;
 	/* A blocked command that a handover has passed on keeps its place. */
-	if (takes_nothing(cmd) || !awaited_any() || blocked_is_suspended(c))
+	if ((cmd->traits & TRAIT_TAKES_NOTHING) || !awaited_any() || blocked_is_suspended(c))
 		return false;
 	if (!c->yield.has_pushed && awaited_are_served(UINT64_MAX))
 		return false; /* there is nothing to wait for, so the keys need no hashing */

@@ -96,6 +96,11 @@ static void run_ping(struct exec *y)
 		resp_write_simple(y->reply, "PONG");
 }
 
+static void run_echo(struct exec *y)
+{
+	resp_write_bulk(y->reply, y->argv[1].ptr, y->argv[1].len);
+}
+
 static void run_select(struct exec *y)
 {
 	const struct arg *a = &y->argv[1];
@@ -165,51 +170,34 @@ static void run_wait(struct exec *y)
 	resp_write_int(y->reply, 0);
 }
 
+static const command_fn own_handlers[COMMAND__COUNT] = {
+	[COMMAND_debug_protocol] = run_debug_protocol,
+	[COMMAND_echo] = run_echo,
+	[COMMAND_ping] = run_ping,
+	[COMMAND_select] = run_select,
+	[COMMAND_time] = run_time,
+	[COMMAND_wait] = run_wait,
+	[COMMAND_waitaof] = run_wait,
+};
+
 /* Is it answered from the host's view of the node? */
 static bool is_reported(const struct command *cmd)
 {
 	return cmd->id == COMMAND_info || cmd->id == COMMAND_lastsave || command_is_query(cmd);
 }
 
-/* Runs what shards have no handler for, or makes another command of it. False: not allowed. */
-static bool run_here(struct exec *x, struct exec *y)
+/* Runs what shards have no handler for, or makes another command of it. */
+static void run_here(struct exec *x, struct exec *y)
 {
-	if (is_reported(y->cmd)) {
+	if (own_handlers[y->cmd->id]) {
+		own_handlers[y->cmd->id](y);
+	} else if (y->cmd->shard_command) {
+		y->cmd = &command_table[y->cmd->shard_command];
+		command_run(x, y, RUN_BY_KEYS);
+	} else if (is_reported(y->cmd)) {
 		exec_catch_up(y);
 		if (!y->is_aborted)
 			x->host->report(x->host->arg, y);
-		return true;
-	}
-	switch (y->cmd->id) {
-	case COMMAND_ping:
-		run_ping(y);
-		return true;
-	case COMMAND_echo:
-		resp_write_bulk(y->reply, y->argv[1].ptr, y->argv[1].len);
-		return true;
-	case COMMAND_select:
-		run_select(y);
-		return true;
-	case COMMAND_time:
-		run_time(y);
-		return true;
-	case COMMAND_wait:
-	case COMMAND_waitaof:
-		run_wait(y);
-		return true;
-	case COMMAND_debug_protocol:
-		run_debug_protocol(y);
-		return true;
-	case COMMAND_dbsize:
-		y->cmd = &command_table[COMMAND_shard_dbsize];
-		command_run(x, y, RUN_BY_KEYS);
-		return true;
-	case COMMAND_randomkey:
-		y->cmd = &command_table[COMMAND_shard_randomkey];
-		command_run(x, y, RUN_BY_KEYS);
-		return true;
-	default:
-		return false;
 	}
 }
 
@@ -225,29 +213,17 @@ static void attempt(void *arg)
 	if (command_handler(a->y->cmd->id))
 		command_run(a->x, a->y, RUN_BY_KEYS);
 	else
-		(void)run_here(a->x, a->y);
+		run_here(a->x, a->y);
 	exec_track(a->y);
 }
 
 static bool is_runnable(const struct command *cmd)
 {
-	switch (cmd->id) {
-	case COMMAND_ping:
-	case COMMAND_echo:
-	case COMMAND_select:
-	case COMMAND_time:
-	case COMMAND_dbsize:
-	case COMMAND_randomkey:
-	case COMMAND_wait:
-	case COMMAND_waitaof:
-	case COMMAND_debug_protocol:
+	if (own_handlers[cmd->id] || cmd->shard_command)
 		return true;
-	default:
-		if (is_reported(cmd))
-			return script_run.x->host && script_run.x->host->report;
-		return command_handler(cmd->id) && cmd->where != RUN_SCRIPT &&
-		       cmd->where != RUN_HOME_ALL;
-	}
+	if (is_reported(cmd))
+		return script_run.x->host && script_run.x->host->report;
+	return command_handler(cmd->id) && cmd->where != RUN_SCRIPT && cmd->where != RUN_HOME_ALL;
 }
 
 /* Why the rules of the caller's user are against the command, or NULL. */

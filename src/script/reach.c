@@ -205,8 +205,7 @@ static void escape_range(struct flow *f, unsigned first, unsigned end)
 
 static bool uses_no_shard(const struct command *cmd)
 {
-	return cmd->id == COMMAND_time || cmd->id == COMMAND_ping || cmd->id == COMMAND_echo ||
-	       cmd->id == COMMAND_select;
+	return cmd->traits & TRAIT_NO_SHARD;
 }
 
 static bool has_fixed_keys(const struct command *cmd)

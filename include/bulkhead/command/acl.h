@@ -29,11 +29,15 @@ enum {
 	ACL_USERS_MAX = 10000,
 	ACL_TEXT_MAX = 8 << 20, /* bytes of all lines */
 	ACL_COMMAND_WORDS = (COMMAND__COUNT + 63) / 64,
-	ACL_CATEGORIES = 21,
+	ACL_CATEGORIES = 30,
 };
 
 /* Categories by their bit in enum acl_category. */
 extern const char *const acl_category_names[ACL_CATEGORIES];
+/* Returns the bits of the categories that have a command. Clients see no others. */
+uint32_t acl_used_categories(void);
+/* Returns the bit of the used category with this name, in any case, or 0. */
+uint32_t acl_find_category(const char *name, size_t len);
 
 /* A rule about commands, kept to be shown: of a command, of one with a first argument, or of a
  * category. */

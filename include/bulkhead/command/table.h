@@ -70,7 +70,55 @@ enum command_flag {
 	CMD_SCRIPT = 1u << 30, /* runs a script; of a transaction: one of its commands does */
 };
 
-/* Bits of acl_categories in Redis' order of ACL CAT. */
+/* Properties that COMMAND does not show. */
+enum command_trait {
+	/* Its handler writes nothing, and uses no state of the shard but its entries and its clock.
+	 * A coordinator may therefore run it on a paused participant's arena. */
+	TRAIT_REMOTE_READ = 1u << 0,
+	/* Reads replicated data, although it is internal or lacks CMD_READONLY. */
+	TRAIT_READS_DATA = 1u << 1,
+	/* Has SORT's BY and GET patterns, and so reads keys that it does not name. */
+	TRAIT_KEY_PATTERNS = 1u << 2,
+	/* Takes no element from a blocked client, so it need not wait until that one is served. */
+	TRAIT_TAKES_NOTHING = 1u << 3,
+	/* Has one key and can create a list. That can serve a blocked move, which writes to another
+	 * partition. */
+	TRAIT_SERVES_MOVE = 1u << 4,
+	/* Uses no shard, and changes nothing that a retry of an earlier request would see. */
+	TRAIT_INDEPENDENT = 1u << 5,
+	TRAIT_NO_SHARD = 1u << 6,     /* a script that calls it can still run on a single shard */
+	TRAIT_SCRIPT_TEXT = 1u << 7,  /* its first argument is a script */
+	TRAIT_SCRIPT_SHA = 1u << 8,   /* its first argument is the SHA-1 of a script */
+	TRAIT_FINDS_SCRIPT = 1u << 9, /* its reply may depend on which scripts are loaded */
+	TRAIT_NOT_QUEUED = 1u << 10,  /* runs at once after MULTI */
+	TRAIT_WHILE_SUBSCRIBED = 1u << 11, /* a RESP2 subscriber may send it */
+	TRAIT_CONTROLS_LOADER = 1u << 12,  /* starts or stops the loader, so it runs beside it */
+	TRAIT_SUBSCRIBES = 1u << 13, /* its arguments are channels, which the ACL must allow */
+	TRAIT_EDITS_USER = 1u << 14, /* changes or deletes the users that it names */
+	TRAIT_SECRETS = 1u << 15,    /* arguments are redacted: proxy/util/redact.c */
+};
+
+/* The arguments of a command that takes elements from whichever of its keys has some. A timeout is
+ * there only with CMD_BLOCKING. */
+enum pop_syntax {
+	POP_SYNTAX_NONE,
+	POP_SYNTAX_KEYS,      /* key … timeout */
+	POP_SYNTAX_COUNTED,   /* [timeout] numkeys key … end [COUNT n] */
+	POP_SYNTAX_MOVE,      /* source destination [timeout] */
+	POP_SYNTAX_MOVE_ENDS, /* source destination end end [timeout] */
+	POP_SYNTAX_STREAMS,   /* option … STREAMS key … id … */
+};
+
+/* How a coordinator computes the integer reply of a write that it defers. */
+enum prediction {
+	PREDICT_NONE,
+	PREDICT_EXISTS,     /* 1 if the only key exists, else 0 */
+	PREDICT_SUM,        /* the key's value plus the argument, which defaults to 1 */
+	PREDICT_DIFFERENCE, /* the key's value minus that */
+};
+
+/* Bits of acl_categories in Redis' order of ACL CAT. Clients see a category only if a command has
+ * it. */
 enum acl_category {
 	ACL_KEYSPACE = 1u << 0,
 	ACL_READ = 1u << 1,
@@ -93,6 +141,15 @@ enum acl_category {
 	ACL_CONNECTION = 1u << 18,
 	ACL_TRANSACTION = 1u << 19,
 	ACL_SCRIPTING = 1u << 20,
+	ACL_ARRAY = 1u << 21,
+	ACL_BLOOM = 1u << 22,
+	ACL_CMS = 1u << 23,
+	ACL_CUCKOO = 1u << 24,
+	ACL_JSON = 1u << 25,
+	ACL_SEARCH = 1u << 26,
+	ACL_TDIGEST = 1u << 27,
+	ACL_TIMESERIES = 1u << 28,
+	ACL_TOPK = 1u << 29,
 };
 
 /* Key-spec flags as COMMAND GETKEYSANDFLAGS prints them. */
@@ -134,6 +191,14 @@ struct command {
 	int16_t first_key, last_key, key_step; /* 0: no keys */
 	uint16_t key_flags;
 	key_finder_fn find_keys; /* NULL: the fixed positions above */
+
+	/* Optional columns, 0 by default. */
+	uint32_t traits;    /* enum command_trait */
+	uint8_t pop;        /* enum pop_syntax */
+	uint8_t prediction; /* enum prediction */
+	/* The internal command that replaces a proxy command in a transaction, script or group. */
+	uint16_t shard_command;
+
 	const char *group, *since, *complexity /* or NULL */, *summary;
 };
 
@@ -177,6 +242,12 @@ void command_hide_from(unsigned count);
 static inline bool command_is_logged(const struct command *cmd)
 {
 	return (cmd->flags & (CMD_WRITE | CMD_SCRIPT)) != 0;
+}
+
+/* Returns true if it pops from its first key and pushes to its second. */
+static inline bool command_is_move(const struct command *cmd)
+{
+	return cmd->pop == POP_SYNTAX_MOVE || cmd->pop == POP_SYNTAX_MOVE_ENDS;
 }
 
 bool command_arity_ok(const struct command *cmd, uint32_t argc);

@@ -73,17 +73,9 @@ bool acl_allows_channel(const struct acl_user *u, const struct arg *channel, boo
  * them. A script may ask about a line that is too short to be run. */
 static uint32_t channels_end(const struct line *l)
 {
-	switch (l->cmd->id) {
-	case COMMAND_publish:
-	case COMMAND_spublish:
+	if (l->cmd->where == RUN_CHANNEL)
 		return l->argc < 2 ? l->argc : 2;
-	case COMMAND_subscribe:
-	case COMMAND_ssubscribe:
-	case COMMAND_psubscribe:
-		return l->argc;
-	default:
-		return 1;
-	}
+	return (l->cmd->traits & TRAIT_SUBSCRIBES) ? l->argc : 1;
 }
 
 static enum acl_verdict ask_selector(const struct acl_selector *s, const struct line *l,
@@ -177,7 +169,7 @@ enum acl_verdict acl_check(const struct acl_user *u, const struct command *cmd, 
 	}
 	const struct line l = { cmd, argc, argv, keys, n > 0 ? n : 0 };
 	enum acl_verdict verdict = ask_selectors(u, &l, ret_index);
-	if (verdict == ACL_ALLOWED && (cmd->id == COMMAND_sort || cmd->id == COMMAND_sort_ro))
+	if (verdict == ACL_ALLOWED && (cmd->traits & TRAIT_KEY_PATTERNS))
 		verdict = ask_about_sort(u, &l);
 	if (keys != few)
 		mem_free(keys);

@@ -23,11 +23,13 @@ enum {
 };
 
 const char *const acl_category_names[ACL_CATEGORIES] = {
-	"keyspace", "read",   "write",       "set",       "sortedset",  "list",        "hash",
-	"string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
-	"fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting",
+	"keyspace",   "read",        "write",     "set",         "sortedset",  "list",
+	"hash",       "string",      "bitmap",    "hyperloglog", "geo",        "stream",
+	"pubsub",     "admin",       "fast",      "slow",        "blocking",   "dangerous",
+	"connection", "transaction", "scripting", "array",       "bloom",      "cms",
+	"cuckoo",     "json",        "search",    "tdigest",     "timeseries", "topk",
 };
-_Static_assert(ACL_SCRIPTING == 1u << (ACL_CATEGORIES - 1), "a name for each");
+_Static_assert(ACL_TOPK == 1u << (ACL_CATEGORIES - 1), "a name for each");
 
 typedef uint64_t command_bits[ACL_COMMAND_WORDS];
 
@@ -42,6 +44,7 @@ static void set_bit(uint64_t *bits, unsigned row)
 }
 
 static command_bits of_category[ACL_CATEGORIES];
+static uint32_t used_categories;
 
 __attribute__((constructor)) static void sort_by_category(void)
 {
@@ -49,11 +52,27 @@ __attribute__((constructor)) static void sort_by_category(void)
 		const struct command *cmd = &command_table[row];
 		if (cmd->where == RUN_CONTAINER || (cmd->flags & CMD_INTERNAL))
 			continue;
+		used_categories |= cmd->acl;
 		for (unsigned i = 0; i < ACL_CATEGORIES; i++) {
 			if (cmd->acl >> i & 1)
 				set_bit(of_category[i], row);
 		}
 	}
+}
+
+uint32_t acl_used_categories(void)
+{
+	return used_categories;
+}
+
+uint32_t acl_find_category(const char *name, size_t len)
+{
+	for (unsigned i = 0; i < ACL_CATEGORIES; i++) {
+		if (strlen(acl_category_names[i]) == len &&
+		    strncasecmp(name, acl_category_names[i], len) == 0)
+			return used_categories & 1u << i;
+	}
+	return 0;
 }
 
 /* Subcommands stand behind their command, which may be one itself: COMMAND. */
@@ -141,14 +160,11 @@ static const char *apply_category(struct acl_selector *s, bool allows, const cha
 		acl_rules_begin(s, allows);
 		return NULL;
 	}
-	for (unsigned i = 0; i < ACL_CATEGORIES; i++) {
-		if (strlen(acl_category_names[i]) == len &&
-		    strncasecmp(name, acl_category_names[i], len) == 0) {
-			add(s, (struct acl_rule){ .category = 1u << i, .allows = allows });
-			return NULL;
-		}
-	}
-	return ACL_UNKNOWN_COMMAND;
+	const uint32_t category = acl_find_category(name, len);
+	if (!category)
+		return ACL_UNKNOWN_COMMAND;
+	add(s, (struct acl_rule){ .category = category, .allows = allows });
+	return NULL;
 }
 
 static uint32_t count_first_args(const struct acl_selector *s)
@@ -208,9 +224,11 @@ const char *acl_rule_apply(struct acl_selector *s, const char *rule, size_t len)
 	const char *name = rule + 1;
 	len--;
 	const struct command *cmd = command_by_name(name, len);
-	if (!cmd && command_is_absent(name, len))
+	const bool is_category = len > 0 && *name == '@';
+	const bool is_known = cmd || (is_category && acl_find_category(name + 1, len - 1));
+	if (!is_known && command_is_absent(name, len))
 		return apply_absent(s, allows, name, len);
-	if (len > 0 && *name == '@')
+	if (is_category)
 		return apply_category(s, allows, name + 1, len - 1);
 	if (!cmd)
 		return apply_first_arg(s, allows, name, len);

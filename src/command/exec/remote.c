@@ -16,46 +16,12 @@ enum { ASK_EVERY = 31 };
 /* For more keys, one round trip costs less than a deferred command for each. */
 enum { MGET_KEYS_MAX = 32 };
 
-/* These handlers use no state of the shard but its clock, and write nothing. */
-static bool only_reads_entries(const struct command *cmd)
-{
-	switch (cmd->id) {
-	case COMMAND_exists:
-	case COMMAND_get:
-	case COMMAND_hexists:
-	case COMMAND_hget:
-	case COMMAND_hgetall:
-	case COMMAND_hlen:
-	case COMMAND_hmget:
-	case COMMAND_lindex:
-	case COMMAND_llen:
-	case COMMAND_lrange:
-	case COMMAND_mget:
-	case COMMAND_pttl:
-	case COMMAND_scard:
-	case COMMAND_sismember:
-	case COMMAND_smembers:
-	case COMMAND_strlen:
-	case COMMAND_ttl:
-	case COMMAND_type:
-	case COMMAND_xlen:
-	case COMMAND_zcard:
-	case COMMAND_zcount:
-	case COMMAND_zrange:
-	case COMMAND_zrangebyscore:
-	case COMMAND_zscore:
-		return true;
-	default:
-		return false;
-	}
-}
-
 /* The owner is asked now and then, so that LRU and LFU know that its keys are in use. With keymiss
  * events it is always asked, so that one shard publishes all events of a key, in order. */
 bool remote_is_read_directly(const struct exec *y)
 {
 	static unsigned reads;
-	return only_reads_entries(y->cmd) && !(y->sh->notify & NOTIFY_MISS) &&
+	return (y->cmd->traits & TRAIT_REMOTE_READ) && !(y->sh->notify & NOTIFY_MISS) &&
 	       ++reads % ASK_EVERY != 0;
 }
 
@@ -96,15 +62,12 @@ static bool predict_sum(struct exec *y, int64_t sign, int64_t *ret)
 /* Computes the integer that y replies if it succeeds. May abort y. */
 static bool predict_integer(struct exec *y, int64_t *ret)
 {
-	switch (y->cmd->id) {
-	case COMMAND_del:
-	case COMMAND_unlink:
+	switch (y->cmd->prediction) {
+	case PREDICT_EXISTS:
 		return predict_removal(y, ret);
-	case COMMAND_incr:
-	case COMMAND_incrby:
+	case PREDICT_SUM:
 		return predict_sum(y, 1, ret);
-	case COMMAND_decr:
-	case COMMAND_decrby:
+	case PREDICT_DIFFERENCE:
 		return predict_sum(y, -1, ret);
 	default:
 		return false;
@@ -138,7 +101,7 @@ bool remote_defer_queued(struct exec *y, unsigned shard)
 	if (y->cmd->where == RUN_CHANNEL || remote_may_have_events(y) || y->tracks)
 		return false;
 	/* These need no reply from the shard at all. */
-	if (may_always_defer(y) || (only_reads_entries(y->cmd) && !home->is_behind))
+	if (may_always_defer(y) || ((y->cmd->traits & TRAIT_REMOTE_READ) && !home->is_behind))
 		return false;
 	y->is_reply_direct = true; /* for put_off() */
 	y->is_reply_direct = home->put_off(y, shard, y->cmd, y->argc, y->argv);

@@ -390,7 +390,7 @@ static void visit_pattern(const struct arg *pattern,
 void command_unnamed_partitions(const struct command *cmd, uint32_t argc, const struct arg *argv,
 				void (*visit)(unsigned first, unsigned last, void *arg), void *arg)
 {
-	if (cmd->id != COMMAND_sort && cmd->id != COMMAND_sort_ro)
+	if (!(cmd->traits & TRAIT_KEY_PATTERNS))
 		return;
 	for (uint32_t i = 2; i + 1 < argc; i++) {
 		if (is_word(&argv[i], "by") || is_word(&argv[i], "get"))

@@ -10,7 +10,7 @@
 /* clang-format off */
 #define COMMAND(row, row_name, row_parent, row_arity, row_where, row_merge, row_flags, row_acl,   \
                 first, last, step, row_key_flags, finder, row_group, row_since, row_complexity,   \
-                row_summary)                                                                      \
+                row_summary, ...)                                                                 \
 	[COMMAND_##row] = {                                                                       \
 		.name = row_name,                                                                 \
 		.display = LAST_PART(row_name),                                                   \
@@ -30,6 +30,7 @@
 		.since = row_since,                                                               \
 		.complexity = row_complexity,                                                     \
 		.summary = row_summary,                                                           \
+		__VA_ARGS__                                                                       \
 	},
 /* clang-format on */
 

@@ -63,7 +63,7 @@ static struct replacement short_timeout(const struct call *c)
 	uint32_t block;
 
 	if (!(c->cmd->acl & ACL_STREAM)) {
-		bool is_first = call_is(c, COMMAND_blmpop) || call_is(c, COMMAND_bzmpop);
+		bool is_first = c->cmd->pop == POP_SYNTAX_COUNTED;
 
 		return (struct replacement){ is_first ? 1 : c->argc - 1, "1", 1 };
 	}

@@ -59,8 +59,8 @@ static bool fits(const struct client *c, const struct command *cmd, uint32_t arg
 bool changes_may_join(const struct client *c, const struct command *cmd, uint32_t argc,
 		      const struct arg *argv)
 {
-	return (cmd->id == COMMAND_acl_setuser || cmd->id == COMMAND_acl_deluser) &&
-	       batch.count > 0 && batch.client == c->id && fits(c, cmd, argc, argv);
+	return (cmd->traits & TRAIT_EDITS_USER) && batch.count > 0 && batch.client == c->id &&
+	       fits(c, cmd, argc, argv);
 }
 
 void changes_submit(struct client *c, uint32_t argc, const struct arg *argv,

@@ -141,17 +141,17 @@ void proxy_acl_cat(struct client *c, uint32_t argc, const struct arg *argv)
 	}
 	if (argc == 2) {
 		struct buf *out = client_reply(c);
-		resp_write_array_head(out, ACL_CATEGORIES);
-		for (size_t i = 0; i < ACL_CATEGORIES; i++)
-			resp_write_bulk_str(out, acl_category_names[i]);
+		uint32_t used = acl_used_categories();
+		resp_write_array_head(out, (unsigned)__builtin_popcount(used));
+		for (; used; used &= used - 1)
+			resp_write_bulk_str(out, acl_category_names[__builtin_ctz(used)]);
 		client_reply_end(c);
 		return;
 	}
-	for (size_t i = 0; i < ACL_CATEGORIES; i++) {
-		if (arg_is(&argv[2], acl_category_names[i])) {
-			write_category(c, 1u << i);
-			return;
-		}
+	const uint32_t category = acl_find_category((const char *)argv[2].ptr, argv[2].len);
+	if (category) {
+		write_category(c, category);
+		return;
 	}
 	client_errorf(c, "ERR Unknown category '%.*s'",
 		      argv[2].len < NAME_ECHO_MAX ? (int)argv[2].len : NAME_ECHO_MAX,

@@ -130,17 +130,7 @@ uint64_t transaction_message_shards(const struct client *c)
 
 bool transaction_takes(const struct command *cmd)
 {
-	switch (cmd->id) {
-	case COMMAND_multi:
-	case COMMAND_exec:
-	case COMMAND_discard:
-	case COMMAND_watch:
-	case COMMAND_quit:
-	case COMMAND_reset:
-		return false;
-	default:
-		return true;
-	}
+	return !(cmd->traits & TRAIT_NOT_QUEUED);
 }
 
 /* A write on another shard costs the coordinator a round trip. So if one shard runs most of the
@@ -297,9 +287,8 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 	}
 	unsigned shard = NO_SHARD;
 	/* What they answer is as of their turn. */
-	if (cmd->id == COMMAND_dbsize || cmd->id == COMMAND_randomkey) {
-		cmd = &command_table[cmd->id == COMMAND_dbsize ? COMMAND_shard_dbsize
-							       : COMMAND_shard_randomkey];
+	if (cmd->shard_command) {
+		cmd = &command_table[cmd->shard_command];
 		shards = shards_of(cmd, argc, argv, &home);
 	}
 	if (cmd->where == RUN_PROXY) {

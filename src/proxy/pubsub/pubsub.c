@@ -83,22 +83,7 @@ size_t pubsub_bytes(const struct client *c)
 
 static bool forbids(const struct client *c, const struct command *cmd)
 {
-	if (c->resp != 2 || !pubsub_is_on(c))
-		return false;
-	switch (cmd->id) {
-	case COMMAND_ping:
-	case COMMAND_quit:
-	case COMMAND_reset:
-	case COMMAND_subscribe:
-	case COMMAND_psubscribe:
-	case COMMAND_ssubscribe:
-	case COMMAND_unsubscribe:
-	case COMMAND_punsubscribe:
-	case COMMAND_sunsubscribe:
-		return false;
-	default:
-		return true;
-	}
+	return c->resp == 2 && pubsub_is_on(c) && !(cmd->traits & TRAIT_WHILE_SUBSCRIBED);
 }
 
 bool pubsub_refuses(struct client *c, const struct command *cmd)

@@ -65,21 +65,10 @@ const char *strong_no_quorum(void)
 
 bool strong_covers(const struct command *cmd)
 {
-	switch (cmd->id) {
-	case COMMAND_cluster_countkeysinslot:
-	case COMMAND_cluster_getkeysinslot:
-	case COMMAND_function_dump:
-	case COMMAND_function_list:
-	case COMMAND_shard_dbsize:
-	case COMMAND_shard_migrate_get:
-	case COMMAND_shard_migrate_look:
-	case COMMAND_shard_randomkey:
-		return true;
-	default:
-		/* The other internal reads concern connections and files. */
-		return (cmd->flags & (CMD_WRITE | CMD_SCRIPT | CMD_MAY_REPLICATE)) ||
-		       (cmd->flags & (CMD_READONLY | CMD_INTERNAL)) == CMD_READONLY;
-	}
+	/* Internal reads without the trait concern connections and files. */
+	return (cmd->flags & (CMD_WRITE | CMD_SCRIPT | CMD_MAY_REPLICATE)) ||
+	       (cmd->flags & (CMD_READONLY | CMD_INTERNAL)) == CMD_READONLY ||
+	       (cmd->traits & TRAIT_READS_DATA);
 }
 
 const char *strong_reply_error(const struct pending *p, uint16_t flags)

@@ -133,7 +133,7 @@ bool blocked_may_wait(const struct command *cmd, uint32_t argc, const struct arg
 {
 	if (!(cmd->flags & CMD_BLOCKING) || cmd->where == RUN_PROXY)
 		return false;
-	if (cmd->id != COMMAND_xread && cmd->id != COMMAND_xreadgroup)
+	if (cmd->pop != POP_SYNTAX_STREAMS)
 		return true;
 	/* Wherever it is: a key of this name costs a little, a missed option the reply. */
 	for (uint32_t i = 1; i < argc; i++) {

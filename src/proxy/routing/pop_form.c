@@ -42,7 +42,7 @@ static bool parse_mpop(const struct command *cmd, uint32_t argc, const struct ar
 static bool parse_move(const struct command *cmd, uint32_t argc, const struct arg *argv,
 		       struct pop_form *f)
 {
-	const bool has_ends = cmd->id == COMMAND_lmove || cmd->id == COMMAND_blmove;
+	const bool has_ends = cmd->pop == POP_SYNTAX_MOVE_ENDS;
 	f->kind = POP_MOVE;
 	f->key_count = 1;
 	return (!has_ends || (is_end(cmd, &argv[3]) && is_end(cmd, &argv[4]))) &&
@@ -78,26 +78,18 @@ static bool parse_streams(bool is_group, uint32_t argc, const struct arg *argv, 
 static bool parse(const struct command *cmd, uint32_t argc, const struct arg *argv,
 		  struct pop_form *f)
 {
-	switch (cmd->id) {
-	case COMMAND_blpop:
-	case COMMAND_brpop:
-	case COMMAND_bzpopmin:
-	case COMMAND_bzpopmax:
+	switch (cmd->pop) {
+	case POP_SYNTAX_KEYS:
 		f->key_count = argc - 2;
 		return parse_timeout(&argv[argc - 1], f);
-	case COMMAND_lmpop:
-	case COMMAND_zmpop:
-		return parse_mpop(cmd, argc, argv, 1, f);
-	case COMMAND_blmpop:
-	case COMMAND_bzmpop:
+	case POP_SYNTAX_COUNTED:
+		if (!(cmd->flags & CMD_BLOCKING))
+			return parse_mpop(cmd, argc, argv, 1, f);
 		return parse_mpop(cmd, argc, argv, 2, f) && parse_timeout(&argv[1], f);
-	case COMMAND_lmove:
-	case COMMAND_blmove:
-	case COMMAND_rpoplpush:
-	case COMMAND_brpoplpush:
+	case POP_SYNTAX_MOVE:
+	case POP_SYNTAX_MOVE_ENDS:
 		return parse_move(cmd, argc, argv, f);
-	case COMMAND_xread:
-	case COMMAND_xreadgroup:
+	case POP_SYNTAX_STREAMS:
 		return parse_streams(cmd->id == COMMAND_xreadgroup, argc, argv, f);
 	default:
 		return false;

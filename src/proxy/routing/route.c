@@ -262,13 +262,6 @@ enum dispatch_result route_confined(struct client *c, const struct command *cmd,
 	return route_to_one(c, cmd, cmd->flags, shard, argc, argv, true);
 }
 
-/* A command that creates a list can serve a blocked move, which writes to another partition. */
-static bool may_serve_move(const struct command *cmd)
-{
-	return cmd->id == COMMAND_lpush || cmd->id == COMMAND_rpush || cmd->id == COMMAND_move ||
-	       cmd->id == COMMAND_restore || cmd->id == COMMAND_restore_asking;
-}
-
 /* Most commands: one key, a short record, a shard that takes it now. False: this is another one,
  * and nothing has been done. */
 static bool route_plain(struct client *c, const struct command *cmd, uint32_t argc,
@@ -295,7 +288,7 @@ static bool route_plain(struct client *c, const struct command *cmd, uint32_t ar
 		return false;
 	struct request_head head;
 	(void)send_single(c, cmd, cmd->flags, &d, &head);
-	if (may_serve_move(cmd))
+	if ((cmd->traits & TRAIT_SERVES_MOVE))
 		batch_writes.shards |= 1ull << d.shard;
 	else if (cmd->flags & CMD_WRITE)
 		partset_add(&batch_writes.partitions, partition);

@@ -126,7 +126,7 @@ static bool store(const struct arg *text, uint64_t h)
 
 static bool is_eval(const struct command *cmd)
 {
-	return cmd->id == COMMAND_eval || cmd->id == COMMAND_eval_ro;
+	return cmd->traits & TRAIT_SCRIPT_TEXT;
 }
 
 static bool is_announced(uint64_t h)
@@ -274,7 +274,7 @@ static int declared_shard(uint32_t argc, const struct arg *argv, bool needs_tags
 
 int scripts_confined_shard(const struct command *cmd, uint32_t argc, const struct arg *argv)
 {
-	bool is_evalsha = cmd->id == COMMAND_evalsha || cmd->id == COMMAND_evalsha_ro;
+	bool is_evalsha = cmd->traits & TRAIT_SCRIPT_SHA;
 	/* MONITOR shows a script when it ends, but other commands when they are sent. */
 	if ((!is_evalsha && !is_eval(cmd)) || proxy.shard_count == 1 || proxy.is_monitored)
 		return -1;

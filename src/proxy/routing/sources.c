@@ -9,23 +9,10 @@
 /* The letter by which run_shard_await() knows what is waited for. */
 static const char *kind_of(uint16_t command)
 {
-	switch (command) {
-	case COMMAND_bzpopmin:
-	case COMMAND_bzpopmax:
-	case COMMAND_bzmpop:
-		return "z";
-	case COMMAND_xread:
-		return "s";
-	case COMMAND_xreadgroup:
-		return "g";
-	default:
-		return "l";
-	}
-}
-
-static bool gives_to_second_key(uint16_t command)
-{
-	return command == COMMAND_blmove || command == COMMAND_brpoplpush;
+	const struct command *cmd = &command_table[command];
+	if (cmd->pop == POP_SYNTAX_STREAMS)
+		return command == COMMAND_xreadgroup ? "g" : "s";
+	return (cmd->acl & ACL_SORTEDSET) ? "z" : "l";
 }
 
 /* The value of an option of XREADGROUP, or NULL. If it is repeated, the last one counts. */
@@ -50,7 +37,7 @@ static int awaited_keys(const struct pending *p, uint32_t argc, const struct arg
 	BH_ASSERT(n > 0);
 	*ret = mem_alloc((size_t)n * sizeof(**ret));
 	(void)command_keys(cmd, argc, argv, *ret, (uint32_t)n);
-	return gives_to_second_key(cmd->id) ? 1 : n;
+	return command_is_move(cmd) ? 1 : n;
 }
 
 bool sources_watch(const struct pending *p, unsigned shard, struct request_head head,
@@ -60,7 +47,7 @@ bool sources_watch(const struct pending *p, unsigned shard, struct request_head 
 	struct arg *argv = again_args(p, &argc);
 	struct key_ref *keys;
 	int count = awaited_keys(p, argc, argv, &keys);
-	bool has_ids = p->command == COMMAND_xread || p->command == COMMAND_xreadgroup;
+	bool has_ids = command_table[p->command].pop == POP_SYNTAX_STREAMS;
 	const struct arg none = { (const uint8_t *)"", 0 };
 	const struct arg *group = has_ids ? option_of(argc, argv, "group") : NULL;
 	const struct arg *claim = has_ids ? option_of(argc, argv, "claim") : NULL;
@@ -95,7 +82,8 @@ struct awaited *sources_publish(const struct pending *p, uint64_t *ret_shards)
 		const struct arg *key = &argv[keys[i].index];
 		*ret_shards |= 1ull << route_shard_of(key->ptr, key->len);
 	}
-	struct awaited *a = awaited_create(argv, keys, n + gives_to_second_key(p->command));
+	struct awaited *a =
+		awaited_create(argv, keys, n + command_is_move(&command_table[p->command]));
 	mem_free(keys);
 	mem_free(argv);
 	return a;

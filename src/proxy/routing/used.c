@@ -50,8 +50,7 @@ static uint64_t *place_of(uint64_t hash)
 
 void used_note(const struct command *cmd, const struct arg *script)
 {
-	if ((cmd->id != COMMAND_evalsha && cmd->id != COMMAND_evalsha_ro) ||
-	    proxy.shard_count == 1 || script->len != SHA_TEXT)
+	if (!(cmd->traits & TRAIT_SCRIPT_SHA) || proxy.shard_count == 1 || script->len != SHA_TEXT)
 		return;
 	const uint64_t hash = hash_of(script->ptr);
 	uint64_t *place = place_of(hash);

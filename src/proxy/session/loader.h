@@ -18,8 +18,8 @@ static inline bool loader_is_active(void)
  * full sync that cannot be completed. */
 static inline bool loader_excludes(const struct client *c, const struct command *cmd)
 {
-	return loader_is_active() && c->user != &loader_user && cmd->id != COMMAND_replicaof &&
-	       cmd->id != COMMAND_slaveof;
+	return loader_is_active() && c->user != &loader_user &&
+	       !(cmd->traits & TRAIT_CONTROLS_LOADER);
 }
 
 #endif

@@ -21,18 +21,12 @@ static bool is_word(const struct arg *a, const char *word)
 static bool is_secret(const struct command *cmd, const struct arg *argv, uint32_t i)
 {
 	switch (cmd->id) {
-	case COMMAND_auth:
-		return i >= 1;
 	case COMMAND_hello:
 		return (i >= 3 && is_word(&argv[i - 1], "auth")) ||
 		       (i >= 4 && is_word(&argv[i - 2], "auth"));
 	case COMMAND_migrate:
 		return i >= 7 && (is_word(&argv[i - 1], "auth") || is_word(&argv[i - 1], "auth2") ||
 				  is_word(&argv[i - 2], "auth2"));
-	case COMMAND_acl_setuser:
-	case COMMAND_acl_getuser:
-	case COMMAND_acl_deluser:
-		return i >= 2;
 	case COMMAND_config_set: {
 		if (i < 3 || i % 2 == 0)
 			return false;
@@ -40,7 +34,7 @@ static bool is_secret(const struct command *cmd, const struct arg *argv, uint32_
 		return id >= 0 && (settings_flags((enum settings_id)id) & SETTING_SENSITIVE);
 	}
 	default:
-		return false;
+		return i >= (cmd->parent < 0 ? 1u : 2u); /* all but the command's name */
 	}
 }
 
@@ -54,17 +48,11 @@ static uint32_t secrets_end(const struct command *cmd, uint32_t argc, const stru
 	return argc;
 }
 
-static bool may_have_secrets(const struct command *cmd)
-{
-	return cmd->id == COMMAND_auth || cmd->id == COMMAND_hello || cmd->id == COMMAND_migrate ||
-	       cmd->id == COMMAND_config_set || cmd->parent == COMMAND_acl;
-}
-
 const struct arg *redact(struct redacted *r, const struct command *cmd, uint32_t argc,
 			 const struct arg *argv)
 {
 	r->many = NULL;
-	if (!may_have_secrets(cmd))
+	if (!(cmd->traits & TRAIT_SECRETS))
 		return argv;
 	struct arg *copy = r->few;
 	if (argc > sizeof(r->few) / sizeof(r->few[0]))

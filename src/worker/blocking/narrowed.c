@@ -7,21 +7,9 @@
 
 bool narrowed_is_allowed(const struct request_head *head)
 {
-	switch (head->command) {
-	case COMMAND_blmpop:
-	case COMMAND_blpop:
-	case COMMAND_brpop:
-	case COMMAND_bzmpop:
-	case COMMAND_bzpopmax:
-	case COMMAND_bzpopmin:
-	case COMMAND_lmpop:
-	case COMMAND_xread:
-	case COMMAND_xreadgroup:
-	case COMMAND_zmpop:
-		return head->kind == REQUEST_SINGLE && !(head->flags & REQUEST_MEMBER);
-	default:
-		return false;
-	}
+	const struct command *cmd = &command_table[head->command];
+	return cmd->pop != POP_SYNTAX_NONE && !command_is_move(cmd) &&
+	       head->kind == REQUEST_SINGLE && !(head->flags & REQUEST_MEMBER);
 }
 
 /* Returns false if the partition is being written, or if a write is queued whose other parts this
