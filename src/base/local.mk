@@ -33,6 +33,8 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/panic.h \
 	include/bulkhead/base/password_note.h \
 	include/bulkhead/base/peers.h \
+	include/bulkhead/base/pools.def \
+	include/bulkhead/base/pools.h \
 	include/bulkhead/base/proctitle.h \
 	include/bulkhead/base/rand.h \
 	include/bulkhead/base/replicaof.h \

@@ -7,27 +7,19 @@
  * 62). */
 #include "budget.h"
 
+#include <string.h>
+
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
 #include "memory/slab.h"
 #include "proxy.h"
 
 enum {
-	ARGUMENT_COPIES = 2,
 	TRIM_TICKS = 10,
 	IDLE_MS = 950, /* freed memory that nobody has needed for so long is returned */
-	MEASURE_PATIENCE_MS = 2000,  /* no client waits longer for a supervisor that is away */
-	CLIENT_SHARE = 32,           /* of node-memory: unread replies of one client */
-	READ_AHEAD_SHARE = 8,        /* of the free node-memory: input of one suspended client */
-	HEAP_TRIM_BYTES = 16 << 20,  /* that were freed and are idle */
-	SPARE_BYTES_MAX = 256 << 20, /* of slab blocks that keep their memory; of the heap too */
-	ARGUMENT_SMALL = 1 << 20,    /* up to here received even when memory is full */
-	CLAIM_BYTES_MIN = 1 << 20,   /* a proxy that has grown less neither tells nor asks others */
-	SUBSCRIPTION_SHARE = 8,      /* of a cache's node-memory: all subscriptions */
-	/* A generous estimate of what a write takes: slab, request, arena, undo, WAL frame and
-	 * buffer, and deltas for peers. */
-	PART_COPIES = 8,
-	PART_ARGUMENT_BYTES = 512,
+	MEASURE_PATIENCE_MS = 2000, /* no client waits longer for a supervisor that is away */
+	HEAP_TRIM_BYTES = 16 << 20, /* that were freed and are idle */
+	CLAIM_BYTES_MIN = 1 << 20,  /* a proxy that has grown less neither tells nor asks others */
 };
 
 bool budget_is_tight(void)
@@ -85,7 +77,7 @@ static bool is_crowded(void)
 	uint64_t transient =
 		atomic_load_explicit(&proxy.clock->memory.transient, memory_order_relaxed);
 	return room_now(NODE_FULL_PERCENT) < 0 &&
-	       transient + growth() > budget_node_bytes() / CLIENT_SHARE;
+	       transient + growth() > budget_limit(POOL_TRANSIENT);
 }
 
 static uint64_t arena_growth(const struct shardpage *page)
@@ -124,18 +116,6 @@ void budget_step(void)
 		!is_much && !proxy.is_crowded && room_now(NODE_FULL_PERCENT) >= CLAIM_BYTES_MIN;
 }
 
-bool budget_allows_holding(uint64_t bytes)
-{
-	return bytes <= ARGUMENT_SMALL || room_now(NODE_FULL_PERCENT) >= (int64_t)bytes;
-}
-
-bool budget_allows_parts(uint64_t bytes, uint64_t arguments)
-{
-	uint64_t cost = PART_COPIES * bytes + PART_ARGUMENT_BYTES * arguments;
-	return cost <= PART_COPIES * NODE_SMALL_WRITE_BYTES ||
-	       room_now(NODE_FULL_PERCENT) >= (int64_t)cost;
-}
-
 /* Others' claims are left out, because a claim may be in the measurement already. */
 uint64_t budget_excess(void)
 {
@@ -146,29 +126,73 @@ uint64_t budget_excess(void)
 	return room < 0 ? (uint64_t)-room : 0;
 }
 
-/* Messages fill the node to the last percent, so what may have been missed counts, at the risk of
- * counting it twice. */
-bool budget_allows_push(uint64_t bytes, unsigned percent)
+uint64_t budget_overrun(void)
 {
-	uint64_t own = own_growth();
-	if (own + ledger.unsure_bytes + bytes < CLAIM_BYTES_MIN)
-		return true;
-	budget_step(); /* one message may go to thousands of clients in this turn */
-	int64_t room = room_now(percent);
-	return room >= (int64_t)(bytes + ledger.unsure_bytes);
+	int64_t room = node_memory_room(&proxy.clock->memory, NODE_FULL_PERCENT);
+	return room < 0 ? (uint64_t)-room : 0;
 }
 
-/* Shards keep subscriptions in their arenas, where they displace keys. */
-bool budget_allows_subscriptions(uint64_t bytes)
+/* ---- pools ---- */
+
+static struct {
+	uint64_t sample, since_ms;
+	uint64_t bytes[POOL__COUNT];
+} charges;
+
+/* Returns the pool's charges since the last measurement. */
+static uint64_t *charged(enum pool pool)
 {
-	uint64_t all = bytes, limit = budget_node_bytes() / SUBSCRIPTION_SHARE;
-	if (room_now(NODE_FULL_PERCENT) < (int64_t)bytes)
-		return false;
-	if (limit == 0 || proxy.settings.maxmemory_policy == POLICY_NOEVICTION)
+	uint64_t sample = atomic_load_explicit(&proxy.clock->memory.sample, memory_order_relaxed);
+	if (sample != charges.sample || proxy.mono_ms - charges.since_ms > MEASURE_PATIENCE_MS) {
+		charges.sample = sample;
+		charges.since_ms = proxy.mono_ms;
+		memset(charges.bytes, 0, sizeof(charges.bytes));
+	}
+	return &charges.bytes[pool];
+}
+
+void budget_charge(enum pool pool, uint64_t bytes)
+{
+	*charged(pool) += bytes;
+}
+
+static uint64_t own_part(const struct pool_rule *rule, uint64_t bytes)
+{
+	return rule->among == AMONG_PROXIES ? bytes / proxy_count_in_use() : bytes;
+}
+
+uint64_t budget_limit(enum pool pool)
+{
+	uint64_t node = atomic_load_explicit(&proxy.clock->memory.limit, memory_order_relaxed);
+	return pool_limit(pool, own_part(pool_rule(pool), node));
+}
+
+/* Not inlined, so that the common case of budget_allows() stays short. */
+__attribute__((noinline)) static bool fits_free_memory(const struct pool_rule *rule, uint64_t bytes)
+{
+	if (rule->counts == COUNTS_ALL_GROWTH) {
+		const uint64_t own = own_growth();
+		if (own + ledger.unsure_bytes + bytes < CLAIM_BYTES_MIN)
+			return true;
+		budget_step(); /* one message may go to thousands of clients in this turn */
+	}
+	int64_t room = node_memory_room(&proxy.clock->memory, rule->percent);
+	if (rule->counts == COUNTS_GROWTH || rule->counts == COUNTS_ALL_GROWTH)
+		room -= (int64_t)growth();
+	if (rule->counts == COUNTS_ALL_GROWTH)
+		room -= (int64_t)ledger.unsure_bytes;
+	return room >= 0 && bytes <= own_part(rule, (uint64_t)room / rule->free_share);
+}
+
+bool budget_allows(enum pool pool, uint64_t bytes)
+{
+	const struct pool_rule *rule = pool_rule(pool);
+	if (rule->counts == COUNTS_CHARGES)
+		bytes += *charged(pool);
+	if (rule->exempt_bytes != 0 && bytes <= rule->exempt_bytes)
 		return true;
-	for (unsigned i = 0; i < proxy.page_count; i++)
-		all += proxy.pages[i]->subscription_bytes;
-	return all <= limit;
+	return bytes <= budget_limit(pool) &&
+	       (rule->free_share == 0 || fits_free_memory(rule, bytes));
 }
 
 void budget_count_subscriptions(int64_t bytes)
@@ -178,90 +202,15 @@ void budget_count_subscriptions(int64_t bytes)
 	shard_usage_set(&proxy.page->subscription_bytes, sum);
 }
 
-/* ---- replies ---- */
-
-static uint64_t spent, long_replies, spent_sample; /* since that measurement */
-static uint64_t spent_since_ms;
-
-/* In front of each look at `spent`. */
-static void forget_measured(void)
+uint64_t budget_subscription_bytes(void)
 {
-	uint64_t sample = atomic_load_explicit(&proxy.clock->memory.sample, memory_order_relaxed);
-	bool is_late = proxy.mono_ms - spent_since_ms > MEASURE_PATIENCE_MS;
-	if (sample == spent_sample && !is_late)
-		return;
-	spent_sample = sample;
-	spent_since_ms = proxy.mono_ms;
-	spent = 0;
-	long_replies = 0;
+	uint64_t bytes = 0;
+	for (unsigned i = 0; i < proxy.page_count; i++)
+		bytes += proxy.pages[i]->subscription_bytes;
+	return bytes;
 }
 
-bool budget_allows_output(uint64_t bytes)
-{
-	int64_t room = node_memory_room(&proxy.clock->memory, NODE_FULL_PERCENT);
-	forget_measured();
-	return room >= 0 && spent + bytes <= (uint64_t)room;
-}
-
-void budget_spend(uint64_t bytes)
-{
-	forget_measured();
-	spent += bytes;
-}
-
-uint64_t budget_client_bytes(void)
-{
-	int64_t room = node_memory_room(&proxy.clock->memory, NODE_FULL_PERCENT);
-	uint64_t share = budget_node_bytes() / CLIENT_SHARE;
-	if (room == INT64_MAX)
-		return UINT64_MAX;
-	if (room < 0)
-		return 0;
-	return share < (uint64_t)room / 2 ? share : (uint64_t)room / 2;
-}
-
-bool budget_allows_reading_ahead(uint64_t bytes)
-{
-	const int64_t room = room_now(NODE_FULL_PERCENT);
-	return !proxy.is_crowded && room > 0 && bytes < (uint64_t)room / READ_AHEAD_SHARE &&
-	       bytes < proxy.settings.client_query_buffer_limit / 2;
-}
-
-void budget_note_reply(uint64_t bytes)
-{
-	forget_measured();
-	if (bytes >= BUDGET_LONG_REPLY)
-		long_replies += bytes;
-}
-
-/* A worker counts what it answers as taken until the next measurement, and refuses what goes beyond
- * half of the room; other proxies ask it, too. */
-bool budget_allows_replies(uint64_t bytes)
-{
-	int64_t room = node_memory_room(&proxy.clock->memory, NODE_FULL_PERCENT);
-	forget_measured();
-	/* Without any room it is not for us to say: one at a time is asked for. */
-	if (long_replies == 0 && bytes == 0)
-		return true;
-	return room >= 0 && long_replies + bytes <= (uint64_t)room / 4 / proxy_count_in_use();
-}
-
-uint64_t budget_node_bytes(void)
-{
-	return atomic_load_explicit(&proxy.clock->memory.limit, memory_order_relaxed);
-}
-
-uint64_t budget_overrun(void)
-{
-	int64_t room = node_memory_room(&proxy.clock->memory, NODE_FULL_PERCENT);
-	return room < 0 ? (uint64_t)-room : 0;
-}
-
-bool budget_allows_argument(uint64_t bytes)
-{
-	int64_t room = node_memory_room(&proxy.clock->memory, NODE_FULL_PERCENT);
-	return bytes <= ARGUMENT_SMALL || (room >= 0 && ARGUMENT_COPIES * bytes <= (uint64_t)room);
-}
+/* ---- writes ---- */
 
 /* A shard's PRESSURE_OOM is stale if another shard has freed memory since. */
 static bool is_over_maxmemory(void)
@@ -309,31 +258,29 @@ const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_
 	return (pressure & PRESSURE_FULL) ? ERR_OOM_ARENA : NULL;
 }
 
+/* ---- returning memory ---- */
+
 /* The allocator keeps freed memory for the next one; when many buffers have gone, the node may need
  * it elsewhere. */
 static void return_heap(bool checks_idle)
 {
-	uint64_t share = budget_node_bytes() / CLIENT_SHARE;
 	uint64_t freed = mem_peak() > mem_used() ? mem_peak() - mem_used() : 0;
-	bool is_urgent = share != 0 && freed >= (budget_is_tight() ? CLAIM_BYTES_MIN : share);
-	if (is_urgent ||
-	    (checks_idle && (mem_take_idle_bytes() >= HEAP_TRIM_BYTES || freed > SPARE_BYTES_MAX)))
+	bool is_urgent =
+		freed >= (budget_is_tight() ? CLAIM_BYTES_MIN : budget_limit(POOL_PROXY_FREED));
+	bool is_much = freed > pool_rule(POOL_PROXY_SPARE)->bytes_max;
+	if (is_urgent || (checks_idle && (mem_take_idle_bytes() >= HEAP_TRIM_BYTES || is_much)))
 		mem_trim();
 }
 
 static uint64_t spare_bytes_max(void)
 {
-	uint64_t share = budget_node_bytes() / CLIENT_SHARE / proxy_count_in_use();
-	if (budget_is_tight())
-		return 0;
-	return share != 0 && share < SPARE_BYTES_MAX ? share : SPARE_BYTES_MAX;
+	return budget_is_tight() ? 0 : budget_limit(POOL_PROXY_SPARE);
 }
 
 void budget_cron(void)
 {
 	static unsigned ticks;
 	static uint64_t checked_ms;
-	uint64_t share = budget_node_bytes() / CLIENT_SHARE;
 	bool checks_idle = proxy.mono_ms - checked_ms >= IDLE_MS;
 	if (checks_idle)
 		checked_ms = proxy.mono_ms;
@@ -343,7 +290,7 @@ void budget_cron(void)
 	slab_limit_spares(spare_bytes_max());
 	if (checks_idle)
 		slab_release_idle_spares();
-	if (!budget_is_tight() && (share == 0 || slab_freed_bytes() < share))
+	if (!budget_is_tight() && slab_freed_bytes() < budget_limit(POOL_PROXY_FREED))
 		ticks = 0;
 	else if (ticks++ % TRIM_TICKS == 0)
 		slab_trim();

@@ -210,7 +210,7 @@ static bool may_copy(const struct answer *a, uint64_t left)
 		return false;
 	/* Where memory is short, the worker decides who gets it. */
 	return bytes <= a->out->cap ||
-	       (!budget_is_tight() && budget_allows_push(2 * bytes, NODE_TIGHT_PERCENT));
+	       (!budget_is_tight() && budget_allows(POOL_DIRECT_REPLY, 2 * bytes));
 }
 
 static bool find_entries(struct read *r, unsigned db)

@@ -134,7 +134,8 @@ static void note_answer(struct pending *p, const struct reply_head *head, const 
 
 static void note_size(const struct pending *p, uint64_t bytes)
 {
-	budget_note_reply(bytes);
+	if (bytes >= LONG_REPLY_BYTES)
+		budget_charge(POOL_LONG_REPLIES, bytes);
 	if (p->client)
 		client_note_reply(p->client, bytes);
 }

@@ -8,6 +8,7 @@
  * might need the memory.
  */
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/pools.h"
 #include "bulkhead/script/sandbox.h"
 #include "bulkhead/script/script.h"
 #include "bulkhead/store/memory.h"
@@ -135,12 +136,13 @@ bool heap_may_keep_code(struct exec *x, uint64_t bytes)
 /* A new state for functions loses the variables of libraries, so only a cache's keys justify it. */
 bool heap_is_crowded(const struct engine *e, const struct shard *sh)
 {
-	uint64_t share = scripts_kept_share(sh);
+	const uint64_t bytes = e->live_bytes > SMALL_BYTES ? e->live_bytes - SMALL_BYTES : 0;
 	if (e == &function_engine)
-		return evicts_keys(sh) && share != 0 && e->live_bytes > share + SMALL_BYTES;
+		return evicts_keys(sh) &&
+		       bytes > pool_limit(POOL_FUNCTION_HEAP, sh->node_part_bytes);
 	if (e->live_bytes > bytes_max / 2)
 		return true;
-	return sh->table_bytes_max != 0 && e->live_bytes > sh->table_bytes_max + SMALL_BYTES;
+	return bytes > pool_limit(POOL_EVAL_HEAP, sh->node_part_bytes);
 }
 
 /* False: there is little garbage. */

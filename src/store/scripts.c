@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/pools.h"
 #include "bulkhead/store/reader.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
@@ -113,28 +114,24 @@ static uint64_t transient_bytes(const struct scripts *s)
 	return s->lists[false].bytes + s->lists[true].bytes;
 }
 
-uint64_t scripts_kept_share(const struct shard *sh)
-{
-	return 2 * sh->table_bytes_max;
-}
-
 bool scripts_fit_share(const struct shard *sh, uint64_t bytes)
 {
 	const struct scripts *s = scripts_of(sh);
-	uint64_t all = s->text_bytes + s->library_bytes + bytes, share = scripts_kept_share(sh);
-	return share == 0 || all - transient_bytes(s) <= share;
+	uint64_t all = s->text_bytes + s->library_bytes + bytes;
+	return all - transient_bytes(s) <= pool_limit(POOL_LOADED_CODE, sh->node_part_bytes);
 }
 
 /* Makes room for a text of `len` bytes that only EVAL brought. Returns true if any was dropped. */
 static bool drop_oldest(struct shard *sh, struct scripts *s, uint32_t len)
 {
 	const struct script_list *plain = &s->lists[false], *called = &s->lists[true];
-	const uint64_t before = transient_count(s), limit = sh->table_bytes_max;
+	const uint64_t before = transient_count(s);
+	const uint64_t limit = pool_limit(POOL_EVAL_SCRIPTS, sh->node_part_bytes);
 	if (plain->count >= SCRIPTS_TRANSIENT_MAX) {
 		for (unsigned i = 0; i < SCRIPTS_DROP; i++)
 			drop(sh, s, plain->oldest);
 	}
-	if (limit != 0 && transient_bytes(s) + len > limit) {
+	if (transient_bytes(s) + len > limit) {
 		/* The larger list gives way, so that neither displaces the other. */
 		while (transient_count(s) > 0 && transient_bytes(s) + len > limit / 2)
 			drop(sh, s, (called->bytes > plain->bytes ? called : plain)->oldest);
@@ -154,9 +151,10 @@ void scripts_use(struct shard *sh, const struct script_text *text)
 /* Has the newest text, of `bytes`, completed another part of either limit? */
 static bool has_filled_part(const struct shard *sh, const struct scripts *s, uint64_t bytes)
 {
-	const uint64_t part = sh->table_bytes_max / (SCRIPTS_TRANSIENT_MAX / SCRIPTS_DROP);
+	const uint64_t limit = pool_limit(POOL_EVAL_SCRIPTS, sh->node_part_bytes);
+	const uint64_t part = limit / (SCRIPTS_TRANSIENT_MAX / SCRIPTS_DROP);
 	return transient_count(s) % SCRIPTS_DROP == 0 ||
-	       (part != 0 && s->text_bytes % part < bytes);
+	       (limit != POOL_UNLIMITED && part != 0 && s->text_bytes % part < bytes);
 }
 
 bool scripts_put(struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE], const void *text,

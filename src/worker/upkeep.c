@@ -8,6 +8,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/pools.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/arena.h"
@@ -31,7 +32,6 @@ enum { EXPIRE_STEP_US = 500, LAZYFREE_STEP_US = 500 };
 /* Where requests never end, upkeep gets 1/n of their time, but not much of it in one piece. */
 enum { BUSY_SHARE = 4, SHARE_NS_MAX = 2000000 };
 enum { RESERVE_STEPS = 8 }; /* of filling up the allocator's reserve in one turn */
-enum { LOST_SHARE = 16 };   /* a worker may leak at most 1/n of node-memory */
 /* Of the free heap and of the undo area. */
 enum { IDLE_KEEP_BYTES = 64 << 10 };
 
@@ -70,9 +70,7 @@ static unsigned elapsed_ms(struct worker *w)
  * begins without, and to clients that is a pause of milliseconds. */
 static void look_at_lost_memory(struct worker *w)
 {
-	uint64_t share = w->settings.node_memory / LOST_SHARE;
-	uint64_t limit =
-		share != 0 && share < WORKER_LOST_BYTES_MAX ? share : WORKER_LOST_BYTES_MAX;
+	uint64_t limit = pool_limit(POOL_LEAKED, w->settings.node_memory);
 	if (w->shard.tx.lost_bytes > mem_used())
 		w->shard.tx.lost_bytes =
 			mem_used(); /* buffers that had an owner were freed since */

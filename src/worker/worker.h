@@ -49,7 +49,6 @@ enum {
 #define WORKER_BLOB_MAX (512ull << 20)
 /* The longer of what a request may need beyond its own bytes: table growth, a copy of its value. */
 #define REQUEST_ARENA_SLACK (8ull << 20)
-#define WORKER_LOST_BYTES_MAX (64ull << 20)  /* of the heap, by tx_try() */
 #define WORKER_BLOB_LIMIT_TIGHT (1ull << 20) /* the first one, when the node's memory is tight */
 
 struct blob;

@@ -493,3 +493,21 @@ def test_few_requests_for_long_replies_are_ahead_of_other_clients(make_cluster):
     os.kill(worker, signal.SIGCONT)
     expected = 2 * reply + 18 * b"$5\r\nshort\r\n"
     assert harness.receive(reader, lambda data: len(data) >= len(expected)) == expected
+
+
+def test_pools_follow_node_memory(make_cluster):
+    client = make_cluster(node_memory="256mb").client()
+    keys = [f"{i}{'k' * 60000}" for i in range(600)]
+
+    def watch():
+        with client.pipeline() as pipeline:
+            for key in keys:
+                pipeline.watch(key)
+
+    assert client.info("bulkhead")["memory_pool_watched_keys"] == {"share": 32 * MIB, "max": 0}
+    with pytest.raises(redis.ResponseError, match="node-memory"):
+        watch()
+    client.config_set("node-memory", 0)
+    await_event("only the fixed maximum is left",
+                lambda: client.info("bulkhead")["memory_pool_leaked"] == {"share": 0, "max": 64 * MIB})
+    watch()

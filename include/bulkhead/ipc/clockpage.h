@@ -10,14 +10,11 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
+#include "bulkhead/base/pools.h"
 #include "bulkhead/ipc/limits.h"
 
 #define CLOCKPAGE_MAGIC 0x6b636f6c63484275ull
 #define CLOCKPAGE_BYTES 4096u
-
-/* Shares of node-memory: over the first line the data stops growing, over the second only what
- * reads or removes is run (docs/ARCHITECTURE.md, "Memory that runs out"). */
-enum { NODE_TIGHT_PERCENT = 90, NODE_FULL_PERCENT = 97 };
 
 /* A request that a cache accepts however little room there is (ADR 38). */
 enum { NODE_SMALL_WRITE_BYTES = 1 << 20 };

@@ -103,10 +103,8 @@ void scripts_copy(struct shard *sh, const struct scripts *from);
 bool scripts_borrow(const struct shard *sh, unsigned shards, const uint8_t sha[HASH_SHA1_SIZE],
 		    struct buf *ret);
 
-/* This shard's share of node-memory for loaded code, which eviction cannot remove: libraries and
- * the texts of SCRIPT LOAD. 0: no limit. */
-uint64_t scripts_kept_share(const struct shard *sh);
-/* Does loaded code stay within that share with so many bytes more? */
+/* Returns true if loaded code, which eviction cannot remove, fits its pool with so many bytes more:
+ * libraries and the texts of SCRIPT LOAD. */
 bool scripts_fit_share(const struct shard *sh, uint64_t bytes);
 
 const uint8_t *library_name(const struct library *lib);

@@ -250,9 +250,7 @@ struct shard {
 	uint64_t reply_bytes;      /* in blocks that hold unread replies: no data */
 	uint64_t string_bytes_max; /* proto-max-bulk-len; 0: 512 MiB */
 	uint64_t undo_bytes_max;   /* DEBUG UNDO-BYTES; 0: the whole undo area */
-	/* For each table that reads fill, tracked keys and EVAL's scripts: it must not displace the
-	 * keys of a cache. */
-	uint64_t table_bytes_max;
+	uint64_t node_part_bytes; /* node-memory divided by the shards, for pool_limit() */
 	struct memory_account account;
 	/* tracking-table-max-keys: what this shard may track, if there is a limit */
 	uint64_t tracked_keys_max;

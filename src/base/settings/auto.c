@@ -13,6 +13,7 @@
 
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/pools.h"
 
 #define GIB (1ull << 30)
 #define MIB (1ull << 20)
@@ -20,8 +21,6 @@
 #define SPIN_CPUS_MIN 2 /* on one CPU, a wake-up needs no interrupt and is cheap */
 #define BYTES_PER_CPU (16 * MIB)   /* so that idle roles take at most a quarter of node-memory */
 #define BYTES_PER_SHARD (64 * GIB) /* fit the largest arena, whatever the sizes of the values */
-#define BACKLOG_SHARE 16
-#define BACKLOG_MAX (128 * MIB)
 
 void settings_init_fixed(struct settings *s)
 {
@@ -79,10 +78,8 @@ static int usable_cpus(const struct settings *s, const struct settings_machine *
 
 static uint64_t auto_backlog_bytes(const struct settings *s)
 {
-	uint64_t bytes = s->node_memory / BACKLOG_SHARE / MIB * MIB;
+	uint64_t bytes = pool_limit(POOL_BACKLOG, s->node_memory) / MIB * MIB;
 
-	if (s->node_memory == 0 || bytes > BACKLOG_MAX)
-		return BACKLOG_MAX;
 	return bytes > MIB ? bytes : MIB;
 }
 

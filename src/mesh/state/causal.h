@@ -19,9 +19,9 @@
 #include "state/rollback.h"
 
 #ifdef BH_TINY_SLABS
-enum { PENDING_BYTES_MAX = 8 << 10, CUTS_BYTES_MAX = 4 << 10 };
+enum { CUTS_BYTES_MAX = 4 << 10 };
 #else
-enum { PENDING_BYTES_MAX = 32 << 20, CUTS_BYTES_MAX = 4 << 20 };
+enum { CUTS_BYTES_MAX = 4 << 20 };
 #endif
 
 /* A vector for each partition. */

@@ -13,6 +13,7 @@
 
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/base/pools.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/channel.h"
 #include "bulkhead/mesh/mesh.h"
@@ -36,14 +37,13 @@ enum {
 };
 
 #ifdef BH_TINY_SLABS
-enum { CHUNK_BYTES = 256, HELD_BYTES_MAX = 2048 };
+enum { CHUNK_BYTES = 256 };
 #else
-enum { CHUNK_BYTES = 64 << 10, HELD_BYTES_MAX = 8 << 20 };
+enum { CHUNK_BYTES = 64 << 10 };
 #endif
 enum {
 	WINDOW_BYTES = 4 * CHUNK_BYTES, /* a stream with this much output takes no more deltas */
 	OUTPUT_BYTES_MAX = 8 << 20,     /* nor, with this much, reports, states or messages */
-	HELD_SHARE = 32,                /* of node-memory, for the held deltas of all links */
 	RECENT_WARNINGS = 2 * MESH_STATUS_MAX,
 };
 
@@ -507,17 +507,17 @@ static inline uint64_t max_u64(uint64_t a, uint64_t b)
 	return a > b ? a : b;
 }
 
-/* Returns the size of a buffer: one of so many parts of node-memory, within the usual range. */
-static inline uint64_t memory_share(const struct mesh *m, uint64_t parts, uint64_t bytes_max)
+/* Returns the pool's limit, for one link if the peers share it. At least a window fits. */
+static inline uint64_t memory_share(const struct mesh *m, enum pool pool)
 {
-	uint64_t share = max_u64(m->node_memory / parts, WINDOW_BYTES);
-	return m->node_memory != 0 ? min_u64(share, bytes_max) : bytes_max;
+	const uint64_t holders = pool_rule(pool)->among == AMONG_PEERS ? max_u64(m->links, 1) : 1;
+	return max_u64(pool_limit(pool, m->node_memory / holders), WINDOW_BYTES);
 }
 
 /* Of deltas that wait for a worker or for their context. */
 static inline uint64_t link_held_bytes_max(const struct mesh *m)
 {
-	return memory_share(m, HELD_SHARE * max_u64(m->links, 1), HELD_BYTES_MAX);
+	return memory_share(m, POOL_HELD_DELTAS);
 }
 
 static inline uint64_t load_acquire(const _Atomic uint64_t *word)

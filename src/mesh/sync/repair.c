@@ -162,7 +162,7 @@ void repair_on_replay(struct mesh *m, struct peer_link *l, enum peer_type type, 
 void repair_hold_deltas(struct mesh *m, unsigned p, uint64_t state_bytes)
 {
 	struct repair *r = &m->partition[p].repair;
-	uint64_t extra_bytes = memory_share(m, HELD_SHARE * STATES_IN_FLIGHT_MAX, HELD_BYTES_MAX);
+	uint64_t extra_bytes = memory_share(m, POOL_SYNC_DELTAS);
 	r->hold_bytes = max_u64(r->hold_bytes, extra_bytes + state_bytes);
 	partset_add(&m->holding, p);
 }

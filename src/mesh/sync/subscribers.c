@@ -13,8 +13,6 @@
 #include "transport/flow.h"
 #include "util/events.h"
 
-enum { NODE_MEMORY_SHARE = 32, TABLE_BYTES_MAX = 256 << 20 };
-
 void subscribers_open(struct mesh *m, const struct mesh_config *config)
 {
 	m->subscribers.is_on = !config->has_routes;
@@ -32,7 +30,7 @@ void subscribers_close(struct mesh *m)
 static bool fits(struct mesh *m, const struct channel_counts *t, uint64_t bytes,
 		 const struct channel_count *c)
 {
-	if (bytes < memory_share(m, NODE_MEMORY_SHARE, TABLE_BYTES_MAX) || c->clients == 0 ||
+	if (bytes < memory_share(m, POOL_CHANNEL_COUNTS) || c->clients == 0 ||
 	    channel_counts_get(t, c->name) != 0)
 		return true;
 	events_log(m, true,

@@ -153,11 +153,11 @@ void client_parked_cron(void)
 static bool must_read_first(const struct client *c, size_t owed)
 {
 	size_t expected = c->pending_count * c->reply_bytes;
-	if (c->reply_bytes < BUDGET_LONG_REPLY && owed + expected <= FULL_OUTPUT_BYTES)
+	if (c->reply_bytes < LONG_REPLY_BYTES && owed + expected <= FULL_OUTPUT_BYTES)
 		return false;
-	if (c->reply_bytes >= BUDGET_LONG_REPLY && !budget_allows_replies(expected))
+	if (c->reply_bytes >= LONG_REPLY_BYTES && !budget_allows(POOL_LONG_REPLIES, expected))
 		return true;
-	return owed + expected > 0 && owed + expected > budget_client_bytes();
+	return owed + expected > 0 && !budget_allows(POOL_UNREAD_REPLIES, owed + expected);
 }
 
 /* While clients crowd the node, one that holds much is not read, and the others send one request at
@@ -173,7 +173,7 @@ static bool must_wait_for_memory(const struct client *c)
 /* A shard answers in order, so other clients would wait behind all of them. */
 static bool awaits_long_replies(const struct client *c)
 {
-	return c->last_reply_bytes >= BUDGET_LONG_REPLY && c->pending_count > 1 &&
+	return c->last_reply_bytes >= LONG_REPLY_BYTES && c->pending_count > 1 &&
 	       c->pending_count * c->last_reply_bytes >= IN_FLIGHT_REPLY_BYTES;
 }
 
@@ -187,7 +187,7 @@ static inline bool must_give_way(const struct client *c, size_t before)
 	if (owed <= FULL_OUTPUT_BYTES)
 		return false;
 	return owed > before + TURN_OUTPUT_BYTES ||
-	       !budget_allows_output(owed > before ? owed - before : 0);
+	       !budget_allows(POOL_PROXY_OUTPUT, owed > before ? owed - before : 0);
 }
 
 bool client_turns_step(void)
@@ -267,7 +267,7 @@ static bool lend_memory(struct client *c)
 {
 	size_t bytes = c->parser.big_len + RESP_BIG_TAIL;
 	uint32_t unit = 0;
-	if (!budget_allows_argument(bytes)) {
+	if (!budget_allows(POOL_ARGUMENT, bytes)) {
 		refuse_argument(c);
 		return false;
 	}
@@ -397,7 +397,7 @@ void client_process(struct client *c)
 	}
 	size_t owed = client_owed(c);
 	if (owed > before)
-		budget_spend(owed - before);
+		budget_charge(POOL_PROXY_OUTPUT, owed - before);
 	if (c->flags & CLIENT_CLOSING)
 		return;
 	if (c->trial.is_open && !(c->flags & (CLIENT_PARKED | CLIENT_PAUSED)))
@@ -503,7 +503,7 @@ static bool has_sent_too_much(const struct client *c)
 	size_t kept = c->in.len - c->in_at;
 	return (kept + client_announced_bytes(c) > proxy.settings.client_query_buffer_limit &&
 		c->user != &loader_user) ||
-	       ((c->flags & CLIENT_WAITING) && !budget_allows_argument(kept));
+	       ((c->flags & CLIENT_WAITING) && !budget_allows(POOL_ARGUMENT, kept));
 }
 
 /* What sending the request that is arriving will take, after a read of `fresh` bytes. */
@@ -555,7 +555,7 @@ static void read_client(struct client *c)
 	}
 	if (n > CROWDED_READ_BYTES)
 		budget_step(); /* a turn may read thousands of clients */
-	if (client_may_run(c) && !budget_allows_holding(incomplete_bytes(c, (size_t)n))) {
+	if (client_may_run(c) && !budget_allows(POOL_REQUEST, incomplete_bytes(c, (size_t)n))) {
 		refuse_argument(c);
 		client_give_back_bigs(c);
 	}

@@ -25,7 +25,6 @@ enum {
 	FULL_TICKS = 5,         /* what shards evict, and free pages, come first */
 	QUIET_MS = 950,         /* without a limit the figures are only for INFO */
 	GREEDY_BYTES = 1 << 20, /* what a client may hold even then */
-	TIGHT_SHARE = 8,        /* of node-memory, for all clients together, while it is tight */
 };
 
 static struct client *measure(void)
@@ -59,7 +58,7 @@ static uint64_t set_limit(void)
 static uint64_t limit_bytes(void)
 {
 	static unsigned tight_ticks;
-	uint64_t limit = set_limit(), share = budget_node_bytes() / TIGHT_SHARE;
+	uint64_t limit = set_limit(), share = budget_limit(POOL_CLIENT_BUFFERS);
 	tight_ticks = budget_is_tight() ? tight_ticks + 1 : 0;
 	if (tight_ticks <= FULL_TICKS || (limit != 0 && limit <= share))
 		return limit;

@@ -51,7 +51,7 @@ static const char *size_refusal(const struct migrate_wish *wish)
 		bytes += wish->keys[i].len;
 	if (wish->count > REQUEST_ARGC_MAX / 2 - 1 || bytes > REQUEST_BODY_MAX / 2)
 		return TOO_LARGE;
-	return budget_allows_argument(bytes) ? NULL : ERR_OOM_NODE;
+	return budget_allows(POOL_ARGUMENT, bytes) ? NULL : ERR_OOM_NODE;
 }
 
 static void copy_text(char *out, size_t size, const struct arg *a)

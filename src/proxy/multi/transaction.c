@@ -33,7 +33,6 @@ enum {
 	QUEUE_ARGS_MAX = REQUEST_ARGC_MAX - TRANSACTION_ARGS,
 	WATCHED_MAX = 1 << 20,
 	GROUPED_KEYS_MAX = 32, /* of a WATCH: its coordinator compares each with the others */
-	WATCHED_SHARE = 8,     /* of node-memory: the watched keys of one client */
 };
 #define QUEUE_BYTES_MAX (1ull << 30)
 
@@ -252,7 +251,7 @@ static const char *refusal(const struct transaction *t, const struct command *cm
 		return "ERR Command not allowed inside a transaction";
 	if (t->queue.len + bytes > QUEUE_BYTES_MAX || argc > QUEUE_ARGS_MAX - t->args)
 		return "ERR transaction too large for this server";
-	return budget_allows_holding(t->send_bytes) ? NULL : ERR_OOM_NODE;
+	return budget_allows(POOL_REQUEST, t->send_bytes) ? NULL : ERR_OOM_NODE;
 }
 
 /* EXEC will ask again. */
@@ -426,10 +425,9 @@ static void on_member_watched(struct pending *p, void *arg)
 /* One client cannot fill the node. The shards refuse what several clients ask for together. */
 static const char *watch_refusal(const struct client *c, uint32_t keys, uint64_t bytes)
 {
-	uint64_t limit = budget_node_bytes() / WATCHED_SHARE;
 	if (c->watch.keys + keys >= WATCHED_MAX)
 		return "ERR too many watched keys";
-	return limit != 0 && c->watch.bytes + bytes > limit ? ERR_OOM_NODE : NULL;
+	return budget_allows(POOL_WATCHED_KEYS, c->watch.bytes + bytes) ? NULL : ERR_OOM_NODE;
 }
 
 static void watch_on(struct client *c, uint64_t shards)
@@ -694,7 +692,7 @@ enum dispatch_result transaction_exec(struct client *c, refusal_fn refuse)
 {
 	struct transaction *t = c->transaction;
 	/* Other clients may have taken the room since. A resumed EXEC has its blocks already. */
-	if (t->is_spoilt || (!c->move && !budget_allows_holding(t->send_bytes))) {
+	if (t->is_spoilt || (!c->move && !budget_allows(POOL_REQUEST, t->send_bytes))) {
 		client_errorf(c, "EXECABORT Transaction discarded because of%s",
 			      t->is_spoilt ? " previous errors." : ": " ERR_OOM_NODE);
 		transaction_end(c);

@@ -19,7 +19,8 @@
 /* The shards have committed, so a reply that does not fit cannot abort the transaction. */
 static void add_reply(struct buf *all, const struct buf *one)
 {
-	if (one->len > sizeof(ERR_REPLY_DROPPED) && !budget_allows_holding(all->len + one->len))
+	if (one->len > sizeof(ERR_REPLY_DROPPED) &&
+	    !budget_allows(POOL_REQUEST, all->len + one->len))
 		resp_write_error(all, ERR_REPLY_DROPPED);
 	else
 		buf_append(all, one->data, one->len);

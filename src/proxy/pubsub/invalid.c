@@ -57,7 +57,7 @@ static void give(struct client *to, const struct invalid *v, bool is_redirected,
 	write_keys(&text, to->resp, v);
 	push_give(to, &text, shard, place);
 	proxy_worked(text.len);
-	budget_spend(text.len);
+	budget_charge(POOL_PROXY_OUTPUT, text.len);
 	if (text.cap > KEEP_BYTES)
 		buf_free(&text);
 }

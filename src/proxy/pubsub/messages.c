@@ -106,7 +106,7 @@ static bool deliver_to_one(const struct subscription *s, const struct message *m
 		give_copy(s, m, f);
 	size_t owed = client_owed(c), added = owed > before ? owed - before : 0;
 	proxy_worked(added);
-	budget_spend(added);
+	budget_charge(POOL_PROXY_OUTPUT, added);
 	return true;
 }
 

@@ -382,6 +382,14 @@ void pubsub_hold(struct client *c, const char *bytes, size_t len)
 
 /* ---- SUBSCRIBE ---- */
 
+/* Shards keep subscriptions in their arenas, where they would displace a cache's keys. */
+static bool has_room(uint64_t bytes)
+{
+	return budget_allows(POOL_NEW_SUBSCRIPTIONS, bytes) &&
+	       (proxy.settings.maxmemory_policy == POLICY_NOEVICTION ||
+		budget_allows(POOL_SUBSCRIPTIONS, budget_subscription_bytes() + bytes));
+}
+
 static const char *refusal(const struct client *c, enum channel_kind kind, uint32_t added,
 			   const struct arg *names)
 {
@@ -403,7 +411,7 @@ static const char *refusal(const struct client *c, enum channel_kind kind, uint3
 		shards |= of_name;
 		bytes += subscription_bytes_for(names[i].len, of_name);
 	}
-	if (pubsub_bytes(c) + bytes > FEW_BYTES && !budget_allows_subscriptions(bytes))
+	if (pubsub_bytes(c) + bytes > FEW_BYTES && !has_room(bytes))
 		return ERR_OOM_NODE;
 	for (; shards != 0; shards &= shards - 1) {
 		const char *text = shards_refusal((unsigned)__builtin_ctzll(shards));

@@ -10,8 +10,7 @@
 #include "routing/blocked.h"
 #include "session/session.h"
 
-/* A client that is far behind is closed first, which leaves room for those that read. */
-enum { FEW_BYTES = 16 << 10, BEHIND_BYTES = 1 << 20, READER_PERCENT = 99 };
+enum { FEW_BYTES = 16 << 10, BEHIND_BYTES = 1 << 20 };
 
 /* Ids of clients whose messages stand behind a command that may wait for data: then they must not
  * wait with it. */
@@ -22,8 +21,8 @@ static bool has_room(const struct client *c, size_t len, size_t new_bytes)
 	size_t owed = client_owed(c);
 	if (owed + new_bytes <= FEW_BYTES || (c->flags & CLIENT_NO_EVICT))
 		return true;
-	return owed > BEHIND_BYTES ? budget_allows_push(len, NODE_FULL_PERCENT)
-				   : budget_allows_push(new_bytes, READER_PERCENT);
+	return owed > BEHIND_BYTES ? budget_allows(POOL_LAGGING_PUSH, len)
+				   : budget_allows(POOL_PUSH, new_bytes);
 }
 
 /* Callers walk lists of clients, so none is closed here. */

@@ -1,5 +1,6 @@
 /* The section of INFO that is about Bulkhead's own parts. */
 #include "bulkhead/base/commit.h"
+#include "bulkhead/base/pools.h"
 #include "proxy.h"
 #include "report/info.h"
 
@@ -63,6 +64,23 @@ static void write_cross_shard(const struct info *i, const struct proxy_stats *p)
 		  p->requests > 0 ? 100.0 * (double)sum / (double)p->requests : 0);
 }
 
+/* Of the pools with a fixed share: that share, and the limit for one holder. 0 is no limit. */
+static void write_pools(const struct info *i)
+{
+	static const char *const names[POOL__COUNT] = {
+#define POOL(id, name, ...) "memory_pool_" name,
+#include "bulkhead/base/pools.def"
+#undef POOL
+	};
+	const unsigned long long node_bytes = proxy.clock->memory.limit;
+	for (enum pool pool = 0; pool < POOL__COUNT; pool++) {
+		const struct pool_rule *rule = pool_rule(pool);
+		if (rule->share != 0)
+			info_line(i, names[pool], "share=%llu,max=%u", node_bytes / rule->share,
+				  rule->bytes_max);
+	}
+}
+
 void info_bulkhead(const struct info *i)
 {
 	const struct proxy_stats *p = &i->t->proxy;
@@ -96,6 +114,7 @@ void info_bulkhead(const struct info *i)
 	info_number(i, "doorbells_proxies", p->bells);
 	info_number(i, "doorbells_shards", s->bells);
 	info_number(i, "naps_proxies", p->naps);
+	write_pools(i);
 	for (unsigned k = 0; k < proxy.page_count; k++)
 		write_proxy(i, proxy.page_slot[k], &proxy.pages[k]->stats);
 	for (unsigned k = 0; k < proxy.shard_count; k++)

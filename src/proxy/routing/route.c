@@ -631,6 +631,14 @@ static enum dispatch_result route_home(struct client *c, const struct command *c
 	return route_at_home(c, cmd, cmd->flags, home, shards, argc, argv);
 }
 
+/* Returns a generous estimate of the memory that a write takes: slab, request, arena, undo, WAL
+ * frame and buffer, and deltas for peers. */
+static uint64_t write_bytes(const struct multi *m, uint64_t argc)
+{
+	enum { COPIES = 8, BYTES_PER_ARGUMENT = 512 };
+	return COPIES * argument_bytes(m) + BYTES_PER_ARGUMENT * argc;
+}
+
 /* Could a shard run out of undo space, WAL space or memory for its part? The bound covers a value
  * that is freed in the transaction, and keeps the arguments well below the WAL's limit. */
 static bool may_exceed_limits(const struct multi *m, const struct command *cmd, uint32_t argc)
@@ -644,7 +652,7 @@ static bool may_exceed_limits(const struct multi *m, const struct command *cmd, 
 		if (undo > SHARDPAGE_UNDO_BYTES)
 			return true;
 	}
-	return (cmd->flags & CMD_DENYOOM) && !budget_allows_parts(argument_bytes(m), argc);
+	return (cmd->flags & CMD_DENYOOM) && !budget_allows(POOL_SPLIT_WRITE, write_bytes(m, argc));
 }
 
 /* Returns true if one shard could refuse its part of a write after another has run its own. */

@@ -154,7 +154,7 @@ bool scripts_announce(const struct command *cmd, const struct arg *text)
 {
 	used_note(cmd, text);
 	if (!is_eval(cmd) || proxy.shard_count == 1 || text->len > SCRIPT_BYTES_MAX ||
-	    !budget_allows_argument(text->len))
+	    !budget_allows(POOL_ARGUMENT, text->len))
 		return true;
 	uint64_t h = hash_of(text->ptr, text->len);
 	return is_announced(h) || store(text, h) || shards_without(shards_refusal) == 0;

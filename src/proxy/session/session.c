@@ -292,9 +292,12 @@ bool client_may_run(const struct client *c)
  * until it reads must be able to go on sending. */
 static bool is_read_ahead(const struct client *c)
 {
+	const size_t kept = c->in.len - c->in_at;
 	return (c->flags & CLIENT_PARKED) && c->waits_for == WAIT_FOR_TURN &&
 	       ev_is_active(&c->writer) && !c->has_sent_all && !c->is_holding &&
-	       !c->trial.is_open && budget_allows_reading_ahead(c->in.len - c->in_at);
+	       !c->trial.is_open && !proxy.is_crowded &&
+	       kept < proxy.settings.client_query_buffer_limit / 2 &&
+	       budget_allows(POOL_READ_AHEAD, kept + 1);
 }
 
 /* A client that waits for data is read on, or its departure would not be noticed: whatever it has

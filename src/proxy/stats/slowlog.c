@@ -36,8 +36,6 @@ struct packed {
 static struct list log_entries = { &log_entries, &log_entries }; /* newest first */
 static uint64_t count, next_id, log_bytes;
 
-enum { NODE_MEMORY_SHARE = 32 }; /* the logs of all proxies take at most 1/n of it */
-
 static void drop(struct node *n)
 {
 	list_remove(&n->link);
@@ -108,8 +106,7 @@ static void set_line(struct node *n)
 	n->entry.line = (const uint8_t *)n->line.data;
 	n->entry.line_len = n->line.len;
 	log_bytes += n->line.cap;
-	uint64_t limit = budget_node_bytes() / NODE_MEMORY_SHARE / proxy_count_in_use();
-	while (limit != 0 && log_bytes > limit && count > 1)
+	while (!budget_allows(POOL_SLOWLOG, log_bytes) && count > 1)
 		drop(list_container(log_entries.prev, struct node, link));
 }
 

@@ -5,6 +5,7 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/pools.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/memory.h"
@@ -208,7 +209,7 @@ void tracking_flushed(struct shard *sh)
 
 static bool has_room(struct shard *sh, const struct key *k, const struct tracked *t)
 {
-	if (sh->table_bytes_max != 0 && k->len > sh->table_bytes_max / MEAN_KEYS)
+	if (k->len > pool_limit(POOL_TRACKED_KEYS, sh->node_part_bytes) / MEAN_KEYS)
 		return false;
 	uint64_t bytes = sizeof(struct tracking_table) + sizeof(*t) + k->len + TABLE_SLACK;
 	if (t)
@@ -265,11 +266,11 @@ static bool is_over(const struct shard *sh)
 	const struct shardpage *page = sh->page;
 	if (sh->limits_tracked_keys && page->tracked_keys > sh->tracked_keys_max)
 		return true;
-	if (sh->table_bytes_max == 0 || !sh->tracking)
+	if (!sh->tracking)
 		return false;
 	uint64_t each = KEY_OVERHEAD + sh->tracking->name_bytes / MEAN_KEYS;
 	return page->tracked_keys * each + page->tracked_items * sizeof(uint64_t) >
-	       sh->table_bytes_max;
+	       pool_limit(POOL_TRACKED_KEYS, sh->node_part_bytes);
 }
 
 /* Which keys go is left to chance, as in Redis. */

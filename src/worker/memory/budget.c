@@ -26,6 +26,7 @@
 #include <sysexits.h>
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/pools.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "format.h"
@@ -33,12 +34,7 @@
 
 /* Above NODE_TIGHT_PERCENT, so that all data that a node accepts can be loaded again. */
 enum { LOAD_PERCENT = 95 };
-enum { TABLE_SHARE = 16 };           /* 1/n of node-memory for the table_bytes_max of all shards */
 enum { LOAD_STEP_BYTES = 64 << 10 }; /* of growth between two checks */
-
-/* Freed memory that stays resident for the next large value or reply, in the arena and again in the
- * heap: 1/n of node-memory for all shards, and so much for one. */
-enum { SPARE_SHARE = 64, SPARE_BYTES_MAX = 128 << 20 };
 
 /* What the data of all shards may grow by per measurement while transient memory fills the node.
  * Without it, caching the text of a script would evict a key. */
@@ -77,15 +73,6 @@ static uint64_t data_to_keep(const struct worker *w, const struct node_memory *m
 	return most < keep ? most : keep;
 }
 
-static uint64_t spare_bytes_max(const struct worker *w, const struct node_memory *m)
-{
-	uint64_t share =
-		atomic_load_explicit(&m->limit, memory_order_relaxed) / SPARE_SHARE / w->shards;
-	if (w->is_tight)
-		return 0;
-	return share != 0 && share < SPARE_BYTES_MAX ? share : SPARE_BYTES_MAX;
-}
-
 static void apply(struct worker *w, const struct node_memory *m)
 {
 	struct shard *sh = &w->shard;
@@ -113,9 +100,9 @@ static void apply(struct worker *w, const struct node_memory *m)
 	w->usage.room_bytes = tight > 0 && tight != INT64_MAX ? (uint64_t)tight : 0;
 	w->usage.is_current = false;
 	w->defragger.footprint_limit = limit_for(own, tight, w->shards, own, all);
-	sh->table_bytes_max =
-		atomic_load_explicit(&m->limit, memory_order_relaxed) / TABLE_SHARE / w->shards;
-	sh->rest.spare_bytes_max = spare_bytes_max(w, m);
+	sh->node_part_bytes = atomic_load_explicit(&m->limit, memory_order_relaxed) / w->shards;
+	sh->rest.spare_bytes_max =
+		w->is_tight ? 0 : pool_limit(POOL_WORKER_SPARE, sh->node_part_bytes);
 	sh->node_ceiling = limit_for(own, full, w->shards > 1 ? 2 : 1, own, all);
 	claim_restart(w, own, full > 0 && w->shards > 1 ? (uint64_t)full / 2 : 0, outside);
 	if (w->is_tight)

@@ -22,6 +22,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/pools.h"
 #include "bulkhead/base/thread.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
@@ -39,8 +40,7 @@ enum {
 	RESTART_MS = 500, /* for a sync, while clients wait for a restart */
 	ROOM_MS = 10000,  /* for room in the buffer */
 	NAP_NS = 250000,
-	WATCH_MS = 10,      /* between two looks for other shards' disk errors */
-	BUFFERS_SHARE = 32, /* the buffers stay resident if they take at most 1/n of node-memory */
+	WATCH_MS = 10, /* between two looks for other shards' disk errors */
 	RELEASE_BYTES = 256 << 10,
 	/* Below this rate, page faults cost so little that the buffer does not stay resident. */
 	BUSY_BYTES_PER_S = 1 << 20,
@@ -364,8 +364,8 @@ static void release_buffer(struct worker_log *log, uint64_t bytes)
 /* Returns true if the buffers of all shards would take much of the memory that the data needs. */
 static bool is_node_small(const struct worker *w)
 {
-	const uint64_t memory = w->settings.node_memory;
-	return memory != 0 && memory / BUFFERS_SHARE < SHARDPAGE_LOG_BYTES * w->shards;
+	return pool_limit(POOL_WAL_BUFFERS, w->settings.node_memory / w->shards) <
+	       SHARDPAGE_LOG_BYTES;
 }
 
 void log_tick(struct worker *w)

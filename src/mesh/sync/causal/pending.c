@@ -69,7 +69,7 @@ void pending_choose_limit(struct mesh *m)
 	bool is_high = m->consensus != NULL && m->causal->gate.state == MESH_GATE_OPEN &&
 		       !log_is_overtaken(m);
 	for (unsigned i = 0; i < m->self.shards; i++)
-		is_high &= pending->items[i].len <= PENDING_BYTES_MAX;
+		is_high &= pending->items[i].len <= pool_rule(POOL_CAUSAL_PENDING)->bytes_max;
 	pending->limit = is_high ? pending->high_limit : pending->low_limit;
 }
 
@@ -84,7 +84,7 @@ bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 	wire_put_u8(items, type);
 	wire_put_bytes(items, item);
 	pending->bytes += items->len - before;
-	if (items->len > PENDING_BYTES_MAX)
+	if (items->len > pool_rule(POOL_CAUSAL_PENDING)->bytes_max)
 		pending_choose_limit(m);
 	if (type != WORKER_PUBLISH)
 		partset_add(&pending->partitions, item.ptr[0]);

@@ -24,9 +24,6 @@
 #include "transport/channel.h"
 #include "util/containers.h"
 
-enum { PENDING_SHARE = 16, HIGH_PENDING_SHARE = 32 }; /* of node-memory */
-enum { HIGH_PENDING_BYTES_MAX = 4 * PENDING_BYTES_MAX };
-
 /* A round wakes every worker twice and sends a cut to every peer, so rounds are spaced. */
 enum { ROUND_MIN_US = 4000, US_PER_LINK = 250, US_PER_ITEM = 64, ROUND_MAX_US = 12000 };
 /* In strong mode replies wait, so the next cut follows the last one's commit, or this long after
@@ -41,9 +38,8 @@ void causal_create(struct mesh *m, const struct mesh_config *config)
 	m->causal->round.stage = ROUND_ABANDONED;
 	struct pending *pending = &m->causal->pending;
 	pending->needs_reset = true;
-	pending->low_limit = memory_share(m, PENDING_SHARE, PENDING_BYTES_MAX);
-	pending->high_limit = max_u64(pending->low_limit,
-				      memory_share(m, HIGH_PENDING_SHARE, HIGH_PENDING_BYTES_MAX));
+	pending->low_limit = memory_share(m, POOL_CAUSAL_PENDING);
+	pending->high_limit = max_u64(pending->low_limit, memory_share(m, POOL_STRONG_PENDING));
 	if (config->pending_bytes != 0)
 		pending->low_limit = pending->high_limit = config->pending_bytes;
 	pending->limit = pending->low_limit;
