@@ -78,7 +78,9 @@ enum control_type {
 	CONTROL_MEMBERS,        /* ↔ gossip: uint64_t version, then the text of mesh/table.h */
 	CONTROL_MEMBERS_SAVED,  /* → gossip: uint64_t version */
 	CONTROL_CLUSTER,        /* ↔ gossip: struct control_cluster, then words or the answer */
-	CONTROL_COLOCATE, /* → gossip: it may adopt a placement rule; ← gossip: that rule's text */
+	/* → gossip: it may adopt a placement rule. ← gossip: that rule's text; or no text, once the
+	 * node has caught up on all partitions. */
+	CONTROL_COLOCATE,
 	CONTROL_UPGRADING,      /* → worker: the stop that follows need not sync the WAL */
 	CONTROL_ROLLBACK_FILE,  /* → gossip: fd (mesh/file.h) */
 	CONTROL_BALANCE,        /* → proxy: struct control_balance (ipc/balance.h) */
