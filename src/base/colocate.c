@@ -14,7 +14,7 @@
 #include "bulkhead/base/panic.h"
 
 /* Besides the syntax, these are what a list, a comment or a glob in another syntax would have. */
-#define RESERVED "*?{}=\\,;#\"'[]"
+#define RESERVED "*?{}=,;#\"'[]"
 #define BLANKS " \t"
 
 enum { SHOWN_BYTES = 64 }; /* of a malformed pattern */
@@ -87,7 +87,7 @@ __attribute__((noinline)) struct colocate_tag colocate_match(const struct coloca
 
 static bool is_plain(uint8_t byte)
 {
-	return byte > ' ' && byte <= '~' && strchr(RESERVED, byte) == NULL;
+	return byte > ' ' && byte <= '~' && byte != '\\' && strchr(RESERVED, byte) == NULL;
 }
 
 /* Consumes one literal byte of a terminated text. */
@@ -105,7 +105,7 @@ static const char *read_literal(const char **at, uint16_t *ret)
 		return "separate patterns with spaces, and write a comma in a name as \\x2c";
 	if (*p != '\\' || p[1] != 'x' || !isxdigit((uint8_t)p[2]) || !isxdigit((uint8_t)p[3]))
 		return "write a byte as \\xHH if it is not printable ASCII, or is meant literally "
-		       "and one of " RESERVED;
+		       "and a backslash or one of " RESERVED;
 	*ret = (uint16_t)strtoul((const char[]){ p[2], p[3], '\0' }, NULL, 16);
 	*at += 4;
 	return NULL;

@@ -202,6 +202,8 @@ static size_t put_text(char *line, size_t n, const char *text)
 		char piece[ESCAPE_MAX + 1];
 		size_t len = (is_json ? escape_json : escape_byte)(piece, (unsigned char)*text);
 
+		if (!is_json && text[0] == '\\' && text[1] == 'x')
+			len = 1; /* it is an escape already */
 		if (n + len > room) {
 			for (const char *e = ellipsis; *e != '\0'; e++)
 				line[n++] = *e;

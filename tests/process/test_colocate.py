@@ -137,6 +137,11 @@ def test_a_bad_rule_is_refused(tmp_path, options, remedy):
     assert remedy in run("bulkheadd", "--check", "--dir", tmp_path, *options, code=78)
 
 
+def test_an_error_shows_the_pattern_as_it_was_written(tmp_path):
+    text = run("bulkheadd", "--check", "--dir", tmp_path, "--colocate", r"a\x06\x0=b", code=78)
+    assert r"pattern 'a\x06\x0=b': write a byte as \xHH" in text and "\\\\" not in text
+
+
 def test_shards_with_different_rules_are_refused(make_cluster):
     node, other = make_cluster(**logged()), make_cluster(colocate="none", **logged())
     assert node.stop() == other.stop() == 0

@@ -560,7 +560,7 @@ def test_crash_is_described(node):
     os.kill(old["pid"], signal.SIGSEGV)
     node.next_generation("worker", 1, old)
     line = next(l for l in node.log().splitlines() if f"worker 1 (pid {old['pid']}" in l and "SIGSEGV" in l)
-    assert "'incr' with 2 arguments, key 'k\\\\x0a1'" in line and "LOST" in line
+    assert "'incr' with 2 arguments, key 'k\\x0a1'" in line and "LOST" in line
     assert "deadbeef" in node.ctl("crash", "list").stdout
     shown = node.ctl("crash", "show", "1").stdout
     assert re.search(r"role +worker 1", shown) and "fingerprint  00000000deadbeef" in shown

@@ -7,6 +7,8 @@
  * Control characters and backslashes in the text are escaped, so nothing a client sends can split
  * or forge a line. A line that cannot be written is dropped: logging never stops a process, and it
  * leaves errno as it was (so %m works and a caller may log before it returns the error).
+ *
+ * A \xHH in the text is not escaped again, so that a logged pattern can be pasted into a setting.
  */
 #ifndef BULKHEAD_BASE_LOG_H
 #define BULKHEAD_BASE_LOG_H
