@@ -194,6 +194,22 @@ def test_the_rule_that_hotkeys_prints_ends_cross_shard_requests(make_cluster):
         assert all(node.shard_info(shard)["keys"] > 20 for shard in range(4)), line
 
 
+def test_the_rule_that_hotkeys_prints_joins_whole_queues(make_cluster):
+    node = make_cluster(shards=4)
+    client = node.client()
+
+    def work():
+        for keys in ("celery", "mail", "mail\x06\x163"), ("bull:a:wait", "bull:b:wait", "bull:c:wait"):
+            client.eval(TOUCH_ALL, len(keys), *keys)
+
+    out = ctl_during(work, lambda out: int(out.split()[0]) > 60, node, "hotkeys", "--seconds", "1")
+    client = make_cluster(shards=4, config=f"[cluster]\n{out.splitlines()[-1]}\n").client()
+    work()
+    client.delete("celery", "unacked", "mail\x06\x169")
+    client.delete("bull:a:1", "bull:b:2", "bull:c:3")
+    assert cross_shard_counts(client) == [0, 0, 0, 0], out
+
+
 def test_hotkeys_advises_no_rule_for_a_cache(make_cluster):
     node = make_cluster()
     client, numbers = node.client(), itertools.count()

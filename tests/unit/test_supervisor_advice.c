@@ -21,18 +21,33 @@ static const struct scenario scenarios[] = {
 	{ { "S b_@_settings b_@_running" }, "none", "b_{*}_settings b_{*}_running" },
 	{ { "M rl:10.0.0.#:count rl:10.0.0.#:time" }, "none", "rl:{*}:*" },
 	{ { "T cart# user#" }, "none", "cart{*} user{*}" },
-	{ { "B high low", "T low stats" }, "x:{*}", "x:{*} high=high low=high stats=high" },
-	{ { "B q:1 q:2" }, "none", "q:1=q:1 q:2=q:1" },
+	{ { "B high low", "T low stats" }, "x:{*}", "x:{*} low=high stats=high" },
+	{ { "B q:1 q:2" }, "none", "q:2=q:1" },
 	{ { "T job:@ job:waiting done" }, "none", "job:*=job done=job" },
 	{ { "S shop:mail:wait shop:mail:id", "G shop:page:%" }, "none", "shop:mail:*=shop:mail" },
-	{ { "S app:wait app:id", "G app:page:%" }, "none", "app:wait=app:wait app:id=app:wait" },
+	{ { "S app:wait app:id", "G app:page:%" }, "none", "app:id=app:wait" },
 	{ { "T mine q:a" }, "q:*=jobs", "q:*=jobs mine=jobs" },
 	{ { "T mine {theirs}:a" }, "none", "mine=theirs" },
 	{ { "B mail mail\x06\x16"
 	    "3 celery celery\x06\x16"
 	    "3" },
 	  "default",
-	  "mail\\x06\\x163=celery mail=celery default" },
+	  "mail\\x06\\x16?=celery default mail=celery" },
+	{ { "T celery mail mail\006\0263" },
+	  "default",
+	  "mail\\x06\\x16?=celery default mail=celery" },
+	{ { "T mail celery" }, "default", "default mail=celery" },
+	{ { "T bull:a:wait bull:b:wait bull:c:wait" },
+	  "default",
+	  "bull:c:*=bull:a bull:b:*=bull:a default" },
+	{ { "S bull:a:wait bull:a:# bull:b:wait bull:b:%", "G bull:b:%" },
+	  "default",
+	  "bull:b:*=bull:a default" },
+	{ { "T queue:a celery" },
+	  "default",
+	  "celery=queue unacked_index=queue unacked=queue default" },
+	{ { "T bull:a:wait {x}:y" }, "default", "bull:a:*=x default" },
+	{ { "T a b" }, "a=\\x20", "a=\\x20 b=\\x20" },
 	{ { "B a\n\xff* =\"" }, "none", "a\\x0a\\xff\\x2a=a\\x0a\\xff \\x3d\\x22=a\\x0a\\xff" },
 	/* Caches stay spread. */
 	{ { "M page:% page:%" }, "none", "" },
@@ -44,7 +59,7 @@ static const struct scenario scenarios[] = {
 	{ { "T @ hits" }, "none", "" },
 	{ { "T app:#:a app:#:b", "G app:page:%" }, "none", "" },
 	{ { "T app:# waiting", "G app:page:%" }, "none", "" },
-	{ { "M page:% page:%", "B high low" }, "none", "high=high low=high" },
+	{ { "M page:% page:%", "B high low" }, "none", "low=high" },
 	/* No rule can help. */
 	{ { "T {a}:x {b}:x" }, "none", "" },
 	{ { "T cart:# totals" }, "cart:{*}", "" },
@@ -116,6 +131,19 @@ START_TEST(test_scenarios)
 }
 END_TEST
 
+START_TEST(test_few_cross_shard_requests_among_many)
+{
+	struct key_samples *set = &sets[STRATUM_MULTI_KEY];
+	memset(sets, 0, sizeof(sets));
+	for (unsigned i = 0; i < KEY_SAMPLES_MAX; i++) {
+		add_request(i < 4 ? "B high low" : "T queue:a queues");
+		set->sample[i].is_cross_shard = i < 4;
+	}
+	const struct colocate_advice advice = advise("default");
+	ck_assert_str_eq(advice.value, "default low=high");
+}
+END_TEST
+
 START_TEST(test_a_full_rule)
 {
 	char rule[COLOCATE_TEXT_SIZE];
@@ -145,6 +173,7 @@ END_TEST
 int main(void)
 {
 	const struct test_entry tests[] = { TEST(test_scenarios), TEST(test_a_full_rule),
+					    TEST(test_few_cross_shard_requests_among_many),
 					    TEST(test_corrupt_samples) };
 
 	return RUN_TESTS("supervisor/advice", tests);

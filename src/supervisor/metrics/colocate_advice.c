@@ -2,11 +2,11 @@
  *
  *   keys that share an id        cart:{*} user:{*}:*       they stay spread over all shards
  *   keys with fixed names        jobs:*=jobs done=jobs     they move to one partition
+ *   keys with different tags     bull:b:*=bull:a           all keys of one tag get the other
  *
  * The families are guesses, so each proposal is compiled and tried on the samples. It is kept only
  * if it gives most of its group's requests one tag, and gathers no family that must stay spread.
- * New patterns come last, so a key that has a tag keeps it; only the queues of one blocking command
- * may get another. */
+ * New patterns come last, so a key that has a tag keeps it. Only merges of tags come first. */
 #include "metrics/colocate_advice.h"
 
 #include <ctype.h>
@@ -17,13 +17,15 @@
 
 enum { GROUPS_MAX = 8, TAG_BYTES_MAX = 24, NO_GROUP = FAMILIES_MAX };
 
+enum place { PLACE_FIRST, PLACE_LAST };
+
 struct adviser {
 	const struct key_families *f;
 	const struct family_request *end; /* of f->request */
 	struct colocate_rule accepted, proposed;
 	bool is_full;                        /* the proposal lacks a pattern that did not fit */
 	bool was_full;                       /* any proposal for this group did */
-	bool overrides;                      /* its patterns come first */
+	struct buf tag;                      /* the proposal's fixed tag, as a pattern spells it */
 	unsigned family_group[FAMILIES_MAX]; /* a group is named by one of its families */
 	bool is_fixed[FAMILIES_MAX];         /* its group gets a fixed tag */
 	unsigned request_group[FAMILY_REQUESTS_MAX];
@@ -45,11 +47,46 @@ static struct key_text tag_of(const struct colocate_rule *rule, struct key_text 
 	return (struct key_text){ tag.ptr, tag.len };
 }
 
+/* Moves `word`, which begins empty, to the rule's next pattern. Returns false after the last. */
+static bool next_pattern(const struct colocate_rule *rule, struct key_text *word)
+{
+	const char *at = word->ptr ? (const char *)word->ptr + word->len : rule->text;
+
+	at += *at == ' ';
+	*word = (struct key_text){ (const uint8_t *)at, strcspn(at, " ") };
+	return word->len > 0;
+}
+
+static bool has_fixed_tag(struct key_text pattern, struct key_text tag)
+{
+	return pattern.len > tag.len && pattern.ptr[pattern.len - tag.len - 1] == '=' &&
+	       memcmp(pattern.ptr + pattern.len - tag.len, tag.ptr, tag.len) == 0;
+}
+
+static bool is_named_by(const struct colocate_rule *rule, struct key_text tag)
+{
+	for (struct key_text pattern = { 0 }; next_pattern(rule, &pattern);) {
+		if (has_fixed_tag(pattern, tag))
+			return true;
+	}
+	return false;
+}
+
+/* A name that patterns use as their tag has it too: `celery` must stay with `unacked`. */
 static bool has_tag(const struct colocate_rule *rule, struct key_text name)
 {
 	const struct key_text tag = tag_of(rule, name);
 
-	return tag.ptr != name.ptr || tag.len != name.len;
+	return tag.ptr != name.ptr || tag.len != name.len || is_named_by(rule, name);
+}
+
+/* Returns true if the tag is a part of the name that includes the id. */
+static bool has_id_in_tag(const struct colocate_rule *rule, const struct family_key *k)
+{
+	const struct key_text tag = tag_of(rule, k->name);
+	const uintptr_t offset = (uintptr_t)k->id.ptr - (uintptr_t)tag.ptr;
+
+	return k->id.len > 0 && offset < tag.len;
 }
 
 static bool has_one_tag(const struct colocate_rule *rule, const struct family_request *r)
@@ -71,9 +108,11 @@ static bool may_join(const struct adviser *a, const struct family_request *r)
 	for (const struct family_key *k = r->key; k < r->key + r->count; k++) {
 		const struct key_family *family = &a->f->family[k->family];
 
-		if (r->relation == RELATION_FIXED ? key_family_is_spread(family)
-						  : k->family == 0 || a->is_fixed[k->family] ||
-							    family->id_count < FAMILY_IDS)
+		if (k->family == 0)
+			return false;
+		if (r->relation == RELATION_FIXED
+			    ? key_family_is_spread(family) && has_id_in_tag(&a->accepted, k)
+			    : a->is_fixed[k->family] || family->id_count < FAMILY_IDS)
 			return false;
 	}
 	return true;
@@ -121,89 +160,122 @@ static bool is_in_group(const struct adviser *a, const struct family_request *r,
 
 /* ---- proposals ---- */
 
-/* Adds prefix, `middle`, suffix and `end` as one pattern. The two texts are literal. */
-static void add_pattern(struct adviser *a, struct key_text prefix, const char *middle,
-			struct key_text suffix, const char *end)
+/* Adds the pattern to the proposal, and frees it. */
+static void add_pattern(struct adviser *a, struct buf *pattern, enum place place)
 {
 	struct colocate_rule longer;
 	struct buf text = { 0 };
 
-	if (a->is_full)
-		return;
-	buf_printf(&text, "%s ", a->overrides ? "" : a->proposed.text);
-	colocate_escape(&text, prefix.ptr, prefix.len);
-	buf_append_str(&text, middle);
-	colocate_escape(&text, suffix.ptr, suffix.len);
-	buf_printf(&text, "%s %s", end, a->overrides ? a->proposed.text : "");
-	a->is_full = !colocate_parse(text.data, text.len, &longer, NULL);
+	buf_printf(&text, "%s %.*s %s", place == PLACE_LAST ? a->proposed.text : "",
+		   (int)pattern->len, pattern->data, place == PLACE_FIRST ? a->proposed.text : "");
+	a->is_full = a->is_full || !colocate_parse(text.data, text.len, &longer, NULL);
 	if (!a->is_full)
 		a->proposed = longer;
 	buf_free(&text);
+	buf_free(pattern);
+}
+
+static void add_with_tag(struct adviser *a, struct buf *pattern, enum place place)
+{
+	buf_printf(pattern, "=%.*s", (int)a->tag.len, a->tag.data);
+	add_pattern(a, pattern, place);
+}
+
+static void add_name(struct adviser *a, struct key_text name, bool is_prefix, enum place place)
+{
+	struct buf pattern = { 0 };
+
+	colocate_escape(&pattern, name.ptr, name.len);
+	buf_append_str(&pattern, is_prefix ? "*" : "");
+	add_with_tag(a, &pattern, place);
+}
+
+static bool has_new_tag(const struct adviser *a, struct key_text name)
+{
+	return key_text_equal(tag_of(&a->proposed, name),
+			      (struct key_text){ (const uint8_t *)a->tag.data, a->tag.len });
+}
+
+static void for_each_key(struct adviser *a, unsigned group,
+			 void (*visit)(struct adviser *a, const struct family_key *k))
+{
+	for (const struct family_request *r = a->f->request; r < a->end && !a->is_full; r++) {
+		for (unsigned i = 0; i < r->count && is_in_group(a, r, group); i++)
+			visit(a, &r->key[i]);
+	}
+}
+
+static void tag_by_id(struct adviser *a, const struct family_key *k)
+{
+	const uint8_t *rest = k->id.ptr + k->id.len, *end = k->name.ptr + k->name.len;
+	const uint8_t *colon = memchr(rest, ':', (size_t)(end - rest));
+	struct buf pattern = { 0 };
+
+	if (has_tag(&a->proposed, k->name))
+		return;
+	colocate_escape(&pattern, k->name.ptr, (size_t)(k->id.ptr - k->name.ptr));
+	buf_append_str(&pattern, "{*}");
+	colocate_escape(&pattern, rest, (size_t)((colon ? colon : end) - rest));
+	buf_append_str(&pattern, colon ? ":*" : "");
+	add_pattern(a, &pattern, PLACE_LAST);
 }
 
 static void propose_ids(struct adviser *a, unsigned group)
 {
-	for (const struct family_request *r = a->f->request; r < a->end; r++) {
-		for (unsigned i = 0; i < r->count && is_in_group(a, r, group); i++) {
-			const struct family_key *k = &r->key[i];
-			const uint8_t *rest = k->id.ptr + k->id.len,
-				      *end = k->name.ptr + k->name.len;
-			const uint8_t *colon = memchr(rest, ':', (size_t)(end - rest));
-			const struct key_text suffix = { rest,
-							 (size_t)((colon ? colon : end) - rest) };
-
-			if (!has_tag(&a->proposed, k->name))
-				add_pattern(a, a->f->family[k->family].prefix, "{*}", suffix,
-					    colon ? ":*" : "");
-		}
-	}
+	for_each_key(a, group, tag_by_id);
 }
 
-static bool is_named_by(const struct colocate_rule *rule, struct key_text tag)
+/* Chooses a tag that one of the group's fixed names has already, or else makes one from `name`. A
+ * hash tag is best, because no rule can change it. Next is a tag that the rule names, because keys
+ * outside the samples have it too. */
+static void choose_tag(struct adviser *a, unsigned group, struct key_text name)
 {
-	for (const char *at = strchr(rule->text, '='); at; at = strchr(at + 1, '=')) {
-		if (key_text_equal(tag, (struct key_text){ (const uint8_t *)at + 1,
-							   strcspn(at + 1, " ") }))
-			return true;
-	}
-	return false;
-}
+	static const struct colocate_rule no_rule;
+	unsigned best = 0;
 
-/* Returns a tag that one of the group's fixed names has already, or else one made from `name`. A
- * tag that the rule names is preferred, because keys outside the samples have it too. */
-static struct key_text choose_tag(const struct adviser *a, unsigned group, struct key_text name)
-{
-	struct key_text tag = { 0 };
-
-	for (unsigned i = 0; i < a->f->count && !is_named_by(&a->accepted, tag); i++) {
-		const struct key_family *family = &a->f->family[i];
-
-		if (a->family_group[i] == group && !family->has_ids &&
-		    has_tag(&a->accepted, family->prefix))
-			tag = tag_of(&a->accepted, family->prefix);
-	}
-	if (tag.len > 0)
-		return tag;
 	while (name.len > TAG_BYTES_MAX || (name.len > 1 && ispunct(name.ptr[name.len - 1])))
 		name.len--;
-	return name;
+	for (unsigned i = 0; i < a->f->count; i++) {
+		const struct key_family *family = &a->f->family[i];
+
+		if (a->family_group[i] != group || family->has_ids ||
+		    !has_tag(&a->accepted, family->prefix))
+			continue;
+		const struct key_text tag = tag_of(&a->accepted, family->prefix);
+		const unsigned rank = has_tag(&no_rule, family->prefix) ? 3
+				      : is_named_by(&a->accepted, tag)  ? 2
+									: 1;
+
+		if (rank > best) {
+			best = rank;
+			name = tag;
+		}
+	}
+	buf_clear(&a->tag);
+	if (is_named_by(&a->accepted, name))
+		buf_append(&a->tag, name.ptr, name.len);
+	else
+		colocate_escape(&a->tag, name.ptr, name.len);
+}
+
+static void tag_prefix(struct adviser *a, const struct family_key *k)
+{
+	if (k->id.len > 0 && !has_tag(&a->proposed, k->name))
+		add_name(a, a->f->family[k->family].prefix, true, PLACE_LAST);
+}
+
+static void tag_name(struct adviser *a, const struct family_key *k)
+{
+	if (!has_tag(&a->proposed, k->name) && !has_new_tag(a, k->name))
+		add_name(a, k->name, false, PLACE_LAST);
 }
 
 /* Prefixes come first, because they may cover fixed names. */
 static void propose_names(struct adviser *a, unsigned group)
 {
-	const struct key_text tag = choose_tag(a, group, a->f->family[group].prefix);
-
-	for (unsigned pass = 0; pass < 2; pass++) {
-		for (unsigned i = 0; i < a->f->count; i++) {
-			const struct key_family *family = &a->f->family[i];
-
-			if (a->family_group[i] == group && family->has_ids == (pass == 0) &&
-			    (family->has_ids || !has_tag(&a->proposed, family->prefix)))
-				add_pattern(a, family->prefix, family->has_ids ? "*=" : "=", tag,
-					    "");
-		}
-	}
+	choose_tag(a, group, a->f->family[group].prefix);
+	for_each_key(a, group, tag_prefix);
+	for_each_key(a, group, tag_name);
 }
 
 /* Scripts often use keys that they do not declare, under the prefix of those that they do. */
@@ -224,25 +296,60 @@ static void propose_common_prefix(struct adviser *a, unsigned group)
 	}
 	while (common.len > 0 && !ispunct(common.ptr[common.len - 1]))
 		common.len--;
-	if (has_script && common.len > 1)
-		add_pattern(a, common, "*=", choose_tag(a, group, common), "");
+	if (has_script && common.len > 1) {
+		choose_tag(a, group, common);
+		add_name(a, common, true, PLACE_LAST);
+	}
 }
 
-/* The default rule gives each Celery queue its own tag, but a worker may wait on several. */
-static void propose_queues(struct adviser *a, unsigned group)
+/* Adds the case of a pattern with braces in which they match `tag`, if it gives `name` that tag.
+ * For bull:b:wait, {bull:*}:* becomes bull:b:*=TAG. */
+static void add_case(struct adviser *a, struct key_text word, struct key_text name,
+		     struct key_text tag)
 {
-	const struct key_text tag = choose_tag(a, group, a->f->family[group].prefix);
+	const uint8_t *open = memchr(word.ptr, '{', word.len),
+		      *close = memchr(word.ptr, '}', word.len);
+	struct colocate_rule alone;
+	struct buf pattern = { 0 };
 
-	a->overrides = true;
-	for (const struct family_request *r = a->f->request; r < a->end; r++) {
-		if (!is_in_group(a, r, group) || r->sample->kind != CLASS_BLOCKING)
-			continue;
-		for (const struct family_key *k = r->key; k < r->key + r->count; k++) {
-			if (k->id.len == 0 && !memchr(k->name.ptr, '{', k->name.len) &&
-			    !key_text_equal(tag, tag_of(&a->proposed, k->name)))
-				add_pattern(a, k->name, "=", tag, "");
+	if (!open || !close || !colocate_parse((const char *)word.ptr, word.len, &alone, NULL) ||
+	    !has_tag(&alone, name) || !key_text_equal(tag_of(&alone, name), tag))
+		return;
+	buf_append(&pattern, word.ptr, (size_t)(open - word.ptr));
+	colocate_escape(&pattern, tag.ptr, tag.len);
+	buf_append(&pattern, close + 1, (size_t)(word.ptr + word.len - close - 1));
+	add_with_tag(a, &pattern, PLACE_FIRST);
+}
+
+/* Gives the new tag to the key, and to those that the rule keeps with it, sampled or not. */
+static void replace_tag(struct adviser *a, const struct family_key *k)
+{
+	const struct key_text old = tag_of(&a->accepted, k->name);
+
+	if (has_new_tag(a, k->name) || has_id_in_tag(&a->accepted, k) ||
+	    memchr(k->name.ptr, '{', k->name.len))
+		return;
+	const bool is_first = !has_new_tag(a, old);
+
+	for (struct key_text word = { 0 }; next_pattern(&a->accepted, &word);) {
+		if (is_first && has_fixed_tag(word, old)) {
+			struct buf pattern = { 0 };
+
+			buf_append(&pattern, word.ptr, word.len - old.len - 1);
+			add_with_tag(a, &pattern, PLACE_FIRST);
 		}
+		add_case(a, word, k->name, old);
 	}
+	if (is_named_by(&a->accepted, old) && !has_new_tag(a, old))
+		add_name(a, old, false, PLACE_FIRST);
+}
+
+/* The default rule gives each queue its own tag, but a Celery worker may wait on several, and a
+ * BullMQ flow spans them. */
+static void propose_merge(struct adviser *a, unsigned group)
+{
+	propose_names(a, group);
+	for_each_key(a, group, replace_tag);
 }
 
 /* ---- trying them ---- */
@@ -255,7 +362,8 @@ static bool gathers_spread_keys(const struct adviser *a, const struct family_req
 		const struct key_text tag = tag_of(&a->proposed, k->name);
 
 		if (!key_text_equal(tag, tag_of(&a->accepted, k->name)) &&
-		    (k->id.len == 0 || !memmem(tag.ptr, tag.len, k->id.ptr, k->id.len)))
+		    (k->id.len == 0 || has_id_in_tag(&a->accepted, k)) &&
+		    !has_id_in_tag(&a->proposed, k))
 			return true;
 	}
 	return false;
@@ -285,7 +393,7 @@ static bool try_proposal(struct adviser *a, void (*propose)(struct adviser *a, u
 			 unsigned group)
 {
 	a->proposed = a->accepted;
-	a->is_full = a->overrides = false;
+	a->is_full = false;
 	propose(a, group);
 	a->was_full |= a->is_full;
 	if (a->is_full || !is_proposal_good(a, group))
@@ -300,7 +408,7 @@ static bool try_group(struct adviser *a, unsigned group)
 	if (!a->is_fixed[group])
 		return try_proposal(a, propose_ids, group);
 	return try_proposal(a, propose_common_prefix, group) ||
-	       try_proposal(a, propose_names, group) || try_proposal(a, propose_queues, group);
+	       try_proposal(a, propose_names, group) || try_proposal(a, propose_merge, group);
 }
 
 /* Returns the group with the most cross-shard requests that has not been taken, or NO_GROUP. */
@@ -343,5 +451,6 @@ void colocate_advise(const struct key_families *families, const char *current,
 		for (unsigned i = 0; i < r->count; i++)
 			ret->is_helped[r->key[i].family] |= is_helped;
 	}
+	buf_free(&a->tag);
 	mem_free(a);
 }

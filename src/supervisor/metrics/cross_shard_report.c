@@ -41,7 +41,9 @@ static void collect(struct report *r, const struct key_families *f)
 		r->cross_shard += f->request[i].sample->is_cross_shard ? f->request[i].weight : 0;
 	}
 	for (unsigned i = 0; i < f->count; i++) {
-		const char *advice = key_family_is_spread(&f->family[i]) ? "keep spread" : "none";
+		/* Nothing is known about the names in the first family. */
+		const char *advice =
+			i > 0 && key_family_is_spread(&f->family[i]) ? "keep spread" : "none";
 
 		if (r->advice.is_helped[i])
 			advice = needs_tags ? "hash tag" : "colocate";
@@ -68,7 +70,10 @@ static void format_text(const struct report *r, struct buf *out)
 		buf_printf(out, "%10.1f  %-11s  ",
 			   row->family->cross_shard_weight / (double)r->query->seconds,
 			   row->advice);
-		append_pattern(out, row->family);
+		if (row->family->prefix.len > 0)
+			append_pattern(out, row->family);
+		else
+			buf_append_str(out, "(other names)");
 		buf_append_str(out, "\n");
 	}
 	if (r->advice.is_rule_full)

@@ -15,18 +15,22 @@ enum {
 	/* A word is frequent if more than 1/n of a stratum's requests have it. */
 	WORD_SHARE = 16,
 	NUMBER_SHARE = 4,
+	CROSS_SHARD_REPEATS = 3, /* among few requests, an id can come twice by chance */
 	BULK_IDS = 3, /* so many different ids make a request a batch of unrelated keys */
 };
+
+/* Words are also counted among the cross-shard requests alone, which may be few. */
+enum { STRATUM_CROSS_SHARD = KEY_STRATA, WORD_STRATA };
 
 struct word {
 	uint64_t hash;
 	const struct family_request *last; /* that has it; NULL: the slot is free */
-	bool is_repeated;
-	double weight[KEY_STRATA];
+	unsigned requests;
+	double weight[WORD_STRATA];
 };
 
 struct vocabulary {
-	double weight[KEY_STRATA];
+	double weight[WORD_STRATA];
 	struct word slot[WORD_SLOTS];
 };
 
@@ -110,20 +114,27 @@ static struct word *find_word(struct vocabulary *v, struct key_text text)
 	return NULL;
 }
 
+static void add_weight(double weight[WORD_STRATA], const struct family_request *r)
+{
+	weight[r->stratum] += r->weight;
+	if (r->sample->is_cross_shard)
+		weight[STRATUM_CROSS_SHARD] += r->weight;
+}
+
 static void count_words(struct vocabulary *v, const struct family_request *r)
 {
 	struct key_text text;
 
-	v->weight[r->stratum] += r->weight;
+	add_weight(v->weight, r);
 	for (unsigned i = 0; i < r->count; i++) {
 		for (size_t at = 0; next_word(r->key[i].name, &at, &text);) {
 			struct word *w = find_word(v, text);
 
 			if (!w || w->last == r)
 				continue;
-			w->is_repeated = w->last != NULL;
+			w->requests++;
 			w->last = r;
-			w->weight[r->stratum] += r->weight;
+			add_weight(w->weight, r);
 		}
 	}
 }
@@ -133,8 +144,10 @@ static bool is_frequent(struct vocabulary *v, struct key_text text)
 	const struct word *w = find_word(v, text);
 	const unsigned share = isdigit(text.ptr[0]) ? NUMBER_SHARE : WORD_SHARE;
 
-	for (unsigned s = 0; w && w->is_repeated && s < KEY_STRATA; s++) {
-		if (w->weight[s] * share > v->weight[s])
+	for (unsigned s = 0; w && s < WORD_STRATA; s++) {
+		const unsigned least = s == STRATUM_CROSS_SHARD ? CROSS_SHARD_REPEATS : 2;
+
+		if (w->requests >= least && w->weight[s] * share > v->weight[s])
 			return true;
 	}
 	return false;
