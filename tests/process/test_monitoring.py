@@ -349,6 +349,18 @@ def check_status_page(mesh, browser):
     assert browser.select("#state") == ["unreachable"]
 
 
+def test_the_status_page_has_the_cross_shard_share(make_cluster):
+    node = make_cluster(admin_port=harness.free_port())
+    client, keys = node.client(), node.keys_on(0, 1) + node.keys_on(1, 1)
+
+    def share_after(names):
+        client.delete(*names)
+        status, text, _ = request(node, "/page.json")
+        return json.loads(text)["cross_shard_ratio"] if status == 200 else None
+    await_event("all requests are cross-shard", lambda: share_after(keys) == 1, every=0.1)
+    await_event("none is", lambda: share_after(keys[:1]) == 0, every=0.1)
+
+
 def test_status_page(mesh, tmp_path):
     """Its data; in the long run, which installs Chromium, also the page itself."""
     node = mesh[0]

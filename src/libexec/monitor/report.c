@@ -151,6 +151,15 @@ static void put_point(struct buf *out, const struct point *p, uint64_t now_ms)
 	json_end_object(out);
 }
 
+static double cross_shard_ratio(void)
+{
+	double sum = 0;
+
+	for (unsigned kind = 0; kind < REQUEST_CLASSES; kind++)
+		sum += summary.cross_shard_ratio[kind];
+	return sum;
+}
+
 void report_write_json(struct buf *out)
 {
 	uint64_t now_ms = clock_mono_ms();
@@ -167,6 +176,7 @@ void report_write_json(struct buf *out)
 	put_number(out, "memory_bytes", summary.memory_bytes);
 	put_number(out, "memory_limit_bytes", summary.memory_limit_bytes);
 	put_number(out, "hit_ratio", summary.hit_ratio);
+	put_number(out, "cross_shard_ratio", cross_shard_ratio());
 	put_load(out, &summary.load);
 	put_ranking(out, "commands", &summary.commands);
 	put_ranking(out, "errors", &summary.errors);

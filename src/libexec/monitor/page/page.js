@@ -140,6 +140,7 @@ function drawTotals(node) {
     [`Memory${limit}`, bytes(node.memory_bytes)],
     ["Clients", count(node.clients)],
     ["Hit rate", percent(node.hit_ratio)],
+    ["Cross-shard", percent(node.cross_shard_ratio)],
   ];
   fillTiles("totals", totals);
 }
