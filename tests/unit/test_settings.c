@@ -332,6 +332,9 @@ START_TEST(computed_values_follow_written_ones)
 	settings_resolve_for(&s, &m);
 	ck_assert_int_eq(s.shards, 2);
 	ck_assert(parse("maxmemory = AUTO\narena-gib = 7"));
+	/* If it followed node-memory, an upgrade would evict keys of a full node. */
+	settings_resolve_for(&s, &m);
+	ck_assert_uint_eq(s.maxmemory, 768ull << 30);
 	m.memory_bytes = 3 << 20;
 	settings_resolve_for(&s, &m);
 	ck_assert_uint_eq(s.maxmemory, 2 << 20);
