@@ -320,18 +320,13 @@ BENCHMARKS = \
 	tests/bench/bench_resp \
 	tests/bench/bench_sandbox \
 	tests/bench/bench_store \
-	tests/bench/bench_store_tx \
-	tests/bench/cpu_count.so
+	tests/bench/bench_store_tx
 tests_bench_bench_checkpoint_SOURCES = tests/bench/bench_checkpoint.c tests/unit/harness.c
 tests_bench_bench_checkpoint_LDADD = $(LOG_LIBS) $(LDADD)
 tests_bench_bench_client_LDADD = $(TLS_LIBS) $(RESP_LIBS)
 tests_bench_bench_sandbox_LDADD = $(SANDBOX_LIBS)
-tests_bench_cpu_count_so_SOURCES = tests/bench/cpu_count.c
-tests_bench_cpu_count_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
-tests_bench_cpu_count_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
-tests_bench_cpu_count_so_LDADD =
 EXTRA_PROGRAMS += $(BENCHMARKS)
-bench: $(BENCHMARKS)
+bench: $(BENCHMARKS) tests/process/cpu_count.so
 .PHONY: bench
 
 include tests/process/local.mk

@@ -2,6 +2,7 @@
 PROCESS_TOOLS = \
 	tests/process/big_pages.so \
 	tests/process/clock_shift.so \
+	tests/process/cpu_count.so \
 	tests/process/disk_trace.so \
 	tests/process/fake_role \
 	tests/process/hung_wal.so \
@@ -33,6 +34,11 @@ tests_process_clock_shift_so_SOURCES = tests/process/clock_shift.c
 tests_process_clock_shift_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
 tests_process_clock_shift_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
 tests_process_clock_shift_so_LDADD =
+
+tests_process_cpu_count_so_SOURCES = tests/process/cpu_count.c
+tests_process_cpu_count_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
+tests_process_cpu_count_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
+tests_process_cpu_count_so_LDADD =
 
 tests_process_hung_wal_so_SOURCES = tests/process/hung_wal.c
 tests_process_hung_wal_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)

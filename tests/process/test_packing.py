@@ -72,9 +72,10 @@ def watched_files(pid):
 
 @pytest.fixture(name="listening")
 def fixture_listening(make_cluster, tmp_path, tmp_path_factory):
-    """A node with four proxies, and for each of its three listeners a function that connects."""
+    """A node with four proxies on twelve CPUs, and for each of its three listeners a function that connects."""
     ca, tls_port, path = Authority(tmp_path), harness.free_port(), tmp_path_factory.mktemp("s") / "socket"
-    node = make_cluster(proxies=4, tls_port=tls_port, tls_auth_clients="no", unixsocket=path, **ca.settings(None), **DEFAULT)
+    node = make_cluster(proxies=4, tls_port=tls_port, tls_auth_clients="no", unixsocket=path, **ca.settings(None), **DEFAULT,
+                        environment={"LD_PRELOAD": str(harness.TOOLS / "cpu_count.so"), "BULKHEAD_CPUS": "12"})
 
     def unix():
         s = socket.socket(socket.AF_UNIX)
@@ -100,6 +101,31 @@ def test_only_the_first_proxy_and_its_standby_watch_the_listeners(listening):
     pids = [node.pid("proxy", slot) for slot in range(4)]
     await_event("proxy 0 accepts all", lambda: acceptors(node, connects * 3) == {0})
     await_event("the others are not woken", lambda: [watched_files(pids[0]) - watched_files(pid) for pid in pids] == [0, 0, 3, 3])
+
+
+def test_a_pool_of_tls_connections_is_spread(listening):
+    """One proxy for every four CPUs accepts them, and the next is the standby."""
+    node, (plain, _, tls) = listening
+    pids = [node.pid("proxy", slot) for slot in range(4)]
+
+    def extra_listeners_of_proxy_1():
+        return [watched_files(pids[1]) - watched_files(pid) for pid in pids[2:]]
+
+    with contextlib.ExitStack() as pool:
+        def add_to_proxy_0():
+            s = pool.enter_context(tls())
+            if node.proxy_of(s) != 0:
+                s.close()
+            return s.fileno() >= 0
+
+        for _ in range(15):
+            await_event("proxy 0 accepts", add_to_proxy_0)
+        await_event("proxies 2 and 3 watch no listener", lambda: extra_listeners_of_proxy_1() == [3, 3])
+        await_event("proxy 0 accepts", add_to_proxy_0)
+        await_event("they watch one", lambda: extra_listeners_of_proxy_1() == [2, 2])
+        await_event("another proxy accepts TLS", lambda: acceptors(node, [tls]) != {0})
+        await_event("plain connections stay packed", lambda: acceptors(node, [plain] * 8) == {0})
+    await_event("they watch none again", lambda: extra_listeners_of_proxy_1() == [3, 3])
 
 
 @pytest.mark.parametrize("fault", ["stopped", "killed", "starved", "three stopped"])

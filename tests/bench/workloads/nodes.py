@@ -16,7 +16,7 @@ import scaling
 import shapes
 from workloads import drivers, traffic
 
-CPU_COUNT_LIBRARY = "tests/bench/cpu_count.so"
+CPU_COUNT_LIBRARY = "tests/process/cpu_count.so"
 
 
 class Setup(NamedTuple):
