@@ -107,6 +107,7 @@ EXTRA_DIST += \
 	docs/adr/0117-a-placement-rule-belongs-to-the-dataset.md \
 	docs/adr/0118-connections-are-packed.md \
 	docs/adr/0119-a-sequence-lock-per-partition.md \
+	docs/adr/0120-a-type-is-one-folder.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/CODE.md \

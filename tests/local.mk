@@ -672,6 +672,7 @@ EXTRA_DIST += \
 	tests/process/certificates.py \
 	tests/process/test_tls.py \
 	tests/process/test_top.py \
+	tests/process/test_types.py \
 	tests/process/test_unixsocket.py \
 	tests/process/test_upgrade.py \
 	tests/process/test_wakeups.py \

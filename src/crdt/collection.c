@@ -6,6 +6,7 @@
 
 #include <math.h>
 
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/dots.h"
@@ -22,8 +23,6 @@
 #include "object/scratch.h"
 #include "replica-local.h"
 #include "types/hash/store/mutate_hash.h"
-#include "types/set/store/mutate_set.h"
-#include "types/zset/store/mutate_zset.h"
 
 /* One element with its cell. All bytes are private copies or the caller's. */
 struct slot {
@@ -38,51 +37,51 @@ struct slot {
 
 /* ---- the data ---- */
 
+static const struct collection_type *elements_of(const struct object *o)
+{
+	return object_methods(o)->collection;
+}
+
+static bool holds(const struct object *o, enum cell_content content)
+{
+	return object_methods(o)->content == content;
+}
+
+static bool has_ttls(const struct object *o)
+{
+	return elements_of(o)->expire_max != 0;
+}
+
 static struct slice value_of(const struct object *o, const uint8_t *value, uint64_t len,
 			     const double *score)
 {
-	if (o->type == TYPE_ZSET)
+	if (holds(o, CELL_SCORE))
 		return (struct slice){ (const uint8_t *)score, sizeof(*score) };
-	return o->type == TYPE_HASH ? (struct slice){ value, len } : (struct slice){ 0 };
+	return holds(o, CELL_BYTES) ? (struct slice){ value, len } : (struct slice){ 0 };
 }
 
-static void read_element(const struct entry *e, uint64_t value_max, struct buf *value,
-			 struct slot *s)
+static void read_element(const struct collection_type *type, const struct entry *e,
+			 uint64_t value_max, struct buf *value, struct slot *s)
 {
-	struct hash_item item;
-	double score;
 	s->dot = element_dot(e, s->member.ptr, s->member.len);
 	s->exists = s->dot != 0;
 	if (!s->exists)
 		return;
-	if (entry_type(e) == TYPE_ZSET && zset_score(e, s->member.ptr, s->member.len, &score))
-		buf_append(value, &score, sizeof(score));
-	if (entry_type(e) == TYPE_HASH &&
-	    hash_find(e, HASH_EVERY, s->member.ptr, s->member.len, &item)) {
-		s->expire_ms = item.expire_ms;
-		buf_append(value, item.value, item.value_len <= value_max ? item.value_len : 0);
-	}
+	if (type->read != NULL)
+		s->expire_ms = type->read(e, s->member, value_max, value);
 	s->value = slice_of_buf(value);
 }
 
-void collection_read(const struct entry *e, struct slice member, uint64_t value_max,
-		     struct prior *ret)
+void collection_read_prior(const struct replica *r, const struct entry *e, struct slice member,
+			   struct prior *ret)
 {
 	struct slot s = { .member = member };
-	read_element(e, value_max, &ret->value, &s);
+	if (member.ptr == NULL)
+		return;
+	read_element(r->types[entry_type(e)]->collection, e, NUM_LD_MAX, &ret->value, &s);
 	ret->exists = s.exists;
 	ret->dot = s.dot;
 	ret->expire_ms = s.expire_ms;
-}
-
-static void edit_set(const struct object *o, struct slice member,
-		     bool (*edit)(struct set_edit *ed, struct set_member *m))
-{
-	struct set_member m = set_member_of(member.ptr, member.len);
-	struct set_edit ed;
-	mut_set_open(&ed, o->sh, o->data_db, o->key, object_data(o));
-	(void)edit(&ed, &m);
-	(void)mut_set_close(&ed);
 }
 
 static void put_element(const struct object *o, struct slice member, struct slice value,
@@ -90,44 +89,25 @@ static void put_element(const struct object *o, struct slice member, struct slic
 {
 	uint64_t stamp = o->sh->tx.fixed_stamp;
 	o->sh->tx.fixed_stamp = dot;
-	if (o->type == TYPE_HASH) {
-		(void)mut_hash_set(o->sh, o->data_db, o->key, object_data(o), member.ptr,
-				   member.len, value.ptr, value.len, expire_ms, NULL);
-	} else if (o->type == TYPE_ZSET) {
-		enum zset_added added;
-		double score;
-		BH_ASSERT(value.len == sizeof(score));
-		memcpy(&score, value.ptr, sizeof(score));
-		(void)mut_zset_add(o->sh, o->data_db, o->key, object_data(o), member.ptr,
-				   member.len, 0, &score, &added);
-	} else {
-		edit_set(o, member, mut_set_add);
-	}
+	elements_of(o)->put(o, member, value, expire_ms);
 	o->sh->tx.fixed_stamp = stamp;
 }
 
 /* The resets that precede a key's expiry or eviction have no event, but may empty the key. */
 static bool ends_key(const struct object *o)
 {
-	if (o->event != NULL || o->reason == REMOVE_DELETED || o->type == TYPE_SET)
+	if (o->event != NULL || o->reason == REMOVE_DELETED || holds(o, CELL_NOTHING))
 		return false;
 	const struct entry *e = object_data(o);
-	return (o->type == TYPE_HASH ? hash_count(e, HASH_EVERY) : zset_count(e)) == 1;
+	return elements_of(o)->count(e) == 1;
 }
 
 static void remove_element(const struct object *o, struct slice member)
 {
-	bool is_found;
 	if (ends_key(o))
 		object_drop(o, o->data_db, o->key);
-	else if (o->type == TYPE_HASH)
-		(void)mut_hash_remove(o->sh, o->data_db, o->key, object_data(o), member.ptr,
-				      member.len, o->reason);
-	else if (o->type == TYPE_ZSET)
-		(void)mut_zset_remove(o->sh, o->data_db, o->key, object_data(o), member.ptr,
-				      member.len, &is_found);
 	else
-		edit_set(o, member, mut_set_remove);
+		elements_of(o)->remove(o, member);
 }
 
 static void copy_element(const struct element *el, void *arg)
@@ -155,17 +135,17 @@ static void note_element(const struct element *el, void *arg)
 	wire_put_varint(r->elements, el->expire_ms);
 }
 
-uint64_t collection_restamp(struct object *o, uint64_t cursor, uint64_t bytes)
+bool collection_convert(struct object *o, struct conversion *c)
 {
 	struct restamping r = { o, replica_buffer(o->r) };
 	do
-		cursor = elements_scan(object_data(o), cursor, note_element, &r);
-	while (cursor != 0 && r.elements->len < bytes);
+		c->cursor = elements_scan(object_data(o), c->cursor, note_element, &r);
+	while (c->cursor != 0 && r.elements->len < o->r->config.piece_bytes);
 	for (struct wire in = wire_of(slice_of_buf(r.elements)); in.left > 0;) {
 		const struct slice member = wire_bytes(&in), value = wire_bytes(&in);
 		put_element(o, member, value, wire_varint(&in), o->sh->tx.fixed_stamp);
 	}
-	return cursor;
+	return c->cursor == 0;
 }
 
 /* ---- cells ---- */
@@ -187,7 +167,7 @@ static void load_cell(const struct object *o, const struct entry *meta, struct s
 	} else if (s->exists) {
 		cell_put(&s->cell,
 			 &(struct item){ .kind = ITEM_VALUE, .dot = s->dot, .value = s->value });
-		if (o->type == TYPE_HASH)
+		if (has_ttls(o))
 			cell_put(&s->cell, &(struct item){ .kind = ITEM_TTL,
 							   .dot = s->dot,
 							   .expire_ms = s->expire_ms });
@@ -199,14 +179,14 @@ static struct slot load(const struct object *o, struct slice member)
 	struct slot s = { .member = member };
 	const struct entry *data = object_data(o);
 	if (data != NULL)
-		read_element(data, UINT64_MAX, replica_buffer(o->r), &s);
+		read_element(elements_of(o), data, UINT64_MAX, replica_buffer(o->r), &s);
 	load_cell(o, object_meta(o), &s);
 	return s;
 }
 
 static bool is_implicit(const struct object *o, const struct slot *s)
 {
-	return cell_is_single_write(&s->cell, o->type == TYPE_HASH);
+	return cell_is_single_write(&s->cell, has_ttls(o));
 }
 
 static void store_meta(const struct object *o, const struct slot *s)
@@ -260,11 +240,11 @@ static bool is_valid(const struct object *o, struct slice member, const struct c
 		uint64_t expire_ms =
 			item->kind == ITEM_TTL ? item->expire_ms : item->seen_expire_ms;
 		if ((item->kind == ITEM_TTL || expire_ms != 0) &&
-		    (o->type != TYPE_HASH || expire_ms > HASH_EXPIRE_MAX))
+		    (!has_ttls(o) || expire_ms > elements_of(o)->expire_max))
 			return false;
-		if (o->type == TYPE_SET && (item->kind != ITEM_VALUE || item->value.len > 0))
+		if (holds(o, CELL_NOTHING) && (item->kind != ITEM_VALUE || item->value.len > 0))
 			return false;
-		if (o->type == TYPE_ZSET && has_value && !is_score(item->value))
+		if (holds(o, CELL_SCORE) && has_value && !is_score(item->value))
 			return false;
 	}
 	return member.len <= EFFECT_BYTES_MAX;
@@ -328,7 +308,7 @@ static void send_change(const struct object *o, const struct slot *s, const stru
 	object_op_end(o);
 }
 
-static void record(struct object *o, const struct effect *e)
+void collection_record(struct object *o, const struct effect *e)
 {
 	const struct prior *prior = op_prior(o->r);
 	const struct item value = { .kind = ITEM_VALUE,
@@ -372,11 +352,11 @@ static bool copy_cells(const struct object *o, struct buf *cells)
 
 /* Only the reset parts of other nodes' counters stay. If they are too many, they are removed as by
  * a flush, and concurrent increments of those parts with them. */
-static void record_removal(struct object *o)
+void collection_record_removal(struct object *o)
 {
 	struct buf *cells = replica_buffer(o->r);
 	unsigned mark = replica_mark(o->r);
-	if (o->type != TYPE_SET && !copy_cells(o, cells)) {
+	if (!holds(o, CELL_NOTHING) && !copy_cells(o, cells)) {
 		buf_clear(cells);
 		(void)object_op_begin(o);
 		object_op_end(o);
@@ -469,7 +449,7 @@ static void clear_all(struct object *o, struct change change, const struct names
 	}
 }
 
-static bool apply(struct object *o, struct op *op)
+bool collection_apply(struct object *o, struct op *op)
 {
 	if (op->payload.left == 0 && op->saw_everything) {
 		object_drop(o, o->data_db, o->key);
@@ -487,12 +467,12 @@ static bool apply(struct object *o, struct op *op)
 	struct slot s = load(o, member);
 	if (!store(o, &s, cell_apply(&s.cell, &change)))
 		o->event = NULL;
-	if (o->type == TYPE_HASH)
+	if (elements_of(o)->has_subkey_events)
 		o->event_field = member;
 	return true;
 }
 
-static void remove_seen(struct object *o, const struct op *op)
+void collection_remove_seen(struct object *o, const struct op *op)
 {
 	if (op->saw_everything)
 		object_drop(o, o->data_db, o->key);
@@ -512,7 +492,7 @@ static void dump_slot(const struct object *o, struct slot *s, void *arg)
 	wire_put_bytes(arg, slice_of_buf(cell));
 }
 
-static void dump(struct object *o, struct buf *out)
+void collection_dump(struct object *o, struct buf *out)
 {
 	visit_all(o, dump_slot, out);
 }
@@ -522,7 +502,7 @@ static uint64_t digest_value(const struct object *o, struct digest *d, uint64_t 
 			     struct slice value)
 {
 	double score = 1;
-	if (o->type == TYPE_ZSET && value.len == sizeof(score))
+	if (holds(o, CELL_SCORE) && value.len == sizeof(score))
 		memcpy(&score, value.ptr, sizeof(score));
 	return score == 0 ? digest_mix(hash, 0) : digest_bytes(d, hash, value);
 }
@@ -551,7 +531,7 @@ bool collection_digest(struct object *o, struct digest *d)
 	return *cursor == 0;
 }
 
-static bool merge(struct object *o, struct wire *state, const struct sides *sides)
+bool collection_merge(struct object *o, struct wire *state, const struct sides *sides)
 {
 	bool had_cells = object_data(o) != NULL || object_meta(o) != NULL;
 	struct nameset members = nameset_make(o->r);
@@ -582,8 +562,8 @@ static void list_element(const struct element *el, void *arg)
 }
 
 /* The parts are the elements and the cells of one side, then those of the other. */
-static bool merge_piece(struct object *o, struct object *from, const struct sides *sides,
-			struct merge_cursor *c)
+bool collection_merge_piece(struct object *o, struct object *from, const struct sides *sides,
+			    struct merge_cursor *c)
 {
 	if (c == NULL)
 		return false;
@@ -604,13 +584,3 @@ static bool merge_piece(struct object *o, struct object *from, const struct side
 	c->part += c->at == 0;
 	return c->part == 4;
 }
-
-const struct object_type collection_object = {
-	.record = record,
-	.record_removal = record_removal,
-	.apply = apply,
-	.remove = remove_seen,
-	.dump = dump,
-	.merge = merge,
-	.merge_piece = merge_piece,
-};

@@ -4,10 +4,9 @@
  * them is garbage.
  *
  * Invariant: convergence never depends on removing garbage. It does depend on the samples' finding
- * unordered ranges (types/patch.h).
+ * unordered ranges (types/string/crdt/patch.h).
  */
 #include "bulkhead/store/arena.h"
-#include "collection.h"
 #include "copy/receiver.h"
 #include "copy/source.h"
 #include "libraries.h"
@@ -20,7 +19,6 @@
 #include "object/walk.h"
 #include "replica-local.h"
 #include "types/string/crdt/patch.h"
-#include "types/string/crdt/string_cell.h"
 #include "upgrade.h"
 
 enum {
@@ -83,10 +81,8 @@ static void sweep_key(struct replica *r, struct sampling *s, unsigned db, struct
 	s->sweep.random = ++r->samples * 0x9e3779b97f4a7c15ull >> 16;
 	if (s->hidden == HIDDEN_PATCHES)
 		patch_sweep(&o, dot, &s->sweep);
-	else if (o.type == TYPE_STRING)
-		string_sweep(&o, &s->sweep);
 	else
-		collection_sweep(&o, &s->sweep);
+		object_methods(&o)->sweep(&o, &s->sweep);
 	replica_release(r, mark);
 }
 
@@ -102,10 +98,19 @@ static enum refusal sample(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
+/* Takes one sample. Returns true if another is worthwhile. */
+static bool sweep_table(struct replica *r, unsigned hidden, struct walk *walk)
+{
+	struct sampling s = { .hidden = hidden, .walk = walk };
+	bool was_at_start = walk->table == 0 && walk->cursor == 0;
+	if (replica_transact(r, sample, &s) != REFUSAL_NONE)
+		return false;
+	return s.sweep.removed * GARBAGE_SHARE > s.sweep.seen ||
+	       (s.sweep.seen == 0 && !was_at_start);
+}
+
 bool replica_maintain(struct replica *r)
 {
-	static const unsigned tables[SWEEPS] = { HIDDEN_META + TYPE_STRING, HIDDEN_META + TYPE_HASH,
-						 HIDDEN_META + TYPE_ZSET, HIDDEN_PATCHES };
 	bool has_more = upgrade_step(r);
 	retention_update(r);
 	libraries_forget_removals(r);
@@ -115,12 +120,9 @@ bool replica_maintain(struct replica *r)
 		if (merge_from(r, p) != 0)
 			(void)replica_transact(r, merge_epochs, &p);
 	}
-	for (unsigned i = 0; i < SWEEPS; i++) {
-		struct sampling s = { .hidden = tables[i], .walk = &r->sweeps[i] };
-		bool was_at_start = s.walk->table == 0 && s.walk->cursor == 0;
-		if (replica_transact(r, sample, &s) == REFUSAL_NONE)
-			has_more |= s.sweep.removed * GARBAGE_SHARE > s.sweep.seen ||
-				    (s.sweep.seen == 0 && !was_at_start);
+	for (unsigned type = 0; type < TYPE__COUNT; type++) {
+		if (r->types[type]->sweep != NULL)
+			has_more |= sweep_table(r, HIDDEN_META + type, &r->sweeps[type]);
 	}
-	return has_more;
+	return sweep_table(r, HIDDEN_PATCHES, &r->patch_sweep) || has_more;
 }

@@ -6,9 +6,9 @@
 #include "replica-local.h"
 
 const struct object_type *const object_types[TYPE__COUNT] = {
-	[TYPE_STRING] = &string_object,   [TYPE_LIST] = &list_object,
-	[TYPE_SET] = &collection_object,  [TYPE_ZSET] = &collection_object,
-	[TYPE_HASH] = &collection_object, [TYPE_STREAM] = &stream_object,
+#define TYPE(number, id, folder, ...) &folder##_object,
+#include "types/types.def"
+#undef TYPE
 };
 
 void registry_remove_collections(struct replica *r, const struct effect *e, const struct key *k)

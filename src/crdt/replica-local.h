@@ -49,7 +49,6 @@ struct conversion {
 	struct stream_id last;
 };
 
-enum { SWEEPS = 4 };
 enum { RECENT_DEPTHS = 12 };
 
 struct replica_subscribers {
@@ -63,6 +62,7 @@ struct replica {
 	struct effect_tap tap;
 	struct write_recorder recorder;
 	struct shard *sh;
+	const struct object_type *const *types; /* object_types, for the layers below them */
 	struct replica_config config;
 	unsigned first, end; /* the shard's partitions */
 	/* recording */
@@ -100,11 +100,23 @@ struct replica {
 	} recent[RECENT_DEPTHS]; /* object/recent.c */
 	/* background work */
 	struct conversion conversion;
-	struct walk sharing, sweeps[SWEEPS];
+	struct walk sharing, sweeps[TYPE__COUNT], patch_sweep;
 	uint64_t samples;
 	struct audit *audit[BH_PARTITIONS]; /* NULL: none is under way */
 	struct buf conflicts;               /* of the open transaction */
 };
+
+static inline const struct object_type *object_methods(const struct object *o)
+{
+	return o->r->types[o->type];
+}
+
+/* Returns the number of elements that object_type.convert handles in one piece. */
+static inline uint64_t conversion_elements(const struct replica *r)
+{
+	enum { ELEMENT_BYTES = 32 }; /* of metadata, roughly */
+	return r->config.piece_bytes / ELEMENT_BYTES + 1;
+}
 
 static inline bool replica_owns(const struct replica *r, unsigned partition)
 {

@@ -6,15 +6,16 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/store/arena.h"
-#include "merge/accesses.h"
 #include "copy/receiver.h"
 #include "copy/source.h"
 #include "cut.h"
+#include "merge/accesses.h"
 #include "merge/record.h"
 #include "object/dirty.h"
 #include "object/retention.h"
 #include "object/stamps.h"
 #include "object/subscribers.h"
+#include "registry.h"
 #include "replica-local.h"
 #include "round-local.h"
 
@@ -41,6 +42,7 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	const struct cluster_member *member = &sh->arena->root->member;
 	struct replica *r = mem_calloc(1, sizeof(*r));
 	r->sh = sh;
+	r->types = object_types;
 	r->config = *config;
 	r->config.piece_bytes = config->piece_bytes != 0 ? config->piece_bytes : PIECE_BYTES;
 	r->config.copy_keep_ms = config->copy_keep_ms != 0 ? config->copy_keep_ms : COPY_KEEP_MS;

@@ -9,6 +9,7 @@
 #include "object/scratch.h"
 #include "object/walk.h"
 #include "replica-local.h"
+#include "types/stream/crdt/stream_object.h"
 
 enum { BUCKETS_PER_STEP = 256 };
 

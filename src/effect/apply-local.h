@@ -10,12 +10,11 @@
 typedef bool (*apply_fn)(struct shard *sh, const struct effect *e, const struct key *k,
 			 struct entry *old);
 
-bool apply_list(struct shard *sh, const struct effect *e, const struct key *k, struct entry *old);
-bool apply_zset(struct shard *sh, const struct effect *e, const struct key *k, struct entry *old);
-bool apply_stream(struct shard *sh, const struct effect *e, const struct key *k, struct entry *old);
-bool apply_set(struct shard *sh, const struct effect *e, const struct key *k, struct entry *old);
-bool apply_string(struct shard *sh, const struct effect *e, const struct key *k, struct entry *old);
-bool apply_hash(struct shard *sh, const struct effect *e, const struct key *k, struct entry *old);
+#define TYPE(number, id, folder, ...) \
+	bool apply_##folder(struct shard *sh, const struct effect *e, const struct key *k, \
+			    struct entry *old);
+#include "types/types.def"
+#undef TYPE
 
 /* The mutator has given its own stamp; the key, if it is still there (not NULL), must carry the one
  * of the change that it repeats. Always true. */

@@ -23,8 +23,9 @@ bool apply_stamp(struct shard *sh, struct entry *e, const struct effect *effect)
 }
 
 static const apply_fn by_type[TYPE__COUNT] = {
-	[TYPE_STRING] = apply_string, [TYPE_LIST] = apply_list, [TYPE_SET] = apply_set,
-	[TYPE_ZSET] = apply_zset,     [TYPE_HASH] = apply_hash, [TYPE_STREAM] = apply_stream,
+#define TYPE(number, id, folder, ...) apply_##folder,
+#include "types/types.def"
+#undef TYPE
 };
 
 static bool set_image(struct shard *sh, const struct effect *e, const struct key *k)
@@ -57,12 +58,14 @@ static bool move_key(struct shard *sh, const struct effect *e, const struct key 
 static bool apply_to_key(struct shard *sh, const struct effect *e)
 {
 	struct key k;
-	int type = effect_type(e->kind);
+	int type = effect_value_type(e);
 	key_init(&k, e->key, e->key_len);
 	k.partition = (uint8_t)e->partition; /* differs for derived names of hidden keys */
 	struct entry *old = keyspace_find(sh, e->db, &k);
+	if (e->kind == EFFECT_TYPE_OP && type < CORE_TYPES)
+		return false; /* they define no operations */
 	if (type >= 0)
-		return (old == NULL || (int)entry_type(old) == type) && by_type[type] != NULL &&
+		return (old == NULL || (int)entry_type(old) == type) &&
 		       by_type[type](sh, e, &k, old);
 	switch (e->kind) {
 	case EFFECT_STRING_SET:

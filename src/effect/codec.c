@@ -21,11 +21,16 @@ enum {
 	HEAD_ALL_PARTITIONS = 128,
 	WORD_BYTES = 8,
 	/* The byte of the database. Below these: the first 16, then the hidden ones (ADR 89). */
+	DB_BYTE_SHADOW = 240, /* of a type after the core types: database << 4 | type follows */
+	DB_BYTE_META = 241,   /* likewise */
 	DB_BYTE_WIDE = 253,   /* any other visible one follows in two bytes */
-	DB_BYTE_STAGED = 254, /* the staged counterpart of the next byte */
+	DB_BYTE_STAGED = 254, /* the staged counterpart of what follows */
 	DB_BYTE_ALL = 255,
 };
-_Static_assert((int)BH_MEMBER_DBS + (int)HIDDEN_DBS <= (int)DB_BYTE_WIDE, "they fit the byte");
+/* The stored numbers of a database's hidden tables; the first two are per core type. */
+enum { STORED_SHADOW = 0, STORED_META = 6, STORED_DERIVED = 12, STORED_TABLES = 14 };
+_Static_assert(HIDDEN__COUNT - HIDDEN_DERIVED == STORED_TABLES - STORED_DERIVED,
+	       "another hidden table needs one of the free database bytes");
 _Static_assert((int)EFFECT__COUNT <= (int)HEAD_KIND + 1, "the kind has six bits");
 
 /* ---- what is valid ---- */
@@ -86,6 +91,8 @@ bool effect_is_valid(const struct effect *e)
 		return is_library(e);
 	case EFFECT_MEMBERSHIP:
 		return e->offset <= MEMBERSHIP_ALL && e->count <= NODE_ID_MAX;
+	case EFFECT_TYPE_OP:
+		return e->type < TYPE__COUNT;
 	case EFFECT_CUT:
 		return e->count <= 1;
 	case EFFECT_VECTOR_ADD: {
@@ -139,6 +146,22 @@ static void put_bytes(struct buf *out, const uint8_t *p, uint64_t n)
 	buf_append(out, p, n);
 }
 
+static void put_hidden_db(struct buf *out, unsigned hidden)
+{
+	const unsigned db = visible_db(hidden), table = hidden - hidden_db(db, 0);
+	const unsigned first = BH_MEMBER_DBS + db * STORED_TABLES;
+	const bool is_meta = table >= HIDDEN_META;
+	const unsigned type = table - (is_meta ? HIDDEN_META : HIDDEN_SHADOW);
+	if (table >= HIDDEN_DERIVED) {
+		put_byte(out, first + STORED_DERIVED + table - HIDDEN_DERIVED);
+	} else if (type < CORE_TYPES) {
+		put_byte(out, first + (is_meta ? STORED_META : STORED_SHADOW) + type);
+	} else {
+		put_byte(out, is_meta ? DB_BYTE_META : DB_BYTE_SHADOW);
+		put_byte(out, db << 4 | type);
+	}
+}
+
 static void put_db(struct buf *out, unsigned db)
 {
 	if (db >= STAGED_DB)
@@ -150,8 +173,10 @@ static void put_db(struct buf *out, unsigned db)
 		put_byte(out, DB_BYTE_WIDE);
 		put_byte(out, db);
 		put_byte(out, db >> 8);
+	} else if (db == EFFECT_ALL_DBS) {
+		put_byte(out, DB_BYTE_ALL);
 	} else {
-		put_byte(out, db == EFFECT_ALL_DBS ? DB_BYTE_ALL : db - BH_DBS + BH_MEMBER_DBS);
+		put_hidden_db(out, db);
 	}
 }
 
@@ -181,6 +206,10 @@ static void put_fields(struct buf *out, const struct effect *e, unsigned fields)
 		put_bytes(out, e->member, e->member_len);
 	if (fields & FIELD_VALUE)
 		put_bytes(out, e->value, e->value_len);
+	if (fields & FIELD_OPERATION) {
+		put_byte(out, e->type);
+		put_byte(out, e->operation);
+	}
 }
 
 void effect_encode(const struct effect *e, struct buf *out)
@@ -286,9 +315,34 @@ static bool get_short_bytes(struct cursor *c, const uint8_t **ret, uint32_t *ret
 	return true;
 }
 
-static uint16_t db_of_byte(uint8_t byte)
+static unsigned table_of_stored(unsigned stored)
 {
-	return byte < BH_MEMBER_DBS ? byte : (uint16_t)(byte - BH_MEMBER_DBS + BH_DBS);
+	if (stored >= STORED_DERIVED)
+		return HIDDEN_DERIVED + stored - STORED_DERIVED;
+	return stored >= STORED_META ? HIDDEN_META + stored - STORED_META : HIDDEN_SHADOW + stored;
+}
+
+/* Reads the rest of a member's visible or hidden database, which begins with `first`. */
+static bool get_member_db(struct cursor *c, unsigned first, uint16_t *ret)
+{
+	uint8_t second;
+	if (first < BH_MEMBER_DBS) {
+		*ret = (uint16_t)first;
+		return true;
+	}
+	if (first < DB_BYTE_SHADOW) {
+		const unsigned n = first - BH_MEMBER_DBS;
+		*ret = (uint16_t)hidden_db(n / STORED_TABLES, table_of_stored(n % STORED_TABLES));
+		return true;
+	}
+	if (first > DB_BYTE_META || !get_byte(c, &second))
+		return false;
+	const unsigned type = second & 15,
+		       base = first == DB_BYTE_META ? HIDDEN_META : HIDDEN_SHADOW;
+	if (type < CORE_TYPES)
+		return false; /* it has a shorter form */
+	*ret = (uint16_t)hidden_db(second >> 4, base + type);
+	return type < TYPE__COUNT;
 }
 
 static bool get_db(struct cursor *c, uint16_t *ret)
@@ -296,14 +350,18 @@ static bool get_db(struct cursor *c, uint16_t *ret)
 	uint8_t first, second, third;
 	if (!get_byte(c, &first))
 		return false;
-	if (first != DB_BYTE_WIDE && first != DB_BYTE_STAGED) {
-		*ret = first == DB_BYTE_ALL ? EFFECT_ALL_DBS : db_of_byte(first);
+	if (first < DB_BYTE_WIDE)
+		return get_member_db(c, first, ret);
+	if (first == DB_BYTE_ALL) {
+		*ret = EFFECT_ALL_DBS;
 		return true;
 	}
 	if (!get_byte(c, &second))
 		return false;
 	if (first == DB_BYTE_STAGED) {
-		*ret = STAGED_DB + db_of_byte(second);
+		if (!get_member_db(c, second, ret))
+			return false;
+		*ret += STAGED_DB;
 		return true;
 	}
 	if (!get_byte(c, &third))
@@ -337,7 +395,9 @@ static bool get_fields(struct cursor *c, struct effect *e, unsigned fields)
 	       (!(fields & FIELD_ID2) || get_id(c, &e->id2)) &&
 	       (!(fields & FIELD_TEXT) || get_short_bytes(c, &e->delta_text, &e->delta_text_len)) &&
 	       (!(fields & FIELD_MEMBER) || get_bytes(c, &e->member, &e->member_len)) &&
-	       (!(fields & FIELD_VALUE) || get_bytes(c, &e->value, &e->value_len));
+	       (!(fields & FIELD_VALUE) || get_bytes(c, &e->value, &e->value_len)) &&
+	       (!(fields & FIELD_OPERATION) ||
+		(get_byte(c, &e->type) && get_byte(c, &e->operation)));
 }
 
 size_t effect_decode(const void *p, size_t n, struct effect *ret)

@@ -7,8 +7,6 @@
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/replicated.h"
-#include "types/list/store/list.h"
-#include "types/stream/store/stream.h"
 
 /* ---- the file ---- */
 
@@ -93,12 +91,8 @@ struct piecemeal {
 	/* How far it was written: an element's dict_position(), index, offset; entries of a
 	 * stream. */
 	uint64_t at;
-	struct list_mark mark; /* of a list: at or before that element */
-	/* Of a stream: the last entry; then group by group, its pending entries up to `pending`. */
-	struct stream_id entry, pending;
-	bool has_entries;
-	bool has_group, group_is_followed;
-	struct buf group;
+	struct buf state; /* the type's own: piece_ops.state_bytes, at first zeros */
+	struct buf name;  /* likewise, for a position of any length; at first empty */
 };
 
 struct found {
@@ -160,10 +154,29 @@ void piecemeal_begin(struct checkpoint *c, unsigned db, const struct entry *e);
 bool piecemeal_go_on(struct checkpoint *c);
 /* Tells of the effect what concerns what has been written, while a value is written in pieces. */
 void piecemeal_follow(struct checkpoint *c, struct effect *e);
-/* The same for a stream. */
-bool piecemeal_stream_go_on(struct checkpoint *c, const struct effect *base,
-			    const struct stream *s);
-bool piecemeal_stream_has(struct piecemeal *v, struct effect *e);
+
+/* How a type writes a value of several blocks, which may change between two pieces. */
+struct piece_ops {
+	/* Passes effects to checkpoint_tell() from c->value on, until checkpoint_has_enough().
+	 * `base` lacks only the kind and its fields. Returns true after the last piece. */
+	bool (*write)(struct checkpoint *c, const struct effect *base, const struct entry *e);
+	/* Returns true if an effect on the value changes the part that has been written. May narrow
+	 * the effect to that part, and adjust the position. */
+	bool (*has)(struct piecemeal *v, struct effect *e);
+	size_t state_bytes;
+};
+
+/* A table starts with this, so that a missing or NULL method does not compile. */
+#define PIECE_METHODS(write_, has_) .write = &(write_), .has = &(has_)
+
+#define TYPE(number, id, folder, ...) extern const struct piece_ops folder##_pieces;
+#include "types/types.def"
+#undef TYPE
+
+/* The methods for elements with dots (store/dots.h). An effect of `kind` adds one. */
+bool piecemeal_write_elements(struct checkpoint *c, const struct effect *base,
+			      const struct entry *e, enum effect_kind kind);
+bool piecemeal_has_element(struct piecemeal *v, struct effect *e);
 
 /* Writes some of the libraries. True: all of them. */
 bool checkpoint_libraries_go_on(struct checkpoint *c);

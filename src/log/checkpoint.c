@@ -555,7 +555,8 @@ void checkpoint_end(struct checkpoint *c)
 	effect_tap_detach(&c->sh->sink, &c->tap);
 	buf_free(&c->heard);
 	buf_free(&c->last);
-	buf_free(&c->value.group);
+	buf_free(&c->value.state);
+	buf_free(&c->value.name);
 	buf_free(&c->libraries);
 	buf_free(&c->scratch);
 	buf_free(&c->found);

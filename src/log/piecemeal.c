@@ -10,12 +10,12 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/dots.h"
 #include "checkpoint-local.h"
-#include "types/hash/store/hash.h"
-#include "types/list/store/list.h"
-#include "types/set/store/set.h"
-#include "types/zset/store/zset.h"
 
-enum { STRING_PIECE = 32768, BYTES_PER_SEEK = 32, SEEK_BYTES_MAX = 4 << 20 };
+static const struct piece_ops *const types[TYPE__COUNT] = {
+#define TYPE(number, id, folder, ...) &folder##_pieces,
+#include "types/types.def"
+#undef TYPE
+};
 
 /* ---- writing ---- */
 
@@ -28,14 +28,19 @@ struct telling {
 void piecemeal_begin(struct checkpoint *c, unsigned db, const struct entry *e)
 {
 	struct piecemeal *v = &c->value;
-	struct buf group = v->group;
-	buf_clear(&group);
+	const size_t state_bytes = types[entry_type(e)]->state_bytes;
 	*v = (struct piecemeal){
 		.is_active = true,
 		.db = (uint16_t)db,
 		.type = entry_type(e),
-		.group = group,
+		.state = v->state,
+		.name = v->name,
 	};
+	buf_clear(&v->name);
+	if (state_bytes > 0) {
+		buf_reserve(&v->state, state_bytes);
+		memset(v->state.data, 0, state_bytes);
+	}
 }
 
 static bool is_written(const struct piecemeal *v, const void *member, uint64_t len)
@@ -43,147 +48,32 @@ static bool is_written(const struct piecemeal *v, const void *member, uint64_t l
 	return v->at > 0 && dict_position(hash_bytes(member, len)) < v->at;
 }
 
-static void tell_member(struct telling *t, const void *member, uint64_t len)
+static void tell_element(const struct element *el, void *arg)
 {
-	if (is_written(&t->c->value, member, len))
+	struct telling *t = arg;
+	if (is_written(&t->c->value, el->member, el->member_len))
 		return; /* a bucket may begin before the cursor */
-	uint64_t dot = element_dot(t->entry, member, len);
-	t->effect.stamp = dot != 0 ? dot : t->entry->stamp;
-	t->effect.member = member;
-	t->effect.member_len = len;
+	t->effect.stamp = el->dot != 0 ? el->dot : t->entry->stamp;
+	t->effect.member = el->member;
+	t->effect.member_len = el->member_len;
+	t->effect.value = el->value;
+	t->effect.value_len = el->value_len;
+	t->effect.expire_ms = el->expire_ms;
+	t->effect.score = el->score;
 	checkpoint_tell(t->c, &t->effect);
 }
 
-static void tell_field(const struct hash_item *item, void *arg)
+bool piecemeal_write_elements(struct checkpoint *c, const struct effect *base,
+			      const struct entry *e, enum effect_kind kind)
 {
-	struct telling *t = arg;
-	t->effect.expire_ms = item->expire_ms;
-	t->effect.value = item->value;
-	t->effect.value_len = item->value_len;
-	tell_member(t, item->field, item->field_len);
-}
-
-static bool tell_set_member(struct set_member *m, void *arg)
-{
-	tell_member(arg, m->bytes, m->len);
-	return true;
-}
-
-static void tell_element(const struct zset_element *element, void *arg)
-{
-	struct telling *t = arg;
-	t->effect.score = element->score;
-	tell_member(t, element->bytes, element->len);
-}
-
-static uint64_t scan(struct telling *t, const struct entry *e, uint64_t cursor)
-{
-	switch (t->effect.kind) {
-	case EFFECT_HASH_SET:
-		return hash_scan(e, HASH_EVERY, cursor, tell_field, t);
-	case EFFECT_SET_ADD:
-		return set_scan(e, cursor, tell_set_member, t);
-	default:
-		return zset_scan(e, cursor, tell_element, t);
-	}
-}
-
-static bool write_members(struct telling *t, const struct entry *e)
-{
-	struct piecemeal *v = &t->c->value;
-	do {
-		v->at = scan(t, e, v->at);
-		t->c->looks++;
-	} while (v->at != 0 && !checkpoint_has_enough(t->c));
-	return v->at == 0;
-}
-
-/* A step whose mark is void seeks pack by pack from the nearer end. A copy has no pauses between
- * its steps, so it makes this one longer, and its time stays linear even if that happens often. */
-static void repay_seek(struct checkpoint *c, const struct entry *e, const struct list_place *place)
-{
-	uint64_t rest = list_count(e) - place->index;
-	uint64_t packs = (rest < place->index ? rest : place->index) / place->pack->count;
-	uint64_t bytes = packs * BYTES_PER_SEEK;
-	c->budget += bytes < SEEK_BYTES_MAX ? bytes : SEEK_BYTES_MAX;
-}
-
-static bool write_list(struct telling *t, const struct entry *e)
-{
-	struct piecemeal *v = &t->c->value;
-	char digits[PACK_DIGITS_MAX];
-	struct list_place place;
-	bool is_marked = list_seek_from(e, &v->mark, v->at, &place);
-	bool more = is_marked || list_seek(e, (int64_t)v->at, &place);
-	if (more && !is_marked && t->c->is_partition)
-		repay_seek(t->c, e, &place);
-	while (more && !checkpoint_has_enough(t->c)) {
-		t->effect.value = pack_text(place.at, digits, &t->effect.value_len);
-		t->effect.offset = v->at++;
-		checkpoint_tell(t->c, &t->effect);
-		more = list_next(&place);
-	}
-	if (more)
-		v->mark = list_mark_at(e, &place);
-	return !more;
-}
-
-static void tell_length(struct telling *t, uint64_t len)
-{
-	struct effect length = t->effect;
-	length.scope = EFFECT_LOCAL;
-	length.offset = len;
-	length.value_len = 0;
-	checkpoint_tell(t->c, &length);
-}
-
-/* The last byte comes first: then whoever reads it knows the length at once. A peer must not stop
- * to fill the gap, so it is told the length after the first piece instead. */
-static bool write_string(struct telling *t, const struct entry *e)
-{
-	struct piecemeal *v = &t->c->value;
-	char digits[24];
-	uint64_t len;
-	const uint8_t *bytes = entry_string(e, digits, &len);
-	if (v->at == 0 && !t->c->is_partition) {
-		t->effect.offset = len - 1;
-		t->effect.value = bytes + len - 1;
-		t->effect.value_len = 1;
-		checkpoint_tell(t->c, &t->effect);
-	}
-	do {
-		uint64_t rest = len - v->at;
-		t->effect.offset = v->at;
-		t->effect.value = bytes + v->at;
-		t->effect.value_len = rest < STRING_PIECE ? rest : STRING_PIECE;
-		checkpoint_tell(t->c, &t->effect);
-		if (v->at == 0 && t->c->is_partition)
-			tell_length(t, len);
-		v->at += t->effect.value_len;
-	} while (v->at < len && !checkpoint_has_enough(t->c));
-	return v->at == len;
-}
-
-static bool write_some(struct checkpoint *c, const struct effect *base, const struct entry *e)
-{
-	static const enum effect_kind kinds[TYPE__COUNT] = {
-		[TYPE_STRING] = EFFECT_STRING_PATCH, [TYPE_LIST] = EFFECT_LIST_INSERT,
-		[TYPE_SET] = EFFECT_SET_ADD,         [TYPE_ZSET] = EFFECT_ZSET_SET,
-		[TYPE_HASH] = EFFECT_HASH_SET,
-	};
+	struct piecemeal *v = &c->value;
 	struct telling t = { c, *base, e };
-	BH_ASSERT(entry_type(e) == c->value.type);
-	t.effect.kind = kinds[c->value.type];
-	switch (c->value.type) {
-	case TYPE_STRING:
-		return write_string(&t, e);
-	case TYPE_LIST:
-		return write_list(&t, e);
-	case TYPE_STREAM:
-		return piecemeal_stream_go_on(c, base, stream_of(e));
-	default:
-		return write_members(&t, e);
-	}
+	t.effect.kind = kind;
+	do {
+		v->at = elements_scan(e, v->at, tell_element, &t);
+		c->looks++;
+	} while (v->at != 0 && !checkpoint_has_enough(c));
+	return v->at == 0;
 }
 
 bool piecemeal_go_on(struct checkpoint *c)
@@ -196,7 +86,8 @@ bool piecemeal_go_on(struct checkpoint *c)
 	/* Without an entry its elements have gone one by one, and with them the written ones. */
 	if (e != NULL) {
 		struct effect effect = checkpoint_effect(v->db, &k, e);
-		if (!write_some(c, &effect, e))
+		BH_ASSERT(entry_type(e) == v->type);
+		if (!types[v->type]->write(c, &effect, e))
 			return false;
 		effect.kind = EFFECT_TTL_SET;
 		effect.expire_ms = entry_expire(e);
@@ -208,37 +99,9 @@ bool piecemeal_go_on(struct checkpoint *c)
 
 /* ---- following ---- */
 
-/* Changes the effect to what it means for the elements that have been written; false: nothing. */
-static bool list_has(struct piecemeal *v, struct effect *e)
+bool piecemeal_has_element(struct piecemeal *v, struct effect *e)
 {
-	if (e->kind == EFFECT_LIST_REMOVE)
-		list_mark_follow(&v->mark, e->offset, e->count, 0);
-	else
-		list_mark_follow(&v->mark, e->offset, e->kind == EFFECT_LIST_SET, 1);
-	if (e->offset >= v->at)
-		return false;
-	if (e->kind == EFFECT_LIST_INSERT) {
-		v->at++;
-	} else if (e->kind == EFFECT_LIST_REMOVE) {
-		if (e->count > v->at - e->offset)
-			e->count = v->at - e->offset;
-		v->at -= e->count;
-	}
-	return true;
-}
-
-static bool has(struct piecemeal *v, struct effect *e)
-{
-	switch (v->type) {
-	case TYPE_STRING:
-		return e->offset < v->at;
-	case TYPE_LIST:
-		return list_has(v, e);
-	case TYPE_STREAM:
-		return piecemeal_stream_has(v, e);
-	default:
-		return is_written(v, e->member, e->member_len);
-	}
+	return is_written(v, e->member, e->member_len);
 }
 
 /* The value is removed, wherever its writing was: there may be nothing of it yet. */
@@ -259,11 +122,11 @@ static void follow_value(struct checkpoint *c, struct effect *e)
 	if (e->kind == EFFECT_KEY_REMOVE) {
 		v->is_followed = true;
 		tell_removal(c, e);
-	} else if (effect_type(e->kind) != (int)v->type) {
+	} else if (effect_value_type(e) != (int)v->type) {
 		/* Another value. If the old one was not removed it had become empty. */
 		v->is_followed = true;
 		checkpoint_tell(c, e);
-	} else if (has(v, e)) {
+	} else if (types[v->type]->has(v, e)) {
 		checkpoint_tell(c, e);
 	}
 }

@@ -149,7 +149,7 @@ static bool take_element(struct taking *t)
 
 static bool take_elements(struct rdb_file *f, rdb_element_fn visit, void *arg)
 {
-	struct taking t = { .f = f, .form = &rdb_forms[f->kind], .visit = visit, .arg = arg };
+	struct taking t = { .f = f, .form = rdb_form_of(f->kind), .visit = visit, .arg = arg };
 	uint64_t n = 1;
 	const uint8_t *p = rdb_file_take(f, t.form->head);
 	if (p == NULL)
@@ -171,8 +171,8 @@ static bool take_elements(struct rdb_file *f, rdb_element_fn visit, void *arg)
 
 bool rdb_file_elements(struct rdb_file *f, rdb_element_fn visit, void *arg)
 {
-	if (f->collection == RDB_COLLECTION_STREAM ? !rdb_file_stream_parts(f, visit, arg)
-						   : !take_elements(f, visit, arg))
+	const struct rdb_form *form = rdb_form_of(f->kind);
+	if (form->take ? !form->take(f, visit, arg) : !take_elements(f, visit, arg))
 		return false;
 	if (f->is_dropping)
 		f->fit = RDB_VALUE_TOO_LONG;

@@ -18,6 +18,7 @@ bool rdb_file_pass(struct rdb_file *f, uint64_t n);
 void rdb_file_release(struct rdb_file *f);
 
 bool rdb_file_len(struct rdb_file *f, uint64_t *ret);
+bool rdb_file_pass_lens(struct rdb_file *f, unsigned n);
 bool rdb_file_pass_string(struct rdb_file *f);
 /* A string, decoded, as the content of `out`; longer ones than value_max are refused. */
 bool rdb_file_text(struct rdb_file *f, struct buf *out);
@@ -39,12 +40,13 @@ struct rdb_form {
 	uint8_t strings;    /* of an element */
 	uint8_t tail_bytes; /* of an element */
 	bool has_score;     /* the element ends in a score as text */
+	/* For another structure: skips the value, and does rdb_file_elements(). */
+	bool (*pass)(struct rdb_file *f);
+	bool (*take)(struct rdb_file *f, rdb_element_fn visit, void *arg);
 };
-extern const struct rdb_form rdb_forms[RDB_KIND__COUNT];
+/* Returns NULL if no type has the kind. */
+const struct rdb_form *rdb_form_of(unsigned kind);
 
 bool rdb_file_pass_element(struct rdb_file *f, const struct rdb_form *form);
-
-/* rdb_file_elements() for a stream. */
-bool rdb_file_stream_parts(struct rdb_file *f, rdb_element_fn visit, void *arg);
 
 #endif

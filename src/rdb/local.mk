@@ -11,10 +11,12 @@ src_rdb_librdb_a_SOURCES = \
 	src/rdb/file-local.h \
 	src/rdb/file.c \
 	src/rdb/listpack.c \
+	src/rdb/module.c \
 	src/rdb/rdb-local.h \
 	src/rdb/save.c \
 	src/rdb/string.c \
 	src/rdb/text.c \
+	src/rdb/type.h \
 	src/rdb/value.c \
 	src/rdb/ziplist.c
 src_rdb_librdb_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/rdb

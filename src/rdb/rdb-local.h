@@ -1,8 +1,4 @@
-/* What the readers and writers of the types share.
- *
- * A type has two functions, named in value.c: one writes the kind's byte and the value, one reads
- * the value behind the kind's byte, through the mutators, so that effects follow by themselves.
- */
+/* What the readers and writers of the types share. */
 #ifndef BULKHEAD_RDB_RDB_LOCAL_H
 #define BULKHEAD_RDB_RDB_LOCAL_H
 
@@ -84,6 +80,7 @@ struct rdb_reader {
 	/* Whose memory compressed strings take, and who is asked for it; NULL: private memory. */
 	struct rdb_target *target;
 	bool (*may_take)(struct rdb_target *t, uint64_t bytes, uint64_t blocks);
+	unsigned module_version; /* of the RDB_MODULE_2 value that is being read */
 };
 
 /* Several strings in one, as old versions stored small collections. */
@@ -115,10 +112,6 @@ bool rdb_get_word(struct rdb_reader *r, uint64_t *ret);
 bool rdb_get_double(struct rdb_reader *r, double *ret);
 /* A field's expiry in RDB_HASH_VALKEY, as the store has it: 0 for none, at most HASH_EXPIRE_MAX. */
 bool rdb_get_valkey_expiry(struct rdb_reader *r, uint64_t *ret);
-
-/* The types' functions. A reader gets the byte of the kind; the key is absent. */
-void rdb_write_zset(struct buf *out, const struct entry *e);
-bool rdb_read_zset(struct rdb_target *t, uint8_t kind, struct rdb_reader *r);
 
 /* The elements of a listpack that was read as a string, all of them known to be whole. */
 struct rdb_listpack {
@@ -157,19 +150,5 @@ void rdb_put_len(struct buf *out, uint64_t len);
 void rdb_put_string(struct buf *out, const void *bytes, uint64_t len);
 void rdb_put_word(struct buf *out, uint64_t word);
 void rdb_put_double(struct buf *out, double v);
-
-/* Stores a small collection, the rest of the reader, in one step. Returns false, with nothing
- * stored, if the type's reader has to decide. */
-bool rdb_read_compact(struct rdb_target *t, uint8_t kind, struct rdb_reader r);
-
-/* ---- one pair per type, for value.c ---- */
-
-void rdb_write_list(struct buf *out, const struct entry *e);
-bool rdb_read_list(struct rdb_target *t, uint8_t kind, struct rdb_reader *r);
-void rdb_write_set(struct buf *out, const struct entry *e);
-bool rdb_read_set(struct rdb_target *t, uint8_t kind, struct rdb_reader *r);
-void rdb_write_hash(struct buf *out, const struct entry *e);
-void rdb_write_valkey_hash(struct buf *out, const struct entry *e);
-bool rdb_read_hash(struct rdb_target *t, uint8_t kind, struct rdb_reader *r);
 
 #endif

@@ -3,9 +3,7 @@
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
-#include "rdb-local.h"
-#include "types/hash/store/mutate_hash.h"
-#include "types/stream/rdb/stream-local.h"
+#include "type.h"
 
 enum { DB_NONE = -1 };
 
@@ -53,8 +51,8 @@ void rdb_save_library(struct rdb_save *s, const void *code, uint64_t len)
 /* In a file the key stands between the value's kind and the value. */
 static void put_key_and_value(struct rdb_save *s, const struct entry *e)
 {
-	const bool has_field_ttls = entry_type(e) == TYPE_HASH && hash_first_expiry(e) != 0;
-	const bool has_idmp = rdb_value_version(e) == RDB_VERSION_IDMP;
+	const struct rdb_type *type = rdb_types[entry_type(e)];
+	const unsigned version = rdb_value_version(e);
 	struct buf *out = &s->out;
 	uint32_t len;
 	const uint8_t *name = entry_key(e, &len);
@@ -62,14 +60,12 @@ static void put_key_and_value(struct rdb_save *s, const struct entry *e)
 	size_t at = out->len + 1;
 	buf_init(&key);
 	rdb_put_string(&key, name, len);
-	if (has_field_ttls && s->version == RDB_VERSION_VALKEY)
-		rdb_write_valkey_hash(out, e);
-	else if (has_idmp && s->version != RDB_VERSION_IDMP)
-		rdb_stream_write_plain(out, e);
+	if (type->write_in_file != NULL)
+		type->write_in_file(out, e, s->version);
 	else
 		rdb_value_write(out, e);
-	s->has_field_ttls |= has_field_ttls;
-	s->has_idmp |= has_idmp;
+	s->has_field_ttls |= version == RDB_VERSION_FIELD_TTL;
+	s->has_idmp |= version == RDB_VERSION_IDMP;
 	size_t value_len = out->len - at;
 	buf_reserve(out, key.len);
 	memmove(out->data + at + key.len, out->data + at, value_len);

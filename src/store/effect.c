@@ -8,7 +8,8 @@ static const struct {
 	uint8_t scope;
 	int8_t type;
 } kinds[EFFECT__COUNT] = {
-#define EFFECT(kind, type, scope, fields) [EFFECT_##kind] = { fields, EFFECT_##scope, type },
+#define EFFECT(kind, type, scope, visibility, fields) \
+	[EFFECT_##kind] = { fields, EFFECT_##scope, type },
 #include "bulkhead/store/effect.def"
 #undef EFFECT
 };

@@ -66,8 +66,8 @@ src_store_libstore_a_SOURCES = \
 	src/store/keyspace/prefetch.c \
 	src/store/keyspace/reader-local.h \
 	src/store/keyspace/reader.c \
-	src/store/keyspace/reader_elements.c \
-	src/store/keyspace/reader_range.c \
+	src/store/keyspace/reader_collection.c \
+	src/store/keyspace/reader_pack.c \
 	src/store/keyspace/reader_scripts.c \
 	src/store/keyspace/value-local.h \
 	src/store/keyspace/value.c \
@@ -81,11 +81,9 @@ src_store_libstore_a_SOURCES = \
 	src/store/reclaim/defrag-local.h \
 	src/store/reclaim/defrag.c \
 	src/store/reclaim/defrag_move.c \
-	src/store/reclaim/defrag_value.c \
 	src/store/reclaim/evict.c \
 	src/store/reclaim/expire-local.h \
 	src/store/reclaim/expire.c \
-	src/store/reclaim/expire_fields.c \
 	src/store/reclaim/lazyfree.c \
 	src/store/replication/dot_array.c \
 	src/store/replication/dots-local.h \

@@ -307,7 +307,7 @@ static void find_unordered(void *item, void *arg)
 	struct zset_iter it;
 	zset_iter_init(&it, item, 0, false);
 	for (struct zset_element el; zset_iter_next(&it, &el);) {
-		uint64_t range[3]; /* crdt/types/ranges.h */
+		uint64_t range[3]; /* types/string/crdt/ranges.h */
 		memcpy(range, el.bytes, sizeof(range));
 		*(bool *)arg |= range[1] > INT64_MAX;
 	}

@@ -1,4 +1,4 @@
-"""scripts/check-layers: the order of the proxy's layers."""
+"""scripts/check-layers: the order of the proxy's layers, and the folders of the data types."""
 import pytest
 
 
@@ -26,3 +26,21 @@ def test_proxy_order(tree, source, header, is_allowed):
     output = check(tree, source, header)
     assert "check-layers: 2 files" in output
     assert (f"src/proxy/{source}:1:" not in output) == is_allowed
+
+
+@pytest.mark.parametrize("source, line, is_allowed", [
+    ("types/set/crdt/a.c", '#include "types/set/store/set.h"', True),
+    ("types/set/crdt/a.c", '#include "types/set/store/set-local.h"', False),
+    ("types/set/store/a.c", '#include "types/set/crdt/set.h"', False),
+    ("types/set/store/a.c", '#include "bulkhead/resp/writer.h"', False),
+    ("types/set/store/a.c", "case TYPE_SET:", True),
+    ("store/a.c", "case TYPE_SET:", False),
+    ("store/a.c", '#include "types/set/store/set.h"', False),
+    ("ipc/a.c", '#include "types/types.h"', True),
+])
+def test_types(tree, source, line, is_allowed):
+    tree.write("src/types/types.def", 'TYPE(2, SET, set, "set", NOTIFY_SET)\n')
+    tree.write(f"src/{source}", line + "\n")
+    output = tree.run("scripts/check-layers").stdout
+    assert "check-layers: 2 files" in output
+    assert (f"src/{source}:1:" not in output) == is_allowed

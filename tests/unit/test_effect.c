@@ -88,6 +88,8 @@ static struct effect sample(enum effect_kind kind)
 	e.score = fields & FIELD_SCORE ? -0.25 : 0;
 	e.id = fields & FIELD_ID ? (struct stream_id){ 7, UINT64_MAX } : (struct stream_id){ 0 };
 	e.id2 = fields & FIELD_ID2 ? (struct stream_id){ UINT64_MAX, 9 } : (struct stream_id){ 0 };
+	e.type = fields & FIELD_OPERATION ? TYPE__COUNT - 1 : 0;
+	e.operation = fields & FIELD_OPERATION ? 200 : 0;
 	if (fields & FIELD_TEXT) {
 		e.delta_text = bytes_of("0.5");
 		e.delta_text_len = 3;
@@ -117,6 +119,8 @@ static void assert_same(const struct effect *a, const struct effect *b)
 	ck_assert_uint_eq(a->partition, b->partition);
 	ck_assert_uint_eq(a->db, b->db);
 	ck_assert_uint_eq(a->reason, b->reason);
+	ck_assert_uint_eq(a->type, b->type);
+	ck_assert_uint_eq(a->operation, b->operation);
 	ck_assert_uint_eq(a->stamp, b->stamp);
 	ck_assert_uint_eq(a->expire_ms, b->expire_ms);
 	ck_assert_uint_eq(a->offset, b->offset);
@@ -234,6 +238,37 @@ START_TEST(test_effect_database_bytes)
 	out.data[3] = 0;
 	ck_assert_uint_eq(effect_decode(out.data, out.len, &back), 0);
 	buf_free(&out);
+}
+END_TEST
+
+static unsigned database_byte(unsigned table)
+{
+	struct effect e = sample(EFFECT_STRING_SET);
+	struct buf out = { 0 };
+	e.db = (uint16_t)hidden_db(1, table);
+	effect_encode(&e, &out);
+	const unsigned byte = (uint8_t)out.data[1];
+	buf_free(&out);
+	return byte;
+}
+
+/* Released files and peers depend on these, however many types there are. */
+START_TEST(test_effect_numbers_of_types_are_frozen)
+{
+	static const char *const names[] = { "string", "list", "set", "zset", "hash", "stream" };
+	for (unsigned type = 0; type < CORE_TYPES; type++) {
+		ck_assert_str_eq(value_type_name(type), names[type]);
+		ck_assert_uint_eq(database_byte(HIDDEN_SHADOW + type), 30 + type);
+		ck_assert_uint_eq(database_byte(HIDDEN_META + type), 36 + type);
+	}
+	ck_assert_uint_eq(database_byte(HIDDEN_DERIVED), 42);
+	ck_assert_uint_eq(database_byte(HIDDEN_PATCHES), 43);
+	struct effect e = sample(EFFECT_TYPE_OP);
+	for (e.db = 0; e.db < STAGED_DBS_END; e.db = (uint16_t)next_member_db(e.db))
+		assert_round_trip(&e);
+	e.db = 0;
+	e.type = TYPE__COUNT;
+	ck_assert(!effect_is_valid(&e));
 }
 END_TEST
 
@@ -513,6 +548,7 @@ int main(void)
 		TEST(test_effect_refuses_truncation),
 		TEST(test_effect_refuses_what_no_mutator_emits),
 		TEST(test_effect_database_bytes),
+		TEST(test_effect_numbers_of_types_are_frozen),
 		TEST(test_effect_refuses_long_varints),
 		TEST_SLOW(test_effect_decode_of_damaged_bytes),
 		TEST(test_effect_apply_every_kind),

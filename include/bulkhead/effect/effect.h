@@ -2,8 +2,9 @@
  * peer.
  *
  *   0   kind (6 bits) | local (1) | all partitions (1)
- *   1   database: 0 to 15, or from 16 a hidden one; 255 for all; 254 and such a byte for a staged
- *       one; 253 and two bytes, little endian, for a visible one from 16 on
+ *   1   database: 0 to 15, or from 16 a hidden one; 240 or 241 and a byte for a hidden one of a
+ *       type after the core types; 254 and any of these for a staged one; 255 for all; 253 and two
+ *       bytes, little endian, for a visible one from 16 on
  *       partition            1   unless all partitions
  *       stamp                8   little endian
  *       length, key              unless the effect is about whole databases

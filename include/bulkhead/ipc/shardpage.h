@@ -29,6 +29,7 @@
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/message.h"
 #include "bulkhead/ipc/proxypage.h"
+#include "types/types.h"
 
 #define SHARDPAGE_MAGIC 0x6472616873484275ull
 #define SHARDPAGE_UNDO_OFFSET 0x200000ull
@@ -245,7 +246,7 @@ struct checkpoint_words {
 };
 
 /* Conflicts are counted by enum value_type, and last those between two types. */
-enum { CONFLICT_OF_TYPES = 6, CONFLICT_KINDS };
+enum { CONFLICT_OF_TYPES = TYPE__COUNT, CONFLICT_KINDS };
 
 /* Replication. Positions are byte counts in the backlog (crdt/backlog.h) that only grow. */
 struct replica_words {

@@ -10,7 +10,7 @@
 
 enum effect_kind {
 	EFFECT__NONE, /* no effect has this kind */
-#define EFFECT(kind, type, scope, fields) EFFECT_##kind,
+#define EFFECT(kind, ...) EFFECT_##kind,
 #include "bulkhead/store/effect.def"
 #undef EFFECT
 	EFFECT__COUNT
@@ -29,9 +29,15 @@ enum effect_field {
 	FIELD_TEXT = 1 << 8, /* delta_text: a decimal number */
 	FIELD_MEMBER = 1 << 9,
 	FIELD_VALUE = 1 << 10,
+	FIELD_OPERATION = 1 << 11, /* type, operation */
 };
 
 enum effect_scope { EFFECT_GLOBAL, EFFECT_LOCAL };
+enum effect_visibility {
+	EFFECT_VISIBLE,
+	EFFECT_UNWATCHED, /* clients can read the change, but it does not abort their EXEC */
+	EFFECT_HIDDEN,    /* WATCH, tracking, blocked clients and save points ignore it */
+};
 enum remove_reason { REMOVE_DELETED, REMOVE_EXPIRED, REMOVE_EVICTED, REMOVE_OVERWRITTEN };
 /* The first lies above the visible and the hidden databases (store/replicated.h). */
 enum { EFFECT_ALL_DBS = 8191, EFFECT_ALL_PARTITIONS = 256 };
@@ -41,6 +47,17 @@ unsigned effect_fields(enum effect_kind kind);
 enum effect_scope effect_scope(enum effect_kind kind);
 /* The type of value that it changes, or -1: any, or none. */
 int effect_type(enum effect_kind kind);
+
+static inline enum effect_visibility effect_visibility(enum effect_kind kind)
+{
+	static const uint8_t of_kind[EFFECT__COUNT] = {
+		EFFECT_VISIBLE, /* EFFECT__NONE */
+#define EFFECT(kind, type, scope, visibility, fields) EFFECT_##visibility,
+#include "bulkhead/store/effect.def"
+#undef EFFECT
+	};
+	return of_kind[kind];
+}
 
 /* Of a stream's entry. */
 struct stream_id {
@@ -54,6 +71,7 @@ struct effect {
 	uint16_t partition;      /* or EFFECT_ALL_PARTITIONS: of this shard */
 	uint16_t db;
 	uint8_t reason;
+	uint8_t type, operation; /* of a TYPE_OP */
 	uint64_t stamp;
 	const uint8_t *key;
 	uint32_t key_len;
@@ -69,6 +87,12 @@ struct effect {
 	const uint8_t *value;
 	uint64_t value_len;
 };
+
+/* Returns effect_type(), or the type that a TYPE_OP names. */
+static inline int effect_value_type(const struct effect *e)
+{
+	return e->kind == EFFECT_TYPE_OP ? e->type : effect_type(e->kind);
+}
 
 /* Returns the removal of the source key that a KEY_MOVE implies. */
 struct effect effect_source_removal(const struct effect *move);

@@ -22,15 +22,8 @@
 #include <stdint.h>
 #include <string.h>
 
-enum value_type {
-	TYPE_STRING = 0,
-	TYPE_LIST,
-	TYPE_SET,
-	TYPE_ZSET,
-	TYPE_HASH,
-	TYPE_STREAM,
-	TYPE__COUNT
-};
+#include "types/types.h"
+
 const char *value_type_name(enum value_type type); /* as TYPE answers */
 
 enum value_encoding {
@@ -44,7 +37,10 @@ enum value_encoding {
 	ENCODING_HASHTABLE,
 	ENCODING_SKIPLIST, /* Redis' name; an ordered tree here */
 	ENCODING_STREAM,
-	ENCODING__COUNT
+	/* The rest are private: each type may give them its own meaning. They are named "raw", like
+	 * the values of Redis' modules. */
+	ENCODING_PRIVATE,
+	ENCODING__COUNT = 16
 };
 const char *value_encoding_name(enum value_encoding enc); /* as OBJECT ENCODING answers */
 

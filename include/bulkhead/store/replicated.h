@@ -20,7 +20,7 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/vector.h"
 
-/* The numbers are part of files. */
+/* These numbers grow with the types. Files and peers get the fixed ones of effect/codec.c. */
 enum hidden_table {
 	HIDDEN_SHADOW = 0, /* + type: a value hidden by one of another type */
 	HIDDEN_META = HIDDEN_SHADOW + TYPE__COUNT,  /* + type: metadata, under the key's own name */
@@ -93,9 +93,7 @@ static inline bool effect_is_of_idmp(const struct effect *e)
 /* Returns true if the effect changes nothing that a client can see. */
 static inline bool effect_is_hidden(const struct effect *e)
 {
-	return (e->kind >= EFFECT_MEMBERSHIP && e->kind != EFFECT_STREAM_INSERT &&
-		e->kind != EFFECT_KEY_MOVE && !effect_is_of_idmp(e) &&
-		e->kind != EFFECT_PARTITION_ADOPT) ||
+	return effect_visibility(e->kind) == EFFECT_HIDDEN ||
 	       (e->db >= BH_DBS && e->db != EFFECT_ALL_DBS);
 }
 

@@ -106,7 +106,7 @@ struct new_dict {
 	const struct dict *dict;
 };
 
-/* What the open transaction saved of intsets; store/set/intset.c. */
+/* What the open transaction saved of intsets; types/set/store/intset.c. */
 struct intset_saved {
 	uint64_t tx; /* likewise */
 	const struct intset *set;

@@ -11,4 +11,7 @@
  * are looked at, 0: all. */
 uint64_t value_bytes(const struct shard *sh, const struct entry *e, uint64_t samples);
 
+/* Returns how many blocked clients the value can serve, at most. `e` may be NULL. */
+uint64_t value_supply(const struct entry *e);
+
 #endif

@@ -16,7 +16,6 @@
 #include "object/key.h"
 #include "object/object.h"
 #include "replica-local.h"
-#include "types/string/crdt/string_cell.h"
 
 #define SAVED_FOR_MS (7 * 24 * 3600 * 1000ull)
 
@@ -52,13 +51,8 @@ static void drop_objects(struct replica *r, unsigned db, const struct key *k)
 {
 	for (unsigned left = key_types(r->sh, db, k); left != 0; left &= left - 1) {
 		struct object o = key_locate(r, db, k, (unsigned)__builtin_ctz(left));
-		if (o.type == TYPE_STRING) {
-			struct string_cell s = string_load(&o);
-			s.cell.count = 0;
-			string_store_meta(&o, &s);
-		} else if (o.type == TYPE_STREAM) {
-			stream_object.record_removal(&o); /* records nothing itself */
-		}
+		if (object_methods(&o)->drop_derived != NULL)
+			object_methods(&o)->drop_derived(&o);
 		object_drop(&o, o.meta_db, k);
 		object_drop(&o, o.data_db, k);
 	}

@@ -37,22 +37,14 @@ enum change_event change_event_of(const struct effect *e)
 /* The store announces the removal of a key itself. */
 void change_set_event(struct object *o, enum change_event event)
 {
-	static const struct {
-		unsigned class;
-		const char *names[EVENT__COUNT];
-	} events[TYPE__COUNT] = {
-		[TYPE_STRING] = { NOTIFY_STRING,
-				  { NULL, "set", NULL, "incrby", "incrbyfloat", "expire",
-				    "persist" } },
-		[TYPE_SET] = { NOTIFY_SET, { NULL, "sadd", "srem" } },
-		[TYPE_ZSET] = { NOTIFY_ZSET, { NULL, "zadd", "zrem", "zincr" } },
-		[TYPE_HASH] = { NOTIFY_HASH,
-				{ NULL, "hset", "hdel", "hincrby", "hincrbyfloat", "hexpire",
-				  "hpersist", "hexpired" } },
+	static const unsigned classes[TYPE__COUNT] = {
+#define TYPE(number, id, folder, name, event_class) event_class,
+#include "types/types.def"
+#undef TYPE
 	};
 	bool is_generic = o->type == TYPE_STRING && event >= EVENT_EXPIRE;
-	o->event = events[o->type].names[event];
-	o->event_class = is_generic ? NOTIFY_GENERIC : events[o->type].class;
+	o->event = object_methods(o)->events[event];
+	o->event_class = is_generic ? NOTIFY_GENERIC : classes[o->type];
 }
 
 struct change change_make(const struct object *o, const struct cell *c, unsigned clear)

@@ -11,6 +11,7 @@
 #include "cell/cell.h"
 #include "object/retention.h"
 #include "object/scratch.h"
+#include "replica-local.h"
 
 static uint64_t mix(uint64_t hash, uint64_t word)
 {
@@ -81,7 +82,8 @@ struct slice counter_value(const struct object *o, const struct cell *c)
 		sum.whole += item->added.whole - item->reset.whole;
 		sum.real += item->added.real - item->reset.real;
 	}
-	return o->type == TYPE_ZSET ? add_to_score(o, base, sum.real) : add_to_text(o, base, &sum);
+	return object_methods(o)->content == CELL_SCORE ? add_to_score(o, base, sum.real)
+							: add_to_text(o, base, &sum);
 }
 
 /* Returns the result that the client was told. */

@@ -169,7 +169,7 @@ static uint64_t merge_piece(struct replica *r, struct rebase *b, const struct si
 		buf_consume(&b->large, b->large.len - in.left);
 		forget_piece(b);
 	}
-	return object_types[type] == &collection_object ? 8 * STEP_COST : r->config.piece_bytes;
+	return object_types[type]->collection != NULL ? 8 * STEP_COST : r->config.piece_bytes;
 }
 
 static uint64_t merge_bucket(struct replica *r, struct rebase *b, const struct sides *sides)

@@ -16,15 +16,10 @@ void digest_begin(struct replica *r, unsigned db, const struct key *k, struct di
 
 void digest_step(struct replica *r, unsigned db, const struct key *k, struct digest *d)
 {
-	static bool (*const pieces[TYPE__COUNT])(struct object *, struct digest *) = {
-		[TYPE_STRING] = string_digest,   [TYPE_LIST] = list_digest,
-		[TYPE_SET] = collection_digest,  [TYPE_ZSET] = collection_digest,
-		[TYPE_HASH] = collection_digest, [TYPE_STREAM] = stream_digest,
-	};
 	unsigned mark = replica_mark(r);
 	struct object o = key_locate(r, db, k, (unsigned)__builtin_ctz(d->types));
 	d->work++;
-	if (pieces[o.type](&o, d)) {
+	if (object_methods(&o)->digest(&o, d)) {
 		d->types &= d->types - 1;
 		d->cursor = (struct digest_cursor){ 0 };
 	}

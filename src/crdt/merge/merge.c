@@ -1,7 +1,7 @@
 /* Merging a peer's delta or a partition's whole state, each in one transaction with its vector.
  *
  *   state:     partition u8 | vector | a section for each database
- *   database:  for each key, its name as a byte string | a bit per type u8 | a section per type
+ *   database:  for each key, its name as a byte string | a bit per type varint | a section per type
  *
  * Invariant: a delta is merged only after its context, and at most once. A refusal leaves the data
  * and the vector unchanged.
@@ -76,6 +76,13 @@ static void raise_overwritten(const struct object *o, int old_type)
 		notify_overwritten(o->sh, o->db, o->key, old_type, TYPE_STRING);
 }
 
+/* Marks the input as malformed if it names an unknown type. */
+static unsigned read_types(struct wire *in)
+{
+	const uint64_t types = wire_varint(in);
+	return wire_require(in, types <= ALL_TYPES) ? (unsigned)types : 0;
+}
+
 /* Merges the key's objects; the input has a section for each of `types`. */
 static bool merge_key(struct merge *m, unsigned db, const struct key *k, unsigned types,
 		      struct wire *in)
@@ -108,7 +115,7 @@ static bool merge_db(struct merge *m, unsigned db, struct wire in)
 	key_list(m->r->sh, db, m->partition, own);
 	while (in.left > 0) {
 		if (!key_decode(&in, m->partition, &k) ||
-		    !merge_key(m, db, &k, wire_u8(&in) & ALL_TYPES, &in))
+		    !merge_key(m, db, &k, read_types(&in), &in))
 			return false;
 		if (own->len > 0)
 			nameset_add(&theirs, (struct slice){ k.ptr, k.len });
@@ -275,7 +282,9 @@ static bool apply_op(struct merge *m, struct op *op)
 		return true;
 	const int old_type = type_before(r, db, &k);
 	struct object o = { .db = db, .key = &k, .reason = removal >> OP_REASON_SHIFT };
-	unsigned removed = removal & ALL_TYPES ? removal & key_types(r->sh, db, &k) : 0;
+	unsigned removed = op_removed_types(target, removal, in);
+	if (removed != 0)
+		removed &= key_types(r->sh, db, &k);
 	if (!op->saw_everything && (removed != 0 || (target < TYPE__COUNT && in->left == 0)))
 		op->saw_everything = was_seen_whole(m, &o);
 	remove_objects(m, &o, removed, op);
@@ -426,14 +435,14 @@ bool merge_load_key(struct replica *r, unsigned db, const struct key *k, const s
 {
 	static const struct vector nothing;
 	struct merge m = { .r = r, .partition = k->partition, .sides = { &nothing, seen } };
-	return merge_key(&m, db, k, wire_u8(state) & ALL_TYPES, state);
+	return merge_key(&m, db, k, read_types(state), state);
 }
 
 void merge_dump_key(struct replica *r, unsigned db, const struct key *k, struct buf *out)
 {
 	unsigned types = key_types(r->sh, db, k), mark = replica_mark(r);
 	wire_put_bytes(out, (struct slice){ k->ptr, k->len });
-	wire_put_u8(out, types);
+	wire_put_varint(out, types);
 	for (; types != 0; types &= types - 1) {
 		struct object o = key_locate(r, db, k, (unsigned)__builtin_ctz(types));
 		size_t begin = wire_begin_section(out);

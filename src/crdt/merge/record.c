@@ -9,9 +9,7 @@
 #include <stdlib.h>
 
 #include "bulkhead/base/hash.h"
-#include "bulkhead/base/num.h"
 #include "bulkhead/crdt/backlog.h"
-#include "collection.h"
 #include "merge/accesses.h"
 #include "object/dirty.h"
 #include "object/key.h"
@@ -22,8 +20,7 @@
 #include "object/subscribers.h"
 #include "registry.h"
 #include "replica-local.h"
-#include "types/stream/store/mutate_stream.h"
-#include "types/string/crdt/hyperloglog.h"
+#include "types/stream/crdt/stream_object.h"
 #include "types/string/crdt/string_cell.h"
 
 /* In sh->recording.ops each section follows a 16-bit tag: its partition, or this for a message. */
@@ -60,7 +57,7 @@ static void remove_shadows(struct replica *r, unsigned db, const struct key *k)
 		if (object_data(&o) == NULL)
 			continue;
 		if (type == TYPE_STRING) {
-			string_clear(&o, CLEAR_VALUES | CLEAR_OWN_PARTS);
+			string_object.record_removal(&o);
 			continue;
 		}
 		if (object_meta(&o) != NULL)
@@ -71,36 +68,12 @@ static void remove_shadows(struct replica *r, unsigned db, const struct key *k)
 	}
 }
 
-/* Returns true for a write that keeps its collection from a concurrent DEL. */
-static bool outlives_removal(const struct effect *e)
-{
-	switch (e->kind) {
-	case EFFECT_LIST_INSERT:
-	case EFFECT_SET_ADD:
-	case EFFECT_SET_REFRESH:
-	case EFFECT_HASH_SET:
-	case EFFECT_HASH_ADD:
-	case EFFECT_HASH_ADD_FLOAT:
-	case EFFECT_ZSET_SET:
-	case EFFECT_ZSET_ADD:
-	case EFFECT_ZSET_REFRESH:
-	case EFFECT_STREAM_ADD:
-	case EFFECT_STREAM_REMOVE:
-	case EFFECT_STREAM_SET_ID:
-		return true;
-	case EFFECT_GROUP_SET:
-		return e->count != GROUP_SET_BY_READING;
-	default:
-		return false;
-	}
-}
-
 /* Effects without a type concern the string's cell, which also holds the TTL of any key. */
 static void record_key_effect(struct replica *r, const struct effect *e)
 {
 	struct key k = { .ptr = e->key, .len = e->key_len, .partition = (uint8_t)e->partition };
 	unsigned tables = key_hidden_tables(r->sh, e->db, e->partition);
-	int type = effect_type(e->kind);
+	int type = effect_value_type(e);
 	struct object o = key_object(r, e->db, &k, type >= 0 ? (unsigned)type : TYPE_STRING);
 	bool is_set = e->kind == EFFECT_STRING_SET && r->sh->recording.intent.use == STRING_PLAIN;
 	if (tables != 0 || !is_set) /* else nothing is looked up */
@@ -114,7 +87,8 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 		string_record_plain_set(&o, e);
 	else
 		object_types[o.type]->record(&o, e);
-	if ((tables & 1u << (HIDDEN_META + TYPE_STRING)) && outlives_removal(e)) {
+	if ((tables & 1u << (HIDDEN_META + TYPE_STRING)) &&
+	    object_types[o.type]->outlives_removal(e)) {
 		o = key_object(r, e->db, &k, TYPE_STRING);
 		o.data_db = hidden_db(e->db, HIDDEN_SHADOW + TYPE_STRING);
 		string_note_key_ttl(&o);
@@ -152,20 +126,9 @@ static void before(struct shard *sh, const struct entry *e, const void *member, 
 	buf_clear(&p->value);
 	if (e == NULL)
 		return;
-	if (member != NULL) {
-		collection_read(e, (struct slice){ member, len }, NUM_LD_MAX, p);
-	} else if (entry_type(e) == TYPE_STRING) {
-		char digits[NUM_I64_MAX];
-		struct slice value;
-		value.ptr = entry_string(e, digits, &value.len);
-		p->exists = true;
-		p->dot = e->stamp;
-		p->expire_ms = entry_expire(e);
-		p->use = hyperloglog_use_of(value);
-		if (value.len <= NUM_LD_MAX ||
-		    hyperloglog_needs_before(value, &sh->recording.intent))
-			buf_append(&p->value, value.ptr, value.len);
-	}
+	const struct object_type *type = object_types[entry_type(e)];
+	if (type->read_prior != NULL)
+		type->read_prior(replica_of(sh), e, (struct slice){ member, len }, p);
 }
 
 /* A new collection does not inherit a TTL that has outlived its value. */

@@ -21,7 +21,7 @@ static void move(struct replica *r, unsigned from, unsigned to, const struct key
 	struct entry *e = keyspace_find(sh, from, k);
 	struct object o = key_object(r, visible_db(to), k, entry_type(e));
 	uint64_t stamp = sh->tx.fixed_stamp;
-	if (object_types[o.type] == &collection_object) {
+	if (object_types[o.type]->collection != NULL) {
 		o.data_db = to;
 		o.reason = REMOVE_OVERWRITTEN;
 		collection_copy(&o, e);

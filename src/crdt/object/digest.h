@@ -35,10 +35,4 @@ static inline uint64_t digest_mix(uint64_t hash, uint64_t word)
 uint64_t digest_bytes(struct digest *d, uint64_t hash, struct slice bytes);
 void digest_add(struct digest *d, const struct object *o, uint64_t term);
 
-/* A piece of one object, for digest_step(). They return true after the last. */
-bool string_digest(struct object *o, struct digest *d);
-bool collection_digest(struct object *o, struct digest *d);
-bool list_digest(struct object *o, struct digest *d);
-bool stream_digest(struct object *o, struct digest *d);
-
 #endif

@@ -10,7 +10,7 @@
 #include "object/op.h"
 #include "replica-local.h"
 
-_Static_assert((int)CONFLICT_OF_TYPES == (int)TYPE__COUNT, "one counter per type comes first");
+_Static_assert(HIDDEN_DERIVED <= 32, "a set of hidden tables is an unsigned");
 
 enum { DERIVED_SUFFIX_BYTES = 1 + sizeof(uint64_t) };
 
@@ -67,6 +67,16 @@ void object_drop(const struct object *o, unsigned db, const struct key *k)
 	struct entry *e = keyspace_find(o->sh, db, k);
 	if (e != NULL)
 		mut_key_remove(o->sh, db, k, e, db < BH_MEMBER_DBS ? o->reason : REMOVE_DELETED);
+}
+
+struct effect object_effect(const struct object *o, enum effect_kind kind)
+{
+	return (struct effect){ .kind = kind,
+				.partition = o->key->partition,
+				.db = (uint16_t)o->db,
+				.stamp = o->sh->tx.fixed_stamp,
+				.key = o->key->ptr,
+				.key_len = o->key->len };
 }
 
 struct object key_object(struct replica *r, unsigned db, const struct key *k, unsigned type)

@@ -32,6 +32,8 @@ struct object key_locate(struct replica *r, unsigned db, const struct key *k, un
 /* Return the entry of the value, or of the metadata; NULL if there is none. */
 struct entry *object_data(const struct object *o);
 struct entry *object_meta(const struct object *o);
+/* Returns an effect on the object under the fixed stamp, without the fields of its kind. */
+struct effect object_effect(const struct object *o, enum effect_kind kind);
 /* Removes a key of any database, if it is there. */
 void object_drop(const struct object *o, unsigned db, const struct key *k);
 /* Returns a key for HIDDEN_DERIVED or HIDDEN_PATCHES in the object's partition, unique to its key,

@@ -4,8 +4,8 @@
  * needs a tombstone: a dot that a vector covers and a state lacks has been removed. Deltas arrive
  * in causal order. The value that clients read is a function of the dots that are left.
  *
- * Concurrent writes can leave a key with objects of several types. The one latest in enum
- * value_type is visible and the others wait in shadow databases. A type's code sees only its own
+ * Concurrent writes can leave a key with objects of several types. The one latest in
+ * types.def is visible and the others wait in shadow databases. A type's code sees only its own
  * object; merge/settle.c moves values between the databases and sets the key's TTL.
  *
  * Everything here runs with sh->tx.fixed_stamp set, so mutators called from it are not recorded.
@@ -18,7 +18,12 @@
 #include "bulkhead/store/mutate.h"
 #include "bulkhead/store/replicated.h"
 
+struct collection_type;
+struct conversion;
+struct digest;
+struct prior;
 struct replica;
+struct sweep;
 
 struct object {
 	struct replica *r;
@@ -58,6 +63,7 @@ struct merge_cursor {
 	struct buf id; /* of the last element, if the value is ordered */
 };
 
+/* Each type defines one as FOLDER_object, in src/types/FOLDER/crdt. */
 struct object_type {
 	/* A client has changed the value: updates the metadata and appends operations. Called from
 	 * inside the mutator, where the value may be half edited or already further along, so only
@@ -69,29 +75,54 @@ struct object_type {
 	/* Applies an operation that record() made on a peer. A merge cannot fail: false means that
 	 * the payload is malformed, and the transaction is rolled back. */
 	bool (*apply)(struct object *o, struct op *op);
-	/* Applies a peer's removal of the whole value. NULL: merge() with an empty state. */
-	void (*remove)(struct object *o, const struct op *op);
 	/* Appends the object's state, value included. Changes nothing. */
 	void (*dump)(struct object *o, struct buf *out);
 	/* Merges what dump() made on a peer; an empty input stands for an absent object. Returns
 	 * false if it is malformed. */
 	bool (*merge)(struct object *o, struct wire *state, const struct sides *sides);
+	/* Adds a piece of the object to the audit's digest. Returns true after the last piece. */
+	bool (*digest)(struct object *o, struct digest *d);
+	/* Gives a piece of a large value the fixed stamp as its dot, when a standalone node becomes
+	 * a member (convert.c). Returns true after the last piece. */
+	bool (*convert)(struct object *o, struct conversion *c);
+	/* Returns true for a write that keeps the value from a concurrent DEL. The key's TTL then
+	 * has to survive too. */
+	bool (*outlives_removal)(const struct effect *e);
+
+	/* The rest is optional. */
+
+	/* Applies a peer's removal of the whole value. NULL: merge() with an empty state. */
+	void (*remove)(struct object *o, const struct op *op);
 	/* Merges a piece of `from` into its staged counterpart `o`; operations are applied to both
 	 * in between. Without a cursor it merges what those need first. Returns true after the last
 	 * piece. NULL: the type has no pieces. */
 	bool (*merge_piece)(struct object *o, struct object *from, const struct sides *sides,
 			    struct merge_cursor *cursor);
+	/* Fills in what record() needs of the value before a write; see write_recorder.before. */
+	void (*read_prior)(const struct replica *r, const struct entry *e, struct slice member,
+			   struct prior *ret);
+	/* Removes some garbage from the metadata, in the background. */
+	void (*sweep)(struct object *o, struct sweep *sweep);
+	/* Removes the metadata under derived names, without telling peers. */
+	void (*drop_derived)(struct object *o);
+	/* For types that are made of cells (cell/cell.h). */
+	const char *const *events; /* names by enum change_event */
+	enum cell_content { CELL_BYTES, CELL_SCORE, CELL_NOTHING } content;
+	const struct collection_type *collection; /* if it has a cell per element */
 };
 
-/* Elements of each side in such a piece, at most. */
+/* A table starts with this, so that a missing or NULL method does not compile. */
+#define OBJECT_METHODS(record_, record_removal_, apply_, dump_, merge_, digest_, convert_, \
+		       outlives_removal_) \
+	.record = &(record_), .record_removal = &(record_removal_), .apply = &(apply_), \
+	.dump = &(dump_), .merge = &(merge_), .digest = &(digest_), .convert = &(convert_), \
+	.outlives_removal = &(outlives_removal_)
+
+/* Elements of each side in one merge_piece(), at most. */
 enum { MERGE_PIECE_ELEMENTS = 128 };
 
-extern const struct object_type string_object, collection_object, list_object, stream_object;
-/* See write_recorder.was_delivered. Changes nothing. */
-bool stream_object_was_delivered(struct object *o, struct slice group, struct stream_id id);
-/* Sends what the stream has kept on this node before version 3 of the peer protocol.
- * Takes the records from *budget; more may be left if that reaches 0. */
-void stream_object_share(struct object *o, uint64_t *budget);
-enum { STREAM_SHARE_MAX = 1024 }; /* a budget that fits any transaction */
+#define TYPE(number, id, folder, ...) extern const struct object_type folder##_object;
+#include "types/types.def"
+#undef TYPE
 
 #endif

@@ -8,6 +8,8 @@
 #include "object/dirty.h"
 #include "replica-local.h"
 
+enum { CORE_BITS = (1 << CORE_TYPES) - 1 };
+
 struct buf *op_begin_tagged(struct replica *r, uint16_t tag)
 {
 	struct buf *out = &r->sh->recording.ops;
@@ -22,10 +24,23 @@ struct buf *op_begin(const struct object *o, unsigned target, unsigned removes)
 	audit_note_write(o->r, o->db, o->key);
 	struct buf *out = op_begin_tagged(o->r, o->key->partition);
 	wire_put_u8(out, o->db << OP_DB_SHIFT | target);
-	wire_put_u8(out, (unsigned)o->reason << OP_REASON_SHIFT | removes);
+	wire_put_u8(out, (unsigned)o->reason << OP_REASON_SHIFT | (removes & CORE_BITS));
 	wire_put_u64(out, o->sh->tx.fixed_stamp);
 	wire_put_bytes(out, (struct slice){ o->key->ptr, o->key->len });
+	if (target == OP_REMOVES_ONLY && removes > CORE_BITS)
+		wire_put_varint(out, removes >> CORE_TYPES);
 	return out;
+}
+
+unsigned op_removed_types(unsigned target, unsigned removal, struct wire *payload)
+{
+	const unsigned core = removal & CORE_BITS, others = ALL_TYPES & ~(1u << target);
+	if (target != OP_REMOVES_ONLY || payload->left == 0)
+		return core == (others & CORE_BITS) ? others : core;
+	const uint64_t later = wire_varint(payload);
+	if (!wire_require(payload, later <= ALL_TYPES >> CORE_TYPES))
+		return 0;
+	return core | (unsigned)later << CORE_TYPES;
 }
 
 struct buf *object_op_begin(const struct object *o)

@@ -3,10 +3,13 @@
  * A delta's operations are byte strings (crdt/wire.h):
  *
  *   database << 4 | target   u8    target: enum value_type or enum op_target
- *   reason << 6 | removes    u8    first remove the key's objects of these types, a bit each
+ *   reason << 6 | removes    u8    first remove the key's objects of these core types, a bit each
  *   dot                      u64
  *   key                      byte string
  *   payload                  the rest, for the target's object_type
+ *
+ * Later types have no bit. An operation that removes all other core types removes them too, and the
+ * payload of OP_REMOVES_ONLY may name them: a varint with a bit each.
  */
 #ifndef BULKHEAD_CRDT_OBJECT_OP_H
 #define BULKHEAD_CRDT_OBJECT_OP_H
@@ -18,7 +21,8 @@ struct prior;
 enum op_target { OP_REMOVES_ONLY = 14, OP_FLUSH = 15 };
 enum { OP_DB_SHIFT = 4, OP_REASON_SHIFT = 6, ALL_TYPES = (1 << TYPE__COUNT) - 1 };
 enum { OP_ALL_DBS = 255 }; /* in the byte that names the database of an OP_FLUSH */
-_Static_assert(BH_MEMBER_DBS == 1 << OP_DB_SHIFT && (int)TYPE__COUNT <= (int)OP_REASON_SHIFT,
+_Static_assert(BH_MEMBER_DBS == 1 << OP_DB_SHIFT && (int)CORE_TYPES == (int)OP_REASON_SHIFT &&
+		       (int)TYPES_MAX <= (int)OP_REMOVES_ONLY,
 	       "they share bytes");
 
 /* Like object_op_begin(), for an operation that first removes the key's other objects. */
@@ -32,6 +36,9 @@ void object_op_end(const struct object *o);
 
 /* Starts an operation with any target; `removes` has a bit per type. object_op_end() ends it. */
 struct buf *op_begin(const struct object *o, unsigned target, unsigned removes);
+/* Returns a bit for each type that an operation removes, given its second byte. Marks the payload
+ * as malformed if it names an unknown type. */
+unsigned op_removed_types(unsigned target, unsigned removal, struct wire *payload);
 /* Starts a section of sh->recording.ops under a tag: a partition, or BH_PARTITIONS for a
  * message. */
 struct buf *op_begin_tagged(struct replica *r, uint16_t tag);

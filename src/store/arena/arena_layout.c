@@ -5,6 +5,7 @@
 #include "bulkhead/store/dict.h"
 #include "bulkhead/store/entry.h"
 #include "bulkhead/store/keyspace.h"
+#include "types/types.h"
 
 /* Multiples of 8 up to 64, then eight sizes per doubling: from 64 on a block wastes at most
  * an eighth. */
@@ -43,6 +44,7 @@ uint64_t arena_layout_hash(void)
 	/* FNV-1a over every number that a pointer into an old arena depends on. */
 	static const uint64_t facts[] = {
 		BH_ABI,
+		TYPE__COUNT, /* sizes the hidden databases and the conflict counters */
 		ARENA_CHUNK_BYTES,
 		ARENA_SMALL_MAX,
 		ARENA_CLASSES,

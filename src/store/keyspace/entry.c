@@ -18,20 +18,23 @@ enum { REARRANGE_MAX = 512, KEEP_SMALL = 64 };
 
 const char *value_type_name(enum value_type type)
 {
-	static const char *const names[TYPE__COUNT] = { "string", "list", "set",
-							"zset",   "hash", "stream" };
+	static const char *const names[TYPE__COUNT] = {
+#define TYPE(number, id, folder, name, ...) name,
+#include "types/types.def"
+#undef TYPE
+	};
 	BH_ASSERT(type < TYPE__COUNT);
 	return names[type];
 }
 
 const char *value_encoding_name(enum value_encoding enc)
 {
-	static const char *const names[ENCODING__COUNT] = {
+	static const char *const names[ENCODING_PRIVATE] = {
 		"int",       "embstr", "raw",       "listpack", "listpackex",
 		"quicklist", "intset", "hashtable", "skiplist", "stream",
 	};
 	BH_ASSERT(enc < ENCODING__COUNT);
-	return names[enc];
+	return names[enc < ENCODING_PRIVATE ? enc : ENCODING_RAW];
 }
 
 const uint8_t *entry_key(const struct entry *e, uint32_t *ret_len)

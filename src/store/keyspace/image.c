@@ -1,12 +1,18 @@
 #include "bulkhead/store/image.h"
 
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/pack.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace/mutate-local.h"
-#include "types/hash/store/hash-local.h"
-#include "types/set/store/set-local.h"
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "images are the memory's own bytes");
+
+const uint8_t *image_of_pack(const void *value, uint64_t *ret_len)
+{
+	const struct pack *pk = value;
+	*ret_len = pack_bytes(pk);
+	return (const uint8_t *)pk + pk->begin;
+}
 
 bool image_of(const struct entry *e, struct image *ret)
 {
@@ -26,14 +32,8 @@ bool image_of(const struct entry *e, struct image *ret)
 		const struct string_block *block = value;
 		ret->bytes = block->bytes;
 		ret->len = block->len;
-	} else if (entry_encoding(e) == ENCODING_INTSET) {
-		const struct intset *set = value;
-		ret->bytes = value;
-		ret->len = sizeof(*set) + (uint64_t)set->count * set->width;
 	} else if (value_ops_of(e->type_enc)->blocks == NULL) {
-		const struct pack *pk = value;
-		ret->bytes = (const uint8_t *)pk + pk->begin;
-		ret->len = pack_bytes(pk);
+		ret->bytes = value_ops_of(e->type_enc)->to_image(value, &ret->len);
 	} else {
 		return false;
 	}
@@ -61,20 +61,7 @@ static bool plan_string(struct shard *sh, const struct image *image, struct entr
 	return true;
 }
 
-static void *intset_from(struct shard *sh, const struct image *image)
-{
-	struct intset head;
-	if (image->len < sizeof(head))
-		return NULL;
-	memcpy(&head, image->bytes, sizeof(head));
-	if (image->len != sizeof(head) + (uint64_t)head.count * head.width)
-		return NULL;
-	void *set = arena_alloc(sh, image->len);
-	memcpy(set, image->bytes, image->len);
-	return set;
-}
-
-static void *pack_from(struct shard *sh, const struct image *image)
+void *image_to_pack(struct shard *sh, const struct image *image)
 {
 	uint64_t count;
 	if (image->len > PACK_BYTES_MAX || !pack_check(image->bytes, image->len, &count) ||
@@ -96,8 +83,7 @@ static bool plan_block(struct shard *sh, const struct image *image, struct entry
 	const char *why;
 	if (ops == NULL || ops->blocks != NULL)
 		return false;
-	plan->block =
-		plan->encoding == ENCODING_INTSET ? intset_from(sh, image) : pack_from(sh, image);
+	plan->block = ops->from_image(sh, image);
 	if (plan->block == NULL)
 		return false;
 	if (!ops->check(&check, plan->block, &why) ||
@@ -109,10 +95,7 @@ static bool plan_block(struct shard *sh, const struct image *image, struct entry
 		plan->dots = arena_alloc(sh, image->dot_count * DOT_BYTES);
 		memcpy(plan->dots, image->dots, image->dot_count * DOT_BYTES);
 	}
-	if (plan->encoding == ENCODING_LISTPACK_EX) {
-		const struct hash h = { .encoding = ENCODING_LISTPACK_EX, .value = plan->block };
-		plan->has_field_ttl = hash_earliest(&h) != 0;
-	}
+	plan->has_field_ttl = ops->has_field_ttl != NULL && ops->has_field_ttl(plan->block);
 	return true;
 }
 

@@ -7,8 +7,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/replicated.h"
-#include "types/hash/store/hash-local.h"
-#include "types/set/store/set-local.h"
+#include "keyspace/value-local.h"
 
 enum { LINE_BYTES = 64 };
 
@@ -79,12 +78,11 @@ static unsigned aim_at_keys(const struct shard *sh, const struct prefetch *wante
 /* The table of the entry's elements, or NULL. */
 static const struct dict *elements_of(const struct entry *e)
 {
-	if (entry_encoding(e) != ENCODING_HASHTABLE)
+	const char *value = entry_value(e);
+	const size_t offset = value != NULL ? value_ops_of(e->type_enc)->prefetched_dict : 0;
+	if (offset == 0)
 		return NULL;
-	const void *value = entry_value(e);
-	const struct dict *d = entry_type(e) == TYPE_SET
-				       ? &((const struct set_table *)value)->dict
-				       : &((const struct hash_table *)value)->fields;
+	const struct dict *d = (const void *)(value + offset);
 	return d->count != 0 ? d : NULL;
 }
 

@@ -33,4 +33,41 @@ typedef enum read_result (*reader_match_fn)(const void *item, void *arg);
 enum read_result reader_find(const struct arena_view *view, const struct dict *d, uint64_t hash,
 			     reader_match_fn match, void *arg);
 
+/* ---- reader_collection.c; `dict` is the offset of a dict in the value's root ---- */
+
+/* The element that is searched for in a table, and where the answer goes. */
+struct reader_search {
+	const struct arena_view *view;
+	const uint8_t *name;
+	uint32_t len;
+	struct read_text *value;
+	double score;
+};
+
+enum read_result reader_find_in_table(const struct read_entry *e, size_t dict,
+				      reader_match_fn match, struct reader_search *s);
+/* `ret_value` is NULL for a pack of single elements instead of pairs. */
+enum read_result reader_find_in_pack(const struct read_collection *c, const uint8_t *name,
+				     uint32_t len, const uint8_t **ret_value);
+bool reader_count_table(const struct read_entry *e, size_t dict, uint64_t *ret);
+/* The pack has `width` entries per element. */
+bool reader_count_pack(const struct read_entry *e, unsigned width, uint64_t *ret);
+
+/* ---- reader_pack.c ---- */
+
+struct pack;
+
+/* A position between two elements. The offsets satisfy begin <= at <= end. */
+struct pack_cursor {
+	const uint8_t *base;
+	uint32_t begin, at, end, count;
+};
+
+bool pack_cursor_open(const struct arena_view *view, const struct pack *pk, struct pack_cursor *c);
+/* Steps over the next element, and locates it unless `ret` is NULL. */
+bool pack_cursor_next(struct pack_cursor *c, struct read_text *ret);
+bool pack_cursor_skip(struct pack_cursor *c, uint64_t count, bool is_backward);
+/* Moves before an element, from the nearer end. */
+bool pack_cursor_seek(struct pack_cursor *c, uint64_t index);
+
 #endif

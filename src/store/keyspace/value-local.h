@@ -1,6 +1,5 @@
 /* What the store has to know of each kind of value, whatever its type: one row of functions per
- * type and encoding. The functions of a row lie in the file of their type, value_string.c and its
- * neighbours; who adds a type adds its rows to value.c.
+ * type and encoding. Each type defines its rows and its FOLDER_value in src/types/FOLDER/store.
  */
 #ifndef BULKHEAD_STORE_KEYSPACE_VALUE_LOCAL_H
 #define BULKHEAD_STORE_KEYSPACE_VALUE_LOCAL_H
@@ -8,6 +7,13 @@
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/value.h"
+
+struct defrag;
+struct element_ops;
+struct image;
+struct read_element;
+struct read_entry;
+struct read_range;
 
 /* First words of every value that has more than one block. */
 struct value_head {
@@ -49,10 +55,47 @@ struct value_ops {
 	/* Emits the effects that make an absent key hold this value. `base` has everything but the
 	 * kind, the scope and the fields of the kind. */
 	void (*emit)(struct shard *sh, const struct effect *base, const void *value);
+	/* Of a value with several blocks: moves some of those below the root (defrag-local.h) and
+	 * advances d->value. Returns true at the end. The value may change between two calls. */
+	bool (*defrag)(struct defrag *d, void *value);
+	/* Of a value that is one block: returns the bytes of its image (store/image.h). */
+	const uint8_t *(*to_image)(const void *value, uint64_t *ret_len);
+	/* Makes the block from untrusted bytes, or returns NULL. check() follows. */
+	void *(*from_image)(struct shard *sh, const struct image *image);
+	/* Optional: returns true if such a block needs ENTRY_FIELD_TTL. */
+	bool (*has_field_ttl)(void *value);
+	/* Optional: the offset in the root of a dict whose lookups are worth prefetching. */
+	size_t prefetched_dict;
 };
 
-extern const struct value_ops value_ops_raw; /* a string in a block of its own */
-extern const struct value_ops value_ops_hash_pack, value_ops_hash_pack_ex, value_ops_hash_table;
+/* A row starts with one of these, so that a missing or NULL method does not compile. */
+#define ONE_BLOCK_METHODS(copy_, digest_, check_, emit_, to_image_, from_image_) \
+	.copy = &(copy_), .digest = &(digest_), .check = &(check_), .emit = &(emit_), \
+	.to_image = &(to_image_), .from_image = &(from_image_)
+#define MANY_BLOCKS_METHODS(copy_, digest_, check_, emit_, blocks_, shed_, bytes_, defrag_) \
+	.copy = &(copy_), .digest = &(digest_), .check = &(check_), .emit = &(emit_), \
+	.blocks = &(blocks_), .shed = &(shed_), .bytes = &(bytes_), .defrag = &(defrag_)
+
+/* The image methods of a value that is one pack. */
+const uint8_t *image_of_pack(const void *value, uint64_t *ret_len);
+void *image_to_pack(struct shard *sh, const struct image *image);
+
+struct type_ops {
+	const struct value_ops *encodings[ENCODING__COUNT];
+	/* The rest is optional. */
+	const struct element_ops *elements; /* if they carry dots; dots-local.h */
+	/* See value_supply(). */
+	uint64_t (*supply)(const struct entry *e);
+	/* See arena_read_count() and arena_read_range(). They run in proxies. */
+	bool (*read_count)(const struct read_entry *e, uint64_t *ret);
+	bool (*read_range)(const struct read_entry *e, const struct read_range *range,
+			   struct read_element *ret);
+};
+
+#define TYPE(number, id, folder, ...) extern const struct type_ops folder##_value;
+#include "types/types.def"
+#undef TYPE
+extern const struct type_ops *const value_types[TYPE__COUNT];
 
 /* Row for entry.type_enc, or NULL: no value of its own block is stored like that. */
 const struct value_ops *value_ops_of(uint8_t type_enc);

@@ -7,35 +7,20 @@
 #include "bulkhead/store/tx.h"
 #include "keyspace/keyspace-local.h"
 #include "keyspace/mutate-local.h"
-#include "types/list/store/list-local.h"
-#include "types/set/store/set-local.h"
-#include "types/stream/store/stream-local.h"
-#include "types/zset/store/zset-local.h"
 
 /* Values of more blocks are freed in steps, outside the request that gives them up. */
 enum { RELEASE_AT_ONCE_MAX = 64 };
 
-static const struct value_ops *const rows[TYPE__COUNT][ENCODING__COUNT] = {
-	[TYPE_STRING] = { [ENCODING_RAW] = &value_ops_raw },
-	[TYPE_LIST] = { [ENCODING_LISTPACK] = &value_ops_list_pack,
-			[ENCODING_QUICKLIST] = &value_ops_list },
-	[TYPE_ZSET] = { [ENCODING_LISTPACK] = &value_ops_zset_pack,
-			[ENCODING_SKIPLIST] = &value_ops_zset_tree },
-	[TYPE_SET] = { [ENCODING_INTSET] = &value_ops_set_intset,
-		       [ENCODING_LISTPACK] = &value_ops_set_pack,
-		       [ENCODING_HASHTABLE] = &value_ops_set_table },
-	[TYPE_HASH] = { [ENCODING_LISTPACK] = &value_ops_hash_pack,
-			[ENCODING_LISTPACK_EX] = &value_ops_hash_pack_ex,
-			[ENCODING_HASHTABLE] = &value_ops_hash_table },
-	[TYPE_STREAM] = { [ENCODING_STREAM] = &value_ops_stream,
-			  [STREAM_GROUP_ENCODING] = &value_ops_stream_group,
-			  [STREAM_IDMP_ENCODING] = &value_ops_stream_idmp },
+const struct type_ops *const value_types[TYPE__COUNT] = {
+#define TYPE(number, id, folder, ...) &folder##_value,
+#include "types/types.def"
+#undef TYPE
 };
 
 const struct value_ops *value_ops_of(uint8_t type_enc)
 {
 	unsigned type = type_enc >> 4, encoding = type_enc & 15;
-	return type < TYPE__COUNT && encoding < ENCODING__COUNT ? rows[type][encoding] : NULL;
+	return type < TYPE__COUNT ? value_types[type]->encodings[encoding] : NULL;
 }
 
 static const struct value_ops *must_find(uint8_t type_enc)
@@ -99,6 +84,12 @@ uint64_t value_bytes(const struct shard *sh, const struct entry *e, uint64_t sam
 		return ops->bytes(sh, value, samples);
 	const uint64_t *dots = entry_dots(e);
 	return arena_usable(sh, value) + (dots != NULL ? arena_usable(sh, dots) : 0);
+}
+
+uint64_t value_supply(const struct entry *e)
+{
+	const struct type_ops *ops = e != NULL ? value_types[entry_type(e)] : NULL;
+	return ops != NULL && ops->supply != NULL ? ops->supply(e) : 0;
 }
 
 /* ---- digests ---- */

@@ -71,21 +71,7 @@ static struct watch **bucket_of_key(const struct watch_table *t, const struct ke
 /* As in Redis, consumer groups, XSETID and XCFGSET do not abort EXEC. MIGRATE has to see them. */
 static bool is_ignored(const struct watch *w, const struct effect *e)
 {
-	switch (e->kind) {
-	case EFFECT_STREAM_SET_ID:
-	case EFFECT_GROUP_SET:
-	case EFFECT_GROUP_REMOVE:
-	case EFFECT_CONSUMER_SET:
-	case EFFECT_CONSUMER_REMOVE:
-	case EFFECT_PENDING_SET:
-	case EFFECT_PENDING_REMOVE:
-	case EFFECT_IDMP_SET:
-	case EFFECT_IDMP_PUT:
-	case EFFECT_IDMP_REMOVE:
-		return w->existed && !w->watcher->claims;
-	default:
-		return false;
-	}
+	return effect_visibility(e->kind) == EFFECT_UNWATCHED && w->existed && !w->watcher->claims;
 }
 
 static void key_changed(struct watch_table *t, const struct effect *e)

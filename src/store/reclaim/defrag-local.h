@@ -28,7 +28,4 @@ bool defrag_dict(struct defrag *d, struct dict *dict, uint64_t *position, defrag
 bool defrag_otree(struct defrag *d, struct otree *t, const struct otree_type *type,
 		  uint64_t *position, defrag_visit_fn visit, void *arg);
 
-/* Advances d->value by one step in the blocks below the value's root. Returns true at the end. */
-bool defrag_value(struct defrag *d, const struct entry *e);
-
 #endif

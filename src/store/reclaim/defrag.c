@@ -75,6 +75,13 @@ static void *move_entry(struct defrag *d, void *old, void *arg)
 	return e;
 }
 
+/* The key may have got another value since it was noted. Returns true at the end. */
+static bool defrag_value(struct defrag *d, const struct entry *e)
+{
+	const struct value_ops *ops = value_ops_of(e->type_enc);
+	return ops == NULL || ops->blocks == NULL || ops->defrag(d, entry_value(e));
+}
+
 static void step_pending(struct defrag *d, struct keyspace *ks)
 {
 	struct pending_key *key = (void *)(d->pending.data + d->pending.len - sizeof(*key));

@@ -30,6 +30,13 @@ static inline uint64_t dot_bytes(const struct value_head *head)
 	return head->has_dots ? DOT_BYTES : 0;
 }
 
+static inline uint64_t dot_load(const void *slot)
+{
+	uint64_t dot;
+	memcpy(&dot, slot, sizeof(dot));
+	return dot;
+}
+
 /* Writes a slot that needs no undo record. */
 static inline void dot_init(void *slot, uint64_t dot)
 {
@@ -41,6 +48,33 @@ static inline void dot_store(struct shard *sh, void *slot, uint64_t dot)
 	tx_touch(sh, slot, DOT_BYTES);
 	dot_init(slot, dot);
 }
+
+/* ---- types whose elements carry dots ---- */
+
+struct element;
+struct element_walk;
+
+struct element_ops {
+	/* Returns the number of elements of a value that is one block. */
+	uint64_t (*count)(enum value_encoding encoding, const void *block);
+	/* Returns the element's slot in a value that has dots, or NULL if it is absent. */
+	const void *(*find_slot)(const struct entry *e, const void *member, uint64_t len);
+	/* Both call dots_visit(): for every element, and for one bucket of a table. */
+	void (*each)(const struct entry *e, struct element_walk *w);
+	uint64_t (*scan)(const struct entry *e, uint64_t cursor, struct element_walk *w);
+	/* Copies a table with or without slots, which are 0. */
+	void *(*copy_table)(struct shard *sh, const void *table, bool has_dots);
+};
+
+#define ELEMENT_METHODS(count_, find_slot_, each_, scan_, copy_table_) \
+	.count = &(count_), .find_slot = &(find_slot_), .each = &(each_), .scan = &(scan_), \
+	.copy_table = &(copy_table_)
+
+/* Fills in the element's dot and passes it to the walk's visitor. */
+void dots_visit(struct element_walk *w, struct element *el);
+/* find_slot() for a pack with `width` entries per element. */
+const void *dots_find_in_pack(const struct entry *e, unsigned width, const void *member,
+			      uint64_t len);
 
 /* ---- dot_array.c: `count` is the length before the change, and the array may move ---- */
 

@@ -1,13 +1,17 @@
 TYPE_NAMES += list
 src_store_libstore_a_SOURCES += \
+	src/types/list/store/defrag_list.c \
 	src/types/list/store/list-local.h \
 	src/types/list/store/list.c \
 	src/types/list/store/list.h \
 	src/types/list/store/mutate_list.c \
 	src/types/list/store/mutate_list.h \
+	src/types/list/store/reader_list.c \
 	src/types/list/store/value_list.c
 src_effect_libeffect_a_SOURCES += \
 	src/types/list/effect/apply_list.c
+src_log_liblog_a_SOURCES += \
+	src/types/list/log/piecemeal_list.c
 src_rdb_librdb_a_SOURCES += \
 	src/types/list/rdb/list.c
 src_crdt_libcrdt_a_SOURCES += \

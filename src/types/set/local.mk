@@ -1,8 +1,11 @@
 TYPE_NAMES += set
 src_store_libstore_a_SOURCES += \
+	src/types/set/store/defrag_set.c \
+	src/types/set/store/dots_set.c \
 	src/types/set/store/intset.c \
 	src/types/set/store/mutate_set.c \
 	src/types/set/store/mutate_set.h \
+	src/types/set/store/reader_set.c \
 	src/types/set/store/set-local.h \
 	src/types/set/store/set.c \
 	src/types/set/store/set.h \
@@ -10,8 +13,12 @@ src_store_libstore_a_SOURCES += \
 	src/types/set/store/value_set.c
 src_effect_libeffect_a_SOURCES += \
 	src/types/set/effect/apply_set.c
+src_log_liblog_a_SOURCES += \
+	src/types/set/log/piecemeal_set.c
 src_rdb_librdb_a_SOURCES += \
 	src/types/set/rdb/set.c
+src_crdt_libcrdt_a_SOURCES += \
+	src/types/set/crdt/set.c
 src_command_libcommand_a_SOURCES += \
 	src/types/set/command/set_algebra.c \
 	src/types/set/command/set_bag.c \

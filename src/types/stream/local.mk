@@ -1,5 +1,6 @@
 TYPE_NAMES += stream
 src_store_libstore_a_SOURCES += \
+	src/types/stream/store/defrag_stream.c \
 	src/types/stream/store/mutate_stream.c \
 	src/types/stream/store/mutate_stream.h \
 	src/types/stream/store/reader_stream.c \
@@ -21,6 +22,7 @@ src_log_liblog_a_SOURCES += \
 src_rdb_librdb_a_SOURCES += \
 	src/types/stream/rdb/stream-local.h \
 	src/types/stream/rdb/stream.c \
+	src/types/stream/rdb/stream_extent.c \
 	src/types/stream/rdb/stream_parts.c \
 	src/types/stream/rdb/stream_read.c
 src_crdt_libcrdt_a_SOURCES += \
@@ -31,6 +33,7 @@ src_crdt_libcrdt_a_SOURCES += \
 	src/types/stream/crdt/stream_heads.c \
 	src/types/stream/crdt/stream_idmp.c \
 	src/types/stream/crdt/stream_limits.c \
+	src/types/stream/crdt/stream_object.h \
 	src/types/stream/crdt/stream_records.c
 src_command_libcommand_a_SOURCES += \
 	src/types/stream/command/stream_add.c \

@@ -4,6 +4,10 @@ src_store_libstore_a_SOURCES += \
 	src/types/string/store/value_string.c
 src_effect_libeffect_a_SOURCES += \
 	src/types/string/effect/apply_string.c
+src_log_liblog_a_SOURCES += \
+	src/types/string/log/piecemeal_string.c
+src_rdb_librdb_a_SOURCES += \
+	src/types/string/rdb/string.c
 src_crdt_libcrdt_a_SOURCES += \
 	src/types/string/crdt/hyperloglog.c \
 	src/types/string/crdt/hyperloglog.h \

@@ -1,15 +1,22 @@
 TYPE_NAMES += zset
 src_store_libstore_a_SOURCES += \
+	src/types/zset/store/defrag_zset.c \
+	src/types/zset/store/dots_zset.c \
 	src/types/zset/store/mutate_zset.c \
 	src/types/zset/store/mutate_zset.h \
+	src/types/zset/store/reader_zset.c \
 	src/types/zset/store/value_zset.c \
 	src/types/zset/store/zset-local.h \
 	src/types/zset/store/zset.c \
 	src/types/zset/store/zset.h
 src_effect_libeffect_a_SOURCES += \
 	src/types/zset/effect/apply_zset.c
+src_log_liblog_a_SOURCES += \
+	src/types/zset/log/piecemeal_zset.c
 src_rdb_librdb_a_SOURCES += \
 	src/types/zset/rdb/zset.c
+src_crdt_libcrdt_a_SOURCES += \
+	src/types/zset/crdt/zset.c
 src_command_libcommand_a_SOURCES += \
 	src/types/zset/command/geo.c \
 	src/types/zset/command/geo_args.h \

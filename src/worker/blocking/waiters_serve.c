@@ -16,12 +16,11 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
+#include "bulkhead/store/value.h"
 #include "request/blob.h"
 #include "request/calls.h"
 #include "request/reply.h"
-#include "types/list/store/list.h"
 #include "types/stream/store/stream.h"
-#include "types/zset/store/zset.h"
 
 /* Of one stream: groups that have a quota, and consumers of each that are told at a time. */
 enum { QUOTAS_MAX = 64, GROUP_TOLD_MAX = 64 };
@@ -162,16 +161,6 @@ static bool fits(enum exec_awaited kind, const struct entry *e)
 	return false;
 }
 
-/* What is there for one each. */
-static uint64_t supply(const struct entry *e)
-{
-	if (e && entry_type(e) == TYPE_LIST)
-		return list_count(e);
-	if (e && entry_type(e) == TYPE_ZSET)
-		return zset_count(e);
-	return e && entry_type(e) == TYPE_STREAM ? UINT64_MAX : 0;
-}
-
 /* How many more watchers of each consumer group may be told: one for each unread entry. */
 struct quotas {
 	unsigned count;
@@ -256,7 +245,7 @@ static bool serve_key(struct waiters *t, struct awaited *a)
 	list_each_safe (it, &a->waits) {
 		struct wait *wait = list_container(it, struct wait, of_key);
 		struct waiter *wt = wait->waiter;
-		if (supply(e) <= kept && a->groups == 0)
+		if (value_supply(e) <= kept && a->groups == 0)
 			break;
 		struct quota *quota = quota_of(&quotas, wt, e);
 		if (wt->state == WAITER_TOLD) {
@@ -267,7 +256,7 @@ static bool serve_key(struct waiters *t, struct awaited *a)
 			continue;
 		if (is_fenced && ((wt->cmd->flags & CMD_WRITE) || wt->kind != AWAIT_STREAM))
 			continue;
-		if (wt->kind != AWAIT_GROUP && supply(e) <= kept)
+		if (wt->kind != AWAIT_GROUP && value_supply(e) <= kept)
 			continue;
 		if (kept > 0 && (wt->cmd->flags & CMD_WRITE) && !waiter_only_watches(wt))
 			break; /* it would take the first element, or all */

@@ -11,7 +11,7 @@
  *
  * The last three are for hashes with fields that expire: 22 of Valkey 9, the others of Redis 7.4.
  */
-#include "rdb-local.h"
+#include "type.h"
 #include "types/hash/store/mutate_hash.h"
 
 /* ---- writing ---- */
@@ -43,7 +43,7 @@ static void write_fields(struct buf *out, const struct entry *e)
 	hash_each(e, HASH_EVERY, write_field, &w);
 }
 
-void rdb_write_hash(struct buf *out, const struct entry *e)
+static void rdb_write_hash(struct buf *out, const struct entry *e)
 {
 	uint64_t earliest = hash_first_expiry(e);
 	if (entry_encoding(e) == ENCODING_LISTPACK) {
@@ -66,7 +66,7 @@ static void write_valkey_field(const struct hash_item *item, void *arg)
 	rdb_put_word(out, item->expire_ms != 0 ? item->expire_ms : RDB_VALKEY_NO_EXPIRY);
 }
 
-void rdb_write_valkey_hash(struct buf *out, const struct entry *e)
+static void rdb_write_valkey_hash(struct buf *out, const struct entry *e)
 {
 	rdb_put_byte(out, RDB_HASH_VALKEY);
 	rdb_put_len(out, hash_count(e, HASH_EVERY));
@@ -207,9 +207,51 @@ static bool read_packed(struct rdb_target *t, uint8_t kind, struct rdb_reader *r
 	return is_good;
 }
 
-bool rdb_read_hash(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
+static bool rdb_read_hash(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 {
 	if (kind == RDB_HASH || kind == RDB_HASH_METADATA || kind == RDB_HASH_VALKEY)
 		return read_fields(t, r, kind);
 	return read_packed(t, kind, r);
 }
+
+static bool read_compact(struct rdb_target *t, uint8_t kind, struct rdb_reader r)
+{
+	const struct rdb_shape shape = {
+		.type = TYPE_HASH,
+		.width = 2,
+		.members_max = t->sh->limits.hash_listpack_entries,
+		.text_max = t->sh->limits.hash_listpack_value,
+	};
+	return kind == RDB_HASH_LISTPACK && rdb_store_pack(t, r, shape);
+}
+
+static unsigned version_of(const struct entry *e)
+{
+	return (e->flags & ENTRY_FIELD_TTL) != 0 ? RDB_VERSION_FIELD_TTL : RDB_VERSION_WRITTEN;
+}
+
+static void write_in_file(struct buf *out, const struct entry *e, unsigned version)
+{
+	if (version == RDB_VERSION_VALKEY && hash_first_expiry(e) != 0)
+		rdb_write_valkey_hash(out, e);
+	else
+		rdb_write_hash(out, e);
+}
+
+static const struct rdb_form forms[RDB_KIND__COUNT] = {
+	[RDB_HASH] = { FORM_MANY(RDB_COLLECTION_HASH, 2) },
+	[RDB_HASH_ZIPMAP] = { FORM_ONE_STRING },
+	[RDB_HASH_ZIPLIST] = { FORM_ONE_STRING },
+	[RDB_HASH_LISTPACK] = { FORM_PACKED(RDB_COLLECTION_HASH) },
+	[RDB_HASH_VALKEY] = { FORM_MANY(RDB_COLLECTION_HASH, 2), .tail_bytes = RDB_TIME_BYTES },
+	[RDB_HASH_METADATA] = { FORM_MANY(RDB_COLLECTION_HASH, 2), .numbers = 1,
+				.head = RDB_TIME_BYTES },
+	[RDB_HASH_LISTPACK_EX] = { FORM_PACKED(RDB_COLLECTION_HASH), .head = RDB_TIME_BYTES },
+};
+
+const struct rdb_type hash_rdb = {
+	RDB_METHODS(rdb_write_hash, rdb_read_hash, forms),
+	.version = version_of,
+	.write_in_file = write_in_file,
+	.read_compact = read_compact,
+};

@@ -147,4 +147,10 @@ void hash_earliest_item(const struct hash *h, struct hash_item *ret);
 /* Has every field expired? */
 bool hash_is_over(const struct hash *h, uint64_t now_ms);
 
+/* ---- methods for value_hash.c ---- */
+
+bool hash_defrag(struct defrag *d, void *value);
+bool hash_direct_count(const struct read_entry *e, uint64_t *ret);
+extern const struct element_ops hash_elements;
+
 #endif

@@ -134,18 +134,21 @@ static void emit_triples(struct shard *sh, const struct effect *base, const void
 	pack_each(value, 3, emit_field, &t);
 }
 
-const struct value_ops value_ops_hash_pack = {
-	.copy = pack_copy,
-	.digest = digest_pairs,
-	.check = check_pairs,
-	.emit = emit_pairs,
+static const struct value_ops value_ops_hash_pack = {
+	ONE_BLOCK_METHODS(pack_copy, digest_pairs, check_pairs, emit_pairs, image_of_pack,
+			  image_to_pack),
 };
 
-const struct value_ops value_ops_hash_pack_ex = {
-	.copy = pack_copy,
-	.digest = digest_triples,
-	.check = check_triples,
-	.emit = emit_triples,
+static bool has_field_ttl(void *value)
+{
+	const struct hash h = { .encoding = ENCODING_LISTPACK_EX, .value = value };
+	return hash_earliest(&h) != 0;
+}
+
+static const struct value_ops value_ops_hash_pack_ex = {
+	ONE_BLOCK_METHODS(pack_copy, digest_triples, check_triples, emit_triples, image_of_pack,
+			  image_to_pack),
+	.has_field_ttl = has_field_ttl,
 };
 
 /* ---- tables ---- */
@@ -319,12 +322,16 @@ static bool table_check(struct value_check *c, const void *value, const char **r
 	return true;
 }
 
-const struct value_ops value_ops_hash_table = {
-	.blocks = table_blocks,
-	.shed = table_shed,
-	.bytes = table_bytes,
-	.copy = table_copy,
-	.digest = table_digest,
-	.check = table_check,
-	.emit = table_emit,
+static const struct value_ops value_ops_hash_table = {
+	MANY_BLOCKS_METHODS(table_copy, table_digest, table_check, table_emit, table_blocks,
+			    table_shed, table_bytes, hash_defrag),
+	.prefetched_dict = offsetof(struct hash_table, fields),
+};
+
+const struct type_ops hash_value = {
+	.encodings[ENCODING_LISTPACK] = &value_ops_hash_pack,
+	.encodings[ENCODING_LISTPACK_EX] = &value_ops_hash_pack_ex,
+	.encodings[ENCODING_HASHTABLE] = &value_ops_hash_table,
+	.elements = &hash_elements,
+	.read_count = hash_direct_count,
 };

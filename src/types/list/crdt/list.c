@@ -17,6 +17,7 @@
 #include "object/object.h"
 #include "object/op.h"
 #include "object/scratch.h"
+#include "replica-local.h"
 #include "types/list/crdt/list_id.h"
 #include "types/list/store/mutate_list.h"
 
@@ -218,7 +219,7 @@ static void dump(struct object *o, struct buf *out)
 }
 
 /* The parts are the values, then the ids. A piece grows with the list, as its seek does. */
-bool list_digest(struct object *o, struct digest *d)
+static bool list_digest(struct object *o, struct digest *d)
 {
 	const struct entry *e = d->cursor.part == 0 ? object_data(o) : object_meta(o);
 	uint64_t *index = &d->cursor.at, length = length_of(e);
@@ -556,12 +557,29 @@ static void remove_list(struct object *o, const struct op *op)
 		o->event = NULL;
 }
 
+static bool convert(struct object *o, struct conversion *c)
+{
+	if (!c->has_begun)
+		record_removal(o); /* the metadata of an earlier attempt */
+	struct effect insert = object_effect(o, EFFECT_LIST_INSERT);
+	const uint64_t length = list_count(object_data(o));
+	const unsigned mark = replica_mark(o->r);
+	for (uint64_t count = conversion_elements(o->r); count > 0 && c->cursor < length; count--) {
+		insert.offset = c->cursor++;
+		record(o, &insert);
+		replica_release(o->r, mark);
+	}
+	return c->cursor == length;
+}
+
+static bool outlives_removal(const struct effect *e)
+{
+	return e->kind == EFFECT_LIST_INSERT;
+}
+
 const struct object_type list_object = {
-	.record = record,
-	.record_removal = record_removal,
-	.apply = apply,
+	OBJECT_METHODS(record, record_removal, apply, dump, merge, list_digest, convert,
+		       outlives_removal),
 	.remove = remove_list,
-	.dump = dump,
-	.merge = merge,
 	.merge_piece = merge_piece,
 };

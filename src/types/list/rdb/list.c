@@ -1,6 +1,6 @@
 /* Lists. Written as Redis 7.0 does: a number of nodes, each a listpack, or a large value as it
  * is. */
-#include "rdb-local.h"
+#include "type.h"
 #include "types/list/store/mutate_list.h"
 
 /* The form of a node of kind 18. */
@@ -21,7 +21,7 @@ static void write_node(struct buf *out, const struct list_place *place)
 	rdb_put_listpack(out, place->pack);
 }
 
-void rdb_write_list(struct buf *out, const struct entry *e)
+static void rdb_write_list(struct buf *out, const struct entry *e)
 {
 	struct list_place place;
 	uint64_t nodes = 0;
@@ -99,7 +99,7 @@ static bool read_part(struct reading *rd, uint8_t kind, struct rdb_reader *r)
 	return is_good;
 }
 
-bool rdb_read_list(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
+static bool rdb_read_list(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 {
 	struct reading rd = { .target = t };
 	uint64_t parts = 1;
@@ -113,3 +113,33 @@ bool rdb_read_list(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 	t->entry = mut_list_close(&rd.ed, LIST_FIT_EXACTLY);
 	return t->entry != NULL;
 }
+
+static bool read_compact(struct rdb_target *t, uint8_t kind, struct rdb_reader r)
+{
+	enum { BYTES_MAX = 4000 }; /* within the lowest list-max-listpack-size */
+	const int32_t limit = t->sh->limits.list_listpack_size;
+	const struct rdb_shape shape = {
+		.type = TYPE_LIST,
+		.width = 1,
+		.members_max = limit < 0 ? BYTES_MAX : (uint64_t)limit,
+		.text_max = BYTES_MAX,
+		.bytes_max = BYTES_MAX,
+		.has_duplicates = true,
+	};
+	uint64_t nodes, form;
+	return kind == RDB_LIST_QUICKLIST_2 && t->sh->list_large_bytes == 0 &&
+	       rdb_get_len(&r, &nodes) && nodes == 1 && rdb_get_len(&r, &form) &&
+	       form == NODE_LISTPACK && rdb_store_pack(t, r, shape);
+}
+
+static const struct rdb_form forms[RDB_KIND__COUNT] = {
+	[RDB_LIST] = { FORM_MANY(RDB_COLLECTION_LIST, 1) },
+	[RDB_LIST_ZIPLIST] = { FORM_ONE_STRING },
+	[RDB_LIST_QUICKLIST] = { FORM_MANY(RDB_COLLECTION_LIST, 1) },
+	[RDB_LIST_QUICKLIST_2] = { FORM_MANY(RDB_COLLECTION_LIST, 1), .numbers = 1 },
+};
+
+const struct rdb_type list_rdb = {
+	RDB_METHODS(rdb_write_list, rdb_read_list, forms),
+	.read_compact = read_compact,
+};

@@ -22,8 +22,6 @@ struct list {
 	uint64_t moves;
 };
 
-extern const struct value_ops value_ops_list_pack, value_ops_list;
-
 /* What Redis' setting list-max-listpack-size says. `fill` > 0: so many elements per pack; negative:
  * 4 KiB, 8 KiB … 64 KiB. Sizes are compared as Redis counts them. */
 bool list_pack_is_within(int fill, uint64_t bytes, uint64_t count, unsigned divisor);
@@ -54,5 +52,12 @@ void list_drop(struct shard *sh, struct list *list, struct list_node *node);
 void list_count_move(struct shard *sh, struct list *list);
 /* The pack moved. */
 void list_node_set_pack(struct shard *sh, struct list_node *node, struct pack *pk);
+
+/* ---- methods for value_list.c ---- */
+
+bool list_defrag(struct defrag *d, void *value);
+bool list_direct_count(const struct read_entry *e, uint64_t *ret);
+bool list_direct_range(const struct read_entry *e, const struct read_range *r,
+		       struct read_element *ret);
 
 #endif

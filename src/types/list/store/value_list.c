@@ -76,11 +76,9 @@ static void pack_value_emit(struct shard *sh, const struct effect *base, const v
 	emit_pack(sh, &effect, value);
 }
 
-const struct value_ops value_ops_list_pack = {
-	.copy = pack_value_copy,
-	.digest = pack_value_digest,
-	.check = pack_value_check,
-	.emit = pack_value_emit,
+static const struct value_ops value_ops_list_pack = {
+	ONE_BLOCK_METHODS(pack_value_copy, pack_value_digest, pack_value_check, pack_value_emit,
+			  image_of_pack, image_to_pack),
 };
 
 /* --- a chain of packs ------------------------------------------------------------------------- */
@@ -174,12 +172,14 @@ static void emit(struct shard *sh, const struct effect *base, const void *value)
 		emit_pack(sh, &effect, node->pack);
 }
 
-const struct value_ops value_ops_list = {
-	.blocks = blocks,
-	.shed = shed,
-	.bytes = bytes,
-	.copy = copy,
-	.digest = digest,
-	.check = check,
-	.emit = emit,
+static const struct value_ops value_ops_list = {
+	MANY_BLOCKS_METHODS(copy, digest, check, emit, blocks, shed, bytes, list_defrag),
+};
+
+const struct type_ops list_value = {
+	.encodings[ENCODING_LISTPACK] = &value_ops_list_pack,
+	.encodings[ENCODING_QUICKLIST] = &value_ops_list,
+	.supply = list_count,
+	.read_count = list_direct_count,
+	.read_range = list_direct_range,
 };

@@ -5,7 +5,7 @@
  *
  * all in little endian. */
 #include "bulkhead/base/bytes.h"
-#include "rdb-local.h"
+#include "type.h"
 #include "types/set/store/mutate_set.h"
 
 enum { INTSET_HEAD_BYTES = 8 };
@@ -41,7 +41,7 @@ static bool write_member(struct set_member *m, void *arg)
 	return true;
 }
 
-void rdb_write_set(struct buf *out, const struct entry *e)
+static void rdb_write_set(struct buf *out, const struct entry *e)
 {
 	struct writing w = { .out = out, .width = sizeof(int16_t) };
 	uint64_t n = set_count(e);
@@ -157,7 +157,7 @@ static bool read_packed(struct reading *rd, uint8_t kind, struct rdb_reader *r)
 	return is_good;
 }
 
-bool rdb_read_set(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
+static bool rdb_read_set(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 {
 	struct reading rd = { .target = t };
 	mut_set_open(&rd.ed, t->sh, t->db, t->key, NULL);
@@ -166,3 +166,47 @@ bool rdb_read_set(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 	t->entry = mut_set_close(&rd.ed);
 	return t->entry != NULL;
 }
+
+/* A payload has the width before the count, the store after it. */
+static bool store_intset(struct rdb_target *t, const struct rdb_string *s)
+{
+	enum { INTSET_WORD = 4 };
+	uint8_t bytes[RDB_COMPACT_BYTES_MAX];
+	uint32_t count;
+	if (s->len < 2 * INTSET_WORD || s->len > sizeof(bytes))
+		return false;
+	memcpy(bytes, s->bytes, s->len);
+	memcpy(bytes, s->bytes + INTSET_WORD, INTSET_WORD);
+	memcpy(bytes + INTSET_WORD, s->bytes, INTSET_WORD);
+	memcpy(&count, bytes, sizeof(count));
+	return count <= t->sh->limits.set_intset_entries &&
+	       rdb_store_image(t, TYPE_SET, ENCODING_INTSET, bytes, s->len);
+}
+
+static bool read_compact(struct rdb_target *t, uint8_t kind, struct rdb_reader r)
+{
+	const struct rdb_shape shape = {
+		.type = TYPE_SET,
+		.width = 1,
+		.members_max = t->sh->limits.set_listpack_entries,
+		.text_max = t->sh->limits.set_listpack_value,
+		.needs_text = true,
+	};
+	struct rdb_string s;
+	if (kind != RDB_SET_INTSET)
+		return kind == RDB_SET_LISTPACK && rdb_store_pack(t, r, shape);
+	bool is_stored = rdb_get_string(&r, &s) && r.p == r.end && store_intset(t, &s);
+	rdb_string_fini(&s);
+	return is_stored;
+}
+
+static const struct rdb_form forms[RDB_KIND__COUNT] = {
+	[RDB_SET] = { FORM_MANY(RDB_COLLECTION_SET, 1) },
+	[RDB_SET_INTSET] = { FORM_PACKED(RDB_COLLECTION_SET) },
+	[RDB_SET_LISTPACK] = { FORM_PACKED(RDB_COLLECTION_SET) },
+};
+
+const struct rdb_type set_rdb = {
+	RDB_METHODS(rdb_write_set, rdb_read_set, forms),
+	.read_compact = read_compact,
+};

@@ -85,10 +85,10 @@ const uint8_t *set_pack_find(const struct pack *pk, const struct set_member *m);
 struct set_member set_pack_member(const uint8_t *at, char digits[NUM_I64_MAX]);
 struct set_member set_number_member(int64_t number, char digits[NUM_I64_MAX]);
 
-/* ---- value_set.c ---- */
+/* ---- methods for value_set.c ---- */
 
-extern const struct value_ops value_ops_set_intset;
-extern const struct value_ops value_ops_set_pack;
-extern const struct value_ops value_ops_set_table;
+bool set_defrag(struct defrag *d, void *value);
+bool set_direct_count(const struct read_entry *e, uint64_t *ret);
+extern const struct element_ops set_elements;
 
 #endif

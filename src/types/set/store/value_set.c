@@ -2,6 +2,7 @@
 #include "types/set/store/set-local.h"
 
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/image.h"
 #include "keyspace/mutate-local.h"
 
 static bool digest_member(struct set_member *m, void *arg)
@@ -68,11 +69,29 @@ static void emit_intset(struct shard *sh, const struct effect *base, const void 
 	emit(sh, base, ENCODING_INTSET, value);
 }
 
-const struct value_ops value_ops_set_intset = {
-	.copy = copy_intset,
-	.digest = digest_intset,
-	.check = check_intset,
-	.emit = emit_intset,
+static const uint8_t *intset_image(const void *value, uint64_t *ret_len)
+{
+	const struct intset *set = value;
+	*ret_len = sizeof(*set) + (uint64_t)set->count * set->width;
+	return value;
+}
+
+static void *intset_from(struct shard *sh, const struct image *image)
+{
+	struct intset head;
+	if (image->len < sizeof(head))
+		return NULL;
+	memcpy(&head, image->bytes, sizeof(head));
+	if (image->len != sizeof(head) + (uint64_t)head.count * head.width)
+		return NULL;
+	void *set = arena_alloc(sh, image->len);
+	memcpy(set, image->bytes, image->len);
+	return set;
+}
+
+static const struct value_ops value_ops_set_intset = {
+	ONE_BLOCK_METHODS(copy_intset, digest_intset, check_intset, emit_intset, intset_image,
+			  intset_from),
 };
 
 /* --- packs ------------------------------------------------------------------------------------ */
@@ -104,11 +123,9 @@ static void emit_pack(struct shard *sh, const struct effect *base, const void *v
 	emit(sh, base, ENCODING_LISTPACK, value);
 }
 
-const struct value_ops value_ops_set_pack = {
-	.copy = copy_pack,
-	.digest = digest_pack,
-	.check = check_pack,
-	.emit = emit_pack,
+static const struct value_ops value_ops_set_pack = {
+	ONE_BLOCK_METHODS(copy_pack, digest_pack, check_pack, emit_pack, image_of_pack,
+			  image_to_pack),
 };
 
 /* --- tables ----------------------------------------------------------------------------------- */
@@ -226,12 +243,16 @@ static void emit_table(struct shard *sh, const struct effect *base, const void *
 	emit(sh, base, ENCODING_HASHTABLE, value);
 }
 
-const struct value_ops value_ops_set_table = {
-	.blocks = blocks,
-	.shed = shed,
-	.bytes = bytes,
-	.copy = copy_table,
-	.digest = digest_table,
-	.check = check_table,
-	.emit = emit_table,
+static const struct value_ops value_ops_set_table = {
+	MANY_BLOCKS_METHODS(copy_table, digest_table, check_table, emit_table, blocks, shed, bytes,
+			    set_defrag),
+	.prefetched_dict = offsetof(struct set_table, dict),
+};
+
+const struct type_ops set_value = {
+	.encodings[ENCODING_INTSET] = &value_ops_set_intset,
+	.encodings[ENCODING_LISTPACK] = &value_ops_set_pack,
+	.encodings[ENCODING_HASHTABLE] = &value_ops_set_table,
+	.elements = &set_elements,
+	.read_count = set_direct_count,
 };

@@ -3,6 +3,7 @@
 #define BULKHEAD_TYPES_STREAM_CRDT_STREAM_LOCAL_H
 
 #include "object/object.h"
+#include "types/stream/crdt/stream_object.h"
 #include "types/stream/store/mutate_stream.h"
 
 struct digest;

@@ -11,7 +11,9 @@
 #include "object/object.h"
 #include "object/op.h"
 #include "object/scratch.h"
+#include "replica-local.h"
 #include "types/stream/crdt/stream-local.h"
+#include "types/stream/store/stream_idmp.h"
 #include "types/zset/store/zset.h"
 
 static void open_stream(struct replicated_stream *s, struct object *o)
@@ -391,7 +393,7 @@ static bool digest_group(struct replicated_stream *s, const struct stream_group 
 }
 
 /* The parts are the entries, then each group, then the heads. */
-bool stream_digest(struct object *o, struct digest *d)
+static bool stream_digest(struct object *o, struct digest *d)
 {
 	struct replicated_stream s;
 	open_stream(&s, o);
@@ -516,11 +518,62 @@ static bool merge_piece(struct object *o, struct object *from, const struct side
 	return is_last;
 }
 
+static bool convert_entries(struct object *o, struct conversion *c, uint64_t count)
+{
+	struct effect add = object_effect(o, EFFECT_STREAM_ADD);
+	const unsigned mark = replica_mark(o->r);
+	struct stream_walk w;
+	struct stream_entry e;
+	if (!stream_id_increment(&c->last))
+		return true;
+	stream_walk_init(&w, stream_of(object_data(o)), c->last, STREAM_ID_MAX, false);
+	for (; count > 0; count--) {
+		if (!stream_walk_next(&w, &e))
+			return true;
+		add.id = c->last = e.id;
+		record(o, &add);
+		replica_release(o->r, mark);
+	}
+	return false;
+}
+
+/* Writes what the stream has besides its entries, as a client would. */
+static void convert_rest(const struct object *o)
+{
+	struct shard *sh = o->sh;
+	sh->tx.fixed_stamp = 0;
+	const struct stream *s = stream_of(object_data(o));
+	struct effect base = object_effect(o, EFFECT__NONE);
+	base.stamp = tx_stamp(sh);
+	stream_tell_ids(sh->sink, &base, s);
+	stream_tell_idmp(sh->sink, &base, s);
+	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
+	     pos = otree_next(&stream_group_type, pos))
+		stream_tell_group(sh->sink, &base,
+				  *(struct stream_group **)otree_item(&stream_group_type, pos));
+}
+
+static bool convert(struct object *o, struct conversion *c)
+{
+	if (!c->has_begun)
+		record_removal(o); /* the metadata of an earlier attempt */
+	if (!convert_entries(o, c, conversion_elements(o->r)))
+		return false;
+	convert_rest(o);
+	return true;
+}
+
+static bool outlives_removal(const struct effect *e)
+{
+	if (e->kind == EFFECT_GROUP_SET)
+		return e->count != GROUP_SET_BY_READING;
+	return e->kind == EFFECT_STREAM_ADD || e->kind == EFFECT_STREAM_REMOVE ||
+	       e->kind == EFFECT_STREAM_SET_ID;
+}
+
 const struct object_type stream_object = {
-	.record = record,
-	.record_removal = record_removal,
-	.apply = apply,
-	.dump = dump,
-	.merge = merge,
+	OBJECT_METHODS(record, record_removal, apply, dump, merge, stream_digest, convert,
+		       outlives_removal),
 	.merge_piece = merge_piece,
+	.drop_derived = record_removal,
 };

@@ -5,12 +5,25 @@
 #include "types/stream/store/stream_idmp.h"
 #include "types/zset/store/zset.h"
 
+/* The last entry; then group by group, its pending entries up to `pending`. The group's name is
+ * piecemeal.name. */
+struct stream_place {
+	struct stream_id entry, pending;
+	bool has_entries;
+	bool has_group, group_is_followed;
+};
+
+static struct stream_place *place(const struct piecemeal *v)
+{
+	return (void *)v->state.data;
+}
+
 /* ---- writing ---- */
 
 static bool write_entries(struct checkpoint *c, const struct effect *base, const struct stream *s)
 {
 	struct piecemeal *v = &c->value;
-	struct stream_id from = v->entry;
+	struct stream_id from = place(v)->entry;
 	struct stream_walk w;
 	struct stream_entry e;
 	if (!stream_id_increment(&from))
@@ -19,7 +32,7 @@ static bool write_entries(struct checkpoint *c, const struct effect *base, const
 	while (!checkpoint_has_enough(c)) {
 		if (!stream_walk_next(&w, &e))
 			return true;
-		v->entry = e.id;
+		place(v)->entry = e.id;
 		v->at++;
 		stream_tell_entry(&c->teller, base, &e, &c->scratch);
 	}
@@ -28,14 +41,14 @@ static bool write_entries(struct checkpoint *c, const struct effect *base, const
 
 static struct stream_name group_name(const struct piecemeal *v)
 {
-	return (struct stream_name){ (const uint8_t *)v->group.data, (uint32_t)v->group.len };
+	return (struct stream_name){ (const uint8_t *)v->name.data, (uint32_t)v->name.len };
 }
 
 static bool write_pending(struct checkpoint *c, const struct effect *base,
 			  const struct stream_group *g)
 {
 	struct piecemeal *v = &c->value;
-	struct stream_id from = v->pending;
+	struct stream_id from = place(v)->pending;
 	if (!stream_id_increment(&from))
 		return true;
 	struct otree_pos pos = otree_lower(&g->pending, &stream_item_type, &from);
@@ -43,7 +56,7 @@ static bool write_pending(struct checkpoint *c, const struct effect *base,
 		if (checkpoint_has_enough(c))
 			return false;
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
-		v->pending = item->id;
+		place(v)->pending = item->id;
 		stream_tell_pending(&c->teller, base, g, item);
 	}
 	return true;
@@ -54,7 +67,7 @@ static const struct stream_group *next_group(const struct piecemeal *v, const st
 {
 	const struct stream_name name = group_name(v);
 	struct otree_pos pos = otree_lower(&s->groups, &stream_group_type, &name);
-	if (v->has_group && !otree_is_end(pos) && stream_group_find(s, name) != NULL)
+	if (place(v)->has_group && !otree_is_end(pos) && stream_group_find(s, name) != NULL)
 		pos = otree_next(&stream_group_type, pos);
 	if (otree_is_end(pos))
 		return NULL;
@@ -65,27 +78,28 @@ static void begin_group(struct checkpoint *c, const struct effect *base,
 			const struct stream_group *g)
 {
 	struct piecemeal *v = &c->value;
-	v->has_group = true;
-	v->group_is_followed = false;
-	v->pending = STREAM_ID_MIN;
-	buf_clear(&v->group);
-	buf_append(&v->group, g->name, g->name_len);
+	place(v)->has_group = true;
+	place(v)->group_is_followed = false;
+	place(v)->pending = STREAM_ID_MIN;
+	buf_clear(&v->name);
+	buf_append(&v->name, g->name, g->name_len);
 	stream_tell_group(&c->teller, base, g);
 }
 
-bool piecemeal_stream_go_on(struct checkpoint *c, const struct effect *base, const struct stream *s)
+static bool write_stream(struct checkpoint *c, const struct effect *base, const struct entry *e)
 {
+	const struct stream *s = stream_of(e);
 	struct piecemeal *v = &c->value;
-	if (!v->has_entries) {
+	if (!place(v)->has_entries) {
 		if (!write_entries(c, base, s))
 			return false;
 		stream_tell_ids(&c->teller, base, s);
 		stream_tell_idmp(&c->teller, base, s);
-		v->has_entries = true;
+		place(v)->has_entries = true;
 	}
 	for (;;) {
 		const struct stream_group *g = NULL;
-		if (v->has_group && !v->group_is_followed)
+		if (place(v)->has_group && !place(v)->group_is_followed)
 			g = stream_group_find(s, group_name(v));
 		if (g != NULL && !write_pending(c, base, g))
 			return false;
@@ -103,12 +117,12 @@ static bool has_entry(struct piecemeal *v, struct effect *e)
 {
 	switch (e->kind) {
 	case EFFECT_STREAM_INSERT:
-		if (stream_id_compare(e->id, v->entry) > 0)
+		if (stream_id_compare(e->id, place(v)->entry) > 0)
 			return false;
 		v->at++;
 		return true;
 	case EFFECT_STREAM_REMOVE:
-		if (stream_id_compare(e->id, v->entry) > 0)
+		if (stream_id_compare(e->id, place(v)->entry) > 0)
 			return false;
 		v->at--;
 		return true;
@@ -120,9 +134,9 @@ static bool has_entry(struct piecemeal *v, struct effect *e)
 	case EFFECT_STREAM_SET_ID:
 		/* XSETID may go back to the last entry that there is: new ones may then come before
 		 * those that were written and have been removed. */
-		if (stream_id_compare(e->id, v->entry) >= 0)
+		if (stream_id_compare(e->id, place(v)->entry) >= 0)
 			return false;
-		v->entry = e->id;
+		place(v)->entry = e->id;
 		return true;
 	default:
 		return false;
@@ -133,21 +147,26 @@ static bool has_entry(struct piecemeal *v, struct effect *e)
 static bool has_group(struct piecemeal *v, const struct effect *e)
 {
 	int order = -1;
-	if (!v->has_group)
+	if (!place(v)->has_group)
 		return false;
-	order = zset_compare_bytes(e->member, e->member_len, v->group.data, v->group.len);
-	if (order != 0 || v->group_is_followed)
+	order = zset_compare_bytes(e->member, e->member_len, v->name.data, v->name.len);
+	if (order != 0 || place(v)->group_is_followed)
 		return order <= 0;
 	if (e->kind == EFFECT_PENDING_SET || e->kind == EFFECT_PENDING_REMOVE)
-		return stream_id_compare(e->id, v->pending) <= 0;
-	v->group_is_followed = e->kind == EFFECT_GROUP_REMOVE;
+		return stream_id_compare(e->id, place(v)->pending) <= 0;
+	place(v)->group_is_followed = e->kind == EFFECT_GROUP_REMOVE;
 	return true;
 }
 
-bool piecemeal_stream_has(struct piecemeal *v, struct effect *e)
+static bool stream_has(struct piecemeal *v, struct effect *e)
 {
-	if (!v->has_entries)
+	if (!place(v)->has_entries)
 		return has_entry(v, e);
 	return (effect_fields(e->kind) & FIELD_MEMBER) == 0 || effect_is_of_idmp(e) ||
 	       has_group(v, e);
 }
+
+const struct piece_ops stream_pieces = {
+	PIECE_METHODS(write_stream, stream_has),
+	.state_bytes = sizeof(struct stream_place),
+};

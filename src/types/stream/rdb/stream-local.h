@@ -20,7 +20,7 @@
 #ifndef BULKHEAD_TYPES_STREAM_RDB_STREAM_LOCAL_H
 #define BULKHEAD_TYPES_STREAM_RDB_STREAM_LOCAL_H
 
-#include "rdb-local.h"
+#include "type.h"
 #include "types/stream/store/stream_idmp.h"
 
 enum {
@@ -29,9 +29,9 @@ enum {
 	STREAM_LISTPACK_END = 0xff,
 };
 
-void rdb_stream_write(struct buf *out, const struct entry *e);
-/* The same without idempotency records, so always as kind 19. */
-void rdb_stream_write_plain(struct buf *out, const struct entry *e);
+bool rdb_file_pass_stream(struct rdb_file *f);
+/* rdb_file_elements() for a stream. */
+bool rdb_file_stream_parts(struct rdb_file *f, rdb_element_fn visit, void *arg);
 bool rdb_stream_read(struct rdb_target *target, uint8_t kind, struct rdb_reader *r);
 
 /* Gives `fn` the live entries of a node, the n bytes at p; their fields lie in `scratch`. False if

@@ -160,13 +160,37 @@ static void put_stream(struct buf *out, const struct stream *s, uint8_t kind)
 		put_idmp(out, s);
 }
 
-void rdb_stream_write(struct buf *out, const struct entry *e)
+static void rdb_stream_write(struct buf *out, const struct entry *e)
 {
 	const struct stream *s = stream_of(e);
 	put_stream(out, s, s->idmp != NULL ? RDB_STREAM_LISTPACKS_4 : RDB_STREAM_LISTPACKS_2);
 }
 
-void rdb_stream_write_plain(struct buf *out, const struct entry *e)
+static unsigned version_of(const struct entry *e)
 {
-	put_stream(out, stream_of(e), RDB_STREAM_LISTPACKS_2);
+	return stream_of(e)->idmp != NULL ? RDB_VERSION_IDMP : RDB_VERSION_WRITTEN;
 }
+
+static void write_in_file(struct buf *out, const struct entry *e, unsigned version)
+{
+	if (version == RDB_VERSION_IDMP)
+		rdb_stream_write(out, e);
+	else /* without idempotency records */
+		put_stream(out, stream_of(e), RDB_STREAM_LISTPACKS_2);
+}
+
+#define FORM_STREAM \
+	.is_known = true, .collection = RDB_COLLECTION_STREAM, .pass = rdb_file_pass_stream, \
+	.take = rdb_file_stream_parts
+
+static const struct rdb_form forms[RDB_KIND__COUNT] = {
+	[RDB_STREAM_LISTPACKS] = { FORM_STREAM },   [RDB_STREAM_LISTPACKS_2] = { FORM_STREAM },
+	[RDB_STREAM_LISTPACKS_3] = { FORM_STREAM }, [RDB_STREAM_LISTPACKS_4] = { FORM_STREAM },
+	[RDB_STREAM_LISTPACKS_5] = { FORM_STREAM },
+};
+
+const struct rdb_type stream_rdb = {
+	RDB_METHODS(rdb_stream_write, rdb_stream_read, forms),
+	.version = version_of,
+	.write_in_file = write_in_file,
+};

@@ -9,7 +9,6 @@
 
 enum { STREAM_ENTRY_DELETED = 1, STREAM_ENTRY_SAME_NAMES = 2 };
 
-extern const struct value_ops value_ops_stream;
 /* A group that was given up has a row too, under this encoding, so that it goes in steps. */
 enum { STREAM_GROUP_ENCODING = ENCODING_HASHTABLE };
 extern const struct value_ops value_ops_stream_group;
@@ -67,5 +66,9 @@ void stream_group_digest(const struct stream_group *g, uint8_t sum[VALUE_DIGEST_
 bool stream_group_check(struct value_check *c, const struct stream_group *g, const char **ret_why);
 void stream_group_emit(struct shard *sh, const struct effect *base, const struct stream_group *g);
 uint64_t stream_group_bytes(const struct shard *sh, const struct stream_group *g);
+
+/* ---- methods for value_stream.c ---- */
+
+bool stream_defrag(struct defrag *d, void *value);
 
 #endif

@@ -54,7 +54,7 @@ enum stream_state {
 	STREAM_SHED,     /* being taken apart */
 };
 
-/* What replication has found out about a group's position (crdt/types/stream_groups.c). It is not
+/* What replication has found out about a group's position (crdt/stream_groups.c). It is not
  * logged, and it is forgotten when the position changes or the stream's last id falls below it. */
 enum stream_standing {
 	STANDING_UNCHECKED,

@@ -326,12 +326,20 @@ static bool check(struct value_check *c, const void *value, const char **ret_why
 	return true;
 }
 
-const struct value_ops value_ops_stream = {
-	.blocks = blocks,
-	.shed = shed,
-	.bytes = bytes,
-	.copy = copy,
-	.digest = digest,
-	.check = check,
-	.emit = emit,
+static const struct value_ops value_ops_stream = {
+	MANY_BLOCKS_METHODS(copy, digest, check, emit, blocks, shed, bytes, stream_defrag),
+};
+
+/* Reading does not consume an entry. */
+static uint64_t supply(const struct entry *e)
+{
+	(void)e;
+	return UINT64_MAX;
+}
+
+const struct type_ops stream_value = {
+	.encodings[ENCODING_STREAM] = &value_ops_stream,
+	.encodings[STREAM_GROUP_ENCODING] = &value_ops_stream_group,
+	.encodings[STREAM_IDMP_ENCODING] = &value_ops_stream_idmp,
+	.supply = supply,
 };

@@ -6,6 +6,7 @@
  *   operation:  enum string_op u8 | a change, a patch, registers, or a value's dot u64 and a patch
  *   state:      the cell as a byte string | a section for each value with a floor (patch.h)
  */
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/settings.h"
 #include "cell/cell.h"
 #include "cell/change.h"
@@ -305,6 +306,62 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 }
 
 /* Removals are changes of the cell. */
+/* Unlike a collection, the string sends its own removal, because the key's TTL has to stay. */
+static void record_removal(struct object *o)
+{
+	string_clear(o, CLEAR_VALUES | CLEAR_OWN_PARTS);
+}
+
+static bool convert(struct object *o, struct conversion *c)
+{
+	struct entry *e = object_data(o);
+	(void)c;
+	(void)mut_ttl_set(o->sh, o->db, o->key, e, entry_expire(e)); /* for its stamp */
+	return true;
+}
+
+/* The TTL is in the string's own cell, which record() has updated. */
+static bool outlives_removal(const struct effect *e)
+{
+	(void)e;
+	return false;
+}
+
+static void read_prior(const struct replica *r, const struct entry *e, struct slice member,
+		       struct prior *p)
+{
+	(void)member;
+	char digits[NUM_I64_MAX];
+	struct slice value;
+	value.ptr = entry_string(e, digits, &value.len);
+	p->exists = true;
+	p->dot = e->stamp;
+	p->expire_ms = entry_expire(e);
+	p->use = hyperloglog_use_of(value);
+	if (value.len <= NUM_LD_MAX || hyperloglog_needs_before(value, &r->sh->recording.intent))
+		buf_append(&p->value, value.ptr, value.len);
+}
+
+static void drop_derived(struct object *o)
+{
+	struct string_cell s = string_load(o);
+	s.cell.count = 0;
+	string_store_meta(o, &s);
+}
+
+static const char *const events[EVENT__COUNT] = {
+	[EVENT_WRITE] = "set",
+	[EVENT_INCREMENT] = "incrby",
+	[EVENT_INCREMENT_FLOAT] = "incrbyfloat",
+	[EVENT_EXPIRE] = "expire",
+	[EVENT_PERSIST] = "persist",
+};
+
 const struct object_type string_object = {
-	.record = record, .apply = apply, .dump = dump, .merge = merge
+	OBJECT_METHODS(record, record_removal, apply, dump, merge, string_digest, convert,
+		       outlives_removal),
+	.read_prior = read_prior,
+	.sweep = string_sweep,
+	.drop_derived = drop_derived,
+	.events = events,
 };

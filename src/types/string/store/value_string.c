@@ -29,7 +29,11 @@ static bool check(struct value_check *c, const void *value, const char **ret_why
 
 /* Digests and effects of strings do not depend on where the bytes lie: see keyspace_digest.c and
  * mutate.c. */
-const struct value_ops value_ops_raw = {
+static const struct value_ops value_ops_raw = {
 	.copy = copy,
 	.check = check,
+};
+
+const struct type_ops string_value = {
+	.encodings[ENCODING_RAW] = &value_ops_raw,
 };

@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
-#include "rdb-local.h"
+#include "type.h"
 #include "types/zset/store/mutate_zset.h"
 
 enum {
@@ -217,7 +217,7 @@ static void write_members(struct buf *out, const struct entry *e)
 	}
 }
 
-void rdb_write_zset(struct buf *out, const struct entry *e)
+static void rdb_write_zset(struct buf *out, const struct entry *e)
 {
 	if (entry_encoding(e) == ENCODING_LISTPACK) {
 		rdb_put_byte(out, RDB_ZSET_LISTPACK);
@@ -236,7 +236,7 @@ static bool read_pack(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 	return is_good;
 }
 
-bool rdb_read_zset(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
+static bool rdb_read_zset(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 {
 	struct members m;
 	uint64_t n;
@@ -248,3 +248,27 @@ bool rdb_read_zset(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 	members_fini(&m);
 	return is_good;
 }
+
+static bool read_compact(struct rdb_target *t, uint8_t kind, struct rdb_reader r)
+{
+	const struct rdb_shape shape = {
+		.type = TYPE_ZSET,
+		.width = 2,
+		.members_max = t->sh->limits.zset_listpack_entries,
+		.text_max = t->sh->limits.zset_listpack_value,
+		.has_scores = true,
+	};
+	return kind == RDB_ZSET_LISTPACK && rdb_store_pack(t, r, shape);
+}
+
+static const struct rdb_form forms[RDB_KIND__COUNT] = {
+	[RDB_ZSET] = { FORM_MANY(RDB_COLLECTION_ZSET, 1), .has_score = true },
+	[RDB_ZSET_2] = { FORM_MANY(RDB_COLLECTION_ZSET, 1), .tail_bytes = sizeof(double) },
+	[RDB_ZSET_ZIPLIST] = { FORM_ONE_STRING },
+	[RDB_ZSET_LISTPACK] = { FORM_PACKED(RDB_COLLECTION_ZSET) },
+};
+
+const struct rdb_type zset_rdb = {
+	RDB_METHODS(rdb_write_zset, rdb_read_zset, forms),
+	.read_compact = read_compact,
+};

@@ -84,11 +84,9 @@ static void pack_emit(struct shard *sh, const struct effect *base, const void *v
 	}
 }
 
-const struct value_ops value_ops_zset_pack = {
-	.copy = pack_copy,
-	.digest = pack_digest,
-	.check = pack_check_value,
-	.emit = pack_emit,
+static const struct value_ops value_ops_zset_pack = {
+	ONE_BLOCK_METHODS(pack_copy, pack_digest, pack_check_value, pack_emit, image_of_pack,
+			  image_to_pack),
 };
 
 /* --- trees ---------------------------------------------------------------------------------- */
@@ -248,12 +246,16 @@ static bool tree_check(struct value_check *c, const void *value, const char **re
 	return false;
 }
 
-const struct value_ops value_ops_zset_tree = {
-	.blocks = tree_blocks,
-	.shed = tree_shed,
-	.bytes = tree_bytes,
-	.copy = tree_copy,
-	.digest = tree_digest,
-	.check = tree_check,
-	.emit = tree_emit,
+static const struct value_ops value_ops_zset_tree = {
+	MANY_BLOCKS_METHODS(tree_copy, tree_digest, tree_check, tree_emit, tree_blocks, tree_shed,
+			    tree_bytes, zset_defrag),
+};
+
+const struct type_ops zset_value = {
+	.encodings[ENCODING_LISTPACK] = &value_ops_zset_pack,
+	.encodings[ENCODING_SKIPLIST] = &value_ops_zset_tree,
+	.elements = &zset_elements,
+	.supply = zset_count,
+	.read_count = zset_direct_count,
+	.read_range = zset_direct_range,
 };

@@ -57,6 +57,12 @@ struct zset *zset_tree_build(struct shard *sh, const struct zset_element *elemen
 /* Here and above, new members have the dot 0. */
 struct zset *zset_tree_copy(struct shard *sh, const struct zset *z, bool has_dots);
 
-extern const struct value_ops value_ops_zset_pack, value_ops_zset_tree;
+/* ---- methods for value_zset.c ---- */
+
+bool zset_defrag(struct defrag *d, void *value);
+bool zset_direct_count(const struct read_entry *e, uint64_t *ret);
+bool zset_direct_range(const struct read_entry *e, const struct read_range *r,
+		       struct read_element *ret);
+extern const struct element_ops zset_elements;
 
 #endif

@@ -1,13 +1,8 @@
-/* Defragments values of several blocks. Where two structures point to a block, the walk over one
- * moves it and updates the other. */
-#include "reclaim/defrag-local.h"
-
+/* Defragments a stream. Where two structures point to a block, the walk over one moves it and
+ * updates the other. */
 #include "bulkhead/base/panic.h"
-#include "types/hash/store/hash-local.h"
-#include "types/list/store/list-local.h"
-#include "types/set/store/set-local.h"
+#include "reclaim/defrag-local.h"
 #include "types/stream/store/stream-local.h"
-#include "types/zset/store/zset-local.h"
 
 /* A consumer with more pending entries stays in place, because each of them points to it. */
 enum { CONSUMER_PENDING_MAX = 128 };
@@ -25,68 +20,6 @@ static void move_item(struct defrag *d, void *item, void *arg)
 {
 	(void)arg;
 	(void)defrag_move(d, item);
-}
-
-/* The position counts the remaining nodes, so that a growing list cannot prolong the pass. */
-static bool step_list(struct defrag *d, struct list *list, struct defrag_cursor *c)
-{
-	struct list_node *node = list->defrag_next;
-	if (c->position == 0) {
-		node = list->first;
-		c->position = list->nodes;
-	}
-	if (node == NULL)
-		return true;
-	struct list_node **ref = node->prev != NULL ? &node->prev->next : &list->first;
-	if (defrag_move(d, ref) != NULL) {
-		node = *ref;
-		defrag_set(d, node->next != NULL ? &node->next->prev : &list->last, node);
-		list_count_move(d->sh, list);
-	}
-	(void)defrag_move(d, &node->pack);
-	c->position--;
-	defrag_set(d, &list->defrag_next, c->position > 0 ? node->next : NULL);
-	return list->defrag_next == NULL;
-}
-
-static void *move_set_item(struct defrag *d, void *item, void *arg)
-{
-	(void)arg;
-	return defrag_block(d, item);
-}
-
-static void *move_field(struct defrag *d, void *old, void *arg)
-{
-	struct hash_field *field = defrag_block(d, old);
-	if (field != old)
-		hash_table_reindex(d->sh, arg, old, field);
-	return field;
-}
-
-static bool step_hash(struct defrag *d, struct hash_table *t, struct defrag_cursor *c)
-{
-	if (c->phase != PHASE_ELEMENTS)
-		return defrag_otree(d, &t->expiring, &hash_due_type, &c->position, NULL, NULL);
-	if (defrag_dict(d, &t->fields, &c->position, move_field, t))
-		c->phase = PHASE_INDEX;
-	return false;
-}
-
-static void move_member(struct defrag *d, void *item, void *arg)
-{
-	struct zset_item *it = item;
-	const struct zset_member *old = defrag_move(d, &it->member);
-	if (old != NULL)
-		dict_replace(d->sh, arg, zset_member_type.hash(old), old, it->member);
-}
-
-static bool step_zset(struct defrag *d, struct zset *z, struct defrag_cursor *c)
-{
-	if (c->phase != PHASE_ELEMENTS)
-		return defrag_dict(d, &z->members, &c->position, NULL, NULL);
-	if (defrag_otree(d, &z->order, &zset_order_type, &c->position, move_member, &z->members))
-		c->phase = PHASE_INDEX;
-	return false;
 }
 
 static void move_stream_node(struct defrag *d, void *item, void *arg)
@@ -142,8 +75,10 @@ static void step_group(struct defrag *d, struct stream_group *g, struct defrag_c
 }
 
 /* Idempotency records stay in place: they are short-lived, and three trees name each. */
-static bool step_stream(struct defrag *d, struct stream *s, struct defrag_cursor *c)
+bool stream_defrag(struct defrag *d, void *value)
 {
+	struct stream *s = value;
+	struct defrag_cursor *c = &d->value;
 	uint64_t *at = &c->position;
 	if (c->phase == PHASE_ELEMENTS) {
 		if (defrag_otree(d, &s->nodes, &stream_item_type, at, move_stream_node, NULL))
@@ -158,25 +93,4 @@ static bool step_stream(struct defrag *d, struct stream *s, struct defrag_cursor
 		return true;
 	}
 	return false;
-}
-
-bool defrag_value(struct defrag *d, const struct entry *e)
-{
-	void *value = entry_value(e);
-	struct defrag_cursor *c = &d->value;
-	switch (e->type_enc) {
-	case TYPE_LIST << 4 | ENCODING_QUICKLIST:
-		return step_list(d, value, c);
-	case TYPE_SET << 4 | ENCODING_HASHTABLE:
-		return defrag_dict(d, &((struct set_table *)value)->dict, &c->position,
-				   move_set_item, NULL);
-	case TYPE_HASH << 4 | ENCODING_HASHTABLE:
-		return step_hash(d, value, c);
-	case TYPE_ZSET << 4 | ENCODING_SKIPLIST:
-		return step_zset(d, value, c);
-	case TYPE_STREAM << 4 | ENCODING_STREAM:
-		return step_stream(d, value, c);
-	default:
-		return true;
-	}
 }

@@ -1,0 +1,54 @@
+/* The frame around values that Redis stores through a module. */
+#include "bulkhead/base/panic.h"
+#include "type.h"
+
+/* An id has nine letters and then a version. */
+enum { LETTER_BITS = 6, VERSION_BITS = 10 };
+
+static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+void rdb_module_name(uint64_t id, struct buf *out)
+{
+	buf_clear(out);
+	for (unsigned i = 0; i < RDB_MODULE_NAME_BYTES; i++, id <<= LETTER_BITS)
+		buf_append(out, &letters[id >> (64 - LETTER_BITS)], 1);
+}
+
+static uint64_t encode_name(enum value_type type)
+{
+	const char *name = value_type_name(type);
+	uint64_t bits = 0;
+	BH_ASSERT(strlen(name) == RDB_MODULE_NAME_BYTES && name[strspn(name, letters)] == '\0');
+	for (; *name != '\0'; name++)
+		bits = bits << LETTER_BITS | (uint64_t)(strchr(letters, *name) - letters);
+	return bits;
+}
+
+const struct rdb_type *rdb_module_find(uint64_t id)
+{
+	for (unsigned type = 0; type < TYPE__COUNT; type++) {
+		if (rdb_types[type]->forms == NULL && encode_name(type) == id >> VERSION_BITS)
+			return rdb_types[type];
+	}
+	return NULL;
+}
+
+void rdb_module_write(struct buf *out, const struct entry *e)
+{
+	const struct rdb_type *type = rdb_types[entry_type(e)];
+	rdb_put_byte(out, RDB_MODULE_2);
+	rdb_put_len(out, encode_name(entry_type(e)) << VERSION_BITS | type->module_version);
+	type->write(out, e);
+	rdb_put_len(out, RDB_FIELD_END);
+}
+
+bool rdb_module_read(struct rdb_target *t, struct rdb_reader *r)
+{
+	uint64_t id, tag;
+	if (!rdb_get_len(r, &id))
+		return false;
+	const struct rdb_type *type = rdb_module_find(id);
+	r->module_version = id & ((1u << VERSION_BITS) - 1);
+	return type != NULL && type->read(t, RDB_MODULE_2, r) && rdb_get_len(r, &tag) &&
+	       tag == RDB_FIELD_END;
+}

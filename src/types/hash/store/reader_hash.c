@@ -1,0 +1,43 @@
+/* Direct reads of hashes, by the rules in keyspace/reader.c. Proxy. */
+#include "keyspace/reader-local.h"
+#include "types/hash/store/hash-local.h"
+
+enum { TABLE = offsetof(struct hash_table, fields) };
+
+bool hash_direct_count(const struct read_entry *e, uint64_t *ret)
+{
+	if (e->encoding == ENCODING_LISTPACK)
+		return reader_count_pack(e, 2, ret);
+	return e->encoding == ENCODING_HASHTABLE && reader_count_table(e, TABLE, ret);
+}
+
+static enum read_result match_field(const void *item, void *arg)
+{
+	const struct hash_field *f = item;
+	struct reader_search *s = arg;
+	if (!reader_may_load(s->view, f, sizeof(*f)))
+		return READ_ASK;
+	if (LOAD(f->field_len) != s->len)
+		return READ_ABSENT;
+	uint32_t word = LOAD(f->value_len), value_len = word & ~FIELD_TTL;
+	uint64_t bytes = hash_field_bytes(s->len, value_len, (word & FIELD_TTL) != 0);
+	if (!reader_may_load(s->view, f, bytes))
+		return READ_ASK;
+	s->value->bytes = (const uint8_t *)f + bytes - value_len;
+	s->value->len = value_len;
+	return reader_equal(s->value->bytes - s->len, s->name, s->len) ? READ_FOUND : READ_ABSENT;
+}
+
+enum read_result arena_read_field(const struct read_collection *c, const uint8_t *name,
+				  uint32_t len, struct read_text *ret)
+{
+	if (c->entry->encoding != ENCODING_LISTPACK) {
+		struct reader_search s = { c->entry->view, name, len, .value = ret };
+		return reader_find_in_table(c->entry, TABLE, match_field, &s);
+	}
+	const uint8_t *value = NULL;
+	enum read_result result = reader_find_in_pack(c, name, len, &value);
+	if (result == READ_FOUND)
+		ret->bytes = pack_text(value, ret->digits, &ret->len);
+	return result;
+}

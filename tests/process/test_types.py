@@ -1,0 +1,161 @@
+"""Takes a large value of each row of types.def through every mechanism that a type has methods for."""
+import collections
+import re
+
+import pytest
+import redis
+
+import harness
+from harness import await_event
+
+# {folder: the reply to TYPE}, from the lowest rank to the highest
+TYPES = dict(re.findall(r'^TYPE\(\d+, *\w+, *(\w+), *"(.+?)"', (harness.TOP / "src/types/types.def").read_text(), re.M))
+COUNT, WIDTH = 1500, 200  # several pieces of a checkpoint or state sync
+ALL = set(range(COUNT))
+
+# add(i) is the command that adds element i, without its key. find(client, key) returns the i that the value has.
+Sample = collections.namedtuple("Sample", "add find")
+
+
+def text(i):
+    return f"<{i}>".ljust(WIDTH, ".")
+
+
+def listed_by(name, *rest):
+    return lambda client, key: set(map(int, re.findall(r"<(\d+)>", repr(client.execute_command(name, key, *rest)))))
+
+
+SAMPLES = {
+    "string": Sample(lambda i: ("SETRANGE", i * WIDTH, text(i)), listed_by("GET")),
+    "list": Sample(lambda i: ("RPUSH", text(i)), listed_by("LRANGE", 0, -1)),
+    "set": Sample(lambda i: ("SADD", text(i)), listed_by("SMEMBERS")),
+    "zset": Sample(lambda i: ("ZADD", i, text(i)), listed_by("ZRANGE", 0, -1)),
+    "hash": Sample(lambda i: ("HSET", i, text(i)), listed_by("HVALS")),
+    "stream": Sample(lambda i: ("XADD", "*", "f", text(i)), listed_by("XRANGE", "-", "+")),
+}
+
+
+def add(client, kind, numbers, *keys):
+    pipe = client.pipeline(transaction=False)
+    for name, *rest in map(SAMPLES[kind].add, numbers):
+        for key in keys:
+            pipe.execute_command(name, key, *rest)
+    pipe.execute()
+
+
+def holds(client, kind, key, numbers):
+    return client.type(key) == TYPES[kind] and SAMPLES[kind].find(client, key) == numbers
+
+
+def digest(client, key):
+    return client.execute_command("DEBUG", "DIGEST-VALUE", key)
+
+
+def test_every_type_has_a_sample():
+    assert set(SAMPLES) == set(TYPES)
+
+
+def write_and_roll_back(client, kind, key):
+    """A script adds an element, removes the value, and then exhausts the undo area."""
+    script = """redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2))
+                redis.call('DEL', KEYS[1])
+                for i = 0, 999 do redis.call('SETRANGE', KEYS[2], i * 1000, string.rep('y', 1000)) end"""
+    ballast = "{%s}ballast" % key
+    client.set(ballast, "x" * 1000000)
+    client.execute_command("DEBUG", "UNDO-BYTES", 500000)
+    with pytest.raises(redis.ResponseError, match="changes too many elements"):
+        client.eval(script, 2, key, ballast, *SAMPLES[kind].add(COUNT))
+    client.execute_command("DEBUG", "UNDO-BYTES", 0)
+
+
+@pytest.mark.parametrize("kind", TYPES)
+def test_on_one_node(make_cluster, kind):
+    node = make_cluster(appendonly="yes", activedefrag="no", enable_debug_command="yes")
+    client = node.client()
+    key, *fillers = node.keys_on(0, 5)
+    copied, restored = node.keys_on(1, 2)
+    add(client, kind, range(COUNT), key, *fillers)
+    expected = digest(client, key)
+
+    def check(step, *keys):
+        for each in keys:
+            assert holds(node.client(), kind, each, ALL) and digest(node.client(), each) == expected, (step, each)
+
+    client.delete(*fillers)
+    await_event("the fillers are freed", lambda: client.info("memory")["lazyfree_pending_objects"] == 0)
+    client.memory_purge()
+
+    def is_defragmented():
+        info = client.info()
+        return info["active_defrag_key_hits"] + info["active_defrag_key_misses"] > 0 and not info["active_defrag_running"]
+    await_event("defragmentation has visited the value", is_defragmented)
+    check("defragmentation", key)
+    write_and_roll_back(client, kind, key)
+    check("undo", key)
+    client.restore(restored, 0, node.client(decode_responses=False).dump(key))
+    check("DUMP and RESTORE", restored)
+    assert client.copy(key, fillers[0]) and client.copy(key, copied)
+    check("COPY", fillers[0], copied)
+    node.await_successor(node.kill("worker", 0)[0])
+    check("a killed worker", key)
+    for source in "the WAL", "a checkpoint":
+        assert node.stop() == 0
+        assert any(node.directory.glob("wal/*/*.checkpoint")) == (source == "a checkpoint")
+        node.start_again()
+        check(f"recovery from {source}", key, fillers[0], copied, restored)
+        node.client().save()
+    add(node.client(), kind, [COUNT], key)
+    assert digest(node.client(), key) != expected
+
+
+def await_values(nodes, step, key_of, numbers):
+    for node in nodes:
+        for kind in TYPES:
+            await_event(f"node {node.node_id} has the {kind} after {step}",
+                        lambda: holds(node.redis, kind, key_of(kind), numbers), every=0.05)
+
+
+def test_conversion_state_sync_and_merge(make_mesh):
+    a, b = mesh = make_mesh([1, 2], relayed=True, start=False)
+    as_member, a.settings = a.settings, {name: value for name, value in a.settings.items()
+                                         if not name.startswith(("node_id", "peer", "cluster"))}
+    a.start()
+    for kind in TYPES:
+        add(a.redis, kind, range(COUNT), kind)
+    assert a.stop() == 0
+    a.settings = as_member
+    mesh.start()
+    await_values(mesh, "state sync", str, ALL)
+
+    mesh.partition([a], [b])
+    for lower, kind in zip(["string", *TYPES], TYPES):
+        add(a.redis, kind, [COUNT], kind)
+        add(b.redis, kind, [COUNT + 1], kind)
+        add(a.redis, kind, [0], f"conflict:{kind}")
+        add(b.redis, lower, [0], f"conflict:{kind}")
+    mesh.heal()
+    for step in "a merge", "a restart":
+        await_values(mesh, step, str, ALL | {COUNT, COUNT + 1})
+        await_values(mesh, f"{step}, above a lower type", "conflict:{}".format, {0})
+        assert a.redis.wait(1, 50000) == b.redis.wait(1, 50000) == 1
+        assert b.stop() == 0
+        b.start()
+    assert b.redis.delete(*b.redis.keys()) == 2 * len(TYPES)
+    await_event("the removals arrive", lambda: a.redis.dbsize() == 0)
+
+
+def test_audit(make_mesh):
+    """A string on one node alone makes each key differ, so the repair replaces the whole value there."""
+    a, _, c = mesh = make_mesh([1, 1, 1], enable_debug_command="yes", cluster_audit_interval=0)
+    key_of = "{{t}}{}".format
+    add(a.redis, "string", range(COUNT), key_of("string"))
+    assert a.redis.wait(2, 50000) == 2
+    for kind in TYPES:
+        c.redis.execute_command("DEBUG", "DIVERGE", key_of(kind), "wrong")
+        if kind != "string":
+            add(a.redis, kind, range(COUNT), key_of(kind))
+    assert a.redis.wait(2, 50000) == 2
+    a.redis.config_set("cluster-audit-interval", 1)
+    await_event("each key is repaired", lambda: c.cluster_status()["audit"]["repairs"] == len(TYPES), every=0.05)
+    await_values(mesh, "the audit", key_of, ALL)
+    assert [node.cluster_status()["audit"]["repairs"] for node in mesh] == [0, 0, len(TYPES)]
