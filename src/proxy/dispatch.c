@@ -242,9 +242,9 @@ static enum dispatch_result run_handler(struct client *c, const struct command *
 {
 	uint64_t errors = proxy_stats()->error_replies;
 	proxy_handler(cmd->id)(c, argc, argv);
-	if (c->flags & CLIENT_PARKED)
+	if (c->wait == WAIT_PARKED)
 		return DISPATCH_PARK;
-	if ((c->flags & CLIENT_BLOCKED) && c->last) {
+	if (c->wait == WAIT_ANSWER && c->last) {
 		c->last->command = cmd->id; /* to a transaction it is EXEC */
 		c->last->began_ns = lap_ns;
 		slowlog_keep(c->last, cmd, argc, argv);

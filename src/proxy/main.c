@@ -194,8 +194,8 @@ static bool is_near_timeout(const struct client *c)
 /* Returns true if only its socket, a shard's reply or a timer of its own can change its state. */
 static bool awaits_event(const struct client *c)
 {
-	if (!ev_is_active(&c->reader) || (c->flags & (CLIENT_PARKED | CLIENT_CLOSE_AFTER_REPLY)) ||
-	    output_bytes(&c->out) > 0)
+	if (!ev_is_active(&c->reader) || c->wait == WAIT_PARKED ||
+	    (c->flags & CLIENT_CLOSE_AFTER_REPLY) || output_bytes(&c->out) > 0)
 		return false;
 	return c->first ? blocked_is_idle(c) : !c->is_holding && !is_near_timeout(c);
 }

@@ -14,6 +14,7 @@
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/list.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/base/settings.h"
 #include "bulkhead/command/acl.h"
 #include "bulkhead/command/table.h"
@@ -208,18 +209,12 @@ enum client_flag {
 	CLIENT_NO_EVICT = 1u << 6,
 	CLIENT_NO_TOUCH = 1u << 7,
 	CLIENT_DIRTY = 1u << 8,    /* on the list of clients to write to */
-	CLIENT_PARKED = 1u << 9,   /* its next command waits: see waits_for */
 	CLIENT_BARRIER = 1u << 10, /* its next command waits for the replies before it */
 	CLIENT_AUTHENTICATED = 1u << 11,
-	CLIENT_BLOCKED =
-		1u << 12, /* waits for an answer from elsewhere: no more commands are read */
-	CLIENT_PAUSED = 1u << 13, /* held by CLIENT PAUSE */
 	CLIENT_IS_ADMITTED = 1u << 14,
 	CLIENT_HOLDS_OUTPUT = 1u << 15, /* more replies are about to come: write them together */
 	/* A command of its that may have to be sent again is under way: the next one waits. */
 	CLIENT_FENCED = 1u << 16,
-	/* For data (blocked.c): no more commands are run, but bytes are read. */
-	CLIENT_WAITING = 1u << 17,
 	CLIENT_TRACKS = 1u << 18,  /* shards are to remember which keys it reads now: tracking.c */
 	CLIENT_CACHING = 1u << 19, /* it has said something else than usual about that */
 	/* Clients of other proxies may have their tracking messages redirected to it. */
@@ -234,6 +229,16 @@ enum client_flag {
 	CLIENT_OVERFLOWED = 1u << 28,     /* a message found no memory: it is about to be closed */
 	CLIENT_HUNG_UP = 1u << 29,        /* it does not count: client_uncount() */
 	CLIENT_IN_SCRIPT = 1u << 30,      /* a confined script of its own may be running */
+};
+
+/* Why a client runs no further command. Only a running command begins a wait, so there is at most
+ * one. CLIENT_BARRIER and CLIENT_FROZEN are flags, because they can be set during any of these. */
+enum client_wait {
+	WAIT_NONE,
+	WAIT_PARKED, /* its next command needs room or its turn: see waits_for */
+	WAIT_PAUSED, /* its next command is held by CLIENT PAUSE */
+	WAIT_ANSWER, /* a process other than a worker has to answer its last command */
+	WAIT_DATA,   /* its last command is a blocking one (blocked.c); the socket is still read */
 };
 
 /* When the running command joins the open group: group.h. */
@@ -266,7 +271,7 @@ struct client {
 	struct list readable; /* proxy.readable, when its socket is */
 	struct list woken;    /* proxy.woken, after client_wake() */
 	struct list
-		/* proxy.parked[waits_for], when CLIENT_PARKED; pause.c's, when CLIENT_PAUSED */
+		/* proxy.parked[waits_for], with WAIT_PARKED; pause.c's, with WAIT_PAUSED */
 		waiting;
 	struct list monitor; /* monitor.c's, when CLIENT_MONITOR */
 	struct list hung_up; /* session.c's, when CLIENT_HUNG_UP */
@@ -305,11 +310,12 @@ struct client {
 	size_t pending_bytes; /* replies that are finished but not at their turn */
 	size_t reply_bytes;   /* what its next reply may be expected to take */
 	size_t last_reply_bytes;
-	bool is_multiplexed;     /* its last input came before the replies to the earlier one */
-	bool has_sent_all;       /* its input has ended */
-	bool is_unreachable;     /* its socket has failed: its input still runs, without replies */
-	bool is_muted;           /* it gets no more replies, and is about to end: reply/outage.h */
-	bool is_dismissed;       /* client_dismiss() */
+	bool is_multiplexed; /* its last input came before the replies to the earlier one */
+	bool has_sent_all;   /* its input has ended */
+	bool is_unreachable; /* its socket has failed: its input still runs, without replies */
+	bool is_muted;       /* it gets no more replies, and is about to end: reply/outage.h */
+	bool is_dismissed;   /* client_dismiss() */
+	enum client_wait wait;
 	unsigned waits_for;      /* of the last attempt to run its next command */
 	uint64_t busy_shards;    /* shards that may have something of this connection in flight */
 	uint64_t written_shards; /* it may have written there since its last successful WAITAOF */
@@ -351,6 +357,19 @@ struct client {
 	struct partset watched;
 	bool has_lost_watch; /* one of `watched` has moved away */
 };
+
+static inline void client_begin_wait(struct client *c, enum client_wait wait)
+{
+	BH_ASSERT(c->wait == WAIT_NONE || c->wait == wait);
+	c->wait = wait;
+}
+
+/* Does nothing if the client waits for something else by now. */
+static inline void client_end_wait(struct client *c, enum client_wait wait)
+{
+	if (c->wait == wait)
+		c->wait = WAIT_NONE;
+}
 
 /* A connection that is not a client yet. */
 struct accepted {

@@ -99,7 +99,7 @@ static void disconnect(struct client *c)
 {
 	const struct command *cmd = c->last_command;
 	bool has_asked =
-		(c->flags & CLIENT_BLOCKED) && cmd && (cmd->parent == COMMAND_acl || c->answering);
+		c->wait == WAIT_ANSWER && cmd && (cmd->parent == COMMAND_acl || c->answering);
 	if (has_asked)
 		client_end(c);
 	else
@@ -113,7 +113,7 @@ void users_enforce(struct client *c)
 		return;
 	if (pubsub_is_on(c) && hears_too_much(c))
 		disconnect(c);
-	else if (c->flags & CLIENT_WAITING)
+	else if (c->wait == WAIT_DATA)
 		blocked_judge(c, users_refusal);
 }
 

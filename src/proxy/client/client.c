@@ -99,8 +99,7 @@ static void destroy(struct client *c)
 
 void client_resume(struct client *c)
 {
-	list_remove(&c->waiting);
-	c->flags &= ~CLIENT_PARKED;
+	client_dequeue(c);
 	if (c->answering)
 		client_wrote(c); /* it was a command of its transaction */
 	client_process(c);
@@ -113,7 +112,7 @@ void client_resume_parked(unsigned what)
 		struct client *c = list_container(parked->next, struct client, waiting);
 		client_resume(c);
 		/* Still no room: those behind it would only take its place. */
-		if (!(c->flags & CLIENT_PARKED) || c->waits_for != what)
+		if (c->wait != WAIT_PARKED || c->waits_for != what)
 			continue;
 		if (blocked_is_suspended(c)) { /* blocked clients are served in order */
 			list_remove(&c->waiting);
@@ -126,7 +125,7 @@ void client_resume_parked(unsigned what)
 /* A client that waits for its replies depends on nobody else's. */
 static bool may_resume(const struct client *c)
 {
-	return (c->flags & CLIENT_PARKED) && c->waits_for == WAIT_FOR_REPLIES &&
+	return c->wait == WAIT_PARKED && c->waits_for == WAIT_FOR_REPLIES &&
 	       c->pending_count <= CLIENT_PENDINGS_MAX / 2 && !pending_is_crowded(c);
 }
 
@@ -400,7 +399,7 @@ void client_process(struct client *c)
 		budget_charge(POOL_PROXY_OUTPUT, owed - before);
 	if (c->flags & CLIENT_CLOSING)
 		return;
-	if (c->trial.is_open && !(c->flags & (CLIENT_PARKED | CLIENT_PAUSED)))
+	if (c->trial.is_open && c->wait == WAIT_NONE)
 		c->flags |= CLIENT_BARRIER;
 	if (c->is_holding || c->trial.is_open) {
 		/* Its arguments point into the buffer, which must not move until it has run. */
@@ -482,13 +481,13 @@ static void end_of_input(struct client *c)
 	c->has_sent_all = true;
 	if (c->first)
 		client_note_hangup(c);
-	if ((c->flags & CLIENT_PARKED) || !list_empty(&c->woken))
+	if (c->wait == WAIT_PARKED || !list_empty(&c->woken))
 		return;
-	if (c->is_unreachable && (c->flags & CLIENT_WAITING) && c->in_at == c->in.len)
+	if (c->is_unreachable && c->wait == WAIT_DATA && c->in_at == c->in.len)
 		client_close(c); /* a retry would pop for nobody */
-	else if ((c->flags & CLIENT_WAITING) && !blocked_is_idle(c))
+	else if (c->wait == WAIT_DATA && !blocked_is_idle(c))
 		blocked_recall(c);
-	else if (client_may_run(c) || (c->flags & CLIENT_WAITING))
+	else if (client_may_run(c) || c->wait == WAIT_DATA)
 		client_end(c);
 }
 
@@ -503,7 +502,7 @@ static bool has_sent_too_much(const struct client *c)
 	size_t kept = c->in.len - c->in_at;
 	return (kept + client_announced_bytes(c) > proxy.settings.client_query_buffer_limit &&
 		c->user != &loader_user) ||
-	       ((c->flags & CLIENT_WAITING) && !budget_allows(POOL_ARGUMENT, kept));
+	       (c->wait == WAIT_DATA && !budget_allows(POOL_ARGUMENT, kept));
 }
 
 /* What sending the request that is arriving will take, after a read of `fresh` bytes. */

@@ -233,7 +233,7 @@ void client_flush_all(void)
 		struct client *c = list_container(proxy.dirty.next, struct client, dirty);
 		list_remove(&c->dirty);
 		c->flags &= ~(uint32_t)CLIENT_DIRTY;
-		if (c->answering && !(c->flags & CLIENT_PARKED))
+		if (c->answering && c->wait != WAIT_PARKED)
 			dispatch_continue(c);
 		if (c->flags & CLIENT_CLOSING)
 			continue;

@@ -27,7 +27,7 @@ static void poll_clients(const uint64_t *ids, size_t n)
 	for (size_t i = 0; i < n; i++) {
 		struct client *c = sockets[i].revents != 0 ? client_find(ids[i]) : NULL;
 
-		if (c && (c->flags & CLIENT_PAUSED))
+		if (c && c->wait == WAIT_PAUSED)
 			client_end(c); /* as in Redis, its command does not run after the pause */
 		if (c)
 			client_note_hangup(c);

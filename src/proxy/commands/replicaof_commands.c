@@ -31,7 +31,7 @@ void replicaof_unblock_writers(void)
 	list_each_safe (it, &proxy.clients) {
 		struct client *c = list_container(it, struct client, all);
 
-		if (c->flags & CLIENT_WAITING)
+		if (c->wait == WAIT_DATA)
 			blocked_judge(c, refuse_write);
 	}
 }

@@ -147,7 +147,7 @@ static void finish(struct question *q)
 		return;
 	}
 	if (p->client)
-		p->client->flags &= ~(uint32_t)CLIENT_BLOCKED; /* as CLIENT LIST shall show it */
+		client_end_wait(p->client, WAIT_ANSWER); /* as CLIENT LIST shall show it */
 	q->done(&r, p->resp, &p->reply);
 	for (unsigned i = 0; i < BH_PROXIES_MAX; i++)
 		buf_free(&q->answers[i]);

@@ -92,7 +92,7 @@ static void freeze(struct client *c)
 
 static bool is_between_requests(const struct client *c)
 {
-	return (c->flags & CLIENT_WAITING) ||
+	return c->wait == WAIT_DATA ||
 	       (c->in_at == c->in.len && c->parser.big_count == 0 && !c->transaction);
 }
 
@@ -103,7 +103,7 @@ static bool drain_step(void)
 	list_each (it, &proxy.clients) {
 		struct client *c = list_container(it, struct client, all);
 		if (can_be_passed(c)) {
-			is_done &= !(c->flags & CLIENT_BLOCKED);
+			is_done &= c->wait != WAIT_ANSWER;
 			continue;
 		}
 		if (is_between_requests(c) && !(c->flags & CLIENT_TAKES_RDB))

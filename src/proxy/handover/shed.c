@@ -38,14 +38,13 @@ static struct ev_timer poll_timer; /* active while a lane is in use */
 /* Returns true if the record holds all the state that c has once it is answered. */
 static bool is_movable(const struct client *c)
 {
-	const uint32_t unfit = CLIENT_CLOSE_AFTER_REPLY | CLIENT_MONITOR | CLIENT_PARKED |
-			       CLIENT_BARRIER | CLIENT_BLOCKED | CLIENT_PAUSED | CLIENT_WAITING |
+	const uint32_t unfit = CLIENT_CLOSE_AFTER_REPLY | CLIENT_MONITOR | CLIENT_BARRIER |
 			       CLIENT_TAKES_RDB | CLIENT_OVERFLOWED | CLIENT_HUNG_UP;
 
 	if (c->tls || c->is_sentinel || c->user == &loader_user || c->is_pinned)
 		return false;
-	if ((c->flags & unfit) || c->is_muted || c->has_sent_all || c->is_unreachable ||
-	    ev_is_active(&c->writer))
+	if (c->wait != WAIT_NONE || (c->flags & unfit) || c->is_muted || c->has_sent_all ||
+	    c->is_unreachable || ev_is_active(&c->writer))
 		return false;
 	if (c->pubsub || c->tracking.options != 0 || c->transaction || c->watch.shards != 0 ||
 	    c->watch.has_failed)

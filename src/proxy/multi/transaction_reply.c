@@ -79,7 +79,7 @@ void transaction_continue(struct client *c, transaction_run_fn run)
 			run_here(c, &it, run);
 		if (c->flags & CLIENT_CLOSING)
 			return;
-		if (c->flags & CLIENT_PARKED) {
+		if (c->wait == WAIT_PARKED) {
 			t->at = at; /* once more, when there is room */
 			return;
 		}

@@ -110,7 +110,8 @@ void export_forget(const struct client *c)
 /* c goes on with other commands. */
 static void refuse(struct client *c, const char *error)
 {
-	c->flags &= ~(uint32_t)(CLIENT_BLOCKED | CLIENT_TAKES_RDB);
+	c->flags &= ~(uint32_t)CLIENT_TAKES_RDB;
+	client_end_wait(c, WAIT_ANSWER);
 	client_error(c, error);
 	client_wake(c);
 }
@@ -414,7 +415,8 @@ static void wish(struct client *c, uint32_t flags, const char *greeting, uint64_
 
 void export_begin(struct client *c, uint32_t flags, const char *greeting)
 {
-	c->flags |= CLIENT_BLOCKED | CLIENT_TAKES_RDB;
+	c->flags |= CLIENT_TAKES_RDB;
+	client_begin_wait(c, WAIT_ANSWER);
 	wish(c, flags, greeting, proxy.mono_ms);
 	begin_next();
 }

@@ -68,7 +68,7 @@ void push_give(struct client *c, const struct buf *text, unsigned shard, enum pu
 		buf_append(output_tail(&c->out), text->data, text->len);
 		client_wrote(c);
 	} else {
-		if ((c->flags & CLIENT_WAITING) && !c->first->next)
+		if (c->wait == WAIT_DATA && !c->first->next)
 			buf_append(&overtaking, &c->id, sizeof(c->id));
 		pending_push(c, text, shard, place);
 	}
@@ -81,7 +81,7 @@ void push_step(void)
 		uint64_t id;
 		memcpy(&id, overtaking.data + at, sizeof(id));
 		struct client *c = client_find(id);
-		if (!c || !(c->flags & CLIENT_WAITING))
+		if (!c || c->wait != WAIT_DATA)
 			continue;
 		if (blocked_is_idle(c)) {
 			pending_overtake(c);

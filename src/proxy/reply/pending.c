@@ -288,14 +288,14 @@ static void flush(struct client *c)
 	if (!c->first) {
 		c->busy_shards = c->message_shards = c->last_shards = 0;
 		c->flags &= ~(uint32_t)(CLIENT_FENCED | CLIENT_IN_SCRIPT | CLIENT_NAMES_SCRIPT);
-		if (c->flags & CLIENT_WAITING) {
-			c->flags &= ~(uint32_t)CLIENT_WAITING;
+		if (c->wait == WAIT_DATA) {
+			client_end_wait(c, WAIT_DATA);
 			c->flags |= CLIENT_BARRIER;
 		}
 		if (c->flags & (CLIENT_BARRIER | CLIENT_CLOSE_AFTER_REPLY))
 			client_wrote(c); /* the end of the turn continues or closes it */
 	}
-	if (c->answering || ((c->flags & CLIENT_PARKED) && c->waits_for == WAIT_FOR_REPLIES))
+	if (c->answering || (c->wait == WAIT_PARKED && c->waits_for == WAIT_FOR_REPLIES))
 		client_wrote(c);
 }
 
@@ -341,7 +341,7 @@ void pending_take_behind(struct pending *p, struct buf *out)
 
 struct pending *pending_block(struct client *c)
 {
-	c->flags |= CLIENT_BLOCKED;
+	client_begin_wait(c, WAIT_ANSWER);
 	return pending_create(c, c->last_command, 1);
 }
 

@@ -24,7 +24,7 @@ static const char *flag_letters(const struct client *c, char dst[16])
 		*at++ = 'P';
 	if (transaction_length(c) >= 0)
 		*at++ = 'x';
-	if (c->flags & (CLIENT_BLOCKED | CLIENT_PAUSED | CLIENT_WAITING))
+	if (c->wait != WAIT_NONE && c->wait != WAIT_PARKED)
 		*at++ = 'b';
 	if (c->tracking.options & TRACKING_ON)
 		*at++ = 't';

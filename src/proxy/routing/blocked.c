@@ -325,7 +325,7 @@ static struct blocked *create(struct pending *p)
 	b->timer.data = b;
 	p->blocked = b;
 	p->ops = &ops;
-	p->client->flags |= CLIENT_WAITING;
+	client_begin_wait(p->client, WAIT_DATA);
 	return b;
 }
 
@@ -529,7 +529,7 @@ static int sole_shard(const struct blocked *b)
 
 void blocked_recall(struct client *c)
 {
-	struct pending *p = c->flags & CLIENT_WAITING ? blocked_pending(c) : NULL;
+	struct pending *p = c->wait == WAIT_DATA ? blocked_pending(c) : NULL;
 	if (!p || p->blocked->ending != NOT_ENDING)
 		return;
 	struct blocked *b = p->blocked;

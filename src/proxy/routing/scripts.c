@@ -216,7 +216,7 @@ static void on_told(struct pending *p, void *arg)
 {
 	struct client *c = client_find((uint64_t)(uintptr_t)arg);
 	bool writes = p->reply.len < 2 || memcmp(p->reply.data, ":0", 2) != 0;
-	if (writes || !c || !(c->flags & CLIENT_PAUSED))
+	if (writes || !c || c->wait != WAIT_PAUSED)
 		return;
 	pause_forget(c);
 	c->flags |= CLIENT_ONLY_READS | CLIENT_BARRIER; /* the end of the turn continues it */

@@ -15,9 +15,9 @@ void client_end(struct client *c)
 		return;
 	c->flags |= CLIENT_CLOSE_AFTER_REPLY;
 	c->ending_since_ms = proxy.mono_ms;
-	if (c->flags & CLIENT_PAUSED)
+	if (c->wait == WAIT_PAUSED)
 		pause_forget(c);
-	if (c->flags & CLIENT_WAITING)
+	if (c->wait == WAIT_DATA)
 		proxy.client_hooks->recall(c);
 	client_update_reader(c);
 	client_wrote(c); /* the end of the turn closes it if it is owed nothing */
@@ -27,8 +27,8 @@ void client_end(struct client *c)
  * messages or a file, the proxy works on its command, or CLIENT PAUSE may hold its retry. */
 static bool has_open_ended_work(const struct client *c)
 {
-	return c->pubsub || c->sentinel_channels || c->answering ||
-	       (c->flags & (CLIENT_MONITOR | CLIENT_TAKES_RDB | CLIENT_BLOCKED)) ||
+	return c->pubsub || c->sentinel_channels || c->answering || c->wait == WAIT_ANSWER ||
+	       (c->flags & (CLIENT_MONITOR | CLIENT_TAKES_RDB)) ||
 	       ((c->flags & CLIENT_FENCED) && pause_current()->mode != PAUSE_NONE);
 }
 

@@ -52,9 +52,7 @@ static void release_all(void)
 {
 	while (!list_empty(&held)) {
 		struct client *c = list_container(held.next, struct client, waiting);
-		list_remove(&c->waiting);
-		c->flags &= ~(uint32_t)CLIENT_PAUSED;
-		proxy_stats()->blocked_clients--;
+		pause_forget(c);
 		client_wake(c);
 	}
 }
@@ -126,7 +124,7 @@ bool pause_holds(uint32_t flags)
 
 void pause_hold(struct client *c)
 {
-	c->flags |= CLIENT_PAUSED;
+	client_begin_wait(c, WAIT_PAUSED);
 	list_append(&held, &c->waiting);
 	proxy_stats()->blocked_clients++;
 }
@@ -134,7 +132,7 @@ void pause_hold(struct client *c)
 void pause_forget(struct client *c)
 {
 	list_remove(&c->waiting);
-	c->flags &= ~(uint32_t)CLIENT_PAUSED;
+	client_end_wait(c, WAIT_PAUSED);
 	proxy_stats()->blocked_clients--;
 }
 

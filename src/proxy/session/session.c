@@ -136,14 +136,11 @@ int client_detach(struct client *c)
 	move_end(c);
 	client_give_back_bigs(c);
 	proxy.client_hooks->close(c);
-	if (c->flags & CLIENT_PAUSED)
-		pause_forget(c);
+	client_dequeue(c);
 	if (c->flags & CLIENT_DIRTY)
 		list_remove(&c->dirty);
 	if (c->flags & CLIENT_HOLDS_OUTPUT)
 		list_remove(&c->held);
-	if (c->flags & CLIENT_PARKED)
-		list_remove(&c->waiting);
 	list_remove(&c->all);
 	list_append(&proxy.closing, &c->all);
 	if (c->flags & CLIENT_HUNG_UP) {
@@ -233,11 +230,21 @@ size_t client_owed(const struct client *c)
 
 void client_park(struct client *c)
 {
-	if (c->flags & CLIENT_PARKED)
+	if (c->wait == WAIT_PARKED)
 		return;
-	c->flags |= CLIENT_PARKED;
+	client_begin_wait(c, WAIT_PARKED);
 	list_append(&proxy.parked[c->waits_for], &c->waiting);
 	proxy_stats()->parked++;
+}
+
+void client_dequeue(struct client *c)
+{
+	if (c->wait == WAIT_PAUSED) {
+		pause_forget(c);
+	} else if (c->wait == WAIT_PARKED) {
+		list_remove(&c->waiting);
+		client_end_wait(c, WAIT_PARKED);
+	}
 }
 
 void client_wake(struct client *c)
@@ -267,7 +274,7 @@ void client_unblock(struct pending *p)
 	pending_finish(p);
 	if (!c || (c->flags & CLIENT_CLOSING))
 		return;
-	c->flags &= ~(uint32_t)CLIENT_BLOCKED;
+	client_end_wait(c, WAIT_ANSWER);
 	client_wake(c);
 }
 
@@ -283,9 +290,9 @@ void client_note_reply(struct client *c, size_t bytes)
 
 bool client_may_run(const struct client *c)
 {
-	return !c->is_muted && !(c->flags & (CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING |
-					     CLIENT_PARKED | CLIENT_BARRIER | CLIENT_BLOCKED |
-					     CLIENT_PAUSED | CLIENT_WAITING | CLIENT_FROZEN));
+	const uint32_t stopped =
+		CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_BARRIER | CLIENT_FROZEN;
+	return c->wait == WAIT_NONE && !c->is_muted && !(c->flags & stopped);
 }
 
 /* Many clients read no reply before they have sent their whole pipeline. So one that is suspended
@@ -293,7 +300,7 @@ bool client_may_run(const struct client *c)
 static bool is_read_ahead(const struct client *c)
 {
 	const size_t kept = c->in.len - c->in_at;
-	return (c->flags & CLIENT_PARKED) && c->waits_for == WAIT_FOR_TURN &&
+	return c->wait == WAIT_PARKED && c->waits_for == WAIT_FOR_TURN &&
 	       ev_is_active(&c->writer) && !c->has_sent_all && !c->is_holding &&
 	       !c->trial.is_open && !proxy.is_crowded &&
 	       kept < proxy.settings.client_query_buffer_limit / 2 &&
@@ -304,14 +311,11 @@ static bool is_read_ahead(const struct client *c)
  * sent stands in front of that. So is an ending one, which may not read before it has sent all. */
 static bool may_read(const struct client *c)
 {
-	const uint32_t busy = CLIENT_CLOSING | CLIENT_PARKED | CLIENT_BARRIER | CLIENT_BLOCKED |
-			      CLIENT_PAUSED | CLIENT_FROZEN;
 	if (c->flags & CLIENT_CLOSE_AFTER_REPLY)
 		return !c->has_sent_all && !(c->flags & CLIENT_CLOSING);
-	if (proxy.is_finishing)
+	if (proxy.is_finishing || (c->flags & (CLIENT_CLOSING | CLIENT_BARRIER | CLIENT_FROZEN)))
 		return false;
-	return client_may_run(c) || ((c->flags & CLIENT_WAITING) && !(c->flags & busy)) ||
-	       ((c->flags & busy) == CLIENT_PARKED && is_read_ahead(c));
+	return client_may_run(c) || c->wait == WAIT_DATA || is_read_ahead(c);
 }
 
 void client_waits(struct client *c)

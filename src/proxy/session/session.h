@@ -36,6 +36,8 @@ bool debug_is_allowed(const struct client *c);
 bool client_may_run(const struct client *c);
 /* Parks the client until there may be what it waits for (c->waits_for). */
 void client_park(struct client *c);
+/* Ends the wait of a parked or paused client, without running its command. */
+void client_dequeue(struct client *c);
 /* Its command has found nothing, and waits for data: its departure matters from now on. */
 void client_waits(struct client *c);
 /* Queues a client that is no longer suspended. Its commands run before the loop reads or sleeps. */

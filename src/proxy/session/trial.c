@@ -8,7 +8,7 @@
 #include "session/trial.h"
 
 #include "session/move.h"
-#include "session/pause.h"
+#include "session/session.h"
 
 /* Blocking commands that go alone after a failure. An abort delays other clients too. */
 enum { PENALTY_MIN = 8, PENALTY_MAX = 4096 };
@@ -53,11 +53,8 @@ void trial_restart_parser(struct client *c)
 /* Forgets the command that c may be waiting to run. */
 static void drop_next_command(struct client *c)
 {
-	if (c->flags & CLIENT_PAUSED)
-		pause_forget(c);
-	if (c->flags & CLIENT_PARKED)
-		list_remove(&c->waiting);
-	c->flags = (c->flags & ~(uint32_t)CLIENT_PARKED) | CLIENT_BARRIER;
+	client_dequeue(c);
+	c->flags |= CLIENT_BARRIER;
 	if (c->move)
 		move_end(c);
 	c->is_holding = false;
