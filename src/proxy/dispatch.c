@@ -315,7 +315,7 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 	if (cmd->id == COMMAND_script_load)
 		return load_script(c, cmd, argc, argv);
 	if (cmd->id == COMMAND_dbsize &&
-	    (c->grouping == GROUPING_NEEDED || pipeline_asks_only_shard(c, cmd)))
+	    (c->grouping >= GROUPING_NEEDED || pipeline_asks_only_shard(c, cmd)))
 		return route_as(c, cmd, COMMAND_shard_dbsize, argv);
 	if (cmd->id == COMMAND_randomkey &&
 	    (c->grouping >= GROUPING_PIPELINED || pipeline_asks_only_shard(c, cmd)))

@@ -226,8 +226,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/session/pause.h \
 	src/proxy/session/session.c \
 	src/proxy/session/session.h \
-	src/proxy/session/trial.c \
-	src/proxy/session/trial.h \
 	src/proxy/stats/cross_shard.c \
 	src/proxy/stats/cross_shard.h \
 	src/proxy/stats/latency.c \

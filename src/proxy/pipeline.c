@@ -7,8 +7,9 @@
  * It then joins the open group if it can, and waits for their replies otherwise. A group does not
  * help against a retry of a request outside it.
  *
- * Every command depends on an earlier blocking one. If more input follows a blocking command, it
- * opens a trial (session/trial.h), in which the same rule applies.
+ * Every command depends on an earlier blocking one. A pipeline speculates that it finds data: it
+ * and the commands after it join the group, which aborts otherwise. The retry then parses them
+ * again (routing/again.c), so they stay in the input buffer and must change nothing in the proxy.
  */
 #include "pipeline.h"
 
@@ -23,7 +24,9 @@
 #include "routing/loaded.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
-#include "session/trial.h"
+
+/* Blocking commands that go alone after a failed speculation. An abort delays other clients too. */
+enum { BACKOFF_MIN = 8, BACKOFF_MAX = 4096 };
 
 /* A local subscriber finds the publisher's earlier writes because of the batch's horizon. In causal
  * mode a peer's subscribers must find them too. */
@@ -64,9 +67,9 @@ static bool may_be_member(const struct client *c, const struct command *cmd, uin
 {
 	if (cmd->id == COMMAND_exec)
 		return transaction_may_be_grouped(c);
-	/* It changes the connection's state, which a trial cannot take back. */
+	/* It changes the connection's state, which a failed speculation cannot take back. */
 	if (cmd->id == COMMAND_watch)
-		return !c->trial.is_open && transaction_watch_may_be_grouped(c, argc);
+		return !c->speculation.is_active && transaction_watch_may_be_grouped(c, argc);
 	if (cmd->shard_command)
 		return !proxy.may_redirect;
 	return cmd->where != RUN_PROXY && cmd->where != RUN_ALL &&
@@ -83,45 +86,78 @@ static bool has_more_input(const struct client *c)
 	return c->in_at + c->parser.consumed < c->in.len;
 }
 
-/* For a blocking command. */
-static bool may_try(struct client *c)
+/* Returns true if c's running command, a blocking one, may become a speculative member. */
+static bool may_speculate(struct client *c)
 {
 	/* Blocked commands that are sent again to a new worker come first. */
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		if (blocked_must_queue(s))
 			return false;
 	}
-	return c->trial.is_open ||
-	       (has_more_input(c) && !blocked_is_suspended(c) && trial_may_open(c));
+	if (c->speculation.is_active)
+		return true;
+	if (!has_more_input(c)) /* no command would wait for it */
+		return false;
+	if (blocked_is_suspended(c)) /* it has blocked before a handover, and keeps its place */
+		return false;
+	if (c->speculation.skips > 0) {
+		c->speculation.skips -= !c->is_holding;
+		return false;
+	}
+	/* A rewind does not restore these, and takes a silent member for one that it has dropped. */
+	if (c->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP_THIS | CLIENT_CACHING))
+		return false;
+	/* A big argument is not in the buffer, and parsing changes an inline command. */
+	return c->parser.big_count == 0 && c->in.data[c->in_at] == '*';
+}
+
+void pipeline_end_speculation(struct client *c)
+{
+	uint16_t backoff = c->speculation.backoff;
+	if (!c->speculation.has_failed)
+		backoff /= 2;
+	else if (backoff < BACKOFF_MAX)
+		backoff = backoff < BACKOFF_MIN ? BACKOFF_MIN : 2 * backoff;
+	c->speculation.backoff = backoff;
+	c->speculation.skips = c->speculation.has_failed ? backoff : 0;
+	c->speculation.is_active = c->speculation.has_failed = false;
+}
+
+/* Returns true if only a group or a wait keeps the command after c's requests in flight. */
+static bool depends_on_earlier(struct client *c, const struct command *cmd, uint32_t argc,
+			       const struct arg *argv, uint64_t message_shards)
+{
+	/* It would overtake the open group, which is in no ring yet. */
+	if (group_has(c) && !(cmd->traits & TRAIT_INDEPENDENT))
+		return true;
+	/* The proxy would answer before the shards have run them. */
+	if ((cmd->flags & CMD_BARRIER) && !pubsub_may_join(c, cmd, argc, argv) &&
+	    !pipeline_asks_only_shard(c, cmd))
+		return true;
+	return message_order_must_wait(c, message_shards);
 }
 
 bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
 		     const struct arg *argv, uint64_t message_shards, enum grouping *ret)
 {
+	if (c->first && must_wait(c, cmd, argc, argv))
+		return false;
 	const bool blocks = (cmd->flags & CMD_BLOCKING) && blocked_may_wait(cmd, argc, argv);
-	bool depends = false;
-	if (c->first) {
-		if (must_wait(c, cmd, argc, argv))
-			return false;
-		depends = blocks || c->trial.is_open ||
-			  (group_has(c) && !(cmd->traits & TRAIT_INDEPENDENT)) ||
-			  ((cmd->flags & CMD_BARRIER) && !pubsub_may_join(c, cmd, argc, argv) &&
-			   !pipeline_asks_only_shard(c, cmd)) ||
-			  message_order_must_wait(c, message_shards);
-	}
-	c->trial.is_wanted = blocks;
-	/* Most commands stop here: one of a single shard is never retried. */
-	const bool may_join = (depends || blocks || cmd->where != RUN_ONE) &&
-			      (!blocks || may_try(c)) && may_be_member(c, cmd, argc) &&
-			      group_accepts(c, cmd);
+	const bool is_speculative = blocks || c->speculation.is_active;
+	const bool depends = c->first && (is_speculative ||
+					  depends_on_earlier(c, cmd, argc, argv, message_shards));
+	enum grouping wanted = GROUPING_NONE;
+	if (is_speculative)
+		wanted = !blocks || may_speculate(c) ? GROUPING_SPECULATIVE : GROUPING_NONE;
+	else if (depends && proxy.shard_count > 1) /* a single ring needs no group to keep order */
+		wanted = GROUPING_NEEDED;
+	else if (cmd->where != RUN_ONE && proxy.shard_count > 1) /* it may be retried */
+		wanted = has_more_input(c) ? GROUPING_PIPELINED : GROUPING_SHARED;
+	const bool may_join =
+		wanted != GROUPING_NONE && may_be_member(c, cmd, argc) && group_accepts(c, cmd);
 	if (depends && !may_join)
 		return false;
-	if (!may_join)
-		*ret = GROUPING_NONE;
-	else if (depends || blocks)
-		*ret = GROUPING_NEEDED;
-	else
-		*ret = has_more_input(c) ? GROUPING_PIPELINED : GROUPING_SHARED;
+	*ret = may_join ? wanted : GROUPING_NONE;
 	return true;
 }
 

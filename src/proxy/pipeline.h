@@ -15,6 +15,9 @@ bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
 bool pipeline_holds_script(const struct client *c, const struct command *cmd,
 			   const struct arg *argv);
 
+/* Call when all of c's speculative members have ended, before its next command. */
+void pipeline_end_speculation(struct client *c);
+
 /* Call after an admitted command has been sent or answered. */
 void pipeline_note_sent(struct client *c, const struct command *cmd);
 

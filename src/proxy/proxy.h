@@ -156,8 +156,6 @@ struct pending {
 	bool is_multi_write; /* cross-shard: no worker refuses its parts */
 	bool accepts_stale;  /* its client had sent READONLY */
 	bool is_member;      /* of a group, and not yet sent alone: group.h */
-	bool is_follower;    /* that group has an earlier request of its client */
-	bool is_tentative;   /* a member that is parsed again if its group aborts: trial.h */
 	uint32_t usec;       /* of the slowest part that has answered */
 	uint64_t shard_mask; /* shards that still owe a part */
 	size_t bytes;        /* of what it keeps, as counted in its client's pending_bytes */
@@ -177,8 +175,6 @@ struct pending {
 	struct buf line;            /* what the slow log is to show of it, if no shard tells */
 	void *on_done_arg;
 	uint64_t began_ns; /* of a command of this proxy that others answer: pending_block() */
-	size_t input_at;   /* of a member: its client's in_at */
-	uint64_t command_number; /* and total_commands */
 	uint32_t key_count;
 	uint32_t slab_count;
 };
@@ -244,9 +240,10 @@ enum client_wait {
 /* When the running command joins the open group: group.h. */
 enum grouping {
 	GROUPING_NONE,
-	GROUPING_SHARED,    /* if it needs a two-phase commit that others can share */
-	GROUPING_PIPELINED, /* if the command that follows it would have to wait */
-	GROUPING_NEEDED,    /* always: it would have to wait itself */
+	GROUPING_SHARED,      /* if it needs a two-phase commit that others can share */
+	GROUPING_PIPELINED,   /* if the command that follows it would have to wait */
+	GROUPING_NEEDED,      /* always: it would have to wait itself */
+	GROUPING_SPECULATIVE, /* always: it may block, or follows a member that may */
 };
 
 /* The partitions that a client has written, for WAIT in cluster mode. */
@@ -326,11 +323,11 @@ struct client {
 	uint64_t group_number; /* of the latest group that it has joined */
 	unsigned group_member; /* its latest request there */
 	struct {
-		bool is_wanted;   /* the running command opens one if it becomes a member */
-		bool is_open;     /* it has tentative members, whose bytes stay in `in` */
-		uint16_t skips;   /* blocking commands that go alone before the next trial */
-		uint16_t penalty; /* `skips` after the last failure */
-	} trial;
+		bool is_active;   /* it has speculative members, whose bytes stay in `in` */
+		bool has_failed;  /* their group has aborted */
+		uint16_t skips;   /* blocking commands that go alone before the next attempt */
+		uint16_t backoff; /* `skips` after the last failure */
+	} speculation;            /* pipeline.c */
 	struct {
 		uint64_t since_ns; /* its next command follows the writes up to then; 0: not set */
 		bool has_pushed;   /* a request in flight may make a blocked client ready */

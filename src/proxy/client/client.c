@@ -25,6 +25,7 @@
 #include "dispatch.h"
 #include "memory/bigmem.h"
 #include "memory/slab.h"
+#include "pipeline.h"
 #include "proxy.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
@@ -36,7 +37,6 @@
 #include "session/move.h"
 #include "session/pause.h"
 #include "session/session.h"
-#include "session/trial.h"
 #include "stats/stats.h"
 
 /* Arguments under way may take 1/n of the slab. */
@@ -298,15 +298,15 @@ static void count_missing(struct client *c)
 	c->big_missing = missing;
 }
 
-/* Parses only a command that can be parsed again. Any other waits for the end of the trial. */
-static enum resp_result parse_in_trial(struct client *c)
+/* Parses only a command that can be parsed again. Any other waits until the speculation ends. */
+static enum resp_result parse_speculatively(struct client *c)
 {
 	if (c->in.data[c->in_at] != '*')
 		return RESP_MORE;
 	enum resp_result r = resp_parse(&c->parser, c->in.data + c->in_at, c->in.len - c->in_at);
 	if (r == RESP_COMMAND)
 		return r;
-	trial_restart_parser(c);
+	client_restart_parser(c);
 	return RESP_MORE;
 }
 
@@ -314,8 +314,8 @@ static enum resp_result parse_in_trial(struct client *c)
 static bool step(struct client *c)
 {
 	enum resp_result r = RESP_COMMAND;
-	if (!c->is_holding && c->trial.is_open)
-		r = parse_in_trial(c);
+	if (!c->is_holding && c->speculation.is_active)
+		r = parse_speculatively(c);
 	else if (!c->is_holding)
 		r = resp_parse(&c->parser, c->in.data + c->in_at, c->in.len - c->in_at);
 	if (c->big_missing > 0)
@@ -377,7 +377,8 @@ void client_process(struct client *c)
 	size_t before = client_owed(c);
 	unsigned steps = 0;
 	dispatch_begin();
-	trial_settle(c);
+	if (c->speculation.is_active && !c->first)
+		pipeline_end_speculation(c);
 	/* A large argument may have been completed outside the buffer: parse even if nothing is in
 	 * it. */
 	while (client_may_run(c) &&
@@ -399,9 +400,9 @@ void client_process(struct client *c)
 		budget_charge(POOL_PROXY_OUTPUT, owed - before);
 	if (c->flags & CLIENT_CLOSING)
 		return;
-	if (c->trial.is_open && c->wait == WAIT_NONE)
+	if (c->speculation.is_active && c->wait == WAIT_NONE)
 		c->flags |= CLIENT_BARRIER;
-	if (c->is_holding || c->trial.is_open) {
+	if (c->is_holding || c->speculation.is_active) {
 		/* Its arguments point into the buffer, which must not move until it has run. */
 		if (!(c->flags & CLIENT_CLOSE_AFTER_REPLY))
 			ev_io_stop(proxy.loop, &c->reader);

@@ -49,7 +49,7 @@ static bool is_movable(const struct client *c)
 	if (c->pubsub || c->tracking.options != 0 || c->transaction || c->watch.shards != 0 ||
 	    c->watch.has_failed)
 		return false;
-	return !c->is_holding && !c->trial.is_open && !blocked_is_suspended(c) &&
+	return !c->is_holding && !c->speculation.is_active && !blocked_is_suspended(c) &&
 	       c->parser.big_count == 0 && c->in.len - c->in_at <= TRANSFER_INPUT_MAX;
 }
 

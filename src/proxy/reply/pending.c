@@ -95,8 +95,7 @@ static struct pending *take(const struct command *cmd, unsigned parts)
 	p->on_done = NULL;
 	p->is_silent = p->takes_loans = p->is_message = p->is_confined = false;
 	p->wants_again = p->wants_all = p->found_nothing = p->is_waiting = false;
-	p->is_multi_write = p->accepts_stale = p->is_member = p->is_follower = p->is_tentative =
-		false;
+	p->is_multi_write = p->accepts_stale = p->is_member = false;
 	p->bytes = 0;
 	p->usec = 0;
 	if (parts > 1)

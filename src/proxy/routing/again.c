@@ -24,7 +24,7 @@
 #include "routing/scripts.h"
 #include "routing/undeclared.h"
 #include "session/replicaof.h"
-#include "session/trial.h"
+#include "session/session.h"
 #include "stats/slowlog.h"
 
 /* From the first attempt on: longer than a worker takes to be replaced, shorter than clients
@@ -38,6 +38,14 @@ enum { SLOW_MS = 100 };
 /* After so many retries with one more shard, a script gets all. */
 enum { WIDENINGS_MAX = 2 };
 
+/* What decides how a member is retried if its group aborts. */
+struct membership {
+	bool is_follower; /* the group has an earlier request of its client */
+	bool is_speculative;
+	size_t in_at;            /* its client's, when it was parsed */
+	uint64_t total_commands; /* likewise */
+};
+
 struct again {
 	struct list link; /* in `waiting`, when it could not be sent */
 	struct pending *pending;
@@ -45,6 +53,7 @@ struct again {
 	uint32_t argc;
 	uint32_t flags; /* of what it runs (enum command_flag) */
 	struct narrowing narrowing;
+	struct membership member;
 	bool is_of_loader;
 	bool is_of_aborted_group;
 	uint8_t widenings;
@@ -78,7 +87,7 @@ void again_withdraw(struct pending *p, unsigned shard)
 /* The next worker must not pop for nobody. */
 static void abandon(struct pending *p)
 {
-	if (p->is_tentative && p->shard_mask != 0 &&
+	if (again_is_speculative(p) && p->shard_mask != 0 &&
 	    (command_table[p->command].flags & CMD_BLOCKING))
 		again_withdraw(p, (unsigned)__builtin_ctzll(p->shard_mask));
 }
@@ -295,6 +304,20 @@ void again_now(struct pending *p)
 
 /* ---- members of groups ---- */
 
+void again_make_member(struct pending *p, bool is_follower)
+{
+	struct client *c = p->client;
+	c->speculation.is_active |= c->grouping == GROUPING_SPECULATIVE;
+	p->is_member = true;
+	p->again->member = (struct membership){ is_follower, c->speculation.is_active, c->in_at,
+						c->total_commands };
+}
+
+bool again_is_speculative(const struct pending *p)
+{
+	return p->again && p->again->member.is_speculative;
+}
+
 static bool send_alone(struct pending *p)
 {
 	p->is_member = false;
@@ -312,24 +335,44 @@ void again_send_in_turn(struct pending *p)
 	list_append(&waiting, &p->again->link);
 }
 
-/* Without its group, a follower would still be in the input buffer: it would be dropped with its
- * connection. Returns true if it has ended. */
+/* Takes back a speculative member and all that follows it. It may block for hours, in which rights
+ * and roles change, so they are retried from the input and pass dispatch() again. */
+static void return_to_input(struct pending *first)
+{
+	const struct membership *m = &first->again->member;
+	for (struct pending *p = first; p; p = p->next) {
+		p->is_silent = !p->is_message;
+		proxy_stats()->commands_processed -= again_is_speculative(p);
+	}
+	first->client->speculation.has_failed = true;
+	client_rewind(first->client, m->in_at, m->total_commands);
+}
+
+static bool is_member_wanted(const struct pending *p)
+{
+	const struct membership *m = &p->again->member;
+	if (m->is_speculative) /* a silent one is back in the input already */
+		return p->client && !p->is_silent;
+	/* Without its group, a follower would still be input, and be dropped with its connection. */
+	return is_wanted(p) && (p->client || !m->is_follower);
+}
+
+/* Retries a member once its client's earlier requests have ended. Returns true if it has ended. */
 static bool step_member(struct again *a)
 {
 	struct pending *p = a->pending;
-	if (p->is_tentative ? trial_takes_back(p)
-			    : !is_wanted(p) || (p->is_follower && !p->client)) {
-		list_remove(&a->link);
-		list_init(&a->link);
-		pending_finish(p);
-		return true;
-	}
-	const bool is_early = p->client && p->client->first != p && !FAULT_BREAKS("group.turn");
-	if (!is_early && !p->is_tentative)
-		return send_alone(p);
 	list_remove(&a->link);
-	list_append(&waiting, &a->link);
-	return false;
+	if (is_member_wanted(p)) {
+		if (p->client && p->client->first != p && !FAULT_BREAKS("group.turn")) {
+			list_append(&waiting, &a->link);
+			return false;
+		}
+		if (!a->member.is_speculative)
+			return send_alone(p);
+		return_to_input(p);
+	}
+	pending_finish(p);
+	return true;
 }
 
 /* ---- the request ---- */

@@ -36,6 +36,11 @@ void again_widen(struct pending *p, const struct arg *key, uint32_t usec);
 /* The same, now, for a command that has found nothing: a first attempt of its own. p may be
  * answered at once, with an error. */
 void again_now(struct pending *p);
+/* p, the kept request of its client's running command, joins the open group. `is_follower`: that
+ * has an earlier request of the client. */
+void again_make_member(struct pending *p, bool is_follower);
+/* Returns true if p is a member that is parsed again, not sent again, after an abort. */
+bool again_is_speculative(const struct pending *p);
 /* For a member of a group that is not published: sends it at once, or when its turn comes. */
 void again_send_alone(struct pending *p);
 void again_send_in_turn(struct pending *p);

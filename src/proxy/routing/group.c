@@ -16,7 +16,6 @@
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "session/replicaof.h"
-#include "session/trial.h"
 
 /* A group is full at this much expected work. A request that takes a part of that time gains
  * nothing. */
@@ -67,9 +66,6 @@ static bool are_all_ready(void)
 
 bool group_accepts(const struct client *c, const struct command *cmd)
 {
-	/* With one shard, only a blocking command makes the next one wait. */
-	if (proxy.shard_count == 1 && !c->trial.is_wanted && !c->trial.is_open)
-		return false;
 	/* MONITOR shows a command when it is sent, and a script when it ends. */
 	if (proxy.is_monitored || replicaof_is_read_only(c))
 		return false;
@@ -82,6 +78,7 @@ bool group_wants(const struct client *c, uint64_t shards, bool may_be_retried)
 {
 	switch (c->grouping) {
 	case GROUPING_NEEDED:
+	case GROUPING_SPECULATIVE:
 		return true;
 	case GROUPING_PIPELINED:
 		return may_be_retried;
@@ -142,9 +139,7 @@ void group_add(struct pending *p, uint32_t flags)
 	const struct request_head *head = again_head(p);
 	if (group_has(c))
 		members[c->group_member].is_followed = true;
-	p->is_member = true;
-	trial_note_member(p);
-	p->is_follower = group_has(c);
+	again_make_member(p, group_has(c));
 	c->group_number = group_number;
 	c->group_member = group.count;
 	c->flags |= CLIENT_FENCED;
@@ -273,6 +268,14 @@ static void send_together(void)
 	bakery_end(proxy.page);
 }
 
+static bool needs_no_group(void)
+{
+	const struct pending *p = members[0].pending;
+	return group.count == 1 &&
+	       !again_is_speculative(p) &&            /* only a group keeps it from blocking */
+	       again_head(p)->shards == group.shards; /* further shards order its messages */
+}
+
 void group_publish(void)
 {
 	if (group.count == 0)
@@ -280,8 +283,7 @@ void group_publish(void)
 	group_number++;
 	batch_publish();
 	const uint64_t key_before = proxy.page->last_multi[group.home];
-	if (group.count == 1 && !members[0].pending->is_tentative &&
-	    again_head(members[0].pending)->shards == group.shards) {
+	if (needs_no_group()) {
 		again_send_alone(members[0].pending);
 	} else if (can_publish()) {
 		send_together();

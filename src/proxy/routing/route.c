@@ -273,7 +273,7 @@ static bool route_plain(struct client *c, const struct command *cmd, uint32_t ar
 	bool may_have_others = cmd->find_keys && !(cmd->key_flags & KEY_VARIABLE);
 	if (cmd->first_key != 1 || cmd->last_key != 1 || may_have_others || argc < 2 ||
 	    argc > ARGS_ON_STACK || (cmd->flags & (CMD_SCRIPT | CMD_BLOCKING)) ||
-	    (cmd->key_flags & KEY_NOT_KEY) || c->grouping == GROUPING_NEEDED)
+	    (cmd->key_flags & KEY_NOT_KEY) || c->grouping >= GROUPING_NEEDED)
 		return false;
 	for (uint32_t i = 0; i < argc; i++) {
 		if (argv[i].len >= REQUEST_INLINE_MAX)
@@ -682,7 +682,7 @@ static bool needs_coordinator(const struct command *cmd)
 static enum dispatch_result route_split(struct client *c, const struct command *cmd, uint32_t argc,
 					const struct arg *argv, const struct key_ref *keys, int n)
 {
-	if (needs_coordinator(cmd) || c->grouping == GROUPING_NEEDED)
+	if (needs_coordinator(cmd) || c->grouping >= GROUPING_NEEDED)
 		return route_home(c, cmd, argc, argv, keys, n, 0);
 	struct multi m;
 	multi_init(&m, cmd->flags);

@@ -247,6 +247,24 @@ void client_dequeue(struct client *c)
 	}
 }
 
+void client_restart_parser(struct client *c)
+{
+	const bool is_unauthenticated = c->parser.is_unauthenticated;
+	resp_parser_fini(&c->parser);
+	c->parser.is_unauthenticated = is_unauthenticated;
+}
+
+void client_rewind(struct client *c, size_t in_at, uint64_t total_commands)
+{
+	client_dequeue(c);
+	move_end(c);
+	client_restart_parser(c);
+	c->flags |= CLIENT_BARRIER;
+	c->is_holding = false;
+	c->in_at = in_at;
+	c->total_commands = total_commands;
+}
+
 void client_wake(struct client *c)
 {
 	if (list_empty(&c->woken) && !(c->flags & CLIENT_CLOSING))
@@ -302,7 +320,7 @@ static bool is_read_ahead(const struct client *c)
 	const size_t kept = c->in.len - c->in_at;
 	return c->wait == WAIT_PARKED && c->waits_for == WAIT_FOR_TURN &&
 	       ev_is_active(&c->writer) && !c->has_sent_all && !c->is_holding &&
-	       !c->trial.is_open && !proxy.is_crowded &&
+	       !c->speculation.is_active && !proxy.is_crowded &&
 	       kept < proxy.settings.client_query_buffer_limit / 2 &&
 	       budget_allows(POOL_READ_AHEAD, kept + 1);
 }

@@ -48,6 +48,14 @@ void client_unblock(struct pending *p);
 void client_update_reader(struct client *c);
 void client_want_writable(struct client *c, bool on);
 
+/* ---- parsing again ---- */
+
+/* Forgets what has been parsed of the next command, which has no big argument yet. */
+void client_restart_parser(struct client *c);
+/* Also returns to an earlier command that is still in the input buffer. The client continues there
+ * when it has no request in flight. */
+void client_rewind(struct client *c, size_t in_at, uint64_t total_commands);
+
 /* ---- memory ---- */
 
 size_t client_memory(const struct client *c);
