@@ -50,9 +50,9 @@ bool pipeline_holds_script(const struct client *c, const struct command *cmd,
 static bool must_wait(const struct client *c, const struct command *cmd, uint32_t argc,
 		      const struct arg *argv)
 {
-	if (strong_is_congested())
+	if (strong_is_congested()) /* replicas can hold only so many uncommitted writes */
 		return true;
-	if ((c->flags & CLIENT_FENCED) && !group_has(c))
+	if ((c->flags & CLIENT_FENCED) && !group_has(c)) /* it could overtake a retry */
 		return !changes_may_join(c, cmd, argc, argv);
 	if (pipeline_holds_script(c, cmd, argv))
 		return true;
@@ -104,7 +104,7 @@ static bool may_speculate(struct client *c)
 		c->speculation.skips -= !c->is_holding;
 		return false;
 	}
-	/* A rewind does not restore these, and takes a silent member for one that it has dropped. */
+	/* A rewind does not restore these, and treats a silent member as dropped. */
 	if (c->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP_THIS | CLIENT_CACHING))
 		return false;
 	/* A big argument is not in the buffer, and parsing changes an inline command. */

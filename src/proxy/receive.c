@@ -36,7 +36,7 @@
 #define UNSAVED \
 	"-MISCONF Errors writing to the AOF file: the change is in memory, but not on the disk\r\n"
 
-/* A confined script asks for all shards only if a cold start has lost its text and the worker
+/* A single-shard script asks for all shards only if a cold start has lost its text and the worker
  * found it in no other shard. Clients know from Redis' restarts how to recover from NOSCRIPT. */
 static const char *why_not_retried(const struct pending *p)
 {

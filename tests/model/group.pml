@@ -1,7 +1,7 @@
 /* Groups: requests that share one two-phase commit (PROTOCOLS 4, "Groups").
  *
- * One connection pipelines N commands. Each is local to a shard, joint (it uses both shards), or
- * stray (a script that is sent as local and turns out to need both). The proxy may publish its
+ * One connection pipelines N commands. Each is local to a shard, multi-shard (it uses both shards), or
+ * a script with an undeclared key, which is sent as local and needs both. The proxy may publish its
  * group after any command. Shard 0 coordinates. The verdict is one step here, and a worker's death
  * before it is an abort; fence.pml verifies that. Tickets are in order.pml.
  *
@@ -16,8 +16,8 @@
  *   SEND_BEHIND    a command is sent while its connection's published group is undecided
  *   RETRY_AT_ONCE  a member is sent again without waiting for the member before it
  *   ORPHAN_RUNS    a member is executed although its group was aborted
- *   NO_CATCH_UP    a joint member does not wait for the participant's earlier members
- *   RUN_AHEAD      the participant runs members that follow a joint member that has not run
+ *   NO_CATCH_UP    a multi-shard member does not wait for the participant's earlier members
+ *   RUN_AHEAD      the participant runs members that follow a multi-shard member that has not run
  *   FORGET_TAIL    the coordinator decides without the participant's last members
  *   KEEP_POSITION  an abort does not take the ring position back to the first member
  *   EMPTY_COMMITS  (TRIAL) a blocking member that finds nothing does not abort its group
@@ -31,7 +31,7 @@
 #define USERS(s) (spread | ((s) == 1 -> on_one : ~on_one))
 #define KIND ring[s].kind[ring[s].applied]
 #define WHAT ring[s].what[ring[s].applied]
-#define RING_OF(i) (joint & BIT(i) -> 0 : (on_one >> (i)) & 1)
+#define RING_OF(i) (multi_shard & BIT(i) -> 0 : (on_one >> (i)) & 1)
 
 mtype = { GROUP, MEMBER, SINGLE, COMMIT, ABORT };
 
@@ -42,7 +42,7 @@ typedef Ring {
 }
 
 Ring ring[2];
-byte on_one, joint, spread;	/* sets of commands; `spread` holds the joint and the stray ones */
+byte on_one, multi_shard, spread;	/* sets of commands; `spread` holds all that need both shards */
 byte kept[2], work[2];		/* committed, and in the open transaction */
 byte answered, retried;		/* replies that the proxy has not acted on stay in `retried` */
 byte arrived[2], left[2];	/* numbers of groups */
@@ -106,32 +106,32 @@ inline run_alone() {
 #else
 #define HAS_TURN(i) (BEFORE(i) & ~answered) == 0
 #endif
-#define RESEND(i) :: d_step { (retried & ~tentative & BIT(i)) && HAS_TURN(i) -> \
+#define RESEND(i) :: d_step { (retried & ~speculative & BIT(i)) && HAS_TURN(i) -> \
 	retried = retried & ~BIT(i); put(RING_OF(i), SINGLE, i) }
 
 proctype proxy() {
 	byte next, open, i;
-	byte tentative, taken;	/* members of the trial; those taken back, whose replies are dropped */
+	byte speculative, taken;	/* speculative members; those taken back, whose replies are dropped */
 	bool has_failed;
 
 end:	do
 	:: d_step { next < N && MAY_SEND && taken == 0 && !(has_failed && next == 1) ->
 		open = open | BIT(next);
-		tentative = (open & BLOCKING -> open & ~BEFORE(1) : tentative);
+		speculative = (open & BLOCKING -> open & ~BEFORE(1) : speculative);
 		next++ }
 #ifdef TRIAL
-	:: d_step { (retried & tentative & BLOCKING) && HAS_TURN(1) && !has_failed ->
+	:: d_step { (retried & speculative & BLOCKING) && HAS_TURN(1) && !has_failed ->
 		has_failed = true;
 #ifdef KEEP_FOLLOWERS
-		tentative = BLOCKING;
+		speculative = BLOCKING;
 #endif
-		taken = tentative;
+		taken = speculative;
 		next = 1 }
 	:: d_step { (retried & taken) != 0 ->
 		i = retried & taken;
 		retried = retried & ~i;
 		taken = taken & ~i;
-		tentative = tentative & ~i;
+		speculative = speculative & ~i;
 		i = 0 }
 	:: d_step { has_failed && next == 1 && taken == 0 -> put(RING_OF(1), SINGLE, 1); next++ }
 #endif
@@ -160,7 +160,7 @@ end:	do
 
 #define HAS_RECORD (ring[s].applied < ring[s].tail)
 #define HAS_MEMBER (HAS_RECORD && KIND == MEMBER)
-#define REMOTE (members & on_one & ~joint)
+#define REMOTE (members & on_one & ~multi_shard)
 
 #ifdef NO_CATCH_UP
 #define HAS_CAUGHT_UP true
@@ -182,17 +182,17 @@ inline coordinate() {
 	do
 	:: d_step { arrived[1] == number && HAS_MEMBER && (spread & BIT(WHAT)) == 0 && FINDS_DATA ->
 		apply(0, WHAT); ring[s].applied++ }
-	:: d_step { arrived[1] == number && HAS_MEMBER && (joint & BIT(WHAT)) && due < WHAT ->
+	:: d_step { arrived[1] == number && HAS_MEMBER && (multi_shard & BIT(WHAT)) && due < WHAT ->
 		due = WHAT }
-	:: d_step { arrived[1] == number && HAS_MEMBER && (joint & BIT(WHAT)) && HAS_CAUGHT_UP &&
+	:: d_step { arrived[1] == number && HAS_MEMBER && (multi_shard & BIT(WHAT)) && HAS_CAUGHT_UP &&
 		FINDS_DATA ->
 		apply(0, WHAT); apply(1, WHAT); ring[s].applied++ }
-	/* After the last joint member, the shards run in parallel. */
-	:: d_step { arrived[1] == number && due < N && (members & joint & ~work[0]) == 0 -> due = N }
+	/* After the last multi-shard member, the shards run in parallel. */
+	:: d_step { arrived[1] == number && due < N && (members & multi_shard & ~work[0]) == 0 -> due = N }
 	:: d_step { arrived[1] == number && !HAS_MEMBER && IS_PREPARED ->
 		verdict[number] = COMMIT; answered = answered | members }
 	   break
-	:: verdict[number] = ABORT; break /* a stray script, no data, a limit, or a death */
+	:: verdict[number] = ABORT; break /* an undeclared key, no data, a limit, or a death */
 	od
 }
 
@@ -258,7 +258,7 @@ init {
 			:: on_one = on_one | BIT(i)
 			:: spread = spread | BIT(i)
 			:: spread = spread | BIT(i); on_one = on_one | BIT(i)
-			:: spread = spread | BIT(i); joint = joint | BIT(i)
+			:: spread = spread | BIT(i); multi_shard = multi_shard | BIT(i)
 			fi
 		}
 		run proxy(); run worker(0); run worker(1)

@@ -6,7 +6,7 @@ from test_groups import await_pause
 from test_one_instant import start
 from test_pipeline_order import allow_early_reply, call, pipeline, stopped
 
-STRAY = "redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])"  # is retried with a second shard
+UNDECLARED = "redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])"  # is retried with a second shard
 
 
 def is_silent(wire):
@@ -34,7 +34,7 @@ def test_a_pause_replies_after_the_writes_in_flight(make_cluster):
 def test_a_pause_holds_the_retry_of_a_script(make_cluster):
     cluster, keys, wire, admin = start(make_cluster)
     with stopped(cluster, "worker", 0):
-        wire.send("EVAL", STRAY, "1", *keys)
+        wire.send("EVAL", UNDECLARED, "1", *keys)
         await_sent(admin, "eval")
         admin.send("CLIENT", "PAUSE", "600000", "WRITE")
         await_pause(cluster)
@@ -48,7 +48,7 @@ def test_a_pause_holds_the_retry_of_a_script(make_cluster):
 def test_a_retry_is_refused_by_a_rule_that_began_after_its_first_attempt(make_cluster):
     cluster, keys, wire, admin = start(make_cluster)
     with stopped(cluster, "worker", 0):
-        pipeline(wire, ("MULTI",), ("INCR", keys[0]), ("EVAL", STRAY, "1", *keys), ("EXEC",))
+        pipeline(wire, ("MULTI",), ("INCR", keys[0]), ("EVAL", UNDECLARED, "1", *keys), ("EXEC",))
         await_sent(admin, "exec")
         admin.send("CLIENT", "PAUSE", "600000", "WRITE")
         await_pause(cluster)

@@ -43,7 +43,7 @@ def push(key, value):
     return ("FCALL", "push", "1", key, str(value))
 
 
-def stray(declared, key, value):
+def push_undeclared(declared, key, value):
     """A script that the proxy has not seen before, and that uses a key which it does not declare."""
     return ("EVAL", f"return redis.call('RPUSH', ARGV[1], ARGV[2]) -- {next(FRESH)}", "1", declared, key, str(value))
 
@@ -53,7 +53,7 @@ def run(wire, *commands):
     return [wire.read() for _ in commands]
 
 
-@pytest.mark.parametrize("kind", ["FCALL", "joint script", "LMOVE", "MULTI", "WATCH", "joint WATCH", "PUBLISH", "keyspace events", "SCAN",
+@pytest.mark.parametrize("kind", ["FCALL", "multi-shard script", "LMOVE", "MULTI", "WATCH", "multi-shard WATCH", "PUBLISH", "keyspace events", "SCAN",
                                   "RANDOMKEY", "DBSIZE", "SCRIPT LOAD"])
 def test_a_pipeline_is_sent_without_waiting_for_replies(make_cluster, kind):
     cluster, (a, b), wire, other = start(make_cluster, shards=2, notify_keyspace_events="E$")
@@ -61,11 +61,11 @@ def test_a_pipeline_is_sent_without_waiting_for_replies(make_cluster, kind):
         _, (listener,) = connect(cluster, 1)
         call(listener, "SUBSCRIBE", "__keyevent@0__:set")
     commands = {"FCALL": [push(a, 1), push(b, 1)],
-                "joint script": [("FCALL", "push_all", "2", a, b, "1")],
+                "multi-shard script": [("FCALL", "push_all", "2", a, b, "1")],
                 "LMOVE": [("RPUSH", a, "1"), ("LMOVE", a, b, "LEFT", "RIGHT"), ("LPOP", b), ("PING",)],
                 "MULTI": [("MULTI",), ("SET", a, "1"), ("RENAME", a, b), ("EXEC",)],
                 "WATCH": [("WATCH", a, a), ("MULTI",), ("INCR", a), ("EXEC",)],
-                "joint WATCH": [("WATCH", a, b, b), ("MULTI",), ("INCR", a), ("EXEC",)],
+                "multi-shard WATCH": [("WATCH", a, b, b), ("MULTI",), ("INCR", a), ("EXEC",)],
                 "PUBLISH": [("SET", a, "1"), ("PUBLISH", b, "changed")],
                 "keyspace events": [("SET", a, "1"), ("SET", b, "1")],
                 "SCAN": [("SCAN", "0")],
@@ -97,7 +97,7 @@ def random_commands(rng, keys, number):
               ("COPY", a, b, "REPLACE"), ("INCR", a + "n"), ("MGET", a + "n", b + "n"), ("DEL", a),
               ("DBSIZE",), ("PING",), ("PUBLISH", a, value), ("FCALL", "tell", "2", a, b, value, "3"),
               ("LMPOP", "2", a, b, "LEFT"), ("SORT", a, "LIMIT", "0", "3", "STORE", b)]
-    rare = [[stray(a, b, value)], [("SELECT", str(number % 2))], [("FCALL", "push_all", "2", a, b + "n", value)],
+    rare = [[push_undeclared(a, b, value)], [("SELECT", str(number % 2))], [("FCALL", "push_all", "2", a, b + "n", value)],
             [("INCR", a)], [("FCALL", "tell", "1", a, value, "300")], [("DEL", a + "n")], [("UNWATCH",)], [("WATCH", c)],
             [("MULTI",), ("NO SUCH COMMAND",), ("EXEC",)]]
     queue = [("MULTI",), *rng.choices(simple, k=rng.choice([1, 5])), ("EXEC",)]
@@ -136,7 +136,7 @@ def watched_increment(*keys):
 
 def test_watches_of_an_aborted_group_begin_again(make_cluster):
     _, (a, b, c, d), wire, _ = start(make_cluster)
-    replies = run(wire, push(c, 1), *watched_increment(a), *watched_increment(a, b), *watched_increment(b, a), stray(c, d, 1))
+    replies = run(wire, push(c, 1), *watched_increment(a), *watched_increment(a, b), *watched_increment(b, a), push_undeclared(c, d, 1))
     assert [reply for reply in replies if isinstance(reply, list)] == [[1], [2, 1], [2, 3]]
 
 
@@ -171,23 +171,23 @@ def test_a_watch_sees_the_earlier_members_of_its_group(make_cluster):
     assert only_one_of_two_watchers_succeeds(*start(make_cluster))
 
 
-def serves_a_blocked_client_in_between(cluster, keys, wire, blocked, is_joint):
+def serves_a_blocked_client_in_between(cluster, keys, wire, blocked, is_multi_shard):
     call(wire, "DEL", *keys)
     blocked.send("BLPOP", keys[1], "0")
     await_event("the client is blocked", lambda: cluster.client().info("clients")["blocked_clients"] == 1)
     call(wire, "LLEN", keys[1])  # follows BLPOP in the ring
-    first = ("FCALL", "push_all", "2", *keys[:2], "x") if is_joint else push(keys[1], "x")
+    first = ("FCALL", "push_all", "2", *keys[:2], "x") if is_multi_shard else push(keys[1], "x")
     return run(wire, push(keys[0], "x"), first, ("LPOP", keys[1]))[2] is None and blocked.read()[1] == b"x"
 
 
-@pytest.mark.parametrize("is_joint", [False, True])
-def test_a_blocked_client_is_served_before_the_next_command(make_cluster, is_joint):
-    assert serves_a_blocked_client_in_between(*start(make_cluster), is_joint)
+@pytest.mark.parametrize("is_multi_shard", [False, True])
+def test_a_blocked_client_is_served_before_the_next_command(make_cluster, is_multi_shard):
+    assert serves_a_blocked_client_in_between(*start(make_cluster), is_multi_shard)
 
 
 def test_members_of_an_aborted_group_count_once(make_cluster):
     cluster, keys, wire, _ = start(make_cluster)
-    assert run(wire, push(keys[0], 1), ("INCR", "n"), ("LMOVE", keys[0], keys[1], "LEFT", "LEFT"), stray(keys[0], keys[1], 2),
+    assert run(wire, push(keys[0], 1), ("INCR", "n"), ("LMOVE", keys[0], keys[1], "LEFT", "LEFT"), push_undeclared(keys[0], keys[1], 2),
                ("INCR", "n")) == [1, 1, b"1", 2, 2]
     stats = cluster.client().info("commandstats")
     assert [stats[f"cmdstat_{name}"]["calls"] for name in ("fcall", "incr", "lmove", "eval")] == [1, 2, 1, 1]
@@ -332,7 +332,7 @@ class Writer(threading.Thread):
     def command(self):
         a, b = self.rng.sample(self.keys, 2)
         number = str(len(self.sent))
-        keys, command = self.rng.choices([([a], push(a, number)), ([a], ("RPUSH", a, number)), ([b], stray(a, b, number)),
+        keys, command = self.rng.choices([([a], push(a, number)), ([a], ("RPUSH", a, number)), ([b], push_undeclared(a, b, number)),
                                           ([a, b], ("FCALL", "push_all", "2", a, b, number))], [40, 30, 1, 30])[0]
         self.sent.append(keys)
         return command
@@ -459,7 +459,7 @@ def test_only_the_member_that_crashes_its_worker_fails(make_cluster, fault_progr
 def test_a_broken_order_of_retries_is_found(make_cluster, fault_programs):
     _, keys, wire, _ = start(make_cluster, programs=fault_programs, environment={"BULKHEAD_BREAK": "group.turn"})
     await_event("a command overtakes a retry", lambda: call(wire, "FLUSHALL") and
-                run(wire, stray(keys[0], keys[1], 1), push(keys[1], 2)) == [2, 1])
+                run(wire, push_undeclared(keys[0], keys[1], 1), push(keys[1], 2)) == [2, 1])
 
 
 def test_a_blocked_client_that_is_passed_over_is_found(make_cluster, fault_programs):

@@ -57,13 +57,13 @@ def test_one_shard_sends_them_ahead_too(make_cluster):
 
 
 @pytest.mark.parametrize("follower", ["plain", "inline", "big", "incomplete", "malformed"])
-@pytest.mark.parametrize("is_joint", [False, True])
-def test_nothing_runs_behind_a_command_that_blocks(make_cluster, follower, is_joint):
+@pytest.mark.parametrize("is_multi_shard", [False, True])
+def test_nothing_runs_behind_a_command_that_blocks(make_cluster, follower, is_multi_shard):
     cluster, (a, b), wire, other = start(make_cluster, shards=2)
     value = {"big": "v" * 200_000, "inline": 'a "b'}.get(follower, "v")
     last = b'SET last "a \\"b"\r\n' if follower == "inline" else b"*1\r\n?\r\n" if follower == "malformed" else resp("SET", "last", value)
     cut = len(last) - 4 * (follower == "incomplete")
-    blocking = ("BLPOP", a, "{" + b + "}", "0") if is_joint else ("BLPOP", a, "0")
+    blocking = ("BLPOP", a, "{" + b + "}", "0") if is_multi_shard else ("BLPOP", a, "0")
     commands = [("RPUSH", a, "1"), blocking, ("INCR", b), blocking, ("INCR", b), ("NONSENSE",), ("INCR", b)]
     wire.send_raw(b"".join(resp(*words) for words in commands) + last[:cut])
     assert [wire.read() for _ in range(3)] == [1, [a.encode(), b"1"], 1]
@@ -91,8 +91,8 @@ def test_a_blocking_command_waits_whichever_shard_coordinates(make_cluster, word
         for key in keys * ("GROUP" in words):
             call(other, "XGROUP", "CREATE", key, "g", "$", "MKSTREAM")
         wire = Connection(0, sock=cluster.connect())  # a connection that has blocked tries less often
-        joint = ("SUNIONSTORE", "{" + first + "}1", "{" + a + "}2", "{" + b + "}3")
-        pipeline(wire, joint, [{"A": a, "B": b}.get(word, word) for word in words.split()], ("ECHO", "behind"))
+        multi_shard = ("SUNIONSTORE", "{" + first + "}1", "{" + a + "}2", "{" + b + "}3")
+        pipeline(wire, multi_shard, [{"A": a, "B": b}.get(word, word) for word in words.split()], ("ECHO", "behind"))
         assert wire.read() == 0
         await_blocked(cluster)
         call(other, feed[0], a, *feed[1:])

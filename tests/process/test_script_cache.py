@@ -63,7 +63,7 @@ def is_on_every_shard(cluster, wire, text, shards):
 
 @pytest.mark.parametrize("shards", [1, 4])
 @pytest.mark.parametrize("form, text", [("EVAL", COUNT), ("EVALSHA", COUNT), ("EVALSHA", COUNT_SUFFIX), ("MULTI", COUNT)],
-                         ids=["EVAL", "confined", "EVALSHA", "MULTI"])
+                         ids=["EVAL", "single-shard", "EVALSHA", "MULTI"])
 def test_a_script_in_use_outlasts_the_scripts_of_another_proxy(make_cluster, shards, form, text):
     cluster = make_cluster(shards=shards, proxies=2)
     (user,), (other,) = connect(cluster, 1)

@@ -353,7 +353,7 @@ static bool is_member_wanted(const struct pending *p)
 	const struct membership *m = &p->again->member;
 	if (m->is_speculative) /* a silent one is back in the input already */
 		return p->client && !p->is_silent;
-	/* Without its group, a follower would still be input, and be dropped with its connection. */
+	/* Without its group, a follower would still be input, which a closed client loses. */
 	return is_wanted(p) && (p->client || !m->is_follower);
 }
 

@@ -1,6 +1,6 @@
 /* A request that may be retried makes its connection's next command wait, since that must not
  * overtake the retry. The members of a group commit or abort together, so they need not wait for
- * each other (ADR 100; tests/model/group.pml).
+ * each other (ADR 34; tests/model/group.pml).
  *
  * The open group is private memory. It reaches the rings only when it is published, because its
  * shards and its coordinator are not known earlier. again.c has the members' requests, and sends
@@ -29,8 +29,8 @@ uint64_t group_number = 1;
 
 static struct open_group {
 	unsigned count;
-	unsigned joint_end; /* the index that follows the last joint member */
-	unsigned home;      /* the coordinator: of the first joint member, or of the first member */
+	unsigned multi_shard_end; /* the index that follows the last multi-shard member */
+	unsigned home; /* coordinates the first multi-shard member, or else the first member */
 	uint64_t shards;
 	uint64_t usec, bytes, reply_bytes;
 	uint32_t ring_bytes; /* an upper bound for each ring */
@@ -48,7 +48,7 @@ static struct group_member {
 	bool is_followed;
 } members[GROUP_MEMBERS_MAX];
 
-static bool is_joint(uint64_t shards)
+static bool is_multi_shard(uint64_t shards)
 {
 	return (shards & (shards - 1)) != 0;
 }
@@ -67,9 +67,13 @@ static bool are_all_ready(void)
 bool group_accepts(const struct client *c, const struct command *cmd)
 {
 	/* MONITOR shows a command when it is sent, and a script when it ends. */
-	if (proxy.is_monitored || replicaof_is_read_only(c))
+	if (proxy.is_monitored)
 		return false;
-	if ((cmd->flags & CMD_ADMIN) || c->request_usec > USEC_MAX / WORTHWHILE_PART)
+	if (replicaof_is_read_only(c)) /* a worker aborts the group for such a member */
+		return false;
+	if (cmd->flags & CMD_ADMIN) /* an abort may not undo it */
+		return false;
+	if (c->request_usec > USEC_MAX / WORTHWHILE_PART) /* it would delay the other members */
 		return false;
 	return group.count > 0 || are_all_ready();
 }
@@ -84,7 +88,7 @@ bool group_wants(const struct client *c, uint64_t shards, bool may_be_retried)
 		return may_be_retried;
 	case GROUPING_SHARED:
 		/* It must not pause further shards, nor lose its own coordinator for nothing. */
-		return may_be_retried && is_joint(shards) &&
+		return may_be_retried && is_multi_shard(shards) &&
 		       (group.count == 0 ||
 			((shards & ~group.shards) == 0 && (shards >> group.home & 1)));
 	default:
@@ -104,16 +108,16 @@ static bool has_ample_room(uint64_t shards)
 	return true;
 }
 
-/* A joint member is answered by the coordinator too. If that shard stalls, it must not hold up a
- * client that does not use it. */
+/* A multi-shard member is answered by the coordinator too. If that shard stalls, it must not hold
+ * up a client that does not use it. */
 bool group_make_way(const struct client *c, uint64_t shards)
 {
 	if (c->first && !has_ample_room(shards))
 		return false;
-	if (!is_joint(shards) || group.joint_end == 0 ||
+	if (!is_multi_shard(shards) || group.multi_shard_end == 0 ||
 	    ((shards | c->busy_shards) >> group.home & 1))
 		return true;
-	if (group_has(c))
+	if (group_has(c)) /* in the next group it could overtake a retry of its earlier members */
 		return false;
 	group_publish();
 	return true;
@@ -143,11 +147,11 @@ void group_add(struct pending *p, uint32_t flags)
 	c->group_number = group_number;
 	c->group_member = group.count;
 	c->flags |= CLIENT_FENCED;
-	if (group.count == 0 || (is_joint(head->shards) && group.joint_end == 0))
+	if (group.count == 0 || (is_multi_shard(head->shards) && group.multi_shard_end == 0))
 		group.home = head->home;
 	members[group.count++] = (struct group_member){ .pending = p };
-	if (is_joint(head->shards)) {
-		group.joint_end = group.count;
+	if (is_multi_shard(head->shards)) {
+		group.multi_shard_end = group.count;
 		group.is_logged |= needs_shared_log(flags);
 	}
 	/* The connection's earlier messages are created before the group starts. */
@@ -162,7 +166,7 @@ void group_add(struct pending *p, uint32_t flags)
 
 unsigned group_runner(const struct client *c, unsigned home)
 {
-	return group_has(c) && is_joint(c->last_shards) ? group.home : home;
+	return group_has(c) && is_multi_shard(c->last_shards) ? group.home : home;
 }
 
 bool group_is_empty(void)
@@ -198,7 +202,7 @@ static struct request_head *stage_head(struct shard_link *l)
 		.flags = REQUEST_FENCED | REQUEST_GROUP,
 		.home = group.home,
 		.resp = 2,
-		.member = (uint16_t)group.joint_end,
+		.member = (uint16_t)group.multi_shard_end,
 	};
 	request_writer_stage(&l->writer);
 	return head;
@@ -215,8 +219,8 @@ static void stage(unsigned shard, const struct request_head *head,
 	proxy.in_flight++;
 }
 
-/* Like a two-phase commit of its own, a joint member is answered by each of its shards. */
-static void stage_joint(struct pending *p, struct request_head *head)
+/* Like a two-phase commit of its own, a multi-shard member is answered by each of its shards. */
+static void stage_multi_shard(struct pending *p, struct request_head *head)
 {
 	const uint64_t others = head->shards & ~(1ull << group.home);
 	unsigned part = 0;
@@ -241,8 +245,8 @@ static void stage_member(unsigned index)
 	struct request_head head = *again_head(p);
 	head.flags |= REQUEST_MEMBER | (members[index].is_followed ? REQUEST_IS_FOLLOWED : 0);
 	head.member = (uint16_t)index;
-	if (is_joint(head.shards)) {
-		stage_joint(p, &head);
+	if (is_multi_shard(head.shards)) {
+		stage_multi_shard(p, &head);
 		return;
 	}
 	p->shard_mask = head.shards;
@@ -293,7 +297,7 @@ void group_publish(void)
 	}
 	const uint64_t key = proxy.page->last_multi[group.home];
 	previous.home = group.home;
-	previous.key = key != key_before && is_joint(group.shards) ? key : 0;
+	previous.key = key != key_before && is_multi_shard(group.shards) ? key : 0;
 	previous.at_ms = proxy.mono_ms;
 	group = (struct open_group){ 0 };
 }

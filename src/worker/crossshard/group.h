@@ -1,6 +1,6 @@
 /* One shard's members of a group (PROTOCOLS 4, "Groups"). They run in the open transaction of the
  * two-phase commit. Whatever a member cannot do there sets w->group.has_failed, and the caller
- * aborts. Nothing blocks, except a joint member that ships commands. */
+ * aborts. Nothing blocks, except a multi-shard member that ships commands. */
 #ifndef BULKHEAD_WORKER_CROSSSHARD_GROUP_H
 #define BULKHEAD_WORKER_CROSSSHARD_GROUP_H
 
@@ -12,7 +12,7 @@ void group_begin(struct worker *w, struct link *l, const struct request_head *he
 /* Returns this shard's next member if its index is below `end`, and nothing has failed. The record
  * is valid until the member has run. */
 const struct request_head *group_next(struct worker *w, unsigned end);
-/* Runs that member, inside tx_try(). `home` is for a joint member on the coordinator. */
+/* Runs that member, inside tx_try(). `home` is for a multi-shard member on the coordinator. */
 void group_run_next(struct worker *w, struct exec_home *home);
 /* Runs all those below `end`, none of which this shard coordinates. GROUP_MEMBERS_MAX: the rest. */
 void group_run_local(struct worker *w, unsigned end);
@@ -20,7 +20,7 @@ void group_run_local(struct worker *w, unsigned end);
 /* Coordinator: returns the place of a message without a command. */
 struct group_place group_place(const struct group *g);
 /* Participant: runs the members that precede the message. If it has a command, returns the record
- * of the joint member that it belongs to. False: the group has failed. */
+ * of the multi-shard member that it belongs to. False: the group has failed. */
 bool group_prepare_for(struct worker *w, const struct fence_message *msg,
 		       const struct group_place *place, const struct request_head **ret_head,
 		       uint64_t *ret_position);
