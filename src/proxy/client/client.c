@@ -372,6 +372,12 @@ static void publish_part(unsigned steps)
 		shards_ring_bells();
 }
 
+/* The buffer must not move while a held command points into it, or a retry may return to it. */
+static bool is_input_pinned(const struct client *c)
+{
+	return c->is_holding || c->speculation.is_active;
+}
+
 void client_process(struct client *c)
 {
 	size_t before = client_owed(c);
@@ -402,9 +408,10 @@ void client_process(struct client *c)
 		return;
 	if (c->speculation.is_active && c->wait == WAIT_NONE)
 		c->flags |= CLIENT_BARRIER;
-	if (c->is_holding || c->speculation.is_active) {
-		/* Its arguments point into the buffer, which must not move until it has run. */
-		if (!(c->flags & CLIENT_CLOSE_AFTER_REPLY))
+	if (is_input_pinned(c)) {
+		/* A wait for replies is short, and restarting the reader costs a system call. So
+		 * read_client() stops it, if more input arrives at all. */
+		if (c->wait != WAIT_NONE && !(c->flags & CLIENT_CLOSE_AFTER_REPLY))
 			ev_io_stop(proxy.loop, &c->reader);
 		return;
 	}
@@ -526,6 +533,10 @@ static bool may_miss_messages(const struct client *c)
 static void read_client(struct client *c)
 {
 	const bool is_ending = (c->flags & CLIENT_CLOSE_AFTER_REPLY) != 0;
+	if (!is_ending && is_input_pinned(c)) {
+		ev_io_stop(proxy.loop, &c->reader);
+		return;
+	}
 	ssize_t n = is_ending ? discard_some(c) : read_some(c);
 	/* The loop may have waited long before it came here; expiry is judged by this clock. */
 	proxy_read_clocks();
