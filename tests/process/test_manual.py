@@ -381,6 +381,8 @@ def test_command_reference_agrees_with_a_member(make_mesh):
     """scripts/lint checks that the page is current. This checks the generator, and its list of refused commands."""
     page = (harness.TOP / "docs/COMMANDS.md").read_text("utf-8")
     in_a_cluster = dict(re.findall(r"^\| \*\*(.+?)\*\*.* \| (.+) \|$", page, re.M))
+    for line in page.partition("## Others")[2].splitlines():
+        in_a_cluster.update(dict.fromkeys(re.findall(r"\*\*(.+?)\*\*", line), "refused" if "refused" in line else "local"))
     (node,) = make_mesh([2], cluster_enabled="yes")
     node.redis.response_callbacks.clear()
     arities = {}
