@@ -343,6 +343,7 @@ EXTRA_DIST += \
 	tests/fixtures/v3/colocated.tar.gz \
 	tests/fuzz/rdb_seeds.py \
 	tests/fuzz/restore_seeds.py \
+	tests/integration/command_table.py \
 	tests/integration/conftest.py \
 	tests/bench/complexity.py \
 	tests/bench/disturbance.py \
@@ -696,6 +697,7 @@ EXTRA_DIST += \
 	tests/redis-tcl.skip tests/redis-tcl-7.skip tests/redis-tcl-8.skip \
 	tests/unit/harness.c \
 	tests/model/commands.h \
+	tests/model/examples.h \
 	tests/unit/harness.h \
 	tests/unit/redis_session.def \
 	tests/unit/script_cases.inc \

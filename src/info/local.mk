@@ -10,23 +10,14 @@ src_info_libinfo_a_SOURCES = \
 	src/info/checkpoints.c \
 	src/info/command_docs.c \
 	src/info/command_info.c \
-	src/info/docs/bitmap.def \
 	src/info/docs/cluster.def \
 	src/info/docs/connection.def \
 	src/info/docs/docs.c \
 	src/info/docs/docs.h \
 	src/info/docs/generic.def \
-	src/info/docs/geo.def \
-	src/info/docs/hash.def \
-	src/info/docs/hyperloglog.def \
-	src/info/docs/list.def \
 	src/info/docs/pubsub.def \
 	src/info/docs/scripting.def \
 	src/info/docs/server.def \
-	src/info/docs/set.def \
-	src/info/docs/sorted_set.def \
-	src/info/docs/stream.def \
-	src/info/docs/string.def \
 	src/info/docs/transactions.def \
 	src/info/error_codes.c \
 	src/info/help.c \

@@ -75,9 +75,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--seed", type=int, default=1, help="of that sample")
 
 
-def rows_of(name: str, kind: str, commands: list[list[str]]) -> Iterator[Row]:
+def rows_of(name: str, fill: str, commands: list[list[str]]) -> Iterator[Row]:
     words = {word for command in commands for word in command}
-    has_values = "V" in words or "V" in sweep_commands.FILLS[kind].split()
+    has_values = "V" in words or "V" in fill.split()
     placements = (False, True) if len(words.intersection(KEYS)) > 1 else (False,)
     for row in itertools.starmap(Row, itertools.product([name], WRAPPERS, placements, SIZES if has_values else SIZES[:1],
                                                         CONNECTIONS, PIPELINES)):
@@ -138,10 +138,10 @@ def wrapped(commands: list[list[str]], row: Row) -> tuple[list[Command], list[Co
                 "eval-argv": [[b"EVAL", script, b"0", *values]]}[row.wrapper]
 
 
-def fills(kind: str, commands: list[list[str]], row: Row) -> Iterator[Command]:
+def fills(fill: str, commands: list[list[str]], row: Row) -> Iterator[Command]:
     yield [b"FLUSHALL"]
     keys = ("A", "B") if any("B" in command for command in commands) else ("A",)
-    for number, key, command in itertools.product(range(row.numbers), keys, sweep_commands.FILLS[kind].split(";")):
+    for number, key, command in itertools.product(range(row.numbers), keys, fill.split(";")):
         yield filled_in([key if word == "K" else word for word in command.split()], row, b"%012d" % number)
 
 
@@ -180,9 +180,9 @@ def prepare(bench: ModuleType, server: Any, row: Row, seconds: float) -> list[Co
     """Returns the row's request, or None if the server answers it with errors.
 
     One connection tries it. Several may get errors later, for example when two of them rename the same key."""
-    kind, commands = sweep_commands.recipes()[row.command]
+    fill, commands = sweep_commands.recipes()[row.command]
     once, request = wrapped(commands, row)
-    bench.pipeline_all(server, itertools.chain(fills(kind, commands, row), once))
+    bench.pipeline_all(server, itertools.chain(fills(fill, commands, row), once))
     for tried in (wrapped(commands, row._replace(wrapper="plain"))[1], request):  # EXEC would hide an error
         if send(bench, server, row._replace(connections=1, pipeline=1), tried, 0.002).errors:
             return None

@@ -7,9 +7,9 @@ in which a server runs a command. Equal deadlines are compared too, but as absol
 1 MB and 512 MB do not occur, since each would cost that much memory.
 """
 import re
-from pathlib import Path
 
 import rdb
+from command_table import table_names
 from grammar_blocking import RULES_BLOCKING, BlockingRules, may_wait
 from grammar_newer import RULES_NEWER, NewerRules, is_comparable_with_newer
 from grammar_script import RULES_SCRIPT, ScriptRules
@@ -17,7 +17,6 @@ from grammar_sort import RULES_SORT, SortRules, may_sort
 from grammar_streams import STREAM_RULES, StreamRules
 from grammar_zset import RULES_ZSET, ZsetRules
 
-TABLE = Path(__file__).resolve().parents[2] / "include/bulkhead/command/table.def"
 FAR_MS = 4102444800000  # the year 2100
 APART_MS = 1000000      # between deadlines that count from now, and between them and now
 RELATIVE_SECONDS = range(100000, 1100000, APART_MS // 1000)
@@ -63,12 +62,6 @@ SLOPPY = [b"\x00" * 10, rdb.seal(b"\x00\x05hell"), rdb.seal(b"\x00\x05hello!"), 
 # moment than in Redis 7.0.
 NOT_QUEUED = (b"hello", b"reset", b"quit")
 NOT_QUEUED_IN_7_0 = (b"zrank", b"zrevrank", b"xread", b"xreadgroup")
-
-
-def table_names():
-    """Names of the rows of the command table, "client|list" for subcommands."""
-    text = TABLE.read_text()
-    return set(re.findall(r'^COMMAND\(\w+, "([^"]+)"', text, re.M))
 
 
 def integer_of(word):

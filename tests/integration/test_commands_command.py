@@ -4,14 +4,11 @@ import re
 
 import pytest
 
-from grammar import table_names
+from command_table import TYPE_FOLDERS, newer_names, table_names
 from wire import ReplyError, Set, Status
 
 # Commands and subcommands that came after 7.0, and what is Bulkhead's own.
-NEWER = {"client|no-touch", "client|setinfo", "cluster|myshardid", "hexpire", "hexpireat", "hexpiretime", "hpersist", "hpexpire",
-         "hpexpireat", "hpexpiretime", "hpttl", "httl", "hgetdel", "hgetex", "hsetex",
-         "delex", "digest", "msetex", "waitaof", "crdt.conflicts", "delifeq", "increx", "client|capa",
-         "xackdel", "xcfgset", "xdelex", "xidmprecord", "xnack"}
+NEWER = newer_names()
 # Commands that have taken more arguments since, or fewer: ZRANK … WITHSCORE, COMMAND GETKEYS PING.
 NEWER_ARITY = {"zrank", "zrevrank", "command|getkeys", "command|getkeysandflags"}
 # Commands that scripts may call since 7.2.
@@ -31,7 +28,7 @@ NONDETERMINISTIC_IN_8 = {"httl", "hpttl"}
 INCOMPLETE_IN_8 = {"georadius": (1, 2), "georadiusbymember": (1, 2), "xread": (0,), "xreadgroup": (0,)}
 
 GROUPS = (b"transactions", b"pubsub", b"string", b"list", b"set", b"hash", b"sorted-set", b"stream", b"bitmap", b"hyperloglog",
-          b"geo", b"generic", b"connection", b"server", b"cluster", b"scripting")
+          b"geo", b"generic", b"connection", b"server", b"cluster", b"scripting", *map(str.encode, TYPE_FOLDERS))
 
 # Redis has one command DEBUG, which looks at its arguments when it runs; here each of its subcommands has a
 # row, because they run in different places. Listed because they are there.
@@ -174,7 +171,7 @@ def test_count_list_info(node):
 def test_list_filters(node, peer):
     for wire in (node.wire(), peer.wire()):
         assert wire("COMMAND", "LIST", "FILTERBY", "PATTERN", "xyz*") == []
-        assert set(wire("COMMAND", "LIST", "FILTERBY", "PATTERN", "incr*")) - {b"increx"} == {
+        assert set(wire("COMMAND", "LIST", "FILTERBY", "PATTERN", "incr*")) - set(map(str.encode, NEWER)) == {
             b"incr", b"incrby", b"incrbyfloat"}
         connection = wire("COMMAND", "LIST", "FILTERBY", "ACLCAT", "connection")
         assert {b"ping", b"echo", b"hello", b"auth"} <= set(connection)

@@ -15,7 +15,7 @@ import differential_new
 import differential_old
 import rdb
 from differential_streams import STREAM_JUDGES
-from grammar import table_names
+from command_table import newer_names, table_names
 from reply_cases import GROUPS
 from servers import REDIS_SERVER, version_of
 from wire import Closed, Connection, ReplyError, parse
@@ -309,10 +309,7 @@ def test_every_command_is_asked():
                     asked[name] = asked.get(name, 0) + 1
     # Newer than 7.0; what ends a shard, or would fail the commands after it; what is not a command of its own; what
     # can be asked only once; what needs a log (test_commands_save.py).
-    exempt = {"cluster|myshardid", "hexpire", "hexpireat", "hexpiretime", "hpersist", "hpexpire", "hpexpireat", "hpexpiretime", "hpttl",
-              "httl", "hgetdel", "hgetex", "hsetex", "delex", "digest", "msetex", "client|no-touch", "client|setinfo", "waitaof",
-              "delifeq", "increx", "client|capa", "xackdel", "xcfgset", "xdelex", "xidmprecord", "xnack",
-              "debug|segfault", "debug|panic", "debug|oom", "debug|undo-bytes", "debug|diverge", "crdt.conflicts",
+    exempt = {*newer_names(), "debug|segfault", "debug|panic", "debug|oom", "debug|undo-bytes", "debug|diverge",
               "debug|set-disable-deny-scripts", "debug|loadaof", "debug|reload", "bgrewriteaof", "bgsave",
               "lastsave", "save", "sync", "psync"}
     seldom = {"monitor", "config|rewrite", "debug|jmap"}

@@ -6,8 +6,11 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 #include "types/stream/store/stream.h"
+#include "examples.h"
 
-/* Words of a shape. Single letters are made up at random, everything else stands for itself:
+/* Forms of the commands. One that is not listed runs as its EXAMPLE, with random keys and values.
+ *
+ * Words of a shape. Single letters are made up at random, everything else stands for itself:
  *   k key   v value   b long value   i integer   f decimal   o offset   d database
  *   l key, mostly of a list   x index, from either end
  *   X key of a stream   G group   C consumer   I id of a stream's entry
@@ -348,13 +351,28 @@ bool commands_leave_out(enum command_id row)
 	}
 }
 
+/* all_shapes, then a row without shapes for each other command that has an example. */
+static struct shapes rows[COMMAND__COUNT];
+static size_t row_count;
+
 const struct shapes *commands_of(unsigned row)
 {
-	for (size_t i = 0; i < sizeof(all_shapes) / sizeof(all_shapes[0]); i++) {
-		if (all_shapes[i].row == row)
-			return &all_shapes[i];
+	for (size_t i = 0; i < row_count; i++) {
+		if (rows[i].row == row)
+			return &rows[i];
 	}
 	return NULL;
+}
+
+__attribute__((constructor)) static void list_rows(void)
+{
+	struct example e;
+	memcpy(rows, all_shapes, sizeof(all_shapes));
+	row_count = sizeof(all_shapes) / sizeof(all_shapes[0]);
+	for (unsigned row = 0; row < COMMAND__COUNT; row++) {
+		if (command_handler((uint16_t)row) && !commands_of(row) && example_of(row, &e))
+			rows[row_count++].row = (enum command_id)row;
+	}
 }
 
 /* ---- random words ---- */
@@ -536,12 +554,54 @@ void commands_line(struct commands *g, const char *shape)
 	}
 }
 
+/* Returns the letter for keys that often have the command's type. */
+static char key_letter(const struct command *cmd)
+{
+	static const struct {
+		uint32_t categories;
+		char letter;
+	} keys[] = { { ACL_LIST, 'l' },
+		     { ACL_SET, 'e' },
+		     { ACL_HASH, 'h' },
+		     { ACL_SORTEDSET | ACL_GEO, 'z' },
+		     { ACL_STREAM, 'X' } };
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+		if (cmd->acl & keys[i].categories)
+			return keys[i].letter;
+	}
+	return 'k';
+}
+
+static void example_line(struct commands *g, enum command_id row)
+{
+	struct example e;
+	char *rest;
+	if (!example_of(row, &e))
+		panic("%s has no EXAMPLE", command_table[row].name);
+	g->argc = 0;
+	for (char *w = strtok_r(e.command, " ", &rest); w; w = strtok_r(NULL, " ", &rest)) {
+		BH_ASSERT(g->argc < WORDS_MAX);
+		char *out = g->words[g->argc];
+		size_t len = strlen(w);
+		if (len == 1 && strchr("ABC", *w))
+			len = name_word(g, key_letter(&command_table[row]), out);
+		else if (len == 1 && *w == 'V')
+			len = any_value(g, out);
+		else
+			memcpy(out, w, len);
+		g->argv[g->argc++] = (struct arg){ (const uint8_t *)out, (uint32_t)len };
+	}
+}
+
 void commands_row_line(struct commands *g, const struct shapes *s)
 {
 	unsigned n = 0;
 	while (n < SHAPES_MAX && s->shape[n])
 		n++;
-	commands_line(g, s->shape[rng_below(&g->rng, n)]);
+	if (n == 0)
+		example_line(g, s->row);
+	else
+		commands_line(g, s->shape[rng_below(&g->rng, n)]);
 }
 
 void commands_keep_payload(struct commands *g)
@@ -559,8 +619,7 @@ void commands_keep_payload(struct commands *g)
 const struct shapes *commands_any_row(struct commands *g)
 {
 	for (;;) {
-		const struct shapes *s =
-			&all_shapes[rng_below(&g->rng, sizeof(all_shapes) / sizeof(all_shapes[0]))];
+		const struct shapes *s = &rows[rng_below(&g->rng, row_count)];
 		bool is_rare = s->row == COMMAND_flushall || s->row == COMMAND_flushdb ||
 			       s->row == COMMAND_swapdb || s->row == COMMAND_pfselftest;
 		bool is_reader = (command_table[s->row].flags & CMD_WRITE) == 0;

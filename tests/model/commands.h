@@ -11,7 +11,7 @@ enum { WORDS_MAX = 16, WORD_BYTES_MAX = 4096, SHAPES_MAX = 12 };
 
 struct shapes {
 	enum command_id row;
-	const char *shape[SHAPES_MAX]; /* NULL behind the last one */
+	const char *shape[SHAPES_MAX]; /* NULL behind the last one; none: the row's EXAMPLE */
 };
 
 struct commands {

@@ -16,6 +16,7 @@
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
 #include "commands.h"
+#include "examples.h"
 
 /* The proof that each changed byte was touched compares the whole shard after each command. */
 #ifdef BH_UNDO_CHECK
@@ -255,9 +256,40 @@ START_TEST(test_effects_table_is_covered)
 {
 	for (unsigned row = 0; row < COMMAND__COUNT; row++) {
 		if (command_handler((uint16_t)row) && !commands_leave_out(row))
-			ck_assert_msg(commands_of(row) != NULL, "no shape for %s",
+			ck_assert_msg(commands_of(row) != NULL, "no EXAMPLE or shape for %s",
 				      command_table[row].name);
 	}
+}
+END_TEST
+
+static void run_literally(const char *line)
+{
+	buf_clear(&m.tap.bytes);
+	m.tap.before = m.a.sh.page->hlc;
+	const char *reply = harness_reply(&m.a, line);
+	ck_assert_msg(reply[0] != '-', "%s: %s", line, reply);
+	ck_assert_msg(apply_effects() && shards_agree(), "%s: its effects differ", line);
+}
+
+/* As it is written, and then with random keys and values. */
+START_TEST(test_effects_reproduce_every_example)
+{
+	model_open(1);
+	for (unsigned row = 0; row < COMMAND__COUNT; row++) {
+		const struct shapes none = { .row = (enum command_id)row };
+		struct example e;
+		char *rest;
+		if (!command_handler((uint16_t)row) || !example_of(row, &e))
+			continue;
+		m.a.db = 0;
+		run_literally("DEL A B C");
+		for (char *s = strtok_r(e.setup, "|", &rest); s; s = strtok_r(NULL, "|", &rest))
+			run_literally(s);
+		run_literally(e.command);
+		for (unsigned i = 0; i < 4; i++)
+			ck_assert_msg(step(&none), "%s, with random arguments", e.command);
+	}
+	model_close();
 }
 END_TEST
 
@@ -320,6 +352,7 @@ int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST(test_effects_table_is_covered),
+		TEST_SLOW(test_effects_reproduce_every_example),
 		TEST_SLOW(test_effects_reproduce_every_command),
 #ifdef HAS_ALL_KINDS
 		TEST_SLOW(test_effects_that_are_wrong_are_noticed),

@@ -37,12 +37,12 @@ struct step_case {
 	enum outcome outcome;
 	bool is_long; /* too many instructions for the short run */
 };
-extern const struct step_case step_cases[];
-extern const size_t step_case_count;
+extern struct step_case step_cases[];
+extern size_t step_case_count;
 /* Setup that all cases share: keys of every size and kind. */
 extern const char step_base_setup[];
-/* False, with the name of one, if a write command of the table has no case. */
-bool cases_cover_table(const char **ret_missing);
+/* Fills step_cases. False, with its name, if a write command has neither a case nor an example. */
+bool cases_init(const char **ret_missing);
 
 /* ---- step_image.c ---- */
 

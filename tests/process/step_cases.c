@@ -1,11 +1,11 @@
 /* What is interrupted: every write command in the forms that take different paths through the
- * store, and the background work. A write command without a case fails the test. */
+ * store, and the background work. A write command that is not listed runs as its EXAMPLE. */
 #include "step.h"
 
-#include <ctype.h>
-#include <stdio.h>
 #include <string.h>
 
+#include "../model/examples.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/upkeep.h"
@@ -69,7 +69,7 @@ static void maintain(struct shard *sh)
 		name, setup, NULL, work, outcome, false \
 	}
 
-const struct step_case step_cases[] = {
+static const struct step_case listed[] = {
 	COMMAND_CASE("SET new", "", "SET x v"),
 	COMMAND_CASE("SET new, splits a bucket", "SET {t}8 1|SET {t}9 2", "SET {t}a v"),
 	COMMAND_CASE("SET new, own block", "", "SET x %900"),
@@ -123,7 +123,6 @@ const struct step_case step_cases[] = {
 	COMMAND_CASE("HGETEX", "", "HGETEX h2 PX 900000 FIELDS 1 a"),
 	COMMAND_CASE("HSETEX", "", "HSETEX h1 PX 900000 FIELDS 2 a 9 z 1"),
 	COMMAND_CASE("DELEX", "", "DELEX s1 IFEQ short"),
-	COMMAND_CASE("DELIFEQ", "", "DELIFEQ s1 short"),
 	COMMAND_CASE("INCREX", "", "INCREX new BYINT 9 UBOUND 5 SATURATE PX 900000"),
 	COMMAND_CASE("MSETEX", "", "MSETEX 2 {t}1 new {t}2 %300 PX 900000"),
 	COMMAND_CASE("SORT STORE", "", "SORT l1 ALPHA STORE l3"),
@@ -145,7 +144,6 @@ const struct step_case step_cases[] = {
 	COMMAND_CASE("INCR with expiry", "SET n3 5 PX 1000000", "INCR n3"),
 	COMMAND_CASE("INCRBY", "", "INCRBY n1 1000000000000"),
 	COMMAND_CASE("DECR", "", "DECR n2"),
-	COMMAND_CASE("DECRBY", "", "DECRBY n1 77"),
 	COMMAND_CASE("INCRBYFLOAT", "", "INCRBYFLOAT f1 1.125"),
 	COMMAND_CASE("INCRBYFLOAT new", "", "INCRBYFLOAT x 0.1"),
 	COMMAND_CASE("MSET", "", "MSET s1 %30 x %1000 s5 %10 n1 5 y %15000"),
@@ -311,38 +309,39 @@ const struct step_case step_cases[] = {
 	WORK_CASE("eviction", "", evict, FEWER_KEYS),
 	WORK_CASE("upkeep of the arena", "SET x %300000|DEL x s6", maintain, SAME_CONTENT),
 };
-const size_t step_case_count = sizeof(step_cases) / sizeof(step_cases[0]);
+enum { LISTED = sizeof(listed) / sizeof(listed[0]) };
 
-static bool has_case(const char *row_name)
+struct step_case step_cases[LISTED + COMMAND__COUNT];
+size_t step_case_count;
+
+static bool is_listed(const struct command *cmd)
 {
-	char name[64];
-	size_t len = strlen(row_name);
-
-	snprintf(name, sizeof(name), "%s", row_name);
-	for (char *bar = strchr(name, '|'); bar; bar = NULL)
-		*bar = ' ';
-	for (size_t i = 0; i < step_case_count; i++) {
-		const char *text = step_cases[i].command;
-
-		if (text && strncasecmp(text, name, len) == 0 &&
-		    (text[len] == ' ' || text[len] == '\0'))
+	for (size_t i = 0; i < LISTED; i++) {
+		if (listed[i].command && example_calls(listed[i].command, cmd))
 			return true;
 	}
 	return false;
 }
 
-bool cases_cover_table(const char **ret_missing)
+bool cases_init(const char **ret_missing)
 {
+	memcpy(step_cases, listed, sizeof(listed));
+	step_case_count = LISTED;
 	for (uint16_t id = 0; id < COMMAND__COUNT; id++) {
 		const struct command *cmd = &command_table[id];
+		struct example e;
 
 		/* An internal one runs others, whose arguments no line can hold. DEBUG DIVERGE
 		 * is a SET or DEL that only a member of a cluster runs. */
-		if ((cmd->flags & (CMD_WRITE | CMD_INTERNAL)) == CMD_WRITE && command_handler(id) &&
-		    id != COMMAND_debug_diverge && !has_case(cmd->name)) {
+		if ((cmd->flags & (CMD_WRITE | CMD_INTERNAL)) != CMD_WRITE ||
+		    !command_handler(id) || id == COMMAND_debug_diverge || is_listed(cmd))
+			continue;
+		if (!example_of(id, &e)) {
 			*ret_missing = cmd->name;
 			return false;
 		}
+		step_cases[step_case_count++] = (struct step_case)COMMAND_CASE(
+			cmd->name, mem_strdup(e.setup), mem_strdup(e.command));
 	}
 	return true;
 }

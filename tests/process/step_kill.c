@@ -560,8 +560,8 @@ static void prepare(const struct step_options *o)
 	const char *missing;
 	struct state ignored;
 
-	if (!cases_cover_table(&missing)) {
-		printf("FAILED no case for the write command '%s'\n", missing);
+	if (!cases_init(&missing)) {
+		printf("FAILED no EXAMPLE or case for the write command '%s'\n", missing);
 		failures++;
 	}
 	pin();

@@ -22,9 +22,9 @@ def test_every_recipe_can_be_repeated_in_every_wrapper(make_cluster, monkeypatch
     client = make_cluster().client(decode_responses=False)
     client.response_callbacks.clear()
     idle = set()
-    for name, (kind, commands) in sweep_commands.recipes().items():
+    for name, (fill, commands) in sweep_commands.recipes().items():
         row = sweep.Row(name, "plain", True, 16, 1, 1)
-        replies_to(client, sweep.fills(kind, commands, row))
+        replies_to(client, sweep.fills(fill, commands, row))
         for wrapper in sweep.WRAPPERS:
             once, request = sweep.wrapped(commands, row._replace(wrapper=wrapper))
             replies_to(client, once + request)

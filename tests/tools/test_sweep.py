@@ -19,6 +19,6 @@ def test_every_data_command_is_sampled_equally_often():
 
 
 def test_a_command_without_a_recipe_is_named(monkeypatch):
-    monkeypatch.setattr(sweep_commands, "data_commands", lambda: ["get", "strclear"])
-    with pytest.raises(LookupError, match="needs a recipe for: strclear$"):
+    monkeypatch.setattr(sweep_commands, "data_commands", lambda: ["get", "nonesuch"])
+    with pytest.raises(LookupError, match="needs an EXAMPLE for: nonesuch$"):
         sweep_commands.recipes.__wrapped__()

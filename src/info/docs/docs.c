@@ -1,4 +1,4 @@
-/* The rows of docs/<group>.def as data. */
+/* The rows of docs/<group>.def and of each type's docs.def as data. */
 #include "docs.h"
 
 /* clang-format off */
@@ -20,25 +20,19 @@
 #define BLOCK(n, ...) { .type = ARG_BLOCK, .name = n, __VA_ARGS__ }
 
 #define DOCS(row, ...) [COMMAND_##row] = { __VA_ARGS__ },
+#define TYPE_PATH(path) #path
+#define TYPE_FILE(folder) TYPE_PATH(types/folder/docs.def)
 /* clang-format on */
 
 static const struct command_docs rows[COMMAND__COUNT] = {
-#include "bitmap.def"
 #include "cluster.def"
 #include "connection.def"
 #include "generic.def"
-#include "list.def"
-#include "geo.def"
 #include "pubsub.def"
 #include "scripting.def"
 #include "server.def"
-#include "sorted_set.def"
-#include "hash.def"
-#include "hyperloglog.def"
-#include "stream.def"
-#include "set.def"
-#include "string.def"
 #include "transactions.def"
+#include "types/files.def"
 };
 
 const struct command_docs *command_docs(const struct command *cmd)

@@ -1,5 +1,5 @@
 /* What COMMAND DOCS and COMMAND INFO tell of a command beyond its row of the command table: nothing
- * that decides how it runs. A file for each group, docs/<group>.def, has the rows:
+ * that decides how it runs. The rows are in src/types/NAME/docs.def and docs/<group>.def:
  *
  *   DOCS(row of the command table, .member = …, …)
  *

@@ -1,4 +1,4 @@
-TYPE_NAMES += hash
+EXTRA_DIST += src/types/hash/commands.def src/types/hash/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/hash/store/defrag_hash.c \
 	src/types/hash/store/dots_hash.c \

@@ -1,4 +1,4 @@
-TYPE_NAMES += list
+EXTRA_DIST += src/types/list/commands.def src/types/list/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/list/store/defrag_list.c \
 	src/types/list/store/list-local.h \

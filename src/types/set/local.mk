@@ -1,4 +1,4 @@
-TYPE_NAMES += set
+EXTRA_DIST += src/types/set/commands.def src/types/set/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/set/store/defrag_set.c \
 	src/types/set/store/dots_set.c \

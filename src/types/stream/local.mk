@@ -1,4 +1,4 @@
-TYPE_NAMES += stream
+EXTRA_DIST += src/types/stream/commands.def src/types/stream/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/stream/store/defrag_stream.c \
 	src/types/stream/store/mutate_stream.c \

@@ -1,4 +1,4 @@
-TYPE_NAMES += string
+EXTRA_DIST += src/types/string/commands.def src/types/string/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/string/store/mutate_string.c \
 	src/types/string/store/value_string.c

@@ -1,4 +1,4 @@
-TYPE_NAMES += zset
+EXTRA_DIST += src/types/zset/commands.def src/types/zset/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/zset/store/defrag_zset.c \
 	src/types/zset/store/dots_zset.c \
