@@ -19,13 +19,15 @@ struct voters {
 	uint16_t id[VOTERS_ROOM]; /* ascending, then 0 */
 };
 
-/* What a node is sure to remember. The numbers are part of the peer protocol and the file. */
+/* What a node may have lost, from most to least. The numbers are part of the peer protocol and the
+ * file. */
 enum recovery_state {
-	RECOVERING_VOTES,
-	RECOVERING_WRITES, /* but it may have lost writes that it acknowledged */
+	RECOVERING_VOTES,  /* its term and vote, and writes too */
+	RECOVERING_WRITES, /* writes that it acknowledged */
 	RECOVERED,
 };
 
+/* Raft's persistent state, apart from the log. */
 struct vote_state {
 	uint64_t term;        /* it takes part in no earlier one */
 	uint32_t vote;        /* whom it voted for or follows in that term; 0: nobody */

@@ -8,6 +8,7 @@
 #include "copy/rebase.h"
 
 #include "bulkhead/base/fault.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/backlog.h"
 #include "collection.h"
 #include "merge/merge.h"
@@ -54,6 +55,8 @@ struct replay {
 	bool has_gap;
 };
 
+/* Returns true if the walk has passed the key. Any other key gets the write from the walk
+ * itself. */
 static bool is_behind_walk(const void *context, unsigned db, const struct key *k)
 {
 	const struct rebase *b = context;
@@ -70,6 +73,7 @@ static enum refusal replay_records(struct replica *r, void *arg)
 	p->has_gap = !backlog_read(r->sh->page, b->position, 2 * r->config.piece_bytes, records);
 	for (struct wire in = wire_of(slice_of_buf(records));
 	     !p->has_gap && recent_next(&in, b->partition, &b->reached, &d);) {
+		/* A delta applies only after all writes that it depends on. */
 		p->has_gap = !vector_includes(&b->reached, &d.context);
 		if (p->has_gap)
 			break;
@@ -189,6 +193,7 @@ static uint64_t merge_bucket(struct replica *r, struct rebase *b, const struct s
 static enum refusal walk(struct replica *r, void *arg)
 {
 	struct rebase *b = arg;
+	BH_ASSERT(b->is_walking && has_everything(r, b));
 	const struct sides sides = { &b->base, replicated_vector(r->sh, b->partition) };
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	for (uint64_t work = 0; b->db < BH_MEMBER_DBS && work < r->config.piece_bytes;) {
@@ -222,12 +227,14 @@ static enum refusal begin_walk(const struct replica *r, struct rebase *b)
 enum refusal rebase_step(struct replica *r, struct rebase *b)
 {
 	enum refusal refusal = replay(r, b);
+	/* A walk reads the whole partition, so older parts of the backlog are tried first. */
 	if (refusal == REFUSAL_GAP && (b->is_walking || recent_is_oldest(r, b->depth))) {
 		refusal = begin_walk(r, b);
 	} else if (refusal == REFUSAL_GAP) {
 		b->position = recent_position(r, ++b->depth);
 		return REFUSAL_NONE;
 	}
+	/* A key that the walk merged now would get the outstanding writes a second time. */
 	if (refusal != REFUSAL_NONE || !b->is_walking || !has_everything(r, b))
 		return refusal;
 	return replica_transact(r, walk, b);

@@ -141,6 +141,7 @@ static bool stage_effect(struct shard *sh, unsigned partition, struct effect *e)
 		flush_staged(sh, partition, e->kind == EFFECT_FLUSH ? e->db : EFFECT_ALL_DBS);
 		return true;
 	}
+	/* The effect comes from a peer, and must change nothing outside the staged copy. */
 	if (e->partition != partition || e->db >= STAGED_DB || !db_is_replicated(e->db) ||
 	    e->kind == EFFECT_VECTOR_ADD || e->kind == EFFECT_KEY_MOVE ||
 	    e->kind == EFFECT_PARTITION_ADOPT)
@@ -200,6 +201,7 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 	struct receiver *c = r->receivers[piece->partition];
 	if (refusal != REFUSAL_NONE)
 		return refusal;
+	/* The stream cannot skip or repeat bytes. The status says where to resume. */
 	if (c == NULL || c->stage != COPY_RECEIVING || c->id != piece->id ||
 	    c->offset != piece->offset)
 		return REFUSAL_GAP;
@@ -210,7 +212,7 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 	refusal = replica_transact(r, store_blocks, &s);
 	count_growth(r, c->partition, before);
 	if (refusal != REFUSAL_NONE) {
-		c->bytes.len -= piece->bytes.len;
+		c->bytes.len -= piece->bytes.len; /* rolled back, so the piece can come again */
 		return refusal;
 	}
 	if (s.used > 0)
@@ -220,7 +222,7 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 	c->offset += piece->bytes.len;
 	if (!piece->is_last)
 		return REFUSAL_NONE;
-	if (c->bytes.len > 0)
+	if (c->bytes.len > 0) /* the stream ends within a block */
 		return REFUSAL_MALFORMED;
 	refusal = replaces(r) ? REFUSAL_NONE : merge_check_vector(r, c->partition, &piece->vector);
 	if (refusal != REFUSAL_NONE)
@@ -255,6 +257,8 @@ static enum refusal adopt(struct replica *r, void *arg)
 {
 	const struct receiver *c = arg;
 	BH_ASSERT(c->stage == COPY_READY && c->bytes.len == 0);
+	BH_ASSERT(replaces(r) || FAULT_BREAKS("copy.own_writes") ||
+		  vector_includes(&c->rebase.reached, replicated_vector(r->sh, c->partition)));
 	if (!merge_add_vector(r, c->partition, &c->theirs))
 		return REFUSAL_EPOCHS;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
@@ -302,7 +306,7 @@ static enum refusal replace(struct replica *r, struct slice state)
 	enum refusal refusal = REFUSAL_GAP;
 	if (!r->sh->tx.is_open)
 		replacement_prepare(r, state);
-	if (in.left != sizeof(uint64_t))
+	if (in.left != sizeof(uint64_t)) /* the data itself follows, not a copy's id */
 		refusal = replica_transact(r, replace_by_state,
 					   &(struct whole_state){ state, &theirs });
 	else if (c != NULL && c->stage == COPY_READY && c->id == wire_u64(&in) &&
@@ -337,6 +341,7 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 	if (!wire_vector(&in, &theirs) || in.left != sizeof(uint64_t))
 		return replica_merge_state(r, state);
 	struct receiver *c = r->receivers[partition];
+	/* The writes have arrived by another way, so the copy adds nothing. */
 	if (vector_includes(replicated_vector(r->sh, partition), &theirs)) {
 		receiver_cancel(r, partition);
 		return REFUSAL_NONE;

@@ -73,6 +73,7 @@ static struct source **begin(struct replica *r, const struct request *q)
 	return &r->sources[slot];
 }
 
+/* Returns true if the request is for this copy, and for bytes that it still has or makes next. */
 static bool continues(const struct source *s, const struct request *q)
 {
 	return s->id == q->id && s->begin <= q->acked && q->acked <= q->offset &&
@@ -94,17 +95,20 @@ static bool put_piece(struct replica *r, struct source *s, const struct request 
 {
 	const uint64_t piece = r->config.piece_bytes;
 	BH_ASSERT(continues(s, q));
+	/* Dropping bytes moves the rest, so it waits until that is the smaller part. */
 	if (q->acked - s->begin > s->bytes.len / 2) {
 		buf_consume(&s->bytes, q->acked - s->begin);
 		scratch_shrink(&s->bytes, PIECE_GROWTH * PIECE_BYTES);
 		s->begin = q->acked;
 	}
 	const uint64_t at = q->offset - s->begin;
+	BH_ASSERT(s->begin <= q->acked && at <= s->bytes.len);
 	bool is_last = false;
 	if (s->bytes.len - at < piece) {
 		if (checkpoint_step(s->checkpoint, 0, (PIECE_GROWTH - 2) * piece, piece,
 				    &s->bytes) != CHECKPOINT_GOES_ON)
 			return false;
+		/* The last piece has the current vector, so no write may be left to send. */
 		is_last = checkpoint_is_copied(s->checkpoint) &&
 			  checkpoint_backlog(s->checkpoint) == 0;
 	}
@@ -138,7 +142,7 @@ bool source_serve_get(struct replica *r, struct wire *in, struct buf *out)
 		if (place != NULL)
 			end(place);
 		if (!needs_copy && !size_needs_copy(r, q.partition))
-			return false;
+			return false; /* it is small enough for one state message */
 		place = begin(r, &q);
 		q.id = place != NULL ? (*place)->id : 0;
 		q.acked = q.offset = 0;

@@ -24,6 +24,7 @@
 /* The committed index travels with the next cut, or alone after this time. */
 enum { COMMIT_NOTICE_US = 2000 };
 
+/* Advances `durable` to the latest cut that is synced in every shard's WAL. */
 static void note_durable(struct mesh *m)
 {
 	struct cut_log *log = &m->consensus->log;
@@ -45,6 +46,8 @@ static void note_durable(struct mesh *m)
 static uint64_t acknowledge(struct mesh *m)
 {
 	struct consensus *c = m->consensus;
+	/* After a crash, only the saved flag tells this node that it may have lost cuts. A change
+	 * that clears it can reach the disk at any moment. */
 	const bool is_volatile = c->saved.is_volatile && vote_state_of(m)->is_volatile;
 	const struct cut_id cut = { c->log.term, is_volatile ? c->log.held : c->log.durable };
 	BH_ASSERT(cut.index <= c->log.durable || c->saved.is_volatile);
@@ -61,6 +64,7 @@ static void wake_workers(struct mesh *m, uint64_t shards)
 	}
 }
 
+/* Publishes the backlog positions of the committed cuts, for which the workers hold replies. */
 static void release_replies(struct mesh *m)
 {
 	struct consensus *c = m->consensus;
@@ -98,11 +102,15 @@ static uint64_t majority_value(const struct mesh *m, uint64_t own, value_fn *val
 	return sorted[FAULT_BREAKS("strong.majority") ? 0 : voters_majority(v) - 1];
 }
 
+/* Returns true if the peer counts for commits and leases. One that has lost its votes may have
+ * helped to elect a later primary. */
 static bool counts(const struct peer_link *l)
 {
 	return l != NULL && l->consensus.election.recovery != RECOVERING_VOTES;
 }
 
+/* Returns Raft's match index. Until the peer has been sent this term's base, `accepted` is of an
+ * earlier term. */
 static uint64_t accepted_by(const struct mesh *m, const struct peer *peer)
 {
 	return counts(peer->link) && sends_writes_to(m, peer->link) ? peer->link->consensus.accepted
@@ -134,10 +142,12 @@ static uint64_t could_follow(const struct mesh *m, const struct peer *peer)
 	return counts(l) && l->consensus.election.term <= m->consensus->log.term;
 }
 
+/* Opens the primary to clients. Its first commit proves that all of its data is committed. */
 static void activate(struct mesh *m)
 {
 	struct consensus *c = m->consensus;
 	struct primary *pr = &m->primary;
+	/* A re-elected primary has undone no write, so its held replies remain valid. */
 	if (c->commit.leadership == 0)
 		c->commit.leadership = c->log.term;
 	c->interval_until_us = 0;
@@ -155,12 +165,15 @@ static void renew_lease(struct mesh *m)
 	const uint64_t now_us = m->now.mono_us, before_us = m->primary.lease_us;
 	const uint64_t granted_us = majority_value(m, now_us, granted_by);
 	const bool is_granted = granted_us != 0 && granted_us + GRANT_TRUSTED_US > now_us;
+	/* A grant counts from when its heartbeat was sent, which is before the replica began to
+	 * wait. LEASE_US stops the workers soon if gossip dies. */
 	m->primary.lease_us = is_granted && c->log.committed != 0
 				      ? min_u64(granted_us + GRANT_TRUSTED_US, now_us + LEASE_US)
 				      : 0;
 	BH_ASSERT(m->primary.lease_us < granted_us + GRANT_US);
 	if (is_granted)
 		c->leased_us = now_us;
+	/* Committed replies may have waited only for the lease. */
 	if (m->primary.lease_us != 0 && before_us <= now_us) {
 		wake_workers(m, UINT64_MAX);
 		c->is_due = true;
@@ -170,8 +183,10 @@ static void renew_lease(struct mesh *m)
 static void lead(struct mesh *m, bool is_tick)
 {
 	struct consensus *c = m->consensus;
+	/* Only voters that carry this term supersede a former primary's unfinished change. */
 	if (c->saved.voters.term != c->log.term)
 		return;
+	/* Check-quorum: grants to a primary that cannot hear them would only block an election. */
 	if (is_tick || c->stamp == 0)
 		c->stamp = majority_value(m, true, could_follow) ? m->now.mono_us : 0;
 	const uint64_t index = majority_value(m, acknowledge(m), accepted_by);
@@ -182,6 +197,7 @@ static void lead(struct mesh *m, bool is_tick)
 		c->log.committed = index;
 		c->settled_us = c->committed_us = m->now.mono_us;
 	}
+	/* Commits count as stalled only while a cut waits and no majority makes progress. */
 	if (c->log.committed == c->log.held) {
 		c->settled_us = m->now.mono_us;
 	} else if (is_tick) {
@@ -211,6 +227,7 @@ static void send_heartbeat(struct mesh *m, struct peer_link *l, struct buf *out)
 	const uint64_t waited_us = elapsed_us(m, c->committed_us);
 	if (own->sent_stamp == c->stamp && own->sent_commit == c->log.committed)
 		return;
+	/* Only the commit index is new. Sending it with the next cut saves a wake-up. */
 	if (own->sent_stamp == c->stamp && fifo_len(&l->stream->out) == 0 &&
 	    waited_us < COMMIT_NOTICE_US) {
 		wake_in(m, COMMIT_NOTICE_US - waited_us);
@@ -228,11 +245,14 @@ void commit_on_accepted(struct mesh *m, struct peer_link *l, struct wire *in)
 	const struct cut_log *log = &m->consensus->log;
 	struct peer_consensus *peer = &l->peer->consensus;
 	const uint64_t term = wire_varint(in), index = wire_varint(in), stamp = wire_varint(in);
-	if (term != log->term || !sends_writes_to(m, l) ||
-	    !wire_require(in, index <= log->held && stamp <= m->now.mono_us))
+	/* A late answer from another term: indexes start again in each. */
+	if (term != log->term || !sends_writes_to(m, l))
+		return;
+	/* A cut or a time that this node never sent would give it a false commit or lease. */
+	if (!wire_require(in, index <= log->held && stamp <= m->now.mono_us))
 		return;
 	l->consensus.accepted = max_u64(l->consensus.accepted, index);
-	if (index != 0)
+	if (index != 0) /* so that the peer can be told if it returns with less */
 		peer->witness.cut = (struct cut_id){ term, index };
 	if (counts(l))
 		peer->granted_us = max_u64(peer->granted_us, stamp);
@@ -247,9 +267,11 @@ void commit_on_heartbeat(struct peer_link *l, struct wire *in)
 	(void)wire_require(in, l->consensus.election.role == ROLE_PRIMARY);
 }
 
+/* Grants the primary a lease: this node votes for nobody for GRANT_US. */
 static void grant(struct mesh *m, struct peer_link *l)
 {
 	struct consensus *c = m->consensus;
+	BH_ASSERT(c->role == ROLE_REPLICA && c->saved.term == c->log.term);
 	c->is_due |= election_state_is_free(m) || c->holder != l->peer->node_id;
 	c->holder = l->peer->node_id;
 	c->holder_term = c->log.term;
@@ -262,7 +284,11 @@ static void send_accepted(struct mesh *m, struct peer_link *l, struct buf *out)
 {
 	struct cut_log *log = &m->consensus->log;
 	struct link_consensus *own = &l->consensus;
-	if (!vote_state_is_promised(m) || vote_state_of(m)->term != log->term)
+	/* After a restart with an unsaved term, this node could follow an earlier primary. */
+	if (!vote_state_is_promised(m))
+		return;
+	/* It has entered a later term, whose winner may lack this cut. */
+	if (vote_state_of(m)->term != log->term)
 		return;
 	const uint64_t index = acknowledge(m);
 	if (own->stamp > own->granted_stamp)

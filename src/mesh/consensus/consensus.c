@@ -18,8 +18,8 @@
 #include "transport/lanes.h"
 #include "util/events.h"
 
-/* The predecessor may have granted a lease until its last moment: to the node that the vote state
- * names, if that can be trusted. */
+/* The previous gossip process may have granted a lease until its last moment: to the node that the
+ * vote state names, if that can be trusted. */
 void consensus_open(struct mesh *m, const struct mesh_config *config)
 {
 	if (!config->is_strong)
@@ -33,6 +33,7 @@ void consensus_open(struct mesh *m, const struct mesh_config *config)
 	c->holder_term = vote_state_of(m)->term;
 	if (c->holder != m->self.node_id && !FAULT_BREAKS("strong.restart"))
 		c->granted_until_us = m->now.mono_us + GRANT_US;
+	/* The node was the primary and is likely to be elected again, so its clients wait. */
 	if (c->commit.leadership != 0)
 		c->interval_until_us = m->now.mono_us + GRANT_US;
 }
@@ -80,6 +81,7 @@ static void assess_quorum(struct mesh *m, bool is_granting)
 	const struct consensus *c = m->consensus;
 	struct primary *pr = &m->primary;
 	pr->heard = count_heard(m);
+	/* A replica that follows a primary need not hear the other voters. */
 	pr->has_quorum =
 		c->role == ROLE_PRIMARY
 			? c->leased_us == m->now.mono_us
@@ -133,8 +135,18 @@ static void assert_role(const struct mesh *m)
 {
 	const struct consensus *c = m->consensus;
 	const struct cut_log *log = &c->log;
+	/* The term never goes back, and a candidate has given its one vote to itself. */
+	BH_ASSERT(c->saved.term <= vote_state_of(m)->term);
+	BH_ASSERT(c->role == ROLE_REPLICA || vote_state_of(m)->vote == m->self.node_id);
+	/* Exactly an elected node makes cuts, in its current term, and it commits only those. */
 	BH_ASSERT(log->is_leading == (c->role >= ROLE_ELECTED));
+	BH_ASSERT(!log->is_leading || log->term == vote_state_of(m)->term);
+	BH_ASSERT(!log->is_leading || (log->committed <= log->held && log->held <= log->made));
+	/* A node that follows does not write. */
 	BH_ASSERT(log->source == NULL || (c->role == ROLE_REPLICA && log->leads == 0));
+	/* Only the primary serves clients or asks for a lease, and has none before a commit. */
+	BH_ASSERT(c->role == ROLE_PRIMARY ||
+		  (c->stamp == 0 && partset_is_empty(&m->primary.active)));
 	BH_ASSERT(m->primary.lease_us == 0 || (c->role == ROLE_PRIMARY && log->committed != 0));
 }
 
@@ -152,10 +164,12 @@ void consensus_step(struct mesh *m, bool is_tick)
 		campaign_step(m);
 	}
 	commit_step(m, is_tick);
+	/* Before its first commit, a primary's change of voters could race with a former one's. */
 	if (reviews && c->role == ROLE_PRIMARY && c->log.committed != 0)
 		voters_step(m);
 	if (reviews || c->is_due)
 		tell_routes(m);
+	/* The workers go on while their node seeks re-election. Their replies are held. */
 	c->log.leads = c->role >= ROLE_ELECTED ? c->log.term : c->commit.leadership;
 	if (m->primary.handover.stage == HANDOVER_FENCED)
 		c->log.leads = 0;

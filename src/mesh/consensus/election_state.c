@@ -28,8 +28,11 @@ struct peer_link *election_state_link(const struct mesh *m, unsigned node_id)
 bool election_state_is_free(const struct mesh *m)
 {
 	const struct consensus *c = m->consensus;
+	/* A primary that still has a majority must not help to replace itself. */
 	if (c->role >= ROLE_ELECTED)
 		return elapsed_us(m, c->leased_us) > SILENCE_US;
+	/* A node that knows no voters is new or has lost its votes. Its vote counts only if all
+	 * voters agree, including any primary. */
 	return m->now.mono_us >= c->granted_until_us || vote_state_of(m)->voters.term == 0 ||
 	       FAULT_BREAKS("strong.grant");
 }
@@ -48,9 +51,15 @@ bool election_state_is_healthy(const struct mesh *m)
 {
 	const struct primary *pr = &m->primary;
 	const struct voters *voters = &vote_state_of(m)->voters;
-	return (voters->term == 0 || voters_have(voters, m->self.node_id)) && !log_is_partial(m) &&
-	       !m->consensus->log.replacement.is_refused && pr->health_failure == NULL &&
-	       !pr->host.is_stopping && !pr->host.is_restarting && !m->members.table.is_read_only;
+	/* A primary counts itself among the voters when it changes them. */
+	if (voters->term != 0 && !voters_have(voters, m->self.node_id))
+		return false;
+	/* The primary's data replaces the replicas', so it must be a whole cut of this cluster. */
+	if (log_is_partial(m) || m->consensus->log.replacement.is_refused)
+		return false;
+	/* It would refuse writes, or have to hand over at once. */
+	return pr->health_failure == NULL && !pr->host.is_stopping && !pr->host.is_restarting &&
+	       !m->members.table.is_read_only;
 }
 
 bool election_state_can_lead(const struct mesh *m)
@@ -93,8 +102,10 @@ static struct election_state own_election_state(const struct mesh *m, const stru
 		.voters = c->saved.voters,
 		.witness = l->consensus.witness,
 	};
+	/* The role belongs to the new term, and the message still has the saved one. */
 	if (!vote_state_is_promised(m))
 		s.role = ROLE_REPLICA;
+	/* Under a primary the cut changes with every write, and each change would be sent. */
 	if (s.is_free)
 		s.cut = c->log.cut;
 	return s;
@@ -157,10 +168,13 @@ static void begin_leading(struct mesh *m, struct peer_link *l)
 void election_state_send(struct mesh *m, struct peer_link *l)
 {
 	const struct consensus *c = m->consensus;
-	if (l->consensus.version == c->version || !c->log.is_known || !c->has_saved ||
-	    !version_is_spoken(m, l, PEER_VERSION_3))
+	if (l->consensus.version == c->version || !version_is_spoken(m, l, PEER_VERSION_3))
+		return;
+	/* Peers would take an empty cut or vote state for the real one. */
+	if (!c->log.is_known || !c->has_saved)
 		return;
 	const struct election_state s = own_election_state(m, l);
+	BH_ASSERT(s.role == ROLE_REPLICA || s.vote == m->self.node_id);
 	struct buf fields = { 0 };
 	put_election_state(&fields, &s);
 	if (!slice_equals(slice_of_buf(&fields), slice_of_buf(&l->consensus.sent)))
@@ -228,6 +242,7 @@ void election_state_on_message(struct mesh *m, struct peer_link *l, struct wire 
 	read_election_state(in, &s);
 	if (in->is_bad)
 		return;
+	/* The base, heartbeats and data name no term, so they end with the peer's leadership. */
 	if (s.role != ROLE_PRIMARY || s.term != own->election.term) {
 		own->has_base = false;
 		own->stamp = own->committed = own->granted_stamp = own->sent_accepted = 0;
@@ -237,6 +252,7 @@ void election_state_on_message(struct mesh *m, struct peer_link *l, struct wire 
 	}
 	own->election = s;
 	own->has_arrived = c->is_due = true;
+	/* Each side remembers the other's term, which exposes a node restored from a backup. */
 	l->peer->consensus.witness.term = max_u64(l->peer->consensus.witness.term, s.term);
 	c->witness.term = max_u64(c->witness.term, s.witness.term);
 	if (cut_precedes(c->witness.cut, s.witness.cut))

@@ -11,8 +11,9 @@ bool election_state_is_free(const struct mesh *m);
 /* Returns by how much this node's stamps are ahead of its clock, if that was set back; else 0. Its
  * peers may refuse its writes for so long. */
 uint64_t election_state_stamps_ahead_ms(const struct mesh *m);
-/* The first is what it takes to campaign, and the second also rules out such stamps. */
+/* Returns true if this node's data and health allow it to campaign. */
 bool election_state_is_healthy(const struct mesh *m);
+/* Returns true if, in addition, its stamps are not ahead of its clock. */
 bool election_state_can_lead(const struct mesh *m);
 
 void election_state_send(struct mesh *m, struct peer_link *l);

@@ -14,6 +14,7 @@
 
 static void enter_term(struct cut_log *log, uint64_t term)
 {
+	/* A new link to the same primary continues its log. */
 	if (term == log->term)
 		return;
 	log->term = term;
@@ -56,6 +57,7 @@ void source_follow(struct mesh *m, struct peer_link *l, uint64_t term)
 		return;
 	log->source = l;
 	log->reached = 0;
+	/* `cluster recover` has accepted torn data only for this node to lead with. */
 	log->is_torn |= log->accepts_torn;
 	log->accepts_torn = false;
 	m->causal->pending.needs_reset = true;

@@ -18,12 +18,14 @@ struct vote_state *vote_state_change(struct mesh *m)
 	struct vote_state *vote_state = &m->members.table.vote_state;
 	c->vote_state_version = ++m->members.version;
 	c->is_due = true;
+	/* The file is written anyway, and a higher floor detects more losses at the next start. */
 	if (cut_precedes(vote_state->floor, c->acknowledged))
 		vote_state->floor = c->acknowledged;
 	wake_in(m, 0);
 	return vote_state;
 }
 
+/* Lowers the recovery state. Only a cut that is requested after this can raise it again. */
 static void mark_recovering(struct mesh *m, enum recovery_state recovery, const char *cause)
 {
 	if (vote_state_of(m)->recovery <= recovery || FAULT_BREAKS("strong.forget"))
@@ -39,6 +41,7 @@ void vote_state_open(struct mesh *m, const struct mesh_config *config)
 	struct vote_state *vote_state = vote_state_change(m);
 	if (config->membership != NULL)
 		*vote_state = config->membership->vote_state;
+	/* A restart of gossip alone loses nothing, so only its first process checks this. */
 	if (vote_state->is_volatile && !config->commit.is_recovery_saved)
 		mark_recovering(m, RECOVERING_WRITES,
 				"it was not shut down cleanly, and appendfsync was not always");
@@ -66,10 +69,13 @@ enum recovery_state vote_state_recovery(const struct mesh *m)
 {
 	if (FAULT_BREAKS("strong.forget") && vote_state_of(m)->voters.term != 0)
 		return RECOVERED;
+	/* A loss counts at once, and a recovery only when it is saved. */
 	return (enum recovery_state)min_u64(m->consensus->saved.recovery,
 					    vote_state_of(m)->recovery);
 }
 
+/* Returns true if the shards lack a cut that this node has acknowledged, according to the member
+ * file, this process or a peer. */
 static bool lacks_cuts(const struct mesh *m)
 {
 	const struct consensus *c = m->consensus;
@@ -78,19 +84,22 @@ static bool lacks_cuts(const struct mesh *m)
 	       cut_precedes(c->log.cut, c->witness.cut);
 }
 
-/* A candidate may count a vote of this node's predecessor until GRANT_US after the start. */
+/* Asks the primary for a new cut. Returns true once that makes up for what this node has lost. */
 static bool has_caught_up_with(struct mesh *m, struct peer_link *l)
 {
 	const struct cut_log *log = &m->consensus->log;
 	struct link_consensus *own = &l->consensus;
 	const bool has_promises = vote_state_of(m)->recovery == RECOVERING_WRITES;
+	/* A candidate may count a lost vote until GRANT_US after this process started. */
 	if (own->fresh_ask == 0 && (has_promises || elapsed_us(m, m->created_us) > GRANT_US))
 		own->fresh_ask = ++l->cuts->ask;
 	if (own->fresh_index == 0 && own->fresh_ask != 0 && l->cuts->reached >= own->fresh_ask)
 		own->fresh_index = log->reached;
-	return own->fresh_index != 0 && log->held >= own->fresh_index && !lacks_cuts(m) &&
-	       (has_promises || log->committed >= own->fresh_index ||
-		FAULT_BREAKS("strong.regain"));
+	/* An older cut need not include all that this node acknowledged before the loss. */
+	if (own->fresh_index == 0 || log->held < own->fresh_index || lacks_cuts(m))
+		return false;
+	/* A commit without this node proves that no lost vote has elected a later primary. */
+	return has_promises || log->committed >= own->fresh_index || FAULT_BREAKS("strong.regain");
 }
 
 static void recover(struct mesh *m, struct peer_link *l)
@@ -119,7 +128,7 @@ void vote_state_review(struct mesh *m)
 				"its data directory is older than a peer remembers");
 		struct vote_state *vote_state = vote_state_change(m);
 		vote_state->term = c->witness.term;
-		vote_state->vote = m->self.node_id;
+		vote_state->vote = m->self.node_id; /* it may have voted, so no peer gets it */
 	}
 	if (!c->log.is_known)
 		return;
@@ -129,6 +138,7 @@ void vote_state_review(struct mesh *m)
 	if (vote_state_of(m)->is_volatile && vote_state_of(m)->recovery == RECOVERED &&
 	    c->acknowledged.term == 0)
 		c->acknowledged = c->log.cut;
+	/* A graceful shutdown saves the floor, so that the next start can verify its data. */
 	if (vote_state_of(m)->is_volatile != is_volatile || (is_ending && !c->was_ending))
 		vote_state_change(m)->is_volatile = is_volatile;
 	c->was_ending = is_ending;

@@ -14,11 +14,11 @@ void vote_state_open(struct mesh *m, const struct mesh_config *config);
 struct vote_state *vote_state_change(struct mesh *m);
 /* Returns true if the term and the vote are on disk. */
 bool vote_state_is_promised(const struct mesh *m);
-/* Returns what this node may claim to remember. */
+/* Returns the recovery state that this node may announce. */
 enum recovery_state vote_state_recovery(const struct mesh *m);
 /* Notices what the driver has saved. */
 void vote_state_note_saved(struct mesh *m);
-/* Finds out whether this node has forgotten something, or has made up for it. */
+/* Marks this node as recovering if it has lost state, and as recovered once it has caught up. */
 void vote_state_review(struct mesh *m);
 
 #endif

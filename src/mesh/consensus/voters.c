@@ -46,6 +46,7 @@ bool voters_adopt(struct mesh *m, const struct voters *theirs)
 	return true;
 }
 
+/* Returns the largest of 3, 5 and 7 that does not exceed `nodes`, and at least 3. */
 static unsigned fitting_count(unsigned nodes)
 {
 	return (unsigned)max_u64(VOTERS_MIN, (min_u64(nodes, VOTERS_MAX) - 1) | 1);
@@ -82,13 +83,15 @@ void voters_take_over(struct mesh *m, bool needed_all)
 
 /* ---- changes ---- */
 
+/* Returns true if the last change of voters is complete. Requests the cut that this takes. */
 static bool is_settled(struct mesh *m)
 {
 	struct consensus *c = m->consensus;
 	const struct voters *v = &vote_state_of(m)->voters;
 	unsigned count = 1;
-	if (voters_precede(&c->saved.voters, v))
+	if (voters_precede(&c->saved.voters, v)) /* this node counts itself, so it saves first */
 		return false;
+	/* Committing a new cut brings all earlier commits to a majority of these voters. */
 	if (c->voters_index == 0) {
 		c->voters_index = c->log.made + 1;
 		c->log.wants_cut = true;
@@ -96,6 +99,7 @@ static bool is_settled(struct mesh *m)
 	for (unsigned i = 0; i < v->count; i++) {
 		const struct peer_link *l = election_state_link(m, v->id[i]);
 		const struct election_state *s = l != NULL ? &l->consensus.election : NULL;
+		/* Such a peer refuses its vote to any candidate with older voters. */
 		count += s != NULL && s->term == v->term && s->recovery != RECOVERING_VOTES &&
 			 !voters_precede(&s->voters, v);
 	}
@@ -150,6 +154,7 @@ static unsigned choose_change(const struct mesh *m, const struct voters *v)
 		spare = spares++ == 0 || node_id < spare ? node_id : spare;
 	}
 	const unsigned wanted = fitting_count((unsigned)max_u64(staying + spares, 1));
+	/* A replacement is added first, so that the cluster tolerates no fewer failures. */
 	if (staying < wanted && spare != 0 && v->count < VOTERS_ROOM)
 		return spare;
 	return v->count > wanted && is_active(m, m->self.node_id) ? choose_surplus(m, v) : 0;
@@ -178,6 +183,7 @@ void voters_step(struct mesh *m)
 		voters_add(&next, node_id);
 	else
 		voters_remove(&next, node_id);
+	/* A change takes effect at once, and without a commit it could never be undone. */
 	if (!can_commit(m, &next))
 		return;
 	change_voters(m, next);

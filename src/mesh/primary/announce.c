@@ -96,6 +96,7 @@ void announce_send(struct mesh *m, struct peer_link *l, bool is_due)
 		return;
 	if (l->primary.version != pr->version && link_has_room(l, OUTPUT_BYTES_MAX))
 		send_announcement(m, l);
+	/* An echo counts for the peer's quorum, so the peer must know of any rival first. */
 	if (pr->is_on && (is_due || l->primary.is_lease_due) &&
 	    l->primary.leaders_digest == pr->leaders_digest)
 		quorum_send_lease(m, l);
@@ -136,8 +137,11 @@ static void read_records(struct mesh *m, struct peer_link *l, struct wire *in)
 			return;
 		for (unsigned p = first; p <= last; p++) {
 			l->primary.rank[p] = leadership_rank(&record);
+			/* The order is total, so all nodes arrive at the same record. */
 			if (leadership_rank(&record) > leadership_rank(leader_of(m, p)))
 				leaders_store(m, p, &record);
+			/* The predecessor itself confirms the handover, and no rival has this
+			 * node's agreement. The head of election.c explains why both matter. */
 			if ((reason & IS_AUTHOR) && leadership_equals(&record, leader_of(m, p)) &&
 			    m->primary.previous[p].node_id == l->peer->node_id &&
 			    record.node_id == m->self.node_id && !leaders_have_open_agreement(m, p))
@@ -160,10 +164,12 @@ void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 		read_stance(in, &s);
 	if (!wire_require(in, writers <= MESH_WRITERS_PRIMARY && version <= PRIMARY_TERM_MAX))
 		return;
+	/* No peer may switch a node in strong mode to several writers. */
 	if (!wire_require(in, m->consensus == NULL || (flags & HAS_PRIMARY)))
 		return;
 	mode_merge(m, (struct writers_mode){ version, flags & HAS_PRIMARY });
 	read_records(m, l, in);
+	/* A request in a link's first announcement may have been served long ago. */
 	if (theirs->has_arrived && s.request.number > theirs->stance.request.number)
 		handover_request(m, &s.request);
 	l->peer->primary.trusted_until_us = s.is_restarting && !FAULT_BREAKS("primary.grace")

@@ -18,6 +18,7 @@
 
 #include <inttypes.h>
 
+#include "bulkhead/base/panic.h"
 #include "membership/members.h"
 #include "membership/reach.h"
 #include "primary/leaders.h"
@@ -32,6 +33,8 @@ enum {
 	FROZEN_US = TICK_US + TICK_US / 2, /* a report has not come */
 };
 
+/* Returns why this node should not be a primary, or NULL. A short failure does not count, because a
+ * handover would interrupt clients for longer. */
 static const char *find_health_failure(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
@@ -53,24 +56,35 @@ static const char *find_health_failure(struct mesh *m)
 	return pr->host.has_no_proxy ? "no proxy runs" : NULL;
 }
 
+/* Returns the partitions that this node could lead now. */
 static struct partset find_ready(const struct mesh *m)
 {
 	const struct primary *pr = &m->primary;
 	const struct partset none = { 0 };
 	struct partset ready = m->ownership.serves;
-	if (!pr->has_quorum || pr->host.is_stopping || pr->host.is_restarting ||
-	    pr->host.has_no_proxy || pr->wal_good_us != m->now.mono_us ||
-	    pr->shards_good_us != m->now.mono_us || m->members.table.is_read_only ||
-	    (m->consensus != NULL && !pr->is_eligible))
+	/* It would get no lease. */
+	if (!pr->has_quorum)
+		return none;
+	/* This process is about to end, and clients would be interrupted twice. */
+	if (pr->host.is_stopping || pr->host.is_restarting)
+		return none;
+	/* It cannot take writes now. Unlike a primary, a successor gets no grace period. */
+	if (pr->host.has_no_proxy || pr->wal_good_us != m->now.mono_us ||
+	    pr->shards_good_us != m->now.mono_us || m->members.table.is_read_only)
+		return none;
+	/* A transfer target still has to win the election. */
+	if (m->consensus != NULL && !pr->is_eligible)
 		return none;
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
 		PARTSET_EACH (p, &l->report.behind) {
+			/* It would have to fetch this peer's writes while clients wait. */
 			if (reach_hears(m, l) && !report_shard(l, p)->is_stalled &&
 			    elapsed_us(m, l->report.target[p].since_us) > LAG_MAX_US)
 				partset_remove(&ready, p);
 		}
 	}
+	/* A sole primary leads all partitions or none. */
 	return pr->is_spread || partset_count(&ready) == BH_PARTITIONS ? ready : none;
 }
 
@@ -80,6 +94,7 @@ void election_assess(struct mesh *m)
 	pr->is_spread = pr->stance.is_cluster && m->consensus == NULL;
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct link_primary *theirs = &m->link[i]->primary;
+		/* The clients of a node without cluster mode need one primary for all keys. */
 		pr->is_spread &= !theirs->has_arrived || theirs->stance.is_cluster;
 	}
 	pr->health_failure = find_health_failure(m);
@@ -120,6 +135,8 @@ unsigned election_best_peer(const struct mesh *m, unsigned p)
 
 /* ---- vacant partitions ---- */
 
+/* Returns true if every peer that is heard has announced its records. Until then, a partition that
+ * looks vacant may have a primary. */
 static bool is_informed(const struct mesh *m)
 {
 	for (unsigned i = 0; i < m->links; i++) {
@@ -159,6 +176,7 @@ static bool awaits_founder(const struct mesh *m, unsigned p)
 	return false;
 }
 
+/* Takes the next term of a vacant partition, unless a better node is expected to. */
 static void claim(struct mesh *m, unsigned p)
 {
 	const unsigned self = m->self.node_id, rival = election_best_peer(m, p);
@@ -179,6 +197,7 @@ static void claim(struct mesh *m, unsigned p)
 
 /* ---- activation ---- */
 
+/* Returns true if the previous primary is known to have handed the partition to this process. */
 static bool is_handed(const struct mesh *m, unsigned p)
 {
 	const struct leadership_record *record = leader_of(m, p);
@@ -186,6 +205,7 @@ static bool is_handed(const struct mesh *m, unsigned p)
 	       partset_has(&m->primary.vouched, p);
 }
 
+/* Returns true if this node need not wait for the peer before it leads the partition. */
 static bool has_confirmed(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	const struct link_primary *theirs = &l->primary;
@@ -194,8 +214,11 @@ static bool has_confirmed(const struct mesh *m, const struct peer_link *l, unsig
 	bool agrees = theirs->has_arrived &&
 		      (is_excused || theirs->rank[p] == leadership_rank(record)) &&
 		      !partset_has(&theirs->stance.writing, p);
+	/* Otherwise the peer may be a second writer, or may agree to one. */
 	if (!agrees && !FAULT_BREAKS("primary.agreement"))
 		return false;
+	/* A primary that lacks a write could grant a lock twice. But a stalled shard cannot send
+	 * its writes, and waiting for it would prevent the failover. */
 	return report_shard(l, p)->is_stalled || FAULT_BREAKS("primary.catch_up") ||
 	       (l->report.has_arrived &&
 		stored_includes(&m->partition[p].applied, &l->report.latest[p]));
@@ -264,10 +287,16 @@ static void activate(struct mesh *m)
 	const struct partset waiting = partset_without(pr->named, &pr->active);
 	struct partset confirmed = { 0 };
 	PARTSET_EACH (p, &waiting) {
-		if (partset_has(&m->ownership.serves, p) && m->partition[p].channel->is_ready &&
-		    !partset_has(&pr->handover.partitions, p) && election_awaited(m, p) == NULL)
+		/* The local copy is incomplete, or its vector is not known. */
+		if (!partset_has(&m->ownership.serves, p) || !m->partition[p].channel->is_ready)
+			continue;
+		/* New writes would bypass the handover's fence. */
+		if (partset_has(&pr->handover.partitions, p))
+			continue;
+		if (election_awaited(m, p) == NULL)
 			partset_add(&confirmed, p);
 	}
+	/* The clients of a sole primary expect it to write every key. */
 	if (partset_is_empty(&confirmed) ||
 	    (!pr->is_spread && !partset_equals(&confirmed, &waiting)))
 		return;
@@ -278,6 +307,7 @@ static void activate(struct mesh *m)
 	}
 	if (partset_is_empty(&confirmed))
 		return;
+	BH_ASSERT(pr->has_quorum && m->consensus == NULL);
 	partset_join(&pr->active, &confirmed);
 	partset_join(&pr->writable, &confirmed);
 	pr->unfenced = partset_without(pr->unfenced, &confirmed);
@@ -294,6 +324,7 @@ void election_step(struct mesh *m)
 		if (leader_of(m, p)->term == 0)
 			review_lone_row(m, p);
 	}
+	/* This node may be the one that is cut off. Its term would later depose the primary. */
 	if (!pr->has_quorum)
 		return;
 	const struct partset open = partset_common(pr->vacant, &pr->stance.ready);

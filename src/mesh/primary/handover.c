@@ -70,6 +70,7 @@ static unsigned for_shutdown(const struct mesh *m, unsigned p)
 
 static unsigned for_health_failure(const struct mesh *m, unsigned p)
 {
+	/* A new process serves nothing at first, which is no failure. */
 	bool lacks_copy = !partset_has(&m->ownership.serves, p) &&
 			  elapsed_us(m, m->created_us) > PEER_DOWN_US;
 	return m->primary.health_failure != NULL || lacks_copy ? best_successor(m, p) : 0;
@@ -124,12 +125,14 @@ static unsigned for_placement(const struct mesh *m, unsigned p)
 	    ownership_is_owner(m, p))
 		return 0;
 	unsigned best = better_peer(m, p);
+	/* A node whose link keeps breaking would interrupt clients each time that it returns. */
 	if (best == 0 || elapsed_us(m, link_of_node(m, best)->stream->opened_us) < SETTLED_US)
 		return 0;
 	/* The placement still prefers a leaving node until the next tick. */
 	return members_row(m, best)->state == MEMBER_ACTIVE ? best : 0;
 }
 
+/* In order of priority. */
 static const struct cause {
 	enum primary_reason reason;
 	unsigned (*successor)(const struct mesh *m, unsigned p);
@@ -144,13 +147,16 @@ static bool is_urgent(enum primary_reason reason)
 	return reason == REASON_SHUTDOWN || reason == REASON_UNHEALTHY;
 }
 
+/* Chooses the partitions and successors for this cause. Returns false if there are none. */
 static bool plan(struct mesh *m, const struct cause *cause)
 {
 	struct primary *pr = &m->primary;
 	struct handover *h = &pr->handover;
+	/* Each attempt holds clients, so a handover that can wait leaves them time in between. */
 	if (!is_urgent(cause->reason) && cause->reason != REASON_COMMAND &&
 	    m->now.mono_us < h->retry_us)
 		return false;
+	/* Peers do not claim a partition whose record names a live node, even if it is inactive. */
 	PARTSET_EACH (p, is_urgent(cause->reason) ? &pr->named : &pr->active) {
 		h->successor[p] = (uint16_t)cause->successor(m, p);
 		if (h->successor[p] != 0)
@@ -196,6 +202,7 @@ static bool has_all_writes(const struct mesh *m, const struct peer_link *l, unsi
 {
 	if (m->consensus != NULL) {
 		const struct cut_log *log = &m->consensus->log;
+		/* The last cut is committed, so no reply is in doubt, and the target can win. */
 		return log->fence_index != 0 &&
 		       min_u64(log->committed, l->consensus.accepted) >= log->held;
 	}
@@ -209,6 +216,8 @@ static bool has_all_writes(const struct mesh *m, const struct peer_link *l, unsi
 	return true;
 }
 
+/* Returns true if the successor has every write. Before the worker has confirmed the fence, there
+ * may be writes that gossip has not seen. */
 static bool is_delivered(const struct mesh *m, unsigned p)
 {
 	const struct handover *h = &m->primary.handover;
@@ -222,6 +231,7 @@ static void end(struct mesh *m, uint64_t pause_us)
 	struct primary *pr = &m->primary;
 	if (pr->handover.reason == REASON_COMMAND)
 		pr->handover.request.number = 0;
+	/* The workers write again only from the next cut, so clients wait until then. */
 	if (m->consensus != NULL && pr->handover.stage == HANDOVER_FENCED) {
 		pr->holds_clients = m->consensus->is_due = true;
 		pr->handover.resume_by_us = m->now.mono_us + HANDOVER_US;
@@ -245,6 +255,7 @@ static bool has_successor(const struct mesh *m, unsigned p)
 static void name_successor(struct mesh *m, enum primary_reason reason)
 {
 	struct consensus *c = m->consensus;
+	BH_ASSERT(c->role == ROLE_PRIMARY && c->successor == 0);
 	if (!has_successor(m, 0))
 		return;
 	c->successor = m->primary.handover.successor[0];
@@ -267,9 +278,11 @@ static void complete(struct mesh *m, bool is_safe)
 	PARTSET_EACH (p, &h->partitions) {
 		if (m->consensus != NULL || !has_successor(m, p))
 			continue;
+		/* A node that never became active may lack its own predecessor's writes. */
 		bool is_handover = is_safe && partset_has(&pr->active, p);
 		BH_ASSERT(!is_handover || !partset_has(&pr->writable, p));
 		BH_ASSERT(!is_handover || !partset_has(&pr->unfenced, p));
+		BH_ASSERT(!is_handover || is_delivered(m, p));
 		leaders_appoint(m, p, h->successor[p], is_handover ? h->reason : REASON_UNFINISHED);
 		count++;
 	}
@@ -308,6 +321,7 @@ static bool is_overdue(const struct mesh *m)
 	return elapsed_us(m, h->began_us) >= HANDOVER_US;
 }
 
+/* Returns true if a failover is better than remaining the primary, or the operator says so. */
 static bool must_complete(const struct mesh *m)
 {
 	const struct handover *h = &m->primary.handover;
@@ -329,10 +343,11 @@ void handover_step(struct mesh *m)
 {
 	struct handover *h = &m->primary.handover;
 	if (h->stage == HANDOVER_NONE) {
-		if (m->primary.has_quorum)
+		if (m->primary.has_quorum) /* otherwise it may have been replaced already */
 			begin(m);
 		return;
 	}
+	/* An earlier fence would fail the commands that are in flight. */
 	if (h->stage == HANDOVER_DRAINING && handover_is_drained(m)) {
 		h->stage = HANDOVER_FENCED;
 		leaders_revoke(m, &h->partitions);

@@ -1,4 +1,4 @@
-/* The records, and the fence that follows them.
+/* The leadership records, and the fence that follows them.
  *
  * Invariant: `named` is the set of records that name this node, and a partition that stops being
  * writable is unfenced until its worker has answered a later poll. The vectors of that answer
@@ -6,6 +6,7 @@
  */
 #include "primary/leaders.h"
 
+#include "bulkhead/base/panic.h"
 #include "membership/reach.h"
 #include "primary/quorum.h"
 #include "state/lookup.h"
@@ -62,6 +63,7 @@ static bool is_unconfirmed(const struct mesh *m, unsigned p)
 {
 	const struct leadership_record *record = leader_of(m, p);
 	const unsigned predecessor = m->primary.shown[p].node_id;
+	/* Clients cannot wait on a predecessor that is gone. */
 	if (predecessor != m->self.node_id &&
 	    !quorum_is_informed_by(m, link_of_node(m, predecessor)))
 		return false;
@@ -76,6 +78,7 @@ static void await_confirmation(struct mesh *m, unsigned p)
 		return; /* the successor has restarted and taken another term */
 	m->primary.shown[p] = *previous;
 	partset_remove(&m->primary.unconfirmed, p);
+	/* Waiting helps only if a connected successor has yet to learn of its handover. */
 	if (m->consensus != NULL || !reason_is_handover(record->reason) ||
 	    !quorum_is_informed_by(m, link_of_node(m, record->node_id)) || !is_unconfirmed(m, p))
 		return;
@@ -119,11 +122,11 @@ void leaders_store(struct mesh *m, unsigned p, const struct leadership_record *r
 	struct partset one = { 0 };
 	partset_add(&one, p);
 	struct peer_link *former = link_of_node(m, leader_of(m, p)->node_id);
-	if (former != NULL)
+	if (former != NULL) /* it may still count on this node's agreement to the old record */
 		former->primary.agreed[p] = leadership_rank(leader_of(m, p));
 	pr->previous[p] = *leader_of(m, p);
 	m->members.table.primary[p] = *record;
-	m->members.version += record->term != 0;
+	m->members.version += record->term != 0; /* term 0 is not saved */
 	if (record->node_id == m->self.node_id)
 		partset_add(&pr->named, p);
 	else
@@ -142,6 +145,7 @@ void leaders_store(struct mesh *m, unsigned p, const struct leadership_record *r
 
 void leaders_appoint(struct mesh *m, unsigned p, unsigned node_id, enum primary_reason reason)
 {
+	BH_ASSERT(node_id == m->self.node_id || link_of_node(m, node_id) != NULL);
 	const struct identity *id =
 		node_id == m->self.node_id ? &m->self : &link_of_node(m, node_id)->stream->remote;
 	const struct leadership_record record = {

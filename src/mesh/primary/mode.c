@@ -2,7 +2,8 @@
  * only when every member has the other one in its `writers` setting, so no single node can give a
  * cluster a second writer or take its writers away.
  *
- * Invariant: a mode with primaries has a version only in a cluster whose protocol has them.
+ * Invariant: a mode with primaries has a version only in a cluster whose protocol has them. It
+ * depends on peers and the member file, so it is not asserted.
  */
 #include "primary/mode.h"
 
@@ -51,13 +52,20 @@ void mode_tick(struct mesh *m)
 	bool is_unanimous = m->primary.stance.writers == other_mode(m), has_all = true;
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
+		/* An older release always takes writes, so its cluster has no primaries. */
 		if (!version_is_spoken(m, l, PRIMARY_PROTOCOL))
 			mode_merge(m, (struct writers_mode){ .version = 1 });
 		has_all &= l->primary.has_arrived;
 		is_unanimous &= l->primary.stance.writers == other_mode(m);
 	}
-	if ((!is_unanimous && own.version != 0) || !has_all || members_hash(m) == 0)
+	/* An established mode stays unless all members want the other one. */
+	if (!is_unanimous && own.version != 0)
 		return;
+	/* A member that has not answered may disagree, or know a later mode. */
+	if (!has_all || members_hash(m) == 0)
+		return;
+	/* A new node that is alone keeps version 0, so that it yields to a cluster that it
+	 * joins. */
 	if (m->links == 0 && is_unanimous)
 		store(m,
 		      (struct writers_mode){ own.version + (own.version != 0), !own.has_primary });

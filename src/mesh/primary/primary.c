@@ -44,6 +44,7 @@ void primary_open(struct mesh *m, const struct mesh_config *config)
 	if (!table->writers.has_primary)
 		return;
 	turn_on(m);
+	/* The workers may still be writing under the previous gossip process's lease. */
 	if (!config->is_strong)
 		pr->unfenced = config->writable;
 }
@@ -81,7 +82,7 @@ void primary_note_loss(struct mesh *m)
 {
 	PARTSET_EACH (p, &m->primary.named) {
 		struct leadership_record record = *leader_of(m, p);
-		record.instance = 0;
+		record.instance = 0; /* so it needs agreement again, as after a restart */
 		if (!FAULT_BREAKS("primary.loss"))
 			leaders_store(m, p, &record);
 	}
@@ -151,6 +152,7 @@ static void assert_invariants(const struct mesh *m)
 	BH_ASSERT(partset_is_empty(&both));
 	BH_ASSERT(pr->switching_us != 0 || partset_includes(&pr->active, &pr->writable) ||
 		  FAULT_BREAKS("primary.step_down"));
+	BH_ASSERT(partset_includes(&pr->stance.writing, &pr->writable));
 	BH_ASSERT(pr->lease_us <= m->now.mono_us + LEASE_US);
 	if (m->consensus != NULL)
 		return; /* the election gives the right to write, whatever records a peer sends */
@@ -188,6 +190,9 @@ void primary_step(struct mesh *m, bool is_tick)
 	announce_update(m);
 	if (m->ownership.is_enabled && !m->routing.is_current)
 		routes_tick(m);
+	/* The workers may write nothing that peers are told this node has stopped writing. */
+	BH_ASSERT(!pr->is_on || !m->routing.is_current ||
+		  partset_includes(&pr->stance.writing, &m->routing.routes.writable));
 	if (pr->is_due)
 		wake_in(m, BATCH_US);
 }

@@ -10,6 +10,7 @@
  */
 #include "primary/quorum.h"
 
+#include "bulkhead/base/panic.h"
 #include "membership/members.h"
 #include "membership/reach.h"
 #include "primary/leaders.h"
@@ -32,6 +33,7 @@ bool quorum_is_informed_by(const struct mesh *m, const struct peer_link *l)
 
 void quorum_send_lease(const struct mesh *m, struct peer_link *l)
 {
+	BH_ASSERT(l->primary.leaders_digest == m->primary.leaders_digest);
 	struct buf *out = lanes_urgent_out(l);
 	l->primary.is_lease_due = out == NULL;
 	if (out == NULL)
@@ -46,14 +48,17 @@ void quorum_on_lease(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct link_primary *own = &l->primary;
 	uint64_t stamp = wire_varint(in), echo_us = wire_varint(in);
+	/* An echo of a future time, or one ahead of the peer's records, would give a false
+	 * lease. */
 	if (!wire_require(in, echo_us <= m->now.mono_us && own->has_arrived))
 		return;
-	own->is_lease_due |= own->stamp == 0;
+	own->is_lease_due |= own->stamp == 0; /* the peer needs an echo for its quorum */
 	own->stamp = stamp;
 	own->echo_us = max_u64(own->echo_us, echo_us);
 	m->primary.is_due |= !m->primary.has_quorum;
 }
 
+/* Returns how many members, with this node, cannot suspect it of silence before that time. */
 static unsigned count_echoes(const struct mesh *m, uint64_t until_us)
 {
 	unsigned count = !member_is_removed(members_self(m));
@@ -70,12 +75,13 @@ static void renew_lease(struct mesh *m)
 	const unsigned size = quorum_size(m);
 	const uint64_t now_us = m->now.mono_us;
 	pr->heard = count_echoes(m, now_us);
-	pr->is_forced &= pr->heard < size;
+	pr->is_forced &= pr->heard < size; /* an override ends when the quorum is back */
 	bool is_exempt = pr->is_forced || pr->switching_us != 0 || FAULT_BREAKS("primary.quorum");
 	pr->has_quorum = pr->heard >= size || is_exempt;
 	if (pr->has_quorum)
 		pr->quorum_us = now_us;
 	uint64_t until_us = now_us + LEASE_US;
+	/* The lease must end before the echoes that it rests on expire. */
 	while (!is_exempt && until_us > now_us && count_echoes(m, until_us) < size)
 		until_us -= TICK_US;
 	if (pr->has_quorum)
@@ -94,20 +100,25 @@ static void renew_lease(struct mesh *m)
 void quorum_note_unlink(const struct mesh *m, const struct peer_link *l)
 {
 	uint64_t *until_us = &l->peer->primary.trusted_until_us;
+	/* The peer's workers may write until its lease ends, even if its gossip has died. */
 	if (!l->primary.stance.has_resigned)
 		*until_us = max_u64(*until_us, min_u64(m->now.mono_us + CLOSED_WAIT_US,
 						       l->stream->received_us + PEER_DOWN_US));
 }
 
+/* Returns true if this node would accept a replacement for the peer as a primary. */
 static bool is_suspect(const struct mesh *m, const struct peer *peer)
 {
 	if (m->now.mono_us < max_u64(peer->primary.trusted_until_us, m->primary.patient_until_us))
 		return false;
-	if (reach_hears(m, peer->link))
+	if (reach_hears(m, peer->link)) /* it is alive, but may have lost its quorum */
 		return peer->link->primary.stance.has_resigned;
+	/* The previous gossip process may have sent an echo just before this one started. */
 	return elapsed_us(m, m->created_us) >= PEER_DOWN_US;
 }
 
+/* Returns true if all peers that are heard suspect it too. One broken link must not cause a
+ * failover. */
 static bool is_suspect_everywhere(const struct mesh *m, const struct peer *peer)
 {
 	for (unsigned i = 0; i < m->links && !FAULT_BREAKS("primary.relay"); i++) {

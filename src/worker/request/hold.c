@@ -44,6 +44,7 @@ static void give_up(struct worker *w, struct link *l)
 void hold_follow_leadership(struct worker *w)
 {
 	const uint64_t leadership = w->page->leads != 0 ? gossippage_leadership(w->gossip) : 0;
+	/* An open transaction may still roll back its replies. */
 	if (leadership == w->page->held_tenure || w->shard.tx.is_open)
 		return;
 	for (unsigned i = 0; i < w->links_used; i++) {
@@ -79,6 +80,7 @@ static bool is_overdue(struct worker *w, const struct verdict *v, uint64_t now_m
 		h->stalled_since_ms = now_ms;
 	else if (v->is_primary && progress_ms > h->stalled_since_ms)
 		h->stalled_since_ms = progress_ms;
+	/* Without a majority no commit can come, so clients need not wait out the time. */
 	const bool has_resigned = !is_replica && !v->is_primary && !ownership_routes()->has_quorum;
 	return !keeps_up && (has_resigned || now_ms >= h->stalled_since_ms + PATIENCE_MS);
 }
@@ -106,6 +108,7 @@ static bool judge(const struct worker *w, const struct verdict *v, uint64_t end,
 	/* A replica empties its backlog when it drops uncommitted writes. */
 	const bool may_be_undone = is_replica && end < w->page->replica.begin;
 	const bool is_committed = end <= v->committed && !may_be_undone;
+	/* A read adds nothing to commit, so only the lease proves that it was not stale. */
 	if (end == GIVEN_UP || (is_committed && v->is_primary))
 		*ret = 0;
 	else if (v->is_overdue || may_be_undone || (is_committed && is_replica))
