@@ -274,7 +274,7 @@ struct round_words {
 	uint64_t published; /* the messages within so many of them are never published again */
 	uint64_t closes, verifies; /* the round's gate_words.is_closed and verified */
 	uint64_t is_in_use;        /* the last worker ran in causal mode */
-	struct cut_id cut;         /* the round's shardpage.cut, unless its epoch is 0 */
+	struct cut_id cut;         /* the round's shardpage.cut, unless its term is 0 */
 	uint64_t leads;            /* and its shardpage.leads */
 	uint64_t logged;           /* [tx] strong mode: the last round that is in the WAL */
 };
@@ -402,10 +402,10 @@ struct shardpage {
 	_Alignas(64) struct round_words round;
 	_Alignas(64) struct gate_words gate;
 	/* Strong mode, as of the last round: the latest cut that the shard has in full, and the
-	 * epoch in which this node is the primary, or 0. */
+	 * term in which this node is the primary, or 0. */
 	struct cut_id cut;
 	uint64_t leads;
-	uint64_t held_tenure; /* in which the unpublished replies were written; 0: as a replica */
+	uint64_t held_leadership; /* of the unpublished replies; 0: written as a replica */
 	/* Recovery has found the WAL damaged, and the replica has yet to record that. */
 	_Atomic bool has_lost_writes;
 	/* For direct reads: `done` as of the last commit, and the partitions' sequence locks. */

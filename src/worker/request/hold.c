@@ -45,14 +45,14 @@ void hold_follow_leadership(struct worker *w)
 {
 	const uint64_t leadership = w->page->leads != 0 ? gossippage_leadership(w->gossip) : 0;
 	/* An open transaction may still roll back its replies. */
-	if (leadership == w->page->held_tenure || w->shard.tx.is_open)
+	if (leadership == w->page->held_leadership || w->shard.tx.is_open)
 		return;
 	for (unsigned i = 0; i < w->links_used; i++) {
 		if (w->links[i].in_use)
 			give_up(w, &w->links[i]);
 	}
 	atomic_signal_fence(memory_order_seq_cst);
-	w->page->held_tenure = leadership;
+	w->page->held_leadership = leadership;
 	w->hold.stalled_since_ms = 0;
 }
 
@@ -68,7 +68,7 @@ struct verdict {
 static bool is_overdue(struct worker *w, const struct verdict *v, uint64_t now_ms)
 {
 	struct hold *h = &w->hold;
-	const bool is_replica = w->page->held_tenure == 0;
+	const bool is_replica = w->page->held_leadership == 0;
 	const uint64_t sent = is_replica ? w->page->replica.end : h->cut_position;
 	const uint64_t progress_ms = w->gossip->commit.progress_us / 1000;
 	const bool keeps_up = (is_replica || v->is_primary) &&
@@ -94,7 +94,7 @@ static struct verdict read_verdict(struct worker *w)
 				     ? UINT64_MAX
 				     : gossippage_committed(w->gossip, w->index),
 		.is_primary =
-			w->page->held_tenure != 0 &&
+			w->page->held_leadership != 0 &&
 			(gossippage_has_lease(w->gossip, now_ms) || FAULT_BREAKS("strong.lease")),
 	};
 	v.is_overdue = is_overdue(w, &v, now_ms);
@@ -104,7 +104,7 @@ static struct verdict read_verdict(struct worker *w)
 /* Returns false if the replies have to wait, and else their flags in *ret. */
 static bool judge(const struct worker *w, const struct verdict *v, uint64_t end, uint16_t *ret)
 {
-	const bool is_replica = w->page->held_tenure == 0;
+	const bool is_replica = w->page->held_leadership == 0;
 	/* A replica empties its backlog when it drops uncommitted writes. */
 	const bool may_be_undone = is_replica && end < w->page->replica.begin;
 	const bool is_committed = end <= v->committed && !may_be_undone;
