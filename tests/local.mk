@@ -38,6 +38,7 @@ UNIT_TESTS = \
 	tests/unit/test_log \
 	tests/unit/test_log_checkpoint \
 	tests/unit/test_cluster \
+	tests/unit/test_cluster_mode \
 	tests/unit/test_proxy_figures \
 	tests/unit/test_proxy_group \
 	tests/unit/test_proxy_monitor \

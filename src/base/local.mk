@@ -8,6 +8,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/buf.h \
 	include/bulkhead/base/bytes.h \
 	include/bulkhead/base/clock.h \
+	include/bulkhead/base/cluster_mode.h \
 	include/bulkhead/base/colocate.def \
 	include/bulkhead/base/colocate.h \
 	include/bulkhead/base/commit.h \

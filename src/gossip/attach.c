@@ -4,6 +4,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
@@ -69,11 +70,11 @@ static struct mesh_options options_of(const struct gossip *g)
 		.merge_data = s->cluster_merge_data,
 		.serves_while_syncing = s->serve_while_syncing,
 		.evicts_by_access = settings_evict_by_access(s),
-		.writers = (enum mesh_writers)s->writers,
+		.writers = (enum mesh_writers)cluster_mode(s).wanted_writers,
 		.failover_quorum = (unsigned)s->failover_quorum,
 		.consistency_wait_ms = (uint64_t)s->consistency_wait * 1000,
 		.audit_interval_ms = (uint64_t)s->cluster_audit_interval * 1000,
-		.factor_max = (unsigned)s->replication_factor_max,
+		.factor_max = cluster_mode(s).factor_max,
 		.hot_rate = (uint64_t)s->hot_partition_rate,
 		.node_memory = s->node_memory,
 		.endpoint = topology_own_endpoint(s),
@@ -119,18 +120,19 @@ static void log_line(void *context, bool is_warning, const char *line)
 
 static void create_mesh(struct gossip *g)
 {
+	const struct cluster_mode mode = cluster_mode(&g->settings);
 	const struct mesh_options options = options_of(g);
 	struct mesh_config config = {
 		.node_id = (unsigned)g->settings.node_id,
 		.cluster_name = g->settings.cluster_name,
 		.membership = &g->membership,
 		.shards = g->shards,
-		.factor = (unsigned)g->settings.replication_factor,
-		.has_routes = settings_is_cluster(&g->settings),
-		.is_causal = g->settings.consistency == CONSISTENCY_CAUSAL,
-		.is_strong = g->settings.consistency == CONSISTENCY_STRONG,
+		.factor = mode.factor,
+		.has_routes = mode.has_cluster_protocol,
+		.is_causal = mode.merges_causally,
+		.is_strong = mode.has_consensus,
 		.may_adopt_rule = g->may_adopt_rule,
-		.prefers_primary = settings_prefer_primary(&g->settings),
+		.prefers_primary = mode.prefers_primary,
 		.writable = host_writable(g),
 		.log = log_line,
 	};

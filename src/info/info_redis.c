@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/replicaof.h"
 #include "bulkhead/ipc/follower.h"
 #include "bulkhead/command/redis_version.h"
@@ -37,7 +38,7 @@ void info_server(const struct info *i)
 	uint64_t up_s = clockpage_uptime_ms(i->node->clock) / 1000;
 	info_line(i, "redis_version", "%s", REDIS_VERSION_SPOKEN);
 	info_line(i, "redis_mode", "%s",
-		  settings_is_cluster(i->node->settings) ? "cluster" : "standalone");
+		  cluster_mode(i->node->settings).has_cluster_protocol ? "cluster" : "standalone");
 	info_line(i, "os", "%.64s %.64s %.64s", os.sysname, os.release, os.machine);
 	info_line(i, "arch_bits", "%zu", sizeof(void *) * 8);
 	info_line(i, "monotonic_clock", "POSIX clock_gettime");
@@ -527,7 +528,7 @@ void info_latencystats(const struct info *i)
 
 void info_cluster(const struct info *i)
 {
-	info_number(i, "cluster_enabled", settings_is_cluster(i->node->settings));
+	info_number(i, "cluster_enabled", cluster_mode(i->node->settings).has_cluster_protocol);
 }
 
 /* The shards' estimates, weighted by their numbers of expiring keys. */

@@ -1,5 +1,6 @@
 #include "bulkhead/mesh/figures.h"
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/mesh/figures.def"
 
@@ -53,7 +54,7 @@ void figures_of_node(const struct figure_source *source, struct figures *ret)
 	const struct mesh_primary_status *primary = &mesh->primary;
 	const struct primary_share *lead =
 		primary->sole.node_id != 0 ? &primary->sole : &primary->own;
-	const bool is_causal = settings->consistency == CONSISTENCY_CAUSAL;
+	const bool is_causal = cluster_mode(settings).merges_causally;
 	const struct mesh_consensus_status *consensus = &mesh->consensus;
 	struct builder b = { .figures = ret, .is_present = true };
 

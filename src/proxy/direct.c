@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/resp/writer.h"
@@ -263,10 +264,10 @@ static void count_read(const struct client *c, const struct read *r, bool is_acc
 
 static bool may_read(const struct client *c, uint32_t argc, const struct arg *argv)
 {
+	const struct cluster_mode mode = cluster_mode(&proxy.settings);
 	/* With appendfsync always an answer waits for the disk, and the shard knows how long. */
 	if (c->busy_shards != 0 || (c->flags & (CLIENT_MONITOR | CLIENT_TRACKS)) ||
-	    (settings_holds_replies(&proxy.settings) && !strong_is_on()) ||
-	    argc - 1 > READ_ARGS_MAX)
+	    (mode.holds_replies && !mode.replies_need_majority) || argc - 1 > READ_ARGS_MAX)
 		return false;
 	/* A read of a longer key could not be reported to the worker. */
 	for (uint32_t i = 1; i < argc; i++) {
@@ -292,9 +293,10 @@ static bool read_directly(struct client *c, const struct command *cmd, uint32_t 
 		r->shards |= 1ull << r->lookups[i].shard;
 	}
 	const struct answer a = { argc, argv, c->resp, r->found, &proxy.scratch, may_copy };
-	const uint64_t leadership = strong_is_on() ? gossippage_leadership(proxy.gossip) : 0;
+	const bool needs_majority = cluster_mode(&proxy.settings).replies_need_majority;
+	const uint64_t leadership = needs_majority ? gossippage_leadership(proxy.gossip) : 0;
 	bool is_answered = build_reply(r, c->db, kind, &a) &&
-			   (!strong_is_on() || strong_confirms_read(c, r->shards, leadership));
+			   (!needs_majority || strong_confirms_read(c, r->shards, leadership));
 	if (a.out->len > ANSWER_SHORT_BYTES) {
 		long_replies.bytes += a.out->len;
 		proxy_worked(a.out->len);
@@ -339,7 +341,7 @@ static bool publish(struct client *c, enum channel_kind kind, const struct arg *
 {
 	unsigned s = route_shard_of(argv[1].ptr, argv[1].len);
 	struct shard_link *l = &proxy.shards[s];
-	if (proxy.settings.node_id != 0)
+	if (cluster_mode(&proxy.settings).is_member)
 		return false; /* peers get it from the worker */
 	if (c->first || l->state != SHARD_UP || argv[1].len + argv[2].len > MESSAGE_MAX ||
 	    others_listen(l, kind) ||

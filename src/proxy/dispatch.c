@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/fingerprint.h"
 #include "bulkhead/command/permission.h"
@@ -221,7 +222,7 @@ void dispatch_begin(void)
 	note_since(&syncing_ms, shards_catch_up() == MESH_SYNCING);
 	scripts_look();
 	yield_look();
-	if (strong_is_on())
+	if (cluster_mode(&proxy.settings).replies_need_majority)
 		strong_look();
 }
 

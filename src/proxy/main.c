@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/log_queue.h"
@@ -312,7 +313,7 @@ static bool poll_for_events(void)
 	const enum spinner_goal goal = in_flight > 0 ? SPIN_FOR_REPLY : SPIN_FOR_REQUEST;
 	bool has_polled = false;
 	/* Replies then wait for the disk or for other nodes. */
-	const bool is_syncing = settings_holds_replies(&proxy.settings);
+	const bool is_syncing = cluster_mode(&proxy.settings).holds_replies;
 	if (limit_ns == 0 || in_flight > (is_syncing ? 0 : POLL_IN_FLIGHT_MAX) ||
 	    coalesce_has_many_clients())
 		return false;

@@ -13,6 +13,7 @@
  */
 #include "pipeline.h"
 
+#include "bulkhead/base/cluster_mode.h"
 #include "acl/changes.h"
 #include "budget.h"
 #include "multi/transaction.h"
@@ -33,7 +34,7 @@ enum { BACKOFF_MIN = 8, BACKOFF_MAX = 4096 };
 static bool must_wait_to_publish(const struct client *c, const struct command *cmd,
 				 const struct arg *argv)
 {
-	return cmd->where == RUN_CHANNEL && proxy.settings.consistency == CONSISTENCY_CAUSAL &&
+	return cmd->where == RUN_CHANNEL && cluster_mode(&proxy.settings).merges_causally &&
 	       (c->busy_shards & ~(1ull << route_shard_of(argv[1].ptr, argv[1].len))) != 0;
 }
 

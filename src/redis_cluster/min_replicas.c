@@ -1,6 +1,7 @@
 #include "bulkhead/redis_cluster/min_replicas.h"
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/redis_cluster/footprint.h"
 
 bool min_replicas_are_missing(const struct gossippage *page, const struct settings *settings,
@@ -10,7 +11,7 @@ bool min_replicas_are_missing(const struct gossippage *page, const struct settin
 	struct footprint f = { 0 };
 	if (wanted == 0)
 		return false;
-	if (settings->replication_factor != 0)
+	if (!cluster_mode(settings).has_all_keys)
 		footprint_add(&f, cmd, argc, argv);
 	return gossippage_good_peers(page, settings, clock_mono_ms(), &f.partitions) < wanted;
 }

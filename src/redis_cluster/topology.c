@@ -3,12 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/hash.h"
 
 /* Under full replication, a node that is joining or leaving redirects only if another can serve. */
 static void derive_sets(struct topology *t)
 {
-	const bool serves_orphans = t->settings->replication_factor == 0 && !t->routes.has_primary;
+	const bool serves_orphans =
+		cluster_mode(t->settings).has_all_keys && !t->routes.has_primary;
 	t->primaries = (struct partset){ 0 };
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (t->routes.primary[p] == ROUTE_NONE && serves_orphans)
@@ -97,7 +99,7 @@ struct mesh_endpoint topology_own_endpoint(const struct settings *s)
 		.port = (uint16_t)(s->cluster_announce_port ? s->cluster_announce_port : s->port),
 		.tls_port = (uint16_t)(s->cluster_announce_tls_port ? s->cluster_announce_tls_port
 								    : s->tls_port),
-		.peer_port = s->node_id != 0 ? (uint16_t)s->peer_port : 0,
+		.peer_port = cluster_mode(s).is_member ? (uint16_t)s->peer_port : 0,
 		.sentinel_port = (uint16_t)(s->sentinel_port && s->cluster_announce_sentinel_port
 						    ? s->cluster_announce_sentinel_port
 						    : s->sentinel_port),

@@ -14,6 +14,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/panic.h"
@@ -33,8 +34,8 @@ static bool is_marked;
 
 bool colocation_may_adopt(const struct supervisor *sup)
 {
-	return sup->settings.is_auto[SETTING_ID_colocate] && !settings_is_cluster(&sup->settings) &&
-	       !is_rule_final;
+	return sup->settings.is_auto[SETTING_ID_colocate] &&
+	       !cluster_mode(&sup->settings).has_cluster_protocol && !is_rule_final;
 }
 
 void colocation_forbid_adoption(void)
@@ -94,7 +95,7 @@ void colocation_open(struct supervisor *sup)
 void colocation_start(const struct supervisor *sup)
 {
 	colocate_use(sup->settings.colocate);
-	if (sup->settings.replication_factor != 0)
+	if (!cluster_mode(&sup->settings).has_all_keys)
 		remove_mark(sup);
 }
 

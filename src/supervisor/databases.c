@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 
@@ -30,7 +31,7 @@ static void create_mark(const struct supervisor *sup)
 void databases_open(const struct supervisor *sup)
 {
 	is_marked = faccessat(sup->dir_fd, MARK_NAME, F_OK, 0) == 0;
-	if (is_marked && sup->settings.node_id != 0)
+	if (is_marked && cluster_mode(&sup->settings).is_member)
 		fatal(EX_CONFIG,
 		      "%s was used with more than the %d databases that a cluster replicates. "
 		      "Empty the others, then start once with databases %d and without node-id",

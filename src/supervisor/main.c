@@ -25,6 +25,7 @@
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -146,8 +147,9 @@ static void load_settings(struct supervisor *sup)
 	sup->given_settings = sup->settings;
 	if (password_is_ignored(&sup->users, sup->settings.requirepass))
 		log_warn(PASSWORD_IGNORED);
-	if (sup->settings.node_id != 0 && settings_is_cluster(&sup->settings) &&
-	    sup->settings.writers == WRITERS_AUTO && !settings_prefer_primary(&sup->settings))
+	const struct cluster_mode mode = cluster_mode(&sup->settings);
+	if (mode.is_member && mode.has_cluster_protocol && mode.has_auto_writers &&
+	    !mode.prefers_primary)
 		log_warn(ANY_WRITER_WARNING);
 	note_default_bind(&sup->settings);
 	ulimits_check(&sup->settings);
@@ -219,7 +221,7 @@ static void create_node(struct supervisor *sup)
 	colocation_start(sup);
 	sup->shards = (uint32_t)sup->settings.shards;
 	sup->proxies = (uint32_t)sup->settings.proxies;
-	sup->has_gossip = sup->settings.node_id != 0;
+	sup->has_gossip = cluster_mode(&sup->settings).is_member;
 	listeners_open(sup);
 	roles_init(sup);
 	admin_fd = fdstore_take(ADMIN_SOCKET_NAME);

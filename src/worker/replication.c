@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/backlog.h"
@@ -80,13 +81,13 @@ void replication_start(struct worker *w)
 {
 	const struct settings *s = &w->settings;
 	unsigned membership = replicated_membership(&w->shard);
-	if (s->node_id == 0 && membership != 0)
+	if (!cluster_mode(s).is_member && membership != 0)
 		fatal(EX_CONFIG,
 		      "shard %u: the data belongs to node %u of a cluster, and node-id is not set; "
 		      "set it (peers may be empty), or export the data and import it into a "
 		      "new directory. An unfinished conversion is undone by a stop and a start",
 		      w->index, w->shard.arena->root->member.node_id);
-	if (s->node_id == 0 || w->replication.replica != NULL)
+	if (!cluster_mode(s).is_member || w->replication.replica != NULL)
 		return;
 	for (unsigned db = BH_MEMBER_DBS; db < shardpage_dbs(w->page); db++) {
 		/* The supervisor has no mark of them in a directory that was restored. */
@@ -107,12 +108,12 @@ void replication_start(struct worker *w)
 		.host = causal_host(w),
 		.mono_ms = clock_mono_ms,
 		.has_lost_writes = w->page->has_lost_writes,
-		.is_strong = s->consistency == CONSISTENCY_STRONG,
+		.is_strong = cluster_mode(s).has_consensus,
 	};
 	w->shard.now_ms = clock_real_ms();
 	w->replication.replica = replica_create(&w->shard, &config);
 	w->page->has_lost_writes = false;
-	w->hold.is_on = s->consistency == CONSISTENCY_STRONG;
+	w->hold.is_on = cluster_mode(s).replies_need_majority;
 	causal_announce(w);
 	if (!(membership & MEMBERSHIP_CONVERTED))
 		convert(w);

@@ -279,7 +279,7 @@ def test_the_lease_is_checked_after_the_read(make_mesh):
         assert lines(reader, 1)[0].startswith("-NOQUORUM")
 
 
-def test_void_writes_are_replaced(make_mesh):
+def test_uncommitted_writes_are_replaced(make_mesh):
     mesh, primary, replicas = start(make_mesh, relayed=True, appendfsync="always", worker_stall_ms=600000)
     large = "x" * (1 << 20)  # its partition is copied in pieces
     assert call(primary, "MSET", "counter", 1, "{large}", large, "deleted", "kept") == "OK"

@@ -386,46 +386,11 @@ static inline bool settings_is_cache(const struct settings *s)
 bool settings_save_is_due(const char *text, uint64_t changes, uint64_t seconds);
 bool settings_has_save_points(const char *text);
 
-/* Does the node answer the Redis Cluster protocol? */
-static inline bool settings_is_cluster(const struct settings *s)
-{
-	return s->cluster_enabled || s->replication_factor != 0;
-}
-
 /* Returns how many good peers a write needs. As in Redis, a replica needs none. */
 static inline unsigned settings_min_replicas(const struct settings *s)
 {
 	bool is_on = s->min_replicas_max_lag != 0 && s->replicaof[0] == '\0';
 	return is_on ? (unsigned)s->min_replicas_to_write : 0;
-}
-
-/* Do the shards merge peers' writes and make cuts in rounds (crdt/round.h)? */
-static inline bool settings_has_rounds(const struct settings *s)
-{
-	return s->consistency != CONSISTENCY_EVENTUAL;
-}
-
-/* Do workers hold replies, for the disk or for a majority? */
-static inline bool settings_holds_replies(const struct settings *s)
-{
-	return (s->appendonly && s->appendfsync == FSYNC_ALWAYS) ||
-	       s->consistency == CONSISTENCY_STRONG;
-}
-
-static inline const char *settings_consistency_name(const struct settings *s)
-{
-	static const char *const names[] = { "eventual", "causal", "strong" };
-	return names[s->consistency];
-}
-
-/* Does a new cluster have primaries? */
-static inline bool settings_prefer_primary(const struct settings *s)
-{
-	if (s->consistency == CONSISTENCY_STRONG)
-		return true;
-	if (s->writers != WRITERS_AUTO)
-		return s->writers == WRITERS_PRIMARY;
-	return s->replication_factor != 0 && s->replication_factor_max == 0;
 }
 
 /* ---- Documentation ------------------------------------------------------------------------ */

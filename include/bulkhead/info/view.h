@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_INFO_VIEW_H
 #define BULKHEAD_INFO_VIEW_H
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/settings.h"
 #include "bulkhead/ipc/clockpage.h"
 #include "bulkhead/ipc/proxypage.h"
@@ -26,8 +27,7 @@ struct node_view {
 static inline const struct mesh_routes *node_view_roles(const struct node_view *node)
 {
 	bool has_roles = node->routes != NULL && node->routes->has_primary &&
-			 (!settings_is_cluster(node->settings) ||
-			  node->settings->consistency == CONSISTENCY_STRONG);
+			 cluster_mode(node->settings).has_one_role;
 	return has_roles ? node->routes : NULL;
 }
 

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/pools.h"
@@ -100,7 +101,8 @@ void settings_resolve_for(struct settings *s, const struct settings_machine *m)
 	if (is_auto[SETTING_ID_peer_backlog_size])
 		s->peer_backlog_size = auto_backlog_bytes(s);
 	if (is_auto[SETTING_ID_colocate])
-		strcpy(s->colocate, settings_is_cluster(s) ? COLOCATE_NONE : COLOCATE_DEFAULT);
+		strcpy(s->colocate,
+		       cluster_mode(s).has_cluster_protocol ? COLOCATE_NONE : COLOCATE_DEFAULT);
 	if (is_auto[SETTING_ID_arena_gib])
 		s->arena_gib = auto_arena_gib(s, m);
 }

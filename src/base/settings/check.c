@@ -6,6 +6,7 @@
 #include "settings-local.h"
 
 #include <inttypes.h>
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/colocate.h"
 #include <string.h>
 
@@ -112,7 +113,7 @@ static bool has_log_for_archive(const struct settings *s, char *reason)
 
 static bool rule_keeps_slots(const struct settings *s, char *reason)
 {
-	return !settings_is_cluster(s) || strcmp(s->colocate, COLOCATE_NONE) == 0 ||
+	return !cluster_mode(s).has_cluster_protocol || strcmp(s->colocate, COLOCATE_NONE) == 0 ||
 	       settings_refuse(reason,
 			       "not available with cluster-enabled or a replication-factor, where "
 			       "clients find keys by hash slot; remove colocate, and give related "

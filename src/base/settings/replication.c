@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/peers.h"
 
@@ -129,7 +130,7 @@ static bool check_way_to_primary(const struct settings *s, int port, char *reaso
 	if (s->node_id == 0)
 		return settings_refuse(reason, "requires a node-id: a standalone node has no peers "
 					       "to fail over to");
-	if (settings_is_cluster(s))
+	if (cluster_mode(s).has_cluster_protocol)
 		return settings_refuse(reason,
 				       "not available in cluster mode, where each hash slot "
 				       "has its own primary; use a cluster client");
@@ -172,7 +173,7 @@ bool settings_check_strong(const struct settings *s, char *reason)
 
 bool settings_check_consistency(const struct settings *s, char *reason)
 {
-	const char *mode = settings_consistency_name(s);
+	const char *mode = cluster_mode(s).consistency_name;
 	if (s->consistency == CONSISTENCY_EVENTUAL)
 		return true;
 	if (s->node_id == 0)

@@ -56,7 +56,7 @@ void announce_update(struct mesh *m)
 	const struct writers_mode *mode = &m->members.table.writers;
 	struct buf next = { 0 };
 	wire_put_varint(&next, mode->version);
-	wire_put_u8(&next, s->writers);
+	wire_put_u8(&next, pr->stance.writers);
 	wire_put_u8(&next, mode->has_primary * HAS_PRIMARY | s->is_cluster * IS_CLUSTER |
 				   s->has_resigned * HAS_RESIGNED |
 				   s->is_restarting * IS_RESTARTING);

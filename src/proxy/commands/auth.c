@@ -1,6 +1,7 @@
 /* AUTH and HELLO: who the client is, and which protocol it speaks. */
 #include <string.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/tls/session.h"
 #include "acl/acl_log.h"
@@ -116,8 +117,9 @@ static void reply_hello(struct client *c)
 	if (c->is_sentinel) {
 		resp_write_bulk_str(out, "sentinel");
 	} else {
-		resp_write_bulk_str(out, settings_is_cluster(&proxy.settings) ? "cluster"
-									      : "standalone");
+		resp_write_bulk_str(out, cluster_mode(&proxy.settings).has_cluster_protocol
+						 ? "cluster"
+						 : "standalone");
 		resp_write_bulk_str(out, "role");
 		resp_write_bulk_str(out, is_replica() ? "replica" : "master");
 	}

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/info/view.h"
 #include "bulkhead/resp/writer.h"
 #include "commands/commands.h"
@@ -112,7 +113,7 @@ static unsigned find_replica(const struct client *c, const struct order *o)
 static const char *refusal(const struct client *c, const struct order *o)
 {
 	const struct mesh_routes *routes = primary_roles();
-	if (settings_is_cluster(&proxy.settings))
+	if (cluster_mode(&proxy.settings).has_cluster_protocol)
 		return "ERR FAILOVER not allowed in cluster mode; "
 		       "use 'bulkheadctl cluster failover'";
 	const bool is_in_progress =

@@ -1,4 +1,5 @@
 /* Commands that info/query.h and redis_cluster/replies.h answer. */
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/info/query.h"
 #include "bulkhead/redis_cluster/replies.h"
 #include "bulkhead/resp/writer.h"
@@ -13,11 +14,12 @@ static void answer(struct client *c, enum command_id id, uint32_t argc, const st
 {
 	struct buf out = { 0 };
 	const char *error = NULL;
-	if (command_is_cluster_query(id) && settings_is_cluster(&proxy.settings))
+	if (command_is_cluster_query(id) && cluster_mode(&proxy.settings).has_cluster_protocol)
 		error = cluster_answer(id, &(struct cluster_query){ redirect_topology(),
 								    redirect_caller(c), &out,
 								    c->resp, argv });
-	else if ((id == COMMAND_readonly || id == COMMAND_readwrite) && strong_is_on())
+	else if ((id == COMMAND_readonly || id == COMMAND_readwrite) &&
+		 cluster_mode(&proxy.settings).reads_need_primary)
 		resp_write_ok(&out);
 	else
 		error = query_answer(id,

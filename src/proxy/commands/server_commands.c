@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "commands/failover_commands.h"
@@ -50,7 +51,7 @@ void proxy_role(struct client *c, uint32_t argc, const struct arg *argv)
 static bool must_ask_shards(void)
 {
 	bool is_behind = false;
-	if (proxy.may_redirect || strong_is_on())
+	if (proxy.may_redirect || cluster_mode(&proxy.settings).replies_need_majority)
 		return true; /* the counts in their pages include copies, or uncommitted keys */
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		if (proxy.shards[s].state != SHARD_UP || shards_refusal(s))

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/export.h"
 #include "commands.h"
@@ -95,7 +96,7 @@ static void begin(struct client *c, const char *greeting)
 		flags |= EXPORT_ONLY_LIBRARIES;
 	if (c->replconf & REPLCONF_VALKEY)
 		flags |= EXPORT_VALKEY;
-	if (proxy.settings.replication_factor != 0 && !(flags & EXPORT_ONLY_LIBRARIES))
+	if (!cluster_mode(&proxy.settings).has_all_keys && !(flags & EXPORT_ONLY_LIBRARIES))
 		log_warn("the RDB file for client %llu at %s has only this node's partitions "
 			 "(replication-factor); export from every node",
 			 (unsigned long long)c->public_id, c->peer);

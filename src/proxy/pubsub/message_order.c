@@ -6,6 +6,7 @@
  */
 #include "pubsub/message_order.h"
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "routing/route.h"
 #include "routing/shards.h"
@@ -67,7 +68,8 @@ static bool has_only_uncommitted(const struct shard_link *l)
 	const struct fence_words *fence = &l->page->fence;
 	uint64_t word = fence_ready(fence);
 	enum fence_state state = fence_state_of(word);
-	if (state == FENCE_NONE || state == FENCE_LEFT || settings_holds_replies(&proxy.settings) ||
+	if (state == FENCE_NONE || state == FENCE_LEFT ||
+	    cluster_mode(&proxy.settings).holds_replies ||
 	    atomic_load_explicit(&l->reader.ring->backlog, memory_order_acquire) != 0)
 		return false;
 	uint64_t home =

@@ -1,5 +1,6 @@
 #include "redirect/primary.h"
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/permission.h"
 #include "multi/transaction.h"
@@ -14,6 +15,8 @@
 #include "routing/shards.h"
 #include "session/ending.h"
 #include "session/loader.h"
+
+#define ERR_PRIMARY_DOWN "CLUSTERDOWN The primary cannot serve this hash slot now"
 
 enum {
 	PATIENCE_MS = 3000,        /* longer than a failover after silence */
@@ -36,7 +39,7 @@ static struct {
 
 const struct mesh_routes *primary_roles(void)
 {
-	if (proxy.gossip == NULL || (settings_is_cluster(&proxy.settings) && !strong_is_on()))
+	if (proxy.gossip == NULL || !cluster_mode(&proxy.settings).has_one_role)
 		return NULL;
 	const struct mesh_routes *routes = &redirect_topology()->routes;
 	return routes->has_primary ? routes : NULL;
@@ -51,7 +54,8 @@ void primary_order(enum failover_order order, unsigned node_id, uint64_t timeout
 
 static uint64_t patience_ms(void)
 {
-	return strong_is_on() ? STRONG_PATIENCE_MS : PATIENCE_MS;
+	return cluster_mode(&proxy.settings).replies_need_majority ? STRONG_PATIENCE_MS
+								   : PATIENCE_MS;
 }
 
 static void find_awaited(const struct topology *t)
@@ -82,7 +86,7 @@ static const char *no_quorum(struct client *c, const struct command *cmd, uint32
  * Those that only listen to a primary would not notice that messages and invalidations are over. */
 static void release_waiting_clients(void)
 {
-	const bool closes_listeners = settings_is_cluster(&proxy.settings) ||
+	const bool closes_listeners = cluster_mode(&proxy.settings).has_cluster_protocol ||
 				      (proxy.page->was_writer && proxy.page->has_led);
 	list_each_safe (it, &proxy.clients) {
 		struct client *c = list_container(it, struct client, all);
@@ -109,11 +113,12 @@ static void disconnect_clients(void)
 static void review_role(const struct topology *t)
 {
 	const struct route_node *primary = routes_sole_primary(&t->routes);
+	const bool needs_majority = cluster_mode(&proxy.settings).replies_need_majority;
 	if (!t->routes.has_primary || primary == t->routes.node) {
 		proxy.page->was_writer = true;
 		proxy.page->has_led = t->routes.has_primary;
 	} else if (proxy.page->was_writer &&
-		   (primary != NULL || (!t->routes.has_quorum && !strong_is_on()))) {
+		   (primary != NULL || (!t->routes.has_quorum && !needs_majority))) {
 		proxy.page->was_writer = false;
 		if (primary != NULL && proxy.page->has_led && proxy.settings.admin_port != 0)
 			state.balancer_until_ms = proxy.mono_ms + BALANCER_MS;
@@ -147,9 +152,31 @@ static bool is_gossip_silent(void)
 {
 	if (gossippage_is_recent(proxy.gossip, proxy.mono_ms))
 		return false;
-	return strong_is_on() ||
-	       (!settings_is_cluster(&proxy.settings) && !partset_is_empty(&state.awaited) &&
+	return cluster_mode(&proxy.settings).replies_need_majority ||
+	       (!cluster_mode(&proxy.settings).has_cluster_protocol &&
+		!partset_is_empty(&state.awaited) &&
 		proxy.mono_ms - state.awaited_since_ms >= PATIENCE_MS);
+}
+
+static bool lacks_majority(const struct topology *t)
+{
+	return cluster_mode(&proxy.settings).replies_need_majority && !t->routes.has_quorum;
+}
+
+/* Returns true if some partition has no primary that can serve it now. */
+static bool awaits_primary(const struct topology *t)
+{
+	return !partset_is_empty(&state.awaited) || lacks_majority(t);
+}
+
+static bool is_replica(const struct topology *t)
+{
+	return cluster_mode(&proxy.settings).has_one_role && t->routes.primary[0] != 0;
+}
+
+static bool is_stalled(void)
+{
+	return cluster_mode(&proxy.settings).replies_need_majority && strong_is_stalled();
 }
 
 bool primary_step(void)
@@ -172,13 +199,10 @@ bool primary_step(void)
 	state.version = t->version;
 	state.has_lease = has_lease;
 	find_awaited(t);
-	state.is_open = !t->routes.is_draining && !awaits && partset_is_empty(&state.awaited) &&
-			(strong_is_on() ? t->routes.has_quorum && t->routes.primary[0] == 0
-					: settings_is_cluster(&proxy.settings) ||
-						  t->routes.primary[0] == 0);
-	if (strong_is_on() && !t->routes.has_quorum)
+	state.is_open = !t->routes.is_draining && !awaits && !awaits_primary(t) && !is_replica(t);
+	if (lacks_majority(t))
 		release_waiting_clients();
-	if (settings_is_cluster(&proxy.settings))
+	if (cluster_mode(&proxy.settings).has_cluster_protocol)
 		redirect_cron();
 	else
 		review_role(t);
@@ -219,43 +243,6 @@ static bool may_write(const struct client *c, const struct command *cmd, uint32_
 	       (cmd->id == COMMAND_exec && transaction_kind(c)->id == COMMAND_shard_exec);
 }
 
-/* Any node answers reads. A script on a replica runs until it calls a write. */
-static bool replica_holds(const struct topology *t, const struct client *c,
-			  const struct command *cmd, uint32_t argc, const struct arg *argv,
-			  const char **ret_error)
-{
-	const bool is_awaited = !partset_is_empty(&state.awaited);
-	if (!is_awaited && t->routes.primary[0] == 0)
-		return false;
-	const bool needs_primary = may_write(c, cmd, argc, argv);
-	if (needs_primary && is_awaited && is_patient(t))
-		return true;
-	/* A balancer still sends clients here. It is about to close their connections, and they
-	 * repeat a command that has no reply, but not one that got READONLY. */
-	if (needs_primary && proxy.mono_ms < state.balancer_until_ms)
-		return true;
-	*ret_error = is_write(c, cmd) ? ERR_READ_ONLY_REPLICA : NULL;
-	return false;
-}
-
-/* Reads wait too: without the lease, another node may have taken writes. */
-static bool cluster_holds(const struct topology *t, const struct client *c,
-			  const struct command *cmd, uint32_t argc, const struct arg *argv,
-			  const char **ret_error)
-{
-	if (partset_is_empty(&state.awaited))
-		return false;
-	struct partset needed = redirect_needs_primary(c, cmd, argc, argv);
-	needed = partset_common(needed, &state.awaited);
-	if (partset_is_empty(&needed))
-		return false;
-	if (is_patient(t))
-		return true;
-	if (partset_includes(&t->primaries, &needed))
-		*ret_error = "CLUSTERDOWN The primary cannot serve this hash slot now";
-	return false;
-}
-
 /* `cmd` is not EXEC. A replica runs a script until it calls a write. */
 static bool needs_primary(const struct client *c, const struct command *cmd)
 {
@@ -264,9 +251,11 @@ static bool needs_primary(const struct client *c, const struct command *cmd)
 	return strong_covers(cmd);
 }
 
+/* What a command, or a whole transaction, needs from a primary. */
 struct demand {
 	const struct client *c;
 	bool needs_primary, writes;
+	struct partset awaited; /* its awaited partitions, if each has its own primary */
 };
 
 static void add_demand(const struct command *cmd, uint32_t argc, const struct arg *argv, void *arg)
@@ -278,37 +267,49 @@ static void add_demand(const struct command *cmd, uint32_t argc, const struct ar
 	d->writes |= (cmd->flags & CMD_WRITE) || cmd->where == RUN_CHANNEL;
 }
 
-/* Reads need the primary too, unless the client has sent READONLY. */
-static bool strong_holds(const struct topology *t, const struct client *c,
-			 const struct command *cmd, uint32_t argc, const struct arg *argv,
-			 const char **ret_error)
+static struct demand find_demand(const struct client *c, const struct command *cmd, uint32_t argc,
+				 const struct arg *argv)
 {
-	const bool is_awaited = !partset_is_empty(&state.awaited) || !t->routes.has_quorum;
-	const bool is_primary = t->routes.primary[0] == 0;
+	const struct cluster_mode mode = cluster_mode(&proxy.settings);
 	struct demand d = { .c = c };
-	if (!is_awaited && is_primary && !strong_is_stalled())
-		return false;
-	if (cmd->id != COMMAND_exec)
+	if (!mode.has_one_role) {
+		/* Reads count too: without the lease, another node may have taken writes. */
+		d.awaited =
+			partset_common(redirect_needs_primary(c, cmd, argc, argv), &state.awaited);
+		d.needs_primary = !partset_is_empty(&d.awaited);
+	} else if (!mode.reads_need_primary) {
+		d.needs_primary = may_write(c, cmd, argc, argv);
+		d.writes = is_write(c, cmd);
+	} else if (cmd->id != COMMAND_exec) {
 		add_demand(cmd, argc, argv, &d);
-	else if (c->transaction && !transaction_is_spoilt(c))
+	} else if (c->transaction && !transaction_is_spoilt(c)) {
 		transaction_each(c, add_demand, &d);
-	if (!d.needs_primary)
-		return false;
-	if ((is_awaited && is_patient(t)) || proxy.mono_ms < state.balancer_until_ms)
-		return true;
-	if (is_awaited || is_primary) {
-		*ret_error = strong_no_quorum();
-	} else if (!proxy.may_redirect || !redirect_has_slot(c, cmd, argc, argv)) {
-		*ret_error = d.writes ? ERR_READ_ONLY_REPLICA : ERR_REPLICA_READ;
 	}
-	return false;
+	return d;
+}
+
+/* Returns the error for a command that needs a primary and does not wait for one. Returns NULL if a
+ * later stage answers it. */
+static const char *find_refusal(const struct topology *t, const struct demand *d,
+				const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	const struct cluster_mode mode = cluster_mode(&proxy.settings);
+	if (!mode.has_one_role) /* redirect_command() answers for the other nodes' partitions */
+		return partset_includes(&t->primaries, &d->awaited) ? ERR_PRIMARY_DOWN : NULL;
+	if (!mode.reads_need_primary) /* a script runs until it calls a write */
+		return d->writes ? ERR_READ_ONLY_REPLICA : NULL;
+	if (awaits_primary(t) || !is_replica(t)) /* there is no other node to name */
+		return strong_no_quorum();
+	if (proxy.may_redirect && redirect_has_slot(d->c, cmd, argc, argv)) /* it gets MOVED */
+		return NULL;
+	return d->writes ? ERR_READ_ONLY_REPLICA : ERR_REPLICA_READ;
 }
 
 bool primary_may_hold(void)
 {
 	return proxy.has_primary &&
 	       (!state.is_open || atomic_load(&proxy.gossip->routes_version) != state.version ||
-		(strong_is_on() && strong_is_stalled()));
+		is_stalled());
 }
 
 bool primary_holds(const struct client *c, const struct command *cmd, uint32_t argc,
@@ -323,17 +324,26 @@ bool primary_holds(const struct client *c, const struct command *cmd, uint32_t a
 		return true;
 	if (state.awaits_successor && may_write(c, cmd, argc, argv))
 		return true;
-	if (strong_is_on())
-		return strong_holds(t, c, cmd, argc, argv, ret_error);
-	return settings_is_cluster(&proxy.settings)
-		       ? cluster_holds(t, c, cmd, argc, argv, ret_error)
-		       : replica_holds(t, c, cmd, argc, argv, ret_error);
+	if (!awaits_primary(t) && !is_replica(t) && !is_stalled())
+		return false;
+	const struct demand d = find_demand(c, cmd, argc, argv);
+	if (!d.needs_primary)
+		return false;
+	/* A handover or an election is likely to end soon, and the client then sees no error. */
+	if (awaits_primary(t) && is_patient(t))
+		return true;
+	/* A balancer still sends clients here. It is about to close their connections, and they
+	 * repeat a command that has no reply, but not one that got READONLY. */
+	if (proxy.mono_ms < state.balancer_until_ms)
+		return true;
+	*ret_error = find_refusal(t, &d, cmd, argc, argv);
+	return false;
 }
 
 /* The refusal may wait behind other replies. No later command must run meanwhile. */
 void primary_note_refusal(struct client *c)
 {
-	if (strong_is_on() && outage_clients_rediscover() &&
+	if (cluster_mode(&proxy.settings).replies_need_majority && outage_clients_rediscover() &&
 	    !redirect_topology()->routes.has_quorum)
 		client_end(c);
 }

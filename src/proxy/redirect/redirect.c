@@ -3,6 +3,7 @@
  */
 #include "redirect/redirect.h"
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/redis_cluster/footprint.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
@@ -24,7 +25,8 @@ static struct partset lost; /* since clients were last released */
 void redirect_start(void)
 {
 	started_ms = proxy.mono_ms;
-	proxy.may_redirect = proxy.gossip != NULL && settings_is_cluster(&proxy.settings);
+	proxy.may_redirect =
+		proxy.gossip != NULL && cluster_mode(&proxy.settings).has_cluster_protocol;
 	proxy.routes = &topology.routes;
 	topology_init(&topology, &proxy.settings, proxy.gossip, proxy.clock->expects_primary);
 }
@@ -205,16 +207,16 @@ bool redirect_needs_catch_up(const struct command *cmd, uint32_t argc, const str
 {
 	const struct topology *t = redirect_topology();
 	const struct partset awaited = awaited_partitions(t);
-	const bool has_factor = proxy.settings.replication_factor != 0;
+	const bool has_all_keys = cluster_mode(&proxy.settings).has_all_keys;
 	struct footprint f = { 0 };
 	if (cmd->parent == COMMAND_cluster && cmd->where == RUN_PROXY)
 		return false;
 	footprint_add(&f, cmd, argc, argv);
 	if (partset_is_empty(&f.partitions))
-		return !has_factor ||
+		return has_all_keys ||
 		       ((cmd->flags & (CMD_READONLY | CMD_WRITE)) && !partset_is_empty(&awaited));
 	if (footprint_is_served(&f, t))
-		return !has_factor;
+		return has_all_keys;
 	const struct partset elsewhere = partset_without(f.partitions, &awaited);
 	return !may_move || !partset_includes(&elsewhere, &f.partitions);
 }
@@ -235,8 +237,9 @@ struct partset redirect_needs_primary(const struct client *c, const struct comma
 /* Under strong consistency only the primary publishes, so PUBLISH is redirected like SPUBLISH. */
 static const struct command *as_redirected(const struct command *cmd)
 {
-	return cmd->id == COMMAND_publish && strong_is_on() ? &command_table[COMMAND_spublish]
-							    : cmd;
+	return cmd->id == COMMAND_publish && cluster_mode(&proxy.settings).has_consensus
+		       ? &command_table[COMMAND_spublish]
+		       : cmd;
 }
 
 bool redirect_has_slot(const struct client *c, const struct command *cmd, uint32_t argc,
@@ -260,7 +263,7 @@ bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc
 		client_error(c, c->transaction ? queue_refusal(c, &f) : redirection(c, &f));
 		return true;
 	}
-	if (!c->is_holding && proxy.settings.replication_factor != 0) {
+	if (!c->is_holding && !cluster_mode(&proxy.settings).has_all_keys) {
 		PARTSET_EACH (p, &f.partitions)
 			proxy.page->partition_commands[p]++;
 	}

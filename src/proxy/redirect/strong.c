@@ -1,6 +1,7 @@
 #include "redirect/strong.h"
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/mesh/page.h"
 
@@ -45,6 +46,7 @@ void strong_look(void)
 			       end = backlog_end(&proxy.shards[s]),
 			       bytes = end > committed ? end - committed : 0;
 		total += bytes;
+		/* A write that the backlog lacks reaches the replicas only by a state sync. */
 		is_congested |= bytes > words->size / BACKLOG_SHARE ||
 				__atomic_load_n(&words->omitted_end, __ATOMIC_RELAXED) > committed;
 	}
@@ -59,8 +61,8 @@ bool strong_is_congested(void)
 /* Cluster clients ask for the slot map again after CLUSTERDOWN, but not after other errors. */
 const char *strong_no_quorum(void)
 {
-	return settings_is_cluster(&proxy.settings) ? "CLUSTERDOWN " NO_MAJORITY
-						    : "NOQUORUM " NO_MAJORITY;
+	return cluster_mode(&proxy.settings).has_cluster_protocol ? "CLUSTERDOWN " NO_MAJORITY
+								  : "NOQUORUM " NO_MAJORITY;
 }
 
 bool strong_covers(const struct command *cmd)
@@ -79,19 +81,22 @@ const char *strong_reply_error(const struct pending *p, uint16_t flags)
 		return NULL;
 	const bool only_reads = (cmd->flags & CMD_READONLY) ||
 				!(cmd->flags & (CMD_WRITE | CMD_SCRIPT | CMD_MAY_REPLICATE));
+	/* A read is safe to repeat. A write has run here, and a later primary may commit it. */
 	return only_reads ? strong_no_quorum() : ERR_UNCERTAIN;
 }
 
 /* The backlog's end is read after the data, so it is at least as late (tests/model/hold.pml). */
-bool strong_confirms_read(const struct client *c, uint64_t shards, uint64_t tenure)
+bool strong_confirms_read(const struct client *c, uint64_t shards, uint64_t leadership)
 {
-	if (tenure == 0 && !(c->flags & CLIENT_READS_REPLICAS))
+	/* A replica may be stale, which only a client that has sent READONLY accepts. */
+	if (leadership == 0 && !(c->flags & CLIENT_READS_REPLICAS))
 		return false;
 	const uint64_t now_ms = FAULT_BREAKS("strong.lease") ? 0 : clock_mono_ms();
 	for (; shards != 0; shards &= shards - 1) {
 		const unsigned s = (unsigned)__builtin_ctzll(shards);
 		const uint64_t end = backlog_end(&proxy.shards[s]);
-		if (gossippage_commit_state(proxy.gossip, tenure, s, end, now_ms) != COMMIT_DONE)
+		if (gossippage_commit_state(proxy.gossip, leadership, s, end, now_ms) !=
+		    COMMIT_DONE)
 			return false;
 	}
 	return true;

@@ -10,11 +10,6 @@
 #define ERR_REPLICA_READ \
 	"READONLY this node is a replica: use the primary, or send READONLY to accept stale reads"
 
-static inline bool strong_is_on(void)
-{
-	return proxy.settings.consistency == CONSISTENCY_STRONG;
-}
-
 /* The error for a command that has not run, because there is no majority. */
 const char *strong_no_quorum(void);
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "reply/reply.h"
 
@@ -26,7 +27,8 @@ static const struct {
 bool outage_clients_rediscover(void)
 {
 	const struct settings *s = &proxy.settings;
-	return !settings_is_cluster(s) && (s->sentinel_port != 0 || s->primary_port != 0);
+	return !cluster_mode(s).has_cluster_protocol &&
+	       (s->sentinel_port != 0 || s->primary_port != 0);
 }
 
 /* The other shards go on serving, so only a command that waits for jobs ends its connection, and
@@ -34,7 +36,7 @@ bool outage_clients_rediscover(void)
 static bool ends_at_shard_outage(const struct client *c, const struct command *cmd)
 {
 	return cmd && (cmd->flags & CMD_BLOCKING) && !c->first &&
-	       !settings_is_cluster(&proxy.settings);
+	       !cluster_mode(&proxy.settings).has_cluster_protocol;
 }
 
 static void mute(struct client *c, const char *error)

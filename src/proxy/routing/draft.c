@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "memory/slab.h"
 #include "reply/pending.h"
 
@@ -76,7 +77,7 @@ static void fill_made(const struct draft *d)
  * cuts small enough for replicas to merge each in one round. */
 static bool fits_window(const struct client *c, const struct draft *drafts, unsigned n)
 {
-	if (proxy.settings.consistency != CONSISTENCY_STRONG)
+	if (!cluster_mode(&proxy.settings).replies_need_majority)
 		return true;
 	bool is_large = c->parser.big_count > 0;
 	for (unsigned i = 0; i < n; i++)

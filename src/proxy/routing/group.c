@@ -8,6 +8,7 @@
  */
 #include "routing/group.h"
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/panic.h"
 #include "budget.h"
 #include "reply/pending.h"
@@ -306,9 +307,7 @@ void group_publish(void)
  * gather while the previous one runs. Its coordinator's reply then wakes the proxy. */
 static bool is_gathering(void)
 {
-	const struct settings *s = &proxy.settings;
-	if ((s->appendonly && s->appendfsync == FSYNC_ALWAYS) ||
-	    s->consistency == CONSISTENCY_STRONG)
+	if (cluster_mode(&proxy.settings).holds_replies)
 		return false; /* that reply comes long after the commit */
 	return (group.shards >> previous.home & 1) && proxy.mono_ms - previous.at_ms < GATHER_MS &&
 	       !arena_read_includes(&proxy.shards[previous.home].view, previous.key);

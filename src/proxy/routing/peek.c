@@ -6,6 +6,7 @@
 
 #include "budget.h"
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/mesh/page.h"
 #include "routing/quiet.h"
@@ -131,7 +132,7 @@ static bool read_keys(struct peek *pk, unsigned db, const struct arg *argv, bool
 static bool is_durable(unsigned shard, uint64_t leadership)
 {
 	const struct shardpage *page = proxy.shards[shard].page;
-	if (proxy.settings.consistency != CONSISTENCY_STRONG) {
+	if (!cluster_mode(&proxy.settings).replies_need_majority) {
 		const uint64_t end = atomic_load(&page->log.end);
 		return atomic_load(&page->log.stable) >= end;
 	}
@@ -150,11 +151,11 @@ const struct peek *peek_keys(const struct client *c, unsigned db, const struct c
 	if (cmd->id == COMMAND_xread &&
 	    ((c->flags & CLIENT_TRACKS) || (proxy.settings.notify_keyspace_events & NOTIFY_MISS)))
 		return NULL;
-	const bool is_strong = proxy.settings.consistency == CONSISTENCY_STRONG;
-	const uint64_t leadership = is_strong ? gossippage_leadership(proxy.gossip) : 0;
+	const bool needs_majority = cluster_mode(&proxy.settings).replies_need_majority;
+	const uint64_t leadership = needs_majority ? gossippage_leadership(proxy.gossip) : 0;
 	if (!read_keys(&pk, db, argv, is_retry))
 		return NULL;
-	for (uint64_t s = pk.empty_shards; s != 0 && settings_holds_replies(&proxy.settings);
+	for (uint64_t s = pk.empty_shards; s != 0 && cluster_mode(&proxy.settings).holds_replies;
 	     s &= s - 1) {
 		if (!is_durable((unsigned)__builtin_ctzll(s), leadership))
 			return NULL;

@@ -7,6 +7,7 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/scratch.h"
@@ -658,15 +659,15 @@ static bool may_exceed_limits(const struct multi *m, const struct command *cmd, 
 /* Returns true if one shard could refuse its part of a write after another has run its own. */
 static bool parts_may_be_refused(void)
 {
-	const struct settings *s = &proxy.settings;
-	if (s->replication_factor != 0) /* the partition may move to another node */
+	const struct cluster_mode mode = cluster_mode(&proxy.settings);
+	if (!mode.has_all_keys) /* the partition may move to another node */
 		return true;
-	if (s->consistency == CONSISTENCY_CAUSAL) /* the shard may have to catch up */
+	if (mode.merges_causally) /* the shard may have to catch up */
 		return true;
-	if (s->consistency == CONSISTENCY_STRONG) /* all shards change roles at one point */
+	if (mode.switches_in_round) /* all shards change roles at one point */
 		return false;
 	/* The lease may end. The setting changes before the cluster's mode does. */
-	return proxy.has_primary || (s->node_id != 0 && settings_prefer_primary(s));
+	return proxy.has_primary || mode.prefers_primary;
 }
 
 /* Returns true if the shards cannot run their parts of the command independently (ADR 13). */
@@ -892,7 +893,7 @@ static unsigned next_scan_shard(const struct client *c, const struct arg *cursor
 {
 	unsigned s = command_scan_shard(cursor, proxy.shard_count);
 	while (s + 1 < proxy.shard_count && proxy.shards[s].state == SHARD_UP &&
-	       c->busy_shards == 0 && proxy.settings.consistency != CONSISTENCY_STRONG &&
+	       c->busy_shards == 0 && !cluster_mode(&proxy.settings).replies_need_majority &&
 	       arena_read_is_empty(&proxy.shards[s].view, c->db, shards_horizon(s)))
 		s++;
 	return s;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/base/panic.h"
 #include "proxy.h"
@@ -63,7 +64,7 @@ bool shards_is_behind(unsigned shard)
 {
 	uint64_t done = atomic_load_explicit(&proxy.shards[shard].page->done, memory_order_acquire);
 	return (done < shards_horizon(shard) || shardpage_is_in_round(proxy.shards[shard].page) ||
-		proxy.settings.consistency == CONSISTENCY_STRONG) &&
+		cluster_mode(&proxy.settings).replies_need_majority) &&
 	       !shards_refusal(shard);
 }
 
@@ -265,7 +266,7 @@ const struct shard_link *shards_loading(void)
 
 bool shards_are_gated(void)
 {
-	if (!settings_has_rounds(&proxy.settings))
+	if (!cluster_mode(&proxy.settings).has_rounds)
 		return false;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		if (shardpage_is_gated(proxy.shards[s].page))

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
@@ -73,7 +74,7 @@ static void answer_list(struct client *c, const struct topology *t, enum instanc
  * as with Redis' `replica-announced no`, so that such clients read from the primary. */
 static void answer_replicas(struct client *c, const struct topology *t)
 {
-	if (proxy.settings.consistency != CONSISTENCY_STRONG) {
+	if (!cluster_mode(&proxy.settings).reads_need_primary) {
 		answer_list(c, t, INSTANCE_REPLICA);
 		return;
 	}

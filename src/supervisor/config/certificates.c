@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -34,7 +35,7 @@ static int checker; /* pinned: an upgrade on the disk must not change the bundle
 static bool is_used_by(enum role role, const struct settings *s)
 {
 	if (role == ROLE_GOSSIP)
-		return s->node_id != 0 && !cluster_secret_is_used(s);
+		return cluster_mode(s).is_member && !cluster_secret_is_used(s);
 	return role == ROLE_PROXY && s->tls_port != 0;
 }
 

@@ -7,6 +7,7 @@
 
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/handover.h"
 
@@ -35,7 +36,7 @@ static void on_colocate(struct slot *gossip, const struct control_message *msg)
 {
 	if (msg->head.len > 0)
 		upgrade_adopt_rule(gossip, msg);
-	else if (gossip->sup->settings.replication_factor == 0)
+	else if (cluster_mode(&gossip->sup->settings).has_all_keys)
 		colocation_note_complete();
 }
 

@@ -7,13 +7,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 
 enum { SECRET_ADVISED_BYTES = 16 };
 
 bool cluster_secret_is_used(const struct settings *s)
 {
-	return s->node_id != 0 && (s->cluster_secret[0] || s->cluster_secret_file[0]);
+	return cluster_mode(s).is_member && (s->cluster_secret[0] || s->cluster_secret_file[0]);
 }
 
 /* Returns NULL or the cause of the failure. Line ends after the secret are dropped. */

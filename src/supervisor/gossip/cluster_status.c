@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/json.h"
 
 #include "admin/age.h"
@@ -101,8 +102,7 @@ static void text_share(const struct figure_source *v, const struct primary_share
 		       struct buf *out)
 {
 	const struct mesh_primary_status *p = &v->status.mesh.primary;
-	const bool is_former =
-		v->settings->consistency == CONSISTENCY_STRONG && p->heard < p->quorum;
+	const bool is_former = cluster_mode(v->settings).has_consensus && p->heard < p->quorum;
 	char when[AGO_SIZE], part[32] = "";
 
 	if (s->partitions == 0)
@@ -143,7 +143,7 @@ static void text_primaries(const struct figure_source *v, struct buf *out)
 	const struct mesh_status *mesh = &v->status.mesh;
 	const struct mesh_primary_status *p = &mesh->primary;
 
-	if (v->settings->consistency == CONSISTENCY_STRONG)
+	if (cluster_mode(v->settings).has_consensus)
 		text_voters(v, out);
 	else if (p->has_primary)
 		buf_printf(out, "writers: primary; failover-quorum is %u, and this node hears %u\n",
@@ -201,10 +201,10 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 	for (unsigned kind = 0; kind < CONFLICT_KINDS; kind++)
 		buf_printf(out, " %s %" PRIu64 "%c", conflict_kind_name(kind),
 			   v.status.totals.conflicts[kind], kind + 1 < CONFLICT_KINDS ? ',' : '\n');
-	if (sup->settings.consistency == CONSISTENCY_CAUSAL)
+	if (cluster_mode(&sup->settings).merges_causally)
 		buf_printf(out, "consistency: causal (%s)\n", mesh_gate_name(mesh->gate));
 	else
-		buf_printf(out, "consistency: %s\n", settings_consistency_name(&sup->settings));
+		buf_printf(out, "consistency: %s\n", cluster_mode(&sup->settings).consistency_name);
 	buf_printf(out, "members: %u; this node is %s\n", mesh->members,
 		   describe_state(mesh->member_state));
 	text_protocol(mesh, out);

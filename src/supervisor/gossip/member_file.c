@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
@@ -87,9 +88,10 @@ static bool read_file(const struct supervisor *sup)
 
 static bool has_primary(const struct settings *s)
 {
-	return s->node_id != 0 &&
-	       (s->consistency == CONSISTENCY_STRONG ||
-		membership_writers(&members.table, settings_prefer_primary(s)).has_primary);
+	const struct cluster_mode mode = cluster_mode(s);
+	return mode.is_member &&
+	       (mode.has_consensus ||
+		membership_writers(&members.table, mode.prefers_primary).has_primary);
 }
 
 void member_file_open(struct supervisor *sup)
@@ -98,9 +100,9 @@ void member_file_open(struct supervisor *sup)
 	struct member_table *table = &members.table;
 	bool exists;
 
-	if (s->node_id == 0)
+	if (!cluster_mode(s).is_member)
 		return;
-	file.has_origin = s->consistency == CONSISTENCY_STRONG;
+	file.has_origin = cluster_mode(s).has_consensus;
 	exists = read_file(sup);
 	if (exists && (table->node_id != (unsigned)s->node_id ||
 		       strcmp(table->cluster_name, s->cluster_name) != 0)) {
@@ -121,7 +123,7 @@ void member_file_open(struct supervisor *sup)
 	buf_clear(&members.text);
 	membership_encode(table, &members.text);
 	file.arg = sup;
-	if (s->writers == WRITERS_AUTO && settings_prefer_primary(s) && !has_primary(s))
+	if (cluster_mode(s).has_auto_writers && cluster_mode(s).prefers_primary && !has_primary(s))
 		log_warn(ANY_WRITER_WARNING);
 	if (!exists || members.is_dirty)
 		save();

@@ -6,6 +6,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/panic.h"
 
 #define FILE_NAME "bulkhead.rollback"
@@ -16,7 +17,7 @@ void rollback_file_open(const struct supervisor *sup)
 {
 	const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW;
 
-	if (sup->settings.node_id == 0 || sup->settings.consistency != CONSISTENCY_STRONG)
+	if (!cluster_mode(&sup->settings).has_consensus)
 		return;
 	file = openat(sup->dir_fd, FILE_NAME, flags);
 	if (file >= 0)

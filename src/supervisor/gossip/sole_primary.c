@@ -1,6 +1,7 @@
 #include "gossip/sole_primary.h"
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/mesh/page.h"
 
 enum { PAUSE_MAX_MS = 10000 }; /* as long as peers wait for a planned restart of gossip */
@@ -22,12 +23,11 @@ static enum primary find_primary(const struct supervisor *sup)
 	    routes.primary[0] == ROUTE_NONE)
 		return PRIMARY_UNKNOWN;
 	/* In strong mode a replica has no lease. */
-	if (routes.primary[0] != 0 &&
-	    (has_lease || sup->settings.consistency == CONSISTENCY_STRONG))
+	if (routes.primary[0] != 0 && (has_lease || cluster_mode(&sup->settings).has_consensus))
 		return PRIMARY_ELSEWHERE;
 	if (!has_lease)
 		return PRIMARY_UNKNOWN;
-	if (!settings_is_cluster(&sup->settings) && routes.handover != NO_HANDOVER)
+	if (!cluster_mode(&sup->settings).has_cluster_protocol && routes.handover != NO_HANDOVER)
 		return PRIMARY_HERE; /* the handover may fail */
 	return partset_includes(&routes.writable, &all) ? PRIMARY_HERE : PRIMARY_UNKNOWN;
 }

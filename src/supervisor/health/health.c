@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/json.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/follower.h"
@@ -399,7 +400,7 @@ static void check_cluster(const struct supervisor *sup, struct health *h)
 		check_primary_port(&view.status.mesh, h);
 	check_history(&view.status, h);
 	check_catch_up(&view.status.mesh, is_current, h);
-	if (sup->settings.consistency == CONSISTENCY_CAUSAL)
+	if (cluster_mode(&sup->settings).merges_causally)
 		check_causality(sup, is_current ? view.status.mesh.gate : MESH_GATE_OPEN, h);
 }
 

@@ -21,6 +21,7 @@
 
 #include "bulkhead/base/aws_credentials.h"
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -167,7 +168,7 @@ static void begin(struct archiver *a)
 	ev_io_set(&a->report, a->reports, EV_READ);
 	ev_io_start(a->sup->loop, &a->report);
 	log_info("archive: started pid %d", (int)a->child.pid);
-	if (a->sup->settings.replication_factor != 0)
+	if (!cluster_mode(&a->sup->settings).has_all_keys)
 		log_info("archive: it has only this node's partitions (replication-factor); "
 			 "archive every node");
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -195,7 +196,7 @@ static void on_directory_opened(struct disk_job *job, int dir)
 /* In strong mode a stalled shard stops all commits anyway, and an escrow could not redo a round. */
 static bool keeps_parts(const struct supervisor *sup)
 {
-	return sup->settings.consistency != CONSISTENCY_STRONG;
+	return !cluster_mode(&sup->settings).has_consensus;
 }
 
 static void start(struct escrow_agent *a, uint64_t key)

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -341,7 +342,7 @@ bool exports_finish(struct supervisor *sup)
 		return x->child.pid != 0;
 	if (!is_file_owed(sup))
 		return false;
-	if (sup->settings.node_id != 0 && x->wal == WAL_UNKNOWN) {
+	if (cluster_mode(&sup->settings).is_member && x->wal == WAL_UNKNOWN) {
 		x->wal = WAL_INSPECTED;
 		x->inspection = (struct disk_job){ .what = "reading the WAL",
 						   .run = inspect_wal,

@@ -15,6 +15,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -184,7 +185,7 @@ void loader_find(struct supervisor *sup)
 	    exists(sup, sup->settings.dbfilename))
 		log_warn("SAVE and BGSAVE do not update %s/%s; if backups copy it, set rdb-on-save",
 			 sup->dir, sup->settings.dbfilename);
-	if (sup->loader && sup->settings.node_id != 0)
+	if (sup->loader && cluster_mode(&sup->settings).is_member)
 		fatal(EX_CONFIG,
 		      "a node with a node-id does not load %s: an old copy would bring deleted "
 		      "data back on every peer. Move it away to get the data from the peers, or "

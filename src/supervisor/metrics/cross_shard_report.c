@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/json.h"
 #include "bulkhead/base/mem.h"
 
@@ -31,7 +32,7 @@ static int compare_rows(const void *left, const void *right)
 
 static void collect(struct report *r, const struct key_families *f)
 {
-	const bool needs_tags = settings_is_cluster(r->query->settings);
+	const bool needs_tags = cluster_mode(r->query->settings).has_cluster_protocol;
 
 	colocate_advise(f, r->query->settings->colocate, &r->advice);
 	if (needs_tags)
@@ -85,7 +86,7 @@ static void format_text(const struct report *r, struct buf *out)
 			    "put this line into [cluster] and restart.\n"
 			    "All keys with one tag share a core, "
 			    "so check what else the new patterns match.\n");
-	if (r->query->settings->node_id != 0)
+	if (cluster_mode(r->query->settings).is_member)
 		buf_append_str(out, "All members need the same rule; follow COLOCATION.md.\n");
 	buf_printf(out, "\ncolocate = %s\n", r->advice.value);
 }

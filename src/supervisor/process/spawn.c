@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/install.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
@@ -85,7 +86,7 @@ void spawn_locate(struct supervisor *sup)
 #endif
 	need_program(sup, spawn_program_name(ROLE_PROXY), path);
 	need_program(sup, spawn_program_name(ROLE_WORKER), path);
-	if (sup->settings.node_id != 0) {
+	if (cluster_mode(&sup->settings).is_member) {
 		need_program(sup, spawn_program_name(ROLE_GOSSIP), path);
 		need_program(sup, "bulkhead-dialer", path);
 	}

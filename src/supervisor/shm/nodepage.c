@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
@@ -145,7 +146,9 @@ static bool is_rule_changed(struct supervisor *sup, char *reason, size_t size)
 		snprintf(reason, size,
 			 "colocate is '%.200s'%s, but the data in memory was created with '%.200s'",
 			 sup->settings.colocate,
-			 settings_is_cluster(&sup->settings) ? " in cluster mode" : "", kept.value);
+			 cluster_mode(&sup->settings).has_cluster_protocol ? " in cluster mode"
+									   : "",
+			 kept.value);
 	else
 		return false;
 	return true;

@@ -6,6 +6,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/mem.h"
@@ -54,7 +55,7 @@ void upgrade_check_finish(struct supervisor *sup)
 		close(spawn_pin(sup, helpers[i]));
 	probe_role(sup, ROLE_WORKER, on_probed, 0);
 	probe_role(sup, ROLE_PROXY, on_probed, 0);
-	if (sup->settings.node_id != 0)
+	if (cluster_mode(&sup->settings).is_member)
 		probe_role(sup, ROLE_GOSSIP, on_probed, 0);
 	ev_run(sup->loop, 0);
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {

@@ -25,6 +25,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -126,7 +127,8 @@ static bool needs_new_rule(struct supervisor *sup)
 static void change_rule(const struct supervisor *sup, const char *stored)
 {
 	const struct settings *s = &sup->settings;
-	const char *undo = settings_is_cluster(s) ? "without cluster mode" : "with colocate = auto";
+	const char *undo = cluster_mode(s).has_cluster_protocol ? "without cluster mode"
+								: "with colocate = auto";
 	char origin[16];
 
 	if (member_file_may_lack_partitions())
@@ -141,12 +143,12 @@ static void change_rule(const struct supervisor *sup, const char *stored)
 		      "Start it %s and let it catch up. If a majority has the new rule already, "
 		      "give it a new data directory instead, so that it copies their data",
 		      s->colocate, undo);
-	if (s->node_id != 0 && s->replication_factor == 0 && colocation_is_complete())
+	if (cluster_mode(s).is_member && cluster_mode(s).has_all_keys && colocation_is_complete())
 		colocation_note_complete(); /* so that it can change back from the empty rule */
 	log_info("the WAL in %s/%s has colocate '%s'; rewriting it for '%s'", sup->dir, LOG_DIR,
 		 stored, s->colocate);
 	snprintf(origin, sizeof(origin), "%u",
-		 s->node_id != 0 ? member_file_origin(stored, s->colocate) : 0);
+		 cluster_mode(s).is_member ? member_file_origin(stored, s->colocate) : 0);
 	if (!rewrite(sup, (uint32_t)s->shards,
 		     (const char *[4]){ "--colocate", s->colocate, "--origin", origin }))
 		fatal(EX_CONFIG, "cannot change colocate: fix the error above, or start %s", undo);
@@ -193,7 +195,7 @@ void logfiles_open(struct supervisor *sup)
 		return;
 	}
 	/* Undoes an unfinished conversion. The workers refuse data that stays a member's. */
-	if (s->node_id == 0 && member_file_exists(sup) &&
+	if (!cluster_mode(s).is_member && member_file_exists(sup) &&
 	    rewrite(sup, found, (const char *[4]){ "--standalone" }))
 		member_file_remove(sup);
 	if (found != (uint32_t)s->shards && s->is_auto[SETTING_ID_shards]) {

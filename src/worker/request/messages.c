@@ -11,6 +11,7 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
@@ -146,7 +147,7 @@ void messages_publish(struct worker *w)
 {
 	uint64_t links = w->unpublished;
 	w->unpublished = 0;
-	if (settings_holds_replies(&w->settings))
+	if (cluster_mode(&w->settings).holds_replies)
 		return; /* they wait for the group commit */
 	for (; links != 0; links &= links - 1) {
 		struct link *l = links_by_number(w, (unsigned)__builtin_ctzll(links));

@@ -1,6 +1,7 @@
 #include "request/ownership.h"
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/command/permission.h"
 #include "bulkhead/command/queries.h"
 #include "bulkhead/command/scope.h"
@@ -22,23 +23,11 @@ static bool may_write;            /* likewise */
 static uint64_t leading_version;
 static uint64_t refreshed_ms; /* monotonic */
 
-/* Then the node has one role for all partitions, which changes at a round's point, so all shards
- * refuse a cross-shard write or none does. The lease only gates replies (hold.c). */
-static bool is_strong(const struct worker *w)
-{
-	return w->settings.consistency == CONSISTENCY_STRONG;
-}
-
-static bool has_one_role(void)
-{
-	return !settings_is_cluster(&worker->settings) || is_strong(worker);
-}
-
 /* Only the shard's own partitions are fenced, so that it can tell when none is. */
 static void move_fence(struct worker *w)
 {
 	struct write_fence *fence = &w->shard.fence;
-	const bool is_cluster = settings_is_cluster(&w->settings);
+	const bool is_cluster = cluster_mode(&w->settings).has_cluster_protocol;
 	const unsigned end = partition_first(w->index + 1, w->shards);
 	struct partset fenced = { 0 }, before;
 	for (unsigned p = partition_first(w->index, w->shards); p < end; p++) {
@@ -51,7 +40,7 @@ static void move_fence(struct worker *w)
 				       .mutes_events = is_cluster };
 	memcpy(fence->partitions, fenced.word, sizeof(fence->partitions));
 	w->checks_ownership = is_cluster || fence->has_primary;
-	w->shard.removes_expired = is_strong(w) && !fence->is_in_use;
+	w->shard.removes_expired = cluster_mode(&w->settings).has_consensus && !fence->is_in_use;
 	if (!partset_includes(&fenced, &before))
 		waiters_mark_all(w);
 }
@@ -67,7 +56,9 @@ static struct partset find_writable(const struct worker *w, uint64_t mono_ms)
 	if (topology_is_stale(&topology))
 		topology_update(&topology);
 	const struct mesh_routes *routes = &topology.routes;
-	if (is_strong(w))
+	/* All shards then refuse a cross-shard write or none does. The lease only gates replies
+	 * (hold.c). */
+	if (cluster_mode(&w->settings).switches_in_round)
 		return w->page->leads != 0 ? partset_all() : (struct partset){ 0 };
 	if (!routes->has_primary || w->clock->import.is_loading)
 		return partset_all();
@@ -81,7 +72,7 @@ static bool still_leads(uint64_t mono_ms)
 {
 	return leading_version != 0 && gossippage_has_lease(worker->gossip, mono_ms) &&
 	       atomic_load(&worker->gossip->routes_version) == leading_version &&
-	       (!is_strong(worker) || worker->page->leads != 0);
+	       (!cluster_mode(&worker->settings).switches_in_round || worker->page->leads != 0);
 }
 
 /* A script or group keeps the routes that it began with: no copy is dropped while it runs, and a
@@ -95,7 +86,8 @@ static void refresh(uint64_t mono_ms)
 	if (mono_ms > refreshed_ms)
 		refreshed_ms = mono_ms;
 	const struct partset now = find_writable(w, refreshed_ms), all = partset_all();
-	const bool leads = topology.routes.has_primary && !settings_is_cluster(&w->settings) &&
+	const bool leads = topology.routes.has_primary &&
+			   !cluster_mode(&w->settings).has_cluster_protocol &&
 			   partset_equals(&now, &all) && routes_are_for_arena(w) &&
 			   partset_equals(&topology.routes.writable, &all);
 	leading_version = leads ? topology.version : 0;
@@ -134,7 +126,7 @@ static const struct key_scope *current_scope(void)
 
 void ownership_start(struct worker *w)
 {
-	const bool is_cluster = settings_is_cluster(&w->settings);
+	const bool is_cluster = cluster_mode(&w->settings).has_cluster_protocol;
 	if (!is_cluster && w->gossip == NULL)
 		return;
 	worker = w;
@@ -193,7 +185,7 @@ static bool is_allowed(const struct footprint *f)
 __attribute__((noinline)) static bool check_request(struct exec *x, uint64_t mono_ms)
 {
 	refresh(mono_ms);
-	if (has_one_role())
+	if (cluster_mode(&worker->settings).has_one_role)
 		return replica_refuses(x);
 	may_write = exec_may_write(x);
 	declared = (struct footprint){ 0 };
@@ -216,7 +208,7 @@ bool ownership_refuses(struct exec *x)
 const char *ownership_script_refusal(const struct exec *x)
 {
 	struct footprint touched = { 0 };
-	if (has_one_role())
+	if (cluster_mode(&worker->settings).has_one_role)
 		return (x->cmd->flags & CMD_WRITE) && is_replica() ? ERR_READ_ONLY_REPLICA : NULL;
 	footprint_add(&touched, x->cmd, x->argc, x->argv);
 	if (!is_allowed(&touched))
@@ -233,12 +225,13 @@ const char *ownership_late_refusal(void)
 	const struct partset now = find_writable(worker, clock_mono_ms());
 	if (partset_includes(&now, &writable))
 		return NULL;
-	return settings_is_cluster(&worker->settings) ? ERR_SLOT_MOVED : ERR_READ_ONLY_REPLICA;
+	return cluster_mode(&worker->settings).has_cluster_protocol ? ERR_SLOT_MOVED
+								    : ERR_READ_ONLY_REPLICA;
 }
 
 bool ownership_answers(struct exec *x)
 {
-	if (worker == NULL || !settings_is_cluster(&worker->settings) ||
+	if (worker == NULL || !cluster_mode(&worker->settings).has_cluster_protocol ||
 	    !command_is_cluster_query(x->cmd->id))
 		return false;
 	const struct cluster_query q = {

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
@@ -101,7 +102,8 @@ void log_apply_settings(struct worker *w)
 	if (!w->log)
 		return;
 	/* Peers wait for a member's writes to become durable before they leave or drop a copy. */
-	bool is_awaited = w->settings.node_id != 0 && w->settings.appendfsync == FSYNC_NO;
+	bool is_awaited =
+		cluster_mode(&w->settings).is_member && w->settings.appendfsync == FSYNC_NO;
 	atomic_store_explicit(&w->log->fsync, is_awaited ? FSYNC_EVERYSEC : w->settings.appendfsync,
 			      memory_order_relaxed);
 	doorbell_kick(w->log->writer_bell.fd); /* under appendfsync no, it sleeps without a timer */
