@@ -32,7 +32,7 @@ static const struct command_docs rows[COMMAND__COUNT] = {
 #include "scripting.def"
 #include "server.def"
 #include "transactions.def"
-#include "types/files.def"
+#include "types/types.def"
 };
 
 const struct command_docs *command_docs(const struct command *cmd)
