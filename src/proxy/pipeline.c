@@ -87,8 +87,21 @@ static bool has_more_input(const struct client *c)
 	return c->in_at + c->parser.consumed < c->in.len;
 }
 
+/* Returns true if the command's keys are few, and on one shard. */
+static bool is_single_shard(const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	enum { KEYS_MAX = 32 };
+	struct key_ref keys[KEYS_MAX];
+	const int n = command_keys(cmd, argc, argv, keys, KEYS_MAX);
+	uint64_t shards = 0;
+	for (int i = 0; i < n && n <= KEYS_MAX; i++)
+		shards |= 1ull << route_shard_of(argv[keys[i].index].ptr, argv[keys[i].index].len);
+	return __builtin_popcountll(shards) == 1;
+}
+
 /* Returns true if c's running command, a blocking one, may become a speculative member. */
-static bool may_speculate(struct client *c)
+static bool may_speculate(struct client *c, const struct command *cmd, uint32_t argc,
+			  const struct arg *argv)
 {
 	/* Blocked commands that are sent again to a new worker come first. */
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
@@ -97,7 +110,9 @@ static bool may_speculate(struct client *c)
 	}
 	if (c->speculation.is_active)
 		return true;
-	if (!has_more_input(c)) /* no command would wait for it */
+	/* A last command saves only its wait for earlier replies. On several shards, that wait and
+	 * a narrowed pop cost less than a two-phase commit. */
+	if (!has_more_input(c) && !(c->first && is_single_shard(cmd, argc, argv)))
 		return false;
 	if (blocked_is_suspended(c)) /* it has blocked before a handover, and keeps its place */
 		return false;
@@ -149,7 +164,8 @@ bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
 					  depends_on_earlier(c, cmd, argc, argv, message_shards));
 	enum grouping wanted = GROUPING_NONE;
 	if (is_speculative)
-		wanted = !blocks || may_speculate(c) ? GROUPING_SPECULATIVE : GROUPING_NONE;
+		wanted = !blocks || may_speculate(c, cmd, argc, argv) ? GROUPING_SPECULATIVE
+								      : GROUPING_NONE;
 	else if (depends && proxy.shard_count > 1) /* a single ring needs no group to keep order */
 		wanted = GROUPING_NEEDED;
 	else if (cmd->where != RUN_ONE && proxy.shard_count > 1) /* it may be retried */

@@ -7,7 +7,7 @@ import pytest
 
 import test_strong_replies as strong
 from harness import await_event, long_or_short, process_state, resp, seeded
-from test_groups import run, start
+from test_groups import cost_of, run, start
 from test_isolation import Outage
 from test_log import logged
 from test_pipeline_order import call, connect, pipeline, stopped
@@ -42,6 +42,23 @@ def test_blocking_commands_that_find_data_are_sent_ahead(make_cluster):
     a, b = a.encode(), b.encode()
     assert [wire.read() for _ in commands] == [2, [a, b"1"], b"2", [b, b"2"], 1, [a, b"m", b"1"], b"1-0",
                                                [[b, [[b"1-0", [b"f", b"v"]]]]], 1] * 3
+
+
+def test_a_last_blocking_command_does_not_wait_for_earlier_replies(make_cluster):
+    cluster, (a, _), wire, other = start(make_cluster, shards=2)
+    wire_id = call(wire, "CLIENT", "ID")
+    with stopped(cluster, "worker", 0):
+        pipeline(wire, ("RPUSH", a, "1"), ("BRPOP", a, "0"))
+        await_event("both have been read", lambda: client_field(other, wire_id, "cmd") == "brpop")
+        assert client_field(other, wire_id, "qbuf") == "0"
+    assert [wire.read(), wire.read()] == [1, [a.encode(), b"1"]]
+
+
+def test_a_last_command_that_always_blocks_is_rarely_retried(make_cluster):
+    _, (a, b), wire, _ = start(make_cluster, shards=2)
+    costs = [cost_of(wire, ("INCR", b), ("BRPOP", a, "0.001")) for _ in range(40)]
+    assert [replies for replies, _, _ in costs] == [[n + 1, None] for n in range(40)]
+    assert sum(retries for _, _, retries in costs) <= 3  # after each, 8, 16 and 32 go alone
 
 
 def test_one_shard_sends_them_ahead_too(make_cluster):
