@@ -12,6 +12,12 @@ void fence_arrive(struct fence_words *own, uint64_t key, unsigned self, unsigned
 	fence_set(own, key, home == self ? FENCE_HOME : FENCE_READY);
 }
 
+void fence_decline(struct fence_words *own, uint64_t key, unsigned home)
+{
+	atomic_store_explicit(&own->home, home, memory_order_relaxed);
+	fence_set(own, key, FENCE_WITHDRAWN);
+}
+
 bool fence_may_leave(const struct fence_words *home, uint64_t key)
 {
 	atomic_thread_fence(memory_order_seq_cst);

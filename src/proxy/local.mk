@@ -176,6 +176,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/draft.h \
 	src/proxy/routing/drain.c \
 	src/proxy/routing/drain.h \
+	src/proxy/routing/early.c \
+	src/proxy/routing/early.h \
 	src/proxy/routing/group.c \
 	src/proxy/routing/group.h \
 	src/proxy/routing/loaded.c \

@@ -76,6 +76,7 @@
 #include "routing/again.h"
 #include "routing/awaited.h"
 #include "routing/blocked.h"
+#include "routing/early.h"
 #include "routing/group.h"
 #include "routing/busy.h"
 #include "routing/route.h"
@@ -368,6 +369,7 @@ static void turn(void)
 	changes_send();
 	audience_step();
 	group_publish_if_due();
+	early_send();
 	shards_ring_bells();
 	bool any = receive_replies();
 	any = loans_step() || any;
@@ -408,6 +410,7 @@ static void turn(void)
 	changes_send();
 	audience_step();
 	group_publish_if_due();
+	early_send();
 	shards_ring_bells(); /* clients that waited for replies may have sent more */
 	if (list_empty(&proxy.readable))
 		look_for_events(any || !list_empty(&proxy.woken));

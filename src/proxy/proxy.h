@@ -332,6 +332,7 @@ struct client {
 		uint64_t since_ns; /* its next command follows the writes up to then; 0: not set */
 		bool has_pushed;   /* a request in flight may make a blocked client ready */
 	} yield;
+	uint8_t times_blocked; /* saturates; see blocked_is_consumer() */
 	uint32_t request_usec; /* that its latest request has taken */
 	unsigned db;
 	int resp;

@@ -16,6 +16,7 @@
 #include "multi/transaction.h"
 #include "routing/awaited.h"
 #include "routing/blocked.h"
+#include "routing/early.h"
 
 uint32_t yield_categories;
 
@@ -84,7 +85,10 @@ enum dispatch_result yield_admit(struct client *c, const struct command *cmd, ui
 		c->waits_for = WAIT_FOR_BLOCKED;
 		return DISPATCH_PARK;
 	}
-	c->yield.has_pushed |= may_push(cmd);
+	if (may_push(cmd)) {
+		c->yield.has_pushed = true;
+		early_note(c, cmd, argc, argv);
+	}
 	return DISPATCH_DONE;
 }
 

@@ -8,10 +8,12 @@
  *   PRIORITY  b is not popped if the push to a is ordered before the pop
  *   FIRST     a push that was sent after the client had blocked tells it before it is answered
  *   PROGRESS  the client gets an element
+ *   TURN      an early attempt, sent without a notice, pops only for a told client
  *
  * Mutants: NO_VERSION (B does not compare a's sequence lock), CHECK_FIRST (it does so before it
  * locks b), NO_HORIZON (it ignores a batch that A has yet to run), NO_EPOCH (the proxy never rings),
- * EPOCH_LATE (it reads the sleep epochs after the keys), NO_DRAIN (a push passes a queued watch).
+ * EPOCH_LATE (it reads the sleep epochs after the keys), NO_DRAIN (a push passes a queued watch),
+ * NO_TURN (an early attempt always runs), LOST_NOTICE (the proxy ignores a notice during one).
  */
 
 #define A 0
@@ -22,7 +24,8 @@ bool is_asleep[2], bell[2];
 bool has_new_epoch[2]; /* since the proxy read it */
 bool has_push[2], has_watch[2], has_attempt[2]; /* in the rings */
 bool is_watched[2];                             /* in the workers' tables */
-bool is_told, is_blocked, is_served;
+bool is_told, is_blocked, is_served, is_early;
+bool has_turn[2];
 bool is_batch;      /* with has_push[A]: the write horizon of a is beyond A's `done` */
 bool follows_block; /* the push was sent while the client was blocked */
 bool a_is_first;    /* somebody has seen b's element after the push to a */
@@ -36,7 +39,7 @@ inline ring(s)
 inline tell(s)
 {
 	if
-	:: is_watched[s] && elements[s] > 0 -> is_watched[s] = false; is_told = true
+	:: is_watched[s] && elements[s] > 0 -> is_watched[s] = false; is_told = true; has_turn[s] = true
 	:: else
 	fi
 }
@@ -44,6 +47,7 @@ inline tell(s)
 inline take_watch(s)
 {
 	is_watched[s] = is_watched[s] || has_watch[s];
+	has_turn[s] = has_turn[s] && !has_watch[s];
 	has_watch[s] = false;
 	tell(s)
 }
@@ -74,6 +78,9 @@ proctype worker(byte s)
 			has_push[s] = false }
 	:: has_attempt[s] ->
 		holds = elements[s] > 0;
+#ifndef NO_TURN
+		holds = holds && (!is_early || has_turn[s]);
+#endif
 #ifdef CHECK_FIRST
 		validate();
 		version[s]++;
@@ -85,6 +92,7 @@ proctype worker(byte s)
 			if
 			:: holds ->
 				assert(s == A || !(a_is_first || is_batch));
+				assert(!is_early || has_turn[s]);
 				elements[s]--;
 				is_served = true
 			:: else
@@ -128,6 +136,24 @@ peek:
 	watch(A);
 	watch(B);
 	is_blocked = true;
+	if
+	:: true
+	:: true ->
+		atomic {
+			if
+			:: home = A
+			:: home = B
+			fi;
+			is_early = true; assumed = seen[A]; has_attempt[home] = true; ring(home) };
+		atomic { !has_attempt[home] -> is_early = false };
+#ifdef LOST_NOTICE
+		is_told = false;
+#endif
+		if
+		:: is_served -> goto done
+		:: else
+		fi
+	fi;
 	atomic { is_told -> is_told = false; is_blocked = false };
 	goto peek;
 attempt:
@@ -136,7 +162,9 @@ attempt:
 	if
 	:: !is_served && attempts < 2 -> goto peek
 	:: else /* served, or left to a two-phase commit */
-	fi
+	fi;
+done:
+	skip
 }
 
 init

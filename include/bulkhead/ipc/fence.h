@@ -160,6 +160,8 @@ static inline void fence_set(struct fence_words *own, uint64_t key, enum fence_s
 
 /* A worker comes to operation `key`: it will be HOME if it is shard `home` itself, else READY. */
 void fence_arrive(struct fence_words *own, uint64_t key, unsigned self, unsigned home);
+/* A participant arrives and withdraws in one step, so the coordinator never starts. */
+void fence_decline(struct fence_words *own, uint64_t key, unsigned home);
 
 /* Is this participant ready for the operation as `home` leads it? A proxy that lies may have told
  * it another home. */

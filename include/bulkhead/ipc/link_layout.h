@@ -138,10 +138,13 @@ enum request_flag {
 	/* Of a single pop with keys of other shards too. Those before argument `assumed_end` had
 	 * nothing for it. If one has changed or it needs a later one, it gets REPLY_IS_RETRY. */
 	REQUEST_NARROWED = 1u << 12,
+	/* Of a narrowed pop or a cross-shard move. It gets REPLY_IS_RETRY unless the shard of its
+	 * source has reserved an element for the client. */
+	REQUEST_EARLY = 1u << 13,
 	REQUEST_FLAGS_ALL = REQUEST_QUIET | REQUEST_NARROWED | REQUEST_GROUP | REQUEST_MEMBER |
 			    REQUEST_IS_FOLLOWED | REQUEST_IS_RETRY | REQUEST_WITHDRAWN |
 			    REQUEST_READ_ONLY | REQUEST_NO_TOUCH | REQUEST_FENCED |
-			    REQUEST_MAY_DEBUG | REQUEST_TRACKS | REQUEST_HAS_RULES,
+			    REQUEST_MAY_DEBUG | REQUEST_TRACKS | REQUEST_HAS_RULES | REQUEST_EARLY,
 };
 
 /* The body: argc of these, then the bytes of the inline arguments, one after the other. */

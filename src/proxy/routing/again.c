@@ -261,6 +261,8 @@ bool again_begin(struct pending *p)
 	struct again *a = p->again;
 	if (!a || !is_wanted(p))
 		return false;
+	if (blocked_was_too_early(p))
+		return true;
 	if (p->is_member) {
 		proxy_stats()->sent_again++;
 		a->is_of_aborted_group = true;

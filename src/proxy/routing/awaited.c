@@ -6,6 +6,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
+#include "routing/pop_form.h"
 
 enum { PROBES = 3, PROBE_BITS = 16 };
 
@@ -78,6 +79,15 @@ void awaited_step(void)
 	}
 }
 
+int awaited_index(const struct awaited *a, uint64_t hash)
+{
+	for (int i = 0; i < a->count && i < POP_ARGS_MAX; i++) {
+		if (a->hashes[i] == hash)
+			return i;
+	}
+	return -1;
+}
+
 static bool is_set(const _Atomic uint32_t *counter)
 {
 	return atomic_load_explicit(counter, memory_order_acquire) != 0;
@@ -92,15 +102,33 @@ bool awaited_any(void)
 	return false;
 }
 
+bool awaited_any_here(void)
+{
+	return is_set(&proxy.page->awaited.commands);
+}
+
+static bool has_hash(const struct awaited_keys *keys, uint64_t hash)
+{
+	bool has = is_set(&keys->commands);
+	for (unsigned probe = 0; has && probe < PROBES; probe++)
+		has = is_set(&keys->counters[counter_of(hash, probe)]);
+	return has;
+}
+
+bool awaited_only_here(uint64_t hash)
+{
+	for (unsigned i = 0; i < proxy.page_count; i++) {
+		if (has_hash(&proxy.pages[i]->awaited, hash) != (i == proxy.slot))
+			return false;
+	}
+	return true;
+}
+
 bool awaited_has(const struct arg *key)
 {
 	const uint64_t hash = hash_bytes(key->ptr, key->len);
 	for (unsigned i = 0; i < proxy.page_count; i++) {
-		const struct awaited_keys *keys = &proxy.pages[i]->awaited;
-		bool has = is_set(&keys->commands);
-		for (unsigned probe = 0; has && probe < PROBES; probe++)
-			has = is_set(&keys->counters[counter_of(hash, probe)]);
-		if (has)
+		if (has_hash(&proxy.pages[i]->awaited, hash))
 			return true;
 	}
 	return false;

@@ -16,8 +16,14 @@ void awaited_destroy(struct awaited *a);
 /* Once a turn. */
 void awaited_step(void);
 
-/* Returns true if any proxy has published keys. */
+/* Returns the position among the command's keys of the one with this hash_bytes(), or -1. */
+int awaited_index(const struct awaited *a, uint64_t hash);
+
+/* These return true if any proxy, or this one, has published keys. */
 bool awaited_any(void);
+bool awaited_any_here(void);
+/* Returns true if this proxy alone seems to have published a name with this hash_bytes(). */
+bool awaited_only_here(uint64_t hash);
 /* Returns true if a proxy has published this name, in any database; rarely also if none has. */
 bool awaited_has(const struct arg *key);
 /* Returns true if each client that was made ready up to this monotonic time has had its turn, or

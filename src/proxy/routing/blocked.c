@@ -24,6 +24,7 @@
 #include "reply/pending.h"
 #include "routing/again.h"
 #include "routing/awaited.h"
+#include "routing/narrow.h"
 #include "routing/peer_wait.h"
 #include "routing/quiet.h"
 #include "routing/route.h"
@@ -35,7 +36,10 @@
 #include "stats/stats.h"
 #include "util/request_text.h"
 
-enum { KEYS_ON_STACK = 16 };
+/* A connection that has blocked so many times is a consumer. */
+enum { CONSUMER_BLOCKS = 3 };
+/* Of a shard's oldest blocked commands, so many are searched for an early attempt. */
+enum { EARLY_SEARCH_MAX = 128 };
 
 #define LOOK_AT_DISK_S 0.01
 
@@ -79,6 +83,7 @@ struct blocked {
 	bool has_timeout;
 	bool is_of_one;    /* shard */
 	bool is_trying;    /* of several shards: the command is under way */
+	bool is_early;     /* that attempt is a REQUEST_EARLY */
 	bool is_cancelled; /* of one shard: a cancellation is under way */
 	unsigned count;    /* of errands */
 	struct errand *errands;
@@ -147,6 +152,11 @@ bool blocked_is_idle(const struct client *c)
 {
 	const struct blocked *b = c->first ? c->first->blocked : NULL;
 	return b && b->is_counted && !b->is_trying;
+}
+
+bool blocked_is_consumer(const struct client *c)
+{
+	return c->times_blocked >= CONSUMER_BLOCKS;
 }
 
 bool blocked_must_queue(unsigned shard)
@@ -372,7 +382,10 @@ static void count(struct blocked *b, uint64_t timeout_ms)
 	b->is_counted = true;
 	list_append(&all, &b->link);
 	proxy_stats()->blocked_clients++;
-	client_waits(b->pending->client);
+	struct client *c = b->pending->client;
+	if (b->pending->again && !blocked_is_consumer(c)) /* WAIT does not count */
+		c->times_blocked++;
+	client_waits(c);
 	uint64_t now_ms = clock_mono_ms();
 	if (b->deadline_ms != 0)
 		timeout_ms = b->deadline_ms > now_ms ? b->deadline_ms - now_ms : 1;
@@ -773,7 +786,7 @@ static void make_errands(struct blocked *b)
 static bool keep_waiting(struct pending *p, const uint32_t *epochs)
 {
 	struct blocked *b = p->blocked;
-	b->is_trying = false;
+	b->is_trying = b->is_early = false;
 	if (!p->client)
 		return false;
 	if (b->ending != NOT_ENDING) {
@@ -797,11 +810,52 @@ bool blocked_found_nothing(struct pending *p)
 
 void blocked_found_empty(struct pending *p, uint64_t timeout_ms, const uint32_t *epochs)
 {
-	const bool is_ending = p->blocked->ending != NOT_ENDING;
-	(void)keep_waiting(p, epochs);
+	const struct blocked *b = p->blocked;
+	const bool is_ending = b->ending != NOT_ENDING;
+	if (b->is_of_one)
+		quiet_confirm(b->errands[0].shard, epochs[b->errands[0].shard]);
+	else
+		(void)keep_waiting(p, epochs);
 	if (!is_ending)
 		count(p->blocked,
 		      timeout_ms); /* last: who sees it blocked pushes after its watches */
+}
+
+void blocked_try_early(unsigned shard, unsigned db, uint64_t hash)
+{
+	unsigned searched = 0;
+	list_each (it, &shards[shard].errands) {
+		struct blocked *b = list_container(it, struct errand, link)->blocked;
+		struct pending *p = b->pending;
+		if (++searched > EARLY_SEARCH_MAX)
+			return;
+		if (b->is_of_one || b->is_trying || !b->is_counted || again_head(p)->db != db)
+			continue;
+		const int key = awaited_index(b->awaited, hash);
+		if (key < 0)
+			continue;
+		if (blocked_is_consumer(p->client) && narrow_send_early(p, shard, (uint32_t)key)) {
+			b->is_trying = b->is_early = true;
+			proxy.page->extra_parts[p->command]++; /* as in try() */
+		}
+		return;
+	}
+}
+
+/* A notice precedes the attempt's reply in the same ring, and leaves its errand idle. */
+bool blocked_was_too_early(struct pending *p)
+{
+	struct blocked *b = p->blocked;
+	if (!b || !b->is_early)
+		return false;
+	b->is_early = false;
+	for (unsigned i = 0; i < b->count; i++) {
+		if (b->errands[i].state == ERRAND_IDLE)
+			return false;
+	}
+	proxy.page->commands[p->command].calls++; /* no worker has counted one */
+	narrow_reset(p);
+	return keep_waiting(p, NULL);
 }
 
 bool blocked_gives_up(struct pending *p)

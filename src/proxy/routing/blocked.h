@@ -47,6 +47,8 @@ void blocked_start(void);
 bool blocked_may_wait(const struct command *cmd, uint32_t argc, const struct arg *argv);
 /* Does c wait, and will it be answered only when something happens? */
 bool blocked_is_idle(const struct client *c);
+/* Returns true if c has blocked several times, as a queue's consumer does. */
+bool blocked_is_consumer(const struct client *c);
 /* Must a new one wait until those before it have been sent to the shard's new worker? */
 bool blocked_must_queue(unsigned shard);
 /* p's command, which may wait, has been sent, and again_keep() has its arguments. */
@@ -64,6 +66,12 @@ bool blocked_found_nothing(struct pending *p);
 /* The same after direct reads, before which the workers had these quiet_epoch()s. p has a client,
  * and may be finished on return. */
 void blocked_found_empty(struct pending *p, uint64_t timeout_ms, const uint32_t *epochs);
+/* Sends an early attempt (early.h) for the first client that waits for the key with this
+ * hash_bytes(), if it is a consumer. */
+void blocked_try_early(unsigned shard, unsigned db, uint64_t hash);
+/* A worker has returned p's request. Returns true if that was an early attempt of a client that has
+ * not been notified; p then waits on, or is finished. */
+bool blocked_was_too_early(struct pending *p);
 /* Before p is sent again. Returns true if it was finished instead, because its client has timed out
  * or left since it was woken. */
 bool blocked_gives_up(struct pending *p);

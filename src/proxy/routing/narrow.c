@@ -107,11 +107,11 @@ static void run_empty(struct pending *p, const struct peek *pk)
 
 /* ---- one shard ---- */
 
-static bool send_to_home(struct pending *p, const struct peek *pk)
+static bool send_to_home(struct pending *p, const struct peek *pk, uint16_t flags)
 {
 	struct request_head head = *again_head(p);
 	uint32_t argc;
-	head.flags |= REQUEST_NARROWED;
+	head.flags |= REQUEST_NARROWED | flags;
 	head.assumed_end = (uint16_t)(pk->form.first_key + pk->count);
 	head.versions = 0;
 	for (uint32_t i = 0; i < pk->count; i++)
@@ -146,7 +146,7 @@ bool narrow_run(struct pending *p, const struct peek *pk)
 	p->is_multi_write = false;
 	count_lookups(pk);
 	if (!pk->is_empty)
-		return send_to_home(p, pk);
+		return send_to_home(p, pk, 0);
 	run_empty(p, pk);
 	return true;
 }
@@ -163,10 +163,40 @@ bool narrow_retry(struct pending *p)
 	    n->attempts >= limit || !p->client || p->client->first != p)
 		return false;
 	struct arg *argv = again_args(p, &argc);
-	const struct peek *pk =
-		peek_keys(p->client, head->db, cmd, argc, argv, head->shards, n->attempts > 0);
+	const struct peek *pk = peek_keys(p->client, head->db, cmd, argc, argv, head->shards,
+					  (struct peek_hint){ .is_retry = n->attempts > 0 });
 	mem_free(argv);
 	return pk && narrow_run(p, pk);
+}
+
+void narrow_reset(struct pending *p)
+{
+	pending_renew(p, 1);
+	p->parts_left = 0;
+	p->is_multi_write = false;
+	*again_narrowing(p) = (struct narrowing){ 0 };
+}
+
+bool narrow_send_early(struct pending *p, unsigned shard, uint32_t pushed)
+{
+	const struct command *cmd = &command_table[p->command];
+	const struct peek_hint hint = { .expects_push = true, .pushed = pushed };
+	struct request_head head = *again_head(p);
+	const char *refusal;
+	uint32_t argc;
+	if (command_is_move(cmd)) {
+		head.flags |= REQUEST_EARLY;
+		return route_again(p, &head, cmd->flags, again_sources(p), (uint32_t)cmd->arity,
+				   &refusal);
+	}
+	struct arg *argv = again_args(p, &argc);
+	const struct peek *pk = peek_keys(p->client, head.db, cmd, argc, argv, head.shards, hint);
+	mem_free(argv);
+	if (!pk || pk->is_empty || pk->home != shard)
+		return false;
+	narrow_reset(p);
+	p->parts_left = 1;
+	return send_to_home(p, pk, REQUEST_EARLY);
 }
 
 /* Not earlier, because it changes the versions that the home compares. */

@@ -10,6 +10,11 @@
 bool narrow_run(struct pending *p, const struct peek *pk);
 /* Reads the keys again, and does the same. Returns false if p needs a two-phase commit. */
 bool narrow_retry(struct pending *p);
+/* Sends a REQUEST_EARLY for p, which is blocked, and whose key at position `pushed` is about to get
+ * an element on `shard`. Returns false, and changes nothing, if that is not possible. */
+bool narrow_send_early(struct pending *p, unsigned shard, uint32_t pushed);
+/* Leaves p with nothing in flight, after a worker has returned that request. */
+void narrow_reset(struct pending *p);
 /* Call before p's request is forgotten. */
 void narrow_end(struct pending *p);
 

@@ -100,17 +100,18 @@ static bool begin(struct peek *pk, const struct command *cmd, uint64_t shards)
 
 /* Returns false if one shard is not enough. A queued write to a key's partition is probably a push
  * to that key; if that guess has failed, the partition is just busy. */
-static bool read_keys(struct peek *pk, unsigned db, const struct arg *argv, bool is_retry)
+static bool read_keys(struct peek *pk, unsigned db, const struct arg *argv, struct peek_hint hint)
 {
 	for (pk->count = 0; pk->count < pk->form.key_count; pk->count++) {
 		const struct peek_key *k = &pk->keys[pk->count];
 		const bool looks_empty = has_nothing(pk, db, argv, pk->count);
-		if (looks_empty && is_current(k)) {
+		const bool is_pushed = hint.expects_push && hint.pushed == pk->count;
+		if (looks_empty && !is_pushed && is_current(k)) {
 			pk->empty_shards |= 1ull << k->shard;
 			continue;
 		}
 		const bool may_be_empty = looks_empty || k->is_unreadable;
-		if ((may_be_empty && is_retry) || pk->form.kind == POP_MOVE ||
+		if ((may_be_empty && hint.is_retry) || pk->form.kind == POP_MOVE ||
 		    (!pk->is_empty && pk->home != k->shard))
 			return false;
 		pk->is_empty = false;
@@ -142,7 +143,8 @@ static bool is_durable(unsigned shard, uint64_t leadership)
 }
 
 const struct peek *peek_keys(const struct client *c, unsigned db, const struct command *cmd,
-			     uint32_t argc, const struct arg *argv, uint64_t shards, bool is_retry)
+			     uint32_t argc, const struct arg *argv, uint64_t shards,
+			     struct peek_hint hint)
 {
 	static struct peek pk;
 	if (!pop_form_parse(cmd, argc, argv, &pk.form) || !begin(&pk, cmd, shards))
@@ -153,7 +155,7 @@ const struct peek *peek_keys(const struct client *c, unsigned db, const struct c
 		return NULL;
 	const bool needs_majority = cluster_mode(&proxy.settings).replies_need_majority;
 	const uint64_t leadership = needs_majority ? gossippage_leadership(proxy.gossip) : 0;
-	if (!read_keys(&pk, db, argv, is_retry))
+	if (!read_keys(&pk, db, argv, hint))
 		return NULL;
 	for (uint64_t s = pk.empty_shards; s != 0 && cluster_mode(&proxy.settings).holds_replies;
 	     s &= s - 1) {

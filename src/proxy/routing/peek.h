@@ -1,5 +1,5 @@
-/* Finds out by direct reads which shard has something for a pop whose keys are on several
- * (PROTOCOLS 3, "Pops"). Proxy only; nothing blocks. */
+/* Finds out by direct reads which shard, if any, has something for a pop (PROTOCOLS 3, "Pops").
+ * Proxy only; nothing blocks. */
 #ifndef BULKHEAD_PROXY_ROUTING_PEEK_H
 #define BULKHEAD_PROXY_ROUTING_PEEK_H
 
@@ -26,9 +26,17 @@ struct peek {
 	uint32_t epochs[BH_SHARDS_MAX]; /* quiet_epoch() before the reads */
 };
 
+/* What the caller knows beyond the arenas. */
+struct peek_hint {
+	bool is_retry;     /* an attempt on one shard has failed */
+	bool expects_push; /* a push to the key at position `pushed` is on its way */
+	uint32_t pushed;
+};
+
 /* Reads the keys, which are on `shards`, of a command that has no earlier request of c in flight.
  * Returns NULL if it needs a two-phase commit. The result is valid until the next call. */
 const struct peek *peek_keys(const struct client *c, unsigned db, const struct command *cmd,
-			     uint32_t argc, const struct arg *argv, uint64_t shards, bool is_retry);
+			     uint32_t argc, const struct arg *argv, uint64_t shards,
+			     struct peek_hint hint);
 
 #endif

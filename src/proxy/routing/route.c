@@ -181,7 +181,7 @@ static inline bool keep_order(struct client *c, const struct draft *d)
 
 /* Sends the draft, for which everything is secured. */
 static inline struct pending *send_single(struct client *c, const struct command *cmd,
-					  uint32_t flags, const struct draft *d,
+					  uint32_t flags, const struct draft *d, bool is_quiet,
 					  struct request_head *ret_head)
 {
 	struct pending *p = pending_create(c, cmd, 1);
@@ -195,9 +195,30 @@ static inline struct pending *send_single(struct client *c, const struct command
 	c->written_shards |= command_is_logged(cmd) ? p->shard_mask : 0;
 	c->last_shards = p->shard_mask;
 	c->is_last_ordered = proxy.shards[d->shard].batch_begin != NULL;
+	ret_head->flags |= is_quiet ? REQUEST_QUIET : 0;
 	put(d, ret_head);
+	ret_head->flags &= (uint16_t)~REQUEST_QUIET; /* a resent command wakes its worker */
 	proxy_stats()->commands_processed++;
 	return p;
+}
+
+/* Returns the result of direct reads if they show that this pop will block, and if the worker need
+ * not learn of it before the next push. Otherwise returns NULL. */
+static const struct peek *peek_if_quiet(const struct client *c, const struct command *cmd,
+					unsigned shard, uint32_t argc, const struct arg *argv)
+{
+	/* The worker's statistics lag until it wakes, which is worth it only for a consumer. */
+	if (!blocked_is_consumer(c) || c->first)
+		return NULL;
+	/* `$` and a stream consumer's idle time depend on when the command runs. */
+	if (cmd->pop == POP_SYNTAX_STREAMS)
+		return NULL;
+	/* A peer's push does not come through a ring, so it could pass the queued command. */
+	if (proxy.gossip != NULL && !proxy.has_primary)
+		return NULL;
+	const struct peek *pk =
+		peek_keys(c, c->db, cmd, argc, argv, 1ull << shard, (struct peek_hint){ 0 });
+	return pk && pk->is_empty ? pk : NULL;
 }
 
 /* `flags` (enum command_flag) are those of what is run. */
@@ -234,7 +255,8 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 	if (!keep_order(c, &d) || !draft_secure(c, &d, 1, &t, &c->waits_for))
 		return DISPATCH_PARK;
 	struct request_head head;
-	struct pending *p = send_single(c, cmd, flags, &d, &head);
+	const struct peek *empty = may_wait ? peek_if_quiet(c, cmd, shard, argc, argv) : NULL;
+	struct pending *p = send_single(c, cmd, flags, &d, empty != NULL, &head);
 	head.home = shard;
 	if (flags & (CMD_WRITE | CMD_SCRIPT))
 		batch_writes.shards |= 1ull << shard;
@@ -247,6 +269,8 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 		again_keep(p, &head, flags, d.args, d.argc);
 	if (may_wait)
 		blocked_begin(p);
+	if (empty)
+		blocked_found_empty(p, empty->form.timeout_ms, empty->epochs);
 	return DISPATCH_DONE;
 }
 
@@ -288,7 +312,7 @@ static bool route_plain(struct client *c, const struct command *cmd, uint32_t ar
 	    !draft_fits_ring(&d, true))
 		return false;
 	struct request_head head;
-	(void)send_single(c, cmd, cmd->flags, &d, &head);
+	(void)send_single(c, cmd, cmd->flags, &d, false, &head);
 	if ((cmd->traits & TRAIT_SERVES_MOVE))
 		batch_writes.shards |= 1ull << d.shard;
 	else if (cmd->flags & CMD_WRITE)
@@ -597,7 +621,7 @@ static bool route_narrowed(struct client *c, const struct command *cmd, unsigned
 	static struct scratch args;
 	if (c->first || c->grouping >= GROUPING_PIPELINED)
 		return false;
-	const struct peek *pk = peek_keys(c, c->db, cmd, argc, argv, shards, false);
+	const struct peek *pk = peek_keys(c, c->db, cmd, argc, argv, shards, (struct peek_hint){ 0 });
 	if (!pk)
 		return false;
 	struct request_source *sources = scratch_take(&args, argc * sizeof(*sources));

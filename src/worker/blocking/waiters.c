@@ -368,6 +368,15 @@ void waiters_note_attempt(struct worker *w, const struct link *l, uint64_t clien
 		waiters_publish_told(t);
 }
 
+bool waiters_is_too_early(const struct worker *w, const struct link *l,
+			  const struct request_head *head)
+{
+	if (!(head->flags & REQUEST_EARLY))
+		return false;
+	const struct waiter *wt = w->waiters ? *client_place(w->waiters, l, head->client_id) : NULL;
+	return !wt || wt->state != WAITER_TOLD;
+}
+
 void waiters_remove_link(struct worker *w, const struct link *l)
 {
 	for (unsigned i = 0; w->waiters && i < WAITERS_BUCKETS; i++) {

@@ -14,6 +14,9 @@ bool waiters_cancel(struct worker *w, const struct link *l, uint64_t client);
 /* After a two-phase commit of this client. If its keys here are gone, its turn ends now, so that
  * its cancellation need not wake the worker. */
 void waiters_note_attempt(struct worker *w, const struct link *l, uint64_t client);
+/* Returns true if this is a REQUEST_EARLY, and no element is reserved for its client. */
+bool waiters_is_too_early(const struct worker *w, const struct link *l,
+			  const struct request_head *head);
 /* The link is gone. */
 void waiters_remove_link(struct worker *w, const struct link *l);
 /* Has something happened to a key that somebody waits for? */

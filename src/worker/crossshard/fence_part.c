@@ -9,6 +9,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/tx.h"
+#include "blocking/waiters.h"
 #include "crossshard/bell.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
@@ -425,7 +426,10 @@ void fence_take_part(struct worker *w, struct link *l, const struct request_head
 	if (fence_state_in(own, p.op.key) == FENCE_NONE) {
 		/* Only before it arrives: from then on the coordinator reads the arena. */
 		w->room = upkeep_make_room(w);
-		fence_arrive(own, p.op.key, w->index, p.op.home);
+		if (waiters_is_too_early(w, l, head))
+			fence_decline(own, p.op.key, p.op.home);
+		else
+			fence_arrive(own, p.op.key, w->index, p.op.home);
 		fence_ring(w, 1ull << p.op.home);
 	}
 	if (is_group(&p))

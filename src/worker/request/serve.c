@@ -290,7 +290,7 @@ static void attempt(void *arg)
 	conclude(a);
 }
 
-/* Answers a member whose group was aborted. */
+/* Answers a member whose group was aborted, or an attempt that is too early. */
 static void send_back(struct worker *w, struct link *l, const struct request_head *head,
 		      uint64_t position)
 {
@@ -313,7 +313,8 @@ static bool serve_without_running(struct worker *w, struct link *l, const struct
 		serve_sample(w, l, head, position);
 	else if (is_whole && request_is_withdrawn(&l->reader, position))
 		serve_refuse(w, l, head, position, ERR_WITHDRAWN);
-	else if (head->flags & REQUEST_MEMBER)
+	else if ((head->flags & REQUEST_MEMBER) ||
+		 (head->kind == REQUEST_SINGLE && waiters_is_too_early(w, l, head)))
 		send_back(w, l, head, position);
 	else
 		return false;
