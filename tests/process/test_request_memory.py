@@ -48,18 +48,20 @@ def names(batch, count=500):
     return [f"{batch}-{i}-{KIB_TEXT}" for i in range(count)]
 
 
+def resident(pids):
+    """A sanitizer multiplies private memory, so then it is left out."""
+    field = re.compile(r"^Pss_Shmem: +(\d+)" if IS_SANITIZED else r"^Pss_(?:Anon|Shmem): +(\d+)", re.M)
+    return sum(int(kib) << 10 for pid in pids for kib in field.findall(Path(f"/proc/{pid}/smaps_rollup").read_text()))
+
+
 @contextlib.contextmanager
 def staying_below(cluster, limit):
-    """Samples the resident memory of all processes. A sanitizer multiplies private memory, so then it is left out."""
+    """Samples the resident memory of all processes."""
     pids, peaks, ended = list(cluster.pids().values()), [], threading.Event()
-    field = re.compile(r"^Pss_Shmem: +(\d+)" if IS_SANITIZED else r"^Pss_(?:Anon|Shmem): +(\d+)", re.M)
-
-    def resident():
-        return sum(int(kib) << 10 for pid in pids for kib in field.findall(Path(f"/proc/{pid}/smaps_rollup").read_text()))
 
     def sample():
         while not peaks or not ended.wait(0.02):
-            peaks.append(min(resident(), resident()))  # a page that a second process maps meanwhile counts too much
+            peaks.append(min(resident(pids), resident(pids)))  # a page that a second process maps meanwhile counts too much
     thread = threading.Thread(target=sample)
     thread.start()
     try:
@@ -80,6 +82,8 @@ class Node:
         for batch in range(4):
             self.client.mset({f"k{batch}-{i}": KIB_TEXT * 10 for i in range(500)})
         self.client.set("{a}big", KIB_TEXT * 1000)
+        # The buffers that these writes have touched count from the next measurement on, and exceed 3 % of so small a limit.
+        await_event("they are measured", lambda: self.used() >= resident(self.cluster.pids().values()))
 
     def used(self):
         return self.cluster.status()["memory"]["used"]
