@@ -188,6 +188,7 @@ int main(int argc, char **argv, char **envp)
 		fatal(EX_USAGE, "usage: bulkhead-worker SHARD GENERATION (started by bulkheadd)");
 	w.index = startup_parse_number(argv[1], "shard", BH_SHARDS_MAX - 1);
 	w.generation = startup_parse_number(argv[2], "generation", UINT32_MAX);
+	w.started_us = clock_mono_ns() / 1000;
 	log_open("worker", (int)w.index);
 	log_queue_start_for_logfile();
 	proctitle_init(argc, argv, envp);

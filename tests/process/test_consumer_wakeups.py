@@ -8,7 +8,7 @@ import signal
 
 import pytest
 
-from harness import await_event
+from harness import await_event, process_state
 from test_narrowed_pops import GROUPS, Scene
 from test_pipeline_order import call, pipeline, stopped
 
@@ -23,6 +23,13 @@ def scene(make_cluster):
         for _ in range(3):
             assert call(wire, "BLPOP", "nothing", "0.001") is None
     return scene
+
+
+def freeze_worker(scene):
+    pid = scene.cluster.pid("worker", 1)
+    os.kill(pid, signal.SIGSTOP)
+    await_event("it has stopped", lambda: process_state(pid) == "T")
+    return pid
 
 
 def await_blocked(scene, count):
@@ -87,10 +94,32 @@ def test_consumers_are_served_in_order(scene, pop):
 @pytest.mark.parametrize("pop", POPS)
 def test_a_worker_dies_with_the_requests_in_its_ring(scene, pop):
     scene.cluster.expect_errors("killed by SIGKILL")
-    pid = scene.cluster.pid("worker", 1)
-    os.kill(pid, signal.SIGSTOP)
+    pid = freeze_worker(scene)
     scene.send(scene.near[0], pop)
     scene.send(scene.near[2], "RPUSH {b} job other")
     os.kill(pid, signal.SIGKILL)
     assert "job" in str(scene.near[0].read())
     assert scene.near[2].read() == 2 and scene.do("LRANGE {b} 0 -1") == [[b"other"]]
+
+
+def test_a_quiet_pop_keeps_its_place_when_the_worker_dies(scene):
+    scene.cluster.expect_errors("killed by SIGKILL")
+    scene.send(scene.near[0], POPS[0])
+    scene.await_waiters(1)
+    pid = freeze_worker(scene)
+    scene.send(scene.near[1], POPS[0])
+    scene.send(scene.near[2], "RPUSH {b} first second")
+    os.kill(pid, signal.SIGKILL)
+    assert [wire.read()[1] for wire in scene.near[:2]] == [b"first", b"second"]
+
+
+def test_the_next_worker_does_not_pop_for_a_consumer_that_has_left(scene):
+    scene.cluster.expect_errors("killed by SIGKILL")
+    pid = freeze_worker(scene)
+    scene.send(scene.far[0], POPS[0])
+    await_blocked(scene, 1)
+    scene.far[0].sock.close()
+    await_blocked(scene, 0)
+    scene.send(scene.near[2], "RPUSH {b} job")
+    os.kill(pid, signal.SIGKILL)
+    assert scene.near[2].read() == 1 and scene.do("LPOP {b}") == [b"job"]

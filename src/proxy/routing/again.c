@@ -261,6 +261,7 @@ bool again_begin(struct pending *p)
 	struct again *a = p->again;
 	if (!a || !is_wanted(p))
 		return false;
+	pending_give_slab(p, a->block_count);
 	if (blocked_was_too_early(p))
 		return true;
 	if (p->is_member) {

@@ -29,6 +29,7 @@
 #include "routing/quiet.h"
 #include "routing/route.h"
 #include "routing/saving.h"
+#include "routing/scripts.h"
 #include "routing/shards.h"
 #include "routing/sources.h"
 #include "session/ending.h"
@@ -107,6 +108,7 @@ static struct {
 	struct list cancels;
 	unsigned unsent;
 	uint64_t up_tail; /* of its reply ring when the worker came up */
+	uint64_t swept;   /* the generation whose predecessors' registrations were forgotten */
 } shards[BH_SHARDS_MAX];
 static uint64_t due; /* shards for which blocked_step() may have work */
 static struct list all = { &all, &all };
@@ -307,8 +309,13 @@ static void release(struct pending *p)
 static bool outlasts_outage(const struct pending *p)
 {
 	const struct blocked *b = p->blocked;
-	return b && b->is_of_one && b->is_counted && b->ending == NOT_ENDING &&
-	       proxy.shards[b->errands[0].shard].state != SHARD_HELD;
+	if (!b || !(b->is_of_one || b->is_early) || !b->is_counted || b->ending != NOT_ENDING)
+		return false;
+	for (uint64_t s = again_head(p)->shards; s != 0; s &= s - 1) {
+		if (proxy.shards[__builtin_ctzll(s)].state == SHARD_HELD)
+			return false;
+	}
+	return true;
 }
 
 static const struct pending_ops ops = {
@@ -488,6 +495,13 @@ static void finish_with(struct blocked *b, const char *text, size_t len)
 	pending_finish(p);
 }
 
+static bool has_timed_out(uint64_t mask)
+{
+	while (mask != 0 && !proxy.shards[__builtin_ctzll(mask)].has_timed_out)
+		mask &= mask - 1;
+	return mask != 0;
+}
+
 /* Ends the waiting as soon as it is known that the command was not served. */
 static void end_waiting(struct blocked *b, enum ending ending)
 {
@@ -499,6 +513,8 @@ static void end_waiting(struct blocked *b, enum ending ending)
 	if (!b->is_of_one) {
 		if (!b->is_trying)
 			finish(b);
+		else if (b->is_early && has_timed_out(b->pending->shard_mask))
+			pending_fail(b->pending, SHARD_TIMED_OUT_IN_FLIGHT);
 	} else if (e->state == ERRAND_UNSENT) {
 		finish(b);
 	} else {
@@ -824,6 +840,8 @@ void blocked_found_empty(struct pending *p, uint64_t timeout_ms, const uint32_t 
 void blocked_try_early(unsigned shard, unsigned db, uint64_t hash)
 {
 	unsigned searched = 0;
+	if (scripts_may_become_busy(shard))
+		return; /* the client could not time out while its attempt is queued */
 	list_each (it, &shards[shard].errands) {
 		struct blocked *b = list_container(it, struct errand, link)->blocked;
 		struct pending *p = b->pending;
@@ -895,6 +913,11 @@ static void note_registered(struct errand *e, uint32_t generation)
 	e->generation = generation;
 	e->pending->is_waiting = true;
 	set_state(e, ERRAND_REGISTERED);
+	/* A new worker has returned a quiet pop that was sent to its predecessor. */
+	if ((int32_t)(generation - (uint32_t)shards[e->shard].swept) < 0) {
+		shards[e->shard].swept = generation;
+		due |= 1ull << e->shard;
+	}
 }
 
 void blocked_waiting(struct pending *p, unsigned shard, const uint8_t *bytes, size_t len)
@@ -965,12 +988,11 @@ static void forget_registrations(unsigned shard)
 
 uint64_t blocked_step(void)
 {
-	static uint64_t seen[BH_SHARDS_MAX]; /* generation whose predecessors' were forgotten */
 	uint64_t caught_up = 0;
 	for (uint64_t left = due; left != 0; left &= left - 1) {
 		unsigned s = (unsigned)__builtin_ctzll(left);
-		if (seen[s] != proxy.shards[s].generation && is_caught_up(s)) {
-			seen[s] = proxy.shards[s].generation;
+		if (shards[s].swept != proxy.shards[s].generation && is_caught_up(s)) {
+			shards[s].swept = proxy.shards[s].generation;
 			forget_registrations(s);
 		}
 		send_cancels(s);
@@ -982,7 +1004,7 @@ uint64_t blocked_step(void)
 	}
 	for (uint64_t left = due; left != 0; left &= left - 1) {
 		unsigned s = (unsigned)__builtin_ctzll(left);
-		if (seen[s] == proxy.shards[s].generation && shards[s].unsent == 0 &&
+		if (shards[s].swept == proxy.shards[s].generation && shards[s].unsent == 0 &&
 		    list_empty(&shards[s].cancels))
 			due &= ~(1ull << s);
 	}

@@ -301,6 +301,28 @@ static void send_back(struct worker *w, struct link *l, const struct request_hea
 	tx_commit(&w->shard);
 }
 
+/* Returns true for a quiet pop that was sent to an earlier worker. */
+static bool is_inherited_pop(const struct worker *w, const struct request_head *head)
+{
+	return (head->flags & REQUEST_QUIET) && head->command < COMMAND__COUNT &&
+	       command_table[head->command].pop != POP_SYNTAX_NONE &&
+	       request_arrival_us(head, clock_mono_ns()) < w->started_us;
+}
+
+/* Answers as if the earlier worker had registered the pop, so that its proxy resends it in order.
+ * Running it would serve its client before those that have waited longer, or after it has left. */
+static void return_inherited_pop(struct worker *w, struct link *l, const struct request_head *head,
+				 uint64_t position)
+{
+	const struct reply_waiting waiting = { .generation = w->generation - 1 };
+	const struct exec none = { 0 };
+	buf_clear(&w->reply);
+	buf_append(&w->reply, &waiting, sizeof(waiting));
+	tx_begin(&w->shard);
+	(void)serve_record(w, l, head, position, &none, REPLY_IS_WAITING);
+	tx_commit(&w->shard);
+}
+
 /* Returns true if the record has no command to run, and has been dealt with. */
 static bool serve_without_running(struct worker *w, struct link *l, const struct request_head *head,
 				  uint64_t position, bool is_void)
@@ -316,6 +338,8 @@ static bool serve_without_running(struct worker *w, struct link *l, const struct
 	else if ((head->flags & REQUEST_MEMBER) ||
 		 (head->kind == REQUEST_SINGLE && waiters_is_too_early(w, l, head)))
 		send_back(w, l, head, position);
+	else if (is_inherited_pop(w, head))
+		return_inherited_pop(w, l, head, position);
 	else
 		return false;
 	return true;
