@@ -69,7 +69,7 @@ def write_and_roll_back(client, kind, key):
 
 
 @pytest.mark.parametrize("kind", TYPES)
-def test_on_one_node(make_cluster, kind):
+def test_on_one_node(make_cluster, tmp_path, kind):
     node = make_cluster(appendonly="yes", activedefrag="no", enable_debug_command="yes")
     client = node.client()
     key, *fillers = node.keys_on(0, 5)
@@ -104,6 +104,9 @@ def test_on_one_node(make_cluster, kind):
         node.start_again()
         check(f"recovery from {source}", key, fillers[0], copied, restored)
         node.client().save()
+    node.ctl("export", str(tmp_path / "all.rdb"))
+    node.ctl("import", "--flush", str(tmp_path / "all.rdb"))
+    check("export and import", key, copied)
     add(node.client(), kind, [COUNT], key)
     assert digest(node.client(), key) != expected
 

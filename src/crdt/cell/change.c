@@ -4,6 +4,7 @@
  */
 #include "cell/change.h"
 
+#include "bulkhead/base/panic.h"
 #include "bulkhead/base/settings.h"
 #include "cell/cell.h"
 #include "cell/counter.h"
@@ -13,6 +14,7 @@
 
 enum change_event change_event_of(const struct effect *e)
 {
+	BH_ASSERT(e->kind != EFFECT_TYPE_OP); /* only its type knows whether that is a removal */
 	switch (e->kind) {
 	case EFFECT_COUNTER_ADD:
 	case EFFECT_HASH_ADD:

@@ -305,7 +305,6 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 	return !state->is_bad;
 }
 
-/* Removals are changes of the cell. */
 /* Unlike a collection, the string sends its own removal, because the key's TTL has to stay. */
 static void record_removal(struct object *o)
 {
