@@ -478,6 +478,7 @@ EXTRA_DIST += \
 	tests/model/release.pml \
 	tests/model/replica.pml \
 	tests/model/backlog.pml \
+	tests/model/resize.pml \
 	tests/model/bits.pml \
 	tests/model/counter.pml \
 	tests/model/causal.pml \

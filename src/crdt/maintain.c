@@ -114,6 +114,7 @@ bool replica_maintain(struct replica *r)
 	bool has_more = upgrade_step(r);
 	retention_update(r);
 	libraries_forget_removals(r);
+	record_maintain(r);
 	source_maintain(r);
 	receiver_maintain(r);
 	for (unsigned p = r->first; p < r->end && !replica_is_read_only(r); p++) {

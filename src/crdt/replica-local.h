@@ -86,8 +86,9 @@ struct replica {
 	/* strong mode */
 	uint64_t cut_lsn, durable_lsn; /* of the last WORKER_CUT; log.stable at the last look */
 	uint64_t marked_tx;            /* tx.id of the last BACKLOG_MARK */
-	uint64_t merged_bytes;         /* that the open transaction has put into the backlog */
-	struct buf accesses;           /* to report; crdt/accesses.h */
+	uint64_t grown_ms; /* when a transaction last needed a larger backlog; 0: it has shrunk */
+	uint64_t merged_bytes; /* that the open transaction has put into the backlog */
+	struct buf accesses;   /* to report; crdt/accesses.h */
 	struct replica_subscribers subscribers;
 	/* state sync; NULL: none */
 	struct source *sources[PARTITION_COPIES_MAX];

@@ -37,6 +37,16 @@ static void begin_epoch(struct replica *r)
 	tx_commit(sh);
 }
 
+static bool can_keep_backlog(const struct replica *r)
+{
+	const struct replica_words *ring = &r->sh->page->replica;
+	const uint64_t size = ring->size, configured = r->config.backlog_bytes;
+	const bool has_grown =
+		r->config.transaction_bytes_max != 0 && size > configured && size % configured == 0;
+	const bool was_killed_in_reset = ring->begin > ring->end;
+	return (size == configured || has_grown) && !was_killed_in_reset;
+}
+
 struct replica *replica_create(struct shard *sh, const struct replica_config *config)
 {
 	const struct cluster_member *member = &sh->arena->root->member;
@@ -56,9 +66,9 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	cut_start(r);
 	if (is_new_epoch)
 		begin_epoch(r);
-	else if (sh->page->replica.size != config->backlog_bytes ||
-		 sh->page->replica.begin > sh->page->replica.end) /* killed in a reset */
+	else if (!can_keep_backlog(r))
 		backlog_reset(sh, config->backlog_bytes);
+	r->grown_ms = sh->now_ms; /* a predecessor may have enlarged the backlog */
 	retention_init(r);
 	subscribers_init(r);
 	record_attach(r);

@@ -54,7 +54,8 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	m->self = (struct identity){ config->node_id, config->shards, config->instance,
 				     newer << PEER_HELLO_VERSION_SHIFT };
 	if (config->protocol_max == 0)
-		m->self.recoveries |= PEER_HELLO_LANES | PEER_HELLO_ACK_PACE;
+		m->self.recoveries |=
+			PEER_HELLO_LANES | PEER_HELLO_ACK_PACE | PEER_HELLO_LARGE_DELTAS;
 	m->may_adopt_rule = config->may_adopt_rule;
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
 	m->escrow_key_bound = config->escrow_key_bound;

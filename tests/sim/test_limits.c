@@ -267,7 +267,7 @@ START_TEST(test_limits_the_primary_dies_during_a_write_larger_than_a_delta)
 	sim_start();
 	sim_run(4 * SECOND);
 	sim.bytes_per_s = 100 << 20;
-	workload_value(a, 0, "SET", "@huge", 0, DELTA_BYTES_MAX + 1);
+	workload_value(a, 0, "SET", "@huge", 0, PORTABLE_ITEM_BYTES_MAX + 1);
 	sim_run(200 * MS);
 	liveness_check_majority(a);
 	finish();

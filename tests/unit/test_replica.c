@@ -411,6 +411,30 @@ START_TEST(test_backlog_wraps_and_omits)
 }
 END_TEST
 
+/* Each round resizes the ring at another offset, while it holds deltas that the peer lacks. */
+START_TEST(test_backlog_keeps_its_records_when_resized)
+{
+	struct shard *sh = &net.node[0].h.sh;
+	net_open(&net, 2);
+	backlog_reset(sh, BACKLOG_BYTES_MIN);
+	for (unsigned round = 0; round < 100; round++) {
+		for (unsigned i = 0; i < 10; i++)
+			run_all(0, "INCR k");
+		backlog_grow(sh, 1, 6000 + 100 * round);
+		run_all(0, "DEL big");
+		run_all(0, "SETRANGE big 5000 x");
+		ck_assert_uint_gt(net_send_deltas(&net, 0, 1, UINT64_MAX), 0);
+		for (unsigned i = 0; i < 10; i++)
+			run_all(0, "INCR k");
+		backlog_shrink(sh, BACKLOG_BYTES_MIN);
+		ck_assert_uint_gt(net_send_deltas(&net, 0, 1, UINT64_MAX), 0);
+	}
+	expect_everywhere("GET k", "$4 2000", "resized");
+	expect_everywhere("STRLEN big", ":5001", "resized");
+	net_close(&net);
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
@@ -428,6 +452,7 @@ int main(void)
 		TEST(test_rolled_back_write_does_not_leave),
 		TEST(test_refusals),
 		TEST(test_backlog_wraps_and_omits),
+		TEST(test_backlog_keeps_its_records_when_resized),
 	};
 	return RUN_TESTS("replica", tests);
 }

@@ -8,6 +8,10 @@
  * The writer moves `begin` past a record before it overwrites it (release fence); a reader copies,
  * then loads `begin` (acquire fence). So a reader that saw any overwritten byte also sees that its
  * position is gone. Records beyond `committed` may still be rolled back and are never read.
+ *
+ * The ring grows for a large transaction, and shrinks later. One size is a multiple of the other,
+ * so a byte either keeps its offset or moves to an unused one: both layouts are valid when `size`
+ * changes, and the worker may die at any point. A reader that overlaps a change reads again.
  */
 #ifndef BULKHEAD_CRDT_BACKLOG_H
 #define BULKHEAD_CRDT_BACKLOG_H
@@ -52,6 +56,11 @@ bool backlog_next(struct wire *in, struct backlog_record *ret);
 void backlog_reset(struct shard *sh, uint64_t bytes);
 /* Returns true if one transaction may append so many records with so many payload bytes. */
 bool backlog_takes(const struct shard *sh, uint64_t records, uint64_t bytes);
+/* Enlarges the ring until backlog_takes() is true. `bytes` is at most DELTA_BYTES_MAX. */
+void backlog_grow(struct shard *sh, uint64_t records, uint64_t bytes);
+/* Returns to the size of the last reset, keeps the newest records, and frees the other pages.
+ * Between transactions. */
+void backlog_shrink(struct shard *sh, uint64_t bytes);
 /* In the open transaction, before its WAL frame is appended. */
 void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice payload);
 /* Lets readers see what was committed. Not while a transaction is prepared. */

@@ -22,7 +22,9 @@
 #include "bulkhead/store/vector.h"
 
 /* Longest delta. A longer write reaches peers by state sync. */
-#define DELTA_BYTES_MAX (16ull << 20)
+#define DELTA_BYTES_MAX (64ull << 20)
+/* Longest delta or published message that peers of every release accept. */
+#define PORTABLE_ITEM_BYTES_MAX (16ull << 20)
 /* A write whose stamp is further ahead of the local clock waits. */
 enum { CLOCK_SKEW_MAX_MS = 500 };
 /* A stamp that is further ahead than this was made before a clock was set back. A smaller lead is

@@ -43,7 +43,7 @@
 #define SHARDPAGE_BACKLOG_OFFSET (SHARDPAGE_LONG_FRAME_OFFSET + SHARDPAGE_LONG_FRAME_BYTES)
 #define SHARDPAGE_BACKLOG_BYTES 0x40000000ull /* 1 GiB */
 #define SHARDPAGE_STAGING_OFFSET (SHARDPAGE_BACKLOG_OFFSET + SHARDPAGE_BACKLOG_BYTES)
-#define SHARDPAGE_STAGING_BYTES 0x4000000ull /* 64 MiB */
+#define SHARDPAGE_STAGING_BYTES 0x8000000ull /* 128 MiB */
 #define SHARDPAGE_BYTES (SHARDPAGE_STAGING_OFFSET + SHARDPAGE_STAGING_BYTES)
 #ifdef BH_TINY_SLABS
 #define SHARDPAGE_LOG_BYTES 0x10000ull
@@ -264,6 +264,7 @@ struct replica_words {
 	_Atomic uint64_t committed, committed_own, committed_done;
 	/* Under a replication factor: scripts' writes outside the partitions of their keys. */
 	_Atomic uint64_t undeclared_writes;
+	_Atomic uint64_t resizes; /* incremented before each change of `size` that keeps records */
 };
 
 /* Causal mode: the shard's part in the latest round (crdt/round.h). */

@@ -20,6 +20,8 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 #define PEER_HELLO_ACK_PACE (PEER_HELLO_LANES >> 1)
 /* Likewise if it knows placement rules. If both ends do, they send PEER_RULE. */
 #define PEER_HELLO_RULE (PEER_HELLO_LANES >> 2)
+/* Likewise if it accepts deltas beyond PORTABLE_ITEM_BYTES_MAX. */
+#define PEER_HELLO_LARGE_DELTAS (PEER_HELLO_LANES >> 3)
 
 /* Longest message before and after the handshake. */
 #define PEER_HANDSHAKE_MAX (32ull << 10)

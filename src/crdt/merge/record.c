@@ -10,6 +10,7 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/crdt/backlog.h"
+#include "bulkhead/store/memory.h"
 #include "merge/accesses.h"
 #include "object/dirty.h"
 #include "object/key.h"
@@ -25,6 +26,12 @@
 
 /* In sh->recording.ops each section follows a 16-bit tag: its partition, or this for a message. */
 enum { TAG_PUBLISH = BH_PARTITIONS };
+
+enum {
+	GROWN_BACKLOG_MS = 10 * 1000,
+	TRANSACTION_COPIES =
+		5, /* two in the backlog, one in gossip, and one for each of two peers */
+};
 
 static struct replica *replica_of(const struct shard *sh)
 {
@@ -162,7 +169,7 @@ static bool published(struct shard *sh, enum channel_kind kind, const void *chan
 	enum { HEAD_BYTES = 2 + VARINT_BYTES_MAX };
 	struct replica *r = replica_of(sh);
 	uint64_t bytes = HEAD_BYTES + len + channel_len;
-	if (bytes > DELTA_BYTES_MAX || !backlog_takes(sh, 1, bytes))
+	if (bytes > PORTABLE_ITEM_BYTES_MAX || !backlog_takes(sh, 1, bytes))
 		return false;
 	if (replica_is_read_only(r))
 		return true; /* a script's, which stays on this node */
@@ -265,6 +272,31 @@ static void append(struct replica *r, enum backlog_kind kind, struct slice paylo
 	r->local_end = r->sh->page->replica.end;
 }
 
+/* Returns false if peers have to get the transaction by a state sync. */
+static bool reserve_backlog(struct replica *r, uint64_t records, uint64_t bytes)
+{
+	struct shard *sh = r->sh;
+	const bool fits = backlog_takes(sh, records, bytes);
+	if (bytes > DELTA_BYTES_MAX)
+		return false;
+	if (fits && bytes <= r->config.backlog_bytes / 2)
+		return true;
+	if (!fits && (bytes > r->config.transaction_bytes_max ||
+		      !memory_allows_keeping(sh, TRANSACTION_COPIES * bytes)))
+		return false;
+	backlog_grow(sh, records, bytes);
+	r->grown_ms = sh->now_ms;
+	return true;
+}
+
+void record_maintain(struct replica *r)
+{
+	if (r->grown_ms == 0 || r->sh->now_ms - r->grown_ms < GROWN_BACKLOG_MS)
+		return;
+	backlog_shrink(r->sh, r->config.backlog_bytes);
+	r->grown_ms = 0;
+}
+
 static void prepare(struct shard *sh)
 {
 	struct replica *r = replica_of(sh);
@@ -278,7 +310,7 @@ static void prepare(struct shard *sh)
 		at += idle > 0 ? idle : put_delta(r, ops + at, count - at, stamp, deltas);
 		records += idle == 0;
 	}
-	if (deltas->len > DELTA_BYTES_MAX || !backlog_takes(sh, records, deltas->len)) {
+	if (!reserve_backlog(r, records, deltas->len)) {
 		append(r, BACKLOG_OMITTED, (struct slice){ 0 });
 		buf_clear(deltas);
 		records = 1;

@@ -6,6 +6,8 @@
 
 void record_attach(struct replica *r);
 void record_detach(struct replica *r);
+/* Shrinks the backlog once peers have had time to read its large transactions. */
+void record_maintain(struct replica *r);
 
 /* Issues an empty delta that extends this node's span back to `first_ms`. In a transaction that
  * records nothing else. */

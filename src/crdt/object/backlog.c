@@ -6,6 +6,7 @@
 #include "bulkhead/crdt/backlog.h"
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/region.h"
 #include "bulkhead/store/tx.h"
 
 enum { LINE_BYTES = 64, PREFETCH_FROM = 2048, PREFETCH_TO = PREFETCH_FROM + 3 * LINE_BYTES };
@@ -79,25 +80,37 @@ static size_t whole_records(const char *data, size_t len)
 	return at;
 }
 
+/* Leaves `out` empty if the range cannot be in a ring of that size. */
+static void copy_records(const struct shardpage *page, uint64_t size, uint64_t position,
+			 uint64_t available, uint64_t bytes, struct buf *out)
+{
+	buf_clear(out);
+	if (available > size)
+		return;
+	uint64_t first = record_bytes(page, size, position), wanted = bytes > first ? bytes : first;
+	uint64_t len = available < wanted ? available : wanted;
+	buf_reserve(out, len);
+	copy_out(page, size, position, out->data, len);
+	out->len = whole_records(out->data, len);
+}
+
 bool backlog_read(const struct shardpage *page, uint64_t position, uint64_t bytes, struct buf *out)
 {
 	const struct replica_words *words = &page->replica;
-	uint64_t committed = load(&words->committed), size = load(&words->size);
+	uint64_t committed = load(&words->committed), resizes, size;
 	buf_clear(out);
 	if (position >= committed)
 		return position >= load(&words->begin);
-	uint64_t len = committed - position;
-	if (len > size)
-		return false;
-	uint64_t first = record_bytes(page, size, position), wanted = bytes > first ? bytes : first;
-	len = len < wanted ? len : wanted;
-	buf_reserve(out, len);
-	copy_out(page, size, position, out->data, len);
-	atomic_thread_fence(memory_order_acquire);
-	if (position < load(&words->begin))
-		return false;
-	out->len = whole_records(out->data, len);
-	return true;
+	do {
+		resizes = load(&words->resizes);
+		size = load(&words->size);
+		copy_records(page, size, position, committed - position, bytes, out);
+		atomic_thread_fence(memory_order_acquire);
+	} while (size != load(&words->size) || resizes != load(&words->resizes));
+	if (position >= load(&words->begin))
+		return true;
+	buf_clear(out);
+	return false;
 }
 
 bool backlog_next(struct wire *in, struct backlog_record *ret)
@@ -134,23 +147,60 @@ void backlog_reset(struct shard *sh, uint64_t bytes)
 }
 
 /* A transaction must not overwrite its own records: a rollback would leave `begin` after `end`. */
+static uint64_t size_for(uint64_t records, uint64_t bytes)
+{
+	return 2 * (records * (sizeof(struct head) + sizeof(struct cross_shard)) + bytes);
+}
+
 bool backlog_takes(const struct shard *sh, uint64_t records, uint64_t bytes)
 {
-	uint64_t overhead = records * (sizeof(struct head) + sizeof(struct cross_shard));
-	return overhead + bytes <= load(&sh->page->replica.size) / 2;
+	return size_for(records, bytes) <= load(&sh->page->replica.size);
 }
 
 /* Frees a little more than is needed, so that the line that readers poll is written rarely. */
-static void make_room(struct shardpage *page, uint64_t size, uint64_t end)
+static void make_room(struct shardpage *page, uint64_t size, uint64_t end, uint64_t kept_max)
 {
 	enum { SLACK_BYTES = BACKLOG_BYTES_MIN / 4 };
 	uint64_t begin = load(&page->replica.begin);
-	if (end - begin <= size)
+	if (end - begin <= kept_max)
 		return;
-	while (end - begin > size - SLACK_BYTES)
+	while (end - begin > kept_max - SLACK_BYTES)
 		begin += record_bytes(page, size, begin);
 	store(&page->replica.begin, begin);
 	atomic_thread_fence(memory_order_release);
+}
+
+static void resize(struct shardpage *page, uint64_t to)
+{
+	struct replica_words *words = &page->replica;
+	uint8_t *ring = (uint8_t *)page + SHARDPAGE_BACKLOG_OFFSET;
+	const uint64_t from = load(&words->size), unit = from < to ? from : to;
+	BH_ASSERT(from % unit == 0 && to % unit == 0 && to <= SHARDPAGE_BACKLOG_BYTES);
+	make_room(page, from, words->end, unit);
+	for (uint64_t at = load(&words->begin), len; at < words->end; at += len) {
+		len = unit - at % unit;
+		len = len < words->end - at ? len : words->end - at;
+		if (at % to != at % from)
+			memcpy(ring + at % to, ring + at % from, len);
+	}
+	store(&words->resizes, load(&words->resizes) + 1);
+	store(&words->size, to);
+	atomic_thread_fence(memory_order_release); /* before the old layout is overwritten */
+}
+
+void backlog_grow(struct shard *sh, uint64_t records, uint64_t bytes)
+{
+	const uint64_t size = load(&sh->page->replica.size);
+	if (!backlog_takes(sh, records, bytes))
+		resize(sh->page, (size_for(records, bytes) / size + 1) * size);
+}
+
+void backlog_shrink(struct shard *sh, uint64_t bytes)
+{
+	if (load(&sh->page->replica.size) != bytes)
+		resize(sh->page, bytes);
+	(void)region_punch(sh->page, SHARDPAGE_BACKLOG_OFFSET + bytes,
+			   SHARDPAGE_BACKLOG_BYTES - bytes);
 }
 
 void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice payload)
@@ -165,7 +215,7 @@ void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice paylo
 		.lsn = load(&sh->page->log.end),
 	};
 	uint64_t size = load(&words->size);
-	make_room(sh->page, size, words->end + head.bytes);
+	make_room(sh->page, size, words->end + head.bytes, size);
 	uint64_t offset = copy_in(sh->page, size, words->end % size, &head, sizeof(head));
 	if (head.is_cross_shard)
 		offset = copy_in(sh->page, size, offset, &cross, sizeof(cross));

@@ -163,6 +163,12 @@ static bool may_have_subscribers(const struct peer_link *l, struct slice publish
 	return wire_u8(&in) != CHANNEL_SHARD || partset_has(&l->ownership.wants, p);
 }
 
+static uint64_t item_bytes_max(const struct peer_link *l)
+{
+	const bool takes_large = l->stream->remote.recoveries & PEER_HELLO_LARGE_DELTAS;
+	return takes_large ? DELTA_BYTES_MAX : PORTABLE_ITEM_BYTES_MAX;
+}
+
 /* Passes the record that peek() returned. */
 static void take(struct batch *b, struct reader *r)
 {
@@ -179,7 +185,7 @@ static void take(struct batch *b, struct reader *r)
 		sends = (is_live || FAULT_BREAKS("mesh.publish_once")) &&
 			may_have_subscribers(b->link, record->payload);
 	}
-	if (sends && record->payload.len <= DELTA_BYTES_MAX) {
+	if (sends && record->payload.len <= item_bytes_max(b->link)) {
 		wire_put_u8(b->out, is_delta(record) ? PEER_ITEM_DELTA : PEER_ITEM_PUBLISH);
 		wire_put_bytes(b->out, record->payload);
 	}
@@ -194,8 +200,8 @@ static void take(struct batch *b, struct reader *r)
 static void take_frame(struct batch *b, struct reader *r)
 {
 	uint64_t lsn = r->head.lsn, key = r->head.key;
-	while (b->out->len - b->begin < DELTA_BYTES_MAX && peek(r) != NULL && r->head.lsn == lsn &&
-	       r->head.key == key)
+	while (b->out->len - b->begin < item_bytes_max(b->link) && peek(r) != NULL &&
+	       r->head.lsn == lsn && r->head.key == key)
 		take(b, r);
 }
 

@@ -29,6 +29,7 @@
 
 /* The rest of the staging area is for the function libraries. */
 #define ROUND_BYTES_MAX (SHARDPAGE_STAGING_BYTES / 8 * 7)
+_Static_assert(DELTA_BYTES_MAX <= SHARDPAGE_STAGING_BYTES / 2, "fits beside other pending writes");
 
 static void close_gate(struct mesh *m, const char *cause)
 {
