@@ -46,6 +46,12 @@ static void count_recovery(const struct replica *r)
 	store(&gate->recoveries, load(&gate->recoveries) + 1);
 }
 
+void round_note_drop(const struct replica *r)
+{
+	if (r->config.host != NULL)
+		count_recovery(r);
+}
+
 void round_start(struct replica *r, bool is_new_epoch)
 {
 	struct shardpage *page = r->sh->page;

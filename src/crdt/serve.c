@@ -171,6 +171,7 @@ static void serve_drop(struct replica *r, struct wire *in, struct buf *out)
 	audit_cancel(r, partition);
 	source_cancel(r, partition);
 	receiver_cancel(r, partition);
+	round_note_drop(r);
 	bool is_dropped = replica_drop(r, partition, &safe);
 	backlog_publish(r->sh);
 	size_t begin = worker_message_begin(out, WORKER_DROPPED);

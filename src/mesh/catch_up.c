@@ -7,6 +7,9 @@
  * link. It stays fixed, so it is reached even under constant writes. Only reports are needed, so
  * peers that are catching up themselves serve as sources, and nodes may all start at once.
  *
+ * A node that has dropped a partition for a state sync returns to SYNCING, and consistency-wait
+ * does not apply to it: its answers would be incomplete, not just old.
+ *
  * In strong mode the one goal is a cut of the present primary.
  *
  * Invariant: a node that knows another member becomes CAUGHT_UP only if it has reached a goal in
@@ -68,6 +71,11 @@ void catch_up_open(struct mesh *m, const struct peer_link *l)
 	    !FAULT_BREAKS("catch_up.join"))
 		begin(m, c->serves_while_syncing ? MESH_BEHIND : MESH_SYNCING);
 	c->was_alone = c->is_refused = false;
+}
+
+void catch_up_restart(struct mesh *m)
+{
+	begin(m, MESH_SYNCING);
 }
 
 void catch_up_refuse_clients(struct mesh *m)
@@ -178,11 +186,21 @@ static bool lacks_goal(const struct mesh *m, const struct peer_link *l, unsigned
 	       !FAULT_BREAKS("catch_up.goal");
 }
 
+/* If no peer that is connected has the partition, one that is not may have it. */
+static bool is_given_up(const struct mesh *m, unsigned p)
+{
+	const struct mesh_partition *part = &m->partition[p];
+	if (part->repair.room.withdrawn_us != 0 || part->repair.room.is_dropping)
+		return true;
+	return partset_has(&m->members.table.dropped, p) && partset_has(&m->ownership.wants, p) &&
+	       stored_get(&part->applied)->count == 0 && m->links + 1 < members_count(m);
+}
+
 static bool has_partition(const struct mesh *m, unsigned p)
 {
 	const struct ownership *own = &m->ownership;
 	bool has_source = false;
-	if (m->partition[p].repair.room.is_dropping)
+	if (is_given_up(m, p))
 		return false;
 	if (own->is_enabled && ownership_is_owner(m, p) && !partset_has(&m->written, p))
 		return false; /* its copy is not complete */
@@ -275,6 +293,7 @@ void catch_up_tick(struct mesh *m)
 	} else if (c->state == MESH_SYNCING && c->serves_while_syncing) {
 		c->state = MESH_BEHIND;
 	} else if (c->state == MESH_SYNCING && !c->was_alone &&
+		   partset_is_empty(&m->members.table.dropped) &&
 		   elapsed_us(m, c->progress_us) > m->consistency_wait_us) {
 		c->state = MESH_BEHIND;
 		if (m->consensus != NULL)

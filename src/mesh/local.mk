@@ -103,6 +103,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/recover.c \
 	src/mesh/rule.c \
 	src/mesh/rule.h \
+	src/mesh/rule_change.c \
+	src/mesh/rule_change.h \
 	src/mesh/recover.h \
 	src/mesh/shard_view.c \
 	src/mesh/shard_view.h \

@@ -22,6 +22,7 @@
 #include "primary/announce.h"
 #include "primary/primary.h"
 #include "rule.h"
+#include "rule_change.h"
 #include "shard_view.h"
 #include "state/mesh.h"
 #include "sync/accesses.h"
@@ -106,6 +107,7 @@ void mesh_destroy(struct mesh *m)
 		stored_free(&m->release[p].vector);
 		stored_free(&m->partition[p].repair.goal);
 		stored_free(&m->partition[p].repair.refused);
+		stored_free(&m->partition[p].repair.room.safe);
 	}
 	audit_free(m);
 	libraries_free(m);
@@ -229,6 +231,7 @@ static void write_links(struct mesh *m, bool is_tick)
 static void tick(struct mesh *m)
 {
 	members_tick(m, link_destroy);
+	rule_change_tick(m);
 	catch_up_tick(m);
 	ownership_tick(m);
 	absence_tick(m);

@@ -72,8 +72,8 @@ enum mesh_catch_up gossippage_catch_up(const struct gossippage *page, const stru
 	uint64_t ready_ms = clock->start.ready_mono_ms;
 	uint64_t alive_ms = page->status[atomic_load(&page->status_version) & 1].mono_ms;
 	uint64_t since_ms = alive_ms > ready_ms ? alive_ms : ready_ms;
-	bool has_lapsed =
-		ready_ms != 0 && mono_ms > since_ms + (uint64_t)settings->consistency_wait * 1000;
+	bool has_lapsed = ready_ms != 0 && !clock->lacks_partitions &&
+			  mono_ms > since_ms + (uint64_t)settings->consistency_wait * 1000;
 	return has_lapsed || settings->serve_while_syncing ? MESH_BEHIND : MESH_SYNCING;
 }
 

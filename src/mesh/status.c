@@ -28,6 +28,9 @@ static void describe_error(const struct last_error *error, struct mesh_peer_stat
 static void describe_link(const struct mesh *m, const struct peer_link *l,
 			  struct mesh_peer_status *row)
 {
+	row->paused_ms = l->report.paused_us != 0 ? elapsed_us(m, l->report.paused_us) / 1000 : 0;
+	row->is_copying = l->transfer.stored_us != 0 && l->report.refusal == REFUSAL_NONE &&
+			  elapsed_us(m, l->transfer.stored_us) < STALL_US;
 	row->sync_done = l->repair.synced;
 	row->sync_total = l->repair.synced + partset_count(&l->repair.needs_state);
 	if (row->lag_ms >= LAG_NOTED_MS)

@@ -242,8 +242,9 @@ const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_
 {
 	int64_t room = node_memory_room(&proxy.clock->memory, NODE_FULL_PERCENT);
 	uint32_t pressure = atomic_load_explicit(&page->pressure, memory_order_relaxed);
-	if ((flags & CMD_WRITE) && proxy.clock->leaving_since_ms != 0)
-		return ERR_NOT_A_MEMBER;
+	const char *read_only = (flags & CMD_WRITE) ? clockpage_write_refusal(proxy.clock) : NULL;
+	if (read_only)
+		return read_only;
 	const char *refusal = (flags & CMD_WRITE) ? exec_log_refusal(page) : NULL;
 	if (refusal || !(flags & CMD_WRITE) || (flags & CMD_FREES))
 		return refusal;

@@ -11,6 +11,7 @@ from cluster import contents
 from harness import await_event
 from test_colocate import fill, restart, rule_of, used_shards
 from test_failover import call, try_call
+from test_min_replicas import conditions
 from test_peer_input import await_cause
 from test_pipeline_order import stopped
 from test_placement import await_at_rest, connect, stored_keys
@@ -44,6 +45,18 @@ def assert_refused(node, error, **settings):
     node.launch()
     assert node.process.wait(60) == 78 and node.log().count(error) > count
     node.settings = before
+
+
+def await_changed(nodes):
+    await_event("the change has ended", lambda: not any("rule-change" in (node.directory / "bulkhead.members").read_text() for node in nodes), every=0.02)
+
+
+def force_rule(node, rule):
+    """Like a node whose member table was restored from before its last change."""
+    assert node.stop() == 0
+    table = node.directory / "bulkhead.members"
+    table.write_text("".join(line for line in table.read_text().splitlines(True) if not line.startswith("rule-change")))
+    restart(node, colocate=rule)
 
 
 def await_adoption(node, starts=2):
@@ -115,6 +128,7 @@ def test_members_change_the_rule_one_by_one(make_mesh, consistency, is_idle):
         b.redis.pipeline().lpop("queue:list").delete("queue:set").incr("queue:counter").rpush("plain:list", "d").execute()
         expected = contents(b.port)
     restart(b, colocate="default")
+    await_changed(mesh)
     await_online(mesh)
     assert mesh.await_converged() == expected
     assert groups(a, "queue:stream") == groups(b, "queue:stream") == pending
@@ -134,21 +148,53 @@ def test_a_member_that_was_down_does_not_bring_old_values_back(make_mesh):
     assert b.stop() == 0
     a.redis.lpop("queue:jobs")
     restart(a, colocate="none")
+    restart(b, colocate="none")
+    assert mesh.await_converged()[0, b"queue:jobs"].value == [b"2", b"3"]
+
+
+@pytest.mark.parametrize("setting", [{"colocate": "none"}, {"replication_factor": 1}, {"cluster_enabled": "yes"}], ids=lambda s: next(iter(s)))
+def test_a_change_loses_no_write_to_keys_that_move(make_mesh, setting):
+    a, b = mesh = make_mesh([1, 2], writers="any")
+    await_formed(mesh)
+    a.redis.rpush("queue:jobs", 1, 2, 3)
+    a.redis.set("{queue:jobs}", 1)  # with a factor, a lone node serves only partitions that it has written
+    mesh.await_converged()
+    for _ in range(2):  # the refusal outlasts a restart
+        restart(a, **setting)
+        await_event("it serves", lambda: try_call(a, "LLEN", "queue:jobs") == 3, every=0.02)
+        assert call(a, "RPOP", "queue:jobs") == "READONLY" and "rule_changing" in conditions(a)
+    b.redis.pipeline().lpop("queue:jobs").rpush("queue:jobs", 4).execute()
+    restart(b, **setting)
+    await_changed(mesh)
+    await_event("a node takes writes", lambda: any(try_call(node, "RPUSH", "queue:jobs", 5) == 4 for node in mesh), every=0.02)
+    await_event("all writes show", lambda: list("2345") in [try_call(node, "LRANGE", "queue:jobs", 0, -1) for node in mesh], every=0.02)
+
+
+def test_a_change_waits_for_a_lost_member_until_it_is_forgotten(make_mesh):
+    a, b = mesh = make_mesh([1, 1], writers="any")
+    a.redis.rpush("queue:jobs", 1)
+    mesh.await_converged()
+    assert b.stop() == 0
+    restart(a, colocate="none")
+    assert call(a, "LPOP", "queue:jobs") == "READONLY"
+    a.ctl("cluster", "forget", "2")
+    await_changed([a])
+    assert call(a, "LPOP", "queue:jobs") == "1"
+
+
+def test_a_member_that_changes_back_copies_the_data(make_mesh):
+    a, b = mesh = make_mesh([1, 2])
+    b.redis.rpush("queue:jobs", 1, 2)
+    mesh.await_converged()
+    restart(b, colocate="none")
     a.redis.lpop("queue:jobs")
-    restart(b, colocate="none")
-    assert mesh.await_converged()[0, b"queue:jobs"].value == [b"3"]
-
-
-def test_a_member_that_changes_back_rejoins(make_mesh):
-    _, b = mesh = make_mesh([1, 2])
-    fill(b, "queue:")
-    expected = mesh.await_converged()
-    restart(b, colocate="none")
-    restart(b, colocate="default")
-    await_online(mesh)
-    b.redis.rpush("queue:list", "d")
-    expected[0, b"queue:list"].value.append(b"d")
-    assert mesh.await_converged() == expected
+    assert b.stop() == 0
+    assert_refused(b, "is unfinished", colocate="default")
+    (b.directory / "wal").rename(b.directory / "wal.kept")
+    b.settings["colocate"] = "default"
+    b.start().await_catch_up()
+    b.redis.rpush("queue:jobs", 3)
+    assert mesh.await_converged()[0, b"queue:jobs"].value == [b"2", b"3"]
 
 
 def test_a_replication_factor_is_turned_on_and_off(make_mesh):
@@ -260,7 +306,7 @@ def test_a_member_whose_lists_would_double_is_refused(make_mesh, rules):
     expected = mesh.await_converged()
     assert b.stop() == 0
     for rule in rules:
-        restart(a, colocate=rule)
+        force_rule(a, rule)
     if len(rules) == 1:
         (b.directory / "bulkhead.members").unlink()
     b.settings["colocate"] = "none"
@@ -279,7 +325,7 @@ def test_members_that_connect_before_their_workers_report_are_refused_then(make_
     expected = mesh.await_converged()
     restart(a, colocate="{queue}:*")
     for node in mesh:
-        restart(node, colocate="none")
+        force_rule(node, "none")
     await_cause(a, "lists would double")
     with stopped(a, "worker", 0), stopped(b, "worker", 0):
         for node in mesh:

@@ -1,5 +1,6 @@
 /* State sync in pieces, of values that change while they are sent. All times are simulated. */
 #include "bulkhead/base/mem.h"
+#include "bulkhead/store/replicated.h"
 #include "../unit/test_base.h"
 #include "sim.h"
 
@@ -261,6 +262,73 @@ START_TEST(test_copy_keeps_an_old_one_that_is_needed)
 }
 END_TEST
 
+/* ---- replicas that are serving when they need the room ---- */
+
+static bool is_without_queue(struct node *n)
+{
+	const unsigned p = sim.tag[TAG].partition;
+	return replicated_vector(&node_worker(n, p)->h.sh, p)->count == 0;
+}
+
+static void start_crowded(uint64_t seed, unsigned nodes)
+{
+	sim_init(seed, nodes);
+	sim.piece_bytes = PIECE;
+	for (unsigned i = 0; i < nodes; i++)
+		sim.node[i].backlog_bytes = 16 << 10;
+	sim_start();
+	sim_run(2 * SECOND);
+	for (unsigned i = 0; i < ELEMENTS; i++)
+		(void)workload_command(a, TAG, "RPUSH @old #", i);
+	check_convergence();
+	for (unsigned i = 1; i < nodes; i++)
+		node_worker(&sim.node[i], sim.tag[TAG].partition)->h.sh.node_limit = 1;
+	(void)workload_command(a, TAG, "SETRANGE @new 100000 #", 0);
+}
+
+START_TEST(test_copy_replicas_make_room_one_at_a_time)
+{
+	for (uint64_t seed = 0; seed < 4; seed++) {
+		unsigned dropped = 0;
+		start_crowded(seed, 4);
+		for (unsigned ms = 0; dropped != 0xe; ms++) {
+			unsigned incomplete = 0;
+			ck_assert_uint_lt(ms, 60000);
+			sim_run(MS);
+			for (unsigned i = 1; i < 4; i++) {
+				if (!is_without_queue(&sim.node[i]))
+					continue;
+				ck_assert_int_eq(sim.node[i].catch_up, MESH_SYNCING);
+				dropped |= 1u << i;
+				incomplete++;
+			}
+			ck_assert_uint_le(incomplete, 1);
+		}
+		finish_crowded(false);
+	}
+}
+END_TEST
+
+START_TEST(test_copy_a_node_without_its_old_one_waits_for_the_source)
+{
+	for (unsigned restarts = 0; restarts < 2; restarts++) {
+		start_crowded(1, 2);
+		for (unsigned ms = 0; !has_dropped(); ms++) {
+			ck_assert_uint_lt(ms, 30000);
+			sim_run(MS);
+		}
+		disk_power_off(a, LOSE_TAIL, 60 * SECOND);
+		disk_fsync(b);
+		if (restarts)
+			disk_power_off(b, LOSE_NOTHING, SECOND);
+		sim_run(50 * SECOND);
+		ck_assert_int_eq(b->catch_up, MESH_SYNCING);
+		ck_assert(sim_run_until(has_caught_up, 60 * SECOND));
+		finish_crowded(false);
+	}
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
@@ -270,6 +338,8 @@ int main(void)
 		TEST_SLOW(test_copy_large_removals_spare_concurrent_writes),
 		TEST_SLOW(test_copy_replaces_an_old_one_that_leaves_no_room),
 		TEST_SLOW(test_copy_keeps_an_old_one_that_is_needed),
+		TEST_SLOW(test_copy_replicas_make_room_one_at_a_time),
+		TEST_SLOW(test_copy_a_node_without_its_old_one_waits_for_the_source),
 	};
 	mem_keep_freed();
 	return run_tests("copy", tests, COUNT_OF(tests));

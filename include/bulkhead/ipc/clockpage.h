@@ -8,6 +8,7 @@
 #define BULKHEAD_IPC_CLOCKPAGE_H
 
 #include <stdatomic.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "bulkhead/base/pools.h"
@@ -20,6 +21,8 @@
 enum { NODE_SMALL_WRITE_BYTES = 1 << 20 };
 
 #define ERR_NOT_A_MEMBER "READONLY this node is leaving its cluster or was removed from it"
+#define ERR_RULE_CHANGING \
+	"READONLY this node takes writes once all members have its new colocate rule"
 #define ERR_LEFT_MEANWHILE \
 	"ERR this node began to leave its cluster during the write, which may not have " \
 	"reached the other members"
@@ -143,8 +146,18 @@ struct clockpage {
 	/* Since when, by the monotonic clock, clients' writes are refused because no peer would get
 	 * them (ADR 53); 0: they are not. */
 	_Alignas(64) _Atomic uint64_t leaving_since_ms;
+	/* From the member table: rule_change.refuses_writes, and whether `dropped` has any. */
+	_Atomic uint32_t is_changing_rule, lacks_partitions;
 };
 _Static_assert(sizeof(struct clockpage) <= CLOCKPAGE_BYTES, "fits its segment");
+
+/* Returns the error for a client's write that the cluster would lose, or NULL. */
+static inline const char *clockpage_write_refusal(const struct clockpage *page)
+{
+	if (page->leaving_since_ms != 0)
+		return ERR_NOT_A_MEMBER;
+	return page->is_changing_rule ? ERR_RULE_CHANGING : NULL;
+}
 
 /* Time since the supervisor started. A step of the system clock does not change it. */
 uint64_t clockpage_uptime_ms(const struct clockpage *page);

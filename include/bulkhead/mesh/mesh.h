@@ -255,7 +255,9 @@ struct mesh_peer_status {
 	uint32_t sync_done, sync_total;   /* partitions of the running state sync from this peer */
 	uint64_t last_contact_ms, last_error_ms; /* wall clock; 0: never */
 	uint64_t lag_bytes, lag_ms; /* backlog that it has not acknowledged, and for how long */
-	uint64_t behind_ms; /* for how long this node has lacked writes that the peer reported */
+	uint64_t behind_ms;  /* for how long this node has lacked writes that the peer reported */
+	uint64_t paused_ms;  /* for how long either node has refused the other's writes */
+	uint64_t is_copying; /* it has lately stored a piece of a state sync from this node */
 	uint64_t bytes_sent, bytes_received;
 	uint64_t states_sent, states_received; /* partitions */
 	struct primary_share primary;

@@ -15,6 +15,7 @@
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/mesh/vote_state.h"
+#include "bulkhead/mesh/partset.h"
 #include "bulkhead/mesh/primary.h"
 
 enum {
@@ -46,14 +47,22 @@ struct pins {
 	uint16_t node[BH_PARTITIONS];
 };
 
+/* A change of the placement rule that some member may not have made yet (mesh/rule_change.c). */
+struct rule_change {
+	uint32_t rule_hash; /* of the new rule; 0: there is no change */
+	bool refuses_writes;
+};
+
 /* What a node saves. */
 struct member_table {
 	unsigned node_id;
 	char cluster_name[MEMBERSHIP_NAME_SIZE];
 	uint64_t incarnation;
-	uint64_t cluster_id; /* 0: none yet; may be a proposal (ADR 86) */
-	bool is_read_only;   /* no peer would get further writes */
-	unsigned protocol;   /* the version that the cluster uses; 0 stands for the oldest */
+	uint64_t cluster_id;    /* 0: none yet; may be a proposal (ADR 86) */
+	bool is_read_only;      /* no peer would get further writes */
+	unsigned protocol;      /* the version that the cluster uses; 0 stands for the oldest */
+	struct partset dropped; /* given up for a state sync that has not ended (mesh/old_copy.c) */
+	struct rule_change rule_change;
 	struct pins pins;
 	struct writers_mode writers;
 	struct vote_state vote_state; /* all 0 outside strong mode */

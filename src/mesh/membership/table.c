@@ -258,6 +258,33 @@ static void primaries_decode(struct wire *in, struct leadership_record *ret)
 	}
 }
 
+static void unfinished_work_encode(const struct member_table *ms, struct buf *out)
+{
+	if (!partset_is_empty(&ms->dropped)) {
+		buf_append_str(out, "dropped ");
+		for (unsigned i = 0; i < PARTSET_WORDS; i++)
+			buf_printf(out, "%" PRIu64 " ", ms->dropped.word[i]);
+		buf_append_str(out, ".\n");
+	}
+	if (ms->rule_change.rule_hash != 0)
+		buf_printf(out, "rule-change %u %d .\n", ms->rule_change.rule_hash,
+			   ms->rule_change.refuses_writes);
+}
+
+static void unfinished_work_decode(struct wire *in, struct member_table *ret)
+{
+	if (skip(in, "dropped ")) {
+		for (unsigned i = 0; i < PARTSET_WORDS; i++)
+			ret->dropped.word[i] = read_number(in, 0, UINT64_MAX);
+		(void)wire_require(in, skip(in, ".\n"));
+	}
+	if (skip(in, "rule-change ")) {
+		ret->rule_change.rule_hash = (uint32_t)read_number(in, 1, UINT32_MAX);
+		ret->rule_change.refuses_writes = read_number(in, 0, 1) != 0;
+		(void)wire_require(in, skip(in, ".\n"));
+	}
+}
+
 void membership_encode(const struct member_table *ms, struct buf *out)
 {
 	const size_t len_max = out->len + MEMBERSHIP_TEXT_MAX - sizeof("end\n");
@@ -270,6 +297,7 @@ void membership_encode(const struct member_table *ms, struct buf *out)
 	pins_encode(&ms->pins, out);
 	for (unsigned i = 0; i < ms->seeds; i++)
 		buf_printf(out, "seed %u %s\n", ms->seed[i].node_id, ms->seed[i].address);
+	unfinished_work_encode(ms, out);
 	writers_encode(&ms->writers, out);
 	vote_state_encode(&ms->vote_state, out);
 	primaries_encode(ms->primary, len_max, out);
@@ -296,6 +324,7 @@ bool membership_decode(struct slice text, struct member_table *ret)
 		seed->node_id = (unsigned)read_number(&in, 1, NODE_ID_MAX);
 		read_word(&in, "\n", seed->address, sizeof(seed->address));
 	}
+	unfinished_work_decode(&in, ret);
 	writers_decode(&in, &ret->writers);
 	vote_state_decode(&in, &ret->vote_state);
 	primaries_decode(&in, ret->primary);

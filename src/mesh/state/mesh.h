@@ -190,6 +190,7 @@ struct link_report {
 	struct partset behind; /* those with a target */
 	struct target target[BH_PARTITIONS];
 	enum refusal refusal; /* why the peer does not merge our writes */
+	uint64_t paused_us;   /* since when either end refuses the other's writes, or 0 */
 };
 
 struct link_ack {
@@ -350,6 +351,20 @@ struct worker_channel {
 	struct buf late_deltas;  /* as in WORKER_DELTAS */
 };
 
+/* Making room for a state sync (old_copy.c). This outlasts the repair. */
+struct old_copy {
+	struct stored_vector safe; /* what the source must have */
+	uint64_t request;          /* of durable_ask(), for `safe`; 0: none yet */
+	uint64_t queued_us;        /* since when it lets a peer go first, or 0 */
+	uint64_t withdrawn_us;     /* since when clients are refused, or 0 */
+	uint64_t dropped_us;
+	bool is_intact;     /* in the member table's `dropped`, but not dropped yet */
+	bool is_dropping;   /* WORKER_DROP is not answered */
+	bool has_failed;    /* the next attempt keeps the old copy */
+	bool is_stuck;      /* that attempt has run out of memory */
+	bool has_discarded; /* ever: writes that no peer had */
+};
+
 struct repair {
 	enum { REPAIR_NONE, REPAIR_PULL, REPAIR_REPLAY, REPAIR_REPLAYED, REPAIR_STATE } stage;
 	struct peer_link *source;
@@ -371,11 +386,7 @@ struct repair {
 	bool is_replacement; /* the attempt is for an audit, not for missing writes */
 	bool has_replaced;   /* the last such attempt has succeeded */
 	unsigned copy_node;  /* whose pieces came last; it can continue */
-	struct {
-		uint64_t request; /* of durable_ask(), for `goal`; 0: none yet */
-		bool is_dropping; /* WORKER_DROP is not answered; this outlasts the repair */
-		bool has_failed;
-	} room; /* old_copy.c */
+	struct old_copy room;
 };
 
 struct mesh_partition {

@@ -109,13 +109,13 @@ static bool adopt(struct mesh *m, struct peer_link *l, struct slice state)
 	return is_valid;
 }
 
-/* Clients must not see the partition empty, and a cut must not shrink. */
+/* Strong mode has its own way (causal/room.c). With serve-while-syncing, clients would see the
+ * partition empty. */
 bool copy_may_drop_old(const struct mesh *m, unsigned p)
 {
 	const struct repair *r = &m->partition[p].repair;
-	return m->catch_up.state == MESH_SYNCING && !has_caught_up(m, p) &&
-	       m->ownership.state[p] < COPY_SERVING && !is_primary(m, p) && m->causal == NULL &&
-	       !r->room.has_failed && !r->room.is_dropping;
+	return m->consensus == NULL && !m->catch_up.serves_while_syncing &&
+	       m->ownership.state[p] <= COPY_SERVING && !r->room.has_failed && !r->room.is_dropping;
 }
 
 /* The new attempt makes the pieces that are on their way obsolete. */
@@ -126,7 +126,8 @@ static void make_room(struct mesh *m, unsigned p)
 	r->attempt = ++m->copy_attempts;
 	r->copy = REPAIR_MAKES_ROOM;
 	r->since_us = m->now.mono_us;
-	r->room.request = 0;
+	r->room.request = r->room.queued_us = 0;
+	stored_set(&r->room.safe, stored_get(&m->partition[p].fed));
 }
 
 /* The worker discards a copy that is not fit to replace the partition. */
@@ -183,6 +184,8 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		   copy_may_drop_old(m, p)) {
 		make_room(m, p);
 	} else if (refusal != REFUSAL_NONE) {
+		r->room.is_stuck |= r->room.has_failed && refusal == REFUSAL_MEMORY;
+		r->room.has_failed = false;
 		repair_pause(m, p, refusal, stored_get(&r->goal), r->copy != REPAIR_ASKS_WORKER);
 	} else if (stage == COPY_RECEIVING) {
 		send_offset(r, p, needs_copy, wire_u64(&rest), offset);

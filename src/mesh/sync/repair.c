@@ -12,6 +12,8 @@
 #include "sync/repair.h"
 
 #include "bulkhead/store/tx.h"
+#include "membership/members.h"
+#include "membership/reach.h"
 #include "membership/version.h"
 #include "state/lookup.h"
 #include "sync/causal/cuts.h"
@@ -88,6 +90,12 @@ enum refusal repair_refusal(const struct mesh *m, const struct peer_link *l)
 		if (partset_has(&l->report.behind, p))
 			return m->partition[p].repair.refusal;
 	}
+	PARTSET_EACH (p, &m->repairing) {
+		const struct repair *r = &m->partition[p].repair;
+		if (repair_makes_room(r) && r->room.queued_us != 0 &&
+		    partset_has(&l->report.behind, p))
+			return REFUSAL_MEMORY;
+	}
 	return REFUSAL_NONE;
 }
 
@@ -98,7 +106,14 @@ static void review_pause(struct mesh *m, unsigned p)
 	bool has_lapsed = r->stage == REPAIR_NONE && m->now.mono_us > r->retry_us + PAUSE_LAPSE_US;
 	bool is_merged = r->refusal != REFUSAL_OVERLAP && r->refusal != REFUSAL_EPOCHS &&
 			 stored_includes(&m->partition[p].applied, &r->refused);
-	if (!has_lapsed && !is_merged)
+	if (has_lapsed || is_merged)
+		repair_resume(m, p);
+}
+
+void repair_resume(struct mesh *m, unsigned p)
+{
+	struct repair *r = &m->partition[p].repair;
+	if (!partset_has(&m->paused, p))
 		return;
 	r->refusal = REFUSAL_NONE;
 	r->retry_us = r->backoff_us = 0;
@@ -206,6 +221,7 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 	m->is_repair_due = true;
 	l->peer->states_received++;
 	part->repair.copy_node = 0;
+	part->repair.room.has_failed = part->repair.room.is_stuck = false;
 	if (partset_has(&l->report.behind, p))
 		partset_add(&l->repair.got_state, p);
 	for (unsigned i = 0; i < m->links; i++)
@@ -252,6 +268,23 @@ static bool is_overdue(const struct mesh *m, const struct peer_link *l, unsigned
 	return is_missing;
 }
 
+/* After a drop, a copy from a peer that lags too would have to be dropped again. All links are new
+ * then, so the others get time to connect. */
+static bool has_better_source(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	const struct old_copy *room = &m->partition[p].repair.room;
+	if (!partset_has(&m->members.table.dropped, p) ||
+	    stored_includes(&l->report.latest[p], &room->safe) ||
+	    stored_includes(&m->partition[p].fed, &room->safe))
+		return false;
+	for (unsigned i = 0; i < m->links; i++) {
+		if (is_responsive(m, m->link[i], p) &&
+		    stored_includes(&m->link[i]->report.latest[p], &room->safe))
+			return true;
+	}
+	return elapsed_us(m, room->dropped_us) < PEER_DOWN_US;
+}
+
 /* Prefers a peer whose backlog has not been tried, then one that can continue a copy. */
 static struct peer_link *choose_source(const struct mesh *m, unsigned p)
 {
@@ -259,7 +292,7 @@ static struct peer_link *choose_source(const struct mesh *m, unsigned p)
 	for (unsigned i = 0; i < m->links; i++) {
 		struct peer_link *l = m->link[(m->partition[p].repair.turn + i) % m->links];
 		if (!is_overdue(m, l, p) || !is_responsive(m, l, p) ||
-		    !link_has_room(l, OUTPUT_BYTES_MAX))
+		    !link_has_room(l, OUTPUT_BYTES_MAX) || has_better_source(m, l, p))
 			continue;
 		if (!partset_has(&l->repair.needs_state, p))
 			return l;
@@ -287,6 +320,8 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 	    !channel_has_room(channel, OUTPUT_BYTES_MAX) ||
 	    (channel->is_polling && elapsed_us(m, channel->polled_us) > 4 * TICK_US))
 		return;
+	if (m->members.table.rule_change.refuses_writes && !members_are_saved(m))
+		return; /* moved keys must not arrive before the workers refuse writes */
 	struct peer_link *l = choose_source(m, p);
 	if (l == NULL || inbox_is_flowing(m, p))
 		return;

@@ -51,6 +51,10 @@ void report_send(struct mesh *m, struct peer_link *l)
 		return;
 	enum refusal refusal = repair_refusal(m, l);
 	note_pause(m, l, m->self.node_id, refusal);
+	if (refusal == REFUSAL_NONE && l->report.refusal == REFUSAL_NONE)
+		l->report.paused_us = 0;
+	else if (l->report.paused_us == 0)
+		l->report.paused_us = m->now.mono_us;
 	struct buf *out = link_out(l);
 	size_t begin = peer_begin(out, PEER_REPORT);
 	wire_put_u64(out, m->now.wall_ms);

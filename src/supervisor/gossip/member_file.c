@@ -62,6 +62,17 @@ static void save(void)
 	state_file_save(&file, members.text.data, members.text.len);
 }
 
+/* At startup, when saving is synchronous. */
+static void save_table(const struct supervisor *sup)
+{
+	buf_clear(&members.text);
+	membership_encode(&members.table, &members.text);
+	save();
+	if (members.error != 0)
+		fatal(EX_CANTCREAT, "cannot write %s/" FILE_NAME ": %s", sup->dir,
+		      strerror(-members.error));
+}
+
 /* Returns false if there is no file. */
 static bool read_file(const struct supervisor *sup)
 {
@@ -126,10 +137,7 @@ void member_file_open(struct supervisor *sup)
 	if (cluster_mode(s).has_auto_writers && cluster_mode(s).prefers_primary && !has_primary(s))
 		log_warn(ANY_WRITER_WARNING);
 	if (!exists || members.is_dirty)
-		save();
-	if (members.error != 0)
-		fatal(EX_CANTCREAT, "cannot write %s/" FILE_NAME ": %s", sup->dir,
-		      strerror(-members.error));
+		save_table(sup);
 }
 
 bool member_file_exists(const struct supervisor *sup)
@@ -148,11 +156,13 @@ void member_file_publish(struct supervisor *sup)
 	_Atomic uint64_t *since_ms = &sup->segments.clock_map->leaving_since_ms;
 
 	sup->segments.clock_map->expects_primary = has_primary(&sup->settings);
+	sup->segments.clock_map->is_changing_rule = members.table.rule_change.refuses_writes;
+	sup->segments.clock_map->lacks_partitions = !partset_is_empty(&members.table.dropped);
 	if (members.table.is_read_only != (*since_ms != 0))
 		*since_ms = members.table.is_read_only ? clock_mono_ms() : 0;
 }
 
-bool member_file_may_lack_partitions(void)
+static bool is_member_with_peers(void)
 {
 	const struct member_table *t = &members.table;
 	bool has_peers = false;
@@ -163,7 +173,44 @@ bool member_file_may_lack_partitions(void)
 		else if (member_is_removed(row))
 			return false;
 	}
-	return has_peers && !colocation_is_complete();
+	return has_peers;
+}
+
+bool member_file_may_lack_partitions(void)
+{
+	return is_member_with_peers() && !colocation_is_complete();
+}
+
+static uint32_t hash_rule(const char *rule)
+{
+	return crc32c(0, rule, strlen(rule)) | 1;
+}
+
+void member_file_review_rule_change(const struct supervisor *sup, const char *stored)
+{
+	struct rule_change *change = &members.table.rule_change;
+
+	if (change->rule_hash == 0 || (stored != NULL && change->rule_hash == hash_rule(stored)))
+		return;
+	*change = (struct rule_change){ 0 };
+	save_table(sup);
+}
+
+/* In strong mode only a majority with one rule takes writes, and its data replaces all other. */
+void member_file_begin_rule_change(const struct supervisor *sup, const char *stored)
+{
+	const struct settings *s = &sup->settings;
+
+	if (!is_member_with_peers() || cluster_mode(s).has_consensus)
+		return;
+	if (members.table.rule_change.refuses_writes)
+		fatal(EX_CONFIG,
+		      "cannot change colocate to '%.64s': the change to '%.64s' is unfinished. "
+		      "Complete it on all members first, or rename this node's wal directory so "
+		      "that it copies the data of its peers",
+		      s->colocate, stored);
+	members.table.rule_change = (struct rule_change){ hash_rule(s->colocate), true };
+	save_table(sup);
 }
 
 void member_file_greet(struct slot *gossip)
@@ -172,7 +219,8 @@ void member_file_greet(struct slot *gossip)
 
 	channel_send_tail(&gossip->channel, CONTROL_MEMBERS, &version, sizeof(version),
 			  members.text.data, members.text.len, -1);
-	if (colocation_may_adopt(gossip->sup) && !member_file_may_lack_partitions())
+	if (colocation_may_adopt(gossip->sup) && !member_file_may_lack_partitions() &&
+	    !members.table.rule_change.refuses_writes)
 		channel_send(&gossip->channel, CONTROL_COLOCATE, NULL, 0, -1);
 }
 

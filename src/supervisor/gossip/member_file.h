@@ -34,6 +34,13 @@ void member_file_retry(void);
 /* Returns true if other members may hold partitions that this node does not. */
 bool member_file_may_lack_partitions(void);
 
+/* Forgets a recorded change of the placement rule unless the files have that rule: its rewrite has
+ * failed, or the data was removed. `stored` is NULL without files. */
+void member_file_review_rule_change(const struct supervisor *sup, const char *stored);
+/* Saves that the node is about to rewrite its files for the configured rule. Exits if an earlier
+ * change is unfinished. */
+void member_file_begin_rule_change(const struct supervisor *sup, const char *stored);
+
 /* Returns the origin for a change of the placement rule (crdt/relocate.h). It is the same on all
  * members, and most likely differs for another cluster or change. */
 unsigned member_file_origin(const char *old_rule, const char *new_rule);

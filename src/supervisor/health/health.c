@@ -278,6 +278,11 @@ static void add_lag(const struct mesh_peer_status *peer, struct health *h)
 
 static void check_peer(const struct mesh_peer_status *peer, struct health *h)
 {
+	enum { PAUSE_TOLERATED_MS = 2000 }; /* a burst of writes or clock skew causes short ones */
+
+	if (peer->state == MESH_PEER_PAUSED && peer->paused_ms > PAUSE_TOLERATED_MS)
+		add(h, HEALTH_REPLICATION_PAUSED, peer->last_error,
+		    "peer %s: replication is paused, a failover may lose writes", peer->address);
 	if (!gossip_peer_is_up(peer))
 		add(h, HEALTH_PEER_DOWN, peer->last_error, "peer %s: %s", peer->address,
 		    mesh_peer_state_name(peer->state));
@@ -388,6 +393,10 @@ static void check_cluster(const struct supervisor *sup, struct health *h)
 
 	if (!sup->has_gossip || !sup->was_ready)
 		return;
+	if (sup->segments.clock_map->is_changing_rule)
+		add(h, HEALTH_RULE_CHANGING, "",
+		    "writes are refused until all members have the new colocate rule; restart or "
+		    "forget the others");
 	if (sup->segments.clock_map->leaving_since_ms != 0)
 		add(h, HEALTH_NOT_A_MEMBER, "",
 		    "the node is leaving its cluster or was removed, and refuses writes; see "

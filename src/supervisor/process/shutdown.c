@@ -4,10 +4,12 @@
  *
  * Gossip gets the rest of that time for the writes that were in flight. A primary that has a
  * successor does not wait here: its handover delivers the writes, and lets clients go on at once.
+ * One whose replicas all need a state sync waits beyond the timeout while that sync advances.
  */
 #include "process/shutdown.h"
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/mesh/page.h"
 
@@ -16,11 +18,13 @@
 #include "jobs/snapshots.h"
 #include "systemd/notify.h"
 
-enum { SYSTEMD_MARGIN_MS = 30000 };
+enum { SYSTEMD_MARGIN_MS = 30000, EXTENSIONS_MAX = 30, RECONNECT_MS = 2000 };
 
 static struct {
 	bool is_by_client;
 	uint32_t flags;
+	unsigned extensions; /* by another shutdown-timeout */
+	uint64_t lagged_ms;  /* when a connected peer last lacked writes */
 } request;
 
 static struct node_shutdown *words(const struct supervisor *sup)
@@ -48,6 +52,75 @@ bool shutdown_can_hand_over(const struct supervisor *sup)
 	       status.mesh.primary.can_hand_over;
 }
 
+/* Returns true if some peer has all own writes, or with `or_backlog` can get them from there. */
+static bool has_current_peer(const struct supervisor *sup, bool or_backlog)
+{
+	const struct partset any = { 0 };
+	uint64_t positions[BH_SHARDS_MAX];
+
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		const struct replica_words *ring = &shard_figures_page(sup, i)->replica;
+		const uint64_t own = ring->committed_own, begin = ring->begin;
+		const uint64_t omitted = __atomic_load_n(&ring->omitted_end, __ATOMIC_RELAXED);
+		const uint64_t gap_end = omitted > begin ? omitted : begin;
+
+		positions[i] = or_backlog && gap_end < own ? gap_end : own;
+	}
+	return gossippage_count_acks(sup->segments.gossip_map, positions, sup->shards, &any) > 0;
+}
+
+/* A replica that needs a state sync still looks ready for a second. */
+static bool has_successor(const struct supervisor *sup)
+{
+	return shutdown_can_hand_over(sup) &&
+	       (cluster_mode(&sup->settings).replies_need_majority || has_current_peer(sup, true));
+}
+
+/* Returns true if a successor would lack writes now, and a state sync is delivering them. */
+static bool awaits_state_sync(const struct supervisor *sup)
+{
+	struct gossip_status status;
+	bool is_copying = false;
+
+	if (!gossippage_status(sup->segments.gossip_map, clock_mono_ms(), &status))
+		return false;
+	for (unsigned i = 0; i < status.mesh.peer_count; i++)
+		is_copying |= status.mesh.peer[i].is_copying != 0;
+	return is_copying && status.mesh.primary.own.partitions > 0 &&
+	       (!has_current_peer(sup, false) || !status.mesh.primary.can_hand_over);
+}
+
+/* A replica that makes room for a state sync reconnects, and cannot take over without that sync. */
+static bool awaits_reconnection(const struct supervisor *sup)
+{
+	const uint64_t now_ms = clock_mono_ms();
+
+	return sup->segments.clock_map->expects_primary && !has_current_peer(sup, false) &&
+	       now_ms < request.lagged_ms + RECONNECT_MS && now_ms < words(sup)->until_ms;
+}
+
+static void notify_waiting(uint64_t timeout_ms)
+{
+	notify_send("STATUS=Waiting for peers before stopping\nEXTEND_TIMEOUT_USEC=%llu",
+		    (unsigned long long)(timeout_ms + SYSTEMD_MARGIN_MS) * 1000);
+}
+
+/* Returns false if the shutdown must go on. */
+static bool extend_wait(const struct supervisor *sup)
+{
+	const uint64_t timeout_ms = (uint64_t)sup->settings.shutdown_timeout * 1000;
+
+	if (request.extensions == EXTENSIONS_MAX || !awaits_state_sync(sup))
+		return false;
+	if (request.extensions++ == 0)
+		log_warn(
+			"shutdown-timeout has passed, but no replica has all writes: waiting for a "
+			"state sync. SHUTDOWN NOW stops at once");
+	words(sup)->until_ms = clock_mono_ms() + timeout_ms;
+	notify_waiting(timeout_ms);
+	return true;
+}
+
 static void stop(struct supervisor *sup)
 {
 	if (request.is_by_client)
@@ -72,15 +145,15 @@ void shutdown_begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 		w->until_ms = clock_mono_ms();
 	else if (!w->is_waiting)
 		w->until_ms = clock_mono_ms() + timeout_ms;
-	if (w->until_ms <= clock_mono_ms() || !has_lagging_peer(sup) ||
-	    shutdown_can_hand_over(sup)) {
+	if (w->until_ms <= clock_mono_ms() || !has_lagging_peer(sup) || has_successor(sup)) {
 		stop(sup);
 	} else if (!w->is_waiting) {
 		w->is_waiting = true;
 		log_info("holding writes, and waiting up to %d s for lagging peers",
 			 sup->settings.shutdown_timeout);
-		notify_send("STATUS=Waiting for peers before stopping\nEXTEND_TIMEOUT_USEC=%llu",
-			    (unsigned long long)(timeout_ms + SYSTEMD_MARGIN_MS) * 1000);
+		request.extensions = 0;
+		request.lagged_ms = clock_mono_ms();
+		notify_waiting(timeout_ms);
 	}
 }
 
@@ -101,10 +174,13 @@ void shutdown_tick(struct supervisor *sup)
 {
 	if (sup->is_stopping || !words(sup)->is_waiting)
 		return;
-	if (has_lagging_peer(sup)) {
-		if (clock_mono_ms() < words(sup)->until_ms)
+	if (has_lagging_peer(sup) && !has_successor(sup)) {
+		request.lagged_ms = clock_mono_ms();
+		if (clock_mono_ms() < words(sup)->until_ms || extend_wait(sup))
 			return;
 		log_warn("shutdown-timeout has passed; stopping although a peer lacks writes");
+	} else if (!has_successor(sup) && awaits_reconnection(sup)) {
+		return;
 	}
 	stop(sup);
 }

@@ -143,6 +143,7 @@ static void change_rule(const struct supervisor *sup, const char *stored)
 		      "Start it %s and let it catch up. If a majority has the new rule already, "
 		      "give it a new data directory instead, so that it copies their data",
 		      s->colocate, undo);
+	member_file_begin_rule_change(sup, stored);
 	if (cluster_mode(s).is_member && cluster_mode(s).has_all_keys && colocation_is_complete())
 		colocation_note_complete(); /* so that it can change back from the empty rule */
 	log_info("the WAL in %s/%s has colocate '%s'; rewriting it for '%s'", sup->dir, LOG_DIR,
@@ -185,7 +186,8 @@ void logfiles_open(struct supervisor *sup)
 	uint32_t found = log_count_shards(sup->dir_fd);
 
 	log_refuse_newer(sup->dir_fd, sup->dir);
-	(void)wal_use_rule(sup->dir_fd);
+	member_file_review_rule_change(sup,
+				       wal_use_rule(sup->dir_fd) ? colocate_current.value : NULL);
 	loader_find(sup);
 	if (!s->appendonly)
 		return;

@@ -43,8 +43,9 @@ static const char *refusal(void *arg, const struct exec *x, unsigned shard, bool
 		return not_served;
 	if (shard == w->index)
 		return serve_memory_refusal(w, x, w->room, is_hard);
-	if ((flags & CMD_WRITE) && w->clock->leaving_since_ms != 0)
-		return ERR_NOT_A_MEMBER;
+	const char *read_only = (flags & CMD_WRITE) ? clockpage_write_refusal(w->clock) : NULL;
+	if (read_only)
+		return read_only;
 	if ((flags & CMD_WRITE) && exec_log_refusal(w->peers[shard].page))
 		return exec_log_refusal(w->peers[shard].page);
 	if (!(flags & CMD_WRITE) || !(flags & CMD_DENYOOM) || (flags & CMD_FREES))

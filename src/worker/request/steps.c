@@ -63,8 +63,9 @@ const char *serve_memory_refusal(struct worker *w, const struct exec *x, enum ev
 {
 	struct shard *sh = &w->shard;
 	uint32_t flags = exec_flags(x);
-	if ((flags & CMD_WRITE) && w->clock->leaving_since_ms != 0)
-		return ERR_NOT_A_MEMBER;
+	const char *read_only = (flags & CMD_WRITE) ? clockpage_write_refusal(w->clock) : NULL;
+	if (read_only)
+		return read_only;
 	const char *refusal = (flags & CMD_WRITE) ? exec_log_refusal(sh->page) : NULL;
 	if (refusal || !(flags & CMD_WRITE) || (flags & CMD_FREES))
 		return refusal;

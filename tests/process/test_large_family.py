@@ -1,0 +1,121 @@
+"""A job queue in one partition that does not fit in memory twice, and writes larger than a shard's backlog."""
+import contextlib
+
+import pytest
+import redis
+
+from harness import await_event, long_or_short
+from test_failover import try_call
+from test_min_replicas import conditions
+from test_strong_replies import serving_primary
+
+MIB = 1 << 20
+QUEUE, JOBS = "bull:q:wait", 6000
+TIGHT = {"node_memory": "128mb", "peer_backlog_size": "2mb", "cluster_audit_interval": 0}
+DROPPED = "dropped its old copy"
+
+
+def length(node):
+    """Returns None while the node refuses clients."""
+    with contextlib.suppress(redis.ConnectionError):  # includes LOADING
+        return node.redis.llen(QUEUE)
+    return None
+
+
+def await_length(nodes, expected):
+    def has_arrived():
+        lengths = list(map(length, nodes))
+        assert all(each is None or each >= JOBS for each in lengths), "an answer from an incomplete copy"
+        return lengths == [expected] * len(nodes)
+    await_event("the queue has arrived", has_arrived, 120, every=0.02)
+
+
+def fill(mesh):
+    """Returns the writer and the other nodes."""
+    writer = serving_primary(mesh) if mesh[0].settings["writers"] == "primary" else mesh[0]
+    for _ in range(JOBS // 50):
+        writer.redis.rpush(QUEUE, *["x" * 10000] * 50)
+        assert writer.redis.wait(len(mesh) - 1, 50000) == len(mesh) - 1
+    return writer, [node for node in mesh if node is not writer]
+
+
+def push_beyond_the_backlog(node):
+    node.redis.rpush(QUEUE, "y" * (2 * MIB + 1))
+
+
+@pytest.mark.parametrize("consistency", ["eventual", "strong"])
+def test_large_writes_need_no_state_sync(make_mesh, consistency):
+    mesh = make_mesh([4, 1, 4], writers="primary", consistency=consistency, peer_backlog_size="24mb", node_memory="1gb")
+    primary = serving_primary(mesh)
+
+    def state_syncs():
+        assert primary.redis.wait(2, 50000) == 2
+        return sum(node.log().count("state sync from") for node in mesh)
+
+    primary.redis.rpush(QUEUE, "first")
+    before, transaction = state_syncs(), primary.redis.pipeline()
+    for i in range(10):
+        transaction.hset(f"bull:q:{i}", "data", "x" * 500_000).rpush(QUEUE, i)
+    transaction.execute()
+    assert state_syncs() == before
+    primary.redis.rpush(QUEUE, "x" * 17 * MIB)
+    assert state_syncs() == before
+    if consistency == "eventual":
+        await_event("the backlog shrinks", lambda: primary.redis.info("replication")["repl_backlog_size"] == 24 * MIB, every=0.2)
+
+
+def test_a_large_write_reaches_the_last_release(make_mesh, released):
+    new, old = mesh = make_mesh([4, 1], start=False, colocate="none", peer_backlog_size="24mb", node_memory="1gb")
+    old.programs = released
+    del old.settings["colocate"]
+    mesh.start()
+    for size in 5 * MIB, 17 * MIB:
+        new.redis.set("key", "x" * size)
+        assert new.redis.wait(1, 50000) == 1 and old.redis.strlen("key") == size
+    assert "malformed" not in old.log()
+
+
+@pytest.mark.parametrize("settings", [{"writers": "primary"}, {"writers": "any", "consistency": "causal"},
+                                      *long_or_short([{"writers": "any"}], [])], ids=lambda s: "-".join(s.values()))
+def test_replicas_that_serve_make_room_for_a_state_sync(make_mesh, settings):
+    writer, replicas = fill(make_mesh([1, 1, 1], **TIGHT, **settings))
+    push_beyond_the_backlog(writer)
+    await_length(replicas, JOBS + 1)
+    assert all(DROPPED in node.log() for node in replicas)
+
+
+@pytest.mark.parametrize("nodes", long_or_short([2, 3], [3]))
+def test_a_shutdown_waits_for_the_state_sync(make_mesh, nodes):
+    primary, replicas = fill(make_mesh([1] * nodes, writers="primary", shutdown_timeout=50, **TIGHT))
+    push_beyond_the_backlog(primary)
+    assert primary.stop() == 0
+    await_length(replicas, JOBS + 1)
+
+
+def test_a_pause_degrades_health_on_both_nodes(make_mesh):
+    mesh = make_mesh([1, 1], writers="primary", serve_while_syncing="yes", **TIGHT)
+    primary, (replica,) = fill(mesh)
+    push_beyond_the_backlog(primary)
+    for node in mesh:
+        await_event("it reports the pause", lambda: "replication_paused" in conditions(node), every=0.05)
+        assert node.status()["health"] == "degraded"
+    replica.redis.config_set("serve-while-syncing", "no")
+    await_length(mesh, JOBS + 1)
+    await_event("both are healthy", lambda: all(node.status()["health"] == "ok" for node in mesh), every=0.05)
+
+
+@pytest.mark.parametrize("has_diverged", long_or_short([False, True], [False]))
+def test_a_primary_returns_with_writes_that_it_had_not_sent(make_mesh, has_diverged):
+    mesh = make_mesh([1, 1], relayed=True, writers="primary", **TIGHT)
+    old, (new,) = fill(mesh)
+    mesh.partition([old], [new])
+    old.redis.rpush(QUEUE, "unsent")
+    assert old.stop() == 0
+    await_event("the replica takes over", lambda: try_call(new, "RPUSH", QUEUE, "later") == JOBS + 1, every=0.05)
+    if has_diverged:
+        push_beyond_the_backlog(new)
+    mesh.heal()
+    old.start()
+    await_event("they agree", lambda: length(old) == length(new) == JOBS + 2, 120, every=0.05)
+    assert ("discarding the writes" in old.log()) == has_diverged
+    assert ("unsent" in old.redis.lrange(QUEUE, -2, -1)) != has_diverged
