@@ -129,7 +129,7 @@ static bool pass_module_data(struct rdb_file *f, bool is_kept)
 
 bool rdb_file_pass_module(struct rdb_file *f)
 {
-	uint64_t id;
+	uint64_t id = 0;
 	if (!rdb_file_len(f, &id))
 		return false;
 	rdb_module_name(id, &f->text);
