@@ -186,21 +186,22 @@ static bool lacks_goal(const struct mesh *m, const struct peer_link *l, unsigned
 	       !FAULT_BREAKS("catch_up.goal");
 }
 
-/* If no peer that is connected has the partition, one that is not may have it. */
-static bool is_given_up(const struct mesh *m, unsigned p)
+/* Returns true unless the writes of a dropped copy, which WAIT may have counted, are known to be
+ * back. Any member may be the only one that has them. */
+static bool needs_all_members(const struct mesh *m, unsigned p)
 {
 	const struct mesh_partition *part = &m->partition[p];
-	if (part->repair.room.withdrawn_us != 0 || part->repair.room.is_dropping)
-		return true;
+	const struct stored_vector *held = &part->repair.room.held;
 	return partset_has(&m->members.table.dropped, p) && partset_has(&m->ownership.wants, p) &&
-	       stored_get(&part->applied)->count == 0 && m->links + 1 < members_count(m);
+	       (stored_get(held)->count == 0 || !stored_includes(&part->applied, held));
 }
 
 static bool has_partition(const struct mesh *m, unsigned p)
 {
 	const struct ownership *own = &m->ownership;
-	bool has_source = false;
-	if (is_given_up(m, p))
+	const struct old_copy *room = &m->partition[p].repair.room;
+	unsigned sources = 0;
+	if (room->withdrawn_us != 0 || room->is_dropping)
 		return false;
 	if (own->is_enabled && ownership_is_owner(m, p) && !partset_has(&m->written, p))
 		return false; /* its copy is not complete */
@@ -212,9 +213,11 @@ static bool has_partition(const struct mesh *m, unsigned p)
 			continue;
 		if (has_goal ? lacks_goal(m, l, p) : !is_overdue(m, l))
 			return false;
-		has_source |= has_goal;
+		sources += has_goal;
 	}
-	return has_source && libraries_have_arrived(m, p);
+	if (needs_all_members(m, p) && sources + 1 < members_count(m))
+		return false;
+	return sources > 0 && libraries_have_arrived(m, p);
 }
 
 static struct partset find_missing(struct mesh *m)

@@ -108,6 +108,7 @@ void mesh_destroy(struct mesh *m)
 		stored_free(&m->partition[p].repair.goal);
 		stored_free(&m->partition[p].repair.refused);
 		stored_free(&m->partition[p].repair.room.safe);
+		stored_free(&m->partition[p].repair.room.held);
 	}
 	audit_free(m);
 	libraries_free(m);

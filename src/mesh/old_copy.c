@@ -9,7 +9,7 @@
  *   4. The worker drops the copy.
  *
  * Invariant: no client is admitted from step 2 until the partition has caught up. A write that no
- * peer has is dropped only as must_discard() describes.
+ * peer has is never dropped: replication pauses instead.
  */
 #include "old_copy.h"
 
@@ -91,30 +91,23 @@ static bool must_queue(const struct mesh *m, unsigned p)
 
 /* ---- the steps ---- */
 
-/* Returns true if this replica and its primary each have writes that the other lacks, and both have
- * run out of memory for the merge. Replication would never resume, so the primary's copy wins. */
-static bool must_discard(const struct mesh *m, unsigned p)
-{
-	const struct mesh_partition *part = &m->partition[p];
-	if (!part->repair.room.is_stuck || !m->primary.is_on || is_primary(m, p) ||
-	    m->members.table.rule_change.rule_hash != 0)
-		return false;
-	for (unsigned i = 0; i < m->links; i++) {
-		const struct peer_link *l = m->link[i];
-		if (partset_has(&l->primary.stance.writing, p) && reach_hears(m, l) &&
-		    l->report.refusal == REFUSAL_MEMORY &&
-		    !stored_includes(&l->report.latest[p], &part->fed))
-			return true;
-	}
-	return false;
-}
-
 static bool may_withdraw(const struct mesh *m, unsigned p)
 {
 	const struct repair *r = &m->partition[p].repair;
 	if (is_primary(m, p) && !election_is_ready(m, p, r->source->peer->node_id))
 		return false;
-	return stored_includes(&r->source->report.latest[p], &r->room.safe) || must_discard(m, p);
+	return stored_includes(&r->source->report.latest[p], &r->room.safe);
+}
+
+/* A node that has withdrawn but still has its copy serves again, and queues in its next attempt. */
+static void queue(struct mesh *m, unsigned p)
+{
+	struct repair *r = &m->partition[p].repair;
+	r->since_us = m->now.mono_us;
+	if (r->room.queued_us == 0)
+		r->room.queued_us = m->now.mono_us;
+	if (r->room.is_intact && elapsed_us(m, r->room.withdrawn_us) > WAIT_US)
+		repair_cancel(m, p);
 }
 
 static void withdraw(struct mesh *m, unsigned p)
@@ -145,22 +138,17 @@ static void drop_when_safe(struct mesh *m, unsigned p)
 	struct mesh_partition *part = &m->partition[p];
 	struct old_copy *room = &part->repair.room;
 	struct peer_link *l = part->repair.source;
-	const bool discards = must_discard(m, p);
-	if (room->request == 0 || !(discards || is_ahead(&room->safe, &part->fed))) {
+	if (room->request == 0 || !is_ahead(&room->safe, &part->fed)) {
 		stored_set(&room->safe, stored_get(&l->report.latest[p]));
-		room->request = discards || is_ahead(&room->safe, &part->fed) ? durable_ask(l) : 0;
+		room->request = is_ahead(&room->safe, &part->fed) ? durable_ask(l) : 0;
 		return;
 	}
 	if (l->durable.confirmed < room->request || !has_withdrawn(m, p))
 		return;
-	if (discards)
-		events_log(m, true,
-			   "discarding the writes to partition %u that did not reach its primary: "
-			   "neither node has the memory to merge two copies; raise node-memory",
-			   p);
 	report_withdraw_watermarks(m, part->channel);
-	release_send_drop(m, p, stored_get(discards ? &part->fed : &room->safe));
-	room->has_discarded |= discards;
+	release_send_drop(m, p, stored_get(&room->safe));
+	if (room->is_intact || stored_get(&room->held)->count > 0)
+		stored_join(&room->held, stored_get(&part->fed));
 	room->is_dropping = true;
 	room->is_intact = false;
 }
@@ -184,9 +172,7 @@ static void advance(struct mesh *m, unsigned p)
 	} else if (r->room.withdrawn_us == 0 && !may_withdraw(m, p)) {
 		return;
 	} else if (must_queue(m, p)) {
-		r->since_us = m->now.mono_us;
-		if (r->room.queued_us == 0)
-			r->room.queued_us = m->now.mono_us;
+		queue(m, p);
 	} else if (r->room.withdrawn_us == 0) {
 		withdraw(m, p);
 	} else {
@@ -204,6 +190,7 @@ static void review_dropped(struct mesh *m, unsigned p)
 	if (!r->room.is_intact && !has_caught_up(m, p))
 		return;
 	r->room.is_intact = false;
+	stored_free(&r->room.held);
 	partset_remove(&m->members.table.dropped, p);
 	m->members.version++;
 }
@@ -238,7 +225,6 @@ bool old_copy_on_dropped(struct mesh *m, const struct worker_channel *channel, s
 		   "wait until a peer has sent the new one",
 		   p);
 	r->room.dropped_us = m->now.mono_us;
-	r->room.is_stuck = false;
 	repair_cancel(m, p);
 	repair_resume(m, p);
 	causal_abandon_round(m);

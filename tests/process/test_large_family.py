@@ -5,13 +5,14 @@ import pytest
 import redis
 
 from harness import await_event, long_or_short
+from slow_link import SlowRelay
 from test_failover import try_call
 from test_min_replicas import conditions
 from test_strong_replies import serving_primary
 
 MIB = 1 << 20
-QUEUE, JOBS = "bull:q:wait", 6000
-TIGHT = {"node_memory": "128mb", "peer_backlog_size": "2mb", "cluster_audit_interval": 0}
+QUEUE, JOBS = "bull:q:wait", 3500
+TIGHT = {"node_memory": "80mb", "peer_backlog_size": "2mb", "cluster_audit_interval": 0}
 DROPPED = "dropped its old copy"
 
 
@@ -92,6 +93,45 @@ def test_a_shutdown_waits_for_the_state_sync(make_mesh, nodes):
     await_length(replicas, JOBS + 1)
 
 
+class NarrowRelay(SlowRelay):
+    round_trip = loss = 0
+
+
+def set_rate(mesh, rate):
+    for relay in mesh.relays.values():
+        relay.rate = rate
+
+
+def stop_on_a_slow_link(mesh, primary, message):
+    """The link recovers once the primary has logged the message."""
+    primary.process.terminate()
+    await_event("it waits or exits", lambda: message in primary.log() or primary.process.poll() is not None, every=0.02)
+    set_rate(mesh, None)
+    assert primary.process.wait(60) == 0 and message in primary.log()
+
+
+def test_a_shutdown_waits_for_a_large_delta(make_mesh):
+    mesh = make_mesh([1, 1], relayed=True, relay=NarrowRelay, writers="primary", shutdown_timeout=50, peer_backlog_size="4mb")
+    primary = serving_primary(mesh)
+    primary.redis.rpush(QUEUE, "first")
+    assert primary.redis.wait(1, 50000) == 1
+    set_rate(mesh, MIB // 4)
+    primary.redis.rpush(QUEUE, "x" * 3 * MIB)
+    stop_on_a_slow_link(mesh, primary, "holding writes")
+    assert [length(node) for node in mesh if node is not primary] == [2]
+
+
+def test_a_state_sync_extends_the_shutdown_timeout(make_mesh):
+    mesh = make_mesh([1, 1], relayed=True, relay=NarrowRelay, writers="primary", shutdown_timeout=2, peer_backlog_size="2mb")
+    primary = serving_primary(mesh)
+    (replica,) = (node for node in mesh if node is not primary)
+    set_rate(mesh, MIB)
+    primary.redis.rpush(QUEUE, *["x" * 10000] * 1500)
+    await_event("the state sync begins", lambda: "state sync from" in replica.log(), every=0.02)
+    stop_on_a_slow_link(mesh, primary, "waiting for a state sync")
+    assert length(replica) == 1500
+
+
 def test_a_pause_degrades_health_on_both_nodes(make_mesh):
     mesh = make_mesh([1, 1], writers="primary", serve_while_syncing="yes", **TIGHT)
     primary, (replica,) = fill(mesh)
@@ -116,6 +156,8 @@ def test_a_primary_returns_with_writes_that_it_had_not_sent(make_mesh, has_diver
         push_beyond_the_backlog(new)
     mesh.heal()
     old.start()
-    await_event("they agree", lambda: length(old) == length(new) == JOBS + 2, 120, every=0.05)
-    assert ("discarding the writes" in old.log()) == has_diverged
-    assert ("unsent" in old.redis.lrange(QUEUE, -2, -1)) != has_diverged
+    if has_diverged:
+        await_event("both report the pause", lambda: all("replication_paused" in conditions(node) for node in mesh), 120, every=0.1)
+        new.redis.config_set("node-memory", "512mb")
+    await_event("they agree", lambda: length(old) == length(new) == JOBS + 2 + has_diverged, 120, every=0.05)
+    assert "unsent" in old.redis.lrange(QUEUE, -3, -1)

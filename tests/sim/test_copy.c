@@ -270,7 +270,7 @@ static bool is_without_queue(struct node *n)
 	return replicated_vector(&node_worker(n, p)->h.sh, p)->count == 0;
 }
 
-static void start_crowded(uint64_t seed, unsigned nodes)
+static void start_with_queue(uint64_t seed, unsigned nodes)
 {
 	sim_init(seed, nodes);
 	sim.piece_bytes = PIECE;
@@ -281,16 +281,30 @@ static void start_crowded(uint64_t seed, unsigned nodes)
 	for (unsigned i = 0; i < ELEMENTS; i++)
 		(void)workload_command(a, TAG, "RPUSH @old #", i);
 	check_convergence();
-	for (unsigned i = 1; i < nodes; i++)
+}
+
+/* So many replicas, from b on, have no memory to spare. */
+static void outrun_backlog(unsigned crowded)
+{
+	for (unsigned i = 1; i <= crowded; i++)
 		node_worker(&sim.node[i], sim.tag[TAG].partition)->h.sh.node_limit = 1;
 	(void)workload_command(a, TAG, "SETRANGE @new 100000 #", 0);
+}
+
+static void step_until(bool (*condition)(void))
+{
+	for (unsigned ms = 0; !condition(); ms++) {
+		ck_assert_uint_lt(ms, 30000);
+		sim_run(MS);
+	}
 }
 
 START_TEST(test_copy_replicas_make_room_one_at_a_time)
 {
 	for (uint64_t seed = 0; seed < 4; seed++) {
 		unsigned dropped = 0;
-		start_crowded(seed, 4);
+		start_with_queue(seed, 4);
+		outrun_backlog(3);
 		for (unsigned ms = 0; dropped != 0xe; ms++) {
 			unsigned incomplete = 0;
 			ck_assert_uint_lt(ms, 60000);
@@ -312,11 +326,9 @@ END_TEST
 START_TEST(test_copy_a_node_without_its_old_one_waits_for_the_source)
 {
 	for (unsigned restarts = 0; restarts < 2; restarts++) {
-		start_crowded(1, 2);
-		for (unsigned ms = 0; !has_dropped(); ms++) {
-			ck_assert_uint_lt(ms, 30000);
-			sim_run(MS);
-		}
+		start_with_queue(1, 2);
+		outrun_backlog(1);
+		step_until(has_dropped);
 		disk_power_off(a, LOSE_TAIL, 60 * SECOND);
 		disk_fsync(b);
 		if (restarts)
@@ -326,6 +338,55 @@ START_TEST(test_copy_a_node_without_its_old_one_waits_for_the_source)
 		ck_assert(sim_run_until(has_caught_up, 60 * SECOND));
 		finish_crowded(false);
 	}
+}
+END_TEST
+
+START_TEST(test_copy_from_another_replica_must_have_all_of_the_old_one)
+{
+	struct node *const c = &sim.node[2];
+	for (unsigned i = 0; i < 3; i++) {
+		const bool lags = i > 0, restarts = i > 1;
+		start_with_queue(1, 3);
+		node_kill_gossip(c, 10 * SECOND);
+		if (lags)
+			(void)workload_command(a, TAG, "SET @acknowledged v", 0);
+		sim_run(SECOND);
+		outrun_backlog(1);
+		step_until(has_dropped);
+		disk_power_off(a, LOSE_TAIL, 40 * SECOND);
+		disk_fsync(b);
+		if (restarts)
+			disk_power_off(b, LOSE_NOTHING, SECOND);
+		sim_run(30 * SECOND);
+		ck_assert(!is_without_queue(b));
+		ck_assert_int_eq(b->catch_up, lags ? MESH_SYNCING : MESH_CAUGHT_UP);
+		sim_run(20 * SECOND);
+		ck_assert(sim_run_until(has_caught_up, 60 * SECOND));
+		finish_crowded(false);
+	}
+}
+END_TEST
+
+static bool has_withdrawn(void)
+{
+	return b->catch_up == MESH_SYNCING;
+}
+
+START_TEST(test_copy_a_node_serves_while_an_empty_peer_goes_first)
+{
+	struct node *const c = &sim.node[2];
+	start_with_queue(1, 3);
+	outrun_backlog(1);
+	step_until(has_withdrawn);
+	disk_power_off(c, LOSE_DISK, 100 * MS);
+	struct worker *slow = node_worker(c, sim.tag[TAG].partition);
+	slow->bytes_per_s = 4 * PIECE;
+	sim_run(15 * SECOND);
+	ck_assert(is_without_queue(c) && !has_dropped());
+	ck_assert(has_caught_up());
+	slow->bytes_per_s = 0;
+	step_until(has_dropped);
+	finish_crowded(false);
 }
 END_TEST
 
@@ -340,6 +401,8 @@ int main(void)
 		TEST_SLOW(test_copy_keeps_an_old_one_that_is_needed),
 		TEST_SLOW(test_copy_replicas_make_room_one_at_a_time),
 		TEST_SLOW(test_copy_a_node_without_its_old_one_waits_for_the_source),
+		TEST_SLOW(test_copy_from_another_replica_must_have_all_of_the_old_one),
+		TEST_SLOW(test_copy_a_node_serves_while_an_empty_peer_goes_first),
 	};
 	mem_keep_freed();
 	return run_tests("copy", tests, COUNT_OF(tests));

@@ -354,15 +354,14 @@ struct worker_channel {
 /* Making room for a state sync (old_copy.c). This outlasts the repair. */
 struct old_copy {
 	struct stored_vector safe; /* what the source must have */
+	struct stored_vector held; /* what was dropped; empty: unknown, after a restart */
 	uint64_t request;          /* of durable_ask(), for `safe`; 0: none yet */
 	uint64_t queued_us;        /* since when it lets a peer go first, or 0 */
 	uint64_t withdrawn_us;     /* since when clients are refused, or 0 */
 	uint64_t dropped_us;
-	bool is_intact;     /* in the member table's `dropped`, but not dropped yet */
-	bool is_dropping;   /* WORKER_DROP is not answered */
-	bool has_failed;    /* the next attempt keeps the old copy */
-	bool is_stuck;      /* that attempt has run out of memory */
-	bool has_discarded; /* ever: writes that no peer had */
+	bool is_intact;   /* in the member table's `dropped`, but not dropped yet */
+	bool is_dropping; /* WORKER_DROP is not answered */
+	bool has_failed;  /* the next attempt keeps the old copy */
 };
 
 struct repair {

@@ -184,7 +184,6 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		   copy_may_drop_old(m, p)) {
 		make_room(m, p);
 	} else if (refusal != REFUSAL_NONE) {
-		r->room.is_stuck |= r->room.has_failed && refusal == REFUSAL_MEMORY;
 		r->room.has_failed = false;
 		repair_pause(m, p, refusal, stored_get(&r->goal), r->copy != REPAIR_ASKS_WORKER);
 	} else if (stage == COPY_RECEIVING) {

@@ -140,7 +140,7 @@ static bool replay_takes(const struct mesh *m, struct link_push *push, const str
 	if (vector_covers(theirs, wire_u64(&head)) || !delta_decode(r->head.payload, &delta))
 		return false;
 	/* The backlog outlives a dropped copy, whose writes may have been given up for lost. */
-	if ((m->ownership.factor != 0 || m->partition[p].repair.room.has_discarded) &&
+	if (m->ownership.factor != 0 &&
 	    !vector_covers(stored_get(&m->partition[p].fed), delta.span.last))
 		return false;
 	if (!vector_includes(theirs, &delta.context)) {

@@ -221,7 +221,7 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 	m->is_repair_due = true;
 	l->peer->states_received++;
 	part->repair.copy_node = 0;
-	part->repair.room.has_failed = part->repair.room.is_stuck = false;
+	part->repair.room.has_failed = false;
 	if (partset_has(&l->report.behind, p))
 		partset_add(&l->repair.got_state, p);
 	for (unsigned i = 0; i < m->links; i++)

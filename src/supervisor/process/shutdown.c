@@ -11,6 +11,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/crdt/delta.h"
 #include "bulkhead/mesh/page.h"
 
 #include "admin/admin.h"
@@ -52,6 +53,21 @@ bool shutdown_can_hand_over(const struct supervisor *sup)
 	       status.mesh.primary.can_hand_over;
 }
 
+/* Returns the position from which a handover can deliver the rest. That excludes a large
+ * transaction: an older release does not get it, and a replica may lack the memory for it. */
+static uint64_t handover_position(const struct supervisor *sup, const struct replica_words *ring)
+{
+	const uint64_t half = (uint64_t)sup->settings.peer_backlog_size / sup->shards / 2;
+	const uint64_t lag_max = half < PORTABLE_ITEM_BYTES_MAX ? half : PORTABLE_ITEM_BYTES_MAX;
+	const uint64_t own = ring->committed_own, begin = ring->begin;
+	const uint64_t omitted = __atomic_load_n(&ring->omitted_end, __ATOMIC_RELAXED);
+	const uint64_t gap_end = omitted > begin ? omitted : begin;
+
+	if (gap_end >= own)
+		return own;
+	return own - gap_end > lag_max ? own - lag_max : gap_end;
+}
+
 /* Returns true if some peer has all own writes, or with `or_backlog` can get them from there. */
 static bool has_current_peer(const struct supervisor *sup, bool or_backlog)
 {
@@ -60,11 +76,8 @@ static bool has_current_peer(const struct supervisor *sup, bool or_backlog)
 
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		const struct replica_words *ring = &shard_figures_page(sup, i)->replica;
-		const uint64_t own = ring->committed_own, begin = ring->begin;
-		const uint64_t omitted = __atomic_load_n(&ring->omitted_end, __ATOMIC_RELAXED);
-		const uint64_t gap_end = omitted > begin ? omitted : begin;
 
-		positions[i] = or_backlog && gap_end < own ? gap_end : own;
+		positions[i] = or_backlog ? handover_position(sup, ring) : ring->committed_own;
 	}
 	return gossippage_count_acks(sup->segments.gossip_map, positions, sup->shards, &any) > 0;
 }
