@@ -168,6 +168,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/batch.h \
 	src/proxy/routing/blocked.c \
 	src/proxy/routing/blocked.h \
+	src/proxy/routing/blocked-local.h \
+	src/proxy/routing/blocked_acks.c \
 	src/proxy/routing/blocks.c \
 	src/proxy/routing/blocks.h \
 	src/proxy/routing/busy.c \

@@ -71,6 +71,18 @@ static void want_bell(bool is_wanted)
 		atomic_store_explicit(word, is_wanted, memory_order_relaxed);
 }
 
+static void note_push(struct client *c, const struct command *cmd, uint32_t argc,
+		      const struct arg *argv)
+{
+	c->yield.has_pushed = true;
+	if (!awaited_any_here())
+		return;
+	if (cmd->id == COMMAND_exec && c->transaction)
+		transaction_each(c, early_note, c);
+	else
+		early_note(cmd, argc, argv, c);
+}
+
 enum dispatch_result yield_admit(struct client *c, const struct command *cmd, uint32_t argc,
 				 const struct arg *argv)
 {
@@ -85,10 +97,8 @@ enum dispatch_result yield_admit(struct client *c, const struct command *cmd, ui
 		c->waits_for = WAIT_FOR_BLOCKED;
 		return DISPATCH_PARK;
 	}
-	if (may_push(cmd)) {
-		c->yield.has_pushed = true;
-		early_note(c, cmd, argc, argv);
-	}
+	if (may_push(cmd))
+		note_push(c, cmd, argc, argv);
 	return DISPATCH_DONE;
 }
 

@@ -163,7 +163,7 @@ struct worker {
 	struct ahead ahead;
 	struct group group;
 	uint64_t last_ns;           /* end of the request before: start of this one */
-	uint64_t started_us; /* monotonic */
+	uint64_t started_us;        /* monotonic */
 	unsigned shards;            /* of the node */
 	const struct exec *running; /* for the crash page; NULL between requests */
 	unsigned blocked_turns;

@@ -24,6 +24,7 @@
 #include "reply/pending.h"
 #include "routing/again.h"
 #include "routing/awaited.h"
+#include "routing/blocked-local.h"
 #include "routing/narrow.h"
 #include "routing/peer_wait.h"
 #include "routing/quiet.h"
@@ -41,8 +42,6 @@
 enum { CONSUMER_BLOCKS = 3 };
 /* Of a shard's oldest blocked commands, so many are searched for an early attempt. */
 enum { EARLY_SEARCH_MAX = 128 };
-
-#define LOOK_AT_DISK_S 0.01
 
 #define UNBLOCKED "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
@@ -63,38 +62,6 @@ struct errand {
 	bool is_known; /* by the shard, which keeps a place for it */
 };
 
-enum ending {
-	NOT_ENDING,
-	ENDS_BY_TIMEOUT,
-	ENDS_BY_ERROR,
-	ENDS_BY_DENIAL,
-	ENDS_BY_HANDOVER,
-	ENDS_BY_CLOSE,
-};
-
-struct blocked {
-	struct list link; /* in `all`, when it is counted */
-	struct pending *pending;
-	uint64_t client;
-	struct ev_timer timer;
-	uint64_t arrival;     /* monotonic, in ns */
-	uint64_t deadline_ms; /* monotonic; 0: none, or not known yet */
-	enum ending ending;
-	bool is_counted; /* it waits, as far as anybody can see */
-	bool has_timeout;
-	bool is_of_one;    /* shard */
-	bool is_trying;    /* of several shards: the command is under way */
-	bool is_early;     /* that attempt is a REQUEST_EARLY */
-	bool is_cancelled; /* of one shard: a cancellation is under way */
-	unsigned count;    /* of errands */
-	struct errand *errands;
-	struct awaited *awaited; /* of several shards, once it has errands */
-	struct saving *saving;   /* of WAITAOF */
-	struct peer_wait *peers; /* of WAIT */
-	struct list peers_link;  /* in `peer_waits` */
-	char *denial;            /* the error, with ENDS_BY_DENIAL */
-};
-
 /* An order to a shard to forget a client; and the request that will not be answered any more. */
 struct cancel {
 	struct list link; /* in its shard's `cancels`, until it could be sent */
@@ -111,17 +78,11 @@ static struct {
 	uint64_t swept;   /* the generation whose predecessors' registrations were forgotten */
 } shards[BH_SHARDS_MAX];
 static uint64_t due; /* shards for which blocked_step() may have work */
-static struct list all = { &all, &all };
-static struct list peer_waits = { &peer_waits, &peer_waits };
-static struct ev_timer disk_timer; /* runs while somebody waits for the disk */
-static unsigned savings;
 
 static void try(struct blocked *b);
-static void on_disk_timer(struct ev_loop *loop, struct ev_timer *timer, int events);
 
 void blocked_start(void)
 {
-	ev_timer_init(&disk_timer, on_disk_timer, LOOK_AT_DISK_S, LOOK_AT_DISK_S);
 	for (unsigned s = 0; s < BH_SHARDS_MAX; s++) {
 		list_init(&shards[s].errands);
 		list_init(&shards[s].cancels);
@@ -232,8 +193,6 @@ static void send_unsent(unsigned shard)
 
 /* ---- cancelling ---- */
 
-static void finish(struct blocked *b);
-
 /* The shard has forgotten the client. If it had served it, its reply came before. */
 static void on_cancelled(struct pending *q, void *arg)
 {
@@ -242,7 +201,7 @@ static void on_cancelled(struct pending *q, void *arg)
 	if (!p)
 		return;
 	if (p->blocked && pending_wants_reply(p)) {
-		finish(p->blocked);
+		blocked_finish(p->blocked);
 		return;
 	}
 	p->on_done = NULL;
@@ -337,7 +296,6 @@ static struct blocked *create(struct pending *p)
 	}
 	mem_free(p->client->suspended);
 	p->client->suspended = NULL;
-	list_init(&b->link);
 	ev_timer_init(&b->timer, on_timer, 0, 0);
 	b->timer.data = b;
 	p->blocked = b;
@@ -387,7 +345,6 @@ static void count(struct blocked *b, uint64_t timeout_ms)
 	if (b->is_counted)
 		return;
 	b->is_counted = true;
-	list_append(&all, &b->link);
 	proxy_stats()->blocked_clients++;
 	struct client *c = b->pending->client;
 	if (b->pending->again && !blocked_is_consumer(c)) /* WAIT does not count */
@@ -413,13 +370,12 @@ static void uncount(struct blocked *b)
 	if (!b->is_counted)
 		return;
 	b->is_counted = false;
-	list_remove(&b->link);
 	proxy_stats()->blocked_clients--;
 	proxy_stats()->clients_with_timeout -= b->has_timeout;
 	b->has_timeout = false;
 }
 
-static void blocked_begin_timer(struct pending *p, uint64_t timeout_ms)
+void blocked_begin_timer(struct pending *p, uint64_t timeout_ms)
 {
 	p->parts_left = 0;
 	count(create(p), timeout_ms);
@@ -473,7 +429,7 @@ static void write_ending(const struct blocked *b)
 }
 
 /* Nothing was found, and nothing will be. */
-static void finish(struct blocked *b)
+void blocked_finish(struct blocked *b)
 {
 	struct pending *p = b->pending;
 	buf_clear(&p->reply);
@@ -512,11 +468,11 @@ static void end_waiting(struct blocked *b, enum ending ending)
 	ev_timer_stop(proxy.loop, &b->timer);
 	if (!b->is_of_one) {
 		if (!b->is_trying)
-			finish(b);
+			blocked_finish(b);
 		else if (b->is_early && has_timed_out(b->pending->shard_mask))
 			pending_fail(b->pending, SHARD_TIMED_OUT_IN_FLIGHT);
 	} else if (e->state == ERRAND_UNSENT) {
-		finish(b);
+		blocked_finish(b);
 	} else {
 		b->is_cancelled = true;
 		cancel(e->shard, b->client, pending_token(b->pending), false);
@@ -692,57 +648,10 @@ static void blocked_end(struct pending *p)
 		drop_errand(&b->errands[i]);
 	if (b->awaited)
 		awaited_destroy(b->awaited);
-	if (b->saving)
-		saving_end(b->saving);
-	if (b->saving && --savings == 0)
-		ev_timer_stop(proxy.loop, &disk_timer);
-	if (b->peers)
-		list_remove(&b->peers_link);
-	peer_wait_destroy(b->peers);
-	mem_free(b->saving);
+	blocked_acks_end(b);
 	mem_free(b->denial);
 	mem_free(b->errands);
 	mem_free(b);
-}
-
-/* ---- the disk ---- */
-
-void blocked_begin_saving(struct pending *p, const struct saving *saving, uint64_t timeout_ms)
-{
-	blocked_begin_timer(p, timeout_ms);
-	p->blocked->saving = mem_memdup(saving, sizeof(*saving));
-	if (savings++ == 0)
-		ev_timer_again(proxy.loop, &disk_timer);
-}
-
-static void on_disk_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
-{
-	(void)loop;
-	(void)timer;
-	(void)events;
-	list_each_safe (it, &all) {
-		struct blocked *b = list_container(it, struct blocked, link);
-		if (b->saving && saving_is_over(b->saving))
-			finish(b);
-	}
-}
-
-/* ---- peers ---- */
-
-void blocked_begin_peers(struct pending *p, struct peer_wait *wait, uint64_t timeout_ms)
-{
-	blocked_begin_timer(p, timeout_ms);
-	p->blocked->peers = wait;
-	list_append(&peer_waits, &p->blocked->peers_link);
-}
-
-static void finish_peer_waits(void)
-{
-	list_each_safe (it, &peer_waits) {
-		struct blocked *b = list_container(it, struct blocked, peers_link);
-		if (b->is_counted && peer_wait_is_over(b->peers))
-			finish(b);
-	}
 }
 
 /* ---- several shards ---- */
@@ -806,7 +715,7 @@ static bool keep_waiting(struct pending *p, const uint32_t *epochs)
 	if (!p->client)
 		return false;
 	if (b->ending != NOT_ENDING) {
-		finish(b);
+		blocked_finish(b);
 		return true;
 	}
 	if (b->count == 0)
@@ -882,7 +791,7 @@ bool blocked_gives_up(struct pending *p)
 	if (!b || !b->awaited || b->ending == NOT_ENDING)
 		return false;
 	proxy.page->commands[p->command].calls++; /* try() has expected a worker to count one */
-	finish(b);
+	blocked_finish(b);
 	return true;
 }
 
@@ -1008,7 +917,6 @@ uint64_t blocked_step(void)
 		    list_empty(&shards[s].cancels))
 			due &= ~(1ull << s);
 	}
-	if (peer_wait_has_news())
-		finish_peer_waits();
+	blocked_acks_step();
 	return caught_up;
 }

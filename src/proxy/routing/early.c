@@ -3,7 +3,6 @@
 #include "routing/early.h"
 
 #include "bulkhead/base/hash.h"
-#include "multi/transaction.h"
 #include "routing/admit.h"
 #include "routing/awaited.h"
 #include "routing/blocked.h"
@@ -19,8 +18,9 @@ static struct noted_push {
 } pushes[PUSHES_MAX];
 static unsigned push_count;
 
-static void note_command(const struct command *cmd, uint32_t argc, const struct arg *argv, void *db)
+void early_note(const struct command *cmd, uint32_t argc, const struct arg *argv, void *client)
 {
+	const struct client *c = client;
 	const bool is_push = (cmd->traits & TRAIT_TAKES_NOTHING) && (cmd->flags & CMD_DENYOOM);
 	if (!is_push || argc < 2 || push_count == PUSHES_MAX)
 		return;
@@ -28,20 +28,8 @@ static void note_command(const struct command *cmd, uint32_t argc, const struct 
 	/* A client of another proxy could be first, and only the worker knows. */
 	if (awaited_only_here(hash))
 		pushes[push_count++] =
-			(struct noted_push){ hash, *(const unsigned *)db,
+			(struct noted_push){ hash, c->db,
 					     route_shard_of(argv[1].ptr, argv[1].len) };
-}
-
-void early_note(const struct client *c, const struct command *cmd, uint32_t argc,
-		const struct arg *argv)
-{
-	unsigned db = c->db;
-	if (!awaited_any_here())
-		return;
-	if (cmd->id == COMMAND_exec && c->transaction)
-		transaction_each(c, note_command, &db);
-	else
-		note_command(cmd, argc, argv, &db);
 }
 
 void early_send(void)

@@ -5,9 +5,8 @@
 
 #include "proxy.h"
 
-/* Remembers the pushes of a command or an EXEC that c is about to send. */
-void early_note(const struct client *c, const struct command *cmd, uint32_t argc,
-		const struct arg *argv);
+/* Remembers a command that the client is about to send, if it is such a push. */
+void early_note(const struct command *cmd, uint32_t argc, const struct arg *argv, void *client);
 /* Sends the attempts for those pushes. Call before the doorbells are rung. */
 void early_send(void);
 

@@ -621,7 +621,8 @@ static bool route_narrowed(struct client *c, const struct command *cmd, unsigned
 	static struct scratch args;
 	if (c->first || c->grouping >= GROUPING_PIPELINED)
 		return false;
-	const struct peek *pk = peek_keys(c, c->db, cmd, argc, argv, shards, (struct peek_hint){ 0 });
+	const struct peek *pk =
+		peek_keys(c, c->db, cmd, argc, argv, shards, (struct peek_hint){ 0 });
 	if (!pk)
 		return false;
 	struct request_source *sources = scratch_take(&args, argc * sizeof(*sources));
