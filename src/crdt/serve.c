@@ -116,7 +116,8 @@ static void serve_state_get(struct replica *r, struct wire *in, struct buf *out)
 static void serve_copy_get(struct replica *r, struct wire *in, struct buf *out)
 {
 	struct wire partition = *in;
-	r->protocol = PEER_VERSION_3;
+	if (r->protocol < PEER_VERSION_3)
+		r->protocol = PEER_VERSION_3;
 	if (!replica_can_copy(r))
 		(void)upgrade_step(r);
 	if (!source_serve_get(r, in, out))

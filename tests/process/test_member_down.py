@@ -36,7 +36,7 @@ def conditions(node):
 
 
 def await_version_3(mesh):
-    await_event("version 3 is in use", lambda: all(n.cluster_status()["protocol"] == 3 for n in mesh), every=0.02)
+    await_event("version 3 is in use", lambda: all(n.cluster_status()["protocol"] >= 3 for n in mesh), every=0.02)
 
 
 def run_all(node, commands):

@@ -20,7 +20,7 @@ def message(kind, body=b""):
     return struct.pack("<IB", len(body) + 1, kind) + body
 
 
-def hello(node_id=9, version=3, ahead_ms=0, mode=0):
+def hello(node_id=9, version=4, ahead_ms=0, mode=0):
     identity = struct.pack("<BQBQBB", node_id, 12345, 0, int(time.time() * 1000) + ahead_ms, 1, mode)
     return message(HELLO, b"Bulkhead" + bytes([version]) + b"\x08bulkhead" + identity + bytes([0, 0, 0, node_id, 0]) + bytes(11))
 

@@ -30,7 +30,7 @@ def await_result(nodes, name, result):
 
 def await_version_3(nodes):
     for node in nodes:
-        await_event("the cluster uses version 3", lambda: node.cluster_status()["protocol"] == 3, every=0.02)
+        await_event("the cluster uses version 3", lambda: node.cluster_status()["protocol"] >= 3, every=0.02)
 
 
 def test_every_change_reaches_every_shard(make_mesh):

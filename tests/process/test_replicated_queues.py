@@ -108,7 +108,7 @@ def test_idempotency_and_released_entries_reach_a_new_node(make_mesh):
     a, b, c = mesh = make_mesh([2, 1, 1], start=False)
     a.start()
     b.start()
-    await_event("version 3 is in use", lambda: a.cluster_status()["protocol"] == 3, every=0.02)
+    await_event("version 3 is in use", lambda: a.cluster_status()["protocol"] >= 3, every=0.02)
     a.redis.xgroup_create("s", "g", 0, mkstream=True)
     add(a.redis, "s", 1)
     read_new(a.redis, "s")

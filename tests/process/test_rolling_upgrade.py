@@ -123,7 +123,7 @@ def test_old_node_is_refused_afterwards_and_loses_nothing(make_mesh, released):
     c.programs = released
     c.start().redis.set("k", "kept")
     await_event("the cluster says why", lambda: "node 3 speaks only version 2; upgrade that node" in a.log())
-    await_event("the old node says why", lambda: "unsupported peer protocol version 3" in c.log())
+    await_event("the old node says why", lambda: "unsupported peer protocol version 4" in c.log())
     restart(c, harness.BIN)
     await_online(mesh)
     assert mesh.await_converged()[0, b"k"].value == b"kept"

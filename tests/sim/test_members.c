@@ -135,7 +135,7 @@ static void assert_version(struct node *n, unsigned version)
 {
 	ck_assert_uint_eq(node_status(n)->protocol, version);
 	EACH_WORKER (w, n)
-		ck_assert(replicated_uses_version_3(&w->h.sh) == (version == PEER_VERSION_3));
+		ck_assert(replicated_uses_version_3(&w->h.sh) == (version >= PEER_VERSION_3));
 }
 
 START_TEST(test_members_new_version_begins_when_the_last_member_speaks_it)
@@ -156,12 +156,12 @@ START_TEST(test_members_new_version_begins_when_the_last_member_speaks_it)
 	assert_version(b, PEER_VERSION_OLDEST);
 	upgrade(c);
 	EACH_NODE (n)
-		assert_version(n, PEER_VERSION_3);
+		assert_version(n, PEER_VERSION);
 
 	isolate(a);
 	disk_power_off(a, LOSE_NOTHING, 0);
 	sim_run(SECOND);
-	assert_version(a, PEER_VERSION_3);
+	assert_version(a, PEER_VERSION);
 	sim_heal_and_finish();
 }
 END_TEST
@@ -228,14 +228,14 @@ END_TEST
 START_TEST(test_members_outdated_node_is_refused_until_it_is_upgraded)
 {
 	start(3, 2);
-	assert_version(a, PEER_VERSION_3);
+	assert_version(a, PEER_VERSION);
 	c->protocol_max = PEER_VERSION_OLDEST;
 	c->resume_us = 0;
 	sim_run(SECOND);
 	unsigned write = workload_increment(c, 0);
 	sim_run(SECOND);
 	assert_contains(node_status(a)->last_rejection, "speaks only version 2; upgrade that node");
-	ck_assert(has_logged(c, "unsupported peer protocol version 3"));
+	ck_assert(has_logged(c, "unsupported peer protocol version 4"));
 	ck_assert_str_eq(state_of(a, c), "absent");
 	upgrade(c);
 	ck_assert(node_has(b, write));

@@ -10,7 +10,7 @@
 #include "bulkhead/crdt/wire.h"
 
 /* The versions of the peer protocol, with its deltas and states, that this release speaks. */
-enum { PEER_VERSION_OLDEST = 2, PEER_VERSION_3, PEER_VERSION = PEER_VERSION_3 };
+enum { PEER_VERSION_OLDEST = 2, PEER_VERSION_3, PEER_VERSION_4, PEER_VERSION = PEER_VERSION_4 };
 
 /* Longest state that is sent whole, and longest message. */
 #define STATE_BYTES_MAX (960ull << 20)
