@@ -125,6 +125,22 @@ def test_requests_in_the_ring_with_the_script(make_cluster):
     assert sorted(client.keys()) == ["{a}healthy", "{a}mset", "{a}string", "{b}earlier", "{b}list", "{b}mset"]
 
 
+@pytest.mark.parametrize("keys", ["ab", "ba"])
+@pytest.mark.parametrize("proxies", [1, 2])
+def test_replies_from_before_a_cross_shard_script_do_not_wait_for_it(make_cluster, keys, proxies):
+    node, client = start(make_cluster, proxies=proxies)
+    client.config_set("busy-reply-threshold", 100)
+    with stopped(node.pid("worker", 0)), stopped(node.pid("worker", 1)):
+        earlier = [send_and_await(node, client, "INCR", f"{{{tag}}}{i}") for tag in keys for i in range(2)]
+        owner = send_and_await(node, client, "FCALL", "forever", 2, *keys)
+        later = [send_and_await(node, client, "INCR", f"{{{tag}}}later") for tag in keys for _ in range(2)]
+    answers = [replies(s)[0].split()[0] for s in earlier]
+    assert set(answers) <= ({b":1"} if proxies == 1 else {b":1", b"-BUSY"})  # another proxy's may come second
+    assert all(replies(s)[0].startswith(b"-BUSY") for s in later)
+    client.function_kill()
+    assert receive_line(owner).startswith(b"-ERR Script killed")
+
+
 def test_refused_requests_do_not_run_after_their_proxy_dies(make_cluster):
     """The worker empties a dead proxy's ring, and runs the writes in it."""
     node, client = start(make_cluster)
@@ -174,7 +190,7 @@ def test_scripts_that_end_around_the_threshold(make_cluster):
         for thread in threads:
             thread.join()
     refused = [answer for answer in answers if isinstance(answer, redis.ResponseError)]
-    assert refused and all(str(error).startswith("BUSY") for error in refused)
+    assert {str(error).split()[0] for error in refused} == {"BUSY"}, set(map(str, refused))
     assert int(client.get("{b}n")) == len(answers) - len(refused)
 
 

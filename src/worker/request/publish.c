@@ -28,6 +28,15 @@ void serve_publish(struct worker *w, struct link *l)
 	reply_ring_consume(w->replies, l->slot, l->index, applied);
 }
 
+void serve_publish_all(struct worker *w)
+{
+	for (unsigned i = 0; i < w->links_used; i++) {
+		struct link *l = &w->links[i];
+		if (l->in_use && l->is_ready && !l->is_dead)
+			serve_publish(w, l);
+	}
+}
+
 static void ring_for_published(struct worker *w, struct link *l)
 {
 	if (l->is_dead ||

@@ -355,6 +355,7 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 	if (head->kind == REQUEST_MULTI)
 		log_make_room_for_part(w);
 	if ((head->flags & REQUEST_FENCED) && head->home != w->index) {
+		serve_publish_all(w); /* the coordinator may run a script */
 		fence_take_part(w, l, head, position);
 		return;
 	}
@@ -373,7 +374,7 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 		return;
 	}
 	if (exec_flags(&x) & CMD_SCRIPT)
-		serve_publish(w, l); /* earlier replies do not wait for a script that never ends */
+		serve_publish_all(w);
 	if (head->flags & REQUEST_FENCED) {
 		fence_lead(w, l, head, position, &x);
 		return;
