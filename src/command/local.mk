@@ -9,6 +9,7 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/exec.h \
 	include/bulkhead/command/fingerprint.h \
 	include/bulkhead/command/migrate.h \
+	include/bulkhead/command/modules.h \
 	include/bulkhead/command/permission.h \
 	include/bulkhead/command/redis_version.h \
 	include/bulkhead/command/redo.h \
@@ -73,6 +74,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/table/fingerprint.c \
 	src/command/table/keys.c \
 	src/command/table/lookup.c \
+	src/command/table/modules.c \
 	src/command/table/numbers.c \
 	src/command/table/renames.c \
 	src/command/table/renames.h \

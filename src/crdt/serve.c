@@ -86,7 +86,7 @@ static void serve_poll(struct replica *r, struct buf *out)
 	wire_put_u64(out, clock_ms);
 	wire_put_u64(out, sh->page->replica.end);
 	wire_put_u64(out, sh->page->log.end);
-	wire_put_u8(out, (replicated_membership(sh) & MEMBERSHIP_HAD_DATA) != 0);
+	wire_put_u8(out, replicated_membership(sh));
 	serve_put_vectors(r, out);
 	wire_end_section(out, begin);
 }

@@ -1,4 +1,4 @@
-/* A shard's step to version 3 of the peer protocol. The version is stored with the data, so a
+/* A shard's step to a new version of the peer protocol. The version is stored with the data, so a
  * worker knows it before gossip has connected. A walk over the streams then sends the consumers and
  * pending entries that version 2 kept on this node. */
 #include "upgrade.h"
@@ -13,10 +13,16 @@
 
 enum { BUCKETS_PER_STEP = 256 };
 
+static unsigned versions_in_use(const struct replica *r)
+{
+	return (r->protocol >= PEER_VERSION_3 ? MEMBERSHIP_VERSION_3 : 0u) |
+	       (r->protocol >= PEER_VERSION_4 ? MEMBERSHIP_VERSION_4 : 0u);
+}
+
 static enum refusal record_version(struct replica *r, void *arg)
 {
 	(void)arg;
-	replicated_begin_version_3(r->sh);
+	mut_membership(r->sh, replicated_membership(r->sh) | versions_in_use(r), r->config.node_id);
 	return REFUSAL_NONE;
 }
 
@@ -42,7 +48,7 @@ static enum refusal share_bucket(struct replica *r, void *arg)
 
 bool upgrade_step(struct replica *r)
 {
-	if (r->protocol >= PEER_VERSION_3 && !replicated_uses_version_3(r->sh))
+	if (versions_in_use(r) & ~replicated_membership(r->sh))
 		(void)replica_transact(r, record_version, NULL);
 	uint64_t budget = STREAM_SHARE_MAX;
 	for (unsigned i = 0;

@@ -5,6 +5,7 @@
 #include "bulkhead/base/glob.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
+#include "bulkhead/command/modules.h"
 #include "bulkhead/resp/writer.h"
 #include "docs/docs.h"
 #include "queries.h"
@@ -441,6 +442,12 @@ static bool is_in_category(const struct command *cmd, const struct arg *category
 	return false;
 }
 
+static bool is_in_module(const struct command *cmd, const struct arg *module)
+{
+	const char *name = modules_name_of(cmd);
+	return name && strlen(name) == module->len && memcmp(name, module->ptr, module->len) == 0;
+}
+
 static bool is_listed(const struct command *cmd, enum list_filter filter, const struct arg *value,
 		      const struct glob *pattern)
 {
@@ -450,7 +457,7 @@ static bool is_listed(const struct command *cmd, enum list_filter filter, const 
 	case LIST_ALL:
 		return true;
 	case LIST_MODULE:
-		return false; /* there are no modules */
+		return is_in_module(cmd, value);
 	case LIST_ACLCAT:
 		return is_in_category(cmd, value);
 	case LIST_PATTERN:

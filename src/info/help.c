@@ -261,7 +261,7 @@ const char *query_memory_help(const struct query *q)
 const char *query_module_help(const struct query *q)
 {
 	static const char *const lines[] = {
-		"LIST",        "    Return the modules that are loaded: none.",
+		"LIST",        "    Return the modules whose commands are built in.",
 		"LOAD <path>", "    Not allowed here, like LOADEX and UNLOAD.",
 		NULL,
 	};

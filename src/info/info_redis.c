@@ -8,6 +8,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/replicaof.h"
 #include "bulkhead/ipc/follower.h"
+#include "bulkhead/command/modules.h"
 #include "bulkhead/command/redis_version.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/info/checkpoints.h"
@@ -463,7 +464,7 @@ void info_cpu(const struct info *i)
 
 void info_modules(const struct info *i)
 {
-	(void)i; /* there are none */
+	modules_write_info(i->out);
 }
 
 void info_commandstats(const struct info *i)

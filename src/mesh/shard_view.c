@@ -8,10 +8,12 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/round.h"
+#include "bulkhead/store/replicated.h"
 #include "audit/audit_relay.h"
 #include "catch_up.h"
 #include "membership/members.h"
 #include "membership/origins.h"
+#include "membership/version.h"
 #include "old_copy.h"
 #include "placement/ownership.h"
 #include "placement/release.h"
@@ -193,7 +195,7 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	uint64_t clock_ms = wire_u64(in);
 	uint64_t position = wire_u64(in);
 	channel->vectors_lsn = wire_u64(in); /* vectors are reported whether durable or not */
-	bool had_data = wire_u8(in) != 0;
+	unsigned membership = wire_u8(in);
 	uint64_t arena_epoch = load_acquire(&channel->page->arena_epoch);
 	bool is_behind = false;
 	bool is_reloaded =
@@ -237,7 +239,9 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	channel->is_polling = false;
 	channel->is_ready = channel->has_reported = true;
 	libraries_note_poll(m, channel);
-	m->had_data |= had_data;
+	if ((membership & MEMBERSHIP_VERSION_4) && m->members.protocol_max >= PEER_VERSION_4)
+		version_adopt(m, PEER_VERSION_4);
+	m->had_data |= (membership & MEMBERSHIP_HAD_DATA) != 0;
 	if (m->had_data)
 		origins_add(m, &m->origins.with_data, m->self.node_id);
 	else if (channels_have_reported(m))

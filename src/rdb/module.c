@@ -7,6 +7,11 @@ enum { LETTER_BITS = 6, VERSION_BITS = 10 };
 
 static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
+bool rdb_is_module_kind(uint8_t kind)
+{
+	return kind == RDB_MODULE_2;
+}
+
 void rdb_module_name(uint64_t id, struct buf *out)
 {
 	buf_clear(out);
@@ -51,4 +56,54 @@ bool rdb_module_read(struct rdb_target *t, struct rdb_reader *r)
 	r->module_version = id & ((1u << VERSION_BITS) - 1);
 	return type != NULL && type->read(t, RDB_MODULE_2, r) && rdb_get_len(r, &tag) &&
 	       tag == RDB_FIELD_END;
+}
+
+/* ---- fields ---- */
+
+void rdb_put_field_unsigned(struct buf *out, uint64_t v)
+{
+	rdb_put_len(out, RDB_FIELD_UNSIGNED);
+	rdb_put_len(out, v);
+}
+
+void rdb_put_field_double(struct buf *out, double v)
+{
+	rdb_put_len(out, RDB_FIELD_DOUBLE);
+	rdb_put_double(out, v);
+}
+
+void rdb_put_field_string(struct buf *out, const void *bytes, uint64_t len)
+{
+	rdb_put_len(out, RDB_FIELD_STRING);
+	rdb_put_string(out, bytes, len);
+}
+
+static bool get_tag(struct rdb_reader *r, enum rdb_field expected)
+{
+	uint64_t tag;
+	return rdb_get_len(r, &tag) && tag == expected;
+}
+
+bool rdb_get_field_unsigned(struct rdb_reader *r, uint64_t *ret)
+{
+	return get_tag(r, RDB_FIELD_UNSIGNED) && rdb_get_len(r, ret);
+}
+
+/* Redis writes signed numbers under the tag of unsigned ones. */
+bool rdb_get_field_signed(struct rdb_reader *r, int64_t *ret)
+{
+	uint64_t tag;
+	return rdb_get_len(r, &tag) && (tag == RDB_FIELD_SIGNED || tag == RDB_FIELD_UNSIGNED) &&
+	       rdb_get_len(r, (uint64_t *)ret);
+}
+
+bool rdb_get_field_double(struct rdb_reader *r, double *ret)
+{
+	return get_tag(r, RDB_FIELD_DOUBLE) && rdb_get_double(r, ret);
+}
+
+bool rdb_get_field_string(struct rdb_reader *r, struct rdb_string *ret)
+{
+	ret->owned = NULL;
+	return get_tag(r, RDB_FIELD_STRING) && rdb_get_string(r, ret);
 }

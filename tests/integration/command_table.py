@@ -36,6 +36,10 @@ def table_names() -> set[str]:
     return {row.name for row in rows()}
 
 
+def module_names() -> list[bytes]:
+    return [module for module, command in [(b"ReJSON", "json.get"), (b"bf", "bf.add")] if command in table_names()]
+
+
 def newer_names() -> set[str]:
     """Returns the commands that Redis 7.0 lacks. One with a dot belongs to a module, which has its own versions."""
     return {row.name for row in rows() if (row.since >= (7, 2) or "." in row.name) and "CMD_INTERNAL" not in row.flags}

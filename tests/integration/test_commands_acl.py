@@ -137,8 +137,12 @@ def test_limits(node):
 def test_categories_are_those_of_redis(node, peer):
     """Of all commands that both have; DEBUG's subcommands are no commands to Redis."""
     ours, redis = node.wire(), peer.wire()
-    categories = ours("ACL", "CAT")
-    assert categories == redis("ACL", "CAT")
+    categories = redis("ACL", "CAT")
+    of_modules = {b"bloom": b"bf.", b"cms": b"cms.", b"cuckoo": b"cf.", b"json": b"json.", b"topk": b"topk."}
+    assert [name for name in ours("ACL", "CAT") if name not in of_modules] == categories
+    for category, prefix in of_modules.items():
+        assert set(ours("COMMAND", "LIST", "FILTERBY", "ACLCAT", category)) == \
+            {name for name in ours("COMMAND", "LIST") if name.startswith(prefix)}
     assert ours("COMMAND", "LIST", "FILTERBY", "ACLCAT", "scripting") == ours("ACL", "CAT", "scripting")
     common = set(ours("COMMAND", "LIST")) & set(redis("COMMAND", "LIST")) - {b"wait"}  # blocking, since 7.2
     assert len(common) > 200

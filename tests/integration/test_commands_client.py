@@ -470,7 +470,7 @@ def test_hello(server):
     reply = wire("HELLO")
     hello = dict(zip(reply[::2], reply[1::2]))
     assert hello[b"proto"] == 2 and hello[b"server"] == b"redis" and hello[b"role"] == b"master"
-    assert hello[b"id"] == wire("CLIENT", "ID") and hello[b"modules"] == []
+    assert hello[b"id"] == wire("CLIENT", "ID") and hello[b"modules"] == wire("MODULE", "LIST")
     assert hello[b"mode"] == b"standalone"
     assert re.match(rb"\d+\.\d+\.\d+$", hello[b"version"])
     hello = wire("HELLO", 3, "SETNAME", "me")

@@ -15,7 +15,7 @@ import differential_new
 import differential_old
 import rdb
 from differential_streams import STREAM_JUDGES
-from command_table import newer_names, table_names
+from command_table import module_names, newer_names, table_names
 from reply_cases import GROUPS
 from servers import REDIS_SERVER, version_of
 from wire import Closed, Connection, ReplyError, parse
@@ -82,12 +82,13 @@ def same_keyspace(a, b):
     return a in (b, b.replace(b",subexpiry=0", b""))
 
 
-def same_but_vectorset(a, b):
-    return same_keyspace(re.sub(rb"module:name=vectorset,.*\r\n", b"", a), b)
+def same_but_modules(a, b):
+    return re.findall(rb"module:name=(\w+),ver=80000,", b) == module_names() and \
+        same_keyspace(*(re.sub(rb"module:.*\r\n", b"", x) for x in (a, b)))
 
 
-def is_only_vectorset(a, b):
-    return [module[b"name"] if isinstance(module, dict) else module[1] for module in a] == [b"vectorset"] and b == []
+def lists_modules(_, b):
+    return [module[b"name"] if isinstance(module, dict) else module[1] for module in b] == module_names()
 
 
 def same_but_footer(a, b):
@@ -135,6 +136,9 @@ UNSTEADY_DIFFERENCES = [
     (r'"get\\x00" k', is_error("ERR unknown command"), "Redis finds GET when both happen to have one hash bucket"),
     ("xpending s g.*", STREAM_JUDGES[b"xpending"], "milliseconds since a delivery"),
     ("info keyspace|info KEYSPACE modules nothing", same_keyspace, "avg_ttl is an estimate"),
+    ("info modules|info KEYSPACE modules nothing", same_but_modules, "each server's built-in modules"),
+    ("module list", lists_modules, "each server's built-in modules"),
+    ("acl cat", lambda a, b: b[:len(a)] == a, "the categories of modules follow"),
     ("object freq k", is_nearly, "it decays by the minute"),
     ("command list FILTERBY PATTERN .*|acl cat (transaction|scripting)", same_members, "the order says nothing"),
 ]
@@ -159,8 +163,6 @@ REDIS_7_0_DIFFERENCES = [
 REDIS_8_DIFFERENCES = [
     ("dump .*", same_but_footer, "format version 12"),
     ("geopos .*|geo(search|radius) .* withcoord.*", differential_new.same_places, "the shortest text of a coordinate"),
-    ("info modules|info KEYSPACE modules nothing", same_but_vectorset, "a built-in module"),
-    ("module list", is_only_vectorset, "a built-in module"),
     (r"sort \{t\}n by \{t\}w_\* asc", is_refused_by_redis("ERR One or more scores can't be converted", [b"2", b"3", b"1"]),
      "a weight may not begin with a blank, nor be hexadecimal"),
     (r"eval .*acl_check_cmd\('publish'\).*", is_refused_by_redis("ERR Wrong number of args for redis.acl_check_cmd()", [1, 1]),

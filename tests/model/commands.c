@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/command/modules.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 #include "types/stream/store/stream.h"
@@ -351,9 +352,10 @@ bool commands_leave_out(enum command_id row)
 	}
 }
 
-/* all_shapes, then a row without shapes for each other command that has an example. */
+/* all_shapes, then a row without shapes for each other command that has an example. The
+ * commands of modules come last. */
 static struct shapes rows[COMMAND__COUNT];
-static size_t row_count;
+static size_t row_count, core_row_count;
 
 const struct shapes *commands_of(unsigned row)
 {
@@ -364,15 +366,24 @@ const struct shapes *commands_of(unsigned row)
 	return NULL;
 }
 
-__attribute__((constructor)) static void list_rows(void)
+static void add_examples(uint32_t except_categories)
 {
 	struct example e;
-	memcpy(rows, all_shapes, sizeof(all_shapes));
-	row_count = sizeof(all_shapes) / sizeof(all_shapes[0]);
 	for (unsigned row = 0; row < COMMAND__COUNT; row++) {
+		if (command_table[row].acl & except_categories)
+			continue;
 		if (command_handler((uint16_t)row) && !commands_of(row) && example_of(row, &e))
 			rows[row_count++].row = (enum command_id)row;
 	}
+}
+
+__attribute__((constructor)) static void list_rows(void)
+{
+	memcpy(rows, all_shapes, sizeof(all_shapes));
+	row_count = sizeof(all_shapes) / sizeof(all_shapes[0]);
+	add_examples(ACL_MODULES);
+	core_row_count = row_count;
+	add_examples(0);
 }
 
 /* ---- random words ---- */
@@ -618,8 +629,9 @@ void commands_keep_payload(struct commands *g)
 
 const struct shapes *commands_any_row(struct commands *g)
 {
+	const size_t count = g->has_modules ? row_count : core_row_count;
 	for (;;) {
-		const struct shapes *s = &rows[rng_below(&g->rng, row_count)];
+		const struct shapes *s = &rows[rng_below(&g->rng, count)];
 		bool is_rare = s->row == COMMAND_flushall || s->row == COMMAND_flushdb ||
 			       s->row == COMMAND_swapdb || s->row == COMMAND_pfselftest;
 		bool is_reader = (command_table[s->row].flags & CMD_WRITE) == 0;

@@ -19,6 +19,7 @@ struct commands {
 	struct rng rng;
 	const char *tag;    /* in front of all keys; may be NULL */
 	struct buf payload; /* of the last DUMP that found something */
+	bool has_modules;   /* their commands are drawn too, which gives a seed another history */
 	char words[WORDS_MAX][WORD_BYTES_MAX];
 	struct arg argv[WORDS_MAX]; /* the line that was made last */
 	uint32_t argc;

@@ -300,7 +300,8 @@ START_TEST(test_effects_reproduce_every_command)
 	commands_line(&m.commands, "set k v");
 	harness_row(&m.a, &command_table[COMMAND_set], m.commands.argc, m.commands.argv);
 	ck_assert(apply_effects());
-	for (uint64_t i = 0; i < rounds; i++) {
+	for (uint64_t i = 0; i < rounds + rounds / 4; i++) {
+		m.commands.has_modules = i >= rounds;
 		const struct shapes *s = row_in_turn(i);
 		ck_assert_msg(step(s), "seed %llu, step %llu: %s (%u effects)",
 			      (unsigned long long)m.seed, (unsigned long long)i,

@@ -89,9 +89,9 @@ def test_mistakes_are_refused(tmp_path, text, message):
 
 
 def test_acl_rules_for_absent_commands_are_kept(make_cluster):
-    node = make_cluster(config="user bob on nopass ~* -@all +get +VADD -@array +JSON.GET -hotkeys|start -vadd (+ft.search ~a)\n")
-    assert "-@all +get -@array +json.get -hotkeys|start -vadd (~a resetchannels -@all +ft.search)" in node.client().acl_list()[0]
+    node = make_cluster(config="user bob on nopass ~* -@all +get +VADD -@array +TS.GET -hotkeys|start -vadd (+ft.search ~a)\n")
+    assert "-@all +get -@array +ts.get -hotkeys|start -vadd (~a resetchannels -@all +ft.search)" in node.client().acl_list()[0]
     bob = node.client(username="bob", password="any")
     assert bob.get("a") is None
     with pytest.raises(redis.exceptions.NoPermissionError):
-        bob.set("json.get", 1)
+        bob.set("ts.get", 1)

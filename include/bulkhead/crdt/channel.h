@@ -43,10 +43,10 @@ enum worker_message {
 	WORKER_PUBLISH,
 
 	/* ---- worker to gossip ---- */
-	/* clock_ms u64, backlog position u64, lsn u64, had_data u8; then partition u8, vector for
+	/* clock_ms u64, backlog position u64, lsn u64, membership u8; then partition u8, vector for
 	 * each partition that changed since the last answer on this socket (the first: all). Later
 	 * writes are stamped clock_ms or later. The vectors are as of the position, durable once
-	 * log.stable reaches the LSN. had_data: the shard was converted with standalone data. */
+	 * log.stable reaches the LSN. membership: the shard's bits of enum membership. */
 	WORKER_VECTORS,
 	/* No fields. */
 	WORKER_WAKE,
@@ -116,8 +116,8 @@ enum worker_message {
 	/* The answer: that node id, the next position, and the accesses of the keys in between. */
 	WORKER_ACCESSES_COPY,
 
-	/* To the worker, for each other member: node id varint, is_away u8, and the partitions
-	 * that it may hold as 4 u64. */
+	/* To the worker, for each other member: node id varint, its newest version u8 (0:
+	 * unknown), is_away u8, and the partitions that it may hold as 4 u64. */
 	WORKER_MEMBERS,
 
 	/* Like WORKER_COPY_STEP, for an audit. Adopts a copy that is ready and has no write that

@@ -104,7 +104,8 @@ enum membership {
 	MEMBERSHIP_HAD_DATA = 4,       /* there was such data */
 	MEMBERSHIP_VERSION_3 = 8,      /* the cluster uses that version of the peer protocol */
 	MEMBERSHIP_GROUPS_SHARED = 16, /* and peers were sent the pending entries from before */
-	MEMBERSHIP_ALL = 31,
+	MEMBERSHIP_VERSION_4 = 32,     /* the cluster uses that version, or the data needs it */
+	MEMBERSHIP_ALL = 63,
 };
 
 unsigned replicated_membership(const struct shard *sh);
@@ -130,6 +131,8 @@ static inline bool replicated_merges_libraries(const struct shard *sh)
 
 /* Sets MEMBERSHIP_VERSION_3 unless it is set. In the open transaction. */
 void replicated_begin_version_3(struct shard *sh);
+/* The same for MEMBERSHIP_VERSION_4. */
+void replicated_begin_version_4(struct shard *sh);
 void mut_membership(struct shard *sh, unsigned membership, unsigned node_id);
 struct effect replicated_membership_effect(const struct shard *sh);
 void mut_cut(struct shard *sh, struct cut_id cut, bool is_partial);
@@ -183,6 +186,8 @@ struct write_recorder {
 	 * has consumed it, or it was delivered before a late entry moved that id back. */
 	bool (*was_delivered)(struct shard *sh, unsigned db, const struct key *k, const void *group,
 			      uint32_t group_len, struct stream_id id);
+	/* Returns false while a member may not know the types after the core types. */
+	bool (*allows_later_types)(const struct shard *sh);
 };
 
 /* Returns true if writes are now recorded: they are a client's, not a merge's or metadata. */

@@ -9,6 +9,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/value.h"
 #include "exec/exec-local.h"
 #include "types/hash/store/hash.h"
@@ -412,6 +413,16 @@ bool exec_is_type(struct exec *x, const struct entry *e, enum value_type type)
 bool exec_is_string(struct exec *x, const struct entry *e)
 {
 	return exec_is_type(x, e, TYPE_STRING);
+}
+
+bool exec_may_use_modules(struct exec *x)
+{
+	const struct write_recorder *recorder = x->sh->recording.recorder;
+	if (recorder == NULL || recorder->allows_later_types(x->sh))
+		return true;
+	exec_error(x, "ERR this data type needs peer protocol version 4: upgrade every member of "
+		      "the cluster, or forget those that are gone");
+	return false;
 }
 
 bool exec_may_store(struct exec *x, uint64_t bytes, uint64_t elements)

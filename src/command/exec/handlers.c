@@ -4,6 +4,8 @@
 #include "exec/handlers.h"
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/command/modules.h"
+#include "exec/exec-local.h"
 
 _Static_assert((int)COMMAND__COUNT <= (int)BH_COMMANDS_MAX,
 	       "every row has its counters in the shared pages");
@@ -27,9 +29,17 @@ static command_fn handlers[COMMAND__COUNT] = {
 };
 /* clang-format on */
 
+static void run_module_command(struct exec *x)
+{
+	if (exec_may_use_modules(x))
+		handlers[x->cmd->id](x);
+}
+
 command_fn command_handler(uint16_t id)
 {
-	return id < COMMAND__COUNT ? handlers[id] : NULL;
+	if (id >= COMMAND__COUNT || handlers[id] == NULL)
+		return NULL;
+	return command_table[id].acl & ACL_MODULES ? run_module_command : handlers[id];
 }
 
 void command_set_handler(uint16_t id, command_fn fn)

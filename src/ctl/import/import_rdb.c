@@ -201,7 +201,7 @@ static void lose_module(struct import *im, const struct rdb_file *f)
 
 	snprintf(what, sizeof(what), "auxiliary data of the module %.*s", (int)f->text.len,
 		 f->text.data);
-	losses_add(&im->losses, what, "modules are not supported");
+	losses_add(&im->losses, what, "the module is not supported");
 }
 
 static bool import_items(struct import *im, struct rdb_file *f, bool *has_commands)

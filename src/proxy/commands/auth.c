@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/command/modules.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/tls/session.h"
 #include "acl/acl_log.h"
@@ -124,7 +125,10 @@ static void reply_hello(struct client *c)
 		resp_write_bulk_str(out, is_replica() ? "replica" : "master");
 	}
 	resp_write_bulk_str(out, "modules");
-	resp_write_array_head(out, 0);
+	if (c->is_sentinel)
+		resp_write_array_head(out, 0);
+	else
+		modules_write_list(out, c->resp);
 	client_reply_end(c);
 }
 

@@ -1,5 +1,5 @@
 /* MODULE as a Redis answers that may load no modules. */
-#include "bulkhead/resp/writer.h"
+#include "bulkhead/command/modules.h"
 #include "commands.h"
 #include "proxy.h"
 #include "reply/reply.h"
@@ -10,7 +10,7 @@
 	{ \
 		(void)argc; \
 		(void)argv; \
-		client_error(c, "ERR MODULE command not allowed: this server has no modules"); \
+		client_error(c, "ERR MODULE command not allowed: this server loads no modules"); \
 	}
 NO_MODULES(module_load)
 NO_MODULES(module_loadex)
@@ -21,6 +21,6 @@ void proxy_module_list(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	(void)argc;
 	(void)argv;
-	resp_write_array_head(client_reply(c), 0);
+	modules_write_list(client_reply(c), c->resp);
 	client_reply_end(c);
 }
