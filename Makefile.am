@@ -36,6 +36,7 @@ include src/resp/local.mk
 include src/store/local.mk
 include src/effect/local.mk
 include src/rdb/local.mk
+include src/feed/local.mk
 include src/log/local.mk
 include src/command/local.mk
 include src/info/local.mk

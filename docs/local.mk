@@ -108,6 +108,7 @@ EXTRA_DIST += \
 	docs/adr/0118-connections-are-packed.md \
 	docs/adr/0119-a-sequence-lock-per-partition.md \
 	docs/adr/0120-a-type-is-one-folder.md \
+	docs/adr/0123-workers-write-commands-for-redis-replicas.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/CODE.md \

@@ -355,6 +355,7 @@ EXTRA_DIST += \
 	tests/bench/hit_rate.py \
 	tests/bench/job_queue.js \
 	tests/bench/kill_pause.py \
+	tests/bench/feed.py \
 	tests/bench/import_time.py \
 	tests/bench/memory_use.py \
 	tests/bench/scaling.py \
@@ -438,6 +439,7 @@ EXTRA_DIST += \
 	tests/integration/test_commands_tracking.py \
 	tests/integration/test_commands_transaction.py \
 	tests/integration/test_export.py \
+	tests/integration/test_feed.py \
 	tests/integration/test_migrate.py \
 	tests/integration/test_import.py \
 	tests/integration/test_import_tls.py \
@@ -498,6 +500,7 @@ EXTRA_DIST += \
 	tests/process/applications/package-lock.json \
 	tests/process/applications/package.json \
 	tests/process/applications/sidekiq_app.rb \
+	tests/process/applications/migration.py \
 	tests/process/applications/stores.py \
 	tests/process/applications/trial.py \
 	tests/process/cluster.py \

@@ -1,4 +1,5 @@
 /* The sections of INFO that Redis has too, by its names. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <sys/sysinfo.h>
 #include <sys/utsname.h>
@@ -7,6 +8,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/replicaof.h"
+#include "bulkhead/feed/reader.h"
 #include "bulkhead/ipc/follower.h"
 #include "bulkhead/command/modules.h"
 #include "bulkhead/command/redis_version.h"
@@ -339,13 +341,13 @@ void info_stats(const struct info *i)
 	info_number(i, "total_net_input_bytes", p->net_input_bytes);
 	info_number(i, "total_net_output_bytes", p->net_output_bytes);
 	info_number(i, "total_net_repl_input_bytes", 0);
-	info_number(i, "total_net_repl_output_bytes", 0);
+	info_number(i, "total_net_repl_output_bytes", p->net_repl_output_bytes);
 	info_line(i, "instantaneous_input_kbps", "%.2f", ratio(rates->input_bytes, 1024));
 	info_line(i, "instantaneous_output_kbps", "%.2f", ratio(rates->output_bytes, 1024));
 	info_number(i, "rejected_connections", p->connections_rejected);
-	info_number(i, "sync_full", 0);
-	info_number(i, "sync_partial_ok", 0);
-	info_number(i, "sync_partial_err", 0);
+	info_number(i, "sync_full", p->sync_full);
+	info_number(i, "sync_partial_ok", p->sync_partial_ok);
+	info_number(i, "sync_partial_err", p->sync_partial_err);
 	info_number(i, "expired_subkeys", s->expired_fields);
 	info_number(i, "expired_keys", s->expired_keys);
 	info_line(i, "expired_stale_perc", "%.2f", expired_stale_percent(i));
@@ -415,6 +417,58 @@ static void info_master_link(const struct info *i)
 	info_number(i, "replica_skipped", f->skipped);
 }
 
+/* A member reports only its peers here, because a failover cannot use a Redis replica. */
+static struct feed_status look_at_feed(const struct node_view *view, struct feed_node *ret)
+{
+	*ret = (struct feed_node){ view->shards, view->proxies, view->shard_count,
+				   view->proxy_count };
+	return cluster_mode(view->settings).is_member ? (struct feed_status){ 0 }
+						      : feed_status(ret);
+}
+
+static void info_redis_replicas(const struct info *i)
+{
+	struct feed_node node;
+	const struct feed_status feed = look_at_feed(i->node, &node);
+	struct feed_replica r;
+	struct buf rows = { 0 };
+	unsigned count = 0;
+	for (unsigned at = 0; feed_next_replica(&node, &at, &r);) {
+		if (feed_is_following(&r, &feed))
+			buf_printf(&rows,
+				   "slave%u:ip=%s,port=%u,state=%s,offset=%" PRIu64 ",lag=%" PRIu64
+				   "\r\n",
+				   count++, r.host, r.port, feed_state_name(&r),
+				   r.state == FEED_ONLINE ? r.offset : 0,
+				   (clock_mono_ms() - r.heard_ms) / 1000);
+	}
+	info_number(i, "connected_slaves", count);
+	buf_append(i->out, rows.data, rows.len);
+	buf_free(&rows);
+}
+
+static void info_stream(const struct info *i)
+{
+	struct feed_node node;
+	const struct feed_status feed = look_at_feed(i->node, &node);
+	const bool has_feed = feed.id != 0;
+	const uint64_t held = has_feed ? feed_held_bytes(&node, NULL) : 0;
+	const uint64_t history = held < feed.offset ? held : feed.offset;
+	char replid[FEED_REPLID_SIZE];
+	feed_replid(feed.id, replid);
+	info_line(i, "master_replid", "%.40s",
+		  has_feed ? replid : (const char *)i->node->clock->run_id);
+	info_line(i, "master_replid2", "%040d", 0);
+	info_number(i, "master_repl_offset",
+		    has_feed ? feed.offset : i->node->clock->follower.offset);
+	info_line(i, "second_repl_offset", "-1");
+	info_number(i, "repl_backlog_active", has_feed || i->t->backlog_size != 0);
+	info_number(i, "repl_backlog_size",
+		    has_feed ? i->node->settings->repl_backlog_size : i->t->backlog_size);
+	info_number(i, "repl_backlog_first_byte_offset", feed.offset - history + has_feed);
+	info_number(i, "repl_backlog_histlen", history + i->t->backlog_record_bytes);
+}
+
 void info_replication(const struct info *i)
 {
 	const bool is_replica = i->node->settings->replicaof[0] != '\0';
@@ -425,7 +479,7 @@ void info_replication(const struct info *i)
 		info_line(i, "role", is_replica ? "slave" : "master");
 		if (is_replica)
 			info_master_link(i);
-		info_number(i, "connected_slaves", 0);
+		info_redis_replicas(i);
 	}
 	if (settings_min_replicas(i->node->settings) != 0)
 		info_number(i, "min_slaves_good_slaves", i->node->good_peers);
@@ -433,14 +487,7 @@ void info_replication(const struct info *i)
 		node_view_roles(i->node) != NULL &&
 		routes_show_failover(i->node->routes, i->node->proxies, i->node->proxy_count);
 	info_line(i, "master_failover_state", is_failing_over ? "waiting-for-sync" : "no-failover");
-	info_line(i, "master_replid", "%.40s", (const char *)i->node->clock->run_id);
-	info_line(i, "master_replid2", "%040d", 0);
-	info_number(i, "master_repl_offset", i->node->clock->follower.offset);
-	info_line(i, "second_repl_offset", "-1");
-	info_number(i, "repl_backlog_active", i->t->backlog_size != 0);
-	info_number(i, "repl_backlog_size", i->t->backlog_size);
-	info_number(i, "repl_backlog_first_byte_offset", 0);
-	info_number(i, "repl_backlog_histlen", i->t->backlog_record_bytes);
+	info_stream(i);
 }
 
 static void seconds_line(const struct info *i, const char *name, uint64_t us)

@@ -381,6 +381,8 @@ __attribute__((noinline)) static enum admission admit_first(const struct client 
 {
 	const struct parsed parsed = { c, cmd, argc, argv };
 	struct admit_request r = { cmd->flags, c->user == &loader_user, each_command, &parsed };
+	if (cmd->id == COMMAND_replconf && (c->flags & CLIENT_TAKES_RDB))
+		return ADMIT_RUN; /* a pause is how operators let a replica catch up */
 	if (cmd->id == COMMAND_exec && c->transaction)
 		r.flags = transaction_flags(c);
 	else if (!(c->flags & CLIENT_ONLY_READS) && scripts_may_write(cmd, argc, argv))

@@ -1,9 +1,11 @@
 /* Registers the features with the two lower layers that call them: sessions and the relay. */
 #include "feature_hooks.h"
 
+#include "bulkhead/base/mem.h"
 #include "acl/acl_log.h"
 #include "commands/commands.h"
 #include "control/relay.h"
+#include "feed/replicas.h"
 #include "handover/transfer.h"
 #include "multi/transaction.h"
 #include "persist/export.h"
@@ -40,8 +42,12 @@ static void on_close(struct client *c)
 	transaction_unwatch(c);
 	if (c->flags & CLIENT_MONITOR)
 		monitor_detach(c);
-	if (c->flags & CLIENT_TAKES_RDB)
+	if (c->flags & CLIENT_TAKES_RDB) {
+		replicas_forget(c);
 		export_forget(c);
+	}
+	mem_free(c->announced_host);
+	c->announced_host = NULL;
 }
 
 static void take_messages(void)

@@ -1,7 +1,7 @@
 # proxy: client connections, routing, reply order.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/proxy/libproxy.a
-PROXY_LIBS = src/proxy/libproxy.a src/net/libnet.a src/info/libinfo.a $(REDIS_CLUSTER_LIBS) $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+PROXY_LIBS = src/proxy/libproxy.a src/net/libnet.a src/info/libinfo.a src/feed/libfeed.a $(REDIS_CLUSTER_LIBS) $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
 PROXY_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/proxy
 src_proxy_libproxy_a_SOURCES = \
 	src/proxy/acl/acl_log.c \
@@ -84,6 +84,16 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/dispatch.h \
 	src/proxy/feature_hooks.c \
 	src/proxy/feature_hooks.h \
+	src/proxy/feed/cuts.c \
+	src/proxy/feed/cuts.h \
+	src/proxy/feed/link.c \
+	src/proxy/feed/link.h \
+	src/proxy/feed/replicas.c \
+	src/proxy/feed/replicas.h \
+	src/proxy/feed/roster.c \
+	src/proxy/feed/roster.h \
+	src/proxy/feed/stream.c \
+	src/proxy/feed/sync.c \
 	src/proxy/handover/give.c \
 	src/proxy/handover/give.h \
 	src/proxy/handover/record.c \
@@ -157,6 +167,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/report/hotkeys.h \
 	src/proxy/report/info.h \
 	src/proxy/report/info_bulkhead.c \
+	src/proxy/report/info_feed.c \
+	src/proxy/report/info_feed.h \
 	src/proxy/report/info_peers.c \
 	src/proxy/routing/admit.c \
 	src/proxy/routing/admit.h \
@@ -180,6 +192,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/drain.h \
 	src/proxy/routing/early.c \
 	src/proxy/routing/early.h \
+	src/proxy/routing/feed_node.c \
+	src/proxy/routing/feed_node.h \
 	src/proxy/routing/group.c \
 	src/proxy/routing/group.h \
 	src/proxy/routing/loaded.c \

@@ -51,6 +51,8 @@
 #include "control/relay.h"
 #include "direct.h"
 #include "feature_hooks.h"
+#include "feed/replicas.h"
+#include "feed/roster.h"
 #include "handover/give.h"
 #include "handover/shed.h"
 #include "handover/take.h"
@@ -181,6 +183,7 @@ static void on_cron(void *unused)
 	client_parked_cron();
 	scripts_restore();
 	export_cron();
+	roster_cron();
 	migrate_cron();
 	migrator_cron();
 	redirect_cron();
@@ -262,6 +265,7 @@ static void start(void)
 	page->event_audiences = 0;
 	awaited_start();
 	transfer_start();
+	roster_start();
 	stats_start();
 	coalesce_start();
 	const struct settings *s = &proxy.settings;
@@ -404,6 +408,7 @@ static void turn(void)
 	client_run_woken();
 	if (proxy.has_primary)
 		primary_note_drained();
+	any = replicas_step() || any;
 	shed_choose();
 	client_flush_all();
 	shed_step();
@@ -447,7 +452,8 @@ static void finish_requests(void)
 	do {
 		each_client(blocked_recall);
 		turn();
-	} while (pending_count_awaited(shards_absent()) > 0 && may_wait(deadline_ms - time_ms / 2));
+	} while ((pending_count_awaited(shards_absent()) > 0 || replicas_are_behind()) &&
+		 may_wait(deadline_ms - time_ms / 2));
 	each_client(client_end);
 	client_flush_all();
 	while (proxy.client_count + linger_count() + pending_count_awaited(shards_absent()) > 0 &&

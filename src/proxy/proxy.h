@@ -216,7 +216,7 @@ enum client_flag {
 	/* Clients of other proxies may have their tracking messages redirected to it. */
 	CLIENT_IS_TARGET = 1u << 20,
 	CLIENT_RESTRICTED = 1u << 21, /* its user may not do everything: users.h */
-	CLIENT_TAKES_RDB = 1u << 22,  /* after SYNC: export.h */
+	CLIENT_TAKES_RDB = 1u << 22,  /* after SYNC or PSYNC: export.h, feed/replicas.h */
 	CLIENT_ONLY_READS = 1u << 23, /* so does the script that it waited to run: scripts_ask() */
 	CLIENT_FROZEN = 1u << 24,     /* for a handover: it is neither read nor run */
 	CLIENT_READS_REPLICAS = 1u << 25, /* it has sent READONLY */
@@ -336,7 +336,8 @@ struct client {
 	uint32_t request_usec; /* that its latest request has taken */
 	unsigned db;
 	int resp;
-	uint32_t replconf; /* what it has said of itself: sync_commands.c */
+	uint32_t replconf;    /* what it has said of itself: sync_commands.c */
+	char *announced_host; /* by REPLCONF ip-address, or NULL */
 	char name[CLIENT_NAME_MAX], lib_name[64], lib_ver[64];
 	char peer[64], local[64];
 	uint64_t public_id;             /* its first id, which is the one that users see */

@@ -1,4 +1,6 @@
 /* From a value's type, or the byte before it, to the functions that write and read it. */
+#include "bulkhead/base/bytes.h"
+#include "bulkhead/base/hash.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "type.h"
@@ -56,6 +58,13 @@ unsigned rdb_value_version(const struct entry *e)
 {
 	const struct rdb_type *type = rdb_types[entry_type(e)];
 	return type->version != NULL ? type->version(e) : RDB_VERSION_WRITTEN;
+}
+
+void rdb_payload_write(struct buf *out, const struct entry *e)
+{
+	rdb_value_write(out, e);
+	put_le(out, rdb_value_version(e), sizeof(uint16_t));
+	put_le(out, crc64_jones(0, out->data, out->len), sizeof(uint64_t));
 }
 
 bool rdb_value_read(struct rdb_target *target, const uint8_t *p, uint64_t n)

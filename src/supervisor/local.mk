@@ -1,7 +1,7 @@
 # supervisor: bulkheadd. It must never link what can parse data from a network, OpenSSL or Lua.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/supervisor/libsupervisor.a
-SUPERVISOR_LIBS = src/supervisor/libsupervisor.a src/info/libinfo.a src/metrics/libmetrics.a \
+SUPERVISOR_LIBS = src/supervisor/libsupervisor.a src/info/libinfo.a src/feed/libfeed.a src/metrics/libmetrics.a \
 	src/log/liblog.a src/mesh/libmesh.a $(COMMAND_LIBS) $(EV_LIBS)
 SUPERVISOR_CPPFLAGS = $(AM_CPPFLAGS) -iquote $(top_srcdir)/src/supervisor
 src_supervisor_libsupervisor_a_SOURCES = \

@@ -19,6 +19,7 @@
 #include "crossshard/fence.h"
 #include "format.h"
 #include "request/blob.h"
+#include "request/feed_host.h"
 #include "request/link_set.h"
 #include "request/links.h"
 #include "request/messages.h"
@@ -182,6 +183,7 @@ void worker_take_over(struct worker *w)
 		break;
 	}
 	log_attach(w);
+	feed_host_start(w);
 	replication_start(w);
 	blob_count(w);
 	messages_start(w);

@@ -22,6 +22,7 @@
 #include "crossshard/bell.h"
 #include "crossshard/order.h"
 #include "memory/room.h"
+#include "request/feed_host.h"
 #include "request/link_set.h"
 #include "scheduling.h"
 #include "upkeep.h"
@@ -126,6 +127,7 @@ static void tick(void *arg)
 	waiters_tick(w);
 	links_tick(w);
 	log_tick(w);
+	feed_host_tick();
 	saver_tick(w);
 	defragger_tick(w);
 	scheduling_tick();

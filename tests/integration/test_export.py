@@ -231,17 +231,6 @@ def test_sync_of_who_knows_no_marks(start, tmp_path):
     assert len(take_counted(wire)) == path.stat().st_size
 
 
-def test_replicas_are_refused(start):
-    """There are no changes to send them after the file."""
-    node = start("one_shard", appendonly="yes")
-    wire = node.wire()
-    refusal = "ERR Redis replication is not supported"
-    assert wire("REPLCONF", "listening-port", 6380, "capa", "eof", "capa", "psync2") == "OK"
-    assert wire.error("PSYNC", "?", -1).startswith(refusal)
-    assert wire.error("SYNC").startswith(refusal)
-    assert wire("PING") == "PONG"
-
-
 def test_without_a_log(start, tmp_path):
     """The file is made from a snapshot, and is not a save."""
     node, redis = start("four_shards"), start("redis")

@@ -333,7 +333,8 @@ bool commands_leave_out(enum command_id row)
 	case COMMAND_debug_oom:
 	case COMMAND_debug_panic:
 	case COMMAND_debug_segfault:
-	case COMMAND_shard_snapshot_cut: /* only signals the worker */
+	case COMMAND_shard_feed: /* these two only signal the worker */
+	case COMMAND_shard_snapshot_cut:
 	/* Their arguments are structures; what a transaction does, other commands do. */
 	case COMMAND_shard_await:
 	case COMMAND_shard_cancel:

@@ -40,6 +40,14 @@ def test_planned_events_cost_nothing(applications, tmp_path, setup):
     assert all(application.is_finished() for application in history.values())
 
 
+def test_a_move_from_redis_and_back_loses_no_job(applications, tmp_path):
+    provide("scripts/newer-redis", "8.8.0")
+    history = trial.run(tmp_path, [], ["move_and_return"], more_programs=list(trial.queue_programs()), sentinel_service=True,
+                        redis_server=harness.TOP / ".build/redis-8.8/bin/redis-server", down_after_ms=30000)
+    assert not history.violations()
+    assert all(application.is_finished() for application in history.values())
+
+
 def test_two_writers_are_caught(applications, tmp_path):
     found = trial.run(tmp_path, ["spread"], ["split_writers"], drain_s=0, writers="any").violations()
     assert found["redlock/spread"]["overlaps"] and found["stream/spread"]["doubled"]

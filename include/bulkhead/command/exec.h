@@ -112,6 +112,8 @@ struct exec_host {
 	const char *(*script_end)(void *arg, bool has_written);
 	/* Replies to a script's INFO or LASTSAVE. */
 	void (*report)(void *arg, struct exec *x);
+	/* Cuts the feed for Redis replicas; first starts a new one, unless `new_id` is 0. */
+	void (*cut_feed)(void *arg, uint64_t new_id);
 };
 
 /* Which keys a script can access, whatever its arguments and the data are. */

@@ -96,6 +96,7 @@ enum command_trait {
 	TRAIT_SUBSCRIBES = 1u << 13, /* its arguments are channels, which the ACL must allow */
 	TRAIT_EDITS_USER = 1u << 14, /* changes or deletes the users that it names */
 	TRAIT_SECRETS = 1u << 15,    /* arguments are redacted: proxy/util/redact.c */
+	TRAIT_CUTS_FEED = 1u << 16,  /* every shard must run it, even if its proxy has died */
 };
 
 /* The arguments of a command that takes elements from whichever of its keys has some. A timeout is

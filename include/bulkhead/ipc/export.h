@@ -10,6 +10,11 @@
  *	exporter → orders   one byte, EXPORT_READY: it has the newest checkpoints; not for a
  *	                    snapshot
  *	orders → exporter   struct export_order
+ *
+ * and with EXPORT_FOR_REPLICA, so that the proxy can first find the file's place in the feed:
+ *
+ *	exporter → orders   EXPORT_READY: the file's point in time is fixed
+ *	orders → exporter   EXPORT_READY
  */
 #ifndef BULKHEAD_IPC_EXPORT_H
 #define BULKHEAD_IPC_EXPORT_H
@@ -32,7 +37,8 @@ enum export_flag {
 	 * because that depends on maxmemory-policy. */
 	EXPORT_LRU = 1u << 3,
 	EXPORT_LFU = 1u << 4,
-	EXPORT_VALKEY = 1u << 5, /* field TTLs in Valkey's format instead of Redis' */
+	EXPORT_VALKEY = 1u << 5,      /* field TTLs in Valkey's format instead of Redis' */
+	EXPORT_FOR_REPLICA = 1u << 6, /* nothing is left out, even if Valkey cannot load it */
 };
 
 struct export_order {

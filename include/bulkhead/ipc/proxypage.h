@@ -26,6 +26,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/ipc/balance.h"
 #include "bulkhead/ipc/doorbell.h"
+#include "bulkhead/ipc/feed.h"
 #include "bulkhead/ipc/histogram.h"
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/request_class.h"
@@ -60,6 +61,7 @@ struct proxy_stats {
 	 * again, because they had changed */
 	uint64_t migrations, migrators, migrated_keys, migrated_again;
 	uint64_t connections_moved; /* here, from other proxies */
+	uint64_t sync_full, sync_partial_ok, sync_partial_err, net_repl_output_bytes;
 	uint64_t watching_clients, clients_with_timeout, used_memory_startup;
 	/* Largest buffers of one client in the last seconds. These do not add up. */
 	uint64_t recent_max_input_bytes, recent_max_output_bytes;
@@ -167,6 +169,7 @@ struct proxypage {
 	_Alignas(64) struct balance_words balance;
 	struct span_ring spans;
 	struct awaited_keys awaited;
+	_Alignas(64) struct feed_replicas feed;
 	_Alignas(64) _Atomic uint64_t quiet_shards; /* whose rings may hold a REQUEST_QUIET */
 	/* Key of the last batch or split command that orders a write to any partition of a shard;
 	 * and to one partition. */

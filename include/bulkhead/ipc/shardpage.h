@@ -11,6 +11,7 @@
  *   …        log buffer: frames on their way to the log's files; log/wal.h
  *   …        replication backlog (sparse); crdt/backlog.h
  *   …        staging area (sparse); crdt/round.h
+ *   …        commands for Redis replicas (sparse); ipc/feed.h
  *
  * Words marked [tx] change only inside a transaction, through tx_touch(), so a rollback restores
  * them together with the arena. All others are plain counters or publication words.
@@ -25,6 +26,7 @@
 
 #include "bulkhead/ipc/cut.h"
 #include "bulkhead/ipc/doorbell.h"
+#include "bulkhead/ipc/feed.h"
 #include "bulkhead/ipc/fence.h"
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/message.h"
@@ -44,7 +46,8 @@
 #define SHARDPAGE_BACKLOG_BYTES 0x40000000ull /* 1 GiB */
 #define SHARDPAGE_STAGING_OFFSET (SHARDPAGE_BACKLOG_OFFSET + SHARDPAGE_BACKLOG_BYTES)
 #define SHARDPAGE_STAGING_BYTES 0x8000000ull /* 128 MiB */
-#define SHARDPAGE_BYTES (SHARDPAGE_STAGING_OFFSET + SHARDPAGE_STAGING_BYTES)
+#define SHARDPAGE_FEED_OFFSET (SHARDPAGE_STAGING_OFFSET + SHARDPAGE_STAGING_BYTES)
+#define SHARDPAGE_BYTES (SHARDPAGE_FEED_OFFSET + FEED_RING_BYTES + FEED_STALE_BYTES)
 #ifdef BH_TINY_SLABS
 #define SHARDPAGE_LOG_BYTES 0x10000ull
 #else
@@ -416,6 +419,7 @@ struct shardpage {
 	} partition[BH_PARTITIONS];
 	_Alignas(64) struct conflict_log conflict_log;
 	_Alignas(64) struct shard_claim claim;
+	_Alignas(64) struct feed_words feed;
 	/* Monotonic time of the oldest write that a client blocked on several shards has been told
 	 * of, and has not come for; 0: none. It counts for BH_TOLD_NS (ADR 105). */
 	_Alignas(64) _Atomic uint64_t told_ns;

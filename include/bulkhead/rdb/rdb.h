@@ -41,6 +41,9 @@ void rdb_value_write(struct buf *out, const struct entry *e);
  * fields that expire and streams with idempotency records, which came later. */
 unsigned rdb_value_version(const struct entry *e);
 
+/* Writes the payload of DUMP to the empty `out`: the value, that version and a checksum. */
+void rdb_payload_write(struct buf *out, const struct entry *e);
+
 /* Where a value is read to. */
 struct rdb_target {
 	struct shard *sh;

@@ -86,6 +86,9 @@ struct effect {
 	uint64_t member_len;
 	const uint8_t *value;
 	uint64_t value_len;
+	/* Not encoded, and valid only during emit(); may be NULL. What the mutator knows of the
+	 * previous state, for the type's commands to Redis replicas (feed/type.h). */
+	const void *context;
 };
 
 /* Returns effect_type(), or the type that a TYPE_OP names. */

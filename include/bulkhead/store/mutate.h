@@ -71,6 +71,10 @@ void mut_flush(struct shard *sh, unsigned db);
 /* The same for one partition, where `db` may also be the staged counterpart of a visible database.
  * The caller tells tracking clients. */
 void mut_flush_partition(struct shard *sh, unsigned db, unsigned partition);
+/* The context of its effect on a member: the tables that it has detached, or NULL. */
+struct flushed_partition {
+	const struct keyspace *db[BH_MEMBER_DBS];
+};
 void mut_swapdb(struct shard *sh, unsigned a, unsigned b);
 /* The same for the partitions first … last alone, for reading what another shard had written. No
  * effect is told. */

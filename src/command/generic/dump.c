@@ -25,9 +25,7 @@ void dump_write(struct buf *reply, const struct entry *e)
 {
 	struct buf payload;
 	buf_init(&payload);
-	rdb_value_write(&payload, e);
-	put_le(&payload, rdb_value_version(e), FOOTER_VERSION_BYTES);
-	put_le(&payload, crc64_jones(0, payload.data, payload.len), sizeof(uint64_t));
+	rdb_payload_write(&payload, e);
 	resp_write_bulk(reply, payload.data, payload.len);
 	buf_free(&payload);
 }

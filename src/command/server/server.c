@@ -97,9 +97,36 @@ void run_shard_checkpoint(struct exec *x)
 	resp_write_simple(x->reply, text);
 }
 
+static void cut_feed(const struct exec *x, uint64_t new_id)
+{
+	if (x->host != NULL && x->host->cut_feed != NULL)
+		x->host->cut_feed(x->host->arg, new_id);
+}
+
+/* shard_feed [new id, or 0]: replies with the feed's id and last cut. With an argument, it first
+ * makes a cut. */
+void run_shard_feed(struct exec *x)
+{
+	const struct shardpage *page = x->sh->page;
+	int64_t new_id = 0;
+	if (x->argc > 1 && !exec_i64(x, 1, NULL, &new_id))
+		return;
+	if (page->gate.is_closed) { /* a replica's clients must not see this state either */
+		exec_error(x, ERR_CATCHING_UP);
+		return;
+	}
+	if (x->argc > 1)
+		cut_feed(x, (uint64_t)new_id);
+	resp_write_array_head(x->reply, 2);
+	resp_write_int(x->reply, (int64_t)page->feed.id);
+	resp_write_int(x->reply, (int64_t)page->feed.tail.last_cut);
+}
+
 /* All that is before this position in the log comes before this operation. */
 void run_shard_log_end(struct exec *x)
 {
+	cut_feed(x, 0);
+	x->sh->page->feed.exported[FEED_EXPORT_OF_WAL] = x->sh->page->feed.tail.last_cut;
 	if (x->sh->journal.wal == NULL) {
 		exec_error(x, "ERR this shard has no WAL");
 		return;
@@ -117,6 +144,7 @@ void run_shard_snapshot_cut(struct exec *x)
 		exec_error(x, ERR_SYNTAX);
 		return;
 	}
+	cut_feed(x, 0);
 	x->sh->page->checkpoint.snapshot_cut = number;
 	resp_write_ok(x->reply);
 }

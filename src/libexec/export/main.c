@@ -93,6 +93,14 @@ static void count_shards(struct export *x)
 		      x->dir);
 }
 
+static void await_replica(void)
+{
+	char ready = EXPORT_READY;
+	if (io_write_all(EXPORT_ORDERS_FD, &ready, 1) != 0 ||
+	    read(EXPORT_ORDERS_FD, &ready, 1) != 1)
+		exit(EX_IOERR); /* nobody wants it any more */
+}
+
 static void take_order(struct export *x)
 {
 	const char ready = EXPORT_READY;
@@ -252,7 +260,7 @@ static unsigned version_of_shard(struct export *x, unsigned shard)
 	output_begin(&o, -1, RDB_VERSION_IDMP);
 	write_shard(x, &o, shard);
 	output_end(&o);
-	if (o.save.has_idmp && !(x->flags & EXPORT_VALKEY))
+	if (o.save.has_idmp && (!(x->flags & EXPORT_VALKEY) || (x->flags & EXPORT_FOR_REPLICA)))
 		return RDB_VERSION_IDMP;
 	if (!o.save.has_field_ttls)
 		return RDB_VERSION_WRITTEN;
@@ -325,6 +333,8 @@ static void write_all(struct export *x)
 	char now[24];
 	uint64_t begun_ms = clock_mono_ms();
 	snprintf(now, sizeof(now), "%" PRIu64, clock_real_ms() / 1000);
+	if (x->flags & EXPORT_FOR_REPLICA)
+		await_replica();
 	x->version = choose_version(x);
 	if (x->version == RDB_VERSION_FIELD_TTL)
 		log_warn("hashes have field TTLs, so the RDB file needs Redis 7.4 or later; for "

@@ -7,7 +7,14 @@
 #include "reply/reply.h"
 #include "report/figures.h"
 #include "report/info.h"
+#include "report/info_feed.h"
 #include "routing/quiet.h"
+
+static void extend_replication(const struct info *info)
+{
+	info_feed(info);
+	info_peers(info);
+}
 
 static void extend(const struct info *info, const char *section)
 {
@@ -16,7 +23,7 @@ static void extend(const struct info *info, const char *section)
 	else if (strcmp(section, "clients") == 0)
 		quiet_wake_all(); /* workers count the blocking keys, for the next call */
 	else if (strcmp(section, "replication") == 0)
-		info_peers(info);
+		extend_replication(info);
 	else if (strcmp(section, "bulkhead") == 0)
 		info_bulkhead(info);
 }

@@ -14,6 +14,7 @@
 #include "redirect/primary.h"
 #include "reply/reply.h"
 #include "report/figures.h"
+#include "routing/feed_node.h"
 #include "routing/route.h"
 #include "routing/shards.h"
 #include "session/session.h"
@@ -30,6 +31,28 @@ void proxy_time(struct client *c, uint32_t argc, const struct arg *argv)
 	client_reply_end(c);
 }
 
+static void write_master_role(struct buf *out)
+{
+	const struct feed_status feed =
+		proxy.gossip == NULL ? feed_status(feed_node()) : (struct feed_status){ 0 };
+	struct feed_replica r;
+	size_t count = 0;
+	resp_write_array_head(out, 3);
+	resp_write_bulk_str(out, "master");
+	resp_write_int(out, (int64_t)feed.offset);
+	const size_t rows = out->len;
+	for (unsigned at = 0; feed_next_replica(feed_node(), &at, &r);) {
+		if (!feed_is_following(&r, &feed) || r.state != FEED_ONLINE)
+			continue;
+		resp_write_array_head(out, 3);
+		resp_write_bulk_str(out, r.host);
+		resp_write_bulk_int(out, r.port);
+		resp_write_bulk_int(out, (int64_t)r.offset);
+		count++;
+	}
+	resp_insert_head(out, rows, 2, '*', count);
+}
+
 void proxy_role(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	struct buf *out = client_reply(c);
@@ -40,10 +63,7 @@ void proxy_role(struct client *c, uint32_t argc, const struct arg *argv)
 	} else if (primary_roles() != NULL) {
 		failover_write_role(c, out);
 	} else {
-		resp_write_array_head(out, 3);
-		resp_write_bulk_str(out, "master");
-		resp_write_int(out, 0);
-		resp_write_array_head(out, 0);
+		write_master_role(out);
 	}
 	client_reply_end(c);
 }

@@ -1,24 +1,28 @@
-/* SYNC, PSYNC and REPLCONF, as far as they bring a client an RDB file: for redis-cli --rdb, say.
- * There is no stream of changes behind it, so a replica, which would wait for one, is refused.
+/* SYNC, PSYNC and REPLCONF. PSYNC makes the client a replica (feed/replicas.h). SYNC only brings it
+ * an RDB file, for redis-cli --rdb, say.
  *
  *   REPLCONF capa eof     it knows files that end with a mark: without it all is counted first
  *   REPLCONF rdb-only 1   it wants nothing but the file
  *   REPLCONF rdb-format valkey   field TTLs are written as Valkey 9 does
+ *   REPLCONF version 9.0.0       the same; only Valkey sends its version
  */
 #include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/export.h"
 #include "commands.h"
+#include "feed/replicas.h"
 #include "persist/export.h"
 #include "proxy.h"
 #include "reply/reply.h"
 
-#define NO_REPLICAS \
-	"ERR Redis replication is not supported; for an RDB file use redis-cli --rdb or " \
-	"REPLCONF rdb-only 1"
+#define ONLY_PSYNC "ERR a replica must use PSYNC; for only an RDB file, send REPLCONF rdb-only 1"
+#define LACKS_KEYS \
+	"NOMASTERLINK this node has only some of the keys (replication-factor), so it cannot " \
+	"have a replica"
 
 enum replconf {
 	REPLCONF_MARKS = 1 << 0,
@@ -27,6 +31,7 @@ enum replconf {
 	REPLCONF_REPLICA = 1 << 3, /* it has a port of its own */
 	REPLCONF_VALKEY = 1 << 4,
 };
+enum { REPLCONF_PORT_SHIFT = 16 }; /* the bits from here on hold that port */
 
 /* ---- REPLCONF ---- */
 
@@ -35,16 +40,45 @@ static void set(struct client *c, uint32_t flag, bool on)
 	c->replconf = on ? c->replconf | flag : c->replconf & ~flag;
 }
 
-/* False: an error was answered. */
+static bool is_valkey_9(const struct arg *version)
+{
+	const uint8_t *dot = memchr(version->ptr, '.', version->len);
+	int64_t major;
+	return dot != NULL && arg_int(&(struct arg){ version->ptr, (uint32_t)(dot - version->ptr) },
+				      9, INT64_MAX, &major);
+}
+
+/* INFO shows the host, so it must not be able to add a field or a line there. */
+static bool take_host(struct client *c, const struct arg *host)
+{
+	bool is_valid = host->len < FEED_HOST_MAX;
+	for (uint32_t i = 0; is_valid && i < host->len; i++)
+		is_valid = host->ptr[i] > ' ' && host->ptr[i] <= '~' && !strchr(",=", host->ptr[i]);
+	if (!is_valid) {
+		client_error(c, "ERR REPLCONF ip-address is not an IP address or a host name");
+		return false;
+	}
+	mem_free(c->announced_host);
+	c->announced_host = memcpy(mem_calloc(1, host->len + 1), host->ptr, host->len);
+	return true;
+}
+
+/* False: an error was answered, or the option gets no reply. */
 static bool take_option(struct client *c, const struct arg *name, const struct arg *value)
 {
 	int64_t n;
+	if (arg_is(name, "ack") || arg_is(name, "getack")) {
+		if (arg_is(name, "ack") && arg_int(value, 0, INT64_MAX, &n))
+			replicas_take_ack(c, (uint64_t)n);
+		return false;
+	}
 	if (arg_is(name, "listening-port")) {
 		if (!arg_int(value, INT64_MIN, INT64_MAX, &n)) {
 			client_error(c, "ERR value is not an integer or out of range");
 			return false;
 		}
 		set(c, REPLCONF_REPLICA, true);
+		c->replconf = (uint16_t)c->replconf | (uint32_t)n << REPLCONF_PORT_SHIFT;
 	} else if (arg_is(name, "capa")) {
 		if (arg_is(value, "eof"))
 			set(c, REPLCONF_MARKS, true);
@@ -66,7 +100,11 @@ static bool take_option(struct client *c, const struct arg *name, const struct a
 		set(c, REPLCONF_FUNCTIONS_ONLY, true);
 	} else if (arg_is(name, "rdb-format") && arg_is(value, "valkey")) {
 		set(c, REPLCONF_VALKEY, true);
-	} else if (!arg_is(name, "ip-address")) {
+	} else if (arg_is(name, "version")) {
+		set(c, REPLCONF_VALKEY, is_valkey_9(value));
+	} else if (arg_is(name, "ip-address")) {
+		return take_host(c, value);
+	} else {
 		client_errorf(c, "ERR Unrecognized REPLCONF option: %.*s", (int)name->len,
 			      (const char *)name->ptr);
 		return false;
@@ -89,13 +127,19 @@ void proxy_replconf(struct client *c, uint32_t argc, const struct arg *argv)
 
 /* ---- SYNC ---- */
 
-static void begin(struct client *c, const char *greeting)
+static uint32_t export_flags(const struct client *c)
 {
 	uint32_t flags = c->replconf & REPLCONF_MARKS ? EXPORT_MARKED : EXPORT_COUNTED;
 	if (c->replconf & REPLCONF_FUNCTIONS_ONLY)
 		flags |= EXPORT_ONLY_LIBRARIES;
 	if (c->replconf & REPLCONF_VALKEY)
 		flags |= EXPORT_VALKEY;
+	return flags;
+}
+
+static void begin(struct client *c, const char *greeting)
+{
+	const uint32_t flags = export_flags(c);
 	if (!cluster_mode(&proxy.settings).has_all_keys && !(flags & EXPORT_ONLY_LIBRARIES))
 		log_warn("the RDB file for client %llu at %s has only this node's partitions "
 			 "(replication-factor); export from every node",
@@ -107,19 +151,45 @@ void proxy_sync(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	(void)argc;
 	(void)argv;
+	if (c->flags & CLIENT_TAKES_RDB)
+		return; /* it is a replica already */
 	if ((c->replconf & REPLCONF_REPLICA) && !(c->replconf & REPLCONF_RDB_ONLY))
-		client_error(c, NO_REPLICAS);
+		client_error(c, ONLY_PSYNC);
 	else
 		begin(c, "");
+}
+
+static void add_replica(struct client *c, const struct arg *replid, const struct arg *offset)
+{
+	struct psync request = { .port = c->replconf >> REPLCONF_PORT_SHIFT,
+				 .export_flags = export_flags(c) };
+	int64_t next; /* counts from 1 */
+	if (!arg_int(offset, INT64_MIN, INT64_MAX, &next)) {
+		client_error(c, "ERR value is not an integer or out of range");
+	} else if (!cluster_mode(&proxy.settings).has_all_keys) {
+		client_error(c, LACKS_KEYS);
+	} else if (c->replconf & REPLCONF_FUNCTIONS_ONLY) {
+		client_error(c, "ERR Filtered replication requires REPLCONF rdb-only 1");
+	} else {
+		if (replid->len < sizeof(request.replid))
+			memcpy(request.replid, replid->ptr, replid->len);
+		request.offset = (uint64_t)next - 1;
+		replicas_add(c, &request);
+	}
 }
 
 void proxy_psync(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	static char greeting[80];
-	(void)argc;
-	(void)argv;
+	if (c->flags & CLIENT_TAKES_RDB)
+		return; /* it is a replica already */
+	/* Redis' FAILOVER would otherwise make it a replica of its own replica. */
+	if (argc > 3 && arg_is(&argv[3], "failover")) {
+		client_error(c, "ERR PSYNC FAILOVER is not supported; use REPLICAOF NO ONE");
+		return;
+	}
 	if (!(c->replconf & REPLCONF_RDB_ONLY)) {
-		client_error(c, NO_REPLICAS);
+		add_replica(c, &argv[1], &argv[2]);
 		return;
 	}
 	snprintf(greeting, sizeof(greeting), "+FULLRESYNC %.*s 0\r\n",

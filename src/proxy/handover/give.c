@@ -106,7 +106,8 @@ static bool drain_step(void)
 			is_done &= c->wait != WAIT_ANSWER;
 			continue;
 		}
-		if (is_between_requests(c) && !(c->flags & CLIENT_TAKES_RDB))
+		/* An RDB file may still complete. A replica that has its own can resume later. */
+		if ((c->flags & CLIENT_TAKES_RDB) ? c->wait != WAIT_ANSWER : is_between_requests(c))
 			freeze(c);
 		is_done &= (c->flags & CLIENT_FROZEN) && !c->first;
 	}

@@ -52,9 +52,10 @@ static struct {
 	uint64_t id, since_ms;
 	uint64_t wished_ms; /* when the client has sent its command */
 	const char *greeting;
-	bool has_begun;  /* the client has been sent something of the file */
-	bool is_copying; /* the workers are making a snapshot for it */
-	uint64_t taken;  /* by the client, when it was looked after last */
+	bool has_begun;   /* the client has been sent something of the file */
+	bool is_copying;  /* the workers are making a snapshot for it */
+	bool has_instant; /* the observer has been told */
+	uint64_t taken;   /* by the client, when it was looked after last */
 	int fd;
 	ev_io reader;
 	ev_timer timer;
@@ -71,6 +72,8 @@ struct wish {
 	uint64_t since_ms;
 };
 static struct list wishes = { &wishes, &wishes };
+
+static const struct export_observer *observer; /* of exports with EXPORT_FOR_REPLICA */
 
 /* ---- the end ---- */
 
@@ -108,8 +111,12 @@ void export_forget(const struct client *c)
 }
 
 /* c goes on with other commands. */
-static void refuse(struct client *c, const char *error)
+static void refuse(struct client *c, uint32_t flags, const char *error)
 {
+	if (flags & EXPORT_FOR_REPLICA) {
+		observer->end(c, error);
+		return;
+	}
 	c->flags &= ~(uint32_t)CLIENT_TAKES_RDB;
 	client_end_wait(c, WAIT_ANSWER);
 	client_error(c, error);
@@ -153,10 +160,10 @@ static void fail(const char *symptom)
 	end();
 	if (!c)
 		log_warn("no RDB file after this checkpoint: %s", error);
-	else if (has_begun)
+	else if (has_begun && !(x.order.flags & EXPORT_FOR_REPLICA))
 		client_close(c); /* so that it cannot take a part for the whole */
 	else
-		refuse(c, error);
+		refuse(c, x.order.flags, error);
 }
 
 /* ---- the file ---- */
@@ -164,6 +171,14 @@ static void fail(const char *symptom)
 static void pass_on(struct buf *bytes)
 {
 	struct client *c = x.client;
+	if (x.order.flags & EXPORT_FOR_REPLICA) {
+		if (!x.has_instant) { /* the bytes are EXPORT_READY */
+			x.has_instant = true;
+			observer->instant(c, x.is_copying);
+			return;
+		}
+		observer->bytes(c, bytes);
+	}
 	x.has_begun = true;
 	x.is_copying = false;
 	c->active_ms = proxy.mono_ms;
@@ -181,7 +196,17 @@ static void complete(void)
 		return;
 	}
 	end();
-	client_end(c);
+	if (x.order.flags & EXPORT_FOR_REPLICA)
+		observer->end(c, NULL);
+	else
+		client_end(c);
+}
+
+void export_proceed(void)
+{
+	const char ready = EXPORT_READY;
+	if (write(x.fd, &ready, 1) != 1)
+		fail(FAILED);
 }
 
 void export_step(void)
@@ -336,7 +361,7 @@ static void ask_for_snapshot(void)
 	const uint32_t flags = x.order.flags;
 	end();
 	if (!ask(0, EXPORT_FROM_SNAPSHOT)) {
-		refuse(c, LATE);
+		refuse(c, flags, LATE);
 		return;
 	}
 	x.client = c;
@@ -377,7 +402,7 @@ static bool ask(uint64_t saves, uint32_t flags)
 		return false;
 	x.stage = STAGE_ASKED;
 	x.since_ms = proxy.mono_ms;
-	x.has_begun = false;
+	x.has_begun = x.has_instant = false;
 	x.order = (struct export_order){ 0 };
 	ev_timer_init(&x.timer, on_timer, LOOK_S, LOOK_S);
 	ev_timer_start(proxy.loop, &x.timer);
@@ -419,6 +444,12 @@ void export_begin(struct client *c, uint32_t flags, const char *greeting)
 	client_begin_wait(c, WAIT_ANSWER);
 	wish(c, flags, greeting, proxy.mono_ms);
 	begin_next();
+}
+
+void export_begin_for_replica(struct client *c, uint32_t flags, const struct export_observer *o)
+{
+	observer = o;
+	export_begin(c, flags | EXPORT_FOR_REPLICA, "");
 }
 
 void export_given(struct control_message *msg)
@@ -510,8 +541,9 @@ void export_cron(void)
 			client_close(c);
 		} else {
 			const char *outage = shards_outage();
+			const uint32_t flags = w->flags;
 			drop(w);
-			refuse(c, outage ? outage : BUSY);
+			refuse(c, flags, outage ? outage : BUSY);
 		}
 	}
 }

@@ -12,12 +12,27 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct buf;
 struct client;
 struct control_message;
 
 /* Sends c an RDB file, with `greeting` in front of it, and ends the connection; or an error. c has
  * nothing in flight, and runs no other command meanwhile. `flags`: enum export_flag. */
 void export_begin(struct client *c, uint32_t flags, const char *greeting);
+
+struct export_observer {
+	/* The file's point in time is fixed. It is sent after export_proceed(). */
+	void (*instant)(struct client *c, bool is_snapshot);
+	void (*bytes)(struct client *c, const struct buf *bytes);
+	/* `error` is NULL if the exporter has ended, perhaps before its file was complete. */
+	void (*end)(struct client *c, const char *error);
+};
+
+/* Like export_begin(), but the observer answers c and decides what becomes of its connection. All
+ * calls must pass the same observer. */
+void export_begin_for_replica(struct client *c, uint32_t flags, const struct export_observer *o);
+void export_proceed(void);
+
 /* c goes away. */
 void export_forget(const struct client *c);
 

@@ -148,6 +148,8 @@ static bool meets(const struct client *c, enum client_property property,
 		return bsearch(&c->public_id, ids, k->number, sizeof(*ids), client_compare_ids) !=
 		       NULL;
 	case PROPERTY_TYPE:
+		if (c->flags & CLIENT_TAKES_RDB)
+			return k->number == CLIENT_TYPE_REPLICA;
 		return k->number == (pubsub_is_on(c) ? CLIENT_TYPE_PUBSUB : CLIENT_TYPE_NORMAL);
 	case PROPERTY_DB:
 		return k->number == c->db;

@@ -4,6 +4,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/mesh/page.h"
 #include "proxy.h"
+#include "routing/feed_node.h"
 #include "session/session.h"
 
 struct peer_wait {
@@ -11,6 +12,7 @@ struct peer_wait {
 	bool is_durable;
 	uint64_t client;
 	struct written written;
+	struct feed_status feed; /* on a standalone node, which counts its Redis replicas */
 	unsigned count;       /* the highest so far: a peer may acknowledge and then disconnect */
 	uint64_t positions[]; /* by shard */
 };
@@ -69,6 +71,8 @@ struct peer_wait *peer_wait_create(struct client *c, int64_t wanted, bool is_dur
 	w->is_durable = is_durable;
 	w->client = c->id;
 	w->written = c->written;
+	if (proxy.gossip == NULL)
+		w->feed = feed_status(feed_node());
 	if (is_durable) /* what an earlier WAIT has counted may not be on disk */
 		partset_join(&w->written.recent, &w->written.earlier);
 	for (unsigned i = 0; i < proxy.shard_count; i++)
@@ -112,11 +116,31 @@ static unsigned count_now(const struct peer_wait *w)
 	return partset_is_empty(&written->recent) || earlier < recent ? earlier : recent;
 }
 
+/* A replica of a later feed has got the writes with its RDB file. */
+static unsigned count_redis_replicas(const struct peer_wait *w)
+{
+	const uint64_t id = feed_status(feed_node()).id;
+	struct feed_replica r;
+	unsigned count = 0;
+	for (unsigned at = 0; !w->is_durable && feed_next_replica(feed_node(), &at, &r);)
+		count += r.state == FEED_ONLINE && r.id == id &&
+			 (id != w->feed.id || r.cuts >= w->feed.cuts);
+	return count;
+}
+
+/* Returns a number that changes with each acknowledgement. */
+static uint64_t redis_acks_version(void)
+{
+	struct feed_replica r;
+	uint64_t sum = 0;
+	for (unsigned at = 0; feed_next_replica(feed_node(), &at, &r);)
+		sum += r.state == FEED_ONLINE ? r.connected_ns + r.cuts : 0;
+	return sum;
+}
+
 unsigned peer_wait_count(struct peer_wait *w)
 {
-	if (proxy.gossip == NULL)
-		return 0;
-	unsigned count = count_now(w);
+	unsigned count = proxy.gossip != NULL ? count_now(w) : count_redis_replicas(w);
 	if (count > w->count)
 		w->count = count;
 	return w->count;
@@ -135,9 +159,10 @@ bool peer_wait_is_over(struct peer_wait *w)
 bool peer_wait_has_news(void)
 {
 	static uint64_t seen;
-	if (waits == 0 || proxy.gossip == NULL)
+	if (waits == 0)
 		return false;
 	uint64_t before = seen;
-	seen = atomic_load(&proxy.gossip->acks_version);
+	seen = proxy.gossip != NULL ? atomic_load(&proxy.gossip->acks_version)
+				    : redis_acks_version();
 	return seen != before;
 }

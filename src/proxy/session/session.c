@@ -331,7 +331,8 @@ static bool may_read(const struct client *c)
 {
 	if (c->flags & CLIENT_CLOSE_AFTER_REPLY)
 		return !c->has_sent_all && !(c->flags & CLIENT_CLOSING);
-	if (proxy.is_finishing || (c->flags & (CLIENT_CLOSING | CLIENT_BARRIER | CLIENT_FROZEN)))
+	if ((proxy.is_finishing && !(c->flags & CLIENT_TAKES_RDB)) ||
+	    (c->flags & (CLIENT_CLOSING | CLIENT_BARRIER | CLIENT_FROZEN)))
 		return false;
 	return client_may_run(c) || c->wait == WAIT_DATA || is_read_ahead(c);
 }

@@ -102,7 +102,8 @@ void mut_flush_partitions(struct shard *sh, unsigned db, unsigned first, unsigne
 	sh->page->stats.lazyfree_pending = keyspace_root_of(sh)->graveyard_len;
 }
 
-static void emit_flush(struct shard *sh, unsigned db, unsigned partition)
+static void emit_flush(struct shard *sh, unsigned db, unsigned partition,
+		       const struct flushed_partition *flushed)
 {
 	if (sh->sink == NULL)
 		return;
@@ -112,6 +113,7 @@ static void emit_flush(struct shard *sh, unsigned db, unsigned partition)
 		.partition = (uint16_t)partition,
 		.db = (uint16_t)db,
 		.stamp = tx_stamp(sh),
+		.context = flushed,
 	};
 	mut_emit(sh, &effect);
 }
@@ -121,17 +123,21 @@ void mut_flush(struct shard *sh, unsigned db)
 	mut_flush_partitions(sh, db, 0, BH_PARTITIONS - 1);
 	tracking_flushed(sh);
 	sh->page->changes++;
-	emit_flush(sh, db, EFFECT_ALL_PARTITIONS);
+	emit_flush(sh, db, EFFECT_ALL_PARTITIONS, NULL);
 }
 
 void mut_flush_partition(struct shard *sh, unsigned db, unsigned partition)
 {
+	struct flushed_partition flushed;
+	for (unsigned i = 0; i < BH_MEMBER_DBS; i++)
+		flushed.db[i] =
+			db == i || db == EFFECT_ALL_DBS ? keyspace_at(sh, i, partition) : NULL;
 	if (db >= STAGED_DB)
 		flush_staged(sh, db, partition);
 	else
 		mut_flush_partitions(sh, db, partition, partition);
 	sh->page->changes++;
-	emit_flush(sh, db, partition);
+	emit_flush(sh, db, partition, &flushed);
 }
 
 /* Moves a staged table to its place, which is empty. Returns true if clients see keys in it. */

@@ -11,6 +11,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/json.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/feed/reader.h"
 #include "bulkhead/ipc/follower.h"
 
 #include "admin/slot_report.h"
@@ -249,6 +250,24 @@ static void check_archive(const struct supervisor *sup, struct health *h)
 		    "the archive is behind, new writes are not backed up");
 }
 
+static void check_redis_replicas(const struct supervisor *sup, struct health *h)
+{
+	const struct proxypage *pages[BH_PROXIES_MAX];
+	const struct feed_node node = { .proxies = pages, .proxy_count = sup->proxies };
+	struct feed_replica r;
+
+	for (uint32_t i = 0; i < sup->proxies; i++)
+		pages[i] = sup->segments.proxy[i].page_map;
+	for (unsigned at = 0; feed_next_replica(&node, &at, &r);) {
+		if (r.problem[0] != '\0')
+			add(h, HEALTH_REDIS_REPLICA_BEHIND, r.problem,
+			    "the Redis replica %s:%u is not following", r.host, r.port);
+		else if (r.state == FEED_ONLINE && r.lag_ms > PEER_LAG_MS)
+			add(h, HEALTH_REDIS_REPLICA_BEHIND, amount(r.lag_ms / 1000, "seconds").text,
+			    "the Redis replica %s:%u is lagging", r.host, r.port);
+	}
+}
+
 static void check_master(const struct supervisor *sup, struct health *h)
 {
 	const struct node_follower *link = &sup->segments.clock_map->follower;
@@ -426,6 +445,7 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	check_saves(sup, ret);
 	check_archive(sup, ret);
 	check_master(sup, ret);
+	check_redis_replicas(sup, ret);
 	check_replicas(sup, ret);
 	check_cluster(sup, ret);
 	if (!sup->was_ready || is_shutting_down(sup))

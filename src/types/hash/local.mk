@@ -18,6 +18,8 @@ src_log_liblog_a_SOURCES += \
 	src/types/hash/log/piecemeal_hash.c
 src_rdb_librdb_a_SOURCES += \
 	src/types/hash/rdb/hash.c
+src_feed_libfeed_a_SOURCES += \
+	src/types/hash/feed/feed_hash.c
 src_crdt_libcrdt_a_SOURCES += \
 	src/types/hash/crdt/hash.c
 src_command_libcommand_a_SOURCES += \

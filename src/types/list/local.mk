@@ -14,6 +14,8 @@ src_log_liblog_a_SOURCES += \
 	src/types/list/log/piecemeal_list.c
 src_rdb_librdb_a_SOURCES += \
 	src/types/list/rdb/list.c
+src_feed_libfeed_a_SOURCES += \
+	src/types/list/feed/feed_list.c
 src_crdt_libcrdt_a_SOURCES += \
 	src/types/list/crdt/list.c \
 	src/types/list/crdt/list_id.c \

@@ -17,6 +17,8 @@ src_log_liblog_a_SOURCES += \
 	src/types/set/log/piecemeal_set.c
 src_rdb_librdb_a_SOURCES += \
 	src/types/set/rdb/set.c
+src_feed_libfeed_a_SOURCES += \
+	src/types/set/feed/feed_set.c
 src_crdt_libcrdt_a_SOURCES += \
 	src/types/set/crdt/set.c
 src_command_libcommand_a_SOURCES += \

@@ -25,6 +25,8 @@ src_rdb_librdb_a_SOURCES += \
 	src/types/stream/rdb/stream_extent.c \
 	src/types/stream/rdb/stream_parts.c \
 	src/types/stream/rdb/stream_read.c
+src_feed_libfeed_a_SOURCES += \
+	src/types/stream/feed/feed_stream.c
 src_crdt_libcrdt_a_SOURCES += \
 	src/types/stream/crdt/stream-local.h \
 	src/types/stream/crdt/stream.c \

@@ -8,6 +8,8 @@ src_log_liblog_a_SOURCES += \
 	src/types/string/log/piecemeal_string.c
 src_rdb_librdb_a_SOURCES += \
 	src/types/string/rdb/string.c
+src_feed_libfeed_a_SOURCES += \
+	src/types/string/feed/feed_string.c
 src_crdt_libcrdt_a_SOURCES += \
 	src/types/string/crdt/hyperloglog.c \
 	src/types/string/crdt/hyperloglog.h \

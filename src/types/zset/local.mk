@@ -15,6 +15,8 @@ src_log_liblog_a_SOURCES += \
 	src/types/zset/log/piecemeal_zset.c
 src_rdb_librdb_a_SOURCES += \
 	src/types/zset/rdb/zset.c
+src_feed_libfeed_a_SOURCES += \
+	src/types/zset/feed/feed_zset.c
 src_crdt_libcrdt_a_SOURCES += \
 	src/types/zset/crdt/zset.c
 src_command_libcommand_a_SOURCES += \

@@ -79,8 +79,10 @@ static bool take_result(struct worker *w, enum copier_result result)
 
 void snapshot_check_cut(struct worker *w)
 {
-	if (snap.stage == STAGE_COPIED && w->page->checkpoint.snapshot_cut == snap.report.number)
-		(void)take_result(w, copier_cut(&snap.copier));
+	if (snap.stage != STAGE_COPIED || w->page->checkpoint.snapshot_cut != snap.report.number)
+		return;
+	w->page->feed.exported[FEED_EXPORT_OF_SNAPSHOT] = w->page->feed.tail.last_cut;
+	(void)take_result(w, copier_cut(&snap.copier));
 }
 
 static bool begin(struct worker *w)

@@ -249,7 +249,8 @@ bool serve_open(struct worker *w, struct ahead *ahead, struct link *l,
 static bool is_pointless(const struct link *l, const struct command *cmd)
 {
 	/* Nobody is there to read the answer. */
-	return l->is_dead && !(cmd->flags & (CMD_WRITE | CMD_SCRIPT));
+	return l->is_dead && !(cmd->flags & (CMD_WRITE | CMD_SCRIPT)) &&
+	       !(cmd->traits & TRAIT_CUTS_FEED);
 }
 
 struct attempt {

@@ -31,10 +31,10 @@ def limit_files(pids, size):
 
 
 class BulkheadMember(cluster.Node):
-    def __init__(self, directory, host, settings):
+    def __init__(self, directory, host, founders, settings):
         super().__init__(directory, 2, manager=host, node_id=host.number, bind=host.address, requirepass=PASSWORD,
                          peer_bind=host.address, peer_port=PEER_PORT, shutdown_timeout=None, consistency_wait=None,
-                         peers=" ".join(f"10.0.0.{n + 1}:{PEER_PORT}" for n in range(FOUNDERS)), **settings)
+                         peers=" ".join(f"{founder.address}:{PEER_PORT}" for founder in founders), **settings)
         self.host, self.port = host, PORT
 
     def writer_pids(self):
@@ -46,7 +46,7 @@ class Bulkhead(list):
         self.is_cluster_mode = "cluster_enabled" in settings or "replication_factor" in settings
         if not self.is_cluster_mode:
             settings = {"sentinel_port": SENTINEL_PORT, "primary_port": PRIMARY_PORT, "admin_port": ADMIN_PORT, **settings}
-        self._make = lambda host: BulkheadMember(directory / f"node{host.number}", host, {
+        self._make = lambda host: BulkheadMember(directory / f"node{host.number}", host, network[:FOUNDERS], {
             **settings, **({} if self.is_cluster_mode else {"admin_bind": host.address})})
         self.has_primary = settings.get("writers") != "any"
         super().__init__(self._make(host) for host in network[:FOUNDERS])
@@ -89,11 +89,11 @@ class Standalone(list):
 
 
 class RedisMember:
-    """A Redis and a Sentinel, which finds a silent master down after 2 s, as Bulkhead does."""
+    """A Redis and a Sentinel."""
 
-    def __init__(self, directory, host, program, settings):
+    def __init__(self, directory, host, program, settings, down_after_ms):
         self.directory, self.host, self.program = directory, host, program
-        self.processes = []
+        self.processes = {}
         directory.mkdir()
         common = [f"bind {host.address}", f"dir {directory}", f"requirepass {PASSWORD}"]
         (directory / "redis.conf").write_text("\n".join([
@@ -102,25 +102,34 @@ class RedisMember:
             f"replicaof 10.0.0.1 {PORT}" if host.number != 1 else "", ""]))
         (directory / "sentinel.conf").write_text("\n".join([
             *common, f"port {SENTINEL_PORT}", f"sentinel monitor {NAME} 10.0.0.1 {PORT} 2", f"sentinel auth-pass {NAME} {PASSWORD}",
-            f"sentinel down-after-milliseconds {NAME} 2000", f"sentinel failover-timeout {NAME} 5000", ""]))
+            f"sentinel down-after-milliseconds {NAME} {down_after_ms}", f"sentinel failover-timeout {NAME} 5000", ""]))
+
+    def begin(self, role):
+        command = [self.program, self.directory / f"{role}.conf", *(["--sentinel"] if role == "sentinel" else [])]
+        with open(self.directory / "log", "ab") as log:  # Without restore_signals, SIGXFSZ stays ignored.
+            self.processes[role] = self.host.Popen(command, stdout=log, restore_signals=False)
+
+    def end(self, role):
+        self.processes[role].kill()
+        self.processes[role].wait()
 
     def launch(self):
-        with open(self.directory / "log", "ab") as log:  # Without restore_signals, SIGXFSZ stays ignored.
-            self.processes = [self.host.Popen([self.program, self.directory / file, *mode], stdout=log, restore_signals=False)
-                              for file, *mode in (["redis.conf"], ["sentinel.conf", "--sentinel"])]
+        self.begin("redis")
+        self.begin("sentinel")
 
     def crash(self):
-        for process in self.processes:
-            process.kill()
-            process.wait()
+        self.end("redis")
+        self.end("sentinel")
 
     def writer_pids(self):
-        return [self.processes[0].pid]
+        return [self.processes["redis"].pid]
 
 
 class RedisWithSentinel(list):
     def __init__(self, directory, network, program, settings):
-        super().__init__(RedisMember(directory / f"node{host.number}", host, program, settings) for host in network[:FOUNDERS])
+        down_after_ms = settings.pop("down_after_ms", 2000)  # as in Bulkhead
+        super().__init__(RedisMember(directory / f"node{host.number}", host, program, settings, down_after_ms)
+                         for host in network[:FOUNDERS])
         for member in self:
             member.launch()
 

@@ -25,9 +25,9 @@ from pathlib import Path
 import harness
 from harness import await_event
 
-from . import stores
+from . import migration, stores
 from .history import History
-from .hosts import ISOLATED, Network
+from .hosts import ISOLATED, Host, Network
 
 HERE = Path(__file__).resolve().parent
 NODE_MODULES = harness.TOP / ".build/applications/node_modules"
@@ -52,6 +52,12 @@ def delayed_programs(routes):
     return [(["node", HERE / "node_apps.js", route, "delayed"], [f"delayed/{route}"]) for route in routes]
 
 
+def queue_programs():
+    """Like programs_for(): only BullMQ and Sidekiq, with Sentinel."""
+    yield ["node", HERE / "node_apps.js", "sentinel", "bullmq"], ["bullmq/sentinel"]
+    yield ["sidekiq", "-r", HERE / "sidekiq_app.rb", "-c", "2", "-q", "sentinel"], ["sidekiq/sentinel", "redis-rb/sentinel"]
+
+
 def programs_for(routes, celery_options):
     """(command, the names that it reports) for every application that can use these routes."""
     plain = [route for route in routes if route not in ("cluster", "spread")]
@@ -70,6 +76,7 @@ class Trial:
     def __init__(self, directory, settings, redis_server):
         self.directory = directory
         self.network = Network(stores.FOUNDERS + 1)
+        self.service = migration.SentinelService(directory) if settings.pop("sentinel_service", False) else None
         self.store = (stores.RedisWithSentinel(directory, self.network, redis_server, settings) if redis_server
                       else stores.Standalone(directory, self.network, settings) if settings.pop("standalone", False)
                       else stores.Bulkhead(directory, self.network, settings))
@@ -97,6 +104,9 @@ class Trial:
         addresses = {"sentinel": everywhere(stores.SENTINEL_PORT), "cluster": everywhere(stores.PORT),
                      "spread": everywhere(stores.PORT), "primary-port": everywhere(stores.PRIMARY_PORT)[:1],
                      "port": everywhere(stores.PORT)[:1], "haproxy": [["127.0.0.1", stores.PORT]]}
+        if self.service:
+            self.service.point_at(self.store)
+            addresses["sentinel"] = [["127.0.0.1", stores.SENTINEL_PORT]]
         if "haproxy" in routes:
             self._start_haproxy()
         environment = {**os.environ, "HISTORY": str(self.history.path), "STOP": str(self.directory / "stop"),
@@ -180,6 +190,15 @@ class Trial:
         assert member.stop() == 0
         self.store.remove(member)
         self.settle()
+
+    def move_and_return(self):
+        """From Redis to Bulkhead on three other hosts, and back, each time with jobs in the queues."""
+        hosts = [Host(len(self.network) + 1 + i) for i in range(stores.FOUNDERS)]
+        bulkhead = stores.Bulkhead(self.directory, hosts, {"writers": "primary"})
+        for move, old, new in ((migration.to_bulkhead, self.store, bulkhead), (migration.to_redis, bulkhead, self.store)):
+            with self._full_queues():
+                move(old, new, self.service, self.await_progress)
+            self.await_progress()
 
     # -- faults --
 

@@ -28,10 +28,6 @@ bool list_pack_is_within(int fill, uint64_t bytes, uint64_t count, unsigned divi
 /* May a value of `len` bytes be added to the pack? */
 bool list_pack_takes(const struct shard *sh, const struct pack *pk, uint64_t len);
 
-/* list_seek() in a list that may be in the middle of a change; `count` are its elements. */
-bool list_seek_in(const struct pack *pk, const struct list *list, uint64_t count, int64_t index,
-		  struct list_place *ret);
-
 /* All below are for the open transaction. list->count is not looked at and not changed: that is the
  * caller's. */
 

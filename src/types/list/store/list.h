@@ -10,6 +10,7 @@
 #include "bulkhead/store/pack.h"
 
 struct entry;
+struct list;
 struct list_node;
 
 /* An element of a list. Good until the list is changed. */
@@ -33,6 +34,9 @@ uint64_t list_count(const struct entry *e);
 /* Element `index`, negative ones from the end; walks pack by pack from the nearer end. False: there
  * is none. */
 bool list_seek(const struct entry *e, int64_t index, struct list_place *ret);
+/* list_seek() in a list that may be in the middle of a change; `count` are its elements. */
+bool list_seek_in(const struct pack *pk, const struct list *list, uint64_t count, int64_t index,
+		  struct list_place *ret);
 struct list_mark list_mark_at(const struct entry *e, const struct list_place *place);
 /* At `index`, so many elements were removed and then so many inserted. */
 void list_mark_follow(struct list_mark *mark, uint64_t index, uint64_t removed, uint64_t inserted);

@@ -42,6 +42,7 @@ static void emit(const struct list_edit *ed, enum effect_kind kind, uint64_t off
 		.key = ed->key->ptr,
 		.key_len = ed->key->len,
 		.offset = offset,
+		.context = ed,
 	};
 	if (kind == EFFECT_LIST_REMOVE) {
 		effect.count = n;

@@ -132,8 +132,10 @@ static void uncheck_groups_above(struct stream_edit *ed, struct stream_id id)
 void mut_stream_set_id(struct stream_edit *ed, struct stream_id last, struct stream_id max_deleted,
 		       uint64_t added)
 {
+	const bool is_new = ed->entry == NULL;
 	renew(ed);
 	struct stream *s = ed->stream;
+	const struct stream_id old_deleted = s->max_deleted;
 	if (s->quiet_groups > 0 && stream_id_compare(last, s->last) < 0)
 		uncheck_groups_above(ed, last);
 	tx_touch(ed->sh, &s->last, sizeof(s->last) + sizeof(s->added) + sizeof(s->max_deleted));
@@ -145,6 +147,7 @@ void mut_stream_set_id(struct stream_edit *ed, struct stream_id last, struct str
 		effect.offset = added;
 		effect.id = last;
 		effect.id2 = max_deleted;
+		effect.context = is_new ? NULL : &old_deleted;
 		mut_emit(ed->sh, &effect);
 	}
 }
@@ -172,7 +175,7 @@ static struct stream_group *set_group(struct stream_edit *ed, struct stream_name
 				      struct stream_id last, int64_t entries_read, bool by_reading)
 {
 	renew(ed);
-	struct stream_group *g = stream_group_find(ed->stream, name);
+	struct stream_group *const old = stream_group_find(ed->stream, name), *g = old;
 	if (g == NULL)
 		g = stream_group_add(ed->sh, ed->stream, name);
 	else
@@ -184,6 +187,7 @@ static struct stream_group *set_group(struct stream_edit *ed, struct stream_name
 		struct effect effect = group_effect(ed, EFFECT_GROUP_SET, g, NULL);
 		effect.id = last;
 		effect.offset = (uint64_t)entries_read + 1;
+		effect.context = old;
 		if (by_reading && replicated_is_recording(ed->sh))
 			effect.count = GROUP_SET_BY_READING;
 		mut_emit(ed->sh, &effect);
@@ -216,7 +220,7 @@ struct stream_consumer *mut_consumer_set(struct stream_edit *ed, struct stream_g
 					 int64_t active_ms)
 {
 	renew(ed);
-	struct stream_consumer *c = stream_consumer_find(g, name);
+	struct stream_consumer *const old = stream_consumer_find(g, name), *c = old;
 	if (c == NULL)
 		c = stream_consumer_add(ed->sh, g, name);
 	else
@@ -227,6 +231,7 @@ struct stream_consumer *mut_consumer_set(struct stream_edit *ed, struct stream_g
 		struct effect effect = group_effect(ed, EFFECT_CONSUMER_SET, g, c);
 		effect.expire_ms = (uint64_t)seen_ms;
 		effect.offset = (uint64_t)active_ms + 1;
+		effect.context = old;
 		mut_emit(ed->sh, &effect);
 	}
 	return c;

@@ -1,0 +1,120 @@
+/* Reads the feed (ipc/feed.h) as one Redis replication stream. Any process; nothing blocks.
+ *
+ * The segments between two cuts form a batch:
+ *
+ *   guards | MULTI | first segment of each shard | second … | EXEC | REPLCONF GETACK *
+ *
+ * The stream depends only on the rings, so every proxy produces the same bytes at the same offsets.
+ * A worker may free its ring at any time. Functions that return false have found that, or shards
+ * that disagree; the reader then needs a full sync.
+ */
+#ifndef BULKHEAD_FEED_READER_H
+#define BULKHEAD_FEED_READER_H
+
+#include "bulkhead/base/buf.h"
+#include "bulkhead/ipc/shardpage.h"
+
+#define FEED_GETACK "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n"
+
+enum {
+	FEED_GETACK_BYTES = sizeof(FEED_GETACK) - 1,
+	/* GETACKs within the transaction of a batch that has needs. A replica answers them only if
+	 * it executes it. There are several, because it also sends its own ACK each second. */
+	FEED_PROOF_ACKS = 4,
+	FEED_REPLID_SIZE = 41,
+};
+
+/* Bits of feed_needs.types after those of the types: commands that rename-command often
+ * removes, or that are newer than the rest of their type. */
+enum feed_optional_command {
+	FEED_FLUSHALL = TYPE__COUNT,
+	FEED_FLUSHDB,
+	FEED_SWAPDB,
+	FEED_FUNCTION,
+	FEED_RESTORE,
+	FEED_XNACK,
+	FEED_NEEDS_END,
+};
+
+static inline const char *feed_optional_name(enum feed_optional_command command)
+{
+	static const char *const names[] = { "FLUSHALL", "FLUSHDB", "SWAPDB",
+					     "FUNCTION", "RESTORE", "XNACK" };
+	return names[command - FEED_FLUSHALL];
+}
+
+struct feed_node {
+	const struct shardpage *const *shards;
+	const struct proxypage *const *proxies;
+	unsigned shard_count, proxy_count;
+};
+
+/* A place between two batches. */
+struct feed_cursor {
+	uint64_t id, offset, cuts;
+	uint64_t position[BH_SHARDS_MAX];
+};
+
+struct feed_batch {
+	struct feed_cursor end;
+	struct feed_needs needs;
+	uint64_t multi_offset; /* of the stream before MULTI */
+	uint64_t closed_ms;
+};
+
+/* The part of a batch that has not been read. All zero is empty; release it with buf_free(). */
+struct feed_reader {
+	struct buf pieces;
+	size_t at;
+};
+
+/* Completes a cursor that has its id and positions. */
+bool feed_locate(const struct feed_node *node, struct feed_cursor *cursor);
+/* Finds the first retained cursor whose offset is at least `offset`, but none after `last`. */
+bool feed_seek(const struct feed_node *node, const struct feed_cursor *last, uint64_t offset,
+	       struct feed_cursor *ret);
+/* Describes the batch after `from`, whose cut must have been committed on all shards. Also loads it
+ * into `reader`, unless that is NULL. */
+bool feed_next(const struct feed_node *node, const struct feed_cursor *from,
+	       struct feed_reader *reader, struct feed_batch *ret);
+/* Appends up to `max` bytes of the batch to `out`. */
+bool feed_read(const struct feed_node *node, struct feed_reader *reader, size_t max,
+	       struct buf *out);
+
+static inline bool feed_reader_is_empty(const struct feed_reader *reader)
+{
+	return reader->at == reader->pieces.len;
+}
+
+/* ---- figures, which may include transactions that are still open ---- */
+
+struct feed_status {
+	uint64_t id;           /* 0: a shard has no feed, and the other fields are 0 */
+	uint64_t offset, cuts; /* once all writes so far have been cut */
+	bool needs_cut;
+};
+
+struct feed_status feed_status(const struct feed_node *node);
+/* Returns the bytes that the rings hold from these positions on; with NULL, all that they hold. */
+uint64_t feed_held_bytes(const struct feed_node *node, const uint64_t *position);
+void feed_replid(uint64_t id, char ret[FEED_REPLID_SIZE]);
+
+/* Copies the node's next replica, with its texts terminated. Start with *at = 0. Returns false
+ * after the last one. */
+bool feed_next_replica(const struct feed_node *node, unsigned *at, struct feed_replica *ret);
+
+/* Returns true if the replica is connected, and has a place in the present feed. */
+static inline bool feed_is_following(const struct feed_replica *r, const struct feed_status *status)
+{
+	return r->state >= FEED_EXPORTING && r->id == status->id;
+}
+
+/* Returns Redis' name for the state of such a replica. */
+static inline const char *feed_state_name(const struct feed_replica *r)
+{
+	if (r->state == FEED_ONLINE)
+		return "online";
+	return r->state == FEED_COPYING ? "send_bulk" : "wait_bgsave";
+}
+
+#endif

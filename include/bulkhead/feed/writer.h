@@ -1,0 +1,35 @@
+/* Turns a shard's effects into commands for Redis replicas (ADR 123). Worker only.
+ *
+ * The feed never fails or delays a write. If it cannot express or hold a change, it ends, and its
+ * replicas need a full sync.
+ */
+#ifndef BULKHEAD_FEED_WRITER_H
+#define BULKHEAD_FEED_WRITER_H
+
+#include "bulkhead/feed/reader.h"
+#include "bulkhead/store/effect.h"
+#include "bulkhead/store/shard.h"
+
+/* The caller sets `sh` and `node`, and clears the rest. All lasting state is in the shardpage. */
+struct feed {
+	struct effect_tap tap;
+	struct shard *sh;
+	struct feed_node node;
+	bool is_attached;
+	uint64_t touched_tx; /* the tx.id that has saved the tail */
+	uint64_t begun_tx, begun_end;
+	uint64_t unchecked_bytes; /* appended since the limits were checked */
+};
+
+/* Continues a predecessor's feed if `is_warm`, and ends it otherwise. Call it before the first
+ * change to the data. */
+void feed_resume(struct feed *f, bool is_warm);
+/* Replaces the feed with an empty one, unless it has this id. A rollback does not undo that. */
+void feed_start(struct feed *f, uint64_t id);
+/* Closes the open segment, if there is a feed. It needs a transaction of its own, at the same point
+ * of the cross-shard order on all shards. */
+void feed_cut(struct feed *f);
+/* Frees what no replica needs, and ends a feed without replicas. Between transactions. */
+void feed_tick(struct feed *f);
+
+#endif

@@ -1,0 +1,109 @@
+/* The replication stream for Redis replicas, called the feed, in shared memory (ADR 123).
+ *
+ * Each worker appends commands to a ring in its shardpage. The ring is a sequence of segments:
+ *
+ *   struct feed_segment | commands | guard | struct feed_segment | commands … ← end
+ *
+ * All shards close a segment at the same points of the cross-shard order: at a cut, which a proxy
+ * requests, and at a command that changes all shards, such as FLUSHALL. Positions only grow.
+ */
+#ifndef BULKHEAD_IPC_FEED_H
+#define BULKHEAD_IPC_FEED_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "bulkhead/ipc/limits.h"
+
+#define FEED_RING_BYTES 0x40000000ull /* 1 GiB, sparse */
+#define FEED_STALE_BYTES 0x2000000ull /* 32 MiB, sparse; feed/stale.c */
+
+/* ---- in a shardpage ---- */
+
+/* What only some replicas can apply. */
+struct feed_needs {
+	uint32_t types; /* a bit for each type with a newer command, and feed_optional_command */
+	uint32_t db;    /* the highest database beyond Redis' default 16, or 0 */
+};
+
+struct feed_segment {
+	uint64_t position;
+	uint64_t number, cuts, bytes; /* segments, cuts and stream bytes before it */
+	/* Written when it is closed. */
+	uint64_t len; /* of the commands */
+	uint32_t guard_len;
+	uint32_t is_cut;
+	uint64_t closed_ms;      /* monotonic */
+	struct feed_needs needs; /* since the previous cut */
+};
+
+/* Why a shard has stopped writing. */
+enum feed_end { FEED_UNUSED, FEED_RELOADED, FEED_REPLACED, FEED_OVERFLOWED, FEED_END__COUNT };
+
+enum feed_export { FEED_EXPORT_OF_WAL, FEED_EXPORT_OF_SNAPSHOT, FEED_EXPORT__COUNT };
+
+struct feed_tail {
+	uint64_t end;
+	uint64_t open, last_cut; /* the open segment, and the first one after the last cut */
+	uint64_t cuts, bytes;
+	uint32_t selected; /* database + 1; 0: the open segment has no SELECT yet */
+	uint32_t stale_keys;
+	struct feed_needs needs;
+};
+
+struct feed_words {
+	struct feed_tail tail;  /* [tx] */
+	_Atomic uint64_t id;    /* random, and the same on all shards; 0: there is no feed */
+	_Atomic uint64_t begin; /* the oldest segment; stored before older ones are freed */
+	_Atomic uint64_t exported[FEED_EXPORT__COUNT]; /* last_cut at the latest export's instant */
+	_Atomic uint32_t ended;                        /* enum feed_end */
+	uint32_t shards;
+};
+
+/* ---- in a proxypage ---- */
+
+enum { FEED_REPLICAS_MAX = 16, FEED_HOST_MAX = 256, FEED_PROBLEM_MAX = 200 };
+
+enum feed_state {
+	FEED_FREE,
+	FEED_AWAY,      /* disconnected */
+	FEED_WAITING,   /* for the shards, which decide between a partial and a full sync */
+	FEED_EXPORTING, /* for the instant of its RDB file */
+	FEED_COPYING,   /* it receives or loads that file */
+	FEED_ONLINE,
+};
+
+/* It outlives the connection and the proxy, because the replica may return to any proxy. */
+struct feed_replica {
+	uint32_t state; /* enum feed_state */
+	uint32_t port;
+	uint64_t connected_ns, heard_ms; /* monotonic */
+	uint64_t id;                     /* of its feed */
+	uint64_t offset, cuts;           /* that it has acknowledged */
+	uint64_t lag_ms;                 /* age of the oldest cut that it has not */
+	/* End of a transaction that it may have discarded, or has if is_unfit; 0: none. */
+	uint64_t unverified_offset;
+	uint32_t is_unfit;
+	uint32_t failed_syncs; /* in a row */
+	uint64_t retry_ms;     /* no full sync before this time */
+	uint64_t is_pinned;    /* the rings are kept from `position` on */
+	uint64_t position[BH_SHARDS_MAX];
+	char host[FEED_HOST_MAX];
+	char problem[FEED_PROBLEM_MAX]; /* why it was disconnected; empty once it follows again */
+};
+
+/* What workers must keep for one proxy's replicas. The fields are stored from last to first. */
+struct feed_pin {
+	_Atomic bool keeps_all;
+	_Atomic uint64_t id;
+	_Atomic uint64_t position[BH_SHARDS_MAX];
+};
+
+struct feed_replicas {
+	struct feed_pin pin;
+	_Atomic uint32_t used; /* the later entries have always been free */
+	struct feed_replica replica[FEED_REPLICAS_MAX];
+};
+
+#endif

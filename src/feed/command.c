@@ -1,0 +1,101 @@
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "bulkhead/base/num.h"
+#include "feed-local.h"
+
+enum { REDIS_DEFAULT_DBS = 16, HEAD_MAX = NUM_I64_MAX + 3, SHORT_BYTES = 128 };
+
+static size_t format_head(char ret[HEAD_MAX], char type, uint64_t count)
+{
+	size_t len = 1 + num_format_i64(ret + 1, (int64_t)count);
+	ret[0] = type;
+	ret[len++] = '\r';
+	ret[len++] = '\n';
+	return len;
+}
+
+void feed_bytes(struct feed *f, const void *bytes, uint64_t len)
+{
+	char text[HEAD_MAX + SHORT_BYTES + 2];
+	size_t at = format_head(text, '$', len);
+	if (len > SHORT_BYTES) {
+		feed_append(f, text, at);
+		feed_append(f, bytes, len);
+		at = 0;
+	} else if (len > 0) {
+		memcpy(text + at, bytes, len);
+		at += len;
+	}
+	text[at++] = '\r';
+	text[at++] = '\n';
+	feed_append(f, text, at);
+}
+
+void feed_text(struct feed *f, const char *text)
+{
+	feed_bytes(f, text, strlen(text));
+}
+
+void feed_int(struct feed *f, int64_t value)
+{
+	char digits[NUM_I64_MAX];
+	feed_bytes(f, digits, num_format_i64(digits, value));
+}
+
+void feed_marker(struct feed *f)
+{
+	char text[32];
+	snprintf(text, sizeof(text), "bulkhead:%016" PRIx64, (uint64_t)feed_words(f)->id);
+	feed_text(f, text);
+}
+
+void feed_begin(struct feed *f, const char *name, uint64_t more)
+{
+	char head[HEAD_MAX];
+	feed_append(f, head, format_head(head, '*', 1 + more));
+	feed_text(f, name);
+}
+
+void feed_require(struct feed *f, enum value_type type)
+{
+	feed_edit_tail(f)->needs.types |= 1u << type;
+}
+
+const char *feed_optional(struct feed *f, enum feed_optional_command command)
+{
+	feed_edit_tail(f)->needs.types |= 1u << command;
+	return feed_optional_name(command);
+}
+
+void feed_require_db(struct feed *f, unsigned db)
+{
+	if (db >= REDIS_DEFAULT_DBS && db > feed_words(f)->tail.needs.db)
+		feed_edit_tail(f)->needs.db = db;
+}
+
+void feed_select(struct feed *f, unsigned db)
+{
+	if (feed_words(f)->tail.selected == db + 1)
+		return;
+	feed_edit_tail(f)->selected = db + 1;
+	feed_require_db(f, db);
+	feed_begin(f, "SELECT", 1);
+	feed_int(f, db);
+}
+
+void feed_command(struct feed *f, const struct effect *e, const char *name, uint64_t more)
+{
+	feed_select(f, e->db);
+	feed_begin(f, name, 1 + more);
+	feed_bytes(f, e->key, e->key_len);
+}
+
+void feed_subcommand(struct feed *f, const struct effect *e, const char *name, const char *sub,
+		     uint64_t more)
+{
+	feed_select(f, e->db);
+	feed_begin(f, name, 2 + more);
+	feed_text(f, sub);
+	feed_bytes(f, e->key, e->key_len);
+}

@@ -1,0 +1,231 @@
+/* Translates the effects that belong to no type, and passes the others to their type. */
+#include "bulkhead/base/panic.h"
+#include "bulkhead/rdb/rdb.h"
+#include "bulkhead/store/replicated.h"
+#include "bulkhead/store/value.h"
+#include "feed-local.h"
+
+enum {
+	FLUSH_KEYS_MAX = 4096, /* of one partition that are removed one by one */
+	RESTORE_COPIES = 2,    /* the payload, and its copy in the ring */
+	SIZE_SAMPLES = 64,
+};
+
+static const struct feed_type *const types[TYPE__COUNT] = {
+#define TYPE(number, id, folder, ...) &folder##_feed,
+#include "types/types.def"
+#undef TYPE
+};
+
+const struct entry *feed_entry(const struct feed *f, const struct effect *e)
+{
+	struct key k;
+	key_init(&k, e->key, e->key_len);
+	return keyspace_find(f->sh, e->db, &k);
+}
+
+static void change_value(struct feed *f, const struct effect *e)
+{
+	if (e->kind == EFFECT_TTL_SET && e->expire_ms == 0) {
+		feed_command(f, e, "PERSIST", 0);
+	} else if (e->kind == EFFECT_TTL_SET) {
+		feed_command(f, e, "PEXPIREAT", 1);
+		feed_int(f, (int64_t)e->expire_ms);
+	} else {
+		const int type = e->kind == EFFECT_STRING_SET ? TYPE_STRING : effect_value_type(e);
+		BH_ASSERT(type >= 0);
+		if (types[type]->probe != NULL && types[type]->translate != feed_resend)
+			feed_require(f, (enum value_type)type);
+		types[type]->translate(f, e);
+	}
+}
+
+/* ---- whole values ---- */
+
+struct rebuilder {
+	struct effect_sink sink;
+	struct feed *f;
+};
+
+static void rebuild_step(struct effect_sink *sink, const struct effect *e)
+{
+	change_value(((struct rebuilder *)(void *)sink)->f, e);
+}
+
+void feed_rebuild(struct feed *f, const struct effect *e)
+{
+	struct rebuilder r = { { rebuild_step }, f };
+	feed_command(f, e, "UNLINK", 0);
+	mut_emit_move_target(f->sh, e, &r.sink);
+}
+
+void feed_restore(struct feed *f, const struct effect *e, const struct entry *entry)
+{
+	struct buf payload = { 0 };
+	if (!feed_has_room(f, RESTORE_COPIES * value_bytes(f->sh, entry, SIZE_SAMPLES)))
+		return;
+	rdb_payload_write(&payload, entry);
+	feed_command(f, e, feed_optional(f, FEED_RESTORE), 4);
+	feed_int(f, (int64_t)entry_expire(entry));
+	feed_bytes(f, payload.data, payload.len);
+	feed_text(f, "REPLACE");
+	feed_text(f, "ABSTTL");
+	buf_free(&payload);
+}
+
+void feed_translate_key(struct feed *f, const struct effect *e)
+{
+	const struct entry *entry = feed_entry(f, e);
+	if (entry == NULL) {
+		feed_command(f, e, "UNLINK", 0);
+		return;
+	}
+	const struct feed_type *type = types[entry_type(entry)];
+	(type->restore != NULL ? type->restore : feed_restore)(f, e, entry);
+	/* A failed RESTORE would go unnoticed, but an unknown command aborts the transaction. */
+	if (type->probe != NULL) {
+		feed_require(f, entry_type(entry));
+		feed_command(f, e, type->probe, 0);
+	}
+}
+
+static void move_key(struct feed *f, const struct effect *e)
+{
+	const struct effect from = { .db = (uint16_t)e->offset,
+				     .key = e->member,
+				     .key_len = (uint32_t)e->member_len };
+	if (feed_is_stale(f, &from) || feed_is_stale(f, e)) {
+		feed_resend(f, &from);
+		feed_resend(f, e);
+	} else if (from.db == e->db) {
+		feed_command(f, &from, "RENAME", 1);
+		feed_bytes(f, e->key, e->key_len);
+	} else { /* no command changes both the database and the name */
+		feed_require_db(f, e->db);
+		feed_command(f, &from, "MOVE", 1);
+		feed_int(f, e->db);
+	}
+}
+
+/* ---- whole databases ---- */
+
+/* Every shard closes its segment at FLUSHALL and the like. The last shard writes the command, which
+ * thus follows all earlier writes in the stream, and precedes all later ones. */
+static bool is_last_shard(const struct feed *f)
+{
+	return f->sh->index + 1 == f->node.shard_count;
+}
+
+static void flush(struct feed *f, const struct effect *e)
+{
+	if (is_last_shard(f)) {
+		if (e->db != EFFECT_ALL_DBS)
+			feed_select(f, e->db);
+		feed_begin(f,
+			   feed_optional(f, e->db == EFFECT_ALL_DBS ? FEED_FLUSHALL : FEED_FLUSHDB),
+			   1);
+		feed_text(f, "ASYNC");
+	}
+	feed_close_segment(f, false, 0);
+}
+
+static void swap(struct feed *f, uint16_t a, uint16_t b)
+{
+	for (uint32_t i = feed_words(f)->tail.stale_keys; i-- > 0;) {
+		struct effect key = feed_stale_key(f, i);
+		if (key.db != a && key.db != b)
+			continue;
+		key.db = key.db == a ? b : a;
+		feed_resend(f, &key);
+	}
+	if (is_last_shard(f)) {
+		feed_require_db(f, a > b ? a : b);
+		feed_begin(f, feed_optional(f, FEED_SWAPDB), 2);
+		feed_int(f, a);
+		feed_int(f, b);
+	}
+	feed_close_segment(f, false, 0);
+}
+
+struct removal {
+	struct feed *f;
+	struct effect key;
+};
+
+static void remove_flushed(void *entry, void *arg)
+{
+	struct removal *r = arg;
+	r->key.key = entry_key(entry, &r->key.key_len);
+	feed_command(r->f, &r->key, "UNLINK", 0);
+}
+
+/* Redis has no partitions. Listing a large one would stall the worker; a full sync does not. */
+static void flush_partition(struct feed *f, const struct flushed_partition *flushed)
+{
+	struct removal r = { .f = f };
+	for (; r.key.db < BH_MEMBER_DBS; r.key.db++) {
+		const struct keyspace *ks = flushed != NULL ? flushed->db[r.key.db] : NULL;
+		uint64_t cursor = 0;
+		if (flushed == NULL || (ks != NULL && ks->keys.count > FLUSH_KEYS_MAX)) {
+			feed_end(f, FEED_REPLACED);
+			return;
+		}
+		do
+			cursor = ks != NULL ? dict_scan(&ks->keys, cursor, remove_flushed, &r) : 0;
+		while (cursor != 0);
+	}
+}
+
+/* All shards have all libraries. Like an export, the feed uses those of shard 0. */
+static void change_library(struct feed *f, const struct effect *e)
+{
+	if (f->sh->index != 0)
+		return;
+	if (e->kind == EFFECT_LIBRARY_PUT) {
+		feed_begin(f, feed_optional(f, FEED_FUNCTION), 3);
+		feed_text(f, "LOAD");
+		feed_text(f, "REPLACE");
+		feed_bytes(f, e->value + e->offset, e->count);
+	} else {
+		feed_begin(f, feed_optional(f, FEED_FUNCTION), 2);
+		feed_text(f, "DELETE");
+		feed_bytes(f, e->member, e->member_len);
+	}
+}
+
+void feed_translate(struct feed *f, const struct effect *e)
+{
+	if (effect_is_hidden(e) && e->kind != EFFECT_PARTITION_DROP)
+		return;
+	switch (e->kind) {
+	case EFFECT_PARTITION_DROP:
+	case EFFECT_PARTITION_ADOPT:
+		feed_end(f, FEED_REPLACED);
+		break;
+	case EFFECT_FLUSH:
+		if (e->partition == EFFECT_ALL_PARTITIONS)
+			flush(f, e);
+		else
+			flush_partition(f, e->context);
+		break;
+	case EFFECT_SWAPDB:
+		swap(f, e->db, (uint16_t)e->offset);
+		break;
+	case EFFECT_LIBRARY_PUT:
+	case EFFECT_LIBRARY_REMOVE:
+		change_library(f, e);
+		break;
+	case EFFECT_KEY_MOVE:
+		move_key(f, e);
+		break;
+	case EFFECT_KEY_REMOVE:
+		feed_command(f, e, "UNLINK", 0);
+		break;
+	case EFFECT_IMAGE_SET:
+		feed_translate_key(f, e);
+		break;
+	default:
+		if (!feed_is_stale(f, e))
+			change_value(f, e);
+	}
+}

@@ -1,0 +1,96 @@
+/* Invariant: a replica that has the shard's data as of one cut, and applies the commands up to a
+ * later cut, has the data as of that one. The tail commits with the data, so this holds through a
+ * warm restart. */
+#include "feed-local.h"
+#include "ring.h"
+
+static void emit(struct effect_sink *sink, const struct effect *e)
+{
+	struct feed *f = (struct feed *)(void *)sink;
+	if (feed_is_on(f))
+		feed_translate(f, e);
+	effect_tap_pass(&f->tap, e);
+}
+
+static void attach(struct feed *f)
+{
+	f->tap.sink.emit = emit;
+	if (!f->is_attached)
+		effect_tap_attach(&f->sh->sink, &f->tap);
+	f->is_attached = true;
+}
+
+void feed_resume(struct feed *f, bool is_warm)
+{
+	if (!is_warm || feed_words(f)->shards != f->node.shard_count)
+		feed_end(f, FEED_RELOADED);
+	if (feed_is_on(f))
+		attach(f);
+	else if (feed_words(f)->tail.end != 0)
+		feed_release(f);
+}
+
+/* The id is stored last, so a successor repeats an interrupted start. */
+void feed_start(struct feed *f, uint64_t id)
+{
+	struct feed_words *words = feed_words(f);
+	const struct feed_segment first = { .position = words->tail.end };
+	if (words->id == id)
+		return;
+	words->id = 0;
+	feed_release(f);
+	feed_ring_put(f->sh->page, first.position, &first, sizeof(first));
+	words->tail = (struct feed_tail){ .end = first.position + sizeof(first),
+					  .open = first.position,
+					  .last_cut = first.position };
+	words->shards = f->node.shard_count;
+	words->ended = FEED_UNUSED;
+	words->id = id;
+	attach(f);
+}
+
+/* A replica ignores a SELECT that fails, and would write to the wrong database. These commands run
+ * before MULTI. If that happens, they change a watched key, which aborts the transaction. */
+static void write_guard(struct feed *f, unsigned db)
+{
+	feed_edit_tail(f)->selected = 0;
+	feed_select(f, 0);
+	feed_begin(f, "WATCH", 1);
+	feed_marker(f);
+	feed_select(f, db);
+	feed_begin(f, "INCR", 1);
+	feed_marker(f);
+	feed_begin(f, "DEL", 1);
+	feed_marker(f);
+}
+
+void feed_cut(struct feed *f)
+{
+	if (!feed_is_on(f))
+		return;
+	struct feed_tail *tail = feed_edit_tail(f);
+	for (uint32_t i = 0; i < tail->stale_keys && feed_is_on(f); i++) {
+		const struct effect key = feed_stale_key(f, i);
+		feed_translate_key(f, &key);
+	}
+	for (unsigned i = 0; i < FEED_PROOF_ACKS && (tail->needs.types | tail->needs.db) != 0; i++)
+		feed_append(f, FEED_GETACK, FEED_GETACK_BYTES);
+	const uint64_t guard = tail->end;
+	if (tail->needs.db != 0)
+		write_guard(f, tail->needs.db);
+	feed_close_segment(f, true, (uint32_t)(tail->end - guard));
+	atomic_thread_fence(memory_order_release); /* for feed_status() */
+	tail->last_cut = tail->open;
+	tail->stale_keys = 0;
+	tail->needs = (struct feed_needs){ 0 };
+}
+
+void feed_tick(struct feed *f)
+{
+	if (!f->is_attached || (feed_is_on(f) && feed_trim(f)))
+		return;
+	feed_end(f, FEED_UNUSED);
+	feed_release(f);
+	effect_tap_detach(&f->sh->sink, &f->tap);
+	f->is_attached = false;
+}

@@ -1,0 +1,88 @@
+#include "feed/cuts.h"
+
+#include "bulkhead/base/num.h"
+#include "bulkhead/base/rand.h"
+#include "bulkhead/resp/writer.h"
+#include "proxy.h"
+#include "routing/feed_node.h"
+#include "routing/route.h"
+
+/* A cut that serializes large values is followed by a pause of so many times its duration. */
+enum { PAUSE_FACTOR = 4, PAUSE_MS_MAX = 1000, RETRY_MS = 100 };
+
+static struct cuts cuts;
+static bool is_in_flight;
+static uint64_t next_ms;
+
+const struct cuts *cuts_state(void)
+{
+	return &cuts;
+}
+
+static bool read_number(const struct buf *reply, size_t *at, char type, uint64_t *ret)
+{
+	struct resp_head head;
+	if (resp_read_head(reply->data + *at, reply->len - *at, &head) != RESP_READ_DONE ||
+	    head.type != type)
+		return false;
+	*at += head.bytes;
+	*ret = (uint64_t)head.value;
+	return true;
+}
+
+/* The reply has the id and the position of each shard. */
+static bool read_cursor(const struct buf *reply, struct feed_cursor *cursor)
+{
+	uint64_t count, id;
+	size_t at = 0;
+	if (!read_number(reply, &at, '*', &count) || count != 2ull * proxy.shard_count)
+		return false;
+	for (unsigned i = 0; i < proxy.shard_count; i++) {
+		if (!read_number(reply, &at, ':', &id) ||
+		    !read_number(reply, &at, ':', &cursor->position[i]))
+			return false;
+		cursor->id = i == 0 || id == cursor->id ? id : 0;
+	}
+	return true;
+}
+
+static void on_reply(struct pending *p, void *arg)
+{
+	const uint64_t pause_ms = (uint64_t)p->usec / 1000 * PAUSE_FACTOR;
+	const uint64_t id_now = feed_status(feed_node()).id;
+	struct feed_cursor cursor = { 0 };
+	(void)arg;
+	is_in_flight = false;
+	next_ms = proxy.mono_ms + RETRY_MS;
+	/* Another proxy may have started a feed since, which this one must not replace. */
+	if (!read_cursor(&p->reply, &cursor) || (id_now != 0 && id_now != cursor.id))
+		return;
+	next_ms = proxy.mono_ms + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX);
+	cuts.last = feed_locate(feed_node(), &cursor) ? cursor : (struct feed_cursor){ 0 };
+	cuts.last_ms = proxy.mono_ms;
+	cuts.answered = cuts.sent;
+}
+
+void cuts_request(enum cuts_request what)
+{
+	const struct command *cmd = &command_table[COMMAND_shard_feed];
+	char digits[NUM_I64_MAX];
+	uint64_t id = 0;
+	if (is_in_flight || proxy.mono_ms < next_ms)
+		return;
+	if (what == CUTS_START) {
+		rand_bytes(&id, sizeof(id));
+		id = id >> 1 | 1;
+	}
+	const struct arg argv[] = {
+		{ (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) },
+		{ (const uint8_t *)digits, (uint32_t)num_format_i64(digits, (int64_t)id) },
+	};
+	struct pending *p = route_for_nobody(cmd, 0, what == CUTS_CONFIRM ? 1 : 2, argv);
+	if (p == NULL)
+		return;
+	p->on_done = on_reply;
+	p->accepts_stale = true; /* a member that is not the primary can feed too */
+	is_in_flight = true;
+	cuts.sent++;
+}

@@ -1,0 +1,139 @@
+#include "feed/roster.h"
+
+#include <stdio.h>
+
+#include "bulkhead/base/clock.h"
+#include "budget.h"
+#include "proxy.h"
+#include "routing/feed_node.h"
+
+enum { SHOWN_MS = 60000 }; /* a replica that cannot resume stays in the table for so long */
+
+#define EACH_ENTRY(r) \
+	for (struct feed_replica *r = proxy.page->feed.replica; \
+	     r < proxy.page->feed.replica + proxy.page->feed.used; r++)
+
+void roster_publish(void)
+{
+	struct feed_pin *pin = &proxy.page->feed.pin;
+	const uint64_t id = feed_status(feed_node()).id;
+	const struct feed_replica *oldest = NULL;
+	bool is_any_waiting = false;
+	EACH_ENTRY (r) {
+		is_any_waiting |= r->state == FEED_WAITING;
+		if (r->is_pinned && r->id == id && (oldest == NULL || r->cuts < oldest->cuts))
+			oldest = r;
+	}
+	for (unsigned i = 0; oldest != NULL && i < proxy.shard_count; i++)
+		pin->position[i] = oldest->position[i];
+	pin->id = oldest != NULL ? id : 0;
+	pin->keeps_all = is_any_waiting;
+}
+
+void roster_start(void)
+{
+	EACH_ENTRY (r) {
+		r->is_pinned &= r->state == FEED_ONLINE || r->state == FEED_AWAY;
+		if (r->state != FEED_FREE)
+			r->state = FEED_AWAY;
+	}
+}
+
+static bool has_address(const struct feed_replica *r, const char *host, uint32_t port)
+{
+	return r->port == port && strcmp(r->host, host) == 0;
+}
+
+/* Returns the entry of the last connection from the address, or a free one. */
+static struct feed_replica find_latest(const char *host, uint32_t port)
+{
+	struct feed_replica latest = { 0 }, other;
+	for (unsigned at = 0; feed_next_replica(feed_node(), &at, &other);) {
+		if (has_address(&other, host, port) && other.connected_ns > latest.connected_ns)
+			latest = other;
+	}
+	return latest;
+}
+
+static struct feed_replica *find_place(void)
+{
+	struct feed_replicas *table = &proxy.page->feed;
+	struct feed_replica *oldest = NULL;
+	EACH_ENTRY (r) {
+		if (r->state == FEED_FREE)
+			return r;
+		if (r->state == FEED_AWAY && (oldest == NULL || r->heard_ms < oldest->heard_ms))
+			oldest = r;
+	}
+	return table->used < FEED_REPLICAS_MAX ? &table->replica[table->used++] : oldest;
+}
+
+struct feed_replica *roster_take(const char *host, uint32_t port)
+{
+	struct feed_replica entry = find_latest(host, port), *r = find_place();
+	if (r == NULL)
+		return NULL;
+	snprintf(entry.host, sizeof(entry.host), "%s", host);
+	entry.port = port;
+	entry.state = FEED_WAITING;
+	entry.connected_ns = clock_mono_ns();
+	entry.heard_ms = proxy.mono_ms;
+	entry.lag_ms = 0;
+	entry.is_pinned = false;
+	*r = entry;
+	roster_publish();
+	return r;
+}
+
+void roster_advance(struct feed_replica *r, const struct feed_cursor *cursor)
+{
+	memcpy(r->position, cursor->position, sizeof(r->position));
+	r->offset = cursor->offset;
+	r->cuts = cursor->cuts;
+	r->id = cursor->id;
+	r->is_pinned = true;
+	roster_publish();
+}
+
+bool roster_is_unverified(const struct feed_cursor *cursor)
+{
+	struct feed_replica r;
+	for (unsigned at = 0; feed_next_replica(feed_node(), &at, &r);) {
+		if (r.id == cursor->id && r.unverified_offset == cursor->offset)
+			return true;
+	}
+	return false;
+}
+
+bool roster_lacks_memory(uint64_t held_bytes)
+{
+	return held_bytes > budget_limit(budget_is_tight() ? POOL_TIGHT_FEED_LAG : POOL_FEED_LAG);
+}
+
+static bool may_resume(const struct feed_replica *r)
+{
+	const uint64_t ttl_s = (uint64_t)proxy.settings.repl_backlog_ttl;
+	const uint64_t held = feed_held_bytes(feed_node(), r->position);
+	return r->is_pinned && r->id == feed_status(feed_node()).id &&
+	       held <= proxy.settings.repl_backlog_size && !roster_lacks_memory(held) &&
+	       (ttl_s == 0 || (proxy.mono_ms - r->heard_ms) / 1000 < ttl_s);
+}
+
+void roster_cron(void)
+{
+	if (proxy.page->feed.used == 0)
+		return;
+	EACH_ENTRY (r) {
+		if (r->state != FEED_AWAY)
+			continue;
+		const struct feed_replica latest = find_latest(r->host, r->port);
+		const bool has_returned =
+			latest.connected_ns > r->connected_ns && latest.state != FEED_WAITING;
+		r->is_pinned = !has_returned && may_resume(r);
+		if (proxy.mono_ms - r->heard_ms > SHOWN_MS)
+			r->problem[0] = '\0';
+		if (has_returned || (!r->is_pinned && proxy.mono_ms - r->heard_ms > SHOWN_MS))
+			r->state = FEED_FREE;
+	}
+	roster_publish();
+}

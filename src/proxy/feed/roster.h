@@ -1,0 +1,23 @@
+/* This proxy's table of Redis replicas in its proxypage (ipc/feed.h), connected or not. */
+#ifndef BULKHEAD_PROXY_FEED_ROSTER_H
+#define BULKHEAD_PROXY_FEED_ROSTER_H
+
+#include "bulkhead/feed/reader.h"
+
+/* Marks a predecessor's replicas as disconnected. */
+void roster_start(void);
+/* Returns an entry in the state FEED_WAITING, or NULL if all are connected. It keeps the history of
+ * the last connection from this address, to any proxy. */
+struct feed_replica *roster_take(const char *host, uint32_t port);
+/* Records that the replica has everything before the cursor, and needs the rest. */
+void roster_advance(struct feed_replica *r, const struct feed_cursor *cursor);
+/* Tells the workers what to keep. Call it after a change of a state or of is_pinned. */
+void roster_publish(void);
+/* Returns true if a replica may have discarded the transaction that ends at the cursor. */
+bool roster_is_unverified(const struct feed_cursor *cursor);
+/* Returns true if the node has no memory to keep so many bytes for a replica. */
+bool roster_lacks_memory(uint64_t held_bytes);
+/* Applies the limits to the disconnected replicas. */
+void roster_cron(void);
+
+#endif

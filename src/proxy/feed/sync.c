@@ -1,0 +1,159 @@
+/* Answers PSYNC: with the stream from the replica's offset, or else with an RDB file first. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/ipc/export.h"
+#include "feed/cuts.h"
+#include "feed/link.h"
+#include "feed/roster.h"
+#include "persist/export.h"
+#include "routing/feed_node.h"
+#include "session/session.h"
+
+static void begin_at(struct link *l, enum feed_state state, const struct feed_cursor *cursor)
+{
+	l->sent = l->acked = *cursor;
+	l->entry->unverified_offset = l->entry->is_unfit = 0;
+	l->entry->heard_ms = proxy.mono_ms;
+	roster_advance(l->entry, cursor);
+	l->entry->state = state;
+	roster_publish();
+}
+
+static void read_acks(struct link *l)
+{
+	l->entry->heard_ms = proxy.mono_ms;
+	client_end_wait(l->client, WAIT_ANSWER);
+	client_wake(l->client);
+}
+
+/* ---- full sync ---- */
+
+/* The exporter waits meanwhile, so no other export can have replaced these positions. */
+static void on_instant(struct client *c, bool is_snapshot)
+{
+	const enum feed_export kind = is_snapshot ? FEED_EXPORT_OF_SNAPSHOT : FEED_EXPORT_OF_WAL;
+	struct link *l = link_of(c);
+	struct feed_cursor cursor = { .id = l->sent.id };
+	for (unsigned i = 0; i < proxy.shard_count; i++)
+		cursor.position[i] = proxy.shards[i].page->feed.exported[kind];
+	if (!feed_locate(feed_node(), &cursor) || cursor.cuts <= l->sent.cuts) {
+		link_drop_with_feed(l);
+		return;
+	}
+	begin_at(l, FEED_EXPORTING, &cursor);
+	l->has_instant = true;
+}
+
+static void on_bytes(struct client *c, const struct buf *bytes)
+{
+	struct link *l = link_of(c);
+	const size_t n = bytes->len < RDB_MARK_BYTES ? bytes->len : RDB_MARK_BYTES;
+	for (size_t i = 0; i < bytes->len && l->file.bytes + i + 1 < sizeof(l->file.head); i++)
+		l->file.head[l->file.bytes + i] = bytes->data[i];
+	memmove(l->file.tail, l->file.tail + n, RDB_MARK_BYTES - n);
+	memcpy(l->file.tail + RDB_MARK_BYTES - n, bytes->data + bytes->len - n, n);
+	l->file.bytes += bytes->len;
+	proxy_stats()->net_repl_output_bytes += bytes->len;
+}
+
+static bool is_file_complete(const struct link *l)
+{
+	char *end;
+	if (l->request.export_flags & EXPORT_MARKED)
+		return l->file.bytes > sizeof(l->file.head) &&
+		       memcmp(l->file.head + strlen("$EOF:"), l->file.tail, RDB_MARK_BYTES) == 0;
+	const uint64_t len = strtoull(l->file.head + 1, &end, 10);
+	return l->file.bytes == (uint64_t)(end - l->file.head) + strlen("\r\n") + len;
+}
+
+static void on_end(struct client *c, const char *error)
+{
+	struct link *l = link_of(c);
+	if (error != NULL) {
+		link_drop(l, "no RDB file for the replica: %s", error);
+	} else if (!is_file_complete(l)) {
+		link_drop(l, "the export has failed: see the server's log");
+	} else {
+		l->file.is_sent = true;
+		read_acks(l);
+	}
+}
+
+static void begin_export(struct link *l, const struct feed_cursor *last)
+{
+	static const struct export_observer observer = { on_instant, on_bytes, on_end };
+	log_info("replica %s:%u begins a full sync", l->entry->host, l->entry->port);
+	proxy_stats()->sync_full++;
+	proxy_stats()->sync_partial_err += strcmp(l->request.replid, "?") != 0;
+	begin_at(l, FEED_EXPORTING, last);
+	export_begin_for_replica(l->client, l->request.export_flags, &observer);
+}
+
+static void send_file(struct link *l)
+{
+	char replid[FEED_REPLID_SIZE], line[96];
+	feed_replid(l->sent.id, replid);
+	snprintf(line, sizeof(line), "+FULLRESYNC %s %" PRIu64 "\r\n", replid, l->sent.offset);
+	link_write(l, line);
+	l->entry->state = FEED_COPYING;
+	export_proceed();
+}
+
+/* ---- partial resync ---- */
+
+/* Returns true if the replica has executed the batch that ends there, and nothing after it. */
+static bool asks_from(const struct link *l, uint64_t id, uint64_t offset)
+{
+	char replid[FEED_REPLID_SIZE];
+	feed_replid(id, replid);
+	return strcmp(replid, l->request.replid) == 0 &&
+	       (l->request.offset == offset || l->request.offset + FEED_GETACK_BYTES == offset);
+}
+
+static bool resume(struct link *l, const struct feed_cursor *last)
+{
+	char line[64];
+	struct feed_cursor cursor;
+	if (!asks_from(l, last->id, l->request.offset) ||
+	    !feed_seek(feed_node(), last, l->request.offset, &cursor) ||
+	    !asks_from(l, cursor.id, cursor.offset) || roster_is_unverified(&cursor))
+		return false;
+	log_info("replica %s:%u resumes, %" PRIu64 " bytes behind", l->entry->host, l->entry->port,
+		 last->offset - cursor.offset);
+	proxy_stats()->sync_partial_ok++;
+	snprintf(line, sizeof(line), "+CONTINUE %s\r\n", l->request.replid);
+	link_write(l, line);
+	if (l->request.offset < cursor.offset)
+		link_write(l, FEED_GETACK);
+	begin_at(l, FEED_ONLINE, &cursor);
+	read_acks(l);
+	return true;
+}
+
+/* A full sync would erase the data of a replica that is known to be unable to load the new one. */
+static bool is_refused(const struct link *l)
+{
+	const struct feed_replica *r = l->entry;
+	return (r->is_unfit && asks_from(l, r->id, r->unverified_offset)) ||
+	       proxy.mono_ms < r->retry_ms;
+}
+
+void sync_step(struct link *l)
+{
+	const struct cuts *cuts = cuts_state();
+	if (l->entry->state == FEED_EXPORTING) {
+		if (l->has_instant && cuts->last.cuts >= l->sent.cuts)
+			send_file(l);
+	} else if (is_refused(l)) {
+		link_drop(l, "%s", l->entry->problem);
+	} else if (cuts->answered < l->first_request) {
+		cuts_request(CUTS_CUT);
+	} else if (cuts->last.id == 0) {
+		cuts_request(cuts->answered == cuts->sent ? CUTS_START : CUTS_CUT);
+	} else if (!resume(l, &cuts->last)) {
+		begin_export(l, &cuts->last);
+	}
+}

@@ -1,0 +1,9 @@
+#include "type.h"
+
+static void translate(struct feed *f, const struct effect *e)
+{
+	feed_command(f, e, e->kind == EFFECT_SET_REMOVE ? "SREM" : "SADD", 1);
+	feed_bytes(f, e->member, e->member_len);
+}
+
+const struct feed_type set_feed = { FEED_METHODS(translate) };

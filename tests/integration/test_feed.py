@@ -1,0 +1,436 @@
+"""Real Redis and Valkey servers as replicas of a node."""
+import contextlib
+import os
+import signal
+import socket
+
+import pytest
+
+from servers import MIB, Closed, ReplyError, await_event, await_helper, harness, keys_on  # first, for the path
+from certificates import Authority
+from cluster import Mesh, differences
+from grammar import Grammar
+from test_import_formats import program_of
+from wire import Connection, encode, parse
+
+LIBRARY = "#!lua name=%s\nredis.register_function('%s', function() return 1 end)"
+READS = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "hash": ["HGETALL"], "zset": ["ZRANGE", 0, -1, "WITHSCORES"]}
+READS["none"] = ["EXISTS"]  # it has just expired
+
+
+def call(server, *words):
+    with contextlib.closing(Connection(server.port)) as wire:
+        return wire(*words)
+
+
+def info(server, section="replication"):
+    return dict(line.split(":", 1) for line in call(server, "INFO", section).decode().splitlines() if ":" in line)
+
+
+def pairs(flat):
+    return dict(zip(flat[::2], flat[1::2]))
+
+
+def stream_state(reply, version):
+    """From version 8 on, XGROUP lowers an entries-read that exceeds the stream's entries-added."""
+    full = pairs(reply)
+    groups = [(g[b"name"], g[b"last-delivered-id"], version < (8,) and max(g[b"entries-read"] or 0, 0), g[b"pending"],
+               [pairs(consumer)[b"name"] for consumer in g[b"consumers"]]) for g in map(pairs, full[b"groups"])]
+    return [full[name] for name in (b"entries", b"last-generated-id", b"max-deleted-entry-id", b"entries-added")], groups
+
+
+def read_command(key, kind):
+    return ["XINFO", "STREAM", key, "FULL", "COUNT", 0] if kind == "stream" else [READS[kind][0], key, *READS[kind][1:]]
+
+
+def normalize(wire, key, kind, value, version):
+    if isinstance(value, ReplyError):
+        return value
+    if kind == "stream":
+        return stream_state(value, version)
+    if kind == "hash":
+        times = wire.any("HPEXPIRETIME", key, "FIELDS", len(value) // 2, *value[::2])
+        return dict(zip(value[::2], zip(value[1::2], [-1] * len(value) if isinstance(times, ReplyError) else times)))
+    if kind == "zset":
+        return {member: float(score) for member, score in pairs(value).items()}
+    return set(value) if kind == "set" else value
+
+
+def contents(server, version=(7,)):
+    with contextlib.closing(Connection(server.port)) as wire:
+        found = {"functions": sorted(pairs(library)[b"library_code"] for library in wire("FUNCTION", "LIST", "WITHCODE"))}
+        for db in info(server, "keyspace"):
+            wire("SELECT", db[2:])
+            keys = wire("KEYS", "*")
+            facts = wire.pipeline([[name, key] for key in keys for name in ("TYPE", "PEXPIRETIME")])
+            values = wire.pipeline([read_command(key, kind) for key, kind in zip(keys, facts[::2])])
+            for key, kind, expiry, value in zip(keys, facts[::2], facts[1::2], values):
+                found[db, key] = expiry, normalize(wire, key, kind, value, version)
+        return found
+
+
+def await_caught_up(node, *replicas):
+    def has_caught_up():
+        rows = [row for name, row in info(node).items() if name.startswith("redis_replica") and "lag_bytes=0," in row]
+        return all(any(f"port={replica.port},state=online" in row for row in rows) for replica in replicas)
+    await_event("the replicas have all writes", has_caught_up)
+
+
+def assert_equal(node, *replicas):
+    await_caught_up(node, *replicas)
+    for replica in replicas:
+        assert info(replica, "stats")["unexpected_error_replies"] == "0", replica.program
+        ours = contents(node, replica.version)
+        different = differences([ours, contents(replica, replica.version)])
+        if different and contents(node, replica.version) != ours:  # something has expired meanwhile
+            assert_equal(node, replica)
+            continue
+        assert not different, f"{replica.program}: {str(different)[:4000]}"
+
+
+def syncs(node):
+    stats = info(node, "stats")
+    return int(stats["sync_full"]), int(stats["sync_partial_ok"])
+
+
+def problems(node):
+    conditions = node.status()["conditions"]
+    return " ".join(c["detail"] for c in conditions if c["condition"] == "redis_replica_behind")
+
+
+@pytest.fixture
+def replica_of(start):
+    def make(node, product="redis-8.8", **settings):
+        replica = start("redis", program=program_of(product), **settings)
+        call(replica, "REPLICAOF", "127.0.0.1", node if isinstance(node, int) else node.port)
+        return replica
+    return make
+
+
+@pytest.fixture
+def mesh(request, tmp_path):
+    made = Mesh(tmp_path / "mesh", [2, 3, 1], relayed=True, **request.param)
+    request.node.servers = getattr(request.node, "servers", [])
+    request.node.servers += made
+    try:
+        yield made.start()
+    finally:
+        for node in made:
+            node.end()
+        made.close_relays()
+
+
+class RawReplica:
+    """Speaks the protocol itself, and acknowledges only when it is told to."""
+
+    def __init__(self, sock, replid="?", offset=-2):
+        self.sock, self.file = sock, sock.makefile("rb")
+        sock.sendall(encode("PSYNC", replid, offset + 1))
+        self.reply = self.line().decode().split()
+        self.replid, self.offset = replid, offset
+        if self.reply[0] == "+FULLRESYNC":
+            self.replid, self.offset = self.reply[1], int(self.reply[2])
+            assert self.file.read(int(self.line()[1:])).startswith(b"REDIS")
+
+    def line(self):
+        return next(line for line in self.file if line != b"\n")
+
+    def command(self):
+        data = self.line()
+        for _ in range(int(data[1:])):
+            head = self.line()
+            data += head + self.file.read(int(head[1:]) + 2)
+        self.offset += len(data)
+        return parse(data)[0]
+
+    def batch(self):
+        """The commands of the next transaction that has any, without SELECT."""
+        commands = []
+        while not commands:
+            assert self.command() == [b"MULTI"]
+            commands = [words for words in iter(self.command, [b"EXEC"]) if words[0] != b"SELECT"]
+            assert self.command() == [b"REPLCONF", b"GETACK", b"*"]
+        return commands
+
+    def acknowledge(self):
+        self.sock.sendall(encode("REPLCONF", "ACK", self.offset))
+
+    def close(self):
+        self.file.close()
+        self.sock.close()
+
+
+# ---- the data ------------------------------------------------------------------------------------
+
+
+def send_random(node, grammar, while_running=lambda: None):
+    commands = [words for words in grammar.sequence(60) if words[0].lower() != b"client"]
+    with contextlib.closing(Connection(node.port)) as wire:
+        wire.send_raw(b"".join(encode(*words) for words in commands))
+        while_running()
+        for _ in commands:
+            wire.raw()
+
+
+@pytest.mark.parametrize("appendonly, products", [("yes", "redis-7.4+valkey-9.1"), ("no", "debian"), ("no", "redis-8.8")])
+def test_replicas_equal_the_node_after_random_commands_and_kills(start, replica_of, appendonly, products):
+    node, rng = start("four_shards", appendonly=appendonly), harness.seeded()
+    node.expect_errors("signal 9", "SIGKILL")
+    replicas = [replica_of(node, product) for product in products.split("+")]
+    known = call(replicas[0], "COMMAND", "LIST")
+    grammar = Grammar(rng, {name.decode() for name in known})
+    await_caught_up(node, *replicas)
+    for number in range(harness.long_or_short(2000, 24)):
+        send_random(node, grammar, lambda: number % 4 == 3 and node.await_successor(node.kill("worker", rng.randrange(4))[0]))
+        assert_equal(node, *replicas)
+    assert syncs(node) == (len(replicas), 0)
+
+
+UNUSUAL = """
+RPUSH l a b c a b c; LINSERT l BEFORE c x; LREM l -1 b; LSET l 1 y; RPOP l
+RENAME l other; COPY other l DB 3
+XADD {s} 1-1 f v; XADD {s} 2-1 f v; XGROUP CREATE {s} g 0; XREADGROUP GROUP g c STREAMS {s} >; XDEL {s} 1-1; COPY {s} copy
+XGROUP CREATE {t}a g $ MKSTREAM; XADD {t}a 1-1 f v; RENAME {t}a {t}b; SWAPDB 0 5; HSET {t}a f v; HEXPIRE {t}a 999 FIELDS 1 f
+HINCRBYFLOAT {t}a n 1.5; HEXPIRE {t}a 999 FIELDS 1 n; HINCRBYFLOAT {t}a n 1; MOVE {t}a 20; SWAPDB 20 21
+MSET a 1 b 2 c 3; FLUSHDB; MSET a 4 d 5; SETBIT bits 100 0; SETRANGE pad 9 x; SELECT 31; SET high 1; SELECT 0
+FLUSHALL; SET last 1"""
+
+
+@pytest.mark.parametrize("kind", ["one_shard", "four_shards"])
+def test_changes_that_no_single_command_repeats(start, replica_of, kind):
+    node = start(kind, databases=32)
+    wire = node.wire()
+    wire("HSETEX", "before", "EX", 999, "FIELDS", 1, "f", "v")  # Valkey needs an RDB format of its own
+    wire("FUNCTION", "LOAD", LIBRARY % ("old", "old"))
+    replica = replica_of(node, "valkey-9.1", databases=32)
+    assert_equal(node, replica)
+    wire("FUNCTION", "LOAD", LIBRARY % ("new", "new"))
+    wire("FUNCTION", "DELETE", "old")
+    wire("RPUSH", "long", *[i % 3 for i in range(3000)])
+    wire("LREM", "long", 0, 1)
+    wire("SET", "large", os.urandom(3 * MIB))
+    for line in UNUSUAL.strip().splitlines():
+        replies = wire.pipeline([["MULTI"], *(command.split() for command in line.split(";")), ["EXEC"]])
+        assert not [reply for reply in replies[-1] if isinstance(reply, ReplyError)]
+        assert_equal(node, replica)
+    for count in (5000, 5100):  # the replica caches the first count
+        wire("PFADD", "visitors", *range(count))
+        await_caught_up(node, replica)
+        assert call(replica, "PFCOUNT", "visitors") == wire("PFCOUNT", "visitors", "visitors")
+    wire("PEXPIRE", "visitors", 1)
+    await_event("the expiry arrives", lambda: call(replica, "DBSIZE") == 1)
+    assert syncs(node) == (1, 0)
+
+
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_a_sync_under_writes_repeats_none_and_splits_no_transaction(start, replica_of, appendonly):
+    node = start("four_shards", appendonly=appendonly)
+    keys = [keys_on(shard, 4, 1)[0] for shard in range(4)]
+    wire, replica, seen = node.wire(), replica_of(node), set()
+    reader = replica.wire()
+
+    def write_and_look():
+        wire.pipeline([["MULTI"], *(["INCR", key] for key in keys), ["EXEC"]] * 5)
+        if isinstance(values := reader.any("MGET", *keys), list):
+            assert len(set(values)) == 1
+            seen.update(values)
+        return len(seen) > 20
+    await_event("the replica follows", write_and_look, every=0.001)
+    assert_equal(node, replica)
+
+
+@pytest.mark.parametrize("mesh", [{"writers": "any"}, {"consistency": "causal"}], indirect=True, ids=["eventual", "causal"])
+def test_a_member_feeds_its_peers_writes(mesh, replica_of):
+    replica, rng = replica_of(mesh[0]), harness.seeded()
+    grammar = Grammar(rng, {"hexpire"})
+    for _ in range(harness.long_or_short(500, 8)):
+        send_random(mesh[0], grammar, lambda: send_random(mesh[1], grammar))
+        assert [call(node, "WAIT", 2, 0) for node in mesh] == [2] * 3
+        assert_equal(mesh[0], replica)
+    call(mesh[1], "FLUSHALL")
+    await_event("the flush arrives", lambda: not info(replica, "keyspace"))
+    assert f"port={replica.port}," not in str([row for name, row in info(mesh[0]).items() if name.startswith("slave")])
+
+
+@pytest.mark.parametrize("mesh", [{"consistency": "strong"}], indirect=True, ids=["strong"])
+def test_strong_mode_feeds_only_committed_writes(mesh, replica_of):
+    def write_on(nodes, key):
+        for node in nodes:
+            with contextlib.suppress(ReplyError, Closed, ConnectionError):
+                return call(node, "SET", key, 1) and node
+        return None
+    replicas = {node: replica_of(node) for node in mesh}
+    old = await_event("a primary writes", lambda: write_on(mesh, "first"), every=0.05)
+    for node, replica in replicas.items():
+        await_caught_up(node, replica)
+    others = [node for node in mesh if node is not old]
+    mesh.partition(others, mode="silent")
+    assert not write_on([old], "undone")
+    await_event("another primary writes", lambda: write_on(others, "second"), every=0.05)
+    assert replicas[old].wire().any("EXISTS", "undone") != 1
+    mesh.partition(others)
+    mesh.heal()
+    for replica in replicas.values():
+        wire = replica.wire()
+        await_event("it follows", lambda: wire.any("MGET", "first", "undone", "second") == [b"1", None, b"1"], every=0.05)
+
+
+# ---- the link ------------------------------------------------------------------------------------
+
+
+def test_the_stream_is_the_same_on_every_proxy_and_costs_nothing_afterwards(start):
+    node = start("four_shards", repl_backlog_size="64kb")
+    wire, sockets = node.wire(), node.connect_to_proxies(2)
+    first = RawReplica(sockets[0][0])
+    first.acknowledge()
+    begin = first.offset
+    wire("SET", "k", "v", "PXAT", 1 << 42)
+    assert first.batch() == [[b"SET", b"k", b"v", b"PXAT", b"%d" % (1 << 42)]]
+    assert wire("WAIT", 1, 20) == 0
+    first.close()
+    second = RawReplica(sockets[1][0], first.replid, begin)
+    assert second.reply == ["+CONTINUE", first.replid]
+    assert second.batch()[0][:2] == [b"SET", b"k"] and second.offset == first.offset
+    inside = RawReplica(sockets[0][1], first.replid, begin + 1)
+    assert inside.reply[0] == "+FULLRESYNC"
+    second.close()
+    inside.close()
+    wire("SET", "k", "v" * 100000)
+    await_event("the feed has ended", lambda: info(node)["redis_repl_buffer_bytes"] == "0")
+    assert RawReplica(sockets[1][1], first.replid, first.offset).replid != first.replid
+
+
+def test_a_replica_resumes_after_each_warm_restart(start, replica_of):
+    node = start("four_shards", appendonly="yes")
+    node.expect_errors("signal", "SIGKILL", "SIGSEGV", "crash")
+    replica = replica_of(node, replica_announce_ip="way.back")
+    await_caught_up(node, replica)
+    assert info(node)["slave0"].startswith(f"ip=way.back,port={replica.port},state=online,")
+    assert call(node, "ROLE")[2][0][:2] == [b"way.back", b"%d" % replica.port]
+    assert info(node)["master_replid"] == info(replica)["master_replid"]
+    for event in (lambda: call(node, "CLIENT", "KILL", "TYPE", "replica"), lambda: node.ctl("upgrade"),
+                  lambda: [node.await_successor(node.kill("proxy", slot)[0]) for slot in range(2)]):
+        resumed = syncs(node)[1]
+        event()
+        await_event("it resumes", lambda: syncs(node)[1] > resumed)
+        count = call(node, "INCR", "n")
+        for (wire,) in node.wires_by_proxy():
+            assert wire("WAIT", 1, 0) == 1 and call(replica, "GET", "n") == b"%d" % count
+        assert syncs(node)[0] == 1
+    await_event("the offsets agree", lambda: info(node)["master_repl_offset"] == info(replica)["master_repl_offset"])
+    node.await_successor(node.kill("worker", 1, signal.SIGSEGV)[0])
+    assert_equal(node, replica)
+    assert syncs(node)[0] == 2 and "cold start, so the replica needs a full sync" in node.log()
+    call(node, "SET", "last", 1)
+    assert node.stop() == 0
+    assert call(replica, "GET", "last") == b"1"
+
+
+def test_tls_and_acl(start, replica_of, tmp_path):
+    ca, port = Authority(tmp_path / "ca"), harness.free_port()
+    node = start("one_shard", tls_port=port, **ca.settings())
+    call(node, "ACL", "SETUSER", "copier", "on", ">secret", "+replconf", "+ping")
+    replica = replica_of(port, "debian", tls_replication="yes", masteruser="copier", masterauth="secret", **ca.settings())
+    await_event("it is refused", lambda: "NOPERM" in replica.log_tail())
+    call(node, "ACL", "SETUSER", "copier", "+psync")
+    for key in ("copied", "streamed"):
+        call(node, "SET", key, os.urandom(MIB))
+        assert_equal(node, replica)
+    call(node, "ACL", "DELUSER", "copier")
+    await_event("it is disconnected", lambda: info(replica)["master_link_status"] == "down")
+
+
+@pytest.mark.parametrize("settings, cause", [({"client_output_buffer_limit": "replica 4mb 0 0"}, "client-output-buffer-limit"),
+                                             ({"node_memory": "256mb"}, "memory")])
+def test_a_stalled_replica_is_dropped_and_delays_no_write(start, replica_of, settings, cause):
+    node = start("one_shard", **settings)
+    wire, replica = node.wire(), replica_of(node)
+    await_caught_up(node, replica)
+    replica.process.send_signal(signal.SIGSTOP)
+    for i in range(40):
+        assert wire("SET", "k", bytes([i]) * MIB) == "OK"
+    await_event("health names the limit", lambda: cause in problems(node), every=0.02)
+    await_event("the memory is free", lambda: info(node)["redis_repl_buffer_bytes"] == "0")
+    replica.process.send_signal(signal.SIGCONT)
+    assert_equal(node, replica)
+    await_event("health is well", lambda: not problems(node), every=0.02)
+
+
+def test_a_silent_replica_is_pinged_and_then_dropped(start):
+    node = start("one_shard", repl_ping_replica_period=1)
+    replica = RawReplica(node.connect())
+    assert [replica.command(), replica.command()] == [[b"MULTI"], [b"EXEC"]]
+    node.config_set("repl-timeout", 1)
+    replica.file.read()
+    assert "sent nothing within repl-timeout" in problems(node)
+
+
+@pytest.mark.parametrize("product, commands, reason", [
+    ("redis-7.4", [["XADD", "s", "IDMP", "producer", "1", "*", "f", "v"]], "a command for the type stream"),
+    ("valkey-9.1", [["SELECT", 20], ["SET", "high", 1]], "database 20"), ("debian", [["FLUSHALL"]], "FLUSHALL")])
+def test_a_write_that_a_replica_cannot_hold_ends_its_link(start, replica_of, product, commands, reason):
+    node = start("four_shards", databases=32)
+    call(node, "SET", "before", 1)
+    unfit, fit = replica_of(node, product, **{"rename-command FLUSHALL": ""}), replica_of(node, databases=32)
+    await_caught_up(node, unfit, fit)
+    before = contents(unfit)
+    node.wire().pipeline([*commands, ["SET", "after", 1]])
+    await_event("the replica logs the reason", lambda: f"the replica lacks {reason}" in unfit.log_tail(), every=0.02)
+    assert reason in problems(node)
+    assert contents(unfit) == before and info(unfit)["master_link_status"] == "down"
+    assert_equal(node, fit)
+    call(node, "FLUSHALL")
+    call(unfit, "REPLICAOF", "NO", "ONE")
+    call(unfit, "REPLICAOF", "127.0.0.1", node.port)
+    await_caught_up(node, unfit)
+
+
+def test_released_entries_have_no_consumer(start, replica_of):
+    node = start("one_shard")
+    replica = replica_of(node)
+    await_caught_up(node, replica)
+    for command in ("XADD s 1-1 f v", "XADD s 2-1 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >",
+                    "XNACK s g FAIL IDS 1 1-1", "XDEL s 2-1", "XNACK s g FATAL IDS 1 2-1", "XCLAIM s g d 0 1-1"):
+        call(node, *command.split())
+        assert_equal(node, replica)
+
+
+def test_a_replica_that_cannot_load_the_file_gets_few_exports(start, replica_of):
+    node = start("one_shard", appendonly="yes")
+    call(node, "XADD", "s", "IDMP", "producer", "1", "*", "f", "v")
+    replica = replica_of(node, "redis-7.4")
+    await_event("it is refused", lambda: "NOMASTERLINK the replica did not load" in replica.log_tail(), every=0.05)
+    assert "did not load its RDB file" in problems(node) and syncs(node) == (3, 0)
+
+
+def test_no_stream_follows_an_incomplete_file(start):
+    node = start("one_shard", appendonly="yes")
+    node.expect_errors("the exporter .* was killed")
+    call(node, "SET", "large", os.urandom(12 * MIB))  # more than the sockets hold
+    sock = node.connect()
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)
+    sock.sendall(encode("PSYNC", "?", -1))
+    harness.receive(sock, lambda data: b"REDIS" in data)
+    os.kill(await_helper(node, "bulkhead-export"), signal.SIGKILL)
+    assert harness.is_closed(sock) and "the export has failed" in problems(node)
+
+
+def test_bulkhead_follows_bulkhead(start):
+    node, follower = start("four_shards"), start("one_shard")
+    call(follower, "REPLICAOF", "127.0.0.1", node.port)
+    for key in ("copied", "streamed"):
+        call(node, "HSETEX", key, "EX", 999, "FIELDS", 1, "f", "v")
+        assert call(node, "WAIT", 1, 0) == 1
+    await_event("it serves", lambda: info(follower)["master_link_status"] == "up")
+    assert contents(follower) == contents(node)
+
+
+def test_refusals(start):
+    wire = start("one_shard", appendonly="yes", node_id=1, peer_port=0, replication_factor=1, cluster_secret="only for this test").wire()
+    assert "not an IP address" in wire.error("REPLCONF", "ip-address", "a\r\nrole:slave")
+    await_event("it serves", lambda: "only some of the keys" in wire.error("PSYNC", "?", -1))
+    assert "not an integer" in wire.error("PSYNC", "?", "x")
+    assert "FAILOVER is not supported" in wire.error("PSYNC", "?", 1, "FAILOVER")
+    wire.send("REPLCONF", "ACK", 5)
+    assert wire("REPLCONF", "listening-port", 6380) == "OK"
+    assert "must use PSYNC" in wire.error("SYNC")
