@@ -356,6 +356,22 @@ def test_a_stalled_replica_is_dropped_and_delays_no_write(start, replica_of, set
     await_event("health is well", lambda: not problems(node), every=0.02)
 
 
+def test_kills_under_load_need_no_full_sync(start, replica_of):
+    node, rng = start("four_shards"), harness.seeded()
+    node.expect_errors("signal 9", "SIGKILL")
+    wire, replica = node.wire(), replica_of(node)
+    await_caught_up(node, replica)
+    script = "for i = 1, 300 do redis.call('INCR', KEYS[1]) redis.call('INCR', KEYS[2]) end"
+    for _ in range(harness.long_or_short(30, 4)):
+        wire.send_raw(b"".join(encode("EVAL", script, 2, rng.randrange(9), rng.randrange(9)) for _ in range(10)))
+        wire.raw()
+        node.await_successor(node.kill("worker", rng.randrange(4))[0])
+        for _ in range(9):
+            wire.raw()
+    assert_equal(node, replica)
+    assert syncs(node) == (1, 0)
+
+
 def test_a_silent_replica_is_pinged_and_then_dropped(start):
     node = start("one_shard", repl_ping_replica_period=1)
     replica = RawReplica(node.connect())
@@ -434,3 +450,14 @@ def test_refusals(start):
     wire.send("REPLCONF", "ACK", 5)
     assert wire("REPLCONF", "listening-port", 6380) == "OK"
     assert "must use PSYNC" in wire.error("SYNC")
+
+
+if harness.IS_LONG:
+    def test_the_ring_wraps(start, replica_of):
+        node = start("one_shard")
+        wire, replica, noise = node.wire(), replica_of(node), os.urandom(4 * MIB)
+        for i in range(270):
+            wire("SET", "k", noise[i:])
+            assert wire("WAIT", 1, 0) == 1 and (i < 250 or call(replica, "GET", "k") == noise[i:])
+        assert int(info(node)["redis_repl_offset"]) > 1 << 30 and syncs(node) == (1, 0)
+        await_event("the memory is free", lambda: int(info(node, "memory")["node_memory_used"]) < 128 * MIB)
