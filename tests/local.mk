@@ -354,6 +354,7 @@ EXTRA_DIST += \
 	tests/bench/growth.py \
 	tests/bench/hit_rate.py \
 	tests/bench/job_queue.js \
+	tests/bench/resharding_time.py \
 	tests/bench/kill_pause.py \
 	tests/bench/feed.py \
 	tests/bench/import_time.py \
@@ -480,6 +481,7 @@ EXTRA_DIST += \
 	tests/model/release.pml \
 	tests/model/replica.pml \
 	tests/model/backlog.pml \
+	tests/model/reshard.pml \
 	tests/model/resize.pml \
 	tests/model/bits.pml \
 	tests/model/counter.pml \
@@ -569,6 +571,10 @@ EXTRA_DIST += \
 	tests/process/test_defrag.py \
 	tests/process/test_destructive.py \
 	tests/process/test_discovery.py \
+	tests/process/resharding.py \
+	tests/process/test_reshard.py \
+	tests/process/test_reshard_faults.py \
+	tests/process/test_reshard_members.py \
 	tests/process/test_divide.py \
 	tests/process/test_ending.py \
 	tests/process/test_environment.py \

@@ -63,6 +63,8 @@ static const char usage[] =
 	"  restart gossip [--now]       restart replication; clients are not affected\n"
 	"  restart --rolling            restart each worker, each proxy, then gossip\n"
 	"  upgrade [--check]            replace all processes with the installed programs\n"
+	"  reshard N [--dry-run]        change the number of shards while serving\n"
+	"  reshard --cancel             abandon that, and keep the present number\n"
 	"  reload                       reload the configuration file\n"
 	"  checkpoint                   write a checkpoint of all shards, and wait for it\n"
 	"  stop                         shut down gracefully\n"

@@ -1,5 +1,6 @@
 /* Tells the mesh about the rest of the node: whether it is stopping, and what the proxies say in
  * their pages. */
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "gossip.h"
 
@@ -16,6 +17,10 @@ struct partset host_writable(const struct gossip *g)
 
 void host_start(struct gossip *g)
 {
+	const uint64_t now_ms = clock_mono_ms();
+	/* New shards refuse writes under the old routes. Without a lease the proxies hold them. */
+	if (g->clock->is_resharding && gossippage_has_lease(g->page, now_ms))
+		g->page->lease_ms = now_ms;
 	for (unsigned i = 0; i < g->proxies; i++)
 		g->failover_order[i] = g->proxypages[i]->failover_order;
 }

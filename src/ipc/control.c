@@ -16,6 +16,7 @@
 #include "bulkhead/ipc/hotkeys.h"
 #include "bulkhead/ipc/key_samples.h"
 #include "bulkhead/ipc/limits.h"
+#include "bulkhead/ipc/reshard.h"
 
 /* More than one descriptor is refused, but room for some lets us close them ourselves; the kernel
  * closes what does not fit and sets MSG_CTRUNC. */
@@ -68,6 +69,8 @@ static const struct control_rule {
 	[CONTROL_ESCROW_MADE] = { sizeof(struct control_escrow_made), false },
 	[CONTROL_LOADER] = { 0, true },
 	[CONTROL_HANDOVER] = { sizeof(struct control_handover), true },
+	[CONTROL_RESHARD] = { sizeof(struct control_reshard), false },
+	[CONTROL_RESHARD_FD] = { sizeof(struct control_reshard), true },
 	[CONTROL_UPGRADING] = { 0, false },
 	[CONTROL_CONNECTION] = { 0, true },
 	[CONTROL_HANDED_OVER] = { sizeof(struct control_takeover), false },

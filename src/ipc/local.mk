@@ -30,6 +30,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/proxypage.h \
 	include/bulkhead/ipc/region.h \
 	include/bulkhead/ipc/request_class.h \
+	include/bulkhead/ipc/reshard.h \
 	include/bulkhead/ipc/service.h \
 	include/bulkhead/ipc/shardpage.h \
 	include/bulkhead/ipc/spans.h \

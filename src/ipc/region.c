@@ -264,6 +264,25 @@ void region_unmap(void *base, uint64_t bytes)
 		panic("region: munmap(%p): errno %d", base, errno);
 }
 
+/* Between addresses that are aligned alike, the kernel moves whole page tables. */
+void *region_move_aside(void *base, uint64_t bytes)
+{
+	const uintptr_t alignment = 1ul << 30;
+	char *space = mmap(NULL, bytes + alignment, PROT_NONE,
+			   MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+	void *moved = MAP_FAILED;
+
+	if (space != MAP_FAILED) {
+		const uintptr_t skip = alignment - (uintptr_t)space % alignment;
+
+		moved = mremap(base, bytes, bytes, MREMAP_MAYMOVE | MREMAP_FIXED, space + skip);
+		(void)munmap(space, moved != MAP_FAILED ? skip : skip + bytes);
+		(void)munmap(space + skip + bytes, alignment - skip);
+	}
+	region_unmap(base, bytes);
+	return moved != MAP_FAILED ? moved : NULL;
+}
+
 int region_punch(void *base, uint64_t offset, uint64_t bytes)
 {
 	uintptr_t mask = page_bytes() - 1, at = (uintptr_t)base + offset;

@@ -34,6 +34,7 @@ enum note_kind {
 	NOTE_NO_LIBRARIES,    /* what was told of libraries is void */
 	NOTE_LIBRARY,         /* struct note_library and its data */
 	NOTE_LIBRARY_VERSION, /* struct note_library_version and the name */
+	NOTE_RANGE, /* struct note_range, and a FLUSH or SWAPDB of only those partitions */
 };
 
 #define UNKNOWN_RECORD \
@@ -65,6 +66,10 @@ struct checkpoint_head {
 struct note_end {
 	uint64_t cut, keys, hlc;
 	uint64_t operation; /* key of the last one over several shards before the cut */
+};
+
+struct note_range {
+	uint32_t first, last;
 };
 
 struct note_library_version {

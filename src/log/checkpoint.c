@@ -402,13 +402,25 @@ static struct checkpoint *begin(struct shard *sh, uint64_t *followed)
 	return c;
 }
 
-struct checkpoint *checkpoint_begin(struct shard *sh, unsigned shards)
+static struct checkpoint *begin_shard(struct shard *sh, unsigned shards, uint64_t *followed)
 {
-	struct checkpoint *c = begin(sh, &sh->page->followed);
+	struct checkpoint *c = begin(sh, followed);
 	c->shard = sh->index;
 	c->shards = shards;
 	c->end = BH_PARTITIONS;
 	c->followed_max = CHECKPOINT_FOLLOWED_MAX;
+	return c;
+}
+
+struct checkpoint *checkpoint_begin(struct shard *sh, unsigned shards)
+{
+	return begin_shard(sh, shards, &sh->page->followed);
+}
+
+struct checkpoint *checkpoint_begin_stream(struct shard *sh, unsigned shards)
+{
+	struct checkpoint *c = begin_shard(sh, shards, &sh->page->reshard.followed);
+	c->is_end_deferred = true;
 	return c;
 }
 

@@ -108,6 +108,37 @@ static bool read_library_version(struct checkpoint_reader *r, const uint8_t *p, 
 	return true;
 }
 
+/* Whole databases were those of the shard that wrote the file; here may be keys of others. */
+static bool apply_to_range(struct checkpoint_reader *r, const struct effect *e,
+			   struct note_range range)
+{
+	unsigned first, last;
+	if (e->kind != EFFECT_FLUSH && e->kind != EFFECT_SWAPDB)
+		return damaged(r, "unexpected record");
+	taken(r, &first, &last);
+	first = range.first > first ? range.first : first;
+	last = range.last < last ? range.last : last;
+	if (first > last)
+		return true;
+	if (e->kind == EFFECT_FLUSH)
+		mut_flush_partitions(r->sh, e->db, first, last);
+	else
+		mut_swapdb_partitions(r->sh, e->db, (unsigned)e->offset, first, last);
+	return true;
+}
+
+static bool read_range(struct checkpoint_reader *r, const uint8_t *p, uint32_t n)
+{
+	struct note_range range;
+	struct effect e;
+	if (n <= sizeof(range) ||
+	    effect_decode(p + sizeof(range), n - sizeof(range), &e) != n - sizeof(range) ||
+	    e.partition != EFFECT_ALL_PARTITIONS)
+		return damaged(r, "malformed record");
+	memcpy(&range, p, sizeof(range));
+	return apply_to_range(r, &e, range);
+}
+
 static bool read_note(struct checkpoint_reader *r, const uint8_t **at, const uint8_t *end)
 {
 	struct note note;
@@ -132,6 +163,8 @@ static bool read_note(struct checkpoint_reader *r, const uint8_t **at, const uin
 		return read_library(r, p, note.bytes);
 	case NOTE_LIBRARY_VERSION:
 		return read_library_version(r, p, note.bytes);
+	case NOTE_RANGE:
+		return read_range(r, p, note.bytes);
 	default:
 		return damaged(r, "a record with a valid checksum " UNKNOWN_RECORD);
 	}
@@ -139,22 +172,11 @@ static bool read_note(struct checkpoint_reader *r, const uint8_t **at, const uin
 
 /* ---- effects ---- */
 
-/* Whole databases were those of the shard that wrote the file; here may be keys of others. */
 static bool apply_to_dbs(struct checkpoint_reader *r, const struct effect *e)
 {
-	unsigned first, last;
 	if (e->kind == EFFECT_MEMBERSHIP || e->kind == EFFECT_CUT)
 		return effect_apply(r->sh, e);
-	if (e->kind != EFFECT_FLUSH && e->kind != EFFECT_SWAPDB)
-		return damaged(r, "unexpected record");
-	taken(r, &first, &last);
-	if (first > last)
-		return true;
-	if (e->kind == EFFECT_FLUSH)
-		mut_flush_partitions(r->sh, e->db, first, last);
-	else
-		mut_swapdb_partitions(r->sh, e->db, (unsigned)e->offset, first, last);
-	return true;
+	return apply_to_range(r, e, (struct note_range){ 0, BH_PARTITIONS - 1 });
 }
 
 static bool read_effect(struct checkpoint_reader *r, const uint8_t **at, const uint8_t *end)

@@ -12,7 +12,9 @@ src_log_liblog_a_SOURCES = \
 	include/bulkhead/log/parts.h \
 	include/bulkhead/log/reader.h \
 	include/bulkhead/log/recovery.h \
+	include/bulkhead/log/reshard_stream.h \
 	include/bulkhead/log/rule.h \
+	include/bulkhead/log/split.h \
 	include/bulkhead/log/writer.h \
 	src/log/buffer.c \
 	src/log/checkpoint-local.h \
@@ -30,6 +32,8 @@ src_log_liblog_a_SOURCES = \
 	src/log/piecemeal.c \
 	src/log/reader.c \
 	src/log/recovery.c \
+	src/log/reshard_stream.c \
 	src/log/rule.c \
+	src/log/split.c \
 	src/log/writer.c
 src_log_liblog_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/log

@@ -185,3 +185,33 @@ int log_make_new_dir(int dir_fd, unsigned shards)
 		close(fd);
 	return err;
 }
+
+int log_exchange_new_dir(int dir_fd)
+{
+	(void)linkat(dir_fd, LOG_DIR "/" WAL_RDB_ID_NAME, dir_fd, LOG_NEW_DIR "/" WAL_RDB_ID_NAME,
+		     0);
+	return renameat2(dir_fd, LOG_NEW_DIR, dir_fd, LOG_DIR, RENAME_EXCHANGE) == 0 ? 0 : -errno;
+}
+
+const char *log_exchange_refusal(int dir_fd)
+{
+	static const char a[] = LOG_NEW_DIR ".a", b[] = LOG_NEW_DIR ".b";
+	static char text[160];
+	const char *what = NULL;
+	struct stat dir, log;
+	if (fstat(dir_fd, &dir) != 0 || fstatat(dir_fd, LOG_DIR, &log, AT_SYMLINK_NOFOLLOW) != 0)
+		what = "cannot stat " LOG_DIR;
+	else if (!S_ISDIR(log.st_mode) || log.st_dev != dir.st_dev)
+		return LOG_DIR " is a symlink or a mount point, which resharding cannot replace. "
+			       "Link or mount the whole data directory (dir) instead";
+	else if ((mkdirat(dir_fd, a, 0700) != 0 && errno != EEXIST) ||
+		 (mkdirat(dir_fd, b, 0700) != 0 && errno != EEXIST))
+		what = "cannot create a directory on the data disk";
+	else if (renameat2(dir_fd, a, dir_fd, b, RENAME_EXCHANGE) != 0)
+		what = "this file system cannot exchange two directories atomically";
+	if (what)
+		snprintf(text, sizeof(text), "%s: %m", what);
+	(void)unlinkat(dir_fd, a, AT_REMOVEDIR);
+	(void)unlinkat(dir_fd, b, AT_REMOVEDIR);
+	return what ? text : NULL;
+}

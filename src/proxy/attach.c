@@ -1,5 +1,6 @@
 /* What the supervisor hands over to the proxy, one message at a time. */
 #include <errno.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sysexits.h>
@@ -20,6 +21,7 @@
 #include "commands/replicaof_commands.h"
 #include "control/relay.h"
 #include "handover/give.h"
+#include "handover/reshard.h"
 #include "handover/shed.h"
 #include "handover/take.h"
 #include "handover/transfer.h"
@@ -164,7 +166,7 @@ static void take_balance(const struct control_message *msg)
 	shed_begin(&plan->order);
 }
 
-/* Returns false unless the message gives or takes connections. */
+/* Returns false unless the message gives, takes or pauses connections. */
 static bool dispatch_connections(struct control_message *msg)
 {
 	switch (msg->head.type) {
@@ -177,6 +179,9 @@ static bool dispatch_connections(struct control_message *msg)
 		return true;
 	case CONTROL_TAKEOVER:
 		takeover_order(msg);
+		return true;
+	case CONTROL_RESHARD:
+		reshard_told(msg);
 		return true;
 	case CONTROL_BALANCE:
 		take_balance(msg);
@@ -256,10 +261,17 @@ void attach_read_control(void)
 	static struct control_message msg;
 	for (;;) {
 		int rc = control_recv(PROCFD_CONTROL, &msg);
+		if (rc == -EAGAIN && reshard_is_attaching()) {
+			(void)poll(&(struct pollfd){ .fd = PROCFD_CONTROL, .events = POLLIN }, 1,
+				   -1);
+			continue;
+		}
 		if (rc == -EAGAIN)
 			return;
 		if (rc == 0) {
 			log_info("the supervisor has exited; stopping");
+			if (reshard_is_attaching())
+				_exit(EX_OK);
 			proxy.is_stopping = proxy.is_orphan = true;
 			return;
 		}

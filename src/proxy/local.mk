@@ -98,6 +98,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/handover/give.h \
 	src/proxy/handover/record.c \
 	src/proxy/handover/record.h \
+	src/proxy/handover/reshard.c \
+	src/proxy/handover/reshard.h \
 	src/proxy/handover/shed.c \
 	src/proxy/handover/shed.h \
 	src/proxy/handover/take.c \

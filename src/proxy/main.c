@@ -54,6 +54,7 @@
 #include "feed/replicas.h"
 #include "feed/roster.h"
 #include "handover/give.h"
+#include "handover/reshard.h"
 #include "handover/shed.h"
 #include "handover/take.h"
 #include "handover/transfer.h"
@@ -271,7 +272,7 @@ static void start(void)
 	const struct settings *s = &proxy.settings;
 	if (!takeover_link())
 		request_segment_init(proxy.requests, proxy.slot, proxy.link_generation,
-				     proxy.shard_count, (uint32_t)s->ring_bytes, s->slab_bytes);
+				     BH_SHARDS_MAX, (uint32_t)s->ring_bytes, s->slab_bytes);
 	slab_init((uint8_t *)proxy.requests + proxy.requests->slab_offset, s->slab_bytes);
 	shards_start();
 	for (unsigned i = 0; i < proxy.shard_count; i++)
@@ -416,6 +417,7 @@ static void turn(void)
 	audience_step();
 	group_publish_if_due();
 	early_send();
+	reshard_step();
 	shards_ring_bells(); /* clients that waited for replies may have sent more */
 	if (list_empty(&proxy.readable))
 		look_for_events(any || !list_empty(&proxy.woken));

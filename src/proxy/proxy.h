@@ -46,7 +46,6 @@ struct pubsub;
 struct relay_hooks;
 struct sentinel_channels;
 struct slow_sender;
-struct suspended;
 struct transaction;
 
 enum {
@@ -194,6 +193,15 @@ struct user {
 };
 
 /* ---- clients ---- */
+
+/* A blocked command that a handover or a reshard has taken back from its shards. */
+struct suspended {
+	uint64_t number;      /* it is the next command while total_commands has this value */
+	uint64_t deadline_ms; /* monotonic; 0: none */
+	uint64_t arrival;     /* orders it among other blocked commands */
+	size_t len;           /* 0: the command is in the client's input */
+	char command[];       /* in RESP */
+};
 
 enum client_flag {
 	CLIENT_CLOSE_AFTER_REPLY = 1u << 0, /* it is ending: session/ending.h */
@@ -396,6 +404,14 @@ enum dispatch_result {
 
 /* ---- the rest ---- */
 
+/* What the switch of an online reshard allows (handover/reshard.c). */
+enum proxy_reshard {
+	PROXY_SERVING,
+	PROXY_PAUSED,    /* no client starts a command */
+	PROXY_DETACHED,  /* and every request ring counts as full */
+	PROXY_RESTORING, /* only the blocked commands that were taken back run */
+};
+
 struct proxy {
 	unsigned slot;
 	uint32_t generation;
@@ -416,6 +432,7 @@ struct proxy {
 	uint64_t requests_bytes;
 	struct shard_link shards[BH_SHARDS_MAX];
 	unsigned shard_count;
+	enum proxy_reshard reshard;
 	int own_bell;
 	int listeners[PROXY_LISTENERS_MAX];
 	unsigned listener_count;

@@ -47,6 +47,7 @@ static const struct node_hooks node_hooks = {
 	.stop = node_stop,
 	.loaded = node_loaded,
 	.helper_ended = node_helper_ended,
+	.switched = node_switched,
 	.retry_handshakes = handshake_retry,
 	.resume_settings = settings_sync_resume,
 	.change_settings = settings_sync_change,

@@ -26,6 +26,7 @@ struct node_hooks {
 	void (*stop)(struct supervisor *sup);             /* node_stop() */
 	void (*loaded)(struct supervisor *sup);           /* node_loaded() */
 	void (*helper_ended)(struct supervisor *sup);     /* node_helper_ended() */
+	void (*switched)(struct supervisor *sup);         /* node_switched() */
 	void (*retry_handshakes)(struct supervisor *sup); /* handshake_retry() */
 	void (*resume_settings)(struct supervisor *sup);  /* settings_sync_resume() */
 	/* settings_sync_change() */

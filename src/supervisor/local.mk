@@ -170,10 +170,20 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/process/spawn.h \
 	src/supervisor/process/ulimits.c \
 	src/supervisor/process/ulimits.h \
+	src/supervisor/reshard/builder.c \
+	src/supervisor/reshard/checks.c \
+	src/supervisor/reshard/reshard-local.h \
+	src/supervisor/reshard/reshard.c \
+	src/supervisor/reshard/reshard.h \
+	src/supervisor/reshard/switch.c \
+	src/supervisor/shard_count.c \
+	src/supervisor/shard_count.h \
 	src/supervisor/shm/clock.c \
 	src/supervisor/shm/clock.h \
 	src/supervisor/shm/memory.c \
 	src/supervisor/shm/memory.h \
+	src/supervisor/shm/shard_set.c \
+	src/supervisor/shm/shard_set.h \
 	src/supervisor/shm/transient.c \
 	src/supervisor/shm/transient.h \
 	src/supervisor/shm/nodepage.c \

@@ -66,6 +66,7 @@
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "process/ulimits.h"
+#include "shard_count.h"
 #include "shm/clock.h"
 #include "shm/segments.h"
 #include "systemd/fdstore.h"
@@ -215,11 +216,13 @@ static void create_node(struct supervisor *sup)
 	colocation_open(sup);
 	member_file_open(sup);
 	rollback_file_open(sup);
+	shard_count_open(sup);
 	sup->is_adopted = nodepage_open(sup, logfiles_open);
 	if (!sup->is_adopted)
 		hold_end();
 	colocation_start(sup);
 	sup->shards = (uint32_t)sup->settings.shards;
+	shard_count_start(sup);
 	sup->proxies = (uint32_t)sup->settings.proxies;
 	sup->has_gossip = cluster_mode(&sup->settings).is_member;
 	listeners_open(sup);

@@ -97,6 +97,8 @@ static bool awaits_handover(struct supervisor *sup)
 
 static void continue_stop(struct supervisor *sup)
 {
+	if (is_switching_shards(sup) && !sup->is_now)
+		return;
 	if (!sup->are_proxies_stopping) {
 		/* The relay's clients may still be owed replies by this node's proxies. */
 		if (!relay_stop(sup->is_now) || awaits_handover(sup))
@@ -256,6 +258,19 @@ void node_helper_ended(struct supervisor *sup)
 		continue_stop(sup);
 }
 
+void node_switched(struct supervisor *sup)
+{
+	char text[1024];
+
+	if (sup->is_stopping) {
+		continue_stop(sup);
+		return;
+	}
+	node_describe(sup, text, sizeof(text));
+	proctitle_set("bulkheadd: %s", text);
+	report_status(sup);
+}
+
 void node_slot_changed(struct slot *slot)
 {
 	struct supervisor *sup = slot->sup;
@@ -264,7 +279,7 @@ void node_slot_changed(struct slot *slot)
 		continue_stop(sup);
 		return;
 	}
-	if (slot->role == ROLE_GOSSIP)
+	if (slot->role == ROLE_GOSSIP || is_switching_shards(sup))
 		return;
 	if (!sup->was_ready && !sup->is_adopted && slot->policy.state == SLOT_HELD) {
 		log_error("the node cannot start: %s failed to start", slot_name(slot));
@@ -347,8 +362,10 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 		follower_turn(sup, settings_sync_is_busy(sup));
 	logfiles_tick(sup);
 	logswitch_turn(sup);
-	escrow_turn(sup);
-	snapshots_turn(sup);
+	if (!is_switching_shards(sup)) {
+		escrow_turn(sup);
+		snapshots_turn(sup);
+	}
 	logfile_tick(sup);
 	shutdown_tick(sup);
 	notify_ready(sup);

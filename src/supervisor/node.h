@@ -19,4 +19,7 @@ void node_helper_ended(struct supervisor *sup);
 /* Completes the start after Redis files have been loaded (loader.h). */
 void node_loaded(struct supervisor *sup);
 
+/* A reshard has ended its pause, with the new shards or the old ones. */
+void node_switched(struct supervisor *sup);
+
 #endif

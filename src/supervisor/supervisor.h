@@ -270,6 +270,7 @@ struct supervisor {
 	struct checkpoint_watch checkpoint_watch[BH_SHARDS_MAX];
 	struct logswitch log;
 	struct upgrade_state upgrade;
+	bool has_reshard; /* one is running: reshard/reshard.h */
 	struct settings_sync *sync;
 	struct crash_log *crashes;
 	struct admin *admin;
@@ -318,6 +319,13 @@ static inline struct slot *supervisor_slot(struct supervisor *sup, uint32_t i)
 static inline bool is_shutting_down(const struct supervisor *sup)
 {
 	return sup->is_stopping || sup->segments.clock_map->shutdown.is_waiting;
+}
+
+/* Returns true while a reshard has paused the clients. Nothing that depends on the shards may begin
+ * then, because they are about to be replaced. */
+static inline bool is_switching_shards(const struct supervisor *sup)
+{
+	return sup->has_reshard && sup->segments.clock_map->is_resharding;
 }
 
 #endif

@@ -22,6 +22,7 @@
 #include "memory/room.h"
 #include "request/link_set.h"
 #include "request/script.h"
+#include "reshard.h"
 #include "wal/log.h"
 #include "worker.h"
 
@@ -271,6 +272,10 @@ static void dispatch(struct worker *w, struct control_message *msg)
 	case CONTROL_STDERR:
 		logfile_adopt(msg->fd);
 		break;
+	case CONTROL_RESHARD:
+	case CONTROL_RESHARD_FD:
+		reshard_told(msg);
+		break;
 	case CONTROL_UPGRADING:
 		w->is_upgrading = true;
 		break;
@@ -328,7 +333,8 @@ bool worker_glance_at_control(struct worker *w)
 		bool is_death = type == CONTROL_PROXY_DEAD && w->death_count < WORKER_LINKS_MAX;
 		bool is_snapshot = type == CONTROL_SNAPSHOT || type == CONTROL_SNAPSHOT_END;
 		bool is_file = type == CONTROL_SEGMENT || type == CONTROL_STDERR ||
-			       type == CONTROL_LOG_FILE || type == CONTROL_LOG_TOLD;
+			       type == CONTROL_LOG_FILE || type == CONTROL_LOG_TOLD ||
+			       type == CONTROL_RESHARD_FD;
 		if (type == CONTROL_UPGRADING)
 			return true; /* CONTROL_STOP follows */
 		if ((!is_death && !is_snapshot && !is_file && type != CONTROL_CHANNEL) ||

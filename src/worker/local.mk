@@ -97,6 +97,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/serve.h \
 	src/worker/request/steps.c \
 	src/worker/request/steps.h \
+	src/worker/reshard.c \
+	src/worker/reshard.h \
 	src/worker/scheduling.c \
 	src/worker/scheduling.h \
 	src/worker/stop.c \

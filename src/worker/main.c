@@ -40,6 +40,7 @@
 #include "request/loop.h"
 #include "request/ownership.h"
 #include "request/script.h"
+#include "reshard.h"
 #include "scheduling.h"
 #include "stop.h"
 #include "successor.h"
@@ -136,7 +137,8 @@ static void start(struct worker *w)
 static void rest(struct worker *w)
 {
 	bool has_saved = saver_turn(w);
-	if (upkeep_idle_step(w) || has_saved) {
+	has_saved |= reshard_turn(w);
+	if ((!reshard_is_starting(w) && upkeep_idle_step(w)) || has_saved) {
 		ticker_note_work(&w->ticker);
 		ev_run(w->loop, EVRUN_NOWAIT);
 		return;
@@ -168,8 +170,10 @@ static void run(struct worker *w)
 			continue;
 		}
 		ticker_note_work(&w->ticker);
-		upkeep_busy_step(w);
+		if (!reshard_is_starting(w))
+			upkeep_busy_step(w);
 		(void)saver_turn(w);
+		(void)reshard_turn(w);
 		bool is_due = w->busy_ns >= WORKER_TURN_NS;
 		if (++turns % TURNS_PER_POLL == 0 || is_due)
 			ev_run(w->loop, EVRUN_NOWAIT);
@@ -205,5 +209,6 @@ int main(int argc, char **argv, char **envp)
 	ownership_start(&w);
 	start(&w);
 	run(&w);
+	reshard_finish(&w);
 	worker_stop(&w);
 }

@@ -186,7 +186,7 @@ READ = {b"string": ("GET",), b"list": ("LRANGE", 0, -1), b"set": ("SMEMBERS",), 
         b"zset": ("ZRANGE", 0, -1, "WITHSCORES"), b"stream": ("XRANGE", "-", "+"), b"none": ("EXISTS",)}
 
 
-def contents(port):
+def contents(port, is_stale=False):
     """{(database, key): Item} as a client sees it. A hash is {field: (value, expiry)}."""
     found = {}
     connect = functools.partial(plain_client.Redis, "127.0.0.1", port, socket_timeout=60)
@@ -195,6 +195,8 @@ def contents(port):
     for db in databases:
         client = connect(db=db)
         client.response_callbacks.clear()
+        if is_stale:
+            client.execute_command("READONLY")
         keys = client.keys()
         kinds = _pipelined(client, [("TYPE", key) for key in keys])
         expiries = _pipelined(client, [("PEXPIRETIME", key) for key in keys])
@@ -262,12 +264,12 @@ class Mesh(list):
             relay.close()
 
 
-def await_equal(nodes, seconds=60.0):
-    """Waits until the nodes, which need only a `port`, have equal contents, and returns these."""
+def await_equal(nodes, seconds=60.0, is_stale=False):
+    """Waits until the nodes, which need only a `port`, have equal contents, and returns these. Strong replicas need `is_stale`."""
     deadline = time.monotonic() + seconds
     while True:
         try:
-            views = [contents(node.port) for node in nodes]
+            views = [contents(node.port, is_stale) for node in nodes]
             different = differences(views)
         except redis.ResponseError as error:  # a merge changed a key between two reads
             different = {"error": error}

@@ -176,6 +176,13 @@ def test_reshard(running, section):
     assert contents(running) == DATA
 
 
+@follows("OPERATIONS.md#reshard-at-startup")
+def test_reshard_at_startup(running, section):
+    running.follow(section)
+    assert running.client().config_get("shards") == {"shards": "4"}
+    assert contents(running) == DATA
+
+
 @follows("DURABILITY.md#enable-the-wal-at-run-time")
 def test_enable_wal(configured, section):
     configured.start("bulkheadd --config /etc/bulkhead/bulkhead.conf --set appendonly=no")

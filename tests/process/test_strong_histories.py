@@ -23,7 +23,7 @@ def check(directory, nodes, names, **options):
 
 
 def test_three_nodes(tmp_path):
-    check(tmp_path, 3, ["kill_worker", "stop_node", "fail_power", "replace"])
+    check(tmp_path, 3, ["kill_worker", "stop_node", "reshard", "fail_power", "replace"])
 
 
 if harness.IS_LONG:

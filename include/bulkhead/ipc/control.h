@@ -81,6 +81,8 @@ enum control_type {
 	/* → gossip: it may adopt a placement rule. ← gossip: that rule's text; or no text, once the
 	 * node has caught up on all partitions. */
 	CONTROL_COLOCATE,
+	CONTROL_RESHARD,        /* struct control_reshard (ipc/reshard.h) */
+	CONTROL_RESHARD_FD,     /* the same + fd */
 	CONTROL_UPGRADING,      /* → worker: the stop that follows need not sync the WAL */
 	CONTROL_ROLLBACK_FILE,  /* → gossip: fd (mesh/file.h) */
 	CONTROL_BALANCE,        /* → proxy: struct control_balance (ipc/balance.h) */

@@ -44,6 +44,10 @@ void *region_map(int fd, uint64_t address, uint64_t bytes, bool writable);
  * reserved again. NULL is allowed. */
 void region_unmap(void *base, uint64_t bytes);
 
+/* The same for a piece of the window, but quick whatever is resident: the mapping moves elsewhere.
+ * Returns that address, for a later region_unmap(); or NULL if it had to be unmapped at once. */
+void *region_move_aside(void *base, uint64_t bytes);
+
 /* Gives the pages of [offset, offset+bytes) back to the kernel; they read as zero afterwards. Only
  * whole pages inside the range are released. Blocks for roughly 35 ms per GiB of resident pages.
  * Returns 0 or a negative errno. The caller must be the segment's writer. */

@@ -248,6 +248,17 @@ struct checkpoint_words {
 	_Atomic uint64_t disk_job[COPIER_KINDS];
 };
 
+enum { RESHARD_COPIED = 1000 };
+
+/* The shard's copy for an online reshard (worker/reshard.c). */
+struct reshard_words {
+	uint64_t followed;         /* [tx] as shardpage.followed */
+	_Atomic uint64_t backlog;  /* bytes that wait for the builder */
+	_Atomic uint32_t progress; /* in thousandths */
+	_Atomic uint32_t number;   /* of the reshard that those are about; stored after them */
+	_Atomic uint32_t sealed;   /* of the reshard for whose cut it takes no more input */
+};
+
 /* Conflicts are counted by enum value_type, and last those between two types. */
 enum { CONFLICT_OF_TYPES = TYPE__COUNT, CONFLICT_KINDS };
 
@@ -420,6 +431,7 @@ struct shardpage {
 	_Alignas(64) struct conflict_log conflict_log;
 	_Alignas(64) struct shard_claim claim;
 	_Alignas(64) struct feed_words feed;
+	_Alignas(64) struct reshard_words reshard;
 	/* Monotonic time of the oldest write that a client blocked on several shards has been told
 	 * of, and has not come for; 0: none. It counts for BH_TOLD_NS (ADR 105). */
 	_Alignas(64) _Atomic uint64_t told_ns;

@@ -68,6 +68,8 @@ enum checkpoint_state {
 /* Between transactions. From here on every transaction is followed. One at a time. `shards`: how
  * many the node has. */
 struct checkpoint *checkpoint_begin(struct shard *sh, unsigned shards);
+/* The same for an online reshard. It runs beside the other one, and its end is deferred. */
+struct checkpoint *checkpoint_begin_stream(struct shard *sh, unsigned shards);
 /* The same for the partitions of `shard`, where `sh` may hold others too and does not change. */
 struct checkpoint *checkpoint_begin_share(struct shard *sh, unsigned shard, unsigned shards);
 /* The same for a copy of one partition that goes to a peer: blocks with effects only, without the

@@ -52,4 +52,11 @@ int log_make_new_dir(int dir_fd, unsigned shards);
 /* Removes what is left of it. 0 or a negative errno. */
 int log_remove_new_dir(int dir_fd);
 
+/* Exchanges LOG_NEW_DIR and LOG_DIR in one step, so that there is always a WAL. The caller syncs
+ * dir_fd. Returns 0 or a negative errno. */
+int log_exchange_new_dir(int dir_fd);
+/* Tries that with two empty directories. Returns why it cannot work, or NULL. The text is valid
+ * until the next call. */
+const char *log_exchange_refusal(int dir_fd);
+
 #endif

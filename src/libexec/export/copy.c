@@ -37,24 +37,30 @@ static uint64_t space_for(uint64_t file_bytes)
 	return bytes < ARENA_BYTES_MAX ? bytes : ARENA_BYTES_MAX;
 }
 
-void copy_begin(struct copy *c, unsigned shard, uint64_t file_bytes)
+void copy_format(struct copy *c, unsigned shard, struct shardpage *page, void *memory)
 {
 	struct shard *sh = &c->sh;
 	c->sources = 0;
 	c->limit = 0;
-	c->space = space_for(file_bytes);
 	*sh = (struct shard){ .index = shard,
+			      .page = page,
 			      .now_ms = clock_real_ms(),
 			      .limits = ENCODING_LIMITS_DEFAULT,
 			      .rng_state = { 1 } };
-	sh->page = must_map("export-page", BH_SHARDPAGE_BASE + shard * BH_SHARDPAGE_STRIDE,
-			    SHARDPAGE_BYTES);
-	void *memory = must_map("export-arena", BH_ARENA_BASE + shard * BH_ARENA_STRIDE, c->space);
 	tx_readers_stop(sh);
 	arena_format(sh, memory, c->space);
 	keyspace_format(sh);
 	tx_check_reset(sh);
 	tx_readers_resume(sh);
+}
+
+void copy_begin(struct copy *c, unsigned shard, uint64_t file_bytes)
+{
+	c->space = space_for(file_bytes);
+	void *page = must_map("export-page", BH_SHARDPAGE_BASE + shard * BH_SHARDPAGE_STRIDE,
+			      SHARDPAGE_BYTES);
+	void *memory = must_map("export-arena", BH_ARENA_BASE + shard * BH_ARENA_STRIDE, c->space);
+	copy_format(c, shard, page, memory);
 }
 
 static bool is_full(const struct copy *c)

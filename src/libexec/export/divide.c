@@ -6,7 +6,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -60,44 +59,52 @@ static int write_checkpoint(struct shard *sh, unsigned shard, unsigned shards, i
 	return err;
 }
 
-/* Without frames; but its position tells a start that a checkpoint has to be there. */
-static int write_log(struct shard *sh, unsigned shard, unsigned shards, int fd)
-{
-	const struct wal_file f = { .fd = fd, .number = FIRST_FILE, .begin = WAL_FIRST_POSITION };
-	const int err = wal_write_rule(&wal_disk, &f);
-	(void)sh;
-	return err != 0 ? err : wal_write_head(&wal_disk, &f, shard, shards);
-}
-
-static int make_file(struct shard *sh, unsigned shard, unsigned shards, int dir, const char *suffix,
-		     int (*fill)(struct shard *sh, unsigned shard, unsigned shards, int fd))
+static int create_file(int dir, const char *suffix)
 {
 	char name[LOG_NAME_BYTES];
 	log_file_name(name, FIRST_FILE, suffix);
 	int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0640);
-	if (fd < 0)
-		return -errno;
-	int err = fill(sh, shard, shards, fd);
+	return fd >= 0 ? fd : -errno;
+}
+
+static int sync_and_close(int fd, int err)
+{
 	if (err == 0 && fsync(fd) != 0)
 		err = -errno;
 	close(fd);
 	return err;
 }
 
-static int write_shard(struct shard *sh, unsigned shard, unsigned shards, int new_dir)
+/* Without frames; but its position tells a start that a checkpoint has to be there. */
+static int write_log(int dir, unsigned shard, unsigned shards)
+{
+	const struct wal_file f = { .fd = create_file(dir, LOG_SUFFIX),
+				    .number = FIRST_FILE,
+				    .begin = WAL_FIRST_POSITION };
+	if (f.fd < 0)
+		return f.fd;
+	const int err = wal_write_rule(&wal_disk, &f);
+	return sync_and_close(f.fd, err != 0 ? err : wal_write_head(&wal_disk, &f, shard, shards));
+}
+
+int divide_create_files(int new_dir, unsigned shard, unsigned shards)
 {
 	char name[LOG_NAME_BYTES];
 	snprintf(name, sizeof(name), "shard-%u", shard);
 	int dir = openat(new_dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (dir < 0)
 		return -errno;
-	int err = make_file(sh, shard, shards, dir, CHECKPOINT_SUFFIX, write_checkpoint);
-	if (err == 0)
-		err = make_file(sh, shard, shards, dir, LOG_SUFFIX, write_log);
-	if (err == 0 && fsync(dir) != 0)
-		err = -errno;
-	close(dir);
-	return err;
+	const int fd = create_file(dir, CHECKPOINT_SUFFIX);
+	const int err = sync_and_close(dir, fd < 0 ? fd : write_log(dir, shard, shards));
+	if (err != 0 && fd >= 0)
+		close(fd);
+	return err != 0 ? err : fd;
+}
+
+static int write_shard(struct shard *sh, unsigned shard, unsigned shards, int new_dir)
+{
+	const int fd = divide_create_files(new_dir, shard, shards);
+	return fd < 0 ? fd : sync_and_close(fd, write_checkpoint(sh, shard, shards, fd));
 }
 
 static _Noreturn void give_up(int dir_fd, int err)
@@ -109,35 +116,16 @@ static _Noreturn void give_up(int dir_fd, int err)
 /* What cannot work in the end is not begun. */
 static void check_place(int dir_fd)
 {
-	static const char a[] = LOG_NEW_DIR ".a", b[] = LOG_NEW_DIR ".b";
-	struct stat dir, log;
-	if (fstat(dir_fd, &dir) != 0 || fstatat(dir_fd, LOG_DIR, &log, AT_SYMLINK_NOFOLLOW) != 0)
-		fatal(EX_NOINPUT, "cannot stat " LOG_DIR ": %m");
-	if (!S_ISDIR(log.st_mode) || log.st_dev != dir.st_dev)
-		fatal(EX_CONFIG,
-		      LOG_DIR " is a symlink or a mount point, which resharding cannot replace. "
-			      "Link or mount the whole data directory (dir) instead");
-	bool can_swap = (mkdirat(dir_fd, a, 0700) == 0 || errno == EEXIST) &&
-			(mkdirat(dir_fd, b, 0700) == 0 || errno == EEXIST) &&
-			renameat2(dir_fd, a, dir_fd, b, RENAME_EXCHANGE) == 0;
-	int err = errno;
-	(void)unlinkat(dir_fd, a, AT_REMOVEDIR);
-	(void)unlinkat(dir_fd, b, AT_REMOVEDIR);
-	if (!can_swap)
-		fatal(EX_CONFIG,
-		      "cannot reshard: this file system cannot exchange two directories "
-		      "atomically: %s",
-		      strerror(err));
+	const char *refusal = log_exchange_refusal(dir_fd);
+	if (refusal != NULL)
+		fatal(EX_CONFIG, "cannot reshard: %s", refusal);
 }
 
 /* Replaces the old files, unless writing the new ones has failed with `err`. */
-static void install(int dir_fd, int new_dir, int err)
+static void install(int dir_fd, int err)
 {
 	if (err == 0)
-		(void)linkat(dir_fd, LOG_DIR "/" WAL_RDB_ID_NAME, new_dir, WAL_RDB_ID_NAME, 0);
-	/* In one step, so that there is never no log. */
-	if (err == 0 && renameat2(dir_fd, LOG_NEW_DIR, dir_fd, LOG_DIR, RENAME_EXCHANGE) != 0)
-		err = -errno;
+		err = log_exchange_new_dir(dir_fd);
 	if (err != 0)
 		give_up(dir_fd, err);
 	if (fsync(dir_fd) != 0)
@@ -162,7 +150,7 @@ void divide(int dir_fd, const struct source *sources, unsigned n, unsigned shard
 		err = write_shard(&copy.sh, i, shards, new_dir);
 		copy_end(&copy);
 	}
-	install(dir_fd, new_dir, err);
+	install(dir_fd, err);
 	log_info("resharded %" PRIu64 " keys from %u to %u shards in %" PRIu64 " ms", keys, n,
 		 shards, clock_mono_ms() - begun_ms);
 }
@@ -187,7 +175,7 @@ void divide_by_rule(int dir_fd, const struct source *sources, unsigned n, unsign
 	int new_dir = log_make_new_dir(dir_fd, shards), err = new_dir < 0 ? new_dir : 0;
 	for (unsigned i = 0; i < shards && err == 0; i++)
 		err = write_shard(&all.sh, i, shards, new_dir);
-	install(dir_fd, new_dir, err);
+	install(dir_fd, err);
 	log_info("moved %" PRIu64 " of %" PRIu64 " keys to other partitions in %" PRIu64 " ms",
 		 moved, shardpage_sum(all.sh.page, all.sh.page->keys), clock_mono_ms() - begun_ms);
 	copy_end(&all);

@@ -9,6 +9,7 @@
  *   output.c   the RDB file, and what stands around it
  *   file.c     the file that it goes to, if that gets a name
  *   divide.c   the same data for another number of shards or placement rule
+ *   builder.h  the same for a server that runs
  *   revert.c   the same data without an unfinished conversion for replication
  */
 #ifndef BULKHEAD_LIBEXEC_EXPORT_EXPORT_LOCAL_H
@@ -71,6 +72,8 @@ struct copy {
 
 /* An empty one of this number, for the data of files that have `file_bytes`. */
 void copy_begin(struct copy *c, unsigned shard, uint64_t file_bytes);
+/* The same in the caller's memory, which is empty; c->space is the size of its arena. */
+void copy_format(struct copy *c, unsigned shard, struct shardpage *page, void *memory);
 /* Loads partitions `first` to `last` of the source, which are not there yet, and its libraries in
  * place of those that are. Returns false, with a part of the data loaded, above c->limit. */
 bool copy_add(struct copy *c, const struct source *s, unsigned first, unsigned last);
@@ -108,6 +111,9 @@ void file_end(const char *name);
 
 /* ---- divide.c ---- */
 
+/* Durably creates a new shard's empty WAL and the file of its checkpoint. Returns a descriptor for
+ * writing that, or a negative errno. */
+int divide_create_files(int new_dir, unsigned shard, unsigned shards);
 /* Replaces the logs of `n` shards in the server's directory by those of `shards`, which begin with
  * checkpoints of the same data. Whatever ends it leaves the one or the other. `prepare`, unless
  * NULL, may change each new shard before it is written. */

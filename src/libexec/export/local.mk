@@ -1,6 +1,10 @@
 # export: bulkhead-export, which writes RDB files from checkpoints and logs.
 pkglibexec_PROGRAMS += src/bulkhead-export
 src_bulkhead_export_SOURCES = \
+	src/libexec/export/builder.c \
+	src/libexec/export/builder.h \
+	src/libexec/export/builder_files.c \
+	src/libexec/export/builder_pages.c \
 	src/libexec/export/copy.c \
 	src/libexec/export/cut.c \
 	src/libexec/export/divide.c \

@@ -40,6 +40,7 @@
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/reshard.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/newer.h"
 #include "bulkhead/log/rule.h"
@@ -47,6 +48,7 @@
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/vector.h"
+#include "builder.h"
 #include "export-local.h"
 
 enum { MARK_BYTES = 40, MEMORY_PER_BYTE = 2 /* of the files */ };
@@ -424,6 +426,8 @@ int main(int argc, char **argv)
 	log_open("export", -1);
 	signal(SIGPIPE, SIG_IGN);
 	raise_open_files();
+	if (argc == 2 && strcmp(argv[1], RESHARD_BUILDER_OPTION) == 0)
+		builder_run();
 	if (machine_memory_bytes() / 2 < x.memory)
 		x.memory = machine_memory_bytes() / 2;
 	parse(&x, argc, argv);

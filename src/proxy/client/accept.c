@@ -265,6 +265,12 @@ void accept_start(uint32_t inherited)
 	}
 }
 
+void accept_reserve_descriptors(int more)
+{
+	const int64_t left = (int64_t)clients_max - more;
+	clients_max = left > 0 ? (uint64_t)left : 1;
+}
+
 void accept_loader(int fd)
 {
 	static const char rules[] = "on ~* &* +@all";

@@ -20,4 +20,7 @@ void accept_admit(const struct accepted *connection);
 /* Serves the socket, which comes from the supervisor, as a client with all permissions. */
 void accept_loader(int fd);
 
+/* The proxy holds so many more descriptors of its own than before, or fewer. */
+void accept_reserve_descriptors(int more);
+
 #endif

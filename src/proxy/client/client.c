@@ -378,6 +378,23 @@ static bool is_input_pinned(const struct client *c)
 	return c->is_holding || c->speculation.is_active;
 }
 
+/* Puts a blocked command that a reshard has taken back in front of the input. As a held command it
+ * does not consume CLIENT REPLY SKIP or CLIENT CACHING again. */
+static void unsuspend(struct client *c)
+{
+	struct buf in = { 0 };
+	buf_append(&in, c->suspended->command, c->suspended->len);
+	if (c->in_at < c->in.len)
+		buf_append(&in, c->in.data + c->in_at, c->in.len - c->in_at);
+	buf_free(&c->in);
+	c->in = in;
+	c->in_at = c->suspended->len = 0;
+	client_restart_parser(c);
+	c->is_holding = resp_parse(&c->parser, in.data, in.len) == RESP_COMMAND;
+	if (client_has_left(c)) /* the command would take an element for nobody */
+		client_end(c);
+}
+
 void client_process(struct client *c)
 {
 	size_t before = client_owed(c);
@@ -385,6 +402,8 @@ void client_process(struct client *c)
 	dispatch_begin();
 	if (c->speculation.is_active && !c->first)
 		pipeline_end_speculation(c);
+	if (c->suspended && c->suspended->len > 0 && client_may_run(c))
+		unsuspend(c);
 	/* A large argument may have been completed outside the buffer: parse even if nothing is in
 	 * it. */
 	while (client_may_run(c) &&

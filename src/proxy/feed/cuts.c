@@ -68,7 +68,7 @@ void cuts_request(enum cuts_request what)
 	const struct command *cmd = &command_table[COMMAND_shard_feed];
 	char digits[NUM_I64_MAX];
 	uint64_t id = 0;
-	if (is_in_flight || proxy.mono_ms < next_ms)
+	if (is_in_flight || proxy.mono_ms < next_ms || proxy.reshard != PROXY_SERVING)
 		return;
 	if (what == CUTS_START) {
 		rand_bytes(&id, sizeof(id));

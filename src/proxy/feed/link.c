@@ -112,7 +112,7 @@ void link_drop_with_feed(struct link *l)
 {
 	static const char *const causes[FEED_END__COUNT] = {
 		[FEED_UNUSED] = "the replication stream was interrupted",
-		[FEED_RELOADED] = "a shard had a cold start",
+		[FEED_RELOADED] = "there was a reshard or a cold start",
 		[FEED_REPLACED] = "a state sync or a peer's flush has replaced a partition",
 		[FEED_OVERFLOWED] = "the writes did not fit in the memory for replicas",
 	};

@@ -71,7 +71,7 @@ bool takeover_link(void)
 		return false;
 	require(request_reader_init(&header, seg, proxy.requests_bytes, 0, proxy.slot,
 				    proxy.link_generation) &&
-			seg->shards == proxy.shard_count &&
+			seg->shards == BH_SHARDS_MAX &&
 			seg->ring_bytes == proxy.settings.ring_bytes &&
 			seg->slab_bytes == proxy.settings.slab_bytes,
 		"request segment");

@@ -187,6 +187,18 @@ static bool is_of_one(const struct command *cmd, uint64_t shards)
 	}
 }
 
+/* Adds a command's shards to the transaction's. Returns its queued.shard. */
+static unsigned place(struct transaction *t, const struct command *cmd, uint64_t shards,
+		      unsigned home)
+{
+	t->shards |= shards; /* without keys any will do */
+	if (cmd->where == RUN_CHANNEL)
+		t->channel_shards |= shards;
+	if (home != NO_SHARD)
+		vote_for_home(t, home);
+	return is_of_one(cmd, shards) ? (unsigned)__builtin_ctzll(shards) : NO_SHARD;
+}
+
 static void append(struct transaction *t, const struct command *cmd, unsigned shard, uint32_t argc,
 		   const struct arg *argv, uint64_t bytes)
 {
@@ -290,17 +302,10 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 		cmd = &command_table[cmd->shard_command];
 		shards = shards_of(cmd, argc, argv, &home);
 	}
-	if (cmd->where == RUN_PROXY) {
+	if (cmd->where == RUN_PROXY)
 		t->of_proxy++;
-	} else {
-		t->shards |= shards; /* without keys any will do */
-		if (cmd->where == RUN_CHANNEL)
-			t->channel_shards |= shards;
-		if (is_of_one(cmd, shards))
-			shard = (unsigned)__builtin_ctzll(shards);
-		if (home != NO_SHARD)
-			vote_for_home(t, home);
-	}
+	else
+		shard = place(t, cmd, shards, home);
 	if (cmd->where != RUN_PROXY)
 		add_flags(t, cmd->flags);
 	if (scripts_may_write(cmd, argc, argv))
@@ -332,6 +337,27 @@ bool transaction_next(const struct transaction *t, size_t *at, struct transactio
 	ret->argv = argv;
 	*at += ret->q.bytes;
 	return true;
+}
+
+void transaction_reroute(struct client *c)
+{
+	struct transaction *t = c->transaction;
+	struct transaction_item it;
+	if (c->watch.shards != 0) {
+		c->watch.shards = 1;
+		c->watch.has_failed = true;
+	}
+	if (!t)
+		return;
+	t->shards = t->channel_shards = t->home_votes = 0;
+	for (size_t begin = 0, at = 0; transaction_next(t, &at, &it); begin = at) {
+		unsigned home = NO_SHARD;
+		if (transaction_is_ours(&it))
+			continue;
+		const uint64_t shards = shards_of(it.cmd, it.q.argc, it.argv, &home);
+		it.q.shard = (uint8_t)place(t, it.cmd, shards, home);
+		memcpy(t->queue.data + begin, &it.q, sizeof(it.q));
+	}
 }
 
 void transaction_each(const struct client *c, transaction_visit_fn visit, void *arg)
@@ -530,7 +556,7 @@ void transaction_step(void)
 {
 	list_each_safe (it, &unwatches) {
 		struct unwatch *u = list_container(it, struct unwatch, link);
-		u->shards = tell(&u->id, u->shards);
+		u->shards = tell(&u->id, u->shards & route_all_shards());
 		if (u->shards != 0)
 			continue;
 		list_remove(&u->link);

@@ -63,4 +63,7 @@ void transaction_step(void);
 int64_t transaction_length(const struct client *c);
 size_t transaction_bytes(const struct client *c);
 
+/* After a reshard: finds the shards of the queued commands again, and fails the watches. */
+void transaction_reroute(struct client *c);
+
 #endif

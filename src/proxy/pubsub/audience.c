@@ -98,6 +98,7 @@ static struct audience *create(enum channel_kind kind, const void *name, uint32_
 	a->len = len;
 	memcpy(a->name, name, len);
 	a->shards = audience_shards(kind, name, len);
+	a->bytes = subscription_bytes_for(len, a->shards);
 	list_init(&a->untold_ones);
 	list_init(&a->patterns);
 	list_init(&a->staying);
@@ -177,7 +178,7 @@ size_t subscription_bytes_for(uint32_t len, uint64_t shards)
 
 size_t subscription_bytes(const struct subscription *s)
 {
-	return subscription_bytes_for(s->audience->len, s->audience->shards);
+	return s->audience->bytes;
 }
 
 /* Its shards are to hear of it, one after the other. */
@@ -428,6 +429,26 @@ void audience_forgotten(unsigned shard)
 			a->untold |= 1ull << shard;
 			if (a->kind == CHANNEL_PREFIX)
 				a->unheard |= 1ull << shard;
+			add_untold(a);
+		}
+	}
+}
+
+void audience_reroute(void)
+{
+	for (uint64_t i = 0; i < audiences.used; i++) {
+		for (struct table_node *n = table_bucket(&audiences, i); n; n = n->next) {
+			struct audience *a = list_container(n, struct audience, node);
+			a->shards = a->untold = audience_shards(a->kind, a->name, a->len);
+			a->unheard = 0;
+			list_each (it, &a->staying)
+				list_container(it, struct subscription, of_audience)->hears =
+					a->shards;
+			list_each (it, &a->changing) {
+				struct subscription *s =
+					list_container(it, struct subscription, of_audience);
+				s->untold = s->unanswered = a->shards;
+			}
 			add_untold(a);
 		}
 	}

@@ -31,6 +31,7 @@ struct audience {
 	uint64_t untold;         /* those that do not know how many clients there are now */
 	uint64_t asked;          /* those that have been told and have not answered */
 	uint64_t unheard;        /* of a prefix: those that did not tell of changes for a while */
+	size_t bytes;            /* that each subscription counts for; a reshard leaves it */
 	uint32_t clients;        /* without those on their way out */
 	uint32_t len;
 	enum channel_kind kind;
@@ -90,5 +91,8 @@ bool audience_is_told(void);
 void audience_forgotten(unsigned shard);
 /* Closes all clients that get messages of channels from the shard. */
 void audience_close_all(unsigned shard, const char *why);
+
+/* After a reshard, with no request in flight: all audiences are told to their new shards. */
+void audience_reroute(void);
 
 #endif

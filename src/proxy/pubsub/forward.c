@@ -73,6 +73,7 @@ static bool send(struct letter *l)
 	const struct arg argv[] = { { (const uint8_t *)"shard_forward", 13 },
 				    { (const uint8_t *)l->bytes, (uint32_t)l->len } };
 	struct pending *p = pending_create(NULL, cmd, 1);
+	l->shard %= proxy.shard_count; /* it may have waited through a reshard */
 	if (!route_to_shard(p, l->shard, cmd, 0, 2, 2, argv)) {
 		pending_finish(p);
 		return false;

@@ -31,7 +31,8 @@ void strong_note_uncommitted(const struct shard_link *l)
 bool strong_is_stalled(void)
 {
 	if (stall.shard != NULL &&
-	    gossippage_committed(proxy.gossip, stall.shard->index) != stall.position)
+	    (stall.shard->page == NULL || /* a reshard has removed it */
+	     gossippage_committed(proxy.gossip, stall.shard->index) != stall.position))
 		stall.shard = NULL;
 	return stall.shard != NULL;
 }

@@ -157,7 +157,14 @@ static void copy_slice(struct loan *loan)
 
 static bool has_lent_too_much(const struct shard_link *l)
 {
+	if (proxy.reshard != PROXY_SERVING) /* its arena is about to be replaced */
+		return l->loan_count > 0;
 	return l->loan_count > LOANS_WELCOME || l->lent_bytes > LINK_LENT_BYTES_MAX;
+}
+
+bool loans_are_returned(void)
+{
+	return open_loans == 0;
 }
 
 bool loans_step(void)

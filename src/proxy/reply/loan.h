@@ -55,4 +55,7 @@ void loan_used(struct loan *loan, size_t at);
  * more to copy. */
 bool loans_step(void);
 
+/* Returns true if no reply lies in an arena. While a reshard pauses, loans_step() sees to that. */
+bool loans_are_returned(void);
+
 #endif

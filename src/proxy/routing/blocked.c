@@ -86,6 +86,7 @@ void blocked_start(void)
 	for (unsigned s = 0; s < BH_SHARDS_MAX; s++) {
 		list_init(&shards[s].errands);
 		list_init(&shards[s].cancels);
+		shards[s].up_tail = shards[s].swept = 0;
 	}
 	due = route_all_shards();
 }

@@ -33,15 +33,6 @@ struct unblock_order {
 	uint32_t with_error, pad;
 };
 
-/* A blocked command that a handover has taken back from its shards. */
-struct suspended {
-	uint64_t number;      /* it is the next command while total_commands has this value */
-	uint64_t deadline_ms; /* monotonic; 0: none */
-	uint64_t arrival;     /* orders it among other blocked commands */
-	size_t len;           /* 0: the command is in the client's input */
-	char command[];       /* in RESP */
-};
-
 void blocked_start(void);
 /* Is this a command that waits if there is nothing? */
 bool blocked_may_wait(const struct command *cmd, uint32_t argc, const struct arg *argv);

@@ -90,7 +90,7 @@ bool draft_secure(struct client *c, struct draft *drafts, unsigned n, struct blo
 {
 	for (unsigned i = 0; i < n; i++) {
 		*waits_for = drafts[i].shard;
-		if (!draft_fits_ring(&drafts[i], c != NULL))
+		if (proxy.reshard == PROXY_DETACHED || !draft_fits_ring(&drafts[i], c != NULL))
 			return false;
 	}
 	*waits_for = WAIT_FOR_SLAB;

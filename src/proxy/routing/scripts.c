@@ -69,6 +69,12 @@ uint64_t scripts_epoch(void)
 	return sum;
 }
 
+void scripts_forget_shards(void)
+{
+	own_epoch = scripts_epoch() + 1;
+	skipped = 0;
+}
+
 static void on_stored(struct pending *p, void *arg)
 {
 	uint64_t h = (uint64_t)(uintptr_t)arg;

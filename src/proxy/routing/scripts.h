@@ -22,6 +22,8 @@ int scripts_confined_shard(const struct command *cmd, uint32_t argc, const struc
 /* Changes whenever a shard drops a script, and as texts of EVAL accumulate (scripts_put()).
  * It also changes when a skipped shard returns, and with scripts_expect_flush(). */
 uint64_t scripts_epoch(void);
+/* Before a reshard replaces the shards: keeps that from repeating an earlier value. */
+void scripts_forget_shards(void);
 
 /* Sends a shard_script_put to all shards that are available. NULL: there is no room for it now. */
 struct pending *scripts_tell_shards(const char *verb, const struct arg *a);

@@ -35,6 +35,7 @@ static void check_deadline(struct shard_link *l)
 void shards_start(void)
 {
 	unsigned index = (unsigned)(proxy.link_generation % BH_RING_GENERATIONS);
+	unattached = 0;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		struct shard_link *l = &proxy.shards[s];
 		l->index = s;

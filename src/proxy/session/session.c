@@ -306,11 +306,21 @@ void client_note_reply(struct client *c, size_t bytes)
 			(c->reply_bytes - bytes + REPLY_BYTES_DECAY - 1) / REPLY_BYTES_DECAY;
 }
 
+/* A command whose arguments are being moved has begun, so it goes on. */
+static bool waits_for_reshard(const struct client *c)
+{
+	if (__builtin_expect(proxy.reshard == PROXY_SERVING, 1) || c->move)
+		return false;
+	return proxy.reshard != PROXY_RESTORING || !c->suspended ||
+	       c->suspended->number != c->total_commands;
+}
+
 bool client_may_run(const struct client *c)
 {
 	const uint32_t stopped =
 		CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_BARRIER | CLIENT_FROZEN;
-	return c->wait == WAIT_NONE && !c->is_muted && !(c->flags & stopped);
+	return c->wait == WAIT_NONE && !c->is_muted && !(c->flags & stopped) &&
+	       !waits_for_reshard(c);
 }
 
 /* Many clients read no reply before they have sent their whole pipeline. So one that is suspended

@@ -27,6 +27,7 @@
 #include "process/restart.h"
 #include "process/roles.h"
 #include "process/shutdown.h"
+#include "reshard/reshard.h"
 #include "systemd/notify.h"
 #include "upgrade/upgrade.h"
 #include "wal/logswitch.h"
@@ -184,8 +185,8 @@ static void run_restart(struct admin_client *client, const struct words *args)
 	uint64_t index;
 	struct slot *slot;
 
-	if (sup->is_stopping) {
-		admin_err(client, "the node is stopping\n");
+	if (sup->is_stopping || is_switching_shards(sup)) {
+		admin_err(client, "the node is %s\n", sup->is_stopping ? "stopping" : "resharding");
 		admin_end(client, EX_TEMPFAIL);
 		return;
 	}
@@ -211,6 +212,11 @@ static void run_restart(struct admin_client *client, const struct words *args)
 	}
 	slot = is_worker ? &sup->worker[index] : &sup->proxy[index];
 	restart_begin(client, &slot, 1, args->n == 4);
+}
+
+static void run_reshard(struct admin_client *client, const struct words *args)
+{
+	reshard_run(client, args->n - 1, args->word + 1);
 }
 
 static void run_upgrade(struct admin_client *client, const struct words *args)
@@ -354,6 +360,7 @@ static const struct {
 	{ "abi", run_version, 1 },     { ADMIN_IMPORT_MODE, run_import_mode, 1 },
 	{ "health", run_health, 1 },   { "upgrade", run_upgrade, 2 },
 	{ "metrics", run_metrics, 1 }, { "hotkeys", run_hotkeys, 6 },
+	{ "reshard", run_reshard, 3 },
 };
 
 void admin_run(struct admin_client *client, char *line)

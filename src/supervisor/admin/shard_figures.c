@@ -9,15 +9,25 @@
 
 enum { SAMPLE_MS = 1000 };
 
+static struct shardpage *pages[BH_SHARDS_MAX];
+
 const struct shardpage *shard_figures_page(const struct supervisor *sup, uint32_t shard)
 {
-	static const struct shardpage *pages[BH_SHARDS_MAX];
 	static struct shardpage empty;
 
 	if (!pages[shard])
 		pages[shard] = region_map(sup->segments.shard[shard].page_ro, 0,
 					  SHARDPAGE_UNDO_OFFSET, false);
 	return pages[shard] ? pages[shard] : &empty;
+}
+
+void shard_figures_reset(struct supervisor *sup)
+{
+	for (uint32_t i = 0; i < BH_SHARDS_MAX; i++) {
+		region_unmap(pages[i], SHARDPAGE_UNDO_OFFSET);
+		pages[i] = NULL;
+	}
+	sup->rates = (struct shard_rates){ 0 };
 }
 
 static uint64_t count_ops(const struct supervisor *sup, uint32_t shard)

@@ -32,4 +32,7 @@ struct shard_figures shard_figures_read(const struct supervisor *sup, uint32_t s
 /* Call on every tick; updates ops_per_sec once a second. */
 void shard_figures_tick(struct supervisor *sup);
 
+/* Forgets the pages and rates of shards that a reshard has replaced. */
+void shard_figures_reset(struct supervisor *sup);
+
 #endif

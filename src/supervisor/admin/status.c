@@ -20,6 +20,7 @@
 #include "listeners.h"
 #include "process/crashes.h"
 #include "process/roles.h"
+#include "reshard/reshard.h"
 #include "shm/memory.h"
 
 static const char *start_name(const struct slot *slot)
@@ -126,6 +127,7 @@ void status_text(struct supervisor *sup, struct buf *out)
 	text_memory(sup, out);
 	text_archive(sup, out);
 	text_import(sup, out);
+	reshard_status_text(sup, out);
 	follower_status_text(sup, out);
 	buf_printf(out, "\n%-10s  %-8s  %8s  %10s  %-8s  %6s  %-5s  %s\n", "role", "state", "pid",
 		   "generation", "up", "deaths", "start", "note");
@@ -263,6 +265,7 @@ void status_json(struct supervisor *sup, struct buf *out)
 	json_memory(out, sup);
 	json_archive(out, sup);
 	json_import(out, sup);
+	reshard_status_json(sup, out);
 	follower_status_json(sup, out);
 	json_put_string(out, "dir", sup->dir);
 	json_listeners(out, sup);

@@ -43,6 +43,7 @@
 #include "jobs/follower.h"
 #include "process/roles.h"
 #include "process/ulimits.h"
+#include "shard_count.h"
 #include "systemd/notify.h"
 #include "wal/logswitch.h"
 
@@ -563,9 +564,12 @@ static void on_loaded(struct supervisor *sup, const char *error, const struct se
 	if (!error) {
 		copy_present(sync);
 		sync->next = *settings;
+		if (shard_count_is_superseded(settings->shards))
+			sync->next.shards = sup->settings.shards;
 		error = settings_accept_reload(&sup->settings, &sync->next, &errors)
 				? merge_reload(sync, users)
 				: "to change these: systemctl restart bulkhead\n";
+		sync->next_given_settings.shards = settings->shards;
 	}
 	if (error) {
 		buf_append_str(&errors, error);
@@ -671,7 +675,7 @@ static void start_next(struct settings_sync *sync)
 {
 	struct list *first = sync->queue.next;
 
-	if (sync->change || list_empty(&sync->queue))
+	if (sync->change || list_empty(&sync->queue) || is_switching_shards(sync->sup))
 		return;
 	list_remove(first);
 	sync->change = list_container(first, struct change, link);
@@ -834,6 +838,27 @@ uint64_t settings_sync_generation(const struct supervisor *sup)
 	return sup->sync->generation;
 }
 
+static void renew_worker_blob(struct settings_sync *sync)
+{
+	close_blobs(sync->blob);
+	sync->blob[ROLE_WORKER] = make_worker_blob(&sync->sup->settings);
+	if (sync->blob[ROLE_WORKER] < 0)
+		fatal(EX_OSERR, "cannot create the settings blob: %s",
+		      strerror(-sync->blob[ROLE_WORKER]));
+}
+
+void settings_sync_set_shards(struct supervisor *sup)
+{
+	BH_ASSERT(!sup->sync->change);
+	sup->settings.shards = (int)sup->shards;
+	renew_worker_blob(sup->sync);
+}
+
+void settings_sync_continue(struct supervisor *sup)
+{
+	start_next(sup->sync);
+}
+
 void settings_sync_init(struct supervisor *sup)
 {
 	struct settings_sync *sync = mem_calloc(1, sizeof(*sync));
@@ -845,9 +870,6 @@ void settings_sync_init(struct supervisor *sup)
 	sync->deadline.data = sync;
 	for (int role = 0; role < ROLE__COUNT; role++)
 		sync->blob[role] = sync->next_blob[role] = -1;
-	sync->blob[ROLE_WORKER] = make_worker_blob(&sup->settings);
-	if (sync->blob[ROLE_WORKER] < 0)
-		fatal(EX_OSERR, "cannot create the settings blob: %s",
-		      strerror(-sync->blob[ROLE_WORKER]));
+	renew_worker_blob(sync);
 	sup->sync = sync;
 }

@@ -46,4 +46,9 @@ void settings_sync_reload(struct supervisor *sup, uint64_t client);
 
 uint64_t settings_sync_generation(const struct supervisor *sup);
 
+/* No change begins while a reshard switches. The first makes sup->shards the setting for the
+ * processes that start from now on, and the second begins the changes that have waited. */
+void settings_sync_set_shards(struct supervisor *sup);
+void settings_sync_continue(struct supervisor *sup);
+
 #endif

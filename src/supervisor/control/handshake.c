@@ -123,7 +123,7 @@ static void grant_gossip(struct slot *slot)
 	send_go(slot);
 }
 
-static void send_shard_states(struct slot *proxy)
+void handshake_send_shard_states(struct slot *proxy)
 {
 	for (uint32_t i = 0; i < proxy->sup->shards; i++) {
 		struct control_shard_state state = roles_shard_state(&proxy->sup->worker[i]);
@@ -162,7 +162,7 @@ static void grant_proxy(struct slot *slot)
 	nodepage_note(slot, true, false);
 	settings_sync_greet(slot);
 	segments_send_proxy(slot);
-	send_shard_states(slot);
+	handshake_send_shard_states(slot);
 	early_exit_watch_channel(slot);
 	quarantine_send(slot);
 	handover_grant(slot);
@@ -171,6 +171,8 @@ static void grant_proxy(struct slot *slot)
 
 static void try_grant_proxy(struct slot *slot)
 {
+	if (is_switching_shards(slot->sup))
+		return;
 	if (proxydeath_is_awaited(slot))
 		return; /* the usual case after a death; it takes microseconds */
 	if (!handover_keeps_link(slot) &&

@@ -18,4 +18,7 @@ void handshake_retry(struct supervisor *sup);
 /* READY: the slot is up. */
 void handshake_ready(struct slot *slot, const struct control_ready *ready);
 
+/* Tells a proxy the state of every shard. */
+void handshake_send_shard_states(struct slot *proxy);
+
 #endif

@@ -10,6 +10,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/handover.h"
+#include "bulkhead/ipc/reshard.h"
 
 #include "balance/balancer.h"
 #include "colocation.h"
@@ -25,6 +26,7 @@
 #include "process/handover.h"
 #include "process/roles.h"
 #include "process/shutdown.h"
+#include "reshard/reshard.h"
 #include "shm/segments.h"
 #include "upgrade/upgrade.h"
 #include "wal/logfiles.h"
@@ -206,6 +208,7 @@ static const struct permission permissions[CONTROL__COUNT] = {
 	[CONTROL_EXPORT] = { on_export, sizeof(struct control_export), true, false, false },
 	[CONTROL_SNAPSHOT_STATE] = { on_snapshot_state, sizeof(struct control_snapshot), false,
 				     true, false },
+	[CONTROL_RESHARD] = { reshard_on_echo, sizeof(struct control_reshard), true, false, false },
 	[CONTROL_CONNECTION] = { handover_on_connection, 0, true, false, false },
 	[CONTROL_HANDED_OVER] = { handover_on_done, sizeof(struct control_takeover), true, false,
 				  false },

@@ -334,7 +334,8 @@ void disk_start(struct ev_loop *loop)
 	static const char *const names[DISK_QUEUE__COUNT] = { [DISK_DATA] = "disk-data",
 							      [DISK_STATE] = "disk-state",
 							      [DISK_CONFIG] = "disk-config",
-							      [DISK_LOGFILE] = "disk-logfile" };
+							      [DISK_LOGFILE] = "disk-logfile",
+							      [DISK_BULK] = "disk-bulk" };
 
 	disk.loop = loop;
 	list_init(&disk.finished);

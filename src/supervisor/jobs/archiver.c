@@ -35,6 +35,7 @@ enum {
 	SAY_EVERY_MS = 60000,
 	ARCHIVER_NICE = 19,
 	BACKOFF_BASE = 1,    /* skips the first step of the backoff, which is no delay */
+	RENEW_MS = 60000,    /* for the end of the WALs that a reshard has replaced */
 	LAST_COPY_MS = 2000, /* a restart takes so much longer where the archive is away */
 };
 
@@ -46,6 +47,8 @@ struct archiver {
 	uint64_t copied, failed; /* by earlier processes */
 	uint64_t said_ms;        /* when the log told of files that were given up last */
 	struct archive_report last;
+	uint64_t earlier_ms; /* reached_ms of the timeline before the last reshard; 0: none */
+	uint64_t renewed_ms; /* since when the process finishes that; 0: it does not */
 };
 
 static struct node_archive *words(const struct archiver *a)
@@ -89,7 +92,7 @@ static void take(struct archiver *a, const struct archive_report *report)
 		memcpy(a->last.needed, before.needed, sizeof(before.needed));
 	}
 	if (!report->is_restorable && report->reached_ms != 0)
-		a->last.reached_ms = 0; /* WALs without their checkpoints restore nothing */
+		a->last.reached_ms = a->earlier_ms; /* WALs without checkpoints restore nothing */
 	if (!a->last.why[0])
 		a->child.failures = BACKOFF_BASE;
 	publish(a);
@@ -177,7 +180,9 @@ static void on_again(void *owner)
 {
 	struct archiver *a = owner;
 
-	if (!a->sup->is_stopping)
+	if (is_switching_shards(a->sup))
+		child_retry_later(a->sup, &a->child);
+	else if (!a->sup->is_stopping)
 		begin(a);
 }
 
@@ -205,7 +210,9 @@ static void on_death(void *owner, const siginfo_t *info)
 	on_report(a->sup->loop, &a->report, 0);
 	ev_io_stop(a->sup->loop, &a->report);
 	close(a->reports);
-	note_end(a, info);
+	if (a->renewed_ms == 0 || info->si_status != 0)
+		note_end(a, info);
+	a->renewed_ms = 0;
 	child_retry_later(a->sup, &a->child);
 }
 
@@ -284,6 +291,36 @@ void archiver_open(struct supervisor *sup)
 	a->report.data = a;
 	sup->archiver = a;
 	begin(a);
+}
+
+/* Its reports are ignored from now on, because they have the old count. */
+void archiver_renew(struct supervisor *sup)
+{
+	static const uint8_t order = ARCHIVE_HAS_ENDED;
+	struct archiver *a = sup->archiver;
+
+	if (!a)
+		return;
+	a->copied += a->last.copied;
+	a->failed += a->last.failures;
+	a->earlier_ms = a->last.reached_ms;
+	a->last = (struct archive_report){ .shards = sup->shards, .reached_ms = a->earlier_ms };
+	publish(a);
+	if (a->child.pid == 0)
+		return;
+	a->renewed_ms = clock_mono_ms();
+	(void)send(a->reports, &order, sizeof(order), MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+bool archiver_is_renewing(const struct supervisor *sup)
+{
+	const struct archiver *a = sup->archiver;
+
+	if (!a || a->renewed_ms == 0)
+		return false;
+	if (clock_mono_ms() - a->renewed_ms > RENEW_MS)
+		child_signal(&a->child, SIGKILL);
+	return true;
 }
 
 static void end_process(struct archiver *a)

@@ -40,4 +40,10 @@ pid_t archiver_pid(const struct supervisor *sup);
 /* What it has reported last, or why it ended; NULL: there is no archive. */
 const struct archive_report *archiver_report(const struct supervisor *sup);
 
+/* A reshard has replaced the WALs. The archiver uploads the rest of the old ones, and its successor
+ * begins a new timeline. */
+void archiver_renew(struct supervisor *sup);
+/* Returns true while it needs the old files. Ends the upload if that has taken a minute. */
+bool archiver_is_renewing(const struct supervisor *sup);
+
 #endif

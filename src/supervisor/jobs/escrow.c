@@ -220,6 +220,17 @@ static bool is_idle(const struct escrow_agent *a)
 	return a->child.pid == 0 && !a->is_starting;
 }
 
+bool escrow_is_idle(const struct supervisor *sup)
+{
+	return is_idle(sup->escrow);
+}
+
+void escrow_reset(struct supervisor *sup)
+{
+	memset(sup->escrow->shard, 0, sizeof(sup->escrow->shard));
+	sup->segments.clock_map->escrow.bytes = 0;
+}
+
 void escrow_yield(struct supervisor *sup)
 {
 	struct escrow_agent *a = sup->escrow;

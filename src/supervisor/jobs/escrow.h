@@ -25,4 +25,9 @@ bool escrow_finish(struct supervisor *sup);
 /* After that: true if recovery from the files would restore everything that is in memory. */
 bool escrow_is_all_durable(const struct supervisor *sup);
 
+/* Returns true if no agent runs or is about to. */
+bool escrow_is_idle(const struct supervisor *sup);
+/* A reshard has replaced the WALs, and the new ones owe nothing. */
+void escrow_reset(struct supervisor *sup);
+
 #endif

@@ -276,7 +276,8 @@ void exports_asked(struct slot *proxy, const struct control_export *request)
 		abandon(x);
 	if (x->child.pid == 0)
 		snapshots_make_way(sup);
-	if (x->child.pid != 0 || sup->loader || snapshots_are_busy(sup)) {
+	if (x->child.pid != 0 || sup->loader || snapshots_are_busy(sup) ||
+	    is_switching_shards(sup)) {
 		refuse(proxy, request, EXPORT_IS_BUSY, "");
 		return;
 	}

@@ -95,6 +95,21 @@ void roles_init(struct supervisor *sup)
 	slot_init(&sup->gossip, sup, ROLE_GOSSIP, 0);
 }
 
+/* A slot that was used before keeps its generation and its count of deaths. */
+void roles_renew_workers(struct supervisor *sup, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		struct slot *worker = &sup->worker[i];
+
+		if (!worker->sup)
+			slot_init(worker, sup, ROLE_WORKER, i);
+		BH_ASSERT(worker->policy.state == SLOT_DOWN);
+		worker->start = (struct policy_start){ .mode = START_WARM };
+		worker->died_ns = worker->paused_ns = 0;
+		worker->announced.down_since_ms = clock_mono_ms();
+	}
+}
+
 void roles_start(struct supervisor *sup)
 {
 	struct slot *slot;

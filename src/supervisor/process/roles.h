@@ -34,4 +34,7 @@ void roles_announce_shard(struct slot *worker);
 /* Protocol failure of this role: says so in the log and stops the process. */
 void slot_violation(struct slot *slot, const char *why);
 
+/* Prepares so many worker slots, all down, for a warm start on the shards of a reshard. */
+void roles_renew_workers(struct supervisor *sup, uint32_t count);
+
 #endif

@@ -33,7 +33,7 @@ static struct node_shutdown *words(const struct supervisor *sup)
 	return &sup->segments.clock_map->shutdown;
 }
 
-static bool has_lagging_peer(const struct supervisor *sup)
+bool shutdown_has_lagging_peer(const struct supervisor *sup)
 {
 	uint64_t positions[BH_SHARDS_MAX];
 
@@ -158,7 +158,8 @@ void shutdown_begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 		w->until_ms = clock_mono_ms();
 	else if (!w->is_waiting)
 		w->until_ms = clock_mono_ms() + timeout_ms;
-	if (w->until_ms <= clock_mono_ms() || !has_lagging_peer(sup) || has_successor(sup)) {
+	if (w->until_ms <= clock_mono_ms() || !shutdown_has_lagging_peer(sup) ||
+	    has_successor(sup)) {
 		stop(sup);
 	} else if (!w->is_waiting) {
 		w->is_waiting = true;
@@ -187,7 +188,7 @@ void shutdown_tick(struct supervisor *sup)
 {
 	if (sup->is_stopping || !words(sup)->is_waiting)
 		return;
-	if (has_lagging_peer(sup) && !has_successor(sup)) {
+	if (shutdown_has_lagging_peer(sup) && !has_successor(sup)) {
 		request.lagged_ms = clock_mono_ms();
 		if (clock_mono_ms() < words(sup)->until_ms || extend_wait(sup))
 			return;

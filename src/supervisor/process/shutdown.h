@@ -14,4 +14,7 @@ void shutdown_tick(struct supervisor *sup);
 /* Returns true while this node is a primary, and another is ready to take over. */
 bool shutdown_can_hand_over(const struct supervisor *sup);
 
+/* Returns true if a connected peer has not acknowledged all of this node's writes. */
+bool shutdown_has_lagging_peer(const struct supervisor *sup);
+
 #endif

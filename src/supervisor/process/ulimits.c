@@ -31,7 +31,7 @@ static uint64_t largest_segment(const struct settings *s)
 {
 	uint64_t arena = (uint64_t)s->arena_gib << 30;
 	uint64_t requests =
-		request_segment_bytes((uint32_t)s->shards, (uint32_t)s->ring_bytes, s->slab_bytes);
+		request_segment_bytes(BH_SHARDS_MAX, (uint32_t)s->ring_bytes, s->slab_bytes);
 	uint64_t bytes = arena > requests ? arena : requests;
 
 	return bytes > SHARDPAGE_BYTES ? bytes : SHARDPAGE_BYTES;

@@ -48,6 +48,7 @@ static void begin_run(struct clockpage *page)
 	page->start.ready_mono_ms = 0;
 	page->start.catch_up = page->start.next_catch_up;
 	page->start.next_catch_up = 0;
+	page->is_resharding = false;
 	page->import.holders = 0; /* their connections ended with the previous supervisor */
 }
 

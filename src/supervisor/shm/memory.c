@@ -352,6 +352,18 @@ void memory_measure(struct supervisor *sup)
 		wake_idle_processes(sup);
 }
 
+uint64_t memory_available(void)
+{
+	struct buf file = { 0 };
+
+	(void)io_read_file("/proc/meminfo", PROC_FILE_MAX, &file);
+	buf_append(&file, "", 1);
+	const uint64_t bytes = status_field(file.data, "\nMemAvailable:");
+
+	buf_free(&file);
+	return bytes != 0 ? bytes : UINT64_MAX;
+}
+
 uint64_t memory_load_limit(const struct supervisor *sup)
 {
 	uint64_t setting = sup->settings.node_memory, real = machine_memory_bytes();

@@ -295,6 +295,43 @@ static void recover_instead(struct supervisor *sup, const char *reason,
 	make_page(sup);
 }
 
+void nodepage_prepare_shards(struct supervisor *sup, uint32_t number, uint32_t count)
+{
+	sup->segments.node_map->prepared = (uint64_t)number << 32 | count;
+}
+
+/* It can be repeated until its last store. */
+void nodepage_settle_shards(struct supervisor *sup, bool is_committed)
+{
+	struct nodepage *page = sup->segments.node_map;
+
+	if (is_committed) {
+		page->shard_set = (uint32_t)(page->prepared >> 32);
+		page->shape.shards = (uint32_t)page->prepared;
+	}
+	for (uint32_t i = 0; i < BH_SHARDS_MAX && is_committed; i++)
+		page->worker[i] = nodepage_pack((struct node_process){
+			.generation = nodepage_unpack(page->worker[i]).generation,
+			.start.mode = START_WARM });
+	page->prepared = 0;
+}
+
+/* The previous supervisor died while it committed a reshard. Both sets hold the same data, so the
+ * one that matches the WAL stays. It may not have synced the exchange of the directories. */
+static void resolve_reshard(struct supervisor *sup)
+{
+	const struct nodepage *page = sup->segments.node_map;
+
+	if (page->magic != NODEPAGE_MAGIC || page->abi != BH_ABI || page->prepared == 0)
+		return;
+	if (sup->settings.appendonly && fsync(sup->dir_fd) != 0)
+		fatal(EX_IOERR, "cannot sync the directory %s: %m", sup->dir);
+	nodepage_settle_shards(sup,
+			       page->shard_set == page->prepared >> 32 ||
+				       !sup->settings.appendonly ||
+				       log_count_shards(sup->dir_fd) == (uint32_t)page->prepared);
+}
+
 bool nodepage_open(struct supervisor *sup, void (*open_wal)(struct supervisor *sup))
 {
 	struct node_shape wanted;
@@ -305,6 +342,7 @@ bool nodepage_open(struct supervisor *sup, void (*open_wal)(struct supervisor *s
 		make_page(sup);
 		return false;
 	}
+	resolve_reshard(sup);
 	wanted = shape_wanted(&sup->settings, &sup->segments.node_map->shape);
 	if (nodepage_refuses(sup->segments.node_map, &wanted, arena_layout_hash(), reason,
 			     sizeof(reason)) ||

@@ -61,6 +61,9 @@ struct nodepage {
 	_Atomic uint64_t log;              /* logswitch.h */
 	struct command_numbers commands;   /* that the rings and counters may name */
 	char colocate[COLOCATE_TEXT_SIZE]; /* the text of the arenas' placement rule */
+	/* Online reshards number their sets of shards: the one in use, and the last one made. */
+	uint32_t shard_set, last_shard_set;
+	_Atomic uint64_t prepared; /* number << 32 | count of a set that is being committed; or 0 */
 };
 _Static_assert(sizeof(struct nodepage) <= NODEPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct nodepage, worker) == 0x30, "docs/internals/SHM-LAYOUT.md");
@@ -105,6 +108,12 @@ void nodepage_complete(struct supervisor *sup);
 /* All processes have exited and all data is durable: a next supervisor that cannot use the
  * segments may recover from the files instead. */
 void nodepage_note_saved(struct supervisor *sup);
+
+/* A reshard's set of shards is complete, and no worker runs. From now on the next supervisor takes
+ * over that set, unless there is a WAL that has another count. */
+void nodepage_prepare_shards(struct supervisor *sup, uint32_t number, uint32_t count);
+/* Records the outcome. No worker may start before that. */
+void nodepage_settle_shards(struct supervisor *sup, bool is_committed);
 
 /* Something in use is not in the store: the next supervisor will not take over. */
 void nodepage_tear(struct supervisor *sup, const char *name, int err);

@@ -27,13 +27,12 @@
 #include "process/crashes.h"
 #include "systemd/fdstore.h"
 
-enum { NAME_BYTES = 64 };
+enum { NAME_BYTES = SEGMENT_NAME_BYTES };
 #define MEMFD_PREFIX "bulkhead-"
 
 /* ---- making them, or taking them over -------------------------------------------------------- */
 
-/* A segment and its read-only twin. */
-static int create_pair(const char *name, uint64_t bytes, int *fd, int *fd_ro)
+int segments_create_pair(const char *name, uint64_t bytes, int *fd, int *fd_ro)
 {
 	char memfd_name[sizeof(MEMFD_PREFIX) + NAME_BYTES];
 	int rw, ro;
@@ -83,18 +82,26 @@ static void store(struct supervisor *sup, const char *name, int fd)
 		nodepage_tear(sup, name, err);
 }
 
+void segments_name(char name[SEGMENT_NAME_BYTES], const char *kind, uint32_t index, uint32_t set)
+{
+	if (set == 0)
+		snprintf(name, NAME_BYTES, "%s-%u", kind, index);
+	else
+		snprintf(name, NAME_BYTES, "%s-%u.%u", kind, index, set);
+}
+
 static void must_have(struct supervisor *sup, bool is_kept, const char *kind, uint32_t index,
-		      uint64_t bytes, int *fd, int *fd_ro)
+		      uint32_t set, uint64_t bytes, int *fd, int *fd_ro)
 {
 	char name[NAME_BYTES];
 	int err;
 
-	snprintf(name, sizeof(name), "%s-%u", kind, index);
+	segments_name(name, kind, index, set);
 	if (is_kept) {
 		must_take_back(name, bytes, fd, fd_ro);
 		return;
 	}
-	err = create_pair(name, bytes, fd, fd_ro);
+	err = segments_create_pair(name, bytes, fd, fd_ro);
 	if (err != 0)
 		fatal(EX_OSERR, "cannot create the shared segment %s of %llu bytes: %s", name,
 		      (unsigned long long)bytes, strerror(-err));
@@ -119,12 +126,12 @@ static void *must_map(int fd, uint64_t bytes, bool writable, const char *kind)
 	return p;
 }
 
-static void have_crashpage(struct slot *slot, bool is_kept)
+static void have_crashpage(struct slot *slot, bool is_kept, uint32_t set)
 {
 	int ro;
 
 	must_have(slot->sup, is_kept, slot->role == ROLE_WORKER ? "crash-worker" : "crash-proxy",
-		  slot->index, CRASHPAGE_BYTES, &slot->crashpage_fd, &ro);
+		  slot->index, set, CRASHPAGE_BYTES, &slot->crashpage_fd, &ro);
 	slot->crashpage = must_map(ro, CRASHPAGE_BYTES, false, "crash page");
 	close(ro);
 }
@@ -134,7 +141,7 @@ static void have_crash_log(struct supervisor *sup)
 {
 	int fd, fd_ro;
 
-	must_have(sup, sup->is_adopted, "crashes", 0, CRASHLOG_BYTES, &fd, &fd_ro);
+	must_have(sup, sup->is_adopted, "crashes", 0, 0, CRASHLOG_BYTES, &fd, &fd_ro);
 	sup->segments.crashes_map = must_map(fd, CRASHLOG_BYTES, true, "crash list");
 	close(fd_ro);
 }
@@ -144,12 +151,13 @@ static void have_shard(struct supervisor *sup, uint32_t i)
 	struct segments *seg = &sup->segments;
 	struct shard_segments *s = &seg->shard[i];
 	bool is_kept = sup->is_adopted;
+	const uint32_t set = seg->node_map->shard_set;
 
-	must_have(sup, is_kept, "arena", i, seg->arena_bytes, &s->arena, &s->arena_ro);
-	must_have(sup, is_kept, "shardpage", i, seg->page_bytes, &s->page, &s->page_ro);
-	must_have(sup, is_kept, "replies", i, seg->replies_bytes, &s->replies, &s->replies_ro);
+	must_have(sup, is_kept, "arena", i, set, seg->arena_bytes, &s->arena, &s->arena_ro);
+	must_have(sup, is_kept, "shardpage", i, set, seg->page_bytes, &s->page, &s->page_ro);
+	must_have(sup, is_kept, "replies", i, set, seg->replies_bytes, &s->replies, &s->replies_ro);
 	s->bell = must_create_bell();
-	have_crashpage(&sup->worker[i], is_kept);
+	have_crashpage(&sup->worker[i], is_kept, set);
 }
 
 static void write_proxypage_header(int fd, uint32_t slot)
@@ -214,12 +222,12 @@ static void have_proxy(struct supervisor *sup, uint32_t i, bool keeps_link)
 	struct proxy_segments *p = &sup->segments.proxy[i];
 	bool is_kept = sup->is_adopted && i < sup->segments.node_map->shape.proxies;
 
-	must_have(sup, is_kept, "proxypage", i, PROXYPAGE_BYTES, &p->page, &p->page_ro);
+	must_have(sup, is_kept, "proxypage", i, 0, PROXYPAGE_BYTES, &p->page, &p->page_ro);
 	if (!is_kept)
 		write_proxypage_header(p->page, i);
 	p->page_map = must_map(p->page_ro, PROXYPAGE_BYTES, false, "ticket page");
 	p->bell = must_create_bell();
-	have_crashpage(&sup->proxy[i], is_kept);
+	have_crashpage(&sup->proxy[i], is_kept, 0);
 	for (uint32_t g = 0; is_kept && g < BH_RING_GENERATIONS; g++)
 		take_back_requests(sup, i, g, keeps_link);
 }
@@ -228,12 +236,13 @@ static void have_proxy(struct supervisor *sup, uint32_t i, bool keeps_link)
 static void create_gossip_segments(struct supervisor *sup)
 {
 	struct segments *seg = &sup->segments;
-	int err = create_pair("gossippage-0", GOSSIPPAGE_BYTES, &seg->gossip, &seg->gossip_ro);
+	int err = segments_create_pair("gossippage-0", GOSSIPPAGE_BYTES, &seg->gossip,
+				       &seg->gossip_ro);
 	int ro = -1;
 
 	if (err == 0)
-		err = create_pair("crash-gossip-0", CRASHPAGE_BYTES, &sup->gossip.crashpage_fd,
-				  &ro);
+		err = segments_create_pair("crash-gossip-0", CRASHPAGE_BYTES,
+					   &sup->gossip.crashpage_fd, &ro);
 	if (err != 0)
 		fatal(EX_OSERR, "cannot create the shared segments of gossip: %s", strerror(-err));
 	seg->gossip_map = must_map(seg->gossip_ro, GOSSIPPAGE_BYTES, false, "gossip page");
@@ -251,8 +260,9 @@ void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot 
 	seg->page_bytes = SHARDPAGE_BYTES;
 	seg->replies_bytes = reply_segment_bytes(reply_ring_bytes_for((uint32_t)s->ring_bytes));
 	seg->requests_bytes =
-		request_segment_bytes(sup->shards, (uint32_t)s->ring_bytes, s->slab_bytes);
-	must_have(sup, sup->is_adopted, "clock", 0, CLOCKPAGE_BYTES, &seg->clock, &seg->clock_ro);
+		request_segment_bytes(BH_SHARDS_MAX, (uint32_t)s->ring_bytes, s->slab_bytes);
+	must_have(sup, sup->is_adopted, "clock", 0, 0, CLOCKPAGE_BYTES, &seg->clock,
+		  &seg->clock_ro);
 	seg->clock_map = must_map(seg->clock, CLOCKPAGE_BYTES, true, "clock page");
 	have_crash_log(sup);
 	for (uint32_t i = 0; i < sup->shards; i++)
@@ -265,8 +275,8 @@ void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot 
 
 /* ---- handing out -------------------------------------------------------------------------- */
 
-static void send_segment(struct channel *to, enum segment_kind kind, uint32_t index, uint64_t bytes,
-			 bool writable, int fd)
+void segments_send(struct channel *to, enum segment_kind kind, uint32_t index, uint64_t bytes,
+		   bool writable, int fd)
 {
 	struct control_segment msg = {
 		.kind = kind, .index = index, .bytes = bytes, .writable = writable
@@ -300,10 +310,10 @@ static void send_bell(struct slot *to, enum role role, uint32_t index, int fd)
 
 static void send_common(struct slot *to)
 {
-	send_segment(&to->channel, SEGMENT_CRASHPAGE, to->index, CRASHPAGE_BYTES, true,
-		     to->crashpage_fd);
-	send_segment(&to->channel, SEGMENT_CLOCK, 0, CLOCKPAGE_BYTES, false,
-		     to->sup->segments.clock_ro);
+	segments_send(&to->channel, SEGMENT_CRASHPAGE, to->index, CRASHPAGE_BYTES, true,
+		      to->crashpage_fd);
+	segments_send(&to->channel, SEGMENT_CLOCK, 0, CLOCKPAGE_BYTES, false,
+		      to->sup->segments.clock_ro);
 }
 
 static void send_proxypages(struct slot *to)
@@ -314,8 +324,8 @@ static void send_proxypages(struct slot *to)
 		const struct proxy_segments *p = &sup->segments.proxy[i];
 		bool is_own = to->role == ROLE_PROXY && to->index == i;
 
-		send_segment(&to->channel, SEGMENT_PROXYPAGE, i, PROXYPAGE_BYTES, is_own,
-			     is_own ? p->page : p->page_ro);
+		segments_send(&to->channel, SEGMENT_PROXYPAGE, i, PROXYPAGE_BYTES, is_own,
+			      is_own ? p->page : p->page_ro);
 	}
 }
 
@@ -326,26 +336,26 @@ void segments_send_worker(struct slot *worker)
 	const struct shard_segments *s = &seg->shard[worker->index];
 
 	send_common(worker);
-	send_segment(&worker->channel, SEGMENT_ARENA, worker->index, seg->arena_bytes, true,
-		     s->arena);
-	send_segment(&worker->channel, SEGMENT_SHARDPAGE, worker->index, seg->page_bytes, true,
-		     s->page);
-	send_segment(&worker->channel, SEGMENT_REPLIES, worker->index, seg->replies_bytes, true,
-		     s->replies);
+	segments_send(&worker->channel, SEGMENT_ARENA, worker->index, seg->arena_bytes, true,
+		      s->arena);
+	segments_send(&worker->channel, SEGMENT_SHARDPAGE, worker->index, seg->page_bytes, true,
+		      s->page);
+	segments_send(&worker->channel, SEGMENT_REPLIES, worker->index, seg->replies_bytes, true,
+		      s->replies);
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		send_bell(worker, ROLE_WORKER, i, seg->shard[i].bell);
 		if (i == worker->index)
 			continue;
 		/* For operations over several shards: ipc/fence.h. */
-		send_segment(&worker->channel, SEGMENT_ARENA, i, seg->arena_bytes, false,
-			     seg->shard[i].arena_ro);
-		send_segment(&worker->channel, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
-			     seg->shard[i].page_ro);
+		segments_send(&worker->channel, SEGMENT_ARENA, i, seg->arena_bytes, false,
+			      seg->shard[i].arena_ro);
+		segments_send(&worker->channel, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
+			      seg->shard[i].page_ro);
 	}
 	send_proxypages(worker);
 	if (sup->has_gossip)
-		send_segment(&worker->channel, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, false,
-			     seg->gossip_ro);
+		segments_send(&worker->channel, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, false,
+			      seg->gossip_ro);
 	for (uint32_t i = 0; i < sup->proxies; i++) {
 		const struct proxy_segments *p = &seg->proxy[i];
 
@@ -363,17 +373,35 @@ void segments_send_agent(const struct supervisor *sup, struct channel *to)
 {
 	const struct segments *seg = &sup->segments;
 
-	send_segment(to, SEGMENT_CLOCK, 0, CLOCKPAGE_BYTES, false, seg->clock_ro);
+	segments_send(to, SEGMENT_CLOCK, 0, CLOCKPAGE_BYTES, false, seg->clock_ro);
 	for (uint32_t i = 0; i < sup->shards; i++) {
-		send_segment(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, true, seg->shard[i].page);
-		send_segment(to, SEGMENT_REPLIES, i, seg->replies_bytes, false,
-			     seg->shard[i].replies_ro);
+		segments_send(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, true, seg->shard[i].page);
+		segments_send(to, SEGMENT_REPLIES, i, seg->replies_bytes, false,
+			      seg->shard[i].replies_ro);
 	}
 	for (uint32_t i = 0; i < sup->proxies; i++) {
 		for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
 			if (seg->proxy[i].requests[g].generation != 0)
 				send_requests(to, i, &seg->proxy[i].requests[g], false);
 		}
+	}
+}
+
+void segments_send_shards(struct slot *proxy)
+{
+	struct supervisor *sup = proxy->sup;
+	const struct segments *seg = &sup->segments;
+
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		const struct shard_segments *s = &seg->shard[i];
+
+		segments_send(&proxy->channel, SEGMENT_ARENA, i, seg->arena_bytes, false,
+			      s->arena_ro);
+		segments_send(&proxy->channel, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
+			      s->page_ro);
+		segments_send(&proxy->channel, SEGMENT_REPLIES, i, seg->replies_bytes, false,
+			      s->replies_ro);
+		send_bell(proxy, ROLE_WORKER, i, s->bell);
 	}
 }
 
@@ -385,21 +413,11 @@ void segments_send_proxy(struct slot *proxy)
 
 	BH_ASSERT(req);
 	send_common(proxy);
-	for (uint32_t i = 0; i < sup->shards; i++) {
-		const struct shard_segments *s = &seg->shard[i];
-
-		send_segment(&proxy->channel, SEGMENT_ARENA, i, seg->arena_bytes, false,
-			     s->arena_ro);
-		send_segment(&proxy->channel, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
-			     s->page_ro);
-		send_segment(&proxy->channel, SEGMENT_REPLIES, i, seg->replies_bytes, false,
-			     s->replies_ro);
-		send_bell(proxy, ROLE_WORKER, i, s->bell);
-	}
+	segments_send_shards(proxy);
 	send_proxypages(proxy);
 	if (sup->has_gossip) {
-		send_segment(&proxy->channel, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, false,
-			     seg->gossip_ro);
+		segments_send(&proxy->channel, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, false,
+			      seg->gossip_ro);
 		send_bell(proxy, ROLE_GOSSIP, 0, seg->gossip_bell);
 	}
 	send_bell(proxy, ROLE_PROXY, proxy->index, seg->proxy[proxy->index].bell);
@@ -420,10 +438,10 @@ void segments_send_gossip(struct slot *gossip)
 	struct channel *to = &gossip->channel;
 
 	send_common(gossip);
-	send_segment(to, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, true, seg->gossip);
+	segments_send(to, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, true, seg->gossip);
 	for (uint32_t i = 0; i < sup->shards; i++)
-		send_segment(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
-			     seg->shard[i].page_ro);
+		segments_send(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
+			      seg->shard[i].page_ro);
 	send_proxypages(gossip);
 	send_bell(gossip, ROLE_GOSSIP, 0, seg->gossip_bell);
 	for (uint32_t i = 0; i < sup->proxies; i++)
@@ -487,7 +505,7 @@ int segments_add_requests(struct slot *proxy)
 
 	BH_ASSERT(req->generation == 0);
 	requests_name(name, proxy->index, proxy->generation);
-	err = create_pair(name, bytes, &fd, &fd_ro);
+	err = segments_create_pair(name, bytes, &fd, &fd_ro);
 	if (err != 0)
 		return err;
 	err = store_requests(sup, name, fd);

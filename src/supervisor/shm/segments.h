@@ -11,6 +11,17 @@
  * stays in use. */
 void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot *proxy));
 
+enum { SEGMENT_NAME_BYTES = 64 };
+/* Writes a segment's name in the descriptor store. `set` is 0, unless a reshard has made it. */
+void segments_name(char name[SEGMENT_NAME_BYTES], const char *kind, uint32_t index, uint32_t set);
+/* Creates a segment and a read-only descriptor of it. Returns 0 or a negative errno. */
+int segments_create_pair(const char *name, uint64_t bytes, int *fd, int *fd_ro);
+
+void segments_send(struct channel *to, enum segment_kind kind, uint32_t index, uint64_t bytes,
+		   bool writable, int fd);
+/* Sends a proxy the segments and doorbells of all shards. */
+void segments_send_shards(struct slot *proxy);
+
 /* Hands a new process everything it may see, as messages on its channel. */
 void segments_send_worker(struct slot *worker);
 void segments_send_proxy(struct slot *proxy);

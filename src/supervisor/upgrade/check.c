@@ -18,6 +18,7 @@
 #include "config/config_merge.h"
 #include "process/probe.h"
 #include "process/spawn.h"
+#include "shard_count.h"
 
 static bool is_reported(enum settings_id id)
 {
@@ -75,6 +76,8 @@ static void compare(const struct supervisor *sup, const char *name, const char *
 	enum settings_id id = (enum settings_id)found;
 
 	if (found < 0 || !is_reported(id))
+		return;
+	if (id == SETTING_ID_shards && shard_count_is_superseded((int)strtol(value, NULL, 10)))
 		return;
 	settings_get(&sup->settings, id, running);
 	if (strcmp(value, running) != 0 &&

@@ -271,6 +271,8 @@ static const char *obstacle(const struct supervisor *sup)
 		return "the node is stopping";
 	if (!sup->was_ready)
 		return "the node is still starting";
+	if (sup->has_reshard)
+		return "a reshard is running";
 	if (disk_stall(&stalled_ms))
 		return STALLED;
 	list_each (it, &sup->admin->clients) {

@@ -301,7 +301,7 @@ static void follow_setting(struct supervisor *sup)
 
 void logswitch_turn(struct supervisor *sup)
 {
-	if (sup->is_stopping || sup->loader || sup->log.is_busy)
+	if (sup->is_stopping || sup->loader || sup->has_reshard || sup->log.is_busy)
 		return;
 	follow_setting(sup);
 	if (sup->log.is_busy || !have_all_followed(sup))

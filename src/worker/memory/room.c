@@ -50,7 +50,8 @@ void upkeep_look_at_pause(struct worker *w)
 	if (w->hold.is_on)
 		hold_follow_leadership(w);
 	w->is_paused = proxypage_is_paused(w->proxypages, w->proxy_count) ||
-		       log_words_refusal(&w->page->log) != 0;
+		       log_words_refusal(&w->page->log) != 0 ||
+		       atomic_load_explicit(&w->clock->is_resharding, memory_order_relaxed);
 	w->shard.is_importing =
 		w->settings.import_mode ||
 		atomic_load_explicit(&w->clock->import.holders, memory_order_relaxed) > 0;

@@ -9,6 +9,7 @@ import signal
 import time
 
 import harness
+import resharding
 from harness import await_event
 
 fault = contextlib.contextmanager
@@ -18,7 +19,7 @@ PROCESSES = [f"{verb}_{role}" for verb in ("kill", "stop") for role in ("worker"
 DISKS = ["fail_power", "lose_disk", "restore_backup"]
 BLACKOUTS = ["kill_all", "fail_all_power"]  # only `appendfsync always` promises to survive these
 SCENARIOS = ["forget_writes", "forget_election", "interrupt_copy"]
-PLANNED = ["hand_over", "restart_gossip", "upgrade", "restart_all", "replace"]
+PLANNED = ["hand_over", "restart_gossip", "upgrade", "reshard", "restart_all", "replace"]
 CLOCKS = ["step_clock"]
 
 
@@ -240,6 +241,11 @@ class Faults:
     @fault
     def upgrade(self, node):
         node.ctl("upgrade")
+        yield self.nodes
+
+    @fault
+    def reshard(self, node):
+        resharding.reshard(node, self.rng.choice([count for count in range(1, 6) if count != node.shards]))
         yield self.nodes
 
     @fault

@@ -1,0 +1,253 @@
+/* Effects on one partition are copied as they are. The others need a rule:
+ *
+ *   FLUSH, SWAPDB       concern only the source's partitions, since the target's other sources
+ *                       reach them at another time: NOTE_RANGE
+ *   function libraries  are the same on all shards, so a target takes its first source's
+ *   membership, cut     are joined at the end, as when a start reshards
+ */
+#include "bulkhead/log/split.h"
+
+#include <string.h>
+
+#include "bulkhead/base/hash.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/effect/effect.h"
+#include "checkpoint-local.h"
+
+struct split {
+	unsigned sources, targets;
+	struct split_source {
+		unsigned index;
+		struct shard_range targets;
+		uint32_t crc;
+		bool has_begun, is_complete;
+		struct cluster_member member;
+		struct note_end end;
+	} source[BH_SHARDS_MAX];
+	struct split_target {
+		struct shard_range sources;
+		struct buf records; /* of its next block */
+		uint32_t crc;
+		bool has_begun;
+	} target[BH_SHARDS_MAX];
+};
+
+struct shard_range split_overlap(unsigned shard, unsigned shards, unsigned others)
+{
+	return (struct shard_range){
+		.first = partition_shard(partition_first(shard, shards), others),
+		.last = partition_shard(partition_first(shard + 1, shards) - 1, others),
+	};
+}
+
+struct split *split_create(unsigned sources, unsigned targets)
+{
+	struct split *s = mem_calloc(1, sizeof(*s));
+	BH_ASSERT(sources - 1 < BH_SHARDS_MAX && targets - 1 < BH_SHARDS_MAX);
+	s->sources = sources;
+	s->targets = targets;
+	for (unsigned i = 0; i < sources; i++) {
+		s->source[i].index = i;
+		s->source[i].targets = split_overlap(i, sources, targets);
+	}
+	for (unsigned i = 0; i < targets; i++)
+		s->target[i].sources = split_overlap(i, targets, sources);
+	return s;
+}
+
+void split_destroy(struct split *s)
+{
+	for (unsigned i = 0; i < s->targets; i++)
+		buf_free(&s->target[i].records);
+	mem_free(s);
+}
+
+/* The caller appends the note's bytes. */
+static void put_note(struct split_target *t, enum note_kind kind, size_t bytes)
+{
+	const struct note note = { .kind = (uint8_t)kind, .bytes = (uint32_t)bytes };
+	buf_append(&t->records, &note, sizeof(note));
+}
+
+/* ---- notes ---- */
+
+static bool take_begin(struct split *s, struct split_source *from, const uint8_t *p, uint32_t n)
+{
+	struct note_begin begin;
+	if (from->has_begun || n < sizeof(begin))
+		return false;
+	memcpy(&begin, p, sizeof(begin));
+	if (begin.shard != from->index || begin.shards != s->sources)
+		return false;
+	from->has_begun = true;
+	begin.shards = s->targets;
+	for (begin.shard = from->targets.first; begin.shard <= from->targets.last; begin.shard++) {
+		struct split_target *t = &s->target[begin.shard];
+		if (t->has_begun)
+			continue;
+		t->has_begun = true;
+		put_note(t, NOTE_BEGIN, n);
+		buf_append(&t->records, &begin, sizeof(begin));
+		buf_append(&t->records, p + sizeof(begin), n - sizeof(begin));
+	}
+	return true;
+}
+
+/* This and take_effect() return the length of the record at p, or 0 if it is invalid. */
+static size_t take_note(struct split *s, struct split_source *from, const uint8_t *p, size_t n)
+{
+	struct note note;
+	if (n < sizeof(note))
+		return 0;
+	memcpy(&note, p, sizeof(note));
+	const size_t len = sizeof(note) + note.bytes;
+	if (len > n)
+		return 0;
+	switch ((enum note_kind)note.kind) {
+	case NOTE_BEGIN:
+		return take_begin(s, from, p + sizeof(note), note.bytes) ? len : 0;
+	case NOTE_END:
+		if (note.bytes != sizeof(from->end))
+			return 0;
+		memcpy(&from->end, p + sizeof(note), note.bytes);
+		from->is_complete = true;
+		return len;
+	case NOTE_NO_LIBRARIES:
+	case NOTE_LIBRARY:
+	case NOTE_LIBRARY_VERSION:
+		for (unsigned i = from->targets.first; i <= from->targets.last; i++) {
+			if (s->target[i].sources.first == from->index)
+				buf_append(&s->target[i].records, p, len);
+		}
+		return len;
+	case NOTE_RANGE: /* no worker writes one */
+		break;
+	}
+	return 0;
+}
+
+/* ---- effects ---- */
+
+static void pass_to_all(struct split *s, const struct split_source *from, bool is_of_databases,
+			const uint8_t *p, size_t len)
+{
+	const struct note_range range = { partition_first(from->index, s->sources),
+					  partition_first(from->index + 1, s->sources) - 1 };
+	for (unsigned i = from->targets.first; i <= from->targets.last; i++) {
+		struct split_target *t = &s->target[i];
+		if (is_of_databases && t->sources.first != t->sources.last) {
+			put_note(t, NOTE_RANGE, sizeof(range) + len);
+			buf_append(&t->records, &range, sizeof(range));
+		}
+		buf_append(&t->records, p, len);
+	}
+}
+
+static size_t take_effect(struct split *s, struct split_source *from, const uint8_t *p, size_t n)
+{
+	struct effect e;
+	const size_t len = effect_decode(p, n, &e);
+	if (len == 0)
+		return 0;
+	if (e.partition != EFFECT_ALL_PARTITIONS) {
+		if (partition_shard(e.partition, s->sources) != from->index)
+			return 0;
+		buf_append(&s->target[partition_shard(e.partition, s->targets)].records, p, len);
+	} else if (e.kind == EFFECT_CUT) {
+		from->member.cut = (struct cut_id){ e.id.ms, e.id.seq };
+		from->member.is_partial = e.count != 0;
+	} else if (e.kind == EFFECT_MEMBERSHIP) {
+		from->member.membership = (uint32_t)e.offset;
+		from->member.node_id = (uint32_t)e.count;
+		pass_to_all(s, from, false, p, len); /* only a member's shard loads metadata */
+	} else {
+		pass_to_all(s, from, true, p, len);
+	}
+	return len;
+}
+
+/* ---- blocks ---- */
+
+enum checkpoint_read split_read(struct split *s, unsigned source, const void *p, size_t n,
+				size_t *ret_used)
+{
+	struct split_source *from = &s->source[source];
+	struct checkpoint_block block;
+	const enum checkpoint_read found = checkpoint_find_block(p, n, from->crc, &block);
+	if (found != CHECKPOINT_READ)
+		return found;
+	from->crc = block.crc;
+	for (size_t at = 0, len; at < block.bytes; at += len) {
+		const uint8_t *record = block.records + at;
+		if (from->is_complete)
+			return CHECKPOINT_DAMAGED;
+		len = *record == 0 ? take_note(s, from, record, block.bytes - at)
+				   : take_effect(s, from, record, block.bytes - at);
+		if (len == 0 || !from->has_begun)
+			return CHECKPOINT_DAMAGED;
+	}
+	*ret_used = block.used;
+	return from->is_complete ? CHECKPOINT_COMPLETE : CHECKPOINT_READ;
+}
+
+void split_take(struct split *s, unsigned target, struct buf *out)
+{
+	struct split_target *t = &s->target[target];
+	struct block_head head = { .bytes = (uint32_t)t->records.len };
+	if (head.bytes == 0)
+		return;
+	t->crc = crc32c(t->crc, &head.bytes, sizeof(head.bytes));
+	head.crc = t->crc = crc32c(t->crc, t->records.data, head.bytes);
+	buf_append(out, &head, sizeof(head));
+	buf_append(out, t->records.data, head.bytes);
+	buf_clear(&t->records);
+	if (t->records.cap > 4 * CHECKPOINT_BLOCK_BYTES)
+		buf_free(&t->records);
+}
+
+uint64_t split_keys(const struct split *s)
+{
+	uint64_t keys = 0;
+	for (unsigned i = 0; i < s->sources; i++)
+		keys += s->source[i].end.keys;
+	return keys;
+}
+
+static void put_member(struct split_target *t, const struct cluster_member *member, uint64_t stamp)
+{
+	struct effect e = { .kind = EFFECT_MEMBERSHIP,
+			    .scope = EFFECT_LOCAL,
+			    .partition = EFFECT_ALL_PARTITIONS,
+			    .stamp = stamp,
+			    .offset = member->membership,
+			    .count = member->node_id };
+	effect_encode(&e, &t->records);
+	if (member->cut.term == 0 && !member->is_partial)
+		return;
+	e.kind = EFFECT_CUT;
+	e.offset = 0;
+	e.id = (struct stream_id){ member->cut.term, member->cut.index };
+	e.count = member->is_partial;
+	effect_encode(&e, &t->records);
+}
+
+void split_end(struct split *s, unsigned target, const struct checkpoint_facts *facts)
+{
+	struct split_target *t = &s->target[target];
+	struct cluster_member member = s->source[t->sources.first].member;
+	struct note_end end = { .cut = facts->cut,
+				.keys = facts->keys,
+				.operation = facts->operation };
+	for (unsigned i = t->sources.first; i <= t->sources.last; i++) {
+		const struct split_source *from = &s->source[i];
+		BH_ASSERT(from->is_complete);
+		member = replicated_join_members(member, from->member);
+		if (from->end.hlc > end.hlc)
+			end.hlc = from->end.hlc;
+	}
+	if (member.membership != 0)
+		put_member(t, &member, end.hlc);
+	put_note(t, NOTE_END, sizeof(end));
+	buf_append(&t->records, &end, sizeof(end));
+}

@@ -1,0 +1,461 @@
+/*
+ * The course of a reshard. Until the commit, within SWITCHING, the running shards are not changed,
+ * so a failure or a cancellation only has to discard the copy.
+ *
+ *   CHECKING ──> PREPARING ──> COPYING <──> SWITCHING ──> ENDING ──> CLEANING
+ *
+ * It advances before the event loop sleeps, by looking at the node. So no other module has to
+ * report to it.
+ */
+#include "reshard/reshard.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
+#include <sys/statvfs.h>
+#include <sysexits.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/json.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/num.h"
+#include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/log/names.h"
+
+#include "admin/admin.h"
+#include "disk/disk.h"
+#include "jobs/archiver.h"
+#include "process/probe.h"
+#include "reshard/reshard-local.h"
+#include "shard_count.h"
+
+#define USAGE "usage: reshard N [--dry-run] | reshard --cancel; N is from 1 to 64\n"
+#define REFUSED "reshard refused, nothing was changed: "
+#define POLL_S 0.005
+
+enum phase { CHECKING, PREPARING, COPYING, SWITCHING, ENDING, CLEANING };
+
+enum {
+	PROGRESS_MS = 1000,
+	RETRY_MS = 200, /* between two attempts to switch */
+	ATTEMPTS_MAX = 20,
+	WAIT_MS_MAX = 600000,    /* for the switch; the new files grow meanwhile */
+	SILENCE_MS_MAX = 60000,  /* of the builder */
+	DISK_RESERVE = 64 << 20, /* or 1/16 of a smaller disk */
+};
+
+static struct course {
+	struct reshard r;
+	enum phase phase;
+	bool is_dry_run;
+	uint64_t client, canceller; /* admin clients; 0: none */
+	unsigned awaited;           /* disk jobs and probes */
+	struct disk_job job;
+	const char *dir_refusal; /* the job's, as are r.disk_free and r.disk_reserve */
+	unsigned progress;
+	char obstacle[64]; /* "": none */
+	uint64_t begun_ms, told_ms, copied_ms, retry_ms;
+	ev_prepare before_sleep;
+	ev_timer poll;
+} course;
+
+/* ---- reports ---- */
+
+static const char *state_name(void)
+{
+	if (course.phase == COPYING)
+		return course.obstacle[0] ? "waiting" : "copying";
+	if (course.phase == SWITCHING)
+		return "switching";
+	return course.phase < COPYING ? "checking" : "finishing";
+}
+
+void reshard_status_text(const struct supervisor *sup, struct buf *out)
+{
+	if (sup->has_reshard)
+		buf_printf(out, "reshard from %u to %u shards: %u %% copied, %s%s%s\n",
+			   course.r.from, course.r.to, course.progress / 10, state_name(),
+			   course.obstacle[0] ? " for " : "", course.obstacle);
+}
+
+void reshard_status_json(const struct supervisor *sup, struct buf *out)
+{
+	if (!sup->has_reshard)
+		return;
+	json_begin_object(out, "reshard");
+	json_put_uint(out, "from", course.r.from);
+	json_put_uint(out, "to", course.r.to);
+	json_put_uint(out, "percent", course.progress / 10);
+	json_put_string(out, "state", state_name());
+	json_put_string(out, "waits_for", course.obstacle);
+	json_end_object(out);
+}
+
+static void tell_progress(const struct reshard *r)
+{
+	struct admin_client *client = admin_find(r->sup, course.client);
+	struct buf text = { 0 };
+
+	course.told_ms = clock_mono_ms();
+	reshard_status_text(r->sup, &text);
+	if (client)
+		admin_text(client, &text);
+	buf_free(&text);
+}
+
+static void tell_plan(const struct reshard *r)
+{
+	struct admin_client *client = admin_find(r->sup, course.client);
+
+	if (client)
+		admin_out(client,
+			  "going from %u to %u shards copies %" PRIu64 " keys, and needs %" PRIu64
+			  " MiB of memory and %" PRIu64 " MiB of disk space\n",
+			  r->from, r->to, r->keys, r->memory_bytes >> 20, r->disk_bytes >> 20);
+}
+
+static void describe_success(const struct reshard *r, struct buf *out)
+{
+	const struct settings *given = &r->sup->given_settings;
+
+	buf_printf(out,
+		   "resharded from %u to %u shards in %.1f s; clients paused for %" PRIu64 " ms",
+		   r->from, r->to, (double)(clock_mono_ms() - course.begun_ms) / 1000,
+		   r->longest_pause_ms);
+	log_info("%.*s", (int)out->len, out->data);
+	buf_append_str(out, "\n");
+	if (shard_count_result() != 0)
+		buf_printf(out, "warning: cannot record the count: %s; set shards = %u\n",
+			   strerror(-shard_count_result()), r->to);
+	else if (!given->is_auto[SETTING_ID_shards] && given->shards != (int)r->to)
+		buf_printf(out, "the configuration has shards = %d; the next start keeps %u\n",
+			   given->shards, r->to);
+	if (r->sup->archiver)
+		buf_append_str(out, "the archive begins a new timeline, and can restore later "
+				    "writes once it has the new checkpoints\n");
+}
+
+static void finish(struct reshard *r)
+{
+	struct admin_client *client = admin_find(r->sup, course.client);
+	struct admin_client *canceller = admin_find(r->sup, course.canceller);
+	struct buf text = { 0 };
+
+	ev_prepare_stop(r->sup->loop, &course.before_sleep);
+	ev_timer_stop(r->sup->loop, &course.poll);
+	r->sup->has_reshard = false;
+	if (r->is_committed)
+		describe_success(r, &text);
+	else if (!r->failure[0])
+		buf_append_str(&text, "dry run: nothing was changed\n");
+	else if (course.phase == CHECKING)
+		buf_printf(&text, REFUSED "%s", r->failure);
+	else
+		buf_printf(&text, "reshard abandoned, the node keeps %u shards: %s", r->from,
+			   r->failure);
+	if (r->failure[0])
+		log_warn("%.*s", (int)text.len, text.data);
+	if (client && r->failure[0])
+		admin_err(client, "%.*s\n", (int)text.len, text.data);
+	else if (client)
+		admin_text(client, &text);
+	if (client)
+		admin_end(client, r->failure[0] ? 1 : 0);
+	if (canceller) {
+		admin_out(canceller, "cancelled; the node keeps %u shards\n", r->from);
+		admin_end(canceller, 0);
+	}
+	buf_free(&text);
+}
+
+/* ---- work in the background ---- */
+
+static void on_job_done(struct disk_job *job, int result)
+{
+	course.awaited--;
+	if (result >= 0)
+		return;
+	log_warn("reshard: %s: %s", job->what, strerror(-result));
+	reshard_fail(&course.r, "%s: %s", job->what, strerror(-result));
+}
+
+static void submit(const char *what, int (*run)(struct disk_job *job))
+{
+	course.awaited++;
+	course.job = (struct disk_job){ .what = what, .run = run, .done = on_job_done };
+	disk_submit(DISK_BULK, &course.job);
+}
+
+static int examine_disk(struct disk_job *job)
+{
+	struct reshard *r = &course.r;
+	struct statvfs fs;
+
+	(void)job;
+	if (fstatvfs(r->sup->dir_fd, &fs) != 0)
+		return -errno;
+	r->disk_free = (uint64_t)fs.f_bavail * fs.f_frsize;
+	r->disk_reserve = MIN((uint64_t)fs.f_blocks * fs.f_frsize / 16, DISK_RESERVE);
+	course.dir_refusal = log_exchange_refusal(r->sup->dir_fd);
+	return 0;
+}
+
+static int free_memory(struct disk_job *job)
+{
+	(void)job;
+	shard_set_empty(&course.r.spare);
+	return 0;
+}
+
+static int remove_files(struct disk_job *job)
+{
+	(void)job;
+	return log_remove_new_dir(course.r.sup->dir_fd);
+}
+
+static void on_probed(struct supervisor *sup, uint64_t tag, const char *error, const char *output)
+{
+	(void)sup;
+	(void)tag;
+	(void)output;
+	course.awaited--;
+	if (error)
+		reshard_fail(&course.r, "%s", error);
+}
+
+/* The switch starts the programs that are installed then. */
+static void probe_programs(struct supervisor *sup)
+{
+	course.awaited += 1u + sup->has_gossip;
+	probe_role(sup, ROLE_WORKER, on_probed, 0);
+	if (sup->has_gossip)
+		probe_role(sup, ROLE_GOSSIP, on_probed, 0);
+}
+
+/* ---- the phases ---- */
+
+static void check(struct reshard *r)
+{
+	int err;
+
+	checks_node(r);
+	checks_resources(r);
+	if (course.dir_refusal)
+		reshard_fail(r, "%s", course.dir_refusal);
+	if (!r->failure[0])
+		tell_plan(r);
+	if (r->failure[0] || course.is_dry_run) {
+		finish(r);
+		return;
+	}
+	log_info("resharding from %u to %u shards, as requested by an operator", r->from, r->to);
+	course.phase = PREPARING;
+	shard_count_save(r->sup, true);
+	err = shard_set_create(r->sup, &r->spare, r->to);
+	if (err != 0)
+		reshard_fail(r, "cannot create shared memory: %s", strerror(-err));
+}
+
+/* From here on, the next supervisor can take over either set of shards. */
+static void prepare(struct reshard *r)
+{
+	const int stored = shard_set_store(r->sup, &r->spare), saved = shard_count_result();
+
+	checks_node(r);
+	if (stored != 0 && stored != -EAGAIN)
+		reshard_fail(r, "the service manager refuses the new memory: %s",
+			     strerror(-stored));
+	if (saved != 0 && saved != -EINPROGRESS)
+		reshard_fail(r, "cannot write to the data directory: %s", strerror(-saved));
+	if (r->failure[0] || stored != 0 || saved != 0)
+		return;
+	course.phase = COPYING;
+	builder_start(r);
+}
+
+static void try_switch(struct reshard *r, uint64_t now_ms)
+{
+	const char *obstacle = checks_obstacle(r);
+
+	if (!obstacle && !builder_is_current(r))
+		obstacle = "the copy to catch up";
+	if (!obstacle && now_ms < course.retry_ms)
+		obstacle = "requests in flight";
+	snprintf(course.obstacle, sizeof(course.obstacle), "%s", obstacle ? obstacle : "");
+	if (r->attempts == ATTEMPTS_MAX)
+		reshard_fail(r, "requests in flight outlasted %d attempts to pause", ATTEMPTS_MAX);
+	else if (obstacle && now_ms - course.copied_ms > WAIT_MS_MAX)
+		reshard_fail(r, "it has waited %d s for %s", WAIT_MS_MAX / 1000, obstacle);
+	if (obstacle || r->failure[0])
+		return;
+	course.phase = SWITCHING;
+	if (r->attempts == 0)
+		tell_progress(r);
+	switch_begin(r);
+}
+
+static void copy(struct reshard *r)
+{
+	const uint64_t now_ms = clock_mono_ms();
+
+	checks_node(r);
+	checks_memory(r);
+	if (now_ms - r->builder.heard_ms > SILENCE_MS_MAX)
+		reshard_fail(r, "the copy has stalled for %d s", SILENCE_MS_MAX / 1000);
+	if (r->failure[0])
+		return;
+	course.progress = builder_progress(r);
+	if (now_ms - course.told_ms >= PROGRESS_MS && (r->attempts == 0 || course.obstacle[0]))
+		tell_progress(r);
+	if (course.progress < RESHARD_COPIED)
+		return;
+	if (course.copied_ms != 0) {
+		try_switch(r, now_ms);
+		return;
+	}
+	course.copied_ms = now_ms;
+	probe_programs(r->sup);
+}
+
+/* The builder must be gone before its memory and files are removed. */
+static void stop_builder(struct reshard *r)
+{
+	course.obstacle[0] = '\0';
+	child_signal(&r->builder.child, SIGKILL);
+	if (r->builder.child.pid != 0)
+		return;
+	course.phase = ENDING;
+	shard_count_save(r->sup, false);
+	submit("freeing the memory of a reshard", free_memory);
+}
+
+/* The previous archiver still reads the old files. */
+static void end(struct reshard *r)
+{
+	if (!shard_set_discard(&r->spare) || archiver_is_renewing(r->sup))
+		return;
+	course.phase = CLEANING;
+	switch_release(r);
+	if (r->has_wal && !r->keeps_old_files)
+		submit("removing " LOG_NEW_DIR, remove_files);
+}
+
+static void advance(struct reshard *r)
+{
+	switch (course.phase) {
+	case CHECKING:
+		check(r);
+		break;
+	case PREPARING:
+	case COPYING:
+		if (r->failure[0] || r->is_committed)
+			stop_builder(r);
+		else if (course.phase == PREPARING)
+			prepare(r);
+		else
+			copy(r);
+		break;
+	case SWITCHING:
+		if (!switch_advance(r))
+			break;
+		course.phase = COPYING;
+		course.retry_ms = clock_mono_ms() + RETRY_MS;
+		break;
+	case ENDING:
+		end(r);
+		break;
+	case CLEANING:
+		if (shard_count_result() != -EINPROGRESS)
+			finish(r);
+		break;
+	}
+}
+
+static void on_before_sleep(struct ev_loop *loop, ev_prepare *w, int events)
+{
+	(void)loop;
+	(void)w;
+	(void)events;
+	if (course.awaited == 0 && !course.r.sup->is_now)
+		advance(&course.r);
+}
+
+/* Only wakes the loop. */
+static void on_poll(struct ev_loop *loop, ev_timer *w, int events)
+{
+	(void)loop;
+	(void)w;
+	(void)events;
+}
+
+/* ---- the command ---- */
+
+static void begin(struct admin_client *client, uint32_t shards, bool is_dry_run)
+{
+	struct supervisor *sup = client->sup;
+
+	course = (struct course){ .r = { .sup = sup,
+					 .from = sup->shards,
+					 .to = shards,
+					 .has_wal = sup->settings.appendonly },
+				  .is_dry_run = is_dry_run,
+				  .client = client->id };
+	course.begun_ms = course.told_ms = clock_mono_ms();
+	sup->has_reshard = true;
+	ev_prepare_init(&course.before_sleep, on_before_sleep);
+	ev_prepare_start(sup->loop, &course.before_sleep);
+	ev_timer_init(&course.poll, on_poll, POLL_S, POLL_S);
+	ev_timer_start(sup->loop, &course.poll);
+	checks_node(&course.r);
+	if (course.r.failure[0])
+		return;
+	probe_programs(sup);
+	if (course.r.has_wal)
+		submit("examining the data directory", examine_disk);
+}
+
+static void cancel(struct admin_client *client)
+{
+	const char *refusal = NULL;
+
+	if (!client->sup->has_reshard)
+		refusal = "no reshard is running";
+	else if (course.r.is_decided)
+		refusal = "too late: the node has switched to the new shards";
+	else if (course.canceller != 0)
+		refusal = "the reshard is being cancelled already";
+	if (refusal) {
+		admin_err(client, "%s\n", refusal);
+		admin_end(client, 1);
+		return;
+	}
+	course.canceller = client->id;
+	reshard_fail(&course.r, "it was cancelled");
+}
+
+void reshard_run(struct admin_client *client, uint32_t count, const char *const *words)
+{
+	const uint32_t at = count == 2 && strcmp(words[0], "--dry-run") == 0; /* of the number */
+	const bool is_dry_run = count == 2 && strcmp(words[1 - at], "--dry-run") == 0;
+	uint64_t shards;
+
+	if (count == 1 && strcmp(words[0], "--cancel") == 0) {
+		cancel(client);
+	} else if (count != 1u + is_dry_run ||
+		   !num_parse_u64(words[at], strlen(words[at]), &shards) || shards < 1 ||
+		   shards > BH_SHARDS_MAX) {
+		admin_err(client, USAGE);
+		admin_end(client, EX_USAGE);
+	} else if (client->sup->has_reshard) {
+		admin_err(client, REFUSED "another reshard is running, to %u shards\n",
+			  course.r.to);
+		admin_end(client, EX_TEMPFAIL);
+	} else if (shards == client->sup->shards) {
+		admin_out(client, "the node has %u shards already\n", client->sup->shards);
+		admin_end(client, 0);
+	} else {
+		begin(client, (uint32_t)shards, is_dry_run);
+	}
+}

@@ -1,0 +1,120 @@
+"""A member reshards in every mode. Its peers see a restart of gossip."""
+import concurrent.futures
+import contextlib
+import threading
+
+import pytest
+import redis
+
+import harness
+from cluster import await_equal
+from harness import await_event
+from resharding import reshard
+from test_handover import await_blocked, wire
+
+MODES = {"eventual": {}, "causal": {"consistency": "causal"}, "primary": {"writers": "primary"}}
+KEYS = [f"n{i}" for i in range(8)]
+
+
+def accepts(node, key):
+    with contextlib.suppress(redis.RedisError):
+        return node.client().incrby(key, 0) is not None
+    return False
+
+
+@contextlib.contextmanager
+def counting(keys_by_node):
+    """Increments each node's keys on one connection; any error fails the test. Yields {node: rounds so far}."""
+    is_over, rounds = threading.Event(), dict.fromkeys(keys_by_node, 0)
+
+    def count(node):
+        client = node.client()
+        while not is_over.wait(0.005):
+            pipe = client.pipeline(transaction=False)
+            for key in keys_by_node[node]:
+                pipe.incr(key)
+            pipe.execute()
+            rounds[node] += 1
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        counters = [pool.submit(count, node) for node in rounds]
+        try:
+            yield rounds
+        finally:
+            is_over.set()
+        for counter in counters:
+            counter.result()
+
+
+def await_online(mesh):
+    for node in mesh:
+        await_event("all peers are online", lambda n=node: all(peer["state"] == "online" for peer in n.cluster_status()["peers"]))
+
+
+def reshard_under_load(mesh, mode, steps):
+    """`steps` yields (node, count), given the nodes that take writes."""
+    writers = await_event("a node takes writes", lambda: [node for node in mesh if accepts(node, KEYS[0])])
+    assert len(writers) == (len(mesh) if mode in ("eventual", "causal") else 1)
+    writers[0].redis.sadd("set", *range(600))
+    writers[0].redis.rpush("list", *range(300))
+    waiter = wire(writers[0])
+    waiter.send("BLPOP", "jobs", 0)
+    await_blocked(wire(writers[0]), 1)
+    with counting(dict.fromkeys(writers, KEYS)) as rounds:
+        for node, count in steps(writers):
+            reshard(node, count)
+            await_online(mesh)
+    client = writers[0].redis
+    assert client.rpush("jobs", "job") and waiter.read() == [b"jobs", b"job"]
+    assert client.srem("set", *range(1, 600)) == 599 and client.lpop("list") == "0"
+    assert client.wait(len(mesh) - 1, 50000) == len(mesh) - 1
+    await_event("no increment is lost or doubled", lambda: client.mget(KEYS) == [str(sum(rounds.values()))] * len(KEYS))
+    return await_equal(mesh)
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_members_reshard_under_load(make_mesh, mode):
+    mesh = make_mesh((2, 2), **MODES[mode])
+    before = reshard_under_load(mesh, mode, lambda writers: [(writers[0], 3), (mesh[mesh.index(writers[0]) - 1], 1), (writers[0], 2)])
+    assert mesh[0].stop() == 0
+    mesh[0].start()
+    assert await_equal(mesh) == before
+
+
+def test_members_that_hold_a_part_of_the_keys(make_mesh):
+    mesh = make_mesh((2, 1), replication_factor=1)
+
+    def placement():
+        if any(node.cluster_status()["incoming_partitions"] for node in mesh):
+            return None
+        keys = {node: [key for key in KEYS if accepts(node, key)] for node in mesh}
+        return all(keys.values()) and sorted(sum(keys.values(), [])) == KEYS and keys
+
+    keys = await_event("each key has one node", placement)
+    with counting(keys) as rounds:
+        for node in mesh:
+            reshard(node, 3)
+            await_online(mesh)
+    assert all(node.redis.get(key) == str(rounds[node]) for node in mesh for key in keys[node])
+
+
+@pytest.mark.parametrize("mode", harness.long_or_short(list(MODES), ["primary"]))
+def test_beside_members_of_the_last_release(make_mesh, released, mode):
+    mesh = make_mesh((2, 1), start=False, programs=released, **MODES[mode])
+    mesh[0].programs = harness.BIN
+    mesh[0].settings["colocate"] = "none"
+    mesh.start()
+    reshard_under_load(mesh, mode, lambda _: [(mesh[0], 3), (mesh[0], 1)])
+
+
+def test_a_strong_member_beside_the_last_release(make_mesh, released):
+    """A slow switch can end in another primary, so the test under load is in test_strong_histories.py."""
+    mesh = make_mesh((2, 1, 1), start=False, programs=released, consistency="strong")
+    mesh[0].programs = harness.BIN
+    mesh[0].settings["colocate"] = "none"
+    mesh.start()
+    for number, key in enumerate(KEYS):
+        if number in (3, 6):
+            reshard(mesh[0], 3 if number == 3 else 1)
+        await_event("a node takes the write", lambda k=key: any(accepts(node, k) for node in mesh))
+    assert len(await_equal(mesh, is_stale=True)) == len(KEYS)
