@@ -3,7 +3,6 @@ noinst_LIBRARIES += src/base/libbase.a
 BASE_LIBS = src/base/libbase.a $(INIH_LIBS) $(MD_LIBS) -lm
 src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/arg.h \
-	include/bulkhead/base/aws_credentials.h \
 	include/bulkhead/base/bits.h \
 	include/bulkhead/base/buf.h \
 	include/bulkhead/base/bytes.h \
@@ -45,7 +44,6 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/settings.h \
 	include/bulkhead/base/thread.h \
 	include/bulkhead/base/url.h \
-	src/base/aws_credentials.c \
 	src/base/bits.c \
 	src/base/buf.c \
 	src/base/clock.c \

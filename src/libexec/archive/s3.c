@@ -14,18 +14,18 @@
 #include <string.h>
 #include <sysexits.h>
 
-#include "bulkhead/base/aws_credentials.h"
+#include "aws_credentials.h"
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/tls/digest.h"
+#include "http.h"
 #include "place-local.h"
 
 #define DEFAULT_REGION "us-east-1"
 enum {
 	URL_MAX = 2048,
-	CONNECT_S = 10,
-	SILENT_S = 30, /* without a byte, until a connection is given up */
+	REGION_MAX = 63,
 	ERROR_TEXT_MAX = 4096,
 };
 
@@ -112,7 +112,7 @@ static void add_header(struct request *r, const char *name, const char *value)
 static void set_request(struct request *r, const char *url)
 {
 	static const struct buf nothing;
-	const struct aws_credentials *credentials = &r->s3->credentials;
+	const struct aws_keys *credentials = &r->s3->credentials.grant.keys;
 	char sum[PLACE_VERSION_MAX], md5[TLS_CONTENT_MD5_SIZE];
 	CURL *c = r->s3->curl;
 
@@ -141,32 +141,19 @@ static void set_request(struct request *r, const char *url)
 	curl_easy_setopt(c, CURLOPT_HEADERDATA, r);
 }
 
-/* What stands between <tag> and </tag> in the store's answer. */
-static void find_text(struct buf *answer, const char *tag, char *dst, size_t size)
-{
-	const char *at, *end;
-
-	buf_append(answer, "", 1);
-	answer->len--;
-	at = strstr(answer->data, tag);
-	at = at ? at + strlen(tag) : "";
-	end = strchr(at, '<');
-	snprintf(dst, size, "%.*s", (int)(end ? end - at : 0), at);
-}
-
 static int judge_status(struct request *r, long status)
 {
 	char code[64], text[180];
 
 	if (status / 100 == 2)
 		return 0;
-	find_text(&r->error, "<Code>", code, sizeof(code));
-	find_text(&r->error, "<Message>", text, sizeof(text));
+	http_find_text(&r->error, "<Code>", code, sizeof(code));
+	http_find_text(&r->error, "<Message>", text, sizeof(text));
 	snprintf(r->s3->place.why, PLACE_WHY_MAX,
 		 "the object store rejected %s %.200s/%s: %ld %s%s%s", r->method, r->s3->base,
 		 r->name, status, code, text[0] ? ": " : "", text);
-	r->s3->place.is_failure_temporary = (status / 100 == 5 && status != 501) || status == 408 ||
-					    status == 429 || strcmp(code, "RequestTimeout") == 0;
+	r->s3->place.is_failure_temporary =
+		http_is_status_temporary(status) || strcmp(code, "RequestTimeout") == 0;
 	switch (status) {
 	case 404:
 		/* A bucket that is not there is no object that is not there. */
@@ -181,26 +168,6 @@ static int judge_status(struct request *r, long status)
 		return -ENOSYS;
 	default:
 		return -EIO;
-	}
-}
-
-static bool is_temporary(CURLcode result)
-{
-	switch (result) {
-	case CURLE_COULDNT_RESOLVE_PROXY:
-	case CURLE_COULDNT_RESOLVE_HOST:
-	case CURLE_COULDNT_CONNECT:
-	case CURLE_OPERATION_TIMEDOUT:
-	case CURLE_SSL_CONNECT_ERROR:
-	case CURLE_SEND_ERROR:
-	case CURLE_RECV_ERROR:
-	case CURLE_GOT_NOTHING:
-	case CURLE_PARTIAL_FILE:
-	case CURLE_HTTP2:
-	case CURLE_HTTP2_STREAM:
-		return true;
-	default:
-		return false;
 	}
 }
 
@@ -222,7 +189,7 @@ static int perform_once(struct request *r)
 	} else {
 		snprintf(s3->place.why, PLACE_WHY_MAX, "%.200s: %s", url,
 			 text[0] ? text : curl_easy_strerror(result));
-		s3->place.is_failure_temporary = is_temporary(result);
+		s3->place.is_failure_temporary = http_is_error_temporary(result);
 		err = -EIO;
 	}
 	curl_slist_free_all(r->headers);
@@ -234,22 +201,27 @@ static int perform_once(struct request *r)
 /* True if they have changed. A file that is unusable, perhaps half written, changes nothing. */
 static bool reload_credentials(struct s3 *s3)
 {
-	char error[AWS_CREDENTIALS_ERROR_MAX], *why = s3->place.why;
-	struct aws_credentials fresh;
+	const struct aws_grant *grant = &s3->credentials.grant;
+	char *why = s3->place.why;
 	bool has_changed;
 
-	if (!aws_credentials_load(s3->place.options.credentials, &fresh, error)) {
-		snprintf(why + strlen(why), PLACE_WHY_MAX - strlen(why), "; %.300s", error);
-		return false;
-	}
-	has_changed = memcmp(&fresh, &s3->credentials, sizeof(fresh)) != 0;
-	s3->credentials = fresh;
-	explicit_bzero(&fresh, sizeof(fresh));
-	return has_changed;
+	if (aws_credentials_renew(&s3->credentials, &has_changed))
+		return has_changed;
+	snprintf(why + strlen(why), PLACE_WHY_MAX - strlen(why), "; %.300s", grant->error);
+	s3->place.is_failure_temporary |= grant->is_failure_temporary;
+	return false;
 }
 
 static int perform(struct request *r)
 {
+	struct s3 *s3 = r->s3;
+
+	if (!aws_credentials_prepare(&s3->credentials)) {
+		snprintf(s3->place.why, PLACE_WHY_MAX, "%s", s3->credentials.grant.error);
+		s3->place.is_failure_temporary = s3->credentials.grant.is_failure_temporary;
+		r->status = 0;
+		return -EACCES;
+	}
 	int err = perform_once(r);
 
 	/* AWS answers an expired token with 400. */
@@ -412,38 +384,35 @@ static void set_base(struct s3 *s3, const struct place_options *o, const char *r
 			 (int)len, path);
 }
 
-static void set_options(struct s3 *s3)
+/* It may become part of a host name. */
+static const char *default_region(void)
 {
-	const char *ca_file = getenv("AWS_CA_BUNDLE");
-	CURL *c = s3->curl;
+	const char *name = aws_variable("AWS_REGION") ? "AWS_REGION" : "AWS_DEFAULT_REGION";
+	const char *region = aws_variable(name);
 
-	curl_easy_setopt(c, CURLOPT_AWS_SIGV4, s3->provider);
-	curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
-	curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
-	curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_S);
-	curl_easy_setopt(c, CURLOPT_LOW_SPEED_LIMIT, 1L);
-	curl_easy_setopt(c, CURLOPT_LOW_SPEED_TIME, (long)SILENT_S);
-	curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_write);
-	curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_header);
-	if (ca_file && ca_file[0])
-		curl_easy_setopt(c, CURLOPT_CAINFO, ca_file);
+	for (const char *c = region; c && *c; c++) {
+		if ((!isalnum((unsigned char)*c) && !strchr("-_", *c)) || c - region >= REGION_MAX)
+			fatal(EX_CONFIG, "%s is '%.80s', which is not the name of a region", name,
+			      region);
+	}
+	return region ? region : DEFAULT_REGION;
 }
 
 struct place *s3_open(const struct place_options *options)
 {
 	static const struct place_kind kind = { close_s3, put, get, size, remove_object, NULL };
 	struct s3 *s3 = mem_calloc(1, sizeof(*s3));
-	const char *region = options->region[0] ? options->region : DEFAULT_REGION;
-	char error[AWS_CREDENTIALS_ERROR_MAX];
+	const char *region = options->region[0] ? options->region : default_region();
 
 	s3->place.kind = &kind;
-	if (!aws_credentials_load(options->credentials, &s3->credentials, error))
-		fatal(EX_CONFIG, "%s", error);
+	aws_credentials_init(&s3->credentials, options->credentials);
 	set_base(s3, options, region);
 	snprintf(s3->provider, sizeof(s3->provider), "aws:amz:%s:s3", region);
-	s3->curl = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? curl_easy_init() : NULL;
-	if (!s3->curl)
+	if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
 		fatal(EX_OSERR, "cannot initialize libcurl");
-	set_options(s3);
+	s3->curl = http_open();
+	curl_easy_setopt(s3->curl, CURLOPT_AWS_SIGV4, s3->provider);
+	curl_easy_setopt(s3->curl, CURLOPT_WRITEFUNCTION, on_write);
+	curl_easy_setopt(s3->curl, CURLOPT_HEADERFUNCTION, on_header);
 	return &s3->place;
 }

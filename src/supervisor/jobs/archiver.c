@@ -19,7 +19,6 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "bulkhead/base/aws_credentials.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/io.h"
@@ -115,6 +114,12 @@ static void on_report(struct ev_loop *loop, ev_io *w, int events)
 
 /* ---- the process ---------------------------------------------------------------------------- */
 
+/* Returns "" if the archiver is to take the region from its environment. */
+static const char *region_of(const struct settings *s)
+{
+	return s->is_given[SETTING_ID_archive_region] ? s->archive_region : "";
+}
+
 static int start(struct archiver *a, int reports)
 {
 	struct supervisor *sup = a->sup;
@@ -128,7 +133,7 @@ static int start(struct archiver *a, int reports)
 			 (char *)"--endpoint",
 			 s->archive_endpoint,
 			 (char *)"--region",
-			 s->archive_region,
+			 (char *)region_of(s),
 			 (char *)"--credentials",
 			 s->archive_credentials,
 			 (char *)"--interval",
@@ -216,29 +221,6 @@ static void on_death(void *owner, const siginfo_t *info)
 	child_retry_later(a->sup, &a->child);
 }
 
-/* False if there are none to try the archive with. */
-static bool check_credentials(const struct settings *s)
-{
-	const char *file = s->archive_credentials;
-	bool is_relative = file[0] && file[0] != '/';
-	char path[PATH_MAX], error[AWS_CREDENTIALS_ERROR_MAX];
-	struct aws_credentials credentials;
-
-	if (strncmp(s->archive, "s3://", 5) != 0)
-		return true;
-	snprintf(path, sizeof(path), "%s%s%s", is_relative ? s->dir : "", is_relative ? "/" : "",
-		 file);
-	if (aws_credentials_load(path, &credentials, error)) {
-		explicit_bzero(&credentials, sizeof(credentials));
-		return true;
-	}
-	if (file[0])
-		fatal(EX_CONFIG, "archive-credentials: %s", error);
-	/* The server's environment may differ from this one. */
-	log_warn("%s; the archive was not tried", error);
-	return false;
-}
-
 void archiver_check(struct supervisor *sup)
 {
 	const struct settings *s = &sup->settings;
@@ -249,7 +231,7 @@ void archiver_check(struct supervisor *sup)
 			       "--endpoint",
 			       s->archive_endpoint,
 			       "--region",
-			       s->archive_region,
+			       region_of(s),
 			       "--credentials",
 			       s->archive_credentials,
 			       NULL };
@@ -260,7 +242,7 @@ void archiver_check(struct supervisor *sup)
 	int pidfd, status;
 	pid_t pid;
 
-	if (s->archive[0] == '\0' || !check_credentials(s))
+	if (s->archive[0] == '\0')
 		return;
 	spawn_locate(sup);
 	pidfd = spawn_helper(sup, &helper, &pid);

@@ -1,5 +1,5 @@
 /* The parser does not use inih, whose line limit is shorter than a session token. */
-#include "bulkhead/base/aws_credentials.h"
+#include "aws_keys.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -28,14 +28,21 @@ struct scan {
 	unsigned sections;
 };
 
-__attribute__((format(printf, 2, 3))) static bool refuse(char *error, const char *format, ...)
+bool aws_refuse(char error[AWS_ERROR_MAX], const char *format, ...)
 {
 	va_list ap;
 
 	va_start(ap, format);
-	vsnprintf(error, AWS_CREDENTIALS_ERROR_MAX, format, ap);
+	vsnprintf(error, AWS_ERROR_MAX, format, ap);
 	va_end(ap);
 	return false;
+}
+
+const char *aws_variable(const char *name)
+{
+	const char *value = getenv(name);
+
+	return value && value[0] ? value : NULL;
 }
 
 static struct span trim(const char *at, const char *end)
@@ -66,10 +73,13 @@ static struct span value_of(struct span s)
 
 static void take_pair(struct profile *p, struct span line)
 {
-	const char *equals = memchr(line.at, '=', line.len);
+	const char *equals = line.at;
 	struct span name, value;
 
-	if (!equals)
+	/* The AWS CLI also takes a colon. */
+	while (equals < line.at + line.len && *equals != '=' && *equals != ':')
+		equals++;
+	if (equals == line.at + line.len)
 		return;
 	name = trim(line.at, equals);
 	value = value_of(trim(equals + 1, line.at + line.len));
@@ -125,16 +135,17 @@ static bool check_value(struct span s, size_t size, const char *name, const char
 			char *error)
 {
 	if (s.len >= size)
-		return refuse(error, "%.300s: %s is longer than %zu bytes", source, name, size - 1);
+		return aws_refuse(error, "%.300s: %s is longer than %zu bytes", source, name,
+				  size - 1);
 	for (size_t i = 0; i < s.len; i++) {
 		if (iscntrl((unsigned char)s.at[i]))
-			return refuse(error, "%.300s: %s contains a control character", source,
-				      name);
+			return aws_refuse(error, "%.300s: %s contains a control character", source,
+					  name);
 	}
 	return true;
 }
 
-static bool copy_profile(const struct profile *p, const char *source, struct aws_credentials *out,
+static bool copy_profile(const struct profile *p, const char *source, struct aws_keys *out,
 			 char *error)
 {
 	if (!check_value(p->key, sizeof(out->key), "the access key", source, error) ||
@@ -149,62 +160,74 @@ static bool copy_profile(const struct profile *p, const char *source, struct aws
 	return true;
 }
 
-static struct span variable(const char *name)
+static struct span span_of(const char *value)
 {
-	const char *value = getenv(name);
-
 	return value ? trim(value, value + strlen(value)) : (struct span){ "", 0 };
 }
 
-static bool parse_file(const struct buf *text, const char *path, struct aws_credentials *out,
-		       char *error)
+bool aws_keys_set(const char *key, const char *secret, const char *token, const char *source,
+		  struct aws_keys *out, char error[AWS_ERROR_MAX])
 {
-	const char *named = getenv("AWS_PROFILE");
-	bool is_explicit = named && named[0];
-	const char *name = is_explicit ? named : DEFAULT_PROFILE;
+	const struct profile p = { span_of(key), span_of(secret), span_of(token) };
+
+	if (p.key.len == 0 || p.secret.len == 0)
+		return aws_refuse(error, "no S3 credentials: %s gave no %s", source,
+				  p.key.len == 0 ? "access key id" : "secret access key");
+	return copy_profile(&p, source, out, error);
+}
+
+static const char *profile_name(void)
+{
+	const char *named = aws_variable("AWS_PROFILE");
+
+	return named ? named : DEFAULT_PROFILE;
+}
+
+static bool parse_file(const struct buf *text, const char *path, struct aws_keys *out, char *error)
+{
+	const bool is_explicit = aws_variable("AWS_PROFILE") != NULL;
+	const char *name = profile_name();
 	const struct profile *p;
 	struct scan s = { 0 };
 
 	if (lines_are_utf16(text->data, text->len))
-		return refuse(error, "%.300s is UTF-16; save it as UTF-8", path);
+		return aws_refuse(error, "%.300s is UTF-16; save it as UTF-8", path);
 	scan_file(text, name, &s);
 	p = choose(&s, is_explicit);
 	if (!p)
-		return refuse(error, "%.300s has no profile [%.64s]; AWS_PROFILE selects one", path,
-			      name);
+		return aws_refuse(error, "%.300s has no profile [%.64s]; AWS_PROFILE selects one",
+				  path, name);
 	if (p->key.len == 0 || p->secret.len == 0)
-		return refuse(error, "%.300s has no %s%s%.64s", path,
-			      p->key.len == 0 ? "aws_access_key_id" : "aws_secret_access_key",
-			      s.has_wanted ? " in profile " : "", s.has_wanted ? name : "");
+		return aws_refuse(error, "%.300s has no %s%s%.64s", path,
+				  p->key.len == 0 ? "aws_access_key_id" : "aws_secret_access_key",
+				  s.has_wanted ? " in profile " : "", s.has_wanted ? name : "");
 	return copy_profile(p, path, out, error);
 }
 
-static bool load_environment(struct aws_credentials *out, char *error)
+bool aws_keys_are_in(const char *path)
 {
-	const struct profile p = { variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"),
-				   variable("AWS_SESSION_TOKEN") };
+	struct buf text = { 0 };
+	struct scan s = { 0 };
 
-	if (p.key.len == 0 || p.secret.len == 0)
-		return refuse(error, "no S3 credentials: name a file with archive-credentials "
-				     "(restore: --credentials), or set AWS_ACCESS_KEY_ID and "
-				     "AWS_SECRET_ACCESS_KEY in the environment");
-	return copy_profile(&p, "environment", out, error);
+	buf_reserve(&text, 0);
+	if (io_read_file(path, FILE_BYTES_MAX, &text) == 0)
+		scan_file(&text, profile_name(), &s);
+	explicit_bzero(text.data, text.len);
+	buf_free(&text);
+	return s.wanted.key.len > 0;
 }
 
-bool aws_credentials_load(const char *path, struct aws_credentials *out,
-			  char error[AWS_CREDENTIALS_ERROR_MAX])
+bool aws_keys_read(const char *path, struct aws_keys *out, char error[AWS_ERROR_MAX])
 {
 	struct buf text = { 0 };
 	bool is_good;
 	int err;
 
-	if (!path[0])
-		return load_environment(out, error);
 	buf_reserve(&text, 0);
 	err = io_read_file(path, FILE_BYTES_MAX, &text);
 	is_good = err == 0 ? parse_file(&text, path, out, error)
-			   : refuse(error, "cannot read the credentials in %.300s: %s", path,
-				    strerror(-err));
+			   : aws_refuse(error, "cannot read the credentials in %.300s: %s", path,
+					strerror(-err));
 	explicit_bzero(text.data, text.len);
 	buf_free(&text);
 	return is_good;
