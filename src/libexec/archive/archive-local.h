@@ -79,7 +79,9 @@ struct archiver {
 	struct manifest garbage;
 	bool is_pruning; /* the garbage has objects that pruning put there */
 	/* Monotonic: when the manifest was written, and logs were looked at. */
-	uint64_t written_ms, looked_ms;
+	uint64_t looked_ms;
+	bool has_written;     /* a manifest, in this process */
+	bool is_before_begin; /* the history has not reached its first restore point */
 
 	struct tail tail[BH_SHARDS_MAX];
 	/* By shard: the round whose upload has failed; `to` is 0 if there is none. */

@@ -70,6 +70,8 @@ static void tell(struct archiver *a, struct course *c)
 
 static uint64_t round_ms(const struct archiver *a)
 {
+	if (a->is_before_begin)
+		return RETRY_FIRST_MS;
 	return a->copying.is_active && !a->report.is_restorable ? FIRST_POINT_MS : a->interval_ms;
 }
 

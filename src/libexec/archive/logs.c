@@ -10,7 +10,6 @@
 
 enum {
 	ROUND_BYTES = 64 << 20, /* of a shard, until the manifest is written */
-	BEAT_INTERVALS = 6,     /* then it is also when nothing has changed, to say so */
 	BUFFERED_MS = 1000,     /* what was changed before is in a file */
 };
 
@@ -124,7 +123,7 @@ int archiver_write_manifest(struct archiver *a)
 	if (err != 0)
 		return archiver_refused(a, err);
 	a->has_changed = false;
-	a->written_ms = clock_mono_ms();
+	a->has_written = true;
 	a->report.is_restorable = history_has(h, UINT64_MAX);
 	a->report.waiting = 0;
 	for (unsigned i = 0; i < a->shards; i++) {
@@ -136,6 +135,16 @@ int archiver_write_manifest(struct archiver *a)
 			a->report.waiting += a->tail[i].end - end;
 	}
 	return 0;
+}
+
+/* A history cannot restore a time before its beginning, so such a time is not reported. */
+static void report_reached(struct archiver *a, const struct history *h)
+{
+	const uint64_t begin_ms = history_begin(h);
+
+	a->is_before_begin = begin_ms > h->reached_ms && begin_ms <= clock_real_ms();
+	if (!a->is_before_begin || a->has_ended)
+		a->report.reached_ms = h->reached_ms;
 }
 
 int archiver_copy_logs(struct archiver *a, bool *ret_has_more)
@@ -159,14 +168,15 @@ int archiver_copy_logs(struct archiver *a, bool *ret_has_more)
 	if (err != 0)
 		return err;
 	/* Not if it was noted by a clock that has been set back since. */
-	if (reached_ms > h->reached_ms || (reached_ms != 0 && h->reached_ms > clock_real_ms()))
+	if (reached_ms > h->reached_ms || (reached_ms != 0 && h->reached_ms > clock_real_ms())) {
 		h->reached_ms = reached_ms;
+		a->has_changed = true; /* also on an idle server: a restore goes by the manifest */
+	}
 	a->has_changed |= history_has(h, UINT64_MAX) && !a->report.is_restorable;
-	if (a->has_changed || a->written_ms == 0 ||
-	    clock_mono_ms() - a->written_ms >= BEAT_INTERVALS * a->interval_ms)
+	if (a->has_changed || !a->has_written)
 		err = archiver_write_manifest(a);
 	if (err == 0)
-		a->report.reached_ms = h->reached_ms;
+		report_reached(a, h);
 	return err;
 }
 
