@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/log/file.h"
 
@@ -87,6 +88,22 @@ unsigned log_count_shards(int dir_fd)
 			break;
 	}
 	return n;
+}
+
+void log_refuse_unreadable(int dir_fd, const char *dir, int status)
+{
+	struct stat st;
+	if (fstatat(dir_fd, LOG_DIR, &st, AT_SYMLINK_NOFOLLOW) != 0)
+		return;
+	if (fstatat(dir_fd, LOG_DIR, &st, 0) != 0)
+		fatal(status, "cannot follow the symbolic link %s/" LOG_DIR ": %m", dir);
+	if (!S_ISDIR(st.st_mode))
+		fatal(status, "%s/" LOG_DIR " is not a directory", dir);
+	if (faccessat(dir_fd, LOG_DIR, R_OK | X_OK, AT_EACCESS) != 0 && errno == EACCES)
+		fatal(status,
+		      "cannot read %s/" LOG_DIR ": %m. Its owner is uid %u and its mode %03o, and "
+		      "this process has uid %u. The data is untouched; use chown -R or chmod",
+		      dir, (unsigned)st.st_uid, (unsigned)st.st_mode & 0777, (unsigned)geteuid());
 }
 
 /* False: it has no name of that kind. */

@@ -33,6 +33,7 @@
 #include "bulkhead/base/rand.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/log/names.h"
 
 #include "admin/admin.h"
 #include "admin/admin_commands.h"
@@ -211,6 +212,8 @@ static void create_node(struct supervisor *sup)
 	sup->options.is_in_dir = true;
 	logfile_open(sup);
 	overrides_restore(sup);
+	if (sup->settings.appendonly && !nodepage_is_kept())
+		log_refuse_unreadable(sup->dir_fd, sup->dir, EX_CANTCREAT);
 	certificates_open(sup, sup->dir);
 	databases_open(sup);
 	colocation_open(sup);

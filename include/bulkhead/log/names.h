@@ -36,6 +36,10 @@ int log_open_next(int dir_fd, uint64_t last, uint64_t *ret_number);
 /* Shards whose directories there are in the server's one; at most BH_SHARDS_MAX. */
 unsigned log_count_shards(int dir_fd);
 
+/* Ends the process with `status` if LOG_DIR exists but cannot be read. Such a WAL would
+ * otherwise look like none. `dir` is the path of dir_fd, for the message. */
+void log_refuse_unreadable(int dir_fd, const char *dir, int status);
+
 /* What there is in a shard's directory, by number; 0: none. */
 struct log_inventory {
 	uint64_t log_first, log_last;

@@ -87,6 +87,7 @@ static void open_dir(struct export *x)
 
 static void count_shards(struct export *x)
 {
+	log_refuse_unreadable(x->dir_fd, x->dir, EX_NOINPUT);
 	x->shards = log_count_shards(x->dir_fd);
 	if (x->shards == 0)
 		fatal(EX_NOINPUT,

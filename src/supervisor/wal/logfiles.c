@@ -66,8 +66,15 @@ static void must_sync(int fd, const char *name)
 static void make_all(const struct supervisor *sup, uint32_t shards)
 {
 	int fd = log_make_new_dir(sup->dir_fd, shards);
+	const bool is_made =
+		fd >= 0 && renameat(sup->dir_fd, LOG_NEW_DIR, sup->dir_fd, LOG_DIR) == 0;
 
-	if (fd < 0 || renameat(sup->dir_fd, LOG_NEW_DIR, sup->dir_fd, LOG_DIR) != 0)
+	if (!is_made && fd >= 0 && errno == ENOTEMPTY)
+		fatal(EX_CANTCREAT,
+		      "%s/" LOG_DIR " has files, but no directory shard-0; if it is a copy, check "
+		      "that it is complete and not nested in another directory",
+		      sup->dir);
+	if (!is_made)
 		fatal(EX_CANTCREAT, "cannot create the directory %s/%s: %s", sup->dir, LOG_DIR,
 		      strerror(fd < 0 ? -fd : errno));
 	close(fd);
