@@ -25,6 +25,21 @@ size_t lines_bom_len(const char *text, size_t len)
 	return len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
 }
 
+const char *lines_find_invisible(const char *text)
+{
+	const size_t len = strlen(text);
+
+	if (len > 0 && strchr(" \t", text[len - 1]))
+		return "ends with a space or tab";
+	if (strspn(text, " \t\r\n") > 0)
+		return "begins with a space, tab or empty line";
+	if (lines_bom_len(text, len) > 0)
+		return "begins with a byte order mark";
+	if (strstr(text, LINES_NO_BREAK_SPACE) || strstr(text, "\xe2\x80\x8b"))
+		return "contains a no-break or zero-width space";
+	return strchr(text, '\r') ? "contains a carriage return" : NULL;
+}
+
 bool lines_are_utf16(const char *text, size_t len)
 {
 	return len >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0);

@@ -23,4 +23,7 @@ size_t lines_bom_len(const char *text, size_t len);
 /* True if the text starts with a UTF-16 byte order mark. */
 bool lines_are_utf16(const char *text, size_t len);
 
+/* Returns what a reader would overlook in a secret, such as "ends with a space or tab", or NULL. */
+const char *lines_find_invisible(const char *text);
+
 #endif

@@ -121,6 +121,17 @@ static const char *read_value(const char *path, struct buf *text, char *reason)
 	return NULL;
 }
 
+/* The value stays as it is, because clients may be using exactly that. */
+static void warn_about_invisible(const struct variable *v, const char *value)
+{
+	const int id = v->directive.id;
+	const char *flaw = lines_find_invisible(value);
+
+	if (flaw && id >= 0 && (settings_rows[id].flags & SETTING_SENSITIVE))
+		log_warn("%.*s: the value %s, which counts as part of %s", v->text_name_len,
+			 v->text, flaw, settings_rows[id].name);
+}
+
 static void apply_variable(struct settings *s, const struct variable *v, const char *dir,
 			   struct buf *errors)
 {
@@ -139,6 +150,8 @@ static void apply_variable(struct settings *s, const struct variable *v, const c
 		buf_printf(errors, "%.*s: %s\n", v->text_name_len, v->text, reason);
 	else if (v->directive.is_inert)
 		log_info("the variable %.*s has no effect in Bulkhead", v->text_name_len, v->text);
+	else
+		warn_about_invisible(v, value);
 	if (v->directive.id >= 0)
 		s->is_from_environment[v->directive.id] = true;
 	settings_wipe_buf(&text);

@@ -9,6 +9,8 @@
 #include <sysexits.h>
 
 #include "bulkhead/base/io.h"
+#include "bulkhead/base/lines.h"
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 
 #define TRACES_PATH "/v1/traces"
@@ -16,6 +18,8 @@ enum { TIMEOUT_S = 10, HEADERS_BYTES_MAX = 64 << 10, RESPONSE_BYTES_MAX = 64 << 
 
 static CURLM *multi;
 static CURL *request;
+static const char *headers_path;
+static struct curl_slist *headers;
 static struct buf response;
 static char error[CURL_ERROR_SIZE];
 
@@ -27,27 +31,46 @@ static size_t keep_response(char *data, size_t size, size_t n, void *arg)
 	return size * n;
 }
 
-static struct curl_slist *read_headers(const char *path)
+/* Returns NULL, or the cause of a failure that leaves the headers as they were. */
+static const char *read_headers(void)
 {
-	struct curl_slist *list = curl_slist_append(NULL, "Content-Type: application/json");
 	struct buf text = { 0 };
-	const int err = path[0] ? io_read_file(path, HEADERS_BYTES_MAX, &text) : 0;
-	char *rest, *line;
+	const int err = headers_path[0] ? io_read_file(headers_path, HEADERS_BYTES_MAX, &text) : 0;
+	const char *why = err != 0 ? strerror(-err) : NULL;
+	struct curl_slist *list = curl_slist_append(NULL, "Content-Type: application/json");
 
-	if (err != 0)
-		fatal(EX_CONFIG, "cannot read otlp-headers-file %s: %s", path, strerror(-err));
-	buf_append(&text, "", 1);
 	list = curl_slist_append(list, "Expect:");
-	for (rest = text.data; (line = strsep(&rest, "\r\n"));) {
+	buf_append(&text, "", 1);
+	char *rest = text.data + lines_bom_len(text.data, text.len);
+
+	for (const char *line; (line = strsep(&rest, "\r\n"));) {
+		line += strspn(line, " \t");
 		if (line[0] == '\0')
 			continue;
 		if (line[0] == ':' || line[strcspn(line, ": \t")] != ':')
-			fatal(EX_CONFIG, "otlp-headers-file %s: each line must be Name: value",
-			      path);
+			why = "each line must be Name: value";
 		list = curl_slist_append(list, line);
 	}
 	buf_free(&text);
-	return list;
+	curl_slist_free_all(why ? list : headers);
+	if (!why)
+		headers = list;
+	curl_easy_setopt(request, CURLOPT_HTTPHEADER, headers);
+	return why;
+}
+
+/* Runs before each request, so that a new API key needs no restart. */
+static void update_headers(void)
+{
+	static bool has_warned;
+	const char *why = read_headers();
+
+	if (why && !headers)
+		fatal(EX_CONFIG, "cannot read otlp-headers-file %s: %s", headers_path, why);
+	if (why && !has_warned)
+		log_warn("cannot read otlp-headers-file %s: %s; keeping the previous headers",
+			 headers_path, why);
+	has_warned = why != NULL;
 }
 
 static void set_url(const char *endpoint)
@@ -74,7 +97,8 @@ void collector_open(const char *endpoint, const char *headers_file)
 		fatal(EX_OSERR, "cannot initialize libcurl");
 	set_url(endpoint);
 	curl_easy_setopt(request, CURLOPT_PROTOCOLS_STR, "http,https");
-	curl_easy_setopt(request, CURLOPT_HTTPHEADER, read_headers(headers_file));
+	headers_path = headers_file;
+	update_headers();
 	curl_easy_setopt(request, CURLOPT_USERAGENT, "bulkhead/" PACKAGE_VERSION);
 	curl_easy_setopt(request, CURLOPT_TIMEOUT, (long)TIMEOUT_S);
 	curl_easy_setopt(request, CURLOPT_NOSIGNAL, 1L);
@@ -87,6 +111,7 @@ void collector_open(const char *endpoint, const char *headers_file)
 
 void collector_post(const struct buf *body)
 {
+	update_headers();
 	buf_clear(&response);
 	error[0] = '\0';
 	curl_easy_setopt(request, CURLOPT_POSTFIELDSIZE, (long)body->len);

@@ -590,7 +590,8 @@ static void begin_reload(struct settings_sync *sync)
 	notify_reloading();
 	if (sup->options.config_path || sup->options.has_other_files || sup->settings.aclfile[0]) {
 		config_files_run(sup, CONFIG_FILES_LOAD, on_loaded);
-	} else if (certificates_bundle() >= 0 || sup->has_gossip) {
+	} else if (certificates_bundle() >= 0 || sup->has_gossip ||
+		   sup->settings.otlp_headers_file[0] || sup->settings.archive_credentials[0]) {
 		copy_present(sync);
 		sync->next_given_settings = sup->given_settings;
 		propose_with_certificates(sync);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
 
 enum { SECRET_ADVISED_BYTES = 16 };
@@ -30,6 +31,8 @@ static const char *read_secret(int fd, char secret[CREDENTIALS_SECRET_MAX + 1])
 	n = read(fd, secret, CREDENTIALS_SECRET_MAX);
 	if (n < 0)
 		return strerror(errno);
+	if (lines_are_utf16(secret, (size_t)n))
+		return "the file is UTF-16; save it as UTF-8";
 	while (n > 0 && (secret[n - 1] == '\n' || secret[n - 1] == '\r'))
 		n--;
 	secret[n] = '\0';
@@ -66,6 +69,10 @@ static bool load(const struct settings *s, const char *dir, char *secret, char *
 	if (cause)
 		snprintf(error, CREDENTIALS_ERROR_MAX, "cluster-secret-file %.400s: %s", file,
 			 cause);
+	else if (lines_find_invisible(secret)) /* not removed: running peers may have it too */
+		log_warn("cluster-secret-file %s %s, which counts as part of the secret; peers "
+			 "without it refuse this node",
+			 file, lines_find_invisible(secret));
 	return !cause;
 }
 
