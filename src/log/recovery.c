@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/fault.h"
@@ -126,6 +127,19 @@ bool checkpoint_peek(const struct checkpoint_file *f, struct checkpoint_facts *r
 					  .operation = last.end.operation,
 					  .keys = last.end.keys };
 	return true;
+}
+
+bool checkpoint_is_of_member(int fd)
+{
+	struct checkpoint_head first;
+	uint8_t record[128];
+	struct effect e;
+	if (pread(fd, &first, sizeof(first), 0) != sizeof(first))
+		return false;
+	const ssize_t n =
+		pread(fd, record, sizeof(record),
+		      (off_t)(offsetof(struct checkpoint_head, begin) + first.note.bytes));
+	return n > 0 && effect_decode(record, (size_t)n, &e) > 0 && e.kind == EFFECT_MEMBERSHIP;
 }
 
 /* ---- frames ---- */

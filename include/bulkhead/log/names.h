@@ -13,6 +13,9 @@
 #define ESCROW_NAME "escrow" /* in LOG_DIR: log/escrow.h */
 /* Exists while the WAL holds an incomplete load of Redis files (ADR 30). */
 #define WAL_LOADING_PATH LOG_DIR "/loading"
+/* In LOG_DIR: a member's archive was restored outside its cluster, and no server has used it yet.
+ * A start without a node-id makes the data standalone. */
+#define WAL_DETACHED_NAME "detached"
 /* In LOG_DIR: identifies the RDB file that rdb-on-save wrote last. */
 #define WAL_RDB_ID_NAME "rdb-id"
 /* In the server's directory: the same for the RDB file of a server without a WAL. */

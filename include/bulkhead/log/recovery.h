@@ -45,4 +45,7 @@ const char *wal_apply(struct shard *sh, const struct wal_view *frame, unsigned f
 struct wal_end wal_survey(const struct wal_files *files, const struct wal_index *index,
 			  struct wal_found *found);
 
+/* Returns true if the checkpoint in the file is of a cluster member. Reads only its beginning. */
+bool checkpoint_is_of_member(int fd);
+
 #endif

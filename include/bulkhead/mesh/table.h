@@ -29,6 +29,7 @@ enum {
 	CLUSTER_ID_SIZE = 17, /* as text */
 };
 
+#define MEMBER_FILE_NAME "bulkhead.members" /* in the data directory */
 #define CLUSTER_ID_FORMAT "%016" PRIx64
 
 enum member_state { MEMBER_ACTIVE, MEMBER_LEAVING, MEMBER_LEFT, MEMBER_FORGOTTEN };

@@ -193,6 +193,7 @@ struct restored {
 	uint64_t base;      /* cut of the checkpoint; frames from here on count */
 	uint64_t operation; /* key of the last one over several shards in that */
 	uint64_t limit;     /* and up to here */
+	bool is_of_member;  /* one of those frames says so */
 };
 
 /* Sets the limits so that operations over several shards are whole, and nothing is newer than the

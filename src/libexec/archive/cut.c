@@ -10,6 +10,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/effect/effect.h"
 #include "bulkhead/log/parts.h"
 
 static void note_part(struct wal_found *found, const struct wal_view *frame)
@@ -38,6 +39,14 @@ static void warn_of_clock(const struct restored *log, uint64_t ms)
 			 log->shard);
 }
 
+static bool begins_membership(const struct wal_view *frame)
+{
+	struct effect e;
+
+	return effect_decode(frame->payload, frame->payload_bytes, &e) > 0 &&
+	       e.kind == EFFECT_MEMBERSHIP;
+}
+
 /* Up to the first frame that is newer than the time. */
 static void survey(struct restored *log, uint64_t time_ms, struct wal_found *found)
 {
@@ -55,6 +64,7 @@ static void survey(struct restored *log, uint64_t time_ms, struct wal_found *fou
 			break;
 		}
 		note_part(found, &v);
+		log->is_of_member |= begins_membership(&v);
 	}
 	if (next != WAL_FRAME && log->base < log->limit && r.lsn != log->limit)
 		fatal(EX_DATAERR,

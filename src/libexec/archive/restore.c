@@ -19,6 +19,8 @@
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/service.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/log/recovery.h"
+#include "bulkhead/mesh/table.h"
 #include "download.h"
 
 static const char *show_time(uint64_t ms, char text[32])
@@ -180,6 +182,36 @@ static void finish_log(const struct download *j, const struct restored *log)
 		no_disk(j, err);
 }
 
+static bool is_of_member(const struct download *j)
+{
+	char file[LOG_NAME_BYTES], name[2 * LOG_NAME_BYTES];
+	bool is_member = false;
+
+	log_file_name(file, RESTORED_FILE_NUMBER, CHECKPOINT_SUFFIX);
+	for (unsigned i = 0; i < j->history->shards && !is_member; i++) {
+		snprintf(name, sizeof(name), "shard-%u/%s", i, file);
+		const int fd = log_open_name(j->new_dir, name, O_RDONLY);
+
+		is_member = j->log[i].is_of_member || (fd >= 0 && checkpoint_is_of_member(fd));
+		if (fd >= 0)
+			close(fd);
+	}
+	return is_member;
+}
+
+/* In a member's own directory, a missing node-id remains an error. */
+static void mark_detached(const struct download *j)
+{
+	if (faccessat(j->dir_fd, MEMBER_FILE_NAME, F_OK, 0) == 0 || !is_of_member(j))
+		return;
+	const int fd = log_open_name(j->new_dir, WAL_DETACHED_NAME, O_WRONLY | O_CREAT);
+
+	if (fd < 0)
+		no_disk(j, fd);
+	close(fd);
+	(void)give_away(j, j->new_dir, WAL_DETACHED_NAME);
+}
+
 /* ---- all of it ------------------------------------------------------------------------------ */
 
 static void open_dir(struct download *j, const char *dir)
@@ -253,6 +285,7 @@ void restore(const struct restore_request *request)
 	restore_cut(j.log, j.history->shards, time_ms);
 	for (unsigned i = 0; i < j.history->shards; i++)
 		finish_log(&j, &j.log[i]);
+	mark_detached(&j);
 	err = give_away(&j, j.new_dir, ".");
 	if (err != 0)
 		no_disk(&j, err);

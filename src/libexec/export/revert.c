@@ -2,10 +2,14 @@
  *
  * A node exchanges data with peers only once all its shards have converted. Until then the visible
  * data is that of a standalone node, and nobody else knows its dots, so they can be dropped.
+ *
+ * They are also dropped from a member's archive that was restored outside its cluster.
  */
 #include <string.h>
+#include <unistd.h>
 
 #include "bulkhead/base/log.h"
+#include "bulkhead/log/names.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/replicated.h"
 #include "export-local.h"
@@ -32,6 +36,13 @@ static void drop_metadata(struct shard *sh)
 bool revert_conversion(int dir_fd, const struct source *sources, unsigned n, unsigned shards)
 {
 	unsigned of_any = 0, of_all = MEMBERSHIP_ALL;
+	if (faccessat(dir_fd, LOG_DIR "/" WAL_DETACHED_NAME, F_OK, 0) == 0) {
+		log_warn(
+			"the data is from the archive of a cluster member, and node-id is not "
+			"set: rewriting it for a standalone node, which must not join that cluster");
+		divide(dir_fd, sources, n, shards, drop_metadata);
+		return true;
+	}
 	for (unsigned i = 0; i < n; i++) {
 		const unsigned membership = membership_of(&sources[i], n);
 		/* It has run as a member, so a shard that is not converted has lost its files. */

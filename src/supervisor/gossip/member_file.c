@@ -19,7 +19,7 @@
 #include "disk/state_file.h"
 #include "process/roles.h"
 
-#define FILE_NAME "bulkhead.members"
+#define FILE_NAME MEMBER_FILE_NAME
 
 static struct {
 	struct member_table table;
@@ -113,6 +113,7 @@ void member_file_open(struct supervisor *sup)
 
 	if (!cluster_mode(s).is_member)
 		return;
+	(void)unlinkat(sup->dir_fd, LOG_DIR "/" WAL_DETACHED_NAME, 0);
 	file.has_origin = cluster_mode(s).has_consensus;
 	exists = read_file(sup);
 	if (exists && (table->node_id != (unsigned)s->node_id ||

@@ -207,6 +207,10 @@ void logfiles_open(struct supervisor *sup)
 	if (!cluster_mode(s).is_member && member_file_exists(sup) &&
 	    rewrite(sup, found, (const char *[4]){ "--standalone" }))
 		member_file_remove(sup);
+	if (!cluster_mode(s).is_member &&
+	    faccessat(sup->dir_fd, LOG_DIR "/" WAL_DETACHED_NAME, F_OK, 0) == 0 &&
+	    !rewrite(sup, found, (const char *[4]){ "--standalone" }))
+		fatal(EX_CONFIG, "cannot make the restored data standalone: fix the error above");
 	if (found != (uint32_t)s->shards && s->is_auto[SETTING_ID_shards]) {
 		log_info("shards: %u, taken from the WAL in %s", found, sup->dir);
 		s->shards = (int)found;
