@@ -9,6 +9,8 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/checkpoint.h \
 	src/ctl/client.c \
 	src/ctl/client.h \
+	src/ctl/cluster_restore.c \
+	src/ctl/cluster_restore.h \
 	src/ctl/control.c \
 	src/ctl/control.h \
 	src/ctl/export.c \

@@ -22,6 +22,7 @@
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/service.h"
 #include "checkpoint.h"
+#include "cluster_restore.h"
 #include "control.h"
 #include "export.h"
 #include "import/import.h"
@@ -52,6 +53,8 @@ static const char usage[] =
 	"  cluster leave [--cancel]     hand over this node's data and leave the cluster\n"
 	"  cluster forget ID [--dry-run | --force]\n"
 	"                               remove a member that is lost for good\n"
+	"  cluster restore --to-time TIME --from ARCHIVE\n"
+	"                               restore a cluster; see cluster restore --help\n"
 	"  cluster rebalance [--dry-run] [--reset]\n"
 	"                               even out the load between the nodes\n"
 	"  cluster failover [--to ID] [--force]\n"
@@ -215,6 +218,8 @@ static const struct local_command {
 	{ .name = "version", .run = run_version },
 };
 
+static const struct local_command cluster_restore = { "restore", cluster_restore_run, true };
+
 static const struct local_command *find_local_command(const char *name)
 {
 	for (size_t i = 0; i < sizeof(local_commands) / sizeof(local_commands[0]); i++) {
@@ -242,6 +247,12 @@ int main(int argc, char **argv)
 	if (!ctl_options_parse(&o, argc, argv))
 		die_usage(o.error, "");
 	command = o.argc > 0 ? find_local_command(o.argv[0]) : NULL;
+	if (o.argc > 1 && strcmp(o.argv[0], "cluster") == 0 &&
+	    strcmp(o.argv[1], cluster_restore.name) == 0) {
+		command = &cluster_restore;
+		o.argc--;
+		o.argv++;
+	}
 	if (o.wants_help)
 		return print_help(&o, command);
 	if (o.wants_version)

@@ -2,15 +2,12 @@
  * bulkhead-export loads that with the code that a server recovers with. */
 #include "verify.h"
 
-#include <errno.h>
 #include <ftw.h>
 #include <limits.h>
-#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -26,44 +23,7 @@ static const char usage[] =
 	"  server. $TMPDIR, or else /var/tmp, needs room for the restored files.\n"
 	"  The options and exit codes are those of restore; see restore --help.\n";
 
-enum { ARGUMENTS_MAX = 32, OPEN_DIRS_MAX = 8, EXIT_INTERRUPTED = 130 };
-
-static volatile sig_atomic_t is_interrupted, child;
-
-static void on_interrupt(int sig)
-{
-	(void)sig;
-	is_interrupted = true;
-	if (child > 0)
-		kill(child, SIGKILL);
-}
-
-static int run_program(char *const argv[])
-{
-	const pid_t pid = fork();
-	int status = 0;
-
-	if (pid == 0)
-		program_exec(argv);
-	if (pid <= 0)
-		fprintf(stderr, "bulkheadctl: cannot run %s: %m\n", argv[0]);
-	if (pid == 0)
-		_exit(EX_OSFILE);
-	if (pid < 0)
-		return EX_OSERR;
-	child = pid;
-	if (is_interrupted)
-		kill(pid, SIGKILL);
-	if (TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0)
-		status = W_EXITCODE(EX_OSERR, 0);
-	child = 0;
-	if (is_interrupted)
-		return EXIT_INTERRUPTED;
-	if (WIFEXITED(status))
-		return WEXITSTATUS(status);
-	fprintf(stderr, "bulkheadctl: %s was killed: %s\n", argv[0], strsignal(WTERMSIG(status)));
-	return EX_SOFTWARE;
-}
+enum { ARGUMENTS_MAX = 32, OPEN_DIRS_MAX = 8 };
 
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *walk)
 {
@@ -94,8 +54,8 @@ static int restore_and_load(char *dir, int argc, char **argv)
 	int code;
 
 	memcpy(restore + 4, argv + 1, (size_t)(argc - 1) * sizeof(*argv));
-	code = run_program(restore);
-	return code != 0 ? code : run_program(load);
+	code = program_run(restore);
+	return code != 0 ? code : program_run(load);
 }
 
 int verify_run(const struct control_place *place, int argc, char **argv)
@@ -110,9 +70,7 @@ int verify_run(const struct control_place *place, int argc, char **argv)
 		fputs(usage, wants_help ? stdout : stderr);
 		return wants_help ? EX_OK : EX_USAGE;
 	}
-	signal(SIGHUP, on_interrupt);
-	signal(SIGINT, on_interrupt);
-	signal(SIGTERM, on_interrupt);
+	program_catch_interrupts(true);
 	if (!parent || !parent[0])
 		parent = "/var/tmp";
 	snprintf(dir, sizeof(dir), "%s/bulkhead-verify.XXXXXX", parent);

@@ -34,6 +34,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/service.h \
 	include/bulkhead/ipc/shardpage.h \
 	include/bulkhead/ipc/spans.h \
+	include/bulkhead/ipc/staged_restore.h \
 	include/bulkhead/ipc/startup.h \
 	include/bulkhead/ipc/users.h \
 	include/bulkhead/ipc/version.h \

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "bulkhead/base/panic.h"
@@ -30,6 +31,16 @@ void snapshot_file_name(char name[LOG_NAME_BYTES], unsigned shard)
 void log_file_name(char name[LOG_NAME_BYTES], uint64_t number, const char *suffix)
 {
 	snprintf(name, LOG_NAME_BYTES, "%012" PRIu64 "%s", number, suffix);
+}
+
+void log_dated_name(char name[LOG_NAME_BYTES], const char *prefix, uint64_t ms)
+{
+	const time_t seconds = (time_t)(ms / 1000);
+	char date[24] = "";
+	struct tm tm;
+	if (gmtime_r(&seconds, &tm))
+		strftime(date, sizeof(date), "%Y%m%dT%H%M%S", &tm);
+	snprintf(name, LOG_NAME_BYTES, "%.32s-%s.%03uZ", prefix, date, (unsigned)(ms % 1000));
 }
 
 int log_open_name(int dir_fd, const char *name, int flags)
@@ -173,10 +184,15 @@ static int remove_all(int parent, const char *name)
 	return err;
 }
 
+int log_remove_tree(int dir_fd, const char *name)
+{
+	int err = remove_all(dir_fd, name);
+	return err == -ENOENT ? 0 : err;
+}
+
 int log_remove_new_dir(int dir_fd)
 {
-	int err = remove_all(dir_fd, LOG_NEW_DIR);
-	return err == -ENOENT ? 0 : err;
+	return log_remove_tree(dir_fd, LOG_NEW_DIR);
 }
 
 int log_make_new_dir(int dir_fd, unsigned shards)

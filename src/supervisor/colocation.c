@@ -25,7 +25,7 @@
 #include "upgrade/inherit.h"
 
 #define ADOPTED_NAME "colocate"
-#define MARK_NAME "bulkhead.complete"
+#define MARK_NAME COLOCATION_MARK_NAME
 #define MARK_TEXT "This node holds all partitions.\n"
 
 /* A node adopts only once, so two peers with different rules cannot keep it restarting. */

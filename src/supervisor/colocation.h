@@ -4,6 +4,8 @@
 
 #include "supervisor.h"
 
+#define COLOCATION_MARK_NAME "bulkhead.complete"
+
 /* At the start, before the data is opened. */
 void colocation_open(struct supervisor *sup);
 /* After that, before any role starts. */

@@ -210,6 +210,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/upgrade/upgrade.h \
 	src/supervisor/wal/logfiles.c \
 	src/supervisor/wal/logfiles.h \
+	src/supervisor/wal/restore.c \
+	src/supervisor/wal/restore.h \
 	src/supervisor/wal/logswitch.c \
 	src/supervisor/wal/logswitch.h \
 	src/supervisor/wal/logswitch_state.c \

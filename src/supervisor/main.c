@@ -78,6 +78,7 @@
 #include "upgrade/upgrade.h"
 #include "wal/logfiles.h"
 #include "wal/logswitch.h"
+#include "wal/restore.h"
 
 /* More descriptors than this help nobody, and some tools loop over all of them. */
 #define OPEN_FILES_MAX 1048576
@@ -215,6 +216,7 @@ static void create_node(struct supervisor *sup)
 	if (sup->settings.appendonly && !nodepage_is_kept())
 		log_refuse_unreadable(sup->dir_fd, sup->dir, EX_CANTCREAT);
 	certificates_open(sup, sup->dir);
+	restore_install(sup);
 	databases_open(sup);
 	colocation_open(sup);
 	member_file_open(sup);

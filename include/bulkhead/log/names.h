@@ -25,6 +25,9 @@ enum { LOG_NAME_BYTES = 64 };
 /* A shard's temporary file during a save without a WAL, in the server's directory (ADR 37). */
 void snapshot_file_name(char name[LOG_NAME_BYTES], unsigned shard);
 
+/* Appends a wall-clock time to a prefix of up to 32 bytes: PREFIX-20260517T082103.250Z. */
+void log_dated_name(char name[LOG_NAME_BYTES], const char *prefix, uint64_t ms);
+
 /* Below the server's directory. */
 void log_shard_dir(char name[LOG_NAME_BYTES], unsigned shard);
 void log_file_name(char name[LOG_NAME_BYTES], uint64_t number, const char *suffix);
@@ -58,6 +61,8 @@ int log_take_inventory(int dir_fd, uint64_t before, struct log_inventory *ret);
 int log_make_new_dir(int dir_fd, unsigned shards);
 /* Removes what is left of it. 0 or a negative errno. */
 int log_remove_new_dir(int dir_fd);
+/* The same for any directory, which need not exist. */
+int log_remove_tree(int dir_fd, const char *name);
 
 /* Exchanges LOG_NEW_DIR and LOG_DIR in one step, so that there is always a WAL. The caller syncs
  * dir_fd. Returns 0 or a negative errno. */

@@ -78,7 +78,7 @@ struct archiver {
 	struct manifest notes;
 	struct manifest garbage;
 	bool is_pruning; /* the garbage has objects that pruning put there */
-	/* Monotonic: when the manifest was written, and logs were looked at. */
+	/* Monotonic: when logs were looked at. */
 	uint64_t looked_ms;
 	bool has_written;     /* a manifest, in this process */
 	bool is_before_begin; /* the history has not reached its first restore point */
@@ -176,6 +176,7 @@ struct restore_request {
 	/* The time was given as this span, up to time_ms. The archive must reach into it. */
 	uint64_t earliest_ms;
 	bool is_trial;    /* for verify-backup: no server will be started there */
+	bool is_staged;   /* for cluster restore (stage.h); `place` is NULL for an empty node */
 	unsigned jobs;    /* objects fetched at once */
 	unsigned retries; /* per object, after a temporary failure */
 };

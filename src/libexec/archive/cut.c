@@ -12,6 +12,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/parts.h"
+#include "bulkhead/store/tx.h"
 
 static void note_part(struct wal_found *found, const struct wal_view *frame)
 {
@@ -39,12 +40,24 @@ static void warn_of_clock(const struct restored *log, uint64_t ms)
 			 log->shard);
 }
 
-static bool begins_membership(const struct wal_view *frame)
+/* Returns the time of the frame's latest write. A merge keeps the stamps of a peer's writes, so
+ * they are in no order, and a state shows its removals only in its vector. */
+static uint64_t inspect_frame(const struct wal_view *frame, bool *ret_has_membership)
 {
+	uint64_t latest = 0;
 	struct effect e;
 
-	return effect_decode(frame->payload, frame->payload_bytes, &e) > 0 &&
-	       e.kind == EFFECT_MEMBERSHIP;
+	for (size_t at = 0, n; at < frame->payload_bytes; at += n) {
+		n = effect_decode(frame->payload + at, frame->payload_bytes - at, &e);
+		if (n == 0)
+			break;
+		*ret_has_membership |= e.kind == EFFECT_MEMBERSHIP;
+		if (e.stamp > latest)
+			latest = e.stamp;
+		if (e.kind == EFFECT_VECTOR_ADD && e.id.seq > latest)
+			latest = e.id.seq;
+	}
+	return latest != 0 ? tx_stamp_ms(latest) : 0;
 }
 
 /* Up to the first frame that is newer than the time. */
@@ -58,13 +71,16 @@ static void survey(struct restored *log, uint64_t time_ms, struct wal_found *fou
 	found->last_key = log->operation;
 	wal_reader_init(&r, &wal_disk, &file, log->base, log->limit);
 	while (log->base < log->limit && (next = wal_read_next(&r, &v)) == WAL_FRAME) {
-		if (frame_time_ms(&v) > time_ms) {
-			warn_of_clock(log, frame_time_ms(&v));
+		bool has_membership = false;
+		const uint64_t frame_ms = inspect_frame(&v, &has_membership);
+
+		if (frame_ms > time_ms) {
+			warn_of_clock(log, frame_ms);
 			log->limit = v.lsn;
 			break;
 		}
 		note_part(found, &v);
-		log->is_of_member |= begins_membership(&v);
+		log->is_of_member |= has_membership;
 	}
 	if (next != WAL_FRAME && log->base < log->limit && r.lsn != log->limit)
 		fatal(EX_DATAERR,

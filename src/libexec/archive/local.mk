@@ -1,7 +1,8 @@
 # archive: bulkhead-archiver, the only program that links libzstd.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/libexec/archive/libarchiver.a
-ARCHIVER_LIBS = src/libexec/archive/libarchiver.a $(LOG_LIBS) $(TLS_LIBS) $(CURL_LIBS) $(JANSSON_LIBS) $(ZSTD_LIBS) -lpthread
+ARCHIVER_LIBS = src/libexec/archive/libarchiver.a src/mesh/libmesh.a $(LOG_LIBS) $(TLS_LIBS) \
+	$(CURL_LIBS) $(JANSSON_LIBS) $(ZSTD_LIBS) -lpthread
 src_libexec_archive_libarchiver_a_SOURCES = \
 	src/libexec/archive/archive-local.h \
 	src/libexec/archive/archiver.c \
@@ -38,6 +39,8 @@ src_libexec_archive_libarchiver_a_SOURCES = \
 	src/libexec/archive/prune.c \
 	src/libexec/archive/restore.c \
 	src/libexec/archive/s3.c \
+	src/libexec/archive/stage.c \
+	src/libexec/archive/stage.h \
 	src/libexec/archive/tail.c \
 	src/libexec/archive/tail.h
 src_libexec_archive_libarchiver_a_CPPFLAGS = $(AM_CPPFLAGS) $(CURL_CFLAGS) $(JANSSON_CFLAGS) $(ZSTD_CFLAGS)

@@ -57,7 +57,8 @@ enum { JOBS_DEFAULT = 8, JOBS_MAX = 64, RETRIES_DEFAULT = 8, RETRIES_MAX = 10000
 
 struct options {
 	bool is_restore, is_list;
-	bool is_trial, is_probe; /* for bulkheadctl verify-backup, and for bulkheadd --check */
+	bool is_staged, is_empty; /* for bulkheadctl cluster restore */
+	bool is_trial, is_probe;  /* for bulkheadctl verify-backup, and for bulkheadd --check */
 	struct place_options place;
 	const char *dir, *time, *history, *jobs, *retries, *interval, *keep, *compression;
 };
@@ -93,7 +94,8 @@ static void parse(struct options *o, int argc, char **argv)
 	if (i < argc) {
 		o->is_probe = strcmp(argv[i], "probe") == 0;
 		o->is_trial = strcmp(argv[i], "trial") == 0;
-		o->is_restore = o->is_trial || strcmp(argv[i], "restore") == 0;
+		o->is_staged = strcmp(argv[i], "stage") == 0;
+		o->is_restore = o->is_trial || o->is_staged || strcmp(argv[i], "restore") == 0;
 		i += o->is_restore || o->is_probe;
 	}
 	if (i < argc && strcmp(argv[i], "--help") == 0) {
@@ -106,6 +108,11 @@ static void parse(struct options *o, int argc, char **argv)
 			i++;
 			continue;
 		}
+		if (o->is_staged && strcmp(argv[i], "--empty") == 0) {
+			o->is_empty = true;
+			i++;
+			continue;
+		}
 		for (k = 0; k < n && strcmp(argv[i], known[k].name) != 0; k++)
 			;
 		if (k == n || i + 1 == argc)
@@ -113,7 +120,7 @@ static void parse(struct options *o, int argc, char **argv)
 		*known[k].value = argv[i + 1];
 		i += 2;
 	}
-	if (!o->place.to || !o->place.to[0] || (!o->dir && !o->is_list && !o->is_probe))
+	if ((!o->place.to[0] && !o->is_empty) || (!o->dir && !o->is_list && !o->is_probe))
 		die_usage();
 }
 
@@ -168,12 +175,13 @@ static void run_restore(const struct options *o)
 		.time_ms = time.last_ms,
 		.earliest_ms = time.first_ms,
 		.is_trial = o->is_trial,
+		.is_staged = o->is_staged,
 		.jobs = o->jobs ? parse_count("--jobs", o->jobs, 1, JOBS_MAX) : JOBS_DEFAULT,
 		.retries = o->retries ? parse_count("--retries", o->retries, 0, RETRIES_MAX)
 				      : RETRIES_DEFAULT,
 	};
 
-	r.place = place_open(&o->place);
+	r.place = o->is_empty ? NULL : place_open(&o->place);
 	if (o->is_list)
 		restore_list(&r);
 	else
@@ -210,7 +218,8 @@ static _Noreturn void archive(const struct options *o)
 
 int main(int argc, char **argv)
 {
-	struct options o = { .place = { .endpoint = "", .region = "", .credentials = "" } };
+	struct options o = { .place = {
+				     .to = "", .endpoint = "", .region = "", .credentials = "" } };
 
 	log_open("archiver", -1);
 	logfile_follow();

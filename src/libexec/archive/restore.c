@@ -22,6 +22,7 @@
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/mesh/table.h"
 #include "download.h"
+#include "stage.h"
 
 static const char *show_time(uint64_t ms, char text[32])
 {
@@ -202,7 +203,8 @@ static bool is_of_member(const struct download *j)
 /* In a member's own directory, a missing node-id remains an error. */
 static void mark_detached(const struct download *j)
 {
-	if (faccessat(j->dir_fd, MEMBER_FILE_NAME, F_OK, 0) == 0 || !is_of_member(j))
+	if (j->request->is_staged || faccessat(j->dir_fd, MEMBER_FILE_NAME, F_OK, 0) == 0 ||
+	    !is_of_member(j))
 		return;
 	const int fd = log_open_name(j->new_dir, WAL_DETACHED_NAME, O_WRONLY | O_CREAT);
 
@@ -218,7 +220,6 @@ static void open_dir(struct download *j, const char *dir)
 {
 	const struct passwd *service = geteuid() == 0 ? getpwnam(SERVICE_USER) : NULL;
 	const bool is_new = mkdir(dir, 0750) == 0;
-	struct stat st;
 
 	if (!is_new && errno != EEXIST)
 		fatal(EX_CANTCREAT, "cannot create the directory %s: %m", dir);
@@ -227,6 +228,12 @@ static void open_dir(struct download *j, const char *dir)
 		fatal(EX_CANTCREAT, "cannot open the directory %s: %m", dir);
 	if (is_new && service && fchown(j->dir_fd, service->pw_uid, service->pw_gid) != 0)
 		fatal(EX_CANTCREAT, "cannot give %s to the user " SERVICE_USER ": %m", dir);
+}
+
+static void refuse_existing_wal(const struct download *j, const char *dir)
+{
+	struct stat st;
+
 	if (fstatat(j->dir_fd, LOG_DIR, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		fatal(EX_CANTCREAT,
 		      "%s/" LOG_DIR " already exists: move it away, or choose another directory",
@@ -256,42 +263,65 @@ static void report(const struct download *j)
 {
 	const struct restore_request *r = j->request;
 	const uint64_t end_ms = end_of(j->history);
+	const bool is_final = !r->is_trial && !r->is_staged;
 	char text[32];
 
 	printf("%s holds the data of %u shards as of %s: %" PRIu64 " bytes were fetched.%s\n",
-	       r->is_trial ? "The archive" : r->dir, j->history->shards,
+	       is_final ? r->dir : "The archive", j->history->shards,
 	       show_time(r->time_ms < end_ms ? r->time_ms : end_ms, text), j->fetched_bytes,
-	       r->is_trial ? "" : " Start a server there.");
+	       is_final ? " Start a server there." : "");
 	if (j->reused_bytes > 0)
 		printf("Resumed: %" PRIu64 " bytes were kept from an earlier attempt.\n",
 		       j->reused_bytes);
 }
 
+/* Creates LOG_DIR in j->dir_fd. */
+static void fetch(struct download *j)
+{
+	int err;
+
+	colocate_use(j->history->colocate);
+	download_run(j);
+	restore_cut(j->log, j->history->shards, j->request->time_ms);
+	for (unsigned i = 0; i < j->history->shards; i++)
+		finish_log(j, &j->log[i]);
+	mark_detached(j);
+	err = give_away(j, j->new_dir, ".");
+	if (err != 0)
+		no_disk(j, err);
+	if (fsync(j->new_dir) != 0 || renameat(j->dir_fd, LOG_NEW_DIR, j->dir_fd, LOG_DIR) != 0 ||
+	    fsync(j->dir_fd) != 0)
+		no_disk(j, -errno);
+	report(j);
+}
+
+static void stage(struct download *j)
+{
+	const int data_dir = j->dir_fd;
+
+	j->dir_fd = stage_open(j->request, data_dir);
+	if (j->history)
+		fetch(j);
+	stage_commit(j->request, data_dir, j->dir_fd);
+}
+
 void restore(const struct restore_request *request)
 {
 	static struct download j;
-	const char *dir = request->dir;
-	uint64_t time_ms = request->time_ms;
-	struct manifest m;
-	int err;
+	struct manifest m = { 0 };
 
 	j = (struct download){ .request = request };
-	read_manifest(request, &m);
-	choose(&j, &m);
-	colocate_use(j.history->colocate);
-	open_dir(&j, dir);
-	lock_dir(&j, dir);
-	download_run(&j);
-	restore_cut(j.log, j.history->shards, time_ms);
-	for (unsigned i = 0; i < j.history->shards; i++)
-		finish_log(&j, &j.log[i]);
-	mark_detached(&j);
-	err = give_away(&j, j.new_dir, ".");
-	if (err != 0)
-		no_disk(&j, err);
-	if (fsync(j.new_dir) != 0 || renameat(j.dir_fd, LOG_NEW_DIR, j.dir_fd, LOG_DIR) != 0 ||
-	    fsync(j.dir_fd) != 0)
-		no_disk(&j, -errno);
-	report(&j);
+	if (!request->is_staged || request->place) {
+		read_manifest(request, &m);
+		choose(&j, &m);
+	}
+	open_dir(&j, request->dir);
+	if (request->is_staged) {
+		stage(&j);
+	} else {
+		refuse_existing_wal(&j, request->dir);
+		lock_dir(&j, request->dir);
+		fetch(&j);
+	}
 	manifest_fini(&m);
 }

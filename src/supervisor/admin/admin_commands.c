@@ -13,6 +13,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/ipc/admin.h"
+#include "bulkhead/ipc/staged_restore.h"
 
 #include "admin/admin.h"
 #include "admin/status.h"
@@ -342,6 +343,11 @@ static void run_version(struct admin_client *client, const struct words *args)
 	admin_end(client, 0);
 }
 
+static void run_install_restore(struct admin_client *client, const struct words *args)
+{
+	upgrade_install_restore(client, args->n > 1);
+}
+
 static void run_import_mode(struct admin_client *client, const struct words *args)
 {
 	(void)args;
@@ -353,13 +359,21 @@ static const struct {
 	command_fn run;
 	uint32_t words_max; /* the name included */
 } commands[] = {
-	{ "status", run_status, 2 },   { "cluster", run_cluster, WORDS_MAX },
-	{ "ps", run_ps, 1 },           { "restart", run_restart, 4 },
-	{ "stop", run_stop, 1 },       { "reload", run_reload, 1 },
-	{ "crash", run_crash, 3 },     { "quarantine", run_quarantine, 4 },
-	{ "abi", run_version, 1 },     { ADMIN_IMPORT_MODE, run_import_mode, 1 },
-	{ "health", run_health, 1 },   { "upgrade", run_upgrade, 2 },
-	{ "metrics", run_metrics, 1 }, { "hotkeys", run_hotkeys, 6 },
+	{ "status", run_status, 2 },
+	{ "cluster", run_cluster, WORDS_MAX },
+	{ "ps", run_ps, 1 },
+	{ "restart", run_restart, 4 },
+	{ "stop", run_stop, 1 },
+	{ "reload", run_reload, 1 },
+	{ "crash", run_crash, 3 },
+	{ "quarantine", run_quarantine, 4 },
+	{ "abi", run_version, 1 },
+	{ ADMIN_IMPORT_MODE, run_import_mode, 1 },
+	{ "health", run_health, 1 },
+	{ "upgrade", run_upgrade, 2 },
+	{ "metrics", run_metrics, 1 },
+	{ "hotkeys", run_hotkeys, 6 },
+	{ ADMIN_INSTALL_RESTORE, run_install_restore, 2 },
 	{ "reshard", run_reshard, 3 },
 };
 

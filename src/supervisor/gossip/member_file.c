@@ -11,6 +11,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/crdt/channel.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/mesh/table.h"
 #include "bulkhead/store/vector.h"
@@ -76,6 +77,7 @@ static void save_table(const struct supervisor *sup)
 /* Returns false if there is no file. */
 static bool read_file(const struct supervisor *sup)
 {
+	buf_clear(&members.text);
 	int err = io_read_file(FILE_NAME, MEMBERSHIP_TEXT_MAX, &members.text);
 
 	if (err == -ENOENT)
@@ -141,6 +143,23 @@ void member_file_open(struct supervisor *sup)
 		save_table(sup);
 }
 
+void member_file_restore(struct supervisor *sup, uint64_t cluster_id)
+{
+	struct member_table *table = &members.table;
+
+	if (!member_file_exists(sup)) /* an earlier removal of its id must not ban it */
+		table->incarnation = clock_real_ms();
+	member_file_open(sup);
+	table->cluster_id = cluster_id;
+	if (table->protocol < PEER_VERSION_3) /* older handshakes have no id */
+		table->protocol = PEER_VERSION_3;
+	table->dropped = (struct partset){ 0 };
+	table->rule_change = (struct rule_change){ 0 };
+	table->vote_state = (struct vote_state){ 0 };
+	memset(table->primary, 0, sizeof(table->primary));
+	save_table(sup);
+}
+
 bool member_file_exists(const struct supervisor *sup)
 {
 	return faccessat(sup->dir_fd, FILE_NAME, F_OK, 0) == 0;
@@ -175,6 +194,11 @@ static bool is_member_with_peers(void)
 			return false;
 	}
 	return has_peers;
+}
+
+bool member_file_lacks_cluster_id(void)
+{
+	return is_member_with_peers() && cluster_id_in_force(members.table.cluster_id) == 0;
 }
 
 bool member_file_may_lack_partitions(void)

@@ -13,6 +13,13 @@
  * made. Does nothing on a standalone node. */
 void member_file_open(struct supervisor *sup);
 
+/* Saves the table of a restored cluster: the same members under a new id, without what described
+ * the old data. Fatal on failure. Before member_file_open(). */
+void member_file_restore(struct supervisor *sup, uint64_t cluster_id);
+
+/* Returns true if the node has peers, and no cluster id keeps other nodes out. */
+bool member_file_lacks_cluster_id(void);
+
 /* Returns true if the directory was started with a node-id. Blocks on the disk. */
 bool member_file_exists(const struct supervisor *sup);
 

@@ -9,7 +9,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/panic.h"
 
-#define FILE_NAME "bulkhead.rollback"
+#define FILE_NAME ROLLBACK_FILE_NAME
 
 static int file = -1;
 

@@ -4,6 +4,8 @@
 
 #include "supervisor.h"
 
+#define ROLLBACK_FILE_NAME "bulkhead.rollback"
+
 /* At the start, before the event loop. Fatal if the file cannot be created. */
 void rollback_file_open(const struct supervisor *sup);
 /* Hands the file to a new gossip process. */

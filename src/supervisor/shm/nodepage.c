@@ -279,6 +279,12 @@ bool nodepage_is_kept(void)
 	return fdstore_has(STORE_NAME);
 }
 
+void nodepage_discard(struct supervisor *sup)
+{
+	if (nodepage_is_kept() && take_page(sup))
+		drop_page(sup);
+}
+
 /* Resharding is the step that can fail, so the memory is dropped only after it. */
 static void recover_instead(struct supervisor *sup, const char *reason,
 			    void (*open_wal)(struct supervisor *sup))

@@ -93,6 +93,9 @@ struct slot;
 /* True if an earlier node's page came back. */
 bool nodepage_is_kept(void);
 
+/* Waits for the end of the previous instance, and gives up its memory. Before nodepage_open(). */
+void nodepage_discard(struct supervisor *sup);
+
 /*
  * At the start, before anything else is made: takes the page that came back, or makes one. Waits
  * until no process of the earlier node is left. Brings sup->settings into line where they leave the

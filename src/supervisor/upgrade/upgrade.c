@@ -53,6 +53,7 @@
 #include "upgrade/check.h"
 #include "upgrade/inherit.h"
 #include "wal/logswitch.h"
+#include "wal/restore.h"
 
 #define OPERATOR_NAME "operator"
 #define REFUSED "upgrade refused, nothing was changed: "
@@ -139,6 +140,10 @@ void upgrade_complete(struct supervisor *sup, bool is_degraded)
 	snprintf(text, sizeof(text), "upgraded to %s, abi %u: data %s%s", PACKAGE_VERSION, BH_ABI,
 		 sup->is_adopted ? "kept in memory" : "recovered from disk",
 		 is_degraded ? "; some shards are down, see bulkheadctl health" : "");
+	if (restore_kept_dir())
+		snprintf(text, sizeof(text),
+			 "node %d runs with the restored data; its previous files are in %s",
+			 sup->settings.node_id, restore_kept_dir());
 	answer_operator(is_degraded, text);
 	mask_sigterm(SIG_UNBLOCK);
 }
@@ -515,6 +520,24 @@ void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg)
 		return; /* gossip asks again */
 	log_info("the cluster has colocate '%s': restarting to adopt it", rule.value);
 	sup->upgrade = (struct upgrade_state){ .phase = UPGRADE_STOPPING };
+	sup->node_hooks->stop(sup);
+}
+
+void upgrade_install_restore(struct admin_client *client, bool is_check_only)
+{
+	struct supervisor *sup = client->sup;
+	const char *why = restore_obstacle(sup);
+
+	if (!why)
+		why = sup->upgrade.phase != UPGRADE_IDLE ? "the node is restarting" : obstacle(sup);
+	if (why)
+		admin_err(client, "restore refused: %s\n", why);
+	if (why || is_check_only) {
+		admin_end(client, why ? EX_TEMPFAIL : 0);
+		return;
+	}
+	log_info("restore requested by an operator: restarting");
+	sup->upgrade = (struct upgrade_state){ .phase = UPGRADE_STOPPING, .client = client->id };
 	sup->node_hooks->stop(sup);
 }
 

@@ -19,6 +19,10 @@ void upgrade_begin(struct admin_client *client, bool is_check_only);
 /* Handles CONTROL_COLOCATE: restarts the node from its files, with its cluster's placement rule. */
 void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg);
 
+/* Handles ADMIN_INSTALL_RESTORE: restarts the node, which installs the pending restore. A refusal
+ * has the code EX_TEMPFAIL. */
+void upgrade_install_restore(struct admin_client *client, bool is_check_only);
+
 /* Before the workers are asked to stop. */
 void upgrade_tell_workers(struct supervisor *sup);
 
