@@ -53,6 +53,8 @@ static const char usage[] =
 	"  cluster leave [--cancel]     hand over this node's data and leave the cluster\n"
 	"  cluster forget ID [--dry-run | --force]\n"
 	"                               remove a member that is lost for good\n"
+	"  cluster repair-shard N [--accept-data-loss]\n"
+	"                               copy a shard with damaged files from the peers\n"
 	"  cluster restore --to-time TIME --from ARCHIVE\n"
 	"                               restore a cluster; see cluster restore --help\n"
 	"  cluster rebalance [--dry-run] [--reset]\n"

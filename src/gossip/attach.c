@@ -69,6 +69,7 @@ static struct mesh_options options_of(const struct gossip *g)
 		.sends_only_durable = s->appendfsync == FSYNC_ALWAYS,
 		.merge_data = s->cluster_merge_data,
 		.serves_while_syncing = s->serve_while_syncing,
+		.repairs_shards = s->recover == RECOVERY_PEERS,
 		.evicts_by_access = settings_evict_by_access(s),
 		.writers = (enum mesh_writers)cluster_mode(s).wanted_writers,
 		.failover_quorum = (unsigned)s->failover_quorum,

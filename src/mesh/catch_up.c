@@ -46,9 +46,16 @@ static void begin(struct mesh *m, enum mesh_catch_up state)
 	c->began_us = c->progress_us = m->now.mono_us;
 }
 
+void catch_up_note_lost(struct mesh *m)
+{
+	begin(m, m->catch_up.state == MESH_SYNCING ? MESH_SYNCING : MESH_BEHIND);
+}
+
 void catch_up_init(struct mesh *m, enum mesh_catch_up state)
 {
 	begin(m, state);
+	if (!partset_is_empty(&m->members.table.lost))
+		catch_up_note_lost(m);
 	m->catch_up.was_alone = is_alone(m);
 }
 
@@ -196,6 +203,12 @@ static bool needs_all_members(const struct mesh *m, unsigned p)
 	       (stored_get(held)->count == 0 || !stored_includes(&part->applied, held));
 }
 
+/* Returns true for a link that has ended because of the loss. Its goal is for the old copy. */
+static bool is_outdated(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	return l->stream->is_finished && partset_has(&m->members.table.lost, p);
+}
+
 static bool has_partition(const struct mesh *m, unsigned p)
 {
 	const struct ownership *own = &m->ownership;
@@ -203,13 +216,15 @@ static bool has_partition(const struct mesh *m, unsigned p)
 	unsigned sources = 0;
 	if (room->withdrawn_us != 0 || room->is_dropping)
 		return false;
+	if (partset_has(&m->members.table.lost, p) && !m->partition[p].channel->is_ready)
+		return false; /* its vector is that of the damaged files */
 	if (own->is_enabled && ownership_is_owner(m, p) && !partset_has(&m->written, p))
 		return false; /* its copy is not complete */
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
 		bool has_goal =
 			partset_has(&l->catch_up.has_goal, p) && libraries_are_offered(m, l);
-		if (!reach_hears(m, l))
+		if (!reach_hears(m, l) || is_outdated(m, l, p))
 			continue;
 		if (has_goal ? lacks_goal(m, l, p) : !is_overdue(m, l))
 			return false;
@@ -281,6 +296,13 @@ static const char *obstacle(const struct mesh *m)
 					    : "merging is paused";
 }
 
+/* A lost shard refuses clients by itself, so the others need not wait for it. */
+static bool lacks_only_lost(const struct mesh *m)
+{
+	const struct partset *lost = &m->members.table.lost;
+	return partset_includes(lost, &m->catch_up.missing) && partset_count(lost) < BH_PARTITIONS;
+}
+
 void catch_up_tick(struct mesh *m)
 {
 	struct catch_up *c = &m->catch_up;
@@ -293,7 +315,7 @@ void catch_up_tick(struct mesh *m)
 		c->state = MESH_CAUGHT_UP;
 		if (!c->was_alone)
 			events_log(m, false, "this node has caught up with its peers");
-	} else if (c->state == MESH_SYNCING && c->serves_while_syncing) {
+	} else if (c->state == MESH_SYNCING && (c->serves_while_syncing || lacks_only_lost(m))) {
 		c->state = MESH_BEHIND;
 	} else if (c->state == MESH_SYNCING && !c->was_alone &&
 		   partset_is_empty(&m->members.table.dropped) &&

@@ -8,6 +8,8 @@ void catch_up_init(struct mesh *m, enum mesh_catch_up state);
 void catch_up_open(struct mesh *m, const struct peer_link *l);
 /* Refuses clients until the node has caught up again. */
 void catch_up_restart(struct mesh *m);
+/* Partitions have become lost. The node is behind, but its other shards serve. */
+void catch_up_note_lost(struct mesh *m);
 /* Serves nobody until the next link. */
 void catch_up_refuse_clients(struct mesh *m);
 /* An address in `peers` has refused this node for not being in strong mode. If the node is new, it

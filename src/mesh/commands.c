@@ -18,6 +18,7 @@
 #include "placement/routes.h"
 #include "rebalance.h"
 #include "recover.h"
+#include "shard_repair.h"
 #include "state/lookup.h"
 #include "util/containers.h"
 
@@ -337,6 +338,7 @@ static const struct {
 	{ "join", "HOST:PORT", run_join },
 	{ "leave", "[--cancel]", run_leave },
 	{ "forget", "ID [--dry-run | --force]", run_forget },
+	{ "repair-shard", "N [--accept-data-loss]", shard_repair_run },
 	{ "rebalance", "[--dry-run] [--reset]", rebalance_run },
 	{ "failover", "[--to ID] [--force]", failover_run },
 	{ "recover", "--dry-run | --accept-data-loss", recover_run },

@@ -106,6 +106,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/rule_change.c \
 	src/mesh/rule_change.h \
 	src/mesh/recover.h \
+	src/mesh/shard_repair.c \
+	src/mesh/shard_repair.h \
 	src/mesh/shard_view.c \
 	src/mesh/shard_view.h \
 	src/mesh/state/accesses.h \

@@ -23,6 +23,7 @@
 #include "primary/primary.h"
 #include "rule.h"
 #include "rule_change.h"
+#include "shard_repair.h"
 #include "shard_view.h"
 #include "state/mesh.h"
 #include "sync/accesses.h"
@@ -234,6 +235,7 @@ static void tick(struct mesh *m)
 	members_tick(m, link_destroy);
 	rule_change_tick(m);
 	catch_up_tick(m);
+	shard_repair_tick(m);
 	ownership_tick(m);
 	absence_tick(m);
 	uint64_t membership_hash = members_hash(m);
@@ -341,6 +343,7 @@ void mesh_configure(struct mesh *m, const struct mesh_options *options)
 	m->sends_only_durable = options->sends_only_durable;
 	m->consistency_wait_us = options->consistency_wait_ms * 1000;
 	m->catch_up.serves_while_syncing = options->serves_while_syncing;
+	m->repairs_shards = options->repairs_shards;
 	m->audit.interval_ms = options->audit_interval_ms;
 	m->accesses.is_wanted = options->evicts_by_access;
 	m->origins.merge_data = options->merge_data;

@@ -208,6 +208,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/upgrade/state.h \
 	src/supervisor/upgrade/upgrade.c \
 	src/supervisor/upgrade/upgrade.h \
+	src/supervisor/wal/damaged.c \
+	src/supervisor/wal/damaged.h \
 	src/supervisor/wal/logfiles.c \
 	src/supervisor/wal/logfiles.h \
 	src/supervisor/wal/restore.c \

@@ -54,6 +54,7 @@
 #include "shm/memory.h"
 #include "systemd/notify.h"
 #include "upgrade/upgrade.h"
+#include "wal/damaged.h"
 #include "wal/logfiles.h"
 #include "wal/logswitch.h"
 
@@ -281,7 +282,8 @@ void node_slot_changed(struct slot *slot)
 	}
 	if (slot->role == ROLE_GOSSIP || is_switching_shards(sup))
 		return;
-	if (!sup->was_ready && !sup->is_adopted && slot->policy.state == SLOT_HELD) {
+	if (!sup->was_ready && !sup->is_adopted && slot->policy.state == SLOT_HELD &&
+	    !damaged_awaits_repair(slot)) {
 		log_error("the node cannot start: %s failed to start", slot_name(slot));
 		sup->exit_code = EX_CONFIG;
 		node_stop(sup);
@@ -361,6 +363,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	if (count_up(sup) == sup->proxies + sup->shards)
 		follower_turn(sup, settings_sync_is_busy(sup));
 	logfiles_tick(sup);
+	damaged_tick(sup);
 	logswitch_turn(sup);
 	if (!is_switching_shards(sup)) {
 		escrow_turn(sup);

@@ -36,7 +36,10 @@ void causal_announce(struct worker *w)
 
 const char *causal_refusal(const struct worker *w, const struct exec *x)
 {
-	if (!atomic_load_explicit(&w->page->gate.is_closed, memory_order_relaxed))
+	/* A shard that is being repaired gets only the requests from before it was held. The other
+	 * shards have run their parts of a split command. */
+	if (!atomic_load_explicit(&w->page->gate.is_closed, memory_order_relaxed) &&
+	    (!clockpage_is_repairing(w->clock, w->index) || x->is_part))
 		return NULL;
 	uint32_t flags = x->cmd->flags;
 	bool uses_data = !(flags & (CMD_INTERNAL | CMD_LOADING)) &&

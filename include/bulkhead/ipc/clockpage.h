@@ -9,6 +9,7 @@
 
 #include <stdatomic.h>
 #include <stddef.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "bulkhead/base/pools.h"
@@ -149,8 +150,15 @@ struct clockpage {
 	_Alignas(64) _Atomic uint64_t leaving_since_ms;
 	/* From the member table: rule_change.refuses_writes, and whether `dropped` has any. */
 	_Atomic uint32_t is_changing_rule, lacks_partitions;
+	/* Likewise, a bit for each shard with a `lost` partition. It serves no client (ADR 124). */
+	_Atomic uint64_t repairing_shards;
 };
 _Static_assert(sizeof(struct clockpage) <= CLOCKPAGE_BYTES, "fits its segment");
+
+static inline bool clockpage_is_repairing(const struct clockpage *page, unsigned shard)
+{
+	return atomic_load_explicit(&page->repairing_shards, memory_order_relaxed) >> shard & 1;
+}
 
 /* Returns the error for a client's write that the cluster would lose, or NULL. */
 static inline const char *clockpage_write_refusal(const struct clockpage *page)

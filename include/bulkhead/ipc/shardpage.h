@@ -423,6 +423,7 @@ struct shardpage {
 	uint64_t held_leadership; /* of the unpublished replies; 0: written as a replica */
 	/* Recovery has found the WAL damaged, and the replica has yet to record that. */
 	_Atomic bool has_lost_writes;
+	_Atomic bool has_damaged_files; /* the last recovery has failed for that reason */
 	/* For direct reads: `done` as of the last commit, and the partitions' sequence locks. */
 	_Alignas(64) _Atomic uint64_t committed_done;
 	struct {

@@ -108,6 +108,7 @@ struct mesh_options {
 	bool sends_only_durable; /* the WAL is on, with appendfsync always */
 	bool merge_data;         /* cluster-merge-data */
 	bool serves_while_syncing;
+	bool repairs_shards;   /* recover = peers */
 	bool evicts_by_access; /* maxmemory-policy is LRU or LFU */
 	uint64_t consistency_wait_ms;
 	enum mesh_writers writers;

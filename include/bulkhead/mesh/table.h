@@ -63,6 +63,7 @@ struct member_table {
 	bool is_read_only;      /* no peer would get further writes */
 	unsigned protocol;      /* the version that the cluster uses; 0 stands for the oldest */
 	struct partset dropped; /* given up for a state sync that has not ended (mesh/old_copy.c) */
+	struct partset lost; /* with damaged files, until they are copied (mesh/shard_repair.c) */
 	struct rule_change rule_change;
 	struct pins pins;
 	struct writers_mode writers;
@@ -111,6 +112,9 @@ uint64_t cluster_id_decode(struct wire *in);
 
 /* Returns the mode in force at a node that starts with this table, which may be NULL. */
 struct writers_mode membership_writers(const struct member_table *saved, bool prefers_primary);
+
+/* Returns a bit for each of the shards that has a lost partition. */
+uint64_t membership_lost_shards(const struct member_table *table, unsigned shards);
 
 /* Appends at most MEMBERSHIP_TEXT_MAX bytes. */
 void membership_encode(const struct member_table *ms, struct buf *out);

@@ -45,12 +45,18 @@ const char *aws_variable(const char *name)
 	return value && value[0] ? value : NULL;
 }
 
+static bool is_no_break_space(const char *at, const char *end)
+{
+	return end - at >= 2 && memcmp(at, LINES_NO_BREAK_SPACE, 2) == 0;
+}
+
 static struct span trim(const char *at, const char *end)
 {
-	while (at < end && isspace((unsigned char)*at))
-		at++;
-	while (end > at && isspace((unsigned char)end[-1]))
-		end--;
+	while (at < end && (isspace((unsigned char)*at) || is_no_break_space(at, end)))
+		at += isspace((unsigned char)*at) ? 1 : 2;
+	while (end > at && (isspace((unsigned char)end[-1]) ||
+			    (end - at >= 2 && is_no_break_space(end - 2, end))))
+		end -= isspace((unsigned char)end[-1]) ? 1 : 2;
 	return (struct span){ at, (size_t)(end - at) };
 }
 

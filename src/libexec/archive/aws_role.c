@@ -1,5 +1,5 @@
-/* The requests are AssumeRoleWithWebIdentity of the STS API 2011-06-15, and the GET of the AWS SDKs'
- * container credential provider. Redirects are not followed, so a token goes only where the
+/* The requests are AssumeRoleWithWebIdentity of the STS API 2011-06-15, and the GET of the AWS
+ * SDKs' container credential provider. Redirects are not followed, so a token goes only where the
  * environment says. */
 #include "aws_role.h"
 

@@ -37,9 +37,9 @@ bool revert_conversion(int dir_fd, const struct source *sources, unsigned n, uns
 {
 	unsigned of_any = 0, of_all = MEMBERSHIP_ALL;
 	if (faccessat(dir_fd, LOG_DIR "/" WAL_DETACHED_NAME, F_OK, 0) == 0) {
-		log_warn(
-			"the data is from the archive of a cluster member, and node-id is not "
-			"set: rewriting it for a standalone node, which must not join that cluster");
+		log_warn("the data is from the archive of a cluster member, and node-id is not "
+			 "set: rewriting it for a standalone node, which must not join that "
+			 "cluster");
 		divide(dir_fd, sources, n, shards, drop_metadata);
 		return true;
 	}

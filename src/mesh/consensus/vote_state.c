@@ -36,6 +36,11 @@ static void mark_recovering(struct mesh *m, enum recovery_state recovery, const 
 	events_log(m, true, "this node has no vote until it has caught up: %s", cause);
 }
 
+void vote_state_note_loss(struct mesh *m)
+{
+	mark_recovering(m, RECOVERING_WRITES, "a shard has damaged files");
+}
+
 void vote_state_open(struct mesh *m, const struct mesh_config *config)
 {
 	struct vote_state *vote_state = vote_state_change(m);

@@ -16,6 +16,8 @@ struct vote_state *vote_state_change(struct mesh *m);
 bool vote_state_is_promised(const struct mesh *m);
 /* Returns the recovery state that this node may announce. */
 enum recovery_state vote_state_recovery(const struct mesh *m);
+/* Takes the node's vote away until it has caught up, because a shard gives up its files. */
+void vote_state_note_loss(struct mesh *m);
 /* Notices what the driver has saved. */
 void vote_state_note_saved(struct mesh *m);
 /* Marks this node as recovering if it has lost state, and as recovered once it has caught up. */

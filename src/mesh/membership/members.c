@@ -185,6 +185,7 @@ void members_open(struct mesh *m, const struct member_table *saved)
 	ms->table.cluster_id = ms->saved_cluster_id = saved->cluster_id;
 	ms->table.is_read_only = saved->is_read_only;
 	ms->table.dropped = saved->dropped;
+	ms->table.lost = saved->lost;
 	ms->table.rule_change = saved->rule_change;
 	for (unsigned i = 0; i < saved->rows; i++)
 		store_row(m, &saved->row[i], false);

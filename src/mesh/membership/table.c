@@ -22,13 +22,14 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/crdt/channel.h"
+#include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/vector.h"
 
 #define FIRST_LINE "bulkhead-members 1\n"
 
 /* `peers` has at most 2000 bytes. */
 _Static_assert(MEMBER_ROWS_MAX * (54 + MEMBER_ADDRESS_SIZE) + MEMBERSHIP_SEEDS_MAX * 12 + 2000 +
-			       BH_PARTITIONS * 5 + 700 <=
+			       BH_PARTITIONS * 5 + 800 <=
 		       MEMBERSHIP_TEXT_MAX,
 	       "holds any table");
 
@@ -258,14 +259,37 @@ static void primaries_decode(struct wire *in, struct leadership_record *ret)
 	}
 }
 
+uint64_t membership_lost_shards(const struct member_table *table, unsigned shards)
+{
+	uint64_t lost = 0;
+	PARTSET_EACH (p, &table->lost)
+		lost |= 1ull << partition_shard(p, shards);
+	return lost;
+}
+
+static void partitions_encode(const char *label, const struct partset *set, struct buf *out)
+{
+	if (partset_is_empty(set))
+		return;
+	buf_append_str(out, label);
+	for (unsigned i = 0; i < PARTSET_WORDS; i++)
+		buf_printf(out, "%" PRIu64 " ", set->word[i]);
+	buf_append_str(out, ".\n");
+}
+
+static void partitions_decode(struct wire *in, const char *label, struct partset *ret)
+{
+	if (!skip(in, label))
+		return;
+	for (unsigned i = 0; i < PARTSET_WORDS; i++)
+		ret->word[i] = read_number(in, 0, UINT64_MAX);
+	(void)wire_require(in, skip(in, ".\n"));
+}
+
 static void unfinished_work_encode(const struct member_table *ms, struct buf *out)
 {
-	if (!partset_is_empty(&ms->dropped)) {
-		buf_append_str(out, "dropped ");
-		for (unsigned i = 0; i < PARTSET_WORDS; i++)
-			buf_printf(out, "%" PRIu64 " ", ms->dropped.word[i]);
-		buf_append_str(out, ".\n");
-	}
+	partitions_encode("dropped ", &ms->dropped, out);
+	partitions_encode("lost ", &ms->lost, out);
 	if (ms->rule_change.rule_hash != 0)
 		buf_printf(out, "rule-change %u %d .\n", ms->rule_change.rule_hash,
 			   ms->rule_change.refuses_writes);
@@ -273,11 +297,8 @@ static void unfinished_work_encode(const struct member_table *ms, struct buf *ou
 
 static void unfinished_work_decode(struct wire *in, struct member_table *ret)
 {
-	if (skip(in, "dropped ")) {
-		for (unsigned i = 0; i < PARTSET_WORDS; i++)
-			ret->dropped.word[i] = read_number(in, 0, UINT64_MAX);
-		(void)wire_require(in, skip(in, ".\n"));
-	}
+	partitions_decode(in, "dropped ", &ret->dropped);
+	partitions_decode(in, "lost ", &ret->lost);
 	if (skip(in, "rule-change ")) {
 		ret->rule_change.rule_hash = (uint32_t)read_number(in, 1, UINT32_MAX);
 		ret->rule_change.refuses_writes = read_number(in, 0, 1) != 0;

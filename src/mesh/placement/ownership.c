@@ -298,6 +298,8 @@ static void claim(struct mesh *m, unsigned p)
  * whole node at once, so peers must send none earlier. */
 static enum copy_state when_complete(const struct mesh *m, unsigned p)
 {
+	if (is_shard_lost(m, m->partition[p].channel))
+		return COPY_RETURNING;
 	bool waits = m->catch_up.state == MESH_SYNCING &&
 		     (m->ownership.factor == 0 || !has_caught_up(m, p));
 	return waits && !FAULT_BREAKS("ownership.returning") ? COPY_RETURNING : COPY_SERVING;

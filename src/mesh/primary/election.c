@@ -33,6 +33,12 @@ enum {
 	FROZEN_US = TICK_US + TICK_US / 2, /* a report has not come */
 };
 
+/* In strong mode the election decides, so that `cluster recover` works during a repair. */
+static bool is_incomplete(const struct mesh *m, const struct worker_channel *channel)
+{
+	return m->consensus == NULL && is_shard_lost(m, channel);
+}
+
 /* Returns why this node should not be a primary, or NULL. A short failure does not count, because a
  * handover would interrupt clients for longer. */
 static const char *find_health_failure(struct mesh *m)
@@ -42,7 +48,7 @@ static const char *find_health_failure(struct mesh *m)
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		is_wal_good &= log_words_refusal(&m->channel[i].page->log) == 0;
 		has_wal_failed |= m->channel[i].page->log.error != 0;
-		are_shards_good &= m->channel[i].is_ready;
+		are_shards_good &= m->channel[i].is_ready && !is_incomplete(m, &m->channel[i]);
 	}
 	if (is_wal_good)
 		pr->wal_good_us = m->now.mono_us;

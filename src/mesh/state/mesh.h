@@ -332,9 +332,12 @@ struct worker_channel {
 	uint64_t members_digest; /* of the last WORKER_MEMBERS on this stream */
 	uint64_t blind_until_ms; /* watermarks wait for later reports */
 	uint64_t vectors_lsn;    /* of the last WORKER_VECTORS or WORKER_CUT */
-	struct cut_id cut;       /* of the last WORKER_CUT */
-	uint64_t cut_lsn;        /* likewise */
-	bool is_withdrawn;       /* the worker was last sent no watermarks */
+	/* shard_repair.c: the LSN at which the copy was complete, or 0; the last cause logged. */
+	uint64_t repaired_lsn;
+	const char *repair_obstacle;
+	struct cut_id cut; /* of the last WORKER_CUT */
+	uint64_t cut_lsn;  /* likewise */
+	bool is_withdrawn; /* the worker was last sent no watermarks */
 	bool had_peers;
 	uint64_t libraries_offered; /* up to this change */
 	unsigned protocol;          /* of the last WORKER_PROTOCOL on this stream */
@@ -416,6 +419,7 @@ struct late_writes {
 struct mesh {
 	struct identity self;
 	char cluster_name[MESH_NAME_SIZE];
+	bool repairs_shards;
 	bool may_adopt_rule;
 	bool has_blind_offers;                  /* made before any worker had reported */
 	char rule_to_adopt[COLOCATE_TEXT_SIZE]; /* empty: this node keeps its own */
@@ -480,6 +484,12 @@ static inline const struct member *members_self(const struct mesh *m)
 static inline bool has_caught_up(const struct mesh *m, unsigned p)
 {
 	return !partset_has(&m->catch_up.missing, p);
+}
+
+/* Returns true while the shard is being taken from the peers (shard_repair.c). */
+static inline bool is_shard_lost(const struct mesh *m, const struct worker_channel *channel)
+{
+	return partset_next(&m->members.table.lost, channel->first) < channel->end;
 }
 
 /* Returns true if the cluster has primaries and the partition's row names this node. */

@@ -28,7 +28,7 @@
 static bool is_stalled(const struct mesh *m, const struct worker_channel *channel,
 		       const struct cursor *c)
 {
-	return !channel->is_ready || causal_is_stalled(m) ||
+	return !channel->is_ready || is_shard_lost(m, channel) || causal_is_stalled(m) ||
 	       (channel->is_polling && elapsed_us(m, channel->polled_us) > STALL_US) ||
 	       (channel->dump.stage != DUMP_NONE &&
 		elapsed_us(m, channel->dump.since_us) > STALL_US) ||

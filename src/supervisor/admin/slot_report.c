@@ -13,12 +13,15 @@ const char *slot_report_state(const struct slot *slot)
 		return "frozen";
 	if (heartbeat == HEARTBEAT_STALLED && slot->policy.state == SLOT_UP)
 		return "stalled";
+	if (slot->policy.state == SLOT_UP && slot_is_repairing(slot))
+		return slot_state_name(SLOT_LOADING);
 	return slot_state_name(slot->policy.state);
 }
 
 bool slot_report_is_up(const struct slot *slot)
 {
-	return slot->policy.state == SLOT_UP && heartbeat_state_of(slot) == HEARTBEAT_OK;
+	return slot->policy.state == SLOT_UP && heartbeat_state_of(slot) == HEARTBEAT_OK &&
+	       !slot_is_repairing(slot);
 }
 
 static int wal_error(const struct slot *slot)
@@ -71,6 +74,8 @@ void slot_report_note(const struct slot *slot, char *dst, size_t size)
 		snprintf(dst, size, "no heartbeat for %u ms", slot->still_ms);
 	else if (error != 0)
 		snprintf(dst, size, "rejects writes, WAL not durable: %s", strerror(error));
+	else if (slot_is_repairing(slot))
+		snprintf(dst, size, "its files were damaged; copying its data from the peers");
 	else if (slot->role == ROLE_PROXY && slot_report_request_segments(slot) > 1)
 		snprintf(dst, size, "%u earlier generations not drained",
 			 slot_report_request_segments(slot) - 1);

@@ -153,7 +153,7 @@ void member_file_restore(struct supervisor *sup, uint64_t cluster_id)
 	table->cluster_id = cluster_id;
 	if (table->protocol < PEER_VERSION_3) /* older handshakes have no id */
 		table->protocol = PEER_VERSION_3;
-	table->dropped = (struct partset){ 0 };
+	table->dropped = table->lost = (struct partset){ 0 };
 	table->rule_change = (struct rule_change){ 0 };
 	table->vote_state = (struct vote_state){ 0 };
 	memset(table->primary, 0, sizeof(table->primary));
@@ -171,6 +171,21 @@ void member_file_remove(const struct supervisor *sup)
 		log_warn("cannot remove %s/" FILE_NAME ", which slows every start: %m", sup->dir);
 }
 
+static void publish_repairs(struct supervisor *sup)
+{
+	const uint64_t shards = membership_lost_shards(&members.table, sup->shards);
+
+	if (atomic_exchange(&sup->segments.clock_map->repairing_shards, shards) == shards)
+		return;
+	for (uint32_t i = 0; i < sup->shards; i++)
+		roles_announce_shard(&sup->worker[i]);
+}
+
+bool member_file_is_saved(void)
+{
+	return !members.is_dirty;
+}
+
 void member_file_publish(struct supervisor *sup)
 {
 	_Atomic uint64_t *since_ms = &sup->segments.clock_map->leaving_since_ms;
@@ -178,6 +193,7 @@ void member_file_publish(struct supervisor *sup)
 	sup->segments.clock_map->expects_primary = has_primary(&sup->settings);
 	sup->segments.clock_map->is_changing_rule = members.table.rule_change.refuses_writes;
 	sup->segments.clock_map->lacks_partitions = !partset_is_empty(&members.table.dropped);
+	publish_repairs(sup);
 	if (members.table.is_read_only != (*since_ms != 0))
 		*since_ms = members.table.is_read_only ? clock_mono_ms() : 0;
 }
@@ -203,7 +219,8 @@ bool member_file_lacks_cluster_id(void)
 
 bool member_file_may_lack_partitions(void)
 {
-	return is_member_with_peers() && !colocation_is_complete();
+	return is_member_with_peers() &&
+	       (!colocation_is_complete() || !partset_is_empty(&members.table.lost));
 }
 
 static uint32_t hash_rule(const char *rule)

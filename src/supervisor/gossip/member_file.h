@@ -35,6 +35,9 @@ void member_file_greet(struct slot *gossip);
 /* CONTROL_MEMBERS. Blocks on the disk. */
 void member_file_take(struct slot *gossip, const struct control_message *msg);
 
+/* Returns true if the table that was published last is on disk. */
+bool member_file_is_saved(void);
+
 /* Retries a save that has failed. */
 void member_file_retry(void);
 

@@ -45,6 +45,7 @@ struct archiver {
 	ev_io report;
 	uint64_t copied, failed; /* by earlier processes */
 	uint64_t said_ms;        /* when the log told of files that were given up last */
+	bool awaits_repair;      /* no process is started until that has ended */
 	struct archive_report last;
 	uint64_t earlier_ms; /* reached_ms of the timeline before the last reshard; 0: none */
 	uint64_t renewed_ms; /* since when the process finishes that; 0: it does not */
@@ -155,10 +156,22 @@ static int start(struct archiver *a, int reports)
 					     .nice = ARCHIVER_NICE });
 }
 
+static bool is_repairing(const struct supervisor *sup)
+{
+	return sup->segments.clock_map->repairing_shards != 0;
+}
+
 static void begin(struct archiver *a)
 {
 	int pair[2], err = 0;
 
+	a->awaits_repair = is_repairing(a->sup);
+	if (a->awaits_repair) {
+		snprintf(a->last.why, ARCHIVE_WHY_MAX, "paused until a damaged shard is repaired");
+		memset(a->last.needed, 0, sizeof(a->last.needed)); /* file numbers begin again */
+		publish(a);
+		return;
+	}
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
 		err = -errno;
 	if (err == 0) {
@@ -215,10 +228,27 @@ static void on_death(void *owner, const siginfo_t *info)
 	on_report(a->sup->loop, &a->report, 0);
 	ev_io_stop(a->sup->loop, &a->report);
 	close(a->reports);
+	if (is_repairing(a->sup)) {
+		a->copied += a->last.copied;
+		a->failed += a->last.failures;
+		a->last.copied = a->last.failures = a->renewed_ms = 0;
+		begin(a);
+		return;
+	}
 	if (a->renewed_ms == 0 || info->si_status != 0)
 		note_end(a, info);
 	a->renewed_ms = 0;
 	child_retry_later(a->sup, &a->child);
+}
+
+void archiver_review_repairs(struct supervisor *sup)
+{
+	struct archiver *a = sup->archiver;
+
+	if (a && is_repairing(sup))
+		child_signal(&a->child, SIGKILL);
+	else if (a && a->awaits_repair)
+		on_again(a);
 }
 
 void archiver_check(struct supervisor *sup)

@@ -12,6 +12,9 @@ void archiver_check(struct supervisor *sup);
 
 /* Starts it, if the settings name an archive. Once, when the logs' directories are there. */
 void archiver_open(struct supervisor *sup);
+/* Stops the archiver while a shard is being repaired, so that no restore point lacks its data, and
+ * starts it afterwards. */
+void archiver_review_repairs(struct supervisor *sup);
 
 /* All roles have ended. It may copy what they have left, for a few seconds, and then ends.
  * Blocks. */

@@ -207,6 +207,12 @@ enum heartbeat_state heartbeat_state_of(const struct slot *slot)
 	return slot->is_warned ? HEARTBEAT_STALLED : HEARTBEAT_OK;
 }
 
+bool slot_is_repairing(const struct slot *slot)
+{
+	return slot->role == ROLE_WORKER &&
+	       clockpage_is_repairing(slot->sup->segments.clock_map, slot->index);
+}
+
 struct control_shard_state roles_shard_state(const struct slot *worker)
 {
 	struct control_shard_state state = { .shard = worker->index,
@@ -214,7 +220,7 @@ struct control_shard_state roles_shard_state(const struct slot *worker)
 					     .down_since_ms = worker->announced.down_since_ms,
 					     .heartbeat = heartbeat_state_of(worker) };
 
-	if (worker->policy.state == SLOT_HELD) {
+	if (worker->policy.state == SLOT_HELD || slot_is_repairing(worker)) {
 		state.state = SHARD_HELD;
 		return state;
 	}

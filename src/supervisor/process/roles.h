@@ -37,4 +37,7 @@ void slot_violation(struct slot *slot, const char *why);
 /* Prepares so many worker slots, all down, for a warm start on the shards of a reshard. */
 void roles_renew_workers(struct supervisor *sup, uint32_t count);
 
+/* Returns true for a worker whose shard is being copied from the peers. Proxies see it as held. */
+bool slot_is_repairing(const struct slot *slot);
+
 #endif

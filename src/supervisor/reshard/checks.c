@@ -66,6 +66,8 @@ void checks_node(struct reshard *r)
 			reshard_fail(r, "shard %u is down: its worker is %s", i,
 				     worker->is_frozen ? "frozen"
 						       : slot_state_name(worker->policy.state));
+		if (slot_is_repairing(worker))
+			reshard_fail(r, "shard %u is being copied from the peers", i);
 		if (error != 0)
 			reshard_fail(r, "the WAL of shard %u cannot be written: %s", i,
 				     strerror(error));

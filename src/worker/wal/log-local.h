@@ -108,6 +108,16 @@ int log_fetch_spare(struct worker_log *log);
 int log_reopen(struct worker_log *log);
 /* Opens the directory unless it is open. Ends the process if that fails. */
 void log_need_directory(struct worker_log *log);
+/* Ends a process that cannot use the shard's files. `error` is an errno, or 0 for corrupt or
+ * missing contents. Damage, unlike wrong permissions, allows a repair from the peers. */
+_Noreturn void log_refuse_files(const struct worker_log *log, int error, const char *format, ...)
+	__attribute__((format(printf, 3, 4)));
+
+/* log_repair.c */
+/* Returns true if the shard's files have been set aside, and it has no new ones yet. */
+bool log_is_replaced(struct worker_log *log);
+/* Writes the files of an empty shard that has run the cross-shard transactions up to `key`. */
+void log_begin_empty(struct worker_log *log, uint64_t key);
 
 /* log_checkpoint.c */
 /* Fills the empty shard from the newest checkpoint that is good, and says in *files from where on

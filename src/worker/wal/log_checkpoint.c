@@ -49,8 +49,9 @@ static enum checkpoint_read read_file(struct loading *ld, int fd)
 	checkpoint_reader_init(&ld->reader, &ld->log->w->shard);
 	enum checkpoint_read state = checkpoint_load(&ld->reader, &ld->file);
 	if (err != 0 || ld->file.error != 0)
-		fatal(EX_CONFIG, "the checkpoint cannot be read: %s",
-		      strerror(err != 0 ? -err : ld->file.error));
+		log_refuse_files(ld->log, err != 0 ? -err : ld->file.error,
+				 "the checkpoint cannot be read: %s",
+				 strerror(err != 0 ? -err : ld->file.error));
 	if (state != CHECKPOINT_COMPLETE || ld->reader.facts.shard == ld->log->w->index)
 		return state;
 	ld->reader.why = "it belongs to another shard";
@@ -111,7 +112,7 @@ void log_load_checkpoint(struct worker_log *log, struct wal_files *files)
 		before = told.number;
 	}
 	if (fd != -ENOENT)
-		fatal(EX_CONFIG, "the checkpoint cannot be opened: %s", strerror(-fd));
+		log_refuse_files(log, -fd, "the checkpoint cannot be opened: %s", strerror(-fd));
 }
 
 void log_check_reach(const struct worker_log *log, const struct wal_files *files,
@@ -122,25 +123,28 @@ void log_check_reach(const struct worker_log *log, const struct wal_files *files
 	bool is_new = !is_there && files->base == 0 && files->first <= 1;
 	/* No damage that could be cut off: every start would stop there again. */
 	if (index->end.verdict == WAL_DAMAGED)
-		fatal(EX_CONFIG,
-		      "wal/shard-%u/%012" PRIu64 ".log has the wrong shard, file number or "
-		      "format version in its header" REMEDY,
-		      log->w->index, index->end.number);
+		log_refuse_files(log, 0,
+				 "wal/shard-%u/%012" PRIu64
+				 ".log has the wrong shard, file number or "
+				 "format version in its header" REMEDY,
+				 log->w->index, index->end.number);
 	if (index->end.verdict != WAL_WHOLE || is_new ||
 	    (is_there && index->segment[0].begin <= files->base))
 		return;
 	if (log->damaged != 0)
-		fatal(EX_CONFIG,
-		      "wal/shard-%u/%012" PRIu64 ".checkpoint is corrupt at offset %" PRIu64 ", "
-		      "and the WAL does not reach back to an older one" REMEDY,
-		      log->w->index, log->damaged, log->damaged_at);
+		log_refuse_files(log, 0,
+				 "wal/shard-%u/%012" PRIu64
+				 ".checkpoint is corrupt at offset %" PRIu64 ", "
+				 "and the WAL does not reach back to an older one" REMEDY,
+				 log->w->index, log->damaged, log->damaged_at);
 	if (index->is_first_damaged && (files->base != 0 || files->first == 1)) {
 		index->count = 0;
 		index->end = (struct wal_end){ .verdict = WAL_DAMAGED, .number = files->first };
 		return;
 	}
-	fatal(EX_CONFIG,
-	      "the oldest WAL files of shard %u are missing: expected LSN %" PRIu64 ", found "
-	      "%" PRIu64 REMEDY,
-	      log->w->index, files->base, is_there ? index->segment[0].begin : 0);
+	log_refuse_files(log, 0,
+			 "the oldest WAL files of shard %u are missing: expected LSN %" PRIu64
+			 ", found "
+			 "%" PRIu64 REMEDY,
+			 log->w->index, files->base, is_there ? index->segment[0].begin : 0);
 }

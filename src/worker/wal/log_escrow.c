@@ -20,7 +20,7 @@
 
 static void refuse(const struct worker *w, const char *why)
 {
-	if (w->settings.recover == RECOVERY_STRICT)
+	if (w->settings.recover != RECOVERY_TRUNCATE)
 		fatal(EX_CONFIG,
 		      FILE_NAME " cannot be used for shard %u: %s; --recover=truncate starts "
 				"without it, which may leave cross-shard transactions partly "

@@ -59,7 +59,8 @@ void log_told(struct worker *w, struct control_message *msg)
 	const struct control_log *answer = control_payload(msg, sizeof(*answer));
 	if (!log || !answer)
 		panic("an answer about the log that nobody asked for");
-	if (answer->request >= LOG_CHECKPOINT_NEW) {
+	/* During recovery, only a repair writes a checkpoint, with log_ask(). */
+	if (answer->request >= LOG_CHECKPOINT_NEW && log->order != WRITER_WAITS) {
 		w->hooks.checkpoint_answer(w, msg);
 		return;
 	}

@@ -115,8 +115,9 @@ void log_begin_apply(struct worker_log *log, uint64_t place)
 		return;
 	l->applying = l->deadly = 0; /* whoever has it started again may try again */
 	bool is_frame = place >> 63 == 0;
-	fatal(EX_CONFIG, "replay failed at %s %" PRIu64 ": the worker died %d times",
-	      is_frame ? "WAL LSN" : "checkpoint offset", place << 1 >> 1, FATAL_DEATHS_MAX);
+	log_refuse_files(log, 0, "replay failed at %s %" PRIu64 ": the worker died %d times",
+			 is_frame ? "WAL LSN" : "checkpoint offset", place << 1 >> 1,
+			 FATAL_DEATHS_MAX);
 }
 
 void log_end_apply(struct worker_log *log)
@@ -148,19 +149,22 @@ static void judge_end(const struct load *ld, const struct wal_end *end)
 			 dir, w->index, end->number, end->offset);
 		return;
 	case WAL_NO_DISK:
-		fatal(EX_CONFIG, "%s%u/%012" PRIu64 ".log cannot be read: %s%s", dir, w->index,
-		      end->number, strerror(end->error), end->error == ENOENT ? IF_GONE : "");
+		log_refuse_files(ld->log, end->error,
+				 "%s%u/%012" PRIu64 ".log cannot be read: %s%s", dir, w->index,
+				 end->number, strerror(end->error),
+				 end->error == ENOENT ? IF_GONE : "");
 	case WAL_DAMAGED:
 	case WAL_REFUSED:
 		break;
 	}
 	const char *why = ld->why ? ld->why : "checksum mismatch or missing data";
-	if (w->settings.recover == RECOVERY_STRICT)
-		fatal(EX_CONFIG,
-		      "%s%u/%012" PRIu64 ".log is corrupt at offset %" PRIu64 ": %s; "
-		      "restore a backup (see RECOVERY.md), or discard the WAL from there on with "
-		      "--recover=truncate",
-		      dir, w->index, end->number, end->offset, why);
+	if (w->settings.recover != RECOVERY_TRUNCATE)
+		log_refuse_files(
+			ld->log, 0,
+			"%s%u/%012" PRIu64 ".log is corrupt at offset %" PRIu64 ": %s; "
+			"restore a backup (see RECOVERY.md), or discard the WAL from there on with "
+			"--recover=truncate",
+			dir, w->index, end->number, end->offset, why);
 	w->page->has_lost_writes = true;
 	log_error("%s%u/%012" PRIu64 ".log is corrupt at offset %" PRIu64 ": %s; later writes "
 		  "are LOST, as recover = truncate allows",
@@ -316,7 +320,7 @@ static void open_last(struct worker_log *log)
 	int err;
 	while ((err = log_open_last(log)) != 0) {
 		if (err != -EROFS && err != -EIO && err != -ENOSPC && err != -EDQUOT)
-			fatal(EX_CONFIG, "cannot append to the WAL: %s", strerror(-err));
+			log_refuse_files(log, -err, "cannot append to the WAL: %s", strerror(-err));
 		pause_for_disk(log, err);
 	}
 }
@@ -364,7 +368,7 @@ static void load_shard(struct worker_log *log)
 /* Before the others hear how little could be read, and cut theirs. */
 static void refuse_unusable(struct worker_log *log, const struct wal_end *end)
 {
-	bool is_strict = log->w->settings.recover == RECOVERY_STRICT;
+	bool is_strict = log->w->settings.recover != RECOVERY_TRUNCATE;
 	if (end->verdict == WAL_NO_DISK || (end->verdict == WAL_DAMAGED && is_strict))
 		judge_end(&(struct load){ .log = log }, end);
 }
@@ -373,11 +377,11 @@ static void refuse_emptied(const struct worker_log *log, const struct wal_index 
 {
 	if (index->emptied == 0)
 		return;
-	if (log->w->settings.recover == RECOVERY_STRICT)
-		fatal(EX_CONFIG,
-		      "wal/shard-%u/%012" PRIu64 ".log has been emptied: restore it, or "
-		      "start without its writes with --recover=truncate",
-		      log->w->index, index->emptied);
+	if (log->w->settings.recover != RECOVERY_TRUNCATE)
+		log_refuse_files(log, 0,
+				 "wal/shard-%u/%012" PRIu64 ".log has been emptied: restore it, or "
+				 "start without its writes with --recover=truncate",
+				 log->w->index, index->emptied);
 	log_error("wal/shard-%u/%012" PRIu64 ".log has been emptied: its writes are LOST, as "
 		  "recover = truncate allows",
 		  log->w->index, index->emptied);
@@ -395,11 +399,12 @@ static void refuse_lost(struct worker_log *log, const struct wal_index *index,
 		pause_for_others(log);
 	if (!others_have_frames)
 		return;
-	if (log->w->settings.recover == RECOVERY_STRICT)
-		fatal(EX_CONFIG,
-		      "the files in wal/shard-%u are missing, but other shards have data; "
-		      "--recover=truncate starts this shard empty",
-		      shard);
+	if (log->w->settings.recover != RECOVERY_TRUNCATE)
+		log_refuse_files(
+			log, 0,
+			"the files in wal/shard-%u are missing, but other shards have data; "
+			"--recover=truncate starts this shard empty",
+			shard);
 	log_error("the files in wal/shard-%u are missing: its data is LOST, as recover = "
 		  "truncate allows",
 		  shard);
@@ -480,6 +485,20 @@ static void load_node(struct worker_log *log)
 	wal_index_fini(&index);
 }
 
+/* Returns the key of the last cross-shard transaction that a shard without files may have had. */
+static uint64_t find_last_key(struct worker_log *log)
+{
+	struct log_words *l = words(log);
+	struct escrow escrow;
+	if (l->is_complete)
+		return l->last_key;
+	wal_tell_end(l, 0);
+	wal_tell_loss(l);
+	(void)decide(log, &(struct wal_found){ 0 });
+	(void)escrow_read(log_ask(log, LOG_ESCROW, 0, NULL), false, &escrow);
+	return escrow.head.key >= l->key_base ? escrow.head.key : l->key_base - 1;
+}
+
 bool log_has_data(const struct worker *w)
 {
 	const struct log_words *l = &w->page->log;
@@ -491,6 +510,7 @@ bool log_load(struct worker *w)
 {
 	if (!w->log)
 		return false;
+	w->page->has_damaged_files = false;
 	count_death(words(w->log));
 	if (w->go.log_is_new && !log_has_data(w)) {
 		log_resume(w);
@@ -501,6 +521,8 @@ bool log_load(struct worker *w)
 		atomic_store_explicit(&words(w->log)->base, LOG_BASE_COUNTS, memory_order_release);
 		words(w->log)->number = w->go.log;
 	}
+	if (log_is_replaced(w->log))
+		log_begin_empty(w->log, find_last_key(w->log));
 	if (words(w->log)->is_complete)
 		load_shard(w->log);
 	else

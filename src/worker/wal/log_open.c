@@ -1,10 +1,13 @@
 /* Opens the WAL's directory and its newest file, for recovery and for a warm start. */
 #include <errno.h>
 #include <poll.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/recovery.h"
@@ -52,13 +55,35 @@ int log_open_directory(struct worker_log *log)
 	return 0;
 }
 
+_Noreturn void log_refuse_files(const struct worker_log *log, int error, const char *format, ...)
+{
+	const struct worker *w = log->w;
+	const bool is_damage = error == 0 || error == ENOENT || error == EIO || error == EBADMSG ||
+			       error == EUCLEAN;
+	const bool has_remedy = is_damage && cluster_mode(&w->settings).is_member &&
+				w->settings.recover != RECOVERY_PEERS;
+	char text[512];
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(text, sizeof(text), format, args);
+	va_end(args);
+	w->page->has_damaged_files = is_damage;
+	if (has_remedy && w->page->log.is_complete)
+		fatal(EX_CONFIG,
+		      "%s. To copy it from the peers: bulkheadctl cluster repair-shard %u", text,
+		      w->index);
+	fatal(EX_CONFIG, "%s%s", text,
+	      has_remedy ? ". To copy the shard from the peers, start with --recover=peers" : "");
+}
+
 void log_need_directory(struct worker_log *log)
 {
 	int err = log->files.open ? 0 : log_open_directory(log);
 
 	if (err != 0)
-		fatal(EX_CONFIG, "the directory wal/shard-%u cannot be used: %s%s", log->w->index,
-		      strerror(-err), err == -ENOENT ? IF_GONE : "");
+		log_refuse_files(log, -err, "the directory wal/shard-%u cannot be used: %s%s",
+				 log->w->index, strerror(-err), err == -ENOENT ? IF_GONE : "");
 }
 
 /* The file that is written now: the newest that was begun. */
