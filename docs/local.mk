@@ -109,6 +109,7 @@ EXTRA_DIST += \
 	docs/adr/0119-a-sequence-lock-per-partition.md \
 	docs/adr/0120-a-type-is-one-folder.md \
 	docs/adr/0123-workers-write-commands-for-redis-replicas.md \
+	docs/adr/0124-restore-and-repair-keep-the-old-files.md \
 	docs/adr/0126-a-reshard-builds-a-second-set-of-shards.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \

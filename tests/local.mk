@@ -534,12 +534,14 @@ EXTRA_DIST += \
 	tests/process/manual.py \
 	tests/process/slow_link.py \
 	tests/process/test_peer_subscribers.py \
+	tests/process/test_shard_repair.py \
 	tests/process/test_shared_reads.py \
 	tests/process/test_strain.py \
 	tests/process/test_strong_applications.py \
 	tests/process/test_strong_histories.py \
 	tests/process/tutorial.py \
 	tests/process/mixed_data.py \
+	tests/process/modes.py \
 	tests/process/monitoring.py \
 	tests/process/power.py \
 	tests/process/plain_client.py \
@@ -603,6 +605,7 @@ EXTRA_DIST += \
 	tests/process/test_maelstrom.py \
 	tests/process/test_pubsub.py \
 	tests/process/test_large_transactions.py \
+	tests/process/test_cluster_restore.py \
 	tests/process/test_colocate.py \
 	tests/process/test_colocate_cluster.py \
 	tests/process/test_command_numbers.py \
@@ -613,6 +616,7 @@ EXTRA_DIST += \
 	tests/process/test_script_pipeline.py \
 	tests/process/test_script_remote.py \
 	tests/process/test_scripts.py \
+	tests/process/test_secret_files.py \
 	tests/process/test_serializable.py \
 	tests/process/counting_client.js \
 	tests/process/counting_client.py \
@@ -670,6 +674,7 @@ EXTRA_DIST += \
 	tests/process/test_settings_variables.py \
 	tests/process/test_redis_files.py \
 	tests/process/test_restart.py \
+	tests/process/test_s3_credentials.py \
 	tests/process/test_sandbox.py \
 	tests/process/test_saved_passwords.py \
 	tests/process/test_shutdown.py \

@@ -34,6 +34,13 @@ def released():
     return build_release("last")
 
 
+@pytest.fixture(scope="session", autouse=True)
+def no_aws_credentials():
+    """Keeps the archiver from the keys and the role of whoever runs the tests."""
+    for name in [name for name in os.environ if name.startswith("AWS_")]:
+        del os.environ[name]
+
+
 def pytest_configure(config):
     config.addinivalue_line("markers", "upgrade: uses released; scripts/test runs it in the stage upgrade")
     config.addinivalue_line("markers", "fault: uses fault_programs; scripts/test runs it in the stage fault_steps")

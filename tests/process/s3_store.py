@@ -73,6 +73,7 @@ class Handler(BaseHTTPRequestHandler):
         if not self.is_signed(body):
             self.refuse(403, "SignatureDoesNotMatch")
             return
+        store.region = self.headers["Authorization"].split("/")[2]
         store.before_request(self.command, self.path)
         if self.headers.get("x-amz-security-token") != store.token:
             self.refuse(400, "ExpiredToken")
@@ -134,6 +135,7 @@ class Store:
         self.conditions = 0  # that were kept
         self.choose_fault = lambda method, path: None  # or one of FAULTS; called under the lock
         self.before_request = lambda method, path: None  # called without the lock
+        self.region = None  # of the last signature
         self.token = None  # the session token that requests must carry
         self.if_match_form = lambda etag: etag  # the only one that matches
         self.lock = threading.Lock()

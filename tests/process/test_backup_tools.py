@@ -99,6 +99,36 @@ def test_root_restores_for_the_owner(make_cluster, place, tmp_path):
     assert {(path.stat().st_uid, path.stat().st_gid) for path in (tmp_path / "x").rglob("*")} == {(NOBODY, NOBODY)}
 
 
+def test_every_reported_time_can_be_restored(make_cluster, place):
+    """The first one of a timeline, and those of an idle server."""
+    cluster = make_cluster(shards=1, **archived(place))
+    times = [0]
+    for _ in range(2):
+        await_event("the archive advances", lambda: state(cluster)["reached_ms"] > times[-1])
+        times.append(state(cluster)["reached_ms"])
+        verify(place, "--to-time", times[-1])
+
+
+def test_an_unusable_wal_directory_is_named(tmp_path):
+    def start():
+        as_user = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
+        done = subprocess.run([*as_user, BIN / "bulkheadd", "--dir", tmp_path, "--bind", "127.0.0.1", "--port", str(free_port())],
+                              capture_output=True, text=True, check=False, timeout=60)
+        assert done.returncode == 73 and "not empty" not in done.stderr, done
+        return done.stderr
+
+    (tmp_path / "wal").symlink_to("unmounted")
+    assert "cannot follow the symbolic link" in start()
+    (tmp_path / "wal").unlink()
+    (tmp_path / "wal/wal/shard-0").mkdir(parents=True)
+    assert "nested" in start()
+    (tmp_path / "wal").chmod(0)
+    try:
+        assert "Permission denied. Its owner" in start()
+    finally:
+        (tmp_path / "wal").chmod(0o700)
+
+
 def test_check_tries_the_archive(place, tmp_path):
     def check(archive, *options, code=0, **environment):
         return run("bulkheadd", "--check", "--dir", tmp_path, "--archive", archive, *options, code=code, **environment)

@@ -20,6 +20,7 @@ from prerequisites import npm_install
 DATA = {f"key:{i}": f"value:{i}" for i in range(50)}
 CTL = "bulkheadctl --dir /var/lib/bulkhead"
 TESTED = {"OPERATIONS.md#configure", "BACKUP.md#archive-to-a-directory"}  # by the fixtures
+TESTED.add("BACKUP.md#restore-a-cluster")  # by test_cluster_restore.py
 
 
 def follows(*sections):

@@ -21,7 +21,7 @@ __all__ = ["archive"]  # a fixture
 BUCKET = "s3://b/p"
 GOOD = f"aws_access_key_id = {KEY}\naws_secret_access_key = {SECRET}\n"
 BAD = "aws_access_key_id = other\naws_secret_access_key = hunter2\n"
-NO_KEYS = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": "", "AWS_SESSION_TOKEN": "", "AWS_PROFILE": ""}
+NO_KEYS = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": "", "AWS_SESSION_TOKEN": "", "AWS_PROFILE": "", "HOME": ""}
 
 
 @pytest.fixture
@@ -205,6 +205,7 @@ PROFILES = [
     (f"[default]\n{BAD}[profile work]\n{GOOD}", "work", ACCEPTED),
     (f"[only]\n{GOOD}", "", ACCEPTED),
     (GOOD, "work", ACCEPTED),
+    (GOOD.replace(" ", "\u00a0"), "", ACCEPTED),
     (f"\ufeff [ default ] \n# aws_session_token = x\n{GOOD}".replace("\n", "\r\n"), "", ACCEPTED),
     (f'AWS_ACCESS_KEY_ID="{KEY}"\nAWS_SECRET_ACCESS_KEY={SECRET} # ours', "", ACCEPTED),
     (f"[default]\n{GOOD}", "work", (78, "no profile [work]")),

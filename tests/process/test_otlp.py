@@ -86,6 +86,18 @@ def tracing(make_cluster, url, **settings):
     return make_cluster(otlp_endpoint=url, environment={"no_proxy": "127.0.0.1"}, **{"slowlog_log_slower_than": -1, **settings})
 
 
+def test_headers_are_read_again(make_cluster, collector, tmp_path):
+    (tmp_path / "headers").write_text("X-Api-Key: old\n")
+    node = tracing(make_cluster, collector.url, otlp_headers_file=tmp_path / "headers", otlp_sample_one_in=1)
+    for command, text, key in (("TTL", "X-Api-Key: old", "old"), ("TYPE", "\ufeffX-Api-Key: new", "new"), ("STRLEN", "no colon", "new")):
+        (tmp_path / "next").write_text(text, "utf-8")
+        (tmp_path / "next").rename(tmp_path / "headers")
+        node.ctl("reload")
+        node.client().execute_command(command, "a")
+        collector.await_span(command)
+        assert collector.requests[-1][1]["X-Api-Key"] == key
+
+
 def test_slow_and_sampled_commands(make_cluster, collector, tmp_path):
     (tmp_path / "headers").write_text("X-Api-Key: hunter2\r\n\n")
     node = tracing(make_cluster, collector.url + "/", otlp_headers_file=tmp_path / "headers", otlp_service_name='a"b',

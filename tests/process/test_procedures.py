@@ -270,13 +270,8 @@ def test_restore_to_an_earlier_time(make_members, data, tmp_path):
     moment = await_archive()
     node.redis.flushall(asynchronous=True)
     await_archive()
-    stop(node)
-    shutil.rmtree(node.directory / "wal")
-    ctl(node, "restore", "--dir", node.directory, "--from", archive, "--to-time", f"{moment:.3f}")
-    del node.settings["archive"]
-    for member in nodes:
-        member.settings["cluster_name"] = "restored"
-    start(*nodes)
+    ctl(node, "cluster", "restore", "--from", archive, "--to-time", f"{moment:.3f}")
+    start(peer)
     await_online(nodes)
     check(nodes, data)
 

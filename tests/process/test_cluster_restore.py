@@ -1,0 +1,136 @@
+"""Restores of a cluster and of one member's archive, by the commands in the manual."""
+import os
+import shlex
+import shutil
+
+import manual
+import pytest
+import redis
+from cluster import contents
+from harness import await_event, free_port, long_or_short
+from modes import MODES, await_copies, await_settled, call, read, start_together, write
+from test_archive import now_ms, restore, state
+
+SECTION = "BACKUP.md#restore-a-cluster"
+DATA = {f"key:{i}": f"value:{i}" for i in range(40)}
+
+
+def make_archived(make_mesh, shards, **settings):
+    mesh = make_mesh(shards, start=False, archive_interval=1, **settings)
+    for node in mesh:
+        node.settings["archive"] = node.directory.with_suffix(".archive")
+        node.settings["archive"].mkdir()
+    return mesh
+
+
+def await_archives(nodes, time_ms):
+    await_event("the archives reach that time", lambda: all(state(node)["reached_ms"] > time_ms for node in nodes), every=0.05)
+
+
+def take_time(nodes):
+    """A time between the writes so far and the next ones. Stamps are up to 500 ms ahead after a start."""
+    await_archives(nodes, 0)
+    time_ms = now_ms() + 500
+    await_event("that time has passed", lambda: now_ms() > time_ms + 100)
+    return time_ms
+
+
+def follow_manual(node, time_ms, source=None, check=True):
+    (line,) = [block.text for block in manual.BLOCKS if block.section == SECTION]
+    ours = {"/var/lib/bulkhead": node.directory, "/mnt/backup/node-7": (source or node).settings["archive"],
+            "2026-05-17T08:21:03Z": time_ms}
+    return node.ctl(*(str(ours.get(word, word)) for word in shlex.split(line)[1:]), check=check)
+
+
+def make_mistake(mesh):
+    """Writes DATA, spoils it, and returns the time in between."""
+    write(mesh, DATA)
+    await_copies(mesh, len(DATA))
+    time_ms = take_time(mesh)
+    write(mesh, {"key:0": "wrong", "later": "1"})
+    for key in list(DATA)[1:]:
+        call(mesh, "DEL", key)
+    await_copies(mesh, 2)
+    await_archives(mesh, time_ms)
+    return time_ms
+
+
+def check_restored(mesh):
+    await_settled(mesh)
+    await_copies(mesh, len(DATA))
+    assert read(mesh, [*DATA, "later"]) == {**DATA, "later": None}
+    write(mesh, {"new": "1"})
+    await_copies(mesh, len(DATA) + 1)
+
+
+@pytest.mark.parametrize("mode", long_or_short(MODES, ["strong", "factor"]))
+def test_running_nodes_one_after_the_other(make_mesh, mode):
+    first, *others = mesh = make_archived(make_mesh, (2, 1, 1), **MODES[mode])
+    if mode in ("primary", "strong"):
+        first.settings["sentinel_port"] = free_port()
+    start_together(mesh)
+    time_ms = make_mistake(mesh)
+    assert "does not reach" in follow_manual(first, time_ms + 3600000, check=False).stderr
+    assert "runs with the restored data" in follow_manual(first, time_ms)
+    await_event("the others are refused", lambda: "foreign cluster" in first.log())
+    assert "restored to that time already" in follow_manual(first, time_ms, check=False).stderr
+    for node in others:
+        follow_manual(node, time_ms)
+    check_restored(mesh)
+    kept = [path.read_bytes() for node in mesh for path in node.directory.glob("before-restore-*/wal/*/*.log")]
+    assert any(b"wrong" in wal for wal in kept) and not list(first.directory.glob("restore.*"))
+    if "sentinel_port" in first.settings:
+        with redis.Redis("127.0.0.1", first.settings["sentinel_port"]) as sentinel:
+            await_event("the master has its old name", lambda: sentinel.sentinel_get_master_addr_by_name("bulkhead"))
+
+
+@pytest.mark.parametrize("mode", long_or_short(["any", "causal", "primary", "strong"], ["primary"]))
+def test_stopped_nodes_with_one_archive(make_mesh, mode):
+    """One was interrupted while it installed the data, one has lost its disk, and one cannot reach the archive."""
+    a, b, c = mesh = make_archived(make_mesh, (2, 1, 1), **MODES[mode])
+    start_together(mesh)
+    time_ms = make_mistake(mesh)
+    for node in mesh:
+        node.crash()
+    b.lose_disk()
+    a.ctl("cluster", "restore", "--to-time", "1", "--empty")  # the next one replaces it
+    assert "Start the node" in follow_manual(a, time_ms)
+    follow_manual(b, time_ms, source=a)
+    c.ctl("cluster", "restore", "--to-time", str(time_ms), "--empty")
+    (a.directory / "bulkhead.members").rename(a.directory / "members")
+    (a.directory / "bulkhead.members").mkdir()
+    a.expect_errors("cannot read .*bulkhead.members")
+    a.launch()
+    assert a.process.wait(60) == 78 and list(a.directory.glob("before-restore-*/wal"))
+    os.rmdir(a.directory / "bulkhead.members")
+    (a.directory / "members").rename(a.directory / "bulkhead.members")
+    start_together(mesh)
+    check_restored(mesh)
+
+
+def test_refusals_change_nothing(make_mesh, make_cluster):
+    for node, cause in ((make_cluster(1), "standalone"), (make_mesh([1], cluster_merge_data="yes")[0], "cluster-merge-data")):
+        assert cause in node.ctl("cluster", "restore", "--to-time", "1", "--empty", check=False).stderr
+        assert node.ctl("cluster", "restore", "--empty", check=False).returncode == 64
+        assert not list(node.directory.glob("*restore*"))
+
+
+def test_a_members_archive_starts_standalone(make_mesh, make_cluster, tmp_path, request):
+    """From WALs alone, and from checkpoints."""
+    (node,) = make_archived(make_mesh, [2]).start()
+    for words in ("INCRBY n 5", "RPUSH l a b", "HSET h f v", "HEXPIRE h 9999 FIELDS 1 f", "SADD s 1 2", "ZADD z 1 a", "EXPIRE z 9999",
+                  "XADD x * f v", "XGROUP CREATE x g 0", "XREADGROUP GROUP g c STREAMS x >", "APPEND t a", "PFADD p a"):
+        node.redis.execute_command(*words.split())
+    node.redis.sadd("large", *range(2000))
+    for has_checkpoints in (False, True):
+        if has_checkpoints:
+            assert node.redis.save() and node.stop() == 0
+            shutil.rmtree(node.settings["archive"])
+            node.settings["archive"].mkdir()
+            (node.directory / "archive-notes").unlink()
+            node.start()
+        await_archives([node], now_ms() + 500)
+        restore(node.settings["archive"], tmp_path / f"node{len(request.node.clusters)}")
+        copy = make_cluster(shards=2 + has_checkpoints, appendonly="yes")
+        assert contents(copy.port) == contents(node.port)
+        assert copy.client().incr("n") == 6 and copy.client().xpending("x", "g")["pending"] == 1

@@ -1,0 +1,201 @@
+"""A member takes a shard with damaged files from its peers."""
+import concurrent.futures
+import contextlib
+import itertools
+import re
+import shutil
+import signal
+import threading
+
+import pytest
+import redis
+from harness import await_event, long_or_short
+from modes import MODES, await_copies, await_settled, call, read, start_together, write
+from test_archive import await_archived, state
+from test_backup_tools import verify
+
+DATA = {f"key:{i}": f"value:{i}" for i in range(40)}
+ON_SHARD = [[key for key in DATA if redis.crc.key_slot(key.encode()) // 8192 == shard] for shard in (0, 1)]
+
+
+def make_filled(make_mesh, shards=(2, 1, 1), **settings):
+    mesh = make_mesh(shards, start=False, **settings)
+    start_together(mesh)
+    write(mesh, DATA)
+    await_event("the shard has data", lambda: mesh[0].shard_info(0)["keys"])
+    await_copies(mesh, len(DATA))
+    return mesh
+
+
+def checkpoint(node):
+    """Afterwards recovery cannot do without it."""
+    def covers_first_file():
+        node.ctl("checkpoint")
+        return not (node.directory / "wal/shard-0/000000000001.log").exists()
+
+    await_event("the WAL is deleted", covers_first_file, every=0.2)
+
+
+def corrupt(node, pattern):
+    node.expect_errors("corrupt|missing", "SIGSEGV", "is held", "cannot start", "WORKERLOST")
+    directory = node.directory / "wal/shard-0"
+    await_event("older checkpoints are deleted", lambda: len(list(directory.glob("*.checkpoint"))) <= 1)
+    (path, *_) = [path for path in sorted(directory.glob(pattern)) if b"value:" in path.read_bytes()]
+    damaged = path.read_bytes().replace(b"value:", b"??????")
+    path.write_bytes(damaged)
+    return path.name, damaged
+
+
+def hold(node):
+    checkpoint(node)
+    damage = corrupt(node, "*.checkpoint")
+    node.kill("worker", 0, signal.SIGSEGV)
+    await_event("the shard is held", lambda: node.slot("worker", 0)["state"] == "held")
+    return damage
+
+
+def repair_when_possible(node):
+    """The command waits only a few seconds for an election."""
+    def attempt():
+        done = node.ctl("cluster", "repair-shard", "0", check=False)
+        return "Nothing was changed" not in done.stderr and done
+
+    done = await_event("the peers can send the shard", attempt)
+    assert done.returncode == 0 and "shard 0 is repaired" in done.stdout, done
+
+
+def check_repaired(mesh, name, damaged):
+    node = mesh[0]
+    node.await_all_up()
+    await_settled(mesh)
+    await_copies(mesh, len(DATA))
+    assert read(mesh, DATA) == DATA
+    assert [path.read_bytes() for path in node.directory.glob(f"damaged-shard-0-*/{name}")] == [damaged]
+
+
+@pytest.mark.parametrize("mode", long_or_short(MODES, ["causal", "factor-primary"]))
+def test_a_held_shard(make_mesh, mode):
+    node, *_ = mesh = make_filled(make_mesh, **MODES[mode])
+    call(mesh, "FUNCTION", "LOAD", "REPLACE", "#!lua name=l\nredis.register_function('f', function() return 1 end)")
+    assert "checkpoint replaces its files" in node.ctl("cluster", "repair-shard", "0", check=False).stderr
+    healthy, damage = node.pid("worker", 1), hold(node)
+    assert "cluster repair-shard 0" in node.ctl("health", check=False).stdout
+    repair_when_possible(node)
+    assert node.pid("worker", 1) == healthy
+    node.crash()
+    node.start()
+    check_repaired(mesh, *damage)
+    assert call(mesh, "FCALL", "f", 1, ON_SHARD[0][0]) == 1
+
+
+@pytest.mark.parametrize("mode", long_or_short(MODES, ["primary"]))
+def test_at_a_start(make_mesh, mode):
+    node, *_ = mesh = make_filled(make_mesh, **MODES[mode])
+    assert node.stop() == 0
+    damage = corrupt(node, "*.log")
+    node.launch()
+    assert node.process.wait(60) == 78 and "--recover=peers" in node.log()
+    node.settings["recover"] = "peers"
+    node.start()
+    check_repaired(mesh, *damage)
+
+
+def test_an_incomplete_shard_never_serves(make_mesh, tmp_path):
+    """The node has failed right after it saved the mark, and starts without its peer. No timeout or restart opens the shard."""
+    node, peer = mesh = make_filled(make_mesh, (2, 1), serve_while_syncing="yes")
+    node.redis.mset(DATA)  # the healthy shard keeps its part
+    assert node.stop() == 0 and peer.stop() == 0
+    damage = corrupt(node, "*.log")
+    members = node.directory / "bulkhead.members"
+    members.write_text(re.sub(r"((?:seed .*\n)+)", rf"\1lost {2**64 - 1} {2**64 - 1} 0 0 .\n", members.read_text()))
+    (tmp_path / "archive").mkdir()
+    node.settings.update(archive=tmp_path / "archive", archive_interval=1)
+    for is_restart in (False, True):
+        if is_restart:
+            node.crash()
+        node.start_again()
+        assert node.client().get(ON_SHARD[1][0]) == DATA[ON_SHARD[1][0]]
+        for words in (["GET", ON_SHARD[0][0]], ["SETNX", ON_SHARD[0][0], 1], ["MGET", *DATA], ["KEYS", "*"],
+                      ["EVAL", "return redis.call('GET', ARGV[1])", 1, ON_SHARD[1][0], ON_SHARD[0][0]]):
+            with pytest.raises(redis.ResponseError, match="WORKERLOST"):
+                node.client().execute_command(*words)
+        health = node.ctl("health", check=False)
+        assert health.returncode == 1 and "copying its data" in health.stdout and not state(node)["pid"]
+    peer.start()
+    check_repaired(mesh, *damage)
+    await_archived(node)
+    assert f"Loaded {len(DATA)} keys" in verify(tmp_path / "archive")
+
+
+def test_refused_unless_a_peer_has_the_data(make_mesh):
+    """With recover = peers the node logs the cause, and waits."""
+    def await_cause(text):
+        await_event(text, lambda: f"cannot repair shard 0 yet: {text}" in node.log())
+
+    node, peer = mesh = make_filled(make_mesh, (2, 1), recover="peers")
+    assert peer.stop() == 0
+    node.await_peers(0)
+    damage = hold(node)
+    await_cause("no peer is connected")
+    (peer.directory / "wal").rename(peer.directory / "good")
+    peer.launch()
+    await_cause("no connected peer has any data")
+    refusal = node.ctl("cluster", "repair-shard", "0", check=False)
+    assert refusal.returncode == 1 and "has any data" in refusal.stderr and not list(node.directory.glob("damaged-*"))
+    peer.crash()
+    shutil.rmtree(peer.directory / "wal")
+    (peer.directory / "good").rename(peer.directory / "wal")
+    peer.launch()
+
+    def serves():
+        assert node.redis.get(ON_SHARD[1][0]) == DATA[ON_SHARD[1][0]]
+        with contextlib.suppress(redis.ResponseError):
+            assert node.redis.mget(ON_SHARD[0]) == [DATA[key] for key in ON_SHARD[0]]
+            return True
+        return False
+
+    await_event("the shard serves", serves)
+    check_repaired(mesh, *damage)
+
+
+def test_refused_with_a_single_copy(make_mesh):
+    node, _ = make_filled(make_mesh, (2, 1), replication_factor=1, recover="peers")
+    hold(node)
+    await_event("the cause", lambda: "because replication-factor is 1" in node.log())
+    assert not list(node.directory.glob("damaged-*"))
+    node.crash()
+
+
+@pytest.mark.parametrize("mode", long_or_short(["any", "causal", "primary", "strong"], ["strong"]))
+def test_under_load_and_kills(make_mesh, mode):
+    """No node answers from the incomplete copy, and every write that a peer had confirmed stays."""
+    def work():
+        for n in itertools.takewhile(lambda _: not done.is_set(), itertools.count()):
+            with contextlib.suppress(redis.RedisError):
+                client = clients[n % len(clients)]
+                assert client.mget(list(DATA)) == list(DATA.values())
+                if client.pipeline(transaction=False).mset(DATA).sadd(log, n).wait(1, 200).execute()[-1]:
+                    confirmed.add(str(n))
+            done.wait(0.005)
+
+    node, *_ = mesh = make_filled(make_mesh, shard_timeout_ms=500, **MODES[mode])
+    filler = long_or_short(50000, 2000)
+    call(mesh, "MSET", *(word for i in range(filler) for word in (f"filler:{i}", "x" * 200)))
+    await_copies(mesh, len(DATA) + filler)
+    log, confirmed, done = f"{{{ON_SHARD[0][0]}}}log", set(), threading.Event()
+    clients = [member.client(socket_timeout=2) for member in mesh]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        load = pool.submit(work)
+        try:
+            await_event("a write", lambda: confirmed)
+            hold(node)
+            repair = pool.submit(repair_when_possible, node)
+            await_event("the copy begins", lambda: node.slot("worker", 0)["up_ms"])
+            node.kill("worker", 0)
+            node.kill("gossip", 0)
+            repair.result()
+        finally:
+            done.set()
+        load.result()
+    await_copies(mesh, len(DATA) + filler + 1)
+    await_event("all confirmed writes", lambda: confirmed <= set(call(mesh, "SMEMBERS", log)))
