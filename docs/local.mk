@@ -15,6 +15,7 @@ EXTRA_DIST += \
 	docs/CONTAINERS.md \
 	docs/DURABILITY.md \
 	docs/FAILOVER.md \
+	docs/FILTERS.md \
 	docs/GLOSSARY.md \
 	docs/MERGING.md \
 	docs/MIGRATION.md \
@@ -111,6 +112,7 @@ EXTRA_DIST += \
 	docs/adr/0123-workers-write-commands-for-redis-replicas.md \
 	docs/adr/0124-restore-and-repair-keep-the-old-files.md \
 	docs/adr/0126-a-reshard-builds-a-second-set-of-shards.md \
+	docs/adr/0128-filters-share-paged-tables.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/CODE.md \

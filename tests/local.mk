@@ -50,6 +50,7 @@ UNIT_TESTS = \
 	tests/unit/test_rdb_file \
 	tests/unit/test_rdb_ziplist \
 	tests/unit/test_replica \
+	tests/unit/test_replica_filter \
 	tests/unit/test_replica_list \
 	tests/unit/test_replica_stream \
 	tests/unit/test_resp_parser \
@@ -152,6 +153,8 @@ tests_unit_test_replica_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 REPLICA_SCRIPT = tests/unit/replica_script.c tests/unit/replica_script.h $(REPLICA_NET)
 tests_unit_test_replica_list_SOURCES = tests/unit/test_replica_list.c $(REPLICA_SCRIPT)
 tests_unit_test_replica_list_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
+tests_unit_test_replica_filter_SOURCES = tests/unit/test_replica_filter.c $(REPLICA_SCRIPT)
+tests_unit_test_replica_filter_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_unit_test_replica_stream_SOURCES = tests/unit/test_replica_stream.c $(REPLICA_SCRIPT)
 tests_unit_test_replica_stream_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_model_test_replica_laws_SOURCES = tests/model/test_replica_laws.c tests/model/commands.c \
@@ -281,6 +284,7 @@ endif
 
 # Fuzz targets, built by `make fuzz`. With --enable-fuzz libFuzzer brings main(), and otherwise replay.c does.
 FUZZ_TARGETS = \
+	tests/fuzz/fuzz_filter \
 	tests/fuzz/fuzz_link \
 	tests/fuzz/fuzz_peer \
 	tests/fuzz/fuzz_rdb \
@@ -294,6 +298,8 @@ tests_fuzz_fuzz_restore_LDADD = $(FUZZ_MAIN) $(LDADD)
 tests_fuzz_fuzz_script_LDADD = $(FUZZ_MAIN) $(SCRIPT_LIBS)
 tests_fuzz_fuzz_script_CPPFLAGS = $(AM_CPPFLAGS) $(LUA_CFLAGS)
 tests_fuzz_fuzz_restore_SOURCES = tests/fuzz/fuzz_restore.c tests/unit/harness.c
+tests_fuzz_fuzz_filter_SOURCES = tests/fuzz/fuzz_filter.c tests/unit/harness.c
+tests_fuzz_fuzz_filter_LDADD = $(FUZZ_MAIN) $(LDADD)
 tests_fuzz_fuzz_peer_SOURCES = tests/fuzz/fuzz_peer.c tests/fuzz/peer.h $(REPLICA_NET)
 tests_fuzz_fuzz_peer_LDADD = $(FUZZ_MAIN) $(MESH_LIBS)
 tests_fuzz_peer_seeds_SOURCES = tests/fuzz/peer_seeds.c $(REPLICA_NET)
@@ -342,6 +348,7 @@ EXTRA_DIST += \
 	tests/fixtures/v2/members.tar.gz \
 	tests/fixtures/v3/README.md \
 	tests/fixtures/v3/colocated.tar.gz \
+	tests/fuzz/filter_seeds.py \
 	tests/fuzz/rdb_seeds.py \
 	tests/fuzz/restore_seeds.py \
 	tests/integration/command_table.py \
@@ -349,6 +356,8 @@ EXTRA_DIST += \
 	tests/bench/complexity.py \
 	tests/bench/disturbance.py \
 	tests/bench/disturbance_plot.py \
+	tests/bench/documents.py \
+	tests/bench/documents_filters.py \
 	tests/bench/failover.py \
 	tests/bench/floor.py \
 	tests/bench/growth.py \
@@ -399,6 +408,7 @@ EXTRA_DIST += \
 	tests/integration/grammar_sort.py \
 	tests/integration/grammar_zset.py \
 	tests/integration/grammar_streams.py \
+	tests/integration/filter_model.py \
 	tests/integration/rdb.py \
 	tests/integration/reply_cases.py \
 	tests/integration/reply_cases_acl.py \
@@ -427,6 +437,7 @@ EXTRA_DIST += \
 	tests/integration/test_commands_list.py \
 	tests/integration/test_commands_memory.py \
 	tests/integration/test_commands_latest.py \
+	tests/integration/test_commands_filters.py \
 	tests/integration/test_commands_newer.py \
 	tests/integration/test_commands_scan.py \
 	tests/integration/test_commands_script.py \
@@ -597,6 +608,7 @@ EXTRA_DIST += \
 	tests/process/histories.py \
 	tests/process/test_fence.py \
 	tests/process/test_format_v1.py \
+	tests/process/test_filters.py \
 	tests/process/test_handover.py \
 	tests/process/test_failover.py \
 	tests/process/test_strong_voters.py \

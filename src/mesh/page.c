@@ -225,5 +225,12 @@ void replica_totals_add(struct replica_totals *totals, const struct shardpage *p
 
 const char *conflict_kind_name(unsigned kind)
 {
-	return kind == CONFLICT_OF_TYPES ? "type" : value_type_name((enum value_type)kind);
+	/* A module's type has a name like "MBbloom--", which suits no field or metric. */
+	static const char *const names[CONFLICT_KINDS] = {
+#define TYPE(number, id, folder, ...) #folder,
+#include "types/types.def"
+#undef TYPE
+		"type",
+	};
+	return names[kind];
 }

@@ -47,13 +47,26 @@ void rdb_module_write(struct buf *out, const struct entry *e)
 	rdb_put_len(out, RDB_FIELD_END);
 }
 
+static const struct rdb_type *get_id(struct rdb_reader *r)
+{
+	uint64_t id;
+	if (!rdb_get_len(r, &id))
+		return NULL;
+	r->module_version = id & ((1u << VERSION_BITS) - 1);
+	return rdb_module_find(id);
+}
+
+bool rdb_file_chunks(const struct rdb_file *f, struct rdb_chunks *chunks)
+{
+	struct rdb_reader r = { .p = f->value, .end = f->value + f->value_len };
+	const struct rdb_type *type = f->kind == RDB_MODULE_2 ? get_id(&r) : NULL;
+	return type != NULL && type->split != NULL && type->split(r, chunks);
+}
+
 bool rdb_module_read(struct rdb_target *t, struct rdb_reader *r)
 {
-	uint64_t id, tag;
-	if (!rdb_get_len(r, &id))
-		return false;
-	const struct rdb_type *type = rdb_module_find(id);
-	r->module_version = id & ((1u << VERSION_BITS) - 1);
+	const struct rdb_type *type = get_id(r);
+	uint64_t tag;
 	return type != NULL && type->read(t, RDB_MODULE_2, r) && rdb_get_len(r, &tag) &&
 	       tag == RDB_FIELD_END;
 }

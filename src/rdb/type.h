@@ -24,6 +24,8 @@ struct rdb_type {
 	/* Stores a small value in one step (compact.c). Returns false, with nothing stored, if
 	 * read() has to decide. */
 	bool (*read_compact)(struct rdb_target *t, uint8_t kind, struct rdb_reader r);
+	/* Of a module type: see rdb_file_chunks(). The reader has no target. */
+	bool (*split)(struct rdb_reader r, struct rdb_chunks *chunks);
 };
 
 /* A table starts with one of these, so that a missing or NULL method does not compile. */

@@ -7,3 +7,8 @@ include src/types/set/local.mk
 include src/types/zset/local.mk
 include src/types/hash/local.mk
 include src/types/stream/local.mk
+include src/types/filter/local.mk
+include src/types/bloom/local.mk
+include src/types/cuckoo/local.mk
+include src/types/cms/local.mk
+include src/types/topk/local.mk

@@ -172,6 +172,7 @@ void worker_apply_settings(struct worker *w)
 	/* No channel: nothing is to be done. */
 	sh->notify = s->notify_keyspace_events & NOTIFY_CHANNELS ? s->notify_keyspace_events : 0;
 	sh->policy = policy_of(s->maxmemory_policy);
+	sh->node_maxmemory = s->maxmemory;
 	sh->maxmemory_samples = (unsigned)s->maxmemory_samples;
 	sh->lfu_log_factor = (unsigned)s->lfu_log_factor;
 	sh->lfu_decay_minutes = (unsigned)s->lfu_decay_time;

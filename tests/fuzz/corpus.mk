@@ -1,5 +1,13 @@
 # The seeds of the fuzz targets.
 EXTRA_DIST += \
+	tests/fuzz/corpus/filter/bloom_chunk \
+	tests/fuzz/corpus/filter/bloom_edits \
+	tests/fuzz/corpus/filter/bloom_split \
+	tests/fuzz/corpus/filter/cms_edits \
+	tests/fuzz/corpus/filter/cuckoo_chunk \
+	tests/fuzz/corpus/filter/cuckoo_edits \
+	tests/fuzz/corpus/filter/cuckoo_split \
+	tests/fuzz/corpus/filter/topk_edits \
 	tests/fuzz/corpus/link/body_in_slab \
 	tests/fuzz/corpus/link/near_2_64 \
 	tests/fuzz/corpus/link/pad_then_single \
@@ -54,6 +62,10 @@ EXTRA_DIST += \
 	tests/fuzz/corpus/resp/request-set \
 	tests/fuzz/corpus/resp/request-two-big \
 	tests/fuzz/corpus/resp/request-unauthenticated \
+	tests/fuzz/corpus/restore/bloom \
+	tests/fuzz/corpus/restore/cms \
+	tests/fuzz/corpus/restore/cuckoo \
+	tests/fuzz/corpus/restore/topk \
 	tests/fuzz/corpus/restore/empty \
 	tests/fuzz/corpus/restore/hash_expired \
 	tests/fuzz/corpus/restore/hash_listpack_ex \

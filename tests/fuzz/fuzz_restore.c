@@ -72,6 +72,19 @@ static const struct drill drills[] = {
 	  { "ZADD b 1.5 x", "ZADD b XX CH -inf x", "ZINCRBY b 2 y", "ZREM b x", "ZPOPMIN b 2",
 	    "ZPOPMAX b", "ZREMRANGEBYRANK b 1 1", "ZREMRANGEBYSCORE b (0 1",
 	    "ZUNIONSTORE b 2 a b WEIGHTS 1 2" } },
+	{ "MBbloom--", { "raw" }, { "BF.EXISTS b x", "BF.DEBUG b" }, { "BF.MADD b x y z" } },
+	{ "MBbloomCF",
+	  { "raw" },
+	  { "CF.COUNT b x", "CF.INFO b" },
+	  { "CF.INSERT b ITEMS x x x y", "CF.DEL b x", "CF.COMPACT b" } },
+	{ "CMSk-TYPE",
+	  { "raw" },
+	  { "CMS.QUERY b x" },
+	  { "CMS.INCRBY b x 9", "CMS.MERGE b 2 a b" } },
+	{ "TopK-TYPE",
+	  { "raw" },
+	  { "TOPK.LIST b", "TOPK.COUNT b x" },
+	  { "TOPK.INCRBY b x 9 yy 99" } },
 	{ "stream",
 	  { "stream" },
 	  { "XRANGE b - +", "XREVRANGE b + - COUNT 3", "XLEN b", "XINFO STREAM b",
@@ -218,8 +231,10 @@ static void exercise(void)
 	for (unsigned i = 0; i < LINES_MAX && d->looks[i] != NULL; i++)
 		if (!harness_line(&h, d->looks[i]))
 			panic("%s: %.*s", d->looks[i], (int)h.reply.len, h.reply.data);
+	h.sh.node_maxmemory = 1 << 16; /* limits a filter's next layer */
 	for (unsigned i = 0; i < LINES_MAX && d->changes[i] != NULL; i++)
 		(void)harness_line(&h, d->changes[i]);
+	h.sh.node_maxmemory = 0;
 	if (type_is_still(d)) {
 		check_encoding(d);
 		check_copies("b", "a", "c");

@@ -132,6 +132,25 @@ static void make_line(const struct shapes *s)
 		commands_row_line(&m.commands, s);
 }
 
+/* In place of all other commands: filters of many pages, whose tables come and go. */
+static bool writes_filters;
+
+static const struct shapes *filter_row(void)
+{
+	static const struct shapes rows[] = {
+		{ COMMAND_bf_insert, { "bf.insert bf capacity 2 expansion 9000 items v v o" } },
+		{ COMMAND_cf_insert, { "cf.insert cf capacity 20000 items d d j" } },
+		{ COMMAND_cf_del, { "cf.del cf d" } },
+		{ COMMAND_cf_del, { "cf.del cf d" } },
+		{ COMMAND_cms_initbydim, { "cms.initbydim cms 4000 4" } },
+		{ COMMAND_cms_incrby, { "cms.incrby cms j o j o v o" } },
+		{ COMMAND_cms_merge, { "cms.merge cms 1 cms weights x" } },
+		{ COMMAND_topk_reserve, { "topk.reserve topk 20 999 4 0.9" } },
+		{ COMMAND_topk_incrby, { "topk.incrby topk b o v o" } },
+	};
+	return &rows[below(sizeof(rows) / sizeof(rows[0]))];
+}
+
 static void run_command(void)
 {
 	const struct shapes *s = m.thief.kind != EFFECT__NONE
@@ -139,6 +158,8 @@ static void run_command(void)
 					 : commands_any_row(&m.commands);
 	struct tx_savepoint point = tx_save(&m.a.sh);
 	size_t mark = m.log.effects.len;
+	if (writes_filters)
+		s = filter_row();
 	make_line(s);
 	bool is_good =
 		harness_in_tx(&m.a, &command_table[s->row], m.commands.argc, m.commands.argv);
@@ -358,6 +379,16 @@ START_TEST(test_checkpoint_and_log_are_the_shard)
 }
 END_TEST
 
+START_TEST(test_filters_change_while_they_are_written)
+{
+	writes_filters = true;
+	for (uint64_t seed = 1; seed <= 1 + test_rounds(SEEDS) / 10; seed++)
+		ck_assert_msg(is_recovered(seed, EFFECT__NONE), "seed %llu",
+			      (unsigned long long)seed);
+	writes_filters = false;
+}
+END_TEST
+
 #if !defined(BH_UNDO_CHECK) && !defined(__SANITIZE_ADDRESS__)
 /* Runs in a child, because the checkpoint's own assertions may notice before recovery does. */
 static bool is_missed(enum effect_kind kind)
@@ -391,6 +422,7 @@ int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_checkpoint_and_log_are_the_shard),
+		TEST_SLOW(test_filters_change_while_they_are_written),
 #if !defined(BH_UNDO_CHECK) && !defined(__SANITIZE_ADDRESS__)
 		TEST_SLOW(test_effects_that_are_not_followed_are_missed),
 #endif

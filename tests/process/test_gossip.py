@@ -274,7 +274,7 @@ def test_status_shows_lag_errors_and_conflicts(make_mesh):
     await_event("the lag is gone", lambda: [a.peer(2)[f] for f in ("state", "lag_bytes", "lag_ms")] == ["online", 0, 0])
     info = a.redis.info("replication")
     conflicts = {name.removeprefix("conflicts_"): n for name, n in info.items() if name.startswith("conflicts_")}
-    assert conflicts == {"string": 1, "list": 0, "set": 0, "zset": 0, "hash": 0, "stream": 0, "type": 1}
+    assert conflicts == dict.fromkeys([*conflicts, "list", "set", "zset", "hash", "stream", "bloom"], 0) | {"string": 1, "type": 1}
     await_event("bulkheadctl agrees", lambda: a.cluster_status()["conflicts"] == conflicts)
     assert "node 1 of cluster bulkhead: gossip up, 1 of 1 peers connected" in a.ctl("cluster", "status")
 

@@ -1,5 +1,6 @@
 """Upgrades from the programs of the last release, which scripts/build-release builds."""
 import pytest
+import redis
 
 import harness
 from harness import await_event
@@ -37,6 +38,23 @@ def upgrade_member(mesh, node):
     upgrade(node, is_in_place=node is mesh[1])
     await_online(mesh)
     node.await_catch_up()
+
+
+def test_filters_wait_for_the_last_member(make_mesh, make_cluster, released, tmp_path):
+    source = make_cluster().client(decode_responses=False)
+    source.execute_command("BF.ADD", "k", "a")
+    new, old = mesh = make_mesh([1, 1], start=False)
+    old.programs = install(tmp_path / "programs", released)
+    mesh.start()
+    old.redis.set("from", "old")
+    await_event("the nodes replicate", lambda: new.redis.get("from"))
+    await_event("version 3 is in use", lambda: new.cluster_status()["protocol"] == 3, every=0.02)
+    for command in ("BF.ADD", "k", "a"), ("RESTORE", "k", 0, source.dump("k")):
+        with pytest.raises(redis.ResponseError, match="needs peer protocol version 4"):
+            new.redis.execute_command(*command)
+    upgrade_member(mesh, old)
+    await_event("the filter is accepted", lambda: try_call(new, "BF.ADD", "k", "a") == 1)
+    await_event("it arrives", lambda: try_call(old, "BF.EXISTS", "k", "a") == 1)
 
 
 def test_a_node_keeps_its_checkpoint_and_wal(make_cluster, released, tmp_path):

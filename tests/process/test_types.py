@@ -14,7 +14,8 @@ COUNT, WIDTH = 1500, 200  # several pieces of a checkpoint or state sync
 ALL = set(range(COUNT))
 
 # add(i) is the command that adds element i, without its key. find(client, key) returns the i that the value has.
-Sample = collections.namedtuple("Sample", "add find")
+# `create` is a command that must come first. Without `merges`, one side's concurrent additions win.
+Sample = collections.namedtuple("Sample", "add find create merges", defaults=[None, True])
 
 
 def text(i):
@@ -25,6 +26,10 @@ def listed_by(name, *rest):
     return lambda client, key: set(map(int, re.findall(r"<(\d+)>", repr(client.execute_command(name, key, *rest)))))
 
 
+def confirmed_by(name):
+    return lambda client, key: {i for i, found in enumerate(client.execute_command(name, key, *range(COUNT + 2))) if found}
+
+
 SAMPLES = {
     "string": Sample(lambda i: ("SETRANGE", i * WIDTH, text(i)), listed_by("GET")),
     "list": Sample(lambda i: ("RPUSH", text(i)), listed_by("LRANGE", 0, -1)),
@@ -32,11 +37,18 @@ SAMPLES = {
     "zset": Sample(lambda i: ("ZADD", i, text(i)), listed_by("ZRANGE", 0, -1)),
     "hash": Sample(lambda i: ("HSET", i, text(i)), listed_by("HVALS")),
     "stream": Sample(lambda i: ("XADD", "*", "f", text(i)), listed_by("XRANGE", "-", "+")),
+    "bloom": Sample(lambda i: ("BF.ADD", i), confirmed_by("BF.MEXISTS"), ("BF.RESERVE", 1e-6, 100, "EXPANSION", 700)),
+    "cuckoo": Sample(lambda i: ("CF.ADD", i), confirmed_by("CF.MEXISTS"), ("CF.RESERVE", 250000), merges=False),
+    "cms": Sample(lambda i: ("CMS.INCRBY", i, 1), confirmed_by("CMS.QUERY"), ("CMS.INITBYDIM", 20000, 4)),
+    "topk": Sample(lambda i: ("TOPK.ADD", i), confirmed_by("TOPK.QUERY"), ("TOPK.RESERVE", 2000, 8000, 4, 0.9), merges=False),
 }
 
 
 def add(client, kind, numbers, *keys):
     pipe = client.pipeline(transaction=False)
+    for key in keys:
+        if (create := SAMPLES[kind].create) and client.type(key) == "none":
+            pipe.execute_command(create[0], key, *create[1:])
     for name, *rest in map(SAMPLES[kind].add, numbers):
         for key in keys:
             pipe.execute_command(name, key, *rest)
@@ -111,11 +123,11 @@ def test_on_one_node(make_cluster, tmp_path, kind):
     assert digest(node.client(), key) != expected
 
 
-def await_values(nodes, step, key_of, numbers):
+def await_values(nodes, step, key_of, numbers, lost=frozenset()):
     for node in nodes:
         for kind in TYPES:
             await_event(f"node {node.node_id} has the {kind} after {step}",
-                        lambda: holds(node.redis, kind, key_of(kind), numbers), every=0.05)
+                        lambda: holds(node.redis, kind, key_of(kind), numbers if SAMPLES[kind].merges else numbers - lost), every=0.05)
 
 
 def test_conversion_state_sync_and_merge(make_mesh):
@@ -138,7 +150,7 @@ def test_conversion_state_sync_and_merge(make_mesh):
         add(b.redis, lower, [0], f"conflict:{kind}")
     mesh.heal()
     for step in "a merge", "a restart":
-        await_values(mesh, step, str, ALL | {COUNT, COUNT + 1})
+        await_values(mesh, step, str, ALL | {COUNT, COUNT + 1}, lost={COUNT})
         await_values(mesh, f"{step}, above a lower type", "conflict:{}".format, {0})
         assert a.redis.wait(1, 50000) == b.redis.wait(1, 50000) == 1
         assert b.stop() == 0

@@ -254,6 +254,23 @@ static bool may_evade_ban(const struct write *write)
 	return false;
 }
 
+/* A Bloom filter has no false negative, and a sketch counts each increment once. */
+static void check_filters(struct node *n, const long long *sum)
+{
+	for (unsigned i = 0; i < sim.writes; i++) {
+		if (sim.write[i].amount != 0 && node_has(n, i))
+			sim_require(strcmp(workload_command(n, sim.write[i].tag,
+							    "BF.EXISTS @bloom #", i),
+					   ":1\r\n") == 0,
+				    "the filter of node %u lacks item %u", n->id, i);
+	}
+	for (unsigned tag = 0; tag < sim.tags; tag++) {
+		const char *reply = workload_command(n, tag, "CMS.QUERY @sketch sum", 0);
+		sim_require(strtoll(strchr(reply, ':') + 1, NULL, 10) == sum[tag],
+			    "wrong sketch on node %u: %s is not %lld", n->id, reply, sum[tag]);
+	}
+}
+
 void check_node(struct node *n)
 {
 	long long sum[TAGS_MAX] = { 0 };
@@ -282,6 +299,8 @@ void check_node(struct node *n)
 		check_sum(n, tag, "HGET @hash sum", -sum[tag]);
 		check_sum(n, tag, "ZSCORE @zset sum", sum[tag]);
 	}
+	if (sim.has_filters)
+		check_filters(n, sum);
 }
 
 static const struct vector *vector_of(struct node *n, unsigned p)

@@ -157,6 +157,7 @@ struct sim {
 	uint64_t latency_us, pipe_bytes;
 	uint64_t bytes_per_s; /* in each direction of a connection; 0: no limit */
 	bool fragments, flushes;
+	bool has_filters;                 /* each tracked increment also writes them */
 	bool is_causal, checks_causality; /* see causal.h */
 	bool is_strong;                   /* as well; see strong.h */
 	uint64_t pending_bytes, consistency_wait_ms;

@@ -39,6 +39,15 @@ static void upgrade_next(unsigned burst)
 	node_kill_gossip(n, n->resume_us > sim.now_us ? n->resume_us - sim.now_us : 0);
 }
 
+/* Seeds from here to twice as much also write filters. */
+#define FILTER_SEEDS_FROM 10000000000ull
+
+static void begin_filters(void)
+{
+	sim_run(3 * SECOND); /* until the cluster uses version 4 */
+	sim.has_filters = true;
+}
+
 static uint64_t run_seed(uint64_t seed)
 {
 	static const unsigned sizes[] = { 3, 3, 4, 3, 5, 3, 4, 3, 6, 3, 4, 3, 5, 3, 3, 7 };
@@ -52,6 +61,8 @@ static uint64_t run_seed(uint64_t seed)
 		n->protocol_max = seed % UPGRADE_EVERY == 0 ? PEER_VERSION_OLDEST : 0;
 	sim.piece_bytes = seed % 4 == 1 ? 0 : 32u << seed % 5;
 	sim_start();
+	if (seed >= FILTER_SEEDS_FROM && seed < FILTER_SEEDS_FROM * 2 && seed % UPGRADE_EVERY != 0)
+		begin_filters();
 	unsigned calm = 2 + below(4), pace_ms = one_in(8) ? 600 : 120;
 	for (unsigned burst = 0; burst < BURSTS; burst++) {
 		sim_run(below(one_in(3) ? 3 : pace_ms) * MS);
@@ -130,6 +141,14 @@ START_TEST(test_sim_converges_under_faults)
 		ck_assert(leaves > 0 && joins > 0 && late > 0 && pieces > 0 && steps > 0);
 	if (count >= SEEDS)
 		ck_assert(rarest > 0 && states > 0 && refusals > 0 && rescued > 0);
+}
+END_TEST
+
+START_TEST(test_sim_merges_filters)
+{
+	signal(SIGABRT, print_seed);
+	for (uint64_t i = 0; i < (test_is_long() ? 200 : 10) / SLOWDOWN; i++)
+		(void)run_seed(FILTER_SEEDS_FROM + i);
 }
 END_TEST
 
@@ -253,6 +272,7 @@ int main(void)
 		{ "test_sim_converges_under_faults", test_sim_converges_under_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_sim_converges_with_a_member_that_nobody_remembers),
+		TEST_SLOW(test_sim_merges_filters),
 		TEST_SLOW(test_sim_limits_exemptions),
 		TEST_SLOW(test_sim_replays_exactly),
 		TEST_SLOW(test_sim_eventual_mode_is_not_causal),

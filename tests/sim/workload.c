@@ -110,6 +110,27 @@ static unsigned commit(struct write *write)
 	return sim.writes - 1;
 }
 
+static void create_if_absent(struct node *n, unsigned tag, const char *key, const char *line)
+{
+	char name[LINE_BYTES];
+	struct key k;
+	harness_fill_in(name, sizeof(name), key, sim.tag[tag].text, 0);
+	key_init(&k, name, strlen(name));
+	const struct harness *h = &worker_of(n, tag)->h;
+	if (keyspace_find(&h->sh, h->db, &k) == NULL)
+		run_in_tx(n, tag, line, 0);
+}
+
+static void write_filters(struct node *n, unsigned tag, uint64_t amount)
+{
+	create_if_absent(n, tag, "@sketch", "CMS.INITBYDIM @sketch 9 2");
+	create_if_absent(n, tag, "@top", "TOPK.RESERVE @top 2 2 2 1");
+	run_in_tx(n, tag, "CMS.INCRBY @sketch sum #", amount);
+	run_in_tx(n, tag, "BF.INSERT @bloom CAPACITY 2 ITEMS #", sim.writes);
+	run_in_tx(n, tag, "CF.INSERT @cuckoo CAPACITY 16 ITEMS #", sim.writes);
+	run_in_tx(n, tag, "TOPK.ADD @top #", amount % 5);
+}
+
 static struct write *begin_increment(struct node *n, unsigned tag)
 {
 	struct write *write = begin_write(n, tag, WRITE_INCREMENT);
@@ -117,6 +138,8 @@ static struct write *begin_increment(struct node *n, unsigned tag)
 	run_in_tx(n, tag, "INCRBY @sum #", write->amount);
 	run_in_tx(n, tag, "HINCRBY @hash sum -#", write->amount);
 	run_in_tx(n, tag, "ZINCRBY @zset # sum", write->amount);
+	if (sim.has_filters)
+		write_filters(n, tag, write->amount);
 	return write;
 }
 
@@ -284,6 +307,7 @@ static void random_command(struct node *n, unsigned tag)
 	const struct shapes *shapes;
 	generator.on = worker_enter(worker_of(n, tag));
 	generator.on->db = 0;
+	generator.has_modules = sim.has_filters;
 	generator.tag = sim.tag[tag].text;
 	do
 		shapes = commands_row_for(&generator, sim.favorite);

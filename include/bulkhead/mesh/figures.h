@@ -5,7 +5,7 @@
 #include "bulkhead/base/settings.h"
 #include "bulkhead/mesh/page.h"
 
-enum { FIGURES_MAX = 80 };
+enum { FIGURES_MAX = 96 };
 
 struct figure_source {
 	struct gossip_status status;

@@ -111,6 +111,18 @@ struct rdb_element {
 
 typedef void (*rdb_element_fn)(const struct rdb_element *e, void *arg);
 
+/* A module's value as the commands "COMMAND key cursor chunk" that load it. */
+struct rdb_chunks {
+	uint64_t bytes_max; /* of a chunk, other than the first */
+	void (*take)(struct rdb_chunks *c, const void *bytes, uint64_t len);
+	const char *command; /* set for take() */
+	uint64_t cursor;     /* likewise; 1 for the first chunk */
+};
+
+/* Hands over the chunks of a RDB_VALUE_WHOLE. Returns false, with none handed over, if the value
+ * is malformed or its type has no such command. */
+bool rdb_file_chunks(const struct rdb_file *f, struct rdb_chunks *chunks);
+
 void rdb_file_init(struct rdb_file *f, struct input *in);
 void rdb_file_fini(struct rdb_file *f);
 

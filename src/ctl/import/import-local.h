@@ -122,6 +122,8 @@ void import_key_exists(struct import *im, const struct rdb_file *f);
  * RDB_VALUE_TOO_LONG if the server cannot take it. False: the file is corrupt. */
 bool import_pieces(struct import *im, struct rdb_file *f);
 void import_pieces_string(struct import *im, struct rdb_file *f);
+/* The same for a module's value. Returns false, with nothing sent, if it cannot be split. */
+bool import_pieces_module(struct import *im, const struct rdb_file *f);
 /* Reads past the current key's value. False: the file is corrupt. */
 bool import_pieces_skip(struct rdb_file *f);
 

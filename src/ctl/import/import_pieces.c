@@ -101,6 +101,46 @@ void import_pieces_string(struct import *im, struct rdb_file *f)
 	buf_free(&text);
 }
 
+/* ---- values of modules ---------------------------------------------------------------------- */
+
+struct chunks {
+	struct rdb_chunks source;
+	struct import *im;
+	const struct rdb_file *f;
+	bool is_wanted;
+	uint64_t losses; /* before the first chunk */
+};
+
+static void send_chunk(struct rdb_chunks *source, const void *bytes, uint64_t len)
+{
+	struct chunks *c = (struct chunks *)(void *)source;
+
+	if (source->cursor == 1) {
+		c->is_wanted = clear_key(c->im, c->f);
+		c->losses = c->im->losses.count;
+	}
+	if (!c->is_wanted || c->im->losses.count != c->losses)
+		return;
+	resp_write_bulk_int(begin(c->im, c->f, source->command, 2), (int64_t)source->cursor);
+	put_long(c->im, bytes, len);
+	import_key_sent(c->im, c->f);
+	client_finish(c->im->server);
+	import_progress(c->im);
+}
+
+bool import_pieces_module(struct import *im, const struct rdb_file *f)
+{
+	struct chunks c = { { .bytes_max = PIECE_BYTES, .take = send_chunk }, .im = im, .f = f };
+
+	if (!rdb_file_chunks(f, &c.source))
+		return false;
+	if (c.is_wanted && im->losses.count != c.losses)
+		(void)ask_key(im, f, "UNLINK"); /* half a filter would deny items that it had */
+	else if (c.is_wanted)
+		set_expiry(im, f);
+	return true;
+}
+
 /* ---- lists, sets, sorted sets and hashes ---------------------------------------------------- */
 
 /* Completes a command with the collected arguments. */

@@ -96,6 +96,20 @@ static void restore(struct import *im, const struct rdb_file *f)
 	import_key_sent(im, f);
 }
 
+static void import_whole(struct import *im, struct rdb_file *f)
+{
+	if (f->value_len > f->whole_max && import_pieces_module(im, f))
+		return;
+	if (f->value_len <= whole_max(im)) {
+		if (!import_strings_add(im, f))
+			restore(im, f);
+	} else if (f->kind == IMPORT_STRING_KIND) {
+		import_pieces_string(im, f);
+	} else { /* a module's value, or a ziplist or zipmap from before Redis 7.0 */
+		f->fit = RDB_VALUE_TOO_LONG;
+	}
+}
+
 /* ---- items ---- */
 
 static bool import_key(struct import *im, struct rdb_file *f)
@@ -112,16 +126,10 @@ static bool import_key(struct import *im, struct rdb_file *f)
 		return import_pieces_skip(f);
 	}
 	im->keys++;
-	if (f->fit == RDB_VALUE_WHOLE && f->value_len > whole_max(im)) {
-		if (f->kind == IMPORT_STRING_KIND)
-			import_pieces_string(im, f);
-		else /* a ziplist or zipmap, before Redis 7.0 */
-			f->fit = RDB_VALUE_TOO_LONG;
-	} else if (f->fit == RDB_VALUE_WHOLE && !import_strings_add(im, f)) {
-		restore(im, f);
-	} else if (f->fit == RDB_VALUE_LARGE && !import_pieces(im, f)) {
+	if (f->fit == RDB_VALUE_WHOLE)
+		import_whole(im, f);
+	else if (f->fit == RDB_VALUE_LARGE && !import_pieces(im, f))
 		return false;
-	}
 	if (f->fit == RDB_VALUE_TOO_LONG)
 		lose_key(im, f, "its value or one of its elements exceeds " IMPORT_LIMITS);
 	if (f->fit == RDB_VALUE_MODULE) {

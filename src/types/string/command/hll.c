@@ -4,6 +4,8 @@
 #include <math.h>
 #include <string.h>
 
+#include "bulkhead/base/murmur.h"
+
 enum {
 	INDEX_BITS = 14, /* of a hash: the register */
 	RANK_BITS = 64 - INDEX_BITS,
@@ -60,29 +62,6 @@ void hll_outdate(uint8_t *bytes)
 }
 
 /* ---- hash ---- */
-
-/* MurmurHash64A (Appleby, public domain). */
-static uint64_t murmur64a(const uint8_t *p, size_t len, uint64_t seed)
-{
-	const uint64_t m = 0xc6a4a7935bd1e995ull;
-	const unsigned r = 47;
-	uint64_t h = seed ^ (len * m), word;
-	for (; len >= sizeof(word); len -= sizeof(word), p += sizeof(word)) {
-		memcpy(&word, p, sizeof(word));
-		word *= m;
-		word = (word ^ word >> r) * m;
-		h = (h ^ word) * m;
-	}
-	if (len > 0) {
-		word = 0;
-		memcpy(&word, p, len);
-		h = (h ^ word) * m;
-	}
-	h = (h ^ h >> r) * m;
-	return h ^ h >> r;
-}
-
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the hash reads words as they are");
 
 unsigned hll_hash(const void *element, size_t len, uint8_t *ret_value)
 {

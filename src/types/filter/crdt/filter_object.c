@@ -1,0 +1,438 @@
+/* How the four filter types replicate; versions.h has the model.
+ *
+ *   operation:  FILTER_OP_CREATE u8 | command varint | edits
+ *               FILTER_OP_EDIT u8 | command varint | version u64 | share u64 | folded varint
+ *                 | edits
+ *   state:      for each share: struct share | its version's value as a section of edits, empty
+ *               except in the first share | its subtotal likewise, empty if it is implicit
+ *
+ * A creation also removes the versions that its origin had seen. `folded` is 0, or another share of
+ * the origin that joins this one: each restart adds a share, and they must not pile up.
+ */
+#include "bulkhead/base/settings.h"
+#include "bulkhead/command/modules.h"
+#include "cell/conflicts.h"
+#include "object/digest.h"
+#include "object/key.h"
+#include "object/op.h"
+#include "object/scratch.h"
+#include "object/stamps.h"
+#include "types/filter/crdt/versions.h"
+
+static void put_edit(const struct filter_edit *edit, struct buf *out)
+{
+	buf_reserve(out, FILTER_EDIT_HEAD_MAX + edit->len);
+	out->len += filter_edit_encode(edit, (uint8_t *)out->data + out->len);
+}
+
+static struct filter_edits get_edits(struct wire *in, struct slice bytes)
+{
+	const struct filter_edits edits = filter_edits_in(bytes.ptr, bytes.len);
+	(void)wire_require(in, filter_edits_are_valid(edits));
+	return edits;
+}
+
+/* ---- local writes ---- */
+
+static void remove_all(struct versions *v)
+{
+	while (v->count > 0)
+		version_remove(v, v->shares[0].version);
+}
+
+/* Makes the data the only version. */
+static void start_version(struct versions *v)
+{
+	const uint64_t dot = v->o->sh->tx.fixed_stamp;
+	remove_all(v);
+	share_put(v, (struct share){ dot, dot, dot });
+}
+
+static void record_creation(struct versions *v, const struct effect *e, struct filter_edits value)
+{
+	start_version(v);
+	struct buf *out = object_op_begin(v->o);
+	wire_put_u8(out, FILTER_OP_CREATE);
+	wire_put_varint(out, e->offset);
+	/* A longer delta is never sent: peers get the value by state sync. */
+	const uint64_t end = out->len + DELTA_BYTES_MAX;
+	for (struct filter_edit edit; out->len <= end && filter_edits_next(&value, &edit);)
+		put_edit(&edit, out);
+	object_op_end(v->o);
+}
+
+/* Returns the next share of the latest version that this node may extend, or NULL. */
+static struct share *own_share(const struct versions *v, const struct share *after)
+{
+	const struct object *o = v->o;
+	const struct span own = replica_own_span(o->r, o->key->partition);
+	SHARES_EACH (s, v) {
+		if (s->version != v->shares[v->count - 1].version || (after != NULL && s <= after))
+			continue;
+		/* In strong mode no write is concurrent with another. */
+		if (span_covers(&own, s->dot) || s->dot == o->sh->tx.fixed_stamp ||
+		    o->sh->recording.is_strong)
+			return s;
+	}
+	return NULL;
+}
+
+/* The data can have tables that came with another version. The edits may need them. */
+static void put_missing_tables(const struct versions *v, uint64_t version, struct buf *out)
+{
+	const struct filter *data = filter_of(object_data(v->o)),
+			    *value = version_value(v, version);
+	struct filter_edits header = filter_edits_of(data);
+	for (uint64_t table = 0; value != NULL && table < data->count; table++) {
+		const uint64_t bytes = filter_table_bytes(data, table);
+		if (bytes > filter_table_bytes(value, table))
+			put_edit(&(struct filter_edit){ FILTER_GROW, table, bytes, NULL, 0 }, out);
+	}
+	for (struct filter_edit edit;
+	     out->len > 0 && filter_edits_next(&header, &edit) && edit.table == FILTER_HEADER;)
+		put_edit(&edit, out);
+}
+
+static void record_edit(struct versions *v, const struct effect *e, const struct share *own)
+{
+	const struct share share = { v->shares[v->count - 1].version,
+				     own != NULL ? own->dot : e->stamp, e->stamp };
+	struct share *folded = own != NULL ? own_share(v, own) : NULL;
+	struct buf *edits = replica_buffer(v->o->r);
+	if (v->is_spread)
+		put_missing_tables(v, share.version, edits);
+	buf_append(edits, e->value, e->value_len);
+
+	struct buf *out = object_op_begin(v->o);
+	wire_put_u8(out, FILTER_OP_EDIT);
+	wire_put_varint(out, e->offset);
+	wire_put_u64(out, share.version);
+	wire_put_u64(out, share.dot);
+	wire_put_varint(out, folded != NULL ? folded->dot : 0);
+	buf_append(out, edits->data, edits->len);
+	object_op_end(v->o);
+
+	if (folded != NULL)
+		share_fold(v, folded, share.dot);
+	version_edit(v, share, filter_edits_in(slice_of_buf(edits).ptr, edits->len), true);
+}
+
+/* Edits that do not commute fit only the state that they were made on, which a peer may have left.
+ * So only the node that created such a version edits it, and any other sends a new one. */
+static void record(struct object *o, const struct effect *e)
+{
+	struct versions v = versions_load(o);
+	const struct share *own = own_share(&v, NULL);
+	if (e->operation == FILTER_OP_CREATE)
+		record_creation(&v, e, filter_edits_in(e->value, e->value_len));
+	else if (versions_commute(&v) ? v.count > 0 : own != NULL && !v.is_spread)
+		record_edit(&v, e, own);
+	else
+		record_creation(&v, e, filter_edits_of(filter_of(object_data(o))));
+	versions_store_meta(&v);
+}
+
+static void record_removal(struct object *o)
+{
+	struct versions v = versions_load(o);
+	remove_all(&v);
+	versions_store_meta(&v);
+}
+
+static bool convert(struct object *o, struct conversion *c)
+{
+	struct versions v = versions_load(o);
+	(void)c;
+	start_version(&v);
+	versions_store_meta(&v);
+	return true;
+}
+
+static bool outlives_removal(const struct effect *e)
+{
+	return e->operation == FILTER_OP_CREATE ||
+	       filter_rule(e->type, FILTER_HEADER) == FILTER_OVERWRITE;
+}
+
+/* ---- states ---- */
+
+/* A share of the other side, with its version's value if it is the first. */
+struct peer_share {
+	struct share share;
+	struct filter_edits value, subtotal;
+};
+
+struct peer_shares {
+	const struct peer_share *at;
+	size_t count;
+};
+
+static struct peer_shares peer_shares_in(const struct buf *list)
+{
+	return (struct peer_shares){ (const void *)list->data,
+				     list->len / sizeof(struct peer_share) };
+}
+
+/* `dot` 0 stands for any share of the version. */
+static bool peer_has(struct peer_shares theirs, uint64_t version, uint64_t dot)
+{
+	for (size_t i = 0; i < theirs.count; i++) {
+		const struct share *s = &theirs.at[i].share;
+		if (s->version == version && (dot == 0 || s->dot == dot))
+			return true;
+	}
+	return false;
+}
+
+static struct peer_shares describe(struct object *o)
+{
+	const struct versions v = versions_load(o);
+	struct buf *list = replica_buffer(o->r);
+	SHARES_EACH (s, &v) {
+		const struct peer_share described = {
+			*s,
+			filter_edits_of(share_is_first(&v, s) ? version_value(&v, s->version)
+							      : NULL),
+			filter_edits_of(share_subtotal(&v, s->dot)),
+		};
+		buf_append(list, &described, sizeof(described));
+	}
+	return peer_shares_in(list);
+}
+
+/* Equal states get equal bytes: zeros at the ends of pages are left out, and a subtotal's tables
+ * have the sizes of its version's. */
+static void put_section(struct filter_edits edits, const struct filter *version, struct buf *out)
+{
+	const size_t begin = wire_begin_section(out);
+	for (struct filter_edit edit; version != NULL && filter_edits_next(&edits, &edit);) {
+		const uint64_t whole_words = (filter_trim(edit.bytes, edit.len) + 7) / 8 * 8;
+		edit.len = whole_words < edit.len ? whole_words : edit.len;
+		if (edit.kind == FILTER_GROW)
+			edit.offset = filter_table_bytes(version, edit.table);
+		if (edit.kind == FILTER_GROW || edit.len > 0)
+			put_edit(&edit, out);
+	}
+	wire_end_section(out, begin);
+}
+
+static void dump(struct object *o, struct buf *out)
+{
+	const struct peer_shares all = describe(o);
+	const struct filter *version = NULL;
+	for (size_t i = 0; i < all.count; i++) {
+		if (all.at[i].value.value != NULL)
+			version = all.at[i].value.value;
+		buf_append(out, &all.at[i].share, sizeof(struct share));
+		put_section(all.at[i].value, version, out);
+		put_section(all.at[i].subtotal, version, out);
+	}
+}
+
+/* Removes the versions that the other side has seen and does not have. */
+static void remove_seen(struct versions *v, const struct vector *seen, struct peer_shares theirs)
+{
+	for (size_t i = 0; i < v->count;) {
+		const uint64_t version = v->shares[i].version;
+		if (!vector_covers(seen, version) || peer_has(theirs, version, 0)) {
+			i++;
+			continue;
+		}
+		SHARES_EACH (s, v) {
+			if (s->version == version && !vector_covers(seen, s->last))
+				conflict_note(v->o, CONFLICT_CHANGE_LOST, 0, s->last);
+		}
+		version_remove(v, version);
+	}
+}
+
+/* The next two get the other side's shares of one version. */
+static void adopt_version(struct versions *v, struct peer_shares theirs)
+{
+	version_add(v, theirs.at->share.version, theirs.at->value);
+	for (size_t i = 0; i < theirs.count; i++) {
+		share_put(v, theirs.at[i].share);
+		if (theirs.count > 1)
+			share_set_subtotal(v, theirs.at[i].share.dot, theirs.at[i].subtotal);
+	}
+}
+
+static void merge_version(struct versions *v, struct peer_shares theirs, const struct sides *sides)
+{
+	const uint64_t version = theirs.at->share.version;
+	bool has_news = false;
+	for (const struct peer_share *p = theirs.at; p < theirs.at + theirs.count; p++) {
+		const struct share *ours = share_find(v, version, p->share.dot);
+		if (ours != NULL ? ours->last >= p->share.last
+				 : vector_covers(sides->ours, p->share.dot))
+			continue;
+		if (!has_news)
+			version_split(v, version);
+		has_news = true;
+		share_put(v, p->share);
+		share_set_subtotal(v, p->share.dot, theirs.count > 1 ? p->subtotal : p->value);
+	}
+	if (!has_news)
+		return;
+	for (size_t i = v->count; i-- > 0;) {
+		struct share *s = &v->shares[i];
+		if (s->version == version && vector_covers(sides->theirs, s->dot) &&
+		    !peer_has(theirs, version, s->dot))
+			share_remove(v, s); /* it was folded into one of the newer shares */
+	}
+	version_join(v, version, theirs.at->value);
+}
+
+static void set_event(struct object *o, uint64_t command)
+{
+	const bool is_known =
+		command < COMMAND__COUNT && (command_table[command].acl & ACL_FILTERS);
+	o->event = is_known ? command_table[command].name : "restore";
+	o->event_class = is_known ? NOTIFY_MODULE : NOTIFY_GENERIC;
+}
+
+static void merge_shares(struct object *o, struct peer_shares theirs, const struct sides *sides)
+{
+	struct versions v = versions_load(o);
+	remove_seen(&v, sides->theirs, theirs);
+	for (size_t first = 0, end = 0; first < theirs.count; first = end) {
+		const uint64_t version = theirs.at[first].share.version;
+		while (end < theirs.count && theirs.at[end].share.version == version)
+			end++;
+		const struct peer_shares of_version = { theirs.at + first, end - first };
+		if (version_shares(&v, version) > 0)
+			merge_version(&v, of_version, sides);
+		else if (!vector_covers(sides->ours, version))
+			adopt_version(&v, of_version);
+	}
+	versions_store(&v);
+	if (v.has_changed && v.count > 0)
+		set_event(o, 0);
+}
+
+static bool merge(struct object *o, struct wire *state, const struct sides *sides)
+{
+	struct buf *list = replica_buffer(o->r);
+	for (uint64_t previous = 0; state->left > 0;) {
+		struct peer_share p = { .share.version = wire_u64(state) };
+		p.share.dot = wire_u64(state);
+		p.share.last = wire_u64(state);
+		p.value = get_edits(state, wire_section(state));
+		p.subtotal = get_edits(state, wire_section(state));
+		if (!wire_require(state, p.share.version >= previous &&
+						 vector_covers(sides->theirs, p.share.version) &&
+						 vector_covers(sides->theirs, p.share.dot)))
+			return false;
+		previous = p.share.version;
+		buf_append(list, &p, sizeof(p));
+	}
+	merge_shares(o, peer_shares_in(list), sides);
+	return true;
+}
+
+/* One step, because sums must not meet an operation when they are half merged. It copies nothing,
+ * and reads no page of a version that has not changed. */
+static bool merge_piece(struct object *o, struct object *from, const struct sides *sides,
+			struct merge_cursor *cursor)
+{
+	if (cursor == NULL)
+		merge_shares(o, describe(from), sides);
+	return true;
+}
+
+/* ---- operations ---- */
+
+static bool apply_creation(struct versions *v, struct op *op)
+{
+	struct wire *in = &op->payload;
+	const struct peer_share created = { .share = { op->dot, op->dot, op->dot },
+					    .value = get_edits(in, wire_take(in, in->left)) };
+	if (in->is_bad)
+		return false;
+	remove_seen(v, op->seen, (struct peer_shares){ 0 });
+	adopt_version(v, (struct peer_shares){ &created, 1 });
+	return true;
+}
+
+static bool apply_edit(struct versions *v, struct op *op)
+{
+	struct wire *in = &op->payload;
+	const uint64_t version = wire_u64(in), dot = wire_u64(in), folded_dot = wire_varint(in);
+	const struct filter_edits edits = get_edits(in, wire_take(in, in->left));
+	if (!wire_require(in, folded_dot != dot && vector_covers(op->seen, dot)))
+		return false;
+	if (version_shares(v, version) == 0) {
+		conflict_note(v->o, CONFLICT_CHANGE_LOST, 0, op->dot);
+		return true;
+	}
+	struct share *folded = share_find(v, version, folded_dot);
+	if (folded != NULL && share_find(v, version, dot) != NULL)
+		share_fold(v, folded, dot);
+	version_edit(v, (struct share){ version, dot, op->dot }, edits, false);
+	return true;
+}
+
+static bool apply(struct object *o, struct op *op)
+{
+	struct versions v = versions_load(o);
+	const unsigned operation = wire_u8(&op->payload);
+	const uint64_t command = wire_varint(&op->payload);
+	if (operation > FILTER_OP_EDIT ||
+	    !(operation == FILTER_OP_CREATE ? apply_creation(&v, op) : apply_edit(&v, op)))
+		return false;
+	versions_store(&v);
+	if (v.has_changed)
+		set_event(o, command);
+	return true;
+}
+
+/* ---- the audit ---- */
+
+/* Part 0 is the data. Each share has two more: its version's value, and its subtotal. */
+static const struct filter *part_value(const struct versions *v, uint64_t part)
+{
+	if (part == 0)
+		return filter_of(object_data(v->o));
+	const struct share *s = &v->shares[(part - 1) / 2];
+	if (part % 2 == 0)
+		return share_subtotal(v, s->dot);
+	return v->is_spread && share_is_first(v, s) ? version_value(v, s->version) : NULL;
+}
+
+/* Leaves out zeros at the ends of pages: a subtotal's size depends on the order of edits. */
+static bool digest(struct object *o, struct digest *d)
+{
+	const struct versions v = versions_load(o);
+	struct digest_cursor *c = &d->cursor;
+	if (c->part > 2 * v.count) {
+		digest_add(d, o, digest_bytes(d, 0, slice_of_buf(v.memory)));
+		return true;
+	}
+	struct filter_edits edits = { .value = part_value(&v, c->part),
+				      .table = c->at,
+				      .step = c->minor };
+	for (const uint64_t end = d->work + DIGEST_PIECE; d->work < end; d->work++) {
+		struct filter_edit edit;
+		if (!filter_edits_next(&edits, &edit)) {
+			*c = (struct digest_cursor){ .part = c->part + 1 };
+			return false;
+		}
+		const struct slice bytes = { edit.bytes, filter_trim(edit.bytes, edit.len) };
+		const uint64_t place =
+			digest_mix(digest_mix(digest_mix(0, c->part), edit.table), edit.offset);
+		if (bytes.len > 0)
+			digest_add(d, o, digest_bytes(d, place, bytes));
+	}
+	*c = (struct digest_cursor){ c->part, edits.table, edits.step };
+	return false;
+}
+
+#define FILTER_METHODS \
+	OBJECT_METHODS(record, record_removal, apply, dump, merge, digest, convert, \
+		       outlives_removal), \
+		.merge_piece = merge_piece, .drop_derived = record_removal
+
+const struct object_type bloom_object = { FILTER_METHODS };
+const struct object_type cuckoo_object = { FILTER_METHODS };
+const struct object_type cms_object = { FILTER_METHODS };
+const struct object_type topk_object = { FILTER_METHODS };

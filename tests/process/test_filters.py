@@ -1,0 +1,62 @@
+"""Filters under kills and restarts, in import, and beside the other features of a cluster."""
+import sys
+
+import pytest
+import redis
+
+import harness
+from harness import await_event
+
+sys.path.append(str(harness.TOP / "tests/integration"))
+import filter_model  # pylint: disable=wrong-import-position,wrong-import-order
+from wire import Connection, encode  # pylint: disable=wrong-import-position,wrong-import-order
+
+
+def test_agrees_with_the_model_through_kills_and_restarts(make_cluster):
+    node = make_cluster(appendonly="yes")
+    rng, models, wire = harness.seeded(), filter_model.samples(), Connection(node.port)
+    for key, model in models.items():
+        assert wire(*filter_model.with_key(key, model.creation)) == "OK"
+    for turn in range(harness.long_or_short(60, 4)):
+        commands, replies = filter_model.random_steps(rng, models, 800)
+        wire.send_raw(b"".join(encode(*command) for command in commands))
+        first = wire.read()
+        node.await_successor(node.kill("worker", turn % 2)[0])
+        assert [first] + [wire.read() for _ in replies[1:]] == replies
+        if turn % 4 == 2:
+            assert wire("SAVE") == "OK"
+        if turn % 2:
+            wire.close()
+            assert node.stop() == 0
+            node.start_again()
+            wire = Connection(node.port)
+        for key, model in models.items():
+            assert wire("DUMP", key)[:-10] == model.value(), key
+    wire.close()
+
+
+def test_import_splits_filters_that_exceed_a_request(make_cluster, tmp_path):
+    node = make_cluster(appendonly="yes", enable_debug_command="yes")
+    run = node.client().execute_command
+    run("BF.INSERT", "bloom", "CAPACITY", 100, "EXPANSION", 10000, "ITEMS", *range(500))
+    run("CF.INSERT", "cuckoo", "CAPACITY", 1000000, "ITEMS", *range(500), *"aaaaa")
+    run("EXPIREAT", "bloom", 4000000000)
+    before = run("DEBUG", "DIGEST")
+    node.ctl("export", str(tmp_path / "all.rdb"))
+    run("CONFIG", "SET", "proto-max-bulk-len", "1mb")
+    node.ctl("import", "--flush", str(tmp_path / "all.rdb"))
+    assert run("DEBUG", "DIGEST") == before and run("EXPIRETIME", "bloom") == 4000000000
+
+
+def test_a_filter_must_fit_into_node_memory(make_cluster):
+    client = make_cluster(node_memory="256mb").client()
+    with pytest.raises(redis.ResponseError, match="Insufficient memory"):
+        client.execute_command("BF.RESERVE", "k", 0.001, 500000000)
+    assert client.dbsize() == 0
+
+
+def test_a_member_without_peers_takes_filters_and_raises_its_version(make_mesh):
+    node, = make_mesh([1])
+    assert node.cluster_status()["protocol"] == 2
+    assert node.redis.execute_command("BF.ADD", "k", "a") == 1
+    await_event("older nodes are refused", lambda: node.cluster_status()["protocol"] == 4, every=0.02)
