@@ -44,7 +44,7 @@ static void begin_run(struct clockpage *page)
 	}
 	page->started_mono_ms = clock_mono_ms();
 	page->node_started_ms = clock_real_ms();
-	page->shutdown.is_waiting = page->shutdown.until_ms = 0;
+	page->shutdown.is_final = page->shutdown.is_waiting = page->shutdown.until_ms = 0;
 	page->start.ready_mono_ms = 0;
 	page->start.catch_up = page->start.next_catch_up;
 	page->start.next_catch_up = 0;
