@@ -81,6 +81,7 @@ spec:
             - {name: BULKHEAD_SHARDS, value: "2"}
             - {name: BULKHEAD_PROXIES, value: "1"}
             - {name: BULKHEAD_WRITERS, value: primary}
+            - {name: BULKHEAD_REPLICATE_USERS, value: "yes"}
             - {name: BULKHEAD_PRIMARY_PORT, value: "6380"}
             - {name: BULKHEAD_PEER_BIND, value: "* -::*"}
             - {name: BULKHEAD_PEER_ANNOUNCE_ADDRESS, value: "$(POD_NAME).bulkhead:16379"}

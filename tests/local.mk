@@ -622,6 +622,7 @@ EXTRA_DIST += \
 	tests/process/test_colocate_cluster.py \
 	tests/process/test_command_numbers.py \
 	tests/process/test_rename.py \
+	tests/process/test_replicated_users.py \
 	tests/process/test_request_memory.py \
 	tests/process/test_script_cache.py \
 	tests/process/test_script_memory.py \
@@ -634,6 +635,8 @@ EXTRA_DIST += \
 	tests/process/counting_client.py \
 	tests/process/slots.py \
 	tests/process/test_cluster_clients.py \
+	tests/process/test_cluster_commands.py \
+	tests/process/test_cluster_import.py \
 	tests/process/test_cluster_protocol.py \
 	tests/process/test_gossip.py \
 	tests/process/test_membership.py \

@@ -19,9 +19,9 @@ static struct library_notice describe(const struct shard *sh, struct slice name,
 				      const struct library_version *v)
 {
 	const struct library *lib = libraries_find(sh, name.ptr, name.len);
-	struct library_notice n = { .kind = LIBRARY_OFFER, .name = name };
+	struct library_notice n = { .kind = NOTICE_OFFER, .name = name };
 	if (v != NULL)
-		n.state = (struct library_state){ v->version, false, v->removed_ms };
+		n.state = (struct definition_state){ v->version, false, v->removed_ms };
 	if (lib == NULL)
 		return n;
 	n.state.is_present = true;
@@ -32,7 +32,7 @@ static struct library_notice describe(const struct shard *sh, struct slice name,
 	return n;
 }
 
-static void put(struct buf *out, enum library_notice_kind kind, struct library_notice n)
+static void put(struct buf *out, enum notice_type kind, struct library_notice n)
 {
 	size_t begin = worker_message_begin(out, WORKER_LIBRARY);
 	n.kind = kind;
@@ -47,11 +47,11 @@ void libraries_offer(struct replica *r, struct buf *out)
 		return;
 	r->libraries_offered = s->library_changes;
 	for (const struct library_version *v = s->versions; v != NULL; v = v->next)
-		put(out, LIBRARY_OFFER, describe(r->sh, (struct slice){ v->name, v->name_len }, v));
+		put(out, NOTICE_OFFER, describe(r->sh, (struct slice){ v->name, v->name_len }, v));
 	for (const struct library *lib = s->libraries; lib != NULL; lib = lib->next) {
 		const struct slice name = { library_name(lib), lib->name_len };
 		if (library_version_find(r->sh, name.ptr, name.len) == NULL)
-			put(out, LIBRARY_OFFER, describe(r->sh, name, NULL));
+			put(out, NOTICE_OFFER, describe(r->sh, name, NULL));
 	}
 }
 
@@ -72,8 +72,8 @@ static enum refusal merge(struct replica *r, void *arg)
 
 /* As with a write's stamp. A version that merely counts on from this shard's is never early, so
  * changes replicate after all clocks have been set back. */
-static bool is_early(const struct replica *r, const struct library_state *s,
-		     const struct library_state *own)
+static bool is_early(const struct replica *r, const struct definition_state *s,
+		     const struct definition_state *own)
 {
 	return (s->version - own->version > CHANGES_MAX && replica_is_time_early(r, s->version)) ||
 	       (!s->is_present && replica_is_time_early(r, s->tie));
@@ -86,16 +86,16 @@ void libraries_serve(struct replica *r, struct wire *in, enum refusal pressure, 
 		return;
 	const struct library_notice own =
 		describe(r->sh, n.name, library_version_find(r->sh, n.name.ptr, n.name.len));
-	if (n.kind == LIBRARY_ASK) {
+	if (n.kind == NOTICE_ASK) {
 		if (own.state.is_present &&
 		    own.name.len + own.data.len <= LIBRARY_REPLICATED_BYTES_MAX)
-			put(out, LIBRARY_BODY, own);
-	} else if (library_state_compare(&n.state, &own.state) <= 0) {
-		put(out, LIBRARY_OFFER, own);
+			put(out, NOTICE_BODY, own);
+	} else if (definition_state_compare(&n.state, &own.state) <= 0) {
+		put(out, NOTICE_OFFER, own);
 	} else if (pressure != REFUSAL_NONE || is_early(r, &n.state, &own.state)) {
 		return;
-	} else if (n.kind == LIBRARY_OFFER && n.state.is_present) {
-		put(out, LIBRARY_ASK, n);
+	} else if (n.kind == NOTICE_OFFER && n.state.is_present) {
+		put(out, NOTICE_ASK, n);
 	} else {
 		(void)replica_transact(r, merge, &n);
 	}
@@ -103,8 +103,8 @@ void libraries_serve(struct replica *r, struct wire *in, enum refusal pressure, 
 
 static bool is_obsolete(const struct replica *r, const struct library_version *v)
 {
-	const struct library_state s = { v->version, v->removed_ms == 0, v->removed_ms };
-	return library_state_is_obsolete(&s, r->stable_ms);
+	const struct definition_state s = { v->version, v->removed_ms == 0, v->removed_ms };
+	return definition_is_obsolete(&s, r->stable_ms);
 }
 
 static enum refusal forget_removals(struct replica *r, void *arg)

@@ -6,6 +6,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	include/bulkhead/crdt/audit.h \
 	include/bulkhead/crdt/backlog.h \
 	include/bulkhead/crdt/copy.h \
+	include/bulkhead/crdt/definition.h \
 	include/bulkhead/crdt/delta.h \
 	include/bulkhead/crdt/library.h \
 	include/bulkhead/crdt/relocate.h \

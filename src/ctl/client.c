@@ -11,6 +11,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/net.h"
+#include "bulkhead/ipc/import.h"
 #include "bulkhead/tls/stream.h"
 
 enum {
@@ -19,6 +20,8 @@ enum {
 	RECEIVE_BYTES = 64 << 10,
 	REASON_BYTES = 200,
 	CONNECT_MS = 10000,
+	FOLLOWER_WAIT_MS = 1000,
+	REPLAY_BYTES_MAX = 64 << 20, /* unanswered, besides the last request */
 };
 
 #define KEY_EXISTS "BUSYKEY "
@@ -29,11 +32,22 @@ static void fail(struct client *c, const char *what, const char *why, size_t n)
 		snprintf(c->failure, sizeof(c->failure), "%s: %.*s", what, (int)n, why);
 }
 
+static void lose(struct client *c, const char *what, const char *why, size_t n)
+{
+	c->is_lost |= c->follower.arg && !c->failure[0];
+	fail(c, what, why, n);
+}
+
+void client_lose(struct client *c, const char *why)
+{
+	lose(c, "the cluster's data is uncertain", why, strlen(why));
+}
+
 static void fail_errno(struct client *c)
 {
 	const char *why = errno != 0 ? strerror(errno) : "connection closed";
 
-	fail(c, "lost the connection to the server", why, strlen(why));
+	lose(c, "lost the connection to the server", why, strlen(why));
 }
 
 /* ---- replies ---- */
@@ -62,6 +76,25 @@ static bool is_final(const char *error, size_t n)
 
 	for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++) {
 		if (n > strlen(codes[i]) && memcmp(error, codes[i], strlen(codes[i])) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool begins_with(const char *p, size_t n, const char *prefix)
+{
+	return n >= strlen(prefix) && memcmp(p, prefix, strlen(prefix)) == 0;
+}
+
+/* Returns true if the reply says that the server does not work as the primary now. */
+static bool is_outage(const char *p, size_t n)
+{
+	static const char *const codes[] = { "-CLUSTERDOWN ", "-LOADING ",  "-MASTERDOWN ",
+					     "-MOVED ",       "-NOQUORUM ", "-NOREPLICAS ",
+					     "-READONLY ",    "-TRYAGAIN ", "-UNCERTAIN " };
+
+	for (size_t i = 0; p[0] == '-' && i < sizeof(codes) / sizeof(codes[0]); i++) {
+		if (begins_with(p, n, codes[i]))
 			return true;
 	}
 	return false;
@@ -114,11 +147,23 @@ static void take_reply(struct client *c, const struct client_request *r, const c
 	}
 }
 
+/* Returns true if the reply answers the oldest unanswered request. */
+static bool follow_reply(struct client *c, const char *p, size_t n)
+{
+	if (begins_with(p, n, "-" ERR_STEPPED_DOWN))
+		c->has_stepped_down = true;
+	else if (is_outage(p, n) || (c->answered == c->sent && c->replay.repeated == 0))
+		lose(c, "the server rejects further data", p + 1, n - 3);
+	else
+		return replay_note_reply(&c->replay, p[0] == '-');
+	return false;
+}
+
 static void take_replies(struct client *c)
 {
 	size_t at = 0, used;
 
-	while (c->answered < c->sent) {
+	while (c->follower.arg ? at < c->in.len && !c->failure[0] : c->answered < c->sent) {
 		const struct client_request *r = &c->requests[c->answered % CLIENT_PENDING_MAX];
 		enum resp_read found =
 			resp_skipper_next(&c->skipper, c->in.data + at, c->in.len - at, &used);
@@ -127,9 +172,13 @@ static void take_replies(struct client *c)
 			fail(c, "the server", "sent a reply that is not RESP", 15);
 		if (found != RESP_READ_DONE)
 			break;
-		take_reply(c, r, c->in.data + at, used);
+		const char *reply = c->in.data + at;
+
 		resp_skipper_init(&c->skipper);
 		at += used;
+		if (c->follower.arg && !follow_reply(c, reply, used))
+			continue;
+		take_reply(c, r, reply, used);
 		c->applied = r->position;
 		c->answered++;
 	}
@@ -139,7 +188,7 @@ static void take_replies(struct client *c)
 /* Takes what is there, without waiting. */
 static void receive(struct client *c)
 {
-	while (!c->failure[0]) {
+	while (!c->failure[0] && !c->has_stepped_down) {
 		ssize_t n;
 
 		buf_reserve(&c->in, RECEIVE_BYTES);
@@ -162,16 +211,73 @@ static void receive(struct client *c)
 
 static void await(struct client *c, short events)
 {
-	int n = tls_stream_poll(c->tls, c->fd, events, c->timeout_ms);
+	int n = tls_stream_poll(c->tls, c->fd, events,
+				c->follower.arg ? FOLLOWER_WAIT_MS : c->timeout_ms);
 
-	if (n == 0)
+	if (c->follower.arg)
+		c->follower.on_wait(c->follower.arg);
+	if (n == 0 && !c->follower.arg)
 		fail(c, "the server", "does not answer", 15);
 	else if (n > 0 && (n & (POLLIN | POLLHUP | POLLERR)))
 		receive(c);
 }
 
+/* Takes over a connection to the next primary. */
+static void change_server(struct client *c)
+{
+	struct client *next = c->follower.find_successor(c->follower.arg);
+	char select[32];
+
+	snprintf(select, sizeof(select), "SELECT %llu", (unsigned long long)c->replay.db);
+	if (next && client_call(next, select) && next->answer.data[0] == '+' && next->in.len == 0) {
+		struct tls_session *old_tls = c->tls;
+		const int old_fd = c->fd;
+
+		c->tls = next->tls;
+		c->fd = next->fd;
+		next->tls = old_tls;
+		next->fd = old_fd;
+		c->has_stepped_down = false;
+		replay_rewind(&c->replay);
+	} else {
+		client_lose(c, "the primary has changed without a handover");
+	}
+	if (next)
+		client_close(next);
+}
+
+/* With a follower: sends all requests that the present primary has not been sent. */
+static void send_replay(struct client *c)
+{
+	struct replay *r = &c->replay;
+
+	while (c->follower.arg && !c->failure[0] &&
+	       (c->has_stepped_down || r->sent < r->bytes.len)) {
+		if (c->has_stepped_down) {
+			change_server(c);
+			continue;
+		}
+		const ssize_t sent = tls_stream_send(c->tls, c->fd, r->bytes.data + r->sent,
+						     r->bytes.len - r->sent);
+
+		if (sent >= 0)
+			r->sent += (size_t)sent;
+		else /* after an error, the last replies say how to go on */
+			await(c, errno == EAGAIN || errno == EINTR ? POLLIN | POLLOUT : POLLIN);
+	}
+}
+
+void client_follow(struct client *c, const struct client_follower *follower)
+{
+	c->follower = *follower;
+}
+
 static void send_bytes(struct client *c, const char *p, size_t n)
 {
+	if (c->follower.arg && !c->failure[0]) {
+		buf_append(&c->replay.bytes, p, n);
+		return; /* client_flush() sends whole requests */
+	}
 	while (n > 0 && !c->failure[0]) {
 		ssize_t sent = tls_stream_send(c->tls, c->fd, p, n);
 
@@ -190,14 +296,18 @@ void client_flush(struct client *c)
 {
 	send_bytes(c, c->out.data, c->out.len);
 	buf_clear(&c->out);
+	send_replay(c);
 	receive(c);
+	send_replay(c);
 }
 
 static void await_at_most(struct client *c, uint64_t pending)
 {
 	client_flush(c);
-	while (c->sent - c->answered > pending && !c->failure[0])
+	while (c->sent - c->answered > pending && !c->failure[0]) {
 		await(c, POLLIN);
+		send_replay(c);
+	}
 }
 
 void client_put(struct client *c, const void *bytes, size_t n)
@@ -223,9 +333,11 @@ void client_sent(struct client *c, enum client_about about, uint32_t db, uint64_
 	if (name_len > 0)
 		memcpy(r->name, name, name_len < CLIENT_NAME_BYTES ? name_len : CLIENT_NAME_BYTES);
 	c->sent++;
-	if (c->sent - c->answered == CLIENT_PENDING_MAX)
+	if (c->replay.bytes.len - c->replay.answered > REPLAY_BYTES_MAX)
+		await_at_most(c, 0);
+	else if (c->sent - c->answered == CLIENT_PENDING_MAX)
 		await_at_most(c, CLIENT_PENDING_MAX / 2);
-	else if (c->out.len >= SEND_BYTES)
+	else if (c->out.len >= SEND_BYTES || c->replay.sent < c->replay.bytes.len)
 		client_flush(c);
 }
 
@@ -373,5 +485,6 @@ void client_close(struct client *c)
 	buf_free(&c->out);
 	buf_free(&c->in);
 	buf_free(&c->answer);
+	buf_free(&c->replay.bytes);
 	mem_free(c);
 }

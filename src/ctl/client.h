@@ -15,6 +15,7 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/resp/writer.h"
 #include "losses.h"
+#include "replay.h"
 
 enum {
 	CLIENT_PENDING_MAX = 4096, /* requests without a reply */
@@ -40,6 +41,14 @@ struct client_request {
 	char name[CLIENT_NAME_BYTES]; /* its first bytes */
 };
 
+/* Lets a client continue on the next primary of a cluster (ipc/import.h). */
+struct client_follower {
+	/* Returns a connection to a primary that has exactly the executed requests, or NULL. */
+	struct client *(*find_successor)(void *arg);
+	void (*on_wait)(void *arg); /* called at least once a second while the client waits */
+	void *arg;                  /* NULL: the client stays with its server */
+};
+
 struct client {
 	int fd;
 	struct tls_session *tls; /* NULL: plain; destroyed with the client */
@@ -52,6 +61,10 @@ struct client {
 	uint64_t refused_keys;
 	int timeout_ms;    /* for any progress; -1: none */
 	char failure[256]; /* "": none */
+	struct client_follower follower;
+	struct replay replay;  /* with a follower */
+	bool has_stepped_down; /* the server has; nothing more comes from it */
+	bool is_lost;          /* with a follower: starting over may cure the failure */
 	struct client_request requests[CLIENT_PENDING_MAX];
 };
 
@@ -65,6 +78,11 @@ struct client *client_open(const char *address, struct losses *losses, char *err
 /* The same for a connected socket, which it takes over. */
 struct client *client_adopt(int fd, struct losses *losses);
 void client_close(struct client *c);
+
+/* Sets the follower of a client that is in database 0 and has no unanswered request. */
+void client_follow(struct client *c, const struct client_follower *follower);
+/* Fails the client with `is_lost`, unless it has failed already. */
+void client_lose(struct client *c, const char *why);
 
 /* Bytes of the request that is being written, without a copy if there are many. */
 void client_put(struct client *c, const void *bytes, size_t n);

@@ -14,8 +14,9 @@
 #include "bulkhead/ipc/admin.h"
 
 /* Connects to `name` in the open directory; through /proc, because a socket address is short. */
-static int connect_in(int dir_fd, const char *name)
+static int connect_in(int dir_fd, const char *name, int timeout_ms)
 {
+	const struct timeval timeout = { timeout_ms / 1000, timeout_ms % 1000 * 1000L };
 	struct sockaddr_un address = { .sun_family = AF_UNIX };
 	int fd, n = snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/%s",
 			     dir_fd, name);
@@ -25,6 +26,10 @@ static int connect_in(int dir_fd, const char *name)
 		return -1;
 	}
 	fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+	if (fd >= 0 && timeout_ms > 0) {
+		(void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
+		(void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
+	}
 	if (fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) != 0) {
 		int saved = errno;
 
@@ -64,7 +69,8 @@ int control_open_directory(const struct control_place *place)
 	return open_directory(place, path, &name);
 }
 
-int control_connect(const struct control_place *o)
+/* The timeout applies to every call on the socket; 0: none. */
+static int connect_within(const struct control_place *o, int timeout_ms)
 {
 	char path[PATH_MAX];
 	const char *name = NULL;
@@ -72,11 +78,16 @@ int control_connect(const struct control_place *o)
 
 	if (dir_fd < 0)
 		return -1;
-	fd = connect_in(dir_fd, name);
+	fd = connect_in(dir_fd, name, timeout_ms);
 	saved = errno;
 	close(dir_fd);
 	errno = saved;
 	return fd;
+}
+
+int control_connect(const struct control_place *o)
+{
+	return connect_within(o, 0);
 }
 
 int control_connect_or_die(const struct control_place *o)
@@ -94,7 +105,7 @@ int control_connect_or_die(const struct control_place *o)
 }
 
 /* Prints one answer. Returns the exit code at the end, -1 before. */
-static int take_answer(const char *bytes, size_t n, FILE *out)
+static int take_answer(const char *bytes, size_t n, FILE *out, FILE *err)
 {
 	uint64_t code;
 
@@ -105,7 +116,7 @@ static int take_answer(const char *bytes, size_t n, FILE *out)
 		return -1;
 	case ADMIN_ERR:
 		fflush(out);
-		fwrite(bytes + 1, 1, n - 1, stderr);
+		fwrite(bytes + 1, 1, n - 1, err);
 		return -1;
 	case ADMIN_END:
 		return num_parse_u64(bytes + 1, n - 1, &code) && code < 256 ? (int)code
@@ -116,15 +127,11 @@ static int take_answer(const char *bytes, size_t n, FILE *out)
 }
 
 /* Returns -1 if the connection ends before the answer does. */
-static int converse(int fd, const char *request, size_t len, FILE *out)
+static int read_answer(int fd, FILE *out, FILE *err)
 {
 	static char answer[ADMIN_ANSWER_MAX];
 	int code = -1;
 
-	if (send(fd, request, len, MSG_NOSIGNAL) < 0) {
-		perror("bulkheadctl: send");
-		return EX_UNAVAILABLE;
-	}
 	while (code < 0) {
 		ssize_t n = recv(fd, answer, sizeof(answer), 0);
 
@@ -132,9 +139,37 @@ static int converse(int fd, const char *request, size_t len, FILE *out)
 			continue;
 		if (n <= 0)
 			break;
-		code = take_answer(answer, (size_t)n, out);
+		code = take_answer(answer, (size_t)n, out, err);
 	}
 	return code;
+}
+
+static int converse(int fd, const char *request, size_t len, FILE *out)
+{
+	if (send(fd, request, len, MSG_NOSIGNAL) >= 0)
+		return read_answer(fd, out, stderr);
+	perror("bulkheadctl: send");
+	return EX_UNAVAILABLE;
+}
+
+int control_ask(const struct control_place *place, const char *request, int timeout_ms,
+		char *answer, size_t size)
+{
+	const int fd = connect_within(place, timeout_ms);
+	FILE *text = fmemopen(memset(answer, 0, size), size - 1, "w");
+	int code = -1;
+
+	if (fd >= 0 && text && send(fd, request, strlen(request), MSG_NOSIGNAL) >= 0)
+		code = read_answer(fd, text, text);
+	if (text)
+		fclose(text);
+	if (fd >= 0)
+		close(fd);
+	if (code < 0)
+		snprintf(answer, size, "it does not answer");
+	if (answer[0] && answer[strlen(answer) - 1] == '\n')
+		answer[strlen(answer) - 1] = '\0';
+	return code < 0 ? EX_TEMPFAIL : code;
 }
 
 int control_converse(int fd, const char *request, size_t len, FILE *out)

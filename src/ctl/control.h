@@ -31,4 +31,10 @@ int control_converse(int fd, const char *request, size_t len, FILE *out);
 int control_converse_across_restart(const struct control_place *place, const char *request,
 				    size_t len, FILE *out);
 
+/* Sends a request on a new connection, and returns its exit code. `answer` gets all its text,
+ * without the last line end. A server that is absent, silent for the timeout or closes gives
+ * EX_TEMPFAIL. */
+int control_ask(const struct control_place *place, const char *request, int timeout_ms,
+		char *answer, size_t size);
+
 #endif

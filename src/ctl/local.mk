@@ -9,6 +9,8 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/checkpoint.h \
 	src/ctl/client.c \
 	src/ctl/client.h \
+	src/ctl/cluster.c \
+	src/ctl/cluster.h \
 	src/ctl/cluster_restore.c \
 	src/ctl/cluster_restore.h \
 	src/ctl/control.c \
@@ -18,6 +20,7 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import/import-local.h \
 	src/ctl/import/import.c \
 	src/ctl/import/import.h \
+	src/ctl/import/import_cluster.c \
 	src/ctl/import/import_commands.c \
 	src/ctl/import/import_files.c \
 	src/ctl/import/import_follow.c \
@@ -37,6 +40,8 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/options.h \
 	src/ctl/program.c \
 	src/ctl/program.h \
+	src/ctl/replay.c \
+	src/ctl/replay.h \
 	src/ctl/shadow/call.c \
 	src/ctl/shadow/call.h \
 	src/ctl/shadow/compare.c \

@@ -70,7 +70,8 @@ void login_find_address(const struct control_place *place, const char *who,
 /* From the environment or a person; NULL if there is neither. */
 static const char *find_password(void)
 {
-	const char *password = getenv(PASSWORD_ENVIRONMENT);
+	static const char *typed;
+	const char *password = typed ? typed : getenv(PASSWORD_ENVIRONMENT);
 	int terminal;
 
 	if (password)
@@ -79,7 +80,8 @@ static const char *find_password(void)
 	if (terminal < 0)
 		return NULL;
 	close(terminal);
-	return getpass("password of the Bulkhead server: ");
+	typed = getpass("password of the Bulkhead server: ");
+	return typed;
 }
 
 static bool is_error(const struct buf *answer, const char *code)
@@ -88,8 +90,7 @@ static bool is_error(const struct buf *answer, const char *code)
 	       memcmp(answer->data + 1, code, strlen(code)) == 0;
 }
 
-/* 0 or an exit code. */
-static int authenticate(struct client *c, const char *user, char *error, size_t error_size)
+int login_authenticate(struct client *c, const char *user, char *error, size_t error_size)
 {
 	const bool is_named = user && user[0];
 	const struct buf *answer = client_call(c, "PING");
@@ -125,7 +126,7 @@ struct client *login(const char *address, const char *user, struct losses *losse
 		     char *error, size_t error_size)
 {
 	struct client *c = client_open(address, losses, error, error_size);
-	int code = c ? authenticate(c, user, error, error_size) : EX_UNAVAILABLE;
+	int code = c ? login_authenticate(c, user, error, error_size) : EX_UNAVAILABLE;
 
 	if (code == 0)
 		return c;

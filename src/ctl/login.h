@@ -20,4 +20,7 @@ void login_find_address(const struct control_place *place, const char *who,
 struct client *login(const char *address, const char *user, struct losses *losses, int *ret_code,
 		     char *error, size_t error_size);
 
+/* The same on an open connection. Returns 0 or an exit code. The terminal is asked only once. */
+int login_authenticate(struct client *c, const char *user, char *error, size_t error_size);
+
 #endif

@@ -22,6 +22,7 @@
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/service.h"
 #include "checkpoint.h"
+#include "cluster.h"
 #include "cluster_restore.h"
 #include "control.h"
 #include "export.h"
@@ -61,6 +62,11 @@ static const char usage[] =
 	"                               even out the load between the nodes\n"
 	"  cluster failover [--to ID] [--force]\n"
 	"                               make another node the primary\n"
+	"  cluster config set NAME VALUE [NAME VALUE]...\n"
+	"                               change settings on all members\n"
+	"  cluster config rewrite       save the settings of all members\n"
+	"  cluster restart [--timeout SECONDS]\n"
+	"                               restart one member at a time, the primary last\n"
 	"  cluster recover --dry-run | --accept-data-loss\n"
 	"                               go on after losing the majority in strong mode\n"
 	"  restart worker N [--now]     restart one shard's worker; requests wait meanwhile\n"
@@ -261,5 +267,7 @@ int main(int argc, char **argv)
 		return print_version();
 	if (o.argc == 0)
 		die_usage("no command", "");
+	if (cluster_has_command(o.argc, o.argv))
+		return cluster_run(&o.place, o.argc, o.argv);
 	return (command ? command->run : run_on_server)(&o.place, o.argc, o.argv);
 }

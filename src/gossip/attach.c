@@ -14,6 +14,7 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/mesh/colocation.h"
+#include "bulkhead/mesh/management.h"
 #include "bulkhead/redis_cluster/topology.h"
 #include "file.h"
 #include "gossip.h"
@@ -148,6 +149,7 @@ static void create_mesh(struct gossip *g)
 		gossippage_catch_up(g->page, g->clock, &g->settings, g->now.mono_us / 1000);
 	g->mesh = mesh_create(&config, &options, g->now);
 	mesh_compare_rules(g->mesh);
+	mesh_open_definitions(g->mesh, g->settings.replicate_users);
 	file_attach(g->mesh);
 	host_start(g);
 }
@@ -215,6 +217,10 @@ static bool dispatch(struct gossip *g, const struct control_message *msg)
 		return false;
 	case CONTROL_CLUSTER:
 		membership_run_command(g, msg);
+		return false;
+	case CONTROL_DEFINITIONS:
+	case CONTROL_PEER_ADMIN:
+		management_take(g, msg);
 		return false;
 	case CONTROL_STDERR:
 		logfile_adopt(msg->fd);

@@ -96,6 +96,11 @@ const char *membership_own_address(const struct gossip *g);
 /* A node that listens on a wildcard learns its address from an authenticated connection. */
 void membership_note_socket(struct gossip *g, int fd);
 
+/* management.c */
+void management_take(struct gossip *g, const struct control_message *msg);
+/* After each step. */
+void management_pass(struct gossip *g);
+
 /* host.c */
 /* Returns the partitions that the workers may write before this process publishes routes. */
 struct partset host_writable(const struct gossip *g);

@@ -159,6 +159,7 @@ static uint64_t step(struct gossip *g)
 	}
 	dial_due_peers(g);
 	membership_save(g);
+	management_pass(g);
 	file_start_job(g->mesh);
 	if (mesh_acked_version(g->mesh) != g->acked_version)
 		publish_acks(g);

@@ -18,6 +18,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/histogram.h \
 	include/bulkhead/ipc/hotkeys.h \
 	include/bulkhead/ipc/key_samples.h \
+	include/bulkhead/ipc/import.h \
 	include/bulkhead/ipc/limits.h \
 	include/bulkhead/ipc/link.h \
 	include/bulkhead/ipc/link_layout.h \

@@ -25,7 +25,9 @@
 #include "membership/reach.h"
 #include "placement/ownership.h"
 #include "state/lookup.h"
+#include "sync/definitions.h"
 #include "sync/libraries.h"
+#include "sync/management.h"
 #include "transport/connection.h"
 #include "util/events.h"
 
@@ -222,8 +224,8 @@ static bool has_partition(const struct mesh *m, unsigned p)
 		return false; /* its copy is not complete */
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
-		bool has_goal =
-			partset_has(&l->catch_up.has_goal, p) && libraries_are_offered(m, l);
+		bool has_goal = partset_has(&l->catch_up.has_goal, p) &&
+				definitions_are_offered(m, l, DEFINITION_LIBRARY);
 		if (!reach_hears(m, l) || is_outdated(m, l, p))
 			continue;
 		if (has_goal ? lacks_goal(m, l, p) : !is_overdue(m, l))
@@ -310,6 +312,8 @@ void catch_up_tick(struct mesh *m)
 	if (c->state == MESH_CAUGHT_UP || c->is_refused)
 		return;
 	c->missing = find_missing(m);
+	if (management_awaits_users(m))
+		c->missing = partset_all();
 	note_progress(m);
 	if (partset_is_empty(&c->missing)) {
 		c->state = MESH_CAUGHT_UP;

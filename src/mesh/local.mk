@@ -7,6 +7,7 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/figures.def \
 	include/bulkhead/mesh/figures.h \
 	include/bulkhead/mesh/file.h \
+	include/bulkhead/mesh/management.h \
 	include/bulkhead/mesh/mesh.h \
 	include/bulkhead/mesh/page.h \
 	include/bulkhead/mesh/partset.h \
@@ -114,7 +115,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/state/audit.h \
 	src/mesh/state/causal.h \
 	src/mesh/state/consensus.h \
-	src/mesh/state/libraries.h \
+	src/mesh/state/definitions.h \
 	src/mesh/state/lookup.c \
 	src/mesh/state/lookup.h \
 	src/mesh/state/membership.h \
@@ -146,12 +147,16 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/causal/rounds.h \
 	src/mesh/sync/copy.c \
 	src/mesh/sync/copy.h \
+	src/mesh/sync/definitions.c \
+	src/mesh/sync/definitions.h \
 	src/mesh/sync/inbox.c \
 	src/mesh/sync/inbox.h \
 	src/mesh/sync/late.c \
 	src/mesh/sync/late.h \
 	src/mesh/sync/libraries.c \
 	src/mesh/sync/libraries.h \
+	src/mesh/sync/management.c \
+	src/mesh/sync/management.h \
 	src/mesh/sync/push.c \
 	src/mesh/sync/push.h \
 	src/mesh/sync/repair.c \

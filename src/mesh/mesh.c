@@ -30,6 +30,7 @@
 #include "sync/ack.h"
 #include "sync/causal/rounds.h"
 #include "sync/copy.h"
+#include "sync/definitions.h"
 #include "sync/inbox.h"
 #include "sync/late.h"
 #include "sync/libraries.h"
@@ -112,7 +113,8 @@ void mesh_destroy(struct mesh *m)
 		stored_free(&m->partition[p].repair.room.held);
 	}
 	audit_free(m);
-	libraries_free(m);
+	definitions_free(m);
+	buf_free(&m->admin_inbox);
 	subscribers_close(m);
 	mem_free(m);
 }
@@ -208,7 +210,7 @@ static void write_links(struct mesh *m, bool is_tick)
 		if (!may_send)
 			continue;
 		origins_send(m, l);
-		libraries_send(m, l);
+		definitions_send(m, l);
 		subscribers_send(m, l);
 		consensus_send(m, l);
 		ack_step(m, l);
@@ -232,6 +234,7 @@ static void write_links(struct mesh *m, bool is_tick)
 
 static void tick(struct mesh *m)
 {
+	definitions_tick(m);
 	members_tick(m, link_destroy);
 	rule_change_tick(m);
 	catch_up_tick(m);
@@ -257,7 +260,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 
 	read_input(m, is_tick);
 	inbox_step(m);
-	libraries_step(m, is_tick);
+	libraries_step(m);
 	if (is_tick)
 		tick(m);
 	if (m->is_repair_due)

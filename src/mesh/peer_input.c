@@ -24,8 +24,9 @@
 #include "sync/ack.h"
 #include "sync/causal/cuts.h"
 #include "sync/copy.h"
+#include "sync/definitions.h"
 #include "sync/inbox.h"
-#include "sync/libraries.h"
+#include "sync/management.h"
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/report.h"
@@ -73,6 +74,10 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		accesses_on_peer_get(m, l, in);
 	else if (type == PEER_ACCESSES_COPY)
 		accesses_on_peer_copy(m, l, in);
+	else if (type == PEER_DEFINITION)
+		definitions_on_peer_notice(m, l, wire_u8(in), in);
+	else if (type == PEER_ADMIN)
+		management_on_admin(m, l, in);
 	else if (type == PEER_AUDIT)
 		audit_relay_on_request(m, l->peer->node_id, in);
 	else if (wire_require(in, type == PEER_AUDITED))
@@ -162,7 +167,7 @@ static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, 
 		causal_on_ask(l, in);
 		break;
 	case PEER_LIBRARY:
-		libraries_on_peer_notice(m, l, in);
+		definitions_on_peer_notice(m, l, DEFINITION_LIBRARY, in);
 		break;
 	default:
 		on_placement_message(m, l, type, in);

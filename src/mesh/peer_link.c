@@ -12,8 +12,8 @@
 #include "placement/ownership.h"
 #include "primary/quorum.h"
 #include "sync/causal/cuts.h"
+#include "sync/definitions.h"
 #include "sync/inbox.h"
-#include "sync/libraries.h"
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/subscribers.h"
@@ -66,7 +66,7 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 			m->channel[i].dump.link = NULL;
 	}
 	causal_close_link(m, l);
-	libraries_close_link(m, l);
+	definitions_close_link(m, l);
 	subscribers_close_link(m, l);
 	lanes_close(l);
 	fifo_free(&l->transfer.chunks);

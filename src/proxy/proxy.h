@@ -233,6 +233,7 @@ enum client_flag {
 	CLIENT_OVERFLOWED = 1u << 28,     /* a message found no memory: it is about to be closed */
 	CLIENT_HUNG_UP = 1u << 29,        /* it does not count: client_uncount() */
 	CLIENT_IN_SCRIPT = 1u << 30,      /* a confined script of its own may be running */
+	CLIENT_IMPORTS = 1u << 31,        /* it has sent CRDT.IMPORT: ipc/import.h */
 };
 
 /* Why a client runs no further command. Only a running command begins a wait, so there is at most

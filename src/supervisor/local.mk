@@ -25,6 +25,16 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/balance/packing.h \
 	src/supervisor/colocation.c \
 	src/supervisor/colocation.h \
+	src/supervisor/cluster/import_lease.c \
+	src/supervisor/cluster/import_lease.h \
+	src/supervisor/cluster/member_commands.c \
+	src/supervisor/cluster/member_commands.h \
+	src/supervisor/cluster/member_requests.c \
+	src/supervisor/cluster/member_requests.h \
+	src/supervisor/cluster/profile.c \
+	src/supervisor/cluster/profile.h \
+	src/supervisor/cluster/registers.c \
+	src/supervisor/cluster/registers.h \
 	src/supervisor/config/certificates.c \
 	src/supervisor/config/certificates.h \
 	src/supervisor/config/config_files.c \
@@ -37,11 +47,15 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/config/overrides.h \
 	src/supervisor/config/password.c \
 	src/supervisor/config/password.h \
+	src/supervisor/config/replicated_users.c \
+	src/supervisor/config/replicated_users.h \
 	src/supervisor/config/settings_sync.c \
 	src/supervisor/config/settings_sync.h \
 	src/supervisor/config/users.c \
 	src/supervisor/config/users.h \
 	src/supervisor/config/users_change.c \
+	src/supervisor/config/users_file.c \
+	src/supervisor/config/users_file.h \
 	src/supervisor/config/users_save.c \
 	src/supervisor/config/users_save.h \
 	src/supervisor/config/users_text.c \

@@ -42,6 +42,7 @@
 #include "config/options.h"
 #include "config/overrides.h"
 #include "config/password.h"
+#include "config/replicated_users.h"
 #include "config/settings_sync.h"
 #include "crossshard/tickets.h"
 #include "databases.h"
@@ -237,6 +238,7 @@ static void create_node(struct supervisor *sup)
 	member_file_publish(sup);
 	logswitch_open(sup);
 	follower_open(sup);
+	replicated_users_open(sup);
 	settings_sync_init(sup);
 	admin_open(sup, admin_fd, admin_run);
 	exports_open(sup);

@@ -23,8 +23,12 @@
 #include "admin/admin.h"
 #include "admin/status.h"
 #include "balance/balancer.h"
+#include "cluster/import_lease.h"
+#include "cluster/profile.h"
+#include "cluster/registers.h"
 #include "config/overrides.h"
 #include "config/settings_sync.h"
+#include "config/users_file.h"
 #include "control/handshake.h"
 #include "crossshard/publication.h"
 #include "crossshard/tickets.h"
@@ -149,7 +153,7 @@ void node_stop(struct supervisor *sup)
 		    upgrade_is_stopping(&sup->upgrade) ? "RELOADING=1\nSTATUS=Upgrading"
 						       : "STOPPING=1\nSTATUS=Stopping",
 		    (unsigned long long)longest_ms * 1000);
-	if (!upgrade_is_stopping(&sup->upgrade)) {
+	if (!upgrade_is_stopping(&sup->upgrade) || sup->upgrade.is_restart) {
 		const uint64_t now_ms = clock_mono_ms(),
 			       until_ms = sup->segments.clock_map->shutdown.until_ms;
 
@@ -355,6 +359,12 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	member_file_retry();
 	follower_file_retry();
 	cluster_command_tick(sup);
+	if (sup->has_gossip) {
+		users_file_retry();
+		profile_tick(sup);
+		import_lease_review(sup);
+		registers_tick(sup);
+	}
 	relay_tick(sup);
 	if (sup->is_stopping && !sup->are_proxies_stopping)
 		continue_stop(sup);

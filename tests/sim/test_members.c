@@ -292,7 +292,7 @@ START_TEST(test_members_later_load_wins_and_removal_takes_what_it_saw)
 
 	ck_assert_ptr_nonnull(library_version_find(&b->worker->h.sh, "c", 1));
 	EACH_NODE (n)
-		n->skew_ms += LIBRARY_REMOVAL_KEPT_MS;
+		n->skew_ms += DEFINITION_REMOVAL_KEPT_MS;
 	sim_run(10 * SECOND);
 	EACH_NODE (n)
 		ck_assert_ptr_null(library_version_find(&n->worker->h.sh, "c", 1));

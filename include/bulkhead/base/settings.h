@@ -339,6 +339,11 @@ void settings_encode_tls_reload(const struct settings *old, const struct setting
 				const struct settings_text *args, size_t n_args, struct buf *out);
 bool settings_changes_name_tls(const char *text, size_t len);
 
+/* Appends all lines for a CONFIG SET of `args` that has made `next` of `old`. With replicate-users
+ * they include an unchanged requirepass, because a peer may have changed the password since. */
+void settings_encode_config_set(const struct settings *old, const struct settings *next,
+				const struct settings_text *args, size_t n_args, struct buf *out);
+
 /*
  * Appends to `out` the text of a configuration file that gives the values of `s`: comments, order
  * and spelling of `text` stay, changed values are replaced, values that are not the default are

@@ -28,4 +28,17 @@ enum admin_answer {
 /* Request that suspends expiry until the connection is closed. The answer ends at once. */
 #define ADMIN_IMPORT_MODE "hold-import-mode"
 
+/* Alone, this request lists the members' ids. "member ID VERB ARGUMENT" runs on that member:
+ *
+ *   check-set =HEX, set =HEX   CONFIG SET, of words that each end with a NUL
+ *   rewrite -                  CONFIG REWRITE
+ *   reserve TOKEN              excludes other restarts; if the cluster is healthy, prints the
+ *                              run id, the number of partitions led, and 1 if they have a successor
+ *   release TOKEN
+ *   check-restart -, restart RUN_ID
+ *
+ * EX_TEMPFAIL means that a later attempt may succeed. */
+#define ADMIN_MEMBER "member"
+#define ADMIN_SECRET_MARK "=" /* the rest of a request is not logged */
+
 #endif

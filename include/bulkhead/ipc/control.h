@@ -90,6 +90,9 @@ enum control_type {
 	 * that is out of descriptors gets the message without it. */
 	CONTROL_TRANSFER,
 	CONTROL_KEY_SAMPLES,    /* ← proxy: struct key_samples (ipc/key_samples.h) */
+	CONTROL_DEFINITIONS,    /* ↔ gossip: a batch of crdt/definition.h */
+	CONTROL_PEER_ADMIN,     /* ↔ gossip: uint32_t node id, then a message of or for that node */
+	CONTROL_IMPORT_LEASE,   /* ← proxy: struct control_request, then as in ipc/import.h */
 	CONTROL__COUNT
 };
 

@@ -144,6 +144,11 @@ enum peer_type {
 	/* Between PEER_HELLO and PEER_WELCOME. enum peer_claim u8, the text of the sender's
 	 * placement rule as a byte string, and a vector of its relocations (crdt/relocate.h). */
 	PEER_RULE,
+	/* Version 4. enum definition_kind u8, then as PEER_LIBRARY. */
+	PEER_DEFINITION,
+	/* Version 4. The ids of the sender and the receiver as varints, and a byte string for the
+	 * receiver's supervisor. A third node passes it on. */
+	PEER_ADMIN,
 };
 
 /* Of two nodes with different placement rules, the one with the lower claim may adopt. */

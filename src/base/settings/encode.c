@@ -66,6 +66,18 @@ void settings_encode_changes(const struct settings *old, const struct settings *
 			append_line(next, (enum settings_id)id, out);
 }
 
+void settings_encode_config_set(const struct settings *old, const struct settings *next,
+				const struct settings_text *args, size_t n_args, struct buf *out)
+{
+	settings_encode_changes(old, next, out);
+	settings_encode_tls_reload(old, next, args, n_args, out);
+	for (size_t i = 0; i < n_args && next->replicate_users; i += 2) {
+		if (settings_find(args[i].data, args[i].len) == SETTING_ID_requirepass &&
+		    settings_equal(old, next, SETTING_ID_requirepass))
+			append_line(next, SETTING_ID_requirepass, out);
+	}
+}
+
 /* "auto" is refused too: it is for those who write files, and would go unnoticed here. */
 bool settings_apply_changes(struct settings *s, const char *text, size_t len,
 			    char reason[SETTINGS_REASON_MAX])

@@ -1,25 +1,15 @@
-/* The order and the encoding of crdt/library.h. */
+/* The encoding of crdt/library.h. */
 #include "bulkhead/crdt/library.h"
 
 #include "bulkhead/store/scripts.h"
 
-int library_state_compare(const struct library_state *a, const struct library_state *b)
-{
-	if (a->version != b->version)
-		return a->version < b->version ? -1 : 1;
-	if (a->is_present != b->is_present)
-		return a->is_present ? 1 : -1;
-	return (a->tie > b->tie) - (a->tie < b->tie);
-}
-
 void library_notice_put(struct buf *out, const struct library_notice *notice)
 {
-	wire_put_u8(out, notice->kind);
-	wire_put_bytes(out, notice->name);
-	wire_put_varint(out, notice->state.version);
-	wire_put_u8(out, notice->state.is_present);
-	wire_put_u64(out, notice->state.tie);
-	if (notice->kind != LIBRARY_BODY)
+	const struct definition_notice head = { .type = notice->kind,
+						.name = notice->name,
+						.state = notice->state };
+	definition_notice_put(out, &head);
+	if (notice->kind != NOTICE_BODY)
 		return;
 	wire_put_varint(out, notice->code_len);
 	wire_put_varint(out, notice->functions);
@@ -33,8 +23,8 @@ static bool read_body(struct wire *in, struct library_notice *n)
 	n->code_len = (uint32_t)code_len;
 	n->functions = (uint32_t)functions;
 	n->data = wire_take(in, in->left);
-	if (!n->state.is_present || code_len > SCRIPT_BYTES_MAX || functions == 0 ||
-	    functions > FUNCTIONS_MAX || n->data.len > LIBRARY_REPLICATED_BYTES_MAX ||
+	if (code_len > SCRIPT_BYTES_MAX || functions == 0 || functions > FUNCTIONS_MAX ||
+	    n->data.len > LIBRARY_REPLICATED_BYTES_MAX ||
 	    !library_is_valid((uint32_t)n->name.len, n->code_len, n->functions, n->data.ptr,
 			      n->data.len))
 		return false;
@@ -45,15 +35,11 @@ static bool read_body(struct wire *in, struct library_notice *n)
 
 bool library_notice_read(struct wire *in, struct library_notice *ret)
 {
-	unsigned kind = wire_u8(in);
-	*ret = (struct library_notice){ .kind = kind, .name = wire_bytes(in) };
-	struct library_state *s = &ret->state;
-	s->version = wire_varint(in);
-	s->is_present = wire_u8(in) != 0;
-	s->tie = wire_u64(in);
-	bool is_valid = kind <= LIBRARY_BODY && ret->name.len > 0 &&
-			ret->name.len <= SCRIPT_BYTES_MAX && s->version <= INT64_MAX &&
-			(s->is_present || (s->version > 0 && s->tie <= INT64_MAX));
-	return wire_require(in, is_valid && (kind != LIBRARY_BODY || read_body(in, ret)) &&
-					in->left == 0);
+	struct definition_notice n;
+	if (!definition_notice_read(in, &n))
+		return false;
+	struct wire body = wire_of(n.body);
+	*ret = (struct library_notice){ .kind = n.type, .name = n.name, .state = n.state };
+	return wire_require(in, n.name.len <= SCRIPT_BYTES_MAX &&
+					(n.type != NOTICE_BODY || read_body(&body, ret)));
 }

@@ -3,6 +3,7 @@
  *   import.c           options, the server, the summary
  *   import_files.c     files, and the folder of an append-only file
  *   import_follow.c    a running Redis, as its replica
+ *   import_cluster.c   the primary of a cluster, through its changes
  *   import_rdb.c       an RDB file's items, to commands
  *   import_pieces.c    its large values, in several commands
  *   import_strings.c   its small strings, in batches
@@ -50,6 +51,7 @@ struct import {
 	const struct control_place *place;
 	char address[LOGIN_ADDRESS_MAX];
 	struct client *server;
+	struct import_cluster *cluster; /* NULL: the import stays with one server */
 	uint64_t databases;
 	/* Bytes of a string value, of one argument, of all arguments of a request, and of a request
 	 * that may be pipelined. */
@@ -64,14 +66,15 @@ struct import {
 	bool has_content;               /* an RDB file or a complete command was seen */
 	struct import_strings *strings; /* while an RDB file is imported; else NULL */
 	/* the commands that are run again */
+	bool has_begun_commands;
 	uint64_t stream_db;
 	bool is_in_transaction;
 	int64_t multi_db; /* selected when the transaction began */
 	/* what came of it */
 	struct losses losses;
 	uint64_t keys, libraries, commands;
-	uint64_t evicted_before;
-	const char *input_name; /* stands before a failure; NULL: none */
+	uint64_t evicted, evicted_before; /* keys so far, and the server's counter at that time */
+	const char *input_name;           /* stands before a failure; NULL: none */
 	char failure[IMPORT_FAILURE_BYTES];
 	int code; /* exit code of the failure */
 	/* progress */
@@ -186,6 +189,15 @@ bool import_path(struct import *im, const char *path);
 
 /* Follows the Redis at the URL until the operator ends it. */
 bool import_follow(struct import *im, char *url);
+
+/* If the server is in a cluster with one primary: connects to that, and suspends expiry on all
+ * members. */
+bool import_cluster_begin(struct import *im);
+/* Replaces a server that `is_lost`. All data must then be copied again. */
+bool import_cluster_reconnect(struct import *im);
+/* Both do nothing without a cluster. The first is due at least every few seconds. */
+void import_cluster_tick(struct import *im);
+void import_cluster_end(struct import *im);
 
 /* Takes the supervisor's order, and returns the master's URL. */
 char *import_replica_begin(struct import *im);

@@ -263,8 +263,9 @@ static bool begin_import_mode(struct import *im)
 
 bool import_begin_commands(struct import *im)
 {
-	if (im->mode_fd >= 0)
+	if (im->has_begun_commands)
 		return true;
+	im->has_begun_commands = true;
 	if (!im->flushes && !im->is_startup && says(im, "INFO persistence", "\nloading:1"))
 		return import_fail(im, EX_TEMPFAIL,
 				   "the server is still loading its data; try again later");
@@ -273,7 +274,7 @@ bool import_begin_commands(struct import *im)
 			im, EX_CANTCREAT,
 			"the server is not empty, and replaying commands requires an empty one; "
 			"use --flush to empty it");
-	return begin_import_mode(im);
+	return im->cluster || begin_import_mode(im);
 }
 
 /* Returns once keys expire again. */
@@ -283,6 +284,7 @@ static void end_commands(struct import *im)
 
 	if (im->is_in_transaction)
 		(void)client_call(im->server, "DISCARD");
+	import_cluster_end(im);
 	if (im->mode_fd < 0)
 		return;
 	if (shutdown(im->mode_fd, SHUT_WR) == 0)
@@ -323,11 +325,13 @@ static void print_summary(struct import *im)
 	       seconds, (double)im->bytes / 1e6 / seconds, (double)keys / seconds);
 	evicted = client_info(im->server, "stats", "evicted_keys");
 	if (evicted > im->evicted_before)
+		im->evicted += evicted - im->evicted_before;
+	if (im->evicted > 0)
 		fprintf(stderr,
 			"  %" PRIu64 " keys were evicted meanwhile: maxmemory is too small\n",
-			evicted - im->evicted_before);
+			im->evicted);
 	losses_print(&im->losses);
-	if (im->losses.count > 0 || (evicted > im->evicted_before && !im->is_startup))
+	if (im->losses.count > 0 || (im->evicted > 0 && !im->is_startup))
 		im->code = im->code ? im->code : 1;
 }
 
@@ -354,6 +358,9 @@ static bool run(struct import *im, char *from, const char *path)
 	bool is_good;
 
 	if (!connect_server(im) || !takes_all_keys(im))
+		return false;
+	if (from && !im->is_startup && read_size(im, "node-id", 0) != 0 &&
+	    !import_cluster_begin(im))
 		return false;
 	im->evicted_before = client_info(im->server, "stats", "evicted_keys");
 	im->is_flush_due = im->flushes;

@@ -36,6 +36,7 @@ enum {
 	ASK_MS = 5000,
 	RECONNECT_MS = 1000,
 	FULL_SYNCS_MAX = 3, /* in a row without catching up */
+	RESTARTS_MAX = 5,   /* likewise, for failures of the cluster */
 	ID_BYTES = 40,
 	MARK_BYTES = 40,
 	LINE_BYTES = 1024,
@@ -68,6 +69,7 @@ struct source {
 	char id[ID_BYTES + 1];
 	uint64_t offset;     /* behind the last command that was passed on */
 	unsigned full_syncs; /* since we last caught up */
+	unsigned restarts;   /* likewise */
 	uint64_t milestone;  /* an offset of the source to catch up with; 0: none */
 	/* the second connection */
 	struct client *asked;
@@ -241,7 +243,7 @@ static void note_lag(struct source *s, uint64_t reached)
 	if (s->milestone == 0)
 		s->milestone = reached;
 	if (s->offset >= s->milestone)
-		s->full_syncs = 0;
+		s->full_syncs = s->restarts = 0;
 }
 
 /* What has to happen from time to time, whatever is waited for. */
@@ -264,6 +266,7 @@ static void tick(struct source *s)
 		s->is_ending = true;
 	if (s->is_ending && !s->has_goal)
 		s->has_goal = ask_offset(s, &s->goal);
+	import_cluster_tick(s->im);
 	import_progress(s->im);
 	report_phase(s);
 }
@@ -615,12 +618,41 @@ static void back_off(const struct source *s)
 	(void)poll(NULL, 0, has_forked ? RECONNECT_MS << (s->full_syncs - 1) : RECONNECT_MS);
 }
 
+/* Prepares a full sync into the cluster's present primary. Not after Ctrl-C: the clients may be
+ * using the cluster by then. */
+static bool start_over(struct source *s)
+{
+	struct import *im = s->im;
+
+	if (import_interrupts > 0 || s->restarts++ == RESTARTS_MAX)
+		return false;
+	import_progress_end(im);
+	fprintf(stderr, "%s; starting over\n", im->server->failure);
+	/* Requests that the old connection has delivered must run before the flush. */
+	(void)shutdown(im->server->fd, SHUT_RDWR);
+	(void)poll(NULL, 0, RECONNECT_MS * (int)s->restarts);
+	if (!import_cluster_reconnect(im))
+		return false;
+	im->failure[0] = '\0';
+	im->code = 0;
+	im->is_flush_due = true;
+	snprintf(s->id, sizeof(s->id), "?");
+	s->full_syncs = 0;
+	s->is_ending = s->has_goal = false;
+	return true;
+}
+
 static void follow(struct source *s)
 {
 	for (;;) {
 		if (connect_source(s) && synchronize(s))
 			run_stream(s);
 		disconnect(s);
+		if (s->im->cluster)
+			client_finish(s->im->server);
+		import_cluster_tick(s->im);
+		if (s->im->server->is_lost && start_over(s))
+			continue;
 		if (!may_go_on(s))
 			return;
 		import_progress_end(s->im);

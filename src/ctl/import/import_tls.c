@@ -50,7 +50,7 @@ static bool open_files(struct import_tls *tls, char error[TLS_ERROR_MAX])
 		.credentials = &credentials,
 		.key_passphrase = getenv("BULKHEAD_KEY_PASSPHRASE"),
 		.verify = tls->is_insecure ? TLS_VERIFY_NONE : TLS_VERIFY_REQUIRED,
-		.trusts_system_cas = true,
+		.trusts_system_cas = !tls->accepts_any_name,
 	};
 	int bundle = credentials_bundle(tls->paths, &(struct credentials_options){ 0 }, error);
 
@@ -86,7 +86,7 @@ int import_tls_connect(const struct import_tls *tls, const char *address,
 	snprintf(host, sizeof(host), "%.*s", (int)(strrchr(address, ':') - address) - 2 * bracket,
 		 address + bracket);
 	/* Like a Redis replica, the follower accepts any name from the configured CA. */
-	name = tls->bundle != 0 ? NULL : tls->sni ? tls->sni : host;
+	name = tls->bundle != 0 || tls->accepts_any_name ? NULL : tls->sni ? tls->sni : host;
 	*ret_session =
 		tls_stream_connect(tls->context, fd, name, HANDSHAKE_MS, cause, sizeof(cause));
 	if (*ret_session)

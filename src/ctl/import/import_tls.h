@@ -9,6 +9,7 @@ struct import_tls {
 	const char *sni;
 	int bundle; /* the follower's, which replaces the options; 0: none */
 	bool is_insecure;
+	bool accepts_any_name; /* from the given CAs */
 	bool has_options;
 	struct tls_context *context; /* NULL: the source is plain TCP */
 };

@@ -24,6 +24,7 @@
 #include "placement/routes.h"
 #include "state/lookup.h"
 #include "sync/ack.h"
+#include "sync/definitions.h"
 #include "sync/inbox.h"
 #include "sync/libraries.h"
 #include "sync/repair.h"
@@ -278,7 +279,7 @@ static bool is_synced(struct mesh *m, unsigned p, bool has_all_members)
 		if (has_vector && !partset_has(&l->report.behind, p))
 			partset_add(&l->ownership.reached, p);
 		bool is_reached = has_vector && partset_has(&l->ownership.reached, p) &&
-				  libraries_are_offered(m, l);
+				  definitions_are_offered(m, l, DEFINITION_LIBRARY);
 		if (is_reached && partset_has(&l->ownership.serves, p))
 			return true;
 		has_reached_all &= is_reached;

@@ -22,7 +22,7 @@
 #include "state/accesses.h"
 #include "state/audit.h"
 #include "state/consensus.h"
-#include "state/libraries.h"
+#include "state/definitions.h"
 #include "state/membership.h"
 #include "state/placement.h"
 #include "state/primary.h"
@@ -277,7 +277,7 @@ struct peer_link {
 	uint64_t origins_version, members_version; /* sent */
 	bool has_members;                          /* the peer's table has arrived */
 	uint64_t cluster_id;                       /* that the peer has saved */
-	struct link_libraries libraries;
+	struct link_definitions definitions[DEFINITION_KINDS];
 	struct link_subscribers subscribers;
 	struct link_reach reach;
 	struct link_leave leave;
@@ -457,7 +457,8 @@ struct mesh {
 	uint64_t origins_version, acked_version;
 	struct mesh_audit audit;
 	struct catch_up catch_up;
-	struct known_libraries libraries;
+	struct known_definitions definitions[DEFINITION_KINDS];
+	struct buf admin_inbox; /* sync/management.c */
 	struct subscribers subscribers;
 	struct accesses accesses;
 

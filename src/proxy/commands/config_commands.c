@@ -72,8 +72,7 @@ void proxy_config_set(struct client *c, uint32_t argc, const struct arg *argv)
 		return;
 	}
 	buf_init(&changes);
-	settings_encode_changes(&proxy.settings, &next, &changes);
-	settings_encode_tls_reload(&proxy.settings, &next, pairs, argc - 2, &changes);
+	settings_encode_config_set(&proxy.settings, &next, pairs, argc - 2, &changes);
 	mem_free(pairs);
 	settings_wipe(&next);
 	if (changes.len == 0)

@@ -1,10 +1,14 @@
-/* CRDT.CONFLICTS, from the conflict logs in the shardpages. No worker is asked. */
+/* CRDT.CONFLICTS, from the conflict logs in the shardpages, and CRDT.IMPORT (ipc/import.h). No
+ * worker is asked. */
 #include <stdlib.h>
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
+#include "bulkhead/ipc/import.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/entry.h"
 #include "commands.h"
+#include "control/relay.h"
 #include "proxy.h"
 #include "reply/reply.h"
 
@@ -127,4 +131,16 @@ void proxy_crdt_conflicts(struct client *c, uint32_t argc, const struct arg *arg
 		write_conflict(out, c->resp, &found[i].conflict);
 	client_reply_end(c);
 	mem_free(found);
+}
+
+void proxy_crdt_import(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	struct import_lease_request request = { .is_end = argc == 3 };
+	if (argc > 3 || (argc == 3 && !arg_is(&argv[2], "end")) ||
+	    !num_parse_u64((const char *)argv[1].ptr, argv[1].len, &request.token)) {
+		client_error(c, "ERR syntax error");
+		return;
+	}
+	c->flags |= CLIENT_IMPORTS;
+	relay_request(c, CONTROL_IMPORT_LEASE, &request, sizeof(request));
 }

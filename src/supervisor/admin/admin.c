@@ -24,6 +24,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/crdt/wire.h"
 #include "bulkhead/ipc/admin.h"
 
 #include "process/restart.h"
@@ -57,7 +58,8 @@ static void free_client(struct admin_client *client)
 	drop_queue(client);
 	if (client->holds_import_mode && --client->sup->segments.clock_map->import.holders == 0)
 		log_info("import mode released: the last importer has disconnected");
-	close(client->fd);
+	if (client->fd >= 0)
+		close(client->fd);
 	if (client->job)
 		log_info("bulkheadctl disconnected; the restart it requested continues");
 	mem_free(client->job);
@@ -131,6 +133,20 @@ static void on_client_writable(struct ev_loop *loop, ev_io *w, int events)
 	flush_client(w->data);
 }
 
+void admin_send_to_peer(struct supervisor *sup, const struct admin_peer *peer, unsigned kind,
+			const char *text, size_t len)
+{
+	struct buf head = { 0 };
+
+	buf_append(&head, &peer->node_id, sizeof(peer->node_id));
+	wire_put_u64(&head, peer->token);
+	wire_put_u8(&head, kind);
+	if (sup->gossip.is_granted)
+		channel_offer(&sup->gossip.channel, 0, CONTROL_PEER_ADMIN, head.data, head.len,
+			      text, len);
+	buf_free(&head);
+}
+
 static void send_datagram(struct admin_client *client, enum admin_answer kind, const char *text,
 			  size_t len)
 {
@@ -139,6 +155,12 @@ static void send_datagram(struct admin_client *client, enum admin_answer kind, c
 	BH_ASSERT(len < ADMIN_ANSWER_MAX);
 	if (client->is_gone || client->is_ended)
 		return;
+	if (client->peer.node_id != 0) {
+		admin_send_to_peer(client->sup, &client->peer, kind, text, len);
+		if (kind == ADMIN_END)
+			cut_off(client);
+		return;
+	}
 	if (client->queued >= ADMIN_QUEUE_MAX) {
 		log_warn(
 			"control socket: disconnected a bulkheadctl that is not reading its reply");
@@ -273,7 +295,7 @@ static void on_client_readable(struct ev_loop *loop, ev_io *w, int events)
 		return;
 	}
 	line[n] = '\0';
-	log_debug("bulkheadctl: %s", line);
+	log_debug("bulkheadctl: %.*s", (int)strcspn(line, ADMIN_SECRET_MARK), line);
 	client->sup->admin->run(client, line);
 }
 
@@ -291,7 +313,7 @@ static bool is_peer_allowed(int fd)
 	return false;
 }
 
-static void add_client(struct admin *admin, int fd)
+static struct admin_client *create_client(struct admin *admin, int fd)
 {
 	struct admin_client *client = mem_calloc(1, sizeof(*client));
 
@@ -306,6 +328,13 @@ static void add_client(struct admin *admin, int fd)
 	client->reader.data = client->writer.data = client->idle.data = client;
 	list_append(&admin->clients, &client->link);
 	admin->n_clients++;
+	return client;
+}
+
+static void add_client(struct admin *admin, int fd)
+{
+	struct admin_client *client = create_client(admin, fd);
+
 	ev_io_start(admin->sup->loop, &client->reader);
 	set_idle_limit(client);
 }
@@ -362,6 +391,31 @@ struct admin_client *admin_find(const struct supervisor *sup, uint64_t id)
 			return client;
 	}
 	return NULL;
+}
+
+struct admin_client *admin_add_peer(struct supervisor *sup, const struct admin_peer *peer)
+{
+	unsigned peers = 0;
+
+	list_each (it, &sup->admin->clients)
+		peers += list_container(it, struct admin_client, link)->peer.node_id != 0;
+	if (peers >= ADMIN_PEERS_MAX || sup->admin->n_clients >= ADMIN_CLIENTS_MAX)
+		return NULL;
+	struct admin_client *client = create_client(sup->admin, -1);
+
+	client->has_request = true;
+	client->peer = *peer;
+	return client;
+}
+
+void admin_change_done(struct supervisor *sup, uint64_t client_id, const char *error)
+{
+	struct admin_client *client = admin_find(sup, client_id);
+
+	if (client && error)
+		admin_err(client, "%s\n", error);
+	if (client)
+		admin_end(client, error ? 1 : 0);
 }
 
 void admin_reload_done(struct supervisor *sup, uint64_t client_id, const char *error,

@@ -10,12 +10,19 @@
 enum {
 	ADMIN_CLIENTS_MAX = 16,
 	ADMIN_IMPORTS_MAX = 8, /* of them that hold import mode */
+	ADMIN_PEERS_MAX = 4,   /* of them that are other members */
 	ADMIN_QUEUE_MAX = 256, /* datagrams that wait for a client to read */
 	ADMIN_IDLE_MS = 10000, /* to send the request, and to close after the answer */
 };
 
 struct cluster_command;
 struct restart_job;
+
+/* One request between two members. */
+struct admin_peer {
+	uint32_t node_id; /* of the other one; 0: none */
+	uint64_t token;
+};
 
 struct admin_client {
 	struct list link;
@@ -31,6 +38,9 @@ struct admin_client {
 	struct cluster_command *cluster_command; /* NULL: none */
 	bool waits_for_stop;
 	bool holds_import_mode;
+	bool wants_restart;      /* instead of the upgrade that it begins */
+	struct admin_peer peer;  /* this client is that member, and has no socket */
+	struct admin_peer asked; /* it waits for that member's answer */
 };
 
 typedef void (*admin_run_fn)(struct admin_client *client, char *line);
@@ -71,6 +81,15 @@ void admin_end(struct admin_client *client, int code);
  * client that is gone is ignored. */
 void admin_reload_done(struct supervisor *sup, uint64_t client, const char *error,
 		       const struct buf *warnings);
+
+/* The same for another change of the settings. */
+void admin_change_done(struct supervisor *sup, uint64_t client, const char *error);
+
+/* Returns a client whose answers go to that member, or NULL if there are too many. */
+struct admin_client *admin_add_peer(struct supervisor *sup, const struct admin_peer *peer);
+/* Sends the token, the kind and the text through gossip. The message may be lost. */
+void admin_send_to_peer(struct supervisor *sup, const struct admin_peer *peer, unsigned kind,
+			const char *text, size_t len);
 
 /* Suspends expiry until this client disconnects, and ends its answer. */
 void admin_hold_import_mode(struct admin_client *client);

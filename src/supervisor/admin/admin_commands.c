@@ -17,6 +17,7 @@
 
 #include "admin/admin.h"
 #include "admin/status.h"
+#include "cluster/member_requests.h"
 #include "config/settings_sync.h"
 #include "gossip/cluster_command.h"
 #include "gossip/cluster_status.h"
@@ -123,6 +124,12 @@ static bool require_gossip(struct admin_client *client)
 	admin_err(client, "this node is standalone: node-id is not set\n");
 	admin_end(client, 1);
 	return false;
+}
+
+static void run_member(struct admin_client *client, const struct words *args)
+{
+	if (require_gossip(client))
+		member_requests_run(client, args->n - 1, args->word + 1);
 }
 
 static void run_cluster(struct admin_client *client, const struct words *args)
@@ -373,6 +380,7 @@ static const struct {
 	{ "upgrade", run_upgrade, 2 },
 	{ "metrics", run_metrics, 1 },
 	{ "hotkeys", run_hotkeys, 6 },
+	{ ADMIN_MEMBER, run_member, 4 },
 	{ ADMIN_INSTALL_RESTORE, run_install_restore, 2 },
 	{ "reshard", run_reshard, 3 },
 };

@@ -5,6 +5,7 @@
 #include "bulkhead/base/panic.h"
 
 #include "config/password.h"
+#include "config/replicated_users.h"
 #include "config/users.h"
 
 const char *config_value(const struct settings *s, enum settings_id id,
@@ -147,7 +148,8 @@ void config_list_changes(const struct config_view *base, const struct config_vie
 		if (config_is_overridden(base->settings, running->settings, id))
 			buf_printf(names, " %s", settings_name(id));
 	}
-	if (!users_are_equal(base->users, running->users))
+	if (!replicated_users_are_on(running->settings) &&
+	    !users_are_equal(base->users, running->users))
 		buf_append_str(names, " users");
 }
 
@@ -160,6 +162,10 @@ const char *config_merge(const struct config_merge *m, enum config_keep keep,
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
 		if (config_is_overridden(m->base.settings, m->running.settings, id))
 			merge_setting(m, keep, id, settings, warnings);
+	}
+	if (replicated_users_are_on(settings)) { /* replicated_users.h merges the edits */
+		users_copy(users, m->running.users);
+		return NULL;
 	}
 	error = merge_users(m, settings->requirepass, users, warnings);
 	return error ? error : guard_auth(m, settings->requirepass, users, warnings);

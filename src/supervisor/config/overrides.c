@@ -36,6 +36,7 @@
 
 #include "config/config_merge.h"
 #include "config/options.h"
+#include "config/replicated_users.h"
 #include "config/users.h"
 #include "config/users_text.h"
 #include "disk/state_file.h"
@@ -235,7 +236,8 @@ void overrides_discard(struct supervisor *sup)
 		return;
 	}
 	log_changes(sup, "discarding");
-	if (users_require_auth(&sup->users) && !users_require_auth(&sup->given_users))
+	if (!replicated_users_are_on(&sup->settings) && users_require_auth(&sup->users) &&
+	    !users_require_auth(&sup->given_users))
 		log_warn("authentication was enabled at run time only: set requirepass in the "
 			 "configuration, or the next start accepts clients without a password");
 }

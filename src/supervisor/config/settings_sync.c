@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/io.h"
+#include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -36,6 +37,7 @@
 #include "config/config_merge.h"
 #include "config/options.h"
 #include "config/overrides.h"
+#include "config/replicated_users.h"
 #include "config/users.h"
 #include "config/users_text.h"
 #include "disk/disk.h"
@@ -52,19 +54,20 @@ enum {
 	RECORD_MS = 2000, /* that the reply to a change waits for the state files */
 };
 
-enum change_kind { CHANGE_SET, CHANGE_RELOAD, CHANGE_USERS, CHANGE_REWRITE };
+enum change_kind { CHANGE_SET, CHANGE_RELOAD, CHANGE_USERS, CHANGE_PEER_USERS, CHANGE_REWRITE };
 
 /* A change that waits or is under way. */
 struct change {
 	struct list link;
 	enum change_kind kind;
-	struct slot *proxy; /* who asked; NULL: RELOAD, or logswitch.c */
+	struct slot *proxy; /* who asked; NULL: an admin client, a peer, or this process */
 	uint32_t proxy_generation;
 	uint64_t request_id;
-	uint64_t client;  /* RELOAD: admin client, 0: a signal */
-	struct buf reply; /* USERS: in RESP; empty: +OK */
+	uint64_t client;     /* admin client; 0: none */
+	struct buf reply;    /* USERS: in RESP; empty: +OK */
+	struct buf accepted; /* PEER_USERS: the notices that it applies */
 	size_t len;
-	char text[]; /* SET: lines; USERS: words (ipc/users.h) */
+	char text[]; /* SET: lines; USERS: words (ipc/users.h); PEER_USERS: notices */
 };
 
 struct settings_sync {
@@ -140,7 +143,7 @@ static int make_worker_blob(const struct settings *s)
 /* Returns true if the change concerns only proxies. */
 static bool is_of_users(const struct settings_sync *sync)
 {
-	return sync->change->kind == CHANGE_USERS;
+	return sync->change->kind == CHANGE_USERS || sync->change->kind == CHANGE_PEER_USERS;
 }
 
 static int make_next_blobs(struct settings_sync *sync)
@@ -232,6 +235,12 @@ static void answer_proxy(const struct change *change, const char *error)
 /* Tells whoever asked. `error` NULL: done. */
 static void answer(struct settings_sync *sync, const struct change *change, const char *error)
 {
+	if (change->kind == CHANGE_PEER_USERS)
+		return; /* gossip repeats what has failed */
+	if (change->kind != CHANGE_RELOAD && change->client != 0) {
+		admin_change_done(sync->sup, change->client, error);
+		return;
+	}
 	if (change->kind == CHANGE_SET && !change->proxy) {
 		logswitch_set_back(sync->sup, error);
 		return;
@@ -264,6 +273,7 @@ static void finish(struct settings_sync *sync, const char *error)
 	buf_free(&sync->warnings);
 	settings_wipe(&sync->next_given_settings);
 	buf_free(&change->reply);
+	buf_free(&change->accepted);
 	mem_free(change);
 	converge(sync);
 	start_next(sync);
@@ -279,6 +289,8 @@ static void on_recorded(void *arg)
 static void finish_when_recorded(struct settings_sync *sync)
 {
 	ev_timer_stop(sync->sup->loop, &sync->deadline);
+	replicated_users_commit(sync->sup, &sync->next_users.patch, &sync->change->accepted);
+	buf_free(&sync->next_users.patch);
 	converge(sync);
 	disk_barrier(DISK_STATE, RECORD_MS, on_recorded, sync);
 }
@@ -333,8 +345,11 @@ static void commit_users(struct settings_sync *sync)
 
 	if (sync->next_users.patch.len == 0)
 		return;
-	log_info("users changed%s%s", sync->change->proxy ? " by a client of " : "",
-		 sync->change->proxy ? slot_name(sync->change->proxy) : "");
+	if (sync->change->kind == CHANGE_PEER_USERS)
+		log_info("users changed by another member");
+	else
+		log_info("users changed%s%s", sync->change->proxy ? " by a client of " : "",
+			 sync->change->proxy ? slot_name(sync->change->proxy) : "");
 	users_text_apply(users, &sync->next_users.patch);
 	if (sync->change->kind != CHANGE_RELOAD && required_auth && !users_require_auth(users))
 		log_warn(USERS_AUTH_OFF);
@@ -366,7 +381,6 @@ static void commit(struct settings_sync *sync)
 		overrides_save(sync->sup);
 	else
 		overrides_save_change(sync->sup, &sync->next_users.patch);
-	buf_free(&sync->next_users.patch);
 	certificates_commit(sync->sup);
 	gossip_reconcile(sync->sup);
 	logswitch_turn(sync->sup);
@@ -461,10 +475,23 @@ static void copy_present(struct settings_sync *sync)
 	sync->next_users = (struct users_edit){ .users = &sync->sup->users };
 }
 
+static bool names_requirepass(const struct change *change)
+{
+	static const char prefix[] = "requirepass =";
+	struct text_line line;
+
+	for (const char *at = change->text; lines_next(&at, change->text + change->len, &line);) {
+		if (line.len >= strlen(prefix) && memcmp(line.start, prefix, strlen(prefix)) == 0)
+			return true;
+	}
+	return false;
+}
+
 /* requirepass is the default user's password. */
 static const char *follow_requirepass(struct settings_sync *sync)
 {
-	if (strcmp(sync->sup->settings.requirepass, sync->next.requirepass) == 0)
+	if (strcmp(sync->sup->settings.requirepass, sync->next.requirepass) == 0 &&
+	    !names_requirepass(sync->change))
 		return NULL;
 	return users_edit_set_password(&sync->next_users, sync->next.requirepass);
 }
@@ -504,7 +531,8 @@ static void begin_set(struct settings_sync *sync)
 	why = follow_requirepass(sync);
 	if (!why && settings_changes_name_tls(sync->change->text, sync->change->len))
 		propose_with_certificates(sync);
-	else if (why || settings_diff(&sync->sup->settings, &sync->next, NULL, NULL) == 0)
+	else if (why || (settings_diff(&sync->sup->settings, &sync->next, NULL, NULL) == 0 &&
+			 sync->next_users.patch.len == 0))
 		end_early(sync, why);
 	else
 		propose(sync);
@@ -551,6 +579,9 @@ static const char *merge_reload(struct settings_sync *sync, const struct buf *gi
 		users_text_diff(&sup->users, &users, &sync->next_users.patch);
 		warn_about_unsaved(sync, &merge.files, &users);
 	}
+	if (!error && replicated_users_are_on(&sup->settings))
+		error = replicated_users_follow_files(sup, given, USERS_BY_RELOAD,
+						      &sync->next_users, &sync->warnings);
 	buf_free(&users);
 	return error;
 }
@@ -606,6 +637,11 @@ static void on_users_loaded(struct supervisor *sup, const char *error,
 	struct settings_sync *sync = sup->sync;
 
 	(void)settings;
+	if (!error && replicated_users_are_on(&sup->settings))
+		error = replicated_users_follow_files(sup, users, USERS_BY_ACL_LOAD,
+						      &sync->next_users, &sync->warnings);
+	else if (!error)
+		users_text_diff(&sup->users, users, &sync->next_users.patch);
 	if (error) {
 		end_early(sync, error);
 	} else if (users_are_equal(users, &sup->users)) {
@@ -614,7 +650,6 @@ static void on_users_loaded(struct supervisor *sup, const char *error,
 		drop_next(sync);
 		finish_when_recorded(sync);
 	} else {
-		users_text_diff(&sup->users, users, &sync->next_users.patch);
 		users_copy(&sync->next_given, users);
 		propose(sync);
 	}
@@ -648,6 +683,19 @@ static void begin_users(struct settings_sync *sync)
 		propose(sync);
 	else
 		end_early(sync, result.error);
+}
+
+static void begin_peer_users(struct settings_sync *sync)
+{
+	struct change *change = sync->change;
+
+	copy_present(sync);
+	replicated_users_merge((struct slice){ (const uint8_t *)change->text, change->len },
+			       &sync->next_users, &change->accepted);
+	if (change->accepted.len > 0)
+		propose(sync);
+	else
+		end_early(sync, NULL);
 }
 
 static void on_rewritten(struct supervisor *sup, const char *error, const struct settings *settings,
@@ -690,6 +738,9 @@ static void start_next(struct settings_sync *sync)
 	case CHANGE_USERS:
 		begin_users(sync);
 		break;
+	case CHANGE_PEER_USERS:
+		begin_peer_users(sync);
+		break;
 	case CHANGE_REWRITE:
 		begin_rewrite(sync);
 		break;
@@ -701,8 +752,11 @@ static unsigned count_waiting(struct settings_sync *sync, const struct change *l
 {
 	unsigned n = 0;
 
-	list_each (it, &sync->queue)
-		n += list_container(it, struct change, link)->proxy == like->proxy;
+	list_each (it, &sync->queue) {
+		const struct change *other = list_container(it, struct change, link);
+
+		n += other->proxy == like->proxy && (like->proxy || other->kind == like->kind);
+	}
 	return n;
 }
 
@@ -763,12 +817,30 @@ void settings_sync_users(struct slot *proxy, const struct control_request *reque
 	submit_from(proxy, CHANGE_USERS, request, words, len);
 }
 
-void settings_sync_reload(struct supervisor *sup, uint64_t client)
+void settings_sync_peer_users(struct supervisor *sup, const void *notices, size_t len)
 {
-	struct change *change = new_change(CHANGE_RELOAD, NULL, 0);
+	submit(sup->sync, new_change(CHANGE_PEER_USERS, notices, len));
+}
 
+static void submit_for(struct supervisor *sup, uint64_t client, struct change *change)
+{
 	change->client = client;
 	submit(sup->sync, change);
+}
+
+void settings_sync_reload(struct supervisor *sup, uint64_t client)
+{
+	submit_for(sup, client, new_change(CHANGE_RELOAD, NULL, 0));
+}
+
+void settings_sync_set_for(struct supervisor *sup, uint64_t client, const char *text, size_t len)
+{
+	submit_for(sup, client, new_change(CHANGE_SET, text, len));
+}
+
+void settings_sync_rewrite_for(struct supervisor *sup, uint64_t client)
+{
+	submit_for(sup, client, new_change(CHANGE_REWRITE, NULL, 0));
 }
 
 void settings_sync_rewrite(struct slot *proxy, const struct control_request *request)

@@ -30,6 +30,13 @@ void settings_sync_users(struct slot *proxy, const struct control_request *reque
 			 const char *words, size_t len);
 void settings_sync_rewrite(struct slot *proxy, const struct control_request *request);
 
+/* The notices of a batch of users from gossip (crdt/definition.h). */
+void settings_sync_peer_users(struct supervisor *sup, const void *notices, size_t len);
+
+/* CONFIG SET and CONFIG REWRITE for an admin client; admin_change_done() tells the outcome. */
+void settings_sync_set_for(struct supervisor *sup, uint64_t client, const char *text, size_t len);
+void settings_sync_rewrite_for(struct supervisor *sup, uint64_t client);
+
 /* A change that this process makes itself: "name = value" lines. */
 void settings_sync_change(struct supervisor *sup, const char *text, size_t len);
 

@@ -87,13 +87,47 @@ static bool has_room(struct users_edit *edit, size_t old_len, size_t new_len)
 	       (old_len > 0 || edit->count + edit->added_users < ACL_USERS_MAX);
 }
 
+static const char *put_user(struct users_edit *edit, const struct arg *name,
+			    const struct acl_user *u)
+{
+	const struct buf old = present_line(edit, name);
+	struct buf line = { 0 };
+	const char *why = put_line(&line, name, u);
+
+	if (!why && !has_room(edit, old.len, line.len))
+		why = TOO_MANY;
+	if (!why && !users_are_equal(&line, &old)) {
+		edit->added_users += old.len == 0;
+		edit->added_bytes += (int64_t)line.len - (int64_t)old.len;
+		put_in_patch(edit, name, &line);
+	}
+	buf_free(&line);
+	return why;
+}
+
+const char *users_edit_replace(struct users_edit *edit, const struct arg *name,
+			       const struct arg *rules)
+{
+	struct acl_user u;
+
+	if (!is_name(name) || memchr(rules->ptr, '\n', rules->len) ||
+	    memchr(rules->ptr, '\0', rules->len))
+		return "the user's name or rules have invalid characters";
+	acl_user_init(&u, false);
+	const char *why = acl_user_parse(&u, (const char *)rules->ptr, rules->len, false);
+
+	if (!why)
+		why = put_user(edit, name, &u);
+	acl_user_free(&u);
+	return why;
+}
+
 const char *users_edit_set(struct users_edit *edit, const struct arg *name, uint32_t n,
 			   const struct arg *rules, bool opens_channels)
 {
 	const struct buf old = present_line(edit, name);
 	const size_t head = USER_LEN + (size_t)name->len + 1;
 	struct acl_user u;
-	struct buf line = { 0 };
 	const char *why = NULL;
 
 	if (!is_name(name))
@@ -104,15 +138,7 @@ const char *users_edit_set(struct users_edit *edit, const struct arg *name, uint
 	if (!why)
 		why = acl_user_apply(&u, n, rules, opens_channels, NULL);
 	if (!why)
-		why = put_line(&line, name, &u);
-	if (!why && !has_room(edit, old.len, line.len))
-		why = TOO_MANY;
-	if (!why && !users_are_equal(&line, &old)) {
-		edit->added_users += old.len == 0;
-		edit->added_bytes += (int64_t)line.len - (int64_t)old.len;
-		put_in_patch(edit, name, &line);
-	}
-	buf_free(&line);
+		why = put_user(edit, name, &u);
 	acl_user_free(&u);
 	return why;
 }

@@ -41,6 +41,9 @@ struct users_edit {
 const char *users_edit_set(struct users_edit *edit, const struct arg *name, uint32_t n,
 			   const struct arg *rules, bool opens_channels);
 const char *users_edit_set_password(struct users_edit *edit, const char *requirepass);
+/* `rules` describe the whole user, as in its line. */
+const char *users_edit_replace(struct users_edit *edit, const struct arg *name,
+			       const struct arg *rules);
 /* Returns false if there is no such user. The user "default" stays. */
 bool users_edit_delete(struct users_edit *edit, const struct arg *name);
 

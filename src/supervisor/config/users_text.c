@@ -31,6 +31,19 @@ static struct arg name_of(const struct buf *text, const struct users_line *line)
 			     (uint32_t)(line->rules - 1 - line->begin - USER_LEN) };
 }
 
+bool users_text_next(const struct buf *text, size_t *at, struct users_entry *ret)
+{
+	if (*at >= text->len)
+		return false;
+	const struct users_line line = line_at(text, *at);
+
+	ret->name = name_of(text, &line);
+	ret->rules = (struct arg){ (const uint8_t *)text->data + line.rules,
+				   (uint32_t)(line.end - line.rules - 1) };
+	*at = line.end;
+	return true;
+}
+
 /* Among the lines between the offsets `low` and `high`. */
 static struct users_line find_between(const struct buf *text, size_t low, size_t high,
 				      const struct arg *name)

@@ -15,6 +15,13 @@ struct users_line {
 	bool is_there;
 };
 
+struct users_entry {
+	struct arg name, rules;
+};
+
+/* Reads the line at the offset *at, and moves that to the next. Returns false at the end. */
+bool users_text_next(const struct buf *text, size_t *at, struct users_entry *ret);
+
 /* A binary search. */
 struct users_line users_text_find(const struct buf *text, const struct arg *name);
 bool users_text_is_deletion(const struct buf *patch, const struct users_line *line);

@@ -18,6 +18,7 @@
 #include "bulkhead/command/numbers.h"
 
 #include "balance/balancer.h"
+#include "cluster/registers.h"
 #include "config/settings_sync.h"
 #include "crossshard/proxydeath.h"
 #include "gossip/gossip.h"
@@ -121,6 +122,7 @@ static void grant_gossip(struct slot *slot)
 	member_file_greet(slot);
 	rollback_file_greet(slot);
 	send_go(slot);
+	registers_greet(slot->sup);
 }
 
 void handshake_send_shard_states(struct slot *proxy)

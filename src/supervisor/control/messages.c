@@ -10,9 +10,13 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/handover.h"
+#include "bulkhead/ipc/import.h"
 #include "bulkhead/ipc/reshard.h"
 
 #include "balance/balancer.h"
+#include "cluster/import_lease.h"
+#include "cluster/member_requests.h"
+#include "cluster/registers.h"
 #include "colocation.h"
 #include "config/settings_sync.h"
 #include "control/handshake.h"
@@ -40,6 +44,25 @@ static void on_colocate(struct slot *gossip, const struct control_message *msg)
 		upgrade_adopt_rule(gossip, msg);
 	else if (cluster_mode(&gossip->sup->settings).has_all_keys)
 		colocation_note_complete();
+}
+
+static void on_definitions(struct slot *gossip, const struct control_message *msg)
+{
+	struct wire in = wire_of((struct slice){ msg->payload, msg->head.len });
+	const unsigned kind = wire_u8(&in);
+	struct definition_notice n;
+
+	if (kind == DEFINITION_USER && gossip->sup->settings.replicate_users) {
+		settings_sync_peer_users(gossip->sup, in.at, in.left);
+	} else if (kind == DEFINITION_PROFILE || kind == DEFINITION_IMPORT) {
+		while (definition_batch_next(&in, &n)) {
+			if (registers_accept(kind, &n))
+				registers_store(kind, &n);
+		}
+		import_lease_review(gossip->sup);
+	} else {
+		slot_violation(gossip, "it sent definitions that this node does not replicate");
+	}
 }
 
 struct permission {
@@ -216,6 +239,12 @@ static const struct permission permissions[CONTROL__COUNT] = {
 			       false },
 	[CONTROL_MIGRATE] = { on_migrate, sizeof(struct control_request), true, false, false },
 	[CONTROL_MEMBERS] = { member_file_take, sizeof(uint64_t), false, false, false },
+	[CONTROL_DEFINITIONS] = { on_definitions, 1, false, false, false },
+	[CONTROL_PEER_ADMIN] = { member_requests_take, sizeof(uint32_t), false, false, false },
+	[CONTROL_IMPORT_LEASE] = { import_lease_take_request,
+				   sizeof(struct control_request) +
+					   sizeof(struct import_lease_request),
+				   true, false, false },
 	[CONTROL_COLOCATE] = { on_colocate, 0, false, false, false },
 	[CONTROL_CLUSTER] = { cluster_command_take, sizeof(struct control_cluster), false, false,
 			      false },
@@ -230,7 +259,8 @@ static bool is_of_role(enum role role, const struct permission *p)
 	if (role == ROLE_GOSSIP)
 		return p->handle == on_hello || p->handle == on_ready ||
 		       p->handle == on_config_ack || p->handle == member_file_take ||
-		       p->handle == cluster_command_take || p->handle == on_colocate;
+		       p->handle == cluster_command_take || p->handle == on_colocate ||
+		       p->handle == on_definitions || p->handle == member_requests_take;
 	return role == ROLE_PROXY ? p->by_proxy : p->by_worker;
 }
 

@@ -1,5 +1,5 @@
 /* Other processes write the pages that are read here. A corrupt page gives a wrong report and
- * nothing worse: no decision of the supervisor depends on health. */
+ * nothing worse: the only decision that depends on health is whether a rolling restart goes on. */
 #include "health/health.h"
 
 #include <inttypes.h>
@@ -15,6 +15,7 @@
 #include "bulkhead/ipc/follower.h"
 
 #include "admin/slot_report.h"
+#include "cluster/profile.h"
 #include "disk/disk.h"
 #include "gossip/cluster_status.h"
 #include "health/checkpoint_watch.h"
@@ -312,12 +313,30 @@ static void check_peer(const struct mesh_peer_status *peer, struct health *h)
 		    "peer %s: this node lags behind it, clients may read old data", peer->address);
 }
 
+static void check_profile(const struct mesh_peer_status *peer, struct health *h)
+{
+	struct profile_differences differences;
+
+	if (!gossip_peer_is_up(peer) && peer->state != MESH_PEER_PAUSED)
+		return;
+	profile_compare(peer->node_id, &differences);
+	if (differences.users[0])
+		add(h, HEALTH_USERS_DIFFER, differences.users,
+		    "node %u has different users, clients may be refused after a failover",
+		    peer->node_id);
+	if (differences.settings[0])
+		add(h, HEALTH_SETTINGS_DIFFER, differences.settings,
+		    "node %u has different settings", peer->node_id);
+}
+
 static void check_mesh(const struct mesh_status *mesh, struct health *h)
 {
 	const struct mesh_placement_status *placement = &mesh->placement;
 
-	for (unsigned i = 0; i < mesh->peer_count; i++)
+	for (unsigned i = 0; i < mesh->peer_count; i++) {
 		check_peer(&mesh->peer[i], h);
+		check_profile(&mesh->peer[i], h);
+	}
 	if (placement->unavailable > 0)
 		add(h, HEALTH_PARTITIONS_UNAVAILABLE,
 		    amount(placement->unavailable, "partitions").text,

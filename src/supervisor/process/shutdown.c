@@ -18,11 +18,12 @@
 #include "admin/shard_figures.h"
 #include "jobs/snapshots.h"
 #include "systemd/notify.h"
+#include "upgrade/upgrade.h"
 
 enum { SYSTEMD_MARGIN_MS = 30000, EXTENSIONS_MAX = 30, RECONNECT_MS = 2000 };
 
 static struct {
-	bool is_by_client;
+	bool is_by_client, is_restart;
 	uint32_t flags;
 	unsigned extensions; /* by another shutdown-timeout */
 	uint64_t lagged_ms;  /* when a connected peer last lacked writes */
@@ -138,10 +139,12 @@ static void stop(struct supervisor *sup)
 {
 	if (request.is_by_client)
 		snapshots_shutdown_asked(sup, request.flags);
+	if (request.is_restart)
+		upgrade_after_stop(sup);
 	sup->node_hooks->stop(sup);
 }
 
-void shutdown_begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
+static void begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 {
 	struct node_shutdown *w = words(sup);
 	const uint64_t timeout_ms = (uint64_t)sup->settings.shutdown_timeout * 1000;
@@ -169,6 +172,18 @@ void shutdown_begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 		request.lagged_ms = clock_mono_ms();
 		notify_waiting(timeout_ms);
 	}
+}
+
+void shutdown_begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
+{
+	request.is_restart = false;
+	begin(sup, is_by_client, flags);
+}
+
+void shutdown_restart(struct supervisor *sup)
+{
+	request.is_restart = true;
+	begin(sup, false, 0);
 }
 
 void shutdown_abort(struct supervisor *sup)

@@ -7,6 +7,9 @@
 /* Stops the node, at once or from a later tick. `flags` are those of SHUTDOWN; a client's request
  * is `is_by_client`. During the wait, another request can only end it, with SHUTDOWN_NOW. */
 void shutdown_begin(struct supervisor *sup, bool is_by_client, uint32_t flags);
+
+/* The same, but the node then starts again, unless a shutdown is requested meanwhile. */
+void shutdown_restart(struct supervisor *sup);
 /* Does nothing unless the shutdown is still waiting. */
 void shutdown_abort(struct supervisor *sup);
 void shutdown_tick(struct supervisor *sup);

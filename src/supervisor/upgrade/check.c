@@ -68,14 +68,31 @@ void upgrade_check_finish(struct supervisor *sup)
 	exit(0);
 }
 
+static bool may_change(enum settings_id id, enum upgrade_scope scope)
+{
+	/* The successor inherits their descriptors. */
+	if (id == SETTING_ID_dir || id == SETTING_ID_unixsocket || id == SETTING_ID_unixsocketperm)
+		return false;
+	/* The node would not become a healthy member again before the others have restarted. */
+	if (id == SETTING_ID_node_id || id == SETTING_ID_cluster_name ||
+	    id == SETTING_ID_consistency || id == SETTING_ID_replication_factor ||
+	    id == SETTING_ID_cluster_enabled || id == SETTING_ID_colocate)
+		return false;
+	/* The shared memory depends on them: nodepage_refuses(). */
+	if (id == SETTING_ID_shards || id == SETTING_ID_proxies || id == SETTING_ID_arena_gib ||
+	    id == SETTING_ID_ring_bytes)
+		return scope == RESTART_MAY_RECOVER;
+	return scope != UPGRADE_KEEPS_SETTINGS;
+}
+
 static void compare(const struct supervisor *sup, const char *name, const char *value,
-		    struct buf *errors)
+		    enum upgrade_scope scope, struct buf *errors)
 {
 	char given[SETTINGS_VALUE_MAX], running[SETTINGS_VALUE_MAX];
 	int found = settings_find(name, strlen(name));
 	enum settings_id id = (enum settings_id)found;
 
-	if (found < 0 || !is_reported(id))
+	if (found < 0 || !is_reported(id) || may_change(id, scope))
 		return;
 	if (id == SETTING_ID_shards && shard_count_is_superseded((int)strtol(value, NULL, 10)))
 		return;
@@ -91,7 +108,8 @@ bool upgrade_check_reads_rule(const struct supervisor *sup, const char *report)
 	       !strstr(report, "\nsetting ") || strstr(report, "\nsetting colocate ");
 }
 
-void upgrade_check_settings(const struct supervisor *sup, const char *report, struct buf *errors)
+void upgrade_check_settings(const struct supervisor *sup, const char *report,
+			    enum upgrade_scope scope, struct buf *errors)
 {
 	char *copy = mem_strdup(report), *line;
 
@@ -99,7 +117,7 @@ void upgrade_check_settings(const struct supervisor *sup, const char *report, st
 		const char *kind = strsep(&line, " "), *name = strsep(&line, " ");
 
 		if (line && strcmp(kind, "setting") == 0)
-			compare(sup, name, line, errors);
+			compare(sup, name, line, scope, errors);
 	}
 	mem_free(copy);
 }

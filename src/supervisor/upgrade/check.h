@@ -15,6 +15,9 @@
 
 #define UPGRADE_CHECK_OPTION "--check-upgrade"
 
+/* Decides which of the settings that need a restart may change. */
+enum upgrade_scope { UPGRADE_KEEPS_SETTINGS, RESTART_KEEPS_MEMORY, RESTART_MAY_RECOVER };
+
 /* New supervisor: prints the first line, and sends the log to standard output. */
 void upgrade_check_begin(void);
 
@@ -23,7 +26,8 @@ _Noreturn void upgrade_check_finish(struct supervisor *sup);
 
 /* Running supervisor: appends a line to `errors` for each setting in the report that differs from
  * the running one. */
-void upgrade_check_settings(const struct supervisor *sup, const char *report, struct buf *errors);
+void upgrade_check_settings(const struct supervisor *sup, const char *report,
+			    enum upgrade_scope scope, struct buf *errors);
 
 /* Running supervisor: returns false if the data has a placement rule, and the report lists
  * settings without `colocate`. */

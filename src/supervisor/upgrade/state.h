@@ -8,6 +8,7 @@
 struct upgrade_state {
 	enum { UPGRADE_IDLE, UPGRADE_CHECKING, UPGRADE_STOPPING } phase;
 	bool is_check_only;
+	bool is_restart;   /* the node stops as for a shutdown, and its settings may change */
 	bool keeps_memory; /* the result of the last check */
 	uint64_t client;   /* the admin client that waits while the roles stop */
 };

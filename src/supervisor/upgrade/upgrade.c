@@ -5,6 +5,8 @@
  *
  * Everything that can refuse comes first. If the new version cannot use the memory but the WAL has
  * all data, the successor recovers from disk (nodepage_open()).
+ *
+ * `cluster restart` takes the same steps, but stops as a shutdown does, with a handover.
  */
 #include "upgrade/upgrade.h"
 
@@ -47,6 +49,7 @@
 #include "process/handover.h"
 #include "process/probe.h"
 #include "process/roles.h"
+#include "process/shutdown.h"
 #include "process/spawn.h"
 #include "systemd/fdstore.h"
 #include "systemd/notify.h"
@@ -56,7 +59,7 @@
 #include "wal/restore.h"
 
 #define OPERATOR_NAME "operator"
-#define REFUSED "upgrade refused, nothing was changed: "
+#define REFUSED "%s refused, nothing was changed: "
 #define STALLED "a disk does not respond"
 
 enum { RETRY_S = 2, CHILDREN_BYTES_MAX = 1 << 20 };
@@ -242,7 +245,8 @@ void upgrade_exec(struct supervisor *sup)
 	}
 	if (escrow_is_all_durable(sup))
 		nodepage_note_saved(sup);
-	sup->segments.clock_map->start.next_catch_up = gossip_catch_up(sup);
+	sup->segments.clock_map->start.next_catch_up =
+		sup->upgrade.is_restart ? MESH_SYNCING : gossip_catch_up(sup);
 	if (client) {
 		origin.operator_fd = client->fd;
 		inherit_note(OPERATOR_NAME, client->fd);
@@ -289,8 +293,10 @@ static const char *obstacle(const struct supervisor *sup)
 
 static void refuse(struct admin_client *client, int code, const char *why, const char *details)
 {
-	log_warn(REFUSED "%s", why);
-	admin_err(client, REFUSED "%s\n", why);
+	const char *what = client->wants_restart ? "restart" : "upgrade";
+
+	log_warn(REFUSED "%s", what, why);
+	admin_err(client, REFUSED "%s\n", what, why);
 	admin_err(client, "%s", details);
 	admin_end(client, code);
 }
@@ -310,6 +316,27 @@ static bool is_wal_complete(const struct supervisor *sup)
 }
 
 /* Returns false after refusing. */
+static bool accept_settings(struct admin_client *client, const char *report)
+{
+	enum upgrade_scope scope = UPGRADE_KEEPS_SETTINGS;
+	const char *why = "the configuration changes settings that need a restart";
+	struct buf changes = { 0 };
+
+	if (client->wants_restart) {
+		scope = is_wal_complete(client->sup) ? RESTART_MAY_RECOVER : RESTART_KEEPS_MEMORY;
+		why = "the configuration changes settings that a rolling restart cannot apply";
+	}
+	upgrade_check_settings(client->sup, report, scope, &changes);
+	if (changes.len == 0)
+		return true;
+	buf_append_str(&changes, "Set the old values again, or restart the server.\n");
+	buf_append(&changes, "", 1);
+	refuse(client, 1, why, changes.data);
+	buf_free(&changes);
+	return false;
+}
+
+/* Returns false after refusing. */
 static bool accept_report(struct admin_client *client, const char *report)
 {
 	static const char steps[] =
@@ -320,7 +347,6 @@ static bool accept_report(struct admin_client *client, const char *report)
 		"Or save it with bulkheadctl export FILE, stop and start the server, and run\n"
 		"bulkheadctl import FILE.\n";
 	struct supervisor *sup = client->sup;
-	struct buf changes = { 0 };
 	struct command_numbers commands;
 	struct version v;
 	char why[256];
@@ -329,15 +355,8 @@ static bool accept_report(struct admin_client *client, const char *report)
 		refuse(client, 1, "the installed bulkheadd does not report its version", "");
 		return false;
 	}
-	upgrade_check_settings(sup, report, &changes);
-	if (changes.len > 0) {
-		buf_append_str(&changes, "Set the old values again, or restart the server.\n");
-		buf_append(&changes, "", 1);
-		refuse(client, 1, "the configuration changes settings that need a restart",
-		       changes.data);
-		buf_free(&changes);
+	if (!accept_settings(client, report))
 		return false;
-	}
 	command_numbers_parse(report, &commands);
 	if (v.abi != BH_ABI)
 		snprintf(why, sizeof(why), "the ABI changes from %u to %u", BH_ABI, v.abi);
@@ -391,6 +410,12 @@ static void on_checked(struct supervisor *sup, uint64_t client_id, const char *e
 		return;
 	if (sup->upgrade.is_check_only) {
 		admin_end(client, 0);
+		return;
+	}
+	if (client->wants_restart) {
+		log_info("restarting as a part of a rolling restart of the cluster");
+		admin_end(client, 0);
+		shutdown_restart(sup);
 		return;
 	}
 	log_info("upgrade requested by an operator");
@@ -497,6 +522,11 @@ void upgrade_begin(struct admin_client *client, bool is_check_only)
 				      .sup = sup,
 				      .client = client->id };
 	disk_submit(DISK_DATA, &check->job);
+}
+
+void upgrade_after_stop(struct supervisor *sup)
+{
+	sup->upgrade = (struct upgrade_state){ .phase = UPGRADE_STOPPING, .is_restart = true };
 }
 
 void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg)

@@ -16,6 +16,9 @@ void upgrade_retry_on_failure(void);
 /* Checks the installed programs and, unless is_check_only, begins. Answers the client. */
 void upgrade_begin(struct admin_client *client, bool is_check_only);
 
+/* Makes the stop that follows end with a new supervisor. For shutdown_restart(). */
+void upgrade_after_stop(struct supervisor *sup);
+
 /* Handles CONTROL_COLOCATE: restarts the node from its files, with its cluster's placement rule. */
 void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg);
 

@@ -1,0 +1,284 @@
+/* The steps are driven from here, because this program outlives the restart of its own node. Every
+ * request (ADMIN_MEMBER) can be repeated without harm, so a lost one is simply sent again. */
+#include "cluster.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/num.h"
+#include "bulkhead/base/rand.h"
+#include "bulkhead/ipc/admin.h"
+#include "bulkhead/mesh/table.h"
+#include "usage.h"
+
+enum {
+	ANSWER_MS = 20000,     /* for a request that waits for the disk */
+	POLL_ANSWER_MS = 2000, /* for one that does not */
+	PATIENCE_MS = 3000,    /* with a member that should be available already */
+	PAUSE_US = 100 * 1000,
+	TIMEOUT_DEFAULT_S = 600,
+	RUN_ID_SIZE = 41,
+};
+
+struct target {
+	unsigned id;
+	char run_id[RUN_ID_SIZE];
+	unsigned led_partitions, can_hand_over;
+	bool is_done;
+};
+
+struct operation {
+	const struct control_place *place;
+	struct target member[MEMBERS_MAX + 1];
+	unsigned count;
+	char token[17];
+	char answer[4096]; /* to the last request */
+	unsigned asked;    /* the member that it went to */
+	char shown[256];   /* the last reason for a wait */
+};
+
+static int ask(struct operation *op, const struct target *m, const char *verb, const char *argument,
+	       int timeout_ms)
+{
+	char request[ADMIN_REQUEST_MAX + 1];
+
+	op->asked = m->id;
+	snprintf(request, sizeof(request), ADMIN_MEMBER " %u %s %s", m->id, verb, argument);
+	return control_ask(op->place, request, timeout_ms, op->answer, sizeof(op->answer));
+}
+
+/* Returns true, after a pause, if a request with that result should be repeated. */
+static bool should_retry(int code, uint64_t until_ms)
+{
+	if (code != EX_TEMPFAIL || clock_mono_ms() >= until_ms)
+		return false;
+	usleep(PAUSE_US);
+	return true;
+}
+
+static bool order(struct operation *op, const struct target *m, const char *verb,
+		  const char *argument, uint64_t patience_ms)
+{
+	const uint64_t until_ms = clock_mono_ms() + patience_ms;
+	int code;
+
+	do
+		code = ask(op, m, verb, argument, ANSWER_MS);
+	while (should_retry(code, until_ms));
+	return code == 0;
+}
+
+/* Reports the last answer as the failure, and which members are done. Returns the exit code. */
+static int stop(const struct operation *op, const char *done)
+{
+	unsigned count = 0;
+
+	fprintf(stderr, "node %u: %s\nstopped; %s:", op->asked, op->answer, done);
+	for (const struct target *m = op->member; m < op->member + op->count; m++) {
+		if (m->is_done)
+			fprintf(stderr, "%s node %u", count++ > 0 ? "," : "", m->id);
+	}
+	fputs(count == 0 ? " no node\n" : "\n", stderr);
+	return 1;
+}
+
+static int by_id(const void *a, const void *b)
+{
+	return (int)((const struct target *)a)->id - (int)((const struct target *)b)->id;
+}
+
+/* Exits on failure. */
+static void list_members(struct operation *op)
+{
+	const uint64_t until_ms = clock_mono_ms() + PATIENCE_MS;
+	int code;
+
+	close(control_connect_or_die(op->place));
+	do
+		code = control_ask(op->place, ADMIN_MEMBER, ANSWER_MS, op->answer,
+				   sizeof(op->answer));
+	while (should_retry(code, until_ms));
+	if (code != 0) {
+		fprintf(stderr, "%s\n",
+			code == EX_USAGE ? "the running server is too old for this command"
+					 : op->answer);
+		exit(1);
+	}
+	for (char *rest = op->answer, *line;
+	     op->count <= MEMBERS_MAX && (line = strsep(&rest, "\n"));)
+		op->member[op->count++].id = (unsigned)strtoul(line, NULL, 10);
+	qsort(op->member, op->count, sizeof(op->member[0]), by_id);
+}
+
+static bool check_all(struct operation *op, const char *verb, const char *argument)
+{
+	for (unsigned i = 0; i < op->count; i++) {
+		if (!order(op, &op->member[i], verb, argument, PATIENCE_MS))
+			return false;
+	}
+	return true;
+}
+
+/* ---- cluster config ---- */
+
+static int change_all(struct operation *op, const char *verb, const char *argument,
+		      const char *done)
+{
+	for (struct target *m = op->member; m < op->member + op->count; m++) {
+		if (!order(op, m, verb, argument, PATIENCE_MS))
+			return stop(op, done);
+		m->is_done = true;
+		printf("node %u: %s\n", m->id, done);
+	}
+	return 0;
+}
+
+static int run_config(struct operation *op, int argc, char **argv)
+{
+	char hex[ADMIN_REQUEST_MAX - 32] = ADMIN_SECRET_MARK;
+	size_t len = strlen(hex);
+
+	if (argc == 1 && strcmp(argv[0], "rewrite") == 0) {
+		list_members(op);
+		return change_all(op, "rewrite", "-", "saved");
+	}
+	if (argc < 3 || argc % 2 == 0 || strcmp(argv[0], "set") != 0)
+		die_usage("usage: cluster config set NAME VALUE [NAME VALUE]... | "
+			  "cluster config rewrite",
+			  "");
+	for (int i = 1; i < argc; i++) {
+		const size_t bytes = strlen(argv[i]) + 1;
+
+		if (len + 2 * bytes >= sizeof(hex))
+			die_usage("the command is too long", "");
+		for (size_t k = 0; k < bytes; k++)
+			len += (size_t)snprintf(hex + len, 3, "%02x", (unsigned char)argv[i][k]);
+		memset(argv[i], '*', bytes - 1); /* ps would show a password */
+	}
+	list_members(op);
+	return check_all(op, "check-set", hex) ? change_all(op, "set", hex, "changed")
+					       : stop(op, "changed");
+}
+
+/* ---- cluster restart ---- */
+
+/* Returns 0 if the member is healthy, and its run is not `ended_run`. */
+static int poll_member(struct operation *op, struct target *m, const char *ended_run)
+{
+	const int code = ask(op, m, "reserve", op->token, POLL_ANSWER_MS);
+
+	if (code != 0)
+		return code;
+	char *rest = op->answer + strcspn(op->answer, " ");
+
+	snprintf(m->run_id, sizeof(m->run_id), "%.*s", RUN_ID_SIZE - 1, op->answer);
+	m->led_partitions = (unsigned)strtoul(rest, &rest, 10);
+	m->can_hand_over = (unsigned)strtoul(rest, NULL, 10);
+	if (strcmp(m->run_id, ended_run) != 0)
+		return 0;
+	snprintf(op->answer, sizeof(op->answer), "it has not restarted");
+	return EX_TEMPFAIL;
+}
+
+static void show_wait(struct operation *op)
+{
+	char line[sizeof(op->shown)];
+
+	snprintf(line, sizeof(line), "  waiting for node %u: %.200s", op->asked, op->answer);
+	if (strcmp(line, op->shown) != 0)
+		puts(line);
+	memcpy(op->shown, line, sizeof(line));
+}
+
+/* Waits until all members are healthy in one pass. That begins with `first`, whose trouble would
+ * explain that of the others. */
+static bool await_health(struct operation *op, struct target *first, const char *ended_run,
+			 uint64_t patience_ms)
+{
+	const uint64_t begun_ms = clock_mono_ms();
+	int code;
+
+	do {
+		code = poll_member(op, first, ended_run);
+		for (unsigned i = 0; i < op->count && code == 0; i++)
+			code = poll_member(op, &op->member[i], ended_run);
+		if (code == EX_TEMPFAIL && clock_mono_ms() - begun_ms > PATIENCE_MS / 2)
+			show_wait(op);
+	} while (should_retry(code, begun_ms + patience_ms));
+	return code == 0;
+}
+
+/* Returns the remaining member that leads the fewest partitions now, or NULL. */
+static struct target *choose_next(struct operation *op)
+{
+	struct target *next = NULL;
+
+	for (struct target *m = op->member; m < op->member + op->count; m++) {
+		if (!m->is_done && (!next || m->led_partitions < next->led_partitions))
+			next = m;
+	}
+	return next;
+}
+
+static bool restart_member(struct operation *op, struct target *m, uint64_t timeout_ms)
+{
+	const uint64_t begun_ms = clock_mono_ms();
+	char run_id[RUN_ID_SIZE];
+
+	/* A member that has just returned needs a moment to offer itself as a successor. */
+	while (op->count > 1 && m->led_partitions > 0 && !m->can_hand_over &&
+	       should_retry(EX_TEMPFAIL, begun_ms + PATIENCE_MS))
+		(void)poll_member(op, m, "");
+	memcpy(run_id, m->run_id, sizeof(run_id));
+	printf("node %u: restarting%s\n", m->id, m->led_partitions > 0 ? " (primary)" : "");
+	if (!order(op, m, "restart", run_id, timeout_ms) ||
+	    !await_health(op, m, run_id, timeout_ms))
+		return false;
+	m->is_done = true;
+	printf("node %u: healthy after %.1f s\n", m->id,
+	       (double)(clock_mono_ms() - begun_ms) / 1000);
+	return true;
+}
+
+static int run_restart(struct operation *op, int argc, char **argv)
+{
+	enum { FIRST_WAIT_S = 10 };
+	uint64_t timeout_s = TIMEOUT_DEFAULT_S, token;
+
+	if (argc != 0 && (argc != 2 || strcmp(argv[0], "--timeout") != 0 ||
+			  !num_parse_u64(argv[1], strlen(argv[1]), &timeout_s) || timeout_s == 0 ||
+			  timeout_s > INT32_MAX))
+		die_usage("usage: cluster restart [--timeout SECONDS]", "");
+	rand_bytes(&token, sizeof(token));
+	snprintf(op->token, sizeof(op->token), "%016" PRIx64, token);
+	list_members(op);
+	bool is_good =
+		check_all(op, "check-restart", "-") &&
+		await_health(op, op->member, "", 1000 * (argc > 0 ? timeout_s : FIRST_WAIT_S));
+
+	for (struct target *m; is_good && (m = choose_next(op));)
+		is_good = restart_member(op, m, 1000 * timeout_s);
+	const int code = is_good ? 0 : stop(op, "restarted");
+
+	for (unsigned i = 0; i < op->count; i++)
+		(void)ask(op, &op->member[i], "release", op->token, POLL_ANSWER_MS);
+	return code;
+}
+
+bool cluster_has_command(int argc, char **argv)
+{
+	return argc > 1 && strcmp(argv[0], "cluster") == 0 &&
+	       (strcmp(argv[1], "config") == 0 || strcmp(argv[1], "restart") == 0);
+}
+
+int cluster_run(const struct control_place *place, int argc, char **argv)
+{
+	struct operation op = { .place = place };
+
+	setlinebuf(stdout);
+	return (strcmp(argv[1], "config") == 0 ? run_config : run_restart)(&op, argc - 2, argv + 2);
+}

@@ -1,0 +1,403 @@
+/*
+ * Keeps a live import connected to the primary of a cluster (ADR 122). It needs only client
+ * connections, because the node on this host may be the one that fails.
+ *
+ *   handover        The old primary says that no unanswered request has run, and its successor has
+ *                   all others. The rest is sent there, so each command runs exactly once.
+ *   anything else   Nobody knows which writes the primary has: all data is copied again.
+ *   a failed primary returns
+ *                   Its unsent writes merge, and survive the earlier flush: one more copy.
+ *
+ * A second connection renews the lease (ipc/import.h) and notices a primary that has gone silent.
+ */
+#include "import/import-local.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/rand.h"
+#include "bulkhead/ipc/import.h"
+#include "bulkhead/mesh/table.h"
+
+enum {
+	RENEW_MS = 1000,
+	ANSWER_MS = 3000,
+	PAUSE_MS = 50,
+	SEARCH_MS = 300000, /* for a primary, before the import fails */
+	DEPOSED_LOOKS = 5,  /* at a newer term, while the old primary says nothing */
+	MERGED_LOOKS = 3,   /* at a returned member, which first has to report its writes */
+};
+
+struct cluster_node {
+	unsigned id;
+	char address[300]; /* empty: not known */
+	bool uses_tls;
+	bool has_late_writes; /* it has failed as the primary */
+	unsigned merged_looks;
+};
+
+struct leader {
+	struct cluster_node *node; /* NULL: none at the moment */
+	uint64_t term;
+	bool was_handed_over;
+};
+
+struct import_cluster {
+	char token[24];
+	struct cluster_node node[MEMBERS_MAX + 1]; /* the one on this host comes first */
+	unsigned count, next_asked;
+	struct import_tls tls;
+	bool prefers_tls, merges_late_writes;
+	struct leader used, latest;
+	struct client *watch;
+	struct cluster_node *watched;
+	uint64_t looked_ms, renewed_ms;
+	bool has_lapsed;
+	unsigned deposed_looks;
+	char error[TLS_ERROR_MAX], tls_error[TLS_ERROR_MAX];
+};
+
+/* ---- the members ---- */
+
+static uint64_t number(const json_t *object, const char *name)
+{
+	return (uint64_t)json_integer_value(json_object_get(object, name));
+}
+
+/* Adds a new id. Returns NULL for 0, and if there is no room. */
+static struct cluster_node *find_node(struct import_cluster *c, uint64_t id)
+{
+	for (unsigned i = 0; i < c->count; i++) {
+		if (c->node[i].id == id)
+			return &c->node[i];
+	}
+	if (id == 0 || c->count > MEMBERS_MAX)
+		return NULL;
+	c->node[c->count].id = (unsigned)id;
+	return &c->node[c->count++];
+}
+
+static void take_member(struct import_cluster *c, const json_t *member)
+{
+	struct cluster_node *n = find_node(c, number(member, "id"));
+	const char *host = json_string_value(json_object_get(member, "host"));
+	const uint64_t port = number(member, "port"), tls_port = number(member, "tls_port");
+
+	if (n && !json_is_true(json_object_get(member, "merged")))
+		n->merged_looks = 0;
+	if (!n || n == c->node || !host || !host[0])
+		return;
+	n->uses_tls = tls_port != 0 && (port == 0 || c->prefers_tls);
+	snprintf(n->address, sizeof(n->address),
+		 strchr(host, ':') ? "[%s]:%" PRIu64 : "%s:%" PRIu64, host,
+		 n->uses_tls ? tls_port : port);
+}
+
+/* Renews the lease, and learns what that member knows. */
+static bool renew(struct import_cluster *c, struct client *member)
+{
+	const struct buf *reply =
+		client_call_args(member, 2, (const char *const[]){ "CRDT.IMPORT", c->token });
+	struct resp_head head;
+	json_t *view = NULL;
+
+	if (reply && resp_read_head(reply->data, reply->len, &head) == RESP_READ_DONE &&
+	    head.type == '$' && head.value > 0)
+		view = json_loadb(reply->data + head.bytes, (size_t)head.value, 0, NULL);
+	if (!view) {
+		snprintf(c->error, sizeof(c->error), "%.*s", reply ? (int)reply->len - 3 : 200,
+			 reply ? reply->data + 1 : member->failure);
+		return false;
+	}
+	const json_t *members = json_object_get(view, "members");
+
+	for (size_t i = 0; i < json_array_size(members); i++)
+		take_member(c, json_array_get(members, i));
+	c->latest = (struct leader){ find_node(c, number(view, "primary")), number(view, "term"),
+				     json_is_true(json_object_get(view, "handed_over")) };
+	c->merges_late_writes = json_is_true(json_object_get(view, "merges_late_writes"));
+	c->has_lapsed |= c->renewed_ms != 0 && clock_mono_ms() - c->renewed_ms > IMPORT_LEASE_MS;
+	c->renewed_ms = clock_mono_ms();
+	json_decref(view);
+	return true;
+}
+
+/* Returns a connection on which the lease has just been renewed, or NULL. */
+static struct client *connect_node(struct import *im, const struct cluster_node *n)
+{
+	static const struct import_tls plain;
+	struct import_cluster *c = im->cluster;
+	struct tls_session *tls;
+
+	if (n->uses_tls && !c->tls.context) {
+		memcpy(c->error, c->tls_error, sizeof(c->error));
+		return NULL;
+	}
+	const int fd = n->address[0]
+			       ? import_tls_connect(n->uses_tls ? &c->tls : &plain, n->address,
+						    &tls, c->error, sizeof(c->error))
+			       : -1;
+	if (fd < 0)
+		return NULL;
+	struct client *member = client_adopt(fd, &im->losses);
+
+	member->tls = tls;
+	member->timeout_ms = ANSWER_MS;
+	if (login_authenticate(member, im->place->user, c->error, sizeof(c->error)) == 0 &&
+	    renew(c, member))
+		return member;
+	client_close(member);
+	return NULL;
+}
+
+/* Returns the member to ask next: the primary that the last one has named, or else any other. */
+static struct cluster_node *choose_node(struct import_cluster *c)
+{
+	struct cluster_node *n =
+		c->latest.node ? c->latest.node : &c->node[c->next_asked++ % c->count];
+
+	c->latest.node = NULL;
+	return n;
+}
+
+static void close_watch(struct import_cluster *c)
+{
+	if (c->watch)
+		client_close(c->watch);
+	c->watch = NULL;
+}
+
+/* Returns a connection to the primary, which c->latest describes. NULL: the import has failed. */
+static struct client *connect_primary(struct import *im)
+{
+	struct import_cluster *c = im->cluster;
+	const uint64_t begun_ms = clock_mono_ms();
+	const int interrupts = import_interrupts;
+	uint64_t shown_ms = begun_ms;
+
+	close_watch(c);
+	snprintf(c->error, sizeof(c->error), "the cluster has none");
+	while (clock_mono_ms() - begun_ms < SEARCH_MS && import_interrupts < 2 &&
+	       (import_interrupts == interrupts || clock_mono_ms() - begun_ms < ANSWER_MS)) {
+		const struct cluster_node *n = choose_node(c);
+		struct client *member = connect_node(im, n);
+
+		if (member && c->latest.node == n) {
+			im->evicted_before = client_info(member, "stats", "evicted_keys");
+			if (!member->failure[0])
+				return member;
+		}
+		if (member)
+			client_close(member);
+		if (clock_mono_ms() - shown_ms > 2 * ANSWER_MS) {
+			shown_ms = clock_mono_ms();
+			fprintf(stderr, "waiting for the primary: %s\n", c->error);
+		}
+		(void)poll(NULL, 0, PAUSE_MS);
+	}
+	im->server->is_lost = false;
+	snprintf(im->server->failure, sizeof(im->server->failure),
+		 "cannot reach the primary: %.200s", c->error);
+	return NULL;
+}
+
+/* ---- changes of the primary ---- */
+
+static void look_at_primary(struct import *im)
+{
+	struct import_cluster *c = im->cluster;
+	const uint64_t evicted = client_info(c->watch, "stats", "evicted_keys");
+	char why[128];
+
+	if (evicted > im->evicted_before) {
+		im->evicted += evicted - im->evicted_before;
+		im->evicted_before = evicted;
+	}
+	for (struct cluster_node *n = c->node; n < c->node + c->count; n++) {
+		if (!n->has_late_writes || ++n->merged_looks <= MERGED_LOOKS)
+			continue;
+		n->has_late_writes = false;
+		snprintf(why, sizeof(why),
+			 "node %u may have brought back writes from before its failure", n->id);
+		client_lose(im->server, why);
+	}
+}
+
+void import_cluster_tick(struct import *im)
+{
+	struct import_cluster *c = im->cluster;
+
+	if (!c || im->server->failure[0] || clock_mono_ms() - c->looked_ms < RENEW_MS)
+		return;
+	if (!c->watch) {
+		c->watched = choose_node(c);
+		c->watch = connect_node(im, c->watched);
+	} else if (!renew(c, c->watch)) {
+		c->latest.node = NULL;
+	}
+	if (c->latest.node != c->watched)
+		close_watch(c);
+	if (c->has_lapsed)
+		client_lose(im->server,
+			    "the import's lease has lapsed, so keys may have expired early");
+	else if (c->latest.term > c->used.term && ++c->deposed_looks > DEPOSED_LOOKS)
+		client_lose(im->server, "the primary has been replaced");
+	else if (c->watch && c->watched == c->used.node)
+		look_at_primary(im);
+	c->looked_ms = clock_mono_ms();
+}
+
+static void on_wait(void *im)
+{
+	import_cluster_tick(im);
+}
+
+static bool is_successor(const struct import_cluster *c)
+{
+	return c->latest.was_handed_over && c->latest.term == c->used.term + 1;
+}
+
+static struct client *on_handover(void *arg)
+{
+	struct import *im = arg;
+	struct import_cluster *c = im->cluster;
+	struct client *next = connect_primary(im);
+
+	if (next && !is_successor(c)) {
+		client_close(next);
+		return NULL;
+	}
+	if (next) {
+		c->used = c->latest;
+		c->deposed_looks = 0;
+		import_progress_end(im);
+		fprintf(stderr, "handover: continuing on node %u\n", c->used.node->id);
+	}
+	return next;
+}
+
+bool import_cluster_reconnect(struct import *im)
+{
+	struct import_cluster *c = im->cluster;
+	struct client *next = connect_primary(im);
+
+	if (!next)
+		return false;
+	if (c->used.node && c->used.node != c->latest.node && !is_successor(c)) {
+		c->used.node->has_late_writes = c->merges_late_writes;
+		c->used.node->merged_looks = 0;
+	}
+	c->used = c->latest;
+	c->deposed_looks = 0;
+	c->has_lapsed = false;
+	client_close(im->server);
+	im->server = next;
+	im->selected_db = 0;
+	im->is_in_transaction = false;
+	client_follow(next, &(struct client_follower){ on_handover, on_wait, im });
+	fprintf(stderr, "importing into the primary, node %u\n", c->used.node->id);
+	return true;
+}
+
+/* ---- the start and the end ---- */
+
+static bool is_set(struct client *server, const char *name)
+{
+	char value[8];
+
+	return strcmp(client_setting(server, name, value, sizeof(value)), "yes") == 0;
+}
+
+/* Members are reached with the certificates of the node on this host. */
+static void open_tls(struct import *im)
+{
+	static const char *const names[CREDENTIAL__COUNT] = {
+		[CREDENTIAL_CERT] = "tls-cert-file",
+		[CREDENTIAL_KEY] = "tls-key-file",
+		[CREDENTIAL_CLIENT_CERT] = "tls-client-cert-file",
+		[CREDENTIAL_CLIENT_KEY] = "tls-client-key-file",
+		[CREDENTIAL_CA] = "tls-ca-cert-file",
+		[CREDENTIAL_CA_DIR] = "tls-ca-cert-dir",
+	};
+	static char paths[CREDENTIAL__COUNT][PATH_MAX];
+	struct import_cluster *c = im->cluster;
+	const int dir = control_open_directory(im->place);
+	char value[PATH_MAX / 2];
+
+	for (int kind = 0; kind < CREDENTIAL__COUNT; kind++) {
+		if (!names[kind] ||
+		    !client_setting(im->server, names[kind], value, sizeof(value))[0])
+			continue;
+		if (value[0] == '/')
+			snprintf(paths[kind], PATH_MAX, "%s", value);
+		else
+			snprintf(paths[kind], PATH_MAX, "/proc/self/fd/%d/%s", dir, value);
+		c->tls.paths[kind] = paths[kind];
+	}
+	c->tls.accepts_any_name = c->tls.paths[CREDENTIAL_CA] || c->tls.paths[CREDENTIAL_CA_DIR];
+	c->prefers_tls = is_set(im->server, "tls-replication") || is_set(im->server, "tls-cluster");
+	snprintf(c->tls_error, sizeof(c->tls_error),
+		 "it needs TLS, and this node has no certificate");
+	if (c->tls.paths[CREDENTIAL_CERT])
+		(void)import_tls_open(&c->tls, c->tls_error);
+	if (dir >= 0)
+		close(dir);
+}
+
+bool import_cluster_begin(struct import *im)
+{
+	struct import_cluster *c = mem_calloc(1, sizeof(*c));
+	uint64_t token;
+
+	rand_bytes(&token, sizeof(token));
+	snprintf(c->token, sizeof(c->token), "%" PRIu64, token >> 1);
+	snprintf(c->node[0].address, sizeof(c->node[0].address), "%s", im->address);
+	im->cluster = c;
+	open_tls(im);
+	if (renew(c, im->server) && c->count > 0)
+		return import_cluster_reconnect(im) ||
+		       import_fail(im, EX_UNAVAILABLE, "%s", im->server->failure);
+	if (strcmp(c->error, ERR_IMPORT_NO_PRIMARY) != 0)
+		fprintf(stderr, "warning: a change of the primary would end this import: %s\n",
+			c->error);
+	tls_context_destroy(c->tls.context);
+	mem_free(c);
+	im->cluster = NULL;
+	return true;
+}
+
+void import_cluster_end(struct import *im)
+{
+	struct import_cluster *c = im->cluster;
+
+	if (!c)
+		return;
+	const char *const end[] = { "CRDT.IMPORT", c->token, "END" };
+
+	im->server->follower = (struct client_follower){ 0 };
+	im->server->timeout_ms = ANSWER_MS;
+	if (!client_call_args(im->server, 3, end)) {
+		close_watch(c);
+		c->watch = connect_node(im, choose_node(c));
+		if (c->watch)
+			(void)client_call_args(c->watch, 3, end);
+	}
+	for (const struct cluster_node *n = c->node; n < c->node + c->count; n++) {
+		if (n->has_late_writes)
+			fprintf(stderr,
+				"warning: node %u failed as the primary, and may repeat imported "
+				"commands when it returns; empty its data directory first, "
+				"or import again\n",
+				n->id);
+	}
+	close_watch(c);
+}

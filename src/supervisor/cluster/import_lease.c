@@ -1,0 +1,134 @@
+/* A lease is a register with the importer's token as its name, and the wall-clock time of its last
+ * renewal as its body. So it outlives the member that granted it, and any member can end it. */
+#include "cluster/import_lease.h"
+
+#include <inttypes.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/json.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/crdt/channel.h"
+#include "bulkhead/ipc/import.h"
+#include "bulkhead/mesh/page.h"
+
+#include "cluster/registers.h"
+
+static bool has_expired(const struct definition_notice *lease)
+{
+	struct wire body = wire_of(lease->body);
+	const uint64_t renewed_ms = wire_u64(&body), now_ms = clock_real_ms();
+
+	return (now_ms > renewed_ms ? now_ms - renewed_ms : renewed_ms - now_ms) > IMPORT_LEASE_MS;
+}
+
+void import_lease_review(struct supervisor *sup)
+{
+	static bool was_held;
+	struct node_import *import = &sup->segments.clock_map->import;
+	const struct definition_notice *lease;
+	bool is_held = false;
+
+	for (size_t i = 0; (lease = registers_at(DEFINITION_IMPORT, i)); i++) {
+		/* The lowest version spares a renewal that this node has not heard of. */
+		if (lease->state.is_present && has_expired(lease))
+			registers_remove(DEFINITION_IMPORT, lease->name, 0, false);
+		else
+			is_held |= lease->state.is_present;
+	}
+	if (is_held && !was_held) {
+		import->holders++;
+		log_info("import mode: keys do not expire during the import into the cluster");
+	} else if (was_held && !is_held) {
+		import->holders--;
+		log_info("the import into the cluster has ended");
+	}
+	was_held = is_held;
+}
+
+/* Returns true if the member has no writes that this node lacks. */
+static bool is_merged(const struct mesh_status *mesh, uint32_t node_id)
+{
+	for (const struct mesh_peer_status *p = mesh->peer; p < mesh->peer + mesh->peer_count;
+	     p++) {
+		if (p->is_member && p->node_id == node_id)
+			return gossip_peer_is_up(p) && p->sync_total == 0 && p->behind_ms == 0;
+	}
+	return true;
+}
+
+static void describe(const struct supervisor *sup, const struct mesh_status *mesh,
+		     const struct mesh_routes *routes, struct buf *out)
+{
+	const struct primary_share *sole = &mesh->primary.sole;
+	const struct route_node *primary = routes_sole_primary(routes);
+	/* The status is up to a period older than the routes. */
+	const bool is_known = primary && primary->node_id == sole->node_id &&
+			      routes->term[0] == sole->term &&
+			      (primary != routes->node || partset_has(&routes->writable, 0));
+
+	json_begin_object(out, NULL);
+	json_put_uint(out, "primary", is_known ? sole->node_id : 0);
+	json_put_uint(out, "term", sole->term);
+	json_put_bool(out, "handed_over",
+		      reason_is_handover(sole->reason) && sole->reason != REASON_UNHEALTHY);
+	json_put_bool(out, "merges_late_writes", !cluster_mode(&sup->settings).has_consensus);
+	json_begin_array(out, "members");
+	for (const struct route_node *n = routes->node; n < routes->node + routes->node_count;
+	     n++) {
+		json_begin_object(out, NULL);
+		json_put_uint(out, "id", n->node_id);
+		json_put_string(out, "host", n->endpoint.host);
+		json_put_uint(out, "port", n->endpoint.port);
+		json_put_uint(out, "tls_port", n->endpoint.tls_port);
+		json_put_bool(out, "merged", is_merged(mesh, n->node_id));
+		json_end_object(out);
+	}
+	json_end_array(out);
+	json_end_object(out);
+}
+
+/* Returns NULL or an error for the client. */
+static const char *renew(struct supervisor *sup, struct slice token, struct buf *reply)
+{
+	static struct mesh_routes routes;
+	const struct gossippage *page = sup->segments.gossip_map;
+	const uint64_t now_ms = clock_real_ms();
+	struct gossip_status status;
+	struct buf json = { 0 };
+
+	if (!sup->has_gossip || !cluster_mode(&sup->settings).has_one_role ||
+	    gossippage_routes(page, &routes) == 0 || !routes.has_primary)
+		return ERR_IMPORT_NO_PRIMARY;
+	if (!gossippage_status(page, clock_mono_ms(), &status))
+		return "TRYAGAIN gossip is not running";
+	if (status.mesh.protocol < PEER_VERSION_4)
+		return "ERR the cluster does not use peer protocol version 4 yet";
+	if (!registers_find(DEFINITION_IMPORT, token) &&
+	    registers_at(DEFINITION_IMPORT, IMPORT_TOKENS_MAX - 1))
+		return "ERR too many imports have run recently";
+	registers_write(DEFINITION_IMPORT, token, now_ms,
+			(struct slice){ (const uint8_t *)&now_ms, sizeof(now_ms) });
+	describe(sup, &status.mesh, &routes, &json);
+	buf_printf(reply, "$%zu\r\n%.*s\r\n", json.len, (int)json.len, json.data);
+	buf_free(&json);
+	return NULL;
+}
+
+void import_lease_take_request(struct slot *proxy, const struct control_message *msg)
+{
+	const struct control_request *request = (const void *)msg->payload;
+	const struct import_lease_request *lease = (const void *)(request + 1);
+	const struct slice token = { (const uint8_t *)&lease->token, sizeof(lease->token) };
+	struct buf reply = { 0 };
+	const char *error = lease->is_end ? NULL : renew(proxy->sup, token, &reply);
+	const struct control_request result = { .id = request->id, .result = error != NULL };
+
+	if (lease->is_end && registers_find(DEFINITION_IMPORT, token))
+		registers_remove(DEFINITION_IMPORT, token, clock_real_ms(), false);
+	import_lease_review(proxy->sup);
+	registers_send(proxy->sup);
+	channel_send_tail(&proxy->channel, CONTROL_RESULT, &result, sizeof(result),
+			  error ? error : reply.data, error ? strlen(error) : reply.len, -1);
+	buf_free(&reply);
+}

@@ -1,0 +1,32 @@
+/* The setting replicate-users (ADR 122). */
+#ifndef BULKHEAD_SUPERVISOR_CONFIG_REPLICATED_USERS_H
+#define BULKHEAD_SUPERVISOR_CONFIG_REPLICATED_USERS_H
+
+#include "bulkhead/crdt/wire.h"
+
+#include "config/users.h"
+#include "supervisor.h"
+
+enum users_reading { USERS_AT_START, USERS_BY_RELOAD, USERS_BY_ACL_LOAD };
+
+bool replicated_users_are_on(const struct settings *s);
+
+/* At start, after overrides_restore(): makes sup->users the saved users, with the edits of the
+ * files. */
+void replicated_users_open(struct supervisor *sup);
+
+/* Adds to `edit` the users that were edited in the files since they were last read. ACL LOAD also
+ * resets the others, except "default". Returns NULL or an error. */
+const char *replicated_users_follow_files(const struct supervisor *sup, const struct buf *files,
+					  enum users_reading reading, struct users_edit *edit,
+					  struct buf *warnings);
+
+/* Adds to `edit` the newer users in a batch from gossip, and their notices to `accepted`. */
+void replicated_users_merge(struct slice notices, struct users_edit *edit, struct buf *accepted);
+
+/* Saves and publishes a change that is in force, and notes sup->given_users. `accepted` is empty
+ * unless the patch is that of a merge. Does nothing without the setting. */
+void replicated_users_commit(struct supervisor *sup, const struct buf *patch,
+			     const struct buf *accepted);
+
+#endif

@@ -1,0 +1,123 @@
+"""bulkheadctl cluster config and cluster restart."""
+import re
+import socket
+
+import pytest
+
+import manager
+from harness import await_event, free_port
+
+CONFIG = "[server]\ntcp-backlog = 100\n"
+
+
+def values(mesh, name, **options):
+    return [node.client(**options).config_get(name)[name] for node in mesh]
+
+
+def run_ids(mesh):
+    return [node.client().info("server")["run_id"] for node in mesh]
+
+
+def await_version_4(mesh):
+    await_event("the cluster uses version 4", lambda: all(n.cluster_status()["protocol"] >= 4 for n in mesh), every=0.02)
+
+
+def await_primary(mesh):
+    def find():
+        found = [node for node in mesh if node.client().info("replication")["role"] == "master"]
+        return len(found) == 1 and found[0]
+    return await_event("one node is the primary", find, every=0.05)
+
+
+def edit(node, text):
+    (node.directory / "bulkhead.conf").write_text(text)
+
+
+def failure(node, *words):
+    done = node.ctl("cluster", *words, check=False)
+    assert done.returncode == 1, done
+    return done.stderr
+
+
+def test_config_set_changes_every_member(make_mesh):
+    a, b, c = mesh = make_mesh([1, 1, 1], relayed=True, config=CONFIG, replicate_users="yes", loglevel="debug")
+    await_version_4(mesh)
+    mesh.partition([a, b], [b, c])
+    await_event("node 2 relays", lambda: a.peer(3).get("state") == c.peer(1).get("state") == "relayed", every=0.02)
+    assert a.ctl("cluster", "config", "set", "timeout", "300", "save", "", "requirepass", "two words") == \
+        "node 1: changed\nnode 2: changed\nnode 3: changed\n"
+    assert values(mesh, "timeout", password="two words") == ["300"] * 3
+    c.ctl("cluster", "config", "rewrite")
+    for node in mesh:
+        assert "timeout = 300" in (node.directory / "bulkhead.conf").read_text()
+        assert "two words" not in node.log() and b"two words".hex() not in node.log()
+
+
+def test_config_set_changes_nothing_if_a_member_would_refuse(make_mesh):
+    a, b = mesh = make_mesh([1, 1])
+    await_version_4(mesh)
+    for name, value, reason in [("no-such", "1", "is not a setting"), ("maxmemory", "much", "maxmemory"), ("shards", "3", "needs a restart"),
+                                ("requirepass", "x", "replicate-users"), ("protected-mode", "no", "on each member"),
+                                ("cluster-secret", "x", "on each member"), ("TLS-AUTH-CLIENTS", "no", "on each member")]:
+        assert reason in failure(a, "config", "set", "timeout", "300", name, value)
+    assert a.ctl("cluster", "config", "set", "timeout", check=False).returncode == 64
+    # The receiver decides, whatever the sender has checked.
+    for verb, argument in [("set", "=" + b"protected-mode\0no\0".hex()), ("set", "=6"), ("set", "=" + b"timeout\0".hex()), ("stop", "-")]:
+        assert a.ctl("member", "2", verb, argument, check=False).returncode in (1, 64)
+    b.redis.config_set("peer-admin", "no")
+    assert re.match("node 2: .*peer-admin is no\nstopped; changed: no node", failure(a, "config", "set", "timeout", "300"))
+    assert values(mesh, "timeout") == ["0", "0"] and values(mesh, "protected-mode") == ["yes", "yes"]
+
+
+@pytest.mark.parametrize("mode", [{"writers": "primary"}, {"consistency": "strong"}], ids=["primary", "strong"])
+def test_restart_applies_new_settings_and_takes_the_primary_last(make_mesh, mode):
+    mesh = make_mesh([1, 1, 1], config=CONFIG, shutdown_timeout=30, **mode)
+    await_version_4(mesh)
+    primary, before = await_primary(mesh), run_ids(mesh)
+    primary.redis.set("key", "kept")
+    for node in mesh:
+        node.redis.config_set("timeout", 300)
+        edit(node, "[server]\ntcp-backlog = 200\n")
+    steps = re.findall(r"node (\d): restarting(.*)", primary.ctl("cluster", "restart", "--timeout", "60"))
+    assert [role for _, role in steps] == ["", "", " (primary)"] and not set(before) & set(run_ids(mesh))
+    assert values(mesh, "tcp-backlog") == ["200"] * 3 and values(mesh, "timeout") == ["300"] * 3
+    successor = await_primary(mesh)
+    assert successor.node_id != int(steps[-1][0]) and successor.client().get("key") == "kept"
+
+
+def test_restart_stops_at_the_first_failure(make_mesh):
+    a, b = mesh = make_mesh([1, 1], config=CONFIG)
+    await_version_4(mesh)
+    before = run_ids(mesh)
+    edit(b, "[server]\nno-such = 1\n")
+    assert re.match("node 2: restart refused.*no-such.*restarted: no node", failure(a, "restart"), re.S)
+    edit(b, "[replication]\nconsistency = causal\n")
+    assert "consistency would change" in failure(a, "restart")
+    edit(b, CONFIG)
+    b.redis.config_set("min-replicas-to-write", 2)
+    assert "NOREPLICAS" in failure(a, "restart", "--timeout", "1")
+    b.redis.config_set("min-replicas-to-write", 0)
+    a.ctl("member", "1", "reserve", "other", check=False)
+    assert "another cluster restart" in a.ctl("member", "1", "reserve", "mine", check=False).stderr
+    a.ctl("member", "1", "release", "other")
+    assert run_ids(mesh) == before
+    a.expect_errors("address in use", "next attempt")
+    with socket.create_server(("127.0.0.1", free_port())) as taken:
+        edit(a, f"admin-port = {taken.getsockname()[1]}\n")
+        assert failure(b, "restart", "--timeout", "1").startswith("node 1: ")
+        await_event("node 1 waits for a correction", lambda: "next attempt" in a.log(), every=0.05)
+        edit(a, CONFIG)
+    a.await_state("ready")
+    assert run_ids([b]) == before[1:]
+
+
+def test_a_node_can_lead_after_its_service_was_restarted(make_mesh, tmp_path, request):
+    a, b = mesh = make_mesh([1, 1], start=False, writers="primary")
+    a.manager = manager.Manager(tmp_path / "notify")
+    request.addfinalizer(a.manager.end)
+    await_primary(mesh.start())
+    a.stop()
+    a.start().await_catch_up()
+    assert "taking over the shared memory" in a.log()
+    await_event("node 1 takes over", lambda: b.ctl("cluster", "failover", "--to", "1", check=False).returncode == 0, every=0.1)
+    a.stop()
