@@ -137,3 +137,4 @@ def test_a_failover_and_the_return_of_the_old_primary(make_mesh, start_import):
     source.await_applied(full_syncs=copies + 1)
     finish(source)
     assert await_primary(mesh).client().lrange("list", 0, -1) == ["1", "2", "3"]
+    assert f"node {old.node_id} may have brought back writes" in source.importer.stderr.read()
