@@ -33,6 +33,7 @@ include src/sandbox/local.mk
 include src/net/local.mk
 include src/tls/local.mk
 include src/resp/local.mk
+include src/json/local.mk
 include src/store/local.mk
 include src/effect/local.mk
 include src/rdb/local.mk

@@ -17,6 +17,7 @@ EXTRA_DIST += \
 	docs/FAILOVER.md \
 	docs/FILTERS.md \
 	docs/GLOSSARY.md \
+	docs/JSON.md \
 	docs/MANAGING.md \
 	docs/MERGING.md \
 	docs/MIGRATION.md \
@@ -114,6 +115,7 @@ EXTRA_DIST += \
 	docs/adr/0123-workers-write-commands-for-redis-replicas.md \
 	docs/adr/0124-restore-and-repair-keep-the-old-files.md \
 	docs/adr/0126-a-reshard-builds-a-second-set-of-shards.md \
+	docs/adr/0127-documents-are-canonical-text.md \
 	docs/adr/0128-filters-share-paged-tables.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \

@@ -51,6 +51,7 @@ UNIT_TESTS = \
 	tests/unit/test_rdb_ziplist \
 	tests/unit/test_replica \
 	tests/unit/test_replica_filter \
+	tests/unit/test_replica_json \
 	tests/unit/test_replica_list \
 	tests/unit/test_replica_stream \
 	tests/unit/test_resp_parser \
@@ -100,6 +101,7 @@ MODEL_TESTS = \
 	tests/model/test_store_dict \
 	tests/model/test_store_dots \
 	tests/model/test_store_hash \
+	tests/model/test_store_json \
 	tests/model/test_store_keyspace \
 	tests/model/test_store_list \
 	tests/model/test_store_otree \
@@ -155,6 +157,8 @@ tests_unit_test_replica_list_SOURCES = tests/unit/test_replica_list.c $(REPLICA_
 tests_unit_test_replica_list_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_unit_test_replica_filter_SOURCES = tests/unit/test_replica_filter.c $(REPLICA_SCRIPT)
 tests_unit_test_replica_filter_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
+tests_unit_test_replica_json_SOURCES = tests/unit/test_replica_json.c $(REPLICA_SCRIPT)
+tests_unit_test_replica_json_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_unit_test_replica_stream_SOURCES = tests/unit/test_replica_stream.c $(REPLICA_SCRIPT)
 tests_unit_test_replica_stream_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_model_test_replica_laws_SOURCES = tests/model/test_replica_laws.c tests/model/commands.c \
@@ -190,6 +194,8 @@ tests_model_test_command_redo_SOURCES = tests/model/test_command_redo.c \
 
 tests_model_test_log_checkpoint_SOURCES = tests/model/test_log_checkpoint.c \
 	tests/model/commands.c tests/unit/harness.c
+tests_model_test_store_json_SOURCES = tests/model/test_store_json.c tests/unit/harness.c
+tests_model_test_store_json_LDADD = $(LOG_LIBS) $(LDADD)
 tests_unit_test_log_checkpoint_SOURCES = tests/unit/test_log_checkpoint.c tests/unit/harness.c
 tests_unit_test_log_checkpoint_LDADD = $(LOG_LIBS) $(LDADD)
 tests_model_test_log_checkpoint_LDADD = $(LOG_LIBS) $(LDADD)
@@ -215,6 +221,7 @@ MODEL_TESTS += tests/sim/test_limits tests/sim/test_links
 MODEL_TESTS += tests/sim/test_causal
 MODEL_TESTS += tests/sim/test_catch_up
 MODEL_TESTS += tests/sim/test_copy
+MODEL_TESTS += tests/sim/test_json
 MODEL_TESTS += tests/sim/test_audit
 MODEL_TESTS += tests/sim/test_absence
 MODEL_TESTS += tests/sim/test_members tests/sim/test_scale
@@ -260,6 +267,8 @@ tests_sim_test_mesh_SOURCES = tests/sim/test_mesh.c $(SIMULATOR)
 tests_sim_test_mesh_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
 tests_sim_test_copy_SOURCES = tests/sim/test_copy.c $(SIMULATOR)
 tests_sim_test_copy_LDADD = $(tests_sim_test_mesh_LDADD)
+tests_sim_test_json_SOURCES = tests/sim/test_json.c $(SIMULATOR)
+tests_sim_test_json_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_catch_up_SOURCES = tests/sim/test_catch_up.c $(SIMULATOR)
 tests_sim_test_catch_up_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_causal_SOURCES = tests/sim/test_causal.c $(SIMULATOR)
@@ -285,12 +294,14 @@ endif
 # Fuzz targets, built by `make fuzz`. With --enable-fuzz libFuzzer brings main(), and otherwise replay.c does.
 FUZZ_TARGETS = \
 	tests/fuzz/fuzz_filter \
+	tests/fuzz/fuzz_json \
 	tests/fuzz/fuzz_link \
 	tests/fuzz/fuzz_peer \
 	tests/fuzz/fuzz_rdb \
 	tests/fuzz/fuzz_resp \
 	tests/fuzz/fuzz_restore \
 	tests/fuzz/fuzz_script
+tests_fuzz_fuzz_json_LDADD = $(FUZZ_MAIN) $(LDADD)
 tests_fuzz_fuzz_link_LDADD = $(FUZZ_MAIN) $(LDADD)
 tests_fuzz_fuzz_rdb_LDADD = $(FUZZ_MAIN) $(LDADD)
 tests_fuzz_fuzz_resp_LDADD = $(FUZZ_MAIN) $(LDADD)
@@ -358,6 +369,7 @@ EXTRA_DIST += \
 	tests/bench/disturbance_plot.py \
 	tests/bench/documents.py \
 	tests/bench/documents_filters.py \
+	tests/bench/documents_json.py \
 	tests/bench/failover.py \
 	tests/bench/floor.py \
 	tests/bench/growth.py \
@@ -433,6 +445,7 @@ EXTRA_DIST += \
 	tests/integration/test_commands_expiry.py \
 	tests/integration/test_commands_hash.py \
 	tests/integration/test_commands_hyperloglog.py \
+	tests/integration/test_commands_json.py \
 	tests/integration/test_commands_keys.py \
 	tests/integration/test_commands_list.py \
 	tests/integration/test_commands_memory.py \
@@ -648,6 +661,8 @@ EXTRA_DIST += \
 	tests/process/test_last_release.py \
 	tests/process/test_compact_limits.py \
 	tests/process/test_limits.py \
+	tests/process/json_model.py \
+	tests/process/test_json.py \
 	tests/process/test_log.py \
 	tests/process/test_logswitch.py \
 	tests/process/test_manual.py \

@@ -6,6 +6,7 @@
 #include "bulkhead/base/mem.h"
 
 static struct scratch *long_ones;
+static struct scratch_buf *buffers;
 
 void scratch_grow(struct scratch *s, size_t bytes)
 {
@@ -19,6 +20,13 @@ void scratch_grow(struct scratch *s, size_t bytes)
 	long_ones = s;
 }
 
+void scratch_buf_init(struct scratch_buf *s)
+{
+	buf_reserve(&s->buf, 1);
+	s->next = buffers;
+	buffers = s;
+}
+
 void scratch_shrink(struct buf *b, size_t keep_bytes)
 {
 	if (b->cap <= keep_bytes || b->len > b->cap / 4)
@@ -29,6 +37,8 @@ void scratch_shrink(struct buf *b, size_t keep_bytes)
 
 void scratch_trim(void)
 {
+	for (struct scratch_buf *s = buffers; s != NULL; s = s->next)
+		scratch_shrink(scratch_buffer(s), SCRATCH_KEEP_BYTES);
 	while (long_ones) {
 		struct scratch *s = long_ones;
 		long_ones = s->next;

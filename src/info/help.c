@@ -220,6 +220,15 @@ const char *query_function_help(const struct query *q)
 	return write_help(q, "FUNCTION", lines);
 }
 
+/* Clients expect two lines. */
+const char *query_json_debug_help(const struct query *q)
+{
+	resp_write_array_head(q->out, 2);
+	resp_write_bulk_str(q->out, "MEMORY <key> [path] - Return the bytes that the values take.");
+	resp_write_bulk_str(q->out, "HELP                - Show this text.");
+	return NULL;
+}
+
 const char *query_latency_help(const struct query *q)
 {
 	static const char *const lines[] = {

@@ -1,6 +1,6 @@
 # store: arena, transactions, dict, expiry, eviction, mutators.
 noinst_LIBRARIES += src/store/libstore.a
-STORE_LIBS = src/store/libstore.a $(IPC_LIBS)
+STORE_LIBS = src/store/libstore.a src/json/libjson.a $(IPC_LIBS)
 STORE_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/store
 src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/arena.h \

@@ -12,3 +12,4 @@ include src/types/bloom/local.mk
 include src/types/cuckoo/local.mk
 include src/types/cms/local.mk
 include src/types/topk/local.mk
+include src/types/json/local.mk

@@ -8,6 +8,12 @@ EXTRA_DIST += \
 	tests/fuzz/corpus/filter/cuckoo_edits \
 	tests/fuzz/corpus/filter/cuckoo_split \
 	tests/fuzz/corpus/filter/topk_edits \
+	tests/fuzz/corpus/json/cbor \
+	tests/fuzz/corpus/json/escapes \
+	tests/fuzz/corpus/json/filter \
+	tests/fuzz/corpus/json/numbers \
+	tests/fuzz/corpus/json/pattern \
+	tests/fuzz/corpus/json/slices \
 	tests/fuzz/corpus/link/body_in_slab \
 	tests/fuzz/corpus/link/near_2_64 \
 	tests/fuzz/corpus/link/pad_then_single \
@@ -84,6 +90,8 @@ EXTRA_DIST += \
 	tests/fuzz/corpus/restore/list_quicklist \
 	tests/fuzz/corpus/restore/list_quicklist2_plain \
 	tests/fuzz/corpus/restore/list_ziplist \
+	tests/fuzz/corpus/restore/json_cbor \
+	tests/fuzz/corpus/restore/json_text \
 	tests/fuzz/corpus/restore/lzf \
 	tests/fuzz/corpus/restore/lzf_long \
 	tests/fuzz/corpus/restore/lzf_whole \

@@ -37,6 +37,7 @@ SAMPLES = {
     "zset": Sample(lambda i: ("ZADD", i, text(i)), listed_by("ZRANGE", 0, -1)),
     "hash": Sample(lambda i: ("HSET", i, text(i)), listed_by("HVALS")),
     "stream": Sample(lambda i: ("XADD", "*", "f", text(i)), listed_by("XRANGE", "-", "+")),
+    "json": Sample(lambda i: ("JSON.SET", f"m{i}", f'"{text(i)}"'), listed_by("JSON.GET"), ("JSON.SET", "$", "{}")),
     "bloom": Sample(lambda i: ("BF.ADD", i), confirmed_by("BF.MEXISTS"), ("BF.RESERVE", 1e-6, 100, "EXPANSION", 700)),
     "cuckoo": Sample(lambda i: ("CF.ADD", i), confirmed_by("CF.MEXISTS"), ("CF.RESERVE", 250000), merges=False),
     "cms": Sample(lambda i: ("CMS.INCRBY", i, 1), confirmed_by("CMS.QUERY"), ("CMS.INITBYDIM", 20000, 4)),

@@ -289,6 +289,8 @@ void disk_reload(struct worker *w, enum loss loss, uint64_t for_us);
 
 /* ---- workload.c ---- */
 void workload_init(void);
+/* Runs the lines, which end with NULL, in one transaction. None may fail. */
+void workload_transaction(struct node *n, unsigned tag, const char *const *lines, uint64_t number);
 /* Runs a command in TRACKED_DB on the tag's shard, with the tag in place of each @ and the number
  * in place of each #. Returns the reply. */
 const char *workload_command(struct node *n, unsigned tag, const char *line, uint64_t number);

@@ -83,6 +83,16 @@ static void run_in_tx(struct node *n, unsigned tag, const char *line, uint64_t n
 	sim_require(h->reply.data[0] != '-', "%s: %.*s", line, (int)h->reply.len, h->reply.data);
 }
 
+void workload_transaction(struct node *n, unsigned tag, const char *const *lines, uint64_t number)
+{
+	struct worker *w = worker_of(n, tag);
+	tx_begin(&worker_enter(w)->sh);
+	for (; *lines != NULL; lines++)
+		run_in_tx(n, tag, *lines, number);
+	tx_commit(&w->h.sh);
+	worker_leave(w);
+}
+
 static struct write *begin_write(struct node *n, unsigned tag, enum write_kind kind)
 {
 	BH_ASSERT(sim.writes < WRITES_MAX && worker_is_running(worker_of(n, tag)));

@@ -8,7 +8,7 @@
 
 #include <stddef.h>
 
-struct buf;
+#include "bulkhead/base/buf.h"
 
 /* Kept for ever; enough for a command with some thousand arguments. */
 #define SCRATCH_KEEP_BYTES ((size_t)64 << 10)
@@ -29,6 +29,23 @@ static inline void *scratch_take(struct scratch *s, size_t bytes)
 	if (__builtin_expect(bytes > s->bytes, 0))
 		scratch_grow(s, bytes);
 	return s->at;
+}
+
+/* The same for a buffer that grows while it is filled. Static, and initially all 0. */
+struct scratch_buf {
+	struct buf buf;
+	struct scratch_buf *next; /* of those that have memory */
+};
+
+void scratch_buf_init(struct scratch_buf *s);
+
+/* Returns the buffer, emptied; its `data` is not NULL. Valid as above. Do not free it. */
+static inline struct buf *scratch_buffer(struct scratch_buf *s)
+{
+	if (__builtin_expect(s->buf.data == NULL, 0))
+		scratch_buf_init(s);
+	s->buf.len = 0;
+	return &s->buf;
 }
 
 /* Frees what is larger than SCRATCH_KEEP_BYTES. Nobody uses any of it now. */

@@ -121,7 +121,9 @@ struct object_type {
 /* Elements of each side in one merge_piece(), at most. */
 enum { MERGE_PIECE_ELEMENTS = 128 };
 
-#define TYPE(number, id, folder, ...) extern const struct object_type folder##_object;
+/* The symbols get a prefix, because json_object would replace Jansson's function of that name. */
+#define TYPE(number, id, folder, ...) \
+	extern const struct object_type folder##_object __asm__("crdt_" #folder "_object");
 #include "types/types.def"
 #undef TYPE
 

@@ -4,6 +4,7 @@
 
 #include "bulkhead/resp/writer.h"
 #include "direct/range.h"
+#include "types/json/store/reader_json.h"
 
 enum { BULK_FRAME_BYTES = 32 }; /* at most, around a string's bytes */
 
@@ -283,6 +284,31 @@ static bool answer_zmscore(const struct answer *a)
 	return answer_zscore(a);
 }
 
+/* ---- JSON ---- */
+
+/* Serves only the root of a small document. The path "$" puts it into an array. */
+static bool answer_json_get(const struct answer *a)
+{
+	const int path = a->argc == 2                          ? '.'
+			 : a->argc == 3 && a->argv[2].len == 1 ? a->argv[2].ptr[0]
+							       : 0;
+	struct read_text text;
+	if (path != '.' && path != '$')
+		return false;
+	if (!a->entries[0])
+		return write_text(a, READ_ABSENT, NULL);
+	if (!json_direct_text(a->entries[0], &text))
+		return false;
+	if (path == '.')
+		return write_text(a, READ_FOUND, &text);
+	resp_write_bulk_head(a->out, text.len + 2);
+	buf_append(a->out, "[", 1);
+	if (!append_pieces(a, &text))
+		return false;
+	buf_append(a->out, "]\r\n", 3);
+	return true;
+}
+
 /* These commands have CMD_DIRECT in the command table. */
 static const struct answer_kind kinds[COMMAND__COUNT] = {
 	[COMMAND_exists] = { answer_exists, false },
@@ -292,6 +318,7 @@ static const struct answer_kind kinds[COMMAND__COUNT] = {
 	[COMMAND_hgetall] = { answer_hgetall, true },
 	[COMMAND_hlen] = { answer_hlen, true },
 	[COMMAND_hmget] = { answer_hmget, true },
+	[COMMAND_json_get] = { answer_json_get, true },
 	[COMMAND_lindex] = { range_lindex, true },
 	[COMMAND_llen] = { answer_llen, true },
 	[COMMAND_lrange] = { range_lrange, true },

@@ -108,6 +108,35 @@ struct list_id list_id_between(const struct list_id *left, const struct list_id 
 	return id;
 }
 
+enum { SUFFIX_BYTES = 1 + sizeof(uint64_t) + ORDINAL_BYTES + 1 };
+
+void list_id_put_ordered(struct buf *out, const struct list_id *id)
+{
+	uint8_t suffix[SUFFIX_BYTES];
+	for (unsigned i = 0; i < SUFFIX_BYTES; i++)
+		suffix[i] = (uint8_t)byte_at(id, id->prefix.len + i);
+	buf_append(out, id->prefix.ptr, id->prefix.len);
+	buf_append(out, suffix, sizeof(suffix));
+}
+
+bool list_id_read_ordered(struct slice bytes, struct list_id *ret)
+{
+	if (bytes.len < SUFFIX_BYTES || bytes.ptr[bytes.len - 1] != TERMINATOR)
+		return false;
+	const uint8_t *at = bytes.ptr + bytes.len - SUFFIX_BYTES;
+	struct list_id id = { .prefix = { bytes.ptr, bytes.len - SUFFIX_BYTES },
+			      .is_descending = *at == DIRECTION_DESCENDING };
+	const unsigned invert = id.is_descending ? UINT8_MAX : 0;
+	if (!id.is_descending && *at != DIRECTION_ASCENDING)
+		return false;
+	for (unsigned i = 0; i < sizeof(id.dot); i++)
+		id.dot = id.dot << 8 | (*++at ^ invert);
+	for (unsigned i = 0; i < ORDINAL_BYTES; i++)
+		id.ordinal = id.ordinal << 8 | (*++at ^ invert);
+	*ret = id;
+	return true;
+}
+
 void wire_put_list_id(struct buf *out, const struct list_id *id)
 {
 	bool is_extended = id->prefix.len > 0 || id->set_stamp != 0;

@@ -30,6 +30,11 @@ int list_id_compare(const struct list_id *a, const struct list_id *b);
 struct list_id list_id_between(const struct list_id *left, const struct list_id *right,
 			       uint64_t dot, struct buf *scratch);
 
+/* Appends the byte string that the id compares as. */
+void list_id_put_ordered(struct buf *out, const struct list_id *id);
+/* Returns false if the bytes are no such string. The prefix lies in them. */
+bool list_id_read_ordered(struct slice bytes, struct list_id *ret);
+
 void wire_put_list_id(struct buf *out, const struct list_id *id);
 struct list_id wire_list_id(struct wire *in);
 
