@@ -162,6 +162,7 @@ static const int http_may[] = {
 
 static const int relays_may[] = {
 	SCMP_SYS(accept4),
+	SCMP_SYS(bind), /* a source port; it cannot listen */
 	SCMP_SYS(connect),
 	SCMP_SYS(getsockname),
 	SCMP_SYS(getsockopt),
@@ -203,6 +204,7 @@ static const struct limited limited[] = {
 	  SCMP_SYS(setsockopt),
 	  { { 1, ALL, SOL_SOCKET }, { 2, ALL, SO_KEEPALIVE } } },
 	{ RELAY, SCMP_SYS(setsockopt), { { 1, ALL, SOL_SOCKET }, { 2, ALL, SO_LINGER } } },
+	{ RELAY, SCMP_SYS(setsockopt), { { 1, ALL, SOL_SOCKET }, { 2, ALL, SO_REUSEADDR } } },
 	{ RELAY, SCMP_SYS(socket), { { 0, ALL, AF_INET }, { 1, ALL, RELAY_SOCKET } } },
 	{ RELAY, SCMP_SYS(socket), { { 0, ALL, AF_INET6 }, { 1, ALL, RELAY_SOCKET } } },
 	{ PROXY | RELAY, SCMP_SYS(shutdown), { { 1, ALL, SHUT_WR } } },

@@ -17,6 +17,11 @@ bool address_is_loopback(const union address *a)
 	       (IN6_IS_ADDR_V4MAPPED(v6) && v6->s6_addr[12] == IN_LOOPBACKNET);
 }
 
+unsigned address_port(const union address *a)
+{
+	return ntohs(a->any.sa_family == AF_INET ? a->v4.sin_port : a->v6.sin6_port);
+}
+
 void address_set_port(union address *a, unsigned port)
 {
 	if (a->any.sa_family == AF_INET)

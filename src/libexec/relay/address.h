@@ -15,6 +15,7 @@ union address {
 bool address_of_socket(int fd, union address *ret);
 /* As protected mode defines it. */
 bool address_is_loopback(const union address *a);
+unsigned address_port(const union address *a);
 void address_set_port(union address *a, unsigned port);
 
 #endif

@@ -5,6 +5,8 @@ src_bulkhead_relay_SOURCES = \
 	src/libexec/relay/address.c \
 	src/libexec/relay/address.h \
 	src/libexec/relay/main.c \
+	src/libexec/relay/ports.c \
+	src/libexec/relay/ports.h \
 	src/libexec/relay/resolver.c \
 	src/libexec/relay/resolver.h \
 	src/libexec/relay/target.c \

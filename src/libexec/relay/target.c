@@ -9,6 +9,7 @@
 
 #include "bulkhead/base/clock.h"
 
+#include "ports.h"
 #include "resolver.h"
 
 enum { RESOLVE_EVERY_MS = 1000 };
@@ -110,11 +111,10 @@ static bool find_address(const struct route_node *node, const struct origin *ori
 }
 
 /* Returns NULL, or the cause of the failure. */
-static const char *begin_connecting(int fd, const union address *to, const struct origin *origin)
+static const char *check_source(int fd, const struct origin *origin)
 {
 	union address source;
-	if ((connect(fd, &to->any, sizeof(*to)) != 0 && errno != EINPROGRESS) ||
-	    !address_of_socket(fd, &source))
+	if (!address_of_socket(fd, &source))
 		return strerror(errno);
 	if (!origin->is_local && address_is_loopback(&source))
 		return "the primary would take this remote client for a local one";
@@ -134,8 +134,8 @@ int target_connect(const struct origin *origin, unsigned attempt, bool may_block
 		*ret_cause = "its host name has no address";
 		return -1;
 	}
-	const int fd = socket(to.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	*ret_cause = fd < 0 ? strerror(errno) : begin_connecting(fd, &to, origin);
+	const int fd = ports_connect(&to);
+	*ret_cause = fd < 0 ? strerror(errno) : check_source(fd, origin);
 	if (*ret_cause == NULL)
 		return fd;
 	if (fd >= 0)

@@ -24,6 +24,7 @@
 #include "bulkhead/net/linger.h"
 #include "bulkhead/tls/session.h"
 
+#include "ports.h"
 #include "resolver.h"
 #include "target.h"
 
@@ -97,6 +98,8 @@ static int side_stop(struct side *s)
 
 static void destroy(struct tunnel *t)
 {
+	if (t->state == ENDING)
+		ports_give(t->server.reader.fd);
 	if (t->is_client_gone)
 		linger_close(side_stop(&t->server), false);
 	else if (t->state >= CONNECTING)
