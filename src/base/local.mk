@@ -81,6 +81,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/encode.c \
 	src/base/settings/environment.c \
 	src/base/settings/file.c \
+	src/base/settings/ineffective.c \
 	src/base/settings/loglevel.c \
 	src/base/settings/machine.c \
 	src/base/settings/monitoring.c \
@@ -93,6 +94,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/rewrite-users.c \
 	src/base/settings/rewrite.c \
 	src/base/settings/save-points.c \
+	src/base/settings/sentinel-file.c \
 	src/base/settings/settings-local.h \
 	src/base/settings/table.c \
 	src/base/settings/tls.c \

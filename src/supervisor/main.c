@@ -156,6 +156,7 @@ static void load_settings(struct supervisor *sup)
 	    !mode.prefers_primary)
 		log_warn(ANY_WRITER_WARNING);
 	note_default_bind(&sup->settings);
+	settings_warn_ineffective(NULL, &sup->settings);
 	ulimits_check(&sup->settings);
 	kernel_check();
 	if (sup->options.is_check_only) {

@@ -146,6 +146,7 @@ struct settings {
 	/* Named in a redis.conf or an option. Like the next fields, set only in the supervisor. */
 	bool is_given[SETTINGS_COUNT];
 	bool is_from_environment[SETTINGS_COUNT]; /* CONFIG REWRITE leaves these out */
+	bool is_from_sentinel[SETTINGS_COUNT];    /* and these, which sentinel-config gave */
 	bool is_from_redis;    /* a redis.conf, or redis-server's options for saving */
 	bool has_user_options; /* --user or --include has defined a user */
 };
@@ -255,6 +256,17 @@ bool settings_environment_has_files(char *const *variables);
 char **settings_copy_environment(void);
 /* Removes the variables of sensitive settings from environ. For a child between fork and exec. */
 void settings_drop_secret_variables(void);
+
+/*
+ * Applies the file in sentinel-config, if there is one, to the settings that nothing else has
+ * given. A relative path starts at `dir`. Fails like settings_apply_environment(). May block on the
+ * disk.
+ */
+bool settings_apply_sentinel_file(struct settings *s, const char *dir, struct buf *errors);
+
+/* Logs a warning for each value that concerns safety or routing and has no effect. With `old`, only
+ * for those that have changed. */
+void settings_warn_ineffective(const struct settings *old, const struct settings *next);
 
 /*
  * Decides whether a running server may go from `old` to `next` on SIGHUP: keeps old computed values

@@ -152,6 +152,8 @@ static const struct check {
 	{ SETTING_ID_cluster_announce_ip, -1, settings_check_announce_ip },
 	{ SETTING_ID_cluster_announce_hostname, -1, settings_check_announce_hostname },
 	{ SETTING_ID_sentinel_port, -1, settings_check_sentinel_port },
+	{ SETTING_ID_sentinel_master_name, -1, settings_check_master_name },
+	{ SETTING_ID_replica_announce_ip, -1, settings_check_replica_announce_ip },
 	{ SETTING_ID_primary_port, -1, settings_check_primary_port },
 	{ SETTING_ID_admin_port, -1, settings_check_admin_port },
 	{ SETTING_ID_statsd_address, -1, settings_check_statsd_address },

@@ -38,9 +38,19 @@ static const struct guarded {
 	{ "loadmodule", NULL,
 	  "there are no modules; use Lua functions, or keep that data in Redis" },
 	{ "rdma-port", "0", "use port, tls-port or unixsocket" },
-	{ "sentinel", NULL, "for failover, replicate between nodes with peers" },
+	{ "sentinel", NULL, "give a sentinel.conf to the members of a cluster as sentinel-config" },
 	{ "tls-auto-reload-interval", "0", "run bulkheadctl reload after renewing certificates" },
 	{ "unixsocketgroup", "", "put the socket in a set-group-ID directory of that group" },
+};
+
+/* Ignored directives that would change where clients connect. */
+static const struct {
+	const char *prefix, *text;
+} warned[] = {
+	{ "availability-zone",
+	  "availability-zone is ignored: clients cannot prefer the replicas of their zone" },
+	{ "cluster-announce-client-",
+	  "cluster-announce-client-* is ignored: use cluster-announce-ip, -port and -tls-port" },
 };
 
 static const struct {
@@ -101,6 +111,11 @@ bool settings_directive_find(const char *name, size_t len, struct settings_direc
 			return true;
 		}
 	}
+	for (size_t i = 0; i < sizeof(warned) / sizeof(warned[0]); i++) {
+		if (len >= strlen(warned[i].prefix) &&
+		    is_named(warned[i].prefix, name, strlen(warned[i].prefix)))
+			ret->warning = warned[i].text;
+	}
 	return is_ignored(name, len);
 }
 
@@ -143,6 +158,8 @@ bool settings_directive_apply(struct settings *s, const struct settings_directiv
 	char joined[2 * SETTINGS_VALUE_MAX], number[SETTINGS_NUMBER_MAX];
 	const struct settings_row *row;
 
+	if (d->warning && value[0] && strcmp(value, "0") != 0)
+		log_warn("%s", d->warning);
 	if (d->id < 0)
 		return is_harmless(d, value, reason);
 	row = &settings_rows[d->id];

@@ -152,6 +152,14 @@ static void warn_about_value(const struct settings_parse *p, const char *name, c
 			 p->source, p->line, name);
 }
 
+/* CONFIG REWRITE puts settings without effect into [redis], and a later release may give them
+ * one. */
+static bool fits_section(const struct settings_row *row, const char *section)
+{
+	return section[0] == '\0' || strcasecmp(section, row->section) == 0 ||
+	       strcasecmp(section, "redis") == 0;
+}
+
 /* Called by inih for every "name = value". Returns 1: errors are reported here, not by inih. */
 static int take_pair(void *arg, const char *section, const char *name, const char *value)
 {
@@ -166,7 +174,7 @@ static int take_pair(void *arg, const char *section, const char *name, const cha
 		p->after_secret = p->line + 1;
 	} else if (id < 0) {
 		settings_report_unknown(p, name, value);
-	} else if (section[0] != '\0' && strcasecmp(section, row->section) != 0) {
+	} else if (!fits_section(row, section)) {
 		settings_report(p, "setting '%s' belongs in section [%s], not [%s]", name,
 				row->section, section);
 	} else if (p->line_of[id] != 0) {
@@ -287,6 +295,8 @@ bool settings_parse_file(struct settings *s, const char *path, struct buf *users
 		is_good = parse_text(&p, settings_parse_redis, text.data, text.len);
 	else
 		is_good = parse_text(&p, parse_ini, text.data, text.len);
+	if (is_good)
+		settings_sentinel_note_given(&p);
 	settings_wipe_buf(&text);
 	return is_good;
 }

@@ -157,6 +157,16 @@ bool settings_check_cluster_name(const struct settings *s, char *reason)
 	       settings_refuse(reason, "only letters, digits, '.', '-' and '_' are allowed");
 }
 
+/* Clients split events at spaces, and INFO at commas and equals signs. */
+bool settings_check_master_name(const struct settings *s, char *reason)
+{
+	for (const char *c = s->sentinel_master_name; *c != '\0'; c++) {
+		if ((unsigned char)*c <= ' ' || *c == ',' || *c == '=')
+			return settings_refuse(reason, "must not contain spaces, ',' or '='");
+	}
+	return true;
+}
+
 bool settings_check_strong(const struct settings *s, char *reason)
 {
 	if (s->consistency != CONSISTENCY_STRONG)
@@ -199,11 +209,20 @@ bool settings_check_factor_max(const struct settings *s, char *reason)
 	       settings_refuse(reason, "requires a replication-factor, and must not be below it");
 }
 
-bool settings_check_announce_ip(const struct settings *s, char *reason)
+static bool check_host(const char *host, char *reason)
 {
-	const char *host = s->cluster_announce_ip;
 	return host[strspn(host, NAME_CHARACTERS ":")] == '\0' ||
 	       settings_refuse(reason, "must be an IP address or a host name, without a port");
+}
+
+bool settings_check_announce_ip(const struct settings *s, char *reason)
+{
+	return check_host(s->cluster_announce_ip, reason);
+}
+
+bool settings_check_replica_announce_ip(const struct settings *s, char *reason)
+{
+	return s->node_id == 0 || check_host(s->replica_announce_ip, reason);
 }
 
 bool settings_check_announce_hostname(const struct settings *s, char *reason)

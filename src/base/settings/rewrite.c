@@ -99,7 +99,8 @@ static void survey(struct rewrite *rw, const char *text, const char *end)
 
 static bool is_left_out(const struct settings *s, int id)
 {
-	return s->is_from_environment[id] || (settings_rows[id].flags & SETTING_HIDDEN);
+	return s->is_from_environment[id] || s->is_from_sentinel[id] ||
+	       (settings_rows[id].flags & SETTING_HIDDEN);
 }
 
 bool settings_mean_the_same(const struct settings *a, const struct settings *b, enum settings_id id)

@@ -155,6 +155,7 @@ struct settings_directive {
 	bool takes_words;        /* several arguments, which are joined by spaces */
 	const char *harmless;    /* the only value that is accepted, if it has an alternative */
 	const char *alternative; /* NULL: any value is accepted */
+	const char *warning;     /* to be logged; or NULL */
 };
 
 bool settings_directive_find(const char *name, size_t len, struct settings_directive *ret);
@@ -182,6 +183,9 @@ void settings_redis_user(struct settings_parse *p, const struct settings_words *
 void settings_redis_include(struct settings_parse *p, const char *path);
 /* Returns the length of the line's first word, which *ret points to; 0 for a comment. */
 size_t settings_redis_name(const struct text_line *line, const char **ret);
+
+/* sentinel-file.c: marks the settings of an INI file that a sentinel.conf must not replace. */
+void settings_sentinel_note_given(const struct settings_parse *p);
 
 /* rewrite-redis.c: settings_rewrite() and settings_rewrite_users() for such a file. */
 bool settings_rewrite_redis(const struct settings *s, const struct buf *users, const char *path,
@@ -235,6 +239,8 @@ bool settings_check_peers(const struct settings *s, char *reason);
 bool settings_check_peer_announce_address(const struct settings *s, char *reason);
 bool settings_check_peer_port(const struct settings *s, char *reason);
 bool settings_check_sentinel_port(const struct settings *s, char *reason);
+bool settings_check_master_name(const struct settings *s, char *reason);
+bool settings_check_replica_announce_ip(const struct settings *s, char *reason);
 bool settings_check_primary_port(const struct settings *s, char *reason);
 bool settings_check_cluster_name(const struct settings *s, char *reason);
 bool settings_check_consistency(const struct settings *s, char *reason);

@@ -75,8 +75,11 @@ static void update_given(struct task *t)
 	options.config_path = NULL;
 	(void)options_read(&options, &outside, &lines, &errors);
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
-		if ((outside.is_given[id] || outside.is_from_environment[id]) &&
-		    config_is_overridden(&t->given, &t->settings, id))
+		const bool is_outside = (outside.is_given[id] && !outside.is_from_sentinel[id]) ||
+					outside.is_from_environment[id] ||
+					t->given.is_from_sentinel[id];
+
+		if (is_outside && config_is_overridden(&t->given, &t->settings, id))
 			config_copy_setting(&next, &t->given, id);
 	}
 	t->given = next;

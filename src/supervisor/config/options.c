@@ -1,6 +1,8 @@
 #include "config/options.h"
 
 #include <errno.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -185,9 +187,21 @@ static bool fits_together(const struct settings *s, struct buf *errors)
 	return blamed < 0;
 }
 
+static bool apply_sentinel_file(const struct options *options, struct settings *s,
+				bool is_named_in_file, struct buf *errors)
+{
+	char path[PATH_MAX];
+
+	if (!options->config_path || !is_named_in_file)
+		return settings_apply_sentinel_file(s, options->start_dir, errors);
+	snprintf(path, sizeof(path), "%s", options->config_path);
+	return settings_apply_sentinel_file(s, dirname(path), errors);
+}
+
 bool options_read(const struct options *options, struct settings *s, struct buf *lines,
 		  struct buf *errors)
 {
+	char sentinel_config[sizeof(s->sentinel_config)];
 	bool is_good = true;
 
 	settings_init_defaults(s);
@@ -197,8 +211,11 @@ bool options_read(const struct options *options, struct settings *s, struct buf 
 	if (options->config_path && !s->is_from_redis)
 		s->is_given[SETTING_ID_appendonly] = s->is_given[SETTING_ID_rdb_on_save] =
 			s->is_given[SETTING_ID_bind] = true;
+	memcpy(sentinel_config, s->sentinel_config, sizeof(sentinel_config));
 	is_good &= settings_apply_environment(s, options->environment, options->start_dir, errors);
-	return apply_command_line(options, s, lines, errors) && is_good;
+	return apply_command_line(options, s, lines, errors) && is_good &&
+	       apply_sentinel_file(options, s, strcmp(sentinel_config, s->sentinel_config) == 0,
+				   errors);
 }
 
 bool options_load(const struct options *options, struct settings *out, struct buf *users,

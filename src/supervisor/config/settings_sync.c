@@ -373,6 +373,7 @@ static void commit(struct settings_sync *sync)
 	settings_diff(&old, &sync->next, note_secret, &saves_all);
 	settings_diff(&old, &sync->next, log_change, &sync->next);
 	settings_diff(&old, &sync->next, warn_about_restart, NULL);
+	settings_warn_ineffective(&old, &sync->next);
 	follower_settings_changed(sync->sup, &old);
 	settings_wipe(&old);
 	settings_wipe(&sync->next);
@@ -619,7 +620,8 @@ static void begin_reload(struct settings_sync *sync)
 	struct supervisor *sup = sync->sup;
 
 	notify_reloading();
-	if (sup->options.config_path || sup->options.has_other_files || sup->settings.aclfile[0]) {
+	if (sup->options.config_path || sup->options.has_other_files || sup->settings.aclfile[0] ||
+	    sup->settings.sentinel_config[0]) {
 		config_files_run(sup, CONFIG_FILES_LOAD, on_loaded);
 	} else if (certificates_bundle() >= 0 || sup->has_gossip ||
 		   sup->settings.otlp_headers_file[0] || sup->settings.archive_credentials[0]) {

@@ -1,0 +1,103 @@
+/* Warns about settings that are accepted for Redis' sake, have no effect, and concern safety or
+ * routing. The other settings without effect only tune something, and are listed in one notice. */
+#include "settings-local.h"
+
+#include <string.h>
+
+#include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/log.h"
+
+static bool is_standalone(const struct settings *s)
+{
+	return !cluster_mode(s).is_member;
+}
+
+static bool is_member(const struct settings *s)
+{
+	return cluster_mode(s).is_member;
+}
+
+static bool is_cluster(const struct settings *s)
+{
+	return cluster_mode(s).has_cluster_protocol;
+}
+
+static bool ignores_announcement(const struct settings *s)
+{
+	return is_standalone(s) || is_cluster(s);
+}
+
+static bool ignores_priority(const struct settings *s)
+{
+	return s->replica_priority != 0 && (is_standalone(s) || !cluster_mode(s).has_one_role);
+}
+
+static bool has_only_snapshots(const struct settings *s)
+{
+	return !s->appendonly && settings_has_save_points(s->save);
+}
+
+#define NOT_ANNOUNCED "it applies to members outside cluster mode; see cluster-announce-ip"
+
+static const struct rule {
+	enum settings_id id;
+	const char *harmless;                     /* the value that needs no warning */
+	bool (*applies)(const struct settings *); /* NULL: always */
+	const char *advice;
+} rules[] = {
+	{ SETTING_ID_inert_aof_timestamp_enabled, "no", NULL,
+	  "for point-in-time recovery, set archive" },
+	{ SETTING_ID_inert_cluster_allow_pubsubshard_when_down, "yes", is_cluster,
+	  "a slot's channels do not depend on other slots" },
+	{ SETTING_ID_inert_cluster_allow_reads_when_down, "no", is_cluster,
+	  "to read without a primary, clients send READONLY" },
+	{ SETTING_ID_inert_cluster_announce_bus_port, "0", is_member, "use peer-announce-address" },
+	{ SETTING_ID_inert_cluster_node_timeout, "15000", is_member,
+	  "use down-after-milliseconds" },
+	{ SETTING_ID_inert_cluster_port, "0", is_member, "use peer-port" },
+	{ SETTING_ID_inert_cluster_replica_no_failover, "no", is_member,
+	  "this node can become a primary; use replica-priority 0" },
+	{ SETTING_ID_inert_cluster_replica_validity_factor, "10", is_member,
+	  "any node that has caught up with the remaining ones can take over" },
+	{ SETTING_ID_inert_cluster_require_full_coverage, "no", is_cluster,
+	  "the other slots are served while some have no node" },
+	{ SETTING_ID_inert_hide_user_data_from_log, "no", NULL,
+	  "the log and crash reports can name keys" },
+	{ SETTING_ID_inert_oom_score_adj, "no", NULL, "use OOMScoreAdjust= in the systemd unit" },
+	{ SETTING_ID_inert_propagation_error_behavior, "ignore", NULL,
+	  "a replication error stops no process; watch bulkheadctl health" },
+	{ SETTING_ID_inert_rdb_del_sync_files, "no", NULL,
+	  "a cluster member always keeps its data on disk" },
+	{ SETTING_ID_inert_replica_ignore_maxmemory, "yes", is_member,
+	  "only a primary evicts keys" },
+	{ SETTING_ID_inert_stop_writes_on_bgsave_error, "no", has_only_snapshots,
+	  "writes go on after a failed save; watch bulkheadctl health, or set appendonly yes" },
+	{ SETTING_ID_inert_syslog_enabled, "no", NULL,
+	  "the log goes to logfile or standard error" },
+	{ SETTING_ID_replica_announce_ip, "", ignores_announcement, NOT_ANNOUNCED },
+	{ SETTING_ID_replica_announce_port, "0", ignores_announcement, NOT_ANNOUNCED },
+	{ SETTING_ID_replica_announced, "yes", ignores_announcement,
+	  "it applies to the clients of sentinel-port" },
+	{ SETTING_ID_replica_priority, "100", ignores_priority,
+	  "it ranks the members of a cluster that has one primary" },
+	{ SETTING_ID_replica_read_only, "yes", is_member,
+	  "a member's replicas never take writes; see writers" },
+};
+
+void settings_warn_ineffective(const struct settings *old, const struct settings *next)
+{
+	char value[SETTINGS_VALUE_MAX];
+
+	for (const struct rule *r = rules; r < rules + sizeof(rules) / sizeof(rules[0]); r++) {
+		const struct settings_row *row = &settings_rows[r->id];
+
+		settings_get(next, r->id, value);
+		const bool is_asked =
+			old ? !settings_equal(old, next, r->id)
+			    : next->is_given[r->id] || strcmp(value, row->default_text) != 0;
+
+		if (is_asked && strcmp(value, r->harmless) != 0 &&
+		    (!r->applies || r->applies(next)))
+			log_warn("%s %s is ignored: %s", row->name, value, r->advice);
+	}
+}
