@@ -55,6 +55,15 @@ static void take_segment(struct gossip *g, const struct control_segment *segment
 	}
 }
 
+static struct mesh_preferences preferences_of(const struct settings *s)
+{
+	const bool is_default = s->replica_priority == MESH_PRIORITY_DEFAULT;
+	return (struct mesh_preferences){ .priority =
+						  is_default ? 0 : (uint32_t)s->replica_priority,
+					  .is_barred = s->replica_priority == 0,
+					  .is_hidden = !s->replica_announced };
+}
+
 /* The addresses are valid until the next call. */
 static struct mesh_options options_of(const struct gossip *g)
 {
@@ -74,6 +83,8 @@ static struct mesh_options options_of(const struct gossip *g)
 		.evicts_by_access = settings_evict_by_access(s),
 		.writers = (enum mesh_writers)cluster_mode(s).wanted_writers,
 		.failover_quorum = (unsigned)s->failover_quorum,
+		.down_after_ms = (uint64_t)s->down_after_ms,
+		.preferences = preferences_of(s),
 		.consistency_wait_ms = (uint64_t)s->consistency_wait * 1000,
 		.audit_interval_ms = (uint64_t)s->cluster_audit_interval * 1000,
 		.factor_max = cluster_mode(s).factor_max,
@@ -140,6 +151,7 @@ static void create_mesh(struct gossip *g)
 	};
 	BH_ASSERT(g->crash && g->clock && g->page && g->tls);
 	config.commit = published_commit(g);
+	config.offset = g->page->status[g->page->status_version & 1].mesh.offset;
 	config.escrow_key_bound = &g->clock->escrow.key_bound;
 	memcpy(config.pages, g->shardpages, sizeof(config.pages));
 	while (config.instance == 0)

@@ -149,8 +149,10 @@ static uint64_t step(struct gossip *g)
 		mesh_note_loading(g->mesh);
 	host_report(g);
 	uint64_t deadline_us = mesh_step(g->mesh, g->now);
-	if (mesh_routes_version(g->mesh) != g->routes_version)
+	if (mesh_routes_version(g->mesh) != g->routes_version) {
+		publish_status(g); /* INFO and ROLE combine the two */
 		publish_routes(g);
+	}
 	publish_commit(g);
 	publish_lease(g);
 	list_each_safe (it, &g->connections) {

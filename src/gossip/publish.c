@@ -29,6 +29,8 @@ void publish_acks(struct gossip *g)
 		for (unsigned i = 0; i < PARTSET_WORDS; i++)
 			atomic_store_explicit(&acks->holds[peers][i], holds.word[i],
 					      memory_order_relaxed);
+		atomic_store_explicit(&acks->node_id[peers], mesh_slot_node(g->mesh, slot),
+				      memory_order_relaxed);
 		peers++;
 	}
 	atomic_store_explicit(&acks->peers, peers, memory_order_relaxed);

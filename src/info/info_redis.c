@@ -81,7 +81,7 @@ static void info_client_buffers(const struct info *i)
 void info_clients(const struct info *i)
 {
 	info_number(i, "connected_clients", i->t->proxy.connected_clients);
-	info_number(i, "cluster_connections", 0);
+	info_number(i, "cluster_connections", info_peer_totals(i).connections);
 	info_line(i, "maxclients", "%d", i->node->settings->maxclients);
 	info_client_buffers(i);
 	info_number(i, "blocked_clients", i->t->proxy.blocked_clients);
@@ -334,20 +334,22 @@ void info_stats(const struct info *i)
 	const struct proxy_stats *p = &i->t->proxy;
 	const struct shard_totals *s = &i->t->shard;
 	const struct proxy_rates *rates = i->node->rates;
+	const struct peer_totals peers = info_peer_totals(i);
 	uint64_t keys = 0, items = 0;
 	info_number(i, "total_connections_received", p->connections_received);
 	info_number(i, "total_commands_processed", p->commands_processed);
 	info_number(i, "instantaneous_ops_per_sec", rates->commands);
 	info_number(i, "total_net_input_bytes", p->net_input_bytes);
 	info_number(i, "total_net_output_bytes", p->net_output_bytes);
-	info_number(i, "total_net_repl_input_bytes", 0);
-	info_number(i, "total_net_repl_output_bytes", p->net_repl_output_bytes);
+	info_number(i, "total_net_repl_input_bytes", peers.input_bytes);
+	info_number(i, "total_net_repl_output_bytes",
+		    p->net_repl_output_bytes + peers.output_bytes);
 	info_line(i, "instantaneous_input_kbps", "%.2f", ratio(rates->input_bytes, 1024));
 	info_line(i, "instantaneous_output_kbps", "%.2f", ratio(rates->output_bytes, 1024));
 	info_number(i, "rejected_connections", p->connections_rejected);
-	info_number(i, "sync_full", p->sync_full);
-	info_number(i, "sync_partial_ok", p->sync_partial_ok);
-	info_number(i, "sync_partial_err", p->sync_partial_err);
+	info_number(i, "sync_full", p->sync_full + peers.syncs.full);
+	info_number(i, "sync_partial_ok", p->sync_partial_ok + peers.syncs.partial_ok);
+	info_number(i, "sync_partial_err", p->sync_partial_err + peers.syncs.partial_err);
 	info_number(i, "expired_subkeys", s->expired_fields);
 	info_number(i, "expired_keys", s->expired_keys);
 	info_line(i, "expired_stale_perc", "%.2f", expired_stale_percent(i));
@@ -462,31 +464,27 @@ static void info_stream(const struct info *i)
 	info_number(i, "master_repl_offset",
 		    has_feed ? feed.offset : i->node->clock->follower.offset);
 	info_line(i, "second_repl_offset", "-1");
-	info_number(i, "repl_backlog_active", has_feed || i->t->backlog_size != 0);
-	info_number(i, "repl_backlog_size",
-		    has_feed ? i->node->settings->repl_backlog_size : i->t->backlog_size);
+	info_number(i, "repl_backlog_active", has_feed);
+	info_number(i, "repl_backlog_size", has_feed ? i->node->settings->repl_backlog_size : 0);
 	info_number(i, "repl_backlog_first_byte_offset", feed.offset - history + has_feed);
-	info_number(i, "repl_backlog_histlen", history + i->t->backlog_record_bytes);
+	info_number(i, "repl_backlog_histlen", history);
 }
 
 void info_replication(const struct info *i)
 {
 	const bool is_replica = i->node->settings->replicaof[0] != '\0';
 
-	if (node_view_roles(i->node) != NULL) {
-		info_role(i, i->node->routes);
-	} else {
-		info_line(i, "role", is_replica ? "slave" : "master");
-		if (is_replica)
-			info_master_link(i);
-		info_redis_replicas(i);
+	if (i->node->gossip != NULL) {
+		info_member_replication(i);
+		return;
 	}
+	info_line(i, "role", is_replica ? "slave" : "master");
+	if (is_replica)
+		info_master_link(i);
+	info_redis_replicas(i);
 	if (settings_min_replicas(i->node->settings) != 0)
 		info_number(i, "min_slaves_good_slaves", i->node->good_peers);
-	const bool is_failing_over =
-		node_view_roles(i->node) != NULL &&
-		routes_show_failover(i->node->routes, i->node->proxies, i->node->proxy_count);
-	info_line(i, "master_failover_state", is_failing_over ? "waiting-for-sync" : "no-failover");
+	info_line(i, "master_failover_state", "no-failover");
 	info_stream(i);
 }
 

@@ -5,6 +5,7 @@ src_info_libinfo_a_SOURCES = \
 	include/bulkhead/info/error_codes.h \
 	include/bulkhead/info/info.h \
 	include/bulkhead/info/query.h \
+	include/bulkhead/info/replication.h \
 	include/bulkhead/info/totals.h \
 	include/bulkhead/info/view.h \
 	src/info/checkpoints.c \
@@ -30,5 +31,6 @@ src_info_libinfo_a_SOURCES = \
 	src/info/memory.c \
 	src/info/queries.h \
 	src/info/query.c \
+	src/info/replication.c \
 	src/info/sections.h \
 	src/info/totals.c

@@ -22,6 +22,14 @@ void info_keyspace(const struct info *info);
 void info_defrag_running(const struct info *i);
 void info_defrag_stats(const struct info *i);
 
-void info_role(const struct info *i, const struct mesh_routes *routes);
+/* The section replication of a cluster member. */
+void info_member_replication(const struct info *i);
+
+/* Sums over a member's peers; all 0 on a standalone node. */
+struct peer_totals {
+	struct mesh_syncs syncs;
+	uint64_t connections, input_bytes, output_bytes;
+};
+struct peer_totals info_peer_totals(const struct info *i);
 
 #endif

@@ -9,6 +9,7 @@
 #include "primary/election.h"
 #include "primary/handover.h"
 #include "primary/leaders.h"
+#include "primary/priority.h"
 #include "primary/quorum.h"
 #include "state/lookup.h"
 
@@ -62,10 +63,12 @@ static bool can_take(const struct mesh *m, unsigned p, const struct handover_req
 		return partset_has(&m->primary.stance.ready, p);
 	if (r->to != 0)
 		return election_is_ready(m, p, r->to);
-	bool is_ready = r->from != m->self.node_id && partset_has(&m->primary.stance.ready, p);
+	bool is_ready = r->from != m->self.node_id && partset_has(&m->primary.stance.ready, p) &&
+			!priority_bars(m, p, m->self.node_id);
 	for (unsigned i = 0; i < m->links; i++) {
 		unsigned node_id = m->link[i]->peer->node_id;
-		is_ready |= node_id != r->from && election_is_ready(m, p, node_id);
+		is_ready |= node_id != r->from && election_is_ready(m, p, node_id) &&
+			    !priority_bars(m, p, node_id);
 	}
 	return is_ready;
 }

@@ -66,6 +66,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/membership/version.c \
 	src/mesh/membership/version.h \
 	src/mesh/mesh.c \
+	src/mesh/offsets.c \
+	src/mesh/offsets.h \
 	src/mesh/old_copy.c \
 	src/mesh/old_copy.h \
 	src/mesh/page.c \
@@ -97,6 +99,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/primary/mode.h \
 	src/mesh/primary/primary.c \
 	src/mesh/primary/primary.h \
+	src/mesh/primary/priority.c \
+	src/mesh/primary/priority.h \
 	src/mesh/primary/quorum.c \
 	src/mesh/primary/quorum.h \
 	src/mesh/rebalance.c \
@@ -120,6 +124,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/state/lookup.h \
 	src/mesh/state/membership.h \
 	src/mesh/state/mesh.h \
+	src/mesh/state/offsets.h \
 	src/mesh/state/placement.h \
 	src/mesh/state/primary.h \
 	src/mesh/state/rollback.h \

@@ -15,6 +15,8 @@
 #include "membership/cluster_id.h"
 #include "membership/members.h"
 #include "membership/origins.h"
+#include "membership/reach.h"
+#include "offsets.h"
 #include "old_copy.h"
 #include "peer_input.h"
 #include "peer_link.h"
@@ -66,6 +68,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	m->log_context = config->log_context;
 	m->now = now;
 	m->created_us = now.mono_us;
+	m->offsets.own = config->offset;
 	ack_hasten(m); /* the previous process may have been asked to */
 	for (unsigned i = 0; i < config->shards; i++) {
 		struct worker_channel *channel = &m->channel[i];
@@ -228,6 +231,8 @@ static void write_links(struct mesh *m, bool is_tick)
 		if (is_due)
 			report_send(m, l);
 		announce_send(m, l, is_due);
+		if (is_due)
+			offsets_send(m, l);
 		watch_if_full(m, l->stream);
 	}
 }
@@ -241,6 +246,7 @@ static void tick(struct mesh *m)
 	shard_repair_tick(m);
 	ownership_tick(m);
 	absence_tick(m);
+	offsets_tick(m);
 	uint64_t membership_hash = members_hash(m);
 	cluster_id_tick(m, membership_hash);
 	for (unsigned i = 0; i < m->self.shards; i++) {
@@ -353,6 +359,7 @@ void mesh_configure(struct mesh *m, const struct mesh_options *options)
 	m->origins_version++;
 	ownership_configure(m, options);
 	primary_configure(m, options);
+	reach_configure(m, options);
 	seeds_configure(m, options);
 	members_configure(m, options);
 }

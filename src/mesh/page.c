@@ -54,6 +54,7 @@ bool gossippage_status(const struct gossippage *page, uint64_t mono_ms, struct g
 	for (unsigned i = 0; i < mesh->peer_count; i++) {
 		struct mesh_peer_status *peer = &mesh->peer[i];
 		make_printable(peer->address, sizeof(peer->address));
+		make_printable(peer->client_host, sizeof(peer->client_host));
 		make_printable(peer->lag_cause, sizeof(peer->lag_cause));
 		make_printable(peer->last_error, sizeof(peer->last_error));
 		if (!is_current)
@@ -163,6 +164,39 @@ unsigned gossippage_count_durable(const struct gossippage *page, const uint64_t 
 	return read_acks(page, true, positions, shards, partitions);
 }
 
+void gossippage_acked_by(const struct gossippage *page, unsigned node_id, unsigned shards,
+			 uint64_t *ret)
+{
+	for (unsigned i = 0; i < READ_ATTEMPTS; i++) {
+		uint64_t version = atomic_load(&page->acks_version);
+		const struct gossip_acks *acks = &page->acks[version & 1];
+		unsigned peer = 0;
+		while (peer < MESH_PEERS_MAX && acks->node_id[peer] != node_id)
+			peer++;
+		const bool is_connected = peer < MESH_PEERS_MAX && peer < acks->peers;
+		for (unsigned shard = 0; shard < shards; shard++)
+			ret[shard] = is_connected ? acks->position[peer][shard] : 0;
+		if (is_unchanged(&page->acks_version, version))
+			return;
+	}
+	memset(ret, 0, shards * sizeof(*ret));
+}
+
+uint64_t gossippage_offset(const struct gossippage *page, unsigned node_id)
+{
+	for (unsigned i = 0; i < READ_ATTEMPTS; i++) {
+		uint64_t version = atomic_load(&page->status_version);
+		const struct gossip_status *status = &page->status[version & 1];
+		const struct mesh_peer_status *peer = gossip_status_member(status, node_id);
+		uint64_t offset = node_id == 0 ? status->mesh.offset.value : 0;
+		if (peer != NULL)
+			offset = peer->offset;
+		if (is_unchanged(&page->status_version, version))
+			return offset;
+	}
+	return 0;
+}
+
 /* Counts that gossip no longer renews lapse like a peer's acknowledgements. */
 static unsigned count_good_peers(const struct gossip_status *status, uint64_t max_lag_ms,
 				 uint64_t mono_ms, const struct partset *partitions)
@@ -196,11 +230,19 @@ unsigned gossippage_good_peers(const struct gossippage *page, const struct setti
 unsigned gossip_status_connected(const struct gossip_status *status)
 {
 	unsigned count = 0;
-	for (unsigned i = 0; i < status->mesh.peer_count; i++) {
-		uint32_t state = status->mesh.peer[i].state;
-		count += state >= MESH_PEER_PAUSED && state <= MESH_PEER_ONLINE;
-	}
+	for (unsigned i = 0; i < status->mesh.peer_count; i++)
+		count += gossip_peer_is_connected(&status->mesh.peer[i]);
 	return count;
+}
+
+const struct mesh_peer_status *gossip_status_member(const struct gossip_status *status,
+						    unsigned node_id)
+{
+	for (unsigned i = 0; i < status->mesh.peer_count && i < MESH_STATUS_MAX; i++) {
+		if (status->mesh.peer[i].is_member && status->mesh.peer[i].node_id == node_id)
+			return &status->mesh.peer[i];
+	}
+	return NULL;
 }
 
 int64_t gossip_age_ms(uint64_t then_ms, uint64_t now_ms)

@@ -14,6 +14,7 @@
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "membership/reach.h"
+#include "offsets.h"
 #include "placement/load.h"
 #include "placement/ownership.h"
 #include "placement/release.h"
@@ -62,6 +63,8 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		announce_on_primary(m, l, in);
 	else if (type == PEER_LEASE)
 		quorum_on_lease(m, l, in);
+	else if (type == PEER_OFFSET)
+		offsets_on_offset(m, l, in);
 	else if (type == PEER_RECEIVED)
 		flow_on_received(m, l, in);
 	else if (type == PEER_ACK_PACE)

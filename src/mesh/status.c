@@ -1,11 +1,10 @@
 /* Builds the status table for operators. It only reads the state. */
 #include <stdio.h>
 
-#include "bulkhead/store/tx.h"
 #include "consensus/describe.h"
 #include "membership/members.h"
 #include "membership/reach.h"
-#include "placement/ownership.h"
+#include "offsets.h"
 #include "placement/routes.h"
 #include "primary/primary.h"
 #include "state/lookup.h"
@@ -31,6 +30,9 @@ static void describe_link(const struct mesh *m, const struct peer_link *l,
 	row->paused_ms = l->report.paused_us != 0 ? elapsed_us(m, l->report.paused_us) / 1000 : 0;
 	row->is_copying = l->transfer.stored_us != 0 && l->report.refusal == REFUSAL_NONE &&
 			  elapsed_us(m, l->transfer.stored_us) < STALL_US;
+	row->needs_state = offsets_needs_state(m, l);
+	row->client_port = l->offsets.client_port;
+	memcpy(row->client_host, l->offsets.client_host, sizeof(row->client_host));
 	row->sync_done = l->repair.synced;
 	row->sync_total = l->repair.synced + partset_count(&l->repair.needs_state);
 	if (row->lag_ms >= LAG_NOTED_MS)
@@ -52,35 +54,9 @@ static void describe_link(const struct mesh *m, const struct peer_link *l,
 static void describe_lag(const struct mesh *m, const struct peer *peer,
 			 struct mesh_peer_status *row)
 {
-	if (m->consensus != NULL && !m->consensus->log.is_leading)
-		return;
-	for (unsigned i = 0; i < m->self.shards; i++) {
-		const struct replica_words *words = &m->channel[i].page->replica;
-		uint64_t end = load_acquire(&words->committed_own);
-		uint64_t acked = peer != NULL ? peer->acked[i] : 0;
-		if (acked == 0)
-			acked = load_acquire(&words->begin);
-		if (end <= acked)
-			continue;
-		uint64_t since_us = peer != NULL ? peer->acked_us[i] : m->created_us;
-		row->lag_bytes += end - acked;
-		row->lag_ms = max_u64(row->lag_ms, elapsed_us(m, since_us) / 1000);
-	}
-	if (m->consensus != NULL) {
-		if (peer == NULL || peer->link == NULL || peer->link->consensus.accepted == 0)
-			row->lag_bytes = max_u64(row->lag_bytes, 1);
-		return;
-	}
-	/* Backlog positions miss writes from before a restart, and those that the peer lost. */
-	PARTSET_EACH (p, &m->written) {
-		uint64_t stamp = m->partition[p].own_last;
-		if (peer != NULL &&
-		    (span_covers(&peer->applied[p], stamp) || !ownership_is_for(m, peer, p)))
-			continue;
-		uint64_t written_ms = min_u64(tx_stamp_ms(stamp), m->now.wall_ms);
-		row->lag_bytes = max_u64(row->lag_bytes, 1);
-		row->lag_ms = max_u64(row->lag_ms, m->now.wall_ms - written_ms);
-	}
+	const struct lag lag = offsets_lag(m, peer);
+	row->lag_bytes = lag.bytes;
+	row->lag_ms = lag.ms;
 }
 
 static void describe_peer(const struct mesh *m, const struct peer *peer,
@@ -92,6 +68,8 @@ static void describe_peer(const struct mesh *m, const struct peer *peer,
 	row->protocol_max = peer->protocol_max;
 	row->member_state = members_row(m, peer->node_id)->state;
 	row->last_contact_ms = peer->contact.wall_ms;
+	row->silent_ms = elapsed_us(m, max_u64(peer->contact.mono_us, m->created_us)) / 1000;
+	row->offset = peer->offsets.value;
 	row->bytes_sent = peer->bytes_sent;
 	row->bytes_received = peer->bytes_received;
 	row->states_sent = peer->states_sent;
@@ -175,6 +153,8 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 	routes_status(m, &ret->placement);
 	ret->rejected = m->rejected;
 	ret->audit = m->audit.status;
+	ret->offset = m->offsets.own;
+	ret->syncs = m->offsets.syncs;
 	memcpy(ret->last_rejection, m->last_rejection, sizeof(ret->last_rejection));
 	ret->paused_partitions = partset_count(&m->paused);
 	if (ret->paused_partitions > 0) {

@@ -145,6 +145,15 @@ static void write_number_field(struct buf *out, const char *name, int64_t value)
 	resp_write_int(out, value);
 }
 
+/* Lettuce does not read from a replica whose offset is 0. */
+static int64_t offset_of(const struct topology *t, unsigned node)
+{
+	return t->page != NULL
+		       ? (int64_t)gossippage_offset(t->page,
+						    node != 0 ? t->routes.node[node].node_id : 0)
+		       : 0;
+}
+
 static void write_shard_node(const struct cluster_query *q, unsigned node, const char *role)
 {
 	const struct mesh_endpoint e = topology_endpoint(q->topology, node, &q->caller);
@@ -161,7 +170,7 @@ static void write_shard_node(const struct cluster_query *q, unsigned node, const
 	if (has_hostname)
 		write_text_field(q->out, "hostname", e.hostname);
 	write_text_field(q->out, "role", role);
-	write_number_field(q->out, "replication-offset", 0);
+	write_number_field(q->out, "replication-offset", offset_of(q->topology, node));
 	write_text_field(q->out, "health", is_up ? "online" : "fail");
 }
 

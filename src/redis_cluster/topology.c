@@ -93,6 +93,22 @@ static const char *bound_host(const struct settings_addrs *bind)
 	return host;
 }
 
+/* As in Redis, these do not concern cluster clients, and the port is the one that replicas use. */
+static void apply_replica_announce(const struct settings *s, struct mesh_endpoint *e)
+{
+	const bool is_tls = s->tls_port != 0 && (s->port == 0 || s->tls_replication);
+	if (cluster_mode(s).has_cluster_protocol)
+		return;
+	if (s->replica_announce_ip[0] != '\0' && s->cluster_announce_ip[0] == '\0')
+		snprintf(e->host, sizeof(e->host), "%s", s->replica_announce_ip);
+	if (s->replica_announce_port == 0)
+		return;
+	if (is_tls && s->cluster_announce_tls_port == 0)
+		e->tls_port = (uint16_t)s->replica_announce_port;
+	if (!is_tls && s->cluster_announce_port == 0)
+		e->port = (uint16_t)s->replica_announce_port;
+}
+
 struct mesh_endpoint topology_own_endpoint(const struct settings *s)
 {
 	struct mesh_endpoint endpoint = {
@@ -107,6 +123,7 @@ struct mesh_endpoint topology_own_endpoint(const struct settings *s)
 	snprintf(endpoint.host, sizeof(endpoint.host), "%s",
 		 s->cluster_announce_ip[0] != '\0' ? s->cluster_announce_ip : bound_host(&s->bind));
 	snprintf(endpoint.hostname, sizeof(endpoint.hostname), "%s", s->cluster_announce_hostname);
+	apply_replica_announce(s, &endpoint);
 	return endpoint;
 }
 

@@ -131,7 +131,7 @@ def test_replicas_are_read_only_and_follow_handovers(make_mesh):
         assert call(replica, *words) == "READONLY"
     assert call(replica, "EVAL", "return redis.call('GET', 'b')", 0) == "2"
     assert "READONLY" in call(replica, "EVAL", "return redis.call('SET', 'b', 5)", 0)
-    assert call(replica, "ROLE") == ["slave", "127.0.0.1", primary.port, "connected", 0]
+    assert call(replica, "ROLE")[:4] == ["slave", "127.0.0.1", primary.port, "connected"]
     assert sorted(int(row[1]) for row in call(primary, "ROLE")[2]) == sorted(n.port for n in mesh if n is not primary)
     info = call(replica, "INFO", "replication").split()
     assert {"role:slave", "master_link_status:up", f"master_port:{primary.port}", "writers:primary"} <= set(info)

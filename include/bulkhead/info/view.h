@@ -9,10 +9,13 @@
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/mesh/routes.h"
 
+struct gossippage;
+
 struct node_view {
 	const struct settings *settings;
 	const struct clockpage *clock;
 	const struct mesh_routes *routes; /* may be NULL */
+	const struct gossippage *gossip;  /* NULL on a standalone node */
 	const struct shardpage *shards[BH_SHARDS_MAX];
 	const struct proxypage *const *proxies;
 	unsigned shard_count, proxy_count;

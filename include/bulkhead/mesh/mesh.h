@@ -71,6 +71,12 @@ struct mesh_commit {
 	bool is_recovery_saved; /* the vote state reflects what the last stop may have lost */
 };
 
+/* Redis' replication offset (src/mesh/offsets.c). The driver keeps it for the next mesh. */
+struct mesh_offset {
+	uint64_t value;
+	uint64_t base; /* a writer's offset less its backlog positions, modulo 2^64 */
+};
+
 /* Fixed for the life of a mesh. */
 struct mesh_config {
 	unsigned node_id;
@@ -84,6 +90,7 @@ struct mesh_config {
 	bool is_causal, is_strong; /* at most one */
 	bool may_adopt_rule;       /* colocate = auto */
 	struct mesh_commit commit;
+	struct mesh_offset offset;
 	bool prefers_primary;    /* if the cluster is new */
 	struct partset writable; /* by the workers, under the routes that they have now */
 	/* Not 0: for tests, it acts as an older release with that newest version and no lanes. */
@@ -98,6 +105,23 @@ struct mesh_config {
 };
 
 enum mesh_writers { MESH_WRITERS_AUTO, MESH_WRITERS_ANY, MESH_WRITERS_PRIMARY };
+
+/* How a node takes part in failovers. All 0: as by default. */
+struct mesh_preferences {
+	uint32_t priority; /* replica-priority, unless that is 0 or the default */
+	bool is_barred;    /* replica-priority is 0 */
+	bool is_hidden;    /* replica-announced is no */
+};
+
+enum { MESH_PRIORITY_DEFAULT = 100, MESH_PRIORITY_MAX = INT32_MAX };
+
+/* Returns the setting replica-priority. */
+static inline uint32_t mesh_replica_priority(const struct mesh_preferences *p)
+{
+	if (p->is_barred)
+		return 0;
+	return p->priority != 0 ? p->priority : MESH_PRIORITY_DEFAULT;
+}
 
 /* May change at any time. */
 struct mesh_options {
@@ -118,6 +142,8 @@ struct mesh_options {
 	uint64_t node_memory;     /* 0: no limit */
 	/* cluster-audit-interval; 0: this node begins no audits. */
 	uint64_t audit_interval_ms;
+	uint64_t down_after_ms; /* down-after-milliseconds; 0: the default */
+	struct mesh_preferences preferences;
 	struct mesh_endpoint endpoint;
 };
 
@@ -262,6 +288,19 @@ struct mesh_peer_status {
 	uint64_t bytes_sent, bytes_received;
 	uint64_t states_sent, states_received; /* partitions */
 	struct primary_share primary;
+	uint64_t silent_ms;
+	uint64_t offset;      /* its replication offset, as it last announced */
+	uint32_t needs_state; /* it is connected, and in a state sync or catching up */
+	/* Where its clients connect, if the cluster has no routes; empty until it is known. */
+	uint32_t client_port;
+	char client_host[MESH_HOST_SIZE];
+};
+
+/* How often peers have caught up with this node, as Redis counts it. */
+struct mesh_syncs {
+	uint64_t full;        /* by a state sync */
+	uint64_t partial_ok;  /* from the backlog, on a new link */
+	uint64_t partial_err; /* full ones of a peer that had been up to date before */
 };
 
 /* Numbers of partitions; all 0 without a replication factor. */
@@ -300,6 +339,7 @@ struct mesh_primary_status {
 	uint32_t vacant;        /* partitions without a primary */
 	uint32_t
 		can_hand_over; /* a peer could take, or is taking, some of this node's partitions */
+	uint64_t unreachable_ms; /* for how long this node has had no link to a sole primary */
 	struct primary_share own;
 	struct primary_share sole;      /* of the node that has all partitions, if there is one */
 	char obstacle[MESH_ERROR_SIZE]; /* why some writes are not taken; or empty */
@@ -346,6 +386,8 @@ struct mesh_status {
 	uint32_t protocol, protocol_max;   /* the version in use, and this node's newest */
 	char cluster_id[CLUSTER_ID_SIZE];  /* empty: none yet */
 	struct mesh_audit_status audit;
+	struct mesh_offset offset;
+	struct mesh_syncs syncs;
 	uint32_t peer_count;
 	struct mesh_peer_status peer[MESH_STATUS_MAX]; /* without this node */
 };

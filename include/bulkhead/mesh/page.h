@@ -39,6 +39,7 @@ struct gossip_status {
 
 struct gossip_acks {
 	_Atomic uint64_t peers;                                   /* connected ones */
+	_Atomic uint64_t node_id[MESH_PEERS_MAX];                 /* mesh_slot_node() */
 	_Atomic uint64_t position[MESH_PEERS_MAX][BH_SHARDS_MAX]; /* mesh_acked() */
 	_Atomic uint64_t durable[MESH_PEERS_MAX][BH_SHARDS_MAX];  /* mesh_durable() */
 	_Atomic uint64_t holds[MESH_PEERS_MAX][PARTSET_WORDS];    /* mesh_slot_partitions() */
@@ -137,12 +138,29 @@ bool gossippage_is_acked(const struct gossippage *page, const uint64_t *position
 unsigned gossippage_count_durable(const struct gossippage *page, const uint64_t *positions,
 				  unsigned shards, const struct partset *partitions);
 
+/* Copies the positions that a peer has acknowledged. They are 0 if it is not connected. */
+void gossippage_acked_by(const struct gossippage *page, unsigned node_id, unsigned shards,
+			 uint64_t *ret);
+
+/* Returns the replication offset of a peer, or with 0 of this node, as of the last status. */
+uint64_t gossippage_offset(const struct gossippage *page, unsigned node_id);
+
 /* Returns how many peers count for min-replicas-to-write: the fewest for any one of `partitions`,
  * or for any served partition if that is NULL or empty. `page` is NULL on a standalone node. */
 unsigned gossippage_good_peers(const struct gossippage *page, const struct settings *settings,
 			       uint64_t mono_ms, const struct partset *partitions);
 
 unsigned gossip_status_connected(const struct gossip_status *status);
+
+/* Returns the row of another member, or NULL. */
+const struct mesh_peer_status *gossip_status_member(const struct gossip_status *status,
+						    unsigned node_id);
+
+/* Returns true if the peer, which may be NULL, has a working link to this node. */
+static inline bool gossip_peer_is_connected(const struct mesh_peer_status *peer)
+{
+	return peer != NULL && peer->state >= MESH_PEER_PAUSED && peer->state <= MESH_PEER_ONLINE;
+}
 
 /* Returns true if writes flow between this node and the peer, directly or through a relay. */
 static inline bool gossip_peer_is_up(const struct mesh_peer_status *peer)

@@ -91,12 +91,13 @@ enum peer_type {
 	/* Version 3. The sender's cluster-announce-hostname, ahead of each PEER_OWNERSHIP. */
 	PEER_HOSTNAME,
 	/* Version 3. The version of the mode varint, enum mesh_writers u8, flags u8 (from the
-	 * lowest bit: has primaries, cluster mode, has resigned, is restarting). With primaries:
-	 * its sentinel-port varint; the partitions that the sender is ready to lead and those that
-	 * it may be writing; its request's number, from and to as varints; the ids that it
-	 * suspects, ended by 0; then repeated: first and last partition u8, term varint, node id
-	 * varint, reason u8 (plus 128 if the sending process wrote the record), since_ms varint,
-	 * instance u64. */
+	 * lowest bit: has primaries, cluster mode, has resigned, is restarting; since version 4:
+	 * has replica-priority 0, is not announced, has a priority). With the last, that priority
+	 * varint. With primaries: its sentinel-port varint; the partitions that the sender is ready
+	 * to lead and those that it may be writing; its request's number, from and to as varints;
+	 * the ids that it suspects, ended by 0; then repeated: first and last partition u8, term
+	 * varint, node id varint, reason u8 (plus 128 if the sending process wrote the record),
+	 * since_ms varint, instance u64. */
 	PEER_PRIMARY,
 	/* Version 3. The sender's monotonic clock, and the receiver's latest or 0, as varints. */
 	PEER_LEASE,
@@ -149,6 +150,10 @@ enum peer_type {
 	/* Version 4. The ids of the sender and the receiver as varints, and a byte string for the
 	 * receiver's supervisor. A third node passes it on. */
 	PEER_ADMIN,
+	/* Version 4. The sender's replication offset, and the receiver's if the sender is the sole
+	 * primary or else 0, as varints. If it has no routes: its port for clients as a varint, and
+	 * its host. */
+	PEER_OFFSET,
 };
 
 /* Of two nodes with different placement rules, the one with the lower claim may adopt. */

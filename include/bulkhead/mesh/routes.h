@@ -22,6 +22,8 @@ struct route_node {
 	struct mesh_endpoint endpoint;
 	struct partset serves;   /* it takes clients' commands for these */
 	struct partset receives; /* it is sent the writes to these; includes `serves` */
+	uint32_t priority;       /* replica-priority */
+	uint32_t is_hidden;      /* from Sentinel clients */
 };
 
 struct mesh_routes {

@@ -20,6 +20,7 @@
 #include "membership/version.h"
 #include "primary/election.h"
 #include "primary/leaders.h"
+#include "primary/priority.h"
 #include "state/lookup.h"
 #include "sync/causal/log.h"
 #include "util/events.h"
@@ -29,6 +30,7 @@ enum {
 	CAMPAIGN_US = 400 * 1000,  /* up to twice that; it doubles with each failure, */
 	DOUBLINGS_MAX = 2,         /* so often */
 	INTERVAL_US = 1000 * 1000, /* that clients wait for the next primary */
+	YIELD_US = 3000 * 1000,    /* that a winner waits for a preferred node to catch up */
 };
 
 static bool is_founded(const struct mesh *m)
@@ -246,15 +248,25 @@ static const struct election_state *find_transfer(const struct mesh *m)
 	return l != NULL && l->consensus.election.successor != 0 ? &l->consensus.election : NULL;
 }
 
-/* Returns a node's rank among candidates with the same cut. The transfer target comes first, or
- * else the last primary, whose clients need not move. */
-static uint64_t priority(const struct mesh *m, unsigned node_id)
+/* Returns the transfer target, or else the last primary, whose clients need not move. */
+static unsigned find_preferred(const struct mesh *m)
 {
 	const struct election_state *transfer = find_transfer(m);
-	unsigned preferred = m->consensus->successor;
-	if (preferred == 0)
-		preferred = transfer != NULL ? transfer->successor : leader_of(m, 0)->node_id;
-	return (uint64_t)(node_id == preferred) << 32 | election_priority(m, 0, node_id);
+	if (m->consensus->successor != 0)
+		return m->consensus->successor;
+	return transfer != NULL ? transfer->successor : leader_of(m, 0)->node_id;
+}
+
+/* Returns a node's rank among candidates with the same cut. */
+static uint64_t priority(const struct mesh *m, unsigned node_id)
+{
+	return (uint64_t)(node_id == find_preferred(m)) << 48 | election_priority(m, 0, node_id);
+}
+
+/* Returns true if this node may lead only to pass its cut on, because of replica-priority 0. */
+static bool is_reluctant(const struct mesh *m)
+{
+	return priority_bars(m, 0, m->self.node_id) && find_preferred(m) != m->self.node_id;
 }
 
 /* Returns how many peers should campaign before this node. Taking turns avoids most split votes. */
@@ -297,6 +309,9 @@ static bool may_campaign(const struct mesh *m)
 	/* It could not serve clients, and would keep out a node that can. */
 	if (!election_state_is_healthy(m) || m->primary.host.has_no_proxy)
 		return false;
+	/* No node could take the role from it. */
+	if (is_reluctant(m) && priority_bars_all_heard(m, 0))
+		return false;
 	/* This primary hears a majority, and can regain its lease in the same term. */
 	if (c->stamp != 0)
 		return false;
@@ -322,7 +337,8 @@ static void campaign(struct mesh *m)
 		c->electable_us = now_us;
 	const uint64_t term = campaign_latest_term(m) + 1;
 	/* Peers may refuse the writes of a node whose clock was set back, so it goes last. */
-	const uint64_t turns = count_better(m) + (election_state_can_lead(m) ? 0 : VOTERS_MAX);
+	const bool goes_last = !election_state_can_lead(m) || is_reluctant(m);
+	const uint64_t turns = count_better(m) + (goes_last ? VOTERS_MAX : 0);
 	if (elapsed_us(m, c->electable_us) < turns * TURN_US)
 		return;
 	if (term > PRIMARY_TERM_MAX) /* peers would refuse the message */
@@ -373,6 +389,21 @@ static void count_votes(struct mesh *m)
 
 /* ---- primaries ---- */
 
+/* Returns until when a new primary hands over to a node with a better replica-priority. */
+static uint64_t yield_deadline_us(const struct mesh *m)
+{
+	const enum primary_reason reason = m->consensus->reason;
+	if (reason_is_handover(reason))
+		return 0;
+	if (m->primary.preferences.is_barred)
+		return UINT64_MAX;
+	for (unsigned i = 0; i < m->links && reason != REASON_REELECTED; i++) {
+		if (priority_rank(m, m->link[i]->peer->node_id) > priority_rank(m, m->self.node_id))
+			return m->now.mono_us + YIELD_US;
+	}
+	return 0;
+}
+
 static void become_primary(struct mesh *m)
 {
 	struct consensus *c = m->consensus;
@@ -386,6 +417,7 @@ static void become_primary(struct mesh *m)
 	BH_ASSERT(c->saved.term == c->log.term && c->saved.vote == m->self.node_id);
 	c->role = ROLE_PRIMARY;
 	c->settled_us = c->leased_us = m->now.mono_us;
+	m->primary.yields_until_us = yield_deadline_us(m);
 	/* The primary's data defines the log, so it has nothing left to recover. */
 	if (vote_state_of(m)->recovery != RECOVERED)
 		vote_state_change(m)->recovery = RECOVERED;

@@ -14,6 +14,7 @@
 #include "bulkhead/base/panic.h"
 #include "consensus/election_state.h"
 #include "consensus/vote_state.h"
+#include "membership/reach.h"
 #include "primary/leaders.h"
 #include "state/lookup.h"
 #include "sync/causal/log.h"
@@ -267,7 +268,8 @@ void commit_on_heartbeat(struct peer_link *l, struct wire *in)
 	(void)wire_require(in, l->consensus.election.role == ROLE_PRIMARY);
 }
 
-/* Grants the primary a lease: this node votes for nobody for GRANT_US. */
+/* Grants the primary a lease: this node votes for nobody for GRANT_US, or as long as
+ * down-after-milliseconds says. The primary never relies on more than GRANT_TRUSTED_US. */
 static void grant(struct mesh *m, struct peer_link *l)
 {
 	struct consensus *c = m->consensus;
@@ -275,7 +277,17 @@ static void grant(struct mesh *m, struct peer_link *l)
 	c->is_due |= election_state_is_free(m) || c->holder != l->peer->node_id;
 	c->holder = l->peer->node_id;
 	c->holder_term = c->log.term;
-	c->granted_until_us = m->now.mono_us + GRANT_US;
+	const uint64_t grant_us = min_u64(m->members.detection.silence_us, GRANT_US);
+	/* An earlier grant may have been longer. */
+	const uint64_t promised_us =
+		FAULT_BREAKS("detection.change")
+			? 0
+			: min_u64(c->granted_until_us, m->now.mono_us + GRANT_US);
+	c->granted_until_us =
+		max_u64(promised_us, m->now.mono_us + max_u64(grant_us, reach_delay_us(m)));
+	l->consensus.echoed_stamp =
+		reach_backdate(l->consensus.stamp,
+			       (GRANT_US - grant_us) * GRANT_TRUSTED_US / GRANT_US);
 	c->campaign_us = 0; /* the election is over, and a handover need not wait */
 	l->consensus.granted_stamp = l->consensus.stamp;
 }
@@ -298,7 +310,7 @@ static void send_accepted(struct mesh *m, struct peer_link *l, struct buf *out)
 	size_t begin = peer_begin(out, PEER_ACCEPTED);
 	wire_put_varint(out, log->term);
 	wire_put_varint(out, own->sent_accepted = index);
-	wire_put_varint(out, own->granted_stamp);
+	wire_put_varint(out, own->echoed_stamp);
 	wire_end_section(out, begin);
 }
 

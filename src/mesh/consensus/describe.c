@@ -8,6 +8,7 @@
 #include "consensus/vote_state.h"
 #include "membership/members.h"
 #include "membership/reach.h"
+#include "primary/priority.h"
 #include "state/causal.h"
 #include "state/lookup.h"
 
@@ -77,7 +78,6 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 	const struct voters *v = &vote_state_of(m)->voters;
 	const unsigned majority = voters_majority(v), recovering = count_recovering(m);
 	const bool is_vacant = !partset_is_empty(&pr->vacant) || pr->stance.has_resigned;
-	text[0] = '\0';
 	if (m->consensus->log.replacement.is_refused)
 		snprintf(text, MESH_ERROR_SIZE, OWN_DATA_ADVICE);
 	else if (v->term == 0)
@@ -99,6 +99,8 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 			 "node %u has the latest writes but cannot lead, because its data is "
 			 "partial or it is sick; if no better node returns, see cluster recover",
 			 find_blocker(m));
+	else if (is_vacant && priority_bars_all_heard(m, 0))
+		snprintf(text, MESH_ERROR_SIZE, ALL_BARRED_ADVICE);
 	else if (is_vacant)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "no primary is elected yet, or this node cannot reach it");

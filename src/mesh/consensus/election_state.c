@@ -246,7 +246,7 @@ void election_state_on_message(struct mesh *m, struct peer_link *l, struct wire 
 	if (s.role != ROLE_PRIMARY || s.term != own->election.term) {
 		own->has_base = false;
 		own->stamp = own->committed = own->granted_stamp = own->sent_accepted = 0;
-		own->fresh_ask = own->fresh_index = 0;
+		own->echoed_stamp = own->fresh_ask = own->fresh_index = 0;
 		if (c->log.source == l)
 			source_follow(m, NULL, 0);
 	}

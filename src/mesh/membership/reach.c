@@ -12,15 +12,42 @@
 
 /* Longer than a report about a node that has since restarted can last. */
 enum { RIVAL_US = PEER_DOWN_US + 1000 * 1000 };
+/* With more links, leases are renewed too rarely to be shortened. */
+enum { FAST_LINKS_MAX = 16 };
 
 static unsigned slot_of(const struct mesh *m, const struct peer *peer)
 {
 	return (unsigned)(peer - m->peer);
 }
 
+static void review_detection(struct mesh *m)
+{
+	struct detection *d = &m->members.detection;
+	const uint64_t silence_us =
+		m->links > FAST_LINKS_MAX ? PEER_DOWN_US : min_u64(d->setting_us, PEER_DOWN_US);
+	if (silence_us != d->silence_us)
+		d->changed_us = m->now.mono_us;
+	d->silence_us = silence_us;
+}
+
+void reach_configure(struct mesh *m, const struct mesh_options *options)
+{
+	m->members.detection.setting_us =
+		options->down_after_ms != 0 ? max_u64(options->down_after_ms * 1000, SILENCE_US)
+					    : PEER_DOWN_US;
+	review_detection(m);
+}
+
 bool reach_hears(const struct mesh *m, const struct peer_link *l)
 {
-	return l != NULL && elapsed_us(m, l->stream->received_us) < PEER_DOWN_US;
+	const struct detection *d = &m->members.detection;
+	if (l == NULL)
+		return false;
+	const uint64_t silent_us = elapsed_us(m, l->stream->received_us);
+	/* The peer may still have a lease from before the change. */
+	return silent_us < d->silence_us ||
+	       (silent_us < PEER_DOWN_US && elapsed_us(m, d->changed_us) < PEER_DOWN_US &&
+		!FAULT_BREAKS("detection.change"));
 }
 
 const struct peer_link *reach_relay(const struct mesh *m, const struct peer *peer)
@@ -77,6 +104,7 @@ static void review_rival(struct mesh *m, struct peer_link *l)
 
 void reach_tick(struct mesh *m)
 {
+	review_detection(m);
 	for (unsigned slot = 0; slot < MESH_PEERS_MAX; slot++) {
 		struct peer *peer = &m->peer[slot];
 		if (peer->node_id == 0)

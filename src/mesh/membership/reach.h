@@ -3,6 +3,20 @@
 
 #include "state/mesh.h"
 
+/* Returns down-after-milliseconds if it delays failovers, and else 0. */
+static inline uint64_t reach_delay_us(const struct mesh *m)
+{
+	return m->members.detection.setting_us > PEER_DOWN_US ? m->members.detection.setting_us : 0;
+}
+
+/* Returns the stamp to echo for a lease that is shorter than usual by that much. The holder counts
+ * from the stamp, so it needs no knowledge of this node's settings. */
+static inline uint64_t reach_backdate(uint64_t stamp, uint64_t by_us)
+{
+	return FAULT_BREAKS("detection.backdate") ? stamp : stamp - min_u64(stamp, by_us);
+}
+
+void reach_configure(struct mesh *m, const struct mesh_options *options);
 /* `l` may be NULL. */
 bool reach_hears(const struct mesh *m, const struct peer_link *l);
 /* Returns the link to a node that hears the peer, or NULL. */

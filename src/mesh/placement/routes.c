@@ -47,15 +47,10 @@ static const struct route_node *find_node(const struct mesh_routes *routes, unsi
 	return NULL;
 }
 
-/* From "host:port" or "[host]:port". */
-static void copy_host(char host[MESH_HOST_SIZE], const char *address)
+static void set_preferences(struct route_node *node, const struct mesh_preferences *preferences)
 {
-	const char *colon = strrchr(address, ':');
-	struct slice text = { (const uint8_t *)address,
-			      colon != NULL ? (uint64_t)(colon - address) : strlen(address) };
-	if (text.len >= 2 && address[0] == '[')
-		text = (struct slice){ text.ptr + 1, text.len - 2 };
-	printable_copy(host, MESH_HOST_SIZE, text);
+	node->priority = mesh_replica_priority(preferences);
+	node->is_hidden = preferences->is_hidden;
 }
 
 /* A primary stays one while its gossip restarts, and while only other members hear it. */
@@ -77,6 +72,9 @@ static void add_peer(const struct mesh *m, struct mesh_routes *routes, unsigned 
 	struct route_node *node = &routes->node[routes->node_count++];
 	node->node_id = node_id;
 	node->is_up = is_up(m, node_id);
+	const struct peer *peer = members_peer(m, node_id);
+	if (peer != NULL)
+		set_preferences(node, &peer->primary.preferences);
 	if (!ownership_is_up(m, l)) {
 		if (known != NULL)
 			node->endpoint = known->endpoint;
@@ -87,7 +85,7 @@ static void add_peer(const struct mesh *m, struct mesh_routes *routes, unsigned 
 	node->endpoint = l->ownership.endpoint;
 	node->endpoint.sentinel_port = l->primary.stance.sentinel_port;
 	if (node->endpoint.host[0] == '\0')
-		copy_host(node->endpoint.host, l->peer->address);
+		printable_copy_host(node->endpoint.host, MESH_HOST_SIZE, l->peer->address);
 }
 
 static int by_id(const void *a, const void *b)
@@ -191,8 +189,13 @@ static void build(const struct mesh *m, struct mesh_routes *routes)
 {
 	const struct ownership *h = &m->ownership;
 	routes->node[routes->node_count++] = (struct route_node){
-		m->self.node_id, true, h->endpoint, h->serves, h->wants,
+		.node_id = m->self.node_id,
+		.is_up = true,
+		.endpoint = h->endpoint,
+		.serves = h->serves,
+		.receives = h->wants,
 	};
+	set_preferences(routes->node, &m->primary.preferences);
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
 		if (ownership_is_up(m, l) && !partset_is_empty(&l->ownership.serves))

@@ -16,7 +16,8 @@
 #include "transport/lanes.h"
 
 enum { HAS_PRIMARY = 1, IS_CLUSTER = 2, HAS_RESIGNED = 4, IS_RESTARTING = 8 };
-enum { IS_AUTHOR = 128 }; /* added to a record's reason */
+enum { IS_BARRED = 16, IS_HIDDEN = 32, HAS_PRIORITY = 64 }; /* version 3 ignores the first two */
+enum { IS_AUTHOR = 128 };                                   /* added to a record's reason */
 
 static void put_stance(struct buf *out, const struct stance *s)
 {
@@ -59,7 +60,12 @@ void announce_update(struct mesh *m)
 	wire_put_u8(&next, pr->stance.writers);
 	wire_put_u8(&next, mode->has_primary * HAS_PRIMARY | s->is_cluster * IS_CLUSTER |
 				   s->has_resigned * HAS_RESIGNED |
-				   s->is_restarting * IS_RESTARTING);
+				   s->is_restarting * IS_RESTARTING |
+				   s->preferences.is_barred * IS_BARRED |
+				   s->preferences.is_hidden * IS_HIDDEN |
+				   (s->preferences.priority != 0) * HAS_PRIORITY);
+	if (s->preferences.priority != 0)
+		wire_put_varint(&next, s->preferences.priority);
 	if (mode->has_primary) {
 		wire_put_varint(&next, m->ownership.endpoint.sentinel_port);
 		put_stance(&next, s);
@@ -106,6 +112,20 @@ static unsigned read_node(struct wire *in)
 {
 	uint64_t node_id = wire_varint(in);
 	return wire_require(in, node_id <= NODE_ID_MAX) ? (unsigned)node_id : 0;
+}
+
+static struct mesh_preferences read_preferences(struct wire *in, unsigned flags)
+{
+	const uint64_t priority = (flags & HAS_PRIORITY) ? wire_varint(in) : 0;
+	(void)wire_require(in, priority <= MESH_PRIORITY_MAX);
+	return (struct mesh_preferences){ .priority = (uint32_t)priority,
+					  .is_barred = flags & IS_BARRED,
+					  .is_hidden = flags & IS_HIDDEN };
+}
+
+static bool have_same_effect(const struct mesh_preferences *a, const struct mesh_preferences *b)
+{
+	return mesh_replica_priority(a) == mesh_replica_priority(b) && a->is_hidden == b->is_hidden;
 }
 
 static void read_stance(struct wire *in, struct stance *s)
@@ -159,6 +179,7 @@ void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 			    .is_cluster = flags & IS_CLUSTER,
 			    .has_resigned = flags & HAS_RESIGNED,
 			    .is_restarting = flags & IS_RESTARTING,
+			    .preferences = read_preferences(in, flags),
 			    .writing = partset_all() };
 	if (flags & HAS_PRIMARY)
 		read_stance(in, &s);
@@ -175,7 +196,9 @@ void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 	l->peer->primary.trusted_until_us = s.is_restarting && !FAULT_BREAKS("primary.grace")
 						    ? m->now.mono_us + RESTART_GRACE_US
 						    : 0;
-	m->routing.is_current &= s.sentinel_port == theirs->stance.sentinel_port;
+	m->routing.is_current &= s.sentinel_port == theirs->stance.sentinel_port &&
+				 have_same_effect(&s.preferences, &l->peer->primary.preferences);
+	l->peer->primary.preferences = s.preferences;
 	theirs->stance = s;
 	theirs->has_arrived = true;
 	m->primary.is_due = true;

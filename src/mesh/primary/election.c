@@ -22,6 +22,7 @@
 #include "membership/members.h"
 #include "membership/reach.h"
 #include "primary/leaders.h"
+#include "primary/priority.h"
 #include "primary/quorum.h"
 #include "state/lookup.h"
 #include "util/events.h"
@@ -78,6 +79,9 @@ static struct partset find_ready(const struct mesh *m)
 	if (pr->host.has_no_proxy || pr->wal_good_us != m->now.mono_us ||
 	    pr->shards_good_us != m->now.mono_us || m->members.table.is_read_only)
 		return none;
+	/* That peer would wait for this node to take over. */
+	if (priority_is_misread(m))
+		return none;
 	/* A transfer target still has to win the election. */
 	if (m->consensus != NULL && !pr->is_eligible)
 		return none;
@@ -104,15 +108,18 @@ void election_assess(struct mesh *m)
 		pr->is_spread &= !theirs->has_arrived || theirs->stance.is_cluster;
 	}
 	pr->health_failure = find_health_failure(m);
+	priority_announce(m);
 	pr->stance.ready = find_ready(m);
 }
 
-uint32_t election_priority(const struct mesh *m, unsigned p, unsigned node_id)
+uint64_t election_priority(const struct mesh *m, unsigned p, unsigned node_id)
 {
+	/* Ranking by replica-priority would gather all partitions on one node. */
 	if (m->primary.is_spread)
-		return placement_priority(&m->ownership.placement, p, node_id);
-	bool is_active = members_row(m, node_id)->state == MEMBER_ACTIVE;
-	return (is_active + 1u) * (NODE_ID_MAX + 1) - node_id;
+		return (uint64_t)!priority_bars(m, p, node_id) << 32 |
+		       placement_priority(&m->ownership.placement, p, node_id);
+	const uint64_t is_active = members_row(m, node_id)->state == MEMBER_ACTIVE;
+	return (is_active << 31 | priority_rank(m, node_id)) << 16 | (NODE_ID_MAX - node_id);
 }
 
 bool election_is_ready(const struct mesh *m, unsigned p, unsigned node_id)
@@ -126,7 +133,7 @@ unsigned election_best_peer_within(const struct mesh *m, unsigned p, uint64_t si
 	unsigned best = 0;
 	for (unsigned i = 0; i < m->links; i++) {
 		unsigned id = m->link[i]->peer->node_id;
-		if (election_is_ready(m, p, id) &&
+		if (election_is_ready(m, p, id) && !priority_bars(m, p, id) &&
 		    elapsed_us(m, m->link[i]->stream->received_us) < silence_us &&
 		    (best == 0 || election_priority(m, p, id) > election_priority(m, p, best)))
 			best = id;
@@ -188,7 +195,7 @@ static void claim(struct mesh *m, unsigned p)
 	const unsigned self = m->self.node_id, rival = election_best_peer(m, p);
 	if (rival != 0 && election_priority(m, p, rival) > election_priority(m, p, self))
 		return;
-	if (awaits_founder(m, p))
+	if (priority_bars(m, p, self) || awaits_founder(m, p))
 		return;
 	if (leader_of(m, p)->term == 0 && members_count(m) == 1)
 		leaders_store(m, p,

@@ -5,11 +5,11 @@
 
 /* Finds out whether this node is unhealthy, and which partitions it is ready to lead. */
 void election_assess(struct mesh *m);
-/* Orders the nodes as primaries of a partition; the highest is preferred. */
-uint32_t election_priority(const struct mesh *m, unsigned p, unsigned node_id);
+/* Orders the nodes as primaries of a partition; the highest is preferred. Below 2^48. */
+uint64_t election_priority(const struct mesh *m, unsigned p, unsigned node_id);
 /* Returns true if the peer is heard and ready to lead the partition. */
 bool election_is_ready(const struct mesh *m, unsigned p, unsigned node_id);
-/* Returns the best peer that is ready to lead the partition, or 0. */
+/* Returns the best peer that is ready to lead the partition and not barred from it, or 0. */
 unsigned election_best_peer(const struct mesh *m, unsigned p);
 /* The same among the peers that have been silent for less than that. */
 unsigned election_best_peer_within(const struct mesh *m, unsigned p, uint64_t silence_us);

@@ -21,6 +21,7 @@
 #include "placement/ownership.h"
 #include "primary/election.h"
 #include "primary/leaders.h"
+#include "primary/priority.h"
 #include "primary/quorum.h"
 #include "state/lookup.h"
 #include "util/events.h"
@@ -94,8 +95,9 @@ static unsigned for_request(const struct mesh *m, unsigned p)
 		return suits_request(m, p, request->to) ? request->to : 0;
 	unsigned best = best_successor(m, p);
 	for (unsigned i = 0; i < m->links && best == 0; i++) {
-		if (suits_request(m, p, m->link[i]->peer->node_id))
-			best = m->link[i]->peer->node_id;
+		const unsigned node_id = m->link[i]->peer->node_id;
+		if (suits_request(m, p, node_id) && !priority_bars(m, p, node_id))
+			best = node_id;
 	}
 	return best;
 }
@@ -132,6 +134,13 @@ static unsigned for_placement(const struct mesh *m, unsigned p)
 	return members_row(m, best)->state == MEMBER_ACTIVE ? best : 0;
 }
 
+/* In strong mode the node with the latest cut wins an election, whatever its replica-priority. */
+static unsigned for_priority(const struct mesh *m, unsigned p)
+{
+	const unsigned best = m->now.mono_us < m->primary.yields_until_us ? better_peer(m, p) : 0;
+	return best != 0 && priority_rank(m, best) > priority_rank(m, m->self.node_id) ? best : 0;
+}
+
 /* In order of priority. */
 static const struct cause {
 	enum primary_reason reason;
@@ -139,7 +148,7 @@ static const struct cause {
 } causes[] = {
 	{ REASON_SHUTDOWN, for_shutdown },   { REASON_UNHEALTHY, for_health_failure },
 	{ REASON_COMMAND, for_request },     { REASON_LEAVE, for_leave },
-	{ REASON_PLACEMENT, for_placement },
+	{ REASON_PLACEMENT, for_placement }, { REASON_PLACEMENT, for_priority },
 };
 
 static bool is_urgent(enum primary_reason reason)

@@ -8,6 +8,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "membership/members.h"
+#include "membership/reach.h"
 #include "membership/version.h"
 #include "placement/routes.h"
 #include "primary/announce.h"
@@ -15,13 +16,16 @@
 #include "primary/handover.h"
 #include "primary/leaders.h"
 #include "primary/mode.h"
+#include "primary/priority.h"
 #include "primary/quorum.h"
+#include "state/lookup.h"
 #include "sync/ack.h"
 
 /* The routes tell clients where the primary is, also without cluster mode. */
 static void turn_on(struct mesh *m)
 {
 	m->primary.is_on = m->ownership.is_enabled = true;
+	m->primary.reached_us = m->now.mono_us;
 	m->primary.quorum_us = m->primary.wal_good_us = m->primary.shards_good_us = m->now.mono_us;
 	m->routing.is_current = false;
 }
@@ -58,6 +62,7 @@ void primary_configure(struct mesh *m, const struct mesh_options *options)
 {
 	m->primary.stance.writers = options->writers;
 	m->primary.quorum_setting = options->failover_quorum;
+	m->primary.preferences = options->preferences;
 	m->primary.is_due = true;
 }
 
@@ -115,6 +120,15 @@ static void continue_switch(struct mesh *m)
 	leaders_revoke(m, &all);
 }
 
+static bool reaches_primary(const struct mesh *m)
+{
+	const unsigned node_id = leader_for_clients(m, 0)->node_id;
+	const struct peer *peer = members_peer(m, node_id);
+	if (m->primary.stance.has_resigned || partset_has(&m->primary.vacant, 0))
+		return false;
+	return node_id == m->self.node_id || (peer != NULL && reach_hears(m, peer->link));
+}
+
 static void lead(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
@@ -142,6 +156,8 @@ static void lead(struct mesh *m)
 	pr->stance.writing = pr->writable;
 	partset_join(&pr->stance.writing, &pr->unfenced);
 	pr->stance.is_restarting = pr->host.is_restarting;
+	if (pr->is_spread || reaches_primary(m))
+		pr->reached_us = m->now.mono_us;
 }
 
 /* Runs before the routes and the announcement leave. After a panic, the lease stops the workers. */
@@ -227,6 +243,9 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 		 leader_of(m, partset_next(&pr->vacant, 0))->term == 0)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "the first primary is elected once every address in peers has answered");
+	else if (!partset_is_empty(&pr->vacant) &&
+		 priority_bars_all_heard(m, partset_next(&pr->vacant, 0)))
+		snprintf(text, MESH_ERROR_SIZE, ALL_BARRED_ADVICE);
 	else if (!partset_is_empty(&pr->vacant))
 		snprintf(text, MESH_ERROR_SIZE,
 			 "%u partitions have no primary: no node that holds them is ready",
@@ -240,6 +259,24 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 		snprintf(text, MESH_ERROR_SIZE, "this node takes writes once it has caught up");
 }
 
+/* Names a primary that would have been replaced by now, but for down-after-milliseconds. */
+static void describe_delay(const struct mesh *m, char text[MESH_ERROR_SIZE])
+{
+	for (unsigned p = 0; p < BH_PARTITIONS && reach_delay_us(m) != 0; p++) {
+		const struct peer *peer = members_peer(m, leader_of(m, p)->node_id);
+		if (peer == NULL || m->now.mono_us < peer->primary.trusted_until_us)
+			continue;
+		if (reach_hears(m, peer->link) ? !peer->link->primary.stance.has_resigned
+					       : reach_relay(m, peer) != NULL)
+			continue;
+		snprintf(
+			text, MESH_ERROR_SIZE,
+			"node %u is down or cut off, and is replaced after down-after-milliseconds",
+			peer->node_id);
+		return;
+	}
+}
+
 void primary_describe(const struct mesh *m, struct mesh_status *ret)
 {
 	const struct primary *pr = &m->primary;
@@ -247,11 +284,13 @@ void primary_describe(const struct mesh *m, struct mesh_status *ret)
 	describe_dissent(m, s->dissent);
 	if (!pr->is_on)
 		return;
+	describe_delay(m, s->obstacle); /* unless another obstacle replaces it */
 	if (m->consensus == NULL)
 		describe_obstacle(m, s->obstacle);
 	s->has_primary = true;
 	s->quorum = quorum_size(m);
 	s->heard = pr->heard;
+	s->unreachable_ms = elapsed_us(m, pr->reached_us) / 1000;
 	s->vacant = partset_count(&pr->vacant);
 	s->can_hand_over =
 		pr->has_quorum && (handover_is_possible(m) || leaders_await_successor(m));

@@ -3,7 +3,7 @@
  * Each node sends its own clock and echoes the peer's. An echo proves that the peer heard this
  * node at that time or later, so it will not suspect it for PEER_DOWN_US from then. Input alone
  * would prove nothing: it may have waited in a buffer while this node was paused, and the link may
- * work in one direction only.
+ * work in one direction only. A peer that suspects sooner echoes an earlier time.
  *
  * Invariant: the lease grows only while the node has the quorum, and never beyond LEASE_US from
  * now, so the workers stop by themselves when gossip dies.
@@ -31,6 +31,19 @@ bool quorum_is_informed_by(const struct mesh *m, const struct peer_link *l)
 	return reach_hears(m, l) && l->primary.has_arrived;
 }
 
+/* Returns ECHO_US, shortened in proportion to this node's timeout. */
+static uint64_t echo_span_us(const struct mesh *m)
+{
+	return m->members.detection.silence_us * ECHO_US / PEER_DOWN_US;
+}
+
+/* In strong mode an echo gives no lease. */
+static uint64_t echo_for(const struct mesh *m, const struct peer_link *l)
+{
+	return reach_backdate(l->primary.stamp,
+			      m->consensus == NULL ? ECHO_US - echo_span_us(m) : 0);
+}
+
 void quorum_send_lease(const struct mesh *m, struct peer_link *l)
 {
 	BH_ASSERT(l->primary.leaders_digest == m->primary.leaders_digest);
@@ -40,7 +53,7 @@ void quorum_send_lease(const struct mesh *m, struct peer_link *l)
 		return;
 	size_t begin = peer_begin(out, PEER_LEASE);
 	wire_put_varint(out, m->now.mono_us);
-	wire_put_varint(out, l->primary.stamp);
+	wire_put_varint(out, echo_for(m, l));
 	wire_end_section(out, begin);
 }
 
@@ -64,7 +77,11 @@ static unsigned count_echoes(const struct mesh *m, uint64_t until_us)
 	unsigned count = !member_is_removed(members_self(m));
 	for (unsigned i = 0; i < m->links; i++) {
 		uint64_t echo_us = m->link[i]->primary.echo_us;
-		count += echo_us != 0 && echo_us + ECHO_US >= until_us;
+		/* A peer stops counting before it is no longer heard, however long its echo lasts.
+		 * Otherwise a node that is cut off could elect itself without any agreement. */
+		bool is_heard = m->link[i]->stream->received_us + echo_span_us(m) >= until_us ||
+				FAULT_BREAKS("detection.quorum");
+		count += is_heard && echo_us != 0 && echo_us + ECHO_US >= until_us;
 	}
 	return count;
 }
@@ -111,6 +128,8 @@ static bool is_suspect(const struct mesh *m, const struct peer *peer)
 {
 	if (m->now.mono_us < max_u64(peer->primary.trusted_until_us, m->primary.patient_until_us))
 		return false;
+	if (elapsed_us(m, max_u64(peer->primary.working_us, m->created_us)) < reach_delay_us(m))
+		return false;
 	if (reach_hears(m, peer->link)) /* it is alive, but may have lost its quorum */
 		return peer->link->primary.stance.has_resigned;
 	/* The previous gossip process may have sent an echo just before this one started. */
@@ -151,6 +170,9 @@ void quorum_step(struct mesh *m)
 	for (struct peer *peer = m->peer; peer < m->peer + MESH_PEERS_MAX; peer++) {
 		if (peer->node_id == 0)
 			continue;
+		if (quorum_is_informed_by(m, peer->link) &&
+		    !peer->link->primary.stance.has_resigned)
+			peer->primary.working_us = peer->link->stream->received_us;
 		bool is_suspected = is_suspect(m, peer);
 		if (is_suspected)
 			nodeset_add(&pr->stance.suspects, peer->node_id);

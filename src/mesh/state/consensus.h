@@ -13,8 +13,8 @@
 #include "util/containers.h"
 
 enum {
-	/* A replica votes for nobody for so long after a heartbeat. The primary relies on it for
-	 * less, so that the clocks' rates may differ by a fifth. */
+	/* A replica votes for nobody for so long after a heartbeat, by default. The primary relies
+	 * on it for less, so that the clocks' rates may differ by a fifth. */
 	GRANT_US = 1500 * 1000,
 	GRANT_TRUSTED_US = 1200 * 1000,
 	CUT_QUEUE_MAX = 8,
@@ -69,6 +69,7 @@ struct link_consensus {
 	struct buf base;
 	uint64_t stamp, committed; /* of its last heartbeat */
 	uint64_t granted_stamp, sent_accepted;
+	uint64_t echoed_stamp;           /* `granted_stamp`, backdated if the grant is short */
 	uint64_t fresh_ask, fresh_index; /* vote_state.c: a cut made for this node, and its index */
 };
 

@@ -10,7 +10,7 @@
 	"it refuses writes, and can rejoin only with an empty data directory; " \
 	"bulkheadctl export can still read its data"
 
-enum { PEER_DOWN_US = 2000 * 1000 }; /* of silence */
+enum { PEER_DOWN_US = 2000 * 1000 }; /* of silence, by default and at most */
 
 struct address;
 struct identity;
@@ -22,6 +22,15 @@ struct leave {
 	bool has_goal;
 	uint64_t round; /* counts goals */
 	struct stored_vector goal[BH_PARTITIONS];
+};
+
+/* down-after-milliseconds. A shorter time than PEER_DOWN_US shortens the leases that this node
+ * gives, and a longer one only delays failovers. So no lease outlasts the wait of a process that
+ * has just started, whatever settings its predecessor and its peers have. */
+struct detection {
+	uint64_t setting_us;
+	uint64_t silence_us; /* after which a peer is not heard; at most PEER_DOWN_US */
+	uint64_t changed_us; /* when that last changed */
 };
 
 struct members {
@@ -41,6 +50,7 @@ struct members {
 	char address[MEMBER_ADDRESS_SIZE]; /* that this node's row should have */
 	unsigned announcements;            /* how often it may still be corrected */
 	uint64_t reach_version;
+	struct detection detection;
 	uint64_t saved_cluster_id;       /* the one that peers are told */
 	uint64_t agreed_hash, agreed_us; /* cluster_id.c: the membership hash, and since when */
 	struct leave leave;

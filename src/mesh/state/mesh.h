@@ -24,6 +24,7 @@
 #include "state/consensus.h"
 #include "state/definitions.h"
 #include "state/membership.h"
+#include "state/offsets.h"
 #include "state/placement.h"
 #include "state/primary.h"
 #include "state/subscribers.h"
@@ -126,6 +127,7 @@ struct peer {
 	struct mesh_time contact;
 	struct peer_primary primary;
 	struct peer_consensus consensus;
+	struct peer_offsets offsets;
 	uint64_t bytes_sent, bytes_received, states_sent, states_received;
 	/* Per local shard, for the lag: the last acknowledged position, and when it was current. */
 	uint64_t acked[BH_SHARDS_MAX], acked_us[BH_SHARDS_MAX];
@@ -296,6 +298,7 @@ struct peer_link {
 	struct link_release release;
 	struct link_primary primary;
 	struct link_consensus consensus;
+	struct link_offsets offsets;
 	uint32_t rate[BH_PARTITIONS]; /* placement/load.c */
 };
 
@@ -469,6 +472,7 @@ struct mesh {
 	struct load load;
 	struct primary primary;
 	struct late_writes late;
+	struct offsets offsets;
 
 	uint64_t rejected;
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE];

@@ -43,6 +43,7 @@ struct stance {
 	struct partset ready;    /* it could become their primary now */
 	struct partset writing;  /* its workers may write these */
 	struct nodeset suspects; /* the members that it would not accept as primary */
+	struct mesh_preferences preferences;
 	struct handover_request request;
 };
 
@@ -60,8 +61,10 @@ struct link_primary {
 };
 
 struct peer_primary {
-	uint64_t trusted_until_us; /* it is no suspect before this, even without a link */
-	bool has_failed;           /* this node and all that it hears suspect it */
+	uint64_t trusted_until_us;           /* it is no suspect before this, even without a link */
+	bool has_failed;                     /* this node and all that it hears suspect it */
+	uint64_t working_us;                 /* when it was last heard with a quorum; 0: never */
+	struct mesh_preferences preferences; /* as of its latest link */
 };
 
 struct handover {
@@ -79,6 +82,7 @@ struct handover {
 
 struct primary {
 	unsigned quorum_setting;
+	struct mesh_preferences preferences; /* the settings; those in the stance are in force */
 	struct mesh_host host;
 	struct stance stance;
 	struct buf announcement;
@@ -107,13 +111,15 @@ struct primary {
 
 	unsigned heard; /* members that count for the quorum, with this node */
 	bool has_quorum, is_forced;
-	uint64_t quorum_us; /* when it last had the quorum */
+	uint64_t quorum_us;  /* when it last had the quorum */
+	uint64_t reached_us; /* when it last was the primary, or heard it */
 	uint64_t lease_us;
 	uint64_t stepped_us, patient_until_us; /* it suspects nobody before the second */
 
 	/* Strong mode, where consensus/ also sets the records, the quorum and the lease. */
-	bool is_eligible;   /* this node could win an election */
-	bool holds_clients; /* until its successor is known, or its workers lead again */
+	bool is_eligible;         /* this node could win an election */
+	bool holds_clients;       /* until its successor is known, or its workers lead again */
+	uint64_t yields_until_us; /* it hands over to a peer with a better replica-priority */
 
 	const char *health_failure; /* NULL: none */
 	uint64_t wal_good_us, shards_good_us;

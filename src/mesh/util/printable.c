@@ -13,3 +13,13 @@ void printable_copy_string(char *to, size_t size, const char *text)
 {
 	printable_copy(to, size, (struct slice){ (const uint8_t *)text, strlen(text) });
 }
+
+void printable_copy_host(char *to, size_t size, const char *address)
+{
+	const char *colon = strrchr(address, ':');
+	struct slice text = { (const uint8_t *)address,
+			      colon != NULL ? (uint64_t)(colon - address) : strlen(address) };
+	if (text.len >= 2 && address[0] == '[')
+		text = (struct slice){ text.ptr + 1, text.len - 2 };
+	printable_copy(to, size, text);
+}

@@ -1,58 +1,59 @@
-/* FAILOVER, and ROLE on a node that has a primary (docs/FAILOVER.md). */
+/* FAILOVER, and ROLE on a cluster member (docs/FAILOVER.md). */
 #include "commands/failover_commands.h"
 
 #include <string.h>
 #include <strings.h>
 
 #include "bulkhead/base/cluster_mode.h"
-#include "bulkhead/info/view.h"
+#include "bulkhead/info/replication.h"
 #include "bulkhead/resp/writer.h"
 #include "commands/commands.h"
 #include "redirect/primary.h"
 #include "redirect/redirect.h"
 #include "reply/reply.h"
+#include "report/figures.h"
 
-static void write_replicas(const struct caller *caller, struct buf *out, int resp)
+static void write_replica(const struct topology *t, const struct replica_row *row,
+			  const struct caller *caller, struct buf *out)
 {
-	const struct topology *t = redirect_topology();
-	size_t at = out->len, count = 0;
-	for (unsigned node = 1; node < t->routes.node_count; node++) {
-		const struct mesh_endpoint e = topology_endpoint(t, node, caller);
-		if (!t->routes.node[node].is_up)
-			continue;
-		resp_write_array_head(out, 3);
+	resp_write_array_head(out, 3);
+	if (row->node != 0) {
+		const struct mesh_endpoint e = topology_endpoint(t, row->node, caller);
 		resp_write_bulk_str(out, e.host);
 		resp_write_bulk_int(out, caller_port(caller, &e));
-		resp_write_bulk_int(out, 0);
-		count++;
+	} else {
+		resp_write_bulk_str(out, row->host);
+		resp_write_bulk_int(out, row->port);
 	}
-	resp_insert_head(out, at, resp, '*', count);
+	resp_write_bulk_int(out, (int64_t)row->offset);
 }
 
 void failover_write_role(const struct client *c, struct buf *out)
 {
+	static const char *const states[] = { [MASTER_LINK_DOWN] = "connect",
+					      [MASTER_LINK_SYNCING] = "sync",
+					      [MASTER_LINK_UP] = "connected" };
 	const struct topology *t = redirect_topology();
+	const struct member_replication *r = member_replication(stats_view());
 	const struct caller caller = redirect_caller(c);
-	const unsigned primary = t->routes.primary[0];
-	if (primary == 0) {
+	if (!r->is_replica) {
 		resp_write_array_head(out, 3);
 		resp_write_bulk_str(out, "master");
-		resp_write_int(out, 0);
-		write_replicas(&caller, out, c->resp);
+		resp_write_int(out, (int64_t)r->offset);
+		resp_write_array_head(out, r->count);
+		for (unsigned i = 0; i < r->count; i++)
+			write_replica(t, &r->replica[i], &caller, out);
 		return;
 	}
 	struct mesh_endpoint e = { .host = "?" };
-	const char *state = "connect";
-	if (primary != ROUTE_NONE) {
-		e = topology_endpoint(t, primary, &caller);
-		state = partset_is_empty(&t->copies) ? "sync" : "connected";
-	}
+	if (r->master != NULL)
+		e = topology_endpoint(t, t->routes.primary[0], &caller);
 	resp_write_array_head(out, 5);
 	resp_write_bulk_str(out, "slave");
 	resp_write_bulk_str(out, e.host);
 	resp_write_int(out, caller_port(&caller, &e));
-	resp_write_bulk_str(out, state);
-	resp_write_int(out, primary != ROUTE_NONE ? 0 : -1);
+	resp_write_bulk_str(out, states[r->link]);
+	resp_write_int(out, r->link == MASTER_LINK_UP ? (int64_t)r->offset : -1);
 }
 
 struct order {
@@ -103,7 +104,8 @@ static unsigned find_replica(const struct client *c, const struct order *o)
 	const struct caller caller = redirect_caller(c);
 	for (unsigned node = 1; node < t->routes.node_count; node++) {
 		const struct mesh_endpoint e = topology_endpoint(t, node, &caller);
-		bool fits = o->host == NULL || has_address(&e, o);
+		bool fits =
+			o->host != NULL ? has_address(&e, o) : t->routes.node[node].priority != 0;
 		if (fits && !partset_is_empty(&t->routes.node[node].serves))
 			return t->routes.node[node].node_id;
 	}

@@ -3,7 +3,7 @@
 
 #include "proxy.h"
 
-/* The reply to ROLE while primary_roles() returns routes. */
+/* The reply to ROLE on a cluster member. */
 void failover_write_role(const struct client *c, struct buf *out);
 
 #endif

@@ -11,7 +11,6 @@
 #include "proxy.h"
 #include "redirect/strong.h"
 #include "pubsub/monitor.h"
-#include "redirect/primary.h"
 #include "reply/reply.h"
 #include "report/figures.h"
 #include "routing/feed_node.h"
@@ -33,8 +32,7 @@ void proxy_time(struct client *c, uint32_t argc, const struct arg *argv)
 
 static void write_master_role(struct buf *out)
 {
-	const struct feed_status feed =
-		proxy.gossip == NULL ? feed_status(feed_node()) : (struct feed_status){ 0 };
+	const struct feed_status feed = feed_status(feed_node());
 	struct feed_replica r;
 	size_t count = 0;
 	resp_write_array_head(out, 3);
@@ -60,7 +58,7 @@ void proxy_role(struct client *c, uint32_t argc, const struct arg *argv)
 	(void)argv;
 	if (proxy.settings.replicaof[0]) {
 		replicaof_write_role(out);
-	} else if (primary_roles() != NULL) {
+	} else if (proxy.gossip != NULL) {
 		failover_write_role(c, out);
 	} else {
 		write_master_role(out);

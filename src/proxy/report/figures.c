@@ -39,6 +39,7 @@ const struct node_view *stats_view(void)
 		.settings = &proxy.settings,
 		.clock = proxy.clock,
 		.routes = proxy.routes,
+		.gossip = proxy.gossip,
 		.proxies = proxy.pages,
 		.shard_count = proxy.shard_count,
 		.proxy_count = proxy.page_count,

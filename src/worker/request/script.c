@@ -183,6 +183,7 @@ static void report(void *arg, struct exec *x)
 		.settings = &w->settings,
 		.clock = w->clock,
 		.routes = ownership_routes(),
+		.gossip = w->gossip,
 		.proxies = w->proxypages,
 		.shard_count = w->shards,
 		.proxy_count = w->proxy_count,

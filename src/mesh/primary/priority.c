@@ -1,0 +1,81 @@
+/* Ranks the members by replica-priority.
+ *
+ * Invariant: a node ranks itself by what it has announced. Otherwise two nodes could each wait for
+ * the other to take over.
+ */
+#include "primary/priority.h"
+
+#include "membership/version.h"
+#include "placement/ownership.h"
+#include "placement/placement.h"
+#include "primary/leaders.h"
+#include "state/lookup.h"
+
+void priority_announce(struct mesh *m)
+{
+	m->primary.stance.preferences = m->primary.preferences;
+	if (!version_is_in_use(m, PEER_VERSION_4))
+		m->primary.stance.preferences.priority = 0;
+}
+
+static uint32_t setting_of(const struct mesh *m, unsigned node_id)
+{
+	if (node_id == m->self.node_id)
+		return mesh_replica_priority(&m->primary.stance.preferences);
+	const struct peer *peer = members_peer(m, node_id);
+	return peer != NULL ? mesh_replica_priority(&peer->primary.preferences) : 0;
+}
+
+uint32_t priority_rank(const struct mesh *m, unsigned node_id)
+{
+	const uint32_t setting = setting_of(m, node_id);
+	return setting != 0 ? MESH_PRIORITY_MAX - setting + 1 : 0;
+}
+
+/* Returns true if the member holds the partition for good, and is willing to lead it. */
+static bool is_candidate(const struct mesh *m, unsigned p, const struct member *row)
+{
+	if (row->state != MEMBER_ACTIVE || setting_of(m, row->node_id) == 0)
+		return false;
+	return m->ownership.factor == 0 ||
+	       placement_owns(&m->ownership.placement, p, ownership_copies(m, p), row->node_id);
+}
+
+bool priority_bars(const struct mesh *m, unsigned p, unsigned node_id)
+{
+	const struct member_table *table = &m->members.table;
+	if (setting_of(m, node_id) != 0)
+		return false;
+	for (unsigned i = 0; i < table->rows; i++) {
+		if (is_candidate(m, p, &table->row[i]))
+			return true;
+	}
+	/* All are barred. That prevents a failover, but not a first election, a leave or a move. */
+	const struct member *leader = members_row(m, leader_of(m, p)->node_id);
+	return leader != NULL && leader->state == MEMBER_ACTIVE && m->ownership.factor == 0;
+}
+
+bool priority_bars_all_heard(const struct mesh *m, unsigned p)
+{
+	const struct voters *voters = &m->members.table.vote_state.voters;
+	if (!priority_bars(m, p, m->self.node_id))
+		return false;
+	for (unsigned i = 0; i < m->links; i++) {
+		const unsigned node_id = m->link[i]->peer->node_id;
+		if (m->consensus != NULL && voters->term != 0 && !voters_have(voters, node_id))
+			continue;
+		if (elapsed_us(m, m->link[i]->stream->received_us) < SILENCE_US &&
+		    !priority_bars(m, p, node_id))
+			return false;
+	}
+	return true;
+}
+
+bool priority_is_misread(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->links && m->primary.preferences.is_barred; i++) {
+		if (!version_is_spoken(m, m->link[i], PEER_VERSION_4))
+			return true;
+	}
+	return false;
+}
