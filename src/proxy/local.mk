@@ -8,6 +8,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/acl/acl_log.h \
 	src/proxy/acl/changes.c \
 	src/proxy/acl/changes.h \
+	src/proxy/acl/sentinel_access.c \
+	src/proxy/acl/sentinel_access.h \
 	src/proxy/acl/users.c \
 	src/proxy/acl/users.h \
 	src/proxy/attach.c \

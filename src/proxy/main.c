@@ -262,6 +262,7 @@ static void start(void)
 	page->stats.lent_bytes = page->stats.blocked_clients = page->stats.client_memory_bytes =
 		page->stats.client_memory_largest = page->stats.migrations = page->stats.migrators =
 			0;
+	page->stats.sentinel_clients = 0;
 	page->peer_waits = 0;
 	page->event_audiences = 0;
 	awaited_start();

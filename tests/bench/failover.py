@@ -109,7 +109,7 @@ class System:
         call(self.locators[primary], "SENTINEL", "FAILOVER", NAME)
 
     def locate(self, link: redis.Connection) -> int | None:
-        with contextlib.suppress(redis.ResponseError):
+        with contextlib.suppress(redis.ResponseError, redis.ConnectionError):  # a node that knows no master closes
             if self.is_cluster:
                 return next((row[2][1] for row in ask(link, "CLUSTER", "SLOTS") if row[0] <= SLOT <= row[1]), None)
             address = ask(link, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)

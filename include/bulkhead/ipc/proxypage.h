@@ -48,6 +48,7 @@ struct proxy_stats {
 	uint64_t query_buffer_limit_disconnections, output_buffer_limit_disconnections;
 	uint64_t client_memory_bytes, slab_bytes_used, slab_bytes_peak, evicted_clients;
 	uint64_t monitor_clients, pubsub_clients, tracking_clients;
+	uint64_t sentinel_clients; /* not among connected_clients */
 	uint64_t protocol_errors, reads, writes, bells, naps;
 	uint64_t monitors_all;  /* monitors attached at any proxy, as this proxy last heard */
 	uint64_t acl_denied[4]; /* by enum acl_log_reason */

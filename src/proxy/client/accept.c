@@ -22,6 +22,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/net/linger.h"
 #include "bulkhead/tls/stream.h"
+#include "acl/sentinel_access.h"
 #include "acl/users.h"
 #include "client/accept.h"
 #include "client/client.h"
@@ -73,7 +74,8 @@ static bool has_another_proxy_room(void)
 {
 	for (unsigned i = 0; i < proxy.page_count; i++) {
 		const struct proxypage *page = proxy.pages[i];
-		if (proxy.page_slot[i] != proxy.slot && page->stats.connected_clients < clients_max)
+		if (proxy.page_slot[i] != proxy.slot &&
+		    page->stats.connected_clients + page->stats.sentinel_clients < clients_max)
 			return is_below_maxclients();
 	}
 	return false;
@@ -144,12 +146,16 @@ void accept_admit(const struct accepted *connection)
 		"to listen on was not chosen: connections are only accepted from this machine. "
 		"Set requirepass, or bind, or protected-mode no.\r\n";
 	proxy_stats()->connections_received++;
-	if (!is_below_maxclients() || !accept_has_descriptor()) {
+	const bool has_room =
+		connection->is_sentinel
+			? sentinel_access_clients() < (uint64_t)proxy.settings.sentinel_maxclients
+			: is_below_maxclients();
+	if (!has_room || !accept_has_descriptor()) {
 		turn_away(connection, ERR_FULL);
 		return;
 	}
 	if (proxy.settings.protected_mode && users_default()->rights.has_nopass &&
-	    !connection->is_local) {
+	    !connection->is_local && !(connection->is_sentinel && sentinel_access_has_password())) {
 		turn_away(connection, closed);
 		return;
 	}
@@ -244,7 +250,8 @@ bool accept_some(int listener, int port, bool has_substitute)
 
 uint64_t accept_room(void)
 {
-	const uint64_t used = proxy_stats()->connected_clients + client_tls_handshakes();
+	const uint64_t used = proxy_stats()->connected_clients + proxy_stats()->sentinel_clients +
+			      client_tls_handshakes();
 	const int probe = is_starved ? epoll_create1(EPOLL_CLOEXEC) : -1;
 	if (probe >= 0) {
 		close(probe);

@@ -6,6 +6,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/tls/session.h"
 #include "acl/acl_log.h"
+#include "acl/sentinel_access.h"
 #include "acl/users.h"
 #include "commands.h"
 #include "proxy.h"
@@ -28,16 +29,32 @@ static void set_authenticated(struct client *c, bool on)
 	c->parser.is_unauthenticated = !on;
 }
 
+static bool needs_sentinel_password(const struct client *c)
+{
+	return c->is_sentinel && sentinel_access_has_password();
+}
+
+/* Returns false if the port has no guests. A guest keeps the parser's limits on requests. */
+static bool admit_as_guest(struct client *c)
+{
+	const struct user *guest = c->is_sentinel ? sentinel_access_guest() : NULL;
+	if (!guest)
+		return false;
+	users_assign(c, guest);
+	c->flags |= CLIENT_AUTHENTICATED;
+	return true;
+}
+
 void auth_reset(struct client *c)
 {
 	users_assign(c, users_default());
-	set_authenticated(c, users_are_open());
+	set_authenticated(c, users_are_open() && !needs_sentinel_password(c));
 }
 
 void auth_by_certificate(struct client *c)
 {
 	char name[COMMON_NAME_MAX];
-	if (proxy.settings.tls_auth_clients_user != TLS_USER_CN ||
+	if (proxy.settings.tls_auth_clients_user != TLS_USER_CN || needs_sentinel_password(c) ||
 	    !tls_peer_name(c->tls, name, sizeof(name)))
 		return;
 	const struct user *user =
@@ -54,20 +71,27 @@ bool auth_is_missing(struct client *c)
 {
 	if (c->flags & CLIENT_AUTHENTICATED)
 		return false;
-	if (!users_are_open())
-		return true;
+	if (!users_are_open() || needs_sentinel_password(c))
+		return !admit_as_guest(c);
 	/* The password was taken away after the client had connected. */
 	set_authenticated(c, true);
 	return false;
 }
 
 /* The time it takes tells neither of the password nor whether there is such a user. */
+static const struct user *find_user(const struct arg *name, const struct arg *password)
+{
+	const struct user *user = users_find(name);
+	bool is_right = acl_user_has_password(&(user ? user : users_default())->rights, password);
+	return user && user->rights.is_on && (is_right || user->rights.has_nopass) ? user : NULL;
+}
+
 static bool authenticate(struct client *c, const struct arg *name, const struct arg *password)
 {
 	static const struct arg object = { (const uint8_t *)"AUTH", 4 };
-	const struct user *user = users_find(name);
-	bool is_right = acl_user_has_password(&(user ? user : users_default())->rights, password);
-	if (user && user->rights.is_on && (is_right || user->rights.has_nopass)) {
+	const struct user *user = needs_sentinel_password(c) ? sentinel_access_login(name, password)
+							     : find_user(name, password);
+	if (user) {
 		users_assign(c, user);
 		set_authenticated(c, true);
 		return true;
@@ -88,7 +112,7 @@ void proxy_auth(struct client *c, uint32_t argc, const struct arg *argv)
 		client_error(c, "ERR syntax error");
 		return;
 	}
-	if (argc == 2 && users_default()->rights.has_nopass) {
+	if (argc == 2 && users_default()->rights.has_nopass && !needs_sentinel_password(c)) {
 		client_error(c, NO_PASSWORD_SET);
 		return;
 	}

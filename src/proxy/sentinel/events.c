@@ -70,7 +70,7 @@ static void tell_of_others(struct client *c, const struct topology *t, enum inst
 			continue;
 		const struct instance i = view_instance(t, node, role, c);
 		snprintf(message, sizeof(message), "%s %s %s %u @ %s %s %u", view_role_name(role),
-			 i.name, i.host, i.port, t->settings->cluster_name, m.host, m.port);
+			 i.name, i.host, i.port, view_name(), m.host, m.port);
 		channels_deliver(c, channel, message);
 	}
 }
@@ -101,6 +101,7 @@ void events_step(void)
 		if (c->sentinel_channels)
 			tell(c, t, has_master);
 	}
+	view_note_master(t);
 	seen_version = t->version;
 	had_master = has_master;
 	if (has_master)

@@ -1,7 +1,10 @@
 #include "sentinel/sentinel.h"
 
+#include <inttypes.h>
+
 #include "bulkhead/command/permission.h"
 #include "bulkhead/resp/writer.h"
+#include "acl/sentinel_access.h"
 #include "commands/commands.h"
 #include "commands/table.h"
 #include "pubsub/pubsub.h"
@@ -15,15 +18,15 @@ static void write_server_section(struct buf *text)
 {
 	buf_printf(text,
 		   "# Server\r\nredis_version:" REDIS_VERSION_SPOKEN "\r\nredis_mode:sentinel\r\n"
-		   "run_id:%s\r\ntcp_port:%d\r\n",
+		   "run_id:%s\r\ntcp_port:%d\r\nuptime_in_seconds:%" PRIu64 "\r\n",
 		   cluster_id_of(redirect_topology(), "sentinel", 0).text,
-		   proxy.settings.sentinel_port);
+		   proxy.settings.sentinel_port, clockpage_uptime_ms(proxy.clock) / 1000);
 }
 
 static void write_sentinel_section(struct buf *text, const struct client *c)
 {
 	const struct topology *t = redirect_topology();
-	const unsigned node = view_master(t);
+	const unsigned node = view_last_master(t);
 	buf_printf(text,
 		   "# Sentinel\r\nsentinel_masters:%d\r\nsentinel_tilt:0\r\n"
 		   "sentinel_tilt_since_seconds:-1\r\nsentinel_total_tilt:0\r\n"
@@ -33,9 +36,9 @@ static void write_sentinel_section(struct buf *text, const struct client *c)
 	if (node == ROUTE_NONE)
 		return;
 	const struct instance master = view_instance(t, node, INSTANCE_MASTER, c);
-	buf_printf(text, "master0:name=%s,status=ok,address=%s:%u,slaves=%u,sentinels=%u\r\n",
-		   master.name, master.host, master.port, view_count(t, INSTANCE_REPLICA),
-		   view_count(t, INSTANCE_SENTINEL) + 1);
+	buf_printf(text, "master0:name=%s,status=%s,address=%s:%u,slaves=%u,sentinels=%u\r\n",
+		   master.name, master.is_down ? "sdown" : "ok", master.host, master.port,
+		   view_count(t, INSTANCE_REPLICA), view_count(t, INSTANCE_SENTINEL) + 1);
 }
 
 static bool wants_section(uint32_t argc, const struct arg *argv, const char *name)
@@ -53,6 +56,11 @@ static void answer_info(struct client *c, uint32_t argc, const struct arg *argv)
 	struct buf text = { 0 };
 	if (wants_section(argc, argv, "server"))
 		write_server_section(&text);
+	if (wants_section(argc, argv, "clients"))
+		buf_printf(&text,
+			   "%s# Clients\r\nconnected_clients:%" PRIu64 "\r\nmaxclients:%d\r\n",
+			   text.len > 0 ? "\r\n" : "", sentinel_access_clients(),
+			   proxy.settings.sentinel_maxclients);
 	if (wants_section(argc, argv, "sentinel")) {
 		buf_append_str(&text, text.len > 0 ? "\r\n" : "");
 		write_sentinel_section(&text, c);
@@ -72,8 +80,16 @@ static void answer_role(struct client *c, uint32_t argc, const struct arg *argv)
 	resp_write_bulk_str(out, "sentinel");
 	resp_write_array_head(out, has_primary);
 	if (has_primary)
-		resp_write_bulk_str(out, proxy.settings.cluster_name);
+		resp_write_bulk_str(out, view_name());
 	client_reply_end(c);
+}
+
+/* Lettuce tries the next Sentinel only if its handshake fails. */
+static void answer_hello(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	const struct topology *t = redirect_topology();
+	if (!t->routes.has_primary || view_master_for(c, t) != ROUTE_NONE)
+		proxy_hello(c, argc, argv);
 }
 
 static void subscribe(struct client *c, uint32_t argc, const struct arg *argv)
@@ -92,7 +108,7 @@ static const proxy_command_fn handlers[COMMAND__COUNT] = {
 	[COMMAND_client_id] = proxy_client_id,
 	[COMMAND_client_setinfo] = proxy_client_setinfo,
 	[COMMAND_client_setname] = proxy_client_setname,
-	[COMMAND_hello] = proxy_hello,
+	[COMMAND_hello] = answer_hello,
 	[COMMAND_info] = answer_info,
 	[COMMAND_ping] = proxy_ping,
 	[COMMAND_psubscribe] = subscribe,

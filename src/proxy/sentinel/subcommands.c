@@ -2,9 +2,11 @@
  * SENTINEL FAILOVER needs the right to run FAILOVER. */
 #include "sentinel/subcommands.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/glob.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
@@ -13,8 +15,7 @@
 #include "reply/reply.h"
 #include "sentinel/view.h"
 
-#define ERR_NO_QUORUM \
-	"NOQUORUM This node does not hear failover-quorum members, and names no master"
+#define ERR_NO_QUORUM "NOQUORUM This node does not hear failover-quorum members"
 
 enum { ECHO_MAX = 128, HANDOVER_MS = 1000 };
 
@@ -25,34 +26,30 @@ static bool has_quorum(const struct topology *t)
 
 static void answer_address(struct client *c, const struct topology *t)
 {
+	const unsigned node = view_master_for(c, t);
+	if (node == ROUTE_NONE)
+		return;
+	const struct instance master = view_instance(t, node, INSTANCE_MASTER, c);
 	struct buf *out = client_reply(c);
-	if (view_master(t) == ROUTE_NONE) {
-		resp_write_nil_array(out, c->resp);
-	} else {
-		const struct instance master = view_instance(t, view_master(t), INSTANCE_MASTER, c);
-		resp_write_array_head(out, 2);
-		resp_write_bulk_str(out, master.host);
-		resp_write_bulk_int(out, master.port);
-	}
+	resp_write_array_head(out, 2);
+	resp_write_bulk_str(out, master.host);
+	resp_write_bulk_int(out, master.port);
 	client_reply_end(c);
 }
 
-/* An error makes a client ask the next Sentinel. */
 static void answer_master(struct client *c, const struct topology *t)
 {
-	if (view_master(t) == ROUTE_NONE) {
-		client_error(c, has_quorum(t) ? "MASTERDOWN A failover is in progress"
-					      : ERR_NO_QUORUM);
+	const unsigned node = view_master_for(c, t);
+	if (node == ROUTE_NONE)
 		return;
-	}
-	view_write(client_reply(c), t, view_master(t), INSTANCE_MASTER, c);
+	view_write(client_reply(c), t, node, INSTANCE_MASTER, c);
 	client_reply_end(c);
 }
 
 static void answer_masters(struct client *c, const struct topology *t)
 {
 	struct buf *out = client_reply(c);
-	const unsigned master = view_master(t);
+	const unsigned master = view_last_master(t);
 	resp_write_array_head(out, master != ROUTE_NONE);
 	if (master != ROUTE_NONE)
 		view_write(out, t, master, INSTANCE_MASTER, c);
@@ -62,11 +59,14 @@ static void answer_masters(struct client *c, const struct topology *t)
 static void answer_list(struct client *c, const struct topology *t, enum instance_role role)
 {
 	struct buf *out = client_reply(c);
-	resp_write_array_head(out, view_count(t, role));
+	size_t at = out->len, count = 0;
 	for (unsigned node = 0; node < t->routes.node_count; node++) {
-		if (view_lists(t, node, role))
-			view_write(out, t, node, role, c);
+		if (!view_lists(t, node, role))
+			continue;
+		view_write(out, t, node, role, c);
+		count++;
 	}
+	resp_insert_head(out, at, c->resp, '*', count);
 	client_reply_end(c);
 }
 
@@ -84,7 +84,9 @@ static void answer_replicas(struct client *c, const struct topology *t)
 
 static void answer_sentinels(struct client *c, const struct topology *t)
 {
-	answer_list(c, t, INSTANCE_SENTINEL);
+	/* Predis replaces its list with this one, which is empty just after a start. */
+	if (view_master_for(c, t) != ROUTE_NONE)
+		answer_list(c, t, INSTANCE_SENTINEL);
 }
 
 static void answer_myid(struct client *c, const struct topology *t)
@@ -114,7 +116,8 @@ static void answer_ckquorum(struct client *c, const struct topology *t)
 static bool has_successor(const struct topology *t)
 {
 	for (unsigned node = 0; node < t->routes.node_count; node++) {
-		if (node != view_master(t) && !view_is_down(t, node, INSTANCE_REPLICA))
+		if (node != view_master(t) && t->routes.node[node].priority != 0 &&
+		    !view_is_down(t, node, INSTANCE_REPLICA))
 			return true;
 	}
 	return false;
@@ -157,10 +160,15 @@ static const struct subcommand {
 	  "    Hand the role of primary over to another node." },
 	{ "get-master-addr-by-name", true, true, answer_address,
 	  "GET-MASTER-ADDR-BY-NAME <master-name>", "    Return the primary's host and port." },
+	{ "get-primary-addr-by-name", true, true, answer_address,
+	  "GET-PRIMARY-ADDR-BY-NAME <master-name>", "    The same." },
 	{ "master", true, true, answer_master, "MASTER <master-name>",
 	  "    Describe the primary." },
 	{ "masters", false, true, answer_masters, "MASTERS", "    The same, as a list." },
 	{ "myid", false, false, answer_myid, "MYID", "    Return the id of this Sentinel." },
+	{ "primaries", false, true, answer_masters, "PRIMARIES", "    The same as MASTERS." },
+	{ "primary", true, true, answer_master, "PRIMARY <master-name>",
+	  "    The same as MASTER." },
 	{ "replicas", true, true, answer_replicas, "REPLICAS <master-name>",
 	  "    Describe the nodes that are not the primary." },
 	{ "sentinels", true, true, answer_sentinels, "SENTINELS <master-name>",
@@ -184,9 +192,44 @@ static void answer_help(struct client *c, const struct topology *t)
 	client_reply_end(c);
 }
 
+/* Answers SENTINEL CONFIG GET with those of Sentinel's parameters that have a counterpart. */
+static void answer_config(struct client *c, uint32_t count, const struct arg *patterns)
+{
+	const struct settings *s = &proxy.settings;
+	char port[16];
+	snprintf(port, sizeof(port), "%d", s->cluster_announce_sentinel_port);
+	const char *const parameters[][2] = {
+		{ "resolve-hostnames", "yes" },
+		{ "announce-hostnames",
+		  s->cluster_preferred_endpoint_type == ENDPOINT_HOSTNAME ? "yes" : "no" },
+		{ "announce-ip",
+		  s->cluster_announce_ip[0] ? s->cluster_announce_ip : s->replica_announce_ip },
+		{ "announce-port", port },
+	};
+	struct buf pairs = { 0 };
+	size_t found = 0;
+	for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++) {
+		const char *name = parameters[i][0];
+		const struct arg *p = patterns;
+		while (p < patterns + count &&
+		       !glob_match((const char *)p->ptr, p->len, name, strlen(name), true))
+			p++;
+		if (p == patterns + count)
+			continue;
+		resp_write_bulk_str(&pairs, name);
+		resp_write_bulk_str(&pairs, parameters[i][1]);
+		found++;
+	}
+	struct buf *out = client_reply(c);
+	resp_write_map_head(out, c->resp, found);
+	buf_append(out, pairs.data, pairs.len);
+	client_reply_end(c);
+	buf_free(&pairs);
+}
+
 static bool is_own_name(const struct arg *name)
 {
-	const char *own = proxy.settings.cluster_name;
+	const char *own = view_name();
 	return name->len == strlen(own) && memcmp(name->ptr, own, name->len) == 0;
 }
 
@@ -210,7 +253,12 @@ void subcommands_run(struct client *c, uint32_t argc, const struct arg *argv)
 	}
 	while (s < subcommands + SUBCOMMANDS && !arg_is(&argv[1], s->name))
 		s++;
-	if (s == subcommands + SUBCOMMANDS)
+	if (argc > 3 && arg_is(&argv[1], "config") && arg_is(&argv[2], "get"))
+		answer_config(c, argc - 3, argv + 3);
+	else if (arg_is(&argv[1], "config") || arg_is(&argv[1], "set"))
+		client_error(c, "ERR Settings such as down-after-milliseconds belong to the "
+				"node; use CONFIG SET on its data port");
+	else if (s == subcommands + SUBCOMMANDS)
 		client_errorf(c, "ERR unknown subcommand '%.*s'. Try SENTINEL HELP.",
 			      (int)(argv[1].len < ECHO_MAX ? argv[1].len : ECHO_MAX),
 			      (const char *)argv[1].ptr);

@@ -1,5 +1,5 @@
-/* Fields come in Redis Sentinel's order, because some clients read them by position. Those about
- * Sentinel's own pings and about replication offsets have no counterpart here, and are 0. */
+/* Fields come in Redis Sentinel's order, because some clients read them by position. The times of
+ * pings are those of the last input from the node. */
 #include "sentinel/view.h"
 
 #include <stdio.h>
@@ -7,9 +7,26 @@
 
 #include "bulkhead/resp/writer.h"
 #include "redirect/redirect.h"
+#include "session/ending.h"
 
-/* For clients that display them: about how long silence and a whole failover may last. */
-enum { DOWN_AFTER_MS = 2000, FAILOVER_TIMEOUT_MS = 3000, REPLICA_PRIORITY = 100 };
+/* For clients that display it: about how long a failover takes once the failure is detected. */
+enum { ELECTION_MS = 1000 };
+
+static unsigned last_master_id;
+static struct gossip_status status;
+
+const char *view_name(void)
+{
+	const struct settings *s = &proxy.settings;
+	return s->sentinel_master_name[0] != '\0' ? s->sentinel_master_name : s->cluster_name;
+}
+
+/* Returns the node's row in a fresh copy of the status; NULL for this node. */
+static const struct mesh_peer_status *status_of(const struct topology *t, unsigned node)
+{
+	(void)gossippage_status(t->page, proxy.mono_ms, &status);
+	return gossip_status_member(&status, t->routes.node[node].node_id);
+}
 
 unsigned view_master(const struct topology *t)
 {
@@ -17,13 +34,45 @@ unsigned view_master(const struct topology *t)
 	return is_known ? t->routes.primary[0] : ROUTE_NONE;
 }
 
+void view_note_master(const struct topology *t)
+{
+	if (view_master(t) != ROUTE_NONE)
+		last_master_id = t->routes.node[t->routes.primary[0]].node_id;
+}
+
+unsigned view_last_master(const struct topology *t)
+{
+	const unsigned master = view_master(t);
+	if (master != ROUTE_NONE || !t->routes.has_primary)
+		return master;
+	for (unsigned node = 1; node < t->routes.node_count; node++) {
+		const struct route_node *n = &t->routes.node[node];
+		/* One that is connected has stepped down, or is cut off along with this node. */
+		if (n->node_id == last_master_id && n->endpoint.host[0] != '\0' &&
+		    !gossip_peer_is_connected(status_of(t, node)))
+			return node;
+	}
+	return ROUTE_NONE;
+}
+
+unsigned view_master_for(struct client *c, const struct topology *t)
+{
+	const unsigned node = view_last_master(t);
+	if (node == ROUTE_NONE)
+		client_end(c);
+	return node;
+}
+
 bool view_lists(const struct topology *t, unsigned node, enum instance_role role)
 {
 	const struct mesh_endpoint *e = &t->routes.node[node].endpoint;
 	if (node != 0 && e->host[0] == '\0')
 		return false;
-	return role == INSTANCE_SENTINEL ? node != 0 && e->sentinel_port != 0
-					 : node != t->routes.primary[0];
+	if (role == INSTANCE_SENTINEL)
+		return node != 0 && e->sentinel_port != 0;
+	const unsigned master =
+		t->routes.primary[0] != ROUTE_NONE ? t->routes.primary[0] : view_last_master(t);
+	return node != master && !t->routes.node[node].is_hidden;
 }
 
 unsigned view_count(const struct topology *t, enum instance_role role)
@@ -37,7 +86,9 @@ unsigned view_count(const struct topology *t, enum instance_role role)
 bool view_is_down(const struct topology *t, unsigned node, enum instance_role role)
 {
 	const struct route_node *n = &t->routes.node[node];
-	return !n->is_up || (role == INSTANCE_REPLICA && partset_is_empty(&n->serves));
+	if (role == INSTANCE_MASTER)
+		return node != view_master(t);
+	return !n->is_up || (role == INSTANCE_REPLICA && partset_count(&n->serves) < BH_PARTITIONS);
 }
 
 struct instance view_instance(const struct topology *t, unsigned node, enum instance_role role,
@@ -57,7 +108,7 @@ struct instance view_instance(const struct topology *t, unsigned node, enum inst
 			 i.port);
 	else
 		snprintf(i.name, sizeof(i.name), "%s",
-			 role == INSTANCE_MASTER ? t->settings->cluster_name : i.run_id.text);
+			 role == INSTANCE_MASTER ? view_name() : i.run_id.text);
 	return i;
 }
 
@@ -69,7 +120,6 @@ const char *view_role_name(enum instance_role role)
 
 unsigned view_quorum(unsigned *ret_heard)
 {
-	static struct gossip_status status;
 	const bool is_current = gossippage_status(proxy.gossip, proxy.mono_ms, &status);
 	*ret_heard = is_current ? status.mesh.primary.heard : 0;
 	return status.mesh.primary.quorum;
@@ -94,8 +144,10 @@ static void put_number(struct fields *f, const char *name, uint64_t value)
 	f->count++;
 }
 
-static void put_common(struct fields *f, const struct instance *i, enum instance_role role)
+static void put_common(struct fields *f, const struct instance *i, enum instance_role role,
+		       uint64_t silent_ms)
 {
+	const uint64_t down_after_ms = (uint64_t)proxy.settings.down_after_ms;
 	char flags[64];
 	snprintf(flags, sizeof(flags), i->is_down ? "s_down,%s,disconnected" : "%s",
 		 view_role_name(role));
@@ -106,17 +158,19 @@ static void put_common(struct fields *f, const struct instance *i, enum instance
 	put_text(f, "flags", flags);
 	put_number(f, "link-pending-commands", 0);
 	put_number(f, "link-refcount", 1);
-	put_number(f, "last-ping-sent", 0);
-	put_number(f, "last-ok-ping-reply", 0);
-	put_number(f, "last-ping-reply", 0);
+	put_number(f, "last-ping-sent", i->is_down ? silent_ms : 0);
+	put_number(f, "last-ok-ping-reply", silent_ms);
+	put_number(f, "last-ping-reply", silent_ms);
 	if (i->is_down)
-		put_number(f, "s-down-time", 0);
-	put_number(f, "down-after-milliseconds", DOWN_AFTER_MS);
+		put_number(f, "s-down-time",
+			   silent_ms > down_after_ms ? silent_ms - down_after_ms : 0);
+	put_number(f, "down-after-milliseconds", down_after_ms);
 	if (role == INSTANCE_SENTINEL)
 		return;
-	put_number(f, "info-refresh", 0);
+	put_number(f, "info-refresh", silent_ms);
 	put_text(f, "role-reported", view_role_name(role));
-	put_number(f, "role-reported-time", 0);
+	const int64_t role_ms = gossip_age_ms(status.mesh.primary.sole.since_ms, proxy.now_ms);
+	put_number(f, "role-reported-time", role_ms > 0 ? (uint64_t)role_ms : 0);
 }
 
 static void put_master(struct fields *f, const struct topology *t)
@@ -126,24 +180,31 @@ static void put_master(struct fields *f, const struct topology *t)
 	put_number(f, "num-slaves", view_count(t, INSTANCE_REPLICA));
 	put_number(f, "num-other-sentinels", view_count(t, INSTANCE_SENTINEL));
 	put_number(f, "quorum", view_quorum(&heard));
-	put_number(f, "failover-timeout", FAILOVER_TIMEOUT_MS);
+	put_number(f, "failover-timeout", (uint64_t)proxy.settings.down_after_ms + ELECTION_MS);
 	put_number(f, "parallel-syncs", view_count(t, INSTANCE_REPLICA));
 }
 
-static void put_replica(struct fields *f, const struct topology *t, const struct instance *replica,
+static void put_replica(struct fields *f, const struct topology *t, unsigned node,
 			const struct client *c)
 {
-	const unsigned node = view_master(t);
-	struct instance master = { .host = "?" };
-	if (node != ROUTE_NONE)
-		master = view_instance(t, node, INSTANCE_MASTER, c);
-	put_number(f, "master-link-down-time", 0);
-	put_text(f, "master-link-status", node != ROUTE_NONE && !replica->is_down ? "ok" : "err");
+	const unsigned last = view_last_master(t);
+	struct instance master = { .host = "?", .is_down = true };
+	if (last != ROUTE_NONE)
+		master = view_instance(t, last, INSTANCE_MASTER, c);
+	const bool is_linked = !master.is_down && !view_is_down(t, node, INSTANCE_REPLICA);
+	const struct mesh_peer_status *peer = status_of(t, node);
+	const uint64_t down_ms = master.is_down || peer == NULL ? status.mesh.primary.unreachable_ms
+								: peer->silent_ms;
+	put_number(f, "master-link-down-time", is_linked ? 0 : down_ms);
+	put_text(f, "master-link-status", is_linked ? "ok" : "err");
 	put_text(f, "master-host", master.host);
 	put_number(f, "master-port", master.port);
-	put_number(f, "slave-priority", REPLICA_PRIORITY);
-	put_number(f, "slave-repl-offset", 0);
-	put_number(f, "replica-announced", 1);
+	put_number(f, "slave-priority", t->routes.node[node].priority);
+	if (node == 0)
+		put_number(f, "slave-repl-offset", status.mesh.offset.value);
+	else
+		put_number(f, "slave-repl-offset", peer != NULL ? peer->offset : 0);
+	put_number(f, "replica-announced", 1); /* others are not listed */
 }
 
 void view_write(struct buf *out, const struct topology *t, unsigned node, enum instance_role role,
@@ -151,13 +212,15 @@ void view_write(struct buf *out, const struct topology *t, unsigned node, enum i
 {
 	const struct instance i = view_instance(t, node, role, c);
 	struct fields f = { 0 };
-	put_common(&f, &i, role);
+	const struct mesh_peer_status *peer = status_of(t, node);
+	const uint64_t silent_ms = peer != NULL ? peer->silent_ms : 0;
+	put_common(&f, &i, role, silent_ms);
 	if (role == INSTANCE_MASTER) {
 		put_master(&f, t);
 	} else if (role == INSTANCE_REPLICA) {
-		put_replica(&f, t, &i, c);
+		put_replica(&f, t, node, c);
 	} else {
-		put_number(&f, "last-hello-message", 0);
+		put_number(&f, "last-hello-message", silent_ms);
 		put_text(&f, "voted-leader", "?");
 		put_number(&f, "voted-leader-epoch", 0);
 	}

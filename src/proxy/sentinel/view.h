@@ -17,6 +17,16 @@ struct instance {
 	bool is_down;
 };
 
+/* Returns the name under which clients ask for the master. */
+const char *view_name(void);
+/* Remembers the master. Call it whenever the routes have changed. */
+void view_note_master(const struct topology *t);
+/* Returns the master to name to a client: the present one, or else the last, as Redis Sentinel
+ * does. Returns ROUTE_NONE if there was none, or if it is known not to lead any more. */
+unsigned view_last_master(const struct topology *t);
+/* The same, but without a master it ends the connection, and the caller must not reply. Only that
+ * makes all clients ask another Sentinel: several take nil or an error as final. */
+unsigned view_master_for(struct client *c, const struct topology *t);
 /* Returns the master, or ROUTE_NONE if this node has no recent knowledge of one. */
 unsigned view_master(const struct topology *t);
 /* For a replica or a Sentinel: returns true if the node is listed as one. */

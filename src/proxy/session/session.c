@@ -31,10 +31,12 @@ enum { REPLY_BYTES_FIRST = 1 << 20, REPLY_BYTES_DECAY = 8 };
 static struct table by_id, moved_by_public_id;
 static struct list hung_up = { &hung_up, &hung_up }; /* oldest first */
 static uint64_t hung_up_count;
+static uint64_t sentinel_count; /* without those that have hung up */
 
 static void publish_count(void)
 {
-	proxy_stats()->connected_clients = proxy.client_count - hung_up_count;
+	proxy_stats()->connected_clients = proxy.client_count - hung_up_count - sentinel_count;
+	proxy_stats()->sentinel_clients = sentinel_count;
 }
 
 static uint64_t hash_id(uint64_t id)
@@ -89,6 +91,7 @@ void client_register(struct client *c)
 		table_add(&moved_by_public_id, &c->by_public_id, hash_id(c->public_id));
 	proxy.tls_clients += c->tls != NULL;
 	proxy.client_count++;
+	sentinel_count += c->is_sentinel;
 	publish_count();
 }
 
@@ -146,6 +149,8 @@ int client_detach(struct client *c)
 	if (c->flags & CLIENT_HUNG_UP) {
 		list_remove(&c->hung_up);
 		hung_up_count--;
+	} else {
+		sentinel_count -= c->is_sentinel;
 	}
 	proxy.tls_clients -= c->tls != NULL;
 	proxy.client_count--;
@@ -182,6 +187,7 @@ void client_uncount(struct client *c)
 	c->flags |= CLIENT_HUNG_UP;
 	list_append(&hung_up, &c->hung_up);
 	hung_up_count++;
+	sentinel_count -= c->is_sentinel;
 	publish_count();
 }
 

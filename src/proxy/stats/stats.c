@@ -64,6 +64,7 @@ void stats_reset(void)
 {
 	struct proxy_stats *st = proxy_stats(), old = *st;
 	*st = (struct proxy_stats){ .connected_clients = old.connected_clients,
+				    .sentinel_clients = old.sentinel_clients,
 				    .blocked_clients = old.blocked_clients,
 				    .client_memory_bytes = old.client_memory_bytes,
 				    .client_memory_largest = old.client_memory_largest,
