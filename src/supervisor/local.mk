@@ -101,6 +101,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/health/conditions.def \
 	src/supervisor/health/health.c \
 	src/supervisor/health/health.h \
+	src/supervisor/health/readiness.c \
+	src/supervisor/health/readiness.h \
 	src/supervisor/health/request_watch.c \
 	src/supervisor/health/request_watch.h \
 	src/supervisor/health/saturation.c \

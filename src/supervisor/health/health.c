@@ -190,7 +190,7 @@ static void check_shard(const struct slot *worker, struct health *h)
 static void check_clients(const struct supervisor *sup, struct health *h)
 {
 	const int64_t now_s = (int64_t)(clock_real_ms() / 1000);
-	uint64_t connected = 0;
+	uint64_t connected = 0, on_sentinel = 0;
 
 	for (uint32_t i = 0; i < sup->proxies; i++) {
 		const struct proxypage *page = sup->segments.proxy[i].page_map;
@@ -198,6 +198,7 @@ static void check_clients(const struct supervisor *sup, struct health *h)
 		if (sup->proxy[i].policy.state != SLOT_UP)
 			continue;
 		connected += page->stats.connected_clients;
+		on_sentinel += page->stats.sentinel_clients;
 		if (sup->settings.tls_port != 0 && page->tls_expiry_s != 0 &&
 		    page->tls_expiry_s < now_s)
 			add(h, HEALTH_CERTIFICATE_EXPIRED, "", "the TLS certificate has expired");
@@ -205,6 +206,9 @@ static void check_clients(const struct supervisor *sup, struct health *h)
 	if (connected >= (uint64_t)sup->settings.maxclients)
 		add(h, HEALTH_MAX_CLIENTS, amount(connected, "clients").text,
 		    "maxclients is reached, new connections are rejected");
+	if (on_sentinel >= (uint64_t)sup->settings.sentinel_maxclients)
+		add(h, HEALTH_MAX_CLIENTS, amount(on_sentinel, "clients").text,
+		    "sentinel-maxclients is reached, new Sentinel connections are rejected");
 }
 
 static void check_disk(struct health *h)
@@ -287,6 +291,32 @@ static void check_master(const struct supervisor *sup, struct health *h)
 
 /* ---- the cluster ---- */
 
+/* Returns true if the peer lacks writes that only a state sync or an operator can bring it. */
+static bool awaits_state(const struct mesh_peer_status *peer)
+{
+	enum { SYNC_TOLERATED_MS = 1000 };
+
+	return (peer->needs_state || peer->state == MESH_PEER_PAUSED) &&
+	       peer->lag_ms > SYNC_TOLERATED_MS;
+}
+
+/* Under a replication factor, under_replicated says this for each partition. */
+static void check_successors(const struct mesh_status *mesh, struct health *h)
+{
+	unsigned syncing = 0, current = 0;
+
+	for (unsigned i = 0; i < mesh->peer_count; i++) {
+		const struct mesh_peer_status *peer = &mesh->peer[i];
+
+		syncing += awaits_state(peer) && peer->needs_state;
+		current += !awaits_state(peer) && gossip_peer_is_up(peer);
+	}
+	if (mesh->primary.own.partitions > 0 && mesh->placement.factor == 0 && syncing > 0 &&
+	    current == 0)
+		add(h, HEALTH_NO_CURRENT_REPLICA, amount(syncing, "in a state sync").text,
+		    "no replica is up to date, a failover would lose writes or wait");
+}
+
 static void add_lag(const struct mesh_peer_status *peer, struct health *h)
 {
 	char detail[sizeof(struct amount) + sizeof(peer->lag_cause) + 2];
@@ -308,6 +338,9 @@ static void check_peer(const struct mesh_peer_status *peer, struct health *h)
 		    mesh_peer_state_name(peer->state));
 	else if (peer->lag_ms > PEER_LAG_MS)
 		add_lag(peer, h);
+	else if (awaits_state(peer))
+		add(h, HEALTH_PEER_LAGGING, amount(peer->lag_ms / 1000, "s").text,
+		    "peer %s: in a state sync", peer->address);
 	if (peer->behind_ms > PEER_LAG_MS)
 		add(h, HEALTH_BEHIND_PEERS, amount(peer->behind_ms / 1000, "s").text,
 		    "peer %s: this node lags behind it, clients may read old data", peer->address);
@@ -337,6 +370,7 @@ static void check_mesh(const struct mesh_status *mesh, struct health *h)
 		check_peer(&mesh->peer[i], h);
 		check_profile(&mesh->peer[i], h);
 	}
+	check_successors(mesh, h);
 	if (placement->unavailable > 0)
 		add(h, HEALTH_PARTITIONS_UNAVAILABLE,
 		    amount(placement->unavailable, "partitions").text,

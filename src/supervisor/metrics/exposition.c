@@ -19,6 +19,7 @@
 #include "gossip/gossip.h"
 #include "gossip/sole_primary.h"
 #include "health/health.h"
+#include "health/readiness.h"
 #include "process/crashes.h"
 
 #ifndef PACKAGE_VERSION
@@ -83,8 +84,9 @@ static void put_node(struct scrape *s)
 
 	metrics_family(&s->w, "build_info", "Version of the supervisor.");
 	put_info(s, "version", PACKAGE_VERSION);
-	put(s, "ready", "1 if the node has started and caught up, and a proxy and a shard are up.",
-	    is_ready);
+	put(s, "ready",
+	    "1 if the node has caught up and is not cut off, and a proxy and a shard are up.",
+	    is_ready && !readiness_is_lost(sup));
 	put(s, "primary", "1 if the node is the one that takes all writes.",
 	    sole_primary_check(sup, is_ready));
 	put(s, "uptime_seconds", "Time since the supervisor started.",

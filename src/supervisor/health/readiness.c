@@ -1,0 +1,42 @@
+#include "health/readiness.h"
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/mesh/page.h"
+
+#include "admin/slot_report.h"
+
+enum { UNREACHABLE_MS = 5000 }; /* as long as primary-port lets a new client wait */
+
+static bool is_loading(const struct supervisor *sup)
+{
+	if (sup->settings.replicaof[0] != '\0' && sup->segments.clock_map->follower.is_partial)
+		return true;
+	for (uint32_t i = 0; i < sup->shards && cluster_mode(&sup->settings).merges_causally; i++) {
+		if (shardpage_is_gated(shard_figures_page(sup, i)))
+			return true;
+	}
+	return false;
+}
+
+static bool is_cut_off(const struct supervisor *sup)
+{
+	static struct mesh_routes routes;
+	static struct gossip_status status;
+	const struct gossippage *page = sup->segments.gossip_map;
+	const uint64_t now_ms = clock_mono_ms();
+	const bool needs_primary =
+		sup->settings.primary_port != 0 || cluster_mode(&sup->settings).reads_need_primary;
+
+	if (gossippage_routes(page, &routes) == 0 || !routes.has_primary)
+		return false;
+	(void)gossippage_status(page, now_ms, &status);
+	if (!routes.has_quorum || now_ms > status.mono_ms + UNREACHABLE_MS)
+		return true;
+	return needs_primary && status.mesh.primary.unreachable_ms > UNREACHABLE_MS;
+}
+
+bool readiness_is_lost(const struct supervisor *sup)
+{
+	return is_loading(sup) || (sup->has_gossip && is_cut_off(sup));
+}
