@@ -216,6 +216,7 @@ AM_TESTS_ENVIRONMENT = \
 MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
 MODEL_TESTS += tests/sim/test_moves
 MODEL_TESTS += tests/sim/test_primary
+MODEL_TESTS += tests/sim/test_preferences
 MODEL_TESTS += tests/sim/test_strong
 MODEL_TESTS += tests/sim/test_limits tests/sim/test_links
 MODEL_TESTS += tests/sim/test_causal
@@ -275,6 +276,8 @@ tests_sim_test_causal_SOURCES = tests/sim/test_causal.c $(SIMULATOR)
 tests_sim_test_causal_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_moves_SOURCES = tests/sim/test_moves.c $(SIMULATOR)
 tests_sim_test_moves_LDADD = $(tests_sim_test_mesh_LDADD)
+tests_sim_test_preferences_SOURCES = tests/sim/test_preferences.c $(SIMULATOR)
+tests_sim_test_preferences_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_primary_SOURCES = tests/sim/test_primary.c $(SIMULATOR)
 tests_sim_test_primary_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_strong_SOURCES = tests/sim/test_strong.c $(SIMULATOR)
@@ -597,6 +600,8 @@ EXTRA_DIST += \
 	tests/process/test_defrag.py \
 	tests/process/test_destructive.py \
 	tests/process/test_discovery.py \
+	tests/process/test_sentinel_clients.py \
+	tests/process/test_sentinel_config.py \
 	tests/process/resharding.py \
 	tests/process/test_reshard.py \
 	tests/process/test_reshard_faults.py \

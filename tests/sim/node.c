@@ -174,6 +174,8 @@ static struct mesh_options options_of(const struct node *n)
 	options.node_memory = n->memory_bytes;
 	options.audit_interval_ms = sim.audit_interval_ms;
 	options.writers = primaries.writers[n->index];
+	options.down_after_ms = primaries.down_after_ms[n->index];
+	options.preferences = primaries.preferences[n->index];
 	for (unsigned i = 0; i < LISTED_MAX; i++) {
 		if (n->listed >> i & 1)
 			options.peers[options.peer_count++] = node_address(i);

@@ -16,6 +16,8 @@ struct fence {
 struct primaries {
 	bool is_checked, is_cluster;
 	enum mesh_writers writers[NODES_MAX];
+	uint64_t down_after_ms[NODES_MAX];
+	struct mesh_preferences preferences[NODES_MAX];
 	struct mesh_host host[NODES_MAX];
 	struct fence fence[NODES_MAX];
 	uint64_t rank[NODES_MAX][BH_PARTITIONS]; /* of the last row seen at each node */
