@@ -111,6 +111,7 @@ EXTRA_DIST += \
 	docs/adr/0118-connections-are-packed.md \
 	docs/adr/0119-a-sequence-lock-per-partition.md \
 	docs/adr/0120-a-type-is-one-folder.md \
+	docs/adr/0121-failover-settings-and-offsets.md \
 	docs/adr/0122-a-cluster-is-managed-from-any-member.md \
 	docs/adr/0123-workers-write-commands-for-redis-replicas.md \
 	docs/adr/0124-restore-and-repair-keep-the-old-files.md \
