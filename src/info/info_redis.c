@@ -419,13 +419,11 @@ static void info_master_link(const struct info *i)
 	info_number(i, "replica_skipped", f->skipped);
 }
 
-/* A member reports only its peers here, because a failover cannot use a Redis replica. */
 static struct feed_status look_at_feed(const struct node_view *view, struct feed_node *ret)
 {
 	*ret = (struct feed_node){ view->shards, view->proxies, view->shard_count,
 				   view->proxy_count };
-	return cluster_mode(view->settings).is_member ? (struct feed_status){ 0 }
-						      : feed_status(ret);
+	return feed_status(ret);
 }
 
 static void info_redis_replicas(const struct info *i)
@@ -474,6 +472,7 @@ void info_replication(const struct info *i)
 {
 	const bool is_replica = i->node->settings->replicaof[0] != '\0';
 
+	/* A member reports only its peers here, because a failover cannot use a Redis replica. */
 	if (i->node->gossip != NULL) {
 		info_member_replication(i);
 		return;
