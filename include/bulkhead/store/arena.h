@@ -116,6 +116,8 @@ bool arena_should_move(const struct shard *sh, const void *block, bool is_thorou
 
 /* Is `ptr` the start of a live block? For validation walks; slow. */
 bool arena_is_block(const struct shard *sh, const void *ptr);
+/* Returns arena_usable() if it is, and otherwise 0. */
+uint64_t arena_block_bytes(const struct shard *sh, const void *ptr);
 /* May a direct reader load [ptr, ptr+len)? True if all of it lies in memory that now belongs to
  * chunks with blocks, so the load cannot fault a page in. Any process that maps `bytes` of the
  * arena; trusts nothing in it; the answer is good only if the read turns out valid. */

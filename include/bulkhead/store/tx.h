@@ -210,7 +210,10 @@ enum tx_recovery {
  * afterwards and unlocked; without (cold start) only words of the shardpage are restored, and
  * readers stay stopped. After CORRUPT the caller goes cold by tx_discard(). */
 enum tx_recovery tx_recover(struct shard *sh, bool keep_arena);
-/* The same for a transaction that was prepared, if the others that take part in it have committed:
+/* Undoes the open transaction in an arena that may be corrupt, and leaves readers stopped. Once the
+ * arena has been verified, tx_recover() opens it. */
+enum tx_recovery tx_recover_unverified(struct shard *sh);
+/* Like tx_recover() for a prepared transaction, if the others that take part in it have committed:
  * it is committed. After arena_attach(). */
 void tx_recover_commit(struct shard *sh);
 /* Cold start after corruption: forgets the undo records without applying them and stops readers.

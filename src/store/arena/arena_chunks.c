@@ -444,9 +444,11 @@ void arena_rolled_back(struct shard *sh, size_t fresh_from)
 		const struct chunk *c = chunk_at(h, index);
 		if (index >= h->hot.end)
 			is_end_lower = true;
+		else if (c->run > h->chunk_count - index)
+			continue; /* corrupt, which arena_verify() reports */
 		else if (c->kind == CHUNK_COLD)
 			drop_residency(h, index, c->run);
-		else if (c->kind == CHUNK_LARGE)
+		else if (c->kind == CHUNK_LARGE && (c->pages - 1) / ARENA_CHUNK_PAGES + 1 == c->run)
 			chunks_drop_tail(h, index, c->pages);
 	}
 #ifdef ARENA_ASAN
@@ -468,6 +470,7 @@ void arena_rolled_back(struct shard *sh, size_t fresh_from)
 #endif
 	if (is_end_lower) {
 		uint64_t brk = atomic_load_explicit(&h->pub.brk, memory_order_relaxed);
-		drop_residency(h, h->hot.end, (brk >> ARENA_CHUNK_SHIFT) - h->hot.end);
+		if (brk >> ARENA_CHUNK_SHIFT > h->hot.end)
+			drop_residency(h, h->hot.end, (brk >> ARENA_CHUNK_SHIFT) - h->hot.end);
 	}
 }

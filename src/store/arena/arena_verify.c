@@ -220,19 +220,26 @@ bool arena_verify(const struct shard *sh, uint64_t *ret_blocks, uint64_t *ret_by
 	return true;
 }
 
-bool arena_is_block(const struct shard *sh, const void *ptr)
+uint64_t arena_block_bytes(const struct shard *sh, const void *ptr)
 {
 	struct arena_heap *h = heap_of(sh);
 	uint32_t index = chunk_of(h, ptr);
 	if (index == UINT32_MAX)
-		return false;
+		return 0;
 	const struct chunk *c = chunk_at(h, index);
-	if (c->kind == CHUNK_LARGE)
-		return ptr == chunk_memory(h, index);
+	if (c->kind == CHUNK_LARGE && ptr == chunk_memory(h, index))
+		return c->pages * ARENA_PAGE_BYTES - ARENA_REDZONE;
 	if (c->kind != CHUNK_SMALL || c->class >= ARENA_CLASSES)
-		return false;
+		return 0;
 	int number = small_block_number(&arena_class[c->class], ptr);
-	return number >= 0 && (bitmap_of(h, index)[number / 64] >> (number % 64) & 1);
+	if (number < 0 || !(bitmap_of(h, index)[number / 64] >> (number % 64) & 1))
+		return 0;
+	return arena_class[c->class].bytes - ARENA_REDZONE;
+}
+
+bool arena_is_block(const struct shard *sh, const void *ptr)
+{
+	return arena_block_bytes(sh, ptr) != 0;
 }
 
 #ifdef ARENA_ASAN

@@ -233,14 +233,38 @@ static bool check_chain(struct verify *v, uint64_t index)
 	}
 }
 
+/* The check is bound by cache misses. A prefetch of any address is harmless. GCC would drop a call
+ * of a function that only prefetches. */
+static inline __attribute__((always_inline)) void prefetch_items(const struct dict_bucket *b)
+{
+	enum { HEAD_BYTES = 40 }; /* of an item: its header and a short key */
+	for (uint64_t m = b->is_chained ? DICT_ALL_SLOTS : dict_used(b); m != 0; m &= m - 1) {
+		const uint8_t *item = dict_item(b, dict_slot(m));
+		__builtin_prefetch(item);
+		__builtin_prefetch(item + HEAD_BYTES - 1);
+	}
+}
+
+static inline __attribute__((always_inline)) void prefetch_ahead(const struct dict *d,
+								 uint64_t index)
+{
+	enum { ITEMS_AHEAD = 2, BUCKETS_AHEAD = 6 };
+	if (index + BUCKETS_AHEAD < dict_buckets(d))
+		__builtin_prefetch(dict_bucket_at(d, index + BUCKETS_AHEAD));
+	if (index + ITEMS_AHEAD < dict_buckets(d))
+		prefetch_items(dict_bucket_at(d, index + ITEMS_AHEAD));
+}
+
 bool dict_verify(const struct dict *d, const struct dict_type *type, const struct dict_check *check,
 		 const char **ret_why)
 {
 	static const struct dict_check nothing;
 	struct verify v = { .d = d, .type = type, .check = check != NULL ? check : &nothing };
 	bool is_good = check_shape(&v);
-	for (uint64_t i = 0; is_good && i < dict_buckets(d); i++)
+	for (uint64_t i = 0; is_good && i < dict_buckets(d); i++) {
+		prefetch_ahead(d, i);
 		is_good = check_chain(&v, i);
+	}
 	if (is_good && v.items != d->count)
 		is_good = fail(&v, "dict: count differs from the items");
 	if (is_good && v.chained != d->chained)

@@ -330,10 +330,14 @@ uint64_t pack_element_bytes(const void *bytes, uint64_t len)
 /* Size of the element at p, of which n bytes may be read; 0 if it is not well-formed. */
 static uint64_t checked_size(const uint8_t *p, uint64_t n)
 {
+	if (*p < ELEMENT_TEXT12) { /* most are short, with a foot of one byte */
+		const uint64_t body = body_bytes(p);
+		return body < n && p[body] == body ? body + 1 : 0;
+	}
 	uint64_t head = 1;
 	if (*p == ELEMENT_TEXT32)
 		head = 5;
-	else if (*p >= ELEMENT_TEXT12 && *p < ELEMENT_TEXT32)
+	else if (*p < ELEMENT_TEXT32)
 		head = 2;
 	if (head > n)
 		return 0;

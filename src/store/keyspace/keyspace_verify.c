@@ -4,6 +4,7 @@
  * be the start of a live block, big enough, that nobody claimed before. One bit per possible block
  * start remembers the claims; in the end their number and bytes must be the allocator's. A leaked
  * block would be missing there, a block with two owners fails at its second claim. */
+#include "arena/arena-local.h"
 #include "container/dict-local.h"
 #include "keyspace/entry-local.h"
 #include "keyspace/keyspace-local.h"
@@ -17,18 +18,24 @@
 #include "types/hash/store/hash.h"
 
 enum { GRAIN_SHIFT = 4 }; /* no two blocks begin within the same 16 bytes */
+enum { PROGRESS_BLOCKS = 1 << 14, VALUES_AHEAD = 16, LINE_BYTES = 64 };
 
 struct audit {
 	const struct shard *sh;
 	uint64_t *claimed;
-	uint64_t grains;
+	uintptr_t first; /* the address that its first bit stands for */
 	uint64_t blocks, bytes;
 	const char *why;
+	void (*progress)(void *arg);
+	void *progress_arg;
 	/* the keyspace at hand */
 	const struct keyspace *ks;
 	unsigned partition;
 	bool is_alive; /* not in the graveyard */
 	uint64_t expiring, subexpiring;
+	/* Entries whose values are on their way into the cache, and still to be checked. */
+	const struct entry *waiting[VALUES_AHEAD];
+	unsigned waiting_count;
 	uint64_t dead_keys;
 	uint64_t transient;     /* scripts */
 	uint64_t tracked_items; /* clients that may hold a key, added up */
@@ -43,17 +50,19 @@ static bool fail(struct audit *a, const char *why)
 
 static bool claim(struct audit *a, const void *ptr, uint64_t bytes)
 {
-	uint64_t grain = ((uintptr_t)ptr - (uintptr_t)a->sh->arena) >> GRAIN_SHIFT;
-	if (grain >= a->grains || !arena_is_block(a->sh, ptr))
+	uint64_t grain = ((uintptr_t)ptr - a->first) >> GRAIN_SHIFT;
+	const uint64_t usable = arena_block_bytes(a->sh, ptr);
+	if (usable == 0)
 		return fail(a, "a pointer to something that is no block");
-	if (arena_usable(a->sh, ptr) < bytes)
+	if (usable < bytes)
 		return fail(a, "a block is too small for what it holds");
 	uint64_t bit = 1ull << (grain % 64);
 	if ((a->claimed[grain / 64] & bit) != 0)
 		return fail(a, "a block with two owners");
 	a->claimed[grain / 64] |= bit;
-	a->blocks++;
-	a->bytes += arena_usable(a->sh, ptr);
+	a->bytes += usable;
+	if (++a->blocks % PROGRESS_BLOCKS == 0 && a->progress != NULL)
+		a->progress(a->progress_arg);
 	return true;
 }
 
@@ -123,6 +132,8 @@ static bool check_dead_values(struct audit *a)
 			return fail(a, "a dead value that is no block");
 		if (!check_block(a, v->type_enc, v))
 			return false;
+		if (value_ops_of(v->type_enc)->shed == NULL)
+			return fail(a, "a dead value of one block");
 	}
 	return n == root->dead_values_len ||
 	       fail(a, "the count of dead values differs from their list");
@@ -145,29 +156,49 @@ static bool check_header(struct audit *a, const struct entry *e)
 	return true;
 }
 
+static bool check_contents(struct audit *a, const struct entry *e)
+{
+	if (!check_value(a, e) || !check_dots(a, e))
+		return false;
+	const bool has_field_ttl = (e->flags & ENTRY_FIELD_TTL) != 0;
+	a->subexpiring += has_field_ttl;
+	if (has_field_ttl != (entry_type(e) == TYPE_HASH && hash_first_expiry(e) != 0))
+		return fail(a, "a hash is wrong about the expiry of its fields");
+	return true;
+}
+
+static bool check_waiting(struct audit *a)
+{
+	for (unsigned i = 0; i < a->waiting_count; i++) {
+		if (!check_contents(a, a->waiting[i]))
+			return false;
+	}
+	a->waiting_count = 0;
+	return true;
+}
+
 static bool check_entry(void *item, void *arg)
 {
 	struct audit *a = arg;
 	const struct entry *e = item;
-	if (!claim(a, e, sizeof(*e)) || !check_header(a, e) || !check_value(a, e) ||
-	    !check_dots(a, e))
+	if (!claim(a, e, sizeof(*e)) || !check_header(a, e))
 		return false;
 	uint32_t key_len;
 	const uint8_t *key = entry_key(e, &key_len);
-	struct key k;
-	key_init(&k, key, key_len);
-	if (a->is_alive && a->partition < BH_PARTITIONS && k.partition != a->partition)
+	if (a->is_alive && a->partition < BH_PARTITIONS &&
+	    key_partition(key, key_len) != a->partition)
 		return fail(a, "an entry is in the wrong partition");
 	if (e->flags & ENTRY_TTL) {
 		a->expiring++;
 		if (entry_expire(e) == 0)
 			return fail(a, "an entry that expires never");
 	}
-	bool has_field_ttl = (e->flags & ENTRY_FIELD_TTL) != 0;
-	a->subexpiring += has_field_ttl;
-	if (has_field_ttl != (entry_type(e) == TYPE_HASH && hash_first_expiry(e) != 0))
-		return fail(a, "a hash is wrong about the expiry of its fields");
-	return true;
+	if ((e->flags & ENTRY_POINTER) == 0)
+		return check_contents(a, e);
+	__builtin_prefetch(entry_value(e));
+	__builtin_prefetch((const void *)((uintptr_t)entry_value(e) + LINE_BYTES));
+	a->waiting[a->waiting_count++] = e;
+	return a->waiting_count < VALUES_AHEAD || check_waiting(a);
 }
 
 static bool check_index(struct audit *a, const struct entry *e, uint8_t flag)
@@ -203,7 +234,7 @@ static bool check_keyspace(struct audit *a, const struct keyspace *ks)
 		return false;
 	a->ks = ks;
 	a->expiring = a->subexpiring = 0;
-	if (!dict_verify(&ks->keys, &entry_dict_type, &keys, &why) ||
+	if (!dict_verify(&ks->keys, &entry_dict_type, &keys, &why) || !check_waiting(a) ||
 	    !dict_verify(&ks->expires, &entry_dict_type, &expires, &why) ||
 	    !dict_verify(&ks->subexpires, &entry_dict_type, &subexpires, &why))
 		return fail(a, why);
@@ -239,6 +270,8 @@ static bool check_replicated(struct audit *a, const struct replicated_partition 
 {
 	if (p->hidden != NULL && !claim(a, p->hidden, HIDDEN_SLOTS * sizeof(*p->hidden)))
 		return false;
+	if (p->capacity > UINT32_MAX || (p->vector == NULL && p->capacity != 0))
+		return fail(a, "a version vector of impossible capacity");
 	if (p->vector != NULL && !claim(a, p->vector, vector_bytes(p->capacity)))
 		return false;
 	a->partition = BH_PARTITIONS; /* a hidden key's name does not give its partition */
@@ -323,6 +356,11 @@ static bool check_tracking(struct audit *a)
 
 /* ---- scripts ---- */
 
+static bool is_bool(const bool *flag)
+{
+	return *(const uint8_t *)flag <= 1;
+}
+
 static bool check_text(void *item, void *arg)
 {
 	struct audit *a = arg;
@@ -331,6 +369,8 @@ static bool check_text(void *item, void *arg)
 		return false;
 	if (arena_usable(a->sh, t) < sizeof(*t) + (uint64_t)t->len)
 		return fail(a, "a script is longer than its block");
+	if (!is_bool(&t->is_kept) || !is_bool(&t->is_called))
+		return fail(a, "a script with impossible flags");
 	a->transient += !t->is_kept;
 	return true;
 }
@@ -356,12 +396,16 @@ static bool is_script_list_whole(const struct audit *a, bool is_called)
 {
 	const struct script_list *list = &scripts_of(a->sh)->lists[is_called];
 	uint64_t count = 0, bytes = 0;
-	for (const struct script_text *t = list->oldest; t; t = t->next) {
-		if (++count > a->transient || t->is_called != is_called)
+	const struct script_text *prev = NULL;
+	for (const struct script_text *t = list->oldest; t; prev = t, t = t->next) {
+		if (arena_block_bytes(a->sh, t) < sizeof(*t) ||
+		    !dict_holds(&scripts_of(a->sh)->texts, script_dict_type.hash(t), t))
+			return false;
+		if (++count > a->transient || t->is_called != is_called || t->prev != prev)
 			return false;
 		bytes += arena_usable(a->sh, t);
 	}
-	return count == list->count && bytes == list->bytes;
+	return count == list->count && bytes == list->bytes && list->newest == prev;
 }
 
 static bool check_scripts(struct audit *a)
@@ -407,13 +451,10 @@ static bool check_groups(struct audit *a, const struct keyspace_root *root)
 	return true;
 }
 
-static bool check_all(struct audit *a, keyspace_others_fn others)
+static bool check_all(struct audit *a, keyspace_others_fn others, uint64_t blocks, uint64_t bytes)
 {
 	const struct keyspace_root *root = keyspace_root_of(a->sh);
-	uint64_t blocks, bytes;
-	if (!arena_verify(a->sh, &blocks, &bytes, &a->why) || !claim(a, root, sizeof(*root)))
-		return false;
-	if (!check_groups(a, root))
+	if (!claim(a, root, sizeof(*root)) || !check_groups(a, root))
 		return false;
 	a->is_alive = true;
 	for (unsigned db = 0; db < shardpage_dbs(a->sh->page); db++)
@@ -443,14 +484,26 @@ static bool check_all(struct audit *a, keyspace_others_fn others)
 
 bool keyspace_verify(const struct shard *sh, keyspace_others_fn others, const char **ret_why)
 {
-	uint64_t brk = atomic_load_explicit(&sh->arena->brk, memory_order_relaxed);
-	struct audit a = { .sh = sh, .grains = brk >> GRAIN_SHIFT };
+	return keyspace_verify_with_progress(sh, others, NULL, NULL, ret_why);
+}
+
+bool keyspace_verify_with_progress(const struct shard *sh, keyspace_others_fn others,
+				   void (*progress)(void *arg), void *arg, const char **ret_why)
+{
+	struct audit a = { .sh = sh, .progress = progress, .progress_arg = arg };
+	uint64_t blocks, bytes;
 	BH_ASSERT(!sh->tx.is_open);
+	if (!arena_verify(sh, &blocks, &bytes, ret_why))
+		return false;
+	a.first = (uintptr_t)chunk_memory(heap_of(sh), heap_of(sh)->table_chunks);
+	const uint64_t grains =
+		((uintptr_t)chunk_memory(heap_of(sh), heap_of(sh)->hot.end) - a.first) >>
+		GRAIN_SHIFT;
 	/* Fresh zero pages, of which only those for memory in use become resident. */
-	a.claimed = mem_calloc(a.grains / 64 + 1, sizeof(*a.claimed));
-	bool is_good = check_all(&a, others);
+	a.claimed = mem_calloc(grains / 64 + 1, sizeof(*a.claimed));
+	bool is_good = check_all(&a, others, blocks, bytes);
 	mem_free(a.claimed);
 	if (!is_good)
-		*ret_why = a.why;
+		*ret_why = a.why != NULL ? a.why : "a damaged value";
 	return is_good;
 }

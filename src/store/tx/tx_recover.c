@@ -78,7 +78,7 @@ static void close_undo(struct shard *sh)
 			   SHARDPAGE_UNDO_BYTES - TX_UNDO_KEEP_BYTES);
 }
 
-enum tx_recovery tx_recover(struct shard *sh, bool keep_arena)
+static enum tx_recovery undo_open(struct shard *sh, bool keep_arena)
 {
 	BH_ASSERT(!sh->tx.is_open);
 	BH_ASSERT(!keep_arena || sh->arena != NULL);
@@ -93,12 +93,23 @@ enum tx_recovery tx_recover(struct shard *sh, bool keep_arena)
 		sh->page->stats.rollbacks++;
 	}
 	close_undo(sh);
-	if (keep_arena) {
+	return was_open ? TX_RECOVERY_ROLLED_BACK : TX_RECOVERY_CLEAN;
+}
+
+enum tx_recovery tx_recover_unverified(struct shard *sh)
+{
+	return undo_open(sh, true);
+}
+
+enum tx_recovery tx_recover(struct shard *sh, bool keep_arena)
+{
+	const enum tx_recovery result = undo_open(sh, keep_arena);
+	if (keep_arena && result != TX_RECOVERY_CORRUPT) {
 		arena_poison_free(sh);
 		tx_check_reset(sh);
 		tx_readers_resume(sh);
 	}
-	return was_open ? TX_RECOVERY_ROLLED_BACK : TX_RECOVERY_CLEAN;
+	return result;
 }
 
 void tx_recover_commit(struct shard *sh)

@@ -253,6 +253,19 @@ static bool check_block(void *item, void *arg)
 	       (uint64_t)b->producer_len + b->iid_len <= arena_usable(k->c->sh, b) - sizeof(*b);
 }
 
+/* An item of another order must be a record that the tree by name has claimed. */
+static bool check_indexed(void *item, void *arg)
+{
+	const struct check *k = arg;
+	const struct block *b = block_in(item);
+	const uint64_t usable = arena_block_bytes(k->c->sh, b);
+	if (usable < sizeof(*b) || (uint64_t)b->producer_len + b->iid_len > usable - sizeof(*b))
+		return false;
+	const struct stream_idmp_record r = record_in(item);
+	const void *named = otree_find(&k->idmp->records[IDMP_BY_NAME], &types[IDMP_BY_NAME], &r);
+	return named != NULL && block_in(named) == b;
+}
+
 static bool check(struct value_check *c, const void *value, const char **ret_why)
 {
 	struct check k = { c, value };
@@ -263,7 +276,8 @@ static bool check(struct value_check *c, const void *value, const char **ret_why
 	for (unsigned by = 0; by < IDMP_ORDERS; by++) {
 		const struct otree *t = &k.idmp->records[by];
 		const struct otree_check how = { check_tree_block,
-						 by == IDMP_BY_NAME ? check_block : NULL, &k };
+						 by == IDMP_BY_NAME ? check_block : check_indexed,
+						 &k };
 		if (!otree_verify(t, &types[by], &how, &why) ||
 		    (t->count != k.idmp->records[IDMP_BY_NAME].count &&
 		     k.idmp->state != STREAM_SHED))

@@ -201,17 +201,13 @@ static bool claim_item(void *item, void *arg)
 	       i->score == i->member->score;
 }
 
-/* A member of the dict: the tree, which was checked before, has claimed it. */
-static bool is_in_tree(void *item, void *arg)
+/* A member of the dict: the tree, which was checked before, has claimed it. That both have the
+ * same members follows from their counts and all_are_in_dict(). */
+static bool is_member(void *item, void *arg)
 {
 	struct tree_check *t = arg;
 	const struct zset_member *m = item;
-	if (!arena_is_block(t->c->sh, m) || arena_usable(t->c->sh, m) < ZSET_MEMBER_HEAD ||
-	    !member_fits(t, m))
-		return false;
-	const struct zset_element key = zset_member_element(m);
-	const struct zset_item *found = otree_find(&t->z->order, &zset_order_type, &key);
-	return found != NULL && found->member == m;
+	return arena_block_bytes(t->c->sh, m) >= ZSET_MEMBER_HEAD && member_fits(t, m);
 }
 
 static bool all_are_in_dict(const struct zset *z)
@@ -230,7 +226,7 @@ static bool tree_check(struct value_check *c, const void *value, const char **re
 	const struct zset *z = value;
 	struct tree_check t = { c, z };
 	const struct otree_check order = { claim_node, claim_item, &t };
-	const struct dict_check members = { claim_node, is_in_tree, &t };
+	const struct dict_check members = { claim_node, is_member, &t };
 	if (!c->claim(c, z, sizeof(*z)) ||
 	    !otree_verify(&z->order, &zset_order_type, &order, ret_why) ||
 	    !dict_verify(&z->members, &zset_member_type, &members, ret_why))
