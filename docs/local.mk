@@ -115,6 +115,7 @@ EXTRA_DIST += \
 	docs/adr/0122-a-cluster-is-managed-from-any-member.md \
 	docs/adr/0123-workers-write-commands-for-redis-replicas.md \
 	docs/adr/0124-restore-and-repair-keep-the-old-files.md \
+	docs/adr/0125-a-crash-hands-over-or-verifies.md \
 	docs/adr/0126-a-reshard-builds-a-second-set-of-shards.md \
 	docs/adr/0127-documents-are-canonical-text.md \
 	docs/adr/0128-filters-share-paged-tables.md \

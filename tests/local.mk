@@ -102,6 +102,7 @@ MODEL_TESTS = \
 	tests/model/test_store_dots \
 	tests/model/test_store_hash \
 	tests/model/test_store_json \
+	tests/model/test_store_damage \
 	tests/model/test_store_keyspace \
 	tests/model/test_store_list \
 	tests/model/test_store_otree \
@@ -186,6 +187,8 @@ tests_unit_test_effect_SOURCES = tests/unit/test_effect.c tests/unit/harness.c
 tests_model_test_command_effects_SOURCES = tests/model/test_command_effects.c \
 	tests/model/commands.c tests/unit/harness.c
 
+tests_model_test_store_damage_SOURCES = tests/model/test_store_damage.c tests/unit/harness.c
+
 tests_model_test_store_defrag_SOURCES = tests/model/test_store_defrag.c \
 	tests/model/commands.c tests/unit/harness.c
 
@@ -215,6 +218,7 @@ AM_TESTS_ENVIRONMENT = \
 # The cluster simulator; see tests/sim/sim.h.
 MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
 MODEL_TESTS += tests/sim/test_moves
+MODEL_TESTS += tests/sim/test_crash
 MODEL_TESTS += tests/sim/test_primary
 MODEL_TESTS += tests/sim/test_preferences
 MODEL_TESTS += tests/sim/test_strong
@@ -278,6 +282,8 @@ tests_sim_test_moves_SOURCES = tests/sim/test_moves.c $(SIMULATOR)
 tests_sim_test_moves_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_preferences_SOURCES = tests/sim/test_preferences.c $(SIMULATOR)
 tests_sim_test_preferences_LDADD = $(tests_sim_test_mesh_LDADD)
+tests_sim_test_crash_SOURCES = tests/sim/test_crash.c $(SIMULATOR)
+tests_sim_test_crash_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_primary_SOURCES = tests/sim/test_primary.c $(SIMULATOR)
 tests_sim_test_primary_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_strong_SOURCES = tests/sim/test_strong.c $(SIMULATOR)
@@ -379,6 +385,7 @@ EXTRA_DIST += \
 	tests/bench/hit_rate.py \
 	tests/bench/job_queue.js \
 	tests/bench/resharding_time.py \
+	tests/bench/crash_pause.py \
 	tests/bench/kill_pause.py \
 	tests/bench/feed.py \
 	tests/bench/import_time.py \
@@ -595,6 +602,7 @@ EXTRA_DIST += \
 	tests/process/test_convergence.py \
 	tests/process/test_conversion.py \
 	tests/process/test_core.py \
+	tests/process/test_crash.py \
 	tests/process/test_cross_shard_cost.py \
 	tests/process/test_databases.py \
 	tests/process/test_defrag.py \

@@ -234,6 +234,10 @@ static bool dispatch(struct gossip *g, const struct control_message *msg)
 	case CONTROL_PEER_ADMIN:
 		management_take(g, msg);
 		return false;
+	case CONTROL_CULPRITS:
+	case CONTROL_CULPRITS_TAKEN:
+		crash_on_control(g, msg);
+		return false;
 	case CONTROL_STDERR:
 		logfile_adopt(msg->fd);
 		return false;

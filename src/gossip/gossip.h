@@ -63,6 +63,7 @@ struct gossip {
 	struct member_table membership;          /* as last exchanged with the supervisor */
 	uint64_t saved_version;
 	bool is_saving;
+	size_t culprits_passed; /* to the supervisor, which has yet to confirm them */
 	bool may_adopt_rule, is_complete;
 	char local_host[INET6_ADDRSTRLEN]; /* of a peer connection; empty: there was none */
 };
@@ -107,6 +108,12 @@ struct partset host_writable(const struct gossip *g);
 void host_start(struct gossip *g);
 /* Before each step. */
 void host_report(struct gossip *g);
+
+/* crash.c: the first runs before each step, and the second after it. */
+void crash_close_workers(struct gossip *g);
+void crash_pass_culprits(struct gossip *g);
+/* Handles CONTROL_CULPRITS and CONTROL_CULPRITS_TAKEN. */
+void crash_on_control(struct gossip *g, const struct control_message *msg);
 
 /* connection.c */
 struct connection *connection_add(struct gossip *g, enum connection_state state, int fd,

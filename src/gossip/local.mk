@@ -4,6 +4,7 @@ src_bulkhead_gossip_SOURCES = \
 	src/gossip/accept.c \
 	src/gossip/attach.c \
 	src/gossip/connection.c \
+	src/gossip/crash.c \
 	src/gossip/dial.c \
 	src/gossip/file.c \
 	src/gossip/file.h \

@@ -147,6 +147,7 @@ static uint64_t step(struct gossip *g)
 	gossip_read_clocks(g);
 	if (g->clock->start.ready_mono_ms == 0)
 		mesh_note_loading(g->mesh);
+	crash_close_workers(g);
 	host_report(g);
 	uint64_t deadline_us = mesh_step(g->mesh, g->now);
 	if (mesh_routes_version(g->mesh) != g->routes_version) {
@@ -159,6 +160,7 @@ static uint64_t step(struct gossip *g)
 		if (!connection_flush(g, list_container(it, struct connection, link)))
 			deadline_us = 0;
 	}
+	crash_pass_culprits(g);
 	dial_due_peers(g);
 	membership_save(g);
 	management_pass(g);

@@ -51,6 +51,8 @@ static const struct control_rule {
 	[CONTROL_RESULT] = { sizeof(struct control_request), false },
 	[CONTROL_RELAY] = { sizeof(struct control_relay), false },
 	[CONTROL_QUARANTINE] = { 0, false },
+	[CONTROL_CULPRITS] = { 0, false },
+	[CONTROL_CULPRITS_TAKEN] = { 0, false },
 	[CONTROL_SHUTDOWN] = { sizeof(struct control_request), false },
 	[CONTROL_LINK_VIOLATION] = { sizeof(struct control_proxy_dead), false },
 	[CONTROL_LOG_ASK] = { sizeof(struct control_log), false },

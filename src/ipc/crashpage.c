@@ -168,6 +168,7 @@ static void on_fatal_signal(int sig, siginfo_t *info, void *context)
 {
 	if (first_cause()) {
 		mark((uint32_t)sig);
+		crash.page->is_external = info->si_code <= 0 && info->si_pid != crash.owner;
 		write_signal(crash.page->text, sizeof(crash.page->text), sig, info, context);
 		describe_request();
 	}

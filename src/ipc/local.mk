@@ -7,6 +7,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/clockpage.h \
 	include/bulkhead/ipc/control.h \
 	include/bulkhead/ipc/crashpage.h \
+	include/bulkhead/ipc/culprit.h \
 	include/bulkhead/ipc/cut.h \
 	include/bulkhead/ipc/doorbell.h \
 	include/bulkhead/ipc/archive.h \

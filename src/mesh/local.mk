@@ -4,6 +4,7 @@ MESH_LIBS = src/mesh/libmesh.a $(CRDT_LIBS)
 src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/vote_state.h \
 	include/bulkhead/mesh/colocation.h \
+	include/bulkhead/mesh/culprits.h \
 	include/bulkhead/mesh/figures.def \
 	include/bulkhead/mesh/figures.h \
 	include/bulkhead/mesh/file.h \
@@ -89,6 +90,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/placement/routes.h \
 	src/mesh/primary/announce.c \
 	src/mesh/primary/announce.h \
+	src/mesh/primary/crash.c \
+	src/mesh/primary/crash.h \
 	src/mesh/primary/election.c \
 	src/mesh/primary/election.h \
 	src/mesh/primary/handover.c \
@@ -119,6 +122,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/state/audit.h \
 	src/mesh/state/causal.h \
 	src/mesh/state/consensus.h \
+	src/mesh/state/crash.h \
 	src/mesh/state/definitions.h \
 	src/mesh/state/lookup.c \
 	src/mesh/state/lookup.h \
@@ -152,6 +156,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/causal/rounds.h \
 	src/mesh/sync/copy.c \
 	src/mesh/sync/copy.h \
+	src/mesh/sync/culprits.c \
+	src/mesh/sync/culprits.h \
 	src/mesh/sync/definitions.c \
 	src/mesh/sync/definitions.h \
 	src/mesh/sync/inbox.c \

@@ -22,6 +22,7 @@
 #include "peer_link.h"
 #include "placement/ownership.h"
 #include "primary/announce.h"
+#include "primary/crash.h"
 #include "primary/primary.h"
 #include "rule.h"
 #include "rule_change.h"
@@ -32,6 +33,7 @@
 #include "sync/ack.h"
 #include "sync/causal/rounds.h"
 #include "sync/copy.h"
+#include "sync/culprits.h"
 #include "sync/definitions.h"
 #include "sync/inbox.h"
 #include "sync/late.h"
@@ -215,6 +217,7 @@ static void write_links(struct mesh *m, bool is_tick)
 		origins_send(m, l);
 		definitions_send(m, l);
 		subscribers_send(m, l);
+		culprits_send(m, l);
 		consensus_send(m, l);
 		ack_step(m, l);
 		durable_step(m, l);
@@ -277,6 +280,8 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 		transfer_dump(m, &m->channel[i]);
 	audit_step(m, is_tick);
 	accesses_step(m, is_tick);
+	crash_step(m);
+	culprits_step(m);
 	consensus_step(m, is_tick);
 	primary_step(m, is_tick);
 	late_step(m);

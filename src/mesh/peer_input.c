@@ -25,6 +25,7 @@
 #include "sync/ack.h"
 #include "sync/causal/cuts.h"
 #include "sync/copy.h"
+#include "sync/culprits.h"
 #include "sync/definitions.h"
 #include "sync/inbox.h"
 #include "sync/management.h"
@@ -67,6 +68,8 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		offsets_on_offset(m, l, in);
 	else if (type == PEER_RECEIVED)
 		flow_on_received(m, l, in);
+	else if (type == PEER_CULPRITS)
+		culprits_on_report(m, l, in);
 	else if (type == PEER_ACK_PACE)
 		ack_on_pace(l, in);
 	else if (type == PEER_SUBSCRIBERS)

@@ -151,7 +151,8 @@ bool shard_view_scan(struct mesh *m, struct worker_channel *channel, uint64_t *c
 	uint64_t before = channel->committed;
 	channel->committed_done = load_acquire(&channel->page->replica.committed_done);
 	channel->committed = load_acquire(&channel->page->replica.committed);
-	while (channel->is_ready && channel->scanned < channel->committed && m->consensus == NULL) {
+	while ((channel->is_ready || channel->crash.is_stopped) &&
+	       channel->scanned < channel->committed && m->consensus == NULL) {
 		if (!scan_chunk(m, channel, count)) {
 			channel->wants_poll = true;
 			break;
@@ -224,7 +225,10 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	} else if (is_reloaded || is_behind) {
 		catch_up_after_loss(m, channel->shard, "was reloaded");
 		primary_note_loss(m);
+	} else if (!channel->is_ready && m->crashes.has_final_cut) {
+		catch_up_after_loss(m, channel->shard, "has recovered from a crash");
 	}
+	m->crashes.has_final_cut &= channel->is_ready;
 	if (!wire_require(in, channel->is_polling))
 		return;
 	if (!channel->is_ready) {

@@ -82,12 +82,24 @@ static void unknown_subcommand(struct client *c, const struct command *cmd, cons
 		      (const char *)argv[1].ptr, name);
 }
 
-static bool is_quarantined(const struct command *cmd, uint32_t argc, const struct arg *argv)
+static bool is_in_quarantine(uint64_t fp)
 {
-	uint64_t fp = command_fingerprint(cmd, argc, argv);
 	for (unsigned i = 0; i < proxy.quarantine_count; i++) {
 		if (proxy.quarantine[i].fingerprint == fp &&
 		    proxy.quarantine[i].until_ms > proxy.mono_ms)
+			return true;
+	}
+	return false;
+}
+
+static bool is_quarantined(const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	if (cmd->where != RUN_SPLIT || cmd->key_step <= 0)
+		return is_in_quarantine(command_fingerprint(cmd, argc, argv));
+	/* Any key may have been the first of the part that crashed. */
+	const uint32_t step = (uint32_t)cmd->key_step, one_key = (uint32_t)cmd->first_key + step;
+	for (uint32_t skipped = 0; skipped + one_key <= argc; skipped += step) {
+		if (is_in_quarantine(command_fingerprint(cmd, one_key, argv + skipped)))
 			return true;
 	}
 	return false;
@@ -160,7 +172,7 @@ static bool refused(struct client *c, const struct command *cmd, bool unknown_su
 	if (proxy.quarantine_count && cmd->where != RUN_PROXY && is_quarantined(cmd, argc, argv)) {
 		client_error(
 			c,
-			"QUARANTINED this command crashed a shard twice and is refused for a while "
+			"QUARANTINED this command has crashed a shard and is refused for a while "
 			"(bulkheadctl quarantine list)");
 		return true;
 	}

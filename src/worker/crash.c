@@ -4,16 +4,45 @@
 #include <string.h>
 
 #include "bulkhead/command/fingerprint.h"
+#include "bulkhead/command/transaction.h"
 #include "crash.h"
 #include "worker.h"
 
 static const struct worker *watched;
 
+/* Returns the command that a proxy can refuse: of an EXEC, the running one. */
+static struct exec narrow(struct exec x)
+{
+	if (x.cmd->id == COMMAND_shard_exec && x.queued_at != 0) {
+		const struct transaction_entry e = transaction_entry_at(&x, x.queued);
+		x.cmd = &command_table[e.command];
+		x.argv += x.queued_at;
+		x.argc = e.argc;
+	}
+	return x;
+}
+
+static uint64_t fingerprint_of(const struct exec *x)
+{
+	return x->fingerprint != 0 ? x->fingerprint : command_fingerprint(x->cmd, x->argc, x->argv);
+}
+
+uint64_t crash_blame(struct worker *w, const struct exec *x, const struct command *cmd)
+{
+	if (!x->in_script || w->running == NULL)
+		return cmd != x->cmd ? fingerprint_of(x) : x->fingerprint;
+	if (w->running->fingerprint == 0) {
+		const struct exec script = narrow(*w->running);
+		w->running->fingerprint = fingerprint_of(&script);
+	}
+	return w->running->fingerprint;
+}
+
 static void describe(struct crash_request *out)
 {
-	const struct exec *x = watched ? watched->running : NULL;
-	if (!x || !x->cmd)
+	if (!watched || !watched->running || !watched->running->cmd)
 		return;
+	const struct exec narrowed = narrow(*watched->running), *x = &narrowed;
 	out->client_id = x->client_id;
 	out->argc = x->argc;
 	strncpy(out->command, x->cmd->name, sizeof(out->command) - 1);
@@ -22,7 +51,7 @@ static void describe(struct crash_request *out)
 		out->key_len = n < sizeof(out->key) ? n : (uint32_t)sizeof(out->key);
 		memcpy(out->key, x->argv[1].ptr, out->key_len);
 	}
-	out->fingerprint = command_fingerprint(x->cmd, x->argc, x->argv);
+	out->fingerprint = fingerprint_of(x);
 }
 
 void crash_watch(struct worker *w)

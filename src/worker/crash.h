@@ -5,5 +5,8 @@
 #include "worker.h"
 
 void crash_watch(struct worker *w);
+/* Returns the fingerprint to report if `cmd` crashes the shard that x sends it to. Returns 0 if the
+ * client has sent that command itself. */
+uint64_t crash_blame(struct worker *w, const struct exec *x, const struct command *cmd);
 
 #endif

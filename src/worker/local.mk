@@ -107,6 +107,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/successor.h \
 	src/worker/upkeep.c \
 	src/worker/upkeep.h \
+	src/worker/verify.c \
+	src/worker/verify.h \
 	src/worker/wal/log-local.h \
 	src/worker/wal/log.c \
 	src/worker/wal/log.h \

@@ -3,6 +3,7 @@
  *   fresh  nothing was ever stored: format
  *   warm   the predecessor was stopped or killed from outside: roll back what it left open, publish
  *          what it had committed, go on with the next request in the same rings
+ *   verify it crashed, and worker-crash = verify: warm if the arena passes a check, else cold
  *   cold   it crashed (or the layout differs): the dataset is not trusted. It comes back from the
  *          log; without one the shard starts empty, loudly. Positions in the shardpage are kept:
  *          published replies are delivered, requests not yet run go to the new dataset, and the
@@ -14,6 +15,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
 #include "crossshard/fence.h"
@@ -23,9 +25,11 @@
 #include "request/link_set.h"
 #include "request/links.h"
 #include "request/messages.h"
+#include "request/ownership.h"
 #include "request/script.h"
 #include "request/serve.h"
 #include "successor.h"
+#include "verify.h"
 #include "wal/log.h"
 #include "worker.h"
 
@@ -57,6 +61,8 @@ static bool start_warm(struct worker *w, bool *ret_rolled_back)
 			  w->index);
 		return false;
 	}
+	if (w->go.mode == START_VERIFY)
+		return verify_take_over(w, ret_rolled_back);
 	if (fence_recover(w, true)) {
 		tx_recover_commit(&w->shard);
 		w->page->stats.warm_starts++;
@@ -93,8 +99,12 @@ static void start_cold(struct worker *w)
 		start_page(w);
 	} else {
 		/* What the others have committed is in the log buffer, and counts. */
-		if (fence_recover(w, false) || tx_recover(&w->shard, false) == TX_RECOVERY_CORRUPT)
+		if (fence_recover(w, false))
 			tx_discard(&w->shard);
+		if (tx_recover(&w->shard, false) == TX_RECOVERY_CORRUPT)
+			tx_discard(&w->shard);
+		else
+			backlog_publish(&w->shard); /* a handover waits for it */
 	}
 	worker_format(w);
 	atomic_store_explicit(&w->page->scripts_lost, w->shards > 1, memory_order_relaxed);
@@ -171,6 +181,7 @@ void worker_take_over(struct worker *w)
 		(void)log_load(w);
 		break;
 	case START_WARM:
+	case START_VERIFY:
 		if (start_warm(w, &was_rolled_back) && !is_to_reload(w)) {
 			log_resume(w);
 			break;
@@ -182,6 +193,9 @@ void worker_take_over(struct worker *w)
 		start_cold(w);
 		break;
 	}
+	/* Gossip takes a recovering shard as fenced, so the routes are read after this store. */
+	if (atomic_exchange(&page->is_recovering, false))
+		ownership_refresh();
 	log_attach(w);
 	feed_host_start(w);
 	replication_start(w);

@@ -162,10 +162,10 @@ struct worker {
 	struct request_body body;    /* of the running request, unless it was read ahead */
 	struct ahead ahead;
 	struct group group;
-	uint64_t last_ns;           /* end of the request before: start of this one */
-	uint64_t started_us;        /* monotonic */
-	unsigned shards;            /* of the node */
-	const struct exec *running; /* for the crash page; NULL between requests */
+	uint64_t last_ns;     /* end of the request before: start of this one */
+	uint64_t started_us;  /* monotonic */
+	unsigned shards;      /* of the node */
+	struct exec *running; /* for the crash page; NULL between requests */
 	unsigned blocked_turns;
 	/* The operation over several shards that is being resumed has crashed a predecessor. */
 	bool is_lost;

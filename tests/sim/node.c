@@ -109,6 +109,7 @@ static void start_worker(struct worker *w)
 					       .piece_bytes = sim.piece_bytes,
 					       .copy_keep_ms = COPY_KEEP_MS,
 					       .expire_hold_ms = EXPIRE_HOLD_MS };
+	w->h.sh.page->is_recovering = false;
 	w->replica = replica_create(&worker_enter(w)->sh, &config);
 	w->has_lost_writes = false;
 	for (bool has_more = true; has_more;)

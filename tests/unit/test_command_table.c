@@ -358,6 +358,7 @@ START_TEST(test_fingerprint_tells_requests_apart)
 	ck_assert_uint_ne(print_of("set k 1"), print_of("set j 1"));
 	ck_assert_uint_ne(print_of("set k 1"), print_of("set k 1 nx"));
 	ck_assert_uint_ne(print_of("get k"), print_of("del k"));
+	ck_assert_uint_eq(print_of("mset k 1 j 2"), print_of("mset k 1"));
 	ck_assert_uint_ne(print_of("flushall"), print_of("flushdb"));
 	ck_assert_uint_ne(print_of("object encoding k"), print_of("object encoding j"));
 	for (unsigned row = 0; row < COMMAND__COUNT; row++)

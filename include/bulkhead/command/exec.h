@@ -147,6 +147,10 @@ struct exec {
 	struct exec_waiting *waiting;
 	/* It has waited, and this argument names the key that may be worth it; else 0. */
 	uint32_t woken_key;
+	/* For crash reports. Of an EXEC: the index of its running command, and of that one's first
+	 * argument, which is 0 before the first. The fingerprint to blame is 0 until needed. */
+	uint32_t queued, queued_at;
+	uint64_t fingerprint;
 	/* Not 0: other shards' keys before this argument count as having nothing for the command,
 	 * and a later one sets needs_all. */
 	uint32_t assumed_end;

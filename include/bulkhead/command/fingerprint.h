@@ -4,8 +4,9 @@
 
 #include "bulkhead/command/table.h"
 
-/* Keyed hash of the command's name, its argument count and its first key (scripts: the first
- * argument). Never 0. Async-signal-safe, bounded; the same in proxy and worker. */
+/* Hash of the command's name, its argument count and its first key (scripts: the first argument).
+ * A split command's count is left out, because each shard gets only a part. Never 0.
+ * Async-signal-safe and bounded. Peers exchange it, so it is the same on every node. */
 uint64_t command_fingerprint(const struct command *cmd, uint32_t argc, const struct arg *argv);
 
 #endif

@@ -89,6 +89,8 @@ enum control_type {
 	/* proxy → supervisor → proxy: struct control_transfer + fd, a client's socket. A receiver
 	 * that is out of descriptors gets the message without it. */
 	CONTROL_TRANSFER,
+	CONTROL_CULPRITS,       /* ↔ gossip: an array of struct culprit (ipc/culprit.h) */
+	CONTROL_CULPRITS_TAKEN, /* → gossip: the proxies have been sent its last array */
 	CONTROL_KEY_SAMPLES,    /* ← proxy: struct key_samples (ipc/key_samples.h) */
 	CONTROL_DEFINITIONS,    /* ↔ gossip: a batch of crdt/definition.h */
 	CONTROL_PEER_ADMIN,     /* ↔ gossip: uint32_t node id, then a message of or for that node */
@@ -143,7 +145,7 @@ struct control_bell {
 	uint32_t role, index;
 };
 
-enum start_mode { START_FRESH, START_WARM, START_COLD };
+enum start_mode { START_FRESH, START_WARM, START_COLD, START_VERIFY };
 struct control_go {
 	uint32_t mode;         /* workers: enum start_mode */
 	uint32_t skip_open;    /* cold start after a crash: do not run the request that was open */

@@ -41,6 +41,7 @@ struct crashpage {
 	struct crash_request request;
 	char text[4096];          /* zero-terminated last words */
 	_Atomic uint32_t is_idle; /* asleep, with no heartbeat for a second: net/ticker.h */
+	uint32_t is_external;     /* another process has sent the fatal signal */
 };
 _Static_assert(sizeof(struct crashpage) <= CRASHPAGE_BYTES, "fits its segment");
 

@@ -78,7 +78,8 @@ struct fence_lane {
 
 /* A command to run. `argc` lengths of 8 bytes follow, then the arguments' bytes. */
 struct fence_message {
-	uint64_t now_ms; /* what the home takes for now */
+	uint64_t now_ms;      /* what the home takes for now */
+	uint64_t fingerprint; /* of the client's request, if that is another command; else 0 */
 	uint32_t argc;
 	uint16_t command;
 	uint16_t db;
@@ -90,7 +91,7 @@ struct fence_message {
 	uint8_t is_reply_direct; /* see struct exec */
 	uint8_t pad[2];
 };
-_Static_assert(sizeof(struct fence_message) == 24, "the lengths are aligned");
+_Static_assert(sizeof(struct fence_message) == 32, "the lengths are aligned");
 
 struct fence_order {
 	uint64_t shard;

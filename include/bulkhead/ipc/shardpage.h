@@ -375,7 +375,10 @@ struct shardpage {
 	_Atomic uint32_t state;      /* enum shard_state */
 	_Atomic uint32_t pressure;   /* enum shard_pressure */
 	_Atomic uint32_t generation; /* of the worker that wrote `state` */
-	uint32_t pad0;
+	/* Set by the supervisor after a crash. The successor clears it when it has reloaded or
+	 * verified the data, before it reads the routes or runs a request. */
+	_Atomic uint32_t is_recovering;
+	uint64_t verified_ms; /* monotonic: when this dataset was last kept after a crash, or 0 */
 	_Alignas(64) _Atomic uint64_t seq; /* odd while a transaction changes the arena */
 	_Atomic uint64_t done;             /* [tx] key of the last multi executed or voided */
 	/* counts cold starts: a different dataset lies in the arena */

@@ -154,6 +154,9 @@ enum peer_type {
 	 * primary or else 0, as varints. If it has no routes: its port for clients as a varint, and
 	 * its host. */
 	PEER_OFFSET,
+	/* Version 4. Repeated, for each request that has lately crashed a worker of the sender: its
+	 * fingerprint u64, the wall_ms of the crash u64, the command's name as a byte string. */
+	PEER_CULPRITS,
 };
 
 /* Of two nodes with different placement rules, the one with the lower claim may adopt. */

@@ -46,7 +46,9 @@ struct mesh_routes {
 	uint32_t is_draining;
 	uint32_t handover;        /* enum handover_kind, with this node as the old primary */
 	uint64_t failover_orders; /* the sum of the proxies' `failover_order`, as last seen */
-	struct partset writable;  /* by this node's workers, while the lease lasts */
+	/* A bit per crashed shard that a handover does not wait for. Nor do its requests. */
+	uint64_t abandoned_shards;
+	struct partset writable;             /* by this node's workers, while the lease lasts */
 	uint64_t arena_epoch[BH_SHARDS_MAX]; /* a shard that has another one must not write */
 	uint64_t term[BH_PARTITIONS];
 };

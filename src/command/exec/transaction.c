@@ -136,6 +136,9 @@ void run_shard_exec(struct exec *x)
 		y.argv = &x->argv[at];
 		y.argc = e.argc;
 		y.db = e.db;
+		x->queued = i;
+		x->queued_at = at;
+		x->fingerprint = y.fingerprint = 0;
 		y.reply = &reply;
 		at += e.argc;
 		buf_clear(&reply);

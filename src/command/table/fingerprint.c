@@ -9,15 +9,16 @@ enum { KEY_BYTES_MAX = 4096 };
 
 uint64_t command_fingerprint(const struct command *cmd, uint32_t argc, const struct arg *argv)
 {
-	uint64_t part[4] = { hash_bytes(cmd->name, strlen(cmd->name)), argc, 0, 0 };
+	uint64_t part[4] = { hash_xxh3(cmd->name, strlen(cmd->name)),
+			     cmd->where == RUN_SPLIT ? 0 : argc, 0, 0 };
 	struct key_ref ref;
 	if (command_keys(cmd, argc, argv, &ref, 1) > 0) {
 		const struct arg *key = &argv[ref.index];
 		part[2] = key->len;
-		part[3] = hash_bytes(key->ptr, key->len < KEY_BYTES_MAX ? key->len : KEY_BYTES_MAX);
+		part[3] = hash_xxh3(key->ptr, key->len < KEY_BYTES_MAX ? key->len : KEY_BYTES_MAX);
 	}
 	if ((cmd->flags & CMD_SCRIPT) && argc > 1)
-		part[1] ^= hash_bytes(argv[1].ptr, argv[1].len); /* another script may do */
-	uint64_t fp = hash_bytes(part, sizeof(part));
+		part[1] ^= hash_xxh3(argv[1].ptr, argv[1].len); /* another script may do */
+	uint64_t fp = hash_xxh3(part, sizeof(part));
 	return fp != 0 ? fp : 1;
 }

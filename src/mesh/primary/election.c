@@ -55,6 +55,8 @@ static const char *find_health_failure(struct mesh *m)
 		pr->wal_good_us = m->now.mono_us;
 	if (are_shards_good)
 		pr->shards_good_us = m->now.mono_us;
+	if (m->crashes.is_due)
+		return "a shard is recovering from a crash";
 	if (elapsed_us(m, pr->wal_good_us) > WAL_PATIENCE_US)
 		return has_wal_failed ? "its WAL cannot be written"
 				      : "a shard is stalled, by its disk or a slow command";

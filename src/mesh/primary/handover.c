@@ -10,6 +10,8 @@
  * the deadline it can simply go on as primary. A node that is unhealthy or stopping takes step 4
  * anyway, and so does FAILOVER FORCE. That is a failover.
  *
+ * A shard that has crashed takes no part in steps 1 and 2; crash.c stands in for it.
+ *
  * In strong mode the fence is a cut, and in step 4 the primary steps down and names the successor,
  * which then campaigns.
  *
@@ -19,6 +21,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "placement/ownership.h"
+#include "primary/crash.h"
 #include "primary/election.h"
 #include "primary/leaders.h"
 #include "primary/priority.h"
@@ -206,16 +209,26 @@ bool handover_is_drained(struct mesh *m)
 	       m->primary.host.drained_version == m->routing.version;
 }
 
+/* Strong mode: returns true if the last cut is committed, so that no reply up to it is in doubt,
+ * and the peer can win the election. */
+static bool has_last_cut(const struct mesh *m, const struct peer_link *l)
+{
+	const struct cut_log *log = &m->consensus->log;
+	return l != NULL && min_u64(log->committed, l->consensus.accepted) >= log->held;
+}
+
 /* This node's own writes are acknowledged at once, all others with the next report. */
 static bool has_all_writes(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	if (m->consensus != NULL) {
-		const struct cut_log *log = &m->consensus->log;
-		/* The last cut is committed, so no reply is in doubt, and the target can win. */
-		return log->fence_index != 0 &&
-		       min_u64(log->committed, l->consensus.accepted) >= log->held;
-	}
-	const struct vector *own = stored_get(&m->partition[p].applied);
+	if (m->consensus != NULL)
+		return m->consensus->log.fence_index != 0 && has_last_cut(m, l);
+	const struct mesh_partition *part = &m->partition[p];
+	if (!crash_knows_writes(part->channel))
+		return false;
+	/* A crashed worker has not reported its last writes, but the backlog has them. */
+	const bool has_crashed =
+		part->channel->crash.due_us != 0 && !FAULT_BREAKS("crash.unreported");
+	const struct vector *own = stored_get(has_crashed ? &part->fed : &part->applied);
 	const struct span *acked = &l->peer->applied[p];
 	for (const struct span *s = own->span; s < own->span + own->count; s++) {
 		bool is_acked = span_covers(acked, s->last) && acked->first_ms <= s->first_ms;
@@ -322,6 +335,10 @@ static bool is_overdue(const struct mesh *m)
 	const struct primary *pr = &m->primary;
 	const struct handover *h = &pr->handover;
 	const bool is_healthy = pr->health_failure == NULL;
+	/* In strong mode no further cut can be made, so there is nothing else to wait for. */
+	if (m->crashes.is_due)
+		return elapsed_us(m, h->began_us) >= CRASH_WAIT_US ||
+		       (m->consensus != NULL && has_last_cut(m, link_of_node(m, h->successor[0])));
 	if (h->reason == REASON_COMMAND && h->request.until_us != 0 && is_healthy &&
 	    !pr->host.is_stopping)
 		return m->now.mono_us >= h->request.until_us;
@@ -356,6 +373,7 @@ void handover_step(struct mesh *m)
 			begin(m);
 		return;
 	}
+	crash_hand_over(m);
 	/* An earlier fence would fail the commands that are in flight. */
 	if (h->stage == HANDOVER_DRAINING && handover_is_drained(m)) {
 		h->stage = HANDOVER_FENCED;

@@ -30,6 +30,15 @@ void leaders_revoke(struct mesh *m, const struct partset *partitions)
 	m->routing.is_current = false;
 }
 
+static bool is_fenced(const struct mesh *m, const struct worker_channel *channel)
+{
+	if (channel->is_ready)
+		return channel->answered_us > m->primary.revoked_us;
+	/* A step's routes are published before the next step (crash.c). */
+	return channel->crash.is_stopped && m->routing.is_current &&
+	       m->now.mono_us > m->primary.revoked_us;
+}
+
 void leaders_confirm_fence(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
@@ -37,8 +46,9 @@ void leaders_confirm_fence(struct mesh *m)
 		pr->revoked_us = m->now.mono_us; /* the workers still have the previous routes */
 	PARTSET_EACH (p, &pr->unfenced) {
 		struct worker_channel *channel = m->partition[p].channel;
-		if ((channel->is_ready && channel->answered_us > pr->revoked_us) ||
-		    (elapsed_us(m, pr->revoked_us) > FENCE_US &&
+		if (is_fenced(m, channel) ||
+		    (elapsed_us(m, pr->revoked_us) >
+			     (m->crashes.is_due ? CRASH_WAIT_US : FENCE_US) &&
 		     !partset_has(&pr->handover.partitions, p))) {
 			partset_remove(&pr->unfenced, p);
 		} else if (channel->polled_us <= pr->revoked_us || !channel->is_polling) {

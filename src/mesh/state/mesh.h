@@ -22,6 +22,7 @@
 #include "state/accesses.h"
 #include "state/audit.h"
 #include "state/consensus.h"
+#include "state/crash.h"
 #include "state/definitions.h"
 #include "state/membership.h"
 #include "state/offsets.h"
@@ -282,6 +283,7 @@ struct peer_link {
 	struct link_definitions definitions[DEFINITION_KINDS];
 	struct link_subscribers subscribers;
 	struct link_reach reach;
+	uint64_t culprits_version; /* sent */
 	struct link_leave leave;
 	struct link_push push;
 	struct link_inbox inbox;
@@ -349,6 +351,7 @@ struct worker_channel {
 	unsigned next_release;      /* rotates over the partitions, for fairness */
 	struct buf chunk;           /* scratch space */
 	struct dump dump;
+	struct channel_crash crash;
 	struct channel_subscribers subscribers;
 	struct fifo copy_requests; /* messages that wait for the worker */
 	unsigned copy_unanswered;
@@ -473,6 +476,8 @@ struct mesh {
 	struct primary primary;
 	struct late_writes late;
 	struct offsets offsets;
+	struct crashes crashes;
+	struct culprits culprits;
 
 	uint64_t rejected;
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE];
@@ -553,6 +558,12 @@ static inline uint64_t load_acquire(const _Atomic uint64_t *word)
 static inline uint64_t elapsed_us(const struct mesh *m, uint64_t since_us)
 {
 	return m->now.mono_us - since_us;
+}
+
+/* Returns after how long writes that cannot leave count as stalled. */
+static inline uint64_t stall_limit_us(const struct mesh *m)
+{
+	return m->crashes.is_due ? CRASH_WAIT_US : STALL_US;
 }
 
 static inline void wake_in(struct mesh *m, uint64_t us)

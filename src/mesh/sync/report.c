@@ -32,7 +32,7 @@ static bool is_stalled(const struct mesh *m, const struct worker_channel *channe
 	       (channel->is_polling && elapsed_us(m, channel->polled_us) > STALL_US) ||
 	       (channel->dump.stage != DUMP_NONE &&
 		elapsed_us(m, channel->dump.since_us) > STALL_US) ||
-	       (c->blocked_us != 0 && elapsed_us(m, c->blocked_us) > STALL_US);
+	       (c->blocked_us != 0 && elapsed_us(m, c->blocked_us) > stall_limit_us(m));
 }
 
 static void note_pause(struct mesh *m, struct peer_link *l, unsigned node_id, enum refusal refusal)

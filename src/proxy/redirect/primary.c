@@ -193,6 +193,8 @@ bool primary_step(void)
 		proxy.page->was_writer = true;
 		return false;
 	}
+	if (t->routes.abandoned_shards != 0)
+		shards_check_deadlines();
 	bool has_lease = gossippage_has_lease(proxy.gossip, proxy.mono_ms + GOSSIP_LEASE_MARGIN_MS);
 	const bool awaits = awaits_successor(t);
 	const bool has_changed = redirect_watch_gossip(is_gossip_silent());
@@ -219,7 +221,7 @@ void primary_note_drained(void)
 	const struct topology *t = redirect_topology();
 	if (t->routes.is_draining && quiet_in_flight() > 0)
 		quiet_wake_all();
-	if (t->routes.is_draining && t->version == state.version && shards_in_flight() == 0 &&
+	if (t->routes.is_draining && t->version == state.version && shards_are_drained() &&
 	    again_is_idle() && group_is_empty())
 		proxy.page->routes_drained = t->version;
 }

@@ -21,13 +21,16 @@ static uint64_t unattached; /* shards that may not have seen this proxy's rings 
 static const _Atomic uint64_t no_tail, *tails[BH_SHARDS_MAX]; /* of the others' reply rings */
 
 /* The deadline counts from the start of the outage, so it also bounds the wait of each request.
- * Requests cannot be taken back from the ring: the next worker runs them. */
+ * Requests cannot be taken back from the ring: the next worker runs them. After a handover it would
+ * only refuse them, so they do not wait for that. */
 static void check_deadline(struct shard_link *l)
 {
 	const uint64_t limit_ms = (uint64_t)proxy.settings.shard_timeout_ms;
 	const bool had_timed_out = l->has_timed_out;
-	l->has_timed_out = (l->state == SHARD_DOWN || l->state == SHARD_LOADING) && limit_ms != 0 &&
-			   proxy.mono_ms >= l->down_since_ms + limit_ms;
+	const bool is_abandoned = proxy.routes && (proxy.routes->abandoned_shards >> l->index & 1);
+	l->has_timed_out =
+		(l->state == SHARD_DOWN || l->state == SHARD_LOADING) &&
+		(is_abandoned || (limit_ms != 0 && proxy.mono_ms >= l->down_since_ms + limit_ms));
 	if (l->has_timed_out && !had_timed_out)
 		pending_fail_shard(l->index, SHARD_TIMED_OUT, SHARD_TIMED_OUT_IN_FLIGHT);
 }
@@ -143,6 +146,22 @@ bool shards_have_replies(void)
 uint64_t shards_in_flight(void)
 {
 	return proxy.in_flight - quiet_in_flight();
+}
+
+bool shards_are_drained(void)
+{
+	uint64_t given_up = 0;
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		if (proxy.shards[s].has_timed_out)
+			given_up += proxy.shards[s].in_flight;
+	}
+	return shards_in_flight() <= given_up;
+}
+
+void shards_check_deadlines(void)
+{
+	for (unsigned s = 0; s < proxy.shard_count; s++)
+		check_deadline(&proxy.shards[s]);
 }
 
 void shards_note_reply(struct shard_link *l)

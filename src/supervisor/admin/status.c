@@ -34,6 +34,8 @@ static const char *start_name(const struct slot *slot)
 		return "warm";
 	case START_COLD:
 		return "cold";
+	case START_VERIFY:
+		return "verify";
 	}
 	return "?";
 }

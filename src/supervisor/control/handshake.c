@@ -85,6 +85,8 @@ static const char *mode_name(const struct slot *slot)
 		return ", warm";
 	case START_COLD:
 		return ", cold";
+	case START_VERIFY:
+		return ", verified";
 	}
 	return "";
 }
@@ -123,6 +125,7 @@ static void grant_gossip(struct slot *slot)
 	rollback_file_greet(slot);
 	send_go(slot);
 	registers_greet(slot->sup);
+	crashes_tell_peers(slot->sup);
 }
 
 void handshake_send_shard_states(struct slot *proxy)

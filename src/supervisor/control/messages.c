@@ -27,6 +27,7 @@
 #include "jobs/migrators.h"
 #include "jobs/snapshots.h"
 #include "metrics/hotkeys.h"
+#include "process/crashes.h"
 #include "process/handover.h"
 #include "process/roles.h"
 #include "process/shutdown.h"
@@ -245,6 +246,7 @@ static const struct permission permissions[CONTROL__COUNT] = {
 				   sizeof(struct control_request) +
 					   sizeof(struct import_lease_request),
 				   true, false, false },
+	[CONTROL_CULPRITS] = { quarantine_take_culprits, 0, false, false, false },
 	[CONTROL_COLOCATE] = { on_colocate, 0, false, false, false },
 	[CONTROL_CLUSTER] = { cluster_command_take, sizeof(struct control_cluster), false, false,
 			      false },
@@ -260,7 +262,8 @@ static bool is_of_role(enum role role, const struct permission *p)
 		return p->handle == on_hello || p->handle == on_ready ||
 		       p->handle == on_config_ack || p->handle == member_file_take ||
 		       p->handle == cluster_command_take || p->handle == on_colocate ||
-		       p->handle == on_definitions || p->handle == member_requests_take;
+		       p->handle == on_definitions || p->handle == member_requests_take ||
+		       p->handle == quarantine_take_culprits;
 	return role == ROLE_PROXY ? p->by_proxy : p->by_worker;
 }
 

@@ -2,7 +2,8 @@
  * The crash list keeps the last CRASHES_MAX deaths that nobody asked for. The quarantine keeps
  * request fingerprints: one that crashed a worker twice within ten minutes is refused by all
  * proxies for the penalty time, which doubles with every further crash. A kill from outside says
- * nothing about the request that happened to run, so only faults count.
+ * nothing about the request that happened to run, so only faults count. A request that crashed a
+ * peer is refused at once, because its client is about to repeat it here.
  *
  * An entry whose time is over stays in the table, without effect, as the memory of its penalty;
  * when the table is full the one that ended first makes room.
@@ -24,12 +25,14 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/ipc/culprit.h"
 
 #include "process/roles.h"
 
 struct quarantined {
 	_Atomic uint64_t fingerprint; /* 0: free */
 	uint64_t until_ms;            /* monotonic; past: no effect */
+	uint64_t peer_crash_ms;       /* the latest culprit.time_ms that was acted on */
 	uint32_t shard, crashes, penalty_s;
 	char command[32];
 };
@@ -82,7 +85,7 @@ static void store_quarantined(struct quarantined *q, uint64_t fingerprint)
 {
 	atomic_store_explicit(&q->fingerprint, 0, memory_order_relaxed);
 	atomic_thread_fence(memory_order_seq_cst);
-	q->until_ms = 0;
+	q->until_ms = q->peer_crash_ms = 0;
 	q->shard = q->crashes = q->penalty_s = 0;
 	memset(q->command, 0, sizeof(q->command));
 	atomic_store_explicit(&q->fingerprint, fingerprint, memory_order_release);
@@ -225,7 +228,8 @@ static struct quarantined *entry_for(struct crash_log *log, uint64_t fingerprint
 
 		if (q->fingerprint == fingerprint)
 			return q;
-		if (!best || q->until_ms < best->until_ms)
+		if (!best || q->until_ms < best->until_ms ||
+		    (q->fingerprint == 0 && best->fingerprint != 0))
 			best = q;
 	}
 	return best->until_ms < clock_mono_ms() ? best : NULL;
@@ -245,20 +249,16 @@ static uint32_t crashes_of(const struct crash_log *log, uint64_t fingerprint, ui
 	return n;
 }
 
-static void judge(struct supervisor *sup, const struct crash *crash)
+/* Starts the fingerprint's next penalty. Returns its entry, or NULL if the table is full. */
+static struct quarantined *penalize(struct supervisor *sup, uint64_t fingerprint)
 {
 	uint32_t base_s = (uint32_t)sup->settings.quarantine_seconds;
-	uint64_t fingerprint = crash->request.fingerprint;
-	uint32_t crashes = crashes_of(sup->crashes, fingerprint, crash->mono_ms);
-	struct quarantined *q;
+	struct quarantined *q = entry_for(sup->crashes, fingerprint);
 
-	if (base_s == 0 || crashes < 2)
-		return;
-	q = entry_for(sup->crashes, fingerprint);
 	if (!q) {
 		log_error("quarantine is full: fingerprint %016" PRIx64 " was not added",
 			  fingerprint);
-		return;
+		return NULL;
 	}
 	if (q->fingerprint == fingerprint && q->penalty_s > 0) {
 		uint32_t cap_s =
@@ -269,14 +269,64 @@ static void judge(struct supervisor *sup, const struct crash *crash)
 		store_quarantined(q, fingerprint);
 		q->penalty_s = base_s;
 	}
+	q->until_ms = clock_mono_ms() + q->penalty_s * (uint64_t)1000;
+	return q;
+}
+
+static void judge(struct supervisor *sup, const struct crash *crash)
+{
+	uint64_t fingerprint = crash->request.fingerprint;
+	uint32_t crashes = crashes_of(sup->crashes, fingerprint, crash->mono_ms);
+
+	if (sup->settings.quarantine_seconds == 0 || crashes < 2)
+		return;
+	struct quarantined *q = penalize(sup, fingerprint);
+
+	if (!q)
+		return;
 	q->shard = crash->slot;
 	q->crashes = crashes;
-	q->until_ms = clock_mono_ms() + q->penalty_s * (uint64_t)1000;
 	memcpy(q->command, crash->request.command, sizeof(q->command));
 	log_error("quarantine: '%.32s' with fingerprint %016" PRIx64
 		  " crashed worker %u %u times: refused for %u s",
 		  q->command, fingerprint, crash->slot, crashes, q->penalty_s);
 	send_to_all(sup);
+}
+
+/* A peer repeats its reports on each new link. That must neither extend a penalty nor undo an
+ * operator's `quarantine clear`. */
+static void judge_culprit(struct supervisor *sup, const struct culprit *c)
+{
+	const uint64_t base_ms = (uint64_t)sup->settings.quarantine_seconds * 1000;
+	struct quarantined *q = entry_for(sup->crashes, c->fingerprint);
+	const bool has_entry = q && q->fingerprint == c->fingerprint;
+	char command[4 * sizeof(c->command) + 1];
+
+	if (c->fingerprint == 0 || base_ms == 0 || c->time_ms + base_ms <= clock_real_ms() ||
+	    (has_entry && c->time_ms <= q->peer_crash_ms))
+		return;
+	if (!has_entry || q->until_ms < clock_mono_ms() + base_ms)
+		q = penalize(sup, c->fingerprint);
+	if (!q)
+		return;
+	q->peer_crash_ms = c->time_ms;
+	q->shard = QUARANTINE_ALL_SHARDS;
+	q->crashes++;
+	memcpy(q->command, c->command, sizeof(q->command) - 1);
+	crash_escape(q->command, strlen(q->command), command, sizeof(command));
+	log_error("quarantine: '%s' with fingerprint %016" PRIx64
+		  " crashed a worker of node %" PRIu64 ": refused for %u s",
+		  command, c->fingerprint, c->node_id, q->penalty_s);
+}
+
+void quarantine_take_culprits(struct slot *gossip, const struct control_message *msg)
+{
+	const struct culprit *list = (const void *)msg->payload;
+
+	for (size_t i = 0; i < msg->head.len / sizeof(*list); i++)
+		judge_culprit(gossip->sup, &list[i]);
+	send_to_all(gossip->sup);
+	channel_send(&gossip->channel, CONTROL_CULPRITS_TAKEN, NULL, 0, -1);
 }
 
 void quarantine_list(const struct supervisor *sup, struct buf *out)
@@ -326,7 +376,7 @@ uint32_t quarantine_clear(struct supervisor *sup, uint64_t fingerprint)
 		if (q->fingerprint == 0 || (fingerprint != 0 && q->fingerprint != fingerprint))
 			continue;
 		n += q->until_ms > now_ms;
-		store_quarantined(q, 0);
+		q->until_ms = q->penalty_s = 0; /* peer_crash_ms stays */
 	}
 	send_to_all(sup);
 	return n;
@@ -347,13 +397,44 @@ static bool is_known(const struct crash_log *log, const struct crash *crash)
 	return false;
 }
 
+/* A signal from outside interrupts whichever request happens to run, so that has to recur. */
+static bool is_culprit(const struct crash_log *log, const struct crash *c, uint64_t now_ms)
+{
+	return c->role == ROLE_WORKER && c->request.fingerprint != 0 &&
+	       now_ms - c->mono_ms <= QUARANTINE_WINDOW_MS &&
+	       (!c->is_external || crashes_of(log, c->request.fingerprint, now_ms) >= 2);
+}
+
+void crashes_tell_peers(struct supervisor *sup)
+{
+	_Static_assert((int)CRASHES_MAX <= CULPRITS_MAX, "one message holds all");
+	const struct crash_log *log = sup->crashes;
+	struct culprit list[CRASHES_MAX];
+	size_t n = 0;
+
+	/* The latest first: a peer then ignores earlier crashes of the same request. */
+	for (uint64_t id = log->next_id; id-- > first_id(log);) {
+		const struct crash *c = crash_at(log, id);
+
+		if (!c || !is_culprit(log, c, clock_mono_ms()))
+			continue;
+		list[n] = (struct culprit){ .fingerprint = c->request.fingerprint,
+					    .time_ms = c->time_ms };
+		memcpy(list[n++].command, c->request.command, sizeof(list->command));
+	}
+	if (n > 0 && sup->has_gossip)
+		roles_broadcast(sup, ROLE_GOSSIP, CONTROL_CULPRITS, list, n * sizeof(*list), -1);
+}
+
 void crashes_add(struct supervisor *sup, const struct crash *crash)
 {
 	if (is_known(sup->crashes, crash))
 		return;
 	store_crash(sup->crashes, crash);
-	if (crash->role == ROLE_WORKER && crash->request.fingerprint != 0)
-		judge(sup, crash);
+	if (crash->role != ROLE_WORKER || crash->request.fingerprint == 0)
+		return;
+	judge(sup, crash);
+	crashes_tell_peers(sup);
 }
 
 void crash_request_text(const struct crash_request *r, char *dst, size_t size)

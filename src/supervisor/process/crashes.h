@@ -28,6 +28,7 @@ struct crash {
 	int32_t pid;
 	int signal, exit_code; /* signal 0: it exited */
 	bool is_core_dumped;
+	bool is_external;             /* another process has sent the signal */
 	uint32_t phase;               /* enum crash_phase when it died */
 	struct crash_request request; /* fingerprint 0: none was running */
 	char cause[96];
@@ -41,6 +42,9 @@ void crashes_open(struct supervisor *sup);
 /* Adds a death, unless it is there already: an earlier supervisor may have seen it. A worker's
  * request that has crashed twice goes into quarantine. */
 void crashes_add(struct supervisor *sup, const struct crash *crash);
+
+/* Sends gossip the requests that have lately crashed a worker of this node. */
+void crashes_tell_peers(struct supervisor *sup);
 
 /* Texts for the admin socket, appended to *out. show returns false if there is no such crash. */
 void crashes_list(const struct supervisor *sup, struct buf *out);
@@ -59,6 +63,8 @@ void crash_escape(const void *text, size_t n, char *dst, size_t size);
 /* Sends the whole list to one proxy. */
 void quarantine_send(struct slot *proxy);
 void quarantine_list(const struct supervisor *sup, struct buf *out);
+/* Handles CONTROL_CULPRITS: refuses the requests that have crashed a peer. */
+void quarantine_take_culprits(struct slot *gossip, const struct control_message *msg);
 /* Refuses a fingerprint for `seconds` on all shards; false if the list is full. */
 bool quarantine_add(struct supervisor *sup, uint64_t fingerprint, uint32_t seconds);
 /* Removes one fingerprint, or all with 0. Returns how many. */

@@ -19,6 +19,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
 
@@ -117,6 +118,14 @@ static bool is_stalled(const struct slot *slot, const struct death *d)
 		d->info.si_status == SIGKILL);
 }
 
+/* A worker that has broken a rule or tried a forbidden system call may have been taken over, and no
+ * check of its arena would show that. */
+static bool may_verify(const struct slot *slot, const struct death *d)
+{
+	return slot->sup->settings.worker_crash == WORKER_CRASH_VERIFY && !slot->policy.is_blamed &&
+	       !(is_signalled(d) && d->info.si_status == SIGSYS);
+}
+
 static enum slot_event classify(const struct death *d)
 {
 	if (is_clean(d))
@@ -179,6 +188,7 @@ static void describe_crash(const struct slot *slot, const struct death *d, struc
 		memcpy(c->text, slot->crashpage->text, sizeof(c->text) - 1);
 	if (d->panicked == 0)
 		return;
+	c->is_external = slot->crashpage->is_external != 0;
 	c->request = slot->crashpage->request;
 	c->request.command[sizeof(c->request.command) - 1] = '\0';
 }
@@ -191,7 +201,9 @@ static void log_death(const struct slot *slot, const struct crash *c)
 
 	crash_request_text(&c->request, request, sizeof(request));
 	if (slot->role == ROLE_WORKER && !slot->sup->is_stopping)
-		next = slot->start.mode != START_COLD
+		next = slot->start.mode == START_VERIFY
+			       ? "; its data in shared memory will be verified"
+		       : slot->start.mode != START_COLD
 			       ? "; its data is intact in shared memory (warm start)"
 		       : logswitch_has_shard(slot)
 			       ? "; its data must be recovered from disk (cold start)"
@@ -253,21 +265,42 @@ static void forget_process(struct slot *slot)
 	nodepage_note(slot, false, false);
 }
 
+/* Tells gossip that the shard will be away for a while. The worker has no successor yet, so the
+ * page has no other writer. */
+static void mark_recovering(const struct slot *worker)
+{
+	const struct segments *seg = &worker->sup->segments;
+
+	if (!worker->sup->has_gossip || !policy_is_recovery(worker->start))
+		return;
+	struct shardpage *page =
+		region_map(seg->shard[worker->index].page, 0, SHARDPAGE_UNDO_OFFSET, true);
+
+	if (!page)
+		fatal(EX_OSERR, "cannot map the page of shard %u: %m", worker->index);
+	page->is_recovering = true;
+	region_unmap(page, SHARDPAGE_UNDO_OFFSET);
+	doorbell_kick(seg->gossip_bell);
+}
+
 static void buried(struct slot *slot, const struct death *d)
 {
 	struct policy_death fate = { .was_granted = slot->is_granted,
 				     .was_ready = slot->ready_ns != 0,
 				     .is_whitelisted = is_whitelisted(d),
 				     .was_stalled = is_stalled(slot, d),
-				     .was_halted = slot->was_halted };
+				     .was_halted = slot->was_halted,
+				     .may_verify = may_verify(slot, d) };
 	bool was_granted = slot->is_granted;
 	enum slot_event event = classify(d);
 
 	if (slot->role == ROLE_WORKER)
 		slot->start = policy_next_start(slot->start, fate);
 	record(slot, d);
-	if (slot->role == ROLE_WORKER)
+	if (slot->role == ROLE_WORKER) {
 		fencedeath_settle(slot);
+		mark_recovering(slot);
+	}
 	forget_process(slot);
 	restart_observe(slot, RESTART_STOPPED);
 	settings_sync_gone(slot);
@@ -354,7 +387,8 @@ static void judge_unseen(struct slot *slot, struct node_process before)
 	if (slot->role == ROLE_WORKER) {
 		struct policy_death fate = { .was_granted = before.was_granted,
 					     .was_ready = before.was_ready || says_up(slot),
-					     .is_whitelisted = !has_panicked };
+					     .is_whitelisted = !has_panicked,
+					     .may_verify = may_verify(slot, &d) };
 
 		slot->start = policy_next_start(before.start, fate);
 		fencedeath_settle(slot);

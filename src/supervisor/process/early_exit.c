@@ -59,7 +59,7 @@ void early_exit_adopt(struct supervisor *sup, pid_t pid)
 		log_warn("cannot watch process %d, which may remain as a zombie: %m", (int)pid);
 }
 
-/* Only for the ends that lead to a warm start. /proc shows status 0 if it denies access. */
+/* Only for SIGKILL, a clean exit or a worker's fault. /proc shows status 0 if it denies access. */
 static bool read_end(const struct slot *slot, bool (*has_ended)(pid_t pid, int *ret_status),
 		     siginfo_t *ret)
 {
@@ -67,9 +67,11 @@ static bool read_end(const struct slot *slot, bool (*has_ended)(pid_t pid, int *
 
 	if (!has_ended(slot->pid, &status))
 		return false;
-	if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL) {
-		*ret = (siginfo_t){ .si_code = CLD_KILLED };
-		ret->si_status = SIGKILL;
+	if (WIFSIGNALED(status) &&
+	    (WTERMSIG(status) == SIGKILL ||
+	     (slot->role == ROLE_WORKER && slot->crashpage->panicked != 0))) {
+		*ret = (siginfo_t){ .si_code = WCOREDUMP(status) ? CLD_DUMPED : CLD_KILLED };
+		ret->si_status = WTERMSIG(status);
 		return true;
 	}
 	*ret = (siginfo_t){ .si_code = CLD_EXITED };

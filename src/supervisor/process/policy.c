@@ -300,7 +300,8 @@ struct policy_step policy_next(struct policy *p, enum slot_event event,
 /*
  * A worker that was never told to go has not touched the arena, so its successor does what it would
  * have done. One that was preparing an empty arena and died left a half-built one: it must be built
- * anew, however it died. Otherwise warm is a whitelist.
+ * anew, however it died. So may one that was verifying, since a failed check goes on to reload.
+ * Otherwise warm is a whitelist.
  */
 struct policy_start policy_next_start(struct policy_start last, struct policy_death death)
 {
@@ -319,7 +320,8 @@ struct policy_start policy_next_start(struct policy_start last, struct policy_de
 	if (death.is_whitelisted)
 		return (struct policy_start){ .mode = START_WARM,
 					      .skip_open = last.skip_open && !death.was_ready };
-	return (struct policy_start){ .mode = START_COLD, .skip_open = true };
+	return (struct policy_start){ .mode = death.may_verify ? START_VERIFY : START_COLD,
+.skip_open = true };
 }
 
 const char *slot_state_name(enum slot_state state)

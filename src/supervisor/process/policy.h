@@ -123,12 +123,19 @@ struct policy_death {
 	bool is_whitelisted; /* clean, SIGTERM, SIGKILL or fatal(), and no panic mark */
 	bool was_stalled;    /* ended by us because it gave no sign of life */
 	bool was_halted;     /* and somebody had stopped it, by SIGSTOP or a debugger */
+	bool may_verify;     /* after a fault, the successor may check the arena and keep it */
 };
 
 struct policy_start {
 	enum start_mode mode;
 	bool skip_open; /* the request that was open crashed or stalled the predecessor */
 };
+
+/* Returns true for a start after a crash, which takes time in proportion to the data. */
+static inline bool policy_is_recovery(struct policy_start start)
+{
+	return start.mode == START_COLD || start.mode == START_VERIFY;
+}
 
 /* What the next generation must do, given what the last one was told and how it ended (PROTOCOLS
  * 2). */

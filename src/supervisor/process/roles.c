@@ -142,7 +142,7 @@ static struct policy_limits limits_for(const struct slot *slot)
 		.hello_ms = HELLO_MS,
 		/* How long it takes to read the log depends on the data. */
 		.ready_ms = slot->role == ROLE_WORKER &&
-					    (slot->start.mode == START_COLD || s->appendonly)
+					    (policy_is_recovery(slot->start) || s->appendonly)
 				    ? 0
 				    : READY_MS,
 		.restart_ms = (uint32_t)s->restart_deadline_ms,

@@ -107,7 +107,7 @@ void saver_prepare(struct worker *w)
 	/* If it was the checkpoint that ended the predecessor, another one would do so again. */
 	bool is_same_log = w->page->log.number == w->go.log;
 	if (is_same_log && load(&c->begun_ms) != 0 &&
-	    (++c->deaths == DEATHS_MAX || w->go.mode == START_COLD)) {
+	    (++c->deaths == DEATHS_MAX || w->go.mode == START_COLD || w->go.mode == START_VERIFY)) {
 		log_error("shard %u: checkpoint abandoned because workers died repeatedly while "
 			  "writing it",
 			  w->index);

@@ -11,6 +11,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/region.h"
+#include "crash.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
 
@@ -125,6 +126,7 @@ void fence_write_message(struct worker *w, struct buf *out, const struct exec *x
 {
 	struct fence_message msg = {
 		.now_ms = x->sh->now_ms,
+		.fingerprint = crash_blame(w, x, cmd),
 		.argc = argc,
 		.command = cmd->id,
 		.db = (uint16_t)x->db,
@@ -190,6 +192,7 @@ struct exec fence_exec(struct worker *w, const struct fence_args *args,
 			      .cmd = &command_table[msg->command],
 			      .argv = args->argv,
 			      .argc = msg->argc,
+			      .fingerprint = msg->fingerprint,
 			      .db = msg->db,
 			      .resp = msg->resp,
 			      .shards = w->shards,

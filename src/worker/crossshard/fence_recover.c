@@ -9,7 +9,7 @@
  *                     else the supervisor has aborted it
  *
  * Then it comes to the same record again, before anything else, because the home may be reading
- * this arena; and ends it. A successor that gives up the arena, or rolls back what is in it, first
+ * this arena; and ends it. A successor that gives up the arena, verifies it or rolls it back first
  * withdraws, and waits until nobody reads it any more.
  */
 #include <time.h>
@@ -96,7 +96,7 @@ bool fence_recover(struct worker *w, bool keeps_arena)
 		       fence_verdict(d.home, d.key) == FENCE_COMMIT;
 	case FENCE_READY:
 	case FENCE_WITHDRAWN:
-		if (!keeps_arena || undo != 0)
+		if (!keeps_arena || undo != 0 || w->go.mode == START_VERIFY)
 			withdraw(w);
 		return false;
 	default:

@@ -49,7 +49,7 @@ void part_reply_record(struct worker *w, struct link *l, const struct request_he
 {
 	/* If the reply finds no memory, the client must learn that the transaction has run. */
 	const unsigned command = head->command == COMMAND_mget ? COMMAND_mget : COMMAND_shard_exec;
-	const struct exec x = { .cmd = &command_table[command], .is_part = true };
+	struct exec x = { .cmd = &command_table[command], .is_part = true };
 	const struct buf own = w->reply;
 	w->reply = replies;
 	w->running = replies.len > 0 ? &x : NULL;

@@ -37,6 +37,21 @@ void blob_count(struct worker *w)
 	w->shard.reply_bytes = bytes;
 }
 
+bool blob_verify(const struct shard *sh, const struct link_position *pos,
+		 void (*visit)(const void *block, void *arg), void *arg)
+{
+	const struct blob *last = NULL;
+	uint64_t bytes = 0;
+	for (const struct blob *b = pos->blob_first; b != NULL; last = b, b = b->next) {
+		const uint64_t usable = arena_block_bytes(sh, b);
+		bytes += usable;
+		if (usable < sizeof(*b) || b->len > usable - sizeof(*b) || bytes > pos->blob_bytes)
+			return false;
+		visit(b, arg);
+	}
+	return bytes == pos->blob_bytes && last == pos->blob_last;
+}
+
 void blob_note_recent(struct worker *w, uint64_t bytes)
 {
 	if (bytes < w->page->claim.recent_bytes / 2)

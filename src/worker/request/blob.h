@@ -13,6 +13,9 @@ void blob_set_end(struct blob *b, uint64_t ring_end);
 void blob_collect(struct worker *w, struct link *l, bool all);
 /* Bytes of blobs that the proxy has not seen yet, and of loans beyond what it may have. */
 uint64_t blob_unread_bytes(const struct link *l, const struct link_position *pos);
+/* Visits the link's blobs in an arena that may be corrupt. Returns false if their list is. */
+bool blob_verify(const struct shard *sh, const struct link_position *pos,
+		 void (*visit)(const void *block, void *arg), void *arg);
 /* Sets shard.reply_bytes; after a start. */
 void blob_count(struct worker *w);
 /* Tells the supervisor that `bytes` of the arena hold no data for a moment: blobs, or blocks that

@@ -71,6 +71,21 @@ static bool has_room(struct worker *w, const struct link *l)
 	return reply_has_room(w, l, sizeof(struct reply_blob));
 }
 
+bool messages_verify(const struct shard *sh, const struct link_backlog *b,
+		     void (*visit)(const void *block, void *arg), void *arg)
+{
+	const struct waiting *last = NULL;
+	uint64_t bytes = 0;
+	for (const struct waiting *m = b->first; m != NULL; last = m, m = m->next) {
+		const uint64_t usable = arena_block_bytes(sh, m);
+		bytes += usable;
+		if (usable < sizeof(*m) || m->len > usable - sizeof(*m) || bytes > b->bytes)
+			return false;
+		visit(m, arg);
+	}
+	return bytes == b->bytes && last == b->last;
+}
+
 /* ---- sending ---- */
 
 /* memory_allows() ignores the heap for a small block, but many small messages can fill it. */

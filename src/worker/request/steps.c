@@ -176,8 +176,7 @@ bool serve_keeps_expired(const struct worker *w, const struct exec *x)
 	       is_replica_read(x);
 }
 
-void serve_mark_open(struct worker *w, const struct link *l, uint64_t position,
-		     const struct exec *x)
+void serve_mark_open(struct worker *w, const struct link *l, uint64_t position, struct exec *x)
 {
 	w->running = x;
 	w->page->open_position = position;

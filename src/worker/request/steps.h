@@ -35,8 +35,7 @@ bool serve_keeps_expired(const struct worker *w, const struct exec *x);
 /* What the next transaction changes, it changes in this request. */
 void serve_set_origin(struct worker *w, const struct request_head *head);
 /* From here on a crash is this request's. */
-void serve_mark_open(struct worker *w, const struct link *l, uint64_t position,
-		     const struct exec *x);
+void serve_mark_open(struct worker *w, const struct link *l, uint64_t position, struct exec *x);
 /* In the open transaction: writes w->reply as the record's reply, with `flags` (enum reply_flag),
  * and moves the positions behind it. Returns the time that it took, in us. */
 uint32_t serve_record(struct worker *w, struct link *l, const struct request_head *head,

@@ -88,7 +88,7 @@ bool causal_has_leftovers(const struct mesh *m)
 bool causal_is_stalled(const struct mesh *m)
 {
 	return m->causal != NULL && m->causal->round.stage != ROUND_IDLE &&
-	       m->now.mono_us > m->causal->round.begun_us + STALL_US;
+	       m->now.mono_us > m->causal->round.begun_us + stall_limit_us(m);
 }
 
 /* ---- the end of a round ---- */
@@ -122,6 +122,33 @@ void causal_on_shard_cut(struct mesh *m, struct worker_channel *channel, uint64_
 	round->unanswered &= ~(1ull << channel->shard);
 	if (round->unanswered == 0)
 		complete(m);
+}
+
+/* Without running writes, the ends of the backlogs are a cut. The crashed shard may have merged a
+ * round that it never reported, so its writes may depend on anything that was safe. This node may
+ * never merge the rest of that, and a peer would wait for it for as long as the link lasts. */
+bool causal_send_final_cut(struct mesh *m)
+{
+	struct causal *c = m->causal;
+	struct round *round = &c->round;
+	if (round->stage != ROUND_ABANDONED || !c->gate.has_looked ||
+	    c->gate.state != MESH_GATE_OPEN || gate_is_inconsistent(m))
+		return false;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct vector *fed = stored_get(&m->partition[p].fed);
+		stored_join(&round->cut[p], stored_get(&m->partition[p].applied));
+		stored_join(&round->cut[p], stored_get(&c->pending.safe.of[p]));
+		for (const struct span *s = fed->span; s < fed->span + fed->count; s++) {
+			if (span_covers(s, m->partition[p].own_last))
+				stored_add(&round->cut[p], s);
+		}
+	}
+	round->stale = round->changed = partset_all();
+	for (unsigned i = 0; i < m->self.shards; i++)
+		round->position[i] = m->channel[i].scanned;
+	for (unsigned i = 0; i < m->links; i++)
+		cuts_send(m, m->link[i], false);
+	return true;
 }
 
 void causal_on_declined(struct mesh *m, struct wire *in)

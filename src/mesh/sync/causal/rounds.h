@@ -18,5 +18,9 @@ bool causal_has_leftovers(const struct mesh *m);
 /* Strong mode: returns true if the next write would start a round at once. */
 bool causal_awaits_writes(struct mesh *m);
 bool causal_is_stalled(const struct mesh *m);
+/* Causal mode: sends the last writes of a node whose crashed shard prevents any round.
+ * No shard may write any more, and the backlogs must have been scanned. Returns false if there is
+ * no consistent cut. Otherwise the links must end before the next round. */
+bool causal_send_final_cut(struct mesh *m);
 
 #endif

@@ -1,0 +1,198 @@
+"""What follows a worker's crash: `worker-crash = verify`, the handover, and the quarantine on peers (ADR 125).
+
+tests/sim/test_crash.c checks the handover's deadlines, and tests/model/test_store_damage.c the check of the arena.
+"""
+import contextlib
+import mmap
+import os
+import re
+import signal
+from pathlib import Path
+
+import pytest
+
+import harness
+from harness import await_event, long_or_short, resp
+from test_failover import Counter, ask, await_spread, call, connection, owner_of, primary_of, try_call
+
+CRASH = ("SIGSEGV", "WORKERLOST", "quarantine")
+OPTIONS = {"core_dump": "no", "enable_debug_command": "yes"}
+
+
+def crash(node, shard=0, sig=signal.SIGSEGV):
+    """Returns how the successor has started."""
+    return node.await_successor(node.kill("worker", shard, sig)[0])["start"]
+
+
+def overwrite(node, old, new):
+    """Changes bytes in the arena of a node with one shard, as a stray write would."""
+    path = next(fd for fd in Path(f"/proc/{node.process.pid}/fd").iterdir() if re.match("/memfd:.*arena", os.path.realpath(fd)))
+    path.chmod(0o600)
+    with open(path, "r+b") as file, mmap.mmap(file.fileno(), 0) as arena:
+        at, end = -1, 0
+        while at < 0:
+            begin = os.lseek(file.fileno(), end, os.SEEK_DATA)
+            end = os.lseek(file.fileno(), begin, os.SEEK_HOLE)
+            at = arena.find(old, begin, end)
+        arena[at:at + len(new)] = new
+
+
+def test_a_cache_keeps_its_keys_once(make_cluster):
+    node = make_cluster(shards=1, appendonly="no", **OPTIONS)
+    node.expect_errors(*CRASH, "crashed again", "COLD START")
+    client = node.client()
+    assert client.config_get("worker-crash") == {"worker-crash": "reload"}
+    client.config_set("worker-crash", "verify")
+    client.mset({"key": "kept", "large": "x" * (8 << 20)})
+    sha = client.script_load("return 7")
+    with connection(node.port) as link, connection(node.port) as reader:
+        reader.send_command("GETEX", "large")  # its reply waits in the arena
+        assert reader.can_read(60)
+        for words in (["MULTI"], ["SET", "key", "undone"], ["DEBUG", "SEGFAULT"]):
+            ask(link, *words)
+        assert "WORKERLOST" in ask(link, "EXEC")
+        assert len(reader.read_response()) == 8 << 20
+    node.await_all_up()
+    assert (node.slot("worker", 0)["start"], client.get("key"), client.evalsha(sha, 0)) == ("verify", "kept", 7)
+    assert "'debug|segfault'" in node.ctl("crash", "show", "1")
+    assert crash(node, sig=signal.SIGKILL) == "warm"
+    assert (crash(node), client.dbsize()) == ("cold", 0)
+
+
+def test_a_corrupt_arena_is_reloaded(make_cluster):
+    node = make_cluster(shards=1, appendonly="yes", worker_crash="verify", **OPTIONS)
+    node.expect_errors(*CRASH, "cannot be kept")
+    call(node, "SET", "a key to damage", "value")
+    overwrite(node, b"a key to damage", b"another")
+    assert (crash(node), call(node, "GET", "a key to damage")) == ("cold", "value")
+    assert "wrong partition" in node.log()
+
+
+def test_a_forbidden_system_call_is_never_verified(make_cluster):
+    node = make_cluster(shards=1, appendonly="yes", worker_crash="verify", **OPTIONS)
+    node.expect_errors("SIGSYS")
+    assert crash(node, sig=signal.SIGSYS) == "cold"
+
+
+@pytest.mark.parametrize("number", range(long_or_short(40, 2)))
+def test_verify_in_the_middle_of_a_request(make_cluster, number):
+    node = make_cluster(shards=2, proxies=2, appendonly=("no", "yes")[number % 2], worker_crash="verify", **OPTIONS)
+    node.expect_errors(*CRASH)
+    load = node.load(clients=20, probes=1, fill=5000, crashing=1, patience=60, mix="set=3,get=3,incr=3").await_running()
+    slot = node.slot("worker", 1)
+    harness.step_kill("--pid", slot["pid"], "--shard", 1, "--steps", harness.seeded().randrange(1500) + 40 * number,
+                      "--signal", int(signal.SIGSEGV))
+    assert node.await_successor(slot)["start"] == "verify"
+    load.await_progress(20)
+    load.stop_clean()
+
+
+@pytest.mark.parametrize("is_script", [False, True])
+def test_the_quarantine_recognizes_a_request_by_its_part_on_another_shard(make_cluster, is_script):
+    node = make_cluster(shards=2, appendonly="no", worker_crash="verify", **OPTIONS)
+    node.expect_errors(*CRASH)
+    near, far = node.keys_on(0, 1)[0], node.keys_on(1, 1)[0]
+    request = ("EVAL", "return redis.call('MSET', KEYS[2], 1)", 2, near, far) if is_script else ("MSET", near, 1, far, 1)
+    slot = node.slot("worker", 1)
+    with harness.step_kill_in_background("--pid", slot["pid"], "--at", node.function_address("worker", 1, "run_mset"),
+                                         "--steps", 0, "--signal", int(signal.SIGSEGV)):
+        await_event("the worker crashes", lambda: call(node, *request) and node.pid("worker", 1) != slot["pid"])
+    node.await_successor(slot)
+    node.ctl("quarantine", "add", re.search(r"fingerprint +(\w+)", node.ctl("crash", "show", "1"))[1])
+    await_event("it is refused", lambda: call(node, *request).startswith("QUARANTINED"))
+
+
+# ---- clusters ----
+
+MODES = {
+    "primary": {"writers": "primary"},
+    "cluster": {"writers": "primary", "cluster_enabled": "yes"},
+    "causal": {"writers": "primary", "consistency": "causal"},
+    "strong": {"consistency": "strong"},
+}
+
+
+@contextlib.contextmanager
+def stalled_syncs(node):
+    """A shard cannot finish reloading meanwhile, as if it were very large."""
+    with open(node.environment["BULKHEAD_DISK_STATE"], "r+b", buffering=0) as state:
+        os.pwrite(state.fileno(), b"s", 0)
+        try:
+            yield
+        finally:
+            os.pwrite(state.fileno(), b"g", 0)
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_a_reloading_primary_hands_over_and_releases_its_clients(make_mesh, tmp_path, mode):
+    mesh = make_mesh([2, 2, 2], start=False, shard_timeout_ms=0, **MODES[mode], **OPTIONS)
+    for node in mesh:
+        state = tmp_path / f"disk{node.node_id}"
+        state.write_text("g")
+        node.environment = {"LD_PRELOAD": str(harness.TOOLS / "stalled_disk.so"), "BULKHEAD_DISK_STATE": str(state),
+                            "BULKHEAD_FAULTY_DIR": str(node.directory)}
+    mesh.start()
+    key = mesh[0].keys_on(0, 1)[0]
+    if mode == "cluster":
+        await_spread(mesh)
+    old = owner_of(mesh, key) if mode == "cluster" else primary_of(mesh)
+    old.expect_errors(*CRASH, "WAL of shard")
+    counter = Counter(mesh, key)
+    counter.await_progress()
+    with old.connect() as blocked, old.connect() as queued:
+        blocked.sendall(resp("BLPOP", f"{{{key}}}list", 0))
+        await_event("it blocks", lambda: "blocked_clients:1" in call(old, "INFO", "clients"))
+        with stalled_syncs(old):
+            counter.await_progress()
+            before = old.kill("worker", 0, signal.SIGSEGV)[0]
+            await_event("the worker is gone", lambda: old.pid("worker", 0) != before["pid"])
+            with contextlib.suppress(ConnectionError):
+                queued.sendall(resp("SET", f"{{{key}}}queued", 1))
+            for client in (blocked, queued):
+                with contextlib.suppress(ConnectionError):
+                    assert client.recv(1) in (b"", b"-")
+            counter.await_progress()
+            assert "a shard is recovering from a crash" in old.log() and old.slot("worker", 0)["state"] != "up"
+    old.await_successor(before)
+    counter.await_progress()
+    counter.runs = False
+    counter.join()
+    # On a loaded machine the handover can miss its deadline, and is then a failover.
+    if mode == "strong" or not any("(failover" in node.log() for node in mesh):
+        assert counter.numbers == sorted(set(counter.numbers))
+
+
+def is_quarantined(node):
+    return "debug|segfault" in node.ctl("quarantine", "list")
+
+
+def test_peers_refuse_the_request_that_crashed_a_node(make_mesh):
+    first, second, third = mesh = make_mesh([1, 2, 1], **OPTIONS)
+    for node in mesh:
+        node.expect_errors(*CRASH)
+    assert "WORKERLOST" in call(first, "DEBUG", "SEGFAULT", 0)
+    for peer in (second, third):
+        await_event("the peer's proxy knows", lambda: "quarantined_requests:1" in call(peer, "INFO", "everything"))
+        assert call(peer, "DEBUG", "SEGFAULT", 0).startswith("QUARANTINED") and is_quarantined(peer)
+    # The report is repeated on new links: a restarted peer learns it again, and an operator's decision stands.
+    second.ctl("quarantine", "clear")
+    assert third.stop() == 0
+    first.ctl("restart", "gossip")
+    third.start()
+    await_event("the restarted peer knows", lambda: is_quarantined(third))
+    await_event("the node writes", lambda: try_call(first, "SET", "later", 1) == "OK")
+    await_event("the write arrives", lambda: call(second, "GET", "later") == "1")
+    assert not is_quarantined(second)
+
+
+def test_a_signal_from_outside_blames_no_request(make_mesh):
+    first, second = make_mesh([1, 1], busy_reply_threshold=10, **OPTIONS)
+    first.expect_errors(*CRASH)
+    with connection(first.port) as link:
+        link.send_command("EVAL", "while true do end", 0)
+        await_event("the script runs", lambda: str(call(first, "SET", "probe", 1)).startswith("BUSY"))
+        assert crash(first) == "cold"
+    assert "'eval'" in first.ctl("crash", "show", "1")
+    await_event("the node writes", lambda: try_call(first, "SET", "later", 1) == "OK")
+    await_event("the write arrives", lambda: call(second, "GET", "later") == "1")
+    assert "eval" not in second.ctl("quarantine", "list")

@@ -1,0 +1,311 @@
+/* A primary's worker crashes, in every mode with one writer per key (ADR 125). SEED, ROUNDS and
+ * VERBOSE_SIM work as in test_sim.c.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/mesh/culprits.h"
+#include "../unit/test_base.h"
+#include "../unit/test_child.h"
+#include "causal.h"
+#include "moves.h"
+#include "primary.h"
+#include "strong.h"
+#include "suite.h"
+
+enum mode { SOLE, CLUSTER, FACTOR, CAUSAL, CAUSAL_CLUSTER, STRONG, STRONG_CLUSTER, MODES };
+enum { LONG_SEEDS = 2000, BURSTS = 30, LONG_LIMIT_S = 4 * 3600 };
+enum { SMALL = 1 << 20, LARGE = 1 << 30 };
+
+static void set_mode(enum mode mode)
+{
+	const bool is_cluster = mode == CLUSTER || mode == CAUSAL_CLUSTER || mode == STRONG_CLUSTER;
+	sim.consistency_wait_ms = 5000;
+	sim.factor = mode == FACTOR ? 2 : 0;
+	if (mode == CAUSAL || mode == CAUSAL_CLUSTER)
+		causal_enable(true);
+	if (mode >= STRONG)
+		strong_enable();
+	else
+		primary_enable(is_cluster);
+	primaries.is_cluster = is_cluster;
+}
+
+static struct node *writer_of(unsigned tag)
+{
+	struct node *n = sim.is_strong ? strong_primary() : primary_of(tag);
+	return n != NULL && workload_admits(n, tag) ? n : NULL;
+}
+
+/* Returns the primary of tag 0. */
+static struct node *start(enum mode mode)
+{
+	sim_init(1, 3);
+	sim.tags = 4;
+	set_mode(mode);
+	sim_start();
+	sim_run(4 * SECOND);
+	ck_assert_ptr_nonnull(writer_of(0));
+	return writer_of(0);
+}
+
+static void finish(void)
+{
+	faults_heal();
+	if (sim.is_strong)
+		strong_check_end();
+	else if (sim.factor != 0)
+		moves_check_convergence();
+	else
+		check_convergence();
+	liveness_check();
+	sim_finish();
+}
+
+static void crash(struct worker *w, uint64_t bytes, bool reloads, uint64_t for_us)
+{
+	sim_trace("node %u: worker %u crashes", w->node->id, w->h.sh.index);
+	if (reloads)
+		disk_reload(w, LOSE_NOTHING, for_us);
+	else
+		worker_kill(w, for_us);
+	w->h.sh.page->stats.used_memory_dataset = bytes;
+	w->h.sh.page->is_recovering = true;
+	w->node->step_us = w->node->due_us = sim.now_us;
+}
+
+static struct worker *worker_of_tag(struct node *n)
+{
+	return node_worker(n, sim.tag[0].partition);
+}
+
+static void write_all_tags(uint64_t written_us[TAGS_MAX])
+{
+	for (unsigned tag = 0; tag < sim.tags; tag++) {
+		struct node *n = writer_of(tag);
+		if (n != NULL) {
+			(void)workload_increment(n, tag);
+			written_us[tag] = sim.now_us;
+		}
+	}
+}
+
+/* Returns the longest time for which some tag took no write. The last writes are still unsent. */
+static uint64_t write_for(uint64_t us)
+{
+	uint64_t written_us[TAGS_MAX], longest_us = 0;
+	for (unsigned tag = 0; tag < TAGS_MAX; tag++)
+		written_us[tag] = sim.now_us;
+	for (const uint64_t end_us = sim.now_us + us; sim.now_us < end_us;) {
+		sim_run(37 * MS);
+		for (unsigned tag = 0; tag < sim.tags; tag++) {
+			if (sim.now_us - written_us[tag] > longest_us)
+				longest_us = sim.now_us - written_us[tag];
+		}
+		write_all_tags(written_us);
+	}
+	return longest_us;
+}
+
+/* Without a failover, each write is checked for having all earlier ones on its node. */
+START_TEST(test_crash_of_a_large_shard_hands_over_at_once)
+{
+	for (unsigned i = 0; i < 2 * MODES; i++) {
+		struct node *old = start(i / 2);
+		(void)write_for(100 * MS);
+		crash(worker_of_tag(old), LARGE, i % 2, 3600 * SECOND);
+		const uint64_t pause_us = write_for(500 * MS);
+		ck_assert_msg(pause_us < 100 * MS, "case %u: %" PRIu64 " us", i, pause_us);
+		ck_assert_msg(sim.is_strong ? sim.now_us - strong.replied_us < 100 * MS
+					    : primaries.failovers == 0,
+			      "case %u", i);
+		ck_assert_uint_eq(mesh_routes(old->mesh)->abandoned_shards,
+				  1u << worker_of_tag(old)->h.sh.index);
+		faults_heal();
+		ck_assert_uint_lt(write_for(1500 * MS), 300 * MS);
+		ck_assert_uint_eq(mesh_routes(old->mesh)->abandoned_shards, 0);
+		finish();
+	}
+}
+END_TEST
+
+/* It returns before, during and long after the handover that its slowness would cause. */
+START_TEST(test_crash_of_a_small_shard_is_waited_for_briefly)
+{
+	static const uint64_t recovery_ms[] = { 20, 240, 280, 302, 60000 };
+	for (unsigned i = 0; i < MODES * COUNT_OF(recovery_ms); i++) {
+		struct node *old = start(i % MODES);
+		(void)write_for(100 * MS);
+		crash(worker_of_tag(old), SMALL, true, recovery_ms[i / MODES] * MS);
+		const uint64_t pause_us = write_for(SECOND);
+		ck_assert_msg(pause_us < 800 * MS, "case %u: %" PRIu64 " us", i, pause_us);
+		ck_assert_msg(i >= MODES || writer_of(0) == old, "case %u", i);
+		sim_finish();
+	}
+}
+END_TEST
+
+/* The last write may leave only once it is durable, and the worker has not reported it. */
+static void crash_before_an_fsync(void)
+{
+	struct node *old = start(SOLE);
+	old->fsyncs_always = true;
+	node_configure(old);
+	(void)workload_increment(old, 0);
+	crash(worker_of_tag(old), LARGE, false, 3600 * SECOND);
+	old->fsync_us = sim.now_us + 150 * MS;
+	ck_assert_uint_lt(write_for(500 * MS), 300 * MS);
+	ck_assert_uint_eq(primaries.failovers, 0);
+	finish();
+}
+
+/* No successor starts, so the last write is never published. */
+static void crash_before_publishing(void)
+{
+	struct node *old = start(SOLE);
+	struct replica_words *words = &worker_of_tag(old)->h.sh.page->replica;
+	const uint64_t committed = words->committed;
+	(void)workload_increment(old, 0);
+	crash(worker_of_tag(old), LARGE, false, 3600 * SECOND);
+	words->committed = committed;
+	ck_assert_uint_lt(write_for(SECOND), 500 * MS);
+	ck_assert_uint_eq(primaries.failovers, 1);
+	finish();
+}
+
+START_TEST(test_crash_with_writes_that_cannot_leave)
+{
+	crash_before_an_fsync();
+	crash_before_publishing();
+}
+END_TEST
+
+START_TEST(test_crash_culprit_reaches_the_successor_before_clients)
+{
+	const struct culprit culprit = { .fingerprint = 7, .time_ms = 1, .command = "set" }, *heard;
+	for (unsigned is_confirmed = 0; is_confirmed < 2; is_confirmed++) {
+		struct node *old = start(SOLE);
+		mesh_set_culprits(old->mesh, &culprit, 1);
+		crash(worker_of_tag(old), LARGE, true, 3600 * SECOND);
+		ck_assert_uint_ge(write_for(100 * MS), 100 * MS);
+		EACH_NODE (n) {
+			ck_assert_uint_eq(mesh_peer_culprits(n->mesh, &heard), n != old);
+			ck_assert(n == old ||
+				  (heard->fingerprint == 7 && heard->node_id == old->id));
+			mesh_confirm_culprits(n->mesh, n != old && is_confirmed);
+		}
+		sim_run((is_confirmed ? 60 : 300) * MS);
+		ck_assert_ptr_nonnull(writer_of(0));
+		sim_finish();
+	}
+}
+END_TEST
+
+static void crash_a_writer(void)
+{
+	const unsigned tag = below(sim.tags);
+	EACH_NODE (n) {
+		if (primary_accepts(n, tag) && sim.now_us >= n->clock_safe_us &&
+		    !disk_is_between_parts(n)) {
+			struct worker *w = &n->worker[below(n->shards)];
+			const uint64_t bytes = one_in(4) ? SMALL : LARGE;
+			const bool reloads = one_in(2);
+			crash(w, bytes, reloads, below(one_in(2) ? 20 : 3000) * MS);
+			return;
+		}
+	}
+}
+
+static void run_seed(uint64_t seed)
+{
+	sim_init(seed, 3 + (unsigned)(seed % 3));
+	faults_configure();
+	set_mode(seed % MODES);
+	sim_start();
+	sim_run(2 * SECOND);
+	for (unsigned burst = 0; burst < BURSTS; burst++) {
+		if (one_in(6))
+			faults_inject();
+		/* Without a seed, a node that loses its disk would found a cluster of its own. */
+		sim.node->listed |= 2;
+		node_configure(sim.node);
+		for (unsigned left = 40; left > 0; left--) {
+			struct node *n = &sim.node[below(sim.nodes)];
+			workload_random(n);
+			if (sim.is_strong)
+				strong_read(n, below(sim.tags));
+			if (one_in(100))
+				crash_a_writer();
+			sim_run(below(2 * MS));
+		}
+		sim_run(below(one_in(3) ? 1500 : 100) * MS);
+	}
+	finish();
+}
+
+START_TEST(test_crash_keeps_the_guarantees_under_faults)
+{
+	uint64_t first = 1, handovers = 0;
+	if (test_is_long())
+		rand_bytes(&first, sizeof(uint32_t));
+	first = sim_option("SEED", first);
+	uint64_t count = getenv("SEED") != NULL ? 1 : test_is_long() ? LONG_SEEDS : MODES;
+	count = sim_option("ROUNDS", count);
+	for (uint64_t seed = first; seed < first + count; seed++) {
+		run_seed(seed);
+		handovers += primaries.handovers;
+	}
+	printf("%" PRIu64 " seeds from %" PRIu64 ": %" PRIu64 " handovers\n", count, first,
+	       handovers);
+	fflush(stdout);
+	ck_assert(count < MODES || handovers > 0);
+}
+END_TEST
+
+#ifdef BH_FAULT
+#define COMPLAINT "concurrent writes without a failover"
+
+static const struct planted {
+	const char *rule;
+	void (*run)(void);
+} planted[] = {
+	{ "crash.unreported", crash_before_an_fsync },
+	{ "crash.backlog", crash_before_publishing },
+}, *bug;
+
+static void run_with_bug(void)
+{
+	sim_plant_bug(bug->rule, COMPLAINT);
+	bug->run();
+}
+
+START_TEST(test_crash_catches_planted_bugs)
+{
+	for (bug = planted; bug < planted + COUNT_OF(planted); bug++) {
+		struct child child = { 0 };
+		child_run(&child, run_with_bug);
+		ck_assert_msg(strstr(child.text, COMPLAINT) != NULL, "%s is not caught: %.500s",
+			      bug->rule, child.text);
+	}
+}
+END_TEST
+#endif
+
+int main(void)
+{
+	const struct test_entry tests[] = {
+		{ "test_crash_keeps_the_guarantees_under_faults",
+		  test_crash_keeps_the_guarantees_under_faults,
+		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		TEST_SLOW(test_crash_of_a_large_shard_hands_over_at_once),
+		TEST_SLOW(test_crash_of_a_small_shard_is_waited_for_briefly),
+		TEST_SLOW(test_crash_with_writes_that_cannot_leave),
+		TEST_SLOW(test_crash_culprit_reaches_the_successor_before_clients),
+#ifdef BH_FAULT
+		TEST_SLOW(test_crash_catches_planted_bugs),
+#endif
+	};
+	mem_keep_freed();
+	return run_sim_tests("crash", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));
+}
