@@ -300,6 +300,17 @@ def test_the_stream_is_the_same_on_every_proxy_and_costs_nothing_afterwards(star
     assert RawReplica(sockets[1][1], first.replid, first.offset).replid != first.replid
 
 
+def test_a_replica_follows_through_reshards(start, replica_of):
+    node = start("four_shards", appendonly="yes")
+    replica = replica_of(node)
+    await_caught_up(node, replica)
+    for count in 2, 4:
+        node.ctl("reshard", str(count))
+        call(node, "MSET", *(f"{count}-{i}" for i in range(40)))
+        assert_equal(node, replica)
+    assert syncs(node)[0] == 3
+
+
 def test_a_replica_resumes_after_each_warm_restart(start, replica_of):
     node = start("four_shards", appendonly="yes")
     node.expect_errors("signal", "SIGKILL", "SIGSEGV", "crash")
