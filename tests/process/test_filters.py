@@ -1,4 +1,5 @@
 """Filters under kills and restarts, in import, and beside the other features of a cluster."""
+import contextlib
 import sys
 
 import pytest
@@ -53,6 +54,23 @@ def test_a_filter_must_fit_into_node_memory(make_cluster):
     with pytest.raises(redis.ResponseError, match="Insufficient memory"):
         client.execute_command("BF.RESERVE", "k", 0.001, 500000000)
     assert client.dbsize() == 0
+
+
+@pytest.mark.parametrize("mode", [{"writers": "primary"}, {"consistency": "strong"}], ids=["primary", "strong"])
+def test_each_primary_continues_the_filters(make_mesh, mode):
+    mesh, rng, models = make_mesh([1, 1, 1], **mode), harness.seeded(), filter_model.samples()
+    commands, replies = [filter_model.with_key(key, model.creation) for key, model in models.items()], ["OK"] * len(models)
+    with contextlib.ExitStack() as stack:
+        wires = {node: stack.enter_context(contextlib.closing(Connection(node.port))) for node in mesh}
+        for turn in range(2):
+            primary = await_event("a node takes writes", lambda: next(
+                (node for node, wire in wires.items() if wire.any("BF.ADD", "probe", "x") in (0, 1)), None), every=0.05)
+            more = filter_model.random_steps(rng, models, 200)
+            assert wires[primary].pipeline(commands + more[0]) == replies + more[1]
+            assert wires.pop(primary)("WAIT", 2 - turn, 50000) == 2 - turn
+            commands, replies = [], []
+            if turn == 0:
+                assert primary.stop() == 0
 
 
 def test_a_member_without_peers_takes_filters_and_raises_its_version(make_mesh):
