@@ -24,7 +24,7 @@ static const struct script scripts[] = {
 	  RESULT("5"), NULL },
 	{ START(AB) "0 JSON.SET k $.b []; 1 JSON.ARRAPPEND k $.b 3"
 	  RESULT("{\"a\":1,\"b\":[]}"), NULL },
-	{ START(AB) "0 DEL k; 1 JSON.SET k $.a 2"
+	{ START(AB) "0 DEL k; 1 JSON.SET k $.a 2; 1>0; 0 JSON.GET k = nil"
 	  RESULT("nil"), "json.removed_stays_removed" },
 	{ START("[1]") "0 JSON.DEL k $[0]; 1 JSON.ARRAPPEND k $ 2"
 	  RESULT("nil"), NULL },
