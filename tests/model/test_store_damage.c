@@ -74,6 +74,14 @@ static void fill_large_values(void)
 	run_times("XADD stream IDMP producer id# * field #", 1, 40);
 	run_times("XGROUP CREATE stream group# 0", 1, 2);
 	run_times("XREADGROUP GROUP group1 consumer# COUNT 7 STREAMS stream >", 1, 4);
+	run_times("JSON.SET json $ {\"list\":[],\"text\":\"\"}", 1, 1);
+	run_times("JSON.SET json $.member# [#,true,\"text\"]", 1, 150);
+	run_times("JSON.ARRAPPEND json $.list {\"element\":#.5,\"other\":null}", 1, 100);
+	run_times("JSON.STRAPPEND json $.text \t\"one_more_piece_of_the_text_#\"", 1, 100);
+	run_times("BF.INSERT layers CAPACITY 4 ITEMS item#", 1, 40);
+	run_times("CF.INSERT pages CAPACITY 20000 ITEMS item#", 1, 40);
+	run_times("TOPK.RESERVE top 8", 1, 1);
+	run_times("TOPK.ADD top item#", 1, 20);
 	run_times("ZADD dead # member#", 1, 140);
 	run_times("UNLINK dead", 1, 1);
 	h.db = 1;

@@ -201,6 +201,8 @@ static bool check_items(struct verify *v, const struct dict_bucket *b, uint64_t 
 		void *item = dict_item(b, slot);
 		if (v->check->item != NULL && !v->check->item(item, v->check->arg))
 			return fail(v, "dict: an item is damaged");
+		if (v->type == NULL) /* the caller looks each item up */
+			continue;
 		uint64_t hash = v->type->hash(item);
 		if (dict_index_of(d->level, d->split, hash) != index)
 			return fail(v, "dict: an item is in the wrong bucket");
@@ -262,7 +264,8 @@ bool dict_verify(const struct dict *d, const struct dict_type *type, const struc
 	struct verify v = { .d = d, .type = type, .check = check != NULL ? check : &nothing };
 	bool is_good = check_shape(&v);
 	for (uint64_t i = 0; is_good && i < dict_buckets(d); i++) {
-		prefetch_ahead(d, i);
+		if (type != NULL)
+			prefetch_ahead(d, i);
 		is_good = check_chain(&v, i);
 	}
 	if (is_good && v.items != d->count)

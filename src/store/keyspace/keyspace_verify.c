@@ -192,6 +192,8 @@ static bool check_entry(void *item, void *arg)
 		a->expiring++;
 		if (entry_expire(e) == 0)
 			return fail(a, "an entry that expires never");
+		if (a->is_alive && !dict_holds(&a->ks->expires, entry_dict_type.hash(e), e))
+			return fail(a, "an entry that expires is not in the index");
 	}
 	if ((e->flags & ENTRY_POINTER) == 0)
 		return check_contents(a, e);
@@ -224,9 +226,12 @@ static bool check_subexpiring(void *item, void *arg)
 	return check_index(arg, item, ENTRY_FIELD_TTL);
 }
 
+/* A live expiry index is right if it has every expiring entry and no more items than that. So only
+ * its table is walked, which saves a cache miss per entry. */
 static bool check_keyspace(struct audit *a, const struct keyspace *ks)
 {
 	const struct dict_check keys = { claim_table, check_entry, a };
+	const struct dict_check table = { claim_table, NULL, a };
 	const struct dict_check expires = { claim_table, check_expiring, a };
 	const struct dict_check subexpires = { claim_table, check_subexpiring, a };
 	const char *why = NULL;
@@ -234,8 +239,9 @@ static bool check_keyspace(struct audit *a, const struct keyspace *ks)
 		return false;
 	a->ks = ks;
 	a->expiring = a->subexpiring = 0;
-	if (!dict_verify(&ks->keys, &entry_dict_type, &keys, &why) || !check_waiting(a) ||
-	    !dict_verify(&ks->expires, &entry_dict_type, &expires, &why) ||
+	if ((a->is_alive && !dict_verify(&ks->expires, NULL, &table, &why)) ||
+	    !dict_verify(&ks->keys, &entry_dict_type, &keys, &why) || !check_waiting(a) ||
+	    (!a->is_alive && !dict_verify(&ks->expires, &entry_dict_type, &expires, &why)) ||
 	    !dict_verify(&ks->subexpires, &entry_dict_type, &subexpires, &why))
 		return fail(a, why);
 	/* In the graveyard the indexes go first. */
