@@ -105,6 +105,7 @@ static void start_cold(struct worker *w)
 			tx_discard(&w->shard);
 		else
 			backlog_publish(&w->shard); /* a handover waits for it */
+		log_finish_predecessor(w);
 	}
 	worker_format(w);
 	atomic_store_explicit(&w->page->scripts_lost, w->shards > 1, memory_order_relaxed);

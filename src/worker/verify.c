@@ -12,6 +12,7 @@
 #include "crossshard/fence.h"
 #include "request/blob.h"
 #include "request/messages.h"
+#include "wal/log.h"
 
 /* A crash this soon after a check may come from corruption that the check has missed. */
 enum { PROBATION_MS = 10 * 60 * 1000 };
@@ -47,6 +48,7 @@ static const char *find_fault(struct worker *w, bool *ret_rolled_back)
 		return "the undo area is corrupt";
 	*ret_rolled_back = recovery == TX_RECOVERY_ROLLED_BACK;
 	backlog_publish(&w->shard); /* a handover waits for it */
+	log_finish_predecessor(w);
 	(void)keyspace_verify_with_progress(&w->shard, visit_replies, show_progress, w, &why);
 	return why;
 }

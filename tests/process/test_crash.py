@@ -3,6 +3,7 @@
 tests/sim/test_crash.c checks the handover's deadlines, and tests/model/test_store_damage.c the check of the arena.
 """
 import contextlib
+import ctypes
 import mmap
 import os
 import re
@@ -13,6 +14,7 @@ import pytest
 
 import harness
 from harness import await_event, long_or_short, resp
+from prerequisites import unavailable
 from test_failover import Counter, ask, await_spread, call, connection, owner_of, primary_of, try_call
 
 CRASH = ("SIGSEGV", "WORKERLOST", "quarantine")
@@ -102,6 +104,54 @@ def test_the_quarantine_recognizes_a_request_by_its_part_on_another_shard(make_c
     await_event("it is refused", lambda: call(node, *request).startswith("QUARANTINED"))
 
 
+def test_a_successor_does_not_wait_for_the_core_dump(make_cluster):
+    """A tracer holds the dumping thread before it exits, as a slow dump would."""
+    seize, resume, stop_at_exit, any_thread = 0x4206, 7, 0x40, 0x40000000
+    ptrace = ctypes.CDLL(None, use_errno=True).ptrace
+    ptrace.argtypes = [ctypes.c_long] * 4
+    node = make_cluster(shards=1, appendonly="yes", worker_stall_ms=600000, **OPTIONS)
+    node.expect_errors(*CRASH)
+    assert call(node, "INCR", "n") == 1
+    slot = node.slot("worker", 0)
+    if ptrace(seize, slot["pid"], 0, stop_at_exit) != 0:
+        unavailable(f"ptrace is not permitted on this machine: {os.strerror(ctypes.get_errno())}")
+    try:
+        os.kill(slot["pid"], signal.SIGSEGV)
+        while (status := os.waitpid(slot["pid"], any_thread)[1]) >> 16 == 0:
+            ptrace(resume, slot["pid"], 0, os.WSTOPSIG(status))
+        assert (node.await_successor(slot)["start"], call(node, "INCR", "n")) == ("cold", 2)
+        assert "SIGSEGV" in node.ctl("crash", "list")
+    finally:
+        ptrace(resume, slot["pid"], 0, 0)
+        os.waitpid(slot["pid"], any_thread)
+    await_event("it is reaped", lambda: harness.process_state(slot["pid"]) == "")
+
+
+@pytest.mark.parametrize("setting", ["reload", "verify"])
+def test_the_wal_is_synced_before_the_arena_is_emptied_or_verified(make_cluster, tmp_path, setting):
+    state = tmp_path / "disk"
+    state.write_text("g")
+    environment = {"LD_PRELOAD": str(harness.TOOLS / "stalled_disk.so"), "BULKHEAD_DISK_STATE": str(state),
+                   "BULKHEAD_FAULTY_DIR": str(tmp_path)}
+    node = make_cluster(shards=1, appendonly="yes", appendfsync="always", worker_crash=setting, environment=environment, **OPTIONS)
+    node.expect_errors(*CRASH, "WAL of shard")
+    assert call(node, "SET", "synced", 1) == "OK"
+
+    def written_files():
+        return sum(b"an unsynced key" in path.read_bytes() for path in node.directory.glob("**/shard-0/*.log"))
+    with connection(node.port) as link, stalled_syncs(node):
+        link.send_command("SET", "an unsynced key", 1)
+        await_event("the sync stalls", written_files)
+        before = node.kill("worker", 0, signal.SIGSEGV)[0]
+        await_event("the successor copies it to a new file", lambda: written_files() == 2)
+        assert "keys=2" in call(node, "INFO", "keyspace") and "verified the memory" not in node.log()
+    node.await_successor(before)
+    assert call(node, "INCR", "an unsynced key") == 2
+    assert node.stop() == 0
+    node.start_again()
+    assert call(node, "MGET", "synced", "an unsynced key") == ["1", "2"]
+
+
 # ---- clusters ----
 
 MODES = {
@@ -174,15 +224,21 @@ def test_peers_refuse_the_request_that_crashed_a_node(make_mesh):
     for peer in (second, third):
         await_event("the peer's proxy knows", lambda: "quarantined_requests:1" in call(peer, "INFO", "everything"))
         assert call(peer, "DEBUG", "SEGFAULT", 0).startswith("QUARANTINED") and is_quarantined(peer)
-    # The report is repeated on new links: a restarted peer learns it again, and an operator's decision stands.
-    second.ctl("quarantine", "clear")
+    # The report is repeated on new links: a restarted peer learns it again.
     assert third.stop() == 0
     first.ctl("restart", "gossip")
     third.start()
     await_event("the restarted peer knows", lambda: is_quarantined(third))
+    # One command clears it everywhere, and for good. Another operator's entry stays.
+    third.ctl("quarantine", "add", "00000000000000ab", "3600")
+    await_event("all have cleared it", lambda: second.ctl("quarantine", "clear") and
+                all("clear-quarantine" in node.log() for node in (first, third)))
+    assert not any(map(is_quarantined, mesh)) and "(operator)" in third.ctl("quarantine", "list")
+    assert third.stop() == 0
+    third.start()
     await_event("the node writes", lambda: try_call(first, "SET", "later", 1) == "OK")
-    await_event("the write arrives", lambda: call(second, "GET", "later") == "1")
-    assert not is_quarantined(second)
+    await_event("the write arrives", lambda: try_call(third, "GET", "later") == "1")
+    assert not is_quarantined(third)
 
 
 def test_a_signal_from_outside_blames_no_request(make_mesh):

@@ -181,6 +181,69 @@ START_TEST(test_crash_with_writes_that_cannot_leave)
 }
 END_TEST
 
+/* Shard 1 has synced a transaction and a later write. Shard 0 crashes before it learns of that, or
+ * before it has synced its own part. No successor starts. */
+START_TEST(test_crash_in_the_sync_of_a_transaction)
+{
+	for (unsigned is_final = 0; is_final < 2; is_final++) {
+		sim_init(1, 3);
+		set_mode(SOLE);
+		sim.node->fsyncs_always = true;
+		sim_start();
+		sim_run(4 * SECOND);
+		struct node *old = writer_of(0);
+		struct log_words *crashed = &old->worker[0].h.sh.page->log;
+		struct log_words *other = &old->worker[1].h.sh.page->log;
+		const unsigned first = workload_begin_cross_shard(old, 0, TAGS_MAX - 1, 0);
+		const unsigned later = workload_increment(old, TAGS_MAX - 1);
+		const uint64_t key = old->cross.key;
+		crashed->part[crashed->part_tail++] =
+			(struct log_part){ crashed->stable, crashed->end, key, 3, key };
+		crashed->synced = is_final ? crashed->end : crashed->stable;
+		other->stable = other->end;
+		other->synced_key = key;
+		other->open_key = UINT64_MAX;
+		crash(&old->worker[0], LARGE, false, 3600 * SECOND);
+		old->fsync_us = sim.now_us + 3600 * SECOND;
+		if (is_final) /* the checks take `stable` for what is durable */
+			old->fsyncs_always = false;
+		sim_run(5 * SECOND);
+		ck_assert(writer_of(0) != NULL && writer_of(0) != old);
+		for (unsigned write = first; write <= later; write++)
+			ck_assert_uint_eq(node_has(writer_of(0), write), is_final);
+		ck_assert_uint_eq(primaries.failovers, !is_final);
+		sim_finish();
+	}
+}
+END_TEST
+
+/* The peers are barred one by one, and then both. */
+START_TEST(test_crash_never_hands_over_to_a_barred_node)
+{
+	for (unsigned i = 0; i < 3 * MODES; i++) {
+		struct node *old = start(i / 3);
+		unsigned barred = i % 3 + 1;
+		EACH_NODE (n) {
+			if (n == old)
+				continue;
+			primaries.preferences[n->index].is_barred = barred & 1;
+			barred >>= 1;
+			node_configure(n);
+		}
+		sim_run(SECOND);
+		crash(worker_of_tag(old), LARGE, true, 3600 * SECOND);
+		for (unsigned step = 0; step < 8; step++) {
+			sim_run(500 * MS);
+			const struct node *n = writer_of(0);
+			ck_assert_msg(n != NULL ? !primaries.preferences[n->index].is_barred
+						: i % 3 == 2 || i / 3 == FACTOR,
+				      "case %u, step %u", i, step);
+		}
+		sim_finish();
+	}
+}
+END_TEST
+
 START_TEST(test_crash_culprit_reaches_the_successor_before_clients)
 {
 	const struct culprit culprit = { .fingerprint = 7, .time_ms = 1, .command = "set" }, *heard;
@@ -301,6 +364,8 @@ int main(void)
 		TEST_SLOW(test_crash_of_a_large_shard_hands_over_at_once),
 		TEST_SLOW(test_crash_of_a_small_shard_is_waited_for_briefly),
 		TEST_SLOW(test_crash_with_writes_that_cannot_leave),
+		TEST_SLOW(test_crash_in_the_sync_of_a_transaction),
+		TEST_SLOW(test_crash_never_hands_over_to_a_barred_node),
 		TEST_SLOW(test_crash_culprit_reaches_the_successor_before_clients),
 #ifdef BH_FAULT
 		TEST_SLOW(test_crash_catches_planted_bugs),

@@ -66,7 +66,7 @@ START_TEST(both_lists_are_kept)
 	ck_assert(lists(quarantine_list, "0000000000000def"));
 	add(2, 0xabc);
 	ck_assert(lists(quarantine_list, "0000000000000abc"));
-	ck_assert_uint_eq(quarantine_clear(sup, 0xdef), 1);
+	ck_assert_uint_eq(quarantine_clear(sup, 0xdef, false), 1);
 	next_supervisor();
 	ck_assert(lists(quarantine_list, "0000000000000abc"));
 	ck_assert(!lists(quarantine_list, "0000000000000def"));

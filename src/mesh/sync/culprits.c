@@ -23,7 +23,8 @@ void mesh_set_culprits(struct mesh *m, const struct culprit *list, size_t count)
 void culprits_send(const struct mesh *m, struct peer_link *l)
 {
 	const struct culprits *all = &m->culprits;
-	if (l->culprits_version == all->version || !version_is_in_use(m, PEER_VERSION_4))
+	if (all->own_count == 0 || l->culprits_version == all->version ||
+	    !version_is_in_use(m, PEER_VERSION_4))
 		return;
 	l->culprits_version = all->version;
 	struct buf *out = link_out(l);

@@ -23,6 +23,8 @@
 /* Most backlog bytes to pass in one step, sent or not. */
 enum { PASS_BYTES_MAX = 4 * WINDOW_BYTES };
 enum { BATCH_BYTES_MIN = CHUNK_BYTES / 16 };
+/* How long a transaction waits for a crashed shard's part once another node is the primary. */
+enum { RECOVERY_US = 60 * 1000 * 1000 };
 
 struct reader {
 	struct worker_channel *channel;
@@ -236,7 +238,8 @@ static bool may_split(const struct batch *b, struct reader *r)
 	struct cursor *c = r->cursor;
 	if (r->head.lsn >= r->durable_lsn)
 		return false;
-	if (c->blocked_us != 0 && elapsed_us(b->m, c->blocked_us) > STALL_US)
+	const uint64_t limit_us = b->m->crashes.abandoned_shards != 0 ? RECOVERY_US : STALL_US;
+	if (c->blocked_us != 0 && elapsed_us(b->m, c->blocked_us) > limit_us)
 		c->split_end = r->channel->committed;
 	return !has_sole_primary(b->m) || b->m->causal != NULL ||
 	       c->position < max_u64(c->live, c->split_end);
@@ -278,6 +281,40 @@ static void fill(struct batch *b)
 	} while (b->passed != before);
 }
 
+/* Returns true if a participant has found the transaction to be final (log/parts.h). The escrow's
+ * word does not count, because recovery may run such a part again. */
+static bool is_known_final(const struct mesh *m, const struct log_part *part)
+{
+	for (unsigned i = 0; i < m->self.shards && part->key == part->last_key; i++) {
+		const struct log_words *log = &m->channel[i].page->log;
+		if ((part->shards >> i & 1) && load_acquire(&log->synced_key) >= part->key &&
+		    load_acquire(&log->open_key) > part->key)
+			return m->escrow_key_bound == NULL || part->key > *m->escrow_key_bound;
+	}
+	return false;
+}
+
+/* A worker may crash before it learns that a transaction is final. Other shards have acknowledged
+ * later writes by then, which must not wait for its successor. */
+static uint64_t find_durable_lsn(const struct mesh *m, const struct worker_channel *channel)
+{
+	const struct log_words *log = &channel->page->log;
+	const uint64_t stable = channel_durable_lsn(channel);
+	if (!channel->crash.is_stopped)
+		return stable;
+	const uint64_t head = __atomic_load_n(&log->part_head, __ATOMIC_RELAXED);
+	const uint64_t tail = __atomic_load_n(&log->part_tail, __ATOMIC_RELAXED);
+	uint64_t lsn = stable;
+	for (uint64_t i = head; i < tail && i - head < LOG_PARTS_MAX; i++) {
+		const struct log_part part = log->part[i % LOG_PARTS_MAX];
+		if (part.end > load_acquire(&log->synced) || !is_known_final(m, &part))
+			break;
+		lsn = max_u64(lsn, part.end);
+	}
+	atomic_thread_fence(memory_order_acquire); /* a running worker overwrites the parts */
+	return channel->page->is_recovering ? lsn : stable;
+}
+
 void push_send(struct mesh *m, struct peer_link *l)
 {
 	struct reader reader[BH_SHARDS_MAX];
@@ -288,7 +325,7 @@ void push_send(struct mesh *m, struct peer_link *l)
 			.cursor = &l->push.cursor[i],
 			/* In strong mode a cut is whole anyway, and leaves before it is durable. */
 			.durable_lsn = m->consensus != NULL ? UINT64_MAX
-							    : channel_durable_lsn(&m->channel[i]),
+							    : find_durable_lsn(m, &m->channel[i]),
 			.sends_only_durable = channel_sends_only_durable(m, &m->channel[i]),
 		};
 	}

@@ -332,8 +332,11 @@ static void run_quarantine(struct admin_client *client, const struct words *args
 	} else if (is_word(args, 1, "add") && is_named && args->n <= 4) {
 		add_to_quarantine(client, args, fingerprint);
 	} else if (is_word(args, 1, "clear") && (args->n == 2 || (args->n == 3 && is_named))) {
-		uint32_t n = quarantine_clear(client->sup, fingerprint);
+		uint32_t n = quarantine_clear(client->sup, fingerprint, false);
+		char line[48];
 
+		snprintf(line, sizeof(line), "clear-quarantine %" PRIu64, fingerprint);
+		member_requests_tell_all(client, line);
 		log_info("quarantine: %u entries removed by an operator", n);
 		admin_out(client, "%u removed\n", n);
 		admin_end(client, 0);

@@ -7,11 +7,13 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/ipc/admin.h"
 
 #include "config/settings_sync.h"
 #include "gossip/cluster_status.h"
 #include "health/health.h"
+#include "process/crashes.h"
 #include "upgrade/upgrade.h"
 
 enum { RESERVATION_MS = 10000 };
@@ -126,6 +128,20 @@ static void run_rewrite(struct admin_client *client, const char *unused)
 	settings_sync_rewrite_for(client->sup, client->id);
 }
 
+/* ---- the quarantine ---- */
+
+static void run_clear_quarantine(struct admin_client *client, const char *number)
+{
+	uint64_t fingerprint;
+
+	if (!num_parse_u64(number, strlen(number), &fingerprint)) {
+		fail(client, EX_USAGE, "malformed request");
+		return;
+	}
+	(void)quarantine_clear(client->sup, fingerprint, true);
+	admin_end(client, 0);
+}
+
 /* ---- restarts ---- */
 
 static bool delays_restart(enum health_kind kind)
@@ -221,7 +237,7 @@ static const struct {
 	{ "check-set", run_check_set, false }, { "set", run_set, true },
 	{ "rewrite", run_rewrite, true },      { "reserve", run_reserve, false },
 	{ "release", run_release, false },     { "check-restart", run_check_restart, false },
-	{ "restart", run_restart, true },
+	{ "restart", run_restart, true },      { "clear-quarantine", run_clear_quarantine, true },
 };
 
 void member_commands_run(struct admin_client *client, const char *verb, const char *argument)

@@ -68,6 +68,30 @@ void member_requests_run(struct admin_client *client, uint32_t words, const char
 	}
 }
 
+void member_requests_tell_all(struct admin_client *client, const char *line)
+{
+	struct figure_source view;
+	const struct mesh_status *mesh = &view.status.mesh;
+
+	if (!client->sup->has_gossip)
+		return;
+	if (!cluster_status_read(client->sup, &view)) {
+		admin_err(client, "no other member was told: this node's gossip is not running\n");
+		return;
+	}
+	for (unsigned i = 0; i < mesh->peer_count && mesh->protocol >= PEER_VERSION_4; i++) {
+		const struct admin_peer to = { .node_id = mesh->peer[i].node_id };
+
+		if (!mesh->peer[i].is_member)
+			continue;
+		if (is_reachable(mesh, to.node_id))
+			admin_send_to_peer(client->sup, &to, REQUEST, line, strlen(line));
+		else
+			admin_err(client, "node %u is not connected; repeat the command there\n",
+				  to.node_id);
+	}
+}
+
 static void take_request(struct supervisor *sup, const struct admin_peer *from, char *line)
 {
 	const char *verb = strsep(&line, " ");

@@ -365,7 +365,7 @@ bool quarantine_add(struct supervisor *sup, uint64_t fingerprint, uint32_t secon
 	return true;
 }
 
-uint32_t quarantine_clear(struct supervisor *sup, uint64_t fingerprint)
+uint32_t quarantine_clear(struct supervisor *sup, uint64_t fingerprint, bool is_from_peer)
 {
 	uint64_t now_ms = clock_mono_ms();
 	uint32_t n = 0;
@@ -373,11 +373,18 @@ uint32_t quarantine_clear(struct supervisor *sup, uint64_t fingerprint)
 	for (uint32_t i = 0; i < QUARANTINE_MAX; i++) {
 		struct quarantined *q = &sup->crashes->quarantine[i];
 
-		if (q->fingerprint == 0 || (fingerprint != 0 && q->fingerprint != fingerprint))
+		if (q->fingerprint == 0 || (fingerprint != 0 && q->fingerprint != fingerprint) ||
+		    (is_from_peer && q->crashes == 0))
 			continue;
 		n += q->until_ms > now_ms;
 		q->until_ms = q->penalty_s = 0; /* peer_crash_ms stays */
 	}
+	for (uint32_t i = 0; i < CRASHES_MAX; i++) {
+		struct crash *c = &sup->crashes->ring[i].crash;
+
+		c->is_cleared |= fingerprint == 0 || c->request.fingerprint == fingerprint;
+	}
+	crashes_tell_peers(sup);
 	send_to_all(sup);
 	return n;
 }
@@ -400,7 +407,7 @@ static bool is_known(const struct crash_log *log, const struct crash *crash)
 /* A signal from outside interrupts whichever request happens to run, so that has to recur. */
 static bool is_culprit(const struct crash_log *log, const struct crash *c, uint64_t now_ms)
 {
-	return c->role == ROLE_WORKER && c->request.fingerprint != 0 &&
+	return c->role == ROLE_WORKER && c->request.fingerprint != 0 && !c->is_cleared &&
 	       now_ms - c->mono_ms <= QUARANTINE_WINDOW_MS &&
 	       (!c->is_external || crashes_of(log, c->request.fingerprint, now_ms) >= 2);
 }
@@ -422,7 +429,7 @@ void crashes_tell_peers(struct supervisor *sup)
 					    .time_ms = c->time_ms };
 		memcpy(list[n++].command, c->request.command, sizeof(list->command));
 	}
-	if (n > 0 && sup->has_gossip)
+	if (sup->has_gossip)
 		roles_broadcast(sup, ROLE_GOSSIP, CONTROL_CULPRITS, list, n * sizeof(*list), -1);
 }
 

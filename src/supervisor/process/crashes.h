@@ -29,6 +29,7 @@ struct crash {
 	int signal, exit_code; /* signal 0: it exited */
 	bool is_core_dumped;
 	bool is_external;             /* another process has sent the signal */
+	bool is_cleared;              /* by `quarantine clear`: peers are no longer told */
 	uint32_t phase;               /* enum crash_phase when it died */
 	struct crash_request request; /* fingerprint 0: none was running */
 	char cause[96];
@@ -67,7 +68,8 @@ void quarantine_list(const struct supervisor *sup, struct buf *out);
 void quarantine_take_culprits(struct slot *gossip, const struct control_message *msg);
 /* Refuses a fingerprint for `seconds` on all shards; false if the list is full. */
 bool quarantine_add(struct supervisor *sup, uint64_t fingerprint, uint32_t seconds);
-/* Removes one fingerprint, or all with 0. Returns how many. */
-uint32_t quarantine_clear(struct supervisor *sup, uint64_t fingerprint);
+/* Removes one fingerprint, or all with 0. Returns how many. A peer cannot remove what this node's
+ * operator has added. */
+uint32_t quarantine_clear(struct supervisor *sup, uint64_t fingerprint, bool is_from_peer);
 
 #endif

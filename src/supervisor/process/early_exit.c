@@ -5,6 +5,8 @@
  *
  * A thread in a system call on a stalled disk cannot exit, and keeps the descriptors open. The
  * missing heartbeat is the hint then, and the proof is proc_is_stuck_exiting().
+ *
+ * So does a core dump. The panic mark is its hint, and proc_is_dumping_core() the proof.
  */
 #include "process/early_exit.h"
 
@@ -99,10 +101,24 @@ bool early_exit_has_stuck(const struct slot *slot)
 	       early_exit_is_unreaped(slot->early_exit.stuck_pid);
 }
 
+/* There is no exit status yet, so the signal is taken from the panic mark. */
+static bool read_dump(const struct slot *slot, siginfo_t *ret)
+{
+	const uint32_t mark = slot->crashpage->panicked;
+
+	*ret = (siginfo_t){ .si_code = slot->sup->settings.core_dump ? CLD_DUMPED : CLD_KILLED };
+	ret->si_status = mark < NSIG ? (int)mark : SIGABRT;
+	return slot->role == ROLE_WORKER && mark != 0 && proc_is_dumping_core(slot->pid);
+}
+
 void early_exit_check_stuck(struct slot *slot)
 {
 	siginfo_t info;
 
+	if (!slot->sup->is_stopping && read_dump(slot, &info) && reap_later(slot->sup, slot->pid)) {
+		slot->early_exit.on_ended(slot, &info);
+		return;
+	}
 	if (slot->sup->is_stopping || !read_end(slot, proc_is_stuck_exiting, &info) ||
 	    !reap_later(slot->sup, slot->pid))
 		return;

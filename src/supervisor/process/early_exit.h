@@ -27,8 +27,8 @@ void early_exit_watch(struct slot *worker);
 /* For a proxy, which closes its control socket just before a clean exit. */
 void early_exit_watch_channel(struct slot *slot);
 
-/* Reports the end of a process that only a stalled disk keeps from exiting. Call while it has no
- * heartbeat. */
+/* Reports the end of a process that only a stalled disk or its core dump keeps from exiting. Call
+ * while it has no heartbeat, or a panic mark. */
 void early_exit_check_stuck(struct slot *slot);
 
 /* Returns true while such a process of this slot exists. It may still change its files. */

@@ -133,7 +133,7 @@ static void check(struct slot *slot, uint32_t elapsed_ms)
 		check_beat(slot, has_beaten, elapsed_ms);
 	if (slot->role == ROLE_WORKER)
 		roles_announce_shard(slot);
-	if (!has_beaten && slot->pid != 0)
+	if (slot->pid != 0 && (!has_beaten || slot->crashpage->panicked != 0))
 		early_exit_check_stuck(slot);
 }
 

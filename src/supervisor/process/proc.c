@@ -25,7 +25,7 @@ enum {
 	STAT_EXIT_CODE = 52,
 	STAT_FIELDS,
 };
-enum { PF_EXITING = 4 };
+enum { PF_EXITING = 4, PF_DUMPCORE = 0x200, PF_SIGNALED = 0x400 };
 
 struct task_stat {
 	char state;
@@ -121,6 +121,22 @@ bool proc_has_exited(pid_t pid, int *ret_status)
 		return false;
 	*ret_status = (int)stat.field[STAT_EXIT_CODE];
 	return true;
+}
+
+bool proc_is_dumping_core(pid_t pid)
+{
+	pid_t threads[THREADS_MAX];
+	const int n = list_threads(pid, threads);
+	struct task_stat stat;
+	bool has_dumper = false;
+
+	for (int i = 0; i < n; i++) {
+		if (!read_stat(pid, threads[i], &stat) || stat.field[STAT_THREADS] != n ||
+		    stat.field[STAT_PARENT] != getpid() || !(stat.field[STAT_FLAGS] & PF_SIGNALED))
+			return false;
+		has_dumper |= (stat.field[STAT_FLAGS] & (PF_DUMPCORE | PF_EXITING)) == PF_DUMPCORE;
+	}
+	return has_dumper;
 }
 
 /* The end of a process marks all its threads with SIGKILL before the main thread becomes a zombie.

@@ -22,4 +22,8 @@ bool proc_has_exited(pid_t pid, int *ret_status);
  * *ret_status is as above. */
 bool proc_is_stuck_exiting(pid_t pid, int *ret_status);
 
+/* Returns true if `pid`, an unreaped child, has begun to dump core, and all its threads have taken
+ * the fatal signal: then none runs program code or a system call again. */
+bool proc_is_dumping_core(pid_t pid);
+
 #endif

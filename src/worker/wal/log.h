@@ -9,6 +9,9 @@ void log_prepare(struct worker *w);
 void log_apply_settings(struct worker *w);
 /* Before the page is touched: waits until nobody else writes the log. */
 void log_lock(struct worker *w);
+/* After a crash and its rollback, before anything that takes time in proportion to the data: with
+ * appendfsync always, tries to make the last writes final. Other shards and peers wait for that. */
+void log_finish_predecessor(struct worker *w);
 /* A successor whose arena is in order goes on with its predecessor's files. */
 void log_resume(struct worker *w);
 /* Fills the empty arena. False: there is no log, or a new one that has not got this shard's data

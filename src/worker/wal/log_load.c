@@ -37,6 +37,7 @@ enum {
 	SAY_EVERY_MS = 5000,
 	FATAL_DEATHS_MAX = 2,
 	REOPEN_MS = 2000, /* that a warm start waits for the disk */
+	SETTLE_MS = 300,  /* that a recovery waits for the other shards' disks */
 	POLL_MS = 100,
 };
 
@@ -325,12 +326,37 @@ static void open_last(struct worker_log *log)
 	}
 }
 
+static bool try_write_rest(struct worker_log *log)
+{
+	wal_hand_over(words(log), words(log)->end, words(log)->last_key);
+	return wal_write_committed(&log->writer) == 0 && wal_sync(&log->writer) == 0;
+}
+
+/* Errors are left to log_load() or log_resume(), which meet them again. */
+void log_finish_predecessor(struct worker *w)
+{
+	struct worker_log *log = w->log;
+	const struct log_words *l = &w->page->log;
+	if (!log || log->fsync != FSYNC_ALWAYS || !log->files.open || !log_has_data(w) ||
+	    !l->is_complete || clockpage_is_repairing(w->clock, w->index))
+		return;
+	if (l->synced != l->end) {
+		if (log_open_last(log) != 0 || log->writer.file.fd < 0)
+			return;
+		if (!try_write_rest(log) && (log_fetch_spare(log) != 0 || !try_write_rest(log)))
+			return;
+	}
+	for (const uint64_t begun_ms = clock_mono_ms();; pause_for_others(log)) {
+		fence_ring(w, log_settle(log));
+		if (l->stable == l->end || clock_mono_ms() - begun_ms >= SETTLE_MS)
+			return;
+	}
+}
+
 /* What the predecessor had not written. The thread has nothing to do yet. */
 static void write_rest(struct worker_log *log)
 {
-	struct wal_writer *writer = &log->writer;
-	wal_hand_over(words(log), words(log)->end, words(log)->last_key);
-	while (wal_write_committed(writer) != 0 || wal_sync(writer) != 0) {
+	while (!try_write_rest(log)) {
 		int err = log_fetch_spare(log);
 		if (err != 0)
 			pause_for_disk(log, err);

@@ -89,6 +89,8 @@ void log_need_directory(struct worker_log *log)
 /* The file that is written now: the newest that was begun. */
 int log_open_last(struct worker_log *log)
 {
+	if (log->writer.file.fd >= 0) /* by log_finish_predecessor() */
+		return 0;
 	struct wal_files files = log->files;
 	files.open = open_for_writing;
 	int err = wal_resume_newest(&log->writer, &files);
