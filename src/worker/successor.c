@@ -55,6 +55,11 @@ static bool page_is_usable(const struct shardpage *page)
 
 static bool start_warm(struct worker *w, bool *ret_rolled_back)
 {
+	/* The supervisor does not learn that a warm start has turned cold until it is complete. */
+	if (w->page->state == SHARD_LOADING) {
+		log_warn("the last cold start of shard %u did not finish: repeating it", w->index);
+		return false;
+	}
 	if (!page_is_usable(w->page) || !arena_attach(&w->shard, w->arena_memory, w->arena_bytes)) {
 		log_error("the shared memory of shard %u is incompatible with this build: cold "
 			  "start",
@@ -94,6 +99,7 @@ static bool is_to_reload(const struct worker *w)
 static void start_cold(struct worker *w)
 {
 	const uint64_t keys = shardpage_sum(w->page, w->page->keys);
+	w->page->state = SHARD_LOADING;
 	w->shard.arena = NULL;
 	if (!page_is_usable(w->page)) {
 		start_page(w);
