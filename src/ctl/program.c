@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -49,9 +50,12 @@ void program_catch_interrupts(bool is_on)
 
 int program_run(char *const argv[])
 {
-	const pid_t pid = fork();
+	const pid_t parent = getpid(), pid = fork();
 	int status = 0;
 
+	/* An orphan would complete a restore that the operator takes for cancelled. */
+	if (pid == 0 && (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent))
+		_exit(EX_OSERR);
 	if (pid == 0)
 		program_exec(argv);
 	if (pid <= 0)
