@@ -33,6 +33,7 @@
 #include "report/hotkeys.h"
 #include "routing/peer_wait.h"
 #include "routing/shards.h"
+#include "sentinel/view.h"
 
 static struct shard_link *shard_of(const struct control_segment *seg)
 {
@@ -156,6 +157,7 @@ static void take_go(const struct control_message *msg)
 		panic("GO before everything was handed over");
 	command_set_renames(proxy.settings.rename_command);
 	command_hide_from(go->command_count);
+	view_set_former_names((const char *)(go + 1), msg->head.len - sizeof(*go));
 	proxy.is_going = true;
 }
 

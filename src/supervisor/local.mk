@@ -88,6 +88,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/gossip/cluster_secret.h \
 	src/supervisor/gossip/cluster_status.c \
 	src/supervisor/gossip/cluster_status.h \
+	src/supervisor/gossip/former_names.c \
+	src/supervisor/gossip/former_names.h \
 	src/supervisor/gossip/gossip.c \
 	src/supervisor/gossip/gossip.h \
 	src/supervisor/gossip/member_file.c \

@@ -98,8 +98,11 @@ void events_step(void)
 		return;
 	list_each (it, &proxy.clients) {
 		struct client *c = list_container(it, struct client, all);
-		if (c->sentinel_channels)
+		if (!c->sentinel_channels)
+			continue;
+		do {
 			tell(c, t, has_master);
+		} while (view_next_name());
 	}
 	view_note_master(t);
 	seen_version = t->version;

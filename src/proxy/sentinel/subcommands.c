@@ -50,9 +50,10 @@ static void answer_masters(struct client *c, const struct topology *t)
 {
 	struct buf *out = client_reply(c);
 	const unsigned master = view_last_master(t);
-	resp_write_array_head(out, master != ROUTE_NONE);
-	if (master != ROUTE_NONE)
+	size_t at = out->len, count = 0;
+	for (bool has_name = master != ROUTE_NONE; has_name; has_name = view_next_name(), count++)
 		view_write(out, t, master, INSTANCE_MASTER, c);
+	resp_insert_head(out, at, c->resp, '*', count);
 	client_reply_end(c);
 }
 
@@ -243,6 +244,28 @@ static void refuse_name(struct client *c, const struct subcommand *s)
 	client_reply_end(c);
 }
 
+static void run(struct client *c, const struct subcommand *s, const struct topology *t)
+{
+	if (s->needs_primaries && !t->routes.has_primary)
+		client_error(c, ERR_NO_PRIMARIES);
+	else
+		s->run(c, t);
+}
+
+static void run_for_name(struct client *c, const struct subcommand *s, const struct topology *t,
+			 const struct arg *name)
+{
+	bool has_run = false;
+	do {
+		if (!has_run && is_own_name(name)) {
+			run(c, s, t);
+			has_run = true;
+		}
+	} while (view_next_name());
+	if (!has_run)
+		refuse_name(c, s);
+}
+
 void subcommands_run(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	const struct topology *t = redirect_topology();
@@ -265,10 +288,8 @@ void subcommands_run(struct client *c, uint32_t argc, const struct arg *argv)
 	else if (argc != 2u + s->takes_name)
 		client_errorf(c, "ERR wrong number of arguments for 'sentinel|%s' command",
 			      s->name);
-	else if (s->takes_name && !is_own_name(&argv[2]))
-		refuse_name(c, s);
-	else if (s->needs_primaries && !t->routes.has_primary)
-		client_error(c, ERR_NO_PRIMARIES);
+	else if (s->takes_name)
+		run_for_name(c, s, t, &argv[2]);
 	else
-		s->run(c, t);
+		run(c, s, t);
 }

@@ -14,10 +14,28 @@ enum { ELECTION_MS = 1000 };
 
 static unsigned last_master_id;
 static struct gossip_status status;
+static struct buf former_names; /* terminated strings, and then an empty one */
+static const char *former_name; /* in the view; NULL: the present name is */
+
+void view_set_former_names(const char *lines, size_t len)
+{
+	for (size_t i = 0; i < len; i++)
+		buf_append(&former_names, lines[i] == '\n' ? "" : &lines[i], 1);
+	buf_append(&former_names, "", 1);
+}
+
+bool view_next_name(void)
+{
+	const char *next = former_name ? strchr(former_name, '\0') + 1 : former_names.data;
+	former_name = next && next[0] && !proxy.settings.sentinel_master_name[0] ? next : NULL;
+	return former_name != NULL;
+}
 
 const char *view_name(void)
 {
 	const struct settings *s = &proxy.settings;
+	if (former_name)
+		return former_name;
 	return s->sentinel_master_name[0] != '\0' ? s->sentinel_master_name : s->cluster_name;
 }
 

@@ -19,6 +19,11 @@ struct instance {
 
 /* Returns the name under which clients ask for the master. */
 const char *view_name(void);
+/* Without sentinel-master-name, the master also has the cluster's former names, one per line. */
+void view_set_former_names(const char *lines, size_t len);
+/* Makes the next of these the name in the view. After the last one it returns false, and the view
+ * has the present name again. So callers must go through all. */
+bool view_next_name(void);
 /* Remembers the master. Call it whenever the routes have changed. */
 void view_note_master(const struct topology *t);
 /* Returns the master to name to a client: the present one, or else the last, as Redis Sentinel

@@ -22,6 +22,7 @@
 #include "config/settings_sync.h"
 #include "crossshard/proxydeath.h"
 #include "gossip/gossip.h"
+#include "gossip/former_names.h"
 #include "gossip/member_file.h"
 #include "gossip/rollback_file.h"
 #include "jobs/snapshots.h"
@@ -102,7 +103,8 @@ static void send_go(struct slot *slot)
 		logswitch_greet(slot, &go);
 	if (slot->role == ROLE_WORKER && slot->start.mode != START_WARM)
 		go.load_limit = memory_load_limit(slot->sup);
-	channel_send(&slot->channel, CONTROL_GO, &go, sizeof(go), -1);
+	channel_send_tail(&slot->channel, CONTROL_GO, &go, sizeof(go), former_names()->data,
+			  slot->role == ROLE_PROXY ? former_names()->len : 0, -1);
 	slot->is_granted = true;
 	slot->granted_ns = clock_mono_ns();
 	slot_event(slot, SLOT_GRANTED);

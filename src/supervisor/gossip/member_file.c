@@ -18,6 +18,7 @@
 
 #include "colocation.h"
 #include "disk/state_file.h"
+#include "gossip/former_names.h"
 #include "process/roles.h"
 
 #define FILE_NAME MEMBER_FILE_NAME
@@ -118,6 +119,7 @@ void member_file_open(struct supervisor *sup)
 	(void)unlinkat(sup->dir_fd, LOG_DIR "/" WAL_DETACHED_NAME, 0);
 	file.has_origin = cluster_mode(s).has_consensus;
 	exists = read_file(sup);
+	former_names_open(sup, table->cluster_name);
 	if (exists && (table->node_id != (unsigned)s->node_id ||
 		       strcmp(table->cluster_name, s->cluster_name) != 0)) {
 		log_warn("node-id or cluster-name has changed: the saved members of node %u in "
