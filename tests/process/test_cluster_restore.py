@@ -2,12 +2,14 @@
 import os
 import shlex
 import shutil
+import socket
+import subprocess
 
 import manual
 import pytest
 import redis
 from cluster import contents
-from harness import await_event, free_port, long_or_short
+from harness import BIN, await_event, free_port, long_or_short
 from modes import MODES, await_copies, await_settled, call, read, start_together, write
 from test_archive import now_ms, restore, state
 
@@ -63,7 +65,7 @@ def check_restored(mesh):
     await_copies(mesh, len(DATA) + 1)
 
 
-@pytest.mark.parametrize("mode", long_or_short(MODES, ["strong", "factor"]))
+@pytest.mark.parametrize("mode", long_or_short(MODES, ["strong"]))
 def test_running_nodes_one_after_the_other(make_mesh, mode):
     first, *others = mesh = make_archived(make_mesh, (2, 1, 1), **MODES[mode])
     if mode in ("primary", "strong"):
@@ -108,11 +110,44 @@ def test_stopped_nodes_with_one_archive(make_mesh, mode):
     check_restored(mesh)
 
 
+def test_a_renamed_cluster_keeps_its_masters_name(make_mesh):
+    """Earlier releases restored a cluster by renaming it."""
+    node, peer = mesh = make_mesh((1, 1), start=False, writers="primary")
+    node.settings["sentinel_port"] = free_port()
+    for name in ("bulkhead", "restored"):
+        node.settings["cluster_name"] = peer.settings["cluster_name"] = name
+        node.start()
+        node.crash()
+    start_together(mesh)
+    write(mesh, {"a": "1"})
+    with redis.Redis("127.0.0.1", node.settings["sentinel_port"], decode_responses=True) as sentinel, sentinel.pubsub() as events:
+        assert set(await_event("a master", sentinel.sentinel_masters)) == {"bulkhead", "restored"}
+        assert sentinel.sentinel_master("bulkhead")["name"] == "bulkhead" and not sentinel.sentinel_get_master_addr_by_name("other")
+        events.subscribe("+switch-master")
+        assert events.get_message(timeout=60)["type"] == "subscribe"
+        await_event("a handover", lambda: node.ctl("cluster", "failover", check=False).returncode == 0)
+        assert {events.get_message(timeout=60)["data"].split()[0] for _ in range(2)} == {"bulkhead", "restored"}
+        node.client().config_set("sentinel-master-name", "chosen")
+        await_event("only that name", lambda: set(sentinel.sentinel_masters()) == {"chosen"})
+
+
 def test_refusals_change_nothing(make_mesh, make_cluster):
     for node, cause in ((make_cluster(1), "standalone"), (make_mesh([1], cluster_merge_data="yes")[0], "cluster-merge-data")):
         assert cause in node.ctl("cluster", "restore", "--to-time", "1", "--empty", check=False).stderr
         assert node.ctl("cluster", "restore", "--empty", check=False).returncode == 64
         assert not list(node.directory.glob("*restore*"))
+
+
+def test_the_download_ends_with_the_command(tmp_path):
+    """Otherwise it would leave a pending restore, and some later restart would replace the data."""
+    with socket.create_server(("127.0.0.1", 0)) as store:
+        store.settimeout(60)
+        words = [BIN / "bulkheadctl", "--dir", tmp_path, "cluster", "restore", "--to-time", "1", "--from", "s3://bucket/node",
+                 "--endpoint", f"http://127.0.0.1:{store.getsockname()[1]}"]
+        with subprocess.Popen(words, env={"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"}, stderr=subprocess.PIPE) as command:
+            with store.accept()[0]:
+                command.kill()
+                assert command.communicate(timeout=60)[1] == b""  # returns when the download has closed the pipe too
 
 
 def test_a_members_archive_starts_standalone(make_mesh, make_cluster, tmp_path, request):

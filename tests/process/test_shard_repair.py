@@ -13,6 +13,7 @@ from harness import await_event, long_or_short
 from modes import MODES, await_copies, await_settled, call, read, start_together, write
 from test_archive import await_archived, state
 from test_backup_tools import verify
+from test_hostile_proxy import Page
 
 DATA = {f"key:{i}": f"value:{i}" for i in range(40)}
 ON_SHARD = [[key for key in DATA if redis.crc.key_slot(key.encode()) // 8192 == shard] for shard in (0, 1)]
@@ -54,6 +55,11 @@ def hold(node):
     return damage
 
 
+def mark_lost(node):
+    members = node.directory / "bulkhead.members"
+    members.write_text(re.sub(r"((?:seed .*\n)+)", rf"\1lost {2**64 - 1} {2**64 - 1} 0 0 .\n", members.read_text()))
+
+
 def repair_when_possible(node):
     """The command waits only a few seconds for an election."""
     def attempt():
@@ -73,13 +79,14 @@ def check_repaired(mesh, name, damaged):
     assert [path.read_bytes() for path in node.directory.glob(f"damaged-shard-0-*/{name}")] == [damaged]
 
 
-@pytest.mark.parametrize("mode", long_or_short(MODES, ["causal", "factor-primary"]))
+@pytest.mark.parametrize("mode", long_or_short(MODES, ["factor-primary"]))
 def test_a_held_shard(make_mesh, mode):
     node, *_ = mesh = make_filled(make_mesh, **MODES[mode])
     call(mesh, "FUNCTION", "LOAD", "REPLACE", "#!lua name=l\nredis.register_function('f', function() return 1 end)")
     assert "checkpoint replaces its files" in node.ctl("cluster", "repair-shard", "0", check=False).stderr
     healthy, damage = node.pid("worker", 1), hold(node)
     assert "cluster repair-shard 0" in node.ctl("health", check=False).stdout
+    write(mesh[1:], DATA)
     repair_when_possible(node)
     assert node.pid("worker", 1) == healthy
     node.crash()
@@ -106,8 +113,7 @@ def test_an_incomplete_shard_never_serves(make_mesh, tmp_path):
     node.redis.mset(DATA)  # the healthy shard keeps its part
     assert node.stop() == 0 and peer.stop() == 0
     damage = corrupt(node, "*.log")
-    members = node.directory / "bulkhead.members"
-    members.write_text(re.sub(r"((?:seed .*\n)+)", rf"\1lost {2**64 - 1} {2**64 - 1} 0 0 .\n", members.read_text()))
+    mark_lost(node)
     (tmp_path / "archive").mkdir()
     node.settings.update(archive=tmp_path / "archive", archive_interval=1)
     for is_restart in (False, True):
@@ -121,10 +127,41 @@ def test_an_incomplete_shard_never_serves(make_mesh, tmp_path):
                 node.client().execute_command(*words)
         health = node.ctl("health", check=False)
         assert health.returncode == 1 and "copying its data" in health.stdout and not state(node)["pid"]
+    assert "shard 0 is being copied from the peers" in node.ctl("reshard", "3", check=False).stderr
+    assert node.ctl("export", str(tmp_path / "partial.rdb"), check=False).returncode not in (0, 64)
     peer.start()
     check_repaired(mesh, *damage)
     await_archived(node)
     assert f"Loaded {len(DATA)} keys" in verify(tmp_path / "archive")
+
+
+def test_a_causal_member_refuses_clients_during_the_copy(make_mesh):
+    """Its other shards may depend on writes that it lacks. The copy lasts as long as the peer is away."""
+    node, peer = mesh = make_filled(make_mesh, (2, 1), consistency="causal", consistency_wait=600)
+    assert node.stop() == 0 and peer.stop() == 0
+    damage = corrupt(node, "*.log")
+    mark_lost(node)
+    node.launch()
+    await_event("the copy begins", lambda: "to copy its data from the peers" in node.log())
+    with pytest.raises(redis.BusyLoadingError):
+        node.client().get(ON_SHARD[1][0])
+    peer.start()
+    check_repaired(mesh, *damage)
+
+
+def test_a_failed_reload_is_not_taken_for_the_data(make_cluster):
+    """The supervisor orders a warm start, which turns cold and then meets a damaged file."""
+    node = make_cluster(1, appendonly="yes")
+    node.expect_errors("incompatible with this build")
+    node.client().mset(DATA)
+    checkpoint(node)
+    name, damaged = corrupt(node, "*.checkpoint")
+    Page(node, 0, "worker", "arena").write(0, 0)  # the magic number
+    node.kill("worker", 0)
+    await_event("the shard is held", lambda: node.slot("worker", 0)["state"] == "held")
+    (node.directory / "wal/shard-0" / name).write_bytes(damaged.replace(b"??????", b"value:"))
+    node.ctl("restart", "worker", "0")
+    assert node.client().mget(list(DATA)) == list(DATA.values())
 
 
 def test_refused_unless_a_peer_has_the_data(make_mesh):
