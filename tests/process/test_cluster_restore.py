@@ -74,7 +74,7 @@ def test_running_nodes_one_after_the_other(make_mesh, mode):
     time_ms = make_mistake(mesh)
     assert "does not reach" in follow_manual(first, time_ms + 3600000, check=False).stderr
     assert "runs with the restored data" in follow_manual(first, time_ms)
-    await_event("the others are refused", lambda: "foreign cluster" in first.log())
+    await_event("the others are refused", lambda: "restore every member" in first.log())
     assert "restored to that time already" in follow_manual(first, time_ms, check=False).stderr
     for node in others:
         follow_manual(node, time_ms)
@@ -125,7 +125,8 @@ def test_a_renamed_cluster_keeps_its_masters_name(make_mesh):
         assert sentinel.sentinel_master("bulkhead")["name"] == "bulkhead" and not sentinel.sentinel_get_master_addr_by_name("other")
         events.subscribe("+switch-master")
         assert events.get_message(timeout=60)["type"] == "subscribe"
-        await_event("a handover", lambda: node.ctl("cluster", "failover", check=False).returncode == 0)
+        replica = "2" if sentinel.sentinel_master("restored")["port"] == node.port else "1"
+        await_event("a handover", lambda: node.ctl("cluster", "failover", "--to", replica, check=False).returncode == 0)
         assert {events.get_message(timeout=60)["data"].split()[0] for _ in range(2)} == {"bulkhead", "restored"}
         node.client().config_set("sentinel-master-name", "chosen")
         await_event("only that name", lambda: set(sentinel.sentinel_masters()) == {"chosen"})

@@ -38,7 +38,8 @@ bool cluster_id_check(struct mesh *m, struct mesh_stream *s)
 	connection_end(m, s, PEER_BYE_REFUSED,
 		       "foreign cluster with id " CLUSTER_ID_FORMAT
 		       ": node %u belongs to cluster " CLUSTER_ID_FORMAT
-		       "; check the address, or set cluster-merge-data to unite both clusters",
+		       "; during a cluster restore, restore every member. Otherwise check the "
+		       "address, or set cluster-merge-data to unite both clusters",
 		       s->cluster_id, m->self.node_id, id);
 	return false;
 }
