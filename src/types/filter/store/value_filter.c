@@ -88,7 +88,8 @@ static void digest_topk(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 {
 	digest_table(value, FILTER_HEADER, sum);
 	digest_table(value, TOPK_BUCKETS, sum);
-	for (uint64_t i = 0, k = topk_header(value).k; i < k; i++) {
+	const uint64_t stored = filter_table_bytes(value, TOPK_HEAP) / sizeof(struct topk_node);
+	for (uint64_t i = 0, k = topk_header(value).k; i < k && i < stored; i++) {
 		const struct topk_node node = topk_node(value, i);
 		value_digest_next(sum, &node, offsetof(struct topk_node, table), NULL, 0);
 		if (node.table != 0)
