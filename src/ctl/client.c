@@ -106,7 +106,7 @@ static void take_error(struct client *c, const struct client_request *r, const c
 {
 	char what[256], why[REASON_BYTES];
 
-	if (is_final(error, n)) {
+	if (is_final(error, n) || (c->needs_all_slots && begins_with(error, n, "MOVED "))) {
 		fail(c, "the server rejects further data", error, n);
 		return;
 	}

@@ -59,8 +59,9 @@ struct client {
 	uint64_t sent, answered; /* requests */
 	uint64_t applied;        /* position of the last one that was answered */
 	uint64_t refused_keys;
-	int timeout_ms;    /* for any progress; -1: none */
-	char failure[256]; /* "": none */
+	int timeout_ms;       /* for any progress; -1: none */
+	char failure[256];    /* "": none */
+	bool needs_all_slots; /* MOVED is a failure, not one loss */
 	struct client_follower follower;
 	struct replay replay;  /* with a follower */
 	bool has_stepped_down; /* the server has; nothing more comes from it */

@@ -13,6 +13,7 @@
 #include "acl/users.h"
 #include "budget.h"
 #include "commands/commands.h"
+#include "commands/crdt_commands.h"
 #include "commands/table.h"
 #include "direct.h"
 #include "direct/lookahead.h"
@@ -631,6 +632,10 @@ static enum dispatch_result execute(struct client *c, const struct call *call)
 		cross_shard_clear_keys();
 		each_command(&(struct parsed){ c, cmd, argc, argv }, cross_shard_add_keys, NULL);
 	}
+	if (__builtin_expect(atomic_load_explicit(&proxy.clock->import.holders,
+						  memory_order_relaxed),
+			     0))
+		crdt_import_note_command(c, cmd, argc, argv);
 	c->grouping = call->grouping;
 	const enum dispatch_result r =
 		call->script_shard < 0 ? run(c, cmd, argc, argv) : run_single_shard_script(c, call);

@@ -47,6 +47,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/config_commands.c \
 	src/proxy/commands/connection_commands.c \
 	src/proxy/commands/crdt_commands.c \
+	src/proxy/commands/crdt_commands.h \
 	src/proxy/commands/debug_commands.c \
 	src/proxy/commands/failover_commands.c \
 	src/proxy/commands/failover_commands.h \

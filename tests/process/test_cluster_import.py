@@ -1,4 +1,4 @@
-"""A live import follows the primary of a cluster."""
+"""An import follows the primary of a cluster."""
 import contextlib
 import signal
 import socket
@@ -12,6 +12,7 @@ from harness import BIN, await_event, free_port, resp
 from test_cluster_commands import await_primary, await_version_4
 
 EMPTY_RDB = b"REDIS0009\xff" + bytes(8)
+PATIENT = {}
 
 
 class Source:
@@ -89,7 +90,7 @@ def hand_over(node):
 def test_a_handover_repeats_and_loses_no_command(make_mesh, start_import, tmp_path, mode):
     options = {"writers": "primary"} if mode == "primary" else \
         {"consistency": "strong", "tls_replication": "yes", **Authority(tmp_path / "ca").settings()}
-    mesh = make_mesh([2, 1, 1], start=False, **options)
+    mesh = make_mesh([2, 1, 1], start=False, **options, **PATIENT)
     for node in mesh:
         node.settings["tls_port"] = free_port() if "tls" in mode else 0
     await_version_4(mesh.start())
@@ -138,3 +139,71 @@ def test_a_failover_and_the_return_of_the_old_primary(make_mesh, start_import):
     finish(source)
     assert await_primary(mesh).client().lrange("list", 0, -1) == ["1", "2", "3"]
     assert f"node {old.node_id} may have brought back writes" in source.importer.stderr.read()
+
+
+def test_the_end_before_the_old_primary_returns_is_no_success(make_mesh, start_import):
+    mesh = make_mesh([1, 1, 1], writers="primary")
+    await_version_4(mesh)
+    source = start_import(mesh[0])
+    source.await_applied()
+    old, copies = await_primary(mesh), source.full_syncs
+    old.crash()
+    source.await_applied(full_syncs=copies + 1)
+    source.importer.send_signal(signal.SIGINT)
+    assert source.importer.wait(60) == 1
+    assert f"node {old.node_id} failed as the primary" in source.importer.stderr.read()
+
+
+@pytest.mark.parametrize("way", ["command", "queued script", "import"])
+def test_the_writes_of_others_are_not_flushed(make_mesh, start_import, tmp_path, way):
+    mesh = make_mesh([1, 1], writers="primary", **PATIENT)
+    await_version_4(mesh)
+    first = await_primary(mesh)
+    source = start_import(first)
+    source.await_applied()
+    if way == "command":
+        first.client().set("k", "v")
+    elif way == "queued script":
+        first.client().pipeline().eval("redis.call('SET', KEYS[1], 'v')", 1, "k").execute()
+    else:
+        (tmp_path / "k.rdb").write_bytes(EMPTY_RDB.replace(b"\xff", b"\0\1k\1v\xff"))
+        first.ctl("import", tmp_path / "k.rdb")
+    hand_over(first)
+    source.write("SET imported 1")
+    source.await_applied()
+    client = await_primary(mesh).client()
+    client.client_kill_filter(_type="normal")
+    await_event("the import reacts", lambda: source.importer.poll() is not None or source.full_syncs > 1, every=0.05)
+    assert source.importer.poll() == 69 and "other clients have written" in source.importer.stderr.read()
+    assert client.mget("k", "imported") == ["v", "1"]
+
+
+@pytest.mark.parametrize("head, tail, suspends_expiry", [
+    (b"REDIS0009\0\1a\1x", b"\0\1b\1y\xff" + bytes(8), False),
+    (resp("APPEND", "a", "x"), resp("APPEND", "b", "y"), True)], ids=["rdb", "aof"])
+def test_a_file_import_follows_a_handover(make_mesh, head, tail, suspends_expiry):
+    mesh = make_mesh([1, 1], writers="primary", **PATIENT)
+    await_version_4(mesh)
+    first = await_primary(mesh)
+    with subprocess.Popen([BIN / "bulkheadctl", "--dir", first.directory, "import", "-"], stdin=subprocess.PIPE, bufsize=0) as importer:
+        importer.stdin.write(head)
+        await_event("the first key arrives", lambda: first.client().exists("a"), every=0.05)
+        hand_over(first)
+        importer.communicate(tail, timeout=60)
+    assert importer.returncode == 0 and await_primary(mesh).client().mget("a", "b") == ["x", "y"]
+    assert ("keys do not expire" in first.log()) == suspends_expiry
+
+
+def test_a_live_import_needs_all_slots(make_mesh, start_import):
+    a, _ = mesh = make_mesh([1, 1], cluster_enabled="yes", writers="any")
+    await_version_4(mesh)
+    source = start_import(a)
+    writes = [f"SET {i} v" for i in range(100)]
+    source.write(*writes)
+    source.await_applied()
+    assert a.redis.exists(*range(100)) == 100
+    a.ctl("cluster", "config", "set", "writers", "primary")
+    await_event("the import ends", lambda: source.write(*writes) or source.importer.poll() is not None, every=0.1)
+    assert source.importer.returncode == 69
+    url = f"redis://127.0.0.1:{source.listener.getsockname()[1]}"
+    assert "writers = any" in a.ctl("import", "--flush", "--until-synced", "--from", url, check=False).stderr

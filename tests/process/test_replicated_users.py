@@ -76,6 +76,17 @@ def test_changes_reach_a_node_that_was_down(make_mesh, mode):
     assert acl(c, "LIST") == acl(a, "LIST")
 
 
+def test_a_reload_ends_a_lock_out(make_mesh):
+    a, b = mesh = with_files(make_mesh, 2).start()
+    acl(a, "SETUSER default off", "p1")
+    await_login(mesh, "default", "p1", False)
+    b.acl_file.write_text("user rescue on >pw +@all\n")
+    b.ctl("reload")
+    await_login(mesh, "rescue", "pw")
+    a.client(username="rescue", password="pw").execute_command("ACL", "SETUSER", "default", "on")
+    await_login(mesh, "default", "p1")
+
+
 def test_users_survive_without_a_save_or_a_peer(make_mesh):
     a, b = mesh = with_files(make_mesh, 2, "user configured on >pw\n").start()
     acl(a, "SETUSER added on >pw", "p1")

@@ -1,6 +1,7 @@
-/* CRDT.IMPORT token [END], which `bulkheadctl import --from` sends to the members of a cluster with
+/* CRDT.IMPORT token [END], which `bulkheadctl import` sends to the members of a cluster with
  * one primary (ADR 122). It suspends expiry on all members for IMPORT_LEASE_MS, or ends that. The
- * reply is a JSON text that names the primary and the members, this node first.
+ * reply is a JSON text that names the primary and the members, this node first. It also says
+ * whether another client has written during the lease. IMPORT_NO_LEASE suspends nothing.
  *
  * When the node stops being the primary, such a connection gets ERR_STEPPED_DOWN after its last
  * reply. A connection that ends without it may have lost replies. */
@@ -12,10 +13,16 @@
 #define ERR_STEPPED_DOWN "STEPPEDDOWN no unanswered command has run"
 #define ERR_IMPORT_NO_PRIMARY "ERR this node is not in a cluster with one primary"
 
-enum { IMPORT_LEASE_MS = 30000, IMPORT_TOKENS_MAX = 4096 };
+enum { IMPORT_NO_LEASE = 0, IMPORT_LEASE_MS = 30000, IMPORT_TOKENS_MAX = 4096 };
+
+enum import_action {
+	IMPORT_RENEW,
+	IMPORT_END,
+	IMPORT_NOTE_WRITE, /* of a client that is no import; it gets no result */
+};
 
 struct import_lease_request {
-	uint64_t token, is_end;
+	uint64_t token, action;
 };
 
 #endif

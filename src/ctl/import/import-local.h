@@ -190,9 +190,12 @@ bool import_path(struct import *im, const char *path);
 /* Follows the Redis at the URL until the operator ends it. */
 bool import_follow(struct import *im, char *url);
 
-/* If the server is in a cluster with one primary: connects to that, and suspends expiry on all
- * members. */
+/* If the server is in a cluster with one primary: connects to that. */
 bool import_cluster_begin(struct import *im);
+/* Suspends expiry on all members, and has them watch for other clients' writes. */
+bool import_cluster_take_lease(struct import *im);
+/* Fails the import unless nobody else has written since it took the lease. */
+bool import_cluster_may_flush(struct import *im);
 /* Replaces a server that `is_lost`. All data must then be copied again. */
 bool import_cluster_reconnect(struct import *im);
 /* Both do nothing without a cluster. The first is due at least every few seconds. */

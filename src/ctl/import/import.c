@@ -266,6 +266,8 @@ bool import_begin_commands(struct import *im)
 	if (im->has_begun_commands)
 		return true;
 	im->has_begun_commands = true;
+	if (im->cluster && !import_cluster_take_lease(im))
+		return false;
 	if (!im->flushes && !im->is_startup && says(im, "INFO persistence", "\nloading:1"))
 		return import_fail(im, EX_TEMPFAIL,
 				   "the server is still loading its data; try again later");
@@ -340,14 +342,19 @@ static bool takes_all_keys(struct import *im)
 {
 	/* The pattern may name any key, so only a node that serves all slots accepts it. */
 	const char *const probe[] = { "SORT_RO", "bulkhead:import-probe", "BY", "*" };
+	const bool has_factor = read_size(im, "replication-factor", 1) != 0;
 
-	if (read_size(im, "replication-factor", 1) == 0)
+	if (!has_factor && !im->server->needs_all_slots)
 		return true;
 	const struct buf *answer = client_call_args(im->server, 4, probe);
 	if (answer && strncmp(answer->data, "-MOVED", 6) != 0 &&
 	    strncmp(answer->data, "-CROSSSLOT", 10) != 0 &&
 	    strncmp(answer->data, "-CLUSTERDOWN", 12) != 0)
 		return true;
+	if (!has_factor)
+		return import_fail(im, EX_UNAVAILABLE,
+				   "this node is not the primary of all slots; set writers = any "
+				   "on all members until the import has ended");
 	return import_fail(im, EX_UNAVAILABLE,
 			   "this node serves only some of the slots (replication-factor); import "
 			   "into a node without peers, and then let the other nodes join it");
@@ -357,10 +364,14 @@ static bool run(struct import *im, char *from, const char *path)
 {
 	bool is_good;
 
-	if (!connect_server(im) || !takes_all_keys(im))
+	if (!connect_server(im))
 		return false;
-	if (from && !im->is_startup && read_size(im, "node-id", 0) != 0 &&
-	    !import_cluster_begin(im))
+	if (!im->is_startup && read_size(im, "node-id", 0) != 0) {
+		if (!import_cluster_begin(im))
+			return false;
+		im->server->needs_all_slots = from && !im->cluster;
+	}
+	if (!takes_all_keys(im))
 		return false;
 	im->evicted_before = client_info(im->server, "stats", "evicted_keys");
 	im->is_flush_due = im->flushes;

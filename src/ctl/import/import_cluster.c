@@ -1,10 +1,11 @@
 /*
- * Keeps a live import connected to the primary of a cluster (ADR 122). It needs only client
+ * Keeps an import connected to the primary of a cluster (ADR 122). It needs only client
  * connections, because the node on this host may be the one that fails.
  *
  *   handover        The old primary says that no unanswered request has run, and its successor has
  *                   all others. The rest is sent there, so each command runs exactly once.
- *   anything else   Nobody knows which writes the primary has: all data is copied again.
+ *   anything else   Nobody knows which writes the primary has. A file import fails. A live one
+ *                   flushes and copies again, if no other client has written.
  *   a failed primary returns
  *                   Its unsent writes merge, and survive the earlier flush: one more copy.
  *
@@ -61,7 +62,7 @@ struct import_cluster {
 	struct client *watch;
 	struct cluster_node *watched;
 	uint64_t looked_ms, renewed_ms;
-	bool has_lapsed;
+	bool has_lease, has_lapsed, has_other_writes;
 	unsigned deposed_looks;
 	char error[TLS_ERROR_MAX], tls_error[TLS_ERROR_MAX];
 };
@@ -125,8 +126,10 @@ static bool renew(struct import_cluster *c, struct client *member)
 	c->latest = (struct leader){ find_node(c, number(view, "primary")), number(view, "term"),
 				     json_is_true(json_object_get(view, "handed_over")) };
 	c->merges_late_writes = json_is_true(json_object_get(view, "merges_late_writes"));
-	c->has_lapsed |= c->renewed_ms != 0 && clock_mono_ms() - c->renewed_ms > IMPORT_LEASE_MS;
-	c->renewed_ms = clock_mono_ms();
+	c->has_other_writes |= json_is_true(json_object_get(view, "has_other_writes"));
+	c->has_lapsed |= c->has_lease && clock_mono_ms() - c->renewed_ms > IMPORT_LEASE_MS;
+	if (c->latest.node) /* else the member may be cut off from the others */
+		c->renewed_ms = clock_mono_ms();
 	json_decref(view);
 	return true;
 }
@@ -298,7 +301,6 @@ bool import_cluster_reconnect(struct import *im)
 	}
 	c->used = c->latest;
 	c->deposed_looks = 0;
-	c->has_lapsed = false;
 	client_close(im->server);
 	im->server = next;
 	im->selected_db = 0;
@@ -306,6 +308,21 @@ bool import_cluster_reconnect(struct import *im)
 	client_follow(next, &(struct client_follower){ on_handover, on_wait, im });
 	fprintf(stderr, "importing into the primary, node %u\n", c->used.node->id);
 	return true;
+}
+
+bool import_cluster_may_flush(struct import *im)
+{
+	struct import_cluster *c = im->cluster;
+
+	if (!renew(c, im->server))
+		return import_fail(im, EX_UNAVAILABLE, "%s", c->error);
+	if (!c->has_other_writes && !c->has_lapsed)
+		return true;
+	return import_fail(im, EX_UNAVAILABLE,
+			   "the import is incomplete, and cannot start over because other clients "
+			   "%s; to discard their writes, import again with --flush",
+			   c->has_other_writes ? "have written to the cluster"
+					       : "may have written while it was out of contact");
 }
 
 /* ---- the start and the end ---- */
@@ -356,10 +373,8 @@ static void open_tls(struct import *im)
 bool import_cluster_begin(struct import *im)
 {
 	struct import_cluster *c = mem_calloc(1, sizeof(*c));
-	uint64_t token;
 
-	rand_bytes(&token, sizeof(token));
-	snprintf(c->token, sizeof(c->token), "%" PRIu64, token >> 1);
+	snprintf(c->token, sizeof(c->token), "%d", IMPORT_NO_LEASE);
 	snprintf(c->node[0].address, sizeof(c->node[0].address), "%s", im->address);
 	im->cluster = c;
 	open_tls(im);
@@ -375,6 +390,18 @@ bool import_cluster_begin(struct import *im)
 	return true;
 }
 
+bool import_cluster_take_lease(struct import *im)
+{
+	struct import_cluster *c = im->cluster;
+	uint64_t token;
+
+	rand_bytes(&token, sizeof(token));
+	snprintf(c->token, sizeof(c->token), "%" PRIu64, token >> 1 | 1);
+	c->has_lease = true;
+	c->renewed_ms = clock_mono_ms();
+	return renew(c, im->server) || import_fail(im, EX_UNAVAILABLE, "%s", c->error);
+}
+
 void import_cluster_end(struct import *im)
 {
 	struct import_cluster *c = im->cluster;
@@ -385,19 +412,21 @@ void import_cluster_end(struct import *im)
 
 	im->server->follower = (struct client_follower){ 0 };
 	im->server->timeout_ms = ANSWER_MS;
-	if (!client_call_args(im->server, 3, end)) {
+	if (c->has_lease && !client_call_args(im->server, 3, end)) {
 		close_watch(c);
 		c->watch = connect_node(im, choose_node(c));
 		if (c->watch)
 			(void)client_call_args(c->watch, 3, end);
 	}
 	for (const struct cluster_node *n = c->node; n < c->node + c->count; n++) {
-		if (n->has_late_writes)
-			fprintf(stderr,
-				"warning: node %u failed as the primary, and may repeat imported "
-				"commands when it returns; empty its data directory first, "
-				"or import again\n",
-				n->id);
+		if (!n->has_late_writes)
+			continue;
+		im->code = im->code ? im->code : 1;
+		fprintf(stderr,
+			"warning: node %u failed as the primary, and may repeat imported "
+			"commands when it returns; empty its data directory first, "
+			"or import again\n",
+			n->id);
 	}
 	close_watch(c);
 }

@@ -64,6 +64,7 @@ static size_t fill(void *arg, void *dst, size_t n)
 	do {
 		import_progress(s->im);
 		keep_alive(s);
+		import_cluster_tick(s->im);
 		if (import_interrupts > 0 || s->im->server->failure[0])
 			return 0;
 		ready = poll(&p, 1, WAIT_MS);

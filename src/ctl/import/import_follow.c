@@ -67,10 +67,11 @@ struct source {
 	uint64_t acked_ms;
 	/* where we are in its history */
 	char id[ID_BYTES + 1];
-	uint64_t offset;     /* behind the last command that was passed on */
-	unsigned full_syncs; /* since we last caught up */
-	unsigned restarts;   /* likewise */
-	uint64_t milestone;  /* an offset of the source to catch up with; 0: none */
+	uint64_t offset;       /* behind the last command that was passed on */
+	unsigned full_syncs;   /* since we last caught up */
+	unsigned restarts;     /* likewise */
+	uint64_t milestone;    /* an offset of the source to catch up with; 0: none */
+	bool is_starting_over; /* the flush that is due follows a failure of the cluster */
 	/* the second connection */
 	struct client *asked;
 	struct losses unused;
@@ -287,8 +288,7 @@ static bool is_over(const struct source *s)
 static size_t fill(void *arg, void *dst, size_t n)
 {
 	struct source *s = arg;
-	struct pollfd p[2] = { { .fd = s->fd, .events = POLLIN },
-			       { .fd = s->im->server->fd, .events = POLLIN } };
+	struct pollfd p[2] = { { .fd = s->fd, .events = POLLIN }, { .events = POLLIN } };
 
 	s->heard_ms = clock_mono_ms();
 	for (;;) {
@@ -305,6 +305,7 @@ static size_t fill(void *arg, void *dst, size_t n)
 		if (got == 0 || (errno != EAGAIN && errno != EINTR))
 			return 0;
 		client_flush(s->im->server);
+		p[1].fd = s->im->server->fd; /* a handover changes it */
 		(void)poll(p, 2, TICK_MS);
 	}
 }
@@ -476,8 +477,9 @@ static bool replace_data(struct source *s, const char *mark)
 	im->is_checking = false;
 	s->spool_fd = import_spool_end(&spool);
 	is_good = is_good && import_interrupts == 0 && import_replica_may_flush(im) &&
-		  import_flush(im);
+		  (!s->is_starting_over || import_cluster_may_flush(im)) && import_flush(im);
 	if (is_good) {
+		s->is_starting_over = false;
 		im->doing = "loading";
 		s->phase = PHASE_SPOOLED;
 		input_init(&in, fill_from_spool, s);
@@ -635,11 +637,12 @@ static bool start_over(struct source *s)
 		return false;
 	im->failure[0] = '\0';
 	im->code = 0;
-	im->is_flush_due = true;
+	im->is_flush_due = s->is_starting_over = true;
 	snprintf(s->id, sizeof(s->id), "?");
 	s->full_syncs = 0;
 	s->is_ending = s->has_goal = false;
-	return true;
+	/* Asked early too, to spare the source a fork. */
+	return import_cluster_may_flush(im) || im->server->is_lost;
 }
 
 static void follow(struct source *s)

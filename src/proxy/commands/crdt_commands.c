@@ -1,5 +1,7 @@
 /* CRDT.CONFLICTS, from the conflict logs in the shardpages, and CRDT.IMPORT (ipc/import.h). No
  * worker is asked. */
+#include "commands/crdt_commands.h"
+
 #include <stdlib.h>
 
 #include "bulkhead/base/mem.h"
@@ -8,9 +10,12 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/entry.h"
 #include "commands.h"
+#include "control/outbox.h"
 #include "control/relay.h"
+#include "multi/transaction.h"
 #include "proxy.h"
 #include "reply/reply.h"
+#include "routing/scripts.h"
 
 enum { DEFAULT_COUNT = 10, FIELDS = 9 };
 
@@ -135,7 +140,7 @@ void proxy_crdt_conflicts(struct client *c, uint32_t argc, const struct arg *arg
 
 void proxy_crdt_import(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	struct import_lease_request request = { .is_end = argc == 3 };
+	struct import_lease_request request = { .action = argc == 3 ? IMPORT_END : IMPORT_RENEW };
 	if (argc > 3 || (argc == 3 && !arg_is(&argv[2], "end")) ||
 	    !num_parse_u64((const char *)argv[1].ptr, argv[1].len, &request.token)) {
 		client_error(c, "ERR syntax error");
@@ -143,4 +148,22 @@ void proxy_crdt_import(struct client *c, uint32_t argc, const struct arg *argv)
 	}
 	c->flags |= CLIENT_IMPORTS;
 	relay_request(c, CONTROL_IMPORT_LEASE, &request, sizeof(request));
+}
+
+void crdt_import_note_command(const struct client *c, const struct command *cmd, uint32_t argc,
+			      const struct arg *argv)
+{
+	enum { REPORT_EVERY_MS = 100 };
+	static uint64_t due_ms;
+	const struct control_request head = { 0 };
+	const struct import_lease_request note = { IMPORT_NO_LEASE, IMPORT_NOTE_WRITE };
+	if (proxy.gossip == NULL || (c->flags & CLIENT_IMPORTS) || proxy.mono_ms < due_ms)
+		return;
+	const bool may_write =
+		cmd->id == COMMAND_exec && c->transaction
+			? (transaction_flags(c) & (CMD_WRITE | CMD_MAY_REPLICATE)) != 0
+			: (cmd->flags & CMD_WRITE) || scripts_may_write(cmd, argc, argv);
+	if (may_write &&
+	    outbox_send(CONTROL_IMPORT_LEASE, &head, sizeof(head), &note, sizeof(note)))
+		due_ms = proxy.mono_ms + REPORT_EVERY_MS;
 }

@@ -1,5 +1,8 @@
 /* A lease is a register with the importer's token as its name, and the wall-clock time of its last
- * renewal as its body. So it outlives the member that granted it, and any member can end it. */
+ * renewal as its body. So it outlives the member that granted it, and any member can end it.
+ *
+ * A mark says that another client has written during a lease. It is a register of its own, so that
+ * no renewal on another member overwrites it. Its name is the token and a zero byte. */
 #include "cluster/import_lease.h"
 
 #include <inttypes.h>
@@ -13,6 +16,46 @@
 #include "bulkhead/mesh/page.h"
 
 #include "cluster/registers.h"
+
+enum { TOKEN_BYTES = sizeof(uint64_t), MARK_BYTES = TOKEN_BYTES + 1 };
+
+static struct slice name_mark(struct slice token, uint8_t name[MARK_BYTES])
+{
+	memcpy(name, token.ptr, TOKEN_BYTES);
+	name[TOKEN_BYTES] = 0;
+	return (struct slice){ name, MARK_BYTES };
+}
+
+static bool is_present(struct slice name)
+{
+	const struct definition_notice *n = registers_find(DEFINITION_IMPORT, name);
+
+	return n && n->state.is_present;
+}
+
+static void write_time(struct slice name)
+{
+	const uint64_t now_ms = clock_real_ms();
+
+	registers_write(DEFINITION_IMPORT, name, now_ms,
+			(struct slice){ (const uint8_t *)&now_ms, sizeof(now_ms) });
+}
+
+static void mark_other_leases(struct slice token)
+{
+	const struct definition_notice *n;
+	uint8_t name[MARK_BYTES];
+
+	for (size_t i = 0; (n = registers_at(DEFINITION_IMPORT, i)); i++) {
+		if (!n->state.is_present || n->name.len != TOKEN_BYTES ||
+		    slice_equals(n->name, token))
+			continue;
+		const struct slice mark = name_mark(n->name, name);
+
+		if (!is_present(mark))
+			write_time(mark);
+	}
+}
 
 static bool has_expired(const struct definition_notice *lease)
 {
@@ -30,11 +73,14 @@ void import_lease_review(struct supervisor *sup)
 	bool is_held = false;
 
 	for (size_t i = 0; (lease = registers_at(DEFINITION_IMPORT, i)); i++) {
+		if (lease->name.len == MARK_BYTES &&
+		    is_present((struct slice){ lease->name.ptr, TOKEN_BYTES }))
+			continue;
 		/* The lowest version spares a renewal that this node has not heard of. */
 		if (lease->state.is_present && has_expired(lease))
 			registers_remove(DEFINITION_IMPORT, lease->name, 0, false);
 		else
-			is_held |= lease->state.is_present;
+			is_held |= lease->state.is_present && lease->name.len == TOKEN_BYTES;
 	}
 	if (is_held && !was_held) {
 		import->holders++;
@@ -58,8 +104,9 @@ static bool is_merged(const struct mesh_status *mesh, uint32_t node_id)
 }
 
 static void describe(const struct supervisor *sup, const struct mesh_status *mesh,
-		     const struct mesh_routes *routes, struct buf *out)
+		     const struct mesh_routes *routes, struct slice token, struct buf *out)
 {
+	uint8_t mark[MARK_BYTES];
 	const struct primary_share *sole = &mesh->primary.sole;
 	const struct route_node *primary = routes_sole_primary(routes);
 	/* The status is up to a period older than the routes. */
@@ -73,6 +120,7 @@ static void describe(const struct supervisor *sup, const struct mesh_status *mes
 	json_put_bool(out, "handed_over",
 		      reason_is_handover(sole->reason) && sole->reason != REASON_UNHEALTHY);
 	json_put_bool(out, "merges_late_writes", !cluster_mode(&sup->settings).has_consensus);
+	json_put_bool(out, "has_other_writes", is_present(name_mark(token, mark)));
 	json_begin_array(out, "members");
 	for (const struct route_node *n = routes->node; n < routes->node + routes->node_count;
 	     n++) {
@@ -89,11 +137,11 @@ static void describe(const struct supervisor *sup, const struct mesh_status *mes
 }
 
 /* Returns NULL or an error for the client. */
-static const char *renew(struct supervisor *sup, struct slice token, struct buf *reply)
+static const char *renew(struct supervisor *sup, struct slice token, bool wants_lease,
+			 struct buf *reply)
 {
 	static struct mesh_routes routes;
 	const struct gossippage *page = sup->segments.gossip_map;
-	const uint64_t now_ms = clock_real_ms();
 	struct gossip_status status;
 	struct buf json = { 0 };
 
@@ -104,12 +152,12 @@ static const char *renew(struct supervisor *sup, struct slice token, struct buf 
 		return "TRYAGAIN gossip is not running";
 	if (status.mesh.protocol < PEER_VERSION_4)
 		return "ERR the cluster does not use peer protocol version 4 yet";
-	if (!registers_find(DEFINITION_IMPORT, token) &&
+	if (wants_lease && !registers_find(DEFINITION_IMPORT, token) &&
 	    registers_at(DEFINITION_IMPORT, IMPORT_TOKENS_MAX - 1))
 		return "ERR too many imports have run recently";
-	registers_write(DEFINITION_IMPORT, token, now_ms,
-			(struct slice){ (const uint8_t *)&now_ms, sizeof(now_ms) });
-	describe(sup, &status.mesh, &routes, &json);
+	if (wants_lease)
+		write_time(token);
+	describe(sup, &status.mesh, &routes, token, &json);
 	buf_printf(reply, "$%zu\r\n%.*s\r\n", json.len, (int)json.len, json.data);
 	buf_free(&json);
 	return NULL;
@@ -121,13 +169,19 @@ void import_lease_take_request(struct slot *proxy, const struct control_message 
 	const struct import_lease_request *lease = (const void *)(request + 1);
 	const struct slice token = { (const uint8_t *)&lease->token, sizeof(lease->token) };
 	struct buf reply = { 0 };
-	const char *error = lease->is_end ? NULL : renew(proxy->sup, token, &reply);
+	const char *error =
+		lease->action == IMPORT_RENEW
+			? renew(proxy->sup, token, lease->token != IMPORT_NO_LEASE, &reply)
+			: NULL;
 	const struct control_request result = { .id = request->id, .result = error != NULL };
 
-	if (lease->is_end && registers_find(DEFINITION_IMPORT, token))
+	mark_other_leases(token); /* to them, this import is another client too */
+	if (lease->action == IMPORT_END && registers_find(DEFINITION_IMPORT, token))
 		registers_remove(DEFINITION_IMPORT, token, clock_real_ms(), false);
 	import_lease_review(proxy->sup);
 	registers_send(proxy->sup);
+	if (lease->action == IMPORT_NOTE_WRITE)
+		return;
 	channel_send_tail(&proxy->channel, CONTROL_RESULT, &result, sizeof(result),
 			  error ? error : reply.data, error ? strlen(error) : reply.len, -1);
 	buf_free(&reply);

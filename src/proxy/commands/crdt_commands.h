@@ -1,0 +1,11 @@
+/* What the proxy tells an import about other clients (ipc/import.h). */
+#ifndef BULKHEAD_PROXY_COMMANDS_CRDT_COMMANDS_H
+#define BULKHEAD_PROXY_COMMANDS_CRDT_COMMANDS_H
+
+#include "proxy.h"
+
+/* Reports the command to the supervisor if it may write. Due only in import mode. */
+void crdt_import_note_command(const struct client *c, const struct command *cmd, uint32_t argc,
+			      const struct arg *argv);
+
+#endif
