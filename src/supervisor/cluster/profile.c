@@ -53,6 +53,7 @@ static const enum settings_id agreed[] = {
 	SETTING_ID_script_memory,
 	SETTING_ID_sentinel_auth,
 	SETTING_ID_sentinel_master_name,
+	SETTING_ID_sentinel_maxclients,
 	SETTING_ID_sentinel_requirepass,
 	SETTING_ID_timeout,
 	SETTING_ID_tls_auth_clients,
