@@ -71,7 +71,7 @@ def test_config_set_changes_nothing_if_a_member_would_refuse(make_mesh):
 
 @pytest.mark.parametrize("mode", [{"writers": "primary"}, {"consistency": "strong"}], ids=["primary", "strong"])
 def test_restart_applies_new_settings_and_takes_the_primary_last(make_mesh, mode):
-    mesh = make_mesh([1, 1, 1], config=CONFIG, shutdown_timeout=30, **mode)
+    mesh = make_mesh([1, 1, 1], config=CONFIG, shutdown_timeout=30, down_after_milliseconds=120000, **mode)
     await_version_4(mesh)
     primary, before = await_primary(mesh), run_ids(mesh)
     primary.redis.set("key", "kept")

@@ -8,11 +8,11 @@ import threading
 import pytest
 
 from certificates import Authority
-from harness import BIN, await_event, free_port, resp
+from harness import BIN, await_event, free_port, long_or_short, resp
 from test_cluster_commands import await_primary, await_version_4
 
 EMPTY_RDB = b"REDIS0009\xff" + bytes(8)
-PATIENT = {}
+PATIENT = {"down_after_milliseconds": 120000}  # so that a loaded machine causes no failover
 
 
 class Source:
@@ -154,7 +154,7 @@ def test_the_end_before_the_old_primary_returns_is_no_success(make_mesh, start_i
     assert f"node {old.node_id} failed as the primary" in source.importer.stderr.read()
 
 
-@pytest.mark.parametrize("way", ["command", "queued script", "import"])
+@pytest.mark.parametrize("way", ["command", *long_or_short(["queued script", "import"], [])])
 def test_the_writes_of_others_are_not_flushed(make_mesh, start_import, tmp_path, way):
     mesh = make_mesh([1, 1], writers="primary", **PATIENT)
     await_version_4(mesh)

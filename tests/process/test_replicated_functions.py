@@ -96,3 +96,15 @@ def test_node_that_joins_has_the_libraries_before_its_slots(make_mesh):
         return status["connected_peers"] == 2 and 0 < status["owned_partitions"] < 256 and status["incoming_partitions"] == 0
     await_event("it serves its partitions", serves_its_share)
     assert c.redis.fcall("f", 0) == 1
+
+
+def test_libraries_replicate_with_the_last_release(make_mesh, released):
+    old, new = mesh = make_mesh([1, 1], start=False)
+    old.programs = released
+    new.settings["replicate_users"] = "yes"
+    await_version_3(mesh.start())
+    for loader, remover in (old, new), (new, old):
+        function(loader, "LOAD", library("f", loader.node_id))
+        await_result(mesh, "f", loader.node_id)
+        function(remover, "DELETE", "f")
+        await_result(mesh, "f", None)
