@@ -6,7 +6,7 @@
 #include "serve.h"
 
 #include "bulkhead/crdt/backlog.h"
-#include "bulkhead/store/post.h"
+#include "bulkhead/store/post_client.h"
 #include "audit/audit.h"
 #include "copy/receiver.h"
 #include "copy/replacement.h"
@@ -190,8 +190,9 @@ static enum refusal publish(struct replica *r, void *arg)
 	if (in.is_bad || !replica_owns(r, partition) ||
 	    (kind != CHANNEL_EXACT && kind != CHANNEL_SHARD))
 		return REFUSAL_MALFORMED;
-	(void)post_publish(r->sh, kind, channel.ptr, (uint32_t)channel.len, message.ptr,
-			   message.len);
+	(void)post_from_client(r->sh,
+			       &(struct post_message){ kind, (uint32_t)channel.len, channel.ptr,
+						       message.ptr, message.len });
 	return REFUSAL_NONE;
 }
 

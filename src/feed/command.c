@@ -4,7 +4,7 @@
 #include "bulkhead/base/num.h"
 #include "feed-local.h"
 
-enum { REDIS_DEFAULT_DBS = 16, HEAD_MAX = NUM_I64_MAX + 3, SHORT_BYTES = 128 };
+enum { HEAD_MAX = NUM_I64_MAX + 3, SHORT_BYTES = 128 };
 
 static size_t format_head(char ret[HEAD_MAX], char type, uint64_t count)
 {
@@ -68,9 +68,18 @@ const char *feed_optional(struct feed *f, enum feed_optional_command command)
 	return feed_optional_name(command);
 }
 
+/* The wrong number of arguments aborts Redis' transaction. Bulkhead's import ignores the second. */
+void feed_refuse(struct feed *f, enum feed_optional_command lack)
+{
+	feed_edit_tail(f)->selected = 0;
+	feed_begin(f, "SELECT", 2);
+	feed_int(f, 0);
+	feed_text(f, feed_optional(f, lack));
+}
+
 void feed_require_db(struct feed *f, unsigned db)
 {
-	if (db >= REDIS_DEFAULT_DBS && db > feed_words(f)->tail.needs.db)
+	if (db > feed_words(f)->tail.needs.db)
 		feed_edit_tail(f)->needs.db = db;
 }
 

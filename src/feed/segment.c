@@ -119,7 +119,7 @@ void feed_close_segment(struct feed *f, bool is_cut, uint32_t guard_len)
 	s.guard_len = guard_len;
 	s.is_cut = is_cut;
 	s.closed_ms = clock_mono_ms();
-	s.needs = tail->needs;
+	s.needs = is_cut ? tail->needs : (struct feed_needs){ 0 };
 	feed_ring_put(f->sh->page, tail->open, &s, sizeof(s));
 	tail->open = next.position;
 	tail->cuts = next.cuts;

@@ -34,9 +34,11 @@ static void change_value(struct feed *f, const struct effect *e)
 	} else {
 		const int type = e->kind == EFFECT_STRING_SET ? TYPE_STRING : effect_value_type(e);
 		BH_ASSERT(type >= 0);
-		if (types[type]->probe != NULL && types[type]->translate != feed_resend)
-			feed_require(f, (enum value_type)type);
+		const uint64_t before = feed_words(f)->tail.bytes;
 		types[type]->translate(f, e);
+		/* A batch without the type's commands would pass the test on any replica. */
+		if (types[type]->probe != NULL && feed_words(f)->tail.bytes != before)
+			feed_require(f, (enum value_type)type);
 	}
 }
 
@@ -55,7 +57,7 @@ static void rebuild_step(struct effect_sink *sink, const struct effect *e)
 void feed_rebuild(struct feed *f, const struct effect *e)
 {
 	struct rebuilder r = { { rebuild_step }, f };
-	feed_command(f, e, "UNLINK", 0);
+	feed_command(f, e, feed_optional(f, FEED_UNLINK), 0);
 	mut_emit_move_target(f->sh, e, &r.sink);
 }
 
@@ -77,7 +79,7 @@ void feed_translate_key(struct feed *f, const struct effect *e)
 {
 	const struct entry *entry = feed_entry(f, e);
 	if (entry == NULL) {
-		feed_command(f, e, "UNLINK", 0);
+		feed_command(f, e, feed_optional(f, FEED_UNLINK), 0);
 		return;
 	}
 	const struct feed_type *type = types[entry_type(entry)];
@@ -98,11 +100,11 @@ static void move_key(struct feed *f, const struct effect *e)
 		feed_resend(f, &from);
 		feed_resend(f, e);
 	} else if (from.db == e->db) {
-		feed_command(f, &from, "RENAME", 1);
+		feed_command(f, &from, feed_optional(f, FEED_RENAME), 1);
 		feed_bytes(f, e->key, e->key_len);
 	} else { /* no command changes both the database and the name */
 		feed_require_db(f, e->db);
-		feed_command(f, &from, "MOVE", 1);
+		feed_command(f, &from, feed_optional(f, FEED_MOVE), 1);
 		feed_int(f, e->db);
 	}
 }
@@ -156,7 +158,7 @@ static void remove_flushed(void *entry, void *arg)
 {
 	struct removal *r = arg;
 	r->key.key = entry_key(entry, &r->key.key_len);
-	feed_command(r->f, &r->key, "UNLINK", 0);
+	feed_command(r->f, &r->key, feed_optional(r->f, FEED_UNLINK), 0);
 }
 
 /* Redis has no partitions. Listing a large one would stall the worker; a full sync does not. */
@@ -219,7 +221,7 @@ void feed_translate(struct feed *f, const struct effect *e)
 		move_key(f, e);
 		break;
 	case EFFECT_KEY_REMOVE:
-		feed_command(f, e, "UNLINK", 0);
+		feed_command(f, e, feed_optional(f, FEED_UNLINK), 0);
 		break;
 	case EFFECT_IMAGE_SET:
 		feed_translate_key(f, e);

@@ -45,6 +45,8 @@ void feed_marker(struct feed *f);
 void feed_require(struct feed *f, enum value_type type);
 /* The same for one command. Returns its name. */
 const char *feed_optional(struct feed *f, enum feed_optional_command command);
+/* Disconnects every Redis for lack of this, before it applies any of the batch. */
+void feed_refuse(struct feed *f, enum feed_optional_command lack);
 
 /* Returns the key's entry, or NULL. Its mutator decides whether it shows the change yet. */
 const struct entry *feed_entry(const struct feed *f, const struct effect *e);

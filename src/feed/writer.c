@@ -1,6 +1,7 @@
 /* Invariant: a replica that has the shard's data as of one cut, and applies the commands up to a
  * later cut, has the data as of that one. The tail commits with the data, so this holds through a
  * warm restart. */
+#include "bulkhead/store/post_client.h"
 #include "feed-local.h"
 #include "ring.h"
 
@@ -12,8 +13,19 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	effect_tap_pass(&f->tap, e);
 }
 
+static void publish(void *arg, const struct post_message *m)
+{
+	struct feed *f = arg;
+	if (!feed_is_on(f))
+		return;
+	feed_begin(f, feed_optional(f, m->kind == CHANNEL_SHARD ? FEED_SPUBLISH : FEED_PUBLISH), 2);
+	feed_bytes(f, m->channel, m->channel_len);
+	feed_bytes(f, m->text, m->len);
+}
+
 static void attach(struct feed *f)
 {
+	post_observe(publish, f);
 	f->tap.sink.emit = emit;
 	if (!f->is_attached)
 		effect_tap_attach(&f->sh->sink, &f->tap);
@@ -64,6 +76,34 @@ static void write_guard(struct feed *f, unsigned db)
 	feed_marker(f);
 }
 
+/* Returns true if a replica may begin or resume at this cut. */
+static bool may_be_joined(const struct feed *f)
+{
+	struct feed_replica r;
+	for (unsigned at = 0; feed_next_replica(&f->node, &at, &r);) {
+		if (r.state < FEED_COPYING)
+			return true;
+	}
+	return false;
+}
+
+/* A test costs each replica several commands and answers, so it is not repeated. */
+static void omit_tested_needs(struct feed *f, struct feed_tail *tail)
+{
+	const bool was_rolled_back = f->tested_cuts != tail->cuts;
+	f->tested_cuts = tail->cuts + 1;
+	if (was_rolled_back || may_be_joined(f)) {
+		f->tested = (struct feed_needs){ 0 };
+		return;
+	}
+	tail->needs.types &= ~f->tested.types;
+	f->tested.types |= tail->needs.types;
+	if (tail->needs.db > f->tested.db)
+		f->tested.db = tail->needs.db;
+	else
+		tail->needs.db = 0;
+}
+
 void feed_cut(struct feed *f)
 {
 	if (!feed_is_on(f))
@@ -73,6 +113,7 @@ void feed_cut(struct feed *f)
 		const struct effect key = feed_stale_key(f, i);
 		feed_translate_key(f, &key);
 	}
+	omit_tested_needs(f, tail);
 	for (unsigned i = 0; i < FEED_PROOF_ACKS && (tail->needs.types | tail->needs.db) != 0; i++)
 		feed_append(f, FEED_GETACK, FEED_GETACK_BYTES);
 	const uint64_t guard = tail->end;
@@ -92,5 +133,6 @@ void feed_tick(struct feed *f)
 	feed_end(f, FEED_UNUSED);
 	feed_release(f);
 	effect_tap_detach(&f->sh->sink, &f->tap);
+	post_observe(NULL, NULL);
 	f->is_attached = false;
 }

@@ -341,8 +341,8 @@ static bool publish(struct client *c, enum channel_kind kind, const struct arg *
 {
 	unsigned s = route_shard_of(argv[1].ptr, argv[1].len);
 	struct shard_link *l = &proxy.shards[s];
-	if (cluster_mode(&proxy.settings).is_member)
-		return false; /* peers get it from the worker */
+	if (cluster_mode(&proxy.settings).is_member || l->page->feed.id != 0)
+		return false; /* peers and Redis replicas get it from the worker */
 	if (c->first || l->state != SHARD_UP || argv[1].len + argv[2].len > MESSAGE_MAX ||
 	    others_listen(l, kind) ||
 	    (kind == CHANNEL_EXACT && others_listen(l, CHANNEL_PATTERN)) || !has_all_messages(l) ||

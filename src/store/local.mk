@@ -20,6 +20,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/otree.h \
 	include/bulkhead/store/pack.h \
 	include/bulkhead/store/post.h \
+	include/bulkhead/store/post_client.h \
 	include/bulkhead/store/reader.h \
 	include/bulkhead/store/replicated.h \
 	include/bulkhead/store/scripts.h \

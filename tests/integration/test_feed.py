@@ -1,5 +1,6 @@
 """Real Redis and Valkey servers as replicas of a node."""
 import contextlib
+import json
 import os
 import signal
 import socket
@@ -9,7 +10,9 @@ import pytest
 from servers import MIB, Closed, ReplyError, await_event, await_helper, harness, keys_on  # first, for the path
 from certificates import Authority
 from cluster import Mesh, differences
+import filter_model
 from grammar import Grammar
+import json_model
 from test_import_formats import program_of
 from wire import Connection, encode, parse
 
@@ -247,6 +250,11 @@ def test_a_member_feeds_its_peers_writes(mesh, replica_of):
         send_random(mesh[0], grammar, lambda: send_random(mesh[1], grammar))
         assert [call(node, "WAIT", 2, 0) for node in mesh] == [2] * 3
         assert_equal(mesh[0], replica)
+    subscriber = replica.wire()
+    subscriber("SUBSCRIBE", "news")
+    for node in mesh:
+        call(node, "PUBLISH", "news", node.port)
+        assert subscriber.read() == [b"message", b"news", b"%d" % node.port]
     call(mesh[1], "FLUSHALL")
     await_event("the flush arrives", lambda: not info(replica, "keyspace"))
     assert f"port={replica.port}," not in str([row for name, row in info(mesh[0]).items() if name.startswith("slave")])
@@ -275,6 +283,132 @@ def test_strong_mode_feeds_only_committed_writes(mesh, replica_of):
         await_event("it follows", lambda: wire.any("MGET", "first", "undone", "second") == [b"1", None, b"1"], every=0.05)
 
 
+def test_messages_are_fed_but_not_keyspace_events(start, replica_of):
+    node = start("four_shards", notify_keyspace_events="KEA")
+    wire, replica = node.wire(), replica_of(node)
+    await_caught_up(node, replica)
+    subscriber = replica.wire()
+    subscriber("PSUBSCRIBE", "*")
+    subscriber("SSUBSCRIBE", "news")
+    assert [wire("PUBLISH", "news", 0), wire("SPUBLISH", "news", 1)] == [0, 0]
+    for shard in range(4):
+        key = keys_on(shard, 4, 1)[0]
+        wire.pipeline([["MULTI"], ["SET", key, 1], ["PUBLISH", "news", 2 + 2 * shard], ["EXEC"]])
+        wire("EVAL", "redis.call('PUBLISH', 'news', ARGV[1])", 1, key, 3 + 2 * shard)
+    assert [subscriber.read()[-2:] for _ in range(10)] == [[b"news", b"%d" % i] for i in range(10)]
+
+
+def test_a_database_is_tested_once(start, replica_of):
+    node = start("one_shard")
+    wire, replica = node.wire(), replica_of(node)
+    await_caught_up(node, replica)
+    wire("SELECT", 1)
+    for _ in range(3):
+        assert wire("INCR", "n") and wire("WAIT", 1, 0) == 1
+    assert info(replica, "commandstats")["cmdstat_watch"].startswith("calls=1,")
+    assert_equal(node, replica)
+
+
+# ---- the types of Redis' modules -----------------------------------------------------------------
+
+
+@pytest.fixture
+def module_replica_of(start, replica_of):
+    """Redis, if REDIS_MODULES names a directory with rejson.so and redisbloom.so; else Bulkhead."""
+    def make(node):
+        if modules := os.environ.get("REDIS_MODULES"):
+            replica = replica_of(node, **{"loadmodule": f"{modules}/rejson.so", "loadmodule ": f"{modules}/redisbloom.so"},
+                                 bf_initial_size=7, cf_max_iterations=3)
+        else:
+            replica = start("one_shard")
+            call(replica, "REPLICAOF", "127.0.0.1", node.port)
+        await_event("it follows", lambda: info(replica)["master_link_status"] == "up")
+        return replica
+    return make
+
+
+def module_value(wire, key):
+    kind = wire("TYPE", key)
+    if kind == "ReJSON-RL":
+        return json.loads(wire("JSON.GET", key))
+    if kind == "TopK-TYPE":
+        return pairs(wire("TOPK.LIST", key, "WITHCOUNT"))
+    if kind == "CMSk-TYPE":
+        return wire("CMS.INFO", key), wire("CMS.QUERY", key, *range(150))
+    chunks = [[0]]
+    while (chunk := wire("CF.SCANDUMP" if kind == "MBbloomCF" else "BF.SCANDUMP", key, chunks[-1][0]))[0]:
+        chunks.append(chunk)
+    return chunks
+
+
+def assert_equal_modules(node, replica):
+    """Returns the length of the stream."""
+    await_event("it has all writes", lambda: "lag_bytes=0," in info(node).get("redis_replica0", ""), every=0.02)
+    with contextlib.closing(Connection(node.port)) as ours, contextlib.closing(Connection(replica.port)) as theirs:
+        assert sorted(ours("KEYS", "*")) == sorted(theirs("KEYS", "*"))
+        assert not [key for key in ours("KEYS", "*") if module_value(ours, key) != module_value(theirs, key)]
+    assert info(replica, "stats").get("unexpected_error_replies", "0") == "0"
+    return int(info(node)["redis_repl_offset"])
+
+
+@pytest.mark.parametrize("mesh", [{"writers": "any"}], indirect=True, ids=["eventual"])
+@pytest.mark.parametrize("writer", [0, 1], ids=["own", "peer"])
+def test_documents_and_filters_are_fed_by_the_size_of_the_change(mesh, module_replica_of, writer):
+    def write(commands, may_fail=False):
+        assert not [reply for reply in wire.pipeline(commands) if isinstance(reply, ReplyError)] or may_fail
+        assert wire("WAIT", 2, 0) == 2
+        return assert_equal_modules(mesh[0], replica)
+    wire, replica, rng = Connection(mesh[writer].port), module_replica_of(mesh[0]), harness.seeded()
+    await_event("the cluster takes these types", lambda: wire.any("BF.ADD", "implicit", "a") == 1)
+    before = write([["BF.RESERVE", "bf", 0.01, 100, "EXPANSION", 2000], ["BF.MADD", "bf", *range(200)], ["CF.RESERVE", "cf", 200000],
+                    ["CMS.INITBYDIM", "cms", 20000, 3], ["TOPK.RESERVE", "topk", 5, 10000, 3, 0.9], ["CF.ADD", "implicit cf", "a"],
+                    ["BF.INSERT", "full", "CAPACITY", 3, "NONSCALING", "ITEMS", *range(9)],
+                    ["JSON.SET", "doc", "$", json.dumps({"pad": rng.randbytes(100000).hex(), "list": [*range(2000)], "in": {}})]])
+    changes = [["BF.ADD", "bf", "a"], ["BF.MADD", "bf", "b", "\0", "c"], ["BF.LOADCHUNK", "bf", 9, "\1" * 8],
+               ["CF.INSERT", "cf", "ITEMS", "a", "b", "\0"], ["CF.DEL", "cf", "a"], ["JSON.DEL", "doc", "$.list[5:9]"],
+               ["JSON.ARRINSERT", "doc", "$.list", 7, 1, 2], ["JSON.ARRTRIM", "doc", "$.list", 2, 1990], ["JSON.STRAPPEND", "doc", "$.pad", '"x"']]
+    if writer == 0:
+        changes += [["CMS.INCRBY", "cms", 1, 2], ["TOPK.ADD", "topk", "a"]]
+    write(changes)
+    for value in ({"n": 1}, {"n": 2}, None):
+        patch = dict.fromkeys(["", "a ", "it's", '"', "\\", "'\\\"", "a\nb", "\\n", "é.*]"], value)
+        after = write([["JSON.MERGE", "doc", "$", json.dumps({**patch, "in": {"\0": value, " a": value}})]])
+    assert after - before < 50000
+    wire("DEL", "bf", "cf", "cms", "topk", "doc")
+
+    documents, filters = json_model.Model(rng, ["doc:0", "doc:1"]), filter_model.samples()
+    write([filter_model.with_key(key, model.creation) for key, model in filters.items()])
+    for _ in range(harness.long_or_short(100, 2)):
+        write([documents.command()[0] for _ in range(60)] + filter_model.random_steps(rng, filters, 60)[0], may_fail=True)
+    wire.close()
+
+
+def test_documents_at_the_limits_of_redis(start, module_replica_of):
+    node = start("one_shard")
+    wire, replica = node.wire(), module_replica_of(node)
+    wire("JSON.SET", "deep", "$", "[[]," + "[" * 126 + "]" * 127)
+    for command in ("SET k $ [[1],[2]]", "SET k $[0][0] {}", "ARRPOP k $[1]", "ARRAPPEND k $[1] true"):
+        wire(*f"JSON.{command}".split())
+    assert_equal_modules(node, replica)
+    wire("JSON.ARRAPPEND", "deep", "$", "[" * 127 + "]" * 127)
+    if replica.is_redis:
+        await_event("health has the reason", lambda: "lacks JSON of 128 levels" in problems(node), every=0.02)
+    else:
+        assert_equal_modules(node, replica)
+
+
+@pytest.mark.parametrize("command", ["JSON.SET k $ 1", "BF.ADD k a", "CF.ADD k a", "CMS.INITBYDIM k 9 2", "TOPK.RESERVE k 3"])
+def test_a_replica_without_the_module_is_told_so(start, replica_of, command):
+    node = start("one_shard")
+    wire, replica = node.wire(), replica_of(node)
+    await_caught_up(node, replica)
+    wire.pipeline([["MULTI"], ["TOPK.RESERVE", "brief", 3], ["DEL", "brief"], ["EXEC"]])  # this proves nothing
+    await_caught_up(node, replica)
+    wire(*command.split())
+    await_event("health has the reason", lambda: f"lacks a command for the type {wire('TYPE', 'k')}" in problems(node), every=0.02)
+    assert wire("WAIT", 1, 1) == 0
+
+
 # ---- the link ------------------------------------------------------------------------------------
 
 
@@ -298,17 +432,6 @@ def test_the_stream_is_the_same_on_every_proxy_and_costs_nothing_afterwards(star
     wire("SET", "k", "v" * 100000)
     await_event("the feed has ended", lambda: info(node)["redis_repl_buffer_bytes"] == "0")
     assert RawReplica(sockets[1][1], first.replid, first.offset).replid != first.replid
-
-
-def test_a_replica_follows_through_reshards(start, replica_of):
-    node = start("four_shards", appendonly="yes")
-    replica = replica_of(node)
-    await_caught_up(node, replica)
-    for count in 2, 4:
-        node.ctl("reshard", str(count))
-        call(node, "MSET", *(f"{count}-{i}" for i in range(40)))
-        assert_equal(node, replica)
-    assert syncs(node)[0] == 3
 
 
 def test_a_replica_resumes_after_each_warm_restart(start, replica_of):
@@ -335,6 +458,20 @@ def test_a_replica_resumes_after_each_warm_restart(start, replica_of):
     call(node, "SET", "last", 1)
     assert node.stop() == 0
     assert call(replica, "GET", "last") == b"1"
+
+
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_a_reshard_is_followed_by_one_full_sync(start, replica_of, appendonly):
+    node = start("four_shards", appendonly=appendonly)
+    wire, replica = node.wire(), replica_of(node)
+    await_caught_up(node, replica)
+    for shards in (2, 3):
+        wire.pipeline([["INCR", key] for key in range(100)])
+        node.ctl("reshard", str(shards))
+        for _ in range(2):  # before the full sync, and after it
+            wire.pipeline([["SWAPDB", 0, 1], *(["INCR", key] for key in range(100))])
+            assert wire("WAIT", 1, 0) == 1 and contents(replica) == contents(node)
+    assert syncs(node) == (3, 0) and "there was a reshard" in node.log()
 
 
 def test_tls_and_acl(start, replica_of, tmp_path):
@@ -394,11 +531,15 @@ def test_a_silent_replica_is_pinged_and_then_dropped(start):
 
 @pytest.mark.parametrize("product, commands, reason", [
     ("redis-7.4", [["XADD", "s", "IDMP", "producer", "1", "*", "f", "v"]], "a command for the type stream"),
-    ("valkey-9.1", [["SELECT", 20], ["SET", "high", 1]], "database 20"), ("debian", [["FLUSHALL"]], "FLUSHALL")])
+    ("valkey-9.1", [["SELECT", 20], ["SET", "high", 1]], "database 20"), ("debian", [["FLUSHALL"]], "FLUSHALL"),
+    ("redis-8.8", [["SELECT", 2], ["SET", "high", 1]], "database 2"), ("debian", [["PUBLISH", "news", 1]], "PUBLISH")])
 def test_a_write_that_a_replica_cannot_hold_ends_its_link(start, replica_of, product, commands, reason):
     node = start("four_shards", databases=32)
-    call(node, "SET", "before", 1)
-    unfit, fit = replica_of(node, product, **{"rename-command FLUSHALL": ""}), replica_of(node, databases=32)
+    fit = replica_of(node, databases=32)
+    await_caught_up(node, fit)
+    node.wire().pipeline([*commands, ["FLUSHALL"], ["SELECT", 0], ["SET", "before", 1]])  # a later replica is tested again
+    await_caught_up(node, fit)
+    unfit = replica_of(node, product, databases=2, **{f"rename-command {name}": "" for name in ("FLUSHALL", "PUBLISH")})
     await_caught_up(node, unfit, fit)
     before = contents(unfit)
     node.wire().pipeline([*commands, ["SET", "after", 1]])
@@ -445,8 +586,8 @@ def test_no_stream_follows_an_incomplete_file(start):
 def test_bulkhead_follows_bulkhead(start):
     node, follower = start("four_shards"), start("one_shard")
     call(follower, "REPLICAOF", "127.0.0.1", node.port)
-    for key in ("copied", "streamed"):
-        call(node, "HSETEX", key, "EX", 999, "FIELDS", 1, "f", "v")
+    for db, key in enumerate(("copied", "streamed")):
+        node.wire().pipeline([["SELECT", db], ["HSETEX", key, "EX", 999, "FIELDS", 1, "f", "v"]])
         assert call(node, "WAIT", 1, 0) == 1
     await_event("it serves", lambda: info(follower)["master_link_status"] == "up")
     assert contents(follower) == contents(node)

@@ -33,13 +33,32 @@ enum feed_optional_command {
 	FEED_FUNCTION,
 	FEED_RESTORE,
 	FEED_XNACK,
+	FEED_UNLINK,
+	FEED_RENAME,
+	FEED_MOVE,
+	FEED_SREM,
+	FEED_PUBLISH,
+	FEED_SPUBLISH,
+	FEED_DEEP_JSON, /* no command, but a limit */
 	FEED_NEEDS_END,
 };
+_Static_assert(FEED_NEEDS_END <= 32, "each has a bit");
 
 static inline const char *feed_optional_name(enum feed_optional_command command)
 {
-	static const char *const names[] = { "FLUSHALL", "FLUSHDB", "SWAPDB",
-					     "FUNCTION", "RESTORE", "XNACK" };
+	static const char *const names[] = { "FLUSHALL",
+					     "FLUSHDB",
+					     "SWAPDB",
+					     "FUNCTION",
+					     "RESTORE",
+					     "XNACK",
+					     "UNLINK",
+					     "RENAME",
+					     "MOVE",
+					     "SREM",
+					     "PUBLISH",
+					     "SPUBLISH",
+					     "JSON of 128 levels" };
 	return names[command - FEED_FLUSHALL];
 }
 

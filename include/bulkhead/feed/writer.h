@@ -19,6 +19,8 @@ struct feed {
 	uint64_t touched_tx; /* the tx.id that has saved the tail */
 	uint64_t begun_tx, begun_end;
 	uint64_t unchecked_bytes; /* appended since the limits were checked */
+	struct feed_needs tested; /* by an earlier batch, which all present replicas get */
+	uint64_t tested_cuts;     /* tail.cuts when that was last updated */
 };
 
 /* Continues a predecessor's feed if `is_warm`, and ends it otherwise. Call it before the first

@@ -7,7 +7,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/channel_counts.h"
 #include "bulkhead/store/memory.h"
-#include "bulkhead/store/post.h"
+#include "bulkhead/store/post_client.h"
 #include "bulkhead/store/replicated.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
@@ -97,7 +97,8 @@ static void publish(struct exec *x, enum channel_kind kind)
 	if (!may_publish(x, message->len))
 		return;
 	uint64_t n = forward(x, kind);
-	n += post_publish(x->sh, kind, channel->ptr, channel->len, message->ptr, message->len);
+	n += post_from_client(x->sh, &(struct post_message){ kind, channel->len, channel->ptr,
+							     message->ptr, message->len });
 	resp_write_int(x->reply, (int64_t)n);
 }
 

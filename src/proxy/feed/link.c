@@ -116,7 +116,8 @@ void link_drop_with_feed(struct link *l)
 		[FEED_REPLACED] = "a state sync or a peer's flush has replaced a partition",
 		[FEED_OVERFLOWED] = "the writes did not fit in the memory for replicas",
 	};
-	uint32_t why = FEED_UNUSED;
+	const bool has_new_pages = proxy.shards[0].page->feed.shards == 0;
+	uint32_t why = has_new_pages ? FEED_RELOADED : FEED_UNUSED;
 	for (unsigned i = 0; i < proxy.shard_count && why == FEED_UNUSED; i++)
 		why = proxy.shards[i].page->feed.ended % FEED_END__COUNT;
 	l->entry->is_pinned = false;

@@ -6,11 +6,14 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/channels.h"
 #include "bulkhead/store/memory.h"
+#include "bulkhead/store/post_client.h"
 
 enum { LETTER_ALIGN = 8, KEEP_BYTES = 1 << 20 };
 enum { MESSAGE_COPIES = 3 }; /* at a time, on its way through the arena and a proxy */
 
 static struct post_stamps *given;
+static post_observer *observer;
+static void *observer_arg;
 
 void post_use_stamps(struct post_stamps *stamps)
 {
@@ -57,6 +60,19 @@ uint64_t post_publish(struct shard *sh, enum channel_kind kind, const void *chan
 	if (n > 0)
 		post_add(sh, links | by_pattern, kind, channel, channel_len, message, len);
 	return n;
+}
+
+uint64_t post_from_client(struct shard *sh, const struct post_message *m)
+{
+	if (observer != NULL)
+		observer(observer_arg, m);
+	return post_publish(sh, m->kind, m->channel, m->channel_len, m->text, m->len);
+}
+
+void post_observe(post_observer *fn, void *arg)
+{
+	observer = fn;
+	observer_arg = arg;
 }
 
 void post_deliver_all(struct shard *sh)

@@ -91,6 +91,8 @@ static void add_items(struct exec *x, const struct parameters *p, uint32_t first
 		result = bloom_add(&c.ed, x->argv[i].ptr, x->argv[i].len);
 		const char *error = result == BLOOM_FULL ? "ERR non scaling filter is full"
 							 : "ERR problem inserting into filter";
+		if (result == BLOOM_FULL) /* a replica would count the error */
+			c.ed.cause.count = i - 2;
 		if (result <= BLOOM_ADDED)
 			resp_write_bool(x->reply, x->resp, result == BLOOM_ADDED);
 		else if (is_array)

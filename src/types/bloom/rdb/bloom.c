@@ -52,6 +52,12 @@ void bloom_scandump_write(const struct filter *f, struct buf *out)
 		put_chunk_layer(bloom_layer(f, i), bloom_layer_items(f, i), out);
 }
 
+void bloom_scandump_write_empty(const struct filter *f, struct buf *out)
+{
+	put_chunk_head(bloom_header(f), 1, 0, out);
+	put_chunk_layer(bloom_layer(f, 0), 0, out);
+}
+
 uint64_t bloom_scandump_check(const uint8_t *chunk, size_t len)
 {
 	const struct chunk_head *head = (const void *)chunk;

@@ -166,6 +166,13 @@ bool bloom_has(const struct filter *f, const uint8_t *item, size_t len)
 	return any_layer_has(f, probes_of(f, item, len));
 }
 
+uint64_t bloom_bit(const struct filter *f, const uint8_t *item, size_t len, uint32_t hash)
+{
+	const struct probes p = probes_of(f, item, len);
+	const struct bloom_layer l = bloom_layer(f, bloom_layers(f) - 1);
+	return (p.first + hash * p.step) % used_bits(&l);
+}
+
 enum bloom_result bloom_add(struct filter_editor *ed, const uint8_t *item, size_t len)
 {
 	const struct filter *f = ed->value;

@@ -40,6 +40,8 @@ struct bloom_layer bloom_layer(const struct filter *f, uint64_t index);
 uint64_t bloom_layer_items(const struct filter *f, uint64_t index);
 uint64_t bloom_items(const struct filter *f);
 bool bloom_has(const struct filter *f, const uint8_t *item, size_t len);
+/* Returns the bit of the last layer that an item sets with one of its hashes. */
+uint64_t bloom_bit(const struct filter *f, const uint8_t *item, size_t len, uint32_t hash);
 
 /* For parameters from outside. */
 bool bloom_header_is_valid(const struct bloom_header *h, uint64_t layers);

@@ -6,7 +6,6 @@
 #include "types/filter/command/filter_command.h"
 
 #define ERR_POSITION "Invalid position"
-enum { LAYERS_REFUSING_ITEMS = 32 }; /* Redis' default of cf-max-expansions */
 
 struct parameters {
 	int64_t capacity, bucket_size, iterations, expansion;
@@ -85,7 +84,7 @@ static bool open_for_items(struct exec *x, const struct parameters *p, struct fi
 		return false;
 	if (c->ed.entry == NULL)
 		return create(x, &c->ed, p);
-	return filter_require(x, cuckoo_layers(c->ed.value) < LAYERS_REFUSING_ITEMS,
+	return filter_require(x, cuckoo_layers(c->ed.value) < CUCKOO_LAYERS_REFUSING,
 			      "Maximum expansions reached");
 }
 

@@ -141,6 +141,15 @@ uint64_t cuckoo_count(const struct filter *f, const uint8_t *item, size_t len)
 	return count;
 }
 
+uint64_t cuckoo_first_slot(const struct filter *f, const uint8_t *item, size_t len,
+			   uint8_t *ret_fingerprint)
+{
+	const struct cuckoo_header h = cuckoo_header(f);
+	const struct candidate c = candidate_of(item, len);
+	*ret_fingerprint = c.fingerprint;
+	return first_slot(layer_at(f, &h, cuckoo_layers(f) - 1), c);
+}
+
 /* ---- adding ---- */
 
 /* Makes room in the last layer by moving fingerprints to their other buckets. If that finds no free

@@ -13,6 +13,7 @@
 enum { CUCKOO_LAYERS = 1 };
 enum {
 	CUCKOO_LAYERS_MAX = 1024,
+	CUCKOO_LAYERS_REFUSING = 32, /* further items; Redis' default of cf-max-expansions */
 	CUCKOO_BUCKET_SIZE_MAX = 255,
 	CUCKOO_ITERATIONS_MAX = 65535,
 	CUCKOO_EXPANSION_MAX = 32768,
@@ -29,6 +30,9 @@ struct cuckoo_header cuckoo_header(const struct filter *f);
 uint64_t cuckoo_layers(const struct filter *f);
 /* Returns how often the item's fingerprint is in its buckets. */
 uint64_t cuckoo_count(const struct filter *f, const uint8_t *item, size_t len);
+/* Returns the slot of the last layer that adding or deleting the item tries first. */
+uint64_t cuckoo_first_slot(const struct filter *f, const uint8_t *item, size_t len,
+			   uint8_t *ret_fingerprint);
 
 /* Returns the bytes of so many layers, or 0 if the parameters are invalid. */
 uint64_t cuckoo_plan_bytes(const struct cuckoo_header *h, uint64_t layers);

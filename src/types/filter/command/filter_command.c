@@ -1,5 +1,7 @@
 #include "types/filter/command/filter_command.h"
 
+#include "bulkhead/store/replicated.h"
+
 enum { CHUNK_BYTES_MAX = 16 << 20 };
 
 bool filter_require_arity(struct exec *x, bool condition)
@@ -48,8 +50,8 @@ const struct entry *filter_open_any(struct exec *x, struct filter_change *c)
 {
 	exec_key(x, 1, &c->key);
 	filter_begin(&c->ed, x->sh, x->db, &c->key, exec_lookup_write(x, &c->key));
-	c->ed.cause =
-		(struct filter_cause){ x->cmd->id, x->cmd->name, x->argv + 2, x->argc - 2, false };
+	c->ed.cause = (struct filter_cause){ x->cmd->id,  x->cmd->name, x->argv + 2,
+					     x->argc - 2, false,        { 0 } };
 	return c->ed.entry;
 }
 
@@ -122,6 +124,13 @@ enum filter_load filter_load_chunk(struct filter_editor *ed, uint64_t first, int
 		return FILTER_AFTER_END;
 	if (chunk->len > room)
 		return FILTER_TOO_LONG;
-	filter_write(ed, table, offset, chunk->ptr, chunk->len);
+	/* Between members, the bits of a Bloom filter can only be set. */
+	const enum filter_edit_kind kind =
+		replicated_is_recording(ed->sh) ? FILTER_COMBINE : FILTER_PUT;
+	for (uint64_t at = 0, n; at < chunk->len; at += n) {
+		n = chunk->len - at < FILTER_PAGE_BYTES ? chunk->len - at : FILTER_PAGE_BYTES;
+		filter_edit(ed,
+			    &(struct filter_edit){ kind, table, offset + at, chunk->ptr + at, n });
+	}
 	return FILTER_LOADED;
 }

@@ -17,6 +17,11 @@ struct effect filter_effect(const struct effect *base, const struct filter *f,
 	return effect;
 }
 
+static void note_head(struct filter_editor *ed)
+{
+	filter_read(ed->value, FILTER_HEADER, 0, sizeof(ed->cause.old_head), ed->cause.old_head);
+}
+
 void filter_begin(struct filter_editor *ed, struct shard *sh, unsigned db, const struct key *k,
 		  struct entry *e)
 {
@@ -28,6 +33,8 @@ void filter_begin(struct filter_editor *ed, struct shard *sh, unsigned db, const
 	ed->value = e != NULL ? entry_value(e) : NULL;
 	ed->operation = FILTER_OP_EDIT;
 	tx_lock_partition(sh, k->partition);
+	if (e != NULL)
+		note_head(ed);
 }
 
 void filter_clear(struct filter_editor *ed, enum value_type type)
@@ -60,6 +67,7 @@ static void emit_batch(struct filter_editor *ed)
 	mut_emit(ed->sh, &effect);
 	ed->operation = FILTER_OP_EDIT;
 	ed->batch.len = 0;
+	note_head(ed);
 }
 
 bool filter_end(struct filter_editor *ed)

@@ -25,7 +25,8 @@ struct filter_cause {
 	const char *name;       /* NULL if it could have another result on an equal value */
 	const struct arg *args; /* after the key */
 	uint32_t count;
-	bool is_complete; /* this is its last effect */
+	bool is_complete;     /* this is its last effect */
+	uint64_t old_head[2]; /* without a command: how FILTER_HEADER began before the effect */
 };
 
 struct filter_editor {
