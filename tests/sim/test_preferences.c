@@ -36,13 +36,19 @@ static struct node *writer(void)
 	return mode == STRONG ? strong_primary() : primary_of(0);
 }
 
+static bool proxy_holds_writes(const struct node *n)
+{
+	const struct mesh_routes *routes = n->mesh != NULL ? mesh_routes(n->mesh) : NULL;
+	return routes != NULL && partset_is_empty(&routes->writable);
+}
+
 /* Returns a bit for each node that has taken a write. */
 static unsigned write_for(uint64_t us)
 {
 	unsigned writers = 0;
 	for (const uint64_t end_us = sim.now_us + us; sim.now_us < end_us; sim_run(50 * MS)) {
 		struct node *n = writer();
-		if (n == NULL || !workload_admits(n, 0))
+		if (n == NULL || proxy_holds_writes(n) || !workload_admits(n, 0))
 			continue;
 		(void)workload_increment(n, 0);
 		writers |= 1u << n->index;
@@ -129,6 +135,42 @@ START_TEST(test_a_barred_node_passes_on_the_writes_that_only_it_has)
 		ck_assert(node_has(c, write));
 		finish();
 	}
+}
+END_TEST
+
+START_TEST(test_a_barred_winner_takes_no_writes)
+{
+	mode = STRONG;
+	for (struct node *next = b; next <= c; next++) {
+		start(0, 0, 0);
+		set_priority(b, 0);
+		primaries.host[c->index].has_no_proxy = true;
+		disk_power_off(a, LOSE_TAIL, 60 * SECOND);
+		ck_assert_uint_eq(write_for(5 * SECOND), 0);
+		assert_obstacle(b, "this node has replica-priority 0");
+		if (next == b)
+			set_priority(b, MESH_PRIORITY_DEFAULT);
+		primaries.host[c->index].has_no_proxy = false;
+		ck_assert_uint_eq(write_for(2 * SECOND), 1u << next->index);
+		finish();
+	}
+}
+END_TEST
+
+START_TEST(test_the_only_successor_becomes_a_voter)
+{
+	mode = STRONG;
+	prepare(1, 4);
+	launch();
+	set_priority(c, 0);
+	sim_run(SECOND);
+	ck_assert_str_eq(node_status(a)->consensus.voters, "1,2,3");
+	set_priority(b, 0);
+	sim_run(2 * SECOND);
+	ck_assert_str_eq(node_status(a)->consensus.voters, "1,2,4");
+	disk_power_off(a, LOSE_TAIL, 60 * SECOND);
+	ck_assert_uint_eq(write_for(4 * SECOND), 1u << 3);
+	finish();
 }
 END_TEST
 
@@ -244,6 +286,20 @@ START_TEST(test_a_shorter_outage_changes_no_primary)
 			faults_heal();
 			ck_assert_uint_eq(write_for(3 * SECOND), 1u << a->index);
 		}
+		finish();
+	}
+}
+END_TEST
+
+START_TEST(test_a_lower_time_ends_an_outage)
+{
+	for (mode = PRIMARY; mode <= STRONG; mode++) {
+		start(60000, 60000, 60000);
+		isolate(a);
+		sim_run(200 * MS);
+		set_down_after(b, 1000);
+		set_down_after(c, 1000);
+		ck_assert_uint_le(time_failover_ms(), 2500);
 		finish();
 	}
 }
@@ -422,12 +478,15 @@ int main(void)
 		TEST_SLOW(test_settings_change_under_faults),
 		TEST_SLOW(test_the_lowest_priority_number_takes_over),
 		TEST_SLOW(test_a_barred_node_passes_on_the_writes_that_only_it_has),
+		TEST_SLOW(test_a_barred_winner_takes_no_writes),
+		TEST_SLOW(test_the_only_successor_becomes_a_voter),
 		TEST_SLOW(test_only_an_operator_promotes_a_barred_node),
 		TEST_SLOW(test_a_cluster_of_barred_nodes_gets_a_first_primary),
 		TEST_SLOW(test_a_barred_node_leads_only_partitions_that_no_other_holds),
 		TEST_SLOW(test_an_older_release_does_not_wait_for_a_barred_node),
 		TEST_SLOW(test_the_more_patient_replica_sets_the_time),
 		TEST_SLOW(test_a_shorter_outage_changes_no_primary),
+		TEST_SLOW(test_a_lower_time_ends_an_outage),
 		TEST_SLOW(test_leases_do_not_overlap_when_settings_differ),
 		TEST_SLOW(test_offsets_are_equal_only_without_lag_and_outlast_the_primary),
 		TEST_SLOW(test_lag_begins_when_a_peer_first_lacks_a_write),

@@ -17,6 +17,7 @@
 #include "consensus/vote_state.h"
 #include "consensus/voters.h"
 #include "membership/members.h"
+#include "membership/reach.h"
 #include "membership/version.h"
 #include "primary/election.h"
 #include "primary/leaders.h"
@@ -170,6 +171,9 @@ static void review_grant(struct mesh *m)
 	const struct peer_link *l = link_of_node(m, c->holder);
 	if (m->now.mono_us >= c->granted_until_us)
 		return;
+	/* down-after-milliseconds may have been lowered, to end an outage. */
+	c->granted_until_us = min_u64(c->granted_until_us,
+				      m->now.mono_us + max_u64(GRANT_US, reach_delay_us(m)));
 	/* A holder that is cut off may still use the lease. */
 	if (l == NULL || !l->consensus.has_arrived || l->consensus.election.role == ROLE_PRIMARY)
 		return;
@@ -404,6 +408,15 @@ static uint64_t yield_deadline_us(const struct mesh *m)
 	return 0;
 }
 
+/* Returns true if the winner leads only until another node has its cut. */
+static bool is_interim(const struct mesh *m)
+{
+	const struct consensus *c = m->consensus;
+	if (c->reason == REASON_REELECTED)
+		return c->is_interim;
+	return c->reason == REASON_DOWN && is_reluctant(m);
+}
+
 static void become_primary(struct mesh *m)
 {
 	struct consensus *c = m->consensus;
@@ -417,6 +430,7 @@ static void become_primary(struct mesh *m)
 	BH_ASSERT(c->saved.term == c->log.term && c->saved.vote == m->self.node_id);
 	c->role = ROLE_PRIMARY;
 	c->settled_us = c->leased_us = m->now.mono_us;
+	c->is_interim = is_interim(m);
 	m->primary.yields_until_us = yield_deadline_us(m);
 	/* The primary's data defines the log, so it has nothing left to recover. */
 	if (vote_state_of(m)->recovery != RECOVERED)
@@ -467,6 +481,8 @@ void campaign_step(struct mesh *m)
 	struct consensus *c = m->consensus;
 	if (!c->log.is_known) /* every decision depends on this node's latest cut */
 		return;
+	if (c->is_interim && !m->primary.preferences.is_barred)
+		c->is_interim = m->routing.is_current = false;
 	review_role(m);
 	review_grant(m);
 	for (unsigned i = 0; i < m->links; i++) {

@@ -104,6 +104,10 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 	else if (is_vacant)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "no primary is elected yet, or this node cannot reach it");
+	else if (m->consensus->role == ROLE_PRIMARY && m->consensus->is_interim)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "this node has replica-priority 0, and no other voter is ready to take "
+			 "over from it; to let it take commands, change that setting");
 	else if (m->consensus->role == ROLE_PRIMARY && m->consensus->log.committed == 0)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "this node takes commands once a majority has its data");

@@ -15,6 +15,7 @@
 #include "consensus/election_state.h"
 #include "consensus/vote_state.h"
 #include "membership/members.h"
+#include "primary/priority.h"
 #include "state/lookup.h"
 #include "util/events.h"
 
@@ -119,12 +120,25 @@ static bool keeps_up(const struct mesh *m, unsigned node_id)
 	       l->consensus.accepted != 0 && elapsed_us(m, l->peer->acked_us[0]) < SILENCE_US;
 }
 
+/* Returns true if no other voter could take over from this node. Only then does replica-priority
+ * matter, because a voter with priority 0 is often the tie-breaker in a third site. */
+static bool is_only_successor(const struct mesh *m, const struct voters *v, unsigned node_id)
+{
+	for (unsigned i = 0; i < v->count; i++) {
+		const unsigned id = v->id[i];
+		if (id != node_id && id != m->self.node_id && priority_rank(m, id) != 0)
+			return false;
+	}
+	return priority_rank(m, node_id) != 0;
+}
+
 /* Returns the voter that is missed least. The primary hands over before it leaves. */
 static unsigned choose_surplus(const struct mesh *m, const struct voters *v)
 {
 	unsigned chosen = 0, least = UINT32_MAX;
 	for (unsigned i = 0; i < v->count; i++) {
-		const unsigned worth = 2u * is_active(m, v->id[i]) + keeps_up(m, v->id[i]);
+		const unsigned worth = 4u * is_active(m, v->id[i]) + 2u * keeps_up(m, v->id[i]) +
+				       is_only_successor(m, v, v->id[i]);
 		if (v->id[i] != m->self.node_id && worth <= least) {
 			chosen = v->id[i];
 			least = worth;
@@ -144,7 +158,7 @@ static bool can_commit(const struct mesh *m, const struct voters *v)
 /* Returns the node to add or remove, or 0. */
 static unsigned choose_change(const struct mesh *m, const struct voters *v)
 {
-	unsigned staying = 0, spares = 0, spare = 0;
+	unsigned staying = 0, spares = 0, spare = 0, successor = 0;
 	for (unsigned i = 0; i < v->count; i++)
 		staying += is_active(m, v->id[i]);
 	for (unsigned i = 0; i < m->links; i++) {
@@ -152,11 +166,15 @@ static unsigned choose_change(const struct mesh *m, const struct voters *v)
 		if (voters_have(v, node_id) || !is_active(m, node_id) || !keeps_up(m, node_id))
 			continue;
 		spare = spares++ == 0 || node_id < spare ? node_id : spare;
+		if (is_only_successor(m, v, node_id))
+			successor = node_id;
 	}
 	const unsigned wanted = fitting_count((unsigned)max_u64(staying + spares, 1));
 	/* A replacement is added first, so that the cluster tolerates no fewer failures. */
 	if (staying < wanted && spare != 0 && v->count < VOTERS_ROOM)
 		return spare;
+	if (successor != 0 && v->count == wanted && v->count < VOTERS_ROOM)
+		return successor;
 	return v->count > wanted && is_active(m, m->self.node_id) ? choose_surplus(m, v) : 0;
 }
 

@@ -150,6 +150,7 @@ struct consensus {
 	unsigned successor;
 	enum primary_reason reason;
 	uint64_t interval_until_us;
+	bool is_interim; /* elected despite replica-priority 0, only to pass its cut on */
 
 	uint64_t voters_index; /* a cut that was made under the present voters */
 	uint64_t committed_us; /* when the committed index last grew */
