@@ -131,6 +131,8 @@ END_TEST
 
 static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = &sim.node[2];
 
+static const char *broken_rule; /* planted once the cluster has a primary */
+
 static void prepare(unsigned nodes, bool fsyncs_always)
 {
 	sim_init(1, nodes);
@@ -146,6 +148,8 @@ static void start(unsigned nodes, bool fsyncs_always)
 	sim_start();
 	sim_run(2 * SECOND);
 	ck_assert_ptr_eq(strong_primary(), a);
+	if (broken_rule != NULL)
+		sim_plant_bug(broken_rule, "");
 }
 
 static void finish(void)
@@ -501,10 +505,34 @@ static void the_power_fails_before_a_vote_is_saved(void)
 	(void)write_for(8 * SECOND);
 }
 
+static void the_primary_is_cut_off(void)
+{
+	start(3, false);
+	isolate(a);
+	(void)write_for(3 * SECOND);
+}
+
+/* Its uncommitted write must be gone by then. */
+static void a_deposed_primary_leads_again(void)
+{
+	start(3, false);
+	isolate(a);
+	(void)workload_increment(a, 0);
+	sim_run(3 * SECOND);
+	ck_assert_ptr_nonnull(strong_primary());
+	(void)workload_increment(strong_primary(), 0);
+	faults_heal();
+	sim_run(3 * SECOND);
+	ck_assert_msg(run_command(a, "failover --to 1") == MESH_DONE, "%s", sim.answer);
+}
+
 static const struct hazard {
 	void (*run)(void);
 	const char *rule;
 } hazards[] = {
+	{ the_primary_is_cut_off, "strong.majority" },
+	{ the_primary_is_cut_off, "strong.grant" },
+	{ a_deposed_primary_leads_again, "strong.truncate" },
 	{ only_a_stale_node_can_lead, "strong.vote" },
 	{ a_voter_forgets, "strong.forget" },
 	{ a_deposed_primary_meets_an_empty_node, "strong.regain" },
@@ -714,27 +742,17 @@ START_TEST(test_strong_refuses_a_node_with_other_data)
 END_TEST
 
 #ifdef BH_FAULT
-/* The search for each starts at a seed that is known to find it, which only saves time. */
-static const struct planted {
-	const char *rule;
-	uint64_t seed;
-} planted[] = {
-	{ "strong.majority", 4 },
-	{ "strong.grant", 67 },
-	{ "strong.truncate", 44 },
-	{ "strong.forget", 25 },
-}, *bug;
 static uint64_t bug_seed;
 
 static void run_seed_with_bug(void)
 {
-	sim_plant_bug(bug->rule, "");
+	sim_plant_bug("strong.majority", "");
 	run_seed(bug_seed);
 }
 
 static void run_hazard_with_bug(void)
 {
-	sim_plant_bug(hazard->rule, "");
+	broken_rule = hazard->rule;
 	run_hazard();
 }
 
@@ -747,16 +765,11 @@ START_TEST(test_strong_catches_planted_bugs)
 		ck_assert_msg(strstr(child.text, "not linearizable") != NULL,
 			      "%s is not caught: %s", hazard->rule, child.text);
 	}
-	for (bug = planted; bug < planted + COUNT_OF(planted); bug++) {
-		struct child child = { 0 };
-		for (bug_seed = bug->seed; strstr(child.text, "not linearizable") == NULL;
-		     bug_seed++) {
-			ck_assert_msg(bug_seed < bug->seed + SEARCH_SEEDS, "%s is not caught",
-				      bug->rule);
-			child_run(&child, run_seed_with_bug);
-		}
-		printf("%s: caught with seed %" PRIu64 "\n", bug->rule, bug_seed - 1);
-		fflush(stdout);
+	/* The random runs must be able to fail too. Many seeds find this bug. */
+	struct child child = { 0 };
+	for (bug_seed = 1; strstr(child.text, "not linearizable") == NULL; bug_seed++) {
+		ck_assert_msg(bug_seed <= SEARCH_SEEDS, "no random run catches the bug");
+		child_run(&child, run_seed_with_bug);
 	}
 }
 END_TEST
