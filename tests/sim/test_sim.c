@@ -207,7 +207,7 @@ static const struct planted {
 	const char *rule, *complaint;
 	uint64_t seed;
 } planted[] = {
-	{ "catch_up.goal", "caught up without", 47 },
+	{ "catch_up.goal", "caught up without", 49 },
 { "members.ban", "after stable_ms", 51 },
 { "members.durable", "without handing over", 54 },
 { "copy.own_writes", "passed the missing write", 19 },
@@ -229,9 +229,9 @@ static const struct planted {
 { "causal.unverified", "without its cause", 10 },
 { "causal.gate", "without its cause", 12 },
 { "causal.recovery", "without its cause", 20 },
-{ "causal.state", "without its cause", 54 },
-{ "causal.ask_all", "without its cause", 102 },
-{ "causal.vote", "without its cause", 50 },
+{ "causal.state", "without its cause", 56 },
+{ "causal.ask_all", "without its cause", 132 },
+{ "causal.vote", "without its cause", 55 },
 { "audit.dirty", "false alarm", 10 },
 { "audit.fence", "false alarm", 5 },
 { "causal.gate", "broken invariant: writes are merged outside a round", 12 },
