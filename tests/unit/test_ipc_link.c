@@ -696,6 +696,21 @@ START_TEST(test_malformed_replies)
 }
 END_TEST
 
+START_TEST(test_old_arrivals_keep_their_time)
+{
+	const uint64_t second_ns = 1000000000, arrival_ns = 9876543210987000;
+
+	for (uint64_t age_s = 1; age_s < 2000000; age_s *= 2) {
+		const uint64_t now_ns = arrival_ns + age_s * second_ns;
+		struct request_head head = { 0 };
+
+		head.arrival_us = request_pack_arrival(arrival_ns, now_ns);
+		ck_assert_uint_eq(request_arrival_us(&head, now_ns + 1800 * second_ns),
+				  age_s < 300 ? 9876543210987 : 9876543210000);
+	}
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
@@ -722,6 +737,7 @@ int main(void)
 		TEST(test_reply_room_and_hostile_reply_head),
 		TEST(test_rest),
 		TEST(test_malformed_replies),
+		TEST(test_old_arrivals_keep_their_time),
 	};
 
 	return RUN_TESTS("ipc/link", tests);

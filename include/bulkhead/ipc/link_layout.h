@@ -88,18 +88,23 @@ struct request_head {
 };
 _Static_assert(sizeof(struct request_head) == 64, "one cache line");
 
-/* A blocked command's monotonic time of arrival travels as 32 bits of microseconds. An older one
- * counts as half an hour old, which leaves the request as long again to reach its worker. */
+/* A blocked command's monotonic time of arrival travels as 31 bits: of microseconds, or after five
+ * minutes of milliseconds, which the lowest bit tells. No command counts as older than 24 days. So
+ * the request has at least half an hour to reach its worker. */
 static inline uint32_t request_pack_arrival(uint64_t arrival_ns, uint64_t now_ns)
 {
-	const uint64_t age_max_ns = 1800 * 1000000000ull;
-	return (uint32_t)((now_ns - arrival_ns > age_max_ns ? now_ns - age_max_ns : arrival_ns) /
-			  1000);
+	const uint64_t second_ns = 1000000000, age_max_ns = second_ns * 86400 * 24;
+	if (now_ns - arrival_ns < 300 * second_ns)
+		return (uint32_t)(arrival_ns / 1000) << 1;
+	if (now_ns - arrival_ns > age_max_ns)
+		arrival_ns = now_ns - age_max_ns;
+	return (uint32_t)(arrival_ns / 1000000) << 1 | 1;
 }
 
 static inline uint64_t request_arrival_us(const struct request_head *head, uint64_t now_ns)
 {
-	return now_ns / 1000 - (uint32_t)(now_ns / 1000 - head->arrival_us);
+	const uint64_t unit_us = (head->arrival_us & 1) ? 1000 : 1, now = now_ns / 1000 / unit_us;
+	return (now - ((now - (head->arrival_us >> 1)) & INT32_MAX)) * unit_us;
 }
 
 static inline bool request_is_marker(const struct request_head *head)

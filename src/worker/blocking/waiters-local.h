@@ -12,6 +12,7 @@ enum { WAITERS_BUCKETS = 8192 };
 struct awaited {
 	struct awaited *next; /* in its bucket */
 	struct list waits;    /* struct wait.of_key, in the order of arrival */
+	struct list *joined;  /* the one that was added last; NULL: it has left */
 	struct list ready;    /* in waiters.ready, if something has happened to it */
 	uint64_t told_ns;     /* of a waiter that has left its turn to the next ones; 0: none has */
 	uint32_t groups;      /* waits of kind AWAIT_GROUP: what is missing wakes them too */

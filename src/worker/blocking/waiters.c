@@ -23,7 +23,6 @@
 enum {
 	WAITERS_MAX = 1 << 20,     /* of a shard */
 	WAITER_KEYS_MAX = 1 << 16, /* of one of them */
-	PASSED_MAX = 1024,         /* later arrivals that a new waiter is put in front of */
 };
 
 static struct waiters *table(struct worker *w)
@@ -175,6 +174,8 @@ static void leave_key(struct waiters *t, struct wait *wait)
 {
 	struct awaited *a = wait->awaited;
 	list_remove(&wait->of_key);
+	if (a->joined == &wait->of_key)
+		a->joined = NULL;
 	if (wait->waiter->kind == AWAIT_GROUP && --a->groups == 0)
 		t->group_keys--;
 	/* What was kept for it is others' now. */
@@ -224,24 +225,34 @@ static const struct waiter *waiter_at(struct list *node)
 	return list_container(node, struct wait, of_key)->waiter;
 }
 
-/* Quiet and resent requests do not come in the order of their clients' arrival. A key that the
- * command names twice counts once: the search ends at its first wait. */
+/* Returns the last wait that has not arrived later, or the list's head. Quiet and resent requests
+ * come out of order. But each proxy resends its own in order, so the previous place is near. */
+static struct list *find_place(struct awaited *a, uint64_t arrival_us)
+{
+	struct list *at = a->waits.prev;
+	if (a->joined && waiter_at(at)->arrival_us > arrival_us)
+		at = a->joined;
+	while (at != &a->waits && waiter_at(at)->arrival_us > arrival_us)
+		at = at->prev;
+	while (at->next != &a->waits && waiter_at(at->next)->arrival_us <= arrival_us)
+		at = at->next;
+	return at;
+}
+
+/* A key that the command names twice counts once: the search ends at its first wait. */
 static void join_key(struct waiters *t, struct waiter *wt, uint32_t arg)
 {
 	struct key k;
 	key_init(&k, wt->argv[arg].ptr, wt->argv[arg].len);
 	struct awaited *a = awaited_of(t, wt->db, &k);
-	struct list *before = a->waits.prev;
-	for (unsigned n = 0; n < PASSED_MAX && before != &a->waits &&
-			     waiter_at(before)->arrival_us > wt->arrival_us;
-	     n++)
-		before = before->prev;
+	struct list *before = find_place(a, wt->arrival_us);
 	if (before != &a->waits && waiter_at(before) == wt)
 		return;
 	struct wait *wait = &wt->waits[wt->wait_count++];
 	*wait = (struct wait){ .waiter = wt, .awaited = a, .arg = arg };
 	list_init(&wait->of_key);
 	list_insert(before, &wait->of_key);
+	a->joined = &wait->of_key;
 	if (wt->kind == AWAIT_GROUP && a->groups++ == 0)
 		t->group_keys++;
 }
