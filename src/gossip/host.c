@@ -58,6 +58,7 @@ void host_report(struct gossip *g)
 	host.is_restarting = g->is_stopping && !host.is_stopping;
 	host.has_no_proxy = true;
 	host.awaits_acks = g->has_bell_rung || g->is_stopping || g->clock->shutdown.is_waiting;
+	host.awaits_acks |= g->clock->is_resharding;
 	for (unsigned i = 0; i < g->proxies; i++) {
 		const struct proxypage *page = g->proxypages[i];
 		const uint64_t order = page->failover_order;

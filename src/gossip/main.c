@@ -176,6 +176,8 @@ static uint64_t step(struct gossip *g)
 		pass_load(g);
 		return_memory(g);
 		publish_status(g);
+	} else if (g->clock->is_resharding && g->settings.min_replicas_to_write > 0) {
+		publish_status(g); /* the pause lasts until it shows enough good peers */
 	}
 	return deadline_us < g->status_due_us ? deadline_us : g->status_due_us;
 }

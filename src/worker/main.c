@@ -192,7 +192,6 @@ int main(int argc, char **argv, char **envp)
 		fatal(EX_USAGE, "usage: bulkhead-worker SHARD GENERATION (started by bulkheadd)");
 	w.index = startup_parse_number(argv[1], "shard", BH_SHARDS_MAX - 1);
 	w.generation = startup_parse_number(argv[2], "generation", UINT32_MAX);
-	w.started_us = clock_mono_ns() / 1000;
 	log_open("worker", (int)w.index);
 	log_queue_start_for_logfile();
 	proctitle_init(argc, argv, envp);
@@ -206,6 +205,7 @@ int main(int argc, char **argv, char **envp)
 	request_body_init(&w.body);
 	script_host_start(&w);
 	receive_everything(&w);
+	w.started_us = clock_mono_ns() / 1000;
 	ownership_start(&w);
 	start(&w);
 	run(&w);

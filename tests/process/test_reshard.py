@@ -1,5 +1,6 @@
 """`bulkheadctl reshard` changes the number of shards while the node serves (ADR 126)."""
 import os
+import resource
 import signal
 import socket
 import subprocess
@@ -11,7 +12,7 @@ import harness
 import mixed_data
 from certificates import Authority
 from harness import await_event, long_or_short, resp
-from resharding import held_before_switch, note_count, outcome, reshard
+from resharding import begin_and_stop, held_before_switch, note_count, outcome, processes, reshard
 from test_archive import Archive, archived, await_archived
 from test_checkpoint import LIBRARY
 from test_handover import await_blocked, await_read, wire
@@ -81,7 +82,68 @@ def test_writes_during_the_copy_reach_memory_and_files(make_cluster):
     reshard(cluster, 3)
 
 
+def test_documents_and_filters_are_kept_and_pass_verification(make_cluster):
+    def write(number):
+        for i in range(6):
+            for line in (f"JSON.ARRAPPEND j{i} $ {number}", f"BF.ADD b{i} {number}", f"CF.ADD c{i} {number}",
+                         f"CMS.INCRBY s{i} {number} 3", f"TOPK.ADD t{i} {number}"):
+                assert not isinstance(call(*line.split()), Exception)
+
+    cluster = make_cluster(shards=3, proxies=2, enable_debug_command="yes", worker_crash="verify", **logged())
+    cluster.expect_errors("SIGSEGV")
+    (call,), _ = wires(cluster, 1)
+    for key in range(6):
+        assert call("JSON.SET", f"j{key}", "$", str([[n, [n]] for n in range(8000)])) == "OK"
+        for create in ("BF.RESERVE b{} 0.001 200000", "CF.RESERVE c{} 200000", "CMS.INITBYDIM s{} 20000 4", "TOPK.RESERVE t{} 5 9000 4 0.9"):
+            assert call(*create.format(key).split()) == "OK"
+    write(1)
+    with held_before_switch(cluster, 2) as command:
+        write(2)
+        before = call("DEBUG", "DIGEST")
+    assert outcome(command)[0] == 0 and note_count(cluster) == 2
+    assert cluster.await_successor(cluster.kill("worker", 1, signal.SIGSEGV)[0])["start"] == "verify"
+    assert digest(cluster) == before
+    kill_everything(cluster)
+    cluster.start_again()
+    assert digest(cluster) == before
+    reshard(cluster, 3)
+
+
 # ---- clients ----
+
+
+def test_the_new_workers_are_loaded_before_the_pause(make_cluster):
+    cluster = make_cluster(shards=2)
+    command = begin_and_stop(cluster, 3, "begin_pause")
+    loaded = processes(cluster, "worker: shard")
+    cluster.process.send_signal(signal.SIGCONT)
+    assert outcome(command)[0] == 0 and note_count(cluster) == 3
+    assert all(cluster.pid("worker", shard) in loaded for shard in range(3))
+    reshard(cluster, 2)
+
+
+def test_a_blocked_client_stays_ahead_of_many(make_cluster):
+    """Its proxy is the last to register its clients with the new shard."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    cluster = make_cluster(shards=2, proxies=2)
+    (admin,), (first,) = wires(cluster, 1)
+    first.send("BLPOP", "jobs", 0)
+    await_blocked(admin, 1)
+    others = [cluster.connect() for _ in range(2400)]
+    for sock in others:
+        sock.sendall(resp("BLPOP", "jobs", 0))
+    await_blocked(admin, len(others) + 1)
+    late = cluster.pid("proxy", 1)
+    command = begin_and_stop(cluster, 1, "begin_restore")
+    os.kill(late, signal.SIGSTOP)
+    cluster.process.send_signal(signal.SIGCONT)
+    time.sleep(0.3)
+    os.kill(late, signal.SIGCONT)
+    assert outcome(command)[0] == 0 and note_count(cluster) == 1
+    assert admin("RPUSH", "jobs", "job") == 1 and first.read() == [b"jobs", b"job"]
+    for sock in others:
+        sock.close()
+    reshard(cluster, 2)
 
 
 def test_blocked_clients_keep_their_order(make_cluster):

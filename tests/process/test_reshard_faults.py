@@ -3,6 +3,7 @@ import contextlib
 import os
 import signal
 import time
+from pathlib import Path
 
 import pytest
 
@@ -37,8 +38,9 @@ def start_unchanged(cluster):
 
 def kill_one(cluster, title, sig=signal.SIGKILL):
     for pid in processes(cluster, title)[:1]:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, sig)
+        with contextlib.suppress(ProcessLookupError, FileNotFoundError):
+            has_crash_handler = b"crash-" in Path(f"/proc/{pid}/maps").read_bytes()  # a standby has none
+            os.kill(pid, sig if has_crash_handler else signal.SIGKILL)
 
 
 def has_unsynced_exchange(disk):

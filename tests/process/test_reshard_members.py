@@ -1,7 +1,9 @@
 """A member reshards in every mode. Its peers see a restart of gossip."""
 import concurrent.futures
 import contextlib
+import signal
 import threading
+import time
 
 import pytest
 import redis
@@ -9,7 +11,7 @@ import redis
 import harness
 from cluster import await_equal
 from harness import await_event
-from resharding import reshard
+from resharding import begin_and_stop, note_count, outcome, reshard
 from test_handover import await_blocked, wire
 
 MODES = {"eventual": {}, "causal": {"consistency": "causal"}, "primary": {"writers": "primary"}}
@@ -81,6 +83,40 @@ def test_members_reshard_under_load(make_mesh, mode):
     assert await_equal(mesh) == before
 
 
+@pytest.mark.parametrize("mode", MODES)
+def test_the_pause_lasts_until_the_peers_are_back(make_mesh, mode):
+    mesh = make_mesh((2, 2), min_replicas_to_write=1, **MODES[mode])
+    node = await_event("a node takes writes", lambda: next((node for node in mesh if accepts(node, "n")), None))
+    await_online(mesh)
+    client, subscriber = wire(node), wire(mesh[mesh.index(node) - 1])
+    subscriber("SUBSCRIBE", "news")
+    command = begin_and_stop(node, 3, "begin_start")
+    client.send("PUBLISH", "news", "first")
+    client.send("INCR", "n")
+    node.process.send_signal(signal.SIGCONT)
+    assert outcome(command)[0] == 0 and note_count(node) == 3
+    assert client.read() in (0, 1) and client.read() == 1
+    client("PUBLISH", "news", "second")
+    assert subscriber.read()[2] == b"first"
+
+
+def test_a_strong_primary_keeps_its_clients_through_a_slow_switch(make_mesh):
+    mesh = make_mesh((1, 1, 1), consistency="strong")
+    node = await_event("a node takes writes", lambda: next((node for node in mesh if accepts(node, "n")), None))
+    await_online(mesh)
+    client, subscriber, waiter = wire(node), wire(node), wire(node)
+    subscriber("SUBSCRIBE", "news")
+    waiter.send("BLPOP", "jobs", 0)
+    await_blocked(client, 1)
+    command = begin_and_stop(node, 2, "begin_attach")
+    client.send("RPUSH", "jobs", "job")
+    time.sleep(2.7)  # longer than a lease, and than a command waits for a primary
+    node.process.send_signal(signal.SIGCONT)
+    assert outcome(command)[0] == 0 and note_count(node) == 2
+    assert client.read() == 1 and waiter.read() == [b"jobs", b"job"]
+    assert client("PUBLISH", "news", "m") == 1 and subscriber.read()[2] == b"m"
+
+
 def test_members_that_hold_a_part_of_the_keys(make_mesh):
     mesh = make_mesh((2, 1), replication_factor=1)
 
@@ -108,7 +144,7 @@ def test_beside_members_of_the_last_release(make_mesh, released, mode):
 
 
 def test_a_strong_member_beside_the_last_release(make_mesh, released):
-    """A slow switch can end in another primary, so the test under load is in test_strong_histories.py."""
+    """That release does not wait for a slow switch, which can therefore end in another primary."""
     mesh = make_mesh((2, 1, 1), start=False, programs=released, consistency="strong")
     mesh[0].programs = harness.BIN
     mesh[0].settings["colocate"] = "none"

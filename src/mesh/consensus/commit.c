@@ -288,7 +288,9 @@ static void grant(struct mesh *m, struct peer_link *l)
 	l->consensus.echoed_stamp =
 		reach_backdate(l->consensus.stamp,
 			       (GRANT_US - grant_us) * GRANT_TRUSTED_US / GRANT_US);
-	c->campaign_us = 0; /* the election is over, and a handover need not wait */
+	/* The election is over, and a handover need not wait. But see await_reshard(). */
+	if (!l->primary.stance.is_restarting)
+		c->campaign_us = 0;
 	l->consensus.granted_stamp = l->consensus.stamp;
 }
 

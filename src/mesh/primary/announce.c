@@ -17,7 +17,9 @@
 
 enum { HAS_PRIMARY = 1, IS_CLUSTER = 2, HAS_RESIGNED = 4, IS_RESTARTING = 8 };
 enum { IS_BARRED = 16, IS_HIDDEN = 32, HAS_PRIORITY = 64 }; /* version 3 ignores the first two */
+enum { IS_RESHARDING = 128 };                               /* and this one */
 enum { IS_AUTHOR = 128 };                                   /* added to a record's reason */
+enum { REELECTION_US = 3500 * 1000 };                       /* more than any election timeout */
 
 static void put_stance(struct buf *out, const struct stance *s)
 {
@@ -50,6 +52,13 @@ static void put_records(const struct mesh *m, struct buf *out)
 	}
 }
 
+/* Returns true if gossip stops for the switch of a reshard. */
+static bool is_resharding(const struct mesh *m)
+{
+	return m->primary.stance.is_restarting &&
+	       m->channel[0].page->reshard.progress == RESHARD_COPIED;
+}
+
 void announce_update(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
@@ -61,6 +70,7 @@ void announce_update(struct mesh *m)
 	wire_put_u8(&next, mode->has_primary * HAS_PRIMARY | s->is_cluster * IS_CLUSTER |
 				   s->has_resigned * HAS_RESIGNED |
 				   s->is_restarting * IS_RESTARTING |
+				   is_resharding(m) * IS_RESHARDING |
 				   s->preferences.is_barred * IS_BARRED |
 				   s->preferences.is_hidden * IS_HIDDEN |
 				   (s->preferences.priority != 0) * HAS_PRIORITY);
@@ -170,6 +180,19 @@ static void read_records(struct mesh *m, struct peer_link *l, struct wire *in)
 	}
 }
 
+/* In strong mode a primary that reshards is elected again, because a failover would close its
+ * clients. This node still votes, and delaying a campaign is always safe. */
+static void await_reshard(struct mesh *m, const struct peer_link *l, unsigned flags)
+{
+	struct consensus *c = m->consensus;
+	if (c == NULL || c->holder != l->peer->node_id)
+		return;
+	if (flags & IS_RESHARDING)
+		c->campaign_us = m->now.mono_us + RESTART_GRACE_US;
+	else if (!l->primary.has_arrived) /* it is back, but may be unable to lead */
+		c->campaign_us = min_u64(c->campaign_us, m->now.mono_us + REELECTION_US);
+}
+
 void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct link_primary *theirs = &l->primary;
@@ -190,6 +213,7 @@ void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 		return;
 	mode_merge(m, (struct writers_mode){ version, flags & HAS_PRIMARY });
 	read_records(m, l, in);
+	await_reshard(m, l, flags);
 	/* A request in a link's first announcement may have been served long ago. */
 	if (theirs->has_arrived && s.request.number > theirs->stance.request.number)
 		handover_request(m, &s.request);

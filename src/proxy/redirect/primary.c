@@ -151,11 +151,18 @@ static bool awaits_successor(const struct topology *t)
 	return false;
 }
 
+/* A reshard stops gossip and holds all commands. Peers wait for it, and so do the clients. */
+static bool awaits_new_shards(void)
+{
+	return proxy.reshard != PROXY_SERVING &&
+	       proxy.mono_ms < proxy.clock->start.primary_until_ms;
+}
+
 /* Without strong consistency the node keeps its clients for as long as their writes wait, because
  * gossip may only be restarting. In cluster mode it refuses reads without a lease anyway. */
 static bool is_gossip_silent(void)
 {
-	if (gossippage_is_recent(proxy.gossip, proxy.mono_ms))
+	if (gossippage_is_recent(proxy.gossip, proxy.mono_ms) || awaits_new_shards())
 		return false;
 	return cluster_mode(&proxy.settings).replies_need_majority ||
 	       (!cluster_mode(&proxy.settings).has_cluster_protocol &&
@@ -193,6 +200,8 @@ bool primary_step(void)
 		proxy.page->was_writer = true;
 		return false;
 	}
+	if (awaits_new_shards())
+		state.awaited_since_ms = proxy.mono_ms;
 	if (t->routes.abandoned_shards != 0)
 		shards_check_deadlines();
 	bool has_lease = gossippage_has_lease(proxy.gossip, proxy.mono_ms + GOSSIP_LEASE_MARGIN_MS);

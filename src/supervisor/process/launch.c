@@ -16,6 +16,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
@@ -23,6 +24,8 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
@@ -134,16 +137,13 @@ static int adopt(struct slot *slot, pid_t pid)
 	return 0;
 }
 
-int spawn_role(struct slot *slot)
+/* Returns the process id and sets *ret_control, or returns a negative errno. */
+static pid_t fork_role(const struct slot *slot, int *ret_control)
 {
 	char path[PROGRAM_PATH_MAX];
 	pid_t supervisor = getpid(), pid;
 	int pair[2], lifeline, err;
 
-	BH_ASSERT(slot->pid == 0);
-	slot->generation =
-		slot->role == ROLE_PROXY ? proxydeath_next_generation(slot) : slot->generation + 1;
-	nodepage_note(slot, false, false);
 	if (spawn_find(slot->sup, spawn_program_name(slot->role), path) != 0)
 		return -ENOENT;
 	lifeline = nodepage_lifeline(slot->sup);
@@ -159,17 +159,132 @@ int spawn_role(struct slot *slot)
 	pid = fork();
 	if (pid == 0)
 		become_role(slot, pair[1], lifeline, supervisor, path);
-	err = pid < 0 ? -errno : adopt(slot, pid);
+	if (pid < 0) {
+		pid = -errno;
+		close(pair[0]);
+	}
 	close(pair[1]);
 	close(lifeline);
+	*ret_control = pair[0];
+	return pid;
+}
+
+/* ---- standbys ---- */
+
+enum { STANDBY_GOSSIP = BH_SHARDS_MAX, STANDBYS };
+
+static struct standby {
+	struct child child;
+	int control;         /* open while the child has a pid */
+	uint32_t generation; /* 0: none is wanted */
+	ino_t log;           /* its standard error; it would miss a rotation */
+} standbys[STANDBYS];
+
+static ino_t log_inode(void)
+{
+	struct stat st;
+
+	return fstat(STDERR_FILENO, &st) == 0 ? st.st_ino : 0;
+}
+
+/* Returns POLLIN if it has sent HELLO and is alive, and 0 while it loads. */
+static int poll_standby(const struct standby *s)
+{
+	struct pollfd control = { .fd = s->control, .events = POLLIN };
+
+	return s->child.pid == 0 || poll(&control, 1, 0) < 0 ? POLLHUP : control.revents;
+}
+
+static void on_standby_death(void *owner, const siginfo_t *info)
+{
+	const struct standby *s = owner;
+
+	(void)info;
+	close(s->control);
+}
+
+/* Returns true if there is nothing to wait for. The slot need not be in use yet. */
+static bool prepare_standby(struct supervisor *sup, enum role role, uint32_t index)
+{
+	struct standby *s = &standbys[role == ROLE_WORKER ? index : STANDBY_GOSSIP];
+	const struct slot *slot = role == ROLE_WORKER ? &sup->worker[index] : &sup->gossip;
+
+	if (s->generation != 0)
+		return poll_standby(s) != 0;
+	if (s->child.pid != 0) /* it has been killed */
+		return false;
+	*s = (struct standby){ .child = { .owner = s, .on_death = on_standby_death },
+			       .generation = slot->generation + 1,
+			       .log = log_inode() };
+	const struct slot next = {
+		.sup = sup, .role = role, .index = index, .generation = s->generation
+	};
+	const pid_t pid = fork_role(&next, &s->control);
+
+	if (pid > 0 && !child_adopt(sup, &s->child, pid)) {
+		kill(pid, SIGKILL);
+		TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
+		close(s->control);
+	}
+	return false;
+}
+
+/* One at a time, so that they take at most one CPU from the clients. */
+bool spawn_standbys(struct supervisor *sup, uint32_t shards)
+{
+	for (uint32_t i = 0; i < shards; i++) {
+		if (!prepare_standby(sup, ROLE_WORKER, i))
+			return false;
+	}
+	return !sup->has_gossip || prepare_standby(sup, ROLE_GOSSIP, 0);
+}
+
+void spawn_drop_standbys(void)
+{
+	for (struct standby *s = standbys; s < standbys + STANDBYS; s++) {
+		child_signal(&s->child, SIGKILL);
+		s->generation = 0;
+	}
+}
+
+/* Returns its process id and sets *ret_control, or returns 0 if the slot has none. */
+static pid_t take_standby(const struct slot *slot, int *ret_control)
+{
+	struct standby *s = &standbys[slot->role == ROLE_WORKER ? slot->index : STANDBY_GOSSIP];
+	const pid_t pid = s->child.pid;
+
+	if (slot->role == ROLE_PROXY || s->generation != slot->generation ||
+	    poll_standby(s) != POLLIN || s->log != log_inode())
+		return 0;
+	child_forget(&s->child);
+	*ret_control = s->control;
+	return pid;
+}
+
+/* ---- a slot's process ---- */
+
+int spawn_role(struct slot *slot)
+{
+	int control = -1, err;
+
+	BH_ASSERT(slot->pid == 0);
+	slot->generation =
+		slot->role == ROLE_PROXY ? proxydeath_next_generation(slot) : slot->generation + 1;
+	nodepage_note(slot, false, false);
+	const pid_t standby = take_standby(slot, &control);
+	const pid_t pid = standby != 0 ? standby : fork_role(slot, &control);
+
+	if (pid < 0)
+		return pid;
+	err = adopt(slot, pid);
 	if (err != 0) {
-		close(pair[0]);
+		close(control);
 		return err;
 	}
-	channel_open(&slot->channel, pair[0], slot->generation);
+	channel_open(&slot->channel, control, slot->generation);
 	log_info("%s %u: started pid %d, generation %u", role_name(slot->role), slot->index,
 		 (int)pid, slot->generation);
-	if (slot->role == ROLE_WORKER)
+	if (slot->role == ROLE_WORKER && standby == 0)
 		memory_probe_pages(slot->sup); /* while it starts, not before */
 	return 0;
 }

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -163,4 +164,14 @@ bool proc_is_stuck_exiting(pid_t pid, int *ret_status)
 	if (stuck > 0)
 		*ret_status = (int)leader.field[STAT_EXIT_CODE];
 	return stuck > 0;
+}
+
+void proc_lower_priority(pid_t pid)
+{
+	enum { NICE_STEPS = 10 }; /* a tenth of a busy CPU */
+	const int priority = getpriority(PRIO_PROCESS, 0) + NICE_STEPS;
+	pid_t threads[THREADS_MAX];
+
+	for (int n = list_threads(pid, threads); n > 0; n--)
+		(void)setpriority(PRIO_PROCESS, (id_t)threads[n - 1], priority);
 }

@@ -26,4 +26,7 @@ bool proc_is_stuck_exiting(pid_t pid, int *ret_status);
  * the fatal signal: then none runs program code or a system call again. */
 bool proc_is_dumping_core(pid_t pid);
 
+/* Lowers the CPU priority of all threads of `pid`, an unreaped child. Ignores errors. */
+void proc_lower_priority(pid_t pid);
+
 #endif

@@ -27,6 +27,7 @@
 #include "admin/admin.h"
 #include "disk/disk.h"
 #include "jobs/archiver.h"
+#include "process/launch.h"
 #include "process/probe.h"
 #include "reshard/reshard-local.h"
 #include "shard_count.h"
@@ -54,6 +55,7 @@ static struct course {
 	unsigned awaited;           /* disk jobs and probes */
 	struct disk_job job;
 	const char *dir_refusal; /* the job's, as are r.disk_free and r.disk_reserve */
+	bool is_freed;           /* likewise: the spare shards' memory */
 	unsigned progress;
 	char obstacle[64]; /* "": none */
 	uint64_t begun_ms, told_ms, copied_ms, retry_ms;
@@ -205,7 +207,7 @@ static int examine_disk(struct disk_job *job)
 static int free_memory(struct disk_job *job)
 {
 	(void)job;
-	shard_set_empty(&course.r.spare);
+	course.is_freed = shard_set_empty(&course.r.spare);
 	return 0;
 }
 
@@ -279,6 +281,10 @@ static void try_switch(struct reshard *r, uint64_t now_ms)
 {
 	const char *obstacle = checks_obstacle(r);
 
+	if (obstacle) /* their settings may become outdated */
+		spawn_drop_standbys();
+	else if (!spawn_standbys(r->sup, r->to))
+		obstacle = "the new processes";
 	if (!obstacle && !builder_is_current(r))
 		obstacle = "the copy to catch up";
 	if (!obstacle && now_ms < course.retry_ms)
@@ -323,17 +329,21 @@ static void copy(struct reshard *r)
 static void stop_builder(struct reshard *r)
 {
 	course.obstacle[0] = '\0';
+	spawn_drop_standbys();
 	child_signal(&r->builder.child, SIGKILL);
 	if (r->builder.child.pid != 0)
 		return;
 	course.phase = ENDING;
 	shard_count_save(r->sup, false);
-	submit("freeing the memory of a reshard", free_memory);
 }
 
 /* The previous archiver still reads the old files. */
 static void end(struct reshard *r)
 {
+	if (!course.is_freed) {
+		submit("freeing the memory of a reshard", free_memory);
+		return;
+	}
 	if (!shard_set_discard(&r->spare) || archiver_is_renewing(r->sup))
 		return;
 	course.phase = CLEANING;

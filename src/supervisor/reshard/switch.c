@@ -18,6 +18,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/mesh/page.h"
 
 #include "config/settings_sync.h"
 #include "control/handshake.h"
@@ -25,6 +26,7 @@
 #include "gossip/sole_primary.h"
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
+#include "process/proc.h"
 #include "process/roles.h"
 #include "process/shutdown.h"
 #include "reshard/reshard-local.h"
@@ -39,6 +41,11 @@ enum {
 	DOUBLINGS_MAX = 5,  /* of that */
 	PEER_ATTEMPTS = 10, /* later ones do not wait for a lagging peer */
 	STAGE_MS = 5000,    /* for each of the other stages */
+	PEERS_MS = 1500,    /* for them to reconnect; one may have failed meanwhile */
+};
+
+struct peer_counts {
+	unsigned connected, good; /* the latter up to min-replicas-to-write */
 };
 
 static struct {
@@ -49,6 +56,9 @@ static struct {
 	struct control_reshard order; /* the last one to the proxies */
 	uint32_t echoes;              /* the set of those that have done it */
 	int exchanged;                /* the job's result, or -EINPROGRESS */
+	pid_t old_worker[BH_SHARDS_MAX];
+	struct peer_counts peers; /* at the cut */
+	uint64_t started_ms;      /* when a process was last seen starting */
 } sw;
 
 static void tell_proxies(struct supervisor *sup, enum reshard_step step)
@@ -90,6 +100,18 @@ static bool are_shards(struct supervisor *sup, enum slot_state state)
 static bool has_taken(uint64_t ms)
 {
 	return clock_mono_ms() - sw.entered_ms > ms;
+}
+
+static struct peer_counts count_peers(const struct supervisor *sup)
+{
+	const struct gossippage *page = sup->segments.gossip_map;
+
+	if (!sup->has_gossip)
+		return (struct peer_counts){ 0 };
+	const unsigned good = gossippage_good_peers(page, &sup->settings, clock_mono_ms(), NULL);
+
+	return (struct peer_counts){ (unsigned)page->acks[page->acks_version & 1].peers,
+				     MIN(good, (unsigned)sup->settings.min_replicas_to_write) };
 }
 
 /* ---- before the commit ---- */
@@ -135,6 +157,9 @@ static void begin_cut(struct reshard *r)
 	const struct control_reshard order = { RESHARD_CUT, r->spare.number };
 	struct slot *slot;
 
+	for (uint32_t i = 0; i < r->from; i++)
+		sw.old_worker[i] = r->sup->worker[i].pid;
+	sw.peers = count_peers(r->sup);
 	sole_primary_begin_pause(r->sup);
 	roles_broadcast(r->sup, ROLE_WORKER, CONTROL_RESHARD, &order, sizeof(order), -1);
 	roles_broadcast(r->sup, ROLE_WORKER, CONTROL_UPGRADING, NULL, 0, -1);
@@ -192,9 +217,19 @@ static void on_exchange_timeout(struct disk_job *job)
 	disk_cancel(job);
 }
 
+/* They have exited, but freeing their page tables takes CPU time in proportion to the data. */
+static void defer_old_workers(const struct reshard *r)
+{
+	for (uint32_t i = 0; i < r->from; i++) {
+		if (sw.old_worker[i] != 0 && early_exit_is_unreaped(sw.old_worker[i]))
+			proc_lower_priority(sw.old_worker[i]);
+	}
+}
+
 /* The job follows the old workers' requests in their queue, so none of those finds a new file. */
 static void begin_commit(struct reshard *r)
 {
+	defer_old_workers(r);
 	r->is_decided = true;
 	nodepage_prepare_shards(r->sup, r->spare.number, r->to);
 	sw.exchanged = r->has_wal ? -EINPROGRESS : 0;
@@ -299,9 +334,17 @@ static void begin_start(struct reshard *r)
 	}
 }
 
+/* Until the peers are back, they would miss Pub/Sub messages, and writes could get NOREPLICAS. */
 static enum stage await_start(struct reshard *r)
 {
-	return are_shards(r->sup, SLOT_UP) || has_taken(STAGE_MS) ? RESTORE : START;
+	if (!are_shards(r->sup, SLOT_UP)) {
+		sw.started_ms = clock_mono_ms();
+		return has_taken(STAGE_MS) ? RESTORE : START;
+	}
+	const struct peer_counts peers = count_peers(r->sup);
+	const bool are_back = peers.connected >= sw.peers.connected && peers.good >= sw.peers.good;
+
+	return are_back || clock_mono_ms() - sw.started_ms > PEERS_MS ? RESTORE : START;
 }
 
 static void begin_restore(struct reshard *r)

@@ -15,6 +15,7 @@
 #include "systemd/fdstore.h"
 
 enum kind { ARENA, PAGE, REPLIES, CRASHPAGE, KINDS };
+enum { EMPTY_STEP_BYTES = 32 << 20 };
 
 static const char *const kind_names[KINDS] = { "arena", "shardpage", "replies", "crash-worker" };
 
@@ -121,15 +122,20 @@ void shard_set_exchange(struct supervisor *sup, struct shard_set *set)
 	set->stored = old_count * KINDS;
 }
 
-void shard_set_empty(const struct shard_set *set)
+bool shard_set_empty(struct shard_set *set)
 {
-	for (uint32_t n = 0; n < set->count * KINDS; n++) {
-		const int fd = segment_fd(set, n);
+	for (; set->emptied < set->count * KINDS; set->emptied++, set->emptied_bytes = 0) {
+		const int fd = segment_fd(set, set->emptied);
+		const off_t at = fd >= 0 ? lseek(fd, set->emptied_bytes, SEEK_DATA) : -1;
 
-		if (fd >= 0)
-			(void)fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0,
-					region_bytes(fd));
+		if (at < 0)
+			continue;
+		(void)fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, at,
+				EMPTY_STEP_BYTES);
+		set->emptied_bytes = at + EMPTY_STEP_BYTES;
+		return false;
 	}
+	return true;
 }
 
 static void close_shard(const struct spare_shard *spare)

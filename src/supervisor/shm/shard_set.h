@@ -13,6 +13,10 @@ struct shard_set {
 		int crashpage_fd;
 		const struct crashpage *crashpage;
 	} shard[BH_SHARDS_MAX];
+
+	/* Where shard_set_empty() continues. */
+	uint32_t emptied;
+	int64_t emptied_bytes;
 };
 
 /* Creates empty segments. Returns 0 or a negative errno; the set must be discarded either way. */
@@ -29,8 +33,9 @@ uint64_t shard_set_bytes(const struct shard_set *set);
  * before the node page names the new set. */
 void shard_set_exchange(struct supervisor *sup, struct shard_set *set);
 
-/* Frees the memory, even if others still map it. Takes long, so it is for a disk thread. */
-void shard_set_empty(const struct shard_set *set);
+/* Frees a part of the memory, even if others still map it. Returns true once all is free. It is
+ * for a disk thread, where one long job would count as a stall. */
+bool shard_set_empty(struct shard_set *set);
 
 /* Takes the segments out of the service manager's store and closes them. Returns false to be
  * called again. */
