@@ -56,8 +56,8 @@ def nearest(index, array):
 
 
 class Model:
-    def __init__(self, rng, keys):
-        self.rng, self.keys, self.documents = rng, keys, {}
+    def __init__(self, rng, keys, keeps_empty_roots=False):
+        self.rng, self.keys, self.documents, self.keeps_empty_roots = rng, keys, {}, keeps_empty_roots
 
     def value(self, depth=2, may_be_large=False):
         rng = self.rng
@@ -99,7 +99,9 @@ class Model:
             return (",".join(dumps(name).decode() for name in names),
                     lambda v: [(v, name) for name in names if is_a(v, dict) and name in v], names[0] if count == 1 else None)
         start, stop, step = rng.randrange(-size, size), rng.randrange(-size, size), rng.randrange(1, 3)
-        if choice < 0.45:
+        if choice < 0.45:  # few random slices have a gap
+            start, stop, step = 0, size, 2
+        if choice < 0.6:
             return f"{start}:{stop}:{step}", lambda v: children(v)[start:stop:step] if is_a(v, list) else [], None
         return str(start), lambda v: children(v)[start:][:1] if is_a(v, list) else [], start
 
@@ -153,7 +155,7 @@ class Model:
             return "CLEAR", [], len(matches)
         for parent, key in sorted(matches, key=lambda match: -match[1] if isinstance(match[1], int) else 0):
             del parent[key]
-            for name in [name for name, root in self.documents.items() if root is parent and not root]:
+            for name in [name for name, root in self.documents.items() if root is parent and not root and not self.keeps_empty_roots]:
                 del self.documents[name]
         return self.rng.choice(["DEL", "FORGET"]), [], len(matches)
 
@@ -200,6 +202,6 @@ class Model:
             self.documents[key] = {name: self.value(2, True) for name in NAMES}
             return ("JSON.SET", key, "$", self.text(self.documents[key])), "OK"
         text, matches, singular = self.path(key)
-        run = self.rng.choices([self.read, self.write, self.remove, self.change_scalars, self.change_arrays], [3, 2, 1, 3, 4])[0]
+        run = self.rng.choices([self.read, self.write, self.remove, self.change_scalars, self.change_arrays], [3, 2, 2, 3, 4])[0]
         name, arguments, reply = run(matches, singular)
         return (f"JSON.{name}", key, text.encode(), *arguments), reply

@@ -27,7 +27,9 @@ static const struct script scripts[] = {
 	{ START(AB) "0 DEL k; 1 JSON.SET k $.a 2; 1>0; 0 JSON.GET k = nil"
 	  RESULT("nil"), "json.removed_stays_removed" },
 	{ START("[1]") "0 JSON.DEL k $[0]; 1 JSON.ARRAPPEND k $ 2"
-	  RESULT("nil"), NULL },
+	  RESULT("[2]"), NULL },
+	{ START("{\"a\":1}") "0 JSON.SET k $.b 2; 1 JSON.DEL k $.a"
+	  RESULT("{\"b\":2}"), NULL },
 	{ START("[1,2]") "1 JSON.ARRAPPEND k $ 3 4; 0 JSON.ARRAPPEND k $ 5; "
 	  "2 JSON.ARRINSERT k $ 1 6 7"
 	  RESULT("[1,6,7,2,3,4,5]"), NULL },

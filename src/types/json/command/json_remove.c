@@ -18,6 +18,13 @@ static size_t remove_neighbours(struct request *r, size_t i)
 	return range.count;
 }
 
+/* Redis removes the key with the root's last child. If other nodes take writes, that would also
+ * remove the children that they are adding. */
+static bool keeps_empty_root(const struct shard *sh)
+{
+	return sh->recording.recorder != NULL && !sh->fence.has_primary;
+}
+
 void run_json_del(struct exec *x)
 {
 	struct request r;
@@ -29,8 +36,8 @@ void run_json_del(struct exec *x)
 		return;
 	for (size_t i = 0; r.path.first != 0 && i < r.count;)
 		i += remove_neighbours(&r, i);
-	/* As in Redis, the root's last child takes the key along, and there is no "del" event. */
-	if (r.path.first == 0 || json_root(r.doc.entry).len == 2) {
+	if (r.path.first == 0 || (json_root(r.doc.entry).len == 2 && !keeps_empty_root(x->sh))) {
+		/* As in Redis, there is no "del" event. */
 		const size_t events = notify_mark(x->sh);
 		mut_key_remove(x->sh, x->db, &r.key, r.doc.entry, REMOVE_DELETED);
 		notify_drop(x->sh, events);
