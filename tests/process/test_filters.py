@@ -56,6 +56,18 @@ def test_a_filter_must_fit_into_node_memory(make_cluster):
     assert client.dbsize() == 0
 
 
+def test_filters_that_together_exceed_memory_refuse_writes_and_keep_their_items(make_cluster):
+    run = make_cluster(maxmemory="16mb").client().execute_command
+    keys, filled = [f"{{k}}{i}" for i in range(8)], []
+    for key in keys:
+        run("BF.RESERVE", key, 0.01, 5000000)
+    with pytest.raises(redis.ResponseError, match="maxmemory"):
+        for key in keys:
+            run("BF.MADD", key, *range(1000))
+            filled.append(key)
+    assert filled and all(run("BF.MEXISTS", key, *range(1000)) == [1] * 1000 for key in filled)
+
+
 @pytest.mark.parametrize("mode", [{"writers": "primary"}, {"consistency": "strong"}], ids=["primary", "strong"])
 def test_each_primary_continues_the_filters(make_mesh, mode):
     mesh, rng, models = make_mesh([1, 1, 1], **mode), harness.seeded(), filter_model.samples()

@@ -21,6 +21,10 @@ static const struct script scripts[] = {
 	{ "0 BF.INSERT k CAPACITY 1 ITEMS a b; 1 BF.INSERT k CAPACITY 1 ITEMS c; 0>1; "
 	  "1 BF.ADD k d; 0 DEL k; sync; * BF.MEXISTS k a b c d = 0 0 1 1",
 	  NULL },
+	/* So does one that shares bits with the removed version. */
+	{ "0 BF.INSERT k CAPACITY 12 ITEMS 1 2 3 4 5 6 7 8; 1 BF.INSERT k CAPACITY 12 ITEMS c; "
+	  "0>1; 1 BF.MADD k d e = 1 1; 0 DEL k; sync; * BF.MEXISTS k c d e = 1 1 1",
+	  NULL },
 	/* Of different shapes the later wins. */
 	{ "0 BF.ADD k a; 1 BF.INSERT k CAPACITY 9 ITEMS b; sync; * BF.MEXISTS k a b = 0 1", NULL },
 	/* A removal takes the filters that it has seen. */

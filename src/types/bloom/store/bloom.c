@@ -177,10 +177,14 @@ enum bloom_result bloom_add(struct filter_editor *ed, const uint8_t *item, size_
 {
 	const struct filter *f = ed->value;
 	const struct probes p = probes_of(f, item, len);
-	if (any_layer_has(f, p))
-		return BLOOM_PRESENT;
 	uint64_t index = filter_clamp(bloom_layers(f), BLOOM_LAYERS_MAX) - 1;
 	struct bloom_layer l = bloom_layer(f, index);
+	/* Each bit is a cache miss of its own. This lets them overlap. */
+	for (uint64_t i = 0, bits = used_bits(&l); i < l.hashes; i++)
+		__builtin_prefetch(
+			filter_peek(f, BLOOM_BITMAPS + index, (p.first + i * p.step) % bits / 8));
+	if (any_layer_has(f, p))
+		return BLOOM_PRESENT;
 	if (bloom_layer_items(f, index) >= l.capacity) {
 		if (bloom_header(f).options & BLOOM_NONSCALING)
 			return BLOOM_FULL;

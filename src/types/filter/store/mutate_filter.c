@@ -126,17 +126,18 @@ void filter_write(struct filter_editor *ed, uint64_t table, uint64_t offset, con
 	}
 }
 
+/* Also emits a bit that is already set: it may come from a version that a peer is removing. */
 void filter_set_bit(struct filter_editor *ed, uint64_t table, uint64_t bit)
 {
 	const uint8_t mask = (uint8_t)(1u << bit % 8);
 	uint8_t *byte = filter_peek(ed->value, table, bit / 8);
 	if (byte == NULL) {
 		filter_write(ed, table, bit / 8, &mask, 1);
-	} else if (!(*byte & mask)) {
-		tx_touch(ed->sh, byte, 1);
-		*byte |= mask;
-		note_edit(ed, &(struct filter_edit){ FILTER_COMBINE, table, bit / 8, &mask, 1 });
+		return;
 	}
+	tx_touch(ed->sh, byte, 1);
+	*byte |= mask;
+	note_edit(ed, &(struct filter_edit){ FILTER_COMBINE, table, bit / 8, &mask, 1 });
 }
 
 uint8_t filter_swap_byte(struct filter_editor *ed, uint64_t table, uint64_t offset, uint8_t byte)
