@@ -24,7 +24,7 @@
 /* What only some replicas can apply. */
 struct feed_needs {
 	uint32_t types; /* a bit for each type with a newer command, and feed_optional_command */
-	uint32_t db;    /* the highest database beyond Redis' default 16, or 0 */
+	uint32_t db;    /* the highest database, or 0 */
 };
 
 struct feed_segment {
