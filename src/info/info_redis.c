@@ -8,7 +8,6 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/replicaof.h"
-#include "bulkhead/feed/reader.h"
 #include "bulkhead/ipc/follower.h"
 #include "bulkhead/command/modules.h"
 #include "bulkhead/command/redis_version.h"
@@ -184,7 +183,7 @@ void info_memory(const struct info *i)
 	info_number(i, "mem_unread_replies", t->shard.reply_bytes);
 	info_number(i, "mem_replication_backlog", t->backlog_resident_bytes);
 	info_number(i, "mem_total_replication_buffers", t->backlog_resident_bytes);
-	info_number(i, "mem_clients_slaves", 0);
+	info_number(i, "mem_clients_slaves", info_feed_bytes(i));
 	info_number(i, "mem_clients_normal", t->proxy.client_memory_bytes);
 	info_number(i, "mem_cluster_links", 0);
 	info_number(i, "mem_aof_buffer", 0);
@@ -419,55 +418,6 @@ static void info_master_link(const struct info *i)
 	info_number(i, "replica_skipped", f->skipped);
 }
 
-static struct feed_status look_at_feed(const struct node_view *view, struct feed_node *ret)
-{
-	*ret = (struct feed_node){ view->shards, view->proxies, view->shard_count,
-				   view->proxy_count };
-	return feed_status(ret);
-}
-
-static void info_redis_replicas(const struct info *i)
-{
-	struct feed_node node;
-	const struct feed_status feed = look_at_feed(i->node, &node);
-	struct feed_replica r;
-	struct buf rows = { 0 };
-	unsigned count = 0;
-	for (unsigned at = 0; feed_next_replica(&node, &at, &r);) {
-		if (feed_is_following(&r, &feed))
-			buf_printf(&rows,
-				   "slave%u:ip=%s,port=%u,state=%s,offset=%" PRIu64 ",lag=%" PRIu64
-				   "\r\n",
-				   count++, r.host, r.port, feed_state_name(&r),
-				   r.state == FEED_ONLINE ? r.offset : 0,
-				   (clock_mono_ms() - r.heard_ms) / 1000);
-	}
-	info_number(i, "connected_slaves", count);
-	buf_append(i->out, rows.data, rows.len);
-	buf_free(&rows);
-}
-
-static void info_stream(const struct info *i)
-{
-	struct feed_node node;
-	const struct feed_status feed = look_at_feed(i->node, &node);
-	const bool has_feed = feed.id != 0;
-	const uint64_t held = has_feed ? feed_held_bytes(&node, NULL) : 0;
-	const uint64_t history = held < feed.offset ? held : feed.offset;
-	char replid[FEED_REPLID_SIZE];
-	feed_replid(feed.id, replid);
-	info_line(i, "master_replid", "%.40s",
-		  has_feed ? replid : (const char *)i->node->clock->run_id);
-	info_line(i, "master_replid2", "%040d", 0);
-	info_number(i, "master_repl_offset",
-		    has_feed ? feed.offset : i->node->clock->follower.offset);
-	info_line(i, "second_repl_offset", "-1");
-	info_number(i, "repl_backlog_active", has_feed);
-	info_number(i, "repl_backlog_size", has_feed ? i->node->settings->repl_backlog_size : 0);
-	info_number(i, "repl_backlog_first_byte_offset", feed.offset - history + has_feed);
-	info_number(i, "repl_backlog_histlen", history);
-}
-
 void info_replication(const struct info *i)
 {
 	const bool is_replica = i->node->settings->replicaof[0] != '\0';
@@ -475,6 +425,7 @@ void info_replication(const struct info *i)
 	/* A member reports only its peers here, because a failover cannot use a Redis replica. */
 	if (i->node->gossip != NULL) {
 		info_member_replication(i);
+		info_feed(i);
 		return;
 	}
 	info_line(i, "role", is_replica ? "slave" : "master");
@@ -485,6 +436,7 @@ void info_replication(const struct info *i)
 		info_number(i, "min_slaves_good_slaves", i->node->good_peers);
 	info_line(i, "master_failover_state", "no-failover");
 	info_stream(i);
+	info_feed(i);
 }
 
 static void seconds_line(const struct info *i, const char *name, uint64_t us)

@@ -25,6 +25,7 @@ src_info_libinfo_a_SOURCES = \
 	src/info/info.c \
 	src/info/info_defrag.c \
 	src/info/info_format.c \
+	src/info/info_feed.c \
 	src/info/info_redis.c \
 	src/info/info_role.c \
 	src/info/lolwut.c \

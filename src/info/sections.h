@@ -22,6 +22,13 @@ void info_keyspace(const struct info *info);
 void info_defrag_running(const struct info *i);
 void info_defrag_stats(const struct info *i);
 
+/* Redis replicas and their stream: under Redis' names on a standalone node, and by info_feed() on
+ * every node. */
+void info_redis_replicas(const struct info *i);
+void info_stream(const struct info *i);
+void info_feed(const struct info *i);
+uint64_t info_feed_bytes(const struct info *i);
+
 /* The section replication of a cluster member. */
 void info_member_replication(const struct info *i);
 

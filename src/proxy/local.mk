@@ -172,8 +172,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/report/hotkeys.h \
 	src/proxy/report/info.h \
 	src/proxy/report/info_bulkhead.c \
-	src/proxy/report/info_feed.c \
-	src/proxy/report/info_feed.h \
 	src/proxy/report/info_peers.c \
 	src/proxy/routing/admit.c \
 	src/proxy/routing/admit.h \

@@ -127,6 +127,20 @@ def test_mistakes_lose_no_data(start, master):
     assert Path(f"/proc/{replica.status()['replica']['pid']}/cmdline").read_bytes().endswith(b"import\0--replica\0")
 
 
+@pytest.mark.parametrize("follows_first", [False, True])
+def test_it_does_not_follow_its_own_replica(start, master, follows_first):
+    node = start("one_shard")
+    wire = node.wire()
+    wire("SET", "theirs", 1)
+    if follows_first:
+        follow(node, master)
+    master.wire()("REPLICAOF", "127.0.0.1", node.port)
+    await_up(master)
+    wire("REPLICAOF", "127.0.0.1", master.port)
+    await_event("it is refused", lambda: "or its replica" in node.status()["replica"]["failure"], every=0.02)
+    assert wire("KEYS", "*") == [b"theirs"]
+
+
 def test_it_survives_failures(start, master):
     replica = start("one_shard")
     source = master.wire()

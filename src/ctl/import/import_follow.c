@@ -510,6 +510,17 @@ static bool load(struct source *s)
 	return s->im->is_flush_due ? replace_data(s, mark) : receive_file(s, mark);
 }
 
+/* A replica passes on its master's stream and id. Following the server's own stream would flush the
+ * server and then repeat each write forever. */
+static bool is_own_stream(const struct source *s)
+{
+	char line[sizeof("redis_replid:") + ID_BYTES];
+	const struct buf *info = client_call(s->im->server, "INFO replication");
+
+	snprintf(line, sizeof(line), "redis_replid:%s", s->id);
+	return info && memmem(info->data, info->len, line, strlen(line));
+}
+
 static bool begin_anew(struct source *s, const char *line)
 {
 	uint64_t offset;
@@ -520,6 +531,10 @@ static bool begin_anew(struct source *s, const char *line)
 	if (s->im->is_in_transaction)
 		(void)client_call(s->im->server, "DISCARD");
 	s->im->is_in_transaction = false;
+	if (is_own_stream(s))
+		return import_fail(s->im, EX_PROTOCOL,
+				   "%s is this server or its replica; a loop is not supported",
+				   s->address);
 	s->im->selected_db = IMPORT_DB_NONE;
 	if (s->offset > 0 || s->im->keys > 0 || s->im->libraries > 0) {
 		import_progress_end(s->im);

@@ -7,14 +7,7 @@
 #include "reply/reply.h"
 #include "report/figures.h"
 #include "report/info.h"
-#include "report/info_feed.h"
 #include "routing/quiet.h"
-
-static void extend_replication(const struct info *info)
-{
-	info_feed(info);
-	info_peers(info);
-}
 
 static void extend(const struct info *info, const char *section)
 {
@@ -23,7 +16,7 @@ static void extend(const struct info *info, const char *section)
 	else if (strcmp(section, "clients") == 0)
 		quiet_wake_all(); /* workers count the blocking keys, for the next call */
 	else if (strcmp(section, "replication") == 0)
-		extend_replication(info);
+		info_peers(info);
 	else if (strcmp(section, "bulkhead") == 0)
 		info_bulkhead(info);
 }
