@@ -17,6 +17,11 @@ struct effect filter_effect(const struct effect *base, const struct filter *f,
 	return effect;
 }
 
+static bool is_filter(enum value_type type)
+{
+	return type == TYPE_BLOOM || type == TYPE_CUCKOO || type == TYPE_CMS || type == TYPE_TOPK;
+}
+
 static void note_head(struct filter_editor *ed)
 {
 	filter_read(ed->value, FILTER_HEADER, 0, sizeof(ed->cause.old_head), ed->cause.old_head);
@@ -33,7 +38,7 @@ void filter_begin(struct filter_editor *ed, struct shard *sh, unsigned db, const
 	ed->value = e != NULL ? entry_value(e) : NULL;
 	ed->operation = FILTER_OP_EDIT;
 	tx_lock_partition(sh, k->partition);
-	if (e != NULL)
+	if (e != NULL && is_filter(entry_type(e))) /* commands check the type later */
 		note_head(ed);
 }
 
