@@ -172,8 +172,8 @@ static void review_grant(struct mesh *m)
 	if (m->now.mono_us >= c->granted_until_us)
 		return;
 	/* down-after-milliseconds may have been lowered, to end an outage. */
-	c->granted_until_us = min_u64(c->granted_until_us,
-				      m->now.mono_us + max_u64(GRANT_US, reach_delay_us(m)));
+	c->granted_until_us =
+		min_u64(c->granted_until_us, m->now.mono_us + max_u64(GRANT_US, reach_delay_us(m)));
 	/* A holder that is cut off may still use the lease. */
 	if (l == NULL || !l->consensus.has_arrived || l->consensus.election.role == ROLE_PRIMARY)
 		return;

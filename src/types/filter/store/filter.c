@@ -57,7 +57,7 @@ bool filter_may_reserve(struct shard *sh, uint64_t bytes)
 static void *extended_copy(struct shard *sh, const void *from, uint64_t kept, uint64_t bytes)
 {
 	uint8_t *block = arena_alloc(sh, bytes);
-	if (kept > 0)
+	if (from != NULL)
 		memcpy(block, from, kept);
 	memset(block + kept, 0, bytes - kept);
 	return block;
