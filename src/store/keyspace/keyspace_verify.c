@@ -245,6 +245,8 @@ static bool check_keyspace(struct audit *a, const struct keyspace *ks)
 	    !dict_verify(&ks->subexpires, &entry_dict_type, &subexpires, &why))
 		return fail(a, why);
 	/* In the graveyard the indexes go first. */
+	if (a->is_alive && ks->expires.count > a->expiring)
+		return fail(a, "the expiry index names an entry that does not expire");
 	if (a->is_alive &&
 	    (ks->expires.count != a->expiring || ks->subexpires.count != a->subexpiring))
 		return fail(a, "an entry that expires is not in the index");
