@@ -59,7 +59,7 @@ static const struct script scripts[] = {
 
 static const char *const bloom[] = { THRICE(THRICE("BF.INSERT k CAPACITY 2 ITEMS @ #",
 						   "BF.INSERT k CAPACITY 2 ITEMS @")),
-				     "BF.RESERVE k 0.01 #000", "BF.LOADCHUNK k 3 ##", GENERIC };
+				     "BF.RESERVE k 0.01 #000", GENERIC, "BF.LOADCHUNK k 3 ##" };
 static const char *const cms[] = { THRICE(THRICE("CMS.INCRBY k # ## @ 1", "CMS.INITBYDIM k 5 2")),
 				   "CMS.INITBYDIM k #000 2", "CMS.INCRBY k # 3#########",
 				   "CMS.MERGE k 2 k {k}2", GENERIC };
@@ -89,7 +89,10 @@ START_TEST(test_random_histories)
 		setenv("ROUNDS", "12", 0);
 	for (size_t i = 0; i < COUNT_OF(workloads); i++) {
 		script_check_convergence(&workloads[i]);
-		script_check_lone_writer(&workloads[i]);
+		/* Without BF.LOADCHUNK, which clears no bits on a member (docs/FILTERS.md). */
+		struct workload alone = workloads[i];
+		alone.commands_count -= alone.commands == bloom;
+		script_check_lone_writer(&alone);
 		script_check_damage(&workloads[i]);
 	}
 }
