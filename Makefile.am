@@ -34,6 +34,9 @@ include src/net/local.mk
 include src/tls/local.mk
 include src/resp/local.mk
 include src/json/local.mk
+include src/schema/local.mk
+include src/vector/local.mk
+include src/search/local.mk
 include src/store/local.mk
 include src/effect/local.mk
 include src/rdb/local.mk

@@ -3,7 +3,7 @@
 # and the programs need no fallbacks.
 
 AC_PREREQ([2.71])
-AC_INIT([Bulkhead],[0.2.0],[],[bulkhead])
+AC_INIT([Bulkhead],[0.3.0],[],[bulkhead])
 AC_CONFIG_SRCDIR([include/bulkhead/base/panic.h])
 AC_CONFIG_AUX_DIR([scripts/build-aux])
 AC_CONFIG_MACRO_DIRS([m4])
@@ -103,6 +103,18 @@ LIBS=$bh_libs_saved
 AC_SUBST([LUA_LIBS])
 AC_CHECK_HEADER([xxhash.h],[],[AC_MSG_ERROR([xxhash.h not found; on Debian: libxxhash-dev])])
 
+AC_ARG_WITH([search],
+  [AS_HELP_STRING([--without-search],[build without bulkhead-search, libstemmer and utf8proc])],
+  [],[with_search=yes])
+AS_IF([test "$with_search" != no],
+  [AC_CHECK_LIB([stemmer],[sb_stemmer_new],[STEMMER_LIBS=-lstemmer],
+    [AC_MSG_ERROR([libstemmer not found; install it (on Debian: libstemmer-dev), or use --without-search])])
+   PKG_CHECK_MODULES([UTF8PROC],[libutf8proc >= 2.6],[],
+    [AC_MSG_ERROR([utf8proc not found; install it (on Debian: libutf8proc-dev), or use --without-search])])
+   AC_DEFINE([BH_SEARCH],[1],[bulkhead-search is built.])])
+AC_SUBST([STEMMER_LIBS])
+AM_CONDITIONAL([WITH_SEARCH],[test "$with_search" != no])
+
 # libcheck is needed by `make check` only; without it the programs build and the check target says
 # what is missing.
 PKG_CHECK_MODULES([CHECK],[check >= 0.15],[bh_check=yes],[bh_check=no])
@@ -119,4 +131,5 @@ AC_MSG_NOTICE([
   sanitizers    asan=$bh_asan ubsan=$bh_ubsan tsan=$bh_tsan
   test builds   fault=$bh_fault tiny-slabs=$bh_tiny_slabs undo-check=$bh_undo_check
   tools         coverage=$bh_coverage fuzz=$bh_fuzz werror=$bh_werror
+  features      search=$with_search
   unit tests    libcheck=$bh_check])

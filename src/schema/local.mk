@@ -1,0 +1,1 @@
+# schema: index definitions, for every program. It needs neither libstemmer nor utf8proc.

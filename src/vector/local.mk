@@ -1,0 +1,1 @@
+# vector: exact and HNSW indexes of vectors.
