@@ -1,1 +1,8 @@
 # schema: index definitions, for every program. It needs neither libstemmer nor utf8proc.
+noinst_LIBRARIES += src/schema/libschema.a
+src_schema_libschema_a_SOURCES = \
+	include/bulkhead/schema/arguments.h \
+	include/bulkhead/schema/definition.h \
+	include/bulkhead/schema/document.h \
+	src/schema/arguments.c \
+	src/schema/document.c

@@ -1,0 +1,39 @@
+/* Runs a query against an index, and returns hits that no longer depend on that index. */
+#ifndef SEARCH_EVAL_MATCH_H
+#define SEARCH_EVAL_MATCH_H
+
+#include "eval/budget.h"
+#include "index/record.h"
+
+enum { MATCH_DISTANCES_MAX = 256 };
+
+/* Ties are broken by the key. */
+enum match_order { MATCH_BY_KEY, MATCH_BY_SCORE, MATCH_BY_DISTANCE, MATCH_BY_FIELD };
+
+struct match_plan {
+	/* Set by the command. The default is all hits, by key, without scores. */
+	enum match_order order;
+	uint32_t sort_by; /* the number of the distance or field */
+	bool is_descending;
+	bool has_scores;
+	uint64_t offset, limit;
+
+	/* Set by the query and its options. */
+	struct arg *distance_names;
+	uint32_t distance_count;
+};
+
+struct hit {
+	struct record *record; /* record->key.name is the key */
+	double score;
+	const double *distances; /* one for each name; NaN if the hit has none */
+};
+
+struct hits {
+	struct hit *at;
+	size_t count;
+	uint64_t total; /* before the offset and the limit */
+	double *distances;
+};
+
+#endif
