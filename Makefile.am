@@ -41,6 +41,7 @@ include src/store/local.mk
 include src/effect/local.mk
 include src/rdb/local.mk
 include src/feed/local.mk
+include src/changes/local.mk
 include src/log/local.mk
 include src/command/local.mk
 include src/info/local.mk

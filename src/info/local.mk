@@ -18,6 +18,7 @@ src_info_libinfo_a_SOURCES = \
 	src/info/docs/generic.def \
 	src/info/docs/pubsub.def \
 	src/info/docs/scripting.def \
+	src/info/docs/search.def \
 	src/info/docs/server.def \
 	src/info/docs/transactions.def \
 	src/info/error_codes.c \

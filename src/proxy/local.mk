@@ -63,6 +63,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/script_commands.c \
 	src/proxy/commands/replicaof_commands.c \
 	src/proxy/commands/replicaof_commands.h \
+	src/proxy/commands/search_commands.c \
 	src/proxy/commands/server_commands.c \
 	src/proxy/commands/shutdown_command.c \
 	src/proxy/commands/slowlog_commands.c \

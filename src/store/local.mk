@@ -4,6 +4,7 @@ STORE_LIBS = src/store/libstore.a src/json/libjson.a $(IPC_LIBS)
 STORE_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/store
 src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/arena.h \
+	include/bulkhead/store/catalog.h \
 	include/bulkhead/store/channel_counts.h \
 	include/bulkhead/store/channels.h \
 	include/bulkhead/store/defrag.h \
@@ -41,6 +42,7 @@ src_store_libstore_a_SOURCES = \
 	src/store/arena/arena_small.c \
 	src/store/arena/arena_verify.c \
 	src/store/arena/memory.c \
+	src/store/catalog.c \
 	src/store/container/dict-local.h \
 	src/store/container/dict.c \
 	src/store/container/dict_scan.c \

@@ -7,6 +7,7 @@
 #include "bulkhead/base/pools.h"
 #include "bulkhead/store/reader.h"
 #include "bulkhead/store/replicated.h"
+#include "bulkhead/store/catalog.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace/keyspace-local.h"
 #include "keyspace/mutate-local.h"
@@ -337,6 +338,16 @@ static struct effect library_effect(struct shard *sh, enum effect_kind kind)
 				.stamp = tx_stamp(sh) };
 }
 
+static void count_library(struct shard *sh, struct scripts *s, const struct library *lib, int by)
+{
+	const enum catalog_kind kind = catalog_kind_of(library_name(lib), lib->name_len);
+	s->library_count += (uint64_t)by;
+	s->index_count += kind == CATALOG_INDEX ? (uint64_t)by : 0;
+	s->alias_count += kind == CATALOG_ALIAS ? (uint64_t)by : 0;
+	if (s->index_count > sh->page->search.index_count)
+		sh->page->search.index_count = s->index_count;
+}
+
 void libraries_put(struct shard *sh, uint32_t name_len, uint32_t code_len, uint32_t functions,
 		   const void *data, uint64_t data_len)
 {
@@ -358,7 +369,7 @@ void libraries_put(struct shard *sh, uint32_t name_len, uint32_t code_len, uint3
 	s->library_changes++;
 	sh->library_edits++;
 	sh->page->changes++;
-	s->library_count++;
+	count_library(sh, s, lib, 1);
 	s->function_count += functions;
 	s->library_bytes += arena_usable(sh, lib);
 	if (sh->sink == NULL)
@@ -383,7 +394,7 @@ void libraries_remove(struct shard *sh, const struct library *lib)
 	s->library_changes++;
 	sh->library_edits++;
 	sh->page->changes++;
-	s->library_count--;
+	count_library(sh, s, lib, -1);
 	s->function_count -= lib->functions;
 	s->library_bytes -= arena_usable(sh, lib);
 	arena_free(sh, (void *)(uintptr_t)lib);

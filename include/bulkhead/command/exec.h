@@ -114,6 +114,8 @@ struct exec_host {
 	void (*report)(void *arg, struct exec *x);
 	/* Cuts the feed for Redis replicas; first starts a new one, unless `new_id` is 0. */
 	void (*cut_feed)(void *arg, uint64_t new_id);
+	/* Makes a cut for the search process: changes/source.h. */
+	void (*cut_changes)(void *arg, uint64_t cut, unsigned keep);
 };
 
 /* Which keys a script can access, whatever its arguments and the data are. */

@@ -12,6 +12,7 @@
  *   …        replication backlog (sparse); crdt/backlog.h
  *   …        staging area (sparse); crdt/round.h
  *   …        commands for Redis replicas (sparse); ipc/feed.h
+ *   …        changes to indexed keys (sparse); ipc/changes.h
  *
  * Words marked [tx] change only inside a transaction, through tx_touch(), so a rollback restores
  * them together with the arena. All others are plain counters or publication words.
@@ -24,6 +25,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "bulkhead/ipc/changes.h"
 #include "bulkhead/ipc/cut.h"
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/feed.h"
@@ -47,7 +49,8 @@
 #define SHARDPAGE_STAGING_OFFSET (SHARDPAGE_BACKLOG_OFFSET + SHARDPAGE_BACKLOG_BYTES)
 #define SHARDPAGE_STAGING_BYTES 0x8000000ull /* 128 MiB */
 #define SHARDPAGE_FEED_OFFSET (SHARDPAGE_STAGING_OFFSET + SHARDPAGE_STAGING_BYTES)
-#define SHARDPAGE_BYTES (SHARDPAGE_FEED_OFFSET + FEED_RING_BYTES + FEED_STALE_BYTES)
+#define SHARDPAGE_CHANGES_OFFSET (SHARDPAGE_FEED_OFFSET + FEED_RING_BYTES + FEED_STALE_BYTES)
+#define SHARDPAGE_BYTES (SHARDPAGE_CHANGES_OFFSET + CHANGES_AREA_BYTES)
 #ifdef BH_TINY_SLABS
 #define SHARDPAGE_LOG_BYTES 0x10000ull
 #else
@@ -435,6 +438,7 @@ struct shardpage {
 	_Alignas(64) struct conflict_log conflict_log;
 	_Alignas(64) struct shard_claim claim;
 	_Alignas(64) struct feed_words feed;
+	_Alignas(64) struct changes_words search;
 	_Alignas(64) struct reshard_words reshard;
 	/* Monotonic time of the oldest write that a client blocked on several shards has been told
 	 * of, and has not come for; 0: none. It counts for BH_TOLD_NS (ADR 105). */
@@ -445,6 +449,11 @@ struct shardpage {
 	uint64_t subexpires[BH_DBS];        /* [tx] hashes with fields that expire */
 	uint64_t avg_ttl_ms[BH_DBS];        /* estimated by the expiry cycle; 0: unknown */
 };
+
+static inline struct changes_area *shardpage_changes(const struct shardpage *page)
+{
+	return (struct changes_area *)((uintptr_t)page + SHARDPAGE_CHANGES_OFFSET);
+}
 
 /* The databases from this number on have never been used, so loops over databases end here. */
 static inline unsigned shardpage_dbs(const struct shardpage *page)

@@ -121,6 +121,10 @@ enum read_result arena_read_score(const struct read_collection *c, const uint8_t
 /* Iterates over a pack, from *cursor = 0 until READ_ABSENT. Other encodings give READ_ASK. */
 enum read_result arena_read_next(const struct read_collection *c, uint32_t *cursor,
 				 struct read_text *ret);
+/* Visits all fields of a hash, until `visit` returns false. False also for a large table. */
+typedef bool (*read_field_fn)(const struct read_text *name, const struct read_text *value,
+			      void *arg);
+bool arena_read_fields(const struct read_collection *c, read_field_fn visit, void *arg);
 /* Locates range->count > 0 elements of a list or sorted set; the caller has checked the type. False
  * above READ_RANGE_MAX, or if it takes many steps to reach the first. */
 bool arena_read_range(const struct read_entry *e, const struct read_range *range,

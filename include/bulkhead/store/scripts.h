@@ -80,7 +80,8 @@ struct scripts {
 	uint64_t text_bytes; /* of all texts' blocks */
 	struct library *libraries; /* the newest first */
 	uint64_t library_count, function_count, library_bytes;
-	uint64_t library_changes; /* ever, with those of versions */
+	uint64_t index_count, alias_count; /* among the libraries: store/catalog.h */
+	uint64_t library_changes;          /* ever, with those of versions */
 	struct library_version *versions;
 };
 

@@ -21,6 +21,7 @@ struct wal;
 struct watch_table;
 struct write_recorder;
 struct entry;
+struct key;
 
 enum evict_policy {
 	EVICT_NONE, /* noeviction */
@@ -68,9 +69,9 @@ struct tx {
 	 * is replayed, a peer's write is merged or metadata is written; any rollback clears it. */
 	uint64_t fixed_stamp;
 	bool is_open;
-	bool is_prepared;         /* the freed blocks have been returned */
-	bool made_odd;            /* this transaction made seq odd and has to make it even */
-	struct undo_check *check; /* NULL except with BH_UNDO_CHECK */
+	bool is_prepared;              /* the freed blocks have been returned */
+	bool made_odd;                 /* this transaction made seq odd and has to make it even */
+	struct undo_check *check;      /* NULL except with BH_UNDO_CHECK */
 	struct lock_check *lock_check; /* likewise */
 	unsigned locked_count;
 	uint8_t locked[BH_PARTITIONS]; /* the partitions that this transaction has to unlock */
@@ -227,6 +228,9 @@ struct shard {
 	struct effect_sink *sink;      /* NULL: effects are not wanted and cost nothing */
 	struct watch_table *watches;   /* NULL: nobody watches a key */
 	struct tracking_tap *tracking; /* NULL: nobody is to hear of changes; store/tracking.h */
+	/* Sees a hash or JSON value of database 0 before each change. Only at the first call for a
+	 * key in a transaction is the value sure to be intact. Usually NULL. */
+	void (*before_change)(const struct key *k, const struct entry *e);
 	struct origin origin;
 	struct post post;
 	struct journal journal;
@@ -251,7 +255,7 @@ struct shard {
 	uint64_t reply_bytes;      /* in blocks that hold unread replies: no data */
 	uint64_t string_bytes_max; /* proto-max-bulk-len; 0: 512 MiB */
 	uint64_t undo_bytes_max;   /* DEBUG UNDO-BYTES; 0: the whole undo area */
-	uint64_t node_part_bytes; /* node-memory divided by the shards, for pool_limit() */
+	uint64_t node_part_bytes;  /* node-memory divided by the shards, for pool_limit() */
 	struct memory_account account;
 	/* tracking-table-max-keys: what this shard may track, if there is a limit */
 	uint64_t tracked_keys_max;

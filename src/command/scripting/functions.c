@@ -6,6 +6,7 @@
 #include "bulkhead/command/script_flags.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/catalog.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
 #include "exec/exec-local.h"
@@ -34,8 +35,45 @@ static void remove_library(struct shard *sh, const struct library *lib)
 	libraries_remove(sh, lib);
 }
 
+void libraries_remove_all(struct shard *sh, bool of_search)
+{
+	for (const struct library *lib = scripts_of(sh)->libraries, *next; lib; lib = next) {
+		next = lib->next;
+		if (library_is_of_search(lib) == of_search)
+			remove_library(sh, lib);
+	}
+}
+
+void run_shard_search_remove(struct exec *x)
+{
+	const struct library *lib = libraries_find(x->sh, x->argv[1].ptr, x->argv[1].len);
+	if (lib)
+		remove_library(x->sh, lib);
+	resp_write_ok(x->reply);
+}
+
+void run_ft__list(struct exec *x)
+{
+	const size_t begin = x->reply->len;
+	struct catalog_entry entry;
+	uint64_t count = 0;
+	if (!scripts_are_complete(x))
+		return;
+	for (const struct library *lib = scripts_of(x->sh)->libraries; lib; lib = lib->next) {
+		if (!catalog_read(lib, &entry) || entry.kind != CATALOG_INDEX)
+			continue;
+		resp_write_bulk(x->reply, entry.name.ptr, entry.name.len);
+		count++;
+	}
+	resp_insert_head(x->reply, begin, x->resp, '~', count);
+}
+
 void run_function_delete(struct exec *x)
 {
+	if (catalog_kind_of(x->argv[2].ptr, x->argv[2].len) != CATALOG_NONE) {
+		exec_error(x, "ERR Library not found");
+		return;
+	}
 	const struct library *lib = libraries_find(x->sh, x->argv[2].ptr, x->argv[2].len);
 	if (!lib && x->sh->page->scripts_lost) {
 		resp_write_ok(x->reply); /* the others know whether it was there */
@@ -61,8 +99,7 @@ void run_function_flush(struct exec *x)
 	}
 	if (!script_flush_mode_is_valid(x, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option"))
 		return;
-	while (scripts_of(x->sh)->libraries)
-		remove_library(x->sh, scripts_of(x->sh)->libraries);
+	libraries_remove_all(x->sh, false);
 	resp_write_ok(x->reply);
 }
 
@@ -208,7 +245,8 @@ void run_function_list(struct exec *x)
 		return;
 	size_t begin = x->reply->len;
 	for (const struct library *lib = scripts_of(x->sh)->libraries; lib; lib = lib->next) {
-		if (o.pattern && !glob_matches(&pattern, library_name(lib), lib->name_len))
+		if (library_is_of_search(lib) ||
+		    (o.pattern && !glob_matches(&pattern, library_name(lib), lib->name_len)))
 			continue;
 		write_library(x, lib, o.with_code);
 		found++;
@@ -225,6 +263,8 @@ void run_function_dump(struct exec *x)
 	if (!scripts_are_complete(x) || !exec_may_reply(x, 2 * scripts_of(x->sh)->library_bytes))
 		return;
 	for (const struct library *lib = scripts_of(x->sh)->libraries; lib; lib = lib->next) {
+		if (library_is_of_search(lib))
+			continue;
 		put_le(&payload, DUMP_LIBRARY, 1);
 		rdb_text_write(&payload, library_code(lib), lib->code_len);
 	}

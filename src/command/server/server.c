@@ -7,6 +7,7 @@
 #include "bulkhead/store/tx.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "scripting/script_local.h"
 
 /* SYNC and ASYNC do the same here: the keys are gone at once and for everybody, and their memory
  * is freed in small steps, whatever the client asked for. */
@@ -24,6 +25,8 @@ static bool flush_mode_is_valid(struct exec *x)
 static void flush(const struct exec *x, unsigned db)
 {
 	struct shard *sh = x->sh;
+	if (db == 0 || db == EFFECT_ALL_DBS)
+		libraries_remove_all(sh, true); /* as in Redis, the indexes go with their keys */
 	if (!sh->fence.is_in_use) {
 		mut_flush(sh, db);
 		return;
@@ -120,6 +123,21 @@ void run_shard_feed(struct exec *x)
 	resp_write_array_head(x->reply, 2);
 	resp_write_int(x->reply, (int64_t)page->feed.id);
 	resp_write_int(x->reply, (int64_t)page->feed.tail.last_cut);
+}
+
+/* shard_search_cut cut keep. With cut 0 it is only a read on every shard. */
+void run_shard_search_cut(struct exec *x)
+{
+	int64_t cut, keep;
+	if (!exec_i64(x, 1, NULL, &cut) || !exec_i64(x, 2, NULL, &keep))
+		return;
+	if (x->sh->page->gate.is_closed) {
+		exec_error(x, ERR_CATCHING_UP);
+		return;
+	}
+	if (cut > 0 && x->home == NULL && x->host != NULL && x->host->cut_changes != NULL)
+		x->host->cut_changes(x->host->arg, (uint64_t)cut, (unsigned)keep);
+	resp_write_ok(x->reply);
 }
 
 /* All that is before this position in the log comes before this operation. */

@@ -14,7 +14,7 @@ static const char names[] =
 	"commandlog commandlog|get commandlog|help commandlog|len commandlog|reset hotkeys "
 	"hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop script|show sentinel "
 	"sflush trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember "
-	"vrange vrem vsetattr vsim @array @search @tdigest @timeseries ";
+	"vrange vrem vsetattr vsim @array @tdigest @timeseries ";
 
 /* Any command that begins with one of these. */
 static const char module_prefixes[] = "bf. cf. cms. ft. json. tdigest. topk. ts. ";

@@ -30,6 +30,7 @@ static const struct command_docs rows[COMMAND__COUNT] = {
 #include "generic.def"
 #include "pubsub.def"
 #include "scripting.def"
+#include "search.def"
 #include "server.def"
 #include "transactions.def"
 #include "types/types.def"

@@ -13,6 +13,13 @@
 #include "bulkhead/store/mutate.h"
 #include "bulkhead/store/replicated.h"
 
+static inline void mut_before_change(const struct shard *sh, unsigned db, const struct key *k,
+				     const struct entry *e)
+{
+	if (__builtin_expect(sh->before_change != NULL, 0) && db == 0)
+		sh->before_change(k, e);
+}
+
 /* Makes the key's entry what the plan says, under a new stamp and counted as an access: creates it
  * if `old` is NULL, else changes it in place or moves it. Keeps the tables and the counters right
  * and frees what the old entry owned and the plan does not name. */

@@ -70,6 +70,7 @@ static void index_expiry(struct shard *sh, unsigned db, struct keyspace *ks, uin
 struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, struct entry *old,
 			const struct entry_plan *plan)
 {
+	mut_before_change(sh, db, k, old);
 	struct keyspace *ks = keyspace_make(sh, db, k->partition);
 	uint8_t old_kind = old != NULL ? old->type_enc : 0;
 	void *old_value = old != NULL ? entry_value(old) : NULL;
@@ -116,6 +117,7 @@ void mut_renew(struct shard *sh, struct entry *e)
 void mut_detach(struct shard *sh, unsigned db, const struct key *k, struct entry *e)
 {
 	struct keyspace *ks = keyspace_at(sh, db, k->partition);
+	mut_before_change(sh, db, k, e);
 	tx_lock_partition(sh, k->partition);
 	dict_remove(sh, &ks->keys, k->hash, e);
 	if (e->flags & ENTRY_TTL) {
@@ -231,6 +233,7 @@ struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct ke
 			     struct entry *old)
 {
 	struct entry_plan plan = entry_plan_of(from);
+	mut_before_change(sh, from_db, from_key, from);
 	tx_lock_partition(sh, from_key->partition);
 	struct entry *e = dots_place_whole(sh, db, k, old, &plan, false);
 	mut_detach(sh, from_db, from_key, from);

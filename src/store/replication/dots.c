@@ -150,6 +150,7 @@ static void fill_slot(const struct element *el, void *arg)
 struct entry *dots_place_whole(struct shard *sh, unsigned db, const struct key *k,
 			       struct entry *old, struct entry_plan *plan, bool is_new)
 {
+	mut_before_change(sh, db, k, old);
 	tx_lock_partition(sh, k->partition);
 	is_new |= dots_adapt(sh, db, plan);
 	struct entry *e = mut_place(sh, db, k, old, plan);

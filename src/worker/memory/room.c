@@ -36,7 +36,7 @@ void upkeep_publish_memory(struct worker *w)
 	st->script_bytes = scripts->text_bytes;
 	st->library_bytes = scripts->library_bytes;
 	st->scripts = scripts->texts.count;
-	st->libraries = scripts->library_count;
+	st->libraries = scripts->library_count - scripts->index_count - scripts->alias_count;
 	st->functions = scripts->function_count;
 	if (st->used_memory > st->used_memory_peak)
 		st->used_memory_peak = st->used_memory;

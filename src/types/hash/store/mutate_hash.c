@@ -55,6 +55,7 @@ static struct entry *place_written(struct shard *sh, unsigned db, const struct k
 static struct hash open_hash(struct shard *sh, unsigned db, const struct key *k, struct entry **e)
 {
 	bool has_dots = dots_are_on(sh, db);
+	mut_before_change(sh, db, k, *e);
 	tx_lock_partition(sh, k->partition);
 	if (*e == NULL)
 		return (struct hash){ .has_dots = has_dots };

@@ -87,6 +87,7 @@ static bool open_target(const struct json_key *k, struct json_bytes location, st
 		if (t->run != NULL && t->run->nested != NULL)
 			t->value = json_node_view(t->run->nested);
 	}
+	mut_before_change(k->sh, k->db, k->key, k->entry);
 	tx_lock_partition(k->sh, k->key->partition);
 	return true;
 }

@@ -1,0 +1,15 @@
+/* A compiled selection, which turns values into documents (schema/document.h). Any process; it
+ * belongs to one thread at a time. */
+#ifndef BULKHEAD_CHANGES_PROJECTION_H
+#define BULKHEAD_CHANGES_PROJECTION_H
+
+#include "bulkhead/schema/document.h"
+
+struct projection;
+
+/* The selection's names must outlive the result. A name that is no JSON path matches nothing. */
+struct projection *projection_create(const struct document_selection *selection, bool is_json);
+/* NULL is allowed. */
+void projection_destroy(struct projection *p);
+
+#endif

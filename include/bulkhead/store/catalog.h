@@ -1,0 +1,56 @@
+/* The definitions of search indexes and aliases (ADR 130). Each is stored as a library without
+ * functions, so it is logged, archived and replicated like one (ADR 75).
+ *
+ *   name            code
+ *   index:NAME      struct catalog_head | its stamps | the schema's stored form
+ *   alias:NAME      the name of an index
+ *
+ * No function library has a colon in its name. This format is part of files and of the peer
+ * protocol. Any process.
+ */
+#ifndef BULKHEAD_STORE_CATALOG_H
+#define BULKHEAD_STORE_CATALOG_H
+
+#include "bulkhead/base/arg.h"
+#include "bulkhead/store/scripts.h"
+
+enum { CATALOG_ENTRIES_MAX = 4096 }; /* indexes and aliases that commands may create */
+
+enum catalog_kind { CATALOG_NONE, CATALOG_INDEX, CATALOG_ALIAS };
+
+struct catalog_head {
+	uint64_t lineage; /* random; FT.ALTER keeps it */
+	/* SKIPINITIALSCAN: scans ignore keys whose stamp is below this. */
+	uint64_t first_stamp;
+	/* The same for fields that FT.ALTER has added: 8 bytes for each of the first names of the
+	 * schema's selection. */
+	uint64_t stamp_count;
+};
+
+/* It points into the library. */
+struct catalog_entry {
+	enum catalog_kind kind;
+	struct arg name;
+	struct arg text; /* for schema_load(), or an alias's index */
+	struct catalog_head head;
+	const uint8_t *stamps;
+};
+
+/* Classifies the name of a library. */
+enum catalog_kind catalog_kind_of(const void *name, size_t len);
+
+static inline bool library_is_of_search(const struct library *lib)
+{
+	return catalog_kind_of(lib->data, lib->name_len) != CATALOG_NONE;
+}
+
+/* Decodes a library's name and code. Returns false for a function library and malformed bytes. */
+bool catalog_decode(struct arg name, struct arg code, struct catalog_entry *ret);
+bool catalog_read(const struct library *lib, struct catalog_entry *ret);
+/* Appends the library's name and code, and returns the length of the name. */
+uint32_t catalog_encode(const struct catalog_entry *entry, struct buf *out);
+/* Returns the library of that entry, or NULL. */
+const struct library *catalog_find(const struct shard *sh, enum catalog_kind kind, struct arg name,
+				   struct catalog_entry *ret);
+
+#endif
