@@ -33,6 +33,8 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/region.h \
 	include/bulkhead/ipc/request_class.h \
 	include/bulkhead/ipc/reshard.h \
+	include/bulkhead/ipc/searchpage.def \
+	include/bulkhead/ipc/searchpage.h \
 	include/bulkhead/ipc/service.h \
 	include/bulkhead/ipc/shardpage.h \
 	include/bulkhead/ipc/spans.h \

@@ -14,6 +14,8 @@ const char *role_name(enum role role)
 		return "ctl";
 	case ROLE_GOSSIP:
 		return "gossip";
+	case ROLE_SEARCH:
+		return "search";
 	case ROLE__COUNT:
 		break;
 	}

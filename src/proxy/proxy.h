@@ -44,6 +44,7 @@ struct pending;
 struct pending_ops;
 struct pubsub;
 struct relay_hooks;
+struct searchpage;
 struct sentinel_channels;
 struct slow_sender;
 struct transaction;
@@ -424,6 +425,7 @@ struct proxy {
 	const struct clockpage *clock;
 	const struct gossippage *gossip;  /* NULL on a standalone node */
 	const struct mesh_routes *routes; /* a copy, at most a turn old */
+	const struct searchpage *search;
 	struct proxypage *page;
 	const struct proxypage *pages[BH_PROXIES_MAX]; /* by slot; own included */
 	unsigned page_slot[BH_PROXIES_MAX];

@@ -44,7 +44,7 @@
 #endif
 
 enum {
-	SLOTS_MAX = BH_PROXIES_MAX + BH_SHARDS_MAX + 1,
+	SLOTS_MAX = BH_PROXIES_MAX + BH_SHARDS_MAX + 2,
 	SLOT_REASON_MAX = 512,
 	/* port, tls-port, sentinel-port and primary-port; unixsocket and that of bulkheadctl */
 	LISTENERS_MAX = 4 * SETTINGS_ADDRS_MAX + 2,
@@ -88,6 +88,7 @@ struct slot {
 	bool awaits_base;           /* it is told when its new log counts */
 	bool is_wait_reported;      /* handshake.c: the log says that its start waits */
 	uint32_t gossip_generation; /* to which this worker has a socket; 0: none */
+	uint32_t search_generation; /* likewise, also of a proxy */
 	uint64_t stale_messages;    /* dropped: of another generation */
 
 	/* heartbeat, see heartbeat.c */
@@ -155,6 +156,8 @@ struct segments {
 	struct crash_log *crashes_map;
 	int gossip, gossip_ro, gossip_bell;
 	const struct gossippage *gossip_map;
+	int search, search_ro;
+	const struct searchpage *search_map;
 	struct shard_segments shard[BH_SHARDS_MAX];
 	struct proxy_segments proxy[BH_PROXIES_MAX];
 };
@@ -264,6 +267,9 @@ struct supervisor {
 	uint32_t peer_listeners;
 	int peer_listener[SETTINGS_ADDRS_MAX];
 
+	bool has_search; /* there are indexes; otherwise the slot stays SLOT_DOWN */
+	struct slot search;
+
 	struct shard_rates rates;
 	struct request_watch request_watch[BH_SHARDS_MAX];
 	struct wal_watch wal_watch[BH_SHARDS_MAX];
@@ -302,17 +308,30 @@ struct supervisor {
 	ev_signal on_int, on_term, on_quit, on_hup;
 };
 
-/* Visits every slot, proxies first and gossip last. `i` is a scratch counter. */
+static inline uint32_t supervisor_slot_count(const struct supervisor *sup)
+{
+	return sup->proxies + sup->shards + sup->has_gossip + sup->has_search;
+}
+
+/* Visits every slot: proxies, workers, gossip, search. `i` is a scratch counter. */
 #define slots_each(slot, i, sup) \
-	for (uint32_t i = 0; i < (sup)->proxies + (sup)->shards + (sup)->has_gossip && \
-			     ((slot) = supervisor_slot((sup), i)); \
-	     i++)
+	for (uint32_t i = 0; \
+	     i < supervisor_slot_count(sup) && ((slot) = supervisor_slot((sup), i)); i++)
 
 static inline struct slot *supervisor_slot(struct supervisor *sup, uint32_t i)
 {
+	if (i == sup->proxies + sup->shards + sup->has_gossip)
+		return &sup->search;
 	if (i == sup->proxies + sup->shards)
 		return &sup->gossip;
 	return i < sup->proxies ? &sup->proxy[i] : &sup->worker[i - sup->proxies];
+}
+
+/* Returns true for the roles that plain commands need. The start of the node and changes of its
+ * settings wait only for them, and only their state passes to the next supervisor. */
+static inline bool role_is_essential(enum role role)
+{
+	return role == ROLE_PROXY || role == ROLE_WORKER;
 }
 
 /* Unlike `is_stopping`, this includes the wait for lagging peers (process/shutdown.h). */

@@ -135,6 +135,7 @@ struct worker {
 	const struct clockpage *clock;
 	bool checks_ownership;           /* request/ownership.h */
 	const struct gossippage *gossip; /* NULL on a standalone node */
+	const struct searchpage *search_page;
 	struct reply_segment *replies;
 	const struct proxypage *proxypages[BH_PROXIES_MAX]; /* by slot, proxy_count of them */
 	unsigned proxy_count;

@@ -10,12 +10,14 @@
 #include "bulkhead/mesh/routes.h"
 
 struct gossippage;
+struct searchpage;
 
 struct node_view {
 	const struct settings *settings;
 	const struct clockpage *clock;
 	const struct mesh_routes *routes; /* may be NULL */
 	const struct gossippage *gossip;  /* NULL on a standalone node */
+	const struct searchpage *search;  /* may be NULL */
 	const struct shardpage *shards[BH_SHARDS_MAX];
 	const struct proxypage *const *proxies;
 	unsigned shard_count, proxy_count;

@@ -22,7 +22,15 @@
 
 #include "bulkhead/ipc/limits.h"
 
-enum role { ROLE_SUPERVISOR, ROLE_PROXY, ROLE_WORKER, ROLE_CTL, ROLE_GOSSIP, ROLE__COUNT };
+enum role {
+	ROLE_SUPERVISOR,
+	ROLE_PROXY,
+	ROLE_WORKER,
+	ROLE_CTL,
+	ROLE_GOSSIP,
+	ROLE_SEARCH,
+	ROLE__COUNT
+};
 const char *role_name(enum role role); /* "worker" */
 
 enum control_type {
@@ -81,11 +89,11 @@ enum control_type {
 	/* → gossip: it may adopt a placement rule. ← gossip: that rule's text; or no text, once the
 	 * node has caught up on all partitions. */
 	CONTROL_COLOCATE,
-	CONTROL_RESHARD,        /* struct control_reshard (ipc/reshard.h) */
-	CONTROL_RESHARD_FD,     /* the same + fd */
-	CONTROL_UPGRADING,      /* → worker: the stop that follows need not sync the WAL */
-	CONTROL_ROLLBACK_FILE,  /* → gossip: fd (mesh/file.h) */
-	CONTROL_BALANCE,        /* → proxy: struct control_balance (ipc/balance.h) */
+	CONTROL_RESHARD,       /* struct control_reshard (ipc/reshard.h) */
+	CONTROL_RESHARD_FD,    /* the same + fd */
+	CONTROL_UPGRADING,     /* → worker: the stop that follows need not sync the WAL */
+	CONTROL_ROLLBACK_FILE, /* → gossip: fd (mesh/file.h) */
+	CONTROL_BALANCE,       /* → proxy: struct control_balance (ipc/balance.h) */
 	/* proxy → supervisor → proxy: struct control_transfer + fd, a client's socket. A receiver
 	 * that is out of descriptors gets the message without it. */
 	CONTROL_TRANSFER,
@@ -93,8 +101,11 @@ enum control_type {
 	CONTROL_CULPRITS_TAKEN, /* → gossip: the proxies have been sent its last array */
 	CONTROL_KEY_SAMPLES,    /* ← proxy: struct key_samples (ipc/key_samples.h) */
 	CONTROL_DEFINITIONS,    /* ↔ gossip: a batch of crdt/definition.h */
-	CONTROL_PEER_ADMIN,     /* ↔ gossip: uint32_t node id, then a message of or for that node */
-	CONTROL_IMPORT_LEASE,   /* ← proxy: struct control_request, then as in ipc/import.h */
+	CONTROL_PEER_ADMIN,   /* ↔ gossip: uint32_t node id, then a message of or for that node */
+	CONTROL_IMPORT_LEASE, /* ← proxy: struct control_request, then as in ipc/import.h */
+	CONTROL_SEARCH_WANTED, /* ← proxy: a request waits for the search process */
+	CONTROL_SEARCH_LINK,   /* → role: struct control_bell, the other end, + fd, a socket */
+	CONTROL_SEARCH_CACHE,  /* → search: fd, the file of its graph cache */
 	CONTROL__COUNT
 };
 
@@ -131,6 +142,7 @@ enum segment_kind {
 	SEGMENT_PROXYPAGE,  /* index = slot; writable for its proxy */
 	SEGMENT_REQUESTS,   /* index = slot, generation; writable for its proxy */
 	SEGMENT_GOSSIPPAGE, /* writable for gossip (mesh/page.h) */
+	SEGMENT_SEARCHPAGE, /* writable for the search process */
 };
 struct control_segment {
 	uint32_t kind, index;
