@@ -26,6 +26,8 @@ src_command_libcommand_a_SOURCES = \
 	src/command/acl/acl_check.c \
 	src/command/acl/acl_describe.c \
 	src/command/acl/acl_local.h \
+	include/bulkhead/command/acl_prefix.h \
+	src/command/acl/acl_prefix.c \
 	src/command/acl/acl_rules.c \
 	src/command/acl/acl_user.c \
 	src/command/acl/permission.c \

@@ -1,5 +1,5 @@
-/* What the search process publishes (ADR 129). It is the only writer while it lives; after its death
- * the supervisor is. The page is all zeros on a node that never had an index.
+/* What the search process publishes (ADR 129). It is the only writer while it lives; after its
+ * death the supervisor is. The page is all zeros on a node that never had an index.
  */
 #ifndef BULKHEAD_IPC_SEARCHPAGE_H
 #define BULKHEAD_IPC_SEARCHPAGE_H
@@ -27,8 +27,8 @@ _Static_assert(sizeof(struct searchpage) <= SEARCHPAGE_BYTES, "fits its segment"
 
 /* Returns what the indexes add to `data_bytes`, the data of all shards, under maxmemory.
  *
- * Indexes shrink only some time after their keys were removed. Until then they count as shrinking in
- * proportion to the data; otherwise eviction would go on meanwhile. `page` may be NULL. */
+ * Indexes shrink only some time after their keys were removed. Until then they count as shrinking
+ * in proportion to the data; otherwise eviction would go on meanwhile. `page` may be NULL. */
 static inline uint64_t searchpage_charge(const struct searchpage *page, uint64_t data_bytes)
 {
 	const uint64_t bytes = page ? page->charged_bytes : 0, then = bytes ? page->data_bytes : 0;
