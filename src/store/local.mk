@@ -41,6 +41,8 @@ src_store_libstore_a_SOURCES = \
 	src/store/arena/arena_maintain.c \
 	src/store/arena/arena_small.c \
 	src/store/arena/arena_verify.c \
+	src/store/arena/census.c \
+	src/store/arena/census.h \
 	src/store/arena/memory.c \
 	src/store/catalog.c \
 	src/store/container/dict-local.h \

@@ -152,4 +152,11 @@ static inline __attribute__((always_inline)) void *dict_find_inline(const struct
 	return NULL;
 }
 
+struct census;
+
+/* dict_verify() for a check that claims each item from `census`, which it also prefetches. */
+bool dict_verify_for_census(const struct dict *d, const struct dict_type *type,
+			    const struct dict_check *check, const struct census *census,
+			    const char **ret_why);
+
 #endif

@@ -7,6 +7,7 @@
  * position where the last one stopped, with the bucket whose interval holds it. An item's position
  * never changes: passed once, it has been visited. After a merge the bucket may begin before the
  * cursor; its first items are then seen again, never missed. */
+#include "arena/census.h"
 #include "container/dict-local.h"
 
 #include "bulkhead/base/panic.h"
@@ -145,6 +146,9 @@ size_t dict_sample(const struct dict *d, uint64_t rnd, void **out, size_t n)
 /* --- the check ------------------------------------------------------------------------------ */
 
 struct verify {
+	const struct census *census; /* may be NULL */
+	const struct dict_bucket *ahead;
+	uint64_t ahead_slots; /* of that bucket, still to be prefetched */
 	const struct dict *d;
 	const struct dict_type *type;
 	const struct dict_check *check;
@@ -193,12 +197,27 @@ static bool check_shape(struct verify *v)
 	return true;
 }
 
+/* The check is bound by cache and TLB misses. A burst of prefetches would stall, so there is one
+ * for each item that is checked. A prefetch of any address is harmless. */
+static void prefetch_one(struct verify *v)
+{
+	enum { HEAD_BYTES = 40 }; /* of an item: its header and a short key */
+	const uint8_t *item = dict_item(v->ahead, dict_slot(v->ahead_slots));
+	v->ahead_slots &= v->ahead_slots - 1;
+	__builtin_prefetch(item);
+	__builtin_prefetch(item + HEAD_BYTES - 1);
+	if (v->census != NULL)
+		census_prefetch(v->census, item);
+}
+
 static bool check_items(struct verify *v, const struct dict_bucket *b, uint64_t index)
 {
 	const struct dict *d = v->d;
 	for (uint64_t m = dict_used(b); m != 0; m &= m - 1, v->items++) {
 		unsigned slot = dict_slot(m);
 		void *item = dict_item(b, slot);
+		if (v->ahead_slots != 0)
+			prefetch_one(v);
 		if (v->check->item != NULL && !v->check->item(item, v->check->arg))
 			return fail(v, "dict: an item is damaged");
 		if (v->type == NULL) /* the caller looks each item up */
@@ -235,37 +254,37 @@ static bool check_chain(struct verify *v, uint64_t index)
 	}
 }
 
-/* The check is bound by cache misses. A prefetch of any address is harmless. GCC would drop a call
- * of a function that only prefetches. */
-static inline __attribute__((always_inline)) void prefetch_items(const struct dict_bucket *b)
-{
-	enum { HEAD_BYTES = 40 }; /* of an item: its header and a short key */
-	for (uint64_t m = b->is_chained ? DICT_ALL_SLOTS : dict_used(b); m != 0; m &= m - 1) {
-		const uint8_t *item = dict_item(b, dict_slot(m));
-		__builtin_prefetch(item);
-		__builtin_prefetch(item + HEAD_BYTES - 1);
-	}
-}
-
-static inline __attribute__((always_inline)) void prefetch_ahead(const struct dict *d,
-								 uint64_t index)
+static void look_ahead(struct verify *v, uint64_t index)
 {
 	enum { ITEMS_AHEAD = 2, BUCKETS_AHEAD = 6 };
-	if (index + BUCKETS_AHEAD < dict_buckets(d))
-		__builtin_prefetch(dict_bucket_at(d, index + BUCKETS_AHEAD));
-	if (index + ITEMS_AHEAD < dict_buckets(d))
-		prefetch_items(dict_bucket_at(d, index + ITEMS_AHEAD));
+	while (v->ahead_slots != 0)
+		prefetch_one(v);
+	if (index + BUCKETS_AHEAD < dict_buckets(v->d))
+		__builtin_prefetch(dict_bucket_at(v->d, index + BUCKETS_AHEAD));
+	if (index + ITEMS_AHEAD >= dict_buckets(v->d))
+		return;
+	v->ahead = dict_bucket_at(v->d, index + ITEMS_AHEAD);
+	v->ahead_slots = v->ahead->is_chained ? DICT_ALL_SLOTS : dict_used(v->ahead);
 }
 
 bool dict_verify(const struct dict *d, const struct dict_type *type, const struct dict_check *check,
 		 const char **ret_why)
 {
+	return dict_verify_for_census(d, type, check, NULL, ret_why);
+}
+
+bool dict_verify_for_census(const struct dict *d, const struct dict_type *type,
+			    const struct dict_check *check, const struct census *census,
+			    const char **ret_why)
+{
 	static const struct dict_check nothing;
-	struct verify v = { .d = d, .type = type, .check = check != NULL ? check : &nothing };
+	struct verify v = {
+		.d = d, .type = type, .check = check != NULL ? check : &nothing, .census = census
+	};
 	bool is_good = check_shape(&v);
 	for (uint64_t i = 0; is_good && i < dict_buckets(d); i++) {
 		if (type != NULL)
-			prefetch_ahead(d, i);
+			look_ahead(&v, i);
 		is_good = check_chain(&v, i);
 	}
 	if (is_good && v.items != d->count)

@@ -1,10 +1,11 @@
 /* The check of everything that hangs in an arena. Worker only, outside transactions.
  *
  * It runs when the arena may be damaged, so every pointer is claimed before it is followed: it must
- * be the start of a live block, big enough, that nobody claimed before. One bit per possible block
- * start remembers the claims; in the end their number and bytes must be the allocator's. A leaked
- * block would be missing there, a block with two owners fails at its second claim. */
+ * be the start of a live block, big enough, that nobody claimed before. In the end the number
+ * and bytes of the claims must be the allocator's. A leaked block would be missing there, and a
+ * block with two owners fails at its second claim. */
 #include "arena/arena-local.h"
+#include "arena/census.h"
 #include "container/dict-local.h"
 #include "keyspace/entry-local.h"
 #include "keyspace/keyspace-local.h"
@@ -12,18 +13,16 @@
 #include "replication/dots-local.h"
 #include "types/set/store/set-local.h"
 
-#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/replicated.h"
 #include "types/hash/store/hash.h"
 
-enum { GRAIN_SHIFT = 4 }; /* no two blocks begin within the same 16 bytes */
 enum { PROGRESS_BLOCKS = 1 << 14, VALUES_AHEAD = 16, LINE_BYTES = 64 };
 
 struct audit {
 	const struct shard *sh;
-	uint64_t *claimed;
-	uintptr_t first; /* the address that its first bit stands for */
+	struct census census;
+	uint64_t usable; /* of the block that was claimed last */
 	uint64_t blocks, bytes;
 	const char *why;
 	void (*progress)(void *arg);
@@ -50,17 +49,14 @@ static bool fail(struct audit *a, const char *why)
 
 static bool claim(struct audit *a, const void *ptr, uint64_t bytes)
 {
-	uint64_t grain = ((uintptr_t)ptr - a->first) >> GRAIN_SHIFT;
-	const uint64_t usable = arena_block_bytes(a->sh, ptr);
-	if (usable == 0)
-		return fail(a, "a pointer to something that is no block");
-	if (usable < bytes)
-		return fail(a, "a block is too small for what it holds");
-	uint64_t bit = 1ull << (grain % 64);
-	if ((a->claimed[grain / 64] & bit) != 0)
+	a->usable = census_claim(&a->census, ptr);
+	if (a->usable == 0 && arena_is_block(a->sh, ptr))
 		return fail(a, "a block with two owners");
-	a->claimed[grain / 64] |= bit;
-	a->bytes += usable;
+	if (a->usable == 0)
+		return fail(a, "a pointer to something that is no block");
+	if (a->usable < bytes)
+		return fail(a, "a block is too small for what it holds");
+	a->bytes += a->usable;
 	if (++a->blocks % PROGRESS_BLOCKS == 0 && a->progress != NULL)
 		a->progress(a->progress_arg);
 	return true;
@@ -140,9 +136,8 @@ static bool check_dead_values(struct audit *a)
 }
 
 /* May the entry's parts be looked at? Its block is known to be live. */
-static bool check_header(struct audit *a, const struct entry *e)
+static bool check_header(struct audit *a, const struct entry *e, uint64_t usable)
 {
-	size_t usable = arena_usable(a->sh, e);
 	uint32_t key_len;
 	if (usable < sizeof(*e) || (e->flags & ~ENTRY_FLAGS) != 0 ||
 	    entry_bytes_for(e->flags, 0, 0) > usable)
@@ -181,7 +176,7 @@ static bool check_entry(void *item, void *arg)
 {
 	struct audit *a = arg;
 	const struct entry *e = item;
-	if (!claim(a, e, sizeof(*e)) || !check_header(a, e))
+	if (!claim(a, e, sizeof(*e)) || !check_header(a, e, a->usable))
 		return false;
 	uint32_t key_len;
 	const uint8_t *key = entry_key(e, &key_len);
@@ -197,6 +192,7 @@ static bool check_entry(void *item, void *arg)
 	}
 	if ((e->flags & ENTRY_POINTER) == 0)
 		return check_contents(a, e);
+	census_prefetch(&a->census, entry_value(e));
 	__builtin_prefetch(entry_value(e));
 	__builtin_prefetch((const void *)((uintptr_t)entry_value(e) + LINE_BYTES));
 	a->waiting[a->waiting_count++] = e;
@@ -207,7 +203,7 @@ static bool check_index(struct audit *a, const struct entry *e, uint8_t flag)
 {
 	if (!arena_is_block(a->sh, e))
 		return fail(a, "the expiry index names something that is no block");
-	if (!check_header(a, e))
+	if (!check_header(a, e, arena_usable(a->sh, e)))
 		return false;
 	if ((e->flags & flag) == 0)
 		return fail(a, "the expiry index names an entry that does not expire");
@@ -240,7 +236,8 @@ static bool check_keyspace(struct audit *a, const struct keyspace *ks)
 	a->ks = ks;
 	a->expiring = a->subexpiring = 0;
 	if ((a->is_alive && !dict_verify(&ks->expires, NULL, &table, &why)) ||
-	    !dict_verify(&ks->keys, &entry_dict_type, &keys, &why) || !check_waiting(a) ||
+	    !dict_verify_for_census(&ks->keys, &entry_dict_type, &keys, &a->census, &why) ||
+	    !check_waiting(a) ||
 	    (!a->is_alive && !dict_verify(&ks->expires, &entry_dict_type, &expires, &why)) ||
 	    !dict_verify(&ks->subexpires, &entry_dict_type, &subexpires, &why))
 		return fail(a, why);
@@ -503,14 +500,9 @@ bool keyspace_verify_with_progress(const struct shard *sh, keyspace_others_fn ot
 	BH_ASSERT(!sh->tx.is_open);
 	if (!arena_verify(sh, &blocks, &bytes, ret_why))
 		return false;
-	a.first = (uintptr_t)chunk_memory(heap_of(sh), heap_of(sh)->table_chunks);
-	const uint64_t grains =
-		((uintptr_t)chunk_memory(heap_of(sh), heap_of(sh)->hot.end) - a.first) >>
-		GRAIN_SHIFT;
-	/* Fresh zero pages, of which only those for memory in use become resident. */
-	a.claimed = mem_calloc(grains / 64 + 1, sizeof(*a.claimed));
+	census_init(&a.census, sh);
 	bool is_good = check_all(&a, others, blocks, bytes);
-	mem_free(a.claimed);
+	census_fini(&a.census);
 	if (!is_good)
 		*ret_why = a.why != NULL ? a.why : "a damaged value";
 	return is_good;
