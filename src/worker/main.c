@@ -209,6 +209,7 @@ int main(int argc, char **argv, char **envp)
 	ownership_start(&w);
 	start(&w);
 	run(&w);
-	reshard_finish(&w);
+	if (reshard_finish(&w))
+		worker_retire(&w);
 	worker_stop(&w);
 }

@@ -202,30 +202,33 @@ static bool may_cut(struct worker *w)
 	return !causal_has_work(w) && !has_undelivered_messages(w);
 }
 
-static void cut(struct worker *w)
+static bool cut(struct worker *w)
 {
 	enum checkpoint_state state;
 	checkpoint_defer_end(stream.checkpoint, false);
 	while ((state = step()) == CHECKPOINT_GOES_ON)
 		(void)flush();
 	if (state != CHECKPOINT_DONE)
-		return;
+		return false;
 	reshard_stream_put_tail(&w->shard, &stream.out);
 	while (!flush() && await_builder(DELAY_MS_MAX))
 		crashpage_beat(w->crash);
+	return flush();
 }
 
-void reshard_finish(struct worker *w)
+bool reshard_finish(struct worker *w)
 {
+	bool has_cut = false;
 	while (stream.cut != 0 && stream.checkpoint != NULL && !w->is_orphan) {
 		crashpage_beat(w->crash);
 		(void)serve_turn(w);
 		if (may_cut(w)) {
-			cut(w);
+			has_cut = cut(w);
 			break;
 		}
 		ev_run(w->loop, EVRUN_ONCE);
 		(void)reshard_turn(w);
 	}
 	end(w);
+	return has_cut;
 }

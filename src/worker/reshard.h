@@ -11,8 +11,8 @@ void reshard_told(struct control_message *msg);
 bool reshard_turn(struct worker *w);
 
 /* Before the worker stops: if a cut was ordered, serves what is left and ends the stream. Blocks
- * until the builder has all of it or has ended. */
-void reshard_finish(struct worker *w);
+ * until the builder has all of it or has ended. Returns true in the first case. */
+bool reshard_finish(struct worker *w);
 
 /* Returns true while clients wait for the new workers, which then need the CPUs to start. */
 bool reshard_is_starting(const struct worker *w);

@@ -1,6 +1,7 @@
 """Whatever fails during a reshard, the node has the old shards or the new ones, with all data."""
 import contextlib
 import os
+import shutil
 import signal
 import time
 from pathlib import Path
@@ -108,6 +109,21 @@ def test_a_process_dies_at_each_stage(make_cluster, title, sig):
         assert (note_count(cluster), digest(cluster)) == (old if code else new, before), (stage, output)
         cluster.await_all_up()
     reshard(cluster, 2)
+
+
+def test_a_failed_commit_ends_the_old_workers_before_their_successors_start(make_cluster):
+    cluster = make_cluster(shards=2, enable_debug_command="yes", **logged())
+    before, old = write(cluster, "key"), [cluster.pid("worker", shard) for shard in range(2)]
+    command = begin_and_stop(cluster, 3, "begin_commit")
+    for pid in old:  # they delay their exit, and would now never get to it
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGSTOP)
+    shutil.rmtree(cluster.directory / "wal.new")
+    cluster.process.send_signal(signal.SIGCONT)
+    code, output = outcome(command)
+    assert code == 1 and "cannot replace the WAL directory" in output
+    assert not set(old) & set(processes(cluster, "worker: shard"))
+    assert (note_count(cluster), digest(cluster)) == (2, before)
 
 
 @pytest.mark.parametrize("stage", long_or_short(STAGES, ["pause", "cut"]))

@@ -130,6 +130,31 @@ void early_exit_check_stuck(struct slot *slot)
 	slot->early_exit.on_ended(slot, &info);
 }
 
+void early_exit_check_retired(struct slot *worker)
+{
+	if (worker->pid == 0 || worker->is_reaped ||
+	    atomic_load_explicit(&worker->crashpage->phase, memory_order_acquire) !=
+		    CRASH_PHASE_DONE)
+		return;
+	if (reap_later(worker->sup, worker->pid))
+		worker->early_exit.on_ended(worker, &(siginfo_t){ .si_code = CLD_EXITED });
+}
+
+bool early_exit_end_retired(struct slot *worker, pid_t pid)
+{
+	int status;
+
+	if (pid == 0 || !early_exit_is_unreaped(pid) || proc_has_exited(pid, &status) ||
+	    proc_is_dumping_core(pid))
+		return true;
+	(void)kill(pid, SIGKILL);
+	if (!proc_is_stuck_exiting(pid, &status))
+		return false;
+	if (!early_exit_has_stuck(worker))
+		worker->early_exit.stuck_pid = pid;
+	return true;
+}
+
 static void start_polling(void *arg)
 {
 	struct slot *slot = arg;

@@ -66,6 +66,8 @@ void switch_begin(struct reshard *r);
 /* Takes the steps that are due. Returns true once clients are served again. The reshard is then
  * committed, has failed, or needs another attempt. */
 bool switch_advance(struct reshard *r);
+/* Returns true while a replaced worker, which exits with a delay, may still read its shard. */
+bool switch_has_old_worker(const struct reshard *r);
 /* Lets the proxies unmap the old arenas. */
 void switch_release(struct reshard *r);
 

@@ -340,6 +340,8 @@ static void stop_builder(struct reshard *r)
 /* The previous archiver still reads the old files. */
 static void end(struct reshard *r)
 {
+	if (switch_has_old_worker(r))
+		return;
 	if (!course.is_freed) {
 		submit("freeing the memory of a reshard", free_memory);
 		return;

@@ -170,13 +170,25 @@ static void begin_cut(struct reshard *r)
 	}
 }
 
+/* Returns true once successors may take over the old shards. */
+static bool end_old_workers(const struct reshard *r)
+{
+	bool have_ended = true;
+
+	for (uint32_t i = 0; i < r->from; i++)
+		have_ended &= early_exit_end_retired(&r->sup->worker[i], sw.old_worker[i]);
+	return have_ended;
+}
+
 static enum stage await_cut(struct reshard *r)
 {
+	for (uint32_t i = 0; i < r->from && r->builder.state == RESHARD_BUILT; i++)
+		early_exit_check_retired(&r->sup->worker[i]);
 	const bool are_down = are_shards(r->sup, SLOT_DOWN);
 	struct slot *slot;
 
 	if (are_down && r->failure[0])
-		return START;
+		return end_old_workers(r) ? START : CUT;
 	if (are_down && r->builder.state == RESHARD_BUILT)
 		return COMMIT;
 	slots_each(slot, i, r->sup)
@@ -217,7 +229,7 @@ static void on_exchange_timeout(struct disk_job *job)
 	disk_cancel(job);
 }
 
-/* They have exited, but freeing their page tables takes CPU time in proportion to the data. */
+/* Freeing their page tables takes CPU time in proportion to the data. */
 static void defer_old_workers(const struct reshard *r)
 {
 	for (uint32_t i = 0; i < r->from; i++) {
@@ -245,7 +257,7 @@ static void begin_commit(struct reshard *r)
 
 static enum stage await_commit(struct reshard *r)
 {
-	if (sw.exchanged == -EINPROGRESS)
+	if (sw.exchanged == -EINPROGRESS || (sw.exchanged < 0 && !end_old_workers(r)))
 		return COMMIT;
 	if (sw.exchanged < 0) {
 		nodepage_settle_shards(r->sup, false);
@@ -408,6 +420,18 @@ bool switch_advance(struct reshard *r)
 	for (enum stage next; sw.stage != SERVE && (next = stages[sw.stage].await(r)) != sw.stage;)
 		switch_enter(next);
 	return sw.stage == SERVE;
+}
+
+bool switch_has_old_worker(const struct reshard *r)
+{
+	for (uint32_t i = 0; i < r->from && r->is_committed; i++) {
+		if (sw.old_worker[i] == 0 || !early_exit_is_unreaped(sw.old_worker[i]))
+			continue;
+		if (has_taken(STAGE_MS))
+			(void)kill(sw.old_worker[i], SIGKILL);
+		return true;
+	}
+	return false;
 }
 
 void switch_release(struct reshard *r)
