@@ -35,6 +35,7 @@ include src/tls/local.mk
 include src/resp/local.mk
 include src/json/local.mk
 include src/schema/local.mk
+include src/schema/expr/local.mk
 include src/vector/local.mk
 include src/search/local.mk
 include src/store/local.mk
