@@ -74,6 +74,7 @@ enum {
 enum {
 	WAIT_FOR_SLAB = BH_SHARDS_MAX,
 	WAIT_FOR_EVICTION,
+	WAIT_FOR_INDEXING,
 	WAIT_FOR_REPLIES,
 	WAIT_FOR_MOVE,
 	WAIT_FOR_BLOCKED, /* clients that are served first: yield.h */

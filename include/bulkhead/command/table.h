@@ -57,6 +57,7 @@ enum command_flag {
 	CMD_NO_ASYNC_LOADING = 1u << 18,
 	CMD_NO_MANDATORY_KEYS = 1u << 19,
 	/* ours */
+	CMD_NEEDS_RULES = 1u << 23, /* only its worker knows which keys the ACL must allow */
 	CMD_BARRIER =
 		1u << 24, /* waits until everything this connection has in flight is answered */
 	CMD_DIRECT = 1u << 25,    /* a proxy may do it without the shard (GET, PUBLISH) */
@@ -98,7 +99,9 @@ enum command_trait {
 	TRAIT_SECRETS = 1u << 15,       /* arguments are redacted: proxy/util/redact.c */
 	TRAIT_CUTS_FEED = 1u << 16,     /* every shard must run it, even if its proxy has died */
 	TRAIT_SEARCHES = 1u << 17,      /* the search process answers it */
-	TRAIT_RUNS_IN_STEPS = 1u << 18, /* command/steps.h */
+	/* A reply that is an integer ends only a step. The proxy sends the command again, with that
+	 * reply in place of its name. */
+	TRAIT_RUNS_IN_STEPS = 1u << 18,
 };
 
 /* The arguments of a command that takes elements from whichever of its keys has some. A timeout is
