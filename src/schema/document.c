@@ -3,7 +3,24 @@
 #include "bulkhead/schema/document.h"
 
 #include "bulkhead/base/bytes.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/schema/arguments.h"
+
+uint32_t document_selection_add(struct document_selection *s, struct arg name)
+{
+	for (uint32_t i = 0; i < s->count; i++)
+		if (word_equals(s->names[i], name))
+			return i;
+	struct arg *names = mem_realloc((void *)s->names, (s->count + 1) * sizeof(name));
+	names[s->count] = name;
+	s->names = names;
+	return s->count++;
+}
+
+void document_selection_fini(struct document_selection *s)
+{
+	mem_free((void *)s->names);
+}
 
 void document_append_head(struct buf *out, struct arg name, uint32_t value_len,
 			  uint64_t deadline_ms)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "bulkhead/base/arg.h"
+#include "bulkhead/base/buf.h"
 
 /* The text of an error reply. As in Redis, it does not begin with a code. */
 struct search_error {
@@ -24,9 +25,19 @@ static inline struct arg word_of(const char *text)
 	return (struct arg){ (const uint8_t *)text, (uint32_t)strlen(text) };
 }
 
+static inline struct arg word_of_buf(const struct buf *b)
+{
+	return (struct arg){ (const uint8_t *)(b->data ? b->data : ""), (uint32_t)b->len };
+}
+
 static inline bool word_equals(struct arg a, struct arg b)
 {
 	return a.len == b.len && (a.len == 0 || memcmp(a.ptr, b.ptr, a.len) == 0);
+}
+
+static inline bool word_starts_with(struct arg word, struct arg prefix)
+{
+	return word.len >= prefix.len && word_equals((struct arg){ word.ptr, prefix.len }, prefix);
 }
 
 /* Compares without regard to case. */

@@ -54,7 +54,7 @@ enum schema_option {
 	SCHEMA_NOOFFSETS = 1 << 2,
 	SCHEMA_NOHL = 1 << 3,
 	SCHEMA_MAXTEXTFIELDS = 1 << 4,
-	SCHEMA_SKIPINITIALSCAN = 1 << 5,
+	SCHEMA_SKIPINITIALSCAN = 1 << 5, /* of the last FT.CREATE or FT.ALTER */
 };
 
 /* The keywords of those enums, by value or bit number. Each list ends with NULL. */
@@ -100,11 +100,11 @@ struct schema {
 	uint32_t stopword_count;
 	struct schema_field *fields;
 	uint32_t field_count, text_field_count;
-	struct document_selection selection; /* all that indexing reads of a key */
+	struct document_selection selection; /* what indexing reads; FT.ALTER only appends */
 	struct arg stored;                   /* the stored form */
 	const struct arg *words;             /* its arguments, for an export as FT.CREATE */
 	uint32_t word_count;
-	struct schema_filter *compiled_filter;
+	struct expr *compiled_filter;
 	_Atomic uint32_t references;
 };
 
@@ -127,6 +127,10 @@ bool schema_covers(const struct schema *s, struct arg key);
 const struct schema_field *schema_find(const struct schema *s, struct arg name);
 /* Returns true if there is no FILTER, or the document passes it. */
 bool schema_admits(const struct schema *s, struct arg key, struct arg document);
+/* Returns true if its values also fit their fields, so that the index has it. */
+bool schema_accepts(const struct schema *s, struct arg key, struct arg document);
+/* Returns false, and sets the error, if the text is no JSON path. */
+bool schema_check_path(struct arg text, struct search_error *error);
 /* Returns libstemmer's name for a language, as static text, or NULL if it is unknown. */
 const char *schema_language(struct arg name);
 

@@ -20,6 +20,10 @@ struct document_selection {
 	bool has_all_fields; /* of a hash; a whole JSON value is the path "$" */
 };
 
+/* Builds a selection that starts zeroed. Borrows the name's bytes, and returns its position. */
+uint32_t document_selection_add(struct document_selection *s, struct arg name);
+void document_selection_fini(struct document_selection *s);
+
 struct document_item {
 	struct arg name, value;
 	uint64_t deadline_ms; /* of a hash field: the first Unix time at which it is gone, or 0 */

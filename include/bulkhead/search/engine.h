@@ -14,10 +14,9 @@
 struct search_index;
 struct search_request;
 struct vector_index;
-struct vector_pool;
 
-/* Retains the schema. The pool's threads link the vectors of HNSW fields. */
-struct search_index *search_index_create(struct schema *schema, struct vector_pool *pool);
+/* Retains the schema. */
+struct search_index *search_index_create(struct schema *schema);
 void search_index_destroy(struct search_index *index);
 struct schema *search_index_schema(const struct search_index *index);
 /* Switches to a schema for which schema_extends() holds. The host then puts all keys again. */
@@ -25,9 +24,7 @@ void search_index_alter(struct search_index *index, struct schema *schema);
 
 struct search_key {
 	struct arg name;
-	uint64_t version;     /* any value of the host's */
 	uint64_t deadline_ms; /* of a hash whose fields all expire: at most the last of theirs */
-	uint32_t partition;   /* any value of the host's */
 };
 
 /* Adds or replaces a key of the schema's type, with a document of the schema's selection. Only the
@@ -41,15 +38,11 @@ void search_index_refuse(struct search_index *index, const struct search_key *ke
 /* The key need not be in the index. */
 void search_index_remove(struct search_index *index, struct arg key);
 void search_index_clear(struct search_index *index);
-/* Finds what was last put for a key. The result is valid until the next change. */
-bool search_index_find(const struct search_index *index, struct arg key, struct search_key *ret);
 
 /* A rescan takes a mark, puts the keys that exist, and sweeps out those that were last put before
  * the mark. Rescans may overlap. */
 struct search_sweep {
 	uint64_t mark;
-	bool (*covers)(void *context, const struct search_key *key); /* NULL: all keys */
-	void *context;
 	uint32_t position; /* begins at 0 */
 };
 
@@ -128,9 +121,6 @@ void search_request_match(struct search_request *r, const struct search_index *i
 size_t search_request_pending(const struct search_request *r);
 /* Returns one of those; 0 is the next. It is valid until the next match. */
 const struct search_key *search_request_key(const struct search_request *r, size_t ahead);
-/* Returns true if a document of the schema's selection has the same indexed values, vectors included,
- * as that hit had. Content of that newer version then agrees with the match. */
-bool search_request_agrees(const struct search_request *r, size_t ahead, struct arg document);
 /* Consumes the content of the next hit. */
 void search_request_supply(struct search_request *r, struct arg content);
 

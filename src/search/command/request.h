@@ -1,7 +1,7 @@
 /* What FT.SEARCH and FT.AGGREGATE share: the query with its options, and the hits. A command's own
  * state is a struct that begins with a struct search_request. */
-#ifndef SEARCH_COMMAND_REQUEST_H
-#define SEARCH_COMMAND_REQUEST_H
+#ifndef BULKHEAD_SEARCH_COMMAND_REQUEST_H
+#define BULKHEAD_SEARCH_COMMAND_REQUEST_H
 
 #include "bulkhead/search/engine.h"
 #include "eval/match.h"

@@ -1,6 +1,6 @@
 /* The time and memory that a request may use, and its first error. */
-#ifndef SEARCH_EVAL_BUDGET_H
-#define SEARCH_EVAL_BUDGET_H
+#ifndef BULKHEAD_SEARCH_EVAL_BUDGET_H
+#define BULKHEAD_SEARCH_EVAL_BUDGET_H
 
 #include "bulkhead/schema/arguments.h"
 

@@ -1,8 +1,8 @@
 /* Iterators over the documents that match a part of a query, in ascending order of their ids. An
  * iterator lives during one match, in one thread, while the index does not change. One whose budget
  * has run out may return any id from the target on, because the result is discarded. */
-#ifndef SEARCH_EVAL_ITERATOR_H
-#define SEARCH_EVAL_ITERATOR_H
+#ifndef BULKHEAD_SEARCH_EVAL_ITERATOR_H
+#define BULKHEAD_SEARCH_EVAL_ITERATOR_H
 
 #include "eval/budget.h"
 

@@ -1,6 +1,6 @@
 /* Runs a query against an index, and returns hits that no longer depend on that index. */
-#ifndef SEARCH_EVAL_MATCH_H
-#define SEARCH_EVAL_MATCH_H
+#ifndef BULKHEAD_SEARCH_EVAL_MATCH_H
+#define BULKHEAD_SEARCH_EVAL_MATCH_H
 
 #include "eval/budget.h"
 #include "index/record.h"
