@@ -28,11 +28,13 @@ struct search_request {
 	struct schema *schema;
 	struct search_call call;
 	struct search_budget budget;
-	struct arguments parameters; /* of PARAMS: names and values in turn */
+
+	struct query_options options;
 	struct match_plan plan;
 	struct document_selection selection;
 	struct hits hits;
 	size_t consumed;
+	uint64_t parsed_bytes; /* of the budget, before a match */
 };
 
 enum request_option { REQUEST_OPTION_READ, REQUEST_OPTION_UNKNOWN, REQUEST_OPTION_BAD };

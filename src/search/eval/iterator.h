@@ -13,8 +13,9 @@ struct positions;
 
 struct iterator {
 	const struct iterator_ops *ops;
-	uint32_t doc;      /* 0 before the first seek; only iterator_seek() writes it */
-	uint32_t estimate; /* at least the number of matches */
+	uint32_t doc;           /* 0 before the first seek; only iterator_seek() writes it */
+	uint32_t estimate;      /* at least the number of matches */
+	bool has_random_access; /* contains() works */
 };
 
 struct iterator_ops {
@@ -24,6 +25,8 @@ struct iterator_ops {
 	double (*score)(struct iterator *it);
 	/* Optional. Adds the positions of the words that match in it->doc. */
 	void (*positions)(struct iterator *it, struct positions *out);
+	/* Optional. Tests any indexed document, without moving the iterator. */
+	bool (*contains)(struct iterator *it, uint32_t doc);
 	/* Frees the iterator and its children. */
 	void (*destroy)(struct iterator *it);
 };
@@ -52,11 +55,14 @@ struct iterator_group {
 	double weight; /* multiplies the sum of the matching children's scores */
 	int32_t slop;  /* of an intersection; negative: any */
 	bool is_in_order;
+	bool scores_best_child; /* in place of the sum */
 	struct search_budget *budget;
 };
 
 struct iterator *iterator_create_empty(void);
 struct iterator *iterator_create_union(const struct iterator_group *group);
 struct iterator *iterator_create_intersection(const struct iterator_group *group);
+/* Returns positions_distance() of a group's matching children, or 1 for another iterator. */
+uint32_t iterator_distance(struct iterator *it);
 
 #endif

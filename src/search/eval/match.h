@@ -4,6 +4,7 @@
 
 #include "eval/budget.h"
 #include "index/record.h"
+#include "text/search.h"
 
 enum { MATCH_DISTANCES_MAX = 256 };
 
@@ -19,6 +20,12 @@ struct match_plan {
 	uint64_t offset, limit;
 
 	/* Set by the query and its options. */
+	struct query query;
+	struct query_node *filters; /* FILTER and GEOFILTER */
+	uint32_t filter_count;
+	struct arguments keys; /* INKEYS; next is NULL without it */
+	enum text_scorer scorer;
+	const char *language;
 	struct arg *distance_names;
 	uint32_t distance_count;
 };
@@ -35,5 +42,13 @@ struct hits {
 	uint64_t total; /* before the offset and the limit */
 	double *distances;
 };
+
+/* Fills empty hits. After an error, which fails the budget, they stay empty. */
+void match_run(const struct search_index *index, const struct match_plan *plan,
+	       struct search_budget *budget, struct hits *hits);
+void hits_clear(struct hits *hits);
+
+/* Returns the number of the distance with this name, or -1. */
+int match_find_distance(const struct match_plan *plan, struct arg name);
 
 #endif

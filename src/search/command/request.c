@@ -1,0 +1,140 @@
+/* The phases of a request, and where the values of its hits come from. */
+#include "command/request.h"
+
+#include "bulkhead/base/panic.h"
+#include "bulkhead/resp/writer.h"
+
+static const struct request_ops *const commands[] = {
+	[SEARCH_SEARCH] = &search_ops,
+	[SEARCH_AGGREGATE] = &aggregate_ops,
+	[SEARCH_TAGVALS] = &tagvals_ops,
+};
+
+struct search_request *search_request_create(struct schema *schema, const struct search_call *call,
+					     struct search_error *error)
+{
+	if (call->count == 0) {
+		search_fail(error, "No query string provided");
+		return NULL;
+	}
+	struct search_request *r = mem_calloc(1, commands[call->command]->size);
+	r->ops = commands[call->command];
+	r->schema = schema_retain(schema);
+	r->call = *call;
+	r->call.args = words_copy(call->args, call->count);
+	r->budget.deadline_ms = UINT64_MAX;
+	r->budget.is_cancelled = call->is_cancelled;
+	r->budget.bytes_max = call->limits.bytes_max;
+	r->options.dialect = call->limits.dialect;
+	r->options.proximity.slop = QUERY_SLOP_ANY;
+	r->plan.limit = UINT64_MAX;
+	struct arguments options = { r->call.args + 1, call->count - 1, &r->budget.error };
+	if (!r->ops->parse(r, &options)) {
+		*error = r->budget.error;
+		search_request_destroy(r);
+		return NULL;
+	}
+	if (r->call.limits.timeout_ms > 0)
+		r->budget.deadline_ms = call->started_ms + r->call.limits.timeout_ms;
+	r->parsed_bytes = r->budget.bytes;
+	return r;
+}
+
+void search_request_destroy(struct search_request *r)
+{
+	r->ops->fini(r);
+	hits_clear(&r->hits);
+	document_selection_fini(&r->selection);
+	query_fini(&r->plan.query);
+	mem_free(r->plan.filters);
+	mem_free(r->plan.distance_names);
+	mem_free((void *)r->call.args);
+	schema_release(r->schema);
+	mem_free(r);
+}
+
+uint64_t search_request_deadline_ms(const struct search_request *r)
+{
+	return r->budget.deadline_ms;
+}
+
+const struct document_selection *search_request_selection(const struct search_request *r)
+{
+	return r->selection.count > 0 || r->selection.has_all_fields ? &r->selection : NULL;
+}
+
+void search_request_match(struct search_request *r, const struct search_index *index)
+{
+	hits_clear(&r->hits);
+	r->consumed = 0;
+	r->budget.bytes = r->parsed_bytes;
+	if (search_budget_poll(&r->budget) && r->plan.query.root)
+		match_run(index, &r->plan, &r->budget, &r->hits);
+	if (search_budget_is_ok(&r->budget))
+		r->ops->begin(r, index);
+}
+
+static size_t hits_left(const struct search_request *r)
+{
+	return search_budget_is_ok(&r->budget) ? r->hits.count - r->consumed : 0;
+}
+
+size_t search_request_pending(const struct search_request *r)
+{
+	return search_request_selection(r) ? hits_left(r) : 0;
+}
+
+const struct search_key *search_request_key(const struct search_request *r, size_t ahead)
+{
+	return &r->hits.at[r->consumed + ahead].record->key;
+}
+
+void search_request_supply(struct search_request *r, struct arg content)
+{
+	if (hits_left(r) > 0 && search_budget_spend(&r->budget, 8 + content.len / 256) &&
+	    !r->ops->consume(r, &r->hits.at[r->consumed++], content))
+		r->consumed = r->hits.count;
+}
+
+bool search_request_finish(struct search_request *r, struct buf *out)
+{
+	BH_ASSERT(search_request_pending(r) == 0);
+	while (hits_left(r) > 0)
+		search_request_supply(r, word_of(""));
+	size_t start = out->len;
+	if (search_budget_is_ok(&r->budget))
+		r->ops->finish(r, out);
+	if (search_budget_is_ok(&r->budget))
+		return true;
+	out->len = start;
+	resp_write_error(out, r->budget.error.text);
+	return false;
+}
+
+bool search_request_has_timed_out(const struct search_request *r)
+{
+	return r->budget.has_timed_out;
+}
+
+struct request_source request_select(struct search_request *r, struct arg name)
+{
+	const struct schema *s = r->schema;
+	struct request_source source = { .path = name, .field = schema_find(s, name) };
+	if (source.field)
+		source.path = source.field->path;
+	source.is_in_content = !source.field || source.field->type == SCHEMA_VECTOR;
+	/* As in Redis, a name that is no valid path selects nothing. */
+	struct search_error ignored;
+	if (source.is_in_content && (!s->is_json || schema_check_path(source.path, &ignored)))
+		document_selection_add(&r->selection, source.path);
+	return source;
+}
+
+bool request_value(const struct request_source *source, const struct hit *hit, struct arg content,
+		   struct arg *ret)
+{
+	if (source->is_in_content)
+		return document_find(content, source->path, ret);
+	return source->field->number < hit->record->field_count &&
+	       document_find(hit->record->document, source->path, ret);
+}

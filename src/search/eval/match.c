@@ -1,0 +1,244 @@
+/* Turns a query into iterators, ranks their matches, and takes references to the best records. */
+#include "bulkhead/base/panic.h"
+#include "eval/ranking.h"
+
+/* The iterators of a query, or of the filter of a KNN. */
+struct matcher {
+	struct iterator *scored;   /* the query itself */
+	struct iterator *filtered; /* within FILTER, GEOFILTER and INKEYS; it owns the other */
+};
+
+static struct iterator *evaluate(struct evaluation *e, const struct query_node *node);
+
+static struct iterator *evaluate_group(struct evaluation *e, const struct query_node *node)
+{
+	struct iterator_group group = { .children = mem_calloc(node->child_count, sizeof(void *)),
+					.weight = node->weight,
+					.budget = e->budget };
+	for (const struct query_node *child = node->first; child; child = child->next)
+		group.children[group.count++] = evaluate(e, child);
+	struct iterator *it;
+	if (node->kind == QUERY_AND) {
+		group.slop = node->proximity.slop;
+		group.is_in_order = node->proximity.is_ordered;
+		it = iterator_create_intersection(&group);
+	} else {
+		group.scores_best_child = e->text.scorer == TEXT_DISMAX;
+		it = iterator_create_union(&group);
+	}
+	mem_free(group.children);
+	return it;
+}
+
+static struct iterator *evaluate(struct evaluation *e, const struct query_node *node)
+{
+	if (!search_budget_is_ok(e->budget) || !search_budget_spend(e->budget, 8))
+		return iterator_create_empty();
+	switch (node->kind) {
+	case QUERY_NOTHING:
+		return iterator_create_empty();
+	case QUERY_ALL:
+		return evaluate_all(e, node, NULL);
+	case QUERY_NOT:
+	case QUERY_OPTIONAL:
+		return evaluate_all(e, node, evaluate(e, node->first));
+	case QUERY_AND:
+	case QUERY_OR:
+		return evaluate_group(e, node);
+	case QUERY_TEXT:
+		return text_search_open(&e->text, node);
+	case QUERY_TAG:
+		return evaluate_tag(e, node);
+	case QUERY_NUMERIC:
+	case QUERY_GEO:
+		return evaluate_range(e, node);
+	case QUERY_MISSING:
+		return evaluate_missing(e, node);
+	case QUERY_VECTOR_RANGE:
+		return evaluate_vector_range(e, node);
+	case QUERY_KNN:
+		break;
+	}
+	BH_NEVER("KNN below the root of a query");
+}
+
+static struct iterator *evaluate_keys(struct evaluation *e, struct arguments keys)
+{
+	struct buf ids = { 0 };
+	for (uint32_t i = 0; i < keys.left && search_budget_spend(e->budget, 8); i++) {
+		uint32_t doc = table_find(&e->index->table, keys.next[i]);
+		if (doc)
+			buf_append(&ids, &doc, sizeof(doc));
+	}
+	return evaluate_ids(e, &ids, 0);
+}
+
+static bool has_filters(const struct match_plan *plan)
+{
+	return plan->filter_count > 0 || plan->keys.next;
+}
+
+static struct matcher open_matcher(struct evaluation *e, const struct query_node *node)
+{
+	const struct match_plan *plan = e->plan;
+	struct matcher m;
+	m.filtered = m.scored = evaluate(e, node);
+	if (!has_filters(plan))
+		return m;
+	struct iterator_group group = { .children =
+						mem_calloc(plan->filter_count + 2, sizeof(void *)),
+					.slop = QUERY_SLOP_ANY,
+					.budget = e->budget };
+	group.children[group.count++] = m.scored;
+	for (uint32_t i = 0; i < plan->filter_count; i++)
+		group.children[group.count++] = evaluate(e, &plan->filters[i]);
+	if (plan->keys.next)
+		group.children[group.count++] = evaluate_keys(e, plan->keys);
+	m.filtered = iterator_create_intersection(&group);
+	mem_free(group.children);
+	return m;
+}
+
+static bool needs_scores(const struct match_plan *plan)
+{
+	return plan->limit > 0 && (plan->has_scores || plan->order == MATCH_BY_SCORE);
+}
+
+/* The iterator is at the document, or NULL for a KNN without a filter. */
+static inline double score(struct evaluation *e, struct iterator *it, uint32_t doc)
+{
+	const struct schema *s = e->index->schema;
+	double sum = it ? iterator_score(it) : text_score_filter(&e->text);
+	if (it && text_score_uses_distance(&e->text))
+		sum /= iterator_distance(it);
+	double own = s->score_field.ptr ? e->index->table.rows[doc].record->score : s->score;
+	return text_score_finish(&e->text, doc, sum, own);
+}
+
+static const struct neighbours *named_neighbours(const struct evaluation *e, uint32_t distance)
+{
+	const struct neighbours *n = e->neighbours;
+	while (n && !word_equals(n->node->vector.alias, e->plan->distance_names[distance]))
+		n = n->next;
+	return n;
+}
+
+/* Among equal scores, the hits of the last vector clause come nearest first. */
+static void begin_ranking(struct ranking *r, const struct evaluation *e)
+{
+	bool is_named = e->plan->order == MATCH_BY_DISTANCE;
+	ranking_init(r, e, is_named ? named_neighbours(e, e->plan->sort_by) : e->neighbours);
+}
+
+static void rank_matches(struct ranking *r, struct evaluation *e, const struct query_node *root)
+{
+	struct matcher m = open_matcher(e, root);
+	begin_ranking(r, e);
+	bool is_scored = needs_scores(e->plan);
+	if (root->kind == QUERY_ALL && r->wanted == 0 && !has_filters(e->plan))
+		r->total = e->index->table.indexed_count;
+	else
+		for (uint32_t doc = 0; (doc = iterator_seek(m.filtered, doc + 1)) != DOC_END &&
+				       search_budget_spend(e->budget, 1);)
+			ranking_offer(r, doc, is_scored ? score(e, m.scored, doc) : 0);
+	iterator_destroy(m.filtered);
+}
+
+static void rank_nearest(struct ranking *r, struct evaluation *e, const struct query_node *root)
+{
+	static const struct query_node all = { .kind = QUERY_ALL };
+	const struct query_node *filter = root->first ? root->first : &all;
+	struct matcher m = { 0 };
+	if (filter->kind != QUERY_ALL || has_filters(e->plan))
+		m = open_matcher(e, filter);
+	const struct neighbours *nearest = neighbours_find(e, root, m.filtered);
+	if (m.filtered)
+		iterator_destroy(m.filtered);
+
+	/* A second pass over the filter scores only the documents that were chosen. */
+	bool is_scored = needs_scores(e->plan);
+	struct iterator *it = is_scored && filter->kind != QUERY_ALL ? evaluate(e, filter) : NULL;
+	begin_ranking(r, e);
+	for (size_t i = 0; i < nearest->count && search_budget_spend(e->budget, 4); i++) {
+		uint32_t doc = nearest->at[i].doc;
+		if (it && iterator_seek(it, doc) != doc) {
+			BH_ASSERT(!search_budget_is_ok(e->budget));
+			break;
+		}
+		ranking_offer(r, doc, is_scored ? score(e, it, doc) : 0);
+	}
+	if (it)
+		iterator_destroy(it);
+}
+
+static void take_hits(const struct evaluation *e, const struct ranking *r, struct hits *hits)
+{
+	size_t count = r->count > e->plan->offset ? r->count - e->plan->offset : 0;
+	size_t width = e->plan->distance_count;
+	hits->total = r->total;
+	if (count == 0 || !search_budget_reserve(e->budget, count * (sizeof(struct hit) +
+								     width * sizeof(double))))
+		return;
+	const struct candidate *page = r->at + e->plan->offset;
+	hits->count = count;
+	hits->at = mem_alloc(count * sizeof(*hits->at));
+	hits->distances = mem_alloc(count * width * sizeof(*hits->distances));
+	for (size_t i = 0; i < count; i++) {
+		hits->at[i] = (struct hit){ .record = e->index->table.rows[page[i].doc].record,
+					    .score = page[i].score,
+					    .distances = hits->distances + i * width };
+		__builtin_prefetch(&hits->at[i].record->references, 1);
+	}
+	for (size_t i = 0; i < count; i++)
+		hits->at[i].record->references++;
+	for (uint32_t k = 0; k < width; k++) {
+		const struct neighbours *n = named_neighbours(e, k);
+		for (size_t i = 0; i < count; i++)
+			hits->distances[i * width + k] = neighbours_distance(n, page[i].doc);
+	}
+}
+
+void match_run(const struct search_index *index, const struct match_plan *plan,
+	       struct search_budget *budget, struct hits *hits)
+{
+	struct evaluation e = {
+		.index = index,
+		.plan = plan,
+		.budget = budget,
+		.text = { .index = index->text,
+			  .budget = budget,
+			  .scorer = plan->scorer,
+			  .document_count = index->table.indexed_count,
+			  .language = plan->language },
+	};
+	uint64_t bytes_before = budget->bytes;
+	text_search_init(&e.text);
+	struct ranking ranking;
+	if (plan->query.root->kind == QUERY_KNN)
+		rank_nearest(&ranking, &e, plan->query.root);
+	else
+		rank_matches(&ranking, &e, plan->query.root);
+	ranking_sort(&ranking);
+	budget->bytes = bytes_before; /* only the hits outlive the match */
+	take_hits(&e, &ranking, hits);
+	ranking_fini(&ranking);
+	neighbours_destroy(e.neighbours);
+	text_search_fini(&e.text);
+}
+
+void hits_clear(struct hits *hits)
+{
+	for (size_t i = 0; i < hits->count; i++)
+		record_release(hits->at[i].record);
+	mem_free(hits->at);
+	mem_free(hits->distances);
+	*hits = (struct hits){ 0 };
+}
+
+int match_find_distance(const struct match_plan *plan, struct arg name)
+{
+	for (uint32_t i = 0; i < plan->distance_count; i++)
+		if (word_equals(plan->distance_names[i], name))
+			return (int)i;
+	return -1;
+}

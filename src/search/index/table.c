@@ -1,0 +1,125 @@
+#include "index/table.h"
+
+#include "bulkhead/base/hash.h"
+#include "bulkhead/base/panic.h"
+#include "index/bitmap.h"
+#include "index/keys.h"
+
+void table_clear(struct table *t)
+{
+	for (uint32_t doc = 1; doc <= t->last_id; doc++)
+		record_release(t->rows[doc].record);
+	mem_free(t->rows);
+	mem_free(t->used);
+	mem_free(t->indexed);
+	tree_clear(&t->by_hash);
+	tree_clear(&t->by_deadline);
+	*t = (struct table){ .prefix_len = t->prefix_len };
+}
+
+uint32_t table_find(const struct table *t, struct arg key)
+{
+	uint64_t hash = hash_bytes(key.ptr, key.len);
+	for (struct tree_cursor c = tree_seek(&t->by_hash, hash, 0); c.leaf && tree_key(c) == hash;
+	     tree_next(&c))
+		if (word_equals(t->rows[tree_doc(c)].record->key.name, key))
+			return tree_doc(c);
+	return 0;
+}
+
+/* Makes the capacity a quarter larger than the last id. */
+static void resize(struct table *t)
+{
+	BH_ASSERT(t->last_id < INT32_MAX);
+	uint32_t words = (t->last_id + t->last_id / 4) / 64 + 1;
+	t->rows = mem_realloc(t->rows, sizeof(*t->rows) * 64 * words);
+	t->used = mem_realloc(t->used, words * sizeof(*t->used));
+	t->indexed = mem_realloc(t->indexed, words * sizeof(*t->indexed));
+	for (uint32_t i = t->capacity / 64; i < words; i++)
+		t->used[i] = t->indexed[i] = 0;
+	bitmap_set(t->used, 0, true);
+	t->capacity = words * 64;
+}
+
+static uint32_t take_id(struct table *t)
+{
+	if (t->by_hash.size == t->last_id) {
+		if (++t->last_id >= t->capacity)
+			resize(t);
+		t->full_words = t->last_id / 64;
+		return t->last_id;
+	}
+	while (t->used[t->full_words] == UINT64_MAX)
+		t->full_words++;
+	return t->full_words * 64 + (uint32_t)__builtin_ctzll(~t->used[t->full_words]);
+}
+
+static void give_id(struct table *t, uint32_t doc)
+{
+	bitmap_set(t->used, doc, false);
+	if (doc / 64 < t->full_words)
+		t->full_words = doc / 64;
+	while (!bitmap_has(t->used, t->last_id))
+		t->last_id--;
+	if (t->capacity > 64 && t->last_id < t->capacity / 4)
+		resize(t);
+}
+
+static uint64_t rank_of(const struct table *t, struct arg key)
+{
+	if (key.len >= UINT8_MAX)
+		return UINT64_MAX;
+	uint32_t shared = t->prefix_len < key.len ? t->prefix_len : key.len;
+	return (uint64_t)key.len << 56 |
+	       key_of_string((struct arg){ key.ptr + shared, key.len - shared }) >> 8;
+}
+
+uint32_t table_add(struct table *t, struct arg key)
+{
+	uint32_t doc = take_id(t);
+	BH_ASSERT(doc <= t->last_id && !bitmap_has(t->used, doc));
+	bitmap_set(t->used, doc, true);
+	t->rows[doc] = (struct table_row){ .key_rank = rank_of(t, key) };
+	tree_insert(&t->by_hash, hash_bytes(key.ptr, key.len), doc);
+	return doc;
+}
+
+void table_set(struct table *t, uint32_t doc, struct record *record)
+{
+	struct record *old = t->rows[doc].record;
+	bool is_indexed = record && record->state == RECORD_INDEXED;
+	t->indexed_count += is_indexed - bitmap_has(t->indexed, doc);
+	bitmap_set(t->indexed, doc, is_indexed);
+	t->rows[doc].record = record;
+	if (old) {
+		t->record_bytes -= record_bytes(old);
+		if (old->due_ms)
+			tree_remove(&t->by_deadline, old->due_ms, doc);
+	}
+	if (record) {
+		t->record_bytes += record_bytes(record);
+		if (record->due_ms)
+			tree_insert(&t->by_deadline, record->due_ms, doc);
+	} else {
+		BH_ASSERT(old);
+		tree_remove(&t->by_hash, hash_bytes(old->key.name.ptr, old->key.name.len), doc);
+		give_id(t, doc);
+	}
+	record_release(old);
+}
+
+uint64_t table_bytes(const struct table *t)
+{
+	return t->capacity * sizeof(*t->rows) + t->capacity / 4 + t->record_bytes +
+	       t->by_hash.bytes + t->by_deadline.bytes;
+}
+
+int table_compare(const struct table *t, uint32_t a, uint32_t b)
+{
+	const struct table_row *x = &t->rows[a], *y = &t->rows[b];
+	if (x->key_rank != y->key_rank)
+		return x->key_rank < y->key_rank ? -1 : 1;
+	if (x->record->key.name.len != y->record->key.name.len)
+		return x->record->key.name.len < y->record->key.name.len ? -1 : 1;
+	return word_compare(x->record->key.name, y->record->key.name);
+}
