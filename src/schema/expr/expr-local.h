@@ -1,6 +1,6 @@
 /* The tree of an expression, and what its functions get. */
-#ifndef SCHEMA_EXPR_LOCAL_H
-#define SCHEMA_EXPR_LOCAL_H
+#ifndef BULKHEAD_SCHEMA_EXPR_EXPR_LOCAL_H
+#define BULKHEAD_SCHEMA_EXPR_EXPR_LOCAL_H
 
 #include "bulkhead/schema/expr.h"
 

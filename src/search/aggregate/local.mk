@@ -1,1 +1,24 @@
-# FT.AGGREGATE and its expressions.
+# FT.AGGREGATE and its cursors.
+src_search_libsearch_a_SOURCES += \
+	include/bulkhead/search/cursors.h \
+	src/search/aggregate/bind.c \
+	src/search/aggregate/command.c \
+	src/search/aggregate/cursors.c \
+	src/search/aggregate/cursors.h \
+	src/search/aggregate/memory.c \
+	src/search/aggregate/memory.h \
+	src/search/aggregate/parse.c \
+	src/search/aggregate/pipeline.c \
+	src/search/aggregate/pipeline.h \
+	src/search/aggregate/plan.h \
+	src/search/aggregate/reduce.c \
+	src/search/aggregate/reduce.h \
+	src/search/aggregate/reply.c \
+	src/search/aggregate/reply.h \
+	src/search/aggregate/set.c \
+	src/search/aggregate/set.h \
+	src/search/aggregate/sort.c \
+	src/search/aggregate/sort.h \
+	src/search/aggregate/source.c \
+	src/search/aggregate/terms.c \
+	src/search/aggregate/terms.h

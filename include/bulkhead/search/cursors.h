@@ -1,0 +1,45 @@
+/* The cursors of FT.AGGREGATE … WITHCURSOR, in the search process. A cursor holds the remaining rows
+ * of a finished aggregation, so all its pages show one moment, and reading it needs neither the index
+ * nor the shards. The table locks itself: any thread may call these functions.
+ *
+ * A cursor is found only through an index with the name and prefixes of the one that it came from.
+ * So the host's ACL check of the index in FT.CURSOR also protects the rows.
+ */
+#ifndef BULKHEAD_SEARCH_CURSORS_H
+#define BULKHEAD_SEARCH_CURSORS_H
+
+#include "bulkhead/search/engine.h"
+
+enum {
+	CURSORS_PER_INDEX_MAX = 128,
+	CURSORS_MAX = 1024,
+	CURSOR_IDLE_MS_MAX = 300000,
+	CURSOR_PAGE_ROWS = 1000, /* without COUNT */
+};
+
+struct search_cursors;
+
+/* Uses getrandom(2), here only. All cursors together hold at most `bytes_max`. */
+struct search_cursors *search_cursors_create(uint64_t bytes_max);
+void search_cursors_destroy(struct search_cursors *table);
+/* Changes that limit. Open cursors stay. */
+void search_cursors_set_limit(struct search_cursors *table, uint64_t bytes_max);
+
+/* Gives a request the table for its cursor, before search_request_finish(). Does nothing unless it
+ * is an FT.AGGREGATE. */
+void search_request_use_cursors(struct search_request *r, struct search_cursors *table);
+
+/* Runs FT.CURSOR READ, DEL or GC and appends its reply. args[0] is the subcommand, and args[1] the
+ * name or alias that the host has resolved to `schema`. Returns false if the reply is an error. */
+bool search_cursors_command(struct search_cursors *table, const struct schema *schema,
+			    const struct arg *args, uint32_t count, int resp, struct buf *out);
+
+/* Frees the cursors that have been idle for too long; for a timer. Returns how many. */
+uint32_t search_cursors_expire(struct search_cursors *table);
+/* Frees the cursors of an index that was dropped. */
+void search_cursors_drop(struct search_cursors *table, const struct schema *schema);
+
+/* Counts the cursors of one index, or with NULL of all. */
+uint32_t search_cursors_count(struct search_cursors *table, const struct schema *schema);
+
+#endif

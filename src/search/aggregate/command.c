@@ -1,0 +1,90 @@
+/* FT.AGGREGATE, as the phases of a request. */
+#include "aggregate/cursors.h"
+#include "aggregate/pipeline.h"
+
+struct aggregate {
+	struct search_request request;
+	struct plan plan;
+	struct pipeline pipeline;
+	struct search_cursors *cursors;
+};
+
+static struct aggregate *aggregate_of(struct search_request *r)
+{
+	return (struct aggregate *)r;
+}
+
+/* Returns how many hits can affect the reply's rows or its total. */
+static uint64_t hits_needed(const struct plan *plan)
+{
+	uint64_t needed = plan->is_count_only ? 0 : UINT64_MAX;
+	for (uint32_t i = plan->step_count; i-- > 0;) {
+		const struct step *step = &plan->steps[i];
+		if (step->kind == STEP_FILTER || step->kind == STEP_GROUP)
+			needed = UINT64_MAX;
+		else if (step->kind == STEP_ARRANGE && needed > 0)
+			needed = step->input_count > 0 ? UINT64_MAX : step->offset + step->limit;
+	}
+	return needed;
+}
+
+static bool parse(struct search_request *r, struct arguments *args)
+{
+	struct plan *plan = &aggregate_of(r)->plan;
+	if (!plan_parse(plan, r, args) || !request_parse_query(r, args->error) ||
+	    !plan_bind(plan, r, args->error))
+		return false;
+	r->plan.order = r->plan.distance_count > 0 ? MATCH_BY_DISTANCE : MATCH_BY_KEY;
+	r->plan.limit = hits_needed(plan);
+	return true;
+}
+
+static void begin(struct search_request *r, const struct search_index *index)
+{
+	struct aggregate *a = aggregate_of(r);
+	(void)index;
+	const uint64_t bytes = r->budget.bytes; /* the match has reset it */
+	pipeline_fini(&a->pipeline);
+	r->budget.bytes = bytes;
+	pipeline_init(&a->pipeline, r, &a->plan);
+}
+
+static bool consume(struct search_request *r, const struct hit *hit, struct arg content)
+{
+	return pipeline_add(&aggregate_of(r)->pipeline, hit, content);
+}
+
+static void finish(struct search_request *r, struct buf *out)
+{
+	struct aggregate *a = aggregate_of(r);
+	struct reply_rows *rows = &a->pipeline.reply;
+	if (!pipeline_finish(&a->pipeline))
+		return;
+	if (a->plan.has_cursor && a->cursors == NULL)
+		search_fail(&r->budget.error, "WITHCURSOR is not available");
+	else if (a->plan.has_cursor)
+		search_cursors_open(a->cursors, r, &a->plan, rows, out);
+	else if (search_budget_reserve(&r->budget, rows->bytes.len))
+		reply_rows_send(rows, UINT64_MAX, r->call.resp, out);
+}
+
+static void fini(struct search_request *r)
+{
+	pipeline_fini(&aggregate_of(r)->pipeline);
+	plan_fini(&aggregate_of(r)->plan);
+}
+
+const struct request_ops aggregate_ops = {
+	.size = sizeof(struct aggregate),
+	.parse = parse,
+	.begin = begin,
+	.consume = consume,
+	.finish = finish,
+	.fini = fini,
+};
+
+void search_request_use_cursors(struct search_request *r, struct search_cursors *table)
+{
+	if (r->ops == &aggregate_ops)
+		aggregate_of(r)->cursors = table;
+}

@@ -1,0 +1,268 @@
+/* A page is written without the table's lock. Its cursor is busy meanwhile: other commands do not
+ * find it, and only its reader frees it. */
+#include "aggregate/cursors.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
+#include "bulkhead/base/rand.h"
+#include "bulkhead/resp/writer.h"
+
+/* Ids are random, so that one from an earlier process finds nothing. JavaScript keeps them exact. */
+#define ID_MAX (UINT64_C(1) << 48)
+
+struct cursor {
+	struct list link;
+	int64_t id;
+	struct schema *schema;
+	struct reply_rows rows;
+	uint32_t page_rows, idle_ms;
+	uint64_t deadline_ms; /* monotonic */
+	bool is_busy, is_dropped;
+};
+
+struct search_cursors {
+	pthread_mutex_t lock;
+	struct list cursors;
+	uint64_t bytes, bytes_max;
+	struct rng rng;
+};
+
+static struct cursor *cursor_of(struct list *link)
+{
+	return list_container(link, struct cursor, link);
+}
+
+static void close_cursor(struct search_cursors *table, struct cursor *c)
+{
+	list_remove(&c->link);
+	table->bytes -= c->rows.bytes.cap;
+	buf_free(&c->rows.bytes);
+	schema_release(c->schema);
+	mem_free(c);
+}
+
+struct search_cursors *search_cursors_create(uint64_t bytes_max)
+{
+	struct search_cursors *table = mem_calloc(1, sizeof(*table));
+	pthread_mutex_init(&table->lock, NULL);
+	list_init(&table->cursors);
+	table->bytes_max = bytes_max;
+	rand_bytes(&table->rng, sizeof(table->rng));
+	return table;
+}
+
+void search_cursors_destroy(struct search_cursors *table)
+{
+	list_each_safe (it, &table->cursors)
+		close_cursor(table, cursor_of(it));
+	pthread_mutex_destroy(&table->lock);
+	mem_free(table);
+}
+
+void search_cursors_set_limit(struct search_cursors *table, uint64_t bytes_max)
+{
+	pthread_mutex_lock(&table->lock);
+	table->bytes_max = bytes_max;
+	pthread_mutex_unlock(&table->lock);
+}
+
+static uint32_t count_cursors(struct search_cursors *table, const struct schema *schema)
+{
+	uint32_t count = 0;
+	list_each (it, &table->cursors)
+		count += schema == NULL || word_equals(cursor_of(it)->schema->name, schema->name);
+	return count;
+}
+
+uint32_t search_cursors_count(struct search_cursors *table, const struct schema *schema)
+{
+	pthread_mutex_lock(&table->lock);
+	const uint32_t count = count_cursors(table, schema);
+	pthread_mutex_unlock(&table->lock);
+	return count;
+}
+
+uint32_t search_cursors_expire(struct search_cursors *table)
+{
+	const uint64_t now_ms = clock_mono_ms();
+	uint32_t count = 0;
+	pthread_mutex_lock(&table->lock);
+	list_each_safe (it, &table->cursors) {
+		struct cursor *c = cursor_of(it);
+		if (!c->is_busy && c->deadline_ms < now_ms) {
+			close_cursor(table, c);
+			count++;
+		}
+	}
+	pthread_mutex_unlock(&table->lock);
+	return count;
+}
+
+void search_cursors_drop(struct search_cursors *table, const struct schema *schema)
+{
+	pthread_mutex_lock(&table->lock);
+	list_each_safe (it, &table->cursors) {
+		struct cursor *c = cursor_of(it);
+		c->is_dropped |= word_equals(c->schema->name, schema->name);
+		if (c->is_dropped && !c->is_busy)
+			close_cursor(table, c);
+	}
+	pthread_mutex_unlock(&table->lock);
+}
+
+static struct cursor *find_cursor(struct search_cursors *table, int64_t id)
+{
+	list_each (it, &table->cursors) {
+		if (cursor_of(it)->id == id)
+			return cursor_of(it);
+	}
+	return NULL;
+}
+
+/* Returns the cursor as busy, or NULL. */
+static struct cursor *take_cursor(struct search_cursors *table, const struct schema *s, int64_t id)
+{
+	pthread_mutex_lock(&table->lock);
+	struct cursor *c = find_cursor(table, id);
+	if (c != NULL && !c->is_busy && (s == c->schema || schema_extends(s, c->schema)))
+		c->is_busy = true;
+	else
+		c = NULL;
+	pthread_mutex_unlock(&table->lock);
+	return c;
+}
+
+static void give_cursor(struct search_cursors *table, struct cursor *c)
+{
+	pthread_mutex_lock(&table->lock);
+	c->is_busy = false;
+	c->deadline_ms = clock_mono_ms() + c->idle_ms;
+	if (c->is_dropped || c->rows.count == 0)
+		close_cursor(table, c);
+	pthread_mutex_unlock(&table->lock);
+}
+
+static void send_page(struct reply_rows *rows, uint32_t limit, int64_t id, int resp,
+		      struct buf *out)
+{
+	resp_write_array_head(out, 2);
+	reply_rows_send(rows, limit, resp, out);
+	resp_write_int(out, rows->count > 0 ? id : 0);
+}
+
+static bool has_space(struct search_cursors *table, struct search_request *r, size_t bytes)
+{
+	if (count_cursors(table, r->schema) >= CURSORS_PER_INDEX_MAX)
+		return search_fail(&r->budget.error,
+				   "INDEX_CURSOR_LIMIT of %d has been reached for an index",
+				   CURSORS_PER_INDEX_MAX);
+	if (count_cursors(table, NULL) >= CURSORS_MAX || table->bytes + bytes > table->bytes_max)
+		return search_fail(&r->budget.error,
+				   "At most %d cursors with %" PRIu64 " bytes of rows can be open; "
+				   "close others with FT.CURSOR DEL, or load fewer fields",
+				   CURSORS_MAX, table->bytes_max);
+	return true;
+}
+
+/* Moves the rows to a new, busy cursor. */
+static struct cursor *add_cursor(struct search_cursors *table, struct schema *schema,
+				 const struct plan *plan, struct reply_rows *rows)
+{
+	struct cursor *c = mem_alloc(sizeof(*c));
+	*c = (struct cursor){
+		.schema = schema_retain(schema),
+		.rows = *rows,
+		.page_rows = plan->page_rows,
+		.idle_ms = plan->idle_ms < CURSOR_IDLE_MS_MAX ? plan->idle_ms : CURSOR_IDLE_MS_MAX,
+		.is_busy = true,
+	};
+	*rows = (struct reply_rows){ 0 };
+	while (c->id == 0 || find_cursor(table, c->id) != NULL)
+		c->id = (int64_t)rng_below(&table->rng, ID_MAX);
+	list_append(&table->cursors, &c->link);
+	table->bytes += c->rows.bytes.cap;
+	return c;
+}
+
+void search_cursors_open(struct search_cursors *table, struct search_request *r,
+			 const struct plan *plan, struct reply_rows *rows, struct buf *out)
+{
+	if (rows->count <= plan->page_rows) {
+		send_page(rows, plan->page_rows, 0, r->call.resp, out);
+		return;
+	}
+	rows->bytes.cap = rows->bytes.len;
+	rows->bytes.data = mem_realloc(rows->bytes.data, rows->bytes.cap);
+	search_cursors_expire(table);
+	pthread_mutex_lock(&table->lock);
+	struct cursor *c = has_space(table, r, rows->bytes.cap)
+				   ? add_cursor(table, r->schema, plan, rows)
+				   : NULL;
+	pthread_mutex_unlock(&table->lock);
+	if (c != NULL) {
+		send_page(&c->rows, c->page_rows, c->id, r->call.resp, out);
+		give_cursor(table, c);
+	}
+}
+
+struct cursor_command {
+	enum { CURSOR_READ, CURSOR_DEL, CURSOR_GC } kind;
+	int64_t id;
+	uint32_t page_rows; /* 0: as before */
+};
+
+static bool parse_command(struct arguments *args, struct cursor_command *command)
+{
+	struct arg index, id;
+	if (arguments_accept(args, "DEL"))
+		command->kind = CURSOR_DEL;
+	else if (arguments_accept(args, "GC"))
+		command->kind = CURSOR_GC;
+	else if (!arguments_accept(args, "READ"))
+		return search_fail(args->error, "Unknown subcommand");
+	if (!arguments_word(args, "FT.CURSOR", &index) || !arguments_word(args, "FT.CURSOR", &id) ||
+	    !num_parse_i64((const char *)id.ptr, id.len, &command->id))
+		return search_fail(args->error, "Bad cursor ID");
+	if (command->kind == CURSOR_READ && arguments_accept(args, "COUNT") &&
+	    !arguments_u32(args, "COUNT", 0, UINT32_MAX, &command->page_rows))
+		return false;
+	return args->left == 0 ||
+	       search_fail(args->error, "Unknown argument `%.*s`", WORD_PRINT(*args->next));
+}
+
+bool search_cursors_command(struct search_cursors *table, const struct schema *schema,
+			    const struct arg *args, uint32_t count, int resp, struct buf *out)
+{
+	struct search_error error;
+	struct cursor_command command = { 0 };
+	if (!parse_command(&(struct arguments){ args, count, &error }, &command)) {
+		resp_write_error(out, error.text);
+		return false;
+	}
+	const uint32_t expired = search_cursors_expire(table);
+	if (command.kind == CURSOR_GC) {
+		resp_write_int(out, expired);
+		return true;
+	}
+	struct cursor *c = take_cursor(table, schema, command.id);
+	if (c == NULL) {
+		if (command.kind == CURSOR_DEL)
+			resp_write_error(out, "Cursor does not exist");
+		else
+			resp_write_errorf(out, "Cursor not found, id: %" PRId64, command.id);
+		return false;
+	}
+	if (command.kind == CURSOR_DEL) {
+		c->rows.count = 0;
+		resp_write_ok(out);
+	} else {
+		c->page_rows = command.page_rows > 0 ? command.page_rows : c->page_rows;
+		send_page(&c->rows, c->page_rows, c->id, resp, out);
+	}
+	give_cursor(table, c);
+	return true;
+}
