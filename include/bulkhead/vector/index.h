@@ -159,7 +159,7 @@ void vector_index_hold(struct vector_index *ix, bool is_held);
 void vector_index_save(struct vector_index *ix, struct buf *out);
 
 /* Replaces the graph, and returns the number of vectors in the new one. Returns 0 and changes
- * nothing if the bytes are corrupt, are of another configuration, or would not enlarge the graph. */
+ * nothing if the bytes are corrupt, have another configuration, or would not enlarge the graph. */
 size_t vector_index_load(struct vector_index *ix, const void *bytes, size_t len);
 
 #endif
