@@ -118,6 +118,16 @@ LDADD = $(COMMAND_LIBS) $(CHECK_LIBS)
 tests_unit_test_command_replies_CPPFLAGS = $(STORE_CPPFLAGS)
 tests_unit_test_store_arena_CPPFLAGS = $(STORE_CPPFLAGS)
 tests_unit_test_ipc_threads_LDADD = $(IPC_LIBS) $(CHECK_LIBS)
+if WITH_SEARCH
+UNIT_TESTS += tests/unit/test_vector_exact tests/unit/test_vector_graph tests/unit/test_vector_threads
+endif
+EXTRA_DIST += tests/unit/vector_model.h
+tests_unit_test_vector_exact_CPPFLAGS = $(VECTOR_CPPFLAGS)
+tests_unit_test_vector_exact_LDADD = $(VECTOR_LIBS) $(CHECK_LIBS)
+tests_unit_test_vector_graph_CPPFLAGS = $(VECTOR_CPPFLAGS)
+tests_unit_test_vector_graph_LDADD = $(VECTOR_LIBS) $(CHECK_LIBS)
+tests_unit_test_vector_threads_CPPFLAGS = $(VECTOR_CPPFLAGS)
+tests_unit_test_vector_threads_LDADD = $(VECTOR_LIBS) $(CHECK_LIBS)
 tests_unit_test_archive_LDADD = $(ARCHIVER_LIBS) $(CHECK_LIBS)
 tests_unit_test_cluster_LDADD = $(REDIS_CLUSTER_LIBS) $(COMMAND_LIBS) $(LDADD)
 tests_unit_test_proxy_figures_CPPFLAGS = $(PROXY_CPPFLAGS)
