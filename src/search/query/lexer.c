@@ -1,4 +1,4 @@
-/* Each skip_*() function returns the end of what starts at `at`, or `at` if that is something else. */
+/* Each skip_*() function returns the end of what starts at `at`, or else `at`. */
 #include "query/lexer.h"
 
 #include <ctype.h>

@@ -1,6 +1,6 @@
 /* Splits a query into tokens. As in Redis, punctuation without a meaning separates words. */
-#ifndef SEARCH_QUERY_LEXER_H
-#define SEARCH_QUERY_LEXER_H
+#ifndef BULKHEAD_SEARCH_QUERY_LEXER_H
+#define BULKHEAD_SEARCH_QUERY_LEXER_H
 
 #include "text/pattern.h"
 

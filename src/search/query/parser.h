@@ -5,8 +5,8 @@
  * harmless values. So callers need not check each step. A NULL node is an expression that consists
  * of stop words, which the surrounding operator leaves out.
  */
-#ifndef SEARCH_QUERY_PARSER_H
-#define SEARCH_QUERY_PARSER_H
+#ifndef BULKHEAD_SEARCH_QUERY_PARSER_H
+#define BULKHEAD_SEARCH_QUERY_PARSER_H
 
 #include "query/lexer.h"
 #include "query/query.h"

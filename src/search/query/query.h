@@ -6,8 +6,8 @@
  * request's options are applied to the nodes. A parameter is always one value and never syntax.
  * Any thread may parse; the result is immutable.
  */
-#ifndef SEARCH_QUERY_QUERY_H
-#define SEARCH_QUERY_QUERY_H
+#ifndef BULKHEAD_SEARCH_QUERY_QUERY_H
+#define BULKHEAD_SEARCH_QUERY_QUERY_H
 
 #include <stdbool.h>
 #include <stdint.h>

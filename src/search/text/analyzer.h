@@ -1,6 +1,6 @@
 /* Turns text into words, for documents and queries alike. An object serves one thread. */
-#ifndef SEARCH_TEXT_ANALYZER_H
-#define SEARCH_TEXT_ANALYZER_H
+#ifndef BULKHEAD_SEARCH_TEXT_ANALYZER_H
+#define BULKHEAD_SEARCH_TEXT_ANALYZER_H
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/schema/definition.h"

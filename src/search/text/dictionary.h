@@ -1,7 +1,7 @@
 /* A map from words or tags to values of a fixed size, which can also be searched by pattern.
  * A value never moves. Several threads may read while none writes. */
-#ifndef SEARCH_TEXT_DICTIONARY_H
-#define SEARCH_TEXT_DICTIONARY_H
+#ifndef BULKHEAD_SEARCH_TEXT_DICTIONARY_H
+#define BULKHEAD_SEARCH_TEXT_DICTIONARY_H
 
 #include "eval/budget.h"
 #include "text/pattern.h"

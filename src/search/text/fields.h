@@ -1,6 +1,6 @@
 /* A set of TEXT fields, by their text_number. */
-#ifndef SEARCH_TEXT_FIELDS_H
-#define SEARCH_TEXT_FIELDS_H
+#ifndef BULKHEAD_SEARCH_TEXT_FIELDS_H
+#define BULKHEAD_SEARCH_TEXT_FIELDS_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,6 +1,6 @@
 /* Case folding of UTF-8 text. Any thread. */
-#ifndef SEARCH_TEXT_FOLD_H
-#define SEARCH_TEXT_FOLD_H
+#ifndef BULKHEAD_SEARCH_TEXT_FOLD_H
+#define BULKHEAD_SEARCH_TEXT_FOLD_H
 
 #include "bulkhead/base/arg.h"
 #include "bulkhead/base/buf.h"

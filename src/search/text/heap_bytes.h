@@ -1,6 +1,6 @@
 /* Allocation that keeps its owner's total up to date. */
-#ifndef SEARCH_TEXT_HEAP_BYTES_H
-#define SEARCH_TEXT_HEAP_BYTES_H
+#ifndef BULKHEAD_SEARCH_TEXT_HEAP_BYTES_H
+#define BULKHEAD_SEARCH_TEXT_HEAP_BYTES_H
 
 #include <malloc.h>
 

@@ -1,6 +1,6 @@
 /* What the writer and the readers of a text index share. */
-#ifndef SEARCH_TEXT_INDEX_LOCAL_H
-#define SEARCH_TEXT_INDEX_LOCAL_H
+#ifndef BULKHEAD_SEARCH_TEXT_INDEX_LOCAL_H
+#define BULKHEAD_SEARCH_TEXT_INDEX_LOCAL_H
 
 #include "text/analyzer.h"
 #include "text/dictionary.h"

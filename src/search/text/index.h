@@ -1,7 +1,7 @@
 /* The inverted index of all TEXT fields of a schema. Several threads may search while none writes.
  * An update frees what it replaces at once, so there is no garbage collection. */
-#ifndef SEARCH_TEXT_INDEX_H
-#define SEARCH_TEXT_INDEX_H
+#ifndef BULKHEAD_SEARCH_TEXT_INDEX_H
+#define BULKHEAD_SEARCH_TEXT_INDEX_H
 
 #include "bulkhead/schema/definition.h"
 

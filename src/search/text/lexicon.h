@@ -1,6 +1,6 @@
 /* A sorted list of references to words or their suffixes, as an array of leaves. */
-#ifndef SEARCH_TEXT_LEXICON_H
-#define SEARCH_TEXT_LEXICON_H
+#ifndef BULKHEAD_SEARCH_TEXT_LEXICON_H
+#define BULKHEAD_SEARCH_TEXT_LEXICON_H
 
 #include "bulkhead/schema/arguments.h"
 

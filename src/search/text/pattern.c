@@ -94,7 +94,7 @@ static struct text_verdict test_distance(struct arg pattern, uint32_t limit, str
 			row[j] = MIN(replaced, MIN(diagonal, row[j - 1]) + 1);
 			best = MIN(best, row[j]);
 		}
-		/* The word's last character may be truncated, and then says nothing about others. */
+		/* The last character may be truncated, and then rules out no other word. */
 		if (best > limit)
 			return (struct text_verdict){ .dead_bytes = at < word.len ? at : 0 };
 	}

@@ -1,6 +1,6 @@
 /* Patterns for words and tags. Any thread. */
-#ifndef SEARCH_TEXT_PATTERN_H
-#define SEARCH_TEXT_PATTERN_H
+#ifndef BULKHEAD_SEARCH_TEXT_PATTERN_H
+#define BULKHEAD_SEARCH_TEXT_PATTERN_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,7 +1,7 @@
 /* How close together the words of a match are. Iterators that are not at `doc`, or have no
  * positions there, are ignored. */
-#ifndef SEARCH_TEXT_POSITIONS_H
-#define SEARCH_TEXT_POSITIONS_H
+#ifndef BULKHEAD_SEARCH_TEXT_POSITIONS_H
+#define BULKHEAD_SEARCH_TEXT_POSITIONS_H
 
 #include "eval/iterator.h"
 

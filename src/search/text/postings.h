@@ -5,8 +5,8 @@
  * and then the payload. Postings are packed in small blocks that each count from document 0. So a
  * change anywhere rewrites one block, and a seek decodes one.
  */
-#ifndef SEARCH_TEXT_POSTINGS_H
-#define SEARCH_TEXT_POSTINGS_H
+#ifndef BULKHEAD_SEARCH_TEXT_POSTINGS_H
+#define BULKHEAD_SEARCH_TEXT_POSTINGS_H
 
 #include "eval/iterator.h"
 

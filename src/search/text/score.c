@@ -1,4 +1,4 @@
-/* Redis' scoring formulas. BM25STD is Okapi BM25; the one named BM25 ignores a document's length. */
+/* Redis' scoring formulas. BM25STD is Okapi BM25; the one named BM25 ignores document lengths. */
 #include <math.h>
 #include <sys/param.h>
 

@@ -19,7 +19,7 @@ struct term_reader {
 	struct text_fields fields;
 	double idf;
 	enum term_kind kind;
-	bool is_filtered; /* some occurrences may not count */
+	bool is_filtered; /* the index has other fields too */
 };
 
 struct text_iterator {
@@ -44,18 +44,12 @@ void text_search_fini(struct text_search *s)
 	stemmer_fini(&s->stemmer);
 }
 
-static bool is_visible(const struct text_search *s, const struct term_reader *r, uint32_t field)
-{
-	return text_fields_has(&r->fields, field) &&
-	       !(s->has_expired && s->has_expired(s->context, r->cursor.doc, field));
-}
-
-static bool has_visible_occurrence(const struct text_search *s, const struct term_reader *r)
+static bool occurs_in_fields(const struct term_reader *r)
 {
 	struct occurrence o = { 0 };
 	for (const uint8_t *at = r->cursor.payload; at < r->cursor.payload_end;) {
 		occurrence_read(&at, &o);
-		if (is_visible(s, r, o.field))
+		if (text_fields_has(&r->fields, o.field))
 			return true;
 	}
 	return false;
@@ -66,7 +60,7 @@ static inline uint32_t reader_seek(const struct text_search *s, struct term_read
 {
 	while (r->cursor.doc < target) {
 		uint32_t doc = postings_seek(&r->cursor, target);
-		if (r->is_filtered && doc != DOC_END && !has_visible_occurrence(s, r))
+		if (r->is_filtered && doc != DOC_END && !occurs_in_fields(r))
 			target = search_budget_spend(s->budget, 1) ? doc + 1 : DOC_END;
 	}
 	return r->cursor.doc;
@@ -94,7 +88,7 @@ static void reader_positions(const struct text_search *s, const struct term_read
 	struct occurrence o = { 0 };
 	for (const uint8_t *at = r->cursor.payload; at < r->cursor.payload_end;) {
 		occurrence_read(&at, &o);
-		if (!r->is_filtered || is_visible(s, r, o.field))
+		if (text_fields_has(&r->fields, o.field))
 			positions_add(out, o.position);
 	}
 }
@@ -234,8 +228,7 @@ static void add_reader(struct text_iterator *it, const struct term *term, enum t
 		.fields = fields,
 		.idf = text_score_idf(s, term->postings.count),
 		.kind = kind,
-		.is_filtered = s->has_expired ||
-			       !text_fields_are_equal(text_fields_intersect(fields, all), all),
+		.is_filtered = !text_fields_are_equal(text_fields_intersect(fields, all), all),
 	};
 	it->base.estimate += MIN(term->postings.count, UINT32_MAX - it->base.estimate);
 }

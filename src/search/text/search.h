@@ -1,6 +1,6 @@
 /* Finds and scores words in a text index, during one match. */
-#ifndef SEARCH_TEXT_SEARCH_H
-#define SEARCH_TEXT_SEARCH_H
+#ifndef BULKHEAD_SEARCH_TEXT_SEARCH_H
+#define BULKHEAD_SEARCH_TEXT_SEARCH_H
 
 #include "eval/iterator.h"
 #include "query/query.h"
@@ -23,9 +23,6 @@ struct text_search {
 	enum text_scorer scorer;
 	uint32_t document_count;
 	const char *language; /* of the query; NULL: the schema's */
-	/* Tests a field by its text_number. NULL if no field of any document has expired. */
-	bool (*has_expired)(void *context, uint32_t doc, uint32_t field);
-	void *context;
 
 	/* Private. */
 	double average_length;
