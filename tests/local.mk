@@ -111,6 +111,11 @@ MODEL_TESTS = \
 	tests/model/test_store_zset \
 	tests/model/test_store_set
 
+if WITH_SEARCH
+UNIT_TESTS += tests/unit/test_search_query
+MODEL_TESTS += tests/model/test_search_text
+endif
+
 # What a test links unless it says otherwise. Roles are not among it: a test of a role names that role,
 # because two roles may use the same name for different things.
 LDADD = $(COMMAND_LIBS) $(CHECK_LIBS)
@@ -175,6 +180,11 @@ tests_unit_test_replica_stream_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_model_test_replica_laws_SOURCES = tests/model/test_replica_laws.c tests/model/commands.c \
 	$(REPLICA_NET)
 tests_model_test_replica_laws_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
+tests_unit_test_search_query_SOURCES = tests/unit/test_search_query.c tests/unit/search_schema.h
+tests_unit_test_search_query_CPPFLAGS = $(SEARCH_CPPFLAGS)
+tests_unit_test_search_query_LDADD = $(SEARCH_LIBS) $(CHECK_LIBS)
+tests_model_test_search_text_CPPFLAGS = $(SEARCH_CPPFLAGS)
+tests_model_test_search_text_LDADD = $(SEARCH_LIBS) $(CHECK_LIBS)
 tests_unit_test_sandbox_LDADD = $(SANDBOX_LIBS) $(CHECK_LIBS)
 tests_unit_test_tls_LDADD = $(TLS_LIBS) $(SANDBOX_LIBS) $(CHECK_LIBS)
 tests_unit_test_tls_CPPFLAGS = $(AM_CPPFLAGS) $(OPENSSL_CFLAGS)
@@ -320,6 +330,11 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz_resp \
 	tests/fuzz/fuzz_restore \
 	tests/fuzz/fuzz_script
+if WITH_SEARCH
+FUZZ_TARGETS += tests/fuzz/fuzz_query
+endif
+tests_fuzz_fuzz_query_CPPFLAGS = $(SEARCH_CPPFLAGS)
+tests_fuzz_fuzz_query_LDADD = $(FUZZ_MAIN) $(SEARCH_LIBS)
 tests_fuzz_fuzz_json_LDADD = $(FUZZ_MAIN) $(LDADD)
 tests_fuzz_fuzz_link_LDADD = $(FUZZ_MAIN) $(LDADD)
 tests_fuzz_fuzz_rdb_LDADD = $(FUZZ_MAIN) $(LDADD)
@@ -406,6 +421,7 @@ EXTRA_DIST += \
 	tests/bench/stalls.py \
 	tests/bench/replication.py \
 	tests/bench/scripting.py \
+	tests/bench/search_text.py \
 	tests/bench/shapes.py \
 	tests/bench/strong.py \
 	tests/bench/sweep.py \

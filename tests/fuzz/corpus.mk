@@ -41,6 +41,12 @@ EXTRA_DIST += \
 	tests/fuzz/corpus/peer/state-6 \
 	tests/fuzz/corpus/peer/state-7 \
 	tests/fuzz/corpus/peer/state-8 \
+	tests/fuzz/corpus/query/attributes \
+	tests/fuzz/corpus/query/knn \
+	tests/fuzz/corpus/query/numbers \
+	tests/fuzz/corpus/query/patterns \
+	tests/fuzz/corpus/query/range \
+	tests/fuzz/corpus/query/tags \
 	tests/fuzz/corpus/rdb/old_and_new_3f \
 	tests/fuzz/corpus/rdb/old_and_new_45 \
 	tests/fuzz/corpus/rdb/packed_3f \
