@@ -1,7 +1,7 @@
 /* bulkhead-archiver stages the data beside the node's own, and the server installs it when it
  * starts (ipc/staged_restore.h). A server that is running restarts itself.
  *
- * Invariant: a restore that a running server has not accepted does not stay pending. It would
+ * Invariant: a restore that a running server has not accepted is not pending. It would
  * replace the data at some later restart.
  */
 #include "cluster_restore.h"
@@ -77,15 +77,22 @@ static int ask_server(const struct control_place *place, const char *request)
 	return code;
 }
 
-static void withdraw(const struct control_place *place)
+static int leave_pending(const struct control_place *place)
 {
 	const int dir = open(place->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	const int err = dir < 0 ? -errno : restore_confirm(dir);
 
-	if (dir < 0)
-		return;
-	if (renameat(dir, RESTORE_READY_DIR, dir, RESTORE_NEW_DIR) == 0 && fsync(dir) == 0)
-		fputs("Nothing was changed; run the command again.\n", stderr);
-	close(dir);
+	if (dir >= 0)
+		close(dir);
+	if (err != 0) {
+		fprintf(stderr, "bulkheadctl: cannot write %s/" RESTORE_ORDER_PATH ": %s\n",
+			place->dir, strerror(-err));
+		return EX_CANTCREAT;
+	}
+	printf("Start the node: it then replaces its data. To cancel, remove "
+	       "%s/" RESTORE_READY_DIR " first.\n",
+	       place->dir);
+	return EX_OK;
 }
 
 static int stage_and_install(const struct control_place *place, int argc, char **argv)
@@ -97,20 +104,14 @@ static int stage_and_install(const struct control_place *place, int argc, char *
 	program_catch_interrupts(true);
 	int code = program_run(stage);
 
-	if (code == PROGRAM_INTERRUPTED && may_be_in_use(place))
-		withdraw(place);
 	if (code != EX_OK)
 		return code;
 	program_catch_interrupts(false);
 	code = ask_server(place, ADMIN_INSTALL_RESTORE);
-	if (code == NO_SERVER) {
-		printf("Start the node: it then replaces its data. To cancel, remove "
-		       "%s/" RESTORE_READY_DIR " first.\n",
-		       place->dir);
-		return EX_OK;
-	}
+	if (code == NO_SERVER)
+		return leave_pending(place);
 	if (code == EX_TEMPFAIL) /* after other failures the server may have begun */
-		withdraw(place);
+		fputs("Nothing was changed; run the command again.\n", stderr);
 	return code;
 }
 

@@ -139,6 +139,15 @@ def test_refusals_change_nothing(make_mesh, make_cluster):
         assert not list(node.directory.glob("*restore*"))
 
 
+def test_a_command_that_is_killed_after_the_download_changes_nothing(make_mesh):
+    (node,) = mesh = make_mesh([1], appendfsync="always")
+    write(mesh, DATA)
+    subprocess.run([BIN / "bulkhead-archiver", "stage", "--dir", node.directory, "--to-time", "1", "--empty"], check=True)
+    node.crash()
+    node.start()
+    assert read(mesh, DATA) == DATA and "left from an interrupted restore" in node.log()
+
+
 def test_the_download_ends_with_the_command(tmp_path):
     """Otherwise it would leave a pending restore, and some later restart would replace the data."""
     with socket.create_server(("127.0.0.1", 0)) as store:

@@ -99,8 +99,8 @@ static void write_order(const struct restore_request *r, int stage_fd)
 {
 	const struct restore_order order = { restored_cluster_id(r), clock_real_ms() };
 
-	(void)unlinkat(stage_fd, RESTORE_ORDER_NAME, 0);
-	const int fd = log_open_name(stage_fd, RESTORE_ORDER_NAME, O_WRONLY | O_CREAT | O_EXCL);
+	(void)unlinkat(stage_fd, RESTORE_PROPOSAL_NAME, 0);
+	const int fd = log_open_name(stage_fd, RESTORE_PROPOSAL_NAME, O_WRONLY | O_CREAT | O_EXCL);
 
 	require(r, fd < 0 ? fd : inherit_owner(stage_fd, fd));
 	require(r, io_write_all(fd, &order, sizeof(order)));

@@ -9,7 +9,7 @@
  * LOG_DIR. What an interrupted download has left stays in it. */
 int stage_open(const struct restore_request *request, int dir_fd);
 
-/* Makes that directory the pending restore. Without a LOG_DIR in it, the node will be empty. */
+/* Makes that directory RESTORE_READY_DIR. Without a LOG_DIR in it, the node will be empty. */
 void stage_commit(const struct restore_request *request, int dir_fd, int stage_fd);
 
 #endif

@@ -31,6 +31,7 @@
 #include "bulkhead/command/numbers.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/staged_restore.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/store/arena.h"
@@ -230,6 +231,22 @@ void upgrade_retry_on_failure(void)
 		fatal_set_hook(retry);
 }
 
+static bool has_accepted_restore;
+
+/* After the roles have stopped, so that the disk delays no client. */
+static void confirm_restore(const struct supervisor *sup)
+{
+	const int err = has_accepted_restore ? restore_confirm(sup->dir_fd) : 0;
+	char text[256];
+
+	if (err == 0)
+		return;
+	snprintf(text, sizeof(text), "cannot write " RESTORE_ORDER_PATH ": %s; repeat the restore",
+		 strerror(-err));
+	log_error("%s", text);
+	answer_operator(EX_CANTCREAT, text);
+}
+
 void upgrade_exec(struct supervisor *sup)
 {
 	struct admin_client *client = admin_find(sup, sup->upgrade.client);
@@ -251,6 +268,7 @@ void upgrade_exec(struct supervisor *sup)
 		origin.operator_fd = client->fd;
 		inherit_note(OPERATOR_NAME, client->fd);
 	}
+	confirm_restore(sup);
 	log_info("upgrade: executing %s", origin.program);
 	snprintf(text, sizeof(text), "cannot execute %s: %s; the supervisor keeps its version",
 		 origin.program, strerror(-execute(origin.program)));
@@ -567,6 +585,7 @@ void upgrade_install_restore(struct admin_client *client, bool is_check_only)
 		return;
 	}
 	log_info("restore requested by an operator: restarting");
+	has_accepted_restore = true;
 	sup->upgrade = (struct upgrade_state){ .phase = UPGRADE_STOPPING, .client = client->id };
 	sup->node_hooks->stop(sup);
 }

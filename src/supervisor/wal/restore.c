@@ -92,8 +92,13 @@ void restore_install(struct supervisor *sup)
 {
 	struct restore_order order;
 
-	if (!read_order(sup, &order))
+	if (!read_order(sup, &order)) {
+		if (faccessat(sup->dir_fd, RESTORE_READY_DIR, F_OK, 0) == 0)
+			log_warn("%s/" RESTORE_READY_DIR
+				 " is left from an interrupted restore, and can be removed",
+				 sup->dir);
 		return;
+	}
 	if (restore_obstacle(sup))
 		fatal(EX_CONFIG,
 		      "cannot install the restored data: %s. Correct that, or remove "
