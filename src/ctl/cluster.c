@@ -28,7 +28,7 @@ struct target {
 	unsigned id;
 	char run_id[RUN_ID_SIZE];
 	unsigned led_partitions, can_hand_over;
-	bool is_done;
+	bool is_done, was_warned;
 };
 
 struct operation {
@@ -224,15 +224,30 @@ static struct target *choose_next(struct operation *op)
 	return next;
 }
 
+/* A member that has just returned needs a moment to offer itself as a successor. */
+static void await_successor(struct operation *op, struct target *m, uint64_t until_ms)
+{
+	while (op->count > 1 && m->led_partitions > 0 && !m->can_hand_over) {
+		if (should_retry(EX_TEMPFAIL, until_ms)) {
+			(void)poll_member(op, m, "");
+			continue;
+		}
+		if (!m->was_warned)
+			fprintf(stderr,
+				"warning: writes stop while node %u restarts: the other members "
+				"have replica-priority 0, or no current copy of its data\n",
+				m->id);
+		m->was_warned = true;
+		return;
+	}
+}
+
 static bool restart_member(struct operation *op, struct target *m, uint64_t timeout_ms)
 {
 	const uint64_t begun_ms = clock_mono_ms();
 	char run_id[RUN_ID_SIZE];
 
-	/* A member that has just returned needs a moment to offer itself as a successor. */
-	while (op->count > 1 && m->led_partitions > 0 && !m->can_hand_over &&
-	       should_retry(EX_TEMPFAIL, begun_ms + PATIENCE_MS))
-		(void)poll_member(op, m, "");
+	await_successor(op, m, begun_ms + PATIENCE_MS);
 	memcpy(run_id, m->run_id, sizeof(run_id));
 	printf("node %u: restarting%s\n", m->id, m->led_partitions > 0 ? " (primary)" : "");
 	if (!order(op, m, "restart", run_id, timeout_ms) ||
@@ -259,7 +274,10 @@ static int run_restart(struct operation *op, int argc, char **argv)
 	bool is_good =
 		check_all(op, "check-restart", "-") &&
 		await_health(op, op->member, "", 1000 * (argc > 0 ? timeout_s : FIRST_WAIT_S));
+	const uint64_t until_ms = clock_mono_ms() + PATIENCE_MS;
 
+	for (unsigned i = 0; is_good && i < op->count; i++) /* while the operator can still stop */
+		await_successor(op, &op->member[i], until_ms);
 	for (struct target *m; is_good && (m = choose_next(op));)
 		is_good = restart_member(op, m, 1000 * timeout_s);
 	const int code = is_good ? 0 : stop(op, "restarted");

@@ -3,9 +3,11 @@ import re
 import socket
 
 import pytest
+import redis
 
 import manager
 from harness import await_event, free_port
+from modes import await_settled, call
 
 CONFIG = "[server]\ntcp-backlog = 100\n"
 
@@ -83,6 +85,33 @@ def test_restart_applies_new_settings_and_takes_the_primary_last(make_mesh, mode
     assert values(mesh, "tcp-backlog") == ["200"] * 3 and values(mesh, "timeout") == ["300"] * 3
     successor = await_primary(mesh)
     assert successor.node_id != int(steps[-1][0]) and successor.client().get("key") == "kept"
+
+
+def test_restart_warns_if_nobody_can_take_over(make_mesh):
+    mesh = make_mesh([1, 1], config=CONFIG, writers="primary", replica_priority=0)
+    await_version_4(mesh)
+    primary = await_primary(mesh)
+    done = primary.ctl("cluster", "restart", "--timeout", "60", check=False)
+    assert done.returncode == 0 and done.stderr.count(f"writes stop while node {primary.node_id} restarts") == 1
+
+
+def test_priority_0_takes_no_writes_after_a_restart_in_strong_mode(make_mesh):
+    mesh = make_mesh([1, 1, 1], consistency="strong", down_after_milliseconds=120000)
+    await_settled(mesh)
+    call(mesh, "SET", "k", "old")
+    primary = await_primary(mesh)
+    barred, willing = (node for node in mesh if node is not primary)
+    willing.crash()
+    for node in (barred, primary):
+        node.redis.config_set("replica-priority", 0)
+    primary.ctl("restart", "gossip")
+    await_event("it has won", lambda: "this node has replica-priority 0" in primary.ctl("health", check=False).stdout, every=0.05)
+    client = primary.client(single_connection_client=True)
+    client.execute_command("READONLY")
+    with pytest.raises(redis.ReadOnlyError):
+        client.eval("redis.call('SET', KEYS[1], 'new')", 1, "k")
+    primary.redis.config_set("replica-priority", 1)
+    assert call([primary], "GET", "k") == "old"
 
 
 def test_restart_stops_at_the_first_failure(make_mesh):

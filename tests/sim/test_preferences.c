@@ -147,6 +147,10 @@ START_TEST(test_a_barred_winner_takes_no_writes)
 		primaries.host[c->index].has_no_proxy = true;
 		disk_power_off(a, LOSE_TAIL, 60 * SECOND);
 		ck_assert_uint_eq(write_for(5 * SECOND), 0);
+		node_kill_gossip(b, 10 * MS);
+		while (b->mesh == NULL || mesh_routes(b->mesh) == NULL)
+			sim_run(MS); /* the proxies keep the previous routes meanwhile */
+		ck_assert_uint_eq(write_for(5 * SECOND), 0);
 		assert_obstacle(b, "this node has replica-priority 0");
 		if (next == b)
 			set_priority(b, MESH_PRIORITY_DEFAULT);
@@ -154,6 +158,22 @@ START_TEST(test_a_barred_winner_takes_no_writes)
 		ck_assert_uint_eq(write_for(2 * SECOND), 1u << next->index);
 		finish();
 	}
+}
+END_TEST
+
+START_TEST(test_a_barred_founder_takes_no_writes)
+{
+	mode = STRONG;
+	prepare(1, 3);
+	set_priority(a, 0);
+	primaries.host[b->index].has_no_proxy = primaries.host[c->index].has_no_proxy = true;
+	launch();
+	ck_assert_uint_eq(write_for(3 * SECOND), 0);
+	assert_obstacle(a, "this node has replica-priority 0");
+	primaries.host[b->index].has_no_proxy = primaries.host[c->index].has_no_proxy = false;
+	ck_assert_uint_eq(write_for(2 * SECOND) & 1u << a->index, 0);
+	ck_assert(writer() == b || writer() == c);
+	finish();
 }
 END_TEST
 
@@ -479,6 +499,7 @@ int main(void)
 		TEST_SLOW(test_the_lowest_priority_number_takes_over),
 		TEST_SLOW(test_a_barred_node_passes_on_the_writes_that_only_it_has),
 		TEST_SLOW(test_a_barred_winner_takes_no_writes),
+		TEST_SLOW(test_a_barred_founder_takes_no_writes),
 		TEST_SLOW(test_the_only_successor_becomes_a_voter),
 		TEST_SLOW(test_only_an_operator_promotes_a_barred_node),
 		TEST_SLOW(test_a_cluster_of_barred_nodes_gets_a_first_primary),

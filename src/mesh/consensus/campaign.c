@@ -412,8 +412,11 @@ static uint64_t yield_deadline_us(const struct mesh *m)
 static bool is_interim(const struct mesh *m)
 {
 	const struct consensus *c = m->consensus;
-	if (c->reason == REASON_REELECTED)
+	if (c->reason == REASON_REELECTED && leader_of(m, 0)->instance == m->self.instance)
 		return c->is_interim;
+	/* A new process cannot tell whether an operator had named its predecessor. */
+	if (c->reason == REASON_REELECTED || c->reason == REASON_FIRST)
+		return m->primary.preferences.is_barred && priority_has_candidate(m, 0);
 	return c->reason == REASON_DOWN && is_reluctant(m);
 }
 
@@ -481,7 +484,8 @@ void campaign_step(struct mesh *m)
 	struct consensus *c = m->consensus;
 	if (!c->log.is_known) /* every decision depends on this node's latest cut */
 		return;
-	if (c->is_interim && !m->primary.preferences.is_barred)
+	if (c->is_interim && (!m->primary.preferences.is_barred ||
+			      (c->reason != REASON_DOWN && !priority_has_candidate(m, 0))))
 		c->is_interim = m->routing.is_current = false;
 	review_role(m);
 	review_grant(m);

@@ -41,15 +41,22 @@ static bool is_candidate(const struct mesh *m, unsigned p, const struct member *
 	       placement_owns(&m->ownership.placement, p, ownership_copies(m, p), row->node_id);
 }
 
-bool priority_bars(const struct mesh *m, unsigned p, unsigned node_id)
+bool priority_has_candidate(const struct mesh *m, unsigned p)
 {
 	const struct member_table *table = &m->members.table;
-	if (setting_of(m, node_id) != 0)
-		return false;
 	for (unsigned i = 0; i < table->rows; i++) {
 		if (is_candidate(m, p, &table->row[i]))
 			return true;
 	}
+	return false;
+}
+
+bool priority_bars(const struct mesh *m, unsigned p, unsigned node_id)
+{
+	if (setting_of(m, node_id) != 0)
+		return false;
+	if (priority_has_candidate(m, p))
+		return true;
 	/* All are barred. That prevents a failover, but not a first election, a leave or a move. */
 	const struct member *leader = members_row(m, leader_of(m, p)->node_id);
 	return leader != NULL && leader->state == MEMBER_ACTIVE && m->ownership.factor == 0;

@@ -12,6 +12,8 @@
 void priority_announce(struct mesh *m);
 /* Returns a number below 2^31 that is higher for a better replica-priority. */
 uint32_t priority_rank(const struct mesh *m, unsigned node_id);
+/* Returns true if a member that holds the partition is not known to have priority 0. */
+bool priority_has_candidate(const struct mesh *m, unsigned p);
 /* Returns true if the node may become the partition's primary only when an operator names it. */
 bool priority_bars(const struct mesh *m, unsigned p, unsigned node_id);
 /* Returns true if that holds for this node, and for all that it hears and that could lead. */

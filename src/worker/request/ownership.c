@@ -205,11 +205,22 @@ bool ownership_refuses(struct exec *x)
 	return !still_leads(mono_ms) && check_request(x, mono_ms);
 }
 
+/* In strong mode the workers of a node with replica-priority 0 lead while it only passes its cut
+ * on. The proxies hold writes then, but not the scripts of READONLY clients. */
+static bool is_interim(void)
+{
+	return cluster_mode(&worker->settings).has_consensus &&
+	       worker->settings.replica_priority == 0 &&
+	       partset_is_empty(&topology.routes.writable);
+}
+
 const char *ownership_script_refusal(const struct exec *x)
 {
 	struct footprint touched = { 0 };
 	if (cluster_mode(&worker->settings).has_one_role)
-		return (x->cmd->flags & CMD_WRITE) && is_replica() ? ERR_READ_ONLY_REPLICA : NULL;
+		return (x->cmd->flags & CMD_WRITE) && (is_replica() || is_interim())
+			       ? ERR_READ_ONLY_REPLICA
+			       : NULL;
 	footprint_add(&touched, x->cmd, x->argc, x->argv);
 	if (!is_allowed(&touched))
 		return "ERR Script attempted to access a non local key in a cluster node";
