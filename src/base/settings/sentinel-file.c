@@ -271,6 +271,10 @@ static void take_file(struct sentinel_parse *r, const struct buf *text)
 			 r->p.source);
 	else if (r->p.s->sentinel_requirepass[0] == '\0')
 		supply(r, NULL, SETTING_ID_sentinel_auth, "no");
+	if (r->p.s->down_after_ms > 2000)
+		log_warn("%s: down-after-milliseconds delays a failover by %d ms, but a "
+			 "primary that is cut off stops writing after 1.5 s",
+			 r->p.source, r->p.s->down_after_ms);
 	log_warn("%s: not used:%.*s", r->p.source, (int)r->unused.len - 1, r->unused.data);
 }
 
