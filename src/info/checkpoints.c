@@ -24,6 +24,7 @@ static void add(struct checkpoints *s, const struct shardpage *page)
 	/* A new log begins with one that nobody has asked for. */
 	s->is_wal_new |= page->log.base != LOG_BASE_COUNTS;
 	s->is_under_way |= begun != 0 || load(&c->wanted) != load(&c->answered) || s->is_wal_new;
+	s->is_scheduled |= load(&c->wanted) > load(&c->answered) + 1;
 }
 
 /* The saves that clients and save points have requested, as far as all shards have come. */
@@ -74,6 +75,7 @@ static void look_at_snapshots(const struct node_view *node, struct checkpoints *
 		.changes = changes - saved_changes,
 		.has_failed = load(&n->has_failed) != 0,
 		.is_under_way = begun_ms != 0 || is_requested,
+		.is_scheduled = load(&node->shards[0]->checkpoint.wanted) > load(&n->answered) + 1,
 	};
 }
 

@@ -216,7 +216,7 @@ static void info_log(const struct info *i, const struct checkpoints *saves)
 		return;
 	info_number(i, "aof_current_size", saves->bytes + saves->log_bytes);
 	info_number(i, "aof_base_size", saves->bytes);
-	info_number(i, "aof_pending_rewrite", 0);
+	info_number(i, "aof_pending_rewrite", saves->is_scheduled);
 	info_number(i, "aof_buffer_length", waiting);
 	info_number(i, "log_unsynced_bytes", unsynced);
 	info_number(i, "log_syncs", syncs);
@@ -280,7 +280,7 @@ void info_persistence(const struct info *i)
 	info_line(i, "current_save_perc", "%u.%u0", s.progress / 10, s.progress % 10);
 	info_number(i, "aof_enabled", i->node->settings->appendonly);
 	info_number(i, "aof_rewrite_in_progress", s.is_under_way);
-	info_number(i, "aof_rewrite_scheduled", 0);
+	info_number(i, "aof_rewrite_scheduled", s.is_scheduled);
 	info_seconds(i, "aof_last_rewrite_time_sec", has_ended, s.took_ms);
 	info_seconds(i, "aof_current_rewrite_time_sec", is_active, current_ms);
 	info_line(i, "aof_last_bgrewrite_status", "%s", status);

@@ -295,3 +295,14 @@ def test_a_checkpoint_that_finds_no_room(make_cluster):
     assert client.info("persistence")["rdb_last_bgsave_status"] == "ok"
     restart(cluster)
     assert cluster.client().dbsize() == 51
+
+
+def test_a_rewrite_behind_another_is_shown_as_scheduled(make_cluster):
+    client = make_cluster(shards=1, checkpoint_rate="10kb", **logged()).client()
+    client.save()
+    client.mset({i: os.urandom(1000) for i in range(2000)})
+    for scheduled in (0, 1):
+        client.bgrewriteaof()
+        assert client.info("persistence")["aof_rewrite_scheduled"] == scheduled
+    client.config_set("checkpoint-rate", 0)
+    await_event("both have begun", lambda: client.info("persistence")["aof_rewrite_scheduled"] == 0)

@@ -22,6 +22,7 @@ struct checkpoints {
 	bool is_wal_new;   /* its first checkpoints are incomplete, so it cannot be exported */
 	bool has_failed;   /* one of the last ones */
 	bool is_under_way; /* or was asked for */
+	bool is_scheduled; /* a request waits behind an earlier one */
 };
 void checkpoints_look(const struct node_view *node, struct checkpoints *ret);
 /* When all shards were saved last; before the first time, when the node was started. */
