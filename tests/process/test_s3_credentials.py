@@ -116,6 +116,8 @@ def test_order_of_the_sources(check, issuer, tmp_path):
     check({"AWS_SHARED_CREDENTIALS_FILE": "~/keys"})
     check({**sts, **STRICT_KEYS})
     assert "no secret access key" in check({**sts, "AWS_ACCESS_KEY_ID": KEY}, code=78)
+    as_on_eks = {name: value for name, value in sts.items() if name != "AWS_ENDPOINT_URL_STS"} | {"AWS_REGION": "eu-west-1"}
+    assert "AWS_ENDPOINT_URL_STS=https://sts.eu-west-1.amazonaws.com " in check(as_on_eks, code=78)
     assert not issuer.requests
     check(sts)
     assert len(issuer.requests) == 1

@@ -133,6 +133,19 @@ static const char *sts_endpoint(void)
 	return own ? own : aws_variable("AWS_ENDPOINT_URL");
 }
 
+static void demand_sts_endpoint(void)
+{
+	const char *region = aws_variable("AWS_REGION");
+
+	if (!region)
+		region = aws_variable("AWS_DEFAULT_REGION");
+	fatal(EX_CONFIG,
+	      IDENTITY_FILE
+	      " is set, but no STS endpoint, and EKS sets none. Add "
+	      "AWS_ENDPOINT_URL_STS=https://sts.%.40s.amazonaws.com%s to the environment",
+	      region ? region : "REGION", region && strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+}
+
 bool aws_role_has_web_identity(void)
 {
 	if (!aws_variable(IDENTITY_FILE))
@@ -140,9 +153,7 @@ bool aws_role_has_web_identity(void)
 	if (!aws_variable(ROLE_ARN))
 		fatal(EX_CONFIG, IDENTITY_FILE " is set, but " ROLE_ARN " is not");
 	if (!sts_endpoint())
-		fatal(EX_CONFIG,
-		      IDENTITY_FILE " is set, but no STS endpoint: set AWS_ENDPOINT_URL_STS, for "
-				    "AWS to https://sts.REGION.amazonaws.com");
+		demand_sts_endpoint();
 	return true;
 }
 
