@@ -34,8 +34,13 @@ static void fail(struct client *c, const char *what, const char *why, size_t n)
 
 static void lose(struct client *c, const char *what, const char *why, size_t n)
 {
-	c->is_lost |= c->follower.arg && !c->failure[0];
+	c->is_lost |= (c->follower.arg || c->router.arg) && !c->failure[0];
 	fail(c, what, why, n);
+}
+
+void client_fail(struct client *c, const char *why)
+{
+	fail(c, "cannot continue", why, strlen(why));
 }
 
 void client_lose(struct client *c, const char *why)
@@ -127,8 +132,9 @@ static void take_reply(struct client *c, const struct client_request *r, const c
 	struct resp_head head;
 	size_t at, used;
 
-	if (r->about == ABOUT_ANSWER) {
+	if (r->about == ABOUT_ANSWER)
 		buf_clear(&c->answer);
+	if (r->about == ABOUT_ANSWER || r->about == ABOUT_FORWARDED) {
 		buf_append(&c->answer, p, n);
 		return;
 	}
@@ -225,7 +231,8 @@ static void await(struct client *c, short events)
 /* Takes over a connection to the next primary. */
 static void change_server(struct client *c)
 {
-	struct client *next = c->follower.find_successor(c->follower.arg);
+	struct client *next =
+		c->follower.find_successor ? c->follower.find_successor(c->follower.arg) : NULL;
 	char select[32];
 
 	snprintf(select, sizeof(select), "SELECT %llu", (unsigned long long)c->replay.db);
@@ -292,8 +299,21 @@ static void send_bytes(struct client *c, const char *p, size_t n)
 	}
 }
 
+static void route_requests(struct client *c)
+{
+	if (!c->failure[0])
+		c->router.route(c->router.arg, &c->out);
+	buf_clear(&c->out);
+	if (!c->failure[0])
+		take_replies(c);
+}
+
 void client_flush(struct client *c)
 {
+	if (c->router.arg) {
+		route_requests(c);
+		return;
+	}
 	send_bytes(c, c->out.data, c->out.len);
 	buf_clear(&c->out);
 	send_replay(c);
@@ -312,7 +332,7 @@ static void await_at_most(struct client *c, uint64_t pending)
 
 void client_put(struct client *c, const void *bytes, size_t n)
 {
-	if (n <= COPIED_BYTES_MAX) {
+	if (n <= COPIED_BYTES_MAX || c->router.arg) {
 		buf_append(&c->out, bytes, n);
 		return;
 	}
@@ -481,7 +501,10 @@ struct client *client_adopt(int fd, struct losses *losses)
 void client_close(struct client *c)
 {
 	tls_session_destroy(c->tls);
-	close(c->fd);
+	if (c->router.arg)
+		c->router.destroy(c->router.arg);
+	else
+		close(c->fd);
 	buf_free(&c->out);
 	buf_free(&c->in);
 	buf_free(&c->answer);

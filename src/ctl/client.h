@@ -27,9 +27,10 @@ enum client_about {
 	ABOUT_KEY,
 	ABOUT_COMMAND, /* of the name */
 	ABOUT_LIBRARY,
-	ABOUT_NOTHING, /* it does not fail, or it does not matter */
-	ABOUT_ATTEMPT, /* see client_sent_attempt() */
-	ABOUT_ANSWER,  /* client_call() waits for it */
+	ABOUT_NOTHING,   /* it does not fail, or it does not matter */
+	ABOUT_ATTEMPT,   /* see client_sent_attempt() */
+	ABOUT_ANSWER,    /* client_call() waits for it */
+	ABOUT_FORWARDED, /* its reply is appended to `answer` */
 };
 
 struct client_request {
@@ -43,10 +44,19 @@ struct client_request {
 
 /* Lets a client continue on the next primary of a cluster (ipc/import.h). */
 struct client_follower {
-	/* Returns a connection to a primary that has exactly the executed requests, or NULL. */
+	/* Returns a connection to a primary that has exactly the executed requests, or NULL.
+	 * Without this function, a handover fails the client and leaves `has_stepped_down` set. */
 	struct client *(*find_successor)(void *arg);
 	void (*on_wait)(void *arg); /* called at least once a second while the client waits */
 	void *arg;                  /* NULL: the client stays with its server */
+};
+
+/* Answers the requests of a client that has no connection of its own. */
+struct client_router {
+	/* Appends a reply to the client's `in` for each request, or fails the client. */
+	void (*route)(void *arg, const struct buf *requests);
+	void (*destroy)(void *arg);
+	void *arg; /* NULL: there is no router */
 };
 
 struct client {
@@ -63,9 +73,10 @@ struct client {
 	char failure[256];    /* "": none */
 	bool needs_all_slots; /* MOVED is a failure, not one loss */
 	struct client_follower follower;
+	struct client_router router;
 	struct replay replay;  /* with a follower */
 	bool has_stepped_down; /* the server has; nothing more comes from it */
-	bool is_lost;          /* with a follower: starting over may cure the failure */
+	bool is_lost;          /* in a cluster: starting over may cure the failure */
 	struct client_request requests[CLIENT_PENDING_MAX];
 };
 
@@ -82,7 +93,8 @@ void client_close(struct client *c);
 
 /* Sets the follower of a client that is in database 0 and has no unanswered request. */
 void client_follow(struct client *c, const struct client_follower *follower);
-/* Fails the client with `is_lost`, unless it has failed already. */
+/* Both fail the client, unless it has failed already. The second sets `is_lost`. */
+void client_fail(struct client *c, const char *why);
 void client_lose(struct client *c, const char *why);
 
 /* Bytes of the request that is being written, without a copy if there are many. */

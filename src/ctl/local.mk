@@ -21,13 +21,17 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import/import.c \
 	src/ctl/import/import.h \
 	src/ctl/import/import_cluster.c \
+	src/ctl/import/import_cluster.h \
 	src/ctl/import/import_commands.c \
 	src/ctl/import/import_files.c \
 	src/ctl/import/import_follow.c \
 	src/ctl/import/import_gzip.c \
+	src/ctl/import/import_partitions.c \
 	src/ctl/import/import_pieces.c \
 	src/ctl/import/import_rdb.c \
 	src/ctl/import/import_replica.c \
+	src/ctl/import/import_router.c \
+	src/ctl/import/import_spanning.c \
 	src/ctl/import/import_spool.c \
 	src/ctl/import/import_strings.c \
 	src/ctl/import/import_tls.c \

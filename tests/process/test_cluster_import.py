@@ -1,14 +1,18 @@
-"""An import follows the primary of a cluster."""
+"""An import follows the primaries of a cluster."""
 import contextlib
+import itertools
 import signal
 import socket
 import subprocess
 import threading
 
 import pytest
+import redis
 
 from certificates import Authority
+from cluster import contents
 from harness import BIN, await_event, free_port, long_or_short, resp
+from modes import await_settled, read
 from test_cluster_commands import await_primary, await_version_4
 
 EMPTY_RDB = b"REDIS0009\xff" + bytes(8)
@@ -86,10 +90,12 @@ def hand_over(node):
     await_event("the handover succeeds", lambda: node.ctl("cluster", "failover", check=False).returncode == 0, every=0.1)
 
 
-@pytest.mark.parametrize("mode", ["primary", "strong-tls"])
+@pytest.mark.parametrize("mode", ["primary", "strong-tls", *long_or_short(["strong-cluster"], [])])
 def test_a_handover_repeats_and_loses_no_command(make_mesh, start_import, tmp_path, mode):
     options = {"writers": "primary"} if mode == "primary" else \
         {"consistency": "strong", "tls_replication": "yes", **Authority(tmp_path / "ca").settings()}
+    if mode == "strong-cluster":
+        options = {"consistency": "strong", "cluster_enabled": "yes"}
     mesh = make_mesh([2, 1, 1], start=False, **options, **PATIENT)
     for node in mesh:
         node.settings["tls_port"] = free_port() if "tls" in mode else 0
@@ -178,6 +184,25 @@ def test_the_writes_of_others_are_not_flushed(make_mesh, start_import, tmp_path,
     assert client.mget("k", "imported") == ["v", "1"]
 
 
+def test_a_write_during_the_second_flush_is_reported(make_mesh, start_import):
+    mesh = make_mesh([1, 1], writers="primary", **PATIENT)
+    await_version_4(mesh)
+    node = await_primary(mesh)
+    source = start_import(node)
+    source.await_applied()
+    client = node.client()
+    client.execute_command("CLIENT", "PAUSE", 600000, "WRITE")
+    client.client_kill_filter(_type="normal")
+    with socket.create_connection(("127.0.0.1", node.port)) as other:
+        other.sendall(resp("SET", "k", "v"))
+        await_event("the write and the flush wait", lambda: client.info("clients")["blocked_clients"] == 2, every=0.05)
+        client.execute_command("CLIENT", "UNPAUSE")
+        source.await_applied(full_syncs=2)
+    source.importer.send_signal(signal.SIGINT)
+    source.importer.wait(60)
+    assert client.get("k") or (source.importer.returncode == 1 and "may have been removed" in source.importer.stderr.read())
+
+
 @pytest.mark.parametrize("head, tail, suspends_expiry", [
     (b"REDIS0009\0\1a\1x", b"\0\1b\1y\xff" + bytes(8), False),
     (resp("APPEND", "a", "x"), resp("APPEND", "b", "y"), True)], ids=["rdb", "aof"])
@@ -194,7 +219,7 @@ def test_a_file_import_follows_a_handover(make_mesh, head, tail, suspends_expiry
     assert ("keys do not expire" in first.log()) == suspends_expiry
 
 
-def test_a_live_import_needs_all_slots(make_mesh, start_import):
+def test_a_live_import_ends_when_the_mode_changes(make_mesh, start_import):
     a, _ = mesh = make_mesh([1, 1], cluster_enabled="yes", writers="any")
     await_version_4(mesh)
     source = start_import(a)
@@ -205,5 +230,93 @@ def test_a_live_import_needs_all_slots(make_mesh, start_import):
     a.ctl("cluster", "config", "set", "writers", "primary")
     await_event("the import ends", lambda: source.write(*writes) or source.importer.poll() is not None, every=0.1)
     assert source.importer.returncode == 69
-    url = f"redis://127.0.0.1:{source.listener.getsockname()[1]}"
-    assert "writers = any" in a.ctl("import", "--flush", "--until-synced", "--from", url, check=False).stderr
+
+
+# ---- a primary for each partition ----
+
+def start_partitioned(make_mesh, **options):
+    mesh = make_mesh([2, 1, 1], writers="primary", **options)
+    await_version_4(mesh)
+    await_settled(mesh)
+    await_event("all copies are complete", lambda: not any(
+        node.cluster_status().get("under_replicated_partitions") for node in mesh), every=0.05)
+    await_event("each node leads a part", lambda: all(
+        len({row[2][1] for row in raw(node, "CLUSTER", "SLOTS")}) == 3 for node in mesh), every=0.05)
+    return mesh
+
+
+def raw(node, *words):
+    client = node.client()
+    client.response_callbacks.clear()
+    return client.execute_command(*words)
+
+
+def await_contents(mesh, reference):
+    """KEYS lists the partitions that a node leads, and those may still be moving."""
+    def gather():
+        with contextlib.suppress(redis.ResponseError):
+            return {key: item for node in mesh for key, item in contents(node.port).items()}
+
+    expected = contents(reference.port)
+    await_event("the cluster equals a single server", lambda: gather() == expected, every=0.2)
+
+
+def mixed_commands(i):
+    return [f"RPUSH a{i} 1 2 3", f"PEXPIREAT a{i} 9999999999999", f"LMOVE a{i} all LEFT RIGHT", f"RENAME a{i} b{i}",
+            f"MSET c{i} 1 d{i} 2 e{i} 3", f"DEL c{i} e{i} none", f"MSETNX f{i} 1 g{i} 2", f"COPY b{i} h{i} DB 2",
+            "MULTI", f"INCR d{i}", "SELECT 1", f"SADD s{i} x {i}", f"SUNIONSTORE u s{i} u s{i}", f"SMOVE s{i} t{i} x", "SELECT 0", "EXEC"]
+
+
+@pytest.mark.parametrize("options", long_or_short([{"cluster_enabled": "yes"}], []) + [{"replication_factor": 2}], ids=str)
+def test_partitions_are_followed_through_handovers(make_mesh, make_cluster, start_import, tmp_path, options):
+    a, b, c = mesh = start_partitioned(make_mesh, shutdown_timeout=30, **options, **PATIENT)
+    reference = make_cluster(1)
+    wire = reference.client(single_connection_client=True)
+    wire.response_callbacks.clear()
+    source = start_import(a)
+
+    def write(*commands):
+        source.write(*commands)
+        for command in commands:
+            wire.execute_command(*command.split())
+
+    write(*(f"SET flushed{i} v" for i in range(20)), "FLUSHALL", "MULTI", "INCR m", "INCR n")
+    source.write(*(f"SET extended{i} v PXAT 1" for i in range(20)))
+    source.await_applied()
+    hand_over(b)  # in the middle of the transaction
+    write("INCR m", "EXEC", *(command for i in range(10) for command in mixed_commands(i)))
+    source.write(*(f"PERSIST extended{i}" for i in range(20)))
+    wire.mset({f"extended{i}": "v" for i in range(20)})
+    source.await_applied()
+    raw(c, "CLIENT", "PAUSE", 600000, "WRITE")
+    write(*(f"RPUSH list{i % 50} {i}" for i in range(1000)))
+    await_event("the import waits", lambda: c.client().info("clients")["blocked_clients"], every=0.05)
+    hand_over(c)  # with unanswered commands
+    raw(c, "CLIENT", "UNPAUSE")
+    source.await_applied()
+    if long_or_short(True, False):
+        with subprocess.Popen([BIN / "bulkheadctl", "--dir", a.directory, "cluster", "restart"]) as restart:
+            numbers = itertools.count(10)
+            await_event("all have restarted", lambda: write(*mixed_commands(next(numbers))) or restart.poll() is not None, every=0.02)
+        assert restart.returncode == 0
+    finish(source)
+    assert source.full_syncs == 1
+    await_contents(mesh, reference)
+    wire.delete("m", "n", "all")
+    reference.ctl("export", tmp_path / "all.rdb")
+    b.ctl("import", "--flush", tmp_path / "all.rdb")
+    await_contents(mesh, reference)
+
+
+def test_a_partitions_failover_repeats_the_copy(make_mesh, start_import):
+    a, b, c = start_partitioned(make_mesh, replication_factor=2)
+    source = start_import(a)
+    source.write(*(f"INCR {i}" for i in range(50)))
+    source.await_applied()
+    copies = source.full_syncs
+    c.crash()
+    source.await_applied(full_syncs=copies + 1)
+    source.importer.send_signal(signal.SIGINT)
+    assert source.importer.wait(60) == 1
+    assert "node 3 failed as the primary" in source.importer.stderr.read()
+    assert read([a, b], range(50)) == dict.fromkeys(range(50), "1")

@@ -1,17 +1,17 @@
 /* CRDT.IMPORT token [END], which `bulkheadctl import` sends to the members of a cluster with
- * one primary (ADR 122). It suspends expiry on all members for IMPORT_LEASE_MS, or ends that. The
- * reply is a JSON text that names the primary and the members, this node first. It also says
+ * primaries (ADR 122). It suspends expiry on all members for IMPORT_LEASE_MS, or ends that. The
+ * reply is a JSON text that names the primaries and the members, this node first. It also says
  * whether another client has written during the lease. IMPORT_NO_LEASE suspends nothing.
  *
- * When the node stops being the primary, such a connection gets ERR_STEPPED_DOWN after its last
- * reply. A connection that ends without it may have lost replies. */
+ * When the node stops being the primary of any partition, such a connection gets ERR_STEPPED_DOWN
+ * after its last reply. A connection that ends without it may have lost replies. */
 #ifndef BULKHEAD_IPC_IMPORT_H
 #define BULKHEAD_IPC_IMPORT_H
 
 #include <stdint.h>
 
 #define ERR_STEPPED_DOWN "STEPPEDDOWN no unanswered command has run"
-#define ERR_IMPORT_NO_PRIMARY "ERR this node is not in a cluster with one primary"
+#define ERR_IMPORT_NO_PRIMARY "ERR this node is not in a cluster with primaries"
 
 enum { IMPORT_NO_LEASE = 0, IMPORT_LEASE_MS = 30000, IMPORT_TOKENS_MAX = 4096 };
 

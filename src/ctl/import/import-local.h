@@ -4,6 +4,7 @@
  *   import_files.c     files, and the folder of an append-only file
  *   import_follow.c    a running Redis, as its replica
  *   import_cluster.c   the primary of a cluster, through its changes
+ *   import_router.c    with a primary for each partition: where a request goes
  *   import_rdb.c       an RDB file's items, to commands
  *   import_pieces.c    its large values, in several commands
  *   import_strings.c   its small strings, in batches
@@ -190,12 +191,16 @@ bool import_path(struct import *im, const char *path);
 /* Follows the Redis at the URL until the operator ends it. */
 bool import_follow(struct import *im, char *url);
 
-/* If the server is in a cluster with one primary: connects to that. */
+/* If the server is in a cluster with primaries: connects to them. */
 bool import_cluster_begin(struct import *im);
 /* Suspends expiry on all members, and has them watch for other clients' writes. */
 bool import_cluster_take_lease(struct import *im);
 /* Fails the import unless nobody else has written since it took the lease. */
 bool import_cluster_may_flush(struct import *im);
+/* Flushes if that holds. A write that comes at the same moment is reported as a loss. */
+bool import_cluster_flush_again(struct import *im);
+/* Stops sending to a server that `is_lost`. */
+void import_cluster_disconnect(struct import *im);
 /* Replaces a server that `is_lost`. All data must then be copied again. */
 bool import_cluster_reconnect(struct import *im);
 /* Both do nothing without a cluster. The first is due at least every few seconds. */

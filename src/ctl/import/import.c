@@ -325,7 +325,7 @@ static void print_summary(struct import *im)
 		printf(", %" PRIu64 " commands", im->commands);
 	printf(" from %.1f MB in %.1f s: %.1f MB/s, %.0f keys/s\n", (double)im->bytes / 1e6,
 	       seconds, (double)im->bytes / 1e6 / seconds, (double)keys / seconds);
-	evicted = client_info(im->server, "stats", "evicted_keys");
+	evicted = im->server->router.arg ? 0 : client_info(im->server, "stats", "evicted_keys");
 	if (evicted > im->evicted_before)
 		im->evicted += evicted - im->evicted_before;
 	if (im->evicted > 0)
@@ -351,13 +351,10 @@ static bool takes_all_keys(struct import *im)
 	    strncmp(answer->data, "-CROSSSLOT", 10) != 0 &&
 	    strncmp(answer->data, "-CLUSTERDOWN", 12) != 0)
 		return true;
-	if (!has_factor)
-		return import_fail(im, EX_UNAVAILABLE,
-				   "this node is not the primary of all slots; set writers = any "
-				   "on all members until the import has ended");
-	return import_fail(im, EX_UNAVAILABLE,
-			   "this node serves only some of the slots (replication-factor); import "
-			   "into a node without peers, and then let the other nodes join it");
+	return import_fail(
+		im, EX_UNAVAILABLE,
+		"this node serves only some of the slots; to import into all nodes, every "
+		"member needs this release and writers = primary");
 }
 
 static bool run(struct import *im, char *from, const char *path)
@@ -371,7 +368,7 @@ static bool run(struct import *im, char *from, const char *path)
 			return false;
 		im->server->needs_all_slots = from && !im->cluster;
 	}
-	if (!takes_all_keys(im))
+	if (!im->cluster && !takes_all_keys(im))
 		return false;
 	im->evicted_before = client_info(im->server, "stats", "evicted_keys");
 	im->is_flush_due = im->flushes;

@@ -10,8 +10,9 @@
  *                   Its unsent writes merge, and survive the earlier flush: one more copy.
  *
  * A second connection renews the lease (ipc/import.h) and notices a primary that has gone silent.
+ * Where each partition has its own primary, the same rules hold for each (import_partitions.c).
  */
-#include "import/import-local.h"
+#include "import/import_cluster.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -20,6 +21,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -27,44 +29,13 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/ipc/import.h"
-#include "bulkhead/mesh/table.h"
 
 enum {
-	RENEW_MS = 1000,
 	ANSWER_MS = 3000,
 	PAUSE_MS = 50,
 	SEARCH_MS = 300000, /* for a primary, before the import fails */
 	DEPOSED_LOOKS = 5,  /* at a newer term, while the old primary says nothing */
 	MERGED_LOOKS = 3,   /* at a returned member, which first has to report its writes */
-};
-
-struct cluster_node {
-	unsigned id;
-	char address[300]; /* empty: not known */
-	bool uses_tls;
-	bool has_late_writes; /* it has failed as the primary */
-	unsigned merged_looks;
-};
-
-struct leader {
-	struct cluster_node *node; /* NULL: none at the moment */
-	uint64_t term;
-	bool was_handed_over;
-};
-
-struct import_cluster {
-	char token[24];
-	struct cluster_node node[MEMBERS_MAX + 1]; /* the one on this host comes first */
-	unsigned count, next_asked;
-	struct import_tls tls;
-	bool prefers_tls, merges_late_writes;
-	struct leader used, latest;
-	struct client *watch;
-	struct cluster_node *watched;
-	uint64_t looked_ms, renewed_ms;
-	bool has_lease, has_lapsed, has_other_writes;
-	unsigned deposed_looks;
-	char error[TLS_ERROR_MAX], tls_error[TLS_ERROR_MAX];
 };
 
 /* ---- the members ---- */
@@ -103,8 +74,51 @@ static void take_member(struct import_cluster *c, const json_t *member)
 		 n->uses_tls ? tls_port : port);
 }
 
-/* Renews the lease, and learns what that member knows. */
-static bool renew(struct import_cluster *c, struct client *member)
+static struct leader read_leader(struct import_cluster *c, const json_t *record)
+{
+	return (struct leader){ find_node(c, number(record, "primary")), number(record, "term"),
+				json_is_true(json_object_get(record, "handed_over")) };
+}
+
+/* Returns false if the member's record of the partition is out of date. */
+static bool take_leader(struct import_cluster *c, struct leader *known, struct leader next,
+			uint64_t lossless_term)
+{
+	if (known->node && (next.term < known->term ||
+			    (next.term == known->term && next.node->id < known->node->id)))
+		return false;
+	/* A node that is alone leads in term 0, and goes on in term 1. */
+	const bool is_same =
+		next.node == known->node && (next.term == known->term || next.term == 1);
+
+	if (known->node && !is_same && !(lossless_term <= known->term && known->term < next.term)) {
+		c->has_failed_over |= c->has_begun;
+		known->node->has_late_writes |= known->node != next.node && known->node->has_led;
+		known->node->merged_looks = 0;
+	}
+	*known = next;
+	return true;
+}
+
+static void take_partitions(struct import_cluster *c, const json_t *records,
+			    struct cluster_node *member)
+{
+	c->led = (struct partset){ 0 };
+	c->latest = (struct leader){ 0 };
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const json_t *record = json_array_get(records, p);
+		const struct leader next = read_leader(c, record);
+
+		if (!next.node)
+			continue;
+		c->latest.node = member;
+		if (take_leader(c, &c->leader[p], next, number(record, "lossless_term")) &&
+		    next.node == member)
+			partset_add(&c->led, p);
+	}
+}
+
+bool import_cluster_renew(struct import_cluster *c, struct client *member)
 {
 	const struct buf *reply =
 		client_call_args(member, 2, (const char *const[]){ "CRDT.IMPORT", c->token });
@@ -121,10 +135,15 @@ static bool renew(struct import_cluster *c, struct client *member)
 	}
 	const json_t *members = json_object_get(view, "members");
 
+	if (c->count == 0)
+		c->is_partitioned = json_is_true(json_object_get(view, "is_partitioned"));
 	for (size_t i = 0; i < json_array_size(members); i++)
 		take_member(c, json_array_get(members, i));
-	c->latest = (struct leader){ find_node(c, number(view, "primary")), number(view, "term"),
-				     json_is_true(json_object_get(view, "handed_over")) };
+	if (c->is_partitioned)
+		take_partitions(c, json_object_get(view, "partitions"),
+				find_node(c, number(json_array_get(members, 0), "id")));
+	else
+		c->latest = read_leader(c, view);
 	c->merges_late_writes = json_is_true(json_object_get(view, "merges_late_writes"));
 	c->has_other_writes |= json_is_true(json_object_get(view, "has_other_writes"));
 	c->has_lapsed |= c->has_lease && clock_mono_ms() - c->renewed_ms > IMPORT_LEASE_MS;
@@ -134,8 +153,7 @@ static bool renew(struct import_cluster *c, struct client *member)
 	return true;
 }
 
-/* Returns a connection on which the lease has just been renewed, or NULL. */
-static struct client *connect_node(struct import *im, const struct cluster_node *n)
+struct client *import_cluster_connect(struct import *im, const struct cluster_node *n)
 {
 	static const struct import_tls plain;
 	struct import_cluster *c = im->cluster;
@@ -156,7 +174,7 @@ static struct client *connect_node(struct import *im, const struct cluster_node 
 	member->tls = tls;
 	member->timeout_ms = ANSWER_MS;
 	if (login_authenticate(member, im->place->user, c->error, sizeof(c->error)) == 0 &&
-	    renew(c, member))
+	    import_cluster_renew(c, member))
 		return member;
 	client_close(member);
 	return NULL;
@@ -179,20 +197,43 @@ static void close_watch(struct import_cluster *c)
 	c->watch = NULL;
 }
 
+struct primary_search import_cluster_begin_search(void)
+{
+	const uint64_t now_ms = clock_mono_ms();
+
+	return (struct primary_search){ now_ms, now_ms, import_interrupts };
+}
+
+bool import_cluster_continue_search(struct import *im, struct primary_search *s)
+{
+	const uint64_t now_ms = clock_mono_ms();
+
+	if (import_interrupts > 1 ||
+	    now_ms - s->begun_ms >= (import_interrupts == s->interrupts ? SEARCH_MS : ANSWER_MS)) {
+		im->server->is_lost = false;
+		snprintf(im->server->failure, sizeof(im->server->failure),
+			 "cannot reach the primary: %.200s", im->cluster->error);
+		return false;
+	}
+	if (now_ms - s->shown_ms > 2 * ANSWER_MS) {
+		s->shown_ms = now_ms;
+		fprintf(stderr, "waiting for the primary: %s\n", im->cluster->error);
+	}
+	(void)poll(NULL, 0, PAUSE_MS);
+	return true;
+}
+
 /* Returns a connection to the primary, which c->latest describes. NULL: the import has failed. */
 static struct client *connect_primary(struct import *im)
 {
 	struct import_cluster *c = im->cluster;
-	const uint64_t begun_ms = clock_mono_ms();
-	const int interrupts = import_interrupts;
-	uint64_t shown_ms = begun_ms;
+	struct primary_search search = import_cluster_begin_search();
 
 	close_watch(c);
 	snprintf(c->error, sizeof(c->error), "the cluster has none");
-	while (clock_mono_ms() - begun_ms < SEARCH_MS && import_interrupts < 2 &&
-	       (import_interrupts == interrupts || clock_mono_ms() - begun_ms < ANSWER_MS)) {
+	do {
 		const struct cluster_node *n = choose_node(c);
-		struct client *member = connect_node(im, n);
+		struct client *member = import_cluster_connect(im, n);
 
 		if (member && c->latest.node == n) {
 			im->evicted_before = client_info(member, "stats", "evicted_keys");
@@ -201,15 +242,7 @@ static struct client *connect_primary(struct import *im)
 		}
 		if (member)
 			client_close(member);
-		if (clock_mono_ms() - shown_ms > 2 * ANSWER_MS) {
-			shown_ms = clock_mono_ms();
-			fprintf(stderr, "waiting for the primary: %s\n", c->error);
-		}
-		(void)poll(NULL, 0, PAUSE_MS);
-	}
-	im->server->is_lost = false;
-	snprintf(im->server->failure, sizeof(im->server->failure),
-		 "cannot reach the primary: %.200s", c->error);
+	} while (import_cluster_continue_search(im, &search));
 	return NULL;
 }
 
@@ -218,7 +251,8 @@ static struct client *connect_primary(struct import *im)
 static void look_at_primary(struct import *im)
 {
 	struct import_cluster *c = im->cluster;
-	const uint64_t evicted = client_info(c->watch, "stats", "evicted_keys");
+	const uint64_t evicted =
+		c->is_partitioned ? 0 : client_info(c->watch, "stats", "evicted_keys");
 	char why[128];
 
 	if (evicted > im->evicted_before) {
@@ -243,8 +277,8 @@ void import_cluster_tick(struct import *im)
 		return;
 	if (!c->watch) {
 		c->watched = choose_node(c);
-		c->watch = connect_node(im, c->watched);
-	} else if (!renew(c, c->watch)) {
+		c->watch = import_cluster_connect(im, c->watched);
+	} else if (!import_cluster_renew(c, c->watch)) {
 		c->latest.node = NULL;
 	}
 	if (c->latest.node != c->watched)
@@ -254,7 +288,9 @@ void import_cluster_tick(struct import *im)
 			    "the import's lease has lapsed, so keys may have expired early");
 	else if (c->latest.term > c->used.term && ++c->deposed_looks > DEPOSED_LOOKS)
 		client_lose(im->server, "the primary has been replaced");
-	else if (c->watch && c->watched == c->used.node)
+	else if (c->has_failed_over)
+		client_lose(im->server, FAILED_OVER);
+	else if (c->watch && (c->is_partitioned ? c->has_begun : c->watched == c->used.node))
 		look_at_primary(im);
 	c->looked_ms = clock_mono_ms();
 }
@@ -288,9 +324,40 @@ static struct client *on_handover(void *arg)
 	return next;
 }
 
+static void replace_server(struct import *im, struct client *next)
+{
+	client_close(im->server);
+	im->server = next;
+	im->selected_db = 0;
+	im->is_in_transaction = false;
+}
+
+static bool reconnect_partitions(struct import *im)
+{
+	struct import_cluster *c = im->cluster;
+
+	c->has_begun = c->has_failed_over = false;
+	replace_server(im, import_router_open(im));
+	c->has_begun = import_partitions_connect(im);
+	if (c->has_begun)
+		fputs("importing into the primary of each partition\n", stderr);
+	return c->has_begun;
+}
+
+void import_cluster_disconnect(struct import *im)
+{
+	if (im->cluster->is_partitioned)
+		import_partitions_close(im->cluster);
+	else
+		(void)shutdown(im->server->fd, SHUT_RDWR);
+}
+
 bool import_cluster_reconnect(struct import *im)
 {
 	struct import_cluster *c = im->cluster;
+
+	if (c->is_partitioned)
+		return reconnect_partitions(im);
 	struct client *next = connect_primary(im);
 
 	if (!next)
@@ -301,21 +368,27 @@ bool import_cluster_reconnect(struct import *im)
 	}
 	c->used = c->latest;
 	c->deposed_looks = 0;
-	client_close(im->server);
-	im->server = next;
-	im->selected_db = 0;
-	im->is_in_transaction = false;
+	replace_server(im, next);
 	client_follow(next, &(struct client_follower){ on_handover, on_wait, im });
 	fprintf(stderr, "importing into the primary, node %u\n", c->used.node->id);
 	return true;
+}
+
+static bool renew_on_primaries(struct import *im)
+{
+	struct import_cluster *c = im->cluster;
+
+	return (c->is_partitioned ? import_partitions_renew(im)
+				  : import_cluster_renew(c, im->server)) ||
+	       import_fail(im, EX_UNAVAILABLE, "%s", c->error);
 }
 
 bool import_cluster_may_flush(struct import *im)
 {
 	struct import_cluster *c = im->cluster;
 
-	if (!renew(c, im->server))
-		return import_fail(im, EX_UNAVAILABLE, "%s", c->error);
+	if (!renew_on_primaries(im))
+		return false;
 	if (!c->has_other_writes && !c->has_lapsed)
 		return true;
 	return import_fail(im, EX_UNAVAILABLE,
@@ -323,6 +396,17 @@ bool import_cluster_may_flush(struct import *im)
 			   "%s; to discard their writes, import again with --flush",
 			   c->has_other_writes ? "have written to the cluster"
 					       : "may have written while it was out of contact");
+}
+
+bool import_cluster_flush_again(struct import *im)
+{
+	if (!import_cluster_may_flush(im) || !import_flush(im) || !renew_on_primaries(im))
+		return false;
+	/* A proxy reports a write before it runs, so any that the flush removed is known. */
+	if (im->cluster->has_other_writes)
+		losses_add(&im->losses, "another client's first writes",
+			   "they came during the flush, and may have been removed");
+	return true;
 }
 
 /* ---- the start and the end ---- */
@@ -378,7 +462,7 @@ bool import_cluster_begin(struct import *im)
 	snprintf(c->node[0].address, sizeof(c->node[0].address), "%s", im->address);
 	im->cluster = c;
 	open_tls(im);
-	if (renew(c, im->server) && c->count > 0)
+	if (import_cluster_renew(c, im->server) && c->count > 0)
 		return import_cluster_reconnect(im) ||
 		       import_fail(im, EX_UNAVAILABLE, "%s", im->server->failure);
 	if (strcmp(c->error, ERR_IMPORT_NO_PRIMARY) != 0)
@@ -399,7 +483,7 @@ bool import_cluster_take_lease(struct import *im)
 	snprintf(c->token, sizeof(c->token), "%" PRIu64, token >> 1 | 1);
 	c->has_lease = true;
 	c->renewed_ms = clock_mono_ms();
-	return renew(c, im->server) || import_fail(im, EX_UNAVAILABLE, "%s", c->error);
+	return renew_on_primaries(im);
 }
 
 void import_cluster_end(struct import *im)
@@ -412,9 +496,12 @@ void import_cluster_end(struct import *im)
 
 	im->server->follower = (struct client_follower){ 0 };
 	im->server->timeout_ms = ANSWER_MS;
-	if (c->has_lease && !client_call_args(im->server, 3, end)) {
+	if (c->is_partitioned)
+		(void)import_partitions_renew(im); /* for the last evictions */
+	import_partitions_close(c);
+	if (c->has_lease && (c->is_partitioned || !client_call_args(im->server, 3, end))) {
 		close_watch(c);
-		c->watch = connect_node(im, choose_node(c));
+		c->watch = import_cluster_connect(im, choose_node(c));
 		if (c->watch)
 			(void)client_call_args(c->watch, 3, end);
 	}

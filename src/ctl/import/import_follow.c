@@ -71,7 +71,7 @@ struct source {
 	unsigned full_syncs;   /* since we last caught up */
 	unsigned restarts;     /* likewise */
 	uint64_t milestone;    /* an offset of the source to catch up with; 0: none */
-	bool is_starting_over; /* the flush that is due follows a failure of the cluster */
+	bool is_starting_over; /* the flush that is due must spare other clients' writes */
 	/* the second connection */
 	struct client *asked;
 	struct losses unused;
@@ -477,7 +477,7 @@ static bool replace_data(struct source *s, const char *mark)
 	im->is_checking = false;
 	s->spool_fd = import_spool_end(&spool);
 	is_good = is_good && import_interrupts == 0 && import_replica_may_flush(im) &&
-		  (!s->is_starting_over || import_cluster_may_flush(im)) && import_flush(im);
+		  (s->is_starting_over ? import_cluster_flush_again(im) : import_flush(im));
 	if (is_good) {
 		s->is_starting_over = false;
 		im->doing = "loading";
@@ -540,6 +540,8 @@ static bool begin_anew(struct source *s, const char *line)
 		import_progress_end(s->im);
 		fprintf(stderr, "full resync: flushing the server and copying all data again\n");
 		s->im->is_flush_due = true;
+		/* With --db, the other databases may be in use. */
+		s->is_starting_over |= s->im->cluster && s->im->only_db == IMPORT_DB_ALL;
 	}
 	s->im->keys = s->im->libraries = s->im->commands = s->im->server->refused_keys = 0;
 	s->offset = s->milestone = 0;
@@ -646,7 +648,7 @@ static bool start_over(struct source *s)
 	import_progress_end(im);
 	fprintf(stderr, "%s; starting over\n", im->server->failure);
 	/* Requests that the old connection has delivered must run before the flush. */
-	(void)shutdown(im->server->fd, SHUT_RDWR);
+	import_cluster_disconnect(im);
 	(void)poll(NULL, 0, RECONNECT_MS * (int)s->restarts);
 	if (!import_cluster_reconnect(im))
 		return false;

@@ -33,7 +33,7 @@ struct import_strings {
 	unsigned shards;
 	uint64_t db;
 	struct buf value;
-	struct batch open[BH_SHARDS_MAX], sent[SENT_MAX];
+	struct batch open[BH_PARTITIONS], sent[SENT_MAX];
 	unsigned oldest; /* in `sent` */
 };
 
@@ -49,6 +49,8 @@ void import_strings_begin(struct import *im)
 		colocate_use(value);
 	im->strings = mem_calloc(1, sizeof(*im->strings));
 	im->strings->shards = shards >= 1 && shards <= BH_SHARDS_MAX ? (unsigned)shards : 1;
+	if (im->server->router.arg) /* a batch must not span partitions */
+		im->strings->shards = BH_PARTITIONS;
 }
 
 static void send_one_by_one(struct import *im, const struct batch *b)

@@ -3,7 +3,6 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/permission.h"
-#include "bulkhead/ipc/import.h"
 #include "multi/transaction.h"
 #include "redirect/redirect.h"
 #include "redirect/strong.h"
@@ -108,9 +107,7 @@ static void disconnect_clients(void)
 		struct client *c = list_container(it, struct client, all);
 		if (c->is_sentinel || c->user == &loader_user || (c->flags & CLIENT_TAKES_RDB))
 			continue;
-		if ((c->flags & CLIENT_IMPORTS) &&
-		    !(c->flags & (CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING)))
-			client_error(c, ERR_STEPPED_DOWN);
+		redirect_dismiss_importer(c);
 		client_end(c);
 	}
 }

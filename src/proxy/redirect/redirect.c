@@ -4,6 +4,7 @@
 #include "redirect/redirect.h"
 
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/ipc/import.h"
 #include "bulkhead/redis_cluster/footprint.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
@@ -15,12 +16,14 @@
 #include "routing/blocked.h"
 #include "routing/peer_wait.h"
 #include "routing/scripts.h"
+#include "session/ending.h"
 
 enum { FIRST_ROUTES_PATIENCE_MS = 5000 };
 
 static struct topology topology;
 static uint64_t started_ms;
-static struct partset lost; /* since clients were last released */
+static struct partset lost;   /* since clients were last released */
+static bool has_stepped_down; /* likewise: one of those was more than a copy */
 
 void redirect_start(void)
 {
@@ -37,6 +40,7 @@ static void change_topology(void (*change)(struct topology *))
 	change(&topology);
 	served = partset_without(served, &topology.served);
 	copies = partset_without(copies, &topology.copies);
+	has_stepped_down |= !partset_is_empty(&served);
 	partset_join(&lost, &served);
 	partset_join(&lost, &copies);
 }
@@ -289,6 +293,15 @@ static bool is_moved_channel(const void *name, size_t len)
 	return !partset_has(&topology.copies, key_partition(name, len));
 }
 
+void redirect_dismiss_importer(struct client *c)
+{
+	if (!(c->flags & CLIENT_IMPORTS) ||
+	    (c->flags & (CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING)))
+		return;
+	client_error(c, ERR_STEPPED_DOWN);
+	client_end(c);
+}
+
 void redirect_cron(void)
 {
 	static bool has_busy_subscribers;
@@ -303,8 +316,11 @@ void redirect_cron(void)
 		c->has_lost_watch = has_lost_watch(c);
 		blocked_judge(c, blocked_refusal);
 		has_busy_subscribers |= !pubsub_evict(c, CHANNEL_SHARD, is_moved_channel);
+		if (topology.routes.has_primary && has_stepped_down)
+			redirect_dismiss_importer(c);
 	}
 	if (!partset_is_empty(&lost))
 		invalid_all(true);
 	lost = (struct partset){ 0 };
+	has_stepped_down = false;
 }

@@ -27,6 +27,8 @@ bool redirect_has_slot(const struct client *c, const struct command *cmd, uint32
 		       const struct arg *argv);
 /* The client has been taken over from the previous proxy process. */
 void redirect_restore(struct client *c);
+/* If the client is an import, tells it that the node has stepped down, and ends its connection. */
+void redirect_dismiss_importer(struct client *c);
 /* Releases the clients of partitions that this node has stopped serving. */
 void redirect_cron(void);
 

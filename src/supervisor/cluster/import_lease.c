@@ -16,6 +16,7 @@
 #include "bulkhead/mesh/page.h"
 
 #include "cluster/registers.h"
+#include "gossip/member_file.h"
 
 enum { TOKEN_BYTES = sizeof(uint64_t), MARK_BYTES = TOKEN_BYTES + 1 };
 
@@ -103,6 +104,27 @@ static bool is_merged(const struct mesh_status *mesh, uint32_t node_id)
 	return true;
 }
 
+/* Only the member table has a term's reason, and it may be older or newer than the routes. */
+static void describe_partitions(const struct mesh_routes *routes, struct buf *out)
+{
+	json_begin_array(out, "partitions");
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct leadership_record *record = member_file_leader(p);
+		const unsigned index = routes->primary[p];
+
+		json_begin_object(out, NULL);
+		if (index != ROUTE_NONE && routes->term[p] == record->term &&
+		    (record->term == 0 || routes->node[index].node_id == record->node_id) &&
+		    (index != 0 || partset_has(&routes->writable, p))) {
+			json_put_uint(out, "primary", routes->node[index].node_id);
+			json_put_uint(out, "term", record->term);
+			json_put_uint(out, "lossless_term", member_file_lossless_term(p));
+		}
+		json_end_object(out);
+	}
+	json_end_array(out);
+}
+
 static void describe(const struct supervisor *sup, const struct mesh_status *mesh,
 		     const struct mesh_routes *routes, struct slice token, struct buf *out)
 {
@@ -119,6 +141,8 @@ static void describe(const struct supervisor *sup, const struct mesh_status *mes
 	json_put_uint(out, "term", sole->term);
 	json_put_bool(out, "handed_over",
 		      reason_is_handover(sole->reason) && sole->reason != REASON_UNHEALTHY);
+	json_put_bool(out, "is_partitioned", !cluster_mode(&sup->settings).has_one_role);
+	describe_partitions(routes, out);
 	json_put_bool(out, "merges_late_writes", !cluster_mode(&sup->settings).has_consensus);
 	json_put_bool(out, "has_other_writes", is_present(name_mark(token, mark)));
 	json_begin_array(out, "members");
@@ -145,11 +169,10 @@ static const char *renew(struct supervisor *sup, struct slice token, bool wants_
 	struct gossip_status status;
 	struct buf json = { 0 };
 
-	if (!sup->has_gossip || !cluster_mode(&sup->settings).has_one_role ||
-	    gossippage_routes(page, &routes) == 0 || !routes.has_primary)
+	if (!sup->has_gossip || gossippage_routes(page, &routes) == 0 || !routes.has_primary)
 		return ERR_IMPORT_NO_PRIMARY;
 	if (!gossippage_status(page, clock_mono_ms(), &status))
-		return "TRYAGAIN gossip is not running";
+		return "ERR gossip is not running";
 	if (status.mesh.protocol < PEER_VERSION_4)
 		return "ERR the cluster does not use peer protocol version 4 yet";
 	if (wants_lease && !registers_find(DEFINITION_IMPORT, token) &&

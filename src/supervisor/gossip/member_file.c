@@ -33,6 +33,11 @@ static struct {
 	uint32_t generation;
 } members;
 
+static struct succession {
+	struct leadership_record last;
+	uint64_t lossless_term;
+} successions[BH_PARTITIONS];
+
 static void confirm(struct supervisor *sup)
 {
 	if (members.generation != 0 && members.generation == sup->gossip.generation)
@@ -162,6 +167,32 @@ void member_file_restore(struct supervisor *sup, uint64_t cluster_id)
 	save_table(sup);
 }
 
+const struct leadership_record *member_file_leader(unsigned partition)
+{
+	return &members.table.primary[partition];
+}
+
+uint64_t member_file_lossless_term(unsigned partition)
+{
+	return successions[partition].lossless_term;
+}
+
+static void note_successions(void)
+{
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct leadership_record *next = &members.table.primary[p];
+		struct succession *s = &successions[p];
+
+		if (leadership_rank(next) == leadership_rank(&s->last))
+			continue;
+		if (!reason_is_handover(next->reason) || next->reason == REASON_UNHEALTHY)
+			s->lossless_term = next->term;
+		else if (next->term != s->last.term + 1)
+			s->lossless_term = next->term - 1;
+		s->last = *next;
+	}
+}
+
 bool member_file_exists(const struct supervisor *sup)
 {
 	return faccessat(sup->dir_fd, FILE_NAME, F_OK, 0) == 0;
@@ -196,6 +227,7 @@ void member_file_publish(struct supervisor *sup)
 	sup->segments.clock_map->is_changing_rule = members.table.rule_change.refuses_writes;
 	sup->segments.clock_map->lacks_partitions = !partset_is_empty(&members.table.dropped);
 	publish_repairs(sup);
+	note_successions();
 	if (members.table.is_read_only != (*since_ms != 0))
 		*since_ms = members.table.is_read_only ? clock_mono_ms() : 0;
 }

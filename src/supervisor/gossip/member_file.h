@@ -2,6 +2,8 @@
 #ifndef BULKHEAD_SUPERVISOR_GOSSIP_MEMBER_FILE_H
 #define BULKHEAD_SUPERVISOR_GOSSIP_MEMBER_FILE_H
 
+#include "bulkhead/mesh/primary.h"
+
 #include "supervisor.h"
 
 #define ANY_WRITER_WARNING \
@@ -19,6 +21,11 @@ void member_file_restore(struct supervisor *sup, uint64_t cluster_id);
 
 /* Returns true if the node has peers, and no cluster id keeps other nodes out. */
 bool member_file_lacks_cluster_id(void);
+
+/* Returns the partition's record in the table that gossip sent last. */
+const struct leadership_record *member_file_leader(unsigned partition);
+/* Returns the term since which the partition is known to have moved only by clean handovers. */
+uint64_t member_file_lossless_term(unsigned partition);
 
 /* Returns true if the directory was started with a node-id. Blocks on the disk. */
 bool member_file_exists(const struct supervisor *sup);
