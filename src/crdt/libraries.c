@@ -6,6 +6,7 @@
 #include "libraries.h"
 
 #include "bulkhead/crdt/library.h"
+#include "bulkhead/store/catalog.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
 #include "merge/transact.h"
@@ -60,6 +61,8 @@ static enum refusal merge(struct replica *r, void *arg)
 	const struct library_notice *n = arg;
 	const struct library *old = libraries_find(r->sh, n->name.ptr, n->name.len);
 	replicated_begin_version_3(r->sh);
+	if (catalog_kind_of(n->name.ptr, n->name.len) != CATALOG_NONE)
+		replicated_begin_version_4(r->sh);
 	if (n->state.is_present)
 		libraries_put(r->sh, (uint32_t)n->name.len, n->code_len, n->functions, n->data.ptr,
 			      n->data.len);

@@ -595,6 +595,10 @@ static enum dispatch_result schedule(struct client *c, struct call *call)
 	if (!pipeline_admits(c, cmd, argc, argv, call->message_shards, &grouping))
 		return DISPATCH_WAIT;
 	call->grouping = grouping;
+	if (call->admission == ADMIT_INDEXING) {
+		c->waits_for = WAIT_FOR_INDEXING;
+		return DISPATCH_PARK;
+	}
 	if (call->admission == ADMIT_EVICTING) {
 		c->waits_for = WAIT_FOR_EVICTION;
 		return DISPATCH_PARK;

@@ -222,6 +222,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/shards.h \
 	src/proxy/routing/sources.c \
 	src/proxy/routing/sources.h \
+	src/proxy/routing/throttle.c \
+	src/proxy/routing/throttle.h \
 	src/proxy/routing/undeclared.c \
 	src/proxy/routing/undeclared.h \
 	src/proxy/routing/used.c \

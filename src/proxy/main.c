@@ -85,6 +85,7 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "routing/throttle.h"
 #include "sentinel/events.h"
 #include "session/ending.h"
 #include "session/move.h"
@@ -385,6 +386,8 @@ static void turn(void)
 	any = any || !list_empty(&proxy.parked[WAIT_FOR_MOVE]);
 	invalid_step();
 	push_step();
+	if (throttle_step())
+		client_resume_parked(WAIT_FOR_INDEXING);
 	any = again_step() || any;
 	for (uint64_t shards = blocked_step(); shards != 0; shards &= shards - 1)
 		client_resume_parked((unsigned)__builtin_ctzll(shards));

@@ -74,7 +74,7 @@ static bool may_be_member(const struct client *c, const struct command *cmd, uin
 	if (cmd->shard_command)
 		return !proxy.may_redirect;
 	return cmd->where != RUN_PROXY && cmd->where != RUN_ALL &&
-	       !budget_awaits_release(cmd->flags);
+	       !(cmd->traits & TRAIT_RUNS_IN_STEPS) && !budget_awaits_release(cmd->flags);
 }
 
 bool pipeline_asks_only_shard(const struct client *c, const struct command *cmd)

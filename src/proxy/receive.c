@@ -70,6 +70,10 @@ static void end_part(struct pending *p, unsigned shard, bool is_error)
 
 static void take_part(struct pending *p, unsigned shard, const void *bytes, size_t n, bool is_error)
 {
+	if (p->again && again_takes_step(p, bytes, n)) {
+		end_part(p, shard, false);
+		return;
+	}
 	if (pending_pass_through(p, bytes, n))
 		return;
 	buf_append(pending_part_begin(p, shard), bytes, n);

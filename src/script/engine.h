@@ -136,9 +136,6 @@ bool script_read_numkeys(struct exec *x, const char *not_int, uint32_t *ret);
  */
 bool script_prepare(struct exec *x, uint32_t flags, bool is_read_only);
 
-/* Runs a command of rows RUN_ALL on every shard, as part of x. False: it failed, and x is aborted
- * with its error. */
-bool script_put_everywhere(struct exec *x, uint16_t command, uint32_t argc, const struct arg *argv);
 struct arg script_word(const char *word);
 
 /* library.c: pushes the function of the library, loading it if this state does not know it. Raises

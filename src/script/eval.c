@@ -9,6 +9,7 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/command/script_store.h"
+#include "bulkhead/command/run.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/script/sandbox.h"
 #include "bulkhead/store/arena.h"
@@ -273,7 +274,7 @@ void script_run_load(struct exec *x)
 	    !get_compiled(x, sha, text->ptr, text->len))
 		return;
 	const struct arg argv[] = { script_word("shard_script_put"), script_word("keep"), *text };
-	if (!script_put_everywhere(x, COMMAND_shard_script_put, 3, argv))
+	if (!command_run_or_abort(x, COMMAND_shard_script_put, 3, argv))
 		return;
 	num_format_hex(name, sha, HASH_SHA1_SIZE);
 	resp_write_bulk(x->reply, name, SHA_TEXT);

@@ -431,25 +431,6 @@ struct arg script_word(const char *word)
 	return (struct arg){ (const uint8_t *)word, (uint32_t)strlen(word) };
 }
 
-bool script_put_everywhere(struct exec *x, uint16_t command, uint32_t argc, const struct arg *argv)
-{
-	char text[SCRIPT_ERROR_MAX];
-	struct buf reply = { 0 };
-	struct exec y = *x;
-	y.cmd = &command_table[command];
-	y.argc = argc;
-	y.argv = argv;
-	y.reply = &reply;
-	command_run(x, &y, RUN_BY_KEYS);
-	bool is_done = !y.is_error && !y.is_aborted && !y.is_foreign;
-	size_t n = reply.len > 3 ? reply.len - 3 : 0; /* without '-' and CR LF */
-	snprintf(text, sizeof(text), "%.*s", (int)n, n > 0 ? reply.data + 1 : "");
-	buf_free(&reply);
-	if (!is_done)
-		exec_abort(x, n > 0 ? text : "ERR another shard was lost");
-	return is_done;
-}
-
 static bool is_word(const struct arg *a, const char *word)
 {
 	return a->len == strlen(word) && strncasecmp((const char *)a->ptr, word, a->len) == 0;
@@ -578,7 +559,7 @@ static bool put(struct exec *x, const struct script_line *line, const struct arg
 	const struct arg argv[] = { script_word("shard_function_put"),
 				    { (const uint8_t *)&h, sizeof(h) },
 				    { (const uint8_t *)data.data, (uint32_t)data.len } };
-	bool is_done = script_put_everywhere(x, COMMAND_shard_function_put, 3, argv);
+	bool is_done = command_run_or_abort(x, COMMAND_shard_function_put, 3, argv);
 	buf_free(&data);
 	return is_done;
 }
@@ -656,7 +637,7 @@ static enum policy policy_of(const struct exec *x)
 static bool flush_everywhere(struct exec *x)
 {
 	const struct arg argv[] = { script_word("function"), script_word("flush") };
-	return script_put_everywhere(x, COMMAND_function_flush, 2, argv);
+	return command_run_or_abort(x, COMMAND_function_flush, 2, argv);
 }
 
 /* What went before is undone with the rest. */

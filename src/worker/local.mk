@@ -1,7 +1,7 @@
 # worker: owns one shard and executes its commands. It must never link the network modules.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/worker/libworker.a
-WORKER_LIBS = src/worker/libworker.a src/info/libinfo.a src/feed/libfeed.a $(REDIS_CLUSTER_LIBS) src/crdt/libcrdt.a $(SCRIPT_LIBS) $(LOG_LIBS) src/net/libnet.a $(SANDBOX_LIBS) $(EV_LIBS)
+WORKER_LIBS = src/worker/libworker.a src/changes/libchanges.a src/schema/libschema.a src/info/libinfo.a src/feed/libfeed.a $(REDIS_CLUSTER_LIBS) src/crdt/libcrdt.a $(SCRIPT_LIBS) $(LOG_LIBS) src/net/libnet.a $(SANDBOX_LIBS) $(EV_LIBS)
 WORKER_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/worker
 src_worker_libworker_a_SOURCES = \
 	src/worker/attach.c \
@@ -75,6 +75,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/feed_host.h \
 	src/worker/request/hold.c \
 	src/worker/request/hold.h \
+	src/worker/request/index_commands.c \
+	src/worker/request/index_commands.h \
 	src/worker/request/link_set.c \
 	src/worker/request/link_set.h \
 	src/worker/request/links.c \
@@ -93,6 +95,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/rules.h \
 	src/worker/request/script.c \
 	src/worker/request/script.h \
+	src/worker/request/search_host.c \
+	src/worker/request/search_host.h \
 	src/worker/request/serve.c \
 	src/worker/request/serve.h \
 	src/worker/request/steps.c \

@@ -27,6 +27,7 @@
 #include "request/messages.h"
 #include "request/ownership.h"
 #include "request/script.h"
+#include "request/search_host.h"
 #include "request/serve.h"
 #include "successor.h"
 #include "verify.h"
@@ -100,6 +101,7 @@ static void start_cold(struct worker *w)
 {
 	const uint64_t keys = shardpage_sum(w->page, w->page->keys);
 	w->page->state = SHARD_LOADING;
+	w->page->search.session = 0; /* the recovered data may differ from what was indexed */
 	w->shard.arena = NULL;
 	if (!page_is_usable(w->page)) {
 		start_page(w);
@@ -205,6 +207,7 @@ void worker_take_over(struct worker *w)
 		ownership_refresh();
 	log_attach(w);
 	feed_host_start(w);
+	search_host_start(w);
 	replication_start(w);
 	blob_count(w);
 	messages_start(w);

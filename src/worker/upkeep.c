@@ -23,6 +23,7 @@
 #include "crossshard/order.h"
 #include "memory/room.h"
 #include "request/feed_host.h"
+#include "request/search_host.h"
 #include "request/link_set.h"
 #include "scheduling.h"
 #include "upkeep.h"
@@ -128,6 +129,7 @@ static void tick(void *arg)
 	links_tick(w);
 	log_tick(w);
 	feed_host_tick();
+	search_host_tick(w);
 	saver_tick(w);
 	defragger_tick(w);
 	scheduling_tick();

@@ -1,11 +1,12 @@
 /* Keeps indexes current with the shards, and loads the content of hits (ADR 130). Search process.
- * One thread at a time, except for changes_read(). Nothing blocks, and callbacks must not call back.
+ * One thread at a time, except for changes_read(). Nothing blocks, and callbacks must not call
+ * back.
  *
  * A cut is a point in the order of all transactions. Its number grows and is never 0. A request:
  *
  *   1. takes changes_mark(), and waits until changes_last_cut() has reached that;
  *   2. resolves its index with changes_find();
- *   3. matches while the index is exactly at some boundary from the mark on, and is not being scanned;
+ *   3. matches while the index is exactly at a boundary from the mark on, and not being scanned;
  *   4. gets each hit's content as of that boundary, from changes_read() or else changes_load().
  *
  * After CHANGES_STALE it calls changes_pin(), and starts again.

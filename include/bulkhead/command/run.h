@@ -23,6 +23,10 @@ enum { RUN_BY_KEYS = 255 };
  * y->is_foreign. */
 void command_run(struct exec *x, struct exec *y, unsigned shard);
 
+/* Runs a command as a part of x, and discards its reply. If it fails, aborts x with its error and
+ * returns false. */
+bool command_run_or_abort(struct exec *x, uint16_t command, uint32_t argc, const struct arg *argv);
+
 /* Has another shard run `y`; its reply is the reply, be it an error. False, with y->is_aborted: it
  * cannot be told what has become of it. */
 bool command_ship(struct exec *y, unsigned shard, bool as_home);

@@ -22,7 +22,7 @@ struct catalog_head {
 	uint64_t lineage; /* random; FT.ALTER keeps it */
 	/* SKIPINITIALSCAN: scans ignore keys whose stamp is below this. */
 	uint64_t first_stamp;
-	/* The same for fields that FT.ALTER has added: 8 bytes for each of the first names of the
+	/* The same for fields that FT.ALTER has added: 8 bytes for each of the last names of the
 	 * schema's selection. */
 	uint64_t stamp_count;
 };

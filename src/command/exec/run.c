@@ -1,6 +1,8 @@
 /* Where a command of a transaction runs: see the header. */
 #include "bulkhead/command/run.h"
 
+#include <stdio.h>
+
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
@@ -348,6 +350,25 @@ void command_run(struct exec *x, struct exec *y, unsigned shard)
 			exec_catch_up(y);
 		break;
 	}
+}
+
+bool command_run_or_abort(struct exec *x, uint16_t command, uint32_t argc, const struct arg *argv)
+{
+	char text[512];
+	struct buf reply = { 0 };
+	struct exec y = *x;
+	y.cmd = &command_table[command];
+	y.argc = argc;
+	y.argv = argv;
+	y.reply = &reply;
+	command_run(x, &y, RUN_BY_KEYS);
+	bool is_done = !y.is_error && !y.is_aborted && !y.is_foreign;
+	size_t n = reply.len > 3 ? reply.len - 3 : 0; /* without '-' and CR LF */
+	snprintf(text, sizeof(text), "%.*s", (int)n, n > 0 ? reply.data + 1 : "");
+	buf_free(&reply);
+	if (!is_done)
+		exec_abort(x, n > 0 ? text : "ERR another shard was lost");
+	return is_done;
 }
 
 void command_count(struct exec *y, uint64_t begin_ns)

@@ -129,6 +129,19 @@ static bool fits_set(const struct shard *sh, const struct arg *data, uint32_t na
 	return bytes <= LIBRARY_SET_BYTES_MAX;
 }
 
+/* Makes gossip refuse older nodes, and puts later writes after the stamps of SKIPINITIALSCAN. */
+static void prepare_for_index(struct shard *sh, const struct catalog_entry *entry)
+{
+	uint64_t stamp = entry->head.first_stamp;
+	if (replicated_membership(sh) != 0) {
+		replicated_begin_version_3(sh);
+		replicated_begin_version_4(sh);
+	}
+	if (entry->head.stamp_count > 0)
+		memcpy(&stamp, entry->text.ptr - sizeof(stamp), sizeof(stamp));
+	tx_stamp_seen(sh, stamp);
+}
+
 void run_shard_function_put(struct exec *x)
 {
 	const struct arg *data = &x->argv[2];
@@ -158,6 +171,10 @@ void run_shard_function_put(struct exec *x)
 	}
 	if (!exec_may_store(x, data->len, 1))
 		return;
+	struct catalog_entry entry;
+	if (catalog_decode((struct arg){ data->ptr, h.name_len },
+			   (struct arg){ data->ptr + h.name_len, h.code_len }, &entry))
+		prepare_for_index(x->sh, &entry);
 	libraries_put(x->sh, h.name_len, h.code_len, h.functions, data->ptr, data->len);
 	raise_version(x->sh, data->ptr, h.name_len, false);
 	resp_write_ok(x->reply);

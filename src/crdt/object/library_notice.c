@@ -1,7 +1,7 @@
 /* The encoding of crdt/library.h. */
 #include "bulkhead/crdt/library.h"
 
-#include "bulkhead/store/scripts.h"
+#include "bulkhead/store/catalog.h"
 
 void library_notice_put(struct buf *out, const struct library_notice *notice)
 {
@@ -23,8 +23,9 @@ static bool read_body(struct wire *in, struct library_notice *n)
 	n->code_len = (uint32_t)code_len;
 	n->functions = (uint32_t)functions;
 	n->data = wire_take(in, in->left);
-	if (code_len > SCRIPT_BYTES_MAX || functions == 0 || functions > FUNCTIONS_MAX ||
-	    n->data.len > LIBRARY_REPLICATED_BYTES_MAX ||
+	const bool is_of_search = catalog_kind_of(n->name.ptr, n->name.len) != CATALOG_NONE;
+	if (code_len > SCRIPT_BYTES_MAX || (functions == 0) != is_of_search ||
+	    functions > FUNCTIONS_MAX || n->data.len > LIBRARY_REPLICATED_BYTES_MAX ||
 	    !library_is_valid((uint32_t)n->name.len, n->code_len, n->functions, n->data.ptr,
 			      n->data.len))
 		return false;

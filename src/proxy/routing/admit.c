@@ -2,6 +2,7 @@
 
 #include "bulkhead/redis_cluster/min_replicas.h"
 #include "budget.h"
+#include "routing/throttle.h"
 #include "session/pause.h"
 #include "session/replicaof.h"
 
@@ -31,7 +32,7 @@ static bool may_take_memory(uint32_t flags)
 bool admit_is_open(void)
 {
 	return !replicaof_refuses_writes() && proxy.settings.min_replicas_to_write == 0 &&
-	       !pause_holds(CMD_WRITE) && !budget_awaits_eviction();
+	       !pause_holds(CMD_WRITE) && !budget_awaits_eviction() && !throttle_is_on();
 }
 
 enum admission admit(const struct admit_request *r)
@@ -45,5 +46,5 @@ enum admission admit(const struct admit_request *r)
 		return ADMIT_PAUSED;
 	if (may_take_memory(r->flags) && budget_awaits_eviction())
 		return ADMIT_EVICTING;
-	return ADMIT_RUN;
+	return throttle_holds(r) ? ADMIT_INDEXING : ADMIT_RUN;
 }

@@ -13,6 +13,7 @@ enum admission {
 	ADMIT_NO_REPLICAS, /* refused: min-replicas-to-write */
 	ADMIT_PAUSED,      /* held: CLIENT PAUSE, MIGRATE or a shutdown */
 	ADMIT_EVICTING,    /* held: a full cache makes room first */
+	ADMIT_INDEXING,    /* held: the search process catches up first */
 };
 
 typedef void (*admit_visit_fn)(const struct command *cmd, uint32_t argc, const struct arg *argv,

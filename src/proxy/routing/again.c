@@ -197,6 +197,7 @@ static bool try(struct again *a)
 		return refuse(p, ERR_NO_REPLICAS);
 	case ADMIT_PAUSED:
 	case ADMIT_EVICTING:
+	case ADMIT_INDEXING:
 		return hold(a);
 	case ADMIT_RUN:
 		break;
@@ -293,6 +294,17 @@ bool again_begin(struct pending *p)
 			a->head.slow_attempts++;
 	}
 	(void)try(a);
+	return true;
+}
+
+bool again_takes_step(struct pending *p, const char *reply, size_t len)
+{
+	const struct command *cmd = &command_table[p->command];
+	if (!(cmd->traits & TRAIT_RUNS_IN_STEPS) || len == 0 || reply[0] != ':')
+		return false;
+	(void)again_change(p, 0, reply, (uint32_t)len);
+	p->again->until_ms = proxy.mono_ms + PATIENCE_MS;
+	p->wants_again = true;
 	return true;
 }
 
@@ -425,6 +437,9 @@ void again_keep_for_slowlog(struct pending *p)
 	if (!p->again || p->line.len > 0 || slow < 0 || p->usec < (uint64_t)slow)
 		return;
 	struct arg *argv = again_args(p, &argc);
+	const char *name = command_table[p->command].name;
+	if (command_table[p->command].traits & TRAIT_RUNS_IN_STEPS)
+		argv[0] = (struct arg){ (const uint8_t *)name, (uint32_t)strlen(name) };
 	argc -= (p->again->head.flags & REQUEST_HAS_RULES) != 0;
 	slowlog_keep(p, &command_table[p->command], argc, argv);
 	mem_free(argv);

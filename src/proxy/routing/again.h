@@ -30,6 +30,8 @@ void again_keep(struct pending *p, const struct request_head *head, uint32_t fla
 /* All parts have answered and the shard that ran the command has undone it. False: it has been
  * tried for too long, or nobody waits for it and it cannot write. */
 bool again_begin(struct pending *p);
+/* Returns true if the reply only ends a step (TRAIT_RUNS_IN_STEPS), and prepares the next one. */
+bool again_takes_step(struct pending *p, const char *reply, size_t len);
 /* The attempt has needed another shard after `usec`: that of `key`, or all if it is empty. Chooses
  * the shards for again_begin(). */
 void again_widen(struct pending *p, const struct arg *key, uint32_t usec);

@@ -109,7 +109,7 @@ static uint16_t request_flags(const struct client *c)
  * worker, so the rules of a restricted user go with them, as one more argument. */
 static bool needs_rules(const struct client *c, uint32_t flags)
 {
-	return (c->flags & CLIENT_RESTRICTED) && (flags & CMD_SCRIPT);
+	return (c->flags & CLIENT_RESTRICTED) && (flags & (CMD_SCRIPT | CMD_NEEDS_RULES));
 }
 
 static void draft_rules(struct draft *d, const struct client *c)
@@ -246,6 +246,7 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 	}
 	/* A script or SCAN may reach other shards, and then all of them have to take part. */
 	bool may_spread = ((flags & CMD_SCRIPT) || cmd->where == RUN_SCAN) && proxy.shard_count > 1;
+	may_spread |= (cmd->traits & TRAIT_RUNS_IN_STEPS) != 0; /* it is sent again too */
 	if (group_wants(c, 1ull << shard, may_spread && !is_confined))
 		return route_member(c, cmd, flags, &d, 1ull << shard);
 	bool may_wait = blocked_may_wait(cmd, argc, argv);

@@ -32,6 +32,9 @@ typedef enum read_result (*reader_match_fn)(const void *item, void *arg);
 /* The caller has checked that `d` itself may be loaded. */
 enum read_result reader_find(const struct arena_view *view, const struct dict *d, uint64_t hash,
 			     reader_match_fn match, void *arg);
+/* Passes every item to `match`, with the same results. A large table gives READ_ASK. */
+enum read_result reader_each(const struct arena_view *view, const struct dict *d,
+			     reader_match_fn match, void *arg);
 
 /* ---- reader_collection.c; `dict` is the offset of a dict in the value's root ---- */
 

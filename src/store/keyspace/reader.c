@@ -240,6 +240,30 @@ enum read_result reader_find(const struct arena_view *view, const struct dict *d
 	return READ_ASK;
 }
 
+enum read_result reader_each(const struct arena_view *view, const struct dict *d,
+			     reader_match_fn match, void *arg)
+{
+	const uint32_t level = LOAD(d->level);
+	if (level > DICT_LEVEL_MAX)
+		return READ_ASK;
+	const uint64_t buckets = (1ull << level) + LOAD(d->split);
+	for (uint64_t index = 0, steps = buckets; index < buckets; index++) {
+		struct dict_bucket own = { .is_chained = true };
+		for (const struct dict_bucket *b = find_bucket(view, d, index); own.is_chained;
+		     b = dict_item_near(&own, DICT_CHAIN_SLOT, b)) {
+			if (steps++ > 2 * STEPS_MAX || !load_bucket(view, b, &own))
+				return READ_ASK;
+			for (uint64_t m = dict_used(&own); m != 0; m &= m - 1) {
+				const enum read_result result =
+					match(dict_item_near(&own, dict_slot(m), b), arg);
+				if (result != READ_ABSENT)
+					return result;
+			}
+		}
+	}
+	return READ_ABSENT;
+}
+
 const struct keyspace_root *reader_root(const struct arena_view *view)
 {
 	if (LOAD(view->arena->magic) != ARENA_MAGIC)

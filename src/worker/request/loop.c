@@ -14,6 +14,7 @@
 #include "request/links.h"
 #include "request/messages.h"
 #include "request/publish.h"
+#include "request/search_host.h"
 #include "request/serve.h"
 #include "wal/log.h"
 #include "worker.h"
@@ -202,6 +203,7 @@ bool serve_turn(struct worker *w)
 	log_turn(w);
 	ring_bells(w);
 	replication_flush(w);
+	search_host_turn(w);
 	w->next_link++;
 	w->blocked_turns = blocked && done == 0 ? w->blocked_turns + 1 : 0;
 	w->page->stats.batch_max =

@@ -161,6 +161,11 @@ static bool is_replica(void)
 	return !partset_equals(&writable, &all);
 }
 
+bool ownership_may_write_all(void)
+{
+	return worker == NULL || (cluster_mode(&worker->settings).has_all_keys && !is_replica());
+}
+
 /* Without cluster mode a replica runs scripts, and refuses the writes that they call. */
 static bool replica_refuses(struct exec *x)
 {

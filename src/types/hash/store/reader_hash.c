@@ -28,6 +28,46 @@ static enum read_result match_field(const void *item, void *arg)
 	return reader_equal(s->value->bytes - s->len, s->name, s->len) ? READ_FOUND : READ_ABSENT;
 }
 
+struct field_walk {
+	const struct arena_view *view;
+	read_field_fn visit;
+	void *arg;
+};
+
+static enum read_result visit_field(const void *item, void *walk)
+{
+	const struct hash_field *f = item;
+	const struct field_walk *w = walk;
+	if (!reader_may_load(w->view, f, sizeof(*f)))
+		return READ_ASK;
+	const uint32_t word = LOAD(f->value_len);
+	struct read_text name = { .len = LOAD(f->field_len) }, value = { .len = word & ~FIELD_TTL };
+	const uint64_t bytes = hash_field_bytes(name.len, value.len, (word & FIELD_TTL) != 0);
+	if (!reader_may_load(w->view, f, bytes))
+		return READ_ASK;
+	value.bytes = (const uint8_t *)f + bytes - value.len;
+	name.bytes = value.bytes - name.len;
+	return w->visit(&name, &value, w->arg) ? READ_ABSENT : READ_ASK;
+}
+
+bool arena_read_fields(const struct read_collection *c, read_field_fn visit, void *arg)
+{
+	const struct read_entry *e = c->entry;
+	if (e->encoding == ENCODING_HASHTABLE) {
+		const struct hash_table *t = e->block;
+		struct field_walk w = { e->view, visit, arg };
+		return reader_may_load(e->view, t, sizeof(*t)) &&
+		       reader_each(e->view, &t->fields, visit_field, &w) == READ_ABSENT;
+	}
+	struct read_text name, value;
+	enum read_result result;
+	for (uint32_t at = 0; (result = arena_read_next(c, &at, &name)) == READ_FOUND;) {
+		if (arena_read_next(c, &at, &value) != READ_FOUND || !visit(&name, &value, arg))
+			return false;
+	}
+	return result == READ_ABSENT;
+}
+
 enum read_result arena_read_field(const struct read_collection *c, const uint8_t *name,
 				  uint32_t len, struct read_text *ret)
 {

@@ -1,0 +1,33 @@
+/* Tells a proxy which keys may be indexed. A wrong answer only changes whose writes are throttled,
+ * so the filter needs no lock. */
+#ifndef BULKHEAD_CHANGES_PREFIX_FILTER_H
+#define BULKHEAD_CHANGES_PREFIX_FILTER_H
+
+#include <stdbool.h>
+
+#include "bulkhead/base/arg.h"
+#include "bulkhead/base/hash.h"
+#include "bulkhead/ipc/changes.h"
+
+static inline void prefix_filter_add(struct prefix_filter *f, struct arg prefix)
+{
+	const unsigned len = prefix.len < 63 ? prefix.len : 63;
+	const uint64_t bit = hash_xxh3(prefix.ptr, len) % CHANGES_FILTER_BITS;
+	f->lengths |= 1ull << len;
+	f->bits[bit / 64] |= 1ull << bit % 64;
+}
+
+static inline bool prefix_filter_covers(const struct prefix_filter *f, struct arg key)
+{
+	for (uint64_t left = f->lengths; left != 0; left &= left - 1) {
+		const unsigned len = (unsigned)__builtin_ctzll(left);
+		if (len > key.len)
+			break;
+		const uint64_t bit = hash_xxh3(key.ptr, len) % CHANGES_FILTER_BITS;
+		if (f->bits[bit / 64] >> bit % 64 & 1)
+			return true;
+	}
+	return false;
+}
+
+#endif

@@ -1,0 +1,272 @@
+/* The indexes and aliases, and the progress of their scans.
+ *
+ * Shard 0 decides what exists. The others may differ for a moment, because each merges a peer's
+ * definitions on its own. An index is complete once every shard has scanned it, and has noted its
+ * changes ever since the scan began there.
+ */
+#include <stdlib.h>
+
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "reader/reader-local.h"
+
+static int compare_ids(const void *a, const void *b)
+{
+	const struct followed *const *x = a, *const *y = b;
+	return ((*x)->id > (*y)->id) - ((*x)->id < (*y)->id);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+	const struct followed *const *x = a, *const *y = b;
+	const int order = (int)(*x)->entry.kind - (int)(*y)->entry.kind;
+	return order != 0 ? order : word_compare((*x)->entry.name, (*y)->entry.name);
+}
+
+static struct followed *search(struct followed *const *all, size_t count,
+			       const struct followed *key,
+			       int (*compare)(const void *, const void *))
+{
+	struct followed **at =
+		count > 0 ? bsearch(&key, all, count, sizeof(void *), compare) : NULL;
+	return at != NULL ? *at : NULL;
+}
+
+struct followed *reader_find(const struct changes_reader *r, uint64_t id)
+{
+	return search(r->by_id, r->count, &(struct followed){ .id = id }, compare_ids);
+}
+
+static struct followed *find_name(const struct changes_reader *r, enum catalog_kind kind,
+				  struct arg name)
+{
+	const struct followed key = { .entry = { .kind = kind, .name = name } };
+	return search(r->by_name, r->count, &key, compare_names);
+}
+
+void *changes_find(const struct changes_reader *r, struct arg name)
+{
+	const struct followed *f = find_name(r, CATALOG_INDEX, name);
+	const struct followed *alias = f == NULL ? find_name(r, CATALOG_ALIAS, name) : NULL;
+	if (alias != NULL)
+		f = find_name(r, CATALOG_INDEX, alias->entry.text);
+	return f != NULL ? f->index : NULL;
+}
+
+static struct followed *find_index(const struct changes_reader *r, const void *index)
+{
+	for (size_t i = 0; i < r->count; i++) {
+		if (r->by_id[i]->index == index)
+			return r->by_id[i];
+	}
+	return NULL;
+}
+
+/* ---- scans ---- */
+
+void reader_begin_scan(struct changes_reader *r, struct followed *f)
+{
+	if (f == NULL || f->index == NULL)
+		return;
+	r->scanning += f->unscanned == 0;
+	f->unscanned = all_shards(r);
+	f->asked = 0;
+	for (unsigned i = 0; i < r->shards; i++)
+		f->cursor[i] = first_cursor(i, r->shards);
+	r->host.scan_begin(r->host.arg, f->index);
+}
+
+void changes_rescan(struct changes_reader *r, void *index)
+{
+	reader_begin_scan(r, find_index(r, index));
+}
+
+double changes_scanned(const struct changes_reader *r, const void *index)
+{
+	const struct followed *f = r->scanning > 0 ? find_index(r, index) : NULL;
+	uint64_t partitions = 0;
+	if (f == NULL)
+		return 1;
+	for (unsigned i = 0; i < r->shards; i++)
+		partitions += (f->cursor[i] - first_cursor(i, r->shards)) >> CURSOR_PARTITION_SHIFT;
+	return (double)partitions / BH_PARTITIONS;
+}
+
+static bool needs_scan(const struct followed *f, unsigned shard)
+{
+	return (f->unscanned & f->known) >> shard & 1;
+}
+
+const struct followed *reader_next_scan(const struct changes_reader *r, struct worker_link *l)
+{
+	for (size_t i = 0; r->scanning > 0 && i < r->count; i++, l->next_scan++) {
+		const struct followed *f = r->by_id[l->next_scan % r->count];
+		if (needs_scan(f, l->shard))
+			return f;
+	}
+	return NULL;
+}
+
+/* Indexes with the same cursor share the walk, as all do after a restart. */
+void reader_request_scan(struct changes_reader *r, struct worker_link *l)
+{
+	const struct followed *first = reader_next_scan(r, l);
+	const uint64_t cursor = first != NULL ? first->cursor[l->shard] : 0;
+	wire_put_u64(&l->out, cursor);
+	l->next_scan++;
+	for (size_t i = 0; r->scanning > 0 && i < r->count; i++) {
+		struct followed *f = r->by_id[i];
+		f->asked &= ~(1ull << l->shard);
+		if (needs_scan(f, l->shard) && f->cursor[l->shard] == cursor) {
+			f->asked |= 1ull << l->shard;
+			wire_put_u64(&l->out, f->id);
+		}
+	}
+}
+
+void reader_advance_scan(struct changes_reader *r, unsigned shard, uint64_t cursor)
+{
+	for (size_t i = 0; r->scanning > 0 && i < r->count; i++) {
+		struct followed *f = r->by_id[i];
+		if (!(f->asked >> shard & 1))
+			continue;
+		f->asked &= ~(1ull << shard);
+		f->cursor[shard] = cursor;
+		if (cursor == first_cursor(shard + 1, r->shards))
+			f->unscanned &= ~(1ull << shard);
+		if (f->unscanned != 0)
+			continue;
+		r->scanning--;
+		r->is_at_cut = false;
+		r->host.scan_end(r->host.arg, f->index);
+		(void)reader_want_cut(r);
+	}
+}
+
+/* ---- definitions ---- */
+
+static struct followed *create(const struct changes_reader *r, uint64_t id, struct arg name,
+			       struct arg code)
+{
+	struct followed *f = mem_calloc(1, sizeof(*f) + r->shards * sizeof(f->cursor[0]));
+	struct search_error error;
+	f->id = id;
+	buf_append(&f->bytes, name.ptr, name.len);
+	buf_append(&f->bytes, code.ptr, code.len);
+	name.ptr = slice_of_buf(&f->bytes).ptr;
+	code.ptr = name.ptr + name.len;
+	if (!catalog_decode(name, code, &f->entry) || f->entry.kind != CATALOG_INDEX)
+		return f;
+	f->schema = schema_load(f->entry.text, &error);
+	if (f->schema == NULL)
+		log_error("cannot read index '%.*s': %s; drop it and create it again",
+			  WORD_PRINT(f->entry.name), error.text);
+	return f;
+}
+
+static void destroy(struct changes_reader *r, struct followed *f)
+{
+	r->scanning -= f->unscanned != 0;
+	schema_release(f->schema);
+	buf_free(&f->bytes);
+	mem_free(f);
+}
+
+/* Takes over the host's index, if the definition comes from FT.ALTER. */
+static void inherit(struct changes_reader *r, struct followed *f)
+{
+	struct followed *old = find_name(r, CATALOG_INDEX, f->entry.name);
+	if (f->schema == NULL || old == NULL || old->index == NULL ||
+	    old->entry.head.lineage != f->entry.head.lineage ||
+	    !schema_extends(f->schema, old->schema))
+		return;
+	f->index = old->index;
+	old->index = NULL;
+	r->host.alter(r->host.arg, f->index, f->schema);
+	reader_begin_scan(r, f);
+}
+
+static void drop_unlisted(struct changes_reader *r)
+{
+	for (size_t i = 0; i < r->count; i++) {
+		struct followed *f = r->by_id[i];
+		if (f->is_listed)
+			continue;
+		if (f->index != NULL)
+			r->host.drop(r->host.arg, f->index);
+		destroy(r, f);
+	}
+	mem_free(r->by_id);
+	mem_free(r->by_name);
+}
+
+void reader_clear_catalog(struct changes_reader *r)
+{
+	for (size_t i = 0; i < r->count; i++)
+		r->by_id[i]->index = NULL; /* the host frees its own */
+	drop_unlisted(r);
+}
+
+static void replace_definitions(struct changes_reader *r, struct wire in)
+{
+	struct buf all = { 0 };
+	while (in.left > 0) {
+		const uint64_t id = wire_u64(&in);
+		const struct arg name = read_word(&in), code = read_word(&in);
+		struct followed *f = reader_find(r, id);
+		if (f == NULL) {
+			f = create(r, id, name, code);
+			inherit(r, f);
+		}
+		f->is_listed = true;
+		buf_append(&all, &f, sizeof(void *));
+	}
+	drop_unlisted(r);
+	r->count = all.len / sizeof(void *);
+	r->by_id = (void *)all.data;
+	r->by_name = mem_memdup(all.data, all.len);
+	qsort(r->by_name, r->count, sizeof(void *), compare_names);
+	for (size_t i = 0; i < r->count; i++) {
+		struct followed *f = r->by_id[i];
+		f->is_listed = false;
+		if (f->schema != NULL && f->index == NULL) {
+			f->index = r->host.add(r->host.arg, f->schema);
+			reader_begin_scan(r, f);
+		}
+	}
+}
+
+static void compare_shard(struct changes_reader *r, const struct worker_link *l)
+{
+	const uint64_t *ids = (const void *)l->catalog.data, bit = 1ull << l->shard;
+	const size_t count = l->catalog.len / sizeof(*ids);
+	for (size_t i = 0, at = 0; i < r->count; i++) {
+		struct followed *f = r->by_id[i];
+		while (at < count && ids[at] < f->id)
+			at++;
+		if (at < count && ids[at] == f->id) {
+			f->known |= bit;
+		} else if (f->known & bit) {
+			f->known &= ~bit;
+			reader_begin_scan(r, f);
+		}
+	}
+}
+
+void reader_apply_catalog(struct changes_reader *r, struct worker_link *l, struct slice record)
+{
+	buf_clear(&l->catalog);
+	for (struct wire in = wire_of(record); in.left > 0;) {
+		wire_put_u64(&l->catalog, wire_u64(&in));
+		(void)read_word(&in);
+		(void)read_word(&in);
+	}
+	r->is_at_cut = false;
+	if (l->shard != 0) {
+		compare_shard(r, l);
+		return;
+	}
+	replace_definitions(r, wire_of(record));
+	for (unsigned i = 0; i < r->shards; i++)
+		compare_shard(r, &r->links[i]);
+}

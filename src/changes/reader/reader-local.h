@@ -1,0 +1,103 @@
+#ifndef BULKHEAD_CHANGES_READER_READER_LOCAL_H
+#define BULKHEAD_CHANGES_READER_READER_LOCAL_H
+
+#include "bulkhead/base/list.h"
+#include "bulkhead/changes/reader.h"
+#include "bulkhead/store/catalog.h"
+#include "protocol.h"
+
+/* A definition that shard 0 has. The masks have a bit per shard. */
+struct followed {
+	uint64_t id;
+	struct catalog_entry entry; /* it points into `bytes` */
+	struct buf bytes;
+	struct schema *schema; /* NULL: an alias, or unreadable */
+	void *index;           /* the host's */
+	bool is_listed;
+	uint64_t known;     /* shards that note its changes */
+	uint64_t unscanned; /* 0: the scan has ended */
+	uint64_t asked;     /* shards whose FETCH continues its scan */
+	uint64_t cursor[];
+};
+
+struct worker_link {
+	unsigned shard;
+	int fd; /* -1: none */
+	bool awaits_room;
+	struct buf in, out;
+	struct buf batches; /* received, and not yet applied in full */
+	size_t applied;     /* bytes of the first one's records */
+	struct buf catalog; /* the ids of the shard's definitions */
+	bool is_fetching, has_news;
+	bool has_turn; /* it has not fetched since the last cut */
+	bool is_in_session;
+	uint64_t received, acknowledged; /* ring positions */
+	uint64_t goal;                   /* the ring's tail when a cut became wanted */
+	uint64_t retry_ms;
+	size_t next_scan; /* scans take turns */
+};
+
+/* The cut that has been requested. */
+struct open_cut {
+	uint64_t number; /* 0: none */
+	uint64_t missing_shards, deadline_ms;
+	bool is_confirmed;
+};
+
+struct changes_reader {
+	struct changes_host host;
+	const struct arena_view *views;
+	unsigned shards;
+	int epoll_fd;
+	uint64_t now_ms;
+
+	uint64_t clock; /* the last number of a session or cut */
+	uint64_t session, restarts;
+	uint64_t last_cut, wanted_cut, retry_ms;
+	bool is_at_cut; /* no event has followed the last boundary, except those of scans */
+	struct open_cut cut;
+
+	struct followed **by_id, **by_name;
+	size_t count, scanning;
+
+	struct changes_pin *pins;
+	uint64_t released_cut;
+	struct list loads;
+	uint64_t last_load;
+	struct worker_link links[];
+};
+
+static inline uint64_t all_shards(const struct changes_reader *r)
+{
+	return UINT64_MAX >> (64 - r->shards);
+}
+
+/* ---- cuts.c ---- */
+
+/* Returns the number of a cut that has not been requested yet, and has one made. */
+uint64_t reader_want_cut(struct changes_reader *r);
+/* Returns true if no shard should fetch, because a cut is open or can be requested next. */
+bool reader_is_cut_due(const struct changes_reader *r);
+/* Requests, completes or abandons the cut. */
+void reader_step_cut(struct changes_reader *r);
+void reader_abandon_cut(struct changes_reader *r);
+
+/* ---- catalog.c ---- */
+
+struct followed *reader_find(const struct changes_reader *r, uint64_t id);
+void reader_apply_catalog(struct changes_reader *r, struct worker_link *l, struct slice record);
+void reader_clear_catalog(struct changes_reader *r);
+void reader_begin_scan(struct changes_reader *r, struct followed *f);
+/* Returns the index whose scan should go on next on this shard, or NULL. */
+const struct followed *reader_next_scan(const struct changes_reader *r, struct worker_link *l);
+/* Appends the cursor and ids of a FETCH. */
+void reader_request_scan(struct changes_reader *r, struct worker_link *l);
+void reader_advance_scan(struct changes_reader *r, unsigned shard, uint64_t cursor);
+
+/* ---- content.c ---- */
+
+void reader_take_content(struct changes_reader *r, unsigned shard, struct wire *message);
+/* Ends the loads that wait for a worker that is gone. */
+void reader_fail_loads(struct changes_reader *r, unsigned shard);
+
+#endif

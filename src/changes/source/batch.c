@@ -1,0 +1,253 @@
+/* Turns changed and scanned keys into batches of records.
+ *
+ * A document is read when it is sent, so many writes to a key cost one. Nothing is forgotten before
+ * it has been acknowledged, and the search process holds the cursors of scans. A successor can
+ * therefore answer the same request again.
+ */
+#include "bulkhead/base/clock.h"
+#include "bulkhead/store/memory.h"
+#include "source/source-local.h"
+
+enum {
+	/* Work is counted in bytes. A FETCH takes a fraction of a millisecond. */
+	FETCH_WORK = 128 << 10,
+	CUT_WORK = 4 << 20,
+	CUT_DOUBLINGS_MAX = 5, /* for writers that cannot be throttled, such as peers */
+	RECORD_WORK = 256,
+	VISIT_WORK = 32,
+	UNCHECKED_BYTES = 1 << 20, /* a shorter document is sent even if memory is full */
+	DOCUMENT_BYTES_MAX = 256 << 20,
+	/* A key that takes this much work is sent once per period, and at cuts. */
+	COSTLY_WORK = 64 << 10,
+	COSTLY_PERIOD_MS = 1000,
+	COSTLY_KEYS = 256,
+	/* Writers are throttled only for so long after a batch, so a stopped reader holds none. */
+	LEASE_MS = 250,
+};
+
+struct batch {
+	struct source *s;
+	struct buf *out;
+	size_t begin;
+	struct batch_head head;
+	int64_t work; /* what is left */
+	uint64_t now_ms;
+};
+
+static struct costly_key {
+	uint64_t hash, due_ms;
+} costly_keys[COSTLY_KEYS];
+
+enum document_result source_write_document(const struct source *s, const struct projection *p,
+					   const struct projected_value *value, uint64_t bytes_max,
+					   struct buf *out)
+{
+	const size_t before = out->len, begin = wire_begin_section(out);
+	const uint64_t bytes = projection_write(p, value, UNCHECKED_BYTES, out);
+	if (bytes > UNCHECKED_BYTES) {
+		if (bytes > bytes_max || !memory_allows_heap(s->sh, bytes)) {
+			out->len = before;
+			return bytes > bytes_max ? DOCUMENT_TOO_LARGE : DOCUMENT_NO_MEMORY;
+		}
+		buf_reserve(out, bytes);
+		(void)projection_write(p, value, bytes, out);
+	}
+	wire_end_section(out, begin);
+	return DOCUMENT_WRITTEN;
+}
+
+uint64_t source_document_bytes_max(const struct source *s)
+{
+	const uint64_t share = source_bytes_max(s) * s->shards;
+	return share < DOCUMENT_BYTES_MAX ? share : DOCUMENT_BYTES_MAX;
+}
+
+static void write_record(struct batch *b, const struct definition *index, struct arg key,
+			 const struct projected_value *value)
+{
+	const size_t begin = b->out->len;
+	const bool exists = projection_fits(index->projection, value->entry);
+	enum document_result result = DOCUMENT_WRITTEN;
+	wire_put_u8(b->out, exists ? CHANGES_PUT : CHANGES_REMOVE);
+	wire_put_u64(b->out, index->id);
+	put_word(b->out, key);
+	if (exists) {
+		wire_put_u64(b->out, projection_deadline(value->entry));
+		result = source_write_document(b->s, index->projection, value,
+					       source_document_bytes_max(b->s), b->out);
+		b->work -= (int64_t)projection_cost(value->entry);
+	}
+	b->work -= RECORD_WORK + (int64_t)(b->out->len - begin);
+	if (result == DOCUMENT_TOO_LARGE) {
+		b->out->data[begin] = CHANGES_REFUSE;
+	} else if (result == DOCUMENT_NO_MEMORY) {
+		b->out->len = begin;
+		b->head.flags |= BATCH_IS_STALLED;
+	}
+}
+
+static bool may_continue(const struct batch *b)
+{
+	return b->work > 0 && !(b->head.flags & BATCH_IS_STALLED) &&
+	       b->out->len - b->begin < source_bytes_max(b->s);
+}
+
+/* ---- changes ---- */
+
+/* Returns false if the key has to wait for a later batch. */
+static bool write_change(struct batch *b, const struct key *k)
+{
+	struct costly_key *costly = &costly_keys[k->hash % COSTLY_KEYS];
+	const struct arg name = { k->ptr, k->len };
+	const int64_t work = b->work;
+	b->work -= VISIT_WORK;
+	if (b->head.cut == 0 && costly->hash == k->hash && b->now_ms < costly->due_ms)
+		return false;
+	const struct projected_value value = { .entry = keyspace_find(b->s->sh, 0, k) };
+	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++)
+		write_record(b, *at, name, &value);
+	if (work - b->work > COSTLY_WORK)
+		*costly = (struct costly_key){ k->hash, b->now_ms + COSTLY_PERIOD_MS };
+	return !(b->head.flags & BATCH_IS_STALLED);
+}
+
+/* Beyond the window, writers may add half of what the reader takes, so that it catches up. */
+static void throttle(const struct batch *b, uint64_t taken_bytes)
+{
+	struct source *s = b->s;
+	const uint64_t window_end = s->ring.sent + CHANGES_WINDOW_BYTES / s->shards;
+	if (b->now_ms >= s->lease_ms)
+		s->allowed_tail = s->words->tail;
+	s->allowed_tail += taken_bytes / 2;
+	s->allowed_tail = s->allowed_tail > window_end ? s->allowed_tail : window_end;
+	s->lease_ms = b->head.flags & BATCH_IS_STALLED ? 0 : b->now_ms + LEASE_MS;
+	const bool is_behind = (b->head.flags & BATCH_HAS_MORE) && s->words->tail > s->allowed_tail;
+	shard_usage_set(&s->words->throttled_until_ms, is_behind ? s->lease_ms : 0);
+}
+
+static void write_changes(struct batch *b)
+{
+	struct source *s = b->s;
+	const uint64_t first = s->ring.sent, end = s->words->tail;
+	while (s->ring.sent < end && may_continue(b)) {
+		const struct arg name = name_ring_next(&s->ring, &s->ring.sent);
+		struct key k;
+		key_init(&k, name.ptr, name.len);
+		if (!write_change(b, &k))
+			source_queue(s, &k);
+	}
+	if (s->ring.sent < end || (b->head.flags & BATCH_IS_STALLED))
+		b->head.flags |= BATCH_HAS_MORE;
+	throttle(b, s->ring.sent - first);
+}
+
+/* ---- scans ---- */
+
+static void scan_key(struct entry *e, void *batch)
+{
+	struct batch *b = batch;
+	struct arg name;
+	b->work -= VISIT_WORK;
+	if (!type_is_indexable((int)entry_type(e)))
+		return;
+	name.ptr = entry_key(e, &name.len);
+	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++) {
+		struct projected_value value = { .entry = e };
+		if ((*at)->is_scanned && definition_scans(&(*at)->entry, (*at)->projection, &value))
+			write_record(b, *at, name, &value);
+	}
+}
+
+static void mark_scanned(const struct source *s, struct wire ids, bool is_scanned)
+{
+	while (ids.left > 0) {
+		struct definition *index = indexes_find(&s->indexes, wire_u64(&ids));
+		if (index != NULL)
+			index->is_scanned = is_scanned;
+	}
+}
+
+static void scan(struct batch *b, struct wire ids)
+{
+	const struct source *s = b->s;
+	const unsigned next_shard = s->sh->index + 1;
+	const unsigned last_partition = partition_first(next_shard, s->shards) - 1;
+	mark_scanned(s, ids, true);
+	b->work = FETCH_WORK;
+	while (b->head.cursor < first_cursor(next_shard, s->shards) && may_continue(b)) {
+		const uint64_t next =
+			keyspace_scan(s->sh, 0, b->head.cursor, last_partition, scan_key, b);
+		b->work -= VISIT_WORK;
+		if (!(b->head.flags & BATCH_IS_STALLED))
+			b->head.cursor = next;
+	}
+	mark_scanned(s, ids, false);
+}
+
+/* ---- batches ---- */
+
+/* The reader gets every state of the table, so it knows when an index was not being followed. */
+static void write_catalog(struct source *s, struct buf *out)
+{
+	if (!s->has_sent_catalog)
+		indexes_write(&s->indexes, s->sh->index == 0, out);
+	s->has_sent_catalog = true;
+	if (!s->has_new_catalog)
+		return;
+	s->has_new_catalog = false;
+	if (indexes_refresh(&s->indexes, s->sh))
+		source_forget_versions(s);
+	indexes_write(&s->indexes, s->sh->index == 0, out);
+}
+
+static void write_batch(struct batch *b, struct wire scanned_ids)
+{
+	struct source *s = b->s;
+	b->begin = begin_message(b->out, CHANGES_BATCH);
+	b->now_ms = clock_mono_ms();
+	buf_append(b->out, &b->head, sizeof(b->head));
+	if (s->words->session == s->session) {
+		write_catalog(s, b->out);
+		write_changes(b);
+		if (scanned_ids.left > 0)
+			scan(b, scanned_ids);
+	}
+	if (s->words->session != s->session)
+		b->head.flags |= s->session > s->words->cut ? BATCH_IS_STALLED : BATCH_IS_LOST;
+	b->head.session = s->session;
+	b->head.position = s->ring.sent;
+	memcpy(b->out->data + b->begin + 1, &b->head, sizeof(b->head));
+	wire_end_section(b->out, b->begin);
+	s->seen_tail = s->words->tail;
+	s->has_sent_news = false;
+}
+
+void source_fetch(struct source *s, struct wire *request, struct buf *out)
+{
+	const uint64_t session = wire_u64(request), received = wire_u64(request);
+	struct batch b = { s, out, .head.cursor = wire_u64(request), .work = FETCH_WORK };
+	if (!wire_require(request, session != 0))
+		return;
+	s->session = session;
+	/* After a cold start, the definitions come from another shard. */
+	if (session > s->words->cut && s->sh->page->scripts_lost == 0)
+		source_begin_session(s, session);
+	name_ring_acknowledge(&s->ring, received);
+	write_batch(&b, *request);
+}
+
+void changes_source_cut(uint64_t cut, unsigned keep, struct buf *out)
+{
+	struct source *s = &changes_source;
+	struct batch b = { s, out, .head.cut = cut, .work = (int64_t)CUT_WORK << s->failed_cuts };
+	if (s->session == 0 || cut <= s->session || cut <= s->words->cut)
+		return; /* the reader has abandoned it */
+	write_batch(&b, (struct wire){ 0 });
+	s->words->cut = cut;
+	if (b.head.flags != 0) {
+		s->failed_cuts += s->failed_cuts < CUT_DOUBLINGS_MAX;
+		return;
+	}
+	s->failed_cuts = 0;
+	versions_pin(&s->versions, cut, keep);
+}

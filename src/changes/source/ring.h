@@ -1,0 +1,25 @@
+/* The names of changed keys, in the shardpage:
+ *
+ *   head … sent, but not acknowledged … sent … waiting … tail
+ *
+ * One store publishes each change, so a successor finds the ring intact. */
+#ifndef BULKHEAD_CHANGES_SOURCE_RING_H
+#define BULKHEAD_CHANGES_SOURCE_RING_H
+
+#include "protocol.h"
+
+struct name_ring {
+	struct shardpage *page;
+	uint64_t sent;
+	uint64_t queued[CHANGES_VERSIONS]; /* by hash: position + 1 of the latest such name */
+};
+
+/* Adds the name, unless it is waiting already. Returns false if the ring would exceed the limit. */
+bool name_ring_push(struct name_ring *r, const struct key *k, uint64_t bytes_max);
+/* Returns the name at *position, which is before the tail, and advances. */
+struct arg name_ring_next(const struct name_ring *r, uint64_t *position);
+/* Frees the names that end at or before the position. */
+void name_ring_acknowledge(struct name_ring *r, uint64_t position);
+void name_ring_clear(struct name_ring *r);
+
+#endif

@@ -1,0 +1,172 @@
+/* Notes the changes to indexed keys, inside their transactions (model: tests/model/search.pml).
+ *
+ * Invariant: while a session lasts, every key whose document differs from the last one sent is
+ * waiting in the ring. A change that cannot be noted ends the session, and the search process then
+ * scans everything. Both happen before the commit, and so before any reply.
+ */
+#include "bulkhead/base/pools.h"
+#include "source/source-local.h"
+
+enum { BYTES_MIN = 1 << 20, BYTES_MAX = 1 << 30 };
+
+struct source changes_source;
+
+uint64_t source_bytes_max(const struct source *s)
+{
+	const uint64_t limit = pool_limit(POOL_SEARCH_COPIES, s->sh->node_part_bytes);
+	if (limit < BYTES_MIN)
+		return BYTES_MIN;
+	return limit < BYTES_MAX ? limit : BYTES_MAX;
+}
+
+static void note_time(const struct source *s, _Atomic uint64_t *changed_after)
+{
+	shard_usage_set(changed_after, s->words->cut);
+}
+
+void source_forget_versions(struct source *s)
+{
+	note_time(s, &s->words->changed_after);
+	for (unsigned i = 0; i < CHANGES_VERSIONS; i++)
+		note_time(s, &shardpage_changes(s->sh->page)->changed_after[i]);
+	versions_clear(&s->versions);
+}
+
+void source_queue(struct source *s, const struct key *k)
+{
+	if (!name_ring_push(&s->ring, k, source_bytes_max(s)))
+		s->words->session = 0;
+	else if (s->words->tail > s->allowed_tail)
+		shard_usage_set(&s->words->throttled_until_ms, s->lease_ms);
+}
+
+static void keep_version(struct source *s, const struct key *k, const struct entry *e)
+{
+	versions_keep(&s->versions, k, e, source_bytes_max(s));
+}
+
+static void before_change(const struct key *k, const struct entry *e)
+{
+	struct source *s = &changes_source;
+	const bool is_document = e != NULL && type_is_indexable((int)entry_type(e));
+	if (!is_document || (e->flags & ENTRY_FIELD_TTL))
+		s->whole_key_tx = s->sh->tx.begun_id;
+	if (!is_document)
+		return;
+	s->document_tx = s->sh->tx.begun_id;
+	if (s->versions.newest_cut != 0 &&
+	    *indexes_covering(&s->indexes, (struct arg){ k->ptr, k->len }) != NULL)
+		keep_version(s, k, e);
+}
+
+/* After SKIPINITIALSCAN, any write brings a key into the index. */
+static bool is_seen(const struct definition *index, const struct effect *e)
+{
+	return index->entry.head.first_stamp != 0 || index->entry.head.stamp_count != 0 ||
+	       projection_sees(index->projection, e);
+}
+
+static void note_key(struct source *s, const struct effect *e)
+{
+	struct key k;
+	if (e->db != 0)
+		return;
+	struct definition *const *index =
+		indexes_covering(&s->indexes, (struct arg){ e->key, e->key_len });
+	if (*index == NULL)
+		return;
+	key_init(&k, e->key, e->key_len);
+	note_time(s, &s->words->changed_after);
+	note_time(s, &shardpage_changes(s->sh->page)->changed_after[k.hash % CHANGES_VERSIONS]);
+	keep_version(s, &k, NULL); /* in case a mutator has not called before_change() */
+	while (s->whole_key_tx != s->sh->tx.begun_id && *index != NULL && !is_seen(*index, e))
+		index++;
+	if (*index != NULL)
+		source_queue(s, &k);
+}
+
+static void note(struct source *s, const struct effect *e)
+{
+	switch (e->kind) {
+	case EFFECT_LIBRARY_PUT:
+	case EFFECT_LIBRARY_REMOVE:
+		s->has_new_catalog = true;
+		note_time(s, &s->words->changed_after);
+		break;
+	case EFFECT_FLUSH:
+	case EFFECT_SWAPDB:
+	case EFFECT_PARTITION_DROP:
+	case EFFECT_PARTITION_ADOPT:
+		if (e->db == 0 || e->db == EFFECT_ALL_DBS ||
+		    (e->kind == EFFECT_SWAPDB && e->offset == 0))
+			s->words->session = 0;
+		break;
+	case EFFECT_KEY_MOVE: {
+		const struct effect removal = effect_source_removal(e);
+		note_key(s, &removal);
+		note_key(s, e);
+		break;
+	}
+	default:
+		if (effect_visibility(e->kind) != EFFECT_HIDDEN &&
+		    (s->document_tx == s->sh->tx.begun_id || e->kind == EFFECT_IMAGE_SET ||
+		     type_is_indexable(effect_value_type(e))))
+			note_key(s, e);
+	}
+}
+
+static void emit(struct effect_sink *sink, const struct effect *e)
+{
+	struct source *s = (struct source *)(void *)sink;
+	if (s->words->session != 0)
+		note(s, e);
+	effect_tap_pass(&s->tap, e);
+}
+
+static void attach(struct source *s)
+{
+	(void)indexes_refresh(&s->indexes, s->sh);
+	s->has_new_catalog = s->has_sent_catalog = false;
+	s->tap.sink.emit = emit;
+	effect_tap_attach(&s->sh->sink, &s->tap);
+	s->sh->before_change = before_change;
+	s->is_attached = true;
+}
+
+void source_end_session(struct source *s)
+{
+	s->words->session = 0;
+	s->words->throttled_until_ms = 0;
+	if (s->is_attached)
+		effect_tap_detach(&s->sh->sink, &s->tap);
+	s->is_attached = false;
+	s->sh->before_change = NULL;
+	indexes_clear(&s->indexes);
+	versions_clear(&s->versions);
+	if (s->words->tail != 0)
+		name_ring_clear(&s->ring);
+}
+
+void source_begin_session(struct source *s, uint64_t session)
+{
+	source_end_session(s);
+	attach(s);
+	s->words->cut = session;
+	s->words->session = session;
+}
+
+void changes_source_start(struct shard *sh, unsigned shards)
+{
+	struct source *s = &changes_source;
+	s->sh = sh;
+	s->shards = shards;
+	s->words = &sh->page->search;
+	s->ring.page = sh->page;
+	s->ring.sent = s->words->head;
+	if (s->words->session == 0) {
+		source_end_session(s);
+		return;
+	}
+	attach(s);
+	source_forget_versions(s); /* the predecessor may have had more indexes */
+}

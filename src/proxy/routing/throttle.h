@@ -1,0 +1,14 @@
+/* Slows writes to indexed keys down to the speed of the search process, so that searches finish
+ * during a bulk load (ADR 130). The workers decide when. Proxy only; nothing blocks. */
+#ifndef BULKHEAD_PROXY_ROUTING_THROTTLE_H
+#define BULKHEAD_PROXY_ROUTING_THROTTLE_H
+
+#include "routing/admit.h"
+
+/* Once per iteration of the event loop. Returns true if held clients should be tried again. */
+bool throttle_step(void);
+bool throttle_is_on(void);
+/* Returns true if the request has to wait. */
+bool throttle_holds(const struct admit_request *r);
+
+#endif

@@ -1,0 +1,323 @@
+/* A coordinator checks each command, and changes the definitions on all shards in one transaction.
+ * None of them needs the search process. Clients match the error texts that have no code. */
+#include "request/index_commands.h"
+
+#include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/num.h"
+#include "bulkhead/base/scratch.h"
+#include "bulkhead/changes/source.h"
+#include "bulkhead/command/acl_prefix.h"
+#include "bulkhead/command/run.h"
+#include "bulkhead/command/script_store.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/replicated.h"
+#include "request/ownership.h"
+
+enum { DELETE_STEP_WORK = 2048, CURSOR_PARTITION_SHIFT = 48 };
+
+#define CURSOR_END ((uint64_t)BH_PARTITIONS << CURSOR_PARTITION_SHIFT)
+
+static const struct settings *settings;
+
+/* The index that the running command names. It is static, because a transaction that runs out of
+ * space leaves its handler by longjmp(). */
+static struct {
+	const struct library *library;
+	struct catalog_entry entry;
+	struct schema *schema; /* NULL if this program cannot read it */
+} named;
+
+static bool fail(struct exec *x, const char *error)
+{
+	exec_error(x, error);
+	return false;
+}
+
+static const struct shard *shard_of(const struct exec *x, unsigned index)
+{
+	return index == x->sh->index ? x->sh : &x->home->peers[index];
+}
+
+/* ---- checks ---- */
+
+static bool may_use(struct exec *x, const struct schema *schema, uint32_t access)
+{
+	for (uint32_t i = 0; x->may.user != NULL && i < (schema ? schema->prefix_count : 1); i++) {
+		const struct arg prefix = schema != NULL ? schema->prefixes[i] : word_of("");
+		if (acl_may_use_prefix(x->may.user, x->cmd, x->argc, x->argv, prefix, access))
+			continue;
+		return fail(x, "NOPERM this user has no permissions for all keys of the index");
+	}
+	return true;
+}
+
+static const char *why_unavailable(const struct exec *x)
+{
+#ifdef BH_SEARCH
+	const struct write_recorder *recorder = x->sh->recording.recorder;
+	if (!cluster_mode(settings).has_all_keys)
+		return "ERR search is not available with a replication-factor, because no node has "
+		       "all keys";
+	if (recorder != NULL && !recorder->allows_later_types(x->sh))
+		return "ERR search needs peer protocol version 4: upgrade every member of the cluster, "
+		       "or forget those that are gone";
+	return NULL;
+#else
+	(void)x;
+	return "ERR this server was built without search";
+#endif
+}
+
+/* An alias whose index is gone counts as absent. Concurrent changes on two nodes can leave one. */
+static const struct library *resolve_alias(const struct exec *x, struct arg name,
+					   struct catalog_entry *ret)
+{
+	struct catalog_entry alias;
+	if (catalog_find(x->sh, CATALOG_ALIAS, name, &alias) == NULL)
+		return NULL;
+	return catalog_find(x->sh, CATALOG_INDEX, alias.text, ret);
+}
+
+/* Sets `named` to the index with this name or alias, which the user must be allowed to read. */
+static bool open_index(struct exec *x, struct arg name, const char *error_if_absent)
+{
+	struct search_error error;
+	named.library = catalog_find(x->sh, CATALOG_INDEX, name, &named.entry);
+	if (named.library == NULL)
+		named.library = resolve_alias(x, name, &named.entry);
+	if (named.library == NULL)
+		return fail(x, error_if_absent);
+	schema_release(named.schema);
+	named.schema = schema_load(named.entry.text, &error);
+	return may_use(x, named.schema, ACL_MAY_READ);
+}
+
+/* ---- changes on all shards ---- */
+
+static bool store(struct exec *x, const struct catalog_entry *entry)
+{
+	static struct scratch_buf memory;
+	const struct scripts *all = scripts_of(x->sh);
+	struct catalog_entry old;
+	if (why_unavailable(x) != NULL)
+		return fail(x, why_unavailable(x));
+	if (all->index_count + all->alias_count >= CATALOG_ENTRIES_MAX &&
+	    catalog_find(x->sh, entry->kind, entry->name, &old) == NULL) {
+		exec_errorf(x, "ERR there can be at most %d indexes and aliases",
+			    CATALOG_ENTRIES_MAX);
+		return false;
+	}
+	struct buf *data = scratch_buffer(&memory);
+	const uint32_t name_len = catalog_encode(entry, data);
+	if (!scripts_fit_share(x->sh, data->len))
+		return fail(
+			x, "OOM scripts and index definitions have used their part of node-memory");
+	const struct library_head head = { name_len, (uint32_t)data->len - name_len, 0 };
+	const struct arg argv[] = { word_of("shard_function_put"),
+				    { (const uint8_t *)&head, sizeof(head) },
+				    { (const uint8_t *)data->data, (uint32_t)data->len } };
+	return command_run_or_abort(x, COMMAND_shard_function_put, 3, argv);
+}
+
+static bool remove_entry(struct exec *x, const struct library *lib)
+{
+	const struct arg argv[] = { word_of("shard_search_remove"), { lib->data, lib->name_len } };
+	return command_run_or_abort(x, COMMAND_shard_search_remove, 2, argv);
+}
+
+static bool remove_aliases(struct exec *x, struct arg index)
+{
+	struct catalog_entry e;
+	for (const struct library *lib = scripts_of(x->sh)->libraries, *next; lib; lib = next) {
+		next = lib->next;
+		if (catalog_read(lib, &e) && e.kind == CATALOG_ALIAS &&
+		    word_equals(e.text, index) && !remove_entry(x, lib))
+			return false;
+	}
+	return true;
+}
+
+/* Returns a stamp above those of all keys. Storing it puts all later ones above it. */
+static uint64_t next_stamp(const struct exec *x)
+{
+	uint64_t last = 0;
+	for (unsigned i = 0; i < x->shards; i++) {
+		const uint64_t stamp = shard_of(x, i)->page->hlc;
+		last = stamp > last ? stamp : last;
+	}
+	return last + 1;
+}
+
+/* ---- the commands: each returns true if the reply is OK ---- */
+
+static bool create_index(struct exec *x)
+{
+	struct catalog_entry entry;
+	struct search_error error;
+	if (x->db != 0)
+		return fail(x, "Cannot create index on db != 0");
+	if (catalog_find(x->sh, CATALOG_INDEX, x->argv[1], &entry) != NULL)
+		return fail(x, "Index already exists");
+	schema_release(named.schema);
+	const struct schema *s = named.schema = schema_create(x->argv + 1, x->argc - 1, &error);
+	if (s == NULL)
+		return fail(x, error.text);
+	entry = (struct catalog_entry){ .kind = CATALOG_INDEX, .name = s->name, .text = s->stored };
+	entry.head.lineage = shard_random(x->sh);
+	entry.head.first_stamp = s->options & SCHEMA_SKIPINITIALSCAN ? next_stamp(x) : 0;
+	return may_use(x, s, ACL_MAY_READ) && store(x, &entry) && remove_aliases(x, s->name);
+}
+
+static bool alter_index(struct exec *x)
+{
+	static struct scratch_buf memory;
+	struct search_error error = { "ERR this server cannot read the definition of the index" };
+	if (!open_index(x, x->argv[1], "Unknown index name"))
+		return false;
+	struct schema *old = named.schema;
+	struct schema *s = old ? schema_alter(old, x->argv + 1, x->argc - 1, &error) : NULL;
+	if (s == NULL)
+		return fail(x, error.text);
+	struct catalog_entry entry = named.entry;
+	struct buf *stamps = scratch_buffer(&memory);
+	if (s->options & SCHEMA_SKIPINITIALSCAN) {
+		const uint64_t stamp = next_stamp(x);
+		buf_append(stamps, entry.stamps, entry.head.stamp_count * sizeof(stamp));
+		for (uint32_t i = old->selection.count; i < s->selection.count; i++)
+			buf_append(stamps, &stamp, sizeof(stamp));
+	} else {
+		entry.head.first_stamp = 0;
+	}
+	entry.head.stamp_count = stamps->len / sizeof(uint64_t);
+	entry.stamps = (const uint8_t *)stamps->data;
+	entry.text = s->stored;
+	named.schema = s;
+	schema_release(old);
+	return store(x, &entry);
+}
+
+static bool delete_on_next_shard(struct exec *x, struct changes_census *c)
+{
+	const unsigned partition = (unsigned)(c->cursor >> CURSOR_PARTITION_SHIFT), db = x->db;
+	const struct arg name = word_of("unlink");
+	buf_clear(c->keys);
+	buf_append(c->keys, &name, sizeof(name));
+	changes_census_step(c, shard_of(x, partition_shard(partition, x->shards)), x->shards);
+	const uint32_t argc = (uint32_t)(c->keys->len / sizeof(name));
+	x->db = 0;
+	const bool is_done =
+		argc == 1 || command_run_or_abort(x, COMMAND_unlink, argc, (void *)c->keys->data);
+	x->db = db;
+	exec_catch_up(x);
+	return is_done && !x->is_aborted;
+}
+
+/* Outside MULTI it takes steps (TRAIT_RUNS_IN_STEPS), so that other clients are served. The index
+ * goes with the last one, so an interrupted command can be repeated. */
+static bool delete_keys(struct exec *x)
+{
+	static struct scratch_buf keys;
+	int64_t cursor = 0;
+	if (named.schema == NULL || !ownership_may_write_all())
+		return fail(
+			x, "ERR this node cannot delete all keys of the index: drop it without DD");
+	if (!may_use(x, named.schema, ACL_MAY_READ | ACL_MAY_WRITE))
+		return false;
+	if (x->argv[0].len > 3 && x->argv[0].ptr[0] == ':')
+		(void)num_parse_i64((const char *)x->argv[0].ptr + 1, x->argv[0].len - 3, &cursor);
+	struct changes_census c = { .definition = named.entry,
+				    .schema = named.schema,
+				    .now_ms = shard_expiry_ms(x->sh),
+				    .cursor = (uint64_t)cursor,
+				    .keys = scratch_buffer(&keys) };
+	do {
+		for (c.work = DELETE_STEP_WORK; c.work > 0 && c.cursor < CURSOR_END;) {
+			if (!delete_on_next_shard(x, &c))
+				return false;
+		}
+	} while (x->waiting == NULL && c.cursor < CURSOR_END);
+	if (c.cursor < CURSOR_END)
+		resp_write_int(x->reply, (int64_t)c.cursor);
+	return c.cursor >= CURSOR_END;
+}
+
+/* Older clients send an empty argument in place of none. */
+static bool drop_index(struct exec *x)
+{
+	const bool deletes_by_default = x->cmd->id == COMMAND_ft_drop;
+	const bool has_option = x->argc == 3 && x->argv[2].len > 0;
+	if (x->argc > 3) {
+		exec_errorf(x, "ERR wrong number of arguments for '%s' command", x->cmd->name);
+		return false;
+	}
+	if (!open_index(x, x->argv[1], "Unknown Index name"))
+		return false;
+	if (has_option && !word_is(x->argv[2], deletes_by_default ? "KEEPDOCS" : "DD"))
+		return fail(x, "Unknown argument");
+	if (has_option != deletes_by_default && !delete_keys(x))
+		return false;
+	return remove_aliases(x, named.entry.name) && remove_entry(x, named.library);
+}
+
+static bool set_alias(struct exec *x)
+{
+	const struct arg alias = x->argv[1], index = x->argv[2];
+	struct catalog_entry entry;
+	if (catalog_find(x->sh, CATALOG_INDEX, index, &entry) == NULL)
+		return fail(x, "Unknown index name (or name is an alias itself)");
+	if (catalog_find(x->sh, CATALOG_INDEX, alias, &entry) != NULL)
+		return fail(x, "Alias conflicts with an existing index name");
+	if (alias.len > SCHEMA_NAME_BYTES_MAX)
+		return fail(x, "ERR the alias is too long");
+	const bool exists = resolve_alias(x, alias, &entry) != NULL;
+	if (exists && x->cmd->id == COMMAND_ft_aliasadd)
+		return fail(x, "Alias already exists");
+	entry = (struct catalog_entry){ .kind = CATALOG_ALIAS, .name = alias, .text = index };
+	return (!exists || open_index(x, alias, NULL)) && open_index(x, index, NULL) &&
+	       store(x, &entry);
+}
+
+static bool delete_alias(struct exec *x)
+{
+	struct catalog_entry entry;
+	const struct library *lib = catalog_find(x->sh, CATALOG_ALIAS, x->argv[1], &entry);
+	if (lib == NULL)
+		return fail(x, "Alias does not exist");
+	return open_index(x, entry.text, "Alias does not exist") && remove_entry(x, lib);
+}
+
+static const struct {
+	uint16_t id;
+	bool (*run)(struct exec *x);
+} commands[] = {
+	{ COMMAND_ft_create, create_index },   { COMMAND_ft_alter, alter_index },
+	{ COMMAND_ft_dropindex, drop_index },  { COMMAND_ft_drop, drop_index },
+	{ COMMAND_ft_aliasadd, set_alias },    { COMMAND_ft_aliasupdate, set_alias },
+	{ COMMAND_ft_aliasdel, delete_alias },
+};
+
+static void run(struct exec *x)
+{
+	const uint64_t shards = x->home != NULL ? x->home->shards : 1;
+	size_t i = 0;
+	while (commands[i].id != x->cmd->id)
+		i++;
+	if ((unsigned)__builtin_popcountll(shards) != x->shards) {
+		x->is_foreign = true; /* of a proxy that breaks the rules */
+		return;
+	}
+	exec_catch_up(x);
+	if (x->is_aborted)
+		return;
+	if (x->sh->page->scripts_lost != 0)
+		exec_error(x, "LOADING the shard is reloading its index definitions");
+	else if (commands[i].run(x))
+		resp_write_ok(x->reply);
+}
+
+void index_commands_install(const struct settings *s)
+{
+	settings = s;
+	for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
+		command_set_handler(commands[i].id, run);
+}
