@@ -1,6 +1,6 @@
 # command: the command table and one file per group of commands.
 noinst_LIBRARIES += src/command/libcommand.a
-COMMAND_LIBS = src/command/libcommand.a src/rdb/librdb.a $(LZF_LIBS) $(EFFECT_LIBS) $(RESP_LIBS) \
+COMMAND_LIBS = src/command/libcommand.a src/schema/libschema.a src/rdb/librdb.a $(LZF_LIBS) $(EFFECT_LIBS) $(RESP_LIBS) \
 	$(PCRE2_LIBS)
 COMMAND_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/command
 src_command_libcommand_a_SOURCES = \
@@ -8,6 +8,7 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/channels.h \
 	include/bulkhead/command/debug_protocol.h \
 	include/bulkhead/command/exec.h \
+	include/bulkhead/command/feed_cut.h \
 	include/bulkhead/command/fingerprint.h \
 	include/bulkhead/command/migrate.h \
 	include/bulkhead/command/modules.h \

@@ -117,6 +117,10 @@ static void take_error(struct client *c, const struct client_request *r, const c
 	}
 	if (r->about == ABOUT_NOTHING || r->about == ABOUT_ATTEMPT)
 		return;
+	/* The source has sent FT._CREATEIFNX or FT._ALIASDELIFX, which allow these outcomes. */
+	if (begins_with(error, n, CLIENT_INDEX_EXISTS) ||
+	    begins_with(error, n, "Alias does not exist"))
+		return;
 	c->refused_keys += r->about == ABOUT_KEY;
 	describe(what, sizeof(what), r);
 	if (n >= strlen(KEY_EXISTS) && memcmp(error, KEY_EXISTS, strlen(KEY_EXISTS)) == 0)

@@ -19,7 +19,9 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/newfile.h"
 #include "bulkhead/ipc/export.h"
+#include "bulkhead/rdb/indexes.h"
 
+#include "export_indexes.h"
 #include "login.h"
 #include "losses.h"
 #include "program.h"
@@ -37,7 +39,7 @@ static const char usage[] =
 	"\n"
 	"  Writes a snapshot of a running or stopped server in Redis 7.0's format. A stopped\n"
 	"  server must have run with appendonly = yes. With a replication-factor, the file has\n"
-	"  only this node's partitions.\n"
+	"  only this node's partitions. Search indexes are also printed as commands for Redis.\n"
 	"  A running server's password is read from $BULKHEAD_PASSWORD or prompted for.\n"
 	"  Exit codes: 0 success; 65 corrupt data; 69 server unreachable or request\n"
 	"  rejected; 73, 74 the file cannot be written.\n";
@@ -117,6 +119,14 @@ static void warn_if_partial(struct client *c)
 		      stderr);
 }
 
+static void warn_of_indexes(struct client *c)
+{
+	const struct buf *list = client_call(c, "FT._LIST");
+
+	if (list && list->data[0] == '*' && list->data[1] != '0')
+		fputs(WHO ": warning: " RDB_INDEXES_WARNING "\n", stderr);
+}
+
 static int take_file(struct client *c, int out)
 {
 	static const char sync[] = "SYNC\r\n", eof[] = "$EOF:";
@@ -127,6 +137,7 @@ static int take_file(struct client *c, int out)
 	const struct buf *answer;
 
 	warn_if_partial(c);
+	warn_of_indexes(c);
 	for (size_t i = 0; i < option_count; i++) {
 		answer = client_call(c, options[i]);
 		if (!answer)
@@ -269,7 +280,12 @@ static int write_file(const struct control_place *place, const char *path)
 		return code;
 	}
 	err = newfile_keep(&file);
-	return err == 0 ? 0 : complain(EX_IOERR, path, strerror(-err));
+	if (err != 0)
+		return complain(EX_IOERR, path, strerror(-err));
+	return export_print_indexes(path)
+		       ? 0
+		       : complain(EX_IOERR, path,
+				  "it is complete, but its search indexes cannot be printed");
 }
 
 /* Returns the file's name, or NULL if the arguments are invalid. */

@@ -17,6 +17,8 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/control.h \
 	src/ctl/export.c \
 	src/ctl/export.h \
+	src/ctl/export_indexes.c \
+	src/ctl/export_indexes.h \
 	src/ctl/import/import-local.h \
 	src/ctl/import/import.c \
 	src/ctl/import/import.h \
@@ -26,6 +28,7 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import/import_files.c \
 	src/ctl/import/import_follow.c \
 	src/ctl/import/import_gzip.c \
+	src/ctl/import/import_indexes.c \
 	src/ctl/import/import_partitions.c \
 	src/ctl/import/import_pieces.c \
 	src/ctl/import/import_rdb.c \

@@ -32,6 +32,13 @@ void losses_add(struct losses *l, const char *what, const char *why)
 		fprintf(stderr, "not imported: further items are only counted\n");
 }
 
+void losses_add_named(struct losses *l, const char *what, const char *why)
+{
+	if (l->count >= LOSSES_LINES_MAX)
+		fprintf(stderr, "not imported: %s: %s\n", what, why);
+	losses_add(l, what, why);
+}
+
 void losses_print(const struct losses *l)
 {
 	for (unsigned i = 0; i < l->reason_count; i++)

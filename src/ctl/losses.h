@@ -23,6 +23,8 @@ struct losses {
 
 /* `what`: "the value of key x in database 0". */
 void losses_add(struct losses *l, const char *what, const char *why);
+/* The same for a rare kind of item, which is printed however many came before. */
+void losses_add_named(struct losses *l, const char *what, const char *why);
 
 /* Prints the reasons with their counts. */
 void losses_print(const struct losses *l);

@@ -2,6 +2,7 @@
  *
  *   writer.c     start, cut and end
  *   translate.c  effects as commands
+ *   indexes.c    search indexes as commands
  *   stale.c      the keys that are sent whole at the next cut
  *   command.c    commands as bytes
  *   segment.c    the ring and its limits
@@ -27,6 +28,13 @@ static inline bool feed_is_on(const struct feed *f)
 void feed_translate(struct feed *f, const struct effect *e);
 /* Writes the present state of the key that `e` names. */
 void feed_translate_key(struct feed *f, const struct effect *e);
+
+/* ---- indexes.c ---- */
+
+/* Translates the change of a library if that is a search index or alias. Returns false otherwise. */
+bool feed_translate_catalog(struct feed *f, const struct effect *e);
+/* Writes all indexes and aliases. A replica that has them does not change. */
+void feed_write_catalog(struct feed *f);
 
 /* ---- stale.c ---- */
 

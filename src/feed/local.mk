@@ -5,6 +5,7 @@ src_feed_libfeed_a_SOURCES = \
 	include/bulkhead/feed/writer.h \
 	src/feed/command.c \
 	src/feed/feed-local.h \
+	src/feed/indexes.c \
 	src/feed/reader.c \
 	src/feed/ring.h \
 	src/feed/segment.c \

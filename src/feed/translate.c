@@ -1,7 +1,6 @@
 /* Translates the effects that belong to no type, and passes the others to their type. */
 #include "bulkhead/base/panic.h"
 #include "bulkhead/rdb/rdb.h"
-#include "bulkhead/store/catalog.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/value.h"
 #include "feed-local.h"
@@ -182,12 +181,9 @@ static void flush_partition(struct feed *f, const struct flushed_partition *flus
 /* All shards have all libraries. Like an export, the feed uses those of shard 0. */
 static void change_library(struct feed *f, const struct effect *e)
 {
-	const bool is_put = e->kind == EFFECT_LIBRARY_PUT;
-	const enum catalog_kind kind = is_put ? catalog_kind_of(e->value, e->offset)
-					      : catalog_kind_of(e->member, e->member_len);
-	if (f->sh->index != 0 || kind != CATALOG_NONE)
-		return; /* the RDB file has no index definitions either */
-	if (is_put) {
+	if (f->sh->index != 0 || feed_translate_catalog(f, e))
+		return;
+	if (e->kind == EFFECT_LIBRARY_PUT) {
 		feed_begin(f, feed_optional(f, FEED_FUNCTION), 3);
 		feed_text(f, "LOAD");
 		feed_text(f, "REPLACE");

@@ -126,6 +126,13 @@ void feed_cut(struct feed *f)
 	tail->needs = (struct feed_needs){ 0 };
 }
 
+void feed_cut_for_export(struct feed *f)
+{
+	feed_cut(f);
+	if (feed_is_on(f) && f->sh->index == 0 && may_be_joined(f))
+		feed_write_catalog(f);
+}
+
 void feed_tick(struct feed *f)
 {
 	if (!f->is_attached || (feed_is_on(f) && feed_trim(f)))

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "bulkhead/rdb/indexes.h"
+
 enum {
 	LEN_6 = 0,
 	LEN_14 = 1,
@@ -130,10 +132,15 @@ static bool pass_module_data(struct rdb_file *f, bool is_kept)
 bool rdb_file_pass_module(struct rdb_file *f)
 {
 	uint64_t id = 0;
+	rdb_file_release(f);
 	if (!rdb_file_len(f, &id))
 		return false;
 	rdb_module_name(id, &f->text);
-	return pass_module_data(f, false);
+	f->is_dropping = !rdb_file_is_of_search(f);
+	if (!pass_module_data(f, true))
+		return false;
+	f->value = f->is_dropping ? NULL : input_held(f->in, &f->value_len);
+	return true;
 }
 
 static bool pass_module_value(struct rdb_file *f)

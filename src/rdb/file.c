@@ -221,7 +221,6 @@ enum rdb_item rdb_file_next(struct rdb_file *f)
 				f, "functions of Redis 7.0 release candidates are not supported");
 			return RDB_ITEM_BAD;
 		case RDB_OP_MODULE:
-			f->is_dropping = true;
 			return when(rdb_file_pass_module(f), RDB_ITEM_MODULE);
 		default:
 			break;

@@ -3,6 +3,7 @@ noinst_LIBRARIES += src/rdb/librdb.a
 RDB_LIBS = src/rdb/librdb.a $(LZF_LIBS) $(STORE_LIBS)
 src_rdb_librdb_a_SOURCES = \
 	include/bulkhead/rdb/file.h \
+	include/bulkhead/rdb/indexes.h \
 	include/bulkhead/rdb/rdb.h \
 	include/bulkhead/rdb/save.h \
 	src/rdb/compact.c \
@@ -10,6 +11,7 @@ src_rdb_librdb_a_SOURCES = \
 	src/rdb/extent.c \
 	src/rdb/file-local.h \
 	src/rdb/file.c \
+	src/rdb/indexes.c \
 	src/rdb/listpack.c \
 	src/rdb/module.c \
 	src/rdb/rdb-local.h \

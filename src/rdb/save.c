@@ -37,9 +37,14 @@ void rdb_save_begin(struct rdb_save *s, unsigned version)
 
 void rdb_save_aux(struct rdb_save *s, const char *name, const char *value)
 {
+	rdb_save_aux_bytes(s, name, value, strlen(value));
+}
+
+void rdb_save_aux_bytes(struct rdb_save *s, const char *name, const void *value, uint64_t len)
+{
 	rdb_put_byte(&s->out, RDB_OP_AUX);
 	rdb_put_string(&s->out, name, strlen(name));
-	rdb_put_string(&s->out, value, strlen(value));
+	rdb_put_string(&s->out, value, len);
 }
 
 void rdb_save_library(struct rdb_save *s, const void *code, uint64_t len)

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "bulkhead/base/panic.h"
-#include "bulkhead/rdb/file.h"
+#include "bulkhead/rdb/indexes.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -50,6 +50,19 @@ static void look(const struct rdb_element *e, void *arg)
 		*sum += e->value[i];
 }
 
+static void look_at_word(void *sum, struct arg word)
+{
+	look(&(struct rdb_element){ .bytes = word.ptr, .len = word.len }, sum);
+}
+
+static void look_at_index(void *sum, const struct arg *words, uint32_t count, bool has_synonyms)
+{
+	(void)has_synonyms;
+	BH_ASSERT(count > 0);
+	for (uint32_t i = 0; i < count; i++)
+		look_at_word(sum, words[i]);
+}
+
 static void take_key(struct rdb_file *f, uint64_t *sum)
 {
 	if (f->fit == RDB_VALUE_WHOLE) {
@@ -82,6 +95,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		while ((item = rdb_file_next(&f)) > RDB_ITEM_END)
 			if (item == RDB_ITEM_KEY)
 				take_key(&f, &sum);
+			else if (item == RDB_ITEM_MODULE)
+				(void)rdb_file_indexes(&f,
+						       &(struct rdb_index_visitor){
+							       look_at_index, look_at_word, &sum });
 	}
 	if (item == RDB_ITEM_BAD)
 		BH_ASSERT(f.error != NULL && f.error_at <= size);

@@ -40,6 +40,7 @@ enum feed_optional_command {
 	FEED_PUBLISH,
 	FEED_SPUBLISH,
 	FEED_DEEP_JSON, /* no command, but a limit */
+	FEED_SEARCH,
 	FEED_NEEDS_END,
 };
 _Static_assert(FEED_NEEDS_END <= 32, "each has a bit");
@@ -58,7 +59,8 @@ static inline const char *feed_optional_name(enum feed_optional_command command)
 					     "SREM",
 					     "PUBLISH",
 					     "SPUBLISH",
-					     "JSON of 128 levels" };
+					     "JSON of 128 levels",
+					     "the search module" };
 	return names[command - FEED_FLUSHALL];
 }
 

@@ -31,6 +31,7 @@ struct rdb_save {
 void rdb_save_begin(struct rdb_save *s, unsigned version);
 /* A fact about the file: texts. */
 void rdb_save_aux(struct rdb_save *s, const char *name, const char *value);
+void rdb_save_aux_bytes(struct rdb_save *s, const char *name, const void *value, uint64_t len);
 void rdb_save_library(struct rdb_save *s, const void *code, uint64_t len);
 /* The key with its value and expiry, and, under an LRU or LFU policy of the shard, when or how
  * often it was used. */

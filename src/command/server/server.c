@@ -3,6 +3,7 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/command/feed_cut.h"
 #include "bulkhead/store/tracking.h"
 #include "bulkhead/store/tx.h"
 #include "exec/exec-local.h"
@@ -143,7 +144,7 @@ void run_shard_search_cut(struct exec *x)
 /* All that is before this position in the log comes before this operation. */
 void run_shard_log_end(struct exec *x)
 {
-	cut_feed(x, 0);
+	cut_feed(x, FEED_CUT_OF_EXPORT);
 	x->sh->page->feed.exported[FEED_EXPORT_OF_WAL] = x->sh->page->feed.tail.last_cut;
 	if (x->sh->journal.wal == NULL) {
 		exec_error(x, "ERR this shard has no WAL");
@@ -162,7 +163,7 @@ void run_shard_snapshot_cut(struct exec *x)
 		exec_error(x, ERR_SYNTAX);
 		return;
 	}
-	cut_feed(x, 0);
+	cut_feed(x, FEED_CUT_OF_EXPORT);
 	x->sh->page->checkpoint.snapshot_cut = number;
 	resp_write_ok(x->reply);
 }

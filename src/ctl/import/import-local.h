@@ -9,6 +9,7 @@
  *   import_pieces.c    its large values, in several commands
  *   import_strings.c   its small strings, in batches
  *   import_commands.c  commands, to be run again
+ *   import_indexes.c   search indexes, in files and commands
  *   import_gzip.c      compressed files
  *   import_replica.c   reports to the supervisor, for REPLICAOF
  *   import_spool.c     a temporary copy of input that cannot be read twice
@@ -66,6 +67,10 @@ struct import {
 	bool is_checking;
 	bool has_content;               /* an RDB file or a complete command was seen */
 	struct import_strings *strings; /* while an RDB file is imported; else NULL */
+	/* the search indexes of that file, until its keys are imported */
+	struct import_index *held_indexes;
+	size_t held_index_bytes;
+	bool is_index_held; /* the last one, to which aliases belong */
 	/* the commands that are run again */
 	bool has_begun_commands;
 	uint64_t stream_db;
@@ -73,7 +78,7 @@ struct import {
 	int64_t multi_db; /* selected when the transaction began */
 	/* what came of it */
 	struct losses losses;
-	uint64_t keys, libraries, commands;
+	uint64_t keys, libraries, indexes, commands;
 	uint64_t evicted, evicted_before; /* keys so far, and the server's counter at that time */
 	const char *input_name;           /* stands before a failure; NULL: none */
 	char failure[IMPORT_FAILURE_BYTES];
@@ -164,6 +169,17 @@ struct import_request {
 
 /* Compares in any case. Returns false for an argument that is absent or not among the first. */
 bool import_is_arg(const struct import_request *c, unsigned i, const char *word);
+
+/* Both hold the search indexes in the file's current item, and report those that are unsupported. */
+void import_indexes_fact(struct import *im, const struct rdb_file *f);
+void import_indexes_module(struct import *im, const struct rdb_file *f);
+void import_indexes_create(struct import *im);
+void import_indexes_discard(struct import *im);
+
+enum import_rewrite { IMPORT_REWRITE_NONE, IMPORT_REWRITE_WRITTEN, IMPORT_REWRITE_LOST };
+
+/* Writes the public form of an internal command such as FT._CREATEIFNX, or reports its loss. */
+enum import_rewrite import_indexes_rewrite(struct import *im, const struct import_request *c);
 
 /* Returns the name of the compression format that the input begins with, or NULL. Reads nothing. */
 const char *import_packed_format(struct input *in);

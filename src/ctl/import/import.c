@@ -321,6 +321,9 @@ static void print_summary(struct import *im)
 	if (im->libraries > 0)
 		printf(", %" PRIu64 " function %s", im->libraries,
 		       im->libraries == 1 ? "library" : "libraries");
+	if (im->indexes > 0)
+		printf(", %" PRIu64 " search %s", im->indexes,
+		       im->indexes == 1 ? "index" : "indexes");
 	if (im->commands > 0)
 		printf(", %" PRIu64 " commands", im->commands);
 	printf(" from %.1f MB in %.1f s: %.1f MB/s, %.0f keys/s\n", (double)im->bytes / 1e6,

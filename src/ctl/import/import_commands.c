@@ -143,12 +143,17 @@ static bool is_supported(const struct import_request *c)
 static void send_command(struct import *im, const struct import_request *c, uint64_t position)
 {
 	char name[CLIENT_NAME_BYTES];
+	const enum import_rewrite rewrite = import_indexes_rewrite(im, c);
 
-	if (!is_supported(c)) { /* not sent, because it would abort the transaction around it */
+	if (rewrite == IMPORT_REWRITE_LOST)
+		return;
+	/* Not sent, because it would abort the transaction around it. */
+	if (rewrite == IMPORT_REWRITE_NONE && !is_supported(c)) {
 		lose_command(im, c, position, "the command is not supported");
 		return;
 	}
-	client_put(im->server, c->bytes, c->len);
+	if (rewrite == IMPORT_REWRITE_NONE)
+		client_put(im->server, c->bytes, c->len);
 	client_sent(im->server, ABOUT_COMMAND, (uint32_t)im->stream_db, position, name,
 		    describe(c, name));
 	im->commands++;

@@ -536,13 +536,14 @@ static bool begin_anew(struct source *s, const char *line)
 				   "%s is this server or its replica; a loop is not supported",
 				   s->address);
 	s->im->selected_db = IMPORT_DB_NONE;
-	if (s->offset > 0 || s->im->keys > 0 || s->im->libraries > 0) {
+	if (s->offset > 0 || s->im->keys > 0 || s->im->libraries > 0 || s->im->indexes > 0) {
 		import_progress_end(s->im);
 		fprintf(stderr, "full resync: flushing the server and copying all data again\n");
 		s->im->is_flush_due = true;
 		/* With --db, the other databases may be in use. */
 		s->is_starting_over |= s->im->cluster && s->im->only_db == IMPORT_DB_ALL;
 	}
+	s->im->indexes = 0;
 	s->im->keys = s->im->libraries = s->im->commands = s->im->server->refused_keys = 0;
 	s->offset = s->milestone = 0;
 	s->full_syncs++;

@@ -203,15 +203,6 @@ static bool import_fact(struct import *im, const struct rdb_file *f, bool *has_c
 	return true;
 }
 
-static void lose_module(struct import *im, const struct rdb_file *f)
-{
-	char what[80];
-
-	snprintf(what, sizeof(what), "auxiliary data of the module %.*s", (int)f->text.len,
-		 f->text.data);
-	losses_add(&im->losses, what, "the module is not supported");
-}
-
 static bool import_items(struct import *im, struct rdb_file *f, bool *has_commands)
 {
 	for (;;) {
@@ -221,15 +212,17 @@ static bool import_items(struct import *im, struct rdb_file *f, bool *has_comman
 		case RDB_ITEM_BAD:
 			return false;
 		case RDB_ITEM_END:
+			import_indexes_create(im);
 			return true;
 		case RDB_ITEM_AUX:
+			import_indexes_fact(im, f);
 			is_good = import_fact(im, f, has_commands);
 			break;
 		case RDB_ITEM_LIBRARY:
 			import_library(im, f);
 			break;
 		case RDB_ITEM_MODULE:
-			lose_module(im, f);
+			import_indexes_module(im, f);
 			break;
 		case RDB_ITEM_KEY:
 			if (f->has_slots)
@@ -283,6 +276,7 @@ bool import_rdb(struct import *im, struct input *in, bool *has_commands)
 	is_good = rdb_file_open(&f) && (im->is_checking ? check_items(&f, has_commands)
 							: import_items(im, &f, has_commands));
 	import_strings_end(im);
+	import_indexes_discard(im);
 	client_finish(im->server);
 	if (f.error && (!in->has_ended || import_interrupts == 0))
 		report_error(im, &f);

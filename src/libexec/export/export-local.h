@@ -92,11 +92,14 @@ struct output {
 	int fd;         /* -1: only counted */
 	uint64_t bytes; /* written or counted */
 	uint64_t keys;
+	bool has_indexes;
 };
 
 void output_begin(struct output *o, int fd, unsigned version);
 /* Writes what the buffer holds, if that is much. */
 void output_step(struct output *o);
+/* Writes the definitions of search indexes, which must come before libraries and keys. */
+void output_indexes(struct output *o, const struct shard *sh);
 /* of functions */
 void output_libraries(struct output *o, const struct shard *sh);
 void output_keys(struct output *o, const struct shard *sh, unsigned first, unsigned last);

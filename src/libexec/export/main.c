@@ -44,6 +44,7 @@
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/newer.h"
 #include "bulkhead/log/rule.h"
+#include "bulkhead/rdb/indexes.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/keyspace.h"
@@ -244,6 +245,8 @@ static void write_shard(struct export *x, struct output *o, unsigned shard)
 	static struct copy copy;
 	for (unsigned p = first; p < end; p += step) {
 		step = load_some(x, &copy, shard, p, step < end - p ? step : end - p);
+		if (p == 0 && !(x->flags & EXPORT_ONLY_LIBRARIES))
+			output_indexes(o, &copy.sh);
 		if (p == 0)
 			output_libraries(o, &copy.sh); /* all shards know all of them */
 		if (!(x->flags & EXPORT_ONLY_LIBRARIES))
@@ -294,6 +297,8 @@ static uint64_t write_file(struct export *x, int fd, const char *now)
 	/* A bug, but no reason to lose a save: Bulkhead and Redis 7.4 load such a file. */
 	if (o.save.has_field_ttls && x->version == RDB_VERSION_WRITTEN)
 		log_error("the RDB file has field TTLs, but its header states an older version");
+	if (o.has_indexes && fd >= 0 && !x->to && !(x->flags & EXPORT_FOR_REPLICA))
+		log_warn(RDB_INDEXES_WARNING);
 	output_end(&o);
 	return o.bytes;
 }

@@ -5,6 +5,9 @@
 
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/rdb/indexes.h"
+#include "bulkhead/schema/arguments.h"
+#include "bulkhead/store/catalog.h"
 #include "bulkhead/store/keyspace.h"
 #include "export-local.h"
 
@@ -37,7 +40,28 @@ void output_step(struct output *o)
 void output_libraries(struct output *o, const struct shard *sh)
 {
 	for (const struct library *lib = scripts_of(sh)->libraries; lib != NULL; lib = lib->next) {
+		if (library_is_of_search(lib))
+			continue;
 		rdb_save_library(&o->save, library_code(lib), lib->code_len);
+		output_step(o);
+	}
+}
+
+void output_indexes(struct output *o, const struct shard *sh)
+{
+	const struct library *const first = scripts_of(sh)->libraries;
+	struct catalog_entry index, alias;
+	for (const struct library *lib = first; lib != NULL; lib = lib->next) {
+		if (!catalog_read(lib, &index) || index.kind != CATALOG_INDEX)
+			continue;
+		rdb_save_aux_bytes(&o->save, RDB_AUX_INDEX, index.text.ptr, index.text.len);
+		for (const struct library *other = first; other != NULL; other = other->next) {
+			if (catalog_read(other, &alias) && alias.kind == CATALOG_ALIAS &&
+			    word_equals(alias.text, index.name))
+				rdb_save_aux_bytes(&o->save, RDB_AUX_ALIAS, alias.name.ptr,
+						   alias.name.len);
+		}
+		o->has_indexes = true;
 		output_step(o);
 	}
 }

@@ -1,5 +1,6 @@
 #include "request/feed_host.h"
 
+#include "bulkhead/command/feed_cut.h"
 #include "bulkhead/feed/writer.h"
 #include "worker.h"
 
@@ -8,6 +9,10 @@ static struct feed feed;
 static void cut(void *arg, uint64_t new_id)
 {
 	(void)arg;
+	if (new_id == FEED_CUT_OF_EXPORT) {
+		feed_cut_for_export(&feed);
+		return;
+	}
 	if (new_id != 0)
 		feed_start(&feed, new_id);
 	feed_cut(&feed);

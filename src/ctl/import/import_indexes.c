@@ -1,0 +1,239 @@
+/* Search indexes and their aliases. Those of an RDB file are created after its keys, so that indexing
+ * does not slow the import. */
+#include "import/import-local.h"
+
+#include <stdio.h>
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/rdb/indexes.h"
+#include "bulkhead/schema/portable.h"
+
+enum { NAME_BYTES = 200, HELD_BYTES_MAX = 64 << 20 };
+
+struct import_index {
+	struct import_index *next;
+	struct schema *schema;
+	struct buf aliases; /* the names of a document's items */
+};
+
+static void lose(struct import *im, const char *kind, struct arg name, const char *why)
+{
+	char quoted[4 * NAME_BYTES + 8], what[sizeof(quoted) + 64];
+
+	losses_quote(quoted, sizeof(quoted), name.ptr, name.len, NAME_BYTES);
+	snprintf(what, sizeof(what), "%s %s", kind, quoted);
+	losses_add_named(&im->losses, what, why);
+}
+
+/* Indexes cover database 0. */
+static bool wants_indexes(const struct import *im)
+{
+	return im->only_db == IMPORT_DB_ALL || im->only_db == 0;
+}
+
+static void write_command(struct import *im, const char *name, const struct arg *args,
+			  uint32_t count)
+{
+	resp_write_array_head(&im->server->out, 1 + (size_t)count);
+	resp_write_bulk_str(&im->server->out, name);
+	for (uint32_t i = 0; i < count; i++)
+		resp_write_bulk(&im->server->out, args[i].ptr, args[i].len);
+}
+
+/* ---- files ---- */
+
+/* Takes over the schema, or reports why there is none. */
+static void hold_index(struct import *im, struct arg name, struct schema *schema, const char *why)
+{
+	im->is_index_held = schema != NULL;
+	if (schema == NULL) {
+		lose(im, "search index", name, why);
+		return;
+	}
+	if (im->held_index_bytes > HELD_BYTES_MAX)
+		import_indexes_create(im);
+	struct import_index *index = mem_alloc(sizeof(*index));
+
+	*index = (struct import_index){ .next = im->held_indexes, .schema = schema };
+	im->held_indexes = index;
+	im->held_index_bytes += sizeof(*schema) + schema->stored.len;
+}
+
+static void take_index(void *arg, const struct arg *words, uint32_t count, bool has_synonyms)
+{
+	struct import *im = arg;
+	struct search_error error = { "" };
+
+	hold_index(im, words[0], schema_create(words, count, &error), error.text);
+	if (im->is_index_held && has_synonyms)
+		lose(im, "the synonyms of search index", words[0], "synonyms are not supported");
+}
+
+static void take_alias(void *arg, struct arg alias)
+{
+	struct import *im = arg;
+
+	if (!im->is_index_held || im->held_indexes == NULL) {
+		lose(im, "search alias", alias, "its index was not imported");
+	} else if (im->held_indexes->aliases.len > HELD_BYTES_MAX) {
+		lose(im, "search alias", alias, "its index has too many aliases");
+	} else {
+		document_append(&im->held_indexes->aliases,
+				&(struct document_item){ .name = alias });
+		im->held_index_bytes += alias.len;
+	}
+}
+
+static struct arg word_in(const struct buf *b)
+{
+	return (struct arg){ (const uint8_t *)b->data, (uint32_t)b->len };
+}
+
+void import_indexes_fact(struct import *im, const struct rdb_file *f)
+{
+	const struct arg name = word_in(&f->name), text = word_in(&f->text);
+	struct search_error error = { "" };
+
+	if (wants_indexes(im) && word_equals(name, word_of(RDB_AUX_INDEX)))
+		hold_index(im, text, schema_load_portable(text, &error), error.text);
+	if (wants_indexes(im) && word_equals(name, word_of(RDB_AUX_ALIAS)))
+		take_alias(im, text);
+}
+
+void import_indexes_module(struct import *im, const struct rdb_file *f)
+{
+	if (!wants_indexes(im) && word_equals(word_in(&f->text), word_of(RDB_MODULE_INDEXES)))
+		return;
+	const char *why =
+		rdb_file_indexes(f, &(struct rdb_index_visitor){ take_index, take_alias, im });
+
+	if (why != NULL)
+		lose(im, "auxiliary data of the module", word_in(&f->text), why);
+}
+
+/* Waits for the reply. Returns false with the reason if it is an error. */
+static bool call(struct import *im, const char *name, const struct arg *args, uint32_t count,
+		 struct search_error *error)
+{
+	struct client *c = im->server;
+
+	write_command(im, name, args, count);
+	client_sent(c, ABOUT_ANSWER, 0, c->applied, NULL, 0);
+	client_finish(c);
+	if (c->failure[0])
+		return search_fail(error, "%s", c->failure);
+	return c->answer.data[0] != '-' ||
+	       search_fail(error, "%.*s", (int)c->answer.len - 3, c->answer.data + 1);
+}
+
+static void create_index(struct import *im, const struct import_index *index)
+{
+	const struct schema *s = index->schema;
+	struct search_error error;
+	struct document_item alias;
+	bool is_created = call(im, "FT.CREATE", s->words, s->word_count, &error);
+
+	if (!is_created && im->replaces && strcmp(error.text, CLIENT_INDEX_EXISTS) == 0)
+		is_created = call(im, "FT.DROPINDEX", &s->name, 1, &error) &&
+			     call(im, "FT.CREATE", s->words, s->word_count, &error);
+	if (!is_created)
+		lose(im, "search index", s->name, error.text);
+	im->indexes += is_created;
+	for (struct arg rest = word_in(&index->aliases); document_next(&rest, &alias);) {
+		const struct arg args[] = { alias.name, s->name };
+
+		if (!is_created)
+			lose(im, "search alias", alias.name, "its index was not imported");
+		else if (!call(im, im->replaces ? "FT.ALIASUPDATE" : "FT.ALIASADD", args, 2,
+			       &error))
+			lose(im, "search alias", alias.name, error.text);
+	}
+}
+
+void import_indexes_create(struct import *im)
+{
+	const char *why;
+
+	for (const struct import_index *index = im->held_indexes; index; index = index->next) {
+		import_strings_flush(im);
+		if (!im->server->failure[0] && import_select(im, 0, &why))
+			create_index(im, index);
+	}
+	import_indexes_discard(im);
+}
+
+void import_indexes_discard(struct import *im)
+{
+	for (struct import_index *index; (index = im->held_indexes) != NULL; mem_free(index)) {
+		im->held_indexes = index->next;
+		schema_release(index->schema);
+		buf_free(&index->aliases);
+	}
+	im->held_index_bytes = 0;
+}
+
+/* ---- replication and append-only files ---- */
+
+static const char *public_name(const struct import_request *c)
+{
+	static const char *const forms[][2] = {
+		{ "FT._CREATEIFNX", "FT.CREATE" },        { "FT._ALTERIFNX", "FT.ALTER" },
+		{ "FT._DROPINDEXIFX", "FT.DROPINDEX" },   { "FT._DROPIFX", "FT.DROP" },
+		{ "FT._ALIASADDIFNX", "FT.ALIASUPDATE" }, { "FT._ALIASDELIFX", "FT.ALIASDEL" },
+	};
+
+	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
+		if (import_is_arg(c, 0, forms[i][0]))
+			return forms[i][1];
+	}
+	return NULL;
+}
+
+/* Returns the arguments after the command's name, for mem_free(). The request is valid RESP. */
+static struct arg *split_request(const struct import_request *c)
+{
+	struct arg *args = mem_calloc(c->argc - 1, sizeof(*args));
+	size_t at = c->arg[0].at + c->arg[0].len + 2;
+	struct resp_head head = { 0 };
+
+	for (uint64_t i = 0; i + 1 < c->argc; i++) {
+		(void)resp_read_head(c->bytes + at, c->len - at, &head);
+		args[i] = (struct arg){ (const uint8_t *)c->bytes + at + head.bytes,
+					(uint32_t)head.value };
+		at += head.bytes + args[i].len + 2;
+	}
+	return args;
+}
+
+/* The server's own refusal would not name the index if it came in the reply to EXEC. */
+static bool check_definition(struct import *im, const struct arg *args, uint32_t count)
+{
+	struct search_error error;
+	struct schema *schema = schema_create(args, count, &error);
+
+	if (schema == NULL) {
+		lose(im, "search index", args[0], error.text);
+		return false;
+	}
+	schema_release(schema);
+	return true;
+}
+
+enum import_rewrite import_indexes_rewrite(struct import *im, const struct import_request *c)
+{
+	const char *name = public_name(c);
+
+	if (name == NULL || c->argc < 2)
+		return IMPORT_REWRITE_NONE;
+	struct arg *args = split_request(c);
+	const uint32_t count = (uint32_t)c->argc - 1;
+	const bool is_good = strcmp(name, "FT.CREATE") != 0 || check_definition(im, args, count);
+
+	/* If documents go with the index, the source sends their deletions too. */
+	if (strstr(name, "DROP") && import_is_arg(c, 2, "_FORCEKEEPDOCS"))
+		write_command(im, "FT.DROPINDEX", args, 1);
+	else if (is_good)
+		write_command(im, name, args, count);
+	mem_free(args);
+	return is_good ? IMPORT_REWRITE_WRITTEN : IMPORT_REWRITE_LOST;
+}
