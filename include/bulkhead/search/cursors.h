@@ -2,7 +2,7 @@
  * of a finished aggregation, so all its pages show one moment, and reading it needs neither the index
  * nor the shards. The table locks itself: any thread may call these functions.
  *
- * A cursor is found only through an index with the name and prefixes of the one that it came from.
+ * A cursor is found only through an index with the definition that it came from, or an extension of it.
  * So the host's ACL check of the index in FT.CURSOR also protects the rows.
  */
 #ifndef BULKHEAD_SEARCH_CURSORS_H
@@ -13,7 +13,6 @@
 enum {
 	CURSORS_PER_INDEX_MAX = 128,
 	CURSORS_MAX = 1024,
-	CURSOR_IDLE_MS_MAX = 300000,
 	CURSOR_PAGE_ROWS = 1000, /* without COUNT */
 };
 
@@ -28,6 +27,8 @@ void search_cursors_set_limit(struct search_cursors *table, uint64_t bytes_max);
 /* Gives a request the table for its cursor, before search_request_finish(). Does nothing unless it
  * is an FT.AGGREGATE. */
 void search_request_use_cursors(struct search_request *r, struct search_cursors *table);
+/* Likewise sets the default and the maximum of MAXIDLE. */
+void search_request_limit_idle(struct search_request *r, uint32_t idle_ms);
 
 /* Runs FT.CURSOR READ, DEL or GC and appends its reply. args[0] is the subcommand, and args[1] the
  * name or alias that the host has resolved to `schema`. Returns false if the reply is an error. */

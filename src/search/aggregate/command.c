@@ -88,3 +88,9 @@ void search_request_use_cursors(struct search_request *r, struct search_cursors 
 	if (r->ops == &aggregate_ops)
 		aggregate_of(r)->cursors = table;
 }
+
+void search_request_limit_idle(struct search_request *r, uint32_t idle_ms)
+{
+	if (r->ops == &aggregate_ops && aggregate_of(r)->plan.idle_ms > idle_ms)
+		aggregate_of(r)->plan.idle_ms = idle_ms;
+}

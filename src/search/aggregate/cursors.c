@@ -177,7 +177,7 @@ static struct cursor *add_cursor(struct search_cursors *table, struct schema *sc
 		.schema = schema_retain(schema),
 		.rows = *rows,
 		.page_rows = plan->page_rows,
-		.idle_ms = plan->idle_ms < CURSOR_IDLE_MS_MAX ? plan->idle_ms : CURSOR_IDLE_MS_MAX,
+		.idle_ms = plan->idle_ms,
 		.is_busy = true,
 	};
 	*rows = (struct reply_rows){ 0 };

@@ -165,7 +165,7 @@ static bool parse_cursor(struct parser *p)
 	struct plan *plan = p->plan;
 	plan->has_cursor = true;
 	plan->page_rows = CURSOR_PAGE_ROWS;
-	plan->idle_ms = CURSOR_IDLE_MS_MAX;
+	plan->idle_ms = UINT32_MAX;
 	for (bool is_good = true; is_good;) {
 		if (arguments_accept(p->args, "COUNT"))
 			is_good = arguments_u32(p->args, "COUNT", 1, UINT32_MAX, &plan->page_rows);
