@@ -31,7 +31,8 @@ void feed_translate_key(struct feed *f, const struct effect *e);
 
 /* ---- indexes.c ---- */
 
-/* Translates the change of a library if that is a search index or alias. Returns false otherwise. */
+/* Translates the change of a library if that is a search index or alias. Returns false
+ * otherwise. */
 bool feed_translate_catalog(struct feed *f, const struct effect *e);
 /* Writes all indexes and aliases. A replica that has them does not change. */
 void feed_write_catalog(struct feed *f);

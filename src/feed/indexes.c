@@ -1,5 +1,5 @@
-/* Search indexes and aliases, in the idempotent forms that Redis sends to its own replicas. FT.ALTER
- * replaces a definition, so a replica drops that index and builds it again. */
+/* Search indexes and aliases, in the idempotent forms that Redis sends to its own replicas.
+ * FT.ALTER replaces a definition, so a replica drops that index and builds it again. */
 #include "bulkhead/base/log.h"
 #include "bulkhead/schema/portable.h"
 #include "bulkhead/store/catalog.h"

@@ -3,9 +3,9 @@
  *	count, and for each index:
  *	name | flags | fields | rule | stop words | synonyms | idle timeout | aliases
  *
- * A definition has no length, so one that cannot be read hides those after it. After an error, every
- * read gives 0 or an empty string. SKIPINITIALSCAN is dropped, because Redis too indexes all keys of a
- * file. So are ASYNC, INDEXALL and initial capacities, which do not affect results.
+ * A definition has no length, so one that cannot be read hides those after it. After an error,
+ * every read gives 0 or an empty string. SKIPINITIALSCAN is dropped, because Redis too indexes all
+ * keys of a file. So are ASYNC, INDEXALL and initial capacities, which do not affect results.
  */
 #include "bulkhead/rdb/indexes.h"
 

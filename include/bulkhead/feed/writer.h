@@ -31,7 +31,8 @@ void feed_start(struct feed *f, uint64_t id);
 /* Closes the open segment, if there is a feed. It needs a transaction of its own, at the same point
  * of the cross-shard order on all shards. */
 void feed_cut(struct feed *f);
-/* The same for the cut of an RDB file. The search indexes follow it, since Redis skips them there. */
+/* The same for the cut of an RDB file. The search indexes follow it, since Redis skips them
+ * there. */
 void feed_cut_for_export(struct feed *f);
 /* Frees what no replica needs, and ends a feed without replicas. Between transactions. */
 void feed_tick(struct feed *f);

@@ -1,8 +1,8 @@
 /* The definitions of search indexes in RDB files. Any process; no I/O.
  *
- * Redis stores them as auxiliary data of its search module, and a server without that module refuses
- * the whole file. So Bulkhead only reads that form. It writes plain auxiliary fields, which Redis and
- * Valkey skip.
+ * Redis stores them as auxiliary data of its search module, and a server without that module
+ * refuses the whole file. So Bulkhead only reads that form. It writes plain auxiliary fields, which
+ * Redis and Valkey skip.
  */
 #ifndef BULKHEAD_RDB_INDEXES_H
 #define BULKHEAD_RDB_INDEXES_H

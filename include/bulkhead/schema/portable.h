@@ -4,8 +4,8 @@
 
 #include "bulkhead/schema/definition.h"
 
-/* Like schema_load(), but drops SKIPINITIALSCAN, with which a server that already has the keys would
- * index none of them. */
+/* Like schema_load(), but drops SKIPINITIALSCAN, with which a server that already has the keys
+ * would index none of them. */
 struct schema *schema_load_portable(struct arg stored, struct search_error *error);
 
 #endif

@@ -1,9 +1,9 @@
-/* The cursors of FT.AGGREGATE … WITHCURSOR, in the search process. A cursor holds the remaining rows
- * of a finished aggregation, so all its pages show one moment, and reading it needs neither the index
- * nor the shards. The table locks itself: any thread may call these functions.
+/* The cursors of FT.AGGREGATE … WITHCURSOR, in the search process. A cursor holds the remaining
+ * rows of a finished aggregation, so all its pages show one moment, and reading it needs neither
+ * the index nor the shards. The table locks itself: any thread may call these functions.
  *
- * A cursor is found only through an index with the definition that it came from, or an extension of it.
- * So the host's ACL check of the index in FT.CURSOR also protects the rows.
+ * A cursor is found only through an index with the definition that it came from, or an extension of
+ * it. So the host's ACL check of the index in FT.CURSOR also protects the rows.
  */
 #ifndef BULKHEAD_SEARCH_CURSORS_H
 #define BULKHEAD_SEARCH_CURSORS_H

@@ -170,7 +170,8 @@ struct import_request {
 /* Compares in any case. Returns false for an argument that is absent or not among the first. */
 bool import_is_arg(const struct import_request *c, unsigned i, const char *word);
 
-/* Both hold the search indexes in the file's current item, and report those that are unsupported. */
+/* Both hold the search indexes in the file's current item, and report those that are
+ * unsupported. */
 void import_indexes_fact(struct import *im, const struct rdb_file *f);
 void import_indexes_module(struct import *im, const struct rdb_file *f);
 void import_indexes_create(struct import *im);

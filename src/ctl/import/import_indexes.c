@@ -1,5 +1,5 @@
-/* Search indexes and their aliases. Those of an RDB file are created after its keys, so that indexing
- * does not slow the import. */
+/* Search indexes and their aliases. Those of an RDB file are created after its keys, so that
+ * indexing does not slow the import. */
 #include "import/import-local.h"
 
 #include <stdio.h>

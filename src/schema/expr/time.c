@@ -1,7 +1,7 @@
 /* The time functions of expressions, on Unix seconds in UTC. An invalid time gives NULL.
  *
- * glibc's gmtime_r() and timegm(), and the conversion %s, take a global lock and read the time zone's
- * file, which the sandbox forbids. So the calendar is computed here.
+ * glibc's gmtime_r() and timegm(), and the conversion %s, take a global lock and read the time
+ * zone's file, which the sandbox forbids. So the calendar is computed here.
  */
 #include "expr-local.h"
 
@@ -105,7 +105,8 @@ static bool terminate(char to[TEXT_BYTES], struct arg text)
 	return true;
 }
 
-/* Returns the first conversion %s with glibc's flags, width and modifier, and sets its length; or NULL. */
+/* Returns the first conversion %s with glibc's flags, width and modifier, and sets its length; or
+ * NULL. */
 static char *find_seconds(char *format, size_t *len)
 {
 	for (char *at = format; (at = strchr(at, '%')) != NULL;) {

@@ -11,7 +11,8 @@
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
 
-/* Ids are random, so that one from an earlier process finds nothing. JavaScript keeps them exact. */
+/* Ids are random, so that one from an earlier process finds nothing. JavaScript keeps them
+ * exact. */
 #define ID_MAX (UINT64_C(1) << 48)
 
 struct cursor {

@@ -22,7 +22,8 @@ void row_pool_clear(struct row_pool *pool);
 void *row_pool_take(struct row_pool *pool, size_t bytes);
 /* Frees a block; NULL is allowed. */
 void row_pool_give(struct row_pool *pool, void *block);
-/* Returns a block of at least `bytes` that replaces `block`, which may be NULL. It grows by doubling. */
+/* Returns a block of at least `bytes` that replaces `block`, which may be NULL. It grows by
+ * doubling. */
 void *row_pool_grow(struct row_pool *pool, void *block, size_t bytes);
 /* Returns `head_bytes` of zeros, followed by a copy of the values and all that they point to. */
 void *row_pool_copy(struct row_pool *pool, size_t head_bytes, const struct expr_value *values,

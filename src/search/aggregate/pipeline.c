@@ -1,9 +1,10 @@
-/* Pushes each row through the steps until one removes or keeps it. Only GROUPBY, SORTBY and the reply
- * keep anything, so a hit's content is needed for a moment only. At the end, GROUPBY and SORTBY push
- * their rows through the steps after them.
+/* Pushes each row through the steps until one removes or keeps it. Only GROUPBY, SORTBY and the
+ * reply keep anything, so a hit's content is needed for a moment only. At the end, GROUPBY and
+ * SORTBY push their rows through the steps after them.
  *
- * Hits come in an order that depends only on the data. Groups keep the order of their first rows, and
- * sorting is stable. So the reply, with its rounding errors, does not depend on the shard count.
+ * Hits come in an order that depends only on the data. Groups keep the order of their first rows,
+ * and sorting is stable. So the reply, with its rounding errors, does not depend on the shard
+ * count.
  */
 #include "aggregate/pipeline.h"
 

@@ -19,8 +19,8 @@ struct pipeline {
 	struct reply_rows reply;
 };
 
-/* Starts with the request's hits. It may move hits that cannot reach the reply to the front, and mark
- * them as consumed. These functions return false if the budget has failed. */
+/* Starts with the request's hits. It may move hits that cannot reach the reply to the front, and
+ * mark them as consumed. These functions return false if the budget has failed. */
 bool pipeline_init(struct pipeline *p, struct search_request *r, const struct plan *plan);
 /* Takes one of those hits. */
 bool pipeline_add(struct pipeline *p, const struct hit *hit, struct arg content);

@@ -1,5 +1,5 @@
-/* The steps of an FT.AGGREGATE. A row is an array of values, and a scope names its columns. The first
- * scope is that of the hits, and each GROUPBY begins another. */
+/* The steps of an FT.AGGREGATE. A row is an array of values, and a scope names its columns. The
+ * first scope is that of the hits, and each GROUPBY begins another. */
 #ifndef BULKHEAD_SEARCH_AGGREGATE_PLAN_H
 #define BULKHEAD_SEARCH_AGGREGATE_PLAN_H
 
@@ -74,9 +74,11 @@ struct plan {
 	uint32_t page_rows, idle_ms;
 };
 
-/* Reads the arguments after the query into a zeroed plan. On failure it sets the request's error. */
+/* Reads the arguments after the query into a zeroed plan. On failure it sets the request's
+ * error. */
 bool plan_parse(struct plan *plan, struct search_request *r, struct arguments *args);
-/* Resolves the names, once the query is parsed, and selects the content. It fails in the same way. */
+/* Resolves the names, once the query is parsed, and selects the content. It fails in the same
+ * way. */
 bool plan_bind(struct plan *plan, struct search_request *r, struct search_error *error);
 void plan_fini(struct plan *plan);
 

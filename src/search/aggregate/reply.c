@@ -59,7 +59,8 @@ bool reply_rows_add(struct reply_rows *rows, struct search_request *r, const str
 {
 	struct buf *out = &rows->bytes;
 	const size_t start = out->len;
-	/* Columns can share their bytes, so a row may be far larger than the memory that it has now. */
+	/* Columns can share their bytes, so a row may be far larger than the memory that it has
+	 * now. */
 	const uint32_t steps = row_steps(row, scope->count);
 	const uint64_t estimate = (uint64_t)steps * BYTES_PER_STEP, before = charged_bytes(rows);
 	if (!search_budget_reserve(&r->budget, estimate) || !search_budget_spend(&r->budget, steps))

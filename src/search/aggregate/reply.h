@@ -1,4 +1,5 @@
-/* The rows of a reply. They are kept in RESP2, because a cursor may be read with either protocol. */
+/* The rows of a reply. They are kept in RESP2, because a cursor may be read with either
+ * protocol. */
 #ifndef BULKHEAD_SEARCH_AGGREGATE_REPLY_H
 #define BULKHEAD_SEARCH_AGGREGATE_REPLY_H
 

@@ -1,5 +1,5 @@
-/* Finds the words of a hit that its query has asked for, for matched_terms(). Few queries need that,
- * so it analyzes the hit's texts again, and the iterators record nothing. */
+/* Finds the words of a hit that its query has asked for, for matched_terms(). Few queries need
+ * that, so it analyzes the hit's texts again, and the iterators record nothing. */
 #ifndef BULKHEAD_SEARCH_AGGREGATE_TERMS_H
 #define BULKHEAD_SEARCH_AGGREGATE_TERMS_H
 
