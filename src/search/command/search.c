@@ -98,8 +98,7 @@ static bool read_filter(struct search_request *r, struct arguments *a, enum sche
 
 static bool refuse_option(const struct search_request *r, const struct arguments *a)
 {
-	static const char *const known[] = { "HIGHLIGHT", "SUMMARIZE", "EXPLAINSCORE", "EXPANDER",
-					     "PAYLOAD" };
+	static const char *const known[] = { "HIGHLIGHT", "SUMMARIZE", "EXPLAINSCORE", "EXPANDER" };
 	for (size_t i = 0; i < sizeof(known) / sizeof(*known); i++)
 		if (word_is(*a->next, known[i]))
 			return search_fail(a->error, "Unsupported argument `%s`", known[i]);
@@ -123,6 +122,8 @@ static bool read_option(struct search *s, struct arguments *a)
 		return read_sort_by(s, a);
 	if (arguments_accept(a, "RETURN"))
 		return arguments_list(a, "RETURN", &s->returned);
+	if (arguments_accept(a, "PAYLOAD"))
+		return arguments_word(a, "PAYLOAD", &r->plan.payload);
 	if (arguments_accept(a, "FILTER"))
 		return read_filter(r, a, SCHEMA_NUMERIC);
 	if (arguments_accept(a, "GEOFILTER"))

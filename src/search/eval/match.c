@@ -104,10 +104,22 @@ static bool needs_scores(const struct match_plan *plan)
 	return plan->limit > 0 && (plan->has_scores || plan->order == MATCH_BY_SCORE);
 }
 
+static double score_payload(const struct evaluation *e, uint32_t doc)
+{
+	struct arg field = e->index->schema->payload_field, payload;
+	if (!field.ptr ||
+	    !document_find(e->index->table.rows[doc].record->document, field, &payload))
+		return 0;
+	search_budget_spend(e->budget, payload.len / 16);
+	return text_score_hamming(payload, e->plan->payload);
+}
+
 /* The iterator is at the document, or NULL for a KNN without a filter. */
 static inline double score(struct evaluation *e, struct iterator *it, uint32_t doc)
 {
 	const struct schema *s = e->index->schema;
+	if (e->text.scorer == TEXT_HAMMING)
+		return score_payload(e, doc);
 	double sum = it ? iterator_score(it) : text_score_filter(&e->text);
 	if (it && text_score_uses_distance(&e->text))
 		sum /= iterator_distance(it);

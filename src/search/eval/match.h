@@ -25,6 +25,7 @@ struct match_plan {
 	uint32_t filter_count;
 	struct arguments keys; /* INKEYS; next is NULL without it */
 	enum text_scorer scorer;
+	struct arg payload; /* for TEXT_HAMMING */
 	const char *language;
 	struct arg *distance_names;
 	uint32_t distance_count;

@@ -87,7 +87,7 @@ static bool read_slop(struct arg text, int32_t *ret)
 static bool set_attribute(struct query_parser *p, struct query_node *node, struct arg name,
 			  struct arg value)
 {
-	/* Only an intersection has distances between words; a phrase's are fixed. */
+	/* Only an intersection has distances, and a phrase's are fixed. */
 	struct query_proximity unused;
 	struct query_proximity *proximity =
 		node->kind == QUERY_AND && !node->is_phrase ? &node->proximity : &unused;

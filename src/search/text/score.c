@@ -21,6 +21,7 @@ bool text_scorer_parse(struct arg name, enum text_scorer *ret)
 		[TEXT_TFIDF_DOCNORM] = "TFIDF.DOCNORM",
 		[TEXT_DISMAX] = "DISMAX",
 		[TEXT_DOCSCORE] = "DOCSCORE",
+		[TEXT_HAMMING] = "HAMMING",
 	};
 	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
 		if (word_is(name, names[i])) {
@@ -69,6 +70,16 @@ double text_score_filter(const struct text_search *s)
 	return is_okapi(s) ? 0 : text_score_term(s, 0, 1, 1);
 }
 
+double text_score_hamming(struct arg a, struct arg b)
+{
+	if (a.len == 0 || a.len != b.len)
+		return 0;
+	uint64_t bits = 0;
+	for (uint32_t i = 0; i < a.len; i++)
+		bits += __builtin_popcount(a.ptr[i] ^ b.ptr[i]);
+	return 1 / (double)(1 + bits);
+}
+
 bool text_score_uses_distance(const struct text_search *s)
 {
 	return s->scorer == TEXT_BM25 || s->scorer == TEXT_TFIDF || s->scorer == TEXT_TFIDF_DOCNORM;
@@ -97,6 +108,7 @@ double text_score_finish(const struct text_search *s, uint32_t doc, double root_
 		score = normalize(score, norms_of(s, doc).length);
 		break;
 	case TEXT_DISMAX:
+	case TEXT_HAMMING:
 		score = root_score;
 		break;
 	case TEXT_DOCSCORE:

@@ -15,6 +15,7 @@ enum text_scorer {
 	TEXT_TFIDF_DOCNORM,
 	TEXT_DISMAX, /* a union scores as its best child, not as their sum */
 	TEXT_DOCSCORE,
+	TEXT_HAMMING, /* compares payloads instead of text */
 };
 
 struct text_search {
@@ -45,6 +46,9 @@ double text_score_idf(const struct text_search *s, uint32_t matches);
 double text_score_term(const struct text_search *s, uint32_t doc, double idf, double frequency);
 /* Returns the score of a numeric, geographic or vector condition. */
 double text_score_filter(const struct text_search *s);
+
+/* Returns 1 / (1 + differing bits), or 0 if the payloads are empty or differ in length. */
+double text_score_hamming(struct arg a, struct arg b);
 
 /* Returns true if the root's score has to be divided by positions_distance() of its children. */
 bool text_score_uses_distance(const struct text_search *s);
