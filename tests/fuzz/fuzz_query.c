@@ -37,7 +37,9 @@ static void check_node(struct text_search *search, const struct query_node *node
 
 static void check_query(const struct text_index *index, unsigned dialect, struct arg text)
 {
-	struct query_options options = example_options(dialect);
+	struct arg params[LINE_WORDS_MAX];
+	struct query_options options = { .dialect = dialect, .params = params };
+	options.param_count = split_line(EXAMPLE_PARAMS, params) / 2;
 	struct search_error error;
 	struct query query;
 	if (!query_parse(schema, &options, text, &query, &error)) {

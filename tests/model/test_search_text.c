@@ -159,14 +159,14 @@ static void update(struct text_index *index, uint32_t doc, const char *before, c
 			  &(struct text_document){ values + 1, 1, language });
 }
 
-/* Tries every choice of positions. A word is a letter here. */
+/* Tries every choice of positions. A word is a letter here, and `?` is any. */
 static bool has_span(const char *text, const char *phrase, int low, int high, int span_max,
 		     bool is_ordered)
 {
 	if (!*phrase)
 		return high > low && high - low <= span_max;
 	for (int i = is_ordered ? high + 1 : 0; text[i]; i++)
-		if (text[i] == *phrase &&
+		if ((text[i] == *phrase || *phrase == '?') &&
 		    has_span(text, phrase + 1, MIN(low, i), MAX(high, i), span_max, is_ordered))
 			return true;
 	return false;
@@ -179,12 +179,15 @@ static void check_phrase(struct text_search *search, const char *letters)
 	struct iterator *words[PHRASE_WORDS];
 	uint32_t count = 2 + below(PHRASE_WORDS - 1), slop = below(3);
 	bool is_ordered = below(2), matches = true;
-	random_word(phrase, "bchr", count);
+	random_word(phrase, "bchr?", count);
 	for (uint32_t i = 0; i < count; i++) {
 		char word[] = { phrase[i], 'a', 't', '\0' };
 		struct query_node node = { .text.fields = TEXT_FIELDS_ALL };
 		node.text.pattern.text = word_of(word);
 		node.text.pattern.kind = below(2) ? TEXT_EXACT : TEXT_PREFIX;
+		if (phrase[i] == '?')
+			node.text.pattern = (struct text_pattern){ .text = word_of("?at*"),
+								   .kind = TEXT_WILDCARD };
 		words[i] = text_search_open(search, &node);
 		matches &= iterator_seek(words[i], 1) == 1;
 	}

@@ -3,12 +3,14 @@
 #define BULKHEAD_TESTS_UNIT_SEARCH_SCHEMA_H
 
 #include "bulkhead/base/panic.h"
-#include "query/query.h"
+#include "bulkhead/schema/definition.h"
 
 #define EXAMPLE_SCHEMA \
 	"i SCHEMA title TEXT WEIGHT 5 body TEXT INDEXEMPTY tag TAG INDEXEMPTY INDEXMISSING " \
 	"exact TAG CASESENSITIVE n NUMERIC g GEO " \
 	"v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"
+
+#define EXAMPLE_PARAMS "two 2 blob AAAABBBB syntax X}|* stop the"
 
 enum { LINE_WORDS_MAX = 64 };
 
@@ -31,17 +33,6 @@ static inline struct schema *schema_of(const char *line)
 	if (!schema)
 		panic("%s", error.text);
 	return schema;
-}
-
-static inline struct query_options example_options(unsigned dialect)
-{
-	static struct arg params[LINE_WORDS_MAX];
-	return (struct query_options){
-		.dialect = dialect,
-		.params = params,
-		.param_count = split_line("two 2 blob AAAABBBB syntax X}|* stop the", params) / 2,
-		.proximity.slop = QUERY_SLOP_ANY,
-	};
 }
 
 #endif

@@ -1,5 +1,6 @@
 /* The query parser. A tree is compared in a notation that shows every node. */
 #include "bulkhead/base/buf.h"
+#include "query/query.h"
 #include "search_schema.h"
 #include "test_base.h"
 
@@ -68,6 +69,15 @@ static void check(struct query_options options, struct example example)
 	buf_free(&out);
 	query_fini(&query);
 	schema_release(schema);
+}
+
+static struct query_options example_options(unsigned dialect)
+{
+	static struct arg params[LINE_WORDS_MAX];
+	return (struct query_options){ .dialect = dialect,
+				       .params = params,
+				       .param_count = split_line(EXAMPLE_PARAMS, params) / 2,
+				       .proximity.slop = QUERY_SLOP_ANY };
 }
 
 static void check_all(unsigned dialect, const struct example *examples)
@@ -203,9 +213,9 @@ START_TEST(test_limits)
 		"Syntax error at offset 256: the query is nested more than 256 levels deep";
 	check_repeated("", "(", 100000, "x", deep);
 	check_repeated("", "-~", 100000, "x", deep);
-	check_repeated(
-		"", "x ", 200000, "",
-		"Syntax error at offset 262144: the query has more than 131072 terms and operators");
+	check_repeated("", "x ", 200000, "",
+		       "Syntax error at offset 262144: "
+		       "the query has more than 131072 terms and operators");
 	check_repeated("", "0123456789abcdef", 1 << 20, "x",
 		       "Syntax error at offset 0: the query has more than 16777216 bytes");
 	check_repeated("%", "x", 1025, "%",
