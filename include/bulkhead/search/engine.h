@@ -84,6 +84,8 @@ enum search_command { SEARCH_SEARCH, SEARCH_AGGREGATE, SEARCH_TAGVALS };
 
 struct search_limits {
 	uint32_t dialect;               /* DEFAULT_DIALECT */
+	uint32_t prefix_min;            /* MINPREFIX */
+	uint32_t expansions_max;        /* MAXEXPANSIONS */
 	uint64_t timeout_ms;            /* TIMEOUT; 0: none */
 	uint64_t search_results_max;    /* MAXSEARCHRESULTS */
 	uint64_t aggregate_results_max; /* MAXAGGREGATERESULTS */

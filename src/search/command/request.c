@@ -25,6 +25,8 @@ struct search_request *search_request_create(struct schema *schema, const struct
 	r->budget.deadline_ms = UINT64_MAX;
 	r->budget.is_cancelled = call->is_cancelled;
 	r->budget.bytes_max = call->limits.bytes_max;
+	r->budget.prefix_min = call->limits.prefix_min;
+	r->budget.expansions_max = call->limits.expansions_max;
 	r->options.dialect = call->limits.dialect;
 	r->options.proximity.slop = QUERY_SLOP_ANY;
 	r->plan.limit = UINT64_MAX;

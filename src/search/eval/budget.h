@@ -9,6 +9,8 @@ struct search_budget {
 	const _Atomic bool *is_cancelled; /* optional */
 	int64_t steps_left;               /* until the next look at those two */
 	uint64_t bytes, bytes_max;
+	uint32_t prefix_min; /* a shorter prefix, suffix or infix matches nothing, as in Redis */
+	uint32_t expansions_max; /* of one pattern; 0: the default */
 	bool has_timed_out;
 	struct search_error error; /* search_fail() on it ends the request */
 };

@@ -25,7 +25,7 @@ struct dictionary_entry {
 
 struct dictionary {
 	struct dictionary_entry **buckets;
-	size_t bucket_count, count, value_size, bytes;
+	size_t bucket_count, capacity, count, value_size, bytes;
 	struct lexicon words, suffixes;
 	bool has_suffixes;
 };
@@ -50,9 +50,11 @@ static struct dictionary_entry *entry_of(const struct dictionary *d, void *value
 	return (struct dictionary_entry *)((char *)value + d->value_size);
 }
 
+/* Linear hashing (Litwin 1980), so that no change pauses to rehash the whole table. */
 static struct dictionary_entry **bucket_of(const struct dictionary *d, uint32_t hash)
 {
-	return &d->buckets[hash & (d->bucket_count - 1)];
+	size_t mask = SIZE_MAX >> __builtin_clzl(d->bucket_count);
+	return &d->buckets[hash & ((hash & mask) < d->bucket_count ? mask : mask / 2)];
 }
 
 static void link_entry(struct dictionary *d, struct dictionary_entry *entry)
@@ -62,19 +64,22 @@ static void link_entry(struct dictionary *d, struct dictionary_entry *entry)
 	*bucket = entry;
 }
 
-static void rehash(struct dictionary *d, size_t bucket_count)
+/* Adds or drops one bucket, and moves only the entries that this affects. */
+static void resize(struct dictionary *d, size_t bucket_count)
 {
-	struct dictionary_entry **old = d->buckets;
-	size_t old_count = d->bucket_count;
-	d->buckets = mem_calloc(bucket_count, sizeof(void *));
-	d->bucket_count = bucket_count;
-	for (size_t i = 0; i < old_count; i++) {
-		for (struct dictionary_entry *entry = old[i], *next; entry; entry = next) {
-			next = entry->next;
-			link_entry(d, entry);
-		}
+	uint32_t last = (uint32_t)MAX(bucket_count, d->bucket_count) - 1;
+	struct dictionary_entry *entry = *bucket_of(d, last);
+	*bucket_of(d, last) = NULL;
+	if (bucket_count > d->capacity || bucket_count < d->capacity / 4) {
+		d->capacity = bucket_count + bucket_count / 2;
+		d->buckets = mem_realloc(d->buckets, d->capacity * sizeof(void *));
 	}
-	mem_free(old);
+	d->buckets[last] = NULL;
+	d->bucket_count = bucket_count;
+	for (struct dictionary_entry *next; entry; entry = next) {
+		next = entry->next;
+		link_entry(d, entry);
+	}
 }
 
 struct dictionary *dictionary_create(size_t value_size, bool has_suffixes)
@@ -85,8 +90,10 @@ struct dictionary *dictionary_create(size_t value_size, bool has_suffixes)
 		.words.key_bytes_max = UINT32_MAX,
 		.suffixes.key_bytes_max = SUFFIX_KEY_BYTES,
 		.has_suffixes = has_suffixes,
+		.buckets = mem_calloc(BUCKETS_MIN, sizeof(void *)),
+		.bucket_count = BUCKETS_MIN,
+		.capacity = BUCKETS_MIN,
 	};
-	rehash(d, BUCKETS_MIN);
 	return d;
 }
 
@@ -161,7 +168,7 @@ void *dictionary_add(struct dictionary *d, struct arg word)
 	lexicon_add(&d->words, copy, 0);
 	change_suffixes(d, copy, lexicon_add);
 	if (++d->count > d->bucket_count)
-		rehash(d, d->bucket_count * 2);
+		resize(d, d->count);
 	return value;
 }
 
@@ -174,8 +181,9 @@ void dictionary_remove(struct dictionary *d, void *value)
 	lexicon_remove(&d->words, word_at(entry), 0);
 	change_suffixes(d, word_at(entry), lexicon_remove);
 	counted_free(&d->bytes, value);
-	if (--d->count < d->bucket_count / 4 && d->bucket_count > BUCKETS_MIN)
-		rehash(d, d->bucket_count / 2);
+	d->count--;
+	while (d->bucket_count > d->count * 2 + BUCKETS_MIN)
+		resize(d, d->bucket_count - 1);
 }
 
 size_t dictionary_count(const struct dictionary *d)
@@ -185,7 +193,7 @@ size_t dictionary_count(const struct dictionary *d)
 
 size_t dictionary_bytes(const struct dictionary *d)
 {
-	return sizeof(*d) + d->bytes + d->bucket_count * sizeof(void *) + d->words.bytes +
+	return sizeof(*d) + d->bytes + d->capacity * sizeof(void *) + d->words.bytes +
 	       d->suffixes.bytes;
 }
 
@@ -243,8 +251,15 @@ void dictionary_walk(const struct dictionary *d, const struct dictionary_visitor
 void dictionary_expand(const struct dictionary *d, const struct text_pattern *pattern,
 		       const struct dictionary_visitor *visitor)
 {
+	const struct search_budget *budget = visitor->budget;
+	bool is_affix = pattern->kind == TEXT_PREFIX || pattern->kind == TEXT_SUFFIX ||
+			pattern->kind == TEXT_INFIX;
+	if (is_affix && pattern->text.len < budget->prefix_min)
+		return;
 	if (pattern->kind != TEXT_EXACT) {
-		visit_matches(d, pattern, visitor, DICTIONARY_EXPANSIONS_MAX);
+		visit_matches(d, pattern, visitor,
+			      budget->expansions_max ? budget->expansions_max
+						     : DICTIONARY_EXPANSIONS_MAX);
 		return;
 	}
 	void *value = dictionary_find(d, pattern->text);

@@ -6,7 +6,7 @@
 #include "eval/budget.h"
 #include "text/pattern.h"
 
-/* The words that one pattern may match. */
+/* The words that one pattern may match by default. */
 enum { DICTIONARY_EXPANSIONS_MAX = 100000 };
 
 struct dictionary;
