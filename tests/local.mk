@@ -112,8 +112,8 @@ MODEL_TESTS = \
 	tests/model/test_store_set
 
 if WITH_SEARCH
-UNIT_TESTS += tests/unit/test_search_query
-MODEL_TESTS += tests/model/test_search_text
+UNIT_TESTS += tests/unit/test_search_query tests/unit/test_search_index
+MODEL_TESTS += tests/model/test_search_text tests/model/test_search_engine
 endif
 
 # What a test links unless it says otherwise. Roles are not among it: a test of a role names that role,
@@ -183,6 +183,10 @@ tests_model_test_replica_laws_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_unit_test_search_query_SOURCES = tests/unit/test_search_query.c tests/unit/search_schema.h
 tests_unit_test_search_query_CPPFLAGS = $(SEARCH_CPPFLAGS)
 tests_unit_test_search_query_LDADD = $(SEARCH_LIBS) $(CHECK_LIBS)
+tests_unit_test_search_index_SOURCES = tests/unit/test_search_index.c tests/unit/search_host.h
+tests_unit_test_search_index_CPPFLAGS = $(SEARCH_CPPFLAGS)
+tests_unit_test_search_index_LDADD = $(SEARCH_LIBS) $(CHECK_LIBS)
+tests_model_test_search_engine_LDADD = $(SEARCH_LIBS) $(CHECK_LIBS)
 tests_model_test_search_text_CPPFLAGS = $(SEARCH_CPPFLAGS)
 tests_model_test_search_text_LDADD = $(SEARCH_LIBS) $(CHECK_LIBS)
 tests_unit_test_sandbox_LDADD = $(SANDBOX_LIBS) $(CHECK_LIBS)
@@ -421,6 +425,7 @@ EXTRA_DIST += \
 	tests/bench/stalls.py \
 	tests/bench/replication.py \
 	tests/bench/scripting.py \
+	tests/bench/search_tags.py \
 	tests/bench/search_text.py \
 	tests/bench/shapes.py \
 	tests/bench/strong.py \
