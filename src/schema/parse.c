@@ -125,10 +125,10 @@ static bool read_vector(struct schema_vector *v, struct arguments *a)
 	    !arguments_list(a, "vector similarity number of parameters", &options))
 		return false;
 	if (options.left % 2)
-		return search_fail(
-			a->error,
-			"Bad number of arguments for vector similarity index: got %u but expected even number",
-			options.left);
+		return search_fail(a->error,
+				   "Bad number of arguments for vector similarity index: "
+				   "got %u but expected even number",
+				   options.left);
 	*v = (struct schema_vector){ .algorithm = (enum schema_algorithm)algorithm,
 				     .m = 16,
 				     .ef_construction = 200,

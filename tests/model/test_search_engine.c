@@ -310,8 +310,9 @@ static void run_round(struct search_index *index, bool is_shrinking)
 	now_ms++;
 	struct search_index *fresh = NULL;
 	if (loses_writes) {
-		if (below(4) == 0)
-			search_index_clear(index);
+		struct search_sweep flush = { .mark = search_index_mark(index) };
+		if (below(3) == 0)
+			ck_assert(search_index_sweep(index, &flush, 1));
 		rescan(index);
 		fresh = search_index_create(search_index_schema(index));
 		rescan(fresh);

@@ -1,9 +1,9 @@
 /* The definition of an index, as FT.CREATE and FT.ALTER give it. A schema is immutable and counts
  * its references, so threads can share it. Any process; nothing here blocks.
  *
- * Its stored form is the RESP array of FT.CREATE's arguments, from the index name on, in a canonical
- * order and with explicit defaults. So one parser checks both commands and stored data.
- */
+ * Its stored form is the RESP array of FT.CREATE's arguments, from the index name on, in a
+ * canonical order and with explicit defaults. So one parser checks both commands and stored
+ * data. */
 #ifndef BULKHEAD_SCHEMA_DEFINITION_H
 #define BULKHEAD_SCHEMA_DEFINITION_H
 

@@ -1,11 +1,10 @@
-/* Indexes and the requests that read them (ADR 131). It runs in the search process, does no I/O, and
- * knows no shard.
+/* Indexes and the requests that read them (ADR 131). It runs in the search process, does no I/O,
+ * and knows no shard.
  *
  * The host keeps a readers-writer lock per index: a function with a const index may run beside
  * others of its kind, and any other needs the index for itself. A request belongs to one thread at
  * a time, and may outlive its index. All deadlines of data are the first Unix time in milliseconds
- * at which it is gone; 0 means never.
- */
+ * at which it is gone; 0 means never. */
 #ifndef BULKHEAD_SEARCH_ENGINE_H
 #define BULKHEAD_SEARCH_ENGINE_H
 
@@ -37,7 +36,6 @@ void search_index_refuse(struct search_index *index, const struct search_key *ke
 			 const char *reason);
 /* The key need not be in the index. */
 void search_index_remove(struct search_index *index, struct arg key);
-void search_index_clear(struct search_index *index);
 
 /* A rescan takes a mark, puts the keys that exist, and sweeps out those that were last put before
  * the mark. Rescans may overlap. */
@@ -47,7 +45,8 @@ struct search_sweep {
 };
 
 uint64_t search_index_mark(struct search_index *index);
-/* Examines at most `steps` keys. Returns true once the sweep is complete. */
+/* Examines at most `steps` keys. Returns true once the sweep is complete. If no key was put since
+ * the mark, it frees all at once, which is much faster. */
 bool search_index_sweep(struct search_index *index, struct search_sweep *sweep, uint32_t steps);
 
 /* Returns the earliest deadline of a key or field, or UINT64_MAX. Before a match at that time or
@@ -108,8 +107,8 @@ struct search_request *search_request_create(struct schema *schema, const struct
 void search_request_destroy(struct search_request *r);
 /* Returns the monotonic time of the request's timeout, or UINT64_MAX. */
 uint64_t search_request_deadline_ms(const struct search_request *r);
-/* Returns what the request needs from the shards for each hit, or NULL for nothing. The index itself
- * supplies the fields of the schema, except vectors. */
+/* Returns what the request needs from the shards for each hit, or NULL for nothing. The index
+ * itself supplies the fields of the schema, except vectors. */
 const struct document_selection *search_request_selection(const struct search_request *r);
 
 /* Phase 2. Finds the hits in an index of the request's schema or an extension of it. Calling it

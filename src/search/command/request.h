@@ -52,9 +52,9 @@ struct request_source {
 	bool is_in_content;               /* else in the hit's record */
 };
 
-/* Resolves the name of a schema field, a hash field or a JSON path ("$" is the whole value), and adds
- * it to the selection unless the index has it. The name must live as long as the request. For all
- * fields of a hash, set selection.has_all_fields. */
+/* Resolves the name of a schema field, a hash field or a JSON path ("$" is the whole value), and
+ * adds it to the selection unless the index has it. The name must live as long as the request. For
+ * all fields of a hash, set selection.has_all_fields. */
 struct request_source request_select(struct search_request *r, struct arg name);
 /* Finds a hash field's bytes, or the JSON text of a path's first match. */
 bool request_value(const struct request_source *source, const struct hit *hit, struct arg content,

@@ -13,7 +13,8 @@ struct group {
 	struct iterator **matching; /* the children that are at base.doc */
 	uint32_t matching_count;
 	/* Numbers of children in the lower halves. The upper halves order them: by estimate in an
-	 * intersection, and by document in a wide union, whose matching children follow the heap. */
+	 * intersection, and by document in a wide union, whose matching children follow the
+	 * heap. */
 	uint64_t *order;
 	uint32_t heap_count;
 	struct positions positions;

@@ -58,7 +58,7 @@ void search_index_alter(struct search_index *index, struct schema *schema)
 	schema_release(old);
 }
 
-void search_index_clear(struct search_index *index)
+void index_clear(struct search_index *index)
 {
 	for (uint32_t i = 0; i < index->schema->field_count; i++)
 		field_clear(&index->fields[i], &index->schema->fields[i], index->table.last_id);

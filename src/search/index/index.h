@@ -15,10 +15,12 @@ struct search_index {
 	struct text_index *text;
 	uint32_t rank_capacity; /* of each field's sort_ranks */
 	uint64_t mark;
+	uint64_t used_mark; /* no record has a later one */
 	struct failures failures;
 	struct update *update;
 };
 
+void index_clear(struct search_index *index);
 /* Gives the sort ranks the capacity of the table. */
 void index_resize_ranks(struct search_index *index);
 

@@ -6,7 +6,8 @@
 
 #include "bulkhead/base/arg.h"
 
-/* Neighbouring doubles get consecutive keys, except around zero. Only NaN can get 0 or UINT64_MAX. */
+/* Neighbouring doubles get consecutive keys, except around zero. Only NaN can get 0 or
+ * UINT64_MAX. */
 static inline uint64_t key_of_number(double number)
 {
 	uint64_t bits;

@@ -1,5 +1,5 @@
-/* What an index keeps of one key. A write replaces the record, and a hit holds a reference to it, so
- * a request sees the values that it matched without a lock. */
+/* What an index keeps of one key. A write replaces the record, and a hit holds a reference to it,
+ * so a request sees the values that it matched without a lock. */
 #ifndef BULKHEAD_SEARCH_INDEX_RECORD_H
 #define BULKHEAD_SEARCH_INDEX_RECORD_H
 

@@ -1,6 +1,6 @@
-/* Writes to an index. Each replaces the record of one key, and updates the fields whose items differ
- * between the two records. All new values are checked first, so a document is indexed whole or not
- * at all. */
+/* Writes to an index. Each replaces the record of one key, and updates the fields whose items
+ * differ between the two records. All new values are checked first, so a document is indexed whole
+ * or not at all. */
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
@@ -225,9 +225,10 @@ static uint32_t find_or_add(struct search_index *index, struct arg key)
 	return doc;
 }
 
-static struct record *record_create(const struct search_index *index, const struct search_key *key,
+static struct record *record_create(struct search_index *index, const struct search_key *key,
 				    struct arg document, enum record_state state)
 {
+	index->used_mark = index->mark;
 	struct record *r = mem_alloc(sizeof(*r) + key->name.len + document.len);
 	*r = (struct record){
 		.key = { { r->bytes, key->name.len }, key->deadline_ms },
@@ -340,6 +341,8 @@ uint64_t search_index_mark(struct search_index *index)
 
 bool search_index_sweep(struct search_index *index, struct search_sweep *sweep, uint32_t steps)
 {
+	if (index->used_mark < sweep->mark)
+		index_clear(index);
 	for (; steps > 0 && sweep->position < index->table.last_id; steps--) {
 		const struct record *r = index->table.rows[++sweep->position].record;
 		if (r && r->mark < sweep->mark)
