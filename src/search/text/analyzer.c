@@ -1,7 +1,9 @@
 #include "text/analyzer.h"
 
+#include <errno.h>
 #include <libstemmer.h>
 #include <stdlib.h>
+#include <utf8proc.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -85,20 +87,33 @@ bool stop_words_contain(const struct stop_words *list, struct arg folded)
 	return bsearch(&folded, list->sorted, list->count, sizeof(folded), compare_words) != NULL;
 }
 
+static bool is_utf8(struct arg text)
+{
+	utf8proc_int32_t point;
+	utf8proc_ssize_t len = 1;
+	for (uint32_t i = 0; len > 0 && i < text.len; i += (uint32_t)len)
+		len = text.ptr[i] < 0x80 ? 1 : utf8proc_iterate(text.ptr + i, text.len - i, &point);
+	return len > 0;
+}
+
 struct arg stemmer_stem(struct stemmer *s, const char *language, struct arg word)
 {
-	if (word.len == 0 || word.len > STEMMED_BYTES_MAX)
+	/* Snowball assumes that its input is valid. */
+	if (word.len == 0 || word.len > STEMMED_BYTES_MAX || !is_utf8(word))
 		return word;
 	if (s->language != language) {
 		stemmer_fini(s);
 		*s = (struct stemmer){ language, sb_stemmer_new(language, "UTF_8") };
 	}
-	const sb_symbol *stem =
-		s->snowball ? sb_stemmer_stem(s->snowball, word.ptr, (int)word.len) : NULL;
-	if (!stem)
+	if (!s->snowball)
 		fatal(EX_OSERR, "cannot stem %s: out of memory, or libstemmer is older than 2.1",
 		      language);
-	return (struct arg){ stem, (uint32_t)sb_stemmer_length(s->snowball) };
+	errno = 0;
+	const sb_symbol *stem = sb_stemmer_stem(s->snowball, word.ptr, (int)word.len);
+	/* Any other failure repeats for this word, so its removal finds the same terms. */
+	if (!stem && errno == ENOMEM)
+		fatal(EX_OSERR, "cannot stem %s: out of memory", language);
+	return stem ? (struct arg){ stem, (uint32_t)sb_stemmer_length(s->snowball) } : word;
 }
 
 void stemmer_fini(struct stemmer *s)
