@@ -18,6 +18,7 @@ struct projected_value {
 	struct arg image;
 	uint64_t now_ms;        /* hides expired fields; 0: none */
 	uint32_t omitted_names; /* at the end of the selection */
+	int64_t *work;          /* optional: is lowered by the bytes that paths read */
 };
 
 /* Appends the document, unless it is longer than `bytes_max`. Returns its length either way, or
@@ -36,9 +37,7 @@ bool projection_fits(const struct projection *p, const struct entry *e);
 /* Returns false if the effect only changes parts of an existing value that are not selected. */
 bool projection_sees(const struct projection *p, const struct effect *e);
 /* Returns when a value expires, by its key's TTL or with its last field; 0: never. */
-uint64_t projection_deadline(const struct entry *e);
-/* Estimates the bytes that are read for a value, besides those of its document. */
-uint64_t projection_cost(const struct entry *e);
+uint64_t projection_deadline(const struct entry *e, int64_t *work);
 
 static inline bool type_is_indexable(int type)
 {

@@ -142,16 +142,18 @@ static void write_json(const struct projection *p, const struct projected_value 
 	const struct json_value root =
 		v->entry != NULL ? json_root(v->entry)
 				 : json_text((const char *)v->image.ptr, v->image.len);
-	w->selection = (struct json_selection){ .visit = write_match,
-						.work = JSON_WORK_BASE + json_work_for(root) };
+	const int64_t allowed = JSON_WORK_BASE + json_work_for(root);
+	w->selection = (struct json_selection){ .visit = write_match, .work = allowed };
 	for (uint32_t i = 0; i + v->omitted_names < p->selection.count; i++) {
 		w->path = p->selection.names[i];
 		if (p->paths[i].is_valid &&
 		    !json_path_select(&p->paths[i].path, root, &w->selection)) {
 			w->bytes = UINT64_MAX;
-			return;
+			break;
 		}
 	}
+	if (v->work != NULL)
+		*v->work -= allowed - w->selection.work;
 }
 
 uint64_t projection_write(const struct projection *p, const struct projected_value *v,
@@ -270,19 +272,13 @@ static void raise_deadline(const struct hash_item *item, void *deadline)
 	*last_ms = item->expire_ms > *last_ms ? item->expire_ms : *last_ms;
 }
 
-uint64_t projection_deadline(const struct entry *e)
+uint64_t projection_deadline(const struct entry *e, int64_t *work)
 {
 	const uint64_t key_ms = entry_expire(e);
 	uint64_t last_ms = 0;
 	if (!(e->flags & ENTRY_FIELD_TTL) || hash_count(e, HASH_EXPIRE_MAX) > 0)
 		return key_ms;
 	hash_each(e, HASH_EVERY, raise_deadline, &last_ms);
+	*work -= (int64_t)hash_count(e, HASH_EVERY) * ITEM_HEAD_BYTES;
 	return key_ms != 0 && key_ms < last_ms ? key_ms : last_ms;
-}
-
-uint64_t projection_cost(const struct entry *e)
-{
-	if (entry_type(e) == TYPE_JSON)
-		return json_root(e).len;
-	return e->flags & ENTRY_FIELD_TTL ? hash_count(e, HASH_EVERY) * ITEM_HEAD_BYTES : 0;
 }

@@ -49,6 +49,7 @@ enum batch_flag {
 	BATCH_IS_LOST = 1 << 0,    /* the session has ended */
 	BATCH_HAS_MORE = 1 << 1,   /* changes are left, so it is no complete cut */
 	BATCH_IS_STALLED = 1 << 2, /* the worker is short of memory, or has no definitions yet */
+	BATCH_IS_FIRST = 1 << 3,   /* the session begins with it on this shard */
 };
 
 struct batch_head {

@@ -138,7 +138,7 @@ def test_categories_are_those_of_redis(node, peer):
     """Of all commands that both have; DEBUG's subcommands are no commands to Redis."""
     ours, redis = node.wire(), peer.wire()
     categories = redis("ACL", "CAT")
-    of_modules = {b"bloom": b"bf.", b"cms": b"cms.", b"cuckoo": b"cf.", b"json": b"json.", b"topk": b"topk."}
+    of_modules = {b"bloom": b"bf.", b"cms": b"cms.", b"cuckoo": b"cf.", b"json": b"json.", b"search": b"ft.", b"topk": b"topk."}
     assert [name for name in ours("ACL", "CAT") if name not in of_modules] == categories
     for category, prefix in of_modules.items():
         assert set(ours("COMMAND", "LIST", "FILTERBY", "ACLCAT", category)) == \

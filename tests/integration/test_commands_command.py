@@ -28,7 +28,7 @@ NONDETERMINISTIC_IN_8 = {"httl", "hpttl"}
 INCOMPLETE_IN_8 = {"georadius": (1, 2), "georadiusbymember": (1, 2), "xread": (0,), "xreadgroup": (0,)}
 
 GROUPS = (b"transactions", b"pubsub", b"string", b"list", b"set", b"hash", b"sorted-set", b"stream", b"bitmap", b"hyperloglog",
-          b"geo", b"generic", b"connection", b"server", b"cluster", b"scripting", b"bf", b"cf", *map(str.encode, TYPE_FOLDERS))
+          b"geo", b"generic", b"connection", b"server", b"cluster", b"scripting", b"bf", b"cf", b"search", *map(str.encode, TYPE_FOLDERS))
 
 # Redis has one command DEBUG, which looks at its arguments when it runs; here each of its subcommands has a
 # row, because they run in different places. Listed because they are there.

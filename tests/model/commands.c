@@ -333,7 +333,8 @@ bool commands_leave_out(enum command_id row)
 	case COMMAND_debug_oom:
 	case COMMAND_debug_panic:
 	case COMMAND_debug_segfault:
-	case COMMAND_shard_feed: /* these two only signal the worker */
+	case COMMAND_shard_feed: /* these three only signal the worker */
+	case COMMAND_shard_search_cut:
 	case COMMAND_shard_snapshot_cut:
 	/* Their arguments are structures; what a transaction does, other commands do. */
 	case COMMAND_shard_await:
@@ -347,6 +348,8 @@ bool commands_leave_out(enum command_id row)
 	case COMMAND_shard_watched:
 	case COMMAND_shard_unwatch:
 	case COMMAND_shard_function_put:
+	case COMMAND_shard_search_remove: /* these two need an index, which only a worker creates */
+	case COMMAND_ft__list:
 		return true;
 	default:
 		return false;

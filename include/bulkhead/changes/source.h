@@ -29,7 +29,7 @@ struct changes_census {
 	struct schema *schema;
 	uint64_t now_ms;
 	uint64_t cursor;  /* of keyspace_scan() */
-	int64_t work;     /* what is left; a small key takes 1 */
+	int64_t work;     /* what is left, roughly in bytes */
 	struct buf *keys; /* struct arg, pointing into the arenas */
 };
 

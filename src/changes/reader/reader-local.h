@@ -52,7 +52,7 @@ struct changes_reader {
 	uint64_t now_ms;
 
 	uint64_t clock; /* the last number of a session or cut */
-	uint64_t session, restarts;
+	uint64_t session, begun_shards, restarts;
 	uint64_t last_cut, wanted_cut, retry_ms;
 	bool is_at_cut; /* no event has followed the last boundary, except those of scans */
 	struct open_cut cut;

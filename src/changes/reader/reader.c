@@ -40,6 +40,7 @@ static void begin_session(struct changes_reader *r)
 		l->is_in_session = false;
 	}
 	r->session = ++r->clock;
+	r->begun_shards = 0;
 	r->is_at_cut = false;
 	reader_abandon_cut(r);
 	for (size_t i = 0; i < r->count; i++)
@@ -79,14 +80,17 @@ static void end_batch(struct changes_reader *r, struct worker_link *l,
 	l->is_fetching &= head->cut != 0;
 	if (head->session != r->session)
 		return;
-	if (head->flags & BATCH_IS_LOST) {
+	/* A shard that begins the session twice has got a new shardpage. */
+	if ((head->flags & BATCH_IS_LOST) ||
+	    ((head->flags & BATCH_IS_FIRST) && (r->begun_shards >> l->shard & 1))) {
 		r->restarts++;
 		begin_session(r);
 		return;
 	}
 	l->received = head->position;
-	l->has_news |= head->flags != 0;
+	l->has_news |= (head->flags & (BATCH_HAS_MORE | BATCH_IS_STALLED)) != 0;
 	l->is_in_session |= !(head->flags & BATCH_IS_STALLED);
+	r->begun_shards |= (uint64_t)l->is_in_session << l->shard;
 	if (head->flags & BATCH_IS_STALLED)
 		l->retry_ms = r->now_ms + RETRY_MS;
 	if (head->cut == 0)

@@ -12,7 +12,11 @@ enum {
 	/* Work is counted in bytes. A FETCH takes a fraction of a millisecond. */
 	FETCH_WORK = 128 << 10,
 	CUT_WORK = 4 << 20,
-	CUT_DOUBLINGS_MAX = 5, /* for writers that cannot be throttled, such as peers */
+	/* For a while, each incomplete cut shrinks the window. It also doubles the work of the next,
+	 * for writers that cannot be throttled, such as peers. */
+	FAILED_CUTS_MAX = 4,
+	FAILED_CUT_MS = 5000,
+	WINDOW_SHIFT = 3,
 	RECORD_WORK = 256,
 	VISIT_WORK = 32,
 	UNCHECKED_BYTES = 1 << 20, /* a shorter document is sent even if memory is full */
@@ -72,10 +76,9 @@ static void write_record(struct batch *b, const struct definition *index, struct
 	wire_put_u64(b->out, index->id);
 	put_word(b->out, key);
 	if (exists) {
-		wire_put_u64(b->out, projection_deadline(value->entry));
+		wire_put_u64(b->out, projection_deadline(value->entry, &b->work));
 		result = source_write_document(b->s, index->projection, value,
 					       source_document_bytes_max(b->s), b->out);
-		b->work -= (int64_t)projection_cost(value->entry);
 	}
 	b->work -= RECORD_WORK + (int64_t)(b->out->len - begin);
 	if (result == DOCUMENT_TOO_LARGE) {
@@ -103,7 +106,7 @@ static bool write_change(struct batch *b, const struct key *k)
 	b->work -= VISIT_WORK;
 	if (b->head.cut == 0 && costly->hash == k->hash && b->now_ms < costly->due_ms)
 		return false;
-	const struct projected_value value = { .entry = keyspace_find(b->s->sh, 0, k) };
+	const struct projected_value value = { keyspace_find(b->s->sh, 0, k), .work = &b->work };
 	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++)
 		write_record(b, *at, name, &value);
 	if (work - b->work > COSTLY_WORK)
@@ -115,9 +118,17 @@ static bool write_change(struct batch *b, const struct key *k)
 static void throttle(const struct batch *b, uint64_t taken_bytes)
 {
 	struct source *s = b->s;
-	const uint64_t window_end = s->ring.sent + CHANGES_WINDOW_BYTES / s->shards;
 	if (b->now_ms >= s->lease_ms)
 		s->allowed_tail = s->words->tail;
+	if (b->now_ms >= s->failed_ms + FAILED_CUT_MS)
+		s->failed_cuts = 0;
+	if (b->head.cut != 0 && (b->head.flags & BATCH_HAS_MORE)) {
+		s->failed_cuts += s->failed_cuts < FAILED_CUTS_MAX;
+		s->failed_ms = b->now_ms;
+		s->allowed_tail = 0;
+	}
+	const uint64_t window_end =
+		s->ring.sent + (CHANGES_WINDOW_BYTES / s->shards >> WINDOW_SHIFT * s->failed_cuts);
 	s->allowed_tail += taken_bytes / 2;
 	s->allowed_tail = s->allowed_tail > window_end ? s->allowed_tail : window_end;
 	s->lease_ms = b->head.flags & BATCH_IS_STALLED ? 0 : b->now_ms + LEASE_MS;
@@ -152,7 +163,7 @@ static void scan_key(struct entry *e, void *batch)
 		return;
 	name.ptr = entry_key(e, &name.len);
 	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++) {
-		struct projected_value value = { .entry = e };
+		struct projected_value value = { e, .work = &b->work };
 		if ((*at)->is_scanned && definition_scans(&(*at)->entry, (*at)->projection, &value))
 			write_record(b, *at, name, &value);
 	}
@@ -230,8 +241,10 @@ void source_fetch(struct source *s, struct wire *request, struct buf *out)
 		return;
 	s->session = session;
 	/* After a cold start, the definitions come from another shard. */
-	if (session > s->words->cut && s->sh->page->scripts_lost == 0)
+	if (session > s->words->cut && s->sh->page->scripts_lost == 0) {
 		source_begin_session(s, session);
+		b.head.flags = BATCH_IS_FIRST;
+	}
 	name_ring_acknowledge(&s->ring, received);
 	write_batch(&b, *request);
 }
@@ -244,10 +257,6 @@ void changes_source_cut(uint64_t cut, unsigned keep, struct buf *out)
 		return; /* the reader has abandoned it */
 	write_batch(&b, (struct wire){ 0 });
 	s->words->cut = cut;
-	if (b.head.flags != 0) {
-		s->failed_cuts += s->failed_cuts < CUT_DOUBLINGS_MAX;
-		return;
-	}
-	s->failed_cuts = 0;
-	versions_pin(&s->versions, cut, keep);
+	if (b.head.flags == 0)
+		versions_pin(&s->versions, cut, keep);
 }

@@ -1,7 +1,7 @@
 /* Decides which keys an index has, by the rules that the search process applies. */
 #include "source/source-local.h"
 
-enum { BYTES_PER_WORK = 512 };
+enum { VISIT_WORK = 512 };
 
 struct walk {
 	struct changes_census *census;
@@ -13,11 +13,11 @@ static void examine(struct entry *e, void *walk)
 {
 	struct walk *w = walk;
 	struct changes_census *c = w->census;
-	struct projected_value value = { .entry = e, .now_ms = c->now_ms };
+	struct projected_value value = { .entry = e, .now_ms = c->now_ms, .work = &c->work };
 	const uint64_t bytes_max = source_document_bytes_max(&changes_source);
 	struct arg name;
 	name.ptr = entry_key(e, &name.len);
-	c->work--;
+	c->work -= VISIT_WORK;
 	if (!definition_scans(&c->definition, w->projection, &value) ||
 	    !schema_covers(c->schema, name))
 		return;
@@ -25,14 +25,15 @@ static void examine(struct entry *e, void *walk)
 	if (projection_write(w->projection, &value, bytes_max, &w->document) <= bytes_max &&
 	    schema_accepts(c->schema, name, word_of_slice(slice_of_buf(&w->document))))
 		buf_append(c->keys, &name, sizeof(name));
-	c->work -= (int64_t)((w->document.len + projection_cost(e)) / BYTES_PER_WORK);
+	c->work -= (int64_t)w->document.len;
 }
 
 void changes_census_step(struct changes_census *c, const struct shard *sh, unsigned shards)
 {
 	struct walk w = { c, projection_create(&c->schema->selection, c->schema->is_json), { 0 } };
 	const unsigned last_partition = partition_first(sh->index + 1, shards) - 1;
-	for (; c->work > 0 && c->cursor < first_cursor(sh->index + 1, shards); c->work--)
+	for (; c->work > 0 && c->cursor < first_cursor(sh->index + 1, shards);
+	     c->work -= VISIT_WORK)
 		c->cursor = keyspace_scan(sh, 0, c->cursor, last_partition, examine, &w);
 	projection_destroy(w.projection);
 	buf_free(&w.document);

@@ -16,7 +16,8 @@ static enum changes_result load_key(const struct source *s, const struct changes
 	const size_t begin = out->len;
 	struct key k;
 	key_init(&k, name.ptr, name.len);
-	struct projected_value value = { keyspace_find(s->sh, 0, &k), .now_ms = wanted->now_ms };
+	struct projected_value value = { keyspace_find(s->sh, 0, &k), .now_ms = wanted->now_ms,
+					 .work = work };
 	const bool is_known = is_unchanged_since(s->sh->page, &k, wanted->cut)
 				      ? projection_fits(p, value.entry)
 				      : versions_find(&s->versions, &k, wanted->cut, p, &value);
@@ -24,8 +25,7 @@ static enum changes_result load_key(const struct source *s, const struct changes
 		return CHANGES_STALE;
 	if (source_write_document(s, p, &value, CONTENT_BYTES_MAX, out) != DOCUMENT_WRITTEN)
 		return CHANGES_TOO_LARGE;
-	*work -= (int64_t)(out->len - begin + p->selection.count +
-			   (value.entry != NULL ? projection_cost(value.entry) : value.image.len));
+	*work -= (int64_t)(out->len - begin + p->selection.count + value.image.len);
 	return CHANGES_DONE;
 }
 
@@ -100,8 +100,9 @@ void changes_source_turn(bool is_tick, struct buf *out)
 	if (!s->is_attached)
 		return;
 	const bool is_lost = s->words->session == 0;
-	const bool has_changes = is_tick ? s->words->tail > s->ring.sent
-					 : s->words->tail >= s->seen_tail + NEWS_BYTES;
+	const bool is_urgent = is_tick || s->words->throttled_until_ms != 0;
+	const bool has_changes = is_urgent ? s->words->tail > s->ring.sent
+					   : s->words->tail >= s->seen_tail + NEWS_BYTES;
 	if (is_lost)
 		source_end_session(s);
 	if (s->session == 0 || s->has_sent_news || !(is_lost || has_changes || s->has_new_catalog))

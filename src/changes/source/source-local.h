@@ -19,7 +19,8 @@ struct source {
 	bool has_new_catalog, has_sent_catalog, has_sent_news;
 	uint64_t seen_tail;              /* at the last batch */
 	uint64_t allowed_tail, lease_ms; /* for throttling */
-	unsigned failed_cuts;            /* in a row */
+	unsigned failed_cuts;
+	uint64_t failed_ms; /* of the last one */
 
 	struct indexes indexes;
 	struct versions versions;

@@ -5,6 +5,7 @@
  * scans everything. Both happen before the commit, and so before any reply.
  */
 #include "bulkhead/base/pools.h"
+#include "bulkhead/store/memory.h"
 #include "source/source-local.h"
 
 enum { BYTES_MIN = 1 << 20, BYTES_MAX = 1 << 30 };
@@ -42,7 +43,11 @@ void source_queue(struct source *s, const struct key *k)
 
 static void keep_version(struct source *s, const struct key *k, const struct entry *e)
 {
-	versions_keep(&s->versions, k, e, source_bytes_max(s));
+	if (s->versions.newest_cut == 0)
+		return;
+	/* A value is copied twice, and the write itself needs memory. */
+	const uint64_t room = s->versions.bytes + memory_room(s->sh) / 4;
+	versions_keep(&s->versions, k, e, room < source_bytes_max(s) ? room : source_bytes_max(s));
 }
 
 static void before_change(const struct key *k, const struct entry *e)

@@ -113,7 +113,7 @@ void versions_keep(struct versions *v, const struct key *k, const struct entry *
 		   uint64_t bytes_max)
 {
 	static struct scratch_buf memory;
-	if (v->newest_cut == 0 || oldest_since(v, k, v->newest_cut) != NULL)
+	if (oldest_since(v, k, v->newest_cut) != NULL)
 		return;
 	if (v->bytes + v->cuts.len + k->len > bytes_max) {
 		versions_clear(v);

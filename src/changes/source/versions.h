@@ -22,7 +22,7 @@ struct versions {
 void versions_pin(struct versions *v, uint64_t cut, enum changes_keep keep);
 void versions_release(struct versions *v, uint64_t oldest_cut);
 void versions_clear(struct versions *v);
-/* Adds a version, unless the key has one for the newest cut. With NULL, it records that the old
+/* Adds a version for the newest pinned cut, unless it exists. With NULL, it records that the old
  * value is unknown. Beyond `bytes_max` in all, every pin is lost. */
 void versions_keep(struct versions *v, const struct key *k, const struct entry *e,
 		   uint64_t bytes_max);

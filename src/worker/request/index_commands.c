@@ -3,7 +3,6 @@
 #include "request/index_commands.h"
 
 #include "bulkhead/base/cluster_mode.h"
-#include "bulkhead/base/num.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/changes/source.h"
 #include "bulkhead/command/acl_prefix.h"
@@ -13,7 +12,7 @@
 #include "bulkhead/store/replicated.h"
 #include "request/ownership.h"
 
-enum { DELETE_STEP_WORK = 2048, CURSOR_PARTITION_SHIFT = 48 };
+enum { DELETE_STEP_WORK = 1 << 20, CURSOR_PARTITION_SHIFT = 48 };
 
 #define CURSOR_END ((uint64_t)BH_PARTITIONS << CURSOR_PARTITION_SHIFT)
 
@@ -212,23 +211,35 @@ static bool delete_on_next_shard(struct exec *x, struct changes_census *c)
 	return is_done && !x->is_aborted;
 }
 
+/* Reads what the previous step has replied, if there was one. An alias may have moved since. */
+static bool resume(struct exec *x, uint64_t *cursor)
+{
+	const char *text = (const char *)x->argv[0].ptr;
+	struct resp_head position, lineage;
+	if (resp_read_head(text, x->argv[0].len, &position) != RESP_READ_DONE ||
+	    resp_read_head(text + position.bytes, x->argv[0].len - position.bytes, &lineage) !=
+		    RESP_READ_DONE)
+		return true;
+	*cursor = (uint64_t)position.value;
+	return (uint64_t)lineage.value == named.entry.head.lineage ||
+	       fail(x, "ERR the index was replaced while its keys were being deleted");
+}
+
 /* Outside MULTI it takes steps (TRAIT_RUNS_IN_STEPS), so that other clients are served. The index
  * goes with the last one, so an interrupted command can be repeated. */
 static bool delete_keys(struct exec *x)
 {
 	static struct scratch_buf keys;
-	int64_t cursor = 0;
+	uint64_t cursor = 0;
 	if (named.schema == NULL || !ownership_may_write_all())
 		return fail(
 			x, "ERR this node cannot delete all keys of the index: drop it without DD");
-	if (!may_use(x, named.schema, ACL_MAY_READ | ACL_MAY_WRITE))
+	if (!may_use(x, named.schema, ACL_MAY_ALL) || !resume(x, &cursor))
 		return false;
-	if (x->argv[0].len > 3 && x->argv[0].ptr[0] == ':')
-		(void)num_parse_i64((const char *)x->argv[0].ptr + 1, x->argv[0].len - 3, &cursor);
 	struct changes_census c = { .definition = named.entry,
 				    .schema = named.schema,
 				    .now_ms = shard_expiry_ms(x->sh),
-				    .cursor = (uint64_t)cursor,
+				    .cursor = cursor,
 				    .keys = scratch_buffer(&keys) };
 	do {
 		for (c.work = DELETE_STEP_WORK; c.work > 0 && c.cursor < CURSOR_END;) {
@@ -236,9 +247,11 @@ static bool delete_keys(struct exec *x)
 				return false;
 		}
 	} while (x->waiting == NULL && c.cursor < CURSOR_END);
-	if (c.cursor < CURSOR_END)
-		resp_write_int(x->reply, (int64_t)c.cursor);
-	return c.cursor >= CURSOR_END;
+	if (c.cursor >= CURSOR_END)
+		return true;
+	resp_write_int(x->reply, (int64_t)c.cursor);
+	resp_write_int(x->reply, (int64_t)named.entry.head.lineage);
+	return false;
 }
 
 /* Older clients send an empty argument in place of none. */
