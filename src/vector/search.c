@@ -247,7 +247,9 @@ static bool plan_walk(struct search *s)
 	if (ix->config.algorithm == VECTOR_FLAT || q->policy == VECTOR_POLICY_EXACT)
 		return false;
 	size_t ef = q->ef ? q->ef : ix->config.ef_runtime;
-	size_t ef_min = s->is_range ? RANGE_EF_MIN : s->k > EF_MIN ? s->k : EF_MIN;
+	/* Estimates can swap the last ranks, so more than k nodes are ranked exactly. */
+	size_t wanted = s->k + (ix->space.is_quantized ? s->k / 4 : 0);
+	size_t ef_min = s->is_range ? RANGE_EF_MIN : wanted > EF_MIN ? wanted : EF_MIN;
 	s->walk.ef = ef > ef_min ? ef : ef_min;
 	s->comparisons_max = UINT64_MAX;
 	if (q->policy == VECTOR_POLICY_GRAPH)
