@@ -420,6 +420,8 @@ EXTRA_DIST += \
 	tests/bench/import_time.py \
 	tests/bench/memory_use.py \
 	tests/bench/scaling.py \
+	tests/bench/search.py \
+	tests/bench/search_vectors.py \
 	tests/bench/synced_writes.py \
 	tests/bench/joins.py \
 	tests/bench/stalls.py \
