@@ -252,13 +252,18 @@ END_TEST
 int main(void)
 {
 	const struct test_entry tests[] = {
+		TEST_SLOW(test_corrupt_cache_with_a_right_checksum),
 		TEST_SLOW(test_recall_with_filters_and_ranges),
 		TEST_SLOW(test_awkward_data),
 		TEST_SLOW(test_replacement_and_deletion),
 		TEST_SLOW(test_cache_of_any_age),
-		TEST_SLOW(test_corrupt_cache_with_a_right_checksum),
 	};
 
 	seed_tests();
+#ifdef __SANITIZE_ADDRESS__
+	/* The others measure recall, on code that test_vector_exact.c also runs. */
+	if (!test_is_long())
+		return run_tests("vector/graph", tests, 1);
+#endif
 	return RUN_TESTS("vector/graph", tests);
 }
