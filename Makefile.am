@@ -64,6 +64,7 @@ include src/libexec/archive/local.mk
 include src/libexec/migrate/local.mk
 include src/libexec/monitor/local.mk
 include src/libexec/relay/local.mk
+include src/libexec/searchd/local.mk
 include src/libexec/tracer/local.mk
 include src/ctl/local.mk
 include src/maelstrom/local.mk

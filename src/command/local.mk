@@ -27,6 +27,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/acl/acl_check.c \
 	src/command/acl/acl_describe.c \
 	src/command/acl/acl_local.h \
+	include/bulkhead/command/unknown_index.h \
 	include/bulkhead/command/acl_prefix.h \
 	src/command/acl/acl_prefix.c \
 	src/command/acl/acl_rules.c \

@@ -15,7 +15,7 @@
 #include "bulkhead/command/table.h"
 #include "sections.h"
 
-enum section_set { IN_DEFAULT = 1, IN_ALL = 2 };
+enum section_set { IN_DEFAULT = 1, IN_ALL = 2, IN_EVERYTHING = 4 };
 
 static const struct section {
 	const char *name, *heading;
@@ -35,6 +35,7 @@ static const struct section {
 	{ "latencystats", "Latencystats", IN_ALL, info_latencystats },
 	{ "cluster", "Cluster", IN_DEFAULT | IN_ALL, info_cluster },
 	{ "keyspace", "Keyspace", IN_DEFAULT | IN_ALL, info_keyspace },
+	{ "search", "Search", IN_EVERYTHING, info_search },
 	{ "bulkhead", "Bulkhead", IN_DEFAULT | IN_ALL, NULL },
 };
 enum { SECTION_COUNT = sizeof(sections) / sizeof(sections[0]) };
@@ -61,7 +62,7 @@ static uint32_t sections_named(const struct arg *arg)
 	if (is_named(arg, "all"))
 		return sections_in(IN_ALL);
 	if (is_named(arg, "everything"))
-		return sections_in(IN_DEFAULT | IN_ALL);
+		return sections_in(IN_DEFAULT | IN_ALL | IN_EVERYTHING);
 	for (unsigned i = 0; i < SECTION_COUNT; i++) {
 		if (is_named(arg, sections[i].name))
 			return 1u << i;

@@ -13,6 +13,7 @@
 #include "bulkhead/command/redis_version.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/info/checkpoints.h"
+#include "bulkhead/ipc/searchpage.h"
 #include "sections.h"
 
 enum { LRU_BITS = 24 };
@@ -448,8 +449,12 @@ static void seconds_line(const struct info *i, const char *name, uint64_t us)
 void info_cpu(const struct info *i)
 {
 	const struct totals *t = i->t;
-	seconds_line(i, "used_cpu_sys", t->proxy.cpu_sys_us + t->shard.cpu_sys_us);
-	seconds_line(i, "used_cpu_user", t->proxy.cpu_user_us + t->shard.cpu_user_us);
+	const struct searchpage *search = i->node->search;
+	seconds_line(i, "used_cpu_sys",
+		     t->proxy.cpu_sys_us + t->shard.cpu_sys_us + (search ? search->cpu_sys_us : 0));
+	seconds_line(i, "used_cpu_user",
+		     t->proxy.cpu_user_us + t->shard.cpu_user_us +
+			     (search ? search->cpu_user_us : 0));
 	seconds_line(i, "used_cpu_sys_children", 0);
 	seconds_line(i, "used_cpu_user_children", 0);
 	seconds_line(i, "used_cpu_sys_proxies", t->proxy.cpu_sys_us);

@@ -29,6 +29,7 @@ src_info_libinfo_a_SOURCES = \
 	src/info/info_feed.c \
 	src/info/info_redis.c \
 	src/info/info_role.c \
+	src/info/info_search.c \
 	src/info/lolwut.c \
 	src/info/memory.c \
 	src/info/queries.h \

@@ -12,6 +12,7 @@ void info_stats(const struct info *info);
 void info_replication(const struct info *info);
 void info_cpu(const struct info *info);
 void info_modules(const struct info *info);
+void info_search(const struct info *info);
 void info_commandstats(const struct info *info);
 void info_errorstats(const struct info *info);
 void info_latencystats(const struct info *info);

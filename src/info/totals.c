@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "bulkhead/info/error_codes.h"
+#include "bulkhead/ipc/searchpage.h"
 
 /* struct proxy_stats consists of counters only. */
 _Static_assert(sizeof(struct proxy_stats) % sizeof(uint64_t) == 0, "an array of counters");
@@ -46,6 +47,15 @@ void totals_sum(const struct node_view *node, struct totals *out)
 			out->expires[db] += page->expires[db];
 			out->subexpires[db] += page->subexpires[db];
 		}
+	}
+	if (node->search) { /* the indexes count as data */
+		const uint64_t indexes = node->search->index_bytes,
+			       heap = node->search->memory_bytes;
+		const uint64_t all = heap > indexes ? heap : indexes;
+		out->shard.used_memory_dataset += indexes;
+		out->shard.used_memory += all;
+		out->shard.active_bytes += all;
+		out->shard.resident_bytes += all;
 	}
 	out->used_memory = out->proxy.used_memory + out->shard.used_memory;
 	out->used_memory_peak = out->proxy.used_memory_peak + out->shard.used_memory_peak;

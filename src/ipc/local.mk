@@ -33,6 +33,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/region.h \
 	include/bulkhead/ipc/request_class.h \
 	include/bulkhead/ipc/reshard.h \
+	include/bulkhead/ipc/search_link.h \
 	include/bulkhead/ipc/searchpage.def \
 	include/bulkhead/ipc/searchpage.h \
 	include/bulkhead/ipc/service.h \
@@ -55,6 +56,7 @@ src_ipc_libipc_a_SOURCES = \
 	src/ipc/monitor_feed.c \
 	src/ipc/proxypage.c \
 	src/ipc/region.c \
+	src/ipc/search_link.c \
 	src/ipc/startup.c \
 	src/ipc/version.c \
 	src/ipc/role.c

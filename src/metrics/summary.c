@@ -70,6 +70,11 @@ static void read_process(const struct interval *in, const struct sample *up, str
 	p->load.per_second = rate_of(in, find_like(now, "process_commands_total", up));
 	snprintf(keys, sizeof(keys), "shard_keys{shard=\"%s\"}", p->slot);
 	p->keys = strcmp(p->role, "worker") == 0 ? snapshot_value(now, keys) : NAN;
+	if (strcmp(p->role, "search") == 0) {
+		p->bytes = value_of(snapshot_next(now, "search_memory_bytes", NULL));
+		p->cpu = node_rate(in, "search_cpu_seconds_total");
+		p->load.per_second = node_rate(in, "search_requests_total");
+	}
 	if (bucket) {
 		(void)histogram_add(&own, now, bucket, in->before);
 		(void)histogram_add(all, now, bucket, in->before);
@@ -161,6 +166,17 @@ static double sum_of(const struct snapshot *now, const char *name)
 	return sum;
 }
 
+static struct summary_search read_search(const struct snapshot *now)
+{
+	return (struct summary_search){
+		.indexes = sum_of(now, "search_indexes"),
+		.documents = sum_of(now, "search_documents"),
+		.bytes = sum_of(now, "search_index_bytes"),
+		.indexed_percent = sum_of(now, "search_indexed_percent"),
+		.unlinked_vectors = sum_of(now, "search_vectors_unlinked"),
+	};
+}
+
 static struct summary_persistence read_persistence(const struct snapshot *now)
 {
 	return (struct summary_persistence){
@@ -200,6 +216,7 @@ static void read_node(const struct interval *in, struct summary *s)
 	s->keys = sum_of(now, "shard_keys");
 	s->node_id = value_of(snapshot_next(now, "cluster_node_id", NULL));
 	s->persistence = read_persistence(now);
+	s->search = read_search(now);
 	read_cross_shard(in, s);
 	read_conditions(now, s);
 }

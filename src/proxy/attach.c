@@ -33,6 +33,7 @@
 #include "report/hotkeys.h"
 #include "routing/peer_wait.h"
 #include "routing/shards.h"
+#include "search/requests.h"
 #include "sentinel/view.h"
 
 static struct shard_link *shard_of(const struct control_segment *seg)
@@ -92,6 +93,9 @@ static void take_segment(const struct control_message *msg)
 		break;
 	case SEGMENT_GOSSIPPAGE:
 		proxy.gossip = startup_map(msg, seg, 0, false);
+		break;
+	case SEGMENT_SEARCHPAGE:
+		proxy.search = startup_map(msg, seg, 0, false);
 		break;
 	case SEGMENT_REQUESTS:
 		proxy.requests = startup_map(msg, seg, 0, true);
@@ -174,6 +178,10 @@ static bool dispatch_connections(struct control_message *msg)
 	switch (msg->head.type) {
 	case CONTROL_LOADER:
 		accept_loader(msg->fd);
+		msg->fd = -1; /* kept */
+		return true;
+	case CONTROL_SEARCH_LINK:
+		searches_connect(msg->fd);
 		msg->fd = -1; /* kept */
 		return true;
 	case CONTROL_HANDOVER:

@@ -11,6 +11,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
+#include "bulkhead/ipc/searchpage.h"
 #include "memory/slab.h"
 #include "proxy.h"
 
@@ -218,7 +219,7 @@ static bool is_over_maxmemory(void)
 	uint64_t bytes = 0;
 	for (unsigned s = 0; s < proxy.shard_count; s++)
 		bytes += proxy.shards[s].page->usage.data_bytes;
-	return bytes > proxy.settings.maxmemory;
+	return bytes + searchpage_charge(proxy.search, bytes) > proxy.settings.maxmemory;
 }
 
 bool budget_awaits_release(uint32_t flags)

@@ -33,6 +33,7 @@
 #include "routing/admit.h"
 #include "routing/blocked.h"
 #include "routing/loaded.h"
+#include "routing/quarantine.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
@@ -81,16 +82,6 @@ static void unknown_subcommand(struct client *c, const struct command *cmd, cons
 	int len = argv[1].len < UNKNOWN_NAME_MAX ? (int)argv[1].len : UNKNOWN_NAME_MAX;
 	client_errorf(c, "ERR unknown subcommand '%.*s'. Try %s HELP.", len,
 		      (const char *)argv[1].ptr, name);
-}
-
-static bool is_in_quarantine(uint64_t fp)
-{
-	for (unsigned i = 0; i < proxy.quarantine_count; i++) {
-		if (proxy.quarantine[i].fingerprint == fp &&
-		    proxy.quarantine[i].until_ms > proxy.mono_ms)
-			return true;
-	}
-	return false;
 }
 
 static bool is_quarantined(const struct command *cmd, uint32_t argc, const struct arg *argv)

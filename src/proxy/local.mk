@@ -210,6 +210,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/peer_wait.h \
 	src/proxy/routing/pop_form.c \
 	src/proxy/routing/pop_form.h \
+	src/proxy/routing/quarantine.h \
 	src/proxy/routing/quiet.c \
 	src/proxy/routing/quiet.h \
 	src/proxy/routing/route.c \
@@ -228,6 +229,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/undeclared.h \
 	src/proxy/routing/used.c \
 	src/proxy/routing/used.h \
+	src/proxy/search/requests.c \
+	src/proxy/search/requests.h \
 	src/proxy/sentinel/channels.c \
 	src/proxy/sentinel/channels.h \
 	src/proxy/sentinel/events.c \

@@ -86,6 +86,7 @@
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "routing/throttle.h"
+#include "search/requests.h"
 #include "sentinel/events.h"
 #include "session/ending.h"
 #include "session/move.h"
@@ -189,6 +190,7 @@ static void on_cron(void *unused)
 	migrate_cron();
 	migrator_cron();
 	redirect_cron();
+	searches_cron();
 }
 
 static bool is_near_timeout(const struct client *c)
@@ -421,6 +423,7 @@ static void turn(void)
 	audience_step();
 	group_publish_if_due();
 	early_send();
+	searches_step();
 	reshard_step();
 	shards_ring_bells(); /* clients that waited for replies may have sent more */
 	if (list_empty(&proxy.readable))
@@ -460,6 +463,7 @@ static void finish_requests(void)
 		turn();
 	} while ((pending_count_awaited(shards_absent()) > 0 || replicas_are_behind()) &&
 		 may_wait(deadline_ms - time_ms / 2));
+	searches_interrupt();
 	each_client(client_end);
 	client_flush_all();
 	while (proxy.client_count + linger_count() + pending_count_awaited(shards_absent()) > 0 &&

@@ -48,12 +48,13 @@ enum {
 	PROXY = 1u << ROLE_PROXY,
 	WORKER = 1u << ROLE_WORKER,
 	GOSSIP = 1u << ROLE_GOSSIP,
+	SEARCH = 1u << ROLE_SEARCH,
 	BOTH = PROXY | WORKER,
 	EXPORTER = 1u << ROLE__COUNT, /* no role, but it reads what workers have written */
 	HTTP = EXPORTER << 1,         /* the two modes of bulkhead-monitor */
 	STATSD = EXPORTER << 2,
 	RELAY = EXPORTER << 3,
-	ALL_OF_THEM = BOTH | GOSSIP | EXPORTER | HTTP | STATSD | RELAY,
+	ALL_OF_THEM = BOTH | GOSSIP | SEARCH | EXPORTER | HTTP | STATSD | RELAY,
 };
 enum { CONDITIONS_MAX = 2 };
 #define ELEMENTS(array) (sizeof(array) / sizeof((array)[0]))
@@ -143,6 +144,16 @@ static const int gossip_may[] = {
 	SCMP_SYS(ftruncate),
 };
 
+static const int search_may[] = {
+	SCMP_SYS(poll),
+	SCMP_SYS(ppoll),
+	SCMP_SYS(sched_yield),
+	/* the graph cache, which the supervisor opens */
+	SCMP_SYS(pread64),
+	SCMP_SYS(pwrite64),
+	SCMP_SYS(ftruncate),
+};
+
 static const int exporters_may[] = {
 	/* the files, which it has opened before */
 	SCMP_SYS(pread64),
@@ -213,13 +224,15 @@ static const struct limited limited[] = {
 	{ WORKER, SCMP_SYS(sched_getscheduler), { { 0, ALL, 0 } } },
 	{ WORKER, SCMP_SYS(sched_setscheduler), { { 0, ALL, 0 }, { 1, ALL, SCHED_OTHER } } },
 	{ WORKER, SCMP_SYS(sched_setscheduler), { { 0, ALL, 0 }, { 1, ALL, SCHED_BATCH } } },
-	{ BOTH | GOSSIP, SCMP_SYS(sendmsg), { { 0, ALL, PROCFD_CONTROL } } },
+	{ BOTH | GOSSIP | SEARCH, SCMP_SYS(sendmsg), { { 0, ALL, PROCFD_CONTROL } } },
 	/* libmicrohttpd. Without MSG_FASTOPEN, TCP ignores the address in a message. */
 	{ HTTP, SCMP_SYS(sendmsg), { { 2, MSG_FASTOPEN, 0 } } },
 	{ HTTP, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_NODELAY } } },
 	{ HTTP, SCMP_SYS(setsockopt), { { 1, ALL, IPPROTO_TCP }, { 2, ALL, TCP_CORK } } },
-	{ BOTH, SCMP_SYS(recvmsg), { { 0, ALL, PROCFD_CONTROL } } },
-	{ BOTH | GOSSIP, SCMP_SYS(dup3), { { 1, ALL, STDERR_FILENO } } }, /* log rotation */
+	{ BOTH | SEARCH, SCMP_SYS(recvmsg), { { 0, ALL, PROCFD_CONTROL } } },
+	{ BOTH | GOSSIP | SEARCH,
+	  SCMP_SYS(dup3),
+	  { { 1, ALL, STDERR_FILENO } } }, /* log rotation */
 	{ ALL_OF_THEM, SCMP_SYS(fcntl), { { 1, ALL, F_GETFL } } },
 	{ ALL_OF_THEM, SCMP_SYS(fcntl), { { 1, ALL, F_GETFD } } },
 	{ ALL_OF_THEM, SCMP_SYS(newfstatat), { { 3, ALL, AT_EMPTY_PATH } } }, /* fstat(3) */
@@ -316,6 +329,8 @@ static int add_rules(scmp_filter_ctx filter, unsigned who)
 		err = allow_all(filter, workers_may, ELEMENTS(workers_may));
 	if (err == 0 && who == GOSSIP)
 		err = allow_all(filter, gossip_may, ELEMENTS(gossip_may));
+	if (err == 0 && who == SEARCH)
+		err = allow_all(filter, search_may, ELEMENTS(search_may));
 	if (err == 0 && who == EXPORTER)
 		err = allow_all(filter, exporters_may, ELEMENTS(exporters_may));
 	if (err == 0 && (who == HTTP || who == STATSD))
@@ -359,7 +374,7 @@ void sandbox_enter(enum role role, bool is_wanted)
 {
 	int err;
 
-	BH_ASSERT(role == ROLE_PROXY || role == ROLE_WORKER || role == ROLE_GOSSIP);
+	BH_ASSERT((1u << role & (BOTH | GOSSIP | SEARCH)) != 0);
 	if (!sandbox_is_available()) {
 		log_info("the sandbox is off: this is an instrumented build");
 		return;

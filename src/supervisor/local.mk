@@ -194,6 +194,10 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/reshard/reshard.c \
 	src/supervisor/reshard/reshard.h \
 	src/supervisor/reshard/switch.c \
+	src/supervisor/search/report.c \
+	src/supervisor/search/report.h \
+	src/supervisor/search/search.c \
+	src/supervisor/search/search.h \
 	src/supervisor/shard_count.c \
 	src/supervisor/shard_count.h \
 	src/supervisor/shm/clock.c \

@@ -54,6 +54,7 @@
 #include "process/heartbeat.h"
 #include "process/roles.h"
 #include "process/shutdown.h"
+#include "search/search.h"
 #include "shm/clock.h"
 #include "shm/memory.h"
 #include "systemd/notify.h"
@@ -66,13 +67,14 @@
 enum { PATIENCE_EVERY_MS = 5000, PATIENCE_MS = 30000 };
 enum { HANDOVER_MS = 3000 };
 
-/* Without gossip: the node is ready when it can serve clients. */
+/* Without gossip and search: the node is ready when it can serve clients. */
 static uint32_t count_up(struct supervisor *sup)
 {
 	struct slot *slot;
 	uint32_t n = 0;
 
-	slots_each(slot, i, sup) n += slot->role != ROLE_GOSSIP && slot->policy.state == SLOT_UP;
+	slots_each(slot, i, sup) n +=
+		role_is_essential(slot->role) && slot->policy.state == SLOT_UP;
 	return n;
 }
 
@@ -116,6 +118,7 @@ static void continue_stop(struct supervisor *sup)
 	if (!sup->are_proxies_gone) {
 		sup->are_proxies_gone = true;
 		slot_event(&sup->gossip, SLOT_SHUTDOWN); /* it sends the last writes */
+		slot_event(&sup->search, SLOT_SHUTDOWN);
 	}
 	if (!are_down(&sup->gossip, 1))
 		return;
@@ -127,7 +130,7 @@ static void continue_stop(struct supervisor *sup)
 		upgrade_tell_workers(sup);
 		stop_all(sup->worker, sup->shards, SLOT_SHUTDOWN);
 	}
-	if (are_down(sup->worker, sup->shards) &&
+	if (are_down(sup->worker, sup->shards) && are_down(&sup->search, 1) &&
 	    (sup->is_now || ((upgrade_keeps_memory(&sup->upgrade) || !escrow_finish(sup)) &&
 			     !exports_finish(sup))))
 		ev_break(sup->loop, EVBREAK_ALL);
@@ -173,6 +176,7 @@ static void stop_now(struct supervisor *sup)
 	sup->is_now = true;
 	stop_all(sup->proxy, sup->proxies, SLOT_SHUTDOWN_NOW);
 	slot_event(&sup->gossip, SLOT_SHUTDOWN_NOW);
+	slot_event(&sup->search, SLOT_SHUTDOWN_NOW);
 	stop_all(sup->worker, sup->shards, SLOT_SHUTDOWN_NOW);
 	continue_stop(sup);
 }
@@ -230,7 +234,7 @@ static bool is_startup_complete(struct supervisor *sup)
 		const bool has_failed =
 			slot->policy.state == SLOT_HELD || slot->policy.failures > 1;
 
-		if (slot->role != ROLE_GOSSIP && slot->policy.state != SLOT_UP &&
+		if (role_is_essential(slot->role) && slot->policy.state != SLOT_UP &&
 		    !(slot->role == ROLE_WORKER && sup->is_adopted && has_failed))
 			return false;
 	}
@@ -284,7 +288,7 @@ void node_slot_changed(struct slot *slot)
 		continue_stop(sup);
 		return;
 	}
-	if (slot->role == ROLE_GOSSIP || is_switching_shards(sup))
+	if (!role_is_essential(slot->role) || is_switching_shards(sup))
 		return;
 	if (!sup->was_ready && !sup->is_adopted && slot->policy.state == SLOT_HELD &&
 	    !damaged_awaits_repair(slot)) {
@@ -354,6 +358,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	tickets_tick(sup);
 	handshake_retry(sup);
 	gossip_reconcile(sup);
+	search_reconcile(sup);
 	disk_tick(elapsed_ms < 2 * TICK_MS ? elapsed_ms : 2 * TICK_MS);
 	overrides_retry();
 	member_file_retry();

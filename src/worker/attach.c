@@ -22,6 +22,7 @@
 #include "memory/room.h"
 #include "request/link_set.h"
 #include "request/script.h"
+#include "request/search_host.h"
 #include "reshard.h"
 #include "wal/log.h"
 #include "worker.h"
@@ -84,6 +85,9 @@ static void take_segment(struct worker *w, const struct control_message *msg)
 		break;
 	case SEGMENT_GOSSIPPAGE:
 		w->gossip = startup_map(msg, seg, 0, false);
+		break;
+	case SEGMENT_SEARCHPAGE:
+		w->search_page = startup_map(msg, seg, 0, false);
 		break;
 	case SEGMENT_REQUESTS:
 		BH_ASSERT(seg->index < BH_PROXIES_MAX);
@@ -265,6 +269,10 @@ static void dispatch(struct worker *w, struct control_message *msg)
 	case CONTROL_SNAPSHOT:
 	case CONTROL_SNAPSHOT_END:
 		snapshot_told(msg);
+		break;
+	case CONTROL_SEARCH_LINK:
+		search_host_connect(w, msg->fd);
+		msg->fd = -1; /* kept */
 		break;
 	case CONTROL_CHANNEL:
 		replication_connect(w, msg->fd);

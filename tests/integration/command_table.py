@@ -37,7 +37,8 @@ def table_names() -> set[str]:
 
 
 def module_names() -> list[bytes]:
-    return [module for module, command in [(b"ReJSON", "json.get"), (b"bf", "bf.add")] if command in table_names()]
+    modules = [(b"ReJSON", "json.get"), (b"bf", "bf.add"), (b"search", "ft.search")]
+    return [module for module, command in modules if command in table_names()]
 
 
 def newer_names() -> set[str]:

@@ -144,8 +144,9 @@ static void note_descriptors(void)
 
 static void take_segment(const struct control_segment *s)
 {
-	static const char *const kinds[] = { "crashpage", "clock",     "arena",   "shardpage",
-					     "replies",   "proxypage", "requests" };
+	static const char *const kinds[] = { "crashpage", "clock",      "arena",
+					     "shardpage", "replies",    "proxypage",
+					     "requests",  "gossippage", "searchpage" };
 	bool can_write = (fcntl(msg.fd, F_GETFL) & O_ACCMODE) == O_RDWR;
 	bool can_reopen;
 	char path[64];

@@ -467,10 +467,16 @@ class Cluster:
         raise AssertionError(f"{exe} is not mapped by {pid}")
 
     def census(self):
-        """Per role: how many processes, and what their descriptors name."""
+        """Per role: how many processes, and what their descriptors name. The search process comes and goes
+        with the indexes, so it is left out, and so is exactly what the others hold for it."""
         files = {key: open_files(pid) for key, pid in self.pids().items()}
+        has_search = files.pop(("search", 0), None) is not None
+        files["supervisor", 0] -= collections.Counter({"anon_inode:[pidfd]": has_search,
+                                                       str(self.directory / "search.cache"): 1})
+        for key in files:
+            files[key] -= collections.Counter({"socket:": has_search and key[0] != "gossip"})
         counts = collections.Counter(role for role, _ in files)
-        return {"processes": dict(counts), "children": len(children_of(self.process.pid)),
+        return {"processes": dict(counts), "children": len(children_of(self.process.pid)) - has_search,
                 "files": files}
 
     def await_no_leaks(self, seconds=60.0):

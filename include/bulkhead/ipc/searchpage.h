@@ -9,6 +9,12 @@
 
 #define SEARCHPAGE_BYTES 4096u
 
+#ifdef BH_SEARCH
+#define SEARCH_IS_BUILT 1
+#else
+#define SEARCH_IS_BUILT 0
+#endif
+
 enum { SEARCHPAGE_NAME_BYTES = 64 };
 
 struct searchpage {

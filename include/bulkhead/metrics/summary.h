@@ -9,7 +9,7 @@
 
 enum {
 	SUMMARY_WORD_MAX = 48,
-	SUMMARY_PROCESSES_MAX = BH_PROXIES_MAX + BH_SHARDS_MAX + 1,
+	SUMMARY_PROCESSES_MAX = BH_PROXIES_MAX + BH_SHARDS_MAX + 2,
 	SUMMARY_PEERS_MAX = 160,
 	SUMMARY_RANKED_MAX = 8,
 	SUMMARY_CONDITIONS_MAX = 32,
@@ -58,6 +58,11 @@ struct summary_persistence {
 	double archive_waiting_bytes, archive_age_s;
 };
 
+/* Each is NAN on a node without indexes. */
+struct summary_search {
+	double indexes, documents, bytes, indexed_percent, unlinked_vectors;
+};
+
 struct summary {
 	char state[SUMMARY_WORD_MAX], version[SUMMARY_WORD_MAX];
 	double uptime_s, clients, keys, memory_bytes, memory_limit_bytes, hit_ratio;
@@ -67,6 +72,7 @@ struct summary {
 		condition_count; /* the node's; those in the array, errors first */
 	struct summary_condition condition[SUMMARY_CONDITIONS_MAX];
 	struct summary_persistence persistence;
+	struct summary_search search;
 	struct summary_load load;
 	unsigned process_count, peer_count, primary_count;
 	struct summary_process process[SUMMARY_PROCESSES_MAX];

@@ -16,7 +16,7 @@
  * need it. */
 bool sandbox_is_available(void);
 
-/* Restricts this process, for ever, to what `role` (proxy, worker or gossip) needs, and teaches
+/* Restricts this process, for ever, to what `role`, a child of the supervisor, needs, and teaches
  * the crash page the names of system calls. The process must have one thread, own its crash page,
  * and have everything that it has to open. With `is_wanted` false, or where the sandbox is not
  * available, it only logs that. Fatal (EX_CONFIG) if the kernel refuses the filter: an operator who

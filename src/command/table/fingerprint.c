@@ -19,6 +19,8 @@ uint64_t command_fingerprint(const struct command *cmd, uint32_t argc, const str
 	}
 	if ((cmd->flags & CMD_SCRIPT) && argc > 1)
 		part[1] ^= hash_xxh3(argv[1].ptr, argv[1].len); /* another script may do */
+	for (uint32_t i = 1; (cmd->traits & TRAIT_SEARCHES) && i < argc; i++)
+		part[2] = part[2] * 31 + hash_xxh3(argv[i].ptr, argv[i].len); /* so may a query */
 	uint64_t fp = hash_xxh3(part, sizeof(part));
 	return fp != 0 ? fp : 1;
 }

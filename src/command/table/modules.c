@@ -3,12 +3,19 @@
 #include "bulkhead/command/acl.h"
 #include "bulkhead/resp/writer.h"
 
-enum { MODULES = 2, MODULE_VERSION = 80000 };
+enum { MODULE_VERSION = 80000 };
 
 static const struct module {
 	const char *name;
 	uint32_t categories;
-} modules[MODULES] = { { "ReJSON", ACL_JSON }, { "bf", ACL_FILTERS } };
+} modules[] = {
+	{ "ReJSON", ACL_JSON },
+	{ "bf", ACL_FILTERS },
+#ifdef BH_SEARCH
+	{ "search", ACL_SEARCH },
+#endif
+};
+enum { MODULES = sizeof(modules) / sizeof(modules[0]) };
 
 static bool has_commands(const struct module *m)
 {

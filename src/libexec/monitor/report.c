@@ -137,6 +137,17 @@ static void put_persistence(struct buf *out, const struct summary_persistence *p
 	put_number(out, "archive_age_s", p->archive_age_s);
 }
 
+static void put_search(struct buf *out, const struct summary_search *s)
+{
+	json_begin_object(out, "search");
+	put_number(out, "indexes", s->indexes);
+	put_number(out, "documents", s->documents);
+	put_number(out, "bytes", s->bytes);
+	put_number(out, "indexed_percent", s->indexed_percent);
+	put_number(out, "unlinked_vectors", s->unlinked_vectors);
+	json_end_object(out);
+}
+
 static void put_point(struct buf *out, const struct point *p, uint64_t now_ms)
 {
 	json_begin_object(out, NULL);
@@ -170,6 +181,7 @@ void report_write_json(struct buf *out)
 	put_number(out, "node_id", summary.node_id);
 	put_conditions(out);
 	put_persistence(out, &summary.persistence);
+	put_search(out, &summary.search);
 	put_number(out, "uptime_s", summary.uptime_s);
 	put_number(out, "clients", summary.clients);
 	put_number(out, "keys", summary.keys);

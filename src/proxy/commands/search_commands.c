@@ -1,44 +1,95 @@
+/* The FT commands that read an index, and FT.CONFIG, which is CONFIG under other names. */
+#include <string.h>
+
+#include "bulkhead/base/glob.h"
+#include "bulkhead/command/arg.h"
+#include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "reply/reply.h"
+#include "search/requests.h"
 
 void proxy_ft_aggregate(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	(void)argc;
-	(void)argv;
-	client_error(c, "ERR this build has no search");
-}
-
-void proxy_ft_config(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	(void)argc;
-	(void)argv;
-	client_error(c, "ERR this build has no search");
+	searches_run(c, COMMAND_ft_aggregate, argc, argv);
 }
 
 void proxy_ft_cursor(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	(void)argc;
-	(void)argv;
-	client_error(c, "ERR this build has no search");
+	searches_run(c, COMMAND_ft_cursor, argc, argv);
 }
 
 void proxy_ft_info(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	(void)argc;
-	(void)argv;
-	client_error(c, "ERR this build has no search");
+	searches_run(c, COMMAND_ft_info, argc, argv);
 }
 
 void proxy_ft_search(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	(void)argc;
-	(void)argv;
-	client_error(c, "ERR this build has no search");
+	searches_run(c, COMMAND_ft_search, argc, argv);
 }
 
 void proxy_ft_tagvals(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	(void)argc;
-	(void)argv;
-	client_error(c, "ERR this build has no search");
+	searches_run(c, COMMAND_ft_tagvals, argc, argv);
+}
+
+static const struct option {
+	const char *name;
+	enum settings_id setting;
+} options[] = {
+	{ "MINPREFIX", SETTING_ID_search_min_prefix },
+	{ "MAXSEARCHRESULTS", SETTING_ID_search_max_search_results },
+	{ "MAXAGGREGATERESULTS", SETTING_ID_search_max_aggregate_results },
+	{ "MAXEXPANSIONS", SETTING_ID_search_max_prefix_expansions },
+	{ "MAXPREFIXEXPANSIONS", SETTING_ID_search_max_prefix_expansions },
+	{ "TIMEOUT", SETTING_ID_search_timeout },
+	{ "ON_TIMEOUT", SETTING_ID_search_on_timeout },
+	{ "CURSOR_MAX_IDLE", SETTING_ID_search_cursor_max_idle },
+	{ "DEFAULT_DIALECT", SETTING_ID_search_default_dialect },
+};
+enum { OPTIONS = sizeof(options) / sizeof(options[0]) };
+
+static void get_options(struct client *c, const struct arg *pattern)
+{
+	struct buf *out = client_reply(c);
+	const size_t at = out->len;
+	char value[SETTINGS_VALUE_MAX];
+	size_t count = 0;
+	for (const struct option *o = options; o < options + OPTIONS; o++) {
+		if (!glob_match((const char *)pattern->ptr, pattern->len, o->name, strlen(o->name),
+				true))
+			continue;
+		settings_get(&proxy.settings, o->setting, value);
+		if (c->resp == 2)
+			resp_write_array_head(out, 2);
+		resp_write_bulk_str(out, o->name);
+		resp_write_bulk_str(out, strcmp(value, "-1") == 0 ? "unlimited" : value);
+		count++;
+	}
+	resp_insert_head(out, at, c->resp, c->resp == 2 ? '*' : '%', count);
+	client_reply_end(c);
+}
+
+static void set_option(struct client *c, const struct arg *argv)
+{
+	for (const struct option *o = options; o < options + OPTIONS; o++) {
+		if (argv[2].len != strlen(o->name) ||
+		    strncasecmp(o->name, (const char *)argv[2].ptr, argv[2].len) != 0)
+			continue;
+		const char *name = settings_name(o->setting);
+		const struct arg setting = { (const uint8_t *)name, (uint32_t)strlen(name) };
+		proxy_config_set(c, 4, (struct arg[]){ argv[0], argv[1], setting, argv[3] });
+		return;
+	}
+	client_error(c, "Invalid option");
+}
+
+void proxy_ft_config(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	if (argc == 3 && arg_is(&argv[1], "get"))
+		get_options(c, &argv[2]);
+	else if (argc == 4 && arg_is(&argv[1], "set"))
+		set_option(c, argv);
+	else
+		client_error(c, "ERR use FT.CONFIG GET option, or FT.CONFIG SET option value");
 }

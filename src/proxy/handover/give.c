@@ -31,6 +31,7 @@
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
+#include "search/requests.h"
 #include "session/ending.h"
 #include "session/loader.h"
 #include "session/session.h"
@@ -39,6 +40,7 @@
 enum {
 	DRAIN_MS_MAX = 1000,   /* nobody accepts connections meanwhile */
 	ABSENT_SHARD_MS = 500, /* that frozen clients wait for a shard without a worker */
+	SEARCH_MS = 500,       /* and for searches that the successor cannot repeat */
 	SEND_RETRY_US = 200,
 };
 
@@ -84,10 +86,12 @@ static void freeze(struct client *c)
 		return;
 	c->flags |= CLIENT_FROZEN;
 	client_update_reader(c);
-	if (can_be_passed(c))
+	if (can_be_passed(c)) {
 		blocked_suspend(c);
-	else
+		searches_suspend(c);
+	} else {
 		client_end(c);
+	}
 }
 
 static bool is_between_requests(const struct client *c)
@@ -103,7 +107,7 @@ static bool drain_step(void)
 	list_each (it, &proxy.clients) {
 		struct client *c = list_container(it, struct client, all);
 		if (can_be_passed(c)) {
-			is_done &= c->wait != WAIT_ANSWER;
+			is_done &= c->wait != WAIT_ANSWER || searches_is_awaited(c);
 			continue;
 		}
 		/* An RDB file may still complete. A replica that has its own can resume later. */
@@ -171,6 +175,8 @@ static void settle(void (*turn)(void))
 		/* Each time: a TLS handshake may have ended. */
 		list_each (it, &proxy.clients)
 			freeze(list_container(it, struct client, all));
+		if (clock_mono_ms() - frozen_ms >= SEARCH_MS)
+			searches_interrupt();
 		client_flush_all();
 		close_surplus(false);
 		if (is_link_idle())

@@ -4,7 +4,7 @@
  * Each step is a barrier for all proxies, because one proxy's writes serve the blocked clients and
  * subscribers of the others (tests/model/reshard.pml).
  *
- * Invariant: when the shards are replaced, there is no pending reply and no loan.
+ * Invariant: when the shards are replaced, there is no loan, and no pending reply of theirs.
  */
 #include "handover/reshard.h"
 
@@ -32,6 +32,7 @@
 #include "routing/quiet.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "search/requests.h"
 #include "session/session.h"
 
 static struct control_reshard order;
@@ -65,6 +66,7 @@ static void unmap_shards(void)
 		;
 	BH_ASSERT(proxy.in_flight == 0 && loans_are_returned());
 	scripts_forget_shards();
+	searches_disconnect(); /* that process knows only the old shards */
 	release_arenas();
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		struct shard_link *l = &proxy.shards[s];
@@ -184,7 +186,7 @@ static bool is_idle(void)
 		return false;
 	list_each (it, &proxy.clients) {
 		const struct client *c = list_container(it, struct client, all);
-		if (c->move || (c->first && !blocked_is_idle(c)))
+		if (c->move || (c->first && !blocked_is_idle(c) && !searches_is_awaited(c)))
 			return false;
 		if (order.step == RESHARD_RESTORE && c->wait == WAIT_PARKED &&
 		    blocked_is_suspended(c))
@@ -202,7 +204,7 @@ void reshard_step(void)
 	if (order.step != RESHARD_ATTACH && !is_idle())
 		return;
 	if (order.step == RESHARD_DETACH) {
-		if (pending_count() > 0)
+		if (pending_count() > searches_count())
 			return;
 		proxy.reshard = PROXY_DETACHED;
 	}

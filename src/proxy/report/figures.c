@@ -40,6 +40,7 @@ const struct node_view *stats_view(void)
 		.clock = proxy.clock,
 		.routes = proxy.routes,
 		.gossip = proxy.gossip,
+		.search = proxy.search,
 		.proxies = proxy.pages,
 		.shard_count = proxy.shard_count,
 		.proxy_count = proxy.page_count,

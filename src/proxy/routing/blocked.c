@@ -400,16 +400,22 @@ static void write_command(const struct blocked *b, struct buf *out)
 	}
 }
 
+void blocked_take_back(struct client *c, const char *command, size_t len, uint64_t deadline_ms,
+		       uint64_t arrival)
+{
+	c->total_commands--;
+	blocked_expect(c, deadline_ms, arrival);
+	c->suspended = mem_realloc(c->suspended, sizeof(*c->suspended) + len);
+	c->suspended->len = len;
+	memcpy(c->suspended->command, command, len);
+}
+
 /* The command has had no effect, and counts as not run. */
 static void suspend(const struct blocked *b, struct client *c)
 {
 	struct buf command = { 0 };
 	write_command(b, &command);
-	c->total_commands--;
-	blocked_expect(c, b->deadline_ms, b->arrival);
-	c->suspended = mem_realloc(c->suspended, sizeof(*c->suspended) + command.len);
-	c->suspended->len = command.len;
-	memcpy(c->suspended->command, command.data, command.len);
+	blocked_take_back(c, command.data, command.len, b->deadline_ms, b->arrival);
 	buf_free(&command);
 }
 

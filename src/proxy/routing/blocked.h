@@ -81,6 +81,9 @@ void blocked_deny(struct pending *p, const char *error);
 /* Cancels c's blocked command, if any. Unless a shard has served it first, it gets no reply and
  * goes to c->suspended. */
 void blocked_suspend(struct client *c);
+/* Makes the client's last command, given in RESP, its next one again. */
+void blocked_take_back(struct client *c, const char *command, size_t len, uint64_t deadline_ms,
+		       uint64_t arrival);
 /* Keeps c's blocking command, if any, from waiting. It is answered if a shard serves it before the
  * cancellation. Otherwise it gets no reply, and the connection ends. */
 void blocked_recall(struct client *c);

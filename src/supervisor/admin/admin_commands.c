@@ -30,6 +30,7 @@
 #include "process/roles.h"
 #include "process/shutdown.h"
 #include "reshard/reshard.h"
+#include "search/search.h"
 #include "systemd/notify.h"
 #include "upgrade/upgrade.h"
 #include "wal/logswitch.h"
@@ -171,18 +172,30 @@ static void restart_rolling(struct admin_client *client)
 		slots[n++] = &sup->proxy[i];
 	if (sup->has_gossip)
 		slots[n++] = &sup->gossip;
+	if (search_is_open(sup))
+		slots[n++] = &sup->search;
 	restart_begin(client, slots, n, false);
 }
 
-/* The slot number, as status shows it, is optional. */
-static void restart_gossip(struct admin_client *client, const struct words *args)
+static bool require_search(struct admin_client *client)
 {
-	struct slot *slot = &client->sup->gossip;
+	if (search_is_open(client->sup))
+		return true;
+	admin_err(client, "there is no search process: this node has no index\n");
+	admin_end(client, 1);
+	return false;
+}
+
+/* The slot number, as status shows it, is optional. */
+static void restart_single(struct admin_client *client, const struct words *args)
+{
+	const bool is_search = is_word(args, 1, "search");
+	struct slot *slot = is_search ? &client->sup->search : &client->sup->gossip;
 	bool is_now = is_word(args, args->n - 1, "--now");
 
 	if (args->n != 2u + is_word(args, 2, "0") + is_now)
-		refuse(client, "usage: restart gossip [--now]");
-	else if (require_gossip(client))
+		refuse(client, "usage: restart gossip [--now] | restart search [--now]");
+	else if (is_search ? require_search(client) : require_gossip(client))
 		restart_begin(client, &slot, 1, is_now);
 }
 
@@ -202,15 +215,16 @@ static void run_restart(struct admin_client *client, const struct words *args)
 		restart_rolling(client);
 		return;
 	}
-	if (is_word(args, 1, "gossip")) {
-		restart_gossip(client, args);
+	if (is_word(args, 1, "gossip") || is_word(args, 1, "search")) {
+		restart_single(client, args);
 		return;
 	}
 	if ((!is_worker && !is_word(args, 1, "proxy")) || args->n < 3 || args->n > 4 ||
 	    !num_parse_u64(args->word[2], strlen(args->word[2]), &index) ||
 	    (args->n == 4 && !is_word(args, 3, "--now"))) {
 		refuse(client, "usage: restart worker N [--now] | restart proxy N [--now] | "
-			       "restart gossip [--now] | restart --rolling");
+			       "restart gossip [--now] | restart search [--now] | "
+			       "restart --rolling");
 		return;
 	}
 	if (index >= (is_worker ? sup->shards : sup->proxies)) {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "process/roles.h"
+#include "search/report.h"
 
 const char *slot_report_state(const struct slot *slot)
 {
@@ -76,6 +77,8 @@ void slot_report_note(const struct slot *slot, char *dst, size_t size)
 		snprintf(dst, size, "rejects writes, WAL not durable: %s", strerror(error));
 	else if (slot_is_repairing(slot))
 		snprintf(dst, size, "its files were damaged; copying its data from the peers");
+	else if (slot->role == ROLE_SEARCH && slot->policy.state == SLOT_UP)
+		search_report_note(slot->sup, dst, size);
 	else if (slot->role == ROLE_PROXY && slot_report_request_segments(slot) > 1)
 		snprintf(dst, size, "%u earlier generations not drained",
 			 slot_report_request_segments(slot) - 1);

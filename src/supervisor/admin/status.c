@@ -21,6 +21,7 @@
 #include "process/crashes.h"
 #include "process/roles.h"
 #include "reshard/reshard.h"
+#include "search/report.h"
 #include "shm/memory.h"
 
 static const char *start_name(const struct slot *slot)
@@ -267,6 +268,7 @@ void status_json(struct supervisor *sup, struct buf *out)
 	json_memory(out, sup);
 	json_archive(out, sup);
 	json_import(out, sup);
+	search_report_json(sup, out);
 	reshard_status_json(sup, out);
 	follower_status_json(sup, out);
 	json_put_string(out, "dir", sup->dir);

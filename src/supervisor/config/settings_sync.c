@@ -194,7 +194,7 @@ static void send_config(struct slot *slot, const int blob[ROLE__COUNT], uint64_t
 
 	slot->config_generation = generation;
 	channel_send(&slot->channel, CONTROL_CONFIG, &msg, sizeof(msg),
-		     blob[slot->role == ROLE_GOSSIP ? ROLE_WORKER : slot->role]);
+		     blob[slot->role == ROLE_PROXY ? ROLE_PROXY : ROLE_WORKER]);
 }
 
 /* The proxies' blob has all users, so it exists only while it is being sent. */
@@ -447,8 +447,8 @@ static void propose(struct settings_sync *sync)
 			slot->config_generation = sync->next_generation;
 			continue;
 		}
-		/* Nothing waits for gossip: converge() tells it the outcome. */
-		if (!slot->is_granted || slot->role == ROLE_GOSSIP)
+		/* Nothing waits for gossip and search: converge() tells them the outcome. */
+		if (!slot->is_granted || !role_is_essential(slot->role))
 			continue;
 		sync->is_awaited[i] = true;
 		send_config(slot, sync->next_blob, sync->next_generation);
@@ -862,6 +862,8 @@ static void make_printable(char *text)
 /* The inverse of supervisor_slot(). */
 static uint32_t position_of(const struct slot *slot)
 {
+	if (slot->role == ROLE_SEARCH)
+		return slot->sup->proxies + slot->sup->shards + slot->sup->has_gossip;
 	if (slot->role == ROLE_GOSSIP)
 		return slot->sup->proxies + slot->sup->shards;
 	return slot->role == ROLE_PROXY ? slot->index : slot->sup->proxies + slot->index;

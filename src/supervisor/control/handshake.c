@@ -30,6 +30,7 @@
 #include "process/handover.h"
 #include "process/restart.h"
 #include "process/roles.h"
+#include "search/search.h"
 #include "shm/memory.h"
 #include "shm/segments.h"
 #include "wal/logswitch.h"
@@ -40,7 +41,7 @@ static bool knows_commands(const struct slot *slot, const struct control_message
 {
 	struct command_numbers theirs = { 0 };
 
-	if (slot->role == ROLE_GOSSIP)
+	if (!role_is_essential(slot->role))
 		return true;
 	if (control_payload(msg, sizeof(struct control_hello) + sizeof(theirs)))
 		memcpy(&theirs, msg->payload + sizeof(struct control_hello), sizeof(theirs));
@@ -130,6 +131,15 @@ static void grant_gossip(struct slot *slot)
 	crashes_tell_peers(slot->sup);
 }
 
+static void grant_search(struct slot *slot)
+{
+	settings_sync_greet(slot);
+	segments_send_search(slot);
+	search_greet(slot);
+	quarantine_send(slot);
+	send_go(slot);
+}
+
 void handshake_send_shard_states(struct slot *proxy)
 {
 	for (uint32_t i = 0; i < proxy->sup->shards; i++) {
@@ -197,6 +207,8 @@ void handshake_greet(struct slot *slot)
 		grant_worker(slot);
 	else if (slot->role == ROLE_GOSSIP)
 		grant_gossip(slot);
+	else if (slot->role == ROLE_SEARCH)
+		grant_search(slot);
 	else
 		try_grant_proxy(slot);
 }
@@ -240,6 +252,7 @@ void handshake_ready(struct slot *slot, const struct control_ready *ready)
 	if (slot->role == ROLE_PROXY)
 		balancer_greet(slot);
 	gossip_reconcile(slot->sup);
+	search_reconcile(slot->sup);
 	restart_observe(slot, RESTART_READY);
 	logswitch_turn(slot->sup);
 }

@@ -32,6 +32,7 @@
 #include "process/roles.h"
 #include "process/shutdown.h"
 #include "reshard/reshard.h"
+#include "search/search.h"
 #include "shm/segments.h"
 #include "upgrade/upgrade.h"
 #include "wal/logfiles.h"
@@ -210,6 +211,12 @@ static void on_migrate(struct slot *slot, const struct control_message *msg)
 	migrators_asked(slot, (const void *)msg->payload);
 }
 
+static void on_search_wanted(struct slot *slot, const struct control_message *msg)
+{
+	(void)msg;
+	search_reconcile(slot->sup);
+}
+
 static const struct permission permissions[CONTROL__COUNT] = {
 	[CONTROL_HELLO] = { on_hello, sizeof(struct control_hello), true, true, true },
 	[CONTROL_READY] = { on_ready, sizeof(struct control_ready), true, true, false },
@@ -246,6 +253,7 @@ static const struct permission permissions[CONTROL__COUNT] = {
 				   sizeof(struct control_request) +
 					   sizeof(struct import_lease_request),
 				   true, false, false },
+	[CONTROL_SEARCH_WANTED] = { on_search_wanted, 0, true, false, false },
 	[CONTROL_CULPRITS] = { quarantine_take_culprits, 0, false, false, false },
 	[CONTROL_COLOCATE] = { on_colocate, 0, false, false, false },
 	[CONTROL_CLUSTER] = { cluster_command_take, sizeof(struct control_cluster), false, false,
@@ -258,6 +266,8 @@ static const struct permission permissions[CONTROL__COUNT] = {
 
 static bool is_of_role(enum role role, const struct permission *p)
 {
+	if (role == ROLE_SEARCH)
+		return p->handle == on_hello || p->handle == on_ready || p->handle == on_config_ack;
 	if (role == ROLE_GOSSIP)
 		return p->handle == on_hello || p->handle == on_ready ||
 		       p->handle == on_config_ack || p->handle == member_file_take ||

@@ -25,6 +25,7 @@
 #include "jobs/follower.h"
 #include "jobs/relay.h"
 #include "process/roles.h"
+#include "search/report.h"
 
 enum {
 	PEER_LAG_MS = 10000,      /* as in the alert BulkheadPeerLagging */
@@ -89,6 +90,11 @@ static struct amount amount(uint64_t n, const char *unit)
 	return a;
 }
 
+static void add_text(struct health *h, enum health_kind kind, const char *text, const char *detail)
+{
+	add(h, kind, detail, "%s", text);
+}
+
 /* ---- processes and shards ---- */
 
 static void check_processes(struct supervisor *sup, struct health *h)
@@ -98,7 +104,7 @@ static void check_processes(struct supervisor *sup, struct health *h)
 
 	slots_each(slot, i, sup)
 	{
-		if (slot_report_is_up(slot))
+		if (slot_report_is_up(slot) || search_is_changing(slot))
 			continue;
 		slot_report_note(slot, note, sizeof(note));
 		add(h, HEALTH_PROCESS_DOWN, note, "%s: %s", slot_name(slot),
@@ -494,6 +500,7 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	for (uint32_t i = 0; i < sup->shards; i++)
 		check_shard(&sup->worker[i], ret);
 	check_clients(sup, ret);
+	search_report_health(sup, ret, add_text);
 	check_disk(ret);
 	check_saves(sup, ret);
 	check_archive(sup, ret);

@@ -21,6 +21,7 @@
 #include "health/health.h"
 #include "health/readiness.h"
 #include "process/crashes.h"
+#include "search/report.h"
 
 #ifndef PACKAGE_VERSION
 #define PACKAGE_VERSION "unversioned"
@@ -336,7 +337,7 @@ static uint32_t restarts(const struct slot *slot)
 static void put_process_states(struct scrape *s)
 {
 	struct supervisor *sup = s->sup;
-	unsigned n = sup->proxies + sup->shards + sup->has_gossip;
+	unsigned n = supervisor_slot_count(sup);
 
 	PUT_EACH(s, i, n, label_process, "process_up", "1 if the process is up and responsive.",
 		 slot_report_is_up(supervisor_slot(sup, i)));
@@ -587,6 +588,7 @@ void exposition_write(struct supervisor *sup, struct buf *out)
 	put_persistence(&s);
 	put_archive(&s);
 	put_replication(&s);
+	search_report_metrics(sup, &s.w);
 	put_clients(&s);
 	put_tls(&s);
 	put_keyspace(&s);

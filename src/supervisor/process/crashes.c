@@ -99,7 +99,7 @@ static bool is_terminated(const char *text, size_t size)
 static bool is_crash_whole(const struct crash *c, uint64_t id)
 {
 	return c->id == id &&
-	       (c->role == ROLE_PROXY || c->role == ROLE_WORKER || c->role == ROLE_GOSSIP) &&
+	       (role_is_essential(c->role) || c->role == ROLE_GOSSIP || c->role == ROLE_SEARCH) &&
 	       c->slot < BH_SHARDS_MAX && is_terminated(c->cause, sizeof(c->cause)) &&
 	       is_terminated(c->text, sizeof(c->text)) &&
 	       is_terminated(c->request.command, sizeof(c->request.command));
@@ -242,7 +242,7 @@ static uint32_t crashes_of(const struct crash_log *log, uint64_t fingerprint, ui
 	for (uint64_t id = first_id(log); id < log->next_id; id++) {
 		const struct crash *c = crash_at(log, id);
 
-		if (c && c->role == ROLE_WORKER && c->request.fingerprint == fingerprint &&
+		if (c && c->role != ROLE_PROXY && c->request.fingerprint == fingerprint &&
 		    now_ms - c->mono_ms <= QUARANTINE_WINDOW_MS)
 			n++;
 	}
@@ -284,12 +284,13 @@ static void judge(struct supervisor *sup, const struct crash *crash)
 
 	if (!q)
 		return;
-	q->shard = crash->slot;
+	q->shard = crash->role == ROLE_WORKER ? crash->slot : QUARANTINE_ALL_SHARDS;
 	q->crashes = crashes;
 	memcpy(q->command, crash->request.command, sizeof(q->command));
 	log_error("quarantine: '%.32s' with fingerprint %016" PRIx64
-		  " crashed worker %u %u times: refused for %u s",
-		  q->command, fingerprint, crash->slot, crashes, q->penalty_s);
+		  " crashed %s %u %u times: refused for %u s",
+		  q->command, fingerprint, role_name(crash->role), crash->slot, crashes,
+		  q->penalty_s);
 	send_to_all(sup);
 }
 
@@ -398,7 +399,8 @@ static bool is_known(const struct crash_log *log, const struct crash *crash)
 		const struct crash *c = crash_at(log, id);
 
 		if (c && c->role == crash->role && c->slot == crash->slot &&
-		    c->generation == crash->generation)
+		    c->generation == crash->generation &&
+		    (role_is_essential(c->role) || c->pid == crash->pid))
 			return true;
 	}
 	return false;
@@ -438,7 +440,8 @@ void crashes_add(struct supervisor *sup, const struct crash *crash)
 	if (is_known(sup->crashes, crash))
 		return;
 	store_crash(sup->crashes, crash);
-	if (crash->role != ROLE_WORKER || crash->request.fingerprint == 0)
+	if ((crash->role != ROLE_WORKER && crash->role != ROLE_SEARCH) ||
+	    crash->request.fingerprint == 0)
 		return;
 	judge(sup, crash);
 	crashes_tell_peers(sup);

@@ -31,6 +31,7 @@
 #include "process/restart.h"
 #include "process/roles.h"
 #include "process/spawn.h"
+#include "search/search.h"
 #include "wal/logfiles.h"
 #include "wal/logswitch.h"
 
@@ -257,7 +258,7 @@ static void forget_process(struct slot *slot)
 	slot->pid = 0;
 	slot->is_granted = slot->is_reaped = slot->has_accused = false;
 	slot->is_wait_reported = false;
-	slot->gossip_generation = 0;
+	slot->gossip_generation = slot->search_generation = 0;
 	slot->granted_ns = slot->ready_ns = 0;
 	slot->still_ms = slot->eof_ms = slot->frozen_ms = 0;
 	slot->is_frozen = slot->is_warned = slot->was_stalled = slot->was_halted = false;
@@ -306,6 +307,8 @@ static void buried(struct slot *slot, const struct death *d)
 	settings_sync_gone(slot);
 	if (slot->role == ROLE_WORKER) {
 		proxydeath_worker_gone(slot);
+	} else if (slot->role == ROLE_SEARCH) {
+		search_note_death(slot);
 	} else if (slot->role == ROLE_PROXY && was_granted) {
 		handover_proxy_gone(slot, event == SLOT_EXIT_CLEAN);
 		if (!handover_keeps_link(slot))
@@ -414,7 +417,7 @@ void deaths_of_earlier_node(struct supervisor *sup)
 		uint64_t word = slot->role == ROLE_WORKER ? page->worker[slot->index]
 							  : page->proxy[slot->index];
 
-		if (slot->role == ROLE_GOSSIP)
+		if (!role_is_essential(slot->role))
 			continue;
 		judge_unseen(slot, nodepage_unpack(word));
 		nodepage_note(slot, false, false);

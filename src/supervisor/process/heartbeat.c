@@ -58,7 +58,8 @@ static void check_frozen(struct slot *slot, bool has_beaten, uint32_t elapsed_ms
 
 	slot->is_frozen = !has_beaten && is_stopped(slot);
 	slot->frozen_ms = was_frozen && slot->is_frozen ? slot->frozen_ms + elapsed_ms : 0;
-	if (slot->role != ROLE_WORKER || limit_ms == 0 || slot->frozen_ms < limit_ms)
+	if ((slot->role != ROLE_WORKER && slot->role != ROLE_SEARCH) || limit_ms == 0 ||
+	    slot->frozen_ms < limit_ms)
 		return;
 	snprintf(slot->reason, sizeof(slot->reason), "frozen by a signal or a debugger for %u ms",
 		 slot->frozen_ms);

@@ -111,7 +111,10 @@ static _Noreturn void become_role(const struct slot *slot, int control, int life
 	set_limits(slot);
 	settings_drop_secret_variables();
 	tune_memcpy();
-	set_oom_score(slot->role == ROLE_PROXY ? OOM_SCORE_PROXY : OOM_SCORE_WORKER);
+	if (slot->role == ROLE_SEARCH) /* its death frees the most, and loses nothing */
+		set_oom_score(OOM_SCORE_HELPER);
+	else
+		set_oom_score(slot->role == ROLE_PROXY ? OOM_SCORE_PROXY : OOM_SCORE_WORKER);
 	snprintf(index, sizeof(index), "%u", slot->index);
 	snprintf(generation, sizeof(generation), "%u", slot->generation);
 	if (!set_descriptors(slot, control, lifeline)) {
@@ -253,8 +256,8 @@ static pid_t take_standby(const struct slot *slot, int *ret_control)
 	struct standby *s = &standbys[slot->role == ROLE_WORKER ? slot->index : STANDBY_GOSSIP];
 	const pid_t pid = s->child.pid;
 
-	if (slot->role == ROLE_PROXY || s->generation != slot->generation ||
-	    poll_standby(s) != POLLIN || s->log != log_inode())
+	if (slot->role == ROLE_PROXY || slot->role == ROLE_SEARCH ||
+	    s->generation != slot->generation || poll_standby(s) != POLLIN || s->log != log_inode())
 		return 0;
 	child_forget(&s->child);
 	*ret_control = s->control;

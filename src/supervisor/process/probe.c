@@ -62,7 +62,7 @@ static void check_commands(struct probe *p, const char *output)
 		snprintf(p->cause, sizeof(p->cause), "%s; use bulkheadctl upgrade", why);
 }
 
-static const struct trial gossip_trials[] = { { "--version", check_version }, { NULL, NULL } };
+static const struct trial other_trials[] = { { "--version", check_version }, { NULL, NULL } };
 static const struct trial worker_and_proxy_trials[] = { { "--version", check_version },
 							{ "--commands", check_commands },
 							{ NULL, NULL } };
@@ -172,5 +172,5 @@ void probe_role(struct supervisor *sup, enum role role, probe_fn done, uint64_t 
 	struct probe *p = create(sup, done, tag);
 
 	p->role_program = spawn_program_name(role);
-	start_trial(p, role == ROLE_GOSSIP ? gossip_trials : worker_and_proxy_trials);
+	start_trial(p, role_is_essential(role) ? worker_and_proxy_trials : other_trials);
 }

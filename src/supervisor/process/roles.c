@@ -50,7 +50,7 @@ static void on_timer(struct ev_loop *loop, ev_timer *w, int events)
 		snprintf(why, sizeof(why), "it is not ready after %d ms", READY_MS);
 		break;
 	case SLOT_DRAINING:
-		if (slot->role == ROLE_GOSSIP) {
+		if (!role_is_essential(slot->role)) {
 			log_warn("%s did not stop in time; sending SIGKILL", slot_label(slot));
 			slot_event(slot, SLOT_IN_THE_WAY);
 			return;
@@ -93,6 +93,7 @@ void roles_init(struct supervisor *sup)
 	for (uint32_t i = 0; i < sup->proxies; i++)
 		slot_init(&sup->proxy[i], sup, ROLE_PROXY, i);
 	slot_init(&sup->gossip, sup, ROLE_GOSSIP, 0);
+	slot_init(&sup->search, sup, ROLE_SEARCH, 0);
 }
 
 /* A slot that was used before keeps its generation and its count of deaths. */
@@ -131,7 +132,7 @@ static struct policy_limits limits_for(const struct slot *slot)
 {
 	const struct settings *s = &slot->sup->settings;
 
-	if (slot->role == ROLE_GOSSIP)
+	if (!role_is_essential(slot->role))
 		return (struct policy_limits){ .hello_ms = HELLO_MS,
 					       .ready_ms = READY_MS,
 					       .restart_ms = GOSSIP_STOP_MS,

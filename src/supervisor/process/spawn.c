@@ -33,6 +33,8 @@ const char *spawn_program_name(enum role role)
 {
 	if (role == ROLE_GOSSIP)
 		return "bulkhead-gossip";
+	if (role == ROLE_SEARCH)
+		return "bulkhead-search";
 	return role == ROLE_WORKER ? "bulkhead-worker" : "bulkhead-proxy";
 }
 

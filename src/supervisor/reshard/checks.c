@@ -166,7 +166,7 @@ static const char *process_obstacle(struct supervisor *sup)
 
 	slots_each(slot, i, sup)
 	{
-		if (slot->policy.state != SLOT_UP || slot->is_frozen)
+		if (slot->role != ROLE_SEARCH && (slot->policy.state != SLOT_UP || slot->is_frozen))
 			return slot_name(slot);
 	}
 	list_each (it, &sup->admin->clients) {

@@ -31,6 +31,7 @@
 #include "process/shutdown.h"
 #include "reshard/reshard-local.h"
 #include "reshard/reshard.h"
+#include "search/search.h"
 #include "shm/segments.h"
 #include "wal/logfiles.h"
 
@@ -91,7 +92,8 @@ static bool are_shards(struct supervisor *sup, enum slot_state state)
 
 	slots_each(slot, i, sup)
 	{
-		if (slot->role != ROLE_PROXY && slot->policy.state != state)
+		if (slot->role != ROLE_PROXY && slot->role != ROLE_SEARCH &&
+		    slot->policy.state != state)
 			return false;
 	}
 	return true;
@@ -339,7 +341,7 @@ static void begin_start(struct reshard *r)
 
 	slots_each(slot, i, r->sup)
 	{
-		if (slot->role == ROLE_PROXY)
+		if (slot->role == ROLE_PROXY || slot->role == ROLE_SEARCH)
 			continue;
 		policy_init(&slot->policy);
 		slot_event(slot, SLOT_START);
@@ -378,6 +380,7 @@ static void begin_serve(struct reshard *r)
 	r->attempts++;
 	r->longest_pause_ms = MAX(r->longest_pause_ms, clock_mono_ms() - sw.begun_ms);
 	handshake_retry(sup);
+	search_reconcile(sup); /* the pause does not wait for it to stop or start */
 	settings_sync_continue(sup);
 	sup->node_hooks->switched(sup);
 }

@@ -26,6 +26,7 @@
 #include "bulkhead/base/machine.h"
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/shardpage.h"
 
 #include "jobs/snapshots.h"
@@ -73,7 +74,7 @@ struct figures {
 	uint64_t arenas, shardpages, replies, requests, pages, page_tables, private;
 	uint64_t of_workers; /* their part of `private` */
 	/* What requests can drive besides data, by shard and for all proxies. */
-	uint64_t of_shard[BH_SHARDS_MAX], of_proxies;
+	uint64_t of_shard[BH_SHARDS_MAX], of_proxies, of_searches;
 };
 
 static uint64_t segment_bytes(int fd)
@@ -168,6 +169,10 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 			f->of_workers += bytes;
 		} else if (slot->role == ROLE_PROXY) {
 			f->of_proxies += bytes;
+		} else if (slot->role == ROLE_SEARCH) {
+			const uint64_t indexes = sup->segments.search_map->index_bytes;
+
+			f->of_searches = bytes > indexes ? bytes - indexes : 0;
 		}
 	}
 	for (const struct child *c = child_next(NULL); c; c = child_next(c)) {
@@ -186,7 +191,7 @@ static void publish_transient(const struct supervisor *sup, const struct figures
 		uint64_t loop_turns, bytes;
 	} between[BH_SHARDS_MAX]; /* when the worker was last seen to get on */
 	struct node_memory *m = &sup->segments.clock_map->memory;
-	uint64_t bytes = f->of_proxies + f->requests, running = 0;
+	uint64_t bytes = f->of_proxies + f->of_searches + f->requests, running = 0;
 
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		uint64_t turns = PAGE_WORD(sup, i, stats.loop_turns);

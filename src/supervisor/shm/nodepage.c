@@ -58,8 +58,8 @@ void nodepage_note(const struct slot *slot, bool was_granted, bool was_ready)
 				  .was_granted = was_granted,
 				  .was_ready = was_ready };
 
-	/* Nothing of gossip is handed to the next supervisor. */
-	if (slot->role != ROLE_GOSSIP)
+	/* Nothing of gossip and search is handed to the next supervisor. */
+	if (role_is_essential(slot->role))
 		atomic_store_explicit(word, nodepage_pack(p), memory_order_release);
 }
 

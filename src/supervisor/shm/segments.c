@@ -21,6 +21,7 @@
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/mesh/page.h"
 
@@ -251,6 +252,24 @@ static void create_gossip_segments(struct supervisor *sup)
 	close(ro);
 }
 
+/* Likewise. */
+static void create_search_segments(struct supervisor *sup)
+{
+	struct segments *seg = &sup->segments;
+	int err = segments_create_pair("searchpage-0", SEARCHPAGE_BYTES, &seg->search,
+				       &seg->search_ro);
+	int ro = -1;
+
+	if (err == 0)
+		err = segments_create_pair("crash-search-0", CRASHPAGE_BYTES,
+					   &sup->search.crashpage_fd, &ro);
+	if (err != 0)
+		fatal(EX_OSERR, "cannot create the shared segments of search: %s", strerror(-err));
+	seg->search_map = must_map(seg->search_ro, SEARCHPAGE_BYTES, false, "search page");
+	sup->search.crashpage = must_map(ro, CRASHPAGE_BYTES, false, "crash page");
+	close(ro);
+}
+
 void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot *proxy))
 {
 	const struct settings *s = &sup->settings;
@@ -271,6 +290,7 @@ void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot 
 		have_proxy(sup, i, keeps_link(&sup->proxy[i]));
 	if (sup->has_gossip)
 		create_gossip_segments(sup);
+	create_search_segments(sup);
 }
 
 /* ---- handing out -------------------------------------------------------------------------- */
@@ -314,6 +334,9 @@ static void send_common(struct slot *to)
 		      to->crashpage_fd);
 	segments_send(&to->channel, SEGMENT_CLOCK, 0, CLOCKPAGE_BYTES, false,
 		      to->sup->segments.clock_ro);
+	if (role_is_essential(to->role))
+		segments_send(&to->channel, SEGMENT_SEARCHPAGE, 0, SEARCHPAGE_BYTES, false,
+			      to->sup->segments.search_ro);
 }
 
 static void send_proxypages(struct slot *to)
@@ -450,6 +473,21 @@ void segments_send_gossip(struct slot *gossip)
 		struct control_bell msg = { .role = ROLE_GOSSIP, .index = i };
 
 		channel_send(to, CONTROL_LISTENER, &msg, sizeof(msg), sup->peer_listener[i]);
+	}
+}
+
+void segments_send_search(struct slot *search)
+{
+	const struct segments *seg = &search->sup->segments;
+	struct channel *to = &search->channel;
+
+	send_common(search);
+	segments_send(to, SEGMENT_SEARCHPAGE, 0, SEARCHPAGE_BYTES, true, seg->search);
+	for (uint32_t i = 0; i < search->sup->shards; i++) {
+		segments_send(to, SEGMENT_ARENA, i, seg->arena_bytes, false,
+			      seg->shard[i].arena_ro);
+		segments_send(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
+			      seg->shard[i].page_ro);
 	}
 }
 

@@ -26,6 +26,7 @@ void segments_send_shards(struct slot *proxy);
 void segments_send_worker(struct slot *worker);
 void segments_send_proxy(struct slot *proxy);
 void segments_send_gossip(struct slot *gossip);
+void segments_send_search(struct slot *search);
 void segments_send_agent(const struct supervisor *sup, struct channel *to); /* escrow.h */
 
 /* The request segment of a proxy generation, or NULL. */

@@ -12,6 +12,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/numbers.h"
+#include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/store/arena.h"
 
@@ -58,6 +59,8 @@ void upgrade_check_finish(struct supervisor *sup)
 	probe_role(sup, ROLE_PROXY, on_probed, 0);
 	if (cluster_mode(&sup->settings).is_member)
 		probe_role(sup, ROLE_GOSSIP, on_probed, 0);
+	if (SEARCH_IS_BUILT)
+		probe_role(sup, ROLE_SEARCH, on_probed, 0);
 	ev_run(sup->loop, 0);
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
 		if (is_reported(id))

@@ -7,6 +7,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/store/memory.h"
 #include "worker.h"
 
@@ -66,6 +67,7 @@ void usage_refresh(struct worker *w)
 	}
 	u->is_current = true;
 	u->data_bytes = memory_data_bytes(sh);
+	data += searchpage_charge(w->search_page, u->data_bytes + data);
 	u->node_bytes = u->data_bytes + data;
 	/* A staged copy replaces data, so no key is evicted and no write refused for it. */
 	uint64_t limit = u->maxmemory = w->settings.maxmemory;

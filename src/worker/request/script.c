@@ -184,6 +184,7 @@ static void report(void *arg, struct exec *x)
 		.clock = w->clock,
 		.routes = ownership_routes(),
 		.gossip = w->gossip,
+		.search = w->search_page,
 		.proxies = w->proxypages,
 		.shard_count = w->shards,
 		.proxy_count = w->proxy_count,

@@ -119,7 +119,7 @@ function sparklines(history) {
   const limit = Math.max(1e-6, ...history.map((point) => Math.max(...point.process_p99_s)));
   const x = (point) => 89 - (88 * point.age_ms) / span;
   const y = (value) => 17 - (16 * value) / limit;
-  return (_, i) => svg("svg", { "aria-hidden": true }, line(history, (point) => point.process_p99_s[i], x, y, "line0"));
+  return (_, i) => svg("svg", { "aria-hidden": true }, line(history, (point) => point.process_p99_s[i] ?? null, x, y, "line0"));
 }
 
 // ---- the page ----
@@ -153,6 +153,17 @@ function drawPersistence(node) {
     ["WAL", hasWal ? `${bytes(node.wal_unsynced_bytes)} not synced` : "off"],
     ["Last checkpoint", hasWal ? ago(node.checkpoint_age_s) : "off"],
     ["Archive restore point", hasArchive ? `${ago(node.archive_age_s)}, ${bytes(node.archive_waiting_bytes)} pending` : "off"],
+  ]);
+}
+
+function drawSearch(search) {
+  byId("search").parentElement.hidden = search.indexes === null;
+  fillTiles("search", [
+    ["Indexes", count(search.indexes)],
+    ["Indexed", percent(search.indexed_percent / 100)],
+    ["Documents", count(search.documents)],
+    ["Index memory", bytes(search.bytes)],
+    ["Vectors to link", count(search.unlinked_vectors)],
   ]);
 }
 
@@ -216,6 +227,7 @@ function draw(node) {
   for (const section of document.querySelectorAll(".replicated")) section.hidden = node.peers.length === 0;
   drawTotals(node);
   drawPersistence(node);
+  drawSearch(node.search);
   drawTables(node, history);
   plot("throughput", history, [(p) => p.per_second], compact, 10);
   plot("latency", history, [(p) => p.p99_s, (p) => p.p50_s], duration, 1e-5);

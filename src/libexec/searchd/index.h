@@ -1,0 +1,79 @@
+/* An index, and the changes that wait for it. At any time it has either readers or one writer. */
+#ifndef BULKHEAD_LIBEXEC_SEARCHD_INDEX_H
+#define BULKHEAD_LIBEXEC_SEARCHD_INDEX_H
+
+#include "bulkhead/search/engine.h"
+#include "searchd.h"
+
+enum change_kind {
+	CHANGE_PUT,
+	CHANGE_REMOVE,
+	CHANGE_ALTER,
+	CHANGE_SCAN_BEGIN,
+	CHANGE_SCAN_END,
+	CHANGE_BOUNDARY,
+};
+
+/* In a queue, it is followed by the key and the document. */
+struct change {
+	enum change_kind kind;
+	uint32_t key_len, document_len;
+	uint64_t number; /* a key's deadline, or a boundary's cut */
+	union {
+		const char *problem;
+		struct schema *schema; /* a reference */
+	};
+};
+
+struct index_state {
+	uint64_t cut;         /* the boundary at which it is; 0: between two */
+	uint64_t passed_cut;  /* the last one that it has reached */
+	uint64_t deadline_ms; /* search_index_deadline_ms() */
+	uint64_t expired_ms;  /* the time of the last expiry */
+	uint64_t busy_ns;     /* spent on changes */
+	uint64_t quarantined; /* documents */
+	bool is_complete;     /* no scan is under way */
+	bool is_starved;      /* its next change has found no memory */
+	struct search_statistics statistics;
+};
+
+/* What the writer uses without the mutex. Readers use only `engine`. */
+struct index_writer {
+	struct search_index *engine; /* NULL: not created yet, or discarded */
+	struct index_state state;
+	struct buf batch; /* changes, of which those before `at` are applied */
+	size_t at;
+	struct search_sweep sweep;
+	bool has_graphs; /* the cache has been loaded */
+	bool is_altered; /* `graphs` is out of date */
+};
+
+struct index {
+	struct list link;
+	struct schema *schema; /* the latest; the engine gets it through the queue */
+	struct buf queue;
+	struct index_writer writer;
+	struct index_state state; /* the writer's, as of its last task */
+	size_t batch_bytes;       /* likewise: that are left */
+	struct buf graphs;        /* graphs.c */
+	unsigned readers;
+	bool is_writing;
+	bool is_saving; /* graphs.c uses its vectors */
+	bool is_dropped;
+	bool wants_boundary;       /* a search has missed its own */
+	uint64_t asked_cut;        /* for that */
+	uint64_t wanted_expiry_ms; /* a search waits for the keys up to then to be removed */
+	uint64_t scan_begun_ms, uses;
+	/* capacity.c */
+	bool is_failed; /* it is discarded, and ignores changes */
+	uint32_t starved_ms, failures;
+	uint64_t retry_ms;
+	double size_ratio; /* its estimated size, over that of all data */
+};
+
+static inline struct index *index_at(struct list *link)
+{
+	return list_container(link, struct index, link);
+}
+
+#endif

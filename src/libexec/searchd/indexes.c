@@ -1,0 +1,250 @@
+/* Each index has its own queue, so a slow search holds up neither the workers nor other indexes.
+ *
+ * The writer stops at every boundary, and searches that can run there go first. They cannot starve
+ * it: a search that arrives after a change needs a later boundary.
+ */
+#include "indexes.h"
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/search/cursors.h"
+#include "graphs.h"
+#include "heap.h"
+#include "writer.h"
+
+/* Enough to keep a writer busy. Only an index that waits for a slow search queues more. */
+enum { QUEUE_BYTES = 256 << 10 };
+
+/* ---- the queues ---- */
+
+static void enqueue(struct index *ix, struct change c, struct arg key, struct arg document)
+{
+	if (ix->is_failed || ix->is_dropped)
+		return;
+	if (c.kind == CHANGE_ALTER)
+		c.schema = schema_retain(ix->schema);
+	c.key_len = key.len;
+	c.document_len = document.len;
+	buf_append(&ix->queue, &c, sizeof(c));
+	buf_append(&ix->queue, key.ptr, key.len);
+	buf_append(&ix->queue, document.ptr, document.len);
+}
+
+static void enqueue_marker(struct index *ix, enum change_kind kind, uint64_t number)
+{
+	const struct arg none = { 0 };
+	enqueue(ix, (struct change){ .kind = kind, .number = number }, none, none);
+}
+
+static void on_alter(void *arg, void *index, struct schema *schema)
+{
+	struct index *ix = index;
+	(void)arg;
+	schema_release(ix->schema);
+	ix->schema = schema_retain(schema);
+	enqueue_marker(ix, CHANGE_ALTER, 0);
+}
+
+static void *on_add(void *arg, struct schema *schema)
+{
+	struct index *ix = mem_calloc(1, sizeof(*ix));
+	ix->scan_begun_ms = clock_mono_ms();
+	list_append(&searchd.indexes, &ix->link);
+	on_alter(arg, ix, schema);
+	return ix;
+}
+
+static void on_drop(void *arg, void *index)
+{
+	struct index *ix = index;
+	(void)arg;
+	ix->is_dropped = true;
+	writer_free_changes(&ix->queue, 0);
+	search_cursors_drop(searchd.cursors, ix->schema);
+}
+
+static void on_put(void *arg, void *index, const struct changes_key *key)
+{
+	const struct change c = { CHANGE_PUT, .number = key->deadline_ms, .problem = key->problem };
+	(void)arg;
+	enqueue(index, c, key->name, key->document);
+}
+
+static void on_remove(void *arg, void *index, struct arg key)
+{
+	(void)arg;
+	enqueue(index, (struct change){ .kind = CHANGE_REMOVE }, key, (struct arg){ 0 });
+}
+
+static void on_scan_begin(void *arg, void *index)
+{
+	struct index *ix = index;
+	(void)arg;
+	if (ix->state.is_complete)
+		ix->scan_begun_ms = clock_mono_ms();
+	enqueue_marker(ix, CHANGE_SCAN_BEGIN, 0);
+}
+
+static void on_scan_end(void *arg, void *index)
+{
+	(void)arg;
+	enqueue_marker(index, CHANGE_SCAN_END, 0);
+}
+
+bool index_is_idle(const struct index *ix)
+{
+	return !ix->is_writing && ix->queue.len + ix->batch_bytes == 0;
+}
+
+/* An idle index gets there without a writer, and so without waiting for its readers. */
+static void on_boundary(void *arg, uint64_t cut)
+{
+	(void)arg;
+	list_each (it, &searchd.indexes) {
+		struct index *ix = index_at(it);
+		if (index_is_idle(ix))
+			ix->state.cut = ix->state.passed_cut = cut;
+		else
+			enqueue_marker(ix, CHANGE_BOUNDARY, cut);
+	}
+}
+
+struct changes_host indexes_host(void)
+{
+	return (struct changes_host){ .add = on_add,
+				      .alter = on_alter,
+				      .drop = on_drop,
+				      .put = on_put,
+				      .remove = on_remove,
+				      .scan_begin = on_scan_begin,
+				      .scan_end = on_scan_end,
+				      .boundary = on_boundary };
+}
+
+bool indexes_want_changes(void)
+{
+	uint64_t bytes = 0;
+	list_each (it, &searchd.indexes) {
+		const struct index *ix = index_at(it);
+		if (ix->queue.len > QUEUE_BYTES && ix->readers == 0)
+			return false;
+		bytes += ix->queue.len + ix->batch_bytes;
+	}
+	return bytes <= heap_pool_limit(POOL_SEARCH_CHANGES);
+}
+
+void indexes_request_boundary(void)
+{
+	list_each (it, &searchd.indexes) {
+		struct index *ix = index_at(it);
+		const uint64_t last_cut = changes_last_cut(searchd.changes);
+		if (ix->wants_boundary && ix->state.passed_cut == last_cut &&
+		    ix->asked_cut <= last_cut)
+			ix->asked_cut = searchd_mark();
+		ix->wants_boundary = false;
+	}
+}
+
+double index_progress(const struct index *ix)
+{
+	if (ix->is_failed)
+		return 0;
+	return ix->state.is_complete ? 1 : 0.99 * changes_scanned(searchd.changes, ix);
+}
+
+/* ---- the writers ---- */
+
+static void run_apply(void *index)
+{
+	writer_apply(&((struct index *)index)->writer);
+}
+
+static void run_expire(void *index)
+{
+	writer_expire(&((struct index *)index)->writer);
+}
+
+static void run_discard(void *index)
+{
+	writer_discard(&((struct index *)index)->writer);
+}
+
+static void finish_writing(void *index)
+{
+	struct index *ix = index;
+	struct index_writer *w = &ix->writer;
+	ix->is_writing = false;
+	ix->state = w->state;
+	ix->batch_bytes = w->batch.len - w->at;
+	if (!w->state.is_starved)
+		ix->starved_ms = 0;
+	if (w->is_altered && w->has_graphs)
+		graphs_list(ix);
+	w->is_altered = false;
+	list_remove(&ix->link);
+	if (ix->is_dropped && !w->engine) {
+		schema_release(ix->schema);
+		mem_free(ix);
+	} else {
+		list_append(&searchd.indexes, &ix->link); /* indexes take turns */
+	}
+}
+
+static bool needs_writer(const struct index *ix)
+{
+	if (ix->is_writing || ix->readers > 0)
+		return false;
+	if (ix->is_dropped || ix->is_failed)
+		return !ix->is_saving && (ix->is_dropped || ix->writer.engine);
+	return ix->wanted_expiry_ms != 0 || (!index_is_idle(ix) && !ix->state.is_starved);
+}
+
+static struct task begin_writing(struct index *ix)
+{
+	struct index_writer *w = &ix->writer;
+	struct task task = { run_apply, finish_writing, ix };
+	ix->is_writing = true;
+	w->state = ix->state;
+	if (ix->is_dropped || ix->is_failed) {
+		buf_free(&ix->graphs);
+		task.run = run_discard;
+	} else if (ix->wanted_expiry_ms != 0) {
+		w->state.expired_ms = ix->wanted_expiry_ms;
+		task.run = run_expire;
+	} else if (w->batch.len == 0) {
+		w->batch = ix->queue;
+		ix->batch_bytes = ix->queue.len;
+		buf_init(&ix->queue);
+	}
+	ix->wanted_expiry_ms = 0;
+	return task;
+}
+
+bool indexes_take_task(struct task *ret)
+{
+	list_each (it, &searchd.indexes) {
+		if (!needs_writer(index_at(it)))
+			continue;
+		if (ret)
+			*ret = begin_writing(index_at(it));
+		return true;
+	}
+	return false;
+}
+
+void index_fail(struct index *ix)
+{
+	ix->is_failed = true;
+	writer_free_changes(&ix->queue, 0);
+}
+
+bool index_retry(struct index *ix)
+{
+	if (ix->is_writing || ix->writer.engine)
+		return false;
+	ix->is_failed = false;
+	enqueue_marker(ix, CHANGE_ALTER, 0);
+	changes_rescan(searchd.changes, ix);
+	searchd.changes_due_ms = 0;
+	return true;
+}

@@ -1,0 +1,26 @@
+/* Queues the workers' changes for each index, and schedules their writers. */
+#ifndef BULKHEAD_LIBEXEC_SEARCHD_INDEXES_H
+#define BULKHEAD_LIBEXEC_SEARCHD_INDEXES_H
+
+#include "index.h"
+
+/* Returns the callbacks for changes_create(), without request_cut. */
+struct changes_host indexes_host(void);
+/* Returns false while the queues are full. */
+bool indexes_want_changes(void);
+/* Returns true if it has no changes to apply. */
+bool index_is_idle(const struct index *ix);
+/* Returns how much of it is built, from 0 to 1. */
+double index_progress(const struct index *ix);
+/* Asks for a cut if a search waits for an index that has stopped between two boundaries. */
+void indexes_request_boundary(void);
+/* Returns true if an index needs its writer. Unless `ret` is NULL, the caller must run that task.
+ */
+bool indexes_take_task(struct task *ret);
+
+/* Frees an index that does not fit, and makes its searches fail. */
+void index_fail(struct index *ix);
+/* Builds it anew. Returns false if it has not been freed yet. */
+bool index_retry(struct index *ix);
+
+#endif

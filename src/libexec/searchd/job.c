@@ -1,0 +1,199 @@
+#include "job.h"
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/changes/projection.h"
+#include "bulkhead/command/acl_prefix.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/search/cursors.h"
+#include "activity.h"
+
+/* Consumes a RESP header of that type, whose number is at most the bytes that follow. */
+static bool read_length(struct arg *rest, char type, uint32_t *ret)
+{
+	struct resp_head head;
+	if (resp_read_head((const char *)rest->ptr, rest->len, &head) != RESP_READ_DONE ||
+	    head.type != type || head.value < 0 ||
+	    (uint64_t)head.value + head.bytes + 2 > rest->len)
+		return false;
+	*rest = (struct arg){ rest->ptr + head.bytes, rest->len - (uint32_t)head.bytes };
+	*ret = (uint32_t)head.value;
+	return true;
+}
+
+static bool read_arguments(struct job *job, struct arg rest)
+{
+	if (!read_length(&rest, '*', &job->argc) || !command_arity_ok(job->cmd, job->argc))
+		return false;
+	job->argv = mem_calloc(job->argc, sizeof(*job->argv));
+	for (struct arg *a = job->argv; a < job->argv + job->argc; a++) {
+		if (!read_length(&rest, '$', &a->len))
+			return false;
+		a->ptr = rest.ptr;
+		rest = (struct arg){ rest.ptr + a->len + 2, rest.len - a->len - 2 };
+	}
+	job->index_name = job->argv[job->cmd->id == COMMAND_ft_cursor ? 2 : 1];
+	return true;
+}
+
+struct job *job_create(struct arg payload)
+{
+	struct search_request_head head;
+	if (payload.len < sizeof(head))
+		return NULL;
+	memcpy(&head, payload.ptr, sizeof(head));
+	const uint32_t len = payload.len - (uint32_t)sizeof(head), at = head.selectors_len;
+	if (at > len || head.command >= COMMAND__COUNT || head.resp < 2 || head.resp > 3 ||
+	    !(command_table[head.command].traits & TRAIT_SEARCHES))
+		return NULL;
+	struct job *job = mem_calloc(1, sizeof(*job));
+	job->head = head;
+	job->cmd = &command_table[head.command];
+	job->payload = mem_memdup(payload.ptr + sizeof(head), len);
+	job->selectors = (struct arg){ job->payload, at };
+	if (read_arguments(job, (struct arg){ job->payload + at, len - at }))
+		return job;
+	job_destroy(job);
+	return NULL;
+}
+
+void job_clear(struct job *job)
+{
+	projection_destroy(job->wanted.projection);
+	job->wanted.projection = NULL;
+	if (job->request)
+		search_request_destroy(job->request);
+	job->request = NULL;
+}
+
+void job_destroy(struct job *job)
+{
+	buf_free(&job->reply);
+	mem_free(job->argv);
+	mem_free(job->payload);
+	mem_free(job);
+}
+
+/* Returns a prefix of the index that the user may not read, or NULL. The selectors follow the
+ * user's name and a blank. */
+static const struct arg *denied_prefix(const struct job *job)
+{
+	const char *text = (const char *)job->selectors.ptr, *end = text + job->selectors.len;
+	const struct arg *denied = NULL, *prefixes = job->schema->prefixes;
+	struct acl_user user;
+	if (text == end)
+		return NULL;
+	const char *blank = memchr(text, ' ', job->selectors.len);
+	acl_user_init(&user, false);
+	if (!blank || acl_user_parse(&user, blank + 1, (size_t)(end - blank - 1), false))
+		denied = prefixes;
+	for (uint32_t i = 0; !denied && i < job->schema->prefix_count; i++) {
+		if (!acl_may_use_prefix(&user, job->cmd, job->argc, job->argv, prefixes[i],
+					ACL_MAY_READ))
+			denied = &prefixes[i];
+	}
+	acl_user_free(&user);
+	return denied;
+}
+
+static enum search_command engine_command(const struct command *cmd)
+{
+	if (cmd->id == COMMAND_ft_tagvals)
+		return SEARCH_TAGVALS;
+	return cmd->id == COMMAND_ft_aggregate ? SEARCH_AGGREGATE : SEARCH_SEARCH;
+}
+
+FAULT_FUNCTION static void match_query(struct job *job)
+{
+	const struct search_request_head *h = &job->head;
+	const struct search_call call = {
+		.command = engine_command(job->cmd),
+		.args = job->argv + 2,
+		.count = job->argc - 2,
+		.resp = h->resp,
+		.limits = { .dialect = h->dialect,
+			    .timeout_ms = h->timeout_ms,
+			    .search_results_max = h->search_results_max,
+			    .aggregate_results_max = h->aggregate_results_max,
+			    .bytes_max = job->bytes_max },
+		.started_ms = clock_mono_ms() - job->run_ms,
+		.is_cancelled = &job->is_cancelled,
+	};
+	struct search_error error;
+	job->request = search_request_create(job->schema, &call, &error);
+	if (!job->request) {
+		resp_write_error(&job->reply, error.text);
+		job->outcome = JOB_FAILED;
+		return;
+	}
+	job->outcome = JOB_OPEN;
+	search_request_use_cursors(job->request, searchd.cursors);
+	search_request_limit_idle(job->request, h->cursor_idle_ms);
+	activity_expect_end(search_request_deadline_ms(job->request));
+	search_request_match(job->request, job->index->writer.engine);
+}
+
+/* An index that has failed is shown as an empty one. */
+static void write_info(struct job *job)
+{
+	struct search_index *empty = job->index ? NULL : search_index_create(job->schema);
+	job->progress.cursors = search_cursors_count(searchd.cursors, job->schema);
+	job->progress.all_cursors = search_cursors_count(searchd.cursors, NULL);
+	job->progress.cursors_max = CURSORS_PER_INDEX_MAX;
+	search_index_info(job->index ? job->index->writer.engine : empty, &job->progress,
+			  job->head.resp, &job->reply);
+	if (empty)
+		search_index_destroy(empty);
+}
+
+void job_match(struct job *job)
+{
+	activity_expect_end(clock_mono_ms());
+	const struct arg *denied = denied_prefix(job);
+	job->outcome = denied ? JOB_DENIED : JOB_ANSWERED;
+	if (denied)
+		buf_append(&job->reply, denied->ptr, denied->len);
+	else if (job->cmd->id == COMMAND_ft_info)
+		write_info(job);
+	else if (job->cmd->id == COMMAND_ft_cursor)
+		(void)search_cursors_command(searchd.cursors, job->schema, job->argv + 1,
+					     job->argc - 1, job->head.resp, &job->reply);
+	else
+		match_query(job);
+}
+
+/* Returns false at a hit that only its worker can read. */
+static bool supply_content(struct job *job)
+{
+	struct search_request *r = job->request;
+	struct buf content = { 0 };
+	struct arg loaded;
+	while (job->load && search_request_pending(r) > 0 && changes_load_next(job->load, &loaded))
+		search_request_supply(r, loaded);
+	if (search_request_pending(r) > 0 && !job->wanted.projection)
+		job->wanted.projection =
+			projection_create(search_request_selection(r), job->schema->is_json);
+	while (search_request_pending(r) > 0 &&
+	       changes_read(searchd.changes, &job->wanted, search_request_key(r, 0)->name,
+			    &content)) {
+		search_request_supply(r, (struct arg){ (uint8_t *)content.data,
+						       (uint32_t)content.len });
+		buf_clear(&content);
+	}
+	buf_free(&content);
+	return search_request_pending(r) == 0;
+}
+
+void job_complete(struct job *job)
+{
+	activity_expect_end(search_request_deadline_ms(job->request));
+	if (!supply_content(job))
+		return;
+	if (search_request_finish(job->request, &job->reply))
+		job->outcome = JOB_ANSWERED;
+	else
+		job->outcome =
+			search_request_has_timed_out(job->request) ? JOB_TIMED_OUT : JOB_FAILED;
+	job_clear(job);
+}

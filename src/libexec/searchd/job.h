@@ -1,0 +1,52 @@
+/* One request of a client, and the parts of it that run without the mutex. */
+#ifndef BULKHEAD_LIBEXEC_SEARCHD_JOB_H
+#define BULKHEAD_LIBEXEC_SEARCHD_JOB_H
+
+#include "bulkhead/command/table.h"
+#include "bulkhead/ipc/search_link.h"
+#include "index.h"
+
+struct job {
+	struct list link;
+	unsigned proxy;
+	uint64_t id;
+	struct search_request_head head;
+	const struct command *cmd;
+	uint8_t *payload; /* the next three point into it */
+	struct arg selectors, index_name;
+	struct arg *argv;
+	uint32_t argc;
+	_Atomic bool is_cancelled;
+
+	/* Scheduling: jobs.c. */
+	bool is_running;
+	bool is_large; /* it has failed with a small part of the memory, and now gets a large one */
+	uint64_t mark, waiting_since_ms;
+	struct changes_pin pin;
+	struct index *index; /* while it is one of its readers */
+
+	/* The present attempt. */
+	struct schema *schema;
+	struct search_progress progress;
+	uint64_t bytes_max;
+	struct changes_wanted wanted;
+	struct search_request *request;
+	struct changes_load *load;
+	uint64_t run_ms; /* of all attempts */
+
+	enum { JOB_OPEN, JOB_ANSWERED, JOB_FAILED, JOB_TIMED_OUT, JOB_DENIED } outcome;
+	struct buf reply;
+};
+
+/* Copies the payload of a FRAME_REQUEST. Returns NULL if it is malformed. */
+struct job *job_create(struct arg payload);
+void job_destroy(struct job *job);
+
+/* Checks the user's rights, and does all that needs job->index. */
+void job_match(struct job *job);
+/* Supplies the content of hits, and writes the reply. The job stays open if it needs a load. */
+void job_complete(struct job *job);
+/* Frees what these two have built, except for the reply. */
+void job_clear(struct job *job);
+
+#endif

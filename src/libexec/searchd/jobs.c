@@ -1,0 +1,324 @@
+/* A request follows the steps of changes/reader.h:
+ *
+ *   waits for its mark ──> matches ──> reads content ──> is answered
+ *            ^                            │    ^
+ *            └──── a hit has changed ── waits for a load
+ *
+ * Only the match holds the index. A request's memory is not known beforehand, so each gets a small
+ * grant, and one that fails with it runs again with a large one. There is one large grant at a
+ * time, and all grants together fit into the free memory.
+ */
+#include "jobs.h"
+
+#include <sys/param.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/command/exec.h"
+#include "bulkhead/command/unknown_index.h"
+#include "bulkhead/resp/writer.h"
+#include "activity.h"
+#include "heap.h"
+#include "indexes.h"
+#include "job.h"
+#include "links.h"
+
+enum {
+	/* FT.INFO waits so long for a scan, because programs count on a small one being done. */
+	INFO_PATIENCE_MS = 1000,
+	GRANT_BYTES_MIN = 256 << 10,
+	GRANT_SHARE = 8, /* of what is left for small grants */
+};
+
+static struct list jobs = { &jobs, &jobs }; /* in order of arrival */
+static uint64_t small_grants;
+static bool has_large_grant;
+
+static struct job *job_at(struct list *link)
+{
+	return list_container(link, struct job, link);
+}
+
+/* ---- attempts ---- */
+
+static uint64_t large_grant(void)
+{
+	const uint64_t half = heap_room(NODE_FULL_PERCENT) / 2;
+	return MIN(MAX(half, GRANT_BYTES_MIN), heap_pool_limit(POOL_SEARCH_REQUEST));
+}
+
+static void grant(struct job *job)
+{
+	job->bytes_max = large_grant();
+	has_large_grant |= job->is_large;
+	if (job->is_large)
+		return;
+	const uint64_t left = job->bytes_max - MIN(job->bytes_max, small_grants);
+	job->bytes_max = MAX(left / GRANT_SHARE, GRANT_BYTES_MIN);
+	small_grants += job->bytes_max;
+}
+
+static void end_load(struct job *job)
+{
+	if (!job->load)
+		return;
+	changes_load_free(searchd.changes, job->load);
+	job->load = NULL;
+	searchd.changes_due_ms = 0;
+}
+
+static void end_attempt(struct job *job)
+{
+	end_load(job);
+	job_clear(job);
+	schema_release(job->schema);
+	job->schema = NULL;
+	if (!job->is_large)
+		small_grants -= job->bytes_max;
+	else if (job->bytes_max != 0)
+		has_large_grant = false;
+	job->bytes_max = 0;
+}
+
+static void end(struct job *job)
+{
+	end_attempt(job);
+	if (job->pin.attempts > 0)
+		searchd.changes_due_ms = 0;
+	changes_unpin(searchd.changes, &job->pin);
+	searchd.page->requests_total += !job->is_cancelled;
+	searchd.page->timeouts_total += !job->is_cancelled && job->outcome == JOB_TIMED_OUT;
+	if (!job->is_cancelled)
+		links_reply(job->proxy, job->outcome == JOB_DENIED ? FRAME_DENIED : FRAME_REPLY,
+			    job->id, &job->reply);
+	list_remove(&job->link);
+	job_destroy(job);
+}
+
+static void fail(struct job *job, const char *error)
+{
+	resp_write_error(&job->reply, error);
+	end(job);
+}
+
+/* The time comes before the mark. At a later one, a key could seem expired whose deadline a write
+ * after the cut has extended in time. */
+static void await_cut(struct job *job, bool needs_pin)
+{
+	job->waiting_since_ms = clock_mono_ms();
+	job->wanted.now_ms = clock_real_ms();
+	job->mark = needs_pin ? changes_pin(searchd.changes, &job->pin) : searchd_mark();
+	if (needs_pin)
+		searchd.changes_due_ms = 0;
+	if (job->mark == 0)
+		fail(job, "TRYAGAIN the documents have changed too much during the search");
+}
+
+static void begin_load(struct job *job)
+{
+	struct arg keys[CHANGES_LOAD_KEYS_MAX];
+	const size_t count = MIN(search_request_pending(job->request), CHANGES_LOAD_KEYS_MAX);
+	for (size_t i = 0; i < count; i++)
+		keys[i] = search_request_key(job->request, i)->name;
+	end_load(job);
+	job->load = changes_load(searchd.changes, &job->wanted, keys, (uint32_t)count);
+	job->waiting_since_ms = clock_mono_ms();
+	searchd.changes_due_ms = 0;
+}
+
+/* ---- the task ---- */
+
+static void release_index(struct job *job)
+{
+	struct index *ix = job->index;
+	searchd_lock();
+	job->index = NULL;
+	const bool is_awaited = --ix->readers == 0 && (!index_is_idle(ix) || ix->wanted_expiry_ms);
+	searchd_unlock();
+	if (is_awaited)
+		searchd_wake();
+}
+
+static void run(void *arg)
+{
+	struct job *job = arg;
+	const uint64_t begun_ms = clock_mono_ms();
+	activity_blame_request(job->cmd->name, job->index_name, job->argc, job->head.fingerprint,
+			       job->head.client_id);
+	if (!job->request)
+		job_match(job);
+	if (job->index)
+		release_index(job);
+	if (job->outcome == JOB_OPEN)
+		job_complete(job);
+	activity_blame_nothing();
+	job->run_ms += clock_mono_ms() - begun_ms;
+}
+
+static void finish(void *arg)
+{
+	struct job *job = arg;
+	job->is_running = false;
+	if (!job->is_cancelled && job->outcome == JOB_OPEN) {
+		begin_load(job);
+	} else if (!job->is_cancelled && job->outcome == JOB_FAILED && !job->is_large) {
+		end_attempt(job);
+		buf_free(&job->reply);
+		job->is_large = true;
+		await_cut(job, job->pin.attempts > 0);
+	} else {
+		end(job);
+	}
+}
+
+static bool reads_index(const struct job *job, const struct index *ix)
+{
+	return job->cmd->id != COMMAND_ft_cursor && !ix->is_failed;
+}
+
+static void begin_attempt(struct job *job, struct index *ix)
+{
+	grant(job);
+	if (reads_index(job, ix)) {
+		job->index = ix;
+		ix->readers++;
+	}
+	job->schema =
+		schema_retain(job->index ? search_index_schema(ix->writer.engine) : ix->schema);
+	job->wanted.cut = ix->state.cut;
+	changes_settle(searchd.changes, &job->pin, ix->state.cut);
+	if (job->pin.attempts > 0)
+		searchd.changes_due_ms = 0;
+	job->progress = (struct search_progress){ .is_scanning = index_progress(ix) < 1,
+						  .scanned = index_progress(ix),
+						  .indexing_ms = (double)ix->state.busy_ns / 1e6,
+						  .uses = ++ix->uses };
+}
+
+/* ---- scheduling ---- */
+
+/* Returns true if the job may read the index now. Otherwise it asks for what is missing. */
+static bool is_readable(struct job *job, struct index *ix)
+{
+	const struct index_state *state = &ix->state;
+	if (ix->is_writing || !ix->writer.engine)
+		return false;
+	if (!state->is_complete)
+		return job->cmd->id == COMMAND_ft_info &&
+		       clock_mono_ms() >= ix->scan_begun_ms + INFO_PATIENCE_MS;
+	if (state->cut < job->mark) {
+		ix->wants_boundary = true;
+		return false;
+	}
+	/* The content must be of the index's time, unless the clock has been set back. */
+	if (state->expired_ms > job->wanted.now_ms && state->expired_ms <= clock_real_ms())
+		job->wanted.now_ms = state->expired_ms;
+	if (state->deadline_ms > job->wanted.now_ms)
+		return true;
+	ix->wanted_expiry_ms = MAX(ix->wanted_expiry_ms, job->wanted.now_ms);
+	return false;
+}
+
+/* Returns the index if the job can begin an attempt. Otherwise the job may have ended. */
+static struct index *ready_index(struct job *job)
+{
+	if (changes_last_cut(searchd.changes) < job->mark || (job->is_large && has_large_grant))
+		return NULL;
+	struct index *ix = changes_find(searchd.changes, job->index_name);
+	const bool is_query = job->cmd->id != COMMAND_ft_info && job->cmd->id != COMMAND_ft_cursor;
+	char error[UNKNOWN_INDEX_BYTES];
+	if (!ix)
+		fail(job, unknown_index_error(job->cmd, job->index_name, error));
+	else if (ix->is_failed && is_query)
+		fail(job, "OOM the index does not fit into 'node-memory'; raise it or remove data");
+	else if (!reads_index(job, ix) || is_readable(job, ix))
+		return ix;
+	return NULL;
+}
+
+/* Returns true if the job has its content. Otherwise it may have ended. */
+static bool is_loaded(struct job *job)
+{
+	const enum changes_result result = changes_load_result(job->load);
+	if (result == CHANGES_STALE) {
+		searchd.page->retries_total++;
+		end_attempt(job);
+		await_cut(job, true);
+	} else if (result == CHANGES_TOO_LARGE) {
+		fail(job, "OOM a document is too large to be returned; select fields with RETURN");
+	}
+	return result == CHANGES_DONE;
+}
+
+bool jobs_take_task(struct task *ret)
+{
+	list_each_safe (it, &jobs) {
+		struct job *job = job_at(it);
+		struct index *ix = NULL;
+		if (job->is_running || (job->load ? !is_loaded(job) : !(ix = ready_index(job))))
+			continue;
+		if (!ret)
+			return true;
+		if (ix)
+			begin_attempt(job, ix);
+		job->is_running = true;
+		*ret = (struct task){ run, finish, job };
+		return true;
+	}
+	return false;
+}
+
+bool jobs_add(unsigned proxy, uint64_t id, struct arg payload)
+{
+	struct job *job = job_create(payload);
+	if (!job)
+		return false;
+	job->proxy = proxy;
+	job->id = id;
+	list_append(&jobs, &job->link);
+	if (payload.len > LONG_REPLY_BYTES && heap_room(NODE_FULL_PERCENT) < 2ull * payload.len)
+		fail(job, ERR_OOM_NODE);
+	else
+		await_cut(job, false);
+	return true;
+}
+
+void jobs_cancel(unsigned proxy, const uint64_t *id)
+{
+	list_each_safe (it, &jobs) {
+		struct job *job = job_at(it);
+		if (job->proxy != proxy || (id && job->id != *id))
+			continue;
+		job->is_cancelled = true;
+		if (!job->is_running)
+			end(job);
+	}
+}
+
+static void time_out(struct job *job)
+{
+	const struct index *ix = changes_find(searchd.changes, job->index_name);
+	if (ix && index_progress(ix) < 1)
+		resp_write_errorf(&job->reply, "TRYAGAIN the index is being built (%u %%)",
+				  (unsigned)(100 * index_progress(ix)));
+	else
+		resp_write_error(&job->reply,
+				 "TRYAGAIN the search has waited for 'search-wait-ms'");
+	job->outcome = JOB_TIMED_OUT;
+	end(job);
+}
+
+void jobs_tick(void)
+{
+	const uint64_t now_ms = clock_mono_ms();
+	uint64_t count = 0, longest_ms = 0;
+	list_each_safe (it, &jobs) {
+		struct job *job = job_at(it);
+		const uint64_t waited_ms = job->is_running ? 0 : now_ms - job->waiting_since_ms;
+		longest_ms = MAX(longest_ms, waited_ms);
+		count++;
+		if (waited_ms > job->head.wait_ms)
+			time_out(job);
+	}
+	searchd.page->requests_active = count;
+	searchd.page->waited_ms = longest_ms;
+}

@@ -1,0 +1,74 @@
+#include "publish.h"
+
+#include <sys/resource.h>
+
+#include "bulkhead/base/clock.h"
+#include "heap.h"
+#include "indexes.h"
+
+static void put_name(char dst[SEARCHPAGE_NAME_BYTES], const struct index *ix)
+{
+	const struct arg name = ix->schema->name;
+	memset(dst, 0, SEARCHPAGE_NAME_BYTES);
+	memcpy(dst, name.ptr, name.len < SEARCHPAGE_NAME_BYTES ? name.len : SEARCHPAGE_NAME_BYTES);
+}
+
+static void publish_indexes(struct searchpage *page)
+{
+	uint64_t count = 0, building = 0, failed = 0, quarantined = 0;
+	struct search_statistics sum = { 0 };
+	double least = changes_last_cut(searchd.changes) != 0 || !list_empty(&searchd.indexes);
+	list_each (it, &searchd.indexes) {
+		struct index *ix = index_at(it);
+		if (ix->is_dropped)
+			continue;
+		count++;
+		if (ix->is_failed) {
+			failed++;
+			put_name(page->failed, ix);
+			continue;
+		}
+		if (!ix->is_writing && ix->writer.engine) /* the linkers change them too */
+			ix->state.statistics = search_index_statistics(ix->writer.engine);
+		building += !ix->state.is_complete;
+		if (index_progress(ix) < least) {
+			least = index_progress(ix);
+			put_name(page->building, ix);
+		}
+		quarantined += ix->state.quarantined;
+		sum.documents += ix->state.statistics.documents;
+		sum.failures += ix->state.statistics.failures;
+		sum.unlinked_vectors += ix->state.statistics.unlinked_vectors;
+	}
+	page->indexes_building = building;
+	page->indexes_failed = failed;
+	page->indexed_percent = (uint64_t)(100 * least);
+	page->documents_quarantined = quarantined;
+	page->indexing_failures = sum.failures;
+	page->vectors_unlinked = sum.unlinked_vectors;
+	page->documents = sum.documents;
+	page->indexes = count;
+}
+
+/* The page has the times of earlier processes too. */
+static void add_time(_Atomic uint64_t *total, uint64_t *added, struct timeval time)
+{
+	const uint64_t us = (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_usec;
+	*total += us - *added;
+	*added = us;
+}
+
+void publish_statistics(void)
+{
+	static uint64_t user_us, sys_us;
+	struct searchpage *page = searchd.page;
+	struct rusage usage;
+	publish_indexes(page);
+	page->rescans = changes_restarts(searchd.changes);
+	page->memory_bytes = heap_bytes();
+	page->beat_ms = clock_mono_ms();
+	if (getrusage(RUSAGE_SELF, &usage) == 0) {
+		add_time(&page->cpu_user_us, &user_us, usage.ru_utime);
+		add_time(&page->cpu_sys_us, &sys_us, usage.ru_stime);
+	}
+}

@@ -1,0 +1,166 @@
+#include "writer.h"
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
+#include "activity.h"
+#include "graphs.h"
+#include "heap.h"
+
+enum {
+	SLICE_NS = 5000000,
+	STEPS = 256,
+	/* Above the line at which the data stops growing, and below the one at which clients
+	   suffer. */
+	GROWTH_PERCENT = NODE_FULL_PERCENT - 1,
+	/* Indexing a document may take so many times its size. */
+	EXPANSION = 8,
+	/* A complete index takes such a batch even on a full node, which accepts few writes. */
+	EXEMPT_BYTES = 64 << 10,
+};
+
+static struct change change_at(const struct buf *changes, size_t at)
+{
+	struct change c;
+	memcpy(&c, changes->data + at, sizeof(c));
+	return c;
+}
+
+static size_t size_of(const struct change *c)
+{
+	return sizeof(*c) + (size_t)c->key_len + c->document_len;
+}
+
+FAULT_FUNCTION static void index_document(struct index_writer *w, const struct search_key *key,
+					  struct arg document)
+{
+	search_index_put(w->engine, key, document);
+}
+
+static void put(struct index_writer *w, const struct change *c, struct arg name)
+{
+	const struct search_key key = { .name = name, .deadline_ms = c->number };
+	const struct arg document = { name.ptr + name.len, c->document_len };
+	if (c->problem) {
+		search_index_refuse(w->engine, &key, c->problem);
+	} else if (activity_blame_document(name, document)) {
+		index_document(w, &key, document);
+	} else {
+		search_index_refuse(w->engine, &key, "The document is quarantined");
+		w->state.quarantined++;
+	}
+	activity_blame_nothing();
+}
+
+/* The first schema creates the index. */
+static void alter(struct index_writer *w, struct schema *schema)
+{
+	if (w->engine)
+		search_index_alter(w->engine, schema);
+	else
+		w->engine = search_index_create(schema);
+	if (!w->has_graphs)
+		graphs_hold(w->engine);
+	w->is_altered = true;
+	w->state.is_complete = false;
+	schema_release(schema);
+}
+
+static bool end_scan(struct index_writer *w)
+{
+	if (!search_index_sweep(w->engine, &w->sweep, STEPS))
+		return false;
+	if (!w->has_graphs) {
+		activity_expect_end(UINT64_MAX);
+		graphs_load(w->engine);
+		w->has_graphs = w->is_altered = true;
+	}
+	w->state.is_complete = true;
+	return true;
+}
+
+/* Returns false if the change needs another call. */
+static bool apply(struct index_writer *w, const struct change *c)
+{
+	const struct arg key = { (const uint8_t *)w->batch.data + w->at + sizeof(*c), c->key_len };
+	w->state.cut = 0;
+	switch (c->kind) {
+	case CHANGE_PUT:
+		put(w, c, key);
+		break;
+	case CHANGE_REMOVE:
+		search_index_remove(w->engine, key);
+		break;
+	case CHANGE_ALTER:
+		alter(w, c->schema);
+		break;
+	case CHANGE_SCAN_BEGIN:
+		w->sweep = (struct search_sweep){ .mark = search_index_mark(w->engine) };
+		w->state.is_complete = false;
+		w->state.quarantined = 0;
+		break;
+	case CHANGE_SCAN_END:
+		return end_scan(w);
+	case CHANGE_BOUNDARY:
+		w->state.cut = w->state.passed_cut = c->number;
+		break;
+	}
+	return true;
+}
+
+static bool fits(const struct index_writer *w, const struct change *c)
+{
+	return c->kind != CHANGE_PUT || (w->state.is_complete && w->batch.len <= EXEMPT_BYTES) ||
+	       heap_room(GROWTH_PERCENT) >= EXPANSION * size_of(c);
+}
+
+static void measure(struct index_writer *w)
+{
+	w->state.deadline_ms = search_index_deadline_ms(w->engine);
+	w->state.statistics = search_index_statistics(w->engine);
+}
+
+void writer_apply(struct index_writer *w)
+{
+	const uint64_t begun_ns = clock_mono_ns();
+	activity_expect_end(clock_mono_ms());
+	do {
+		const struct change c = change_at(&w->batch, w->at);
+		w->state.is_starved = !fits(w, &c);
+		if (w->state.is_starved)
+			break;
+		if (apply(w, &c))
+			w->at += size_of(&c);
+	} while (w->at < w->batch.len && w->state.cut == 0 &&
+		 clock_mono_ns() - begun_ns < SLICE_NS);
+	if (w->at == w->batch.len) {
+		buf_free(&w->batch);
+		w->at = 0;
+	}
+	w->state.busy_ns += clock_mono_ns() - begun_ns;
+	measure(w);
+}
+
+void writer_expire(struct index_writer *w)
+{
+	(void)search_index_expire(w->engine, w->state.expired_ms, STEPS);
+	measure(w);
+}
+
+void writer_free_changes(struct buf *changes, size_t at)
+{
+	while (at < changes->len) {
+		const struct change c = change_at(changes, at);
+		if (c.kind == CHANGE_ALTER)
+			schema_release(c.schema);
+		at += size_of(&c);
+	}
+	buf_free(changes);
+}
+
+void writer_discard(struct index_writer *w)
+{
+	if (w->engine)
+		search_index_destroy(w->engine);
+	writer_free_changes(&w->batch, w->at);
+	*w = (struct index_writer){ 0 };
+}

@@ -1,0 +1,17 @@
+/* Changes an index. These run without the mutex, and each returns within milliseconds unless one
+ * document takes longer. */
+#ifndef BULKHEAD_LIBEXEC_SEARCHD_WRITER_H
+#define BULKHEAD_LIBEXEC_SEARCHD_WRITER_H
+
+#include "index.h"
+
+/* Applies changes of the batch, up to the next boundary at most. */
+void writer_apply(struct index_writer *w);
+/* Removes keys and fields that have expired by w->state.expired_ms. */
+void writer_expire(struct index_writer *w);
+/* Frees everything, which takes time in proportion to the index. */
+void writer_discard(struct index_writer *w);
+/* Frees a queue, of which the changes from `at` on were not applied. */
+void writer_free_changes(struct buf *changes, size_t at);
+
+#endif

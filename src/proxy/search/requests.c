@@ -1,0 +1,464 @@
+/* A search is a barrier, and blocks its connection. So it sees the connection's earlier writes and
+ * none of its later ones, and a client that does not read cannot pile up replies.
+ *
+ *   UNCONFIRMED ──> CONFIRMING ──> QUEUED ──> SENT ──> answered
+ *       (only in strong mode)        ^─────────┘ the search process has died
+ *
+ * The search process enforces the timeouts. The proxy only fails what that process cannot answer.
+ */
+#include "search/requests.h"
+
+#include <sys/param.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
+#include "bulkhead/command/exec.h"
+#include "bulkhead/command/fingerprint.h"
+#include "bulkhead/command/unknown_index.h"
+#include "bulkhead/ipc/search_link.h"
+#include "bulkhead/ipc/searchpage.h"
+#include "bulkhead/mesh/page.h"
+#include "bulkhead/resp/writer.h"
+#include "acl/acl_log.h"
+#include "budget.h"
+#include "control/outbox.h"
+#include "redirect/strong.h"
+#include "reply/pending.h"
+#include "reply/reply.h"
+#include "routing/blocked.h"
+#include "routing/quarantine.h"
+#include "routing/route.h"
+#include "routing/shards.h"
+#include "session/session.h"
+#include "util/request_text.h"
+
+#define ERR_UNAVAILABLE "TRYAGAIN the search process is unavailable; see bulkheadctl health"
+
+enum {
+	SENDS_MAX = 8,
+	PATIENCE_MS_MIN = 5000, /* for a process without a heartbeat, or a shard without a worker */
+	HANGUP_MS = 2000,       /* for a client that has closed its end, but may still read */
+	ARGUMENT_OVERHEAD = 16,
+};
+
+enum state { UNCONFIRMED, CONFIRMING, QUEUED, SENT, STATES };
+
+struct search {
+	struct list link;
+	enum state state;
+	struct pending
+		*pending;    /* its token is the request's id, and its on_done_arg this struct */
+	struct buf payload;  /* of its FRAME_REQUEST */
+	const char *unknown; /* its error if there is no index */
+	char unknown_room[UNKNOWN_INDEX_BYTES];
+	uint64_t begun_ms, connected_ms;
+	unsigned sends;
+};
+
+#define EMPTY(state) [state] = { &searches[state], &searches[state] }
+static struct list searches[STATES] = { EMPTY(UNCONFIRMED), EMPTY(CONFIRMING), EMPTY(QUEUED),
+					EMPTY(SENT) };
+static uint64_t count;
+static struct search_link peer = { .fd = -1 };
+static struct ev_io reader, writer;
+
+static struct search *search_at(struct list *link)
+{
+	return list_container(link, struct search, link);
+}
+
+static struct search_request_head *head_of(const struct search *s)
+{
+	return (void *)s->payload.data;
+}
+
+static void enter(struct search *s, enum state state)
+{
+	list_remove(&s->link);
+	list_append(&searches[state], &s->link);
+	s->state = state;
+}
+
+static size_t memory_of(const struct pending *p)
+{
+	const struct search *s = p->on_done_arg;
+	return s->payload.cap;
+}
+
+static const struct pending_ops ops = { .memory = memory_of };
+
+static struct search *find(uint64_t id, enum state state)
+{
+	const struct pending *p = pending_find(id);
+	struct search *s = p && p->ops == &ops ? p->on_done_arg : NULL;
+	return s && s->state == state ? s : NULL;
+}
+
+/* ---- ending ---- */
+
+/* Returns the pending, which the caller finishes. */
+static struct pending *destroy(struct search *s)
+{
+	struct pending *p = s->pending;
+	p->ops = NULL;
+	list_remove(&s->link);
+	buf_free(&s->payload);
+	mem_free(s);
+	count--;
+	return p;
+}
+
+static void cancel(struct search *s)
+{
+	if (s->state == SENT)
+		search_link_put(&peer, FRAME_CANCEL, pending_token(s->pending), NULL, 0);
+	buf_free(&s->pending->reply);
+}
+
+static void fail(struct search *s, const char *error)
+{
+	cancel(s);
+	resp_write_error(&s->pending->reply, error);
+	client_unblock(destroy(s));
+}
+
+void searches_interrupt(void)
+{
+	for (enum state state = 0; state < STATES; state++) {
+		while (!list_empty(&searches[state]))
+			fail(search_at(searches[state].next),
+			     "TRYAGAIN a restart has interrupted the search");
+	}
+}
+
+bool searches_is_awaited(const struct client *c)
+{
+	return c->first && c->first->ops == &ops;
+}
+
+void searches_suspend(struct client *c)
+{
+	/* A second read of a cursor would skip rows. */
+	if (!searches_is_awaited(c) || c->first->command == COMMAND_ft_cursor)
+		return;
+	struct search *s = c->first->on_done_arg;
+	const size_t at = sizeof(*head_of(s)) + head_of(s)->selectors_len;
+	blocked_take_back(c, s->payload.data + at, s->payload.len - at, 0, clock_mono_ns());
+	cancel(s);
+	pending_finish(destroy(s));
+	client_end_wait(c, WAIT_ANSWER);
+}
+
+uint64_t searches_count(void)
+{
+	return count;
+}
+
+/* ---- requests to the shards ---- */
+
+/* Returns false if there is no room for it now. `on_done` gets `id`. */
+static bool route_cut(uint64_t cut, uint32_t keep, bool accepts_stale,
+		      void (*on_done)(struct pending *p, void *id), uint64_t id)
+{
+	const struct command *cmd = &command_table[COMMAND_shard_search_cut];
+	char digits[2][NUM_I64_MAX];
+	const struct arg argv[] = {
+		{ (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) },
+		{ (const uint8_t *)digits[0], (uint32_t)num_format_i64(digits[0], (int64_t)cut) },
+		{ (const uint8_t *)digits[1], (uint32_t)num_format_i64(digits[1], keep) },
+	};
+	/* Requests to all shards would wait for an absent one, and so would all after them. */
+	if (proxy.reshard == PROXY_DETACHED || shards_serving() != route_all_shards())
+		return false;
+	struct pending *p = route_for_nobody(cmd, 0, 3, argv);
+	if (!p)
+		return false;
+	p->accepts_stale = accepts_stale;
+	p->on_done = on_done;
+	p->on_done_arg = (void *)(uintptr_t)id;
+	return true;
+}
+
+static bool is_ok(const struct pending *p)
+{
+	return p->reply.len > 0 && p->reply.data[0] == '+';
+}
+
+static void on_cut(struct pending *p, void *cut)
+{
+	if (peer.fd >= 0)
+		search_link_put(&peer, is_ok(p) ? FRAME_CUT_DONE : FRAME_CUT_FAILED, (uintptr_t)cut,
+				NULL, 0);
+}
+
+static void take_cut(uint64_t cut, struct arg payload)
+{
+	uint32_t keep = 0;
+	memcpy(&keep, payload.ptr, MIN(payload.len, sizeof(keep)));
+	/* A restart or reshard waits for the rings to drain. */
+	const bool is_draining = proxy.is_stopping || proxy.reshard != PROXY_SERVING;
+	if ((is_draining && count == 0) || !route_cut(cut, keep, true, on_cut, cut))
+		search_link_put(&peer, FRAME_CUT_FAILED, cut, NULL, 0);
+}
+
+static void on_confirmed(struct pending *p, void *id)
+{
+	struct search *s = find((uintptr_t)id, CONFIRMING);
+	if (!s)
+		return;
+	if (is_ok(p) || p->reply.len == 0) {
+		enter(s, is_ok(p) ? QUEUED : UNCONFIRMED);
+		return;
+	}
+	buf_append(&s->pending->reply, p->reply.data, p->reply.len);
+	client_unblock(destroy(s));
+}
+
+/* A read on all shards proves that this node still leads, and so has every acknowledged write. */
+static void confirm(struct search *s)
+{
+	if (route_cut(0, 0, false, on_confirmed, pending_token(s->pending)))
+		enter(s, CONFIRMING);
+}
+
+/* ---- the socket ---- */
+
+static void take_part(struct search *s, struct arg bytes, bool is_last)
+{
+	struct pending *p = s->pending;
+	if (!budget_allows(POOL_REQUEST, p->reply.len + bytes.len)) {
+		fail(s, ERR_OOM_NODE);
+		return;
+	}
+	buf_append(&p->reply, bytes.ptr, bytes.len);
+	proxy_worked(bytes.len);
+	if (is_last)
+		client_unblock(destroy(s));
+}
+
+static void take_denial(struct search *s, struct arg prefix)
+{
+	const struct client *c = s->pending->client;
+	if (c)
+		acl_log_add(c, &c->user->name,
+			    &(struct acl_event){ ACL_LOG_KEY,
+						 c->answering ? ACL_LOG_MULTI : ACL_LOG_TOPLEVEL,
+						 prefix });
+	fail(s, "NOPERM User does not have the required permissions to query the index");
+}
+
+void searches_disconnect(void)
+{
+	if (peer.fd < 0)
+		return;
+	ev_io_stop(proxy.loop, &reader);
+	ev_io_stop(proxy.loop, &writer);
+	search_link_close(&peer);
+	list_each_safe (it, &searches[SENT]) {
+		buf_free(&search_at(it)->pending->reply);
+		enter(search_at(it), QUEUED);
+	}
+}
+
+static void on_readable(struct ev_loop *loop, struct ev_io *io, int events)
+{
+	struct search_frame frame;
+	struct arg payload;
+	(void)loop;
+	(void)io;
+	(void)events;
+	if (search_link_read(&peer) == LINK_ENDED)
+		searches_disconnect();
+	while (search_link_next(&peer, &frame, &payload)) {
+		struct search *s = find(frame.id, SENT);
+		if (frame.kind == FRAME_CUT)
+			take_cut(frame.id, payload);
+		else if (s && frame.kind == FRAME_DENIED)
+			take_denial(s, payload);
+		else if (s)
+			take_part(s, payload, frame.kind == FRAME_REPLY);
+	}
+}
+
+static void on_writable(struct ev_loop *loop, struct ev_io *io, int events)
+{
+	(void)events;
+	ev_io_stop(loop, io); /* searches_step() goes on */
+}
+
+void searches_connect(int fd)
+{
+	searches_disconnect();
+	peer.fd = fd;
+	ev_io_init(&reader, on_readable, fd, EV_READ);
+	ev_io_init(&writer, on_writable, fd, EV_WRITE);
+	ev_io_start(proxy.loop, &reader);
+}
+
+static void send_search(struct search *s)
+{
+	const uint64_t limit_ms = (uint64_t)proxy.settings.search_wait_ms;
+	if (s->sends++ == SENDS_MAX) {
+		fail(s, ERR_UNAVAILABLE);
+		return;
+	}
+	head_of(s)->wait_ms = (uint32_t)(limit_ms - MIN(proxy.mono_ms - s->begun_ms, limit_ms / 2));
+	search_link_put(&peer, FRAME_REQUEST, pending_token(s->pending), s->payload.data,
+			s->payload.len);
+	enter(s, SENT);
+}
+
+static bool has_no_index(void)
+{
+	for (unsigned i = 0; i < proxy.shard_count; i++) {
+		if (proxy.shards[i].state != SHARD_UP ||
+		    proxy.shards[i].page->search.index_count > 0)
+			return false;
+	}
+	return true;
+}
+
+/* Returns the error for a queued request that the search process need not see, or NULL. */
+static const char *refusal(const struct search *s)
+{
+	if (is_in_quarantine(head_of(s)->fingerprint))
+		return "QUARANTINED this search crashed the search process twice and is refused "
+		       "for a while (bulkheadctl quarantine list)";
+	return peer.fd < 0 && has_no_index() ? s->unknown : NULL;
+}
+
+void searches_step(void)
+{
+	while (!list_empty(&searches[QUEUED])) {
+		struct search *s = search_at(searches[QUEUED].next);
+		const char *error = refusal(s);
+		if (error)
+			fail(s, error);
+		else if (peer.fd >= 0 && search_link_backlog(&peer) < SEARCH_PART_BYTES)
+			send_search(s);
+		else
+			break;
+	}
+	if (search_link_backlog(&peer) == 0 || ev_is_active(&writer))
+		return;
+	if (!search_link_flush(&peer) || !list_empty(&searches[QUEUED]))
+		ev_io_start(proxy.loop, &writer);
+}
+
+/* ---- waiting ---- */
+
+static bool has_lasted(uint64_t since_ms, const struct search *s)
+{
+	const uint64_t limit_ms = (uint64_t)MAX(proxy.settings.shard_timeout_ms, PATIENCE_MS_MIN);
+	return proxy.mono_ms > MAX(since_ms, s->begun_ms) + limit_ms;
+}
+
+/* Returns the error for a request that should wait no longer, or NULL. */
+static const char *obstacle(const struct search *s)
+{
+	if (!s->pending->client || proxy.mono_ms > s->connected_ms + HANGUP_MS)
+		return "ERR the search was cancelled because the client has closed the connection";
+	for (unsigned i = 0; i < proxy.shard_count; i++) {
+		if (proxy.shards[i].state != SHARD_UP &&
+		    has_lasted(proxy.shards[i].down_since_ms, s))
+			return AGAIN_TOO_LONG;
+	}
+	if (s->state != SENT &&
+	    proxy.mono_ms > s->begun_ms + (uint64_t)proxy.settings.search_wait_ms &&
+	    has_lasted(0, s))
+		return ERR_UNAVAILABLE;
+	if (s->state >= QUEUED && has_lasted(proxy.search->beat_ms, s))
+		return ERR_UNAVAILABLE;
+	return s->state == QUEUED ? refusal(s) : NULL;
+}
+
+void searches_cron(void)
+{
+	for (enum state state = 0; state < STATES; state++) {
+		list_each_safe (it, &searches[state]) {
+			struct search *s = search_at(it);
+			const struct client *c = s->pending->client;
+			if (c && !(c->flags & CLIENT_HUNG_UP) && !c->has_sent_all)
+				s->connected_ms = proxy.mono_ms;
+			const char *error = obstacle(s);
+			if (error)
+				fail(s, error);
+			else if (state == UNCONFIRMED)
+				confirm(s);
+		}
+	}
+}
+
+/* ---- beginning ---- */
+
+static void encode(struct search *s, const struct client *c, const struct command *cmd,
+		   uint32_t argc, const struct arg *argv)
+{
+	const struct settings *set = &proxy.settings;
+	const struct search_request_head head = {
+		.client_id = c->public_id,
+		.fingerprint = command_fingerprint(cmd, argc, argv),
+		.search_results_max = (uint64_t)set->search_max_search_results,
+		.aggregate_results_max = (uint64_t)set->search_max_aggregate_results,
+		.timeout_ms = (uint32_t)set->search_timeout,
+		.cursor_idle_ms = (uint32_t)set->search_cursor_max_idle,
+		.dialect = (uint32_t)set->search_default_dialect,
+		.prefix_min = (uint32_t)set->search_min_prefix,
+		.expansions_max = (uint32_t)set->search_max_prefix_expansions,
+		.selectors_len =
+			c->flags & CLIENT_RESTRICTED ? (uint32_t)c->user->selectors.len : 0,
+		.command = cmd->id,
+		.resp = (uint16_t)c->resp,
+	};
+	buf_append(&s->payload, &head, sizeof(head));
+	buf_append(&s->payload, c->user->selectors.data, head.selectors_len);
+	request_text_write(&s->payload, argc, argv);
+	s->unknown = unknown_index_error(cmd, argv[1], s->unknown_room);
+}
+
+static const char *first_refusal(const struct client *c, uint32_t argc, const struct arg *argv)
+{
+	uint64_t bytes = sizeof(struct search_request_head) + c->user->selectors.len;
+	if (!SEARCH_IS_BUILT)
+		return "ERR this server was built without search";
+	if (!cluster_mode(&proxy.settings).has_all_keys && !has_no_index())
+		return "ERR search needs all keys on every node, but replication-factor is set";
+	for (uint32_t i = 0; i < argc; i++)
+		bytes += ARGUMENT_OVERHEAD + (uint64_t)argv[i].len;
+	if (bytes > SEARCH_REQUEST_BYTES_MAX)
+		return "ERR the arguments of a search may take at most 16 MiB";
+	/* Each process has it in a socket buffer and in the request, and the engine copies it. */
+	return budget_allows(POOL_REQUEST, 5 * bytes) ? NULL : ERR_OOM_NODE;
+}
+
+static bool needs_confirmation(const struct client *c)
+{
+	return cluster_mode(&proxy.settings).replies_need_majority &&
+	       !(c->flags & CLIENT_READS_REPLICAS) &&
+	       !strong_confirms_read(c, route_all_shards(), gossippage_leadership(proxy.gossip));
+}
+
+void searches_run(struct client *c, enum command_id id, uint32_t argc, const struct arg *argv)
+{
+	const char *error = first_refusal(c, argc, argv);
+	if (error) {
+		client_error(c, error);
+		return;
+	}
+	if (peer.fd < 0 && list_empty(&searches[QUEUED]) && !has_no_index())
+		(void)outbox_send(CONTROL_SEARCH_WANTED, NULL, 0, NULL, 0);
+	struct search *s = mem_calloc(1, sizeof(*s));
+	encode(s, c, &command_table[id], argc, argv);
+	proxy_read_clocks();
+	s->begun_ms = s->connected_ms = proxy.mono_ms;
+	s->pending = pending_block(c);
+	s->pending->ops = &ops;
+	s->pending->on_done_arg = s;
+	count++;
+	list_init(&s->link);
+	enter(s, needs_confirmation(c) ? UNCONFIRMED : QUEUED);
+	if (s->state == UNCONFIRMED)
+		confirm(s);
+}

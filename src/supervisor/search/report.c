@@ -1,0 +1,96 @@
+#include "search/report.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "bulkhead/base/json.h"
+#include "bulkhead/ipc/searchpage.h"
+
+#include "process/crashes.h"
+
+enum { WAITING_MS = 5000, DETAIL_MAX = 4 * SEARCHPAGE_NAME_BYTES + 64 };
+
+static void quote(const char name[SEARCHPAGE_NAME_BYTES], char dst[DETAIL_MAX])
+{
+	crash_escape(name, strnlen(name, SEARCHPAGE_NAME_BYTES), dst, DETAIL_MAX);
+}
+
+bool search_is_changing(const struct slot *slot)
+{
+	const enum slot_state state = slot->policy.state;
+
+	return slot->role == ROLE_SEARCH &&
+	       (slot->policy.is_closing || (slot->died_ns == 0 && !slot->is_warned &&
+					    (state == SLOT_STARTING || state == SLOT_LOADING)));
+}
+
+void search_report_note(const struct supervisor *sup, char *dst, size_t size)
+{
+	const struct searchpage *page = sup->segments.search_map;
+	char name[DETAIL_MAX];
+
+	quote(page->building, name);
+	if (page->indexes_building > 0)
+		snprintf(dst, size, "indexing '%.256s': %" PRIu64 " %%", name,
+			 page->indexed_percent);
+	else if (page->vectors_unlinked > 0)
+		snprintf(dst, size, "linking %" PRIu64 " vectors", page->vectors_unlinked);
+	else
+		snprintf(dst, size, "%" PRIu64 " documents in %" PRIu64 " index%s, %.1f MiB",
+			 page->documents, page->indexes, page->indexes == 1 ? "" : "es",
+			 (double)page->index_bytes / (1 << 20));
+}
+
+void search_report_health(const struct supervisor *sup, struct health *h, search_condition_fn add)
+{
+	const struct searchpage *page = sup->segments.search_map;
+	char detail[DETAIL_MAX];
+
+	if (sup->search.policy.state != SLOT_UP)
+		return;
+	quote(page->failed, detail);
+	if (page->indexes_failed > 0)
+		add(h, HEALTH_INDEX_FAILED,
+		    "an index does not fit into node-memory, its searches fail", detail);
+	snprintf(detail, sizeof(detail), "%" PRIu64 " s so far", page->waited_ms / 1000);
+	if (page->waited_ms >= WAITING_MS)
+		add(h, HEALTH_SEARCH_WAITING, "searches wait for their index", detail);
+	search_report_note(sup, detail, sizeof(detail));
+	if (page->indexes_building > 0)
+		add(h, HEALTH_INDEX_BUILDING, "an index is being built", detail);
+	if (page->documents_quarantined > 0)
+		add(h, HEALTH_DOCUMENT_QUARANTINED,
+		    "a document has crashed the search process, and is left out of its index",
+		    "see bulkheadctl crash list");
+}
+
+void search_report_json(const struct supervisor *sup, struct buf *out)
+{
+	if (!sup->has_search)
+		return;
+	json_begin_object(out, "search");
+#define FIGURE(name, help) json_put_uint(out, #name, sup->segments.search_map->name);
+#include "bulkhead/ipc/searchpage.def"
+#undef FIGURE
+	json_end_object(out);
+}
+
+static void put(struct metrics_writer *w, const char *name, const char *help, double value)
+{
+	metrics_family(w, name, help);
+	metrics_sample(w, value);
+}
+
+void search_report_metrics(const struct supervisor *sup, struct metrics_writer *w)
+{
+	const struct searchpage *page = sup->segments.search_map;
+
+	if (!sup->has_search)
+		return;
+#define FIGURE(name, help) put(w, "search_" #name, help, (double)page->name);
+#include "bulkhead/ipc/searchpage.def"
+#undef FIGURE
+	put(w, "search_cpu_seconds_total", "CPU time of the search process.",
+	    (double)(page->cpu_user_us + page->cpu_sys_us) / 1e6);
+}

@@ -1,0 +1,182 @@
+/* The shardpages say how many indexes there are. So it makes no difference whether a definition has
+ * come from a client, a peer, an import or the WAL.
+ */
+#include "search/search.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/searchpage.h"
+#include "bulkhead/ipc/shardpage.h"
+
+#include "admin/admin.h"
+#include "disk/disk.h"
+#include "process/roles.h"
+
+#define CACHE_FILE "search.cache"
+
+enum {
+	RETIRE_MS = 3000, /* without an index; applications often drop one and create it again */
+	OPEN_MS = 1000,
+};
+
+static struct {
+	struct disk_job job;
+	struct supervisor *sup;
+	enum { CACHE_CLOSED, CACHE_OPENING, CACHE_SETTLED } state;
+	int fd;
+} cache = { .fd = -1 };
+
+static uint64_t wanted_ms; /* when the process was last needed */
+
+/* ---- the graph cache ---- */
+
+static int open_cache(struct disk_job *job)
+{
+	const int fd = openat(cache.sup->dir_fd, CACHE_FILE,
+			      O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+
+	(void)job;
+	return fd < 0 ? -errno : fd;
+}
+
+/* The process also works without the file, so it does not wait for a stalled disk. */
+static void stop_waiting(struct disk_job *job)
+{
+	(void)job;
+	cache.state = CACHE_SETTLED;
+	search_reconcile(cache.sup);
+}
+
+static void on_opened(struct disk_job *job, int result)
+{
+	if (result >= 0)
+		cache.fd = result;
+	else if (!cache.sup->is_dir_read_only)
+		log_warn("cannot open %s/" CACHE_FILE
+			 ": %s; HNSW graphs are built anew at each start",
+			 cache.sup->dir, strerror(-result));
+	stop_waiting(job);
+}
+
+static void begin_opening(struct supervisor *sup)
+{
+	cache.sup = sup;
+	cache.state = CACHE_OPENING;
+	cache.job = (struct disk_job){ .what = "opening " CACHE_FILE,
+				       .run = open_cache,
+				       .done = on_opened,
+				       .timed_out = stop_waiting,
+				       .timeout_ms = OPEN_MS };
+	disk_submit(DISK_BULK, &cache.job);
+}
+
+void search_greet(struct slot *search)
+{
+	if (cache.fd >= 0)
+		channel_send(&search->channel, CONTROL_SEARCH_CACHE, NULL, 0, cache.fd);
+}
+
+/* ---- the process ---- */
+
+/* A worker that is recovering may not have loaded its definitions yet. */
+static bool is_wanted(const struct supervisor *sup)
+{
+	for (uint32_t i = 0; SEARCH_IS_BUILT && i < sup->shards; i++) {
+		if (sup->worker[i].policy.state == SLOT_UP
+			    ? shard_figures_page(sup, i)->search.index_count > 0
+			    : sup->has_search)
+			return true;
+	}
+	return false;
+}
+
+static bool is_any_restart_running(const struct supervisor *sup)
+{
+	list_each (it, &sup->admin->clients) {
+		if (list_container(it, struct admin_client, link)->job)
+			return true;
+	}
+	return false;
+}
+
+static void start(struct supervisor *sup)
+{
+	if (cache.state == CACHE_CLOSED) {
+		begin_opening(sup);
+	} else if (cache.state == CACHE_SETTLED) {
+		sup->has_search = true;
+		policy_init(&sup->search.policy);
+		slot_event(&sup->search, SLOT_START);
+	}
+}
+
+static void connect_slot(struct slot *search, struct slot *peer)
+{
+	const struct control_bell to_peer = { ROLE_SEARCH, 0 },
+				  to_search = { peer->role, peer->index };
+	int pair[2];
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0) {
+		log_warn("cannot connect %s to the search process: %m", slot_name(peer));
+		return;
+	}
+	channel_send(&peer->channel, CONTROL_SEARCH_LINK, &to_peer, sizeof(to_peer), pair[0]);
+	channel_send(&search->channel, CONTROL_SEARCH_LINK, &to_search, sizeof(to_search), pair[1]);
+	close(pair[0]);
+	close(pair[1]);
+	peer->search_generation = search->generation;
+}
+
+void search_reconcile(struct supervisor *sup)
+{
+	struct slot *search = &sup->search, *peer;
+
+	if (!sup->was_ready || sup->is_stopping || is_switching_shards(sup))
+		return;
+	if (is_wanted(sup)) {
+		wanted_ms = clock_mono_ms();
+		if (search->policy.state == SLOT_DOWN)
+			start(sup);
+	} else if (search->policy.state == SLOT_DOWN) {
+		sup->has_search = false;
+		search->died_ns = search->paused_ns = 0;
+	} else if (search_is_open(sup) && clock_mono_ms() - wanted_ms >= RETIRE_MS &&
+		   !is_any_restart_running(sup)) {
+		log_info("there is no index left; stopping the search process");
+		slot_event(search, SLOT_SHUTDOWN);
+	}
+	if (search->policy.state != SLOT_UP)
+		return;
+	slots_each(peer, i, sup)
+	{
+		if (role_is_essential(peer->role) && peer->policy.state == SLOT_UP &&
+		    peer->search_generation != search->generation)
+			connect_slot(search, peer);
+	}
+}
+
+bool search_is_open(const struct supervisor *sup)
+{
+	return sup->has_search && !sup->search.policy.is_closing;
+}
+
+void search_note_death(struct slot *search)
+{
+	struct searchpage *page =
+		region_map(search->sup->segments.search, 0, SEARCHPAGE_BYTES, true);
+
+	if (!page)
+		return;
+	page->charged_bytes = page->waited_ms = 0;
+#define FIGURE(name, help) page->name = strstr(#name, "_total") ? page->name : 0;
+#include "bulkhead/ipc/searchpage.def"
+#undef FIGURE
+	region_unmap(page, SEARCHPAGE_BYTES);
+}

@@ -1,0 +1,20 @@
+/* The slot of the search process, which exists only while the node has indexes (ADR 129). */
+#ifndef BULKHEAD_SUPERVISOR_SEARCH_SEARCH_H
+#define BULKHEAD_SUPERVISOR_SEARCH_SEARCH_H
+
+#include "supervisor.h"
+
+/* Starts or retires the process, and gives it a socket to each worker and proxy that lacks one.
+ * Call it at each tick, and when a process has become ready. */
+void search_reconcile(struct supervisor *sup);
+
+/* Returns true if the slot is in use and is not being shut down, so that it can be restarted. */
+bool search_is_open(const struct supervisor *sup);
+
+/* Sends a starting process its graph cache, if there is one. */
+void search_greet(struct slot *search);
+
+/* Resets what the dead process has published, except for its counters. */
+void search_note_death(struct slot *search);
+
+#endif
