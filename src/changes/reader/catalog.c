@@ -32,7 +32,7 @@ static struct followed *search(struct followed *const *all, size_t count,
 	return at != NULL ? *at : NULL;
 }
 
-struct followed *reader_find(const struct changes_reader *r, uint64_t id)
+struct followed *reader_find_index(const struct changes_reader *r, uint64_t id)
 {
 	return search(r->by_id, r->count, &(struct followed){ .id = id }, compare_ids);
 }
@@ -213,7 +213,7 @@ static void replace_definitions(struct changes_reader *r, struct wire in)
 	while (in.left > 0) {
 		const uint64_t id = wire_u64(&in);
 		const struct arg name = read_word(&in), code = read_word(&in);
-		struct followed *f = reader_find(r, id);
+		struct followed *f = reader_find_index(r, id);
 		if (f == NULL) {
 			f = create(r, id, name, code);
 			inherit(r, f);

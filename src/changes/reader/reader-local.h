@@ -84,7 +84,7 @@ void reader_abandon_cut(struct changes_reader *r);
 
 /* ---- catalog.c ---- */
 
-struct followed *reader_find(const struct changes_reader *r, uint64_t id);
+struct followed *reader_find_index(const struct changes_reader *r, uint64_t id);
 void reader_apply_catalog(struct changes_reader *r, struct worker_link *l, struct slice record);
 void reader_clear_catalog(struct changes_reader *r);
 void reader_begin_scan(struct changes_reader *r, struct followed *f);

@@ -56,7 +56,7 @@ static void apply_record(struct changes_reader *r, struct worker_link *l, struct
 		reader_apply_catalog(r, l, wire_section(in));
 		return;
 	}
-	const struct followed *f = reader_find(r, wire_u64(in));
+	const struct followed *f = reader_find_index(r, wire_u64(in));
 	struct changes_key key = { .name = read_word(in) };
 	if (type != CHANGES_REMOVE)
 		key.deadline_ms = wire_u64(in);
