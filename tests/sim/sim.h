@@ -304,6 +304,8 @@ unsigned workload_increment(struct node *n, unsigned tag);
 unsigned workload_publish(struct node *n, unsigned tag);
 unsigned workload_begin_cross_shard(struct node *n, unsigned tag, unsigned other, uint64_t gap_us);
 void workload_end_cross_shard(struct node *n);
+/* A transaction in which the other worker is only read. That one does not end it. */
+unsigned workload_increment_reading(struct node *n, unsigned tag, const struct worker *other);
 /* Prepares a write and rolls it back, as the successor of a killed worker does. */
 void workload_abort(struct node *n, unsigned tag);
 /* Loads a library on the running shards, with one byte as its code. Code 0 deletes it. */

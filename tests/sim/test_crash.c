@@ -182,10 +182,11 @@ START_TEST(test_crash_with_writes_that_cannot_leave)
 END_TEST
 
 /* Shard 1 has synced a transaction and a later write. Shard 0 crashes before it learns of that, or
- * before it has synced its own part. No successor starts. */
+ * before it has synced its own part. No successor starts. Cases 2 and 3 have an escrow. */
 START_TEST(test_crash_in_the_sync_of_a_transaction)
 {
-	for (unsigned is_final = 0; is_final < 2; is_final++) {
+	for (unsigned i = 0; i < 4; i++) {
+		const bool is_final = i % 2;
 		sim_init(1, 3);
 		set_mode(SOLE);
 		sim.node->fsyncs_always = true;
@@ -203,6 +204,7 @@ START_TEST(test_crash_in_the_sync_of_a_transaction)
 		other->stable = other->end;
 		other->synced_key = key;
 		other->open_key = UINT64_MAX;
+		old->escrow_key_bound = i < 2 ? 0 : key;
 		crash(&old->worker[0], LARGE, false, 3600 * SECOND);
 		old->fsync_us = sim.now_us + 3600 * SECOND;
 		if (is_final) /* the checks take `stable` for what is durable */
@@ -214,6 +216,21 @@ START_TEST(test_crash_in_the_sync_of_a_transaction)
 		ck_assert_uint_eq(primaries.failovers, !is_final);
 		sim_finish();
 	}
+}
+END_TEST
+
+/* Shard 1 has no record of the transaction, and crashes before it has ended it. */
+START_TEST(test_crash_of_a_shard_that_a_transaction_has_read)
+{
+	struct node *old = start(SOLE);
+	const unsigned first = workload_increment_reading(old, 0, &old->worker[1]);
+	const unsigned later = workload_increment(old, 0);
+	crash(&old->worker[1], LARGE, false, 3600 * SECOND);
+	sim_run(SECOND);
+	ck_assert(writer_of(0) != NULL && writer_of(0) != old);
+	ck_assert(node_has(writer_of(0), first) && node_has(writer_of(0), later));
+	ck_assert_uint_eq(primaries.failovers, 0);
+	sim_finish();
 }
 END_TEST
 
@@ -365,6 +382,7 @@ int main(void)
 		TEST_SLOW(test_crash_of_a_small_shard_is_waited_for_briefly),
 		TEST_SLOW(test_crash_with_writes_that_cannot_leave),
 		TEST_SLOW(test_crash_in_the_sync_of_a_transaction),
+		TEST_SLOW(test_crash_of_a_shard_that_a_transaction_has_read),
 		TEST_SLOW(test_crash_never_hands_over_to_a_barred_node),
 		TEST_SLOW(test_crash_culprit_reaches_the_successor_before_clients),
 #ifdef BH_FAULT

@@ -216,6 +216,15 @@ void workload_end_cross_shard(struct node *n)
 	n->cross.shards = 0;
 }
 
+unsigned workload_increment_reading(struct node *n, unsigned tag, const struct worker *other)
+{
+	n->cross.key++;
+	n->cross.shards = 1u << worker_of(n, tag)->h.sh.index | 1u << other->h.sh.index;
+	const unsigned write = commit_part(n, tag);
+	n->cross.shards = 0;
+	return write;
+}
+
 static void create_queue(struct node *n, struct write *write)
 {
 	static const char *const lines[] = {

@@ -89,17 +89,32 @@ static void save_rest(struct agent *a, unsigned shard)
 		close(w.spare.fd);
 }
 
+static uint64_t settled_word(struct shardpage *page, const void *word, bool commits)
+{
+	uint64_t now;
+	memcpy(&now, word, sizeof(now));
+	return commits ? now : tx_word_before(page, word);
+}
+
+/* The other shards acknowledge writes that follow these, so a handover needs the backlog too. */
+static void publish(struct shardpage *page, bool commits)
+{
+	struct replica_words *backlog = &page->replica;
+	if (page->is_recovering) {
+		backlog->committed = settled_word(page, &backlog->end, commits);
+		backlog->committed_own = settled_word(page, &backlog->own_end, commits);
+	}
+	wal_hand_over(&page->log, settled_word(page, &page->log.end, commits),
+		      settled_word(page, &page->log.last_key, commits));
+}
+
 bool stand_in(struct agent *a, unsigned shard)
 {
 	struct agent_shard *s = &a->shard[shard];
 	struct log_words *log = &s->page->log;
 	if (!has_log(a, shard) || flock(s->dir, LOCK_EX | LOCK_NB) != 0)
 		return false;
-	if (is_decided(a, shard) || FAULT_BREAKS("escrow.undo"))
-		wal_hand_over(log, log->end, log->last_key);
-	else
-		wal_hand_over(log, tx_word_before(s->page, &log->end),
-			      tx_word_before(s->page, &log->last_key));
+	publish(s->page, is_decided(a, shard) || FAULT_BREAKS("escrow.undo"));
 	if (log->synced == log->committed)
 		log->disk_key = log->committed_key;
 	else if (!s->has_refused)

@@ -213,11 +213,20 @@ static bool awaits_fsync(const struct reader *r)
 	       !FAULT_BREAKS("mesh.durable");
 }
 
+/* A primary's shard has its part in the backlog before any other commits. So a crashed one without
+ * further records was only read, although it ends the transaction only after its recovery. */
+static bool has_no_more_parts(const struct mesh *m, const struct reader *r)
+{
+	const struct channel_crash *crash = &r->channel->crash;
+	return (m->crashes.abandoned_shards >> r->channel->shard & 1) && crash->is_stopped &&
+	       r->cursor->position >= crash->backlog_end;
+}
+
 static bool take_cross_shard(struct batch *b, uint64_t key, uint64_t shards)
 {
 	for (unsigned i = 0; i < b->m->self.shards; i++) {
 		struct reader *r = &b->reader[i];
-		if (!(shards >> i & 1))
+		if (!(shards >> i & 1) || has_no_more_parts(b->m, r))
 			continue;
 		if ((peek(r) != NULL ? r->head.key : r->channel->committed_done) < key ||
 		    (peek(r) != NULL && r->head.key == key && awaits_fsync(r)))
@@ -281,17 +290,26 @@ static void fill(struct batch *b)
 	} while (b->passed != before);
 }
 
-/* Returns true if a participant has found the transaction to be final (log/parts.h). The escrow's
- * word does not count, because recovery may run such a part again. */
-static bool is_known_final(const struct mesh *m, const struct log_part *part)
+/* Returns true if the shard's first open transaction, which it has synced, is final (log/parts.h).
+ * One participant's verdict is enough unless it may rest on an escrow: recovery could then run this
+ * part again because a third shard lacks its own. */
+static bool is_known_final(const struct mesh *m, unsigned shard, const struct log_part *part)
 {
-	for (unsigned i = 0; i < m->self.shards && part->key == part->last_key; i++) {
+	bool is_final_for_one = false, is_next_for_all = true;
+	if (part->key != part->last_key)
+		return false;
+	for (unsigned i = 0; i < m->self.shards; i++) {
 		const struct log_words *log = &m->channel[i].page->log;
-		if ((part->shards >> i & 1) && load_acquire(&log->synced_key) >= part->key &&
-		    load_acquire(&log->open_key) > part->key)
-			return m->escrow_key_bound == NULL || part->key > *m->escrow_key_bound;
+		if (i == shard || !(part->shards >> i & 1))
+			continue;
+		const bool is_synced = load_acquire(&log->synced_key) >= part->key;
+		const uint64_t open_key = load_acquire(&log->open_key);
+		is_final_for_one |= is_synced && open_key > part->key;
+		is_next_for_all &= is_synced && open_key >= part->key;
 	}
-	return false;
+	const bool may_be_escrowed =
+		m->escrow_key_bound != NULL && part->key <= *m->escrow_key_bound;
+	return is_next_for_all || (is_final_for_one && !may_be_escrowed);
 }
 
 /* A worker may crash before it learns that a transaction is final. Other shards have acknowledged
@@ -307,7 +325,8 @@ static uint64_t find_durable_lsn(const struct mesh *m, const struct worker_chann
 	uint64_t lsn = stable;
 	for (uint64_t i = head; i < tail && i - head < LOG_PARTS_MAX; i++) {
 		const struct log_part part = log->part[i % LOG_PARTS_MAX];
-		if (part.end > load_acquire(&log->synced) || !is_known_final(m, &part))
+		if (part.end > load_acquire(&log->synced) ||
+		    !is_known_final(m, channel->shard, &part))
 			break;
 		lsn = max_u64(lsn, part.end);
 	}

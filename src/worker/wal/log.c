@@ -25,6 +25,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/pools.h"
 #include "bulkhead/base/thread.h"
+#include "bulkhead/crdt/backlog.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/tx.h"
@@ -268,6 +269,10 @@ static void hand_over(struct worker_log *log)
 	uint64_t end = load(&l->end);
 	if (end == load(&l->committed))
 		return;
+	/* Other shards acknowledge later writes once this is synced. If this worker crashes, those
+	 * can leave for the peers only behind its parts. */
+	if (log->w->replication.replica != NULL && !log->w->shard.tx.is_open)
+		backlog_publish(&log->w->shard);
 	wal_hand_over(l, end, l->last_key);
 	log_schedule_write(log);
 }
