@@ -173,8 +173,8 @@ def stalled_syncs(node):
             os.pwrite(state.fileno(), b"g", 0)
 
 
-@pytest.mark.parametrize("mode", MODES)
-def test_a_reloading_primary_hands_over_and_releases_its_clients(make_mesh, tmp_path, mode):
+def start_with_faulty_disks(make_mesh, tmp_path, mode):
+    """Returns the nodes, the primary of a key on shard 0, and that key."""
     mesh = make_mesh([2, 2, 2], start=False, shard_timeout_ms=0, **MODES[mode], **OPTIONS)
     for node in mesh:
         state = tmp_path / f"disk{node.node_id}"
@@ -187,6 +187,12 @@ def test_a_reloading_primary_hands_over_and_releases_its_clients(make_mesh, tmp_
         await_spread(mesh)
     old = owner_of(mesh, key) if mode == "cluster" else primary_of(mesh)
     old.expect_errors(*CRASH, "WAL of shard")
+    return mesh, old, key
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_a_reloading_primary_hands_over_and_releases_its_clients(make_mesh, tmp_path, mode):
+    mesh, old, key = start_with_faulty_disks(make_mesh, tmp_path, mode)
     counter = Counter(mesh, key)
     counter.await_progress()
     with old.connect() as blocked, old.connect() as queued:
@@ -210,6 +216,39 @@ def test_a_reloading_primary_hands_over_and_releases_its_clients(make_mesh, tmp_
     # On a loaded machine the handover can miss its deadline, and is then a failover.
     if mode == "strong" or not any("(failover" in node.log() for node in mesh):
         assert counter.numbers == sorted(set(counter.numbers))
+
+
+@pytest.mark.parametrize("mode", long_or_short(MODES, ["primary", "cluster"]))
+def test_blocking_commands_end_as_in_any_handover(make_mesh, tmp_path, mode):
+    """Each command is blocked at the crash once, and once still in the ring. One has been cancelled."""
+    mesh, old, key = start_with_faulty_disks(make_mesh, tmp_path, mode)
+    stream, queue = f"{{{key}}}stream", f"{{{key}}}list"
+    far = f"{{{key}}}far" if mode == "cluster" else old.keys_on(1, 1)[0]
+    await_event("the node writes", lambda: try_call(old, "XGROUP", "CREATE", stream, "g", "$", "MKSTREAM") == "OK")
+    commands = [("XREAD", "BLOCK", 0, "STREAMS", stream, "$"), ("XREAD", "BLOCK", 0, "STREAMS", stream, far, "$", "$"),
+                ("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", stream, ">"), ("BLPOP", queue, 0), ("BZPOPMIN", queue, far, 0),
+                ("BLMOVE", queue, far, "LEFT", "LEFT", 0)]
+    with contextlib.ExitStack() as stack:
+        cancelled, *clients = [stack.enter_context(old.connect()) for _ in range(2 * len(commands) + 1)]
+        cancelled.sendall(resp("CLIENT", "ID"))
+        number = int(cancelled.recv(100)[1:])
+        for client, words in zip([cancelled, *clients], [commands[0], *commands]):
+            client.sendall(resp(*words))
+        await_event("they block", lambda: f"blocked_clients:{len(commands) + 1}" in call(old, "INFO", "clients"))
+        slot = old.slot("worker", 0)
+        with stalled_syncs(old):
+            os.kill(slot["pid"], signal.SIGSTOP)
+            await_event("the worker has stopped", lambda: harness.process_state(slot["pid"]) == "T")
+            for client, words in zip(clients[len(commands):], commands):
+                client.sendall(resp(*words))
+            assert call(old, "CLIENT", "UNBLOCK", number) == 1
+            os.kill(slot["pid"], signal.SIGSEGV)
+            os.kill(slot["pid"], signal.SIGCONT)
+            assert cancelled.recv(100) in (b"*-1\r\n", b"")
+            assert [client.recv(6) for client in clients] == [b"-MOVED" if mode == "cluster" else b""] * len(clients)
+    old.await_successor(slot)
+    assert await_event("a node takes a push", lambda: any(try_call(node, "RPUSH", queue, "job") == 1 for node in mesh))
+    await_event("no abandoned command has popped it", lambda: any(try_call(node, "LPOP", queue) == "job" for node in mesh))
 
 
 def is_quarantined(node):

@@ -557,10 +557,15 @@ void pending_fail(struct pending *p, const char *text)
 {
 	buf_clear(&p->reply);
 	resp_write_error(&p->reply, text); /* before on_done, which judges by it */
+	stats_count_error(text, strlen(text));
+	pending_answer_early(p);
+}
+
+void pending_answer_early(struct pending *p)
+{
 	tell_other(p);
 	if (p->ops && p->ops->abandon)
 		p->ops->abandon(p);
-	stats_count_error(text, strlen(text));
 	count_bytes(p);
 	p->state = PENDING_DONE;
 	flush(p->client);

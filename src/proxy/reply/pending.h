@@ -55,6 +55,8 @@ bool pending_gather(struct pending *p);
 void pending_abandon(struct client *c);
 /* Answers p's client with an error now; the replies of its shards are dropped when they come. */
 void pending_fail(struct pending *p, const char *text);
+/* The same with the reply that is in p->reply. */
+void pending_answer_early(struct pending *p);
 /* Returns true if a client waits for p, and is to get an error if a shard does not answer. */
 bool pending_may_fail(const struct pending *p);
 /* Visits each such pending that waits for `shard`. `visit` may finish it. */

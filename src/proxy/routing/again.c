@@ -22,6 +22,7 @@
 #include "routing/narrow.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
+#include "routing/shards.h"
 #include "routing/undeclared.h"
 #include "session/replicaof.h"
 #include "session/session.h"
@@ -218,6 +219,10 @@ static bool try(struct again *a)
 	if (route_again(p, &a->head, a->flags, a->args, a->argc, &refusal)) {
 		a->sent_ms = proxy.mono_ms;
 		return false;
+	}
+	if (refusal && p->blocked && shards_await_handover(a->head.shards)) {
+		a->is_paused = true;
+		return hold(a);
 	}
 	if (!refusal && proxy.mono_ms < a->until_ms) {
 		list_append(&waiting, &a->link);

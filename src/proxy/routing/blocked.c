@@ -269,7 +269,11 @@ static void release(struct pending *p)
 static bool outlasts_outage(const struct pending *p)
 {
 	const struct blocked *b = p->blocked;
-	if (!b || !(b->is_of_one || b->is_early) || !b->is_counted || b->ending != NOT_ENDING)
+	if (!b || b->ending != NOT_ENDING)
+		return false;
+	if (p->again && shards_await_handover(again_head(p)->shards))
+		return true;
+	if (!(b->is_of_one || b->is_early) || !b->is_counted)
 		return false;
 	for (uint64_t s = again_head(p)->shards; s != 0; s &= s - 1) {
 		if (proxy.shards[__builtin_ctzll(s)].state == SHARD_HELD)
@@ -465,6 +469,59 @@ static bool has_timed_out(uint64_t mask)
 	return mask != 0;
 }
 
+/* Returns the shard that has the whole command in its ring or its table, or -1. */
+static int sole_shard(const struct blocked *b)
+{
+	const struct pending *p = b->pending;
+	if (b->is_of_one)
+		return b->errands[0].state != ERRAND_UNSENT ? (int)b->errands[0].shard : -1;
+	return p->parts_total == 1 && p->shard_mask != 0 ? __builtin_ctzll(p->shard_mask) : -1;
+}
+
+/* Returns true if the command has had no effect, and its crashed shard will not run it. A successor
+ * clears is_recovering before it reads the ring. */
+static bool take_back(struct pending *p)
+{
+	const int shard = sole_shard(p->blocked);
+	if (command_table[p->command].flags & CMD_READONLY)
+		return true;
+	if (shard < 0)
+		return false;
+	const struct shard_link *l = &proxy.shards[shard];
+	again_withdraw(p, l->index);
+	atomic_thread_fence(memory_order_seq_cst);
+	return l->page->is_recovering && l->reply_position >= shards_written_tail(l);
+}
+
+/* Ends a command whose shard has timed out. In a handover its client gets the usual reply. If the
+ * outcome is unknown, it loses the connection instead, which clients take as that. */
+static void end_without_shard(struct pending *p, void *unused)
+{
+	const struct blocked *b = p->blocked;
+	struct client *c = p->client;
+	(void)unused;
+	if (!b)
+		return;
+	if (!shards_await_handover(again_head(p)->shards)) {
+		pending_fail(p, SHARD_TIMED_OUT_IN_FLIGHT);
+		return;
+	}
+	const bool closes =
+		b->ending == ENDS_BY_CLOSE || b->ending == ENDS_BY_HANDOVER || !take_back(p);
+	buf_clear(&p->reply);
+	if (!closes)
+		write_ending(b);
+	p->is_silent |= closes;
+	pending_answer_early(p);
+	if (closes)
+		client_end(c);
+}
+
+void blocked_shard_abandoned(unsigned shard)
+{
+	pending_each_of_shard(shard, end_without_shard, NULL);
+}
+
 /* Ends the waiting as soon as it is known that the command was not served. */
 static void end_waiting(struct blocked *b, enum ending ending)
 {
@@ -476,15 +533,16 @@ static void end_waiting(struct blocked *b, enum ending ending)
 	if (!b->is_of_one) {
 		if (!b->is_trying)
 			blocked_finish(b);
-		else if (b->is_early && has_timed_out(b->pending->shard_mask))
-			pending_fail(b->pending, SHARD_TIMED_OUT_IN_FLIGHT);
+		else if (pending_may_fail(b->pending) && b->pending->parts_left > 0 &&
+			 has_timed_out(b->pending->shard_mask))
+			end_without_shard(b->pending, NULL);
 	} else if (e->state == ERRAND_UNSENT) {
 		blocked_finish(b);
 	} else {
 		b->is_cancelled = true;
 		cancel(e->shard, b->client, pending_token(b->pending), false);
 		if (proxy.shards[e->shard].has_timed_out)
-			pending_fail(b->pending, SHARD_TIMED_OUT_IN_FLIGHT);
+			end_without_shard(b->pending, NULL);
 	}
 }
 
@@ -508,15 +566,6 @@ void blocked_suspend(struct client *c)
 	struct pending *p = blocked_pending(c);
 	if (p)
 		end_waiting(p->blocked, ENDS_BY_HANDOVER);
-}
-
-/* Returns the shard that has the whole command in its ring or its table, or -1. */
-static int sole_shard(const struct blocked *b)
-{
-	const struct pending *p = b->pending;
-	if (b->is_of_one)
-		return b->errands[0].state != ERRAND_UNSENT ? (int)b->errands[0].shard : -1;
-	return p->parts_total == 1 && p->shard_mask != 0 ? __builtin_ctzll(p->shard_mask) : -1;
 }
 
 void blocked_recall(struct client *c)
@@ -795,7 +844,8 @@ bool blocked_was_too_early(struct pending *p)
 bool blocked_gives_up(struct pending *p)
 {
 	struct blocked *b = p->blocked;
-	if (!b || !b->awaited || b->ending == NOT_ENDING)
+	if (!b || b->ending == NOT_ENDING ||
+	    !(b->awaited || shards_await_handover(again_head(p)->shards)))
 		return false;
 	proxy.page->commands[p->command].calls++; /* try() has expected a worker to count one */
 	blocked_finish(b);

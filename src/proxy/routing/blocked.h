@@ -69,6 +69,8 @@ bool blocked_gives_up(struct pending *p);
 /* The shard has a new worker, or will have none: `text` is then the error to answer. */
 void blocked_shard_up(unsigned shard);
 void blocked_shard_held(unsigned shard, const char *text);
+/* The node hands over without the shard: ends the commands that only wait for its confirmation. */
+void blocked_shard_abandoned(unsigned shard);
 /* Once a turn: sends what could not be sent. Returns the shards for which blocked_must_queue()
  * has ended. */
 uint64_t blocked_step(void);

@@ -18,6 +18,7 @@
 
 static unsigned loaded; /* so many shards are known to have no files to read for the node's start */
 static uint64_t unattached; /* shards that may not have seen this proxy's rings yet */
+static uint64_t overdue;    /* shards that have been away for shard-timeout-ms */
 static const _Atomic uint64_t no_tail, *tails[BH_SHARDS_MAX]; /* of the others' reply rings */
 
 /* The deadline counts from the start of the outage, so it also bounds the wait of each request.
@@ -28,11 +29,29 @@ static void check_deadline(struct shard_link *l)
 	const uint64_t limit_ms = (uint64_t)proxy.settings.shard_timeout_ms;
 	const bool had_timed_out = l->has_timed_out;
 	const bool is_abandoned = proxy.routes && (proxy.routes->abandoned_shards >> l->index & 1);
-	l->has_timed_out =
-		(l->state == SHARD_DOWN || l->state == SHARD_LOADING) &&
-		(is_abandoned || (limit_ms != 0 && proxy.mono_ms >= l->down_since_ms + limit_ms));
-	if (l->has_timed_out && !had_timed_out)
-		pending_fail_shard(l->index, SHARD_TIMED_OUT, SHARD_TIMED_OUT_IN_FLIGHT);
+	const bool is_away = l->state == SHARD_DOWN || l->state == SHARD_LOADING;
+	const bool is_overdue =
+		is_away && limit_ms != 0 && proxy.mono_ms >= l->down_since_ms + limit_ms;
+	const bool was_overdue = overdue >> l->index & 1;
+	overdue = (overdue & ~(1ull << l->index)) | (uint64_t)is_overdue << l->index;
+	l->has_timed_out = is_overdue || (is_away && is_abandoned);
+	if (!l->has_timed_out || (had_timed_out && is_overdue == was_overdue))
+		return;
+	if (!is_overdue)
+		blocked_shard_abandoned(l->index);
+	pending_fail_shard(l->index, SHARD_TIMED_OUT, SHARD_TIMED_OUT_IN_FLIGHT);
+}
+
+bool shards_await_handover(uint64_t shards)
+{
+	bool is_abandoned = false;
+	for (; shards != 0; shards &= shards - 1) {
+		const struct shard_link *l = &proxy.shards[__builtin_ctzll(shards)];
+		if (l->state == SHARD_HELD || (l->has_timed_out && (overdue >> l->index & 1)))
+			return false;
+		is_abandoned |= l->has_timed_out;
+	}
+	return is_abandoned;
 }
 
 void shards_start(void)

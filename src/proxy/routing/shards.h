@@ -45,6 +45,9 @@ bool shards_has_read_to(const struct shard_link *l, uint64_t mark);
 const char *shards_refusal(unsigned shard);
 /* The same for what may wait there for a slow script. */
 const char *shards_absence(unsigned shard);
+/* Returns true if some of these shards refuse requests, and only because the node hands over after
+ * their crash. Blocking commands then wait for the handover to end them. */
+bool shards_await_handover(uint64_t shards);
 /* For saves and exports, which need every shard. Returns an error that names the first shard that
  * is held or past shard-timeout-ms, or NULL. The text is valid until the next call. */
 const char *shards_outage(void);
