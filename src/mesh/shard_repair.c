@@ -120,7 +120,9 @@ static bool is_complete(const struct mesh *m, const struct worker_channel *chann
 		return false;
 	if (m->consensus != NULL)
 		return vote_state_recovery(m) == RECOVERED && !log_is_partial(m);
-	return count_missing(m, channel) == 0;
+	/* Once it is no longer lost, its gate would keep the clients of all shards out. */
+	return count_missing(m, channel) == 0 &&
+	       (m->causal == NULL || !shardpage_is_gated(channel->page));
 }
 
 static void end_when_durable(struct mesh *m, struct worker_channel *channel)

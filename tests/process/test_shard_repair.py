@@ -2,6 +2,7 @@
 import concurrent.futures
 import contextlib
 import itertools
+import os
 import re
 import shutil
 import signal
@@ -9,7 +10,7 @@ import threading
 
 import pytest
 import redis
-from harness import await_event, long_or_short
+from harness import await_event, long_or_short, process_state
 from modes import MODES, await_copies, await_settled, call, read, start_together, write
 from test_archive import await_archived, state
 from test_backup_tools import verify
@@ -53,6 +54,16 @@ def hold(node):
     node.kill("worker", 0, signal.SIGSEGV)
     await_event("the shard is held", lambda: node.slot("worker", 0)["state"] == "held")
     return damage
+
+
+@contextlib.contextmanager
+def frozen(pid):
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        await_event("it has stopped", lambda: process_state(pid) == "T")
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
 
 
 def mark_lost(node):
@@ -135,8 +146,43 @@ def test_an_incomplete_shard_never_serves(make_mesh, tmp_path):
     assert f"Loaded {len(DATA)} keys" in verify(tmp_path / "archive")
 
 
-def test_a_causal_member_refuses_clients_during_the_copy(make_mesh):
-    """Its other shards may depend on writes that it lacks. The copy lasts as long as the peer is away."""
+@pytest.mark.parametrize("mode", ["causal", "strong"])
+def test_the_other_shards_serve_their_last_cut_during_the_copy(make_mesh, mode):
+    """The copy lasts as long as the peers are frozen. Their backlogs are too short for it, so states are merged outside rounds."""
+    def get(*keys):
+        pipe = node.client().pipeline(transaction=False)
+        if mode == "strong":
+            pipe.execute_command("READONLY")
+        return pipe.mget(keys).execute(raise_on_error=False)[-1]
+
+    node, *peers = mesh = make_filled(make_mesh, consistency=mode, consistency_wait=600, peer_backlog_size="1mb", worker_stall_ms=600000)
+    cause, effect, own = ON_SHARD[0][0], *ON_SHARD[1][:2]
+    damage = hold(node)
+    for _ in range(12):
+        call(peers, "SET", cause, "x" * 100000)
+    call(peers, "MSET", cause, "new", effect, "new")
+    with concurrent.futures.ThreadPoolExecutor() as pool, contextlib.ExitStack() as peers_frozen:
+        with frozen(node.pid("worker", 1)):  # no round can run
+            repair = pool.submit(repair_when_possible, node)
+            await_event("the empty shard is up", lambda: "cold start of shard 0" in node.log())
+            for peer in peers:
+                peers_frozen.enter_context(frozen(peer.pid("gossip", 0)))
+        for _ in range(50):
+            assert get(effect) == [DATA[effect]] and "WORKERLOST" in str(get(cause, effect))
+        assert "LOADING" not in node.ctl("health", check=False).stdout
+        if mode == "causal":
+            assert node.client().set(own, "own")
+        peers_frozen.close()
+        repair.result()
+    await_event("the peers' write is visible", lambda: get(cause, effect) == ["new", "new"])
+    if mode == "causal":
+        await_event("the peers have the node's write", lambda: call(peers, "GET", own) == "own")
+    write(mesh, DATA)
+    check_repaired(mesh, *damage)
+
+
+def test_a_restarted_causal_member_refuses_clients_during_the_copy(make_mesh):
+    """Its other shards were loaded from files, and may depend on writes that it lacks. The copy lasts as long as the peer is away."""
     node, peer = mesh = make_filled(make_mesh, (2, 1), consistency="causal", consistency_wait=600)
     assert node.stop() == 0 and peer.stop() == 0
     damage = corrupt(node, "*.log")

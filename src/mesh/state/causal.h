@@ -82,6 +82,7 @@ struct pending {
 struct gate {
 	enum mesh_gate state;
 	bool is_closed;         /* on the shards, as of the last round */
+	uint64_t spared;        /* shards that serve although the state is MESH_GATE_CLOSED */
 	bool is_all_unverified; /* all that the next round finds in the shards */
 	bool wants_flush, has_unanswered_flush;
 	bool has_looked; /* at what the last gossip process left */

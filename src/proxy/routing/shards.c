@@ -308,7 +308,8 @@ bool shards_are_gated(void)
 	if (!cluster_mode(&proxy.settings).has_rounds)
 		return false;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		if (shardpage_is_gated(proxy.shards[s].page))
+		if (shardpage_is_gated(proxy.shards[s].page) &&
+		    !clockpage_is_repairing(proxy.clock, s))
 			return true;
 	}
 	return false;

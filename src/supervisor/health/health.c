@@ -444,7 +444,8 @@ static void check_catch_up(const struct mesh_status *mesh, bool is_current, stru
 static void check_causality(const struct supervisor *sup, enum mesh_gate gate, struct health *h)
 {
 	for (uint32_t i = 0; i < sup->shards; i++) {
-		if (shardpage_is_gated(shard_figures_page(sup, i)))
+		if (shardpage_is_gated(shard_figures_page(sup, i)) &&
+		    !clockpage_is_repairing(sup->segments.clock_map, i))
 			gate = MESH_GATE_CLOSED;
 	}
 	if (gate == MESH_GATE_CLOSED)

@@ -13,7 +13,8 @@ static bool is_loading(const struct supervisor *sup)
 	if (sup->settings.replicaof[0] != '\0' && sup->segments.clock_map->follower.is_partial)
 		return true;
 	for (uint32_t i = 0; i < sup->shards && cluster_mode(&sup->settings).merges_causally; i++) {
-		if (shardpage_is_gated(shard_figures_page(sup, i)))
+		if (shardpage_is_gated(shard_figures_page(sup, i)) &&
+		    !clockpage_is_repairing(sup->segments.clock_map, i))
 			return true;
 	}
 	return false;

@@ -12,8 +12,11 @@
  * In strong mode the gate opens only at a cut: one of the primary, or the node's last one after a
  * rollback (sync/rollback/).
  *
+ * A shard that is being repaired (shard_repair.c) refuses clients by itself. The others are
+ * *spared*: they serve for as long as their share of the peers' writes can be held back.
+ *
  * Invariant: in state MESH_GATE_OPEN there are no unverified writes. Unless the gate was forced
- * open, writes are merged outside a round only after a round has closed it on all shards.
+ * open, writes are merged outside a round only after a round has closed it on their shard.
  */
 #include "sync/causal/gate.h"
 
@@ -31,6 +34,37 @@
 #define ROUND_BYTES_MAX (SHARDPAGE_STAGING_BYTES / 8 * 7)
 _Static_assert(DELTA_BYTES_MAX <= SHARDPAGE_STAGING_BYTES / 2, "fits beside other pending writes");
 
+/* Returns the shards that are not lost, if some are and these are consistent; otherwise 0. */
+static uint64_t find_spared(const struct mesh *m)
+{
+	const struct shardpage *first = NULL;
+	uint64_t shards = 0;
+	for (unsigned i = 0; i < m->self.shards && !partset_is_empty(&m->members.table.lost); i++) {
+		const struct shardpage *page = m->channel[i].page;
+		if (is_shard_lost(m, &m->channel[i]))
+			continue;
+		first = first != NULL ? first : page;
+		if (shardpage_is_gated(page) || cut_precedes(page->cut, first->cut) ||
+		    cut_precedes(first->cut, page->cut))
+			return 0;
+		shards |= 1ull << i;
+	}
+	return shards;
+}
+
+/* The next round closes the gate on all other shards. */
+static void spare_only(struct mesh *m, uint64_t shards)
+{
+	struct gate *gate = &m->causal->gate;
+	if ((gate->spared & ~shards) == 0)
+		return;
+	gate->spared &= shards;
+	gate->is_closed = false;
+	gate->progress_us = m->now.mono_us;
+	if (gate->spared == 0)
+		events_log(m, false, "clients of all shards wait until this node has caught up");
+}
+
 static void close_gate(struct mesh *m, const char *cause)
 {
 	struct gate *gate = &m->causal->gate;
@@ -38,6 +72,9 @@ static void close_gate(struct mesh *m, const char *cause)
 		return;
 	gate->state = MESH_GATE_CLOSED;
 	gate->progress_us = m->now.mono_us;
+	gate->spared = find_spared(m);
+	if (gate->spared != 0)
+		return;
 	events_log(m, false, "clients wait until this node is %s: %s",
 		   m->consensus != NULL ? "consistent" : "causally consistent", cause);
 }
@@ -80,6 +117,7 @@ static void look_for_recoveries(struct mesh *m)
 		close_gate(m, "a shard was recovered from files, or did not finish catching up");
 	}
 	gate->has_looked = true;
+	spare_only(m, find_spared(m));
 }
 
 bool gate_is_inconsistent(const struct mesh *m)
@@ -106,6 +144,7 @@ void gate_note_round(struct mesh *m)
 	vectors_free(&gate->unverified);
 	gate->is_verified = gate->has_broadcast = false;
 	gate->state = MESH_GATE_OPEN;
+	gate->spared = 0;
 	events_log(m, false, "this node has caught up and serves clients");
 }
 
@@ -143,6 +182,7 @@ static void time_out(struct mesh *m)
 	if (!gate_closes(m) || elapsed_us(m, gate->progress_us) <= m->consistency_wait_us)
 		return;
 	gate->state = MESH_GATE_FORCED;
+	gate->spared = 0;
 	gate->timeouts++;
 	events_log(m, true,
 		   "serving clients although this node may lack writes that its data depends on: "
@@ -198,6 +238,18 @@ static bool must_flush(const struct mesh *m)
 	       (c->gate.state == MESH_GATE_FORCED && !partset_is_empty(&m->paused));
 }
 
+/* Returns false if there is nothing to flush but the spared shards' items, and these can wait. */
+static bool choose_flushed_shards(struct mesh *m)
+{
+	const struct causal *c = m->causal;
+	uint64_t held = 0;
+	for (uint64_t left = c->gate.spared; left != 0; left &= left - 1)
+		held += c->pending.items[__builtin_ctzll(left)].len;
+	if (needs_room(m) || c->gate.wants_flush || held > c->pending.limit / 4 * 3)
+		spare_only(m, 0);
+	return c->gate.spared == 0 || held < c->pending.bytes;
+}
+
 /* Returns false if it has to wait. */
 static bool flush(struct mesh *m)
 {
@@ -213,11 +265,11 @@ static bool flush(struct mesh *m)
 	if (gate->state == MESH_GATE_CLOSED && !gate->is_closed && !FAULT_BREAKS("causal.gate"))
 		return false;
 	struct vectors writes = { 0 };
-	pending_flush(m, &writes);
+	pending_flush(m, gate->spared, &writes);
 	PARTSET_EACH (p, &writes.used)
 		add_unverified(m, p, stored_get(&writes.of[p]));
 	vectors_free(&writes);
-	if (m->consensus != NULL)
+	if (m->consensus != NULL && gate->spared == 0)
 		room_make(m);
 	gate->has_unanswered_flush = true;
 	if (partset_is_empty(&m->paused))
@@ -250,7 +302,8 @@ void gate_step(struct mesh *m)
 		rollback_step(m);
 		room_step(m);
 	}
-	const bool flushes = must_flush(m), waits = flushes && !flush(m);
+	const bool flushes = must_flush(m) && choose_flushed_shards(m),
+		   waits = flushes && !flush(m);
 	gate->wants_flush &= waits && m->consensus != NULL;
 	if (gate->state == MESH_GATE_OPEN)
 		return;
@@ -261,10 +314,13 @@ void gate_step(struct mesh *m)
 		gate->is_verified = m->consensus != NULL
 					    ? log_can_complete(m)
 					    : is_covered_by_cuts(c) || ask_all_members(m);
-	if (m->consensus == NULL)
+	gate->is_verified &= gate->spared == 0 || partset_is_empty(&c->pending.states.used);
+	if (m->consensus == NULL) {
 		time_out(m);
-	else if (gate_closes(m) && pending_is_ready(c))
-		(void)may_merge_in_place(m); /* the next round completes no cut */
+	} else if (gate_closes(m) && pending_is_ready(c)) { /* the next round completes no cut */
+		spare_only(m, 0);
+		(void)may_merge_in_place(m);
+	}
 }
 
 bool gate_closes(const struct mesh *m)
@@ -283,9 +339,9 @@ void causal_describe(const struct mesh *m, struct mesh_status *status)
 {
 	if (m->causal == NULL)
 		return;
-	status->gate = m->causal->gate.state;
+	status->gate = m->causal->gate.spared != 0 ? MESH_GATE_OPEN : m->causal->gate.state;
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		if (shardpage_is_gated(m->channel[i].page))
+		if (shardpage_is_gated(m->channel[i].page) && !is_shard_lost(m, &m->channel[i]))
 			status->gate = MESH_GATE_CLOSED;
 	}
 	status->gate_timeouts = m->causal->gate.timeouts;

@@ -84,7 +84,7 @@ void log_begin_round(struct mesh *m, bool merges)
 	log->round_leads = log->leads;
 	log->wants_cut = false;
 	if (merges)
-		replace_note_sent(m);
+		replace_note_sent(m, 0);
 	replace_begin_round(m);
 }
 

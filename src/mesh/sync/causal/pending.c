@@ -145,22 +145,28 @@ uint64_t pending_take(struct causal *c, unsigned shard, struct buf *out)
 	return count;
 }
 
-static void drop_items(struct mesh *m)
+static void drop_items(struct mesh *m, uint64_t spared)
 {
 	struct pending *pending = &m->causal->pending;
-	for (unsigned i = 0; i < m->self.shards; i++)
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (spared >> i & 1)
+			continue;
+		pending->bytes -= pending->items[i].len;
 		buf_free(&pending->items[i]);
-	vectors_free(&pending->states);
-	pending->bytes = 0;
-	pending->partitions = (struct partset){ 0 };
-	pending->has_news = pending->is_full = false;
+		for (unsigned p = m->channel[i].first; p < m->channel[i].end; p++) {
+			vectors_remove(&pending->states, p);
+			partset_remove(&pending->partitions, p);
+		}
+	}
+	pending->has_news &= pending->bytes > 0;
+	pending->is_full = false;
 }
 
-void pending_flush(struct mesh *m, struct vectors *writes)
+void pending_flush(struct mesh *m, uint64_t spared, struct vectors *writes)
 {
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		struct wire in = wire_of(slice_of_buf(&m->causal->pending.items[i]));
-		while (in.left > 0) {
+		while (in.left > 0 && !(spared >> i & 1)) {
 			unsigned type = wire_u8(&in);
 			struct slice item = wire_bytes(&in);
 			struct vector v;
@@ -174,14 +180,14 @@ void pending_flush(struct mesh *m, struct vectors *writes)
 			vectors_join(writes, item.ptr[0], &v);
 		}
 	}
-	drop_items(m);
+	drop_items(m, spared);
 	if (m->consensus != NULL)
-		replace_note_sent(m);
+		replace_note_sent(m, spared);
 }
 
 void pending_reset(struct mesh *m)
 {
-	drop_items(m);
+	drop_items(m, 0);
 	vectors_free(&m->causal->pending.safe);
 	m->causal->pending.needs_reset = false;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {

@@ -14,8 +14,9 @@ void vectors_free(struct vectors *v);
 bool pending_is_ready(const struct causal *c);
 /* Moves the shard's safe items to `out`. Returns how many they are. */
 uint64_t pending_take(struct causal *c, unsigned shard, struct buf *out);
-/* Sends all items to the workers, outside any round, and adds their writes to `writes`. */
-void pending_flush(struct mesh *m, struct vectors *writes);
+/* Sends the items of all but the `spared` shards to the workers, outside any round, and adds
+ * their writes to `writes`. */
+void pending_flush(struct mesh *m, uint64_t spared, struct vectors *writes);
 /* Forgets all items and cuts; repair fetches the writes again. No merge may be under way. */
 void pending_reset(struct mesh *m);
 void pending_choose_limit(struct mesh *m);

@@ -70,11 +70,15 @@ void replace_add(struct mesh *m, unsigned p)
 	wake_in(m, 0);
 }
 
-void replace_note_sent(struct mesh *m)
+void replace_note_sent(struct mesh *m, uint64_t spared)
 {
 	struct replacement *r = &m->consensus->log.replacement;
-	partset_join(&r->sent, &r->pending);
-	r->pending = (struct partset){ 0 };
+	PARTSET_EACH (p, &r->pending) {
+		if (spared >> m->partition[p].channel->shard & 1)
+			continue;
+		partset_add(&r->sent, p);
+		partset_remove(&r->pending, p);
+	}
 }
 
 void replace_begin_round(struct mesh *m)

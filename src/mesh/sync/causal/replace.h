@@ -20,8 +20,8 @@ void replace_plan(struct mesh *m);
 void replace_add(struct mesh *m, unsigned p);
 /* Returns true if every state that is needed is at least pending. */
 bool replace_is_fed(const struct mesh *m);
-/* The pending states have gone to the workers. */
-void replace_note_sent(struct mesh *m);
+/* The pending states have gone to the workers, except those of the `spared` shards. */
+void replace_note_sent(struct mesh *m, uint64_t spared);
 void replace_begin_round(struct mesh *m);
 void replace_end_round(struct mesh *m, bool has_reached_cut);
 /* The pending items are dropped, and `fed` starts over. */

@@ -224,7 +224,7 @@ static void start(struct mesh *m)
 		buf_clear(fields);
 		wire_put_u64(fields, round->number);
 		wire_put_u64(fields, c->gate.recoveries[i]);
-		wire_put_u8(fields, round->closes);
+		wire_put_u8(fields, round->closes && !(c->gate.spared >> i & 1));
 		wire_put_cut_id(fields, log != NULL ? log->round_cut : (struct cut_id){ 0 });
 		wire_put_u64(fields, log != NULL ? log->round_leads : 0);
 		round->items += merges ? pending_take(c, i, fields) : 0;
