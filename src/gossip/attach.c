@@ -179,6 +179,44 @@ static void take_port(struct gossip *g, uint32_t shard, int fd)
 	c->stream = mesh_attach_worker(g->mesh, shard);
 }
 
+static void take_order(struct gossip *g, const struct control_message *msg)
+{
+	switch (msg->head.type) {
+	case CONTROL_MEMBERS:
+		membership_take(g, msg);
+		break;
+	case CONTROL_MEMBERS_SAVED:
+		membership_on_saved(g, msg);
+		break;
+	case CONTROL_COLOCATE:
+		g->may_adopt_rule = true;
+		break;
+	case CONTROL_CLUSTER:
+		membership_run_command(g, msg);
+		break;
+	case CONTROL_DEFINITIONS:
+	case CONTROL_PEER_ADMIN:
+		management_take(g, msg);
+		break;
+	case CONTROL_RESHARD:
+		host_detach(g, msg);
+		break;
+	case CONTROL_CULPRITS:
+	case CONTROL_CULPRITS_TAKEN:
+		crash_on_control(g, msg);
+		break;
+	case CONTROL_STDERR:
+		logfile_adopt(msg->fd);
+		break;
+	case CONTROL_STOP:
+		g->is_stopping = true;
+		break;
+	default:
+		log_warn("unexpected control message %u", msg->head.type);
+		break;
+	}
+}
+
 /* Returns true if it keeps the message's descriptor. */
 static bool dispatch(struct gossip *g, const struct control_message *msg)
 {
@@ -218,34 +256,8 @@ static bool dispatch(struct gossip *g, const struct control_message *msg)
 	case CONTROL_ROLLBACK_FILE:
 		file_open(msg->fd);
 		return true;
-	case CONTROL_MEMBERS:
-		membership_take(g, msg);
-		return false;
-	case CONTROL_MEMBERS_SAVED:
-		membership_on_saved(g, msg);
-		return false;
-	case CONTROL_COLOCATE:
-		g->may_adopt_rule = true;
-		return false;
-	case CONTROL_CLUSTER:
-		membership_run_command(g, msg);
-		return false;
-	case CONTROL_DEFINITIONS:
-	case CONTROL_PEER_ADMIN:
-		management_take(g, msg);
-		return false;
-	case CONTROL_CULPRITS:
-	case CONTROL_CULPRITS_TAKEN:
-		crash_on_control(g, msg);
-		return false;
-	case CONTROL_STDERR:
-		logfile_adopt(msg->fd);
-		return false;
-	case CONTROL_STOP:
-		g->is_stopping = true;
-		return false;
 	default:
-		log_warn("unexpected control message %u", msg->head.type);
+		take_order(g, msg);
 		return false;
 	}
 }

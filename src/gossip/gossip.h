@@ -108,6 +108,9 @@ struct partset host_writable(const struct gossip *g);
 void host_start(struct gossip *g);
 /* Before each step. */
 void host_report(struct gossip *g);
+/* Handles CONTROL_RESHARD. The second echoes it, after the step that has settled the messages. */
+void host_detach(struct gossip *g, const struct control_message *msg);
+void host_confirm_detach(const struct gossip *g);
 
 /* crash.c: the first runs before each step, and the second after it. */
 void crash_close_workers(struct gossip *g);

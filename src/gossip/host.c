@@ -2,9 +2,15 @@
  * their pages. */
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/ipc/procfd.h"
+#include "bulkhead/ipc/reshard.h"
+#include "bulkhead/mesh/messages.h"
 #include "gossip.h"
 
 enum { PROXY_PATIENCE_MS = 3000 }; /* far more than a proxy takes to restart */
+
+static struct control_reshard detach_order;
+static bool is_echo_due;
 
 struct partset host_writable(const struct gossip *g)
 {
@@ -74,4 +80,19 @@ void host_report(struct gossip *g)
 		host.failover_orders += order;
 	}
 	mesh_set_host(g->mesh, &host);
+	mesh_set_paused(g->mesh, g->clock->is_resharding);
+}
+
+void host_detach(struct gossip *g, const struct control_message *msg)
+{
+	detach_order = *(const struct control_reshard *)(const void *)msg->payload;
+	is_echo_due = true;
+	mesh_hold_messages(g->mesh);
+}
+
+void host_confirm_detach(const struct gossip *g)
+{
+	if (is_echo_due && mesh_has_settled_messages(g->mesh))
+		is_echo_due = control_send(PROCFD_CONTROL, g->generation, CONTROL_RESHARD,
+					   &detach_order, sizeof(detach_order), NULL, 0, -1) != 0;
 }

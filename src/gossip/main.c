@@ -161,6 +161,7 @@ static uint64_t step(struct gossip *g)
 			deadline_us = 0;
 	}
 	crash_pass_culprits(g);
+	host_confirm_detach(g);
 	dial_due_peers(g);
 	membership_save(g);
 	management_pass(g);

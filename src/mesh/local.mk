@@ -10,6 +10,7 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/file.h \
 	include/bulkhead/mesh/management.h \
 	include/bulkhead/mesh/mesh.h \
+	include/bulkhead/mesh/messages.h \
 	include/bulkhead/mesh/page.h \
 	include/bulkhead/mesh/partset.h \
 	include/bulkhead/mesh/primary.h \
@@ -128,6 +129,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/state/lookup.h \
 	src/mesh/state/membership.h \
 	src/mesh/state/mesh.h \
+	src/mesh/state/messages.h \
 	src/mesh/state/offsets.h \
 	src/mesh/state/placement.h \
 	src/mesh/state/primary.h \
@@ -168,6 +170,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/libraries.h \
 	src/mesh/sync/management.c \
 	src/mesh/sync/management.h \
+	src/mesh/sync/messages.c \
+	src/mesh/sync/messages.h \
 	src/mesh/sync/push.c \
 	src/mesh/sync/push.h \
 	src/mesh/sync/repair.c \

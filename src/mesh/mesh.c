@@ -38,6 +38,7 @@
 #include "sync/inbox.h"
 #include "sync/late.h"
 #include "sync/libraries.h"
+#include "sync/messages.h"
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/report.h"
@@ -287,6 +288,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	late_step(m);
 	write_links(m, is_tick);
 	causal_step(m);
+	messages_step(m);
 	for (unsigned i = 0; i < m->links; i++)
 		lanes_flush(m->link[i]);
 	for (unsigned i = 0; i < m->self.shards; i++) {

@@ -29,6 +29,7 @@
 #include "sync/definitions.h"
 #include "sync/inbox.h"
 #include "sync/management.h"
+#include "sync/messages.h"
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/report.h"
@@ -165,6 +166,9 @@ static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, 
 		break;
 	case PEER_STATE_REFUSED:
 		transfer_on_refused(m, l, in);
+		break;
+	case PEER_HOLD:
+		messages_on_hold(m, l, in);
 		break;
 	case PEER_CUT:
 		causal_on_cut(m, l, in);

@@ -11,6 +11,7 @@ import redis
 import harness
 from cluster import await_equal
 from harness import await_event
+from modes import await_settled
 from resharding import begin_and_stop, note_count, outcome, reshard
 from test_handover import await_blocked, wire
 
@@ -98,6 +99,48 @@ def test_the_pause_lasts_until_the_peers_are_back(make_mesh, mode):
     assert client.read() in (0, 1) and client.read() == 1
     client("PUBLISH", "news", "second")
     assert subscriber.read()[2] == b"first"
+
+
+@pytest.mark.parametrize("mode", harness.long_or_short([*MODES, "strong"], ["eventual", "causal", "strong"]))
+def test_every_subscriber_gets_every_message_once(make_mesh, mode):
+    """One node publishes before, in and after the pause of another, and then through its own."""
+    def publish():
+        while not is_over.wait(0.002):
+            assert isinstance(client("PUBLISH", "news", len(sent)), int)
+            sent.append(b"%d" % len(sent))
+        client("PUBLISH", "news", "end")
+
+    def await_more():
+        goal = len(sent) + 5
+        await_event("more is published", lambda: len(sent) >= goal or publisher.done())
+
+    mesh = make_mesh((1, 1, 1), **MODES.get(mode, {"consistency": mode}))
+    source = await_event("a node takes writes", lambda: next((node for node in mesh if accepts(node, "n")), None))
+    await_settled(mesh)
+    for node in mesh:
+        await_event("the newest protocol is in use", lambda n=node: n.cluster_status()["protocol"] >= 4)
+    other, client, subscribers = mesh[mesh.index(source) - 1], wire(source), [wire(node) for node in mesh]
+    assert client("INCR", "n") == 1 and client("WAIT", 2, 50000) == 2
+    for subscriber in subscribers:
+        subscriber("SUBSCRIBE", "news")
+    is_over, sent = threading.Event(), []
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        publisher = pool.submit(publish)
+        try:
+            command = begin_and_stop(other, 3, "begin_start")
+            await_more()
+            other.process.send_signal(signal.SIGCONT)
+            assert outcome(command)[0] == 0 and note_count(other) == 3
+            await_more()
+            first = list(sent)
+            assert [[subscriber.read()[2] for _ in first] for subscriber in subscribers] == [first] * 3
+            reshard(source, 2)
+            await_more()
+        finally:
+            is_over.set()
+        publisher.result()
+    for subscriber in subscribers:
+        assert list(iter(lambda s=subscriber: s.read()[2], b"end")) == sent[len(first):]
 
 
 def test_a_strong_primary_keeps_its_clients_through_a_slow_switch(make_mesh):

@@ -157,7 +157,12 @@ enum peer_type {
 	/* Version 4. Repeated, for each request that has lately crashed a worker of the sender: its
 	 * fingerprint u64, the wall_ms of the crash u64, the command's name as a byte string. */
 	PEER_CULPRITS,
+	/* Version 4. enum peer_hold u8, and the number of the request or 0 as a varint. */
+	PEER_HOLD,
 };
+
+/* Holding published messages for a node that reshards (src/mesh/sync/messages.c). */
+enum peer_hold { PEER_HOLD_ASK, PEER_HOLD_HELD, PEER_HOLD_RESUME };
 
 /* Of two nodes with different placement rules, the one with the lower claim may adopt. */
 enum peer_claim {

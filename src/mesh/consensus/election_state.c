@@ -161,6 +161,7 @@ static void begin_leading(struct mesh *m, struct peer_link *l)
 		const uint64_t position = m->causal->round.position[i];
 		l->push.cursor[i] = (struct cursor){ .position = position,
 						     .live = position,
+						     .published = position,
 						     .limit = position + 1 };
 	}
 }

@@ -25,6 +25,7 @@
 #include "state/crash.h"
 #include "state/definitions.h"
 #include "state/membership.h"
+#include "state/messages.h"
 #include "state/offsets.h"
 #include "state/placement.h"
 #include "state/primary.h"
@@ -129,6 +130,7 @@ struct peer {
 	struct peer_primary primary;
 	struct peer_consensus consensus;
 	struct peer_offsets offsets;
+	struct peer_messages messages;
 	uint64_t bytes_sent, bytes_received, states_sent, states_received;
 	/* Per local shard, for the lag: the last acknowledged position, and when it was current. */
 	uint64_t acked[BH_SHARDS_MAX], acked_us[BH_SHARDS_MAX];
@@ -141,6 +143,7 @@ struct peer {
 struct cursor {
 	uint64_t position;
 	uint64_t live;       /* the furthest position so far; ahead of `position` in a replay */
+	uint64_t published;  /* messages before this position are not sent */
 	uint64_t replay_end; /* 0: no replay */
 	uint64_t pushed_ms;  /* own deltas stamped earlier have been passed */
 	uint64_t limit;      /* causal mode: the position of the last cut sent, + 1; else 0 */
@@ -282,6 +285,7 @@ struct peer_link {
 	uint64_t cluster_id;                       /* that the peer has saved */
 	struct link_definitions definitions[DEFINITION_KINDS];
 	struct link_subscribers subscribers;
+	struct link_messages messages;
 	struct link_reach reach;
 	uint64_t culprits_version; /* sent */
 	struct link_leave leave;
@@ -466,6 +470,7 @@ struct mesh {
 	struct known_definitions definitions[DEFINITION_KINDS];
 	struct buf admin_inbox; /* sync/management.c */
 	struct subscribers subscribers;
+	struct messages messages;
 	struct accesses accesses;
 
 	struct ownership ownership;
@@ -525,6 +530,12 @@ static inline bool sends_writes_to(const struct mesh *m, const struct peer_link 
 {
 	return m->consensus == NULL ||
 	       (m->consensus->log.is_leading && l->consensus.led_term == m->consensus->log.term);
+}
+
+/* Returns true while the peer reshards, and gets no published messages (sync/messages.c). */
+static inline bool holds_messages_for(const struct mesh *m, const struct peer_link *l)
+{
+	return m->now.mono_us < l->peer->messages.until_us;
 }
 
 static inline uint64_t min_u64(uint64_t a, uint64_t b)

@@ -9,7 +9,7 @@
  * the lowest key can always bring all its participants' cursors to its parts. A primary of all keys
  * sends durable transactions in one message too, since its successor does not wait for its return.
  *
- * Invariant: a cursor is never ahead of its `live` position, so a replay repeats no published
+ * Invariant: a cursor is never ahead of `live` or `published`, so a replay repeats no published
  * message. A partition is replayed only while its cursor has a replay end.
  */
 #include "sync/push.h"
@@ -50,7 +50,8 @@ void push_open(const struct mesh *m, struct peer_link *l)
 {
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		struct cursor *c = &l->push.cursor[i];
-		c->position = c->live = load_acquire(&m->channel[i].page->replica.committed);
+		c->position = c->live = c->published =
+			load_acquire(&m->channel[i].page->replica.committed);
 	}
 }
 
@@ -125,6 +126,7 @@ static const struct backlog_record *peek(struct reader *r)
 			bool continues = c->replay_end != 0 && oldest > c->position;
 			c->position = continues ? oldest : channel->committed;
 			c->live = max_u64(c->live, c->position);
+			c->published = max_u64(c->published, c->position);
 		}
 	}
 	return &r->head;
@@ -184,7 +186,8 @@ static void take(struct batch *b, struct reader *r)
 		sends |= partset_has(&b->link->ownership.wants, wire_u8(&head));
 		c->pushed_ms = tx_stamp_ms(wire_u64(&head));
 	} else if (record->kind == BACKLOG_PUBLISH) {
-		sends = (is_live || FAULT_BREAKS("mesh.publish_once")) &&
+		sends = (c->position >= c->published || FAULT_BREAKS("mesh.publish_once")) &&
+			!holds_messages_for(b->m, b->link) &&
 			may_have_subscribers(b->link, record->payload);
 	}
 	if (sends && record->payload.len <= item_bytes_max(b->link)) {
@@ -193,6 +196,7 @@ static void take(struct batch *b, struct reader *r)
 	}
 	c->position += r->head_bytes;
 	c->live = max_u64(c->live, c->position);
+	c->published = max_u64(c->published, c->position);
 	c->blocked_us = 0;
 	b->passed += r->head_bytes;
 	r->head_bytes = 0;

@@ -273,7 +273,7 @@ static bool is_of_role(enum role role, const struct permission *p)
 		       p->handle == on_config_ack || p->handle == member_file_take ||
 		       p->handle == cluster_command_take || p->handle == on_colocate ||
 		       p->handle == on_definitions || p->handle == member_requests_take ||
-		       p->handle == quarantine_take_culprits;
+		       p->handle == quarantine_take_culprits || p->handle == reshard_on_echo;
 	return role == ROLE_PROXY ? p->by_proxy : p->by_worker;
 }
 

@@ -10,7 +10,7 @@ struct admin_client;
 void reshard_run(struct admin_client *client, uint32_t count, const char *const *words);
 
 /* CONTROL_RESHARD from a proxy. */
-void reshard_on_echo(struct slot *proxy, const struct control_message *msg);
+void reshard_on_echo(struct slot *slot, const struct control_message *msg);
 
 /* Both append nothing unless a reshard is running. */
 void reshard_status_text(const struct supervisor *sup, struct buf *out);

@@ -56,6 +56,7 @@ static struct {
 	uint64_t begun_ms, entered_ms;
 	struct control_reshard order; /* the last one to the proxies */
 	uint32_t echoes;              /* the set of those that have done it */
+	bool awaits_gossip;           /* its echo of RESHARD_DETACH */
 	int exchanged;                /* the job's result, or -EINPROGRESS */
 	pid_t old_worker[BH_SHARDS_MAX];
 	struct peer_counts peers; /* at the cut */
@@ -69,10 +70,14 @@ static void tell_proxies(struct supervisor *sup, enum reshard_step step)
 	roles_broadcast(sup, ROLE_PROXY, CONTROL_RESHARD, &sw.order, sizeof(sw.order), -1);
 }
 
-void reshard_on_echo(struct slot *proxy, const struct control_message *msg)
+void reshard_on_echo(struct slot *slot, const struct control_message *msg)
 {
-	if (memcmp(msg->payload, &sw.order, sizeof(sw.order)) == 0)
-		sw.echoes |= 1u << proxy->index;
+	if (memcmp(msg->payload, &sw.order, sizeof(sw.order)) != 0)
+		return;
+	if (slot->role == ROLE_GOSSIP)
+		sw.awaits_gossip = false;
+	else
+		sw.echoes |= 1u << slot->index;
 }
 
 /* A proxy that has died owes none, and its successor waits for the end of the switch. */
@@ -138,9 +143,12 @@ static enum stage await_pause(struct reshard *r)
 	return has_taken((uint64_t)PAUSE_MS << MIN(r->attempts / 2, DOUBLINGS_MAX)) ? SERVE : PAUSE;
 }
 
+/* Gossip has the peers hold their Pub/Sub messages. */
 static void begin_detach(struct reshard *r)
 {
 	tell_proxies(r->sup, RESHARD_DETACH);
+	roles_broadcast(r->sup, ROLE_GOSSIP, CONTROL_RESHARD, &sw.order, sizeof(sw.order), -1);
+	sw.awaits_gossip = r->sup->has_gossip;
 }
 
 static enum stage await_detach(struct reshard *r)
@@ -148,7 +156,7 @@ static enum stage await_detach(struct reshard *r)
 	checks_node(r);
 	if (r->failure[0] || checks_obstacle(r))
 		return RESTORE;
-	if (!awaited_proxy(r->sup))
+	if (!awaited_proxy(r->sup) && !sw.awaits_gossip)
 		return CUT;
 	return has_taken(STAGE_MS) ? RESTORE : DETACH;
 }

@@ -14,6 +14,7 @@
 #include "sync/causal/library_set.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
+#include "sync/repair.h"
 #include "transport/connection.h"
 #include "util/containers.h"
 
@@ -31,14 +32,34 @@ void causal_open_link(struct mesh *m, struct peer_link *l)
 		l->push.cursor[i].limit = l->push.cursor[i].position + 1;
 }
 
-/* The peer may have lost the writes that it sent, and those must not turn up much later. */
+/* Returns true if the peer reshards, and all the writes that it has sent are merged. */
+static bool has_left_nothing(const struct mesh *m, const struct peer_link *l)
+{
+	if (!takes_writes_from(m, l))
+		return holds_messages_for(m, l);
+	if (!holds_messages_for(m, l) || repair_is_catching_up(m, l) ||
+	    !partset_is_empty(&m->causal->pending.states.used))
+		return false;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct vector *fed = stored_get(&m->partition[p].fed);
+		for (const struct span *s = fed->span; s < fed->span + fed->count; s++) {
+			if (stamp_node(s->last) == l->peer->node_id &&
+			    !vector_covers_span(stored_get(&m->partition[p].applied), s))
+				return false;
+		}
+	}
+	return true;
+}
+
+/* The peer may have lost the writes that it sent, and those must not turn up much later. A reset
+ * also drops the other peers' messages. */
 void causal_close_link(struct mesh *m, struct peer_link *l)
 {
 	struct causal *c = m->causal;
 	if (c == NULL)
 		return;
-	c->pending.needs_reset |=
-		c->pending.bytes > 0 || (c->round.stage != ROUND_IDLE && c->round.items > 0);
+	if (c->pending.bytes > 0 || (c->round.stage != ROUND_IDLE && c->round.items > 0))
+		c->pending.needs_reset |= !has_left_nothing(m, l);
 	fifo_free(&l->cuts->queue);
 	mem_free(l->cuts);
 }
@@ -152,6 +173,18 @@ bool causal_on_publish(struct peer_link *l, struct slice message)
 	if (cuts->awaited == 0 && !cuts->is_overrun && fifo_len(&cuts->queue) < CUTS_BYTES_MAX / 2)
 		enqueue(cuts, ENTRY_MESSAGE, message);
 	return true;
+}
+
+bool causal_queues_messages(const struct peer_link *l)
+{
+	if (l->cuts == NULL)
+		return false;
+	for (struct wire in = wire_of(fifo_bytes(&l->cuts->queue)); in.left > 0;) {
+		if (wire_u8(&in) == ENTRY_MESSAGE)
+			return true;
+		(void)wire_section(&in);
+	}
+	return false;
 }
 
 void cuts_reset(struct peer_link *l)

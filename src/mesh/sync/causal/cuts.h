@@ -10,6 +10,8 @@ void causal_on_cut(const struct mesh *m, struct peer_link *l, struct wire *in);
 void causal_on_ask(struct peer_link *l, struct wire *in);
 /* Returns true if it has taken the message in place of the worker. */
 bool causal_on_publish(struct peer_link *l, struct slice message);
+/* Returns true if a message of the peer waits for a cut. */
+bool causal_queues_messages(const struct peer_link *l);
 /* Returns false if repair must not use the peer now. */
 bool causal_is_source(const struct mesh *m, const struct peer_link *l);
 /* Looks for cuts that have been reached, and sends the asks that are due. */

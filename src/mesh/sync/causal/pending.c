@@ -101,6 +101,19 @@ bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 	return true;
 }
 
+bool causal_defers_messages(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->self.shards && m->causal != NULL; i++) {
+		struct wire in = wire_of(slice_of_buf(&m->causal->pending.items[i]));
+		while (in.left > 0) {
+			if (wire_u8(&in) == WORKER_PUBLISH)
+				return true;
+			(void)wire_bytes(&in);
+		}
+	}
+	return false;
+}
+
 /* A cut may have been reached with the help of a state that is ahead of it, so nothing is ready
  * before a later cut includes that state. */
 bool pending_is_ready(const struct causal *c)

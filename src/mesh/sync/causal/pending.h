@@ -6,6 +6,8 @@
 
 /* Returns true if it has taken the item in place of the worker. */
 bool causal_defer(struct mesh *m, enum worker_message type, struct slice item);
+/* Returns true if a message waits for a round. */
+bool causal_defers_messages(const struct mesh *m);
 /* Returns what repair must fetch from the peer: in eventual mode, always the target. */
 const struct vector *causal_goal(const struct mesh *m, const struct peer_link *l, unsigned p);
 void vectors_join(struct vectors *v, unsigned p, const struct vector *other);
