@@ -8,6 +8,7 @@
 #include "bulkhead/log/split.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
@@ -38,6 +39,16 @@ struct shard_range split_overlap(unsigned shard, unsigned shards, unsigned other
 	return (struct shard_range){
 		.first = partition_shard(partition_first(shard, shards), others),
 		.last = partition_shard(partition_first(shard + 1, shards) - 1, others),
+	};
+}
+
+struct partition_range split_share(unsigned source, unsigned sources, unsigned target,
+				   unsigned targets)
+{
+	return (struct partition_range){
+		.first = MAX(partition_first(source, sources), partition_first(target, targets)),
+		.end = MIN(partition_first(source + 1, sources),
+			   partition_first(target + 1, targets)),
 	};
 }
 

@@ -93,6 +93,19 @@ def test_restart_reshards(guest, service):
     assert [worker["start"] for worker in workers(guest)] == ["warm"] * 3 and has_the_data(guest)
 
 
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_an_online_reshard_outlasts_a_restart(guest, service, appendonly):
+    service(f"[cluster]\nshards = 2\n[server]\nappendonly = {appendonly}\n")
+    guest.run(FILL)
+    for count in (3, 1):
+        guest.run(f"bulkheadctl reshard {count}; redis-cli set later {count}; systemctl restart bulkhead")
+        assert [worker["start"] for worker in workers(guest)] == ["warm"] * count
+        assert has_the_data(guest) and guest.run("redis-cli get later") == str(count)
+        assert f"the configuration has shards = 2, but the node keeps the {count} shards" in guest.journal()
+    guest.run("systemctl stop bulkhead; systemctl start bulkhead")
+    assert len(workers(guest)) == 1 and (appendonly == "no" or has_the_data(guest))
+
+
 def test_dir_is_followed(guest, service):
     service()
     guest.run(f"{FILL}; install -d -o bulkhead /srv/data")

@@ -38,4 +38,13 @@ struct shard_range {
 /* Returns those of `others` shards that have a partition of `shard`, which is one of `shards`. */
 struct shard_range split_overlap(unsigned shard, unsigned shards, unsigned others);
 
+/* The partitions `first` to `end` - 1. */
+struct partition_range {
+	unsigned first, end;
+};
+
+/* Returns the partitions that a target gets from a source that it overlaps. */
+struct partition_range split_share(unsigned source, unsigned sources, unsigned target,
+				   unsigned targets);
+
 #endif

@@ -10,7 +10,6 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <string.h>
-#include <sys/param.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -194,12 +193,10 @@ static size_t take_tail(unsigned source, struct shard_range targets, const char 
 	if (n - sizeof(tail) < tail.script_bytes)
 		return 0;
 	for (unsigned i = targets.first; i <= targets.last; i++) {
-		const unsigned first =
-			MAX(partition_first(source, b.old.count), partition_first(i, b.new.count));
-		const unsigned end = MIN(partition_first(source + 1, b.old.count),
-					 partition_first(i + 1, b.new.count));
+		const struct partition_range share =
+			split_share(source, b.old.count, i, b.new.count);
 		require_valid(reshard_stream_apply_tail(&b.target[i].copy.sh, &tail,
-							p + sizeof(tail), first, end),
+							p + sizeof(tail), share.first, share.end),
 			      source);
 	}
 	b.stream[source].stage = STAGE_ENDED;

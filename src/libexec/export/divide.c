@@ -17,6 +17,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/relocate.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/log/split.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/replicated.h"
 #include "export-local.h"
@@ -26,19 +27,14 @@ enum { STEP_BYTES = 256 << 10, FIRST_FILE = 1 };
 static void load(struct copy *c, const struct source *sources, unsigned n, unsigned shard,
 		 unsigned shards)
 {
-	unsigned first = partition_first(shard, shards), end = partition_first(shard + 1, shards);
+	const struct shard_range overlap = split_overlap(shard, shards, n);
 	uint64_t bytes = 0;
 	for (unsigned i = 0; i < n; i++)
 		bytes += source_bytes(&sources[i]);
 	copy_begin(c, shard, bytes);
-	for (unsigned i = 0; i < n; i++) {
-		unsigned from = partition_first(i, n), to = partition_first(i + 1, n);
-		if (from < first)
-			from = first;
-		if (to > end)
-			to = end;
-		if (from < to)
-			copy_add(c, &sources[i], from, to - 1);
+	for (unsigned i = overlap.first; i <= overlap.last; i++) {
+		const struct partition_range share = split_share(i, n, shard, shards);
+		copy_add(c, &sources[i], share.first, share.end - 1);
 	}
 }
 
