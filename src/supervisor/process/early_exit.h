@@ -38,7 +38,7 @@ bool early_exit_has_stuck(const struct slot *slot);
  * no successor may take over its shard yet. */
 void early_exit_check_retired(struct slot *worker);
 
-/* Kills such a process of this slot, if it exists. Returns true once none of its threads can run. */
+/* Kills such a process of this slot, if it exists. Returns true once no thread of it can run. */
 bool early_exit_end_retired(struct slot *worker, pid_t pid);
 
 /* True if the child was reported early and still exists. */
