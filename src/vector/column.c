@@ -12,7 +12,8 @@
 #define MAPPED_BYTES_MIN ((size_t)256 << 10)
 #define PAGE_BYTES_MAX ((size_t)64 << 10)
 #define HUGE_PAGE_BYTES ((size_t)2 << 20)
-#define HUGE_BYTES_MIN (2 * HUGE_PAGE_BYTES)
+/* A smaller column ends in small pages, so that rounding wastes at most 3 %. */
+#define ROUNDED_BYTES_MIN (32 * HUGE_PAGE_BYTES)
 
 static atomic_size_t mapped_bytes;
 
@@ -53,9 +54,18 @@ static void *remap(const struct column *c, size_t bytes)
 		munmap((char *)c->data + bytes, c->bytes - bytes);
 		return c->data;
 	}
-	void *to = map_aligned(bytes, PROT_NONE);
-	return check_mapping(mremap(c->data, c->bytes, bytes, MREMAP_MAYMOVE | MREMAP_FIXED, to),
-			     bytes);
+	/* Small pages at the end are copied once there is space for a huge page in their place. */
+	size_t tail = bytes / HUGE_PAGE_BYTES > c->bytes / HUGE_PAGE_BYTES
+			      ? c->bytes % HUGE_PAGE_BYTES
+			      : 0;
+	size_t moved = c->bytes - tail;
+	char *from = c->data, *to = map_aligned(bytes, PROT_NONE);
+	check_mapping(mremap(from, moved, bytes, MREMAP_MAYMOVE | MREMAP_FIXED, to), bytes);
+	if (tail) {
+		memcpy(to + moved, from + moved, tail);
+		munmap(from + moved, tail);
+	}
+	return to;
 }
 
 static void *copy(const struct column *c, size_t bytes)
@@ -64,7 +74,7 @@ static void *copy(const struct column *c, size_t bytes)
 	if (bytes)
 		to = bytes < MAPPED_BYTES_MIN ? mem_alloc(bytes)
 					      : map_aligned(bytes, PROT_READ | PROT_WRITE);
-	if (bytes >= HUGE_BYTES_MIN)
+	if (bytes >= HUGE_PAGE_BYTES)
 		madvise(to, bytes, MADV_HUGEPAGE);
 	if (bytes && c->bytes)
 		memcpy(to, c->data, bytes < c->bytes ? bytes : c->bytes);
@@ -78,11 +88,12 @@ static void *copy(const struct column *c, size_t bytes)
 void column_resize(struct column *c, size_t bytes)
 {
 	if (bytes >= MAPPED_BYTES_MIN)
-		bytes = round_up(bytes, bytes < HUGE_BYTES_MIN ? PAGE_BYTES_MAX : HUGE_PAGE_BYTES);
+		bytes = round_up(bytes,
+				 bytes < ROUNDED_BYTES_MIN ? PAGE_BYTES_MAX : HUGE_PAGE_BYTES);
 	if (bytes == c->bytes)
 		return;
 	bool was_mapped = c->bytes >= MAPPED_BYTES_MIN, is_mapped = bytes >= MAPPED_BYTES_MIN;
-	bool keeps_page_size = (c->bytes >= HUGE_BYTES_MIN) == (bytes >= HUGE_BYTES_MIN);
+	bool keeps_page_size = (c->bytes >= HUGE_PAGE_BYTES) == (bytes >= HUGE_PAGE_BYTES);
 	c->data = was_mapped && is_mapped && keeps_page_size ? remap(c, bytes) : copy(c, bytes);
 	mapped_bytes += (is_mapped ? bytes : 0) - (was_mapped ? c->bytes : 0);
 	c->bytes = bytes;
