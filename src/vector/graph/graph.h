@@ -16,14 +16,14 @@ struct graph_walk {
 	enum measure measure;
 	size_t ef;     /* it finds this many nodes, */
 	double radius; /* and besides all within this distance */
-	/* Nodes that do not pass are traversed but not found. */
+	/* Nodes that do not pass are traversed but not found. Both may be NULL. */
 	bool (*passes)(void *arg, uint32_t id);
-	bool (*should_abort)(void *arg); /* may be NULL */
+	bool (*should_abort)(void *arg);
 	void *arg;
 	uint64_t comparisons;
 };
 
-/* Descends greedily from the top layer of `entry`, and returns where to enter `layer`. */
+/* Descends from the top layer of `entry`, and returns where to enter `layer`. */
 uint32_t graph_descend(struct graph_walk *walk, uint32_t entry, unsigned layer);
 
 /* Returns the nearest nodes of a layer in ascending order, in the thread's workspace. Returns none

@@ -3,6 +3,9 @@
 
 #include "graph/graph.h"
 
+/* The layer above the target is searched with this part of ef. */
+#define APPROACH_PARTS 12
+
 static void measure(struct graph_walk *walk, const uint32_t *ids, size_t count, double *out)
 {
 	vnodes_measure(walk->ix, walk->measure, walk->target, ids, count, out);
@@ -22,7 +25,7 @@ static uint32_t expand(struct graph_walk *walk, struct workspace *w, uint32_t id
 	return unvisited;
 }
 
-uint32_t graph_descend(struct graph_walk *walk, uint32_t entry, unsigned layer)
+static uint32_t descend_greedily(struct graph_walk *walk, uint32_t entry, unsigned layer)
 {
 	struct workspace *w = workspace_reset(walk->ix->capacity);
 	struct candidate best = { .id = entry };
@@ -51,7 +54,7 @@ static void consider(struct graph_walk *walk, struct workspace *w, uint32_t id, 
 	__builtin_prefetch(edges);
 	__builtin_prefetch(&edges->to[walk->ix->config.m]);
 	candidates_push(&w->frontier, -distance, id);
-	if (!walk->passes(walk->arg, id))
+	if (walk->passes && !walk->passes(walk->arg, id))
 		return;
 	candidates_push(found, distance, id);
 	if (found->count > walk->ef && found->at[0].distance > walk->radius)
@@ -82,4 +85,21 @@ struct candidates *graph_walk_layer(struct graph_walk *walk, uint32_t start, uns
 	}
 	candidates_sort(found);
 	return found;
+}
+
+/* A greedy descent can end in the wrong cluster, which a search of the dense layer below cannot
+ * leave, whatever its ef. So a large ef also widens the last layer of the descent. */
+uint32_t graph_descend(struct graph_walk *walk, uint32_t entry, unsigned layer)
+{
+	size_t ef = walk->ef / APPROACH_PARTS;
+	if (ef < 2 || vnode_at(walk->ix, entry)->level <= layer)
+		return descend_greedily(walk, entry, layer);
+	struct graph_walk approach = *walk;
+	approach.ef = ef;
+	approach.radius = -INFINITY;
+	approach.passes = NULL;
+	uint32_t start = descend_greedily(&approach, entry, layer + 1);
+	const struct candidates *found = graph_walk_layer(&approach, start, layer + 1);
+	walk->comparisons = approach.comparisons;
+	return found->count ? found->at[0].id : start;
 }
