@@ -525,6 +525,7 @@ EXTRA_DIST += \
 	tests/integration/test_redis_py.py \
 	tests/integration/test_replicaof.py \
 	tests/integration/test_replies.py \
+	tests/integration/test_search_replies.py \
 	tests/integration/test_several_shards.py \
 	tests/integration/test_shadow.py \
 	tests/integration/test_startup_load.py \
@@ -707,6 +708,8 @@ EXTRA_DIST += \
 	tests/process/test_last_release.py \
 	tests/process/test_compact_limits.py \
 	tests/process/test_limits.py \
+	tests/process/search_model.py \
+	tests/process/test_search_model.py \
 	tests/process/json_model.py \
 	tests/process/test_json.py \
 	tests/process/test_log.py \
