@@ -27,6 +27,7 @@ EXTRA_DIST += \
 	docs/RECOVERY.md \
 	docs/REPLICATION.md \
 	docs/SCRIPTS.md \
+	docs/SEARCH.md \
 	docs/SECURITY.md \
 	docs/SERVICE.md \
 	docs/TLS.md \

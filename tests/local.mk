@@ -335,8 +335,9 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz_restore \
 	tests/fuzz/fuzz_script
 if WITH_SEARCH
-FUZZ_TARGETS += tests/fuzz/fuzz_query
+FUZZ_TARGETS += tests/fuzz/fuzz_aggregate tests/fuzz/fuzz_query
 endif
+tests_fuzz_fuzz_aggregate_LDADD = $(FUZZ_MAIN) $(SEARCH_LIBS)
 tests_fuzz_fuzz_query_CPPFLAGS = $(SEARCH_CPPFLAGS)
 tests_fuzz_fuzz_query_LDADD = $(FUZZ_MAIN) $(SEARCH_LIBS)
 tests_fuzz_fuzz_json_LDADD = $(FUZZ_MAIN) $(LDADD)
@@ -465,6 +466,7 @@ EXTRA_DIST += \
 	tests/integration/grammar_streams.py \
 	tests/integration/filter_model.py \
 	tests/integration/rdb.py \
+	tests/integration/rdb_indexes.py \
 	tests/integration/reply_cases.py \
 	tests/integration/reply_cases_acl.py \
 	tests/integration/reply_cases_blocking.py \
@@ -525,6 +527,9 @@ EXTRA_DIST += \
 	tests/integration/test_redis_py.py \
 	tests/integration/test_replicaof.py \
 	tests/integration/test_replies.py \
+	tests/integration/test_search_aggregate.py \
+	tests/integration/test_search_migration.py \
+	tests/integration/test_search_probes.py \
 	tests/integration/test_search_replies.py \
 	tests/integration/test_several_shards.py \
 	tests/integration/test_shadow.py \
@@ -583,6 +588,10 @@ EXTRA_DIST += \
 	tests/process/consistency/trial.py \
 	tests/process/disk_trace.c \
 	tests/process/fake_role.c \
+	tests/process/frameworks/checkpoints.test.mjs \
+	tests/process/frameworks/package-lock.json \
+	tests/process/frameworks/package.json \
+	tests/process/frameworks/stores.test.mjs \
 	tests/process/handover_client.js \
 	tests/process/harness.py \
 	tests/process/inject.c \
@@ -698,6 +707,7 @@ EXTRA_DIST += \
 	tests/process/test_cluster_commands.py \
 	tests/process/test_cluster_import.py \
 	tests/process/test_cluster_protocol.py \
+	tests/process/test_frameworks.py \
 	tests/process/test_gossip.py \
 	tests/process/test_membership.py \
 	tests/process/test_hostile_proxy.py \

@@ -1,5 +1,10 @@
 # The seeds of the fuzz targets.
 EXTRA_DIST += \
+	tests/fuzz/corpus/aggregate/groups \
+	tests/fuzz/corpus/aggregate/operators \
+	tests/fuzz/corpus/aggregate/pages \
+	tests/fuzz/corpus/aggregate/strings \
+	tests/fuzz/corpus/aggregate/times \
 	tests/fuzz/corpus/filter/bloom_chunk \
 	tests/fuzz/corpus/filter/bloom_edits \
 	tests/fuzz/corpus/filter/bloom_split \
@@ -47,6 +52,8 @@ EXTRA_DIST += \
 	tests/fuzz/corpus/query/patterns \
 	tests/fuzz/corpus/query/range \
 	tests/fuzz/corpus/query/tags \
+	tests/fuzz/corpus/rdb/indexes_3f \
+	tests/fuzz/corpus/rdb/indexes_45 \
 	tests/fuzz/corpus/rdb/old_and_new_3f \
 	tests/fuzz/corpus/rdb/old_and_new_45 \
 	tests/fuzz/corpus/rdb/packed_3f \

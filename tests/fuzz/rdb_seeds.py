@@ -11,6 +11,7 @@ HERE = Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent / "integration"), str(HERE.parent / "process")]
 
 import rdb  # pylint: disable=wrong-import-position
+from rdb_indexes import module_data, sample  # pylint: disable=wrong-import-position
 from servers import RedisServer  # pylint: disable=wrong-import-position
 
 # What the fuzzer reads before the file: long pieces and limits, short ones.
@@ -66,6 +67,7 @@ def main():
         "stream": of_redis(STREAM),
         "old_and_new": by_hand(),
         "redis_8": of_redis_8(),
+        "indexes": b"REDIS0012" + module_data(23, sample(23)) + module_data(27, sample(27)) + b"\xff" + bytes(8),
         "valkey_9": b"VALKEY080\xf3\x01j\x01\x00\x09" + b"\x16\x01h\x04" + (b"\x01f\x01v" + b"\xff" * 8) * 4 + b"\xff" + bytes(8),
     }
     folder = HERE / "corpus/rdb"

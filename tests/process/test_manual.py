@@ -99,6 +99,18 @@ def test_quick_start(operator, section):
     assert contents(operator) == {"greeting": "hello"}
 
 
+@follows("SEARCH.md#a-product-search")
+def test_product_search(operator, section):
+    operator.follow(section)
+    assert operator.client().dbsize() == 3
+
+
+@follows("SEARCH.md#a-semantic-cache")
+def test_semantic_cache(running, section):
+    running.follow(section)
+    assert running.client().ttl("cache:1") > 0
+
+
 def test_tutorial(tmp_path_factory):
     reader = tutorial.Reader(tmp_path_factory.mktemp("t"))
     try:
