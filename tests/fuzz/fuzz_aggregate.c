@@ -54,8 +54,7 @@ static struct search_index *make_index(void)
 	for (uint8_t i = 0; i < DOCUMENTS; i++) {
 		add_field(&documents[i], "t", texts[i % 4]);
 		add_field(&documents[i], "n", numbers[i % 3]);
-		search_index_put(index, &(struct search_key){ .name = { &i, 1 } },
-				 document(i));
+		search_index_put(index, &(struct search_key){ .name = { &i, 1 } }, document(i));
 		if (i % 2)
 			add_field(&documents[i], "x", texts[i / 2]);
 	}
