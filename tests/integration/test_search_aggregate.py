@@ -31,6 +31,12 @@ def evaluate(wire, expression):
 
 
 @pytest.fixture
+def big_node(start):
+    """Not the shared one, where the search process would outlive the test."""
+    return start("four_shards")
+
+
+@pytest.fixture
 def shop(big_node):
     wire = big_node.wire()
     wire(*"FT.CREATE i PREFIX 1 p: SCHEMA name TEXT brand TAG SORTABLE price NUMERIC".split())
@@ -139,8 +145,9 @@ REDUCERS = {"COUNT 0": len, "SUM 1 @n": sum, "MIN 1 @n": min, "MAX 1 @n": max, "
             "FIRST_VALUE 1 @n": lambda ns: ns[0], "FIRST_VALUE 4 @n BY @n DESC": max}
 
 
-def test_random_data_against_a_model(node):
-    wire, rng = node.wire(), harness.seeded()
+@pytest.mark.parametrize("size", ["one_shard", "four_shards"])
+def test_random_data_against_a_model(start, size):
+    wire, rng = start(size).wire(), harness.seeded()
     documents = {f"d:{i:04}": {"g": rng.choice("abcde"), "n": rng.randrange(-200, 200), "unindexed": i} for i in range(3000)}
     wire(*"FT.CREATE i SCHEMA g TAG n NUMERIC".split())
     store(wire, documents)
@@ -233,4 +240,3 @@ def test_a_cursor_needs_the_right_to_its_index(big_node, shop):
             guest(*words)
     assert is_gone(guest, cursor, "public")
     assert shop("FT.CURSOR", "DEL", "i", cursor) == "OK"
-    shop("ACL", "DELUSER", "guest")

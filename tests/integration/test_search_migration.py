@@ -20,6 +20,12 @@ NUMBER = field("n", "NUMERIC")
 
 
 @pytest.fixture
+def big_node(start):
+    """Not the shared one, where the search process would outlive the test."""
+    return start("four_shards")
+
+
+@pytest.fixture
 def path(tmp_path):
     return tmp_path / "indexes.rdb"
 
