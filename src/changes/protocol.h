@@ -4,6 +4,7 @@
  *   FETCH     session | ring position received | scan cursor | ids of the indexes to scan …
  *   LOAD      id | cut | now_ms | is_json u8 | has_all_fields u8 | section of names | keys …
  *   RELEASE   the oldest cut that is still pinned
+ *   BUSY      nothing; the reader is still indexing, so writers should go on waiting
  *
  *   NEWS      nothing; there is something to fetch
  *   BATCH     struct batch_head | records …; answers a FETCH or a cut
@@ -28,6 +29,7 @@ enum changes_message {
 	CHANGES_FETCH,
 	CHANGES_LOAD,
 	CHANGES_RELEASE,
+	CHANGES_BUSY,
 	CHANGES_NEWS,
 	CHANGES_BATCH,
 	CHANGES_LOADED

@@ -50,6 +50,7 @@ struct changes_reader {
 	unsigned shards;
 	int epoll_fd;
 	uint64_t now_ms;
+	uint64_t busy_ms; /* when the workers were last told */
 
 	uint64_t clock; /* the last number of a session or cut */
 	uint64_t session, begun_shards, restarts;

@@ -19,6 +19,7 @@ enum {
 	STEP_RECORDS = 512,     /* of each shard */
 	UNACKNOWLEDGED_BYTES = 32 << 10,
 	RETRY_MS = 20,
+	BUSY_PERIOD_MS = 100,
 };
 
 static void drop_front(struct buf *b, size_t bytes)
@@ -251,6 +252,18 @@ static int advance(struct changes_reader *r)
 	return has_timer ? RETRY_MS : -1;
 }
 
+/* Not while it waits for a shard, whose outage must not hold the writers of the others. */
+static void report_busy(struct changes_reader *r)
+{
+	if (r->now_ms < r->busy_ms + BUSY_PERIOD_MS)
+		return;
+	r->busy_ms = r->now_ms;
+	for (struct worker_link *l = r->links; l < r->links + r->shards; l++) {
+		if (l->fd >= 0 && l->out.len == 0)
+			wire_end_section(&l->out, begin_message(&l->out, CHANGES_BUSY));
+	}
+}
+
 int changes_step(struct changes_reader *r, bool wants_events)
 {
 	struct epoll_event events[BH_SHARDS_MAX];
@@ -258,7 +271,9 @@ int changes_step(struct changes_reader *r, bool wants_events)
 	r->now_ms = clock_mono_ms();
 	for (int i = 0; i < count; i++)
 		receive(r, events[i].data.ptr);
-	const int due_ms = wants_events ? advance(r) : -1;
+	const int due_ms = wants_events ? advance(r) : BUSY_PERIOD_MS;
+	if (!wants_events || due_ms == 0)
+		report_busy(r);
 	for (struct worker_link *l = r->links; l < r->links + r->shards; l++)
 		send_requests(r, l);
 	return due_ms;

@@ -25,8 +25,9 @@ enum {
 	COSTLY_WORK = 64 << 10,
 	COSTLY_PERIOD_MS = 1000,
 	COSTLY_KEYS = 256,
-	/* Writers are throttled only for so long after a batch, so a stopped reader holds none. */
-	LEASE_MS = 250,
+	/* Writers are throttled for so long after a batch or BUSY. A stopped reader holds none. */
+	LEASE_MS = 500,
+	BUSY_MS_MAX = 10000, /* after a batch */
 };
 
 struct batch {
@@ -132,8 +133,21 @@ static void throttle(const struct batch *b, uint64_t taken_bytes)
 	s->allowed_tail += taken_bytes / 2;
 	s->allowed_tail = s->allowed_tail > window_end ? s->allowed_tail : window_end;
 	s->lease_ms = b->head.flags & BATCH_IS_STALLED ? 0 : b->now_ms + LEASE_MS;
+	s->batch_ms = b->now_ms;
 	const bool is_behind = (b->head.flags & BATCH_HAS_MORE) && s->words->tail > s->allowed_tail;
 	shard_usage_set(&s->words->throttled_until_ms, is_behind ? s->lease_ms : 0);
+}
+
+void source_extend_lease(struct source *s)
+{
+	const uint64_t now_ms = clock_mono_ms();
+	if (s->lease_ms == 0 || now_ms > s->batch_ms + BUSY_MS_MAX)
+		return;
+	if (now_ms >= s->lease_ms && s->allowed_tail < s->words->tail)
+		s->allowed_tail = s->words->tail;
+	s->lease_ms = now_ms + LEASE_MS;
+	if (s->words->throttled_until_ms != 0)
+		s->words->throttled_until_ms = s->lease_ms;
 }
 
 static void write_changes(struct batch *b)

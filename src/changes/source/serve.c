@@ -80,6 +80,9 @@ int64_t changes_source_serve(const struct buf *in, struct buf *out)
 	case CHANGES_RELEASE:
 		versions_release(&s->versions, wire_u64(&request));
 		break;
+	case CHANGES_BUSY:
+		source_extend_lease(s);
+		break;
 	default:
 		return -1;
 	}

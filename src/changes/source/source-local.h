@@ -17,8 +17,8 @@ struct source {
 
 	uint64_t session; /* of the last FETCH on this connection, even if it has ended; or 0 */
 	bool has_new_catalog, has_sent_catalog, has_sent_news;
-	uint64_t seen_tail;              /* at the last batch */
-	uint64_t allowed_tail, lease_ms; /* for throttling */
+	uint64_t seen_tail;                        /* at the last batch */
+	uint64_t allowed_tail, lease_ms, batch_ms; /* for throttling */
 	unsigned failed_cuts;
 	uint64_t failed_ms; /* of the last one */
 
@@ -50,6 +50,7 @@ uint64_t source_document_bytes_max(const struct source *s);
 enum document_result source_write_document(const struct source *s, const struct projection *p,
 					   const struct projected_value *value, uint64_t bytes_max,
 					   struct buf *out);
+void source_extend_lease(struct source *s);
 void source_fetch(struct source *s, struct wire *request, struct buf *out);
 
 #endif

@@ -365,6 +365,8 @@ static const char *obstacle(const struct search *s)
 		    has_lasted(proxy.shards[i].down_since_ms, s))
 			return AGAIN_TOO_LONG;
 	}
+	if (strong_is_stalled())
+		return strong_no_quorum(); /* no cut would be confirmed */
 	if (s->state != SENT &&
 	    proxy.mono_ms > s->begun_ms + (uint64_t)proxy.settings.search_wait_ms &&
 	    has_lasted(0, s))
