@@ -564,6 +564,7 @@ EXTRA_DIST += \
 	tests/model/group.pml \
 	tests/model/peek.pml \
 	tests/model/pipeline.pml \
+	tests/model/search.pml \
 	tests/model/snapshot.pml \
 	tests/model/transfer.pml \
 	tests/model/run-spin \
@@ -698,6 +699,7 @@ EXTRA_DIST += \
 	tests/process/test_script_pipeline.py \
 	tests/process/test_script_remote.py \
 	tests/process/test_scripts.py \
+	tests/process/test_search_changes.py \
 	tests/process/test_secret_files.py \
 	tests/process/test_serializable.py \
 	tests/process/counting_client.js \

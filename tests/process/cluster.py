@@ -122,7 +122,8 @@ class Node(harness.Cluster):
     def await_no_leaks(self, seconds=60.0):
         """Peer connections come and go, so only processes are counted: the roles, gossip and its dialer."""
         expected = self.shards + self.proxies + 2 + len({"archive", "admin_port", "primary_port"} & set(self.settings))
-        await_event("no processes leak", lambda: len(harness.children_of(self.process.pid)) == expected, seconds)
+        await_event("no processes leak", lambda: len(harness.children_of(self.process.pid)) ==
+                    expected + sum(role["role"] == "search" and role["pid"] > 0 for role in self.status()["roles"]), seconds)
 
     def cluster_status(self):
         code, out, err = self._admin("cluster status --json")
@@ -169,6 +170,8 @@ def _normalize(call, key, kind, value):
     if kind == b"string" and value and value.startswith(b"HYLL"):
         with contextlib.suppress(redis.ResponseError):  # a corrupt one is compared as a string
             return "HyperLogLog", call("PFCOUNT", key, key)  # from the registers, not the node's cached estimate
+    if kind == b"ReJSON-RL" and value:
+        return json.loads(value)
     if kind == b"set":
         return set(value)
     if kind == b"zset":  # whether a score of -0 keeps its sign depends on the encoding, which is each node's own
@@ -183,7 +186,8 @@ def _normalize(call, key, kind, value):
 
 
 READ = {b"string": ("GET",), b"list": ("LRANGE", 0, -1), b"set": ("SMEMBERS",), b"hash": ("HGETALL",),
-        b"zset": ("ZRANGE", 0, -1, "WITHSCORES"), b"stream": ("XRANGE", "-", "+"), b"none": ("EXISTS",)}
+        b"zset": ("ZRANGE", 0, -1, "WITHSCORES"), b"stream": ("XRANGE", "-", "+"), b"none": ("EXISTS",),
+        b"ReJSON-RL": ("JSON.GET",)}
 
 
 def contents(port, is_stale=False):
