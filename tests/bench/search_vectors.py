@@ -93,10 +93,14 @@ class Index:
     def count(self) -> int:
         return self.client.execute_command("FT.SEARCH", "i", "*", "LIMIT", 0, 0, "TIMEOUT", 60000)[0]
 
-    def ask(self, queries: np.ndarray, ef: int = 0, condition: str = "*") -> list[list[int]]:
+    def ask(self, queries: np.ndarray, ef: int = 0, condition: str = "*", depth: int = 1) -> list[list[int]]:
         text = f"{condition}=>[KNN {K} @v $q{f' EF_RUNTIME {ef}' if ef else ''} AS d]"
-        replies = (self.client.execute_command("FT.SEARCH", "i", text, "PARAMS", 2, "q", query.tobytes(), "SORTBY", "d", "RETURN", 1, "d",
-                                               "TIMEOUT", 60000, "DIALECT", 2) for query in queries)
+        pipeline, replies = self.client.pipeline(transaction=False), []
+        for at in range(0, len(queries), depth):
+            for query in queries[at:at + depth]:
+                pipeline.execute_command("FT.SEARCH", "i", text, "PARAMS", 2, "q", query.tobytes(), "SORTBY", "d", "RETURN", 1, "d",
+                                         "TIMEOUT", 60000, "DIALECT", 2)
+            replies += pipeline.execute()
         return [[int(key[2:]) for key in reply[1::2]] for reply in replies]
 
 
@@ -133,9 +137,11 @@ def graph_rows(index: Index, vectors: np.ndarray, queries: np.ndarray, table: np
     yield f"HNSW: CPU to store and index {len(vectors):,} vectors", f"{seconds:.1f} s", f"hnswlib {peer_seconds:.1f} s", "no more"
     ef, cell = tune(index.ask, cpu, queries, exact)
     yield f"CPU of a query; recall@{K}", cell, f"hnswlib {peer_query}", f"no more; {RECALL}"
+    seconds, _ = timed(cpu, lambda: index.ask(queries, ef, depth=50))
+    yield "CPU of a query in a pipeline of 50", f"{seconds / len(queries) * 1e6:.0f} µs", "", ""
     for step in (100, 2):
         seconds, answers = timed(cpu, lambda: index.ask(queries[:CHECKED], ef, f"@mod{step}:{{0}}"))
-        yield (f"the same with a filter that passes {100 // step} %",
+        yield (f"CPU and recall with a filter that passes {100 // step} %",
                f"{seconds / CHECKED * 1e6:.0f} µs; {recall(answers, nearest(table, step)):.3f}", "", f"recall {RECALL}")
 
     def memory() -> str:
