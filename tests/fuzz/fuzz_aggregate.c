@@ -51,10 +51,11 @@ static struct search_index *make_index(void)
 	struct schema *schema = schema_create(words, count, &error);
 	struct search_index *index = search_index_create(schema);
 	schema_release(schema);
-	for (uint8_t i = 0; i < DOCUMENTS; i++) {
+	for (unsigned i = 0; i < DOCUMENTS; i++) {
+		const uint8_t key = (uint8_t)i;
 		add_field(&documents[i], "t", texts[i % 4]);
 		add_field(&documents[i], "n", numbers[i % 3]);
-		search_index_put(index, &(struct search_key){ .name = { &i, 1 } }, document(i));
+		search_index_put(index, &(struct search_key){ .name = { &key, 1 } }, document(i));
 		if (i % 2)
 			add_field(&documents[i], "x", texts[i / 2]);
 	}

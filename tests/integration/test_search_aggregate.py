@@ -169,7 +169,7 @@ def test_random_data_against_a_model(start, size):
 
 
 def test_memory_time_and_size_are_limited(start):
-    node = start("one_shard", node_memory="256mb")
+    node = start("one_shard", node_memory="512mb")
     wire = node.wire()
     wire(*"FT.CREATE i SCHEMA t TAG".split())
     store(wire, {key: {"t": ",".join("x" * 100), "large": "x" * 10**6} for key in "ab"})
@@ -180,7 +180,7 @@ def test_memory_time_and_size_are_limited(start):
         with pytest.raises(ReplyError, match=message):
             aggregate(wire, line)
     with pytest.raises(ReplyError, match="bytes of rows can be open"):
-        for _ in range(20):
+        for _ in range(30):
             aggregate(wire, "i * LOAD 1 large WITHCURSOR COUNT 1")
     wire("CONFIG", "SET", "search-max-aggregate-results", 1)
     with pytest.raises(ReplyError, match="MAXAGGREGATERESULTS"):
