@@ -120,6 +120,7 @@ EXTRA_DIST += \
 	docs/adr/0126-a-reshard-builds-a-second-set-of-shards.md \
 	docs/adr/0127-documents-are-canonical-text.md \
 	docs/adr/0128-filters-share-paged-tables.md \
+	docs/adr/0129-search-runs-in-its-own-process.md \
 	docs/adr/0130-search-follows-the-shards-by-cuts.md \
 	docs/adr/0131-indexes-are-updated-in-place.md \
 	docs/adr/0132-vectors-are-searched-by-their-codes.md \

@@ -25,6 +25,7 @@
 #include "routing/loaded.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
+#include "routing/throttle.h"
 
 /* Blocking commands that go alone after a failed speculation. An abort delays other clients too. */
 enum { BACKOFF_MIN = 8, BACKOFF_MAX = 4096 };
@@ -52,6 +53,8 @@ static bool must_wait(const struct client *c, const struct command *cmd, uint32_
 		      const struct arg *argv)
 {
 	if (strong_is_congested()) /* replicas can hold only so many uncommitted writes */
+		return true;
+	if (throttle_limits_pipeline(c, cmd))
 		return true;
 	if ((c->flags & CLIENT_FENCED) && !group_has(c)) /* it could overtake a retry */
 		return !changes_may_join(c, cmd, argc, argv);

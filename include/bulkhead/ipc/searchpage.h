@@ -20,6 +20,8 @@ enum { SEARCHPAGE_NAME_BYTES = 64 };
 struct searchpage {
 	/* For searchpage_charge(): the size of the indexes, and of the data that they reflect. */
 	_Atomic uint64_t charged_bytes, data_bytes;
+	/* With more data, writes to indexed keys wait for the indexes. 0: they never do. */
+	_Atomic uint64_t data_bytes_max;
 	_Alignas(64) _Atomic uint64_t beat_ms; /* monotonic time of the last heartbeat */
 	_Atomic uint64_t waited_ms;            /* of the request that has waited longest to run */
 	_Atomic uint64_t cpu_user_us, cpu_sys_us;

@@ -17,7 +17,12 @@ enum {
 	STARVED_CACHE_MS = 10000, /* eviction and defragmentation take time */
 	RETRY_MS = 1000,
 	RETRY_DOUBLINGS_MAX = 8,
-	DATA_SHARE = 16, /* of maxmemory, which indexes cannot take from a cache */
+	DATA_SHARE = 16,      /* of maxmemory, which indexes cannot take from a cache */
+	OVERSHOOT_SHARE = 64, /* of a limit, by which the indexes may pass it */
+	LEAD_SHARE = 16, /* an index of rare words is about so many times as large as its text */
+	LEAD_BYTES_MIN = 64 << 10,
+	MARK_MS = 20,
+	HOLD_MS = 3000, /* that writes wait for the indexes at most */
 };
 
 static void give_up(struct index *ix)
@@ -36,10 +41,12 @@ static void give_up(struct index *ix)
 		index_at(it)->starved_ms = 0;
 }
 
+/* A cache is always full, but evicts keys as the index grows. */
 static bool should_fit(const struct index *ix)
 {
 	return clock_mono_ms() >= ix->retry_ms &&
-	       (double)heap_room(NODE_TIGHT_PERCENT) > ix->size_ratio * (double)heap_data_bytes();
+	       (settings_is_cache(&searchd.settings) ||
+		(double)heap_room(NODE_TIGHT_PERCENT) > ix->size_ratio * (double)heap_data_bytes());
 }
 
 /* An index that is in use outlasts one that is being built. */
@@ -68,40 +75,60 @@ void capacity_tick(void)
 	}
 }
 
-/* Returns the size of the data that the indexes reflect. A decrease counts once all indexes have
- * passed a cut that was marked after it. */
-static uint64_t reflected_bytes(uint64_t passed_cut)
+/* The extremes of the data's size since a moment that all indexes have reached. */
+static uint64_t lowest_bytes, highest_bytes;
+static uint64_t mark, marked_bytes, marked_ms; /* of the next such moment; 0: none */
+
+/* Moves that moment on with a cut, but only if a limit depends on it. */
+static void follow_data(uint64_t bytes, uint64_t passed_cut, uint64_t lead_bytes)
 {
-	static uint64_t reflected, mark, marked_bytes, marked_ms;
-	const uint64_t bytes = heap_data_bytes();
-	if (mark != 0 && passed_cut >= mark) {
-		reflected = marked_bytes;
-		mark = 0;
-	}
-	if (bytes >= reflected || searchd.settings.maxmemory == 0) {
-		reflected = bytes;
-	} else if (mark == 0 && clock_mono_ms() >= marked_ms + TICK_MS) {
+	const bool is_due = bytes > lowest_bytes + lead_bytes / 4 ||
+			    (bytes < highest_bytes && searchd.settings.maxmemory != 0);
+	if (mark == 0 && is_due && clock_mono_ms() >= marked_ms + MARK_MS) {
 		marked_ms = clock_mono_ms();
 		marked_bytes = bytes;
 		mark = searchd_mark();
 	}
-	return reflected;
+	if (mark != 0 && passed_cut >= mark) {
+		lowest_bytes = highest_bytes = marked_bytes;
+		mark = 0;
+	}
+	lowest_bytes = lowest_bytes == 0 ? bytes : MIN(lowest_bytes, bytes);
+	highest_bytes = searchd.settings.maxmemory == 0 ? bytes : MAX(highest_bytes, bytes);
+}
+
+/* Returns how far the data may grow ahead of the indexes. Without such a bound, a fast writer fills
+ * the memory that the indexes are about to need. */
+static uint64_t lead_max(uint64_t used_bytes)
+{
+	const uint64_t limit = searchd.settings.maxmemory;
+	const uint64_t room =
+		MAX(heap_room(NODE_TIGHT_PERCENT), searchd.clock->memory.limit / OVERSHOOT_SHARE);
+	const uint64_t left = MAX(limit - MIN(limit, used_bytes), limit / OVERSHOOT_SHARE);
+	return MAX((limit == 0 ? room : MIN(room, left)) / LEAD_SHARE, LEAD_BYTES_MIN);
 }
 
 void capacity_publish(void)
 {
 	const struct settings *s = &searchd.settings;
+	const uint64_t data_bytes = heap_data_bytes();
 	uint64_t bytes = 0, passed_cut = changes_last_cut(searchd.changes);
+	bool is_stuck = false;
 	list_each (it, &searchd.indexes) {
 		const struct index *ix = index_at(it);
 		if (ix->is_dropped || ix->is_failed)
 			continue;
 		bytes += ix->state.statistics.bytes;
 		passed_cut = MIN(passed_cut, ix->state.passed_cut);
+		is_stuck |= ix->starved_ms > 0;
 	}
 	searchd.page->index_bytes = bytes;
+	const uint64_t lead_bytes = lead_max(data_bytes + bytes);
+	follow_data(data_bytes, passed_cut, lead_bytes);
 	if (s->maxmemory != 0 && s->maxmemory_policy != POLICY_NOEVICTION)
 		bytes = MIN(bytes, s->maxmemory - s->maxmemory / DATA_SHARE);
 	searchd.page->charged_bytes = bytes;
-	searchd.page->data_bytes = reflected_bytes(passed_cut);
+	searchd.page->data_bytes = highest_bytes;
+	is_stuck |= mark != 0 && clock_mono_ms() > marked_ms + HOLD_MS;
+	searchd.page->data_bytes_max = is_stuck ? 0 : lowest_bytes + lead_bytes;
 }

@@ -4,7 +4,8 @@
 
 /* Gives up an index that finds no memory, and builds it again once it should fit. */
 void capacity_tick(void);
-/* Tells the workers how much of maxmemory the indexes take. */
+/* Tells the workers how much of maxmemory the indexes take, and the proxies how far the data may
+ * grow. */
 void capacity_publish(void);
 
 #endif

@@ -113,6 +113,8 @@ FAULT_FUNCTION static void match_query(struct job *job)
 		.count = job->argc - 2,
 		.resp = h->resp,
 		.limits = { .dialect = h->dialect,
+			    .prefix_min = h->prefix_min,
+			    .expansions_max = h->expansions_max,
 			    .timeout_ms = h->timeout_ms,
 			    .search_results_max = h->search_results_max,
 			    .aggregate_results_max = h->aggregate_results_max,
@@ -124,7 +126,6 @@ FAULT_FUNCTION static void match_query(struct job *job)
 	job->request = search_request_create(job->schema, &call, &error);
 	if (!job->request) {
 		resp_write_error(&job->reply, error.text);
-		job->outcome = JOB_FAILED;
 		return;
 	}
 	job->outcome = JOB_OPEN;

@@ -10,7 +10,7 @@ struct links_host {
 	void (*cancel)(unsigned proxy, const uint64_t *id);
 };
 
-void links_init(const struct links_host *host);
+void links_init(const struct links_host *callbacks);
 /* Takes over the socket to a proxy, and cancels the requests of its predecessor. */
 void links_connect(unsigned proxy, int fd);
 /* Handles what epoll has reported for a proxy. */

@@ -75,7 +75,6 @@ static void tick(void)
 	jobs_tick();
 	capacity_tick();
 	publish_statistics();
-	capacity_publish();
 	searchd_unlock();
 	activity_tick(TICK_MS, (uint32_t)searchd.settings.worker_stall_ms);
 	search_cursors_set_limit(searchd.cursors, heap_pool_limit(POOL_SEARCH_CURSORS));

@@ -14,10 +14,10 @@
 #include "bulkhead/base/thread.h"
 #include "bulkhead/vector/linker.h"
 #include "activity.h"
-#include "capacity.h"
 #include "indexes.h"
 #include "jobs.h"
 #include "links.h"
+#include "publish.h"
 
 enum { SPARE_THREADS = 24, WRITER_THREADS = 2, LINKERS_AUTO_MAX = 8, EVENTS_MAX = 16 };
 
@@ -105,7 +105,7 @@ static void *serve(void *arg)
 		else
 			await_events();
 		if (has_task && is_writer)
-			capacity_publish();
+			publish_indexes();
 	}
 	return arg;
 }

@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 
 #include "bulkhead/base/clock.h"
+#include "capacity.h"
 #include "heap.h"
 #include "indexes.h"
 
@@ -13,8 +14,9 @@ static void put_name(char dst[SEARCHPAGE_NAME_BYTES], const struct index *ix)
 	memcpy(dst, name.ptr, name.len < SEARCHPAGE_NAME_BYTES ? name.len : SEARCHPAGE_NAME_BYTES);
 }
 
-static void publish_indexes(struct searchpage *page)
+void publish_indexes(void)
 {
+	struct searchpage *page = searchd.page;
 	uint64_t count = 0, building = 0, failed = 0, quarantined = 0;
 	struct search_statistics sum = { 0 };
 	double least = changes_last_cut(searchd.changes) != 0 || !list_empty(&searchd.indexes);
@@ -28,8 +30,6 @@ static void publish_indexes(struct searchpage *page)
 			put_name(page->failed, ix);
 			continue;
 		}
-		if (!ix->is_writing && ix->writer.engine) /* the linkers change them too */
-			ix->state.statistics = search_index_statistics(ix->writer.engine);
 		building += !ix->state.is_complete;
 		if (index_progress(ix) < least) {
 			least = index_progress(ix);
@@ -48,6 +48,7 @@ static void publish_indexes(struct searchpage *page)
 	page->vectors_unlinked = sum.unlinked_vectors;
 	page->documents = sum.documents;
 	page->indexes = count;
+	capacity_publish();
 }
 
 /* The page has the times of earlier processes too. */
@@ -63,7 +64,12 @@ void publish_statistics(void)
 	static uint64_t user_us, sys_us;
 	struct searchpage *page = searchd.page;
 	struct rusage usage;
-	publish_indexes(page);
+	list_each (it, &searchd.indexes) {
+		struct index *ix = index_at(it);
+		if (!ix->is_writing && ix->writer.engine) /* the linkers change them too */
+			ix->state.statistics = search_index_statistics(ix->writer.engine);
+	}
+	publish_indexes();
 	page->rescans = changes_restarts(searchd.changes);
 	page->memory_bytes = heap_bytes();
 	page->beat_ms = clock_mono_ms();

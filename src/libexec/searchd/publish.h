@@ -2,6 +2,9 @@
 #ifndef BULKHEAD_LIBEXEC_SEARCHD_PUBLISH_H
 #define BULKHEAD_LIBEXEC_SEARCHD_PUBLISH_H
 
+/* Publishes what the writers have reported. */
+void publish_indexes(void);
+/* Measures and publishes everything; for the tick. */
 void publish_statistics(void);
 
 #endif

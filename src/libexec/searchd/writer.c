@@ -12,6 +12,9 @@ enum {
 	/* Above the line at which the data stops growing, and below the one at which clients
 	   suffer. */
 	GROWTH_PERCENT = NODE_FULL_PERCENT - 1,
+	/* A complete index only catches up, and the removals that relieve it may be queued later.
+	 */
+	COMPLETE_PERCENT = 99,
 	/* Indexing a document may take so many times its size. */
 	EXPANSION = 8,
 	/* A complete index takes such a batch even on a full node, which accepts few writes. */
@@ -40,6 +43,7 @@ static void put(struct index_writer *w, const struct change *c, struct arg name)
 {
 	const struct search_key key = { .name = name, .deadline_ms = c->number };
 	const struct arg document = { name.ptr + name.len, c->document_len };
+	activity_expect_end(clock_mono_ms());
 	if (c->problem) {
 		search_index_refuse(w->engine, &key, c->problem);
 	} else if (activity_blame_document(name, document)) {
@@ -67,10 +71,10 @@ static void alter(struct index_writer *w, struct schema *schema)
 
 static bool end_scan(struct index_writer *w)
 {
+	activity_expect_end(UINT64_MAX); /* both steps take time in proportion to the index */
 	if (!search_index_sweep(w->engine, &w->sweep, STEPS))
 		return false;
 	if (!w->has_graphs) {
-		activity_expect_end(UINT64_MAX);
 		graphs_load(w->engine);
 		w->has_graphs = w->is_altered = true;
 	}
@@ -110,7 +114,8 @@ static bool apply(struct index_writer *w, const struct change *c)
 static bool fits(const struct index_writer *w, const struct change *c)
 {
 	return c->kind != CHANGE_PUT || (w->state.is_complete && w->batch.len <= EXEMPT_BYTES) ||
-	       heap_room(GROWTH_PERCENT) >= EXPANSION * size_of(c);
+	       heap_room(w->state.is_complete ? COMPLETE_PERCENT : GROWTH_PERCENT) >=
+		       EXPANSION * size_of(c);
 }
 
 static void measure(struct index_writer *w)

@@ -1,12 +1,16 @@
 #include "routing/throttle.h"
 
 #include "bulkhead/changes/prefix_filter.h"
+#include "bulkhead/ipc/searchpage.h"
 
-enum { KEYS_MAX = 16 }; /* a command with more counts as writing an indexed one */
+enum { KEYS_MAX = 16 };      /* a command with more counts as writing an indexed one */
+enum { LEASE_MS = 1000 };    /* a stopped search process holds no write for longer */
+enum { WRITE_BYTES = 1024 }; /* assumed for a request in flight */
 
 #define POLL_SECONDS 0.001
 
 static bool is_on;
+static uint64_t lead_bytes = UINT64_MAX;
 static struct ev_timer timer;
 
 static void wake(struct ev_loop *loop, struct ev_timer *t, int events)
@@ -16,11 +20,24 @@ static void wake(struct ev_loop *loop, struct ev_timer *t, int events)
 	(void)events;
 }
 
+/* Returns how far the data may grow until the indexes have caught up, and so taken their memory. */
+static uint64_t lead_left(void)
+{
+	const uint64_t limit = proxy.search->data_bytes_max;
+	uint64_t bytes = 0;
+	if (limit == 0 || proxy.mono_ms > proxy.search->beat_ms + LEASE_MS)
+		return UINT64_MAX;
+	for (unsigned i = 0; i < proxy.shard_count; i++)
+		bytes += proxy.shards[i].page->usage.data_bytes;
+	return limit > bytes ? limit - bytes : 0;
+}
+
 bool throttle_step(void)
 {
 	const bool was_on = is_on;
 	const bool has_indexes = proxy.shards[0].page->search.index_count > 0;
-	is_on = false;
+	lead_bytes = has_indexes ? lead_left() : UINT64_MAX;
+	is_on = lead_bytes == 0;
 	for (unsigned i = 0; has_indexes && i < proxy.shard_count; i++) {
 		if (proxy.shards[i].page->search.throttled_until_ms > proxy.mono_ms)
 			is_on = true;
@@ -44,6 +61,11 @@ static bool may_write_document(const struct command *cmd)
 	if (cmd->flags & CMD_SCRIPT)
 		return true;
 	return (cmd->flags & CMD_WRITE) && (cmd->acl & (ACL_HASH | ACL_JSON | ACL_KEYSPACE));
+}
+
+bool throttle_limits_pipeline(const struct client *c, const struct command *cmd)
+{
+	return (uint64_t)c->pending_count * WRITE_BYTES > lead_bytes && may_write_document(cmd);
 }
 
 static void check_keys(const struct command *cmd, uint32_t argc, const struct arg *argv,

@@ -10,5 +10,8 @@ bool throttle_step(void);
 bool throttle_is_on(void);
 /* Returns true if the request has to wait. */
 bool throttle_holds(const struct admit_request *r);
+/* Returns true if the command should wait for the client's earlier replies, which show how much
+ * memory is left for the indexes. */
+bool throttle_limits_pipeline(const struct client *c, const struct command *cmd);
 
 #endif

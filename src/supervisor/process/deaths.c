@@ -236,7 +236,9 @@ static void record(struct slot *slot, const struct death *d)
 
 	describe_crash(slot, d, &crash);
 	explain(slot, d, &crash);
-	if (is_clean(d)) {
+	/* Search starts at any time, so a shutdown may well find it before its HELLO. */
+	if (is_clean(d) ||
+	    (slot->role == ROLE_SEARCH && d->is_asked && !d->was_granted && is_killed(d))) {
 		log_info("%s: %s", slot_label(slot),
 			 d->is_asked ? "stopped" : "restarting at its own request");
 		return;

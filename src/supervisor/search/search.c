@@ -174,7 +174,7 @@ void search_note_death(struct slot *search)
 
 	if (!page)
 		return;
-	page->charged_bytes = page->waited_ms = 0;
+	page->charged_bytes = page->data_bytes_max = page->waited_ms = 0;
 #define FIGURE(name, help) page->name = strstr(#name, "_total") ? page->name : 0;
 #include "bulkhead/ipc/searchpage.def"
 #undef FIGURE

@@ -1,0 +1,356 @@
+"""The search process as clients and operators meet it: its life, crashes, limits and reports."""
+import contextlib
+import json
+import os
+import platform
+import random
+import select
+import shutil
+import signal
+from pathlib import Path
+
+import pytest
+import redis
+
+import harness
+import modes
+import monitoring
+from harness import await_event, receive, receive_line, resp
+
+CREATE = ("FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", "t", "TEXT", "n", "NUMERIC")
+COUNT = ("FT.SEARCH", "i", "*", "LIMIT", 0, 0)
+# Minutes of work on the documents of slow_node().
+SLOW = ("FT.AGGREGATE", "i", "*", "LOAD", 1, "@pad", *["FILTER", "strlen(upper(lower(upper(@pad)))) > 0"] * 250,
+        "GROUPBY", 0, "REDUCE", "COUNT", 0)
+INSTRUCTIONS = {"x86_64": {"trap": b"\x0f\x0b", "loop": b"\xeb\xfe"}, "aarch64": {"trap": bytes(4), "loop": b"\0\0\0\x14"}}
+
+
+def fill(client, numbers, fields=lambda i: {"t": "word", "n": i}):
+    pipe = client.pipeline(transaction=False)
+    for i in numbers:
+        pipe.hset(f"d:{i}", mapping=fields(i))
+    return pipe.execute(raise_on_error=False)
+
+
+def rare_words(i):
+    """Fields whose index is much larger than they are."""
+    return {"t": " ".join(f"w{i}x{j}" for j in range(50))}
+
+
+def indexed(node, count=3):
+    client = node.client()
+    fill(client, range(count))
+    client.execute_command(*CREATE)
+    assert client.execute_command(*COUNT) == [count]
+    return client
+
+
+def slow_node(make_cluster):
+    node = make_cluster(search_timeout=0)
+    client = indexed(node)
+    fill(client, range(2000), lambda i: {"pad": "é" * 2000})
+    return node, client
+
+
+def error_of(client, *words):
+    with pytest.raises(redis.ResponseError) as caught:
+        client.execute_command(*words)
+    return str(caught.value)
+
+
+def figure(client, name):
+    return client.info("search")[f"search_{name}"]
+
+
+def await_figure(client, name, value):
+    await_event(f"{name} is {value}", lambda: figure(client, name) == value, every=0.02)
+
+
+def conditions(node):
+    return {c["condition"] for c in node.status()["conditions"]}
+
+
+def freeze(node):
+    pid = node.kill("search", 0, signal.SIGSTOP)[0]["pid"]
+    await_event("all its threads have stopped", lambda: all(harness.process_state(int(t)) == "T" for t in os.listdir(f"/proc/{pid}/task")))
+
+
+def send_search(node, client, data):
+    """Returns a connection that waits for the search in `data`."""
+    s = node.connect()
+    s.sendall(data)
+    address = "%s:%d" % s.getsockname()
+    await_event("the search has begun", lambda: any(c["addr"] == address and c["cmd"].startswith("ft.") for c in client.client_list()))
+    return s
+
+
+def with_bug(directory, function, instruction):
+    """Returns the directory of programs whose search process has that instruction at the start of a function."""
+    directory.mkdir()
+    for program in harness.BIN.glob("bulkhead*"):
+        (shutil.copy if program.name in ("bulkheadd", "bulkhead-search") else os.symlink)(program.resolve(), directory / program.name)
+    with open(directory / "bulkhead-search", "r+b") as file:
+        file.seek(harness.function_offset(file.name, function))
+        file.write(INSTRUCTIONS[platform.machine()][instruction])
+    return directory
+
+
+def test_the_process_runs_only_while_there_is_an_index(make_cluster):
+    node = make_cluster(appendonly="yes")
+    client = node.client()
+    assert error_of(client, *COUNT) == "i: no such index"
+    assert error_of(client, "FT.INFO", "i") == "Unknown index name"
+    assert ("search", 0) not in node.pids() and not (node.directory / "search.cache").exists()
+    indexed(node)
+    assert error_of(client, "FT.INFO", "other") == "Unknown index name"
+    node.stop()
+    node.start_again()
+    client = node.client()
+    await_figure(client, "documents", 3)
+    client.execute_command("FT.DROPINDEX", "i")
+    await_event("the slot is gone", lambda: "search" not in node.status(), every=0.1)
+    assert figure(client, "memory_bytes") == 0 and not conditions(node)
+    indexed(node)
+
+
+def test_it_is_sandboxed_and_writes_only_its_own_pages(make_cluster):
+    node = make_cluster()
+    indexed(node)
+    proc = Path(f"/proc/{node.pid('search')}")
+    shared = [line.split() for line in (proc / "maps").read_text().splitlines() if "memfd:" in line]
+    assert {m[5] for m in shared if "w" in m[1]} == {"/memfd:bulkhead-searchpage-0", "/memfd:bulkhead-crash-search-0"}
+
+    def filters(path):
+        return [line for line in (path / "status").read_text().splitlines() if line.startswith("Seccomp")]
+
+    assert all(filters(task) == filters(Path(f"/proc/{node.pid('worker')}")) for task in (proc / "task").iterdir())
+
+
+def test_pipelines_transactions_and_scripts(make_cluster):
+    client = indexed(make_cluster(3), 0)
+    pipe = client.pipeline(transaction=False)
+    for i in range(50):
+        pipe.hset(f"d:{i}", "n", i).execute_command(*COUNT)
+    assert pipe.execute()[1::2] == [[i + 1] for i in range(50)]
+    pipe = client.pipeline()
+    pipe.execute_command(*COUNT).delete("d:0", "d:1").execute_command("FT.SEARCH", "i", "(").execute_command(*COUNT)
+    first, deleted, error, last = pipe.execute(raise_on_error=False)
+    assert (first, deleted, last) == ([48], 2, [48]) and "Syntax error" in str(error)
+    assert "not allowed from script" in error_of(client, "EVAL", "return redis.call('FT.SEARCH', 'i', '*')", 0)
+
+
+def test_key_patterns_hold_through_aliases_and_cursors(make_cluster):
+    node = make_cluster()
+    admin = indexed(node)
+    admin.execute_command("FT.ALIASADD", "alias", "i")
+    admin.execute_command("FT.CREATE", "own", "PREFIX", 1, "e:", "SCHEMA", "t", "TAG")
+    admin.execute_command("FT.CREATE", "both", "PREFIX", 2, "e:", "d:", "SCHEMA", "t", "TAG")
+    cursor = admin.execute_command("FT.AGGREGATE", "i", "*", "LOAD", "*", "WITHCURSOR", "COUNT", 1)[1]
+    admin.execute_command("ACL", "SETUSER", "u", "on", ">p", "+@search")
+    user = node.client(username="u", password="p")
+    for pattern in ("~d:", "~d:1*", "%W~d:*", "~d[:*", "(~d:* +get)"):
+        admin.execute_command("ACL", "SETUSER", "u", "resetkeys", "~e:*", pattern)
+        for words in (COUNT, ("FT.AGGREGATE", "alias", "*"), ("FT.INFO", "alias"), ("FT.TAGVALS", "both", "t"), ("FT.CURSOR", "READ", "alias", cursor)):
+            assert "required permissions" in error_of(user, *words), pattern
+    assert "Cursor not found" in error_of(user, "FT.CURSOR", "READ", "own", cursor)
+    assert {"key", "d:"} <= set(map(str, admin.execute_command("ACL", "LOG", 1)[0]))
+    admin.execute_command("ACL", "SETUSER", "u", "%R~d*")
+    assert user.execute_command(*COUNT) == [3]
+    admin.execute_command("ACL", "SETUSER", "u", "-@search")
+    assert "ft.search" in error_of(user, *COUNT)
+
+
+@pytest.mark.parametrize("event", ["kill", "restart proxy 0", "reshard 3", "upgrade"])
+def test_a_search_in_flight_survives(make_cluster, event):
+    node = make_cluster()
+    client = indexed(node)
+    node.expect_errors("search 0 .*SIGKILL")
+    freeze(node)
+    s = send_search(node, client, resp(*COUNT) + resp("DEL", "d:0") + resp(*COUNT))
+    if event != "kill":
+        node.ctl(*event.split())
+    if event in ("kill", "restart proxy 0"):
+        node.kill("search", 0)
+    assert receive(s, lambda data: data.count(b"\n") >= 5) == b"*1\r\n:3\r\n:1\r\n*1\r\n:2\r\n"
+    assert node.stop() == 0
+
+
+def test_operators_restart_it(make_cluster):
+    node = make_cluster(1, 2)
+    client = indexed(node)
+    for words in (["search"], ["--rolling"]):
+        assert "search 0: ready" in node.ctl("restart", *words)
+        assert client.execute_command(*COUNT) == [3]
+    assert node.slot("search", 0)["deaths"] == 0
+
+
+def test_searches_fail_while_it_is_stopped(make_cluster):
+    node = make_cluster()
+    client = indexed(node)
+    freeze(node)
+    client.config_set("shard-timeout-ms", 5000)
+    assert error_of(client, *COUNT).startswith("TRYAGAIN the search process is unavailable")
+    assert "process_down" in conditions(node)
+    client.config_set("shard-timeout-ms", 60000)
+    node.expect_errors("search 0 .*(frozen|SIGKILL)")
+    client.config_set("worker-frozen-ms", 1000)
+    assert client.execute_command(*COUNT) == [3]
+
+
+def test_a_slow_search_delays_nobody_and_ends_with_its_client(make_cluster):
+    node, client = slow_node(make_cluster)
+    s = send_search(node, client, resp(*SLOW))
+    await_figure(client, "requests_active", 1)
+    assert client.set("k", 1) and client.hset("d:new", "n", 1)
+    assert client.execute_command(*COUNT) == [2001]
+    assert not select.select([s], [], [], 0)[0]
+    s.shutdown(1)
+    assert b"cancelled" in receive_line(s)
+    await_figure(client, "requests_active", 0)
+
+
+def test_a_timeout_is_an_error(make_cluster):
+    _, client = slow_node(make_cluster)
+    assert "Timeout" in error_of(client, *SLOW, "TIMEOUT", 5)
+    client.execute_command("FT.CONFIG", "SET", "timeout", 5)
+    assert client.config_get("search-timeout") == {"search-timeout": "5"}
+    assert client.execute_command("FT.CONFIG", "GET", "TIMEOUT") == [["TIMEOUT", "5"]]
+    assert "Timeout" in error_of(client, *SLOW)
+    assert figure(client, "timeouts_total") == 2
+    assert "fail" in error_of(client, "FT.CONFIG", "SET", "ON_TIMEOUT", "RETURN")
+    assert error_of(client, "FT.CONFIG", "SET", "requirepass", "x") == "Invalid option"
+
+
+def test_large_requests_and_replies(make_cluster):
+    node, client = slow_node(make_cluster)
+    everything = ("FT.SEARCH", "i", "*", "RETURN", 1, "pad", "LIMIT", 0, 2000)
+    send_search(node, client, resp(*everything) * 3)  # never read
+    assert client.execute_command(*everything)[2::2] == [["pad", "é" * 2000]] * 2000
+    assert client.execute_command(*COUNT, "INKEYS", 2, "d:1", "x" * (8 << 20)) == [1]
+    assert "16 MiB" in error_of(client, *COUNT, "INKEYS", 1, "x" * (16 << 20))
+
+
+@pytest.mark.parametrize("instruction", harness.long_or_short(["trap", "loop"], ["trap"]))
+def test_a_query_that_crashes_it_is_quarantined(make_cluster, tmp_path, instruction):
+    stall = {"worker_stall_ms": 5000} if instruction == "loop" else {}
+    node = make_cluster(programs=with_bug(tmp_path / "bin", "match_query", instruction), core_dump="no", **stall)
+    node.expect_errors("search 0", "stalled")
+    client = node.client()
+    client.execute_command(*CREATE)
+    for _ in range(2):
+        assert error_of(client, *COUNT).startswith("QUARANTINED")
+    assert "ft.search" in node.ctl("quarantine", "list") and "key 'i'" in node.ctl("crash", "show", "1")
+    assert client.set("k", 1) and error_of(client, "FT.SEARCH", "j", *COUNT[2:]) == "j: no such index"
+    assert node.slot("search", 0)["deaths"] == 2
+
+
+def test_a_document_that_crashes_it_is_left_out(make_cluster, tmp_path):
+    node = make_cluster(programs=with_bug(tmp_path / "bin", "index_document", "trap"), core_dump="no")
+    node.expect_errors("search 0")
+    client = indexed(node, 0)
+    fill(client, [7])
+    assert client.execute_command(*COUNT) == [0]
+    assert "key 'd:7'" in node.ctl("crash", "show", "2")
+    assert "document_quarantined" in conditions(node) and figure(client, "indexing_failures") == 1
+
+
+def test_reports(make_cluster):
+    node = make_cluster(admin_port=harness.free_port(), slowlog_log_slower_than=0)
+    watcher = node.connect()
+    watcher.sendall(resp("MONITOR"))
+    receive_line(watcher)
+    client = indexed(node)
+    error_of(client, "FT.SEARCH", "i", "(")
+    assert b'"FT.SEARCH" "i" "*"' in receive(watcher, lambda data: b'"("' in data)
+    assert ["FT.SEARCH", "i", "("] in [entry[3] for entry in client.execute_command("SLOWLOG", "GET")]
+    stats = client.info("commandstats")["cmdstat_ft.search"]
+    assert (stats["calls"], stats["failed_calls"]) == (2, 1)
+    assert node.slot("search", 0)["note"].startswith("3 documents in 1 index")
+    metrics = monitoring.parse(node.ctl("metrics"))
+    assert (metrics["search_indexed_percent"], metrics['process_up{role="search",slot="0"}']) == (100, 1)
+
+    def is_on_page():
+        status, text, _ = monitoring.request(node, "/page.json")
+        return status == 200 and json.loads(text)["search"]["documents"] == 3
+
+    await_event("the status page shows it", is_on_page, every=0.1)
+
+
+def test_graphs_come_back_from_the_cache(make_cluster):
+    node = make_cluster()
+    client, rng = node.client(), random.Random(1)
+    fill(client, range(1000), lambda i: {"v": rng.randbytes(8)})
+    client.execute_command("FT.CREATE", "i", "SCHEMA", "v", "VECTOR", "HNSW", 6, "TYPE", "UINT8", "DIM", 8, "DISTANCE_METRIC", "L2")
+    cache = node.directory / "search.cache"
+
+    def is_saved():
+        data = cache.read_bytes() if cache.exists() else b""
+        return len(data) == 16 + int.from_bytes(data[8:16], "little")
+
+    await_event("the graph is saved", is_saved, every=0.05)
+    node.kill("search", 0)
+    await_event("the graph is loaded", lambda: "from the graph cache" in node.log(), every=0.05)
+    cache.write_bytes(cache.read_bytes()[:16] + rng.randbytes(200000))
+    node.ctl("restart", "search")
+    assert client.execute_command(*COUNT) == [1000]
+
+
+def test_indexes_count_against_maxmemory(make_cluster):
+    client = indexed(make_cluster(), 0)
+    fill(client, range(2000), rare_words)
+    assert client.execute_command(*COUNT) == [2000]
+    indexes, used = figure(client, "index_bytes"), client.info("memory")["used_memory_dataset"]
+    assert used / 2 < indexes < used
+    client.config_set("maxmemory", used // 2)
+    assert error_of(client, "SET", "k", 1).startswith("OOM")
+    client.config_set("maxmemory-policy", "allkeys-lru")
+    await_event("keys are evicted", lambda: client.info("memory")["used_memory_dataset"] <= used * 0.51, every=0.05)
+    assert client.dbsize() > 400
+
+
+def test_an_index_that_does_not_fit_fails_until_it_does(make_cluster):
+    node = make_cluster(maxmemory=0)
+    node.expect_errors("index 'big' .*does not fit")
+    client = indexed(node)
+    client.eval("for i = 1, 6000 do local t = {} for j = 1, 50 do t[j] = 'w' .. i .. 'x' .. j end "
+                "redis.call('HSET', '{e}' .. i, 't', table.concat(t, ' ')) end", 1, "{e}")
+    client.config_set("node-memory", 32 << 20)
+    await_event("the limit applies", lambda: node.status()["memory"]["limit"] == 32 << 20)
+    client.execute_command("FT.CREATE", "big", "PREFIX", 1, "{e}", "SCHEMA", "t", "TEXT")
+    big = ("FT.SEARCH", "big", *COUNT[2:])
+    assert error_of(client, *big).startswith("OOM the index does not fit")
+    await_event("only the index suffers", lambda: conditions(node) == {"index_failed"} and node.status()["memory"]["state"] == "easy", every=0.05)
+    assert client.execute_command(*COUNT) == [3] and "index_name" in client.execute_command("FT.INFO", "big")
+    client.config_set("node-memory", 1 << 30)
+    await_figure(client, "indexes_failed", 0)
+    assert client.execute_command(*big) == [6000]
+
+
+@pytest.mark.skipif(harness.long_or_short(False, True), reason="needs an idle machine: writes wait at most 3 s for an index")
+def test_a_pipeline_that_fills_the_node_leaves_room_for_its_index(make_cluster):
+    client = indexed(make_cluster(maxmemory=0, node_memory="48mb"), 0)
+    replies = fill(client, range(10000), rare_words)
+    assert any(str(reply).startswith("OOM") for reply in replies)
+    assert client.execute_command(*COUNT) == [replies.count(1)]
+
+
+@pytest.mark.parametrize("settings", [{"consistency": "strong"}, {"cluster_enabled": "yes", "writers": "primary"}], ids=["strong", "slots"])
+def test_every_member_answers_as_it_does_reads(make_mesh, settings):
+    nodes = make_mesh((1, 1, 2), start=False, **settings)
+    modes.start_together(nodes)
+
+    def has_created(node):
+        with contextlib.suppress(redis.RedisError):
+            return node.redis.execute_command("FT._LIST") or node.redis.execute_command(*CREATE)
+
+    await_event("a node takes the index", lambda: any(map(has_created, nodes)), every=0.05)
+    for i in range(9):
+        modes.call(nodes, "HSET", f"d:{i}", "n", i)
+    for node in nodes:
+        client = node.client()
+        await_figure(client, "documents", 9)
+        if "consistency" in settings and client.info("replication")["role"] != "master":
+            with pytest.raises(redis.RedisError):
+                client.execute_command(*COUNT)
+        client.execute_command("READONLY")
+        assert client.execute_command(*COUNT) == [9]
