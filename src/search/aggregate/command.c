@@ -28,13 +28,34 @@ static uint64_t hits_needed(const struct plan *plan)
 	return needed;
 }
 
+static bool has_words(const struct query_node *node)
+{
+	for (const struct query_node *child = node->first; child != NULL; child = child->next)
+		if (has_words(child))
+			return true;
+	return node->kind == QUERY_TEXT;
+}
+
+/* FIRST_VALUE without BY takes Redis' oldest document. Shards have no common order of age, so a
+ * group is represented by its best match instead. */
+static enum match_order order_of_hits(const struct plan *plan, const struct match_plan *match)
+{
+	if (match->distance_count > 0)
+		return MATCH_BY_DISTANCE;
+	for (uint32_t i = 0; i < plan->step_count; i++)
+		for (uint32_t k = 0; k < plan->steps[i].reducer_count; k++)
+			if (plan->steps[i].reducers[k].reducer.takes_first_row)
+				return has_words(match->query.root) ? MATCH_BY_SCORE : MATCH_BY_KEY;
+	return MATCH_BY_KEY;
+}
+
 static bool parse(struct search_request *r, struct arguments *args)
 {
 	struct plan *plan = &aggregate_of(r)->plan;
 	if (!plan_parse(plan, r, args) || !request_parse_query(r, args->error) ||
 	    !plan_bind(plan, r, args->error))
 		return false;
-	r->plan.order = r->plan.distance_count > 0 ? MATCH_BY_DISTANCE : MATCH_BY_KEY;
+	r->plan.order = order_of_hits(plan, &r->plan);
 	r->plan.limit = hits_needed(plan);
 	return true;
 }

@@ -54,6 +54,7 @@ static bool parse_first(struct arguments *args, struct reducer *r)
 		return false;
 	if (r->input_count > 1 && !arguments_accept(args, "ASC"))
 		r->is_descending = arguments_accept(args, "DESC");
+	r->takes_first_row = r->input_count == 1;
 	return true;
 }
 

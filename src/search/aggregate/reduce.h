@@ -14,6 +14,7 @@ struct reducer {
 	uint32_t sample_size;
 	double quantile;
 	bool is_descending;
+	bool takes_first_row;
 };
 
 /* The state of one reducer in one group. Initially all zero. */
