@@ -52,7 +52,8 @@ enum { UNKNOWN_NAME_MAX = 128, UNKNOWN_ARGS_MAX = 128, HTTP_LOG_PERIOD_MS = 6000
 /* A start from files that takes no longer is a pause to clients, not an error. */
 enum { LOADING_PATIENCE_MS = 1000 };
 /* Some clients match Redis' words. */
-#define ERR_SYNCING "LOADING Redis is loading the dataset in memory: catching up with peers"
+#define ERR_LOADING "LOADING Redis is loading the dataset in memory" /* clients match it */
+#define ERR_SYNCING ERR_LOADING ": catching up with peers"
 
 /* Redis quotes the name and the first arguments, cut, so that the user sees the typing error. */
 static void unknown_command(struct client *c, uint32_t argc, const struct arg *argv)
@@ -418,27 +419,6 @@ static enum dispatch_result reject_with(struct client *c, const struct command *
 	return reject(c, cmd);
 }
 
-static enum dispatch_result await_data(struct client *c, const struct command *cmd,
-				       const struct shard_link *loading)
-{
-	if (loading && proxy.mono_ms - loading->down_since_ms < LOADING_PATIENCE_MS) {
-		c->waits_for = loading->index;
-		return DISPATCH_PARK;
-	}
-	refuse(c, cmd, "LOADING Redis is loading the dataset in memory"); /* clients match it */
-	return reject(c, cmd);
-}
-
-static enum dispatch_result await_peers(struct client *c, const struct command *cmd,
-					uint64_t since_ms, const char *error)
-{
-	if (proxy.mono_ms - since_ms < LOADING_PATIENCE_MS) {
-		c->waits_for = 0; /* any shard's list is tried by the cron */
-		return DISPATCH_PARK;
-	}
-	return reject_with(c, cmd, error);
-}
-
 /* While the node is catching up. Plain clients may use a node in cluster mode, so a short wait
  * comes before MOVED too. */
 __attribute__((noinline)) static bool needs_peers(const struct client *c, const struct command *cmd,
@@ -525,6 +505,35 @@ static enum dispatch_result validate(struct client *c, struct call *call)
 	return refused(c, cmd, unknown_sub, argc, argv) ? reject(c, cmd) : DISPATCH_NEXT;
 }
 
+static enum dispatch_result reject_loading(struct client *c, const struct call *call,
+					   const char *error)
+{
+	const char *redirection =
+		proxy.may_redirect ? redirect_while_loading(c, call->cmd, call->argc, call->argv)
+				   : NULL;
+	return reject_with(c, call->cmd, redirection ? redirection : error);
+}
+
+static enum dispatch_result await_data(struct client *c, const struct call *call,
+				       const struct shard_link *loading)
+{
+	if (loading && proxy.mono_ms - loading->down_since_ms < LOADING_PATIENCE_MS) {
+		c->waits_for = loading->index;
+		return DISPATCH_PARK;
+	}
+	return reject_loading(c, call, ERR_LOADING);
+}
+
+static enum dispatch_result await_peers(struct client *c, const struct call *call,
+					uint64_t since_ms, const char *error)
+{
+	if (proxy.mono_ms - since_ms < LOADING_PATIENCE_MS) {
+		c->waits_for = 0; /* any shard's list is tried by the cron */
+		return DISPATCH_PARK;
+	}
+	return reject_loading(c, call, error);
+}
+
 /* Checks that this node has the data and may serve it. Refusals apply in MULTI too, but the waits
  * that admit() asks for are left to schedule(). */
 static enum dispatch_result check_node(struct client *c, struct call *call)
@@ -536,11 +545,11 @@ static enum dispatch_result check_node(struct client *c, struct call *call)
 	const struct shard_link *loading = shards_loading();
 	if (!(cmd->flags & CMD_LOADING)) {
 		if (loading || loader_excludes(c, cmd))
-			return await_data(c, cmd, loading);
+			return await_data(c, call, loading);
 		if (gated_ms != 0)
-			return await_peers(c, cmd, gated_ms, ERR_CATCHING_UP);
+			return await_peers(c, call, gated_ms, ERR_CATCHING_UP);
 		if (syncing_ms != 0 && needs_peers(c, cmd, call->argc, call->argv))
-			return await_peers(c, cmd, syncing_ms, ERR_SYNCING);
+			return await_peers(c, call, syncing_ms, ERR_SYNCING);
 	}
 	if (proxy.may_redirect || primary_may_hold()) {
 		const enum dispatch_result r = check_owner(c, cmd, call->argc, call->argv);

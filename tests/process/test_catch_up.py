@@ -127,6 +127,6 @@ def test_a_node_is_no_primary_until_it_has_caught_up(make_mesh, settings):
     a.stop()
     b.stop()
     b.start_syncing()
-    assert all(str(reply).startswith("LOADING") for reply in connect(b).pipeline([("GET", TAGS[0]), ("DBSIZE",)]))
+    assert [str(reply).split()[0] for reply in connect(b).pipeline([("GET", TAGS[0]), ("DBSIZE",)])] == ["CLUSTERDOWN", "LOADING"]
     a.start()
     await_settled(mesh, 2)

@@ -417,7 +417,7 @@ def test_cluster_mode(make_mesh, options):
     counters[0].await_progress()
     a.start()
     await_spread(mesh)
-    assert {e for e in check_counters(counters) if "LOADING" not in e} == set()
+    assert {e for e in check_counters(counters) if "The node is loading" not in e} == set()
     for node in (b, c) if "replication_factor" not in options else ():
         assert read_copy(a, keys[node]) == "1"
     assert [call(node, "GET", keys[node]) for node in (b, c)] == ["1", "1"]

@@ -253,6 +253,23 @@ bool redirect_has_slot(const struct client *c, const struct command *cmd, uint32
 	return !partset_is_empty(&needed);
 }
 
+const char *redirect_while_loading(const struct client *c, const struct command *cmd, uint32_t argc,
+				   const struct arg *argv)
+{
+	const struct topology *t = redirect_topology();
+	struct footprint f = { 0 };
+	footprint_add(&f, cmd, argc, argv);
+	if (partset_is_empty(&f.partitions))
+		return NULL;
+	const unsigned primary = t->routes.primary[partset_next(&f.partitions, 0)];
+	bool is_elsewhere =
+		t->version != 0 && primary != 0 && primary != ROUTE_NONE && !c->transaction;
+	PARTSET_EACH (p, &f.partitions)
+		is_elsewhere &= t->routes.primary[p] == primary;
+	const char *moved = is_elsewhere ? redirection(c, &f) : NULL;
+	return moved ? moved : "CLUSTERDOWN The node is loading or catching up with peers";
+}
+
 bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc,
 		      const struct arg *argv)
 {

@@ -19,6 +19,10 @@ bool redirect_needs_catch_up(const struct command *cmd, uint32_t argc, const str
  * notes the command's partitions for WAIT, WATCH and the load figures. */
 bool redirect_command(struct client *c, const struct command *cmd, uint32_t argc,
 		      const struct arg *argv);
+/* Returns the error that replaces LOADING, or NULL for a command without keys. Cluster clients
+ * retry after MOVED and CLUSTERDOWN, but some pass LOADING on to the application. */
+const char *redirect_while_loading(const struct client *c, const struct command *cmd, uint32_t argc,
+				   const struct arg *argv);
 /* Returns the partitions for which the command needs their primary. */
 struct partset redirect_needs_primary(const struct client *c, const struct command *cmd,
 				      uint32_t argc, const struct arg *argv);
