@@ -37,6 +37,16 @@ def take_time(nodes):
     return time_ms
 
 
+def await_current(node):
+    """Waits until the archive reaches beyond the node's last absence, and returns that time."""
+    def reached():
+        words = (node.settings["archive"] / "manifest").read_text().splitlines()[1].split()
+        return int(words[3]) > int(words[-1]) and int(words[3])
+
+    await_archives([node], 0)
+    return await_event("the node is current", reached, every=0.05)
+
+
 def follow_manual(node, time_ms, source=None, check=True):
     (line,) = [block.text for block in manual.BLOCKS if block.section == SECTION]
     ours = {"/var/lib/bulkhead": node.directory, "/mnt/backup/node-7": (source or node).settings["archive"],
@@ -91,6 +101,7 @@ def test_stopped_nodes_with_one_archive(make_mesh, mode):
     """One was interrupted while it installed the data, one has lost its disk, and one cannot reach the archive."""
     a, b, c = mesh = make_archived(make_mesh, (2, 1, 1), **MODES[mode])
     start_together(mesh)
+    await_current(a)
     time_ms = make_mistake(mesh)
     for node in mesh:
         node.crash()
@@ -108,6 +119,43 @@ def test_stopped_nodes_with_one_archive(make_mesh, mode):
     (a.directory / "members").rename(a.directory / "bulkhead.members")
     start_together(mesh)
     check_restored(mesh)
+
+
+def test_an_archive_of_some_partitions_replaces_no_other(make_mesh):
+    a, b = mesh = make_archived(make_mesh, (1, 1), replication_factor=1)
+    start_together(mesh)
+    time_ms = await_current(a)
+    refusal = follow_manual(b, time_ms, source=a, check=False)
+    assert refusal.returncode == 65 and "only that node's partitions" in refusal.stderr and not list(b.directory.glob("*restore*"))
+    b.crash()
+    b.lose_disk()
+    assert "only node 1 will start" in follow_manual(b, time_ms, source=a, check=False).stderr
+    b.expect_errors("it is from node 1")
+    b.launch()
+    assert b.process.wait(60) == 78
+    b.ctl("cluster", "restore", "--to-time", str(time_ms), "--from", a.settings["archive"], "--accept-data-loss")
+    b.launch()
+    await_event("it takes the data", lambda: "installed the restored data" in b.log())
+
+
+def test_an_absent_members_archive_replaces_no_other(make_mesh):
+    """One node is down, so the other is cut off."""
+    a, b = mesh = make_archived(make_mesh, (1, 1))
+    start_together(mesh)
+    await_current(a)
+    await_current(b)
+    b.crash()
+    await_event("a is alone", lambda: a.cluster_status()["peers"][0]["state"] != "online", every=0.05)
+    time_ms = now_ms() + 500
+    await_archives([a], time_ms)
+    b.start()
+    await_archives([b], time_ms)
+    for node, source in ((a, b), (b, a)):
+        refusal = follow_manual(node, time_ms, source, check=False)
+        assert refusal.returncode == 65 and "may be out of date" in refusal.stderr
+    b.crash()
+    own = follow_manual(b, time_ms, check=False)
+    assert own.returncode == 0 and "or earlier" in own.stdout and "node 2 was down" in own.stderr
 
 
 def test_a_renamed_cluster_keeps_its_masters_name(make_mesh):

@@ -263,6 +263,32 @@ START_TEST(test_operations_are_whole)
 }
 END_TEST
 
+START_TEST(test_absences_are_merged_and_never_forgotten)
+{
+	struct manifest m = { 0 }, copy;
+	struct history *h = manifest_add(&m, 1, 1);
+	struct buf text = { 0 };
+
+	h->node_id = 7;
+	for (uint64_t i = 1; i <= 2 * ABSENCES_MAX; i++)
+		history_add_absence(h, (struct absence){ i * i, i * i + 1 });
+	history_add_absence(h, (struct absence){ 90000, 90010 });
+	history_add_absence(h, (struct absence){ 89990, 90005 }); /* the clock was set back */
+	manifest_write(&m, &text);
+	ck_assert_ptr_null(manifest_read(&copy, text.data, text.len));
+	h = copy.history;
+	ck_assert(h->node_id == 7 && !h->is_partial && h->absences == ABSENCES_MAX);
+	for (uint64_t i = 1; i <= 2 * ABSENCES_MAX; i++)
+		ck_assert_ptr_nonnull(history_absence(h, i * i + 1));
+	ck_assert(history_absence(h, 89991) && history_absence(h, 90010));
+	ck_assert(!history_absence(h, 10002) && !history_absence(h, 89990) &&
+		  !history_absence(h, 90011));
+	buf_free(&text);
+	manifest_fini(&m);
+	manifest_fini(&copy);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("archive");
@@ -277,6 +303,7 @@ int main(void)
 	tcase_add_test(tc, test_a_server_that_was_tried_out);
 	tcase_add_test(tc, test_what_is_not_needed_any_more);
 	tcase_add_test(tc, test_operations_are_whole);
+	tcase_add_test(tc, test_absences_are_merged_and_never_forgotten);
 	suite_add_tcase(suite, tc);
 	runner = srunner_create(suite);
 	srunner_run_all(runner, CK_NORMAL);

@@ -1,8 +1,9 @@
 /* How bulkhead-archiver is started, and what it tells the supervisor (ADR 24).
  *
- *   0     a SOCK_SEQPACKET socket that it sends struct archive_report on. The supervisor says one
- *         thing there, ARCHIVE_HAS_ENDED: all shards have ended in order, so all of their logs is
- *         final. If it is closed without that, nobody knows, and the archiver just ends
+ *   0     a SOCK_SEQPACKET socket that it sends struct archive_report on. The supervisor sends
+ *         struct archive_member there, and last ARCHIVE_HAS_ENDED: all shards have ended in order,
+ *         so all of their logs is final. If it is closed without that, nobody knows, and the
+ *         archiver just ends
  *   1, 2  messages
  *
  * The supervisor trusts it with one thing: which files of the log need not be kept for it.
@@ -16,6 +17,14 @@
 #include "bulkhead/ipc/limits.h"
 
 enum { ARCHIVE_REPORTS_FD = 0, ARCHIVE_WHY_MAX = 512, ARCHIVE_HAS_ENDED = 1 /* a byte */ };
+
+/* How much of its cluster's data a member has. Sent before the archiver starts, and on a change. */
+struct archive_member {
+	uint32_t node_id;
+	uint32_t is_partial; /* it holds only some partitions */
+	/* wall clock: it has kept up with its peers; UINT64_MAX: it does not */
+	uint64_t current_since_ms;
+};
 
 struct archive_report {
 	uint32_t abi, shards;

@@ -20,9 +20,14 @@
 /* The admin request that restarts a running server for it. With " --check" it only tests. */
 #define ADMIN_INSTALL_RESTORE "install-restore"
 
+#define RESTORE_SUBSTITUTE_ADVICE \
+	"Use this node's own archive; or --empty, if the other members' archives together " \
+	"have all data; or add --accept-data-loss"
+
 struct restore_order {
-	uint64_t cluster_id; /* of the restored cluster */
-	uint64_t staged_ms;  /* wall clock; it names the directory that keeps the old files */
+	uint64_t cluster_id;   /* of the restored cluster */
+	uint64_t staged_ms;    /* wall clock; it names the directory that keeps the old files */
+	uint64_t only_node_id; /* whose incomplete copy the data is; 0: any node may take it */
 };
 
 /* Makes the staged restore in that data directory pending. Returns 0 or a negative errno. Blocks on

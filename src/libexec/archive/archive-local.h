@@ -66,8 +66,9 @@ struct archiver {
 	uint64_t interval_ms, keep_ms; /* keep_ms 0: for ever */
 	bool compresses;
 	char session[SESSION_BYTES];
-	struct escrow escrow; /* its head only */
-	bool has_ended;       /* the server: all of its logs is final */
+	struct escrow escrow;         /* its head only */
+	bool has_ended;               /* the server: all of its logs is final */
+	struct archive_member member; /* all 0 on a standalone node */
 
 	/* The archive, as this process has read or written it last. */
 	struct manifest manifest;
@@ -112,6 +113,8 @@ int archiver_refused(struct archiver *a, int error);
 int archiver_join(struct archiver *a);
 
 /* logs.c */
+/* Updates a->member. Returns false if the supervisor has sent something else, or is gone. */
+bool archiver_receive_member(struct archiver *a);
 /* *ret_has_more: there is more than one round takes. */
 int archiver_copy_logs(struct archiver *a, bool *ret_has_more);
 /* Between two steps of something long: copies logs if that is due. */
@@ -175,10 +178,11 @@ struct restore_request {
 	uint64_t time_ms; /* wall clock; UINT64_MAX: the newest state */
 	/* The time was given as this span, up to time_ms. The archive must reach into it. */
 	uint64_t earliest_ms;
-	bool is_trial;    /* for verify-backup: no server will be started there */
-	bool is_staged;   /* for cluster restore (stage.h); `place` is NULL for an empty node */
-	unsigned jobs;    /* objects fetched at once */
-	unsigned retries; /* per object, after a temporary failure */
+	bool is_trial;     /* for verify-backup: no server will be started there */
+	bool is_staged;    /* for cluster restore (stage.h); `place` is NULL for an empty node */
+	bool accepts_loss; /* from another member's archive */
+	unsigned jobs;     /* objects fetched at once */
+	unsigned retries;  /* per object, after a temporary failure */
 };
 
 /* Makes a server's directory of that state. Ends the process if that cannot be. */

@@ -180,6 +180,20 @@ static _Noreturn void finish(struct archiver *a)
 	exit(EX_OK);
 }
 
+static void await_turn(struct archiver *a, uint64_t wait_ms)
+{
+	struct pollfd orders = { .fd = ARCHIVE_REPORTS_FD, .events = POLLIN };
+	const uint64_t until_ms = clock_mono_ms() + wait_ms;
+
+	while (poll(&orders, 1, (int)wait_ms) > 0) {
+		const uint64_t now_ms = clock_mono_ms();
+
+		if (!archiver_receive_member(a))
+			finish(a);
+		wait_ms = until_ms > now_ms ? until_ms - now_ms : 0;
+	}
+}
+
 _Noreturn void archiver_run(struct archiver *a)
 {
 	struct course c = { 0 };
@@ -189,13 +203,11 @@ _Noreturn void archiver_run(struct archiver *a)
 	for (unsigned i = 0; i < a->shards; i++)
 		tail_open(&a->tail[i], a->dir_fd, i);
 	for (;;) {
-		struct pollfd orders = { .fd = ARCHIVE_REPORTS_FD, .events = POLLIN };
 		bool has_more = false;
 		int err = turn(a, &c, &has_more);
 		uint64_t wait_ms = judge(a, &c, err, has_more);
 
 		report(a);
-		if (poll(&orders, 1, (int)wait_ms) > 0)
-			finish(a);
+		await_turn(a, wait_ms);
 	}
 }

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
+#include <sys/socket.h>
 
 #include "archive-local.h"
 #include "bulkhead/base/clock.h"
@@ -147,6 +149,31 @@ static void report_reached(struct archiver *a, const struct history *h)
 		a->report.reached_ms = h->reached_ms;
 }
 
+bool archiver_receive_member(struct archiver *a)
+{
+	struct archive_member next;
+	ssize_t n;
+
+	while ((n = recv(ARCHIVE_REPORTS_FD, &next, sizeof(next), MSG_DONTWAIT | MSG_PEEK)) ==
+	       sizeof(next))
+		(void)recv(ARCHIVE_REPORTS_FD, &a->member, sizeof(a->member), MSG_DONTWAIT);
+	return n < 0 && errno == EAGAIN;
+}
+
+/* Of the time that the history gains, all before the member last became current is an absence. */
+static void advance(struct archiver *a, struct history *h, uint64_t reached_ms)
+{
+	(void)archiver_receive_member(a);
+	if (a->member.node_id != 0) {
+		h->node_id = a->member.node_id;
+		h->is_partial |= a->member.is_partial != 0;
+		history_add_absence(h, (struct absence){
+					       h->reached_ms,
+					       MIN(reached_ms, a->member.current_since_ms) });
+	}
+	h->reached_ms = reached_ms;
+}
+
 int archiver_copy_logs(struct archiver *a, bool *ret_has_more)
 {
 	struct history *h = archiver_history(a);
@@ -169,7 +196,7 @@ int archiver_copy_logs(struct archiver *a, bool *ret_has_more)
 		return err;
 	/* Not if it was noted by a clock that has been set back since. */
 	if (reached_ms > h->reached_ms || (reached_ms != 0 && h->reached_ms > clock_real_ms())) {
-		h->reached_ms = reached_ms;
+		advance(a, h, reached_ms);
 		a->has_changed = true; /* also on an idle server: a restore goes by the manifest */
 	}
 	a->has_changed |= history_has(h, UINT64_MAX) && !a->report.is_restorable;

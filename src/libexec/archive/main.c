@@ -57,8 +57,8 @@ enum { JOBS_DEFAULT = 8, JOBS_MAX = 64, RETRIES_DEFAULT = 8, RETRIES_MAX = 10000
 
 struct options {
 	bool is_restore, is_list;
-	bool is_staged, is_empty; /* for bulkheadctl cluster restore */
-	bool is_trial, is_probe;  /* for bulkheadctl verify-backup, and for bulkheadd --check */
+	bool is_staged, is_empty, accepts_loss; /* for bulkheadctl cluster restore */
+	bool is_trial, is_probe; /* for bulkheadctl verify-backup, and for bulkheadd --check */
 	struct place_options place;
 	const char *dir, *time, *history, *jobs, *retries, *interval, *keep, *compression;
 };
@@ -110,6 +110,11 @@ static void parse(struct options *o, int argc, char **argv)
 		}
 		if (o->is_staged && strcmp(argv[i], "--empty") == 0) {
 			o->is_empty = true;
+			i++;
+			continue;
+		}
+		if (o->is_staged && strcmp(argv[i], "--accept-data-loss") == 0) {
+			o->accepts_loss = true;
 			i++;
 			continue;
 		}
@@ -176,6 +181,7 @@ static void run_restore(const struct options *o)
 		.earliest_ms = time.first_ms,
 		.is_trial = o->is_trial,
 		.is_staged = o->is_staged,
+		.accepts_loss = o->accepts_loss,
 		.jobs = o->jobs ? parse_count("--jobs", o->jobs, 1, JOBS_MAX) : JOBS_DEFAULT,
 		.retries = o->retries ? parse_count("--retries", o->retries, 0, RETRIES_MAX)
 				      : RETRIES_DEFAULT,

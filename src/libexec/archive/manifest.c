@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/hash.h"
@@ -96,6 +97,43 @@ const struct archived_checkpoint *history_checkpoint(const struct history *h, un
 
 		if (c->shard == shard && c->taken_ms <= time_ms)
 			return c;
+	}
+	return NULL;
+}
+
+static struct absence join_absences(struct absence a, struct absence b)
+{
+	return (struct absence){ MIN(a.from_ms, b.from_ms), MAX(a.to_ms, b.to_ms) };
+}
+
+static void join_closest_absences(struct history *h)
+{
+	struct absence *best = h->absence, *last = &h->absence[--h->absences];
+
+	for (struct absence *a = best; a < last; a++) {
+		if (a[1].from_ms - a->to_ms < best[1].from_ms - best->to_ms)
+			best = a;
+	}
+	best[1] = join_absences(best[0], best[1]);
+	memmove(best, best + 1, (size_t)(last - best) * sizeof(*best));
+}
+
+void history_add_absence(struct history *h, struct absence next)
+{
+	if (next.from_ms >= next.to_ms)
+		return;
+	while (h->absences > 0 && h->absence[h->absences - 1].to_ms >= next.from_ms)
+		next = join_absences(h->absence[--h->absences], next);
+	if (h->absences == ABSENCES_MAX)
+		join_closest_absences(h);
+	h->absence[h->absences++] = next;
+}
+
+const struct absence *history_absence(const struct history *h, uint64_t time_ms)
+{
+	for (const struct absence *a = h->absence; a < h->absence + h->absences; a++) {
+		if (a->from_ms < time_ms && time_ms <= a->to_ms)
+			return a;
 	}
 	return NULL;
 }
@@ -216,8 +254,13 @@ void manifest_prune(struct manifest *m, size_t first, uint64_t time_ms, struct m
 
 static void write_history(const struct history *h, struct buf *out)
 {
-	buf_printf(out, "history %u %" PRIu64 " %" PRIu64 "\n", h->shards, h->begun_ms,
-		   h->reached_ms);
+	buf_printf(out, "history %u %" PRIu64 " %" PRIu64, h->shards, h->begun_ms, h->reached_ms);
+	if (h->node_id != 0)
+		buf_printf(out, " %u %d", h->node_id, h->is_partial);
+	for (size_t i = 0; i < h->absences; i++)
+		buf_printf(out, " %" PRIu64 " %" PRIu64, h->absence[i].from_ms,
+			   h->absence[i].to_ms);
+	buf_append_str(out, "\n");
 	if (h->colocate[0] != '\0')
 		buf_printf(out, "colocate %s\n", h->colocate);
 	for (unsigned i = 0; i < h->shards; i++) {
@@ -318,6 +361,24 @@ static bool read_session(struct line *l, char ret[SESSION_BYTES])
 	return word[strspn(word, "0123456789abcdef")] == '\0' && strlen(ret) == n;
 }
 
+static bool read_member(struct line *l, struct history *h)
+{
+	uint64_t node_id, is_partial;
+	struct absence a;
+
+	if (!next_number(l, UINT32_MAX, &node_id) || node_id == 0 ||
+	    !next_number(l, 1, &is_partial))
+		return false;
+	h->node_id = (unsigned)node_id;
+	h->is_partial = is_partial;
+	while (l->at != l->end) {
+		if (!next_number(l, INT64_MAX, &a.from_ms) || !next_number(l, INT64_MAX, &a.to_ms))
+			return false;
+		history_add_absence(h, a);
+	}
+	return true;
+}
+
 static bool read_history(struct line *l, struct manifest *m)
 {
 	uint64_t shards, begun_ms, reached_ms;
@@ -325,8 +386,10 @@ static bool read_history(struct line *l, struct manifest *m)
 	if (!next_number(l, BH_SHARDS_MAX, &shards) || shards == 0 ||
 	    !next_number(l, INT64_MAX, &begun_ms) || !next_number(l, INT64_MAX, &reached_ms))
 		return false;
-	manifest_add(m, (unsigned)shards, begun_ms)->reached_ms = reached_ms;
-	return true;
+	struct history *h = manifest_add(m, (unsigned)shards, begun_ms);
+
+	h->reached_ms = reached_ms;
+	return l->at == l->end || read_member(l, h);
 }
 
 static bool read_colocate(struct line *l, struct history *h)

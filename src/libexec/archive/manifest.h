@@ -1,7 +1,7 @@
 /* The manifest says what an archive holds. It is written last, so whatever it names is there.
  *
  *	bulkhead-archive 1
- *	history SHARDS BEGUN_MS REACHED_MS
+ *	history SHARDS BEGUN_MS REACHED_MS [NODE IS_PARTIAL [FROM_MS TO_MS]...]
  *	colocate PATTERN...
  *	empty SHARD
  *	last SHARD POSITION CRC
@@ -15,6 +15,9 @@
  * history of its own behind the others. Which one a server continues it knows by `last`, the last
  * frame that was copied: its own log has that, or not. Where no shard has one yet, all of them have
  * the checkpoints that were copied.
+ *
+ * A member's history names the node and its *absences*: the times at which it was down, cut off or
+ * behind, so that its peers may have had more. Releases before 0.3 ignore these words.
  *
  * The log of a shard begins at a checkpoint's cut, or, where it says `empty`, with a shard without
  * data.
@@ -71,6 +74,13 @@ struct archived_frame {
 	bool is_known; /* false: no frame was copied yet */
 };
 
+enum { ABSENCES_MAX = 64 };
+
+/* Wall clock: after from_ms, and up to to_ms. */
+struct absence {
+	uint64_t from_ms, to_ms;
+};
+
 struct history {
 	unsigned shards;
 	char colocate[COLOCATE_TEXT_SIZE]; /* the text of its placement rule */
@@ -82,6 +92,10 @@ struct history {
 	size_t logs;
 	struct archived_checkpoint *checkpoint; /* by shard with growing cuts */
 	size_t checkpoints;
+	unsigned node_id; /* 0: not known to be a member's */
+	bool is_partial;  /* the member holds only some partitions */
+	struct absence absence[ABSENCES_MAX];
+	size_t absences;
 };
 
 struct manifest {
@@ -105,6 +119,11 @@ void history_fini(struct history *h);
 void history_add_log(struct history *h, unsigned shard, uint64_t from, uint64_t to,
 		     const char *session);
 void history_add_checkpoint(struct history *h, const struct archived_checkpoint *c);
+
+/* If there is no room, the two that are closest become one. */
+void history_add_absence(struct history *h, struct absence next);
+/* Returns NULL if the node was not absent at that time. */
+const struct absence *history_absence(const struct history *h, uint64_t time_ms);
 
 /* Where the copy of a shard's log ends. */
 uint64_t history_end(const struct history *h, unsigned shard);

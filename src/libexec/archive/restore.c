@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sysexits.h>
 #include <time.h>
@@ -18,6 +19,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/service.h"
+#include "bulkhead/ipc/staged_restore.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/mesh/table.h"
@@ -100,6 +102,45 @@ static void choose(struct download *j, const struct manifest *m)
 		log_warn("the archive ends within the second %s, so writes of that second may be "
 			 "missing",
 			 show_time(time_ms, wanted));
+}
+
+static const struct absence *find_absence(const struct download *j)
+{
+	return history_absence(j->history, MIN(j->request->time_ms, j->history->reached_ms));
+}
+
+static void warn_of_absence(const struct download *j)
+{
+	const struct absence *a = find_absence(j);
+	char text[32];
+
+	if (a)
+		log_warn("node %u was down, cut off or behind at that time, so its archive may "
+			 "lack the cluster's writes%s%s",
+			 j->history->node_id, a->from_ms != 0 ? " after " : "",
+			 a->from_ms != 0 ? show_time(a->from_ms, text) : "");
+}
+
+/* The members' own archives together have all that the cluster had. One can replace another only
+ * if it has all of that alone. Returns the only node that may use this one, or 0 for any. */
+static unsigned check_substitute(const struct download *j)
+{
+	const struct history *h = j->history;
+
+	if (j->request->accepts_loss || (!h->is_partial && !find_absence(j)))
+		return 0;
+	const unsigned node_id = stage_node_id(j->request);
+
+	if (node_id != 0 && node_id != h->node_id)
+		fatal(EX_DATAERR,
+		      "this is node %u, and the archive of node %u %s. " RESTORE_SUBSTITUTE_ADVICE,
+		      node_id, h->node_id,
+		      h->is_partial ? "has only that node's partitions" : "may be out of date");
+	if (node_id == 0)
+		log_warn("this archive has only a part of the cluster's data, so only "
+			 "node %u will start with it",
+			 h->node_id);
+	return h->node_id;
 }
 
 void restore_list(const struct restore_request *request)
@@ -266,9 +307,10 @@ static void report(const struct download *j)
 	const bool is_final = !r->is_trial && !r->is_staged;
 	char text[32];
 
-	printf("%s holds the data of %u shards as of %s: %" PRIu64 " bytes were fetched.%s\n",
+	printf("%s holds the data of %u shards as of %s%s: %" PRIu64 " bytes were fetched.%s\n",
 	       is_final ? r->dir : "The archive", j->history->shards,
-	       show_time(r->time_ms < end_ms ? r->time_ms : end_ms, text), j->fetched_bytes,
+	       show_time(r->time_ms < end_ms ? r->time_ms : end_ms, text),
+	       find_absence(j) ? " or earlier" : "", j->fetched_bytes,
 	       is_final ? " Start a server there." : "");
 	if (j->reused_bytes > 0)
 		printf("Resumed: %" PRIu64 " bytes were kept from an earlier attempt.\n",
@@ -298,11 +340,15 @@ static void fetch(struct download *j)
 static void stage(struct download *j)
 {
 	const int data_dir = j->dir_fd;
+	const unsigned only_node_id = j->history ? check_substitute(j) : 0;
 
 	j->dir_fd = stage_open(j->request, data_dir);
 	if (j->history)
 		fetch(j);
-	stage_commit(j->request, data_dir, j->dir_fd);
+	else
+		log_warn("this node gets only what the other members restore: keys and "
+			 "writes that their archives lack will be missing");
+	stage_commit(j->request, data_dir, j->dir_fd, only_node_id);
 }
 
 void restore(const struct restore_request *request)
@@ -314,6 +360,7 @@ void restore(const struct restore_request *request)
 	if (!request->is_staged || request->place) {
 		read_manifest(request, &m);
 		choose(&j, &m);
+		warn_of_absence(&j);
 	}
 	open_dir(&j, request->dir);
 	if (request->is_staged) {

@@ -23,7 +23,8 @@ static uint64_t restored_cluster_id(const struct restore_request *r)
 	return hash_xxh3(&r->time_ms, sizeof(r->time_ms)) | 1;
 }
 
-static void refuse_repetition(const struct restore_request *r)
+/* Returns NULL if the directory has none. */
+static const struct member_table *read_member_table(const struct restore_request *r)
 {
 	static struct member_table table;
 	struct buf path = { 0 }, text = { 0 };
@@ -34,15 +35,30 @@ static void refuse_repetition(const struct restore_request *r)
 	const char *end = text.len > 0 ? memmem(text.data, text.len, "\nend\n", 5) : NULL;
 
 	text.len = end ? (size_t)(end + 5 - text.data) : 0;
-	if (end && membership_decode(slice_of_buf(&text), &table) &&
-	    table.cluster_id == restored_cluster_id(r))
+	const bool is_valid = end && membership_decode(slice_of_buf(&text), &table);
+
+	buf_free(&path);
+	buf_free(&text);
+	return is_valid ? &table : NULL;
+}
+
+unsigned stage_node_id(const struct restore_request *request)
+{
+	const struct member_table *table = read_member_table(request);
+
+	return table ? table->node_id : 0;
+}
+
+static void refuse_repetition(const struct restore_request *r)
+{
+	const struct member_table *table = read_member_table(r);
+
+	if (table && table->cluster_id == restored_cluster_id(r))
 		fatal(EX_DATAERR,
 		      "this node has been restored to that time already, so its peers would send "
 		      "their writes back. To restore the cluster again, give every node --to-time "
 		      "%" PRIu64 ", which is 1 ms earlier",
 		      r->time_ms - 1);
-	buf_free(&path);
-	buf_free(&text);
 }
 
 static void require(const struct restore_request *r, int err)
@@ -95,9 +111,10 @@ int stage_open(const struct restore_request *request, int dir_fd)
 	return fd;
 }
 
-static void write_order(const struct restore_request *r, int stage_fd)
+static void write_order(const struct restore_request *r, int stage_fd, unsigned only_node_id)
 {
-	const struct restore_order order = { restored_cluster_id(r), clock_real_ms() };
+	const struct restore_order order = { restored_cluster_id(r), clock_real_ms(),
+					     only_node_id };
 
 	(void)unlinkat(stage_fd, RESTORE_PROPOSAL_NAME, 0);
 	const int fd = log_open_name(stage_fd, RESTORE_PROPOSAL_NAME, O_WRONLY | O_CREAT | O_EXCL);
@@ -108,10 +125,11 @@ static void write_order(const struct restore_request *r, int stage_fd)
 	close(fd);
 }
 
-void stage_commit(const struct restore_request *request, int dir_fd, int stage_fd)
+void stage_commit(const struct restore_request *request, int dir_fd, int stage_fd,
+		  unsigned only_node_id)
 {
 	close(open_or_create_dir(request, stage_fd, LOG_DIR));
-	write_order(request, stage_fd);
+	write_order(request, stage_fd, only_node_id);
 	/* An earlier restore that is still pending goes in one step, so no part is installed. */
 	require(request, log_remove_new_dir(stage_fd));
 	if (renameat(dir_fd, RESTORE_READY_DIR, stage_fd, LOG_NEW_DIR) == 0)

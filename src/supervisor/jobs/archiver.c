@@ -27,12 +27,15 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/archive.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/mesh/page.h"
 
 #include "process/spawn.h"
 
 enum {
 	SAY_EVERY_MS = 60000,
 	ARCHIVER_NICE = 19,
+	WATCH_MS = 200,
+	LAG_TOLERATED_MS = 5000,
 	BACKOFF_BASE = 1,    /* skips the first step of the backoff, which is no delay */
 	RENEW_MS = 60000,    /* for the end of the WALs that a reshard has replaced */
 	LAST_COPY_MS = 2000, /* a restart takes so much longer where the archive is away */
@@ -49,6 +52,9 @@ struct archiver {
 	struct archive_report last;
 	uint64_t earlier_ms; /* reached_ms of the timeline before the last reshard; 0: none */
 	uint64_t renewed_ms; /* since when the process finishes that; 0: it does not */
+	ev_timer watch;
+	struct archive_member member;
+	bool is_member_sent;
 };
 
 static struct node_archive *words(const struct archiver *a)
@@ -113,6 +119,64 @@ static void on_report(struct ev_loop *loop, ev_io *w, int events)
 		ev_io_stop(loop, w); /* it has ended, or is none of ours */
 }
 
+/* ---- what it is told of the cluster --------------------------------------------------------- */
+
+/* Returns false if the peers may have writes that do not reach this node. */
+static bool is_current(const struct supervisor *sup)
+{
+	struct gossip_status status;
+	const struct mesh_status *mesh = &status.mesh;
+	unsigned members = 1, heard = 1;
+
+	if (!gossippage_status(sup->segments.gossip_map, clock_mono_ms(), &status) ||
+	    mesh->catch_up != MESH_CAUGHT_UP)
+		return false;
+	for (const struct mesh_peer_status *p = mesh->peer; p < mesh->peer + mesh->peer_count;
+	     p++) {
+		if (!p->is_member)
+			continue;
+		if (gossip_peer_is_up(p) && p->behind_ms > LAG_TOLERATED_MS)
+			return false;
+		members++;
+		heard += gossip_peer_is_up(p);
+	}
+	return 2 * heard > members;
+}
+
+static void send_member(struct archiver *a, int fd)
+{
+	a->is_member_sent =
+		send(fd, &a->member, sizeof(a->member), MSG_DONTWAIT | MSG_NOSIGNAL) > 0;
+}
+
+static void on_watch(struct ev_loop *loop, ev_timer *w, int events)
+{
+	struct archiver *a = w->data;
+	const bool was_current = a->member.current_since_ms != UINT64_MAX;
+
+	(void)loop;
+	(void)events;
+	if (a->sup->is_stopping)
+		return;
+	if (is_current(a->sup) != was_current) {
+		a->member.current_since_ms = was_current ? UINT64_MAX : clock_real_ms();
+		a->is_member_sent = false;
+	}
+	if (!a->is_member_sent && a->child.pid != 0)
+		send_member(a, a->reports);
+}
+
+static void watch_member(struct archiver *a)
+{
+	const struct settings *s = &a->sup->settings;
+
+	a->member = (struct archive_member){ (uint32_t)s->node_id, !cluster_mode(s).has_all_keys,
+					     UINT64_MAX };
+	ev_timer_init(&a->watch, on_watch, WATCH_MS / 1000.0, WATCH_MS / 1000.0);
+	a->watch.data = a;
+	ev_timer_start(a->sup->loop, &a->watch);
+}
+
 /* ---- the process ---------------------------------------------------------------------------- */
 
 /* Returns "" if the archiver is to take the region from its environment. */
@@ -175,6 +239,8 @@ static void begin(struct archiver *a)
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
 		err = -errno;
 	if (err == 0) {
+		if (a->sup->has_gossip)
+			send_member(a, pair[0]);
 		err = start(a, pair[1]);
 		close(pair[1]);
 		if (err != 0)
@@ -302,6 +368,8 @@ void archiver_open(struct supervisor *sup)
 	ev_init(&a->report, on_report);
 	a->report.data = a;
 	sup->archiver = a;
+	if (sup->has_gossip)
+		watch_member(a);
 	begin(a);
 }
 

@@ -104,6 +104,11 @@ void restore_install(struct supervisor *sup)
 		      "cannot install the restored data: %s. Correct that, or remove "
 		      "%s/" RESTORE_READY_DIR,
 		      restore_obstacle(sup), sup->dir);
+	if (order.only_node_id != 0 && order.only_node_id != (uint64_t)sup->settings.node_id)
+		fatal(EX_CONFIG,
+		      "cannot install the restored data: it is from node %u, which had only a "
+		      "part of the cluster's data. Repeat the restore. " RESTORE_SUBSTITUTE_ADVICE,
+		      (unsigned)order.only_node_id);
 	log_dated_name(kept_dir, "before-restore", order.staged_ms);
 	nodepage_discard(sup);
 	if (faccessat(sup->dir_fd, STAGED_WAL, F_OK, 0) == 0)
