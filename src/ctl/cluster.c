@@ -234,8 +234,9 @@ static void await_successor(struct operation *op, struct target *m, uint64_t unt
 		}
 		if (!m->was_warned)
 			fprintf(stderr,
-				"warning: writes stop while node %u restarts: the other members "
-				"have replica-priority 0, or no current copy of its data\n",
+				"warning: writes stop while node %u restarts: for some or all of "
+				"its keys, the other members have replica-priority 0 or no "
+				"current copy\n",
 				m->id);
 		m->was_warned = true;
 		return;

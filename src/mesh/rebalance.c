@@ -72,6 +72,8 @@ static bool describe(const struct mesh *m, const struct placement *plan, const u
 static const char *obstacle(const struct mesh *m)
 {
 	const struct placement *pl = &m->ownership.placement;
+	if (m->consensus != NULL)
+		return "with consistency = strong, one primary has all slots";
 	if (!m->primary.stance.is_cluster)
 		return "clients choose their own node; set cluster-enabled or replication-factor";
 	for (unsigned i = 0; i < pl->count; i++) {

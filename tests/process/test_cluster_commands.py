@@ -95,6 +95,35 @@ def test_restart_warns_if_nobody_can_take_over(make_mesh):
     assert done.returncode == 0 and done.stderr.count(f"writes stop while node {primary.node_id} restarts") == 1
 
 
+def test_priority_0_is_named_where_it_prevents_a_partitions_failover(make_mesh):
+    barred, other, lost = mesh = make_mesh([1, 1, 1], config=CONFIG, replication_factor=2)
+    await_version_4(mesh)
+    barred.redis.config_set("replica-priority", 0)
+
+    def await_health(node, *texts):
+        await_event(texts[0], lambda: all(map(node.ctl("health", check=False).stdout.count, texts)), every=0.1)
+
+    def own_partitions(node):
+        """What cluster restart learns: how many it leads, and whether it can hand them over."""
+        return node.ctl("member", str(node.node_id), "reserve", "token", check=False).stdout.split()[1:]
+
+    await_event("it leads nothing", lambda: own_partitions(barred)[:1] == ["0"], every=0.1)
+    await_event("a restart would warn", lambda: own_partitions(lost)[1:] == ["0"], every=0.1)
+    for node in mesh:
+        await_health(node, "some keys cannot fail over")
+    lost.crash()
+    for node in (barred, other):
+        await_health(node, "could take over has replica-priority 0", "no node serves some keys")
+    barred.redis.config_set("replica-priority", 1)
+    await_health(other, "ok\n")
+
+
+def test_strong_mode_has_nothing_to_rebalance(make_mesh):
+    (node,) = make_mesh([1], consistency="strong", cluster_enabled="yes")
+    done = node.ctl("cluster", "rebalance", check=False)
+    assert done.returncode == 1 and "one primary has all slots" in done.stderr
+
+
 def test_priority_0_takes_no_writes_after_a_restart_in_strong_mode(make_mesh):
     mesh = make_mesh([1, 1, 1], consistency="strong", down_after_milliseconds=120000)
     await_settled(mesh)

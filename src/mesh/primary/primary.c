@@ -277,6 +277,16 @@ static void describe_delay(const struct mesh *m, char text[MESH_ERROR_SIZE])
 	}
 }
 
+static bool has_copy(const struct mesh *m, unsigned p)
+{
+	const struct mesh_routes *routes = &m->routing.routes;
+	for (unsigned i = 0; i < routes->node_count; i++) {
+		if (partset_has(&routes->node[i].serves, p))
+			return true;
+	}
+	return false;
+}
+
 void primary_describe(const struct mesh *m, struct mesh_status *ret)
 {
 	const struct primary *pr = &m->primary;
@@ -292,6 +302,9 @@ void primary_describe(const struct mesh *m, struct mesh_status *ret)
 	s->heard = pr->heard;
 	s->unreachable_ms = elapsed_us(m, pr->reached_us) / 1000;
 	s->vacant = partset_count(&pr->vacant);
+	PARTSET_EACH (p, &pr->vacant) /* a copy is up, but no election will end the outage */
+		ret->placement.unavailable +=
+			m->ownership.factor != 0 && has_copy(m, p) && priority_bars_all_heard(m, p);
 	s->can_hand_over =
 		pr->has_quorum && (handover_is_possible(m) || leaders_await_successor(m));
 	s->own = leaders_share(m, m->self.node_id);

@@ -32,13 +32,17 @@ uint32_t priority_rank(const struct mesh *m, unsigned node_id)
 	return setting != 0 ? MESH_PRIORITY_MAX - setting + 1 : 0;
 }
 
+static bool is_owner(const struct mesh *m, unsigned p, unsigned node_id)
+{
+	return m->ownership.factor == 0 ||
+	       placement_owns(&m->ownership.placement, p, ownership_copies(m, p), node_id);
+}
+
 /* Returns true if the member holds the partition for good, and is willing to lead it. */
 static bool is_candidate(const struct mesh *m, unsigned p, const struct member *row)
 {
-	if (row->state != MEMBER_ACTIVE || setting_of(m, row->node_id) == 0)
-		return false;
-	return m->ownership.factor == 0 ||
-	       placement_owns(&m->ownership.placement, p, ownership_copies(m, p), row->node_id);
+	return row->state == MEMBER_ACTIVE && setting_of(m, row->node_id) != 0 &&
+	       is_owner(m, p, row->node_id);
 }
 
 bool priority_has_candidate(const struct mesh *m, unsigned p)
@@ -65,17 +69,21 @@ bool priority_bars(const struct mesh *m, unsigned p, unsigned node_id)
 bool priority_bars_all_heard(const struct mesh *m, unsigned p)
 {
 	const struct voters *voters = &m->members.table.vote_state.voters;
-	if (!priority_bars(m, p, m->self.node_id))
+	bool has_owner = is_owner(m, p, m->self.node_id);
+	if (has_owner && !priority_bars(m, p, m->self.node_id))
 		return false;
 	for (unsigned i = 0; i < m->links; i++) {
 		const unsigned node_id = m->link[i]->peer->node_id;
 		if (m->consensus != NULL && voters->term != 0 && !voters_have(voters, node_id))
 			continue;
-		if (elapsed_us(m, m->link[i]->stream->received_us) < SILENCE_US &&
-		    !priority_bars(m, p, node_id))
+		if (elapsed_us(m, m->link[i]->stream->received_us) >= SILENCE_US ||
+		    !is_owner(m, p, node_id))
+			continue;
+		if (!priority_bars(m, p, node_id))
 			return false;
+		has_owner = true;
 	}
-	return true;
+	return has_owner;
 }
 
 bool priority_is_misread(const struct mesh *m)

@@ -16,7 +16,7 @@ uint32_t priority_rank(const struct mesh *m, unsigned node_id);
 bool priority_has_candidate(const struct mesh *m, unsigned p);
 /* Returns true if the node may become the partition's primary only when an operator names it. */
 bool priority_bars(const struct mesh *m, unsigned p, unsigned node_id);
-/* Returns true if that holds for this node, and for all that it hears and that could lead. */
+/* Returns true if that holds for all that could lead it, of this node and those that it hears. */
 bool priority_bars_all_heard(const struct mesh *m, unsigned p);
 /* Returns true if a peer of an older release cannot tell that this node is barred. */
 bool priority_is_misread(const struct mesh *m);

@@ -199,7 +199,9 @@ static void run_reserve(struct admin_client *client, const char *token)
 	if (!require_health(client, &view))
 		return;
 	admin_out(client, "%.*s %u %u\n", (int)sizeof(page->run_id), page->run_id,
-		  view.status.mesh.primary.own.partitions, view.status.mesh.primary.can_hand_over);
+		  view.status.mesh.primary.own.partitions,
+		  view.status.mesh.primary.can_hand_over &&
+			  health_count_barred(client->sup, true) == 0);
 	admin_end(client, 0);
 }
 

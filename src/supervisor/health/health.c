@@ -323,6 +323,48 @@ static void check_successors(const struct mesh_status *mesh, struct health *h)
 		    "no replica is up to date, a failover would lose writes or wait");
 }
 
+static bool are_replicas_barred(const struct mesh_routes *routes, unsigned p)
+{
+	bool has_replica = false;
+
+	for (unsigned i = 0; i < routes->node_count; i++) {
+		if (i == routes->primary[p] || !partset_has(&routes->node[i].receives, p))
+			continue;
+		if (routes->node[i].priority != 0)
+			return false;
+		has_replica = true;
+	}
+	return has_replica;
+}
+
+unsigned health_count_barred(const struct supervisor *sup, bool is_own_only)
+{
+	static struct mesh_routes routes;
+	unsigned count = 0;
+
+	if (gossippage_routes(sup->segments.gossip_map, &routes) == 0 || !routes.has_primary)
+		return 0;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const unsigned primary = routes.primary[p];
+
+		if (primary == ROUTE_NONE || (is_own_only && primary != 0))
+			continue;
+		/* Under a replication factor, owners that all have 0 do replace each other. */
+		if (cluster_mode(&sup->settings).has_all_keys || routes.node[primary].priority != 0)
+			count += are_replicas_barred(&routes, p);
+	}
+	return count;
+}
+
+static void check_priorities(const struct supervisor *sup, struct health *h)
+{
+	const unsigned count = health_count_barred(sup, false);
+
+	if (count > 0)
+		add(h, HEALTH_NO_SUCCESSOR, amount(count, "partitions").text,
+		    "some keys cannot fail over, all their replicas have replica-priority 0");
+}
+
 static void add_lag(const struct mesh_peer_status *peer, struct health *h)
 {
 	char detail[sizeof(struct amount) + sizeof(peer->lag_cause) + 2];
@@ -482,8 +524,10 @@ static void check_cluster(const struct supervisor *sup, struct health *h)
 		    "bulkheadctl cluster status");
 	/* Without a current status, gossip is reported as a process that is not up. */
 	is_current = cluster_status_read(sup, &view);
-	if (is_current)
+	if (is_current) {
 		check_mesh(&view.status.mesh, h);
+		check_priorities(sup, h);
+	}
 	if (is_current && sup->settings.primary_port != 0)
 		check_primary_port(&view.status.mesh, h);
 	check_history(&view.status, h);

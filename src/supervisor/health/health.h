@@ -37,6 +37,10 @@ struct health {
 void health_evaluate(struct supervisor *sup, struct health *ret);
 void health_fini(struct health *health);
 
+/* Counts the partitions that replica-priority 0 leaves without a successor for their primary. With
+ * `is_own_only`, only those that this node leads. */
+unsigned health_count_barred(const struct supervisor *sup, bool is_own_only);
+
 const char *health_kind_name(enum health_kind kind);
 const char *health_severity_name(enum health_kind kind); /* "error" or "warning" */
 
