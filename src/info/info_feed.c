@@ -55,10 +55,13 @@ void info_stream(const struct info *i)
 	info_number(i, "repl_backlog_histlen", history);
 }
 
-uint64_t info_feed_bytes(const struct info *i)
+struct feed_memory info_feed_memory(const struct node_view *view)
 {
 	struct feed_node node;
-	return look_at_feed(i->node, &node).id != 0 ? feed_held_bytes(&node, NULL) : 0;
+	const uint64_t held = look_at_feed(view, &node).id != 0 ? feed_held_bytes(&node, NULL) : 0;
+	const uint64_t size = view->settings->repl_backlog_size;
+	const uint64_t backlog = held < size ? held : size;
+	return (struct feed_memory){ backlog, held - backlog };
 }
 
 void info_feed(const struct info *i)

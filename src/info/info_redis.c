@@ -152,6 +152,8 @@ static void info_scripts(const struct info *i)
 void info_memory(const struct info *i)
 {
 	const struct totals *t = i->t;
+	const struct feed_memory feed = info_feed_memory(i->node);
+	const uint64_t backlog_bytes = t->backlog_resident_bytes + feed.backlog_bytes;
 	char policy[SETTINGS_VALUE_MAX];
 	settings_get(i->node->settings, SETTING_ID_maxmemory_policy, policy);
 	size_line(i, "used_memory", t->used_memory);
@@ -182,9 +184,9 @@ void info_memory(const struct info *i)
 		  (long long)t->resident_bytes - (long long)t->used_memory);
 	info_number(i, "mem_not_counted_for_evict", t->used_memory - t->shard.used_memory_dataset);
 	info_number(i, "mem_unread_replies", t->shard.reply_bytes);
-	info_number(i, "mem_replication_backlog", t->backlog_resident_bytes);
-	info_number(i, "mem_total_replication_buffers", t->backlog_resident_bytes);
-	info_number(i, "mem_clients_slaves", info_feed_bytes(i));
+	info_number(i, "mem_replication_backlog", backlog_bytes);
+	info_number(i, "mem_total_replication_buffers", backlog_bytes + feed.replica_bytes);
+	info_number(i, "mem_clients_slaves", feed.replica_bytes);
 	info_number(i, "mem_clients_normal", t->proxy.client_memory_bytes);
 	info_number(i, "mem_cluster_links", 0);
 	info_number(i, "mem_aof_buffer", 0);

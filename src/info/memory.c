@@ -5,6 +5,7 @@
 #include "bulkhead/info/totals.h"
 #include "bulkhead/resp/writer.h"
 #include "queries.h"
+#include "sections.h"
 
 #define MIB (1024.0 * 1024.0)
 
@@ -38,6 +39,7 @@ static void put_double(struct map *m, const char *name, double v)
 const char *query_memory_stats(const struct query *q)
 {
 	struct totals t;
+	const struct feed_memory feed = info_feed_memory(q->node);
 	uint64_t keys = 0;
 	struct map m = { .out = q->out, .resp = q->resp };
 	size_t at = m.out->len;
@@ -46,8 +48,8 @@ const char *query_memory_stats(const struct query *q)
 		keys += t.keys[db];
 	put_int(&m, "peak.allocated", t.used_memory_peak);
 	put_int(&m, "total.allocated", t.used_memory);
-	put_int(&m, "replication.backlog", t.backlog_resident_bytes);
-	put_int(&m, "clients.slaves", 0);
+	put_int(&m, "replication.backlog", t.backlog_resident_bytes + feed.backlog_bytes);
+	put_int(&m, "clients.slaves", feed.replica_bytes);
 	put_int(&m, "clients.normal", t.proxy.client_memory_bytes);
 	put_int(&m, "cluster.links", 0);
 	put_int(&m, "aof.buffer", 0);

@@ -28,7 +28,12 @@ void info_defrag_stats(const struct info *i);
 void info_redis_replicas(const struct info *i);
 void info_stream(const struct info *i);
 void info_feed(const struct info *i);
-uint64_t info_feed_bytes(const struct info *i);
+
+/* As in Redis, only what exceeds repl-backlog-size is charged to the replicas. */
+struct feed_memory {
+	uint64_t backlog_bytes, replica_bytes;
+};
+struct feed_memory info_feed_memory(const struct node_view *view);
 
 /* The section replication of a cluster member. */
 void info_member_replication(const struct info *i);

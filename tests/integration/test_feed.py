@@ -504,6 +504,24 @@ def test_a_stalled_replica_is_dropped_and_delays_no_write(start, replica_of, set
     await_event("health is well", lambda: not problems(node), every=0.02)
 
 
+def test_the_memory_for_a_stalled_replica_is_reported(start, replica_of):
+    node = start("one_shard")
+    wire, replica = node.wire(), replica_of(node)
+    await_caught_up(node, replica)
+
+    def output_mib():
+        return int(wire("CLIENT", "LIST", "TYPE", "replica").split(b"omem=")[1].split()[0]) // MIB
+
+    replica.process.send_signal(signal.SIGSTOP)
+    for i in range(5):
+        wire("SET", "k", bytes([i]) * MIB)
+    await_event("CLIENT LIST shows it", lambda: output_mib() == 5)
+    memory = dict(line.split(":") for line in wire("INFO", "memory").decode().splitlines() if line.startswith("mem_"))
+    assert [int(memory[f"mem_{name}"]) // MIB for name in ("replication_backlog", "clients_slaves", "total_replication_buffers")] == [1, 4, 5]
+    replica.process.send_signal(signal.SIGCONT)
+    await_event("it has caught up", lambda: output_mib() == 0)
+
+
 def test_kills_under_load_need_no_full_sync(start, replica_of):
     node, rng = start("four_shards"), harness.seeded()
     node.expect_errors("signal 9", "SIGKILL")

@@ -6,6 +6,7 @@
 #include "feed/cuts.h"
 #include "feed/link.h"
 #include "reply/reply.h"
+#include "report/client_registry.h"
 #include "routing/feed_node.h"
 #include "session/session.h"
 
@@ -16,8 +17,17 @@ enum { KEEPALIVE_MS = 1000, WAIT_CUT_MS = 100 };
 static struct ev_timer timer;
 static bool is_poll_due;
 
+static size_t held_bytes(const struct client *c)
+{
+	const struct link *l = link_of(c);
+	return l != NULL && l->entry->state != FEED_WAITING
+		       ? feed_held_bytes(feed_node(), l->acked.position)
+		       : 0;
+}
+
 void replicas_add(struct client *c, const struct psync *request)
 {
+	client_registry_set_feed_counter(held_bytes);
 	if (link_open(c, request) == NULL)
 		client_errorf(c, "NOMASTERLINK a proxy serves at most %d replicas",
 			      FEED_REPLICAS_MAX);

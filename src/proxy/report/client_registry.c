@@ -78,11 +78,19 @@ static struct received received(const struct client *c)
 	return r;
 }
 
+static size_t (*count_feed)(const struct client *c);
+
+void client_registry_set_feed_counter(size_t (*count)(const struct client *c))
+{
+	count_feed = count;
+}
+
 void client_describe(const struct client *c, struct buf *out)
 {
 	char letters[16];
 	uint64_t now = proxy.mono_ms;
 	struct received r = received(c);
+	const size_t feed_bytes = count_feed ? count_feed(c) : 0;
 	buf_printf(out, "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u",
 		   (unsigned long long)c->public_id, c->peer, c->local, c->fd, c->name,
 		   (unsigned long long)(now - c->created_ms) / 1000,
@@ -96,7 +104,8 @@ void client_describe(const struct client *c, struct buf *out)
 	buf_printf(out,
 		   " multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=%u omem=%zu tot-mem=%zu events=%s",
 		   transaction_bytes(c), c->out.tail.cap, c->out.tail.len, output_bytes(&c->out),
-		   c->pending_count, c->pending_bytes, client_memory(c), event_letters(c));
+		   c->pending_count, c->pending_bytes + feed_bytes, client_memory(c) + feed_bytes,
+		   event_letters(c));
 	buf_printf(out, " cmd=%s user=%.*s redir=%lld resp=%d lib-name=%s lib-ver=%s\n",
 		   c->last_command ? c->last_command->name : "NULL", (int)c->user->name.len,
 		   (const char *)c->user->name.ptr, (long long)tracking_redirect(c), c->resp,
