@@ -105,6 +105,16 @@ static bool is_outage(const char *p, size_t n)
 	return false;
 }
 
+/* In a transaction, only the error names the command. */
+static bool is_about_swapdb(const struct client_request *r, const char *error, size_t n)
+{
+	const size_t len = strlen("SWAPDB ");
+
+	return begins_with(error, n, "ERR SWAPDB ") ||
+	       (r->about == ABOUT_COMMAND && r->name_len >= len &&
+		strncasecmp(r->name, "SWAPDB ", len) == 0);
+}
+
 /* The n bytes of an error, without its '-' and its end. */
 static void take_error(struct client *c, const struct client_request *r, const char *error,
 		       size_t n)
@@ -113,6 +123,11 @@ static void take_error(struct client *c, const struct client_request *r, const c
 
 	if (is_final(error, n) || (c->needs_all_slots && begins_with(error, n, "MOVED "))) {
 		fail(c, "the server rejects further data", error, n);
+		return;
+	}
+	if (is_about_swapdb(r, error, n)) {
+		fail(c, "the source has swapped two databases, so the imported data is wrong",
+		     error, n);
 		return;
 	}
 	if (r->about == ABOUT_NOTHING || r->about == ABOUT_ATTEMPT)

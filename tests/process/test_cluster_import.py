@@ -12,7 +12,7 @@ import redis
 from certificates import Authority
 from cluster import contents
 from harness import BIN, await_event, free_port, long_or_short, resp
-from modes import await_settled, read
+from modes import await_settled, call, read
 from test_cluster_commands import await_primary, await_version_4
 
 EMPTY_RDB = b"REDIS0009\xff" + bytes(8)
@@ -25,6 +25,7 @@ class Source:
     def __init__(self):
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.stream, self.acked, self.full_syncs = b"", -1, 0
+        self.link = None
         self.changed = threading.Condition()
         threading.Thread(target=self._accept, daemon=True).start()
 
@@ -39,6 +40,7 @@ class Source:
                 name, *rest = [(lines.readline(), lines.readline().strip())[1] for _ in range(int(head[1:]))]
                 info = b"#\r\nmaster_repl_offset:%d\r\n" % len(self.stream)
                 if name == b"PSYNC":
+                    self.link = connection
                     self.acked, self.full_syncs = -1, self.full_syncs + 1
                     connection.sendall(b"+FULLRESYNC %s 0\r\n$%d\r\n%s" % (40 * b"a", len(EMPTY_RDB), EMPTY_RDB))
                     threading.Thread(target=self._feed, args=(connection,), daemon=True).start()
@@ -70,8 +72,8 @@ class Source:
 def start_import():
     source = Source()
 
-    def start(node):
-        source.importer = subprocess.Popen([BIN / "bulkheadctl", "--dir", node.directory, "import", "--from",
+    def start(node, *options):
+        source.importer = subprocess.Popen([BIN / "bulkheadctl", "--dir", node.directory, "import", *options, "--from",
                                             f"redis://127.0.0.1:{source.listener.getsockname()[1]}"], stderr=subprocess.PIPE, text=True)
         stack.callback(lambda: (source.importer.kill(), print(source.importer.communicate()[1])))
         return source
@@ -182,6 +184,30 @@ def test_the_writes_of_others_are_not_flushed(make_mesh, start_import, tmp_path,
     await_event("the import reacts", lambda: source.importer.poll() is not None or source.full_syncs > 1, every=0.05)
     assert source.importer.poll() == 69 and "other clients have written" in source.importer.stderr.read()
     assert client.mget("k", "imported") == ["v", "1"]
+
+
+@pytest.mark.parametrize("options", [{}, {"replication_factor": 2}], ids=str)
+def test_a_resync_by_the_source_spares_the_writes_of_others(make_mesh, start_import, options):
+    mesh = make_mesh([1, 1], writers="primary", **options, **PATIENT)
+    await_version_4(mesh)
+    await_settled(mesh)
+    source = start_import(mesh[0])
+    source.write("INCR imported")
+    source.await_applied()
+    source.link.shutdown(socket.SHUT_RDWR)
+    source.await_applied(full_syncs=2)
+    call(mesh, "SET", "k", "v")
+    source.link.shutdown(socket.SHUT_RDWR)
+    assert source.importer.wait(60) == 69 and "other clients have written" in source.importer.stderr.read()
+    await_event("both keys are there", lambda: read(mesh, ["k", "imported"]) == {"k": "v", "imported": "1"})
+
+
+@pytest.mark.parametrize("options, commands", [([], ["SWAPDB 0 1"]), ([], ["MULTI", "SWAPDB 0 1", "EXEC"]), (["--db", "0"], ["SWAPDB 0 1"])])
+def test_a_refused_swapdb_ends_the_import(make_mesh, start_import, options, commands):
+    source = start_import(make_mesh([1])[0], *options)
+    source.write(*commands, "REPLCONF GETACK *")
+    assert source.importer.wait(60) == 69 and "swapped two databases" in source.importer.stderr.read()
+    assert source.acked < len(source.stream)
 
 
 def test_a_write_during_the_second_flush_is_reported(make_mesh, start_import):

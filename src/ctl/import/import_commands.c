@@ -167,7 +167,12 @@ static void pass_on(struct import *im, const struct import_request *c, uint64_t 
 	if (import_is_arg(c, 0, "SWAPDB"))
 		(void)read_db(c, 1, &first);
 	if (im->only_db != IMPORT_DB_ALL && crosses_dbs(c, &other) && other != first) {
-		if (other == (uint64_t)im->only_db || first == (uint64_t)im->only_db)
+		if (other != (uint64_t)im->only_db && first != (uint64_t)im->only_db)
+			return;
+		if (import_is_arg(c, 0, "SWAPDB"))
+			client_fail(im->server,
+				    "the source has swapped two databases, but --db selects one");
+		else
 			lose_command(im, c, position,
 				     "it involves two databases, but --db selects one");
 		return;

@@ -255,7 +255,7 @@ static void tick(struct source *s)
 
 	if (s->is_wanted || now - s->acked_ms >= ACK_MS) {
 		(void)client_call(s->im->server, "PING"); /* its idle clients are disconnected */
-		if (s->phase == PHASE_STREAM)
+		if (s->phase == PHASE_STREAM && !s->im->server->failure[0])
 			acknowledge(s);
 		if (s->phase == PHASE_SPOOLED) /* the source drops a silent replica */
 			say(s, 3, (const char *const[]){ "REPLCONF", "ACK", "0" });
