@@ -160,3 +160,12 @@ def test_keys_are_renewed(make_cluster, store, issuer):
     store.token = "second"
     await_archived(node)
     assert state(node)["failures"] == 0
+
+
+@pytest.mark.parametrize("line, region", [("", "eu-central-1"), ("archive-region = auto\n", "auto")])
+def test_config_get_shows_the_region_in_use(make_cluster, line, region):
+    node = make_cluster(1, config="[server]\n" + line, environment={"AWS_REGION": "eu-central-1", "AWS_DEFAULT_REGION": "eu-west-1"})
+    node.client().config_rewrite()
+    node.ctl("reload")
+    assert node.client().config_get("archive-region") == {"archive-region": region}
+    assert "eu-central-1" not in (node.directory / "bulkhead.conf").read_text()

@@ -198,6 +198,25 @@ static bool apply_sentinel_file(const struct options *options, struct settings *
 	return settings_apply_sentinel_file(s, dirname(path), errors);
 }
 
+/* For CONFIG GET. The archiver reads and validates these variables itself. */
+static void take_aws_region(const struct options *options, struct settings *s)
+{
+	static const char *const prefixes[] = { "AWS_DEFAULT_REGION=",
+						"AWS_REGION=" }; /* the last wins */
+
+	for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
+		const size_t len = strlen(prefixes[i]);
+
+		for (char *const *v = options->environment; *v; v++) {
+			if (strncmp(*v, prefixes[i], len) != 0 || (*v)[len] == '\0')
+				continue;
+			memset(s->archive_region, 0, sizeof(s->archive_region));
+			snprintf(s->archive_region, sizeof(s->archive_region), "%s", *v + len);
+			s->is_from_environment[SETTING_ID_archive_region] = true;
+		}
+	}
+}
+
 bool options_read(const struct options *options, struct settings *s, struct buf *lines,
 		  struct buf *errors)
 {
@@ -213,7 +232,10 @@ bool options_read(const struct options *options, struct settings *s, struct buf 
 			s->is_given[SETTING_ID_bind] = true;
 	memcpy(sentinel_config, s->sentinel_config, sizeof(sentinel_config));
 	is_good &= settings_apply_environment(s, options->environment, options->start_dir, errors);
-	return apply_command_line(options, s, lines, errors) && is_good &&
+	is_good &= apply_command_line(options, s, lines, errors);
+	if (!s->is_given[SETTING_ID_archive_region])
+		take_aws_region(options, s);
+	return is_good &&
 	       apply_sentinel_file(options, s, strcmp(sentinel_config, s->sentinel_config) == 0,
 				   errors);
 }
