@@ -123,11 +123,13 @@ def test_order_of_the_sources(check, issuer, tmp_path):
     assert len(issuer.requests) == 1
 
 
-def test_region(check, store):
+def test_region(check, store, tmp_path):
+    (tmp_path / "own.conf").write_text("[server]\narchive-region = ap-south-1\n")
     both = {"AWS_REGION": "eu-central-1", "AWS_DEFAULT_REGION": "eu-west-1"}
     for variables, options, region in (({}, (), "us-east-1"), (both, (), "eu-central-1"),
                                        ({**both, "AWS_REGION": ""}, (), "eu-west-1"),
                                        (both, ("--archive-region", "us-east-1"), "us-east-1"),
+                                       (both, ("--config", str(tmp_path / "own.conf")), "ap-south-1"),
                                        ({**both, "BULKHEAD_ARCHIVE_REGION": "auto"}, (), "auto")):
         check({**STRICT_KEYS, **variables}, *options)
         assert store.region == region

@@ -295,8 +295,11 @@ bool settings_parse_file(struct settings *s, const char *path, struct buf *users
 		is_good = parse_text(&p, settings_parse_redis, text.data, text.len);
 	else
 		is_good = parse_text(&p, parse_ini, text.data, text.len);
-	if (is_good)
+	if (is_good) {
 		settings_sentinel_note_given(&p);
+		/* Otherwise the archiver would take the region from its environment. */
+		s->is_given[SETTING_ID_archive_region] |= p.line_of[SETTING_ID_archive_region] != 0;
+	}
 	settings_wipe_buf(&text);
 	return is_good;
 }
