@@ -1,6 +1,8 @@
 """A search sees every acknowledged write, no expired key and no part of a transaction (ADR 130)."""
 import contextlib
+import itertools
 import json
+import re
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -98,12 +100,12 @@ WRITES = ["HSET A n N", "HSET A n N u N", "HSET A u N", "HSET A n bad", "HINCRBY
           "JSON.NUMINCRBY A $.n 1", 'JSON.MERGE A $ {"n":N}', "JSON.CLEAR A", "EVAL redis.call('HSET',ARGV[1],'n',ARGV[2]) 0 A N"]
 
 
-def random_writes(rng):
-    def fill_in(word):
-        return rng.choice(KEYS) if word in ("A", "B") else word.replace("N", str(rng.randrange(10)))
+def fill_in(line, a, b, number):
+    return re.sub(r"\b[ABN]\b", lambda name: {"A": a, "B": b, "N": str(number)}[name[0]], line)
 
-    commands = [rng.choice(WRITES).split() for _ in range(rng.randint(1, 4))]
-    return [" ".join([words[0], *map(fill_in, words[1:])]) for words in commands]
+
+def random_writes(rng):
+    return [fill_in(rng.choice(WRITES), *rng.choices(KEYS, k=2), rng.randrange(10)) for _ in range(rng.randint(1, 4))]
 
 
 def assert_agrees_with_keys(call):
@@ -121,7 +123,12 @@ def test_every_kind_of_write_is_seen_at_once(start, shards):
     node, call = start(shards)
     rng, binary, other_db = seeded(), Client(node, decode_responses=False), Client(node, db=1)
     call.many([HASHES, DOCUMENTS, "SADD set 1"])
-    for step in range(long_or_short(20000, 300)):
+    for write, creation in itertools.product(WRITES, ["HSET A n 1", "HSET A u 1", 'JSON.SET A $ {"n":1}']):
+        for lines in ["DEL A B", creation], [write]:
+            call.many(fill_in(line, "d:{a}1", "d:{a}2" if shards == 1 else "d:0", 7) for line in lines)
+            assert_agrees_with_keys(call)
+        other_db("FLUSHDB")
+    for step in range(long_or_short(20000, 130)):
         call.many(random_writes(rng), transaction=rng.random() < 0.3)
         if step % 5 == 0 and (payload := binary("DUMP", rng.choice(KEYS))):
             binary("RESTORE", rng.choice(KEYS), 0, payload, "REPLACE")
@@ -325,7 +332,7 @@ def test_an_archive_restores_definitions(request, start, make_cluster, tmp_path)
     await_archived(node)
     restored = Archive(request, make_cluster, tmp_path).start_from(place, shards=2)
     assert Client(restored).find("a") == {"d:1": {"n": "1"}} and Client(restored)("FT._LIST") == ["h"]
-    restored.before = restored.census()  # the search process was still starting at the first
+    assert restored.stop() == 0  # no leak check: its first census ran while the search process was starting
 
 
 def await_index(node, name, exists=True):

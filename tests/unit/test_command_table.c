@@ -151,8 +151,8 @@ static void check_keys(const struct command *cmd)
 	bool has_keys = cmd->first_key != 0 || cmd->find_keys != NULL;
 	ck_assert_int_eq(cmd->first_key != 0, cmd->key_step != 0);
 	ck_assert_int_eq(has_keys, cmd->key_flags != 0);
-	/* Rows that proxies send themselves may name their shard; scripts are the same on all. */
-	if (!(cmd->flags & CMD_INTERNAL) && !(cmd->acl & ACL_SCRIPTING) &&
+	/* Internal rows may name their shard; scripts and indexes are the same on all. */
+	if (!(cmd->flags & CMD_INTERNAL) && !(cmd->acl & (ACL_SCRIPTING | ACL_SEARCH)) &&
 	    (cmd->where == RUN_ONE || cmd->where == RUN_SPLIT || cmd->where == RUN_HOME))
 		ck_assert_msg(has_keys, "%s runs where its keys are", cmd->name);
 	if (cmd->where == RUN_ALL || cmd->where == RUN_SCAN || cmd->where == RUN_CONTAINER)
@@ -337,7 +337,7 @@ START_TEST(test_keys_of_hostile_lines)
 			ck_assert_uint_ne(refs[k].flags, 0);
 		}
 		if (command_arity_ok(cmd, argc) && cmd->where == RUN_ONE &&
-		    !(cmd->flags & CMD_INTERNAL) && !(cmd->acl & ACL_SCRIPTING))
+		    !(cmd->flags & CMD_INTERNAL) && !(cmd->acl & (ACL_SCRIPTING | ACL_SEARCH)))
 			ck_assert_int_eq(n, 1);
 	}
 }

@@ -70,7 +70,7 @@ struct changes_reader {
 
 static inline uint64_t all_shards(const struct changes_reader *r)
 {
-	return UINT64_MAX >> (64 - r->shards);
+	return r->shards < 64 ? (1ull << r->shards) - 1 : UINT64_MAX;
 }
 
 /* ---- cuts.c ---- */

@@ -12,8 +12,8 @@ enum {
 	/* Work is counted in bytes. A FETCH takes a fraction of a millisecond. */
 	FETCH_WORK = 128 << 10,
 	CUT_WORK = 4 << 20,
-	/* For a while, each incomplete cut shrinks the window. It also doubles the work of the next,
-	 * for writers that cannot be throttled, such as peers. */
+	/* For a while, each incomplete cut shrinks the window. It also doubles the work of the
+	 * next, for writers that cannot be throttled, such as peers. */
 	FAILED_CUTS_MAX = 4,
 	FAILED_CUT_MS = 5000,
 	WINDOW_SHIFT = 3,

@@ -58,8 +58,8 @@ static const char *why_unavailable(const struct exec *x)
 		return "ERR search is not available with a replication-factor, because no node has "
 		       "all keys";
 	if (recorder != NULL && !recorder->allows_later_types(x->sh))
-		return "ERR search needs peer protocol version 4: upgrade every member of the cluster, "
-		       "or forget those that are gone";
+		return "ERR search needs peer protocol version 4: upgrade every member of the "
+		       "cluster, or forget those that are gone";
 	return NULL;
 #else
 	(void)x;
