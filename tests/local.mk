@@ -531,6 +531,7 @@ EXTRA_DIST += \
 	tests/integration/test_search_migration.py \
 	tests/integration/test_search_probes.py \
 	tests/integration/test_search_replies.py \
+	tests/integration/test_search_text.py \
 	tests/integration/test_several_shards.py \
 	tests/integration/test_shadow.py \
 	tests/integration/test_startup_load.py \

@@ -100,10 +100,10 @@ static bool set_attribute(struct query_parser *p, struct query_node *node, struc
 		return read_boolean(value, &proximity->is_ordered);
 	if (is_vector && word_is(name, "yield_distance_as")) {
 		if (node->vector.alias.len > 0)
-			parser_fail(
-				p,
-				"Distance field was specified twice for vector query: %.*s and %.*s",
-				WORD_PRINT(node->vector.alias), WORD_PRINT(value));
+			parser_fail(p,
+				    "Distance field was specified twice for vector query: "
+				    "%.*s and %.*s",
+				    WORD_PRINT(node->vector.alias), WORD_PRINT(value));
 		node->vector.alias = parser_keep(p, value);
 		return value.len > 0;
 	}
