@@ -219,6 +219,8 @@ struct iterator *iterator_create_intersection(const struct iterator_group *group
 		return it;
 	struct group *g = create_group(&intersection_ops, group);
 	g->matching_count = group->count;
+	/* contains() reads no positions, which optional words have too. */
+	g->base.has_random_access &= group->slop < 0 && !group->is_in_order;
 	for (uint32_t i = 0; i < group->count; i++)
 		heap_push(g, group->children[i]->estimate, i);
 	g->base.estimate = child_at(g, 0)->estimate;
