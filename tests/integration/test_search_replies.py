@@ -150,3 +150,14 @@ def test_the_settings_limit_patterns(run):
         assert run("CONFIG SET search-min-prefix", least, "search-max-prefix-expansions", most) == "OK"
         await_event(reply, lambda start=reply: all(text(run(f"FT.SEARCH i {query} NOCONTENT")).startswith(start)
                                                    for query in ("x*", "@c:{x*}")))
+
+
+@pytest.mark.parametrize("kind, write, path", [("HASH", "HSET k a x b 2", ""), ("JSON", """JSON.SET k $ '{"a":"x","b":2}'""", "$.")], ids=["hash", "json"])
+def test_a_field_that_was_added_without_a_scan_is_still_returned(run, kind, write, path):
+    create(run, f"ON {kind} SCHEMA {path}a AS a TAG")
+    run(write)
+    assert run(f"FT.ALTER i SKIPINITIALSCAN SCHEMA ADD {path}b AS b NUMERIC") == "OK"
+    assert text(run("FT.SEARCH i '@b:[2 2]'")) == "[0]"
+    assert text(run("FT.SEARCH i * RETURN 2 a b")) == "[1 k [a x b 2]]"
+    assert text(run("FT.SEARCH i * SORTBY b")).startswith("[1 k [b 2 ")
+    assert text(run("FT.AGGREGATE i * LOAD 1 @b")) == "[1 [b 2]]"

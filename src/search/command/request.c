@@ -124,7 +124,9 @@ struct request_source request_select(struct search_request *r, struct arg name)
 	struct request_source source = { .path = name, .field = schema_find(s, name) };
 	if (source.field)
 		source.path = source.field->path;
-	source.is_in_content = !source.field || source.field->type == SCHEMA_VECTOR;
+	/* After FT.ALTER with SKIPINITIALSCAN, the records of older keys lack the new fields. */
+	source.is_in_content = !source.field || source.field->type == SCHEMA_VECTOR ||
+			       (s->options & SCHEMA_SKIPINITIALSCAN);
 	/* As in Redis, a name that is no valid path selects nothing. */
 	struct search_error ignored;
 	if (source.is_in_content && (!s->is_json || schema_check_path(source.path, &ignored)))
