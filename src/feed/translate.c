@@ -127,6 +127,9 @@ static void flush(struct feed *f, const struct effect *e)
 			   feed_optional(f, e->db == EFFECT_ALL_DBS ? FEED_FLUSHALL : FEED_FLUSHDB),
 			   1);
 		feed_text(f, "ASYNC");
+		/* Redis drops its search indexes whichever database is flushed. */
+		if (e->db != EFFECT_ALL_DBS && e->db != 0)
+			feed_write_catalog(f);
 	}
 	feed_close_segment(f, false, 0);
 }

@@ -115,6 +115,17 @@ def test_a_dump_is_loaded_at_startup(start):
     assert definitions(node.wire()) == before and finds_product(node.wire())
 
 
+def test_an_unsupported_index_in_the_dump_stops_the_start(start):
+    node = start("one_shard", appendonly="no")
+    assert node.stop() == 0
+    dump, data = node.directory / "dump.rdb", rdb_file(module_data(26, [index(26, "shapes", [field("s", "GEOSHAPE", 1)])]), PRODUCT)
+    dump.write_bytes(data)
+    node.allowed_errors += ["dump.rdb", "GEOSHAPE"]
+    node.launch()
+    assert node.process.wait(60) == 78 and "search index shapes: Unsupported" in node.log()
+    assert dump.read_bytes() == data
+
+
 @contextlib.contextmanager
 def fake_master(data, commands):
     """Answers PSYNC with the file and the commands. Yields its port."""
@@ -189,6 +200,9 @@ def test_the_feed_has_old_and_new_definitions(start, appendonly):
     assert alias == [b"FT.ALIASUPDATE", b"alias", b"i"]
     wire("FT.ALTER", "i", "SCHEMA", "ADD", "b", "GEO")
     assert next_commands() == [[b"FT._DROPINDEXIFX", b"i", b"_FORCEKEEPDOCS"], create + b"b AS b GEO".split(), alias]
+    wire("SELECT", 1)
+    wire("FLUSHDB")
+    assert next_commands() == [[b"FLUSHDB", b"ASYNC"], create + b"b AS b GEO".split(), alias]
     replica.close()
 
 
