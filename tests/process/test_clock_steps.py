@@ -45,6 +45,17 @@ def check_absolute_times(client, name):
     assert not client.exists(name + ":copy")
 
 
+def test_a_search_finds_the_keys_that_outlived_a_wrong_clock(make_cluster, tmp_path):
+    clock = Clock(tmp_path / "shift", 0)
+    run = make_cluster(environment=clock.environment, enable_debug_command="yes").client().execute_command
+    for line in ["DEBUG SET-ACTIVE-EXPIRE 0", "FT.CREATE i SCHEMA t TAG", "HSET key t x", f"EXPIRE key {2 * SLACK}",
+                 "HSET field t x other y", f"HEXPIRE field {2 * SLACK} FIELDS 1 t"]:
+        run(*line.split())
+    for shift, hits in (0, 2), (HOUR, 0), (0, 2):
+        clock.set(shift)
+        assert run("FT.SEARCH", "i", "@t:{x}", "LIMIT", 0, 0) == [hits]
+
+
 @pytest.mark.parametrize("error", [HOUR, -HOUR])
 def test_absolute_times_follow_a_correction(make_cluster, tmp_path, error):
     clock = Clock(tmp_path / "shift", error)

@@ -232,6 +232,14 @@ bool indexes_take_task(struct task *ret)
 	return false;
 }
 
+void index_restore_expired(struct index *ix)
+{
+	changes_rescan(searchd.changes, ix);
+	searchd.changes_due_ms = 0;
+	ix->state.is_complete = false;
+	ix->state.expired_ms = ix->wanted_expiry_ms = 0;
+}
+
 void index_fail(struct index *ix)
 {
 	ix->is_failed = true;

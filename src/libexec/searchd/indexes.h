@@ -18,6 +18,8 @@ void indexes_request_boundary(void);
  */
 bool indexes_take_task(struct task *ret);
 
+/* Scans for the keys that it has expired before the clock was set back. It has no writer now. */
+void index_restore_expired(struct index *ix);
 /* Frees an index that does not fit, and makes its searches fail. */
 void index_fail(struct index *ix);
 /* Builds it anew. Returns false if it has not been freed yet. */

@@ -25,6 +25,8 @@
 enum {
 	/* FT.INFO waits so long for a scan, because programs count on a small one being done. */
 	INFO_PATIENCE_MS = 1000,
+	/* After a smaller step back of the clock, the keys expire again before a scan would end. */
+	CLOCK_SETBACK_MS = 2000,
 	GRANT_BYTES_MIN = 256 << 10,
 	GRANT_SHARE = 8, /* of what is left for small grants */
 };
@@ -209,11 +211,18 @@ static bool is_readable(struct job *job, struct index *ix)
 		ix->wants_boundary = true;
 		return false;
 	}
+	if (state->expired_ms > job->wanted.now_ms &&
+	    state->expired_ms > clock_real_ms() + CLOCK_SETBACK_MS) {
+		index_restore_expired(ix);
+		return false;
+	}
 	/* The content must be of the index's time, unless the clock has been set back. */
 	if (state->expired_ms > job->wanted.now_ms && state->expired_ms <= clock_real_ms())
 		job->wanted.now_ms = state->expired_ms;
 	if (state->deadline_ms > job->wanted.now_ms)
 		return true;
+	const uint64_t now_ms = clock_real_ms();
+	job->wanted.now_ms = MIN(job->wanted.now_ms, now_ms);
 	ix->wanted_expiry_ms = MAX(ix->wanted_expiry_ms, job->wanted.now_ms);
 	return false;
 }
