@@ -16,6 +16,7 @@ src_search_libsearch_a_SOURCES = \
 	src/search/command/search.h \
 	src/search/command/search_reply.c \
 	src/search/command/tagvals.c \
+	src/search/command/values.c \
 	src/search/eval/all.c \
 	src/search/eval/budget.c \
 	src/search/eval/budget.h \
