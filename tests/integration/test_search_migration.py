@@ -202,6 +202,8 @@ def test_the_feed_has_old_and_new_definitions(start, appendonly):
     assert next_commands() == [[b"FT._DROPINDEXIFX", b"i", b"_FORCEKEEPDOCS"], create + b"b AS b GEO".split(), alias]
     wire("SELECT", 1)
     wire("FLUSHDB")
+    while replica.command()[0] != b"DEL":  # the end of the check that the replica has this database
+        pass
     assert next_commands() == [[b"FLUSHDB", b"ASYNC"], create + b"b AS b GEO".split(), alias]
     replica.close()
 

@@ -151,9 +151,9 @@ START_TEST(test_broad_clauses_are_not_listed)
 
 	/* One word cannot precede itself, so the nearest document does not pass. */
 	knn = word_of("(~k0000000 ~k0000000)=>[KNN 1 @v $p]");
-	ck_assert_str_eq(
-		host_finish(host_match(large, knn, "NOCONTENT INORDER PARAMS 2 p aa"), &reply),
-		"*2\r\n:1\r\n$8\r\nk0000100\r\n");
+	ck_assert_str_eq(host_finish(host_match(large, knn, "NOCONTENT INORDER PARAMS 2 p aa"),
+				     &reply),
+			 "*2\r\n:1\r\n$8\r\nk0000100\r\n");
 	search_index_destroy(small);
 	search_index_destroy(large);
 }
