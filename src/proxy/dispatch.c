@@ -165,8 +165,8 @@ static bool refused(struct client *c, const struct command *cmd, bool unknown_su
 	if (proxy.quarantine_count && cmd->where != RUN_PROXY && is_quarantined(cmd, argc, argv)) {
 		client_error(
 			c,
-			"QUARANTINED this command crashed a shard twice and is refused for a while "
-			"(bulkheadctl quarantine list)");
+			"QUARANTINED this command has crashed a shard, here or on a peer, and is "
+			"refused for a while (bulkheadctl quarantine list)");
 		return true;
 	}
 	return false;

@@ -9,6 +9,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/channels.h \
 	include/bulkhead/store/defrag.h \
 	include/bulkhead/store/dict.h \
+	include/bulkhead/store/digest.h \
 	include/bulkhead/store/dots.h \
 	include/bulkhead/store/effect.def \
 	include/bulkhead/store/effect.h \

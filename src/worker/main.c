@@ -32,6 +32,7 @@
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/digest.h"
 #include "attach.h"
 #include "causal_state.h"
 #include "checkpoint/saver.h"
@@ -182,6 +183,11 @@ static void run(struct worker *w)
 	}
 }
 
+static void beat(void *arg)
+{
+	crashpage_beat(((struct worker *)arg)->crash);
+}
+
 int main(int argc, char **argv, char **envp)
 {
 	static struct worker w;
@@ -206,6 +212,7 @@ int main(int argc, char **argv, char **envp)
 	script_host_start(&w);
 	receive_everything(&w);
 	w.started_us = clock_mono_ns() / 1000;
+	digest_set_progress(beat, &w);
 	ownership_start(&w);
 	start(&w);
 	run(&w);

@@ -14,9 +14,6 @@
 #include "request/messages.h"
 #include "wal/log.h"
 
-/* A crash this soon after a check may come from corruption that the check has missed. */
-enum { PROBATION_MS = 10 * 60 * 1000 };
-
 static void visit_replies(const struct shard *sh, void (*visit)(const void *block, void *arg),
 			  void *arg)
 {
@@ -39,8 +36,6 @@ static void show_progress(void *arg)
 static const char *find_fault(struct worker *w, bool *ret_rolled_back)
 {
 	const char *why = NULL;
-	if (w->page->verified_ms != 0 && clock_mono_ms() - w->page->verified_ms < PROBATION_MS)
-		return "it has crashed again within 10 minutes of the last check";
 	if (fence_recover(w, true))
 		tx_discard(&w->shard); /* commits, as the other shards did */
 	const enum tx_recovery recovery = tx_recover_unverified(&w->shard);

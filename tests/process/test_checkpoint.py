@@ -99,7 +99,7 @@ def test_data_that_changes_while_it_is_saved(make_cluster):
 def test_workers_killed_while_they_save(make_cluster, mode):
     rng = seeded()
     cluster = make_cluster(shards=2, proxies=2, enable_debug_command="yes", checkpoint_rate="1mb", **logged(mode))
-    cluster.expect_errors(r"workers died repeatedly while writing it")
+    cluster.expect_errors(r"checkpoint abandoned because")
     load = cluster.load(clients=20, probes=1, fill=5000, patience=60).await_running()
     for i in range(long_or_short(100, 6)):
         with contextlib.suppress(redis.ResponseError):  # one is under way

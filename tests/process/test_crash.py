@@ -59,6 +59,33 @@ def test_a_cache_keeps_its_keys_once(make_cluster):
     assert "'debug|segfault'" in node.ctl("crash", "show", "1")
     assert crash(node, sig=signal.SIGKILL) == "warm"
     assert (crash(node), client.dbsize()) == ("cold", 0)
+    assert node.log().count("will be verified") == 1 and "of the last check; its data is LOST" in node.log()
+
+
+def test_one_crash_during_a_checkpoint_is_logged_as_one(make_cluster):
+    node = make_cluster(shards=1, appendonly="yes", checkpoint_rate="1mb", **OPTIONS)
+    node.expect_errors(*CRASH, "checkpoint abandoned")
+    call(node, "DEBUG", "POPULATE", 2000, "key", 10000)
+    call(node, "BGSAVE")
+    await_event("it has begun", lambda: node.client().info("persistence")["rdb_current_bgsave_time_sec"] >= 0)
+    crash(node)
+    await_event("it is logged", lambda: "abandoned because the worker crashed" in node.log())
+
+
+def test_a_digest_keeps_the_heartbeat_going(make_cluster):
+    def beats():
+        with open(page, "rb") as file:
+            return int.from_bytes(os.pread(file.fileno(), 8, 24), "little")  # crashpage.heartbeat
+
+    node, count = make_cluster(shards=1, appendonly="no", **OPTIONS), 10000
+    page = next(fd for fd in Path(f"/proc/{node.process.pid}/fd").iterdir() if "crash-worker" in os.path.realpath(fd))
+    page.chmod(0o600)
+    call(node, "DEBUG", "POPULATE", count)
+    call(node, "SADD", "set", *range(count))
+    for words, items in ((["DIGEST"], 2 * count), (["DIGEST-VALUE", "set"], count)):
+        before = beats()
+        call(node, "DEBUG", *words)
+        assert beats() - before >= items
 
 
 def test_a_corrupt_arena_is_reloaded(make_cluster):
@@ -262,7 +289,8 @@ def test_peers_refuse_the_request_that_crashed_a_node(make_mesh):
     assert "WORKERLOST" in call(first, "DEBUG", "SEGFAULT", 0)
     for peer in (second, third):
         await_event("the peer's proxy knows", lambda: "quarantined_requests:1" in call(peer, "INFO", "everything"))
-        assert call(peer, "DEBUG", "SEGFAULT", 0).startswith("QUARANTINED") and is_quarantined(peer)
+        assert call(peer, "DEBUG", "SEGFAULT", 0).startswith("QUARANTINED this command has crashed a shard, here or on a peer")
+        assert is_quarantined(peer)
     # The report is repeated on new links: a restarted peer learns it again.
     assert third.stop() == 0
     first.ctl("restart", "gossip")

@@ -76,7 +76,7 @@ def test_a_thousand_kills_lose_nothing(make_cluster):
     rng, seed = seeded()
     kills = long_or_short(1000, 8)
     cluster = make_cluster(shards=4, proxies=2, appendonly="yes", enable_debug_command="yes")
-    cluster.expect_errors("checkpoint abandoned because workers died repeatedly")
+    cluster.expect_errors("checkpoint abandoned because")
     load = cluster.load(clients=50, probes=1, fill=long_or_short(200000, 2000), seed=seed).await_running()
     done = 0
     while done < kills:

@@ -88,7 +88,7 @@ def test_a_restart_finds_everything(make_cluster, mode):
 def test_killed_workers_lose_nothing(make_cluster, mode):
     rng = seeded()
     cluster = make_cluster(shards=2, proxies=2, **logged(mode))
-    cluster.expect_errors("workers died repeatedly while writing it")  # its log has become long, and kills have no pause
+    cluster.expect_errors("checkpoint abandoned because")  # its log has become long, and kills have no pause
     load = cluster.load(clients=20, probes=1, fill=5000, patience=60).await_running()
     for i in range(long_or_short(100, 6)):
         time.sleep(rng.random() * 0.1)  # the moment is what is random here

@@ -113,7 +113,7 @@ def test_workers_killed_meanwhile(make_cluster, mode):
     """At any moment; every answer stays true, and when the log counts it holds everything."""
     rng = seeded()
     cluster = make_cluster(shards=2, proxies=2, enable_debug_command="yes", appendfsync=mode)
-    cluster.expect_errors(r"workers died repeatedly while writing it", r"cannot create its WAL", r"cannot enable the WAL")
+    cluster.expect_errors(r"checkpoint abandoned because", r"cannot create its WAL", r"cannot enable the WAL")
     load = cluster.load(clients=20, probes=1, fill=5000, patience=60, mix="mset=3,set=3,get=3,incr=3").await_running()
     whole = 0
     for i in range(long_or_short(60, 6)):

@@ -2,7 +2,6 @@
 #include "keyspace/value-local.h"
 
 #include "bulkhead/base/buf.h"
-#include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace/keyspace-local.h"
@@ -90,35 +89,4 @@ uint64_t value_supply(const struct entry *e)
 {
 	const struct type_ops *ops = e != NULL ? value_types[entry_type(e)] : NULL;
 	return ops != NULL && ops->supply != NULL ? ops->supply(e) : 0;
-}
-
-/* ---- digests ---- */
-
-static void hash_parts(const void *a, uint64_t a_len, const void *b, uint64_t b_len,
-		       uint8_t out[HASH_SHA1_SIZE])
-{
-	struct {
-		uint64_t a_len, b_len;
-		uint8_t a[HASH_SHA1_SIZE], b[HASH_SHA1_SIZE];
-	} facts = { .a_len = a_len, .b_len = b_len };
-	hash_sha1(a, a_len, facts.a);
-	hash_sha1(b, b_len, facts.b);
-	hash_sha1(&facts, sizeof(facts), out);
-}
-
-void value_digest_member(uint8_t sum[VALUE_DIGEST_BYTES], const void *a, uint64_t a_len,
-			 const void *b, uint64_t b_len)
-{
-	uint8_t one[HASH_SHA1_SIZE];
-	hash_parts(a, a_len, b, b_len, one);
-	for (unsigned i = 0; i < sizeof(one); i++)
-		sum[i] ^= one[i];
-}
-
-void value_digest_next(uint8_t sum[VALUE_DIGEST_BYTES], const void *a, uint64_t a_len,
-		       const void *b, uint64_t b_len)
-{
-	uint8_t one[HASH_SHA1_SIZE];
-	hash_parts(a, a_len, b, b_len, one);
-	hash_parts(sum, VALUE_DIGEST_BYTES, one, sizeof(one), sum);
 }

@@ -23,6 +23,7 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
 
+#include "admin/shard_figures.h"
 #include "config/settings_sync.h"
 #include "crossshard/fencedeath.h"
 #include "crossshard/proxydeath.h"
@@ -119,12 +120,24 @@ static bool is_stalled(const struct slot *slot, const struct death *d)
 		d->info.si_status == SIGKILL);
 }
 
+/* A crash soon after a check may come from corruption that the check has missed. */
+static bool was_verified_lately(const struct slot *slot)
+{
+	enum { LATELY_MS = 10 * 60 * 1000 };
+
+	if (slot->role != ROLE_WORKER)
+		return false;
+	const uint64_t verified_ms = shard_figures_page(slot->sup, slot->index)->verified_ms;
+
+	return verified_ms != 0 && clock_mono_ms() - verified_ms < LATELY_MS;
+}
+
 /* A worker that has broken a rule or tried a forbidden system call may have been taken over, and no
  * check of its arena would show that. */
 static bool may_verify(const struct slot *slot, const struct death *d)
 {
 	return slot->sup->settings.worker_crash == WORKER_CRASH_VERIFY && !slot->policy.is_blamed &&
-	       !(is_signalled(d) && d->info.si_status == SIGSYS);
+	       !(is_signalled(d) && d->info.si_status == SIGSYS) && !was_verified_lately(slot);
 }
 
 static enum slot_event classify(const struct death *d)
@@ -199,6 +212,9 @@ static void log_death(const struct slot *slot, const struct crash *c)
 {
 	char request[512];
 	const char *next = "";
+	const char *again = slot->start.mode == START_COLD && was_verified_lately(slot)
+				    ? "; it has crashed again within 10 minutes of the last check"
+				    : "";
 
 	crash_request_text(&c->request, request, sizeof(request));
 	if (slot->role == ROLE_WORKER && !slot->sup->is_stopping)
@@ -209,9 +225,9 @@ static void log_death(const struct slot *slot, const struct crash *c)
 		       : logswitch_has_shard(slot)
 			       ? "; its data must be recovered from disk (cold start)"
 			       : "; its data is LOST (cold start)";
-	log_error("%s: %s%s%s%s%s%s", slot_label(slot), c->cause,
+	log_error("%s: %s%s%s%s%s%s%s", slot_label(slot), c->cause,
 		  request[0] ? " while running " : "", request, c->text[0] ? ": " : "", c->text,
-		  next);
+		  again, next);
 }
 
 /* If the supervisor ended the process, the slot has the reason and the crash record gets it.

@@ -108,9 +108,8 @@ void saver_prepare(struct worker *w)
 	bool is_same_log = w->page->log.number == w->go.log;
 	if (is_same_log && load(&c->begun_ms) != 0 &&
 	    (++c->deaths == DEATHS_MAX || w->go.mode == START_COLD || w->go.mode == START_VERIFY)) {
-		log_error("shard %u: checkpoint abandoned because workers died repeatedly while "
-			  "writing it",
-			  w->index);
+		log_error("shard %u: checkpoint abandoned because %s while writing it", w->index,
+			  c->deaths > 1 ? "workers died repeatedly" : "the worker crashed");
 		s->again_ms = clock_mono_ms() + AGAIN_MS;
 		atomic_store_explicit(&c->error, ECANCELED, memory_order_relaxed);
 		store(&c->answered, c->wanted);
