@@ -1,6 +1,7 @@
 /* Control messages from the supervisor. */
 #include <errno.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -111,9 +112,22 @@ static void apply_settings(void *arg, const char *users, size_t len)
 	attach_configure_mesh(arg);
 }
 
+/* Returns true if the previous call had the same bundle. Bundles never change. */
+static bool is_repeated(int bundle)
+{
+	static ino_t last;
+	const ino_t previous = last;
+	struct stat st;
+	last = fstat(bundle, &st) == 0 ? st.st_ino : 0;
+	return last != 0 && last == previous;
+}
+
+/* Deriving the key from the cluster secret is slow on purpose, so a standby does it only once. */
 static void take_credentials(struct gossip *g, int bundle)
 {
 	char error[TLS_ERROR_MAX];
+	if (g->mesh == NULL && is_repeated(bundle))
+		return;
 	struct tls_context *next = tls_context_from_bundle(bundle, TLS_MODE_PEER, error);
 	if (next == NULL && g->tls == NULL)
 		fatal(EX_CONFIG, "TLS: %s", error);
@@ -123,6 +137,7 @@ static void take_credentials(struct gossip *g, int bundle)
 	}
 	tls_context_destroy(g->tls);
 	g->tls = next;
+	log_debug("loaded the peer credentials");
 }
 
 static void log_line(void *context, bool is_warning, const char *line)

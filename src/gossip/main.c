@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -209,6 +210,9 @@ static void drain(struct gossip *g)
 static void start(struct gossip *g)
 {
 	const struct control_ready ready = { 0 };
+	/* A reshard's standby gets its credentials first, and loads them before clients pause. */
+	if (recv(PROCFD_CONTROL, &(char){ 0 }, 1, MSG_PEEK | MSG_DONTWAIT) == 1)
+		attach_read_control(g);
 	control_greet(PROCFD_CONTROL, ROLE_GOSSIP, 0, g->generation, NULL, 0);
 	while (g->mesh == NULL)
 		attach_read_control(g);

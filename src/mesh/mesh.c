@@ -305,6 +305,8 @@ void mesh_close(struct mesh *m, struct mesh_stream *s, const char *cause)
 		shard_view_detach(m, s->channel);
 		return;
 	}
+	if (s->phase == PHASE_DIALING && s->dialed != NULL)
+		announce_note_failed_dial(m, s->dialed);
 	/* The last bytes may hold the peer's last writes, or its reason. */
 	s->is_closing = true;
 	note_traffic(m, s);

@@ -9,6 +9,7 @@
 #include "catch_up.h"
 #include "consensus/consensus.h"
 #include "membership/members.h"
+#include "membership/reach.h"
 #include "placement/ownership.h"
 #include "primary/quorum.h"
 #include "sync/causal/cuts.h"
@@ -50,6 +51,7 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 {
 	consensus_close_link(m, l);
 	members_note_unlink(l);
+	reach_note_unlink(m, l);
 	quorum_note_unlink(m, l);
 	inbox_close(m, l);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {

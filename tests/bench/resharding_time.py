@@ -11,6 +11,7 @@ from pathlib import Path
 
 import redis
 
+import failover
 from harness import resp, status_kib
 
 MEGABYTES = (200, 2000)
@@ -20,11 +21,12 @@ KEY_BYTES = 460  # in memory, with that value
 BATCH, BATCHES_PER_S = 10, 1000  # of a SET and a GET each
 
 
-def fill(client, keys):
+def fill(client, keys, peers):
     """Reads the keys too, so that the proxy has their pages mapped, as after a long run."""
     for first in range(0, keys, 2000):
         names = range(first, min(first + 2000, keys))
         client.mset(dict.fromkeys(names, VALUE))
+        client.wait(peers, 60000)
     for first in range(0, keys, 500):
         client.mget(range(first, first + 500, 10))
 
@@ -80,20 +82,28 @@ def measure(bench, server, keys, count):
     return seconds, wait_ms.result(), peak - before
 
 
+def print_rows(bench, server, megabytes, nodes):
+    keys, client = round(megabytes * 1e6 / KEY_BYTES), redis.Redis(port=server.port)
+    fill(client, keys, nodes - 1)
+    while client.info("persistence")["aof_rewrite_in_progress"]:
+        time.sleep(0.1)
+    for old, new in zip(COUNTS, COUNTS[1:]):
+        data = client.info("memory")["used_memory"] / 1e6
+        seconds, wait_ms, extra = measure(bench, server, keys, new)
+        assert client.dbsize() == keys
+        label = f"{data:,.0f}" + (f", primary of {nodes} nodes" if nodes > 1 else "")
+        print(f"| {label} | {old} → {new} | {seconds:.1f} | {wait_ms:.0f} | {extra:,.0f} |", flush=True)
+
+
 def run(bench, options):
     print("\n| data, MB | shards | seconds | longest wait, ms | extra memory, MB |\n|---|---|---|---|---|")
     for megabytes in MEGABYTES:
-        keys = round(megabytes * options.scale * 1e6 / KEY_BYTES)
         server = bench.bulkhead(type(options)(**{**vars(options), "shards": COUNTS[0]}), "everysec", settings={"maxmemory": 0})
         try:
-            client = redis.Redis(port=server.port)
-            fill(client, keys)
-            while client.info("persistence")["aof_rewrite_in_progress"]:
-                time.sleep(0.1)
-            for old, new in zip(COUNTS, COUNTS[1:]):
-                data = client.info("memory")["used_memory"] / 1e6
-                seconds, wait_ms, extra = measure(bench, server, keys, new)
-                assert client.dbsize() == keys
-                print(f"| {data:,.0f} | {old} → {new} | {seconds:.1f} | {wait_ms:.0f} | {extra:,.0f} |", flush=True)
+            print_rows(bench, server, megabytes * options.scale, 1)
         finally:
             server.stop()
+    with contextlib.ExitStack() as stack:
+        nodes = failover.start_members(bench, stack, [["appendonly=yes", "maxmemory=0", "writers=primary"]] * 3)
+        failover.wait_for("node 1 is the primary", lambda: failover.control(bench, nodes[0], "cluster", "failover", "--to", "1"))
+        print_rows(bench, nodes[0], MEGABYTES[0] * options.scale, len(nodes))

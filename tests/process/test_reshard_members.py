@@ -160,6 +160,33 @@ def test_a_strong_primary_keeps_its_clients_through_a_slow_switch(make_mesh):
     assert client("PUBLISH", "news", "m") == 1 and subscriber.read()[2] == b"m"
 
 
+@pytest.mark.parametrize("mode", ["primary", "strong"])
+def test_peers_stop_waiting_for_a_primary_that_is_killed_in_the_switch(make_mesh, mode):
+    mesh = make_mesh((1, 1, 1), **MODES.get(mode, {"consistency": mode}))
+    node = await_event("a node takes writes", lambda: next((node for node in mesh if accepts(node, "n")), None))
+    await_settled(mesh)
+    peers, command = [peer for peer in mesh if peer is not node], begin_and_stop(node, 2, "begin_attach")
+    node.crash()
+    outcome(command)
+    await_event("they give up", lambda: all("unreachable during its reshard" in peer.log() for peer in peers))
+    await_event("one takes writes", lambda: any(accepts(peer, "n") for peer in peers))
+
+
+def test_the_peer_key_is_derived_before_the_pause(make_mesh):
+    node, _ = mesh = make_mesh((1, 1), loglevel="debug")
+    reshard(node, 2)
+    await_online(mesh)
+    before, after = node.log().split("reshard: cut after")
+    assert "loaded the peer credentials" in before and "loaded the peer credentials" not in after
+
+
+def test_the_digest_covers_keys_that_another_node_writes(make_mesh):
+    mesh = make_mesh((2, 1), writers="primary", enable_debug_command="yes")
+    await_event("a node takes writes", lambda: any(accepts(node, "n") for node in mesh))
+    await_equal(mesh)
+    assert wire(mesh[0])("DEBUG", "DIGEST") == wire(mesh[1])("DEBUG", "DIGEST")
+
+
 def test_members_that_hold_a_part_of_the_keys(make_mesh):
     mesh = make_mesh((2, 1), replication_factor=1)
 

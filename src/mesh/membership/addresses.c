@@ -173,6 +173,9 @@ struct mesh_stream *mesh_dial(struct mesh *m, const char **ret_address)
 {
 	if (m->connections == MESH_CONNECTIONS_MAX || m->members.is_removal_known)
 		return NULL;
+	/* After a reshard the peers have dialed already. More TLS handshakes would delay theirs. */
+	if (m->messages.follows_switch && elapsed_us(m, m->created_us) < 2 * TICK_US)
+		return NULL;
 	struct address *a = find_due(m);
 	if (a == NULL)
 		return NULL;

@@ -263,7 +263,9 @@ bool members_may_send(const struct mesh *m, const struct peer_link *l)
 
 bool members_send(struct mesh *m, struct peer_link *l, bool is_tick)
 {
-	if ((is_tick || l->members_version == 0) && link_has_room(l, OUTPUT_BYTES_MAX)) {
+	const bool has_news =
+		l->members_version == 0 || l->reach.version != m->members.reach_version;
+	if ((is_tick || has_news) && link_has_room(l, OUTPUT_BYTES_MAX)) {
 		send_rows(m, l);
 		reach_send(m, l);
 		leave_send(m, l);

@@ -120,6 +120,16 @@ void reach_tick(struct mesh *m)
 		review_rival(m, m->link[m->now.mono_us / TICK_US % m->links]);
 }
 
+/* A peer that reshards is back before the next tick. Until the other members learn that its link
+ * has ended, they take its new process for a duplicate. */
+void reach_note_unlink(struct mesh *m, const struct peer_link *l)
+{
+	if (!holds_messages_for(m, l))
+		return;
+	l->peer->heard_instance = 0;
+	l->peer->heard_version = ++m->members.reach_version;
+}
+
 void reach_forget(struct mesh *m, const struct peer *peer)
 {
 	for (unsigned i = 0; i < m->links; i++)

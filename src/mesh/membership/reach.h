@@ -26,6 +26,7 @@ bool reach_is_up(const struct mesh *m, unsigned node_id);
 /* Returns false while a member hears another node with that id. May end the connection. */
 bool reach_check(struct mesh *m, struct mesh_stream *s);
 void reach_tick(struct mesh *m);
+void reach_note_unlink(struct mesh *m, const struct peer_link *l);
 void reach_forget(struct mesh *m, const struct peer *peer);
 void reach_send(const struct mesh *m, struct peer_link *l);
 void reach_on_reach(struct mesh *m, struct peer_link *l, struct wire *in);

@@ -14,6 +14,7 @@
 #include "primary/quorum.h"
 #include "sync/report.h"
 #include "transport/lanes.h"
+#include "util/events.h"
 
 enum { HAS_PRIMARY = 1, IS_CLUSTER = 2, HAS_RESIGNED = 4, IS_RESTARTING = 8 };
 enum { IS_BARRED = 16, IS_HIDDEN = 32, HAS_PRIORITY = 64 }; /* version 3 ignores the first two */
@@ -55,8 +56,7 @@ static void put_records(const struct mesh *m, struct buf *out)
 /* Returns true if gossip stops for the switch of a reshard. */
 static bool is_resharding(const struct mesh *m)
 {
-	return m->primary.stance.is_restarting &&
-	       m->channel[0].page->reshard.progress == RESHARD_COPIED;
+	return m->primary.stance.is_restarting && m->messages.is_paused;
 }
 
 void announce_update(struct mesh *m)
@@ -193,6 +193,26 @@ static void await_reshard(struct mesh *m, const struct peer_link *l, unsigned fl
 		c->campaign_us = min_u64(c->campaign_us, m->now.mono_us + REELECTION_US);
 }
 
+/* The supervisor keeps the peer port open during a reshard, so a node that cannot be dialed has
+ * failed. What remains is the wait for its lease. */
+void announce_note_failed_dial(struct mesh *m, const struct address *a)
+{
+	struct consensus *c = m->consensus;
+	for (struct peer *peer = m->peer; peer < m->peer + MESH_PEERS_MAX; peer++) {
+		struct peer_primary *theirs = &peer->primary;
+		if (!theirs->is_resharding || peer->link != NULL ||
+		    strcmp(a->text, peer->announced.text) != 0)
+			continue;
+		theirs->is_resharding = false;
+		theirs->trusted_until_us =
+			min_u64(theirs->trusted_until_us, m->now.mono_us + CLOSED_WAIT_US);
+		if (c != NULL && c->holder == peer->node_id)
+			c->campaign_us = min_u64(c->campaign_us, m->now.mono_us + CLOSED_WAIT_US);
+		events_log(m, true, "node %u has become unreachable during its reshard",
+			   peer->node_id);
+	}
+}
+
 void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct link_primary *theirs = &l->primary;
@@ -222,6 +242,7 @@ void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 						    : 0;
 	m->routing.is_current &= s.sentinel_port == theirs->stance.sentinel_port &&
 				 have_same_effect(&s.preferences, &l->peer->primary.preferences);
+	l->peer->primary.is_resharding = flags & IS_RESHARDING;
 	l->peer->primary.preferences = s.preferences;
 	theirs->stance = s;
 	theirs->has_arrived = true;

@@ -8,5 +8,7 @@ void announce_update(struct mesh *m);
 /* `is_due`: the lease is to be renewed. */
 void announce_send(struct mesh *m, struct peer_link *l, bool is_due);
 void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in);
+/* Stops waiting for the reshard of the member with that address. */
+void announce_note_failed_dial(struct mesh *m, const struct address *a);
 
 #endif

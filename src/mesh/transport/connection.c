@@ -63,6 +63,9 @@ void connection_note_end(struct mesh *m, struct mesh_stream *s, enum peer_bye ki
 	struct address *a = s->dialed;
 	if (a != NULL)
 		schedule_redial(m, a, kind);
+	if (a != NULL && s->link != NULL && kind == PEER_BYE_FAILED && s->is_closing &&
+	    holds_messages_for(m, s->link))
+		a->dial_us = m->now.mono_us; /* the peer reshards, and its clients wait */
 	bool is_removal = kind == PEER_BYE_REMOVED;
 	if (kind == PEER_BYE_REDUNDANT || member_is_removed(&s->claim) ||
 	    (is_removal && s->link != NULL))

@@ -238,6 +238,11 @@ int certificates_bundle(void)
 	return current;
 }
 
+int certificates_peer_bundle(const struct settings *s)
+{
+	return is_used_by(ROLE_GOSSIP, s) ? current : current_secret;
+}
+
 void certificates_send(struct slot *slot)
 {
 	if (is_used_by(slot->role, &slot->sup->settings))

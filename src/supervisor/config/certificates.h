@@ -12,6 +12,8 @@ void certificates_open(struct supervisor *sup, const char *dir);
 
 /* The bundle in use (base/credentials.h), or -1. The descriptor stays this module's. */
 int certificates_bundle(void);
+/* The same for gossip, which may use the cluster secret instead. */
+int certificates_peer_bundle(const struct settings *s);
 
 /* Sends CONTROL_CREDENTIALS if the role uses certificates or the cluster secret. Before GO. */
 void certificates_send(struct slot *slot);

@@ -35,6 +35,7 @@
 #include "bulkhead/base/thread.h"
 #include "bulkhead/ipc/procfd.h"
 
+#include "config/certificates.h"
 #include "crossshard/proxydeath.h"
 #include "process/deaths.h"
 #include "process/handover.h"
@@ -140,8 +141,9 @@ static int adopt(struct slot *slot, pid_t pid)
 	return 0;
 }
 
-/* Returns the process id and sets *ret_control, or returns a negative errno. */
-static pid_t fork_role(const struct slot *slot, int *ret_control)
+/* Returns the process id and sets *ret_control, or returns a negative errno. The process finds
+ * `credentials` in its socket, unless that is -1. */
+static pid_t fork_role(const struct slot *slot, int credentials, int *ret_control)
 {
 	char path[PROGRAM_PATH_MAX];
 	pid_t supervisor = getpid(), pid;
@@ -159,6 +161,9 @@ static pid_t fork_role(const struct slot *slot, int *ret_control)
 	}
 	/* Only this end: the role decides about its own. */
 	io_set_nonblock(pair[0], true);
+	if (credentials >= 0)
+		(void)control_send(pair[0], slot->generation, CONTROL_CREDENTIALS, NULL, 0, NULL, 0,
+				   credentials);
 	pid = fork();
 	if (pid == 0)
 		become_role(slot, pair[1], lifeline, supervisor, path);
@@ -222,7 +227,8 @@ static bool prepare_standby(struct supervisor *sup, enum role role, uint32_t ind
 	const struct slot next = {
 		.sup = sup, .role = role, .index = index, .generation = s->generation
 	};
-	const pid_t pid = fork_role(&next, &s->control);
+	const int credentials = role == ROLE_GOSSIP ? certificates_peer_bundle(&sup->settings) : -1;
+	const pid_t pid = fork_role(&next, credentials, &s->control);
 
 	if (pid > 0 && !child_adopt(sup, &s->child, pid)) {
 		kill(pid, SIGKILL);
@@ -275,7 +281,7 @@ int spawn_role(struct slot *slot)
 		slot->role == ROLE_PROXY ? proxydeath_next_generation(slot) : slot->generation + 1;
 	nodepage_note(slot, false, false);
 	const pid_t standby = take_standby(slot, &control);
-	const pid_t pid = standby != 0 ? standby : fork_role(slot, &control);
+	const pid_t pid = standby != 0 ? standby : fork_role(slot, -1, &control);
 
 	if (pid < 0)
 		return pid;
