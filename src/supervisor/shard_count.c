@@ -78,8 +78,9 @@ void shard_count_start(struct supervisor *sup)
 		return;
 	if (!given->is_auto[SETTING_ID_shards] && given->shards != (int)sup->shards)
 		log_warn("the configuration has shards = %d, but the node keeps the %u shards of "
-			 "its last reshard; set shards = %u, or run: bulkheadctl reshard %d",
-			 given->shards, sup->shards, sup->shards, given->shards);
+			 "its last reshard; set shards = %u, or run bulkheadctl reshard %d, or "
+			 "remove %s/" NAME " to reshard at the next start",
+			 given->shards, sup->shards, sup->shards, given->shards, sup->dir);
 	shard_count_save(sup, false);
 }
 

@@ -1,5 +1,6 @@
 """`bulkheadctl reshard` changes the number of shards while the node serves (ADR 126)."""
 import os
+import re
 import resource
 import signal
 import socket
@@ -13,7 +14,7 @@ import mixed_data
 from certificates import Authority
 from harness import await_event, long_or_short, resp
 from resharding import begin_and_stop, held_before_switch, note_count, outcome, processes, reshard
-from test_archive import Archive, archived, await_archived
+from test_archive import Archive, archived, await_archived, restore
 from test_checkpoint import LIBRARY
 from test_handover import await_blocked, await_read, wire
 from test_log import digest, kill_everything, logged
@@ -305,6 +306,25 @@ def test_the_count_outlasts_the_configuration(make_cluster, wal):
     assert note_count(cluster) == 3 and cluster.client().get("key") == "value"
     assert [restart(configured) for configured in (2, "auto", 3, 2)] == [3, 3, 3, 2]
     assert cluster.log().count("the configuration has shards = 2, but the node keeps the 3 shards") == 2
+    reshard(cluster, 4)
+    assert restart(2) == 4 and "bulkhead.shards to reshard at the next start" in cluster.log()
+    assert cluster.stop() == 0
+    (cluster.directory / "bulkhead.shards").unlink()
+    cluster.shards = 2
+    cluster.start_again()
+    assert note_count(cluster) == 2 and (wal == "no" or cluster.client().get("key") == "value")
+
+
+def test_the_memory_peak_is_kept(make_cluster):
+    cluster, size = make_cluster(shards=2), 16 << 20
+    client = cluster.client()
+    client.setrange("large", size, "x")
+    await_event("the peak is noted", lambda: client.info("memory")["used_memory_peak"] > size)
+    client.delete("large")
+    peak = client.info("memory")["used_memory_peak"]
+    for count in (3, 2):
+        reshard(cluster, count)
+        assert size < client.info("memory")["used_memory_peak"] < peak + size / 2
 
 
 def test_the_archive_restores_both_sides(request, make_cluster, tmp_path):
@@ -321,4 +341,8 @@ def test_the_archive_restores_both_sides(request, make_cluster, tmp_path):
     for options, shards, expected in ((["--to-time", str(early)], 2, ["early", "early"]), (["--history", "1"], 2, ["last", "early"]),
                                       ([], 3, ["last", "after"])):
         assert archive.start_from(place, *options, shards=shards).client().mget("k0", "k1") == expected
+    begun_ms = int(re.search(r"history 3 (\d+)", (place / "manifest").read_text())[1])
+    answer = restore(place, tmp_path / "gap", "--to-time", str(begun_ms - 1), code=65)
+    for number, nearest in enumerate(re.search(r"in a gap .* nearest restorable times are (\S+) and (\S+)", answer).groups()):
+        restore(place, tmp_path / f"nearest{number}", "--to-time", nearest)
     assert cluster.ctl("health").startswith("ok") and cluster.stop() == 0

@@ -77,10 +77,44 @@ static uint64_t end_of(const struct history *h)
 	return h->reached_ms > begin_ms ? h->reached_ms : begin_ms;
 }
 
+/* Fails for a time after the end of `h`. Waiting helps only if no later history has begun since. */
+static _Noreturn void ends_earlier(const struct manifest *m, const struct history *h,
+				   uint64_t time_ms)
+{
+	char wanted[32], reached[32], next[32];
+	uint64_t next_ms = UINT64_MAX;
+	bool is_gap = false;
+
+	show_time(time_ms, wanted);
+	show_time(end_of(h), reached);
+	for (const struct history *later = h + 1; later < m->history + m->histories; later++) {
+		const uint64_t begin_ms = history_begin(later);
+
+		if (begin_ms <= time_ms && time_ms <= end_of(later))
+			fatal(EX_DATAERR, "that history ends at %s, but history %td has %s",
+			      reached, later - m->history + 1, wanted);
+		if (begin_ms > time_ms && begin_ms < next_ms)
+			next_ms = begin_ms;
+		is_gap |= later->begun_ms > time_ms;
+	}
+	if (is_gap || next_ms != UINT64_MAX)
+		fatal(EX_DATAERR,
+		      "%s is in a gap between two histories, as after a reshard, and cannot be "
+		      "restored; the nearest restorable times are %s and %s",
+		      wanted, reached,
+		      next_ms != UINT64_MAX
+			      ? show_time(next_ms, next)
+			      : "the start of the next history, once --list shows it");
+	fatal(EX_DATAERR,
+	      "the archive does not reach %s yet: it ends within the second %s; if the server is "
+	      "running, try again after archive-interval",
+	      wanted, reached);
+}
+
 static void choose(struct download *j, const struct manifest *m)
 {
 	uint64_t history = j->request->history, time_ms = j->request->time_ms;
-	char wanted[32], reached[32];
+	char wanted[32];
 
 	if (history > m->histories)
 		fatal(EX_DATAERR, "the archive has no history %" PRIu64 ": --list shows them",
@@ -94,10 +128,7 @@ static void choose(struct download *j, const struct manifest *m)
 	if (!j->history)
 		has_no_state(m, time_ms);
 	if (time_ms != UINT64_MAX && j->request->earliest_ms > end_of(j->history))
-		fatal(EX_DATAERR,
-		      "the archive does not reach %s yet: it ends within the second %s; if the "
-		      "server is running, try again after archive-interval",
-		      show_time(time_ms, wanted), show_time(end_of(j->history), reached));
+		ends_earlier(m, j->history, time_ms);
 	if (time_ms != UINT64_MAX && time_ms > j->history->reached_ms)
 		log_warn("the archive ends within the second %s, so writes of that second may be "
 			 "missing",

@@ -249,10 +249,29 @@ static void read_streams(void)
 
 /* ---- the end ---- */
 
+/* The node's peak is the sum of its shards' peaks, so each inherits a share by its size. */
+static void carry_memory_peak(void)
+{
+	uint64_t peak = 0, used = 0;
+	for (unsigned i = 0; i < b.old.count; i++)
+		peak += b.old.page[i]->stats.used_memory_peak;
+	for (unsigned i = 0; i < b.new.count; i++)
+		used += arena_used_bytes(&b.target[i].copy.sh);
+	for (unsigned i = 0; i < b.new.count; i++) {
+		const uint64_t own = arena_used_bytes(&b.target[i].copy.sh);
+		const uint64_t share = used == 0 ? peak / (b.new.count - i)
+						 : (uint64_t)((unsigned __int128)peak * own / used);
+		b.new.page[i]->stats.used_memory_peak = share;
+		peak -= share;
+		used -= own;
+	}
+}
+
 static void finish(void)
 {
 	uint64_t keys = 0;
 	builder_pages_carry(&b.old, &b.new);
+	carry_memory_peak();
 	for (unsigned i = 0; i < b.new.count; i++) {
 		const struct shardpage *page = b.new.page[i];
 		const struct checkpoint_facts facts = { .cut = page->checkpoint.cut,

@@ -135,8 +135,9 @@ static void describe_success(const struct reshard *r, struct buf *out)
 		buf_printf(out, "the configuration has shards = %d; the next start keeps %u\n",
 			   given->shards, r->to);
 	if (r->sup->archiver)
-		buf_append_str(out, "the archive begins a new timeline, and can restore later "
-				    "writes once it has the new checkpoints\n");
+		buf_append_str(out,
+			       "the archive begins a new timeline; it cannot restore to a "
+			       "time between the switch and the upload of the new checkpoints\n");
 }
 
 static void finish(struct reshard *r)
