@@ -108,7 +108,7 @@ static bool pass_array(struct rdb_file *f)
 
 static bool pass_module_data(struct rdb_file *f, bool is_kept)
 {
-	uint64_t piece;
+	uint64_t piece = 0;
 	for (;;) {
 		bool is_good = rdb_file_len(f, &piece);
 		if (!is_good || piece == RDB_FIELD_END)
