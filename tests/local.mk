@@ -566,6 +566,7 @@ EXTRA_DIST += \
 	tests/model/peek.pml \
 	tests/model/pipeline.pml \
 	tests/model/search.pml \
+	tests/model/searchd.pml \
 	tests/model/snapshot.pml \
 	tests/model/transfer.pml \
 	tests/model/run-spin \

@@ -3,6 +3,8 @@
  *
  * There are more threads than CPUs, so that a quick search shares the CPU with slow ones instead of
  * waiting for them. One thread takes no task, and so the sockets are always served.
+ *
+ * Model: tests/model/searchd.pml.
  */
 #include "pool.h"
 
