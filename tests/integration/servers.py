@@ -223,8 +223,11 @@ class Node(harness.Cluster, Talking):
         return self
 
     def is_well(self):
-        """Nothing has died and nothing has been started anew."""
-        return self.process.poll() is None and self.is_all_up() and self.pids() == self.pids_seen
+        """Nothing has died and nothing has been started anew. The search process may come and go with the indexes."""
+        if self.process.poll() is not None:
+            return False
+        return all(r["deaths"] == 0 if r["role"] == "search" else
+                   self.is_role_up(r) and r["pid"] == self.pids_seen.get((r["role"], r["slot"])) for r in self.status()["roles"])
 
     def unexpected_errors(self):
         """Only what came since new_errors() looked last."""

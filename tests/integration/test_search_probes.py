@@ -21,8 +21,8 @@ def test_modules_are_announced(big_node):
     assert None not in wire("COMMAND", "INFO", "json.set", "ft.search")
 
 
-def test_the_first_commands_on_an_empty_server(start):
-    wire = start("four_shards").wire()
+def test_the_first_commands_on_an_empty_server(big_node):
+    wire = big_node.wire()
     assert wire("FT._LIST") == []
     assert wire.any("FT.DROPINDEX", "i") == ReplyError("Unknown Index name")
     assert wire.any("FT.INFO", "i") == ReplyError("Unknown index name")

@@ -159,6 +159,15 @@ def open_files(pid):
     return collections.Counter({name: n - (n == 2 and name.endswith("/.log")) for name, n in names.items()})
 
 
+def socket_pair_count(pid):
+    """The number of unnamed Unix stream sockets of a process, apart from its standard streams."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        rows = map(str.split, Path(f"/proc/{pid}/net/unix").read_text(errors="replace").splitlines())
+        unnamed = {f"socket:[{row[6]}]" for row in rows if len(row) == 7 and row[4] == "0001"}
+        return sum(os.readlink(fd) in unnamed for fd in Path(f"/proc/{pid}/fd").iterdir() if int(fd.name) > 2)
+    return 0
+
+
 def without_log_on_its_way(files):
     """At any moment, also right after a start, the supervisor may be handing one file of a log to its worker."""
     return {name: n for name, n in files.items() if "/wal/shard-" not in name or n > 1}
@@ -424,9 +433,12 @@ class Cluster:
         found["supervisor", 0] = self.process.pid
         return found
 
+    @staticmethod
+    def is_role_up(role):
+        return role["up_ms"] > 0 and role["state"] in ("frozen", "stalled") or role["state"] == "up"
+
     def is_all_up(self):
-        return all(r["up_ms"] > 0 and r["state"] in ("frozen", "stalled") or r["state"] == "up"
-                   for r in self.status()["roles"])
+        return all(map(self.is_role_up, self.status()["roles"]))
 
     def await_all_up(self, seconds=60.0):
         await_event("all roles are up", self.is_all_up, seconds)
@@ -467,6 +479,20 @@ class Cluster:
         raise AssertionError(f"{exe} is not mapped by {pid}")
 
     def census(self):
+        """A baseline for await_no_leaks(). A node is ready before its search process is, so this waits until that
+        process is either absent or connected to every worker and proxy."""
+        def attempt():
+            pids = self.pids()
+            search = pids.get(("search", 0))
+            if search:
+                peers = [pid for (role, _), pid in pids.items() if role in ("worker", "proxy")]
+                if socket_pair_count(search) < len(peers) or not all(map(socket_pair_count, peers)):
+                    return None
+            census = self._census_now()
+            return census if self.pids().get(("search", 0)) == search else None
+        return await_event("the search process is connected", attempt)
+
+    def _census_now(self):
         """Per role: how many processes, and what their descriptors name. The search process comes and goes
         with the indexes, so it is left out, and so is exactly what the others hold for it."""
         files = {key: open_files(pid) for key, pid in self.pids().items()}
@@ -494,7 +520,7 @@ class Cluster:
             raise AssertionError(f"processes or descriptors leaked: {difference}") from None
 
     def _census_difference(self):
-        now = self.census()
+        now = self._census_now()
         difference = [f"{what}: {self.before[what]} before, {now[what]} now"
                       for what in ("processes", "children") if now[what] != self.before[what]]
         for key, files in now["files"].items():

@@ -332,7 +332,6 @@ def test_an_archive_restores_definitions(request, start, make_cluster, tmp_path)
     await_archived(node)
     restored = Archive(request, make_cluster, tmp_path).start_from(place, shards=2)
     assert Client(restored).find("a") == {"d:1": {"n": "1"}} and Client(restored)("FT._LIST") == ["h"]
-    assert restored.stop() == 0  # no leak check: its first census ran while the search process was starting
 
 
 def await_index(node, name, exists=True):
