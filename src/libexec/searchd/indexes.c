@@ -175,9 +175,9 @@ static void finish_writing(void *index)
 	struct index_writer *w = &ix->writer;
 	ix->is_writing = false;
 	ix->state = w->state;
+	if (w->batch.len - w->at != ix->batch_bytes)
+		ix->starved_ms = 0; /* a cache frees memory a little at a time */
 	ix->batch_bytes = w->batch.len - w->at;
-	if (!w->state.is_starved)
-		ix->starved_ms = 0;
 	if (w->is_altered && w->has_graphs)
 		graphs_list(ix);
 	w->is_altered = false;

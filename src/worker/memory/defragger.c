@@ -7,6 +7,7 @@
 #include "memory/defragger.h"
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/store/arena.h"
 #include "memory/budget.h"
 #include "worker.h"
@@ -19,6 +20,7 @@ enum {
 	SCAN_LAG_BYTES = 4 << 20,   /* spreads the cost of a new chunk over several writes */
 	KEEP_UP_NS_MAX = 100000000, /* before one request */
 	PRODUCTIVE_SHARE = 16,      /* of the fragmented bytes: moving less shows they are stuck */
+	INDEXING_PERCENT = 50,      /* of the time, while a search index needs the memory */
 };
 #define WAKEUP_S 0.001
 
@@ -40,6 +42,16 @@ static unsigned max_percent(const struct settings *s)
 {
 	int min = s->active_defrag_cycle_min, max = s->active_defrag_cycle_max;
 	return (unsigned)(min > max ? min : max);
+}
+
+/* A new index in a full cache grows only as fast as the gaps of evicted keys are returned, and
+ * there may be no writes to pay for that. */
+static unsigned running_percent(const struct worker *w)
+{
+	const bool is_awaited =
+		w->is_tight && w->search_page && w->search_page->indexes_building > 0;
+	const unsigned percent = w->defragger.percent;
+	return is_awaited && percent < INDEXING_PERCENT ? INDEXING_PERCENT : percent;
 }
 
 /* Returns the share of time that the fragmentation calls for; 0 below the thresholds. */
@@ -65,7 +77,7 @@ static void publish(struct worker *w)
 	if (ms > st->defrag_current_ms)
 		st->defrag_total_ms += ms - st->defrag_current_ms;
 	st->defrag_current_ms = ms;
-	st->defrag_percent = f->is_running ? f->percent : 0;
+	st->defrag_percent = f->is_running ? running_percent(w) : 0;
 }
 
 /* Only wakes the main loop, which calls defragger_step(). */
@@ -162,7 +174,8 @@ bool defragger_step(struct worker *w)
 	uint64_t end_ns = arena_release_one(&w->shard) ? clock_mono_ns() : run_slice(w, now_ns);
 	/* A very long slice was preempted, and has not used that time. */
 	uint64_t took_ns = end_ns - now_ns;
-	f->next_slice_ns += (took_ns < CATCH_UP_NS ? took_ns : CATCH_UP_NS) * 100 / f->percent;
+	f->next_slice_ns +=
+		(took_ns < CATCH_UP_NS ? took_ns : CATCH_UP_NS) * 100 / running_percent(w);
 	return true;
 }
 
