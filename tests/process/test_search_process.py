@@ -7,6 +7,7 @@ import random
 import select
 import shutil
 import signal
+import socket
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,7 @@ import redis
 import harness
 import modes
 import monitoring
+from certificates import Authority
 from harness import await_event, receive, receive_line, resp
 
 CREATE = ("FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", "t", "TEXT", "n", "NUMERIC")
@@ -175,6 +177,37 @@ def test_a_search_in_flight_survives(make_cluster, event):
     assert node.stop() == 0
 
 
+def test_a_restart_fails_the_searches_that_it_cannot_repeat(make_cluster, tmp_path):
+    ca, port = Authority(tmp_path / "ca"), harness.free_port()
+    node = make_cluster(tls_port=port, tls_auth_clients="no", shutdown_deadline_ms=60000, **ca.settings())
+    client, plain = indexed(node), node.connect()
+    with ca.context().wrap_socket(socket.create_connection(("127.0.0.1", port), 60), server_hostname="127.0.0.1") as tls:
+        tls.sendall(resp(*COUNT, "INKEYS", 2, "d:1", "x" * 100000) * 3)
+        assert receive(tls, lambda data: data.count(b"\n") >= 6) == b"*1\r\n:1\r\n" * 3
+        freeze(node)
+        tls.sendall(resp("FT.INFO", "i"))
+        plain.sendall(resp("MULTI") + resp(*COUNT) + resp("DEL", "d:0") + resp(*COUNT) + resp("EXEC") + resp(*COUNT))
+        await_event("both wait", lambda: client.dbsize() == 2 and any(c["cmd"] == "ft.info" for c in client.client_list()))
+        node.ctl("restart", "proxy", "0")
+        error = receive_line(tls)
+    assert error.startswith(b"-TRYAGAIN a restart")
+    node.kill("search", 0, signal.SIGCONT)
+    assert receive(plain, lambda data: data.count(b"\n") >= 10).splitlines()[4:] == [b"*3", error.strip(), b":1", error.strip(), b"*1", b":2"]
+
+
+def test_connections_move_between_searches(make_cluster):
+    client = indexed(make_cluster(2, 2, proxy_balance="rotate"))
+
+    def has_moved():
+        pipe = client.pipeline(transaction=False)
+        pipe.delete("d:0").execute_command(*COUNT).hset("d:0", "n", 0).execute_command(*COUNT).info("bulkhead")
+        *replies, info = pipe.execute()
+        assert replies == [1, [2], 1, [3]]
+        return info["connections_moved"] >= 3
+
+    await_event("the connection has moved", has_moved, every=0.01)
+
+
 def test_operators_restart_it(make_cluster):
     node = make_cluster(1, 2)
     client = indexed(node)
@@ -215,6 +248,8 @@ def test_a_timeout_is_an_error(make_cluster):
     client.execute_command("FT.CONFIG", "SET", "timeout", 5)
     assert client.config_get("search-timeout") == {"search-timeout": "5"}
     assert client.execute_command("FT.CONFIG", "GET", "TIMEOUT") == [["TIMEOUT", "5"]]
+    assert client.execute_command("FT.CONFIG", "HELP", "TIMEOUT") == [
+        ["TIMEOUT", "Description", "The setting search-timeout; see bulkhead.conf(5)", "Value", "5"]]
     assert "Timeout" in error_of(client, *SLOW)
     assert figure(client, "timeouts_total") == 2
     assert "fail" in error_of(client, "FT.CONFIG", "SET", "ON_TIMEOUT", "RETURN")
@@ -332,6 +367,15 @@ def test_a_pipeline_that_fills_the_node_leaves_room_for_its_index(make_cluster):
     replies = fill(client, range(10000), rare_words)
     assert any(str(reply).startswith("OOM") for reply in replies)
     assert client.execute_command(*COUNT) == [replies.count(1)]
+
+
+@pytest.mark.skipif(harness.long_or_short(False, True), reason="eviction takes many seconds")
+def test_a_full_cache_evicts_keys_for_a_new_index(make_cluster):
+    client = make_cluster(maxmemory=0, node_memory="64mb", maxmemory_policy="allkeys-random", search_wait_ms=300000).client(socket_timeout=300)
+    while not client.info("stats")["evicted_keys"]:
+        fill(client, range(client.dbsize(), client.dbsize() + 500), lambda i: {**rare_words(i), "pad": "x" * 2000})
+    client.execute_command(*CREATE)
+    assert client.execute_command(*COUNT)[0] >= client.dbsize() > 1000
 
 
 @pytest.mark.parametrize("settings", [{"consistency": "strong"}, {"cluster_enabled": "yes", "writers": "primary"}], ids=["strong", "slots"])

@@ -1,4 +1,5 @@
 /* The FT commands that read an index, and FT.CONFIG, which is CONFIG under other names. */
+#include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/glob.h"
@@ -49,7 +50,20 @@ static const struct option {
 };
 enum { OPTIONS = sizeof(options) / sizeof(options[0]) };
 
-static void get_options(struct client *c, const struct arg *pattern)
+/* Writes what HELP has between an option's name and its value. */
+static void write_description(struct buf *out, int resp, const struct option *o)
+{
+	char text[128];
+	snprintf(text, sizeof(text), "The setting %s; see bulkhead.conf(5)",
+		 settings_name(o->setting));
+	if (resp == 3)
+		resp_write_map_head(out, resp, 2);
+	resp_write_bulk_str(out, "Description");
+	resp_write_bulk_str(out, text);
+	resp_write_bulk_str(out, "Value");
+}
+
+static void get_options(struct client *c, const struct arg *pattern, bool is_help)
 {
 	struct buf *out = client_reply(c);
 	const size_t at = out->len;
@@ -61,8 +75,10 @@ static void get_options(struct client *c, const struct arg *pattern)
 			continue;
 		settings_get(&proxy.settings, o->setting, value);
 		if (c->resp == 2)
-			resp_write_array_head(out, 2);
+			resp_write_array_head(out, is_help ? 5 : 2);
 		resp_write_bulk_str(out, o->name);
+		if (is_help)
+			write_description(out, c->resp, o);
 		resp_write_bulk_str(out, strcmp(value, "-1") == 0 ? "unlimited" : value);
 		count++;
 	}
@@ -86,10 +102,11 @@ static void set_option(struct client *c, const struct arg *argv)
 
 void proxy_ft_config(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	if (argc == 3 && arg_is(&argv[1], "get"))
-		get_options(c, &argv[2]);
+	const bool is_help = arg_is(&argv[1], "help");
+	if (argc == 3 && (is_help || arg_is(&argv[1], "get")))
+		get_options(c, &argv[2], is_help);
 	else if (argc == 4 && arg_is(&argv[1], "set"))
 		set_option(c, argv);
 	else
-		client_error(c, "ERR use FT.CONFIG GET option, or FT.CONFIG SET option value");
+		client_error(c, "ERR use FT.CONFIG GET option, HELP option, or SET option value");
 }
