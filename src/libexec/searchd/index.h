@@ -64,6 +64,7 @@ struct index {
 	uint64_t asked_cut;        /* for that */
 	uint64_t wanted_expiry_ms; /* a search waits for the keys up to then to be removed */
 	uint64_t scan_begun_ms, uses;
+	double scanned; /* publish.c: the progress of its scan at the last tick */
 	/* capacity.c */
 	bool is_failed; /* it is discarded, and ignores changes */
 	uint32_t starved_ms, failures;

@@ -31,8 +31,8 @@ void publish_indexes(void)
 			continue;
 		}
 		building += !ix->state.is_complete;
-		if (index_progress(ix) < least) {
-			least = index_progress(ix);
+		if (!ix->state.is_complete && ix->scanned < least) {
+			least = ix->scanned;
 			put_name(page->building, ix);
 		}
 		quarantined += ix->state.quarantined;
@@ -66,6 +66,8 @@ void publish_statistics(void)
 	struct rusage usage;
 	list_each (it, &searchd.indexes) {
 		struct index *ix = index_at(it);
+		/* Too slow for publish_indexes(), which follows every task of every index. */
+		ix->scanned = ix->state.is_complete ? 0 : index_progress(ix);
 		if (!ix->is_writing && ix->writer.engine) /* the linkers change them too */
 			ix->state.statistics = search_index_statistics(ix->writer.engine);
 	}
