@@ -9,6 +9,7 @@
 #include "bulkhead/store/catalog.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
+#include "library_table.h"
 #include "merge/transact.h"
 #include "object/stamps.h"
 #include "replica-local.h"
@@ -16,10 +17,9 @@
 enum { CHANGES_MAX = 1000 }; /* of one name, that a shard may have missed */
 
 /* Returns what the shard has under the name, as an offer with the fields of a body. */
-static struct library_notice describe(const struct shard *sh, struct slice name,
+static struct library_notice describe(struct slice name, const struct library *lib,
 				      const struct library_version *v)
 {
-	const struct library *lib = libraries_find(sh, name.ptr, name.len);
 	struct library_notice n = { .kind = NOTICE_OFFER, .name = name };
 	if (v != NULL)
 		n.state = (struct definition_state){ v->version, false, v->removed_ms };
@@ -47,12 +47,15 @@ void libraries_offer(struct replica *r, struct buf *out)
 	if (!replicated_merges_libraries(r->sh) || r->libraries_offered == s->library_changes)
 		return;
 	r->libraries_offered = s->library_changes;
-	for (const struct library_version *v = s->versions; v != NULL; v = v->next)
-		put(out, NOTICE_OFFER, describe(r->sh, (struct slice){ v->name, v->name_len }, v));
+	const struct library_table unoffered = library_table_of(r->sh);
+	for (const struct library_version *v = s->versions; v != NULL; v = v->next) {
+		const struct slice name = { v->name, v->name_len };
+		put(out, NOTICE_OFFER, describe(name, library_table_take(&unoffered, name), v));
+	}
 	for (const struct library *lib = s->libraries; lib != NULL; lib = lib->next) {
 		const struct slice name = { library_name(lib), lib->name_len };
-		if (library_version_find(r->sh, name.ptr, name.len) == NULL)
-			put(out, NOTICE_OFFER, describe(r->sh, name, NULL));
+		if (library_table_take(&unoffered, name) != NULL)
+			put(out, NOTICE_OFFER, describe(name, lib, NULL));
 	}
 }
 
@@ -88,7 +91,8 @@ void libraries_serve(struct replica *r, struct wire *in, enum refusal pressure, 
 	if (!library_notice_read(in, &n) || r->config.is_strong)
 		return;
 	const struct library_notice own =
-		describe(r->sh, n.name, library_version_find(r->sh, n.name.ptr, n.name.len));
+		describe(n.name, libraries_find(r->sh, n.name.ptr, n.name.len),
+			 library_version_find(r->sh, n.name.ptr, n.name.len));
 	if (n.kind == NOTICE_ASK) {
 		if (own.state.is_present &&
 		    own.name.len + own.data.len <= LIBRARY_REPLICATED_BYTES_MAX)

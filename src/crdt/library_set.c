@@ -4,6 +4,7 @@
 #include "library_set.h"
 
 #include "bulkhead/store/scripts.h"
+#include "library_table.h"
 #include "merge/transact.h"
 #include "replica-local.h"
 
@@ -40,20 +41,12 @@ static bool read_item(struct wire *in, struct item *ret)
 				ret->data.len);
 }
 
-static bool has_item(const struct shard *sh, const struct item *item)
+/* Returns true if the shard has exactly this library. */
+static bool take_item(const struct library_table *old, const struct item *item)
 {
-	const struct library *lib = libraries_find(sh, item->data.ptr, item->name_len);
+	const struct library *lib =
+		library_table_take(old, (struct slice){ item->data.ptr, item->name_len });
 	return lib != NULL && slice_equals((struct slice){ lib->data, lib->data_len }, item->data);
-}
-
-static bool names(struct wire in, const struct library *lib)
-{
-	const struct slice name = { library_name(lib), lib->name_len };
-	for (struct item item; in.left > 0 && read_item(&in, &item);) {
-		if (slice_equals((struct slice){ item.data.ptr, item.name_len }, name))
-			return true;
-	}
-	return false;
 }
 
 static enum refusal replace(struct replica *r, void *arg)
@@ -61,17 +54,18 @@ static enum refusal replace(struct replica *r, void *arg)
 	struct wire all = wire_of(*(const struct slice *)arg);
 	(void)wire_u8(&all);
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
+	const struct library_table old = library_table_of(r->sh);
 	for (struct wire in = all; in.left > 0;) {
 		struct item item;
 		if (!read_item(&in, &item))
 			return REFUSAL_MALFORMED;
-		if (!has_item(r->sh, &item))
+		if (!take_item(&old, &item))
 			libraries_put(r->sh, item.name_len, item.code_len, item.functions,
 				      item.data.ptr, item.data.len);
 	}
 	for (const struct library *lib = scripts_of(r->sh)->libraries, *next; lib; lib = next) {
 		next = lib->next;
-		if (!names(all, lib))
+		if (library_table_take(&old, (struct slice){ library_name(lib), lib->name_len }))
 			libraries_remove(r->sh, lib);
 	}
 	return REFUSAL_NONE;

@@ -45,6 +45,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/libraries.h \
 	src/crdt/library_set.c \
 	src/crdt/library_set.h \
+	src/crdt/library_table.c \
+	src/crdt/library_table.h \
 	src/crdt/maintain.c \
 	src/crdt/merge/accesses.c \
 	src/crdt/merge/accesses.h \
