@@ -6,6 +6,7 @@
  */
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/dots.h"
+#include "bulkhead/store/scripts.h"
 #include "merge/transact.h"
 #include "object/key.h"
 #include "object/op.h"
@@ -53,6 +54,8 @@ static enum refusal convert_bucket(struct replica *r, void *arg)
 		unsigned membership = replicated_membership(sh) | MEMBERSHIP_CONVERTED;
 		for (unsigned db = 0; db < BH_MEMBER_DBS; db++)
 			membership |= keyspace_count(sh, db) > 0 ? MEMBERSHIP_HAD_DATA : 0;
+		if (scripts_of(sh)->index_count > 0) /* gossip then refuses older nodes */
+			membership |= MEMBERSHIP_VERSION_4;
 		mut_membership(sh, membership, r->config.node_id);
 	}
 	c->db = b.db;

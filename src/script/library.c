@@ -414,7 +414,7 @@ void library_follow(const struct shard *sh)
 		return;
 	lua_pushcfunction(L, keep_stored);
 	lua_pushlightuserdata(L, s->libraries);
-	if (!s->libraries || lua_pcall(L, 1, 1, 0) != LUA_OK) {
+	if (s->function_count == 0 || lua_pcall(L, 1, 1, 0) != LUA_OK) {
 		engine_close(&function_engine);
 		return;
 	}

@@ -13,6 +13,7 @@ import redis
 from harness import await_event, long_or_short, seeded
 from resharding import reshard
 from test_archive import Archive, archived, await_archived
+from test_conversion import Pair
 from test_strong_replies import frozen, frozen_workers, key_count, send, serving_primary
 
 HASHES = "FT.CREATE h PREFIX 1 d: SCHEMA n NUMERIC t TAG"
@@ -247,6 +248,21 @@ def test_large_values(start):
         assert call.count("j", f"@n:[{n} {n}]") == 1
 
 
+def test_the_limit_for_a_key_covers_all_its_indexes(start):
+    """Otherwise a worker would hold a copy of it for each of up to 4,096 indexes."""
+    node, call = start(1, node_memory="256mb")
+    names = [f"i{i}" for i in range(20)]
+    call.many(f"FT.CREATE {name} SCHEMA t TAG" for name in names)
+    assert sum(map(call.count, names)) == 0
+    call("HSET large t", "a" + " " * 1_000_000)
+    assert sum(map(call.count, names)) == 16
+    assert sum(int(pairs(call("FT.INFO", name))["hash_indexing_failures"]) > 0 for name in names) == 4
+    node.await_successor(node.kill("search", 0)[0])
+    assert sum(map(call.count, names)) == 16
+    call("HSET large t a")
+    assert sum(map(call.count, names)) == 20
+
+
 def test_definitions_and_aliases(start):
     node, call = start()
     call.many(["HSET d:1 n 1 u 1", HASHES, "FT.CREATE none PREFIX 1 no: SCHEMA n NUMERIC", "FT.ALIASADD a none", "FUNCTION FLUSH"])
@@ -285,6 +301,8 @@ def test_index_commands_obey_key_patterns(start):
                  "FT.ALIASADD b all", "FT.ALIASUPDATE a h", "FT.ALIASDEL a"]:
         user.refuses(line, "permissions")
         assert "permissions" in str(user.many([line], True)[0])
+    logged = {(entry["reason"], entry["context"], entry["object"]) for entry in map(pairs, call("ACL LOG"))}
+    assert logged == set(itertools.product(["key"], ["toplevel", "multi"], ["", "d:", "e:"]))
     assert user("FT.DROP h KEEPDOCS") == "OK" and call("EXISTS d:1") == 1
 
 
@@ -396,9 +414,35 @@ def test_merges_and_state_syncs_reach_the_indexes(make_mesh):
             assert_agrees_with_keys(call)
 
 
+def test_an_adopted_partition_reaches_the_index(make_mesh):
+    mesh = make_mesh([1, 2], relayed=True, peer_backlog_size="256kb")
+    modes.call(mesh[:1], *HASHES.split())
+    source, copy = (await_index(node, "h") for node in mesh)
+    source.many(["HSET d:{a}gone n 1", "HSET d:{a}changed n 1"])
+    mesh.await_converged()
+    assert copy.count() == 2
+    rescans = copy.rescans()
+    mesh.partition(mesh[:1], mesh[1:])
+    source.many(["DEL d:{a}gone", "HSET d:{a}changed n 2", "HSET d:{a}new n 2"] + [f"SET {{a}}{i} " + "x" * 10000 for i in range(300)])
+    mesh.heal()
+    mesh.await_converged()
+    assert copy.count() == 2 and set(copy.find("h", "@n:[2 2]")) == {"d:{a}changed", "d:{a}new"}
+    await_event("the adoption has caused a scan", lambda: copy.rescans() > rescans)
+
+
 def test_a_replication_factor_refuses_indexes(make_mesh):
     node, = make_mesh([1], replication_factor=1)
     await_event("the reason is given", lambda: "replication-factor" in str(Client(node).many([HASHES])), every=0.05)
+
+
+def test_a_standalone_node_brings_its_indexes_and_their_protocol_version(make_mesh):
+    pair = Pair(make_mesh)
+    assert Client(pair.node.start()).many([HASHES, "HSET d:1 n 1"]) == ["OK", 1] and pair.node.stop() == 0
+    member = pair.as_member().start()
+    await_event("older peers would be refused", lambda: "now uses peer protocol version 4" in member.log())
+    copy = await_index(pair.peer.start(), "h")
+    pair.mesh.await_converged()
+    assert copy.find() == {"d:1": {"n": "1"}}
 
 
 def test_indexes_wait_for_the_upgrade(make_mesh, released):

@@ -35,7 +35,8 @@ struct batch {
 	struct buf *out;
 	size_t begin;
 	struct batch_head head;
-	int64_t work; /* what is left */
+	int64_t work;      /* what is left */
+	uint64_t key_room; /* bytes that the current key may still take in its other indexes */
 	uint64_t now_ms;
 };
 
@@ -48,8 +49,9 @@ enum document_result source_write_document(const struct source *s, const struct 
 					   struct buf *out)
 {
 	const size_t before = out->len, begin = wire_begin_section(out);
-	const uint64_t bytes = projection_write(p, value, UNCHECKED_BYTES, out);
-	if (bytes > UNCHECKED_BYTES) {
+	const uint64_t unchecked = bytes_max < UNCHECKED_BYTES ? bytes_max : UNCHECKED_BYTES;
+	const uint64_t bytes = projection_write(p, value, unchecked, out);
+	if (bytes > unchecked) {
 		if (bytes > bytes_max || !memory_allows_heap(s->sh, bytes)) {
 			out->len = before;
 			return bytes > bytes_max ? DOCUMENT_TOO_LARGE : DOCUMENT_NO_MEMORY;
@@ -78,8 +80,10 @@ static void write_record(struct batch *b, const struct definition *index, struct
 	put_word(b->out, key);
 	if (exists) {
 		wire_put_u64(b->out, projection_deadline(value->entry, &b->work));
-		result = source_write_document(b->s, index->projection, value,
-					       source_document_bytes_max(b->s), b->out);
+		const size_t document = b->out->len;
+		result = source_write_document(b->s, index->projection, value, b->key_room, b->out);
+		const uint64_t bytes = b->out->len - document;
+		b->key_room -= bytes < b->key_room ? bytes : b->key_room;
 	}
 	b->work -= RECORD_WORK + (int64_t)(b->out->len - begin);
 	if (result == DOCUMENT_TOO_LARGE) {
@@ -108,6 +112,7 @@ static bool write_change(struct batch *b, const struct key *k)
 	if (b->head.cut == 0 && costly->hash == k->hash && b->now_ms < costly->due_ms)
 		return false;
 	const struct projected_value value = { keyspace_find(b->s->sh, 0, k), .work = &b->work };
+	b->key_room = source_document_bytes_max(b->s);
 	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++)
 		write_record(b, *at, name, &value);
 	if (work - b->work > COSTLY_WORK)
@@ -176,6 +181,7 @@ static void scan_key(struct entry *e, void *batch)
 	if (!type_is_indexable((int)entry_type(e)))
 		return;
 	name.ptr = entry_key(e, &name.len);
+	b->key_room = source_document_bytes_max(b->s);
 	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++) {
 		struct projected_value value = { e, .work = &b->work };
 		if ((*at)->is_scanned && definition_scans(&(*at)->entry, (*at)->projection, &value))

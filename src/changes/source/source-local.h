@@ -44,7 +44,7 @@ uint64_t source_bytes_max(const struct source *s);
 
 enum document_result { DOCUMENT_WRITTEN, DOCUMENT_TOO_LARGE, DOCUMENT_NO_MEMORY };
 
-/* Returns the limit for the indexed fields of a key. */
+/* Returns the limit for the indexed fields of a key, in all its indexes together. */
 uint64_t source_document_bytes_max(const struct source *s);
 /* Appends the document as a section, or nothing. */
 enum document_result source_write_document(const struct source *s, const struct projection *p,

@@ -39,12 +39,20 @@ static const struct shard *shard_of(const struct exec *x, unsigned index)
 
 /* ---- checks ---- */
 
+static void log_denial(const struct exec *x, struct arg prefix)
+{
+	const struct arg argv[] = { x->argv[0], prefix };
+	const struct exec denied = { .cmd = x->cmd, .argc = 2, .argv = argv };
+	x->host->denied(x->host->arg, &denied, ACL_DENIED_KEY, 1);
+}
+
 static bool may_use(struct exec *x, const struct schema *schema, uint32_t access)
 {
 	for (uint32_t i = 0; x->may.user != NULL && i < (schema ? schema->prefix_count : 1); i++) {
 		const struct arg prefix = schema != NULL ? schema->prefixes[i] : word_of("");
 		if (acl_may_use_prefix(x->may.user, x->cmd, x->argc, x->argv, prefix, access))
 			continue;
+		log_denial(x, prefix);
 		return fail(x, "NOPERM this user has no permissions for all keys of the index");
 	}
 	return true;
