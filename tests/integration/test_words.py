@@ -14,7 +14,7 @@ nan * > $ - + ( [ (1 [a ~ = a b c d e f {a}b {b}c #""".split()
 # They end or silence the connection or the server, or take what other tests have.
 LEFT_OUT = {"shutdown", "monitor", "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe", "quit", "reset", "hello", "debug", "client", "auth",
             "config", "function", "script", "select", "swapdb", "wait", "waitaof", "asking", "readonly", "readwrite",
-            "sync", "save", "replicaof", "slaveof"}
+            "sync", "psync", "replconf", "save", "replicaof", "slaveof"}
 
 
 def tokens(docs):
