@@ -19,7 +19,6 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/newfile.h"
 #include "bulkhead/ipc/export.h"
-#include "bulkhead/rdb/indexes.h"
 
 #include "export_indexes.h"
 #include "login.h"
@@ -86,6 +85,7 @@ static int copy_file(int from, int out, const char *mark)
 {
 	static char bytes[MARK_BYTES + READ_BYTES];
 	size_t held = 0;
+	struct export_head head = { 0 };
 	int err;
 
 	for (;;) {
@@ -99,6 +99,7 @@ static int copy_file(int from, int out, const char *mark)
 		held += (size_t)n;
 		if (held < MARK_BYTES)
 			continue;
+		export_warn_of_indexes(&head, bytes, held - MARK_BYTES);
 		err = io_write_all(out, bytes, held - MARK_BYTES);
 		if (err != 0)
 			return complain(EX_IOERR, "the file cannot be written", strerror(-err));
@@ -119,14 +120,6 @@ static void warn_if_partial(struct client *c)
 		      stderr);
 }
 
-static void warn_of_indexes(struct client *c)
-{
-	const struct buf *list = client_call(c, "FT._LIST");
-
-	if (list && list->data[0] == '*' && list->data[1] != '0')
-		fputs(WHO ": warning: " RDB_INDEXES_WARNING "\n", stderr);
-}
-
 static int take_file(struct client *c, int out)
 {
 	static const char sync[] = "SYNC\r\n", eof[] = "$EOF:";
@@ -137,7 +130,6 @@ static int take_file(struct client *c, int out)
 	const struct buf *answer;
 
 	warn_if_partial(c);
-	warn_of_indexes(c);
 	for (size_t i = 0; i < option_count; i++) {
 		answer = client_call(c, options[i]);
 		if (!answer)

@@ -2,9 +2,31 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/rdb/indexes.h"
 #include "bulkhead/schema/portable.h"
+
+static bool has_index(const struct export_head *head)
+{
+	static const char field[] = "\xfa\x0e" RDB_AUX_INDEX; /* the opcode and the name's length */
+	_Static_assert(sizeof(RDB_AUX_INDEX) - 1 == 0x0e, "the name's length");
+
+	return memmem(head->bytes, head->len, field, sizeof(field) - 1) != NULL;
+}
+
+void export_warn_of_indexes(struct export_head *head, const char *bytes, size_t len)
+{
+	const size_t taken = MIN(len, sizeof(head->bytes) - head->len);
+
+	if (taken == 0 || has_index(head))
+		return;
+	memcpy(head->bytes + head->len, bytes, taken);
+	head->len += taken;
+	if (has_index(head))
+		fputs("bulkheadctl: warning: " RDB_INDEXES_WARNING "\n", stderr);
+}
 
 static bool needs_escape(uint8_t c)
 {
