@@ -25,7 +25,7 @@ void export_warn_of_indexes(struct export_head *head, const char *bytes, size_t 
 	memcpy(head->bytes + head->len, bytes, taken);
 	head->len += taken;
 	if (has_index(head))
-		fputs("bulkheadctl: warning: " RDB_INDEXES_WARNING "\n", stderr);
+		fputs("bulkheadctl export: warning: " RDB_INDEXES_WARNING "\n", stderr);
 }
 
 static bool needs_escape(uint8_t c)
