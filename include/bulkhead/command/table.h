@@ -94,11 +94,11 @@ enum command_trait {
 	TRAIT_NOT_QUEUED = 1u << 10,  /* runs at once after MULTI */
 	TRAIT_WHILE_SUBSCRIBED = 1u << 11, /* a RESP2 subscriber may send it */
 	TRAIT_CONTROLS_LOADER = 1u << 12,  /* starts or stops the loader, so it runs beside it */
-	TRAIT_SUBSCRIBES = 1u << 13,    /* its arguments are channels, which the ACL must allow */
-	TRAIT_EDITS_USER = 1u << 14,    /* changes or deletes the users that it names */
-	TRAIT_SECRETS = 1u << 15,       /* arguments are redacted: proxy/util/redact.c */
-	TRAIT_CUTS_FEED = 1u << 16,     /* every shard must run it, even if its proxy has died */
-	TRAIT_SEARCHES = 1u << 17,      /* the search process answers it */
+	TRAIT_SUBSCRIBES = 1u << 13, /* its arguments are channels, which the ACL must allow */
+	TRAIT_EDITS_USER = 1u << 14, /* changes or deletes the users that it names */
+	TRAIT_SECRETS = 1u << 15,    /* arguments are redacted: proxy/util/redact.c */
+	TRAIT_CUTS_FEED = 1u << 16,  /* every shard must run it, even if its proxy has died */
+	TRAIT_SEARCHES = 1u << 17,   /* the search process answers it */
 	/* A reply that is an integer ends only a step. The proxy sends the command again, with that
 	 * reply in place of its name. */
 	TRAIT_RUNS_IN_STEPS = 1u << 18,
