@@ -199,7 +199,12 @@ def test_the_feed_has_old_and_new_definitions(start, appendonly):
     assert create == b"FT._CREATEIFNX i ON HASH PREFIX 1  LANGUAGE english SCORE 1 SCHEMA a AS a GEO".split(b" ")
     assert alias == [b"FT.ALIASUPDATE", b"alias", b"i"]
     wire("FT.ALTER", "i", "SCHEMA", "ADD", "b", "GEO")
-    assert next_commands() == [[b"FT._DROPINDEXIFX", b"i", b"_FORCEKEEPDOCS"], create + b"b AS b GEO".split(), alias]
+    commands = []
+    while not commands:
+        commands = next_commands()
+        while commands[:2] == [create, alias]:  # a repetition has no effect on a replica
+            del commands[:2]
+    assert commands == [[b"FT._DROPINDEXIFX", b"i", b"_FORCEKEEPDOCS"], create + b"b AS b GEO".split(), alias]
     wire("SELECT", 1)
     wire("FLUSHDB")
     while replica.command()[0] != b"DEL":  # the end of the check that the replica has this database
