@@ -35,7 +35,13 @@ enum changes_message {
 	CHANGES_LOADED
 };
 
-enum changes_record { CHANGES_CATALOG, CHANGES_PUT, CHANGES_REFUSE, CHANGES_REMOVE };
+enum changes_record {
+	CHANGES_CATALOG,
+	CHANGES_PUT,
+	CHANGES_REFUSE,
+	CHANGES_REMOVE,
+	CHANGES_DEADLINE, /* a PUT without the document, which has not changed */
+};
 
 enum {
 	CHANGES_REQUEST_BYTES_MAX = 64 << 20,

@@ -37,6 +37,7 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "routing/throttle.h"
 #include "routing/used.h"
 #include "sentinel/sentinel.h"
 #include "session/ending.h"
@@ -556,6 +557,8 @@ static enum dispatch_result check_node(struct client *c, struct call *call)
 		if (r != DISPATCH_NEXT)
 			return r;
 	}
+	if (throttle_refuses(cmd, call->argc, call->argv) && c->user != &loader_user)
+		return reject_with(c, cmd, ERR_OOM_NODE);
 	/* Last, because the node that the client is sent to may have enough replicas. */
 	if (call->admission == ADMIT_NO_REPLICAS)
 		return reject_with(c, cmd, ERR_NO_REPLICAS);

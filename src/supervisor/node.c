@@ -470,6 +470,7 @@ int node_run(struct supervisor *sup)
 	watch_signals(sup);
 	start_timers(sup);
 	memory_probe_pages(sup);
+	search_reserve_memory(sup);
 	memory_measure(sup);
 	log_queue_start();
 	disk_start(sup->loop);

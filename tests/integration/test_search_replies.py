@@ -136,6 +136,7 @@ def test_bad_searches_are_refused(run):
             ("* LIMIT -1 1", "two numeric arguments"), ("* SORTBY x", "`x` not loaded nor in schema"), ("* SORTBY v", "Cannot sort"),
             ("* HIGHLIGHT", "Unsupported"), ("* NOCONTENT FAST", "Unknown argument `FAST` at position 2"), ("* DIALECT 3", "DIALECT"),
             ("* RETURN 2 t AS", "accompanied with NAME"), ("* RETURN 2049" + " t" * 2049, "limited to 2048"),
+            ("x INFIELDS 2 t typo DIALECT 2", "Unknown field `typo`"), ("* INFIELDS 1 typo DIALECT 2", "Unknown field `typo`"),
             ("* PARAMS 1 a", "pairs"), ("* SCORER x", "No such scorer"), ("* FILTER t 1 2", "not a numeric field"),
             ("'*=>[KNN 1 @v $p AS t]' PARAMS 2 p aa DIALECT 2", "already exists in schema"),
             (f"'{'@v:[VECTOR_RANGE 1 $p] ' * 257}' PARAMS 2 p aa DIALECT 2", "limited to 256 vector clauses")]:

@@ -320,12 +320,12 @@ def test_graphs_come_back_from_the_cache(make_cluster):
 
     def is_saved():
         data = cache.read_bytes() if cache.exists() else b""
-        return len(data) == 16 + int.from_bytes(data[8:16], "little")
+        return len(data) == 40 + int.from_bytes(data[32:40], "little")
 
     await_event("the graph is saved", is_saved, every=0.05)
     node.kill("search", 0)
     await_event("the graph is loaded", lambda: "from the graph cache" in node.log(), every=0.05)
-    cache.write_bytes(cache.read_bytes()[:16] + rng.randbytes(200000))
+    cache.write_bytes(cache.read_bytes()[:40] + rng.randbytes(200000))
     node.ctl("restart", "search")
     assert client.execute_command(*COUNT) == [1000]
 
@@ -361,12 +361,73 @@ def test_an_index_that_does_not_fit_fails_until_it_does(make_cluster):
     assert client.execute_command(*big) == [6000]
 
 
-@pytest.mark.skipif(harness.long_or_short(False, True), reason="needs an idle machine: writes wait at most 3 s for an index")
-def test_a_pipeline_that_fills_the_node_leaves_room_for_its_index(make_cluster):
-    client = indexed(make_cluster(maxmemory=0, node_memory="48mb"), 0)
+@pytest.mark.parametrize("options", harness.long_or_short([[], ["WITHSUFFIXTRIE"]], [["WITHSUFFIXTRIE"]]))
+def test_a_pipeline_that_fills_the_node_leaves_room_for_its_index(make_cluster, options):
+    client = make_cluster(maxmemory=0, node_memory="48mb").client()
+    client.execute_command("FT.CREATE", "i", "SCHEMA", "t", "TEXT", "NOSTEM", *options)
     replies = fill(client, range(10000), rare_words)
     assert any(str(reply).startswith("OOM") for reply in replies)
     assert client.execute_command(*COUNT) == [replies.count(1)]
+
+
+def fill_node(client):
+    """Adds strings until one is refused, and returns their size."""
+    before = client.dbsize()
+    with pytest.raises(redis.ResponseError, match="memory"):
+        for i in range(before, before + 2000):
+            client.set(f"string:{i}", "x" * 100000)
+    return (client.dbsize() - before) * 100000
+
+
+@pytest.mark.parametrize("limits", [{"maxmemory": 0, "node_memory": "64mb"}, {"maxmemory": "40mb"}], ids=["node-memory", "maxmemory"])
+def test_an_index_keeps_its_memory_until_it_is_rebuilt(make_cluster, tmp_path, limits):
+    program = with_bug(tmp_path / "bin", "index_document", "loop") / "bulkhead-search"
+    stuck = program.rename(tmp_path / "stuck")
+    shutil.copy(harness.BIN / program.name, program)
+    node = make_cluster(appendonly="yes", programs=program.parent, **limits)
+    client = node.client()
+    fill(client, range(5000), rare_words)
+    client.execute_command(*CREATE)
+    await_figure(client, "documents", 5000)
+    size = figure(client, "index_bytes")
+    cache = node.directory / "search.cache"
+    await_event("the size is saved", lambda: int.from_bytes(cache.read_bytes()[:8], "little") > 0.9 * size, every=0.05)
+    fill_node(client)
+    stuck.rename(program)
+    node.ctl("restart", "search")
+    assert fill_node(client) < size / 2
+    node.stop()
+    node.start_again()
+    assert fill_node(node.client()) < size / 2
+
+
+def test_large_documents_on_a_full_node(make_cluster):
+    node = make_cluster(maxmemory=0, node_memory="128mb")
+    client, text = indexed(node, 0), "word" + " " * (6 << 20)
+    client.hset("d:large", "t", text)
+    assert client.execute_command(*COUNT) == [1]
+    for i in range(600):
+        client.set(f"other:{i}", "x" * 100000)
+    await_event("the strings are measured", lambda: node.status()["memory"]["used"] > 70 << 20, every=0.05)
+    assert error_of(client, "HSET", "d:second", "t", text).startswith("OOM")
+    fill_node(client)
+    assert client.expire("d:large", 1000) and client.execute_command(*COUNT) == [1]
+    assert client.persist("d:large") and client.execute_command(*COUNT) == [1]
+    client.pexpire("d:large", 100)
+    await_event("it has expired", lambda: client.execute_command(*COUNT) == [0], every=0.05)
+    assert "does not fit" not in node.log()
+
+
+def test_only_a_lack_of_memory_repeats_a_query(make_cluster):
+    client = indexed(make_cluster())
+
+    def uses():
+        info = client.execute_command("FT.INFO", "i")
+        return int(info[info.index("number_of_uses") + 1])
+
+    before = uses()
+    error_of(client, "FT.AGGREGATE", "i", "*", "LOAD", 1, "@t", "APPLY", "@t + 1", "AS", "x")
+    assert uses() == before + 2
 
 
 @pytest.mark.skipif(harness.long_or_short(False, True), reason="eviction takes many seconds")

@@ -24,8 +24,9 @@ struct projection;
 /* The bytes are valid during the callback. */
 struct changes_key {
 	struct arg name, document;
-	uint64_t deadline_ms; /* 0: never */
-	const char *problem;  /* static text: why there is no document; or NULL */
+	uint64_t deadline_ms;  /* 0: never */
+	const char *problem;   /* static text: why there is no document; or NULL */
+	bool is_deadline_only; /* the document is unchanged, and left out */
 };
 
 /* `index` is what add() has returned. The host may queue the events of an index, in order. */
@@ -63,6 +64,8 @@ int changes_step(struct changes_reader *r, bool wants_events);
 void changes_cut_done(struct changes_reader *r, uint64_t cut, bool is_ok);
 /* Scans the keys of an index again, for a host that has discarded it or some of its events. */
 void changes_rescan(struct changes_reader *r, void *index);
+/* Stops or continues its scan. Its changes keep coming. */
+void changes_pause_scan(struct changes_reader *r, const void *index, bool is_paused);
 
 /* Returns the first cut that includes all writes so far. If no indexed key has changed, that is the
  * last cut, and no other process is woken. Otherwise a boundary follows. */

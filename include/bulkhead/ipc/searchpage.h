@@ -1,5 +1,6 @@
-/* What the search process publishes (ADR 129). It is the only writer while it lives; after its
- * death the supervisor is. The page is all zeros on a node that never had an index.
+/* What the search process publishes (ADR 129). Except for reserved_bytes, it is the only writer
+ * while it lives; otherwise the supervisor is. The page is all zeros on a node that never had an
+ * index.
  */
 #ifndef BULKHEAD_IPC_SEARCHPAGE_H
 #define BULKHEAD_IPC_SEARCHPAGE_H
@@ -17,13 +18,32 @@
 
 enum { SEARCHPAGE_NAME_BYTES = 64 };
 
+/* Indexing a document may take so many times its size. */
+enum { SEARCH_EXPANSION = 8, SEARCH_SUFFIX_EXPANSION = 24 };
+/* The data may grow ahead of the indexes by the free memory over this factor and the expansion. */
+enum { SEARCH_LEAD_FACTOR = 4 };
+/* Of node-memory, up to which an index that has been complete may grow. */
+enum { SEARCH_CEILING_PERCENT = 99 };
+
+/* The beginning of the cache file, which takes two fields of the page to the next supervisor. */
+struct search_cache_head {
+	uint64_t built_bytes, built_data_bytes;
+	uint64_t check; /* the complement of their sum */
+};
+
 struct searchpage {
 	/* For searchpage_charge(): the size of the indexes, and of the data that they reflect. */
 	_Atomic uint64_t charged_bytes, data_bytes;
-	/* With more data, writes to indexed keys wait for the indexes. 0: they never do. */
+	/* Those two before the present rebuild. All four outlive the process. */
+	_Atomic uint64_t built_bytes, built_data_bytes;
+	/* The part of the charge that the supervisor's last measurement has not found in use. */
+	_Atomic uint64_t reserved_bytes;
+	/* With more data, writes to indexed keys wait for the indexes. 0: not known yet. */
 	_Atomic uint64_t data_bytes_max;
+	_Atomic uint64_t expansion;            /* the largest of any index */
 	_Alignas(64) _Atomic uint64_t beat_ms; /* monotonic time of the last heartbeat */
 	_Atomic uint64_t waited_ms;            /* of the request that has waited longest to run */
+	_Atomic uint64_t gave_up_ms; /* when a request last waited in vain; 0: one has run since */
 	_Atomic uint64_t cpu_user_us, cpu_sys_us;
 #define FIGURE(name, help) _Atomic uint64_t name;
 #include "bulkhead/ipc/searchpage.def"

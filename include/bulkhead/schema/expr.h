@@ -70,6 +70,7 @@ struct expr_heap {
 	struct expr_block *blocks;
 	size_t bytes; /* taken so far */
 	size_t bytes_max;
+	bool has_refused;
 };
 
 /* Returns `n` bytes, aligned for a value, or NULL if that would exceed `bytes_max`. */

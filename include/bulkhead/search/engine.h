@@ -34,7 +34,8 @@ void search_index_put(struct search_index *index, const struct search_key *key,
 /* Leaves out and counts a key whose document the host could not read. */
 void search_index_refuse(struct search_index *index, const struct search_key *key,
 			 const char *reason);
-/* The key need not be in the index. */
+/* For these two, the key need not be in the index. */
+void search_index_set_deadline(struct search_index *index, const struct search_key *key);
 void search_index_remove(struct search_index *index, struct arg key);
 
 /* A rescan takes a mark, puts the keys that exist, and sweeps out those that were last put before
@@ -126,5 +127,7 @@ void search_request_supply(struct search_request *r, struct arg content);
 /* Phase 4 needs no index. Appends the reply, or the error of any phase; then it returns false. */
 bool search_request_finish(struct search_request *r, struct buf *out);
 bool search_request_has_timed_out(const struct search_request *r);
+/* Returns true if it has failed because of limits.bytes_max. */
+bool search_request_lacks_memory(const struct search_request *r);
 
 #endif

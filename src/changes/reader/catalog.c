@@ -81,6 +81,13 @@ void changes_rescan(struct changes_reader *r, void *index)
 	reader_begin_scan(r, find_index(r, index));
 }
 
+void changes_pause_scan(struct changes_reader *r, const void *index, bool is_paused)
+{
+	struct followed *f = find_index(r, index);
+	if (f != NULL)
+		f->is_paused = is_paused;
+}
+
 double changes_scanned(const struct changes_reader *r, const void *index)
 {
 	const struct followed *f = r->scanning > 0 ? find_index(r, index) : NULL;
@@ -94,7 +101,7 @@ double changes_scanned(const struct changes_reader *r, const void *index)
 
 static bool needs_scan(const struct followed *f, unsigned shard)
 {
-	return (f->unscanned & f->known) >> shard & 1;
+	return !f->is_paused && ((f->unscanned & f->known) >> shard & 1);
 }
 
 const struct followed *reader_next_scan(const struct changes_reader *r, struct worker_link *l)

@@ -13,7 +13,7 @@ struct followed {
 	struct buf bytes;
 	struct schema *schema; /* NULL: an alias, or unreadable */
 	void *index;           /* the host's */
-	bool is_listed;
+	bool is_listed, is_paused;
 	uint64_t known;     /* shards that note its changes */
 	uint64_t unscanned; /* 0: the scan has ended */
 	uint64_t asked;     /* shards whose FETCH continues its scan */

@@ -58,7 +58,8 @@ static void apply_record(struct changes_reader *r, struct worker_link *l, struct
 		return;
 	}
 	const struct followed *f = reader_find_index(r, wire_u64(in));
-	struct changes_key key = { .name = read_word(in) };
+	struct changes_key key = { .name = read_word(in),
+				   .is_deadline_only = type == CHANGES_DEADLINE };
 	if (type != CHANGES_REMOVE)
 		key.deadline_ms = wire_u64(in);
 	if (type == CHANGES_PUT)

@@ -69,8 +69,9 @@ uint64_t source_document_bytes_max(const struct source *s)
 	return share < DOCUMENT_BYTES_MAX ? share : DOCUMENT_BYTES_MAX;
 }
 
+/* A new deadline must reach the index even if there is no memory to copy a large document. */
 static void write_record(struct batch *b, const struct definition *index, struct arg key,
-			 const struct projected_value *value)
+			 const struct projected_value *value, bool is_deadline_only)
 {
 	const size_t begin = b->out->len;
 	const bool exists = projection_fits(index->projection, value->entry);
@@ -87,7 +88,7 @@ static void write_record(struct batch *b, const struct definition *index, struct
 	}
 	b->work -= RECORD_WORK + (int64_t)(b->out->len - begin);
 	if (result == DOCUMENT_TOO_LARGE) {
-		b->out->data[begin] = CHANGES_REFUSE;
+		b->out->data[begin] = is_deadline_only ? CHANGES_DEADLINE : CHANGES_REFUSE;
 	} else if (result == DOCUMENT_NO_MEMORY) {
 		b->out->len = begin;
 		b->head.flags |= BATCH_IS_STALLED;
@@ -103,7 +104,7 @@ static bool may_continue(const struct batch *b)
 /* ---- changes ---- */
 
 /* Returns false if the key has to wait for a later batch. */
-static bool write_change(struct batch *b, const struct key *k)
+static bool write_change(struct batch *b, const struct key *k, bool is_deadline_only)
 {
 	struct costly_key *costly = &costly_keys[k->hash % COSTLY_KEYS];
 	const struct arg name = { k->ptr, k->len };
@@ -112,9 +113,9 @@ static bool write_change(struct batch *b, const struct key *k)
 	if (b->head.cut == 0 && costly->hash == k->hash && b->now_ms < costly->due_ms)
 		return false;
 	const struct projected_value value = { keyspace_find(b->s->sh, 0, k), .work = &b->work };
-	b->key_room = source_document_bytes_max(b->s);
+	b->key_room = is_deadline_only ? UNCHECKED_BYTES : source_document_bytes_max(b->s);
 	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++)
-		write_record(b, *at, name, &value);
+		write_record(b, *at, name, &value, is_deadline_only);
 	if (work - b->work > COSTLY_WORK)
 		*costly = (struct costly_key){ k->hash, b->now_ms + COSTLY_PERIOD_MS };
 	return !(b->head.flags & BATCH_IS_STALLED);
@@ -160,11 +161,12 @@ static void write_changes(struct batch *b)
 	struct source *s = b->s;
 	const uint64_t first = s->ring.sent, end = s->words->tail;
 	while (s->ring.sent < end && may_continue(b)) {
+		const bool is_deadline_only = name_ring_is_deadline_only(&s->ring, s->ring.sent);
 		const struct arg name = name_ring_next(&s->ring, &s->ring.sent);
 		struct key k;
 		key_init(&k, name.ptr, name.len);
-		if (!write_change(b, &k))
-			source_queue(s, &k);
+		if (!write_change(b, &k, is_deadline_only))
+			source_queue(s, &k, is_deadline_only);
 	}
 	if (s->ring.sent < end || (b->head.flags & BATCH_IS_STALLED))
 		b->head.flags |= BATCH_HAS_MORE;
@@ -185,7 +187,7 @@ static void scan_key(struct entry *e, void *batch)
 	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++) {
 		struct projected_value value = { e, .work = &b->work };
 		if ((*at)->is_scanned && definition_scans(&(*at)->entry, (*at)->projection, &value))
-			write_record(b, *at, name, &value);
+			write_record(b, *at, name, &value, false);
 	}
 }
 

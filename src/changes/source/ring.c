@@ -6,6 +6,7 @@
 #include "bulkhead/schema/arguments.h"
 
 #define WRAP UINT32_MAX
+#define DEADLINE_ONLY 0x80000000u /* added to the length */
 
 enum { FREE_BYTES = 64 << 10 }; /* the unit in which pages return to the kernel */
 
@@ -29,15 +30,22 @@ struct arg name_ring_next(const struct name_ring *r, uint64_t *position)
 	if (*entry_at(r, *position) == WRAP)
 		*position += bytes_to_wrap(*position);
 	const uint32_t *entry = entry_at(r, *position);
-	*position += entry_bytes(*entry);
-	return (struct arg){ (const uint8_t *)(entry + 1), *entry };
+	const uint32_t len = *entry & ~DEADLINE_ONLY;
+	*position += entry_bytes(len);
+	return (struct arg){ (const uint8_t *)(entry + 1), len };
 }
 
-bool name_ring_push(struct name_ring *r, const struct key *k, uint64_t bytes_max)
+bool name_ring_is_deadline_only(const struct name_ring *r, uint64_t position)
+{
+	return *entry_at(r, *entry_at(r, position) == WRAP ? 0 : position) & DEADLINE_ONLY;
+}
+
+bool name_ring_push(struct name_ring *r, const struct key *k, bool is_deadline_only,
+		    uint64_t bytes_max)
 {
 	struct changes_words *words = &r->page->search;
 	uint64_t *queued = &r->queued[k->hash % CHANGES_VERSIONS], earlier = *queued - 1;
-	if (*queued > r->sent &&
+	if (*queued > r->sent && (is_deadline_only || !name_ring_is_deadline_only(r, earlier)) &&
 	    word_equals(name_ring_next(r, &earlier), (struct arg){ k->ptr, k->len }))
 		return true;
 	const uint64_t tail = words->tail, bytes = entry_bytes(k->len);
@@ -46,7 +54,7 @@ bool name_ring_push(struct name_ring *r, const struct key *k, uint64_t bytes_max
 	if (used > bytes_max || used > CHANGES_RING_BYTES - FREE_BYTES)
 		return false;
 	*entry_at(r, tail) = WRAP;
-	*entry_at(r, at) = k->len;
+	*entry_at(r, at) = k->len | (is_deadline_only ? DEADLINE_ONLY : 0);
 	if (k->len > 0)
 		memcpy(entry_at(r, at) + 1, k->ptr, k->len);
 	*queued = tail + 1;

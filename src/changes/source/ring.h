@@ -15,7 +15,9 @@ struct name_ring {
 };
 
 /* Adds the name, unless it is waiting already. Returns false if the ring would exceed the limit. */
-bool name_ring_push(struct name_ring *r, const struct key *k, uint64_t bytes_max);
+bool name_ring_push(struct name_ring *r, const struct key *k, bool is_deadline_only,
+		    uint64_t bytes_max);
+bool name_ring_is_deadline_only(const struct name_ring *r, uint64_t position);
 /* Returns the name at *position, which is before the tail, and advances. */
 struct arg name_ring_next(const struct name_ring *r, uint64_t *position);
 /* Frees the names that end at or before the position. */

@@ -14,6 +14,8 @@ struct source {
 	/* The tx.begun_id of the last transaction that has changed a hash or JSON value, and of the
 	 * last one in which a write to any field may have created a key or moved its deadline. */
 	uint64_t document_tx, whole_key_tx;
+	/* Likewise, of the last one that has changed a key which an index may have expired. */
+	uint64_t expiring_tx;
 
 	uint64_t session; /* of the last FETCH on this connection, even if it has ended; or 0 */
 	bool has_new_catalog, has_sent_catalog, has_sent_news;
@@ -34,7 +36,7 @@ extern struct source changes_source;
 void source_begin_session(struct source *s, uint64_t session);
 /* Ends the session, if there is one, and frees its memory. */
 void source_end_session(struct source *s);
-void source_queue(struct source *s, const struct key *k);
+void source_queue(struct source *s, const struct key *k, bool is_deadline_only);
 /* Counts every key as changed, for the content of hits. */
 void source_forget_versions(struct source *s);
 /* Returns the limit for each of the ring, a batch and the old versions. */

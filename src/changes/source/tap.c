@@ -4,11 +4,13 @@
  * waiting in the ring. A change that cannot be noted ends the session, and the search process then
  * scans everything. Both happen before the commit, and so before any reply.
  */
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/pools.h"
 #include "bulkhead/store/memory.h"
 #include "source/source-local.h"
 
 enum { BYTES_MIN = 1 << 20, BYTES_MAX = 1 << 30 };
+enum { EXPIRING_MS = 2000 }; /* allows for a step back of the clock */
 
 struct source changes_source;
 
@@ -33,9 +35,9 @@ void source_forget_versions(struct source *s)
 	versions_clear(&s->versions);
 }
 
-void source_queue(struct source *s, const struct key *k)
+void source_queue(struct source *s, const struct key *k, bool is_deadline_only)
 {
-	if (!name_ring_push(&s->ring, k, source_bytes_max(s)))
+	if (!name_ring_push(&s->ring, k, is_deadline_only, source_bytes_max(s)))
 		s->words->session = 0;
 	else if (s->words->tail > s->allowed_tail)
 		shard_usage_set(&s->words->throttled_until_ms, s->lease_ms);
@@ -59,16 +61,34 @@ static void before_change(const struct key *k, const struct entry *e)
 	if (!is_document)
 		return;
 	s->document_tx = s->sh->tx.begun_id;
+	if (entry_expire(e) != 0 && entry_expire(e) <= clock_real_ms() + EXPIRING_MS)
+		s->expiring_tx = s->sh->tx.begun_id;
 	if (s->versions.newest_cut != 0 &&
 	    *indexes_covering(&s->indexes, (struct arg){ k->ptr, k->len }) != NULL)
 		keep_version(s, k, e);
 }
 
 /* After SKIPINITIALSCAN, any write brings a key into the index. */
+static bool skips_keys(const struct definition *index)
+{
+	return index->entry.head.first_stamp != 0 || index->entry.head.stamp_count != 0;
+}
+
 static bool is_seen(const struct definition *index, const struct effect *e)
 {
-	return index->entry.head.first_stamp != 0 || index->entry.head.stamp_count != 0 ||
-	       projection_sees(index->projection, e);
+	return skips_keys(index) || projection_sees(index->projection, e);
+}
+
+/* Returns true if these indexes need only the key's new deadline. */
+static bool is_deadline_enough(const struct source *s, struct definition *const *index,
+			       const struct effect *e)
+{
+	const uint64_t tx = s->sh->tx.begun_id;
+	if (e->kind != EFFECT_TTL_SET || s->whole_key_tx == tx || s->expiring_tx == tx)
+		return false;
+	while (*index != NULL && !skips_keys(*index))
+		index++;
+	return *index == NULL;
 }
 
 static void note_key(struct source *s, const struct effect *e)
@@ -87,7 +107,7 @@ static void note_key(struct source *s, const struct effect *e)
 	while (s->whole_key_tx != s->sh->tx.begun_id && *index != NULL && !is_seen(*index, e))
 		index++;
 	if (*index != NULL)
-		source_queue(s, &k);
+		source_queue(s, &k, is_deadline_enough(s, index, e));
 }
 
 static void note(struct source *s, const struct effect *e)

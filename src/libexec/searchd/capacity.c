@@ -19,11 +19,16 @@ enum {
 	RETRY_DOUBLINGS_MAX = 8,
 	DATA_SHARE = 16,      /* of maxmemory, which indexes cannot take from a cache */
 	OVERSHOOT_SHARE = 64, /* of a limit, by which the indexes may pass it */
-	LEAD_SHARE = 16, /* an index of rare words is about so many times as large as its text */
 	LEAD_BYTES_MIN = 64 << 10,
 	MARK_MS = 20,
-	HOLD_MS = 3000, /* that writes wait for the indexes at most */
+	HOLD_MS = 3000, /* that writes wait for indexes which make no progress */
 };
+
+/* The extremes of the data's size since a moment that all indexes have reached. */
+static uint64_t lowest_bytes, highest_bytes;
+static uint64_t mark, marked_bytes, marked_ms; /* of the next such moment; 0: none */
+static uint32_t stuck_ms;                      /* without progress towards it */
+static bool is_rebuilt; /* the indexes that this process has found at its start */
 
 static void give_up(struct index *ix)
 {
@@ -53,11 +58,27 @@ static bool should_fit(const struct index *ix)
 static uint32_t patience_ms(const struct index *ix)
 {
 	const uint32_t ms = settings_is_cache(&searchd.settings) ? STARVED_CACHE_MS : STARVED_MS;
-	return ix->state.is_complete ? 2 * ms : ms;
+	return ix->state.has_fit ? 2 * ms : ms;
+}
+
+/* Counts ticks, not time, so that a busy machine does not release the writers. */
+static void watch_progress(void)
+{
+	static uint64_t last_busy_ns;
+	uint64_t busy_ns = 0;
+	bool is_writing = false;
+	list_each (it, &searchd.indexes) {
+		busy_ns += index_at(it)->state.busy_ns;
+		is_writing |= index_at(it)->is_writing;
+	}
+	if (mark != 0 && stuck_ms < HOLD_MS)
+		stuck_ms = is_writing || busy_ns != last_busy_ns ? 0 : stuck_ms + TICK_MS;
+	last_busy_ns = busy_ns;
 }
 
 void capacity_tick(void)
 {
+	watch_progress();
 	list_each (it, &searchd.indexes) {
 		struct index *ix = index_at(it);
 		if (ix->is_dropped)
@@ -75,10 +96,6 @@ void capacity_tick(void)
 	}
 }
 
-/* The extremes of the data's size since a moment that all indexes have reached. */
-static uint64_t lowest_bytes, highest_bytes;
-static uint64_t mark, marked_bytes, marked_ms; /* of the next such moment; 0: none */
-
 /* Moves that moment on with a cut, but only if a limit depends on it. */
 static void follow_data(uint64_t bytes, uint64_t passed_cut, uint64_t lead_bytes)
 {
@@ -91,7 +108,7 @@ static void follow_data(uint64_t bytes, uint64_t passed_cut, uint64_t lead_bytes
 	}
 	if (mark != 0 && passed_cut >= mark) {
 		lowest_bytes = highest_bytes = marked_bytes;
-		mark = 0;
+		mark = stuck_ms = 0;
 	}
 	lowest_bytes = lowest_bytes == 0 ? bytes : MIN(lowest_bytes, bytes);
 	highest_bytes = searchd.settings.maxmemory == 0 ? bytes : MAX(highest_bytes, bytes);
@@ -99,36 +116,71 @@ static void follow_data(uint64_t bytes, uint64_t passed_cut, uint64_t lead_bytes
 
 /* Returns how far the data may grow ahead of the indexes. Without such a bound, a fast writer fills
  * the memory that the indexes are about to need. */
-static uint64_t lead_max(uint64_t used_bytes)
+static uint64_t lead_max(uint64_t data_bytes, uint64_t index_bytes)
 {
-	const uint64_t limit = searchd.settings.maxmemory;
+	const uint64_t limit = searchd.settings.maxmemory, used = data_bytes + index_bytes;
+	const uint64_t unused = heap_room(NODE_TIGHT_PERCENT),
+		       reserved = searchd.page->reserved_bytes;
 	const uint64_t room =
-		MAX(heap_room(NODE_TIGHT_PERCENT), searchd.clock->memory.limit / OVERSHOOT_SHARE);
-	const uint64_t left = MAX(limit - MIN(limit, used_bytes), limit / OVERSHOOT_SHARE);
-	return MAX((limit == 0 ? room : MIN(room, left)) / LEAD_SHARE, LEAD_BYTES_MIN);
+		MAX(unused - MIN(unused, reserved), searchd.clock->memory.limit / OVERSHOOT_SHARE);
+	const uint64_t left = MAX(limit - MIN(limit, used), limit / OVERSHOOT_SHARE);
+	/* Several indexes may cover the same keys. */
+	const uint64_t share = MAX(SEARCH_LEAD_FACTOR * searchd.page->expansion,
+				   1 + 2 * index_bytes / (data_bytes + 1));
+	return MAX((limit == 0 ? room : MIN(room, left)) / share, LEAD_BYTES_MIN);
+}
+
+/* Returns the size that indexes of `bytes` will have when they are rebuilt: their former one, or
+ * more after new writes. The latter is a rough estimate, so no key is evicted for it. */
+static uint64_t rebuilt_bytes(uint64_t bytes, uint64_t data_bytes, double scanned)
+{
+	const double then = (double)searchd.page->built_data_bytes + 1;
+	const double former = (double)searchd.page->built_bytes * MIN((double)data_bytes / then, 1);
+	if (searchd.settings.maxmemory_policy == POLICY_NOEVICTION && (double)data_bytes > then)
+		bytes += (uint64_t)MIN(former * (1 - scanned),
+				       ((double)data_bytes - then) * SEARCH_SUFFIX_EXPANSION);
+	return MAX(bytes, (uint64_t)former);
+}
+
+static void charge(uint64_t bytes)
+{
+	const struct settings *s = &searchd.settings;
+	if (s->maxmemory != 0 && s->maxmemory_policy != POLICY_NOEVICTION)
+		bytes = MIN(bytes, s->maxmemory - s->maxmemory / DATA_SHARE);
+	searchd.page->charged_bytes = bytes;
+	searchd.page->data_bytes = highest_bytes;
+	if (is_rebuilt) {
+		searchd.page->built_bytes = bytes;
+		searchd.page->built_data_bytes = highest_bytes;
+	}
 }
 
 void capacity_publish(void)
 {
-	const struct settings *s = &searchd.settings;
 	const uint64_t data_bytes = heap_data_bytes();
 	uint64_t bytes = 0, passed_cut = changes_last_cut(searchd.changes);
-	bool is_stuck = false;
+	uint32_t expansion = SEARCH_EXPANSION;
+	double scanned = passed_cut != 0 || !list_empty(&searchd.indexes);
+	bool is_starved = false;
 	list_each (it, &searchd.indexes) {
 		const struct index *ix = index_at(it);
 		if (ix->is_dropped || ix->is_failed)
 			continue;
 		bytes += ix->state.statistics.bytes;
 		passed_cut = MIN(passed_cut, ix->state.passed_cut);
-		is_stuck |= ix->starved_ms > 0;
+		expansion = MAX(expansion, ix->state.expansion);
+		scanned = ix->state.is_complete ? scanned : MIN(scanned, ix->scanned);
+		is_starved |= ix->starved_ms > 0;
 	}
 	searchd.page->index_bytes = bytes;
-	const uint64_t lead_bytes = lead_max(data_bytes + bytes);
+	searchd.page->expansion = expansion;
+	is_rebuilt |= scanned >= 1;
+	if (!is_rebuilt)
+		bytes = rebuilt_bytes(bytes, data_bytes, scanned);
+	const uint64_t lead_bytes = lead_max(data_bytes, bytes);
 	follow_data(data_bytes, passed_cut, lead_bytes);
-	if (s->maxmemory != 0 && s->maxmemory_policy != POLICY_NOEVICTION)
-		bytes = MIN(bytes, s->maxmemory - s->maxmemory / DATA_SHARE);
-	searchd.page->charged_bytes = bytes;
-	searchd.page->data_bytes = highest_bytes;
-	is_stuck |= mark != 0 && clock_mono_ms() > marked_ms + HOLD_MS;
-	searchd.page->data_bytes_max = is_stuck ? 0 : lowest_bytes + lead_bytes;
+	charge(bytes);
+	/* A starved index waits for removals, so they must not wait for it. */
+	searchd.page->data_bytes_max =
+		is_starved || stuck_ms >= HOLD_MS ? UINT64_MAX : lowest_bytes + lead_bytes;
 }

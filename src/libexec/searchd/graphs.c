@@ -1,4 +1,4 @@
-/* The file is a sequence of records, one for each graph. A graph checks its own bytes and may be of
+/* The file has a head and then a record for each graph. A graph checks its own bytes and may be of
  * any age, so the file is overwritten in place and never synced. Any failure only costs time.
  */
 #include "graphs.h"
@@ -24,6 +24,8 @@ enum {
 	CHANGES_SHARE = 64, /* of all vectors */
 	BYTES_PER_VECTOR = 256,
 	IO_BYTES = 1 << 30,
+	HEAD_BYTES = sizeof(struct search_cache_head),
+	DRIFT_SHARE = 64, /* of a size, by which the head may be out of date */
 };
 
 struct record {
@@ -90,7 +92,7 @@ static size_t load(const struct graph *g)
 {
 	struct record r = { 0 };
 	struct stat st;
-	uint64_t at = 0;
+	uint64_t at = HEAD_BYTES;
 	if (file < 0 || fstat(file, &st) != 0)
 		return 0;
 	do {
@@ -163,7 +165,7 @@ static void save(const struct graph *graphs, size_t count)
 {
 	static bool has_failed;
 	struct buf bytes = { 0 };
-	uint64_t at = 0;
+	uint64_t at = HEAD_BYTES;
 	bool is_ok = true;
 	for (size_t i = 0; i < count && is_ok; i++) {
 		buf_clear(&bytes);
@@ -176,7 +178,7 @@ static void save(const struct graph *graphs, size_t count)
 	if (!is_ok && !has_failed)
 		log_warn("cannot write the graph cache: %m; the next start takes longer");
 	/* A full disk is needed for the WAL. */
-	has_failed = ftruncate(file, is_ok ? (off_t)at : 0) != 0 || !is_ok;
+	has_failed = ftruncate(file, is_ok ? (off_t)at : HEAD_BYTES) != 0 || !is_ok;
 	buf_free(&bytes);
 }
 
@@ -207,6 +209,21 @@ static void save_if_due(const struct graph *graphs, size_t count)
 	took_ms = saved_ms - now_ms;
 }
 
+static bool has_drifted(uint64_t saved, uint64_t bytes)
+{
+	return MAX(saved, bytes) - MIN(saved, bytes) > saved / DRIFT_SHARE;
+}
+
+static void save_head(void)
+{
+	static struct search_cache_head saved;
+	const uint64_t bytes = searchd.page->built_bytes, data = searchd.page->built_data_bytes;
+	struct search_cache_head head = { bytes, data, ~(bytes + data) };
+	if ((has_drifted(saved.built_bytes, bytes) || has_drifted(saved.built_data_bytes, data)) &&
+	    transfer(true, &head, sizeof(head), 0))
+		saved = head;
+}
+
 static void *run_saver(void *arg)
 {
 	struct buf graphs = { 0 };
@@ -214,6 +231,7 @@ static void *run_saver(void *arg)
 	thread_ready();
 	for (;;) {
 		usleep(PERIOD_MS * 1000);
+		save_head();
 		if (borrow(&graphs))
 			save_if_due((const void *)graphs.data, graphs.len / sizeof(struct graph));
 		give_back(&graphs);

@@ -7,6 +7,7 @@
 
 enum change_kind {
 	CHANGE_PUT,
+	CHANGE_DEADLINE,
 	CHANGE_REMOVE,
 	CHANGE_ALTER,
 	CHANGE_SCAN_BEGIN,
@@ -32,8 +33,10 @@ struct index_state {
 	uint64_t expired_ms;  /* the time of the last expiry */
 	uint64_t busy_ns;     /* spent on changes */
 	uint64_t quarantined; /* documents */
+	uint32_t expansion;   /* SEARCH_EXPANSION, or more */
 	bool is_complete;     /* no scan is under way */
-	bool is_starved;      /* its next change has found no memory */
+	bool has_fit;    /* it has been complete with this schema, maybe in an earlier process */
+	bool is_starved; /* its next change has found no memory */
 	struct search_statistics statistics;
 };
 
@@ -60,6 +63,8 @@ struct index {
 	bool is_writing;
 	bool is_saving; /* graphs.c uses its vectors */
 	bool is_dropped;
+	bool wants_statistics, is_measuring;
+	size_t starved_bytes;      /* of its changes when the present batch first starved, or 0 */
 	bool wants_boundary;       /* a search has missed its own */
 	uint64_t asked_cut;        /* for that */
 	uint64_t wanted_expiry_ms; /* a search waits for the keys up to then to be removed */

@@ -12,7 +12,7 @@
 #include "heap.h"
 #include "writer.h"
 
-/* Enough to keep a writer busy. Only an index that waits for a slow search queues more. */
+/* Enough to keep a writer busy. An index that waits for a slow search or memory queues more. */
 enum { QUEUE_BYTES = 256 << 10 };
 
 /* ---- the queues ---- */
@@ -49,6 +49,8 @@ static void *on_add(void *arg, struct schema *schema)
 {
 	struct index *ix = mem_calloc(1, sizeof(*ix));
 	ix->scan_begun_ms = clock_mono_ms();
+	ix->state.has_fit =
+		searchd.page->built_bytes != 0 && changes_last_cut(searchd.changes) == 0;
 	list_append(&searchd.indexes, &ix->link);
 	on_alter(arg, ix, schema);
 	return ix;
@@ -65,7 +67,8 @@ static void on_drop(void *arg, void *index)
 
 static void on_put(void *arg, void *index, const struct changes_key *key)
 {
-	const struct change c = { CHANGE_PUT, .number = key->deadline_ms, .problem = key->problem };
+	const struct change c = { key->is_deadline_only ? CHANGE_DEADLINE : CHANGE_PUT,
+				  .number = key->deadline_ms, .problem = key->problem };
 	(void)arg;
 	enqueue(index, c, key->name, key->document);
 }
@@ -126,9 +129,10 @@ bool indexes_want_changes(void)
 	uint64_t bytes = 0;
 	list_each (it, &searchd.indexes) {
 		const struct index *ix = index_at(it);
-		if (ix->queue.len > QUEUE_BYTES && ix->readers == 0)
+		if (ix->queue.len > QUEUE_BYTES && ix->readers == 0 && ix->starved_bytes == 0)
 			return false;
-		bytes += ix->queue.len + ix->batch_bytes;
+		if (ix->queue.len + ix->batch_bytes > ix->starved_bytes)
+			bytes += ix->queue.len + ix->batch_bytes - ix->starved_bytes;
 	}
 	return bytes <= heap_pool_limit(POOL_SEARCH_CHANGES);
 }
@@ -169,6 +173,19 @@ static void run_discard(void *index)
 	writer_discard(&((struct index *)index)->writer);
 }
 
+/* The scan of a starved index would fill the queues, and so stop the changes of all indexes. */
+static void pace_scan(struct index *ix)
+{
+	if (!ix->state.is_starved && (ix->starved_bytes == 0 || ix->batch_bytes > 0))
+		return;
+	if (!ix->state.is_starved)
+		ix->starved_bytes = 0;
+	else if (ix->starved_bytes == 0)
+		ix->starved_bytes = ix->queue.len + ix->batch_bytes;
+	changes_pause_scan(searchd.changes, ix, ix->state.is_starved);
+	searchd.changes_due_ms = 0;
+}
+
 static void finish_writing(void *index)
 {
 	struct index *ix = index;
@@ -178,6 +195,7 @@ static void finish_writing(void *index)
 	if (w->batch.len - w->at != ix->batch_bytes)
 		ix->starved_ms = 0; /* a cache frees memory a little at a time */
 	ix->batch_bytes = w->batch.len - w->at;
+	pace_scan(ix);
 	if (w->is_altered && w->has_graphs)
 		graphs_list(ix);
 	w->is_altered = false;
@@ -220,13 +238,42 @@ static struct task begin_writing(struct index *ix)
 	return task;
 }
 
+static void run_measure(void *index)
+{
+	struct index_writer *w = &((struct index *)index)->writer;
+	w->state.statistics = search_index_statistics(w->engine);
+}
+
+static void finish_measuring(void *index)
+{
+	struct index *ix = index;
+	ix->state.statistics = ix->writer.state.statistics;
+	ix->is_measuring = false;
+	ix->readers--;
+}
+
+static bool needs_measuring(const struct index *ix)
+{
+	return ix->wants_statistics && !ix->is_measuring && !ix->is_writing && ix->writer.engine;
+}
+
+/* It is a task, because it waits while a linker compacts the vectors. */
+static struct task begin_measuring(struct index *ix)
+{
+	ix->wants_statistics = false;
+	ix->is_measuring = true;
+	ix->readers++;
+	return (struct task){ run_measure, finish_measuring, ix };
+}
+
 bool indexes_take_task(struct task *ret)
 {
 	list_each (it, &searchd.indexes) {
-		if (!needs_writer(index_at(it)))
+		struct index *ix = index_at(it);
+		if (!needs_writer(ix) && !needs_measuring(ix))
 			continue;
 		if (ret)
-			*ret = begin_writing(index_at(it));
+			*ret = needs_writer(ix) ? begin_writing(ix) : begin_measuring(ix);
 		return true;
 	}
 	return false;

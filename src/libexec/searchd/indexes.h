@@ -14,8 +14,7 @@ bool index_is_idle(const struct index *ix);
 double index_progress(const struct index *ix);
 /* Asks for a cut if a search waits for an index that has stopped between two boundaries. */
 void indexes_request_boundary(void);
-/* Returns true if an index needs its writer. Unless `ret` is NULL, the caller must run that task.
- */
+/* Returns true if an index has a task. Unless `ret` is NULL, the caller must run it. */
 bool indexes_take_task(struct task *ret);
 
 /* Scans for the keys that it has expired before the clock was set back. It has no writer now. */

@@ -191,10 +191,11 @@ void job_complete(struct job *job)
 	activity_expect_end(search_request_deadline_ms(job->request));
 	if (!supply_content(job))
 		return;
-	if (search_request_finish(job->request, &job->reply))
-		job->outcome = JOB_ANSWERED;
+	(void)search_request_finish(job->request, &job->reply);
+	if (search_request_has_timed_out(job->request))
+		job->outcome = JOB_TIMED_OUT;
 	else
 		job->outcome =
-			search_request_has_timed_out(job->request) ? JOB_TIMED_OUT : JOB_FAILED;
+			search_request_lacks_memory(job->request) ? JOB_NO_MEMORY : JOB_ANSWERED;
 	job_clear(job);
 }

@@ -34,7 +34,7 @@ struct job {
 	struct changes_load *load;
 	uint64_t run_ms; /* of all attempts */
 
-	enum { JOB_OPEN, JOB_ANSWERED, JOB_FAILED, JOB_TIMED_OUT, JOB_DENIED } outcome;
+	enum { JOB_OPEN, JOB_ANSWERED, JOB_NO_MEMORY, JOB_TIMED_OUT, JOB_DENIED } outcome;
 	struct buf reply;
 };
 

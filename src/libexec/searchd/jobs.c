@@ -5,7 +5,7 @@
  *            └──── a hit has changed ── waits for a load
  *
  * Only the match holds the index. A request's memory is not known beforehand, so each gets a small
- * grant, and one that fails with it runs again with a large one. There is one large grant at a
+ * grant, and one that exceeds it runs again with a large one. There is one large grant at a
  * time, and all grants together fit into the free memory.
  */
 #include "jobs.h"
@@ -162,7 +162,7 @@ static void finish(void *arg)
 	job->is_running = false;
 	if (!job->is_cancelled && job->outcome == JOB_OPEN) {
 		begin_load(job);
-	} else if (!job->is_cancelled && job->outcome == JOB_FAILED && !job->is_large) {
+	} else if (!job->is_cancelled && job->outcome == JOB_NO_MEMORY && !job->is_large) {
 		end_attempt(job);
 		buf_free(&job->reply);
 		job->is_large = true;
@@ -183,6 +183,8 @@ static void begin_attempt(struct job *job, struct index *ix)
 	if (reads_index(job, ix)) {
 		job->index = ix;
 		ix->readers++;
+		if (ix->state.is_complete)
+			searchd.page->gave_up_ms = 0;
 	}
 	job->schema =
 		schema_retain(job->index ? search_index_schema(ix->writer.engine) : ix->schema);
@@ -313,6 +315,7 @@ static void time_out(struct job *job)
 		resp_write_error(&job->reply,
 				 "TRYAGAIN the search has waited for 'search-wait-ms'");
 	job->outcome = JOB_TIMED_OUT;
+	searchd.page->gave_up_ms = clock_mono_ms();
 	end(job);
 }
 

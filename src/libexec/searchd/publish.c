@@ -68,8 +68,8 @@ void publish_statistics(void)
 		struct index *ix = index_at(it);
 		/* Too slow for publish_indexes(), which follows every task of every index. */
 		ix->scanned = ix->state.is_complete ? 0 : index_progress(ix);
-		if (!ix->is_writing && ix->writer.engine) /* the linkers change them too */
-			ix->state.statistics = search_index_statistics(ix->writer.engine);
+		ix->wants_statistics =
+			ix->state.statistics.vector_bytes > 0; /* linkers change them */
 	}
 	publish_indexes();
 	page->rescans = changes_restarts(searchd.changes);

@@ -12,11 +12,6 @@ enum {
 	/* Above the line at which the data stops growing, and below the one at which clients
 	   suffer. */
 	GROWTH_PERCENT = NODE_FULL_PERCENT - 1,
-	/* A complete index only catches up, and the removals that relieve it may be queued later.
-	 */
-	COMPLETE_PERCENT = 99,
-	/* Indexing a document may take so many times its size. */
-	EXPANSION = 8,
 	/* A complete index takes such a batch even on a full node, which accepts few writes. */
 	EXEMPT_BYTES = 64 << 10,
 };
@@ -55,9 +50,20 @@ static void put(struct index_writer *w, const struct change *c, struct arg name)
 	activity_blame_nothing();
 }
 
+static uint32_t expansion_of(const struct schema *schema)
+{
+	for (uint32_t i = 0; i < schema->field_count; i++) {
+		if (schema->fields[i].flags & SCHEMA_WITHSUFFIXTRIE)
+			return SEARCH_SUFFIX_EXPANSION;
+	}
+	return SEARCH_EXPANSION;
+}
+
 /* The first schema creates the index. */
 static void alter(struct index_writer *w, struct schema *schema)
 {
+	w->state.has_fit &= !w->engine;
+	w->state.expansion = expansion_of(schema);
 	if (w->engine)
 		search_index_alter(w->engine, schema);
 	else
@@ -78,7 +84,7 @@ static bool end_scan(struct index_writer *w)
 		graphs_load(w->engine);
 		w->has_graphs = w->is_altered = true;
 	}
-	w->state.is_complete = true;
+	w->state.is_complete = w->state.has_fit = true;
 	return true;
 }
 
@@ -90,6 +96,9 @@ static bool apply(struct index_writer *w, const struct change *c)
 	switch (c->kind) {
 	case CHANGE_PUT:
 		put(w, c, key);
+		break;
+	case CHANGE_DEADLINE:
+		search_index_set_deadline(w->engine, &(struct search_key){ key, c->number });
 		break;
 	case CHANGE_REMOVE:
 		search_index_remove(w->engine, key);
@@ -111,11 +120,12 @@ static bool apply(struct index_writer *w, const struct change *c)
 	return true;
 }
 
+/* An index that has fit only catches up, and the removals that relieve it may be queued later. */
 static bool fits(const struct index_writer *w, const struct change *c)
 {
 	return c->kind != CHANGE_PUT || (w->state.is_complete && w->batch.len <= EXEMPT_BYTES) ||
-	       heap_room(w->state.is_complete ? COMPLETE_PERCENT : GROWTH_PERCENT) >=
-		       EXPANSION * size_of(c);
+	       heap_room(w->state.has_fit ? SEARCH_CEILING_PERCENT : GROWTH_PERCENT) >=
+		       w->state.expansion * size_of(c);
 }
 
 static void measure(struct index_writer *w)

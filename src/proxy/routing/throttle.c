@@ -1,15 +1,21 @@
 #include "routing/throttle.h"
 
+#include <sys/param.h>
+
+#include "bulkhead/base/pools.h"
 #include "bulkhead/changes/prefix_filter.h"
 #include "bulkhead/ipc/searchpage.h"
 
-enum { KEYS_MAX = 16 };      /* a command with more counts as writing an indexed one */
-enum { LEASE_MS = 1000 };    /* a stopped search process holds no write for longer */
-enum { WRITE_BYTES = 1024 }; /* assumed for a request in flight */
+enum { KEYS_MAX = 16 };          /* a command with more counts as writing an indexed one */
+enum { LEASE_MS = 5000 };        /* a stopped search process holds no write for longer */
+enum { WRITE_BYTES = 1024 };     /* assumed for a request in flight */
+enum { LARGE_BYTES = 64 << 10 }; /* a smaller write fits above the line at which data stops */
+enum { COPIES = 4 };             /* of a document, on its way to an index */
 
 #define POLL_SECONDS 0.001
 
-static bool is_on;
+static bool is_on, has_indexes;
+static uint64_t first_ms, first_limit; /* from when the first index appeared */
 static uint64_t lead_bytes = UINT64_MAX;
 static struct ev_timer timer;
 
@@ -20,22 +26,48 @@ static void wake(struct ev_loop *loop, struct ev_timer *t, int events)
 	(void)events;
 }
 
+static uint64_t data_bytes(void)
+{
+	uint64_t bytes = 0;
+	for (unsigned i = 0; i < proxy.shard_count; i++)
+		bytes += proxy.shards[i].page->usage.data_bytes;
+	return bytes;
+}
+
+static uint64_t room_below(unsigned percent)
+{
+	const int64_t room = node_memory_room(&proxy.clock->memory, percent) -
+			     (int64_t)proxy.search->reserved_bytes;
+	return room > 0 ? (uint64_t)room : 0;
+}
+
+/* Limits the data until the search process has started. */
+static void set_first_limit(void)
+{
+	const uint64_t bytes = data_bytes(), limit = proxy.settings.maxmemory;
+	uint64_t room = room_below(NODE_TIGHT_PERCENT);
+	if (limit != 0)
+		room = MIN(room, limit - MIN(limit, bytes));
+	first_limit = bytes + room / SEARCH_LEAD_FACTOR / SEARCH_SUFFIX_EXPANSION;
+	first_ms = proxy.mono_ms;
+}
+
 /* Returns how far the data may grow until the indexes have caught up, and so taken their memory. */
 static uint64_t lead_left(void)
 {
-	const uint64_t limit = proxy.search->data_bytes_max;
-	uint64_t bytes = 0;
-	if (limit == 0 || proxy.mono_ms > proxy.search->beat_ms + LEASE_MS)
+	const uint64_t published = proxy.search->data_bytes_max;
+	if (proxy.mono_ms > (published != 0 ? proxy.search->beat_ms : first_ms) + LEASE_MS)
 		return UINT64_MAX;
-	for (unsigned i = 0; i < proxy.shard_count; i++)
-		bytes += proxy.shards[i].page->usage.data_bytes;
+	const uint64_t limit = published != 0 ? published : first_limit, bytes = data_bytes();
 	return limit > bytes ? limit - bytes : 0;
 }
 
 bool throttle_step(void)
 {
-	const bool was_on = is_on;
-	const bool has_indexes = proxy.shards[0].page->search.index_count > 0;
+	const bool was_on = is_on, had_indexes = has_indexes;
+	has_indexes = proxy.shards[0].page->search.index_count > 0;
+	if (has_indexes && !had_indexes)
+		set_first_limit();
 	lead_bytes = has_indexes ? lead_left() : UINT64_MAX;
 	is_on = lead_bytes == 0;
 	for (unsigned i = 0; has_indexes && i < proxy.shard_count; i++) {
@@ -80,6 +112,22 @@ static void check_keys(const struct command *cmd, uint32_t argc, const struct ar
 		found = prefix_filter_covers(&shardpage_changes(proxy.shards[0].page)->prefixes,
 					     argv[keys[i].index]);
 	*(bool *)is_indexed |= found;
+}
+
+bool throttle_refuses(const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	if (!has_indexes || !(cmd->flags & CMD_DENYOOM))
+		return false;
+	const uint64_t factor = COPIES + MAX(proxy.search->expansion, SEARCH_EXPANSION);
+	uint64_t bytes = 0;
+	bool is_indexed = false;
+	for (uint32_t i = 0; i < argc; i++)
+		bytes += argv[i].len;
+	/* A document beyond the pool's limit is stored without being indexed. */
+	if (bytes > LARGE_BYTES && bytes * factor > room_below(SEARCH_CEILING_PERCENT) &&
+	    bytes <= pool_limit(POOL_SEARCH_COPIES, proxy.clock->memory.limit))
+		check_keys(cmd, argc, argv, &is_indexed);
+	return is_indexed;
 }
 
 bool throttle_holds(const struct admit_request *r)

@@ -92,8 +92,10 @@ int expr_order(const struct expr_value *a, const struct expr_value *b)
 void *expr_heap_take(struct expr_heap *h, size_t n)
 {
 	const size_t alignment = _Alignof(struct expr_value);
-	if (n > UINT32_MAX || h->bytes + n > h->bytes_max)
+	if (n > UINT32_MAX || h->bytes + n > h->bytes_max) {
+		h->has_refused = true;
 		return NULL;
+	}
 	n = (n + alignment - 1) / alignment * alignment;
 	struct expr_block *b = h->blocks;
 	if (b == NULL || n > b->size - b->used) {

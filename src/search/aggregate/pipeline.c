@@ -40,8 +40,11 @@ static bool evaluate(struct pipeline *p, struct stage *s, const struct expr_valu
 	/* Each part of the expression may read all inputs. */
 	const uint64_t steps =
 		expr_bytes(step->expr) / BYTES_PER_STEP * row_steps(s->inputs, step->input_count);
-	return search_budget_spend(budget, steps < UINT32_MAX ? (uint32_t)steps : UINT32_MAX) &&
-	       expr_eval(step->expr, s->inputs, &p->heap, ret, budget->error.text);
+	if (search_budget_spend(budget, steps < UINT32_MAX ? (uint32_t)steps : UINT32_MAX) &&
+	    expr_eval(step->expr, s->inputs, &p->heap, ret, budget->error.text))
+		return true;
+	budget->lacks_memory |= p->heap.has_refused;
+	return false;
 }
 
 static bool add_to_group(struct pipeline *p, struct stage *s, const struct expr_value *row)

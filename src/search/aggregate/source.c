@@ -11,6 +11,7 @@
 static void *take(struct pipeline *p, size_t bytes)
 {
 	void *block = expr_heap_take(&p->heap, bytes);
+	p->request->budget.lacks_memory |= block == NULL;
 	if (block == NULL)
 		search_fail(&p->request->budget.error,
 			    "A row exceeds the memory limit of queries; load fewer fields");

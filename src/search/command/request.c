@@ -98,6 +98,11 @@ void search_request_supply(struct search_request *r, struct arg content)
 		r->consumed = r->hits.count;
 }
 
+bool search_request_lacks_memory(const struct search_request *r)
+{
+	return r->budget.lacks_memory;
+}
+
 bool search_request_finish(struct search_request *r, struct buf *out)
 {
 	BH_ASSERT(search_request_pending(r) == 0);

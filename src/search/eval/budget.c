@@ -26,6 +26,7 @@ bool search_budget_reserve(struct search_budget *b, uint64_t bytes)
 	b->bytes += bytes;
 	if (b->bytes > b->bytes_max && search_budget_is_ok(b)) {
 		b->steps_left = -1;
+		b->lacks_memory = true;
 		search_fail(&b->error,
 			    "The query needs more than %" PRIu64
 			    " bytes of memory; ask for fewer results or fields",

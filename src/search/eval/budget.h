@@ -11,7 +11,7 @@ struct search_budget {
 	uint64_t bytes, bytes_max;
 	uint32_t prefix_min; /* a shorter prefix, suffix or infix matches nothing, as in Redis */
 	uint32_t expansions_max; /* of one pattern; 0: the default */
-	bool has_timed_out;
+	bool has_timed_out, lacks_memory;
 	struct search_error error; /* search_fail() on it ends the request */
 };
 

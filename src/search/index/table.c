@@ -108,6 +108,16 @@ void table_set(struct table *t, uint32_t doc, struct record *record)
 	record_release(old);
 }
 
+void table_set_due(struct table *t, uint32_t doc, uint64_t due_ms)
+{
+	struct record *r = t->rows[doc].record;
+	if (r->due_ms)
+		tree_remove(&t->by_deadline, r->due_ms, doc);
+	r->due_ms = due_ms;
+	if (due_ms)
+		tree_insert(&t->by_deadline, due_ms, doc);
+}
+
 uint64_t table_bytes(const struct table *t)
 {
 	return t->capacity * sizeof(*t->rows) + t->capacity / 4 + t->record_bytes +

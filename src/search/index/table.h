@@ -29,6 +29,7 @@ uint32_t table_find(const struct table *t, struct arg key);
 uint32_t table_add(struct table *t, struct arg key);
 /* Takes over the caller's reference. NULL frees the id. */
 void table_set(struct table *t, uint32_t doc, struct record *record);
+void table_set_due(struct table *t, uint32_t doc, uint64_t due_ms);
 uint64_t table_bytes(const struct table *t);
 
 /* Orders keys by length and then by bytes, so that doc:9 comes before doc:10. */

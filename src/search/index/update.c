@@ -327,6 +327,17 @@ void search_index_refuse(struct search_index *index, const struct search_key *ke
 	replace(index, doc, r);
 }
 
+void search_index_set_deadline(struct search_index *index, const struct search_key *key)
+{
+	uint32_t doc = table_find(&index->table, key->name);
+	if (!doc)
+		return;
+	struct record *r = index->table.rows[doc].record;
+	r->key.deadline_ms = key->deadline_ms; /* in place, because hits do not read it */
+	table_set_due(&index->table, doc,
+		      earlier(key->deadline_ms, first_field_deadline_ms(r->document)));
+}
+
 void search_index_remove(struct search_index *index, struct arg key)
 {
 	uint32_t doc = table_find(&index->table, key);

@@ -198,8 +198,13 @@ bool query_parse(const struct schema *schema, const struct query_options *option
 	parser_init(&p);
 	if (options->in_field_count == 0)
 		p.fields = TEXT_FIELDS_ALL;
-	for (uint32_t i = 0; i < options->in_field_count; i++)
-		add_text_field(&p.fields, schema_find(schema, options->in_fields[i]));
+	for (uint32_t i = 0; i < options->in_field_count; i++) {
+		const struct schema_field *field = schema_find(schema, options->in_fields[i]);
+		if (!field && options->dialect > 1)
+			parser_fail(&p, "Unknown field `%.*s` in INFIELDS",
+				    WORD_PRINT(options->in_fields[i]));
+		add_text_field(&p.fields, field);
+	}
 	p.query.root = parse_root(&p);
 	parser_fini(&p);
 	if (p.has_failed)

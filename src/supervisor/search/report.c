@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/json.h"
 #include "bulkhead/ipc/searchpage.h"
 
 #include "process/crashes.h"
 
+enum { GAVE_UP_MS = 30000 }; /* for which such a search is reported, unless another one runs */
 enum { WAITING_MS = 5000, DETAIL_MAX = 4 * SEARCHPAGE_NAME_BYTES + 64 };
 
 static void quote(const char name[SEARCHPAGE_NAME_BYTES], char dst[DETAIL_MAX])
@@ -56,6 +58,9 @@ void search_report_health(const struct supervisor *sup, struct health *h, search
 	snprintf(detail, sizeof(detail), "%" PRIu64 " s so far", page->waited_ms / 1000);
 	if (page->waited_ms >= WAITING_MS)
 		add(h, HEALTH_SEARCH_WAITING, "searches wait for their index", detail);
+	else if (page->gave_up_ms != 0 && clock_mono_ms() < page->gave_up_ms + GAVE_UP_MS)
+		add(h, HEALTH_SEARCH_WAITING, "searches wait for their index",
+		    "the last one has failed after search-wait-ms");
 	search_report_note(sup, detail, sizeof(detail));
 	if (page->indexes_building > 0)
 		add(h, HEALTH_INDEX_BUILDING, "an index is being built", detail);

@@ -35,7 +35,34 @@ static struct {
 
 static uint64_t wanted_ms; /* when the process was last needed */
 
+/* Sets the size that is reserved for the indexes. No search process may be running. */
+static void reserve(const struct supervisor *sup, uint64_t bytes, uint64_t data_bytes)
+{
+	struct searchpage *page = region_map(sup->segments.search, 0, SEARCHPAGE_BYTES, true);
+
+	if (!page)
+		return;
+	page->data_bytes = page->built_data_bytes = data_bytes;
+	page->charged_bytes = page->built_bytes = bytes;
+	page->data_bytes_max = page->expansion = 0;
+	region_unmap(page, SEARCHPAGE_BYTES);
+}
+
 /* ---- the graph cache ---- */
+
+void search_reserve_memory(const struct supervisor *sup)
+{
+	const int fd =
+		openat(sup->dir_fd, CACHE_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+	struct search_cache_head head;
+
+	if (fd < 0)
+		return;
+	if (SEARCH_IS_BUILT && read(fd, &head, sizeof(head)) == (ssize_t)sizeof(head) &&
+	    head.check == ~(head.built_bytes + head.built_data_bytes))
+		reserve(sup, head.built_bytes, head.built_data_bytes);
+	close(fd);
+}
 
 static int open_cache(struct disk_job *job)
 {
@@ -145,6 +172,8 @@ void search_reconcile(struct supervisor *sup)
 		if (search->policy.state == SLOT_DOWN)
 			start(sup);
 	} else if (search->policy.state == SLOT_DOWN) {
+		if (sup->has_search || sup->segments.search_map->charged_bytes != 0)
+			reserve(sup, 0, 0);
 		sup->has_search = false;
 		search->died_ns = search->paused_ns = 0;
 	} else if (search_is_open(sup) && clock_mono_ms() - wanted_ms >= RETIRE_MS &&
@@ -174,7 +203,7 @@ void search_note_death(struct slot *search)
 
 	if (!page)
 		return;
-	page->charged_bytes = page->data_bytes_max = page->waited_ms = 0;
+	page->waited_ms = 0;
 #define FIGURE(name, help) page->name = strstr(#name, "_total") ? page->name : 0;
 #include "bulkhead/ipc/searchpage.def"
 #undef FIGURE

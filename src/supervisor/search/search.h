@@ -4,6 +4,9 @@
 
 #include "supervisor.h"
 
+/* Reserves the size that the indexes had before this start. Call it before the roles start. */
+void search_reserve_memory(const struct supervisor *sup);
+
 /* Starts or retires the process, and gives it a socket to each worker and proxy that lacks one.
  * Call it at each tick, and when a process has become ready. */
 void search_reconcile(struct supervisor *sup);
@@ -14,7 +17,7 @@ bool search_is_open(const struct supervisor *sup);
 /* Sends a starting process its graph cache, if there is one. */
 void search_greet(struct slot *search);
 
-/* Resets what the dead process has published, except for its counters. */
+/* Resets what the dead process has published, except for its counters and its claim to memory. */
 void search_note_death(struct slot *search);
 
 #endif

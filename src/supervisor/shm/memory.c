@@ -75,6 +75,7 @@ struct figures {
 	uint64_t of_workers; /* their part of `private` */
 	/* What requests can drive besides data, by shard and for all proxies. */
 	uint64_t of_shard[BH_SHARDS_MAX], of_proxies, of_searches;
+	uint64_t data, indexes;
 };
 
 static uint64_t segment_bytes(int fd)
@@ -95,6 +96,7 @@ static void add_shard(const struct supervisor *sup, uint32_t i, struct figures *
 	uint64_t recent = PAGE_WORD(sup, i, claim.recent_bytes);
 	uint64_t not_data = arena > data ? arena - data : 0;
 
+	f->data += data;
 	f->arenas += arena;
 	f->shardpages += page;
 	f->replies += segment_bytes(sup->segments.shard[i].replies);
@@ -173,6 +175,7 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 			const uint64_t indexes = sup->segments.search_map->index_bytes;
 
 			f->of_searches = bytes > indexes ? bytes - indexes : 0;
+			f->indexes = bytes - f->of_searches;
 		}
 	}
 	for (const struct child *c = child_next(NULL); c; c = child_next(c)) {
@@ -208,6 +211,22 @@ static void publish_transient(const struct supervisor *sup, const struct figures
 
 	atomic_store_explicit(&m->transient, running + bytes - lasting, memory_order_relaxed);
 	atomic_store_explicit(&m->running, running, memory_order_relaxed);
+}
+
+/* Indexes that have lost their process will need their memory again. */
+static void publish_reserved(const struct supervisor *sup, const struct figures *f)
+{
+	const uint64_t charge = searchpage_charge(sup->segments.search_map, f->data);
+	const uint64_t bytes = charge > f->indexes ? charge - f->indexes : 0;
+
+	if (bytes == sup->segments.search_map->reserved_bytes)
+		return;
+	struct searchpage *page = region_map(sup->segments.search, 0, SEARCHPAGE_BYTES, true);
+
+	if (!page)
+		return;
+	page->reserved_bytes = bytes;
+	region_unmap(page, SEARCHPAGE_BYTES);
 }
 
 static void publish(struct node_memory *m, const struct figures *f, uint64_t limit)
@@ -350,6 +369,7 @@ void memory_measure(struct supervisor *sup)
 	struct figures f = measure(sup);
 
 	publish_transient(sup, &f);
+	publish_reserved(sup, &f);
 	publish(m, &f, sup->settings.node_memory);
 	judge_progress(sup);
 	report(sup);

@@ -27,6 +27,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/pools.h"
+#include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "format.h"
@@ -60,12 +61,25 @@ static int64_t room_without(const struct node_memory *m, unsigned percent, uint6
 	return room == INT64_MAX ? room : room + (int64_t)ignored;
 }
 
+/* The same for the 90 % line, less what is reserved for indexes. That shrinks with the data, so a
+ * cache evicts for it in steps. */
+static int64_t room_for_data(const struct worker *w, const struct node_memory *m, uint64_t ignored)
+{
+	enum { STEP_SHARE = 64 };
+	const int64_t room = room_without(m, NODE_TIGHT_PERCENT, ignored);
+	if (room == INT64_MAX || !w->search_page)
+		return room;
+	const uint64_t reserved = w->search_page->reserved_bytes;
+	const uint64_t most = (room > 0 ? (uint64_t)room : 0) + m->limit / STEP_SHARE;
+	return room - (int64_t)(reserved < most ? reserved : most);
+}
+
 /* The data that this shard may keep when the node is over the 90 % line. */
 static uint64_t data_to_keep(const struct worker *w, const struct node_memory *m, uint64_t own,
 			     uint64_t all)
 {
 	uint64_t transient = atomic_load_explicit(&m->transient, memory_order_relaxed);
-	int64_t tight = room_without(m, NODE_TIGHT_PERCENT, transient);
+	int64_t tight = room_for_data(w, m, transient);
 	int64_t full = room_without(m, NODE_FULL_PERCENT, transient);
 	uint64_t data = memory_data_bytes(&w->shard), keep = limit_for(own, tight, 1, own, all);
 	uint64_t most = limit_for(data, full < TIGHT_GROWTH_BYTES ? full : TIGHT_GROWTH_BYTES,
@@ -84,7 +98,7 @@ static void apply(struct worker *w, const struct node_memory *m)
 	uint64_t returned = claim_returned_bytes(w),
 		 seen = private < transient ? private : transient;
 	uint64_t gone = returned < seen ? returned : seen;
-	int64_t tight = room_without(m, NODE_TIGHT_PERCENT, gone);
+	int64_t tight = room_for_data(w, m, gone);
 	int64_t full = room_without(m, NODE_FULL_PERCENT, gone);
 	uint64_t own = arena_held_bytes(sh) - arena_slack_bytes(sh);
 	uint64_t all = atomic_load_explicit(&m->arenas, memory_order_relaxed);
