@@ -132,9 +132,8 @@ static void take_error(struct client *c, const struct client_request *r, const c
 	}
 	if (r->about == ABOUT_NOTHING || r->about == ABOUT_ATTEMPT)
 		return;
-	/* The source has sent FT._CREATEIFNX or FT._ALIASDELIFX, which allow these outcomes. */
-	if (begins_with(error, n, CLIENT_INDEX_EXISTS) ||
-	    begins_with(error, n, "Alias does not exist"))
+	/* The source has sent FT._ALIASDELIFX, which allows this outcome. */
+	if (begins_with(error, n, "Alias does not exist"))
 		return;
 	c->refused_keys += r->about == ABOUT_KEY;
 	describe(what, sizeof(what), r);

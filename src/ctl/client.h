@@ -22,8 +22,6 @@ enum {
 	CLIENT_NAME_BYTES = 40,    /* that are remembered of a key */
 };
 
-#define CLIENT_INDEX_EXISTS "Index already exists"
-
 /* What a request is about, for when it fails. */
 enum client_about {
 	ABOUT_KEY,

@@ -98,8 +98,27 @@ def test_an_existing_index_is_replaced_only_on_request(big_node, path):
     assert names(wire) == ["shop"]
     assert "search index shop: Index already exists" in run_import(big_node, path)[2]
     assert not finds_product(wire)
+    wire("FT.ALIASADD", "own", "shop")
     import_ok(big_node, "--replace", path)
     assert finds_product(wire)
+    assert wire("FT.SEARCH", "own", "hut", "NOCONTENT") == [1, b"p:1"]
+
+
+def test_a_replayed_creation_does_not_hide_another_schema(big_node, tmp_path):
+    wire, log = big_node.wire(), tmp_path / "commands.aof"
+    wire(*"FT.CREATE i SCHEMA old TAG".split())
+    wire(*"FT.ALIASADD own i".split())
+    assert isinstance(wire.any(*"FT.TAGVALS own new".split()), ReplyError)
+    log.write_bytes(b"".join(encode(*line.split()) for line in ["MULTI", "FT._CREATEIFNX i SCHEMA new TAG", "EXEC"]))
+    code, _, errors = run_import(big_node, log)
+    assert code == 1 and "Index i already exists with another definition" in errors
+    import_ok(big_node, "--replace", log)
+    import_ok(big_node, log)
+    wire("HSET", "k", "new", "x")
+    assert wire("FT.SEARCH", "own", "@new:{x}", "NOCONTENT") == [1, b"k"]
+    wire(*"ACL SETUSER u on nopass ~* +@all -ft.dropindex".split())
+    wire("AUTH", "u", "x")
+    assert "NOPERM" in str(wire.any(*"FT.CREATE i _REPLACE SCHEMA n TAG".split()))
 
 
 def test_a_dump_is_loaded_at_startup(start):

@@ -40,6 +40,21 @@ static void write_command(struct import *im, const char *name, const struct arg 
 		resp_write_bulk(&im->server->out, args[i].ptr, args[i].len);
 }
 
+/* Writes FT.CREATE. `option`, unless NULL, says what to do if the index exists. */
+static void write_create(struct import *im, const char *option, const struct arg *args,
+			 uint32_t count)
+{
+	struct buf *out = &im->server->out;
+
+	resp_write_array_head(out, 1 + (size_t)count + (option != NULL));
+	resp_write_bulk_str(out, "FT.CREATE");
+	for (uint32_t i = 0; i < count; i++) {
+		resp_write_bulk(out, args[i].ptr, args[i].len);
+		if (i == 0 && option != NULL)
+			resp_write_bulk_str(out, option);
+	}
+}
+
 /* ---- files ---- */
 
 /* Takes over the schema, or reports why there is none. */
@@ -111,13 +126,9 @@ void import_indexes_module(struct import *im, const struct rdb_file *f)
 		lose(im, "auxiliary data of the module", word_in(&f->text), why);
 }
 
-/* Waits for the reply. Returns false with the reason if it is an error. */
-static bool call(struct import *im, const char *name, const struct arg *args, uint32_t count,
-		 struct search_error *error)
+/* Sends what was written. Returns false with the reason if the reply is an error. */
+static bool await_reply(struct client *c, struct search_error *error)
 {
-	struct client *c = im->server;
-
-	write_command(im, name, args, count);
 	client_sent(c, ABOUT_ANSWER, 0, c->applied, NULL, 0);
 	client_finish(c);
 	if (c->failure[0])
@@ -126,16 +137,22 @@ static bool call(struct import *im, const char *name, const struct arg *args, ui
 	       search_fail(error, "%.*s", (int)c->answer.len - 3, c->answer.data + 1);
 }
 
+static bool call(struct import *im, const char *name, const struct arg *args, uint32_t count,
+		 struct search_error *error)
+{
+	write_command(im, name, args, count);
+	return await_reply(im->server, error);
+}
+
 static void create_index(struct import *im, const struct import_index *index)
 {
 	const struct schema *s = index->schema;
 	struct search_error error;
 	struct document_item alias;
-	bool is_created = call(im, "FT.CREATE", s->words, s->word_count, &error);
 
-	if (!is_created && im->replaces && strcmp(error.text, CLIENT_INDEX_EXISTS) == 0)
-		is_created = call(im, "FT.DROPINDEX", &s->name, 1, &error) &&
-			     call(im, "FT.CREATE", s->words, s->word_count, &error);
+	write_create(im, im->replaces ? "_REPLACE" : NULL, s->words, s->word_count);
+	const bool is_created = await_reply(im->server, &error);
+
 	if (!is_created)
 		lose(im, "search index", s->name, error.text);
 	im->indexes += is_created;
@@ -227,13 +244,16 @@ enum import_rewrite import_indexes_rewrite(struct import *im, const struct impor
 		return IMPORT_REWRITE_NONE;
 	struct arg *args = split_request(c);
 	const uint32_t count = (uint32_t)c->argc - 1;
-	const bool is_good = strcmp(name, "FT.CREATE") != 0 || check_definition(im, args, count);
+	const bool creates = strcmp(name, "FT.CREATE") == 0;
+	const bool is_good = !creates || check_definition(im, args, count);
 
 	/* If documents go with the index, the source sends their deletions too. */
 	if (strstr(name, "DROP") && import_is_arg(c, 2, "_FORCEKEEPDOCS"))
 		write_command(im, "FT.DROPINDEX", args, 1);
-	else if (is_good)
+	else if (!creates)
 		write_command(im, name, args, count);
+	else if (is_good)
+		write_create(im, im->replaces ? "_REPLACE" : "_IFNX", args, count);
 	mem_free(args);
 	return is_good ? IMPORT_REWRITE_WRITTEN : IMPORT_REWRITE_LOST;
 }

@@ -58,6 +58,15 @@ static bool may_use(struct exec *x, const struct schema *schema, uint32_t access
 	return true;
 }
 
+static bool may_drop(struct exec *x)
+{
+	const struct command *drop = &command_table[COMMAND_ft_dropindex];
+	uint32_t unused;
+	return x->may.user == NULL ||
+	       acl_check(x->may.user, drop, 2, x->argv, &unused) == ACL_ALLOWED ||
+	       fail(x, "NOPERM replacing an index needs the permission for FT.DROPINDEX");
+}
+
 static const char *why_unavailable(const struct exec *x)
 {
 #ifdef BH_SEARCH
@@ -157,22 +166,46 @@ static uint64_t next_stamp(const struct exec *x)
 
 /* ---- the commands: each returns true if the reply is OK ---- */
 
+/* Parses the arguments of FT.CREATE, without `skipped` words after the name. */
+static struct schema *parse_schema(const struct exec *x, uint32_t skipped,
+				   struct search_error *error)
+{
+	static struct scratch_buf memory;
+	struct buf *words = scratch_buffer(&memory);
+	buf_append(words, &x->argv[1], sizeof(*x->argv));
+	buf_append(words, &x->argv[2 + skipped], (x->argc - 2 - skipped) * sizeof(*x->argv));
+	return schema_create((const void *)words->data, x->argc - 1 - skipped, error);
+}
+
+/* An import puts one of two words after the name. With _REPLACE, an existing index is replaced and
+ * keeps its aliases. With _IFNX, it is no error if it has the same definition. */
 static bool create_index(struct exec *x)
 {
+	const bool replaces = word_is(x->argv[2], "_REPLACE");
+	const bool may_exist = replaces || word_is(x->argv[2], "_IFNX");
 	struct catalog_entry entry;
 	struct search_error error;
 	if (x->db != 0)
 		return fail(x, "Cannot create index on db != 0");
-	if (catalog_find(x->sh, CATALOG_INDEX, x->argv[1], &entry) != NULL)
+	const bool exists = catalog_find(x->sh, CATALOG_INDEX, x->argv[1], &entry) != NULL;
+	if (exists && !may_exist)
 		return fail(x, "Index already exists");
+	if (exists && (!open_index(x, x->argv[1], NULL) || (replaces && !may_drop(x))))
+		return false;
 	schema_release(named.schema);
-	const struct schema *s = named.schema = schema_create(x->argv + 1, x->argc - 1, &error);
+	const struct schema *s = named.schema = parse_schema(x, may_exist, &error);
 	if (s == NULL)
 		return fail(x, error.text);
+	if (exists && !replaces) {
+		(void)search_fail(&error, "Index %.*s already exists with another definition",
+				  WORD_PRINT(s->name));
+		return word_equals(entry.text, s->stored) || fail(x, error.text);
+	}
 	entry = (struct catalog_entry){ .kind = CATALOG_INDEX, .name = s->name, .text = s->stored };
 	entry.head.lineage = shard_random(x->sh);
 	entry.head.first_stamp = s->options & SCHEMA_SKIPINITIALSCAN ? next_stamp(x) : 0;
-	return may_use(x, s, ACL_MAY_READ) && store(x, &entry) && remove_aliases(x, s->name);
+	return may_use(x, s, ACL_MAY_READ) && store(x, &entry) &&
+	       (exists || remove_aliases(x, s->name));
 }
 
 static bool alter_index(struct exec *x)
@@ -239,7 +272,12 @@ static bool delete_keys(struct exec *x)
 {
 	static struct scratch_buf keys;
 	uint64_t cursor = 0;
-	if (named.schema == NULL || !ownership_may_write_all())
+	if (!ownership_may_write_all())
+		return fail(
+			x,
+			"ERR this node cannot delete the keys of other primaries: UNLINK the keys "
+			"of the index, and drop it without DD");
+	if (named.schema == NULL)
 		return fail(
 			x, "ERR this node cannot delete all keys of the index: drop it without DD");
 	if (!may_use(x, named.schema, ACL_MAY_ALL) || !resume(x, &cursor))
