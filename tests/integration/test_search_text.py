@@ -84,3 +84,11 @@ def test_scores(index):
             ("red", "BM25", 4 / 7, 1 / 4), ("red", "TFIDF", 1, 1 / 3), ("red wine", "TFIDF", 5 / 4, 2 / 3 / 4),
             ("red", "TFIDF.DOCNORM", 4 / 5, 1 / 5), ("red|wine", "DISMAX", 4, 1), ("red", "HAMMING PAYLOAD a", 1, 1 / 4)]:
         assert index.scores(query, f"SCORER {scorer}") == pytest.approx({"a": a, "b": b}), scorer
+
+
+def test_aliases_are_listed_by_index(index):
+    index.create("SCHEMA t TEXT")
+    for line in ("FT.CREATE next SCHEMA t TEXT", "FT.ALIASADD a text", "FT.ALIASADD b text", "FT.ALIASUPDATE b next"):
+        assert index.send(*line.split()) == "OK"
+    assert [list(index.send("FT.ALIASLIST", name)) for name in ("text", "next")] == [[b"a"], [b"b"]]
+    assert "Unknown index name" in str(index.send("FT.ALIASLIST", "a"))

@@ -348,7 +348,8 @@ bool commands_leave_out(enum command_id row)
 	case COMMAND_shard_watched:
 	case COMMAND_shard_unwatch:
 	case COMMAND_shard_function_put:
-	case COMMAND_shard_search_remove: /* these two need an index, which only a worker creates */
+	case COMMAND_shard_search_remove: /* these need an index, which only a worker creates */
+	case COMMAND_ft_aliaslist:
 	case COMMAND_ft__list:
 		return true;
 	default:

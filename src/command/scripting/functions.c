@@ -68,6 +68,29 @@ void run_ft__list(struct exec *x)
 	resp_insert_head(x->reply, begin, x->resp, '~', count);
 }
 
+void run_ft_aliaslist(struct exec *x)
+{
+	const size_t begin = x->reply->len;
+	const struct arg index = x->argv[1];
+	struct catalog_entry entry;
+	uint64_t count = 0;
+	if (!scripts_are_complete(x))
+		return;
+	if (!catalog_find(x->sh, CATALOG_INDEX, index, &entry)) {
+		exec_error(x, "Unknown index name");
+		return;
+	}
+	for (const struct library *lib = scripts_of(x->sh)->libraries; lib; lib = lib->next) {
+		if (!catalog_read(lib, &entry) || entry.kind != CATALOG_ALIAS ||
+		    entry.text.len != index.len ||
+		    memcmp(entry.text.ptr, index.ptr, index.len) != 0)
+			continue;
+		resp_write_bulk(x->reply, entry.name.ptr, entry.name.len);
+		count++;
+	}
+	resp_insert_head(x->reply, begin, x->resp, '~', count);
+}
+
 void run_function_delete(struct exec *x)
 {
 	if (catalog_kind_of(x->argv[2].ptr, x->argv[2].len) != CATALOG_NONE) {
