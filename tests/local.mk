@@ -567,6 +567,7 @@ EXTRA_DIST += \
 	tests/model/pipeline.pml \
 	tests/model/search.pml \
 	tests/model/searchd.pml \
+	tests/model/barrier.pml \
 	tests/model/snapshot.pml \
 	tests/model/transfer.pml \
 	tests/model/run-spin \

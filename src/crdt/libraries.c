@@ -103,8 +103,8 @@ void libraries_serve(struct replica *r, struct wire *in, enum refusal pressure, 
 		return;
 	} else if (n.kind == NOTICE_OFFER && n.state.is_present) {
 		put(out, NOTICE_ASK, n);
-	} else {
-		(void)replica_transact(r, merge, &n);
+	} else if (replica_transact(r, merge, &n) == REFUSAL_NONE) {
+		put(out, NOTICE_OFFER, n);
 	}
 }
 

@@ -146,6 +146,7 @@ void dial_read_result(struct gossip *g);
 void publish_acks(struct gossip *g);
 void publish_routes(struct gossip *g);
 void publish_catch_up(struct gossip *g);
+void publish_barriers(struct gossip *g);
 /* Returns what the previous gossip process has left in the page. */
 struct mesh_commit published_commit(const struct gossip *g);
 void publish_commit(struct gossip *g);

@@ -1,9 +1,12 @@
 /* Tells the mesh about the rest of the node: whether it is stopping, and what the proxies say in
  * their pages. */
+#include <sys/param.h>
+
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/reshard.h"
+#include "bulkhead/mesh/barrier.h"
 #include "bulkhead/mesh/messages.h"
 #include "gossip.h"
 
@@ -55,6 +58,16 @@ static void run_order(struct gossip *g, uint64_t order, uint64_t timeout_ms)
 				    kind == ORDER_FAILOVER_FORCE);
 }
 
+_Static_assert((int)PROXYPAGE_BARRIERS == BARRIER_KINDS, "a word for each kind");
+
+static void want_barriers(const struct gossip *g, const struct proxypage *page)
+{
+	for (unsigned kind = 0; kind < BARRIER_KINDS; kind++) {
+		const uint64_t since_us = page->barrier_wanted_us[kind];
+		mesh_want_barrier(g->mesh, kind, MIN(since_us, g->now.mono_us));
+	}
+}
+
 void host_report(struct gossip *g)
 {
 	const uint64_t now_ms = g->now.mono_us / 1000;
@@ -72,6 +85,7 @@ void host_report(struct gossip *g)
 			    !(g->is_stopping && host.is_stopping);
 		host.has_no_proxy &= !runs;
 		host.awaits_acks |= page->peer_waits != 0;
+		want_barriers(g, page);
 		if (runs && page->routes_drained != g->page->routes_version)
 			host.drained_version = 0;
 		if (order != g->failover_order[i] && order != 0)

@@ -170,6 +170,7 @@ static uint64_t step(struct gossip *g)
 	if (mesh_acked_version(g->mesh) != g->acked_version)
 		publish_acks(g);
 	publish_catch_up(g);
+	publish_barriers(g);
 	if (g->now.mono_us >= g->status_due_us) {
 		g->status_due_us = g->now.mono_us + GOSSIP_STATUS_PERIOD_MS * 1000;
 		accept_expire(g);

@@ -1,5 +1,6 @@
 /* The writer of the gossip page (mesh/page.h). */
 #include "bulkhead/ipc/doorbell.h"
+#include "bulkhead/mesh/barrier.h"
 #include "gossip.h"
 
 enum { LEASE_STEP_MS = 25 }; /* each store costs all readers a cache miss */
@@ -52,6 +53,24 @@ void publish_routes(struct gossip *g)
 	flip(&g->page->routes_version);
 	for (unsigned i = 0; i < g->proxies; i++)
 		doorbell_kick(g->proxy_bells[i]);
+}
+
+static void publish_barrier(struct gossip *g, enum barrier_kind kind)
+{
+	const uint64_t before_us = g->page->barrier_us[kind];
+	if (mesh_barrier_us(g->mesh, kind) <= before_us)
+		return;
+	g->page->barrier_us[kind] = mesh_barrier_us(g->mesh, kind);
+	for (unsigned i = 0; i < g->proxies; i++) {
+		if (g->proxypages[i]->barrier_wanted_us[kind] >= before_us)
+			doorbell_kick(g->proxy_bells[i]);
+	}
+}
+
+void publish_barriers(struct gossip *g)
+{
+	for (unsigned kind = 0; kind < BARRIER_KINDS; kind++)
+		publish_barrier(g, kind);
 }
 
 void publish_catch_up(struct gossip *g)

@@ -3,6 +3,7 @@ noinst_LIBRARIES += src/mesh/libmesh.a
 MESH_LIBS = src/mesh/libmesh.a $(CRDT_LIBS)
 src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/vote_state.h \
+	include/bulkhead/mesh/barrier.h \
 	include/bulkhead/mesh/colocation.h \
 	include/bulkhead/mesh/culprits.h \
 	include/bulkhead/mesh/figures.def \
@@ -121,6 +122,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/shard_view.h \
 	src/mesh/state/accesses.h \
 	src/mesh/state/audit.h \
+	src/mesh/state/barriers.h \
 	src/mesh/state/causal.h \
 	src/mesh/state/consensus.h \
 	src/mesh/state/crash.h \
@@ -140,6 +142,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/accesses.h \
 	src/mesh/sync/ack.c \
 	src/mesh/sync/ack.h \
+	src/mesh/sync/barrier.c \
+	src/mesh/sync/barrier.h \
 	src/mesh/sync/causal/cuts.c \
 	src/mesh/sync/causal/cuts.h \
 	src/mesh/sync/causal/gate.c \
@@ -160,6 +164,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/copy.h \
 	src/mesh/sync/culprits.c \
 	src/mesh/sync/culprits.h \
+	src/mesh/sync/definition_barrier.c \
+	src/mesh/sync/definition_barrier.h \
 	src/mesh/sync/definitions.c \
 	src/mesh/sync/definitions.h \
 	src/mesh/sync/inbox.c \
@@ -174,6 +180,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/messages.h \
 	src/mesh/sync/push.c \
 	src/mesh/sync/push.h \
+	src/mesh/sync/read_barrier.c \
+	src/mesh/sync/read_barrier.h \
 	src/mesh/sync/repair.c \
 	src/mesh/sync/repair.h \
 	src/mesh/sync/report.c \

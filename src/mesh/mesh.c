@@ -31,6 +31,7 @@
 #include "state/mesh.h"
 #include "sync/accesses.h"
 #include "sync/ack.h"
+#include "sync/barrier.h"
 #include "sync/causal/rounds.h"
 #include "sync/copy.h"
 #include "sync/culprits.h"
@@ -289,6 +290,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	write_links(m, is_tick);
 	causal_step(m);
 	messages_step(m);
+	barrier_step(m);
 	for (unsigned i = 0; i < m->links; i++)
 		lanes_flush(m->link[i]);
 	for (unsigned i = 0; i < m->self.shards; i++) {

@@ -26,11 +26,13 @@
 #include "sync/causal/cuts.h"
 #include "sync/copy.h"
 #include "sync/culprits.h"
+#include "sync/definition_barrier.h"
 #include "sync/definitions.h"
 #include "sync/inbox.h"
 #include "sync/management.h"
 #include "sync/messages.h"
 #include "sync/push.h"
+#include "sync/read_barrier.h"
 #include "sync/repair.h"
 #include "sync/report.h"
 #include "sync/subscribers.h"
@@ -73,6 +75,14 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		culprits_on_report(m, l, in);
 	else if (type == PEER_ACK_PACE)
 		ack_on_pace(l, in);
+	else if (type == PEER_BARRIER_ASK)
+		read_barrier_on_ask(m, l, in);
+	else if (type == PEER_BARRIER)
+		read_barrier_on_answer(m, l, in);
+	else if (type == PEER_DEFINITIONS_ASK)
+		definition_barrier_on_ask(m, l, in);
+	else if (type == PEER_DEFINITIONS_HELD)
+		definition_barrier_on_answer(l, in);
 	else if (type == PEER_SUBSCRIBERS)
 		subscribers_on_peer_counts(m, l, in);
 	else if (type == PEER_ACCESSES)

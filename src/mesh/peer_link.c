@@ -16,6 +16,7 @@
 #include "sync/definitions.h"
 #include "sync/inbox.h"
 #include "sync/push.h"
+#include "sync/read_barrier.h"
 #include "sync/repair.h"
 #include "sync/subscribers.h"
 #include "transport/flow.h"
@@ -69,6 +70,7 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 	}
 	causal_close_link(m, l);
 	definitions_close_link(m, l);
+	read_barrier_close_link(l);
 	subscribers_close_link(m, l);
 	lanes_close(l);
 	fifo_free(&l->transfer.chunks);

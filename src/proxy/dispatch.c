@@ -7,6 +7,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/command/exec.h"
 #include "bulkhead/command/fingerprint.h"
 #include "bulkhead/command/permission.h"
 #include "bulkhead/redis_cluster/min_replicas.h"
@@ -31,6 +32,7 @@
 #include "reply/reply.h"
 #include "report/hotkeys.h"
 #include "routing/admit.h"
+#include "routing/barriers.h"
 #include "routing/blocked.h"
 #include "routing/loaded.h"
 #include "routing/quarantine.h"
@@ -343,8 +345,11 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 		return DISPATCH_PARK;
 	}
 	enum dispatch_result result = route(c, cmd, argc, argv);
-	if (cmd->where != RUN_ONE && result == DISPATCH_DONE)
-		direct_sample_foreign(c, cmd, argc, argv);
+	if (cmd->where == RUN_ONE || result != DISPATCH_DONE)
+		return result;
+	direct_sample_foreign(c, cmd, argc, argv);
+	if (cmd->traits & TRAIT_DEFINES)
+		barriers_hold_reply(c, cmd);
 	return result;
 }
 

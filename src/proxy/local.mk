@@ -180,6 +180,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/again.h \
 	src/proxy/routing/awaited.c \
 	src/proxy/routing/awaited.h \
+	src/proxy/routing/barriers.c \
+	src/proxy/routing/barriers.h \
 	src/proxy/routing/batch.c \
 	src/proxy/routing/batch.h \
 	src/proxy/routing/blocked.c \

@@ -78,6 +78,7 @@
 #include "report/figures.h"
 #include "routing/again.h"
 #include "routing/awaited.h"
+#include "routing/barriers.h"
 #include "routing/blocked.h"
 #include "routing/early.h"
 #include "routing/group.h"
@@ -399,6 +400,7 @@ static void turn(void)
 	transaction_step();
 	migrate_step();
 	export_step();
+	barriers_step();
 	any = bigmem_step() || any;
 	any = slab_step() || any;
 	budget_step();

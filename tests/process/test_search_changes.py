@@ -206,6 +206,7 @@ def test_a_search_fails_while_a_shard_cannot_answer(start):
     with frozen([node.pid("worker", 1)]):
         call(f"HSET {key} n 1")
         call.refuses("FT.SEARCH h *", "search-wait-ms")
+    assert "search_waiting" in str(node.status()["conditions"])
     call("CONFIG SET search-wait-ms 60000")
     assert call.count() == 21
 
@@ -343,6 +344,16 @@ def test_a_cold_start_and_a_reshard(start, wal):
         assert len(call.find("a")) == count
 
 
+def test_the_manuals_acl_rules_allow_searches_but_no_settings(start):
+    node, call = start(1)
+    call(HASHES)
+    for rules in "+@read", "+@search -ft.config":
+        call("ACL SETUSER u reset on nopass ~d:* " + rules)
+        user = Client(node, username="u", password="x")
+        assert user.count() == 0
+        user.refuses("FT.CONFIG SET MINPREFIX 9", "permissions")
+
+
 def test_an_archive_restores_definitions(request, start, make_cluster, tmp_path):
     (place := tmp_path / "archive").mkdir()
     node, call = start(2, **archived(place))
@@ -383,6 +394,78 @@ def test_search_survives_the_loss_of_its_node(make_mesh, mode):
     modes.await_copies(rest, 0)
     for node in rest:
         await_index(node, "h", exists=False)
+
+
+def three_primaries(make_mesh, **settings):
+    """Returns the nodes, which have the index and 30 keys."""
+    mesh = make_mesh([2, 1, 1], start=False, writers="primary", cluster_enabled="yes", **settings)
+    modes.start_together(mesh)
+    modes.call(mesh, *HASHES.split())
+    calls = [await_index(node, "h") for node in mesh]
+
+    def spread():
+        keys = [[f"d:{i}" for i in range(30) if call.many([f"HSET d:{i} n 0"])[0] in (0, 1)] for call in calls]
+        return all(keys) and sum(map(len, keys)) == 30
+    await_event("every node is a primary", spread, every=0.1)
+    return mesh
+
+
+@pytest.mark.parametrize("consistency", ["eventual", "causal"])
+def test_a_search_sees_the_writes_of_other_primaries(make_mesh, consistency):
+    mesh = three_primaries(make_mesh, consistency=consistency)
+
+    def write_and_search(nodes, values):
+        for n in values:
+            modes.call(nodes, "HSET", f"d:{n % 30}", "n", n)
+            assert modes.call(mesh[:1], "FT.SEARCH", "h", f"@n:[{n} {n}]", "NOCONTENT") == [1, f"d:{n % 30}"]
+    write_and_search(mesh, range(1, 150))
+    mesh[2].crash()
+    assert modes.call(mesh[:1], *"FT.SEARCH h * LIMIT 0 0".split()) == [30]
+    write_and_search(mesh[:2], range(150, 180))
+
+
+def test_only_readonly_searches_run_without_the_other_primaries(make_mesh):
+    mesh = three_primaries(make_mesh, relayed=True, shard_timeout_ms=5000)
+    call = await_index(mesh[0], "h")
+    assert modes.call(mesh[:1], *"FT.SEARCH h * LIMIT 0 0".split()) == [30]
+    mesh.partition(mesh[:1], mesh[1:])
+    call.refuses("FT.SEARCH h *", "another primary")
+    call("READONLY")
+    assert call.count() == 30
+    mesh.heal()
+    assert modes.call(mesh[:1], *"FT.SEARCH h * LIMIT 0 0".split()) == [30]
+
+
+def test_an_index_can_be_created_again_after_a_flush_of_all_primaries(make_mesh):
+    mesh = three_primaries(make_mesh)
+    calls = [Client(node) for node in mesh]
+    calls[1].refuses("FT.DROPINDEX h DD", "other primaries")
+    assert calls[2].count() == 30
+    assert [call("FLUSHALL") for call in calls] == ["OK"] * 3
+    assert calls[1](HASHES) == "OK"
+    assert [call.count() for call in calls] == [0] * 3
+
+
+@pytest.mark.parametrize("settings", [{}, {"consistency": "causal"}, {"writers": "primary", "cluster_enabled": "yes"}],
+                         ids=["any", "causal", "primaries"])
+def test_peers_have_a_definition_before_its_reply(make_mesh, settings):
+    mesh = three_primaries(make_mesh) if "writers" in settings else make_mesh([2, 1, 1], **settings)
+    modes.call(mesh, "FT.CREATE", "first", "SCHEMA", "c", "TAG")
+    calls = itertools.cycle([await_index(node, "first") for node in mesh])
+    for line in ["FT.CREATE i SCHEMA a TAG", "FT.ALIASADD j i", "FT.ALTER j SCHEMA ADD b TAG", "FT.TAGVALS j b", "FT.ALIASUPDATE j first",
+                 "FT.TAGVALS j c", "FT.ALIASDEL j", "FT.DROPINDEX i"] * 6:
+        assert next(calls)(line) in ("OK", [])
+
+
+def test_a_definition_waits_only_briefly_for_a_hung_peer(make_mesh):
+    mesh = make_mesh([1, 1], worker_stall_ms=600000)
+    modes.call(mesh, *HASHES.split())
+    call = await_index(mesh[0], "h")
+    with frozen_workers(mesh[1:]):
+        assert call.many([DOCUMENTS, "PING", "FT.DROPINDEX j", "FT._LIST"]) == ["OK", "PONG", "OK", ["h"]]
+        send(mesh[0], ["FT.DROPINDEX", "h"]).close()
+        await_index(mesh[0], "h", exists=False)
+    await_index(mesh[1], "h", exists=False)
 
 
 def test_no_search_shows_a_write_that_no_majority_has(make_mesh):

@@ -55,6 +55,7 @@ enum command_flag {
 	CMD_MOVABLEKEYS = 1u << 16,
 	CMD_NO_MULTI = 1u << 17,
 	CMD_NO_ASYNC_LOADING = 1u << 18,
+	TRAIT_DEFINES = 1u << 19, /* changes an index or alias, so its reply waits for the peers */
 	CMD_NO_MANDATORY_KEYS = 1u << 19,
 	/* ours */
 	CMD_NEEDS_RULES = 1u << 23, /* only its worker knows which keys the ACL must allow */

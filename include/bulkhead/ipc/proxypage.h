@@ -110,6 +110,8 @@ enum failover_order {
 	ORDER_FAILOVER_ABORT,
 };
 
+enum { PROXYPAGE_BARRIERS = 2 }; /* the kinds of mesh/barrier.h */
+
 enum { AWAITED_COUNTERS = 1 << 15 };
 
 /* The keys of the commands that are blocked on several shards (proxy/routing/awaited.c). */
@@ -167,6 +169,8 @@ struct proxypage {
 	/* The proxy's own, for the next one that takes over its connections. */
 	bool was_writer; /* since clients were last disconnected */
 	bool has_led;    /* it has been the primary, not just one of many writers */
+	/* For mesh_want_barrier(). Gossip rings the doorbell when a barrier passes. */
+	_Atomic uint64_t barrier_wanted_us[PROXYPAGE_BARRIERS];
 	_Alignas(64) struct balance_words balance;
 	struct span_ring spans;
 	struct awaited_keys awaited;

@@ -11,6 +11,7 @@
 #include "bulkhead/base/settings.h"
 #include "bulkhead/ipc/clockpage.h"
 #include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/mesh/barrier.h"
 #include "bulkhead/mesh/routes.h"
 
 #define GOSSIPPAGE_BYTES (1u << 20)
@@ -54,6 +55,7 @@ struct gossip_commit {
 
 struct gossippage {
 	_Atomic uint64_t status_version, acks_version;
+	_Atomic uint64_t barrier_us[BARRIER_KINDS]; /* mesh_barrier_us() */
 	/* Every worker and proxy polls these, so they do not share a cache line with the above. */
 	_Alignas(64) _Atomic uint64_t routes_version;
 	_Atomic uint64_t lease_ms; /* mesh_lease_us(); stored after the routes that it is for */

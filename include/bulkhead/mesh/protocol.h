@@ -159,6 +159,14 @@ enum peer_type {
 	PEER_CULPRITS,
 	/* Version 4. enum peer_hold u8, and the number of the request or 0 as a varint. */
 	PEER_HOLD,
+	/* Version 4. The number of a read barrier, as a varint. */
+	PEER_BARRIER_ASK,
+	/* Version 4. That number. Repeated: a partition u8 that the sender leads, its vector. */
+	PEER_BARRIER,
+	/* Version 4. The number of a definition barrier, as a varint. */
+	PEER_DEFINITIONS_ASK,
+	/* Version 4. That number, once the workers have every library that was offered. */
+	PEER_DEFINITIONS_HELD,
 };
 
 /* Holding published messages for a node that reshards (src/mesh/sync/messages.c). */

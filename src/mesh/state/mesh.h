@@ -21,6 +21,7 @@
 #include "bulkhead/mesh/routes.h"
 #include "state/accesses.h"
 #include "state/audit.h"
+#include "state/barriers.h"
 #include "state/consensus.h"
 #include "state/crash.h"
 #include "state/definitions.h"
@@ -306,6 +307,8 @@ struct peer_link {
 	struct link_consensus consensus;
 	struct link_offsets offsets;
 	uint32_t rate[BH_PARTITIONS]; /* placement/load.c */
+	struct link_read_barrier read_barrier;
+	struct link_definition_barrier definition_barrier;
 };
 
 /* The state or piece that a worker is making for a peer. */
@@ -487,6 +490,7 @@ struct mesh {
 	uint64_t rejected;
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE];
 	uint64_t warning[RECENT_WARNINGS], warnings; /* hashes of the last ones logged */
+	struct barriers barriers;
 };
 
 static inline const struct member *members_self(const struct mesh *m)

@@ -31,6 +31,7 @@
 #include "reply/reply.h"
 #include "routing/blocked.h"
 #include "routing/shards.h"
+#include "search/requests.h"
 #include "session/ending.h"
 #include "session/hooks.h"
 #include "session/loader.h"
@@ -440,7 +441,8 @@ void client_process(struct client *c)
 	}
 	return_memory(c);
 	resp_parser_rest(&c->parser);
-	client_update_reader(c);
+	if (!searches_is_awaited(c)) /* read_client() stops its reader too */
+		client_update_reader(c);
 }
 
 /* How much of a long argument may be read at once: a share, for there are about as many now as in
@@ -552,7 +554,7 @@ static bool may_miss_messages(const struct client *c)
 static void read_client(struct client *c)
 {
 	const bool is_ending = (c->flags & CLIENT_CLOSE_AFTER_REPLY) != 0;
-	if (!is_ending && is_input_pinned(c)) {
+	if (!is_ending && (is_input_pinned(c) || searches_is_awaited(c))) {
 		ev_io_stop(proxy.loop, &c->reader);
 		return;
 	}

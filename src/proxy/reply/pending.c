@@ -395,18 +395,33 @@ static struct pending *before_push(struct client *c, unsigned shard, enum push_p
 	return before;
 }
 
-static struct pending *insert_message(struct client *c, struct pending *before)
+static struct pending *insert_behind(struct client *c, struct pending *before)
 {
 	struct pending *p = take(NULL, 1);
-	p->parts_left = 0;
-	p->state = PENDING_DONE;
-	p->is_message = true;
 	p->client = c;
 	p->next = before->next;
 	before->next = p;
 	if (c->last == before)
 		c->last = p;
 	c->pending_count++;
+	return p;
+}
+
+struct pending *pending_defer_reply(struct pending *p)
+{
+	struct pending *later = insert_behind(p->client, p);
+	later->command = p->command;
+	buf_append(&later->reply, p->reply.data, p->reply.len);
+	buf_clear(&p->reply);
+	return later;
+}
+
+static struct pending *insert_message(struct client *c, struct pending *before)
+{
+	struct pending *p = insert_behind(c, before);
+	p->parts_left = 0;
+	p->state = PENDING_DONE;
+	p->is_message = true;
 	return p;
 }
 

@@ -49,6 +49,9 @@ void pending_free_parts(struct part *parts, unsigned n);
 void pending_finish(struct pending *p);
 /* The running command of c is answered later, by others than shards: until then c runs no more. */
 struct pending *pending_block(struct client *c);
+/* For an on_done of p, which has a client: moves its reply to a new pending right behind it. The
+ * caller finishes that one. */
+struct pending *pending_defer_reply(struct pending *p);
 /* Have those behind p all been answered? Then their replies become part of p's. */
 bool pending_gather(struct pending *p);
 /* The client is going away: nobody waits for its pendings any more. */

@@ -25,6 +25,12 @@ void peer_wait_attach(int bell)
 	gossip_bell = bell;
 }
 
+void peer_wait_ring_gossip(void)
+{
+	if (gossip_bell >= 0)
+		doorbell_kick(gossip_bell);
+}
+
 /* Peers acknowledge lazily unless gossip asks them not to. One ring covers the next waits too. */
 static void hasten_acks(void)
 {

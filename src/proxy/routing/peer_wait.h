@@ -19,6 +19,7 @@ struct peer_wait;
 
 /* Takes the doorbell of the gossip process. */
 void peer_wait_attach(int bell);
+void peer_wait_ring_gossip(void);
 
 /* In cluster mode: the client is about to write to these partitions. A script may write
  * to others too. If any script does before the WAIT, that covers all partitions of this node. */

@@ -3,6 +3,7 @@
  *
  *   UNCONFIRMED ──> CONFIRMING ──> QUEUED ──> SENT ──> answered
  *       (only in strong mode)        ^─────────┘ the search process has died
+ *   BEHIND ──> QUEUED   where each partition has its own primary: after a read barrier
  *
  * The search process enforces the timeouts. The proxy only fails what that process cannot answer.
  */
@@ -27,6 +28,7 @@
 #include "redirect/strong.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
+#include "routing/barriers.h"
 #include "routing/blocked.h"
 #include "routing/quarantine.h"
 #include "routing/route.h"
@@ -43,7 +45,7 @@ enum {
 	ARGUMENT_OVERHEAD = 16,
 };
 
-enum state { UNCONFIRMED, CONFIRMING, QUEUED, SENT, STATES };
+enum state { BEHIND, UNCONFIRMED, CONFIRMING, QUEUED, SENT, STATES };
 
 struct search {
 	struct list link;
@@ -54,12 +56,13 @@ struct search {
 	const char *unknown; /* its error if there is no index */
 	char unknown_room[UNKNOWN_INDEX_BYTES];
 	uint64_t begun_ms, connected_ms;
+	uint64_t arrived_us; /* if BEHIND */
 	unsigned sends;
 };
 
 #define EMPTY(state) [state] = { &searches[state], &searches[state] }
-static struct list searches[STATES] = { EMPTY(UNCONFIRMED), EMPTY(CONFIRMING), EMPTY(QUEUED),
-					EMPTY(SENT) };
+static struct list searches[STATES] = { EMPTY(BEHIND), EMPTY(UNCONFIRMED), EMPTY(CONFIRMING),
+					EMPTY(QUEUED), EMPTY(SENT) };
 static uint64_t count;
 static struct search_link peer = { .fd = -1 };
 static struct ev_io reader, writer;
@@ -329,8 +332,19 @@ static const char *refusal(const struct search *s)
 	return peer.fd < 0 && has_no_index() ? s->unknown : NULL;
 }
 
+static void pass_barrier(void)
+{
+	struct list *behind = &searches[BEHIND];
+	barriers_want(BARRIER_READ, search_at(behind->prev)->arrived_us);
+	while (!list_empty(behind) &&
+	       barriers_have_passed(BARRIER_READ, search_at(behind->next)->arrived_us))
+		enter(search_at(behind->next), QUEUED);
+}
+
 void searches_step(void)
 {
+	if (!list_empty(&searches[BEHIND]))
+		pass_barrier();
 	while (!list_empty(&searches[QUEUED])) {
 		struct search *s = search_at(searches[QUEUED].next);
 		const char *error = refusal(s);
@@ -365,6 +379,8 @@ static const char *obstacle(const struct search *s)
 		    has_lasted(proxy.shards[i].down_since_ms, s))
 			return AGAIN_TOO_LONG;
 	}
+	if (s->state == BEHIND && has_lasted(0, s))
+		return "TRYAGAIN the latest writes of another primary have not reached this node";
 	if (strong_is_stalled())
 		return strong_no_quorum(); /* no cut would be confirmed */
 	if (s->state != SENT &&
@@ -442,6 +458,12 @@ static bool needs_confirmation(const struct client *c)
 	       !strong_confirms_read(c, route_all_shards(), gossippage_leadership(proxy.gossip));
 }
 
+static bool needs_barrier(const struct client *c, enum command_id id)
+{
+	return proxy.has_primary && !cluster_mode(&proxy.settings).has_one_role &&
+	       !(c->flags & CLIENT_READS_REPLICAS) && id != COMMAND_ft_cursor && !has_no_index();
+}
+
 void searches_run(struct client *c, enum command_id id, uint32_t argc, const struct arg *argv)
 {
 	const char *error = first_refusal(c, argc, argv);
@@ -460,6 +482,11 @@ void searches_run(struct client *c, enum command_id id, uint32_t argc, const str
 	s->pending->on_done_arg = s;
 	count++;
 	list_init(&s->link);
+	if (needs_barrier(c, id)) {
+		s->arrived_us = clock_mono_ns() / 1000;
+		enter(s, BEHIND);
+		return;
+	}
 	enter(s, needs_confirmation(c) ? UNCONFIRMED : QUEUED);
 	if (s->state == UNCONFIRMED)
 		confirm(s);

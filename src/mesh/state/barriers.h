@@ -1,0 +1,34 @@
+#ifndef BULKHEAD_MESH_STATE_BARRIERS_H
+#define BULKHEAD_MESH_STATE_BARRIERS_H
+
+#include "bulkhead/mesh/barrier.h"
+#include "bulkhead/mesh/mesh.h"
+#include "util/containers.h"
+
+/* The time at which a barrier began is its number in messages. */
+struct barrier {
+	uint64_t wanted_us;
+	uint64_t began_us, passed_us; /* equal while none runs */
+};
+
+struct barriers {
+	struct barrier of[BARRIER_KINDS];
+	struct partset missing; /* for the read barrier */
+	unsigned polls;         /* that shard 0 has answered for the definition barrier */
+	uint64_t poll_us;       /* the next one counts if it is not sent earlier */
+};
+
+struct link_read_barrier {
+	uint64_t ask_us; /* when the peer may be asked; UINT64_MAX until it has answered */
+	struct partset has_goal;
+	struct stored_vector goal[BH_PARTITIONS];
+	uint64_t requested; /* the peer's, to answer once the positions are scanned; 0: none */
+	uint64_t position[BH_SHARDS_MAX];
+};
+
+struct link_definition_barrier {
+	uint64_t asked, answered;         /* this node's */
+	uint64_t requested, requested_us; /* the peer's; 0: none */
+};
+
+#endif

@@ -1,0 +1,122 @@
+/* A read barrier asks each primary for its vectors, and passes when the workers have applied them.
+ * A goal belongs to a link, so after a failover or a reconnection the barrier does not wait for
+ * writes that are lost.
+ *
+ * Invariant: a partition leaves `missing` only if this node has all that some node had while it
+ * held the partition's lease, after the barrier began.
+ */
+#include "sync/read_barrier.h"
+
+#include "membership/version.h"
+#include "state/lookup.h"
+#include "transport/channel.h"
+
+static struct partset leased_partitions(const struct mesh *m)
+{
+	const struct primary *pr = &m->primary;
+	return pr->switching_us == 0 && m->now.mono_us < pr->lease_us ? pr->writable
+								      : (struct partset){ 0 };
+}
+
+/* ---- a primary's side ---- */
+
+void read_barrier_on_ask(const struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	l->read_barrier.requested = wire_varint(in);
+	for (unsigned i = 0; i < m->self.shards; i++)
+		l->read_barrier.position[i] =
+			load_acquire(&m->channel[i].page->replica.committed_own);
+}
+
+/* `fed` has this node's writes as far as the backlog is scanned, and those of former primaries. */
+void read_barrier_answer(const struct mesh *m, struct peer_link *l)
+{
+	struct link_read_barrier *b = &l->read_barrier;
+	if (b->requested == 0 || !link_has_room(l, OUTPUT_BYTES_MAX))
+		return;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (m->channel[i].is_ready && m->channel[i].scanned < b->position[i])
+			return;
+	}
+	const struct partset leased = leased_partitions(m);
+	struct buf *out = link_out(l);
+	const size_t begin = peer_begin(out, PEER_BARRIER);
+	wire_put_varint(out, b->requested);
+	PARTSET_EACH (p, &leased) {
+		if (!m->partition[p].channel->is_ready)
+			continue;
+		wire_put_u8(out, p);
+		wire_put_vector(out, stored_get(&m->partition[p].fed));
+	}
+	wire_end_section(out, begin);
+	b->requested = 0;
+}
+
+/* ---- the reader's side ---- */
+
+void read_barrier_begin(struct mesh *m)
+{
+	m->barriers.missing = partset_all();
+	for (unsigned i = 0; i < m->links; i++) {
+		m->link[i]->read_barrier.ask_us = 0;
+		m->link[i]->read_barrier.has_goal = (struct partset){ 0 };
+	}
+}
+
+/* A peer that has answered without one of its partitions is asked again after a tick. */
+static void ask(const struct mesh *m, struct peer_link *l)
+{
+	if (m->now.mono_us < l->read_barrier.ask_us || !l->primary.has_arrived ||
+	    !link_has_room(l, OUTPUT_BYTES_MAX))
+		return;
+	const size_t begin = peer_begin(link_out(l), PEER_BARRIER_ASK);
+	wire_put_varint(link_out(l), m->barriers.of[BARRIER_READ].began_us);
+	wire_end_section(link_out(l), begin);
+	l->read_barrier.ask_us = UINT64_MAX;
+}
+
+bool read_barrier_advance(struct mesh *m)
+{
+	struct partset *missing = &m->barriers.missing;
+	if (!m->primary.is_on)
+		return true;
+	if (!version_is_in_use(m, PEER_VERSION_4))
+		return false;
+	const struct partset leased = leased_partitions(m);
+	const struct partset remote = partset_without(*missing, &leased);
+	*missing = remote;
+	PARTSET_EACH (p, &remote) {
+		struct peer_link *l = link_of_node(m, m->members.table.primary[p].node_id);
+		if (l == NULL)
+			continue;
+		if (!partset_has(&l->read_barrier.has_goal, p))
+			ask(m, l);
+		else if (stored_includes(&m->partition[p].applied, &l->read_barrier.goal[p]))
+			partset_remove(missing, p);
+	}
+	return partset_is_empty(missing);
+}
+
+void read_barrier_on_answer(const struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	struct link_read_barrier *b = &l->read_barrier;
+	const bool is_current = wire_varint(in) == m->barriers.of[BARRIER_READ].began_us;
+	if (is_current)
+		b->ask_us = m->now.mono_us + TICK_US;
+	while (in->left > 0) {
+		struct vector v;
+		const unsigned p = wire_u8(in);
+		if (!wire_vector(in, &v))
+			return;
+		if (is_current && !partset_has(&b->has_goal, p)) {
+			stored_set(&b->goal[p], &v);
+			partset_add(&b->has_goal, p);
+		}
+	}
+}
+
+void read_barrier_close_link(struct peer_link *l)
+{
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		stored_free(&l->read_barrier.goal[p]);
+}

@@ -1,0 +1,19 @@
+/* Waiting for other members, by the barriers of mesh/barrier.h. Only on a member; nothing blocks. */
+#ifndef BULKHEAD_PROXY_ROUTING_BARRIERS_H
+#define BULKHEAD_PROXY_ROUTING_BARRIERS_H
+
+#include "bulkhead/mesh/barrier.h"
+#include "proxy.h"
+
+/* Asks for a barrier that begins after `since_us`. Call it before barriers_have_passed(): gossip
+ * then rings the doorbell for any barrier that this does not see. */
+void barriers_want(enum barrier_kind kind, uint64_t since_us);
+bool barriers_have_passed(enum barrier_kind kind, uint64_t since_us);
+
+/* The client has just sent a command with TRAIT_DEFINES to the shards. If that succeeds, its reply
+ * waits until the peers have the change, so that the next command may go to any of them. */
+void barriers_hold_reply(struct client *c, const struct command *cmd);
+/* Once per iteration of the event loop. Releases the replies whose wait is over. */
+void barriers_step(void);
+
+#endif
