@@ -76,6 +76,7 @@ void host_report(struct gossip *g)
 				  .drained_version = g->routes_version };
 	host.is_restarting = g->is_stopping && !host.is_stopping;
 	host.has_no_proxy = true;
+	host.cannot_search = g->clock->cannot_search;
 	host.awaits_acks = g->has_bell_rung || g->is_stopping || g->clock->shutdown.is_waiting;
 	host.awaits_acks |= g->clock->is_resharding;
 	for (unsigned i = 0; i < g->proxies; i++) {

@@ -344,11 +344,12 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 		c->waits_for = WAIT_FOR_REPLIES;
 		return DISPATCH_PARK;
 	}
+	const bool awaits_peers = (cmd->traits & TRAIT_DEFINES) && barriers_concern(cmd);
 	enum dispatch_result result = route(c, cmd, argc, argv);
 	if (cmd->where == RUN_ONE || result != DISPATCH_DONE)
 		return result;
 	direct_sample_foreign(c, cmd, argc, argv);
-	if (cmd->traits & TRAIT_DEFINES)
+	if (awaits_peers)
 		barriers_hold_reply(c, cmd);
 	return result;
 }
@@ -562,7 +563,7 @@ static enum dispatch_result check_node(struct client *c, struct call *call)
 		if (r != DISPATCH_NEXT)
 			return r;
 	}
-	if (throttle_refuses(cmd, call->argc, call->argv) && c->user != &loader_user)
+	if (throttle_refuses(c, cmd, call->argc, call->argv) && c->user != &loader_user)
 		return reject_with(c, cmd, ERR_OOM_NODE);
 	/* Last, because the node that the client is sent to may have enough replicas. */
 	if (call->admission == ADMIT_NO_REPLICAS)

@@ -104,6 +104,11 @@ def test_an_existing_index_is_replaced_only_on_request(big_node, path):
     assert wire("FT.SEARCH", "own", "hut", "NOCONTENT") == [1, b"p:1"]
 
 
+def uses(wire):
+    info = wire("FT.INFO", "i")
+    return int(info[info.index("number_of_uses") + 1])
+
+
 def test_a_replayed_creation_does_not_hide_another_schema(big_node, tmp_path):
     wire, log = big_node.wire(), tmp_path / "commands.aof"
     wire(*"FT.CREATE i SCHEMA old TAG".split())
@@ -115,6 +120,9 @@ def test_a_replayed_creation_does_not_hide_another_schema(big_node, tmp_path):
     import_ok(big_node, "--replace", log)
     import_ok(big_node, log)
     wire("HSET", "k", "new", "x")
+    before = uses(wire)
+    import_ok(big_node, "--replace", log)
+    assert uses(wire) > before, "an equal index is not built again"
     assert wire("FT.SEARCH", "own", "@new:{x}", "NOCONTENT") == [1, b"k"]
     wire(*"ACL SETUSER u on nopass ~* +@all -ft.dropindex".split())
     wire("AUTH", "u", "x")

@@ -430,10 +430,22 @@ def test_only_readonly_searches_run_without_the_other_primaries(make_mesh):
     assert modes.call(mesh[:1], *"FT.SEARCH h * LIMIT 0 0".split()) == [30]
     mesh.partition(mesh[:1], mesh[1:])
     call.refuses("FT.SEARCH h *", "another primary")
+    assert "search_waiting" in str(mesh[0].status()["conditions"])
     call("READONLY")
     assert call.count() == 30
+    call.many(["FLUSHALL"])  # it deletes no key, so it must keep the index
     mesh.heal()
-    assert modes.call(mesh[:1], *"FT.SEARCH h * LIMIT 0 0".split()) == [30]
+    assert [modes.call([node], *"FT.SEARCH h * LIMIT 0 0".split()) for node in mesh] == [[30]] * 3
+    assert "search_waiting" not in str(mesh[0].status()["conditions"])
+
+
+def test_a_search_sees_the_writes_of_a_relayed_primary(make_mesh):
+    mesh = three_primaries(make_mesh, relayed=True)
+    mesh.partition([mesh[0], mesh[2]], [mesh[1], mesh[2]])
+    for n in range(1, 13):
+        modes.call(mesh, "HSET", f"d:{n}", "n", n)
+        for node in mesh[:2]:
+            assert modes.call([node], "FT.SEARCH", "h", f"@n:[{n} {n}]", "NOCONTENT") == [1, f"d:{n}"]
 
 
 def test_an_index_can_be_created_again_after_a_flush_of_all_primaries(make_mesh):
@@ -455,6 +467,8 @@ def test_peers_have_a_definition_before_its_reply(make_mesh, settings):
     for line in ["FT.CREATE i SCHEMA a TAG", "FT.ALIASADD j i", "FT.ALTER j SCHEMA ADD b TAG", "FT.TAGVALS j b", "FT.ALIASUPDATE j first",
                  "FT.TAGVALS j c", "FT.ALIASDEL j", "FT.DROPINDEX i"] * 6:
         assert next(calls)(line) in ("OK", [])
+    for line in ["FLUSHALL", HASHES, "FLUSHDB", HASHES] * 3:
+        assert next(calls)(line) == "OK"
 
 
 def test_a_definition_waits_only_briefly_for_a_hung_peer(make_mesh):

@@ -8,6 +8,7 @@ import select
 import shutil
 import signal
 import socket
+import struct
 from pathlib import Path
 
 import pytest
@@ -320,12 +321,12 @@ def test_graphs_come_back_from_the_cache(make_cluster):
 
     def is_saved():
         data = cache.read_bytes() if cache.exists() else b""
-        return len(data) == 40 + int.from_bytes(data[32:40], "little")
+        return len(data) == 48 + int.from_bytes(data[40:48], "little")
 
     await_event("the graph is saved", is_saved, every=0.05)
     node.kill("search", 0)
     await_event("the graph is loaded", lambda: "from the graph cache" in node.log(), every=0.05)
-    cache.write_bytes(cache.read_bytes()[:40] + rng.randbytes(200000))
+    cache.write_bytes(cache.read_bytes()[:48] + rng.randbytes(200000))
     node.ctl("restart", "search")
     assert client.execute_command(*COUNT) == [1000]
 
@@ -401,15 +402,54 @@ def test_an_index_keeps_its_memory_until_it_is_rebuilt(make_cluster, tmp_path, l
     assert fill_node(node.client()) < size / 2
 
 
+def test_a_node_that_is_indexing_is_no_successor_and_delays_a_restart(make_mesh, tmp_path):
+    mesh = make_mesh([1, 1, 1], start=False, writers="primary", worker_stall_ms=600000)
+    for node, priority in zip(mesh, (1, 2, 3)):
+        node.settings["replica_priority"] = priority
+    mesh[1].programs = with_bug(tmp_path / "bin", "index_document", "loop")
+    modes.start_together(mesh)
+    modes.call(mesh, "HSET", "d:1", "n", 1)
+    modes.await_copies(mesh, 1)
+    primary = next(node for node in mesh if node.redis.info("replication")["role"] == "master")
+    if primary is not mesh[0]:
+        primary.ctl("cluster", "failover", "--to", "1")
+    modes.call(mesh, *CREATE)
+    await_figure(mesh[2].client(), "documents", 1)
+    refusal = mesh[0].ctl("cluster", "restart", "--timeout", "2", check=False)
+    assert refusal.returncode != 0 and "an index is being built" in refusal.stderr
+    mesh[0].ctl("cluster", "failover")
+    await_event("there is a primary", lambda: any(node.redis.info("replication")["role"] == "master" for node in mesh[1:]), every=0.05)
+    assert mesh[2].redis.info("replication")["role"] == "master"
+
+
+def test_a_cache_file_of_other_data_evicts_no_key(make_cluster):
+    node = make_cluster(appendonly="yes", maxmemory="20mb", maxmemory_policy="allkeys-lru")
+    client = indexed(node, 0)
+    for i in range(100):
+        client.set(f"string:{i}", "x" * 100000)
+    node.stop()
+    size, data = 18 << 20, 1 << 20
+    (node.directory / "search.cache").write_bytes(struct.pack("<3Qq", size, data, 0, ~(size + data)))
+    node.start_again()
+    client = node.client()
+    assert all(client.set("probe", i) for i in range(100))
+    assert client.execute_command(*COUNT) == [0] and client.dbsize() == 101
+
+
 def test_large_documents_on_a_full_node(make_cluster):
     node = make_cluster(maxmemory=0, node_memory="128mb")
     client, text = indexed(node, 0), "word" + " " * (6 << 20)
     client.hset("d:large", "t", text)
     assert client.execute_command(*COUNT) == [1]
+    client.set("random", harness.seeded().randbytes(4 << 20))
+    payload = node.client(decode_responses=False).dump("random")
     for i in range(600):
         client.set(f"other:{i}", "x" * 100000)
     await_event("the strings are measured", lambda: node.status()["memory"]["used"] > 70 << 20, every=0.05)
     assert error_of(client, "HSET", "d:second", "t", text).startswith("OOM")
+    for other in node.client(db=1), client:  # what no index copies is not refused
+        assert other.restore("d:string", 0, payload) and other.delete("d:string")
+    assert node.client(db=1).hset("d:second", "t", text) and node.client(db=1).flushdb()
     fill_node(client)
     assert client.expire("d:large", 1000) and client.execute_command(*COUNT) == [1]
     assert client.persist("d:large") and client.execute_command(*COUNT) == [1]

@@ -1,5 +1,5 @@
-/* Tells a proxy which keys may be indexed. A wrong answer only changes whose writes are throttled,
- * so the filter needs no lock. */
+/* Tells a proxy which keys may be indexed. A wrong answer only changes which writes are throttled,
+ * or refused for lack of memory, so the filter needs no lock. */
 #ifndef BULKHEAD_CHANGES_PREFIX_FILTER_H
 #define BULKHEAD_CHANGES_PREFIX_FILTER_H
 

@@ -13,6 +13,7 @@
 struct key_scope {
 	bool is_listed[BH_PARTITIONS]; /* for DBSIZE, KEYS, SCAN and RANDOMKEY */
 	bool is_served[BH_PARTITIONS]; /* for CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT */
+	bool writes_nothing;           /* so a flush has no effect */
 };
 
 /* Turns cluster mode on, before the first command. A command calls `current` once. */

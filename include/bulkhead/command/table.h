@@ -55,7 +55,6 @@ enum command_flag {
 	CMD_MOVABLEKEYS = 1u << 16,
 	CMD_NO_MULTI = 1u << 17,
 	CMD_NO_ASYNC_LOADING = 1u << 18,
-	TRAIT_DEFINES = 1u << 19, /* changes an index or alias, so its reply waits for the peers */
 	CMD_NO_MANDATORY_KEYS = 1u << 19,
 	/* ours */
 	CMD_NEEDS_RULES = 1u << 23, /* only its worker knows which keys the ACL must allow */
@@ -103,6 +102,7 @@ enum command_trait {
 	/* A reply that is an integer ends only a step. The proxy sends the command again, with that
 	 * reply in place of its name. */
 	TRAIT_RUNS_IN_STEPS = 1u << 18,
+	TRAIT_DEFINES = 1u << 19, /* may change an index or alias; its reply waits for peers */
 };
 
 /* The arguments of a command that takes elements from whichever of its keys has some. A timeout is

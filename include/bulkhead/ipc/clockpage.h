@@ -145,6 +145,7 @@ struct clockpage {
 	/* The cluster has primaries, by the member file. It counts until there are routes. */
 	_Alignas(64) _Atomic uint32_t expects_primary;
 	_Atomic uint32_t is_resharding; /* clients are paused for the switch (ADR 126) */
+	_Atomic uint32_t cannot_search; /* an index is being built, or has failed */
 	/* Since when, by the monotonic clock, clients' writes are refused because no peer would get
 	 * them (ADR 53); 0: they are not. */
 	_Alignas(64) _Atomic uint64_t leaving_since_ms;

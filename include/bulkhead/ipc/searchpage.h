@@ -25,17 +25,19 @@ enum { SEARCH_LEAD_FACTOR = 4 };
 /* Of node-memory, up to which an index that has been complete may grow. */
 enum { SEARCH_CEILING_PERCENT = 99 };
 
-/* The beginning of the cache file, which takes two fields of the page to the next supervisor. */
+/* The beginning of the cache file, which takes three fields of the page to the next supervisor. */
 struct search_cache_head {
-	uint64_t built_bytes, built_data_bytes;
+	uint64_t built_bytes, built_data_bytes, built_names;
 	uint64_t check; /* the complement of their sum */
 };
 
 struct searchpage {
 	/* For searchpage_charge(): the size of the indexes, and of the data that they reflect. */
 	_Atomic uint64_t charged_bytes, data_bytes;
-	/* Those two before the present rebuild. All four outlive the process. */
+	/* Those two before the present rebuild. All four outlive the process, as does the next. */
 	_Atomic uint64_t built_bytes, built_data_bytes;
+	/* A bit, by the hash of its name, for each index that had fit by then. */
+	_Atomic uint64_t built_names;
 	/* The part of the charge that the supervisor's last measurement has not found in use. */
 	_Atomic uint64_t reserved_bytes;
 	/* With more data, writes to indexed keys wait for the indexes. 0: not known yet. */

@@ -176,6 +176,7 @@ struct mesh_host {
 	bool is_stopping;   /* the node is shutting down */
 	bool is_restarting; /* this gossip process is about to be replaced */
 	bool has_no_proxy;
+	bool cannot_search;
 	bool awaits_acks;         /* peers then acknowledge at once, for MESH_URGENT_ACKS_MS */
 	uint64_t stop_by_us;      /* when shutdown-timeout ends */
 	uint64_t failover_orders; /* passed on in the routes */

@@ -159,9 +159,9 @@ enum peer_type {
 	PEER_CULPRITS,
 	/* Version 4. enum peer_hold u8, and the number of the request or 0 as a varint. */
 	PEER_HOLD,
-	/* Version 4. The number of a read barrier, as a varint. */
+	/* Version 4. The number of a read barrier as a varint; 1 to ask for all partitions u8. */
 	PEER_BARRIER_ASK,
-	/* Version 4. That number. Repeated: a partition u8 that the sender leads, its vector. */
+	/* Version 4. That number. Repeated: a partition u8, its vector. */
 	PEER_BARRIER,
 	/* Version 4. The number of a definition barrier, as a varint. */
 	PEER_DEFINITIONS_ASK,

@@ -8,6 +8,7 @@
 #include "bulkhead/store/tx.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "generic/scope.h"
 #include "scripting/script_local.h"
 
 /* SYNC and ASYNC do the same here: the keys are gone at once and for everybody, and their memory
@@ -26,7 +27,8 @@ static bool flush_mode_is_valid(struct exec *x)
 static void flush(const struct exec *x, unsigned db)
 {
 	struct shard *sh = x->sh;
-	if (db == 0 || db == EFFECT_ALL_DBS)
+	const struct key_scope *scope = scope_current();
+	if ((db == 0 || db == EFFECT_ALL_DBS) && !(scope && scope->writes_nothing))
 		libraries_remove_all(sh, true); /* as in Redis, the indexes go with their keys */
 	if (!sh->fence.is_in_use) {
 		mut_flush(sh, db);

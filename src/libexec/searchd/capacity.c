@@ -142,7 +142,7 @@ static uint64_t rebuilt_bytes(uint64_t bytes, uint64_t data_bytes, double scanne
 	return MAX(bytes, (uint64_t)former);
 }
 
-static void charge(uint64_t bytes)
+static void charge(uint64_t bytes, uint64_t fit_names)
 {
 	const struct settings *s = &searchd.settings;
 	if (s->maxmemory != 0 && s->maxmemory_policy != POLICY_NOEVICTION)
@@ -152,13 +152,14 @@ static void charge(uint64_t bytes)
 	if (is_rebuilt) {
 		searchd.page->built_bytes = bytes;
 		searchd.page->built_data_bytes = highest_bytes;
+		searchd.page->built_names = fit_names;
 	}
 }
 
 void capacity_publish(void)
 {
 	const uint64_t data_bytes = heap_data_bytes();
-	uint64_t bytes = 0, passed_cut = changes_last_cut(searchd.changes);
+	uint64_t bytes = 0, fit_names = 0, passed_cut = changes_last_cut(searchd.changes);
 	uint32_t expansion = SEARCH_EXPANSION;
 	double scanned = passed_cut != 0 || !list_empty(&searchd.indexes);
 	bool is_starved = false;
@@ -167,6 +168,7 @@ void capacity_publish(void)
 		if (ix->is_dropped || ix->is_failed)
 			continue;
 		bytes += ix->state.statistics.bytes;
+		fit_names |= ix->state.has_fit ? index_name_bit(ix->schema) : 0;
 		passed_cut = MIN(passed_cut, ix->state.passed_cut);
 		expansion = MAX(expansion, ix->state.expansion);
 		scanned = ix->state.is_complete ? scanned : MIN(scanned, ix->scanned);
@@ -179,7 +181,7 @@ void capacity_publish(void)
 		bytes = rebuilt_bytes(bytes, data_bytes, scanned);
 	const uint64_t lead_bytes = lead_max(data_bytes, bytes);
 	follow_data(data_bytes, passed_cut, lead_bytes);
-	charge(bytes);
+	charge(bytes, fit_names);
 	/* A starved index waits for removals, so they must not wait for it. */
 	searchd.page->data_bytes_max =
 		is_starved || stuck_ms >= HOLD_MS ? UINT64_MAX : lowest_bytes + lead_bytes;

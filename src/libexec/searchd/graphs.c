@@ -216,10 +216,12 @@ static bool has_drifted(uint64_t saved, uint64_t bytes)
 
 static void save_head(void)
 {
-	static struct search_cache_head saved;
-	const uint64_t bytes = searchd.page->built_bytes, data = searchd.page->built_data_bytes;
-	struct search_cache_head head = { bytes, data, ~(bytes + data) };
-	if ((has_drifted(saved.built_bytes, bytes) || has_drifted(saved.built_data_bytes, data)) &&
+	static struct search_cache_head saved = { .built_bytes = UINT64_MAX };
+	const uint64_t bytes = searchd.page->built_bytes, data = searchd.page->built_data_bytes,
+		       names = searchd.page->built_names;
+	struct search_cache_head head = { bytes, data, names, ~(bytes + data + names) };
+	if ((has_drifted(saved.built_bytes, bytes) || has_drifted(saved.built_data_bytes, data) ||
+	     saved.built_names != names) &&
 	    transfer(true, &head, sizeof(head), 0))
 		saved = head;
 }

@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_LIBEXEC_SEARCHD_INDEX_H
 #define BULKHEAD_LIBEXEC_SEARCHD_INDEX_H
 
+#include "bulkhead/base/hash.h"
 #include "bulkhead/search/engine.h"
 #include "searchd.h"
 
@@ -50,6 +51,12 @@ struct index_writer {
 	bool has_graphs; /* the cache has been loaded */
 	bool is_altered; /* `graphs` is out of date */
 };
+
+/* For searchpage.built_names. */
+static inline uint64_t index_name_bit(const struct schema *schema)
+{
+	return UINT64_C(1) << hash_xxh3(schema->name.ptr, schema->name.len) % 64;
+}
 
 struct index {
 	struct list link;

@@ -49,8 +49,8 @@ static void *on_add(void *arg, struct schema *schema)
 {
 	struct index *ix = mem_calloc(1, sizeof(*ix));
 	ix->scan_begun_ms = clock_mono_ms();
-	ix->state.has_fit =
-		searchd.page->built_bytes != 0 && changes_last_cut(searchd.changes) == 0;
+	ix->state.has_fit = (searchd.page->built_names & index_name_bit(schema)) != 0 &&
+			    changes_last_cut(searchd.changes) == 0;
 	list_append(&searchd.indexes, &ix->link);
 	on_alter(arg, ix, schema);
 	return ix;

@@ -11,11 +11,19 @@
 #include "primary/leaders.h"
 #include "state/lookup.h"
 
+/* Ranks a node that cannot search behind those that can, and keeps the order among its like. */
+enum { SEARCH_PENALTY = 1000 * 1000 * 1000 };
+
 void priority_announce(struct mesh *m)
 {
-	m->primary.stance.preferences = m->primary.preferences;
+	struct mesh_preferences *own = &m->primary.stance.preferences;
+	*own = m->primary.preferences;
+	if (m->primary.host.cannot_search && !own->is_barred)
+		own->priority =
+			(uint32_t)min_u64(mesh_replica_priority(own) + (uint64_t)SEARCH_PENALTY,
+					  MESH_PRIORITY_MAX);
 	if (!version_is_in_use(m, PEER_VERSION_4))
-		m->primary.stance.preferences.priority = 0;
+		own->priority = 0;
 }
 
 static uint32_t setting_of(const struct mesh *m, unsigned node_id)

@@ -17,11 +17,9 @@ static const struct {
 				  definition_barrier_advance },
 };
 
-static void step(struct mesh *m, enum barrier_kind kind)
+static void advance(struct mesh *m, enum barrier_kind kind)
 {
 	struct barrier *b = &m->barriers.of[kind];
-	for (unsigned i = 0; i < m->links; i++)
-		kinds[kind].answer(m, m->link[i]);
 	if (b->wanted_us == 0 || b->wanted_us < b->passed_us)
 		return;
 	if (b->began_us == b->passed_us) {
@@ -35,10 +33,14 @@ static void step(struct mesh *m, enum barrier_kind kind)
 		wake_in(m, 1);
 }
 
+/* The answers come last, because one may wait for this node's own barrier. */
 void barrier_step(struct mesh *m)
 {
-	step(m, BARRIER_READ);
-	step(m, BARRIER_DEFINITIONS);
+	for (unsigned kind = 0; kind < BARRIER_KINDS; kind++) {
+		advance(m, kind);
+		for (unsigned i = 0; i < m->links; i++)
+			kinds[kind].answer(m, m->link[i]);
+	}
 }
 
 void mesh_want_barrier(struct mesh *m, enum barrier_kind kind, uint64_t since_us)

@@ -2,11 +2,15 @@
  * A goal belongs to a link, so after a failover or a reconnection the barrier does not wait for
  * writes that are lost.
  *
+ * If only a third node hears a primary, that node is asked for all partitions. It passes a barrier
+ * of its own first.
+ *
  * Invariant: a partition leaves `missing` only if this node has all that some node had while it
  * held the partition's lease, after the barrier began.
  */
 #include "sync/read_barrier.h"
 
+#include "membership/reach.h"
 #include "membership/version.h"
 #include "state/lookup.h"
 #include "transport/channel.h"
@@ -20,29 +24,34 @@ static struct partset leased_partitions(const struct mesh *m)
 
 /* ---- a primary's side ---- */
 
-void read_barrier_on_ask(const struct mesh *m, struct peer_link *l, struct wire *in)
+void read_barrier_on_ask(struct mesh *m, struct peer_link *l, struct wire *in)
 {
-	l->read_barrier.requested = wire_varint(in);
+	struct link_read_barrier *b = &l->read_barrier;
+	struct barrier *own = &m->barriers.of[BARRIER_READ];
+	b->requested = wire_varint(in);
+	b->relays_from_us = wire_u8(in) != 0 ? m->now.mono_us : 0;
+	own->wanted_us = max_u64(own->wanted_us, b->relays_from_us);
 	for (unsigned i = 0; i < m->self.shards; i++)
-		l->read_barrier.position[i] =
-			load_acquire(&m->channel[i].page->replica.committed_own);
+		b->position[i] = load_acquire(&m->channel[i].page->replica.committed_own);
 }
 
-/* `fed` has this node's writes as far as the backlog is scanned, and those of former primaries. */
+/* `fed` has this node's writes as far as the backlog is scanned, and the peers' that have arrived. */
 void read_barrier_answer(const struct mesh *m, struct peer_link *l)
 {
 	struct link_read_barrier *b = &l->read_barrier;
-	if (b->requested == 0 || !link_has_room(l, OUTPUT_BYTES_MAX))
+	const bool relays = b->relays_from_us != 0;
+	if (b->requested == 0 || !link_has_room(l, OUTPUT_BYTES_MAX) ||
+	    (relays && m->barriers.of[BARRIER_READ].passed_us <= b->relays_from_us))
 		return;
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		if (m->channel[i].is_ready && m->channel[i].scanned < b->position[i])
 			return;
 	}
-	const struct partset leased = leased_partitions(m);
+	const struct partset known = relays ? partset_all() : leased_partitions(m);
 	struct buf *out = link_out(l);
 	const size_t begin = peer_begin(out, PEER_BARRIER);
 	wire_put_varint(out, b->requested);
-	PARTSET_EACH (p, &leased) {
+	PARTSET_EACH (p, &known) {
 		if (!m->partition[p].channel->is_ready)
 			continue;
 		wire_put_u8(out, p);
@@ -63,16 +72,40 @@ void read_barrier_begin(struct mesh *m)
 	}
 }
 
-/* A peer that has answered without one of its partitions is asked again after a tick. */
+/* A peer that has answered without one of its partitions is asked again after a tick. Another kind
+ * of question replaces the last at once, because two nodes may each have asked the other to relay.
+ */
 static void ask(const struct mesh *m, struct peer_link *l)
 {
-	if (m->now.mono_us < l->read_barrier.ask_us || !l->primary.has_arrived ||
+	struct link_read_barrier *b = &l->read_barrier;
+	if ((m->now.mono_us < b->ask_us && b->need == b->asked) || !l->primary.has_arrived ||
 	    !link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
 	const size_t begin = peer_begin(link_out(l), PEER_BARRIER_ASK);
 	wire_put_varint(link_out(l), m->barriers.of[BARRIER_READ].began_us);
+	wire_put_u8(link_out(l), b->need == NEEDS_ALL_GOALS);
 	wire_end_section(link_out(l), begin);
-	l->read_barrier.ask_us = UINT64_MAX;
+	b->ask_us = UINT64_MAX;
+	b->asked = b->need;
+}
+
+/* Returns true if the workers have applied the partition's goal. Notes who must be asked for it. */
+static bool has_reached(const struct mesh *m, unsigned p)
+{
+	const struct peer *primary = members_peer(m, m->members.table.primary[p].node_id);
+	if (primary == NULL)
+		return false;
+	const struct peer_link *relay =
+		reach_hears(m, primary->link) ? NULL : reach_relay(m, primary);
+	struct peer_link *l = relay != NULL ? relay->peer->link : primary->link;
+	if (l == NULL)
+		return false;
+	struct link_read_barrier *b = &l->read_barrier;
+	if (partset_has(&b->has_goal, p))
+		return stored_includes(&m->partition[p].applied, &b->goal[p]);
+	if (b->need != NEEDS_ALL_GOALS)
+		b->need = relay != NULL ? NEEDS_ALL_GOALS : NEEDS_OWN_GOALS;
+	return false;
 }
 
 bool read_barrier_advance(struct mesh *m)
@@ -86,13 +119,13 @@ bool read_barrier_advance(struct mesh *m)
 	const struct partset remote = partset_without(*missing, &leased);
 	*missing = remote;
 	PARTSET_EACH (p, &remote) {
-		struct peer_link *l = link_of_node(m, m->members.table.primary[p].node_id);
-		if (l == NULL)
-			continue;
-		if (!partset_has(&l->read_barrier.has_goal, p))
-			ask(m, l);
-		else if (stored_includes(&m->partition[p].applied, &l->read_barrier.goal[p]))
+		if (has_reached(m, p))
 			partset_remove(missing, p);
+	}
+	for (unsigned i = 0; i < m->links; i++) {
+		if (m->link[i]->read_barrier.need != NEEDS_NO_GOAL)
+			ask(m, m->link[i]);
+		m->link[i]->read_barrier.need = NEEDS_NO_GOAL;
 	}
 	return partset_is_empty(missing);
 }

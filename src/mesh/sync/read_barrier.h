@@ -4,7 +4,7 @@
 #include "state/mesh.h"
 
 /* A primary's side. */
-void read_barrier_on_ask(const struct mesh *m, struct peer_link *l, struct wire *in);
+void read_barrier_on_ask(struct mesh *m, struct peer_link *l, struct wire *in);
 void read_barrier_answer(const struct mesh *m, struct peer_link *l);
 
 /* The reader's side. */

@@ -41,11 +41,16 @@ static void on_done(struct pending *p, void *arg)
 }
 
 /* In strong mode the reply waits for a majority anyway, and only the primary searches. */
+bool barriers_concern(const struct command *cmd)
+{
+	return proxy.gossip != NULL && !cluster_mode(&proxy.settings).has_consensus &&
+	       ((cmd->acl & ACL_SEARCH) || proxy.shards[0].page->search.index_count > 0);
+}
+
 void barriers_hold_reply(struct client *c, const struct command *cmd)
 {
 	struct pending *p = c->last;
-	if (proxy.gossip != NULL && !cluster_mode(&proxy.settings).has_consensus && p != NULL &&
-	    p->command == cmd->id && p->state == PENDING_OPEN && p->on_done == NULL)
+	if (p != NULL && p->command == cmd->id && p->state == PENDING_OPEN && p->on_done == NULL)
 		p->on_done = on_done;
 }
 

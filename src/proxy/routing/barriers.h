@@ -10,8 +10,10 @@
 void barriers_want(enum barrier_kind kind, uint64_t since_us);
 bool barriers_have_passed(enum barrier_kind kind, uint64_t since_us);
 
-/* The client has just sent a command with TRAIT_DEFINES to the shards. If that succeeds, its reply
- * waits until the peers have the change, so that the next command may go to any of them. */
+/* For a command with TRAIT_DEFINES, before it is sent: returns true if its reply must be held. */
+bool barriers_concern(const struct command *cmd);
+/* The client has just sent that command. If it succeeds, its reply waits until the peers have the
+ * change, so that the next command may go to any of them. */
 void barriers_hold_reply(struct client *c, const struct command *cmd);
 /* Once per iteration of the event loop. Releases the replies whose wait is over. */
 void barriers_step(void);

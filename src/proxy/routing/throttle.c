@@ -65,7 +65,7 @@ static uint64_t lead_left(void)
 bool throttle_step(void)
 {
 	const bool was_on = is_on, had_indexes = has_indexes;
-	has_indexes = proxy.shards[0].page->search.index_count > 0;
+	has_indexes = SEARCH_IS_BUILT && proxy.shards[0].page->search.index_count > 0;
 	if (has_indexes && !had_indexes)
 		set_first_limit();
 	lead_bytes = has_indexes ? lead_left() : UINT64_MAX;
@@ -100,6 +100,12 @@ bool throttle_limits_pipeline(const struct client *c, const struct command *cmd)
 	return (uint64_t)c->pending_count * WRITE_BYTES > lead_bytes && may_write_document(cmd);
 }
 
+/* It is empty until the search process has first fetched changes. */
+static const struct prefix_filter *prefixes(void)
+{
+	return &shardpage_changes(proxy.shards[0].page)->prefixes;
+}
+
 static void check_keys(const struct command *cmd, uint32_t argc, const struct arg *argv,
 		       void *is_indexed)
 {
@@ -109,14 +115,15 @@ static void check_keys(const struct command *cmd, uint32_t argc, const struct ar
 	const int count = command_keys(cmd, argc, argv, keys, KEYS_MAX);
 	bool found = count > KEYS_MAX || (count == 0 && (cmd->flags & CMD_SCRIPT));
 	for (int i = 0; i < count && !found; i++)
-		found = prefix_filter_covers(&shardpage_changes(proxy.shards[0].page)->prefixes,
-					     argv[keys[i].index]);
+		found = prefix_filter_covers(prefixes(), argv[keys[i].index]);
 	*(bool *)is_indexed |= found;
 }
 
-bool throttle_refuses(const struct command *cmd, uint32_t argc, const struct arg *argv)
+bool throttle_refuses(const struct client *c, const struct command *cmd, uint32_t argc,
+		      const struct arg *argv)
 {
-	if (!has_indexes || !(cmd->flags & CMD_DENYOOM))
+	if (!has_indexes || c->db != 0 || !(cmd->flags & CMD_DENYOOM) ||
+	    !(cmd->acl & (ACL_HASH | ACL_JSON)))
 		return false;
 	const uint64_t factor = COPIES + MAX(proxy.search->expansion, SEARCH_EXPANSION);
 	uint64_t bytes = 0;
@@ -130,10 +137,19 @@ bool throttle_refuses(const struct command *cmd, uint32_t argc, const struct arg
 	return is_indexed;
 }
 
+static void check_command(const struct command *cmd, uint32_t argc, const struct arg *argv,
+			  void *is_indexed)
+{
+	if (prefixes()->lengths == 0)
+		*(bool *)is_indexed |= may_write_document(cmd);
+	else
+		check_keys(cmd, argc, argv, is_indexed);
+}
+
 bool throttle_holds(const struct admit_request *r)
 {
 	bool is_indexed = false;
 	if (is_on && (r->flags & (CMD_WRITE | CMD_MAY_REPLICATE)))
-		r->each(r->source, check_keys, &is_indexed);
+		r->each(r->source, check_command, &is_indexed);
 	return is_indexed;
 }

@@ -9,7 +9,8 @@
 bool throttle_step(void);
 bool throttle_is_on(void);
 /* Returns true if the command writes a document that is too large to index in the free memory. */
-bool throttle_refuses(const struct command *cmd, uint32_t argc, const struct arg *argv);
+bool throttle_refuses(const struct client *c, const struct command *cmd, uint32_t argc,
+		      const struct arg *argv);
 /* Returns true if the request has to wait. */
 bool throttle_holds(const struct admit_request *r);
 /* Returns true if the command should wait for the client's earlier replies, which show how much

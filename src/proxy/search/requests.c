@@ -337,8 +337,10 @@ static void pass_barrier(void)
 	struct list *behind = &searches[BEHIND];
 	barriers_want(BARRIER_READ, search_at(behind->prev)->arrived_us);
 	while (!list_empty(behind) &&
-	       barriers_have_passed(BARRIER_READ, search_at(behind->next)->arrived_us))
+	       barriers_have_passed(BARRIER_READ, search_at(behind->next)->arrived_us)) {
+		proxy.page->barrier_failed_ms = 0;
 		enter(search_at(behind->next), QUEUED);
+	}
 }
 
 void searches_step(void)
@@ -379,8 +381,10 @@ static const char *obstacle(const struct search *s)
 		    has_lasted(proxy.shards[i].down_since_ms, s))
 			return AGAIN_TOO_LONG;
 	}
-	if (s->state == BEHIND && has_lasted(0, s))
+	if (s->state == BEHIND && has_lasted(0, s)) {
+		proxy.page->barrier_failed_ms = proxy.mono_ms;
 		return "TRYAGAIN the latest writes of another primary have not reached this node";
+	}
 	if (strong_is_stalled())
 		return strong_no_quorum(); /* no cut would be confirmed */
 	if (s->state != SENT &&

@@ -148,7 +148,8 @@ static bool delays_restart(enum health_kind kind)
 {
 	return kind == HEALTH_BEHIND_PEERS || kind == HEALTH_PEER_LAGGING ||
 	       kind == HEALTH_MERGING_PAUSED || kind == HEALTH_UNDER_REPLICATED ||
-	       kind == HEALTH_VOTER_MISSING || kind == HEALTH_CAUSALITY_SUSPENDED;
+	       kind == HEALTH_VOTER_MISSING || kind == HEALTH_CAUSALITY_SUSPENDED ||
+	       kind == HEALTH_INDEX_BUILDING;
 }
 
 /* Returns true if, as this node sees it, the cluster can spare a member. Else fails the request. */

@@ -5,10 +5,13 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/json.h"
+#include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/ipc/searchpage.h"
 
 #include "process/crashes.h"
+#include "search/search.h"
 
 enum { GAVE_UP_MS = 30000 }; /* for which such a search is reported, unless another one runs */
 enum { WAITING_MS = 5000, DETAIL_MAX = 4 * SEARCHPAGE_NAME_BYTES + 64 };
@@ -44,13 +47,37 @@ void search_report_note(const struct supervisor *sup, char *dst, size_t size)
 			 (double)page->index_bytes / (1 << 20));
 }
 
+static bool is_recent(uint64_t gave_up_ms)
+{
+	return gave_up_ms != 0 && clock_mono_ms() < gave_up_ms + GAVE_UP_MS;
+}
+
+static bool misses_peers_writes(const struct supervisor *sup)
+{
+	for (uint32_t i = 0; i < sup->proxies; i++) {
+		if (sup->proxy[i].policy.state == SLOT_UP &&
+		    is_recent(sup->segments.proxy[i].page_map->barrier_failed_ms))
+			return true;
+	}
+	return false;
+}
+
 void search_report_health(const struct supervisor *sup, struct health *h, search_condition_fn add)
 {
 	const struct searchpage *page = sup->segments.search_map;
 	char detail[DETAIL_MAX];
 
+	if (search_is_starting(sup))
+		add(h, HEALTH_INDEX_BUILDING, "an index is being built",
+		    "the search process starts");
 	if (sup->search.policy.state != SLOT_UP)
 		return;
+	if (!cluster_mode(&sup->settings).has_all_keys && page->indexes > 0)
+		add(h, HEALTH_INDEX_FAILED, "searches fail under a replication-factor",
+		    "drop the indexes, or return to full replication");
+	if (misses_peers_writes(sup))
+		add(h, HEALTH_SEARCH_WAITING, "searches wait for another primary",
+		    "the last one has failed; see bulkheadctl cluster status");
 	quote(page->failed, detail);
 	if (page->indexes_failed > 0)
 		add(h, HEALTH_INDEX_FAILED,
@@ -58,7 +85,7 @@ void search_report_health(const struct supervisor *sup, struct health *h, search
 	snprintf(detail, sizeof(detail), "%" PRIu64 " s so far", page->waited_ms / 1000);
 	if (page->waited_ms >= WAITING_MS)
 		add(h, HEALTH_SEARCH_WAITING, "searches wait for their index", detail);
-	else if (page->gave_up_ms != 0 && clock_mono_ms() < page->gave_up_ms + GAVE_UP_MS)
+	else if (is_recent(page->gave_up_ms))
 		add(h, HEALTH_SEARCH_WAITING, "searches wait for their index",
 		    "the last one has failed after search-wait-ms");
 	search_report_note(sup, detail, sizeof(detail));

@@ -36,20 +36,22 @@ static struct {
 static uint64_t wanted_ms; /* when the process was last needed */
 
 /* Sets the size that is reserved for the indexes. No search process may be running. */
-static void reserve(const struct supervisor *sup, uint64_t bytes, uint64_t data_bytes)
+static void reserve(const struct supervisor *sup, const struct search_cache_head *head)
 {
 	struct searchpage *page = region_map(sup->segments.search, 0, SEARCHPAGE_BYTES, true);
 
 	if (!page)
 		return;
-	page->data_bytes = page->built_data_bytes = data_bytes;
-	page->charged_bytes = page->built_bytes = bytes;
+	page->data_bytes = page->built_data_bytes = head->built_data_bytes;
+	page->charged_bytes = page->built_bytes = head->built_bytes;
+	page->built_names = head->built_names;
 	page->data_bytes_max = page->expansion = 0;
 	region_unmap(page, SEARCHPAGE_BYTES);
 }
 
 /* ---- the graph cache ---- */
 
+/* The file may be of other data, as after a restore, so no key is evicted on its word. */
 void search_reserve_memory(const struct supervisor *sup)
 {
 	const int fd =
@@ -59,8 +61,11 @@ void search_reserve_memory(const struct supervisor *sup)
 	if (fd < 0)
 		return;
 	if (SEARCH_IS_BUILT && read(fd, &head, sizeof(head)) == (ssize_t)sizeof(head) &&
-	    head.check == ~(head.built_bytes + head.built_data_bytes))
-		reserve(sup, head.built_bytes, head.built_data_bytes);
+	    head.check == ~(head.built_bytes + head.built_data_bytes + head.built_names)) {
+		if (sup->settings.maxmemory_policy != POLICY_NOEVICTION)
+			head.built_bytes = 0;
+		reserve(sup, &head);
+	}
 	close(fd);
 }
 
@@ -124,6 +129,21 @@ static bool is_wanted(const struct supervisor *sup)
 	return false;
 }
 
+bool search_is_starting(const struct supervisor *sup)
+{
+	return sup->segments.search_map->indexes == 0 && is_wanted(sup);
+}
+
+static void publish_readiness(const struct supervisor *sup)
+{
+	const struct searchpage *page = sup->segments.search_map;
+	const bool cannot_search =
+		search_is_starting(sup) || page->indexes_building + page->indexes_failed > 0;
+
+	if (sup->segments.clock_map->cannot_search != cannot_search)
+		sup->segments.clock_map->cannot_search = cannot_search;
+}
+
 static bool is_any_restart_running(const struct supervisor *sup)
 {
 	list_each (it, &sup->admin->clients) {
@@ -165,7 +185,10 @@ void search_reconcile(struct supervisor *sup)
 {
 	struct slot *search = &sup->search, *peer;
 
-	if (!sup->was_ready || sup->is_stopping || is_switching_shards(sup))
+	if (sup->is_stopping || is_switching_shards(sup))
+		return;
+	publish_readiness(sup);
+	if (!sup->was_ready)
 		return;
 	if (is_wanted(sup)) {
 		wanted_ms = clock_mono_ms();
@@ -173,7 +196,7 @@ void search_reconcile(struct supervisor *sup)
 			start(sup);
 	} else if (search->policy.state == SLOT_DOWN) {
 		if (sup->has_search || sup->segments.search_map->charged_bytes != 0)
-			reserve(sup, 0, 0);
+			reserve(sup, &(struct search_cache_head){ 0 });
 		sup->has_search = false;
 		search->died_ns = search->paused_ns = 0;
 	} else if (search_is_open(sup) && clock_mono_ms() - wanted_ms >= RETIRE_MS &&

@@ -14,6 +14,9 @@ void search_reconcile(struct supervisor *sup);
 /* Returns true if the slot is in use and is not being shut down, so that it can be restarted. */
 bool search_is_open(const struct supervisor *sup);
 
+/* Returns true if there is an index, but no process has begun to build it. */
+bool search_is_starting(const struct supervisor *sup);
+
 /* Sends a starting process its graph cache, if there is one. */
 void search_greet(struct slot *search);
 

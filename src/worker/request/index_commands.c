@@ -177,8 +177,8 @@ static struct schema *parse_schema(const struct exec *x, uint32_t skipped,
 	return schema_create((const void *)words->data, x->argc - 1 - skipped, error);
 }
 
-/* An import puts one of two words after the name. With _REPLACE, an existing index is replaced and
- * keeps its aliases. With _IFNX, it is no error if it has the same definition. */
+/* An import puts one of two words after the name. With either, an index that has the same definition
+ * stays as it is. With _REPLACE, a different one is replaced and keeps its aliases. */
 static bool create_index(struct exec *x)
 {
 	const bool replaces = word_is(x->argv[2], "_REPLACE");
@@ -196,10 +196,12 @@ static bool create_index(struct exec *x)
 	const struct schema *s = named.schema = parse_schema(x, may_exist, &error);
 	if (s == NULL)
 		return fail(x, error.text);
+	if (exists && word_equals(entry.text, s->stored))
+		return true;
 	if (exists && !replaces) {
 		(void)search_fail(&error, "Index %.*s already exists with another definition",
 				  WORD_PRINT(s->name));
-		return word_equals(entry.text, s->stored) || fail(x, error.text);
+		return fail(x, error.text);
 	}
 	entry = (struct catalog_entry){ .kind = CATALOG_INDEX, .name = s->name, .text = s->stored };
 	entry.head.lineage = shard_random(x->sh);

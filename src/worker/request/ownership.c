@@ -121,6 +121,7 @@ static const struct key_scope *current_scope(void)
 		scope.is_listed[p] = partset_has(&topology.primaries, p);
 		scope.is_served[p] = partset_has(&topology.copies, p);
 	}
+	scope.writes_nothing = partset_is_empty(&writable);
 	return &scope;
 }
 
