@@ -119,10 +119,10 @@ def test_a_replayed_creation_does_not_hide_another_schema(big_node, tmp_path):
     assert code == 1 and "Index i already exists with another definition" in errors
     import_ok(big_node, "--replace", log)
     import_ok(big_node, log)
-    wire("HSET", "k", "new", "x")
     before = uses(wire)
     import_ok(big_node, "--replace", log)
     assert uses(wire) > before, "an equal index is not built again"
+    wire("HSET", "k", "new", "x")
     assert wire("FT.SEARCH", "own", "@new:{x}", "NOCONTENT") == [1, b"k"]
     wire(*"ACL SETUSER u on nopass ~* +@all -ft.dropindex".split())
     wire("AUTH", "u", "x")

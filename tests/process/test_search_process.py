@@ -356,7 +356,9 @@ def test_an_index_that_does_not_fit_fails_until_it_does(make_cluster):
     big = ("FT.SEARCH", "big", *COUNT[2:])
     assert error_of(client, *big).startswith("OOM the index does not fit")
     await_event("only the index suffers", lambda: conditions(node) == {"index_failed"} and node.status()["memory"]["state"] == "easy", every=0.05)
-    assert client.execute_command(*COUNT) == [3] and "index_name" in client.execute_command("FT.INFO", "big")
+    assert client.execute_command(*COUNT) == [3]
+    info = client.execute_command("FT.INFO", "big")
+    assert int(info[info.index("indexing") + 1]) == 0 and info[info.index("Index Errors") + 1][-1] == "OOM failure"
     client.config_set("node-memory", 1 << 30)
     await_figure(client, "indexes_failed", 0)
     assert client.execute_command(*big) == [6000]
@@ -439,23 +441,52 @@ def test_a_cache_file_of_other_data_evicts_no_key(make_cluster):
 def test_large_documents_on_a_full_node(make_cluster):
     node = make_cluster(maxmemory=0, node_memory="128mb")
     client, text = indexed(node, 0), "word" + " " * (6 << 20)
+    client.set("random", harness.seeded().randbytes(5 << 20))
+    payload, other_db = node.client(decode_responses=False).dump("random"), node.client(db=1)
+    for i in range(600):
+        other_db.set(f"other:{i}", "x" * 100000)
+    await_event("the strings are measured", lambda: node.status()["memory"]["used"] > 70 << 20, every=0.05)
+    assert error_of(client, "HSET", "d:large", "t", text).startswith("OOM")
+    assert client.restore("d:string", 0, payload) and other_db.hset("d:large", "t", text), "no index copies these"
+    other_db.flushdb()
+    await_event("there is room", lambda: node.status()["memory"]["used"] < 45 << 20, every=0.05)
     client.hset("d:large", "t", text)
     assert client.execute_command(*COUNT) == [1]
-    client.set("random", harness.seeded().randbytes(4 << 20))
-    payload = node.client(decode_responses=False).dump("random")
-    for i in range(600):
-        client.set(f"other:{i}", "x" * 100000)
-    await_event("the strings are measured", lambda: node.status()["memory"]["used"] > 70 << 20, every=0.05)
-    assert error_of(client, "HSET", "d:second", "t", text).startswith("OOM")
-    for other in node.client(db=1), client:  # what no index copies is not refused
-        assert other.restore("d:string", 0, payload) and other.delete("d:string")
-    assert node.client(db=1).hset("d:second", "t", text) and node.client(db=1).flushdb()
     fill_node(client)
     assert client.expire("d:large", 1000) and client.execute_command(*COUNT) == [1]
     assert client.persist("d:large") and client.execute_command(*COUNT) == [1]
     client.pexpire("d:large", 100)
     await_event("it has expired", lambda: client.execute_command(*COUNT) == [0], every=0.05)
     assert "does not fit" not in node.log()
+
+
+@pytest.mark.parametrize("policy", ["noeviction", "volatile-random"])
+def test_a_small_write_to_a_large_document_on_a_full_node(make_cluster, policy):
+    node = make_cluster(maxmemory=0, node_memory="96mb", maxmemory_policy=policy)
+    client = indexed(node, 0)
+    client.hset("d:large", mapping={"t": "lorem ipsum " * 200000, "n": 1})
+    assert client.execute_command(*COUNT) == [1]
+    with contextlib.suppress(redis.ResponseError):
+        for i in range(1200):
+            client.set(f"string:{i}", "x" * 100000, ex=1000)
+    assert client.dbsize() < 1000
+    assert client.hdel("d:large", "n") == 1 and client.execute_command(*COUNT) == [1]
+    node.ctl("restart", "search")
+    assert client.execute_command(*COUNT) == [1]
+    assert "does not fit" not in node.log()
+
+
+def test_few_documents_wait_for_a_slow_index(make_cluster, tmp_path):
+    """The names of 4,000 keys fit into the largest window."""
+    node = make_cluster(1, programs=with_bug(tmp_path / "bin", "index_document", "loop"), worker_stall_ms=600000, node_memory="8gb")
+    indexed(node, 0)
+    with node.connect() as s:
+        def is_answered(i):
+            s.sendall(resp("HSET", f"d:{i}", "t", "x" * 8000))
+            return receive_line(s, seconds=1) != b""
+        assert not all(map(is_answered, range(4000)))
+    node.client().execute_command("FT.DROPINDEX", "i")
+    node.kill("search", 0)
 
 
 def test_only_a_lack_of_memory_repeats_a_query(make_cluster):

@@ -171,7 +171,7 @@ struct proxypage {
 	bool has_led;    /* it has been the primary, not just one of many writers */
 	/* For mesh_want_barrier(). Gossip rings the doorbell when a barrier passes. */
 	_Atomic uint64_t barrier_wanted_us[PROXYPAGE_BARRIERS];
-	_Atomic uint64_t barrier_failed_ms; /* when a search last gave up; 0: one has passed since */
+	_Atomic uint64_t barrier_failed_ms; /* when a search gave up; 0: one has passed since */
 	_Alignas(64) struct balance_words balance;
 	struct span_ring spans;
 	struct awaited_keys awaited;

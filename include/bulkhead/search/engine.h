@@ -58,7 +58,8 @@ bool search_index_expire(struct search_index *index, uint64_t now_ms, uint32_t s
 
 struct search_statistics {
 	uint64_t documents, failures;
-	uint64_t bytes; /* of everything, vectors included */
+	uint64_t bytes;         /* of everything, vectors included */
+	uint64_t largest_bytes; /* of a document; 0 if all are small */
 	uint64_t vector_bytes, unlinked_vectors;
 };
 
@@ -70,7 +71,8 @@ struct vector_index *search_index_vectors(const struct search_index *index, uint
 /* What only the host knows about an index. */
 struct search_progress {
 	bool is_scanning;
-	double scanned; /* from 0 to 1 */
+	bool has_failed; /* for lack of memory */
+	double scanned;  /* from 0 to 1 */
 	double indexing_ms;
 	uint64_t uses;
 	uint32_t cursors, all_cursors, cursors_max;

@@ -4,6 +4,8 @@
  * it has been acknowledged, and the search process holds the cursors of scans. A successor can
  * therefore answer the same request again.
  */
+#include <sys/param.h>
+
 #include "bulkhead/base/clock.h"
 #include "bulkhead/store/memory.h"
 #include "source/source-local.h"
@@ -17,6 +19,7 @@ enum {
 	FAILED_CUTS_MAX = 4,
 	FAILED_CUT_MS = 5000,
 	WINDOW_SHIFT = 3,
+	WINDOW_BYTES_MIN = 1024,
 	RECORD_WORK = 256,
 	VISIT_WORK = 32,
 	UNCHECKED_BYTES = 1 << 20, /* a shorter document is sent even if memory is full */
@@ -121,6 +124,17 @@ static bool write_change(struct batch *b, const struct key *k, bool is_deadline_
 	return !(b->head.flags & BATCH_IS_STALLED);
 }
 
+/* Returns the bytes of names that may wait: about what the reader takes in a second or two. So a
+ * search waits no longer than that, however costly the documents are. */
+static uint64_t adapt_window(const struct batch *b, uint64_t taken_bytes)
+{
+	struct source *s = b->s;
+	const uint64_t seconds = (b->now_ms - s->halved_ms) / 1000;
+	s->halved_ms += seconds * 1000;
+	s->recent_bytes = (seconds < 64 ? s->recent_bytes >> seconds : 0) + taken_bytes;
+	return MIN(MAX(s->recent_bytes, WINDOW_BYTES_MIN), CHANGES_WINDOW_BYTES / s->shards);
+}
+
 /* Beyond the window, writers may add half of what the reader takes, so that it catches up. */
 static void throttle(const struct batch *b, uint64_t taken_bytes)
 {
@@ -135,7 +149,7 @@ static void throttle(const struct batch *b, uint64_t taken_bytes)
 		s->allowed_tail = 0;
 	}
 	const uint64_t window_end =
-		s->ring.sent + (CHANGES_WINDOW_BYTES / s->shards >> WINDOW_SHIFT * s->failed_cuts);
+		s->ring.sent + (adapt_window(b, taken_bytes) >> WINDOW_SHIFT * s->failed_cuts);
 	s->allowed_tail += taken_bytes / 2;
 	s->allowed_tail = s->allowed_tail > window_end ? s->allowed_tail : window_end;
 	s->lease_ms = b->head.flags & BATCH_IS_STALLED ? 0 : b->now_ms + LEASE_MS;

@@ -21,6 +21,7 @@ struct source {
 	bool has_new_catalog, has_sent_catalog, has_sent_news;
 	uint64_t seen_tail;                        /* at the last batch */
 	uint64_t allowed_tail, lease_ms, batch_ms; /* for throttling */
+	uint64_t recent_bytes, halved_ms; /* of names that were fetched; halved every second */
 	unsigned failed_cuts;
 	uint64_t failed_ms; /* of the last one */
 

@@ -17,8 +17,9 @@ enum {
 	STARVED_CACHE_MS = 10000, /* eviction and defragmentation take time */
 	RETRY_MS = 1000,
 	RETRY_DOUBLINGS_MAX = 8,
-	DATA_SHARE = 16,      /* of maxmemory, which indexes cannot take from a cache */
+	DATA_SHARE = 64,      /* of maxmemory, which indexes cannot take from a cache */
 	OVERSHOOT_SHARE = 64, /* of a limit, by which the indexes may pass it */
+	SPARE_PERCENT = SEARCH_CEILING_PERCENT - NODE_TIGHT_PERCENT - 1, /* that data leaves free */
 	LEAD_BYTES_MIN = 64 << 10,
 	MARK_MS = 20,
 	HOLD_MS = 3000, /* that writes wait for indexes which make no progress */
@@ -49,9 +50,10 @@ static void give_up(struct index *ix)
 /* A cache is always full, but evicts keys as the index grows. */
 static bool should_fit(const struct index *ix)
 {
+	const unsigned percent = ix->state.has_fit ? NODE_FULL_PERCENT : NODE_TIGHT_PERCENT;
 	return clock_mono_ms() >= ix->retry_ms &&
 	       (settings_is_cache(&searchd.settings) ||
-		(double)heap_room(NODE_TIGHT_PERCENT) > ix->size_ratio * (double)heap_data_bytes());
+		(double)heap_room(percent) > ix->size_ratio * (double)heap_data_bytes());
 }
 
 /* An index that is in use outlasts one that is being built. */
@@ -156,10 +158,21 @@ static void charge(uint64_t bytes, uint64_t fit_names)
 	}
 }
 
+/* Even a small write to a document makes the index take it again. If it found no memory then, the
+ * whole index would fail. So the data stops growing, or is evicted, early enough. */
+static uint64_t headroom_for(const struct index_state *state)
+{
+	const uint64_t limit = searchd.clock->memory.limit, spare = limit / 100 * SPARE_PERCENT;
+	const uint64_t bytes = MAX(state->statistics.largest_bytes, state->wanted_bytes) *
+			       (state->expansion + SEARCH_COPIES);
+	return MIN(bytes - MIN(bytes, spare), limit / 2);
+}
+
 void capacity_publish(void)
 {
 	const uint64_t data_bytes = heap_data_bytes();
-	uint64_t bytes = 0, fit_names = 0, passed_cut = changes_last_cut(searchd.changes);
+	uint64_t bytes = 0, headroom = 0, fit_names = 0;
+	uint64_t passed_cut = changes_last_cut(searchd.changes);
 	uint32_t expansion = SEARCH_EXPANSION;
 	double scanned = passed_cut != 0 || !list_empty(&searchd.indexes);
 	bool is_starved = false;
@@ -168,6 +181,7 @@ void capacity_publish(void)
 		if (ix->is_dropped || ix->is_failed)
 			continue;
 		bytes += ix->state.statistics.bytes;
+		headroom = MAX(headroom, headroom_for(&ix->state));
 		fit_names |= ix->state.has_fit ? index_name_bit(ix->schema) : 0;
 		passed_cut = MIN(passed_cut, ix->state.passed_cut);
 		expansion = MAX(expansion, ix->state.expansion);
@@ -177,6 +191,8 @@ void capacity_publish(void)
 	searchd.page->index_bytes = bytes;
 	searchd.page->expansion = expansion;
 	is_rebuilt |= scanned >= 1;
+	searchd.page->headroom_bytes =
+		is_rebuilt ? headroom : MAX(headroom, searchd.page->headroom_bytes);
 	if (!is_rebuilt)
 		bytes = rebuilt_bytes(bytes, data_bytes, scanned);
 	const uint64_t lead_bytes = lead_max(data_bytes, bytes);

@@ -36,8 +36,9 @@ struct index_state {
 	uint64_t quarantined; /* documents */
 	uint32_t expansion;   /* SEARCH_EXPANSION, or more */
 	bool is_complete;     /* no scan is under way */
-	bool has_fit;    /* it has been complete with this schema, maybe in an earlier process */
-	bool is_starved; /* its next change has found no memory */
+	bool has_fit; /* it has been complete with this schema, maybe in an earlier process */
+	uint64_t wanted_bytes; /* the size of its next change, if that is starved */
+	bool is_starved;       /* its next change has found no memory */
 	struct search_statistics statistics;
 };
 

@@ -167,6 +167,12 @@ static void finish(void *arg)
 		buf_free(&job->reply);
 		job->is_large = true;
 		await_cut(job, job->pin.attempts > 0);
+	} else if (job->outcome == JOB_NO_MEMORY &&
+		   job->bytes_max < heap_pool_limit(POOL_SEARCH_REQUEST)) {
+		buf_clear(&job->reply); /* it blames the query, which may succeed later */
+		fail(job,
+		     "OOM 'node-memory' has too little room for this search now; try again, or "
+		     "ask for fewer results or fields");
 	} else {
 		end(job);
 	}
@@ -192,10 +198,12 @@ static void begin_attempt(struct job *job, struct index *ix)
 	changes_settle(searchd.changes, &job->pin, ix->state.cut);
 	if (job->pin.attempts > 0)
 		searchd.changes_due_ms = 0;
-	job->progress = (struct search_progress){ .is_scanning = index_progress(ix) < 1,
-						  .scanned = index_progress(ix),
-						  .indexing_ms = (double)ix->state.busy_ns / 1e6,
-						  .uses = ++ix->uses };
+	job->progress =
+		(struct search_progress){ .is_scanning = !ix->is_failed && index_progress(ix) < 1,
+					  .has_failed = ix->is_failed,
+					  .scanned = index_progress(ix),
+					  .indexing_ms = (double)ix->state.busy_ns / 1e6,
+					  .uses = ++ix->uses };
 }
 
 /* ---- scheduling ---- */

@@ -141,6 +141,7 @@ void writer_apply(struct index_writer *w)
 	do {
 		const struct change c = change_at(&w->batch, w->at);
 		w->state.is_starved = !fits(w, &c);
+		w->state.wanted_bytes = w->state.is_starved ? size_of(&c) : 0;
 		if (w->state.is_starved)
 			break;
 		if (apply(w, &c))

@@ -10,7 +10,6 @@ enum { KEYS_MAX = 16 };          /* a command with more counts as writing an ind
 enum { LEASE_MS = 5000 };        /* a stopped search process holds no write for longer */
 enum { WRITE_BYTES = 1024 };     /* assumed for a request in flight */
 enum { LARGE_BYTES = 64 << 10 }; /* a smaller write fits above the line at which data stops */
-enum { COPIES = 4 };             /* of a document, on its way to an index */
 
 #define POLL_SECONDS 0.001
 
@@ -34,10 +33,13 @@ static uint64_t data_bytes(void)
 	return bytes;
 }
 
+/* It includes the headroom, which is there for such documents. */
 static uint64_t room_below(unsigned percent)
 {
+	const uint64_t reserved = proxy.search->reserved_bytes,
+		       headroom = proxy.search->headroom_bytes;
 	const int64_t room = node_memory_room(&proxy.clock->memory, percent) -
-			     (int64_t)proxy.search->reserved_bytes;
+			     (int64_t)(reserved - MIN(reserved, headroom));
 	return room > 0 ? (uint64_t)room : 0;
 }
 
@@ -125,7 +127,7 @@ bool throttle_refuses(const struct client *c, const struct command *cmd, uint32_
 	if (!has_indexes || c->db != 0 || !(cmd->flags & CMD_DENYOOM) ||
 	    !(cmd->acl & (ACL_HASH | ACL_JSON)))
 		return false;
-	const uint64_t factor = COPIES + MAX(proxy.search->expansion, SEARCH_EXPANSION);
+	const uint64_t factor = SEARCH_COPIES + MAX(proxy.search->expansion, SEARCH_EXPANSION);
 	uint64_t bytes = 0;
 	bool is_indexed = false;
 	for (uint32_t i = 0; i < argc; i++)

@@ -179,7 +179,7 @@ static void put_progress(struct map *info, const struct search_progress *p)
 	};
 	put_number(info, "total_indexing_time", p->indexing_ms);
 	put_count(info, "indexing", p->is_scanning);
-	put_number(info, "percent_indexed", p->is_scanning ? p->scanned : 1);
+	put_number(info, "percent_indexed", p->is_scanning || p->has_failed ? p->scanned : 1);
 	put_count(info, "number_of_uses", p->uses);
 	put_count(info, "cleaning", 0);
 	struct map m = put_map(info, "gc_stats");
@@ -194,7 +194,8 @@ static void put_progress(struct map *info, const struct search_progress *p)
 	map_close(&m);
 }
 
-static void put_failures(struct map *parent, const struct failures *f)
+/* `status` is NULL for a field. */
+static void put_failures(struct map *parent, const struct failures *f, const char *status)
 {
 	struct map m = put_map(parent, "Index Errors");
 	put_count(&m, "indexing failures", f->count);
@@ -202,6 +203,8 @@ static void put_failures(struct map *parent, const struct failures *f)
 		 f->count ? word_of_buf(&f->last_error) : word_of("N/A"));
 	put_word(&m, "last indexing error key",
 		 f->count ? word_of_buf(&f->last_key) : word_of("N/A"));
+	if (status)
+		put_word(&m, "background indexing status", word_of(status));
 	map_close(&m);
 }
 
@@ -223,11 +226,11 @@ void search_index_info(const struct search_index *index, const struct search_pro
 	put_progress(&m, progress);
 	if (s->stopwords)
 		put_words(&m, "stopwords_list", s->stopwords, s->stopword_count);
-	put_failures(&m, &index->failures);
+	put_failures(&m, &index->failures, progress->has_failed ? "OOM failure" : "OK");
 	resp_write_array_head(put_name(&m, "field statistics"), s->field_count);
 	for (uint32_t i = 0; i < s->field_count; i++) {
 		struct map field = open_field(&m, &s->fields[i]);
-		put_failures(&field, &index->fields[i].failures);
+		put_failures(&field, &index->fields[i].failures, NULL);
 		map_close(&field);
 	}
 	put_count(&m, "vectors_unlinked", total.unlinked_vectors);

@@ -86,6 +86,7 @@ struct search_statistics search_index_statistics(const struct search_index *inde
 	struct search_statistics s = {
 		.documents = index->table.indexed_count,
 		.failures = index->failures.count,
+		.largest_bytes = table_largest_bytes(&index->table),
 		.bytes = sizeof(*index) + table_bytes(&index->table) +
 			 text_index_stats(index->text).bytes,
 	};

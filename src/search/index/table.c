@@ -5,6 +5,8 @@
 #include "index/bitmap.h"
 #include "index/keys.h"
 
+enum { LARGE_BYTES = 16 << 10 };
+
 void table_clear(struct table *t)
 {
 	for (uint32_t doc = 1; doc <= t->last_id; doc++)
@@ -14,6 +16,7 @@ void table_clear(struct table *t)
 	mem_free(t->indexed);
 	tree_clear(&t->by_hash);
 	tree_clear(&t->by_deadline);
+	tree_clear(&t->by_size);
 	*t = (struct table){ .prefix_len = t->prefix_len };
 }
 
@@ -95,11 +98,15 @@ void table_set(struct table *t, uint32_t doc, struct record *record)
 		t->record_bytes -= record_bytes(old);
 		if (old->due_ms)
 			tree_remove(&t->by_deadline, old->due_ms, doc);
+		if (old->document.len > LARGE_BYTES)
+			tree_remove(&t->by_size, UINT32_MAX - old->document.len, doc);
 	}
 	if (record) {
 		t->record_bytes += record_bytes(record);
 		if (record->due_ms)
 			tree_insert(&t->by_deadline, record->due_ms, doc);
+		if (record->document.len > LARGE_BYTES)
+			tree_insert(&t->by_size, UINT32_MAX - record->document.len, doc);
 	} else {
 		BH_ASSERT(old);
 		tree_remove(&t->by_hash, hash_bytes(old->key.name.ptr, old->key.name.len), doc);
@@ -118,10 +125,16 @@ void table_set_due(struct table *t, uint32_t doc, uint64_t due_ms)
 		tree_insert(&t->by_deadline, due_ms, doc);
 }
 
+uint64_t table_largest_bytes(const struct table *t)
+{
+	const struct tree_cursor first = tree_seek(&t->by_size, 0, 0);
+	return first.leaf ? UINT32_MAX - tree_key(first) : 0;
+}
+
 uint64_t table_bytes(const struct table *t)
 {
 	return t->capacity * sizeof(*t->rows) + t->capacity / 4 + t->record_bytes +
-	       t->by_hash.bytes + t->by_deadline.bytes;
+	       t->by_hash.bytes + t->by_deadline.bytes + t->by_size.bytes;
 }
 
 int table_compare(const struct table *t, uint32_t a, uint32_t b)

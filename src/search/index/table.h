@@ -19,6 +19,7 @@ struct table {
 	uint32_t indexed_count;
 	uint32_t prefix_len; /* bytes that all keys share */
 	struct tree by_hash, by_deadline;
+	struct tree by_size; /* only large documents, the largest first */
 	uint64_t record_bytes;
 };
 
@@ -30,6 +31,8 @@ uint32_t table_add(struct table *t, struct arg key);
 /* Takes over the caller's reference. NULL frees the id. */
 void table_set(struct table *t, uint32_t doc, struct record *record);
 void table_set_due(struct table *t, uint32_t doc, uint64_t due_ms);
+/* Returns the size of the largest document, or 0 if none is large. */
+uint64_t table_largest_bytes(const struct table *t);
 uint64_t table_bytes(const struct table *t);
 
 /* Orders keys by length and then by bytes, so that doc:9 comes before doc:10. */

@@ -45,7 +45,7 @@ static void reserve(const struct supervisor *sup, const struct search_cache_head
 	page->data_bytes = page->built_data_bytes = head->built_data_bytes;
 	page->charged_bytes = page->built_bytes = head->built_bytes;
 	page->built_names = head->built_names;
-	page->data_bytes_max = page->expansion = 0;
+	page->data_bytes_max = page->expansion = page->headroom_bytes = 0;
 	region_unmap(page, SEARCHPAGE_BYTES);
 }
 
