@@ -264,6 +264,7 @@ def test_blocking_commands_end_as_in_any_handover(make_mesh, tmp_path, mode):
         await_event("they block", lambda: f"blocked_clients:{len(commands) + 1}" in call(old, "INFO", "clients"))
         slot = old.slot("worker", 0)
         with stalled_syncs(old):
+            assert call(old, "SET", key, 1) == "OK"  # if all were synced, the reload would not stall
             os.kill(slot["pid"], signal.SIGSTOP)
             await_event("the worker has stopped", lambda: harness.process_state(slot["pid"]) == "T")
             for client, words in zip(clients[len(commands):], commands):

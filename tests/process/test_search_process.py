@@ -469,11 +469,21 @@ def test_a_small_write_to_a_large_document_on_a_full_node(make_cluster, policy):
     with contextlib.suppress(redis.ResponseError):
         for i in range(1200):
             client.set(f"string:{i}", "x" * 100000, ex=1000)
-    assert client.dbsize() < 1000
+    assert client.dbsize() < 1000 and figure(client, "headroom_bytes") > 16 << 20
     assert client.hdel("d:large", "n") == 1 and client.execute_command(*COUNT) == [1]
     node.ctl("restart", "search")
     assert client.execute_command(*COUNT) == [1]
     assert "does not fit" not in node.log()
+
+
+def test_a_document_that_could_never_be_indexed_is_counted(make_cluster):
+    client = make_cluster(maxmemory=0, node_memory="96mb").client()
+    client.hset("d:large", "t", "lorem ipsum " * 400000)
+    client.hset("d:small", "t", "lorem")
+    client.execute_command("FT.CREATE", "i", "SCHEMA", "t", "TEXT", "WITHSUFFIXTRIE")
+    assert client.execute_command(*COUNT) == [1]
+    await_figure(client, "indexing_failures", 1)
+    assert figure(client, "headroom_bytes") == 0
 
 
 def test_few_documents_wait_for_a_slow_index(make_cluster, tmp_path):

@@ -20,6 +20,8 @@ enum { SEARCHPAGE_NAME_BYTES = 64 };
 
 /* Indexing a document may take so many times its size. */
 enum { SEARCH_EXPANSION = 8, SEARCH_SUFFIX_EXPANSION = 24 };
+/* Of node-memory, which indexing one document may take. */
+enum { SEARCH_DOCUMENT_SHARE = 2 };
 /* The copies of a document on its way to an index. */
 enum { SEARCH_COPIES = 4 };
 /* The data may grow ahead of the indexes by the free memory over this factor and the expansion. */
@@ -40,9 +42,7 @@ struct searchpage {
 	_Atomic uint64_t built_bytes, built_data_bytes;
 	/* A bit, by the hash of its name, for each index that had fit by then. */
 	_Atomic uint64_t built_names;
-	/* What must stay free of node-memory, so that the largest document can be indexed again. */
-	_Atomic uint64_t headroom_bytes;
-	/* That, and the part of the charge that the supervisor has not found in use. */
+	/* headroom_bytes, and the part of the charge that the supervisor has not found in use. */
 	_Atomic uint64_t reserved_bytes;
 	/* With more data, writes to indexed keys wait for the indexes. 0: not known yet. */
 	_Atomic uint64_t data_bytes_max;

@@ -165,7 +165,7 @@ static uint64_t headroom_for(const struct index_state *state)
 	const uint64_t limit = searchd.clock->memory.limit, spare = limit / 100 * SPARE_PERCENT;
 	const uint64_t bytes = MAX(state->statistics.largest_bytes, state->wanted_bytes) *
 			       (state->expansion + SEARCH_COPIES);
-	return MIN(bytes - MIN(bytes, spare), limit / 2);
+	return MIN(bytes - MIN(bytes, spare), limit / SEARCH_DOCUMENT_SHARE);
 }
 
 void capacity_publish(void)

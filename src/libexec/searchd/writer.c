@@ -34,6 +34,14 @@ FAULT_FUNCTION static void index_document(struct index_writer *w, const struct s
 	search_index_put(w->engine, key, document);
 }
 
+/* No eviction would make room for such a document. */
+static bool is_too_large(const struct index_writer *w, const struct change *c)
+{
+	const uint64_t limit = searchd.clock->memory.limit;
+	return limit != 0 &&
+	       (uint64_t)w->state.expansion * c->document_len > limit / SEARCH_DOCUMENT_SHARE;
+}
+
 static void put(struct index_writer *w, const struct change *c, struct arg name)
 {
 	const struct search_key key = { .name = name, .deadline_ms = c->number };
@@ -41,6 +49,8 @@ static void put(struct index_writer *w, const struct change *c, struct arg name)
 	activity_expect_end(clock_mono_ms());
 	if (c->problem) {
 		search_index_refuse(w->engine, &key, c->problem);
+	} else if (is_too_large(w, c)) {
+		search_index_refuse(w->engine, &key, "The indexed fields are too large");
 	} else if (activity_blame_document(name, document)) {
 		index_document(w, &key, document);
 	} else {
@@ -123,7 +133,8 @@ static bool apply(struct index_writer *w, const struct change *c)
 /* An index that has fit only catches up, and the removals that relieve it may be queued later. */
 static bool fits(const struct index_writer *w, const struct change *c)
 {
-	return c->kind != CHANGE_PUT || (w->state.is_complete && w->batch.len <= EXEMPT_BYTES) ||
+	return c->kind != CHANGE_PUT || is_too_large(w, c) ||
+	       (w->state.is_complete && w->batch.len <= EXEMPT_BYTES) ||
 	       heap_room(w->state.has_fit ? SEARCH_CEILING_PERCENT : GROWTH_PERCENT) >=
 		       w->state.expansion * size_of(c);
 }

@@ -13,6 +13,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/feed/reader.h"
 #include "bulkhead/ipc/follower.h"
+#include "bulkhead/ipc/searchpage.h"
 
 #include "admin/slot_report.h"
 #include "cluster/profile.h"
@@ -188,9 +189,13 @@ static void check_shard(const struct slot *worker, struct health *h)
 		    "%s: uses a whole CPU; raise shards, unless bulkheadctl hotkeys "
 		    "shows one hot key",
 		    slot_name(worker));
+	const uint64_t reserved_mib = sup->segments.search_map->reserved_bytes >> 20;
+
 	if (pressure != 0)
-		add(h, HEALTH_OUT_OF_MEMORY, "", "%s: rejects writes with OOM: %s is reached",
-		    slot_name(worker), memory_limit_name(pressure));
+		add(h, HEALTH_OUT_OF_MEMORY,
+		    reserved_mib != 0 ? amount(reserved_mib, "MiB reserved for search").text : "",
+		    "%s: rejects writes with OOM: %s is reached", slot_name(worker),
+		    memory_limit_name(pressure));
 }
 
 static void check_clients(const struct supervisor *sup, struct health *h)

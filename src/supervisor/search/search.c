@@ -118,15 +118,20 @@ void search_greet(struct slot *search)
 /* ---- the process ---- */
 
 /* A worker that is recovering may not have loaded its definitions yet. */
-static bool is_wanted(const struct supervisor *sup)
+static bool has_index(const struct supervisor *sup)
 {
-	for (uint32_t i = 0; SEARCH_IS_BUILT && i < sup->shards; i++) {
+	for (uint32_t i = 0; i < sup->shards; i++) {
 		if (sup->worker[i].policy.state == SLOT_UP
 			    ? shard_figures_page(sup, i)->search.index_count > 0
 			    : sup->has_search)
 			return true;
 	}
 	return false;
+}
+
+static bool is_wanted(const struct supervisor *sup)
+{
+	return SEARCH_IS_BUILT && has_index(sup);
 }
 
 bool search_is_starting(const struct supervisor *sup)
@@ -137,8 +142,8 @@ bool search_is_starting(const struct supervisor *sup)
 static void publish_readiness(const struct supervisor *sup)
 {
 	const struct searchpage *page = sup->segments.search_map;
-	const bool cannot_search =
-		search_is_starting(sup) || page->indexes_building + page->indexes_failed > 0;
+	const bool cannot_search = (page->indexes == 0 && has_index(sup)) ||
+				   page->indexes_building + page->indexes_failed > 0;
 
 	if (sup->segments.clock_map->cannot_search != cannot_search)
 		sup->segments.clock_map->cannot_search = cannot_search;
@@ -226,9 +231,12 @@ void search_note_death(struct slot *search)
 
 	if (!page)
 		return;
+	const uint64_t headroom_bytes = page->headroom_bytes;
+
 	page->waited_ms = 0;
 #define FIGURE(name, help) page->name = strstr(#name, "_total") ? page->name : 0;
 #include "bulkhead/ipc/searchpage.def"
 #undef FIGURE
+	page->headroom_bytes = headroom_bytes;
 	region_unmap(page, SEARCHPAGE_BYTES);
 }

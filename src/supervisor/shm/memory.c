@@ -217,8 +217,10 @@ static void publish_transient(const struct supervisor *sup, const struct figures
 static void publish_reserved(const struct supervisor *sup, const struct figures *f)
 {
 	const uint64_t charge = searchpage_charge(sup->segments.search_map, f->data);
+	const uint64_t headroom = sup->segments.search_map->headroom_bytes,
+		       most = sup->settings.node_memory / SEARCH_DOCUMENT_SHARE;
 	const uint64_t bytes = (charge > f->indexes ? charge - f->indexes : 0) +
-			       sup->segments.search_map->headroom_bytes;
+			       (headroom < most ? headroom : most);
 
 	if (bytes == sup->segments.search_map->reserved_bytes)
 		return;
