@@ -35,7 +35,7 @@ void read_barrier_on_ask(struct mesh *m, struct peer_link *l, struct wire *in)
 		b->position[i] = load_acquire(&m->channel[i].page->replica.committed_own);
 }
 
-/* `fed` has this node's writes as far as the backlog is scanned, and the peers' that have arrived. */
+/* `fed` has this node's writes as far as the backlog is scanned, and those it has received. */
 void read_barrier_answer(const struct mesh *m, struct peer_link *l)
 {
 	struct link_read_barrier *b = &l->read_barrier;

@@ -1,4 +1,4 @@
-/* Waiting for other members, by the barriers of mesh/barrier.h. Only on a member; nothing blocks. */
+/* Waiting for other members, by the barriers of mesh/barrier.h. Members only; nothing blocks. */
 #ifndef BULKHEAD_PROXY_ROUTING_BARRIERS_H
 #define BULKHEAD_PROXY_ROUTING_BARRIERS_H
 

@@ -177,7 +177,7 @@ static struct schema *parse_schema(const struct exec *x, uint32_t skipped,
 	return schema_create((const void *)words->data, x->argc - 1 - skipped, error);
 }
 
-/* An import puts one of two words after the name. With either, an index that has the same definition
+/* An import puts _IFNX or _REPLACE after the name. With either, an index with the same definition
  * stays as it is. With _REPLACE, a different one is replaced and keeps its aliases. */
 static bool create_index(struct exec *x)
 {
