@@ -266,6 +266,7 @@ def test_death_at_every_step(make_cluster, fault_programs, point):
 
     def deaths():
         return sum(r["deaths"] for r in cluster.status()["roles"])
-    await_event("workers die of it", lambda: market.failures or deaths() >= long_or_short(20, 4), 120)
+    for count in range(1, long_or_short(20, 4) + 1):
+        await_event(f"{count} workers die of it", lambda: market.failures or deaths() >= count, 120, every=0.05)
     market.stop()
     assert all(cluster.shard_info(s)["starts_cold"] == 0 for s in range(SHARDS))
