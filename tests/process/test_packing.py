@@ -218,6 +218,16 @@ def test_state_in_the_shards_survives(make_cluster):
         await_move(connection)
 
 
+def test_a_connection_that_arrives_waits_for_the_next_order(make_cluster):
+    """The order of proxy 1 counts a client that cannot move. Another must not be sent back in its place."""
+    node = make_cluster(proxies=2)
+    found = node.connect_to_proxies(1)
+    client, queuer = (wire(node, sock=found[slot][0]) for slot in range(2))
+    queuer("MULTI")
+    client("CONFIG", "SET", "proxy-balance", "rotate")
+    await_event("it stays on proxy 1", lambda: all(proxy_of(client) == 1 for _ in range(4)))
+
+
 def test_client_list_shows_each_moving_client_once(make_cluster):
     node = make_cluster(proxies=3, **MOVING)
     wires = [wire(node) for _ in range(200)]

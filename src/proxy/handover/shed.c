@@ -2,10 +2,15 @@
  * consumer between two blocking commands, and hides the move in the client's own round trip. A
  * chosen client is frozen until its requests have been answered, so its commands keep their order.
  *
+ * An order covers only the clients that were here when it came. One that arrives later stays until
+ * the next order, because the supervisor has not seen its load here.
+ *
  * A failed transfer ends the order, so a stopped supervisor or target delays few clients, and those
  * only once.
  */
 #include "handover/shed.h"
+
+#include <sys/param.h>
 
 #include "handover/transfer.h"
 #include "routing/blocked.h"
@@ -23,7 +28,8 @@ enum {
 
 static struct {
 	unsigned target;
-	uint64_t count; /* of clients that are still to move */
+	uint64_t count;       /* of clients that are still to move */
+	uint64_t last_client; /* the highest id that it covers */
 	uint64_t until_ms;
 	bool wants_idle;
 } order;
@@ -75,7 +81,7 @@ static bool choose(struct client *c)
 		l++;
 	if (l == lanes + TRANSFER_LANES)
 		return false;
-	if ((c->flags & CLIENT_FROZEN) || !is_movable(c) ||
+	if ((c->flags & CLIENT_FROZEN) || c->id > order.last_client || !is_movable(c) ||
 	    proxy.mono_ms - c->created_ms < AGE_MS_MIN)
 		return true;
 	*l = (struct lane){ LANE_DRAINING, c->id, proxy.mono_ms + DRAIN_MS };
@@ -177,6 +183,7 @@ void shed_begin(const struct balance_order *next)
 		const struct client *c = list_container(it, struct client, all);
 
 		clients += order.wants_idle || proxy.mono_ms - c->active_ms < ACTIVE_MS;
+		order.last_client = MAX(order.last_client, c->id);
 	}
 	/* One of two clients goes to a nearly idle target, but a single one stays. */
 	order.count = (clients * next->share + BALANCE_ALL / 4) / BALANCE_ALL;
