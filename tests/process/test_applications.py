@@ -118,9 +118,11 @@ if harness.IS_LONG:
         assert max(ours.values()) <= theirs
 
     def test_celerys_defaults_cost_only_the_tasks_that_a_worker_holds(applications, tmp_path):
-        """When its connection closes, a worker drops a task that it has just popped, and queues again those that it holds."""
+        """When its connection closes, a worker drops a task that it has just popped, and queues again those that it holds.
+        It cannot do the latter on a primary that has died."""
         events = ["sentinel_failover"] * 3 + ["kill"]
         prefetched = CAPACITY["celery"]
         tasks = trial.run(tmp_path, [], events, more_programs=list(trial.celery_programs(["sentinel"])),
                           drain_s=20, writers="primary")["celery/sentinel"]
-        assert len(tasks.lost()) <= len(events) and len(tasks.doubled()) <= prefetched * len(events)
+        assert len(far_from(tasks.lost(), tasks.heads, 2, prefetched)) <= events.count("sentinel_failover")
+        assert len(tasks.doubled()) <= prefetched * len(events)
