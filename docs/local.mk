@@ -124,6 +124,7 @@ EXTRA_DIST += \
 	docs/adr/0130-search-follows-the-shards-by-cuts.md \
 	docs/adr/0131-indexes-are-updated-in-place.md \
 	docs/adr/0132-vectors-are-searched-by-their-codes.md \
+	docs/adr/0133-the-client-takes-a-drop-to-each-primary.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/CODE.md \

@@ -703,6 +703,7 @@ EXTRA_DIST += \
 	tests/process/test_script_remote.py \
 	tests/process/test_scripts.py \
 	tests/process/test_search_changes.py \
+	tests/process/test_search_drop.py \
 	tests/process/test_search_process.py \
 	tests/process/test_secret_files.py \
 	tests/process/test_serializable.py \

@@ -7,6 +7,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/command/drop_index.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/command/fingerprint.h"
 #include "bulkhead/command/permission.h"
@@ -41,6 +42,7 @@
 #include "routing/shards.h"
 #include "routing/throttle.h"
 #include "routing/used.h"
+#include "search/drop.h"
 #include "sentinel/sentinel.h"
 #include "session/ending.h"
 #include "session/loader.h"
@@ -345,12 +347,14 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 		return DISPATCH_PARK;
 	}
 	const bool awaits_peers = (cmd->traits & TRAIT_DEFINES) && barriers_concern(cmd);
+	if (awaits_peers && proxy.may_redirect && drop_index_deletes_keys(cmd, argc, argv))
+		return drop_route(c, cmd, argc, argv);
 	enum dispatch_result result = route(c, cmd, argc, argv);
 	if (cmd->where == RUN_ONE || result != DISPATCH_DONE)
 		return result;
 	direct_sample_foreign(c, cmd, argc, argv);
 	if (awaits_peers)
-		barriers_hold_reply(c, cmd);
+		barriers_watch_reply(c, cmd, barriers_on_definition);
 	return result;
 }
 

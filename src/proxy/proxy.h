@@ -75,6 +75,7 @@ enum {
 	WAIT_FOR_SLAB = BH_SHARDS_MAX,
 	WAIT_FOR_EVICTION,
 	WAIT_FOR_INDEXING,
+	WAIT_FOR_BARRIER,
 	WAIT_FOR_REPLIES,
 	WAIT_FOR_MOVE,
 	WAIT_FOR_BLOCKED, /* clients that are served first: yield.h */
@@ -366,6 +367,9 @@ struct client {
 	struct written written;
 	struct partset watched;
 	bool has_lost_watch; /* one of `watched` has moved away */
+	struct {
+		uint64_t since_us, command; /* which is its total_commands then */
+	} barrier; /* the read barrier that it last waited for: search/drop.c */
 };
 
 static inline void client_begin_wait(struct client *c, enum client_wait wait)

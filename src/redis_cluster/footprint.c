@@ -6,6 +6,8 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/keyspace.h"
 
+#define ERR_NOT_SERVED "CLUSTERDOWN Hash slot not served"
+
 enum { KEYS_ON_STACK = 16 };
 
 /* A node with a placement rule never redirects, so there any slot of the partition will do. */
@@ -84,20 +86,33 @@ static unsigned find_owner(const struct footprint *f, const struct mesh_routes *
 	return ROUTE_NONE;
 }
 
+static const char *redirection(const char *code, unsigned slot, unsigned node,
+			       const struct topology *t, const struct caller *caller)
+{
+	static char text[sizeof("MOVED 16383 :65535") + MESH_HOST_SIZE];
+	const struct mesh_endpoint to = topology_endpoint(t, node, caller);
+	snprintf(text, sizeof(text), "%s %u %s:%u", code, slot, topology_preferred_host(t, &to),
+		 caller_port(caller, &to));
+	return text;
+}
+
+const char *footprint_ask(unsigned partition, const struct topology *t, const struct caller *caller)
+{
+	const unsigned primary = t->routes.primary[partition];
+	return primary == ROUTE_NONE
+		       ? ERR_NOT_SERVED
+		       : redirection("ASK", partition * SLOTS_PER_PARTITION, primary, t, caller);
+}
+
 const char *footprint_redirection(const struct footprint *f, const struct topology *t,
 				  const struct caller *caller)
 {
-	static char text[sizeof("MOVED 16383 :65535") + MESH_HOST_SIZE];
 	unsigned owner = find_owner(f, &t->routes);
-	if (owner != ROUTE_NONE) {
-		const struct mesh_endpoint to = topology_endpoint(t, owner, caller);
-		snprintf(text, sizeof(text), "MOVED %u %s:%u", f->slot,
-			 topology_preferred_host(t, &to), caller_port(caller, &to));
-		return text;
-	}
+	if (owner != ROUTE_NONE)
+		return redirection("MOVED", f->slot, owner, t, caller);
 	PARTSET_EACH (p, &f->partitions) {
 		if (t->routes.primary[p] == ROUTE_NONE)
-			return "CLUSTERDOWN Hash slot not served";
+			return ERR_NOT_SERVED;
 	}
 	return ERR_CROSSSLOT;
 }

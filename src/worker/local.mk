@@ -77,6 +77,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/hold.h \
 	src/worker/request/index_commands.c \
 	src/worker/request/index_commands.h \
+	src/worker/request/index_keys.c \
+	src/worker/request/index_keys.h \
 	src/worker/request/link_set.c \
 	src/worker/request/link_set.h \
 	src/worker/request/links.c \

@@ -451,7 +451,6 @@ def test_a_search_sees_the_writes_of_a_relayed_primary(make_mesh):
 def test_an_index_can_be_created_again_after_a_flush_of_all_primaries(make_mesh):
     mesh = three_primaries(make_mesh)
     calls = [Client(node) for node in mesh]
-    calls[1].refuses("FT.DROPINDEX h DD", "other primaries")
     assert calls[2].count() == 30
     assert [call("FLUSHALL") for call in calls] == ["OK"] * 3
     assert calls[1](HASHES) == "OK"

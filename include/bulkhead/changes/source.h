@@ -28,9 +28,11 @@ struct changes_census {
 	struct catalog_entry definition;
 	struct schema *schema;
 	uint64_t now_ms;
-	uint64_t cursor;  /* of keyspace_scan() */
-	int64_t work;     /* what is left, roughly in bytes */
-	struct buf *keys; /* struct arg, pointing into the arenas */
+	uint64_t cursor; /* of keyspace_scan() */
+	int64_t work;    /* what is left, roughly in bytes */
+	/* The name points into an arena. */
+	void (*on_key)(struct arg name, uint64_t stamp, void *arg);
+	void *arg;
 };
 
 /* Continues until the work or the cursor's shard ends. That is `sh`, and may be a paused

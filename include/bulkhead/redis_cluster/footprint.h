@@ -27,5 +27,9 @@ static inline bool footprint_is_served(const struct footprint *f, const struct t
  * text is valid until the next call. */
 const char *footprint_redirection(const struct footprint *f, const struct topology *t,
 				  const struct caller *caller);
+/* Likewise, the ASK or CLUSTERDOWN error that sends a command without keys to the partition's
+ * primary. Some clients follow MOVED only by the command's keys. */
+const char *footprint_ask(unsigned partition, const struct topology *t,
+			  const struct caller *caller);
 
 #endif

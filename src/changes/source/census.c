@@ -24,7 +24,7 @@ static void examine(struct entry *e, void *walk)
 	buf_clear(&w->document);
 	if (projection_write(w->projection, &value, bytes_max, &w->document) <= bytes_max &&
 	    schema_accepts(c->schema, name, word_of_slice(slice_of_buf(&w->document))))
-		buf_append(c->keys, &name, sizeof(name));
+		c->on_key(name, e->stamp, c->arg);
 	c->work -= (int64_t)w->document.len;
 }
 

@@ -4,6 +4,7 @@
 #include "redirect/redirect.h"
 
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/command/drop_index.h"
 #include "bulkhead/ipc/import.h"
 #include "bulkhead/redis_cluster/footprint.h"
 #include "bulkhead/resp/writer.h"
@@ -131,9 +132,11 @@ static void note_writes(struct client *c, const struct command *cmd, uint32_t ar
 			const struct arg *argv, const struct footprint *f)
 {
 	bool is_script = scripts_may_write(cmd, argc, argv);
-	if (is_script || (cmd->flags & CMD_WRITE))
-		peer_wait_note(c, cmd->where == RUN_ALL ? &topology.served : &f->partitions,
-			       is_script);
+	if (!is_script && !(cmd->flags & CMD_WRITE))
+		return;
+	const bool is_everywhere =
+		cmd->where == RUN_ALL || drop_index_deletes_keys(cmd, argc, argv);
+	peer_wait_note(c, is_everywhere ? &topology.served : &f->partitions, is_script);
 }
 
 static void add_to_footprint(const struct command *cmd, uint32_t argc, const struct arg *argv,

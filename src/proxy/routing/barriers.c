@@ -28,7 +28,7 @@ bool barriers_have_passed(enum barrier_kind kind, uint64_t since_us)
 	return since_us < proxy.gossip->barrier_us[kind];
 }
 
-static void on_done(struct pending *p, void *arg)
+void barriers_on_definition(struct pending *p, void *arg)
 {
 	(void)arg;
 	if (!p->client || p->is_silent || p->reply.len == 0 || p->reply.data[0] != '+')
@@ -47,7 +47,8 @@ bool barriers_concern(const struct command *cmd)
 	       ((cmd->acl & ACL_SEARCH) || proxy.shards[0].page->search.index_count > 0);
 }
 
-void barriers_hold_reply(struct client *c, const struct command *cmd)
+void barriers_watch_reply(struct client *c, const struct command *cmd,
+			  void (*on_done)(struct pending *, void *))
 {
 	struct pending *p = c->last;
 	if (p != NULL && p->command == cmd->id && p->state == PENDING_OPEN && p->on_done == NULL)

@@ -5,6 +5,9 @@
 #include "bulkhead/mesh/barrier.h"
 #include "proxy.h"
 
+#define ERR_BEHIND_PRIMARY \
+	"TRYAGAIN the latest writes of another primary have not reached this node"
+
 /* Asks for a barrier that begins after `since_us`. Call it before barriers_have_passed(): gossip
  * then rings the doorbell for any barrier that this does not see. */
 void barriers_want(enum barrier_kind kind, uint64_t since_us);
@@ -12,9 +15,13 @@ bool barriers_have_passed(enum barrier_kind kind, uint64_t since_us);
 
 /* For a command with TRAIT_DEFINES, before it is sent: returns true if its reply must be held. */
 bool barriers_concern(const struct command *cmd);
-/* The client has just sent that command. If it succeeds, its reply waits until the peers have the
- * change, so that the next command may go to any of them. */
-void barriers_hold_reply(struct client *c, const struct command *cmd);
+/* The client has just sent that command. Sets the on_done of its pending, which must be or call
+ * barriers_on_definition(). */
+void barriers_watch_reply(struct client *c, const struct command *cmd,
+			  void (*on_done)(struct pending *, void *));
+/* If the command has succeeded, its reply waits until the peers have the change, so that the next
+ * command may go to any of them. */
+void barriers_on_definition(struct pending *p, void *arg);
 /* Once per iteration of the event loop. Releases the replies whose wait is over. */
 void barriers_step(void);
 

@@ -365,10 +365,14 @@ void searches_step(void)
 
 /* ---- waiting ---- */
 
+uint64_t searches_patience_ms(void)
+{
+	return (uint64_t)MAX(proxy.settings.shard_timeout_ms, PATIENCE_MS_MIN);
+}
+
 static bool has_lasted(uint64_t since_ms, const struct search *s)
 {
-	const uint64_t limit_ms = (uint64_t)MAX(proxy.settings.shard_timeout_ms, PATIENCE_MS_MIN);
-	return proxy.mono_ms > MAX(since_ms, s->begun_ms) + limit_ms;
+	return proxy.mono_ms > MAX(since_ms, s->begun_ms) + searches_patience_ms();
 }
 
 /* Returns the error for a request that should wait no longer, or NULL. */
@@ -383,7 +387,7 @@ static const char *obstacle(const struct search *s)
 	}
 	if (s->state == BEHIND && has_lasted(0, s)) {
 		proxy.page->barrier_failed_ms = proxy.mono_ms;
-		return "TRYAGAIN the latest writes of another primary have not reached this node";
+		return ERR_BEHIND_PRIMARY;
 	}
 	if (strong_is_stalled())
 		return strong_no_quorum(); /* no cut would be confirmed */

@@ -13,6 +13,8 @@ void searches_disconnect(void);
 /* Sends what is queued. Call it before the loop sleeps. */
 void searches_step(void);
 void searches_cron(void);
+/* Returns how long a request waits for a process or node that does not answer. */
+uint64_t searches_patience_ms(void);
 
 /* Returns the number of unanswered requests. Each has a pending that no shard knows. */
 uint64_t searches_count(void);

@@ -6,15 +6,12 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/changes/source.h"
 #include "bulkhead/command/acl_prefix.h"
+#include "bulkhead/command/drop_index.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/command/script_store.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
-#include "request/ownership.h"
-
-enum { DELETE_STEP_WORK = 1 << 20, CURSOR_PARTITION_SHIFT = 48 };
-
-#define CURSOR_END ((uint64_t)BH_PARTITIONS << CURSOR_PARTITION_SHIFT)
+#include "request/index_keys.h"
 
 static const struct settings *settings;
 
@@ -30,11 +27,6 @@ static bool fail(struct exec *x, const char *error)
 {
 	exec_error(x, error);
 	return false;
-}
-
-static const struct shard *shard_of(const struct exec *x, unsigned index)
-{
-	return index == x->sh->index ? x->sh : &x->home->peers[index];
 }
 
 /* ---- checks ---- */
@@ -153,17 +145,6 @@ static bool remove_aliases(struct exec *x, struct arg index)
 	return true;
 }
 
-/* Returns a stamp above those of all keys. Storing it puts all later ones above it. */
-static uint64_t next_stamp(const struct exec *x)
-{
-	uint64_t last = 0;
-	for (unsigned i = 0; i < x->shards; i++) {
-		const uint64_t stamp = shard_of(x, i)->page->hlc;
-		last = stamp > last ? stamp : last;
-	}
-	return last + 1;
-}
-
 /* ---- the commands: each returns true if the reply is OK ---- */
 
 /* Parses the arguments of FT.CREATE, without `skipped` words after the name. */
@@ -205,7 +186,7 @@ static bool create_index(struct exec *x)
 	}
 	entry = (struct catalog_entry){ .kind = CATALOG_INDEX, .name = s->name, .text = s->stored };
 	entry.head.lineage = shard_random(x->sh);
-	entry.head.first_stamp = s->options & SCHEMA_SKIPINITIALSCAN ? next_stamp(x) : 0;
+	entry.head.first_stamp = s->options & SCHEMA_SKIPINITIALSCAN ? index_keys_next_stamp(x) : 0;
 	return may_use(x, s, ACL_MAY_READ) && store(x, &entry) &&
 	       (exists || remove_aliases(x, s->name));
 }
@@ -223,7 +204,7 @@ static bool alter_index(struct exec *x)
 	struct catalog_entry entry = named.entry;
 	struct buf *stamps = scratch_buffer(&memory);
 	if (s->options & SCHEMA_SKIPINITIALSCAN) {
-		const uint64_t stamp = next_stamp(x);
+		const uint64_t stamp = index_keys_next_stamp(x);
 		buf_append(stamps, entry.stamps, entry.head.stamp_count * sizeof(stamp));
 		for (uint32_t i = old->selection.count; i < s->selection.count; i++)
 			buf_append(stamps, &stamp, sizeof(stamp));
@@ -238,84 +219,27 @@ static bool alter_index(struct exec *x)
 	return store(x, &entry);
 }
 
-static bool delete_on_next_shard(struct exec *x, struct changes_census *c)
-{
-	const unsigned partition = (unsigned)(c->cursor >> CURSOR_PARTITION_SHIFT), db = x->db;
-	const struct arg name = word_of("unlink");
-	buf_clear(c->keys);
-	buf_append(c->keys, &name, sizeof(name));
-	changes_census_step(c, shard_of(x, partition_shard(partition, x->shards)), x->shards);
-	const uint32_t argc = (uint32_t)(c->keys->len / sizeof(name));
-	x->db = 0;
-	const bool is_done =
-		argc == 1 || command_run_or_abort(x, COMMAND_unlink, argc, (void *)c->keys->data);
-	x->db = db;
-	exec_catch_up(x);
-	return is_done && !x->is_aborted;
-}
-
-/* Reads what the previous step has replied, if there was one. An alias may have moved since. */
-static bool resume(struct exec *x, uint64_t *cursor)
-{
-	const char *text = (const char *)x->argv[0].ptr;
-	struct resp_head position, lineage;
-	if (resp_read_head(text, x->argv[0].len, &position) != RESP_READ_DONE ||
-	    resp_read_head(text + position.bytes, x->argv[0].len - position.bytes, &lineage) !=
-		    RESP_READ_DONE)
-		return true;
-	*cursor = (uint64_t)position.value;
-	return (uint64_t)lineage.value == named.entry.head.lineage ||
-	       fail(x, "ERR the index was replaced while its keys were being deleted");
-}
-
-/* Outside MULTI it takes steps (TRAIT_RUNS_IN_STEPS), so that other clients are served. The index
- * goes with the last one, so an interrupted command can be repeated. */
 static bool delete_keys(struct exec *x)
 {
-	static struct scratch_buf keys;
-	uint64_t cursor = 0;
-	if (!ownership_may_write_all())
-		return fail(
-			x,
-			"ERR this node cannot delete the keys of other primaries: UNLINK the keys "
-			"of the index, and drop it without DD");
-	if (named.schema == NULL)
+	if (named.schema == NULL || !cluster_mode(settings).has_all_keys)
 		return fail(
 			x, "ERR this node cannot delete all keys of the index: drop it without DD");
-	if (!may_use(x, named.schema, ACL_MAY_ALL) || !resume(x, &cursor))
-		return false;
-	struct changes_census c = { .definition = named.entry,
-				    .schema = named.schema,
-				    .now_ms = shard_expiry_ms(x->sh),
-				    .cursor = cursor,
-				    .keys = scratch_buffer(&keys) };
-	do {
-		for (c.work = DELETE_STEP_WORK; c.work > 0 && c.cursor < CURSOR_END;) {
-			if (!delete_on_next_shard(x, &c))
-				return false;
-		}
-	} while (x->waiting == NULL && c.cursor < CURSOR_END);
-	if (c.cursor >= CURSOR_END)
-		return true;
-	resp_write_int(x->reply, (int64_t)c.cursor);
-	resp_write_int(x->reply, (int64_t)named.entry.head.lineage);
-	return false;
+	return may_use(x, named.schema, ACL_MAY_ALL) &&
+	       index_keys_delete(x, &named.entry, named.schema);
 }
 
-/* Older clients send an empty argument in place of none. */
 static bool drop_index(struct exec *x)
 {
-	const bool deletes_by_default = x->cmd->id == COMMAND_ft_drop;
-	const bool has_option = x->argc == 3 && x->argv[2].len > 0;
+	const char *option = x->cmd->id == COMMAND_ft_drop ? "KEEPDOCS" : "DD";
 	if (x->argc > 3) {
 		exec_errorf(x, "ERR wrong number of arguments for '%s' command", x->cmd->name);
 		return false;
 	}
 	if (!open_index(x, x->argv[1], "Unknown Index name"))
 		return false;
-	if (has_option && !word_is(x->argv[2], deletes_by_default ? "KEEPDOCS" : "DD"))
+	if (drop_index_has_option(x->argc, x->argv) && !word_is(x->argv[2], option))
 		return fail(x, "Unknown argument");
-	if (has_option != deletes_by_default && !delete_keys(x))
+	if (drop_index_deletes_keys(x->cmd, x->argc, x->argv) && !delete_keys(x))
 		return false;
 	return remove_aliases(x, named.entry.name) && remove_entry(x, named.library);
 }

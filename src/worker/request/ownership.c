@@ -162,9 +162,14 @@ static bool is_replica(void)
 	return !partset_equals(&writable, &all);
 }
 
+bool ownership_may_write(unsigned partition)
+{
+	return worker == NULL || partset_has(&writable, partition);
+}
+
 bool ownership_may_write_all(void)
 {
-	return worker == NULL || (cluster_mode(&worker->settings).has_all_keys && !is_replica());
+	return worker == NULL || !is_replica();
 }
 
 /* Without cluster mode a replica runs scripts, and refuses the writes that they call. */

@@ -19,7 +19,8 @@ void ownership_start(struct worker *w);
 /* Between transactions: moves the shard's fence to where the routes and the lease put it. */
 void ownership_refresh(void);
 const struct mesh_routes *ownership_routes(void);
-/* Returns true if this node has every partition, and may write it. */
+/* Under full replication: return true if this node may write the partition, or all of them. */
+bool ownership_may_write(unsigned partition);
 bool ownership_may_write_all(void);
 /* With checks_ownership, before each request. Returns true if it has answered TRYAGAIN or
  * READONLY. */

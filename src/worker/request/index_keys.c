@@ -1,0 +1,190 @@
+/* Outside MULTI, deletion takes steps, so that other clients are served. The caller drops the index
+ * with the last one, so an interrupted command can be repeated.
+ *
+ * A node deletes only the keys that it may write. If its copy has others, it sends the client to
+ * their primary, and the last node drops the index (ADR 133).
+ */
+#include "request/index_keys.h"
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/scratch.h"
+#include "bulkhead/changes/source.h"
+#include "bulkhead/command/drop_index.h"
+#include "bulkhead/command/run.h"
+#include "bulkhead/command/script_store.h"
+#include "bulkhead/mesh/routes.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/keyspace.h"
+#include "request/ownership.h"
+
+enum { STEP_WORK = 1 << 20, CURSOR_PARTITION_SHIFT = 48, NO_PARTITION = BH_PARTITIONS };
+enum { VISITS_MAX = 64, VISIT_MS = 60000 };
+
+#define CURSOR_END ((uint64_t)BH_PARTITIONS << CURSOR_PARTITION_SHIFT)
+
+/* The latest commands that this node has redirected. When one returns, the keys that other
+ * primaries have written since do not count, or a steady writer would keep it from ending. A lost
+ * entry only costs further redirections. */
+static struct visit {
+	uint64_t lineage, stamp, until_ms;
+} visits[VISITS_MAX];
+
+struct deletion {
+	struct changes_census census;
+	struct buf *unlink;        /* struct arg: the command for the keys found so far */
+	const struct visit *visit; /* NULL: the command is here for the first time */
+	uint64_t elsewhere;        /* a partition of the next primary that has keys */
+};
+
+static const struct shard *shard_of(const struct exec *x, unsigned index)
+{
+	return index == x->sh->index ? x->sh : &x->home->peers[index];
+}
+
+uint64_t index_keys_next_stamp(const struct exec *x)
+{
+	uint64_t last = 0;
+	for (unsigned i = 0; i < x->shards; i++) {
+		const uint64_t stamp = shard_of(x, i)->page->hlc;
+		last = stamp > last ? stamp : last;
+	}
+	return last + 1;
+}
+
+/* ---- other primaries ---- */
+
+static const struct visit *find_visit(uint64_t lineage)
+{
+	for (const struct visit *v = visits; v < visits + VISITS_MAX; v++) {
+		if (v->lineage == lineage && clock_mono_ms() < v->until_ms)
+			return v;
+	}
+	return NULL;
+}
+
+static void redirect(struct exec *x, const struct deletion *d)
+{
+	static unsigned next;
+	if (d->visit == NULL)
+		visits[next++ % VISITS_MAX] =
+			(struct visit){ d->census.definition.head.lineage, index_keys_next_stamp(x),
+					clock_mono_ms() + VISIT_MS };
+	exec_errorf(x, ERR_KEYS_ELSEWHERE "%u", (unsigned)d->elsewhere);
+}
+
+/* Orders the primaries by id, beginning after this node and wrapping around. So the client reaches
+ * all of them before any a second time. */
+static uint32_t distance_to_primary(uint64_t partition)
+{
+	const struct mesh_routes *routes = ownership_routes();
+	const unsigned primary = routes->primary[partition];
+	return primary == ROUTE_NONE ? UINT32_MAX
+				     : routes->node[primary].node_id - routes->node[0].node_id - 1;
+}
+
+/* ---- one step ---- */
+
+static void on_key(struct arg name, uint64_t stamp, void *deletion)
+{
+	struct deletion *d = deletion;
+	const unsigned partition = key_partition(name.ptr, name.len);
+	if (ownership_may_write(partition)) {
+		buf_append(d->unlink, &name, sizeof(name));
+		return;
+	}
+	if (d->visit != NULL && stamp >= d->visit->stamp)
+		return;
+	if (d->elsewhere == NO_PARTITION ||
+	    distance_to_primary(partition) < distance_to_primary(d->elsewhere))
+		d->elsewhere = partition;
+}
+
+static bool delete_on_next_shard(struct exec *x, struct deletion *d)
+{
+	const unsigned partition = (unsigned)(d->census.cursor >> CURSOR_PARTITION_SHIFT),
+		       db = x->db;
+	const struct arg name = word_of("unlink");
+	buf_clear(d->unlink);
+	buf_append(d->unlink, &name, sizeof(name));
+	changes_census_step(&d->census, shard_of(x, partition_shard(partition, x->shards)),
+			    x->shards);
+	const uint32_t argc = (uint32_t)(d->unlink->len / sizeof(name));
+	x->db = 0;
+	const bool is_done =
+		argc == 1 || command_run_or_abort(x, COMMAND_unlink, argc, (void *)d->unlink->data);
+	x->db = db;
+	exec_catch_up(x);
+	return is_done && !x->is_aborted;
+}
+
+/* ---- between steps ---- */
+
+static void suspend(struct exec *x, const struct deletion *d)
+{
+	resp_write_int(x->reply, (int64_t)d->census.cursor);
+	resp_write_int(x->reply, (int64_t)d->census.definition.head.lineage);
+	resp_write_int(x->reply, (int64_t)d->elsewhere);
+}
+
+static bool take_number(struct arg *state, uint64_t *ret)
+{
+	struct resp_head head;
+	if (resp_read_head((const char *)state->ptr, state->len, &head) != RESP_READ_DONE)
+		return false;
+	state->ptr += head.bytes;
+	state->len -= (uint32_t)head.bytes;
+	*ret = (uint64_t)head.value;
+	return true;
+}
+
+/* Reads what the previous step has replied, if there was one. An alias may have moved since. */
+static bool resume(struct exec *x, struct deletion *d)
+{
+	struct arg state = x->argv[0];
+	uint64_t cursor, lineage, elsewhere;
+	if (!take_number(&state, &cursor) || !take_number(&state, &lineage) ||
+	    !take_number(&state, &elsewhere) || elsewhere > NO_PARTITION)
+		return true;
+	d->census.cursor = cursor;
+	d->elsewhere = elsewhere;
+	if (lineage == d->census.definition.head.lineage)
+		return true;
+	exec_error(x, "ERR the index was replaced while its keys were being deleted");
+	return false;
+}
+
+bool index_keys_delete(struct exec *x, const struct catalog_entry *index, struct schema *schema)
+{
+	static struct scratch_buf memory;
+	const bool is_in_multi = x->waiting == NULL;
+	if (is_in_multi && !ownership_may_write_all()) {
+		exec_error(x,
+			   "ERR a transaction cannot delete the keys of other primaries: drop the "
+			   "index outside MULTI");
+		return false;
+	}
+	struct deletion d = { .census = { .definition = *index,
+					  .schema = schema,
+					  .now_ms = shard_expiry_ms(x->sh),
+					  .on_key = on_key,
+					  .arg = &d },
+			      .unlink = scratch_buffer(&memory),
+			      .visit = find_visit(index->head.lineage),
+			      .elsewhere = NO_PARTITION };
+	struct changes_census *c = &d.census;
+	if (!resume(x, &d))
+		return false;
+	do {
+		for (c->work = STEP_WORK; c->work > 0 && c->cursor < CURSOR_END;) {
+			if (!delete_on_next_shard(x, &d))
+				return false;
+		}
+	} while (is_in_multi && c->cursor < CURSOR_END);
+	if (c->cursor < CURSOR_END)
+		suspend(x, &d);
+	else if (d.elsewhere != NO_PARTITION)
+		redirect(x, &d);
+	else
+		return true;
+	return false;
+}
