@@ -147,6 +147,9 @@ uint16_t serve_note_waiting(struct worker *w, struct exec *x, bool here)
 
 void serve_forget(struct worker *w)
 {
+	/* First, because the handler of a fatal signal reads its arguments. */
+	w->running = NULL;
+	atomic_signal_fence(memory_order_seq_cst);
 	if (w->copies.cap > REPLY_KEEP_BYTES)
 		buf_free(&w->copies);
 	if (w->reply.cap > REPLY_KEEP_BYTES)
@@ -154,7 +157,6 @@ void serve_forget(struct worker *w)
 	if (w->shard.account.claimed_bytes != 0)
 		claim_release(w);
 	w->page->open_link = UINT64_MAX;
-	w->running = NULL;
 	w->shard.origin = (struct origin){ 0 };
 }
 
