@@ -118,6 +118,16 @@ def test_config_rewrite_saves_the_password_wherever_the_old_one_is(make_site, la
     site.assert_always("third")
 
 
+@each_layout
+def test_an_edit_retires_a_password_that_was_saved_again_after_a_restart(make_site, layout):
+    site = make_site(layout)
+    site.run("CONFIG SET requirepass second", site.save)
+    site.restart()
+    site.run("ACL SETUSER bob on", site.save)
+    site.configure("third")
+    site.assert_always("third")
+
+
 def test_config_rewrite_saves_no_other_user_in_the_acl_file(make_site):
     site = make_site(LAYOUTS[1], default="on >first")
     site.acl.write_text("# default users\n" + site.acl.read_text() + "user default2 off")

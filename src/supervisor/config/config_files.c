@@ -40,11 +40,28 @@ static bool load_users(struct task *t)
 	return users_load(&t->settings, NULL, &none, NULL, &t->users, &t->error);
 }
 
+static void wipe_and_free(struct buf *text)
+{
+	if (text->len > 0)
+		explicit_bzero(text->data, text->len);
+	buf_free(text);
+}
+
+/* Appends the users' lines for the file at `path`, which need not exist. */
+static void print_users(const struct task *t, const char *path, struct buf *out)
+{
+	struct buf old = { 0 };
+
+	(void)io_read_file(path, ACL_TEXT_MAX, &old);
+	users_save_all(&t->settings, t->given.requirepass, &t->users, &old, out);
+	wipe_and_free(&old);
+}
+
 static bool save_users(struct task *t)
 {
 	struct buf text = { 0 };
 
-	users_save_all(&t->settings, t->given.requirepass, &t->users, &text);
+	print_users(t, t->settings.aclfile, &text);
 	const int err = settings_replace_file(t->settings.aclfile, &text);
 
 	buf_free(&text);
@@ -54,13 +71,6 @@ static bool save_users(struct task *t)
 				  "server logs for more information");
 	log_warn("ACL SAVE: %s: %s", t->settings.aclfile, strerror(-err));
 	return false;
-}
-
-static void wipe_and_free(struct buf *text)
-{
-	if (text->len > 0)
-		explicit_bzero(text->data, text->len);
-	buf_free(text);
 }
 
 /* Makes t->given what the configuration gives after CONFIG REWRITE. Options and variables override
@@ -155,7 +165,7 @@ static bool rewrite_with_users(const struct task *t, char reason[SETTINGS_REASON
 			 "move them to an aclfile");
 		return false;
 	}
-	users_save_all(&t->settings, t->given.requirepass, &t->users, &users);
+	print_users(t, t->options.config_path, &users);
 	const bool is_written =
 		settings_rewrite_file(&t->settings, &users, t->options.config_path, reason);
 

@@ -96,17 +96,6 @@ bool password_is_ignored(const struct buf *users, const char *requirepass)
 	return requirepass[0] && m.can_log_in && !m.is_found;
 }
 
-void password_put_note(const struct buf *users, const char *running, const char *configured,
-		       struct buf *out)
-{
-	const struct note note = { digest_of(running), digest_of(configured) };
-	const struct match m = find_password(users, note.saved);
-
-	if (m.is_found && (running[0] || m.can_log_in))
-		buf_printf(out, PASSWORD_NOTE " saved %.*s, configured %.*s\n", FINGERPRINT_DIGITS,
-			   note.saved.text, FINGERPRINT_DIGITS, note.configured.text);
-}
-
 static bool is_stale(const struct note *note, const char *requirepass)
 {
 	const struct digest now = digest_of(requirepass);
@@ -133,6 +122,25 @@ static bool find_note(const struct buf *lines, struct note *note)
 			return true;
 	}
 	return false;
+}
+
+static bool applies(const struct note *note, const struct buf *users)
+{
+	const struct match m = find_password(users, note->saved);
+
+	return m.is_found && (strcmp(note->saved.text, NO_PASSWORD) != 0 || m.can_log_in);
+}
+
+void password_put_note(const struct buf *users, const struct buf *lines, const char *running,
+		       const char *configured, struct buf *out)
+{
+	struct note note = { digest_of(running), digest_of(configured) };
+
+	/* After a restart, only the old note tells that a password came from CONFIG SET. */
+	if (applies(&note, users) ||
+	    (find_note(lines, &note) && !is_stale(&note, configured) && applies(&note, users)))
+		buf_printf(out, PASSWORD_NOTE " saved %.*s, configured %.*s\n", FINGERPRINT_DIGITS,
+			   note.saved.text, FINGERPRINT_DIGITS, note.configured.text);
 }
 
 bool password_needs_saving(const struct buf *users, const struct buf *lines,

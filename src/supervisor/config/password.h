@@ -18,9 +18,9 @@ bool password_is_valid(const struct buf *users, const char *password);
 bool password_is_ignored(const struct buf *users, const char *requirepass);
 
 /* Appends the note that is saved with `users`, if the default user's password is `running`.
- * That is the requirepass in effect, and `configured` the one that a start would find. */
-void password_put_note(const struct buf *users, const char *running, const char *configured,
-		       struct buf *out);
+ * That is the requirepass in effect, and `configured` the one that a start would find. Otherwise it keeps the note in `lines`, if that still holds. */
+void password_put_note(const struct buf *users, const struct buf *lines, const char *running,
+		       const char *configured, struct buf *out);
 
 /* Returns true if `lines` has a copy of an earlier requirepass, or one saved without a note. */
 bool password_needs_saving(const struct buf *users, const struct buf *lines,

@@ -27,24 +27,24 @@ static bool is_implied(const struct settings *s, const char *configured, const s
 }
 
 static void put_default(const struct settings *s, const char *configured, const struct buf *users,
-			struct buf *out)
+			const struct buf *old, struct buf *out)
 {
 	const struct users_line line = find_default(users);
 
 	if (is_implied(s, configured, users))
 		return;
-	password_put_note(users, s->requirepass, configured, out);
+	password_put_note(users, old, s->requirepass, configured, out);
 	buf_append(out, users->data + line.begin, line.end - line.begin);
 }
 
 void users_save_all(const struct settings *s, const char *configured, const struct buf *users,
-		    struct buf *out)
+		    const struct buf *old, struct buf *out)
 {
 	const struct users_line line = find_default(users);
 
 	buf_reserve(out, users->len);
 	buf_append(out, users->data, line.begin);
-	put_default(s, configured, users, out);
+	put_default(s, configured, users, old, out);
 	buf_append(out, users->data + line.end, users->len - line.end);
 }
 
@@ -75,5 +75,5 @@ void users_save_default(const struct settings *s, const char *configured, const 
 			buf_append_str(out, "\n");
 		}
 	}
-	put_default(s, configured, users, out);
+	put_default(s, configured, users, old, out);
 }

@@ -6,9 +6,9 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/settings.h"
 
-/* Appends the lines of all users. */
+/* Appends the lines of all users, which replace those in `old`. */
 void users_save_all(const struct settings *s, const char *configured, const struct buf *users,
-		    struct buf *out);
+		    const struct buf *old, struct buf *out);
 
 /* Appends the text of the ACL file `old`, with only the default user taken from `users`. */
 void users_save_default(const struct settings *s, const char *configured, const struct buf *users,
