@@ -366,7 +366,8 @@ struct client {
 	/* With proxy.may_redirect. */
 	struct written written;
 	struct partset watched;
-	bool has_lost_watch; /* one of `watched` has moved away */
+	bool has_lost_watch;    /* one of `watched` has moved away */
+	uint64_t asked_command; /* total_commands after its last ASKING; 0: none */
 	struct {
 		uint64_t since_us, command; /* which is its total_commands then */
 	} barrier; /* the read barrier that it last waited for: search/drop.c */

@@ -15,11 +15,12 @@ def keys_of(nodes):
 def redirections(nodes):
     """Runs the drop as a cluster client does, and yields each node that it is sent on to."""
     def attempt():
-        reply = str(Client(node).many([DROP])[0])
+        reply = str(Client(node).many(lines)[-1])
         return reply if reply == "OK" else next((n for n in nodes if reply.endswith(f" 127.0.0.1:{n.port}")), None)
 
-    node = nodes[0]
+    node, lines = nodes[0], [DROP]
     while (node := await_event("the drop ends or names a live node", attempt, every=0.1)) != "OK":
+        lines = ["ASKING", DROP]
         yield node
 
 
@@ -53,6 +54,15 @@ def test_the_drop_ends_although_all_primaries_get_new_keys(make_mesh):
             modes.call(mesh, "HSET", f"d:new{count}:{i}", "n", 1)
     await_event("only new keys are left", lambda: all(key.startswith("d:new") for key in keys_of(mesh)))
     await_everywhere(mesh, exists=False)
+
+
+def test_a_repeated_drop_deletes_what_was_written_in_between(make_mesh):
+    mesh = three_primaries(make_mesh)
+    next(redirections(mesh))
+    for i in range(30):
+        modes.call(mesh, "HSET", f"d:{i}", "n", 2)
+    list(redirections(mesh))
+    modes.await_copies(mesh, 0)
 
 
 def test_a_repeated_drop_finds_the_keys_of_a_failed_primary(make_mesh):

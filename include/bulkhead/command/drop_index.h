@@ -8,6 +8,9 @@
  * follows. The proxy turns it into a redirection, because the address depends on the client. */
 #define ERR_KEYS_ELSEWHERE "TRYAGAIN the index still has keys in partition "
 
+/* Replaces the name of a command that has followed such a redirection. */
+#define DROP_INDEX_CONTINUED "(continued)"
+
 /* Older clients send an empty argument in place of none. */
 static inline bool drop_index_has_option(uint32_t argc, const struct arg *argv)
 {

@@ -33,6 +33,8 @@ static void answer(struct client *c, enum command_id id, uint32_t argc, const st
 		c->flags |= CLIENT_READS_REPLICAS;
 	else if (id == COMMAND_readwrite)
 		c->flags &= ~(uint32_t)CLIENT_READS_REPLICAS;
+	else if (id == COMMAND_asking)
+		c->asked_command = c->total_commands + 1;
 	buf_append(client_reply(c), out.data, out.len);
 	client_reply_end(c);
 	buf_free(&out);

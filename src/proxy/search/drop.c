@@ -53,7 +53,12 @@ enum dispatch_result drop_route(struct client *c, const struct command *cmd, uin
 		c->waits_for = WAIT_FOR_BARRIER;
 		return DISPATCH_PARK;
 	}
-	const enum dispatch_result result = route(c, cmd, argc, argv);
+	const bool is_continued =
+		c->asked_command != 0 && c->asked_command == c->total_commands && argc <= 3;
+	const struct arg name = { (const uint8_t *)DROP_INDEX_CONTINUED,
+				  sizeof(DROP_INDEX_CONTINUED) - 1 };
+	const struct arg continued[] = { name, argv[1], argv[argc - 1] };
+	const enum dispatch_result result = route(c, cmd, argc, is_continued ? continued : argv);
 	if (result == DISPATCH_DONE)
 		barriers_watch_reply(c, cmd, on_done);
 	return result;

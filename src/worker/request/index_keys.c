@@ -31,9 +31,9 @@ static struct visit {
 
 struct deletion {
 	struct changes_census census;
-	struct buf *unlink;        /* struct arg: the command for the keys found so far */
-	const struct visit *visit; /* NULL: the command is here for the first time */
-	uint64_t elsewhere;        /* a partition of the next primary that has keys */
+	struct buf *unlink;  /* struct arg: the command for the keys found so far */
+	struct visit *visit; /* NULL: the command is here for the first time */
+	uint64_t elsewhere;  /* a partition of the next primary that has keys */
 };
 
 static const struct shard *shard_of(const struct exec *x, unsigned index)
@@ -53,13 +53,22 @@ uint64_t index_keys_next_stamp(const struct exec *x)
 
 /* ---- other primaries ---- */
 
-static const struct visit *find_visit(uint64_t lineage)
+static struct visit *find_visit(uint64_t lineage)
 {
-	for (const struct visit *v = visits; v < visits + VISITS_MAX; v++) {
+	for (struct visit *v = visits; v < visits + VISITS_MAX; v++) {
 		if (v->lineage == lineage && clock_mono_ms() < v->until_ms)
 			return v;
 	}
 	return NULL;
+}
+
+/* A new command must also delete what was written since a client gave up. */
+static void forget_earlier_attempt(const struct exec *x, struct deletion *d)
+{
+	if (d->visit == NULL || word_equals(x->argv[0], word_of(DROP_INDEX_CONTINUED)))
+		return;
+	d->visit->until_ms = 0;
+	d->visit = NULL;
 }
 
 static void redirect(struct exec *x, const struct deletion *d)
@@ -143,8 +152,10 @@ static bool resume(struct exec *x, struct deletion *d)
 	struct arg state = x->argv[0];
 	uint64_t cursor, lineage, elsewhere;
 	if (!take_number(&state, &cursor) || !take_number(&state, &lineage) ||
-	    !take_number(&state, &elsewhere) || elsewhere > NO_PARTITION)
+	    !take_number(&state, &elsewhere) || elsewhere > NO_PARTITION) {
+		forget_earlier_attempt(x, d);
 		return true;
+	}
 	d->census.cursor = cursor;
 	d->elsewhere = elsewhere;
 	if (lineage == d->census.definition.head.lineage)
