@@ -486,6 +486,20 @@ def test_a_document_that_could_never_be_indexed_is_counted(make_cluster):
     assert figure(client, "headroom_bytes") == 0
 
 
+@pytest.mark.parametrize("kind", ["TEXT", "TAG"])
+def test_a_document_of_unique_words_stays_within_node_memory(make_cluster, kind):
+    node = make_cluster(maxmemory=0, node_memory="96mb")
+    client = node.client()
+    client.hset("d:unique", "t", ",".join(map(str, range(100000, 800000))))
+    client.execute_command("FT.CREATE", "i", "SCHEMA", "t", kind)
+    assert client.execute_command(*COUNT) == [0]
+    status = Path(f"/proc/{node.pid('search', 0)}/status").read_text("ascii")
+    assert int(status.split("VmHWM:")[1].split()[0]) < 48 << 10
+    await_figure(client, "indexing_failures", 1)
+    client.hset("d:fewer", "t", ",".join(map(str, range(100000, 200000))))
+    assert client.execute_command(*COUNT) == [1]
+
+
 def test_few_documents_wait_for_a_slow_index(make_cluster, tmp_path):
     """The names of 4,000 keys fit into the largest window."""
     node = make_cluster(1, programs=with_bug(tmp_path / "bin", "index_document", "loop"), worker_stall_ms=600000, node_memory="8gb")

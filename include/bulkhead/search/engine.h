@@ -38,6 +38,16 @@ void search_index_refuse(struct search_index *index, const struct search_key *ke
 void search_index_set_deadline(struct search_index *index, const struct search_key *key);
 void search_index_remove(struct search_index *index, struct arg key);
 
+/* The memory that indexing a document's words and tags takes at its peak. */
+struct search_cost {
+	uint64_t alone_bytes; /* in an empty index */
+	uint64_t added_bytes; /* without the terms that the index has now */
+};
+
+/* Returns an estimate for search_index_put(). It reads the whole document, and changes nothing. */
+struct search_cost search_index_cost(struct search_index *index, struct arg key,
+				     struct arg document);
+
 /* A rescan takes a mark, puts the keys that exist, and sweeps out those that were last put before
  * the mark. Rescans may overlap. */
 struct search_sweep {

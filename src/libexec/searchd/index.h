@@ -37,7 +37,7 @@ struct index_state {
 	uint32_t expansion;   /* SEARCH_EXPANSION, or more */
 	bool is_complete;     /* no scan is under way */
 	bool has_fit; /* it has been complete with this schema, maybe in an earlier process */
-	uint64_t wanted_bytes; /* the size of its next change, if that is starved */
+	uint64_t wanted_bytes; /* what its next change takes over `expansion`, if starved */
 	bool is_starved;       /* its next change has found no memory */
 	struct search_statistics statistics;
 };
@@ -48,6 +48,7 @@ struct index_writer {
 	struct index_state state;
 	struct buf batch; /* changes, of which those before `at` are applied */
 	size_t at;
+	struct search_cost cost; /* of the change at `at`; zeros unless it has been estimated */
 	struct search_sweep sweep;
 	bool has_graphs; /* the cache has been loaded */
 	bool is_altered; /* `graphs` is out of date */

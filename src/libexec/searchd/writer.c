@@ -1,5 +1,7 @@
 #include "writer.h"
 
+#include <sys/param.h>
+
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
 #include "activity.h"
@@ -14,6 +16,9 @@ enum {
 	GROWTH_PERCENT = NODE_FULL_PERCENT - 1,
 	/* A complete index takes such a batch even on a full node, which accepts few writes. */
 	EXEMPT_BYTES = 64 << 10,
+	/* Of short, unique words with their stems and suffixes. */
+	WORST_EXPANSION = 128,
+	SLOWEST_BYTES_PER_MS = 100,
 };
 
 static struct change change_at(const struct buf *changes, size_t at)
@@ -28,6 +33,18 @@ static size_t size_of(const struct change *c)
 	return sizeof(*c) + (size_t)c->key_len + c->document_len;
 }
 
+static struct arg key_of(const struct index_writer *w, const struct change *c)
+{
+	return (struct arg){ (const uint8_t *)w->batch.data + w->at + sizeof(*c), c->key_len };
+}
+
+/* A large document may take longer than worker-stall-ms, and so may removing one. */
+static void expect_end(const struct index_writer *w, uint64_t document_bytes)
+{
+	const uint64_t bytes = document_bytes + w->state.statistics.largest_bytes;
+	activity_expect_end(clock_mono_ms() + bytes / SLOWEST_BYTES_PER_MS);
+}
+
 FAULT_FUNCTION static void index_document(struct index_writer *w, const struct search_key *key,
 					  struct arg document)
 {
@@ -38,15 +55,15 @@ FAULT_FUNCTION static void index_document(struct index_writer *w, const struct s
 static bool is_too_large(const struct index_writer *w, const struct change *c)
 {
 	const uint64_t limit = searchd.clock->memory.limit;
-	return limit != 0 &&
-	       (uint64_t)w->state.expansion * c->document_len > limit / SEARCH_DOCUMENT_SHARE;
+	return limit != 0 && MAX((uint64_t)w->state.expansion * c->document_len,
+				 w->cost.alone_bytes) > limit / SEARCH_DOCUMENT_SHARE;
 }
 
 static void put(struct index_writer *w, const struct change *c, struct arg name)
 {
 	const struct search_key key = { .name = name, .deadline_ms = c->number };
 	const struct arg document = { name.ptr + name.len, c->document_len };
-	activity_expect_end(clock_mono_ms());
+	expect_end(w, c->document_len);
 	if (c->problem) {
 		search_index_refuse(w->engine, &key, c->problem);
 	} else if (is_too_large(w, c)) {
@@ -101,7 +118,7 @@ static bool end_scan(struct index_writer *w)
 /* Returns false if the change needs another call. */
 static bool apply(struct index_writer *w, const struct change *c)
 {
-	const struct arg key = { (const uint8_t *)w->batch.data + w->at + sizeof(*c), c->key_len };
+	const struct arg key = key_of(w, c);
 	w->state.cut = 0;
 	switch (c->kind) {
 	case CHANGE_PUT:
@@ -130,13 +147,35 @@ static bool apply(struct index_writer *w, const struct change *c)
 	return true;
 }
 
-/* An index that has fit only catches up, and the removals that relieve it may be queued later. */
-static bool fits(const struct index_writer *w, const struct change *c)
+static uint64_t needed_bytes(const struct index_writer *w, const struct change *c)
 {
-	return c->kind != CHANGE_PUT || is_too_large(w, c) ||
-	       (w->state.is_complete && w->batch.len <= EXEMPT_BYTES) ||
-	       heap_room(w->state.has_fit ? SEARCH_CEILING_PERCENT : GROWTH_PERCENT) >=
-		       w->state.expansion * size_of(c);
+	return MAX(w->state.expansion * size_of(c), w->cost.added_bytes);
+}
+
+/* Unique words take far more than the usual expansion. Counting them costs a pass over the
+ * document, so it is done only if the result can matter. */
+static void estimate(struct index_writer *w, const struct change *c, uint64_t room)
+{
+	const uint64_t limit = searchd.clock->memory.limit, len = c->document_len;
+	if (limit == 0 || len <= EXEMPT_BYTES || w->cost.alone_bytes != 0 ||
+	    len * WORST_EXPANSION <= MIN(room, limit / SEARCH_DOCUMENT_SHARE))
+		return;
+	const struct arg key = key_of(w, c), document = { key.ptr + key.len, c->document_len };
+	expect_end(w, len);
+	if (activity_blame_document(key, document))
+		w->cost = search_index_cost(w->engine, key, document);
+	activity_blame_nothing();
+}
+
+/* An index that has fit only catches up, and the removals that relieve it may be queued later. */
+static bool fits(struct index_writer *w, const struct change *c)
+{
+	if (c->kind != CHANGE_PUT || is_too_large(w, c) ||
+	    (w->state.is_complete && w->batch.len <= EXEMPT_BYTES))
+		return true;
+	const uint64_t room = heap_room(w->state.has_fit ? SEARCH_CEILING_PERCENT : GROWTH_PERCENT);
+	estimate(w, c, room);
+	return is_too_large(w, c) || room >= needed_bytes(w, c);
 }
 
 static void measure(struct index_writer *w)
@@ -148,15 +187,17 @@ static void measure(struct index_writer *w)
 void writer_apply(struct index_writer *w)
 {
 	const uint64_t begun_ns = clock_mono_ns();
-	activity_expect_end(clock_mono_ms());
+	expect_end(w, 0);
 	do {
 		const struct change c = change_at(&w->batch, w->at);
 		w->state.is_starved = !fits(w, &c);
-		w->state.wanted_bytes = w->state.is_starved ? size_of(&c) : 0;
+		w->state.wanted_bytes =
+			w->state.is_starved ? needed_bytes(w, &c) / w->state.expansion : 0;
 		if (w->state.is_starved)
 			break;
 		if (apply(w, &c))
 			w->at += size_of(&c);
+		w->cost = (struct search_cost){ 0 };
 	} while (w->at < w->batch.len && w->state.cut == 0 &&
 		 clock_mono_ns() - begun_ns < SLICE_NS);
 	if (w->at == w->batch.len) {

@@ -7,6 +7,8 @@
 #include "index/geo.h"
 #include "text/dictionary.h"
 #include "text/fold.h"
+#include "text/index.h"
+#include "text/survey.h"
 
 enum { FAILED_KEY_BYTES_MAX = 1024 };
 
@@ -126,20 +128,35 @@ static struct arg next_tag(struct arg text, uint8_t separator, uint32_t *at)
 	return (struct arg){ start, (uint32_t)(end - start) };
 }
 
+/* Returns the tag as the dictionary has it. The result may point into `folded`. */
+static struct arg fold_tag(const struct schema_field *f, struct arg name, struct buf *folded)
+{
+	if (f->flags & SCHEMA_CASESENSITIVE)
+		return name;
+	buf_clear(folded);
+	text_fold(name, folded);
+	return word_of_buf(folded);
+}
+
 static void set_tags(struct field_index *x, const struct schema_field *f, uint32_t doc,
 		     struct arg text, bool is_present)
 {
 	struct buf folded = { 0 };
 	for (uint32_t at = 0; at <= text.len;) {
-		struct arg name = next_tag(text, f->separator, &at);
-		if (!(f->flags & SCHEMA_CASESENSITIVE)) {
-			buf_clear(&folded);
-			text_fold(name, &folded);
-			name = word_of_buf(&folded);
-		}
+		struct arg name = fold_tag(f, next_tag(text, f->separator, &at), &folded);
 		if (name.len > 0 || (f->flags & SCHEMA_INDEXEMPTY))
 			set_tag(x, name, doc, is_present);
 	}
+	buf_free(&folded);
+}
+
+void field_survey_tags(const struct field_index *x, const struct schema_field *f, struct arg text,
+		       struct survey *survey)
+{
+	struct buf folded = { 0 };
+	for (uint32_t at = 0; at < text.len;)
+		survey_add_term(survey, x->tags, TEXT_SURVEY_SALTS + f->number,
+				fold_tag(f, next_tag(text, f->separator, &at), &folded));
 	buf_free(&folded);
 }
 

@@ -5,6 +5,8 @@
 #include "bulkhead/schema/values.h"
 #include "index/tree.h"
 
+struct survey;
+
 /* The documents that did not fit the schema. */
 struct failures {
 	uint64_t count;
@@ -42,6 +44,10 @@ void field_clear(struct field_index *x, const struct schema_field *f, uint32_t l
  * `before` needs no values. */
 void field_update(struct field_index *x, const struct schema_field *f, uint32_t doc,
 		  const struct field_values *before, const struct field_values *after);
+
+/* Counts what a value of a TAG field would take. */
+void field_survey_tags(const struct field_index *x, const struct schema_field *f, struct arg text,
+		       struct survey *survey);
 
 /* Returns the key of the number or place at numbers[*at], and advances to the next. */
 uint64_t field_next_key(const struct schema_field *f, const double *numbers, size_t *at);

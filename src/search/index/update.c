@@ -7,6 +7,7 @@
 #include "index/index.h"
 #include "index/sort_value.h"
 #include "text/index.h"
+#include "text/survey.h"
 
 /* The working memory for a larger document is freed after the write. */
 enum { KEPT_BYTES_MAX = 64 << 10 };
@@ -315,6 +316,44 @@ static void put(struct search_index *index, const struct search_key *key, struct
 void search_index_put(struct search_index *index, const struct search_key *key, struct arg document)
 {
 	put(index, key, document, index->mark);
+}
+
+static void survey_field(struct search_index *index, const struct schema_field *f,
+			 struct survey *survey)
+{
+	struct schema_values values = { 0 };
+	struct search_error error;
+	size_t count;
+	if ((f->type != SCHEMA_TEXT && f->type != SCHEMA_TAG) || (f->flags & SCHEMA_NOINDEX))
+		return;
+	const bool fits = schema_values_read(&values, index->schema, f,
+					     index->update->given[f->source], &error);
+	const struct arg *strings = schema_strings(&values, &count);
+	for (size_t i = 0; fits && i < count; i++) {
+		if (f->type == SCHEMA_TAG)
+			field_survey_tags(&index->fields[f->number], f, strings[i], survey);
+		else
+			text_index_survey(index->text,
+					  (struct text_value){ strings[i], f->text_number },
+					  survey);
+	}
+	schema_values_fini(&values);
+}
+
+struct search_cost search_index_cost(struct search_index *index, struct arg key,
+				     struct arg document)
+{
+	const struct schema *s = index->schema;
+	struct survey survey;
+	if (!schema_admits(s, key, document))
+		return (struct search_cost){ 0 };
+	survey_init(&survey, document.len);
+	survey_add_bytes(&survey, 2 * (uint64_t)document.len); /* join_parts() and the record */
+	schema_split(s, document, index->update->given);
+	for (uint32_t i = 0; i < s->field_count; i++)
+		survey_field(index, &s->fields[i], &survey);
+	survey_fini(&survey);
+	return survey.cost;
 }
 
 void search_index_refuse(struct search_index *index, const struct search_key *key,

@@ -186,6 +186,11 @@ void dictionary_remove(struct dictionary *d, void *value)
 		resize(d, d->bucket_count - 1);
 }
 
+bool dictionary_has_suffixes(const struct dictionary *d)
+{
+	return d->has_suffixes;
+}
+
 size_t dictionary_count(const struct dictionary *d)
 {
 	return d->count;

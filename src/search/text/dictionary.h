@@ -19,6 +19,7 @@ void dictionary_destroy(struct dictionary *d, void (*fini)(void *value));
 
 /* Turns `has_suffixes` on. */
 void dictionary_index_suffixes(struct dictionary *d);
+bool dictionary_has_suffixes(const struct dictionary *d);
 
 /* Returns the word's value, or NULL. The cost does not depend on the number of words. */
 void *dictionary_find(const struct dictionary *d, struct arg word);

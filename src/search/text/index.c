@@ -10,6 +10,7 @@
 #include "bulkhead/base/bytes.h"
 #include "bulkhead/base/mem.h"
 #include "text/index-local.h"
+#include "text/survey.h"
 
 enum {
 	STEMMED_BYTES_MIN = 4,
@@ -140,6 +141,11 @@ static struct term *stem_of(struct analysis *a, struct term *term, struct arg wo
 	return stem;
 }
 
+static bool is_stemmed(const struct text_index *index, struct arg word, uint32_t field)
+{
+	return word.len >= STEMMED_BYTES_MIN && text_fields_has(&index->stemmed_fields, field);
+}
+
 static void note_word(struct analysis *a, struct arg word)
 {
 	struct text_index *index = a->index;
@@ -147,7 +153,7 @@ static void note_word(struct analysis *a, struct arg word)
 	a->at.position++;
 	a->length += index->weights[TERM_WORD][a->at.field];
 	note_term(a, term, TERM_WORD);
-	if (word.len < STEMMED_BYTES_MIN || !text_fields_has(&index->stemmed_fields, a->at.field))
+	if (!is_stemmed(index, word, a->at.field))
 		return;
 	struct term *stem = stem_of(a, term, word);
 	if (stem != term)
@@ -278,6 +284,20 @@ void text_index_update(struct text_index *index, uint32_t doc, const struct text
 	reset(&index->scratch);
 	reset(&index->changes);
 	reset(&index->occurrences);
+}
+
+void text_index_survey(struct text_index *index, struct text_value value, struct survey *survey)
+{
+	for (struct arg word; (word = text_next_word(&value.text, &index->scratch)).len > 0;) {
+		survey_add_bytes(survey, sizeof(struct linked_occurrence));
+		if (!survey_add_term(survey, index->terms[TERM_WORD], TERM_WORD, word) ||
+		    !is_stemmed(index, word, value.field))
+			continue;
+		struct arg stem = stemmer_stem(&index->stemmer, index->language, word);
+		if (!word_equals(stem, word))
+			survey_add_term(survey, index->terms[TERM_STEM], TERM_STEM, stem);
+	}
+	reset(&index->scratch);
 }
 
 struct text_stats text_index_stats(const struct text_index *index)

@@ -5,7 +5,10 @@
 
 #include "bulkhead/schema/definition.h"
 
+struct survey;
 struct text_index;
+
+enum { TEXT_SURVEY_SALTS = 2 };
 
 struct text_value {
 	struct arg text;
@@ -34,6 +37,10 @@ void text_index_extend(struct text_index *index, const struct schema *schema);
  * NULL stands for no text. If the two are equal, this only compares them. */
 void text_index_update(struct text_index *index, uint32_t doc, const struct text_document *before,
 		       const struct text_document *after);
+
+/* Counts what a value would take, with stems in the schema's language. It uses the salts below
+ * TEXT_SURVEY_SALTS, and the writer's working memory. */
+void text_index_survey(struct text_index *index, struct text_value value, struct survey *survey);
 
 struct text_stats text_index_stats(const struct text_index *index);
 

@@ -21,4 +21,6 @@ src_search_libsearch_a_SOURCES += \
 	src/search/text/postings.h \
 	src/search/text/score.c \
 	src/search/text/search.c \
-	src/search/text/search.h
+	src/search/text/search.h \
+	src/search/text/survey.c \
+	src/search/text/survey.h
