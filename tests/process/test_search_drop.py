@@ -79,6 +79,7 @@ def test_a_drop_that_cannot_reach_all_keys_deletes_none(make_mesh):
     mesh = three_primaries(make_mesh, relayed=True, shard_timeout_ms=5000)
     call = Client(mesh[0])
     assert "outside MULTI" in str(call.many([DROP], True)[0])
+    assert "not an alias" in str(call.many(["FT.ALIASADD a h", "FT.DROPINDEX a DD"])[1])
     assert modes.call(mesh[:1], *"FT.SEARCH h * LIMIT 0 0".split()) == [30]
     mesh.partition(mesh[:1], mesh[1:])
     call.refuses(DROP, "another primary")

@@ -38,6 +38,9 @@ void search_index_refuse(struct search_index *index, const struct search_key *ke
 void search_index_set_deadline(struct search_index *index, const struct search_key *key);
 void search_index_remove(struct search_index *index, struct arg key);
 
+/* Returns the size of the key's document, or 0 if the index has none. */
+uint64_t search_index_document_bytes(const struct search_index *index, struct arg key);
+
 /* The memory that indexing a document's words and tags takes at its peak. */
 struct search_cost {
 	uint64_t alone_bytes; /* in an empty index */

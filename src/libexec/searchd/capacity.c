@@ -38,7 +38,7 @@ static void give_up(struct index *ix)
 	log_error(
 		"index '%.*s' needs about %.0f MiB and does not fit into node-memory; its searches "
 		"fail until you raise the limit or remove data",
-		WORD_PRINT(ix->schema->name), bytes / (1 << 20));
+		WORD_PRINT(ix->schema->name), (bytes + (double)ix->state.needed_bytes) / (1 << 20));
 	ix->size_ratio = bytes / (double)(heap_data_bytes() + 1);
 	ix->retry_ms = clock_mono_ms() + (RETRY_MS << MIN(ix->failures, RETRY_DOUBLINGS_MAX));
 	ix->failures++;
@@ -163,8 +163,11 @@ static void charge(uint64_t bytes, uint64_t fit_names)
 static uint64_t headroom_for(const struct index_state *state)
 {
 	const uint64_t limit = searchd.clock->memory.limit, spare = limit / 100 * SPARE_PERCENT;
-	const uint64_t bytes = MAX(state->statistics.largest_bytes, state->wanted_bytes) *
-			       (state->expansion + SEARCH_COPIES);
+	uint64_t bytes = MAX(state->statistics.largest_bytes, state->wanted_bytes) *
+			 (state->expansion + SEARCH_COPIES);
+	/* Without eviction, reserving more would only refuse other writes. */
+	if (searchd.settings.maxmemory_policy != POLICY_NOEVICTION)
+		bytes = MAX(bytes, state->needed_bytes + state->wanted_bytes * SEARCH_COPIES);
 	return MIN(bytes - MIN(bytes, spare), limit / SEARCH_DOCUMENT_SHARE);
 }
 

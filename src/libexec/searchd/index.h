@@ -37,7 +37,8 @@ struct index_state {
 	uint32_t expansion;   /* SEARCH_EXPANSION, or more */
 	bool is_complete;     /* no scan is under way */
 	bool has_fit; /* it has been complete with this schema, maybe in an earlier process */
-	uint64_t wanted_bytes; /* what its next change takes over `expansion`, if starved */
+	uint64_t wanted_bytes; /* the size of its next change, if that is starved */
+	uint64_t needed_bytes; /* the memory to index that change */
 	bool is_starved;       /* its next change has found no memory */
 	struct search_statistics statistics;
 };

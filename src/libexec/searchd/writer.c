@@ -39,9 +39,11 @@ static struct arg key_of(const struct index_writer *w, const struct change *c)
 }
 
 /* A large document may take longer than worker-stall-ms, and so may removing one. */
-static void expect_end(const struct index_writer *w, uint64_t document_bytes)
+static void expect_end(const struct index_writer *w, const struct change *c)
 {
-	const uint64_t bytes = document_bytes + w->state.statistics.largest_bytes;
+	uint64_t bytes = c->document_len;
+	if (w->state.statistics.largest_bytes > 0)
+		bytes += search_index_document_bytes(w->engine, key_of(w, c));
 	activity_expect_end(clock_mono_ms() + bytes / SLOWEST_BYTES_PER_MS);
 }
 
@@ -63,7 +65,6 @@ static void put(struct index_writer *w, const struct change *c, struct arg name)
 {
 	const struct search_key key = { .name = name, .deadline_ms = c->number };
 	const struct arg document = { name.ptr + name.len, c->document_len };
-	expect_end(w, c->document_len);
 	if (c->problem) {
 		search_index_refuse(w->engine, &key, c->problem);
 	} else if (is_too_large(w, c)) {
@@ -161,7 +162,6 @@ static void estimate(struct index_writer *w, const struct change *c, uint64_t ro
 	    len * WORST_EXPANSION <= MIN(room, limit / SEARCH_DOCUMENT_SHARE))
 		return;
 	const struct arg key = key_of(w, c), document = { key.ptr + key.len, c->document_len };
-	expect_end(w, len);
 	if (activity_blame_document(key, document))
 		w->cost = search_index_cost(w->engine, key, document);
 	activity_blame_nothing();
@@ -187,12 +187,12 @@ static void measure(struct index_writer *w)
 void writer_apply(struct index_writer *w)
 {
 	const uint64_t begun_ns = clock_mono_ns();
-	expect_end(w, 0);
 	do {
 		const struct change c = change_at(&w->batch, w->at);
+		expect_end(w, &c);
 		w->state.is_starved = !fits(w, &c);
-		w->state.wanted_bytes =
-			w->state.is_starved ? needed_bytes(w, &c) / w->state.expansion : 0;
+		w->state.wanted_bytes = w->state.is_starved ? size_of(&c) : 0;
+		w->state.needed_bytes = w->state.is_starved ? needed_bytes(w, &c) : 0;
 		if (w->state.is_starved)
 			break;
 		if (apply(w, &c))

@@ -34,8 +34,11 @@ static void on_done(struct pending *p, void *arg)
 		return;
 	}
 	buf_append(&p->reply, "", 1);
+	p->reply.len--;
 	const unsigned partition =
 		(unsigned)(strtoul(p->reply.data + len, NULL, 10) % BH_PARTITIONS);
+	if (redirect_topology()->routes.primary[partition] == 0)
+		return; /* this node lacked its lease, so TRYAGAIN is right */
 	const struct caller caller = redirect_caller(p->client);
 	buf_clear(&p->reply);
 	resp_write_error(&p->reply, footprint_ask(partition, redirect_topology(), &caller));

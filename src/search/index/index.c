@@ -108,6 +108,12 @@ struct search_statistics search_index_statistics(const struct search_index *inde
 	return s;
 }
 
+uint64_t search_index_document_bytes(const struct search_index *index, struct arg key)
+{
+	uint32_t doc = table_find(&index->table, key);
+	return doc ? index->table.rows[doc].record->document.len : 0;
+}
+
 struct vector_index *search_index_vectors(const struct search_index *index, uint32_t field)
 {
 	return index->fields[field].vectors;

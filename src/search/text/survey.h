@@ -17,7 +17,8 @@ void survey_init(struct survey *s, size_t document_bytes);
 void survey_fini(struct survey *s);
 /* Counts memory that does not depend on what the index has. */
 void survey_add_bytes(struct survey *s, uint64_t bytes);
-/* Counts a term of `d`, or returns false if it has been counted. `salt` tells the dictionaries apart. */
+/* Counts a term of `d`, or returns false if it has been counted. `salt` tells the dictionaries
+ * apart. */
 bool survey_add_term(struct survey *s, const struct dictionary *d, uint32_t salt, struct arg term);
 
 #endif

@@ -18,7 +18,8 @@ bool password_is_valid(const struct buf *users, const char *password);
 bool password_is_ignored(const struct buf *users, const char *requirepass);
 
 /* Appends the note that is saved with `users`, if the default user's password is `running`.
- * That is the requirepass in effect, and `configured` the one that a start would find. Otherwise it keeps the note in `lines`, if that still holds. */
+ * That is the requirepass in effect, and `configured` the one that a start would find. Otherwise
+ * it keeps the note in `lines`, if that still holds. */
 void password_put_note(const struct buf *users, const struct buf *lines, const char *running,
 		       const char *configured, struct buf *out);
 

@@ -53,6 +53,18 @@ uint64_t index_keys_next_stamp(const struct exec *x)
 
 /* ---- other primaries ---- */
 
+/* Each node resolves the name again, so an alias that moves meanwhile would select other keys. */
+static const char *why_not_redirected(const struct exec *x, const struct catalog_entry *index)
+{
+	if (x->waiting == NULL)
+		return "ERR a transaction cannot delete the keys of other primaries: drop the "
+		       "index outside MULTI";
+	if (!word_equals(x->argv[1], index->name))
+		return "ERR with several primaries, name the index and not an alias to delete its "
+		       "keys";
+	return NULL;
+}
+
 static struct visit *find_visit(uint64_t lineage)
 {
 	for (struct visit *v = visits; v < visits + VISITS_MAX; v++) {
@@ -168,10 +180,9 @@ bool index_keys_delete(struct exec *x, const struct catalog_entry *index, struct
 {
 	static struct scratch_buf memory;
 	const bool is_in_multi = x->waiting == NULL;
-	if (is_in_multi && !ownership_may_write_all()) {
-		exec_error(x,
-			   "ERR a transaction cannot delete the keys of other primaries: drop the "
-			   "index outside MULTI");
+	const char *refusal = ownership_may_write_all() ? NULL : why_not_redirected(x, index);
+	if (refusal != NULL) {
+		exec_error(x, refusal);
 		return false;
 	}
 	struct deletion d = { .census = { .definition = *index,
