@@ -106,6 +106,16 @@ def test_an_online_reshard_outlasts_a_restart(guest, service, appendonly):
     assert len(workers(guest)) == 1 and (appendonly == "no" or has_the_data(guest))
 
 
+def test_search_runs_under_the_unit(guest, service):
+    service()
+    guest.run("""redis-cli FT.CREATE i SCHEMA t TEXT v VECTOR HNSW 6 TYPE UINT8 DIM 2 DISTANCE_METRIC L2
+        redis-cli HSET d:1 t running v ab; redis-cli HSET d:2 t runs v yz""")
+    for event in ("true", "bulkheadctl restart search", "systemctl restart bulkhead"):
+        guest.run(event)
+        assert guest.run("redis-cli FT.SEARCH i '(run)=>[KNN 1 @v $p]' PARAMS 2 p zz NOCONTENT DIALECT 2").split() == ["1", "d:2"]
+    assert guest.journal("-p err") == ""
+
+
 def test_dir_is_followed(guest, service):
     service()
     guest.run(f"{FILL}; install -d -o bulkhead /srv/data")
