@@ -112,8 +112,9 @@ def test_a_full_replica_copies_a_queue_with_one_large_job(make_mesh):
         with contextlib.suppress(redis.ResponseError):  # buffers can fill the node for a moment
             primary.redis.lpush("jobs", *["v" * 2000] * 100)
             primary.redis.rpush("jobs", *["v" * 2000] * 10)
-        return primary.redis.info("memory")["used_memory_dataset"] >= 90 * MIB
-    await_event("the primary is nearly full", grow, every=0)
+        return primary.redis.info("memory")["used_memory_dataset"]
+    for mib in range(20, 91, 10):
+        await_event(f"the primary has {mib} MiB", lambda mib=mib: grow() >= mib * MIB, every=0)
     other.crash()
     late.start()
     await_reply([primary], 1, "WAIT", 1, 1000)

@@ -141,8 +141,12 @@ class Trial:
     def drain(self, seconds):
         """Stops the producers. A job that has not run that long after the queues became empty counts as lost."""
         (self.directory / "stop").touch()
-        await_event("the queues are empty", lambda: all(
-            application.is_drained or not application.sent for application in self.history.update_from_file().values()), 120, every=0.05)
+
+        def progress_of_undrained():
+            return [a.progress() for a in self.history.update_from_file().values() if a.sent and not a.is_drained]
+
+        while before := progress_of_undrained():
+            await_event("the queues shrink", lambda: progress_of_undrained() != before, 120, every=0.05)
         with contextlib.suppress(AssertionError):
             await_event("all jobs have run", lambda: all(
                 application.is_finished() for application in self.history.update_from_file().values()), seconds, every=0.05)
