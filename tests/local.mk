@@ -273,6 +273,7 @@ SIMULATOR = \
 	tests/sim/node.c \
 	tests/sim/primary.c \
 	tests/sim/primary.h \
+	tests/sim/seeds.h \
 	tests/sim/sim.c \
 	tests/sim/sim.h \
 	tests/sim/strong.c \

@@ -11,6 +11,7 @@
 #include "causal.h"
 #include "moves.h"
 #include "primary.h"
+#include "seeds.h"
 #include "strong.h"
 #include "suite.h"
 
@@ -326,20 +327,15 @@ static void run_seed(uint64_t seed)
 
 START_TEST(test_crash_keeps_the_guarantees_under_faults)
 {
-	uint64_t first = 1, handovers = 0;
-	if (test_is_long())
-		rand_bytes(&first, sizeof(uint32_t));
-	first = sim_option("SEED", first);
-	uint64_t count = getenv("SEED") != NULL ? 1 : test_is_long() ? LONG_SEEDS : MODES;
-	count = sim_option("ROUNDS", count);
-	for (uint64_t seed = first; seed < first + count; seed++) {
+	const struct seeds seeds = seeds_begin(MODES, LONG_SEEDS);
+	uint64_t handovers = 0;
+	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
 		run_seed(seed);
 		handovers += primaries.handovers;
 	}
-	printf("%" PRIu64 " seeds from %" PRIu64 ": %" PRIu64 " handovers\n", count, first,
-	       handovers);
+	printf("%" PRIu64 " handovers\n", handovers);
 	fflush(stdout);
-	ck_assert(count < MODES || handovers > 0);
+	ck_assert(seeds.count < MODES || handovers > 0);
 }
 END_TEST
 

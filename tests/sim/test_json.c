@@ -2,6 +2,7 @@
  * each in a transaction with a set's member. Another gets conflicting writes, and has to converge.
  * SEED, ROUNDS and VERBOSE_SIM are as in test_sim.c. */
 #include "../unit/test_base.h"
+#include "seeds.h"
 #include "sim.h"
 
 #if defined(BH_UNDO_CHECK) || defined(__SANITIZE_ADDRESS__)
@@ -95,12 +96,9 @@ static long run_seed(uint64_t seed)
 
 START_TEST(test_documents_converge_and_keep_additions)
 {
-	const uint64_t first = sim_option("SEED", 1);
-	const uint64_t count = sim_option("ROUNDS", getenv("SEED")   ? 1
-						    : test_is_long() ? LONG_SEEDS
-								     : SEEDS);
+	const struct seeds seeds = seeds_begin(SEEDS, LONG_SEEDS);
 	long survivors = 0;
-	for (uint64_t seed = first; seed < first + count; seed++)
+	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++)
 		survivors += run_seed(seed);
 	ck_assert_int_gt(survivors, 0);
 }

@@ -11,6 +11,7 @@
 #include "causal.h"
 #include "file.h"
 #include "primary.h"
+#include "seeds.h"
 #include "strong.h"
 #include "suite.h"
 
@@ -207,18 +208,13 @@ static void run_seed(uint64_t seed)
 
 START_TEST(test_limits_a_write_succeeds_after_faults)
 {
-	uint64_t first = 1, count = test_is_long() ? LONG_SEEDS : SEEDS, pieces = 0;
-	if (test_is_long())
-		rand_bytes(&first, sizeof(uint32_t));
-	first = sim_option("SEED", first);
-	count = sim_option("ROUNDS", getenv("SEED") != NULL ? 1 : count);
-	printf("%" PRIu64 " seeds from %" PRIu64 "\n", count, first);
-	fflush(stdout);
-	for (uint64_t seed = first; seed < first + count; seed++) {
+	const struct seeds seeds = seeds_begin(SEEDS, LONG_SEEDS);
+	uint64_t pieces = 0;
+	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
 		run_seed(seed);
 		pieces += sim.pieces;
 	}
-	ck_assert(count < SEEDS || pieces > 0);
+	ck_assert(seeds.count < SEEDS || pieces > 0);
 }
 END_TEST
 

@@ -9,6 +9,7 @@
 #include "../unit/test_child.h"
 #include "causal.h"
 #include "primary.h"
+#include "seeds.h"
 #include "strong.h"
 #include "suite.h"
 
@@ -197,14 +198,8 @@ static void run_seed(uint64_t seed)
 
 START_TEST(test_links_overtaking_is_safe_under_faults)
 {
-	uint64_t first = 1, count = test_is_long() ? LONG_SEEDS : SEEDS;
-	if (test_is_long())
-		rand_bytes(&first, sizeof(uint32_t));
-	first = sim_option("SEED", first);
-	count = sim_option("ROUNDS", getenv("SEED") != NULL ? 1 : count);
-	printf("%" PRIu64 " seeds from %" PRIu64 "\n", count, first);
-	fflush(stdout);
-	for (uint64_t seed = first; seed < first + count; seed++)
+	const struct seeds seeds = seeds_begin(SEEDS, LONG_SEEDS);
+	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++)
 		run_seed(seed);
 }
 END_TEST

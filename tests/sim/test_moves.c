@@ -8,12 +8,13 @@
 #include "../unit/test_base.h"
 #include "../unit/test_child.h"
 #include "moves.h"
+#include "seeds.h"
 
-enum { BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };
+enum { LONG_SEEDS = 10000, BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };
 #if defined(BH_UNDO_CHECK) || defined(__SANITIZE_ADDRESS__)
-enum { SEEDS = 3, LONG_SEEDS = 1000 };
+enum { SEEDS = 3 };
 #else
-enum { SEEDS = 16, LONG_SEEDS = 10000 };
+enum { SEEDS = 16 };
 #endif
 
 static void change_load(void)
@@ -66,17 +67,13 @@ static void run_seed(uint64_t seed)
 
 START_TEST(test_moves_converge_under_faults)
 {
-	uint64_t first = 1, count = test_is_long() ? LONG_SEEDS : SEEDS, drops = 0;
-	if (test_is_long())
-		rand_bytes(&first, sizeof(uint32_t));
-	first = sim_option("SEED", first);
-	count = sim_option("ROUNDS", getenv("SEED") != NULL ? 1 : count);
-	for (uint64_t seed = first; seed < first + count; seed++) {
+	const struct seeds seeds = seeds_begin(SEEDS, LONG_SEEDS);
+	uint64_t drops = 0;
+	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
 		run_seed(seed);
 		drops += moves.drops;
 	}
-	printf("%" PRIu64 " seeds from %" PRIu64 ": %" PRIu64 " copies dropped\n", count, first,
-	       drops);
+	printf("%" PRIu64 " copies dropped\n", drops);
 	ck_assert(drops > 0);
 }
 END_TEST

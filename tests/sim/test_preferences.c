@@ -4,6 +4,7 @@
 #include "../unit/test_base.h"
 #include "../unit/test_child.h"
 #include "primary.h"
+#include "seeds.h"
 #include "strong.h"
 #include "suite.h"
 
@@ -397,9 +398,8 @@ static void change_and_disturb(void)
 
 START_TEST(test_settings_change_under_faults)
 {
-	const uint64_t first = sim_option("SEED", 1);
-	const uint64_t count = sim_option("ROUNDS", test_is_long() ? LONG_SEEDS : SEEDS);
-	for (uint64_t seed = first; seed < first + count; seed++) {
+	const struct seeds seeds = seeds_begin(SEEDS, LONG_SEEDS);
+	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
 		mode = seed % 2 ? STRONG : PRIMARY;
 		prepare(seed, seed % 3 ? 3 : 5);
 		EACH_NODE (n)

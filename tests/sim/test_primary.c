@@ -11,6 +11,7 @@
 #include "causal.h"
 #include "moves.h"
 #include "primary.h"
+#include "seeds.h"
 #include "suite.h"
 
 enum { SEEDS = 8, LONG_SEEDS = 3000, BURSTS = 60, LONG_LIMIT_S = 4 * 3600 };
@@ -926,24 +927,19 @@ static void run_seed(uint64_t seed)
 
 START_TEST(test_primary_has_no_concurrent_writes)
 {
-	uint64_t first = 1, handovers = 0, failovers = 0, writes = 0;
-	if (test_is_long())
-		rand_bytes(&first, sizeof(uint32_t));
-	first = sim_option("SEED", first);
-	uint64_t count = getenv("SEED") != NULL ? 1 : test_is_long() ? LONG_SEEDS : SEEDS;
-	count = sim_option("ROUNDS", count);
-	for (uint64_t seed = first; seed < first + count; seed++) {
+	const struct seeds seeds = seeds_begin(SEEDS, LONG_SEEDS);
+	uint64_t handovers = 0, failovers = 0, writes = 0;
+	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
 		run_seed(seed);
 		handovers += primaries.handovers;
 		failovers += primaries.failovers;
 		writes += primaries.checked_writes;
 	}
-	printf("%" PRIu64 " seeds from %" PRIu64 ": %" PRIu64 " handovers, %" PRIu64
-	       " failovers, %" PRIu64 " checked writes\n",
-	       count, first, handovers, failovers, writes);
+	printf("%" PRIu64 " handovers, %" PRIu64 " failovers, %" PRIu64 " checked writes\n",
+	       handovers, failovers, writes);
 	sim_report_exemptions();
 	fflush(stdout);
-	ck_assert(count < SEEDS || (handovers > 0 && failovers > 0 && writes > 0));
+	ck_assert(seeds.count < SEEDS || (handovers > 0 && failovers > 0 && writes > 0));
 }
 END_TEST
 

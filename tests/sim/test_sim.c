@@ -13,14 +13,10 @@
 #include "../unit/test_base.h"
 #include "../unit/test_child.h"
 #include "causal.h"
+#include "seeds.h"
 #include "sim.h"
 
 enum { SEEDS = 50, LONG_SEEDS = 10000, BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };
-#if defined(BH_UNDO_CHECK) || defined(__SANITIZE_ADDRESS__)
-enum { SLOWDOWN = 10 };
-#else
-enum { SLOWDOWN = 1 };
-#endif
 
 enum { CAUSAL_EVERY = 5 }; /* seeds */
 static bool checks_eventual_mode;
@@ -93,28 +89,12 @@ static uint64_t run_seed(uint64_t seed)
 	return sim.trace;
 }
 
-/* Also for a panic in the code under test. */
-static void print_seed(int signal_number)
-{
-	/* NOLINTNEXTLINE(bugprone-signal-handler): the process is about to die */
-	fprintf(stderr, "replay with SEED=%" PRIu64 " VERBOSE_SIM=1\n", sim.seed);
-	signal(signal_number, SIG_DFL);
-}
-
 START_TEST(test_sim_converges_under_faults)
 {
-	uint64_t first = 1, count = (test_is_long() ? LONG_SEEDS : SEEDS) / SLOWDOWN;
+	const struct seeds seeds = seeds_begin(SEEDS / SLOWDOWN, LONG_SEEDS);
 	uint64_t states = 0, refusals = 0, rescued = 0, joins = 0, leaves = 0, late = 0;
 	uint64_t pieces = 0, steps = 0;
-	if (test_is_long())
-		rand_bytes(&first, sizeof(uint32_t));
-	first = sim_option("SEED", first);
-	count = sim_option("ROUNDS", getenv("SEED") != NULL ? 1 : count);
-	printf("%" PRIu64 " seeds from %" PRIu64 "\n", count, first);
-	fflush(stdout);
-	signal(SIGABRT, print_seed);
-	signal(SIGSEGV, print_seed);
-	for (uint64_t seed = first; seed < first + count; seed++) {
+	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
 		(void)run_seed(seed);
 		states += sim.states_merged;
 		pieces += sim.pieces;
@@ -137,16 +117,16 @@ START_TEST(test_sim_converges_under_faults)
 	printf("%10" PRIu64 " writes after their history was dropped\n", late);
 	sim_report_exemptions();
 	fflush(stdout);
-	if (count >= SEEDS)
+	if (seeds.count >= SEEDS)
 		ck_assert(leaves > 0 && joins > 0 && late > 0 && pieces > 0 && steps > 0);
-	if (count >= SEEDS)
+	if (seeds.count >= SEEDS)
 		ck_assert(rarest > 0 && states > 0 && refusals > 0 && rescued > 0);
 }
 END_TEST
 
 START_TEST(test_sim_merges_filters)
 {
-	signal(SIGABRT, print_seed);
+	signal(SIGABRT, seeds_print_current);
 	for (uint64_t i = 0; i < (test_is_long() ? 200 : 10) / SLOWDOWN; i++)
 		(void)run_seed(FILTER_SEEDS_FROM + i);
 }

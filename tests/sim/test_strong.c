@@ -10,15 +10,11 @@
 #include "../unit/test_child.h"
 #include "causal.h"
 #include "primary.h"
+#include "seeds.h"
 #include "strong.h"
 #include "suite.h"
 
 enum { SEEDS = 20, LONG_SEEDS = 10000, BURSTS = 60, LONG_LIMIT_S = 4 * 3600 };
-#if defined(BH_UNDO_CHECK) || defined(__SANITIZE_ADDRESS__)
-enum { SLOWDOWN = 10 };
-#else
-enum { SLOWDOWN = 1 };
-#endif
 enum { RATE_PPM_MAX = 100000 }; /* of a monotonic clock */
 
 /* ---- random runs ---- */
@@ -77,27 +73,11 @@ static void run_seed(uint64_t seed)
 	sim_finish();
 }
 
-/* Also for a panic in the code under test. */
-static void print_seed(int signal_number)
-{
-	/* NOLINTNEXTLINE(bugprone-signal-handler): the process is about to die */
-	fprintf(stderr, "replay with SEED=%" PRIu64 " VERBOSE_SIM=1\n", sim.seed);
-	signal(signal_number, SIG_DFL);
-}
-
 START_TEST(test_strong_is_linearizable_under_faults)
 {
-	uint64_t first = 1, count = (test_is_long() ? LONG_SEEDS : SEEDS) / SLOWDOWN;
+	const struct seeds seeds = seeds_begin(SEEDS / SLOWDOWN, LONG_SEEDS);
 	uint64_t replies = 0, uncertain = 0, losses = 0, torn = 0;
-	if (test_is_long())
-		rand_bytes(&first, sizeof(uint32_t));
-	first = sim_option("SEED", first);
-	count = sim_option("ROUNDS", getenv("SEED") != NULL ? 1 : count);
-	printf("%" PRIu64 " seeds from %" PRIu64 "\n", count, first);
-	fflush(stdout);
-	signal(SIGABRT, print_seed);
-	signal(SIGSEGV, print_seed);
-	for (uint64_t seed = first; seed < first + count; seed++) {
+	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
 		run_seed(seed);
 		replies += strong.replies;
 		uncertain += strong.uncertain;
@@ -113,9 +93,9 @@ START_TEST(test_strong_is_linearizable_under_faults)
 	       replies, uncertain, losses);
 	printf("%10" PRIu64 " runs that needed cluster recover\n", torn);
 	fflush(stdout);
-	if (count >= SEEDS)
-		ck_assert(rarest > 0 && replies > 50 * count && uncertain > 0 &&
-			  torn * 40 <= count);
+	if (seeds.count >= SEEDS)
+		ck_assert(rarest > 0 && replies > 50 * seeds.count && uncertain > 0 &&
+			  torn * 40 <= seeds.count);
 }
 END_TEST
 
