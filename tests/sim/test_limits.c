@@ -10,6 +10,7 @@
 #include "../unit/test_child.h"
 #include "causal.h"
 #include "file.h"
+#include "moves.h"
 #include "primary.h"
 #include "seeds.h"
 #include "strong.h"
@@ -218,6 +219,14 @@ START_TEST(test_limits_a_write_succeeds_after_faults)
 }
 END_TEST
 
+/* The dropped copy has a write that WAITAOF has counted. */
+START_TEST(test_limits_power_fails_after_an_old_copy_was_dropped)
+{
+	run_seed(2753884700);
+	ck_assert(moves.was_dropped[0] && !sim.write[0].all_lost);
+}
+END_TEST
+
 /* ---- scripted cases ---- */
 
 static void start_strong(enum shape wanted)
@@ -387,6 +396,7 @@ int main(void)
 		{ "test_limits_a_write_succeeds_after_faults",
 		  test_limits_a_write_succeeds_after_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		TEST_SLOW(test_limits_power_fails_after_an_old_copy_was_dropped),
 		TEST_SLOW(test_limits_a_write_larger_than_the_backlog),
 		TEST_SLOW(test_limits_two_pauses_of_the_primary),
 		TEST_SLOW(test_limits_the_primary_dies_while_a_replica_catches_up),
