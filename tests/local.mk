@@ -246,7 +246,7 @@ MODEL_TESTS += tests/sim/test_crash
 MODEL_TESTS += tests/sim/test_primary
 MODEL_TESTS += tests/sim/test_preferences
 MODEL_TESTS += tests/sim/test_strong
-MODEL_TESTS += tests/sim/test_limits tests/sim/test_links
+MODEL_TESTS += tests/sim/test_limits tests/sim/test_links tests/sim/test_unmerged
 MODEL_TESTS += tests/sim/test_causal
 MODEL_TESTS += tests/sim/test_catch_up
 MODEL_TESTS += tests/sim/test_copy
@@ -313,6 +313,8 @@ tests_sim_test_primary_SOURCES = tests/sim/test_primary.c $(SIMULATOR)
 tests_sim_test_primary_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_strong_SOURCES = tests/sim/test_strong.c $(SIMULATOR)
 tests_sim_test_strong_LDADD = $(tests_sim_test_mesh_LDADD)
+tests_sim_test_unmerged_SOURCES = tests/sim/test_unmerged.c $(SIMULATOR)
+tests_sim_test_unmerged_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_sim_SOURCES = tests/sim/test_sim.c $(SIMULATOR)
 tests_sim_test_sim_LDADD = $(tests_sim_test_mesh_LDADD)
 

@@ -108,6 +108,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/primary/priority.h \
 	src/mesh/primary/quorum.c \
 	src/mesh/primary/quorum.h \
+	src/mesh/primary/unmerged.c \
+	src/mesh/primary/unmerged.h \
 	src/mesh/rebalance.c \
 	src/mesh/rebalance.h \
 	src/mesh/recover.c \

@@ -227,6 +227,12 @@ START_TEST(test_limits_power_fails_after_an_old_copy_was_dropped)
 }
 END_TEST
 
+START_TEST(test_limits_the_two_nodes_that_are_up_cannot_merge)
+{
+	run_seed(2753885998);
+}
+END_TEST
+
 /* ---- scripted cases ---- */
 
 static void start_strong(enum shape wanted)
@@ -397,6 +403,7 @@ int main(void)
 		  test_limits_a_write_succeeds_after_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_limits_power_fails_after_an_old_copy_was_dropped),
+		TEST_SLOW(test_limits_the_two_nodes_that_are_up_cannot_merge),
 		TEST_SLOW(test_limits_a_write_larger_than_the_backlog),
 		TEST_SLOW(test_limits_two_pauses_of_the_primary),
 		TEST_SLOW(test_limits_the_primary_dies_while_a_replica_catches_up),

@@ -24,6 +24,7 @@
 #include "primary/leaders.h"
 #include "primary/priority.h"
 #include "primary/quorum.h"
+#include "primary/unmerged.h"
 #include "state/lookup.h"
 #include "util/events.h"
 
@@ -65,6 +66,12 @@ static const char *find_health_failure(struct mesh *m)
 	return pr->host.has_no_proxy ? "no proxy runs" : NULL;
 }
 
+/* Returns true if the peer's writes cannot arrive, so that waiting would prevent a failover. */
+static bool is_unobtainable(const struct peer_link *l, unsigned p)
+{
+	return report_shard(l, p)->is_stalled || partset_has(&l->primary.deferred, p);
+}
+
 /* Returns the partitions that this node could lead now. */
 static struct partset find_ready(const struct mesh *m)
 {
@@ -91,7 +98,7 @@ static struct partset find_ready(const struct mesh *m)
 		const struct peer_link *l = m->link[i];
 		PARTSET_EACH (p, &l->report.behind) {
 			/* It would have to fetch this peer's writes while clients wait. */
-			if (reach_hears(m, l) && !report_shard(l, p)->is_stalled &&
+			if (reach_hears(m, l) && !is_unobtainable(l, p) &&
 			    elapsed_us(m, l->report.target[p].since_us) > LAG_MAX_US)
 				partset_remove(&ready, p);
 		}
@@ -111,6 +118,7 @@ void election_assess(struct mesh *m)
 	}
 	pr->health_failure = find_health_failure(m);
 	priority_announce(m);
+	unmerged_assess(m);
 	pr->stance.ready = find_ready(m);
 }
 
@@ -232,9 +240,8 @@ static bool has_confirmed(const struct mesh *m, const struct peer_link *l, unsig
 	/* Otherwise the peer may be a second writer, or may agree to one. */
 	if (!agrees && !FAULT_BREAKS("primary.agreement"))
 		return false;
-	/* A primary that lacks a write could grant a lock twice. But a stalled shard cannot send
-	 * its writes, and waiting for it would prevent the failover. */
-	return report_shard(l, p)->is_stalled || FAULT_BREAKS("primary.catch_up") ||
+	/* A primary that lacks a write could grant a lock twice. */
+	return is_unobtainable(l, p) || FAULT_BREAKS("primary.catch_up") ||
 	       (l->report.has_arrived &&
 		stored_includes(&m->partition[p].applied, &l->report.latest[p]));
 }
@@ -260,11 +267,11 @@ static bool expects_member(const struct mesh *m)
 	return 2 * m->primary.heard <= members_count(m);
 }
 
-static bool is_any_peer_stalled(const struct mesh *m)
+static bool is_any_unobtainable(const struct mesh *m)
 {
 	for (unsigned i = 0; i < m->links; i++) {
 		PARTSET_EACH (p, &m->primary.named) {
-			if (report_shard(m->link[i], p)->is_stalled)
+			if (is_unobtainable(m->link[i], p))
 				return true;
 		}
 	}
@@ -273,10 +280,10 @@ static bool is_any_peer_stalled(const struct mesh *m)
 
 /* This node may have handed the partition on before its restart, and lost that record. Only a
  * member that it does not hear could know, so to resume without one is a failover. The same goes
- * for a peer's stalled shard, which may hold writes that this node has lost. */
+ * for a peer whose writes cannot arrive, which may include some that this node has lost. */
 static bool may_resume(struct mesh *m, unsigned p)
 {
-	if ((m->primary.heard >= members_count(m) && !is_any_peer_stalled(m)) ||
+	if ((m->primary.heard >= members_count(m) && !is_any_unobtainable(m)) ||
 	    FAULT_BREAKS("primary.restart")) {
 		m->members.table.primary[p].instance = m->self.instance;
 		return true;

@@ -26,6 +26,7 @@
 #include "primary/leaders.h"
 #include "primary/priority.h"
 #include "primary/quorum.h"
+#include "primary/unmerged.h"
 #include "state/lookup.h"
 #include "util/events.h"
 
@@ -77,7 +78,10 @@ static unsigned for_health_failure(const struct mesh *m, unsigned p)
 	/* A new process serves nothing at first, which is no failure. */
 	bool lacks_copy = !partset_has(&m->ownership.serves, p) &&
 			  elapsed_us(m, m->created_us) > PEER_DOWN_US;
-	return m->primary.health_failure != NULL || lacks_copy ? best_successor(m, p) : 0;
+	bool lacks_writes = !partset_has(&m->primary.active, p) && unmerged_blocker(m, p) != NULL;
+	if (m->primary.health_failure == NULL && !lacks_copy && !lacks_writes)
+		return 0;
+	return best_successor(m, p);
 }
 
 /* FAILOVER also waits for a node that has yet to catch up. */

@@ -18,6 +18,7 @@
 #include "primary/mode.h"
 #include "primary/priority.h"
 #include "primary/quorum.h"
+#include "primary/unmerged.h"
 #include "state/lookup.h"
 #include "sync/ack.h"
 
@@ -235,6 +236,7 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 	const struct partset waiting = partset_without(pr->named, &pr->active);
 	const unsigned p = partset_next(&waiting, 0);
 	const struct peer_link *l = p < BH_PARTITIONS ? election_awaited(m, p) : NULL;
+	const struct peer_link *blocker = p < BH_PARTITIONS ? unmerged_blocker(m, p) : NULL;
 	if (pr->stance.has_resigned)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "this node hears %u of the %u members that failover-quorum requires",
@@ -250,6 +252,10 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 		snprintf(text, MESH_ERROR_SIZE,
 			 "%u partitions have no primary: no node that holds them is ready",
 			 partset_count(&pr->vacant));
+	else if (blocker != NULL)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "this node takes writes once it can merge those of node %u",
+			 blocker->peer->node_id);
 	else if (l != NULL)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "this node takes writes once node %u has agreed "

@@ -99,17 +99,6 @@ enum refusal repair_refusal(const struct mesh *m, const struct peer_link *l)
 	return REFUSAL_NONE;
 }
 
-/* A pause also lapses if no peer offers the refused writes any more. */
-static void review_pause(struct mesh *m, unsigned p)
-{
-	struct repair *r = &m->partition[p].repair;
-	bool has_lapsed = r->stage == REPAIR_NONE && m->now.mono_us > r->retry_us + PAUSE_LAPSE_US;
-	bool is_merged = r->refusal != REFUSAL_OVERLAP && r->refusal != REFUSAL_EPOCHS &&
-			 stored_includes(&m->partition[p].applied, &r->refused);
-	if (has_lapsed || is_merged)
-		repair_resume(m, p);
-}
-
 void repair_resume(struct mesh *m, unsigned p)
 {
 	struct repair *r = &m->partition[p].repair;
@@ -377,6 +366,19 @@ bool repair_replace(struct mesh *m, unsigned p, struct peer_link *l)
 	partset_add(&m->repairing, p);
 	wake_in(m, 0);
 	return true;
+}
+
+/* A pause also lapses if no peer offers the refused writes any more. */
+static void review_pause(struct mesh *m, unsigned p)
+{
+	struct repair *r = &m->partition[p].repair;
+	bool has_lapsed = r->stage == REPAIR_NONE &&
+			  m->now.mono_us > r->retry_us + PAUSE_LAPSE_US &&
+			  choose_source(m, p) == NULL;
+	bool is_merged = r->refusal != REFUSAL_OVERLAP && r->refusal != REFUSAL_EPOCHS &&
+			 stored_includes(&m->partition[p].applied, &r->refused);
+	if (has_lapsed || is_merged)
+		repair_resume(m, p);
 }
 
 static void review(struct mesh *m, unsigned p)

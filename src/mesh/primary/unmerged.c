@@ -1,0 +1,92 @@
+/* Who may become primary while replication is paused (ADR 134).
+ *
+ * A new primary normally has all writes of the peers that it hears. If two nodes cannot merge each
+ * other's writes, neither ever would. The one that has the latest of those writes then leads
+ * without the other's, which merge when the pause ends.
+ *
+ * Invariant: a node never defers the writes of a peer that has all of its own.
+ */
+#include "primary/unmerged.h"
+
+#include "membership/reach.h"
+#include "placement/ownership.h"
+#include "state/lookup.h"
+#include "util/containers.h"
+
+enum { PATIENCE_US = 3000 * 1000 }; /* a short lack of memory is waited out */
+
+/* Returns the partitions in which this node cannot merge the peer's writes. */
+static struct partset find_refused(const struct mesh *m, const struct peer_link *l)
+{
+	if (m->consensus != NULL || l->report.paused_us == 0 ||
+	    elapsed_us(m, l->report.paused_us) < PATIENCE_US)
+		return (struct partset){ 0 };
+	return partset_common(m->paused, &l->report.behind);
+}
+
+/* Returns the highest stamp of the spans that `other` lacks, or 0. */
+static uint64_t latest_missing(const struct vector *v, const struct vector *other)
+{
+	uint64_t latest = 0;
+	for (const struct span *s = v->span; s < v->span + v->count; s++) {
+		if (!vector_covers_span(other, s))
+			latest = max_u64(latest, s->last);
+	}
+	return latest;
+}
+
+/* Of the writes to these partitions that only one of the two nodes has, returns true if the latest
+ * is here. That orders all nodes, so one of them waits for no other. */
+static bool has_latest_write(const struct mesh *m, const struct peer_link *l, unsigned first,
+			     unsigned end)
+{
+	uint64_t own_stamp = 0, peer_stamp = 0;
+	for (unsigned p = first; p < end; p++) {
+		if (!ownership_shares(m, l, p))
+			continue;
+		const struct vector *ours = stored_get(&m->partition[p].applied),
+				    *theirs = stored_get(&l->report.latest[p]);
+		own_stamp = max_u64(own_stamp, latest_missing(ours, theirs));
+		peer_stamp = max_u64(peer_stamp, latest_missing(theirs, ours));
+	}
+	return own_stamp > peer_stamp || FAULT_BREAKS("primary.latest");
+}
+
+static struct partset find_deferred(const struct mesh *m, const struct peer_link *l)
+{
+	struct partset deferred = { 0 };
+	/* The peer will have the writes of both, and can lead instead. */
+	if (l->report.refusal == REFUSAL_NONE)
+		return deferred;
+	/* A primary has later writes than its report shows. */
+	const struct partset refused =
+		partset_without(find_refused(m, l), &l->primary.stance.writing);
+	if (partset_is_empty(&refused))
+		return deferred;
+	if (!m->primary.is_spread)
+		return has_latest_write(m, l, 0, BH_PARTITIONS) ? refused : deferred;
+	PARTSET_EACH (p, &refused) {
+		if (has_latest_write(m, l, p, p + 1))
+			partset_add(&deferred, p);
+	}
+	return deferred;
+}
+
+void unmerged_assess(struct mesh *m)
+{
+	for (unsigned i = 0; i < m->links; i++)
+		m->link[i]->primary.deferred = find_deferred(m, m->link[i]);
+}
+
+const struct peer_link *unmerged_blocker(const struct mesh *m, unsigned p)
+{
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		const struct partset needed =
+			partset_without(find_refused(m, l), &l->primary.deferred);
+		if (reach_hears(m, l) &&
+		    (m->primary.is_spread ? partset_has(&needed, p) : !partset_is_empty(&needed)))
+			return l;
+	}
+	return NULL;
+}

@@ -1,0 +1,161 @@
+/* `writers = primary` while nodes lack the memory to merge each other's writes. */
+#include "bulkhead/base/mem.h"
+#include "../unit/test_child.h"
+#include "primary.h"
+#include "suite.h"
+
+enum { JOBS = 500, JOB_BYTES = 2000, BACKLOG_BYTES = 32 << 10, SMALL_PIECE_BYTES = 2 << 10 };
+
+static bool has_primary(void)
+{
+	return primary_of(0) != NULL;
+}
+
+static void push_jobs(unsigned count)
+{
+	for (unsigned i = 0; i < count; i++) {
+		workload_value(primary_of(0), 0, "RPUSH", "@jobs", 0, JOB_BYTES);
+		(void)workload_command(primary_of(0), 0, "LTRIM @jobs -# -1", JOBS);
+		if (i % 4 == 3)
+			sim_run(10 * MS);
+	}
+}
+
+static void set_memory(unsigned percent_of_data)
+{
+	EACH_NODE (n) {
+		n->memory_bytes = (uint64_t)JOBS * JOB_BYTES * percent_of_data / 100;
+		node_configure(n);
+	}
+}
+
+static void start(bool is_cluster)
+{
+	sim_init(1, 3);
+	sim.consistency_wait_ms = 5000;
+	sim.piece_bytes = SMALL_PIECE_BYTES;
+	EACH_NODE (n)
+		n->backlog_bytes = BACKLOG_BYTES;
+	primary_enable(is_cluster);
+	sim_start();
+	sim_run(4 * SECOND);
+	push_jobs(JOBS);
+	check_convergence();
+	set_memory(190);
+}
+
+/* With more memory, every node gets every write. */
+static void finish(void)
+{
+	set_memory(800);
+	sim_heal_and_finish();
+}
+
+/* Leaves a former primary with writes that no node has room to merge, and returns it. */
+static struct node *diverge(void)
+{
+	struct node *former = primary_of(0);
+	EACH_NODE (n) {
+		if (n != former)
+			network_cut(former, n);
+	}
+	push_jobs(JOBS / 4);
+	sim_run(5 * SECOND);
+	push_jobs(JOBS / 4);
+	faults_heal();
+	sim_run(30 * SECOND);
+	return former;
+}
+
+enum change { DEATH, RESTART, HANDOVER, CHANGES };
+
+static void change_the_primary_during_a_pause(enum change change, bool is_cluster)
+{
+	start(is_cluster);
+	struct node *former = diverge(), *n = primary_of(0);
+	const unsigned last = workload_increment(n, 0);
+	sim_run(SECOND);
+	if (change == HANDOVER)
+		primaries.host[n->index].is_stopping = true;
+	else
+		node_kill_gossip(n, change == DEATH ? 120 * SECOND : 50 * MS);
+	sim_run(2 * SECOND);
+	sim_require(sim_run_until(has_primary, (change == RESTART ? 30 : 1) * SECOND),
+		    "no primary");
+	sim_require(node_has(primary_of(0), last), "the new primary is behind");
+	ck_assert(change == RESTART || primary_of(0) != n);
+	ck_assert(!node_has(former, last));
+	primaries.host[n->index].is_stopping = false;
+	finish();
+}
+
+START_TEST(test_unmerged_the_node_with_the_latest_writes_leads_during_a_pause)
+{
+	for (unsigned i = 0; i < 2 * CHANGES; i++)
+		change_the_primary_during_a_pause(i / 2, i % 2 == 1);
+}
+END_TEST
+
+START_TEST(test_unmerged_a_pause_lasts_through_its_retries)
+{
+	start(false);
+	(void)diverge();
+	for (unsigned i = 0; i < 600; i++) {
+		sim_run(100 * MS);
+		EACH_NODE (n)
+			ck_assert_uint_eq(node_status(n)->paused_partitions, 1);
+	}
+	finish();
+}
+END_TEST
+
+/* The primary has lost a write, and only its peers have room for it. */
+START_TEST(test_unmerged_a_primary_that_cannot_merge_names_a_successor)
+{
+	for (unsigned i = 0; i < 2; i++) {
+		start(i == 1);
+		struct node *n = primary_of(0);
+		struct worker *w = node_worker(n, sim.tag[0].partition);
+		disk_checkpoint(n);
+		const unsigned last = workload_increment(n, 0);
+		sim_run(50 * MS);
+		disk_reload(w, LOSE_WAL, 0);
+		w->pressure = REFUSAL_MEMORY;
+		w->pressure_until_us = NEVER;
+		sim_run(2 * SECOND);
+		ck_assert(sim_run_until(has_primary, 5 * SECOND));
+		ck_assert(primary_of(0) != n && node_has(primary_of(0), last));
+		finish();
+	}
+}
+END_TEST
+
+#ifdef BH_FAULT
+static void elect_any_paused_node(void)
+{
+	sim_plant_bug("primary.latest", "the new primary is behind");
+	change_the_primary_during_a_pause(DEATH, false);
+}
+
+START_TEST(test_unmerged_catches_a_planted_old_primary)
+{
+	struct child child = { 0 };
+	child_run(&child, elect_any_paused_node);
+	ck_assert_msg(strstr(child.text, "the new primary is behind") != NULL, "%s", child.text);
+}
+END_TEST
+#endif
+
+int main(void)
+{
+	const struct test_entry tests[] = {
+		TEST_SLOW(test_unmerged_the_node_with_the_latest_writes_leads_during_a_pause),
+		TEST_SLOW(test_unmerged_a_pause_lasts_through_its_retries),
+		TEST_SLOW(test_unmerged_a_primary_that_cannot_merge_names_a_successor),
+#ifdef BH_FAULT
+		TEST_SLOW(test_unmerged_catches_a_planted_old_primary),
+#endif
+	};
+	mem_keep_freed();
+	return run_sim_tests("unmerged", tests, COUNT_OF(tests));
+}
