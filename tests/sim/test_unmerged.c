@@ -100,7 +100,8 @@ START_TEST(test_unmerged_a_pause_lasts_through_its_retries)
 {
 	start(false);
 	(void)diverge();
-	for (unsigned i = 0; i < 600; i++) {
+	sim.bytes_per_s = 1 << 20; /* so that a retry takes a while */
+	for (unsigned i = 0; i < 900; i++) {
 		sim_run(100 * MS);
 		EACH_NODE (n)
 			ck_assert_uint_eq(node_status(n)->paused_partitions, 1);
