@@ -30,7 +30,8 @@
 enum {
 	WAIT_US = 10 * 1000 * 1000,        /* for the source, or for a peer that is paused */
 	QUEUED_MAX_US = 600 * 1000 * 1000, /* for a peer that is copying */
-	DRAIN_US = 500 * 1000,             /* for the commands that were admitted before step 2 */
+	NOTICE_US = 1500 * 1000, /* for a peer that lags to stop announcing that it is ready */
+	DRAIN_US = 500 * 1000,   /* for the commands that were admitted before step 2 */
 };
 
 static bool is_ahead(const struct stored_vector *theirs, const struct stored_vector *ours)
@@ -94,7 +95,8 @@ static bool must_queue(const struct mesh *m, unsigned p)
 static bool may_withdraw(const struct mesh *m, unsigned p)
 {
 	const struct repair *r = &m->partition[p].repair;
-	if (is_primary(m, p) && !election_is_ready(m, p, r->source->peer->node_id))
+	if (is_primary(m, p) && (elapsed_us(m, r->since_us) < NOTICE_US ||
+				 !election_is_ready(m, p, r->source->peer->node_id)))
 		return false;
 	return stored_includes(&r->source->report.latest[p], &r->room.safe);
 }

@@ -1,10 +1,13 @@
 /* `writers = primary` while nodes lack the memory to merge each other's writes. */
 #include "bulkhead/base/mem.h"
 #include "../unit/test_child.h"
+#include "causal.h"
 #include "primary.h"
 #include "suite.h"
 
 enum { JOBS = 500, JOB_BYTES = 2000, BACKLOG_BYTES = 32 << 10, SMALL_PIECE_BYTES = 2 << 10 };
+
+enum setup { SOLE, SPREAD, CAUSAL, SETUPS };
 
 static bool has_primary(void)
 {
@@ -29,14 +32,16 @@ static void set_memory(unsigned percent_of_data)
 	}
 }
 
-static void start(bool is_cluster)
+static void start(enum setup setup)
 {
 	sim_init(1, 3);
 	sim.consistency_wait_ms = 5000;
 	sim.piece_bytes = SMALL_PIECE_BYTES;
 	EACH_NODE (n)
 		n->backlog_bytes = BACKLOG_BYTES;
-	primary_enable(is_cluster);
+	primary_enable(setup == SPREAD);
+	if (setup == CAUSAL)
+		causal_enable(true);
 	sim_start();
 	sim_run(4 * SECOND);
 	push_jobs(JOBS);
@@ -52,16 +57,16 @@ static void finish(void)
 }
 
 /* Leaves a former primary with writes that no node has room to merge, and returns it. */
-static struct node *diverge(void)
+static struct node *diverge(void (*write)(unsigned count))
 {
 	struct node *former = primary_of(0);
 	EACH_NODE (n) {
 		if (n != former)
 			network_cut(former, n);
 	}
-	push_jobs(JOBS / 4);
+	write(JOBS / 4);
 	sim_run(5 * SECOND);
-	push_jobs(JOBS / 4);
+	write(JOBS / 4);
 	faults_heal();
 	sim_run(30 * SECOND);
 	return former;
@@ -69,10 +74,10 @@ static struct node *diverge(void)
 
 enum change { DEATH, RESTART, HANDOVER, CHANGES };
 
-static void change_the_primary_during_a_pause(enum change change, bool is_cluster)
+static void change_the_primary_during_a_pause(enum change change, enum setup setup)
 {
-	start(is_cluster);
-	struct node *former = diverge(), *n = primary_of(0);
+	start(setup);
+	struct node *former = diverge(push_jobs), *n = primary_of(0);
 	const unsigned last = workload_increment(n, 0);
 	sim_run(SECOND);
 	if (change == HANDOVER)
@@ -91,15 +96,53 @@ static void change_the_primary_during_a_pause(enum change change, bool is_cluste
 
 START_TEST(test_unmerged_the_node_with_the_latest_writes_leads_during_a_pause)
 {
-	for (unsigned i = 0; i < 2 * CHANGES; i++)
-		change_the_primary_during_a_pause(i / 2, i % 2 == 1);
+	for (unsigned i = 0; i < SETUPS * CHANGES; i++)
+		change_the_primary_during_a_pause(i % CHANGES, i / CHANGES);
+}
+END_TEST
+
+static void add_keys(unsigned count)
+{
+	struct node *n = primary_of(0);
+	for (unsigned i = 0; i < count; i++) {
+		workload_value(n, 0, "SET", "key#", n->id * count + i, 2ull * JOB_BYTES);
+		sim_run(5 * MS);
+	}
+}
+
+/* More partitions wait for a state sync than are tried at once. */
+START_TEST(test_unmerged_a_failover_with_many_paused_partitions)
+{
+	start(SOLE);
+	(void)workload_command(primary_of(0), 0, "DEL @jobs", 0);
+	check_convergence();
+	set_memory(90);
+	const struct node *former = diverge(add_keys);
+	EACH_NODE (n)
+		ck_assert_uint_gt(node_status(n)->paused_partitions, 16);
+	node_kill_gossip(primary_of(0), 120 * SECOND);
+	sim_run(3 * SECOND);
+	ck_assert(has_primary() && primary_of(0) != former);
+	finish();
+}
+END_TEST
+
+/* The former primary is ahead in the queue's partition, but behind in many others. */
+START_TEST(test_unmerged_a_primary_does_not_withdraw_for_a_node_that_cannot_lead)
+{
+	start(SOLE);
+	(void)diverge(add_keys);
+	const struct buf *log = &primary_of(0)->log;
+	ck_assert_ptr_nonnull(memmem(log->data, log->len, "twice", strlen("twice")));
+	ck_assert_ptr_null(memmem(log->data, log->len, "make room", strlen("make room")));
+	finish();
 }
 END_TEST
 
 START_TEST(test_unmerged_a_pause_lasts_through_its_retries)
 {
-	start(false);
-	(void)diverge();
+	start(SOLE);
+	(void)diverge(push_jobs);
 	sim.bytes_per_s = 1 << 20; /* so that a retry takes a while */
 	for (unsigned i = 0; i < 900; i++) {
 		sim_run(100 * MS);
@@ -113,8 +156,8 @@ END_TEST
 /* The primary has lost a write, and only its peers have room for it. */
 START_TEST(test_unmerged_a_primary_that_cannot_merge_names_a_successor)
 {
-	for (unsigned i = 0; i < 2; i++) {
-		start(i == 1);
+	for (enum setup setup = 0; setup < SETUPS; setup++) {
+		start(setup);
 		struct node *n = primary_of(0);
 		struct worker *w = node_worker(n, sim.tag[0].partition);
 		disk_checkpoint(n);
@@ -135,7 +178,7 @@ END_TEST
 static void elect_any_paused_node(void)
 {
 	sim_plant_bug("primary.latest", "the new primary is behind");
-	change_the_primary_during_a_pause(DEATH, false);
+	change_the_primary_during_a_pause(DEATH, SOLE);
 }
 
 START_TEST(test_unmerged_catches_a_planted_old_primary)
@@ -151,6 +194,8 @@ int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_unmerged_the_node_with_the_latest_writes_leads_during_a_pause),
+		TEST_SLOW(test_unmerged_a_failover_with_many_paused_partitions),
+		TEST_SLOW(test_unmerged_a_primary_does_not_withdraw_for_a_node_that_cannot_lead),
 		TEST_SLOW(test_unmerged_a_pause_lasts_through_its_retries),
 		TEST_SLOW(test_unmerged_a_primary_that_cannot_merge_names_a_successor),
 #ifdef BH_FAULT

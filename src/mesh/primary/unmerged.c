@@ -21,7 +21,11 @@ static struct partset find_refused(const struct mesh *m, const struct peer_link 
 	if (m->consensus != NULL || l->report.paused_us == 0 ||
 	    elapsed_us(m, l->report.paused_us) < PATIENCE_US)
 		return (struct partset){ 0 };
-	return partset_common(m->paused, &l->report.behind);
+	struct partset refused = partset_common(m->paused, &l->report.behind);
+	/* State syncs take turns, so it could be minutes before each has been refused. */
+	if (!partset_is_empty(&refused))
+		partset_join(&refused, &l->repair.needs_state);
+	return partset_common(refused, &l->report.behind);
 }
 
 /* Returns the highest stamp of the spans that `other` lacks, or 0. */

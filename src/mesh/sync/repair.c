@@ -368,13 +368,14 @@ bool repair_replace(struct mesh *m, unsigned p, struct peer_link *l)
 	return true;
 }
 
-/* A pause also lapses if no peer offers the refused writes any more. */
+/* A pause also lapses if no peer offers the refused writes any more. With a gate it lapses anyway,
+ * because an open gate flushes nothing during a pause, so a large retry would reach no worker. */
 static void review_pause(struct mesh *m, unsigned p)
 {
 	struct repair *r = &m->partition[p].repair;
 	bool has_lapsed = r->stage == REPAIR_NONE &&
 			  m->now.mono_us > r->retry_us + PAUSE_LAPSE_US &&
-			  choose_source(m, p) == NULL;
+			  (m->causal != NULL || choose_source(m, p) == NULL);
 	bool is_merged = r->refusal != REFUSAL_OVERLAP && r->refusal != REFUSAL_EPOCHS &&
 			 stored_includes(&m->partition[p].applied, &r->refused);
 	if (has_lapsed || is_merged)
