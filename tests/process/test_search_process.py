@@ -9,6 +9,7 @@ import shutil
 import signal
 import socket
 import struct
+import time
 from pathlib import Path
 
 import pytest
@@ -532,6 +533,25 @@ def test_a_full_cache_evicts_keys_for_a_new_index(make_cluster):
         fill(client, range(client.dbsize(), client.dbsize() + 500), lambda i: {**rare_words(i), "pad": "x" * 2000})
     client.execute_command(*CREATE)
     assert client.execute_command(*COUNT)[0] >= client.dbsize() > 1000
+
+
+@pytest.mark.parametrize("maxmemory", ["0", "1gb"])
+def test_no_key_is_evicted_for_indexes_that_have_yet_to_shrink(make_cluster, maxmemory):
+    node = make_cluster(maxmemory=maxmemory, node_memory="512mb", maxmemory_policy="allkeys-lru", appendonly="no", search_wait_ms=300000)
+    client = node.client(socket_timeout=300)
+    fill(client, range(4000), lambda i: {**rare_words(i), "pad": "x" * 2000})
+    client.execute_command(*CREATE)
+    assert client.execute_command(*COUNT) == [4000]
+    await_figure(client, "documents", 4000)
+    time.sleep(0.5)  # for the next measurement
+    freeze(node)
+    memory = client.info("memory")
+    client.config_set("node-memory", int((memory["node_memory_used"] - memory["used_memory"] * 0.7) / 0.9))
+    await_event("keys are evicted", lambda: client.dbsize() < 3500, every=0.02)
+    time.sleep(1)  # for evictions that must not come
+    kept = client.dbsize()
+    node.kill("search", 0, signal.SIGCONT)
+    assert kept > 600
 
 
 @pytest.mark.parametrize("settings", [{"consistency": "strong"}, {"cluster_enabled": "yes", "writers": "primary"}], ids=["strong", "slots"])

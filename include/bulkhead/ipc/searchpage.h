@@ -59,7 +59,7 @@ struct searchpage {
 };
 _Static_assert(sizeof(struct searchpage) <= SEARCHPAGE_BYTES, "fits its segment");
 
-/* Returns what the indexes add to `data_bytes`, the data of all shards, under maxmemory.
+/* Returns what the indexes add to `data_bytes`, the data of all shards, under a limit.
  *
  * Indexes shrink only some time after their keys were removed. Until then they count as shrinking
  * in proportion to the data; otherwise eviction would go on meanwhile. `page` may be NULL. */

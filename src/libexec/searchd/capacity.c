@@ -101,8 +101,10 @@ void capacity_tick(void)
 /* Moves that moment on with a cut, but only if a limit depends on it. */
 static void follow_data(uint64_t bytes, uint64_t passed_cut, uint64_t lead_bytes)
 {
+	const bool follows_removals = searchd.settings.maxmemory != 0 ||
+				      searchd.settings.maxmemory_policy != POLICY_NOEVICTION;
 	const bool is_due = bytes > lowest_bytes + lead_bytes / 4 ||
-			    (bytes < highest_bytes && searchd.settings.maxmemory != 0);
+			    (bytes < highest_bytes && follows_removals);
 	if (mark == 0 && is_due && clock_mono_ms() >= marked_ms + MARK_MS) {
 		marked_ms = clock_mono_ms();
 		marked_bytes = bytes;
@@ -113,7 +115,7 @@ static void follow_data(uint64_t bytes, uint64_t passed_cut, uint64_t lead_bytes
 		mark = stuck_ms = 0;
 	}
 	lowest_bytes = lowest_bytes == 0 ? bytes : MIN(lowest_bytes, bytes);
-	highest_bytes = searchd.settings.maxmemory == 0 ? bytes : MAX(highest_bytes, bytes);
+	highest_bytes = follows_removals ? MAX(highest_bytes, bytes) : bytes;
 }
 
 /* Returns how far the data may grow ahead of the indexes. Without such a bound, a fast writer fills

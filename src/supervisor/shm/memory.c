@@ -186,6 +186,16 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 	}
 }
 
+/* Returns about what the indexes will release for keys that are gone already. */
+static uint64_t obsolete_index_bytes(const struct supervisor *sup, const struct figures *f)
+{
+	const uint64_t charged = sup->segments.search_map->charged_bytes;
+	const uint64_t held = charged < f->indexes ? charged : f->indexes;
+	const uint64_t needed = searchpage_charge(sup->segments.search_map, f->data);
+
+	return held > needed ? held - needed : 0;
+}
+
 /* What a worker takes during one request is transient, however long the request runs. */
 static void publish_transient(const struct supervisor *sup, const struct figures *f)
 {
@@ -209,6 +219,7 @@ static void publish_transient(const struct supervisor *sup, const struct figures
 	bool is_full = node_memory_room(m, NODE_FULL_PERCENT) < 0;
 	uint64_t lasting = transient_add(&history, bytes, is_full);
 
+	bytes += obsolete_index_bytes(sup, f);
 	atomic_store_explicit(&m->transient, running + bytes - lasting, memory_order_relaxed);
 	atomic_store_explicit(&m->running, running, memory_order_relaxed);
 }
