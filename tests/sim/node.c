@@ -280,6 +280,8 @@ static void run_gossip(struct node *n)
 	EACH_WORKER (w, n)
 		has_event |= receive_answers(w);
 	if (has_event || sim.now_us >= n->step_us) {
+		if (sim.now_us < n->loading_until_us)
+			mesh_note_loading(n->mesh);
 		primary_before_step(n);
 		n->step_us = sim_time_us(n, mesh_step(n->mesh, node_time(n)));
 		n->steps++;

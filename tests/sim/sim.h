@@ -102,6 +102,7 @@ struct node {
 	struct worker worker[SHARDS_MAX];
 	struct mesh *mesh;  /* NULL: the gossip process is dead */
 	uint64_t resume_us; /* it is dead or stopped until then */
+	uint64_t loading_until_us;
 	uint64_t due_us, step_us, fsync_us;
 	struct socket *socket[MESH_CONNECTIONS_MAX];
 	unsigned sockets;

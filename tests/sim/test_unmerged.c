@@ -139,13 +139,15 @@ START_TEST(test_unmerged_a_primary_does_not_withdraw_for_a_node_that_cannot_lead
 }
 END_TEST
 
-START_TEST(test_unmerged_a_pause_lasts_through_its_retries)
+START_TEST(test_unmerged_retries_neither_end_the_pause_nor_fill_the_primary)
 {
 	start(SOLE);
 	(void)diverge(push_jobs);
 	sim.bytes_per_s = 1 << 20; /* so that a retry takes a while */
+	const uint64_t bytes = node_data_bytes(primary_of(0));
 	for (unsigned i = 0; i < 900; i++) {
 		sim_run(100 * MS);
+		ck_assert_uint_lt(node_data_bytes(primary_of(0)), bytes + bytes / 10);
 		EACH_NODE (n)
 			ck_assert_uint_eq(node_status(n)->paused_partitions, 1);
 	}
@@ -196,7 +198,7 @@ int main(void)
 		TEST_SLOW(test_unmerged_the_node_with_the_latest_writes_leads_during_a_pause),
 		TEST_SLOW(test_unmerged_a_failover_with_many_paused_partitions),
 		TEST_SLOW(test_unmerged_a_primary_does_not_withdraw_for_a_node_that_cannot_lead),
-		TEST_SLOW(test_unmerged_a_pause_lasts_through_its_retries),
+		TEST_SLOW(test_unmerged_retries_neither_end_the_pause_nor_fill_the_primary),
 		TEST_SLOW(test_unmerged_a_primary_that_cannot_merge_names_a_successor),
 #ifdef BH_FAULT
 		TEST_SLOW(test_unmerged_catches_a_planted_old_primary),

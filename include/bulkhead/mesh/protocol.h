@@ -41,7 +41,8 @@ enum peer_type {
 	 * vectors, those converted with standalone data, those known to have had none. */
 	PEER_ORIGINS,
 	/* wall_ms u64, enum refusal u8. Per shard: is_stalled u8, clock_ms u64, pushed_ms u64,
-	 * membership hash u64. Then partition u8 and vector for each partition that changed. */
+	 * membership hash u64. Then partition u8 and vector for each partition that changed.
+	 * is_stalled is 2 while the shard is loading; earlier releases read that as 1. */
 	PEER_REPORT,
 	/* Repeated: enum peer_item u8, byte string. */
 	PEER_BATCH,

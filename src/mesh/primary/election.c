@@ -107,6 +107,20 @@ static struct partset find_ready(const struct mesh *m)
 	return pr->is_spread || partset_count(&ready) == BH_PARTITIONS ? ready : none;
 }
 
+static struct partset find_followed(const struct mesh *m)
+{
+	struct partset followed = m->primary.followed;
+	partset_join(&followed, &m->primary.active);
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct stance *theirs = &m->link[i]->primary.stance;
+		/* A peer that has just started may not know yet that its workers are fenced. */
+		const struct partset led = partset_common(theirs->writing, &theirs->ready);
+		if (quorum_is_informed_by(m, m->link[i]))
+			partset_join(&followed, &led);
+	}
+	return partset_common(followed, &m->primary.stance.ready);
+}
+
 void election_assess(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
@@ -120,6 +134,7 @@ void election_assess(struct mesh *m)
 	priority_announce(m);
 	unmerged_assess(m);
 	pr->stance.ready = find_ready(m);
+	pr->followed = find_followed(m);
 }
 
 uint64_t election_priority(const struct mesh *m, unsigned p, unsigned node_id)
@@ -228,6 +243,17 @@ static bool is_handed(const struct mesh *m, unsigned p)
 	       partset_has(&m->primary.vouched, p);
 }
 
+/* Returns true if this node may have missed writes, and has its quorum only with peers that are
+ * loading. Those may be the only ones that have the writes. */
+static bool needs_loading_peers(const struct mesh *m, unsigned p)
+{
+	unsigned loaded = 1;
+	for (unsigned i = 0; i < m->links; i++)
+		loaded += reach_hears(m, m->link[i]) && !report_shard(m->link[i], p)->is_loading;
+	return loaded < quorum_size(m) && !partset_has(&m->primary.followed, p) &&
+	       !FAULT_BREAKS("primary.loading");
+}
+
 /* Returns true if this node need not wait for the peer before it leads the partition. */
 static bool has_confirmed(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
@@ -239,6 +265,8 @@ static bool has_confirmed(const struct mesh *m, const struct peer_link *l, unsig
 		      !partset_has(&theirs->stance.writing, p);
 	/* Otherwise the peer may be a second writer, or may agree to one. */
 	if (!agrees && !FAULT_BREAKS("primary.agreement"))
+		return false;
+	if (report_shard(l, p)->is_loading && needs_loading_peers(m, p))
 		return false;
 	/* A primary that lacks a write could grant a lock twice. */
 	return is_unobtainable(l, p) || FAULT_BREAKS("primary.catch_up") ||

@@ -35,6 +35,7 @@ enum {
 	SETTLED_US = 1000 * 1000, /* age of a link or a process that may get or lose partitions */
 	PAUSE_US = 200 * 1000,    /* between two handovers */
 	FAILED_PAUSE_US = 5000 * 1000,
+	MERGE_MS = 5000,        /* for which a node that was named tries to merge refused writes */
 	PROMPT_US = 500 * 1000, /* more than the time between two reports */
 };
 
@@ -78,7 +79,9 @@ static unsigned for_health_failure(const struct mesh *m, unsigned p)
 	/* A new process serves nothing at first, which is no failure. */
 	bool lacks_copy = !partset_has(&m->ownership.serves, p) &&
 			  elapsed_us(m, m->created_us) > PEER_DOWN_US;
-	bool lacks_writes = !partset_has(&m->primary.active, p) && unmerged_blocker(m, p) != NULL;
+	bool lacks_writes = !partset_has(&m->primary.active, p) &&
+			    m->now.wall_ms > leader_of(m, p)->since_ms + MERGE_MS &&
+			    unmerged_blocker(m, p) != NULL;
 	if (m->primary.health_failure == NULL && !lacks_copy && !lacks_writes)
 		return 0;
 	return best_successor(m, p);

@@ -101,6 +101,8 @@ struct primary {
 	struct partset writable; /* of those, not fenced for a handover; all while switching */
 	struct partset unfenced; /* no longer writable, but a worker may not know */
 	struct partset vacant;   /* they have no primary, or it has failed */
+	struct partset
+		followed; /* this node has been ready ever since it saw a primary write them */
 	struct partset authored; /* this process has written their records */
 	struct partset vouched;  /* the predecessor has written their records, and announced that */
 	struct partset unconfirmed; /* handed to a peer that has yet to announce their records */

@@ -153,6 +153,15 @@ static void await_writes(struct mesh *m, unsigned p, struct wire *state)
 	r->since_us = m->now.mono_us;
 }
 
+/* A copy that seems not to fit is tried anyway, because the source's may be smaller. A primary does
+ * not repeat that, because each attempt fills the memory that its clients need. */
+static bool spares_clients(const struct mesh *m, unsigned p)
+{
+	const struct repair *r = &m->partition[p].repair;
+	return r->copy == REPAIR_ASKS_WORKER && r->refusal == REFUSAL_MEMORY &&
+	       partset_has(&m->primary.active, p);
+}
+
 void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire *in)
 {
 	unsigned p = wire_u8(in);
@@ -183,9 +192,10 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 	} else if (is_crowded && (refusal == REFUSAL_NONE || refusal == REFUSAL_MEMORY) &&
 		   copy_may_drop_old(m, p)) {
 		make_room(m, p);
-	} else if (refusal != REFUSAL_NONE) {
+	} else if (refusal != REFUSAL_NONE || (is_crowded && spares_clients(m, p))) {
 		r->room.has_failed = false;
-		repair_pause(m, p, refusal, stored_get(&r->goal), r->copy != REPAIR_ASKS_WORKER);
+		repair_pause(m, p, refusal != REFUSAL_NONE ? refusal : REFUSAL_MEMORY,
+			     stored_get(&r->goal), r->copy != REPAIR_ASKS_WORKER);
 	} else if (stage == COPY_RECEIVING) {
 		send_offset(r, p, needs_copy, wire_u64(&rest), offset);
 	} else {

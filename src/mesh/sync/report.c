@@ -25,6 +25,8 @@
 #include "util/containers.h"
 #include "util/events.h"
 
+enum activity { ACTIVITY_RUNNING, ACTIVITY_STALLED, ACTIVITY_LOADING };
+
 static bool is_stalled(const struct mesh *m, const struct worker_channel *channel,
 		       const struct cursor *c)
 {
@@ -33,6 +35,16 @@ static bool is_stalled(const struct mesh *m, const struct worker_channel *channe
 	       (channel->dump.stage != DUMP_NONE &&
 		elapsed_us(m, channel->dump.since_us) > STALL_US) ||
 	       (c->blocked_us != 0 && elapsed_us(m, c->blocked_us) > stall_limit_us(m));
+}
+
+static enum activity activity_of(const struct mesh *m, const struct worker_channel *channel,
+				 const struct cursor *c)
+{
+	if (!is_stalled(m, channel, c))
+		return ACTIVITY_RUNNING;
+	/* mesh_note_loading() advances this time; afterwards the worker has to connect. */
+	return elapsed_us(m, m->catch_up.began_us) < PEER_DOWN_US ? ACTIVITY_LOADING
+								  : ACTIVITY_STALLED;
 }
 
 static void note_pause(struct mesh *m, struct peer_link *l, unsigned node_id, enum refusal refusal)
@@ -63,7 +75,7 @@ void report_send(struct mesh *m, struct peer_link *l)
 		const struct worker_channel *channel = &m->channel[i];
 		const struct cursor *c = &l->push.cursor[i];
 		bool is_current = c->position >= channel->committed;
-		wire_put_u8(out, is_stalled(m, channel, c));
+		wire_put_u8(out, activity_of(m, channel, c));
 		wire_put_u64(out, channel->clock_ms);
 		wire_put_u64(out, is_current ? max_u64(channel->clock_ms + 1, m->now.wall_ms)
 					     : c->pushed_ms);
@@ -154,7 +166,9 @@ void report_note_applied(const struct mesh *m, struct peer_link *l, unsigned p)
 static void read_shard(struct remote_shard *shard, struct wire *in)
 {
 	shard->previous_ms = shard->clock_ms;
-	shard->is_stalled = wire_u8(in) != 0;
+	const unsigned activity = wire_u8(in);
+	shard->is_stalled = activity != ACTIVITY_RUNNING;
+	shard->is_loading = activity == ACTIVITY_LOADING;
 	shard->clock_ms = max_u64(shard->clock_ms, wire_u64(in));
 	shard->pushed_ms = wire_u64(in);
 	uint64_t membership_hash = wire_u64(in);
