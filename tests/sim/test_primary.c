@@ -518,41 +518,6 @@ static void elect_a_lagging_node(void)
 	finish(1);
 }
 
-static void restart_and_load(struct node *n, uint64_t us)
-{
-	disk_power_off(n, LOSE_NOTHING, 0);
-	n->loading_until_us = sim.now_us + us;
-	EACH_WORKER (w, n)
-		w->resume_us = n->loading_until_us;
-}
-
-/* Of the nodes that are up, only the one that is loading has the last write. */
-static void return_beside_a_loading_node(void)
-{
-	start_with_a(3);
-	node_kill_gossip(b, 3 * SECOND);
-	const unsigned last = workload_increment(a, 0);
-	sim_run(SECOND);
-	disk_power_off(a, LOSE_NOTHING, 60 * SECOND);
-	restart_and_load(c, 15 * SECOND);
-	ck_assert(sim_run_until(has_all_primaries, 17 * SECOND));
-	sim_require(node_has(primary_of(0), last), "the new primary is behind");
-	finish(1);
-}
-
-START_TEST(test_primary_waits_for_a_loading_node_only_after_an_absence)
-{
-	return_beside_a_loading_node();
-	start_with_a(3);
-	restart_and_load(c, 15 * SECOND);
-	(void)write_for(3 * SECOND, 50 * MS);
-	node_kill_gossip(a, 60 * SECOND);
-	sim_run(SECOND);
-	ck_assert_ptr_eq(primary_of(0), b);
-	finish(1);
-}
-END_TEST
-
 /* The old primary still has the quorum, and learns of the new record through node 3. */
 static void force_beside_a_primary(void)
 {
@@ -991,7 +956,6 @@ static const struct planted {
 	{ "primary.quorum", "two primaries", cut_off_the_primary },
 	{ "primary.step_down", "two primaries", force_beside_a_primary },
 	{ "primary.catch_up", "the new primary is behind", elect_a_lagging_node },
-	{ "primary.loading", "the new primary is behind", return_beside_a_loading_node },
 	{ "primary.loss", "the new primary is behind", reload_a_shard },
 	{ "primary.relay", "the primary has changed", break_one_link },
 	{ "causal.late", "without its cause", return_with_many_late_writes },
@@ -1023,7 +987,6 @@ int main(void)
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_primary_stays_behind_a_narrow_link),
 		TEST_SLOW(test_primary_cases),
-		TEST_SLOW(test_primary_waits_for_a_loading_node_only_after_an_absence),
 #ifdef BH_FAULT
 		TEST_SLOW(test_primary_catches_planted_bugs),
 #endif

@@ -1,4 +1,4 @@
-/* `writers = primary` while nodes lack the memory to merge each other's writes. */
+/* `writers = primary` while a peer's writes cannot be merged: memory is short, or it is loading. */
 #include "bulkhead/base/mem.h"
 #include "../unit/test_child.h"
 #include "causal.h"
@@ -35,13 +35,13 @@ static void set_memory(unsigned percent_of_data)
 static void start(enum setup setup)
 {
 	sim_init(1, 3);
-	sim.consistency_wait_ms = 5000;
 	sim.piece_bytes = SMALL_PIECE_BYTES;
 	EACH_NODE (n)
 		n->backlog_bytes = BACKLOG_BYTES;
 	primary_enable(setup == SPREAD);
 	if (setup == CAUSAL)
 		causal_enable(true);
+	sim.consistency_wait_ms = 5000;
 	sim_start();
 	sim_run(4 * SECOND);
 	push_jobs(JOBS);
@@ -176,7 +176,56 @@ START_TEST(test_unmerged_a_primary_that_cannot_merge_names_a_successor)
 }
 END_TEST
 
+static void restart_and_load(struct node *n, uint64_t us)
+{
+	disk_power_off(n, LOSE_NOTHING, 0);
+	n->loading_until_us = sim.now_us + us;
+	EACH_WORKER (w, n)
+		w->resume_us = n->loading_until_us;
+}
+
+static struct node *replica(unsigned number)
+{
+	return &sim.node[(primary_of(0)->index + number) % sim.nodes];
+}
+
+/* Of the nodes that are up, only the one that is loading has the last write. */
+static void return_beside_a_loading_node(enum setup setup)
+{
+	start(setup);
+	struct node *n = primary_of(0), *loading = replica(2);
+	node_kill_gossip(replica(1), 3 * SECOND);
+	const unsigned last = workload_increment(n, 0);
+	sim_run(SECOND);
+	disk_power_off(n, LOSE_NOTHING, 60 * SECOND);
+	restart_and_load(loading, 15 * SECOND);
+	ck_assert(sim_run_until(has_primary, 25 * SECOND));
+	sim_require(node_has(primary_of(0), last), "the new primary is behind");
+	finish();
+}
+
+START_TEST(test_unmerged_a_loading_node_is_awaited_only_after_an_absence)
+{
+	for (enum setup setup = 0; setup < SETUPS; setup++)
+		return_beside_a_loading_node(setup);
+	start(SOLE);
+	const struct node *successor = replica(1);
+	restart_and_load(replica(2), 15 * SECOND);
+	sim_run(3 * SECOND);
+	node_kill_gossip(primary_of(0), 60 * SECOND);
+	sim_run(SECOND);
+	ck_assert_ptr_eq(primary_of(0), successor);
+	finish();
+}
+END_TEST
+
 #ifdef BH_FAULT
+static void ignore_a_loading_node(void)
+{
+	sim_plant_bug("primary.loading", "the new primary is behind");
+	return_beside_a_loading_node(SOLE);
+}
+
 static void elect_any_paused_node(void)
 {
 	sim_plant_bug("primary.latest", "the new primary is behind");
@@ -186,6 +235,9 @@ static void elect_any_paused_node(void)
 START_TEST(test_unmerged_catches_a_planted_old_primary)
 {
 	struct child child = { 0 };
+	child_run(&child, ignore_a_loading_node);
+	ck_assert_msg(strstr(child.text, "the new primary is behind") != NULL, "%s", child.text);
+	child = (struct child){ 0 };
 	child_run(&child, elect_any_paused_node);
 	ck_assert_msg(strstr(child.text, "the new primary is behind") != NULL, "%s", child.text);
 }
@@ -200,6 +252,7 @@ int main(void)
 		TEST_SLOW(test_unmerged_a_primary_does_not_withdraw_for_a_node_that_cannot_lead),
 		TEST_SLOW(test_unmerged_retries_neither_end_the_pause_nor_fill_the_primary),
 		TEST_SLOW(test_unmerged_a_primary_that_cannot_merge_names_a_successor),
+		TEST_SLOW(test_unmerged_a_loading_node_is_awaited_only_after_an_absence),
 #ifdef BH_FAULT
 		TEST_SLOW(test_unmerged_catches_a_planted_old_primary),
 #endif
