@@ -15,6 +15,7 @@
 enum {
 	STARVED_MS = 2000,
 	STARVED_CACHE_MS = 10000, /* eviction and defragmentation take time */
+	SHRINK_MS = 1000,         /* for which a complete but starved index counts as shrinking */
 	RETRY_MS = 1000,
 	RETRY_DOUBLINGS_MAX = 8,
 	DATA_SHARE = 64,      /* of maxmemory, which indexes cannot take from a cache */
@@ -180,7 +181,7 @@ void capacity_publish(void)
 	uint64_t passed_cut = changes_last_cut(searchd.changes);
 	uint32_t expansion = SEARCH_EXPANSION;
 	double scanned = passed_cut != 0 || !list_empty(&searchd.indexes);
-	bool is_starved = false;
+	uint32_t starved_ms = 0;
 	list_each (it, &searchd.indexes) {
 		const struct index *ix = index_at(it);
 		if (ix->is_dropped || ix->is_failed)
@@ -191,7 +192,7 @@ void capacity_publish(void)
 		passed_cut = MIN(passed_cut, ix->state.passed_cut);
 		expansion = MAX(expansion, ix->state.expansion);
 		scanned = ix->state.is_complete ? scanned : MIN(scanned, ix->scanned);
-		is_starved |= ix->starved_ms > 0;
+		starved_ms = MAX(starved_ms, ix->starved_ms);
 	}
 	searchd.page->index_bytes = bytes;
 	searchd.page->expansion = expansion;
@@ -202,8 +203,11 @@ void capacity_publish(void)
 		bytes = rebuilt_bytes(bytes, data_bytes, scanned);
 	const uint64_t lead_bytes = lead_max(data_bytes, bytes);
 	follow_data(data_bytes, passed_cut, lead_bytes);
+	/* The removals so far have not freed what was expected, so eviction has to go on. */
+	if (starved_ms > (scanned < 1 ? 0 : SHRINK_MS))
+		highest_bytes = data_bytes;
 	charge(bytes, fit_names);
 	/* A starved index waits for removals, so they must not wait for it. */
 	searchd.page->data_bytes_max =
-		is_starved || stuck_ms >= HOLD_MS ? UINT64_MAX : lowest_bytes + lead_bytes;
+		starved_ms > 0 || stuck_ms >= HOLD_MS ? UINT64_MAX : lowest_bytes + lead_bytes;
 }

@@ -102,7 +102,10 @@ static void apply(struct worker *w, const struct node_memory *m)
 	int64_t full = room_without(m, NODE_FULL_PERCENT, gone);
 	uint64_t own = arena_held_bytes(sh) - arena_slack_bytes(sh);
 	uint64_t all = atomic_load_explicit(&m->arenas, memory_order_relaxed);
-	all += searchpage_charge(w->search_page, all); /* indexes shrink with the data */
+	/* Indexes shrink with the data, so they bear their part of a lowered limit. A smaller
+	 * excess comes from their own growth. */
+	if (node_memory_room(m, 100) < 0)
+		all += searchpage_charge(w->search_page, all);
 	w->is_tight = tight < 0;
 	w->is_full = full < 0;
 	sh->node_limit = limit_for(own, tight, 1, own, all);
