@@ -78,6 +78,16 @@ static void info_client_buffers(const struct info *i)
 	info_number(i, "client_recent_max_output_buffer", output);
 }
 
+/* A worker counts a key until it has run the cancellation, which follows the client's departure.
+ * So its count is out of date if no client is blocked. */
+static void info_blocking_keys(const struct info *i)
+{
+	const bool is_any_blocked = i->t->proxy.blocked_clients != 0;
+	info_number(i, "total_blocking_keys", is_any_blocked ? i->t->shard.awaited_keys : 0);
+	info_number(i, "total_blocking_keys_on_nokey",
+		    is_any_blocked ? i->t->shard.awaited_group_keys : 0);
+}
+
 void info_clients(const struct info *i)
 {
 	info_number(i, "connected_clients", i->t->proxy.connected_clients);
@@ -89,8 +99,7 @@ void info_clients(const struct info *i)
 	info_number(i, "watching_clients", i->t->proxy.watching_clients);
 	info_number(i, "total_watched_keys", i->t->shard.watched_keys);
 	info_number(i, "total_waiters", i->t->shard.waiters);
-	info_number(i, "total_blocking_keys", i->t->shard.awaited_keys);
-	info_number(i, "total_blocking_keys_on_nokey", i->t->shard.awaited_group_keys);
+	info_blocking_keys(i);
 	info_number(i, "tracking_clients", i->t->proxy.tracking_clients);
 	info_number(i, "pubsub_clients", i->t->proxy.pubsub_clients);
 	info_number(i, "monitor_clients", i->t->proxy.monitor_clients);

@@ -516,7 +516,10 @@ def test_database(clients, keys):
     clients.boss("RPUSH", keys[1], "right")
     assert wire.read() == [keys[1].encode(), b"right"]
     if not clients.server.is_redis:
-        await_event("no key is waited for", lambda: clients.server.info("clients", clients.boss)["total_blocking_keys"] == "0")
+        clients.are(0)
+        clients.go_on(wire, "BLPOP", keys[2], 0)
+        await_event("only that key is waited for",
+                    lambda: clients.server.info("clients", clients.boss)["total_blocking_keys"] == "1")
 
 
 def test_idle_limit_spares_those_who_wait(clients, keys):
@@ -576,4 +579,6 @@ def test_the_slow_log_has_who_waited_when_he_is_served(node):
     wire("DEL", "s")
     assert str(waits.read()).startswith("NOGROUP No such key 's'")
     assert logged() == 1
-    await_event("nobody waits", lambda: node.info("clients", wire)["total_blocking_keys_on_nokey"] == "0")
+    waits.send("BLPOP", "s", 0)
+    await_event("it waits for a list", lambda: node.info("clients", wire)["blocked_clients"] == "1")
+    assert node.info("clients", wire)["total_blocking_keys_on_nokey"] == "0"

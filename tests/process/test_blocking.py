@@ -232,6 +232,29 @@ def test_a_closing_client_gets_the_element_that_was_popped_for_it(make_cluster, 
     assert client.lpush("jobs", "next") == 1 and client.lrange("jobs", 0, -1) == ["next"]
 
 
+@pytest.mark.parametrize("command, group_keys", [("BLPOP jobs 0", 0), ("XREADGROUP GROUP g c BLOCK 0 STREAMS s >", 1)])
+def test_no_key_is_blocking_after_the_last_client_has_left(make_cluster, command, group_keys):
+    """The worker is stopped, so it has not seen the cancellation."""
+    cluster = make_cluster(shards=1)
+    client, waiter = cluster.client(), cluster.connect()
+
+    def counts():
+        info = client.info("clients")
+        return info["blocked_clients"], info["total_blocking_keys"], info["total_blocking_keys_on_nokey"]
+
+    client.xgroup_create("s", "g", "$", mkstream=True)
+    waiter.sendall(harness.resp(*command.split()))
+    await_event("it waits", lambda: counts() == (1, 1, group_keys))
+    worker = cluster.pid("worker")
+    os.kill(worker, harness.signal.SIGSTOP)
+    await_event("the worker is stopped", lambda: harness.process_state(worker) == "T")
+    waiter.close()
+    await_event("it has left", lambda: counts()[0] == 0)
+    seen = counts()
+    os.kill(worker, harness.signal.SIGCONT)
+    assert seen == (0, 0, 0)
+
+
 def test_a_stopped_proxy_does_not_keep_elements(make_cluster):
     """It is told of an element, and does not come for it: another one gets it."""
     cluster = make_cluster(shards=SHARDS, proxies=2)
