@@ -86,8 +86,12 @@ static void begin_save(struct node *n)
 	f->has_left = true;
 	sim.leaves++;
 	check_handover(n);
+	/* Once per command. The cut hides the end of the leave, so an empty successor repeats it,
+	 * and the faults would never end. */
+	const bool cuts_power = sim.cuts_power_after_leave && f->left_us <= f->leave_us;
+	f->left_us = sim.now_us;
 	EACH_NODE (other) {
-		if (other != n && sim.cuts_power_after_leave && sim.now_us >= other->clock_safe_us)
+		if (other != n && cuts_power && sim.now_us >= other->clock_safe_us)
 			disk_power_off(other, LOSE_TAIL, 10 * MS);
 		lower(&other->due_us, sim.now_us);
 	}

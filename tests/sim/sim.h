@@ -78,7 +78,7 @@ struct member_file {
 	bool is_doomed;  /* it was told to leave or forgotten, now or earlier */
 	bool is_joining; /* it gets no clients yet */
 	bool has_left;
-	uint64_t leave_us;
+	uint64_t leave_us, left_us; /* of the last command, and of the last completion */
 };
 
 struct node {
