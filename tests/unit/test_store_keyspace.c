@@ -175,6 +175,7 @@ START_TEST(test_verify_blocks)
 	ck_assert(!keyspace_verify(&store.sh, name_extra, &why));
 	ck_assert_str_eq(why, "a block with two owners");
 	tx_begin(&store.sh);
+	tx_lock_partition(&store.sh, key_of("key:2").partition);
 	arena_free(&store.sh, find(&store, 0, "key:2"));
 	tx_commit(&store.sh);
 	assert_damaged("no block");
@@ -230,10 +231,12 @@ START_TEST(test_verify_index)
 	struct key k = key_of("key");
 	struct keyspace *ks = keyspace_at(&store.sh, 0, k.partition);
 	tx_begin(&store.sh);
+	tx_lock_partition(&store.sh, k.partition);
 	dict_remove(&store.sh, &ks->expires, k.hash, e);
 	tx_commit(&store.sh);
 	assert_damaged("not in the index");
 	tx_begin(&store.sh);
+	tx_lock_partition(&store.sh, k.partition);
 	dict_insert(&store.sh, &ks->expires, &entry_dict_type, k.hash, e);
 	tx_commit(&store.sh);
 	keys_verify(&store);
@@ -241,6 +244,7 @@ START_TEST(test_verify_index)
 	struct entry *other = find(&store, 0, "{key}other");
 	struct key k_other = key_of("{key}other");
 	tx_begin(&store.sh);
+	tx_lock_partition(&store.sh, k.partition);
 	dict_insert(&store.sh, &ks->expires, &entry_dict_type, k_other.hash, other);
 	tx_commit(&store.sh);
 	assert_damaged("does not expire");
