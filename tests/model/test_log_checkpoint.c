@@ -243,8 +243,12 @@ static void keep_up(void)
 static void step(void)
 {
 	uint64_t bytes = below(32) ? below(STEP_BYTES_MAX) + 1 : CHECKPOINT_BLOCK_BYTES;
-	enum checkpoint_state state = checkpoint_step(m.checkpoint, m.log.effects.len,
-						      CHECKPOINT_FOLLOW_BYTES, bytes, &m.file);
+	/* A worker keeps up with the changes. Here they may pile up, but not to the limit. */
+	const uint64_t backlog = checkpoint_backlog(m.checkpoint);
+	const uint64_t followed =
+		backlog > CHECKPOINT_FOLLOWED_MAX / 8 ? backlog : CHECKPOINT_FOLLOW_BYTES;
+	enum checkpoint_state state =
+		checkpoint_step(m.checkpoint, m.log.effects.len, followed, bytes, &m.file);
 	ck_assert_int_ne(state, CHECKPOINT_LOST);
 	m.is_complete = state == CHECKPOINT_DONE;
 }
