@@ -24,6 +24,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/machine.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/searchpage.h"
@@ -227,6 +228,7 @@ static void publish_transient(const struct supervisor *sup, const struct figures
 /* Indexes that have lost their process will need their memory again. */
 static void publish_reserved(const struct supervisor *sup, const struct figures *f)
 {
+	BH_ASSERT(sup->segments.search_map != NULL); /* else GCC 14 warns of a null access */
 	const uint64_t charge = searchpage_charge(sup->segments.search_map, f->data);
 	const uint64_t headroom = sup->segments.search_map->headroom_bytes,
 		       most = sup->settings.node_memory / SEARCH_DOCUMENT_SHARE;
