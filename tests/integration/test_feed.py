@@ -589,6 +589,18 @@ def test_a_replica_that_cannot_load_the_file_gets_few_exports(start, replica_of)
     assert "did not load its RDB file" in problems(node) and syncs(node) == (3, 0)
 
 
+def test_a_failed_load_counts_before_its_connection_ends(start):
+    node = start("one_shard", appendonly="yes")
+    attempts = []
+    for _ in range(4):
+        sock = node.connect()
+        sock.sendall(encode("REPLCONF", "listening-port", 7000))
+        harness.receive(sock, lambda data: data == b"+OK\r\n")
+        attempts.append(RawReplica(sock))
+    assert " ".join(attempts[-1].reply).startswith("-NOMASTERLINK the replica did not load")
+    assert syncs(node) == (3, 0)
+
+
 def test_no_stream_follows_an_incomplete_file(start):
     node = start("one_shard", appendonly="yes")
     node.expect_errors("the exporter .* was killed")
@@ -623,7 +635,9 @@ def test_refusals(start):
 
 
 if harness.IS_LONG:
-    def test_the_ring_wraps(start, replica_of):
+    def test_the_ring_wraps(start, replica_of, monkeypatch):
+        # AddressSanitizer would keep 256 MB of freed memory in each process.
+        monkeypatch.setenv("ASAN_OPTIONS", os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=2")
         node = start("one_shard")
         wire, replica, noise = node.wire(), replica_of(node), os.urandom(4 * MIB)
         for i in range(270):

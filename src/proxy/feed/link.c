@@ -11,9 +11,6 @@
 #include "session/ending.h"
 #include "session/session.h"
 
-/* A replica retries each second, and each attempt would cost the node an export. */
-enum { FAILED_SYNCS_MAX = 3, SYNC_PAUSE_MS = 30000 };
-
 static struct link links[FEED_REPLICAS_MAX]; /* by the index of their entries */
 
 /* Takes the host from "host:port" or "[host]:port". */
@@ -73,8 +70,8 @@ void link_write(struct link *l, const char *text)
 void link_close(struct link *l)
 {
 	struct feed_replica *r = l->entry;
-	if (r->state == FEED_COPYING && r->port != 0 && ++r->failed_syncs >= FAILED_SYNCS_MAX)
-		r->retry_ms = proxy.mono_ms + SYNC_PAUSE_MS;
+	if (roster_is_loading(r))
+		roster_count_failed_sync(r);
 	r->is_pinned &= r->state == FEED_ONLINE || l->file.is_sent;
 	r->state = FEED_AWAY;
 	r->heard_ms = proxy.mono_ms;

@@ -5,6 +5,7 @@
 #include "bulkhead/base/log.h"
 #include "feed/cuts.h"
 #include "feed/link.h"
+#include "feed/roster.h"
 #include "reply/reply.h"
 #include "report/client_registry.h"
 #include "routing/feed_node.h"
@@ -45,10 +46,8 @@ void replicas_forget(const struct client *c)
 	struct link *l = link_of(c);
 	if (l == NULL)
 		return;
-	if (l->entry->state == FEED_COPYING && l->entry->port != 0 && !proxy.is_stopping) {
-		link_drop(l,
-			  "the replica did not load its RDB file; see its log: the data may need "
-			  "a newer version, a module or more databases");
+	if (roster_is_loading(l->entry) && !proxy.is_stopping) {
+		link_drop(l, ROSTER_NOT_LOADED);
 		return;
 	}
 	log_info("the connection to replica %s:%u has ended", l->entry->host, l->entry->port);

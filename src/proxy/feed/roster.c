@@ -9,6 +9,9 @@
 
 enum { SHOWN_MS = 60000 }; /* a replica that cannot resume stays in the table for so long */
 
+/* A replica retries each second, and each attempt would cost the node an export. */
+enum { FAILED_SYNCS_MAX = 3, SYNC_PAUSE_MS = 30000 };
+
 #define EACH_ENTRY(r) \
 	for (struct feed_replica *r = proxy.page->feed.replica; \
 	     r < proxy.page->feed.replica + proxy.page->feed.used; r++)
@@ -68,11 +71,27 @@ static struct feed_replica *find_place(void)
 	return table->used < FEED_REPLICAS_MAX ? &table->replica[table->used++] : oldest;
 }
 
+bool roster_is_loading(const struct feed_replica *r)
+{
+	return r->state == FEED_COPYING && r->port != 0;
+}
+
+void roster_count_failed_sync(struct feed_replica *r)
+{
+	if (++r->failed_syncs >= FAILED_SYNCS_MAX)
+		r->retry_ms = proxy.mono_ms + SYNC_PAUSE_MS;
+}
+
 struct feed_replica *roster_take(const char *host, uint32_t port)
 {
 	struct feed_replica entry = find_latest(host, port), *r = find_place();
 	if (r == NULL)
 		return NULL;
+	/* A replica can be back before a proxy sees that its last connection has ended. */
+	if (roster_is_loading(&entry)) {
+		roster_count_failed_sync(&entry);
+		snprintf(entry.problem, sizeof(entry.problem), "%s", ROSTER_NOT_LOADED);
+	}
 	snprintf(entry.host, sizeof(entry.host), "%s", host);
 	entry.port = port;
 	entry.state = FEED_WAITING;

@@ -4,11 +4,20 @@
 
 #include "bulkhead/feed/reader.h"
 
+#define ROSTER_NOT_LOADED \
+	"the replica did not load its RDB file; see its log: the data may need a newer version, " \
+	"a module or more databases"
+
 /* Marks a predecessor's replicas as disconnected. */
 void roster_start(void);
 /* Returns an entry in the state FEED_WAITING, or NULL if all are connected. It keeps the history of
  * the last connection from this address, to any proxy. */
 struct feed_replica *roster_take(const char *host, uint32_t port);
+/* Returns true if a server has yet to confirm the RDB file that it gets. Tools that only fetch the
+ * file announce no port. */
+bool roster_is_loading(const struct feed_replica *r);
+/* After several in a row, the replica has to wait for its next full sync. */
+void roster_count_failed_sync(struct feed_replica *r);
 /* Records that the replica has everything before the cursor, and needs the rest. */
 void roster_advance(struct feed_replica *r, const struct feed_cursor *cursor);
 /* Tells the workers what to keep. Call it after a change of a state or of is_pinned. */
