@@ -93,6 +93,17 @@ __attribute__((no_sanitize("address"))) static uint8_t raw_byte(const void *p)
 	return *(const volatile uint8_t *)p;
 }
 
+/* Most of a small arena is zero. A page of the shadow that was never written is the kernel's one
+ * zero page, which stays in the CPU's cache. So only what differs is written. */
+static void update_shadow(uint8_t *to, const uint8_t *from, uint64_t len)
+{
+	for (uint64_t at = 0; at < len; at += ARENA_PAGE_BYTES) {
+		uint64_t n = len - at < ARENA_PAGE_BYTES ? len - at : ARENA_PAGE_BYTES;
+		if (!raw_equal(to + at, from + at, n))
+			raw_copy(to + at, from + at, n);
+	}
+}
+
 typedef void piece_fn(struct shard *sh, uint64_t offset, uint64_t len);
 
 static uint32_t brk_chunks(const struct arena_heap *h)
@@ -104,6 +115,7 @@ static uint32_t brk_chunks(const struct arena_heap *h)
 /* Calls fn for every piece of the arena that a transaction may change. */
 static void for_each_piece(struct shard *sh, piece_fn *fn)
 {
+	static const uint8_t zeros[ARENA_PAGE_BYTES];
 	struct arena_heap *h = heap_of(sh);
 	uint32_t count = brk_chunks(h);
 	uint64_t behind_brk = offsetof(struct arena, brk) + sizeof(uint64_t);
@@ -116,9 +128,9 @@ static void for_each_piece(struct shard *sh, piece_fn *fn)
 		uint8_t now = *resident_of(h, i);
 		uint64_t at = (uint64_t)i << ARENA_CHUNK_SHIFT;
 		/* Pages that came since are zero unless somebody wrote to them. */
-		if (now > check->resident[i])
-			memset(check->shadow + at + check->resident[i] * (uint64_t)ARENA_PAGE_BYTES,
-			       0, (uint64_t)(now - check->resident[i]) * ARENA_PAGE_BYTES);
+		for (uint64_t page = check->resident[i]; page < now; page++)
+			update_shadow(check->shadow + at + page * ARENA_PAGE_BYTES, zeros,
+				      sizeof(zeros));
 		check->resident[i] = now;
 		if (now > 0)
 			fn(sh, at, now * (uint64_t)ARENA_PAGE_BYTES);
@@ -231,7 +243,7 @@ static void compare_all(struct shard *sh)
 
 static void copy_piece(struct shard *sh, uint64_t offset, uint64_t len)
 {
-	raw_copy(sh->tx.check->shadow + offset, (const uint8_t *)sh->arena + offset, len);
+	update_shadow(sh->tx.check->shadow + offset, (const uint8_t *)sh->arena + offset, len);
 }
 
 static void copy_page(struct shard *sh)
@@ -282,6 +294,7 @@ void undo_check_reset(struct shard *sh)
 		check->shadow = mmap(NULL, check->bytes, PROT_READ | PROT_WRITE,
 				     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 		BH_ASSERT(check->shadow != MAP_FAILED);
+		(void)madvise(check->shadow, check->bytes, MADV_NOHUGEPAGE);
 		check->resident = mem_calloc(check->bytes >> ARENA_CHUNK_SHIFT, 1);
 		for_each_piece(sh, copy_piece);
 	}
