@@ -310,7 +310,7 @@ static void begin_a_large_cut(void)
 START_TEST(test_limits_the_primary_dies_while_all_replicas_merge_in_place)
 {
 	const uint64_t first = sim_option("FIRST", 0),
-		       count = sim_option("ROUNDS", test_is_long() ? 300 : 6);
+		       count = sim_option("ROUNDS", test_is_long() ? 300 / SLOWDOWN : 6);
 	for (uint64_t seed = first; seed < first + count; seed++) {
 		prepare(seed, 3, STRONG);
 		EACH_NODE (n)

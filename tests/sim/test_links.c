@@ -155,6 +155,38 @@ START_TEST(test_links_leases_outlast_any_load)
 }
 END_TEST
 
+#ifdef BH_TINY_SLABS /* the receiver holds 2 kB of deltas, so it is the first to run out of room */
+#define NARROW_LINK_CAUSE "merges writes more slowly"
+#else
+#define NARROW_LINK_CAUSE "kB/s and the writes need more"
+#endif
+
+/* Leases share a link with the writes, which here need five times its bandwidth. */
+START_TEST(test_links_the_primary_stays_behind_a_narrow_link)
+{
+	char line[256];
+	prepare(1, PRIMARY);
+	start();
+	struct node *primary = primary_of(0);
+	sim.latency_us = 50 * MS;
+	sim.bytes_per_s = 180 * 1000;
+	sim.pipe_bytes = 4 << 20;
+	snprintf(line, sizeof(line), "SET @bulk# %0100d", 0);
+	for (unsigned i = 0; i < 15 * 1000; i++) {
+		ck_assert_ptr_eq(primary_of(0), primary);
+		for (unsigned key = 0; key < 6; key++)
+			(void)workload_command(primary, 0, line, key);
+		sim_run(MS);
+	}
+	const struct mesh_peer_status *peer = &node_status(primary)->peer[0];
+	ck_assert_msg(strstr(peer->lag_cause, NARROW_LINK_CAUSE) != NULL, "%s", peer->lag_cause);
+	ck_assert_ptr_null(strstr(peer->last_error, "timed out"));
+	ck_assert_uint_gt(peer->bytes_sent, 12 * sim.bytes_per_s);
+	sim.bytes_per_s = 0;
+	sim_heal_and_finish();
+}
+END_TEST
+
 /* ---- random runs ---- */
 
 static void disturb(void)
@@ -266,6 +298,7 @@ int main(void)
 		  test_links_overtaking_is_safe_under_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_links_leases_outlast_any_load),
+		TEST_SLOW(test_links_the_primary_stays_behind_a_narrow_link),
 		TEST_SLOW(test_links_heartbeats_follow_their_term),
 #ifdef BH_FAULT
 		TEST_SLOW(test_links_catches_planted_bugs),

@@ -844,31 +844,6 @@ static void (*const cases[])(void) = {
 	resume_beside_a_dead_shard,
 };
 
-/* Leases share a link with the writes, which here need five times its bandwidth. */
-START_TEST(test_primary_stays_behind_a_narrow_link)
-{
-	char line[256];
-	start(3, false, 0);
-	struct node *primary = primary_of(0);
-	sim.latency_us = 50 * MS;
-	sim.bytes_per_s = 180 * 1000;
-	sim.pipe_bytes = 4 << 20;
-	snprintf(line, sizeof(line), "SET @bulk# %0100d", 0);
-	for (unsigned i = 0; i < 15 * 1000; i++) {
-		ck_assert_ptr_eq(primary_of(0), primary);
-		for (unsigned key = 0; key < 6; key++)
-			(void)workload_command(primary, 0, line, key);
-		sim_run(MS);
-	}
-	const struct mesh_peer_status *peer = &node_status(primary)->peer[0];
-	ck_assert_ptr_nonnull(strstr(peer->lag_cause, "kB/s and the writes need more"));
-	ck_assert_ptr_null(strstr(peer->last_error, "timed out"));
-	ck_assert_uint_gt(peer->bytes_sent, 12 * sim.bytes_per_s);
-	sim.bytes_per_s = 0;
-	sim_heal_and_finish();
-}
-END_TEST
-
 START_TEST(test_primary_cases)
 {
 	for (unsigned i = 0; i < COUNT_OF(cases); i++) {
@@ -985,7 +960,6 @@ int main(void)
 	const struct test_entry tests[] = {
 		{ "test_primary_has_no_concurrent_writes", test_primary_has_no_concurrent_writes,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
-		TEST_SLOW(test_primary_stays_behind_a_narrow_link),
 		TEST_SLOW(test_primary_cases),
 #ifdef BH_FAULT
 		TEST_SLOW(test_primary_catches_planted_bugs),
