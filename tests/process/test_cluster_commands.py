@@ -165,7 +165,7 @@ def test_restart_stops_at_the_first_failure(make_mesh):
         assert failure(b, "restart", "--timeout", "1").startswith("node 1: ")
         await_event("node 1 waits for a correction", lambda: "next attempt" in a.log(), every=0.05)
         edit(a, CONFIG)
-    a.await_state("ready")
+        a.await_state("ready")  # with the port still taken: an attempt may have read the file before the edit
     assert run_ids([b]) == before[1:]
 
 
