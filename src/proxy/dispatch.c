@@ -596,6 +596,10 @@ static enum dispatch_result schedule(struct client *c, struct call *call)
 		return hold(c, cmd, argc, argv);
 	if (client_skips(c, cmd))
 		return DISPATCH_DONE;
+	if ((cmd->flags & CMD_BLOCKING) && client_forgoes_pop(c, cmd)) {
+		client_end(c);
+		return DISPATCH_DONE;
+	}
 	if (yield_concerns(cmd)) {
 		const enum dispatch_result r = yield_admit(c, cmd, argc, argv);
 		if (r != DISPATCH_DONE)

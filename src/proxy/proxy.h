@@ -342,6 +342,7 @@ struct client {
 	} speculation;            /* pipeline.c */
 	struct {
 		uint64_t since_ns; /* its next command follows the writes up to then; 0: not set */
+		uint64_t push_ms;  /* active_ms at its last command that may push */
 		bool has_pushed;   /* a request in flight may make a blocked client ready */
 	} yield;
 	uint8_t times_blocked; /* saturates; see blocked_is_consumer() */

@@ -3,6 +3,7 @@ import contextlib
 import signal
 import socket
 import struct
+import time
 
 import pytest
 
@@ -10,6 +11,7 @@ import harness
 from harness import await_event, receive, receive_line, resp
 from test_connection_limits import FULL, STALLED, fixture_make_node, stopped_worker
 from test_discovery import await_primary, connect as connect_to, start
+from test_isolation import Outage
 from test_strong_replies import serving_primary
 
 __all__ = ["fixture_make_node"]
@@ -18,6 +20,7 @@ JOB = b"x" * 100_000
 JOB_REPLY = b"$%d\r\n%s\r\n" % (len(JOB), JOB)
 FEW, MANY = 10, 120  # jobs that fit in the server's socket, and that do not
 POP = resp("LPOP", "jobs")
+LATE_S = 0.15  # above the server's LATE_POP_MS
 
 
 def prefetch(consumer, admin, count, then=b""):
@@ -194,19 +197,81 @@ def test_input_in_the_socket_outlasts_a_failed_write(make_node, kind):
     await_event("all has run", lambda: admin.llen("done") == 100)
 
 
-@pytest.mark.parametrize("leave", [socket.socket.close, reset])
-@pytest.mark.parametrize("keys", [[STALLED], [STALLED, "a"]])
-def test_a_pop_takes_no_job_that_came_after_its_client_left(make_cluster, leave, keys):
-    node = make_cluster()
-    admin, consumer, producer = node.client(), node.connect(), node.connect()
-    with stopped_worker(node):
-        consumer.sendall(resp("BRPOP", *keys, 0))
-        await_event("it is queued", lambda: any(c["cmd"] == "brpop" for c in admin.client_list()))
+def send_until_queued(admin, s, *commands):
+    s.sendall(b"".join(resp(*command) for command in commands))
+    await_event("it is queued", lambda: any(c["cmd"] == commands[-1][0].lower() for c in admin.client_list()))
+
+
+def check_job_stays(node, stall, commands, leave=socket.socket.close, seconds=LATE_S):
+    """During the stall, a consumer sends the commands and leaves. Then a job is pushed."""
+    admin = node.client()
+    push = ("ZADD", STALLED, 1, "job") if commands[-1][0].startswith("BZ") else ("LPUSH", STALLED, "job")
+    with stall:
+        consumer, producer = node.connect(), node.connect()
+        send_until_queued(admin, consumer, *commands)
         leave(consumer)
         await_event("it has left", lambda: admin.info("clients")["connected_clients"] == 2)
-        producer.sendall(resp("LPUSH", STALLED, "job"))
-        await_event("it is queued", lambda: any(c["cmd"] == "lpush" for c in admin.client_list()))
+        send_until_queued(admin, producer, push)
+        time.sleep(seconds)
     assert receive_line(producer) == b":1\r\n"
     producer.close()
     await_alone(admin)
-    assert admin.llen(STALLED) == 1
+    assert admin.delete(STALLED) == 1, commands
+    admin.connection_pool.disconnect()
+
+
+@pytest.mark.parametrize("leave", [socket.socket.close, reset])
+@pytest.mark.parametrize("keys", [[STALLED], [STALLED, "a"]])
+def test_a_pop_takes_no_job_that_came_after_its_client_left(make_cluster, leave, keys):
+    """The proxy may hold or retry a pop on several shards, for example until a new worker has attached its rings."""
+    node = make_cluster()
+    check_job_stays(node, stopped_worker(node), [("BRPOP", *keys, 0)], leave, LATE_S if len(keys) > 1 else 0)
+
+
+@pytest.mark.parametrize("leave", [socket.socket.close, reset])
+def test_a_pop_behind_a_slow_command_takes_no_job_for_a_client_that_left(make_cluster, leave):
+    node = make_cluster()
+    for pop in [("BRPOP", STALLED, "a", 0), ("BLPOP", STALLED, 0), ("BLMPOP", 0, 2, "a", STALLED, "LEFT"),
+                ("BZPOPMIN", STALLED, "a", 0), ("BZMPOP", 0, 2, STALLED, "a", "MAX")]:
+        check_job_stays(node, stopped_worker(node), [("DEL", "{b}none", "a"), pop], leave)
+
+
+def test_a_pop_in_an_outage_takes_no_job_for_a_client_that_left(make_cluster, tmp_path):
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
+
+    @contextlib.contextmanager
+    def stall():
+        outage.begin(0)
+        yield
+        outage.end(0)
+    check_job_stays(outage.cluster, stall(), [("BRPOP", STALLED, "a", 0)])
+
+
+def test_a_retried_pop_takes_no_job_for_a_client_that_left(make_cluster):
+    """The proxy sees an element, but a rival's request is first in the ring."""
+    node = make_cluster()
+
+    @contextlib.contextmanager
+    def stall():
+        with node.connect() as rival:
+            rival.sendall(resp("WATCH", STALLED, "a") + resp("LPUSH", STALLED, "first"))
+            receive(rival, lambda data: data.endswith(b":1\r\n"))
+            with stopped_worker(node):
+                rival.sendall(resp("LPOP", STALLED))
+                rival.shutdown(socket.SHUT_WR)
+                yield
+            assert receive(rival, lambda data: False) == b"$5\r\nfirst\r\n"
+    check_job_stays(node, stall(), [("BRPOP", STALLED, "a", 0)])
+
+
+def test_a_late_pop_serves_a_client_that_stays_or_has_pushed(make_cluster):
+    node = make_cluster()
+    admin, stays, half_closed = node.client(), node.connect(), node.connect()
+    admin.rpush(STALLED, "job")
+    with stopped_worker(node):
+        send_until_queued(admin, stays, ("DEL", "{b}none", "a"), ("BRPOP", STALLED, "a", 0))
+        send_until_queued(admin, half_closed, ("RPUSH", "{b}own", "job"), ("BLPOP", "{b}own", "a", 0))
+        half_closed.shutdown(socket.SHUT_WR)
+        time.sleep(LATE_S)
+    assert receive(stays, lambda data: b"job" in data) == b":0\r\n" + resp(STALLED, "job")
+    assert receive(half_closed, lambda data: False) == b":1\r\n" + resp("{b}own", "job")

@@ -844,8 +844,10 @@ bool blocked_was_too_early(struct pending *p)
 bool blocked_gives_up(struct pending *p)
 {
 	struct blocked *b = p->blocked;
-	if (!b || b->ending == NOT_ENDING ||
-	    !(b->awaited || shards_await_handover(again_head(p)->shards)))
+	if (!b || b->ending == NOT_ENDING)
+		return false;
+	if (!b->awaited && !shards_await_handover(again_head(p)->shards) &&
+	    !(p->client && client_forgoes_pop(p->client, &command_table[p->command])))
 		return false;
 	proxy.page->commands[p->command].calls++; /* try() has expected a worker to count one */
 	blocked_finish(b);

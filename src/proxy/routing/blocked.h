@@ -64,7 +64,7 @@ void blocked_try_early(unsigned shard, unsigned db, uint64_t hash);
  * not been notified; p then waits on, or is finished. */
 bool blocked_was_too_early(struct pending *p);
 /* Before p is sent again. Returns true if it was finished instead, because its client has timed out
- * or left since it was woken. */
+ * or left since it was woken, or because of client_forgoes_pop(). */
 bool blocked_gives_up(struct pending *p);
 /* The shard has a new worker, or will have none: `text` is then the error to answer. */
 void blocked_shard_up(unsigned shard);
