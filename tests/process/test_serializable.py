@@ -285,7 +285,9 @@ def test_all_shards_run_split_writes_in_one_order(make_cluster):
 
 
 def test_a_broken_order_of_split_writes_is_found(make_cluster, fault_programs):
-    assert not are_msets_ordered(make_cluster(shards=2, proxies=2, programs=fault_programs, environment={"BULKHEAD_BREAK": "order.key"}))
+    """A worker that is preempted changes rings after one request, and so can find the right order by chance."""
+    options = {"shards": 2, "proxies": 2, "programs": fault_programs, "environment": {"BULKHEAD_BREAK": "order.key"}}
+    assert not all(are_msets_ordered(make_cluster(**options)) for _ in range(10))
 
 
 # ---- the checker itself --------------------------------------------------------------------------
