@@ -275,3 +275,34 @@ def test_a_late_pop_serves_a_client_that_stays_or_has_pushed(make_cluster):
         time.sleep(LATE_S)
     assert receive(stays, lambda data: b"job" in data) == b":0\r\n" + resp(STALLED, "job")
     assert receive(half_closed, lambda data: False) == b":1\r\n" + resp("{b}own", "job")
+
+
+@pytest.mark.parametrize("leave", [socket.socket.close, reset])
+@pytest.mark.parametrize("is_blocked", [True, False])
+def test_a_push_on_another_proxy_does_not_pass_the_end_of_a_pop(make_cluster, leave, is_blocked):
+    node = make_cluster(proxies=2)
+    (near, *consumers), (producer, far, *_) = node.connect_to_proxies(9).values()
+
+    def ask(s, *words):
+        s.sendall(resp(*words) + resp("ECHO", "end"))
+        return receive(s, lambda data: data.endswith(b"$3\r\nend\r\n"))
+
+    for s in near, far:
+        ask(s, "KEYS", "")  # every shard has attached the proxy
+    for consumer in consumers:
+        if is_blocked:
+            consumer.sendall(resp("BRPOP", STALLED, 0))
+            await_event("it waits", lambda: b"blocked_clients:1" in ask(near, "INFO", "clients"))
+        with stopped_worker(node):
+            if not is_blocked:
+                consumer.sendall(resp("BRPOP", STALLED, 0))
+            await_event("it is queued", lambda: b"cmd=brpop" in ask(near, "CLIENT", "LIST"))
+            count = next(line for line in ask(near, "INFO", "clients").split() if line.startswith(b"connected_clients"))
+            leave(consumer)
+            await_event("it has left", lambda before=count: before not in ask(near, "INFO", "clients").split())
+            ask(near, "PING")  # that turn of the proxy has ended
+            producer.sendall(resp("LPUSH", STALLED, "job"))
+            await_event("it is queued", lambda: b"cmd=lpush" in ask(far, "CLIENT", "LIST"))
+        assert receive_line(producer) == b":1\r\n"
+        await_event("the pop has ended", lambda: b"cmd=brpop" not in ask(near, "CLIENT", "LIST"))
+        assert ask(producer, "DEL", STALLED).startswith(b":1\r\n")

@@ -21,27 +21,45 @@ static struct request_head *stage_marker(struct shard_link *l, enum request_kind
 	return marker;
 }
 
+static bool has_ticket(void)
+{
+	return open_shards != 0 ||
+	       !bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8);
+}
+
+static bool begin(struct shard_link *l, uint32_t record_bytes)
+{
+	/* The record may need a PAD of almost its own size. */
+	uint32_t room = 2 * record_bytes + l->writer.size / RING_RESERVE_PART;
+	if (!shards_is_attached(l) ||
+	    !request_writer_leaves(&l->writer, sizeof(struct request_head), room))
+		return false;
+	l->batch_begin = stage_marker(l, REQUEST_BATCH_BEGIN);
+	open_shards |= 1ull << l->index;
+	return true;
+}
+
 bool batch_join(struct client *c, unsigned shard, uint32_t record_bytes)
 {
 	struct shard_link *l = &proxy.shards[shard];
 	if (l->batch_begin)
 		return true;
-	if (open_shards == 0 &&
-	    bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8)) {
+	if (!has_ticket()) {
 		/* Once its replies have arrived, the client needs no ticket. */
 		c->waits_for = (unsigned)__builtin_ctzll(c->last_shards);
 		return false;
 	}
-	/* The record may need a PAD of almost its own size. */
-	uint32_t room = 2 * record_bytes + l->writer.size / RING_RESERVE_PART;
-	if (!shards_is_attached(l) ||
-	    !request_writer_leaves(&l->writer, sizeof(struct request_head), room)) {
-		c->waits_for = shard;
-		return false;
-	}
-	l->batch_begin = stage_marker(l, REQUEST_BATCH_BEGIN);
-	open_shards |= 1ull << shard;
-	return true;
+	if (begin(l, record_bytes))
+		return true;
+	c->waits_for = shard;
+	return false;
+}
+
+void batch_cover_ring(unsigned shard)
+{
+	struct shard_link *l = &proxy.shards[shard];
+	if (proxy.page_count > 1 && l->state == SHARD_UP && !l->batch_begin && has_ticket())
+		(void)begin(l, 0);
 }
 
 void batch_publish_shard_write(unsigned shard, uint64_t key)

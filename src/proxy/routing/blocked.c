@@ -24,6 +24,7 @@
 #include "reply/pending.h"
 #include "routing/again.h"
 #include "routing/awaited.h"
+#include "routing/batch.h"
 #include "routing/blocked-local.h"
 #include "routing/narrow.h"
 #include "routing/peer_wait.h"
@@ -568,6 +569,14 @@ void blocked_suspend(struct client *c)
 		end_waiting(p->blocked, ENDS_BY_HANDOVER);
 }
 
+/* For a client that has left. A worker that has been held up reads the rings in any order, so a
+ * later push on another proxy could pass the command or its cancellation. */
+static void order_before_pushes(const struct blocked *b)
+{
+	if ((b->is_of_one || b->is_trying) && sole_shard(b) >= 0)
+		batch_cover_ring((unsigned)sole_shard(b));
+}
+
 void blocked_recall(struct client *c)
 {
 	struct pending *p = c->wait == WAIT_DATA ? blocked_pending(c) : NULL;
@@ -585,6 +594,7 @@ void blocked_recall(struct client *c)
 		return;
 	}
 	uncount(b);
+	order_before_pushes(b);
 	end_waiting(b, ENDS_BY_CLOSE);
 }
 
@@ -651,6 +661,7 @@ static void blocked_abandon(struct pending *p)
 	/* The next worker would run it before it sees the cancellation, and pop for nobody. */
 	if (sole_shard(b) >= 0 && !p->is_waiting)
 		again_withdraw(p, (unsigned)sole_shard(b));
+	order_before_pushes(b);
 	if (!b->is_of_one || b->is_cancelled)
 		return;
 	b->ending = ENDS_BY_TIMEOUT;
