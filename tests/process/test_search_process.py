@@ -574,3 +574,40 @@ def test_every_member_answers_as_it_does_reads(make_mesh, settings):
                 client.execute_command(*COUNT)
         client.execute_command("READONLY")
         assert client.execute_command(*COUNT) == [9]
+
+
+def test_a_strong_replica_redirects_the_searches_of_cluster_clients(make_mesh):
+    nodes = make_mesh((1, 1, 1), consistency="strong", cluster_enabled="yes")
+    modes.call(nodes, "HSET", "d:1", "n", 1)
+
+    def is_redirected(command):
+        """Roles are read each time, because a busy machine can cause an election."""
+        primary, replica, _ = sorted(nodes, key=lambda node: node.redis.info("replication")["role"])
+        with replica.connect() as s:
+            s.sendall(resp(*command))
+            return receive_line(s) == b"-MOVED %d 127.0.0.1:%d\r\n" % (redis.crc.key_slot(b"i"), primary.port)
+
+    for command in CREATE, COUNT, ("FT.AGGREGATE", "i", "*"), ("FT.INFO", "i"), ("FT.DROPINDEX", "i"):
+        await_event(f"{command[0]} gets MOVED", lambda words=command: is_redirected(words), every=0.05)
+
+
+def test_an_index_returns_at_the_limit_where_it_has_fit(make_cluster):
+    """A new index is tried again only below 90 % of the limit."""
+    node = make_cluster(maxmemory=0, node_memory="1gb")
+    node.expect_errors("index 'i' .*does not fit")
+    client = node.client()
+    client.execute_command("FT.CREATE", "i", "SCHEMA", "v", "VECTOR", "FLAT", 6, "TYPE", "FLOAT32", "DIM", 1024, "DISTANCE_METRIC", "L2")
+    for i in range(0, 6000, 50):
+        fill(client, range(i, i + 50), lambda n: {"v": struct.pack("<f", n) * 1024})
+    client.setrange("other", 100 << 20, "x")
+    assert client.execute_command(*COUNT) == [6000]
+    await_figure(client, "documents", 6000)
+    index_bytes, limit = 28 << 20, 158 << 20  # the node takes about 140 MiB without the index
+    client.config_set("node-memory", limit)
+    await_event("the limit applies", lambda: node.status()["memory"]["limit"] == limit)
+    node.ctl("restart", "search")
+    await_figure(client, "indexes_failed", 1)
+    await_event("it is freed", lambda: node.status()["memory"]["used"] < 0.97 * limit, every=0.05)
+    client.config_set("node-memory", int((node.status()["memory"]["used"] + index_bytes) / 0.915))
+    await_figure(client, "indexes_failed", 0)
+    assert client.execute_command(*COUNT) == [6000]

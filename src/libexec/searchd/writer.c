@@ -230,5 +230,5 @@ void writer_discard(struct index_writer *w)
 	if (w->engine)
 		search_index_destroy(w->engine);
 	writer_free_changes(&w->batch, w->at);
-	*w = (struct index_writer){ 0 };
+	*w = (struct index_writer){ .state.has_fit = w->state.has_fit };
 }
