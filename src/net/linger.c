@@ -10,6 +10,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/net/loop.h"
 
 /* No event reports an acknowledgement. */
 #define POLL_S 0.02
@@ -47,7 +48,7 @@ static int unacked_bytes(int fd)
 static int release(struct lingering *l)
 {
 	const int fd = l->reader.fd;
-	ev_io_stop(EV_DEFAULT, &l->reader);
+	loop_unwatch(&l->reader);
 	list_remove(&l->link);
 	mem_free(l);
 	if (--count == 0)

@@ -2,6 +2,8 @@
 noinst_LIBRARIES += src/net/libnet.a
 src_net_libnet_a_SOURCES = \
 	include/bulkhead/net/linger.h \
+	include/bulkhead/net/loop.h \
 	include/bulkhead/net/ticker.h \
 	src/net/linger.c \
+	src/net/loop.c \
 	src/net/ticker.c

@@ -36,8 +36,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/client/listeners.h \
 	src/proxy/client/spinner.c \
 	src/proxy/client/spinner.h \
-	src/proxy/client/unwatch.c \
-	src/proxy/client/unwatch.h \
 	src/proxy/commands/acl_commands.c \
 	src/proxy/commands/arguments.c \
 	src/proxy/commands/auth.c \

@@ -31,6 +31,7 @@
 #include "bulkhead/ipc/startup.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/net/linger.h"
+#include "bulkhead/net/loop.h"
 #include "bulkhead/net/ticker.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
@@ -523,9 +524,7 @@ int main(int argc, char **argv, char **envp)
 	log_queue_start_for_logfile();
 	proctitle_init(argc, argv, envp);
 	proctitle_set("bulkhead-proxy: slot %u", proxy.slot);
-	proxy.loop = ev_default_loop(EVFLAG_AUTO);
-	if (!proxy.loop)
-		fatal(EX_OSERR, "cannot create the event loop");
+	proxy.loop = loop_create();
 	signal(SIGPIPE, SIG_IGN);
 	list_init(&proxy.clients);
 	list_init(&proxy.dirty);

@@ -121,7 +121,7 @@ static const int proxies_may[] = {
 	/* finding clients that have hung up */
 	SCMP_SYS(poll),
 	SCMP_SYS(ppoll),
-	/* the spare descriptor; libev, if a starting process still shares a closed socket */
+	/* the spare descriptor; libev, after an event for a closed socket */
 	SCMP_SYS(epoll_create1),
 	/* INFO; statm was opened before */
 	SCMP_SYS(uname),

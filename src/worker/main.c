@@ -30,6 +30,7 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/startup.h"
 #include "bulkhead/ipc/version.h"
+#include "bulkhead/net/loop.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/digest.h"
@@ -202,9 +203,7 @@ int main(int argc, char **argv, char **envp)
 	log_queue_start_for_logfile();
 	proctitle_init(argc, argv, envp);
 	proctitle_set("bulkhead-worker: shard %u", w.index);
-	w.loop = ev_default_loop(EVFLAG_AUTO);
-	if (!w.loop)
-		fatal(EX_OSERR, "cannot create the event loop");
+	w.loop = loop_create();
 	signal(SIGPIPE, SIG_IGN);
 	hooks_install(&w);
 	buf_init(&w.reply);

@@ -11,6 +11,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/replica.h"
+#include "bulkhead/net/loop.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
@@ -126,7 +127,7 @@ static void disconnect(struct worker *w)
 {
 	struct replication *r = &w->replication;
 	if (r->is_connected) {
-		ev_io_stop(w->loop, &r->channel);
+		loop_unwatch(&r->channel);
 		close(r->channel.fd);
 	}
 	r->is_connected = false;

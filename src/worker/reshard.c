@@ -15,6 +15,7 @@
 #include "bulkhead/ipc/reshard.h"
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/log/reshard_stream.h"
+#include "bulkhead/net/loop.h"
 #include "causal_state.h"
 #include "crossshard/bell.h"
 #include "request/link_set.h"
@@ -61,7 +62,7 @@ static void end(struct worker *w)
 	if (stream.checkpoint == NULL)
 		return;
 	ev_timer_stop(w->loop, &stream.tick);
-	ev_io_stop(w->loop, &stream.writer);
+	loop_unwatch(&stream.writer);
 	close(stream.writer.fd);
 	checkpoint_end(stream.checkpoint);
 	stream.checkpoint = NULL;

@@ -256,6 +256,34 @@ def test_a_failed_move_leaves_the_connection_where_it_was(make_cluster):
     assert proxy_of(client) == 0 and node.pid("proxy", 1) == target
 
 
+@pytest.mark.parametrize("ending", ["close", "quit", "unread replies"])
+def test_a_connection_ends_while_another_process_has_its_socket(make_cluster, ending):
+    """The offer of a move holds the socket while the supervisor is stopped. An event for the closed descriptor would make
+    libev build a new epoll set, which the lowered limit turns into a crash."""
+    node = make_cluster(proxies=2)
+    admin, client, bystander = (wire(node, sock=s) for s in node.connect_to_proxies(3)[0][:3])
+    pid, fd = node.pid("proxy", 0), int(client("CLIENT", "INFO").split(b" fd=")[1].split()[0])
+    admin("SET", "large", "x" * (1 << 20))
+    for connection in (client, bystander):
+        connection("WATCH", "k")  # keeps it there
+    admin("CONFIG", "SET", "proxy-balance", "rotate")
+    await_move(admin)
+    with stopped(node.process.pid):
+        limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, (4, limits[1]))
+        client("UNWATCH")
+        assert [client("PING") for _ in range(3)] == ["PONG"] * 3
+        if ending == "quit":
+            assert client("QUIT") == "OK" and client.is_closed()
+        if ending == "unread replies":
+            client.send_raw(b"GET large\r\n" * 32)
+            client.read()
+        client.close()
+        await_event("the proxy has closed it", lambda: not os.path.lexists(f"/proc/{pid}/fd/{fd}"))
+        assert [bystander("PING") for _ in range(3)] == ["PONG"] * 3
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
+
+
 def test_order_holds_while_connections_move_and_processes_stop(make_cluster):
     node = make_cluster(shards=4, proxies=3, **MOVING)
     admin = wire(node)

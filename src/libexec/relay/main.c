@@ -18,6 +18,7 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/relay.h"
 #include "bulkhead/ipc/startup.h"
+#include "bulkhead/net/loop.h"
 #include "bulkhead/sandbox/sandbox.h"
 
 #include "resolver.h"
@@ -125,9 +126,7 @@ int main(int argc, char **argv)
 	if (page == NULL)
 		fatal(EX_OSERR, "cannot map the gossip page: %m");
 	close(RELAY_PAGE_FD);
-	struct ev_loop *loop = ev_default_loop(EVFLAG_AUTO);
-	if (loop == NULL)
-		fatal(EX_OSERR, "cannot create the event loop");
+	struct ev_loop *loop = loop_create();
 	target_init(page, startup_parse_number(argv[1], "port", UINT16_MAX),
 		    startup_parse_number(argv[2], "tls-port", UINT16_MAX));
 	tunnels_init(fit_file_limit(startup_parse_number(argv[3], "maxclients", INT_MAX)),

@@ -20,9 +20,9 @@
 #include <sysexits.h>
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/net/loop.h"
 #include "client/accept.h"
 #include "client/client_tls.h"
-#include "client/unwatch.h"
 #include "control/relay.h"
 
 #define CHECK_INTERVAL_S 0.05
@@ -137,7 +137,7 @@ void listeners_review(void)
 		if (should_watch(l))
 			ev_io_start(proxy.loop, &l->watcher);
 		else if (ev_is_active(&l->watcher))
-			unwatch(&l->watcher);
+			loop_unwatch(&l->watcher);
 	}
 }
 

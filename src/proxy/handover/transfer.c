@@ -24,7 +24,6 @@
 #include "bulkhead/ipc/procfd.h"
 #include "acl/users.h"
 #include "client/accept.h"
-#include "client/unwatch.h"
 #include "control/relay.h"
 #include "handover/give.h"
 #include "handover/record.h"
@@ -116,7 +115,6 @@ void transfer_offer(unsigned lane, struct client *c, unsigned target)
 	handover_record(c, &t->offer.head, t->field);
 	for (unsigned i = 0; i < FIELDS; i++)
 		buf_append(&fields, t->field[i].data, t->field[i].len);
-	unwatch(&c->reader);
 	t->fd = client_detach(c);
 	proxy.page->balance.offers[lane] = t->offer.ticket;
 	const int rc = control_send(PROCFD_CONTROL, proxy.generation, CONTROL_TRANSFER, &t->offer,

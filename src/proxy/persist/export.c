@@ -10,6 +10,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/ipc/export.h"
+#include "bulkhead/net/loop.h"
 #include "bulkhead/resp/writer.h"
 #include "control/outbox.h"
 #include "proxy.h"
@@ -80,7 +81,7 @@ static const struct export_observer *observer; /* of exports with EXPORT_FOR_REP
 static void end(void)
 {
 	if (x.fd >= 0) {
-		ev_io_stop(proxy.loop, &x.reader);
+		loop_unwatch(&x.reader);
 		close(x.fd); /* the exporter ends by that, if it has not */
 	}
 	ev_timer_stop(proxy.loop, &x.timer);

@@ -6,6 +6,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/migrate.h"
+#include "bulkhead/net/loop.h"
 #include "proxy.h"
 
 enum {
@@ -86,8 +87,8 @@ void migrator_close(struct migrator *m)
 		list_remove(&m->link);
 		idle_count--;
 	}
-	ev_io_stop(proxy.loop, &m->reader);
 	ev_io_stop(proxy.loop, &m->writer);
+	loop_unwatch(&m->reader);
 	close(m->fd); /* it ends by that */
 	output_fini(&m->out);
 	buf_free(&m->greeting);

@@ -21,6 +21,7 @@
 #include "bulkhead/ipc/search_link.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/mesh/page.h"
+#include "bulkhead/net/loop.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/acl_log.h"
 #include "budget.h"
@@ -256,8 +257,8 @@ void searches_disconnect(void)
 {
 	if (peer.fd < 0)
 		return;
-	ev_io_stop(proxy.loop, &reader);
 	ev_io_stop(proxy.loop, &writer);
+	loop_unwatch(&reader);
 	search_link_close(&peer);
 	list_each_safe (it, &searches[SENT]) {
 		buf_free(&search_at(it)->pending->reply);

@@ -11,6 +11,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/net/linger.h"
+#include "bulkhead/net/loop.h"
 #include "bulkhead/tls/stream.h"
 #include "budget.h"
 #include "memory/bigmem.h"
@@ -127,10 +128,10 @@ int client_detach(struct client *c)
 {
 	const int fd = c->fd;
 	c->flags |= CLIENT_CLOSING;
-	ev_io_stop(proxy.loop, &c->reader);
+	client_want_writable(c, false);
+	loop_unwatch(&c->reader);
 	list_remove(&c->readable);
 	list_remove(&c->woken);
-	client_want_writable(c, false);
 	table_remove(&by_id, &c->by_id);
 	if (c->public_id != c->id)
 		table_remove(&moved_by_public_id, &c->by_public_id);

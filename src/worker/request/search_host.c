@@ -5,6 +5,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/changes/source.h"
+#include "bulkhead/net/loop.h"
 #include "request/index_commands.h"
 #include "worker.h"
 
@@ -24,11 +25,11 @@ static struct {
 	unsigned unread_cuts;
 } channel;
 
-static void disconnect(struct worker *w)
+static void disconnect(void)
 {
 	if (!channel.is_connected)
 		return;
-	ev_io_stop(w->loop, &channel.io);
+	loop_unwatch(&channel.io);
 	close(channel.io.fd);
 	channel.is_connected = false;
 	channel.sent = channel.unread_cuts = 0;
@@ -64,14 +65,14 @@ static void send_answers(struct worker *w)
 	}
 }
 
-static void receive(struct worker *w)
+static void receive(void)
 {
 	buf_reserve(&channel.in, READ_BYTES);
 	const ssize_t n = read(channel.io.fd, channel.in.data + channel.in.len, READ_BYTES);
 	if (n > 0)
 		channel.in.len += (size_t)n;
 	else if (n == 0 || (errno != EAGAIN && errno != EINTR))
-		disconnect(w);
+		disconnect();
 }
 
 static void on_channel(struct ev_loop *loop, struct ev_io *io, int events)
@@ -82,13 +83,13 @@ static void on_channel(struct ev_loop *loop, struct ev_io *io, int events)
 		return; /* a slow script polls the loop for signals; the event comes again */
 	send_answers(w);
 	if (events & EV_READ)
-		receive(w);
+		receive();
 	while (channel.out.len == 0) {
 		const int64_t used = changes_source_serve(&channel.in, &channel.out);
 		if (used < 0) {
 			log_error("shard %u: malformed message from the search process; restart it",
 				  w->index);
-			disconnect(w);
+			disconnect();
 		}
 		if (used <= 0)
 			return;
@@ -136,7 +137,7 @@ void search_host_connect(struct worker *w, int fd)
 void search_host_turn(struct worker *w)
 {
 	if (channel.next_fd != 0) {
-		disconnect(w);
+		disconnect();
 		ev_io_init(&channel.io, on_channel, channel.next_fd, EV_READ);
 		channel.io.data = w;
 		ev_io_start(w->loop, &channel.io);
