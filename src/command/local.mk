@@ -28,6 +28,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/acl/acl_describe.c \
 	src/command/acl/acl_local.h \
 	include/bulkhead/command/unknown_index.h \
+	include/bulkhead/command/acl_login.h \
 	include/bulkhead/command/acl_prefix.h \
 	include/bulkhead/command/drop_index.h \
 	src/command/acl/acl_prefix.c \

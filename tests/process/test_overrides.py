@@ -126,14 +126,85 @@ def test_an_edited_password_wins(make_cluster, event, change):
     assert reply(node, "AUTH", "forgotten") == "-WRONGPASS"
 
 
-def test_a_reload_names_the_settings_that_it_resets(make_cluster):
-    node = make_cluster(config="hz = 11\nrequirepass = secret\n")
-    node.client(password="secret").config_set("hz", 20, "requirepass", "")
-    assert "hz: the configured value replaces" in reload(node)
-    assert_password(node, "secret")
-    assert node.client(password="secret").config_get("hz") == {"hz": "11"}
-    assert not (node.directory / "bulkhead.overrides").exists()
+def hang_up(node):
+    (node.directory / "bulkhead.conf").write_text(node.config)
+    reloads = node.log().count("configuration reloaded")
+    node.process.send_signal(signal.SIGHUP)
+    await_event("the reload ends", lambda: node.log().count("configuration reloaded") > reloads)
+
+
+def upgrade(node):
+    node.ctl("upgrade")
+    node.await_all_up()
+
+
+@pytest.mark.parametrize("is_included", [False, True])
+def test_unchanged_files_change_nothing(make_cluster, tmp_path, is_included):
+    lines = "appendonly = no\nmaxmemory = 3mb\nmaxmemory-policy = allkeys-lru\nrequirepass = old\nuser = bob on >builder\n"
+    (tmp_path / "included.conf").write_text(lines.replace(" =", ""))
+    node = make_cluster(shards=1, config=f"include {tmp_path}/included.conf\n" if is_included else lines)
+    client = node.client(password="old")
+    client.config_set("maxmemory", "100mb", "appendonly", "yes", "appendfsync", "always", "requirepass", "", "tls-key-file-pass", "x")
+    client.acl_deluser("bob")
+    client.mset({i: "x" * 10000 for i in range(600)})
+    client.save()
+    before = client.config_get(), client.acl_list(), 600
+    for event in reload, crash_and_start, hang_up, upgrade, reload:
+        event(node)
+        client = node.client()
+        assert (client.config_get(), client.acl_list(), client.dbsize()) == before, event
+    assert node.stop() == 0
+
+
+def test_a_reload_names_the_settings_that_it_replaces_and_keeps(make_cluster):
+    node = make_cluster(config="hz = 11\n")
+    node.client().config_set("hz", 20, "timeout", 900)
+    node.config = "hz = 12\n"
+    warnings = reload(node)
+    assert "hz: the configured value replaces" in warnings and "unless they are saved: timeout\n" in warnings
+    assert node.client().config_get("hz", "timeout") == {"hz": "12", "timeout": "900"}
+    node.config += "timeout = 900\n"
     assert reload(node) == ""
+    assert not (node.directory / "bulkhead.overrides").exists()
+
+
+def test_a_reload_keeps_what_config_rewrite_could_not_save(make_cluster):
+    node = make_cluster(config="hz = 11\n", maxmemory="10mb", environment={"BULKHEAD_APPENDFSYNC": "no"})
+    client = node.client()
+    client.config_set("maxmemory", "100mb", "appendfsync", "always", "import-mode", "yes")
+    before = client.config_get("*", "import-mode")
+    client.config_rewrite()
+    node.ctl("reload")
+    assert client.config_get("*", "import-mode") == before
+
+
+@both_events
+def test_an_edit_restores_no_access_of_other_users(make_cluster, event):
+    node = make_cluster(config="".join(f"user = {name} on >old +get\n" for name in ("deleted", "off", "rotated", "edited", "removed")))
+    for words in "DELUSER deleted", "SETUSER off off", "SETUSER rotated resetpass >new", "SETUSER added on >new", "SETUSER edited off":
+        node.client().execute_command("ACL", *words.split())
+    node.config = node.config.replace("edited on >old", "edited on >new").replace("user = removed on >old +get\n", "")
+    assert "user edited: the edited line replaces" in event(node)
+    for edit in "", "acl-pubsub-default = allchannels\n":
+        node.config = edit + node.config
+        event(node)
+        valid = [(name, word) for name in ("added", "deleted", "edited", "off", "removed", "rotated") for word in ("old", "new")
+                 if reply(node, "AUTH", name, word) == "+OK"]
+        assert valid == [("added", "new"), ("edited", "new"), ("rotated", "new")]
+    assert "&*" in node.client().acl_list()[-1]
+
+
+@pytest.mark.parametrize("command", ["ACL LOAD", "CONFIG REWRITE"])
+def test_reading_or_writing_the_files_is_no_edit(make_cluster, tmp_path, command):
+    (tmp_path / "users.acl").write_text("user bob on >builder\n")
+    node = make_cluster(config=f"aclfile = {tmp_path}/users.acl\nrequirepass = first\nacl-pubsub-default = allchannels\n")
+    client = node.client(password="first")
+    for words in ("CONFIG SET requirepass second acl-pubsub-default resetchannels", "ACL SETUSER default -keys", command,
+                  "ACL SETUSER default resetpass >third", "ACL SETUSER bob resetchannels"):
+        client.execute_command(*words.split())
+    before = client.acl_list()
+    node.ctl("reload")
+    assert client.acl_list() == before
 
 
 @pytest.mark.parametrize("config", ["requirepass = secret\n", "user = default off\n",
@@ -145,10 +216,36 @@ def test_a_reload_that_ends_authentication_warns(make_cluster, config):
     assert reply(node, "PING") == "+PONG"
 
 
-def test_a_reload_resets_a_key_passphrase_like_its_key_file(make_cluster):
-    node = make_cluster(config="tls-key-file-pass = configured\n")
-    node.client().config_set("tls-key-file-pass", "other")
-    assert "tls-key-file-pass: the configured value replaces" in reload(node)
+def test_an_edit_that_contradicts_a_run_time_wal_is_refused(make_cluster):
+    node = make_cluster(config="appendonly = no\nslab-bytes = 2gb\n")
+    node.expect_errors("proto-max-bulk-len", "the edit conflicts", "undo the edit")
+    node.client().config_set("appendonly", "yes")
+    node.client().set("key", "value")
+    node.client().save()
+    good, node.config = node.config, node.config + "proto-max-bulk-len = 1gb\n"
+    (node.directory / "bulkhead.conf").write_text(node.config)
+    done = node.ctl("reload", check=False)
+    assert done.returncode != 0 and "512mb with appendonly" in done.stderr
+    crash(node)
+    node.launch()
+    assert node.process.wait(60) == 78
+    node.config = good
+    node.start_again()
+    assert node.client().get("key") == "value"
+    assert node.stop() == 0
+
+
+def test_a_reload_tries_again_to_create_the_wal(make_cluster):
+    node = make_cluster(config="appendonly = no\n")
+    node.expect_errors("WAL")
+    (node.directory / "wal.new").touch()
+    node.config = "appendonly = yes\n"
+    reload(node)
+    await_event("the attempt fails", lambda: node.client().config_get("appendonly") == {"appendonly": "no"})
+    (node.directory / "wal.new").unlink(missing_ok=True)
+    reload(node)
+    await_event("the WAL exists", (node.directory / "wal").exists)
+    assert node.stop() == 0
 
 
 def test_removing_requirepass_keeps_the_default_users_own_password(make_cluster):
@@ -172,12 +269,13 @@ def test_config_rewrite_ends_an_override_unless_the_command_line_hides_it(make_c
     assert_password(node, "secret")
 
 
-def test_a_conflict_with_the_edited_file_keeps_the_password(make_cluster):
+def test_a_conflict_with_the_edited_file_keeps_the_other_changes(make_cluster):
     node = make_cluster(config="appendonly = no\nslab-bytes = 2gb\n")
-    node.client().config_set("proto-max-bulk-len", "1gb", "requirepass", "secret")
+    node.client().config_set("proto-max-bulk-len", "1gb", "maxmemory-policy", "volatile-ttl", "requirepass", "secret")
     node.config = "appendonly = no\nslab-bytes = 1gb\n"
     assert "conflict with the edited configuration" in crash_and_start(node)
     assert node.client(password="secret").config_get("proto-max-bulk-len") == {"proto-max-bulk-len": str(512 << 20)}
+    assert node.client(password="secret").config_get("maxmemory-policy") == {"maxmemory-policy": "volatile-ttl"}
     assert node.stop() == 0
 
 

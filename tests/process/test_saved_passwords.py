@@ -128,6 +128,25 @@ def test_an_edit_retires_a_password_that_was_saved_again_after_a_restart(make_si
     site.assert_always("third")
 
 
+@pytest.mark.parametrize("restarts", [False, True])
+def test_an_edit_retires_both_earlier_values_of_requirepass(make_site, restarts):
+    site = make_site(LAYOUTS[1])
+    site.run("CONFIG SET requirepass second", site.save)
+    if restarts:
+        site.restart()
+    site.run("ACL SETUSER default >first >extra", site.save)
+    site.configure("third")
+    site.assert_always("third", "extra")
+
+
+def test_a_new_requirepass_restores_nothing_else_of_a_saved_line(make_site):
+    site = make_site(LAYOUTS[1])
+    site.run("ACL SETUSER default >extra", site.save, "ACL SETUSER default <extra -flushall")
+    site.configure("second")
+    assert site.reload().returncode == 0
+    assert site.valid() == {"second"} and "-flushall" in str(site.run("ACL LIST"))
+
+
 def test_config_rewrite_saves_no_other_user_in_the_acl_file(make_site):
     site = make_site(LAYOUTS[1], default="on >first")
     site.acl.write_text("# default users\n" + site.acl.read_text() + "user default2 off")

@@ -286,7 +286,7 @@ def test_bad_settings_are_refused_at_start_and_at_run_time(make_node, ca, other_
     assert is_served(node, ca.context())
 
 
-def test_a_certificate_set_at_run_time_survives_a_crash_but_not_a_reload(make_cluster, ca):
+def test_a_certificate_set_at_run_time_survives_a_crash_and_a_reload(make_cluster, ca):
     settings = {**ca.settings(ca.issue("configured", passphrase="other")), "tls_key_file_pass": "other"}
     lines = "".join(f"{name.replace('_', '-')} = {value}\n" for name, value in settings.items())
     node = make_cluster(config="[server]\n" + lines, tls_port=harness.free_port(), tls_auth_clients="no")
@@ -298,7 +298,7 @@ def test_a_certificate_set_at_run_time_survives_a_crash_but_not_a_reload(make_cl
     node.start_again()
     assert server_name(node, ca) == "rotated"
     node.ctl("reload")
-    assert server_name(node, ca) == "configured"
+    assert server_name(node, ca) == "rotated"
 
 
 def test_an_expired_certificate_starts_but_does_not_reload(make_node, ca):

@@ -27,6 +27,7 @@ struct task {
 	struct buf users;
 	struct settings given;  /* a copy of sup->given_settings, which CONFIG REWRITE updates */
 	bool has_saved_default; /* CONFIG REWRITE: the ACL file gives the running default user */
+	struct buf given_users; /* what the ACL file gives under `given`; empty: not read */
 	struct buf error;
 };
 
@@ -36,6 +37,11 @@ static bool load_users(struct task *t)
 {
 	const struct buf none = { 0 };
 
+	if (settings_diff(&t->given, &t->settings, NULL, NULL) > 0 &&
+	    !users_load(&t->given, NULL, &none, NULL, &t->given_users, &t->error)) {
+		buf_clear(&t->given_users);
+		buf_clear(&t->error);
+	}
 	buf_clear(&t->users);
 	return users_load(&t->settings, NULL, &none, NULL, &t->users, &t->error);
 }
@@ -89,12 +95,29 @@ static void update_given(struct task *t)
 					outside.is_from_environment[id] ||
 					t->given.is_from_sentinel[id];
 
-		if (is_outside && config_is_overridden(&t->given, &t->settings, id))
+		if (is_outside && config_differs(&t->given, &t->settings, id))
 			config_copy_setting(&next, &t->given, id);
 	}
 	t->given = next;
 	settings_wipe(&next);
 	settings_wipe(&outside);
+	wipe_and_free(&lines);
+	buf_free(&errors);
+}
+
+/* Corrects t->given where the rewritten file does not give the running value, as for a setting that
+ * is never saved. The next reload would take the difference for an edit. */
+static void verify_given(struct task *t, const struct settings *before)
+{
+	struct buf lines = { 0 }, errors = { 0 };
+	struct settings read;
+	const bool is_read = options_read(&t->options, &read, &lines, &errors);
+
+	for (enum settings_id id = 0; is_read && id < SETTINGS_COUNT; id++) {
+		if (config_differs(before, &t->given, id))
+			config_copy_setting(&t->given, &read, id);
+	}
+	settings_wipe(&read);
 	wipe_and_free(&lines);
 	buf_free(&errors);
 }
@@ -133,6 +156,7 @@ static bool save_password(struct task *t)
 		buf_free(&given);
 		return false;
 	}
+	users_copy(&t->given_users, &given);
 	users_copy(&wanted, &given);
 	(void)users_set_password(&wanted, t->settings.requirepass);
 	t->has_saved_default = users_have_same_default(&given, &t->users);
@@ -178,6 +202,7 @@ static bool rewrite(struct task *t)
 	const bool has_acl_file = t->settings.aclfile[0] != '\0';
 	const bool has_new_password = strcmp(t->given.requirepass, t->settings.requirepass) != 0;
 	char reason[SETTINGS_REASON_MAX];
+	struct settings before = t->given;
 
 	update_given(t);
 	const enum saved_users saved = has_acl_file ? USERS_SAME : compare_users(t);
@@ -187,6 +212,9 @@ static bool rewrite(struct task *t)
 	if (!is_written && saved != USERS_DIFFER)
 		is_written =
 			settings_rewrite_file(&t->settings, NULL, t->options.config_path, reason);
+	if (is_written)
+		verify_given(t, &before);
+	settings_wipe(&before);
 	if (!is_written) {
 		buf_append_str(&t->error, reason);
 		return false;
@@ -234,6 +262,8 @@ static void note_written(const struct task *t)
 		users_copy(&sup->given_users, &t->users);
 	else if (t->has_saved_default)
 		(void)users_copy_default(&sup->given_users, &t->users);
+	else if (t->given_users.len > 0)
+		(void)users_copy_passwords(&sup->given_users, &t->given_users);
 	overrides_save(sup);
 }
 
@@ -245,13 +275,16 @@ static void on_timeout(struct disk_job *job)
 	t->done(t->sup,
 		is_write(t) ? "the disk does not respond; the file may still be replaced later"
 			    : "the disk does not respond",
-		NULL, NULL);
+		NULL);
 	t->done = NULL;
 }
 
 static void on_done(struct disk_job *job, int result)
 {
 	struct task *t = (struct task *)job;
+	const struct config_loaded loaded = { &t->settings, &t->users,
+					      t->given_users.len > 0 ? &t->given_users
+								     : &t->users };
 
 	if (result < 0)
 		buf_append_str(&t->error, strerror(-result));
@@ -259,10 +292,11 @@ static void on_done(struct disk_job *job, int result)
 	if (result == 0 && is_write(t))
 		note_written(t);
 	if (t->done)
-		t->done(t->sup, result != 0 ? t->error.data : NULL, &t->settings, &t->users);
+		t->done(t->sup, result != 0 ? t->error.data : NULL, &loaded);
 	settings_wipe(&t->settings);
 	settings_wipe(&t->given);
 	buf_free(&t->users);
+	buf_free(&t->given_users);
 	buf_free(&t->error);
 	mem_free(t);
 }

@@ -12,10 +12,17 @@ enum config_files_action {
 	CONFIG_FILES_SAVE_USERS,
 };
 
-/* `error` is NULL on success, and only then are `settings` and `users` given. All are valid only
- * during the call. */
+struct config_loaded {
+	const struct settings *settings;
+	const struct buf *users;
+	/* ACL LOAD reads `users` under the running settings. These are what a reload would read. */
+	const struct buf *given_users;
+};
+
+/* `error` is NULL on success, and only then is `loaded` given. Both are valid only during the call.
+ */
 typedef void (*config_files_fn)(struct supervisor *sup, const char *error,
-				const struct settings *settings, const struct buf *users);
+				const struct config_loaded *loaded);
 
 /* Calls `done` once, from the event loop, after DISK_STALL_MS at the latest. A write that has
  * timed out may still take effect. */

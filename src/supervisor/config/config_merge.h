@@ -17,13 +17,15 @@ struct config_merge {
 	struct config_view files;   /* the files now */
 };
 
-/* Which run-time settings stay. An edit of the same setting in the files always wins. */
-enum config_keep { CONFIG_KEEP_ALL, CONFIG_KEEP_PASSWORDS };
-
 /* Overwrites `settings` and `users` with the result, and appends a line to `warnings` for each
  * run-time change that is dropped and if authentication ends. Returns NULL or an error text. */
-const char *config_merge(const struct config_merge *m, enum config_keep keep,
-			 struct settings *settings, struct buf *users, struct buf *warnings);
+const char *config_merge(const struct config_merge *m, struct settings *settings, struct buf *users,
+			 struct buf *warnings);
+
+/* For a start: resets those of the merged `settings` that contradict `files`,
+ * and appends a line to `warnings` for each. */
+void config_drop_conflicts(const struct settings *files, struct settings *settings,
+			   struct buf *warnings);
 
 /* Returns why a reload must be refused: requirepass was edited, and a start would ignore it.
  * Otherwise returns NULL, and appends a line to `warnings` if a user's line limits its effect. */
@@ -35,7 +37,10 @@ void config_list_changes(const struct config_view *base, const struct config_vie
 
 void config_copy_setting(struct settings *to, const struct settings *from, enum settings_id id);
 
-/* True if the setting was changed at run time. */
+/* Returns true if the setting can change at run time, and differs. */
+bool config_differs(const struct settings *a, const struct settings *b, enum settings_id id);
+
+/* True if the setting was changed at run time, and a crash keeps that change. */
 bool config_is_overridden(const struct settings *base, const struct settings *running,
 			  enum settings_id id);
 

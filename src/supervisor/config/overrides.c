@@ -373,24 +373,21 @@ static void apply(struct supervisor *sup, const struct side *base, const struct 
 		.running = { &running->settings, &running->users },
 		.files = { &sup->given_settings, &sup->given_users },
 	};
-	char reason[SETTINGS_REASON_MAX];
 	struct buf warnings = { 0 };
-	const char *error =
-		config_merge(&merge, CONFIG_KEEP_ALL, &sup->settings, &sup->users, &warnings);
+	const char *error = config_merge(&merge, &sup->settings, &sup->users, &warnings);
 
-	if (!error && settings_check(&sup->given_settings, &sup->settings, reason) >= 0) {
-		log_warn("run-time settings conflict with the edited configuration (%s); restoring "
-			 "only passwords and users",
-			 reason);
-		buf_clear(&warnings);
-		error = config_merge(&merge, CONFIG_KEEP_PASSWORDS, &sup->settings, &sup->users,
-				     &warnings);
-	}
 	if (error)
 		refuse_start(sup, error);
+	const bool has_wal = sup->settings.appendonly;
+
+	config_drop_conflicts(&sup->given_settings, &sup->settings, &warnings);
 	ulimits_lower_maxclients(&sup->settings);
 	options_log_warnings(&warnings);
 	buf_free(&warnings);
+	if (has_wal && !sup->settings.appendonly)
+		fatal(EX_CONFIG,
+		      "the edited configuration does not allow the WAL that CONFIG SET has "
+		      "turned on; undo the edit to start with the data");
 }
 
 static void side_fini(struct side *side)

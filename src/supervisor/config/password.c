@@ -6,7 +6,7 @@
  *
  * The first fingerprint selects the line's password that came from requirepass. The second is of
  * the requirepass that a start would have found; it differs after an unsaved CONFIG SET. Once the
- * configuration has another requirepass, that replaces the saved password.
+ * configuration has another requirepass, that replaces both passwords.
  */
 #include "config/password.h"
 
@@ -134,11 +134,13 @@ static bool applies(const struct note *note, const struct buf *users)
 void password_put_note(const struct buf *users, const struct buf *lines, const char *running,
 		       const char *configured, struct buf *out)
 {
-	struct note note = { digest_of(running), digest_of(configured) };
+	struct note note = { digest_of(running), digest_of(configured) }, old;
 
 	/* After a restart, only the old note tells that a password came from CONFIG SET. */
-	if (applies(&note, users) ||
-	    (find_note(lines, &note) && !is_stale(&note, configured) && applies(&note, users)))
+	if ((strcmp(running, configured) == 0 || !applies(&note, users)) &&
+	    find_note(lines, &old) && !is_stale(&old, configured) && applies(&old, users))
+		note = old;
+	if (applies(&note, users))
 		buf_printf(out, PASSWORD_NOTE " saved %.*s, configured %.*s\n", FINGERPRINT_DIGITS,
 			   note.saved.text, FINGERPRINT_DIGITS, note.configured.text);
 }
@@ -157,24 +159,39 @@ bool password_needs_saving(const struct buf *users, const struct buf *lines,
 	       memmem(lines->data, lines->len, users->data + line.begin, line.end - line.begin - 1);
 }
 
-const char *password_follow(struct buf *users, const struct buf *lines, const char *requirepass)
+/* Does nothing if the default user has no password that begins with `prefix`. */
+static const char *replace_password(struct buf *users, struct digest prefix,
+				    const struct digest *new)
 {
 	char removal[DIGITS + 2] = "resetpass", addition[DIGITS + 2];
+	const struct match old = find_password(users, prefix);
+
+	if (!old.is_found)
+		return NULL;
+	if (strcmp(old.digest.text, NO_PASSWORD) != 0)
+		snprintf(removal, sizeof(removal), "!%s", old.digest.text);
+	snprintf(addition, sizeof(addition), "#%s", new->text);
+	const struct arg name = arg_of("default"), rules[] = { arg_of(removal), arg_of(addition) };
+
+	return users_set(users, &name, 2, rules, false);
+}
+
+const char *password_follow(struct buf *users, const struct buf *lines, const char *requirepass)
+{
 	struct note note;
 
 	/* Moving the password to the ACL file, by ACL SAVE and removing requirepass, must not open
 	 * the server. */
 	if (!requirepass[0] || !find_note(lines, &note) || !is_stale(&note, requirepass))
 		return NULL;
-	const struct match old = find_password(users, note.saved);
-	const struct digest new = digest_of(requirepass);
-
-	if (!old.is_found) /* the line was edited, and has its own password now */
+	/* The line was edited, and has its own password now. */
+	if (!find_password(users, note.saved).is_found)
 		return NULL;
-	if (strcmp(old.digest.text, NO_PASSWORD) != 0)
-		snprintf(removal, sizeof(removal), "!%s", old.digest.text);
-	snprintf(addition, sizeof(addition), "#%s", new.text);
-	const struct arg name = arg_of("default"), rules[] = { arg_of(removal), arg_of(addition) };
+	const struct digest new = digest_of(requirepass);
+	const char *error = replace_password(users, note.saved, &new);
 
-	return users_set(users, &name, 2, rules, false);
+	/* Saving the value of CONFIG SET retires nothing. */
+	if (error || begins_with(&new, &note.saved))
+		return error;
+	return replace_password(users, note.configured, &new);
 }

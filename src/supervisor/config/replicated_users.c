@@ -20,11 +20,12 @@
 #include "config/options.h"
 #include "config/password.h"
 #include "config/users_file.h"
+#include "config/users_merge.h"
 #include "config/users_text.h"
 
 #define ORIGIN (1ull << 48)
 
-enum { APPLIED_BYTES_MAX = ACL_USERS_MAX * sizeof(uint64_t), WARNINGS_BYTES_MAX = 1024 };
+enum { APPLIED_BYTES_MAX = ACL_USERS_MAX * sizeof(uint64_t) };
 
 static const struct arg default_name = { (const uint8_t *)"default", 7 };
 static struct users_history history;
@@ -154,27 +155,21 @@ void replicated_users_merge(struct slice notices, struct users_edit *edit, struc
 
 /* ---- edits of the files ---- */
 
-/* Returns true if the edit of the files has changed only the passwords of the default user. */
-static bool is_password_edit(const struct buf *files)
-{
-	struct buf before = { 0 };
-
-	users_copy(&before, &history.configured);
-	const bool is_so =
-		!users_copy_passwords(&before, files) && users_have_same_default(&before, files);
-
-	buf_free(&before);
-	return is_so;
-}
+struct reading {
+	const struct buf *files;
+	const struct buf *loaded; /* by ACL LOAD, or NULL */
+	bool is_start;
+};
 
 /* Returns why an edit of the default user must not reach the cluster, or NULL. */
-static const char *refuse_default(const struct supervisor *sup, const struct buf *files,
-				  enum users_reading reading)
+static const char *refuse_default(const struct supervisor *sup, const struct reading *r)
 {
+	const struct buf *files = r->files;
+
 	if (users_require_auth(&sup->users) && !users_require_auth(files))
 		return "it would disable authentication on all members";
 	/* Two passwords are valid during a rotation, and a restart must not end that. */
-	if (reading == USERS_AT_START && is_password_edit(files) &&
+	if (r->is_start && users_differ_only_in_passwords(&history.configured, files) &&
 	    password_is_valid(files, sup->given_settings.requirepass) &&
 	    password_is_valid(&sup->users, sup->given_settings.requirepass))
 		return "it has that password already, and keeps its others";
@@ -182,23 +177,24 @@ static const char *refuse_default(const struct supervisor *sup, const struct buf
 }
 
 /* Appends the patch that the edits of the files would make of the running users. */
-static const char *find_edits(const struct supervisor *sup, const struct buf *files,
-			      enum users_reading reading, struct buf *patch)
+static const char *find_edits(const struct supervisor *sup, const struct reading *r,
+			      struct buf *patch)
 {
-	struct buf wanted = { 0 }, edits = { 0 };
+	const char *configured = sup->given_settings.requirepass;
+	const bool is_overridden =
+		r->is_start && strcmp(configured, sup->settings.requirepass) != 0;
+	const struct users_merge merge = { &history.configured, &sup->users, r->files,
+					   is_overridden ? configured : NULL };
+	struct buf merged = { 0 }, reset = { 0 };
+	const char *error = users_merge(&merge, &merged, NULL);
 
-	users_copy(&wanted, &sup->users);
-	users_text_diff(reading == USERS_BY_ACL_LOAD ? &sup->users : &history.configured, files,
-			&edits);
-	users_text_apply(&wanted, &edits);
-	const char *error = users_copy_default(&wanted, &sup->users);
-
-	if (!error && !users_have_same_default(&history.configured, files))
-		error = is_password_edit(files) ? users_copy_passwords(&wanted, files)
-						: users_copy_default(&wanted, files);
-	users_text_diff(&sup->users, &wanted, patch);
-	buf_free(&wanted);
-	buf_free(&edits);
+	if (r->loaded) { /* the other merged users are not used, so their number is no error */
+		users_copy(&reset, r->loaded);
+		error = users_copy_default(&reset, &merged);
+	}
+	users_text_diff(&sup->users, r->loaded ? &reset : &merged, patch);
+	buf_free(&merged);
+	buf_free(&reset);
 	return error;
 }
 
@@ -211,25 +207,23 @@ static bool was_applied(const struct users_entry *user)
 	       memmem(history.applied.data, history.applied.len, &digest, sizeof(digest));
 }
 
-const char *replicated_users_follow_files(const struct supervisor *sup, const struct buf *files,
-					  enum users_reading reading, struct users_edit *edit,
-					  struct buf *warnings)
+static const char *follow_files(const struct supervisor *sup, const struct reading *r,
+				struct users_edit *edit, struct buf *warnings)
 {
 	struct buf patch = { 0 };
 	struct users_entry user;
-	const char *error = find_edits(sup, files, reading, &patch);
+	const char *error = find_edits(sup, r, &patch);
 
 	for (size_t at = 0; !error && users_text_next(&patch, &at, &user);) {
-		const char *why =
-			is_default(&user.name) ? refuse_default(sup, files, reading) : NULL;
+		const char *why = is_default(&user.name) ? refuse_default(sup, r) : NULL;
 
-		if (!why && reading != USERS_BY_ACL_LOAD && was_applied(&user))
+		if (!why && !r->loaded && was_applied(&user))
 			why = "the cluster has had that change, and a later one";
 		if (!why && is_deletion(&user))
 			(void)users_edit_delete(edit, &user.name);
 		else if (!why)
 			error = users_edit_replace(edit, &user.name, &user.rules);
-		else if (warnings->len < WARNINGS_BYTES_MAX)
+		else if (warnings->len < USERS_WARNINGS_BYTES_MAX)
 			buf_printf(warnings,
 				   "ignoring the edit of the user %.*s, because %s; use ACL "
 				   "SETUSER or ACL DELUSER to change it\n",
@@ -237,6 +231,13 @@ const char *replicated_users_follow_files(const struct supervisor *sup, const st
 	}
 	buf_free(&patch);
 	return error;
+}
+
+const char *replicated_users_follow_files(const struct supervisor *sup, const struct buf *files,
+					  const struct buf *loaded, struct users_edit *edit,
+					  struct buf *warnings)
+{
+	return follow_files(sup, &(struct reading){ files, loaded, false }, edit, warnings);
 }
 
 /* ---- the start ---- */
@@ -286,8 +287,8 @@ void replicated_users_open(struct supervisor *sup)
 	}
 	if (users_file_read(&history)) {
 		restore(sup);
-		const char *error = replicated_users_follow_files(sup, &sup->given_users,
-								  USERS_AT_START, &edit, &warnings);
+		const struct reading start = { .files = &sup->given_users, .is_start = true };
+		const char *error = follow_files(sup, &start, &edit, &warnings);
 
 		if (error)
 			users_file_refuse(error);

@@ -7,8 +7,6 @@
 #include "config/users.h"
 #include "supervisor.h"
 
-enum users_reading { USERS_AT_START, USERS_BY_RELOAD, USERS_BY_ACL_LOAD };
-
 bool replicated_users_are_on(const struct settings *s);
 
 /* At start, after overrides_restore(): makes sup->users the saved users, with the edits of the
@@ -16,9 +14,9 @@ bool replicated_users_are_on(const struct settings *s);
 void replicated_users_open(struct supervisor *sup);
 
 /* Adds to `edit` the users that were edited in the files since they were last read. ACL LOAD also
- * resets the others, except "default". Returns NULL or an error. */
+ * resets the others, except "default", to `loaded`; a reload passes NULL. Returns NULL or an error. */
 const char *replicated_users_follow_files(const struct supervisor *sup, const struct buf *files,
-					  enum users_reading reading, struct users_edit *edit,
+					  const struct buf *loaded, struct users_edit *edit,
 					  struct buf *warnings);
 
 /* Adds to `edit` the newer users in a batch from gossip, and their notices to `accepted`. */

@@ -84,6 +84,7 @@ struct settings_sync {
 	int next_blob[ROLE__COUNT];
 	uint64_t next_generation;
 	bool is_awaited[SLOTS_MAX];
+	bool has_wal_failed; /* appendonly is off by no command: the WAL could not be created */
 	ev_timer deadline;
 	struct list queue;
 };
@@ -232,6 +233,12 @@ static void answer_proxy(const struct change *change, const char *error)
 			  error ? strlen(error) : change->reply.len, -1);
 }
 
+/* Returns true for the change that ends a failed attempt to turn the WAL on. */
+static bool is_set_back(const struct change *change)
+{
+	return change->kind == CHANGE_SET && !change->proxy && change->client == 0;
+}
+
 /* Tells whoever asked. `error` NULL: done. */
 static void answer(struct settings_sync *sync, const struct change *change, const char *error)
 {
@@ -241,7 +248,7 @@ static void answer(struct settings_sync *sync, const struct change *change, cons
 		admin_change_done(sync->sup, change->client, error);
 		return;
 	}
-	if (change->kind == CHANGE_SET && !change->proxy) {
+	if (is_set_back(change)) {
 		logswitch_set_back(sync->sup, error);
 		return;
 	}
@@ -362,6 +369,8 @@ static void commit(struct settings_sync *sync)
 	bool saves_all = sync->change->kind == CHANGE_RELOAD || sync->next_given.len > 0;
 
 	commit_users(sync);
+	if (old.appendonly != sync->next.appendonly)
+		sync->has_wal_failed = is_set_back(sync->change);
 	if (sync->change->kind == CHANGE_RELOAD)
 		sync->sup->given_settings = sync->next_given_settings;
 	options_log_warnings(&sync->warnings);
@@ -555,8 +564,24 @@ static void warn_about_unsaved(struct settings_sync *sync, const struct config_v
 	buf_free(&names);
 }
 
+/* The edits and the run-time changes are each valid, but may not be so together. Returns NULL, or
+ * the advice that follows the line which it appends to `errors`. */
+static const char *find_conflict(const struct settings_sync *sync, struct buf *errors)
+{
+	char reason[SETTINGS_REASON_MAX];
+	int id = settings_check(&sync->next_given_settings, &sync->next, reason);
+
+	if (id < 0)
+		id = settings_check(&sync->sup->settings, &sync->next, reason);
+	if (id < 0)
+		return NULL;
+	buf_printf(errors, "%s: %s\n", settings_name((enum settings_id)id), reason);
+	return "the edit conflicts with a value set at run time; change that with CONFIG SET\n";
+}
+
 /* sync->next holds the files' settings, and then what a reload makes of them. */
-static const char *merge_reload(struct settings_sync *sync, const struct buf *given)
+static const char *merge_reload(struct settings_sync *sync, const struct buf *given,
+				struct buf *errors)
 {
 	const struct supervisor *sup = sync->sup;
 	const struct config_merge merge = {
@@ -572,34 +597,36 @@ static const char *merge_reload(struct settings_sync *sync, const struct buf *gi
 	error = config_check_password(&merge, &sync->warnings);
 	if (error)
 		return error;
-	/* Without a configuration file, there is nowhere to save run-time changes. */
-	error = config_merge(&merge,
-			     sup->options.config_path ? CONFIG_KEEP_PASSWORDS : CONFIG_KEEP_ALL,
-			     &sync->next, &users, &sync->warnings);
+	error = config_merge(&merge, &sync->next, &users, &sync->warnings);
+	if (sync->has_wal_failed) /* the reload tries again */
+		sync->next.appendonly = sync->next_given_settings.appendonly;
+	if (!error)
+		error = find_conflict(sync, errors);
 	if (!error) {
 		users_text_diff(&sup->users, &users, &sync->next_users.patch);
 		warn_about_unsaved(sync, &merge.files, &users);
 	}
 	if (!error && replicated_users_are_on(&sup->settings))
-		error = replicated_users_follow_files(sup, given, USERS_BY_RELOAD,
-						      &sync->next_users, &sync->warnings);
+		error = replicated_users_follow_files(sup, given, NULL, &sync->next_users,
+						      &sync->warnings);
 	buf_free(&users);
 	return error;
 }
 
-static void on_loaded(struct supervisor *sup, const char *error, const struct settings *settings,
-		      const struct buf *users)
+static void on_loaded(struct supervisor *sup, const char *error, const struct config_loaded *loaded)
 {
 	struct settings_sync *sync = sup->sync;
 	struct buf errors = { 0 };
 
 	if (!error) {
+		const struct settings *settings = loaded->settings;
+
 		copy_present(sync);
 		sync->next = *settings;
 		if (shard_count_is_superseded(settings->shards))
 			sync->next.shards = sup->settings.shards;
 		error = settings_accept_reload(&sup->settings, &sync->next, &errors)
-				? merge_reload(sync, users)
+				? merge_reload(sync, loaded->users, &errors)
 				: "to change these: systemctl restart bulkhead\n";
 		sync->next_given_settings.shards = settings->shards;
 	}
@@ -634,34 +661,32 @@ static void begin_reload(struct settings_sync *sync)
 }
 
 static void on_users_loaded(struct supervisor *sup, const char *error,
-			    const struct settings *settings, const struct buf *users)
+			    const struct config_loaded *loaded)
 {
 	struct settings_sync *sync = sup->sync;
 
-	(void)settings;
 	if (!error && replicated_users_are_on(&sup->settings))
-		error = replicated_users_follow_files(sup, users, USERS_BY_ACL_LOAD,
+		error = replicated_users_follow_files(sup, loaded->given_users, loaded->users,
 						      &sync->next_users, &sync->warnings);
 	else if (!error)
-		users_text_diff(&sup->users, users, &sync->next_users.patch);
+		users_text_diff(&sup->users, loaded->users, &sync->next_users.patch);
 	if (error) {
 		end_early(sync, error);
-	} else if (users_are_equal(users, &sup->users)) {
-		users_copy(&sup->given_users, users);
+	} else if (users_are_equal(loaded->users, &sup->users)) {
+		users_copy(&sup->given_users, loaded->given_users);
 		overrides_save(sup);
 		drop_next(sync);
 		finish_when_recorded(sync);
 	} else {
-		users_copy(&sync->next_given, users);
+		users_copy(&sync->next_given, loaded->given_users);
 		propose(sync);
 	}
 }
 
-static void on_written(struct supervisor *sup, const char *error, const struct settings *settings,
-		       const struct buf *users)
+static void on_written(struct supervisor *sup, const char *error,
+		       const struct config_loaded *loaded)
 {
-	(void)settings;
-	(void)users;
+	(void)loaded;
 	drop_next(sup->sync);
 	if (error)
 		finish(sup->sync, error);
@@ -700,8 +725,8 @@ static void begin_peer_users(struct settings_sync *sync)
 		end_early(sync, NULL);
 }
 
-static void on_rewritten(struct supervisor *sup, const char *error, const struct settings *settings,
-			 const struct buf *users)
+static void on_rewritten(struct supervisor *sup, const char *error,
+			 const struct config_loaded *loaded)
 {
 	char text[SETTINGS_REASON_MAX + 64];
 
@@ -711,7 +736,7 @@ static void on_rewritten(struct supervisor *sup, const char *error, const struct
 	} else {
 		log_info("CONFIG REWRITE: %s was rewritten", sup->options.config_path);
 	}
-	on_written(sup, error ? text : NULL, settings, users);
+	on_written(sup, error ? text : NULL, loaded);
 }
 
 static void begin_rewrite(struct settings_sync *sync)

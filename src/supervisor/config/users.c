@@ -232,16 +232,24 @@ const char *users_copy_default(struct buf *users, const struct buf *from)
 	return NULL;
 }
 
+void users_parse(const struct buf *users, const struct arg *name, struct acl_user *ret)
+{
+	const struct users_line p = users_text_find(users, name);
+
+	acl_user_init(ret, false);
+	if (p.is_there && acl_user_parse(ret, users->data + p.rules, p.end - p.rules - 1, false)) {
+		acl_user_free(ret);
+		acl_user_init(ret, false);
+	}
+}
+
 bool users_require_auth(const struct buf *users)
 {
-	const struct users_line p = users_text_find(users, &default_name);
 	struct acl_user u;
-	bool is_open;
 
-	acl_user_init(&u, false);
-	is_open = p.is_there &&
-		  !acl_user_parse(&u, users->data + p.rules, p.end - p.rules - 1, false) &&
-		  u.is_on && u.has_nopass;
+	users_parse(users, &default_name, &u);
+	const bool is_open = u.is_on && u.has_nopass;
+
 	acl_user_free(&u);
 	return !is_open;
 }

@@ -51,6 +51,11 @@ void users_copy(struct buf *to, const struct buf *from);
 bool users_are_equal(const struct buf *a, const struct buf *b);
 bool users_have_same_default(const struct buf *a, const struct buf *b);
 
+/* Reads one user of a text or a patch. One that is missing or deleted is off and has no password.
+ * The caller calls acl_user_free(). */
+struct acl_user;
+void users_parse(const struct buf *users, const struct arg *name, struct acl_user *ret);
+
 /* False if a new connection is logged in as the default user without AUTH. */
 bool users_require_auth(const struct buf *users);
 #define USERS_AUTH_OFF "authentication is now disabled: the default user needs no password"

@@ -1,0 +1,21 @@
+/* Compares the ways in which users (command/acl.h) can log in. Pure; not in constant time, so not
+ * for a client's password. */
+#ifndef BULKHEAD_COMMAND_ACL_LOGIN_H
+#define BULKHEAD_COMMAND_ACL_LOGIN_H
+
+#include <string.h>
+
+#include "bulkhead/command/acl.h"
+
+/* Returns true if one of the user's passwords has this hash. */
+static inline bool acl_login_has_hash(const struct acl_user *u,
+				      const uint8_t hash[HASH_SHA256_SIZE])
+{
+	for (uint32_t i = 0; i < u->password_count; i++) {
+		if (memcmp(u->passwords[i], hash, HASH_SHA256_SIZE) == 0)
+			return true;
+	}
+	return false;
+}
+
+#endif
