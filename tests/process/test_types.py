@@ -1,5 +1,6 @@
 """Takes a large value of each row of types.def through every mechanism that a type has methods for."""
 import collections
+import itertools
 import re
 
 import pytest
@@ -122,6 +123,78 @@ def test_on_one_node(make_cluster, tmp_path, kind):
     check("export and import", key, copied)
     add(node.client(), kind, [COUNT], key)
     assert digest(node.client(), key) != expected
+
+
+# Each line is a command and its reply. K has a value of the type. `holds KEY` checks that a key has that value.
+GENERIC = """
+    TYPE K -> NAME; EXISTS K K OTHER -> 2; TOUCH K OTHER -> 1; KEYS * -> [K]; RANDOMKEY -> K; OBJECT REFCOUNT K -> 1
+    OBJECT ENCODING K -> *; OBJECT IDLETIME K -> *; MEMORY USAGE K -> *; MEMORY USAGE K SAMPLES 0 -> *; DUMP K -> *
+    SET OTHER x; SCAN 0 MATCH K COUNT 9999 -> [0, [K]]; SCAN 0 MATCH K COUNT 9999 TYPE NAME -> [0, [K]]
+    COPY K OTHER -> 0; RENAMENX K OTHER -> 0; COPY K OTHER REPLACE -> 1; holds OTHER; DEL K -> 1; RENAMENX OTHER K -> 1; holds K
+    EXPIRE K 900 XX -> 0; EXPIRE K 900 NX -> 1; EXPIRE K 9 GT -> 0; EXPIRE K 800 LT -> 1; TTL K -> *; PERSIST K -> 1; TTL K -> -1
+    PEXPIRE K 900000 XX -> 0; PEXPIRE K 900000 NX -> 1; PEXPIRE K 9 GT -> 0; PEXPIRE K 800000 LT -> 1; PTTL K -> *
+    EXPIREAT K 1 NX -> 0; EXPIREAT K 1 GT -> 0; EXPIREAT K 5000000000 LT -> 0; EXPIREAT K 5000000000 XX -> 1; EXPIRETIME K -> 5000000000
+    PEXPIREAT K 1 NX -> 0; PEXPIREAT K 1 GT -> 0; PEXPIREAT K 4000000000000 XX LT -> 1
+    SET OTHER x; RENAME K OTHER; MOVE OTHER 1 -> 1; SELECT 1; COPY OTHER K DB 0 -> 1; SWAPDB 0 1; holds K; SWAPDB 0 1
+    PEXPIREAT OTHER 1 -> 1; DBSIZE -> 0; SELECT 0; PEXPIRETIME K -> 4000000000000; holds K
+    RESTORE OTHER 0 DUMPED IDLETIME 500; OBJECT IDLETIME OTHER -> *; holds OTHER
+    CONFIG SET maxmemory-policy allkeys-lfu lfu-decay-time 0; RESTORE OTHER 4000000000000 DUMPED REPLACE ABSTTL FREQ 77
+    OBJECT FREQ OTHER -> 77; PEXPIRETIME OTHER -> 4000000000000; holds OTHER; CONFIG SET maxmemory-policy noeviction
+    RPUSH list K -> 1; SORT_RO list BY *->none GET *->none LIMIT 0 1 ASC DESC ALPHA -> [None]
+    SORT list BY *->none GET # LIMIT 0 1 ASC DESC ALPHA STORE OTHER -> 1; TYPE OTHER -> list; UNLINK list OTHER -> 2
+    MIGRATE 127.0.0.1 PORT K 0 60000 COPY AUTH secret; holds K; COPY K OTHER -> 1; UNLINK OTHER -> 1
+    MIGRATE 127.0.0.1 PORT EMPTY 0 60000 REPLACE AUTH2 default secret KEYS K; DBSIZE -> 0
+"""
+STEPS = [step.strip().partition(" -> ")[::2] for step in re.split("[;\n]", GENERIC.strip())]
+
+
+def test_every_generic_command_and_option_has_a_step(make_cluster):
+    def pairs(flat):
+        return dict(zip(flat[::2], flat[1::2]))
+
+    def tokens(doc):
+        return {doc.get("token")}.union(*(tokens(pairs(argument)) for argument in doc.get("arguments", []))) - {None, "", '""'}
+
+    client = make_cluster().client()
+    client.response_callbacks.clear()
+    docs = {name: pairs(doc) for name, doc in pairs(client.execute_command("COMMAND", "DOCS")).items()}
+    docs |= {name: pairs(doc) for parent in docs.values() for name, doc in pairs(parent.get("subcommands", [])).items()}
+    for name in {name for name, doc in docs.items() if doc["group"] == "generic"} - {"wait", "waitaof", "object|help"}:
+        used = {word for line, _ in STEPS if f"{line} ".startswith(name.upper().replace("|", " ") + " ") for word in line.split()}
+        assert used and tokens(docs[name]) <= used, name
+
+
+def test_generic_commands(make_cluster):
+    node, target = make_cluster(), make_cluster(1, requirepass="secret")
+    client, (key, near), (far,) = node.client(), node.keys_on(0, 2), node.keys_on(1, 1)
+    client.response_callbacks.clear()
+    raw = node.client(decode_responses=False)
+    raw.response_callbacks.clear()
+    for kind, other in itertools.product(TYPES, [near, far]):
+        add(client, kind, range(3), key)
+        names = {"K": key, "OTHER": other, "NAME": TYPES[kind], "DUMPED": raw.dump(key), "PORT": target.port, "EMPTY": ""}
+        for line, expected in STEPS:
+            words = [names.get(word, word) for word in line.split()]
+            if words[0] == "holds":
+                assert holds(client, kind, words[1], {0, 1, 2}), (kind, line)
+            elif expected == "*":
+                assert raw.execute_command(*words) not in (None, -1, -2), (kind, line)
+            else:
+                reply = str(client.execute_command(*words)).replace("'", "")
+                assert reply == re.sub(r"\bK\b", key, expected or "OK").replace("NAME", TYPES[kind]), (kind, line)
+        assert holds(target.client(password="secret"), kind, key, {0, 1, 2})
+        target.client(password="secret").flushall()
+
+
+def test_scan_selects_each_type(make_cluster):
+    client = make_cluster().client()
+    for kind in TYPES:
+        add(client, kind, [0], kind)
+    for kind, name in TYPES.items():
+        for spelling in name, name.lower(), name.upper():
+            assert set(client.scan_iter(_type=spelling)) == {kind}
+        assert client.eval("return redis.call('SCAN', 0, 'COUNT', 9999, 'TYPE', ARGV[1])", 0, name) == ["0", [kind]]
+        assert not [key for other in (name[:-1], name + "\0") for key in client.scan_iter(_type=other)]
 
 
 def await_values(nodes, step, key_of, numbers, lost=frozenset()):

@@ -7,8 +7,8 @@
  */
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
+#include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
@@ -28,7 +28,7 @@ struct scan {
 	struct exec *x;
 	struct glob pattern;
 	bool has_pattern, has_type;
-	char type[16];
+	unsigned type; /* TYPE__COUNT: none has that name */
 	int64_t count;
 	/* of this call */
 	int64_t visited, steps;
@@ -66,9 +66,9 @@ static bool read_pattern(struct scan *s, const struct arg *a)
 /* A type that does not exist matches nothing, which is what Redis answers. */
 static void read_type(struct scan *s, const struct arg *a)
 {
-	size_t len = a->len < sizeof(s->type) ? a->len : 0;
-	memcpy(s->type, a->ptr, len);
-	memset(s->type + len, 0, sizeof(s->type) - len);
+	s->type = 0;
+	while (s->type < TYPE__COUNT && !arg_is(a, value_type_name(s->type)))
+		s->type++;
 	s->has_type = true;
 }
 
@@ -95,13 +95,6 @@ static bool read_options(struct exec *x, struct scan *s)
 	return true;
 }
 
-static bool is_of_type(const struct scan *s, const struct entry *e)
-{
-	const struct arg wanted = { .ptr = (const uint8_t *)s->type,
-				    .len = (uint32_t)strnlen(s->type, sizeof(s->type)) };
-	return exec_arg_is(&wanted, value_type_name(entry_type(e)));
-}
-
 static void visit(struct entry *e, void *arg)
 {
 	struct scan *s = arg;
@@ -112,7 +105,7 @@ static void visit(struct entry *e, void *arg)
 		return;
 	if (s->has_pattern && !glob_matches(&s->pattern, key, len))
 		return;
-	if (s->has_type && !is_of_type(s, e))
+	if (s->has_type && entry_type(e) != s->type)
 		return;
 	if (s->x->is_error || !exec_may_reply(s->x, s->keys.len + len))
 		return;
