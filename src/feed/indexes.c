@@ -1,5 +1,10 @@
 /* Search indexes and aliases, in the idempotent forms that Redis sends to its own replicas.
- * FT.ALTER replaces a definition, so a replica drops that index and builds it again. */
+ * FT.ALTER replaces a definition, so a replica drops that index and builds it again. An alias that
+ * moves is likewise removed and added.
+ *
+ * Every RediSearch since 2.0 accepts these four names from its primary. Redis Stack lacks those
+ * with a leading underscore. In RediSearch 8.0, FT.ALIASUPDATE and FT._ALTERIFNX check the client's
+ * user, and crash because a primary has none. */
 #include "bulkhead/base/log.h"
 #include "bulkhead/schema/portable.h"
 #include "bulkhead/store/catalog.h"
@@ -19,7 +24,7 @@ static void put_alias(struct feed *f, const struct catalog_entry *alias)
 {
 	struct catalog_entry index;
 	if (catalog_find(f->sh, CATALOG_INDEX, alias->text, &index) != NULL)
-		write_command(f, "FT.ALIASUPDATE", (struct arg[]){ alias->name, alias->text }, 2);
+		write_command(f, "FT._ALIASADDIFNX", (struct arg[]){ alias->name, alias->text }, 2);
 }
 
 static void put_index(struct feed *f, const struct catalog_entry *index)

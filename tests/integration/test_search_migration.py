@@ -173,14 +173,42 @@ def fake_master(data, commands):
             listener.shutdown(socket.SHUT_RDWR)
 
 
-def test_replicaof_follows_the_commands_that_redis_replicates(start):
+@pytest.mark.parametrize("at_startup", [False, True])
+def test_a_log_of_redis_8(start, at_startup):
+    """Redis logs FT.ALIASUPDATE in the client's case, and the keys that DD deletes before the drop."""
+    lines = ["SELECT 0", "_FT._CREATEIFNX old PREFIX 1 o: SCHEMA a TAG", "_FT._CREATEIFNX shop SCHEMA a TAG", "_FT._ALIASADDIFNX store old",
+             "_FT._ALTERIFNX shop SCHEMA ADD title TEXT", "_ft.aliasupdate store shop", "_FT._ALIASADDIFNX gone shop", "_FT._ALIASDELIFX gone",
+             "HSET p:1 title hut", "HSET o:1 title hut", "MULTI", "DEL o:1", "_FT._DROPINDEXIFX old _FORCEKEEPDOCS", "EXEC"]
+    node = start("one_shard", appendonly="no")
+    log = node.directory / "appendonly.aof"
+    log.write_bytes(b"".join(encode(*line.split()) for line in lines))
+    if at_startup:
+        assert node.stop() == 0
+        node.settings["appendonly"] = "yes"
+        node.start_again()
+    else:
+        import_ok(node, log)
+    wire = node.wire()
+    assert names(wire) == ["shop"] and finds_product(wire) and isinstance(wire.any("FT.INFO", "gone"), ReplyError)
+
+
+def test_replicated_commands_without_an_equivalent_are_named(big_node, tmp_path):
+    lost = ["_FT.SYNUPDATE i group a b", "_FT.DICTADD words a", "_FT.DICTDEL words a", "FT.SUGADD s a 1", "FT.SUGDEL s a", "_SET k v"]
+    log = tmp_path / "commands.aof"
+    log.write_bytes(b"".join(encode(*line.split()) for line in ["MULTI", *lost, "SET kept 1", "EXEC"]))
+    code, _, errors = run_import(big_node, log)
+    assert code == 1 and all(line.split()[0] in errors for line in lost) and call(big_node, "KEYS", "*") == [b"kept"]
+
+
+@pytest.mark.parametrize("prefix", ["FT.", "_FT."], ids=["stack", "redis8"])
+def test_replicaof_follows_the_commands_that_redis_replicates(start, prefix):
     commands = ["SELECT 0", "FT._CREATEIFNX new SCHEMA a TAG", "FT._CREATEIFNX new SCHEMA a TAG", "FT._ALTERIFNX new SCHEMA ADD b TAG",
                 "FT._ALIASADDIFNX latest shop", "FT.ALIASUPDATE latest new", "FT._ALIASADDIFNX gone new", "FT._ALIASDELIFX gone",
                 "FT._CREATEIFNX old SCHEMA price NUMERIC", "FT._DROPIFX old _FORCEKEEPDOCS", "MULTI", "FT._DROPINDEXIFX notes _FORCEKEEPDOCS",
                 "FT._CREATEIFNX shapes SCHEMA s GEOSHAPE", "HSET last b x", "EXEC"]
     node = start("four_shards")
     wire = node.wire()
-    with fake_master(rdb_file(module_data(24, sample(24)), PRODUCT), commands) as port:
+    with fake_master(rdb_file(module_data(24, sample(24)), PRODUCT), [line.replace("FT.", prefix) for line in commands]) as port:
         wire("REPLICAOF", "127.0.0.1", port)
         await_event("the last write", lambda: wire.any("EXISTS", "last") == 1)
         assert names(wire) == ["new", "shop"] and finds_product(wire)
@@ -224,7 +252,7 @@ def test_the_feed_has_old_and_new_definitions(start, appendonly):
     replica.acknowledge()
     create, alias = next_commands()
     assert create == b"FT._CREATEIFNX i ON HASH PREFIX 1  LANGUAGE english SCORE 1 SCHEMA a AS a GEO".split(b" ")
-    assert alias == [b"FT.ALIASUPDATE", b"alias", b"i"]
+    assert alias == [b"FT._ALIASADDIFNX", b"alias", b"i"]
     wire("FT.ALTER", "i", "SCHEMA", "ADD", "b", "GEO")
     commands = []
     while not commands:
@@ -232,6 +260,8 @@ def test_the_feed_has_old_and_new_definitions(start, appendonly):
         while commands[:2] == [create, alias]:  # a repetition has no effect on a replica
             del commands[:2]
     assert commands == [[b"FT._DROPINDEXIFX", b"i", b"_FORCEKEEPDOCS"], create + b"b AS b GEO".split(), alias]
+    wire("FT.ALIASUPDATE", "alias", "i")
+    assert await_event("the alias moves", next_commands) == [[b"FT._ALIASDELIFX", b"alias"], alias]
     wire("SELECT", 1)
     wire("FLUSHDB")
     while replica.command()[0] != b"DEL":  # the end of the check that the replica has this database

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/command/table.h"
 #include "bulkhead/rdb/indexes.h"
 #include "bulkhead/schema/portable.h"
 
@@ -191,19 +192,33 @@ void import_indexes_discard(struct import *im)
 
 /* ---- replication and append-only files ---- */
 
-static const char *public_name(const struct import_request *c)
+/* Returns the command that an internal name of RediSearch stands for, or NULL. Redis 8 and the
+ * cluster builds of RediSearch 2 put an underscore before each name, also before a public one. */
+static const struct command *public_command(const struct import_request *c)
 {
-	static const char *const forms[][2] = {
-		{ "FT._CREATEIFNX", "FT.CREATE" },        { "FT._ALTERIFNX", "FT.ALTER" },
-		{ "FT._DROPINDEXIFX", "FT.DROPINDEX" },   { "FT._DROPIFX", "FT.DROP" },
-		{ "FT._ALIASADDIFNX", "FT.ALIASUPDATE" }, { "FT._ALIASDELIFX", "FT.ALIASDEL" },
+	static const struct {
+		const char *name;
+		enum command_id id;
+	} forms[] = {
+		{ "FT._CREATEIFNX", COMMAND_ft_create },
+		{ "FT._ALTERIFNX", COMMAND_ft_alter },
+		{ "FT._DROPINDEXIFX", COMMAND_ft_dropindex },
+		{ "FT._DROPIFX", COMMAND_ft_drop },
+		{ "FT._ALIASADDIFNX", COMMAND_ft_aliasupdate },
+		{ "FT._ALIASDELIFX", COMMAND_ft_aliasdel },
 	};
+	const char *text = c->bytes + c->arg[0].at;
+	const bool has_underscore = c->arg[0].len > 0 && text[0] == '_';
+	const struct arg name = { (const uint8_t *)text + has_underscore,
+				  (uint32_t)c->arg[0].len - has_underscore };
 
 	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
-		if (import_is_arg(c, 0, forms[i][0]))
-			return forms[i][1];
+		if (word_is(name, forms[i].name))
+			return &command_table[forms[i].id];
 	}
-	return NULL;
+	const struct command *cmd = has_underscore ? command_by_name(text + 1, name.len) : NULL;
+
+	return cmd != NULL && (cmd->traits & TRAIT_DEFINES) ? cmd : NULL;
 }
 
 /* Returns the arguments after the command's name, for mem_free(). The request is valid RESP. */
@@ -238,20 +253,21 @@ static bool check_definition(struct import *im, const struct arg *args, uint32_t
 
 enum import_rewrite import_indexes_rewrite(struct import *im, const struct import_request *c)
 {
-	const char *name = public_name(c);
+	const struct command *cmd = public_command(c);
 
-	if (name == NULL || c->argc < 2)
+	if (cmd == NULL || c->argc < 2)
 		return IMPORT_REWRITE_NONE;
 	struct arg *args = split_request(c);
 	const uint32_t count = (uint32_t)c->argc - 1;
-	const bool creates = strcmp(name, "FT.CREATE") == 0;
+	const bool creates = cmd->id == COMMAND_ft_create;
+	const bool drops = cmd->id == COMMAND_ft_dropindex || cmd->id == COMMAND_ft_drop;
 	const bool is_good = !creates || check_definition(im, args, count);
 
 	/* If documents go with the index, the source sends their deletions too. */
-	if (strstr(name, "DROP") && import_is_arg(c, 2, "_FORCEKEEPDOCS"))
+	if (drops && import_is_arg(c, 2, "_FORCEKEEPDOCS"))
 		write_command(im, "FT.DROPINDEX", args, 1);
 	else if (!creates)
-		write_command(im, name, args, count);
+		write_command(im, cmd->name, args, count);
 	else if (is_good)
 		write_create(im, im->replaces ? "_REPLACE" : "_IFNX", args, count);
 	mem_free(args);
