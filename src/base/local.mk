@@ -42,6 +42,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/scratch.h \
 	include/bulkhead/base/settings-redis.def \
 	include/bulkhead/base/settings.def \
+	include/bulkhead/base/search_options.h \
 	include/bulkhead/base/settings.h \
 	include/bulkhead/base/thread.h \
 	include/bulkhead/base/url.h \
@@ -85,6 +86,8 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/loglevel.c \
 	src/base/settings/machine.c \
 	src/base/settings/monitoring.c \
+	src/base/settings/loadmodule.c \
+	src/base/settings/loadmodule.h \
 	src/base/settings/option.c \
 	src/base/settings/redis-file.c \
 	src/base/settings/replicaof.c \

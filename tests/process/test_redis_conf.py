@@ -86,6 +86,23 @@ def test_include(make_cluster, tmp_path):
         node.client().config_rewrite()
 
 
+def test_modules_that_are_built_in(make_cluster):
+    node = make_cluster(config="""search-timeout 7
+        loadmodule "/opt/redis.so/my modules/redisearch.so" NOGC default_dialect 2 OSS_GLOBAL_PASSWORD hunter TIMEOUT 9 MAXSEARCHRESULTS 50
+        loadmodule ./modules/redisjson/rejson.so
+        loadmodule redisbloom.Linux-x86_64.2.8.so ERROR_RATE 0.1
+        search-workers 4
+        bf-error-rate 0.1
+        """)
+    expected = {"search-timeout": "7", "search-default-dialect": "2", "search-max-search-results": "50"}
+    assert node.client().config_get(*expected) == expected
+    for warning in "arguments: NOGC OSS_GLOBAL_PASSWORD\n", "arguments: ERROR_RATE 0.1\n", "bf-* is ignored", "search-workers":
+        assert warning in node.log()
+    node.client().config_set("search-default-dialect", 1)
+    assert restart_from_rewritten_file(node).count("loadmodule") == 3
+    assert check("--loadmodule", "/lib/librejson.so", "--loadmodule", "redisearch.so", "MINPREFIX", "1")[0] == 0
+
+
 def test_settings_that_config_get_hides(tmp_path):
     (tmp_path / "c").write_text("repl-rdb-channel no\nlazyexpire-nested-arbitrary-keys no\nlua-enable-insecure-api no\n")
     code, output = check(tmp_path / "c")
@@ -99,7 +116,10 @@ def test_settings_that_config_get_hides(tmp_path):
     ("include other\nhz -1", "c:2: bad value '-1' for hz"),
     ("include other", "other:2: Unknown command"),
     ("bind ::1\nmaxmemroy 1gb", ":2: unknown setting 'maxmemroy'"),
-    ("loadmodule /usr/lib/redisearch.so", "loadmodule: not supported; there are no modules"),
+    ("loadmodule /redisearch/redistimeseries.so", "loadmodule: not supported; this module is not built in"),
+    ("loadmodule redisearch.so DEFAULT_DIALECT 3", "loadmodule: bad value for DEFAULT_DIALECT"),
+    ("loadmodule redisearch.so TIMEOUT", "loadmodule: bad value for TIMEOUT"),
+    ("search-ext-load scorer.so", "use the built-in scorers"),
     ("slave-serve-stale-data no", "only 'yes' is supported. Clients would read stale data"),
     ("appenddirname wal", "keeps its WAL under that name"),
     ('user bob "~a b"', "cannot contain spaces"),

@@ -62,7 +62,7 @@ def test_a_reload_reads_the_value_file_again(make_cluster, tmp_path, monkeypatch
     ({"BULKHEAD_REQUIRE_PASS": "hunter"}, 0, "BULKHEAD_REQUIRE_PASS names no setting and is ignored; is requirepass meant?"),
     ({"BULKHEAD_REQUIRE_PASS_FILE": "port"}, 0, "is requirepass meant?"),
     ({"BULKHEAD_IO_THREADS": "4"}, 0, "BULKHEAD_IO_THREADS has no effect"),
-    ({"BULKHEAD_LOADMODULE": "x.so"}, 78, "there are no modules"),
+    ({"BULKHEAD_LOADMODULE": "x.so"}, 78, "this module is not built in"),
 ])
 def test_checked(tmp_path, variables, status, message):
     (tmp_path / "port").write_text("7001\n")

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "bulkhead/base/log.h"
+#include "loadmodule.h"
 
 /* They tune what Bulkhead does not have, or it always behaves like their stricter value. */
 static const char ignored[] =
@@ -29,21 +30,41 @@ static const char ignored[] =
 	"min-string-size-avoid-copy-reply-threaded mptcp prefetch-batch-max-size "
 	"rdb-key-save-delay rdb-version-check rdma-bind rdma-completion-vector rdma-rx-size "
 	"repl-mptcp repl-rdb-channel slot-migration-max-failover-repl-bytes use-exit-on-panic "
-	"watchdog-period ";
+	"watchdog-period "
+	/* Of the modules that are built in. */
+	"bf-error-rate bf-expansion-factor bf-initial-size cf-bucket-size cf-expansion-factor "
+	"cf-initial-size cf-max-expansions cf-max-iterations search-_bg-index-mem-pct-thr "
+	"search-_bg-index-oom-pause-time "
+	"search-_fallback-to-main-thread-when-block-client-unavailable "
+	"search-_free-resource-on-thread search-_info-on-zero-indexes search-_max-trim-delay-ms "
+	"search-_min-trim-delay-ms search-_numeric-compress search-_numeric-ranges-parents "
+	"search-_print-profile-clock search-_prioritize-intersect-union-children "
+	"search-_simulate-in-flex search-_trimming-state-check-delay-ms "
+	"search-bg-index-sleep-duration-us search-bg-index-sleep-gap search-bm25std-tanh-factor "
+	"search-conn-per-shard search-connect-timeout search-cursor-reply-threshold "
+	"search-default-scorer search-disk-buffer-percentage search-enable-unstable-features "
+	"search-fork-gc-clean-threshold search-fork-gc-retry-interval search-fork-gc-run-interval "
+	"search-fork-gc-sleep-before-exit search-friso-ini search-gc-scan-size "
+	"search-index-cursor-limit search-indexer-yield-every-ops search-io-threads "
+	"search-max-doctablesize search-min-operation-workers search-min-phonetic-term-len "
+	"search-min-stem-len search-monitor-expiration search-multi-text-slop search-no-gc "
+	"search-no-mem-pools search-on-oom search-partial-indexed-docs search-raw-docid-encoding "
+	"search-tiered-hnsw-buffer-limit search-topology-validation-timeout "
+	"search-union-iterator-heap search-vss-max-resize search-workers "
+	"search-workers-priority-bias-threshold ";
 
 /* Ignoring one of these would lose data or protection, unless it has its harmless value. */
 static const struct guarded {
 	const char *name, *harmless, *alternative;
 } guarded[] = {
-	{ "loadmodule", NULL,
-	  "there are no modules; use Lua functions, or keep that data in Redis" },
 	{ "rdma-port", "0", "use port, tls-port or unixsocket" },
+	{ "search-ext-load", "", "use the built-in scorers" },
 	{ "sentinel", NULL, "give a sentinel.conf to the members of a cluster as sentinel-config" },
 	{ "tls-auto-reload-interval", "0", "run bulkheadctl reload after renewing certificates" },
 	{ "unixsocketgroup", "", "put the socket in a set-group-ID directory of that group" },
 };
 
-/* Ignored directives that would change where clients connect. */
+/* Ignored directives that would change where clients connect, or what they are answered. */
 static const struct {
 	const char *prefix, *text;
 } warned[] = {
@@ -51,6 +72,15 @@ static const struct {
 	  "availability-zone is ignored: clients cannot prefer the replicas of their zone" },
 	{ "cluster-announce-client-",
 	  "cluster-announce-client-* is ignored: use cluster-announce-ip, -port and -tls-port" },
+	{ "bf-", "bf-* is ignored: create filters with BF.RESERVE" },
+	{ "cf-", "cf-* is ignored: create filters with CF.RESERVE" },
+	{ "search-bm25std-tanh-factor",
+	  "search-bm25std-tanh-factor is ignored: scores may differ" },
+	{ "search-default-scorer", "search-default-scorer is ignored: give each search a SCORER" },
+	{ "search-min-stem-len",
+	  "search-min-stem-len is ignored: short words may match differently" },
+	{ "search-multi-text-slop",
+	  "search-multi-text-slop is ignored: SLOP may match differently" },
 };
 
 static const struct {
@@ -102,6 +132,11 @@ bool settings_directive_find(const char *name, size_t len, struct settings_direc
 	if (id >= 0) {
 		ret->is_inert = (settings_rows[id].flags & SETTING_INERT) != 0;
 		ret->takes_words = takes_words(&settings_rows[id]);
+		return true;
+	}
+	if (is_named("loadmodule", name, len)) {
+		ret->loads_module = true;
+		ret->is_inert = false;
 		return true;
 	}
 	for (size_t i = 0; i < sizeof(guarded) / sizeof(guarded[0]); i++) {
@@ -160,6 +195,8 @@ bool settings_directive_apply(struct settings *s, const struct settings_directiv
 
 	if (d->warning && value[0] && strcmp(value, "0") != 0)
 		log_warn("%s", d->warning);
+	if (d->loads_module)
+		return settings_load_module(s, value, reason);
 	if (d->id < 0)
 		return is_harmless(d, value, reason);
 	row = &settings_rows[d->id];

@@ -150,8 +150,9 @@ void settings_wipe_buf(struct buf *text);
 
 /* directives.c: what a name in redis.conf or on the command line stands for. */
 struct settings_directive {
-	int id;                  /* of the setting; -1: there is none */
-	bool is_inert;           /* it has no effect */
+	int id;        /* of the setting; -1: there is none */
+	bool is_inert; /* it has no effect */
+	bool loads_module;
 	bool takes_words;        /* several arguments, which are joined by spaces */
 	const char *harmless;    /* the only value that is accepted, if it has an alternative */
 	const char *alternative; /* NULL: any value is accepted */

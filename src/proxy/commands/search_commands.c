@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "bulkhead/base/glob.h"
+#include "bulkhead/base/search_options.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
@@ -34,24 +35,8 @@ void proxy_ft_tagvals(struct client *c, uint32_t argc, const struct arg *argv)
 	searches_run(c, COMMAND_ft_tagvals, argc, argv);
 }
 
-static const struct option {
-	const char *name;
-	enum settings_id setting;
-} options[] = {
-	{ "MINPREFIX", SETTING_ID_search_min_prefix },
-	{ "MAXSEARCHRESULTS", SETTING_ID_search_max_search_results },
-	{ "MAXAGGREGATERESULTS", SETTING_ID_search_max_aggregate_results },
-	{ "MAXEXPANSIONS", SETTING_ID_search_max_prefix_expansions },
-	{ "MAXPREFIXEXPANSIONS", SETTING_ID_search_max_prefix_expansions },
-	{ "TIMEOUT", SETTING_ID_search_timeout },
-	{ "ON_TIMEOUT", SETTING_ID_search_on_timeout },
-	{ "CURSOR_MAX_IDLE", SETTING_ID_search_cursor_max_idle },
-	{ "DEFAULT_DIALECT", SETTING_ID_search_default_dialect },
-};
-enum { OPTIONS = sizeof(options) / sizeof(options[0]) };
-
 /* Writes what HELP has between an option's name and its value. */
-static void write_description(struct buf *out, int resp, const struct option *o)
+static void write_description(struct buf *out, int resp, const struct search_option *o)
 {
 	char text[128];
 	snprintf(text, sizeof(text), "The setting %s; see bulkhead.conf(5)",
@@ -69,7 +54,7 @@ static void get_options(struct client *c, const struct arg *pattern, bool is_hel
 	const size_t at = out->len;
 	char value[SETTINGS_VALUE_MAX];
 	size_t count = 0;
-	for (const struct option *o = options; o < options + OPTIONS; o++) {
+	for (const struct search_option *o = search_options; o->name; o++) {
 		if (!glob_match((const char *)pattern->ptr, pattern->len, o->name, strlen(o->name),
 				true))
 			continue;
@@ -88,16 +73,14 @@ static void get_options(struct client *c, const struct arg *pattern, bool is_hel
 
 static void set_option(struct client *c, const struct arg *argv)
 {
-	for (const struct option *o = options; o < options + OPTIONS; o++) {
-		if (argv[2].len != strlen(o->name) ||
-		    strncasecmp(o->name, (const char *)argv[2].ptr, argv[2].len) != 0)
-			continue;
-		const char *name = settings_name(o->setting);
-		const struct arg setting = { (const uint8_t *)name, (uint32_t)strlen(name) };
-		proxy_config_set(c, 4, (struct arg[]){ argv[0], argv[1], setting, argv[3] });
+	const struct search_option *o = search_option_find((const char *)argv[2].ptr, argv[2].len);
+	if (!o) {
+		client_error(c, "Invalid option");
 		return;
 	}
-	client_error(c, "Invalid option");
+	const char *name = settings_name(o->setting);
+	const struct arg setting = { (const uint8_t *)name, (uint32_t)strlen(name) };
+	proxy_config_set(c, 4, (struct arg[]){ argv[0], argv[1], setting, argv[3] });
 }
 
 void proxy_ft_config(struct client *c, uint32_t argc, const struct arg *argv)
