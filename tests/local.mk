@@ -707,6 +707,7 @@ EXTRA_DIST += \
 	tests/process/test_scripts.py \
 	tests/process/test_search_changes.py \
 	tests/process/test_search_drop.py \
+	tests/process/test_search_multi.py \
 	tests/process/test_search_process.py \
 	tests/process/test_secret_files.py \
 	tests/process/test_serializable.py \

@@ -235,9 +235,14 @@ bool projection_read(const struct projection *p, const struct read_entry *e, uns
 
 /* ---- properties ---- */
 
+int projection_type(bool is_json)
+{
+	return is_json ? TYPE_JSON : TYPE_HASH;
+}
+
 bool projection_fits(const struct projection *p, const struct entry *e)
 {
-	return e != NULL && entry_type(e) == (p->is_json ? TYPE_JSON : TYPE_HASH);
+	return e != NULL && (int)entry_type(e) == projection_type(p->is_json);
 }
 
 static bool selects_location(const struct projection *p, struct json_bytes location)

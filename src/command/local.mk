@@ -12,6 +12,7 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/fingerprint.h \
 	include/bulkhead/command/migrate.h \
 	include/bulkhead/command/modules.h \
+	include/bulkhead/command/observer.h \
 	include/bulkhead/command/permission.h \
 	include/bulkhead/command/redis_version.h \
 	include/bulkhead/command/redo.h \
@@ -23,6 +24,7 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/numbers.h \
 	include/bulkhead/command/table.def \
 	include/bulkhead/command/table.h \
+	include/bulkhead/command/search_place.h \
 	include/bulkhead/command/transaction.h \
 	src/command/acl/acl_check.c \
 	src/command/acl/acl_describe.c \

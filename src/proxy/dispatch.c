@@ -320,7 +320,7 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 	if (lap_ns == 0 && (cmd->where == RUN_PROXY || (cmd->flags & CMD_DIRECT)))
 		lap_ns = clock_mono_ns();
 	if (cmd->id == COMMAND_exec && c->transaction)
-		return transaction_exec(c, dispatch_refusal);
+		return transaction_exec(c, &argv[0], dispatch_refusal, run_queued);
 	if (cmd->id == COMMAND_watch && !c->transaction)
 		return transaction_watch(c, argc, argv);
 	if (cmd->id == COMMAND_script_load)
@@ -669,7 +669,8 @@ static enum dispatch_result execute(struct client *c, const struct call *call)
 	c->message_shards |= call->message_shards & c->busy_shards;
 	pipeline_note_sent(c, cmd);
 	hotkeys_note(c->db, cmd, argc, argv);
-	if (proxy.is_monitored && monitor_shows(cmd))
+	if (proxy.is_monitored && monitor_shows(cmd) &&
+	    !(cmd->id == COMMAND_exec && blocked_is_suspended(c)))
 		monitor_feed(c, cmd, argc, argv);
 	return DISPATCH_DONE;
 }

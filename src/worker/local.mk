@@ -99,6 +99,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/script.h \
 	src/worker/request/search_host.c \
 	src/worker/request/search_host.h \
+	src/worker/request/search_places.c \
+	src/worker/request/search_places.h \
 	src/worker/request/serve.c \
 	src/worker/request/serve.h \
 	src/worker/request/steps.c \

@@ -139,7 +139,7 @@ def test_pipelines_transactions_and_scripts(make_cluster):
     pipe = client.pipeline()
     pipe.execute_command(*COUNT).delete("d:0", "d:1").execute_command("FT.SEARCH", "i", "(").execute_command(*COUNT)
     first, deleted, error, last = pipe.execute(raise_on_error=False)
-    assert (first, deleted, last) == ([48], 2, [48]) and "Syntax error" in str(error)
+    assert (first, deleted, last) == ([50], 2, [48]) and "Syntax error" in str(error)
     assert "not allowed from script" in error_of(client, "EVAL", "return redis.call('FT.SEARCH', 'i', '*')", 0)
 
 
@@ -188,13 +188,13 @@ def test_a_restart_fails_the_searches_that_it_cannot_repeat(make_cluster, tmp_pa
         assert receive(tls, lambda data: data.count(b"\n") >= 6) == b"*1\r\n:1\r\n" * 3
         freeze(node)
         tls.sendall(resp("FT.INFO", "i"))
-        plain.sendall(resp("MULTI") + resp(*COUNT) + resp("DEL", "d:0") + resp(*COUNT) + resp("EXEC") + resp(*COUNT))
+        plain.sendall(resp("MULTI") + resp("DEL", "d:0") + resp(*COUNT) + resp(*COUNT) + resp("EXEC") + resp(*COUNT))
         await_event("both wait", lambda: client.dbsize() == 2 and any(c["cmd"] == "ft.info" for c in client.client_list()))
         node.ctl("restart", "proxy", "0")
         error = receive_line(tls)
     assert error.startswith(b"-TRYAGAIN a restart")
     node.kill("search", 0, signal.SIGCONT)
-    assert receive(plain, lambda data: data.count(b"\n") >= 10).splitlines()[4:] == [b"*3", error.strip(), b":1", error.strip(), b"*1", b":2"]
+    assert receive(plain, lambda data: data.count(b"\n") >= 10).splitlines()[4:] == [b"*3", b":1", error.strip(), error.strip(), b"*1", b":2"]
 
 
 def test_connections_move_between_searches(make_cluster):

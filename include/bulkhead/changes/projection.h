@@ -7,6 +7,9 @@
 
 struct projection;
 
+/* Returns the enum value_type of the keys that an index covers. */
+int projection_type(bool is_json);
+
 /* The selection's names must outlive the result. A name that is no JSON path matches nothing. */
 struct projection *projection_create(const struct document_selection *selection, bool is_json);
 /* NULL is allowed. */

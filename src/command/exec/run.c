@@ -7,6 +7,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/command/observer.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/tx.h"
 #include "exec/exec-local.h"
@@ -308,7 +309,7 @@ static void run_dbsize(struct exec *x, struct exec *y)
 	resp_write_int(y->reply, (int64_t)keys);
 }
 
-void command_run(struct exec *x, struct exec *y, unsigned shard)
+void command_run_unobserved(struct exec *x, struct exec *y, unsigned shard)
 {
 	if (x->shards == 1 || (!x->home && !y->in_script)) {
 		run_here(y);
@@ -350,6 +351,29 @@ void command_run(struct exec *x, struct exec *y, unsigned shard)
 			exec_catch_up(y);
 		break;
 	}
+}
+
+static const struct exec_observer *observer;
+static uint64_t observed_tx = UINT64_MAX; /* its tx.begun_id */
+
+void command_set_observer(const struct exec_observer *o)
+{
+	observer = o;
+}
+
+const struct exec_observer *command_begin_observing(struct exec *x)
+{
+	const bool observes = observer && observer->begin(x);
+	observed_tx = observes ? x->sh->tx.begun_id : UINT64_MAX;
+	return observes ? observer : NULL;
+}
+
+void command_run(struct exec *x, struct exec *y, unsigned shard)
+{
+	if (__builtin_expect(observed_tx == x->sh->tx.begun_id, 0))
+		observer->run(x, y, shard);
+	else
+		command_run_unobserved(x, y, shard);
 }
 
 bool command_run_or_abort(struct exec *x, uint16_t command, uint32_t argc, const struct arg *argv)

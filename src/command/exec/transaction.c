@@ -19,6 +19,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/command/observer.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
@@ -128,6 +129,7 @@ void run_shard_exec(struct exec *x)
 	}
 	const size_t type_at = x->reply->len;
 	resp_write_array_head(x->reply, h.count);
+	const struct exec_observer *observer = command_begin_observing(x);
 	for (uint32_t i = 0; i < h.count && !x->is_aborted && !x->is_foreign; i++) {
 		struct transaction_entry e = transaction_entry_at(x, i);
 		struct exec y = *x;
@@ -143,7 +145,7 @@ void run_shard_exec(struct exec *x)
 		at += e.argc;
 		buf_clear(&reply);
 		uint64_t begin_ns = clock_mono_ns();
-		if (x->home && remote_defer_queued(&y, e.shard))
+		if (x->home && !observer && remote_defer_queued(&y, e.shard))
 			x->reply->data[type_at] = TRANSACTION_PARTIAL;
 		else
 			command_run(x, &y, e.shard);
@@ -165,4 +167,6 @@ void run_shard_exec(struct exec *x)
 		add_reply(x, &y);
 	}
 	buf_free(&reply);
+	if (observer && !x->is_aborted && !x->is_foreign && !x->needs_all)
+		observer->end(x);
 }

@@ -379,8 +379,8 @@ static bool is_input_pinned(const struct client *c)
 	return c->is_holding || c->speculation.is_active;
 }
 
-/* Puts a blocked command that a reshard has taken back in front of the input. As a held command it
- * does not consume CLIENT REPLY SKIP or CLIENT CACHING again. */
+/* Puts a command that a reshard or an undone EXEC has taken back in front of the input. As a
+ * held command it does not consume CLIENT REPLY SKIP or CLIENT CACHING again. */
 static void unsuspend(struct client *c)
 {
 	struct buf in = { 0 };
@@ -392,7 +392,7 @@ static void unsuspend(struct client *c)
 	c->in_at = c->suspended->len = 0;
 	client_restart_parser(c);
 	c->is_holding = resp_parse(&c->parser, in.data, in.len) == RESP_COMMAND;
-	if (client_has_left(c)) /* the command would take an element for nobody */
+	if (!c->transaction && client_has_left(c)) /* a pop would take an element for nobody */
 		client_end(c);
 }
 

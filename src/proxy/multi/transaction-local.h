@@ -3,6 +3,7 @@
 #define BULKHEAD_PROXY_MULTI_TRANSACTION_LOCAL_H
 
 #include "bulkhead/base/buf.h"
+#include "bulkhead/command/search_place.h"
 #include "bulkhead/command/transaction.h"
 #include "multi/transaction.h"
 
@@ -20,6 +21,25 @@ enum {
 	REFUSED = 254, /* since it was queued: EXEC has an error in its place */
 };
 
+struct queued_search {
+	size_t at; /* in the queue */
+	struct search_place place;
+	const struct command *follows; /* the obstacle when it was queued */
+	struct buf answer;             /* if it has run before the transaction */
+};
+
+struct transaction_searches {
+	struct buf all;       /* struct queued_search */
+	uint32_t place_count; /* the first so many are followed by a write or script */
+	uint32_t answered;    /* of those, the first so many are ready for the next attempt */
+	uint32_t replied;     /* and the first so many are in the reply of EXEC */
+	uint32_t attempts;    /* that were undone */
+	size_t answer_bytes;
+	/* The last queued command that runs after the commit and that no search may overtake. */
+	const struct command *obstacle;
+	struct buf exec; /* in RESP, under the name that the client has used */
+};
+
 struct transaction {
 	struct buf queue; /* struct queued … */
 	uint32_t count, args;
@@ -33,6 +53,7 @@ struct transaction {
 	uint64_t send_bytes; /* of memory that sending them will take */
 	uint32_t of_proxy;   /* commands that no shard runs */
 	bool is_spoilt;
+	struct transaction_searches searches;
 	/* transaction_reply.c */
 	struct pending *answer; /* the reply of EXEC, which grows; else NULL */
 	struct buf of_shards;   /* elements, up to `used` in the answer */
@@ -59,5 +80,20 @@ void transaction_free(struct transaction *t);
 /* Puts the reply of EXEC together, and runs what is the proxy's for it. Takes over t, and the
  * shards' reply (an array; NULL: they had nothing to do). The end of the turn begins with it. */
 void transaction_answer(struct client *c, struct transaction *t, struct buf *of_shards);
+
+/* ---- transaction_search.c ---- */
+
+/* Call it before each command is appended to the queue. */
+void transaction_searches_note(struct transaction *t, const struct command *cmd);
+void transaction_searches_free(struct transaction *t);
+/* For a walk through the queue: returns the search, and counts it, if `cmd` is one with a place. */
+struct queued_search *transaction_searches_next(const struct transaction *t,
+						const struct command *cmd, uint32_t *passed);
+/* Runs the searches that must precede the next attempt. Returns DISPATCH_NEXT once all have their
+ * answers, and DISPATCH_DONE if it has answered EXEC with an error. */
+enum dispatch_result transaction_searches_run(struct client *c, transaction_run_fn run);
+/* Returns true if the shards' reply asks for another attempt. Then that reply is empty, and the
+ * client has t again. */
+bool transaction_searches_retry(struct client *c, struct transaction *t, struct buf *reply);
 
 #endif

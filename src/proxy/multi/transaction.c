@@ -22,6 +22,7 @@
 #include "pubsub/pubsub.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
+#include "routing/blocked.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
@@ -50,6 +51,8 @@ void transaction_free(struct transaction *t)
 {
 	buf_free(&t->queue);
 	buf_free(&t->of_shards);
+	if (t->searches.all.len > 0)
+		transaction_searches_free(t);
 	if (t->answer)
 		pending_finish(t->answer); /* nobody waits for it */
 	mem_free(t);
@@ -91,8 +94,8 @@ size_t transaction_bytes(const struct client *c)
 	const struct transaction *t = c->answering ? c->answering : c->transaction;
 	if (!t)
 		return c->watch.bytes;
-	return c->watch.bytes + sizeof(*t) + t->queue.cap + t->of_shards.cap +
-	       (t->answer ? t->answer->reply.cap : 0);
+	return c->watch.bytes + sizeof(*t) + t->queue.cap + t->of_shards.cap + t->searches.all.cap +
+	       t->searches.answer_bytes + (t->answer ? t->answer->reply.cap : 0);
 }
 
 bool transaction_may_be_grouped(const struct client *c)
@@ -199,6 +202,11 @@ static unsigned place(struct transaction *t, const struct command *cmd, uint64_t
 	return is_of_one(cmd, shards) ? (unsigned)__builtin_ctzll(shards) : NO_SHARD;
 }
 
+static uint32_t args_to_send(const struct command *cmd, uint32_t argc)
+{
+	return cmd->traits & TRAIT_SEARCHES ? SEARCH_PLACE_ARGC : argc;
+}
+
 static void append(struct transaction *t, const struct command *cmd, unsigned shard, uint32_t argc,
 		   const struct arg *argv, uint64_t bytes)
 {
@@ -217,7 +225,7 @@ static void append(struct transaction *t, const struct command *cmd, unsigned sh
 		buf_append(&t->queue, argv[i].ptr, argv[i].len);
 	buf_append(&t->queue, zeros, bytes - (t->queue.len - begin));
 	t->count++;
-	t->args += argc;
+	t->args += args_to_send(cmd, argc);
 }
 
 static void add_flags(struct transaction *t, uint32_t flags)
@@ -261,7 +269,8 @@ static const char *refusal(const struct transaction *t, const struct command *cm
 {
 	if (cmd->flags & CMD_NO_MULTI)
 		return "ERR Command not allowed inside a transaction";
-	if (t->queue.len + bytes > QUEUE_BYTES_MAX || argc > QUEUE_ARGS_MAX - t->args)
+	if (t->queue.len + bytes > QUEUE_BYTES_MAX ||
+	    args_to_send(cmd, argc) > QUEUE_ARGS_MAX - t->args)
 		return "ERR transaction too large for this server";
 	return budget_allows(POOL_REQUEST, t->send_bytes) ? NULL : ERR_OOM_NODE;
 }
@@ -310,6 +319,7 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 		add_flags(t, cmd->flags);
 	if (scripts_may_write(cmd, argc, argv))
 		t->flags |= CMD_MAY_REPLICATE;
+	transaction_searches_note(t, cmd);
 	append(t, cmd, shard, argc, argv, bytes);
 	if (cmd->id == COMMAND_select)
 		remember_select(t, argv);
@@ -596,6 +606,20 @@ static void request_add(struct request *r, const struct transaction_item *it)
 	r->count++;
 }
 
+static void request_add_place(struct request *r, const struct transaction_item *search,
+			      const struct search_place *place, unsigned home)
+{
+	const struct arg argv[SEARCH_PLACE_ARGC] = {
+		search->argv[0],
+		search->argv[place->is_of_cursor ? 2 : 1],
+		{ (const uint8_t *)place, sizeof(*place) },
+	};
+	const struct queued q = { .command = COMMAND_shard_search_cut,
+				  .shard = (uint8_t)home,
+				  .argc = SEARCH_PLACE_ARGC };
+	request_add(r, &(struct transaction_item){ .q = q, .argv = argv });
+}
+
 static void request_end(struct request *r, const struct client *c)
 {
 	struct transaction_head head = {
@@ -617,18 +641,22 @@ static enum dispatch_result send_whole(struct client *c)
 	struct request r;
 	struct transaction_item it;
 	size_t at = 0;
-	request_init(&r, t->args);
-	while (transaction_next(t, &at, &it)) {
-		if (!transaction_is_ours(&it))
-			request_add(&r, &it);
-	}
-	request_end(&r, c);
+	uint32_t places = 0;
 	uint64_t shards = t->shards | c->watch.shards;
 	if (shards == 0)
 		shards = 1ull << shards_any();
 	unsigned home = (unsigned)__builtin_ctzll(t->shards ? t->shards : shards);
 	if (t->home_votes > 0)
 		home = t->home;
+	request_init(&r, t->args);
+	while (transaction_next(t, &at, &it)) {
+		const struct queued_search *search = transaction_searches_next(t, it.cmd, &places);
+		if (search)
+			request_add_place(&r, &it, &search->place, home);
+		else if (!transaction_is_ours(&it))
+			request_add(&r, &it);
+	}
+	request_end(&r, c);
 	enum dispatch_result result =
 		route_transaction(c, flags_of(t), home, shards, r.argc, r.argv);
 	request_free(&r);
@@ -656,6 +684,8 @@ static void on_reply(struct pending *p, void *arg)
 {
 	struct transaction *t = arg;
 	struct buf told = { 0 };
+	if (p->client && transaction_searches_retry(p->client, t, &p->reply))
+		return;
 	/* Not before: until now it might have been sent again. */
 	if (p->client)
 		transaction_unwatch(p->client);
@@ -714,31 +744,45 @@ static void judge_again(struct client *c, refusal_fn refuse)
 	}
 }
 
-enum dispatch_result transaction_exec(struct client *c, refusal_fn refuse)
+static enum dispatch_result discard(struct client *c)
+{
+	transaction_end(c);
+	transaction_unwatch(c);
+	return DISPATCH_DONE;
+}
+
+enum dispatch_result transaction_exec(struct client *c, const struct arg *name, refusal_fn refuse,
+				      transaction_run_fn run)
 {
 	struct transaction *t = c->transaction;
 	/* Other clients may have taken the room since. A resumed EXEC has its blocks already. */
 	if (t->is_spoilt || (!c->move && !budget_allows(POOL_REQUEST, t->send_bytes))) {
 		client_errorf(c, "EXECABORT Transaction discarded because of%s",
 			      t->is_spoilt ? " previous errors." : ": " ERR_OOM_NODE);
-		transaction_end(c);
-		transaction_unwatch(c);
-		return DISPATCH_DONE;
+		return discard(c);
 	}
 	judge_again(c, refuse);
 	if (c->first && t->of_proxy > 0)
 		return DISPATCH_WAIT;
+	if (t->searches.place_count > 0) {
+		const enum dispatch_result r = transaction_searches_run(c, run);
+		if (r != DISPATCH_NEXT)
+			return r == DISPATCH_DONE ? discard(c) : r;
+		buf_clear(&t->searches.exec);
+		request_text_write(&t->searches.exec, 1, name);
+	}
+	const bool is_first_attempt = !blocked_is_suspended(c);
 	bool is_ours = t->count == t->of_proxy && c->watch.shards == 0;
 	enum dispatch_result result = is_ours ? DISPATCH_DONE : send(c);
 	if (result != DISPATCH_DONE)
 		return result;
-	if (proxy.is_monitored)
+	if (proxy.is_monitored && is_first_attempt)
 		feed_monitors(c, t);
 	if (is_ours) {
 		c->transaction = NULL;
 		transaction_answer(c, t, NULL);
 	}
-	proxy.page->commands[COMMAND_exec].calls++;
+	proxy.page->commands[COMMAND_exec].calls += is_first_attempt;
 	transaction_end(c);
 	return result;
 }

@@ -39,8 +39,9 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 /* Return true if c's EXEC, or its WATCH, may be a member of a group. */
 bool transaction_may_be_grouped(const struct client *c);
 bool transaction_watch_may_be_grouped(const struct client *c, uint32_t argc);
-/* Runs the queue, except the commands that `refuse` now rejects. */
-enum dispatch_result transaction_exec(struct client *c, refusal_fn refuse);
+/* Runs the queue, except the commands that `refuse` now rejects. `name` is that of EXEC. */
+enum dispatch_result transaction_exec(struct client *c, const struct arg *name, refusal_fn refuse,
+				      transaction_run_fn run);
 /* Goes on with the reply of c's EXEC, which c->answering is about. */
 void transaction_continue(struct client *c, transaction_run_fn run);
 /* Has the client queued a write command? Scripts do not count. */

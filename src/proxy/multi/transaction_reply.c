@@ -52,6 +52,20 @@ static void take_element(struct transaction *t)
 	t->used += bytes;
 }
 
+/* Drops the shards' reply for the place of a search. Returns the search's answer if it has run. */
+static const struct buf *pass_place(struct transaction *t, const struct transaction_item *it)
+{
+	const struct queued_search *search =
+		transaction_searches_next(t, it->cmd, &t->searches.replied);
+	size_t bytes;
+	if (!search || t->of_shards.len == 0)
+		return NULL;
+	if (resp_skip(t->of_shards.data + t->used, t->of_shards.len - t->used, &bytes) ==
+	    RESP_READ_DONE)
+		t->used += bytes;
+	return search->answer.len > 0 && it->q.shard != REFUSED ? &search->answer : NULL;
+}
+
 static void end(struct client *c)
 {
 	struct transaction *t = c->answering;
@@ -73,7 +87,10 @@ void transaction_continue(struct client *c, transaction_run_fn run)
 			end(c);
 			return;
 		}
-		if (!transaction_is_ours(&it))
+		const struct buf *early = pass_place(t, &it);
+		if (early)
+			buf_append(&t->answer->reply, early->data, early->len);
+		else if (!transaction_is_ours(&it))
 			take_element(t);
 		else
 			run_here(c, &it, run);

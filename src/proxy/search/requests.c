@@ -149,7 +149,8 @@ void searches_suspend(struct client *c)
 		return;
 	struct search *s = c->first->on_done_arg;
 	const size_t at = sizeof(*head_of(s)) + head_of(s)->selectors_len;
-	blocked_take_back(c, s->payload.data + at, s->payload.len - at, 0, clock_mono_ns());
+	if (!c->transaction) /* else its EXEC is still the next command */
+		blocked_take_back(c, s->payload.data + at, s->payload.len - at, 0, clock_mono_ns());
 	cancel(s);
 	pending_finish(destroy(s));
 	client_end_wait(c, WAIT_ANSWER);

@@ -7,6 +7,7 @@
 #include "bulkhead/changes/source.h"
 #include "bulkhead/net/loop.h"
 #include "request/index_commands.h"
+#include "request/search_places.h"
 #include "worker.h"
 
 enum {
@@ -123,6 +124,7 @@ void search_host_start(struct worker *w)
 {
 	changes_source_start(&w->shard, w->shards);
 	index_commands_install(&w->settings);
+	search_places_install();
 	w->host.cut_changes = cut;
 }
 

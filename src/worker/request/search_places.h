@@ -1,0 +1,7 @@
+/* Checks that each search of an EXEC is answered as of its place (command/search_place.h). */
+#ifndef BULKHEAD_WORKER_REQUEST_SEARCH_PLACES_H
+#define BULKHEAD_WORKER_REQUEST_SEARCH_PLACES_H
+
+void search_places_install(void);
+
+#endif

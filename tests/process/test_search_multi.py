@@ -1,0 +1,169 @@
+"""A search in MULTI is answered as of its place, or the transaction changes nothing (ADR 141)."""
+import signal
+import socket
+
+import modes
+import pytest
+import redis
+from harness import await_event, receive, resp
+from test_search_changes import DOCUMENTS, HASHES, Client, three_primaries
+from test_search_process import freeze
+
+SEARCH = "FT.SEARCH h *"
+SETUP = ["FLUSHALL", HASHES, DOCUMENTS, "FT.CREATE all SCHEMA n NUMERIC", "FT.ALIASADD alias h", "SET d:text x", "HSET other n 9",
+         'JSON.SET d:json $ {"n":1,"a":[]}', *(f"HSET d:{i} n {i}" for i in range(4)), "COPY d:0 d:0 DB 1", "COPY d:0 d:far DB 1"]
+# {a search: writes that change its answer}
+CHANGES = {
+    SEARCH: ["DEL d:0", "UNLINK d:0 d:1 d:2", "HSET d:new n 7", "HSET d:1 unindexed x", "HINCRBY d:2 n 1", "HDEL d:0 n", "SET d:0 x",
+             "MSET d:0 x d:1 x", "RENAME d:0 gone", "RENAME other d:0", "COPY other d:new", "MOVE d:1 1", "SELECT 1; MOVE d:far 0; SELECT 0",
+             "SUNIONSTORE d:0 none", "EXPIRE d:0 0", "HPEXPIREAT d:0 1 FIELDS 1 n", "EVAL redis.call('DEL','d:0','d:1') 0", "FLUSHALL", "FLUSHDB",
+             "SWAPDB 1 0", "FT.DROPINDEX h", "FT.DROPINDEX h DD", "FT.DROPINDEX all DD"],
+    "FT.SEARCH j *": ["JSON.NUMINCRBY d:json $.n 1", "JSON.ARRAPPEND d:json $.a 1", "JSON.DEL d:json"],
+    "FT.AGGREGATE alias * GROUPBY 0 REDUCE COUNT 0": ["DEL d:0", "FT.ALIASUPDATE alias all", "FT.ALIASDEL alias"],
+    "FT.TAGVALS h t": ["HSET d:0 t x"],
+    "FT.TAGVALS h more": ["FT.ALTER h SCHEMA ADD more TAG"],
+}
+HARMLESS = ["SET d:text y", "DEL d:text d:none", "HSET other n 1", "JSON.DEL d:json", "EXPIREAT d:3 4000000000", "HSETNX d:3 n 0", "INCR d:3",
+            "COPY d:3 other REPLACE", "SELECT 1; DEL d:0; FLUSHDB; SELECT 0", "SWAPDB 1 2", "EVAL redis.call('INCR','d:count') 0",
+            "FT.DROPINDEX j DD"]
+
+
+def prepared(node):
+    call = Client(node)
+    call.many(SETUP)
+    return call
+
+
+def request(script):
+    return b"".join(resp(*line.split()) for line in script.split("; "))
+
+
+def transact(call, script):
+    return call.many(["MULTI", *script.split("; "), "EXEC"])[-1]
+
+
+def check_like_a_pipeline(call, script):
+    call.many(SETUP)
+    expected = repr(call.many(script.split("; "))), call("DEBUG DIGEST")
+    call.many(SETUP)
+    assert (repr(transact(call, script)), call("DEBUG DIGEST")) == expected, script
+
+
+def check_refused(call, script, reason):
+    def state():
+        return call("DEBUG DIGEST"), sorted(call("FT._LIST")), call(SEARCH)
+
+    before, reply = state(), transact(call, script)
+    assert isinstance(reply, redis.exceptions.ExecAbortError) and reason in str(reply) and state() == before, script
+
+
+@pytest.mark.parametrize("shards", [1, 3])
+def test_every_kind_of_write(make_cluster, shards):
+    call = Client(make_cluster(shards, enable_debug_command="yes"))
+    for search, writes in CHANGES.items():
+        for write in writes:
+            check_like_a_pipeline(call, f"INCR calls; {search}; PING; {write}; {search}; INCR calls")
+            call.many(SETUP)
+            check_refused(call, f"HSET d:3 n 5; JSON.SET d:json $.n 5; {search}; {write}", "both before and after")
+    for write in HARMLESS:
+        check_like_a_pipeline(call, f"HSET d:3 n 5; {SEARCH}; {write}")
+        check_like_a_pipeline(call, f"{write}; {SEARCH}; DEL d:3")
+    check_like_a_pipeline(call, f"FT.SEARCH h (; {SEARCH}; DEL d:0; FT.SEARCH j *; DEL d:json; {SEARCH}")
+    check_like_a_pipeline(call, "FT.INFO new; FT.CREATE new SCHEMA n NUMERIC; FT.SEARCH new *; INCR calls")
+    check_refused(call, f"FT.CONFIG SET DEFAULT_DIALECT 2; {SEARCH}; DEL d:0", "send 'ft.config' before MULTI")
+    check_refused(call, f"HSET d:3 n 5; {SEARCH}; PEXPIRE d:3 1", "both before and after")
+    cursor = transact(call, "FT.AGGREGATE h * LOAD 1 n WITHCURSOR COUNT 1; DEL d:0")[0][1]
+    check_refused(call, f"FT.CURSOR READ h {cursor}; FT.DROPINDEX h DD", "after reading its cursor")
+    assert len(transact(call, f"DEL d:1; FT.CURSOR READ h {cursor} COUNT 9; DEL d:2")[1][0]) == 1 + 3
+
+
+def test_an_undone_attempt_leaves_no_trace(make_cluster):
+    node = make_cluster(3, notify_keyspace_events="Eg", rename_command="EXEC COMMIT")
+    call, subscriber, monitor = prepared(node), node.connect(), node.connect()
+    for s, line in (subscriber, "PSUBSCRIBE *"), (monitor, "MONITOR"):
+        s.sendall(request(line))
+        receive(s, lambda data: data.endswith((b":1\r\n", b"OK\r\n")))
+    call("WATCH d:0 d:1")
+    assert call.many(["MULTI", f"{SEARCH} LIMIT 0 0", "DEL d:0 d:1", "PUBLISH c news", "COMMIT"])[-1] == [[4], 2, 1]
+    call("PUBLISH c last")
+    messages, commands = (receive(s, lambda data: b"last" in data and b"d:0" in data) for s in (subscriber, monitor))
+    assert [messages.count(b"news"), messages.count(b"d:0"), commands.count(b"DEL"), commands.count(b"COMMIT")] == [1] * 4
+    assert "errorstat_" not in call("INFO errorstats")
+    with node.connect() as s:
+        s.sendall(request(f"MULTI; {SEARCH} LIMIT 0 0; DEL d:2; COMMIT"))
+        s.shutdown(socket.SHUT_WR)
+        assert receive(s, lambda data: data.count(b"\n") >= 7).endswith(b"*2\r\n*1\r\n:2\r\n:1\r\n")
+
+
+def begin_early_search(node, call, first="PING"):
+    """Returns a connection whose transaction was undone, and waits for the stopped search process."""
+    assert call.count() == 4
+    freeze(node)
+    call("CONFIG RESETSTAT")
+    s = node.connect()
+    s.sendall(request(f"{first}; MULTI; FT.SEARCH h * INKEYS 1 d:0; DEL d:0; EXEC; ECHO last"))
+    await_event("the first attempt", lambda: "cmdstat_del" in call("INFO commandstats") and "multi=2" in call("CLIENT LIST"))
+    return s
+
+
+def reply_of_exec(s):
+    words = receive(s, lambda data: data.endswith(b"last\r\n")).decode().split()
+    return " ".join(word for word in words[4:-1] if word[0] != "$")
+
+
+@pytest.mark.parametrize("event", ["kill", "restart proxy 0", "reshard 3", "upgrade"])
+def test_a_transaction_survives_between_its_attempts(make_cluster, event):
+    node = make_cluster()
+    node.expect_errors("search 0 .*SIGKILL")
+    s = begin_early_search(node, prepared(node))
+    if event != "kill":
+        node.ctl(*event.split())
+    if event in ("kill", "restart proxy 0"):
+        node.kill("search", 0)
+    assert reply_of_exec(s) == "*2 *3 :1 d:0 *2 n 0 :1"
+    assert node.stop() == 0
+
+
+@pytest.mark.parametrize("first, reply, deletions", [("PING", "*2 *3 :1 d:0 *2 n 7 :1", 3), ("WATCH d:0", "*-1", 1)])
+def test_a_concurrent_write_repeats_the_search(make_cluster, first, reply, deletions):
+    node = make_cluster()
+    call = prepared(node)
+    s = begin_early_search(node, call, first)
+    call("HSET d:0 n 7")
+    node.kill("search", 0, signal.SIGCONT)
+    assert reply_of_exec(s) == reply and f"cmdstat_del:calls={deletions}," in call("INFO commandstats")
+
+
+def test_a_failed_search_deletes_nothing(make_cluster):
+    node = make_cluster(shard_timeout_ms=5000)
+    call = prepared(node)
+    assert reply_of_exec(begin_early_search(node, call)).startswith("-EXECABORT Transaction discarded because of: TRYAGAIN")
+    assert call("EXISTS d:0") == 1
+    node.kill("search", 0, signal.SIGCONT)
+
+
+def test_each_document_goes_to_one_of_many_consumers(make_cluster):
+    node = make_cluster(2, 2)
+    call, consumers = prepared(node), [node.connect() for _ in range(6)]
+    for i in range(20):
+        call("HSET d:0 n", i)
+        for s in consumers:
+            s.sendall(request("PING; MULTI; FT.SEARCH h * INKEYS 1 d:0; DEL d:0; EXEC; ECHO last"))
+        assert sorted(map(reply_of_exec, consumers)) == ["*2 *1 :0 :0"] * 5 + [f"*2 *3 :1 d:0 *2 n {i} :1"]
+
+
+@pytest.mark.parametrize("consistency", ["eventual", "strong"])
+def test_in_a_cluster(make_mesh, consistency):
+    if consistency == "strong":
+        modes.start_together(mesh := make_mesh([2, 1, 1], start=False, consistency="strong"))
+        modes.call(mesh, *HASHES.split())
+    else:
+        mesh = three_primaries(make_mesh)
+    modes.call(mesh, "HSET", "d:0", "n", 77)
+
+    def attempt():
+        replies = (transact(Client(node), "FT.SEARCH h * INKEYS 1 d:0; HINCRBY d:0 n 1") for node in mesh)
+        return next((reply for reply in replies if isinstance(reply, list)), None)
+
+    (_, _, (_, seen)), written = await_event("the primary commits", attempt, every=0.1)
+    assert int(seen) == written - 1 >= 77
