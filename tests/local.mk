@@ -761,6 +761,7 @@ EXTRA_DIST += \
 	tests/process/test_power.py \
 	tests/process/test_prerequisites.py \
 	tests/process/test_procedures.py \
+	tests/process/test_programs.py \
 	tests/process/test_proxy_death.py \
 	tests/process/test_catch_up.py \
 	tests/process/test_causal.py \

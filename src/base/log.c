@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/logfile.h"
+#include "bulkhead/base/proctitle.h"
 
 #define LOG_IDENT_MAX 48
 #define JSON_END "\"}"
@@ -65,6 +66,7 @@ static bool is_stderr_journal(void)
 
 void log_open(const char *role, int slot)
 {
+	proctitle_restore_name();
 	is_journal = is_stderr_journal();
 	is_json = getenv(LOG_JSON_ENVIRONMENT) != NULL;
 	snprintf(log_role, sizeof(log_role), "%s", role);

@@ -12,6 +12,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
@@ -79,6 +80,14 @@ static void set_name(const char *title)
 
 	snprintf(name, sizeof(name), "%.*s", (int)strcspn(title, ":"), title);
 	prctl(PR_SET_NAME, name);
+}
+
+void proctitle_restore_name(void)
+{
+	const char *path = (const char *)getauxval(AT_EXECFN);
+
+	if (path && strstr(path, "/fd/"))
+		set_name(program_invocation_short_name);
 }
 
 void proctitle_set(const char *fmt, ...)

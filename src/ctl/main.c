@@ -18,6 +18,7 @@
 
 #include "bulkhead/base/commit.h"
 #include "bulkhead/base/logfile.h"
+#include "bulkhead/base/proctitle.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/service.h"
@@ -251,6 +252,7 @@ int main(int argc, char **argv)
 	const struct local_command *command;
 	struct ctl_options o;
 
+	proctitle_restore_name();
 	log_capture_stdio("import"); /* what a supervisor runs this program for */
 	usage_set("bulkheadctl", usage);
 	if (!ctl_options_parse(&o, argc, argv))

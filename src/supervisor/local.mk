@@ -179,6 +179,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/process/probe.h \
 	src/supervisor/process/proc.c \
 	src/supervisor/process/proc.h \
+	src/supervisor/process/programs.c \
+	src/supervisor/process/programs.h \
 	src/supervisor/process/restart.c \
 	src/supervisor/process/restart.h \
 	src/supervisor/process/roles.c \

@@ -108,6 +108,7 @@ struct slot {
 	} measured; /* shm/memory.c */
 
 	/* across generations */
+	struct program *trial; /* restart.c: used instead of the node's program; NULL: none */
 	int crashpage_fd;
 	const struct crashpage *crashpage;
 	struct policy_start start; /* what this worker was told, or its successor will be */
@@ -242,8 +243,6 @@ struct supervisor {
 	struct settings given_settings; /* from the files and the command line */
 
 	struct rng rng; /* jitter */
-	char program_dir[3]
-			[1024]; /* where role programs are looked for, in this order; "" : none */
 	char dir[1024];         /* absolute */
 	int dir_fd, lock_fd;
 	bool is_dir_read_only; /* a cache without lock, control socket and state files */

@@ -155,6 +155,7 @@ def open_files(pid):
         for entry in os.listdir(f"/proc/{pid}/fd"):
             with contextlib.suppress(FileNotFoundError):
                 target = os.readlink(f"/proc/{pid}/fd/{entry}")
+                target = re.sub(r"^/.*/(bulkhead-[a-z]+|bulkheadctl)(\.real)?( \(deleted\))?$", r"\1", target)  # tests move programs
                 names[re.sub(r"\[\d+\]|/proc/\d+|(?<=-\d)\.\d+|\d+(?=\.log$)| \(deleted\)$", "", target)] += 1
     return collections.Counter({name: n - (n == 2 and name.endswith("/.log")) for name, n in names.items()})
 

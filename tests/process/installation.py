@@ -24,3 +24,14 @@ def replace(path, script):
 
 def restore(path):
     path.with_name(path.name + ".real").rename(path)
+
+
+def install_with_failing_worker(directory, status, programs=BIN):
+    """Returns the path of a file. While that exists, new workers exit with `status`."""
+    directory.mkdir()
+    shutil.copy(programs / "bulkheadd", directory)
+    for program in programs.resolve().glob("bulkhead-*"):
+        (directory / program.name).symlink_to(program)
+    switch = directory / "workers-fail"
+    replace(directory / "bulkhead-worker", f'[ -e {switch} ] && exit {status}\nexec "$REAL" "$@"')
+    return switch

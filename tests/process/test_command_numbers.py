@@ -1,6 +1,5 @@
 """Programs whose command tables differ from the running node's."""
 import re
-import shutil
 
 import pytest
 from harness import await_event
@@ -20,12 +19,12 @@ esac"""
 
 
 def rename_command(path):
-    """Turns the program into one in which the number of LPUSHX belongs to another command."""
-    shutil.move(path, path.with_name(path.name + ".real"))
-    program = path.with_name(path.name + ".real").read_bytes()
+    """Installs a program that passes the trial run, but in which the number of LPUSHX belongs to another command."""
+    program, other = path.read_bytes(), path.with_name("other")
     assert b"lpushx\0" in program
-    path.write_bytes(program.replace(b"lpushx\0", b"lpushy\0"))
-    path.chmod(0o755)
+    other.write_bytes(program.replace(b"lpushx\0", b"lpushy\0"))
+    other.chmod(0o755)
+    replace(path, f'[[ $1 = --* ]] || exec {other} "$@"\nexec "$REAL" "$@"')
 
 
 @pytest.fixture
@@ -55,7 +54,7 @@ def test_a_successor_that_disagrees_never_gets_the_shard(node):
     path = node.programs / "bulkhead-worker"
     node.expect_errors("command tables differ", "worker 0")
     rename_command(path)
-    node.kill("worker", 0)
+    node.ctl("restart", "worker", "0", check=False)
     await_event("the refusal", lambda: "the command tables differ at number" in node.log())
     assert "(lpushx)" in node.log()
     await_event("the slot is held", lambda: node.slot("worker", 0)["state"] == "held")

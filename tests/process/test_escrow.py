@@ -3,7 +3,6 @@ have lost nothing; the operations are whole (ADR 28)."""
 import contextlib
 import itertools
 import os
-import shutil
 import signal
 import subprocess
 import threading
@@ -12,6 +11,7 @@ import time
 import pytest
 import redis
 from harness import BIN, await_event, cpu_seconds, long_or_short, process_state, resp, seeded
+from installation import install_with_failing_worker
 from power import Disk
 from test_archive import archive, archived, await_archived, now_ms, place, state  # noqa: F401
 from test_checkpoint import LIBRARY, checkpoints
@@ -22,11 +22,8 @@ class Node:
     """On a disk that forgets all that it may, with programs of its own, so that a shard can be kept down."""
 
     def __init__(self, make_cluster, tmp_path, mode="always", programs=BIN, environment=(), rng=None, **settings):
-        self.bin, self.programs = tmp_path / "bin", programs.resolve()
-        self.bin.mkdir()
-        shutil.copy(programs / "bulkheadd", self.bin)
-        for program in self.programs.glob("bulkhead-*"):
-            (self.bin / program.name).symlink_to(program)
+        self.bin = tmp_path / "bin"
+        self.switch = install_with_failing_worker(self.bin, 78, programs)
         self.disk = Disk(tmp_path / "node0", rng or seeded(), keeps=0.5 if rng else 0)
         self.cluster = make_cluster(programs=self.bin, environment={**self.disk.environment, **dict(environment)},
                                     shutdown_deadline_ms=500, **{**logged(mode), **settings})
@@ -40,13 +37,10 @@ class Node:
         await_event("it has stopped", lambda: process_state(slot["pid"]) == "T")
 
     def refuse_workers(self):
-        (self.bin / "bulkhead-worker").unlink()
-        (self.bin / "bulkhead-worker").write_text("#!/bin/sh\nexit 78\n")
-        (self.bin / "bulkhead-worker").chmod(0o755)
+        self.switch.touch()
 
     def allow_workers(self):
-        (self.bin / "bulkhead-worker").unlink()
-        (self.bin / "bulkhead-worker").symlink_to(self.programs / "bulkhead-worker")
+        self.switch.unlink(missing_ok=True)
 
     def hold(self, shard):
         self.refuse_workers()

@@ -1,12 +1,12 @@
 """A shard that is frozen or down does not affect the others, and operators and clients are told about it."""
 import os
 import re
-import shutil
 import signal
 import time
 
 import harness
 from harness import await_event, receive, resp
+from installation import install_with_failing_worker
 
 NOT_EXECUTED = "-LOADING shard unavailable, command not executed"
 MAY_TAKE_EFFECT = "-WORKERLOST shard unavailable, command may still take effect"
@@ -36,26 +36,17 @@ class Outage:
 
     def __init__(self, make_cluster, tmp_path, **settings):
         programs = tmp_path / "bin"
-        programs.mkdir()
-        shutil.copy(harness.BIN / "bulkheadd", programs)
-        for program in harness.BIN.glob("bulkhead-*"):
-            (programs / program.name).symlink_to(program)
-        self.worker = programs / "bulkhead-worker"
+        self.switch = install_with_failing_worker(programs, 1)
         self.cluster = make_cluster(programs=programs, **settings)
         self.cluster.expect_errors(r"worker \d.*(exit 1|SIGKILL)")
 
-    def install(self, program):
-        link = self.worker.with_name("next")
-        link.symlink_to(program)
-        link.replace(self.worker)
-
     def begin(self, shard):
-        self.install("/bin/false")
+        self.switch.touch()
         self.cluster.kill("worker", shard)
         await_state(self.cluster, shard, "backoff")
 
     def end(self, shard):
-        self.install(harness.BIN / "bulkhead-worker")
+        self.switch.unlink(missing_ok=True)
         self.cluster.ctl("restart", "worker", str(shard), check=False)
         self.cluster.await_all_up()
 

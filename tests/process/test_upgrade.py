@@ -77,8 +77,6 @@ def test_upgrade_replaces_every_process_and_keeps_the_data(make_cluster, program
 
     for _ in range(2):
         assert "data kept in memory" in cluster.ctl("upgrade")
-    expected = cluster.before["files"]["supervisor", 0]
-    expected[str(tmp_path / "v2/bulkhead-escrow")] = expected.pop(str(programs_dir / "bulkhead-escrow"))
 
     after = cluster.pids()
     assert [role for role in after if after[role] == before[role]] == [("supervisor", 0)]

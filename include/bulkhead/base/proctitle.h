@@ -22,4 +22,10 @@ void proctitle_init(int argc, char **argv, char **envp);
  */
 void proctitle_set(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
+/*
+ * Sets the short name from argv[0] if the program was executed through a descriptor: older kernels
+ * name such a process after the descriptor's number. log_open() calls it.
+ */
+void proctitle_restore_name(void);
+
 #endif

@@ -27,6 +27,7 @@
 #include "jobs/relay.h"
 #include "process/roles.h"
 #include "search/report.h"
+#include "upgrade/upgrade.h"
 
 enum {
 	PEER_LAG_MS = 10000,      /* as in the alert BulkheadPeerLagging */
@@ -114,6 +115,16 @@ static void check_processes(struct supervisor *sup, struct health *h)
 	if (relay_problem() != NULL)
 		add(h, HEALTH_PROCESS_DOWN, "primary-port does not answer", "relay: %s",
 		    relay_problem());
+}
+
+static void check_programs(struct health *h)
+{
+	const char *path = upgrade_find_replaced();
+
+	if (path)
+		add(h, HEALTH_UPGRADE_PENDING, path,
+		    "the installed programs differ from the running ones until "
+		    "bulkheadctl upgrade");
 }
 
 static void check_wal(const struct slot *worker, const struct shardpage *page, struct health *h)
@@ -547,6 +558,7 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 {
 	*ret = (struct health){ .state = is_shutting_down(sup) ? "stopping" : "starting" };
 	check_processes(sup, ret);
+	check_programs(ret);
 	for (uint32_t i = 0; i < sup->shards; i++)
 		check_shard(&sup->worker[i], ret);
 	check_clients(sup, ret);

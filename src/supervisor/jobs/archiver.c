@@ -341,7 +341,7 @@ void archiver_check(struct supervisor *sup)
 	if (s->archive[0] == '\0')
 		return;
 	spawn_locate(sup);
-	pidfd = spawn_helper(sup, &helper, &pid);
+	pidfd = spawn_helper(&helper, &pid);
 	if (pidfd < 0)
 		fatal(EX_OSFILE, "cannot start the archiver: %s", strerror(-pidfd));
 	if (TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0 || status != 0)

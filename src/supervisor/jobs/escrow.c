@@ -37,8 +37,6 @@ struct escrow_agent {
 	bool has_yielded;
 	uint64_t started_ms;
 	struct supervisor *sup;
-	/* As it was at our start: a shard may be held just because newer programs are installed. */
-	int program;
 	struct child child;
 	struct channel channel;
 	struct control_escrow order; /* of the last one */
@@ -116,7 +114,7 @@ static void on_death(void *owner, const siginfo_t *info)
 static int spawn(struct escrow_agent *a)
 {
 	char *argv[] = { (char *)PROGRAM, NULL };
-	struct helper h = { .argv = argv, .program = a->program, .out = STDERR_FILENO };
+	struct helper h = { .argv = argv, .out = STDERR_FILENO };
 	int pair[2], err;
 
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
@@ -315,7 +313,7 @@ void escrow_open(struct supervisor *sup)
 	struct escrow_agent *a = sup->escrow = mem_calloc(1, sizeof(*a));
 
 	a->sup = sup;
-	a->program = spawn_pin(sup, PROGRAM);
+	programs_require(PROGRAM);
 	channel_init(&a->channel, sup->loop, on_message, on_broken, a);
 	a->child = (struct child){ .owner = a, .on_death = on_death };
 }

@@ -76,7 +76,7 @@ static void watch(const struct supervisor *sup, struct child *child, pid_t pid, 
 int child_start(const struct supervisor *sup, struct child *child, const struct helper *helper)
 {
 	pid_t pid;
-	const int pidfd = spawn_helper(sup, helper, &pid);
+	const int pidfd = spawn_helper(helper, &pid);
 
 	if (pidfd < 0)
 		return pidfd;

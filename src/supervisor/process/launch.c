@@ -1,7 +1,7 @@
 /*
  * fork and exec of a role. Runs in the supervisor; between fork and exec in the child.
  *
- * exec, never bare fork: a restart runs the newly installed program with a fresh address space and
+ * exec, never bare fork: a restart runs the node's program with a fresh address space and
  * without a byte of the supervisor's heap. The child gets /dev/null, the log, and its control
  * socket; every other descriptor is closed by number, so that one that lost its close-on-exec flag
  * cannot leak.
@@ -77,26 +77,29 @@ static void tune_memcpy(void)
 #endif
 }
 
-/* Gives the process exactly the descriptors of ipc/procfd.h; 1 and 2 are inherited. */
-static bool set_descriptors(const struct slot *slot, int control, int lifeline)
+/* Gives the process exactly the descriptors of ipc/procfd.h; 1 and 2 are inherited. Returns a
+ * close-on-exec copy of `program`, or -1. */
+static int set_descriptors(const struct slot *slot, int control, int lifeline, int program)
 {
-	int null = open("/dev/null", O_RDONLY), first_free;
+	int first_free;
 
-	if (null < 0 || dup2(null, STDIN_FILENO) < 0)
-		return false;
-	/* Out of the way of each other. */
+	/* Out of the way of each other. A proxy's connections may take any higher number. */
 	control = fcntl(control, F_DUPFD, PROCFD_FIRST_FREE);
 	lifeline = fcntl(lifeline, F_DUPFD, PROCFD_FIRST_FREE);
-	if (control < 0 || lifeline < 0 || dup2(control, PROCFD_CONTROL) < 0 ||
-	    dup2(lifeline, PROCFD_LIFELINE) < 0)
-		return false;
+	if (control < 0 || lifeline < 0 || dup2(program, STDIN_FILENO) < 0 ||
+	    dup2(control, PROCFD_CONTROL) < 0 || dup2(lifeline, PROCFD_LIFELINE) < 0)
+		return -1;
 	first_free = handover_place(slot);
-	return first_free >= 0 && close_range((unsigned)first_free, ~0u, 0) == 0;
+	if (first_free < 0 || close_range((unsigned)first_free, ~0u, 0) != 0)
+		return -1;
+	program = fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, first_free);
+	close(STDIN_FILENO);
+	return open("/dev/null", O_RDONLY) == STDIN_FILENO ? program : -1;
 }
 
 /* The child's side of the fork. */
 static _Noreturn void become_role(const struct slot *slot, int control, int lifeline,
-				  pid_t supervisor, const char *path)
+				  pid_t supervisor, const struct program *program)
 {
 	char index[16], generation[16];
 	char *argv[] = { (char *)spawn_program_name(slot->role), index, generation, NULL };
@@ -118,13 +121,15 @@ static _Noreturn void become_role(const struct slot *slot, int control, int life
 		set_oom_score(slot->role == ROLE_PROXY ? OOM_SCORE_PROXY : OOM_SCORE_WORKER);
 	snprintf(index, sizeof(index), "%u", slot->index);
 	snprintf(generation, sizeof(generation), "%u", slot->generation);
-	if (!set_descriptors(slot, control, lifeline)) {
+	const int fd = set_descriptors(slot, control, lifeline, program->fd);
+
+	if (fd < 0) {
 		log_error("cannot set up file descriptors for %s: %m",
 			  spawn_program_name(slot->role));
 		_exit(EX_OSERR);
 	}
-	execv(path, argv);
-	log_error("cannot execute %s: %m", path);
+	program_execute(fd, program->path, argv);
+	log_error("cannot execute %s: %m", program->path);
 	_exit(EX_OSFILE);
 }
 
@@ -145,12 +150,12 @@ static int adopt(struct slot *slot, pid_t pid)
  * `credentials` in its socket, unless that is -1. */
 static pid_t fork_role(const struct slot *slot, int credentials, int *ret_control)
 {
-	char path[PROGRAM_PATH_MAX];
+	const struct program *program = slot->trial ? slot->trial : programs_get(spawn_program_name(slot->role));
 	pid_t supervisor = getpid(), pid;
 	int pair[2], lifeline, err;
 
-	if (spawn_find(slot->sup, spawn_program_name(slot->role), path) != 0)
-		return -ENOENT;
+	if (!program)
+		return -errno;
 	lifeline = nodepage_lifeline(slot->sup);
 	if (lifeline < 0)
 		return lifeline;
@@ -166,7 +171,7 @@ static pid_t fork_role(const struct slot *slot, int credentials, int *ret_contro
 				   credentials);
 	pid = fork();
 	if (pid == 0)
-		become_role(slot, pair[1], lifeline, supervisor, path);
+		become_role(slot, pair[1], lifeline, supervisor, program);
 	if (pid < 0) {
 		pid = -errno;
 		close(pair[0]);

@@ -71,11 +71,12 @@ static const struct trial worker_and_proxy_trials[] = { { "--version", check_ver
 static int spawn(struct probe *p, char *const *argv, const char *dir)
 {
 	struct helper helper = { .argv = argv,
+.path = p->path,
 				 .in = STDIN_FILENO,
 				 .hold = STDIN_FILENO,
 				 .dir = dir,
 				 .reads_settings = !p->trial };
-	int ends[2], err = spawn_find(p->sup, argv[0], p->path);
+	int ends[2], err = program_find(argv[0], p->path);
 
 	if (err != 0)
 		return err;

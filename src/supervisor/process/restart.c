@@ -3,6 +3,9 @@
  * the other, says what happens when, and goes on to the next slot only when the present one is up.
  * A running process is stopped only after a trial run of the program that is to replace it.
  * When one does not come up, the job ends there: a rolling restart must not spread a bad binary.
+ *
+ * A newly installed program is used by the restarted slot alone, until its process is ready. Then
+ * it becomes the node's program for that role. If the slot fails, it returns to the node's program.
  */
 #include "process/restart.h"
 
@@ -16,6 +19,7 @@
 #include "process/handover.h"
 #include "process/probe.h"
 #include "process/roles.h"
+#include "process/spawn.h"
 
 static double ms_since(uint64_t then_ns)
 {
@@ -54,6 +58,29 @@ static void ask(struct restart_job *job)
 	slot_event(slot, job->is_now ? SLOT_RESTART_NOW : SLOT_RESTART);
 }
 
+/* Makes the slot start the probed program next. Returns false if that is no longer installed. */
+static bool begin_trial(struct slot *slot, struct program_id probed)
+{
+	struct program *installed = program_open(spawn_program_name(slot->role));
+
+	if (!installed || !program_id_equals(installed->id, probed)) {
+		program_close(installed);
+		return false;
+	}
+	program_close(slot->trial);
+	slot->trial = installed;
+	return true;
+}
+
+static void end_trial(struct slot *slot, bool is_ready)
+{
+	if (is_ready)
+		programs_adopt(slot->trial);
+	else
+		program_close(slot->trial);
+	slot->trial = NULL;
+}
+
 static void on_probed(struct supervisor *sup, uint64_t client_id, const char *error,
 		      const char *output)
 {
@@ -63,23 +90,32 @@ static void on_probed(struct supervisor *sup, uint64_t client_id, const char *er
 	(void)output;
 	if (!job)
 		return;
+	struct slot *slot = job->slots[job->at];
+
 	if (is_shutting_down(sup))
 		error = "the node is stopping";
-	if (!error) {
-		ask(job);
+	if (!error && !begin_trial(slot, job->probed))
+		error = "its program cannot be opened or has just been replaced; try again";
+	if (error && (slot->pid != 0 || is_shutting_down(sup))) {
+		log_warn("%s: restart refused: %s", slot_label(slot), error);
+		admin_err(client, "%s: not restarted: %s\n", slot_name(slot), error);
+		end_job(job, 1);
 		return;
 	}
-	log_warn("%s: restart refused: %s", slot_label(job->slots[job->at]), error);
-	admin_err(client, "%s: not restarted: %s\n", slot_name(job->slots[job->at]), error);
-	end_job(job, 1);
+	if (error)
+		admin_out(client, "%s: keeps the running version: %s\n", slot_name(slot), error);
+	ask(job);
 }
 
 static void begin_slot(struct restart_job *job)
 {
 	struct slot *slot = job->slots[job->at];
+	const char *name = spawn_program_name(slot->role);
+	const struct program *own = programs_get(name);
 
 	job->asked_ns = 0;
-	if (slot->pid == 0)
+	job->probed = program_identify(name);
+	if (slot->pid == 0 && own && program_id_equals(own->id, job->probed))
 		ask(job);
 	else
 		probe_role(slot->sup, slot->role, on_probed, job->client->id);
@@ -127,6 +163,8 @@ void restart_observe(struct slot *slot, enum restart_step step)
 {
 	struct admin *admin = slot->sup->admin;
 
+	if (slot->trial && (step == RESTART_READY || step == RESTART_TROUBLE))
+		end_trial(slot, step == RESTART_READY);
 	list_each_safe (it, &admin->clients) {
 		struct admin_client *client = list_container(it, struct admin_client, link);
 

@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_SUPERVISOR_PROCESS_RESTART_H
 #define BULKHEAD_SUPERVISOR_PROCESS_RESTART_H
 
+#include "process/programs.h"
 #include "supervisor.h"
 
 enum restart_step {
@@ -19,6 +20,7 @@ struct restart_job {
 	struct slot *slots[SLOTS_MAX]; /* one after the other */
 	uint32_t n, at;
 	bool is_now;
+	struct program_id probed; /* the installed program, before its trial run */
 	uint64_t asked_ns; /* 0: the present slot's program is still being checked */
 };
 

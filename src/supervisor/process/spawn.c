@@ -1,4 +1,4 @@
-/* Finds the programs, and forks and executes the auxiliary ones. launch.c does that for roles. */
+/* Forks and executes the auxiliary programs. launch.c does that for roles. */
 #include "process/spawn.h"
 
 #include <errno.h>
@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "bulkhead/base/cluster_mode.h"
-#include "bulkhead/base/install.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
@@ -38,66 +37,21 @@ const char *spawn_program_name(enum role role)
 	return role == ROLE_WORKER ? "bulkhead-worker" : "bulkhead-proxy";
 }
 
-int spawn_find(const struct supervisor *sup, const char *name, char path[PROGRAM_PATH_MAX])
+void spawn_locate(const struct supervisor *sup)
 {
-	char candidate[PROGRAM_PATH_MAX];
-	int err = -ENOENT;
-
-	snprintf(path, PROGRAM_PATH_MAX, "%s", name);
-	if (strchr(name, '/'))
-		return access(path, X_OK) == 0 ? 0 : -errno;
-	for (size_t i = 0; i < sizeof(sup->program_dir) / sizeof(sup->program_dir[0]); i++) {
-		if (sup->program_dir[i][0] == '\0')
-			continue;
-		snprintf(candidate, sizeof(candidate), "%s/%s", sup->program_dir[i], name);
-		if (access(candidate, F_OK) != 0)
-			continue;
-		memcpy(path, candidate, sizeof(candidate));
-		if (access(path, X_OK) == 0)
-			return 0;
-		err = -errno;
-	}
-	return err;
-}
-
-static void need_program(const struct supervisor *sup, const char *name,
-			 char path[PROGRAM_PATH_MAX])
-{
-	if (spawn_find(sup, name, path) != 0)
-		fatal(EX_OSFILE, "%s: no such program in %s%s%s", name, sup->program_dir[0],
-		      sup->program_dir[1][0] ? " or " : "", sup->program_dir[1]);
-}
-
-void spawn_locate(struct supervisor *sup)
-{
-	char *own = sup->program_dir[0], *slash;
-	char path[PROGRAM_PATH_MAX];
-	ssize_t n = readlink("/proc/self/exe", own, sizeof(sup->program_dir[0]) - 1);
-
-	if (n < 0)
-		fatal(EX_OSERR, "cannot read /proc/self/exe: %m");
-	own[n] = '\0';
-	slash = strrchr(own, '/');
-	if (slash)
-		*slash = '\0';
-#ifdef PKGLIBEXECDIR
-	install_find_dir(own, INSTALL_LIBEXEC, spawn_program_name(ROLE_WORKER), PKGLIBEXECDIR,
-			 sup->program_dir[1], sizeof(sup->program_dir[1]));
-	install_find_dir(own, INSTALL_BIN, "bulkheadctl", BINDIR, sup->program_dir[2],
-			 sizeof(sup->program_dir[2]));
-#endif
-	need_program(sup, spawn_program_name(ROLE_PROXY), path);
-	need_program(sup, spawn_program_name(ROLE_WORKER), path);
+	programs_open();
+	programs_require(spawn_program_name(ROLE_PROXY));
+	programs_require(spawn_program_name(ROLE_WORKER));
 	if (cluster_mode(&sup->settings).is_member) {
-		need_program(sup, spawn_program_name(ROLE_GOSSIP), path);
-		need_program(sup, "bulkhead-dialer", path);
+		programs_require(spawn_program_name(ROLE_GOSSIP));
+		programs_require("bulkhead-dialer");
 	}
 	if (sup->settings.admin_port != 0 || sup->settings.statsd_address[0] != '\0')
-		need_program(sup, MONITOR_PROGRAM, path);
+		programs_require(MONITOR_PROGRAM);
 	if (sup->settings.otlp_endpoint[0] != '\0')
-		need_program(sup, TRACER_PROGRAM, path);
+		programs_require(TRACER_PROGRAM);
 	if (sup->settings.primary_port != 0)
-		need_program(sup, RELAY_PROGRAM, path);
+		programs_require(RELAY_PROGRAM);
 }
 
 /* What is sent to all processes of a name, or by a terminal, is meant for the supervisor: a role
@@ -154,13 +108,11 @@ enum { HELPER_HOLD_FD = EXPORT_HOLD_FD, HELPER_PROGRAM_FD, HELPER_FIRST_FREE };
 
 int spawn_pin(const struct supervisor *sup, const char *name)
 {
-	char path[PROGRAM_PATH_MAX];
-	int fd;
+	const int fd = fcntl(programs_require(name)->fd, F_DUPFD_CLOEXEC, 0);
 
-	need_program(sup, name, path);
-	fd = open(path, O_PATH | O_CLOEXEC);
+	(void)sup;
 	if (fd < 0)
-		fatal(EX_OSFILE, "cannot open %s: %m", path);
+		fatal(EX_OSFILE, "cannot open %s: %m", name);
 	return fd;
 }
 
@@ -197,7 +149,7 @@ static bool set_helper_descriptors(const struct helper *h)
 }
 
 /* The child's side of the fork. It has nothing to finish when the supervisor dies. */
-static _Noreturn void become_helper(const struct helper *h, pid_t supervisor, const char *path)
+static _Noreturn void become_helper(const struct helper *h, pid_t supervisor)
 {
 	setsid();
 	reset_signals();
@@ -218,24 +170,31 @@ static _Noreturn void become_helper(const struct helper *h, pid_t supervisor, co
 	if (!h->reads_settings)
 		settings_drop_secret_variables();
 	if (h->program != 0)
-		fexecve(HELPER_PROGRAM_FD, h->argv, environ);
+		program_execute(HELPER_PROGRAM_FD, h->path, h->argv);
 	else
-		execv(path, h->argv);
+		execv(h->path, h->argv);
 	log_error("cannot execute %s: %m", h->argv[0]);
 	_exit(EX_OSFILE);
 }
 
-int spawn_helper(const struct supervisor *sup, const struct helper *h, pid_t *ret_pid)
+int spawn_helper(const struct helper *helper, pid_t *ret_pid)
 {
-	char path[PROGRAM_PATH_MAX];
+	struct helper h = *helper;
 	pid_t supervisor = getpid(), pid;
 	int pidfd;
 
-	if (h->program == 0 && spawn_find(sup, h->argv[0], path) != 0)
-		return -ENOENT;
+	if (!h.path) {
+		const struct program *program = programs_get(h.argv[0]);
+
+		if (!program)
+			return -errno;
+		h.path = program->path;
+		if (h.program == 0)
+			h.program = program->fd;
+	}
 	pid = fork();
 	if (pid == 0)
-		become_helper(h, supervisor, path);
+		become_helper(&h, supervisor);
 	if (pid < 0)
 		return -errno;
 	pidfd = open_child(pid);

@@ -1,35 +1,30 @@
-/* Finding the programs, and starting an auxiliary one. */
+/* Starting an auxiliary program. */
 #ifndef BULKHEAD_SUPERVISOR_PROCESS_SPAWN_H
 #define BULKHEAD_SUPERVISOR_PROCESS_SPAWN_H
 
 #include <signal.h>
 
+#include "process/programs.h"
 #include "supervisor.h"
-
-#define PROGRAM_PATH_MAX 1200
 
 /* "bulkhead-worker" */
 const char *spawn_program_name(enum role role);
 
-/* Finds an executable by name, or checks a path. Returns 0 or a negative errno; `path` is set
- * either way. */
-int spawn_find(const struct supervisor *sup, const char *name, char path[PROGRAM_PATH_MAX]);
-
-/* Finds out where role programs live: beside this program first (the build tree, tests), then in
- * the installation's libexec directory. Once, at start: fatal(EX_OSFILE) if one is not there. */
-void spawn_locate(struct supervisor *sup);
+/* Opens the node's programs. At start: fatal(EX_OSFILE) if the settings need a missing one. */
+void spawn_locate(const struct supervisor *sup);
 
 /* A program that is no role: it does one thing and ends. */
 struct helper {
 	char *const *argv;   /* its name first, NULL last */
-	int program;         /* by spawn_pin(); 0: what has that name now */
+	int program;         /* by spawn_pin(); 0: the node's program of that name */
+	const char *path; /* a file to execute instead, for a trial run; NULL: none */
 	int in, out, hold;   /* copies of them are its descriptors 0, 1 and 3; 2 is the log */
 	int nice;            /* more than the roles have */
 	const char *dir;     /* its working directory, if that exists; NULL: the supervisor's */
 	bool reads_settings; /* it inherits the variables that hold secret settings */
 };
 
-/* A descriptor of the program, which stays the same when another one is installed. At start:
+/* A descriptor of the program, which stays the same when the node adopts another one. At start:
  * fatal(EX_OSFILE) if it is not there. */
 int spawn_pin(const struct supervisor *sup, const char *name);
 
@@ -38,7 +33,7 @@ int spawn_pin(const struct supervisor *sup, const char *name);
 int spawn_queue_listeners(const int *fds, uint32_t count);
 
 /* Starts it, for child_start(). Returns a pidfd, which is the caller's, or a negative errno. */
-int spawn_helper(const struct supervisor *sup, const struct helper *h, pid_t *ret_pid);
+int spawn_helper(const struct helper *helper, pid_t *ret_pid);
 
 /* Has the process of the pidfd ended? Then it is reaped, and *ret says how. */
 bool spawn_has_ended(int pidfd, siginfo_t *ret);

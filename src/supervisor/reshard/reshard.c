@@ -28,7 +28,6 @@
 #include "disk/disk.h"
 #include "jobs/archiver.h"
 #include "process/launch.h"
-#include "process/probe.h"
 #include "reshard/reshard-local.h"
 #include "shard_count.h"
 
@@ -52,7 +51,7 @@ static struct course {
 	enum phase phase;
 	bool is_dry_run;
 	uint64_t client, canceller; /* admin clients; 0: none */
-	unsigned awaited;           /* disk jobs and probes */
+	unsigned awaited;           /* disk jobs */
 	struct disk_job job;
 	const char *dir_refusal; /* the job's, as are r.disk_free and r.disk_reserve */
 	bool is_freed;           /* likewise: the spare shards' memory */
@@ -218,25 +217,6 @@ static int remove_files(struct disk_job *job)
 	return log_remove_new_dir(course.r.sup->dir_fd);
 }
 
-static void on_probed(struct supervisor *sup, uint64_t tag, const char *error, const char *output)
-{
-	(void)sup;
-	(void)tag;
-	(void)output;
-	course.awaited--;
-	if (error)
-		reshard_fail(&course.r, "%s", error);
-}
-
-/* The switch starts the programs that are installed then. */
-static void probe_programs(struct supervisor *sup)
-{
-	course.awaited += 1u + sup->has_gossip;
-	probe_role(sup, ROLE_WORKER, on_probed, 0);
-	if (sup->has_gossip)
-		probe_role(sup, ROLE_GOSSIP, on_probed, 0);
-}
-
 /* ---- the phases ---- */
 
 static void check(struct reshard *r)
@@ -318,12 +298,9 @@ static void copy(struct reshard *r)
 		tell_progress(r);
 	if (course.progress < RESHARD_COPIED)
 		return;
-	if (course.copied_ms != 0) {
-		try_switch(r, now_ms);
-		return;
-	}
-	course.copied_ms = now_ms;
-	probe_programs(r->sup);
+	if (course.copied_ms == 0)
+		course.copied_ms = now_ms;
+	try_switch(r, now_ms);
 }
 
 /* The builder must be gone before its memory and files are removed. */
@@ -422,10 +399,7 @@ static void begin(struct admin_client *client, uint32_t shards, bool is_dry_run)
 	ev_timer_init(&course.poll, on_poll, POLL_S, POLL_S);
 	ev_timer_start(sup->loop, &course.poll);
 	checks_node(&course.r);
-	if (course.r.failure[0])
-		return;
-	probe_programs(sup);
-	if (course.r.has_wal)
+	if (!course.r.failure[0] && course.r.has_wal)
 		submit("examining the data directory", examine_disk);
 }
 

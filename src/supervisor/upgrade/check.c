@@ -54,7 +54,7 @@ void upgrade_check_finish(struct supervisor *sup)
 		fatal(EX_OSERR, "libev finds no usable backend");
 	spawn_locate(sup);
 	for (size_t i = 0; i < sizeof(helpers) / sizeof(helpers[0]); i++)
-		close(spawn_pin(sup, helpers[i]));
+		programs_require(helpers[i]);
 	probe_role(sup, ROLE_WORKER, on_probed, 0);
 	probe_role(sup, ROLE_PROXY, on_probed, 0);
 	if (cluster_mode(&sup->settings).is_member)

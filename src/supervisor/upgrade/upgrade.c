@@ -113,6 +113,13 @@ void upgrade_open(char *const *argv)
 	remember_program();
 }
 
+const char *upgrade_find_replaced(void)
+{
+	if (!program_id_equals(program_identify(origin.program), program_identify("/proc/self/exe")))
+		return origin.program;
+	return programs_find_replaced();
+}
+
 /* Sends the last text of an answer (ipc/admin.h) and closes the connection. */
 static void answer_operator(int code, const char *text)
 {
