@@ -643,6 +643,7 @@ EXTRA_DIST += \
 	tests/process/test_applications.py \
 	tests/process/test_archive.py \
 	tests/process/test_archive_faults.py \
+	tests/process/test_archive_stop.py \
 	tests/process/test_audit.py \
 	tests/process/test_checker.py \
 	tests/process/test_history_checkers.py \

@@ -288,7 +288,6 @@ int main(int argc, char **argv, char **envp)
 	monitor_close();
 	listeners_close(sup);
 	loader_close(sup);
-	archiver_close(sup);
 	if (code == 0 && sup->was_ready)
 		overrides_discard(sup);
 	datadir_close(sup);

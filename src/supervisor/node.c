@@ -102,6 +102,17 @@ static bool awaits_handover(struct supervisor *sup)
 	       shutdown_can_hand_over(sup);
 }
 
+/* Advances the work that follows the workers' end. Returns true while the stop must wait for it. */
+static bool awaits_last_jobs(struct supervisor *sup)
+{
+	if (!upgrade_keeps_memory(&sup->upgrade) && escrow_finish(sup))
+		return true;
+	if (exports_finish(sup))
+		return true;
+	/* After an upgrade the successor's archiver goes on. */
+	return !upgrade_is_stopping(&sup->upgrade) && archiver_finish(sup);
+}
+
 static void continue_stop(struct supervisor *sup)
 {
 	if (is_switching_shards(sup) && !sup->is_now)
@@ -131,8 +142,7 @@ static void continue_stop(struct supervisor *sup)
 		stop_all(sup->worker, sup->shards, SLOT_SHUTDOWN);
 	}
 	if (are_down(sup->worker, sup->shards) && are_down(&sup->search, 1) &&
-	    (sup->is_now || ((upgrade_keeps_memory(&sup->upgrade) || !escrow_finish(sup)) &&
-			     !exports_finish(sup))))
+	    (sup->is_now || !awaits_last_jobs(sup)))
 		ev_break(sup->loop, EVBREAK_ALL);
 }
 
@@ -312,7 +322,7 @@ static void ask_for_patience(struct supervisor *sup)
 	if (now_ms - sup->patience_ms < PATIENCE_EVERY_MS)
 		return;
 	if (sup->is_stopping && !disk_stall(&stalled_ms) &&
-	    (exports_pid(sup) != 0 || snapshots_are_busy(sup))) {
+	    (exports_pid(sup) != 0 || snapshots_are_busy(sup) || archiver_is_finishing(sup))) {
 		sup->patience_ms = now_ms;
 		notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);
 	}
@@ -483,7 +493,7 @@ int node_run(struct supervisor *sup)
 	gossip_stop_dialer(sup);
 	upgrade_exec(sup);
 	early_exit_finish();
-	admin_stopped(sup);
+	admin_stopped(sup, archiver_close(sup));
 	log_info("stopped");
 	return sup->exit_code;
 }

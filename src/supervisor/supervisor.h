@@ -243,7 +243,7 @@ struct supervisor {
 	struct settings given_settings; /* from the files and the command line */
 
 	struct rng rng; /* jitter */
-	char dir[1024];         /* absolute */
+	char dir[1024]; /* absolute */
 	int dir_fd, lock_fd;
 	bool is_dir_read_only; /* a cache without lock, control socket and state files */
 	int lifeline_fd;       /* nodepage.h */

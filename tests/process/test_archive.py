@@ -55,12 +55,10 @@ def await_archived(cluster):
 
 
 def stop_archived(cluster):
-    """A stop uploads the end of the WAL, but waits only 2 s for the low-priority archiver. Then the next start does it."""
+    """Stops the node, which uploads the end of the WAL."""
+    earlier = len(cluster.log())
     assert cluster.stop() == 0
-    if "timed out uploading" in cluster.log():
-        cluster.start_again()
-        await_archived(cluster)
-        assert cluster.stop() == 0
+    assert "archive: stopping before" not in cluster.log()[earlier:]
 
 
 def await_reached(place, seconds):
@@ -168,7 +166,7 @@ def test_a_stop_completes_the_first_restore_point_or_warns(make_cluster, archive
         place.mkdir()
     assert cluster.stop() == 0
     warns = "stopping before a restore point" in cluster.log()
-    assert warns if is_away else not warns or "timed out uploading" in cluster.log()
+    assert warns == is_away
     if not warns:
         assert archive.start_from(place, shards=2).client().get("k99") == "new"
 

@@ -6,6 +6,8 @@
  *         archiver just ends
  *   1, 2  messages
  *
+ * After ARCHIVE_HAS_ENDED it reports each step, and exits with 0 only if the archive is complete.
+ *
  * The supervisor trusts it with one thing: which files of the log need not be kept for it.
  */
 #ifndef BULKHEAD_IPC_ARCHIVE_H

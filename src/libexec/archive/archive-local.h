@@ -105,6 +105,9 @@ static inline struct history *archiver_history(const struct archiver *a)
 	return &a->manifest.history[a->mine];
 }
 
+/* Sends the report. The supervisor takes what it finds; one more comes soon. */
+void archiver_send_report(struct archiver *a);
+
 /* Notes why the place refuses. */
 int archiver_refused(struct archiver *a, int error);
 

@@ -38,14 +38,6 @@ struct course {
 
 /* ---- what others hear ----------------------------------------------------------------------- */
 
-/* The supervisor takes what it finds; one more comes soon. */
-static void report(struct archiver *a)
-{
-	a->report.abi = BH_ABI;
-	a->report.shards = a->shards;
-	(void)send(ARCHIVE_REPORTS_FD, &a->report, sizeof(a->report), MSG_DONTWAIT | MSG_NOSIGNAL);
-}
-
 static void tell(struct archiver *a, struct course *c)
 {
 	const char *why = c->failures > 0 ? a->why : a->flaw[0] ? a->flaw : c->cleanup_why;
@@ -154,30 +146,60 @@ static uint64_t judge(struct archiver *a, struct course *c, int err, bool has_mo
 	return has_more ? 0 : round_ms(a);
 }
 
+static int fail(struct archiver *a, const char *why)
+{
+	snprintf(a->why, sizeof(a->why), "%s", why);
+	return -EIO;
+}
+
+/* Returns 0 if a restore would have all data, -EINPROGRESS after a step towards that, or another
+ * negative errno. */
+static int last_turn(struct archiver *a)
+{
+	bool has_more = false;
+	int err = a->is_joined ? 0 : archiver_join(a);
+
+	if (err == 0)
+		err = archiver_copy_logs(a, &has_more);
+	if (err == 0 && !has_more && !a->report.is_restorable)
+		err = archiver_copy_checkpoint(a, &has_more);
+	if (err != 0 || has_more)
+		return err != 0 ? err : -EINPROGRESS;
+	for (unsigned i = 0; i < a->shards; i++) {
+		if (archiver_is_owing(a, i))
+			return fail(a,
+				    "an unavailable shard lacks its part of a cross-shard write");
+	}
+	if (!a->report.is_restorable)
+		return fail(a, a->flaw[0] ? a->flaw : "the archive lacks a checkpoint");
+	return 0;
+}
+
 /* If the server has ended in order, its next start finds nothing to cut off, and the copy may have
  * everything. */
 static _Noreturn void finish(struct archiver *a)
 {
-	bool has_more = true;
+	unsigned soon = 0;
 	uint8_t order = 0;
 	int err;
 
 	if (recv(ARCHIVE_REPORTS_FD, &order, sizeof(order), 0) != sizeof(order) ||
 	    order != ARCHIVE_HAS_ENDED)
 		exit(EX_UNAVAILABLE);
-	err = a->is_joined ? 0 : archiver_join(a);
 	a->has_ended = true;
-	for (unsigned soon = 0; has_more && soon < SOON_MAX && (err == 0 || err == -EAGAIN);) {
-		err = archiver_copy_logs(a, &has_more);
-		if (err == -EAGAIN)
-			soon++;
+	a->report.why[0] = '\0';
+	do {
+		archiver_send_report(a);
+		err = last_turn(a);
+	} while (err == -EINPROGRESS || (err == -EAGAIN && ++soon < SOON_MAX));
+	if (err == -EAGAIN)
+		err = fail(a, "cannot read the WAL files");
+	if (err != 0) {
+		log_warn("cannot archive the end of the WAL: %s", a->why);
+		memcpy(a->report.why, a->why, sizeof(a->report.why));
 	}
-	if (err != 0)
-		log_warn("the end of the WAL is not archived yet; the next start will upload it");
-	for (has_more = true; err == 0 && has_more && !a->report.is_restorable;)
-		err = archiver_copy_checkpoint(a, &has_more);
-	report(a);
-	exit(EX_OK);
+	archiver_send_report(a);
+	exit(err == 0 ? EX_OK : EX_TEMPFAIL);
 }
 
 static void await_turn(struct archiver *a, uint64_t wait_ms)
@@ -202,12 +224,13 @@ _Noreturn void archiver_run(struct archiver *a)
 	garbage_read(a);
 	for (unsigned i = 0; i < a->shards; i++)
 		tail_open(&a->tail[i], a->dir_fd, i);
+	await_turn(a, 0); /* it may have been started only for the last copy */
 	for (;;) {
 		bool has_more = false;
 		int err = turn(a, &c, &has_more);
 		uint64_t wait_ms = judge(a, &c, err, has_more);
 
-		report(a);
+		archiver_send_report(a);
 		await_turn(a, wait_ms);
 	}
 }

@@ -15,6 +15,13 @@ enum {
 	BUFFERED_MS = 1000,     /* what was changed before is in a file */
 };
 
+void archiver_send_report(struct archiver *a)
+{
+	a->report.abi = BH_ABI;
+	a->report.shards = a->shards;
+	(void)send(ARCHIVE_REPORTS_FD, &a->report, sizeof(a->report), MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
 int archiver_refused(struct archiver *a, int error)
 {
 	snprintf(a->why, sizeof(a->why), "%s", place_why(a->place));
@@ -54,6 +61,7 @@ static int copy_bytes(struct archiver *a, unsigned shard, const struct tail_roun
 			break;
 		}
 		a->report.copied += data.len;
+		archiver_send_report(a); /* a stop waits while it sees progress */
 	}
 	buf_free(&data);
 	return err;

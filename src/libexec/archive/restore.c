@@ -111,6 +111,16 @@ static _Noreturn void ends_earlier(const struct manifest *m, const struct histor
 	      wanted, reached);
 }
 
+/* A server may have ended before it had uploaded the first checkpoints of a new timeline. */
+static void warn_of_newer(const struct manifest *m, const struct history *chosen)
+{
+	const struct history *last = &m->history[m->histories - 1];
+
+	if (last->begun_ms > chosen->reached_ms && !history_has(last, UINT64_MAX))
+		log_warn("history %zu is newer but has no restore point, so its writes are missing",
+			 m->histories);
+}
+
 static void choose(struct download *j, const struct manifest *m)
 {
 	uint64_t history = j->request->history, time_ms = j->request->time_ms;
@@ -127,6 +137,8 @@ static void choose(struct download *j, const struct manifest *m)
 		      history);
 	if (!j->history)
 		has_no_state(m, time_ms);
+	if (history == 0 && time_ms == UINT64_MAX)
+		warn_of_newer(m, j->history);
 	if (time_ms != UINT64_MAX && j->request->earliest_ms > end_of(j->history))
 		ends_earlier(m, j->history, time_ms);
 	if (time_ms != UINT64_MAX && time_ms > j->history->reached_ms)

@@ -496,7 +496,7 @@ void admin_stop_aborted(struct supervisor *sup)
 	}
 }
 
-void admin_stopped(struct supervisor *sup)
+void admin_stopped(struct supervisor *sup, const char *warning)
 {
 	struct admin *admin = sup->admin;
 
@@ -504,6 +504,8 @@ void admin_stopped(struct supervisor *sup)
 		struct admin_client *client = list_container(it, struct admin_client, link);
 
 		if (client->waits_for_stop) {
+			if (warning)
+				admin_err(client, "warning: %s\n", warning);
 			admin_out(client, "stopped\n");
 			admin_end(client, sup->exit_code);
 			/* Open until the exit, which bulkheadctl waits for: the directory is still

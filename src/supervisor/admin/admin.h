@@ -62,8 +62,9 @@ void admin_open(struct supervisor *sup, int inherited_fd, admin_run_fn run);
 /* The node does not stop after all: fails the clients that wait for that. */
 void admin_stop_aborted(struct supervisor *sup);
 
-/* The node has stopped: ends all connections and removes the socket. */
-void admin_stopped(struct supervisor *sup);
+/* The node has stopped: ends all connections and removes the socket.
+ * `bulkheadctl stop` prints `warning`, unless that is NULL. */
+void admin_stopped(struct supervisor *sup, const char *warning);
 
 /* Returns the client with this id, or NULL if it is gone. */
 struct admin_client *admin_find(const struct supervisor *sup, uint64_t id);

@@ -2,6 +2,11 @@
  * Starts the archiver, again when it ends, and keeps what it reports: for INFO, for the status, and
  * to know which files of the logs need not stay. Before its first report nobody knows what it
  * needs, and every file stays.
+ *
+ * At a graceful stop, the running process is told to copy the rest. If there is none, or it works
+ * on the WALs from before a reshard, fails or hangs, one more is started for that. The stop waits
+ * while reports arrive. Invariant: it ends without a warning only if a process that read the
+ * current WALs has confirmed with exit status 0 that the archive has all of them.
  */
 #include "jobs/archiver.h"
 
@@ -12,6 +17,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -29,6 +35,7 @@
 #include "bulkhead/log/names.h"
 #include "bulkhead/mesh/page.h"
 
+#include "hooks.h"
 #include "process/spawn.h"
 
 enum {
@@ -36,9 +43,17 @@ enum {
 	ARCHIVER_NICE = 19,
 	WATCH_MS = 200,
 	LAG_TOLERATED_MS = 5000,
-	BACKOFF_BASE = 1,    /* skips the first step of the backoff, which is no delay */
-	RENEW_MS = 60000,    /* for the end of the WALs that a reshard has replaced */
-	LAST_COPY_MS = 2000, /* a restart takes so much longer where the archive is away */
+	BACKOFF_BASE = 1,   /* skips the first step of the backoff, which is no delay */
+	RENEW_MS = 60000,   /* for the end of the WALs that a reshard has replaced */
+	RESPONSE_MS = 2000, /* for a process to react to the stop, or to SIGKILL */
+};
+
+enum last_copy {
+	LAST_COPY_NOT_BEGUN,
+	LAST_COPY_BY_RUNNING, /* the process that ran before the stop */
+	LAST_COPY_BY_NEW,
+	LAST_COPY_COMPLETE,
+	LAST_COPY_FAILED,
 };
 
 struct archiver {
@@ -55,6 +70,9 @@ struct archiver {
 	ev_timer watch;
 	struct archive_member member;
 	bool is_member_sent;
+	enum last_copy last_copy;
+	ev_timer silence; /* runs during the last copy */
+	bool is_hung;     /* the process was killed for its silence */
 };
 
 static struct node_archive *words(const struct archiver *a)
@@ -70,6 +88,13 @@ const struct archive_report *archiver_report(const struct supervisor *sup)
 pid_t archiver_pid(const struct supervisor *sup)
 {
 	return sup->archiver ? sup->archiver->child.pid : 0;
+}
+
+bool archiver_is_finishing(const struct supervisor *sup)
+{
+	const struct archiver *a = sup->archiver;
+
+	return a && (a->last_copy == LAST_COPY_BY_RUNNING || a->last_copy == LAST_COPY_BY_NEW);
 }
 
 /* ---- what it reports ------------------------------------------------------------------------ */
@@ -104,6 +129,17 @@ static void take(struct archiver *a, const struct archive_report *report)
 	publish(a);
 }
 
+static int silence_max_ms(const struct archiver *a)
+{
+	return MAX(a->sup->settings.shutdown_deadline_ms, RESPONSE_MS);
+}
+
+static void expect_report(struct archiver *a, int within_ms)
+{
+	a->silence.repeat = within_ms / 1000.0;
+	ev_timer_again(a->sup->loop, &a->silence);
+}
+
 static void on_report(struct ev_loop *loop, ev_io *w, int events)
 {
 	static struct archive_report report;
@@ -114,6 +150,8 @@ static void on_report(struct ev_loop *loop, ev_io *w, int events)
 	while ((n = recv(a->reports, &report, sizeof(report), MSG_DONTWAIT)) == sizeof(report)) {
 		if (report.abi == BH_ABI && report.shards == a->sup->shards)
 			take(a, &report);
+		if (archiver_is_finishing(a->sup))
+			expect_report(a, silence_max_ms(a));
 	}
 	if (n >= 0)
 		ev_io_stop(loop, w); /* it has ended, or is none of ours */
@@ -217,7 +255,14 @@ static int start(struct archiver *a, int reports)
 					     .in = reports,
 					     .out = STDOUT_FILENO,
 					     .hold = STDERR_FILENO,
-					     .nice = ARCHIVER_NICE });
+					     .nice = sup->is_stopping ? 0 : ARCHIVER_NICE });
+}
+
+static void send_end(int fd)
+{
+	static const uint8_t order = ARCHIVE_HAS_ENDED;
+
+	(void)send(fd, &order, sizeof(order), MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
 static bool is_repairing(const struct supervisor *sup)
@@ -241,13 +286,18 @@ static void begin(struct archiver *a)
 	if (err == 0) {
 		if (a->sup->has_gossip)
 			send_member(a, pair[0]);
+		if (a->last_copy == LAST_COPY_BY_NEW)
+			send_end(pair[0]);
 		err = start(a, pair[1]);
 		close(pair[1]);
 		if (err != 0)
 			close(pair[0]);
 	}
 	if (err != 0) {
-		log_error("cannot start the archiver: %s", strerror(-err));
+		snprintf(a->last.why, ARCHIVE_WHY_MAX, "cannot start the archiver: %s",
+			 strerror(-err));
+		log_error("%s", a->last.why);
+		publish(a);
 		child_retry_later(a->sup, &a->child);
 		return;
 	}
@@ -270,7 +320,7 @@ static void on_again(void *owner)
 		begin(a);
 }
 
-static void note_end(struct archiver *a, const siginfo_t *info)
+static void describe_end(struct archiver *a, const siginfo_t *info)
 {
 	char *why = a->last.why;
 
@@ -280,11 +330,63 @@ static void note_end(struct archiver *a, const siginfo_t *info)
 	else
 		snprintf(why, ARCHIVE_WHY_MAX, "the archiver was killed by signal %d",
 			 info->si_status);
-	log_error("%s; restarting it, clients are not affected", why);
+}
+
+static void note_end(struct archiver *a, const siginfo_t *info)
+{
+	describe_end(a, info);
+	log_error("%s; restarting it, clients are not affected", a->last.why);
 	a->copied += a->last.copied;
 	a->failed += a->last.failures + 1;
 	a->last.copied = a->last.failures = 0;
 	publish(a);
+}
+
+static void start_last_process(struct archiver *a)
+{
+	a->last_copy = LAST_COPY_BY_NEW;
+	a->last.why[0] = '\0';
+	a->renewed_ms = 0;
+	a->is_hung = false;
+	begin(a);
+	if (a->child.pid != 0)
+		expect_report(a, silence_max_ms(a));
+	else
+		a->last_copy = LAST_COPY_FAILED;
+}
+
+static void continue_last_copy(struct archiver *a, const siginfo_t *info)
+{
+	ev_timer_stop(a->sup->loop, &a->silence);
+	if (info->si_status == EX_OK && a->renewed_ms == 0) {
+		a->last_copy = LAST_COPY_COMPLETE;
+	} else if (a->last_copy == LAST_COPY_BY_RUNNING) {
+		start_last_process(a);
+	} else {
+		a->last_copy = LAST_COPY_FAILED;
+		if (!a->last.why[0])
+			describe_end(a, info);
+	}
+	a->sup->node_hooks->helper_ended(a->sup);
+}
+
+static void on_silence(struct ev_loop *loop, ev_timer *w, int events)
+{
+	struct archiver *a = w->data;
+
+	(void)events;
+	if (!a->is_hung) {
+		a->is_hung = true;
+		snprintf(a->last.why, ARCHIVE_WHY_MAX,
+			 "timed out uploading: no progress within shutdown-deadline-ms");
+		child_signal(&a->child, SIGKILL);
+		expect_report(a, silence_max_ms(a));
+		return;
+	}
+	/* Even SIGKILL has not ended it, so it waits for a file system that is gone. */
+	ev_timer_stop(loop, w);
+	a->last_copy = LAST_COPY_FAILED;
+	a->sup->node_hooks->helper_ended(a->sup);
 }
 
 static void on_death(void *owner, const siginfo_t *info)
@@ -294,6 +396,10 @@ static void on_death(void *owner, const siginfo_t *info)
 	on_report(a->sup->loop, &a->report, 0);
 	ev_io_stop(a->sup->loop, &a->report);
 	close(a->reports);
+	if (a->last_copy != LAST_COPY_NOT_BEGUN) {
+		continue_last_copy(a, info);
+		return;
+	}
 	if (is_repairing(a->sup)) {
 		a->copied += a->last.copied;
 		a->failed += a->last.failures;
@@ -367,6 +473,8 @@ void archiver_open(struct supervisor *sup)
 				   .failures = BACKOFF_BASE };
 	ev_init(&a->report, on_report);
 	a->report.data = a;
+	ev_init(&a->silence, on_silence);
+	a->silence.data = a;
 	sup->archiver = a;
 	if (sup->has_gossip)
 		watch_member(a);
@@ -376,7 +484,6 @@ void archiver_open(struct supervisor *sup)
 /* Its reports are ignored from now on, because they have the old count. */
 void archiver_renew(struct supervisor *sup)
 {
-	static const uint8_t order = ARCHIVE_HAS_ENDED;
 	struct archiver *a = sup->archiver;
 
 	if (!a)
@@ -389,7 +496,7 @@ void archiver_renew(struct supervisor *sup)
 	if (a->child.pid == 0)
 		return;
 	a->renewed_ms = clock_mono_ms();
-	(void)send(a->reports, &order, sizeof(order), MSG_DONTWAIT | MSG_NOSIGNAL);
+	send_end(a->reports);
 }
 
 bool archiver_is_renewing(const struct supervisor *sup)
@@ -403,35 +510,46 @@ bool archiver_is_renewing(const struct supervisor *sup)
 	return true;
 }
 
-static void end_process(struct archiver *a)
-{
-	static const uint8_t order = ARCHIVE_HAS_ENDED;
-	struct supervisor *sup = a->sup;
-	siginfo_t info;
-
-	if (!sup->is_now)
-		(void)send(a->reports, &order, sizeof(order), MSG_DONTWAIT | MSG_NOSIGNAL);
-	if (!sup->is_now && !child_wait(&a->child, LAST_COPY_MS, &info))
-		log_warn("archive: timed out uploading the end of the WAL; the next start will "
-			 "upload it");
-	child_signal(&a->child, SIGKILL);
-	/* Not for ever: it may hang in a file system that is gone. */
-	if (a->child.pid != 0)
-		(void)child_wait(&a->child, LAST_COPY_MS, &info);
-	on_report(sup->loop, &a->report, 0);
-}
-
-void archiver_close(struct supervisor *sup)
+bool archiver_finish(struct supervisor *sup)
 {
 	struct archiver *a = sup->archiver;
 
-	if (!a)
-		return;
+	if (!a || a->last_copy != LAST_COPY_NOT_BEGUN)
+		return archiver_is_finishing(sup);
+	log_info("archive: copying the rest; SIGINT stops without it");
+	if (a->child.pid == 0) {
+		start_last_process(a);
+		return archiver_is_finishing(sup);
+	}
+	a->last_copy = LAST_COPY_BY_RUNNING;
+	if (a->renewed_ms == 0)
+		send_end(a->reports);
+	/* No other process could finish the WALs from before a reshard. */
+	expect_report(a, a->renewed_ms != 0 ? silence_max_ms(a) : RESPONSE_MS);
+	return true;
+}
+
+const char *archiver_close(struct supervisor *sup)
+{
+	static char warning[ARCHIVE_WHY_MAX + 256];
+	struct archiver *a = sup->archiver;
+	siginfo_t info;
+
+	if (!a || a->last_copy == LAST_COPY_COMPLETE)
+		return NULL;
+	child_signal(&a->child, SIGKILL);
+	/* Not for ever: it may hang in a file system that is gone. */
 	if (a->child.pid != 0)
-		end_process(a);
-	if (a->last.reached_ms == 0)
-		log_warn("archive: stopping before a restore point was confirmed, so the data may "
-			 "have no backup; check with bulkheadctl restore --list");
+		(void)child_wait(&a->child, RESPONSE_MS, &info);
+	snprintf(warning, sizeof(warning),
+		 "archive: stopping before %s: %s. Keep the data directory; the next start "
+		 "uploads the rest",
+		 a->last.reached_ms == 0
+			 ? "a restore point was confirmed, so the data may have no backup"
+			 : "the end of the WAL was archived, so a restore may lack the last writes",
+		 a->last_copy == LAST_COPY_FAILED ? a->last.why : "the stop was forced");
+	log_warn("%s", warning);
+	return warning;
 }
 
 /* ---- files that wait for it ----------------------------------------------------------------- */

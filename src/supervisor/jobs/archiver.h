@@ -16,9 +16,15 @@ void archiver_open(struct supervisor *sup);
  * starts it afterwards. */
 void archiver_review_repairs(struct supervisor *sup);
 
-/* All roles have ended. It may copy what they have left, for a few seconds, and then ends.
- * Blocks. */
-void archiver_close(struct supervisor *sup);
+/* Has the rest of the data archived, after all roles have ended. Returns true while the stop must
+ * wait; node_hooks.helper_ended then follows. */
+bool archiver_finish(struct supervisor *sup);
+/* Returns true while the stop waits for that. */
+bool archiver_is_finishing(const struct supervisor *sup);
+
+/* Ends the process, after the event loop. Returns NULL if there is no archive or it has all data.
+ * Otherwise logs a warning and returns its text. May block for 2 s. */
+const char *archiver_close(struct supervisor *sup);
 
 /* The WAL files of one shard that the archive lacks, as a copy for a disk thread. */
 struct archive_backlog {

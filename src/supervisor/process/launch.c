@@ -150,7 +150,8 @@ static int adopt(struct slot *slot, pid_t pid)
  * `credentials` in its socket, unless that is -1. */
 static pid_t fork_role(const struct slot *slot, int credentials, int *ret_control)
 {
-	const struct program *program = slot->trial ? slot->trial : programs_get(spawn_program_name(slot->role));
+	const struct program *program =
+		slot->trial ? slot->trial : programs_get(spawn_program_name(slot->role));
 	pid_t supervisor = getpid(), pid;
 	int pair[2], lifeline, err;
 

@@ -71,7 +71,7 @@ static const struct trial worker_and_proxy_trials[] = { { "--version", check_ver
 static int spawn(struct probe *p, char *const *argv, const char *dir)
 {
 	struct helper helper = { .argv = argv,
-.path = p->path,
+				 .path = p->path,
 				 .in = STDIN_FILENO,
 				 .hold = STDIN_FILENO,
 				 .dir = dir,

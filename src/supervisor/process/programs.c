@@ -21,9 +21,9 @@
 #include "bulkhead/base/panic.h"
 
 static const char *const names[] = {
-	"bulkhead-worker",   "bulkhead-proxy",  "bulkhead-gossip", "bulkhead-search",
-	"bulkhead-archiver", "bulkhead-dialer", "bulkhead-escrow", "bulkhead-export",
-	"bulkhead-migrate",  "bulkhead-monitor", "bulkhead-relay", "bulkhead-tracer",
+	"bulkhead-worker",   "bulkhead-proxy",   "bulkhead-gossip", "bulkhead-search",
+	"bulkhead-archiver", "bulkhead-dialer",  "bulkhead-escrow", "bulkhead-export",
+	"bulkhead-migrate",  "bulkhead-monitor", "bulkhead-relay",  "bulkhead-tracer",
 	"bulkheadctl",
 };
 

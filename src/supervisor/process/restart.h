@@ -21,7 +21,7 @@ struct restart_job {
 	uint32_t n, at;
 	bool is_now;
 	struct program_id probed; /* the installed program, before its trial run */
-	uint64_t asked_ns; /* 0: the present slot's program is still being checked */
+	uint64_t asked_ns;        /* 0: the present slot's program is still being checked */
 };
 
 /* Starts a job over `n` slots; is_now does not wait for the request at hand. The steps and the

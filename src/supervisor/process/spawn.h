@@ -17,7 +17,7 @@ void spawn_locate(const struct supervisor *sup);
 struct helper {
 	char *const *argv;   /* its name first, NULL last */
 	int program;         /* by spawn_pin(); 0: the node's program of that name */
-	const char *path; /* a file to execute instead, for a trial run; NULL: none */
+	const char *path;    /* a file to execute instead, for a trial run; NULL: none */
 	int in, out, hold;   /* copies of them are its descriptors 0, 1 and 3; 2 is the log */
 	int nice;            /* more than the roles have */
 	const char *dir;     /* its working directory, if that exists; NULL: the supervisor's */

@@ -115,7 +115,8 @@ void upgrade_open(char *const *argv)
 
 const char *upgrade_find_replaced(void)
 {
-	if (!program_id_equals(program_identify(origin.program), program_identify("/proc/self/exe")))
+	if (!program_id_equals(program_identify(origin.program),
+			       program_identify("/proc/self/exe")))
 		return origin.program;
 	return programs_find_replaced();
 }

@@ -1,0 +1,119 @@
+"""A graceful stop completes the archive, whatever the archiver was doing, or says why it could not."""
+import os
+import signal
+import threading
+import time
+
+import pytest
+from harness import await_event
+from test_archive import STRICT_KEYS, archive, archived, archiver_pid, await_archived, place, restore, state
+from test_archive_faults import store
+from test_object_store import BUCKET, archiving
+
+__all__ = ["archive", "place", "store"]  # fixtures
+
+KEYS = {f"k{i}": i for i in range(100)}
+PATIENT = {"shutdown_deadline_ms": 60000, "appendfsync": "no"}  # only the stop makes the end of the WAL final
+WARNING = "warning: archive: stopping before the end of the WAL was archived"
+
+
+def stop(node):
+    """Returns the warnings of bulkheadctl."""
+    done = node.ctl("stop", check=False)
+    assert done.returncode == 0 and node.process.wait(60) == 0
+    return done.stderr
+
+
+def after_reshard(node):
+    node.ctl("reshard", "3")
+
+
+def in_backoff(node):
+    node.expect_errors("the archiver was killed")
+    for _ in range(3):
+        pid = archiver_pid(node)
+        os.kill(pid, signal.SIGKILL)
+        await_event("it has gone", lambda old=pid: state(node)["pid"] != old)
+
+
+def hung(node):
+    os.kill(archiver_pid(node), signal.SIGSTOP)
+
+
+@pytest.mark.parametrize("prepare", [after_reshard, in_backoff, hung])
+def test_the_archive_is_complete(make_cluster, archive, place, prepare):
+    node = make_cluster(**archived(place, **PATIENT))
+    await_archived(node)
+    prepare(node)
+    node.client().mset(KEYS)
+    assert stop(node) == ""
+    assert archive.start_from(place).client().dbsize() == len(KEYS)
+
+
+def test_the_archiver_still_copies_the_shards_from_before_a_reshard(make_cluster, archive, place):
+    node = make_cluster(**archived(place, **PATIENT))
+    await_archived(node)
+    old = archiver_pid(node)
+    os.kill(old, signal.SIGSTOP)
+    reshard = threading.Thread(target=lambda: node.ctl("reshard", "3", check=False))
+    reshard.start()
+    await_event("the switch", lambda: sum(role == "worker" for role, _ in node.pids()) == 3)
+    node.client().mset(KEYS)
+    node.process.terminate()
+    await_event("the stop waits", lambda: "copying the rest" in node.log())
+    os.kill(old, signal.SIGCONT)
+    assert node.process.wait(60) == 0
+    reshard.join()
+    assert archive.start_from(place).client().dbsize() == len(KEYS)
+
+
+def test_a_slow_store_is_awaited(make_cluster, archive, store):
+    node = archiving(make_cluster, store, **PATIENT)
+    await_archived(node)
+    node.client().mset(KEYS)
+    store.before_request = lambda *_: time.sleep(1.2)
+    assert stop(node) == ""
+    store.before_request = lambda *_: None
+    assert archive.start_from(BUCKET, "--endpoint", store.url, environment=STRICT_KEYS).client().dbsize() == len(KEYS)
+
+
+@pytest.mark.parametrize("cause", ["ExpiredToken", "timed out uploading", "the stop was forced"])
+def test_a_failure_is_reported_and_the_next_start_uploads_the_rest(make_cluster, archive, store, cause):
+    node = archiving(make_cluster, store, **PATIENT)
+    node.expect_errors("the archive cannot be written")
+    await_archived(node)
+    node.client().mset(KEYS)
+    answers = threading.Event()
+    if cause == "ExpiredToken":
+        store.token = "another"
+    else:
+        store.before_request = lambda *_: answers.wait(120)
+    if cause == "timed out uploading":
+        node.client().config_set("shutdown-deadline-ms", 3000)
+    if cause == "the stop was forced":
+        node.process.terminate()
+        await_event("the stop waits", lambda: "copying the rest" in node.log())
+        node.process.send_signal(signal.SIGINT)
+        node.process.wait(60)
+    else:
+        assert WARNING in stop(node)
+    assert any(WARNING in line and cause in line for line in node.log().splitlines())
+
+    store.token = None
+    answers.set()
+    node.start_again()
+    assert stop(node) == ""
+    assert archive.start_from(BUCKET, "--endpoint", store.url, environment=STRICT_KEYS).client().dbsize() == len(KEYS)
+
+
+def test_a_restore_warns_of_a_newer_timeline_without_a_restore_point(make_cluster, store, tmp_path):
+    node = archiving(make_cluster, store, **PATIENT)
+    node.expect_errors("the archive cannot be written")
+    await_archived(node)
+
+    def refuse_checkpoints(_, path):
+        store.token = "another" if "checkpoint" in path else None
+    store.before_request = refuse_checkpoints
+    after_reshard(node)
+    assert WARNING in stop(node)
+    assert "history 2 is newer" in restore(BUCKET, tmp_path / "restored", "--endpoint", store.url, environment=STRICT_KEYS)
