@@ -401,6 +401,10 @@ EXTRA_DIST += \
 	tests/fixtures/v2/members.tar.gz \
 	tests/fixtures/v3/README.md \
 	tests/fixtures/v3/colocated.tar.gz \
+	tests/fixtures/v4/README.md \
+	tests/fixtures/v4/contents.json.gz \
+	tests/fixtures/v4/member.tar.gz \
+	tests/fixtures/v4/standalone.tar.gz \
 	tests/fuzz/filter_seeds.py \
 	tests/fuzz/rdb_seeds.py \
 	tests/fuzz/restore_seeds.py \
@@ -685,6 +689,7 @@ EXTRA_DIST += \
 	tests/process/histories.py \
 	tests/process/test_fence.py \
 	tests/process/test_format_v1.py \
+	tests/process/test_format_v4.py \
 	tests/process/test_filters.py \
 	tests/process/test_handover.py \
 	tests/process/test_failover.py \

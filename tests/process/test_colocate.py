@@ -224,12 +224,12 @@ def test_stored_files_open(make_cluster, tmp_path, source):
     assert rule_of(node) == "cart:{*}:* low:*=jobs {*}\\x06?:*" and node.client().mget(names) == names
 
 
-def test_the_last_release_refuses_a_rule_until_it_is_removed(make_cluster, released, tmp_path):
+def test_a_release_without_rules_refuses_one_until_it_is_removed(make_cluster, protocol_3, tmp_path):
     node = make_cluster(programs=install(tmp_path / "programs", harness.BIN), **logged())
     node.expect_errors("written by a newer release")
     fill(node, "queue:")
     before = contents(node.port)
-    install(node.programs, released)
+    install(node.programs, protocol_3)
     assert "colocate = none" in run("bulkheadctl", "--dir", node.directory, "upgrade", code=1)
     assert node.stop() == 0
     node.launch()
@@ -239,7 +239,7 @@ def test_the_last_release_refuses_a_rule_until_it_is_removed(make_cluster, relea
     node.settings["colocate"] = "none"
     node.start_again()
     del node.settings["colocate"]
-    for programs in released, harness.BIN:
+    for programs in protocol_3, harness.BIN:
         install(node.programs, programs)
         restart(node)
         assert contents(node.port) == before

@@ -231,8 +231,8 @@ def test_a_replication_factor_is_turned_on_and_off(make_mesh):
     assert mesh.await_converged() == expected
 
 
-def test_data_of_the_last_release_may_be_partial(make_mesh, released):
-    mesh = make_mesh([1, 1], programs=released, replication_factor=1, writers="any")
+def test_data_of_a_release_without_rules_may_be_partial(make_mesh, protocol_3):
+    mesh = make_mesh([1, 1], programs=protocol_3, replication_factor=1, writers="any")
     await_at_rest(mesh)
     with connect(mesh[0]) as client:
         for i in range(20):
@@ -388,9 +388,9 @@ def test_a_large_family_reaches_a_replaced_node(make_mesh, settings):
     assert rule_of(node) == "{a}:*" and len(used_shards(node)) == 1
 
 
-def test_an_empty_node_joins_a_cluster_of_the_last_release(make_mesh, released):
+def test_an_empty_node_joins_a_cluster_of_a_release_without_rules(make_mesh, protocol_3):
     old, new = mesh = make_mesh([2, 3], start=False)
-    old.programs = released
+    old.programs = protocol_3
     fill(old.start(), "queue:")
     new.launch()
     await_adoption(new)

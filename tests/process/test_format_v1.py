@@ -11,9 +11,9 @@ from test_log import logged
 FIXTURES = TOP / "tests/fixtures/v1"
 
 
-def unpack(name, directory):
+def unpack(name, directory, fixtures=FIXTURES):
     directory.mkdir()
-    subprocess.run(["tar", "--no-same-owner", "-xzf", FIXTURES / f"{name}.tar.gz", "-C", directory], check=True)
+    subprocess.run(["tar", "--no-same-owner", "-xzf", fixtures / f"{name}.tar.gz", "-C", directory], check=True)
 
 
 def value_of(call, kind, key):
@@ -29,7 +29,7 @@ def value_of(call, kind, key):
     return call("LRANGE", key, 0, -1) if kind == "list" else call("GET", key)
 
 
-def contents(cluster):
+def contents(cluster, read=value_of):
     found = {}
     for db in range(16):
         client = cluster.client(db=db, encoding="latin-1")
@@ -37,7 +37,7 @@ def contents(cluster):
         call = client.execute_command
         for key in call("KEYS", "*"):
             kind = call("TYPE", key)
-            found[f"{db}/{key}"] = [kind, call("PEXPIRETIME", key), value_of(call, kind, key)]
+            found[f"{db}/{key}"] = [kind, call("PEXPIRETIME", key), read(call, kind, key)]
     return found
 
 

@@ -1,4 +1,4 @@
-"""Upgrades from the programs of the last release, which scripts/build-release builds."""
+"""Upgrades from the programs of the last release, and in the long run of the one before. scripts/build-release builds them."""
 import pytest
 import redis
 
@@ -40,11 +40,11 @@ def upgrade_member(mesh, node):
     node.await_catch_up()
 
 
-def test_filters_wait_for_the_last_member(make_mesh, make_cluster, released, tmp_path):
+def test_filters_wait_for_the_last_member(make_mesh, make_cluster, protocol_3, tmp_path):
     source = make_cluster().client(decode_responses=False)
     source.execute_command("BF.ADD", "k", "a")
     new, old = mesh = make_mesh([1, 1], start=False)
-    old.programs = install(tmp_path / "programs", released)
+    old.programs = install(tmp_path / "programs", protocol_3)
     mesh.start()
     old.redis.set("from", "old")
     await_event("the nodes replicate", lambda: new.redis.get("from"))
@@ -57,8 +57,8 @@ def test_filters_wait_for_the_last_member(make_mesh, make_cluster, released, tmp
     await_event("it arrives", lambda: try_call(old, "BF.EXISTS", "k", "a") == 1)
 
 
-def test_a_node_keeps_its_checkpoint_and_wal(make_cluster, released, tmp_path):
-    node = make_cluster(programs=install(tmp_path / "programs", released), appendonly="yes")
+def test_a_node_keeps_its_checkpoint_and_wal(make_cluster, older, tmp_path):
+    node = make_cluster(programs=install(tmp_path / "programs", older[0]), appendonly="yes")
     client = node.client()
 
     def write(name):
@@ -78,9 +78,21 @@ def test_a_node_keeps_its_checkpoint_and_wal(make_cluster, released, tmp_path):
     assert node.stop() == 0
 
 
+def test_a_cache_keeps_its_memory_and_connections_there_and_back(make_cluster, released, tmp_path):
+    node = make_cluster(programs=install(tmp_path / "programs", released))
+    client = node.client(single_connection_client=True)
+    client.client_setname("kept")
+    client.set("k", "v")
+    for programs in harness.BIN, released:
+        install(node.programs, programs)
+        assert "data kept in memory" in node.ctl("upgrade")
+        assert client.get("k") == "v" and client.client_getname() == "kept"
+    assert node.stop() == 0
+
+
 @pytest.mark.parametrize("consistency", ["eventual", "causal"])
-def test_all_nodes_take_writes_throughout(make_mesh, released, tmp_path, consistency):
-    mesh = make_released(make_mesh, released, tmp_path, consistency=consistency)
+def test_all_nodes_take_writes_throughout(make_mesh, older, tmp_path, consistency):
+    mesh = make_released(make_mesh, older[0], tmp_path, consistency=consistency)
     with Workload(mesh) as load:
         for node in mesh:
             load.await_progress()
@@ -96,8 +108,8 @@ def test_all_nodes_take_writes_throughout(make_mesh, released, tmp_path, consist
 
 
 @pytest.mark.parametrize("settings", [{"writers": "primary"}, {"consistency": "strong"}], ids=["primary", "strong"])
-def test_old_and_new_nodes_follow_one_primary(make_mesh, released, tmp_path, settings):
-    mesh = make_released(make_mesh, released, tmp_path, **settings)
+def test_old_and_new_nodes_follow_one_primary(make_mesh, older, tmp_path, settings):
+    mesh = make_released(make_mesh, older[0], tmp_path, **settings)
     written = []
 
     def has_everything(node):

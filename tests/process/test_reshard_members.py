@@ -205,19 +205,21 @@ def test_members_that_hold_a_part_of_the_keys(make_mesh):
 
 
 @pytest.mark.parametrize("mode", harness.long_or_short(list(MODES), ["primary"]))
-def test_beside_members_of_the_last_release(make_mesh, released, mode):
-    mesh = make_mesh((2, 1), start=False, programs=released, **MODES[mode])
+def test_beside_members_of_an_older_release(make_mesh, older, mode):
+    programs, rule = older
+    mesh = make_mesh((2, 1), start=False, programs=programs, **MODES[mode])
     mesh[0].programs = harness.BIN
-    mesh[0].settings["colocate"] = "none"
+    mesh[0].settings["colocate"] = rule
     mesh.start()
     reshard_under_load(mesh, mode, lambda _: [(mesh[0], 3), (mesh[0], 1)])
 
 
-def test_a_strong_member_beside_the_last_release(make_mesh, released):
-    """That release does not wait for a slow switch, which can therefore end in another primary."""
-    mesh = make_mesh((2, 1, 1), start=False, programs=released, consistency="strong")
+def test_a_strong_member_beside_an_older_release(make_mesh, older):
+    """Protocol 3 does not wait for a slow switch, which can therefore end in another primary."""
+    programs, rule = older
+    mesh = make_mesh((2, 1, 1), start=False, programs=programs, consistency="strong")
     mesh[0].programs = harness.BIN
-    mesh[0].settings["colocate"] = "none"
+    mesh[0].settings["colocate"] = rule
     mesh.start()
     for number, key in enumerate(KEYS):
         if number in (3, 6):

@@ -11,7 +11,7 @@ from test_convergence import Workload
 from test_replicated_functions import await_result, await_version_3, function, library
 from test_replicated_queues import add, groups, read_new
 
-pytestmark = pytest.mark.skipif(not harness.IS_LONG, reason="builds the release before the last")
+pytestmark = pytest.mark.skipif(not harness.IS_LONG, reason="builds a release before the last")
 
 
 @pytest.fixture(scope="module")
