@@ -1,4 +1,4 @@
-"""Files in format version 4 open with all their data. See tests/fixtures/v4/README.md."""
+"""Files with JSON, filters and indexes open with all their data. See tests/fixtures/v4/README.md."""
 import gzip
 import json
 import re
