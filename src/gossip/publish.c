@@ -1,6 +1,7 @@
 /* The writer of the gossip page (mesh/page.h). */
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/mesh/barrier.h"
+#include "bulkhead/mesh/user_sources.h"
 #include "gossip.h"
 
 enum { LEASE_STEP_MS = 25 }; /* each store costs all readers a cache miss */
@@ -76,6 +77,11 @@ void publish_barriers(struct gossip *g)
 void publish_catch_up(struct gossip *g)
 {
 	uint64_t word = mesh_catch_up(g->mesh) + 1;
+	const enum user_sources last = (enum user_sources)g->page->user_sources;
+	const enum user_sources next =
+		g->settings.replicate_users ? mesh_user_sources(g->mesh, last) : last;
+	if (next != last)
+		g->page->user_sources = next;
 	if (g->page->catch_up != word)
 		g->page->catch_up = word;
 }

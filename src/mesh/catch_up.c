@@ -20,6 +20,7 @@
 #include <inttypes.h>
 
 #include "bulkhead/mesh/colocation.h"
+#include "bulkhead/mesh/user_sources.h"
 #include "membership/addresses.h"
 #include "membership/members.h"
 #include "membership/reach.h"
@@ -33,6 +34,8 @@
 
 /* How long a peer gets to connect, and then to report, before it counts as unreachable. */
 enum { ANSWER_US = PEER_DOWN_US };
+/* The same before the node admits clients without the users of any peer. */
+enum { FIRST_ANSWER_US = 5 * ANSWER_US };
 
 static bool is_alone(const struct mesh *m)
 {
@@ -137,9 +140,9 @@ static bool is_first_attempt(const struct mesh *m, const struct address *a)
 }
 
 /* Returns true while a node that is not connected may still turn out to be reachable. */
-static bool expects_link(const struct mesh *m)
+static bool expects_link(const struct mesh *m, uint64_t patience_us)
 {
-	if (elapsed_us(m, m->catch_up.began_us) >= ANSWER_US ||
+	if (elapsed_us(m, m->catch_up.began_us) >= patience_us ||
 	    member_is_removed(members_self(m)) || FAULT_BREAKS("catch_up.dial"))
 		return false;
 	for (unsigned i = 0; i < m->addresses; i++) {
@@ -164,6 +167,28 @@ static bool expects_link(const struct mesh *m)
 static bool is_overdue(const struct mesh *m, const struct peer_link *l)
 {
 	return elapsed_us(m, l->stream->identified_us) >= ANSWER_US;
+}
+
+/* Users arrive long before the data, and some partitions are served before the others. */
+enum user_sources mesh_user_sources(const struct mesh *m, enum user_sources last)
+{
+	const enum user_sources pending = last >= USER_SOURCES_SOME ? last : USER_SOURCES_AWAITED;
+	unsigned sources = 0;
+	if (last == USER_SOURCES_ALL || expects_link(m, ANSWER_US))
+		return pending;
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		if (l->report.has_arrived && definitions_are_offered(m, l, DEFINITION_USER))
+			sources++;
+		else if (!is_overdue(m, l))
+			return pending;
+	}
+	enum user_sources next = is_alone(m) ? USER_SOURCES_ALONE : USER_SOURCES_UNREACHABLE;
+	if (sources > 0)
+		next = sources + 1 >= members_count(m) ? USER_SOURCES_ALL : USER_SOURCES_SOME;
+	else if (expects_link(m, FIRST_ANSWER_US))
+		return pending;
+	return next <= pending || (next != last && management_awaits_users(m)) ? pending : next;
 }
 
 /* A report has the vectors of the workers' last poll, which may be older than the link. No goal is
@@ -244,7 +269,7 @@ static struct partset find_missing(struct mesh *m)
 		return m->consensus->log.held != 0 || is_alone(m) ? missing : partset_all();
 	for (unsigned i = 0; i < m->links; i++)
 		set_goals(m, m->link[i]);
-	if (expects_link(m))
+	if (expects_link(m, ANSWER_US))
 		return partset_all();
 	for (unsigned p = 0; p < BH_PARTITIONS && !is_alone(m); p++) {
 		if (!has_partition(m, p))

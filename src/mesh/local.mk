@@ -19,6 +19,7 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/routes.h \
 	include/bulkhead/mesh/trim.h \
 	include/bulkhead/mesh/table.h \
+	include/bulkhead/mesh/user_sources.h \
 	src/mesh/audit/audit.c \
 	src/mesh/audit/audit.h \
 	src/mesh/audit/audit_compare.c \

@@ -18,6 +18,7 @@
 #include "client/accept.h"
 #include "client/client_tls.h"
 #include "client/listeners.h"
+#include "commands/commands.h"
 #include "commands/replicaof_commands.h"
 #include "control/relay.h"
 #include "handover/give.h"
@@ -134,7 +135,10 @@ static void take_listener(struct control_message *msg)
 static void apply_settings(void *arg, const char *users, size_t len)
 {
 	(void)arg;
+	const bool were_awaited = users_are_awaited();
 	users_take(users, len);
+	if (were_awaited && !users_are_awaited() && proxy.is_going)
+		auth_end_wait();
 	replicaof_unblock_writers();
 	proxy.limits.max_bulk_bytes = (size_t)proxy.settings.proto_max_bulk_len;
 }

@@ -480,6 +480,18 @@ __attribute__((noinline)) static enum dispatch_result run_as_sentinel(struct cli
 	return DISPATCH_DONE;
 }
 
+/* A node that serves data is about to have its users too, so then the command only waits. */
+__attribute__((noinline)) static enum dispatch_result await_users(struct client *c)
+{
+	if (proxy.mono_ms - c->created_ms < LOADING_PATIENCE_MS ||
+	    (syncing_ms == 0 && !shards_loading())) {
+		c->waits_for = WAIT_FOR_REPLIES;
+		return DISPATCH_PARK;
+	}
+	client_error(c, ERR_SYNCING);
+	return DISPATCH_DONE;
+}
+
 /* ---- the stages: each returns DISPATCH_NEXT, or the result of dispatch() ---- */
 
 /* A command, and what the stages so far have found out about it. */
@@ -505,6 +517,9 @@ static enum dispatch_result validate(struct client *c, struct call *call)
 	call->cmd = cmd;
 	if (!c->is_holding) /* one that came back after waiting was prepared the first time */
 		before_command(c, cmd);
+	if (__builtin_expect(!(c->flags & CLIENT_AUTHENTICATED), 0) && auth_must_wait(c) &&
+	    (cmd ? cmd->id != COMMAND_quit : c->is_sentinel && sentinel_knows(cmd, &argv[0])))
+		return await_users(c);
 	if (__builtin_expect(c->is_sentinel, 0))
 		return run_as_sentinel(c, cmd, argc, argv);
 	if (!cmd) {

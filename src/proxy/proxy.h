@@ -184,7 +184,7 @@ struct pending {
 /* ---- ACL users; acl/users.h manages the set ---- */
 
 /* What a new set of users does to one that is there. */
-enum user_fate { USER_STAYS, USER_CHANGES, USER_GOES };
+enum user_fate { USER_STAYS, USER_CHANGES, USER_ENDS_LOGINS, USER_GOES };
 
 struct user {
 	struct arg name;

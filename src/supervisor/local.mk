@@ -49,6 +49,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/config/password.h \
 	src/supervisor/config/replicated_users.c \
 	src/supervisor/config/replicated_users.h \
+	src/supervisor/config/settings_blob.c \
+	src/supervisor/config/settings_blob.h \
 	src/supervisor/config/settings_sync.c \
 	src/supervisor/config/settings_sync.h \
 	src/supervisor/config/users.c \
@@ -62,6 +64,10 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/config/users_save.h \
 	src/supervisor/config/users_text.c \
 	src/supervisor/config/users_text.h \
+	src/supervisor/config/users_version.c \
+	src/supervisor/config/users_version.h \
+	src/supervisor/config/users_wait.c \
+	src/supervisor/config/users_wait.h \
 	src/supervisor/control/channel.c \
 	src/supervisor/control/channel.h \
 	src/supervisor/control/handshake.c \

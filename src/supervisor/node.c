@@ -376,6 +376,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	cluster_command_tick(sup);
 	if (sup->has_gossip) {
 		users_file_retry();
+		settings_sync_tick(sup);
 		profile_tick(sup);
 		import_lease_review(sup);
 		registers_tick(sup);

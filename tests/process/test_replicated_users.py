@@ -1,4 +1,5 @@
 """replicate-users, and the warnings about members whose users or settings differ."""
+import contextlib
 import hashlib
 
 import pytest
@@ -160,6 +161,177 @@ def test_a_restart_during_a_rotation_keeps_both_passwords(make_mesh):
     restart(b)
     await_login(mesh, "default", "p3")
     await_login(mesh, "default", "p2", False)
+
+
+def valid(nodes, user, *passwords):
+    return [[password for password in passwords if accepts(node, user, password)] for node in nodes]
+
+
+def await_same_users(nodes, password):
+    await_login(nodes, "default", password)
+    await_event("all have the same users", lambda: len({str(acl(n, "LIST", password)) for n in nodes}) == 1, every=0.02)
+
+
+def ask(connection, *words):
+    connection.sendall(resp(*words))
+    return receive_line(connection)
+
+
+def first_reply(node, *words):
+    """Starts the node. Returns the first reply other than LOADING on the earliest connection."""
+    def connect():
+        with contextlib.suppress(OSError):
+            return node.connect()
+    node.launch()
+    with await_event("the port is open", connect, every=0.002) as early:
+        return await_event("an answer", lambda: (line := ask(early, *words))[:8] != b"-LOADING" and line)
+
+
+@pytest.mark.parametrize("mode", [{"writers": "primary"}, {"consistency": "strong"}, {"serve_while_syncing": "yes"}], ids=str)
+def test_the_first_reply_follows_the_clusters_users(make_mesh, mode):
+    a, b, c = mesh = make_mesh([1, 1, 1], replicate_users="yes", **mode)
+    acl(a, "SETUSER app on >old")
+    await_login(mesh, "app", "old")
+    c.stop()
+    acl(a, "SETUSER app resetpass >new")
+    await_login([b], "app", "new")
+    assert first_reply(c, "ACL", "SETUSER", "app", *["+set"] * 20).startswith(b"+OK")
+    await_event("the change arrives", lambda: "+set" in acl(a, "LIST")[0])
+    assert valid([a, c], "app", "old", "new") == [["new"]] * 2
+    c.stop()
+    acl(a, "SETUSER app off")
+    await_login([b], "app", "new", False)
+    assert first_reply(c, "AUTH", "app", "new").startswith(b"-WRONGPASS")
+    c.stop()
+    c.lose_disk()
+    b.redis.config_set("requirepass", "secret")
+    await_login([a], "default", "other", False)
+    assert first_reply(c, "ACL", "WHOAMI").startswith(b"-NOAUTH")
+
+
+@pytest.mark.parametrize("rotation", ["command", "restart"])
+@pytest.mark.parametrize("starts_first", [False, True])
+def test_an_old_edit_loses_against_a_change_that_the_node_has_missed(make_mesh, rotation, starts_first):
+    a, b, c = mesh = with_files(make_mesh, 3).start()
+    c.stop()
+    c.password_file.write_text("leaked")
+    c.acl_file.write_text("user unopposed on >pw\n")
+    if rotation == "command":
+        acl(a, "SETUSER default resetpass >current", "p1")
+    else:
+        a.password_file.write_text("current")
+        restart(a)
+    await_login([a, b], "default", "current")
+    for node in (a, b) * starts_first:
+        node.stop()
+    for node in (c, *(a, b) * starts_first):
+        node.start()
+    await_login(mesh, "unopposed", "pw")
+    await_same_users(mesh, "current")
+    assert valid(mesh, "default", "p1", "leaked") == [[]] * 3
+    await_event("the log says so", lambda: "change of the user default is dropped" in c.log())
+
+
+def test_a_whole_cluster_restarts_with_a_new_password(make_mesh):
+    mesh = with_files(make_mesh, 2).start()
+    for node in mesh:
+        node.stop()
+        node.password_file.write_text("p2")
+        node.settings["consistency_wait"] = 3600
+    mesh[0].start_syncing()
+    with mesh[0].connect() as early:
+        assert ask(early, "AUTH", "p2").startswith(b"-LOADING")
+    mesh[1].start()
+    await_same_users(mesh, "p2")
+    assert valid(mesh, "default", "p1") == [[], []]
+
+
+def test_a_member_that_starts_alone_ends_revoked_logins_later(make_mesh):
+    a, b = mesh = with_files(make_mesh, 2, "user app on >old +@all\nuser other on >pw +@all\n").start()
+    b.stop()
+    acl(a, "SETUSER app resetpass >new", "p1")
+    acl(a, "SETUSER other >second", "p1")
+    a.stop()
+    b.start()
+    with b.connect() as revoked, b.connect() as other:
+        assert ask(revoked, "AUTH", "app", "old").startswith(b"+OK") and ask(other, "AUTH", "other", "pw").startswith(b"+OK")
+        for words in "ACL SETUSER app +set", "ACL SETUSER added on", "ACL DELUSER other", "ACL LOAD", "CONFIG SET requirepass x":
+            assert b"has not received the cluster's users" in ask(revoked, *words.split())
+        b.acl_file.write_text(b.acl_file.read_text() + "user rescue on >pw\n")
+        b.ctl("reload")
+        a.start()
+        assert revoked.recv(1) == b""
+        await_login(mesh, "rescue", "pw")
+        await_login(mesh, "other", "second")
+        b.await_catch_up()
+        assert ask(other, "PING").startswith(b"+PONG")
+    assert valid(mesh, "app", "old", "new") == [["new"]] * 2
+
+
+def test_a_late_join_ends_logins_without_a_password(make_mesh):
+    a, b = mesh = with_files(make_mesh, 2)
+    a.start().stop()
+    b.environment = {}
+    with b.start().connect() as early:
+        assert ask(early, "CONFIG", "SET", "requirepass", "own").startswith(b"+OK")
+        a.start()
+        assert early.recv(1) == b""
+    await_same_users(mesh, "p1")
+
+
+def test_two_outdated_members_revive_no_password(make_mesh):
+    a, b, c = mesh = with_files(make_mesh, 3, "user app on >old\nuser other on >pw\n").start()
+    b.stop()
+    c.stop()
+    acl(a, "SETUSER app resetpass >new", "p1")
+    acl(a, "SETUSER other +get", "p1")
+    a.stop()
+    c.start()
+    b.settings["consistency_wait"] = 3600
+    b.start().await_catch_up()
+    acl(b, "SETUSER app +set", "p1")
+    acl(b, "SETUSER other off", "p1")
+    with b.connect() as revoked:
+        assert ask(revoked, "AUTH", "app", "old").startswith(b"+OK")
+        a.start()
+        assert revoked.recv(1) == b""
+    await_same_users(mesh, "p1")
+    assert valid(mesh, "app", "old", "new") == [["new"]] * 3 and valid(mesh, "other", "pw") == [[]] * 3
+
+
+def test_files_that_are_read_late_revive_no_password(make_mesh):
+    a, b = mesh = with_files(make_mesh, 2).start()
+    a.client(password="p1").config_set("requirepass", "p2")
+    acl(a, "LOAD", "p2")
+    a.ctl("reload")
+    await_login(mesh, "default", "p2")
+    b.password_file.write_text("p2")
+    with b.connect() as open_before:
+        assert ask(open_before, "AUTH", "p2").startswith(b"+OK")
+        acl(a, "SETUSER default resetpass >p3 -keys", "p2")
+        await_login(mesh, "default", "p3")
+        assert ask(open_before, "PING").startswith(b"+PONG")  # as in Redis
+    restart(b)
+    assert valid(mesh, "default", "p1", "p2", "p3") == [["p3"]] * 2
+
+
+def test_an_edited_line_revokes_permissions_without_its_retired_password(make_mesh):
+    a, _ = mesh = with_files(make_mesh, 2, "user app on >old +get +set\nuser gone on >old +get +set\n").start()
+    acl(a, "SETUSER app resetpass >new", "p1")
+    acl(a, "DELUSER gone", "p1")
+    a.acl_file.write_text(a.acl_file.read_text().replace(" +set", ""))
+    assert "the cluster has retired one" in a.ctl("reload", check=False).stderr
+    await_same_users(mesh, "p1")
+    assert valid(mesh, "app", "old", "new") == [["new"]] * 2
+    assert "+set" not in str(acl(a, "LIST", "p1")) and acl(a, "USERS", "p1") == ["app", "default"]
+
+
+def test_an_upgrade_does_not_wait_for_users(make_mesh):
+    a, b = make_mesh([1, 1], replicate_users="yes", consistency_wait=3600)
+    a.stop()
+    b.ctl("upgrade")
+    acl(b, "SETUSER app on >pw")
+    assert accepts(b, "app", "pw")
 
 
 def test_many_users_and_a_node_without_the_setting(make_mesh):

@@ -301,6 +301,21 @@ def test_a_certificate_set_at_run_time_survives_a_crash_and_a_reload(make_cluste
     assert server_name(node, ca) == "rotated"
 
 
+@pytest.mark.parametrize("before, after, expected", [("on", "off", "-NOAUTH"), ("off", "on", "+PONG")])
+def test_a_certificate_logs_in_by_the_clusters_users(make_mesh, ca, before, after, expected):
+    a, b = mesh = make_mesh([1, 1], start=False, replicate_users="yes", requirepass="pw", config=f"user = server {before} +ping\n")
+    b.settings.update(ca.settings(None), tls_port=harness.free_port(), tls_auth_clients_user="CN", consistency_wait=3600)
+    mesh.start()
+    b.stop()
+    a.client(password="pw").execute_command("ACL SETUSER server", after)
+    a.stop()
+    with connect(b.start_syncing(), ca.context(ca.server)) as s:
+        assert call(s, "ACL WHOAMI").startswith("-LOADING")
+        a.start()
+        b.await_catch_up()
+        assert call(s, "PING").startswith(expected)
+
+
 def test_an_expired_certificate_starts_but_does_not_reload(make_node, ca):
     expired = ca.issue("expired", days=-1)
     node = make_node(expired)

@@ -18,4 +18,16 @@ static inline bool acl_login_has_hash(const struct acl_user *u,
 	return false;
 }
 
+/* Returns true if some login succeeds as `before`, but not as `after`. */
+static inline bool acl_login_is_revoked(const struct acl_user *before, const struct acl_user *after)
+{
+	if (!before->is_on || (after->is_on && after->has_nopass))
+		return false;
+	for (uint32_t i = 0; i < before->password_count; i++) {
+		if (!acl_login_has_hash(after, before->passwords[i]))
+			return true;
+	}
+	return before->has_nopass || !after->is_on;
+}
+
 #endif

@@ -19,6 +19,10 @@ enum { USERS_BATCH_MAX = 256 };
 /* The users in CONTROL_CONFIG are lines "user NAME RULES", sorted by name. After USERS_PATCH they
  * are only those that have changed since the previous message. */
 #define USERS_PATCH "patch\n"
+/* In its place: a patch with changes that this node had missed. It ends revoked logins. */
+#define USERS_MISSED "missed\n"
+/* Before all users: they may be outdated, and nobody logs in until all come without this mark. */
+#define USERS_AWAITED "awaited\n"
 #define USERS_DELETED "deleted" /* the rules of a user that a patch removes */
 
 static inline bool users_is_deletion(const void *rules, size_t len)

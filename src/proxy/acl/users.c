@@ -9,6 +9,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/command/acl_login.h"
 #include "bulkhead/command/permission.h"
 #include "bulkhead/ipc/users.h"
 #include "acl/acl_log.h"
@@ -24,6 +25,7 @@ static struct {
 	struct user **at;
 	size_t count;
 	struct user *by_default;
+	bool are_awaited;
 } users;
 
 size_t users_count(void)
@@ -39,6 +41,11 @@ const struct user *users_at(size_t i)
 const struct user *users_default(void)
 {
 	return users.by_default;
+}
+
+bool users_are_awaited(void)
+{
+	return users.are_awaited;
 }
 
 bool users_are_open(void)
@@ -136,6 +143,15 @@ static void lose_user(struct client *c)
 	disconnect(c);
 }
 
+/* Which password a client has used is not kept, so all clients of the user must log in again. */
+static void end_login(struct client *c)
+{
+	if (c->flags & CLIENT_AUTHENTICATED)
+		lose_user(c);
+	else
+		users_enforce(c);
+}
+
 /* ---- a new set ---- */
 
 static void free_rights(struct user *u)
@@ -194,22 +210,33 @@ static void roll_add(struct roll *r, struct user *const *from, size_t n)
 	r->count += n;
 }
 
-/* True if the rules are others. */
-static bool change(struct user *u, const struct arg *rules)
+static bool revokes_login(const struct user *u, const struct arg *rules)
+{
+	struct acl_user next;
+	acl_user_init(&next, false);
+	const bool revokes = acl_user_parse(&next, (const char *)rules->ptr, rules->len, false) ||
+			     acl_login_is_revoked(&u->rights, &next);
+	acl_user_free(&next);
+	return revokes;
+}
+
+/* True if the rules are others. Then it sets the user's fate for enforce_all(). */
+static bool change(struct user *u, const struct arg *rules, bool was_missed)
 {
 	if (u->rules.len == rules->len && memcmp(u->rules.data, rules->ptr, rules->len) == 0)
 		return false;
+	u->fate = was_missed && revokes_login(u, rules) ? USER_ENDS_LOGINS : USER_CHANGES;
 	free_rights(u);
 	set_rules(u, rules);
 	return true;
 }
 
-static void enforce_all(struct user **changed, size_t n)
+static void enforce_all(struct user **changed, size_t n, bool was_missed)
 {
-	for (size_t i = 0; i < n; i++)
-		changed[i]->fate = USER_CHANGES;
 	if (n > 0)
 		each_client_whose_user(USER_CHANGES, users_enforce);
+	if (n > 0 && was_missed)
+		each_client_whose_user(USER_ENDS_LOGINS, end_login);
 	for (size_t i = 0; i < n; i++)
 		changed[i]->fate = USER_STAYS;
 }
@@ -244,11 +271,24 @@ static size_t count_lines(const char *text, size_t len)
 	return n;
 }
 
+static bool skip_mark(const char **text, size_t *len, const char *mark)
+{
+	const size_t n = strlen(mark);
+	if (*len < n || memcmp(*text, mark, n) != 0)
+		return false;
+	*text += n;
+	*len -= n;
+	return true;
+}
+
 void users_take(const char *text, size_t len)
 {
 	static const struct arg by_default = { (const uint8_t *)"default", 7 };
-	const size_t mark = strlen(USERS_PATCH), lines = count_lines(text, len);
-	const bool is_patch = len >= mark && memcmp(text, USERS_PATCH, mark) == 0;
+	const bool was_missed = skip_mark(&text, &len, USERS_MISSED);
+	const bool is_patch = was_missed || skip_mark(&text, &len, USERS_PATCH);
+	if (!is_patch)
+		users.are_awaited = skip_mark(&text, &len, USERS_AWAITED);
+	const size_t lines = count_lines(text, len);
 	struct roll next = { .at = mem_alloc((users.count + lines) * sizeof(struct user *)) };
 	struct roll changed = { .at = mem_alloc(lines * sizeof(struct user *)) };
 	struct roll gone = { .at = mem_alloc((is_patch ? lines : users.count + 1) *
@@ -256,7 +296,7 @@ void users_take(const char *text, size_t len)
 	struct roll *unnamed = is_patch ? &next : &gone;
 	struct user **old = users.at;
 	size_t i = 0;
-	for (const char *at = is_patch ? text + mark : text; at < text + len;) {
+	for (const char *at = text; at < text + len;) {
 		struct arg name, rules;
 		at = read_line(at, text + len, &name, &rules);
 		const size_t skipped =
@@ -270,7 +310,7 @@ void users_take(const char *text, size_t len)
 			roll_add(&gone, &u, u != NULL);
 			continue;
 		}
-		if (u && change(u, &rules))
+		if (u && change(u, &rules, was_missed))
 			roll_add(&changed, &u, 1);
 		next.at[next.count++] = u ? u : create(&name, &rules);
 	}
@@ -281,7 +321,7 @@ void users_take(const char *text, size_t len)
 	/* Users are destroyed last, when the default user is known. */
 	users.by_default = (struct user *)(uintptr_t)users_find(&by_default);
 	BH_ASSERT(users.by_default);
-	enforce_all(changed.at, changed.count);
+	enforce_all(changed.at, changed.count, was_missed);
 	destroy_all(gone.at, gone.count);
 	mem_free(changed.at);
 	mem_free(gone.at);

@@ -28,6 +28,9 @@ void users_assign(struct client *c, const struct user *u);
 /* Applies the present rules of c's user to its subscriptions and blocked command. May close c. */
 void users_enforce(struct client *c);
 
+/* Returns true while the node waits for the cluster's users, and nobody may log in. */
+bool users_are_awaited(void);
+
 /* May a client run commands without AUTH? */
 bool users_are_open(void);
 

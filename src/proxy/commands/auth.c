@@ -45,10 +45,27 @@ static bool admit_as_guest(struct client *c)
 	return true;
 }
 
+bool auth_must_wait(const struct client *c)
+{
+	return users_are_awaited() && !needs_sentinel_password(c);
+}
+
+/* A client that waits may be logged in afterwards, so its first command may be large already. */
+static void log_in_unasked(struct client *c, const struct user *user)
+{
+	c->parser.is_unauthenticated = false;
+	if (auth_must_wait(c))
+		return;
+	users_assign(c, user);
+	set_authenticated(c, true);
+}
+
 void auth_reset(struct client *c)
 {
 	users_assign(c, users_default());
-	set_authenticated(c, users_are_open() && !needs_sentinel_password(c));
+	set_authenticated(c, false);
+	if (users_are_open() && !needs_sentinel_password(c))
+		log_in_unasked(c, users_default());
 }
 
 void auth_by_certificate(struct client *c)
@@ -60,17 +77,30 @@ void auth_by_certificate(struct client *c)
 	const struct user *user =
 		users_find(&(struct arg){ (const uint8_t *)name, (uint32_t)strlen(name) });
 	if (!user || !user->rights.is_on) {
-		proxy.page->tls.users_denied++;
+		proxy.page->tls.users_denied += !auth_must_wait(c);
 		return;
 	}
-	users_assign(c, user);
-	set_authenticated(c, true);
+	log_in_unasked(c, user);
+}
+
+void auth_end_wait(void)
+{
+	list_each (it, &proxy.clients) {
+		struct client *c = list_container(it, struct client, all);
+		if ((c->flags & (CLIENT_AUTHENTICATED | CLIENT_CLOSING)) || c->is_dismissed)
+			continue;
+		auth_reset(c);
+		if (c->tls)
+			auth_by_certificate(c);
+	}
 }
 
 bool auth_is_missing(struct client *c)
 {
 	if (c->flags & CLIENT_AUTHENTICATED)
 		return false;
+	if (auth_must_wait(c))
+		return true;
 	if (!users_are_open() || needs_sentinel_password(c))
 		return !admit_as_guest(c);
 	/* The password was taken away after the client had connected. */

@@ -46,6 +46,10 @@ bool auth_is_missing(struct client *c);
 void auth_reset(struct client *c);
 /* Applies tls-auth-clients-user to a new TLS client. */
 void auth_by_certificate(struct client *c);
+/* Returns true if a client that has not logged in must wait for the cluster's users. */
+bool auth_must_wait(const struct client *c);
+/* At the end of that wait: treats those clients as if they had just connected. */
+void auth_end_wait(void);
 
 /* ---- client_commands.c ---- */
 

@@ -1,6 +1,6 @@
 /*
- * One rule serves a reload, a start after a crash, and an upgrade: a setting or user that was edited
- * in the files takes their value, and every other keeps the running one.
+ * One rule serves a reload, a start after a crash, and an upgrade: a setting or user that was
+ * edited in the files takes their value, and every other keeps the running one.
  *
  * Invariant: if `files` equals `base`, the result equals `running`. So whoever reads or writes the
  * files must leave in `base` exactly what they give (config_files.c).

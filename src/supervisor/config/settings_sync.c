@@ -15,16 +15,11 @@
  */
 #include "config/settings_sync.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "bulkhead/base/io.h"
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -38,8 +33,10 @@
 #include "config/options.h"
 #include "config/overrides.h"
 #include "config/replicated_users.h"
+#include "config/settings_blob.h"
 #include "config/users.h"
 #include "config/users_text.h"
+#include "config/users_wait.h"
 #include "disk/disk.h"
 #include "gossip/gossip.h"
 #include "jobs/follower.h"
@@ -66,6 +63,7 @@ struct change {
 	uint64_t client;     /* admin client; 0: none */
 	struct buf reply;    /* USERS: in RESP; empty: +OK */
 	struct buf accepted; /* PEER_USERS: the notices that it applies */
+	bool was_missed;     /* PEER_USERS: USERS_MISSED */
 	size_t len;
 	char text[]; /* SET: lines; USERS: words (ipc/users.h); PEER_USERS: notices */
 };
@@ -85,6 +83,7 @@ struct settings_sync {
 	uint64_t next_generation;
 	bool is_awaited[SLOTS_MAX];
 	bool has_wal_failed; /* appendonly is off by no command: the WAL could not be created */
+	bool holds_logins;   /* USERS_AWAITED */
 	ev_timer deadline;
 	struct list queue;
 };
@@ -92,40 +91,6 @@ struct settings_sync {
 static void start_next(struct settings_sync *sync);
 
 /* ---- blobs -------------------------------------------------------------------------------- */
-
-/* A sealed memfd with the settings for one role, and users (after `mark`) or NULL; or a negative
- * errno. */
-static int make_blob(const struct settings *s, unsigned roles, const char *mark,
-		     const struct buf *users)
-{
-	const unsigned seals = F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE;
-	struct buf text;
-	int fd = memfd_create("bulkhead-settings", MFD_CLOEXEC | MFD_ALLOW_SEALING), err;
-
-	if (fd < 0)
-		return -errno;
-	buf_init(&text);
-	settings_encode(s, roles, &text);
-	if (users) {
-		buf_append(&text, "", 1);
-		buf_append_str(&text, mark);
-		buf_append(&text, users->data, users->len);
-	}
-	err = io_write_all(fd, text.data, text.len);
-	explicit_bzero(text.data, text.len);
-	buf_free(&text);
-	/* It may hold a password: nobody opens it again through /proc. */
-	if (err == 0 && (fcntl(fd, F_ADD_SEALS, seals) != 0 || fchmod(fd, 0) != 0))
-		err = -errno;
-	/* Readers share this file position. */
-	if (err == 0 && lseek(fd, 0, SEEK_SET) != 0)
-		err = -errno;
-	if (err != 0) {
-		close(fd);
-		return err;
-	}
-	return fd;
-}
 
 static void close_blobs(int blob[ROLE__COUNT])
 {
@@ -138,7 +103,7 @@ static void close_blobs(int blob[ROLE__COUNT])
 
 static int make_worker_blob(const struct settings *s)
 {
-	return make_blob(s, SETTING_ROLE_WORKER | SETTING_ROLE_GOSSIP, NULL, NULL);
+	return settings_blob_open(s, SETTING_ROLE_WORKER | SETTING_ROLE_GOSSIP, NULL, NULL);
 }
 
 /* Returns true if the change concerns only proxies. */
@@ -151,8 +116,9 @@ static int make_next_blobs(struct settings_sync *sync)
 {
 	int *blob = sync->next_blob, err;
 
-	blob[ROLE_PROXY] =
-		make_blob(&sync->next, SETTING_ROLE_PROXY, USERS_PATCH, &sync->next_users.patch);
+	blob[ROLE_PROXY] = settings_blob_open(&sync->next, SETTING_ROLE_PROXY,
+					      sync->change->was_missed ? USERS_MISSED : USERS_PATCH,
+					      &sync->next_users.patch);
 	if (blob[ROLE_PROXY] >= 0 && is_of_users(sync))
 		return 0;
 	blob[ROLE_WORKER] = blob[ROLE_PROXY] < 0 ? blob[ROLE_PROXY] : make_worker_blob(&sync->next);
@@ -181,7 +147,9 @@ bool settings_sync_prepare(struct slot *proxy)
 	char why[SLOT_REASON_MAX];
 
 	if (*blob < 0)
-		*blob = make_blob(&sup->settings, SETTING_ROLE_PROXY, "", &sup->users);
+		*blob = settings_blob_open(&sup->settings, SETTING_ROLE_PROXY,
+					   sup->sync->holds_logins ? USERS_AWAITED : "",
+					   &sup->users);
 	if (*blob >= 0)
 		return true;
 	snprintf(why, sizeof(why), "cannot send it the settings: %s", strerror(-*blob));
@@ -218,6 +186,24 @@ static void converge(struct settings_sync *sync)
 			send_config(slot, sync->blob, sync->generation);
 	}
 	drop_proxy_blob(sync);
+}
+
+/* Between two changes. The permission to log in travels with the users that it is for. */
+static void follow_users_wait(struct settings_sync *sync)
+{
+	replicated_users_confirm(sync->sup);
+	if (!sync->holds_logins || users_wait_state(sync->sup) == USER_SOURCES_AWAITED)
+		return;
+	sync->holds_logins = false;
+	sync->generation = ++sync->last_generation;
+	drop_proxy_blob(sync);
+	converge(sync);
+}
+
+void settings_sync_tick(struct supervisor *sup)
+{
+	if (!sup->sync->change && !is_switching_shards(sup))
+		follow_users_wait(sup->sync);
 }
 
 /* ---- a change comes to its end -------------------------------------------------------------- */
@@ -282,6 +268,7 @@ static void finish(struct settings_sync *sync, const char *error)
 	buf_free(&change->reply);
 	buf_free(&change->accepted);
 	mem_free(change);
+	follow_users_wait(sync);
 	converge(sync);
 	start_next(sync);
 }
@@ -503,7 +490,10 @@ static const char *follow_requirepass(struct settings_sync *sync)
 	if (strcmp(sync->sup->settings.requirepass, sync->next.requirepass) == 0 &&
 	    !names_requirepass(sync->change))
 		return NULL;
-	return users_edit_set_password(&sync->next_users, sync->next.requirepass);
+	const char *refusal = users_wait_refusal(sync->sup);
+
+	return refusal ? refusal
+		       : users_edit_set_password(&sync->next_users, sync->next.requirepass);
 }
 
 /* The change is found to be none, or wrong. */
@@ -702,7 +692,11 @@ static void begin_users(struct settings_sync *sync)
 	copy_present(sync);
 	result = users_change(&sync->next, change->text, change->len, &sync->next_users,
 			      &change->reply);
-	if (result.must_load)
+	const char *refusal = result.must_save ? NULL : users_wait_refusal(sync->sup);
+
+	if (refusal)
+		end_early(sync, refusal);
+	else if (result.must_load)
 		config_files_run(sync->sup, CONFIG_FILES_LOAD_USERS, on_users_loaded);
 	else if (result.must_save)
 		config_files_run(sync->sup, CONFIG_FILES_SAVE_USERS, on_written);
@@ -717,8 +711,10 @@ static void begin_peer_users(struct settings_sync *sync)
 	struct change *change = sync->change;
 
 	copy_present(sync);
-	replicated_users_merge((struct slice){ (const uint8_t *)change->text, change->len },
-			       &sync->next_users, &change->accepted);
+	change->was_missed =
+		replicated_users_merge(sync->sup,
+				       (struct slice){ (const uint8_t *)change->text, change->len },
+				       &sync->next_users, &change->accepted);
 	if (change->accepted.len > 0)
 		propose(sync);
 	else
@@ -967,6 +963,7 @@ void settings_sync_init(struct supervisor *sup)
 
 	sync->sup = sup;
 	sync->generation = sync->last_generation = 1;
+	sync->holds_logins = users_wait_state(sup) == USER_SOURCES_AWAITED;
 	list_init(&sync->queue);
 	ev_init(&sync->deadline, on_deadline);
 	sync->deadline.data = sync;

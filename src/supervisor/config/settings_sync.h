@@ -40,6 +40,9 @@ void settings_sync_rewrite_for(struct supervisor *sup, uint64_t client);
 /* A change that this process makes itself: "name = value" lines. */
 void settings_sync_change(struct supervisor *sup, const char *text, size_t len);
 
+/* With each tick: lets clients log in once the wait for the cluster's users has ended. */
+void settings_sync_tick(struct supervisor *sup);
+
 /* Continues the change that follower_delays_change() has delayed. */
 void settings_sync_resume(struct supervisor *sup);
 /* True while a change is undecided. */

@@ -9,7 +9,7 @@
 
 struct users_history {
 	struct buf configured; /* the users that the files gave last */
-	struct buf applied;    /* a 64-bit digest of each change of a user since then */
+	struct buf applied;    /* 64-bit digests of the changes and removed passwords since then */
 };
 
 /* At start: fills the registers and `history`. Returns false if there is no file. A damaged one is

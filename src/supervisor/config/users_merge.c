@@ -2,8 +2,8 @@
  * Each user is merged by itself: an edited line replaces the running user.
  *
  * Two settings change what a line gives although nobody has edited it: requirepass the passwords of
- * the default user, and acl-pubsub-default the channels of any user. An edit that amounts to no more
- * than that changes only that part of the running user, and brings no deleted user back.
+ * the default user, and acl-pubsub-default the channels of any user. An edit that amounts to no
+ * more than that changes only that part of the running user, and brings no deleted user back.
  *
  * Invariant: a user that is the same in `base` and `files` stays as it runs, or stays deleted.
  */

@@ -1,4 +1,4 @@
-/* Three-way merge of users (users.h): applies the edits of the files to the running ones. No I/O. */
+/* Three-way merge of users (users.h): applies the files' edits to the running ones. No I/O. */
 #ifndef BULKHEAD_SUPERVISOR_CONFIG_USERS_MERGE_H
 #define BULKHEAD_SUPERVISOR_CONFIG_USERS_MERGE_H
 
