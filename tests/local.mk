@@ -673,6 +673,7 @@ EXTRA_DIST += \
 	tests/process/test_ending.py \
 	tests/process/test_environment.py \
 	tests/process/test_escrow.py \
+	tests/process/test_export_memory.py \
 	tests/process/test_ctl_options.py \
 	tests/process/test_failing_disk.py \
 	tests/process/test_fdstore.py \

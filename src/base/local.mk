@@ -27,6 +27,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/logfile.h \
 	include/bulkhead/base/machine.h \
 	include/bulkhead/base/mem.h \
+	include/bulkhead/base/mem_large.h \
 	include/bulkhead/base/murmur.h \
 	include/bulkhead/base/net.h \
 	include/bulkhead/base/newfile.h \

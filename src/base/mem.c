@@ -6,9 +6,11 @@
 
 #include <malloc.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "bulkhead/base/mem_large.h"
 #include "bulkhead/base/panic.h"
 
 /* The lengths from which libc maps a block by itself; it accepts no more than the second. */
@@ -18,6 +20,7 @@ enum { THREAD_CACHE_BYTES_MAX = 1024 };
 
 static atomic_size_t used_bytes, peak_bytes;
 static atomic_size_t recent_peak_bytes; /* since mem_take_idle_bytes(); at most peak_bytes */
+static const struct mem_large *large;
 
 /* Two threads at once may miss a peak by what the other adds: it is a hint. */
 static void count(size_t added, size_t removed)
@@ -38,18 +41,40 @@ _Noreturn static void out_of_memory(size_t n)
 	fatal(EX_OSERR, "out of memory: cannot allocate %zu bytes (%zu in use)", n, mem_used());
 }
 
+void mem_use_large(const struct mem_large *allocator)
+{
+	large = allocator;
+}
+
+static void *alloc_large(size_t n)
+{
+	return large && n >= large->bytes_min ? large->alloc(n) : NULL;
+}
+
+static bool is_large(const void *p)
+{
+	return large && p && large->size(p) != 0;
+}
+
 void mem_free(void *p)
 {
 	if (!p)
 		return; /* often, and counting it would cost a locked instruction */
+	if (is_large(p)) {
+		large->release(p);
+		return;
+	}
 	count(0, malloc_usable_size(p));
 	free(p);
 }
 
 void *mem_alloc(size_t n)
 {
-	void *p = malloc(n ? n : 1);
+	void *p = alloc_large(n);
 
+	if (p)
+		return p;
+	p = malloc(n ? n : 1);
 	if (!p)
 		out_of_memory(n);
 	count(malloc_usable_size(p), 0);
@@ -65,6 +90,9 @@ void *mem_calloc(size_t n, size_t size)
 		fatal(EX_OSERR, "out of memory: cannot allocate %zu times %zu bytes", n, size);
 	if (total <= THREAD_CACHE_BYTES_MAX)
 		return memset(mem_alloc(total), 0, total);
+	p = alloc_large(total);
+	if (p)
+		return p;
 	p = calloc(1, total);
 	if (!p)
 		out_of_memory(total);
@@ -74,9 +102,18 @@ void *mem_calloc(size_t n, size_t size)
 
 void *mem_realloc(void *p, size_t n)
 {
+	if (is_large(p))
+		return large->resize(p, n ? n : 1);
 	size_t before = malloc_usable_size(p);
-	void *q = realloc(p, n ? n : 1);
+	void *q = alloc_large(n);
 
+	if (q) {
+		if (p)
+			memcpy(q, p, before < n ? before : n);
+		mem_free(p);
+		return q;
+	}
+	q = realloc(p, n ? n : 1);
 	if (!q)
 		out_of_memory(n);
 	count(malloc_usable_size(q), before);

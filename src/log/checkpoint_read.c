@@ -136,6 +136,10 @@ static bool read_range(struct checkpoint_reader *r, const uint8_t *p, uint32_t n
 	    e.partition != EFFECT_ALL_PARTITIONS)
 		return damaged(r, "malformed record");
 	memcpy(&range, p, sizeof(range));
+	if (r->observe != NULL)
+		r->observe(r->arg,
+			   &(struct stored_effect){ &e, p + sizeof(range), n - sizeof(range),
+						    range.first, range.last });
 	return apply_to_range(r, &e, range);
 }
 
@@ -185,9 +189,9 @@ static bool read_effect(struct checkpoint_reader *r, const uint8_t **at, const u
 	size_t used = effect_decode(*at, (size_t)(end - *at), &e);
 	if (used == 0 || !r->has_begun)
 		return damaged(r, "malformed record");
+	if (r->observe != NULL)
+		r->observe(r->arg, &(struct stored_effect){ &e, *at, used, 0, BH_PARTITIONS - 1 });
 	*at += used;
-	if (r->observer != NULL)
-		r->observer->emit(r->observer, &e);
 	if (e.partition == EFFECT_ALL_PARTITIONS)
 		return apply_to_dbs(r, &e);
 	if (partition_shard(e.partition, r->facts.shards) != r->facts.shard)

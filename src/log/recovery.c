@@ -145,7 +145,7 @@ bool checkpoint_is_of_member(int fd)
 /* ---- frames ---- */
 
 /* Another's partitions are not touched by what happened to whole databases here. */
-static bool apply_to_all(struct shard *sh, const struct effect *e, unsigned first, unsigned last)
+bool wal_apply_to_all(struct shard *sh, const struct effect *e, unsigned first, unsigned last)
 {
 	bool has_all = first == 0 && last == BH_PARTITIONS - 1;
 	if (e->kind == EFFECT_FLUSH && !has_all)
@@ -181,7 +181,7 @@ static const char *apply_effects(struct shard *sh, const struct wal_view *frame,
 			continue;
 		if (!is_for_all && FAULT_BREAKS("log.stamps") && seems_applied(sh, &e))
 			continue;
-		if (is_for_all ? !apply_to_all(sh, &e, first, last) : !effect_apply(sh, &e))
+		if (is_for_all ? !wal_apply_to_all(sh, &e, first, last) : !effect_apply(sh, &e))
 			return "a record is inconsistent with earlier records";
 	}
 	return NULL;

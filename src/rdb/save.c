@@ -53,30 +53,35 @@ void rdb_save_library(struct rdb_save *s, const void *code, uint64_t len)
 	rdb_put_string(&s->out, code, len);
 }
 
-/* In a file the key stands between the value's kind and the value. */
-static void put_key_and_value(struct rdb_save *s, const struct entry *e)
+/* Writes the value of `e`, or only the head of `whole` unless that is NULL. */
+static void put_value(struct rdb_save *s, const struct entry *e, const struct rdb_sliced *whole)
 {
 	const struct rdb_type *type = rdb_types[entry_type(e)];
 	const unsigned version = rdb_value_version(e);
+	if (whole != NULL)
+		type->write_head(&s->out, whole, s->version);
+	else if (type->write_in_file != NULL)
+		type->write_in_file(&s->out, e, s->version);
+	else
+		rdb_value_write(&s->out, e);
+	s->has_field_ttls |= version == RDB_VERSION_FIELD_TTL;
+	s->has_idmp |= version == RDB_VERSION_IDMP;
+}
+
+/* In a file the key stands between the value's kind and the value. */
+static void put_key_and_value(struct rdb_save *s, const struct entry *e,
+			      const struct rdb_sliced *whole)
+{
 	struct buf *out = &s->out;
 	uint32_t len;
 	const uint8_t *name = entry_key(e, &len);
-	struct buf key;
-	size_t at = out->len + 1;
-	buf_init(&key);
-	rdb_put_string(&key, name, len);
-	if (type->write_in_file != NULL)
-		type->write_in_file(out, e, s->version);
-	else
-		rdb_value_write(out, e);
-	s->has_field_ttls |= version == RDB_VERSION_FIELD_TTL;
-	s->has_idmp |= version == RDB_VERSION_IDMP;
-	size_t value_len = out->len - at;
-	buf_reserve(out, key.len);
-	memmove(out->data + at + key.len, out->data + at, value_len);
-	memcpy(out->data + at, key.data, key.len);
-	out->len += key.len;
-	buf_free(&key);
+	const size_t key_at = out->len;
+	rdb_put_string(out, name, len);
+	const size_t kind_at = out->len;
+	put_value(s, e, whole);
+	const char kind = out->data[kind_at];
+	memmove(out->data + key_at + 1, out->data + key_at, kind_at - key_at);
+	out->data[key_at] = kind;
 }
 
 static void put_use(struct buf *out, const struct shard *sh, const struct entry *e)
@@ -99,9 +104,10 @@ static void put_use(struct buf *out, const struct shard *sh, const struct entry 
 	}
 }
 
-void rdb_save_key(struct rdb_save *s, const struct shard *sh, unsigned db, const struct entry *e)
+static void put_key(struct rdb_save *s, const struct shard *sh, unsigned db, const struct entry *e,
+		    const struct rdb_sliced *whole)
 {
-	uint64_t expire_ms = entry_expire(e);
+	uint64_t expire_ms = whole != NULL ? whole->expire_ms : entry_expire(e);
 	if (s->db != (int64_t)db) {
 		rdb_put_byte(&s->out, RDB_OP_SELECT);
 		rdb_put_len(&s->out, db);
@@ -112,7 +118,29 @@ void rdb_save_key(struct rdb_save *s, const struct shard *sh, unsigned db, const
 		rdb_put_word(&s->out, expire_ms);
 	}
 	put_use(&s->out, sh, e);
-	put_key_and_value(s, e);
+	put_key_and_value(s, e, whole);
+}
+
+void rdb_save_key(struct rdb_save *s, const struct shard *sh, unsigned db, const struct entry *e)
+{
+	put_key(s, sh, db, e, NULL);
+}
+
+enum effect_kind rdb_slice_removal(int type)
+{
+	return type >= 0 ? rdb_types[type]->slice_removal : EFFECT__NONE;
+}
+
+void rdb_save_sliced_key(struct rdb_save *s, const struct shard *sh, unsigned db,
+			 const struct entry *e, const struct rdb_sliced *whole)
+{
+	put_key(s, sh, db, e, whole);
+	s->has_field_ttls |= whole->field_expire_ms != 0;
+}
+
+void rdb_save_slice(struct rdb_save *s, const struct entry *e, const struct rdb_sliced *whole)
+{
+	rdb_types[entry_type(e)]->write_slice(&s->out, e, whole, s->version);
 }
 
 void rdb_save_end(struct rdb_save *s)

@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_RDB_TYPE_H
 #define BULKHEAD_RDB_TYPE_H
 
+#include "bulkhead/rdb/save.h"
 #include "file-local.h"
 
 struct rdb_type {
@@ -21,6 +22,13 @@ struct rdb_type {
 	unsigned (*version)(const struct entry *e);
 	/* Replaces write() in a file of this RDB version. */
 	void (*write_in_file)(struct buf *out, const struct entry *e, unsigned version);
+	/* For rdb_save_sliced_key() and rdb_save_slice(): append the kind's byte and all that
+	 * precedes the elements, and the elements of `e`. */
+	void (*write_head)(struct buf *out, const struct rdb_sliced *whole, unsigned version);
+	void (*write_slice)(struct buf *out, const struct entry *e, const struct rdb_sliced *whole,
+			    unsigned version);
+	/* Set with these two. Each effect of the type must change only the element it names. */
+	enum effect_kind slice_removal;
 	/* Stores a small value in one step (compact.c). Returns false, with nothing stored, if
 	 * read() has to decide. */
 	bool (*read_compact)(struct rdb_target *t, uint8_t kind, struct rdb_reader r);

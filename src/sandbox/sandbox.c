@@ -157,6 +157,9 @@ static const int search_may[] = {
 static const int exporters_may[] = {
 	/* the files, which it has opened before */
 	SCMP_SYS(pread64),
+	/* its temporary files, and the free space beside them */
+	SCMP_SYS(pwrite64),
+	SCMP_SYS(fstatfs),
 	/* memory for a copy of the data, as a worker has it */
 	SCMP_SYS(memfd_create),
 	SCMP_SYS(ftruncate),

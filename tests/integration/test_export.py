@@ -114,7 +114,7 @@ def test_what_is_there_already(start, tmp_path):
 
 
 def test_little_memory_means_many_passes(start, tmp_path):
-    """One partition after the other, with effects on whole databases in the log."""
+    """A few keys at a time, with effects on whole databases in the log."""
     node, redis = start("four_shards", appendonly="yes"), start("redis")
     wire = node.wire()
     wire("SET", "gone", 1)

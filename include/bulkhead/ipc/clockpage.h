@@ -51,6 +51,9 @@ struct node_memory {
 	_Atomic uint64_t outside_shards;
 	/* `sample` + 1 while a measurement is under way, else `sample`. */
 	_Atomic uint64_t begun;
+	/* `used` without the memory of an export, which comes from the reserve between the two
+	 * lines (ADR 137). 0 under a supervisor that does not publish it. */
+	_Atomic uint64_t without_export;
 };
 
 /* Exports of the data as RDB files: one at a time. `saves` is an rdb_number (info/checkpoints.h);
@@ -177,7 +180,7 @@ uint64_t clockpage_uptime_ms(const struct clockpage *page);
 uint64_t clockpage_age_ms(const struct clockpage *page, uint64_t event_ms);
 
 /* Bytes left below `percent` of node-memory at the last measurement; negative: over it. INT64_MAX
- * without a limit. Any process. */
+ * without a limit. An export does not count up to NODE_TIGHT_PERCENT. Any process. */
 int64_t node_memory_room(const struct node_memory *m, unsigned percent);
 
 #endif

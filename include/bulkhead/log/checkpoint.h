@@ -109,12 +109,22 @@ struct checkpoint_facts {
 	uint64_t keys;
 };
 
+/* An effect as a file has it. The pointers are valid during the call only. */
+struct stored_effect {
+	const struct effect *effect;
+	const uint8_t *bytes; /* its encoding */
+	size_t len;
+	unsigned first, last; /* the partitions to which EFFECT_ALL_PARTITIONS is limited */
+};
+
 struct checkpoint_reader {
 	struct shard *sh;
 	/* Partitions to take: the others' keys are passed over. For another number of shards than
 	 * there was, a shard reads the files of several. */
 	unsigned first, last;
-	struct effect_sink *observer; /* gets the effects of all partitions; may be NULL */
+	/* Gets the effects of all partitions; may be NULL. */
+	void (*observe)(void *arg, const struct stored_effect *stored);
+	void *arg;
 	struct checkpoint_facts facts;
 	uint64_t needs;  /* after CHECKPOINT_SHORT: bytes from the begin of the block */
 	const char *why; /* after CHECKPOINT_DAMAGED: static text */

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "bulkhead/base/buf.h"
+#include "bulkhead/store/effect.h"
 
 struct entry;
 struct shard;
@@ -37,6 +38,22 @@ void rdb_save_library(struct rdb_save *s, const void *code, uint64_t len);
  * often it was used. */
 void rdb_save_key(struct rdb_save *s, const struct shard *sh, unsigned db, const struct entry *e);
 void rdb_save_end(struct rdb_save *s);
+
+/* A hash, set or sorted set whose elements are divided among several entries. */
+struct rdb_sliced {
+	uint64_t elements;
+	uint64_t expire_ms;       /* of the key; 0: none */
+	uint64_t field_expire_ms; /* the earliest of any element; 0: none */
+};
+
+/* Returns the effect that removes one element of a type that can be sliced, and EFFECT__NONE for
+ * any other type or -1. */
+enum effect_kind rdb_slice_removal(int type);
+/* Writes such a key up to its elements. `e` is any of its slices. */
+void rdb_save_sliced_key(struct rdb_save *s, const struct shard *sh, unsigned db,
+			 const struct entry *e, const struct rdb_sliced *whole);
+/* Writes the elements of one slice. All slices must follow their key directly, in any order. */
+void rdb_save_slice(struct rdb_save *s, const struct entry *e, const struct rdb_sliced *whole);
 
 /* `out` has been written: empties it. */
 void rdb_save_clear(struct rdb_save *s);

@@ -5,7 +5,9 @@
  *   sources.c  the files of one shard
  *   cut.c      how much of the logs of a stopped server counts
  *   copy.c     a part of a shard's data, loaded from its files
- *   survey.c   whether a shard may need a newer RDB version
+ *   survey.c   a first pass over a shard's files
+ *   batch.h    a shard's keys, written in bounded memory
+ *   temp.h     temporary files for what does not fit into memory
  *   output.c   the RDB file, and what stands around it
  *   file.c     the file that it goes to, if that gets a name
  *   divide.c   the same data for another number of shards or placement rule
@@ -62,28 +64,32 @@ void cut_logs(struct source *sources, unsigned n, int escrow_fd);
 
 /* ---- copy.c ---- */
 
-/* Data in this process' own memory, as a worker has it. One at a time. */
+/* Data in this process' own memory, as a worker has it. One at a time for each shard number. */
 struct copy {
 	struct shard sh;
 	unsigned sources; /* added so far */
 	uint64_t space;   /* of its arena */
-	uint64_t limit;   /* on the bytes of its data; 0, as after copy_begin(): none */
+	bool is_paged;
 };
 
 /* An empty one of this number, for the data of files that have `file_bytes`. */
 void copy_begin(struct copy *c, unsigned shard, uint64_t file_bytes);
+/* The same in temporary files, which the kernel pages in and out. One at a time. */
+void copy_begin_paged(struct copy *c, unsigned shard);
 /* The same in the caller's memory, which is empty; c->space is the size of its arena. */
 void copy_format(struct copy *c, unsigned shard, struct shardpage *page, void *memory);
 /* Loads partitions `first` to `last` of the source, which are not there yet, and its libraries in
- * place of those that are. Returns false, with a part of the data loaded, above c->limit. */
-bool copy_add(struct copy *c, const struct source *s, unsigned first, unsigned last);
+ * place of those that are. */
+void copy_add(struct copy *c, const struct source *s, unsigned first, unsigned last);
+/* Returns false to end the scan. */
+typedef bool copy_scan_fn(void *arg, const struct stored_effect *stored);
+/* Loads the source without its keys, and passes all its effects to `fn`, unless that is NULL.
+ * Returns false if `fn` has ended the scan. */
+bool copy_scan(struct copy *c, const struct source *s, copy_scan_fn *fn, void *arg);
+/* Visits the keys of all visible databases. */
+void copy_each_key(const struct shard *sh,
+		   void (*visit)(void *arg, unsigned db, const struct entry *e), void *arg);
 void copy_end(struct copy *c);
-
-/* ---- survey.c ---- */
-
-/* Returns true if the files give any field a TTL, even one that they remove later. Corruption is
- * left for copy_add() to report. No copy may exist meanwhile. */
-bool survey_may_need_newer_version(const struct source *source);
 
 /* ---- output.c ---- */
 
@@ -102,7 +108,7 @@ void output_step(struct output *o);
 void output_indexes(struct output *o, const struct shard *sh);
 /* of functions */
 void output_libraries(struct output *o, const struct shard *sh);
-void output_keys(struct output *o, const struct shard *sh, unsigned first, unsigned last);
+void output_keys(struct output *o, const struct shard *sh);
 void output_end(struct output *o);
 
 /* ---- file.c ---- */

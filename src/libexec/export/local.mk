@@ -1,6 +1,9 @@
 # export: bulkhead-export, which writes RDB files from checkpoints and logs.
 pkglibexec_PROGRAMS += src/bulkhead-export
 src_bulkhead_export_SOURCES = \
+	src/libexec/export/batch.c \
+	src/libexec/export/batch.h \
+	src/libexec/export/batch_load.c \
 	src/libexec/export/builder.c \
 	src/libexec/export/builder.h \
 	src/libexec/export/builder_files.c \
@@ -10,9 +13,16 @@ src_bulkhead_export_SOURCES = \
 	src/libexec/export/divide.c \
 	src/libexec/export/export-local.h \
 	src/libexec/export/file.c \
+	src/libexec/export/keys.c \
+	src/libexec/export/lineage.c \
 	src/libexec/export/main.c \
 	src/libexec/export/output.c \
 	src/libexec/export/revert.c \
+	src/libexec/export/slices.c \
 	src/libexec/export/sources.c \
-	src/libexec/export/survey.c
+	src/libexec/export/spool.c \
+	src/libexec/export/survey.c \
+	src/libexec/export/temp.c \
+	src/libexec/export/temp.h \
+	src/libexec/export/temp_heap.c
 src_bulkhead_export_LDADD = $(CRDT_LIBS) $(SANDBOX_LIBS)

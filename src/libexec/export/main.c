@@ -2,10 +2,10 @@
  * logs (ADR 22). It is started for one file and then ends; ipc/export.h says how.
  *
  *   open the newest checkpoints → [running: READY → order] → open the logs → [stopped: cut them]
- *   → for each shard: load some of its partitions, write their keys, forget them
+ *   → for each shard: load some of its keys, write them, forget them (batch.h)
  *
  * No worker takes part: what it costs is the disk, a processor, and the memory that it was allowed.
- * It never changes a file.
+ * It never changes a file of the server.
  *
  * With --snapshot it reads the workers' snapshots instead (ADR 37, 68).
  *
@@ -26,6 +26,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -49,8 +50,10 @@
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/vector.h"
+#include "batch.h"
 #include "builder.h"
 #include "export-local.h"
+#include "temp.h"
 
 enum { MARK_BYTES = 40, MEMORY_PER_BYTE = 2 /* of the files */ };
 #define MEMORY_DEFAULT (1ull << 30)
@@ -68,6 +71,7 @@ struct export
 	uint64_t origin;
 	uint64_t snapshots; /* read the snapshots of this many shards; 0: read the WAL */
 	uint64_t memory;    /* for data at a time */
+	uint64_t spare;     /* memory that may replace temporary files */
 	int to_fd;
 	int dir_fd;
 	unsigned shards;
@@ -75,6 +79,8 @@ struct export
 	uint64_t lfu_decay_minutes;
 	unsigned version; /* of the RDB file */
 	struct source sources[BH_SHARDS_MAX];
+	struct survey surveys[BH_SHARDS_MAX];
+	struct copy catalog; /* libraries and indexes, which all shards have */
 };
 
 /* ---- from where to where -------------------------------------------------------------------- */
@@ -139,11 +145,29 @@ static int lock_stopped(const struct export *x)
 	return fd;
 }
 
+/* A snapshot has names only in the data directory. If it is elsewhere, that disk has failed. */
+static bool is_dir_usable(const struct export *x)
+{
+	struct stat st;
+	return x->snapshots == 0 || (fstat(x->sources[0].file.fd, &st) == 0 && st.st_nlink > 0);
+}
+
+static void open_temp_files(const struct export *x)
+{
+	uint64_t bytes = 0;
+	for (unsigned i = 0; i < x->shards; i++)
+		bytes += source_bytes(&x->sources[i]);
+	temp_open(is_dir_usable(x) ? x->dir : NULL, bytes, x->spare);
+	temp_heap_install(x->memory);
+	spool_configure(x->memory / 2 / BATCH_PARTS_MAX, bytes);
+}
+
 /* Everything is open. What comes now was written by workers. */
 static void shut_in(struct export *x)
 {
 	if (x->to)
 		x->to_fd = file_begin(x->dir_fd, x->dir, x->to, x->snapshots != 0);
+	open_temp_files(x);
 	sandbox_enter_exporter();
 }
 
@@ -185,7 +209,7 @@ static void open_sources(struct export *x)
 		close(lock);
 }
 
-/* An export to a client does not touch the server's directory, whose disk may have failed. */
+/* An export to a client does not need the server's directory, whose disk may have failed. */
 static void open_snapshots(struct export *x)
 {
 	x->shards = (unsigned)x->snapshots;
@@ -203,14 +227,6 @@ static void open_snapshots(struct export *x)
 
 /* ---- the file ------------------------------------------------------------------------------- */
 
-/* So many partitions at a time that their data fits into the memory. */
-static unsigned step_of(const struct export *x, const struct source *s, unsigned partitions)
-{
-	uint64_t needed = source_bytes(s) * MEMORY_PER_BYTE;
-	uint64_t passes = needed / x->memory + 1;
-	return passes < partitions ? (unsigned)((partitions + passes - 1) / passes) : 1;
-}
-
 /* Which keys may be evicted does not matter here. */
 static enum evict_policy policy_of(const struct export *x)
 {
@@ -219,49 +235,28 @@ static enum evict_policy policy_of(const struct export *x)
 	return x->flags & EXPORT_LFU ? EVICT_ALLKEYS_LFU : EVICT_NONE;
 }
 
-/* Loads partitions from `first` on, and returns how many: `count`, or fewer if they do not fit. The
- * files' size only estimates that. A single partition is loaded whatever it takes. */
-static unsigned load_some(struct export *x, struct copy *copy, unsigned shard, unsigned first,
-			  unsigned count)
+/* Reads all files once, so that corruption is found before anything is written. */
+static void survey_shards(struct export *x)
 {
-	const struct source *s = &x->sources[shard];
-	for (;; count /= 2) {
-		copy_begin(copy, shard, source_bytes(s));
-		copy->sh.policy = policy_of(x);
-		copy->sh.lfu_decay_minutes = (unsigned)x->lfu_decay_minutes;
-		copy->limit = count > 1 ? x->memory : 0;
-		if (copy_add(copy, s, first, first + count - 1))
-			return count;
-		copy_end(copy);
+	batch_configure(x->memory / 2, policy_of(x), (unsigned)x->lfu_decay_minutes);
+	for (unsigned i = x->flags & EXPORT_ONLY_LIBRARIES ? 1 : x->shards; i-- > 0;) {
+		copy_begin(&x->catalog, COPY_OF_CATALOG, source_bytes(&x->sources[i]));
+		survey_shard(&x->surveys[i], &x->sources[i], &x->catalog);
+		if (i > 0)
+			copy_end(&x->catalog);
 	}
 }
 
 static void write_shard(struct export *x, struct output *o, unsigned shard)
 {
-	const struct source *s = &x->sources[shard];
-	unsigned first = partition_first(shard, x->shards);
-	unsigned end = partition_first(shard + 1, x->shards);
-	unsigned step = x->flags & EXPORT_ONLY_LIBRARIES ? 1 : step_of(x, s, end - first);
-	static struct copy copy;
-	for (unsigned p = first; p < end; p += step) {
-		step = load_some(x, &copy, shard, p, step < end - p ? step : end - p);
-		if (p == 0 && !(x->flags & EXPORT_ONLY_LIBRARIES))
-			output_indexes(o, &copy.sh);
-		if (p == 0)
-			output_libraries(o, &copy.sh); /* all shards know all of them */
-		if (!(x->flags & EXPORT_ONLY_LIBRARIES))
-			output_keys(o, &copy.sh, p, p + step - 1);
-		copy_end(&copy);
-		if (x->flags & EXPORT_ONLY_LIBRARIES)
-			return;
-	}
+	keys_write(&x->surveys[shard].all, o);
 }
 
 /* Valkey has no idempotency records. */
 static unsigned version_of_shard(struct export *x, unsigned shard)
 {
 	struct output o;
-	if (!survey_may_need_newer_version(&x->sources[shard]))
+	if (!x->surveys[shard].may_need_newer_version)
 		return RDB_VERSION_WRITTEN;
 	output_begin(&o, -1, RDB_VERSION_IDMP);
 	write_shard(x, &o, shard);
@@ -289,10 +284,13 @@ static unsigned choose_version(struct export *x)
 static uint64_t write_file(struct export *x, int fd, const char *now)
 {
 	struct output o;
-	unsigned shards = x->flags & EXPORT_ONLY_LIBRARIES ? 1 : x->shards;
+	const bool has_keys = !(x->flags & EXPORT_ONLY_LIBRARIES);
 	output_begin(&o, fd, x->version);
 	rdb_save_aux(&o.save, "ctime", now);
-	for (unsigned i = 0; i < shards; i++)
+	if (has_keys)
+		output_indexes(&o, &x->catalog.sh);
+	output_libraries(&o, &x->catalog.sh);
+	for (unsigned i = 0; i < x->shards && has_keys; i++)
 		write_shard(x, &o, i);
 	/* A bug, but no reason to lose a save: Bulkhead and Redis 7.4 load such a file. */
 	if (o.save.has_field_ttls && x->version == RDB_VERSION_WRITTEN)
@@ -343,6 +341,7 @@ static void write_all(struct export *x)
 	snprintf(now, sizeof(now), "%" PRIu64, clock_real_ms() / 1000);
 	if (x->flags & EXPORT_FOR_REPLICA)
 		await_replica();
+	survey_shards(x);
 	x->version = choose_version(x);
 	if (x->version == RDB_VERSION_FIELD_TTL)
 		log_warn("hashes have field TTLs, so the RDB file needs Redis 7.4 or later; for "
@@ -354,13 +353,29 @@ static void write_all(struct export *x)
 	log_info("exported %" PRIu64 " bytes in %" PRIu64 " ms", bytes, clock_mono_ms() - begun_ms);
 }
 
+/* A shard that fits is loaded as by recovery, which also checks its key count and metadata. */
+static void verify_shard(struct export *x, struct output *o, unsigned shard)
+{
+	static struct copy copy;
+	const struct source *s = &x->sources[shard];
+	if (source_bytes(s) * MEMORY_PER_BYTE > x->memory) {
+		write_shard(x, o, shard);
+		return;
+	}
+	copy_begin(&copy, COPY_OF_BATCH, source_bytes(s));
+	copy_add(&copy, s, 0, BH_PARTITIONS - 1);
+	output_keys(o, &copy.sh);
+	copy_end(&copy);
+}
+
 static void verify(struct export *x)
 {
 	struct output o;
 	char text[64];
 	output_begin(&o, -1, RDB_VERSION_FIELD_TTL);
+	survey_shards(x);
 	for (unsigned i = 0; i < x->shards; i++)
-		write_shard(x, &o, i);
+		verify_shard(x, &o, i);
 	output_end(&o);
 	put(text, (size_t)snprintf(text, sizeof(text), "Loaded %" PRIu64 " keys.\n", o.keys));
 }
@@ -372,6 +387,7 @@ static void parse(struct export *x, int argc, char **argv)
 		uint64_t *value, min, max;
 	} numbers[] = {
 		{ "--memory", &x->memory, 1, UINT64_MAX },
+		{ "--spare", &x->spare, 0, UINT64_MAX },
 		{ "--shards", &x->new_shards, 1, BH_SHARDS_MAX },
 		{ "--origin", &x->origin, 0, NODE_ID_MAX },
 		{ "--snapshot", &x->snapshots, 1, BH_SHARDS_MAX },
@@ -406,7 +422,7 @@ static void parse(struct export *x, int argc, char **argv)
 	if (!x->dir || ((x->is_reverting || x->rule) && x->new_shards == 0))
 		fatal(EX_USAGE,
 		      "usage: bulkhead-export [--running | --stopped] [--memory BYTES]\n"
-		      "                       [--snapshot SHARDS]\n"
+		      "                       [--spare BYTES] [--snapshot SHARDS]\n"
 		      "                       [--flags N] [--lfu-decay MINUTES] DIR [--to NAME]\n"
 		      "       bulkhead-export --stopped --shards N [--standalone] DIR\n"
 		      "       bulkhead-export --stopped --shards N --colocate RULE\n"
@@ -427,7 +443,7 @@ static void raise_open_files(void)
 
 int main(int argc, char **argv)
 {
-	static struct export x = { .memory = MEMORY_DEFAULT };
+	static struct export x = { .memory = MEMORY_DEFAULT, .spare = UINT64_MAX };
 	region_require_window();
 	log_open("export", -1);
 	signal(SIGPIPE, SIG_IGN);

@@ -11,7 +11,7 @@
 #include "bulkhead/store/keyspace.h"
 #include "export-local.h"
 
-enum { WRITE_BYTES = 256 << 10 };
+enum { WRITE_BYTES = 256 << 10, KEEP_BYTES = 2 << 20 };
 
 static void write_out(struct output *o)
 {
@@ -22,6 +22,8 @@ static void write_out(struct output *o)
 		fatal(EX_IOERR, "the RDB file cannot be written: %s", strerror(-err));
 	o->bytes += o->save.out.len;
 	rdb_save_clear(&o->save);
+	if (o->save.out.cap > KEEP_BYTES)
+		buf_free(&o->save.out);
 }
 
 void output_begin(struct output *o, int fd, unsigned version)
@@ -69,29 +71,19 @@ void output_indexes(struct output *o, const struct shard *sh)
 struct visit {
 	struct output *output;
 	const struct shard *sh;
-	unsigned db;
 };
 
-static void write_key(void *item, void *arg)
+static void write_key(void *arg, unsigned db, const struct entry *e)
 {
 	const struct visit *v = arg;
-	rdb_save_key(&v->output->save, v->sh, v->db, item);
+	rdb_save_key(&v->output->save, v->sh, db, e);
 	v->output->keys++;
 	output_step(v->output);
 }
 
-void output_keys(struct output *o, const struct shard *sh, unsigned first, unsigned last)
+void output_keys(struct output *o, const struct shard *sh)
 {
-	struct visit v = { .output = o, .sh = sh };
-	for (v.db = 0; v.db < shardpage_dbs(sh->page); v.db++) {
-		for (unsigned p = first; p <= last; p++) {
-			const struct keyspace *ks = keyspace_at(sh, v.db, p);
-			uint64_t cursor = 0;
-			do {
-				cursor = ks ? dict_scan(&ks->keys, cursor, write_key, &v) : 0;
-			} while (cursor != 0);
-		}
-	}
+	copy_each_key(sh, write_key, &(struct visit){ o, sh });
 }
 
 void output_end(struct output *o)

@@ -14,12 +14,11 @@
 #include "bulkhead/store/replicated.h"
 #include "export-local.h"
 
-static unsigned membership_of(const struct source *s, unsigned shards)
+static unsigned membership_of(const struct source *s)
 {
 	static struct copy copy;
-	const unsigned partition = partition_first(s->shard, shards); /* any one will do */
 	copy_begin(&copy, s->shard, source_bytes(s));
-	copy_add(&copy, s, partition, partition);
+	(void)copy_scan(&copy, s, NULL, NULL);
 	const unsigned membership = replicated_membership(&copy.sh);
 	copy_end(&copy);
 	return membership;
@@ -44,7 +43,7 @@ bool revert_conversion(int dir_fd, const struct source *sources, unsigned n, uns
 		return true;
 	}
 	for (unsigned i = 0; i < n; i++) {
-		const unsigned membership = membership_of(&sources[i], n);
+		const unsigned membership = membership_of(&sources[i]);
 		/* It has run as a member, so a shard that is not converted has lost its files. */
 		if (membership & MEMBERSHIP_VERSION_3)
 			return false;

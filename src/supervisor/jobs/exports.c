@@ -20,6 +20,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/pools.h"
 #include "bulkhead/ipc/export.h"
 
 #include "disk/disk.h"
@@ -32,9 +33,10 @@
 
 #define NEW_LOG "ERR RDB export requires a complete first checkpoint; try again later"
 
-/* For the data that it holds at a time; less only makes it slower. */
-#define MEMORY_MIN (4ull << 20)
-#define MEMORY_MAX (4ull << 30)
+enum {
+	RELAY_BYTES = 2 << 20,  /* of the proxy that passes the file on */
+	COPIER_BYTES = 8 << 20, /* of a worker that writes a snapshot to a slow disk */
+};
 
 struct exports {
 	/* At the stop of a member: finds out whether anything was ever written to its WAL. */
@@ -63,6 +65,18 @@ bool exports_hold_files(const struct supervisor *sup)
 pid_t exports_pid(const struct supervisor *sup)
 {
 	return sup->exports->child.pid;
+}
+
+uint64_t exports_buffer_bytes(const struct supervisor *sup)
+{
+	const uint64_t most = pool_limit(POOL_EXPORT, sup->settings.node_memory) / 2;
+	uint64_t bytes = 0;
+
+	if (exports_pid(sup) != 0)
+		bytes += RELAY_BYTES;
+	if (snapshots_are_busy(sup))
+		bytes += (uint64_t)sup->shards * COPIER_BYTES;
+	return bytes < most ? bytes : most;
 }
 
 /* ---- the end -------------------------------------------------------------------------------- */
@@ -122,13 +136,15 @@ static void on_death(void *owner, const siginfo_t *info)
 
 /* ---- the start ------------------------------------------------------------------------------ */
 
-static uint64_t memory_for_export(const struct exports *x)
+/* Returns the memory that may replace temporary files if no disk has room. The last save has no
+ * clients to protect, and its failure could lose data. */
+static uint64_t spare_memory(const struct supervisor *sup)
 {
-	int64_t room = node_memory_room(&x->sup->segments.clock_map->memory, NODE_FULL_PERCENT);
+	int64_t room = node_memory_room(&sup->segments.clock_map->memory, NODE_TIGHT_PERCENT);
 
-	if (room / 2 < (int64_t)MEMORY_MIN)
-		return MEMORY_MIN;
-	return (uint64_t)room / 2 < MEMORY_MAX ? (uint64_t)room / 2 : MEMORY_MAX;
+	if (sup->is_stopping)
+		return INT64_MAX;
+	return room > 0 ? (uint64_t)room : 0;
 }
 
 /* What the setting maxmemory-policy wants. */
@@ -152,11 +168,13 @@ static int start(struct exports *x, int orders, int hold, bool is_running, bool 
 {
 	struct supervisor *sup = x->sup;
 	struct settings *s = &sup->settings;
-	char memory[24], flags[16], decay[16], shards[16];
+	char memory[24], spare[24], flags[16], decay[16], shards[16];
 	char *argv[] = { (char *)"bulkhead-export",
 			 is_running ? (char *)"--running" : (char *)"--stopped",
 			 (char *)"--memory",
 			 memory,
+			 (char *)"--spare",
+			 spare,
 			 (char *)"--flags",
 			 flags,
 			 (char *)"--lfu-decay",
@@ -181,7 +199,8 @@ static int start(struct exports *x, int orders, int hold, bool is_running, bool 
 		*more++ = (char *)"--to";
 		*more = s->dbfilename;
 	}
-	snprintf(memory, sizeof(memory), "%" PRIu64, memory_for_export(x));
+	snprintf(memory, sizeof(memory), "%" PRIu64, pool_limit(POOL_EXPORT, s->node_memory));
+	snprintf(spare, sizeof(spare), "%" PRIu64, spare_memory(sup));
 	snprintf(flags, sizeof(flags), "%" PRIu32, flag_of_policy(s->maxmemory_policy));
 	snprintf(decay, sizeof(decay), "%d", s->lfu_decay_time);
 	err = child_start(sup, &x->child,

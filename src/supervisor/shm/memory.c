@@ -30,6 +30,7 @@
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/shardpage.h"
 
+#include "jobs/exports.h"
 #include "jobs/snapshots.h"
 #include "shm/segments.h"
 #include "shm/transient.h"
@@ -77,6 +78,7 @@ struct figures {
 	/* What requests can drive besides data, by shard and for all proxies. */
 	uint64_t of_shard[BH_SHARDS_MAX], of_proxies, of_searches;
 	uint64_t data, indexes;
+	uint64_t of_export;
 };
 
 static uint64_t segment_bytes(int fd)
@@ -180,11 +182,16 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 		}
 	}
 	for (const struct child *c = child_next(NULL); c; c = child_next(c)) {
+		const uint64_t before = f->private + f->page_tables;
+
 		if (c->memory != CHILD_MEMORY_NONE)
 			add_process(f, c->pid);
 		if (c->memory == CHILD_MEMORY_ALL)
 			f->private += memory_of_process(c->pid).shared_bytes;
+		if (c->pid == exports_pid(sup))
+			f->of_export += f->private + f->page_tables - before;
 	}
+	f->of_export += exports_buffer_bytes(sup);
 }
 
 /* Returns about what the indexes will release for keys that are gone already. */
@@ -245,6 +252,15 @@ static void publish_reserved(const struct supervisor *sup, const struct figures 
 	region_unmap(page, SEARCHPAGE_BYTES);
 }
 
+/* An export borrows at most the memory between the two lines, so a full node is always tight. */
+static uint64_t without_export(const struct figures *f, uint64_t used, uint64_t limit)
+{
+	const uint64_t reserve = limit / 100 * (NODE_FULL_PERCENT - NODE_TIGHT_PERCENT);
+	const uint64_t borrowed = f->of_export < reserve ? f->of_export : reserve;
+
+	return used > borrowed ? used - borrowed : used;
+}
+
 static void publish(struct node_memory *m, const struct figures *f, uint64_t limit)
 {
 	uint64_t used = f->arenas + f->shardpages + f->replies + f->requests + f->pages +
@@ -259,6 +275,8 @@ static void publish(struct node_memory *m, const struct figures *f, uint64_t lim
 	atomic_store_explicit(&m->pages, f->pages, memory_order_relaxed);
 	atomic_store_explicit(&m->page_tables, f->page_tables, memory_order_relaxed);
 	atomic_store_explicit(&m->private, f->private, memory_order_relaxed);
+	atomic_store_explicit(&m->without_export, without_export(f, used, limit),
+			      memory_order_relaxed);
 	atomic_store_explicit(&m->used, used, memory_order_relaxed);
 	atomic_store_explicit(&m->outside_shards, used - f->arenas - f->shardpages - f->of_workers,
 			      memory_order_release);

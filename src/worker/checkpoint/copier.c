@@ -16,6 +16,7 @@ enum {
 	SHARE = 4,               /* it ends at the latest after writing the data this many times */
 	WRITE_BYTES = 256 << 10, /* per write */
 	UNWRITTEN_MAX = 4 << 20, /* then steps wait for the disk */
+	UNWRITTEN_SHARE = 256,   /* or at this fraction of the shard's part in node-memory */
 	SYNC_BYTES = 16 << 20,   /* keeps the last sync short, and those of the WAL */
 	BURST_NS = 2000000,      /* that a late step may catch up */
 	BACKLOG_PER_MS = 1 << 20,
@@ -92,6 +93,14 @@ static bool is_step_due(struct copier *c)
 	return true;
 }
 
+static uint64_t unwritten_max(const struct copier *c)
+{
+	const uint64_t share = c->w->shard.node_part_bytes / UNWRITTEN_SHARE;
+	if (share == 0 || share > UNWRITTEN_MAX)
+		return UNWRITTEN_MAX;
+	return share > WRITE_BYTES ? share : WRITE_BYTES;
+}
+
 static void write_out(struct copier *c, bool is_last)
 {
 	struct buf filled = c->out;
@@ -154,7 +163,7 @@ enum copier_result copier_step(struct copier *c)
 	uint64_t followed = c->w->page->followed, fresh = followed - c->followed;
 	c->followed = followed;
 	uint64_t backlog = checkpoint_backlog(c->checkpoint);
-	if (c->out.len >= UNWRITTEN_MAX) {
+	if (c->out.len >= unwritten_max(c)) {
 		hold_back(c, backlog);
 		return COPIER_WAITS;
 	}
@@ -179,8 +188,11 @@ enum copier_result copier_flush(struct copier *c)
 		return COPIER_WAITS;
 	if (c->disk.error != 0)
 		return fail(c, c->disk.error, "its file cannot be written");
-	if (c->out.len == 0)
+	if (c->out.len == 0) {
+		buf_free(&c->out); /* a snapshot's file stays open while the exporter runs */
+		buf_free(&c->given);
 		return COPIER_DONE;
+	}
 	write_out(c, true);
 	return COPIER_WORKED;
 }

@@ -32,15 +32,44 @@ static void write_field(const struct hash_item *item, void *arg)
 }
 
 /* A table, or triples of which none expires any more: what Redis 7.0 reads, if it can. */
-static void write_fields(struct buf *out, const struct entry *e)
+static void write_valkey_field(const struct hash_item *item, void *arg)
 {
-	struct writing w = { .out = out, .earliest = hash_first_expiry(e) };
+	struct buf *out = arg;
+	rdb_put_string(out, item->field, item->field_len);
+	rdb_put_string(out, item->value, item->value_len);
+	rdb_put_word(out, item->expire_ms != 0 ? item->expire_ms : RDB_VALKEY_NO_EXPIRY);
+}
+
+static void write_head(struct buf *out, const struct rdb_sliced *whole, unsigned version)
+{
+	if (whole->field_expire_ms == 0) {
+		rdb_put_byte(out, RDB_HASH);
+	} else if (version == RDB_VERSION_VALKEY) {
+		rdb_put_byte(out, RDB_HASH_VALKEY);
+	} else {
+		rdb_put_byte(out, RDB_HASH_METADATA);
+		rdb_put_word(out, whole->field_expire_ms);
+	}
+	rdb_put_len(out, whole->elements);
+}
+
+static void write_slice(struct buf *out, const struct entry *e, const struct rdb_sliced *whole,
+			unsigned version)
+{
+	struct writing w = { .out = out, .earliest = whole->field_expire_ms };
 	w.has_ttl = w.earliest != 0;
-	rdb_put_byte(out, w.has_ttl ? RDB_HASH_METADATA : RDB_HASH);
-	if (w.has_ttl)
-		rdb_put_word(out, w.earliest);
-	rdb_put_len(out, hash_count(e, HASH_EVERY));
-	hash_each(e, HASH_EVERY, write_field, &w);
+	if (w.has_ttl && version == RDB_VERSION_VALKEY)
+		hash_each(e, HASH_EVERY, write_valkey_field, out);
+	else
+		hash_each(e, HASH_EVERY, write_field, &w);
+}
+
+static void write_fields(struct buf *out, const struct entry *e, unsigned version)
+{
+	const struct rdb_sliced whole = { .elements = hash_count(e, HASH_EVERY),
+					  .field_expire_ms = hash_first_expiry(e) };
+	write_head(out, &whole, version);
+	write_slice(out, e, &whole, version);
 }
 
 static void rdb_write_hash(struct buf *out, const struct entry *e)
@@ -54,23 +83,8 @@ static void rdb_write_hash(struct buf *out, const struct entry *e)
 		rdb_put_word(out, earliest);
 		rdb_put_listpack(out, entry_value(e));
 	} else {
-		write_fields(out, e);
+		write_fields(out, e, RDB_VERSION_FIELD_TTL);
 	}
-}
-
-static void write_valkey_field(const struct hash_item *item, void *arg)
-{
-	struct buf *out = arg;
-	rdb_put_string(out, item->field, item->field_len);
-	rdb_put_string(out, item->value, item->value_len);
-	rdb_put_word(out, item->expire_ms != 0 ? item->expire_ms : RDB_VALKEY_NO_EXPIRY);
-}
-
-static void rdb_write_valkey_hash(struct buf *out, const struct entry *e)
-{
-	rdb_put_byte(out, RDB_HASH_VALKEY);
-	rdb_put_len(out, hash_count(e, HASH_EVERY));
-	hash_each(e, HASH_EVERY, write_valkey_field, out);
 }
 
 /* ---- reading ---- */
@@ -233,7 +247,7 @@ static unsigned version_of(const struct entry *e)
 static void write_in_file(struct buf *out, const struct entry *e, unsigned version)
 {
 	if (version == RDB_VERSION_VALKEY && hash_first_expiry(e) != 0)
-		rdb_write_valkey_hash(out, e);
+		write_fields(out, e, version);
 	else
 		rdb_write_hash(out, e);
 }
@@ -253,5 +267,8 @@ const struct rdb_type hash_rdb = {
 	RDB_METHODS(rdb_write_hash, rdb_read_hash, forms),
 	.version = version_of,
 	.write_in_file = write_in_file,
+	.write_head = write_head,
+	.write_slice = write_slice,
+	.slice_removal = EFFECT_HASH_REMOVE,
 	.read_compact = read_compact,
 };

@@ -41,14 +41,29 @@ static bool write_member(struct set_member *m, void *arg)
 	return true;
 }
 
+static void write_head(struct buf *out, const struct rdb_sliced *whole, unsigned version)
+{
+	(void)version;
+	rdb_put_byte(out, RDB_SET);
+	rdb_put_len(out, whole->elements);
+}
+
+static void write_slice(struct buf *out, const struct entry *e, const struct rdb_sliced *whole,
+			unsigned version)
+{
+	(void)whole;
+	(void)version;
+	(void)set_each(e, write_member, &(struct writing){ .out = out });
+}
+
 static void rdb_write_set(struct buf *out, const struct entry *e)
 {
 	struct writing w = { .out = out, .width = sizeof(int16_t) };
 	uint64_t n = set_count(e);
 	if (entry_encoding(e) != ENCODING_INTSET) {
-		rdb_put_byte(out, RDB_SET);
-		rdb_put_len(out, n);
-		(void)set_each(e, write_member, &w);
+		const struct rdb_sliced whole = { .elements = n };
+		write_head(out, &whole, RDB_VERSION_WRITTEN);
+		write_slice(out, e, &whole, RDB_VERSION_WRITTEN);
 		return;
 	}
 	(void)set_each(e, widen, &w);
@@ -208,5 +223,8 @@ static const struct rdb_form forms[RDB_KIND__COUNT] = {
 
 const struct rdb_type set_rdb = {
 	RDB_METHODS(rdb_write_set, rdb_read_set, forms),
+	.write_head = write_head,
+	.write_slice = write_slice,
+	.slice_removal = EFFECT_SET_REMOVE,
 	.read_compact = read_compact,
 };

@@ -203,18 +203,26 @@ static bool read_ziplist(struct rdb_target *t, const struct rdb_string *s)
 /* ---- whole values ---- */
 
 /* From the highest score down, as Redis does. */
-static void write_members(struct buf *out, const struct entry *e)
+static void write_slice(struct buf *out, const struct entry *e, const struct rdb_sliced *whole,
+			unsigned version)
 {
 	uint64_t n = zset_count(e);
 	struct zset_iter it;
 	struct zset_element element;
-	rdb_put_byte(out, RDB_ZSET_2);
-	rdb_put_len(out, n);
+	(void)whole;
+	(void)version;
 	zset_iter_init(&it, e, n - 1, true);
 	while (zset_iter_next(&it, &element)) {
 		rdb_put_string(out, element.bytes, element.len);
 		rdb_put_double(out, element.score);
 	}
+}
+
+static void write_head(struct buf *out, const struct rdb_sliced *whole, unsigned version)
+{
+	(void)version;
+	rdb_put_byte(out, RDB_ZSET_2);
+	rdb_put_len(out, whole->elements);
 }
 
 static void rdb_write_zset(struct buf *out, const struct entry *e)
@@ -223,7 +231,9 @@ static void rdb_write_zset(struct buf *out, const struct entry *e)
 		rdb_put_byte(out, RDB_ZSET_LISTPACK);
 		rdb_put_listpack(out, entry_value(e));
 	} else {
-		write_members(out, e);
+		const struct rdb_sliced whole = { .elements = zset_count(e) };
+		write_head(out, &whole, RDB_VERSION_WRITTEN);
+		write_slice(out, e, &whole, RDB_VERSION_WRITTEN);
 	}
 }
 
@@ -270,5 +280,8 @@ static const struct rdb_form forms[RDB_KIND__COUNT] = {
 
 const struct rdb_type zset_rdb = {
 	RDB_METHODS(rdb_write_zset, rdb_read_zset, forms),
+	.write_head = write_head,
+	.write_slice = write_slice,
+	.slice_removal = EFFECT_ZSET_REMOVE,
 	.read_compact = read_compact,
 };
