@@ -126,6 +126,7 @@ EXTRA_DIST += \
 	docs/adr/0132-vectors-are-searched-by-their-codes.md \
 	docs/adr/0133-the-client-takes-a-drop-to-each-primary.md \
 	docs/adr/0134-the-latest-write-decides-while-replication-is-paused.md \
+	docs/adr/0135-shards-evict-for-each-other-at-node-memory.md \
 	docs/adr/0137-an-export-divides-effects-by-key.md \
 	docs/adr/0138-a-member-waits-for-the-clusters-users.md \
 	docs/adr/0140-a-node-holds-its-programs.md \

@@ -751,6 +751,7 @@ EXTRA_DIST += \
 	tests/process/test_narrowed_pops.py \
 	tests/process/test_consumer_wakeups.py \
 	tests/process/test_node_memory.py \
+	tests/process/test_node_eviction.py \
 	tests/process/test_backup_tools.py \
 	tests/process/test_containers.py \
 	tests/process/test_import_waits.py \

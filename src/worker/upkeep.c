@@ -206,13 +206,17 @@ void upkeep_take_share(struct worker *w)
 		;
 }
 
+static bool may_keep_reserve(const struct worker *w)
+{
+	return !w->is_tight && w->usage.shortage_bytes == 0 && defragger_has_room_for_reserve(w);
+}
+
 void upkeep_busy_step(struct worker *w)
 {
 	keep_up_with_requests(w);
 	if (w->evict_is_behind)
 		(void)upkeep_make_room(w);
-	for (unsigned n = 0; n < RESERVE_STEPS && !w->is_tight && !defragger_is_over_limit(w);
-	     n++) {
+	for (unsigned n = 0; n < RESERVE_STEPS && may_keep_reserve(w); n++) {
 		if (!arena_reserve_is_low(&w->shard) || !arena_maintain(&w->shard))
 			break;
 	}
@@ -231,13 +235,14 @@ bool upkeep_idle_step(struct worker *w)
 	}
 	usage_expire(w); /* another shard may have woken this one to evict */
 	usage_update(w);
-	if (w->evict_is_behind || memory_is_over_maxmemory(sh)) {
+	if (w->evict_is_behind || usage_may_need_eviction(w)) {
 		shard_set_clock(sh, clock_real_ms());
 		(void)upkeep_make_room(w);
 		upkeep_publish_memory(w);
 	}
 	bool more = lazyfree_step(sh, LAZYFREE_STEP_US);
 	note_freeing(w);
+	more |= eviction_assist(w);
 	more |= tracking_step(sh);
 	more |= defragger_step(w);
 	more |= script_idle_step();
@@ -245,7 +250,7 @@ bool upkeep_idle_step(struct worker *w)
 	usage_publish(w);
 	if (sh->wants_trim)
 		sh->wants_trim = arena_trim(sh);
-	else if (!w->is_tight && !defragger_is_over_limit(w))
+	else if (may_keep_reserve(w))
 		more |= arena_maintain(sh);
 	return more || sh->wants_trim || w->expire_is_behind || w->evict_is_behind;
 }

@@ -349,6 +349,7 @@ struct shard_usage {
 	_Atomic uint64_t tracked_keys;
 	_Atomic uint64_t grown_bytes, sample; /* growth since that node-memory sample */
 	_Atomic uint64_t staged_bytes; /* of data_bytes, in copies that a state sync is receiving */
+	_Atomic uint64_t spare_bytes;  /* of its part of that sample, which it can give up */
 };
 
 /* Memory that a shard's requests take between two measurements (worker/memory/claim.c). */

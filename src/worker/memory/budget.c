@@ -36,6 +36,8 @@
 /* Above NODE_TIGHT_PERCENT, so that all data that a node accepts can be loaded again. */
 enum { LOAD_PERCENT = 95 };
 enum { LOAD_STEP_BYTES = 64 << 10 }; /* of growth between two checks */
+/* Up to here a shard may take pages before other shards have returned them (eviction.c). */
+enum { BORROW_PERCENT = 93 };
 
 /* What the data of all shards may grow by per measurement while transient memory fills the node.
  * Without it, caching the text of a script would evict a key. */
@@ -114,7 +116,7 @@ static void apply(struct worker *w, const struct node_memory *m)
 		if (w->is_full || keep > sh->node_limit)
 			sh->node_limit = keep;
 	}
-	w->usage.held_bytes = own;
+	w->usage.held_bytes = w->is_tight ? sh->node_limit : own;
 	w->usage.room_bytes = tight > 0 && tight != INT64_MAX ? (uint64_t)tight : 0;
 	w->usage.is_current = false;
 	w->defragger.footprint_limit = limit_for(own, tight, w->shards, own, all);
@@ -122,6 +124,10 @@ static void apply(struct worker *w, const struct node_memory *m)
 	sh->rest.spare_bytes_max =
 		w->is_tight ? 0 : pool_limit(POOL_WORKER_SPARE, sh->node_part_bytes);
 	sh->node_ceiling = limit_for(own, full, w->shards > 1 ? 2 : 1, own, all);
+	w->eviction.borrow_limit =
+		limit_for(own, room_without(m, BORROW_PERCENT, gone), 2, own, all);
+	if (w->eviction.borrow_limit < own)
+		w->eviction.borrow_limit = own;
 	claim_restart(w, own, full > 0 && w->shards > 1 ? (uint64_t)full / 2 : 0, outside);
 	if (w->is_tight)
 		sh->wants_trim = true;

@@ -71,6 +71,23 @@ static uint64_t of_other_shards(const struct worker *w)
 	       excess(arenas, w->claim.others_arena_bytes);
 }
 
+void claim_note_trim(struct worker *w)
+{
+	(void)count_arena(w);
+}
+
+uint64_t claim_take_released(struct worker *w)
+{
+	uint64_t arenas = 0;
+	for (unsigned s = 0; s < w->shards; s++)
+		arenas += s == w->index ? 0 : w->peers[s].page->claim.arena_bytes;
+	const uint64_t released = excess(w->claim.others_arena_bytes, arenas);
+	w->shard.node_ceiling += released;
+	memory_spend(&w->shard, w->claim.released_bytes);
+	w->claim.released_bytes = released;
+	return released;
+}
+
 /* The growth of this shard's arena that its limits, which count used bytes, do not see. */
 static uint64_t of_own_arena(const struct worker *w)
 {
@@ -150,6 +167,7 @@ void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes,
 						    .claim = publish,
 						    .may_abort = may_abort };
 	w->claim.others_arena_bytes = other_arenas_when_measured(w);
+	w->claim.released_bytes = 0;
 	w->claim.outside_bytes = outside_bytes;
 	shard_usage_set(&w->page->claim.sampled_arena_bytes, count_arena(w));
 	/* What this worker has returned is room again, and covers no claim of another. */

@@ -15,6 +15,7 @@ struct claim {
 	uint64_t idle_check_ms;      /* when the heap was last checked for idle memory */
 	/* What was returned to the kernel, and the last measurement that may still include it. */
 	uint64_t returned_bytes, returned_sample;
+	uint64_t released_bytes; /* by other arenas, and added to node_ceiling */
 };
 
 /* Publishes what the arena holds if its data has changed much. That is more than the data: free
@@ -30,5 +31,10 @@ uint64_t claim_returned_bytes(const struct worker *w);
 void claim_release(struct worker *w);
 /* From the timer: returns freed heap memory to the kernel. */
 void claim_tick(struct worker *w);
+/* Publishes the arena's size after it has returned pages. */
+void claim_note_trim(struct worker *w);
+/* Returns by how much the other arenas have shrunk since the measurement, and lets requests take
+ * that much more. node-memory must be set. */
+uint64_t claim_take_released(struct worker *w);
 
 #endif

@@ -14,6 +14,8 @@
 
 enum {
 	SLICE_NS = 25000,
+	RELEASE_STEP_NS = 250000,
+	RESERVE_BYTES = 2 << 20,    /* the allocator's smallest reserve of free pages */
 	CATCH_UP_NS = 2000000,      /* slices that are later than this are dropped */
 	URGENT_SHARE = 64,          /* over the limit, 1/n in fragments starts a pass, */
 	SCAN_PER_GROWN_BYTE = 48,   /* which ends before the arena has grown by another 1/n */
@@ -109,7 +111,7 @@ static void stop(struct worker *w)
 	publish(w); /* adds the time since the last tick */
 	ev_timer_stop(w->loop, &f->wakeup);
 	defrag_fini(&f->pass);
-	f->is_running = f->is_purge = false;
+	f->is_running = f->is_purge = f->is_for_others = false;
 	publish(w);
 }
 
@@ -144,7 +146,7 @@ void defragger_tick(struct worker *w)
 	unsigned percent = wanted_percent(w), max = max_percent(&w->settings);
 	if (!f->is_running && percent > 0)
 		start(w, percent);
-	else if (f->is_running && !f->is_purge && !w->settings.activedefrag)
+	else if (f->is_running && !f->is_purge && !f->is_for_others && !w->settings.activedefrag)
 		stop(w);
 	if (f->percent < percent)
 		f->percent = percent;
@@ -179,10 +181,15 @@ bool defragger_step(struct worker *w)
 	return true;
 }
 
-bool defragger_is_over_limit(const struct worker *w)
+static bool has_room(const struct worker *w, uint64_t bytes)
 {
 	uint64_t limit = w->defragger.footprint_limit;
-	return limit != 0 && footprint(w) > limit;
+	return limit == 0 || footprint(w) + bytes <= limit;
+}
+
+bool defragger_has_room_for_reserve(const struct worker *w)
+{
+	return has_room(w, RESERVE_BYTES);
 }
 
 static void charge_growth(struct worker *w)
@@ -213,12 +220,16 @@ static void catch_up(struct worker *w, uint64_t target, uint64_t deadline_ns)
 		;
 }
 
+static bool is_worth_a_pass(struct worker *w)
+{
+	return reclaimable_bytes(w) > footprint(w) / URGENT_SHARE + ARENA_CHUNK_BYTES;
+}
+
 /* Returns true if a pass is running afterwards. */
 static bool start_urgently(struct worker *w)
 {
 	struct defragger *f = &w->defragger;
-	if (!f->is_running &&
-	    reclaimable_bytes(w) > footprint(w) / URGENT_SHARE + ARENA_CHUNK_BYTES)
+	if (!f->is_running && is_worth_a_pass(w))
 		start(w, max_percent(&w->settings));
 	f->pass.is_thorough = true;
 	return f->is_running;
@@ -244,9 +255,29 @@ void defragger_keep_up(struct worker *w)
 		return;
 	if (w->is_full && settings_is_cache(&w->settings)) {
 		release_now(w);
-	} else if (defragger_is_over_limit(w) && start_urgently(w)) {
+	} else if (!has_room(w, 0) && start_urgently(w)) {
 		charge_growth(w);
 		if (f->pass.scanned_bytes < f->scan_target)
 			catch_up(w, f->scan_target, clock_mono_ns() + KEEP_UP_NS_MAX);
 	}
+}
+
+uint64_t defragger_least_footprint(struct worker *w)
+{
+	const bool closes_gaps = w->defragger.is_running || is_worth_a_pass(w);
+	return footprint(w) - (closes_gaps ? reclaimable_bytes(w) : 0);
+}
+
+bool defragger_release(struct worker *w)
+{
+	if (w->page->claim.arena_bytes <=
+	    arena_slack_bytes(&w->shard) + defragger_least_footprint(w))
+		return false;
+	const bool has_pass = w->defragger.is_for_others = start_urgently(w);
+	const uint64_t deadline_ns = clock_mono_ns() + RELEASE_STEP_NS;
+	for (uint64_t now_ns = clock_mono_ns(); w->defragger.is_running && now_ns < deadline_ns;)
+		now_ns = run_slice(w, now_ns);
+	const bool has_pages = arena_trim(&w->shard);
+	claim_note_trim(w);
+	return has_pass || has_pages;
 }

@@ -11,7 +11,8 @@ struct worker;
 struct defragger {
 	struct defrag pass;
 	bool is_running, is_purge;
-	unsigned percent; /* of the worker's time */
+	bool is_for_others; /* another shard needs the pages, so activedefrag does not apply */
+	unsigned percent;   /* of the worker's time */
 	struct ev_timer wakeup;
 	uint64_t begun_ns, next_slice_ns;
 	uint64_t begun_bytes; /* fragmented when the pass began */
@@ -26,9 +27,13 @@ struct defragger {
 void defragger_tick(struct worker *w);
 /* Runs one short slice if it is due. Returns true if it did. */
 bool defragger_step(struct worker *w);
-/* Returns true if the footprint is over its limit, so that no free pages should be added. */
-bool defragger_is_over_limit(const struct worker *w);
+/* Returns true if the footprint's limit leaves room to add free pages. */
+bool defragger_has_room_for_reserve(const struct worker *w);
 /* Before a request: over that limit, defragments in proportion to the arena's growth. */
 void defragger_keep_up(struct worker *w);
+/* Returns the footprint to which defragger_release() is expected to shrink the arena. */
+uint64_t defragger_least_footprint(struct worker *w);
+/* Takes one short step in returning pages for other shards. Returns true if more remains. */
+bool defragger_release(struct worker *w);
 
 #endif

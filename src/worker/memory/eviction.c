@@ -1,20 +1,33 @@
-/* Only a shard's worker can evict its keys. A worker that finds the node over maxmemory compares
+/* Only a shard's worker can evict its keys. A worker that finds the node over a limit compares
  * the ranks that all shards publish, and either evicts or wakes the worker with the coldest key,
  * which does the same. The published words are hints: a stale one costs a wakeup or a less than
- * ideal victim, and there is no state to recover after a crash. */
+ * ideal victim, and there is no state to recover after a crash.
+ *
+ * maxmemory counts data, so any eviction makes room for any shard. node-memory counts pages, and
+ * each arena has its own (budget.c). A shard that exceeds its part is *short*. Eviction elsewhere
+ * helps it only as far as that shard can return pages, which it publishes as *spare*:
+ *
+ *   1. Keys are evicted while the node's shortage exceeds what is spare.
+ *   2. Shards with spare memory defragment and return it.
+ *   3. Meanwhile the short shard takes new pages, and is slowed down above its borrow_limit.
+ *
+ * Invariant: no key is evicted for memory that is spare, or that a state sync has staged. */
 #include "memory/eviction.h"
 
 #include <time.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/store/memory.h"
+#include "memory/budget.h"
 #include "worker.h"
 
 enum {
 	NO_SHARD = BH_SHARDS_MAX,
-	UNRESPONSIVE_MS = 1000, /* a worker that ignores a wakeup for this long is passed over */
-	OVERSHOOT_SHARE = 64,   /* writes are throttled above maxmemory + 1/n */
-	KEYS_PER_DRAW = 32,     /* evicted under a random policy before another shard is drawn */
+	UNRESPONSIVE_MS = 1000,  /* a worker that ignores a wakeup for this long is passed over */
+	OVERSHOOT_SHARE = 64,    /* writes are throttled above maxmemory + 1/n */
+	KEYS_PER_DRAW = 32,      /* evicted under a random policy before another shard is drawn */
+	WAIT_NS_PER_BYTE = 1000, /* of growth above borrow_limit, */
+	WAIT_NS_MAX = 100000000, /* before one request */
 };
 
 static const struct shardpage *page_of(const struct worker *w, unsigned shard)
@@ -51,24 +64,59 @@ static uint64_t evictable_keys(struct worker *w, unsigned shard)
 	return is_responsive(w, shard) ? usage_of(w, shard)->evictable_keys : 0;
 }
 
+static void wake(struct worker *w, unsigned shard)
+{
+	if (is_wakeup_pending(w, shard))
+		return;
+	w->eviction.wakeups[shard] = (struct eviction_wakeup){ .at_ms = clock_mono_ms(),
+							       .loop_turns = loop_turns(w, shard) };
+	doorbell_kick(w->worker_bells[shard].fd);
+}
+
+static uint64_t spare_bytes(struct worker *w, unsigned shard)
+{
+	uint64_t bytes = usage_of(w, shard)->spare_bytes;
+	return bytes != 0 && is_responsive(w, shard) ? bytes : 0;
+}
+
+/* Returns how much must be evicted for the stricter of the two limits. */
+static uint64_t excess_bytes(struct worker *w)
+{
+	const struct usage *u = &w->usage;
+	uint64_t covered = u->staged_bytes, excess = 0;
+	for (unsigned s = 0; s < w->shards && covered < u->shortage_bytes; s++)
+		covered += spare_bytes(w, s);
+	if (u->shortage_bytes > covered)
+		excess = u->shortage_bytes - covered;
+	if (memory_is_over_maxmemory(&w->shard) && u->node_bytes >= u->maxmemory + excess)
+		excess = u->node_bytes - u->maxmemory;
+	return excess;
+}
+
+static bool must_evict(struct worker *w)
+{
+	return memory_is_over_maxmemory(&w->shard) || excess_bytes(w) > 0;
+}
+
 static bool is_far_over(const struct worker *w)
 {
 	uint64_t limit = w->usage.maxmemory;
-	return w->usage.node_bytes > limit && w->usage.node_bytes - limit > limit / OVERSHOOT_SHARE;
+	return limit != 0 && w->usage.node_bytes > limit &&
+	       w->usage.node_bytes - limit > limit / OVERSHOOT_SHARE;
 }
 
 /* Returns another shard whose lazy freeing may make eviction unnecessary. */
 static unsigned freeing_shard(struct worker *w)
 {
 	unsigned found = NO_SHARD;
-	uint64_t remaining = 0;
+	uint64_t bytes = 0;
 	for (unsigned s = 0; s < w->shards; s++) {
-		if (s != w->index && usage_of(w, s)->is_freeing && is_responsive(w, s))
+		if (s != w->index && usage_of(w, s)->is_freeing && is_responsive(w, s)) {
 			found = s;
-		else
-			remaining += usage_of(w, s)->data_bytes;
+			bytes += usage_of(w, s)->data_bytes;
+		}
 	}
-	return remaining <= w->usage.maxmemory ? found : NO_SHARD;
+	return found != NO_SHARD && bytes >= excess_bytes(w) ? found : NO_SHARD;
 }
 
 /* Returns true if unresponsive shards alone fill maxmemory: emptying the others would not help. */
@@ -77,7 +125,7 @@ static bool is_futile(struct worker *w)
 	uint64_t bytes = 0;
 	for (unsigned s = 0; s < w->shards; s++)
 		bytes += is_responsive(w, s) ? 0 : usage_of(w, s)->data_bytes;
-	return bytes >= w->usage.maxmemory;
+	return w->usage.maxmemory != 0 && bytes >= w->usage.maxmemory;
 }
 
 /* Of shards with equal ranks, the one with the most keys is chosen. */
@@ -117,21 +165,42 @@ static unsigned random_shard(struct worker *w)
 	return drawn;
 }
 
-/* Prefers this shard if it is about as good as the best, so that evenly loaded shards evict in
- * parallel and without waking each other. */
+/* Returns this shard if it is over a limit, and else the one that is shortest of node-memory. */
+static unsigned short_shard(const struct worker *w)
+{
+	unsigned found = w->index;
+	if (memory_is_over(&w->shard))
+		return found;
+	for (unsigned s = 0; s < w->shards; s++) {
+		if (usage_of(w, s)->sample == w->budget_sample &&
+		    usage_of(w, s)->grown_bytes > usage_of(w, found)->grown_bytes)
+			found = s;
+	}
+	return found;
+}
+
+static bool is_about_as_good(struct worker *w, unsigned shard, unsigned best)
+{
+	const struct shard_usage *other = usage_of(w, best);
+	if (evictable_keys(w, shard) <= other->evictable_keys / 2)
+		return false;
+	if (evict_is_random(&w->shard))
+		return is_far_over(w);
+	return evict_rank_is_close(&w->shard, usage_of(w, shard)->evict_rank, other->evict_rank);
+}
+
+/* Prefers the shard that needs the room, and then this one. So evenly loaded shards evict in
+ * parallel, without waking each other and without moving pages. */
 static unsigned choose_shard(struct worker *w)
 {
-	const struct shard *sh = &w->shard;
 	eviction_publish_rank(w);
-	unsigned best = evict_is_random(sh) ? random_shard(w) : coldest_shard(w);
+	unsigned best = evict_is_random(&w->shard) ? random_shard(w) : coldest_shard(w);
 	if (best == NO_SHARD)
 		return best;
-	const struct shard_usage *own = &w->page->usage, *other = usage_of(w, best);
-	if (own->evictable_keys <= other->evictable_keys / 2)
-		return best;
-	if (evict_is_random(sh))
-		return is_far_over(w) ? w->index : best;
-	return evict_rank_is_close(sh, own->evict_rank, other->evict_rank) ? w->index : best;
+	unsigned preferred = short_shard(w);
+	if (is_about_as_good(w, preferred, best))
+		return preferred;
+	return is_about_as_good(w, w->index, best) ? w->index : best;
 }
 
 /* A shard that grows faster than the other one evicts pauses for as long as it would have spent
@@ -139,11 +208,8 @@ static unsigned choose_shard(struct worker *w)
 static void delegate(struct worker *w, unsigned shard, uint64_t budget_us)
 {
 	struct eviction *e = &w->eviction;
-	if (!is_wakeup_pending(w, shard)) {
-		e->wakeups[shard] = (struct eviction_wakeup){ .at_ms = clock_mono_ms(),
-							      .loop_turns = loop_turns(w, shard) };
-		doorbell_kick(w->worker_bells[shard].fd);
-	}
+	wake(w, shard);
+	e->is_delegated = true;
 	if (is_far_over(w) && w->usage.data_bytes > e->delegated_at_bytes)
 		nanosleep(&(struct timespec){ .tv_nsec = (long)budget_us * 1000 }, NULL);
 	e->delegated_at_bytes = w->usage.data_bytes;
@@ -158,14 +224,15 @@ enum evict_result eviction_run(struct worker *w, uint64_t budget_us)
 {
 	struct shard *sh = &w->shard;
 	struct shard_usage *own = &w->page->usage;
-	if (!memory_is_over(sh))
-		return EVICT_OK;
-	if (w->shards == 1 || memory_is_over_node_limit(sh)) {
+	w->eviction.is_delegated = false;
+	if (memory_is_over_node_limit(sh) ? sh->policy == EVICT_NONE : w->shards == 1) {
 		enum evict_result result = evict_to_limit(sh, budget_us);
 		w->evict_is_behind = result == EVICT_OK && memory_is_over(sh);
 		usage_publish(w);
 		return result;
 	}
+	if (!must_evict(w))
+		return EVICT_OK;
 	uint64_t deadline = clock_mono_ns() + budget_us * 1000;
 	do {
 		unsigned shard = own->is_freeing ? w->index : freeing_shard(w);
@@ -173,7 +240,8 @@ enum evict_result eviction_run(struct worker *w, uint64_t budget_us)
 			shard = choose_shard(w);
 		if (shard == NO_SHARD) {
 			usage_refresh(w); /* another shard may just have evicted its last key */
-			bool is_full = freeing_shard(w) == NO_SHARD && memory_is_over_maxmemory(sh);
+			bool is_full =
+				freeing_shard(w) == NO_SHARD && memory_is_over(sh) && must_evict(w);
 			return is_full ? EVICT_FAILED : EVICT_OK;
 		}
 		if (shard != w->index) {
@@ -185,7 +253,54 @@ enum evict_result eviction_run(struct worker *w, uint64_t budget_us)
 		else if (evict_one(sh))
 			shard_usage_set(&own->evictions, own->evictions + 1);
 		usage_refresh(w);
-	} while (memory_is_over_maxmemory(sh) && clock_mono_ns() < deadline);
-	w->evict_is_behind = memory_is_over_maxmemory(sh);
+	} while (must_evict(w) && clock_mono_ns() < deadline);
+	w->evict_is_behind = must_evict(w);
 	return EVICT_OK;
+}
+
+/* Wakes the shards that have spare pages. Returns true if this one should wait for them. */
+static bool request_pages(struct worker *w)
+{
+	if (w->usage.shortage_bytes == 0 || !memory_is_over_node_limit(&w->shard))
+		return false;
+	const uint64_t released = claim_take_released(w);
+	if (released >= w->usage.shortage_bytes)
+		return false;
+	uint64_t spare = 0;
+	for (unsigned s = 0; s < w->shards; s++) {
+		const uint64_t bytes = s == w->index ? 0 : spare_bytes(w, s);
+		if (bytes != 0)
+			wake(w, s);
+		spare += bytes;
+	}
+	return (spare > released || w->eviction.is_delegated) &&
+	       w->usage.data_bytes > w->eviction.borrow_limit + released;
+}
+
+/* The wait is in proportion to the shard's growth, so reads cause none. It is bounded because the
+ * other shard may be waiting for this one, in a two-phase commit. */
+void eviction_await_pages(struct worker *w)
+{
+	const uint64_t before = w->eviction.paced_at_bytes, data = w->usage.data_bytes;
+	w->eviction.paced_at_bytes = data;
+	if (!request_pages(w) || data <= before)
+		return;
+	const uint64_t wait_ns = (data - before) * WAIT_NS_PER_BYTE;
+	const uint64_t deadline = clock_mono_ns() + (wait_ns < WAIT_NS_MAX ? wait_ns : WAIT_NS_MAX);
+	do {
+		crashpage_beat(w->crash);
+		nanosleep(&(struct timespec){ .tv_nsec = EVICT_STEP_US * 1000L }, NULL);
+		budget_look(w);
+		usage_refresh(w);
+		(void)eviction_run(w, EVICT_STEP_US);
+	} while (request_pages(w) && clock_mono_ns() < deadline);
+}
+
+bool eviction_assist(struct worker *w)
+{
+	if (w->is_paused || w->usage.shortage_bytes == 0 || memory_is_over(&w->shard))
+		return false;
+	shard_set_clock(&w->shard, clock_real_ms());
+	(void)eviction_run(w, EVICT_STEP_US);
+	return w->page->usage.spare_bytes != 0 && defragger_release(w);
 }

@@ -16,7 +16,6 @@
 #include "request/ownership.h"
 #include "worker.h"
 
-enum { EVICT_STEP_US = 500 };
 /* 1/n of the arena is kept for what cannot be refused: parts of multis. */
 enum { ARENA_RESERVE_SHARE = 64 };
 
@@ -74,6 +73,7 @@ enum evict_result upkeep_make_room(struct worker *w)
 	if (w->is_paused)
 		return EVICT_OK;
 	w->evict_is_behind = history_make_room(w);
+	eviction_await_pages(w);
 	if (is_all_fenced(w)) { /* its primary evicts, and refuses what does not fit */
 		set_pressure(w, PRESSURE_OOM, false);
 		set_pressure(w, PRESSURE_NODE, w->is_full);

@@ -12,6 +12,7 @@
 #include "worker.h"
 
 enum { REFRESH_BYTES = 2048 };
+enum { SPARE_STEP_BYTES = 4096 }; /* so that the published word seldom changes */
 /* A refresh reads a cache line that each other shard keeps writing. This far from all limits, it is
  * needed less often. */
 enum { ROOMY_BYTES = 1 << 30, ROOMY_TRACKED_KEYS = 100000 };
@@ -22,6 +23,19 @@ static uint64_t remainder_of(uint64_t limit, uint64_t used)
 	return limit > used ? limit - used : 0;
 }
 
+static bool shares_node_memory(const struct worker *w)
+{
+	return w->shard.node_limit != 0 && w->shard.policy != EVICT_NONE;
+}
+
+static uint64_t spare_bytes(struct worker *w)
+{
+	if (!shares_node_memory(w))
+		return 0;
+	uint64_t bytes = remainder_of(w->usage.held_bytes, defragger_least_footprint(w));
+	return bytes - bytes % SPARE_STEP_BYTES;
+}
+
 void usage_publish(struct worker *w)
 {
 	const struct shard *sh = &w->shard;
@@ -29,6 +43,7 @@ void usage_publish(struct worker *w)
 	uint64_t data = memory_data_bytes(sh);
 	shard_usage_set(&own->data_bytes, data);
 	claim_note_data(w, data);
+	shard_usage_set(&own->spare_bytes, spare_bytes(w));
 	shard_usage_set(&own->is_freeing, lazyfree_pending(sh) != 0);
 	/* CLIENT PAUSE does not count: it ends for all shards at once, before idle ones notice. */
 	bool can_evict = log_words_refusal(&w->page->log) == 0;
@@ -55,6 +70,7 @@ void usage_refresh(struct worker *w)
 	struct shard *sh = &w->shard;
 	uint64_t data = 0, grown = 0, tracked = 0, staged = w->page->usage.staged_bytes;
 	usage_publish(w);
+	u->has_old_sample = false;
 	for (unsigned s = 0; s < w->shards; s++) {
 		if (s == w->index)
 			continue;
@@ -64,7 +80,13 @@ void usage_refresh(struct worker *w)
 		staged += other->staged_bytes;
 		if (other->sample == w->budget_sample)
 			grown += other->grown_bytes;
+		else if (other->sample > w->budget_sample && other->grown_bytes != 0)
+			u->has_old_sample = true;
 	}
+	u->staged_bytes = staged;
+	u->shortage_bytes = 0;
+	if (shares_node_memory(w))
+		u->shortage_bytes = remainder_of(grown + w->page->usage.grown_bytes, u->room_bytes);
 	u->is_current = true;
 	u->data_bytes = memory_data_bytes(sh);
 	data += searchpage_charge(w->search_page, u->data_bytes + data);
@@ -99,4 +121,10 @@ void usage_update(struct worker *w)
 	bool has_grown = memory_data_bytes(&w->shard) > w->usage.data_bytes + step;
 	if (has_grown || !w->usage.is_current || memory_is_over(&w->shard))
 		usage_refresh(w);
+}
+
+bool usage_may_need_eviction(const struct worker *w)
+{
+	return memory_is_over_maxmemory(&w->shard) || w->usage.shortage_bytes != 0 ||
+	       (shares_node_memory(w) && w->usage.has_old_sample);
 }

@@ -15,8 +15,12 @@ struct usage {
 	uint64_t node_bytes; /* of all shards, likewise */
 	uint64_t maxmemory;  /* the limit of node_bytes: the setting, plus what is staged */
 	/* At the last node-memory sample: the arena's size, and the room that all shards share.
-	 * Without room, budget.c sets the shard's limit. */
+	 * Without room, held_bytes is the shard's limit, which budget.c sets. */
 	uint64_t held_bytes, room_bytes;
+	uint64_t staged_bytes; /* of all shards, at the last refresh */
+	/* Likewise, by how much shards exceed their parts of node-memory. 0 under noeviction. */
+	uint64_t shortage_bytes;
+	bool has_old_sample; /* a shard that has grown has seen a later one */
 };
 
 /* Publishes this shard's usage. Call it before replies become visible. */
@@ -27,5 +31,7 @@ void usage_refresh(struct worker *w);
 void usage_expire(struct worker *w);
 /* Refreshes if the limits may be out of date. Call it before each request. */
 void usage_update(struct worker *w);
+/* Returns true if this or another shard may be over a limit, as of the last refresh. */
+bool usage_may_need_eviction(const struct worker *w);
 
 #endif
