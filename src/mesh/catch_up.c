@@ -7,8 +7,8 @@
  * link. It stays fixed, so it is reached even under constant writes. Only reports are needed, so
  * peers that are catching up themselves serve as sources, and nodes may all start at once.
  *
- * A node that has dropped a partition for a state sync returns to SYNCING, and consistency-wait
- * does not apply to it: its answers would be incomplete, not just old.
+ * Earlier releases dropped a partition to make room for its state sync. While the member table
+ * names one, consistency-wait does not apply: answers would be incomplete, not just old.
  *
  * In strong mode the one goal is a cut of the present primary.
  *
@@ -29,6 +29,7 @@
 #include "sync/definitions.h"
 #include "sync/libraries.h"
 #include "sync/management.h"
+#include "transport/channel.h"
 #include "transport/connection.h"
 #include "util/events.h"
 
@@ -83,11 +84,6 @@ void catch_up_open(struct mesh *m, const struct peer_link *l)
 	    !FAULT_BREAKS("catch_up.join"))
 		begin(m, c->serves_while_syncing ? MESH_BEHIND : MESH_SYNCING);
 	c->was_alone = c->is_refused = false;
-}
-
-void catch_up_restart(struct mesh *m)
-{
-	begin(m, MESH_SYNCING);
 }
 
 void catch_up_refuse_clients(struct mesh *m)
@@ -220,14 +216,10 @@ static bool lacks_goal(const struct mesh *m, const struct peer_link *l, unsigned
 	       !FAULT_BREAKS("catch_up.goal");
 }
 
-/* Returns true unless the writes of a dropped copy, which WAIT may have counted, are known to be
- * back. Any member may be the only one that has them. */
+/* Any member may be the only one that still has the writes of a dropped copy. */
 static bool needs_all_members(const struct mesh *m, unsigned p)
 {
-	const struct mesh_partition *part = &m->partition[p];
-	const struct stored_vector *held = &part->repair.room.held;
-	return partset_has(&m->members.table.dropped, p) && partset_has(&m->ownership.wants, p) &&
-	       (stored_get(held)->count == 0 || !stored_includes(&part->applied, held));
+	return partset_has(&m->members.table.dropped, p) && partset_has(&m->ownership.wants, p);
 }
 
 /* Returns true for a link that has ended because of the loss. Its goal is for the old copy. */
@@ -239,10 +231,7 @@ static bool is_outdated(const struct mesh *m, const struct peer_link *l, unsigne
 static bool has_partition(const struct mesh *m, unsigned p)
 {
 	const struct ownership *own = &m->ownership;
-	const struct old_copy *room = &m->partition[p].repair.room;
 	unsigned sources = 0;
-	if (room->withdrawn_us != 0 || room->is_dropping)
-		return false;
 	if (partset_has(&m->members.table.lost, p) && !m->partition[p].channel->is_ready)
 		return false; /* its vector is that of the damaged files */
 	if (own->is_enabled && ownership_is_owner(m, p) && !partset_has(&m->written, p))
@@ -330,10 +319,28 @@ static bool lacks_only_lost(const struct mesh *m)
 	return partset_includes(lost, &m->catch_up.missing) && partset_count(lost) < BH_PARTITIONS;
 }
 
+/* A dropped partition is back once its new copy is durable. */
+static void review_dropped(struct mesh *m, unsigned p)
+{
+	struct mesh_partition *part = &m->partition[p];
+	if (!part->channel->is_ready || !has_caught_up(m, p)) {
+		part->returned_lsn = 0;
+		return;
+	}
+	if (part->returned_lsn == 0)
+		part->returned_lsn = part->channel->vectors_lsn;
+	if (channel_durable_lsn(part->channel) < part->returned_lsn)
+		return;
+	partset_remove(&m->members.table.dropped, p);
+	m->members.version++;
+}
+
 void catch_up_tick(struct mesh *m)
 {
 	struct catch_up *c = &m->catch_up;
 	c->was_alone = is_alone(m);
+	PARTSET_EACH (p, &m->members.table.dropped)
+		review_dropped(m, p);
 	if (c->state == MESH_CAUGHT_UP || c->is_refused)
 		return;
 	c->missing = find_missing(m);

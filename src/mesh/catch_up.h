@@ -6,8 +6,6 @@
 /* After the member table has been opened. */
 void catch_up_init(struct mesh *m, enum mesh_catch_up state);
 void catch_up_open(struct mesh *m, const struct peer_link *l);
-/* Refuses clients until the node has caught up again. */
-void catch_up_restart(struct mesh *m);
 /* Partitions have become lost. The node is behind, but its other shards serve. */
 void catch_up_note_lost(struct mesh *m);
 /* Serves nobody until the next link. */

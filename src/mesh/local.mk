@@ -20,6 +20,7 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/trim.h \
 	include/bulkhead/mesh/table.h \
 	include/bulkhead/mesh/user_sources.h \
+	include/bulkhead/mesh/table_file.h \
 	src/mesh/audit/audit.c \
 	src/mesh/audit/audit.h \
 	src/mesh/audit/audit_compare.c \
@@ -72,8 +73,6 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/mesh.c \
 	src/mesh/offsets.c \
 	src/mesh/offsets.h \
-	src/mesh/old_copy.c \
-	src/mesh/old_copy.h \
 	src/mesh/page.c \
 	src/mesh/peer_input.c \
 	src/mesh/peer_input.h \

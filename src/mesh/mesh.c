@@ -17,7 +17,6 @@
 #include "membership/origins.h"
 #include "membership/reach.h"
 #include "offsets.h"
-#include "old_copy.h"
 #include "peer_input.h"
 #include "peer_link.h"
 #include "placement/ownership.h"
@@ -116,8 +115,6 @@ void mesh_destroy(struct mesh *m)
 		stored_free(&m->release[p].vector);
 		stored_free(&m->partition[p].repair.goal);
 		stored_free(&m->partition[p].repair.refused);
-		stored_free(&m->partition[p].repair.room.safe);
-		stored_free(&m->partition[p].repair.room.held);
 	}
 	audit_free(m);
 	definitions_free(m);
@@ -276,7 +273,6 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 		tick(m);
 	if (m->is_repair_due)
 		repair_step(m);
-	old_copy_step(m);
 	copy_step(m);
 	for (unsigned i = 0; i < m->self.shards; i++)
 		transfer_dump(m, &m->channel[i]);
@@ -359,6 +355,10 @@ bool mesh_is_finished(const struct mesh_stream *s)
 
 void mesh_configure(struct mesh *m, const struct mesh_options *options)
 {
+	if (options->node_memory != m->node_memory) {
+		PARTSET_EACH (p, &m->paused)
+			repair_retry_now(m, p);
+	}
 	m->node_memory = options->node_memory;
 	m->sends_only_durable = options->sends_only_durable;
 	m->consistency_wait_us = options->consistency_wait_ms * 1000;

@@ -14,7 +14,6 @@
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "membership/version.h"
-#include "old_copy.h"
 #include "placement/ownership.h"
 #include "placement/release.h"
 #include "primary/primary.h"
@@ -55,8 +54,6 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	channel->copy_unanswered = 0;
 	PARTSET_RANGE (p, &m->repairing, channel->first, channel->end)
 		repair_cancel(m, p);
-	for (unsigned p = channel->first; p < channel->end; p++)
-		m->partition[p].repair.room.is_dropping = false;
 	causal_abandon_round(m);
 	rollback_close_channel(m, channel);
 	libraries_close_channel(m, channel);
@@ -330,8 +327,7 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 		causal_on_declined(m, &in);
 		break;
 	case WORKER_DROPPED:
-		if (!old_copy_on_dropped(m, channel, &in))
-			release_on_dropped(m, channel, &in);
+		release_on_dropped(m, channel, &in);
 		break;
 	case WORKER_LIBRARY:
 		libraries_on_worker_notice(m, channel, &in);

@@ -13,7 +13,6 @@ from test_strong_replies import serving_primary
 MIB = 1 << 20
 QUEUE, JOBS = "bull:q:wait", 3500
 TIGHT = {"node_memory": "80mb", "peer_backlog_size": "2mb", "cluster_audit_interval": 0}
-DROPPED = "dropped its old copy"
 
 
 def length(node):
@@ -79,16 +78,20 @@ def test_a_large_write_reaches_an_older_release(make_mesh, older):
 
 @pytest.mark.parametrize("settings", [{"writers": "primary"}, {"writers": "any", "consistency": "causal"},
                                       *long_or_short([{"writers": "any"}], [])], ids=lambda s: "-".join(s.values()))
-def test_replicas_that_serve_make_room_for_a_state_sync(make_mesh, settings):
-    writer, replicas = fill(make_mesh([1, 1, 1], **TIGHT, **settings))
+def test_a_replica_without_room_for_a_state_sync_keeps_its_copy(make_mesh, settings):
+    mesh = make_mesh([1, 1, 1], **TIGHT, **settings)
+    writer, replicas = fill(mesh)
     push_beyond_the_backlog(writer)
-    await_length(replicas, JOBS + 1)
-    assert all(DROPPED in node.log() for node in replicas)
+    for node in mesh:
+        await_event("it reports the pause", lambda: "replication_paused" in conditions(node), every=0.05)
+    writer.crash()
+    await_length(replicas, JOBS)
+    await_event("a survivor takes writes", lambda: any(try_call(node, "RPUSH", QUEUE, "later") == JOBS + 1 for node in replicas), every=0.05)
 
 
 @pytest.mark.parametrize("nodes", long_or_short([2, 3], [3]))
 def test_a_shutdown_waits_for_the_state_sync(make_mesh, nodes):
-    primary, replicas = fill(make_mesh([1] * nodes, writers="primary", shutdown_timeout=50, **TIGHT))
+    primary, replicas = fill(make_mesh([1] * nodes, writers="primary", shutdown_timeout=50, **{**TIGHT, "node_memory": "256mb"}))
     push_beyond_the_backlog(primary)
     assert primary.stop() == 0
     await_length(replicas, JOBS + 1)
@@ -134,13 +137,13 @@ def test_a_state_sync_extends_the_shutdown_timeout(make_mesh):
 
 
 def test_a_pause_degrades_health_on_both_nodes(make_mesh):
-    mesh = make_mesh([1, 1], writers="primary", serve_while_syncing="yes", **TIGHT)
+    mesh = make_mesh([1, 1], writers="primary", **TIGHT)
     primary, (replica,) = fill(mesh)
     push_beyond_the_backlog(primary)
     for node in mesh:
         await_event("it reports the pause", lambda: "replication_paused" in conditions(node), every=0.05)
         assert node.status()["health"] == "degraded"
-    replica.redis.config_set("serve-while-syncing", "no")
+    replica.redis.config_set("node-memory", "512mb")
     await_length(mesh, JOBS + 1)
     await_event("both are healthy", lambda: all(node.status()["health"] == "ok" for node in mesh), every=0.05)
 
@@ -157,8 +160,8 @@ def test_a_primary_returns_with_writes_that_it_had_not_sent(make_mesh, has_diver
         push_beyond_the_backlog(new)
     mesh.heal()
     old.start()
-    if has_diverged:
-        await_event("both report the pause", lambda: all("replication_paused" in conditions(node) for node in mesh), 120, every=0.1)
-        new.redis.config_set("node-memory", "512mb")
+    await_event("both report the pause", lambda: all("replication_paused" in conditions(node) for node in mesh), 120, every=0.1)
+    for node in mesh if has_diverged else [new]:
+        node.redis.config_set("node-memory", "512mb")
     await_event("they agree", lambda: length(old) == length(new) == JOBS + 2 + has_diverged, 120, every=0.05)
     assert "unsent" in old.redis.lrange(QUEUE, -3, -1)

@@ -2,6 +2,7 @@
 import pytest
 
 from harness import await_event, long_or_short
+from test_min_replicas import conditions
 
 ELEMENTS = 20000
 KEYS = ["{t}string", "{t}list", "{t}set", "{t}hash", "{t}zset", "{t}stream"]
@@ -85,7 +86,7 @@ def test_a_cache_that_returns_evicts_nothing_for_its_copy(make_mesh):
     assert [(node.redis.dbsize(), node.redis.info("stats")["evicted_keys"]) for node in (a, b)] == [(5000, 0)] * 2
 
 
-def test_a_node_that_returns_needs_no_room_for_a_partition_twice(make_mesh):
+def test_a_cache_without_room_for_a_partition_twice_evicts_nothing(make_mesh):
     source, late = mesh = make_mesh([1, 1], node_memory="128mb", maxmemory_policy="allkeys-lru", peer_backlog_size="8mb", writers="any")
     for _ in range(60):
         source.redis.rpush("{t}list", *["x" * 10000] * 100)
@@ -94,8 +95,9 @@ def test_a_node_that_returns_needs_no_room_for_a_partition_twice(make_mesh):
     for _ in range(100):
         source.redis.set("{t}string", "y" * 100000)
     source.redis.set("{t}string", "last")
-    late.settings["consistency_wait"] = 60
+    late.settings["consistency_wait"] = 1
     late.start()
+    await_event("it reports the pause", lambda: "replication_paused" in conditions(late), every=0.05)
+    late.redis.config_set("node-memory", "256mb")
     await_event("the copy is adopted", lambda: late.redis.get("{t}string") == "last")
     assert [(node.redis.llen("{t}list"), node.redis.info("stats")["evicted_keys"]) for node in mesh] == [(6000, 0)] * 2
-    assert "dropped its old copy" in late.log_path.read_text()

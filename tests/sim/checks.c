@@ -133,8 +133,7 @@ static void check_ack(struct node *n, unsigned number)
 			    "write %u left before it was durable", number);
 		write->acked |= 1u << peer->index;
 		if (mesh_durable(n->mesh, slot, shard) >= write->position && sim.factor == 0 &&
-		    peer->lost_us < write->at_us &&
-		    moves.dropped_us[peer->index][sim.tag[write->tag].partition] < write->at_us)
+		    peer->lost_us < write->at_us)
 			write->durable |= 1u << peer->index;
 	}
 }

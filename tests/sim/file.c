@@ -9,7 +9,7 @@ enum { JOB_US = 200, SYNC_US = 4000 };
 static struct file {
 	struct buf bytes;
 	size_t durable;
-	bool is_disk_full;
+	size_t bytes_max; /* 0: no limit */
 	struct mesh_file_job *job;
 	uint64_t due_us;
 } files[NODES_MAX];
@@ -31,7 +31,7 @@ static int carry_out(struct file *f, struct mesh_file_job *job)
 			memcpy(job->bytes.data, f->bytes.data + job->offset, job->bytes.len);
 		return 0;
 	}
-	if (f->is_disk_full && job->bytes.len > 0)
+	if (f->bytes_max != 0 && job->offset + job->bytes.len > f->bytes_max)
 		return ENOSPC;
 	f->bytes.len = job->offset;
 	if (f->durable > job->offset)
@@ -79,7 +79,7 @@ struct buf *file_bytes(struct node *n)
 	return &files[n->index].bytes;
 }
 
-void file_fill_disk(struct node *n)
+void file_limit_size(struct node *n, size_t bytes)
 {
-	files[n->index].is_disk_full = true;
+	files[n->index].bytes_max = bytes;
 }

@@ -15,7 +15,7 @@ void file_power_off(struct node *n, enum loss loss);
 void file_close(struct node *n);
 
 struct buf *file_bytes(struct node *n);
-/* From now on, a write that would make the file longer fails. */
-void file_fill_disk(struct node *n);
+/* Writes beyond that size fail with ENOSPC; 0 is no limit. */
+void file_limit_size(struct node *n, size_t bytes);
 
 #endif

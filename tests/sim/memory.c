@@ -38,6 +38,7 @@ enum refusal worker_begin_request(struct worker *w, uint64_t bytes)
 {
 	struct shard *sh = &w->h.sh;
 	if (w->node->memory_bytes != 0) {
+		sh->node_part_bytes = w->node->memory_bytes / w->node->shards;
 		sh->node_limit = shard_limit(w, NODE_TIGHT_PERCENT);
 		sh->node_ceiling = shard_limit(w, NODE_FULL_PERCENT);
 		if (memory_data_bytes(sh) + bytes > sh->node_limit)

@@ -68,8 +68,7 @@ static void note_drop(struct node *n, unsigned p, const bool *had)
 		bool survives = is_elsewhere(n, i);
 		sim_require(survives || moves.has_destroyed,
 			    "node %u dropped the last copy of write %u", n->id, i);
-		moves.was_dropped[i] = true; /* from now on, another node must keep it durable */
-		sim.write[i].durable &= ~(1u << n->index);
+		moves.was_dropped[i] = true;
 		sim.write[i].origin_lost |= sim.write[i].origin == n->index;
 		sim.write[i].all_lost = !survives;
 	}

@@ -1,4 +1,4 @@
-/* The simulator's part for sim.factor != 0, and for dropped copies in any mode. */
+/* The simulator's part for sim.factor != 0. */
 #ifndef BULKHEAD_TESTS_SIM_MOVES_H
 #define BULKHEAD_TESTS_SIM_MOVES_H
 

@@ -131,7 +131,7 @@ static void serve(struct worker *w)
 		sim.pieces += message.ptr[0] == WORKER_COPY_PUT;
 		sim.rebase_steps += message.ptr[0] == WORKER_COPY_STEP;
 		sim.refusals += message.ptr[0] == WORKER_DELTAS && pressure != REFUSAL_NONE;
-		if (sim.factor != 0 || message.ptr[0] == WORKER_DROP)
+		if (sim.factor != 0)
 			moves_serve(w, message, pressure);
 		else
 			BH_ASSERT(replica_serve(w->replica, message, pressure, &w->answers));

@@ -181,17 +181,6 @@ END_TEST
 
 /* ---- a node without room for the partition twice ---- */
 
-static bool has_dropped(void)
-{
-	static const char text[] = "dropped its old copy";
-	return b->log.len > 0 && memmem(b->log.data, b->log.len, text, strlen(text)) != NULL;
-}
-
-static bool has_caught_up(void)
-{
-	return b->mesh != NULL && b->catch_up == MESH_CAUGHT_UP;
-}
-
 /* b misses more writes than a's backlog has, and returns with no memory to spare. */
 static void return_crowded(unsigned factor, bool has_unsent_write)
 {
@@ -216,6 +205,7 @@ static void return_crowded(unsigned factor, bool has_unsent_write)
 
 static void finish_crowded(bool has_unsent_write)
 {
+	node_worker(b, sim.tag[TAG].partition)->h.sh.node_limit = 0;
 	check_convergence();
 	ck_assert_str_eq(workload_command(b, TAG, "LLEN @old", 0), ":1000\r\n");
 	ck_assert_str_eq(workload_command(b, TAG, "EXISTS @new @unsent", 0),
@@ -224,169 +214,21 @@ static void finish_crowded(bool has_unsent_write)
 	finish();
 }
 
-START_TEST(test_copy_replaces_an_old_one_that_leaves_no_room)
+START_TEST(test_copy_pauses_and_keeps_an_old_one_that_leaves_no_room)
 {
-	for (unsigned i = 0; i < 8; i++) {
-		const bool has_unsent_write = i & 1, crashes = i & 2;
-		return_crowded(i & 4 ? 2 : 0, has_unsent_write);
-		for (unsigned ms = 0; !has_dropped(); ms++) {
-			ck_assert_uint_lt(ms, 30000);
-			sim_run(MS);
+	for (unsigned i = 0; i < 4; i++) {
+		const bool has_unsent_write = i & 1;
+		const unsigned factor = i & 2;
+		return_crowded(factor, has_unsent_write);
+		const unsigned p = sim.tag[TAG].partition;
+		sim_run(3 * SECOND);
+		for (unsigned step = 0; step < 1000; step++) {
+			sim_run(10 * MS);
+			ck_assert_uint_gt(replicated_vector(&node_worker(b, p)->h.sh, p)->count, 0);
 		}
-		ck_assert_int_eq(b->catch_up, MESH_SYNCING);
-		if (crashes) {
-			disk_power_off(a, LOSE_TAIL, 100 * MS);
-			disk_fsync(b);
-			disk_power_off(b, LOSE_NOTHING, 100 * MS);
-		}
-		ck_assert(sim_run_until(has_caught_up, 30 * SECOND));
-		ck_assert_str_eq(workload_command(b, TAG, "LLEN @old", 0), ":1000\r\n");
+		ck_assert_uint_eq(node_status(b)->paused_partitions, 1);
 		finish_crowded(has_unsent_write);
 	}
-}
-END_TEST
-
-START_TEST(test_copy_keeps_an_old_one_that_is_needed)
-{
-	for (unsigned has_unsent_write = 0; has_unsent_write < 2; has_unsent_write++) {
-		return_crowded(0, has_unsent_write);
-		struct worker *source = node_worker(a, sim.tag[TAG].partition);
-		source->pressure = REFUSAL_MEMORY;
-		source->pressure_until_us = has_unsent_write ? NEVER : 0;
-		b->serves_while_syncing = !has_unsent_write;
-		ck_assert(sim_run_until(has_caught_up, 60 * SECOND));
-		ck_assert(!has_dropped());
-		source->pressure_until_us = 0;
-		finish_crowded(has_unsent_write);
-	}
-}
-END_TEST
-
-/* ---- replicas that are serving when they need the room ---- */
-
-static bool is_without_queue(struct node *n)
-{
-	const unsigned p = sim.tag[TAG].partition;
-	return replicated_vector(&node_worker(n, p)->h.sh, p)->count == 0;
-}
-
-static void start_with_queue(uint64_t seed, unsigned nodes)
-{
-	sim_init(seed, nodes);
-	sim.piece_bytes = PIECE;
-	for (unsigned i = 0; i < nodes; i++)
-		sim.node[i].backlog_bytes = 16 << 10;
-	sim_start();
-	sim_run(2 * SECOND);
-	for (unsigned i = 0; i < ELEMENTS; i++)
-		(void)workload_command(a, TAG, "RPUSH @old #", i);
-	check_convergence();
-}
-
-/* So many replicas, from b on, have no memory to spare. */
-static void outrun_backlog(unsigned crowded)
-{
-	for (unsigned i = 1; i <= crowded; i++)
-		node_worker(&sim.node[i], sim.tag[TAG].partition)->h.sh.node_limit = 1;
-	(void)workload_command(a, TAG, "SETRANGE @new 100000 #", 0);
-}
-
-static void step_until(bool (*condition)(void))
-{
-	for (unsigned ms = 0; !condition(); ms++) {
-		ck_assert_uint_lt(ms, 30000);
-		sim_run(MS);
-	}
-}
-
-START_TEST(test_copy_replicas_make_room_one_at_a_time)
-{
-	for (uint64_t seed = 0; seed < 4; seed++) {
-		unsigned dropped = 0;
-		start_with_queue(seed, 4);
-		outrun_backlog(3);
-		for (unsigned ms = 0; dropped != 0xe; ms++) {
-			unsigned incomplete = 0;
-			ck_assert_uint_lt(ms, 60000);
-			sim_run(MS);
-			for (unsigned i = 1; i < 4; i++) {
-				if (!is_without_queue(&sim.node[i]))
-					continue;
-				ck_assert_int_eq(sim.node[i].catch_up, MESH_SYNCING);
-				dropped |= 1u << i;
-				incomplete++;
-			}
-			ck_assert_uint_le(incomplete, 1);
-		}
-		finish_crowded(false);
-	}
-}
-END_TEST
-
-START_TEST(test_copy_a_node_without_its_old_one_waits_for_the_source)
-{
-	for (unsigned restarts = 0; restarts < 2; restarts++) {
-		start_with_queue(1, 2);
-		outrun_backlog(1);
-		step_until(has_dropped);
-		disk_power_off(a, LOSE_TAIL, 60 * SECOND);
-		disk_fsync(b);
-		if (restarts)
-			disk_power_off(b, LOSE_NOTHING, SECOND);
-		sim_run(50 * SECOND);
-		ck_assert_int_eq(b->catch_up, MESH_SYNCING);
-		ck_assert(sim_run_until(has_caught_up, 60 * SECOND));
-		finish_crowded(false);
-	}
-}
-END_TEST
-
-START_TEST(test_copy_from_another_replica_must_have_all_of_the_old_one)
-{
-	struct node *const c = &sim.node[2];
-	for (unsigned i = 0; i < 3; i++) {
-		const bool lags = i > 0, restarts = i > 1;
-		start_with_queue(1, 3);
-		node_kill_gossip(c, 10 * SECOND);
-		if (lags)
-			(void)workload_command(a, TAG, "SET @acknowledged v", 0);
-		sim_run(SECOND);
-		outrun_backlog(1);
-		step_until(has_dropped);
-		disk_power_off(a, LOSE_TAIL, 40 * SECOND);
-		disk_fsync(b);
-		if (restarts)
-			disk_power_off(b, LOSE_NOTHING, SECOND);
-		sim_run(30 * SECOND);
-		ck_assert(!is_without_queue(b));
-		ck_assert_int_eq(b->catch_up, lags ? MESH_SYNCING : MESH_CAUGHT_UP);
-		sim_run(20 * SECOND);
-		ck_assert(sim_run_until(has_caught_up, 60 * SECOND));
-		finish_crowded(false);
-	}
-}
-END_TEST
-
-static bool has_withdrawn(void)
-{
-	return b->catch_up == MESH_SYNCING;
-}
-
-START_TEST(test_copy_a_node_serves_while_an_empty_peer_goes_first)
-{
-	struct node *const c = &sim.node[2];
-	start_with_queue(1, 3);
-	outrun_backlog(1);
-	step_until(has_withdrawn);
-	disk_power_off(c, LOSE_DISK, 100 * MS);
-	struct worker *slow = node_worker(c, sim.tag[TAG].partition);
-	slow->bytes_per_s = 4 * PIECE;
-	sim_run(15 * SECOND);
-	ck_assert(is_without_queue(c) && !has_dropped());
-	ck_assert(has_caught_up());
-	slow->bytes_per_s = 0;
-	step_until(has_dropped);
-	finish_crowded(false);
 }
 END_TEST
 
@@ -397,12 +239,7 @@ int main(void)
 		TEST_SLOW(test_copy_starts_over_after_a_crash),
 		TEST_SLOW(test_copy_keeps_the_writes_of_the_receiver),
 		TEST_SLOW(test_copy_large_removals_spare_concurrent_writes),
-		TEST_SLOW(test_copy_replaces_an_old_one_that_leaves_no_room),
-		TEST_SLOW(test_copy_keeps_an_old_one_that_is_needed),
-		TEST_SLOW(test_copy_replicas_make_room_one_at_a_time),
-		TEST_SLOW(test_copy_a_node_without_its_old_one_waits_for_the_source),
-		TEST_SLOW(test_copy_from_another_replica_must_have_all_of_the_old_one),
-		TEST_SLOW(test_copy_a_node_serves_while_an_empty_peer_goes_first),
+		TEST_SLOW(test_copy_pauses_and_keeps_an_old_one_that_leaves_no_room),
 	};
 	mem_keep_freed();
 	return run_tests("copy", tests, COUNT_OF(tests));

@@ -10,7 +10,6 @@
 #include "../unit/test_child.h"
 #include "causal.h"
 #include "file.h"
-#include "moves.h"
 #include "primary.h"
 #include "seeds.h"
 #include "strong.h"
@@ -219,11 +218,10 @@ START_TEST(test_limits_a_write_succeeds_after_faults)
 }
 END_TEST
 
-/* The dropped copy has a write that WAITAOF has counted. */
-START_TEST(test_limits_power_fails_after_an_old_copy_was_dropped)
+/* The old copy has a write that WAITAOF has counted. */
+START_TEST(test_limits_power_fails_without_room_for_a_state_sync)
 {
 	run_seed(2753884700);
-	ck_assert(moves.was_dropped[0] && !sim.write[0].all_lost);
 }
 END_TEST
 
@@ -292,14 +290,20 @@ static bool are_replicas_partial(void)
 	return causal_is_gated(&sim.node[1]) && causal_is_gated(&sim.node[2]);
 }
 
-/* Changes all partitions in one cut, and runs until neither replica has complete data. */
-static void begin_a_large_cut(void)
+/* Changes all partitions in one cut. */
+static void write_a_large_cut(void)
 {
 	sim.bytes_per_s = 4 << 20;
 	workload_value(a, 0, "SET", "@oversized", 0, LARGE_BYTES);
 	for (unsigned i = 0; i < ITEMS && shape != ONE_QUEUE; i++)
 		workload_value(a, i % sim.tags, "SET", shape == FEW_PARTITIONS ? "@item#" : "item#",
 			       i, ITEM_BYTES);
+}
+
+/* Runs until neither replica has complete data. */
+static void begin_a_large_cut(void)
+{
+	write_a_large_cut();
 	for (unsigned ms = 0; !are_replicas_partial(); ms++) {
 		sim_require(ms < 10000, "the cut is merged beside the old data");
 		sim_run(MS);
@@ -343,18 +347,36 @@ START_TEST(test_limits_every_node_says_that_replies_wait)
 }
 END_TEST
 
-static void begin_a_large_cut_on_full_disks(void)
+static bool cannot_save(struct node *n)
 {
-	start_strong(ONE_QUEUE);
-	EACH_NODE (n)
-		file_fill_disk(n);
-	begin_a_large_cut();
+	return strstr(node_status(n)->primary.obstacle, "cannot write bulkhead.rollback") != NULL;
 }
 
-START_TEST(test_limits_a_replica_that_cannot_save_catches_up)
+/* The disks fill up before the first partition has changed, or after some have. */
+START_TEST(test_limits_a_replica_that_cannot_save_keeps_its_cut)
 {
-	begin_a_large_cut_on_full_disks();
-	finish();
+	for (unsigned i = 0; i < 4; i++) {
+		const bool is_midway = i & 1, loses_primary = i & 2;
+		start_strong(is_midway ? ALL_PARTITIONS : ONE_QUEUE);
+		if (is_midway)
+			begin_a_large_cut();
+		else
+			write_a_large_cut();
+		EACH_NODE (n)
+			file_limit_size(n, file_bytes(n)->len + SMALL_PIECE_BYTES);
+		for (unsigned ms = 0; !cannot_save(&sim.node[1]) || !cannot_save(&sim.node[2]);
+		     ms++) {
+			sim_require(ms < 10000, "the replicas do not report their full disks");
+			sim_run(MS);
+		}
+		sim_run(100 * MS);
+		ck_assert_int_eq(are_replicas_partial(), is_midway);
+		EACH_NODE (n)
+			file_limit_size(n, 0);
+		if (loses_primary)
+			liveness_check_majority(a);
+		finish();
+	}
 }
 END_TEST
 
@@ -374,7 +396,11 @@ END_TEST
 
 static void lose_the_primary_without_rollback_files(void)
 {
-	begin_a_large_cut_on_full_disks();
+	start_strong(ONE_QUEUE);
+	begin_a_large_cut();
+	sim_run(50 * MS);
+	for (unsigned i = 1; i < sim.nodes; i++)
+		memset(file_bytes(&sim.node[i])->data, 0, file_bytes(&sim.node[i])->len);
 	liveness_check_majority(a);
 }
 
@@ -402,7 +428,7 @@ int main(void)
 		{ "test_limits_a_write_succeeds_after_faults",
 		  test_limits_a_write_succeeds_after_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
-		TEST_SLOW(test_limits_power_fails_after_an_old_copy_was_dropped),
+		TEST_SLOW(test_limits_power_fails_without_room_for_a_state_sync),
 		TEST_SLOW(test_limits_the_two_nodes_that_are_up_cannot_merge),
 		TEST_SLOW(test_limits_a_write_larger_than_the_backlog),
 		TEST_SLOW(test_limits_two_pauses_of_the_primary),
@@ -412,7 +438,7 @@ int main(void)
 		  test_limits_the_primary_dies_while_all_replicas_merge_in_place,
 		  test_is_long() ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_limits_every_node_says_that_replies_wait),
-		TEST_SLOW(test_limits_a_replica_that_cannot_save_catches_up),
+		TEST_SLOW(test_limits_a_replica_that_cannot_save_keeps_its_cut),
 		TEST_SLOW(test_limits_a_corrupt_rollback_file_is_not_served),
 		TEST_SLOW(test_limits_catches_a_planted_standstill),
 	};

@@ -128,13 +128,12 @@ START_TEST(test_unmerged_a_failover_with_many_paused_partitions)
 END_TEST
 
 /* The former primary is ahead in the queue's partition, but behind in many others. */
-START_TEST(test_unmerged_a_primary_does_not_withdraw_for_a_node_that_cannot_lead)
+START_TEST(test_unmerged_a_primary_serves_without_room_for_a_state_sync)
 {
 	start(SOLE);
 	(void)diverge(add_keys);
-	const struct buf *log = &primary_of(0)->log;
-	ck_assert_ptr_nonnull(memmem(log->data, log->len, "twice", strlen("twice")));
-	ck_assert_ptr_null(memmem(log->data, log->len, "make room", strlen("make room")));
+	ck_assert_uint_gt(node_status(primary_of(0))->paused_partitions, 0);
+	ck_assert(workload_admits(primary_of(0), 0));
 	finish();
 }
 END_TEST
@@ -249,7 +248,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_unmerged_the_node_with_the_latest_writes_leads_during_a_pause),
 		TEST_SLOW(test_unmerged_a_failover_with_many_paused_partitions),
-		TEST_SLOW(test_unmerged_a_primary_does_not_withdraw_for_a_node_that_cannot_lead),
+		TEST_SLOW(test_unmerged_a_primary_serves_without_room_for_a_state_sync),
 		TEST_SLOW(test_unmerged_retries_neither_end_the_pause_nor_fill_the_primary),
 		TEST_SLOW(test_unmerged_a_primary_that_cannot_merge_names_a_successor),
 		TEST_SLOW(test_unmerged_a_loading_node_is_awaited_only_after_an_absence),

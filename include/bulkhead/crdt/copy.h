@@ -20,6 +20,8 @@
 
 /* New bytes in a piece. With the writes that it follows, it is up to PIECE_GROWTH times as long. */
 enum { PIECE_BYTES = 128 << 10, PIECE_GROWTH = 8 };
+/* Above 1/n of node-memory, a copy must fit beside the old one within the limit of the data. */
+enum { COPY_LARGE_SHARE = 16 };
 
 /* Of the receiver's worker. */
 enum copy_stage {

@@ -62,7 +62,7 @@ struct member_table {
 	uint64_t cluster_id;    /* 0: none yet; may be a proposal (ADR 86) */
 	bool is_read_only;      /* no peer would get further writes */
 	unsigned protocol;      /* the version that the cluster uses; 0 stands for the oldest */
-	struct partset dropped; /* given up for a state sync that has not ended (mesh/old_copy.c) */
+	struct partset dropped; /* by an earlier release, and not back yet (mesh/catch_up.c) */
 	struct partset lost; /* with damaged files, until they are copied (mesh/shard_repair.c) */
 	struct rule_change rule_change;
 	struct pins pins;

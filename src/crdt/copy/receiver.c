@@ -396,6 +396,15 @@ static uint64_t crowded_bytes(const struct replica *r, unsigned partition, bool 
 	return is_short && size_needs_copy(r, partition) ? size : 0;
 }
 
+/* Returns true if a crowded copy must end. Two large copies would fill the node with each attempt,
+ * whereas a small one fits above the limit of the data. Strong mode makes room instead. */
+static bool must_give_up(const struct replica *r, const struct receiver *c)
+{
+	const uint64_t large = r->sh->node_part_bytes * r->config.shards / COPY_LARGE_SHARE;
+	return !replaces(r) && c != NULL && c->stage == COPY_RECEIVING &&
+	       r->staged_bytes[c->partition] > large && size_estimate(r, c->partition) > large;
+}
+
 static void put_status(struct replica *r, const struct piece *request, enum refusal refusal,
 		       bool needs_copy, uint64_t crowded, struct buf *out)
 {
@@ -443,6 +452,8 @@ void receiver_serve(struct replica *r, enum worker_message type, struct wire *in
 	const struct receiver *c = r->receivers[piece.partition];
 	bool is_asked = type == WORKER_COPY_ASK;
 	const uint64_t crowded = crowded_bytes(r, piece.partition, is_asked, refusal);
+	if (refusal == REFUSAL_NONE && crowded > 0 && must_give_up(r, c))
+		refusal = REFUSAL_MEMORY;
 	if (c != NULL && (is_asked || refusal != REFUSAL_NONE) && !survives(r, c, refusal))
 		(void)discard(r, piece.partition);
 	put_status(r, &piece, refusal, is_asked && size_needs_copy(r, piece.partition), crowded,

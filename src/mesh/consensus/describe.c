@@ -115,6 +115,10 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 		 elapsed_us(m, m->consensus->settled_us) > STALL_US)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "a majority of the voters is connected, but does not confirm writes");
+	else if (m->causal->pending.awaits_saving && m->causal->rollback.write_error != 0)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "replies wait for this node, which cannot write bulkhead.rollback: %s",
+			 strerror(m->causal->rollback.write_error));
 	else if (awaits_catching_up(m))
 		snprintf(text, MESH_ERROR_SIZE,
 			 "replies wait until a majority of the voters has caught up");

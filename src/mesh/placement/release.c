@@ -36,13 +36,14 @@ static void ask(struct peer_link *l, unsigned p, const struct release *release)
 	partset_add(&l->release.asked, p);
 }
 
-void release_send_drop(struct mesh *m, unsigned p, const struct vector *safe)
+static void drop(struct mesh *m, unsigned p)
 {
 	struct worker_channel *channel = m->partition[p].channel;
 	buf_clear(&channel->chunk);
 	wire_put_u8(&channel->chunk, p);
-	wire_put_vector(&channel->chunk, safe);
+	wire_put_vector(&channel->chunk, stored_get(&m->release[p].vector));
 	channel_put(channel, WORKER_DROP, slice_of_buf(&channel->chunk));
+	ownership_set(m, p, COPY_DROPPING);
 }
 
 void release_step(struct mesh *m, unsigned p)
@@ -61,10 +62,8 @@ void release_step(struct mesh *m, unsigned p)
 			ask(l, p, release);
 		is_confirmed &= partset_has(&l->release.confirmed, p);
 	}
-	if (is_confirmed || FAULT_BREAKS("release.confirm")) {
-		release_send_drop(m, p, stored_get(&release->vector));
-		ownership_set(m, p, COPY_DROPPING);
-	}
+	if (is_confirmed || FAULT_BREAKS("release.confirm"))
+		drop(m, p);
 }
 
 void release_on_release(struct peer_link *l, struct wire *in)
@@ -118,7 +117,7 @@ void release_on_released(const struct mesh *m, struct peer_link *l, struct wire 
 		partset_add(&l->release.confirmed, p);
 }
 
-void release_on_dropped(struct mesh *m, const struct worker_channel *channel, struct wire *in)
+void release_on_dropped(struct mesh *m, struct worker_channel *channel, struct wire *in)
 {
 	unsigned p = wire_u8(in);
 	bool is_dropped = wire_u8(in) != 0;
@@ -128,13 +127,8 @@ void release_on_dropped(struct mesh *m, const struct worker_channel *channel, st
 		return;
 	release_cancel(m, p);
 	ownership_set(m, p, is_dropped ? COPY_NONE : COPY_RELEASING);
-	if (is_dropped)
-		release_forget(m, p, position);
-}
-
-void release_forget(struct mesh *m, unsigned p, uint64_t position)
-{
-	struct worker_channel *channel = m->partition[p].channel;
+	if (!is_dropped)
+		return;
 	stored_free(&m->partition[p].applied);
 	stored_free(&m->partition[p].fed);
 	m->partition[p].own_last = 0;

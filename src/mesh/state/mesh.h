@@ -368,19 +368,6 @@ struct worker_channel {
 	struct buf late_deltas;  /* as in WORKER_DELTAS */
 };
 
-/* Making room for a state sync (old_copy.c). This outlasts the repair. */
-struct old_copy {
-	struct stored_vector safe; /* what the source must have */
-	struct stored_vector held; /* what was dropped; empty: unknown, after a restart */
-	uint64_t request;          /* of durable_ask(), for `safe`; 0: none yet */
-	uint64_t queued_us;        /* since when it lets a peer go first, or 0 */
-	uint64_t withdrawn_us;     /* since when clients are refused, or 0 */
-	uint64_t dropped_us;
-	bool is_intact;   /* in the member table's `dropped`, but not dropped yet */
-	bool is_dropping; /* WORKER_DROP is not answered */
-	bool has_failed;  /* the next attempt keeps the old copy */
-};
-
 struct repair {
 	enum { REPAIR_NONE, REPAIR_PULL, REPAIR_REPLAY, REPAIR_REPLAYED, REPAIR_STATE } stage;
 	struct peer_link *source;
@@ -394,15 +381,13 @@ struct repair {
 	enum {
 		REPAIR_ASKS_WORKER,
 		REPAIR_ASKS_SOURCE,
-		REPAIR_MAKES_ROOM,
 		REPAIR_AWAITS_WRITES, /* those of a replacement, in `goal` */
 		REPAIR_REPLACES,
 	} copy;
-	uint64_t since_us;   /* of REPAIR_MAKES_ROOM or REPAIR_AWAITS_WRITES */
+	uint64_t since_us;   /* of REPAIR_AWAITS_WRITES */
 	bool is_replacement; /* the attempt is for an audit, not for missing writes */
 	bool has_replaced;   /* the last such attempt has succeeded */
 	unsigned copy_node;  /* whose pieces came last; it can continue */
-	struct old_copy room;
 };
 
 struct mesh_partition {
@@ -410,6 +395,7 @@ struct mesh_partition {
 	struct stored_vector applied; /* as the worker reported */
 	struct stored_vector fed;     /* once it has handled all that it was sent */
 	uint64_t own_last;            /* this node's latest stamp */
+	uint64_t returned_lsn;        /* at which a dropped copy was back, or 0 */
 	unsigned release_turn;        /* rotates over the links, for fairness */
 	struct repair repair;
 };

@@ -50,8 +50,12 @@ struct rollback {
 	struct rollback_copy copy;
 	uint64_t retry_us, reported_us;
 	const char *failure; /* a static text: why the file has to be given up */
-	bool is_waived;      /* saving has failed, so the data changes without it */
-	bool is_restored;    /* the shards hold the cut again, and the gate may open */
+	/* `file.end` and `saved` when a change was last permitted. A failed write returns there. */
+	uint64_t needed_end;
+	struct partset needed;
+	int write_error; /* of the last attempt to save, or 0 */
+	uint64_t next_attempt_us;
+	bool is_restored; /* the shards hold the cut again, and the gate may open */
 };
 
 static inline bool rollback_is_at_cut(const struct rollback *r, unsigned p, const struct vector *v)

@@ -6,6 +6,9 @@
  * source's window bounds those that wait. They also wait while the worker's disk is behind, since
  * the worker could only wait for it together with its clients.
  *
+ * The old copy stays until the new one is adopted, because WAIT may have counted its writes. If the
+ * two do not fit, the partition is paused (ADR 84). Only strong mode makes room (causal/room.c).
+ *
  * Invariant: a partition has an attempt only in REPAIR_STATE. Whatever names another is dropped.
  */
 #include "sync/copy.h"
@@ -21,7 +24,6 @@ enum {
 	QUEUED_BYTES_MAX = 64 << 20,
 	WRITES_WAIT_US = 5 * 1000 * 1000,
 	WAL_SHARE = 2,           /* pieces fill at most 1/n of the WAL's buffer */
-	DROPPED_SHARE = 16,      /* an old copy below 1/n of node-memory is kept */
 	DISK_JOB_SLOW_US = 3000, /* pieces for so long fit in a checkpoint's buffer */
 };
 
@@ -109,27 +111,6 @@ static bool adopt(struct mesh *m, struct peer_link *l, struct slice state)
 	return is_valid;
 }
 
-/* Strong mode has its own way (causal/room.c). With serve-while-syncing, clients would see the
- * partition empty. */
-bool copy_may_drop_old(const struct mesh *m, unsigned p)
-{
-	const struct repair *r = &m->partition[p].repair;
-	return m->consensus == NULL && !m->catch_up.serves_while_syncing &&
-	       m->ownership.state[p] <= COPY_SERVING && !r->room.has_failed && !r->room.is_dropping;
-}
-
-/* The new attempt makes the pieces that are on their way obsolete. */
-static void make_room(struct mesh *m, unsigned p)
-{
-	struct repair *r = &m->partition[p].repair;
-	end_request(r->source, p, false);
-	r->attempt = ++m->copy_attempts;
-	r->copy = REPAIR_MAKES_ROOM;
-	r->since_us = m->now.mono_us;
-	r->room.request = r->room.queued_us = 0;
-	stored_set(&r->room.safe, stored_get(&m->partition[p].fed));
-}
-
 /* The worker discards a copy that is not fit to replace the partition. */
 static void end_replacement(struct mesh *m, unsigned p)
 {
@@ -181,7 +162,8 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		(refusal == REFUSAL_NONE && stage == COPY_RECEIVING && crowded_bytes > 0);
 	if (is_short && !r->is_replacement && room_request(m, p))
 		return;
-	bool is_crowded = stage == COPY_RECEIVING && crowded_bytes > m->node_memory / DROPPED_SHARE;
+	bool is_crowded =
+		stage == COPY_RECEIVING && crowded_bytes > m->node_memory / COPY_LARGE_SHARE;
 	if (r->copy == REPAIR_REPLACES) {
 		r->has_replaced = refusal == REFUSAL_NONE;
 		repair_cancel(m, p);
@@ -189,11 +171,7 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		end_replacement(m, p);
 	} else if (refusal == REFUSAL_GAP) {
 		repair_cancel(m, p);
-	} else if (is_crowded && (refusal == REFUSAL_NONE || refusal == REFUSAL_MEMORY) &&
-		   copy_may_drop_old(m, p)) {
-		make_room(m, p);
 	} else if (refusal != REFUSAL_NONE || (is_crowded && spares_clients(m, p))) {
-		r->room.has_failed = false;
 		repair_pause(m, p, refusal != REFUSAL_NONE ? refusal : REFUSAL_MEMORY,
 			     stored_get(&r->goal), r->copy != REPAIR_ASKS_WORKER);
 	} else if (stage == COPY_RECEIVING) {

@@ -7,8 +7,6 @@
 void copy_begin(struct mesh *m, unsigned p);
 void copy_on_piece(struct mesh *m, struct peer_link *l, struct wire *in);
 void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire *in);
-/* Returns true if the partition's data may give way to its copy, once the source has all of it. */
-bool copy_may_drop_old(const struct mesh *m, unsigned p);
 /* Feeds the workers, and tells sources of the attempts that have ended. */
 void copy_step(struct mesh *m);
 

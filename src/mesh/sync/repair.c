@@ -90,20 +90,12 @@ enum refusal repair_refusal(const struct mesh *m, const struct peer_link *l)
 		if (partset_has(&l->report.behind, p))
 			return m->partition[p].repair.refusal;
 	}
-	PARTSET_EACH (p, &m->repairing) {
-		const struct repair *r = &m->partition[p].repair;
-		if (repair_makes_room(r) && r->room.queued_us != 0 &&
-		    partset_has(&l->report.behind, p))
-			return REFUSAL_MEMORY;
-	}
 	return REFUSAL_NONE;
 }
 
-void repair_resume(struct mesh *m, unsigned p)
+static void resume(struct mesh *m, unsigned p)
 {
 	struct repair *r = &m->partition[p].repair;
-	if (!partset_has(&m->paused, p))
-		return;
 	r->refusal = REFUSAL_NONE;
 	r->retry_us = r->backoff_us = 0;
 	stored_free(&r->refused);
@@ -210,7 +202,6 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 	m->is_repair_due = true;
 	l->peer->states_received++;
 	part->repair.copy_node = 0;
-	part->repair.room.has_failed = false;
 	if (partset_has(&l->report.behind, p))
 		partset_add(&l->repair.got_state, p);
 	for (unsigned i = 0; i < m->links; i++)
@@ -257,23 +248,6 @@ static bool is_overdue(const struct mesh *m, const struct peer_link *l, unsigned
 	return is_missing;
 }
 
-/* After a drop, a copy from a peer that lags too would have to be dropped again. All links are new
- * then, so the others get time to connect. */
-static bool has_better_source(const struct mesh *m, const struct peer_link *l, unsigned p)
-{
-	const struct old_copy *room = &m->partition[p].repair.room;
-	if (!partset_has(&m->members.table.dropped, p) ||
-	    stored_includes(&l->report.latest[p], &room->safe) ||
-	    stored_includes(&m->partition[p].fed, &room->safe))
-		return false;
-	for (unsigned i = 0; i < m->links; i++) {
-		if (is_responsive(m, m->link[i], p) &&
-		    stored_includes(&m->link[i]->report.latest[p], &room->safe))
-			return true;
-	}
-	return elapsed_us(m, room->dropped_us) < PEER_DOWN_US;
-}
-
 /* Prefers a peer whose backlog has not been tried, then one that can continue a copy. */
 static struct peer_link *choose_source(const struct mesh *m, unsigned p)
 {
@@ -281,7 +255,7 @@ static struct peer_link *choose_source(const struct mesh *m, unsigned p)
 	for (unsigned i = 0; i < m->links; i++) {
 		struct peer_link *l = m->link[(m->partition[p].repair.turn + i) % m->links];
 		if (!is_overdue(m, l, p) || !is_responsive(m, l, p) ||
-		    !link_has_room(l, OUTPUT_BYTES_MAX) || has_better_source(m, l, p))
+		    !link_has_room(l, OUTPUT_BYTES_MAX))
 			continue;
 		if (!partset_has(&l->repair.needs_state, p))
 			return l;
@@ -379,7 +353,7 @@ static void review_pause(struct mesh *m, unsigned p)
 	bool is_merged = r->refusal != REFUSAL_OVERLAP && r->refusal != REFUSAL_EPOCHS &&
 			 stored_includes(&m->partition[p].applied, &r->refused);
 	if (has_lapsed || is_merged)
-		repair_resume(m, p);
+		resume(m, p);
 }
 
 static void review(struct mesh *m, unsigned p)

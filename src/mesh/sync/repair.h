@@ -25,14 +25,6 @@ void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct
 bool repair_is_catching_up(const struct mesh *m, const struct peer_link *l);
 /* Returns why writes that the peer has are not merged here. */
 enum refusal repair_refusal(const struct mesh *m, const struct peer_link *l);
-/* Forgets the partition's refusal, if it has one. */
-void repair_resume(struct mesh *m, unsigned p);
-
-static inline bool repair_makes_room(const struct repair *r)
-{
-	return r->attempt != 0 && r->copy == REPAIR_MAKES_ROOM;
-}
-
 /* The cause of a pause may be gone. */
 void repair_retry_now(struct mesh *m, unsigned p);
 

@@ -104,7 +104,7 @@ static bool awaits_state_sync(const struct supervisor *sup)
 	       (!has_current_peer(sup, false) || !status.mesh.primary.can_hand_over);
 }
 
-/* A replica that makes room for a state sync reconnects, and cannot take over without that sync. */
+/* A replica of an earlier release may reconnect for a state sync that it needs to take over. */
 static bool awaits_reconnection(const struct supervisor *sup)
 {
 	const uint64_t now_ms = clock_mono_ms();

@@ -83,6 +83,18 @@ void records_clear(struct rollback_file *f)
 	start_write(f, false);
 }
 
+void records_rewind(struct rollback_file *f, uint64_t end)
+{
+	BH_ASSERT(f->state == FILE_IDLE && end <= f->end);
+	buf_free(&f->job.bytes);
+	f->error = 0;
+	if (end == f->end)
+		return;
+	f->end = end;
+	f->synced = min_u64(f->synced, end);
+	start_write(f, false);
+}
+
 /* Returns false if the bytes that were read last do not hold a valid record at that offset. */
 static bool decode(const struct mesh_file_job *job, uint64_t *offset, struct slice *ret)
 {

@@ -25,6 +25,7 @@
 
 /* A voter with complete data gets this long to win the election instead. */
 enum { RESTORE_AFTER_US = 500 * 1000 };
+enum { SAVE_RETRY_US = 5000 * 1000 };
 
 void mesh_file_attach(struct mesh *m)
 {
@@ -58,7 +59,35 @@ static void discard(struct mesh *m)
 	records_clear(&r->file);
 }
 
-/* Serving now matters more than a second fault that may not come. */
+static void note_needed(struct rollback *r)
+{
+	r->needed_end = r->file.end;
+	r->needed = r->saved;
+	r->write_error = 0;
+}
+
+/* After a failed write. The file keeps the partitions that may have changed already. */
+static void postpone(struct mesh *m)
+{
+	struct rollback *r = &m->causal->rollback;
+	const int error = r->file.error;
+	events_log(m, true,
+		   "cannot write bulkhead.rollback: %s; this node keeps its data, and catches up "
+		   "once a retry succeeds",
+		   strerror(error));
+	if (r->needed_end == 0) {
+		discard(m);
+	} else {
+		if (r->stage == ROLLBACK_SAVING)
+			save_end_copy(m);
+		records_rewind(&r->file, r->needed_end);
+		r->saved = r->needed;
+	}
+	r->write_error = error;
+	r->next_attempt_us = m->now.mono_us + SAVE_RETRY_US;
+}
+
+/* The file cannot restore the cut. A node that still has the cut saves it again. */
 static void give_up(struct mesh *m)
 {
 	struct rollback *r = &m->causal->rollback;
@@ -67,7 +96,7 @@ static void give_up(struct mesh *m)
 		   "caught up, the cluster may have to wait for it",
 		   r->failure != NULL ? r->failure : strerror(r->file.error));
 	discard(m);
-	r->is_waived = true;
+	r->next_attempt_us = m->now.mono_us + TICK_US;
 }
 
 static bool is_obsolete(const struct mesh *m)
@@ -105,13 +134,16 @@ void rollback_step(struct mesh *m)
 {
 	struct rollback *r = &m->causal->rollback;
 	r->is_restored = false;
-	r->is_waived = r->is_waived && !log_is_partial(m);
-	if (r->stage == ROLLBACK_SCANNING && !is_busy(r) && save_scan(r))
+	if (r->stage == ROLLBACK_SCANNING && !is_busy(r) && save_scan(r)) {
 		r->stage = ROLLBACK_SAVING;
+		note_needed(r);
+	}
 	/* A reset follows the loss of a worker, whose cut is not known before the next round. */
 	if (r->stage < ROLLBACK_SAVING || is_busy(r) || m->causal->pending.needs_reset)
 		return;
-	if (r->failure != NULL || r->file.error != 0) {
+	if (r->file.error != 0 && r->file.job.kind != MESH_FILE_READ) {
+		postpone(m);
+	} else if (r->failure != NULL || r->file.error != 0) {
 		give_up(m);
 	} else if (is_obsolete(m)) {
 		discard(m);
@@ -131,10 +163,13 @@ bool rollback_permits(struct mesh *m, const struct partset *partitions)
 	struct rollback *r = &m->causal->rollback;
 	const struct cut_log *log = &m->consensus->log;
 	if (r->stage == ROLLBACK_NO_FILE || log->cut.term == 0 || log_is_overtaken(m) ||
-	    (r->stage == ROLLBACK_NONE && (r->is_waived || log_is_partial(m))))
+	    (r->stage == ROLLBACK_NONE && log_is_partial(m)))
 		return true;
 	/* A node that could win an election must not spoil that for a primary without a lease. */
 	if (is_busy(r) || r->stage == ROLLBACK_RESTORING || log->electable_us != 0)
+		return false;
+	if (m->now.mono_us < r->next_attempt_us ||
+	    (r->stage == ROLLBACK_SAVING && r->file.error != 0))
 		return false;
 	if (r->stage == ROLLBACK_NONE) {
 		events_log(m, false,
@@ -143,7 +178,10 @@ bool rollback_permits(struct mesh *m, const struct partset *partitions)
 			   log->cut.index, log->cut.term);
 		save_begin(m);
 	}
-	return save_step(m, partitions);
+	if (!save_step(m, partitions))
+		return false;
+	note_needed(r);
+	return true;
 }
 
 bool rollback_on_answer(struct mesh *m, enum worker_message type, struct wire *in)
