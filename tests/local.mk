@@ -654,6 +654,7 @@ EXTRA_DIST += \
 	tests/process/test_config_files.py \
 	tests/process/test_state_sync.py \
 	tests/process/test_large_family.py \
+	tests/process/test_dropped_copy.py \
 	tests/process/test_convergence.py \
 	tests/process/test_conversion.py \
 	tests/process/test_core.py \

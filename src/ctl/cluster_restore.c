@@ -28,7 +28,7 @@ static const char usage[] =
 	"\n"
 	"  --empty  for a node without an archive: it copies the data from the others\n"
 	"  --accept-data-loss\n"
-	"           take another member's archive although it may lack keys or writes\n"
+	"           take an archive although it may lack keys or writes\n"
 	"  The other options and the exit codes are those of restore; see restore --help.\n";
 
 enum { ARGUMENTS_MAX = 32, NO_SERVER = -1 };

@@ -12,6 +12,7 @@
 #include "bulkhead/store/tx.h"
 
 #include "../../src/libexec/archive/archive-local.h"
+#include "../../src/libexec/archive/dropped.h"
 
 #define SESSION "0123456789abcdef"
 #define NEXT_SESSION "fedcba9876543210"
@@ -263,6 +264,28 @@ START_TEST(test_operations_are_whole)
 }
 END_TEST
 
+START_TEST(test_a_restore_reads_the_wal_of_a_whole_absence)
+{
+	struct manifest m = { 0 };
+	struct history *h = manifest_add(&m, 1, 1);
+	struct restore_request request = { .time_ms = UINT64_MAX };
+	struct download d = { .request = &request, .history = h };
+
+	h->reached_ms = 400;
+	for (uint64_t ms = 100; ms <= 300; ms += 100)
+		history_add_checkpoint(h,
+				       &(struct archived_checkpoint){ .cut = ms, .taken_ms = ms });
+	ck_assert_uint_eq(dropped_choose_checkpoint(&d, 0)->taken_ms, 300);
+	d.absence = &(struct absence){ 250, 400 };
+	ck_assert_uint_eq(dropped_choose_checkpoint(&d, 0)->taken_ms, 200);
+	d.absence = &(struct absence){ 0, 400 };
+	ck_assert_uint_eq(dropped_choose_checkpoint(&d, 0)->taken_ms, 100);
+	request.accepts_loss = true;
+	ck_assert_uint_eq(dropped_choose_checkpoint(&d, 0)->taken_ms, 300);
+	manifest_fini(&m);
+}
+END_TEST
+
 START_TEST(test_absences_are_merged_and_never_forgotten)
 {
 	struct manifest m = { 0 }, copy;
@@ -303,6 +326,7 @@ int main(void)
 	tcase_add_test(tc, test_a_server_that_was_tried_out);
 	tcase_add_test(tc, test_what_is_not_needed_any_more);
 	tcase_add_test(tc, test_operations_are_whole);
+	tcase_add_test(tc, test_a_restore_reads_the_wal_of_a_whole_absence);
 	tcase_add_test(tc, test_absences_are_merged_and_never_forgotten);
 	suite_add_tcase(suite, tc);
 	runner = srunner_create(suite);

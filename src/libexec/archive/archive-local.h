@@ -183,7 +183,7 @@ struct restore_request {
 	uint64_t earliest_ms;
 	bool is_trial;     /* for verify-backup: no server will be started there */
 	bool is_staged;    /* for cluster restore (stage.h); `place` is NULL for an empty node */
-	bool accepts_loss; /* from another member's archive */
+	bool accepts_loss; /* from another member's archive, or of a dropped partition */
 	unsigned jobs;     /* objects fetched at once */
 	unsigned retries;  /* per object, after a temporary failure */
 };

@@ -23,6 +23,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
+#include "dropped.h"
 #include "progress.h"
 
 enum {
@@ -357,8 +358,7 @@ static int start_over(struct pool *pool, unsigned shard)
 static int open_shard(struct pool *pool, unsigned shard)
 {
 	struct download *d = pool->d;
-	const struct archived_checkpoint *c =
-		history_checkpoint(d->history, shard, d->request->time_ms);
+	const struct archived_checkpoint *c = dropped_choose_checkpoint(d, shard);
 	struct restored *log = &d->log[shard];
 	uint64_t lsn;
 

@@ -10,7 +10,8 @@ enum { RESTORED_FILE_NUMBER = 1 };
 struct download {
 	const struct restore_request *request;
 	const struct history *history;
-	int dir_fd; /* the data directory, locked */
+	const struct absence *absence; /* of the member at the restore point, or NULL */
+	int dir_fd;                    /* the data directory, locked */
 
 	int new_dir;
 	struct restored log[BH_SHARDS_MAX];

@@ -17,6 +17,8 @@ src_libexec_archive_libarchiver_a_SOURCES = \
 	src/libexec/archive/directory.c \
 	src/libexec/archive/download.c \
 	src/libexec/archive/download.h \
+	src/libexec/archive/dropped.c \
+	src/libexec/archive/dropped.h \
 	src/libexec/archive/garbage.c \
 	src/libexec/archive/http.c \
 	src/libexec/archive/http.h \

@@ -26,7 +26,7 @@
 static const char usage[] =
 	"usage: bulkheadctl restore --from ARCHIVE --dir DIR [--to-time TIME] [--history N]\n"
 	"                           [--endpoint URL] [--region REGION] [--credentials FILE]\n"
-	"                           [--jobs N] [--retries N]\n"
+	"                           [--jobs N] [--retries N] [--accept-data-loss]\n"
 	"       bulkheadctl restore --from ARCHIVE --list ...\n"
 	"\n"
 	"  Creates a data directory from an archive, with the latest state or the state at\n"
@@ -48,6 +48,8 @@ static const char usage[] =
 	"                $AWS_PROFILE selects a profile of the file.\n"
 	"  --jobs        objects fetched at once, 1 to 64; default: 8\n"
 	"  --retries     per object, if the store is overloaded or unreachable; default: 8\n"
+	"  --accept-data-loss\n"
+	"                restore a member's archive although it lacks a partition\n"
 	"  An interrupted restore resumes when it is run again with the same DIR.\n"
 	"  Exit codes: 0 success; 65 archive incomplete or corrupt; 66 no such archive;\n"
 	"  69 archive unreachable or access denied; 73 DIR cannot be written; 78 invalid\n"
@@ -56,9 +58,9 @@ static const char usage[] =
 enum { JOBS_DEFAULT = 8, JOBS_MAX = 64, RETRIES_DEFAULT = 8, RETRIES_MAX = 1000000 };
 
 struct options {
-	bool is_restore, is_list;
-	bool is_staged, is_empty, accepts_loss; /* for bulkheadctl cluster restore */
-	bool is_trial, is_probe; /* for bulkheadctl verify-backup, and for bulkheadd --check */
+	bool is_restore, is_list, accepts_loss;
+	bool is_staged, is_empty; /* for bulkheadctl cluster restore */
+	bool is_trial, is_probe;  /* for bulkheadctl verify-backup, and for bulkheadd --check */
 	struct place_options place;
 	const char *dir, *time, *history, *jobs, *retries, *interval, *keep, *compression;
 };
@@ -113,7 +115,7 @@ static void parse(struct options *o, int argc, char **argv)
 			i++;
 			continue;
 		}
-		if (o->is_staged && strcmp(argv[i], "--accept-data-loss") == 0) {
+		if (o->is_restore && strcmp(argv[i], "--accept-data-loss") == 0) {
 			o->accepts_loss = true;
 			i++;
 			continue;

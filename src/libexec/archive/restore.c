@@ -24,6 +24,7 @@
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/mesh/table.h"
 #include "download.h"
+#include "dropped.h"
 #include "stage.h"
 
 static const char *show_time(uint64_t ms, char text[32])
@@ -145,16 +146,12 @@ static void choose(struct download *j, const struct manifest *m)
 		log_warn("the archive ends within the second %s, so writes of that second may be "
 			 "missing",
 			 show_time(time_ms, wanted));
-}
-
-static const struct absence *find_absence(const struct download *j)
-{
-	return history_absence(j->history, MIN(j->request->time_ms, j->history->reached_ms));
+	j->absence = history_absence(j->history, MIN(time_ms, j->history->reached_ms));
 }
 
 static void warn_of_absence(const struct download *j)
 {
-	const struct absence *a = find_absence(j);
+	const struct absence *a = j->absence;
 	char text[32];
 
 	if (a)
@@ -170,7 +167,7 @@ static unsigned check_substitute(const struct download *j)
 {
 	const struct history *h = j->history;
 
-	if (j->request->accepts_loss || (!h->is_partial && !find_absence(j)))
+	if (j->request->accepts_loss || (!h->is_partial && !j->absence))
 		return 0;
 	const unsigned node_id = stage_node_id(j->request);
 
@@ -353,11 +350,26 @@ static void report(const struct download *j)
 	printf("%s holds the data of %u shards as of %s%s: %" PRIu64 " bytes were fetched.%s\n",
 	       is_final ? r->dir : "The archive", j->history->shards,
 	       show_time(r->time_ms < end_ms ? r->time_ms : end_ms, text),
-	       find_absence(j) ? " or earlier" : "", j->fetched_bytes,
+	       j->absence ? " or earlier" : "", j->fetched_bytes,
 	       is_final ? " Start a server there." : "");
 	if (j->reused_bytes > 0)
 		printf("Resumed: %" PRIu64 " bytes were kept from an earlier attempt.\n",
 		       j->reused_bytes);
+}
+
+static void refuse_dropped(const struct download *j)
+{
+	const uint64_t since_ms = j->request->accepts_loss ? 0 : dropped_since_ms(j);
+	char text[32];
+
+	if (since_ms == 0)
+		return;
+	(void)log_remove_new_dir(j->dir_fd);
+	fatal(EX_DATAERR,
+	      "the archive lacks data at that time: node %u had dropped a partition at %s, and had "
+	      "no new copy yet. Use --to-time %" PRIu64 ", or another member's archive; "
+	      "--accept-data-loss restores the rest",
+	      j->history->node_id, show_time(since_ms, text), since_ms - 1);
 }
 
 /* Creates LOG_DIR in j->dir_fd. */
@@ -368,6 +380,7 @@ static void fetch(struct download *j)
 	colocate_use(j->history->colocate);
 	download_run(j);
 	restore_cut(j->log, j->history->shards, j->request->time_ms);
+	refuse_dropped(j);
 	for (unsigned i = 0; i < j->history->shards; i++)
 		finish_log(j, &j->log[i]);
 	mark_detached(j);

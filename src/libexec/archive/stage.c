@@ -15,7 +15,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/staged_restore.h"
 #include "bulkhead/log/names.h"
-#include "bulkhead/mesh/table.h"
+#include "bulkhead/mesh/table_file.h"
 
 /* Every node derives the same id, also one that has lost its disk. An odd id is in force. */
 static uint64_t restored_cluster_id(const struct restore_request *r)
@@ -27,19 +27,8 @@ static uint64_t restored_cluster_id(const struct restore_request *r)
 static const struct member_table *read_member_table(const struct restore_request *r)
 {
 	static struct member_table table;
-	struct buf path = { 0 }, text = { 0 };
 
-	buf_printf(&path, "%s/" MEMBER_FILE_NAME "%c", r->dir, '\0');
-	(void)io_read_file(path.data, MEMBERSHIP_TEXT_MAX, &text);
-	/* In strong mode another line follows the table. */
-	const char *end = text.len > 0 ? memmem(text.data, text.len, "\nend\n", 5) : NULL;
-
-	text.len = end ? (size_t)(end + 5 - text.data) : 0;
-	const bool is_valid = end && membership_decode(slice_of_buf(&text), &table);
-
-	buf_free(&path);
-	buf_free(&text);
-	return is_valid ? &table : NULL;
+	return membership_read(r->dir, &table) ? &table : NULL;
 }
 
 unsigned stage_node_id(const struct restore_request *request)

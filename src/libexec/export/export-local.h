@@ -118,6 +118,12 @@ void output_end(struct output *o);
 int file_begin(int dir_fd, const char *dir, const char *name, bool is_snapshot);
 void file_end(const char *name);
 
+/* ---- incomplete.c ---- */
+
+/* These end the process if the member table, or a loaded shard, shows that data is missing. */
+void incomplete_check_directory(const char *dir);
+void incomplete_check_shard(const struct shard *sh);
+
 /* ---- divide.c ---- */
 
 /* Durably creates a new shard's empty WAL and the file of its checkpoint. Returns a descriptor for

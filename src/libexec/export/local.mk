@@ -13,6 +13,7 @@ src_bulkhead_export_SOURCES = \
 	src/libexec/export/divide.c \
 	src/libexec/export/export-local.h \
 	src/libexec/export/file.c \
+	src/libexec/export/incomplete.c \
 	src/libexec/export/keys.c \
 	src/libexec/export/lineage.c \
 	src/libexec/export/main.c \
@@ -25,4 +26,4 @@ src_bulkhead_export_SOURCES = \
 	src/libexec/export/temp.c \
 	src/libexec/export/temp.h \
 	src/libexec/export/temp_heap.c
-src_bulkhead_export_LDADD = $(CRDT_LIBS) $(SANDBOX_LIBS)
+src_bulkhead_export_LDADD = $(MESH_LIBS) $(SANDBOX_LIBS)

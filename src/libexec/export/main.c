@@ -201,6 +201,7 @@ static void open_sources(struct export *x)
 				   : log_open_name(x->dir_fd, LOG_DIR "/" ESCROW_NAME, O_RDONLY);
 	if (x->new_shards == 0) {
 		refuse_incomplete(x);
+		incomplete_check_directory(x->dir);
 		shut_in(x);
 	}
 	if (!x->is_running)
@@ -242,6 +243,8 @@ static void survey_shards(struct export *x)
 	for (unsigned i = x->flags & EXPORT_ONLY_LIBRARIES ? 1 : x->shards; i-- > 0;) {
 		copy_begin(&x->catalog, COPY_OF_CATALOG, source_bytes(&x->sources[i]));
 		survey_shard(&x->surveys[i], &x->sources[i], &x->catalog);
+		if (!x->is_verifying)
+			incomplete_check_shard(&x->catalog.sh);
 		if (i > 0)
 			copy_end(&x->catalog);
 	}

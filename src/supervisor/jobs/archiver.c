@@ -167,7 +167,7 @@ static bool is_current(const struct supervisor *sup)
 	unsigned members = 1, heard = 1;
 
 	if (!gossippage_status(sup->segments.gossip_map, clock_mono_ms(), &status) ||
-	    mesh->catch_up != MESH_CAUGHT_UP)
+	    mesh->catch_up != MESH_CAUGHT_UP || mesh->gate == MESH_GATE_CLOSED)
 		return false;
 	for (const struct mesh_peer_status *p = mesh->peer; p < mesh->peer + mesh->peer_count;
 	     p++) {
@@ -267,7 +267,8 @@ static void send_end(int fd)
 
 static bool is_repairing(const struct supervisor *sup)
 {
-	return sup->segments.clock_map->repairing_shards != 0;
+	return sup->segments.clock_map->repairing_shards != 0 ||
+	       sup->segments.clock_map->lacks_partitions;
 }
 
 static void begin(struct archiver *a)
@@ -276,7 +277,10 @@ static void begin(struct archiver *a)
 
 	a->awaits_repair = is_repairing(a->sup);
 	if (a->awaits_repair) {
-		snprintf(a->last.why, ARCHIVE_WHY_MAX, "paused until a damaged shard is repaired");
+		snprintf(a->last.why, ARCHIVE_WHY_MAX, "paused %s",
+			 a->sup->segments.clock_map->lacks_partitions
+				 ? "while this node lacks data"
+				 : "until a damaged shard is repaired");
 		memset(a->last.needed, 0, sizeof(a->last.needed)); /* file numbers begin again */
 		publish(a);
 		return;

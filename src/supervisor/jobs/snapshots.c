@@ -92,7 +92,8 @@ static uint64_t count_changes(const struct supervisor *sup)
 /* A replica's full sync is under way or was interrupted: half a dataset must not be saved. */
 static bool is_partial(const struct supervisor *sup)
 {
-	return sup->segments.clock_map->follower.is_partial;
+	return sup->segments.clock_map->follower.is_partial ||
+	       sup->segments.clock_map->lacks_partitions;
 }
 
 /* ---- ending --------------------------------------------------------------------------------- */
@@ -299,6 +300,10 @@ static void await_workers(struct snapshots *s)
 	const struct supervisor *sup = s->sup;
 	bool are_ready = !is_partial(sup);
 
+	if (sup->segments.clock_map->lacks_partitions) {
+		end(s, "this node lacks data until it has caught up with its peers");
+		return;
+	}
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		if (sup->worker[i].policy.state == SLOT_HELD) {
 			end(s, "a shard is held");

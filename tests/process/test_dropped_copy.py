@@ -1,0 +1,63 @@
+"""A member that is without a partition recovers from its peers, and makes no backup that looks complete."""
+import re
+
+from harness import await_event, resp
+from test_archive import now_ms, restore, state
+from test_cluster_restore import await_archives, make_archived
+from test_strong_memory import JOBS, MIB, TIGHT, MeteredRelay, fill_queue
+
+EX_DATAERR = 65
+
+
+def assert_export_fails(node, path):
+    result = node.ctl("export", str(path), check=False)
+    assert result.returncode != 0 and "lacks data" in result.stderr and not path.exists(), result
+
+
+def test_a_copy_that_an_earlier_release_dropped_is_awaited_from_all_members(make_mesh, tmp_path):
+    node, _, source = mesh = make_archived(make_mesh, [1, 1, 1], writers="any").start()
+    for member in mesh[:2]:
+        assert member.stop() == 0
+    source.redis.set("key", "only here")
+    assert source.stop() == 0
+    table = node.directory / "bulkhead.members"
+    line = "dropped " + f"{2 ** 64 - 1} " * 4 + ".\n"
+    table.write_text(re.sub(r"^(?=writers |end$)", line, table.read_text(), count=1, flags=re.M))
+    assert_export_fails(node, tmp_path / "dump.rdb")
+
+    node.start_syncing()
+    mesh[1].start()
+    node.await_peers(1)
+    assert node.status()["state"] == "syncing" and "lacks data" in str(state(node))
+    source.start()
+    await_event("the copy is back", lambda: "dropped" not in table.read_text(), every=0.05)
+    assert node.redis.get("key") == "only here"
+    await_archives([node], now_ms())
+    node.ctl("export", str(tmp_path / "dump.rdb"))
+
+
+def test_backups_of_a_strong_replica_fail_while_it_has_made_room(make_mesh, make_cluster, tmp_path):
+    mesh = make_archived(make_mesh, [2, 2, 2], consistency="strong", relayed=True, relay=MeteredRelay, **TIGHT).start()
+    primary = fill_queue(mesh)
+    replica, other = (node for node in mesh if node is not primary)
+    await_archives([replica], now_ms())
+    other.crash()
+    link = mesh.relays[primary, replica]
+    link.recorded = mesh.relays[replica, primary].recorded = bytearray()
+    with primary.connect() as s:
+        s.sendall(resp("RPUSH", "jobs", "x" * 5 * MIB))
+        await_event("the replica has dropped the queue and copied a part", lambda: link.mode == "silent")
+        primary.crash()
+    place = replica.settings["archive"]
+    await_archives([replica], now_ms())
+    assert replica.stop() == 0
+    assert_export_fails(replica, tmp_path / "dump.rdb")
+
+    advice = re.search(r"lacks data.*--to-time (\d+)", restore(place, tmp_path / "restored", code=EX_DATAERR))
+    restore(place, tmp_path / "rest", "--accept-data-loss")
+    node = make_cluster(shards=2, appendonly="yes")
+    assert node.stop() == 0
+    (node.directory / "wal").rename(tmp_path / "empty")
+    restore(place, node.directory, "--to-time", advice[1])
+    node.start_again()
+    assert node.client().llen("jobs") == JOBS
