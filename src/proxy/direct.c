@@ -329,6 +329,16 @@ static bool has_all_messages(const struct shard_link *l)
 	       __atomic_load_n(&sent->reply_tail, __ATOMIC_RELAXED) == l->reply_position;
 }
 
+/* After a cold start, the arena lacks a proxy's subscriptions until that has sent them again. */
+static bool knows_all_listeners(const struct shard_link *l)
+{
+	for (unsigned i = 0; i < proxy.page_count; i++) {
+		if (proxy.pages[i]->subscribed_epoch[l->index] != l->page->arena_epoch)
+			return false;
+	}
+	return true;
+}
+
 static bool others_listen(const struct shard_link *l, enum channel_kind kind)
 {
 	uint64_t own = 1ull << (proxy.slot * BH_RING_GENERATIONS +
@@ -344,7 +354,7 @@ static bool publish(struct client *c, enum channel_kind kind, const struct arg *
 	if (cluster_mode(&proxy.settings).is_member || l->page->feed.id != 0)
 		return false; /* peers and Redis replicas get it from the worker */
 	if (c->first || l->state != SHARD_UP || argv[1].len + argv[2].len > MESSAGE_MAX ||
-	    others_listen(l, kind) ||
+	    !knows_all_listeners(l) || others_listen(l, kind) ||
 	    (kind == CHANNEL_EXACT && others_listen(l, CHANNEL_PATTERN)) || !has_all_messages(l) ||
 	    !message_order_is_idle())
 		return false;

@@ -215,6 +215,25 @@ def test_cold_start(make_cluster):
             assert s.seen[channel] == list(range(publishers.sent[channel]))
 
 
+@pytest.mark.parametrize("subscribe, prefix, publish, message", [
+    ("SUBSCRIBE", "", "PUBLISH", b"first"), ("PSUBSCRIBE", "*", "PUBLISH", b"first"), ("SSUBSCRIBE", "", "SPUBLISH", b"first"),
+    ("SUBSCRIBE", "__keyspace@0__:", "SET", b"set")])
+def test_a_message_that_waits_for_a_cold_start_is_delivered(make_cluster, subscribe, prefix, publish, message):
+    cluster = make_cluster(shards=2, proxies=1, core_dump="no", notify_keyspace_events="KA")
+    cluster.expect_errors(r"worker 1 .*killed by SIGSEGV", r"COLD START of shard 1", r"bulkhead-worker\[1\]")
+    name = cluster.keys_on(1, 1, "channel")[0]
+    subscriber, publisher = (Connection(0, timeout=60, sock=cluster.connect(60)) for _ in range(2))
+    subscriber(subscribe, prefix + name)
+    slot, _ = cluster.kill("worker", 1, signal.SIGSTOP)
+    await_event("it has stopped", lambda: cluster.shard_info(1)["state"] == "frozen")
+    for words in (["MULTI"], [publish, name, "first"], ["EXEC"]):  # the proxy would deliver a plain PUBLISH itself
+        publisher.send(*words)
+    await_event("the request is queued", lambda: int(cluster.shard_info(1)["in_flight"]) > 0)
+    os.kill(slot["pid"], signal.SIGSEGV)
+    os.kill(slot["pid"], signal.SIGCONT)
+    assert subscriber.read()[-1] == message
+
+
 def stop_proxy(cluster, slot):
     pid = cluster.pid("proxy", slot)
     os.kill(pid, signal.SIGSTOP)

@@ -2,7 +2,8 @@
  * how many of its clients there are for each channel and each pattern.
  *
  * It lies in the arena and changes in transactions, so a worker's successor knows what it knew, and
- * loses no message. Only a cold start empties it; then the proxies tell it all again.
+ * loses no message. Only a cold start empties it; then the proxies tell it all again. Requests that
+ * were queued meanwhile run before that, so each message also goes to sh->links_unregistered.
  *
  * A link is known by its number, slot * BH_RING_GENERATIONS + ring index. Which of them are alive
  * the worker says in sh->links_alive: the others do not count, and are removed in steps.

@@ -22,6 +22,8 @@ enum {
 static struct table audiences, subscriptions;
 static struct list untold_ones = { &untold_ones, &untold_ones };
 static unsigned untold_count;
+static uint64_t unregistered = UINT64_MAX; /* shards whose subscribed_epoch is to be published */
+static unsigned batches_in_flight[BH_SHARDS_MAX];
 static struct list patterns = { &patterns, &patterns }, prefixes = { &prefixes, &prefixes };
 
 /* ---- audiences ---- */
@@ -323,6 +325,7 @@ static void on_answer(struct pending *p, void *arg)
 			  memcmp(p->reply.data, no_memory, sizeof(no_memory) - 1) == 0;
 	for (unsigned i = 0; i < b->count; i++)
 		settle(b->audiences[i], 1ull << b->shard, is_known, is_refused);
+	batches_in_flight[b->shard]--;
 	mem_free(b);
 }
 
@@ -350,6 +353,7 @@ static bool send(struct batch *b)
 	}
 	p->on_done = on_answer;
 	p->on_done_arg = b;
+	batches_in_flight[b->shard]++;
 	for (unsigned i = 0; i < b->count; i++)
 		note_told(b->audiences[i], 1ull << b->shard);
 	return true;
@@ -388,15 +392,27 @@ static void tell(unsigned shard)
 		(void)send(b);
 }
 
+/* A shard sends all its messages here until it learns that it knows all subscriptions. */
+static void publish_registered(uint64_t shards)
+{
+	for (; shards != 0; shards &= shards - 1) {
+		const unsigned shard = (unsigned)__builtin_ctzll(shards);
+		const uint64_t epoch = proxy.shards[shard].told_epoch;
+		if (epoch == 0 || batches_in_flight[shard] > 0)
+			continue;
+		proxy.page->subscribed_epoch[shard] = epoch;
+		unregistered &= ~(1ull << shard);
+	}
+}
+
 void audience_step(void)
 {
 	uint64_t shards = 0;
-	if (list_empty(&untold_ones))
-		return;
 	list_each (it, &untold_ones) {
 		const struct audience *a = list_container(it, struct audience, untold_ones);
 		shards |= a->untold & ~a->asked;
 	}
+	publish_registered(unregistered & all_shards() & ~shards);
 	for (; shards != 0; shards &= shards - 1)
 		tell((unsigned)__builtin_ctzll(shards));
 	list_each_safe (it, &untold_ones) {
@@ -421,6 +437,7 @@ void audience_tell_now(void)
 
 void audience_forgotten(unsigned shard)
 {
+	unregistered |= 1ull << shard;
 	for (uint64_t i = 0; i < audiences.used; i++) {
 		for (struct table_node *n = table_bucket(&audiences, i); n; n = n->next) {
 			struct audience *a = list_container(n, struct audience, node);
@@ -436,6 +453,7 @@ void audience_forgotten(unsigned shard)
 
 void audience_reroute(void)
 {
+	unregistered = UINT64_MAX;
 	for (uint64_t i = 0; i < audiences.used; i++) {
 		for (struct table_node *n = table_bucket(&audiences, i); n; n = n->next) {
 			struct audience *a = list_container(n, struct audience, node);

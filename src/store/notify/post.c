@@ -57,8 +57,9 @@ uint64_t post_publish(struct shard *sh, enum channel_kind kind, const void *chan
 	if (kind == CHANNEL_EXACT)
 		n += channels_count_matching(sh, CHANNEL_PATTERN, channel, channel_len,
 					     &by_pattern);
-	if (n > 0)
-		post_add(sh, links | by_pattern, kind, channel, channel_len, message, len);
+	links |= by_pattern | (sh->links_unregistered & sh->links_alive);
+	if (links != 0)
+		post_add(sh, links, kind, channel, channel_len, message, len);
 	return n;
 }
 

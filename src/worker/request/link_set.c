@@ -166,6 +166,7 @@ static void adopt(struct worker *w, struct link *l)
 	} else {
 		w->live_proxies |= 1ull << l->slot;
 		w->shard.links_alive |= 1ull << links_number(l);
+		w->shard.links_unregistered |= 1ull << links_number(l);
 	}
 	doorbell_kick(w->proxy_bells[l->slot].fd);
 }
@@ -180,6 +181,13 @@ static bool is_drained(struct worker *w, const struct link *l)
 	return link_position(w, l)->applied == tail;
 }
 
+static void note_if_registered(struct worker *w, const struct link *l)
+{
+	if (l->is_dead ||
+	    w->proxypages[l->slot]->subscribed_epoch[w->index] == w->page->arena_epoch)
+		w->shard.links_unregistered &= ~(1ull << links_number(l));
+}
+
 void links_refresh(struct worker *w)
 {
 	for (unsigned i = 0; i < w->links_used; i++) {
@@ -189,6 +197,8 @@ void links_refresh(struct worker *w)
 		if (!l->is_ready && !l->is_broken &&
 		    __atomic_load_n(&l->seg->magic, __ATOMIC_ACQUIRE) != 0)
 			adopt(w, l);
+		if (w->shard.links_unregistered != 0)
+			note_if_registered(w, l);
 		if (l->is_dead)
 			(void)channels_forget_step(&w->shard, links_number(l), owns, w);
 		if (is_drained(w, l))
