@@ -128,8 +128,8 @@ static void run_failover(struct client *c, const struct topology *t)
 {
 	static const struct arg word = { (const uint8_t *)"failover", sizeof("failover") - 1 };
 	static uint64_t asked_ms, asked_term;
-	const bool was_asked =
-		asked_term == t->routes.term[0] && proxy.mono_ms - asked_ms < HANDOVER_MS;
+	const bool was_asked = asked_ms != 0 && asked_term == t->routes.term[0] &&
+			       proxy.mono_ms - asked_ms < HANDOVER_MS;
 	const char *denial = users_refusal(c, &command_table[COMMAND_failover], 1, &word);
 	if (denial != NULL) {
 		client_error(c, denial);
