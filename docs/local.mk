@@ -131,6 +131,7 @@ EXTRA_DIST += \
 	docs/adr/0138-a-member-waits-for-the-clusters-users.md \
 	docs/adr/0140-a-node-holds-its-programs.md \
 	docs/adr/0141-a-search-in-multi-runs-before-or-after-it.md \
+	docs/adr/0142-the-shipped-programs-run-under-a-seeded-scheduler.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/CODE.md \
@@ -143,6 +144,7 @@ EXTRA_DIST += \
 	docs/internals/SHM-LAYOUT.md \
 	docs/internals/TERMS.md \
 	docs/internals/WAL.md \
+	docs/internals/SIMULATOR.md \
 	docs/internals/models.md \
 	docs/man/bulkheadctl.1 \
 	docs/man/bulkheadd.8 \

@@ -23,6 +23,7 @@ EXTRA_DIST += \
 	scripts/redis-tcl-audit \
 	scripts/run \
 	scripts/run-cluster \
+	scripts/simulate \
 	scripts/style-exceptions \
 	scripts/test \
 	scripts/test-fresh \

@@ -390,6 +390,7 @@ bench: $(BENCHMARKS) tests/process/cpu_count.so
 .PHONY: bench
 
 include tests/process/local.mk
+include tests/simulator/local.mk
 
 EXTRA_DIST += \
 	tests/fixtures/v1/README.md \
@@ -596,6 +597,7 @@ EXTRA_DIST += \
 	tests/process/consistency/faults.py \
 	tests/process/consistency/nodes.py \
 	tests/process/consistency/objects.py \
+	tests/process/consistency/outcomes.py \
 	tests/process/consistency/trial.py \
 	tests/process/disk_trace.c \
 	tests/process/fake_role.c \

@@ -100,10 +100,15 @@ static void arm_from_environment(void)
 	}
 }
 
+/* The simulator's library defines it, to preempt or kill the process here. */
+void fault_point_hook(void) __attribute__((weak));
+
 void fault_reach(const char *name)
 {
 	static bool is_armed;
 
+	if (fault_point_hook)
+		fault_point_hook();
 	if (!is_armed) {
 		arm_from_environment();
 		is_armed = true;

@@ -21,6 +21,7 @@
  * bakery_horizon() names only keys that are in the rings or about to be found by bakery_settled().
  */
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/proxypage.h"
 
@@ -77,7 +78,9 @@ uint64_t bakery_begin(struct proxypage *own, const struct proxypage *const *page
 	atomic_store_explicit(&own->intent, next_ticket(pages, n, floor), memory_order_relaxed);
 	atomic_thread_fence(memory_order_seq_cst);
 	ticket = next_ticket(pages, n, floor);
+	FAULT_POINT("ticket.drawn");
 	atomic_store_explicit(&own->ticket, ticket, memory_order_release);
+	FAULT_POINT("ticket.published");
 	return bakery_key(ticket, own->slot);
 }
 

@@ -7,7 +7,7 @@ import pytest
 import harness
 import linearizability
 from consistency import objects
-from consistency.connection import Error, Refused, Result, Unknown
+from consistency.outcomes import Error, Refused, Result, Unknown
 from linearizability import Operation
 
 FAILED, UNKNOWN = Refused("READONLY"), Unknown("TimeoutError")

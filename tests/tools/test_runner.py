@@ -5,10 +5,11 @@ from pathlib import Path
 import pytest
 
 TOP = Path(__file__).resolve().parents[2]
-QUICK = {"unit", "process_quick", "integration_quick"}
-COMPILERS = {"build_asan", "build_fault", "build_release", "sanitize", "fault", "unit", "lint", "model", "fuzz", "tools"}
+QUICK = {"unit", "simulator", "process_quick", "integration_quick"}
+COMPILERS = {"build_asan", "build_fault", "build_release", "sanitize", "fault", "unit", "lint", "model", "fuzz", "tools",
+             "simulator"}
 SERVERS = {"process_quick", "process_rest", "integration_quick", "integration_rest", "integration_asan", "fault_steps", "upgrade",
-           "redis_tcl", "extremes"}
+           "redis_tcl", "extremes", "simulator_fault"}
 
 
 @pytest.fixture(autouse=True)
@@ -99,7 +100,7 @@ def test_wrong_arguments_run_nothing(stubbed, arguments):
 def test_ci_is_the_quick_tier_and_then_the_rest_of_the_full_run(stubbed):
     full, full_runs = run_recorded(stubbed, "scripts/test", "--full")
     ci, ci_runs = run_recorded(stubbed, ".ci/run")
-    assert full == ci == (0, "20 passed, 0 failed, 0 skipped")
+    assert full == ci == (0, "22 passed, 0 failed, 0 skipped")
     assert sorted(full_runs) == sorted(ci_runs) == sorted(COMPILERS | SERVERS)
     assert set(ci_runs[:len(QUICK)]) == QUICK
     assert (stubbed.path / "deps").read_text().split() == ["--test", "--quick", "--test"]

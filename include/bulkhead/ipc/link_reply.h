@@ -25,6 +25,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/ipc/link_layout.h"
 
 /* ---- producing (worker) ---- */
@@ -92,6 +93,7 @@ static inline void reply_ring_publish(struct reply_segment *seg, unsigned slot, 
 				      uint64_t tail)
 {
 	atomic_store_explicit(&seg->ring[slot][index].tail, tail, memory_order_release);
+	FAULT_POINT("reply.published");
 }
 
 /* After commit: request bytes before `position` will not be read again, not by a successor

@@ -22,6 +22,7 @@
 #include <stdint.h>
 
 #include "bulkhead/base/arg.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/link_layout.h"
 
@@ -153,6 +154,7 @@ static inline void request_writer_publish(struct request_writer *w)
 {
 	w->tail = w->reserved;
 	atomic_store_explicit(&w->ring->tail, w->tail, memory_order_release);
+	FAULT_POINT("request.published");
 }
 
 /* Gives the ring's memory back to the kernel until it is written again. Only when everything

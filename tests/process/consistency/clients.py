@@ -12,7 +12,8 @@ import traceback
 
 from harness import await_event
 
-from .connection import Connection, Error
+from .connection import Connection
+from .outcomes import Error
 
 WRITERS = 6
 STAY = 200  # requests of a writer on one connection, on average

@@ -1,34 +1,15 @@
 """A connection that repeats nothing, and tells of each request whether it succeeded, failed or may still take effect."""
-import collections
 import socket
 import time
 
 from harness import resp
 
-Result = collections.namedtuple("Result", "node request invoked completed reply")
+from .outcomes import Error, Refused, Result, Unknown
 
 # By the table in docs/COMPATIBILITY.md. Any other error is a violation.
 REFUSALS = ("BUSY ", "EXECABORT", "LOADING", "NOQUORUM", "QUARANTINED", "READONLY", "TRYAGAIN")
 DOUBTS = ("UNCERTAIN", "WORKERLOST")
 ANSWERS = ("BUSYGROUP", "NOGROUP", "ERR Function not found")  # these depend on the data
-
-
-class Error(Exception):
-    @property
-    def code(self):
-        return str(self).split(maxsplit=1)[0]
-
-
-class Refused(Error):
-    """The request has not taken effect, and never will."""
-
-
-class Unknown(Error):
-    """It may have taken effect, or may later."""
-
-
-def has_failed(reply):
-    return isinstance(reply, (Refused, Unknown))
 
 
 def _error(text):

@@ -9,7 +9,8 @@ from applications.hosts import Network
 from harness import await_event
 from power import Disk
 
-from .connection import Connection, has_failed
+from .connection import Connection
+from .outcomes import has_failed
 
 PORT, PEER_PORT = 6379, 16379
 SHARDS = (2, 3, 2, 1, 4)  # by host

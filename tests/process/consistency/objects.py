@@ -10,7 +10,7 @@ import histories
 import linearizability
 from linearizability import Operation
 
-from .connection import Error, Refused, Unknown, has_failed
+from .outcomes import Error, Refused, Unknown, has_failed
 
 REQUESTS_MAX, UNKNOWN_MAX = 120, 4
 

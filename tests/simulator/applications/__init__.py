@@ -1,0 +1,9 @@
+"""The applications of plan.APPLICATIONS."""
+from .documents import Documents
+from .jobs import ImpatientJobs, Jobs
+from .messages import Messages
+from .serial import Objects, Transactions
+from .totals import Expiry, Ledger, Merges, Transfers
+
+KINDS = {"objects": Objects, "transactions": Transactions, "jobs": Jobs, "impatient_jobs": ImpatientJobs, "transfers": Transfers,
+         "ledger": Ledger, "messages": Messages, "expiry": Expiry, "documents": Documents, "merges": Merges}

@@ -1,0 +1,101 @@
+"""Checks that all copies of the data agree: the members, an export and the archive. Data is a digest for each key."""
+import collections
+import contextlib
+
+from consistency.outcomes import Error
+
+from . import loop, report, world
+from .deployment import RECOVERY_S
+from .node import Node
+
+EXPORT_HOST, ARCHIVE_HOST = 6, 7
+KEYS_AT_ONCE = 500
+
+
+def _digests(link, keys):
+    """Leaves out the keys that the node does not hold."""
+    slots, data = collections.defaultdict(list), {}
+    for key in keys:
+        slots[key[:key.find("}") + 1]].append(key)
+    for batch in (slot[at:at + KEYS_AT_ONCE] for slot in slots.values() for at in range(0, len(slot), KEYS_AT_ONCE)):
+        try:
+            data.update(item for item in zip(batch, link("DEBUG", "DIGEST-VALUE", *batch)) if item[1].strip("0"))
+        except Error as error:
+            if error.code != "MOVED":
+                raise
+    for key in data:
+        if ":stream" in key:  # its digest covers when each consumer was active, which not all copies keep
+            data[key] = repr([result.reply for result in link.exchange([("XRANGE", key, "-", "+"), ("XPENDING", key, "g")])])
+    return data
+
+
+def _read(deployment, nodes):
+    """Returns the data of each of these nodes. In cluster mode, only a key's primary lists it."""
+    with contextlib.ExitStack() as stack:
+        links = {node: stack.enter_context(deployment.reader(node)) for node in deployment.nodes}
+        keys = sorted({key for link in links.values() for key in link("KEYS", "*")})
+        return {node: _digests(links[node], keys) for node in nodes}
+
+
+def _lasting(data):
+    """Without the keys that expire or are written again."""
+    return {key: digest for key, digest in data.items()
+            if not any(word in key for word in ("expiry", ":lock", ":scratch", ":canary"))}
+
+
+def _describe(keys):
+    return f"{len(keys)} keys, such as {sorted(keys)[:4]}"
+
+
+def _compare_members(deployment):
+    """Returns the data, or a text about a difference."""
+    holders = collections.defaultdict(list)
+    try:
+        for node, data in _read(deployment, deployment.nodes).items():
+            for item in data.items():
+                holders[item].append(node.host)
+    except Error as error:
+        return f"a node answers {error}"
+    if rare := [(key, hosts) for (key, _), hosts in holders.items() if len(hosts) < deployment.mode.copies]:
+        return f"too few hosts have the values of {_describe(rare)}"
+    return _lasting(dict(holders.keys()))
+
+
+def await_agreement(deployment):
+    end, pause = world.now() + RECOVERY_S, 0.2
+    while isinstance(data := _compare_members(deployment), str):
+        if world.now() > end:
+            report.abort("agreement", data)
+        loop.sleep(pause)
+        pause = min(2 * pause, 15)
+    return data
+
+
+def check_kept(earlier, data):
+    if changed := [key for key, digest in earlier.items() if data.get(key) != digest]:
+        report.violation("old-data", f"data of earlier rounds is lost or changed: {_describe(changed)}")
+
+
+def _check_backup(deployment, check, host, data, install):
+    spare = Node(host, deployment.programs, {})
+    with spare.held_down():
+        status, output = install(spare)
+    if status != 0:
+        report.abort(check, output)
+    if not loop.until(lambda: isinstance(spare.ask("DBSIZE"), int), RECOVERY_S, 0.05):
+        report.abort(check, "no server starts from it")
+    with spare.connect(30) as link:
+        if differences := {key for key, _ in _lasting(_digests(link, link("KEYS", "*"))).items() ^ data.items()}:
+            report.violation(check, f"it differs from its server in {_describe(differences)}")
+
+
+def check_backups(deployment, node):
+    """Stops the node."""
+    data = _lasting(_read(deployment, [node])[node])
+    _check_backup(deployment, "export", EXPORT_HOST, data, lambda spare: node.ctl("export", spare.disk.path / "dump.rdb"))
+    with node.held_down():
+        if not node.stop():
+            report.abort("operation", f"{node} does not stop")
+        if deployment.setup["archive"]:
+            _check_backup(deployment, "archive", ARCHIVE_HOST, data,
+                          lambda spare: spare.ctl("restore", "--from", deployment.archive_of(node.host)))

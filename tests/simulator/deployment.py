@@ -1,0 +1,120 @@
+"""The nodes of a run, and what the current round's steps allow them to lose."""
+import random
+import re
+import shutil
+
+from consistency.outcomes import Error, Refused
+
+from . import loop, report, world
+from .client import Connection, OnPrimary
+from .modes import MODES
+from .network import Network
+from .node import Node
+from .passwords import Passwords
+
+PEER_PORT = 16379
+RECOVERY_S = 90  # for service to resume after the last fault
+
+
+class Round:
+    """Steps record here what they have done, and the checks derive from it what the manual promises."""
+
+    def __init__(self, mode):
+        self.mode = mode
+        self.faults = set()  # the kinds so far
+        self.forgetful_hosts = set()  # may have lost writes that they had acknowledged
+        self.has_lost_disk = False
+        self.is_over = False
+        self.busy_until = 0  # clients are most active around the steps
+        self._log_begin = report.log_size()
+
+    @property
+    def has_failed_over(self):
+        return bool(self.faults and re.search(r"in epoch \d+ \((?!handover|first election)", report.log_since(self._log_begin)))
+
+    @property
+    def is_exact(self):
+        """Must the cluster have behaved like one server that loses nothing?"""
+        if self.mode.is_strong:
+            return 2 * len(self.forgetful_hosts) < self.mode.nodes
+        return not self.forgetful_hosts and not self.has_failed_over
+
+
+class Deployment:
+    def __init__(self, plan, programs):
+        self.setup, self.mode, self.programs = plan["setup"], MODES[plan["mode"]], programs
+        self.settings = self.mode.settings | self.setup["settings"]
+        self.round = Round(self.mode)
+        self.passwords = Passwords(self)
+        machine, rng = plan["machine"], random.Random(plan["seed"])
+        self.network = Network(rng, machine["latency"], machine["bytes_per_second"])
+        self.nodes = [Node(host, programs, self._settings_of(host)) for host in range(1, self.mode.nodes + 1)]
+        self.clock_skew = machine["clock_skew"]
+        for node in self.nodes:
+            node.machine.sync_ns = int(machine["sync"] * 1e9)
+            node.machine.wall_offset_ns = int(rng.random() * self.clock_skew * 1e9)
+            node.machine.drift_ppm = rng.randint(-100, 100)
+
+    @staticmethod
+    def archive_of(host):
+        return world.ROOT / f"archive{host}"
+
+    def _settings_of(self, host):
+        settings = dict(self.settings)
+        if self.mode.is_cluster:
+            settings |= {"node-id": host, "peer-bind": world.address(host), "cluster-secret": "5e" * 32,
+                         "peers": " ".join(f"{world.address(peer + 1)}:{PEER_PORT}" for peer in range(self.mode.nodes))}
+        if self.setup["archive"]:
+            settings["archive"] = self.archive_of(host)
+            settings["archive"].mkdir()
+        return settings
+
+    def start_new_archive(self, node):
+        if self.setup["archive"]:
+            shutil.rmtree(self.archive_of(node.host))
+            self.archive_of(node.host).mkdir()
+
+    @property
+    def running(self):
+        return [node for node in self.nodes if node.is_up]
+
+    def name(self, text):
+        """Returns a prefix for keys that are used together."""
+        return f"{{{text}}}" if self.mode.redirects else text
+
+    def connect(self, name, nodes, seconds=5, reads=False):
+        """Returns a connection to the first of the nodes that takes writes for keys with that prefix."""
+        may_be_stale = reads and self.mode.has_primary and not self.mode.is_strong and not self.mode.redirects
+        refusals = []
+        for node in nodes:
+            link = None
+            try:
+                link = node.connect(min(seconds, 1), OnPrimary if may_be_stale else Connection)
+                if self.mode.has_primary:
+                    link("DEL", f"{name}:probe")
+                link.seconds = seconds
+                return link
+            except Error as error:
+                refusals.append(f"{node}: {error}")
+                if link:
+                    link.close()
+        raise Refused("; ".join(refusals) or "no node is up")
+
+    def insist(self, name, action, nodes=None):
+        """Calls action(connection) until it raises no error. No fault may be going on."""
+        end = world.now() + RECOVERY_S
+        while True:
+            try:
+                with self.connect(name, nodes or self.running, 30, reads=True) as link:
+                    return action(link)
+            except Error as error:
+                if world.now() > end:
+                    report.abort("recovery", f"no service for {name} after {RECOVERY_S} s without a fault: {error}")
+                loop.sleep(0.2)
+
+    def reader(self, node):
+        """Returns a connection that reads the node's own copy."""
+        link = node.connect(30)
+        if self.mode.is_strong or self.mode.redirects:
+            link("READONLY")
+        return link

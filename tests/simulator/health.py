@@ -1,0 +1,63 @@
+"""Checks that health is true, that service resumes, and that no process dies of a bug."""
+import re
+
+from consistency.outcomes import Error
+
+from . import loop, report
+from .deployment import RECOVERY_S
+from .world import now
+
+ASK_S = 1
+NOTICE_S = 6  # the slowest conditions in docs/MONITORING.md take 5 s
+MEMORY_PAUSE_S = 8
+
+
+def write_canary(name, link):
+    link("MSET", *(word for i in range(8) for word in (f"{name}:canary{i}", 1)))
+
+
+def watch(deployment):
+    """Runs through a round. If no node has taken a write for a while, some node must say so."""
+    round_, name = deployment.round, deployment.name("health")
+    truthful = now()  # when a write last succeeded, or health last reported something
+    while not round_.is_over:
+        loop.sleep(0.3)
+        try:
+            with deployment.connect(name, deployment.nodes, 1) as link:
+                write_canary(name, link)
+            truthful = now()
+        except Error as error:
+            if now() - truthful > ASK_S and any(node.ctl("health") != (0, "ok") for node in deployment.nodes):
+                truthful = now()
+            elif now() - truthful > ASK_S + NOTICE_S:
+                report.violation("health", f"writes have failed for {now() - truthful:.1f} s, and all nodes say ok: {error}")
+
+
+def _add_memory(deployment):
+    """Does what the message advises, so that the other checks can run."""
+    for node in deployment.nodes:
+        node.configure({"node-memory": "256mb"})
+        node.ctl("reload")
+
+
+def await_recovery(deployment):
+    began, pause = now(), 0.1
+    for node in deployment.nodes:
+        while (result := node.ctl("health"))[0] != 0 or re.search(r"warning: (peer|.*\bvote)", result[1]):
+            if now() > began + MEMORY_PAUSE_S and deployment.setup["fill"] in ("list", "family") and "out of memory" in result[1]:
+                report.violation("paused-for-memory", f"{node}: {result[1]}")
+                _add_memory(deployment)
+            if now() > began + RECOVERY_S:
+                report.abort("recovery", f"{node}, {RECOVERY_S} s after the last fault: {result[1]}")
+            loop.sleep(pause)
+            pause = min(1.5 * pause, 5)
+    name = deployment.name("health")
+    deployment.insist(name, lambda link: write_canary(name, link))
+
+
+def check_crashes():
+    log = report.log_since(0)
+    injected = re.findall(r"SIGSEGV for (pid \d+)", log)
+    for line in re.findall(r"(?m)^.*(?: panic: |simulator: |killed by SIG(?!KILL|TERM)).*", log):
+        if " host 0 " not in line and not ("SIGSEGV" in line and any(re.search(rf"{pid}\b", line) for pid in injected)):
+            report.violation("crash", line.strip())

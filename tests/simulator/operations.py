@@ -1,0 +1,87 @@
+"""The operator's commands of plan.OPERATIONS. Each returns None, or the reason why it has failed."""
+import signal
+
+from . import faults, loop, world
+
+
+def _ctl(node, *words):
+    status, output = node.ctl(*words)
+    return f"exit code {status}: {output}" if status else None
+
+
+def _command(node, *words):
+    reply = node.ask(*words, seconds=30)
+    return None if reply == "OK" else f"{words}: {reply}"
+
+
+def restart(_, node, rng, program):
+    if program not in ("worker", "proxy"):
+        return _ctl(node, "restart", program)
+    reply = node.ask("CONFIG", "GET", "shards" if program == "worker" else "proxies")
+    return _ctl(node, "restart", program, rng.randrange(int(reply[1])) if isinstance(reply, list) else 0)
+
+
+def upgrade(_deployment, node, _):
+    return _ctl(node, "upgrade")
+
+
+def reshard(deployment, node, _, shards):
+    if node.ask("CONFIG", "GET", "shards") == ["shards", str(shards)]:
+        shards += 1
+    if deployment.setup["fill"] and _ctl(node, "reshard", shards, "--dry-run"):
+        return None  # it needs memory for a second copy, and says so beforehand
+    return _ctl(node, "reshard", shards)
+
+
+def checkpoint(_deployment, node, _):
+    return _ctl(node, "checkpoint")
+
+
+def export(_deployment, node, _):
+    return _ctl(node, "export", world.ROOT / "discarded.rdb")
+
+
+def reload(_deployment, node, _):
+    return _ctl(node, "reload")
+
+
+def pause_clients(_deployment, node, _, commands, seconds):
+    return _command(node, "CLIENT", "PAUSE", int(seconds * 1000), commands)
+
+
+def switch_wal(_deployment, node, _):
+    return (_command(node, "CONFIG", "SET", "appendonly", "yes") or _command(node, "SAVE") or
+            _command(node, "CONFIG", "SET", "appendonly", "no"))
+
+
+def stop(deployment, node, _, seconds):
+    with node.held_down():
+        has_stopped = node.stop()
+        if not has_stopped:
+            faults.forget_unsynced(deployment, node)
+            node.send_signal(signal.SIGKILL)
+        loop.sleep(seconds)
+    return None if has_stopped else "the server does not stop"
+
+
+def failover(_deployment, node, _):
+    return _ctl(node, "cluster", "failover")
+
+
+def restart_cluster(_deployment, node, _):
+    return _ctl(node, "cluster", "restart", "--timeout", 20)
+
+
+def change_password(deployment, node, _, by):
+    def edit_files(password):
+        for member in deployment.nodes:
+            member.configure({"requirepass": password})
+        for member in deployment.running:
+            _ctl(member, "reload")
+
+    def send_command(password):
+        if deployment.mode.is_cluster:
+            return _command(node, "ACL", "SETUSER", "default", "resetpass", ">" + password)
+        return _command(node, "CONFIG", "SET", "requirepass", password) or _command(node, "CONFIG", "REWRITE")
+
+    return deployment.passwords.change(edit_files if by == "file" else send_command)

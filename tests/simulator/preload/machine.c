@@ -1,0 +1,99 @@
+/* What a program can learn about its machine: random bytes, CPUs, their load, and the memory size. */
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sched.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/resource.h>
+#include <sys/sysinfo.h>
+#include <unistd.h>
+
+#include "world.h"
+
+#define MEMORY_BYTES (UINT64_C(4) << 30)
+#define TICK_NS (10 * MS)
+
+enum { STAT_BYTES = 4096 };
+
+REPLACE(ssize_t, getrandom, unsigned char *to, size_t bytes, unsigned flags)
+{
+	if (!self)
+		return REAL(getrandom)(to, bytes, flags);
+	for (size_t i = 0; i < bytes; i++)
+		to[i] = (unsigned char)random_next(&world->c.entropy_random);
+	return (ssize_t)bytes;
+}
+
+REPLACE(int, getentropy, void *to, size_t bytes)
+{
+	return replaced_getrandom(to, bytes, 0) < 0 ? -1 : 0;
+}
+
+REPLACE(int, sched_getaffinity, pid_t pid, size_t size, cpu_set_t *ret)
+{
+	if (!self)
+		return REAL(sched_getaffinity)(pid, size, ret);
+	CPU_ZERO_S(size, ret);
+	for (size_t cpu = 0; cpu < own_host()->cpus; cpu++)
+		CPU_SET_S(cpu, size, ret);
+	return 0;
+}
+
+REPLACE(int, sched_getcpu, void)
+{
+	return self ? (int)((uint64_t)self->tid % own_host()->cpus) : REAL(sched_getcpu)();
+}
+
+/* On a loaded machine, a task with a low priority would make all others wait. */
+REPLACE(int, setpriority, __priority_which_t which, id_t who, int priority)
+{
+	return self ? 0 : REAL(setpriority)(which, who, priority);
+}
+
+REPLACE(long, sysconf, int name)
+{
+	if (self && (name == _SC_NPROCESSORS_ONLN || name == _SC_NPROCESSORS_CONF))
+		return (long)own_host()->cpus;
+	if (self && name == _SC_PHYS_PAGES)
+		return (long)MEMORY_BYTES / getpagesize();
+	return REAL(sysconf)(name);
+}
+
+REPLACE(int, sysinfo, struct sysinfo *ret)
+{
+	if (!self)
+		return REAL(sysinfo)(ret);
+	*ret = (struct sysinfo){ .totalram = MEMORY_BYTES, .freeram = MEMORY_BYTES, .mem_unit = 1 };
+	return 0;
+}
+
+/* Only one task runs at a time, so a host's CPUs count as idle. */
+REPLACE(FILE *, fopen, const char *path, const char *mode)
+{
+	if (!self || strcmp(path, "/proc/stat") != 0)
+		return REAL(fopen)(path, mode);
+	FILE *file = fmemopen(NULL, STAT_BYTES, "w+");
+
+	if (!file)
+		return NULL;
+	for (unsigned cpu = 0; cpu < own_host()->cpus; cpu++)
+		fprintf(file, "cpu%u 0 0 0 %" PRIu64 " 0\n", cpu, world->c.now_ns / TICK_NS);
+	fseek(file, 0, SEEK_SET);
+	return file;
+}
+
+/* The kernel's scheduling statistics are in real time, so they read as empty. */
+REPLACE(int, open, const char *path, int flags, ...)
+{
+	va_list list;
+
+	va_start(list, flags);
+	const mode_t mode = va_arg(list, mode_t);
+
+	va_end(list);
+	if (self && strcmp(path, "/proc/self/schedstat") == 0)
+		path = "/dev/null";
+	return REAL(open)(path, flags, mode);
+}

@@ -1,0 +1,175 @@
+/* TCP over Unix stream sockets, because the kernel's TCP has timers in real time.
+ *
+ * Host N has the address 127.0.1.N. A socket's abstract name holds its IP addresses, so they survive
+ * exec and descriptor passing without a table. A connection between two servers' hosts goes to the
+ * router in network.py, which delays, cuts and resets it. */
+#include <errno.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "world.h"
+
+enum { FIRST_HOST_ADDRESS = 0x7f000100, FIRST_EPHEMERAL_PORT = 20000, EPHEMERAL_PORTS = 40000 };
+
+struct __attribute__((packed)) endpoint {
+	in_addr_t address;
+	in_port_t port;
+};
+
+/* A sockaddr_un. `remote` is zero for a listener, and `local` too for the router. */
+struct name {
+	sa_family_t family;
+	char prefix[4];
+	struct endpoint local, remote;
+};
+
+static const struct name router = { .family = AF_UNIX, .prefix = { 0, 't', 'c', 'p' } };
+
+static bool is_ip(const struct sockaddr *address)
+{
+	return self && address->sa_family == AF_INET;
+}
+
+static in_addr_t own_address(void)
+{
+	return htonl(FIRST_HOST_ADDRESS + own_process()->host);
+}
+
+static struct name listener_name(const struct sockaddr *address)
+{
+	const struct sockaddr_in *ip = (const void *)address;
+	struct name name = router;
+
+	name.local = (struct endpoint){ ip->sin_addr.s_addr, ip->sin_port };
+	if (name.local.address == INADDR_ANY || name.local.address == htonl(INADDR_LOOPBACK))
+		name.local.address = own_address();
+	return name;
+}
+
+static int bind_name(int fd, const struct name *name)
+{
+	return REAL(bind)(fd, (const struct sockaddr *)name, sizeof(*name));
+}
+
+static bool is_bound(const struct name *name)
+{
+	const int probe = REAL(socket)(AF_UNIX, SOCK_STREAM, 0);
+	const bool is_taken = bind_name(probe, name) != 0;
+
+	close(probe);
+	return is_taken;
+}
+
+static int fail_with(int err)
+{
+	errno = err;
+	return -1;
+}
+
+REPLACE(int, socket, int family, int type, int protocol)
+{
+	if (self && family == AF_INET6)
+		return fail_with(EAFNOSUPPORT);
+	if (self && family == AF_INET)
+		return REAL(socket)(AF_UNIX, type, 0);
+	return REAL(socket)(family, type, protocol);
+}
+
+REPLACE(int, bind, int fd, const struct sockaddr *address, socklen_t len)
+{
+	if (!is_ip(address))
+		return REAL(bind)(fd, address, len);
+	const struct name name = listener_name(address);
+
+	return bind_name(fd, &name);
+}
+
+REPLACE(int, connect, int fd, const struct sockaddr *address, socklen_t len)
+{
+	task_step(SYSTEM_CALL_NS);
+	if (!is_ip(address))
+		return REAL(connect)(fd, address, len);
+	const struct name listener = listener_name(address);
+	const unsigned from = own_process()->host;
+	const unsigned to = ntohl(listener.local.address) - FIRST_HOST_ADDRESS;
+	const unsigned port = FIRST_EPHEMERAL_PORT + world->connections++ % EPHEMERAL_PORTS;
+	struct name own = router;
+
+	if (to >= HOSTS_MAX || (own_host()->unreachable >> to & 1))
+		return fail_with(EHOSTUNREACH);
+	if (!is_bound(&listener))
+		return fail_with(ECONNREFUSED);
+	own.local = (struct endpoint){ own_address(), htons((uint16_t)port) };
+	own.remote = listener.local;
+	if (bind_name(fd, &own) != 0)
+		return -1;
+	const struct name *next = from == 0 || from == to ? &listener : &router;
+
+	return REAL(connect)(fd, (const struct sockaddr *)next, sizeof(*next));
+}
+
+/* Returns false if the socket is an ordinary one. */
+static bool read_own_name(int fd, struct name *ret)
+{
+	socklen_t len = sizeof(*ret);
+
+	return self && REAL(getsockname)(fd, (struct sockaddr *)ret, &len) == 0 &&
+	       len == sizeof(*ret) &&
+	       memcmp(ret->prefix, router.prefix, sizeof(ret->prefix)) == 0 && ret->local.port != 0;
+}
+
+static int report(struct endpoint endpoint, struct sockaddr *ret, socklen_t *len)
+{
+	const struct sockaddr_in ip = { .sin_family = AF_INET,
+					.sin_port = endpoint.port,
+					.sin_addr.s_addr = endpoint.address };
+
+	memcpy(ret, &ip, *len < sizeof(ip) ? *len : sizeof(ip));
+	*len = sizeof(ip);
+	return 0;
+}
+
+REPLACE(int, getsockname, int fd, struct sockaddr *ret, socklen_t *len)
+{
+	struct name name;
+
+	if (!read_own_name(fd, &name))
+		return REAL(getsockname)(fd, ret, len);
+	return report(name.local, ret, len);
+}
+
+REPLACE(int, getpeername, int fd, struct sockaddr *ret, socklen_t *len)
+{
+	struct name name;
+	socklen_t name_len = sizeof(name);
+
+	if (!read_own_name(fd, &name))
+		return REAL(getpeername)(fd, ret, len);
+	if (name.remote.port != 0)
+		return report(name.remote, ret, len);
+	if (REAL(getpeername)(fd, (struct sockaddr *)&name, &name_len) != 0)
+		return -1;
+	return report(name.local, ret, len);
+}
+
+REPLACE(int, accept4, int listener, struct sockaddr *ret, socklen_t *len, int flags)
+{
+	task_step(SYSTEM_CALL_NS);
+	if (self && !(fcntl(listener, F_GETFL) & O_NONBLOCK) &&
+	    !poll_await(listener, POLLIN, NEVER))
+		return -1;
+	const int fd = REAL(accept4)(listener, NULL, NULL, flags);
+
+	if (fd >= 0 && ret)
+		replaced_getpeername(fd, ret, len);
+	return fd;
+}
+
+REPLACE(int, setsockopt, int fd, int level, int option, const void *value, socklen_t len)
+{
+	return self && level != SOL_SOCKET ? 0 : REAL(setsockopt)(fd, level, option, value, len);
+}

@@ -1,0 +1,53 @@
+"""Fixed seeds, and in the long run new ones. scripts/simulate repeats and shortens a failure."""
+import os
+import subprocess
+import sys
+
+import pytest
+
+from simulator import launch, plan, shrink, waiting
+from simulator.modes import MODES
+
+PROGRAMS = os.environ.get("BULKHEAD_BIN", launch.TESTS.parent / "src")
+SEEDS = [13, 18, 42, 47, 54, 100, 112, 139, 146, 239, 249, 254, 267, 299]
+REPEATED_SEEDS = [2, 49, 196]
+RUNS = [f"--seeds {seed}" for seed in SEEDS] + [f"--seeds {seed} --twice" for seed in REPEATED_SEEDS]
+if os.environ.get("BULKHEAD_LONG") == "1":
+    RUNS += ["--minutes 45", "--minutes 15 --twice"]
+
+
+def simulate(options):
+    done = subprocess.run([sys.executable, "-m", "simulator", "--brief", "--programs", PROGRAMS, *options.split()],
+                          env=os.environ | {"PYTHONPATH": str(launch.TESTS)}, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("options", RUNS + [f"--seeds {entry.seed}" for entry in waiting.read()])
+def test_seeds(options):
+    simulate(options)
+
+
+def test_the_fixed_seeds_have_every_mode_step_and_application():
+    plans = [plan.draw(seed) for seed in SEEDS + REPEATED_SEEDS + [entry.seed for entry in waiting.read()]]
+    rounds = [round_ for planned in plans for round_ in planned["rounds"]]
+    assert {planned["mode"] for planned in plans} == set(MODES)
+    assert {step["do"] for round_ in rounds for step in round_["steps"]} == set(plan.STEPS)
+    assert {name for round_ in rounds for name in round_["applications"]} == set(plan.APPLICATIONS)
+
+
+def test_a_plan_shrinks_to_what_the_failure_needs():
+    def fails(planned):
+        return "shards" in planned["setup"]["settings"] and any(
+            "jobs" in round_["applications"] and {"kill", "restart"} <= {step["do"] for step in round_["steps"]}
+            for round_ in planned["rounds"])
+
+    whole = next(planned for planned in map(plan.draw, range(9999)) if fails(planned) and len(planned["rounds"]) == 3)
+    short = shrink.shrink(whole, fails)
+    assert fails(short)
+    assert [(round_["applications"], len(round_["steps"])) for round_ in short["rounds"]] == [(["jobs"], 2)]
+
+
+def test_a_waiting_seed_is_fixed_when_no_schedule_fails():
+    entry = waiting.Entry(5, "access", "")
+    assert waiting.is_fixed(entry, lambda planned: launch.Outcome("", {}))
+    assert not waiting.is_fixed(entry, lambda planned: launch.Outcome("", {"access": ""} if planned["seed"] == 7 else {}))
