@@ -806,9 +806,12 @@ EXTRA_DIST += \
 	tests/process/test_types.py \
 	tests/process/test_unixsocket.py \
 	tests/process/test_upgrade.py \
+	tests/process/test_virtual_clock.py \
 	tests/process/test_wakeups.py \
 	tests/process/tx_kill.c \
+	tests/process/virtual_clock.py \
 	tests/quick.list \
+	tests/virtual-clock.list \
 	tests/runner/cpu_report.py \
 	tests/runner/selection.py \
 	tests/systemd/agent \

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 import harness
+import virtual_clock
 from cluster import Mesh
 from prerequisites import build_release
 
@@ -65,6 +66,16 @@ def pytest_itemcollected(item):
         item.add_marker("fault")
     elif {"released", "protocol_3", "older"} & set(item.fixturenames):
         item.add_marker("upgrade")
+
+
+def pytest_collection_modifyitems(items):
+    virtual_clock.replace_listed(items)
+
+
+@pytest.fixture(scope="module")
+def simulated_file(request):
+    with virtual_clock.start_runner(request.path) as runner:
+        yield runner
 
 
 @pytest.hookimpl(hookwrapper=True)

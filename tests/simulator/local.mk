@@ -16,7 +16,8 @@ tests_simulator_preload_so_SOURCES = \
 	tests/simulator/preload/world.h
 tests_simulator_preload_so_CFLAGS = -std=gnu11 $(WARN_CFLAGS) $(WERROR_CFLAGS) -fPIC -fvisibility=hidden \
 	-fno-sanitize=all -U_FORTIFY_SOURCE
-tests_simulator_preload_so_LDFLAGS = -shared -fno-sanitize=all
+# Its calls to itself must not reach another preloaded library, which may be the caller.
+tests_simulator_preload_so_LDFLAGS = -shared -Wl,-Bsymbolic-functions -fno-sanitize=all
 tests_simulator_preload_so_LDADD =
 
 EXTRA_DIST += \
@@ -44,6 +45,7 @@ EXTRA_DIST += \
 	tests/simulator/operations.py \
 	tests/simulator/passwords.py \
 	tests/simulator/plan.py \
+	tests/simulator/process_tests.py \
 	tests/simulator/report.py \
 	tests/simulator/shrink.py \
 	tests/simulator/test_seeds.py \

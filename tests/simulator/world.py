@@ -25,7 +25,7 @@ class Host(ctypes.Structure):
 class Controls(ctypes.Structure):
     """struct controls of preload/world.h."""
     _fields_ = _fields(ctypes.c_uint64, "now_ns switches trace schedule_random entropy_random preempt_one_in stall_one_in "
-                                        "stall_max_ns log_device log_inode") + [("host", Host * HOSTS_MAX)]
+                                        "stall_max_ns driver_cost_factor log_device log_inode") + [("host", Host * HOSTS_MAX)]
 
 
 def mount(path, options="", flags=0, source="tmpfs"):
@@ -44,6 +44,7 @@ def _begin():
     resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, OPEN_FILES))
     library.prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0)
     os.chdir(ROOT)
+    os.environ["SIMULATOR_JOIN"] = "1"
     library.sim_begin.restype = ctypes.POINTER(Controls)
     begun = library.sim_begin().contents
     library.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
@@ -65,7 +66,7 @@ def address(host):
 def spawn(host, argv, environment, output):
     def strings(items):
         return (ctypes.c_char_p * (len(items) + 1))(*(str(item).encode() for item in items))
-    variables = {**os.environ, "SIMULATOR_JOIN": 1, "TMPDIR": ROOT, **environment}
+    variables = {**os.environ, "TMPDIR": ROOT, **environment}
     return library.sim_spawn(host, strings(argv), strings([f"{name}={value}" for name, value in variables.items()]), output)
 
 

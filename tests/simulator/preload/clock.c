@@ -111,11 +111,13 @@ REPLACE(int, getrusage, int who, struct rusage *ret)
 	return 0;
 }
 
-REPLACE(int, nanosleep, const struct timespec *duration, struct timespec *ret_left)
+REPLACE(int, clock_nanosleep, clockid_t id, int flags, const struct timespec *t,
+	struct timespec *ret_left)
 {
 	if (!self)
-		return REAL(nanosleep)(duration, ret_left);
-	const uint64_t due_ns = clock_after(timespec_ns(duration));
+		return REAL(clock_nanosleep)(id, flags, t, ret_left);
+	const uint64_t due_ns =
+		flags & TIMER_ABSTIME ? clock_deadline(id, t) : clock_after(timespec_ns(t));
 
 	task_step(SYSTEM_CALL_NS);
 	while (world->c.now_ns < due_ns) {
@@ -123,10 +125,16 @@ REPLACE(int, nanosleep, const struct timespec *duration, struct timespec *ret_le
 			continue;
 		if (ret_left)
 			*ret_left = to_timespec(due_ns - world->c.now_ns);
-		errno = EINTR;
-		return -1;
+		return EINTR;
 	}
 	return 0;
+}
+
+REPLACE(int, nanosleep, const struct timespec *duration, struct timespec *ret_left)
+{
+	const int err = replaced_clock_nanosleep(CLOCK_MONOTONIC, 0, duration, ret_left);
+
+	return err == 0 ? 0 : fail_with(err);
 }
 
 REPLACE(int, usleep, useconds_t us)

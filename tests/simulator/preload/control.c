@@ -3,8 +3,10 @@
  * The first process of the PID namespace stays outside the simulation as its monitor. It takes the
  * turn back from a process that has exited, and ends a run in which a task keeps the turn. */
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -14,8 +16,9 @@
 #include "world.h"
 
 #define JOIN_VARIABLE "SIMULATOR_JOIN"
+#define PRELOAD_PREFIX "LD_PRELOAD="
 
-enum { MONITOR_PERIOD_MS = 2, HANG_SECONDS = 120 };
+enum { MONITOR_PERIOD_MS = 2, HANG_SECONDS = 120, VARIABLES_MAX = 1024 };
 
 EXPORT struct controls *sim_begin(void);
 EXPORT pid_t sim_spawn(unsigned host, char *const argv[], char *const environment[], int output);
@@ -42,6 +45,31 @@ __attribute__((constructor)) static void join_world(void)
 		t->is_used &= t == self || t->process != self->process;
 	self->tid = getpid();
 	timers_forget();
+}
+
+/* Keeps a program with an environment of its own in the simulation. Other preloaded libraries come
+ * first, so that their calls reach this one. */
+REPLACE(int, execve, const char *path, char *const argv[], char *const environment[])
+{
+	char preload[2 * PATH_MAX], join[] = JOIN_VARIABLE "=1";
+	char *variables[VARIABLES_MAX + 1] = { preload, join };
+	const char *others = PRELOAD_PREFIX;
+	unsigned count = 2;
+	Dl_info library;
+
+	if (!self)
+		return REAL(execve)(path, argv, environment);
+	for (char *const *v = environment; *v; v++) {
+		if (count == VARIABLES_MAX)
+			return fail_with(E2BIG);
+		if (strncmp(*v, PRELOAD_PREFIX, strlen(PRELOAD_PREFIX)) == 0)
+			others = *v;
+		else if (strcmp(*v, join) != 0)
+			variables[count++] = *v;
+	}
+	dladdr((const void *)&world, &library);
+	snprintf(preload, sizeof(preload), "%s:%s", others, library.dli_fname);
+	return REAL(execve)(path, argv, variables);
 }
 
 static _Noreturn void report_hang(void)
@@ -110,7 +138,7 @@ pid_t sim_spawn(unsigned host, char *const argv[], char *const environment[], in
 		return pid;
 	dup2(output, STDOUT_FILENO);
 	dup2(output, STDERR_FILENO);
-	execve(argv[0], argv, environment);
+	REAL(execve)(argv[0], argv, environment);
 	sim_fail(argv[0]);
 }
 

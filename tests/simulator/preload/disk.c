@@ -1,8 +1,8 @@
 /* A host's disk is a tmpfs. This file makes it slow, and records how to undo unsynced writes.
  *
- * A file with unsynced writes has an undo file, named after its device and inode. Before each write,
- * a record with the old size and the overwritten bytes is appended to it. A sync covers the records
- * that existed when it began. At a power failure, disk.py undoes some of the others. */
+ * A file with unsynced writes has an undo file, named after its device and inode. Before each
+ * write, a record with the old size and the overwritten bytes is appended to it. A sync covers the
+ * records that existed when it began. At a power failure, disk.py undoes some of the others. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -20,7 +20,8 @@
 
 enum { PATH_BYTES = 64 };
 
-/* The overwritten bytes follow. With `bytes` 0, it says that the writes up to `time_ns` are synced. */
+/* The overwritten bytes follow. With `bytes` 0, it says that the writes up to `time_ns` are
+ * synced. */
 struct undo_record {
 	uint64_t time_ns, offset, bytes, old_size;
 };

@@ -1,10 +1,14 @@
-/* What a program can learn about its machine: random bytes, CPUs, their load, and the memory size. */
+/* What a program can learn about its machine: random bytes, CPUs, their load, and the memory
+ * size. */
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <sched.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/sysinfo.h>
@@ -84,6 +88,28 @@ REPLACE(FILE *, fopen, const char *path, const char *mode)
 	return file;
 }
 
+/* The kernel sees a task without the turn asleep, or by chance still running. Replaces a thread's
+ * stat file by a copy that has the simulated state. */
+static int with_simulated_state(int fd)
+{
+	char text[STAT_BYTES] = "";
+	const ssize_t bytes = REAL(pread)(fd, text, sizeof(text) - 1, 0);
+	const long tid = strtol(text, NULL, 10);
+	char *name_end = strrchr(text, ')');
+
+	if (!name_end)
+		return fd;
+	for (const struct task *t = world->task; t < world->task + world->tasks; t++) {
+		if (t->is_used && t->tid == tid && !world->process[t->process].is_stopped)
+			name_end[2] = t->due_ns <= world->c.now_ns ? 'R' : 'S';
+	}
+	close(fd);
+	fd = memfd_create("stat", MFD_CLOEXEC);
+	if (fd >= 0 && REAL(pwrite)(fd, text, (size_t)bytes, 0) != bytes)
+		sim_fail("cannot copy a stat file");
+	return fd;
+}
+
 /* The kernel's scheduling statistics are in real time, so they read as empty. */
 REPLACE(int, open, const char *path, int flags, ...)
 {
@@ -95,5 +121,9 @@ REPLACE(int, open, const char *path, int flags, ...)
 	va_end(list);
 	if (self && strcmp(path, "/proc/self/schedstat") == 0)
 		path = "/dev/null";
-	return REAL(open)(path, flags, mode);
+	const int fd = REAL(open)(path, flags, mode);
+
+	if (self && fd >= 0 && fnmatch("/proc/*/task/*/stat", path, 0) == 0)
+		return with_simulated_state(fd);
+	return fd;
 }

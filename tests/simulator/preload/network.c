@@ -1,8 +1,9 @@
 /* TCP over Unix stream sockets, because the kernel's TCP has timers in real time.
  *
- * Host N has the address 127.0.1.N. A socket's abstract name holds its IP addresses, so they survive
- * exec and descriptor passing without a table. A connection between two servers' hosts goes to the
- * router in network.py, which delays, cuts and resets it. */
+ * Host N has the address 127.0.1.N. A socket's abstract name holds its IP addresses, so they
+ * survive exec and descriptor passing without a table. A connection between two servers' hosts goes
+ * to the router in network.py, which delays, cuts and resets it. All other loopback addresses
+ * belong to host 0, where a process test runs with all its servers. */
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -34,6 +35,21 @@ static bool is_ip(const struct sockaddr *address)
 	return self && address->sa_family == AF_INET;
 }
 
+/* Returns HOSTS_MAX if no host has the address. */
+static unsigned host_of(in_addr_t address)
+{
+	const uint32_t number = ntohl(address);
+
+	if (number - FIRST_HOST_ADDRESS < HOSTS_MAX)
+		return number - FIRST_HOST_ADDRESS;
+	return number >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET ? 0 : HOSTS_MAX;
+}
+
+static in_port_t next_ephemeral_port(void)
+{
+	return htons((uint16_t)(FIRST_EPHEMERAL_PORT + world->connections++ % EPHEMERAL_PORTS));
+}
+
 static in_addr_t own_address(void)
 {
 	return htonl(FIRST_HOST_ADDRESS + own_process()->host);
@@ -45,7 +61,9 @@ static struct name listener_name(const struct sockaddr *address)
 	struct name name = router;
 
 	name.local = (struct endpoint){ ip->sin_addr.s_addr, ip->sin_port };
-	if (name.local.address == INADDR_ANY || name.local.address == htonl(INADDR_LOOPBACK))
+	if (name.local.address == INADDR_ANY)
+		name.local.address = htonl(INADDR_LOOPBACK);
+	if (name.local.address == htonl(INADDR_LOOPBACK) && own_process()->host != 0)
 		name.local.address = own_address();
 	return name;
 }
@@ -64,12 +82,6 @@ static bool is_bound(const struct name *name)
 	return is_taken;
 }
 
-static int fail_with(int err)
-{
-	errno = err;
-	return -1;
-}
-
 REPLACE(int, socket, int family, int type, int protocol)
 {
 	if (self && family == AF_INET6)
@@ -83,8 +95,13 @@ REPLACE(int, bind, int fd, const struct sockaddr *address, socklen_t len)
 {
 	if (!is_ip(address))
 		return REAL(bind)(fd, address, len);
-	const struct name name = listener_name(address);
+	struct name name = listener_name(address);
 
+	if (name.local.port == 0) {
+		do
+			name.local.port = next_ephemeral_port();
+		while (is_bound(&name));
+	}
 	return bind_name(fd, &name);
 }
 
@@ -95,15 +112,16 @@ REPLACE(int, connect, int fd, const struct sockaddr *address, socklen_t len)
 		return REAL(connect)(fd, address, len);
 	const struct name listener = listener_name(address);
 	const unsigned from = own_process()->host;
-	const unsigned to = ntohl(listener.local.address) - FIRST_HOST_ADDRESS;
-	const unsigned port = FIRST_EPHEMERAL_PORT + world->connections++ % EPHEMERAL_PORTS;
+	const unsigned to = host_of(listener.local.address);
+	const in_addr_t source = from == 0 && to == 0 ? htonl(INADDR_LOOPBACK) : own_address();
+	const in_port_t port = next_ephemeral_port();
 	struct name own = router;
 
 	if (to >= HOSTS_MAX || (own_host()->unreachable >> to & 1))
 		return fail_with(EHOSTUNREACH);
 	if (!is_bound(&listener))
 		return fail_with(ECONNREFUSED);
-	own.local = (struct endpoint){ own_address(), htons((uint16_t)port) };
+	own.local = (struct endpoint){ source, port };
 	own.remote = listener.local;
 	if (bind_name(fd, &own) != 0)
 		return -1;
@@ -117,9 +135,24 @@ static bool read_own_name(int fd, struct name *ret)
 {
 	socklen_t len = sizeof(*ret);
 
+	*ret = (struct name){ 0 };
 	return self && REAL(getsockname)(fd, (struct sockaddr *)ret, &len) == 0 &&
 	       len == sizeof(*ret) &&
 	       memcmp(ret->prefix, router.prefix, sizeof(ret->prefix)) == 0 && ret->local.port != 0;
+}
+
+/* SO_BROADCAST means nothing to a Unix socket, so it can record that this has happened. */
+bool network_discards_send(int fd)
+{
+	struct name name;
+	int has_discarded = 0;
+	socklen_t len = sizeof(has_discarded);
+
+	if (!read_own_name(fd, &name) || name.local.address != htonl(INADDR_LOOPBACK))
+		return false;
+	getsockopt(fd, SOL_SOCKET, SO_BROADCAST, &has_discarded, &len);
+	setsockopt(fd, SOL_SOCKET, SO_BROADCAST, &(int){ 1 }, len);
+	return !has_discarded;
 }
 
 static int report(struct endpoint endpoint, struct sockaddr *ret, socklen_t *len)

@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <sys/epoll.h>
+#include <sys/select.h>
 #include <unistd.h>
 
 #include "world.h"
@@ -128,4 +129,28 @@ REPLACE(int, ppoll, struct pollfd *fds, nfds_t count, const struct timespec *tim
 	if (blocked)
 		sim_fail("ppoll with a signal mask is not simulated");
 	return poll_until(fds, count, timeout ? clock_after(timespec_ns(timeout)) : NEVER);
+}
+
+static int event_if_in(const fd_set *set, int fd, int event)
+{
+	return set && FD_ISSET(fd, set) ? event : 0;
+}
+
+REPLACE(int, select, int limit, fd_set *in, fd_set *out, fd_set *urgent, struct timeval *timeout)
+{
+	struct pollfd fds[FD_SETSIZE];
+	nfds_t count = 0;
+
+	if (!self)
+		return REAL(select)(limit, in, out, urgent, timeout);
+	for (int fd = 0; fd < limit; fd++) {
+		const int events = event_if_in(in, fd, POLLIN) | event_if_in(out, fd, POLLOUT) |
+				   event_if_in(urgent, fd, POLLPRI);
+
+		if (events != 0)
+			fds[count++] = (struct pollfd){ .fd = fd, .events = (short)events };
+	}
+	if (poll_until(fds, count, timeout ? clock_after(timeval_ns(timeout)) : NEVER) < 0)
+		return -1;
+	return REAL(select)(limit, in, out, urgent, &(struct timeval){ 0 });
 }

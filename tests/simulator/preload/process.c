@@ -69,6 +69,11 @@ REPLACE(pid_t, fork, void)
 	return self ? process_fork(own_process()->host) : REAL(fork)();
 }
 
+REPLACE(pid_t, vfork, void)
+{
+	return replaced_fork();
+}
+
 bool process_await_exit(pid_t pid, int real_ms)
 {
 	struct pollfd end = { .fd = (int)REAL(syscall)(SYS_pidfd_open, pid, 0), .events = POLLIN };
@@ -155,6 +160,19 @@ REPLACE(int, kill, pid_t pid, int sig)
 	return send_signal(pid, sig);
 }
 
+REPLACE(int, killpg, pid_t group, int sig)
+{
+	if (!self)
+		return REAL(killpg)(group, sig);
+	if (REAL(killpg)(group, 0) != 0)
+		return -1;
+	for (struct process *p = world->process; p < world->process + PROCESSES_MAX; p++) {
+		if (p->pid != 0 && getpgid(p->pid) == group)
+			send_signal(p->pid, sig);
+	}
+	return 0;
+}
+
 static int signal_pidfd(int pidfd, int sig)
 {
 	char path[PROC_TEXT_BYTES];
@@ -216,7 +234,12 @@ REPLACE(int, waitid, idtype_t type, id_t id, siginfo_t *info, int flags)
 	return result;
 }
 
-/* Spares the descriptors that the next program needs to find the world. */
+/* These two spare the descriptors that the next program needs to find the world. */
+REPLACE(int, close, int fd)
+{
+	return self && fd >= WORLD_FD && fd < FIRST_PRIVATE_FD ? 0 : REAL(close)(fd);
+}
+
 REPLACE(int, close_range, unsigned first, unsigned last, int flags)
 {
 	if (!self || last < WORLD_FD || first >= FIRST_PRIVATE_FD)
@@ -225,6 +248,12 @@ REPLACE(int, close_range, unsigned first, unsigned last, int flags)
 	if (first < WORLD_FD && REAL(close_range)(first, WORLD_FD - 1, flags) != 0)
 		return -1;
 	return last < FIRST_PRIVATE_FD ? 0 : REAL(close_range)(FIRST_PRIVATE_FD, last, flags);
+}
+
+/* A traced task would stop with the turn. */
+REPLACE(long, ptrace, void)
+{
+	sim_fail("ptrace is not simulated");
 }
 
 /* This library's own system calls would violate the sandbox. */

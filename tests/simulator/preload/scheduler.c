@@ -58,7 +58,7 @@ static bool one_in(uint64_t n)
 
 static bool is_driver(const struct task *task)
 {
-	return task == &world->task[0];
+	return task->process == 0;
 }
 
 static void wake_for_descriptors(void)
@@ -207,13 +207,14 @@ void task_sleep_until(uint64_t due_ns)
 		task_wait(due_ns);
 }
 
-/* The driver stands for many machines, so it takes no time and is never preempted. */
 void task_step(uint64_t cost_ns)
 {
-	if (!self || is_driver(self))
+	if (!self || (is_driver(self) && world->c.driver_cost_factor == 0))
 		return;
 	struct process *process = own_process();
 
+	if (is_driver(self))
+		cost_ns *= world->c.driver_cost_factor;
 	world->c.now_ns += cost_ns;
 	process->cpu_ns += cost_ns;
 	self->cpu_ns += cost_ns;

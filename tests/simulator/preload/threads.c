@@ -1,11 +1,14 @@
-/* Threads and their locks. A task tries a lock, and otherwise waits for the lock's address. Releasing
- * the lock wakes all tasks that wait for that address, so the seed decides which one gets it. */
+/* Threads and their locks. A task tries a lock, and otherwise waits for the lock's address.
+ * Releasing the lock wakes all tasks that wait for that address, so the seed decides which one gets
+ * it. */
 #include <errno.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdlib.h>
 
 #include "world.h"
+
+enum { CONDITION_IS_MONOTONIC = 2 }; /* in glibc's __wrefs; no function returns the clock */
 
 static unsigned lock_waiters; /* in this process; most releases need not look for any */
 
@@ -26,10 +29,10 @@ static void wake_address(const void *address)
 	}
 }
 
-static void await_release(const void *lock)
+static void await_release(const void *lock, uint64_t due_ns)
 {
 	lock_waiters++;
-	await_address(lock, NEVER);
+	await_address(lock, due_ns);
 	lock_waiters--;
 }
 
@@ -45,7 +48,7 @@ static void announce_release(const void *lock)
 		if (!self) \
 			return REAL(acquire)(lock); \
 		while (try(lock) != 0) \
-			await_release(lock); \
+			await_release(lock, NEVER); \
 		return 0; \
 	}
 
@@ -63,6 +66,20 @@ REPLACE_LOCK(sem_wait, sem_trywait)
 REPLACE_UNLOCK(pthread_mutex_unlock)
 REPLACE_UNLOCK(pthread_rwlock_unlock)
 REPLACE_UNLOCK(sem_post)
+
+REPLACE(int, sem_clockwait, sem_t *semaphore, clockid_t clock, const struct timespec *at)
+{
+	if (!self)
+		return REAL(sem_clockwait)(semaphore, clock, at);
+	const uint64_t due_ns = clock_deadline(clock, at);
+
+	while (sem_trywait(semaphore) != 0) {
+		if (world->c.now_ns >= due_ns)
+			return fail_with(ETIMEDOUT);
+		await_release(semaphore, due_ns);
+	}
+	return 0;
+}
 
 /* POSIX allows spurious wake-ups, so a condition variable needs no state. */
 static int await_condition(pthread_cond_t *condition, pthread_mutex_t *mutex, uint64_t due_ns)
@@ -83,6 +100,15 @@ REPLACE(int, pthread_cond_clockwait, pthread_cond_t *condition, pthread_mutex_t 
 	clockid_t clock, const struct timespec *at)
 {
 	return await_condition(condition, mutex, clock_deadline(clock, at));
+}
+
+REPLACE(int, pthread_cond_timedwait, pthread_cond_t *condition, pthread_mutex_t *mutex,
+	const struct timespec *at)
+{
+	const clockid_t clock = condition->__data.__wrefs & CONDITION_IS_MONOTONIC ? CLOCK_MONOTONIC
+										   : CLOCK_REALTIME;
+
+	return replaced_pthread_cond_clockwait(condition, mutex, clock, at);
 }
 
 REPLACE(int, pthread_cond_broadcast, pthread_cond_t *condition)

@@ -1,5 +1,5 @@
-/* Reading and writing. On a blocking descriptor, a call waits until the kernel would not block it. A
- * signal restarts the call, as with SA_RESTART. */
+/* Reading and writing. On a blocking descriptor, a call waits until the kernel would not block it.
+ * A signal restarts the call, as with SA_RESTART. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -25,7 +25,7 @@ static bool await_ready(int fd, short events)
 	socklen_t len = sizeof(timeout);
 
 	getsockopt(fd, SOL_SOCKET, events == POLLIN ? SO_RCVTIMEO : SO_SNDTIMEO, &timeout, &len);
-	const uint64_t ns = (uint64_t)timeout.tv_sec * SECOND + (uint64_t)timeout.tv_usec * US;
+	const uint64_t ns = timeval_ns(&timeout);
 	const uint64_t due_ns = ns != 0 ? clock_after(ns) : NEVER;
 
 	while (!poll_await(fd, events, due_ns)) {
@@ -46,6 +46,14 @@ static bool await_input(int fd, int flags)
 REPLACE(ssize_t, read, int fd, void *to, size_t bytes)
 {
 	return await_input(fd, 0) ? REAL(read)(fd, to, bytes) : -1;
+}
+
+/* The C library's streams do not call read() above. A line must arrive in one piece. */
+REPLACE(char *, fgets, char *to, int bytes, FILE *stream)
+{
+	if (stream == stdin && stream->_IO_read_ptr == stream->_IO_read_end)
+		await_input(STDIN_FILENO, 0);
+	return REAL(fgets)(to, bytes, stream);
 }
 
 REPLACE(ssize_t, recv, int fd, void *to, size_t bytes, int flags)
@@ -80,6 +88,11 @@ REPLACE(ssize_t, sendmsg, int fd, const struct msghdr *message, int flags)
 	do
 		n = REAL(sendmsg)(fd, message, flags | MSG_DONTWAIT);
 	while (n < 0 && errno == EAGAIN && blocks(fd, flags) && await_ready(fd, POLLOUT));
+	if (n < 0 && errno == EPIPE && network_discards_send(fd)) {
+		n = 0;
+		for (size_t i = 0; i < message->msg_iovlen; i++)
+			n += (ssize_t)message->msg_iov[i].iov_len;
+	}
 	return n;
 }
 

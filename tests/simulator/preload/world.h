@@ -8,11 +8,13 @@
 #define BULKHEAD_SIMULATOR_WORLD_H
 
 #include <dlfcn.h>
+#include <errno.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/stat.h>
+#include <sys/time.h>
 #include <sys/types.h>
 #include <time.h>
 
@@ -61,6 +63,7 @@ struct controls {
 	uint64_t schedule_random, entropy_random;
 	uint64_t preempt_one_in;             /* of the replaced calls */
 	uint64_t stall_one_in, stall_max_ns; /* of the turns */
+	uint64_t driver_cost_factor;         /* 0: it takes no time, and is never preempted */
 	uint64_t log_device, log_inode;
 	struct host host[HOSTS_MAX];
 };
@@ -121,13 +124,25 @@ static inline uint64_t timespec_ns(const struct timespec *t)
 	return (uint64_t)t->tv_sec * SECOND + (uint64_t)t->tv_nsec;
 }
 
+static inline uint64_t timeval_ns(const struct timeval *t)
+{
+	return (uint64_t)t->tv_sec * SECOND + (uint64_t)t->tv_usec * US;
+}
+
+static inline int fail_with(int err)
+{
+	errno = err;
+	return -1;
+}
+
 /* scheduler.c */
 
 /* Reports a fault of the simulator itself, and aborts. */
 _Noreturn void sim_fail(const char *what);
 uint64_t random_next(uint64_t *state);
 struct task *task_create(unsigned process);
-/* The new thread calls task_begin() with all signals blocked, and its creator task_await_begin(). */
+/* The new thread calls task_begin() with all signals blocked, and its creator
+ * task_await_begin(). */
 void task_begin(struct task *task);
 void task_await_begin(const struct task *task);
 void task_end(void);
@@ -166,6 +181,12 @@ void timers_forget(void);
 /* Returns false, with errno set, at a signal or at the deadline. */
 bool poll_await(int fd, short events, uint64_t due_ns);
 void poll_forget(void);
+
+/* network.c */
+
+/* TCP accepts one more send after the peer has closed. Returns true once for a socket at
+ * 127.0.0.1. */
+bool network_discards_send(int fd);
 
 /* disk.c */
 
