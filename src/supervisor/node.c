@@ -356,6 +356,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	(void)loop;
 	(void)events;
 	sup->last_tick_ms = now_ms;
+	roles_assert_slots(sup);
 	clock_log_step();
 	memory_measure(sup);
 	heartbeat_tick(sup, elapsed_ms);

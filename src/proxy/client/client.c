@@ -111,6 +111,7 @@ void client_resume_parked(unsigned what)
 	struct list *parked = &proxy.parked[what];
 	while (!list_empty(parked)) {
 		struct client *c = list_container(parked->next, struct client, waiting);
+		BH_ASSERT(c->wait == WAIT_PARKED);
 		client_resume(c);
 		/* Still no room: those behind it would only take its place. */
 		if (c->wait != WAIT_PARKED || c->waits_for != what)
@@ -604,6 +605,7 @@ void client_read_some(void)
 		struct client *c = list_container(proxy.readable.next, struct client, readable);
 		uint64_t before = c->total_commands;
 		list_remove(&c->readable);
+		pending_assert_order(c);
 		if (ev_is_active(&c->reader)) /* or another one's command has stopped it */
 			read_client(c);
 		commands += c->total_commands - before;

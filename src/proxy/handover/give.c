@@ -302,6 +302,8 @@ static int send_client(struct client *c)
 	struct record_head head;
 	struct buf field[FIELDS] = { 0 };
 	struct stat st;
+	/* The successor could not answer a request that is still in flight. */
+	BH_ASSERT(can_be_passed(c) && !c->first);
 	handover_record(c, &head, field);
 	if (fstat(c->fd, &st) == 0)
 		head.inode = st.st_ino;

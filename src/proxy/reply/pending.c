@@ -56,6 +56,20 @@ bool pending_is_crowded(const struct client *c)
 	return c->pending_count >= CLIENT_PENDINGS_MAX || pool.in_use >= PENDINGS_MAX;
 }
 
+void pending_assert_order(const struct client *c)
+{
+	if (!c->first) {
+		BH_ASSERT(c->pending_count == 0 && !c->last && !c->pushed_last);
+		/* Only a reply ends that wait. */
+		BH_ASSERT(c->wait != WAIT_DATA);
+		return;
+	}
+	/* No finished reply stays behind once its turn has come. */
+	BH_ASSERT(c->first->state == PENDING_OPEN);
+	BH_ASSERT(c->first->client == c && c->last->client == c && !c->last->next);
+	BH_ASSERT((c->pending_count == 1) == (c->first == c->last));
+}
+
 uint64_t pending_token(const struct pending *p)
 {
 	return (uint64_t)p->generation << 32 | p->index;
@@ -201,7 +215,7 @@ static void give(struct pending *p)
 
 static void release(struct pending *p)
 {
-	BH_ASSERT(p->parts_left == 0);
+	BH_ASSERT(p->parts_left == 0 && !p->client);
 	if (has_extras(p))
 		free_extras(p);
 	if (p->reply.cap > REPLY_KEEP_BYTES)
@@ -252,6 +266,7 @@ static void send_reply(struct client *c, struct pending *p)
 /* p is off its client's FIFO. */
 static void uncount(struct client *c, const struct pending *p)
 {
+	BH_ASSERT(p->client == c && c->pending_count > 0);
 	c->pending_count--;
 	c->pending_bytes -= p->bytes;
 	if (c->pushed_last == p)
@@ -285,6 +300,7 @@ static void flush(struct client *c)
 	while (c->first && c->first->state == PENDING_DONE)
 		leave(c, take_first(c));
 	if (!c->first) {
+		BH_ASSERT(c->pending_count == 0);
 		c->busy_shards = c->message_shards = c->last_shards = 0;
 		c->flags &= ~(uint32_t)(CLIENT_FENCED | CLIENT_IN_SCRIPT | CLIENT_NAMES_SCRIPT);
 		if (c->wait == WAIT_DATA) {
@@ -446,6 +462,8 @@ void pending_push(struct client *c, const struct buf *text, unsigned shard, enum
 void pending_overtake(struct client *c)
 {
 	struct pending *first = c->first, *p;
+	/* Only a blocked command may be overtaken. */
+	BH_ASSERT(first->blocked);
 	while ((p = first->next) != NULL && p->state == PENDING_DONE) {
 		first->next = p->next;
 		if (!p->next)

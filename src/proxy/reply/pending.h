@@ -86,5 +86,7 @@ void pending_take_behind(struct pending *p, struct buf *out);
 void pending_overtake(struct client *c);
 /* Must the client's next command wait until replies have left? */
 bool pending_is_crowded(const struct client *c);
+/* Asserts the invariants of c's FIFO, in constant time. Not for the callbacks of a pending. */
+void pending_assert_order(const struct client *c);
 
 #endif

@@ -129,6 +129,7 @@ void again_keep(struct pending *p, const struct request_head *head, uint32_t fla
 		a->args[i].data = at;
 		at += args[i].len;
 	}
+	BH_ASSERT(!p->again);
 	p->again = a;
 	p->ops = &ops;
 }

@@ -34,6 +34,7 @@ static bool begin(struct shard_link *l, uint32_t record_bytes)
 	if (!shards_is_attached(l) ||
 	    !request_writer_leaves(&l->writer, sizeof(struct request_head), room))
 		return false;
+	BH_ASSERT(!l->batch_begin && !(open_shards >> l->index & 1));
 	l->batch_begin = stage_marker(l, REQUEST_BATCH_BEGIN);
 	open_shards |= 1ull << l->index;
 	return true;

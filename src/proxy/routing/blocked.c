@@ -135,6 +135,10 @@ bool blocked_must_queue(unsigned shard)
 
 static void set_state(struct errand *e, enum errand_state state)
 {
+	BH_ASSERT(e->state != ERRAND_UNSENT || shards[e->shard].unsent > 0);
+	BH_ASSERT(state == ERRAND_IDLE || e->pending);
+	/* A worker that got it twice would pop twice. */
+	BH_ASSERT(state != ERRAND_SENT || e->state == ERRAND_IDLE || e->state == ERRAND_UNSENT);
 	shards[e->shard].unsent -= e->state == ERRAND_UNSENT;
 	shards[e->shard].unsent += state == ERRAND_UNSENT;
 	due |= (uint64_t)(state == ERRAND_UNSENT) << e->shard;
@@ -292,6 +296,7 @@ static const struct pending_ops ops = {
 
 static struct blocked *create(struct pending *p)
 {
+	BH_ASSERT(!p->blocked);
 	struct blocked *b = mem_calloc(1, sizeof(*b));
 	b->pending = p;
 	b->client = p->client->id;
@@ -709,6 +714,7 @@ static void blocked_end(struct pending *p)
 	struct blocked *b = p->blocked;
 	if (!b)
 		return;
+	BH_ASSERT(b->pending == p);
 	p->blocked = NULL;
 	uncount(b);
 	for (unsigned i = 0; i < b->count; i++)
@@ -728,6 +734,7 @@ static void on_told(struct pending *q, void *arg)
 {
 	struct errand *e = arg;
 	struct blocked *b = e->blocked;
+	BH_ASSERT(e->pending == q && !b->is_of_one);
 	e->pending = NULL;
 	set_state(e, ERRAND_IDLE);
 	if (q->reply.len > 3 && q->reply.data[0] == '-') {
@@ -752,6 +759,7 @@ static void try(struct blocked *b)
 /* `epochs` is NULL unless direct reads have just found the keys empty. */
 static void watch(struct errand *e, const uint32_t *epochs)
 {
+	BH_ASSERT(e->state == ERRAND_IDLE && !e->pending);
 	struct pending *q = pending_create(NULL, &command_table[COMMAND_shard_await], 1);
 	q->on_done = on_told;
 	q->on_done_arg = e;

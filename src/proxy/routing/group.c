@@ -192,6 +192,8 @@ static bool can_publish(void)
 
 static struct request_head *stage_head(struct shard_link *l)
 {
+	/* An open batch would precede the group in the ring, but get a later ticket. */
+	BH_ASSERT(!l->batch_begin);
 	struct request_head *head = request_writer_reserve(&l->writer, sizeof(*head));
 	BH_ASSERT(head);
 	*head = (struct request_head){

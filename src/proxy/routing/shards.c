@@ -209,8 +209,18 @@ uint64_t shards_absent(void)
 	return shards;
 }
 
+/* Drains and reshards wait for these counts to reach zero. */
+static void assert_counts(void)
+{
+	uint64_t in_flight = 0;
+	for (unsigned s = 0; s < proxy.shard_count; s++)
+		in_flight += proxy.shards[s].in_flight;
+	BH_ASSERT(in_flight == proxy.in_flight && quiet_in_flight() <= in_flight);
+}
+
 void shards_cron(void)
 {
+	assert_counts();
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		struct shard_link *l = &proxy.shards[s];
 		check_deadline(l);

@@ -124,6 +124,7 @@ bool pause_holds(uint32_t flags)
 
 void pause_hold(struct client *c)
 {
+	BH_ASSERT(c->wait == WAIT_NONE);
 	client_begin_wait(c, WAIT_PAUSED);
 	list_append(&held, &c->waiting);
 	proxy_stats()->blocked_clients++;
@@ -131,6 +132,7 @@ void pause_hold(struct client *c)
 
 void pause_forget(struct client *c)
 {
+	BH_ASSERT(c->wait == WAIT_PAUSED);
 	list_remove(&c->waiting);
 	client_end_wait(c, WAIT_PAUSED);
 	proxy_stats()->blocked_clients--;

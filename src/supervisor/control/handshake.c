@@ -15,6 +15,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/command/numbers.h"
 
 #include "balance/balancer.h"
@@ -100,6 +101,8 @@ static void send_go(struct slot *slot)
 				 .died_mono_ns = slot->paused_ns,
 				 .command_count = COMMAND__COUNT };
 
+	/* GO makes it the only writer of its slot's segments. */
+	BH_ASSERT(slot->pid != 0 && !slot->is_granted);
 	if (slot->role == ROLE_WORKER)
 		logswitch_greet(slot, &go);
 	if (slot->role == ROLE_WORKER && slot->start.mode != START_WARM)

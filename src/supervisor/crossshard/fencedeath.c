@@ -19,6 +19,8 @@ void fencedeath_settle(struct slot *worker)
 		region_map(sup->segments.shard[worker->index].page, 0, SHARDPAGE_UNDO_OFFSET, true);
 	bool is_usable, is_aborted;
 
+	/* The page has one writer at a time. */
+	BH_ASSERT(worker->pid == 0 || worker->is_reaped);
 	if (!page)
 		fatal(EX_OSERR, "cannot map the page of shard %u: %m", worker->index);
 	is_usable = page->magic == SHARDPAGE_MAGIC && page->abi == BH_ABI;

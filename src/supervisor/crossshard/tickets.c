@@ -77,6 +77,8 @@ void tickets_repair(struct supervisor *sup, uint32_t slot)
 	uint64_t limit = limit_of(sup);
 	struct proxypage *page;
 
+	/* The page has one writer at a time. */
+	BH_ASSERT(!sup->proxy[slot].is_granted);
 	if (ticket_of(sup, slot) <= limit)
 		return;
 	page = region_map(sup->segments.proxy[slot].page, 0, PROXYPAGE_BYTES, true);

@@ -21,6 +21,7 @@
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
@@ -199,6 +200,8 @@ void handover_proxy_gone(struct slot *proxy, bool is_clean)
 {
 	struct handover *h = &handovers[proxy->index];
 
+	/* With GO it got its predecessor's connections. */
+	BH_ASSERT(h->state != HELD);
 	if (h->state != COMPLETE || !is_clean) {
 		release(h);
 		return;
@@ -240,6 +243,8 @@ void handover_grant(struct slot *proxy)
 	struct handover *h = &handovers[proxy->index];
 	struct control_takeover order = { .connections = count(h), .keeps_link = h->keeps_link };
 
+	/* The predecessor no longer uses the connections. */
+	BH_ASSERT(h->state == NONE || h->state == HELD);
 	if (h->state != HELD)
 		return;
 	lseek(h->file, 0, SEEK_SET);

@@ -291,6 +291,47 @@ void slot_event(struct slot *slot, enum slot_event event)
 	slot->sup->slot_hooks->changed(slot);
 }
 
+static void assert_slot(const struct slot *slot)
+{
+	const enum slot_state state = slot->policy.state;
+	const bool has_process = slot->pid != 0;
+
+	/* The policy knows of every process, and can signal it. */
+	BH_ASSERT(has_process == policy_is_live(state));
+	BH_ASSERT(has_process == (slot->pidfd >= 0));
+	/* A process passes HELLO, GO and READY in this order, and inherits none of them. */
+	BH_ASSERT(!slot->is_granted || (has_process && state != SLOT_STARTING));
+	BH_ASSERT(slot->ready_ns == 0 || slot->is_granted);
+	BH_ASSERT(state != SLOT_UP || slot->ready_ns != 0);
+	/* These states end without an operator. */
+	if (state == SLOT_STARTING || state == SLOT_DRAINING || state == SLOT_STOPPING ||
+	    state == SLOT_BACKOFF)
+		BH_ASSERT(ev_is_active(&slot->timer) || ev_is_pending(&slot->timer));
+}
+
+static void assert_proxy(const struct slot *proxy)
+{
+	const struct supervisor *sup = proxy->sup;
+	const uint64_t awaited = sup->segments.proxy[proxy->index].awaited;
+
+	/* It gets its page once all workers know of its predecessor's death (PROTOCOLS 3). */
+	BH_ASSERT(!proxy->is_granted || awaited == 0);
+	/* It waits only for workers that can answer. */
+	for (uint64_t left = awaited; left != 0; left &= left - 1)
+		BH_ASSERT(sup->worker[__builtin_ctzll(left)].is_granted);
+	/* In a shutdown or an upgrade, none runs once the other roles begin to stop. */
+	BH_ASSERT(!sup->are_proxies_gone || proxy->policy.state == SLOT_DOWN);
+}
+
+void roles_assert_slots(struct supervisor *sup)
+{
+	struct slot *slot;
+
+	slots_each(slot, i, sup) assert_slot(slot);
+	for (uint32_t i = 0; i < sup->proxies; i++)
+		assert_proxy(&sup->proxy[i]);
+}
+
 void slot_violation(struct slot *slot, const char *why)
 {
 	if (slot->policy.state == SLOT_STOPPING)

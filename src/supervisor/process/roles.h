@@ -12,6 +12,9 @@ void roles_start(struct supervisor *sup);
 /* Feeds one event to a slot's policy and does what it decides. */
 void slot_event(struct slot *slot, enum slot_event event);
 
+/* Asserts the invariants of all slots. They hold only between two callbacks of the event loop. */
+void roles_assert_slots(struct supervisor *sup);
+
 /* "worker 3 (pid 123, generation 17)"; a static buffer that the next call of this function
  * overwrites. */
 const char *slot_label(const struct slot *slot);

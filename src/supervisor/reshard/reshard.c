@@ -21,6 +21,7 @@
 #include "bulkhead/base/json.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/log/names.h"
 
@@ -318,6 +319,7 @@ static void stop_builder(struct reshard *r)
 /* The previous archiver still reads the old files. */
 static void end(struct reshard *r)
 {
+	BH_ASSERT(r->builder.child.pid == 0 && !is_switching_shards(r->sup));
 	if (switch_has_old_worker(r))
 		return;
 	if (!course.is_freed) {

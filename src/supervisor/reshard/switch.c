@@ -17,6 +17,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/mesh/page.h"
 
@@ -410,8 +411,22 @@ static const struct {
 	[SERVE] = { "serve", begin_serve, NULL },
 };
 
+static void assert_may_enter(const struct reshard *r, enum stage stage)
+{
+	/* No worker runs while the shards are replaced, and no proxy uses their rings. */
+	if (stage == COMMIT || stage == ATTACH || stage == START)
+		BH_ASSERT(are_shards(r->sup, SLOT_DOWN) && !awaited_proxy(r->sup));
+	/* It commits at most once, and either commits or fails. */
+	BH_ASSERT(stage > COMMIT || (!r->is_decided && !r->failure[0]));
+	BH_ASSERT(r->is_decided == r->is_committed && !(r->is_committed && r->failure[0]));
+	/* The node has the new shards exactly after the commit. */
+	BH_ASSERT(stage != ATTACH || r->is_committed);
+	BH_ASSERT(r->sup->shards == (r->is_committed && stage > ATTACH ? r->to : r->from));
+}
+
 static void switch_enter(enum stage stage)
 {
+	assert_may_enter(sw.r, stage);
 	sw.stage = stage;
 	sw.entered_ms = clock_mono_ms();
 	log_debug("reshard: %s after %u ms", stages[stage].name,

@@ -542,6 +542,8 @@ int segments_add_requests(struct slot *proxy)
 	int fd, fd_ro, err;
 
 	BH_ASSERT(req->generation == 0);
+	/* Workers must have been told that all earlier generations are dead. */
+	BH_ASSERT(!segments_live_requests(proxy));
 	requests_name(name, proxy->index, proxy->generation);
 	err = segments_create_pair(name, bytes, &fd, &fd_ro);
 	if (err != 0)

@@ -45,6 +45,7 @@ static void set_state(struct supervisor *sup, enum logswitch_state state)
 static void submit(struct supervisor *sup, const char *what, int (*run)(struct disk_job *job),
 		   void (*done)(struct disk_job *job, int err))
 {
+	BH_ASSERT(!sup->log.is_busy);
 	sup->log.is_busy = true;
 	step.sup = sup;
 	step.job = (struct disk_job){ .what = what, .run = run, .done = done };
@@ -94,6 +95,7 @@ static int retire_wal(struct disk_job *job)
 static void on_retired(struct disk_job *job, int err)
 {
 	(void)job;
+	BH_ASSERT(step.sup->log.state == LOGSWITCH_ENDS);
 	if (err != 0)
 		log_error("cannot rename the disabled WAL %s/%s, so the next start with "
 			  "appendonly = yes will load its stale data: %s",
@@ -110,6 +112,7 @@ static int remove_new(struct disk_job *job)
 static void on_removed(struct disk_job *job, int err)
 {
 	(void)job;
+	BH_ASSERT(step.sup->log.state == LOGSWITCH_ABANDONED);
 	if (err != 0)
 		log_warn("cannot remove %s/%s", step.sup->dir, LOG_NEW_DIR);
 	set_state(step.sup, LOGSWITCH_OFF);
@@ -131,6 +134,7 @@ static int make_new(const struct supervisor *sup)
 
 static void begin(struct supervisor *sup)
 {
+	BH_ASSERT(sup->log.state == LOGSWITCH_OFF);
 	sup->log.number++;
 	sup->log.saved = 0;
 	set_state(sup, LOGSWITCH_BEGINS);
@@ -213,6 +217,7 @@ static void on_activated(struct disk_job *job, int err)
 	struct supervisor *sup = step.sup;
 
 	(void)job;
+	BH_ASSERT(sup->log.state == LOGSWITCH_BEGINS);
 	if (err != 0) {
 		set_state(sup, LOGSWITCH_BEGINS);
 		logswitch_give_up(sup, -err);
