@@ -26,6 +26,7 @@
 #include "bulkhead/log/split.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
 #include "export-local.h"
 
@@ -277,6 +278,7 @@ static void finish(void)
 		const struct checkpoint_facts facts = { .cut = page->checkpoint.cut,
 							.operation = page->log.last_key,
 							.keys = shardpage_sum(page, page->keys) };
+		tx_check_reset(&b.target[i].copy.sh); /* for builder_pages_carry() */
 		split_end(b.split, i, &facts);
 		store(i);
 		keys += facts.keys;
