@@ -16,6 +16,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/resp/writer.h"
@@ -266,7 +267,8 @@ static bool may_read(const struct client *c, uint32_t argc, const struct arg *ar
 {
 	const struct cluster_mode mode = cluster_mode(&proxy.settings);
 	/* With appendfsync always an answer waits for the disk, and the shard knows how long. */
-	if (c->busy_shards != 0 || (c->flags & (CLIENT_MONITOR | CLIENT_TRACKS)) ||
+	if ((c->busy_shards != 0 && !FAULT_BREAKS("direct.own_writes")) ||
+	    (c->flags & (CLIENT_MONITOR | CLIENT_TRACKS)) ||
 	    (mode.holds_replies && !mode.replies_need_majority) || argc - 1 > READ_ARGS_MAX)
 		return false;
 	/* A read of a longer key could not be reported to the worker. */

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/arena.h"
@@ -191,7 +192,8 @@ void worker_take_over(struct worker *w)
 		break;
 	case START_WARM:
 	case START_VERIFY:
-		if (start_warm(w, &was_rolled_back) && !is_to_reload(w)) {
+		if (start_warm(w, &was_rolled_back) && !is_to_reload(w) &&
+		    !FAULT_BREAKS("takeover.warm")) {
 			log_resume(w);
 			break;
 		}
@@ -205,7 +207,8 @@ void worker_take_over(struct worker *w)
 	/* Gossip takes a recovering shard as fenced, so the routes are read after this store. */
 	if (atomic_exchange(&page->is_recovering, false))
 		ownership_refresh();
-	log_attach(w);
+	if (w->go.mode != START_WARM || !FAULT_BREAKS("takeover.wal"))
+		log_attach(w);
 	feed_host_start(w);
 	search_host_start(w);
 	replication_start(w);

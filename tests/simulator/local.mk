@@ -48,6 +48,7 @@ EXTRA_DIST += \
 	tests/simulator/process_tests.py \
 	tests/simulator/report.py \
 	tests/simulator/shrink.py \
+	tests/simulator/test_planted.py \
 	tests/simulator/test_seeds.py \
 	tests/simulator/trial.py \
 	tests/simulator/waiting.list \

@@ -5,6 +5,7 @@
  * scans everything. Both happen before the commit, and so before any reply.
  */
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/pools.h"
 #include "bulkhead/store/memory.h"
 #include "source/source-local.h"
@@ -106,7 +107,7 @@ static void note_key(struct source *s, const struct effect *e)
 	keep_version(s, &k, NULL); /* in case a mutator has not called before_change() */
 	while (s->whole_key_tx != s->sh->tx.begun_id && *index != NULL && !is_seen(*index, e))
 		index++;
-	if (*index != NULL)
+	if (*index != NULL && !FAULT_BREAKS("search.changes"))
 		source_queue(s, &k, is_deadline_enough(s, index, e));
 }
 

@@ -9,6 +9,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -76,7 +77,7 @@ bool takeover_link(void)
 			seg->slab_bytes == proxy.settings.slab_bytes,
 		"request segment");
 	(void)region_punch(seg, seg->slab_offset, seg->slab_bytes);
-	for (unsigned s = 0; s < proxy.shard_count; s++)
+	for (unsigned s = 0; s < proxy.shard_count && !FAULT_BREAKS("handover.position"); s++)
 		proxy.shards[s].reply_position = seg->ring[s].reply_head;
 	return true;
 }

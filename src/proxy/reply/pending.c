@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
@@ -557,7 +558,7 @@ bool pending_pass_through(struct pending *p, const void *bytes, size_t n)
 	p->client = NULL;
 	p->parts_left = 0;
 	give(p);
-	if (!c->first || c->first->state == PENDING_DONE)
+	if (!c->first || (c->first->state == PENDING_DONE && !FAULT_BREAKS("reply.flush")))
 		flush(c);
 	return true;
 }

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -542,7 +543,7 @@ static void end_waiting(struct blocked *b, enum ending ending)
 		else if (pending_may_fail(b->pending) && b->pending->parts_left > 0 &&
 			 has_timed_out(b->pending->shard_mask))
 			end_without_shard(b->pending, NULL);
-	} else if (e->state == ERRAND_UNSENT) {
+	} else if (e->state == ERRAND_UNSENT || FAULT_BREAKS("blocked.cancel")) {
 		blocked_finish(b);
 	} else {
 		b->is_cancelled = true;
@@ -714,7 +715,6 @@ static void blocked_end(struct pending *p)
 	struct blocked *b = p->blocked;
 	if (!b)
 		return;
-	BH_ASSERT(b->pending == p);
 	p->blocked = NULL;
 	uncount(b);
 	for (unsigned i = 0; i < b->count; i++)

@@ -1,5 +1,6 @@
 #include "routing/saving.h"
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/resp/writer.h"
 #include "proxy.h"
 #include "routing/peer_wait.h"
@@ -27,7 +28,8 @@ bool saving_is_done(const struct saving *s)
 		const struct log_words *log = &proxy.shards[i].page->log;
 		if (atomic_load_explicit(&log->base, memory_order_acquire) != LOG_BASE_COUNTS)
 			return false;
-		if (proxy.shards[i].state != SHARD_UP && !(s->written_shards >> i & 1))
+		if ((proxy.shards[i].state != SHARD_UP && !(s->written_shards >> i & 1)) ||
+		    FAULT_BREAKS("waitaof.stable"))
 			continue;
 		if (atomic_load_explicit(&log->stable, memory_order_acquire) < s->end[i])
 			return false;

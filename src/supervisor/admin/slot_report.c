@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/fault.h"
+
 #include "process/roles.h"
 #include "search/report.h"
 
@@ -21,7 +23,8 @@ const char *slot_report_state(const struct slot *slot)
 
 bool slot_report_is_up(const struct slot *slot)
 {
-	return slot->policy.state == SLOT_UP && heartbeat_state_of(slot) == HEARTBEAT_OK &&
+	return slot->policy.state == SLOT_UP &&
+	       (heartbeat_state_of(slot) == HEARTBEAT_OK || FAULT_BREAKS("health.heartbeat")) &&
 	       !slot_is_repairing(slot);
 }
 

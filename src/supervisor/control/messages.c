@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/import.h"
@@ -114,7 +115,10 @@ static void on_settings_set(struct slot *slot, const struct control_message *msg
 
 static void on_settings_rewrite(struct slot *slot, const struct control_message *msg)
 {
-	settings_sync_rewrite(slot, (const void *)msg->payload);
+	if (FAULT_BREAKS("settings.rewrite"))
+		settings_sync_set(slot, (const void *)msg->payload, "", 0);
+	else
+		settings_sync_rewrite(slot, (const void *)msg->payload);
 }
 
 static void on_users(struct slot *slot, const struct control_message *msg)

@@ -15,6 +15,7 @@
 
 #include <unistd.h>
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/link.h"
@@ -151,7 +152,7 @@ static void note_answer(struct slot *worker, const struct control_proxy_dead *ms
 {
 	struct proxy_segments *p = &worker->sup->segments.proxy[msg->slot];
 
-	if (msg->generation == p->dead_generation)
+	if (msg->generation == p->dead_generation && !FAULT_BREAKS("proxydeath.answer"))
 		p->awaited &= ~((uint64_t)1 << worker->index);
 }
 

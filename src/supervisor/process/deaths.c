@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/doorbell.h"
@@ -329,7 +330,7 @@ static void buried(struct slot *slot, const struct death *d)
 		search_note_death(slot);
 	} else if (slot->role == ROLE_PROXY && was_granted) {
 		handover_proxy_gone(slot, event == SLOT_EXIT_CLEAN);
-		if (!handover_keeps_link(slot))
+		if (!handover_keeps_link(slot) && !FAULT_BREAKS("proxydeath.begin"))
 			proxydeath_begin(slot);
 	}
 	slot_event(slot, event);

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
@@ -172,7 +173,8 @@ static void begin_cut(struct reshard *r)
 		sw.old_worker[i] = r->sup->worker[i].pid;
 	sw.peers = count_peers(r->sup);
 	sole_primary_begin_pause(r->sup);
-	roles_broadcast(r->sup, ROLE_WORKER, CONTROL_RESHARD, &order, sizeof(order), -1);
+	if (!FAULT_BREAKS("reshard.cut"))
+		roles_broadcast(r->sup, ROLE_WORKER, CONTROL_RESHARD, &order, sizeof(order), -1);
 	roles_broadcast(r->sup, ROLE_WORKER, CONTROL_UPGRADING, NULL, 0, -1);
 	slots_each(slot, i, r->sup)
 	{
@@ -312,7 +314,8 @@ static void install(struct reshard *r)
 	memset(sup->wal_watch, 0, sizeof(sup->wal_watch));
 	memset(sup->checkpoint_watch, 0, sizeof(sup->checkpoint_watch));
 	escrow_reset(sup);
-	archiver_renew(sup);
+	if (!FAULT_BREAKS("reshard.archive"))
+		archiver_renew(sup);
 	settings_sync_set_shards(sup);
 }
 

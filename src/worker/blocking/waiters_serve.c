@@ -75,7 +75,7 @@ static void answer(struct try *t)
 static void conclude(struct try *t)
 {
 	struct shard *sh = &t->w->shard;
-	if (t->x.is_aborted) {
+	if (t->x.is_aborted || FAULT_BREAKS("waiters.commit")) {
 		tx_rollback(sh);
 		tx_begin(sh);
 	}

@@ -14,6 +14,7 @@
  */
 #include <time.h>
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "crossshard/bell.h"
@@ -79,6 +80,8 @@ bool fence_recover(struct worker *w, bool keeps_arena)
 {
 	uint64_t undo = atomic_load_explicit(&w->page->undo_len, memory_order_relaxed);
 	struct doubt d = doubt_of(w);
+	if (FAULT_BREAKS("takeover.decision"))
+		return false;
 	switch (fence_state_of(fence_ready(&w->page->fence))) {
 	case FENCE_PREPARED:
 		if (undo == 0)

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
@@ -129,6 +130,8 @@ static bool send(struct worker *w, struct link *l, uint64_t stamp, char *bytes, 
 	struct link_backlog *b = backlog_of(w, l);
 	if (b->is_lost)
 		return false; /* one more */
+	if (FAULT_BREAKS("messages.every") && w->shard.now_ms % 8 == 0)
+		return false;
 	bool may = reply_has_room(w, l, len) || may_keep(w, l, len);
 	if (may && !b->first && tell(w, l, REPLY_MESSAGE, stamp, bytes, len))
 		return true;
