@@ -116,7 +116,7 @@ def test_no_server_runs_beside_a_compiler(tree):
 def test_a_failure_in_either_tier_fails_ci_and_is_repeated(stubbed, failures):
     for name in failures:
         stubbed.write(name, "1")
-    assert summary(stubbed.run(".ci/run")) == (1, f"{20 - len(failures)} passed, {len(failures)} failed, 0 skipped")
+    assert summary(stubbed.run(".ci/run")) == (1, f"{22 - len(failures)} passed, {len(failures)} failed, 0 skipped")
     for name in failures:
         (stubbed.path / name).unlink()
     assert run_recorded(stubbed, "scripts/test", "--failed")[1] == failures
