@@ -194,11 +194,14 @@ def traced(pid, path):
 
 
 def file_operations(trace):
-    """The calls that may wait for a disk. Looking for the server's own programs is allowed."""
+    """The calls that may wait for a disk. Looking for the server's own programs is allowed (ADR 67)."""
     for line in trace.read_text().splitlines():
         paths = re.findall(r'"([^"]+)"', line) + re.findall(r"\d<(/[^>]*)>", line)
         harmless = ("/proc/", "/sys/", "/dev/", "/memfd:")
-        if re.match(r"(close|fcntl|flock|memfd_create|sendmsg|recvmsg)\(|access\(.*/bulkhead[-a-z]*\"", line):
+        if re.match(r"(close|fcntl|flock|memfd_create|sendmsg|recvmsg)\(", line):
+            continue
+        is_lookup = line.startswith(("access(", "newfstatat(")) or "O_PATH" in line
+        if is_lookup and all(re.search(r"/bulkhead[-a-z]*$", path) for path in paths):
             continue
         if line.startswith("sync(") or any(not path.startswith(harmless) for path in paths):
             yield line
