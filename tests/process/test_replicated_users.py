@@ -349,3 +349,17 @@ def test_many_users_and_a_node_without_the_setting(make_mesh):
     await_event("all users arrive", lambda: acl(b, "LIST") == expected, every=0.2)
     assert acl(c, "USERS") == ["default", "local"] and "local" not in acl(b, "USERS")
     await_event("only node 3 differs", lambda: [x["text"][:6] for x in a.status()["conditions"]] == ["node 3"] * 2, every=0.05)
+
+
+def test_a_starting_member_among_peers_of_the_last_release(make_mesh, released):
+    a, b, c = mesh = with_files(make_mesh, 3)
+    a.programs = b.programs = released
+    mesh.start()
+    await_same_users(mesh, "p1")
+    c.stop()
+    c.password_file.write_text("leaked")
+    a.client(password="p1").config_set("requirepass", "current")
+    await_login([a, b], "default", "current")
+    c.start()
+    await_same_users(mesh, "current")
+    assert valid(mesh, "default", "p1", "leaked", "current") == [["current"]] * 3
