@@ -1,6 +1,7 @@
 """One host with its server. Like a service manager, it starts the server again whenever nothing holds it down."""
 import contextlib
 import os
+import re
 import signal
 from pathlib import Path
 
@@ -12,6 +13,12 @@ from .disk import Disk
 
 USER, PASSWORD = "app", "app-password"  # the applications', where the default user has a password
 RESTART_S, COMMAND_S = 0.5, 900
+EXAMPLE = (Path(__file__).resolve().parents[2] / "conf/bulkhead.conf").read_text()
+
+
+def _section(setting):
+    """A file without sections would count as a redis.conf, which has other defaults."""
+    return re.findall(r"(?m)^\[\w+]", EXAMPLE[:EXAMPLE.index(f"\n#{setting} =")])[-1]
 
 
 class Node:
@@ -23,7 +30,7 @@ class Node:
         self.pid = None  # of the supervisor
         self._holds = 0
         self._config = world.ROOT / f"host{host}.conf"
-        self._config.write_text(f"user {USER} on >{PASSWORD} ~* &* +@all\n" if self.needs_login else "")
+        self._config.write_text(f"[users]\nuser = {USER} on >{PASSWORD} ~* &* +@all\n" if self.needs_login else "")
         # The checks use DEBUG DIGEST-VALUE.
         self.configure({"dir": self.disk.path, "bind": world.address(host), "enable-debug-command": "yes", **settings})
         loop.start(self._keep_running)
@@ -33,8 +40,9 @@ class Node:
 
     def configure(self, settings):
         """Edits the configuration file."""
-        lines = [line for line in self._config.read_text().splitlines() if line.partition(" ")[0] not in settings]
-        self._config.write_text("\n".join(lines + [f"{name} {value}" for name, value in settings.items()]) + "\n")
+        lines = [line for line in self._config.read_text().splitlines() if line.partition("=")[0].strip() not in settings]
+        lines += [f"{_section(name)}\n{name} = {value}" for name, value in settings.items()]
+        self._config.write_text("\n".join(lines) + "\n")
 
     def _keep_running(self):
         while True:
