@@ -4,7 +4,7 @@ import contextlib
 
 from consistency.outcomes import Error
 
-from . import loop, report, world
+from . import health, loop, report, world
 from .deployment import RECOVERY_S
 from .node import Node
 
@@ -67,6 +67,7 @@ def await_agreement(deployment):
         if world.now() > end:
             report.abort("agreement", data)
         loop.sleep(pause)
+        health.await_recovery(deployment)  # a condition can begin after the round, and then names the cause
         pause = min(2 * pause, 15)
     return data
 
