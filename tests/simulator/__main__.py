@@ -82,10 +82,10 @@ class Campaign:
     def _judge(self, planned):
         """Returns whether it has passed, and the report."""
         outcome = (launch.run_twice if self.options.twice else launch.run)(planned, self.options.programs)
-        for entry in waiting.read():
+        failed = [check for check in outcome.violations if check not in self.excused]
+        for entry in [] if failed else waiting.read():
             if planned == plan.draw(entry.seed) and entry.check not in outcome.violations and waiting.is_fixed(entry, self._run):
                 return False, f"FAILED seed {entry.seed} passes {entry.check} now; remove it from tests/simulator/waiting.list"
-        failed = [check for check in outcome.violations if check not in self.excused]
         head = (f"{'FAILED' if failed else 'ok'} seed {planned['seed']} ({planned['mode']}, {planned['theme']}): "
                 f"{outcome.seconds:.1f} s, {outcome.replies} replies, trace {outcome.trace}")
         head += "".join(f"; {check}" if check in failed else f"; known: {check}" for check in outcome.violations)
