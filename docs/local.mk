@@ -132,6 +132,7 @@ EXTRA_DIST += \
 	docs/adr/0140-a-node-holds-its-programs.md \
 	docs/adr/0141-a-search-in-multi-runs-before-or-after-it.md \
 	docs/adr/0142-the-shipped-programs-run-under-a-seeded-scheduler.md \
+	docs/adr/0143-state-sync-merges-a-diff.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/CODE.md \

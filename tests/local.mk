@@ -249,7 +249,7 @@ MODEL_TESTS += tests/sim/test_strong
 MODEL_TESTS += tests/sim/test_limits tests/sim/test_links tests/sim/test_unmerged
 MODEL_TESTS += tests/sim/test_causal
 MODEL_TESTS += tests/sim/test_catch_up
-MODEL_TESTS += tests/sim/test_copy
+MODEL_TESTS += tests/sim/test_copy tests/sim/test_diff
 MODEL_TESTS += tests/sim/test_json
 MODEL_TESTS += tests/sim/test_audit
 MODEL_TESTS += tests/sim/test_absence
@@ -297,6 +297,8 @@ tests_sim_test_mesh_SOURCES = tests/sim/test_mesh.c $(SIMULATOR)
 tests_sim_test_mesh_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
 tests_sim_test_copy_SOURCES = tests/sim/test_copy.c $(SIMULATOR)
 tests_sim_test_copy_LDADD = $(tests_sim_test_mesh_LDADD)
+tests_sim_test_diff_SOURCES = tests/sim/test_diff.c $(SIMULATOR)
+tests_sim_test_diff_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_json_SOURCES = tests/sim/test_json.c $(SIMULATOR)
 tests_sim_test_json_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_catch_up_SOURCES = tests/sim/test_catch_up.c $(SIMULATOR)
@@ -569,6 +571,7 @@ EXTRA_DIST += \
 	tests/model/counter.pml \
 	tests/model/causal.pml \
 	tests/model/rollback.pml \
+	tests/model/spool.pml \
 	tests/model/round.pml \
 	tests/model/group.pml \
 	tests/model/peek.pml \

@@ -584,3 +584,73 @@ bool collection_merge_piece(struct object *o, struct object *from, const struct 
 	c->part += c->at == 0;
 	return c->part == 4;
 }
+
+/* ---- parts: PART_MEMBER u8 | member; the state is its cell ---- */
+
+#define CURSOR_IN_META (1ull << 63)
+
+static void put_part(struct buf *names, struct slice member)
+{
+	wire_put_varint(names, 1 + member.len);
+	wire_put_u8(names, PART_MEMBER);
+	buf_append(names, member.ptr, member.len);
+}
+
+/* A member with an explicit cell comes twice. A write may move it between the two tables. */
+static uint64_t list_parts(struct object *o, uint64_t cursor, struct buf *names)
+{
+	const unsigned mark = replica_mark(o->r);
+	const struct entry *meta = object_meta(o);
+	const uint64_t position = cursor % HASH_CURSOR_END;
+	struct buf *members = replica_buffer(o->r);
+	if (cursor < CURSOR_IN_META) {
+		cursor = elements_scan(object_data(o), position, list_element, members);
+		BH_ASSERT(cursor < HASH_CURSOR_END);
+		cursor = cursor != 0 ? cursor : CURSOR_IN_META;
+	} else {
+		cursor = meta != NULL ? hash_scan(meta, HASH_EVERY, position, list_field, members)
+				      : 0;
+		cursor += cursor != 0 ? CURSOR_IN_META : 0;
+	}
+	for (struct wire in = wire_of(slice_of_buf(members)); in.left > 0;)
+		put_part(names, wire_bytes(&in));
+	replica_release(o->r, mark);
+	return cursor;
+}
+
+static void list_written(struct wire payload, struct buf *names)
+{
+	if (payload.left > 0)
+		put_part(names, wire_bytes(&payload));
+}
+
+static struct slot load_part(const struct object *o, struct slice part)
+{
+	return load(o, (struct slice){ part.ptr + 1, part.len - 1 });
+}
+
+static bool dump_part(struct object *o, struct slice part, const struct part_dump *out)
+{
+	const struct slot s = load_part(o, part);
+	if (s.cell.count > 0)
+		cell_encode(&s.cell, 0, true, out->state);
+	return part.ptr[0] == PART_MEMBER;
+}
+
+static bool merge_part(struct object *o, struct slice part, struct slice state,
+		       const struct sides *sides)
+{
+	struct wire whole = wire_of(state);
+	if (part.len == 0)
+		return collection_merge(o, &whole, sides);
+	struct cell theirs = cell_make(o->r);
+	struct slot s = load_part(o, part);
+	if (part.ptr[0] != PART_MEMBER || (state.len > 0 && !cell_decode(&theirs, 0, state)) ||
+	    !is_valid(o, s.member, &theirs))
+		return false;
+	(void)store(o, &s, cell_merge(&s.cell, &theirs, sides));
+	return true;
+}
+
+const struct part_type collection_parts = { list_parts, list_written, dump_part, merge_part,
+					    .has_ranges = false };

@@ -36,7 +36,9 @@ struct collection_type {
 		       outlives_removal_), \
 		.remove = collection_remove_seen, .merge_piece = collection_merge_piece, \
 		.read_prior = collection_read_prior, .collection = &(collection_), \
-		.content = (content_), .events = (events_)
+		.content = (content_), .events = (events_), .parts = &collection_parts
+
+extern const struct part_type collection_parts;
 
 /* See struct object_type. Only counters and TTLs leave garbage to sweep. */
 void collection_read_prior(const struct replica *r, const struct entry *e, struct slice member,

@@ -4,6 +4,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/round.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/gate.h"
 #include "copy/receiver.h"
 #include "copy/replacement.h"
 #include "library_set.h"
@@ -29,16 +30,17 @@ void cut_start(struct replica *r)
 	struct shardpage *page = r->sh->page;
 	if (!r->config.is_strong) {
 		page->leads = 0;
-		if (member->cut.term != 0 || member->is_partial)
-			set_cut(r, (struct cut_id){ 0 }, false);
+		const bool is_partial = gate_has(page, GATE_MERGING);
+		if (member->cut.term != 0 || member->is_partial != is_partial)
+			set_cut(r, (struct cut_id){ 0 }, is_partial);
 	} else if (r->config.has_lost_writes && (member->cut.term != 0 || page->cut.term != 0)) {
 		/* Gossip may have staged a round already, which must not make the shard whole. */
 		page->gate.recoveries = page->gate.recoveries + !FAULT_BREAKS("strong.staged");
 		set_cut(r, member->cut, true);
 	}
 	page->cut = member->cut;
-	if (member->is_partial)
-		page->gate.is_closed = true;
+	if (member->is_partial && r->config.is_strong)
+		gate_set(page, GATE_ROUND, true);
 }
 
 /* Raising the base on all shards gives the round a key above those of the transactions before it,

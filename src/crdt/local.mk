@@ -8,6 +8,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	include/bulkhead/crdt/copy.h \
 	include/bulkhead/crdt/definition.h \
 	include/bulkhead/crdt/delta.h \
+	include/bulkhead/crdt/diff.h \
 	include/bulkhead/crdt/library.h \
 	include/bulkhead/crdt/relocate.h \
 	include/bulkhead/crdt/channel.h \
@@ -41,6 +42,20 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/copy/source.h \
 	src/crdt/cut.c \
 	src/crdt/cut.h \
+	src/crdt/diff/answer.c \
+	src/crdt/diff/answer.h \
+	src/crdt/diff/apply.c \
+	src/crdt/diff/apply.h \
+	src/crdt/diff/compare.c \
+	src/crdt/diff/compare.h \
+	src/crdt/diff/unfinished.c \
+	src/crdt/diff/unfinished.h \
+	src/crdt/diff/unit.c \
+	src/crdt/diff/unit.h \
+	src/crdt/diff/written.c \
+	src/crdt/diff/written.h \
+	src/crdt/in_place.c \
+	src/crdt/in_place.h \
 	src/crdt/libraries.c \
 	src/crdt/libraries.h \
 	src/crdt/library_set.c \

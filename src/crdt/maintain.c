@@ -7,8 +7,10 @@
  * unordered ranges (types/string/crdt/patch.h).
  */
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/gate.h"
 #include "copy/receiver.h"
 #include "copy/source.h"
+#include "diff/compare.h"
 #include "libraries.h"
 #include "merge/record.h"
 #include "merge/transact.h"
@@ -111,12 +113,15 @@ static bool sweep_table(struct replica *r, unsigned hidden, struct walk *walk)
 
 bool replica_maintain(struct replica *r)
 {
+	if (gate_has(r->sh->page, GATE_MERGING))
+		return false;
 	bool has_more = upgrade_step(r);
 	retention_update(r);
 	libraries_forget_removals(r);
 	record_maintain(r);
 	source_maintain(r);
 	receiver_maintain(r);
+	compare_maintain(r);
 	for (unsigned p = r->first; p < r->end && !replica_is_read_only(r); p++) {
 		if (merge_from(r, p) != 0)
 			(void)replica_transact(r, merge_epochs, &p);

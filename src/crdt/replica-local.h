@@ -97,6 +97,9 @@ struct replica {
 	uint64_t staged_bytes[BH_PARTITIONS]; /* by which each copy has made the data grow */
 	uint64_t copy_source;                 /* of the last WORKER_COPY_SOURCE */
 	bool has_leftovers; /* a partition without a receiver may have staged data */
+	struct comparison *comparisons[BH_PARTITIONS];
+	bool is_unfinished[BH_PARTITIONS], has_reported_unfinished; /* diff/unfinished.h */
+	struct buf spooled;                                         /* not yet merged */
 	struct {
 		uint64_t position, next;
 	} recent[RECENT_DEPTHS]; /* object/recent.c */

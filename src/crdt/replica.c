@@ -9,6 +9,9 @@
 #include "copy/receiver.h"
 #include "copy/source.h"
 #include "cut.h"
+#include "diff/compare.h"
+#include "diff/unfinished.h"
+#include "in_place.h"
 #include "merge/accesses.h"
 #include "merge/record.h"
 #include "object/dirty.h"
@@ -62,6 +65,8 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	sh->actor = (uint16_t)config->node_id;
 	bool is_new_epoch = member->epoch_start_ms == 0 || member->node_id != config->node_id;
 	replica_watch_clock(r, is_new_epoch);
+	unfinished_refresh(r);
+	in_place_reset(r);
 	round_start(r, is_new_epoch);
 	cut_start(r);
 	if (is_new_epoch)
@@ -82,6 +87,7 @@ void replica_destroy(struct replica *r)
 	for (unsigned p = r->first; p < r->end; p++) {
 		source_cancel(r, p);
 		receiver_cancel(r, p);
+		compare_cancel(r, p);
 	}
 	record_detach(r);
 	subscribers_reset(r);
@@ -96,6 +102,7 @@ void replica_destroy(struct replica *r)
 	mem_free(r->buffers);
 	buf_free(&r->prior.value);
 	buf_free(&r->conflicts);
+	buf_free(&r->spooled);
 	buf_free(&r->conversion.large);
 	audit_cancel_all(r);
 	mem_free(r);

@@ -8,6 +8,7 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/round.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/gate.h"
 #include "copy/receiver.h"
 #include "cut.h"
 #include "library_set.h"
@@ -57,7 +58,7 @@ void round_start(struct replica *r, bool is_new_epoch)
 	struct shardpage *page = r->sh->page;
 	if (r->config.host == NULL) {
 		store(&page->round.applied, load(&page->round.staged));
-		store(&page->gate.is_closed, false);
+		gate_set(page, GATE_ROUND, false);
 		page->round.is_in_use = false;
 		return;
 	}
@@ -221,8 +222,7 @@ void round_apply(struct replica *r, struct buf *out, void (*progress)(void *cont
 		apply_cut(r, out, progress);
 	merge_items(r, out, progress);
 	page->leads = words->leads;
-	if (load(&page->gate.is_closed) != words->closes)
-		store(&page->gate.is_closed, words->closes);
+	gate_set(page, GATE_ROUND, words->closes);
 	if (words->verifies > load(&page->gate.verified))
 		store(&page->gate.verified, words->verifies);
 	backlog_publish(r->sh);

@@ -6,12 +6,17 @@
 #include "serve.h"
 
 #include "bulkhead/crdt/backlog.h"
+#include "bulkhead/crdt/diff.h"
 #include "bulkhead/store/post_client.h"
 #include "audit/audit.h"
 #include "copy/receiver.h"
 #include "copy/replacement.h"
 #include "copy/source.h"
 #include "cut.h"
+#include "diff/answer.h"
+#include "diff/compare.h"
+#include "diff/unfinished.h"
+#include "in_place.h"
 #include "libraries.h"
 #include "merge/accesses.h"
 #include "merge/transact.h"
@@ -34,6 +39,7 @@ void replica_connect(struct replica *r)
 	subscribers_reset(r);
 	accesses_reset(r);
 	audit_cancel_all(r);
+	in_place_reset(r);
 }
 
 void serve_put_refusal(const struct replica *r, enum worker_message request, unsigned partition,
@@ -82,11 +88,12 @@ static void serve_poll(struct replica *r, struct buf *out)
 	tx_stamp_seen(sh, tx_stamp_at(clock_ms)); /* holds even if the clock goes back */
 	tx_commit(sh);
 	backlog_publish(sh);
+	unfinished_report(r, out);
 	size_t begin = worker_message_begin(out, WORKER_VECTORS);
 	wire_put_u64(out, clock_ms);
 	wire_put_u64(out, sh->page->replica.end);
 	wire_put_u64(out, sh->page->log.end);
-	wire_put_u8(out, replicated_membership(sh));
+	wire_put_u8(out, replicated_membership(sh) | WORKER_KNOWS_DIFFS);
 	serve_put_vectors(r, out);
 	wire_end_section(out, begin);
 }
@@ -105,7 +112,8 @@ static void serve_state_get(struct replica *r, struct wire *in, struct buf *out)
 		return;
 	size_t start = out->len, begin = worker_message_begin(out, WORKER_STATE);
 	wire_put_u64(out, r->sh->page->log.end);
-	enum refusal refusal = replica_dump_state(r, partition, out);
+	enum refusal refusal =
+		r->is_unfinished[partition] ? REFUSAL_GAP : replica_dump_state(r, partition, out);
 	wire_end_section(out, begin);
 	if (refusal != REFUSAL_NONE)
 		out->len = start;
@@ -124,7 +132,7 @@ static void serve_copy_get(struct replica *r, struct wire *in, struct buf *out)
 		serve_state_get(r, &partition, out);
 }
 
-/* Returns false if the message is not about a copy. */
+/* Returns false if the message is not about a copy or a diff. */
 static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum refusal pressure,
 		       struct buf *out)
 {
@@ -139,6 +147,12 @@ static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum r
 	else if (type == WORKER_COPY_ASK || type == WORKER_COPY_PUT || type == WORKER_COPY_STEP ||
 		 type == WORKER_COPY_REPLACE)
 		receiver_serve(r, type, in, pressure, out);
+	else if (type == WORKER_DIFF_QUERY)
+		answer_serve(r, in, out);
+	else if (type == WORKER_DIFF_BEGIN || type == WORKER_DIFF_STEP)
+		compare_serve(r, type, in, out);
+	else if (type == WORKER_SPOOL)
+		in_place_serve(r, in, pressure, out);
 	else
 		return false;
 	return true;
@@ -173,7 +187,8 @@ static void serve_drop(struct replica *r, struct wire *in, struct buf *out)
 	source_cancel(r, partition);
 	receiver_cancel(r, partition);
 	round_note_drop(r);
-	bool is_dropped = replica_drop(r, partition, &safe);
+	compare_cancel(r, partition);
+	bool is_dropped = !r->is_unfinished[partition] && replica_drop(r, partition, &safe);
 	backlog_publish(r->sh);
 	size_t begin = worker_message_begin(out, WORKER_DROPPED);
 	wire_put_u8(out, partition);

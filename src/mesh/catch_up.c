@@ -29,6 +29,7 @@
 #include "sync/definitions.h"
 #include "sync/libraries.h"
 #include "sync/management.h"
+#include "sync/spool.h"
 #include "transport/channel.h"
 #include "transport/connection.h"
 #include "util/events.h"
@@ -287,7 +288,8 @@ static bool is_moving(const struct mesh *m, unsigned p)
 {
 	const struct mesh_partition *part = &m->partition[p];
 	bool is_merging = part->channel->is_polling && !stored_includes(&part->applied, &part->fed);
-	return !partset_has(&m->paused, p) && (partset_has(&m->repairing, p) || is_merging);
+	return !partset_has(&m->paused, p) &&
+	       (partset_has(&m->repairing, p) || is_merging || spool_is_merging(m, p));
 }
 
 static void note_progress(struct mesh *m)
@@ -317,6 +319,22 @@ static bool lacks_only_lost(const struct mesh *m)
 {
 	const struct partset *lost = &m->members.table.lost;
 	return partset_includes(lost, &m->catch_up.missing) && partset_count(lost) < BH_PARTITIONS;
+}
+
+/* Returns true if the node waits only for writes that it may lead without (primary/unmerged.c). */
+static bool lacks_only_deferred(const struct mesh *m)
+{
+	struct partset deferred = { 0 };
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		PARTSET_EACH (p, &m->catch_up.missing) {
+			if (reach_hears(m, l) && lacks_goal(m, l, p) &&
+			    !partset_has(&l->primary.deferred, p))
+				return false;
+		}
+		partset_join(&deferred, &l->primary.deferred);
+	}
+	return partset_includes(&deferred, &m->catch_up.missing);
 }
 
 /* A dropped partition is back once its new copy is durable. */
@@ -352,6 +370,9 @@ void catch_up_tick(struct mesh *m)
 		if (!c->was_alone)
 			events_log(m, false, "this node has caught up with its peers");
 	} else if (c->state == MESH_SYNCING && (c->serves_while_syncing || lacks_only_lost(m))) {
+		c->state = MESH_BEHIND;
+	} else if (c->state == MESH_SYNCING && partset_is_empty(&m->members.table.dropped) &&
+		   lacks_only_deferred(m)) {
 		c->state = MESH_BEHIND;
 	} else if (c->state == MESH_SYNCING && !c->was_alone &&
 		   partset_is_empty(&m->members.table.dropped) &&

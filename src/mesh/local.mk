@@ -138,6 +138,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/state/placement.h \
 	src/mesh/state/primary.h \
 	src/mesh/state/rollback.h \
+	src/mesh/state/spool.h \
 	src/mesh/state/subscribers.h \
 	src/mesh/status.c \
 	src/mesh/sync/accesses.c \
@@ -184,18 +185,20 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/push.h \
 	src/mesh/sync/read_barrier.c \
 	src/mesh/sync/read_barrier.h \
+	src/mesh/sync/records.c \
+	src/mesh/sync/records.h \
 	src/mesh/sync/repair.c \
 	src/mesh/sync/repair.h \
 	src/mesh/sync/report.c \
 	src/mesh/sync/report.h \
-	src/mesh/sync/rollback/records.c \
-	src/mesh/sync/rollback/records.h \
 	src/mesh/sync/rollback/restore.c \
 	src/mesh/sync/rollback/restore.h \
 	src/mesh/sync/rollback/rollback.c \
 	src/mesh/sync/rollback/rollback.h \
 	src/mesh/sync/rollback/save.c \
 	src/mesh/sync/rollback/save.h \
+	src/mesh/sync/spool.c \
+	src/mesh/sync/spool.h \
 	src/mesh/sync/subscribers.c \
 	src/mesh/sync/subscribers.h \
 	src/mesh/sync/transfer.c \

@@ -42,6 +42,7 @@
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/report.h"
+#include "sync/spool.h"
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
 #include "transport/connection.h"
@@ -62,8 +63,8 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	m->self = (struct identity){ config->node_id, config->shards, config->instance,
 				     newer << PEER_HELLO_VERSION_SHIFT };
 	if (config->protocol_max == 0)
-		m->self.recoveries |=
-			PEER_HELLO_LANES | PEER_HELLO_ACK_PACE | PEER_HELLO_LARGE_DELTAS;
+		m->self.recoveries |= PEER_HELLO_LANES | PEER_HELLO_ACK_PACE |
+				      PEER_HELLO_LARGE_DELTAS | PEER_HELLO_DIFFS;
 	m->may_adopt_rule = config->may_adopt_rule;
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
 	m->escrow_key_bound = config->escrow_key_bound;
@@ -117,6 +118,7 @@ void mesh_destroy(struct mesh *m)
 		stored_free(&m->partition[p].repair.refused);
 	}
 	audit_free(m);
+	spool_free(&m->spool);
 	definitions_free(m);
 	buf_free(&m->admin_inbox);
 	subscribers_close(m);
@@ -273,6 +275,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 		tick(m);
 	if (m->is_repair_due)
 		repair_step(m);
+	spool_step(m);
 	copy_step(m);
 	for (unsigned i = 0; i < m->self.shards; i++)
 		transfer_dump(m, &m->channel[i]);

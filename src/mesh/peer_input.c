@@ -95,6 +95,10 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		definitions_on_peer_notice(m, l, wire_u8(in), in);
 	else if (type == PEER_ADMIN)
 		management_on_admin(m, l, in);
+	else if (type == PEER_DIFF_QUERY)
+		transfer_on_query(m, l, in);
+	else if (type == PEER_DIFF_ANSWER)
+		copy_on_answer(m, l, in);
 	else if (type == PEER_AUDIT)
 		audit_relay_on_request(m, l->peer->node_id, in);
 	else if (wire_require(in, type == PEER_AUDITED))

@@ -63,6 +63,7 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 		stored_free(&l->release.request[p].vector);
 		stored_free(&l->report.latest[p]);
 		stored_free(&l->report.target[p].vector);
+		buf_free(&l->transfer.copy[p].query);
 	}
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		if (m->channel[i].dump.link == l)

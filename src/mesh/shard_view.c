@@ -27,6 +27,7 @@
 #include "sync/repair.h"
 #include "sync/report.h"
 #include "sync/rollback/rollback.h"
+#include "sync/spool.h"
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
 #include "transport/channel.h"
@@ -56,6 +57,7 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 		repair_cancel(m, p);
 	causal_abandon_round(m);
 	rollback_close_channel(m, channel);
+	spool_close_channel(m, channel);
 	libraries_close_channel(m, channel);
 	subscribers_close_channel(m, channel);
 }
@@ -239,6 +241,7 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	channel->answered_us = channel->polled_us;
 	channel->is_polling = false;
 	channel->is_ready = channel->has_reported = true;
+	channel->knows_diffs = (membership & WORKER_KNOWS_DIFFS) != 0;
 	libraries_note_poll(m, channel);
 	if ((membership & MEMBERSHIP_VERSION_4) && m->members.protocol_max >= PEER_VERSION_4)
 		version_adopt(m, PEER_VERSION_4);
@@ -296,26 +299,33 @@ static void on_refused(struct mesh *m, struct worker_channel *channel, struct wi
 		stored_set(&m->partition[p].fed, &v);
 }
 
+static void on_sync_message(struct mesh *m, struct worker_channel *channel, unsigned type,
+			    struct wire *in)
+{
+	if ((type == WORKER_PIECE || type == WORKER_COPY_STATUS) && rollback_on_answer(m, type, in))
+		return;
+	if (type == WORKER_STATE || type == WORKER_PIECE || type == WORKER_DIFF_ANSWER)
+		transfer_on_dump(channel, type, in);
+	else if (type == WORKER_COPY_STATUS)
+		copy_on_status(m, channel, in);
+	else if (type == WORKER_DIFF_STATUS)
+		copy_on_comparison(m, channel, in);
+	else if (type == WORKER_SPOOLED)
+		spool_on_answer(m, channel, in);
+	else if (wire_require(in, type == WORKER_UNFINISHED))
+		spool_on_unfinished(m, channel, in);
+}
+
 static bool on_message(struct mesh *m, struct worker_channel *channel, struct slice message)
 {
 	struct wire in = wire_of(message);
-	switch (wire_u8(&in)) {
+	const unsigned type = wire_u8(&in);
+	switch (type) {
 	case WORKER_VECTORS:
 		on_vectors(m, channel, &in);
 		break;
 	case WORKER_WAKE:
 		channel->is_sleeping = false;
-		break;
-	case WORKER_STATE:
-		transfer_on_dump(channel, false, &in);
-		break;
-	case WORKER_PIECE:
-		if (!rollback_on_answer(m, WORKER_PIECE, &in))
-			transfer_on_dump(channel, true, &in);
-		break;
-	case WORKER_COPY_STATUS:
-		if (!rollback_on_answer(m, WORKER_COPY_STATUS, &in))
-			copy_on_status(m, channel, &in);
 		break;
 	case WORKER_REFUSED:
 		on_refused(m, channel, &in);
@@ -348,7 +358,7 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 		audit_relay_on_answer(m, channel, &in);
 		break;
 	default:
-		return false;
+		on_sync_message(m, channel, type, &in);
 	}
 	return wire_require(&in, in.left == 0);
 }

@@ -14,6 +14,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/effect.def \
 	include/bulkhead/store/effect.h \
 	include/bulkhead/store/entry.h \
+	include/bulkhead/store/gate.h \
 	include/bulkhead/store/image.h \
 	include/bulkhead/store/keyspace.h \
 	include/bulkhead/store/memory.h \

@@ -1,5 +1,5 @@
 /* The worker's part in causal mode: it gives each round (crdt/round.h) its place among the
- * requests. In eventual mode no round is ever staged, and the gate is never closed. */
+ * requests. In eventual mode no round is ever staged. */
 #ifndef BULKHEAD_WORKER_CAUSAL_H
 #define BULKHEAD_WORKER_CAUSAL_H
 

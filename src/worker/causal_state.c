@@ -2,6 +2,7 @@
 #include "causal_state.h"
 
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/store/gate.h"
 #include "crossshard/bell.h"
 
 static uint64_t bound(void *context)
@@ -38,7 +39,7 @@ const char *causal_refusal(const struct worker *w, const struct exec *x)
 {
 	/* A shard that is being repaired gets only the requests from before it was held. The other
 	 * shards have run their parts of a split command. */
-	if (!atomic_load_explicit(&w->page->gate.is_closed, memory_order_relaxed) &&
+	if (!gate_has(w->page, GATE_ROUND | GATE_MERGING) &&
 	    (!clockpage_is_repairing(w->clock, w->index) || x->is_part))
 		return NULL;
 	uint32_t flags = x->cmd->flags;

@@ -78,15 +78,18 @@ def test_a_large_write_reaches_an_older_release(make_mesh, older):
 
 @pytest.mark.parametrize("settings", [{"writers": "primary"}, {"writers": "any", "consistency": "causal"},
                                       *long_or_short([{"writers": "any"}], [])], ids=lambda s: "-".join(s.values()))
-def test_a_replica_without_room_for_a_state_sync_keeps_its_copy(make_mesh, settings):
-    mesh = make_mesh([1, 1, 1], **TIGHT, **settings)
-    writer, replicas = fill(mesh)
-    push_beyond_the_backlog(writer)
-    for node in mesh:
-        await_event("it reports the pause", lambda: "replication_paused" in conditions(node), every=0.05)
-    writer.crash()
-    await_length(replicas, JOBS)
-    await_event("a survivor takes writes", lambda: any(try_call(node, "RPUSH", QUEUE, "later") == JOBS + 1 for node in replicas), every=0.05)
+def test_a_replica_without_room_for_a_second_copy_catches_up(make_mesh, settings):
+    mesh = make_mesh([1, 1], maxmemory_policy="allkeys-lru", **TIGHT, **settings)
+    writer, (replica,) = fill(mesh)
+    assert replica.stop() == 0
+    for _ in range(JOBS // 50):
+        writer.redis.pipeline().ltrim(QUEUE, 0, -51).lpush(QUEUE, *["z" * 10000] * 50).execute()
+    writer.redis.lpush(QUEUE, "last")
+    replica.start()
+    await_length(mesh, JOBS + 1)
+    assert replica.redis.lindex(QUEUE, -1) == "z" * 10000 and "is merged from disk" in replica.log()
+    assert [node.redis.info("stats")["evicted_keys"] for node in mesh] == [0, 0]
+    await_event("the file is emptied", lambda: (replica.directory / "bulkhead.rollback").stat().st_size == 0)
 
 
 @pytest.mark.parametrize("nodes", long_or_short([2, 3], [3]))
@@ -139,12 +142,18 @@ def test_a_state_sync_extends_the_shutdown_timeout(make_mesh):
 def test_a_pause_degrades_health_on_both_nodes(make_mesh):
     mesh = make_mesh([1, 1], writers="primary", **TIGHT)
     primary, (replica,) = fill(mesh)
-    push_beyond_the_backlog(primary)
+    assert replica.stop() == 0
+    primary.redis.config_set("node-memory", "512mb")
+    for _ in range(JOBS // 50):
+        primary.redis.rpush(QUEUE, *["x" * 12000] * 50)
+    replica.settings["consistency_wait"] = 1
+    replica.start()
     for node in mesh:
         await_event("it reports the pause", lambda: "replication_paused" in conditions(node), every=0.05)
         assert node.status()["health"] == "degraded"
+    await_length([replica], JOBS)
     replica.redis.config_set("node-memory", "512mb")
-    await_length(mesh, JOBS + 1)
+    await_length(mesh, 2 * JOBS)
     await_event("both are healthy", lambda: all(node.status()["health"] == "ok" for node in mesh), every=0.05)
 
 
@@ -160,8 +169,6 @@ def test_a_primary_returns_with_writes_that_it_had_not_sent(make_mesh, has_diver
         push_beyond_the_backlog(new)
     mesh.heal()
     old.start()
-    await_event("both report the pause", lambda: all("replication_paused" in conditions(node) for node in mesh), 120, every=0.1)
-    for node in mesh if has_diverged else [new]:
-        node.redis.config_set("node-memory", "512mb")
     await_event("they agree", lambda: length(old) == length(new) == JOBS + 2 + has_diverged, 120, every=0.05)
     assert "unsent" in old.redis.lrange(QUEUE, -3, -1)
+    assert "is paused" not in new.log() and "from disk" not in new.log()

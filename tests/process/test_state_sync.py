@@ -2,7 +2,6 @@
 import pytest
 
 from harness import await_event, long_or_short
-from test_min_replicas import conditions
 
 ELEMENTS = 20000
 KEYS = ["{t}string", "{t}list", "{t}set", "{t}hash", "{t}zset", "{t}stream"]
@@ -97,7 +96,5 @@ def test_a_cache_without_room_for_a_partition_twice_evicts_nothing(make_mesh):
     source.redis.set("{t}string", "last")
     late.settings["consistency_wait"] = 1
     late.start()
-    await_event("it reports the pause", lambda: "replication_paused" in conditions(late), every=0.05)
-    late.redis.config_set("node-memory", "256mb")
     await_event("the copy is adopted", lambda: late.redis.get("{t}string") == "last")
     assert [(node.redis.llen("{t}list"), node.redis.info("stats")["evicted_keys"]) for node in mesh] == [(6000, 0)] * 2

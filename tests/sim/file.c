@@ -17,8 +17,7 @@ static struct file {
 void file_attach(struct node *n)
 {
 	files[n->index].job = NULL;
-	if (sim.is_strong)
-		mesh_file_attach(n->mesh);
+	mesh_file_attach(n->mesh);
 }
 
 static int carry_out(struct file *f, struct mesh_file_job *job)
@@ -56,7 +55,7 @@ bool file_finish_job(struct node *n)
 void file_start_job(struct node *n)
 {
 	struct file *f = &files[n->index];
-	if (sim.is_strong && f->job == NULL && (f->job = mesh_file_take(n->mesh)) != NULL)
+	if (f->job == NULL && (f->job = mesh_file_take(n->mesh)) != NULL)
 		f->due_us = sim.now_us + (f->job->kind == MESH_FILE_SYNC ? SYNC_US : JOB_US);
 	if (f->job != NULL)
 		lower(&n->due_us, f->due_us);

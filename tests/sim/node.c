@@ -1,4 +1,5 @@
 /* The event loops of a node's gossip process and workers. */
+#include "bulkhead/store/gate.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/upkeep.h"
 #include "causal.h"
@@ -129,6 +130,8 @@ static void serve(struct worker *w)
 		const enum refusal pressure = worker_begin_request(w, message.len);
 		sim.states_merged += message.ptr[0] == WORKER_STATE_PUT;
 		sim.pieces += message.ptr[0] == WORKER_COPY_PUT;
+		sim.answers += message.ptr[0] == WORKER_DIFF_STEP;
+		sim.spool_steps += message.ptr[0] == WORKER_SPOOL;
 		sim.rebase_steps += message.ptr[0] == WORKER_COPY_STEP;
 		sim.refusals += message.ptr[0] == WORKER_DELTAS && pressure != REFUSAL_NONE;
 		if (sim.factor != 0)
@@ -157,7 +160,8 @@ static void run_worker(struct worker *w)
 			(void)replica_note_shortage(w->replica);
 		w->maintain_us =
 			sim.now_us + (replica_maintain(w->replica) ? 50 : MAINTAIN_MS) * MS;
-		(void)expire_cycle(sh, 1, NO_BUDGET_US);
+		if (!gate_has(sh->page, GATE_MERGING))
+			(void)expire_cycle(sh, 1, NO_BUDGET_US);
 		(void)lazyfree_step(sh, NO_BUDGET_US);
 		worker_leave(w);
 	}

@@ -113,21 +113,14 @@ static void limit_memory(void)
 	}
 }
 
-/* With several writers, two full nodes may each lack room for the other's state. They serve, but
- * converge only once the operator has added memory. */
 static void finish(void)
 {
 	liveness_check();
 	sim.bytes_per_s = 0;
-	if (sim.is_strong) {
+	if (sim.is_strong)
 		strong_check_end();
-	} else {
-		EACH_NODE (n) {
-			n->memory_bytes *= 4;
-			node_configure(n);
-		}
+	else
 		check_convergence();
-	}
 	sim_finish();
 }
 

@@ -1,11 +1,13 @@
-/* `writers = primary` while a peer's writes cannot be merged: memory is short, or it is loading. */
+/* `writers = primary` while a peer's writes cannot be merged: memory and disk are short, or
+ * it is loading. */
 #include "bulkhead/base/mem.h"
 #include "../unit/test_child.h"
 #include "causal.h"
+#include "file.h"
 #include "primary.h"
 #include "suite.h"
 
-enum { JOBS = 500, JOB_BYTES = 2000, BACKLOG_BYTES = 32 << 10, SMALL_PIECE_BYTES = 2 << 10 };
+enum { JOBS = 500, JOB_BYTES = 2000, BACKLOG_BYTES = 32 << 10, SMALL_PIECE_BYTES = 8 << 10 };
 
 enum setup { SOLE, SPREAD, CAUSAL, SETUPS };
 
@@ -47,12 +49,16 @@ static void start(enum setup setup)
 	push_jobs(JOBS);
 	check_convergence();
 	set_memory(190);
+	EACH_NODE (n)
+		file_limit_size(n, 1);
 }
 
 /* With more memory, every node gets every write. */
 static void finish(void)
 {
 	set_memory(800);
+	EACH_NODE (n)
+		file_limit_size(n, 0);
 	sim_heal_and_finish();
 }
 
@@ -68,7 +74,7 @@ static struct node *diverge(void (*write)(unsigned count))
 	sim_run(5 * SECOND);
 	write(JOBS / 4);
 	faults_heal();
-	sim_run(30 * SECOND);
+	sim_run(12 * SECOND);
 	return former;
 }
 
@@ -85,8 +91,7 @@ static void change_the_primary_during_a_pause(enum change change, enum setup set
 	else
 		node_kill_gossip(n, change == DEATH ? 120 * SECOND : 50 * MS);
 	sim_run(2 * SECOND);
-	sim_require(sim_run_until(has_primary, (change == RESTART ? 30 : 1) * SECOND),
-		    "no primary");
+	sim_require(sim_run_until(has_primary, (change == RESTART ? 4 : 1) * SECOND), "no primary");
 	sim_require(node_has(primary_of(0), last), "the new primary is behind");
 	ck_assert(change == RESTART || primary_of(0) != n);
 	ck_assert(!node_has(former, last));
@@ -98,6 +103,22 @@ START_TEST(test_unmerged_the_node_with_the_latest_writes_leads_during_a_pause)
 {
 	for (unsigned i = 0; i < SETUPS * CHANGES; i++)
 		change_the_primary_during_a_pause(i % CHANGES, i / CHANGES);
+}
+END_TEST
+
+START_TEST(test_unmerged_the_only_current_node_restarts_during_a_pause)
+{
+	start(SOLE);
+	const struct node *former = diverge(push_jobs);
+	struct node *current = primary_of(0);
+	sim.consistency_wait_ms = 30000;
+	EACH_NODE (n) {
+		if (n != former)
+			disk_power_off(n, LOSE_NOTHING, n == current ? 50 * MS : 120 * SECOND);
+	}
+	sim_run(6 * SECOND);
+	ck_assert(primary_of(0) == current && current->catch_up == MESH_BEHIND);
+	finish();
 }
 END_TEST
 
@@ -247,6 +268,7 @@ int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_unmerged_the_node_with_the_latest_writes_leads_during_a_pause),
+		TEST_SLOW(test_unmerged_the_only_current_node_restarts_during_a_pause),
 		TEST_SLOW(test_unmerged_a_failover_with_many_paused_partitions),
 		TEST_SLOW(test_unmerged_a_primary_serves_without_room_for_a_state_sync),
 		TEST_SLOW(test_unmerged_retries_neither_end_the_pause_nor_fill_the_primary),

@@ -9,7 +9,6 @@ from .world import now
 
 ASK_S = 1
 NOTICE_S = 6  # the slowest conditions in docs/MONITORING.md take 5 s
-MEMORY_PAUSE_S = 8
 
 
 def write_canary(name, link):
@@ -33,20 +32,10 @@ def watch(deployment):
                 report.violation("health", f"writes have failed for {now() - truthful:.1f} s, and all nodes say ok: {error}")
 
 
-def _add_memory(deployment):
-    """Does what the message advises, so that the other checks can run."""
-    for node in deployment.nodes:
-        node.configure({"node-memory": "256mb"})
-        node.ctl("reload")
-
-
 def await_recovery(deployment):
     began, pause = now(), 0.1
     for node in deployment.nodes:
         while (result := node.ctl("health"))[0] != 0 or re.search(r"warning: (peer|.*\bvote)", result[1]):
-            if now() > began + MEMORY_PAUSE_S and deployment.setup["fill"] in ("list", "family") and "out of memory" in result[1]:
-                report.violation("paused-for-memory", f"{node}: {result[1]}")
-                _add_memory(deployment)
             if now() > began + RECOVERY_S:
                 report.abort("recovery", f"{node}, {RECOVERY_S} s after the last fault: {result[1]}")
             loop.sleep(pause)

@@ -135,6 +135,25 @@ enum worker_message {
 	/* Strong mode, to the worker: a u64 that stands for where copies come from. If that has
 	 * changed, all staged copies are discarded. */
 	WORKER_COPY_SOURCE,
+
+	/* ---- state sync by difference (crdt/diff.h) ---- */
+	/* To the source's worker: a query. */
+	WORKER_DIFF_QUERY = 64,
+	/* lsn u64, as above; then the answer. */
+	WORKER_DIFF_ANSWER,
+	/* To the receiver's worker: partition u8, attempt varint, may_spool u8; an answer. */
+	WORKER_DIFF_BEGIN,
+	WORKER_DIFF_STEP,
+	/* The answer to each: partition u8, attempt varint, enum refusal u8. Unless it refuses:
+	 * enum diff_stage u8, the diff's id u64, a byte string for the spool, and what the stage
+	 * says. */
+	WORKER_DIFF_STATUS,
+	/* To the worker: partition u8, the diff's id u64, enum spool_step u8, bytes. */
+	WORKER_SPOOL,
+	/* The answer: enum refusal u8, lsn u64. */
+	WORKER_SPOOLED,
+	/* From the worker, ahead of that or WORKER_VECTORS: each half-merged partition, as u8. */
+	WORKER_UNFINISHED,
 };
 
 enum refusal {

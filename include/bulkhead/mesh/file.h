@@ -1,4 +1,6 @@
-/* The rollback file of strong mode (docs/internals/CONSENSUS.md). The mesh does no I/O, so it asks
+/* The file of a state sync: the last cut in strong mode (ADR 116), and else the spool (ADR 143).
+ *
+ * The mesh does no I/O, so it asks
  * its driver for one read or write at a time. The driver may take any time for each, and keeps
  * calling mesh_step() meanwhile. It leaves the file as it is for the node's next mesh.
  */
@@ -22,8 +24,8 @@ struct mesh_file_job {
 	struct buf bytes;
 };
 
-/* Says that the driver has a file. Before the first step, and only in strong mode. Without a file,
- * a replica cannot return to its last cut. */
+/* Says that the driver has a file. Before the first step. Without a file, a replica cannot
+ * return to its last cut, or merge a large diff. */
 void mesh_file_attach(struct mesh *m);
 /* Returns the next job once, or NULL. The mesh does not touch it before mesh_file_done(), so
  * another thread may carry it out. */

@@ -22,6 +22,8 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 #define PEER_HELLO_RULE (PEER_HELLO_LANES >> 2)
 /* Likewise if it accepts deltas beyond PORTABLE_ITEM_BYTES_MAX. */
 #define PEER_HELLO_LARGE_DELTAS (PEER_HELLO_LANES >> 3)
+/* Likewise if it answers PEER_DIFF_QUERY. */
+#define PEER_HELLO_DIFFS (PEER_HELLO_LANES >> 8)
 
 /* Longest message before and after the handshake. */
 #define PEER_HANDSHAKE_MAX (32ull << 10)
@@ -168,6 +170,9 @@ enum peer_type {
 	PEER_DEFINITIONS_ASK,
 	/* Version 4. That number, once the workers have every library that was offered. */
 	PEER_DEFINITIONS_HELD,
+	/* With PEER_HELLO_DIFFS: a query of crdt/diff.h, and its answer. */
+	PEER_DIFF_QUERY = 80,
+	PEER_DIFF_ANSWER,
 };
 
 /* Holding published messages for a node that reshards (src/mesh/sync/messages.c). */

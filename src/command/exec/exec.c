@@ -8,6 +8,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/gate.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/value.h"
@@ -60,6 +61,8 @@ const char *exec_log_refusal(const struct shardpage *page)
 
 const char *exec_shortage(const struct shardpage *page, enum tx_shortage what)
 {
+	if (what == TX_SHORT_OF_LOG && gate_has(page, GATE_MERGING))
+		return ERR_CATCHING_UP;
 	if (what == TX_SHORT_OF_LOG) {
 		/* A disk that hangs has told of no error yet. */
 		const char *refusal = exec_log_refusal(page);

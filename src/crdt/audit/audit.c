@@ -215,7 +215,7 @@ static enum audit_result serve(struct replica *r, const struct audit_head *head,
 {
 	struct audit *a = r->audit[head->partition];
 	if (a == NULL || a->round != head->round) {
-		if (head->op != AUDIT_SCAN)
+		if (head->op != AUDIT_SCAN || r->is_unfinished[head->partition])
 			return AUDIT_FAILED;
 		audit_cancel(r, head->partition);
 		a = r->audit[head->partition] = mem_calloc(1, sizeof(*a));

@@ -18,6 +18,8 @@
 #include "bulkhead/store/notify.h"
 #include "copy/rebase.h"
 #include "copy/replacement.h"
+#include "diff/apply.h"
+#include "diff/compare.h"
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
@@ -88,6 +90,8 @@ void receiver_cancel(struct replica *r, unsigned partition)
 static enum refusal discard(struct replica *r, unsigned partition)
 {
 	receiver_cancel(r, partition);
+	if (r->is_unfinished[partition])
+		return REFUSAL_GAP; /* its mark is staged data */
 	enum refusal refusal = replicated_has_staged(r->sh, partition)
 				       ? replica_transact(r, clear, &partition)
 				       : REFUSAL_NONE;
@@ -344,9 +348,12 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 	/* The writes have arrived by another way, so the copy adds nothing. */
 	if (vector_includes(replicated_vector(r->sh, partition), &theirs)) {
 		receiver_cancel(r, partition);
+		compare_cancel(r, partition);
 		return REFUSAL_NONE;
 	}
-	if (c == NULL || c->stage != COPY_READY || c->id != wire_u64(&in) ||
+	if (c == NULL)
+		return diff_merge_held(r, partition, wire_u64(&in));
+	if (c->stage != COPY_READY || c->id != wire_u64(&in) ||
 	    !vector_includes(&c->theirs, &theirs))
 		return REFUSAL_GAP;
 	enum refusal refusal = merge_check_vector(r, partition, &c->theirs);

@@ -6,7 +6,7 @@
 /* Answers WORKER_COPY_ASK, WORKER_COPY_PUT or WORKER_COPY_STEP. */
 void receiver_serve(struct replica *r, enum worker_message type, struct wire *in,
 		    enum refusal pressure, struct buf *out);
-/* Like replica_merge_state(), but a state that names a copy adopts that. */
+/* Like replica_merge_state(), but a state that names a copy adopts that, or merges that diff. */
 enum refusal receiver_merge_state(struct replica *r, struct slice state);
 /* Forgets a partition's copy. receiver_maintain() removes its data. */
 void receiver_cancel(struct replica *r, unsigned partition);

@@ -137,6 +137,8 @@ bool source_serve_get(struct replica *r, struct wire *in, struct buf *out)
 	q.offset = wire_varint(in);
 	if (!wire_require(in, replica_owns(r, q.partition)))
 		return true;
+	if (r->is_unfinished[q.partition])
+		return false; /* and the state is refused */
 	struct source **place = find(r, q.partition, q.node_id);
 	if (place == NULL || !continues(*place, &q)) {
 		if (place != NULL)

@@ -353,6 +353,8 @@ enum refusal replica_merge_delta(struct replica *r, struct slice delta)
 	enum refusal refusal = check_span(&m, &d.span);
 	if (refusal != REFUSAL_NONE || vector_covers(&m.ours, d.span.last))
 		return refusal;
+	if (r->is_unfinished[d.partition])
+		return REFUSAL_GAP;
 	if (!vector_includes(&m.ours, &d.context) && !FAULT_BREAKS("replica.causal"))
 		return REFUSAL_GAP;
 	m.in = wire_of(d.ops);
@@ -411,7 +413,7 @@ enum refusal replica_merge_state(struct replica *r, struct slice state)
 	enum refusal refusal = merge_check_vector(r, partition, &theirs);
 	if (refusal != REFUSAL_NONE || vector_includes(&m.ours, &theirs))
 		return refusal;
-	return replica_transact(r, apply_state, &m);
+	return r->is_unfinished[partition] ? REFUSAL_GAP : replica_transact(r, apply_state, &m);
 }
 
 enum refusal merge_load_state(struct replica *r, struct slice state)

@@ -10,6 +10,7 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/crdt/backlog.h"
+#include "bulkhead/store/gate.h"
 #include "bulkhead/store/memory.h"
 #include "merge/accesses.h"
 #include "object/dirty.h"
@@ -109,6 +110,11 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	effect_tap_pass(&r->tap, e);
 	if (sh->tx.fixed_stamp != 0 || e->kind == EFFECT_VECTOR_ADD)
 		return;
+	/* A cross-shard write may have been admitted before the gate closed (in_place.c). */
+	if (gate_has(sh->page, GATE_MERGING) &&
+	    (e->kind == EFFECT_FLUSH ||
+	     (e->partition < BH_PARTITIONS && r->is_unfinished[e->partition])))
+		tx_out_of_room(sh, TX_SHORT_OF_LOG, "a write to a half-merged partition");
 	unsigned mark = replica_mark(r);
 	sh->tx.fixed_stamp = e->stamp;
 	if (e->kind == EFFECT_FLUSH)

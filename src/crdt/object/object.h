@@ -63,6 +63,31 @@ struct merge_cursor {
 	struct buf id; /* of the last element, if the value is ordered */
 };
 
+/* The first byte of a part's name. The rest is private to the type. */
+enum part_kind { PART_MEMBER, PART_RANGE, PART_REST /* all that is in no range */ };
+
+struct part_dump {
+	struct buf *state;
+	/* If the state is only one piece of the part: the names of that piece and of the rest. */
+	struct buf *taken, *rest;
+};
+
+/* How a large value divides into parts that merge on their own. A name means the same on every
+ * node. The functions that take one return false if it, or the state, is malformed. */
+struct part_type {
+	/* Appends some names as byte strings, and returns the next cursor; 0 at the end. */
+	uint64_t (*list)(struct object *o, uint64_t cursor, struct buf *names);
+	/* Appends the names of the parts that an operation changes; none if it may be any. */
+	void (*list_written)(struct wire payload, struct buf *names);
+	/* Appends the part's state, which is empty if the part is. */
+	bool (*dump)(struct object *o, struct slice part, const struct part_dump *out);
+	/* Like object_type.merge, but copies only a piece of the object at a time. An empty name
+	 * stands for the whole object. */
+	bool (*merge)(struct object *o, struct slice part, struct slice state,
+		      const struct sides *sides);
+	bool has_ranges; /* one call of list() covers every value of the type */
+};
+
 /* Each type defines one as FOLDER_object, in src/types/FOLDER/crdt. */
 struct object_type {
 	/* A client has changed the value: updates the metadata and appends operations. Called from
@@ -98,6 +123,9 @@ struct object_type {
 	 * piece. NULL: the type has no pieces. */
 	bool (*merge_piece)(struct object *o, struct object *from, const struct sides *sides,
 			    struct merge_cursor *cursor);
+	const struct part_type *parts;
+	/* Appends the metadata that digest() leaves out although it decides later merges. */
+	void (*dump_history)(struct object *o, struct buf *out);
 	/* Fills in what record() needs of the value before a write; see write_recorder.before. */
 	void (*read_prior)(const struct replica *r, const struct entry *e, struct slice member,
 			   struct prior *ret);

@@ -46,9 +46,9 @@ bool recent_next(struct wire *records, unsigned partition, const struct vector *
 	return false;
 }
 
-static void list_keys(struct slice ops, struct buf *names)
+static void list_keys(const struct delta *d, void *names)
 {
-	for (struct wire in = wire_of(ops); in.left > 0;) {
+	for (struct wire in = wire_of(d->ops); in.left > 0;) {
 		struct wire op = wire_of(wire_bytes(&in));
 		unsigned head = wire_u8(&op);
 		(void)wire_take(&op, 1 + sizeof(uint64_t));
@@ -60,18 +60,18 @@ static void list_keys(struct slice ops, struct buf *names)
 }
 
 /* Adds the deltas from the position on to `reached`, as long as it has their contexts. */
-static void follow(struct replica *r, unsigned partition, uint64_t position, struct vector *reached,
-		   struct buf *names)
+static void follow(struct replica *r, const struct recent_search *search, uint64_t position,
+		   struct vector *reached)
 {
 	struct buf *records = replica_buffer(r);
 	struct delta d;
 	for (; backlog_read(r->sh->page, position, READ_BYTES, records) && records->len > 0;
 	     position += records->len) {
 		for (struct wire in = wire_of(slice_of_buf(records));
-		     recent_next(&in, partition, reached, &d);) {
+		     recent_next(&in, search->partition, reached, &d);) {
 			if (!vector_includes(reached, &d.context) || !vector_add(reached, &d.span))
 				return;
-			list_keys(d.ops, names);
+			search->visit(&d, search->arg);
 		}
 	}
 }
@@ -103,22 +103,31 @@ static const struct written_key *sort_keys(struct replica *r, struct slice names
 	return keys;
 }
 
+bool recent_visit(struct replica *r, const struct recent_search *search, const struct vector *ours,
+		  const struct vector *seen)
+{
+	struct vector reached;
+	vector_copy(&reached, seen);
+	for (unsigned depth = 0; !vector_includes(&reached, ours); depth++) {
+		if (r->config.is_strong)
+			return false; /* the backlog's end belongs to the open round */
+		backlog_publish(r->sh);
+		uint64_t position = recent_position(r, depth);
+		if ((depth > 0 && recent_is_oldest(r, depth - 1)) ||
+		    r->sh->page->replica.end - position > search->bytes_max)
+			return false;
+		follow(r, search, position, &reached);
+	}
+	return true;
+}
+
 const struct written_key *recent_keys(struct replica *r, unsigned partition,
 				      const struct vector *ours, const struct vector *seen,
 				      size_t *ret_count)
 {
 	struct buf *names = replica_buffer(r);
-	struct vector reached;
-	vector_copy(&reached, seen);
-	for (unsigned depth = 0; !vector_includes(&reached, ours); depth++) {
-		if (r->config.is_strong)
-			return NULL; /* the backlog's end belongs to the open round */
-		backlog_publish(r->sh);
-		uint64_t position = recent_position(r, depth);
-		if ((depth > 0 && recent_is_oldest(r, depth - 1)) ||
-		    r->sh->page->replica.end - position > SEARCH_BYTES_MAX)
-			return NULL;
-		follow(r, partition, position, &reached, names);
-	}
+	const struct recent_search search = { partition, SEARCH_BYTES_MAX, list_keys, names };
+	if (!recent_visit(r, &search, ours, seen))
+		return NULL;
 	return sort_keys(r, slice_of_buf(names), ret_count);
 }

@@ -13,6 +13,18 @@ bool recent_is_oldest(const struct replica *r, unsigned depth);
 bool recent_next(struct wire *records, unsigned partition, const struct vector *seen,
 		 struct delta *ret);
 
+struct recent_search {
+	unsigned partition;
+	uint64_t bytes_max; /* how far back it goes */
+	void (*visit)(const struct delta *d, void *arg);
+	void *arg;
+};
+
+/* Visits the deltas that `ours` has and `seen` lacks. Returns false if they are not all recent.
+ * Takes buffers from replica_buffer(). Before the open transaction has appended to the backlog. */
+bool recent_visit(struct replica *r, const struct recent_search *search, const struct vector *ours,
+		  const struct vector *seen);
+
 struct written_key {
 	unsigned db;
 	struct slice name;

@@ -19,6 +19,11 @@ struct buf *replica_buffer(struct replica *r)
 	return b;
 }
 
+struct part_dump part_dump_make(struct replica *r)
+{
+	return (struct part_dump){ replica_buffer(r), replica_buffer(r), replica_buffer(r) };
+}
+
 unsigned replica_mark(const struct replica *r)
 {
 	return r->buffers_used;

@@ -6,6 +6,8 @@
 /* Returns an empty buffer that lives until the object_type function returns, or until
  * replica_release() with a mark taken earlier. A loop takes its buffers first, or releases them. */
 struct buf *replica_buffer(struct replica *r);
+/* Returns three such buffers. */
+struct part_dump part_dump_make(struct replica *r);
 unsigned replica_mark(const struct replica *r);
 void replica_release(struct replica *r, unsigned mark);
 

@@ -13,6 +13,8 @@
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/tx.h"
 
+enum { MERGING = BH_PARTITIONS, CAUSES }; /* of missing data, after the partitions */
+
 const struct archived_checkpoint *dropped_choose_checkpoint(const struct download *d,
 							    unsigned shard)
 {
@@ -24,7 +26,7 @@ const struct archived_checkpoint *dropped_choose_checkpoint(const struct downloa
 	return history_checkpoint(d->history, shard, time_ms);
 }
 
-static void note_frame(const struct wal_view *frame, uint64_t dropped_ms[BH_PARTITIONS])
+static void note_frame(const struct wal_view *frame, uint64_t dropped_ms[CAUSES])
 {
 	struct effect e;
 
@@ -33,7 +35,11 @@ static void note_frame(const struct wal_view *frame, uint64_t dropped_ms[BH_PART
 		if (n == 0)
 			break;
 		if (e.kind == EFFECT_CUT && e.count == 0)
-			memset(dropped_ms, 0, BH_PARTITIONS * sizeof(*dropped_ms));
+			memset(dropped_ms, 0, CAUSES * sizeof(*dropped_ms));
+		/* A merge in place has begun (crdt/diff/unfinished.c). */
+		if (e.kind == EFFECT_CUT && e.count != 0 && e.id.ms == 0 &&
+		    dropped_ms[MERGING] == 0)
+			dropped_ms[MERGING] = tx_stamp_ms(e.stamp);
 		if (e.partition >= BH_PARTITIONS)
 			continue;
 		if (e.kind == EFFECT_VECTOR_ADD)
@@ -47,7 +53,7 @@ static void note_frame(const struct wal_view *frame, uint64_t dropped_ms[BH_PART
 static uint64_t find_drop(const struct restored *log, uint64_t from_ms)
 {
 	const struct wal_file file = { .fd = log->fd, .begin = log->begin };
-	uint64_t dropped_ms[BH_PARTITIONS] = { 0 }, earliest_ms = UINT64_MAX;
+	uint64_t dropped_ms[CAUSES] = { 0 }, earliest_ms = UINT64_MAX;
 	struct wal_reader reader;
 	struct wal_view frame;
 
@@ -55,7 +61,7 @@ static uint64_t find_drop(const struct restored *log, uint64_t from_ms)
 	while (log->base < log->limit && wal_read_next(&reader, &frame) == WAL_FRAME)
 		note_frame(&frame, dropped_ms);
 	wal_reader_fini(&reader);
-	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+	for (unsigned p = 0; p < CAUSES; p++) {
 		if (dropped_ms[p] > from_ms)
 			earliest_ms = MIN(earliest_ms, dropped_ms[p]);
 	}

@@ -25,6 +25,5 @@ void incomplete_check_directory(const char *dir)
 void incomplete_check_shard(const struct shard *sh)
 {
 	if (sh->arena->root->member.is_partial)
-		fatal(EX_DATAERR,
-		      "this node lacks data: it has a part of the primary's state. " ADVICE);
+		fatal(EX_DATAERR, "this node lacks data: it has a part of a peer's state. " ADVICE);
 }

@@ -30,6 +30,7 @@
 #include "state/offsets.h"
 #include "state/placement.h"
 #include "state/primary.h"
+#include "state/spool.h"
 #include "state/subscribers.h"
 #include "util/containers.h"
 
@@ -251,12 +252,13 @@ struct link_repair {
 	unsigned synced;            /* partitions that left that set since it was empty */
 };
 
-/* What a peer has asked for by PEER_COPY_GET. */
+/* What a peer has asked for by PEER_COPY_GET or PEER_DIFF_QUERY. */
 struct wanted_copy {
 	uint64_t attempt; /* 0: it wants a whole state */
 	bool needs_copy;
 	uint64_t id, acked, sent; /* the last two are offsets */
 	uint64_t retry_us;
+	struct buf query;
 };
 
 struct link_transfer {
@@ -317,8 +319,8 @@ struct dump {
 	enum { DUMP_NONE, DUMP_REQUESTED, DUMP_MADE } stage;
 	struct peer_link *link; /* NULL: closed meanwhile */
 	unsigned partition, turn;
-	uint64_t attempt; /* as in wanted_copy */
-	bool is_piece;
+	uint64_t attempt;         /* as in wanted_copy */
+	enum worker_message kind; /* WORKER_STATE, WORKER_PIECE or WORKER_DIFF_ANSWER */
 	uint64_t lsn, since_us;
 	struct buf state;
 };
@@ -334,6 +336,7 @@ struct worker_channel {
 	struct mesh_stream *stream;
 	bool has_reported; /* ever */
 	bool is_ready;     /* it has on this stream */
+	bool knows_diffs;
 	bool is_polling, wants_poll, has_unpolled_deltas, is_sleeping;
 	uint64_t polled_us, polled_membership_hash;
 	uint64_t answered_us; /* when the last poll that was answered was sent */
@@ -380,6 +383,8 @@ struct repair {
 	uint64_t attempt;    /* at a copy (copy.c), or 0 */
 	enum {
 		REPAIR_ASKS_WORKER,
+		REPAIR_COMPARES,
+		REPAIR_AWAITS_ANSWER,
 		REPAIR_ASKS_SOURCE,
 		REPAIR_AWAITS_WRITES, /* those of a replacement, in `goal` */
 		REPAIR_REPLACES,
@@ -387,6 +392,7 @@ struct repair {
 	uint64_t since_us;   /* of REPAIR_AWAITS_WRITES */
 	bool is_replacement; /* the attempt is for an audit, not for missing writes */
 	bool has_replaced;   /* the last such attempt has succeeded */
+	bool has_compared;   /* in this attempt, which then needs a copy */
 	unsigned copy_node;  /* whose pieces came last; it can continue */
 };
 
@@ -470,6 +476,7 @@ struct mesh {
 	struct load load;
 	struct primary primary;
 	struct late_writes late;
+	struct spool spool;
 	struct offsets offsets;
 	struct crashes crashes;
 	struct culprits culprits;

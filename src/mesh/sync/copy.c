@@ -6,8 +6,10 @@
  * source's window bounds those that wait. They also wait while the worker's disk is behind, since
  * the worker could only wait for it together with its clients.
  *
- * The old copy stays until the new one is adopted, because WAIT may have counted its writes. If the
- * two do not fit, the partition is paused (ADR 84). Only strong mode makes room (causal/room.c).
+ * Outside strong mode, a node that has much of the partition compares it first (crdt/diff.h). It
+ * takes a copy only if the diff is large and both copies fit in memory, since clients are served
+ * throughout then. Without that room the diff goes to disk (spool.c). Strong mode makes room for a
+ * copy instead (causal/room.c).
  *
  * Invariant: a partition has an attempt only in REPAIR_STATE. Whatever names another is dropped.
  */
@@ -16,6 +18,7 @@
 #include "bulkhead/crdt/copy.h"
 #include "sync/causal/room.h"
 #include "sync/repair.h"
+#include "sync/spool.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 
@@ -23,8 +26,6 @@ enum {
 	UNANSWERED_MAX = 2,
 	QUEUED_BYTES_MAX = 64 << 20,
 	WRITES_WAIT_US = 5 * 1000 * 1000,
-	WAL_SHARE = 2,           /* pieces fill at most 1/n of the WAL's buffer */
-	DISK_JOB_SLOW_US = 3000, /* pieces for so long fit in a checkpoint's buffer */
 };
 
 static void queue_request(struct mesh *m, enum worker_message type, unsigned p)
@@ -45,6 +46,7 @@ void copy_begin(struct mesh *m, unsigned p)
 {
 	m->partition[p].repair.attempt = ++m->copy_attempts;
 	m->partition[p].repair.copy = REPAIR_ASKS_WORKER;
+	m->partition[p].repair.has_compared = false;
 	queue_request(m, WORKER_COPY_ASK, p);
 }
 
@@ -134,6 +136,116 @@ static void await_writes(struct mesh *m, unsigned p, struct wire *state)
 	r->since_us = m->now.mono_us;
 }
 
+/* ---- comparisons ---- */
+
+static bool can_compare(const struct mesh *m, unsigned p)
+{
+	const struct repair *r = &m->partition[p].repair;
+	return r->copy == REPAIR_ASKS_WORKER && !r->has_compared && !r->is_replacement &&
+	       m->consensus == NULL && m->partition[p].channel->knows_diffs &&
+	       (m->self.recoveries & r->source->stream->remote.recoveries & PEER_HELLO_DIFFS);
+}
+
+static void retry_soon(struct mesh *m, unsigned p)
+{
+	repair_cancel(m, p);
+	m->partition[p].repair.retry_us = m->now.mono_us + TICK_US;
+}
+
+static void begin_comparison(struct mesh *m, unsigned p, bool lacks_room)
+{
+	struct worker_channel *channel = m->partition[p].channel;
+	struct repair *r = &m->partition[p].repair;
+	const bool may_spool = lacks_room && m->spool.stage != SPOOL_NO_FILE;
+	if (may_spool && !spool_reserve(m, p)) {
+		retry_soon(m, p);
+		return;
+	}
+	r->copy = REPAIR_COMPARES;
+	r->has_compared = true;
+	struct buf *queue = &channel->copy_requests.buf;
+	size_t begin = worker_message_begin(queue, WORKER_DIFF_BEGIN);
+	wire_put_u8(queue, p);
+	wire_put_varint(queue, r->attempt);
+	wire_put_u8(queue, may_spool);
+	wire_end_section(queue, begin);
+}
+
+void copy_on_answer(struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	const struct slice answer = { in->at, in->left };
+	const unsigned p = wire_u8(in);
+	const uint64_t attempt = wire_varint(in);
+	struct mesh_partition *part = &m->partition[p];
+	struct buf *queue = &part->channel->copy_requests.buf;
+	(void)wire_take(in, in->left);
+	l->transfer.chunk_us = m->now.mono_us;
+	if (!is_current(m, p, attempt) || part->repair.source != l ||
+	    !wire_require(in, part->repair.copy == REPAIR_AWAITS_ANSWER))
+		return;
+	part->repair.copy = REPAIR_COMPARES;
+	size_t begin = worker_message_begin(queue, WORKER_DIFF_STEP);
+	buf_append(queue, answer.ptr, answer.len);
+	wire_end_section(queue, begin);
+}
+
+static void send_query(struct repair *r, unsigned p, struct slice query)
+{
+	size_t begin = peer_begin(link_out(r->source), PEER_DIFF_QUERY);
+	buf_append(link_out(r->source), query.ptr, query.len);
+	wire_end_section(link_out(r->source), begin);
+	partset_add(&r->source->transfer.copying, p);
+	r->copy = REPAIR_AWAITS_ANSWER;
+}
+
+/* A copy needs no backlog and takes values of any size. Asking the worker again leads to one. */
+static void abandon_comparison(struct mesh *m, unsigned p, enum refusal refusal)
+{
+	struct repair *r = &m->partition[p].repair;
+	if (refusal != REFUSAL_GAP && refusal != REFUSAL_TOO_LARGE) {
+		repair_pause(m, p, refusal, stored_get(&r->goal), true);
+		return;
+	}
+	copy_begin(m, p);
+	r->has_compared = true;
+}
+
+void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct wire *in)
+{
+	const unsigned p = wire_u8(in);
+	const uint64_t attempt = wire_varint(in);
+	const unsigned refusal = wire_u8(in);
+	struct wire rest = wire_of(wire_take(in, in->left));
+	struct repair *r = &m->partition[p].repair;
+	if (!wire_require(in, channel->copy_unanswered > 0 && refusal < REFUSAL__COUNT))
+		return;
+	channel->copy_unanswered--;
+	if (!is_current(m, p, attempt))
+		return;
+	if (refusal != REFUSAL_NONE) {
+		abandon_comparison(m, p, refusal);
+		return;
+	}
+	const unsigned stage = wire_u8(&rest);
+	const uint64_t id = wire_u64(&rest);
+	const struct slice spooled = wire_bytes(&rest);
+	if (spool_is_reserved(m, p))
+		spool_append(m, id, spooled, stage == DIFF_SPOOLED);
+	if (stage == DIFF_COMPARING) {
+		send_query(r, p, wire_take(&rest, rest.left));
+		return;
+	}
+	end_request(r->source, p, true);
+	if (stage == DIFF_HELD) {
+		(void)wire_require(in, adopt(m, r->source, wire_take(&rest, rest.left)));
+	} else {
+		repair_note_state(m, r->source, p);
+		repair_cancel(m, p);
+	}
+}
+
+/* ---- copies ---- */
+
 /* A copy that seems not to fit is tried anyway, because the source's may be smaller. A primary does
  * not repeat that, because each attempt fills the memory that its clients need. */
 static bool spares_clients(const struct mesh *m, unsigned p)
@@ -164,7 +276,12 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		return;
 	bool is_crowded =
 		stage == COPY_RECEIVING && crowded_bytes > m->node_memory / COPY_LARGE_SHARE;
-	if (r->copy == REPAIR_REPLACES) {
+	const bool lacks_room = is_crowded || refusal == REFUSAL_MEMORY ||
+				r->refusal == REFUSAL_MEMORY || spool_blocks(m, p);
+	if ((refusal == REFUSAL_NONE || refusal == REFUSAL_MEMORY) && offset == 0 &&
+	    (needs_copy || spool_blocks(m, p)) && can_compare(m, p)) {
+		begin_comparison(m, p, lacks_room);
+	} else if (r->copy == REPAIR_REPLACES) {
 		r->has_replaced = refusal == REFUSAL_NONE;
 		repair_cancel(m, p);
 	} else if (r->is_replacement && (refusal != REFUSAL_NONE || is_crowded)) {
@@ -187,35 +304,9 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 	}
 }
 
-/* A checkpoint or an export follows the pieces, and buffers them while it waits for its file. */
-static bool is_checkpoint_behind(const struct mesh *m, struct worker_channel *channel)
-{
-	bool is_behind = false;
-	for (unsigned kind = 0; kind < COPIER_KINDS; kind++) {
-		struct disk_job_seen *seen = &channel->disk_job[kind];
-		uint64_t job = load_acquire(&channel->page->checkpoint.disk_job[kind]);
-		if (job != seen->job)
-			*seen = (struct disk_job_seen){ job, m->now.mono_us };
-		is_behind |= job != 0 && elapsed_us(m, seen->since_us) > DISK_JOB_SLOW_US;
-	}
-	return is_behind;
-}
-
-/* If the disk refuses, so does the worker, which pauses the partition and names the cause. */
-static bool waits_for_disk(const struct mesh *m, struct worker_channel *channel)
-{
-	const struct log_words *log = &channel->page->log;
-	bool has_wal = atomic_load_explicit(&log->number, memory_order_acquire) != 0;
-	if (!has_wal || log_words_refusal(log) != 0)
-		return false;
-	uint64_t written = load_acquire(&log->written);
-	return is_checkpoint_behind(m, channel) ||
-	       load_acquire(&log->end) - written > SHARDPAGE_LOG_BYTES / WAL_SHARE;
-}
-
 static void feed(struct mesh *m, struct worker_channel *channel)
 {
-	if (fifo_len(&channel->copy_requests) > 0 && waits_for_disk(m, channel)) {
+	if (fifo_len(&channel->copy_requests) > 0 && channel_waits_for_disk(m, channel)) {
 		wake_in(m, BATCH_US);
 		return;
 	}
@@ -225,6 +316,8 @@ static void feed(struct mesh *m, struct worker_channel *channel)
 		unsigned type = wire_u8(&message);
 		const struct slice fields = { message.at, message.left };
 		unsigned p = wire_u8(&message);
+		if (spool_is_behind(m, p))
+			return;
 		if (is_current(m, p, wire_varint(&message))) {
 			channel_put(channel, type, fields);
 			channel->copy_unanswered++;

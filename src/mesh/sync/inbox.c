@@ -17,6 +17,7 @@
 #include "sync/causal/replace.h"
 #include "sync/late.h"
 #include "sync/repair.h"
+#include "sync/spool.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 
@@ -27,7 +28,7 @@ enum verdict { VERDICT_KNOWN, VERDICT_USABLE, VERDICT_EARLY, VERDICT_OVERLAP };
 static enum verdict judge(const struct mesh *m, const struct delta *delta)
 {
 	const struct vector *fed = stored_get(&m->partition[delta->partition].fed);
-	if (replace_blocks(m, delta->partition))
+	if (replace_blocks(m, delta->partition) || spool_blocks(m, delta->partition))
 		return VERDICT_EARLY;
 	if (vector_conflicts(fed, &delta->span))
 		return VERDICT_OVERLAP;

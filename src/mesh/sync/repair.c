@@ -23,6 +23,7 @@
 #include "sync/copy.h"
 #include "sync/inbox.h"
 #include "sync/late.h"
+#include "sync/spool.h"
 #include "sync/transfer.h"
 #include "transport/channel.h"
 #include "util/containers.h"
@@ -60,8 +61,10 @@ void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct
 	finish(m, p);
 	if (m->now.mono_us >= r->retry_us) {
 		/* In strong mode commits may wait for this, and a copy continues where it was. */
-		bool is_costly = refusal == REFUSAL_TOO_LARGE ||
-				 (is_state && refusal == REFUSAL_MEMORY && m->consensus == NULL);
+		bool is_costly =
+			refusal == REFUSAL_TOO_LARGE ||
+			(is_state && (refusal == REFUSAL_MEMORY || refusal == REFUSAL_DISK) &&
+			 m->consensus == NULL);
 		r->backoff_us = min_u64(max_u64(2 * r->backoff_us, RETRY_MIN_US),
 					is_costly ? RETRY_COSTLY_US : RETRY_MAX_US);
 		r->retry_us = m->now.mono_us + r->backoff_us;
@@ -179,8 +182,19 @@ static void review_hold(struct mesh *m, unsigned p)
 	}
 	bool is_merging = stored_includes(&part->fed, &part->repair.goal) &&
 			  !stored_includes(&part->applied, &part->repair.goal);
-	if (!is_merging && part->repair.attempt == 0)
+	if (!is_merging && part->repair.attempt == 0 && !spool_is_merging(m, p))
 		repair_release_deltas(m, p);
+}
+
+void repair_note_state(struct mesh *m, struct peer_link *l, unsigned p)
+{
+	m->is_repair_due = true;
+	l->peer->states_received++;
+	m->partition[p].repair.copy_node = 0;
+	if (partset_has(&l->report.behind, p))
+		partset_add(&l->repair.got_state, p);
+	for (unsigned i = 0; i < m->links; i++)
+		clear_needs_state(m->link[i], p);
 }
 
 /* A state that arrives after its request was given up is still used if there is room, except in
@@ -199,13 +213,7 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 		finish(m, p);
 	else if (m->consensus != NULL || !channel_has_room(part->channel, OUTPUT_BYTES_MAX))
 		return true;
-	m->is_repair_due = true;
-	l->peer->states_received++;
-	part->repair.copy_node = 0;
-	if (partset_has(&l->report.behind, p))
-		partset_add(&l->repair.got_state, p);
-	for (unsigned i = 0; i < m->links; i++)
-		clear_needs_state(m->link[i], p);
+	repair_note_state(m, l, p);
 	if (vector_includes(stored_get(&part->fed), &v) && !replace_is_due(m, p))
 		return true;
 	late_release(m);
@@ -280,7 +288,7 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 	const struct worker_channel *channel = m->partition[p].channel;
 	struct repair *r = &m->partition[p].repair;
 	if (r->stage != REPAIR_NONE || m->now.mono_us < r->retry_us || room_is_awaited(m, p) ||
-	    !channel_has_room(channel, OUTPUT_BYTES_MAX) ||
+	    spool_is_merging(m, p) || !channel_has_room(channel, OUTPUT_BYTES_MAX) ||
 	    (channel->is_polling && elapsed_us(m, channel->polled_us) > 4 * TICK_US))
 		return;
 	if (m->members.table.rule_change.refuses_writes && !members_are_saved(m))

@@ -27,5 +27,7 @@ bool repair_is_catching_up(const struct mesh *m, const struct peer_link *l);
 enum refusal repair_refusal(const struct mesh *m, const struct peer_link *l);
 /* The cause of a pause may be gone. */
 void repair_retry_now(struct mesh *m, unsigned p);
+/* The peer's state of the partition has arrived in full. */
+void repair_note_state(struct mesh *m, struct peer_link *l, unsigned p);
 
 #endif

@@ -1,6 +1,6 @@
 /* Carries the state of a partition from a worker to a peer, in chunks between the live batches,
- * or the pieces of its copy (crdt/copy.h). A worker makes one state or piece at a time, so that its
- * clients are served in between.
+ * the pieces of its copy (crdt/copy.h), or the answers to its queries (crdt/diff.h). A worker makes
+ * one at a time, so that its clients are served in between.
  *
  * Invariant: a worker makes a state only while its channel is open. Chunks are accepted only for a
  * partition that was asked for.
@@ -30,6 +30,8 @@ void transfer_request(struct peer_link *l, unsigned p)
 static void end_copy(struct mesh *m, struct peer_link *l, unsigned p, bool is_complete)
 {
 	struct worker_channel *channel = m->partition[p].channel;
+	l->peer->states_sent += is_complete && l->transfer.copy[p].query.len > 0;
+	buf_free(&l->transfer.copy[p].query);
 	l->transfer.copy[p] = (struct wanted_copy){ 0 };
 	partset_remove(&l->transfer.wanted, p);
 	if (!is_complete || !channel_has_room(channel, OUTPUT_BYTES_MAX))
@@ -60,8 +62,24 @@ void transfer_on_request(struct mesh *m, struct peer_link *l, enum peer_type typ
 		return;
 	}
 	asked.needs_copy = type == PEER_COPY_GET && wire_u8(in) != 0;
+	buf_free(&copy->query);
 	*copy = asked;
 	partset_add(&l->transfer.wanted, p);
+}
+
+void transfer_on_query(const struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	const struct slice query = { in->at, in->left };
+	const unsigned p = wire_u8(in);
+	struct wanted_copy *copy = &l->transfer.copy[p], asked = { .attempt = wire_varint(in) };
+	(void)wire_take(in, in->left);
+	if (!wire_require(in, asked.attempt != 0 && m->consensus == NULL))
+		return;
+	buf_free(&copy->query);
+	*copy = asked;
+	buf_append(&copy->query, query.ptr, query.len);
+	partset_add(&l->transfer.wanted, p);
+	l->transfer.stored_us = m->now.mono_us;
 }
 
 void transfer_on_chunk(struct mesh *m, struct peer_link *l, struct wire *in)
@@ -94,7 +112,7 @@ void transfer_on_refused(struct mesh *m, struct peer_link *l, struct wire *in)
 		repair_pause(m, p, refusal, stored_get(&l->report.target[p].vector), true);
 }
 
-void transfer_on_dump(struct worker_channel *channel, bool is_piece, struct wire *in)
+void transfer_on_dump(struct worker_channel *channel, enum worker_message kind, struct wire *in)
 {
 	uint64_t lsn = wire_u64(in);
 	struct slice state = wire_take(in, in->left);
@@ -102,13 +120,13 @@ void transfer_on_dump(struct worker_channel *channel, bool is_piece, struct wire
 		return;
 	buf_append(&channel->dump.state, state.ptr, state.len);
 	channel->dump.lsn = lsn;
-	channel->dump.is_piece = is_piece;
+	channel->dump.kind = kind;
 	channel->dump.stage = DUMP_MADE;
 }
 
 static void end_dump(struct dump *dump)
 {
-	if (dump->link != NULL && !dump->is_piece)
+	if (dump->link != NULL && dump->kind == WORKER_STATE)
 		partset_remove(&dump->link->transfer.wanted, dump->partition);
 	buf_free(&dump->state);
 	dump->stage = DUMP_NONE;
@@ -165,6 +183,19 @@ static void queue_piece(const struct mesh *m, const struct dump *dump)
 	}
 }
 
+/* The partition stays wanted until PEER_COPY_END, but has nothing due before the next query. */
+static void queue_answer(const struct dump *dump)
+{
+	struct link_transfer *t = &dump->link->transfer;
+	struct wanted_copy *copy = &t->copy[dump->partition];
+	if (copy->attempt != dump->attempt)
+		return;
+	copy->retry_us = UINT64_MAX;
+	size_t begin = peer_begin(&t->chunks.buf, PEER_DIFF_ANSWER);
+	buf_append(&t->chunks.buf, dump->state.data, dump->state.len);
+	wire_end_section(&t->chunks.buf, begin);
+}
+
 /* Returns BH_PARTITIONS if the peer can be sent nothing from this worker now. */
 static unsigned choose_partition(const struct mesh *m, struct link_transfer *t,
 				 const struct worker_channel *channel)
@@ -173,6 +204,8 @@ static unsigned choose_partition(const struct mesh *m, struct link_transfer *t,
 	uint64_t unacked = 0;
 	PARTSET_EACH (p, &t->wanted) {
 		unacked += t->copy[p].sent - t->copy[p].acked;
+		if (t->copy[p].query.len > 0 && !channel->knows_diffs)
+			continue; /* an upgrade is about to replace the worker */
 		if (m->partition[p].channel == channel && t->copy[p].retry_us <= m->now.mono_us &&
 		    (chosen == BH_PARTITIONS || (chosen < t->next_wanted && p >= t->next_wanted)))
 			chosen = p;
@@ -186,6 +219,10 @@ static void request_dump(struct worker_channel *channel, const struct peer_link 
 {
 	const struct wanted_copy *copy = &l->transfer.copy[p];
 	struct buf *fields = &channel->chunk;
+	if (copy->query.len > 0) {
+		channel_put(channel, WORKER_DIFF_QUERY, slice_of_buf(&copy->query));
+		return;
+	}
 	buf_clear(fields);
 	wire_put_u8(fields, p);
 	if (copy->attempt != 0) {
@@ -213,7 +250,7 @@ static void begin_dump(const struct mesh *m, struct worker_channel *channel)
 		request_dump(channel, l, p);
 		l->transfer.next_wanted = p + 1;
 		dump->attempt = l->transfer.copy[p].attempt;
-		dump->is_piece = false;
+		dump->kind = WORKER_STATE;
 		dump->stage = DUMP_REQUESTED;
 		dump->link = l;
 		dump->partition = p;
@@ -232,8 +269,10 @@ void transfer_dump(struct mesh *m, struct worker_channel *channel)
 			wake_in(m, max_u64(BATCH_US, elapsed_us(m, dump->since_us) / 4));
 			return;
 		}
-		if (dump->link != NULL && dump->is_piece)
+		if (dump->link != NULL && dump->kind == WORKER_PIECE)
 			queue_piece(m, dump);
+		else if (dump->link != NULL && dump->kind == WORKER_DIFF_ANSWER)
+			queue_answer(dump);
 		else if (dump->link != NULL)
 			queue_chunks(dump->link, slice_of_buf(&dump->state));
 		end_dump(dump);

@@ -6,9 +6,10 @@
 /* Does nothing while an earlier request is pending: the peer answers each one. */
 void transfer_request(struct peer_link *l, unsigned p);
 void transfer_on_request(struct mesh *m, struct peer_link *l, enum peer_type type, struct wire *in);
+void transfer_on_query(const struct mesh *m, struct peer_link *l, struct wire *in);
 void transfer_on_chunk(struct mesh *m, struct peer_link *l, struct wire *in);
 void transfer_on_refused(struct mesh *m, struct peer_link *l, struct wire *in);
-void transfer_on_dump(struct worker_channel *channel, bool is_piece, struct wire *in);
+void transfer_on_dump(struct worker_channel *channel, enum worker_message kind, struct wire *in);
 void transfer_refuse(struct worker_channel *channel, enum refusal refusal);
 void transfer_dump(struct mesh *m, struct worker_channel *channel);
 void transfer_send(struct mesh *m, struct peer_link *l);

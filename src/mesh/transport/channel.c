@@ -8,6 +8,11 @@
 #include "bulkhead/base/panic.h"
 #include "util/containers.h"
 
+enum {
+	WAL_SHARE = 2,           /* pieces fill at most 1/n of the WAL's buffer */
+	DISK_JOB_SLOW_US = 3000, /* pieces for so long fit in a checkpoint's buffer */
+};
+
 struct mesh_stream *mesh_attach_worker(struct mesh *m, unsigned shard)
 {
 	BH_ASSERT(shard < m->self.shards && m->channel[shard].stream == NULL);
@@ -51,6 +56,32 @@ bool channel_sends_only_durable(const struct mesh *m, const struct worker_channe
 {
 	return m->consensus == NULL &&
 	       (m->sends_only_durable || may_be_redone(m, &channel->page->log));
+}
+
+/* A checkpoint or an export follows the pieces, and buffers them while it waits for its file. */
+static bool is_checkpoint_behind(const struct mesh *m, struct worker_channel *channel)
+{
+	bool is_behind = false;
+	for (unsigned kind = 0; kind < COPIER_KINDS; kind++) {
+		struct disk_job_seen *seen = &channel->disk_job[kind];
+		uint64_t job = load_acquire(&channel->page->checkpoint.disk_job[kind]);
+		if (job != seen->job)
+			*seen = (struct disk_job_seen){ job, m->now.mono_us };
+		is_behind |= job != 0 && elapsed_us(m, seen->since_us) > DISK_JOB_SLOW_US;
+	}
+	return is_behind;
+}
+
+/* If the disk refuses, so does the worker, which pauses the partition and names the cause. */
+bool channel_waits_for_disk(const struct mesh *m, struct worker_channel *channel)
+{
+	const struct log_words *log = &channel->page->log;
+	bool has_wal = atomic_load_explicit(&log->number, memory_order_acquire) != 0;
+	if (!has_wal || log_words_refusal(log) != 0)
+		return false;
+	uint64_t written = load_acquire(&log->written);
+	return is_checkpoint_behind(m, channel) ||
+	       load_acquire(&log->end) - written > SHARDPAGE_LOG_BYTES / WAL_SHARE;
 }
 
 void channel_end_batch(struct worker_channel *channel)

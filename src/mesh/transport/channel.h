@@ -14,5 +14,7 @@ uint64_t channel_durable_lsn(const struct worker_channel *channel);
 /* Returns true if what the worker has published so far may leave only once it is durable. */
 bool channel_sends_only_durable(const struct mesh *m, const struct worker_channel *channel);
 bool channels_have_reported(const struct mesh *m);
+/* Returns true while the worker's disk is too far behind for more pieces of a state sync. */
+bool channel_waits_for_disk(const struct mesh *m, struct worker_channel *channel);
 
 #endif

@@ -315,7 +315,7 @@ const struct shard_link *shards_loading(void)
 
 bool shards_are_gated(void)
 {
-	if (!cluster_mode(&proxy.settings).has_rounds)
+	if (!cluster_mode(&proxy.settings).is_member)
 		return false;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		if (shardpage_is_gated(proxy.shards[s].page) &&

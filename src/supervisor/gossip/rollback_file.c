@@ -17,7 +17,7 @@ void rollback_file_open(const struct supervisor *sup)
 {
 	const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW;
 
-	if (!cluster_mode(&sup->settings).has_consensus)
+	if (!cluster_mode(&sup->settings).is_member)
 		return;
 	file = openat(sup->dir_fd, FILE_NAME, flags);
 	if (file >= 0)

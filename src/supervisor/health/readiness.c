@@ -3,6 +3,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/mesh/page.h"
+#include "bulkhead/store/gate.h"
 
 #include "admin/slot_report.h"
 
@@ -12,8 +13,12 @@ static bool is_loading(const struct supervisor *sup)
 {
 	if (sup->settings.replicaof[0] != '\0' && sup->segments.clock_map->follower.is_partial)
 		return true;
-	for (uint32_t i = 0; i < sup->shards && cluster_mode(&sup->settings).merges_causally; i++) {
-		if (shardpage_is_gated(shard_figures_page(sup, i)) &&
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		const struct shardpage *page = shard_figures_page(sup, i);
+
+		if (gate_has(page, GATE_MERGING))
+			return true;
+		if (cluster_mode(&sup->settings).merges_causally && shardpage_is_gated(page) &&
 		    !clockpage_is_repairing(sup->segments.clock_map, i))
 			return true;
 	}

@@ -14,6 +14,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/gate.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/value.h"
@@ -302,7 +303,7 @@ void waiters_serve_ready(struct worker *w)
 
 bool waiters_are_ready(const struct worker *w)
 {
-	return w->waiters && !list_empty(&w->waiters->ready);
+	return w->waiters && !list_empty(&w->waiters->ready) && !gate_has(w->page, GATE_MERGING);
 }
 
 bool waiters_are_stuck(const struct worker *w)

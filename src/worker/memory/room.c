@@ -8,6 +8,7 @@
 #include "bulkhead/mesh/routes.h"
 #include "bulkhead/script/script.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/gate.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/upkeep.h"
@@ -50,6 +51,7 @@ void upkeep_look_at_pause(struct worker *w)
 		hold_follow_leadership(w);
 	w->is_paused = proxypage_is_paused(w->proxypages, w->proxy_count) ||
 		       log_words_refusal(&w->page->log) != 0 ||
+		       gate_has(w->page, GATE_HOLDING | GATE_MERGING) ||
 		       atomic_load_explicit(&w->clock->is_resharding, memory_order_relaxed);
 	w->shard.is_importing =
 		w->settings.import_mode ||

@@ -27,6 +27,7 @@
 #include "sync/causal/pending.h"
 #include "sync/causal/room.h"
 #include "sync/rollback/rollback.h"
+#include "sync/spool.h"
 #include "util/containers.h"
 #include "util/events.h"
 
@@ -179,6 +180,8 @@ static void time_out(struct mesh *m)
 		if (partset_is_empty(&m->paused) && !has_answered(m, m->partition[p].repair.source))
 			gate->progress_us = m->now.mono_us;
 	}
+	if (spool_is_merging(m, m->spool.partition))
+		gate->progress_us = m->now.mono_us;
 	if (!gate_closes(m) || elapsed_us(m, gate->progress_us) <= m->consistency_wait_us)
 		return;
 	gate->state = MESH_GATE_FORCED;

@@ -73,6 +73,24 @@ void pending_choose_limit(struct mesh *m)
 	pending->limit = is_high ? pending->high_limit : pending->low_limit;
 }
 
+/* Returns true for a state that only names a copy or a diff in the worker. */
+static bool is_reference(struct slice state)
+{
+	struct wire in = wire_of(state);
+	struct vector v;
+	(void)wire_u8(&in);
+	return wire_vector(&in, &v) && in.left == sizeof(uint64_t);
+}
+
+/* A diff is for the partition as the worker has it, without the deltas that wait here. */
+static void move_to_front(struct buf *items, size_t begin)
+{
+	const size_t len = items->len - begin;
+	buf_reserve(items, len);
+	memmove(items->data + len, items->data, items->len);
+	memcpy(items->data, items->data + items->len, len);
+}
+
 bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 {
 	if (m->causal == NULL)
@@ -83,6 +101,8 @@ bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 	size_t before = items->len;
 	wire_put_u8(items, type);
 	wire_put_bytes(items, item);
+	if (type == WORKER_STATE_PUT && m->consensus == NULL && is_reference(item))
+		move_to_front(items, before);
 	pending->bytes += items->len - before;
 	if (items->len > pool_rule(POOL_CAUSAL_PENDING)->bytes_max)
 		pending_choose_limit(m);

@@ -12,7 +12,7 @@
 #include "sync/causal/replace.h"
 #include "sync/causal/room.h"
 #include "sync/repair.h"
-#include "sync/rollback/records.h"
+#include "sync/records.h"
 #include "transport/channel.h"
 #include "util/events.h"
 

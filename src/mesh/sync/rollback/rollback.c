@@ -18,7 +18,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "sync/causal/log.h"
-#include "sync/rollback/records.h"
+#include "sync/records.h"
 #include "sync/rollback/restore.h"
 #include "sync/rollback/save.h"
 #include "util/events.h"
@@ -26,13 +26,6 @@
 /* A voter with complete data gets this long to win the election instead. */
 enum { RESTORE_AFTER_US = 500 * 1000 };
 enum { SAVE_RETRY_US = 5000 * 1000 };
-
-void mesh_file_attach(struct mesh *m)
-{
-	BH_ASSERT(m->consensus != NULL);
-	m->causal->rollback.stage = ROLLBACK_SCANNING;
-	m->causal->rollback.file.job.kind = MESH_FILE_WRITE; /* nothing has been read */
-}
 
 void rollback_free(struct rollback *r)
 {

@@ -10,7 +10,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/crdt/round.h"
-#include "sync/rollback/records.h"
+#include "sync/records.h"
 #include "transport/channel.h"
 
 enum { FILE_VERSION = 1 };

@@ -7,6 +7,7 @@
  *   insertion, LSET   kind u8 | id | value
  *   removal           kind u8 | first id | last id, unless it is the same
  *   state             (id | value as a byte string) for each element
+ *   part              PART_RANGE u8 | a bit for each excluded end u8 | two ids as byte strings
  */
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
@@ -204,18 +205,24 @@ struct element {
 	struct slice encoded_id, value;
 };
 
+static void dump_element(const struct list_place *id, const struct list_place *value,
+			 struct buf *out)
+{
+	char digits[PACK_DIGITS_MAX];
+	const struct slice encoded = text_of(id->at, digits);
+	buf_append(out, encoded.ptr, encoded.len);
+	wire_put_bytes(out, text_of(value->at, digits));
+}
+
 static void dump(struct object *o, struct buf *out)
 {
 	const struct entry *meta = object_meta(o);
 	if (meta == NULL)
 		return;
 	struct list_place id = place_at(meta, 0), value = place_at(object_data(o), 0);
-	do {
-		char digits[PACK_DIGITS_MAX];
-		const struct slice encoded = text_of(id.at, digits);
-		buf_append(out, encoded.ptr, encoded.len);
-		wire_put_bytes(out, text_of(value.at, digits));
-	} while (list_next(&id) && list_next(&value));
+	do
+		dump_element(&id, &value, out);
+	while (list_next(&id) && list_next(&value));
 }
 
 /* The parts are the values, then the ids. A piece grows with the list, as its seek does. */
@@ -381,71 +388,230 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 	return true;
 }
 
+/* ---- parts ---- */
+
+enum { EXCLUDES_LOW = 1, EXCLUDES_HIGH = 2 };
+
 /* The elements between two encoded ids. An empty one stands for an end of the list. */
 struct window {
-	struct slice after;
-	struct buf *last;
+	struct slice low, high;
+	unsigned excludes;
 };
 
-static int compare_encoded(const uint8_t *element, struct slice encoded)
+static void put_window(struct buf *out, struct window w)
+{
+	wire_put_u8(out, PART_RANGE);
+	wire_put_u8(out, w.excludes);
+	wire_put_bytes(out, w.low);
+	wire_put_bytes(out, w.high);
+}
+
+static struct slice read_bound(struct wire *in)
+{
+	const struct slice bound = wire_bytes(in);
+	struct wire id = wire_of(bound);
+	if (bound.len > 0)
+		(void)wire_list_id(&id);
+	(void)wire_require(in, !id.is_bad);
+	return bound;
+}
+
+static bool read_window(struct slice part, struct window *ret)
+{
+	struct wire in = wire_of(part);
+	const unsigned kind = wire_u8(&in);
+	ret->excludes = wire_u8(&in);
+	ret->low = read_bound(&in);
+	ret->high = read_bound(&in);
+	return part.len == 0 || wire_require(&in, kind == PART_RANGE);
+}
+
+static int compare_encoded(struct list_id id, struct slice encoded)
 {
 	struct wire in = wire_of(encoded);
-	const struct list_id id = wire_list_id(&in);
-	return compare_element(element, &id);
+	const struct list_id other = wire_list_id(&in);
+	return list_id_compare(&id, &other);
 }
 
-static int compare_after(const uint8_t *element, const void *after)
+static bool is_below(struct list_id id, const struct window *w)
 {
-	const struct slice *id = after;
-	return id->len == 0 || compare_encoded(element, *id) > 0 ? 1 : -1;
+	return w->low.len > 0 && compare_encoded(id, w->low) < (w->excludes & EXCLUDES_LOW ? 1 : 0);
 }
 
-/* Replaces `out` with the state of the window, which it narrows to one piece. Returns the index of
- * its first element. */
-static uint64_t dump_window(const struct object *o, const struct window *w, struct buf *out)
+static bool is_above(struct list_id id, const struct window *w)
+{
+	return w->high.len > 0 &&
+	       compare_encoded(id, w->high) >= (w->excludes & EXCLUDES_HIGH ? 0 : 1);
+}
+
+static int find_start(const uint8_t *element, const void *window)
+{
+	return is_below(id_of(element), window) ? -1 : 1;
+}
+
+static int find_end(const uint8_t *element, const void *window)
+{
+	return is_above(id_of(element), window) ? 1 : -1;
+}
+
+/* Names the window's elements before one of them, and those from it on. */
+static void divide(const struct window *w, const uint8_t *element, struct buf *before,
+		   struct buf *after)
+{
+	char digits[PACK_DIGITS_MAX];
+	const struct slice id = text_of(element, digits);
+	put_window(before, (struct window){ w->low, id, w->excludes | EXCLUDES_HIGH });
+	put_window(after, (struct window){ id, w->high, w->excludes & EXCLUDES_HIGH });
+}
+
+/* Dumps the window's first `bytes`. Returns the index of its first element. */
+static uint64_t dump_window(const struct object *o, const struct window *w, uint64_t bytes,
+			    const struct part_dump *out)
 {
 	const struct entry *meta = object_meta(o);
 	struct list_place id;
-	buf_clear(out);
-	if (meta == NULL || !list_lower_bound(meta, compare_after, &w->after, &id))
+	if (meta == NULL || !list_lower_bound(meta, find_start, w, &id))
 		return length_of(meta);
 	const uint64_t first = id.index;
 	struct list_place value = place_at(object_data(o), first);
-	while (w->last->len == 0 || compare_encoded(id.at, slice_of_buf(w->last)) <= 0) {
-		char id_digits[PACK_DIGITS_MAX], digits[PACK_DIGITS_MAX];
-		const struct slice encoded = text_of(id.at, id_digits);
-		buf_append(out, encoded.ptr, encoded.len);
-		wire_put_bytes(out, text_of(value.at, digits));
-		if (!list_next(&id) || !list_next(&value))
-			break;
-		if (id.index - first >= MERGE_PIECE_ELEMENTS ||
-		    out->len >= replica_piece_bytes(o->r)) {
-			buf_clear(w->last);
-			buf_append(w->last, encoded.ptr, encoded.len);
+	while (!is_above(id_of(id.at), w)) {
+		if (out->state->len >= bytes) {
+			divide(w, id.at, out->taken, out->rest);
 			break;
 		}
+		dump_element(&id, &value, out->state);
+		if (!list_next(&id) || !list_next(&value))
+			break;
 	}
 	return first;
 }
 
+/* Dumps the last piece of a window that begins at the head, and has more than one. */
+static void dump_last_piece(const struct object *o, struct window w, const struct part_dump *out)
+{
+	const struct entry *meta = object_meta(o);
+	struct list_place id;
+	const uint64_t end = list_lower_bound(meta, find_end, &w, &id) ? id.index : length_of(meta);
+	struct list_place value = place_at(object_data(o), end - 1);
+	id = place_at(meta, end - 1);
+	do
+		dump_element(&id, &value, out->state);
+	while (out->state->len < replica_piece_bytes(o->r) && list_prev(&id) && list_prev(&value));
+	divide(&w, id.at, out->rest, out->taken);
+	(void)read_window(slice_of_buf(out->taken), &w);
+	buf_clear(out->state);
+	(void)dump_window(o, &w, UINT64_MAX, out);
+}
+
+static void clear_dump(const struct part_dump *d)
+{
+	buf_clear(d->state);
+	buf_clear(d->taken);
+	buf_clear(d->rest);
+}
+
+/* Pieces go from the inside out, so that the receiver inserts near an end, without long seeks. */
+static bool dump_part(struct object *o, struct slice part, const struct part_dump *out)
+{
+	struct window w;
+	if (!read_window(part, &w))
+		return false;
+	(void)dump_window(o, &w, replica_piece_bytes(o->r), out);
+	if (out->rest->len > 0 && w.low.len == 0 && w.high.len > 0) {
+		clear_dump(out);
+		dump_last_piece(o, w, out);
+	}
+	return true;
+}
+
+/* Takes the elements of a well-formed state up to the first that is outside the window. */
+static struct wire take_within(struct wire *state, const struct window *w)
+{
+	struct element e;
+	uint64_t len = 0;
+	for (struct wire in = *state;
+	     read_element(&in, &e) && !is_below(e.id, w) && !is_above(e.id, w);)
+		len = state->left - in.left;
+	return wire_of(wire_take(state, len));
+}
+
+static bool merge_part(struct object *o, struct slice part, struct slice state,
+		       const struct sides *sides)
+{
+	struct wire checked = wire_of(state), theirs = checked;
+	const struct part_dump ours = part_dump_make(o->r);
+	struct buf *rest = replica_buffer(o->r);
+	struct window w;
+	if (!check_state(&checked, sides->theirs) || !read_window(part, &w))
+		return false;
+	do {
+		clear_dump(&ours);
+		struct merge m = { .sides = sides,
+				   .index = dump_window(o, &w, replica_piece_bytes(o->r), &ours) };
+		if (ours.rest->len > 0)
+			(void)read_window(slice_of_buf(ours.taken), &w);
+		m.ours = wire_of(slice_of_buf(ours.state));
+		m.theirs = take_within(&theirs, &w);
+		m.is_inside = w.high.len > 0;
+		merge_into(o, o->meta_db, m);
+		merge_into(o, o->data_db, m);
+		buf_clear(rest);
+		buf_append(rest, ours.rest->data, ours.rest->len);
+		(void)read_window(slice_of_buf(rest), &w);
+	} while (rest->len > 0);
+	return theirs.left == 0;
+}
+
+static void list_window(struct buf *names, struct window w)
+{
+	struct buf name = { 0 };
+	put_window(&name, w);
+	wire_put_bytes(names, slice_of_buf(&name));
+	buf_free(&name);
+}
+
+static uint64_t list_parts(struct object *o, uint64_t cursor, struct buf *names)
+{
+	(void)o;
+	(void)cursor;
+	list_window(names, (struct window){ 0 });
+	return 0;
+}
+
+static void list_written(struct wire payload, struct buf *names)
+{
+	const unsigned kind = wire_u8(&payload);
+	struct element first, last;
+	read_id(&payload, &first);
+	last = first;
+	if (kind > OP_LSET && payload.left > 0)
+		read_id(&payload, &last);
+	list_window(names, (struct window){ first.encoded_id, last.encoded_id, 0 });
+}
+
+static const struct part_type parts = { list_parts, list_written, dump_part, merge_part,
+					.has_ranges = true };
+
+/* The cursor has the name of the rest. Both sides limit the piece. */
 static bool merge_piece(struct object *o, struct object *from, const struct sides *sides,
 			struct merge_cursor *c)
 {
 	if (c == NULL)
 		return false;
-	struct buf *ours = replica_buffer(o->r), *theirs = replica_buffer(o->r);
-	const struct window w = { slice_of_buf(&c->id), replica_buffer(o->r) };
-	(void)dump_window(from, &w, theirs);
-	struct merge m = { .sides = sides, .index = dump_window(o, &w, ours) };
-	(void)dump_window(from, &w, theirs); /* our side may have narrowed it */
-	m.ours = wire_of(slice_of_buf(ours));
-	m.theirs = wire_of(slice_of_buf(theirs));
-	m.is_inside = w.last->len > 0;
-	merge_into(o, o->meta_db, m);
-	merge_into(o, o->data_db, m);
+	const struct part_dump ours = part_dump_make(o->r), theirs = part_dump_make(o->r);
+	struct slice part = slice_of_buf(&c->id);
+	struct window w;
+	for (unsigned side = 0; side < 2; side++) {
+		const struct part_dump *d = side == 0 ? &ours : &theirs;
+		(void)read_window(part, &w);
+		(void)dump_window(side == 0 ? o : from, &w, replica_piece_bytes(o->r), d);
+		part = d->rest->len > 0 ? slice_of_buf(d->taken) : part;
+	}
+	(void)merge_part(o, part, slice_of_buf(theirs.state), sides);
+	(void)read_window(part, &w);
 	buf_clear(&c->id);
-	buf_append(&c->id, w.last->data, w.last->len);
-	return !m.is_inside;
+	put_window(&c->id, (struct window){ .low = w.high });
+	return w.high.len == 0;
 }
 
 /* ---- operations ---- */
@@ -582,4 +748,5 @@ const struct object_type list_object = {
 		       outlives_removal),
 	.remove = remove_list,
 	.merge_piece = merge_piece,
+	.parts = &parts,
 };

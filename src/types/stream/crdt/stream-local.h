@@ -120,10 +120,13 @@ bool stream_entries_digest(const struct replicated_stream *s, struct digest *d);
 bool stream_entries_merge(struct replicated_stream *s, struct slice state,
 			  const struct sides *sides);
 
-/* Merges a piece of another stream's entries, from *low on, and moves that. Returns true after the
- * last. */
-bool stream_entries_merge_piece(struct replicated_stream *s, const struct replicated_stream *from,
-				const struct sides *sides, struct stream_id *low);
+/* Replaces `out` with the state of a range, which it narrows to one piece. */
+void stream_entries_dump_piece(const struct replicated_stream *s, struct stream_id low,
+			       struct stream_id *high, struct buf *out);
+/* Merges the state of a range, and copies only a piece of the stream at a time. */
+bool stream_entries_merge_range(struct replicated_stream *s, struct stream_id low,
+				struct stream_id high, struct slice state,
+				const struct sides *sides);
 
 /* ---- stream_records.c ---- */
 

@@ -491,6 +491,111 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 	return merge_sections(o, true, state, sides);
 }
 
+/* ---- parts: PART_REST u8, a state without entries; PART_RANGE u8 | lowest id | highest id ---- */
+
+static void put_range(struct buf *out, struct stream_id low, struct stream_id high)
+{
+	wire_put_u8(out, PART_RANGE);
+	wire_put_stream_id(out, low);
+	wire_put_stream_id(out, high);
+}
+
+static bool read_range(struct slice part, struct stream_id *low, struct stream_id *high)
+{
+	struct wire in = wire_of(part);
+	const unsigned kind = wire_u8(&in);
+	*low = wire_stream_id(&in);
+	*high = wire_stream_id(&in);
+	return wire_require(&in, kind == PART_RANGE && !stream_id_is_below(*high, *low));
+}
+
+/* Lists the rest, and the range unless it is empty. */
+static void list_with_range(struct buf *names, struct stream_id low, struct stream_id high)
+{
+	const uint8_t rest = PART_REST;
+	struct buf name = { 0 };
+	wire_put_bytes(names, (struct slice){ &rest, 1 });
+	if (stream_id_is_below(high, low))
+		return;
+	put_range(&name, low, high);
+	wire_put_bytes(names, slice_of_buf(&name));
+	buf_free(&name);
+}
+
+static uint64_t list_parts(struct object *o, uint64_t cursor, struct buf *names)
+{
+	(void)o;
+	(void)cursor;
+	list_with_range(names, STREAM_ID_MIN, STREAM_ID_MAX);
+	return 0;
+}
+
+static void list_written(struct wire payload, struct buf *names)
+{
+	const unsigned kind = wire_u8(&payload);
+	struct stream_id low = STREAM_ID_MAX, high = STREAM_ID_MIN;
+	if (kind == OP_ADD || kind == OP_DELETE)
+		low = high = wire_stream_head(&payload, 0).last;
+	if (kind == OP_DELETE || kind == OP_TRIM)
+		low = high = wire_stream_id(&payload);
+	if (kind == OP_TRIM)
+		high = wire_stream_id(&payload);
+	list_with_range(names, low, high);
+}
+
+static bool dump_part(struct object *o, struct slice part, const struct part_dump *out)
+{
+	struct replicated_stream s;
+	struct stream_id low, high;
+	if (part.ptr[0] == PART_REST) {
+		dump_sections(o, false, out->state);
+		return true;
+	}
+	if (!read_range(part, &low, &high))
+		return false;
+	struct stream_id last = high;
+	open_stream(&s, o);
+	stream_entries_dump_piece(&s, low, &last, out->state);
+	if (stream_id_is_below(last, high)) {
+		put_range(out->taken, low, last);
+		(void)stream_id_increment(&last);
+		put_range(out->rest, last, high);
+	}
+	return true;
+}
+
+/* New entries may come before the first head, which the rest of the stream then brings. */
+static bool merge_range(struct object *o, struct stream_id low, struct stream_id high,
+			struct slice state, const struct sides *sides)
+{
+	struct replicated_stream s;
+	open_stream(&s, o);
+	s.seen = sides->ours;
+	if (!stream_entries_merge_range(&s, low, high, state, sides))
+		return false;
+	if (s.heads->len > 0) {
+		(void)stream_heads_show(&s);
+		stream_groups_follow(&s);
+	}
+	return true;
+}
+
+static bool merge_part(struct object *o, struct slice part, struct slice state,
+		       const struct sides *sides)
+{
+	struct wire sections = wire_of(state), entries = sections;
+	struct stream_id low, high;
+	if (part.len > 0 && part.ptr[0] != PART_REST)
+		return read_range(part, &low, &high) && merge_range(o, low, high, state, sides);
+	(void)wire_section(&entries);
+	return merge_sections(o, false, &sections, sides) &&
+	       (part.len > 0 ||
+		merge_range(o, STREAM_ID_MIN, STREAM_ID_MAX, wire_section(&entries), sides));
+}
+
+static const struct part_type parts = { list_parts, list_written, dump_part, merge_part,
+					.has_ranges = true };
+
 /* The heads and groups come first. The entries then arrive like late ones. */
 static bool merge_piece(struct object *o, struct object *from, const struct sides *sides,
 			struct merge_cursor *c)
@@ -509,12 +614,14 @@ static bool merge_piece(struct object *o, struct object *from, const struct side
 	open_stream(&theirs, from);
 	if (s.heads->len == 0)
 		return true;
-	s.seen = sides->ours;
-	bool is_last = stream_entries_merge_piece(&s, &theirs, sides, &low);
-	(void)stream_heads_show(&s);
-	stream_groups_follow(&s);
+	struct buf *state = replica_buffer(o->r);
+	struct stream_id high = STREAM_ID_MAX;
+	stream_entries_dump_piece(&s, low, &high, state); /* both sides limit the piece */
+	stream_entries_dump_piece(&theirs, low, &high, state);
+	(void)merge_range(o, low, high, slice_of_buf(state), sides);
+	const bool is_last = !stream_id_increment(&high);
 	buf_clear(&c->id);
-	wire_put_stream_id(&c->id, low);
+	wire_put_stream_id(&c->id, high);
 	return is_last;
 }
 
@@ -575,5 +682,6 @@ const struct object_type stream_object = {
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, stream_digest, convert,
 		       outlives_removal),
 	.merge_piece = merge_piece,
+	.parts = &parts,
 	.drop_derived = record_removal,
 };

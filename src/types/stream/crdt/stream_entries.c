@@ -436,34 +436,57 @@ bool stream_entries_merge(struct replicated_stream *s, struct slice state,
 
 _Static_assert(2 * MERGE_PIECE_ELEMENTS <= INSERTS_IN_PLACE_MAX, "a piece leaves the rest alone");
 
-/* Replaces `out` with the state of a range, which it narrows to one piece. */
-static void dump_range(const struct replicated_stream *s, struct stream_id low,
-		       struct stream_id *high, struct buf *out)
+void stream_entries_dump_piece(const struct replicated_stream *s, struct stream_id low,
+			       struct stream_id *high, struct buf *out)
 {
 	unsigned mark = replica_mark(s->o->r);
+	struct stream_id last = low;
 	struct cursor c;
 	buf_clear(out);
 	cursor_init(&c, s, low, *high);
-	for (unsigned count = 1; cursor_next(&c); count++) {
-		wire_put_stream_id(out, c.entry.id);
-		wire_put_bytes(out, cursor_versions(s, &c));
-		replica_release(s->o->r, mark);
+	for (unsigned count = 0; cursor_next(&c); count++) {
 		if (count == MERGE_PIECE_ELEMENTS || out->len >= replica_piece_bytes(s->o->r)) {
-			*high = c.entry.id;
+			*high = last;
 			return;
 		}
+		last = c.entry.id;
+		wire_put_stream_id(out, last);
+		wire_put_bytes(out, cursor_versions(s, &c));
+		replica_release(s->o->r, mark);
 	}
 }
 
-bool stream_entries_merge_piece(struct replicated_stream *s, const struct replicated_stream *from,
-				const struct sides *sides, struct stream_id *low)
+/* Returns the length of a state's first rows that lie in the range, which it narrows to a piece. */
+static uint64_t measure_piece(struct wire state, struct stream_id low, struct stream_id *high)
 {
-	struct buf *ours = replica_buffer(s->o->r), *theirs = replica_buffer(s->o->r);
-	struct stream_id high = STREAM_ID_MAX;
-	dump_range(from, *low, &high, theirs);
-	dump_range(s, *low, &high, ours);
-	dump_range(from, *low, &high, theirs); /* our side may have narrowed it */
-	merge_rows(s, slice_of_buf(ours), slice_of_buf(theirs), sides);
-	*low = high;
-	return !stream_id_increment(low);
+	const uint64_t all = state.left;
+	struct row row = { 0 };
+	uint64_t len = 0;
+	for (unsigned count = 1; next_row(&state, &row) && !stream_id_is_below(row.id, low) &&
+				 !stream_id_is_below(*high, row.id);
+	     count++) {
+		len = all - state.left;
+		if (count == MERGE_PIECE_ELEMENTS)
+			*high = row.id;
+	}
+	return len;
+}
+
+bool stream_entries_merge_range(struct replicated_stream *s, struct stream_id low,
+				struct stream_id high, struct slice state,
+				const struct sides *sides)
+{
+	struct buf *ours = replica_buffer(s->o->r);
+	struct wire theirs = wire_of(state);
+	if (!check_state(state, sides->theirs))
+		return false;
+	do {
+		struct stream_id last = high;
+		(void)measure_piece(theirs, low, &last);
+		stream_entries_dump_piece(s, low, &last, ours);
+		merge_rows(s, slice_of_buf(ours),
+			   wire_take(&theirs, measure_piece(theirs, low, &last)), sides);
+		low = last;
+	} while (stream_id_is_below(low, high) && stream_id_increment(&low));
+	return theirs.left == 0;
 }

@@ -265,6 +265,17 @@ static void dump(struct object *o, struct buf *out)
 	}
 }
 
+static void dump_history(struct object *o, struct buf *out)
+{
+	const struct string_cell s = string_load(o);
+	CELL_EACH (item, &s.cell) {
+		if (item->kind != ITEM_VALUE || item->floor == 0)
+			continue;
+		wire_put_u64(out, item->floor);
+		patch_dump(o, item, out);
+	}
+}
+
 /* Merges what a peer has changed in place into the same value here. */
 static bool merge_in_place(struct object *o, const struct item *theirs, struct slice ranges,
 			   const struct sides *sides)
@@ -360,6 +371,7 @@ const struct object_type string_object = {
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, string_digest, convert,
 		       outlives_removal),
 	.read_prior = read_prior,
+	.dump_history = dump_history,
 	.sweep = string_sweep,
 	.drop_derived = drop_derived,
 	.events = events,

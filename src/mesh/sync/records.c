@@ -2,7 +2,7 @@
  *
  *   record:  length u32 | CRC-32C of the payload u64 | payload
  */
-#include "sync/rollback/records.h"
+#include "sync/records.h"
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
@@ -15,9 +15,23 @@ enum {
 	UNSYNCED_BYTES_MAX = 16 << 20,
 };
 
+static struct rollback_file *file_of(struct mesh *m)
+{
+	return m->consensus != NULL ? &m->causal->rollback.file : &m->spool.file;
+}
+
+void mesh_file_attach(struct mesh *m)
+{
+	if (m->consensus != NULL)
+		m->causal->rollback.stage = ROLLBACK_SCANNING;
+	else
+		m->spool.stage = SPOOL_SCANNING;
+	file_of(m)->job.kind = MESH_FILE_WRITE; /* nothing has been read */
+}
+
 struct mesh_file_job *mesh_file_take(struct mesh *m)
 {
-	struct rollback_file *f = &m->causal->rollback.file;
+	struct rollback_file *f = file_of(m);
 	if (f->state != FILE_HAS_JOB)
 		return NULL;
 	f->state = FILE_AT_WORK;
@@ -26,7 +40,7 @@ struct mesh_file_job *mesh_file_take(struct mesh *m)
 
 void mesh_file_done(struct mesh *m, int error)
 {
-	struct rollback_file *f = &m->causal->rollback.file;
+	struct rollback_file *f = file_of(m);
 	BH_ASSERT(f->state == FILE_AT_WORK);
 	f->state = FILE_IDLE;
 	if (error != 0)

@@ -1,6 +1,6 @@
 /* The rollback file as a sequence of records. All functions need a file that is idle. */
-#ifndef BULKHEAD_MESH_SYNC_ROLLBACK_RECORDS_H
-#define BULKHEAD_MESH_SYNC_ROLLBACK_RECORDS_H
+#ifndef BULKHEAD_MESH_SYNC_RECORDS_H
+#define BULKHEAD_MESH_SYNC_RECORDS_H
 
 #include "state/rollback.h"
 

@@ -1,0 +1,339 @@
+/* The receiver's side of a comparison. Both nodes serve meanwhile, and this one changes nothing.
+ *
+ * Nodes hash with different seeds, so they share no order of keys. The receiver walks its own to
+ * find those that the source lacks, and the source walks its own and offers their digests. The
+ * elements of a large hash or set are compared likewise, and lists and streams by ranges of ids.
+ * The tasks of an answer go before the older ones, so few wait at a time.
+ *
+ * Invariant: once no task is left, merging the diff equals merging the source's whole state as of
+ * its last answer. A unit is left out only if merging it changed nothing at some time. That stays
+ * true, except after a write on the source (answer.c), or one that arrives here although the source
+ * had it from the start (has_gained()). Both fetch the unit again.
+ */
+#include "diff/compare.h"
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "diff/unit.h"
+#include "diff/written.h"
+#include "merge/merge.h"
+#include "merge/transact.h"
+#include "object/scratch.h"
+
+enum {
+	WORK_PIECES = 16, /* for one query */
+	/* A shard's diffs that are not spooled: in pieces, and as 1/n of its node-memory. */
+	HELD_PIECES = 32,
+	HELD_SHARE = 32,
+	REMOVAL_DISCOUNT = 8, /* removing data costs less than storing it */
+};
+
+void compare_cancel(struct replica *r, unsigned partition)
+{
+	struct comparison *c = r->comparisons[partition];
+	if (c == NULL)
+		return;
+	buf_free(&c->tasks);
+	buf_free(&c->postponed);
+	buf_free(&c->diff);
+	mem_free(c);
+	r->comparisons[partition] = NULL;
+}
+
+void compare_maintain(struct replica *r)
+{
+	for (unsigned p = r->first; p < r->end; p++) {
+		const struct comparison *c = r->comparisons[p];
+		if (c != NULL && r->sh->now_ms > c->used_ms + r->config.copy_keep_ms)
+			compare_cancel(r, p);
+	}
+}
+
+static bool overlap(const struct span *a, const struct span *b)
+{
+	return span_covers(a, b->last) || span_covers(b, a->last);
+}
+
+/* Returns true if a write that the source had from the start may have arrived since the latest
+ * answer. It can create a unit that the source has removed, behind the receiver's walk. */
+static bool has_gained(const struct replica *r, const struct comparison *c)
+{
+	const struct vector *now = replicated_vector(r->sh, c->partition);
+	for (const struct span *s = now->span; s < now->span + now->count; s++) {
+		if (vector_covers_span(&c->ours, s))
+			continue;
+		for (uint64_t i = 0; i < c->first.count; i++) {
+			const struct span *first = &c->first.span[i];
+			if (overlap(s, first) && !vector_covers_span(&c->ours, first))
+				return true;
+		}
+	}
+	return false;
+}
+
+const struct comparison *compare_find(const struct replica *r, unsigned partition, uint64_t id,
+				      enum diff_stage stage)
+{
+	const struct comparison *c = r->comparisons[partition];
+	return c != NULL && c->id == id && c->stage == stage && !has_gained(r, c) ? c : NULL;
+}
+
+/* ---- queries ---- */
+
+static void probe(struct turn *t, struct task *unit)
+{
+	task_put(t->out, TASK_PROBE, unit, NO_DIGEST);
+}
+
+static void fetch(struct turn *t, struct task *unit)
+{
+	struct unit_dump d;
+	do {
+		const uint64_t digest = unit_digest(t, unit, &d);
+		unit->part = d.part;
+		if (digest != unit->number)
+			task_put(t->out, TASK_FETCH, unit, digest);
+		unit->part = d.rest;
+	} while (d.rest.len > 0 && !turn_is_over(t));
+	if (d.rest.len > 0)
+		task_put(t->deferred, TASK_OFFER, unit, NO_DIGEST);
+}
+
+/* All ranges come in the walk's first step, so only a walk that probes is deferred. */
+static void split(struct turn *t, struct task *object)
+{
+	BH_ASSERT(!turn_is_over(t));
+	const bool has_ranges = t->r->types[object->type]->parts->has_ranges;
+	object->kind = TASK_WALK_RECEIVER;
+	object->number = 0;
+	turn_walk(t, object, has_ranges ? fetch : probe);
+	if (!has_ranges)
+		task_put(t->out, TASK_WALK_SOURCE, object, 0);
+}
+
+static void visit(struct turn *t, struct task *task)
+{
+	if (task->kind < TASK_WALK_RECEIVER)
+		task_put(t->out, task->kind, task, task->number);
+	else if (task->kind == TASK_WALK_RECEIVER)
+		turn_walk(t, task, probe);
+	else if (task->kind == TASK_SPLIT || unit_must_split(t, task))
+		split(t, task);
+	else
+		fetch(t, task);
+}
+
+static enum refusal make_query(struct replica *r, struct comparison *c, struct buf *query)
+{
+	struct buf deferred = { 0 };
+	struct turn t = { r, c->partition, query, &deferred,
+			  .work_max = WORK_PIECES * r->config.piece_bytes };
+	wire_put_vector(query, &c->theirs);
+	wire_put_vector(query, &c->ours);
+	if (c->tasks.len == 0) {
+		buf_append(&c->tasks, c->postponed.data, c->postponed.len);
+		buf_free(&c->postponed);
+		c->is_ending = true;
+	}
+	wire_put_u8(query, c->is_ending);
+	const size_t empty = query->len;
+	t.out_max = empty + r->config.piece_bytes;
+	turn_run(&t, slice_of_buf(&c->tasks), visit);
+	buf_free(&c->tasks);
+	c->tasks = deferred;
+	if (query->len == empty && deferred.len == 0 && c->postponed.len == 0)
+		c->stage = c->is_spooled ? DIFF_SPOOLED : DIFF_HELD;
+	return query->len > TASKS_BYTES_MAX ? REFUSAL_TOO_LARGE : t.refusal;
+}
+
+/* ---- answers ---- */
+
+/* The states of an answer are merged in a transaction that is rolled back. That validates them, and
+ * shows which have an effect, and how much memory they need. */
+struct trial {
+	struct effect_sink sink;
+	bool has_effect, is_complete;
+	struct comparison *c;
+	struct wire answer;
+	struct buf tasks;
+};
+
+static void note_effect(struct effect_sink *sink, const struct effect *e)
+{
+	(void)e;
+	((struct trial *)(void *)sink)->has_effect = true;
+}
+
+static bool try_state(struct turn *t, struct trial *trial, const struct task *task)
+{
+	struct comparison *c = trial->c;
+	const struct sides sides = { &c->ours, &c->theirs };
+	/* A change may be undone by a later one, which would seem to free nothing. */
+	const bool is_weighed = task->kind == TASK_STATE;
+	const uint64_t before = is_weighed ? unit_bytes(t, task) : 0;
+	trial->has_effect = task->kind == TASK_CHANGE;
+	if (!unit_merge(t->r, c->partition, task, &sides))
+		return false;
+	if (!trial->has_effect)
+		return true;
+	task_put(&c->diff, task->kind, task, task->number);
+	c->cost += before / REMOVAL_DISCOUNT;
+	if (is_weighed)
+		c->growth += (int64_t)unit_bytes(t, task) - (int64_t)before;
+	return true;
+}
+
+static void postpone(struct comparison *c, const struct task *task)
+{
+	struct wire in = wire_of(slice_of_buf(&c->postponed));
+	for (struct task t; task_next(&in, c->partition, &t);) {
+		if (t.kind == task->number && t.db == task->db && t.type == task->type &&
+		    slice_equals(t.key, task->key) && slice_equals(t.part, task->part))
+			return;
+	}
+	task_put(&c->postponed, (enum task_kind)task->number, task, NO_DIGEST);
+}
+
+/* Always refuses, for the rollback. */
+static enum refusal try_answer(struct replica *r, void *arg)
+{
+	struct trial *trial = arg;
+	struct turn t = { .r = r, .partition = trial->c->partition };
+	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
+	for (struct task task; task_next(&trial->answer, t.partition, &task);) {
+		if (task.kind == TASK_POSTPONE)
+			postpone(trial->c, &task);
+		else if (task.kind < TASK_STATE)
+			task_put(&trial->tasks, task.kind, &task, task.number);
+		else if (task.kind == TASK_STATE && unit_must_split(&t, &task))
+			task_put(&trial->tasks, TASK_SPLIT, &task, 0);
+		else
+			(void)wire_require(&trial->answer, try_state(&t, trial, &task));
+		replica_release(r, 0);
+	}
+	trial->is_complete = !trial->answer.is_bad;
+	return REFUSAL_MALFORMED;
+}
+
+static enum refusal sort_tasks(struct replica *r, struct comparison *c, struct wire answer)
+{
+	struct trial trial = { .sink = { note_effect }, .c = c, .answer = answer };
+	struct effect_sink *const sink = r->sh->sink;
+	const uint64_t changes = r->sh->page->changes, rollbacks = r->sh->page->stats.rollbacks;
+	const size_t start = c->diff.len, section = wire_begin_section(&c->diff);
+	wire_put_vector(&c->diff, &c->theirs);
+	const size_t empty = c->diff.len;
+	r->sh->sink = &trial.sink;
+	const enum refusal refusal = replica_transact(r, try_answer, &trial);
+	r->sh->sink = sink;
+	r->sh->page->changes = changes;
+	r->sh->page->stats.rollbacks = rollbacks;
+	wire_end_section(&c->diff, section);
+	if (c->diff.len == empty)
+		c->diff.len = start;
+	c->cost += c->diff.len - start;
+	buf_append(&trial.tasks, c->tasks.data, c->tasks.len);
+	buf_free(&c->tasks);
+	c->tasks = trial.tasks;
+	return trial.is_complete ? REFUSAL_NONE : refusal;
+}
+
+static bool holds_too_much(const struct replica *r)
+{
+	const uint64_t share = r->sh->node_part_bytes / HELD_SHARE;
+	uint64_t cost = 0;
+	for (unsigned p = r->first; p < r->end; p++)
+		cost += r->comparisons[p] != NULL ? r->comparisons[p]->cost : 0;
+	return cost > HELD_PIECES * r->config.piece_bytes || (share != 0 && cost > share);
+}
+
+static enum refusal take_answer(struct replica *r, struct comparison *c, struct wire answer)
+{
+	const struct vector *ours = replicated_vector(r->sh, c->partition);
+	enum refusal refusal = wire_u8(&answer);
+	if (refusal != REFUSAL_NONE)
+		return refusal < REFUSAL__COUNT ? refusal : REFUSAL_MALFORMED;
+	if (!wire_vector(&answer, &c->theirs))
+		return REFUSAL_MALFORMED;
+	if (!c->has_answer)
+		vector_copy(&c->first, &c->theirs);
+	else if (has_gained(r, c) && !written_list(r, c->partition, &c->ours, ours, &c->tasks))
+		return REFUSAL_GAP;
+	c->has_answer = true;
+	vector_copy(&c->ours, ours);
+	refusal = merge_check_vector(r, c->partition, &c->theirs);
+	if (refusal == REFUSAL_NONE)
+		refusal = sort_tasks(r, c, answer);
+	if (refusal != REFUSAL_NONE)
+		return refusal;
+	c->is_spooled |= c->cost > 0 && holds_too_much(r);
+	if (c->is_spooled && !c->may_spool)
+		return REFUSAL_TOO_LARGE;
+	return c->tasks.len + c->postponed.len > TASKS_BYTES_MAX ? REFUSAL_GAP : REFUSAL_NONE;
+}
+
+/* ---- requests ---- */
+
+static void begin(struct replica *r, unsigned partition, uint64_t attempt, bool may_spool)
+{
+	const struct task keys = { .type = UNIT_ANY_TYPE };
+	compare_cancel(r, partition);
+	struct comparison *c = r->comparisons[partition] = mem_calloc(1, sizeof(*c));
+	c->partition = partition;
+	c->attempt = attempt;
+	c->may_spool = may_spool;
+	tx_begin(r->sh);
+	c->id = tx_stamp(r->sh);
+	tx_commit(r->sh);
+	task_put(&c->tasks, TASK_WALK_RECEIVER, &keys, 0);
+	task_put(&c->tasks, TASK_WALK_SOURCE, &keys, 0);
+}
+
+static void put_progress(struct comparison *c, struct slice query, struct buf *out)
+{
+	wire_put_u8(out, c->stage);
+	wire_put_u64(out, c->id);
+	wire_put_bytes(out, c->is_spooled ? slice_of_buf(&c->diff) : (struct slice){ 0 });
+	if (c->is_spooled) {
+		buf_free(&c->diff);
+		c->cost = 0;
+	}
+	if (c->stage == DIFF_COMPARING) {
+		wire_put_u8(out, c->partition);
+		wire_put_varint(out, c->attempt);
+		buf_append(out, query.ptr, query.len);
+	} else if (c->stage == DIFF_HELD) {
+		wire_put_u8(out, c->partition);
+		wire_put_vector(out, &c->theirs);
+		wire_put_u64(out, c->id);
+	}
+}
+
+void compare_serve(struct replica *r, enum worker_message type, struct wire *in, struct buf *out)
+{
+	const unsigned partition = wire_u8(in);
+	const uint64_t attempt = wire_varint(in);
+	struct buf query = { 0 };
+	if (!wire_require(in, replica_owns(r, partition)))
+		return;
+	if (type == WORKER_DIFF_BEGIN)
+		begin(r, partition, attempt, wire_u8(in) != 0);
+	struct comparison *c = r->comparisons[partition];
+	enum refusal refusal = REFUSAL_NONE;
+	if (c == NULL || c->attempt != attempt || c->stage != DIFF_COMPARING)
+		refusal = REFUSAL_GAP;
+	else if (type == WORKER_DIFF_STEP && (refusal = take_answer(r, c, *in)) == REFUSAL_NONE)
+		refusal = make_query(r, c, &query);
+	const size_t section = worker_message_begin(out, WORKER_DIFF_STATUS);
+	wire_put_u8(out, partition);
+	wire_put_varint(out, attempt);
+	wire_put_u8(out, refusal);
+	if (refusal == REFUSAL_NONE) {
+		c->used_ms = r->sh->now_ms;
+		put_progress(c, slice_of_buf(&query), out);
+	} else {
+		compare_cancel(r, partition);
+	}
+	wire_end_section(out, section);
+	buf_free(&query);
+}

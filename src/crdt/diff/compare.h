@@ -1,0 +1,31 @@
+#ifndef BULKHEAD_CRDT_DIFF_COMPARE_H
+#define BULKHEAD_CRDT_DIFF_COMPARE_H
+
+#include "bulkhead/crdt/diff.h"
+#include "replica-local.h"
+
+struct comparison {
+	unsigned partition;
+	enum diff_stage stage;
+	uint64_t id, attempt, used_ms;
+	bool has_answer, may_spool, is_spooled;
+	struct vector first, theirs; /* of the source's first and latest answer */
+	struct vector ours;          /* at the latest answer */
+	struct buf tasks, postponed;
+	bool is_ending; /* the source postpones no more */
+	/* What gossip does not have of the diff: sections, each a vector and states as of it. */
+	struct buf diff;
+	uint64_t cost;  /* of merging that, in bytes */
+	int64_t growth; /* of the data by the whole diff, roughly */
+};
+
+/* Answers WORKER_DIFF_BEGIN or WORKER_DIFF_STEP. */
+void compare_serve(struct replica *r, enum worker_message type, struct wire *in, struct buf *out);
+/* Returns the partition's comparison if it has that id and stage, and its diff is still valid. */
+const struct comparison *compare_find(const struct replica *r, unsigned partition, uint64_t id,
+				      enum diff_stage stage);
+void compare_cancel(struct replica *r, unsigned partition);
+/* Ends the comparisons that gossip has given up. */
+void compare_maintain(struct replica *r);
+
+#endif

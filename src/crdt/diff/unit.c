@@ -1,0 +1,298 @@
+/* Reads, lists and merges the units of a partition, for both sides of a comparison.
+ *
+ * Invariant: two units have the same digest only if merging one into the other changes nothing.
+ */
+#include "diff/unit.h"
+
+#include "bulkhead/base/hash.h"
+#include "bulkhead/store/notify.h"
+#include "bulkhead/store/value.h"
+#include "merge/settle.h"
+#include "object/digest.h"
+#include "object/key.h"
+#include "object/scratch.h"
+#include "object/size.h"
+#include "registry.h"
+
+enum {
+	TASK_WORK = 512, /* a look-up costs as much as copying so many bytes */
+	UNIT_OVERHEAD = 48,
+	SAMPLES = 8,
+	/* A state is in several buffers on its way, so it may take 1/n of node-memory. */
+	WHOLE_SHARE = 32,
+	WHOLE_BYTES_MAX = 32 << 20,
+};
+
+/* ---- tasks ---- */
+
+void task_put(struct buf *out, enum task_kind kind, const struct task *unit, uint64_t number)
+{
+	wire_put_u8(out, kind);
+	wire_put_u8(out, unit->db);
+	wire_put_u8(out, unit->type);
+	wire_put_bytes(out, unit->key);
+	wire_put_bytes(out, unit->part);
+	wire_put_varint(out, number);
+	wire_put_bytes(out, kind >= TASK_STATE ? unit->state : (struct slice){ 0 });
+}
+
+static bool is_walk(const struct task *t)
+{
+	return t->kind == TASK_WALK_SOURCE || t->kind == TASK_WALK_RECEIVER;
+}
+
+static bool is_valid(const struct task *t)
+{
+	if (t->kind >= TASK__COUNT || t->db >= BH_MEMBER_DBS)
+		return false;
+	if (t->kind == TASK_POSTPONE && t->number != TASK_FETCH && t->number != TASK_RESEND)
+		return false;
+	if (t->type == UNIT_ANY_TYPE && t->number >> DICT_CURSOR_BITS != 0)
+		return false;
+	if (t->type == UNIT_ANY_TYPE)
+		return t->part.len == 0 && t->kind != TASK_PROBE && t->kind != TASK_OFFER &&
+		       t->kind != TASK_SPLIT;
+	const bool needs_parts = t->part.len > 0 || t->kind == TASK_SPLIT || is_walk(t);
+	return t->type < TYPE__COUNT && (!needs_parts || object_types[t->type]->parts != NULL);
+}
+
+bool task_next(struct wire *in, unsigned partition, struct task *ret)
+{
+	struct key k = { 0 };
+	if (in->left == 0)
+		return false;
+	ret->kind = wire_u8(in);
+	ret->db = wire_u8(in);
+	ret->type = wire_u8(in);
+	if (is_walk(ret) && ret->type == UNIT_ANY_TYPE)
+		(void)wire_bytes(in);
+	else
+		(void)key_decode(in, partition, &k);
+	ret->key = (struct slice){ k.ptr, k.len };
+	ret->part = wire_bytes(in);
+	ret->number = wire_varint(in);
+	ret->state = wire_bytes(in);
+	return wire_require(in, is_valid(ret));
+}
+
+/* ---- turns ---- */
+
+bool turn_is_over(const struct turn *t)
+{
+	return t->refusal != REFUSAL_NONE || t->work >= t->work_max || t->out->len >= t->out_max;
+}
+
+static void visit_one(struct turn *t, struct task task, void (*visit)(struct turn *, struct task *))
+{
+	const unsigned mark = replica_mark(t->r);
+	visit(t, &task);
+	t->work += TASK_WORK;
+	replica_release(t->r, mark);
+}
+
+void turn_run(struct turn *t, struct slice tasks, void (*visit)(struct turn *, struct task *))
+{
+	struct wire in = wire_of(tasks);
+	for (struct task task; !turn_is_over(t) && task_next(&in, t->partition, &task);)
+		visit_one(t, task, visit);
+	if (in.is_bad)
+		t->refusal = REFUSAL_MALFORMED;
+	buf_append(t->deferred, in.at, in.left);
+}
+
+/* The next two visit one bucket, and return false after the last. */
+static bool walk_keys(struct turn *t, struct task *walk, struct buf *names,
+		      void (*visit)(struct turn *, struct task *))
+{
+	struct task unit = { .db = walk->db };
+	walk->number = key_scan_both(t->r->sh, walk->db, t->partition, walk->number, names);
+	for (struct wire in = wire_of(slice_of_buf(names)); in.left > 0;) {
+		unit.key = wire_bytes(&in);
+		const struct key k = key_in_partition(t->partition, unit.key);
+		for (unsigned left = key_types(t->r->sh, unit.db, &k); left != 0;
+		     left &= left - 1) {
+			unit.type = (unsigned)__builtin_ctz(left);
+			visit_one(t, unit, visit);
+		}
+	}
+	return walk->number != 0 || ++walk->db < BH_MEMBER_DBS;
+}
+
+static bool walk_parts(struct turn *t, struct task *walk, struct buf *names,
+		       void (*visit)(struct turn *, struct task *))
+{
+	struct key k;
+	struct object o = unit_object(t->r, t->partition, walk, &k);
+	struct task unit = *walk;
+	walk->number = object_methods(&o)->parts->list(&o, walk->number, names);
+	for (struct wire in = wire_of(slice_of_buf(names)); in.left > 0;) {
+		unit.part = wire_bytes(&in);
+		visit_one(t, unit, visit);
+	}
+	return walk->number != 0;
+}
+
+void turn_walk(struct turn *t, struct task *walk, void (*visit)(struct turn *, struct task *))
+{
+	struct buf *names = replica_buffer(t->r);
+	for (; !turn_is_over(t); t->work += TASK_WORK / 16) {
+		buf_clear(names);
+		if (!(walk->type == UNIT_ANY_TYPE ? walk_keys : walk_parts)(t, walk, names, visit))
+			return;
+	}
+	task_put(t->deferred, walk->kind, walk, walk->number);
+}
+
+/* ---- units ---- */
+
+struct object unit_object(struct replica *r, unsigned partition, const struct task *unit,
+			  struct key *key)
+{
+	*key = key_in_partition(partition, unit->key);
+	return key_locate(r, unit->db, key, unit->type);
+}
+
+static bool is_large(const struct object *o)
+{
+	return size_is_large_value(o->r, object_data(o)) ||
+	       size_is_large_value(o->r, object_meta(o));
+}
+
+static uint64_t entry_weight(const struct object *o, const struct entry *e)
+{
+	return e != NULL ? UNIT_OVERHEAD + o->key->len + value_bytes(o->sh, e, SAMPLES) : 0;
+}
+
+static uint64_t object_bytes(const struct object *o)
+{
+	return entry_weight(o, object_data(o)) + entry_weight(o, object_meta(o));
+}
+
+bool unit_is_of_large_value(const struct turn *t, const struct task *unit)
+{
+	struct key k;
+	if (unit->type == UNIT_ANY_TYPE)
+		return false;
+	const struct object o = unit_object(t->r, t->partition, unit, &k);
+	return is_large(&o);
+}
+
+bool unit_must_split(const struct turn *t, const struct task *unit)
+{
+	return unit->part.len == 0 && unit_is_of_large_value(t, unit) &&
+	       object_types[unit->type]->parts != NULL;
+}
+
+static bool object_exists(const struct object *o)
+{
+	return object_data(o) != NULL || object_meta(o) != NULL;
+}
+
+bool unit_exists(struct turn *t, const struct task *unit)
+{
+	struct key k;
+	const struct object o = unit_object(t->r, t->partition, unit, &k);
+	return unit->part.len > 0 ? unit_dump(t, unit).state.len > 0 : object_exists(&o);
+}
+
+static bool fits_in_message(const struct object *o)
+{
+	const uint64_t share = o->sh->node_part_bytes * o->r->config.shards / WHOLE_SHARE;
+	return !is_large(o) ||
+	       object_bytes(o) <= (share != 0 && share < WHOLE_BYTES_MAX ? share : WHOLE_BYTES_MAX);
+}
+
+struct unit_dump unit_dump(struct turn *t, const struct task *unit)
+{
+	struct key k;
+	struct object o = unit_object(t->r, t->partition, unit, &k);
+	const struct part_dump d = part_dump_make(t->r);
+	if (unit->part.len > 0) {
+		if (!object_methods(&o)->parts->dump(&o, unit->part, &d))
+			t->refusal = REFUSAL_MALFORMED;
+	} else if (!fits_in_message(&o)) {
+		t->refusal = REFUSAL_TOO_LARGE;
+	} else if (object_exists(&o)) {
+		object_methods(&o)->dump(&o, d.state);
+	}
+	t->work += d.state->len;
+	return (struct unit_dump){ d.rest->len > 0 ? slice_of_buf(d.taken) : unit->part,
+				   slice_of_buf(d.state), slice_of_buf(d.rest) };
+}
+
+/* The audit's digest needs no copy, and does not depend on the order of a hash table. */
+static uint64_t digest_in_place(struct turn *t, struct object *o)
+{
+	struct buf *history = replica_buffer(t->r);
+	const unsigned mark = replica_mark(t->r);
+	struct digest d = { 0 };
+	while (!object_methods(o)->digest(o, &d))
+		replica_release(t->r, mark);
+	if (object_methods(o)->dump_history != NULL)
+		object_methods(o)->dump_history(o, history);
+	t->work += d.bytes;
+	return digest_bytes(&d, d.sum, slice_of_buf(history));
+}
+
+uint64_t unit_digest(struct turn *t, const struct task *unit, struct unit_dump *ret)
+{
+	struct key k;
+	struct object o = unit_object(t->r, t->partition, unit, &k);
+	if (unit->part.len == 0 && object_exists(&o) &&
+	    (object_methods(&o)->collection != NULL || is_large(&o))) {
+		*ret = (struct unit_dump){ 0 };
+		return digest_in_place(t, &o) | 1;
+	}
+	*ret = unit_dump(t, unit);
+	return hash_xxh3(ret->state.ptr, ret->state.len) | 1;
+}
+
+uint64_t unit_bytes(struct turn *t, const struct task *unit)
+{
+	struct key k;
+	if (unit->type == UNIT_ANY_TYPE)
+		return 0;
+	const struct object o = unit_object(t->r, t->partition, unit, &k);
+	if (unit->part.len == 0)
+		return object_bytes(&o);
+	struct buf *part = replica_buffer(t->r);
+	const unsigned mark = replica_mark(t->r);
+	uint64_t bytes = 0;
+	for (struct task rest = *unit; rest.part.len > 0; rest.part = slice_of_buf(part)) {
+		const struct unit_dump d = unit_dump(t, &rest);
+		bytes += d.state.len;
+		buf_clear(part);
+		buf_append(part, d.rest.ptr, d.rest.len);
+		replica_release(t->r, mark);
+	}
+	return bytes > 0 ? UNIT_OVERHEAD + bytes : 0;
+}
+
+static bool merge_object(struct object o, const struct task *unit, const struct sides *sides)
+{
+	const struct object_type *type = object_methods(&o);
+	struct wire state = wire_of(unit->state);
+	if (unit->part.len > 0 || (type->parts != NULL && is_large(&o)))
+		return type->parts->merge(&o, unit->part, unit->state, sides);
+	return type->merge(&o, &state, sides);
+}
+
+bool unit_merge(struct replica *r, unsigned partition, const struct task *unit,
+		const struct sides *sides)
+{
+	const unsigned mark = replica_mark(r);
+	const size_t events = notify_mark(r->sh);
+	const struct key k = key_in_partition(partition, unit->key);
+	unsigned types = unit->type != UNIT_ANY_TYPE
+				 ? 1u << unit->type
+				 : key_types(r->sh, unit->db, &k) & ~(unsigned)unit->number;
+	for (; types != 0; types &= types - 1) {
+		const unsigned type = (unsigned)__builtin_ctz(types);
+		if (!merge_object(key_locate(r, unit->db, &k, type), unit, sides))
+			return false;
+	}
+	key_settle(r, unit->db, &k);
+	notify_drop(r->sh, events);
+	replica_release(r, mark);
+	return true;
+}

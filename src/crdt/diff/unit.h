@@ -1,0 +1,86 @@
+/* A *unit* is what two nodes compare and merge in one step: an object, or a part of a large one
+ * (struct part_type). Queries, answers and diffs are lists of *tasks*, each about one unit.
+ *
+ *   task:  kind u8 | database u8 | type u8 | key | part | number varint | state
+ *
+ * Key, part and state are byte strings. An empty part stands for the whole object.
+ */
+#ifndef BULKHEAD_CRDT_DIFF_UNIT_H
+#define BULKHEAD_CRDT_DIFF_UNIT_H
+
+#include "replica-local.h"
+
+enum task_kind {
+	/* For the source. */
+	TASK_WALK_SOURCE, /* offers each key or part, from the cursor in `number` on */
+	TASK_PROBE,       /* sends the unit's state if that is empty */
+	TASK_FETCH,       /* sends it unless `number` is its digest */
+	TASK_RESEND,      /* sends it as TASK_CHANGE */
+	/* For the receiver. */
+	TASK_WALK_RECEIVER, /* probes each key or part */
+	TASK_OFFER,         /* fetches the unit unless `number` is its digest */
+	TASK_SPLIT,         /* compares the object part by part */
+	TASK_POSTPONE,      /* sends it as the kind in `number`, once no other task is left */
+	TASK_STATE,         /* adds the state to the diff if merging it would change anything */
+	TASK_CHANGE,        /* adds it anyway, because it may undo an earlier state of the diff */
+	TASK__COUNT
+};
+
+/* In place of a type. A walk is then over keys. A state stands for the empty ones of all types that
+ * have no bit in `number`. */
+enum { UNIT_ANY_TYPE = 255 };
+enum { NO_DIGEST = 0 }; /* equal to no unit's */
+
+struct task {
+	enum task_kind kind;
+	unsigned db, type;
+	struct slice key, part;
+	uint64_t number;
+	struct slice state;
+};
+
+/* One worker's turn at a list of tasks. */
+struct turn {
+	struct replica *r;
+	unsigned partition;
+	struct buf *out;                  /* tasks for the other node */
+	struct buf *deferred;             /* tasks for a later turn; may be `out` */
+	uint64_t work, work_max, out_max; /* in bytes */
+	enum refusal refusal;
+};
+
+/* The start of a unit's state. The bytes lie in replica buffers. */
+struct unit_dump {
+	struct slice part, state;
+	struct slice rest; /* the part that is left; empty: none */
+};
+
+void task_put(struct buf *out, enum task_kind kind, const struct task *unit, uint64_t number);
+/* Returns false at the end, or with `in` marked as malformed. */
+bool task_next(struct wire *in, unsigned partition, struct task *ret);
+
+bool turn_is_over(const struct turn *t);
+/* Visits the tasks until the turn is over, and defers the others. */
+void turn_run(struct turn *t, struct slice tasks, void (*visit)(struct turn *, struct task *));
+/* Visits the units of a TASK_WALK_SOURCE or TASK_WALK_RECEIVER likewise. */
+void turn_walk(struct turn *t, struct task *walk, void (*visit)(struct turn *, struct task *));
+
+/* Returns the unit's object, which points to *key. */
+struct object unit_object(struct replica *r, unsigned partition, const struct task *unit,
+			  struct key *key);
+bool unit_is_of_large_value(const struct turn *t, const struct task *unit);
+/* Returns true for a whole object that is large and has parts. */
+bool unit_must_split(const struct turn *t, const struct task *unit);
+bool unit_exists(struct turn *t, const struct task *unit);
+/* Sets the turn's refusal if the part is malformed, or a whole object too large for a message. */
+struct unit_dump unit_dump(struct turn *t, const struct task *unit);
+/* Returns the digest of the unit's start, and that start without its state in *ret. */
+uint64_t unit_digest(struct turn *t, const struct task *unit, struct unit_dump *ret);
+/* Returns about how much memory the unit takes. */
+uint64_t unit_bytes(struct turn *t, const struct task *unit);
+/* Merges the task's state, in the open transaction and without keyspace events. Returns false if it
+ * is malformed. */
+bool unit_merge(struct replica *r, unsigned partition, const struct task *unit,
+		const struct sides *sides);
+
+#endif

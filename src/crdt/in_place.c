@@ -1,0 +1,165 @@
+/* Merges a diff from gossip's spool, in many transactions (enum spool_step). The first pass only
+ * removes, so the partition never holds the old and the new contents of a queue together.
+ *
+ * Invariant: from BEGIN to FINISH the partition has a durable mark (diff/unfinished.h). Its vector
+ * does not describe its data then, so it takes no write and no delta, and is no source for a peer.
+ * Any process may die at any step: gossip then repeats all steps from BEGIN on.
+ */
+#include "in_place.h"
+
+#include "bulkhead/store/gate.h"
+#include "bulkhead/store/memory.h"
+#include "copy/receiver.h"
+#include "copy/source.h"
+#include "diff/apply.h"
+#include "diff/compare.h"
+#include "diff/unfinished.h"
+#include "merge/merge.h"
+#include "merge/transact.h"
+#include "object/dirty.h"
+#include "round-local.h"
+
+/* A full cache is always at its limit, so the data may exceed that by 1/n of node-memory. */
+enum { EXCESS_SHARE = 64 };
+
+struct request {
+	unsigned partition;
+	uint64_t id;
+	enum spool_step step;
+	struct slice bytes;
+	enum refusal pressure;
+	bool has_mark;
+	struct unfinished mark;
+	struct wire unmerged;
+};
+
+void in_place_reset(struct replica *r)
+{
+	gate_set(r->sh->page, GATE_HOLDING, false);
+	buf_free(&r->spooled);
+}
+
+static bool has_room(const struct replica *r, int64_t growth)
+{
+	const struct shard *sh = r->sh;
+	const uint64_t excess = sh->node_part_bytes * r->config.shards / EXCESS_SHARE;
+	return growth <= 0 || sh->node_limit == 0 ||
+	       memory_data_bytes(sh) + (uint64_t)growth <= sh->node_limit + excess;
+}
+
+/* Returns why the merge could not be completed. There is no way back once it has begun. */
+static enum refusal check(struct replica *r, const struct request *q, const struct comparison *c)
+{
+	struct vector joined;
+	if (c == NULL)
+		return REFUSAL_GAP;
+	if (q->pressure != REFUSAL_NONE && (q->pressure != REFUSAL_MEMORY || c->growth >= 0))
+		return q->pressure;
+	if (!has_room(r, c->growth))
+		return REFUSAL_MEMORY;
+	vector_copy(&joined, replicated_vector(r->sh, q->partition));
+	if (!vector_join(&joined, &c->theirs) || joined.count == VECTOR_SPANS_MAX)
+		return REFUSAL_EPOCHS;
+	/* FINISH adds the goal, so the diff must replace one whose file was lost. */
+	if (q->has_mark && !vector_includes(&joined, &q->mark.goal))
+		return REFUSAL_GAP;
+	return merge_check_vector(r, q->partition, &c->theirs);
+}
+
+static enum refusal put_mark(struct replica *r, void *arg)
+{
+	const struct request *q = arg;
+	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
+	unfinished_write(r, q->partition, &q->mark);
+	return REFUSAL_NONE;
+}
+
+static enum refusal begin(struct replica *r, struct request *q)
+{
+	const struct comparison *c = compare_find(r, q->partition, q->id, DIFF_SPOOLED);
+	/* Only HOLD says that the file is complete. A new gossip process sends BEGIN for any. */
+	const bool is_durable = q->step == SPOOL_STEP_HOLD || gate_has(r->sh->page, GATE_HOLDING);
+	enum refusal refusal = is_durable ? check(r, q, c) : REFUSAL_GAP;
+	if (refusal == REFUSAL_NONE && q->step == SPOOL_STEP_HOLD) {
+		gate_set(r->sh->page, GATE_HOLDING, true);
+		return REFUSAL_NONE;
+	}
+	if (refusal == REFUSAL_NONE) {
+		q->mark.id = q->id;
+		vector_copy(&q->mark.goal, &c->theirs);
+		audit_cancel(r, q->partition);
+		source_cancel(r, q->partition);
+		receiver_cancel(r, q->partition);
+		receiver_maintain(r);
+		refusal = replica_transact(r, put_mark, q);
+	}
+	compare_cancel(r, q->partition);
+	unfinished_refresh(r);
+	in_place_reset(r);
+	return refusal;
+}
+
+static enum refusal merge_sections(struct replica *r, void *arg)
+{
+	struct request *q = arg;
+	(void)put_mark(r, q); /* a restore may read only the WAL after a recent checkpoint */
+	return diff_merge(r, q->partition, &q->unmerged, q->step == SPOOL_STEP_REMOVE);
+}
+
+static enum refusal merge(struct replica *r, struct request *q)
+{
+	if (q->pressure != REFUSAL_NONE &&
+	    (q->pressure != REFUSAL_MEMORY || q->step == SPOOL_STEP_MERGE))
+		return q->pressure;
+	buf_append(&r->spooled, q->bytes.ptr, q->bytes.len);
+	q->unmerged = wire_of(slice_of_buf(&r->spooled));
+	const enum refusal refusal = replica_transact(r, merge_sections, q);
+	if (refusal != REFUSAL_NONE)
+		r->spooled.len -= q->bytes.len; /* they come again */
+	else if (q->unmerged.left < r->spooled.len)
+		buf_consume(&r->spooled, r->spooled.len - q->unmerged.left);
+	return refusal;
+}
+
+static enum refusal add_goal(struct replica *r, void *arg)
+{
+	const struct request *q = arg;
+	return diff_finish(r, q->partition, &q->mark.goal);
+}
+
+static enum refusal finish(struct replica *r, struct request *q)
+{
+	round_note_drop(r); /* the new writes may depend on others that have not arrived */
+	const enum refusal refusal = replica_transact(r, add_goal, q);
+	unfinished_refresh(r);
+	in_place_reset(r);
+	return refusal;
+}
+
+static enum refusal step(struct replica *r, struct request *q)
+{
+	q->has_mark = unfinished_read(r, q->partition, &q->mark);
+	if (!q->has_mark || (q->mark.id != q->id && q->step != SPOOL_STEP_ABANDON))
+		return q->step <= SPOOL_STEP_BEGIN ? begin(r, q) : REFUSAL_GAP;
+	if (q->step <= SPOOL_STEP_BEGIN) {
+		in_place_reset(r);
+		return REFUSAL_NONE;
+	}
+	return q->step <= SPOOL_STEP_MERGE ? merge(r, q) : finish(r, q);
+}
+
+void in_place_serve(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out)
+{
+	struct request q = { .partition = wire_u8(in), .pressure = pressure };
+	q.id = wire_u64(in);
+	q.step = wire_u8(in);
+	q.bytes = wire_take(in, in->left);
+	if (!wire_require(in, replica_owns(r, q.partition) && q.step <= SPOOL_STEP_ABANDON))
+		return;
+	const enum refusal refusal = step(r, &q);
+	unfinished_report(r, out);
+	const size_t section = worker_message_begin(out, WORKER_SPOOLED);
+	wire_put_u8(out, refusal);
+	wire_put_u64(out, r->sh->page->log.end);
+	wire_end_section(out, section);
+}

@@ -1,0 +1,293 @@
+/* State sync by difference, of values that change on every node meanwhile, and with faults while a
+ * diff is merged in place. All times are simulated. SEED and ROUNDS work as in test_sim.c. */
+#include "bulkhead/base/mem.h"
+#include "bulkhead/store/gate.h"
+#include "causal.h"
+#include "file.h"
+#include "seeds.h"
+#include "suite.h"
+
+enum { SEEDS = 4, LONG_SEEDS = 1000, LONG_LIMIT_S = 3600 };
+enum { TAG = 0, ELEMENTS = 100, JOBS = 400, JOB_BYTES = 1000, PIECE = 1024 };
+
+static struct node *const a = &sim.node[0], *const b = &sim.node[1];
+
+static struct worker *worker_of(struct node *n)
+{
+	return node_worker(n, sim.tag[TAG].partition);
+}
+
+static void run(struct node *n, const char *line, uint64_t number)
+{
+	(void)workload_command(n, TAG, line, number);
+}
+
+static void push_jobs(struct node *n, const char *command, unsigned count)
+{
+	for (unsigned i = 0; i < count; i++) {
+		workload_value(n, TAG, command, "@jobs", 0, JOB_BYTES);
+		run(n, command[0] == 'L' ? "LTRIM @jobs 0 #" : "LTRIM @jobs -# -1", JOBS);
+	}
+}
+
+static void change(struct node *n)
+{
+	static const char *const lines[] = {
+		"SETRANGE @string #0 x",
+		"LPUSH @list a-rather-long-element-#",
+		"RPUSH @list #",
+		"LPOP @list",
+		"LSET @list # x",
+		"LREM @list 0 a-rather-long-element-#",
+		"LINSERT @list AFTER a-rather-long-element-# x",
+		"SADD @set n#",
+		"SREM @set member#",
+		"HINCRBY @hash m# 1",
+		"HDEL @hash m#",
+		"ZINCRBY @zset 1 m#",
+		"ZREM @zset m#",
+		"XADD @stream * f #",
+		"XDEL @stream #-1",
+		"XTRIM @stream MAXLEN 1#",
+		"XACK @stream g #-1",
+		"XREADGROUP GROUP g d COUNT 1 STREAMS @stream >",
+		"DEL @item#",
+		"SET @item# w",
+		"HSET @item# f v",
+		"PEXPIRE @set 999999#",
+	};
+	static const char *const rare[] = { "DEL @list", "DEL @hash", "DEL @stream",
+					    "SUNIONSTORE @set @set" };
+	if (workload_admits(n, TAG))
+		run(n, one_in(400) ? rare[below(COUNT_OF(rare))] : lines[below(COUNT_OF(lines))],
+		    1 + below(ELEMENTS));
+}
+
+static void start(uint64_t seed, unsigned nodes, bool is_causal)
+{
+	sim_init(seed, nodes);
+	sim.piece_bytes = PIECE;
+	if (is_causal)
+		causal_enable(true);
+	EACH_NODE (n)
+		n->backlog_bytes = 64 << 10;
+	sim_start();
+	sim_run(2 * SECOND);
+	run(a, "SETRANGE @string # x", 2000);
+	run(a, "XGROUP CREATE @stream g # MKSTREAM", 0);
+	for (unsigned i = 1; i <= ELEMENTS; i++) {
+		run(a, "RPUSH @list a-rather-long-element-#", i);
+		run(a, "SADD @set member# other#", i);
+		run(a, "HINCRBY @hash m# 1", i);
+		run(a, "ZADD @zset 1 m# 2 n#", i);
+		run(a, "XADD @stream #-1 f v", i);
+		run(a, "SET @item# v", i);
+	}
+	run(a, "XREADGROUP GROUP g c COUNT # STREAMS @stream >", ELEMENTS / 4);
+	push_jobs(a, "RPUSH", JOBS);
+	check_convergence();
+	EACH_NODE (n) {
+		n->memory_bytes = node_data_bytes(n) * 3 / 2;
+		node_configure(n);
+		disk_fsync(n);
+	}
+	sim.pieces = 0;
+}
+
+static void finish(void)
+{
+	faults_heal();
+	check_convergence();
+	ck_assert_uint_eq(sim.pieces, 0);
+	sim_run(2 * SECOND);
+	EACH_NODE (n)
+		ck_assert(!causal_is_gated(n) && file_bytes(n)->len == 0);
+	sim_finish();
+}
+
+static bool is_merging(struct node *n)
+{
+	return gate_has(worker_of(n)->h.sh.page, GATE_MERGING);
+}
+
+static void restart(struct node *n, unsigned how)
+{
+	if (how == 0)
+		node_kill_gossip(n, 10 * MS);
+	else if (how == 1)
+		worker_kill(worker_of(n), 10 * MS);
+	else if (how == 2)
+		disk_checkpoint(n);
+	if (how >= 2)
+		disk_power_off(n, LOSE_TAIL, 10 * MS);
+}
+
+/* ---- random runs ---- */
+
+static void run_seed(uint64_t seed)
+{
+	start(seed, 3, seed % 4 == 0);
+	EACH_NODE (n) {
+		node_kill_gossip(n, 100 * MS);
+		for (unsigned left = below(300); left > 0; left--)
+			change(n);
+		if (n == a)
+			push_jobs(a, seed % 2 ? "LPUSH" : "RPUSH", 100 + below(JOBS));
+		disk_fsync(n);
+		if (one_in(2))
+			disk_power_off(n, LOSE_NOTHING, below(1000) * MS);
+	}
+	for (unsigned step = 0; step < 400; step++) {
+		struct node *n = &sim.node[below(sim.nodes)];
+		change(n);
+		if (is_merging(n) && one_in(4))
+			restart(n, below(4));
+		sim_run(below(10) * MS);
+	}
+	faults_heal();
+	check_convergence();
+	ck_assert_uint_gt(sim.spool_steps, 0);
+	sim_finish();
+}
+
+START_TEST(test_diff_converges_under_writes_and_faults)
+{
+	const struct seeds seeds = seeds_begin(SEEDS, LONG_SEEDS);
+	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++)
+		run_seed(seed);
+}
+END_TEST
+
+/* ---- scripted cases ---- */
+
+START_TEST(test_diff_of_one_unsent_job_does_not_resend_the_queue)
+{
+	start(1, 2, false);
+	const uint64_t before = node_status(b)->peer[0].bytes_received;
+	run(a, "RPUSH @jobs #", 0);
+	disk_fsync(a);
+	disk_power_off(a, LOSE_NOTHING, 10 * MS);
+	check_convergence();
+	ck_assert_uint_lt(node_status(b)->peer[0].bytes_received - before, JOBS * JOB_BYTES / 4);
+	ck_assert(sim.answers > 0 && sim.spool_steps == 0);
+	finish();
+}
+END_TEST
+
+/* Returns the last write that b misses. */
+static unsigned leave_behind(void)
+{
+	start(1, 2, false);
+	push_jobs(a, "LPUSH", JOBS);
+	return workload_increment(a, TAG);
+}
+
+static unsigned begin_merge(void)
+{
+	const unsigned last = leave_behind();
+	while (!is_merging(b)) {
+		ck_assert_uint_lt(sim.now_us, 60 * SECOND);
+		sim_run(MS / 10);
+	}
+	return last;
+}
+
+static void lose_the_source(unsigned how, bool is_after_merge)
+{
+	const unsigned last = begin_merge();
+	node_kill_gossip(a, 60 * SECOND);
+	disk_fsync(b);
+	while (is_after_merge && is_merging(b))
+		sim_run(100 * MS);
+	restart(b, how);
+	sim_run(2 * SECOND);
+	sim_require(!is_merging(b) && node_has(b, last), "the merge needs its source");
+	finish();
+}
+
+START_TEST(test_diff_is_merged_to_its_end_without_the_source)
+{
+	for (unsigned how = 0; how < 4; how++)
+		lose_the_source(how, how == 3);
+}
+END_TEST
+
+START_TEST(test_diff_is_not_begun_from_an_incomplete_file)
+{
+	(void)leave_behind();
+	const uint64_t before = node_status(b)->peer[0].states_received;
+	while (node_status(b)->peer[0].states_received == before)
+		sim_run(MS / 10);
+	node_kill_gossip(a, 60 * SECOND);
+	node_kill_gossip(b, 10 * MS);
+	sim_run(SECOND);
+	ck_assert(sim.spool_steps > 0 && !causal_is_gated(b));
+	finish();
+}
+END_TEST
+
+START_TEST(test_diff_with_a_corrupt_file_comes_again)
+{
+	(void)begin_merge();
+	node_kill_gossip(a, 60 * SECOND);
+	node_kill_gossip(b, 10 * MS);
+	file_bytes(b)->data[file_bytes(b)->len - 100] ^= 1;
+	sim_run(3 * SECOND);
+	ck_assert(is_merging(b));
+	ck_assert_ptr_nonnull(memmem(b->log.data, b->log.len, "corrupt", strlen("corrupt")));
+	finish();
+}
+END_TEST
+
+START_TEST(test_diff_that_nobody_has_is_given_up)
+{
+	(void)begin_merge();
+	node_kill_gossip(b, 10 * MS);
+	file_power_off(b, LOSE_DISK);
+	disk_power_off(a, LOSE_WAL, 3 * SECOND);
+	sim_run(2 * SECOND);
+	ck_assert(is_merging(b));
+	check_convergence();
+	ck_assert(!is_merging(b));
+	sim_finish();
+}
+END_TEST
+
+START_TEST(test_diff_changes_nothing_without_room_on_disk_or_for_the_result)
+{
+	for (unsigned is_disk_full = 0; is_disk_full < 2; is_disk_full++) {
+		const unsigned last = leave_behind();
+		file_limit_size(b, is_disk_full);
+		for (unsigned i = 0; i < JOBS && !is_disk_full; i++)
+			workload_value(a, TAG, "RPUSH", "@more", 0, JOB_BYTES);
+		for (unsigned ms = 0; ms < 1500; ms++) {
+			sim_run(MS);
+			ck_assert(!causal_is_gated(b));
+		}
+		ck_assert(!node_has(b, last) && node_status(b)->paused_partitions == 1);
+		file_limit_size(b, 0);
+		EACH_NODE (n) {
+			n->memory_bytes += is_disk_full ? 0 : JOBS * JOB_BYTES;
+			node_configure(n);
+		}
+		finish();
+	}
+}
+END_TEST
+
+int main(void)
+{
+	const struct test_entry tests[] = {
+		{ "test_diff_converges_under_writes_and_faults",
+		  test_diff_converges_under_writes_and_faults,
+		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		TEST_SLOW(test_diff_of_one_unsent_job_does_not_resend_the_queue),
+		TEST_SLOW(test_diff_is_merged_to_its_end_without_the_source),
+		TEST_SLOW(test_diff_is_not_begun_from_an_incomplete_file),
+		TEST_SLOW(test_diff_with_a_corrupt_file_comes_again),
+		TEST_SLOW(test_diff_that_nobody_has_is_given_up),
+		TEST_SLOW(test_diff_changes_nothing_without_room_on_disk_or_for_the_result),
+	};
+	mem_keep_freed();
+	return run_tests("diff", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));
+}
