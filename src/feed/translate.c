@@ -1,13 +1,16 @@
 /* Translates the effects that belong to no type, and passes the others to their type. */
 #include "bulkhead/base/panic.h"
 #include "bulkhead/rdb/rdb.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/replaced.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/value.h"
 #include "feed-local.h"
 
 enum {
-	FLUSH_KEYS_MAX = 4096, /* of one partition that are removed one by one */
-	RESTORE_COPIES = 2,    /* the payload, and its copy in the ring */
+	REPLACED_BYTES_MAX = 16 << 20, /* of one partition whose keys are sent again */
+	FLUSH_KEYS_MAX = 4096,         /* of one partition that are removed one by one */
+	RESTORE_COPIES = 2,            /* the payload, and its copy in the ring */
 	SIZE_SAMPLES = 64,
 };
 
@@ -181,6 +184,29 @@ static void flush_partition(struct feed *f, const struct flushed_partition *flus
 	}
 }
 
+struct replacement {
+	struct feed *f;
+	uint64_t bytes;
+};
+
+static void resend_replaced(const struct effect *key, const struct entry *entry, bool is_old,
+			    void *arg)
+{
+	struct replacement *r = arg;
+	r->bytes += is_old ? 0 : value_bytes(r->f->sh, entry, SIZE_SAMPLES);
+	if (feed_is_on(r->f))
+		feed_resend(r->f, key);
+}
+
+/* A partial shard may drop a partition long before it has the new one. Replicas keep theirs. */
+static void replace_partition(struct feed *f, const struct effect *e)
+{
+	struct replacement r = { f, 0 };
+	if (f->sh->arena->root->member.is_partial ||
+	    !replaced_visit(f->sh, e, resend_replaced, &r) || r.bytes > REPLACED_BYTES_MAX)
+		feed_end(f, FEED_REPLACED);
+}
+
 /* All shards have all libraries. Like an export, the feed uses those of shard 0. */
 static void change_library(struct feed *f, const struct effect *e)
 {
@@ -205,7 +231,7 @@ void feed_translate(struct feed *f, const struct effect *e)
 	switch (e->kind) {
 	case EFFECT_PARTITION_DROP:
 	case EFFECT_PARTITION_ADOPT:
-		feed_end(f, FEED_REPLACED);
+		replace_partition(f, e);
 		break;
 	case EFFECT_FLUSH:
 		if (e->partition == EFFECT_ALL_PARTITIONS)

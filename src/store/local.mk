@@ -25,6 +25,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/post.h \
 	include/bulkhead/store/post_client.h \
 	include/bulkhead/store/reader.h \
+	include/bulkhead/store/replaced.h \
 	include/bulkhead/store/replicated.h \
 	include/bulkhead/store/scripts.h \
 	include/bulkhead/store/shard.h \
@@ -95,6 +96,7 @@ src_store_libstore_a_SOURCES = \
 	src/store/replication/dot_array.c \
 	src/store/replication/dots-local.h \
 	src/store/replication/dots.c \
+	src/store/replication/replaced.c \
 	src/store/replication/replicated.c \
 	src/store/replication/unchanged.c \
 	src/store/replication/vector.c \

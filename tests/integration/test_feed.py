@@ -281,6 +281,7 @@ def test_strong_mode_feeds_only_committed_writes(mesh, replica_of):
     for replica in replicas.values():
         wire = replica.wire()
         await_event("it follows", lambda: wire.any("MGET", "first", "undone", "second") == [b"1", None, b"1"], every=0.05)
+    assert "replacing 1 partitions" in old.log() and syncs(old)[0] == 1
 
 
 def test_messages_are_fed_but_not_keyspace_events(start, replica_of):

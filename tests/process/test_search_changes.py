@@ -523,7 +523,7 @@ def test_an_adopted_partition_reaches_the_index(make_mesh):
     mesh.heal()
     mesh.await_converged()
     assert copy.count() == 2 and set(copy.find("h", "@n:[2 2]")) == {"d:{a}changed", "d:{a}new"}
-    await_event("the adoption has caused a scan", lambda: copy.rescans() > rescans)
+    assert "state sync from" in mesh[1].log() and copy.rescans() == rescans
 
 
 def test_a_replication_factor_refuses_indexes(make_mesh):

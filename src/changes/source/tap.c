@@ -8,6 +8,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/pools.h"
 #include "bulkhead/store/memory.h"
+#include "bulkhead/store/replaced.h"
 #include "source/source-local.h"
 
 enum { BYTES_MIN = 1 << 20, BYTES_MAX = 1 << 30 };
@@ -111,6 +112,19 @@ static void note_key(struct source *s, const struct effect *e)
 		source_queue(s, &k, is_deadline_enough(s, index, e));
 }
 
+static void note_replaced(const struct effect *key, const struct entry *entry, bool is_old,
+			  void *arg)
+{
+	struct source *s = arg;
+	struct key k;
+	if (key->db != 0 || s->words->session == 0 || !type_is_indexable((int)entry_type(entry)))
+		return;
+	key_init(&k, key->key, key->key_len);
+	if (is_old)
+		before_change(&k, entry);
+	note_key(s, key);
+}
+
 static void note(struct source *s, const struct effect *e)
 {
 	switch (e->kind) {
@@ -121,10 +135,14 @@ static void note(struct source *s, const struct effect *e)
 		break;
 	case EFFECT_FLUSH:
 	case EFFECT_SWAPDB:
-	case EFFECT_PARTITION_DROP:
-	case EFFECT_PARTITION_ADOPT:
 		if (e->db == 0 || e->db == EFFECT_ALL_DBS ||
 		    (e->kind == EFFECT_SWAPDB && e->offset == 0))
+			s->words->session = 0;
+		break;
+	case EFFECT_PARTITION_DROP:
+	case EFFECT_PARTITION_ADOPT:
+		s->whole_key_tx = s->sh->tx.begun_id;
+		if (!replaced_visit(s->sh, e, note_replaced, s))
 			s->words->session = 0;
 		break;
 	case EFFECT_KEY_MOVE: {

@@ -6,6 +6,7 @@
 #include "keyspace/mutate-local.h"
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/replaced.h"
 #include "bulkhead/store/tx.h"
 
 static void set_counter(struct shard *sh, uint64_t *counter, uint64_t value)
@@ -163,6 +164,7 @@ static bool unstage(struct shard *sh, unsigned db, unsigned partition)
 
 void mut_partition_adopt(struct shard *sh, unsigned partition)
 {
+	const struct flushed_partition replaced = replaced_tables(sh, partition);
 	struct keyspace_root *root = keyspace_root_of(sh);
 	bool is_seen = false;
 	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));
@@ -184,6 +186,7 @@ void mut_partition_adopt(struct shard *sh, unsigned partition)
 		tracking_flushed(sh);
 	const struct effect effect = {
 		.kind = EFFECT_PARTITION_ADOPT,
+		.context = &replaced,
 		.scope = EFFECT_LOCAL,
 		.partition = (uint16_t)partition,
 		.stamp = tx_stamp_at(sh->now_ms),

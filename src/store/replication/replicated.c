@@ -1,5 +1,6 @@
 #include "bulkhead/store/replicated.h"
 
+#include "bulkhead/store/replaced.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace/mutate-local.h"
 
@@ -185,6 +186,7 @@ void mut_partition_epoch(struct shard *sh, unsigned partition, uint64_t epoch_st
 
 void mut_partition_drop(struct shard *sh, unsigned partition)
 {
+	const struct flushed_partition replaced = replaced_tables(sh, partition);
 	struct vector *v = keyspace_root_of(sh)->replicated[partition].vector;
 	mut_flush_partitions(sh, EFFECT_ALL_DBS, partition, partition);
 	if (v != NULL) {
@@ -193,6 +195,7 @@ void mut_partition_drop(struct shard *sh, unsigned partition)
 	}
 	const struct effect effect = {
 		.kind = EFFECT_PARTITION_DROP,
+		.context = &replaced,
 		.scope = EFFECT_LOCAL,
 		.partition = (uint16_t)partition,
 		.stamp = tx_stamp_at(sh->now_ms),
