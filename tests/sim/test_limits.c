@@ -7,6 +7,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/delta.h"
+#include "bulkhead/store/replicated.h"
 #include "../unit/test_child.h"
 #include "causal.h"
 #include "file.h"
@@ -387,6 +388,39 @@ START_TEST(test_limits_a_corrupt_rollback_file_is_not_served)
 }
 END_TEST
 
+static bool has_queue(struct node *n)
+{
+	const unsigned p = sim.tag[0].partition;
+	return replicated_vector(&node_worker(n, p)->h.sh, p)->count > 0;
+}
+
+/* The replica's shards have lost their cut, and the majority needs it. */
+START_TEST(test_limits_a_partial_replica_saves_what_it_drops)
+{
+	struct node *const b = &sim.node[1], *const c = &sim.node[2];
+	start_strong(ONE_QUEUE);
+	disk_power_off(c, LOSE_NOTHING, 600 * SECOND);
+	write_a_large_cut();
+	EACH_WORKER (w, b) {
+		worker_kill(w, 100 * MS);
+		w->has_lost_writes = true;
+	}
+	for (unsigned ms = 0; has_queue(b); ms++) {
+		sim_require(ms < 10000, "the queue is not dropped");
+		sim_run(MS);
+	}
+	disk_power_off(a, LOSE_NOTHING, 600 * SECOND);
+	disk_power_off(b, LOSE_NOTHING, 10 * MS);
+	sim_run(5 * SECOND);
+	ck_assert(!has_queue(b));
+	ck_assert_int_eq(membership_command(b, "recover --accept-data-loss", 0), MESH_PENDING);
+	sim_run(5 * SECOND);
+	ck_assert(has_queue(b) && workload_admits(b, 0));
+	ck_assert_uint_gt(node_data_bytes(b), DATA_BYTES);
+	sim_finish();
+}
+END_TEST
+
 static void lose_the_primary_without_rollback_files(void)
 {
 	start_strong(ONE_QUEUE);
@@ -433,6 +467,7 @@ int main(void)
 		TEST_SLOW(test_limits_every_node_says_that_replies_wait),
 		TEST_SLOW(test_limits_a_replica_that_cannot_save_keeps_its_cut),
 		TEST_SLOW(test_limits_a_corrupt_rollback_file_is_not_served),
+		TEST_SLOW(test_limits_a_partial_replica_saves_what_it_drops),
 		TEST_SLOW(test_limits_catches_a_planted_standstill),
 	};
 	mem_keep_freed();

@@ -43,6 +43,7 @@ struct rollback {
 		ROLLBACK_RESTORING,
 	} stage;
 	struct cut_id cut;
+	bool is_torn; /* the shards were at no cut, and the file has only what was dropped */
 	struct stored_vector vector[BH_PARTITIONS]; /* of the shards at that cut */
 	struct partset saved;                       /* complete in the file, or empty at the cut */
 	uint64_t begin[BH_PARTITIONS];              /* of each one's first piece in the file */

@@ -54,7 +54,8 @@ static bool is_mergeable(const struct mesh *m)
 
 bool log_can_complete(const struct mesh *m)
 {
-	if (m->consensus->log.accepts_torn || m->causal->rollback.is_restored)
+	const struct rollback *rollback = &m->causal->rollback;
+	if ((m->consensus->log.accepts_torn && !rollback->is_torn) || rollback->is_restored)
 		return true;
 	for (unsigned p = 0; p < BH_PARTITIONS && is_mergeable(m); p++) {
 		if (!stored_includes(&m->causal->pending.safe.of[p], &m->partition[p].applied))

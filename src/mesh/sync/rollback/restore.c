@@ -18,10 +18,12 @@
 
 struct partset restore_find_changed(const struct mesh *m)
 {
+	const struct rollback *r = &m->causal->rollback;
 	struct partset changed = { 0 };
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		if (!rollback_is_at_cut(&m->causal->rollback, p,
-					stored_get(&m->partition[p].applied)))
+		const struct vector *v = stored_get(&m->partition[p].applied);
+		if (!rollback_is_at_cut(r, p, v) &&
+		    (!r->is_torn || (v->count == 0 && partset_has(&r->saved, p))))
 			partset_add(&changed, p);
 	}
 	return changed;
@@ -30,10 +32,15 @@ struct partset restore_find_changed(const struct mesh *m)
 void restore_begin(struct mesh *m)
 {
 	struct rollback *r = &m->causal->rollback;
-	events_log(m, true,
-		   "the primary was lost while this node was catching up: returning to cut %" PRIu64
-		   " of epoch %" PRIu64 ", so that it can be elected",
-		   r->cut.index, r->cut.term);
+	if (r->is_torn)
+		events_log(m, true,
+			   "loading the partitions that this node had dropped to catch up");
+	else
+		events_log(
+			m, true,
+			"the primary was lost while this node was catching up: returning to cut %" PRIu64
+			" of epoch %" PRIu64 ", so that it can be elected",
+			r->cut.index, r->cut.term);
 	r->stage = ROLLBACK_RESTORING;
 	PARTSET_EACH (p, &m->repairing)
 		repair_cancel(m, p);

@@ -10,7 +10,11 @@
  * partition is unchanged exactly if it still has its vector, so no progress has to be recorded, and
  * any process may die at any step. The model is tests/model/rollback.pml.
  *
+ * A replica that is partial without such a file has no cut to return to. It still saves each
+ * partition that it drops, as it is then, and `cluster recover` loads those that have not returned.
+ *
  * Invariant: while there is a cut to return to, a partition changes only after its copy is durable.
+ * Until a majority holds a later cut, none is dropped without a durable copy.
  */
 #include "sync/rollback/rollback.h"
 
@@ -95,6 +99,8 @@ static void give_up(struct mesh *m)
 static bool is_obsolete(const struct mesh *m)
 {
 	const struct rollback *r = &m->causal->rollback;
+	if (r->is_torn)
+		return !log_is_partial(m) || log_is_overtaken(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		if (cut_precedes(r->cut, m->channel[i].cut) ||
 		    cut_precedes(m->channel[i].cut, r->cut))
@@ -111,7 +117,7 @@ static bool is_obsolete(const struct mesh *m)
 bool rollback_is_possible(const struct mesh *m)
 {
 	const struct rollback *r = &m->causal->rollback;
-	if (r->stage < ROLLBACK_SAVING || is_obsolete(m))
+	if (r->stage < ROLLBACK_SAVING || r->is_torn || is_obsolete(m))
 		return false;
 	const struct partset changed = restore_find_changed(m);
 	return partset_includes(&r->saved, &changed);
@@ -120,6 +126,8 @@ bool rollback_is_possible(const struct mesh *m)
 static bool is_needed_to_lead(const struct mesh *m)
 {
 	const uint64_t since_us = m->consensus->log.electable_us;
+	if (m->causal->rollback.is_torn)
+		return m->consensus->log.accepts_torn;
 	return since_us != 0 && elapsed_us(m, since_us) >= RESTORE_AFTER_US && log_is_partial(m);
 }
 
@@ -155,11 +163,20 @@ bool rollback_permits(struct mesh *m, const struct partset *partitions)
 {
 	struct rollback *r = &m->causal->rollback;
 	const struct cut_log *log = &m->consensus->log;
-	if (r->stage == ROLLBACK_NO_FILE || log->cut.term == 0 || log_is_overtaken(m) ||
-	    (r->stage == ROLLBACK_NONE && log_is_partial(m)))
+	if (r->stage == ROLLBACK_NO_FILE || log->cut.term == 0 || log_is_overtaken(m))
 		return true;
+	const bool is_torn = r->stage == ROLLBACK_NONE ? log_is_partial(m) : r->is_torn;
+	if (is_torn) {
+		partitions = &log->replacement.crowded;
+		if (partset_is_empty(partitions))
+			return true;
+		PARTSET_EACH (p, partitions) {
+			if (!stored_includes(&r->vector[p], &m->partition[p].applied))
+				partset_remove(&r->saved, p);
+		}
+	}
 	/* A node that could win an election must not spoil that for a primary without a lease. */
-	if (is_busy(r) || r->stage == ROLLBACK_RESTORING || log->electable_us != 0)
+	if (is_busy(r) || r->stage == ROLLBACK_RESTORING || (log->electable_us != 0 && !is_torn))
 		return false;
 	if (m->now.mono_us < r->next_attempt_us ||
 	    (r->stage == ROLLBACK_SAVING && r->file.error != 0))

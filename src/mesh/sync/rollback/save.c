@@ -10,21 +10,24 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/crdt/round.h"
+#include "sync/causal/log.h"
 #include "sync/records.h"
 #include "transport/channel.h"
 
-enum { FILE_VERSION = 1 };
+enum { FILE_VERSION = 1, TORN_FILE_VERSION = 3 }; /* 2 is the spool's */
 
 static bool note_head(struct rollback *r, struct wire in)
 {
-	(void)wire_require(&in, wire_u8(&in) == FILE_VERSION);
+	const unsigned version = wire_u8(&in);
+	r->is_torn = version == TORN_FILE_VERSION;
+	(void)wire_require(&in, version == FILE_VERSION || r->is_torn);
 	const struct cut_id cut = wire_cut_id(&in);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		struct vector v;
 		if (!wire_vector(&in, &v))
 			return false;
 		stored_set(&r->vector[p], &v);
-		if (v.count == 0)
+		if (v.count == 0 && !r->is_torn)
 			partset_add(&r->saved, p);
 	}
 	r->cut = cut;
@@ -34,10 +37,15 @@ static bool note_head(struct rollback *r, struct wire in)
 /* For the piece at the file's end. Returns false if its partition was no longer at the cut. */
 static bool note_piece(struct rollback *r, const struct piece *piece)
 {
-	if (piece->offset == 0)
+	if (piece->offset == 0) {
 		r->begin[piece->partition] = r->file.end;
+		partset_remove(&r->saved, piece->partition);
+		partset_remove(&r->needed, piece->partition);
+	}
 	if (!piece->is_last)
 		return true;
+	if (r->is_torn)
+		stored_set(&r->vector[piece->partition], &piece->vector);
 	if (!rollback_is_at_cut(r, piece->partition, &piece->vector))
 		return false;
 	partset_add(&r->saved, piece->partition);
@@ -64,7 +72,7 @@ void save_begin(struct mesh *m)
 	struct rollback *r = &m->causal->rollback;
 	struct buf head = { 0 };
 	BH_ASSERT(r->file.end == 0);
-	wire_put_u8(&head, FILE_VERSION);
+	wire_put_u8(&head, log_is_partial(m) ? TORN_FILE_VERSION : FILE_VERSION);
 	wire_put_cut_id(&head, m->consensus->log.cut);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
 		wire_put_vector(&head, stored_get(&m->partition[p].applied));
