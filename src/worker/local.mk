@@ -75,10 +75,14 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/feed_host.h \
 	src/worker/request/hold.c \
 	src/worker/request/hold.h \
+	src/worker/request/index_args.c \
+	src/worker/request/index_args.h \
 	src/worker/request/index_commands.c \
 	src/worker/request/index_commands.h \
 	src/worker/request/index_keys.c \
 	src/worker/request/index_keys.h \
+	src/worker/request/index_rights.c \
+	src/worker/request/index_rights.h \
 	src/worker/request/link_set.c \
 	src/worker/request/link_set.h \
 	src/worker/request/links.c \

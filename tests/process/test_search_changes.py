@@ -304,7 +304,28 @@ def test_index_commands_obey_key_patterns(start):
         assert "permissions" in str(user.many([line], True)[0])
     logged = {(entry["reason"], entry["context"], entry["object"]) for entry in map(pairs, call("ACL LOG"))}
     assert logged == set(itertools.product(["key"], ["toplevel", "multi"], ["", "d:", "e:"]))
+    call("ACL SETUSER u ~d:*")
     assert user("FT.DROP h KEEPDOCS") == "OK" and call("EXISTS d:1") == 1
+
+
+@pytest.mark.parametrize("shards", [1, 3])
+def test_dryrun_agrees_with_the_rights_on_an_index(start, shards):
+    node, call = start(shards)
+    call("ACL SETUSER u on nopass +@all -config|set ~own:* %R~read:*")
+    for name in "own", "read", "none":
+        call.many([f"FT.CREATE {name} PREFIX 1 {name}: SCHEMA t TAG", f"FT.ALIASADD a{name} {name}", f"FT.ALIASADD b{name} {name}"])
+    reads = ["FT.SEARCH a@ *", "FT.AGGREGATE @ *", "FT.INFO @", "FT.TAGVALS @ t", "FT.ALTER @ SCHEMA ADD u TAG", "FT.ALIASADD c@ @",
+             "FT.CREATE new@ PREFIX 1 @: SCHEMA t TAG"]
+    takes = ["FT.ALIASUPDATE a@ own", "FT.ALIASDEL a@", "FT.CREATE b@ PREFIX 1 own: SCHEMA t TAG",
+             "FT.CREATE @ _REPLACE PREFIX 1 own: SCHEMA t TAG", "FT.DROPINDEX @"]
+    allowed = {line.replace("@", name): name == "own" or (name == "read" and line in reads)
+               for name in ("none", "read", "own") for line in reads + takes}
+    allowed |= {"FT.CONFIG GET TIMEOUT": True, "FT.CONFIG SET MAXSEARCHRESULTS 0": False, "SORT own:1 BY none:*": False}
+    user = Client(node, username="u", password="x")
+    for line, is_allowed in allowed.items():
+        replies = [call("ACL DRYRUN u " + line), *call.many(["ACL DRYRUN u " + line], True), *user.many([line])]
+        assert ["permissions" not in str(reply) for reply in replies] == [is_allowed] * 3, line
+        assert not is_allowed or (replies[:2] == ["OK"] * 2 and not isinstance(replies[2], Exception)), line
 
 
 @pytest.mark.parametrize("shards, transaction", [(1, False), (3, False), (3, True)])
@@ -347,7 +368,7 @@ def test_a_cold_start_and_a_reshard(start, wal):
 def test_the_manuals_acl_rules_allow_searches_but_no_settings(start):
     node, call = start(1)
     call(HASHES)
-    for rules in "+@read", "+@search -ft.config":
+    for rules in "+@read", "+@search":
         call("ACL SETUSER u reset on nopass ~d:* " + rules)
         user = Client(node, username="u", password="x")
         assert user.count() == 0

@@ -171,6 +171,9 @@ enum acl_verdict acl_check(const struct acl_user *u, const struct command *cmd, 
 	enum acl_verdict verdict = ask_selectors(u, &l, ret_index);
 	if (verdict == ACL_ALLOWED && (cmd->traits & TRAIT_KEY_PATTERNS))
 		verdict = ask_about_sort(u, &l);
+	if (verdict == ACL_ALLOWED && cmd->id == COMMAND_ft_config && argc > 1 &&
+	    acl_arg_is(&argv[1], "set")) /* CONFIG SET under another name */
+		verdict = acl_check(u, &command_table[COMMAND_config_set], argc, argv, ret_index);
 	if (keys != few)
 		mem_free(keys);
 	return verdict;

@@ -16,6 +16,8 @@
 #include "control/relay.h"
 #include "proxy.h"
 #include "reply/reply.h"
+#include "routing/route.h"
+#include "session/session.h"
 
 enum { GENPASS_BITS = 256, GENPASS_BITS_MAX = 4096, NAME_ECHO_MAX = 128 };
 
@@ -200,10 +202,14 @@ static void write_verdict(struct client *c, const struct arg *user, enum acl_ver
 	struct buf text = { 0 };
 	switch (verdict) {
 	case ACL_ALLOWED:
-	case ACL_DENIED_SORT_BY: /* what Redis finds out when it runs the command */
-	case ACL_DENIED_SORT_GET:
 		reply_ok(c);
 		return;
+	case ACL_DENIED_SORT_BY:
+	case ACL_DENIED_SORT_GET:
+		buf_printf(&text, "User %.*s has no permissions to use the %s option of SORT",
+			   (int)user->len, (const char *)user->ptr,
+			   verdict == ACL_DENIED_SORT_BY ? "BY" : "GET");
+		break;
 	case ACL_DENIED_COMMAND:
 		buf_append_str(&text, permission_denial(user, cmd, verdict));
 		break;
@@ -218,6 +224,23 @@ static void write_verdict(struct client *c, const struct arg *user, enum acl_ver
 	resp_write_bulk(client_reply(c), text.data, text.len);
 	client_reply_end(c);
 	buf_free(&text);
+}
+
+/* Only the shards know which keys an index has. `argv` is that of ACL DRYRUN. */
+static void dry_run_on_index(struct client *c, const struct user *user, const struct command *cmd,
+			     uint32_t argc, const struct arg *argv)
+{
+	const struct command *ask = &command_table[COMMAND_shard_search_dryrun];
+	struct arg *words = mem_alloc((argc + 1) * sizeof(*words));
+	words[0] = (struct arg){ (const uint8_t *)ask->name, (uint32_t)strlen(ask->name) };
+	words[1] = user->name;
+	words[2] = (struct arg){ (const uint8_t *)user->selectors.data + user->name.len,
+				 (uint32_t)user->selectors.len - user->name.len };
+	words[3] = (struct arg){ (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) };
+	memcpy(words + 4, argv + 3, (argc - 3) * sizeof(*words));
+	if (route(c, ask, argc + 1, words) == DISPATCH_PARK)
+		client_park(c);
+	mem_free(words);
 }
 
 void proxy_acl_dryrun(struct client *c, uint32_t argc, const struct arg *argv)
@@ -240,7 +263,11 @@ void proxy_acl_dryrun(struct client *c, uint32_t argc, const struct arg *argv)
 	}
 	const struct permissions may = { .user = &user->rights };
 	enum acl_verdict verdict = permission_judge(&may, cmd, argc - 3, argv + 3, &index);
-	write_verdict(c, &user->name, verdict, cmd, &argv[3 + index]);
+	const bool names_index = (cmd->flags & CMD_NEEDS_RULES) || (cmd->traits & TRAIT_SEARCHES);
+	if (verdict == ACL_ALLOWED && names_index && !user->is_unlimited)
+		dry_run_on_index(c, user, cmd, argc, argv);
+	else
+		write_verdict(c, &user->name, verdict, cmd, &argv[3 + index]);
 }
 
 /* ---- LOG ---- */

@@ -5,13 +5,14 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/changes/source.h"
-#include "bulkhead/command/acl_prefix.h"
 #include "bulkhead/command/drop_index.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/command/script_store.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
+#include "request/index_args.h"
 #include "request/index_keys.h"
+#include "request/index_rights.h"
 
 static const struct settings *settings;
 
@@ -31,34 +32,6 @@ static bool fail(struct exec *x, const char *error)
 
 /* ---- checks ---- */
 
-static void log_denial(const struct exec *x, struct arg prefix)
-{
-	const struct arg argv[] = { x->argv[0], prefix };
-	const struct exec denied = { .cmd = x->cmd, .argc = 2, .argv = argv };
-	x->host->denied(x->host->arg, &denied, ACL_DENIED_KEY, 1);
-}
-
-static bool may_use(struct exec *x, const struct schema *schema, uint32_t access)
-{
-	for (uint32_t i = 0; x->may.user != NULL && i < (schema ? schema->prefix_count : 1); i++) {
-		const struct arg prefix = schema != NULL ? schema->prefixes[i] : word_of("");
-		if (acl_may_use_prefix(x->may.user, x->cmd, x->argc, x->argv, prefix, access))
-			continue;
-		log_denial(x, prefix);
-		return fail(x, "NOPERM this user has no permissions for all keys of the index");
-	}
-	return true;
-}
-
-static bool may_drop(struct exec *x)
-{
-	const struct command *drop = &command_table[COMMAND_ft_dropindex];
-	uint32_t unused;
-	return x->may.user == NULL ||
-	       acl_check(x->may.user, drop, 2, x->argv, &unused) == ACL_ALLOWED ||
-	       fail(x, "NOPERM replacing an index needs the permission for FT.DROPINDEX");
-}
-
 static const char *why_unavailable(const struct exec *x)
 {
 #ifdef BH_SEARCH
@@ -76,28 +49,16 @@ static const char *why_unavailable(const struct exec *x)
 #endif
 }
 
-/* An alias whose index is gone counts as absent. Concurrent changes on two nodes can leave one. */
-static const struct library *resolve_alias(const struct exec *x, struct arg name,
-					   struct catalog_entry *ret)
-{
-	struct catalog_entry alias;
-	if (catalog_find(x->sh, CATALOG_ALIAS, name, &alias) == NULL)
-		return NULL;
-	return catalog_find(x->sh, CATALOG_INDEX, alias.text, ret);
-}
-
-/* Sets `named` to the index with this name or alias, which the user must be allowed to read. */
+/* Sets `named` to the index with this name or alias. */
 static bool open_index(struct exec *x, struct arg name, const char *error_if_absent)
 {
 	struct search_error error;
-	named.library = catalog_find(x->sh, CATALOG_INDEX, name, &named.entry);
-	if (named.library == NULL)
-		named.library = resolve_alias(x, name, &named.entry);
+	named.library = index_args_find(x->sh, name, &named.entry);
 	if (named.library == NULL)
 		return fail(x, error_if_absent);
 	schema_release(named.schema);
 	named.schema = schema_load(named.entry.text, &error);
-	return may_use(x, named.schema, ACL_MAY_READ);
+	return true;
 }
 
 /* ---- changes on all shards ---- */
@@ -147,39 +108,22 @@ static bool remove_aliases(struct exec *x, struct arg index)
 
 /* ---- the commands: each returns true if the reply is OK ---- */
 
-/* Parses the arguments of FT.CREATE, without `skipped` words after the name. */
-static struct schema *parse_schema(const struct exec *x, uint32_t skipped,
-				   struct search_error *error)
-{
-	static struct scratch_buf memory;
-	struct buf *words = scratch_buffer(&memory);
-	buf_append(words, &x->argv[1], sizeof(*x->argv));
-	buf_append(words, &x->argv[2 + skipped], (x->argc - 2 - skipped) * sizeof(*x->argv));
-	return schema_create((const void *)words->data, x->argc - 1 - skipped, error);
-}
-
-/* An import puts _IFNX or _REPLACE after the name. With either, an index with the same definition
- * stays as it is. With _REPLACE, a different one is replaced and keeps its aliases. */
 static bool create_index(struct exec *x)
 {
-	const bool replaces = word_is(x->argv[2], "_REPLACE");
-	const bool may_exist = replaces || word_is(x->argv[2], "_IFNX");
 	struct catalog_entry entry;
 	struct search_error error;
 	if (x->db != 0)
 		return fail(x, "Cannot create index on db != 0");
 	const bool exists = catalog_find(x->sh, CATALOG_INDEX, x->argv[1], &entry) != NULL;
-	if (exists && !may_exist)
+	if (exists && !index_args_may_exist(x))
 		return fail(x, "Index already exists");
-	if (exists && (!open_index(x, x->argv[1], NULL) || (replaces && !may_drop(x))))
-		return false;
 	schema_release(named.schema);
-	const struct schema *s = named.schema = parse_schema(x, may_exist, &error);
+	const struct schema *s = named.schema = index_args_parse_create(x, &error);
 	if (s == NULL)
 		return fail(x, error.text);
 	if (exists && word_equals(entry.text, s->stored))
 		return true;
-	if (exists && !replaces) {
+	if (exists && !index_args_replaces(x)) {
 		(void)search_fail(&error, "Index %.*s already exists with another definition",
 				  WORD_PRINT(s->name));
 		return fail(x, error.text);
@@ -187,8 +131,7 @@ static bool create_index(struct exec *x)
 	entry = (struct catalog_entry){ .kind = CATALOG_INDEX, .name = s->name, .text = s->stored };
 	entry.head.lineage = shard_random(x->sh);
 	entry.head.first_stamp = s->options & SCHEMA_SKIPINITIALSCAN ? index_keys_next_stamp(x) : 0;
-	return may_use(x, s, ACL_MAY_READ) && store(x, &entry) &&
-	       (exists || remove_aliases(x, s->name));
+	return store(x, &entry) && (exists || remove_aliases(x, s->name));
 }
 
 static bool alter_index(struct exec *x)
@@ -224,8 +167,7 @@ static bool delete_keys(struct exec *x)
 	if (named.schema == NULL || !cluster_mode(settings).has_all_keys)
 		return fail(
 			x, "ERR this node cannot delete all keys of the index: drop it without DD");
-	return may_use(x, named.schema, ACL_MAY_ALL) &&
-	       index_keys_delete(x, &named.entry, named.schema);
+	return index_keys_delete(x, &named.entry, named.schema);
 }
 
 static bool drop_index(struct exec *x)
@@ -254,12 +196,11 @@ static bool set_alias(struct exec *x)
 		return fail(x, "Alias conflicts with an existing index name");
 	if (alias.len > SCHEMA_NAME_BYTES_MAX)
 		return fail(x, "ERR the alias is too long");
-	const bool exists = resolve_alias(x, alias, &entry) != NULL;
+	const bool exists = index_args_follow(x->sh, alias, &entry) != NULL;
 	if (exists && x->cmd->id == COMMAND_ft_aliasadd)
 		return fail(x, "Alias already exists");
 	entry = (struct catalog_entry){ .kind = CATALOG_ALIAS, .name = alias, .text = index };
-	return (!exists || open_index(x, alias, NULL)) && open_index(x, index, NULL) &&
-	       store(x, &entry);
+	return store(x, &entry);
 }
 
 static bool delete_alias(struct exec *x)
@@ -296,13 +237,14 @@ static void run(struct exec *x)
 		return;
 	if (x->sh->page->scripts_lost != 0)
 		exec_error(x, "LOADING the shard is reloading its index definitions");
-	else if (commands[i].run(x))
+	else if (index_rights_require(x) && commands[i].run(x))
 		resp_write_ok(x->reply);
 }
 
 void index_commands_install(const struct settings *s)
 {
 	settings = s;
+	command_set_handler(COMMAND_shard_search_dryrun, index_rights_dry_run);
 	for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
 		command_set_handler(commands[i].id, run);
 }
