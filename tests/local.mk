@@ -79,6 +79,7 @@ UNIT_TESTS = \
 	tests/unit/test_supervisor_nodepage \
 	tests/unit/test_supervisor_packing \
 	tests/unit/test_supervisor_policy \
+	tests/unit/test_supervisor_resolve \
 	tests/unit/test_supervisor_users \
 	tests/unit/test_tls \
 	tests/unit/test_worker_eviction \
@@ -196,6 +197,8 @@ tests_unit_test_supervisor_packing_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_packing_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_policy_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_policy_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
+tests_unit_test_supervisor_resolve_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
+tests_unit_test_supervisor_resolve_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_users_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_users_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_worker_scheduling_CPPFLAGS = $(WORKER_CPPFLAGS)
@@ -395,6 +398,8 @@ include tests/process/local.mk
 include tests/simulator/local.mk
 
 EXTRA_DIST += \
+	tests/fixtures/config/README.md \
+	tests/fixtures/config/sites.json.gz \
 	tests/fixtures/v1/README.md \
 	tests/fixtures/v1/archive.tar.gz \
 	tests/fixtures/v1/escrow.tar.gz \
@@ -657,6 +662,8 @@ EXTRA_DIST += \
 	tests/process/test_checker.py \
 	tests/process/test_history_checkers.py \
 	tests/process/test_config_files.py \
+	tests/process/test_config_releases.py \
+	tests/process/test_config_show.py \
 	tests/process/test_state_sync.py \
 	tests/process/test_large_family.py \
 	tests/process/test_dropped_copy.py \

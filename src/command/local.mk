@@ -32,10 +32,12 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/unknown_index.h \
 	include/bulkhead/command/acl_login.h \
 	include/bulkhead/command/acl_prefix.h \
+	include/bulkhead/command/acl_within.h \
 	include/bulkhead/command/drop_index.h \
 	src/command/acl/acl_prefix.c \
 	src/command/acl/acl_rules.c \
 	src/command/acl/acl_user.c \
+	src/command/acl/acl_within.c \
 	src/command/acl/permission.c \
 	src/command/exec/exec-local.h \
 	src/command/exec/exec.c \

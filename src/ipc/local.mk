@@ -41,6 +41,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/spans.h \
 	include/bulkhead/ipc/staged_restore.h \
 	include/bulkhead/ipc/startup.h \
+	include/bulkhead/ipc/saved_users.h \
 	include/bulkhead/ipc/users.h \
 	include/bulkhead/ipc/version.h \
 	src/ipc/clockpage.c \

@@ -480,11 +480,11 @@ __attribute__((noinline)) static enum dispatch_result run_as_sentinel(struct cli
 	return DISPATCH_DONE;
 }
 
-/* A node that serves data is about to have its users too, so then the command only waits. */
+/* If the node serves data and is about to have its users too, the command only waits. */
 __attribute__((noinline)) static enum dispatch_result await_users(struct client *c)
 {
 	if (proxy.mono_ms - c->created_ms < LOADING_PATIENCE_MS ||
-	    (syncing_ms == 0 && !shards_loading())) {
+	    (syncing_ms == 0 && !shards_loading() && auth_wait_ends_soon())) {
 		c->waits_for = WAIT_FOR_REPLIES;
 		return DISPATCH_PARK;
 	}

@@ -39,8 +39,10 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/config/certificates.h \
 	src/supervisor/config/config_files.c \
 	src/supervisor/config/config_files.h \
-	src/supervisor/config/config_merge.c \
-	src/supervisor/config/config_merge.h \
+	src/supervisor/config/config_report.c \
+	src/supervisor/config/config_report.h \
+	src/supervisor/config/dropped_edits.c \
+	src/supervisor/config/dropped_edits.h \
 	src/supervisor/config/options.c \
 	src/supervisor/config/options.h \
 	src/supervisor/config/overrides.c \
@@ -49,6 +51,10 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/config/password.h \
 	src/supervisor/config/replicated_users.c \
 	src/supervisor/config/replicated_users.h \
+	src/supervisor/config/resolve.c \
+	src/supervisor/config/resolve.h \
+	src/supervisor/config/resolve_user.c \
+	src/supervisor/config/resolve_user.h \
 	src/supervisor/config/settings_blob.c \
 	src/supervisor/config/settings_blob.h \
 	src/supervisor/config/settings_sync.c \
@@ -58,8 +64,6 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/config/users_change.c \
 	src/supervisor/config/users_file.c \
 	src/supervisor/config/users_file.h \
-	src/supervisor/config/users_merge.c \
-	src/supervisor/config/users_merge.h \
 	src/supervisor/config/users_save.c \
 	src/supervisor/config/users_save.h \
 	src/supervisor/config/users_text.c \

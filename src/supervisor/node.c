@@ -26,6 +26,7 @@
 #include "cluster/import_lease.h"
 #include "cluster/profile.h"
 #include "cluster/registers.h"
+#include "config/dropped_edits.h"
 #include "config/overrides.h"
 #include "config/settings_sync.h"
 #include "config/users_file.h"
@@ -377,6 +378,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	cluster_command_tick(sup);
 	if (sup->has_gossip) {
 		users_file_retry();
+		dropped_edits_retry();
 		settings_sync_tick(sup);
 		profile_tick(sup);
 		import_lease_review(sup);

@@ -2,6 +2,7 @@
 import signal
 
 import pytest
+import redis
 from harness import await_event, is_alive, receive_line, resp
 from test_fdstore import service
 
@@ -171,9 +172,11 @@ def test_a_reload_names_the_settings_that_it_replaces_and_keeps(make_cluster):
 def test_a_reload_keeps_what_config_rewrite_could_not_save(make_cluster):
     node = make_cluster(config="hz = 11\n", maxmemory="10mb", environment={"BULKHEAD_APPENDFSYNC": "no"})
     client = node.client()
-    client.config_set("maxmemory", "100mb", "appendfsync", "always", "import-mode", "yes")
+    client.config_set("maxmemory", "100mb", "appendfsync", "always", "import-mode", "yes", "hz", 12)
     before = client.config_get("*", "import-mode")
-    client.config_rewrite()
+    with pytest.raises(redis.ResponseError, match=r"there: maxmemory \(option\) appendfsync \(environment\);"):
+        client.config_rewrite()
+    assert "hz = 12" in (node.directory / "bulkhead.conf").read_text()
     node.ctl("reload")
     assert client.config_get("*", "import-mode") == before
 
@@ -192,6 +195,18 @@ def test_an_edit_restores_no_access_of_other_users(make_cluster, event):
                  if reply(node, "AUTH", name, word) == "+OK"]
         assert valid == [("added", "new"), ("edited", "new"), ("rotated", "new")]
     assert "&*" in node.client().acl_list()[-1]
+
+
+@both_events
+def test_an_edit_changes_only_its_part_of_a_user(make_cluster, event):
+    names = "deleted", "off", "rotated"
+    node = make_cluster(shards=1, config="".join(f"user = {name} on >old +get +set\n" for name in names))
+    for words in "DELUSER deleted", "SETUSER off off", "SETUSER rotated resetpass >new":
+        node.client().execute_command("ACL", *words.split())
+    node.config = node.config.replace(" +set", "")
+    assert "user deleted: the edit is not in force" in event(node)
+    assert [(name, word) for name in names for word in ("old", "new") if reply(node, "AUTH", name, word) == "+OK"] == [("rotated", "new")]
+    assert "+set" not in str(node.client().acl_list())
 
 
 @pytest.mark.parametrize("command", ["ACL LOAD", "CONFIG REWRITE"])

@@ -5,6 +5,7 @@ import hashlib
 import pytest
 
 from harness import await_event, long_or_short, receive_line, resp
+from test_cluster_restore import await_archives, follow_manual, make_archived, take_time
 
 
 def accepts(node, user, password):
@@ -24,6 +25,11 @@ def acl(node, words, password=None):
 def await_details(node, **expected):
     await_event(f"health shows {expected}", lambda: {c["condition"]: c["detail"] for c in node.status()["conditions"]} == expected,
                 every=0.05)
+
+
+def condition(node, name):
+    """Returns its detail, or None."""
+    return {c["condition"]: c["detail"] for c in node.status()["conditions"]}.get(name)
 
 
 def with_files(make_mesh, count, users="", password="p1"):
@@ -230,6 +236,13 @@ def test_an_old_edit_loses_against_a_change_that_the_node_has_missed(make_mesh, 
     await_same_users(mesh, "current")
     assert valid(mesh, "default", "p1", "leaked") == [[]] * 3
     await_event("the log says so", lambda: "change of the user default is dropped" in c.log())
+    assert [condition(node, "edit_dropped") for node in mesh] == [None, None, "default"]
+    if starts_first:
+        restart(c)
+        assert condition(c, "edit_dropped") == "default"
+    c.password_file.write_text("current")
+    c.ctl("reload")
+    assert condition(c, "edit_dropped") is None
 
 
 def test_a_whole_cluster_restarts_with_a_new_password(make_mesh):
@@ -246,13 +259,23 @@ def test_a_whole_cluster_restarts_with_a_new_password(make_mesh):
     assert valid(mesh, "default", "p1") == [[], []]
 
 
-def test_a_member_that_starts_alone_ends_revoked_logins_later(make_mesh):
+def test_a_member_that_starts_alone_admits_clients_only_on_request(make_mesh):
     a, b = mesh = with_files(make_mesh, 2, "user app on >old +@all\nuser other on >pw +@all\n").start()
     b.stop()
     acl(a, "SETUSER app resetpass >new", "p1")
     acl(a, "SETUSER other >second", "p1")
     a.stop()
+    b.config = "hz = 11\n"
     b.start()
+    await_event("the node would serve its data", lambda: condition(b, "users_awaited") and condition(b, "catching_up") is None, every=0.05)
+    b.ctl("upgrade")
+    with b.connect() as early:
+        assert ask(early, "AUTH", "app", "old").startswith(b"-LOADING")
+    assert "set serve-while-syncing = yes and reload" in condition(b, "users_awaited")
+    for value in "yes", "no":
+        (b.directory / "bulkhead.conf").write_text(f"serve-while-syncing = {value}\n")
+        b.ctl("reload")
+    assert condition(b, "users_unconfirmed") == "" and condition(b, "users_awaited") is None
     with b.connect() as revoked, b.connect() as other:
         assert ask(revoked, "AUTH", "app", "old").startswith(b"+OK") and ask(other, "AUTH", "other", "pw").startswith(b"+OK")
         for words in "ACL SETUSER app +set", "ACL SETUSER added on", "ACL DELUSER other", "ACL LOAD", "CONFIG SET requirepass x":
@@ -268,10 +291,15 @@ def test_a_member_that_starts_alone_ends_revoked_logins_later(make_mesh):
     assert valid(mesh, "app", "old", "new") == [["new"]] * 2
 
 
-def test_a_late_join_ends_logins_without_a_password(make_mesh):
+def test_a_new_node_without_a_password_is_open_only_on_request(make_mesh):
     a, b = mesh = with_files(make_mesh, 2)
     a.start().stop()
     b.environment = {}
+    with b.start().connect() as early:
+        assert ask(early, "ACL", "SETUSER", "added").startswith(b"-LOADING")
+    assert b.ctl("health", check=False).returncode == 1
+    b.stop()
+    b.settings["serve_while_syncing"] = "yes"
     with b.start().connect() as early:
         assert ask(early, "CONFIG", "SET", "requirepass", "own").startswith(b"+OK")
         a.start()
@@ -320,10 +348,58 @@ def test_an_edited_line_revokes_permissions_without_its_retired_password(make_me
     acl(a, "SETUSER app resetpass >new", "p1")
     acl(a, "DELUSER gone", "p1")
     a.acl_file.write_text(a.acl_file.read_text().replace(" +set", ""))
-    assert "the cluster has retired one" in a.ctl("reload", check=False).stderr
+    assert "user gone: the edit is not in force" in a.ctl("reload", check=False).stderr
     await_same_users(mesh, "p1")
     assert valid(mesh, "app", "old", "new") == [["new"]] * 2
     assert "+set" not in str(acl(a, "LIST", "p1")) and acl(a, "USERS", "p1") == ["app", "default"]
+
+
+def test_an_edit_that_the_cluster_has_had_applies_if_it_revokes(make_mesh):
+    names = "deleted", "granted", "limited", "off"
+    a, b = mesh = with_files(make_mesh, 2, "".join(f"user {name} on >pw +get\n" for name in names)).start()
+    for words in ("DELUSER deleted", "SETUSER granted +set", "SETUSER limited -@all", "SETUSER off off",
+                  *(f"SETUSER {name} reset on >pw +get" for name in names)):
+        acl(a, words, "p1")
+    a.acl_file.write_text("user granted on >pw +get +set\nuser limited on >pw\nuser off off >pw +get\n")
+    a.ctl("reload")
+    await_same_users(mesh, "p1")
+    assert [(*words[1:3], words[-1]) for words in map(str.split, acl(b, "LIST", "p1")[1:])] == [
+        ("granted", "on", "+get"), ("limited", "on", "-@all"), ("off", "off", "+get")]
+    assert condition(a, "edit_dropped") == "granted"
+    acl(a, "SETUSER granted +set", "p1")
+    assert condition(a, "edit_dropped") is None
+
+
+def test_the_first_start_with_the_setting_applies_an_edit(make_mesh):
+    a, b = mesh = with_files(make_mesh, 2)
+    a.settings["replicate_users"] = b.settings["replicate_users"] = "no"
+    mesh.start()
+    acl(a, "SETUSER unsaved on >pw", "p1")
+    a.crash()
+    a.settings["replicate_users"] = "yes"
+    a.password_file.write_text("p2")
+    await_login([a.start()], "unsaved", "pw")
+    assert valid([a], "default", "p1", "p2") == [["p2"]]
+
+
+@pytest.mark.parametrize("starts_empty", [False, True])
+def test_a_restore_brings_the_latest_users(make_mesh, starts_empty):
+    (node,) = make_archived(make_mesh, [1], replicate_users="yes", requirepass="p1").start()
+    for words in "SETUSER app on >old", "SETUSER gone on >old":
+        acl(node, words, "p1")
+    time_ms = take_time([node])
+    await_archives([node], time_ms)
+    for words in "SETUSER app resetpass >new", "DELUSER gone", "SETUSER default resetpass >p2":
+        acl(node, words, "p1")
+    users = acl(node, "LIST", "p2")
+    node.stop()
+    node.lose_disk()
+    if starts_empty:
+        await_archives([node.start()], time_ms)
+        node.stop()
+    follow_manual(node, time_ms)
+    await_login([node.start()], "default", "p2")
+    assert acl(node, "LIST", "p2") == users and not (node.directory / "bulkhead.users.restored").exists()
 
 
 def test_an_upgrade_does_not_wait_for_users(make_mesh):

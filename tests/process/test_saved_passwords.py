@@ -170,6 +170,27 @@ def test_the_password_can_move_to_the_acl_file(make_site):
     site.assert_always("first")
 
 
+@pytest.mark.parametrize("layout", LAYOUTS[:2], ids="-".join)
+def test_removing_requirepass_revives_no_saved_password(make_site, layout):
+    site = make_site(layout)
+    site.run("ACL SETUSER default -keys", site.save)
+    site.configure("second")
+    site.restart()
+    site.configure("")
+    site.assert_always("second")
+    site.run(site.save)
+    assert not (site.node.directory / "bulkhead.password").exists()
+    site.assert_always("second")
+
+
+def test_an_earlier_requirepass_revives_no_saved_password(make_site):
+    site = make_site(LAYOUTS[1])
+    site.run("CONFIG SET requirepass second", site.save)
+    for password in "third", "first":
+        site.configure(password)
+        site.assert_always(password)
+
+
 def test_an_edit_of_the_saved_line_wins(make_site):
     site = make_site(LAYOUTS[1])
     site.run("ACL SAVE")
@@ -188,6 +209,7 @@ def test_a_line_saved_by_redis_or_a_release_overrides_requirepass(make_site, lay
         warnings = site.node.log().count(IGNORED)
         event()
         assert site.valid() == {"first"} and site.node.log().count(IGNORED) == warnings + 1
+    assert IGNORED in site.node.ctl("health")
 
 
 @pytest.mark.parametrize("layout", LAYOUTS[:3], ids="-".join)

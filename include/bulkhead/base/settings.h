@@ -137,6 +137,14 @@ enum settings_id {
 	SETTINGS_COUNT
 };
 
+/* Where a configured value comes from. Of several sources, the one with the highest bit wins. */
+enum settings_source {
+	SETTING_FROM_SENTINEL = 1 << 0, /* the file that sentinel-config names */
+	SETTING_FROM_FILE = 1 << 1,
+	SETTING_FROM_ENVIRONMENT = 1 << 2,
+	SETTING_FROM_OPTION = 1 << 3,
+};
+
 struct settings {
 #define SETTING(kind, field, name, alias, section, min, max, ...) SETTINGS_FIELD_##kind(field, max)
 #include "bulkhead/base/settings.def"
@@ -146,10 +154,11 @@ struct settings {
 	bool is_auto[SETTINGS_COUNT];
 	/* Named in a redis.conf or an option. Like the next fields, set only in the supervisor. */
 	bool is_given[SETTINGS_COUNT];
-	bool is_from_environment[SETTINGS_COUNT]; /* CONFIG REWRITE leaves these out */
-	bool is_from_sentinel[SETTINGS_COUNT];    /* and these, which sentinel-config gave */
-	bool is_from_redis;    /* a redis.conf, or redis-server's options for saving */
-	bool has_user_options; /* --user or --include has defined a user */
+	uint8_t sources[SETTINGS_COUNT]; /* all that name the setting; 0: it has its default */
+	uint8_t reading;                 /* the source that is being applied, or 0 */
+	char password_record[96];        /* see supervisor/config/password.c */
+	bool is_from_redis;              /* a redis.conf, or redis-server's options for saving */
+	bool has_user_options;           /* --user or --include has defined a user */
 };
 
 enum settings_flag {

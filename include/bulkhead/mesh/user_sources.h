@@ -6,7 +6,8 @@
 enum user_sources {
 	USER_SOURCES_AWAITED,     /* peers may still connect, or users are on their way */
 	USER_SOURCES_UNREACHABLE, /* there are other members, but none has answered */
-	USER_SOURCES_ALONE,       /* the node knows no other member */
+	USER_SOURCES_UNJOINED,    /* it knows no other member, and a seed has not answered */
+	USER_SOURCES_ALONE,       /* it has no such seed either */
 	USER_SOURCES_SOME,        /* the users of all reachable members are in force */
 	USER_SOURCES_ALL,         /* and no member was unreachable */
 };

@@ -152,8 +152,8 @@ static void apply_variable(struct settings *s, const struct variable *v, const c
 		log_info("the variable %.*s has no effect in Bulkhead", v->text_name_len, v->text);
 	else
 		warn_about_invisible(v, value);
-	if (v->directive.id >= 0)
-		s->is_from_environment[v->directive.id] = true;
+	if (v->directive.id >= 0) /* also if its value is refused */
+		s->sources[v->directive.id] |= SETTING_FROM_ENVIRONMENT;
 	settings_wipe_buf(&text);
 }
 
@@ -168,7 +168,8 @@ bool settings_apply_environment(struct settings *s, char *const *variables, cons
 			continue;
 		if (!find_directive(&v))
 			warn_about_typo(&v);
-		else if (v.directive.id >= 0 && s->is_from_environment[v.directive.id])
+		else if (v.directive.id >= 0 &&
+			 (s->sources[v.directive.id] & SETTING_FROM_ENVIRONMENT))
 			buf_printf(errors, "%.*s: another variable sets %s too; keep one of them\n",
 				   v.text_name_len, v.text, settings_rows[v.directive.id].name);
 		else

@@ -99,7 +99,7 @@ static void survey(struct rewrite *rw, const char *text, const char *end)
 
 static bool is_left_out(const struct settings *s, int id)
 {
-	return s->is_from_environment[id] || s->is_from_sentinel[id] ||
+	return (s->sources[id] & (SETTING_FROM_ENVIRONMENT | SETTING_FROM_SENTINEL)) ||
 	       (settings_rows[id].flags & SETTING_HIDDEN);
 }
 

@@ -83,7 +83,7 @@ static void supply(struct sentinel_parse *r, const char *name, enum settings_id 
 	struct settings *s = r->p.s;
 	char reason[SETTINGS_REASON_MAX];
 
-	if (s->is_given[id] && !s->is_from_sentinel[id]) {
+	if (s->is_given[id] && !(s->sources[id] & SETTING_FROM_SENTINEL)) {
 		if (name)
 			note_unused(r, name, " (overridden)");
 		return;
@@ -93,7 +93,7 @@ static void supply(struct sentinel_parse *r, const char *name, enum settings_id 
 			 r->p.line);
 	if (!settings_directive_apply(s, &d, value, false, reason))
 		settings_report_bad_value(&r->p, &settings_rows[id], value, reason);
-	s->is_from_sentinel[id] = true;
+	s->sources[id] |= SETTING_FROM_SENTINEL;
 }
 
 static bool has_arguments(struct sentinel_parse *r, const struct directive *d, int count)

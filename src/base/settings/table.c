@@ -117,6 +117,7 @@ bool settings_set_row(struct settings *s, enum settings_id id, const char *value
 	if (!is_auto && !settings_value_parse(row, settings_field(s, row), value, reason))
 		return false;
 	s->is_auto[id] = is_auto;
+	s->sources[id] |= s->reading;
 	return true;
 }
 

@@ -14,6 +14,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/rand.h"
+#include "users.h"
 
 enum {
 	SOON_MS = 200,        /* for files that change at the moment */
@@ -115,7 +116,9 @@ static int turn(struct archiver *a, struct course *c, bool *ret_has_more)
 	int err = a->is_joined ? 0 : archiver_join(a);
 
 	if (err == 0 && (c->has_more_logs || now_ms - c->logs_ms >= round_ms(a))) {
-		err = archiver_copy_logs(a, &c->has_more_logs);
+		err = users_archive(a);
+		if (err == 0)
+			err = archiver_copy_logs(a, &c->has_more_logs);
 		if (err == 0 && !c->has_more_logs)
 			c->logs_ms = now_ms;
 	}
@@ -159,6 +162,8 @@ static int last_turn(struct archiver *a)
 	bool has_more = false;
 	int err = a->is_joined ? 0 : archiver_join(a);
 
+	if (err == 0)
+		err = users_archive(a);
 	if (err == 0)
 		err = archiver_copy_logs(a, &has_more);
 	if (err == 0 && !has_more && !a->report.is_restorable)

@@ -44,7 +44,9 @@ src_libexec_archive_libarchiver_a_SOURCES = \
 	src/libexec/archive/stage.c \
 	src/libexec/archive/stage.h \
 	src/libexec/archive/tail.c \
-	src/libexec/archive/tail.h
+	src/libexec/archive/tail.h \
+	src/libexec/archive/users.c \
+	src/libexec/archive/users.h
 src_libexec_archive_libarchiver_a_CPPFLAGS = $(AM_CPPFLAGS) $(CURL_CFLAGS) $(JANSSON_CFLAGS) $(ZSTD_CFLAGS)
 
 pkglibexec_PROGRAMS += src/bulkhead-archiver

@@ -26,6 +26,7 @@
 #include "download.h"
 #include "dropped.h"
 #include "stage.h"
+#include "users.h"
 
 static const char *show_time(uint64_t ms, char text[32])
 {
@@ -381,6 +382,7 @@ static void fetch(struct download *j)
 	download_run(j);
 	restore_cut(j->log, j->history->shards, j->request->time_ms);
 	refuse_dropped(j);
+	users_restore(j->request, MIN(j->request->time_ms, end_of(j->history)));
 	for (unsigned i = 0; i < j->history->shards; i++)
 		finish_log(j, &j->log[i]);
 	mark_detached(j);

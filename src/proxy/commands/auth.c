@@ -3,6 +3,8 @@
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/command/modules.h"
+#include "bulkhead/mesh/page.h"
+#include "bulkhead/mesh/user_sources.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/tls/session.h"
 #include "acl/acl_log.h"
@@ -48,6 +50,14 @@ static bool admit_as_guest(struct client *c)
 bool auth_must_wait(const struct client *c)
 {
 	return users_are_awaited() && !needs_sentinel_password(c);
+}
+
+bool auth_wait_ends_soon(void)
+{
+	const uint64_t sources = atomic_load(&proxy.gossip->user_sources);
+	return proxy.settings.serve_while_syncing ||
+	       (sources != USER_SOURCES_UNREACHABLE &&
+		(sources != USER_SOURCES_UNJOINED || !users_are_open()));
 }
 
 /* A client that waits may be logged in afterwards, so its first command may be large already. */

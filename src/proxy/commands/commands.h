@@ -48,6 +48,8 @@ void auth_reset(struct client *c);
 void auth_by_certificate(struct client *c);
 /* Returns true if a client that has not logged in must wait for the cluster's users. */
 bool auth_must_wait(const struct client *c);
+/* Returns false if that wait lasts until another member starts. */
+bool auth_wait_ends_soon(void);
 /* At the end of that wait: treats those clients as if they had just connected. */
 void auth_end_wait(void);
 

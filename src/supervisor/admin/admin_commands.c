@@ -268,9 +268,23 @@ static void run_stop(struct admin_client *client, const struct words *args)
 
 static void run_reload(struct admin_client *client, const struct words *args)
 {
-	(void)args;
-	log_info("reload requested by an operator");
-	settings_sync_reload(client->sup, client->id);
+	if (args->n == 1) {
+		log_info("reload requested by an operator");
+		settings_sync_reload(client->sup, client->id);
+	} else if (is_word(args, 1, "--dry-run")) {
+		settings_sync_preview(client->sup, client->id, CONFIG_DRY_RUN);
+	} else {
+		refuse(client, "usage: reload [--dry-run]");
+	}
+}
+
+static void run_config(struct admin_client *client, const struct words *args)
+{
+	if (!is_word(args, 1, "show") || (args->n > 2 && !is_word(args, 2, "--json")))
+		refuse(client, "usage: config show [--json]");
+	else
+		settings_sync_preview(client->sup, client->id,
+				      args->n > 2 ? CONFIG_SHOW_JSON : CONFIG_SHOW);
 }
 
 static void run_crash(struct admin_client *client, const struct words *args)
@@ -388,7 +402,8 @@ static const struct {
 	{ "ps", run_ps, 1 },
 	{ "restart", run_restart, 4 },
 	{ "stop", run_stop, 1 },
-	{ "reload", run_reload, 1 },
+	{ "reload", run_reload, 2 },
+	{ "config", run_config, 3 },
 	{ "crash", run_crash, 3 },
 	{ "quarantine", run_quarantine, 4 },
 	{ "abi", run_version, 1 },

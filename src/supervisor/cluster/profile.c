@@ -20,7 +20,7 @@
 #include "bulkhead/store/vector.h"
 
 #include "cluster/registers.h"
-#include "config/config_merge.h"
+#include "config/resolve.h"
 #include "config/settings_sync.h"
 #include "config/users_text.h"
 

@@ -8,10 +8,10 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
 
-#include "config/config_merge.h"
 #include "config/options.h"
 #include "config/overrides.h"
 #include "config/password.h"
+#include "config/resolve.h"
 #include "config/users.h"
 #include "config/users_save.h"
 #include "disk/disk.h"
@@ -27,6 +27,7 @@ struct task {
 	struct buf users;
 	struct settings given;  /* a copy of sup->given_settings, which CONFIG REWRITE updates */
 	bool has_saved_default; /* CONFIG REWRITE: the ACL file gives the running default user */
+	bool has_new_note;      /* the default user was written, so its password record is void */
 	struct buf given_users; /* what the ACL file gives under `given`; empty: not read */
 	struct buf error;
 };
@@ -71,6 +72,7 @@ static bool save_users(struct task *t)
 	const int err = settings_replace_file(t->settings.aclfile, &text);
 
 	buf_free(&text);
+	t->has_new_note = err == 0;
 	if (err == 0)
 		return true;
 	buf_append_str(&t->error, "There was an error trying to save the ACLs. Please check the "
@@ -84,25 +86,15 @@ static bool save_users(struct task *t)
  * here would hide that edit from the next reload. */
 static void update_given(struct task *t)
 {
-	struct options options = t->options;
-	struct settings outside, next = t->settings;
-	struct buf lines = { 0 }, errors = { 0 };
+	struct settings next = t->settings;
 
-	options.config_path = NULL;
-	(void)options_read(&options, &outside, &lines, &errors);
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
-		const bool is_outside = (outside.is_given[id] && !outside.is_from_sentinel[id]) ||
-					outside.is_from_environment[id] ||
-					t->given.is_from_sentinel[id];
-
-		if (is_outside && config_differs(&t->given, &t->settings, id))
+		if ((t->given.sources[id] & ~SETTING_FROM_FILE) &&
+		    config_differs(&t->given, &t->settings, id))
 			config_copy_setting(&next, &t->given, id);
 	}
 	t->given = next;
 	settings_wipe(&next);
-	settings_wipe(&outside);
-	wipe_and_free(&lines);
-	buf_free(&errors);
 }
 
 /* Corrects t->given where the rewritten file does not give the running value, as for a setting that
@@ -116,6 +108,7 @@ static void verify_given(struct task *t, const struct settings *before)
 	for (enum settings_id id = 0; is_read && id < SETTINGS_COUNT; id++) {
 		if (config_differs(before, &t->given, id))
 			config_copy_setting(&t->given, &read, id);
+		t->given.sources[id] = read.sources[id];
 	}
 	settings_wipe(&read);
 	wipe_and_free(&lines);
@@ -125,7 +118,7 @@ static void verify_given(struct task *t, const struct settings *before)
 enum saved_users { USERS_DIFFER, USERS_NEED_NOTE, USERS_SAME };
 
 /* Compares the running users with those of the configuration file and the options. */
-static enum saved_users compare_users(const struct task *t)
+static enum saved_users compare_users(struct task *t)
 {
 	const char *path = t->options.config_path;
 	struct buf lines = { 0 }, given = { 0 }, errors = { 0 };
@@ -167,7 +160,7 @@ static bool save_password(struct task *t)
 					   &text);
 			err = settings_replace_file(path, &text);
 		}
-		t->has_saved_default = err == 0;
+		t->has_saved_default = t->has_new_note = err == 0;
 	}
 	if (err != 0)
 		buf_printf(&t->error, "the settings are saved, but not the new password in %s: %s",
@@ -208,6 +201,7 @@ static bool rewrite(struct task *t)
 	const enum saved_users saved = has_acl_file ? USERS_SAME : compare_users(t);
 	bool is_written = saved != USERS_SAME && rewrite_with_users(t, reason);
 
+	t->has_new_note = is_written;
 	/* Included users cannot be rewritten, which matters only if they have changed. */
 	if (!is_written && saved != USERS_DIFFER)
 		is_written =
@@ -258,6 +252,8 @@ static void note_written(const struct task *t)
 
 	if (t->action == CONFIG_FILES_REWRITE)
 		sup->given_settings = t->given;
+	if (t->has_new_note)
+		sup->given_settings.password_record[0] = '\0';
 	if (t->action == CONFIG_FILES_SAVE_USERS || !sup->settings.aclfile[0])
 		users_copy(&sup->given_users, &t->users);
 	else if (t->has_saved_default)
@@ -323,6 +319,8 @@ void config_files_run(struct supervisor *sup, enum config_files_action action, c
 	t->options = sup->options;
 	t->settings = sup->settings;
 	t->given = sup->given_settings;
+	memcpy(t->settings.password_record, t->given.password_record,
+	       sizeof(t->given.password_record));
 	users_copy(&t->users, &sup->users);
 	disk_submit(DISK_CONFIG, &t->job);
 }

@@ -7,14 +7,17 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "bulkhead/base/commit.h"
+#include "bulkhead/base/io.h"
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/table.h"
 
+#include "config/password.h"
 #include "config/users.h"
 #include "process/ulimits.h"
 #include "upgrade/check.h"
@@ -212,7 +215,7 @@ static void take_aws_region(const struct options *options, struct settings *s)
 				continue;
 			memset(s->archive_region, 0, sizeof(s->archive_region));
 			snprintf(s->archive_region, sizeof(s->archive_region), "%s", *v + len);
-			s->is_from_environment[SETTING_ID_archive_region] = true;
+			s->sources[SETTING_ID_archive_region] |= SETTING_FROM_ENVIRONMENT;
 		}
 	}
 }
@@ -224,6 +227,7 @@ bool options_read(const struct options *options, struct settings *s, struct buf 
 	bool is_good = true;
 
 	settings_init_defaults(s);
+	s->reading = SETTING_FROM_FILE;
 	if (options->config_path)
 		is_good = settings_parse_file(s, options->config_path, lines, errors);
 	/* A file in our own format was written for our defaults, whatever the options are. */
@@ -231,13 +235,35 @@ bool options_read(const struct options *options, struct settings *s, struct buf 
 		s->is_given[SETTING_ID_appendonly] = s->is_given[SETTING_ID_rdb_on_save] =
 			s->is_given[SETTING_ID_bind] = true;
 	memcpy(sentinel_config, s->sentinel_config, sizeof(sentinel_config));
+	s->reading = SETTING_FROM_ENVIRONMENT;
 	is_good &= settings_apply_environment(s, options->environment, options->start_dir, errors);
+	s->reading = SETTING_FROM_OPTION;
 	is_good &= apply_command_line(options, s, lines, errors);
+	s->reading = 0;
 	if (!s->is_given[SETTING_ID_archive_region])
 		take_aws_region(options, s);
 	return is_good &&
 	       apply_sentinel_file(options, s, strcmp(sentinel_config, s->sentinel_config) == 0,
 				   errors);
+}
+
+/* Whoever only checks the configuration may have no access to the data directory. */
+static bool read_password_record(const struct options *options, struct settings *s,
+				 struct buf *errors)
+{
+	char path[PATH_MAX];
+	struct buf text = { 0 };
+
+	snprintf(path, sizeof(path), "%s/" PASSWORD_RECORD_NAME, options->is_in_dir ? "." : s->dir);
+	const int err = io_read_file(path, sizeof(s->password_record) - 1, &text);
+	const bool is_good = err == 0 || options->is_check_only || access(path, F_OK) != 0;
+
+	if (text.len > 0)
+		memcpy(s->password_record, text.data, text.len);
+	if (!is_good)
+		buf_printf(errors, "%s: %s\n", path, strerror(-err));
+	buf_free(&text);
+	return is_good;
 }
 
 bool options_load(const struct options *options, struct settings *out, struct buf *users,
@@ -250,7 +276,7 @@ bool options_load(const struct options *options, struct settings *out, struct bu
 	if (is_good) {
 		settings_resolve(&s);
 		ulimits_lower_maxclients(&s);
-		is_good = fits_together(&s, errors);
+		is_good = fits_together(&s, errors) && read_password_record(options, &s, errors);
 	}
 	if (is_good)
 		is_good = users_load(&s, options->config_path, &lines,

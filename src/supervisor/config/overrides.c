@@ -1,6 +1,6 @@
 /*
  * The file exists only while the running configuration differs from the files. It holds the two
- * older sides of the merge (config_merge.h): the overridden settings, and all users.
+ * older inputs of the resolver (resolve.h): the overridden settings, and all users.
  *
  *   bulkhead-overrides 1
  *   base maxmemory auto
@@ -34,10 +34,11 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/acl.h"
 
-#include "config/config_merge.h"
 #include "config/options.h"
-#include "config/replicated_users.h"
+#include "config/password.h"
+#include "config/resolve.h"
 #include "config/users.h"
+#include "config/users_file.h"
 #include "config/users_text.h"
 #include "disk/state_file.h"
 #include "process/ulimits.h"
@@ -135,6 +136,9 @@ static struct state_file file = { .name = FILE_NAME,
 				  .what = "writing " FILE_NAME,
 				  .on_saved = on_saved };
 
+static struct state_file password_file = STATE_FILE_LOGGED(password_file, PASSWORD_RECORD_NAME);
+static bool has_password_file;
+
 static size_t replaced_bytes; /* its length when it was last replaced; 0: it is in the first form */
 
 static int remove_file(const struct supervisor *sup)
@@ -196,8 +200,18 @@ static void replace(struct supervisor *sup, bool has_records)
 	wipe_and_free(&text);
 }
 
+static void save_password_record(const struct supervisor *sup)
+{
+	const char *record = sup->given_settings.password_record;
+
+	if (!sup->is_dir_read_only && (record[0] || has_password_file))
+		state_file_save(&password_file, record, strlen(record));
+	has_password_file = record[0] != '\0';
+}
+
 void overrides_save(struct supervisor *sup)
 {
+	save_password_record(sup);
 	replace(sup, file.arg && sup->given_users.len + sup->users.len >= MANY_USERS_BYTES);
 }
 
@@ -224,6 +238,7 @@ void overrides_hand_over(struct supervisor *sup)
 void overrides_retry(void)
 {
 	state_file_retry(&file);
+	state_file_retry(&password_file);
 }
 
 void overrides_discard(struct supervisor *sup)
@@ -236,7 +251,7 @@ void overrides_discard(struct supervisor *sup)
 		return;
 	}
 	log_changes(sup, "discarding");
-	if (!replicated_users_are_on(&sup->settings) && users_require_auth(&sup->users) &&
+	if (!config_replicates_users(&sup->settings) && users_require_auth(&sup->users) &&
 	    !users_require_auth(&sup->given_users))
 		log_warn("authentication was enabled at run time only: set requirepass in the "
 			 "configuration, or the next start accepts clients without a password");
@@ -368,26 +383,27 @@ static _Noreturn void refuse_start(const struct supervisor *sup, const char *rea
 
 static void apply(struct supervisor *sup, const struct side *base, const struct side *running)
 {
-	const struct config_merge merge = {
+	struct config_inputs in = {
+		.event = CONFIG_START,
 		.base = { &base->settings, &base->users },
 		.running = { &running->settings, &running->users },
 		.files = { &sup->given_settings, &sup->given_users },
 	};
-	struct buf warnings = { 0 };
-	const char *error = config_merge(&merge, &sup->settings, &sup->users, &warnings);
+	struct config_outcome out;
 
-	if (error)
-		refuse_start(sup, error);
-	const bool has_wal = sup->settings.appendonly;
+	/* The cluster's record has the users, and replicated_users_open() resolves them. */
+	if (config_replicates_users(&sup->settings) && users_file_exists())
+		in.base.users = in.running.users = in.files.users;
+	const bool is_resolved = config_resolve(&in, &out);
 
-	config_drop_conflicts(&sup->given_settings, &sup->settings, &warnings);
+	options_log_warnings(&out.warnings);
+	if (!is_resolved)
+		fatal(EX_CONFIG, "cannot apply %s/" FILE_NAME ": %s", sup->dir, out.error);
+	sup->settings = out.settings;
 	ulimits_lower_maxclients(&sup->settings);
-	options_log_warnings(&warnings);
-	buf_free(&warnings);
-	if (has_wal && !sup->settings.appendonly)
-		fatal(EX_CONFIG,
-		      "the edited configuration does not allow the WAL that CONFIG SET has "
-		      "turned on; undo the edit to start with the data");
+	users_copy(&sup->users, in.running.users);
+	users_text_apply(&sup->users, &out.patch);
+	config_outcome_fini(&out);
 }
 
 static void side_fini(struct side *side)
@@ -404,6 +420,7 @@ void overrides_restore(struct supervisor *sup)
 	struct buf text = { 0 };
 	int err = io_read_file(FILE_NAME, FILE_BYTES_MAX, &text);
 
+	has_password_file = access(PASSWORD_RECORD_NAME, F_OK) == 0;
 	if (err == -ENOENT)
 		return;
 	if (err != 0)

@@ -9,7 +9,8 @@
  * be read is fatal(EX_CONFIG), because it may hold the only password. */
 void overrides_restore(struct supervisor *sup);
 
-/* After each change: brings the file up to date, on the queue DISK_STATE. A failure is logged. */
+/* After each change: brings the file and the password record (password.c) up to date, on the queue
+ * DISK_STATE. A failure is logged. */
 void overrides_save(struct supervisor *sup);
 
 /* The same if only the running settings have changed, and the running users by `patch`

@@ -7,6 +7,10 @@
  * The first fingerprint selects the line's password that came from requirepass. The second is of
  * the requirepass that a start would have found; it differs after an unsaved CONFIG SET. Once the
  * configuration has another requirepass, that replaces both passwords.
+ *
+ * The line still has them until the next save. The password record, which the data directory keeps,
+ * makes the replacement final: it names the note, and the hash of the latest requirepass. So they
+ * do not return when requirepass is removed, or gets its earlier value.
  */
 #include "config/password.h"
 
@@ -176,18 +180,34 @@ static const char *replace_password(struct buf *users, struct digest prefix,
 	return users_set(users, &name, 2, rules, false);
 }
 
-const char *password_follow(struct buf *users, const struct buf *lines, const char *requirepass)
+/* Returns false unless the record is about this note. */
+static bool read_record(const char *record, const struct note *note, struct digest *ret)
 {
-	struct note note;
+	struct note of;
 
+	return sscanf(record, "%8s %8s %64s", of.saved.text, of.configured.text, ret->text) == 3 &&
+	       strcmp(of.saved.text, note->saved.text) == 0 &&
+	       strcmp(of.configured.text, note->configured.text) == 0;
+}
+
+const char *password_follow(struct buf *users, const struct buf *lines, struct settings *s)
+{
+	struct digest new;
+	struct note note;
+	/* A line that lacks the noted password was edited, and has its own now. */
+	const bool has_note = find_note(lines, &note) && find_password(users, note.saved).is_found;
+	const bool is_recorded = has_note && read_record(s->password_record, &note, &new);
+
+	s->password_record[0] = '\0';
 	/* Moving the password to the ACL file, by ACL SAVE and removing requirepass, must not open
 	 * the server. */
-	if (!requirepass[0] || !find_note(lines, &note) || !is_stale(&note, requirepass))
+	if (!is_recorded && !(has_note && s->requirepass[0] && is_stale(&note, s->requirepass)))
 		return NULL;
-	/* The line was edited, and has its own password now. */
-	if (!find_password(users, note.saved).is_found)
-		return NULL;
-	const struct digest new = digest_of(requirepass);
+	if (s->requirepass[0])
+		new = digest_of(s->requirepass);
+	if (strcmp(note.saved.text, NO_PASSWORD) != 0)
+		snprintf(s->password_record, sizeof(s->password_record), "%.8s %.8s %s\n",
+			 note.saved.text, note.configured.text, new.text);
 	const char *error = replace_password(users, note.saved, &new);
 
 	/* Saving the value of CONFIG SET retires nothing. */

@@ -6,6 +6,9 @@
 #include <stdbool.h>
 
 #include "bulkhead/base/buf.h"
+#include "bulkhead/base/settings.h"
+
+#define PASSWORD_RECORD_NAME "bulkhead.password" /* in the data directory */
 
 #define PASSWORD_IGNORED \
 	"requirepass has no effect, because the user default is defined with nopass or another " \
@@ -27,7 +30,8 @@ void password_put_note(const struct buf *users, const struct buf *lines, const c
 bool password_needs_saving(const struct buf *users, const struct buf *lines,
 			   const char *requirepass);
 
-/* Replaces the noted password if requirepass has changed since. Returns NULL or an error text. */
-const char *password_follow(struct buf *users, const struct buf *lines, const char *requirepass);
+/* Replaces the noted password if s->requirepass has changed since, and updates s->password_record.
+ * Returns NULL or an error text. */
+const char *password_follow(struct buf *users, const struct buf *lines, struct settings *s);
 
 #endif

@@ -7,18 +7,12 @@
 #include "config/users.h"
 #include "supervisor.h"
 
-bool replicated_users_are_on(const struct settings *s);
-
 /* At start, after overrides_restore(): makes sup->users the saved users, with the edits of the
  * files. */
 void replicated_users_open(struct supervisor *sup);
 
-/* Adds to `edit` the users that were edited in the files since they were last read. ACL LOAD also
- * resets the others, except "default", to `loaded`; a reload passes NULL. Returns NULL or an error.
- */
-const char *replicated_users_follow_files(const struct supervisor *sup, const struct buf *files,
-					  const struct buf *loaded, struct users_edit *edit,
-					  struct buf *warnings);
+/* Returns the `history` for config_resolve(). */
+const struct buf *replicated_users_history(const struct supervisor *sup);
 
 /* Adds to `edit` the newer users in a batch from gossip, and their notices to `accepted`. Returns
  * true if clients may have logged in here after one of those changes was made. */
@@ -26,9 +20,10 @@ bool replicated_users_merge(const struct supervisor *sup, struct slice notices,
 			    struct users_edit *edit, struct buf *accepted);
 
 /* Saves and publishes a change that is in force, and notes sup->given_users. `accepted` is empty
- * unless the patch is that of a merge. Does nothing without the setting. */
+ * unless the patch is that of a merge, whose result is `was_missed`. Does nothing without the
+ * setting. */
 void replicated_users_commit(struct supervisor *sup, const struct buf *patch,
-			     const struct buf *accepted);
+			     const struct buf *accepted, bool was_missed);
 
 /* Between two changes: once the peers' users have arrived, makes the tentative changes that still
  * stand win against those of members that start later. */

@@ -29,10 +29,11 @@
 #include "admin/admin.h"
 #include "config/certificates.h"
 #include "config/config_files.h"
-#include "config/config_merge.h"
+#include "config/config_report.h"
 #include "config/options.h"
 #include "config/overrides.h"
 #include "config/replicated_users.h"
+#include "config/resolve.h"
 #include "config/settings_blob.h"
 #include "config/users.h"
 #include "config/users_text.h"
@@ -51,7 +52,14 @@ enum {
 	RECORD_MS = 2000, /* that the reply to a change waits for the state files */
 };
 
-enum change_kind { CHANGE_SET, CHANGE_RELOAD, CHANGE_USERS, CHANGE_PEER_USERS, CHANGE_REWRITE };
+enum change_kind {
+	CHANGE_SET,
+	CHANGE_RELOAD,
+	CHANGE_USERS,
+	CHANGE_PEER_USERS,
+	CHANGE_REWRITE,
+	CHANGE_PREVIEW, /* a reload that ends with a report instead of its proposal */
+};
 
 /* A change that waits or is under way. */
 struct change {
@@ -60,10 +68,11 @@ struct change {
 	struct slot *proxy; /* who asked; NULL: an admin client, a peer, or this process */
 	uint32_t proxy_generation;
 	uint64_t request_id;
-	uint64_t client;     /* admin client; 0: none */
-	struct buf reply;    /* USERS: in RESP; empty: +OK */
-	struct buf accepted; /* PEER_USERS: the notices that it applies */
-	bool was_missed;     /* PEER_USERS: USERS_MISSED */
+	uint64_t client;           /* admin client; 0: none */
+	struct buf reply;          /* USERS: in RESP; empty: +OK */
+	struct buf accepted;       /* PEER_USERS: the notices that it applies */
+	bool was_missed;           /* PEER_USERS: USERS_MISSED */
+	enum config_report report; /* PREVIEW */
 	size_t len;
 	char text[]; /* SET: lines; USERS: words (ipc/users.h); PEER_USERS: notices */
 };
@@ -192,7 +201,7 @@ static void converge(struct settings_sync *sync)
 static void follow_users_wait(struct settings_sync *sync)
 {
 	replicated_users_confirm(sync->sup);
-	if (!sync->holds_logins || users_wait_state(sync->sup) == USER_SOURCES_AWAITED)
+	if (!sync->holds_logins || users_wait_holds_logins(sync->sup))
 		return;
 	sync->holds_logins = false;
 	sync->generation = ++sync->last_generation;
@@ -275,7 +284,11 @@ static void finish(struct settings_sync *sync, const char *error)
 
 static void on_recorded(void *arg)
 {
-	finish(arg, NULL);
+	struct settings_sync *sync = arg;
+	char reason[SETTINGS_REASON_MAX];
+
+	finish(sync, sync->change->kind == CHANGE_REWRITE ? config_report_unsaved(sync->sup, reason)
+							  : NULL);
 }
 
 /* A successful change is confirmed once it would survive a crash. It is in force already, so a disk
@@ -283,32 +296,11 @@ static void on_recorded(void *arg)
 static void finish_when_recorded(struct settings_sync *sync)
 {
 	ev_timer_stop(sync->sup->loop, &sync->deadline);
-	replicated_users_commit(sync->sup, &sync->next_users.patch, &sync->change->accepted);
+	replicated_users_commit(sync->sup, &sync->next_users.patch, &sync->change->accepted,
+				sync->change->was_missed);
 	buf_free(&sync->next_users.patch);
 	converge(sync);
 	disk_barrier(DISK_STATE, RECORD_MS, on_recorded, sync);
-}
-
-static void warn_about_restart(void *arg, enum settings_id id)
-{
-	(void)arg;
-	if (settings_flags(id) & SETTING_RESTART_ROLE)
-		log_warn("the new value of %s applies only to newly started processes; to apply "
-			 "it to all, run: bulkheadctl restart --rolling",
-			 settings_name(id));
-}
-
-static void log_change(void *arg, enum settings_id id)
-{
-	const struct settings *s = arg;
-	char value[SETTINGS_VALUE_MAX];
-
-	if (settings_flags(id) & SETTING_SENSITIVE) {
-		log_info("setting %s changed", settings_name(id));
-		return;
-	}
-	settings_get(s, id, value);
-	log_info("setting %s is now %s", settings_name(id), value[0] ? value : "empty");
 }
 
 /* `from` takes the place of *to. */
@@ -345,8 +337,8 @@ static void commit_users(struct settings_sync *sync)
 		log_info("users changed%s%s", sync->change->proxy ? " by a client of " : "",
 			 sync->change->proxy ? slot_name(sync->change->proxy) : "");
 	users_text_apply(users, &sync->next_users.patch);
-	if (sync->change->kind != CHANGE_RELOAD && required_auth && !users_require_auth(users))
-		log_warn(USERS_AUTH_OFF);
+	if (sync->next_given.len == 0 && required_auth && !users_require_auth(users))
+		log_warn(USERS_AUTH_OFF); /* of the files, the resolver has said so */
 }
 
 static void commit(struct settings_sync *sync)
@@ -367,8 +359,7 @@ static void commit(struct settings_sync *sync)
 	sync->generation = sync->next_generation;
 	keep_next_blobs(sync);
 	settings_diff(&old, &sync->next, note_secret, &saves_all);
-	settings_diff(&old, &sync->next, log_change, &sync->next);
-	settings_diff(&old, &sync->next, warn_about_restart, NULL);
+	config_report_changes(&old, &sync->next);
 	settings_warn_ineffective(&old, &sync->next);
 	follower_settings_changed(sync->sup, &old);
 	settings_wipe(&old);
@@ -496,16 +487,34 @@ static const char *follow_requirepass(struct settings_sync *sync)
 		       : users_edit_set_password(&sync->next_users, sync->next.requirepass);
 }
 
+static void send_preview(struct settings_sync *sync, const char *error)
+{
+	const struct config_preview preview = {
+		.error = error,
+		.files = { sync->next_given.len > 0 ? &sync->next_given_settings : NULL,
+			   &sync->next_given },
+		.next = &sync->next,
+		.patch = &sync->next_users.patch,
+		.warnings = &sync->warnings,
+	};
+	struct admin_client *client = admin_find(sync->sup, sync->change->client);
+
+	if (client)
+		config_report_send(client, sync->change->report, &preview);
+}
+
 /* The change is found to be none, or wrong. */
 static void end_early(struct settings_sync *sync, const char *error)
 {
+	if (sync->change->kind == CHANGE_PREVIEW)
+		send_preview(sync, error);
 	drop_next(sync);
 	finish(sync, error);
 }
 
 static void on_certificates_staged(struct supervisor *sup, const char *error)
 {
-	if (error)
+	if (error || sup->sync->change->kind == CHANGE_PREVIEW)
 		end_early(sup->sync, error);
 	else
 		propose(sup->sync);
@@ -538,115 +547,91 @@ static void begin_set(struct settings_sync *sync)
 		propose(sync);
 }
 
-/* Names all that makes the result of a reload differ from that of a restart. */
-static void warn_about_unsaved(struct settings_sync *sync, const struct config_view *files,
-			       const struct buf *users)
-{
-	struct buf names = { 0 };
-
-	config_list_changes(files, &(struct config_view){ &sync->next, users }, &names);
-	if (names.len > 0)
-		buf_printf(
-			&sync->warnings,
-			"run-time changes were kept, but a restart discards them unless they are "
-			"saved:%.*s\n",
-			(int)names.len, names.data);
-	buf_free(&names);
-}
-
-/* The edits and the run-time changes are each valid, but may not be so together. Returns NULL, or
- * the advice that follows the line which it appends to `errors`. */
-static const char *find_conflict(const struct settings_sync *sync, struct buf *errors)
-{
-	char reason[SETTINGS_REASON_MAX];
-	int id = settings_check(&sync->next_given_settings, &sync->next, reason);
-
-	if (id < 0)
-		id = settings_check(&sync->sup->settings, &sync->next, reason);
-	if (id < 0)
-		return NULL;
-	buf_printf(errors, "%s: %s\n", settings_name((enum settings_id)id), reason);
-	return "the edit conflicts with a value set at run time; change that with CONFIG SET\n";
-}
-
-/* sync->next holds the files' settings, and then what a reload makes of them. */
-static const char *merge_reload(struct settings_sync *sync, const struct buf *given,
-				struct buf *errors)
+/* Makes the outcome for sync->next_given and these settings the next state. Otherwise appends the
+ * reason to `errors`. `loaded` is as in struct config_inputs. */
+static void resolve(struct settings_sync *sync, const struct settings *files,
+		    const struct buf *loaded, struct buf *errors)
 {
 	const struct supervisor *sup = sync->sup;
-	const struct config_merge merge = {
-		.base = { &sup->given_settings, &sup->given_users },
-		.running = { &sup->settings, &sup->users },
-		.files = { &sync->next_given_settings, &sync->next_given },
-	};
-	struct buf users = { 0 };
-	const char *error;
+	struct settings running = sup->settings;
+	const struct config_inputs in = { .event = loaded ? CONFIG_ACL_LOAD : CONFIG_RELOAD,
+					  .base = { &sup->given_settings, &sup->given_users },
+					  .running = { &running, &sup->users },
+					  .files = { files, &sync->next_given },
+					  .history = replicated_users_history(sup),
+					  .loaded = loaded };
+	struct config_outcome out;
 
-	sync->next_given_settings = sync->next;
-	users_copy(&sync->next_given, given);
-	error = config_check_password(&merge, &sync->warnings);
-	if (error)
-		return error;
-	error = config_merge(&merge, &sync->next, &users, &sync->warnings);
-	if (sync->has_wal_failed) /* the reload tries again */
-		sync->next.appendonly = sync->next_given_settings.appendonly;
-	if (!error)
-		error = find_conflict(sync, errors);
-	if (!error) {
-		users_text_diff(&sup->users, &users, &sync->next_users.patch);
-		warn_about_unsaved(sync, &merge.files, &users);
+	if (sync->has_wal_failed && !loaded) /* no command has set it, so the reload tries again */
+		running.appendonly = sup->given_settings.appendonly;
+	if (config_resolve(&in, &out)) {
+		sync->next = out.settings;
+		users_copy(&sync->next_users.patch, &out.patch);
+		buf_append(&sync->warnings, out.warnings.data, out.warnings.len);
+	} else {
+		buf_append_str(errors, out.error);
 	}
-	if (!error && replicated_users_are_on(&sup->settings))
-		error = replicated_users_follow_files(sup, given, NULL, &sync->next_users,
-						      &sync->warnings);
-	buf_free(&users);
-	return error;
+	config_outcome_fini(&out);
+	settings_wipe(&running);
+}
+
+/* Ends the change if there are errors, and returns true then. Frees them. */
+static bool end_on_errors(struct settings_sync *sync, struct buf *errors)
+{
+	const bool has_errors = errors->len > 0;
+
+	if (sync->change->kind == CHANGE_RELOAD)
+		options_log_errors(errors);
+	buf_append(errors, "", 1);
+	if (has_errors)
+		end_early(sync, errors->data);
+	buf_free(errors);
+	return has_errors;
 }
 
 static void on_loaded(struct supervisor *sup, const char *error, const struct config_loaded *loaded)
 {
 	struct settings_sync *sync = sup->sync;
+	struct settings *files = &sync->next_given_settings;
 	struct buf errors = { 0 };
 
-	if (!error) {
-		const struct settings *settings = loaded->settings;
-
-		copy_present(sync);
-		sync->next = *settings;
-		if (shard_count_is_superseded(settings->shards))
-			sync->next.shards = sup->settings.shards;
-		error = settings_accept_reload(&sup->settings, &sync->next, &errors)
-				? merge_reload(sync, loaded->users, &errors)
-				: "to change these: systemctl restart bulkhead\n";
-		sync->next_given_settings.shards = settings->shards;
-	}
 	if (error) {
 		buf_append_str(&errors, error);
-		options_log_errors(&errors);
-		buf_append(&errors, "", 1);
-		end_early(sync, errors.data);
 	} else {
-		options_log_errors(&errors);
-		propose_with_certificates(sync);
+		copy_present(sync);
+		*files = *loaded->settings;
+		users_copy(&sync->next_given, loaded->users);
+		if (shard_count_is_superseded(files->shards))
+			files->shards = sup->settings.shards;
+		if (settings_accept_reload(&sup->settings, files, &errors))
+			resolve(sync, files, NULL, &errors);
+		else
+			buf_append_str(&errors, "to change these: systemctl restart bulkhead\n");
+		files->shards = loaded->settings->shards;
 	}
-	buf_free(&errors);
+	if (!end_on_errors(sync, &errors))
+		propose_with_certificates(sync);
 }
 
 static void begin_reload(struct settings_sync *sync)
 {
 	struct supervisor *sup = sync->sup;
+	const bool is_only_shown =
+		sync->change->kind == CHANGE_PREVIEW && sync->change->report != CONFIG_DRY_RUN;
 
-	notify_reloading();
+	if (sync->change->kind == CHANGE_RELOAD)
+		notify_reloading();
 	if (sup->options.config_path || sup->options.has_other_files || sup->settings.aclfile[0] ||
 	    sup->settings.sentinel_config[0]) {
 		config_files_run(sup, CONFIG_FILES_LOAD, on_loaded);
 	} else if (certificates_bundle() >= 0 || sup->has_gossip ||
-		   sup->settings.otlp_headers_file[0] || sup->settings.archive_credentials[0]) {
+		   sup->settings.otlp_headers_file[0] || sup->settings.archive_credentials[0] ||
+		   is_only_shown) {
 		copy_present(sync);
 		sync->next_given_settings = sup->given_settings;
 		propose_with_certificates(sync);
 	} else {
-		finish(sync, "the server runs without a configuration file");
+		end_early(sync, "the server runs without a configuration file");
 	}
 }
 
@@ -654,23 +639,16 @@ static void on_users_loaded(struct supervisor *sup, const char *error,
 			    const struct config_loaded *loaded)
 {
 	struct settings_sync *sync = sup->sync;
+	struct buf errors = { 0 };
 
-	if (!error && replicated_users_are_on(&sup->settings))
-		error = replicated_users_follow_files(sup, loaded->given_users, loaded->users,
-						      &sync->next_users, &sync->warnings);
-	else if (!error)
-		users_text_diff(&sup->users, loaded->users, &sync->next_users.patch);
 	if (error) {
 		end_early(sync, error);
-	} else if (users_are_equal(loaded->users, &sup->users)) {
-		users_copy(&sup->given_users, loaded->given_users);
-		overrides_save(sup);
-		drop_next(sync);
-		finish_when_recorded(sync);
-	} else {
-		users_copy(&sync->next_given, loaded->given_users);
-		propose(sync);
+		return;
 	}
+	users_copy(&sync->next_given, loaded->given_users);
+	resolve(sync, &sup->given_settings, loaded->users, &errors);
+	if (!end_on_errors(sync, &errors))
+		propose(sync);
 }
 
 static void on_written(struct supervisor *sup, const char *error,
@@ -756,6 +734,7 @@ static void start_next(struct settings_sync *sync)
 		begin_set(sync);
 		break;
 	case CHANGE_RELOAD:
+	case CHANGE_PREVIEW:
 		begin_reload(sync);
 		break;
 	case CHANGE_USERS:
@@ -854,6 +833,14 @@ static void submit_for(struct supervisor *sup, uint64_t client, struct change *c
 void settings_sync_reload(struct supervisor *sup, uint64_t client)
 {
 	submit_for(sup, client, new_change(CHANGE_RELOAD, NULL, 0));
+}
+
+void settings_sync_preview(struct supervisor *sup, uint64_t client, enum config_report report)
+{
+	struct change *change = new_change(CHANGE_PREVIEW, NULL, 0);
+
+	change->report = report;
+	submit_for(sup, client, change);
 }
 
 void settings_sync_set_for(struct supervisor *sup, uint64_t client, const char *text, size_t len)
@@ -963,7 +950,7 @@ void settings_sync_init(struct supervisor *sup)
 
 	sync->sup = sup;
 	sync->generation = sync->last_generation = 1;
-	sync->holds_logins = users_wait_state(sup) == USER_SOURCES_AWAITED;
+	sync->holds_logins = users_wait_holds_logins(sup);
 	list_init(&sync->queue);
 	ev_init(&sync->deadline, on_deadline);
 	sync->deadline.data = sync;

@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_SUPERVISOR_CONFIG_SETTINGS_SYNC_H
 #define BULKHEAD_SUPERVISOR_CONFIG_SETTINGS_SYNC_H
 
+#include "config/config_report.h"
 #include "supervisor.h"
 
 enum {
@@ -52,7 +53,9 @@ bool settings_sync_is_busy(const struct supervisor *sup);
  * is the admin client's id, 0 for SIGHUP. */
 void settings_sync_reload(struct supervisor *sup, uint64_t client);
 
-/* What settings need in this process itself: the log level. */
+/* Answers the admin client with that report, which needs all checks of a reload. Changes
+ * nothing. */
+void settings_sync_preview(struct supervisor *sup, uint64_t client, enum config_report report);
 
 uint64_t settings_sync_generation(const struct supervisor *sup);
 

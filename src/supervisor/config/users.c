@@ -24,7 +24,12 @@
 
 enum { USER_LEN = sizeof(USER) - 1, ERRORS_MAX = 4096, RULE_SHOWN_MAX = 64 };
 
-static const struct arg default_name = { (const uint8_t *)"default", 7 };
+const struct arg users_default_name = { (const uint8_t *)"default", 7 };
+
+bool users_is_default(const struct arg *name)
+{
+	return acl_compare(name, &users_default_name) == 0;
+}
 
 /* ---- one user in the text ----------------------------------------------------------------- */
 
@@ -153,7 +158,7 @@ const char *users_edit_set_password(struct users_edit *edit, const char *require
 
 	if (!requirepass[0])
 		rules[1] = (struct arg){ (const uint8_t *)"nopass", 6 };
-	why = users_edit_set(edit, &default_name, 2, rules, false);
+	why = users_edit_set(edit, &users_default_name, 2, rules, false);
 	explicit_bzero(password, sizeof(password));
 	return why;
 }
@@ -163,7 +168,7 @@ bool users_edit_delete(struct users_edit *edit, const struct arg *name)
 	const struct buf old = present_line(edit, name);
 	struct buf line = { 0 };
 
-	if (old.len == 0 || acl_compare(name, &default_name) == 0)
+	if (old.len == 0 || users_is_default(name))
 		return false;
 	edit->added_users--;
 	edit->added_bytes -= (int64_t)old.len;
@@ -209,7 +214,7 @@ bool users_are_equal(const struct buf *a, const struct buf *b)
 /* Points into `users`. */
 static struct buf default_line(const struct buf *users)
 {
-	const struct users_line p = users_text_find(users, &default_name);
+	const struct users_line p = users_text_find(users, &users_default_name);
 
 	return (struct buf){ .data = users->data + p.begin, .len = p.end - p.begin };
 }
@@ -224,7 +229,7 @@ bool users_have_same_default(const struct buf *a, const struct buf *b)
 const char *users_copy_default(struct buf *users, const struct buf *from)
 {
 	const struct buf line = default_line(from);
-	const struct users_line p = users_text_find(users, &default_name);
+	const struct users_line p = users_text_find(users, &users_default_name);
 
 	if (users->len - (p.end - p.begin) + line.len > ACL_TEXT_MAX)
 		return TOO_MANY;
@@ -232,7 +237,7 @@ const char *users_copy_default(struct buf *users, const struct buf *from)
 	return NULL;
 }
 
-void users_parse(const struct buf *users, const struct arg *name, struct acl_user *ret)
+bool users_parse(const struct buf *users, const struct arg *name, struct acl_user *ret)
 {
 	const struct users_line p = users_text_find(users, name);
 
@@ -240,14 +245,16 @@ void users_parse(const struct buf *users, const struct arg *name, struct acl_use
 	if (p.is_there && acl_user_parse(ret, users->data + p.rules, p.end - p.rules - 1, false)) {
 		acl_user_free(ret);
 		acl_user_init(ret, false);
+		return false;
 	}
+	return p.is_there;
 }
 
 bool users_require_auth(const struct buf *users)
 {
 	struct acl_user u;
 
-	users_parse(users, &default_name, &u);
+	users_parse(users, &users_default_name, &u);
 	const bool is_open = u.is_on && u.has_nopass;
 
 	acl_user_free(&u);
@@ -306,7 +313,7 @@ const char *users_copy_passwords(struct buf *users, const struct buf *from)
 		if (words[i].ptr[0] == '#' || acl_compare(&words[i], &nopass) == 0)
 			words[kept++] = words[i];
 	}
-	const char *why = users_set(users, &default_name, kept, words, false);
+	const char *why = users_set(users, &users_default_name, kept, words, false);
 
 	mem_free(words);
 	return why;
@@ -468,11 +475,11 @@ const char *users_add_default(struct buf *users, const char *requirepass)
 	struct arg rules[4];
 	const char *why;
 
-	if (users_text_find(users, &default_name).is_there)
+	if (users_text_find(users, &users_default_name).is_there)
 		return NULL;
 	for (size_t i = 0; i < 4; i++)
 		rules[i] = (struct arg){ (const uint8_t *)rights[i], (uint32_t)strlen(rights[i]) };
-	why = users_set(users, &default_name, 4, rules, false);
+	why = users_set(users, &users_default_name, 4, rules, false);
 	return why ? why : users_set_password(users, requirepass);
 }
 
@@ -491,8 +498,8 @@ static bool read_acl_file(const char *file, const char *dir, struct buf *text, s
 	return err == 0;
 }
 
-bool users_load(const struct settings *s, const char *source, const struct buf *lines,
-		const char *dir, struct buf *out, struct buf *errors)
+bool users_load(struct settings *s, const char *source, const struct buf *lines, const char *dir,
+		struct buf *out, struct buf *errors)
 {
 	struct load l = { .source = s->aclfile[0] ? s->aclfile : source,
 			  .opens_channels = s->acl_pubsub_default == ACL_PUBSUB_ALLCHANNELS,
@@ -517,7 +524,7 @@ bool users_load(const struct settings *s, const char *source, const struct buf *
 		const char *why = users_add_default(out, s->requirepass);
 
 		if (!why)
-			why = password_follow(out, s->aclfile[0] ? &text : lines, s->requirepass);
+			why = password_follow(out, s->aclfile[0] ? &text : lines, s);
 		if (why)
 			buf_append_str(errors, why);
 	}

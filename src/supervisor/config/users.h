@@ -11,12 +11,16 @@
 #include "bulkhead/base/settings.h"
 #include "bulkhead/command/table.h"
 
+extern const struct arg users_default_name;
+bool users_is_default(const struct arg *name);
+
 /* Makes the users that the configuration gives: those of `lines`, as settings_parse_file() has them
  * from the file `source`, or those of the ACL file. `dir` is where a relative name of that is
  * looked for; NULL: here. If none of them is "default", that user may do everything, with the
- * password `requirepass`. False: `errors` says why, without a line's end. May block on the disk. */
-bool users_load(const struct settings *s, const char *source, const struct buf *lines,
-		const char *dir, struct buf *out, struct buf *errors);
+ * password `requirepass`. False: `errors` says why, without a line's end. Updates
+ * s->password_record. May block on the disk. */
+bool users_load(struct settings *s, const char *source, const struct buf *lines, const char *dir,
+		struct buf *out, struct buf *errors);
 
 /* Each turns *users into what they are after the change. NULL, or why they stay as they were. */
 const char *users_set(struct buf *users, const struct arg *name, uint32_t n,
@@ -51,10 +55,10 @@ void users_copy(struct buf *to, const struct buf *from);
 bool users_are_equal(const struct buf *a, const struct buf *b);
 bool users_have_same_default(const struct buf *a, const struct buf *b);
 
-/* Reads one user of a text or a patch. One that is missing or deleted is off and has no password.
- * The caller calls acl_user_free(). */
+/* Reads one user of a text or a patch. Returns false if it is missing or deleted; it is then off
+ * and has no password. The caller calls acl_user_free(). */
 struct acl_user;
-void users_parse(const struct buf *users, const struct arg *name, struct acl_user *ret);
+bool users_parse(const struct buf *users, const struct arg *name, struct acl_user *ret);
 
 /* False if a new connection is logged in as the default user without AUTH. */
 bool users_require_auth(const struct buf *users);

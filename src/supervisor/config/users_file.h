@@ -15,6 +15,10 @@ struct users_history {
 /* At start: fills the registers and `history`. Returns false if there is no file. A damaged one is
  * fatal, because it may hold the only password. */
 bool users_file_read(struct users_history *history);
+bool users_file_exists(void);
+/* At start: merges the users that a restore has left into the registers, and appends the changed
+ * ones to `notices`, which the caller saves. Returns false if it has left none. */
+bool users_file_merge_restored(struct buf *notices);
 _Noreturn void users_file_refuse(const char *reason);
 /* At a start without replication: renames the file, which would later bring deleted users back. */
 void users_file_retire(void);

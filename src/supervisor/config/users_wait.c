@@ -1,47 +1,33 @@
 /*
- * Follows what gossip publishes, and decides when to stop waiting for peers that do not answer:
+ * Follows what gossip publishes, and decides when clients may log in:
  *
- *   AWAITED ─┬────────────────┬─> SOME ─> ALL
- *            ├─> ALONE ───────┤
- *            └─> UNREACHABLE ─┘   once the node serves data without its peers, too
+ *   AWAITED ─┬────────────────┬─> SOME ─> ALL   always
+ *            ├─> ALONE ───────┤                 always
+ *            ├─> UNJOINED ────┤                 if the configured users need a password
+ *            └─> UNREACHABLE ─┘                 never
  *
- * Invariant: time alone never leads beyond UNREACHABLE. So it can admit clients, but gives no
- * change of this node precedence over the cluster's (replicated_users.c).
+ * With serve-while-syncing, the operator accepts outdated users in the last two states.
+ *
+ * Invariant: time alone admits no client, and gives no change of this node precedence over the
+ * cluster's (users_version.c).
  */
 #include "config/users_wait.h"
 
-#include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/mesh/page.h"
 
-#include "gossip/gossip.h"
+#include "config/users.h"
 
 static enum user_sources state = USER_SOURCES_ALL;
+static bool holds_logins;
 
 /* An upgrade that keeps the clients is no start. */
 void users_wait_begin(const struct supervisor *sup)
 {
 	const uint64_t inherited = sup->segments.clock_map->start.catch_up;
 
-	if (inherited == MESH_SYNCING)
-		state = USER_SOURCES_AWAITED;
-	else
-		state = inherited == MESH_CAUGHT_UP ? USER_SOURCES_SOME : USER_SOURCES_UNREACHABLE;
-}
-
-/* A node that lacks partitions serves no data without its peers, but an operator must get in. */
-static bool has_waited_enough(const struct supervisor *sup, bool is_unreachable)
-{
-	static struct gossip_status status;
-	const uint64_t now_ms = clock_mono_ms();
-	const uint64_t until_ms = sup->segments.clock_map->start.ready_mono_ms +
-				  (uint64_t)sup->settings.consistency_wait * 1000 +
-				  GOSSIP_STATUS_STALE_MS;
-	const bool is_late = sup->was_ready && now_ms > until_ms;
-
-	if (is_unreachable)
-		return is_late || gossip_catch_up(sup) != MESH_SYNCING;
-	return is_late && !gossippage_status(sup->segments.gossip_map, now_ms, &status);
+	holds_logins = inherited == MESH_SYNCING;
+	state = inherited == MESH_CAUGHT_UP ? USER_SOURCES_SOME : USER_SOURCES_AWAITED;
 }
 
 enum user_sources users_wait_state(const struct supervisor *sup)
@@ -50,20 +36,38 @@ enum user_sources users_wait_state(const struct supervisor *sup)
 		return state;
 	const uint64_t published = atomic_load(&sup->segments.gossip_map->user_sources);
 
-	if (published >= USER_SOURCES_ALONE && published <= USER_SOURCES_ALL) {
-		state = published > state ? (enum user_sources)published : state;
-	} else if (state == USER_SOURCES_AWAITED &&
-		   has_waited_enough(sup, published == USER_SOURCES_UNREACHABLE)) {
-		state = USER_SOURCES_UNREACHABLE;
-		log_warn("no member is reachable: clients log in with the saved users, which may "
-			 "be outdated");
-	}
+	if (published > state && published <= USER_SOURCES_ALL)
+		state = (enum user_sources)published;
 	return state;
+}
+
+bool users_wait_is_unanswered(const struct supervisor *sup)
+{
+	const enum user_sources now = users_wait_state(sup);
+
+	return now == USER_SOURCES_UNREACHABLE ||
+	       (now == USER_SOURCES_UNJOINED && !users_require_auth(&sup->users));
+}
+
+bool users_wait_holds_logins(const struct supervisor *sup)
+{
+	static bool has_warned;
+
+	if (!holds_logins || users_wait_state(sup) == USER_SOURCES_AWAITED)
+		return holds_logins;
+	if (state == USER_SOURCES_UNJOINED &&
+	    atomic_load(&sup->segments.gossip_map->user_sources) == USER_SOURCES_AWAITED)
+		return true; /* more of a peer's users are on their way */
+	holds_logins = users_wait_is_unanswered(sup) && !sup->settings.serve_while_syncing;
+	if (holds_logins && !has_warned)
+		log_warn(USERS_WAIT_HELD "; " USERS_WAIT_ADVICE);
+	has_warned = true;
+	return holds_logins;
 }
 
 const char *users_wait_refusal(const struct supervisor *sup)
 {
-	if (users_wait_state(sup) >= USER_SOURCES_ALONE || sup->settings.serve_while_syncing)
+	if (users_wait_state(sup) >= USER_SOURCES_UNJOINED || sup->settings.serve_while_syncing)
 		return NULL;
 	return "this node has not received the cluster's users since it started; use another "
 	       "member, or edit the configured users and reload";

@@ -9,8 +9,19 @@
 /* At start, if users are replicated. Without this call the state is USER_SOURCES_ALL. */
 void users_wait_begin(const struct supervisor *sup);
 
-/* Returns the present state. Nobody may log in during USER_SOURCES_AWAITED, which never returns. */
+/* Returns the present state, which only rises. */
 enum user_sources users_wait_state(const struct supervisor *sup);
+
+/* Returns true if no peer answers, and this node's users may admit clients that the cluster's do
+ * not. */
+bool users_wait_is_unanswered(const struct supervisor *sup);
+
+/* Returns true while nobody may log in. Once false, it stays so. */
+bool users_wait_holds_logins(const struct supervisor *sup);
+#define USERS_WAIT_HELD "no peer has sent the cluster's users, clients get LOADING"
+#define USERS_WAIT_ADVICE \
+	"start another member, or set serve-while-syncing = yes and reload to accept this " \
+	"node's users"
 
 /* Returns why no command may change users now, or NULL. */
 const char *users_wait_refusal(const struct supervisor *sup);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/newfile.h"
 #include "bulkhead/base/panic.h"
@@ -185,4 +186,14 @@ void state_file_retry(struct state_file *file)
 {
 	if (file->must_retry)
 		submit(file, 0);
+}
+
+void state_file_log(void *file, int err)
+{
+	struct state_file *f = file;
+
+	if (err != 0 && !f->is_failing)
+		log_warn("cannot update %s in the data directory: %s; retrying", f->name,
+			 strerror(-err));
+	f->is_failing = err != 0;
 }

@@ -24,7 +24,13 @@ struct state_file {
 	uint64_t version;
 	bool must_retry;
 	bool is_saved; /* the file has `text` */
+	bool is_failing;
 };
+
+/* Initializes the variable `self` for a file whose failures need only be logged. */
+#define STATE_FILE_LOGGED(self, name_) \
+	{ .name = name_, .what = "writing " name_, .on_saved = state_file_log, .arg = &(self) }
+void state_file_log(void *file, int err);
 
 /* Sets the content; an empty text removes the file. The text is copied. */
 void state_file_save(struct state_file *file, const void *text, size_t len);

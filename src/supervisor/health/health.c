@@ -17,6 +17,10 @@
 
 #include "admin/slot_report.h"
 #include "cluster/profile.h"
+#include "config/dropped_edits.h"
+#include "config/password.h"
+#include "config/users_text.h"
+#include "config/users_wait.h"
 #include "disk/disk.h"
 #include "gossip/cluster_status.h"
 #include "health/checkpoint_watch.h"
@@ -513,6 +517,30 @@ static void check_causality(const struct supervisor *sup, enum mesh_gate gate, s
 		    "consistency-wait has passed, reads may not be causally consistent");
 }
 
+static void check_users(const struct supervisor *sup, struct health *h)
+{
+	struct buf names = { 0 };
+	struct users_entry user;
+
+	if (users_wait_holds_logins(sup))
+		add(h, HEALTH_USERS_AWAITED, users_wait_is_unanswered(sup) ? USERS_WAIT_ADVICE : "",
+		    USERS_WAIT_HELD);
+	else if (users_wait_is_unanswered(sup))
+		add(h, HEALTH_USERS_UNCONFIRMED, "",
+		    "no peer has sent the cluster's users, revoked logins may work here");
+	if (password_is_ignored(&sup->given_users, sup->given_settings.requirepass))
+		add(h, HEALTH_EDIT_DROPPED, "", PASSWORD_IGNORED);
+	for (size_t at = 0; users_text_next(dropped_edits_users(), &at, &user);)
+		buf_printf(&names, "%s%.*s", names.len > 0 ? ", " : "", (int)user.name.len,
+			   user.name.ptr);
+	buf_append(&names, "", 1);
+	if (names.len > 1)
+		add(h, HEALTH_EDIT_DROPPED, names.data,
+		    "an edit of the configured users is not in force; make it with ACL SETUSER or "
+		    "ACL DELUSER, or give the configuration the cluster's users");
+	buf_free(&names);
+}
+
 static void check_replicas(const struct supervisor *sup, struct health *h)
 {
 	const unsigned good = gossippage_good_peers(sup->segments.gossip_map, &sup->settings,
@@ -562,6 +590,7 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	for (uint32_t i = 0; i < sup->shards; i++)
 		check_shard(&sup->worker[i], ret);
 	check_clients(sup, ret);
+	check_users(sup, ret);
 	search_report_health(sup, ret, add_text);
 	check_disk(ret);
 	check_saves(sup, ret);

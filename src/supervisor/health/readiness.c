@@ -6,6 +6,7 @@
 #include "bulkhead/store/gate.h"
 
 #include "admin/slot_report.h"
+#include "config/users_wait.h"
 
 enum { UNREACHABLE_MS = 5000 }; /* as long as primary-port lets a new client wait */
 
@@ -44,5 +45,6 @@ static bool is_cut_off(const struct supervisor *sup)
 
 bool readiness_is_lost(const struct supervisor *sup)
 {
-	return is_loading(sup) || (sup->has_gossip && is_cut_off(sup));
+	return is_loading(sup) || users_wait_holds_logins(sup) ||
+	       (sup->has_gossip && is_cut_off(sup));
 }

@@ -16,7 +16,7 @@
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/store/arena.h"
 
-#include "config/config_merge.h"
+#include "config/resolve.h"
 #include "process/probe.h"
 #include "process/spawn.h"
 #include "shard_count.h"

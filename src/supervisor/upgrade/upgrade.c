@@ -38,6 +38,7 @@
 
 #include "admin/admin.h"
 #include "colocation.h"
+#include "config/users_wait.h"
 #include "disk/disk.h"
 #include "gossip/gossip.h"
 #include "gossip/member_file.h"
@@ -271,7 +272,8 @@ void upgrade_exec(struct supervisor *sup)
 	if (escrow_is_all_durable(sup))
 		nodepage_note_saved(sup);
 	sup->segments.clock_map->start.next_catch_up =
-		sup->upgrade.is_restart ? MESH_SYNCING : gossip_catch_up(sup);
+		sup->upgrade.is_restart || users_wait_holds_logins(sup) ? MESH_SYNCING
+									: gossip_catch_up(sup);
 	if (client) {
 		origin.operator_fd = client->fd;
 		inherit_note(OPERATOR_NAME, client->fd);

@@ -1,0 +1,11 @@
+/* Compares the permissions of two users. Pure. */
+#ifndef BULKHEAD_COMMAND_ACL_WITHIN_H
+#define BULKHEAD_COMMAND_ACL_WITHIN_H
+
+#include "bulkhead/command/acl.h"
+
+/* Returns true only if `outer` may run every command line that `inner` may. Patterns and first
+ * arguments are compared as text, so it can return false although that holds. */
+bool acl_user_is_within(const struct acl_user *inner, const struct acl_user *outer);
+
+#endif

@@ -1,0 +1,32 @@
+/* The part of config_resolve() that concerns one user. All functions are pure. */
+#ifndef BULKHEAD_SUPERVISOR_CONFIG_RESOLVE_USER_H
+#define BULKHEAD_SUPERVISOR_CONFIG_RESOLVE_USER_H
+
+#include "bulkhead/command/acl.h"
+
+#include "config/users_text.h"
+
+struct user_edit {
+	struct arg name;
+	const struct buf *base, *running, *files, *history; /* as in struct config_inputs */
+
+	bool is_default; /* only then are the next members set */
+	bool keeps_auth; /* the edit must not end authentication */
+	/* The cluster has the new requirepass beside the old one, and a start must not end that. */
+	bool is_rotating;
+	const char *new_password;     /* a requirepass that is new even if `base` has it; or NULL */
+	const char *retired_password; /* a requirepass that CONFIG SET has replaced; or NULL */
+};
+
+/* Appends the user's line, or its deletion, to `patch`. Returns NULL, or a warning if some of the
+ * edit or of the run-time changes is dropped. */
+const char *resolve_user(const struct user_edit *edit, struct buf *patch);
+
+/* Returns true if `running` has everything in which `files` differs from `base`. */
+bool resolve_user_is_applied(const struct user_edit *edit);
+
+/* Appends a change to a history: the digests of the new line, and of the removed passwords. */
+void resolve_user_note_change(const struct users_entry *line, const struct acl_user *before,
+			      const struct acl_user *after, struct buf *history);
+
+#endif
