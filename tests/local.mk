@@ -659,6 +659,7 @@ EXTRA_DIST += \
 	tests/process/test_archive_faults.py \
 	tests/process/test_archive_stop.py \
 	tests/process/test_audit.py \
+	tests/process/test_audit_log.py \
 	tests/process/test_checker.py \
 	tests/process/test_history_checkers.py \
 	tests/process/test_config_files.py \

@@ -92,6 +92,7 @@ static const struct control_rule {
 	[CONTROL_SEARCH_WANTED] = { 0, false },
 	[CONTROL_SEARCH_LINK] = { sizeof(struct control_bell), true },
 	[CONTROL_SEARCH_CACHE] = { 0, true },
+	[CONTROL_AUDIT] = { 1, false },
 	[CONTROL_COLOCATE] = { 0, false },
 	[CONTROL_MEMBERS_SAVED] = { sizeof(uint64_t), false },
 	[CONTROL_CLUSTER] = { sizeof(struct control_cluster), false },

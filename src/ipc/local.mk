@@ -11,6 +11,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/cut.h \
 	include/bulkhead/ipc/doorbell.h \
 	include/bulkhead/ipc/archive.h \
+	include/bulkhead/ipc/audit.h \
 	include/bulkhead/ipc/export.h \
 	include/bulkhead/ipc/feed.h \
 	include/bulkhead/ipc/follower.h \

@@ -12,6 +12,7 @@
 #include "bulkhead/command/fingerprint.h"
 #include "bulkhead/command/permission.h"
 #include "bulkhead/redis_cluster/min_replicas.h"
+#include "acl/audit.h"
 #include "acl/users.h"
 #include "budget.h"
 #include "commands/commands.h"
@@ -279,7 +280,11 @@ static void run_queued(struct client *c, const struct command *cmd, uint32_t arg
 		client_error(c, "ERR MONITOR isn't allowed for DENY BLOCKING client");
 	} else {
 		lap_ns = clock_mono_ns();
-		(void)run_handler(c, cmd, argc, argv);
+		if (cmd->traits & TRAIT_AUDITED)
+			audit_begin(c, cmd, argc, argv);
+		if (run_handler(c, cmd, argc, argv) == DISPATCH_DONE &&
+		    (cmd->traits & TRAIT_AUDITED))
+			audit_end(c);
 	}
 }
 
@@ -672,6 +677,8 @@ static enum dispatch_result execute(struct client *c, const struct call *call)
 						  memory_order_relaxed),
 			     0))
 		crdt_import_note_command(c, cmd, argc, argv);
+	if (__builtin_expect(cmd->traits & TRAIT_AUDITED, 0))
+		audit_begin(c, cmd, argc, argv);
 	c->grouping = call->grouping;
 	const enum dispatch_result r =
 		call->script_shard < 0 ? run(c, cmd, argc, argv) : run_single_shard_script(c, call);
@@ -680,6 +687,8 @@ static enum dispatch_result execute(struct client *c, const struct call *call)
 		c->flags |= CLIENT_FENCED;
 	if (r != DISPATCH_DONE)
 		return r;
+	if (__builtin_expect(cmd->traits & TRAIT_AUDITED, 0))
+		audit_end(c);
 	cross_shard_count(cmd, shards_sent_to(c, cmd, before));
 	c->message_shards |= call->message_shards & c->busy_shards;
 	pipeline_note_sent(c, cmd);

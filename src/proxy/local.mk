@@ -6,6 +6,8 @@ PROXY_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/proxy
 src_proxy_libproxy_a_SOURCES = \
 	src/proxy/acl/acl_log.c \
 	src/proxy/acl/acl_log.h \
+	src/proxy/acl/audit.c \
+	src/proxy/acl/audit.h \
 	src/proxy/acl/changes.c \
 	src/proxy/acl/changes.h \
 	src/proxy/acl/sentinel_access.c \

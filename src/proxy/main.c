@@ -36,6 +36,7 @@
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/tls/context.h"
+#include "acl/audit.h"
 #include "acl/changes.h"
 #include "attach.h"
 #include "budget.h"
@@ -193,6 +194,7 @@ static void on_cron(void *unused)
 	migrator_cron();
 	redirect_cron();
 	searches_cron();
+	audit_cron();
 }
 
 static bool is_near_timeout(const struct client *c)
@@ -494,6 +496,7 @@ static _Noreturn void stop(void)
 	shutdown_cron();
 	if (!handover_give(turn))
 		finish_requests();
+	audit_cron();
 	crashpage_set_phase(proxy.crash, CRASH_PHASE_DONE);
 	close(PROCFD_CONTROL); /* the exit would do it only after freeing the page tables */
 	_exit(EX_OK);

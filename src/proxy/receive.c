@@ -12,6 +12,7 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/acl_log.h"
+#include "acl/audit.h"
 #include "budget.h"
 #include "client/client.h"
 #include "proxy.h"
@@ -237,6 +238,20 @@ __attribute__((noinline)) static bool is_unconfirmed(struct shard_link *l, struc
 	return true;
 }
 
+/* Returns false unless the record is one for a log, which precedes the reply. */
+static bool take_note(struct pending *p, const struct reply_head *head, const uint8_t *payload)
+{
+	if (head->kind == REPLY_DENIED)
+		acl_log_from_shard(p, head, payload);
+	else if (head->kind == REPLY_AUDITED)
+		audit_from_shard(p, payload, head->len);
+	else if (head->kind == REPLY_SLOW)
+		slowlog_from_shard(p, head, payload);
+	else
+		return false;
+	return true;
+}
+
 /* False: it needs a loan and there are too many. Or it is a message that must wait for
  * another shard. The record is offered again later. */
 static bool deliver(struct shard_link *l, const struct reply_head *head, const uint8_t *payload)
@@ -250,7 +265,8 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 		stats_count_errors((const char *)payload, head->len, head->usec);
 		return true;
 	}
-	if (head->kind >= REPLY_MESSAGE && head->kind != REPLY_DENIED) {
+	if (head->kind >= REPLY_MESSAGE && head->kind != REPLY_DENIED &&
+	    head->kind != REPLY_AUDITED) {
 		if (head->token != 0 && !message_order_admit(l, head->token))
 			return false;
 		messages_take(l, head, payload);
@@ -261,14 +277,8 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 		log_error("shard %u sent a reply to an unknown request", l->index);
 		return true;
 	}
-	if (head->kind == REPLY_DENIED) {
-		acl_log_from_shard(p, head, payload);
+	if (take_note(p, head, payload))
 		return true;
-	}
-	if (head->kind == REPLY_SLOW) {
-		slowlog_from_shard(p, head, payload);
-		return true;
-	}
 	if ((head->flags & (REPLY_IS_STALE | REPLY_IS_UNCOMMITTED)) && is_unconfirmed(l, p, head))
 		return true;
 	if (head->flags & REPLY_IS_RETRY)

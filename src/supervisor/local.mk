@@ -11,6 +11,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin/admin_commands.h \
 	src/supervisor/admin/age.c \
 	src/supervisor/admin/age.h \
+	src/supervisor/admin/audit_log.c \
+	src/supervisor/admin/audit_log.h \
 	src/supervisor/admin/shard_figures.c \
 	src/supervisor/admin/shard_figures.h \
 	src/supervisor/admin/slot_report.c \

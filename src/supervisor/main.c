@@ -37,6 +37,7 @@
 
 #include "admin/admin.h"
 #include "admin/admin_commands.h"
+#include "admin/audit_log.h"
 #include "colocation.h"
 #include "config/certificates.h"
 #include "config/options.h"
@@ -214,6 +215,7 @@ static void create_node(struct supervisor *sup)
 	datadir_open(sup);
 	sup->options.is_in_dir = true;
 	logfile_open(sup);
+	audit_log_open(sup);
 	overrides_restore(sup);
 	if (sup->settings.appendonly && !nodepage_is_kept())
 		log_refuse_unreadable(sup->dir_fd, sup->dir, EX_CANTCREAT);

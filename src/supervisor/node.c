@@ -21,6 +21,7 @@
 #include "bulkhead/base/proctitle.h"
 
 #include "admin/admin.h"
+#include "admin/audit_log.h"
 #include "admin/status.h"
 #include "balance/balancer.h"
 #include "cluster/import_lease.h"
@@ -373,6 +374,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	search_reconcile(sup);
 	disk_tick(elapsed_ms < 2 * TICK_MS ? elapsed_ms : 2 * TICK_MS);
 	overrides_retry();
+	audit_log_flush();
 	member_file_retry();
 	follower_file_retry();
 	cluster_command_tick(sup);
@@ -491,6 +493,7 @@ int node_run(struct supervisor *sup)
 	roles_start(sup);
 	ev_run(sup->loop, 0);
 	disk_stop();
+	audit_log_flush();
 	if (upgrade_is_stopping(&sup->upgrade))
 		overrides_hand_over(sup);
 	log_queue_stop();
@@ -498,6 +501,7 @@ int node_run(struct supervisor *sup)
 	upgrade_exec(sup);
 	early_exit_finish();
 	admin_stopped(sup, archiver_close(sup));
+	audit_log_flush();
 	log_info("stopped");
 	return sup->exit_code;
 }

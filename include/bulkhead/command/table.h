@@ -103,6 +103,7 @@ enum command_trait {
 	 * reply in place of its name. */
 	TRAIT_RUNS_IN_STEPS = 1u << 18,
 	TRAIT_DEFINES = 1u << 19, /* may change an index or alias; its reply waits for peers */
+	TRAIT_AUDITED = 1u << 23, /* the audit log records each call */
 };
 
 /* The arguments of a command that takes elements from whichever of its keys has some. A timeout is

@@ -106,6 +106,7 @@ enum control_type {
 	CONTROL_SEARCH_WANTED, /* ← proxy: a request waits for the search process */
 	CONTROL_SEARCH_LINK,   /* → role: struct control_bell, the other end, + fd, a socket */
 	CONTROL_SEARCH_CACHE,  /* → search: fd, the file of its graph cache */
+	CONTROL_AUDIT,         /* ← proxy, only with audit-log: struct audit_event */
 	CONTROL__COUNT
 };
 

@@ -180,7 +180,10 @@ enum reply_kind {
 	/* For INFO errorstats: a command of EXEC or of a script, which the request ran, has
 	 * answered an error, `usec` times. The payload is the error's begin, with its code. */
 	REPLY_FAILED = 9,
-	REPLY__LAST = REPLY_FAILED,
+	/* Only with audit-log: EXEC or a script has run a command with TRAIT_AUDITED. The payload
+	 * is a struct audit_call (ipc/audit.h). */
+	REPLY_AUDITED = 10,
+	REPLY__LAST = REPLY_AUDITED,
 };
 
 enum reply_flag {

@@ -10,6 +10,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
+#include "acl/audit.h"
 #include "proxy.h"
 #include "report/client_registry.h"
 #include "stats/slowlog.h"
@@ -113,6 +114,7 @@ void acl_log_add(const struct client *c, const struct arg *user, const struct ac
 			       .object = cut(&event->object),
 			       .user = cut(user) };
 	proxy_stats()->acl_denied[event->reason]++;
+	audit_refusal(c, user, event);
 	if (c)
 		client_describe(c, &about);
 	if (about.len > 0)

@@ -64,6 +64,11 @@ static bool enqueue(enum control_type type, const void *payload, size_t len, con
 	return true;
 }
 
+size_t outbox_backlog(void)
+{
+	return queued_bytes;
+}
+
 bool outbox_send(enum control_type type, const void *payload, size_t len, const void *tail,
 		 size_t tail_len)
 {

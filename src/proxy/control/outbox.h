@@ -14,4 +14,7 @@ enum { OUTBOX_BYTES_MAX = 4 << 20 };
 bool outbox_send(enum control_type type, const void *payload, size_t len, const void *tail,
 		 size_t tail_len);
 
+/* Returns the bytes in that queue. */
+size_t outbox_backlog(void);
+
 #endif

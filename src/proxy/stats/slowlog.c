@@ -76,6 +76,11 @@ struct arg slow_sender_user(const struct slow_sender *sender)
 		      : (struct arg){ 0 };
 }
 
+const char *slow_sender_peer(const struct slow_sender *sender)
+{
+	return sender ? sender->peer : "";
+}
+
 void slow_sender_unref(struct slow_sender *sender)
 {
 	if (sender && --sender->refs == 0)

@@ -41,8 +41,9 @@ uint32_t slow_texts(const uint8_t *line, size_t len, void (*fn)(void *arg, const
 struct slow_sender;
 struct slow_sender *slow_sender_create(const struct client *c);
 struct slow_sender *slow_sender_ref(struct slow_sender *sender);
-/* The name of its user; `sender` may be NULL. */
+/* The name of its user, and its address; `sender` may be NULL. */
 struct arg slow_sender_user(const struct slow_sender *sender);
+const char *slow_sender_peer(const struct slow_sender *sender);
 void slow_sender_unref(struct slow_sender *sender);
 
 /* A command that this proxy has run itself. */

@@ -27,6 +27,7 @@
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/ipc/admin.h"
 
+#include "admin/audit_log.h"
 #include "process/restart.h"
 #include "upgrade/inherit.h"
 
@@ -47,6 +48,35 @@ static void drop_queue(struct admin_client *client)
 	client->queued = 0;
 }
 
+static void end_audit(struct admin_client *client, enum audit_result result)
+{
+	if (!client->audited)
+		return;
+	client->audited->result = result;
+	audit_log_add(client->audited);
+	mem_free(client->audited);
+	client->audited = NULL;
+}
+
+void admin_audit(struct admin_client *client, uint32_t n, const char *const *words)
+{
+	struct audit_event e = { .kind = AUDIT_CONTROL, .result = AUDIT_STARTED };
+	struct ucred peer;
+	socklen_t len = sizeof(peer);
+
+	if (client->peer.node_id != 0) {
+		snprintf(e.address, sizeof(e.address), "node %u", client->peer.node_id);
+	} else if (getsockopt(client->fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0) {
+		snprintf(e.user, sizeof(e.user), "uid %u", (unsigned)peer.uid);
+		snprintf(e.address, sizeof(e.address), "pid %d", (int)peer.pid);
+	}
+	AUDIT_ADD_STR(e.action, words[0]);
+	for (uint32_t i = 1; i < n && !strstr(words[i], ADMIN_SECRET_MARK); i++)
+		AUDIT_ADD_STR(e.object, words[i]);
+	audit_log_add(&e);
+	client->audited = mem_memdup(&e, sizeof(e));
+}
+
 /* Only from this client's own callbacks, from make_room(), and at the node's end. */
 static void free_client(struct admin_client *client)
 {
@@ -62,6 +92,7 @@ static void free_client(struct admin_client *client)
 		close(client->fd);
 	if (client->job)
 		log_info("bulkheadctl disconnected; the restart it requested continues");
+	end_audit(client, AUDIT_UNKNOWN);
 	mem_free(client->job);
 	mem_free(client->cluster_command);
 	list_remove(&client->link);
@@ -235,6 +266,7 @@ void admin_end(struct admin_client *client, int code)
 	char text[16];
 	int n = snprintf(text, sizeof(text), "%d", code);
 
+	end_audit(client, code == 0 ? AUDIT_OK : AUDIT_FAILED);
 	send_datagram(client, ADMIN_END, text, (size_t)n);
 	client->is_ended = true;
 	client->waits_for_stop = false;

@@ -15,6 +15,7 @@ enum {
 	ADMIN_IDLE_MS = 10000, /* to send the request, and to close after the answer */
 };
 
+struct audit_event;
 struct cluster_command;
 struct restart_job;
 
@@ -36,6 +37,7 @@ struct admin_client {
 	bool has_request, is_ended, is_gone;
 	struct restart_job *job;                 /* NULL: none */
 	struct cluster_command *cluster_command; /* NULL: none */
+	struct audit_event *audited;             /* logged again at its end; NULL: none */
 	bool waits_for_stop;
 	bool holds_import_mode;
 	bool wants_restart;      /* instead of the upgrade that it begins */
@@ -68,6 +70,9 @@ void admin_stopped(struct supervisor *sup, const char *warning);
 
 /* Returns the client with this id, or NULL if it is gone. */
 struct admin_client *admin_find(const struct supervisor *sup, uint64_t id);
+
+/* Records the client's one operation in the audit log: now, and with its result at admin_end(). */
+void admin_audit(struct admin_client *client, uint32_t n, const char *const *words);
 
 /* Answers. Text of any length is split at line ends. After admin_end() a client gets nothing
  * more. */

@@ -396,26 +396,33 @@ static const struct {
 	const char *name;
 	command_fn run;
 	uint32_t words_max; /* the name included */
+	bool is_operation;  /* unless only_reads() */
 } commands[] = {
-	{ "status", run_status, 2 },
-	{ "cluster", run_cluster, WORDS_MAX },
-	{ "ps", run_ps, 1 },
-	{ "restart", run_restart, 4 },
-	{ "stop", run_stop, 1 },
-	{ "reload", run_reload, 2 },
-	{ "config", run_config, 3 },
-	{ "crash", run_crash, 3 },
-	{ "quarantine", run_quarantine, 4 },
-	{ "abi", run_version, 1 },
-	{ ADMIN_IMPORT_MODE, run_import_mode, 1 },
-	{ "health", run_health, 1 },
-	{ "upgrade", run_upgrade, 2 },
-	{ "metrics", run_metrics, 1 },
-	{ "hotkeys", run_hotkeys, 6 },
-	{ ADMIN_MEMBER, run_member, 4 },
-	{ ADMIN_INSTALL_RESTORE, run_install_restore, 2 },
-	{ "reshard", run_reshard, 3 },
+	{ "status", run_status, 2, false },
+	{ "cluster", run_cluster, WORDS_MAX, true },
+	{ "ps", run_ps, 1, false },
+	{ "restart", run_restart, 4, true },
+	{ "stop", run_stop, 1, true },
+	{ "reload", run_reload, 2, true },
+	{ "config", run_config, 3, false },
+	{ "crash", run_crash, 3, true },
+	{ "quarantine", run_quarantine, 4, true },
+	{ "abi", run_version, 1, false },
+	{ ADMIN_IMPORT_MODE, run_import_mode, 1, true },
+	{ "health", run_health, 1, false },
+	{ "upgrade", run_upgrade, 2, true },
+	{ "metrics", run_metrics, 1, false },
+	{ "hotkeys", run_hotkeys, 6, false },
+	{ ADMIN_MEMBER, run_member, 4, false },
+	{ ADMIN_INSTALL_RESTORE, run_install_restore, 2, true },
+	{ "reshard", run_reshard, 3, true },
 };
+
+static bool only_reads(const struct words *args)
+{
+	return is_word(args, 1, "status") || is_word(args, 1, "list") || is_word(args, 1, "show") ||
+	       is_word(args, 1, "--check") || is_word(args, 1, "--dry-run");
+}
 
 void admin_run(struct admin_client *client, char *line)
 {
@@ -432,6 +439,8 @@ void admin_run(struct admin_client *client, char *line)
 	for (size_t i = 0; args.n > 0 && i < sizeof(commands) / sizeof(commands[0]); i++) {
 		if (strcmp(commands[i].name, args.word[0]) != 0)
 			continue;
+		if (commands[i].is_operation && !only_reads(&args))
+			admin_audit(client, args.n, args.word);
 		if (args.n > commands[i].words_max)
 			refuse(client, "too many words");
 		else

@@ -255,6 +255,8 @@ void member_commands_run(struct admin_client *client, const char *verb, const ch
 			continue;
 		if (verbs[i].is_logged && client->peer.node_id != 0)
 			log_info("cluster command from node %u: %s", client->peer.node_id, verb);
+		if (verbs[i].is_logged)
+			admin_audit(client, 2, (const char *const[]){ "cluster", verb });
 		verbs[i].run(client, argument);
 		return;
 	}

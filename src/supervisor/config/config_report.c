@@ -9,6 +9,7 @@
 #include "bulkhead/command/acl.h"
 
 #include "admin/admin.h"
+#include "admin/audit_log.h"
 #include "config/dropped_edits.h"
 #include "config/users.h"
 #include "config/users_text.h"
@@ -293,6 +294,32 @@ void config_report_changes(const struct settings *old, const struct settings *ne
 			 "it to all, run: bulkheadctl restart --rolling",
 			 settings_name(id));
 	}
+}
+
+static void audit_change(const char *cause, const char *kind, const void *name, size_t len)
+{
+	struct audit_event e = { .kind = AUDIT_CHANGE };
+
+	AUDIT_ADD_STR(e.action, cause);
+	AUDIT_ADD_STR(e.object, kind);
+	AUDIT_ADD(e.object, name, len);
+	audit_log_add(&e);
+}
+
+void config_report_audit(const char *cause, const struct settings *old, const struct settings *next,
+			 const struct buf *patch)
+{
+	struct users_entry user;
+
+	if (!next->audit_log[0])
+		return;
+	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
+		if (values_differ(old, next, id))
+			audit_change(cause, "setting", settings_name(id),
+				     strlen(settings_name(id)));
+	}
+	for (size_t at = 0; users_text_next(patch, &at, &user);)
+		audit_change(cause, "user", user.name.ptr, user.name.len);
 }
 
 /* The default user's line keeps a password, and jobs/follower_file.h keeps REPLICAOF NO ONE. */

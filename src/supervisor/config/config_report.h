@@ -25,6 +25,11 @@ void config_report_send(struct admin_client *client, enum config_report report,
 /* Logs the settings that a change has just committed. */
 void config_report_changes(const struct settings *old, const struct settings *next);
 
+/* Records in the audit log the settings and users that a change commits, if no command names
+ * them. */
+void config_report_audit(const char *cause, const struct settings *old, const struct settings *next,
+			 const struct buf *patch);
+
 /* After CONFIG REWRITE: returns NULL, or an error in `reason` that names the values which the next
  * start would still lose. */
 const char *config_report_unsaved(const struct supervisor *sup, char reason[SETTINGS_REASON_MAX]);

@@ -14,6 +14,7 @@
 #include "bulkhead/ipc/import.h"
 #include "bulkhead/ipc/reshard.h"
 
+#include "admin/audit_log.h"
 #include "balance/balancer.h"
 #include "cluster/import_lease.h"
 #include "cluster/member_requests.h"
@@ -258,6 +259,7 @@ static const struct permission permissions[CONTROL__COUNT] = {
 					   sizeof(struct import_lease_request),
 				   true, false, false },
 	[CONTROL_SEARCH_WANTED] = { on_search_wanted, 0, true, false, false },
+	[CONTROL_AUDIT] = { audit_log_take, sizeof(struct audit_event), true, false, false },
 	[CONTROL_CULPRITS] = { quarantine_take_culprits, 0, false, false, false },
 	[CONTROL_COLOCATE] = { on_colocate, 0, false, false, false },
 	[CONTROL_CLUSTER] = { cluster_command_take, sizeof(struct control_cluster), false, false,

@@ -15,6 +15,7 @@
 #include "bulkhead/ipc/follower.h"
 #include "bulkhead/ipc/searchpage.h"
 
+#include "admin/audit_log.h"
 #include "admin/slot_report.h"
 #include "cluster/profile.h"
 #include "config/dropped_edits.h"
@@ -593,6 +594,9 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	check_users(sup, ret);
 	search_report_health(sup, ret, add_text);
 	check_disk(ret);
+	if (audit_log_failure())
+		add(ret, HEALTH_AUDIT_LOG_FAILED, audit_log_failure(),
+		    "the audit log cannot be written");
 	check_saves(sup, ret);
 	check_archive(sup, ret);
 	check_master(sup, ret);

@@ -37,6 +37,7 @@
 #include "bulkhead/store/arena.h"
 
 #include "admin/admin.h"
+#include "admin/audit_log.h"
 #include "colocation.h"
 #include "config/users_wait.h"
 #include "disk/disk.h"
@@ -129,6 +130,9 @@ static void answer_operator(int code, const char *text)
 
 	if (origin.operator_fd < 0)
 		return;
+	audit_log_add(&(struct audit_event){ .kind = AUDIT_CONTROL,
+					     .action = "upgrade",
+					     .result = code == 0 ? AUDIT_OK : AUDIT_FAILED });
 	snprintf(datagram, sizeof(datagram), "%c%s\n", code == 0 ? ADMIN_OUT : ADMIN_ERR, text);
 	send(origin.operator_fd, datagram, strlen(datagram), MSG_NOSIGNAL | MSG_DONTWAIT);
 	snprintf(datagram, sizeof(datagram), "%c%d", ADMIN_END, code);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/ipc/audit.h"
 #include "request/calls.h"
 #include "request/reply.h"
 #include "worker.h"
@@ -102,6 +103,18 @@ void calls_note_error(void *arg, const char *text, size_t len)
 		w->last_error_at = before;
 }
 
+static void note_audited(struct worker *w, const struct exec *x)
+{
+	const struct audit_call head = { x->cmd->id, x->db, x->is_error };
+	struct buf payload = { 0 };
+	buf_append(&payload, &head, sizeof(head));
+	if (x->argc > 1)
+		buf_append(&payload, x->argv[1].ptr,
+			   x->argv[1].len < DENIED_NAME_MAX ? x->argv[1].len : DENIED_NAME_MAX);
+	note(w, &(struct note){ .kind = REPLY_AUDITED, .len = (uint32_t)payload.len }, &payload);
+	buf_free(&payload);
+}
+
 void calls_note(void *arg, const struct exec *x, uint64_t usec)
 {
 	struct worker *w = arg;
@@ -113,6 +126,8 @@ void calls_note(void *arg, const struct exec *x, uint64_t usec)
 	if (x->in_script && w->script.is_watched &&
 	    !(x->cmd->flags & (CMD_SKIP_MONITOR | CMD_ADMIN)))
 		note_called(w, x);
+	if ((x->cmd->traits & TRAIT_AUDITED) && w->settings.audit_log[0] != '\0')
+		note_audited(w, x);
 }
 
 void calls_note_denied(void *arg, const struct exec *x, enum acl_verdict verdict, uint32_t index)

@@ -108,7 +108,7 @@ void reply_write(struct worker *w, struct link *l, struct reply_head *head,
 		return;
 	}
 	if (head->kind == REPLY_SLOW || head->kind == REPLY_CALLED || head->kind == REPLY_DENIED ||
-	    head->kind == REPLY_FAILED)
+	    head->kind == REPLY_FAILED || head->kind == REPLY_AUDITED)
 		return; /* not worth a blob */
 	if (room < 2 * REPLY_RECORD_MAX_SMALL) {
 		/* Cannot happen with a proxy that keeps to the ring sizes: reply_head is behind. */

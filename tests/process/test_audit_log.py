@@ -1,0 +1,60 @@
+"""The setting audit-log (ADR 154)."""
+import json
+import os
+import re
+import socket
+
+from harness import await_event, resp
+from test_search_changes import Client
+
+
+def events(path):
+    return [json.loads(line) for line in path.read_text().splitlines(True) if line.endswith("\n")] if path.exists() else []
+
+
+def brief(path):
+    return [" ".join(filter(None, (e["event"], e["user"], e["action"], e["object"], e["result"]))) for e in events(path)]
+
+
+def send_all(node, *commands):
+    with node.connect() as s:
+        s.sendall(b"".join(resp(*words) for words in commands) + resp("QUIT"))
+        s.recv(1 << 20, socket.MSG_PEEK)
+        return s.makefile("rb").read()
+
+
+def test_each_event_is_one_line_without_secrets(make_cluster):
+    node = make_cluster(shards=3, proxies=1, config="audit-log = audit.json\n")
+    call, path = Client(node), node.directory / "audit.json"
+    changes = ["CONFIG SET masterauth hunter hz 11", "CONFIG SET hz hunter", "ACL SETUSER app on >hunter +get", "MSET a hunter b 1",
+               "FT.CREATE i SCHEMA t TAG", "FT.DROPINDEX i", "FT.DROPINDEX i", "FT.CONFIG GET *", "DEL a b", "FLUSHDB", "FLUSHALL"]
+    call.many(changes)
+    call.many(changes, transaction=True)
+    call("EVAL", "redis.call('SELECT', 2) redis.call('FLUSHDB')", 0)
+    send_all(node, ("AUTH", "app", "hunter2"), ("AUTH", "hunter", "app"), ("AUTH", "app", "hunter"), ("GET", "hunter"), ("FLUSHALL",))
+    (node.directory / "bulkhead.conf").write_text(node.config + 'timeout = 900\nuser = a"b on >hunter\n')
+    for words in "reload --dry-run", "reload", "restart worker 9", "health", "stop":
+        node.ctl(*words.split(), check=False)
+    assert node.process.wait(60) == 0
+    commands = 2 * ["config|set masterauth hz ok", "config|set hz failed", "acl|setuser app ok", "ft.dropindex i ok",
+                    "ft.dropindex i failed", "flushdb 0 ok", "flushall ok"] + ["flushdb 2 ok"]
+    operations = ["reload started", "reload ok", "restart worker 9 started", "restart worker 9 failed", "stop started", "stop ok"]
+    assert sorted(brief(path)) == sorted([
+        *(f"command default {text}" for text in commands), *(f"control uid {os.geteuid()} {text}" for text in operations),
+        "login app auth denied", "login auth denied", "denial app key denied", "denial app flushall denied",
+        "change files setting timeout ok", 'change files user a"b ok'])
+    first = events(path)[0]
+    assert re.fullmatch(r"\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z 127\.0\.0\.1:\d+", f"{first['time']} {first['address']}")
+    assert "hunter" not in path.read_text() and path.stat().st_mode & 0o777 == 0o600
+
+
+def test_a_flood_is_counted_while_the_file_cannot_be_written(make_cluster, tmp_path):
+    path = tmp_path / "audit.json"
+    os.mkfifo(path)
+    node = make_cluster(shards=1, audit_log=path, requirepass="pw")
+    assert "the audit log cannot be written" in node.ctl("health")
+    assert send_all(node, *[("AUTH", "wrong")] * 1000, ("AUTH", "pw"), ("FLUSHALL",)).endswith(b"+OK\r\n" * 3)
+    path.unlink()
+    await_event("all are counted", lambda: sum(e["count"] for e in events(path)) == 1001, every=0.05)
+    assert len(events(path)) < 200 and "command default flushall ok" in brief(path)
+    await_event("the warning ends", lambda: node.ctl("health") == "ok\n", every=0.05)
