@@ -584,6 +584,7 @@ EXTRA_DIST += \
 	tests/model/search.pml \
 	tests/model/searchd.pml \
 	tests/model/barrier.pml \
+	tests/model/ledger.pml \
 	tests/model/snapshot.pml \
 	tests/model/transfer.pml \
 	tests/model/run-spin \

@@ -19,12 +19,12 @@ int64_t node_memory_room(const struct node_memory *m, unsigned percent)
 {
 	uint64_t limit = atomic_load_explicit(&m->limit, memory_order_relaxed);
 	uint64_t used = atomic_load_explicit(&m->used, memory_order_relaxed);
-	uint64_t without_export = atomic_load_explicit(&m->without_export, memory_order_relaxed);
+	uint64_t without_loans = atomic_load_explicit(&m->without_loans, memory_order_relaxed);
 
 	if (limit == 0)
 		return INT64_MAX;
-	if (percent <= NODE_TIGHT_PERCENT && without_export != 0)
-		used = without_export;
+	if (percent <= NODE_TIGHT_PERCENT && without_loans != 0)
+		used = without_loans;
 	/* The setting's range keeps both far below 2^63. */
 	return (int64_t)(limit / 100 * percent + limit % 100 * percent / 100) - (int64_t)used;
 }

@@ -21,6 +21,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/hotkeys.h \
 	include/bulkhead/ipc/key_samples.h \
 	include/bulkhead/ipc/import.h \
+	include/bulkhead/ipc/ledger.h \
 	include/bulkhead/ipc/limits.h \
 	include/bulkhead/ipc/link.h \
 	include/bulkhead/ipc/link_layout.h \
@@ -52,6 +53,7 @@ src_ipc_libipc_a_SOURCES = \
 	src/ipc/doorbell.c \
 	src/ipc/fence.c \
 	src/ipc/ipc-local.h \
+	src/ipc/ledger.c \
 	src/ipc/link_reply.c \
 	src/ipc/link_request.c \
 	src/ipc/link_segment.c \

@@ -100,7 +100,7 @@ static void append(struct shard *sh)
 	wal_frame_seal(&j->frame, lsn, load(&log->stable), part.shards ? part.key : log->last_key,
 		       part.shards);
 	uint64_t len = j->frame.len;
-	while (!wal_has_room(log, len))
+	while (!wal_has_room(log, len) || lsn - load(&log->written) > wal->unwritten_max)
 		wal->wait(wal);
 	part.last_key = part.key;
 	part.begin = lsn;
@@ -126,6 +126,7 @@ void wal_attach(struct wal *wal, struct shard *sh, void (*wait)(struct wal *wal)
 	wal->sink.emit = emit;
 	wal->sh = sh;
 	wal->wait = wait;
+	wal->unwritten_max = UINT64_MAX;
 	sh->sink = &wal->sink;
 	sh->journal.wal = wal;
 	sh->journal.append = append;

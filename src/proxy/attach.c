@@ -15,6 +15,7 @@
 #include "bulkhead/ipc/startup.h"
 #include "acl/users.h"
 #include "attach.h"
+#include "budget.h"
 #include "client/accept.h"
 #include "client/client_tls.h"
 #include "client/listeners.h"
@@ -166,6 +167,7 @@ static void take_go(const struct control_message *msg)
 	command_set_renames(proxy.settings.rename_command);
 	command_hide_from(go->command_count);
 	view_set_former_names((const char *)(go + 1), msg->head.len - sizeof(*go));
+	budget_init();
 	proxy.is_going = true;
 }
 

@@ -2,15 +2,16 @@
  * Commands for one shard are judged by their worker; here is what must be decided before anything
  * is published, or before bytes are read.
  *
- * A client can send hundreds of megabytes between two measurements. So the proxy adds what its
- * heap, its slab and its large arguments have grown since, and what other processes claim (ADR
- * 62). */
+ * A client can send hundreds of megabytes between two measurements. So the proxy books what its
+ * heap, its slab and its large arguments have grown since, and reserves before it takes much more
+ * (ipc/ledger.h). Small amounts are checked against the ledger as of this turn. */
 #include "budget.h"
 
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
+#include "bulkhead/ipc/ledger.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "memory/slab.h"
 #include "proxy.h"
@@ -20,7 +21,8 @@ enum {
 	IDLE_MS = 950, /* freed memory that nobody has needed for so long is returned */
 	MEASURE_PATIENCE_MS = 2000, /* no client waits longer for a supervisor that is away */
 	HEAP_TRIM_BYTES = 16 << 20, /* that were freed and are idle */
-	CLAIM_BYTES_MIN = 1 << 20,  /* a proxy that has grown less neither tells nor asks others */
+	CLAIM_BYTES_MIN = 1 << 20,  /* less is neither booked nor reserved */
+	ROOMY_BYTES = 1 << 30,      /* more than small requests take between two measurements */
 };
 
 bool budget_is_tight(void)
@@ -36,13 +38,29 @@ bool budget_is_full(void)
 /* ---- growth since the last measurement ---- */
 
 static struct {
-	uint64_t sample;
+	struct ledger node;
+	uint64_t sample, measured_bytes;
 	uint64_t taken_bytes;  /* when it was noticed */
 	uint64_t before_bytes; /* taken when no measurement was last seen under way */
 	uint64_t unsure_bytes; /* taken during the last measurement, which may have missed them */
-	uint64_t others_bytes; /* claimed by other processes, as of this turn */
+	uint64_t others_bytes; /* booked by other processes, as of this turn */
 	bool is_calm;          /* until it has grown by CLAIM_BYTES_MIN, a step changes nothing */
 } ledger;
+
+void budget_init(void)
+{
+	struct ledger *l = &ledger.node;
+	ledger_join(l, proxy.clock, LEDGER_FIRST_PROXY + proxy.slot, &proxy.page->booked_bytes);
+	for (unsigned s = 0; s < proxy.shard_count; s++)
+		ledger_watch(l, s, &proxy.shards[s].page->claim.booked_bytes);
+	for (unsigned slot = 0; slot < proxy.page_count; slot++) {
+		if (slot != proxy.slot)
+			ledger_watch(l, LEDGER_FIRST_PROXY + slot,
+				     &proxy.pages[slot]->booked_bytes);
+	}
+	if (proxy.search)
+		ledger_watch(l, LEDGER_SEARCH, &proxy.search->booked_bytes);
+}
 
 static uint64_t own_growth(void)
 {
@@ -51,6 +69,7 @@ static uint64_t own_growth(void)
 	uint64_t taken = mem_used() + slab_asked_bytes() + proxy.big_private - proxy.big_missing;
 	if (sample != ledger.sample) {
 		ledger.sample = sample;
+		ledger.measured_bytes = ledger_measured(&ledger.node);
 		ledger.taken_bytes = taken;
 		ledger.unsure_bytes = taken > ledger.before_bytes ? taken - ledger.before_bytes : 0;
 		ledger.others_bytes = 0;
@@ -81,26 +100,9 @@ static bool is_crowded(void)
 	       transient + growth() > budget_limit(POOL_TRANSIENT);
 }
 
-static uint64_t arena_growth(const struct shardpage *page)
+bool budget_is_above(unsigned percent)
 {
-	uint64_t now = page->claim.arena_bytes, sampled = page->claim.sampled_arena_bytes;
-	return page->usage.sample == ledger.sample && now > sampled ? now - sampled : 0;
-}
-
-static uint64_t others_claims(void)
-{
-	uint64_t bytes = 0, arenas = 0, running = proxy.clock->memory.running;
-	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		bytes += proxy.shards[s].page->claim.bytes;
-		arenas += arena_growth(proxy.shards[s].page);
-	}
-	bytes = arenas + (bytes > running ? bytes - running : 0);
-	for (unsigned i = 0; i < proxy.page_count; i++) {
-		const struct proxypage *page = proxy.pages[i];
-		if (proxy.page_slot[i] != proxy.slot && page->claimed_sample == ledger.sample)
-			bytes += page->claimed_bytes;
-	}
-	return bytes;
+	return room_now(percent) < 0;
 }
 
 void budget_step(void)
@@ -109,15 +111,16 @@ void budget_step(void)
 	bool is_much = own >= CLAIM_BYTES_MIN;
 	if (!is_much && ledger.is_calm)
 		return;
-	shard_usage_set(&proxy.page->claimed_bytes, is_much ? own : 0);
-	shard_usage_set(&proxy.page->claimed_sample, ledger.sample);
-	ledger.others_bytes = is_much ? others_claims() : 0;
+	ledger_book(&ledger.node, is_much ? ledger.measured_bytes + own : 0);
+	const uint64_t booked = ledger_others(&ledger.node) + ledger.measured_bytes;
+	const uint64_t used = proxy.clock->memory.used;
+	ledger.others_bytes = booked > used ? booked - used : 0;
 	proxy.is_crowded = is_crowded();
 	ledger.is_calm =
-		!is_much && !proxy.is_crowded && room_now(NODE_FULL_PERCENT) >= CLAIM_BYTES_MIN;
+		!is_much && !proxy.is_crowded && room_now(NODE_FULL_PERCENT) >= ROOMY_BYTES;
 }
 
-/* Others' claims are left out, because a claim may be in the measurement already. */
+/* Others' bookings are left out, because no client is closed for memory that is only reserved. */
 uint64_t budget_excess(void)
 {
 	uint64_t own = proxy.is_crowded ? own_growth() : 0;
@@ -168,6 +171,13 @@ uint64_t budget_limit(enum pool pool)
 	return pool_limit(pool, own_part(pool_rule(pool), node));
 }
 
+static bool reserve(unsigned percent, uint64_t bytes)
+{
+	const uint64_t own = own_growth();
+	ledger.is_calm = false; /* the next step ends the reservation */
+	return ledger_reserve(&ledger.node, percent, ledger.measured_bytes + own + bytes);
+}
+
 /* Not inlined, so that the common case of budget_allows() stays short. */
 __attribute__((noinline)) static bool fits_free_memory(const struct pool_rule *rule, uint64_t bytes)
 {
@@ -178,14 +188,14 @@ __attribute__((noinline)) static bool fits_free_memory(const struct pool_rule *r
 		budget_step(); /* one message may go to thousands of clients in this turn */
 	}
 	int64_t room = node_memory_room(&proxy.clock->memory, rule->percent);
-	if (rule->counts == COUNTS_GROWTH || rule->counts == COUNTS_ALL_GROWTH)
+	if (rule->counts != COUNTS_CHARGES)
 		room -= (int64_t)growth();
 	if (rule->counts == COUNTS_ALL_GROWTH)
 		room -= (int64_t)ledger.unsure_bytes;
 	return room >= 0 && bytes <= own_part(rule, (uint64_t)room / rule->free_share);
 }
 
-bool budget_allows(enum pool pool, uint64_t bytes)
+bool budget_would_allow(enum pool pool, uint64_t bytes)
 {
 	const struct pool_rule *rule = pool_rule(pool);
 	if (rule->counts == COUNTS_CHARGES)
@@ -194,6 +204,17 @@ bool budget_allows(enum pool pool, uint64_t bytes)
 		return true;
 	return bytes <= budget_limit(pool) &&
 	       (rule->free_share == 0 || fits_free_memory(rule, bytes));
+}
+
+bool budget_allows(enum pool pool, uint64_t bytes)
+{
+	const struct pool_rule *rule = pool_rule(pool);
+	/* The other pools limit memory that is in use already, or arrives over many turns. */
+	const bool is_taken_now = rule->free_share == 1 && rule->counts != COUNTS_CHARGES;
+	if (!budget_would_allow(pool, bytes))
+		return false;
+	return !is_taken_now || bytes < CLAIM_BYTES_MIN || bytes <= rule->exempt_bytes ||
+	       reserve(rule->percent, bytes);
 }
 
 void budget_count_subscriptions(int64_t bytes)
@@ -230,13 +251,19 @@ bool budget_awaits_release(uint32_t flags)
 
 static bool is_evicting(void)
 {
-	return settings_is_cache(&proxy.settings) &&
-	       !atomic_load_explicit(&proxy.clock->memory.is_stuck, memory_order_relaxed);
+	bool can_evict = settings_is_cache(&proxy.settings);
+	for (unsigned s = 0; s < proxy.shard_count && !can_evict; s++)
+		can_evict = proxy.shards[s].page->usage.evictable_keys != 0;
+	return can_evict && !proxy.clock->memory.is_stuck;
 }
 
+/* This proxy's own growth is left out: it may be the very request that would wait. */
 bool budget_awaits_eviction(void)
 {
-	return is_evicting() && budget_is_full();
+	return proxy.settings.maxmemory_policy != POLICY_NOEVICTION &&
+	       node_memory_room(&proxy.clock->memory, NODE_FULL_PERCENT) <
+		       (int64_t)ledger.others_bytes &&
+	       is_evicting();
 }
 
 const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_t bytes)
@@ -249,7 +276,7 @@ const char *budget_refusal(const struct shardpage *page, uint32_t flags, uint64_
 	const char *refusal = (flags & CMD_WRITE) ? exec_log_refusal(page) : NULL;
 	if (refusal || !(flags & CMD_WRITE) || (flags & CMD_FREES))
 		return refusal;
-	if (is_evicting() && room < NODE_SMALL_WRITE_BYTES)
+	if (room < NODE_SMALL_WRITE_BYTES && is_evicting())
 		room = NODE_SMALL_WRITE_BYTES;
 	if (!(flags & CMD_DENYOOM))
 		return room < 0 ? ERR_OOM_NODE : NULL;

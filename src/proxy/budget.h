@@ -9,13 +9,20 @@
 
 struct shardpage;
 
+/* Joins the ledger, once all pages are mapped. */
+void budget_init(void);
+/* Returns true if the node, with all reservations, is above `percent` of node-memory. */
+bool budget_is_above(unsigned percent);
 /* Over 90 % of node-memory. */
 bool budget_is_tight(void);
 /* Over 97 %. */
 bool budget_is_full(void);
 /* Returns true if `bytes` fit into the pool (base/pools.def); otherwise the caller takes the action
- * that its row names. There is nothing to release: the allocators count what is really taken. */
+ * that its row names. A large amount is reserved until the turn ends; by then the allocators count
+ * what was really taken. */
 bool budget_allows(enum pool pool, uint64_t bytes);
+/* The same without a reservation. */
+bool budget_would_allow(enum pool pool, uint64_t bytes);
 /* Counts `bytes` against a pool with COUNTS_CHARGES until the next measurement. */
 void budget_charge(enum pool pool, uint64_t bytes);
 /* Returns the pool's fixed limit for this proxy, or POOL_UNLIMITED. */

@@ -241,6 +241,7 @@ static void take_go(struct worker *w, const struct control_message *msg)
 		w->views[s].page = w->peers[s].page;
 		w->shard.views = w->views;
 	}
+	claim_init(w);
 	w->is_going = true;
 }
 

@@ -72,7 +72,7 @@ static unsigned elapsed_ms(struct worker *w)
  * begins without, and to clients that is a pause of milliseconds. */
 static void look_at_lost_memory(struct worker *w)
 {
-	uint64_t limit = pool_limit(POOL_LEAKED, w->settings.node_memory);
+	uint64_t limit = pool_limit(POOL_LEAKED, w->clock->memory.limit);
 	if (w->shard.tx.lost_bytes > mem_used())
 		w->shard.tx.lost_bytes =
 			mem_used(); /* buffers that had an owner were freed since */

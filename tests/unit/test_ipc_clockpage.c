@@ -25,10 +25,10 @@ START_TEST(test_room_below_a_share_of_the_limit)
 	m.used = 971;
 	ck_assert_int_eq(node_memory_room(&m, 90), -71);
 	ck_assert_int_eq(node_memory_room(&m, 97), -1);
-	m.without_export = 890;
+	m.without_loans = 890;
 	ck_assert_int_eq(node_memory_room(&m, 90), 10);
 	ck_assert_int_eq(node_memory_room(&m, 97), -1);
-	m.without_export = 0;
+	m.without_loans = 0;
 	m.limit = 99; /* rounds down, but not the whole to zero */
 	m.used = 0;
 	ck_assert_int_eq(node_memory_room(&m, 90), 89);

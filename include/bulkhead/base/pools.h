@@ -1,7 +1,7 @@
 /* The limits of the memory pools in pools.def (ADR 7). Any process.
  *
- * A pool is a limit, not a reservation: the data may use what the pools do not. So the shares need
- * not add up to less than node-memory.
+ * A pool sets nothing aside: the data may use what the pools do not. So the shares need not add up
+ * to less than node-memory. A pool with a `percent` is reserved through ipc/ledger.h.
  */
 #ifndef BULKHEAD_BASE_POOLS_H
 #define BULKHEAD_BASE_POOLS_H
@@ -11,6 +11,9 @@
 /* Shares of node-memory: over the first line the data stops growing, over the second only what
  * reads or removes is run (docs/internals/MEMORY.md). */
 enum { NODE_TIGHT_PERCENT = 90, NODE_FULL_PERCENT = 97 };
+/* Loans that can be recalled end at the first, which leaves room for requests. Neither data nor
+ * requests can take the memory up to the second. */
+enum { NODE_LOAN_PERCENT = 95, NODE_RECOVERY_PERCENT = 99 };
 
 /* A shard's shorter replies are never refused, so no pool counts them. */
 enum { LONG_REPLY_BYTES = 16 << 10 };
@@ -29,9 +32,8 @@ enum pool_holders { AMONG_NOBODY, AMONG_PROXIES, AMONG_SHARDS, AMONG_PEERS };
 
 /* What counts against the free memory besides the supervisor's last measurement. */
 enum pool_counting {
-	COUNTS_NOTHING,
-	COUNTS_CHARGES,    /* the bytes charged to this pool since */
-	COUNTS_GROWTH,     /* the growth of all processes since */
+	COUNTS_GROWTH,     /* the growth and the reservations of all processes since */
+	COUNTS_CHARGES,    /* the bytes charged to this pool since, which limits a rate */
 	COUNTS_ALL_GROWTH, /* also that during the measurement, at the risk of counting it twice */
 };
 

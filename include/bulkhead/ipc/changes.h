@@ -22,6 +22,8 @@ struct changes_words {
 	_Atomic uint64_t changed_after; /* `cut` at the last change to an indexed key or an index */
 	/* Until this monotonic time, proxies hold back writes to indexed keys. */
 	_Alignas(64) _Atomic uint64_t throttled_until_ms;
+	/* Monotonic: when a document was last left out for lack of memory. It is tried again. */
+	_Atomic uint64_t deferred_ms;
 	_Alignas(64) _Atomic uint64_t head, tail; /* of the ring; they only grow */
 };
 

@@ -1,8 +1,8 @@
 /* What the whole node has in common, written by the supervisor, read by everyone: when it started,
  * how much memory is used, and which tickets may be taken.
  *
- * The supervisor measures the node's memory several times a second. Nothing flows back: what a
- * role does about it (evict, refuse, give back) shows in the next measurement.
+ * The supervisor measures the node's memory several times a second. ipc/ledger.h adds what
+ * processes have reserved since.
  */
 #ifndef BULKHEAD_IPC_CLOCKPAGE_H
 #define BULKHEAD_IPC_CLOCKPAGE_H
@@ -35,7 +35,7 @@ enum { LEAVING_GRACE_MS = 400 };
 /* Bytes of RAM by the kernel's books, each page counted once. */
 struct node_memory {
 	_Atomic uint64_t sample; /* counts measurements; stored last */
-	_Atomic uint64_t limit;  /* setting node-memory, 0: none */
+	_Atomic uint64_t limit;  /* node-memory, or a lower limit of the cgroup; 0: none */
 	_Atomic uint64_t used;   /* sum of the following */
 	_Atomic uint64_t arenas; /* blocks of the memfds, the pages that lie free included */
 	_Atomic uint64_t shardpages, replies, requests, pages; /* requests: rings and slabs */
@@ -45,15 +45,12 @@ struct node_memory {
 	/* The part of `used` that requests and clients have taken lately. No key is evicted for it
 	 * (ADR 62). */
 	_Atomic uint64_t transient;
-	/* The part of that which long-running requests hold. Their claims include it as well. */
-	_Atomic uint64_t running;
-	/* `used` without arenas, shardpages and the workers' heaps. Stored after `used`. */
-	_Atomic uint64_t outside_shards;
+	uint64_t unused[2];
 	/* `sample` + 1 while a measurement is under way, else `sample`. */
 	_Atomic uint64_t begun;
-	/* `used` without the memory of an export, which comes from the reserve between the two
-	 * lines (ADR 137). 0 under a supervisor that does not publish it. */
-	_Atomic uint64_t without_export;
+	/* `used` without the loans from the reserve between the two lines (ADR 147). 0 under a
+	 * supervisor that does not publish it. */
+	_Atomic uint64_t without_loans;
 };
 
 /* Exports of the data as RDB files: one at a time. `saves` is an rdb_number (info/checkpoints.h);
@@ -180,7 +177,7 @@ uint64_t clockpage_uptime_ms(const struct clockpage *page);
 uint64_t clockpage_age_ms(const struct clockpage *page, uint64_t event_ms);
 
 /* Bytes left below `percent` of node-memory at the last measurement; negative: over it. INT64_MAX
- * without a limit. An export does not count up to NODE_TIGHT_PERCENT. Any process. */
+ * without a limit. Loans do not count up to NODE_TIGHT_PERCENT. Any process. */
 int64_t node_memory_room(const struct node_memory *m, unsigned percent);
 
 #endif

@@ -126,7 +126,8 @@ struct proxypage {
 	uint64_t magic;
 	uint32_t abi;
 	uint32_t slot;
-	uint8_t pad0[48];
+	_Atomic uint64_t booked_bytes; /* ipc/ledger.h */
+	uint8_t pad0[40];
 	_Alignas(64) _Atomic uint64_t intent; /* ticket being published, 0 outside publication */
 	_Atomic uint64_t ticket;              /* last ticket taken */
 	uint8_t pad1[48];
@@ -154,12 +155,9 @@ struct proxypage {
 	uint64_t direct_reads[BH_SHARDS_MAX]; /* stats.direct_reads by shard */
 	int64_t tls_expiry_s;                 /* of the server certificate, as Unix time; 0: none */
 	uint64_t partition_commands[BH_PARTITIONS]; /* only under a replication factor */
-	/* Of node-memory (proxy/budget.c): what this proxy has taken since the measurement
-	 * claimed_sample, and what its clients' subscriptions take here and in the shards. */
-	_Alignas(64) _Atomic uint64_t claimed_bytes;
-	_Atomic uint64_t claimed_sample;
-	_Atomic uint64_t subscription_bytes;
-	_Atomic uint64_t event_audiences; /* subscribed names that may get keyspace events */
+	_Alignas(64) uint64_t unused[2];
+	_Atomic uint64_t subscription_bytes; /* of its clients, here and in the shards */
+	_Atomic uint64_t event_audiences;    /* subscribed names that may get keyspace events */
 	/* For gossip, under `writers = primary`. */
 	_Atomic uint64_t routes_drained; /* mesh/routes.h */
 	_Atomic uint64_t alive_ms;       /* monotonic; stored several times a second */

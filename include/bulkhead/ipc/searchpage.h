@@ -18,6 +18,9 @@
 
 enum { SEARCHPAGE_NAME_BYTES = 64 };
 
+/* Bits of the byte that follows the process' HELLO. */
+enum { SEARCH_TAKES_PROXYPAGES = 1 };
+
 /* Indexing a document may take so many times its size. */
 enum { SEARCH_EXPANSION = 8, SEARCH_SUFFIX_EXPANSION = 24 };
 /* Of node-memory, which indexing one document may take. */
@@ -56,6 +59,10 @@ struct searchpage {
 #undef FIGURE
 	/* One index of each kind, for messages. They may be torn or lack a terminator. */
 	char building[SEARCHPAGE_NAME_BYTES], failed[SEARCHPAGE_NAME_BYTES];
+	_Alignas(64) _Atomic uint64_t booked_bytes; /* ipc/ledger.h */
+	_Atomic uint64_t loan_bytes;         /* of new indexes, which may yet prove too large */
+	_Atomic uint64_t obsolete_bytes;     /* of removed documents, which it is going to return */
+	_Atomic uint64_t documents_deferred; /* left out until there is memory for them */
 };
 _Static_assert(sizeof(struct searchpage) <= SEARCHPAGE_BYTES, "fits its segment");
 

@@ -25,6 +25,7 @@ struct wal {
 	/* The buffer has no room: returns when there may be some. May leave by tx_out_of_room(). In
 	 * the open transaction. */
 	void (*wait)(struct wal *wal);
+	uint64_t unwritten_max; /* with more bytes in the buffer, the next frame waits */
 };
 
 /* From now on each transaction of the shard that changes something leaves a frame. The shard has no

@@ -2,7 +2,7 @@
  *
  *   used     memory in blocks of the arena, as the allocator rounded them
  *   replies  the part of it that holds replies which their proxy has not read yet
- *   data     used - replies: keys, values, their tables
+ *   data     used - replies + arena_promised_bytes(): keys, values, their tables
  *
  * maxmemory is for the data: a client that reads slowly, or an allocator that keeps pages, must not
  * cost others their keys. INFO says the same: used_memory_dataset is the data of all shards, and
@@ -13,8 +13,9 @@
  * memory its arena holds already.
  *
  * node_ceiling limits everything that requests take: blocks, the growth of the private heap (reply
- * buffers, Lua, watched keys, the WAL frame) and the undo area. A large request publishes a claim,
- * and may then use all of the node's room that no other process has taken (ADR 62).
+ * buffers, Lua, watched keys, the WAL frame) and the undo area. Small requests use that room
+ * freely. Any other reserves in the node's ledger (ipc/ledger.h), and may then use all that no
+ * other process has reserved. Every function below that allows memory also reserves it.
  *
  * Unused parts of chunks count nowhere here: removing a key moves its bytes from "used" to "unused
  * part of a chunk" until the chunk is empty, so a fragmented arena would evict far more than it
@@ -23,6 +24,7 @@
 #ifndef BULKHEAD_STORE_MEMORY_H
 #define BULKHEAD_STORE_MEMORY_H
 
+#include "bulkhead/base/pools.h"
 #include "bulkhead/store/shard.h"
 
 uint64_t memory_data_bytes(const struct shard *sh);
@@ -42,7 +44,10 @@ bool memory_allows(struct shard *sh, uint64_t bytes);
 bool memory_has_spare(struct shard *sh, uint64_t bytes);
 /* Like memory_allows(), for the private heap, to which the arena's free pages are of no use. */
 bool memory_allows_heap(struct shard *sh, uint64_t bytes);
-/* The same for memory that stays with the client after the request. A full cache grants each
+/* Reserves `bytes` outside the arena, below the line of the pool. The reservation lasts until the
+ * request ends, or else until the next tick. What was allocated by then stays counted. */
+bool memory_reserve(struct shard *sh, enum pool pool, uint64_t bytes);
+/* Reserves memory that stays with the client after the request. A full cache grants each
  * request a little, which must not add up. */
 bool memory_allows_keeping(struct shard *sh, uint64_t bytes);
 /* Called before the open transaction takes so many bytes in the arena and outside it. A client's

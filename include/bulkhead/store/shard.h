@@ -191,6 +191,7 @@ struct memory_account {
 	uint64_t heap_bytes;    /* mem_used() when node_ceiling was set */
 	uint64_t held_bytes;    /* what the arena held then, without its slack */
 	uint64_t shared_bytes;  /* of the node's room above node_ceiling, which needs a claim */
+	uint64_t node_bytes;    /* node-memory */
 	uint64_t granted_bytes; /* memory_taken_bytes() that a full cache allows the next request */
 	uint64_t claimed_bytes; /* by the running request */
 	uint64_t grown_tx;      /* tx.begun_id of the next two */

@@ -588,7 +588,8 @@ static void read_client(struct client *c)
 	}
 	if (n > CROWDED_READ_BYTES)
 		budget_step(); /* a turn may read thousands of clients */
-	if (client_may_run(c) && !budget_allows(POOL_REQUEST, incomplete_bytes(c, (size_t)n))) {
+	if (client_may_run(c) &&
+	    !budget_would_allow(POOL_REQUEST, incomplete_bytes(c, (size_t)n))) {
 		refuse_argument(c);
 		client_give_back_bigs(c);
 	}

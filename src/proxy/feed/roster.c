@@ -126,7 +126,8 @@ bool roster_is_unverified(const struct feed_cursor *cursor)
 
 bool roster_lacks_memory(uint64_t held_bytes)
 {
-	return held_bytes > budget_limit(budget_is_tight() ? POOL_TIGHT_FEED_LAG : POOL_FEED_LAG);
+	return held_bytes > budget_limit(budget_is_above(NODE_LOAN_PERCENT) ? POOL_TIGHT_FEED_LAG
+									    : POOL_FEED_LAG);
 }
 
 static bool may_resume(const struct feed_replica *r)

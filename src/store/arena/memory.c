@@ -1,6 +1,7 @@
 #include "bulkhead/store/memory.h"
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
 
@@ -21,7 +22,7 @@ static uint64_t excess(uint64_t bytes, uint64_t over)
 
 uint64_t memory_data_bytes(const struct shard *sh)
 {
-	return arena_used_bytes(sh) - sh->reply_bytes;
+	return arena_used_bytes(sh) - sh->reply_bytes + arena_promised_bytes(sh);
 }
 
 bool memory_is_over_maxmemory(const struct shard *sh)
@@ -82,19 +83,32 @@ static bool claim(struct shard *sh, uint64_t bytes, uint64_t arena_bytes, uint64
 
 /* May a request take `bytes`, of which `arena_bytes` lie in the arena? A claim includes its margin,
  * so it is renewed only each time that the request has grown by that much. */
-static bool has_room(struct shard *sh, uint64_t bytes, uint64_t arena_bytes)
+static bool reserve(struct shard *sh, unsigned percent, uint64_t bytes, uint64_t arena_bytes)
 {
 	const struct memory_account *a = &sh->account;
 	if (sh->node_ceiling == 0)
 		return true;
 	uint64_t outside = bytes_outside_arena(sh), taken = arena_used_bytes(sh) + outside;
-	uint64_t limit = sh->node_ceiling + a->shared_bytes;
+	uint64_t limit = sh->node_ceiling + a->shared_bytes +
+			 a->node_bytes / 100 * (percent - NODE_FULL_PERCENT);
 	if (taken > limit || bytes > limit - taken)
 		return false;
 	uint64_t all = bytes + outside + excess(memory_data_bytes(sh), sh->page->usage.data_bytes);
-	if (all < CLAIM_BYTES_MIN || !a->claim)
-		return taken + bytes <= sh->node_ceiling;
+	const bool is_below_ceiling = taken + bytes <= sh->node_ceiling;
+	if (!a->claim || (all < CLAIM_BYTES_MIN && is_below_ceiling))
+		return is_below_ceiling;
 	return all <= a->claimed_bytes || claim(sh, all, arena_bytes, limit - taken - bytes);
+}
+
+static bool has_room(struct shard *sh, uint64_t bytes, uint64_t arena_bytes)
+{
+	return reserve(sh, NODE_FULL_PERCENT, bytes, arena_bytes);
+}
+
+bool memory_reserve(struct shard *sh, enum pool pool, uint64_t bytes)
+{
+	BH_ASSERT(pool_rule(pool)->percent >= NODE_FULL_PERCENT);
+	return reserve(sh, pool_rule(pool)->percent, bytes, 0);
 }
 
 static bool allows(struct shard *sh, uint64_t bytes, uint64_t arena_bytes)

@@ -34,8 +34,7 @@
 #define NEW_LOG "ERR RDB export requires a complete first checkpoint; try again later"
 
 enum {
-	RELAY_BYTES = 2 << 20,  /* of the proxy that passes the file on */
-	COPIER_BYTES = 8 << 20, /* of a worker that writes a snapshot to a slow disk */
+	RELAY_BYTES = 2 << 20, /* of the proxy that passes the file on */
 };
 
 struct exports {
@@ -70,12 +69,8 @@ pid_t exports_pid(const struct supervisor *sup)
 uint64_t exports_buffer_bytes(const struct supervisor *sup)
 {
 	const uint64_t most = pool_limit(POOL_EXPORT, sup->settings.node_memory) / 2;
-	uint64_t bytes = 0;
+	const uint64_t bytes = exports_pid(sup) != 0 ? RELAY_BYTES : 0;
 
-	if (exports_pid(sup) != 0)
-		bytes += RELAY_BYTES;
-	if (snapshots_are_busy(sup))
-		bytes += (uint64_t)sup->shards * COPIER_BYTES;
 	return bytes < most ? bytes : most;
 }
 

@@ -27,8 +27,7 @@ bool exports_finish(struct supervisor *sup);
 /* Of the exporter; 0: there is none. */
 pid_t exports_pid(const struct supervisor *sup);
 
-/* Returns an estimate of the buffers that the workers and a proxy hold for the current export or
- * save, or 0 if there is none. */
+/* Returns an estimate of the buffers that a proxy holds for the current export, if any. */
 uint64_t exports_buffer_bytes(const struct supervisor *sup);
 
 #endif

@@ -17,6 +17,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -26,6 +27,7 @@
 #include "bulkhead/base/machine.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/doorbell.h"
+#include "bulkhead/ipc/ledger.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/shardpage.h"
@@ -74,11 +76,12 @@ struct process_memory memory_of_process(pid_t pid)
 
 struct figures {
 	uint64_t arenas, shardpages, replies, requests, pages, page_tables, private;
-	uint64_t of_workers; /* their part of `private` */
+	uint64_t of_holder[LEDGER_HOLDERS];
+	bool has_process[LEDGER_HOLDERS];
 	/* What requests can drive besides data, by shard and for all proxies. */
 	uint64_t of_shard[BH_SHARDS_MAX], of_proxies, of_searches;
-	uint64_t data, indexes;
-	uint64_t of_export;
+	uint64_t data, promised, indexes;
+	uint64_t loans, buffer_loans; /* the second are part of the first, and of `of_shard` */
 };
 
 static uint64_t segment_bytes(int fd)
@@ -98,12 +101,18 @@ static void add_shard(const struct supervisor *sup, uint32_t i, struct figures *
 	uint64_t data = PAGE_WORD(sup, i, usage.data_bytes);
 	uint64_t recent = PAGE_WORD(sup, i, claim.recent_bytes);
 	uint64_t not_data = arena > data ? arena - data : 0;
+	uint64_t loan = f->has_process[i] ? PAGE_WORD(sup, i, claim.loan_bytes) : 0;
 
 	f->data += data;
+	/* A shard that recovers keeps its former figure. */
+	f->promised += data - MIN(data, arena);
+	f->of_holder[i] += arena + page;
 	f->arenas += arena;
 	f->shardpages += page;
 	f->replies += segment_bytes(sup->segments.shard[i].replies);
 	f->of_shard[i] += page + (recent < not_data ? recent : not_data);
+	f->loans += MIN(loan, f->of_shard[i]);
+	f->buffer_loans += MIN(loan, f->of_shard[i]);
 }
 
 static void add_segments(const struct supervisor *sup, struct figures *f)
@@ -120,8 +129,12 @@ static void add_segments(const struct supervisor *sup, struct figures *f)
 
 		f->pages += segment_bytes(p->page);
 		for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
-			if (p->requests[g].generation != 0)
-				f->requests += segment_bytes(p->requests[g].fd);
+			const uint64_t bytes = p->requests[g].generation != 0
+						       ? segment_bytes(p->requests[g].fd)
+						       : 0;
+
+			f->requests += bytes;
+			f->of_holder[LEDGER_FIRST_PROXY + i] += bytes;
 		}
 	}
 }
@@ -158,6 +171,12 @@ static uint64_t add_slot(struct figures *f, struct slot *slot)
 	return slot->measured.private_bytes;
 }
 
+static void add_holder(struct figures *f, unsigned holder, const struct slot *slot, uint64_t bytes)
+{
+	f->of_holder[holder] += bytes;
+	f->has_process[holder] = slot->pid > 0;
+}
+
 static void add_processes(struct supervisor *sup, struct figures *f)
 {
 	struct slot *slot;
@@ -171,14 +190,16 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 
 		if (slot->role == ROLE_WORKER) {
 			f->of_shard[slot->index] += bytes;
-			f->of_workers += bytes;
+			add_holder(f, slot->index, slot, bytes);
 		} else if (slot->role == ROLE_PROXY) {
 			f->of_proxies += bytes;
+			add_holder(f, LEDGER_FIRST_PROXY + slot->index, slot, bytes);
 		} else if (slot->role == ROLE_SEARCH) {
 			const uint64_t indexes = sup->segments.search_map->index_bytes;
 
 			f->of_searches = bytes > indexes ? bytes - indexes : 0;
 			f->indexes = bytes - f->of_searches;
+			add_holder(f, LEDGER_SEARCH, slot, bytes);
 		}
 	}
 	for (const struct child *c = child_next(NULL); c; c = child_next(c)) {
@@ -189,9 +210,9 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 		if (c->memory == CHILD_MEMORY_ALL)
 			f->private += memory_of_process(c->pid).shared_bytes;
 		if (c->pid == exports_pid(sup))
-			f->of_export += f->private + f->page_tables - before;
+			f->loans += f->private + f->page_tables - before;
 	}
-	f->of_export += exports_buffer_bytes(sup);
+	f->loans += exports_buffer_bytes(sup);
 }
 
 /* Returns about what the indexes will release for keys that are gone already. */
@@ -202,6 +223,13 @@ static uint64_t obsolete_index_bytes(const struct supervisor *sup, const struct 
 	const uint64_t needed = searchpage_charge(sup->segments.search_map, f->data);
 
 	return held > needed ? held - needed : 0;
+}
+
+/* Returns the part of `loans` that is granted. That is at most the memory between the two lines, so
+ * a full node is always tight. */
+static uint64_t granted(uint64_t loans, uint64_t limit)
+{
+	return MIN(loans, limit / 100 * (NODE_FULL_PERCENT - NODE_TIGHT_PERCENT));
 }
 
 /* What a worker takes during one request is transient, however long the request runs. */
@@ -224,12 +252,14 @@ static void publish_transient(const struct supervisor *sup, const struct figures
 		bytes += between[i].bytes;
 		running += f->of_shard[i] - between[i].bytes;
 	}
+	/* A loan must not be deducted a second time. */
+	bytes -= MIN(bytes,
+		     granted(f->loans, m->limit) - granted(f->loans - f->buffer_loans, m->limit));
 	bool is_full = node_memory_room(m, NODE_FULL_PERCENT) < 0;
 	uint64_t lasting = transient_add(&history, bytes, is_full);
 
 	bytes += obsolete_index_bytes(sup, f);
 	atomic_store_explicit(&m->transient, running + bytes - lasting, memory_order_relaxed);
-	atomic_store_explicit(&m->running, running, memory_order_relaxed);
 }
 
 /* Indexes that have lost their process will need their memory again. */
@@ -252,17 +282,23 @@ static void publish_reserved(const struct supervisor *sup, const struct figures 
 	region_unmap(page, SEARCHPAGE_BYTES);
 }
 
-/* An export borrows at most the memory between the two lines, so a full node is always tight. */
-static uint64_t without_export(const struct figures *f, uint64_t used, uint64_t limit)
+static void publish_ledger(struct clockpage *page, const struct figures *f, uint64_t used)
 {
-	const uint64_t reserve = limit / 100 * (NODE_FULL_PERCENT - NODE_TIGHT_PERCENT);
-	const uint64_t borrowed = f->of_export < reserve ? f->of_export : reserve;
+	struct node_ledger *ledger = clockpage_ledger(page);
 
-	return used > borrowed ? used - borrowed : used;
+	for (unsigned i = 0; i < LEDGER_HOLDERS; i++) {
+		shard_usage_set(&ledger->measured[i],
+				f->of_holder[i] | (f->has_process[i] ? 0 : LEDGER_IS_VACANT));
+		used -= f->of_holder[i];
+	}
+	ledger->rest_bytes = used;
+	ledger->promised_bytes = f->promised;
+	ledger->sample = page->memory.sample + 1;
 }
 
-static void publish(struct node_memory *m, const struct figures *f, uint64_t limit)
+static void publish(struct clockpage *page, const struct figures *f, uint64_t limit)
 {
+	struct node_memory *m = &page->memory;
 	uint64_t used = f->arenas + f->shardpages + f->replies + f->requests + f->pages +
 			f->page_tables + f->private;
 	uint64_t sample = atomic_load_explicit(&m->sample, memory_order_relaxed);
@@ -275,11 +311,10 @@ static void publish(struct node_memory *m, const struct figures *f, uint64_t lim
 	atomic_store_explicit(&m->pages, f->pages, memory_order_relaxed);
 	atomic_store_explicit(&m->page_tables, f->page_tables, memory_order_relaxed);
 	atomic_store_explicit(&m->private, f->private, memory_order_relaxed);
-	atomic_store_explicit(&m->without_export, without_export(f, used, limit),
+	atomic_store_explicit(&m->without_loans, used - MIN(used, granted(f->loans, limit)),
 			      memory_order_relaxed);
 	atomic_store_explicit(&m->used, used, memory_order_relaxed);
-	atomic_store_explicit(&m->outside_shards, used - f->arenas - f->shardpages - f->of_workers,
-			      memory_order_release);
+	publish_ledger(page, f, used);
 	atomic_store_explicit(&m->sample, sample + 1, memory_order_release);
 }
 
@@ -404,7 +439,7 @@ void memory_measure(struct supervisor *sup)
 
 	publish_transient(sup, &f);
 	publish_reserved(sup, &f);
-	publish(m, &f, sup->settings.node_memory);
+	publish(sup->segments.clock_map, &f, sup->settings.node_memory);
 	judge_progress(sup);
 	report(sup);
 	if (node_memory_room(m, NODE_TIGHT_PERCENT) < 0)

@@ -67,6 +67,7 @@ void copier_stop(struct copier *c)
 
 int copier_release(struct copier *c)
 {
+	c->w->claim.copier_bytes = 0;
 	int fd = c->fd;
 	buf_free(&c->out);
 	buf_free(&c->given);
@@ -163,6 +164,7 @@ enum copier_result copier_step(struct copier *c)
 	uint64_t followed = c->w->page->followed, fresh = followed - c->followed;
 	c->followed = followed;
 	uint64_t backlog = checkpoint_backlog(c->checkpoint);
+	c->w->claim.copier_bytes = backlog + c->out.len + c->given.len;
 	if (c->out.len >= unwritten_max(c)) {
 		hold_back(c, backlog);
 		return COPIER_WAITS;
@@ -191,6 +193,7 @@ enum copier_result copier_flush(struct copier *c)
 	if (c->out.len == 0) {
 		buf_free(&c->out); /* a snapshot's file stays open while the exporter runs */
 		buf_free(&c->given);
+		c->w->claim.copier_bytes = 0;
 		return COPIER_DONE;
 	}
 	write_out(c, true);

@@ -23,6 +23,7 @@
 #include "worker.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 #include <sysexits.h>
 
 #include "bulkhead/base/panic.h"
@@ -63,15 +64,16 @@ static int64_t room_without(const struct node_memory *m, unsigned percent, uint6
 	return room == INT64_MAX ? room : room + (int64_t)ignored;
 }
 
-/* The same for the 90 % line, less what is reserved for indexes. That shrinks with the data, so a
- * cache evicts for it in steps. */
+/* The same for the 90 % line, less what is promised to data and reserved for indexes. The latter
+ * shrinks with the data, so a cache evicts for it in steps. */
 static int64_t room_for_data(const struct worker *w, const struct node_memory *m, uint64_t ignored)
 {
 	enum { STEP_SHARE = 64 };
-	const int64_t room = room_without(m, NODE_TIGHT_PERCENT, ignored);
-	if (room == INT64_MAX || !w->search_page)
+	int64_t room = room_without(m, NODE_TIGHT_PERCENT, ignored);
+	if (room == INT64_MAX)
 		return room;
-	const uint64_t reserved = w->search_page->reserved_bytes;
+	room -= (int64_t)ledger_promised(&w->claim.ledger);
+	const uint64_t reserved = w->search_page ? w->search_page->reserved_bytes : 0;
 	const uint64_t most = (room > 0 ? (uint64_t)room : 0) + m->limit / STEP_SHARE;
 	return room - (int64_t)(reserved < most ? reserved : most);
 }
@@ -92,8 +94,6 @@ static uint64_t data_to_keep(const struct worker *w, const struct node_memory *m
 static void apply(struct worker *w, const struct node_memory *m)
 {
 	struct shard *sh = &w->shard;
-	/* First, so that it is never from a later measurement than the room. */
-	uint64_t outside = atomic_load_explicit(&m->outside_shards, memory_order_acquire);
 	uint64_t transient = atomic_load_explicit(&m->transient, memory_order_relaxed);
 	uint64_t private = atomic_load_explicit(&m->private, memory_order_relaxed);
 	/* Of the heap that was returned, the measurement may have seen only a part. */
@@ -102,8 +102,9 @@ static void apply(struct worker *w, const struct node_memory *m)
 	uint64_t gone = returned < seen ? returned : seen;
 	int64_t tight = room_for_data(w, m, gone);
 	int64_t full = room_without(m, NODE_FULL_PERCENT, gone);
-	uint64_t own = arena_held_bytes(sh) - arena_slack_bytes(sh);
-	uint64_t all = atomic_load_explicit(&m->arenas, memory_order_relaxed);
+	const uint64_t held = arena_held_bytes(sh) - arena_slack_bytes(sh);
+	const uint64_t own = MAX(held, memory_data_bytes(sh)); /* with what is promised */
+	uint64_t all = m->arenas + ledger_promised(&w->claim.ledger);
 	/* Indexes shrink with the data, so they bear their part of a lowered limit. A smaller
 	 * excess comes from their own growth. */
 	if (node_memory_room(m, 100) < 0)
@@ -123,12 +124,12 @@ static void apply(struct worker *w, const struct node_memory *m)
 	sh->node_part_bytes = atomic_load_explicit(&m->limit, memory_order_relaxed) / w->shards;
 	sh->rest.spare_bytes_max =
 		w->is_tight ? 0 : pool_limit(POOL_WORKER_SPARE, sh->node_part_bytes);
-	sh->node_ceiling = limit_for(own, full, w->shards > 1 ? 2 : 1, own, all);
+	sh->node_ceiling = limit_for(held, full, w->shards > 1 ? 2 : 1, own, all);
 	w->eviction.borrow_limit =
 		limit_for(own, room_without(m, BORROW_PERCENT, gone), 2, own, all);
 	if (w->eviction.borrow_limit < own)
 		w->eviction.borrow_limit = own;
-	claim_restart(w, own, full > 0 && w->shards > 1 ? (uint64_t)full / 2 : 0, outside);
+	claim_restart(w, held, full > 0 && w->shards > 1 ? (uint64_t)full / 2 : 0, gone);
 	if (w->is_tight)
 		sh->wants_trim = true;
 }
@@ -143,11 +144,21 @@ void budget_look(struct worker *w)
 	apply(w, m);
 }
 
+bool budget_can_evict(const struct worker *w)
+{
+	if (w->shard.policy == EVICT_NONE)
+		return false;
+	bool can_evict = settings_is_cache(&w->settings) || w->page->usage.evictable_keys != 0;
+	for (unsigned s = 0; s < w->shards && !can_evict; s++)
+		can_evict = s != w->index && w->peers[s].page->usage.evictable_keys != 0;
+	return can_evict;
+}
+
 bool budget_grant_to_cache(struct worker *w)
 {
 	struct shard *sh = &w->shard;
 	sh->account.granted_bytes = 0;
-	if (!settings_is_cache(&w->settings) ||
+	if (!budget_can_evict(w) ||
 	    atomic_load_explicit(&w->clock->memory.is_stuck, memory_order_relaxed))
 		return false;
 	if (w->is_tight || arena_used_bytes(sh) + NODE_SMALL_WRITE_BYTES > sh->node_ceiling)
@@ -163,11 +174,18 @@ void budget_note_release(struct worker *w)
 		w->is_full = false;
 }
 
+static uint64_t allocated_data_bytes(const struct shardpage *page)
+{
+	const uint64_t data = page->usage.data_bytes, promised = page->claim.promised_bytes;
+	return data - MIN(data, promised);
+}
+
 bool budget_data_fits(struct worker *w, uint64_t limit)
 {
 	static uint64_t checked;
 	const struct node_memory *m = &w->clock->memory;
-	uint64_t data = memory_data_bytes(&w->shard);
+	/* Earlier releases have accepted filters that cannot all be filled. */
+	uint64_t data = memory_data_bytes(&w->shard) - arena_promised_bytes(&w->shard);
 	if (limit == 0 || data / LOAD_STEP_BYTES == checked / LOAD_STEP_BYTES)
 		return true;
 	checked = data;
@@ -177,7 +195,7 @@ bool budget_data_fits(struct worker *w, uint64_t limit)
 	uint64_t total = data + m->shardpages + m->replies + m->requests + m->pages +
 			 m->page_tables + m->private;
 	for (unsigned s = 0; s < w->shards; s++)
-		total += s == w->index ? 0 : w->peers[s].page->usage.data_bytes;
+		total += s == w->index ? 0 : allocated_data_bytes(w->peers[s].page);
 	return total <= limit / 100 * LOAD_PERCENT;
 }
 

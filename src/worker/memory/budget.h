@@ -6,6 +6,8 @@
 
 /* Follows the supervisor's last measurement; cheap if there is none since the last call. */
 FAULT_FUNCTION void budget_look(struct worker *w);
+/* Returns true if maxmemory-policy can make room on some shard. */
+bool budget_can_evict(const struct worker *w);
 /* Before a request, after eviction. In a cache whose proxies hold back writes when the node is
  * full, grants the room for a small one and returns true (ADR 38). */
 bool budget_grant_to_cache(struct worker *w);

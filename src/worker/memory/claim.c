@@ -1,23 +1,24 @@
-/* A request that takes much memory publishes a claim in its shardpage, and leaves alone what other
- * shards and the proxies have taken or claimed since the last measurement. Without that, concurrent
- * requests would each count on the same room, and none would see its own copies in the proxy.
+/* A worker books its memory at the last measurement, plus what it has grown by, plus the *claim* of
+ * the running request (ipc/ledger.h).
  *
- * A worker stores its claim and then loads the others', with a full fence in between. Of two
- * concurrent requests at least one therefore sees the other; both may be refused. A successor's
- * first measurement clears the claim of a worker that died.
+ * Small requests claim nothing while they stay below node_ceiling. Their growth is booked after
+ * each LEDGER_STEP_BYTES, and the ceiling is then lowered by what other processes have booked. So
+ * the workers together pass a line by at most one step and one small request each.
  */
 #include "memory/claim.h"
+
+#include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/transaction.h"
+#include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "request/blob.h"
 #include "worker.h"
 
 enum {
-	COUNT_STEP_BYTES = 256 << 10, /* of data between two counts of the arena's pages */
 	RECENT_MS = 1000,     /* in which the arena returns the pages that a request has freed */
 	TRIM_BYTES = 2 << 20, /* less freed memory stays in the heap for the next request */
 	IDLE_CHECK_MS = 1000, /* more is returned if no request has needed it for so long */
@@ -37,11 +38,18 @@ static uint64_t count_arena(struct worker *w)
 	return bytes;
 }
 
-void claim_note_data(struct worker *w, uint64_t data_bytes)
+void claim_init(struct worker *w)
 {
-	uint64_t counted = w->claim.counted_data_bytes;
-	if (data_bytes > counted + COUNT_STEP_BYTES || data_bytes + COUNT_STEP_BYTES < counted)
-		(void)count_arena(w);
+	struct ledger *l = &w->claim.ledger;
+	ledger_join(l, w->clock, w->index, &w->page->claim.booked_bytes);
+	for (unsigned s = 0; s < w->shards; s++) {
+		if (s != w->index)
+			ledger_watch(l, s, &w->peers[s].page->claim.booked_bytes);
+	}
+	for (unsigned slot = 0; slot < w->proxy_count; slot++)
+		ledger_watch(l, LEDGER_FIRST_PROXY + slot, &w->proxypages[slot]->booked_bytes);
+	if (w->search_page)
+		ledger_watch(l, LEDGER_SEARCH, &w->search_page->booked_bytes);
 }
 
 /* A shard that has not seen the measurement has been idle since, or runs a request with a claim. */
@@ -56,19 +64,6 @@ static uint64_t other_arenas_when_measured(const struct worker *w)
 		bytes += has_seen ? page->claim.sampled_arena_bytes : page->claim.arena_bytes;
 	}
 	return bytes;
-}
-
-static uint64_t of_other_shards(const struct worker *w)
-{
-	uint64_t claimed = 0, arenas = 0;
-	for (unsigned s = 0; s < w->shards; s++) {
-		if (s == w->index)
-			continue;
-		claimed += w->peers[s].page->claim.bytes;
-		arenas += w->peers[s].page->claim.arena_bytes;
-	}
-	return excess(claimed, w->claim.running_bytes) +
-	       excess(arenas, w->claim.others_arena_bytes);
 }
 
 void claim_note_trim(struct worker *w)
@@ -96,40 +91,83 @@ static uint64_t of_own_arena(const struct worker *w)
 	return excess(own->arena_bytes, used > sampled ? used : sampled);
 }
 
-/* The memory that a shard holds for a committed WAL frame that is too long for its ring. */
-static uint64_t of_long_frame(const struct worker *w, unsigned shard)
+/* Returns the memory of a committed WAL frame that is too long for the ring. It outlives its
+ * request's claim, and counts twice if the measurement has seen it. */
+static uint64_t of_long_frame(const struct worker *w)
 {
-	const struct log_words *log =
-		shard == w->index ? &w->page->log : &w->peers[shard].page->log;
-	const uint64_t end = atomic_load_explicit(&log->long_end, memory_order_acquire);
-	const uint64_t begin = atomic_load_explicit(&log->long_begin, memory_order_acquire);
-	const uint64_t freed = shard == w->index
-				       ? w->freed_long_frame
-				       : atomic_load_explicit(&log->written, memory_order_acquire);
-	return freed >= end ? 0 : excess(end, begin);
+	const struct log_words *log = &w->page->log;
+	return !w->log || w->freed_long_frame >= log->long_end
+		       ? 0
+		       : excess(log->long_end, log->long_begin);
 }
 
-/* They outlive their requests' claims. One that the measurement has seen counts twice until it is
- * written. */
-static uint64_t of_long_frames(const struct worker *w)
+/* Returns the bytes in the WAL's ring that wait for the disk. */
+static uint64_t of_wal(const struct worker *w)
 {
-	uint64_t bytes = 0;
-	for (unsigned s = 0; w->log && s < w->shards; s++)
-		bytes += of_long_frame(w, s);
-	return bytes;
+	const struct log_words *log = &w->page->log;
+	return w->log ? excess(log->end, log->written + of_long_frame(w)) : 0;
 }
 
-/* The growth of proxies and other processes. A long request keeps its limits, while the proxies'
- * claims restart with each measurement. What they claimed before is in the latest measurement,
- * which is therefore read after the claims. */
-static uint64_t outside_shards(const struct worker *w)
+static uint64_t of_feed(const struct worker *w)
 {
-	uint64_t bytes = 0, sample = w->clock->memory.sample;
-	for (unsigned slot = 0; slot < w->proxy_count; slot++) {
-		const struct proxypage *page = w->proxypages[slot];
-		bytes += page->claimed_sample >= sample ? page->claimed_bytes : 0;
-	}
-	return bytes + excess(w->clock->memory.outside_shards, w->claim.outside_bytes);
+	return excess(w->page->feed.tail.end, w->page->feed.begin);
+}
+
+/* Returns the growth of the shardpage since the measurement. */
+static uint64_t of_page(const struct worker *w)
+{
+	return of_long_frame(w) + excess(of_wal(w) + of_feed(w), w->claim.buffer_bytes);
+}
+
+static uint64_t growth(const struct worker *w)
+{
+	const struct shard_claim *own = &w->page->claim;
+	return excess(own->arena_bytes, own->sampled_arena_bytes) + of_page(w) +
+	       MAX(w->shard.account.claimed_bytes, w->claim.kept_bytes);
+}
+
+static void book(struct worker *w)
+{
+	struct claim *c = &w->claim;
+	const uint64_t wal_bytes = of_wal(w);
+	const uint64_t wal_max = pool_limit(POOL_TIGHT_WAL, w->shard.node_part_bytes);
+	c->booked_growth = growth(w);
+	ledger_book(&c->ledger, c->booked_growth < LEDGER_STEP_BYTES
+					? 0
+					: c->measured_bytes + c->booked_growth);
+	shard_usage_set(&w->page->claim.loan_bytes,
+			MIN(wal_bytes, wal_max) + of_feed(w) + c->copier_bytes);
+}
+
+/* Returns how much of the room at the measurement is gone, apart from memory_taken_bytes(). */
+static uint64_t taken_elsewhere(const struct worker *w)
+{
+	return excess(ledger_others(&w->claim.ledger), w->claim.others_bytes) + of_own_arena(w) +
+	       of_page(w);
+}
+
+/* Lowers node_ceiling until `shared_bytes` of the room need a claim. */
+static void share_room(struct shard *sh, uint64_t shared_bytes)
+{
+	const uint64_t before = sh->node_ceiling;
+	memory_spend(sh, excess(shared_bytes, sh->account.shared_bytes));
+	sh->account.shared_bytes += before - sh->node_ceiling;
+}
+
+static bool differs_by_a_step(uint64_t a, uint64_t b)
+{
+	return a >= b + LEDGER_STEP_BYTES || b >= a + LEDGER_STEP_BYTES;
+}
+
+void claim_note_growth(struct worker *w)
+{
+	if (differs_by_a_step(memory_data_bytes(&w->shard), w->claim.counted_data_bytes))
+		(void)count_arena(w);
+	if (w->shard.node_ceiling == 0 || w->usage.is_roomy ||
+	    !differs_by_a_step(growth(w), w->claim.booked_growth))
+		return;
+	book(w);
+	share_room(&w->shard, taken_elsewhere(w));
 }
 
 static struct worker *worker_of(struct shard *sh)
@@ -151,28 +189,29 @@ static uint64_t publish(struct shard *sh)
 {
 	struct worker *w = worker_of(sh);
 	blob_note_recent(w, sh->account.claimed_bytes + sh->reply_bytes);
-	shard_usage_set(&w->page->claim.bytes, sh->account.claimed_bytes);
-	atomic_thread_fence(memory_order_seq_cst);
-	return of_other_shards(w) + outside_shards(w) + of_own_arena(w) + of_long_frames(w);
+	book(w);
+	return taken_elsewhere(w);
 }
 
 void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes,
-		   uint64_t outside_bytes)
+		   uint64_t gone_bytes)
 {
+	const uint64_t measured = ledger_measured(&w->claim.ledger);
 	/* A request that has just been loaded is not in the measurement yet. */
 	uint64_t heap_bytes = excess(mem_used(), w->copies.cap + w->body.capacity);
 	w->shard.account = (struct memory_account){ .heap_bytes = heap_bytes,
 						    .held_bytes = held_bytes,
 						    .shared_bytes = shared_bytes,
+						    .node_bytes = w->clock->memory.limit,
 						    .claim = publish,
 						    .may_abort = may_abort };
 	w->claim.others_arena_bytes = other_arenas_when_measured(w);
-	w->claim.released_bytes = 0;
-	w->claim.outside_bytes = outside_bytes;
+	w->claim.released_bytes = w->claim.kept_bytes = 0;
+	w->claim.measured_bytes = excess(measured, gone_bytes);
+	w->claim.others_bytes = excess(w->clock->memory.used, measured);
+	w->claim.buffer_bytes = of_wal(w) + of_feed(w);
 	shard_usage_set(&w->page->claim.sampled_arena_bytes, count_arena(w));
-	/* What this worker has returned is room again, and covers no claim of another. */
-	w->claim.running_bytes = excess(w->clock->memory.running, claim_returned_bytes(w));
-	shard_usage_set(&w->page->claim.bytes, 0);
+	book(w);
 }
 
 uint64_t claim_returned_bytes(const struct worker *w)
@@ -213,7 +252,9 @@ void claim_release(struct worker *w)
 	usage_publish(w);     /* the data that the claim has covered */
 	/* What stays in the heap is claimed until it is measured: watched keys for example, and
 	 * freed memory that was not returned. */
-	shard_usage_set(&w->page->claim.bytes, excess(mem_peak(), a->heap_bytes));
+	w->claim.kept_bytes = excess(mem_peak(), a->heap_bytes);
+	book(w);
+	share_room(&w->shard, taken_elsewhere(w));
 }
 
 static bool is_heap_idle(struct worker *w)

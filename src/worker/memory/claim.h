@@ -1,16 +1,20 @@
-/* The memory that requests take while they run, and its return (ADR 62). */
+/* The worker's entry in the node's ledger, and the return of what requests took (ADR 147). */
 #ifndef BULKHEAD_WORKER_MEMORY_CLAIM_H
 #define BULKHEAD_WORKER_MEMORY_CLAIM_H
 
-#include <stdint.h>
+#include "bulkhead/ipc/ledger.h"
 
 struct worker;
 
 struct claim {
+	struct ledger ledger;
+	/* At the measurement: this worker, its buffers in the shardpage, and the rest of the node. */
+	uint64_t measured_bytes, buffer_bytes, others_bytes;
+	uint64_t kept_bytes;         /* that requests have left in the heap since */
+	uint64_t booked_growth;      /* the booking, less measured_bytes */
+	uint64_t copier_bytes;       /* the buffers of a checkpoint or snapshot */
 	uint64_t others_arena_bytes; /* of the other shards at the measurement */
 	uint64_t counted_data_bytes; /* when this shard's arena was last counted */
-	uint64_t running_bytes;      /* of the others' claims that the measurement includes */
-	uint64_t outside_bytes;      /* node_memory.outside_shards at the measurement */
 	uint64_t recent_ms;          /* when shard_claim.recent_bytes was last confirmed */
 	uint64_t idle_check_ms;      /* when the heap was last checked for idle memory */
 	/* What was returned to the kernel, and the last measurement that may still include it. */
@@ -18,13 +22,14 @@ struct claim {
 	uint64_t released_bytes; /* by other arenas, and added to node_ceiling */
 };
 
-/* Publishes what the arena holds if its data has changed much. That is more than the data: free
- * pages and partly used chunks count against node-memory, too. */
-void claim_note_data(struct worker *w, uint64_t data_bytes);
-/* A measurement has set new limits, which cover all that was taken so far. `outside_bytes` is its
- * `outside_shards`; the other arguments are those of struct memory_account. */
+/* Joins the ledger, once all pages are mapped. */
+void claim_init(struct worker *w);
+/* Books what small requests have added to the arena and the shardpage, if that is much. */
+void claim_note_growth(struct worker *w);
+/* A measurement has set new limits, which cover all that was taken so far. `gone_bytes` of it have
+ * been returned since; the other arguments are those of struct memory_account. */
 void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes,
-		   uint64_t outside_bytes);
+		   uint64_t gone_bytes);
 /* Returns how much of the last measurement this worker has returned since. */
 uint64_t claim_returned_bytes(const struct worker *w);
 /* After a request that holds a claim, once its buffers are freed. */

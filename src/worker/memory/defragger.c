@@ -253,7 +253,7 @@ void defragger_keep_up(struct worker *w)
 	const struct defragger *f = &w->defragger;
 	if (!w->settings.activedefrag)
 		return;
-	if (w->is_full && settings_is_cache(&w->settings)) {
+	if (w->is_full && budget_can_evict(w)) {
 		release_now(w);
 	} else if (!has_room(w, 0) && start_urgently(w)) {
 		charge_growth(w);

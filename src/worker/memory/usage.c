@@ -8,6 +8,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/searchpage.h"
+#include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "worker.h"
 
@@ -32,7 +33,8 @@ static uint64_t spare_bytes(struct worker *w)
 {
 	if (!shares_node_memory(w))
 		return 0;
-	uint64_t bytes = remainder_of(w->usage.held_bytes, defragger_least_footprint(w));
+	uint64_t bytes = remainder_of(w->usage.held_bytes, defragger_least_footprint(w) +
+								   arena_promised_bytes(&w->shard));
 	return bytes - bytes % SPARE_STEP_BYTES;
 }
 
@@ -42,7 +44,8 @@ void usage_publish(struct worker *w)
 	struct shard_usage *own = &w->page->usage;
 	uint64_t data = memory_data_bytes(sh);
 	shard_usage_set(&own->data_bytes, data);
-	claim_note_data(w, data);
+	shard_usage_set(&w->page->claim.promised_bytes, arena_promised_bytes(sh));
+	claim_note_growth(w);
 	shard_usage_set(&own->spare_bytes, spare_bytes(w));
 	shard_usage_set(&own->is_freeing, lazyfree_pending(sh) != 0);
 	/* CLIENT PAUSE does not count: it ends for all shards at once, before idle ones notice. */

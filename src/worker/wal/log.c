@@ -288,6 +288,21 @@ static bool has_waited_long(struct worker_log *log)
 	return now - log->room_ms > ROOM_MS;
 }
 
+/* The written position at which the disk has last stalled. The limit for a small node only paces
+ * writes: it must not stop a shard whose disk has failed while the buffer still has room. */
+static uint64_t stalled_at = UINT64_MAX;
+
+static bool ends_pacing(struct worker_log *log)
+{
+	enum { PACING_MS_MAX = 250 };
+	if (log->wal.unwritten_max == UINT64_MAX ||
+	    (log->told_error == 0 && clock_mono_ms() - log->room_ms < PACING_MS_MAX))
+		return false;
+	stalled_at = load(&words(log->w)->written);
+	log->wal.unwritten_max = UINT64_MAX;
+	return true;
+}
+
 /* The buffer is full: the disk is slower than the clients. In an open transaction. */
 static void wait_for_writer(struct wal *wal)
 {
@@ -297,6 +312,8 @@ static void wait_for_writer(struct wal *wal)
 	w->page->stats.log_waits++;
 	hand_over(log); /* the open transaction has no frame yet */
 	log_report(log);
+	if (ends_pacing(log))
+		return;
 	/* Other shards may have committed their parts of a split write, so this one has to wait. */
 	const bool may_fail = w->shard.tx.refuge && !(w->running && w->running->is_part);
 	if ((log->told_error != 0 || is_hopeless) && may_fail)
@@ -371,8 +388,7 @@ static void release_buffer(struct worker_log *log, uint64_t bytes)
 /* Returns true if the buffers of all shards would take much of the memory that the data needs. */
 static bool is_node_small(const struct worker *w)
 {
-	return pool_limit(POOL_WAL_BUFFERS, w->settings.node_memory / w->shards) <
-	       SHARDPAGE_LOG_BYTES;
+	return pool_limit(POOL_WAL_BUFFERS, w->shard.node_part_bytes) < SHARDPAGE_LOG_BYTES;
 }
 
 void log_tick(struct worker *w)
@@ -443,8 +459,15 @@ void log_turn(struct worker *w)
 	hand_over(log);
 	end_group(log);
 	free_long_frame(log);
-	if (is_node_small(w))
+	log->wal.unwritten_max = UINT64_MAX;
+	if (is_node_small(w)) {
 		release_buffer(log, SHARDPAGE_LOG_BYTES);
+		if (load(&words(w)->written) != stalled_at)
+			log->wal.unwritten_max =
+				pool_limit(POOL_TIGHT_WAL, w->shard.node_part_bytes) +
+				w->usage.room_bytes / w->shards / 2;
+		claim_note_growth(w);
+	}
 	uint64_t synced = load(&words(w)->synced);
 	if (synced != log->last_synced || words(w)->part_head != words(w)->part_tail ||
 	    words(w)->others_error != 0) {

@@ -1,0 +1,82 @@
+"""Processes reserve node-memory from each other, and buffers take none from the data."""
+import contextlib
+import os
+import signal
+
+import harness
+from harness import await_event, resp
+from test_export_memory import measure
+from test_node_memory import MIB, OOM_NODE, fill, memory
+
+VALUE = "v" * 100000
+
+
+@contextlib.contextmanager
+def stopped(pid):
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+def test_merges_on_all_shards_share_the_room_without_a_measurement(make_mesh):
+    writer, small = make_mesh([1, 4], writers="any", maxmemory=0, peer_backlog_size="1mb")
+    limit = measure(small, 500 * MIB) + 16 * MIB
+    measure(small, limit)
+    with stopped(small.process.pid):
+        for i in range(1500):
+            writer.redis.set(f"k{i}", VALUE[:30000])
+            if i % 10 == 9 and writer.redis.wait(1, 1000) == 0:
+                break
+    assert measure(small, limit + 1) < limit + 2 * MIB
+
+
+def test_unpaced_writes_under_a_volatile_policy_wait_for_eviction(make_cluster):
+    node = make_cluster(appendonly="yes", node_memory="48mb", maxmemory=0, maxmemory_policy="volatile-ttl")
+    pipe = node.client().pipeline(transaction=False)
+    for first in range(0, harness.long_or_short(20000, 1200), 400):
+        for i in range(first, first + 400):
+            pipe.set(f"k{i}", VALUE, ex=1000 + i)
+        assert all(pipe.execute())
+    assert fill(node.client(), "lasting", 600, len(VALUE))[1] == OOM_NODE
+
+
+def test_a_lagging_redis_replica_takes_no_memory_from_the_data(make_cluster):
+    node = make_cluster(shards=1, maxmemory=0, node_memory="256mb")
+    client = node.client()
+    with node.connect() as replica:
+        replica.sendall(resp("PSYNC", "?", "-1"))
+        with replica.makefile("rb") as stream:
+            offset = int(next(line for line in stream if line != b"\n").split()[2])
+            stream.read(int(next(line for line in stream if line != b"\n")[1:]))
+        replica.sendall(resp("REPLCONF", "ACK", str(offset)))
+        await_event("it is online", lambda: client.info("replication")["slave0"]["state"] == "online", every=0.05)
+        client.setrange("data", 120 * MIB, "x")
+        limit = (measure(node, 255 * MIB) + 3 * MIB) * 100 // 90
+        for i in range(8):
+            measure(node, limit + i)
+            assert fill(client, "k", 1, 1000) == (1, "") and memory(node)["state"] == "easy"
+            for _ in range(80):
+                client.set("hot", VALUE[:10000])
+        assert client.info("replication")["connected_slaves"] == 1
+
+
+def test_other_shards_leave_the_memory_of_one_that_recovers(make_cluster, tmp_path):
+    slow = tmp_path / "slow"
+    slow.touch()
+    environment = {**os.environ, "LD_PRELOAD": str(harness.TOOLS / "disk_trace.so"), "BULKHEAD_SLOW_READS": str(slow),
+                   "BULKHEAD_DISK_TRACE": os.devnull}
+    node = make_cluster(appendonly="yes", node_memory="64mb", maxmemory=0, worker_crash="reload", environment=environment)
+    node.expect_errors("SIGSEGV", "COLD START")
+    client, (shard,) = node.client(), node.shards_of("{a}")
+    assert fill(client, "{a}", 300, len(VALUE)) == (300, "")
+    measure(node, 65 * MIB)
+    slow.write_text("yes")
+    node.kill("worker", shard, signal.SIGSEGV)
+    await_event("its arena is nearly empty", lambda: memory(node)["arenas"] < 20 * MIB, every=0.02)
+    with stopped(node.pid("worker", shard)):
+        stored, error = fill(client, "{b}", 600, len(VALUE))
+        slow.write_text("")
+    node.await_all_up()
+    assert error == OOM_NODE and stored < 280
