@@ -169,6 +169,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/metrics/spans.h \
 	src/supervisor/node.c \
 	src/supervisor/node.h \
+	src/supervisor/process/cgroup.c \
+	src/supervisor/process/cgroup.h \
 	src/supervisor/process/child.c \
 	src/supervisor/process/child.h \
 	src/supervisor/process/crashes.c \

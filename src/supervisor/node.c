@@ -53,6 +53,7 @@
 #include "jobs/snapshots.h"
 #include "listeners.h"
 #include "logfile.h"
+#include "process/cgroup.h"
 #include "process/heartbeat.h"
 #include "process/roles.h"
 #include "process/shutdown.h"
@@ -360,6 +361,8 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	sup->last_tick_ms = now_ms;
 	roles_assert_slots(sup);
 	clock_log_step();
+	if (cgroup_tick())
+		settings_sync_follow_machine(sup);
 	memory_measure(sup);
 	heartbeat_tick(sup, elapsed_ms);
 	shard_figures_tick(sup);

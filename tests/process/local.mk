@@ -3,6 +3,7 @@ PROCESS_TOOLS = \
 	tests/process/big_pages.so \
 	tests/process/clock_shift.so \
 	tests/process/cpu_count.so \
+	tests/process/mock_cgroup.so \
 	tests/process/disk_trace.so \
 	tests/process/fake_role \
 	tests/process/hung_wal.so \
@@ -35,6 +36,10 @@ tests_process_clock_shift_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
 tests_process_clock_shift_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
 tests_process_clock_shift_so_LDADD =
 
+tests_process_mock_cgroup_so_SOURCES = tests/process/mock_cgroup.c
+tests_process_mock_cgroup_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
+tests_process_mock_cgroup_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
+tests_process_mock_cgroup_so_LDADD =
 tests_process_cpu_count_so_SOURCES = tests/process/cpu_count.c
 tests_process_cpu_count_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
 tests_process_cpu_count_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)

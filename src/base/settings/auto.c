@@ -13,6 +13,7 @@
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/colocate.h"
+#include "bulkhead/base/machine.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/pools.h"
 
@@ -84,18 +85,26 @@ static uint64_t auto_backlog_bytes(const struct settings *s)
 	return bytes > MIB ? bytes : MIB;
 }
 
+bool settings_follow_memory(struct settings *s, uint64_t memory_bytes)
+{
+	const uint64_t node_memory = s->node_memory, maxmemory = s->maxmemory;
+
+	if (s->is_auto[SETTING_ID_node_memory])
+		s->node_memory = memory_bytes / MIB * MIB;
+	if (s->is_auto[SETTING_ID_maxmemory])
+		s->maxmemory = memory_bytes / MIB * 3 / 4 * MIB;
+	return s->node_memory != node_memory || s->maxmemory != maxmemory;
+}
+
 void settings_resolve_for(struct settings *s, const struct settings_machine *m)
 {
 	const bool *is_auto = s->is_auto;
 
-	if (is_auto[SETTING_ID_node_memory])
-		s->node_memory = m->memory_bytes / MIB * MIB;
+	(void)settings_follow_memory(s, m->memory_bytes);
 	if (is_auto[SETTING_ID_proxies])
 		s->proxies = clamp(usable_cpus(s, m) / 2, 1, 16);
 	if (is_auto[SETTING_ID_spin_usec])
 		s->spin_usec = m->cpus >= SPIN_CPUS_MIN ? SPIN_USEC : 0;
-	if (is_auto[SETTING_ID_maxmemory])
-		s->maxmemory = m->memory_bytes / MIB * 3 / 4 * MIB;
 	if (is_auto[SETTING_ID_shards])
 		s->shards = auto_shards(s, m);
 	if (is_auto[SETTING_ID_peer_backlog_size])

@@ -11,6 +11,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
+#include <sys/sysinfo.h>
 #include <unistd.h>
 
 #include "bulkhead/base/io.h"
@@ -45,10 +47,30 @@ static int read_numbers(const char *dir, const char *file, long long v[2])
 	return n < 0 ? 0 : n;
 }
 
+/* Returns the number behind `name` in a file of "name number" lines, or -1. */
+static long long read_field(const char *dir, const char *file, const char *name)
+{
+	char path[PATH_MAX];
+	struct buf text = { 0 };
+	long long value = -1;
+
+	if (snprintf(path, sizeof(path), "%s/%s", dir, file) < (int)sizeof(path) &&
+	    read_text(path, &text)) {
+		for (char *rest = text.data, *line; (line = strsep(&rest, "\n"));) {
+			if (strcmp(strsep(&line, " "), name) == 0 && line)
+				value = strtoll(line, NULL, 10);
+		}
+	}
+	buf_free(&text);
+	return value;
+}
+
 static void limit_memory(struct settings_machine *m, long long bytes)
 {
-	if (bytes > 0 && (uint64_t)bytes < m->memory_bytes)
-		m->memory_bytes = (uint64_t)bytes;
+	if (bytes <= 0 || (uint64_t)bytes >= m->memory_bytes)
+		return;
+	m->memory_bytes = (uint64_t)bytes;
+	m->has_memory_limit = true;
 }
 
 /* A part of a CPU counts as one: half of two processes beats one. */
@@ -72,22 +94,12 @@ static void apply_v2(struct settings_machine *m, const char *dir)
 	/* Above it the kernel throttles, and without swap it cannot reclaim shared memory. */
 	if (read_numbers(dir, "memory.high", v) >= 1)
 		limit_memory(m, v[0]);
+	if (m->swap_bytes != 0 && read_numbers(dir, "memory.swap.max", v) >= 1)
+		m->swap_bytes = MIN(m->swap_bytes, (uint64_t)v[0]);
+	if (m->oom_kills < 0)
+		m->oom_kills = read_field(dir, "memory.events", "oom_kill");
 	if (read_numbers(dir, "cpu.max", v) == 2)
 		limit_cpus(m, v[0], v[1]);
-}
-
-/* The lowest limit of the group and its parents, including those that a container cannot see. */
-static void apply_v1_hierarchy(struct settings_machine *m, const char *dir)
-{
-	static const char field[] = "hierarchical_memory_limit ";
-	char path[PATH_MAX];
-	struct buf text = { 0 };
-	const char *at;
-
-	if (snprintf(path, sizeof(path), "%s/memory.stat", dir) < (int)sizeof(path) &&
-	    read_text(path, &text) && (at = strstr(text.data, field)))
-		limit_memory(m, strtoll(at + strlen(field), NULL, 10));
-	buf_free(&text);
 }
 
 static void apply_v1_memory(struct settings_machine *m, const char *dir)
@@ -96,7 +108,13 @@ static void apply_v1_memory(struct settings_machine *m, const char *dir)
 
 	if (read_numbers(dir, "memory.limit_in_bytes", v) >= 1)
 		limit_memory(m, v[0]);
-	apply_v1_hierarchy(m, dir);
+	if (m->swap_bytes != 0 && read_numbers(dir, "memory.memsw.limit_in_bytes", v) >= 1)
+		m->combined_bytes = MIN(m->combined_bytes, (uint64_t)v[0]);
+	if (m->oom_kills >= 0)
+		return; /* the nearest group has told the rest, and a parent's statistics are slow */
+	/* It covers the parents too, including those that a container cannot see. */
+	limit_memory(m, read_field(dir, "memory.stat", "hierarchical_memory_limit"));
+	m->oom_kills = read_field(dir, "memory.oom_control", "oom_kill");
 }
 
 static void apply_v1_cpu(struct settings_machine *m, const char *dir)
@@ -189,13 +207,20 @@ void settings_machine_read(const char *root, struct settings_machine *m)
 	char path[PATH_MAX];
 	struct buf text;
 	char *line, *rest;
+	struct sysinfo host;
 
-	m->cpus = usable_cpus();
-	m->memory_bytes = (uint64_t)pages * (uint64_t)page_bytes;
+	*m = (struct settings_machine){
+		.cpus = usable_cpus(),
+		.memory_bytes = (uint64_t)pages * (uint64_t)page_bytes,
+		.swap_bytes = sysinfo(&host) == 0 ? (uint64_t)host.totalswap * host.mem_unit : 0,
+		.combined_bytes = UINT64_MAX,
+		.oom_kills = -1,
+	};
 	if (snprintf(path, sizeof(path), "%s/proc/self/cgroup", root) >= (int)sizeof(path))
 		return;
 	buf_init(&text);
-	if (read_text(path, &text)) {
+	m->has_groups = read_text(path, &text);
+	if (m->has_groups) {
 		rest = text.data;
 		while ((line = strsep(&rest, "\n")))
 			apply_line(root, line, m);
@@ -209,6 +234,21 @@ uint32_t machine_cpus(void)
 
 	settings_machine_read("", &m);
 	return (uint32_t)m.cpus;
+}
+
+bool machine_read_memory(struct machine_memory *ret)
+{
+	struct settings_machine m;
+
+	settings_machine_read("", &m);
+	if (m.oom_kills < 0)
+		m.oom_kills = read_field("/proc", "vmstat", "oom_kill");
+	ret->bytes = m.memory_bytes;
+	ret->with_swap_bytes = m.has_memory_limit
+				       ? MIN(m.memory_bytes + m.swap_bytes, m.combined_bytes)
+				       : UINT64_MAX;
+	ret->oom_kills = (uint64_t)MAX(m.oom_kills, 0);
+	return m.has_groups;
 }
 
 uint64_t machine_memory_bytes(void)

@@ -198,8 +198,12 @@ void settings_first_error(const struct buf *errors, char reason[SETTINGS_REASON_
 
 /* What the computed defaults depend on. */
 struct settings_machine {
-	int cpus;              /* at least 1 */
-	uint64_t memory_bytes; /* of the machine or its control group, whichever is less */
+	int cpus;                /* at least 1 */
+	uint64_t memory_bytes;   /* of the machine or its control group, whichever is less */
+	uint64_t swap_bytes;     /* likewise */
+	uint64_t combined_bytes; /* version 1 limits memory and swap together */
+	long long oom_kills;     /* of the nearest group that counts them, or -1 */
+	bool has_groups, has_memory_limit;
 };
 
 /*

@@ -18,6 +18,7 @@
 #include "jobs/monitor.h"
 #include "jobs/relay.h"
 #include "listeners.h"
+#include "process/cgroup.h"
 #include "process/crashes.h"
 #include "process/roles.h"
 #include "reshard/reshard.h"
@@ -66,6 +67,8 @@ static void text_memory(const struct supervisor *sup, struct buf *out)
 	if (m->limit != 0)
 		buf_printf(out, " of %.1f MiB (%.1f %%)", (double)m->limit / mib,
 			   100.0 * (double)m->used / (double)m->limit);
+	if (m->limit != 0 && m->limit == cgroup_memory()->with_swap_bytes)
+		buf_printf(out, ", limited by the cgroup");
 	buf_printf(out, ", arenas %.1f, private %.1f; arena pages of %" PRIu64 " KiB\n",
 		   (double)m->arenas / mib, (double)m->private / mib, sup->arena_page_bytes / 1024);
 }
@@ -208,6 +211,7 @@ static void json_memory(struct buf *out, const struct supervisor *sup)
 	json_put_uint(out, "pages", m->pages);
 	json_put_uint(out, "page_tables", m->page_tables);
 	json_put_uint(out, "private", m->private);
+	json_put_uint(out, "oom_kills", cgroup_oom_kills()->count);
 	json_put_uint(out, "arena_page_bytes", sup->arena_page_bytes);
 	json_end_object(out);
 }

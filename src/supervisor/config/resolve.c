@@ -91,20 +91,6 @@ static void merge_setting(const struct config_inputs *in, enum settings_id id, s
 			   settings_name(id));
 }
 
-/* An automatic limit follows the machine's memory only upwards, because a lower one evicts keys. */
-static void keep_auto_limit(const struct config_inputs *in, enum settings_id id, uint64_t running,
-			    uint64_t *limit, struct buf *warnings)
-{
-	if (!in->running.settings->is_auto[id] || !in->files.settings->is_auto[id] ||
-	    *limit >= running)
-		return;
-	*limit = running;
-	buf_printf(warnings,
-		   "%s: the automatic value was kept, although less memory is available "
-		   "now; set it to lower it\n",
-		   settings_name(id));
-}
-
 /* Adds the run-time values to the files' one at a time. One may depend on another, so it repeats
  * that until no more fit. */
 static void drop_conflicts(const struct settings *files, struct settings *settings,
@@ -167,10 +153,6 @@ static bool resolve_settings(const struct config_inputs *in, struct config_outco
 		if (config_differs(in->base.settings, running, id))
 			merge_setting(in, id, s, &out->warnings);
 	}
-	keep_auto_limit(in, SETTING_ID_maxmemory, running->maxmemory, &s->maxmemory,
-			&out->warnings);
-	keep_auto_limit(in, SETTING_ID_node_memory, running->node_memory, &s->node_memory,
-			&out->warnings);
 	if (in->event == CONFIG_RELOAD)
 		return refuse_conflict(in, out);
 	const bool has_wal = s->appendonly;

@@ -41,6 +41,7 @@
 #include "disk/disk.h"
 #include "gossip/gossip.h"
 #include "jobs/follower.h"
+#include "process/cgroup.h"
 #include "process/roles.h"
 #include "process/ulimits.h"
 #include "shard_count.h"
@@ -59,6 +60,7 @@ enum change_kind {
 	CHANGE_PEER_USERS,
 	CHANGE_REWRITE,
 	CHANGE_PREVIEW, /* a reload that ends with a report instead of its proposal */
+	CHANGE_MACHINE, /* the automatic memory limits follow the cgroup */
 };
 
 /* A change that waits or is under way. */
@@ -237,8 +239,8 @@ static bool is_set_back(const struct change *change)
 /* Tells whoever asked. `error` NULL: done. */
 static void answer(struct settings_sync *sync, const struct change *change, const char *error)
 {
-	if (change->kind == CHANGE_PEER_USERS)
-		return; /* gossip repeats what has failed */
+	if (change->kind == CHANGE_PEER_USERS || change->kind == CHANGE_MACHINE)
+		return; /* its source repeats what has failed */
 	if (change->kind != CHANGE_RELOAD && change->client != 0) {
 		admin_change_done(sync->sup, change->client, error);
 		return;
@@ -748,6 +750,11 @@ static void start_next(struct settings_sync *sync)
 	case CHANGE_PEER_USERS:
 		begin_peer_users(sync);
 		break;
+	case CHANGE_MACHINE:
+		copy_present(sync);
+		(void)settings_follow_memory(&sync->next, cgroup_memory()->bytes);
+		propose(sync);
+		break;
 	case CHANGE_REWRITE:
 		begin_rewrite(sync);
 		break;
@@ -816,6 +823,16 @@ void settings_sync_set(struct slot *proxy, const struct control_request *request
 void settings_sync_change(struct supervisor *sup, const char *text, size_t len)
 {
 	submit(sup->sync, new_change(CHANGE_SET, text, len));
+}
+
+void settings_sync_follow_machine(struct supervisor *sup)
+{
+	struct settings trial = sup->settings;
+
+	if (!sup->sync->change && list_empty(&sup->sync->queue) && !sup->is_stopping &&
+	    settings_follow_memory(&trial, cgroup_memory()->bytes))
+		submit(sup->sync, new_change(CHANGE_MACHINE, NULL, 0));
+	settings_wipe(&trial);
 }
 
 void settings_sync_users(struct slot *proxy, const struct control_request *request,

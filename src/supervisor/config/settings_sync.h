@@ -41,6 +41,10 @@ void settings_sync_rewrite_for(struct supervisor *sup, uint64_t client);
 /* A change that this process makes itself: "name = value" lines. */
 void settings_sync_change(struct supervisor *sup, const char *text, size_t len);
 
+/* Changes the automatic memory limits if the cgroup's or machine's memory has changed. Does nothing
+ * while another change is under way. */
+void settings_sync_follow_machine(struct supervisor *sup);
+
 /* With each tick: lets clients log in once the wait for the cluster's users has ended. */
 void settings_sync_tick(struct supervisor *sup);
 

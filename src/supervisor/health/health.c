@@ -30,6 +30,7 @@
 #include "jobs/archiver.h"
 #include "jobs/follower.h"
 #include "jobs/relay.h"
+#include "process/cgroup.h"
 #include "process/roles.h"
 #include "search/report.h"
 #include "upgrade/upgrade.h"
@@ -236,6 +237,16 @@ static void check_clients(const struct supervisor *sup, struct health *h)
 	if (on_sentinel >= (uint64_t)sup->settings.sentinel_maxclients)
 		add(h, HEALTH_MAX_CLIENTS, amount(on_sentinel, "clients").text,
 		    "sentinel-maxclients is reached, new Sentinel connections are rejected");
+}
+
+static void check_oom_kills(struct health *h)
+{
+	enum { REPORTED_MS = 10 * 60 * 1000 };
+	const struct oom_kills *kills = cgroup_oom_kills();
+
+	if (kills->count != 0 && clock_mono_ms() - kills->last_ms < REPORTED_MS)
+		add(h, HEALTH_OOM_KILLED, amount(kills->count, "so far").text,
+		    "the OOM killer has ended %s; add memory, or lower node-memory", kills->victim);
 }
 
 static void check_disk(struct health *h)
@@ -593,6 +604,7 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	check_clients(sup, ret);
 	check_users(sup, ret);
 	search_report_health(sup, ret, add_text);
+	check_oom_kills(ret);
 	check_disk(ret);
 	if (audit_log_failure())
 		add(ret, HEALTH_AUDIT_LOG_FAILED, audit_log_failure(),

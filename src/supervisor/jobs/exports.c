@@ -68,7 +68,7 @@ pid_t exports_pid(const struct supervisor *sup)
 
 uint64_t exports_buffer_bytes(const struct supervisor *sup)
 {
-	const uint64_t most = pool_limit(POOL_EXPORT, sup->settings.node_memory) / 2;
+	const uint64_t most = pool_limit(POOL_EXPORT, sup->segments.clock_map->memory.limit) / 2;
 	const uint64_t bytes = exports_pid(sup) != 0 ? RELAY_BYTES : 0;
 
 	return bytes < most ? bytes : most;
@@ -194,7 +194,8 @@ static int start(struct exports *x, int orders, int hold, bool is_running, bool 
 		*more++ = (char *)"--to";
 		*more = s->dbfilename;
 	}
-	snprintf(memory, sizeof(memory), "%" PRIu64, pool_limit(POOL_EXPORT, s->node_memory));
+	snprintf(memory, sizeof(memory), "%" PRIu64,
+		 pool_limit(POOL_EXPORT, sup->segments.clock_map->memory.limit));
 	snprintf(spare, sizeof(spare), "%" PRIu64, spare_memory(sup));
 	snprintf(flags, sizeof(flags), "%" PRIu32, flag_of_policy(s->maxmemory_policy));
 	snprintf(decay, sizeof(decay), "%d", s->lfu_decay_time);

@@ -96,7 +96,8 @@ static void put_node(struct scrape *s)
 		  crashes_total(sup));
 	put_count(s, "node_memory_used_bytes", "Memory of all processes and shared segments.",
 		  s->node.clock->memory.used);
-	put_count(s, "node_memory_limit_bytes", "The setting node-memory; 0 is no limit.",
+	put_count(s, "node_memory_limit_bytes",
+		  "node-memory, or the cgroup's limit if that is lower; 0 is no limit.",
 		  s->node.clock->memory.limit);
 	put_count(s, "maxmemory_bytes", "The setting maxmemory; 0 is no limit.",
 		  sup->settings.maxmemory);

@@ -7,8 +7,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 
+#include "process/cgroup.h"
 #include "process/policy.h"
 #include "process/spawn.h"
 
@@ -23,6 +25,9 @@ static void on_pidfd(struct ev_loop *loop, ev_io *w, int events)
 	(void)events;
 	if (!spawn_has_ended(w->fd, &info))
 		return;
+	if (info.si_code == CLD_KILLED && info.si_status == SIGKILL &&
+	    cgroup_take_oom_kill("an auxiliary program"))
+		log_warn("the OOM killer has ended pid %d", (int)info.si_pid);
 	child_forget(child);
 	child->on_death(child->owner, &info);
 }

@@ -28,6 +28,7 @@
 #include "config/settings_sync.h"
 #include "crossshard/fencedeath.h"
 #include "crossshard/proxydeath.h"
+#include "process/cgroup.h"
 #include "process/crashes.h"
 #include "process/handover.h"
 #include "process/restart.h"
@@ -43,7 +44,8 @@ struct death {
 	bool is_page_own; /* the crash page belongs to this process */
 	bool has_message; /* in that page, from a fault or from fatal() */
 	uint32_t phase, panicked;
-	bool is_asked;    /* by an operator, or by the node's end */
+	bool is_asked; /* by an operator, or by the node's end */
+	bool is_oom_kill;
 	bool was_granted; /* it had GO, so it had something to finish */
 };
 
@@ -154,7 +156,11 @@ static enum slot_event classify(const struct death *d)
 
 static void describe_cause(const struct death *d, char *dst, size_t size)
 {
-	if (is_signalled(d))
+	if (d->is_oom_kill)
+		snprintf(dst, size,
+			 "killed by SIGKILL from the OOM killer (memory limit %" PRIu64 " MiB)",
+			 cgroup_memory()->bytes >> 20);
+	else if (is_signalled(d))
 		snprintf(dst, size, "killed by %s%s%s", signal_name(d->info.si_status),
 			 d->info.si_code == CLD_DUMPED ? ", core dumped" : "",
 			 d->panicked == UINT32_MAX ? ", panic" : "");
@@ -348,6 +354,8 @@ static void on_ended(struct slot *slot, const siginfo_t *info)
 	channel_finish(&slot->channel);
 	d.was_granted = slot->is_granted;
 	d.is_asked = slot->policy.is_asked || slot->policy.is_closing;
+	d.is_oom_kill = is_signalled(&d) && info->si_status == SIGKILL &&
+			cgroup_take_oom_kill(slot_name(slot));
 	read_crashpage(slot, &d);
 	buried(slot, &d);
 }

@@ -78,7 +78,7 @@ void checks_node(struct reshard *r)
 
 static uint64_t free_memory(const struct supervisor *sup)
 {
-	const uint64_t setting = sup->settings.node_memory;
+	const uint64_t setting = sup->segments.clock_map->memory.limit;
 	const uint64_t all = setting != 0 ? setting : machine_memory_bytes();
 	const uint64_t limit = all / 100 * NODE_TIGHT_PERCENT;
 	const uint64_t used = sup->segments.clock_map->memory.used;

@@ -34,6 +34,7 @@
 
 #include "jobs/exports.h"
 #include "jobs/snapshots.h"
+#include "process/cgroup.h"
 #include "shm/segments.h"
 #include "shm/transient.h"
 
@@ -268,7 +269,7 @@ static void publish_reserved(const struct supervisor *sup, const struct figures 
 	BH_ASSERT(sup->segments.search_map != NULL); /* else GCC 14 warns of a null access */
 	const uint64_t charge = searchpage_charge(sup->segments.search_map, f->data);
 	const uint64_t headroom = sup->segments.search_map->headroom_bytes,
-		       most = sup->settings.node_memory / SEARCH_DOCUMENT_SHARE;
+		       most = sup->segments.clock_map->memory.limit / SEARCH_DOCUMENT_SHARE;
 	const uint64_t bytes = (charge > f->indexes ? charge - f->indexes : 0) +
 			       (headroom < most ? headroom : most);
 
@@ -439,7 +440,7 @@ void memory_measure(struct supervisor *sup)
 
 	publish_transient(sup, &f);
 	publish_reserved(sup, &f);
-	publish(sup->segments.clock_map, &f, sup->settings.node_memory);
+	publish(sup->segments.clock_map, &f, cgroup_node_limit(sup->settings.node_memory));
 	judge_progress(sup);
 	report(sup);
 	if (node_memory_room(m, NODE_TIGHT_PERCENT) < 0)
@@ -460,7 +461,8 @@ uint64_t memory_available(void)
 
 uint64_t memory_load_limit(const struct supervisor *sup)
 {
-	uint64_t setting = sup->settings.node_memory, real = machine_memory_bytes();
+	uint64_t setting = cgroup_node_limit(sup->settings.node_memory),
+		 real = machine_memory_bytes();
 
 	return setting == 0 || setting > real ? setting : real;
 }
