@@ -204,6 +204,23 @@ def test_parts_that_end_workers_at_a_step_do_not_keep_the_node_down(make_node, f
     assert node.cluster.log().count("is LOST: workers died") >= 2
 
 
+def test_an_export_redoes_a_part_without_loading_its_shard_into_memory(make_node):
+    node = make_node()
+    for key in node.there[1:]:
+        node.client.setrange(key, 8 << 20, "x")
+    node.owe()
+    node.client.set(node.here[1], "after")
+    node.lose_power()
+    kib = [0]
+    with subprocess.Popen([BIN / "bulkhead-export", "--memory", "1000000", node.cluster.directory], stdout=subprocess.DEVNULL) as export:
+        def has_ended():
+            with open(f"/proc/{export.pid}/status", encoding="ascii") as status:
+                kib.extend(int(line.split()[1]) for line in status if line.startswith("RssShmem"))
+            return export.poll() is not None
+        await_event("the export ends", has_ended, every=0.002)
+    assert export.returncode == 0 and max(kib) < 20 << 10
+
+
 @pytest.mark.parametrize("way", ["start", "divide", "export"])
 def test_all_kinds_of_parts(make_node, make_cluster, tmp_path, way):
     """Behind a script that never ends, and from several proxies."""

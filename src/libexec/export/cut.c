@@ -16,6 +16,7 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
 #include "export-local.h"
+#include "temp.h"
 
 /* Every shard has its first file before one of them gets a frame. */
 static void refuse_lost(const struct source *sources, unsigned n, uint64_t longest)
@@ -49,7 +50,8 @@ static struct replica *start_replica(struct shard *sh, unsigned shards)
 	return config.node_id != 0 ? replica_create(sh, &config) : NULL;
 }
 
-/* Commands need all of their shard, whatever memory was allowed; their effects do not. */
+/* Commands need all of their shard, so it lies in temporary files if there are any. Only their
+ * effects are kept. */
 static void redo(struct source *s, unsigned shards, const struct escrow *e, uint64_t after)
 {
 	static struct recorder r = { .sink.emit = record };
@@ -57,7 +59,10 @@ static void redo(struct source *s, unsigned shards, const struct escrow *e, uint
 	struct escrow_part part;
 	const void *commands;
 	size_t at = 0;
-	copy_begin(&r.copy, s->shard, source_bytes(s) + e->parts.len);
+	if (temp_is_on_disk())
+		copy_begin_paged(&r.copy, s->shard);
+	else
+		copy_begin(&r.copy, s->shard, source_bytes(s) + e->parts.len);
 	copy_add(&r.copy, s, 0, BH_PARTITIONS - 1);
 	sh->sink = &r.sink;
 	struct replica *replica = start_replica(sh, shards);
