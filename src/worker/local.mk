@@ -63,6 +63,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/memory/room.h \
 	src/worker/memory/usage.c \
 	src/worker/memory/usage.h \
+	src/worker/peer_throttle.c \
+	src/worker/peer_throttle.h \
 	src/worker/replication.c \
 	src/worker/replication.h \
 	src/worker/request/ahead.c \

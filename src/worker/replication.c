@@ -18,6 +18,7 @@
 #include "causal_state.h"
 #include "memory/budget.h"
 #include "memory/room.h"
+#include "peer_throttle.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
 
@@ -235,6 +236,7 @@ static void on_channel(struct ev_loop *loop, struct ev_io *io, int events)
 		return; /* a slow script polls the loop for signals; the event comes again */
 	send_answers(w);
 	for (bool more = true; more && r->is_connected && !is_congested(r);) {
+		const uint64_t tail = w->page->search.tail;
 		more = receive(w);
 		if (!serve_requests(w)) {
 			log_error("shard %u: malformed message from gossip; restart gossip",
@@ -242,8 +244,10 @@ static void on_channel(struct ev_loop *loop, struct ev_io *io, int events)
 			disconnect(w);
 		}
 		/* Requests that congestion left in the buffer raise no further event. */
-		more = is_congested(r) || (more && clock_mono_ns() < until_ns);
+		const bool was_congested = is_congested(r);
 		send_answers(w);
+		more = was_congested ||
+		       (!peer_throttle_pause(w, tail) && more && clock_mono_ns() < until_ns);
 	}
 }
 

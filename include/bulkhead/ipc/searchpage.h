@@ -29,8 +29,6 @@ enum { SEARCH_DOCUMENT_SHARE = 2 };
 enum { SEARCH_COPIES = 4 };
 /* The data may grow ahead of the indexes by the free memory over this factor and the expansion. */
 enum { SEARCH_LEAD_FACTOR = 4 };
-/* Of node-memory, up to which an index that has been complete may grow. */
-enum { SEARCH_CEILING_PERCENT = 99 };
 
 /* The beginning of the cache file, which takes three fields of the page to the next supervisor. */
 struct search_cache_head {

@@ -23,6 +23,11 @@ enum {
 	RECORD_WORK = 256,
 	VISIT_WORK = 32,
 	UNCHECKED_BYTES = 1 << 20, /* a shorter document is sent even if memory is full */
+	COPIES = 2,                /* of a document: here and in the search process */
+	/* Searches wait so long for the memory to copy a document. Then it is deferred: left out, with
+	 * its name kept in the ring. */
+	STALL_MS = 1000,
+	SHORTAGE_GAP_MS = 3000, /* without a refusal, after which a shortage has ended */
 	DOCUMENT_BYTES_MAX = 256 << 20,
 	/* A key that takes this much work is sent once per period, and at cuts. */
 	COSTLY_WORK = 64 << 10,
@@ -41,6 +46,7 @@ struct batch {
 	int64_t work;      /* what is left */
 	uint64_t key_room; /* bytes that the current key may still take in its other indexes */
 	uint64_t now_ms;
+	bool has_deferred; /* the current key */
 };
 
 static struct costly_key {
@@ -55,7 +61,7 @@ enum document_result source_write_document(const struct source *s, const struct 
 	const uint64_t unchecked = bytes_max < UNCHECKED_BYTES ? bytes_max : UNCHECKED_BYTES;
 	const uint64_t bytes = projection_write(p, value, unchecked, out);
 	if (bytes > unchecked) {
-		if (bytes > bytes_max || !memory_allows_heap(s->sh, bytes)) {
+		if (bytes > bytes_max || !memory_reserve(s->sh, POOL_RECOVERY, COPIES * bytes)) {
 			out->len = before;
 			return bytes > bytes_max ? DOCUMENT_TOO_LARGE : DOCUMENT_NO_MEMORY;
 		}
@@ -70,6 +76,14 @@ uint64_t source_document_bytes_max(const struct source *s)
 {
 	const uint64_t share = source_bytes_max(s) * s->shards;
 	return share < DOCUMENT_BYTES_MAX ? share : DOCUMENT_BYTES_MAX;
+}
+
+static bool has_stalled_enough(struct source *s, uint64_t now_ms)
+{
+	if (now_ms - s->short_ms > SHORTAGE_GAP_MS)
+		s->short_since_ms = now_ms;
+	s->short_ms = now_ms;
+	return now_ms - s->short_since_ms >= STALL_MS;
 }
 
 /* A new deadline must reach the index even if there is no memory to copy a large document. */
@@ -92,6 +106,11 @@ static void write_record(struct batch *b, const struct definition *index, struct
 	b->work -= RECORD_WORK + (int64_t)(b->out->len - begin);
 	if (result == DOCUMENT_TOO_LARGE) {
 		b->out->data[begin] = is_deadline_only ? CHANGES_DEADLINE : CHANGES_REFUSE;
+	} else if (result == DOCUMENT_NO_MEMORY && has_stalled_enough(b->s, b->now_ms)) {
+		b->out->data[begin] = CHANGES_REFUSE;
+		b->work -= COSTLY_WORK;
+		b->has_deferred = true;
+		b->s->words->deferred_ms = b->now_ms;
 	} else if (result == DOCUMENT_NO_MEMORY) {
 		b->out->len = begin;
 		b->head.flags |= BATCH_IS_STALLED;
@@ -116,12 +135,13 @@ static bool write_change(struct batch *b, const struct key *k, bool is_deadline_
 	if (b->head.cut == 0 && costly->hash == k->hash && b->now_ms < costly->due_ms)
 		return false;
 	const struct projected_value value = { keyspace_find(b->s->sh, 0, k), .work = &b->work };
+	b->has_deferred = false;
 	b->key_room = is_deadline_only ? UNCHECKED_BYTES : source_document_bytes_max(b->s);
 	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++)
 		write_record(b, *at, name, &value, is_deadline_only);
 	if (work - b->work > COSTLY_WORK)
 		*costly = (struct costly_key){ k->hash, b->now_ms + COSTLY_PERIOD_MS };
-	return !(b->head.flags & BATCH_IS_STALLED);
+	return !(b->head.flags & BATCH_IS_STALLED) && !b->has_deferred;
 }
 
 /* Returns the bytes of names that may wait: about what the reader takes in a second or two. So a
@@ -197,11 +217,17 @@ static void scan_key(struct entry *e, void *batch)
 	if (!type_is_indexable((int)entry_type(e)))
 		return;
 	name.ptr = entry_key(e, &name.len);
+	b->has_deferred = false;
 	b->key_room = source_document_bytes_max(b->s);
 	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++) {
 		struct projected_value value = { e, .work = &b->work };
 		if ((*at)->is_scanned && definition_scans(&(*at)->entry, (*at)->projection, &value))
 			write_record(b, *at, name, &value, false);
+	}
+	if (b->has_deferred) {
+		struct key k;
+		key_init(&k, name.ptr, name.len);
+		source_queue(b->s, &k, false);
 	}
 }
 

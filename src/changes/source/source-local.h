@@ -23,7 +23,8 @@ struct source {
 	uint64_t allowed_tail, lease_ms, batch_ms; /* for throttling */
 	uint64_t recent_bytes, halved_ms; /* of names that were fetched; halved every second */
 	unsigned failed_cuts;
-	uint64_t failed_ms; /* of the last one */
+	uint64_t short_since_ms, short_ms; /* the first and last refusal of memory in a row */
+	uint64_t failed_ms;                /* of the last failed cut */
 
 	struct indexes indexes;
 	struct versions versions;

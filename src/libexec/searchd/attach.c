@@ -7,9 +7,11 @@
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
+#include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/ipc/startup.h"
 #include "activity.h"
 #include "graphs.h"
+#include "heap.h"
 #include "links.h"
 
 static void take_segment(const struct control_message *msg)
@@ -38,7 +40,13 @@ static void take_segment(const struct control_message *msg)
 	case SEGMENT_SHARDPAGE:
 		searchd.views[i].page =
 			startup_map(msg, seg, BH_SHARDPAGE_BASE + i * BH_SHARDPAGE_STRIDE, false);
+		heap_watch(seg->index, &searchd.views[i].page->claim.booked_bytes);
 		break;
+	case SEGMENT_PROXYPAGE: {
+		const struct proxypage *page = startup_map(msg, seg, 0, false);
+		heap_watch(LEDGER_FIRST_PROXY + seg->index, &page->booked_bytes);
+		break;
+	}
 	default:
 		panic("segment of unknown kind %u", seg->kind);
 	}

@@ -1,6 +1,14 @@
-/* Normally the workers stop the growth: indexes count in both limits, so writes are refused or keys
- * evicted. But a new index over existing data can be too large. Its writer then stops. If no memory
- * comes free, the index is freed, because a part of it is of no use and keeps the node full.
+/* Indexes count as data, so normally the workers stop their growth. A writer reserves before it
+ * indexes a document (writer.c). This file decides what happens if it keeps being refused:
+ *
+ *   a large document  is left out until its memory is free; the index goes on answering
+ *   anything else     fails the index, whose memory is freed until all of it should fit
+ *
+ * Invariant: an index that has never fit costs other clients no write. Unless keys can be evicted
+ * for it, it is a loan that counts against neither limit until it is complete.
+ *
+ * What indexes will need is set aside before data can take it: their former size during a rebuild,
+ * the room to index the largest document again, and that for recent writes (lead.c).
  */
 #include "capacity.h"
 
@@ -11,35 +19,51 @@
 #include "bulkhead/base/log.h"
 #include "heap.h"
 #include "indexes.h"
+#include "lead.h"
+#include "writer.h"
 
 enum {
 	STARVED_MS = 2000,
 	STARVED_CACHE_MS = 10000, /* eviction and defragmentation take time */
-	SHRINK_MS = 1000,         /* for which a complete but starved index counts as shrinking */
 	RETRY_MS = 1000,
 	RETRY_DOUBLINGS_MAX = 8,
-	DATA_SHARE = 64,      /* of maxmemory, which indexes cannot take from a cache */
-	OVERSHOOT_SHARE = 64, /* of a limit, by which the indexes may pass it */
-	SPARE_PERCENT = SEARCH_CEILING_PERCENT - NODE_TIGHT_PERCENT - 1, /* that data leaves free */
-	LEAD_BYTES_MIN = 64 << 10,
-	MARK_MS = 20,
-	HOLD_MS = 3000, /* that writes wait for indexes which make no progress */
+	DATA_SHARE = 64,     /* of maxmemory, which indexes cannot take from a cache */
+	EXCESS_SHARE = 16,   /* by which a new index may pass it, as on a copy of a full node */
+	OBSOLETE_SHARE = 32, /* of node-memory in gaps of the heap, which is worth a rebuild */
+	SPARE_PERCENT = NODE_FULL_PERCENT - NODE_TIGHT_PERCENT - 1, /* that data leaves free */
 };
 
-/* The extremes of the data's size since a moment that all indexes have reached. */
-static uint64_t lowest_bytes, highest_bytes;
-static uint64_t mark, marked_bytes, marked_ms; /* of the next such moment; 0: none */
-static uint32_t stuck_ms;                      /* without progress towards it */
 static bool is_rebuilt; /* the indexes that this process has found at its start */
+
+static bool can_evict(void)
+{
+	bool has_keys = settings_is_cache(&searchd.settings);
+	for (unsigned i = 0; i < searchd.shards; i++)
+		has_keys |= searchd.views[i].page->usage.evictable_keys != 0;
+	return has_keys;
+}
+
+/* Returns true if a new index of `bytes` would make a node refuse the writes that it accepts now. */
+static bool exceeds_maxmemory(const struct index *ix, double bytes)
+{
+	const uint64_t limit = searchd.settings.maxmemory;
+	if (ix->state.has_fit || ix->fit_bytes != 0 || limit == 0 || can_evict())
+		return false;
+	const uint64_t used = heap_data_bytes() + searchd.page->charged_bytes;
+	return used < limit && bytes > (double)(limit - used) + (double)limit / EXCESS_SHARE;
+}
+
+/* ---- refused reservations ---- */
 
 static void give_up(struct index *ix)
 {
 	const double scanned = ix->state.is_complete ? 1 : changes_scanned(searchd.changes, ix);
 	const double bytes = (double)ix->state.statistics.bytes / MAX(scanned, 0.01);
-	log_error(
-		"index '%.*s' needs about %.0f MiB and does not fit into node-memory; its searches "
-		"fail until you raise the limit or remove data",
-		WORD_PRINT(ix->schema->name), (bytes + (double)ix->state.needed_bytes) / (1 << 20));
+	log_error("index '%.*s' needs about %.0f MiB and does not fit into %s; its searches "
+		  "fail until you raise the limit or remove data",
+		  WORD_PRINT(ix->schema->name),
+		  (bytes + (double)ix->state.needed_bytes) / (1 << 20),
+		  ix->exceeds_maxmemory ? "maxmemory" : "node-memory");
 	ix->size_ratio = bytes / (double)(heap_data_bytes() + 1);
 	ix->retry_ms = clock_mono_ms() + (RETRY_MS << MIN(ix->failures, RETRY_DOUBLINGS_MAX));
 	ix->failures++;
@@ -52,88 +76,69 @@ static void give_up(struct index *ix)
 static bool should_fit(const struct index *ix)
 {
 	const unsigned percent = ix->state.has_fit ? NODE_FULL_PERCENT : NODE_TIGHT_PERCENT;
-	return clock_mono_ms() >= ix->retry_ms &&
-	       (settings_is_cache(&searchd.settings) ||
-		(double)heap_room(percent) > ix->size_ratio * (double)heap_data_bytes());
+	const double bytes = ix->size_ratio * (double)heap_data_bytes();
+	return clock_mono_ms() >= ix->retry_ms && !exceeds_maxmemory(ix, bytes) &&
+	       (settings_is_cache(&searchd.settings) || (double)heap_room(percent) > bytes);
 }
 
 /* An index that is in use outlasts one that is being built. */
 static uint32_t patience_ms(const struct index *ix)
 {
-	const uint32_t ms = settings_is_cache(&searchd.settings) ? STARVED_CACHE_MS : STARVED_MS;
-	return ix->state.has_fit ? 2 * ms : ms;
+	const uint32_t ms = can_evict() ? STARVED_CACHE_MS : STARVED_MS;
+	return ix->state.has_fit && !ix->state.can_defer ? 2 * ms : ms;
 }
 
-/* Counts ticks, not time, so that a busy machine does not release the writers. */
-static void watch_progress(void)
+static void review(struct index *ix)
 {
-	static uint64_t last_busy_ns;
-	uint64_t busy_ns = 0;
-	bool is_writing = false;
-	list_each (it, &searchd.indexes) {
-		busy_ns += index_at(it)->state.busy_ns;
-		is_writing |= index_at(it)->is_writing;
-	}
-	if (mark != 0 && stuck_ms < HOLD_MS)
-		stuck_ms = is_writing || busy_ns != last_busy_ns ? 0 : stuck_ms + TICK_MS;
-	last_busy_ns = busy_ns;
+	struct index_state *state = &ix->state;
+	ix->wants_deferred = state->deferred > 0 &&
+			     heap_room(writer_line(state)) >= state->deferred_needed_bytes;
+	if (!state->is_starved)
+		return;
+	state->is_starved = false; /* the writer tries again */
+	ix->starved_ms += TICK_MS;
+	state->must_defer = ix->starved_ms > patience_ms(ix);
+	if (state->must_defer && !state->can_defer)
+		give_up(ix);
+}
+
+/* Removed documents leave gaps in the heap, which only new ones can use. After node-memory has been
+ * lowered there will be none, so no key is evicted for the gaps, and a successor starts without
+ * them. */
+static void shrink_to_lower_limit(void)
+{
+	static uint64_t peak_bytes, peak_limit;
+	const uint64_t bytes = searchd.page->index_bytes, limit = searchd.clock->memory.limit;
+	const uint64_t bound = limit != 0 ? limit : UINT64_MAX, unused = heap_unused_bytes();
+	peak_bytes = MAX(peak_bytes, bytes);
+	peak_limit = MAX(peak_limit, bound);
+	const uint64_t gaps = MIN(peak_bytes - bytes, unused);
+	const bool is_due = bound < peak_limit && gaps > bound / OBSOLETE_SHARE && can_evict();
+	const int64_t excess = -node_memory_room(&searchd.clock->memory, NODE_TIGHT_PERCENT);
+	searchd.page->obsolete_bytes = is_due ? gaps : 0;
+	if (!is_due || excess < (int64_t)(bound / OBSOLETE_SHARE) || !is_rebuilt)
+		return;
+	log_info("restarting to return the %" PRIu64
+		 " MiB of removed documents, because node-memory was lowered",
+		 gaps >> 20);
+	searchd.is_stopping = true;
 }
 
 void capacity_tick(void)
 {
-	watch_progress();
 	list_each (it, &searchd.indexes) {
 		struct index *ix = index_at(it);
 		if (ix->is_dropped)
 			continue;
-		if (ix->is_failed) {
-			if (should_fit(ix) && index_retry(ix))
-				log_info("building index '%.*s' again",
-					 WORD_PRINT(ix->schema->name));
-		} else if (ix->state.is_starved) {
-			ix->state.is_starved = false; /* the writer tries again */
-			ix->starved_ms += TICK_MS;
-			if (ix->starved_ms > patience_ms(ix))
-				give_up(ix);
-		}
+		if (!ix->is_failed)
+			review(ix);
+		else if (should_fit(ix) && index_retry(ix))
+			log_info("building index '%.*s' again", WORD_PRINT(ix->schema->name));
 	}
+	shrink_to_lower_limit();
 }
 
-/* Moves that moment on with a cut, but only if a limit depends on it. */
-static void follow_data(uint64_t bytes, uint64_t passed_cut, uint64_t lead_bytes)
-{
-	const bool follows_removals = searchd.settings.maxmemory != 0 ||
-				      searchd.settings.maxmemory_policy != POLICY_NOEVICTION;
-	const bool is_due = bytes > lowest_bytes + lead_bytes / 4 ||
-			    (bytes < highest_bytes && follows_removals);
-	if (mark == 0 && is_due && clock_mono_ms() >= marked_ms + MARK_MS) {
-		marked_ms = clock_mono_ms();
-		marked_bytes = bytes;
-		mark = searchd_mark();
-	}
-	if (mark != 0 && passed_cut >= mark) {
-		lowest_bytes = highest_bytes = marked_bytes;
-		mark = stuck_ms = 0;
-	}
-	lowest_bytes = lowest_bytes == 0 ? bytes : MIN(lowest_bytes, bytes);
-	highest_bytes = follows_removals ? MAX(highest_bytes, bytes) : bytes;
-}
-
-/* Returns how far the data may grow ahead of the indexes. Without such a bound, a fast writer fills
- * the memory that the indexes are about to need. */
-static uint64_t lead_max(uint64_t data_bytes, uint64_t index_bytes)
-{
-	const uint64_t limit = searchd.settings.maxmemory, used = data_bytes + index_bytes;
-	const uint64_t unused = heap_room(NODE_TIGHT_PERCENT),
-		       reserved = searchd.page->reserved_bytes;
-	const uint64_t room =
-		MAX(unused - MIN(unused, reserved), searchd.clock->memory.limit / OVERSHOOT_SHARE);
-	const uint64_t left = MAX(limit - MIN(limit, used), limit / OVERSHOOT_SHARE);
-	/* Several indexes may cover the same keys. */
-	const uint64_t share = MAX(SEARCH_LEAD_FACTOR * searchd.page->expansion,
-				   1 + 2 * index_bytes / (data_bytes + 1));
-	return MAX((limit == 0 ? room : MIN(room, left)) / share, LEAD_BYTES_MIN);
-}
+/* ---- what is set aside ---- */
 
 /* Returns the size that indexes of `bytes` will have when they are rebuilt: their former one, or
  * more after new writes. The latter is a rough estimate, so no key is evicted for it. */
@@ -153,61 +158,79 @@ static void charge(uint64_t bytes, uint64_t fit_names)
 	if (s->maxmemory != 0 && s->maxmemory_policy != POLICY_NOEVICTION)
 		bytes = MIN(bytes, s->maxmemory - s->maxmemory / DATA_SHARE);
 	searchd.page->charged_bytes = bytes;
-	searchd.page->data_bytes = highest_bytes;
 	if (is_rebuilt) {
 		searchd.page->built_bytes = bytes;
-		searchd.page->built_data_bytes = highest_bytes;
+		searchd.page->built_data_bytes = searchd.page->data_bytes;
 		searchd.page->built_names = fit_names;
 	}
 }
 
-/* Even a small write to a document makes the index take it again. If it found no memory then, the
- * whole index would fail. So the data stops growing, or is evicted, early enough. */
-static uint64_t headroom_for(const struct index_state *state)
+/* Even a small write to a document makes the index take it again, so the data stops growing, or is
+ * evicted, early enough. Keys are also evicted for a refused reservation. */
+static uint64_t headroom_for(const struct index_state *state, bool evicts)
 {
 	const uint64_t limit = searchd.clock->memory.limit, spare = limit / 100 * SPARE_PERCENT;
-	uint64_t bytes = MAX(state->statistics.largest_bytes, state->wanted_bytes) *
-			 (state->expansion + SEARCH_COPIES);
-	/* Without eviction, reserving more would only refuse other writes. */
-	if (searchd.settings.maxmemory_policy != POLICY_NOEVICTION)
-		bytes = MAX(bytes, state->needed_bytes + state->wanted_bytes * SEARCH_COPIES);
+	const uint64_t refused = MAX(state->needed_bytes + state->wanted_bytes * SEARCH_COPIES,
+				     state->deferred_needed_bytes);
+	uint64_t bytes = state->statistics.largest_bytes * (state->expansion + SEARCH_COPIES);
+	if (evicts && refused != 0)
+		bytes = MAX(bytes,
+			    refused + limit / 100 * (NODE_RECOVERY_PERCENT - writer_line(state)));
+	else if (!evicts && !state->has_fit)
+		return 0;
 	return MIN(bytes - MIN(bytes, spare), limit / SEARCH_DOCUMENT_SHARE);
+}
+
+/* Returns the part of the index that has never fit. Fails an index that is beyond maxmemory. */
+static uint64_t new_bytes(struct index *ix)
+{
+	const uint64_t bytes = ix->state.statistics.bytes;
+	if (ix->state.has_fit)
+		ix->fit_bytes = bytes;
+	ix->exceeds_maxmemory = exceeds_maxmemory(ix, (double)bytes);
+	if (ix->exceeds_maxmemory)
+		give_up(ix);
+	return bytes - MIN(bytes, ix->fit_bytes);
+}
+
+/* The loan for an index that has failed lasts until the kernel has its memory back. */
+static void lend(uint64_t loan, uint64_t index_bytes)
+{
+	const uint64_t resident = heap_bytes() + heap_unused_bytes();
+	const uint64_t other = resident - MIN(resident, index_bytes),
+		       before = searchd.page->loan_bytes;
+	searchd.page->loan_bytes =
+		searchd.page->indexes_failed == 0 ? loan : MAX(loan, MIN(before, other));
 }
 
 void capacity_publish(void)
 {
+	struct searchpage *page = searchd.page;
 	const uint64_t data_bytes = heap_data_bytes();
-	uint64_t bytes = 0, headroom = 0, fit_names = 0;
-	uint64_t passed_cut = changes_last_cut(searchd.changes);
+	const bool evicts = can_evict();
+	uint64_t bytes = 0, loan = 0, headroom = 0, fit_names = 0, deferred = 0;
 	uint32_t expansion = SEARCH_EXPANSION;
-	double scanned = passed_cut != 0 || !list_empty(&searchd.indexes);
-	uint32_t starved_ms = 0;
+	double scanned = changes_last_cut(searchd.changes) != 0 || !list_empty(&searchd.indexes);
 	list_each (it, &searchd.indexes) {
-		const struct index *ix = index_at(it);
+		struct index *ix = index_at(it);
 		if (ix->is_dropped || ix->is_failed)
 			continue;
 		bytes += ix->state.statistics.bytes;
-		headroom = MAX(headroom, headroom_for(&ix->state));
+		loan += new_bytes(ix);
+		deferred += ix->state.deferred;
+		headroom = MAX(headroom, headroom_for(&ix->state, evicts));
 		fit_names |= ix->state.has_fit ? index_name_bit(ix->schema) : 0;
-		passed_cut = MIN(passed_cut, ix->state.passed_cut);
 		expansion = MAX(expansion, ix->state.expansion);
 		scanned = ix->state.is_complete ? scanned : MIN(scanned, ix->scanned);
-		starved_ms = MAX(starved_ms, ix->starved_ms);
 	}
-	searchd.page->index_bytes = bytes;
-	searchd.page->expansion = expansion;
+	loan = evicts ? 0 : loan;
 	is_rebuilt |= scanned >= 1;
-	searchd.page->headroom_bytes =
-		is_rebuilt ? headroom : MAX(headroom, searchd.page->headroom_bytes);
-	if (!is_rebuilt)
-		bytes = rebuilt_bytes(bytes, data_bytes, scanned);
-	const uint64_t lead_bytes = lead_max(data_bytes, bytes);
-	follow_data(data_bytes, passed_cut, lead_bytes);
-	/* The removals so far have not freed what was expected, so eviction has to go on. */
-	if (starved_ms > (scanned < 1 ? 0 : SHRINK_MS))
-		highest_bytes = data_bytes;
+	page->index_bytes = bytes;
+	page->expansion = expansion;
+	page->documents_deferred = deferred;
+	lend(loan, bytes);
+	page->headroom_bytes = is_rebuilt ? headroom : MAX(headroom, page->headroom_bytes);
+	bytes = is_rebuilt ? bytes - loan : rebuilt_bytes(bytes - loan, data_bytes, scanned);
+	lead_publish(data_bytes, bytes + loan);
 	charge(bytes, fit_names);
-	/* A starved index waits for removals, so they must not wait for it. */
-	searchd.page->data_bytes_max =
-		starved_ms > 0 || stuck_ms >= HOLD_MS ? UINT64_MAX : lowest_bytes + lead_bytes;
 }

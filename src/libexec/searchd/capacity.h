@@ -2,7 +2,7 @@
 #ifndef BULKHEAD_LIBEXEC_SEARCHD_CAPACITY_H
 #define BULKHEAD_LIBEXEC_SEARCHD_CAPACITY_H
 
-/* Gives up an index that finds no memory, and builds it again once it should fit. */
+/* Leaves out a document or an index that finds no memory, and adds it once it should fit. */
 void capacity_tick(void);
 /* Tells the workers how much of maxmemory the indexes take, and the proxies how far the data may
  * grow. */

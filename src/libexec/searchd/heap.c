@@ -1,3 +1,6 @@
+/* The process books its last measurement, plus the growth of its heap until all reservations are
+ * used. That end is kept as a size of the heap, so that a reservation which is half used does not
+ * count twice. */
 #include "heap.h"
 
 #include <sys/param.h>
@@ -9,19 +12,72 @@
 
 enum { TRIM_BYTES = 1 << 20, TRIM_SHARE = 16, TRIM_MS = 1000, TRIM_PAUSE_FACTOR = 20 };
 
-static _Atomic uint64_t measured_bytes; /* at the last tick before the last measurement */
+static struct {
+	pthread_mutex_t mutex;
+	struct ledger ledger;
+	uint64_t sample, measured_bytes;
+	uint64_t base_bytes,
+		tick_bytes; /* heap_bytes() before that measurement; at the last tick */
+	uint64_t reserved_bytes, end_bytes;
+} heap = { .mutex = PTHREAD_MUTEX_INITIALIZER };
+
+void heap_watch(unsigned holder, const _Atomic uint64_t *booked)
+{
+	ledger_watch(&heap.ledger, holder, booked);
+}
+
+void heap_init(void)
+{
+	ledger_join(&heap.ledger, searchd.clock, LEDGER_SEARCH, &searchd.page->booked_bytes);
+}
 
 uint64_t heap_bytes(void)
 {
 	return mem_used() + vector_mapped_bytes();
 }
 
+uint64_t heap_unused_bytes(void)
+{
+	const uint64_t measured = ledger_measured(&heap.ledger), bytes = heap_bytes();
+	return measured - MIN(measured, bytes);
+}
+
+/* Returns the process' memory once all reservations are used. */
+static uint64_t total_bytes(void)
+{
+	const uint64_t bytes = heap_bytes();
+	heap.end_bytes = MIN(MAX(heap.end_bytes, bytes), bytes + heap.reserved_bytes);
+	return heap.measured_bytes + heap.end_bytes - MIN(heap.end_bytes, heap.base_bytes);
+}
+
 uint64_t heap_room(unsigned percent)
 {
-	const int64_t room = node_memory_room(&searchd.clock->memory, percent);
-	const uint64_t bytes = heap_bytes(), before = measured_bytes;
-	const uint64_t grown = bytes - MIN(bytes, before);
-	return room > (int64_t)grown ? (uint64_t)room - grown : 0;
+	pthread_mutex_lock(&heap.mutex);
+	const int64_t room = ledger_room(&heap.ledger, percent, total_bytes());
+	pthread_mutex_unlock(&heap.mutex);
+	return (uint64_t)MAX(room, 0);
+}
+
+bool heap_reserve(unsigned percent, uint64_t bytes)
+{
+	pthread_mutex_lock(&heap.mutex);
+	const bool fits = ledger_reserve(&heap.ledger, percent, total_bytes() + bytes);
+	if (fits) {
+		heap.reserved_bytes += bytes;
+		heap.end_bytes += bytes;
+	}
+	pthread_mutex_unlock(&heap.mutex);
+	return fits;
+}
+
+void heap_release(uint64_t bytes)
+{
+	if (bytes == 0)
+		return;
+	pthread_mutex_lock(&heap.mutex);
+	heap.reserved_bytes -= bytes;
+	ledger_book(&heap.ledger, total_bytes());
+	pthread_mutex_unlock(&heap.mutex);
 }
 
 uint64_t heap_pool_limit(enum pool pool)
@@ -39,12 +95,16 @@ uint64_t heap_data_bytes(void)
 
 void heap_tick(void)
 {
-	static uint64_t last_sample, last_bytes;
 	const uint64_t sample = searchd.clock->memory.sample;
-	if (sample != last_sample)
-		measured_bytes = last_bytes;
-	last_sample = sample;
-	last_bytes = heap_bytes();
+	pthread_mutex_lock(&heap.mutex);
+	if (sample != heap.sample) {
+		heap.sample = sample;
+		heap.measured_bytes = ledger_measured(&heap.ledger);
+		heap.base_bytes = heap.tick_bytes;
+	}
+	heap.tick_bytes = heap_bytes();
+	ledger_book(&heap.ledger, total_bytes());
+	pthread_mutex_unlock(&heap.mutex);
 }
 
 /* Trimming holds the allocator's lock, so it gets only a small share of the time. */

@@ -36,11 +36,22 @@ struct index_state {
 	uint64_t quarantined; /* documents */
 	uint32_t expansion;   /* SEARCH_EXPANSION, or more */
 	bool is_complete;     /* no scan is under way */
-	bool has_fit; /* it has been complete with this schema, maybe in an earlier process */
-	uint64_t wanted_bytes; /* the size of its next change, if that is starved */
-	uint64_t needed_bytes; /* the memory to index that change */
-	bool is_starved;       /* its next change has found no memory */
+	bool has_fit;    /* it has been complete with this schema, maybe in an earlier process */
+	bool is_starved; /* its next change has found no memory */
+	bool can_defer;  /* that change is a large document, which the index can go on without */
+	bool must_defer; /* capacity.c has stopped waiting for the memory */
+	uint64_t wanted_bytes;          /* the size of that change */
+	uint64_t needed_bytes;          /* the memory to index it */
+	uint32_t deferred;              /* documents that are left out until they find memory */
+	uint64_t deferred_needed_bytes; /* by the one that needs the least */
 	struct search_statistics statistics;
+};
+
+enum { DEFERRED_MAX = 16 };
+
+struct deferred_document {
+	struct buf change; /* as in a queue */
+	uint64_t needed_bytes;
 };
 
 /* What the writer uses without the mutex. Readers use only `engine`. */
@@ -50,6 +61,8 @@ struct index_writer {
 	struct buf batch; /* changes, of which those before `at` are applied */
 	size_t at;
 	struct search_cost cost; /* of the change at `at`; zeros unless it has been estimated */
+	uint64_t reserved_bytes, unspent_bytes; /* of node-memory, during a task */
+	struct deferred_document deferred[DEFERRED_MAX];
 	struct search_sweep sweep;
 	bool has_graphs; /* the cache has been loaded */
 	bool is_altered; /* `graphs` is out of date */
@@ -81,7 +94,10 @@ struct index {
 	uint64_t scan_begun_ms, uses;
 	double scanned; /* publish.c: the progress of its scan at the last tick */
 	/* capacity.c */
-	bool is_failed; /* it is discarded, and ignores changes */
+	bool is_failed;         /* it is discarded, and ignores changes */
+	bool exceeds_maxmemory; /* the reason for that */
+	bool wants_deferred;    /* there is memory for a deferred document */
+	uint64_t fit_bytes;     /* its size when it last had fit */
 	uint32_t starved_ms, failures;
 	uint64_t retry_ms;
 	double size_ratio; /* its estimated size, over that of all data */

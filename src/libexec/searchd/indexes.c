@@ -163,6 +163,11 @@ static void run_apply(void *index)
 	writer_apply(&((struct index *)index)->writer);
 }
 
+static void run_deferred(void *index)
+{
+	writer_apply_deferred(&((struct index *)index)->writer);
+}
+
 static void run_expire(void *index)
 {
 	writer_expire(&((struct index *)index)->writer);
@@ -214,7 +219,8 @@ static bool needs_writer(const struct index *ix)
 		return false;
 	if (ix->is_dropped || ix->is_failed)
 		return !ix->is_saving && (ix->is_dropped || ix->writer.engine);
-	return ix->wanted_expiry_ms != 0 || (!index_is_idle(ix) && !ix->state.is_starved);
+	return ix->wanted_expiry_ms != 0 || ix->wants_deferred ||
+	       (!index_is_idle(ix) && !ix->state.is_starved);
 }
 
 static struct task begin_writing(struct index *ix)
@@ -229,12 +235,15 @@ static struct task begin_writing(struct index *ix)
 	} else if (ix->wanted_expiry_ms != 0) {
 		w->state.expired_ms = ix->wanted_expiry_ms;
 		task.run = run_expire;
+	} else if (ix->wants_deferred) {
+		task.run = run_deferred;
 	} else if (w->batch.len == 0) {
 		w->batch = ix->queue;
 		ix->batch_bytes = ix->queue.len;
 		buf_init(&ix->queue);
 	}
 	ix->wanted_expiry_ms = 0;
+	ix->wants_deferred = false;
 	return task;
 }
 

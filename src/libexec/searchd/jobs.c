@@ -32,7 +32,7 @@ enum {
 };
 
 static struct list jobs = { &jobs, &jobs }; /* in order of arrival */
-static uint64_t small_grants;
+static uint64_t small_grants, large_reserved_bytes;
 static bool has_large_grant;
 
 static struct job *job_at(struct list *link)
@@ -52,8 +52,12 @@ static void grant(struct job *job)
 {
 	job->bytes_max = large_grant();
 	has_large_grant |= job->is_large;
-	if (job->is_large)
+	if (job->is_large) {
+		large_reserved_bytes =
+			heap_reserve(NODE_FULL_PERCENT, job->bytes_max) ? job->bytes_max : 0;
+		job->bytes_max = MAX(large_reserved_bytes, GRANT_BYTES_MIN);
 		return;
+	}
 	const uint64_t left = job->bytes_max - MIN(job->bytes_max, small_grants);
 	job->bytes_max = MAX(left / GRANT_SHARE, GRANT_BYTES_MIN);
 	small_grants += job->bytes_max;
@@ -74,10 +78,12 @@ static void end_attempt(struct job *job)
 	job_clear(job);
 	schema_release(job->schema);
 	job->schema = NULL;
-	if (!job->is_large)
+	if (!job->is_large) {
 		small_grants -= job->bytes_max;
-	else if (job->bytes_max != 0)
+	} else if (job->bytes_max != 0) {
 		has_large_grant = false;
+		heap_release(large_reserved_bytes);
+	}
 	job->bytes_max = 0;
 }
 
@@ -248,7 +254,10 @@ static struct index *ready_index(struct job *job)
 	if (!ix)
 		fail(job, unknown_index_error(job->cmd, job->index_name, error));
 	else if (ix->is_failed && is_query)
-		fail(job, "OOM the index does not fit into 'node-memory'; raise it or remove data");
+		fail(job,
+		     ix->exceeds_maxmemory
+			     ? "OOM the index does not fit into 'maxmemory'; raise it or remove data"
+			     : "OOM the index does not fit into 'node-memory'; raise it or remove data");
 	else if (!reads_index(job, ix) || is_readable(job, ix))
 		return ix;
 	return NULL;

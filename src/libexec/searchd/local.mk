@@ -20,6 +20,8 @@ src_bulkhead_search_SOURCES = \
 	src/libexec/searchd/job.h \
 	src/libexec/searchd/jobs.c \
 	src/libexec/searchd/jobs.h \
+	src/libexec/searchd/lead.c \
+	src/libexec/searchd/lead.h \
 	src/libexec/searchd/links.c \
 	src/libexec/searchd/links.h \
 	src/libexec/searchd/main.c \

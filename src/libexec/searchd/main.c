@@ -30,6 +30,7 @@
 #include "heap.h"
 #include "indexes.h"
 #include "jobs.h"
+#include "lead.h"
 #include "links.h"
 #include "pool.h"
 #include "publish.h"
@@ -50,6 +51,7 @@ static void start(void)
 	searchd.wake = doorbell_create();
 	if (searchd.epoll < 0 || searchd.wake < 0)
 		fatal(EX_OSERR, "cannot create the event loop: %m");
+	heap_init();
 	links_init(&(struct links_host){ jobs_add, jobs_cancel });
 	host = indexes_host();
 	host.request_cut = links_request_cut;
@@ -73,6 +75,7 @@ static void tick(void)
 	crashpage_beat(searchd.crash);
 	heap_tick();
 	jobs_tick();
+	lead_tick();
 	capacity_tick();
 	publish_statistics();
 	searchd_unlock();
@@ -113,7 +116,8 @@ int main(int argc, char **argv, char **envp)
 	proctitle_set("bulkhead-search");
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGTERM, on_terminate);
-	control_greet(PROCFD_CONTROL, ROLE_SEARCH, 0, searchd.generation, NULL, 0);
+	control_greet(PROCFD_CONTROL, ROLE_SEARCH, 0, searchd.generation,
+		      &(uint8_t){ SEARCH_TAKES_PROXYPAGES }, 1);
 	while (!searchd.is_going && !searchd.is_stopping)
 		attach_read_control();
 	if (searchd.is_going) {

@@ -1,9 +1,15 @@
+/* Applies changes to one index. It reserves the memory for a document before it indexes it, and
+ * stops if it gets none; capacity.c decides what follows.
+ *
+ * Invariant: a deferred document is the latest version of its key that the writer has seen. So it
+ * can be added at any later boundary. */
 #include "writer.h"
 
 #include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/schema/arguments.h"
 #include "activity.h"
 #include "graphs.h"
 #include "heap.h"
@@ -11,9 +17,7 @@
 enum {
 	SLICE_NS = 5000000,
 	STEPS = 256,
-	/* Above the line at which the data stops growing, and below the one at which clients
-	   suffer. */
-	GROWTH_PERCENT = NODE_FULL_PERCENT - 1,
+	RESERVE_STEP_BYTES = 64 << 10,
 	/* A complete index takes such a batch even on a full node, which accepts few writes. */
 	EXEMPT_BYTES = 64 << 10,
 	/* Of short, unique words with their stems and suffixes. */
@@ -116,6 +120,57 @@ static bool end_scan(struct index_writer *w)
 	return true;
 }
 
+/* ---- deferred documents ---- */
+
+static struct arg deferred_key(const struct deferred_document *d)
+{
+	return (struct arg){ (const uint8_t *)d->change.data + sizeof(struct change),
+			     change_at(&d->change, 0).key_len };
+}
+
+static void forget_deferred(struct index_writer *w, uint32_t i)
+{
+	buf_free(&w->deferred[i].change);
+	w->deferred[i] = w->deferred[--w->state.deferred];
+}
+
+/* A scan sends every key again. */
+static void update_deferred(struct index_writer *w, const struct change *c)
+{
+	const bool has_key =
+		c->kind == CHANGE_PUT || c->kind == CHANGE_REMOVE || c->kind == CHANGE_DEADLINE;
+	for (uint32_t i = w->state.deferred; i-- > 0;) {
+		const bool is_same =
+			has_key && word_equals(deferred_key(&w->deferred[i]), key_of(w, c));
+		if (is_same && c->kind == CHANGE_DEADLINE)
+			memcpy(w->deferred[i].change.data + offsetof(struct change, number),
+			       &c->number, sizeof(c->number));
+		else if (is_same || c->kind == CHANGE_ALTER || c->kind == CHANGE_SCAN_BEGIN)
+			forget_deferred(w, i);
+	}
+}
+
+/* Beyond these bounds, it is the index as a whole that does not fit. */
+static bool can_defer(const struct index_writer *w, const struct change *c)
+{
+	uint64_t bytes = 0;
+	for (uint32_t i = 0; i < w->state.deferred; i++)
+		bytes += w->deferred[i].change.len;
+	return c->document_len > EXEMPT_BYTES && w->state.deferred < DEFERRED_MAX &&
+	       bytes <= heap_pool_limit(POOL_SEARCH_COPIES);
+}
+
+/* Keeps a copy of the change, and turns the change into a refusal. */
+static void defer(struct index_writer *w, struct change *c, uint64_t needed_bytes)
+{
+	struct deferred_document *d = &w->deferred[w->state.deferred++];
+	*d = (struct deferred_document){ .needed_bytes = needed_bytes };
+	buf_append(&d->change, w->batch.data + w->at, size_of(c));
+	c->problem = "The document waits for room in node-memory";
+}
+
+/* ---- changes ---- */
+
 /* Returns false if the change needs another call. */
 static bool apply(struct index_writer *w, const struct change *c)
 {
@@ -155,11 +210,13 @@ static uint64_t needed_bytes(const struct index_writer *w, const struct change *
 
 /* Unique words take far more than the usual expansion. Counting them costs a pass over the
  * document, so it is done only if the result can matter. */
-static void estimate(struct index_writer *w, const struct change *c, uint64_t room)
+static void estimate(struct index_writer *w, const struct change *c)
 {
 	const uint64_t limit = searchd.clock->memory.limit, len = c->document_len;
-	if (limit == 0 || len <= EXEMPT_BYTES || w->cost.alone_bytes != 0 ||
-	    len * WORST_EXPANSION <= MIN(room, limit / SEARCH_DOCUMENT_SHARE))
+	if (limit == 0 || len <= EXEMPT_BYTES || w->cost.alone_bytes != 0)
+		return;
+	const uint64_t room = heap_room(writer_line(&w->state));
+	if (len * WORST_EXPANSION <= MIN(room, limit / SEARCH_DOCUMENT_SHARE))
 		return;
 	const struct arg key = key_of(w, c), document = { key.ptr + key.len, c->document_len };
 	if (activity_blame_document(key, document))
@@ -168,18 +225,64 @@ static void estimate(struct index_writer *w, const struct change *c, uint64_t ro
 }
 
 /* An index that has fit only catches up, and the removals that relieve it may be queued later. */
-static bool fits(struct index_writer *w, const struct change *c)
+unsigned writer_line(const struct index_state *state)
+{
+	return state->has_fit ? NODE_RECOVERY_PERCENT : NODE_LOAN_PERCENT;
+}
+
+static void release(struct index_writer *w)
+{
+	heap_release(w->reserved_bytes);
+	w->reserved_bytes = w->unspent_bytes = 0;
+}
+
+/* Small documents share one reservation. */
+static bool reserve(struct index_writer *w, uint64_t bytes)
+{
+	if (bytes > w->unspent_bytes) {
+		release(w);
+		if (!heap_reserve(writer_line(&w->state), bytes + RESERVE_STEP_BYTES))
+			return false;
+		w->reserved_bytes = w->unspent_bytes = bytes + RESERVE_STEP_BYTES;
+	}
+	w->unspent_bytes -= bytes;
+	return true;
+}
+
+static bool reserve_for(struct index_writer *w, const struct change *c)
 {
 	if (c->kind != CHANGE_PUT || is_too_large(w, c) ||
 	    (w->state.is_complete && w->batch.len <= EXEMPT_BYTES))
 		return true;
-	const uint64_t room = heap_room(w->state.has_fit ? SEARCH_CEILING_PERCENT : GROWTH_PERCENT);
-	estimate(w, c, room);
-	return is_too_large(w, c) || room >= needed_bytes(w, c);
+	estimate(w, c);
+	return is_too_large(w, c) || reserve(w, needed_bytes(w, c));
+}
+
+/* Returns false if the change has to wait for memory. After one document has waited in vain, the
+ * next ones do not. */
+static bool admit(struct index_writer *w, struct change *c)
+{
+	struct index_state *s = &w->state;
+	const bool has_waited = s->must_defer || s->deferred > 0;
+	update_deferred(w, c);
+	s->is_starved = !reserve_for(w, c);
+	s->can_defer = s->is_starved && can_defer(w, c);
+	s->must_defer = false;
+	if (s->can_defer && has_waited) {
+		defer(w, c, needed_bytes(w, c));
+		s->is_starved = false;
+	}
+	s->wanted_bytes = s->is_starved ? size_of(c) : 0;
+	s->needed_bytes = s->is_starved ? needed_bytes(w, c) : 0;
+	return !s->is_starved;
 }
 
 static void measure(struct index_writer *w)
 {
+	uint64_t least = w->state.deferred > 0 ? UINT64_MAX : 0;
+	for (uint32_t i = 0; i < w->state.deferred; i++)
+		least = MIN(least, w->deferred[i].needed_bytes + RESERVE_STEP_BYTES);
+	w->state.deferred_needed_bytes = least;
 	w->state.deadline_ms = search_index_deadline_ms(w->engine);
 	w->state.statistics = search_index_statistics(w->engine);
 }
@@ -188,12 +291,9 @@ void writer_apply(struct index_writer *w)
 {
 	const uint64_t begun_ns = clock_mono_ns();
 	do {
-		const struct change c = change_at(&w->batch, w->at);
+		struct change c = change_at(&w->batch, w->at);
 		expect_end(w, &c);
-		w->state.is_starved = !fits(w, &c);
-		w->state.wanted_bytes = w->state.is_starved ? size_of(&c) : 0;
-		w->state.needed_bytes = w->state.is_starved ? needed_bytes(w, &c) : 0;
-		if (w->state.is_starved)
+		if (!admit(w, &c))
 			break;
 		if (apply(w, &c))
 			w->at += size_of(&c);
@@ -204,7 +304,23 @@ void writer_apply(struct index_writer *w)
 		buf_free(&w->batch);
 		w->at = 0;
 	}
+	release(w);
 	w->state.busy_ns += clock_mono_ns() - begun_ns;
+	measure(w);
+}
+
+void writer_apply_deferred(struct index_writer *w)
+{
+	w->cost = (struct search_cost){ 0 };
+	for (uint32_t i = w->state.deferred; i-- > 0;) {
+		const struct change c = change_at(&w->deferred[i].change, 0);
+		if (!reserve(w, w->deferred[i].needed_bytes))
+			continue;
+		activity_expect_end(clock_mono_ms() + c.document_len / SLOWEST_BYTES_PER_MS);
+		put(w, &c, deferred_key(&w->deferred[i]));
+		forget_deferred(w, i);
+	}
+	release(w);
 	measure(w);
 }
 
@@ -229,6 +345,8 @@ void writer_discard(struct index_writer *w)
 {
 	if (w->engine)
 		search_index_destroy(w->engine);
+	while (w->state.deferred > 0)
+		forget_deferred(w, 0);
 	writer_free_changes(&w->batch, w->at);
 	*w = (struct index_writer){ .state.has_fit = w->state.has_fit };
 }

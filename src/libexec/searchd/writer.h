@@ -7,6 +7,10 @@
 
 /* Applies changes of the batch, up to the next boundary at most. */
 void writer_apply(struct index_writer *w);
+/* Indexes the deferred documents that find memory now. */
+void writer_apply_deferred(struct index_writer *w);
+/* Returns the percentage of node-memory up to which the index may grow. */
+unsigned writer_line(const struct index_state *state);
 /* Removes keys and fields that have expired by w->state.expired_ms. */
 void writer_expire(struct index_writer *w);
 /* Frees everything, which takes time in proportion to the index. */

@@ -133,7 +133,7 @@ bool throttle_refuses(const struct client *c, const struct command *cmd, uint32_
 	for (uint32_t i = 0; i < argc; i++)
 		bytes += argv[i].len;
 	/* A document beyond the pool's limit is stored without being indexed. */
-	if (bytes > LARGE_BYTES && bytes * factor > room_below(SEARCH_CEILING_PERCENT) &&
+	if (bytes > LARGE_BYTES && bytes * factor > room_below(NODE_RECOVERY_PERCENT) &&
 	    bytes <= pool_limit(POOL_SEARCH_COPIES, proxy.clock->memory.limit))
 		check_keys(cmd, argc, argv, &is_indexed);
 	return is_indexed;

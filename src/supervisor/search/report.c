@@ -10,6 +10,7 @@
 #include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/ipc/searchpage.h"
 
+#include "admin/shard_figures.h"
 #include "process/crashes.h"
 #include "search/search.h"
 
@@ -62,6 +63,19 @@ static bool misses_peers_writes(const struct supervisor *sup)
 	return false;
 }
 
+static bool defers_documents(const struct supervisor *sup)
+{
+	enum { RETRIED_MS = 3000 }; /* a worker tries again within this time */
+
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		const uint64_t deferred_ms = shard_figures_page(sup, i)->search.deferred_ms;
+
+		if (deferred_ms != 0 && clock_mono_ms() < deferred_ms + RETRIED_MS)
+			return true;
+	}
+	return sup->segments.search_map->documents_deferred > 0;
+}
+
 void search_report_health(const struct supervisor *sup, struct health *h, search_condition_fn add)
 {
 	const struct searchpage *page = sup->segments.search_map;
@@ -78,10 +92,14 @@ void search_report_health(const struct supervisor *sup, struct health *h, search
 	if (misses_peers_writes(sup))
 		add(h, HEALTH_SEARCH_WAITING, "searches wait for another primary",
 		    "the last one has failed; see bulkheadctl cluster status");
+	if (defers_documents(sup))
+		add(h, HEALTH_DOCUMENT_DEFERRED,
+		    "searches miss a large document until node-memory has room to index it",
+		    "FT.INFO names the key");
 	quote(page->failed, detail);
 	if (page->indexes_failed > 0)
-		add(h, HEALTH_INDEX_FAILED,
-		    "an index does not fit into node-memory, its searches fail", detail);
+		add(h, HEALTH_INDEX_FAILED, "an index does not fit into memory, its searches fail",
+		    detail);
 	snprintf(detail, sizeof(detail), "%" PRIu64 " s so far", page->waited_ms / 1000);
 	if (page->waited_ms >= WAITING_MS)
 		add(h, HEALTH_SEARCH_WAITING, "searches wait for their index", detail);

@@ -81,7 +81,7 @@ struct figures {
 	bool has_process[LEDGER_HOLDERS];
 	/* What requests can drive besides data, by shard and for all proxies. */
 	uint64_t of_shard[BH_SHARDS_MAX], of_proxies, of_searches;
-	uint64_t data, promised, indexes;
+	uint64_t data, promised, indexes, obsolete;
 	uint64_t loans, buffer_loans; /* the second are part of the first, and of `of_shard` */
 };
 
@@ -196,10 +196,14 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 			f->of_proxies += bytes;
 			add_holder(f, LEDGER_FIRST_PROXY + slot->index, slot, bytes);
 		} else if (slot->role == ROLE_SEARCH) {
-			const uint64_t indexes = sup->segments.search_map->index_bytes;
+			const struct searchpage *page = sup->segments.search_map;
+			const uint64_t indexes = page->index_bytes;
 
 			f->of_searches = bytes > indexes ? bytes - indexes : 0;
 			f->indexes = bytes - f->of_searches;
+			f->obsolete = MIN(f->of_searches, page->obsolete_bytes);
+			f->of_searches -= f->obsolete;
+			f->loans += MIN(bytes, page->loan_bytes);
 			add_holder(f, LEDGER_SEARCH, slot, bytes);
 		}
 	}
@@ -223,7 +227,7 @@ static uint64_t obsolete_index_bytes(const struct supervisor *sup, const struct 
 	const uint64_t held = charged < f->indexes ? charged : f->indexes;
 	const uint64_t needed = searchpage_charge(sup->segments.search_map, f->data);
 
-	return held > needed ? held - needed : 0;
+	return f->obsolete + (held > needed ? held - needed : 0);
 }
 
 /* Returns the part of `loans` that is granted. That is at most the memory between the two lines, so

@@ -482,6 +482,8 @@ void segments_send_search(struct slot *search)
 	struct channel *to = &search->channel;
 
 	send_common(search);
+	if (search->search_features & SEARCH_TAKES_PROXYPAGES)
+		send_proxypages(search);
 	segments_send(to, SEGMENT_SEARCHPAGE, 0, SEARCHPAGE_BYTES, true, seg->search);
 	for (uint32_t i = 0; i < search->sup->shards; i++) {
 		segments_send(to, SEGMENT_ARENA, i, seg->arena_bytes, false,

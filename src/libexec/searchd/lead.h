@@ -1,0 +1,11 @@
+/* Keeps room for the documents that are written but not indexed yet. */
+#ifndef BULKHEAD_LIBEXEC_SEARCHD_LEAD_H
+#define BULKHEAD_LIBEXEC_SEARCHD_LEAD_H
+
+#include <stdint.h>
+
+void lead_tick(void);
+/* Publishes searchpage.data_bytes and data_bytes_max, for data and indexes of these sizes. */
+void lead_publish(uint64_t data_bytes, uint64_t index_bytes);
+
+#endif
