@@ -348,11 +348,12 @@ static void commit(struct settings_sync *sync)
 	struct settings old = sync->sup->settings;
 	/* The files have been read again, or a replaced password must leave the disk. */
 	bool saves_all = sync->change->kind == CHANGE_RELOAD || sync->next_given.len > 0;
+	const bool is_own = is_set_back(sync->change) || sync->change->kind == CHANGE_MACHINE;
 
 	if (sync->next_given.len > 0 || !sync->change->proxy)
-		config_report_audit(sync->next_given.len > 0    ? "files"
-				    : is_set_back(sync->change) ? "server"
-								: "cluster",
+		config_report_audit(sync->next_given.len > 0 ? "files"
+				    : is_own                 ? "server"
+							     : "cluster",
 				    &old, &sync->next, &sync->next_users.patch);
 	commit_users(sync);
 	if (old.appendonly != sync->next.appendonly)
