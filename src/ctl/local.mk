@@ -29,11 +29,14 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import/import_follow.c \
 	src/ctl/import/import_gzip.c \
 	src/ctl/import/import_indexes.c \
+	src/ctl/import/import_members.c \
 	src/ctl/import/import_partitions.c \
 	src/ctl/import/import_pieces.c \
 	src/ctl/import/import_rdb.c \
 	src/ctl/import/import_replica.c \
+	src/ctl/import/import_report.c \
 	src/ctl/import/import_router.c \
+	src/ctl/import/import_server.c \
 	src/ctl/import/import_spanning.c \
 	src/ctl/import/import_spool.c \
 	src/ctl/import/import_strings.c \

@@ -1,18 +1,24 @@
-/* What the parts of an import share.
+/* What the parts of an import share. Each file calls only those that are listed after it.
  *
- *   import.c           options, the server, the summary
- *   import_files.c     files, and the folder of an append-only file
- *   import_follow.c    a running Redis, as its replica
- *   import_cluster.c   the primary of a cluster, through its changes
- *   import_router.c    with a primary for each partition: where a request goes
- *   import_rdb.c       an RDB file's items, to commands
- *   import_pieces.c    its large values, in several commands
- *   import_strings.c   its small strings, in batches
- *   import_commands.c  commands, to be run again
- *   import_indexes.c   search indexes, in files and commands
- *   import_gzip.c      compressed files
- *   import_replica.c   reports to the supervisor, for REPLICAOF
- *   import_spool.c     a temporary copy of input that cannot be read twice
+ *   import.c             options, the summary
+ *   import_files.c       files, and the folder of an append-only file
+ *   import_follow.c      a running Redis, as its replica
+ *   import_rdb.c         an RDB file's items, to commands
+ *   import_commands.c    commands, to be run again
+ *   import_indexes.c     search indexes, in files and commands
+ *   import_pieces.c      large values, in several commands
+ *   import_strings.c     small strings, in batches
+ *   import_server.c      the server's limits, its flush, import mode
+ *   import_cluster.c     the primary of a cluster, through its changes
+ *   import_router.c      with a primary for each partition: where a request goes
+ *   import_spanning.c    requests with keys on several of them
+ *   import_partitions.c  the connections to them
+ *   import_members.c     the members and the lease
+ *   import_replica.c     reports to the supervisor, for REPLICAOF
+ *   import_gzip.c        compressed files
+ *   import_spool.c       a temporary copy of input that cannot be read twice
+ *   import_tls.c         connections, with or without TLS
+ *   import_report.c      progress, losses and the failure
  *
  * Functions that return bool say false when the import cannot go on; then `failure` says why.
  */
@@ -21,6 +27,8 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
+#include <strings.h>
 
 #include "bulkhead/base/input.h"
 #include "bulkhead/ipc/follower.h"
@@ -97,13 +105,22 @@ extern volatile int import_interrupts;
 bool import_fail(struct import *im, int code, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 
+/* Sets im->server, and reads its limits. */
+bool import_connect(struct import *im, bool is_live);
+/* Waits until all imported data is durable. */
+bool import_await_wal(struct import *im);
+
 /* Before commands are run again, which are only right on what they were run on: the server must be
  * empty, or is emptied if the operator said so; and nothing may expire meanwhile. Once; later calls
  * do nothing. */
 bool import_begin_commands(struct import *im);
+/* Returns once keys expire again. */
+void import_end_commands(struct import *im);
 
 /* Empties the server, or only the database that --db names. */
 bool import_flush(struct import *im);
+/* The same for a cluster that must hold only what this import has written. */
+bool import_flush_again(struct import *im);
 
 /* Chooses the database for what is sent next. False if it is to be left out: because the operator
  * wants another one, or, and then *ret_why is set, because the server has none of that number. */
@@ -124,6 +141,9 @@ bool import_rdb(struct import *im, struct input *in, bool *has_commands);
 struct rdb_file;
 /* A request about the file's current key has been written. */
 void import_key_sent(struct import *im, const struct rdb_file *f);
+/* Fails the import with the file's error. */
+void import_fail_in_file(struct import *im, const struct rdb_file *f);
+void import_lose_key(struct import *im, const struct rdb_file *f, const char *why);
 /* Reports that the current key is skipped because the server has it. */
 void import_key_exists(struct import *im, const struct rdb_file *f);
 
@@ -168,7 +188,11 @@ struct import_request {
 };
 
 /* Compares in any case. Returns false for an argument that is absent or not among the first. */
-bool import_is_arg(const struct import_request *c, unsigned i, const char *word);
+static inline bool import_is_arg(const struct import_request *c, unsigned i, const char *word)
+{
+	return i < c->argc && i < IMPORT_ARGS_KNOWN && c->arg[i].len == strlen(word) &&
+	       strncasecmp(c->bytes + c->arg[i].at, word, c->arg[i].len) == 0;
+}
 
 /* Both hold the search indexes in the file's current item, and report those that are
  * unsupported. */
@@ -214,8 +238,8 @@ bool import_cluster_begin(struct import *im);
 bool import_cluster_take_lease(struct import *im);
 /* Fails the import unless nobody else has written since it took the lease. */
 bool import_cluster_may_flush(struct import *im);
-/* Flushes if that holds. A write that comes at the same moment is reported as a loss. */
-bool import_cluster_flush_again(struct import *im);
+/* Reports a write that has come since then as a loss. */
+void import_cluster_end_flush(struct import *im);
 /* Stops sending to a server that `is_lost`. */
 void import_cluster_disconnect(struct import *im);
 /* Replaces a server that `is_lost`. All data must then be copied again. */

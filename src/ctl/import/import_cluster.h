@@ -8,7 +8,7 @@
 #include "bulkhead/store/keyspace.h"
 #include "import/import-local.h"
 
-enum { RENEW_MS = 1000 };
+enum { RENEW_MS = 1000, ANSWER_MS = 3000 };
 
 #define FAILED_OVER "a partition's primary has changed without a handover"
 
@@ -88,6 +88,9 @@ static inline unsigned parsed_partition(const struct parsed_request *q, int key)
 bool import_cluster_renew(struct import_cluster *c, struct client *member);
 /* Returns a connection on which the lease has just been renewed, or NULL. */
 struct client *import_cluster_connect(struct import *im, const struct cluster_node *n);
+/* Returns the member to ask next: the primary that the last one has named, or else any other. */
+struct cluster_node *import_cluster_choose(struct import_cluster *c);
+void import_cluster_close_watch(struct import_cluster *c);
 struct primary_search import_cluster_begin_search(void);
 /* Pauses after an attempt to find a primary. Fails if it is time to give up. */
 bool import_cluster_continue_search(struct import *im, struct primary_search *s);

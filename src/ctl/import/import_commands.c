@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 #include <sysexits.h>
 
 #include "bulkhead/base/num.h"
@@ -60,12 +59,6 @@ static bool read_args(struct import *im, struct input *in, struct import_request
 	c->bytes = (const char *)input_held(in, &c->len) + begin;
 	c->len -= begin;
 	return true;
-}
-
-bool import_is_arg(const struct import_request *c, unsigned i, const char *word)
-{
-	return i < c->argc && i < IMPORT_ARGS_KNOWN && c->arg[i].len == strlen(word) &&
-	       strncasecmp(c->bytes + c->arg[i].at, word, c->arg[i].len) == 0;
 }
 
 static bool read_db(const struct import_request *c, unsigned i, uint64_t *ret)

@@ -477,7 +477,7 @@ static bool replace_data(struct source *s, const char *mark)
 	im->is_checking = false;
 	s->spool_fd = import_spool_end(&spool);
 	is_good = is_good && import_interrupts == 0 && import_replica_may_flush(im) &&
-		  (s->is_starting_over ? import_cluster_flush_again(im) : import_flush(im));
+		  (s->is_starting_over ? import_flush_again(im) : import_flush(im));
 	if (is_good) {
 		s->is_starting_over = false;
 		im->doing = "loading";

@@ -3,10 +3,8 @@
 #include "import/import-local.h"
 
 #include <endian.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sysexits.h>
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
@@ -18,35 +16,7 @@ enum {
 	FOOTER_BYTES = 10,
 	NODE_SLACK_BYTES = 1 << 20, /* of a list or stream node, beside a long element */
 	PAYLOAD_BYTES_MAX = 512 << 20,
-	KEY_TEXT_BYTES = 256,
 };
-
-static const char *describe_key(const struct rdb_file *f, char out[KEY_TEXT_BYTES])
-{
-	char name[4 * CLIENT_NAME_BYTES + 8];
-
-	losses_quote(name, sizeof(name), f->name.data, f->name.len, CLIENT_NAME_BYTES);
-	snprintf(out, KEY_TEXT_BYTES, "key %s in database %" PRIu64, name, f->db);
-	return out;
-}
-
-static void lose_key(struct import *im, const struct rdb_file *f, const char *why)
-{
-	char what[KEY_TEXT_BYTES];
-
-	losses_add(&im->losses, describe_key(f, what), why);
-}
-
-void import_key_sent(struct import *im, const struct rdb_file *f)
-{
-	client_sent(im->server, ABOUT_KEY, (uint32_t)f->db, 0, f->name.data, f->name.len);
-}
-
-void import_key_exists(struct import *im, const struct rdb_file *f)
-{
-	lose_key(im, f, "the key exists already (--replace overwrites)");
-	im->server->refused_keys++;
-}
 
 /* The longest value that one RESTORE can carry. */
 static uint64_t whole_max(const struct import *im)
@@ -122,7 +92,7 @@ static bool import_key(struct import *im, struct rdb_file *f)
 		why = "its name exceeds " IMPORT_LIMITS;
 	if (why || !import_select(im, f->db, &why)) {
 		if (why)
-			lose_key(im, f, why);
+			import_lose_key(im, f, why);
 		return import_pieces_skip(f);
 	}
 	im->keys++;
@@ -131,21 +101,21 @@ static bool import_key(struct import *im, struct rdb_file *f)
 	else if (f->fit == RDB_VALUE_LARGE && !import_pieces(im, f))
 		return false;
 	if (f->fit == RDB_VALUE_TOO_LONG)
-		lose_key(im, f, "its value or one of its elements exceeds " IMPORT_LIMITS);
+		import_lose_key(im, f, "its value or one of its elements exceeds " IMPORT_LIMITS);
 	if (f->fit == RDB_VALUE_MODULE) {
 		snprintf(text, sizeof(text), "a value of the module %.*s", (int)f->text.len,
 			 f->text.data);
-		lose_key(im, f, text);
+		import_lose_key(im, f, text);
 	}
 	if (f->fit == RDB_VALUE_UNSUPPORTED) {
 		snprintf(text, sizeof(text), "the type %s is not supported",
 			 rdb_unsupported_type(f->kind, f->version));
-		lose_key(im, f, text);
+		import_lose_key(im, f, text);
 	}
 	if (f->fit != RDB_VALUE_WHOLE && f->fit != RDB_VALUE_LARGE)
 		im->keys--;
 	else if (f->has_module_metadata)
-		lose_key(im, f, "a module's metadata; the value itself was imported");
+		import_lose_key(im, f, "a module's metadata; the value itself was imported");
 	return true;
 }
 
@@ -249,17 +219,6 @@ static bool check_items(struct rdb_file *f, bool *has_commands)
 	return item == RDB_ITEM_END;
 }
 
-static void report_error(struct import *im, const struct rdb_file *f)
-{
-	char key[KEY_TEXT_BYTES];
-
-	if (f->is_in_value)
-		(void)import_fail(im, EX_DATAERR, "byte %" PRIu64 ": %s (%s, RDB type %u)",
-				  f->error_at, f->error, describe_key(f, key), f->kind);
-	else
-		(void)import_fail(im, EX_DATAERR, "byte %" PRIu64 ": %s", f->error_at, f->error);
-}
-
 bool import_rdb(struct import *im, struct input *in, bool *has_commands)
 {
 	struct rdb_file f;
@@ -279,7 +238,7 @@ bool import_rdb(struct import *im, struct input *in, bool *has_commands)
 	import_indexes_discard(im);
 	client_finish(im->server);
 	if (f.error && (!in->has_ended || import_interrupts == 0))
-		report_error(im, &f);
+		import_fail_in_file(im, &f);
 	rdb_file_fini(&f);
 	return is_good && !im->server->failure[0];
 }
