@@ -540,6 +540,7 @@ EXTRA_DIST += \
 	tests/integration/test_lazyfree.py \
 	tests/integration/test_protocol.py \
 	tests/integration/test_redis_py.py \
+	tests/integration/test_redis_sentinel.py \
 	tests/integration/test_replicaof.py \
 	tests/integration/test_replies.py \
 	tests/integration/test_search_aggregate.py \

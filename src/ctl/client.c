@@ -397,13 +397,18 @@ void client_finish(struct client *c)
 	await_at_most(c, 0);
 }
 
-const struct buf *client_call_args(struct client *c, uint32_t argc, const char *const *argv)
+void client_ask(struct client *c, uint32_t argc, const char *const *argv)
 {
-	client_finish(c);
 	resp_write_array_head(&c->out, argc);
 	for (uint32_t i = 0; i < argc; i++)
 		resp_write_bulk_str(&c->out, argv[i]);
 	client_sent(c, ABOUT_ANSWER, 0, c->applied, NULL, 0);
+}
+
+const struct buf *client_call_args(struct client *c, uint32_t argc, const char *const *argv)
+{
+	client_finish(c);
+	client_ask(c, argc, argv);
 	client_finish(c);
 	return c->failure[0] ? NULL : &c->answer;
 }
@@ -446,15 +451,18 @@ const char *client_setting(struct client *c, const char *name, char *value, size
 uint64_t client_info(struct client *c, const char *section, const char *name)
 {
 	const char *const argv[] = { "INFO", section };
-	const struct buf *answer = client_call_args(c, 2, argv);
+
+	return client_call_args(c, 2, argv) ? client_info_field(c, name) : 0;
+}
+
+uint64_t client_info_field(struct client *c, const char *name)
+{
 	char line[64];
 	const char *at;
 
-	if (!answer)
-		return 0;
 	buf_append(&c->answer, "", 1);
 	snprintf(line, sizeof(line), "\n%s:", name);
-	at = strstr(answer->data, line);
+	at = strstr(c->answer.data, line);
 	return at ? strtoull(at + strlen(line), NULL, 10) : 0;
 }
 

@@ -116,6 +116,9 @@ void client_flush(struct client *c);
 /* Sends everything and waits until all is answered. */
 void client_finish(struct client *c);
 
+/* Writes a command whose reply will replace `answer`. */
+void client_ask(struct client *c, uint32_t argc, const char *const *argv);
+
 /* Sends a command and returns its reply as it came, valid until the next call; NULL after a
  * failure. Everything before is finished first. */
 const struct buf *client_call_args(struct client *c, uint32_t argc, const char *const *argv);
@@ -128,5 +131,7 @@ const char *client_setting(struct client *c, const char *name, char *value, size
 
 /* A number in a section of INFO; 0 if there is none. */
 uint64_t client_info(struct client *c, const char *section, const char *name);
+/* The same from a reply that is in `answer` already. */
+uint64_t client_info_field(struct client *c, const char *name);
 
 #endif

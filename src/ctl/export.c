@@ -19,6 +19,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/newfile.h"
 #include "bulkhead/ipc/export.h"
+#include "bulkhead/ipc/follower.h"
 
 #include "export_indexes.h"
 #include "login.h"
@@ -183,8 +184,25 @@ static void run_exporter(const char *dir, int out)
 	_exit(complain(EX_OSFILE, "cannot run bulkhead-export", strerror(errno)));
 }
 
+static bool is_half_synced(const char *dir)
+{
+	char path[PATH_MAX + sizeof(FOLLOWER_FILE_NAME)];
+	const size_t len = strlen(FOLLOWER_FILE_PARTIAL);
+	struct buf text = { 0 };
+
+	snprintf(path, sizeof(path), "%s/" FOLLOWER_FILE_NAME, dir);
+	const bool is_partial = io_read_file(path, READ_BYTES, &text) == 0 && text.len >= len &&
+				memcmp(text.data, FOLLOWER_FILE_PARTIAL, len) == 0;
+
+	buf_free(&text);
+	return is_partial;
+}
+
 static int export_stopped(const char *dir, int out)
 {
+	if (is_half_synced(dir))
+		return complain(EX_DATAERR, "a full sync from a master was interrupted",
+				"to export the incomplete data, remove " FOLLOWER_FILE_NAME);
 	pid_t pid = fork();
 	int status;
 

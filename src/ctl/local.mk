@@ -30,6 +30,8 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import/import_gzip.c \
 	src/ctl/import/import_indexes.c \
 	src/ctl/import/import_members.c \
+	src/ctl/import/import_offset.c \
+	src/ctl/import/import_offset.h \
 	src/ctl/import/import_partitions.c \
 	src/ctl/import/import_pieces.c \
 	src/ctl/import/import_rdb.c \

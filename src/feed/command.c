@@ -64,7 +64,9 @@ void feed_require(struct feed *f, enum value_type type)
 
 const char *feed_optional(struct feed *f, enum feed_optional_command command)
 {
-	feed_edit_tail(f)->needs.types |= 1u << command;
+	const uint64_t bits = feed_needed_bits(f);
+	if (!(bits >> command & 1))
+		feed_set_needed_bits(f, bits | 1ull << command);
 	return feed_optional_name(command);
 }
 

@@ -23,6 +23,12 @@ static inline bool feed_is_on(const struct feed *f)
 	return atomic_load_explicit(&feed_words(f)->id, memory_order_relaxed) != 0;
 }
 
+/* Returns what the commands since the last cut need. */
+static inline uint64_t feed_needed_bits(const struct feed *f)
+{
+	return feed_words(f)->tail.needs.types | (uint64_t)feed_words(f)->more_needs << 32;
+}
+
 /* ---- translate.c ---- */
 
 void feed_translate(struct feed *f, const struct effect *e);
@@ -54,6 +60,7 @@ void feed_require_db(struct feed *f, unsigned db);
 
 /* Returns the tail, saved for a rollback. */
 struct feed_tail *feed_edit_tail(struct feed *f);
+void feed_set_needed_bits(struct feed *f, uint64_t bits);
 /* Returns true if the feed may take so many more bytes, and ends it otherwise. */
 bool feed_has_room(struct feed *f, uint64_t bytes);
 /* These two do nothing once the feed has ended. The guard is the last bytes that were appended. */

@@ -1,6 +1,7 @@
 # feed: the replication stream for Redis replicas. Only the writer needs the store and rdb.
 noinst_LIBRARIES += src/feed/libfeed.a
 src_feed_libfeed_a_SOURCES = \
+	include/bulkhead/feed/needs.def \
 	include/bulkhead/feed/reader.h \
 	include/bulkhead/feed/writer.h \
 	src/feed/command.c \

@@ -1,13 +1,13 @@
 /* Other processes write the pages, so every length is checked and every loop is bounded by them. */
 #include "bulkhead/feed/reader.h"
 
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "ring.h"
 
-static const char head[] = "*1\r\n$5\r\nMULTI\r\n";
-static const char foot[] = "*1\r\n$4\r\nEXEC\r\n" FEED_GETACK;
-enum { FRAME_BYTES = sizeof(head) - 1 + sizeof(foot) - 1 };
+static const char head[] = FEED_BATCH_HEAD, foot[] = FEED_BATCH_FOOT;
 
 struct piece {
 	const char *text; /* NULL: the bytes are in the shard's ring */
@@ -58,7 +58,7 @@ bool feed_locate(const struct feed_node *node, struct feed_cursor *cursor)
 		bytes += s.bytes;
 	}
 	cursor->cuts = first.cuts;
-	cursor->offset = bytes + first.cuts * FRAME_BYTES;
+	cursor->offset = bytes + first.cuts * FEED_FRAME_BYTES;
 	return cursor->id != 0;
 }
 
@@ -122,7 +122,7 @@ static void add_segment(struct feed_batch *batch, struct feed_reader *reader, un
 	batch->end.position[shard] = segment_end(s);
 	batch->multi_offset += s->guard_len;
 	batch->closed_ms = s->closed_ms;
-	batch->needs.types |= s->needs.types;
+	batch->needs.bits |= s->needs.types | (uint64_t)s->more_needs << 32;
 	batch->needs.db = s->needs.db > batch->needs.db ? s->needs.db : batch->needs.db;
 }
 
@@ -191,7 +191,7 @@ struct feed_status feed_status(const struct feed_node *node)
 		status.needs_cut |= has_writes;
 		status.offset += load(&t->bytes);
 	}
-	status.offset += status.cuts * FRAME_BYTES;
+	status.offset += status.cuts * FEED_FRAME_BYTES;
 	return status;
 }
 
@@ -228,4 +228,22 @@ bool feed_next_replica(const struct feed_node *node, unsigned *at, struct feed_r
 		return true;
 	}
 	return false;
+}
+
+unsigned feed_good_replicas(const struct proxypage *const *proxies, unsigned proxy_count,
+			    const struct settings *settings)
+{
+	if (cluster_mode(settings).is_member)
+		return 0;
+	/* As in Redis, the lag is rounded down to seconds. */
+	const uint64_t silence_ms = ((uint64_t)settings->min_replicas_max_lag + 1) * 1000;
+	const uint64_t now_ms = clock_mono_ms();
+	unsigned count = 0;
+	for (unsigned p = 0; p < proxy_count; p++) {
+		const struct feed_replicas *table = &proxies[p]->feed;
+		for (unsigned i = 0; i < table->used && i < FEED_REPLICAS_MAX; i++)
+			count += table->replica[i].state == FEED_ONLINE &&
+				 table->replica[i].heard_ms + silence_ms > now_ms;
+	}
+	return count;
 }

@@ -28,6 +28,14 @@ struct feed_tail *feed_edit_tail(struct feed *f)
 	return tail;
 }
 
+void feed_set_needed_bits(struct feed *f, uint64_t bits)
+{
+	uint32_t *more = &feed_words(f)->more_needs;
+	feed_edit_tail(f)->needs.types = (uint32_t)bits;
+	tx_touch_quiet(f->sh, more, sizeof(*more));
+	*more = (uint32_t)(bits >> 32);
+}
+
 void feed_end(struct feed *f, enum feed_end why)
 {
 	if (!feed_is_on(f))
@@ -118,6 +126,7 @@ void feed_close_segment(struct feed *f, bool is_cut, uint32_t guard_len)
 	s.len = next.position - tail->open - sizeof(s) - guard_len;
 	s.guard_len = guard_len;
 	s.is_cut = is_cut;
+	s.more_needs = (is_cut ? feed_words(f)->more_needs : 0) & INT32_MAX;
 	s.closed_ms = clock_mono_ms();
 	s.needs = is_cut ? tail->needs : (struct feed_needs){ 0 };
 	feed_ring_put(f->sh->page, tail->open, &s, sizeof(s));

@@ -30,9 +30,9 @@ const struct entry *feed_entry(const struct feed *f, const struct effect *e)
 static void change_value(struct feed *f, const struct effect *e)
 {
 	if (e->kind == EFFECT_TTL_SET && e->expire_ms == 0) {
-		feed_command(f, e, "PERSIST", 0);
+		feed_command(f, e, feed_optional(f, FEED_PERSIST), 0);
 	} else if (e->kind == EFFECT_TTL_SET) {
-		feed_command(f, e, "PEXPIREAT", 1);
+		feed_command(f, e, feed_optional(f, FEED_PEXPIREAT), 1);
 		feed_int(f, (int64_t)e->expire_ms);
 	} else {
 		const int type = e->kind == EFFECT_STRING_SET ? TYPE_STRING : effect_value_type(e);

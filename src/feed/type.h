@@ -43,7 +43,7 @@ void feed_marker(struct feed *f);
 /* Declares that a command for this type is missing in Redis 7.0 or in Valkey. A replica that lacks
  * it is disconnected. A type with a probe need not call this. */
 void feed_require(struct feed *f, enum value_type type);
-/* The same for one command. Returns its name. */
+/* The same for one command, which is due for all but a module's. Returns its name. */
 const char *feed_optional(struct feed *f, enum feed_optional_command command);
 /* Disconnects every Redis for lack of this, before it applies any of the batch. */
 void feed_refuse(struct feed *f, enum feed_optional_command lack);

@@ -1,14 +1,26 @@
 /* Invariant: a replica that has the shard's data as of one cut, and applies the commands up to a
  * later cut, has the data as of that one. The tail commits with the data, so this holds through a
  * warm restart. */
+#include <sys/param.h>
+
 #include "bulkhead/store/post_client.h"
 #include "feed-local.h"
 #include "ring.h"
 
+/* Ends the feed if this node is loading its own master's data. Returns true if the feed goes on.
+ * The flag is set before the flush and cleared after the last key, so no cut shows a state
+ * between. */
+static bool check_whole(struct feed *f)
+{
+	if (f->master->is_partial)
+		feed_end(f, FEED_RESYNCED);
+	return feed_is_on(f);
+}
+
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct feed *f = (struct feed *)(void *)sink;
-	if (feed_is_on(f))
+	if (check_whole(f))
 		feed_translate(f, e);
 	effect_tap_pass(&f->tap, e);
 }
@@ -42,11 +54,25 @@ void feed_resume(struct feed *f, bool is_warm)
 		feed_release(f);
 }
 
+/* Returns this shard's share of the offset at which a new feed begins. Sentinel promotes the
+ * replica with the highest offset, whatever its stream. So the offsets continue those of the last
+ * feed, and of the master that this node had. After a reshard only the replicas' entries have the
+ * former. */
+static uint64_t first_bytes(const struct feed *f)
+{
+	const struct feed_tail *tail = &feed_words(f)->tail;
+	uint64_t bytes = MAX(tail->bytes + tail->cuts * FEED_FRAME_BYTES, f->master->offset);
+	struct feed_replica r;
+	for (unsigned at = 0; tail->end == 0 && feed_next_replica(&f->node, &at, &r);)
+		bytes = MAX(bytes, r.offset);
+	return f->sh->index == 0 ? bytes : tail->bytes;
+}
+
 /* The id is stored last, so a successor repeats an interrupted start. */
 void feed_start(struct feed *f, uint64_t id)
 {
 	struct feed_words *words = feed_words(f);
-	const struct feed_segment first = { .position = words->tail.end };
+	const struct feed_segment first = { .position = words->tail.end, .bytes = first_bytes(f) };
 	if (words->id == id)
 		return;
 	words->id = 0;
@@ -54,7 +80,9 @@ void feed_start(struct feed *f, uint64_t id)
 	feed_ring_put(f->sh->page, first.position, &first, sizeof(first));
 	words->tail = (struct feed_tail){ .end = first.position + sizeof(first),
 					  .open = first.position,
-					  .last_cut = first.position };
+					  .last_cut = first.position,
+					  .bytes = first.bytes };
+	words->more_needs = 0;
 	words->shards = f->node.shard_count;
 	words->ended = FEED_UNUSED;
 	words->id = id;
@@ -93,11 +121,11 @@ static void omit_tested_needs(struct feed *f, struct feed_tail *tail)
 	const bool was_rolled_back = f->tested_cuts != tail->cuts;
 	f->tested_cuts = tail->cuts + 1;
 	if (was_rolled_back || may_be_joined(f)) {
-		f->tested = (struct feed_needs){ 0 };
+		f->tested = (struct feed_test){ 0 };
 		return;
 	}
-	tail->needs.types &= ~f->tested.types;
-	f->tested.types |= tail->needs.types;
+	feed_set_needed_bits(f, feed_needed_bits(f) & ~f->tested.bits);
+	f->tested.bits |= feed_needed_bits(f);
 	if (tail->needs.db > f->tested.db)
 		f->tested.db = tail->needs.db;
 	else
@@ -106,7 +134,7 @@ static void omit_tested_needs(struct feed *f, struct feed_tail *tail)
 
 void feed_cut(struct feed *f)
 {
-	if (!feed_is_on(f))
+	if (!check_whole(f))
 		return;
 	struct feed_tail *tail = feed_edit_tail(f);
 	for (uint32_t i = 0; i < tail->stale_keys && feed_is_on(f); i++) {
@@ -114,7 +142,8 @@ void feed_cut(struct feed *f)
 		feed_translate_key(f, &key);
 	}
 	omit_tested_needs(f, tail);
-	for (unsigned i = 0; i < FEED_PROOF_ACKS && (tail->needs.types | tail->needs.db) != 0; i++)
+	for (unsigned i = 0; i < FEED_PROOF_ACKS && (feed_needed_bits(f) | tail->needs.db) != 0;
+	     i++)
 		feed_append(f, FEED_GETACK, FEED_GETACK_BYTES);
 	const uint64_t guard = tail->end;
 	if (tail->needs.db != 0)
@@ -123,7 +152,8 @@ void feed_cut(struct feed *f)
 	atomic_thread_fence(memory_order_release); /* for feed_status() */
 	tail->last_cut = tail->open;
 	tail->stale_keys = 0;
-	tail->needs = (struct feed_needs){ 0 };
+	tail->needs.db = 0;
+	feed_set_needed_bits(f, 0);
 }
 
 void feed_cut_for_export(struct feed *f)

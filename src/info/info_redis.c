@@ -12,6 +12,7 @@
 #include "bulkhead/command/modules.h"
 #include "bulkhead/command/redis_version.h"
 #include "bulkhead/command/table.h"
+#include "bulkhead/feed/reader.h"
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "sections.h"
@@ -424,8 +425,11 @@ static void info_master_link(const struct info *i)
 	if (!is_up)
 		info_line(i, "master_link_down_since_seconds", "%lld",
 			  seconds_since(f->down_since_ms));
-	info_number(i, "slave_priority", 0); /* Sentinel must not promote it */
+	/* Sentinel takes LOADING for a sign of life, and must not promote half a dataset. */
+	info_line(i, "slave_priority", "%d",
+		  f->is_partial ? 0 : i->node->settings->replica_priority);
 	info_number(i, "slave_read_only", i->node->settings->replica_read_only);
+	info_number(i, "replica_announced", i->node->settings->replica_announced);
 	info_number(i, "replica_lag_bytes", f->lag_bytes);
 	info_number(i, "replica_skipped", f->skipped);
 }
@@ -445,7 +449,9 @@ void info_replication(const struct info *i)
 		info_master_link(i);
 	info_redis_replicas(i);
 	if (settings_min_replicas(i->node->settings) != 0)
-		info_number(i, "min_slaves_good_slaves", i->node->good_peers);
+		info_number(i, "min_slaves_good_slaves",
+			    feed_good_replicas(i->node->proxies, i->node->proxy_count,
+					       i->node->settings));
 	info_line(i, "master_failover_state", "no-failover");
 	info_stream(i);
 	info_feed(i);

@@ -147,11 +147,11 @@ class RawReplica:
         return parse(data)[0]
 
     def batch(self):
-        """The commands of the next transaction that has any, without SELECT."""
+        """The commands of the next transaction that has any, without SELECT and GETACK."""
         commands = []
         while not commands:
             assert self.command() == [b"MULTI"]
-            commands = [words for words in iter(self.command, [b"EXEC"]) if words[0] != b"SELECT"]
+            commands = [words for words in iter(self.command, [b"EXEC"]) if words[0] not in (b"SELECT", b"REPLCONF")]
             assert self.command() == [b"REPLCONF", b"GETACK", b"*"]
         return commands
 
@@ -570,6 +570,49 @@ def test_a_write_that_a_replica_cannot_hold_ends_its_link(start, replica_of, pro
     call(unfit, "REPLICAOF", "NO", "ONE")
     call(unfit, "REPLICAOF", "127.0.0.1", node.port)
     await_caught_up(node, unfit)
+
+
+@pytest.mark.parametrize("command", ["HSET k f v", *harness.long_or_short(["SET k v", "ZADD k 1 a", "XADD k 1 f v"], [])])
+def test_a_renamed_command_is_noticed_and_the_refusal_outlasts_a_restart(start, replica_of, command):
+    node, name = start("one_shard"), command.split()[0]
+    replica = replica_of(node, "debian", **{f"rename-command {name}": "other"})
+    await_caught_up(node, replica)
+    assert node.wire().pipeline([["SADD", "before", 1], ["WAIT", 1, 0]]) == [1, 1]
+    call(node, *command.split())
+    await_event("it is refused", lambda: f"the replica lacks {name};" in replica.log_tail(), every=0.02)
+    assert node.stop() == 0
+    node.start_again()
+    await_event("it is refused again", lambda: "could not apply an earlier write" in problems(node), every=0.05)
+    assert call(replica, "KEYS", "*") == [b"before"]
+
+
+@pytest.mark.parametrize("kind", ["redis", "bulkhead"])
+def test_a_replica_counts_for_waitaof_and_min_replicas(start, kind):
+    node = start("one_shard", min_replicas_to_write=1, min_replicas_max_lag=600)
+    replica = start("redis", program=program_of("redis-8.8")) if kind == "redis" else start("one_shard")
+    wire, writes = node.wire(), [["INCR", "n"], ["EVAL", "return redis.call('INCR', 'n')", 0]]
+    call(replica, "REPLICAOF", "127.0.0.1", node.port)
+    assert wire("WAIT", 1, 0) == 1 and wire.pipeline(writes) == [1, 2]
+    assert info(node)["min_slaves_good_slaves"] == "1" and "too_few_replicas" not in str(node.status()["conditions"])
+    assert wire("WAIT", 1, 0) == 1 and wire("WAITAOF", 0, 1, 1) == [0, 0]
+    call(replica, "CONFIG", "SET", "appendonly", "yes")
+    assert wire("INCR", "n") == 3 and wire("WAITAOF", 0, 1, 0) == [0, 1]
+    replica.stop()
+    await_event("it has left", lambda: info(node)["min_slaves_good_slaves"] == "0")
+    assert all(str(reply).startswith("NOREPLICAS") for reply in wire.pipeline(writes))
+
+
+def test_waitaof_counts_only_what_is_on_disk(start):
+    node = start("one_shard", repl_ping_replica_period=3600)
+    wire, replica = node.wire(), RawReplica(node.connect())
+    before = replica.offset
+    wire("SET", "k", 1)
+    replica.batch()
+    replica.sock.sendall(encode("REPLCONF", "ACK", replica.offset, "FACK", before))
+    await_event("the ACK has arrived", lambda: f"offset={replica.offset}," in info(node)["slave0"])
+    assert wire("WAITAOF", 0, 0, 0) == [0, 0]
+    replica.sock.sendall(encode("REPLCONF", "ACK", replica.offset, "FACK", replica.offset))
+    await_event("it counts", lambda: wire("WAITAOF", 0, 0, 0) == [0, 1])
 
 
 def test_released_entries_have_no_consumer(start, replica_of):

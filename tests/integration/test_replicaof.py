@@ -78,7 +78,7 @@ def test_follow_and_cut_over(start, master):
     os.kill(replica.status()["replica"]["pid"], signal.SIGCONT)
     assert wire("REPLICAOF", "no", "ONE") == "OK"
     assert wire("INCR", "n") == 5001 or "without catching up" in replica.log()  # the machine stalled for seconds
-    assert wire("ROLE") == [b"master", 0, []] and "replica" not in replica.status()
+    assert wire("ROLE")[::2] == [b"master", []] and "replica" not in replica.status()
     await_event("expiry is back", lambda: not replica.status()["import_mode"])
 
 
@@ -185,16 +185,22 @@ def test_a_cutover_outlasts_the_configuration(start, master):
     assert replica.wire()("ROLE")[0] == b"slave"
 
 
-def test_half_a_dataset_is_not_served(start, master):
-    replica = start("one_shard", config=f"[server]\nappendonly = yes\nreplicaof = 127.0.0.1 {master.port}\n")
+@pytest.mark.parametrize("is_configured", [True, False])
+def test_half_a_dataset_is_not_served(start, master, tmp_path, is_configured):
+    replica = start("one_shard", config="[server]\nappendonly = yes\n" + is_configured * f"replicaof = 127.0.0.1 {master.port}\n")
+    wire, queuing = replica.wire(), replica.wire()
+    wire("REPLICAOF", "127.0.0.1", master.port)
     await_up(replica)
-    wire = replica.wire()
+    queuing.pipeline([["MULTI"], ["GET", "theirs"]])
     wire("CLIENT", "PAUSE", 600000, "WRITE")  # the next full sync stops at its flush
     os.kill(replica.status()["replica"]["pid"], signal.SIGKILL)
     await_event("it loads", lambda: str(wire.any("GET", "theirs")).startswith("LOADING"))
     assert "is being loaded" in wire.error("REPLICAOF", "NO", "ONE")
+    assert "LOADING" in queuing.error("EXEC") and link(replica)["slave_priority"] == 0
     master.stop()
     assert replica.stop() == 0
+    export = subprocess.run([harness.BIN / "bulkheadctl", "--dir", replica.directory, "export", tmp_path / "half.rdb"], check=False)
+    assert export.returncode == 65
     replica.start_again()
     wire = replica.wire()
     assert wire.error("GET", "theirs").startswith("LOADING")
@@ -215,6 +221,50 @@ def test_half_a_dataset_is_not_saved(start, master):
     await_event("a save is due", lambda: replica.info("persistence")["rdb_bgsave_in_progress"] == "1")
     assert replica.stop() == 0
     assert dump.stat().st_ino == saved and replica.log().count(f"saved {dump}") == 1
+
+
+def test_half_a_dataset_is_not_passed_on(start, master):
+    middle, last = start("one_shard"), start("redis")
+    follow(middle, master)
+    follow(last, middle)
+    offset = link(last)["slave_repl_offset"]
+    os.kill(middle.status()["replica"]["pid"], signal.SIGKILL)
+    master.wire()("SET", "later", 1)
+    await_key(last.wire(), "later", b"1")
+    assert "cmdstat_flushall" not in last.info("commandstats") and middle.info("stats")["sync_full"] == "2"
+    assert link(last)["slave_repl_offset"] > offset
+
+
+def test_a_full_sync_is_durable_before_it_is_served(start, master):
+    replica = start("one_shard", appendonly="yes", appendfsync="no")
+    follow(replica, master)
+    assert replica.wire()("WAITAOF", 0, 0, 0) == [1, 0]
+
+
+def test_what_sentinel_sees(start, master):
+    replica = start("one_shard", replica_announce_ip="far.example", replica_announce_port=7, replica_priority=5, replica_announced="no")
+    follow(replica, master)
+    assert master.info("replication")["slave0"].startswith("ip=far.example,port=7,") and "is ignored" not in replica.log()
+    assert (link(replica)["slave_priority"], link(replica)["replica_announced"]) == (5, 0)
+    wire, source = replica.wire(), master.wire()
+    wire("CLIENT", "KILL", "TYPE", "normal")
+    assert b" flags=M" in wire("CLIENT", "LIST", "TYPE", "master")
+    for _ in range(3):  # faster than the follower reports
+        source("INCR", "n")
+        offset = int(master.info("replication", source)["master_repl_offset"])
+        assert source("WAIT", 1, 0) == 1
+    master.stop()
+    await_event("the link is down", lambda: link(replica)["master_link_status"] == "down")
+    replica.ctl("upgrade")
+    assert link(replica)["slave_repl_offset"] >= offset
+
+
+def test_it_holds_what_the_master_holds_or_says_so(start, master):
+    replica, source = start("one_shard", maxmemory=1, databases=2), master.wire()
+    follow(replica, master)
+    source.pipeline([["SET", "more", 1], ["SELECT", 2], ["SET", "high", 1]])
+    await_event("health says so", lambda: "replica_incomplete" in str(replica.status()["conditions"]), every=0.05)
+    await_key(replica.wire(), "more", b"1")
 
 
 def test_a_member_of_a_cluster_refuses(start, master, tmp_path):

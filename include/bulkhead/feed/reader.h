@@ -15,8 +15,11 @@
 #include "bulkhead/ipc/shardpage.h"
 
 #define FEED_GETACK "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n"
+#define FEED_BATCH_HEAD "*1\r\n$5\r\nMULTI\r\n"
+#define FEED_BATCH_FOOT "*1\r\n$4\r\nEXEC\r\n" FEED_GETACK
 
 enum {
+	FEED_FRAME_BYTES = sizeof(FEED_BATCH_HEAD FEED_BATCH_FOOT) - 1,
 	FEED_GETACK_BYTES = sizeof(FEED_GETACK) - 1,
 	/* GETACKs within the transaction of a batch that has needs. A replica answers them only if
 	 * it executes it. There are several, because it also sends its own ACK each second. */
@@ -24,45 +27,33 @@ enum {
 	FEED_REPLID_SIZE = 41,
 };
 
-/* Bits of feed_needs.types after those of the types: commands that rename-command often
- * removes, or that are newer than the rest of their type. */
+/* Bits of feed_test.bits after those of the types. */
 enum feed_optional_command {
-	FEED_FLUSHALL = TYPE__COUNT,
-	FEED_FLUSHDB,
-	FEED_SWAPDB,
-	FEED_FUNCTION,
-	FEED_RESTORE,
-	FEED_XNACK,
-	FEED_UNLINK,
-	FEED_RENAME,
-	FEED_MOVE,
-	FEED_SREM,
-	FEED_PUBLISH,
-	FEED_SPUBLISH,
-	FEED_DEEP_JSON, /* no command, but a limit */
-	FEED_SEARCH,
+	FEED_LAST_TYPE = TYPE__COUNT - 1,
+#define NEED(id, name) id,
+#include "bulkhead/feed/needs.def"
+#undef NEED
 	FEED_NEEDS_END,
 };
-_Static_assert(FEED_NEEDS_END <= 32, "each has a bit");
+_Static_assert(FEED_NEEDS_END <= 63, "each has a bit in a segment");
 
 static inline const char *feed_optional_name(enum feed_optional_command command)
 {
-	static const char *const names[] = { "FLUSHALL",
-					     "FLUSHDB",
-					     "SWAPDB",
-					     "FUNCTION",
-					     "RESTORE",
-					     "XNACK",
-					     "UNLINK",
-					     "RENAME",
-					     "MOVE",
-					     "SREM",
-					     "PUBLISH",
-					     "SPUBLISH",
-					     "JSON of 128 levels",
-					     "the search module" };
-	return names[command - FEED_FLUSHALL];
+	static const char *const names[] = {
+#define NEED(id, name) [id] = (name),
+#include "bulkhead/feed/needs.def"
+#undef NEED
+	};
+	return names[command];
 }
+
+/* A struct feed_needs, joined with its `more_needs`. */
+struct feed_test {
+	uint64_t bits;
+	uint32_t db;
+};
+
+struct settings;
 
 struct feed_node {
 	const struct shardpage *const *shards;
@@ -78,7 +69,7 @@ struct feed_cursor {
 
 struct feed_batch {
 	struct feed_cursor end;
-	struct feed_needs needs;
+	struct feed_test needs;
 	uint64_t multi_offset; /* of the stream before MULTI */
 	uint64_t closed_ms;
 };
@@ -123,6 +114,11 @@ void feed_replid(uint64_t id, char ret[FEED_REPLID_SIZE]);
 /* Copies the node's next replica, with its texts terminated. Start with *at = 0. Returns false
  * after the last one. */
 bool feed_next_replica(const struct feed_node *node, unsigned *at, struct feed_replica *ret);
+
+/* Returns how many replicas count for min-replicas-to-write. On a member none does, because a
+ * failover cannot use its copy. */
+unsigned feed_good_replicas(const struct proxypage *const *proxies, unsigned proxy_count,
+			    const struct settings *settings);
 
 /* Returns true if the replica is connected, and has a place in the present feed. */
 static inline bool feed_is_following(const struct feed_replica *r, const struct feed_status *status)

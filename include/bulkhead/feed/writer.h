@@ -7,19 +7,22 @@
 #define BULKHEAD_FEED_WRITER_H
 
 #include "bulkhead/feed/reader.h"
+#include "bulkhead/ipc/clockpage.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/shard.h"
 
-/* The caller sets `sh` and `node`, and clears the rest. All lasting state is in the shardpage. */
+/* The caller sets the fields from `sh` to `master`, and clears the rest. All lasting state is in
+ * the shardpage. */
 struct feed {
 	struct effect_tap tap;
 	struct shard *sh;
 	struct feed_node node;
+	const struct node_follower *master; /* this node's link, if it is a replica itself */
 	bool is_attached;
 	uint64_t touched_tx; /* the tx.id that has saved the tail */
 	uint64_t begun_tx, begun_end;
 	uint64_t unchecked_bytes; /* appended since the limits were checked */
-	struct feed_needs tested; /* by an earlier batch, which all present replicas get */
+	struct feed_test tested;  /* by an earlier batch, which all present replicas get */
 	uint64_t tested_cuts;     /* tail.cuts when that was last updated */
 };
 

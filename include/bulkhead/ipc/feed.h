@@ -21,7 +21,7 @@
 
 /* ---- in a shardpage ---- */
 
-/* What only some replicas can apply. */
+/* What only some replicas can apply. Bits 32 and up of `types` are in a field `more_needs`. */
 struct feed_needs {
 	uint32_t types; /* a bit for each type with a newer command, and feed_optional_command */
 	uint32_t db;    /* the highest database, or 0 */
@@ -33,13 +33,20 @@ struct feed_segment {
 	/* Written when it is closed. */
 	uint64_t len; /* of the commands */
 	uint32_t guard_len;
-	uint32_t is_cut;
-	uint64_t closed_ms;      /* monotonic */
-	struct feed_needs needs; /* since the previous cut */
+	uint32_t is_cut : 1, more_needs : 31; /* the second is 0 without the first */
+	uint64_t closed_ms;                   /* monotonic */
+	struct feed_needs needs;              /* since the previous cut */
 };
 
 /* Why a shard has stopped writing. */
-enum feed_end { FEED_UNUSED, FEED_RELOADED, FEED_REPLACED, FEED_OVERFLOWED, FEED_END__COUNT };
+enum feed_end {
+	FEED_UNUSED,
+	FEED_RELOADED,
+	FEED_REPLACED,
+	FEED_OVERFLOWED,
+	FEED_RESYNCED,
+	FEED_END__COUNT,
+};
 
 enum feed_export { FEED_EXPORT_OF_WAL, FEED_EXPORT_OF_SNAPSHOT, FEED_EXPORT__COUNT };
 
@@ -59,11 +66,12 @@ struct feed_words {
 	_Atomic uint64_t exported[FEED_EXPORT__COUNT]; /* last_cut at the latest export's instant */
 	_Atomic uint32_t ended;                        /* enum feed_end */
 	uint32_t shards;
+	uint32_t more_needs; /* [tx] of tail.needs */
 };
 
 /* ---- in a proxypage ---- */
 
-enum { FEED_REPLICAS_MAX = 16, FEED_HOST_MAX = 256, FEED_PROBLEM_MAX = 200 };
+enum { FEED_REPLICAS_MAX = 16, FEED_HOST_MAX = 256, FEED_PROBLEM_MAX = 192 };
 
 enum feed_state {
 	FEED_FREE,
@@ -91,6 +99,7 @@ struct feed_replica {
 	uint64_t position[BH_SHARDS_MAX];
 	char host[FEED_HOST_MAX];
 	char problem[FEED_PROBLEM_MAX]; /* why it was disconnected; empty once it follows again */
+	uint64_t durable_cuts;          /* that it has on disk; 0: none */
 };
 
 /* What workers must keep for one proxy's replicas. The fields are stored from last to first. */

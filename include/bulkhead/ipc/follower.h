@@ -8,6 +8,10 @@
 
 enum { FOLLOWER_FD = 3, FOLLOWER_URL_MAX = 4096, FOLLOWER_WHY_MAX = 512 };
 
+/* A file in the data directory, and its first line while the data is half of a full sync. */
+#define FOLLOWER_FILE_NAME "bulkhead.replica"
+#define FOLLOWER_FILE_PARTIAL "partial\n"
+
 enum follower_state {
 	FOLLOWER_NONE, /* no process */
 	FOLLOWER_CONNECTING,
@@ -25,6 +29,11 @@ static inline const char *follower_state_name(uint32_t state)
 
 	return names[state <= FOLLOWER_CONNECTED ? state : FOLLOWER_NONE];
 }
+
+/* WAITAOF would block the stream, so the follower polls on its connection to the proxy. REPLCONF
+ * SYNCED NOW asks whether all its writes are durable, and REPLCONF SYNCED THEN repeats the last
+ * such question. The reply is one of these. */
+enum follower_sync { FOLLOWER_UNSYNCED, FOLLOWER_SYNCED, FOLLOWER_NO_WAL, FOLLOWER_WAL_FAILS };
 
 struct follower_report {
 	uint32_t state;        /* enum follower_state */

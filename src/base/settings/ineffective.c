@@ -7,11 +7,6 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 
-static bool is_standalone(const struct settings *s)
-{
-	return !cluster_mode(s).is_member;
-}
-
 static bool is_member(const struct settings *s)
 {
 	return cluster_mode(s).is_member;
@@ -22,14 +17,9 @@ static bool is_cluster(const struct settings *s)
 	return cluster_mode(s).has_cluster_protocol;
 }
 
-static bool ignores_announcement(const struct settings *s)
-{
-	return is_standalone(s) || is_cluster(s);
-}
-
 static bool ignores_priority(const struct settings *s)
 {
-	return s->replica_priority != 0 && (is_standalone(s) || !cluster_mode(s).has_one_role);
+	return s->replica_priority != 0 && is_member(s) && !cluster_mode(s).has_one_role;
 }
 
 static bool has_only_snapshots(const struct settings *s)
@@ -37,7 +27,7 @@ static bool has_only_snapshots(const struct settings *s)
 	return !s->appendonly && settings_has_save_points(s->save);
 }
 
-#define NOT_ANNOUNCED "it applies to members outside cluster mode; see cluster-announce-ip"
+#define NOT_ANNOUNCED "it applies outside cluster mode; see cluster-announce-ip"
 
 static const struct rule {
 	enum settings_id id;
@@ -74,9 +64,9 @@ static const struct rule {
 	  "writes go on after a failed save; watch bulkheadctl health, or set appendonly yes" },
 	{ SETTING_ID_inert_syslog_enabled, "no", NULL,
 	  "the log goes to logfile or standard error" },
-	{ SETTING_ID_replica_announce_ip, "", ignores_announcement, NOT_ANNOUNCED },
-	{ SETTING_ID_replica_announce_port, "0", ignores_announcement, NOT_ANNOUNCED },
-	{ SETTING_ID_replica_announced, "yes", ignores_announcement,
+	{ SETTING_ID_replica_announce_ip, "", is_cluster, NOT_ANNOUNCED },
+	{ SETTING_ID_replica_announce_port, "0", is_cluster, NOT_ANNOUNCED },
+	{ SETTING_ID_replica_announced, "yes", is_cluster,
 	  "it applies to the clients of sentinel-port" },
 	{ SETTING_ID_replica_priority, "100", ignores_priority,
 	  "it ranks the members of a cluster that has one primary" },

@@ -14,6 +14,7 @@
  *   import_spanning.c    requests with keys on several of them
  *   import_partitions.c  the connections to them
  *   import_members.c     the members and the lease
+ *   import_offset.c      how far a running Redis is
  *   import_replica.c     reports to the supervisor, for REPLICAOF
  *   import_gzip.c        compressed files
  *   import_spool.c       a temporary copy of input that cannot be read twice
@@ -255,5 +256,25 @@ void import_replica_report(const struct import *im, enum follower_state state, u
 /* Asks it before the data is replaced. False: the follower is being stopped. */
 bool import_replica_may_flush(const struct import *im);
 void import_replica_end(const struct import *im, bool is_caught_up);
+
+struct import_address {
+	char host[256], port[8]; /* empty: not announced */
+};
+
+/* Returns the address at which clients reach the replica. */
+const struct import_address *import_replica_address(struct import *im);
+
+/* Which part of the master's stream the replica has on disk. All zero after a full sync. */
+struct import_wal {
+	uint64_t durable, marked; /* offsets; the second is awaited if it is higher */
+	uint64_t asked_ms;
+	bool is_absent;
+};
+
+/* Neither may be called in a transaction. The first sends REPLCONF SYNCED. The second does so if it
+ * is time to, and returns true if wal->durable has advanced. */
+enum follower_sync import_replica_ask_wal(struct import *im, bool is_now);
+bool import_replica_watch_wal(struct import *im, struct import_wal *wal, uint64_t offset,
+			      bool is_urgent);
 
 #endif

@@ -28,12 +28,15 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/tls/stream.h"
+#include "import/import_offset.h"
 
 enum {
 	TICK_MS = 100,
 	ACK_MS = 1000,
 	SILENCE_MS = 60000, /* a living source says something every ten seconds */
 	ASK_MS = 5000,
+	HUNG_MS = 1000, /* without an answer or data: REPLICAOF stops waiting for the master */
+	WAL_POLL_MS = 10,
 	RECONNECT_MS = 1000,
 	FULL_SYNCS_MAX = 3, /* in a row without catching up */
 	RESTARTS_MAX = 5,   /* likewise, for failures of the cluster */
@@ -72,11 +75,12 @@ struct source {
 	unsigned restarts;     /* likewise */
 	uint64_t milestone;    /* an offset of the source to catch up with; 0: none */
 	bool is_starting_over; /* the flush that is due must spare other clients' writes */
-	/* the second connection */
-	struct client *asked;
-	struct losses unused;
+	struct import_offset asked;
+	uint64_t reached; /* its last answer */
+	struct import_wal wal;
+	bool is_wal_due;
 	/* the end */
-	bool is_ending, has_goal;
+	bool is_ending, asks_goal, has_goal;
 	uint64_t goal; /* offset */
 };
 
@@ -187,89 +191,87 @@ static void report_phase(const struct source *s)
 
 static void acknowledge(struct source *s)
 {
-	char offset[NUM_I64_MAX];
-	const char *const argv[] = { "REPLCONF", "ACK", offset };
+	char offset[NUM_I64_MAX], durable[NUM_I64_MAX];
+	const char *const argv[] = { "REPLCONF", "ACK", offset, "FACK", durable };
 
 	num_format_i64(offset, (int64_t)applied_offset(s));
-	say(s, 3, argv);
+	num_format_i64(durable, (int64_t)s->wal.durable);
+	say(s, s->wal.durable != 0 ? 5 : 3, argv);
 	s->is_wanted = false;
 }
 
-static bool open_asked(struct source *s)
-{
-	char error[256];
-	const char *const argv[] = { "AUTH", s->user && *s->user ? s->user : "default",
-				     s->password };
-	const char *const old[] = { "AUTH", s->password };
-	const struct buf *answer;
-	struct tls_session *tls;
-	int fd = import_tls_connect(&s->im->tls, s->address, &tls, error, sizeof(error));
-
-	if (fd < 0)
-		return false;
-	s->asked = client_adopt(fd, &s->unused);
-	s->asked->tls = tls;
-	s->asked->timeout_ms = ASK_MS;
-	if (!s->password)
-		return true;
-	answer = s->user && *s->user ? client_call_args(s->asked, 3, argv)
-				     : client_call_args(s->asked, 2, old);
-	return answer && answer->data[0] != '-';
-}
-
-/* The offset that the source has reached; false if it does not say. */
-static bool ask_offset(struct source *s, uint64_t *ret)
-{
-	if (s->asked && s->asked->failure[0]) {
-		client_close(s->asked);
-		s->asked = NULL;
-	}
-	if (!s->asked && !open_asked(s))
-		return false;
-	*ret = client_info(s->asked, "replication", "master_repl_offset");
-	if (s->asked->failure[0])
-		return false;
-	if (strncmp(s->asked->answer.data, "-NOPERM", 7) == 0)
-		return import_fail(s->im, EX_NOPERM,
-				   "%s: the user may not run INFO, which is needed to read the "
-				   "replication offset",
-				   s->address);
-	return s->asked->answer.data[0] != '-';
-}
-
 /* Under steady writes the lag is never zero, so reaching an earlier offset counts too. */
-static void note_lag(struct source *s, uint64_t reached)
+static void note_reached(struct source *s, uint64_t reached)
 {
-	s->im->lag = reached > s->offset ? (int64_t)(reached - s->offset) : 0;
+	s->reached = reached;
 	if (s->milestone == 0)
 		s->milestone = reached;
 	if (s->offset >= s->milestone)
 		s->full_syncs = s->restarts = 0;
 }
 
+/* Keeps the lag current. The goal is the answer to a question from after the order to end. */
+static void watch_offset(struct source *s, uint64_t now)
+{
+	struct import_offset *o = &s->asked;
+	const bool needs_goal = s->is_ending && !s->has_goal;
+	uint64_t reached;
+
+	if (!o->is_pending && (now - o->asked_ms >= (needs_goal ? TICK_MS : ACK_MS) ||
+			       (needs_goal && !s->asks_goal))) {
+		import_offset_ask(o);
+		s->asks_goal = needs_goal;
+	}
+	if (import_offset_take(o, &reached)) {
+		note_reached(s, reached);
+		if (s->asks_goal) {
+			s->has_goal = true;
+			s->goal = reached;
+		}
+	}
+	if (o->is_pending && s->heard_ms > o->asked_ms + ASK_MS)
+		import_offset_close(o); /* only this connection hangs */
+	s->im->lag = s->reached > s->offset ? (int64_t)(s->reached - s->offset) : 0;
+}
+
+/* The question would become a part of an open transaction, so it may have to wait for EXEC. */
+static void watch_wal(struct source *s)
+{
+	s->is_wal_due = s->im->is_in_transaction;
+	if (s->im->is_replica && !s->is_wal_due)
+		s->is_wanted |= import_replica_watch_wal(s->im, &s->wal, s->offset, s->is_wanted);
+}
+
 /* What has to happen from time to time, whatever is waited for. */
 static void tick(struct source *s)
 {
-	const uint64_t now = clock_mono_ms();
-	uint64_t reached;
-
-	if (s->is_wanted || now - s->acked_ms >= ACK_MS) {
+	if (s->phase == PHASE_STREAM)
+		watch_wal(s);
+	if (s->is_wanted || clock_mono_ms() - s->acked_ms >= ACK_MS) {
 		(void)client_call(s->im->server, "PING"); /* its idle clients are disconnected */
 		if (s->phase == PHASE_STREAM && !s->im->server->failure[0])
 			acknowledge(s);
 		if (s->phase == PHASE_SPOOLED) /* the source drops a silent replica */
 			say(s, 3, (const char *const[]){ "REPLCONF", "ACK", "0" });
-		s->acked_ms = now;
-		if (s->phase == PHASE_STREAM && ask_offset(s, &reached))
-			note_lag(s, reached);
+		s->acked_ms = clock_mono_ms();
 	}
-	if (s->phase == PHASE_STREAM && (import_interrupts > 0 || s->im->until_synced))
-		s->is_ending = true;
-	if (s->is_ending && !s->has_goal)
-		s->has_goal = ask_offset(s, &s->goal);
+	if (s->phase == PHASE_STREAM) {
+		s->is_ending |= import_interrupts > 0 || s->im->until_synced;
+		watch_offset(s, clock_mono_ms());
+	}
 	import_cluster_tick(s->im);
 	import_progress(s->im);
 	report_phase(s);
+}
+
+/* Returns true if a replica that is to end waits in vain for its goal, as in a failover. */
+static bool is_goal_unknown(const struct source *s)
+{
+	const uint64_t now = clock_mono_ms(), since = s->asked.unanswered_ms;
+	const bool is_silent = since != 0 && now - since >= HUNG_MS && now - s->heard_ms >= HUNG_MS;
+
+	return s->im->is_replica && s->is_ending && !s->has_goal &&
+	       (s->asked.is_denied || is_silent);
 }
 
 static bool is_at_end(const struct source *s)
@@ -288,7 +290,9 @@ static bool is_over(const struct source *s)
 static size_t fill(void *arg, void *dst, size_t n)
 {
 	struct source *s = arg;
-	struct pollfd p[2] = { { .fd = s->fd, .events = POLLIN }, { .events = POLLIN } };
+	struct pollfd p[3] = { { .fd = s->fd, .events = POLLIN },
+			       { .events = POLLIN },
+			       { .events = POLLIN } };
 
 	s->heard_ms = clock_mono_ms();
 	for (;;) {
@@ -302,11 +306,14 @@ static size_t fill(void *arg, void *dst, size_t n)
 			s->im->bytes += (size_t)got;
 			return (size_t)got;
 		}
-		if (got == 0 || (errno != EAGAIN && errno != EINTR))
+		if (got == 0 || (errno != EAGAIN && errno != EINTR) || is_goal_unknown(s))
 			return 0;
+		if (s->phase == PHASE_STREAM && s->asked.is_denied)
+			note_reached(s, s->offset); /* nothing more has arrived */
 		client_flush(s->im->server);
 		p[1].fd = s->im->server->fd; /* a handover changes it */
-		(void)poll(p, 2, TICK_MS);
+		p[2].fd = s->asked.is_pending ? s->asked.client->fd : -1;
+		(void)poll(p, 3, TICK_MS);
 	}
 }
 
@@ -336,7 +343,11 @@ static void disconnect(struct source *s)
 		close(s->fd);
 	s->fd = -1;
 	input_fini(&s->in);
-	import_replica_report(s->im, FOLLOWER_CONNECTING, 0);
+	if (s->asked.is_pending)
+		import_offset_close(&s->asked);
+	/* Sentinel chooses among the replicas by this offset. */
+	client_finish(s->im->server);
+	import_replica_report(s->im, FOLLOWER_CONNECTING, applied_offset(s));
 }
 
 /* ---- the greeting ---- */
@@ -408,10 +419,20 @@ static bool announce_version(struct source *s)
 	return read_line(s, line) != NULL;
 }
 
+/* Sentinel finds replicas at the addresses that they announce. An import announces none. */
+static bool announce_self(struct source *s)
+{
+	const struct import_address *self = import_replica_address(s->im);
+	const char *const argv[] = { "REPLCONF", "capa",       "eof",      "capa",
+				     "psync2",   "capa",       "bulkhead", "listening-port",
+				     self->port, "ip-address", self->host };
+
+	return greet(s, 7u + (self->port[0] ? 2 : 0) + (self->host[0] ? 2 : 0), argv);
+}
+
 static bool connect_source(struct source *s)
 {
 	static const char *const ping[] = { "PING" };
-	static const char *const capabilities[] = { "REPLCONF", "capa", "eof", "capa", "psync2" };
 	char error[256];
 
 	s->phase = PHASE_GREETING;
@@ -421,7 +442,7 @@ static bool connect_source(struct source *s)
 		report_unreachable(s, error);
 		return false;
 	}
-	return log_in(s) && greet(s, 1, ping) && greet(s, 5, capabilities) && announce_version(s);
+	return log_in(s) && greet(s, 1, ping) && announce_self(s) && announce_version(s);
 }
 
 /* ---- the first copy ---- */
@@ -461,6 +482,21 @@ static size_t fill_from_spool(void *arg, void *dst, size_t n)
 	return got > 0 ? (size_t)got : 0;
 }
 
+/* A replica serves its new data only when a crash can no longer leave half of it. */
+static bool await_wal(struct source *s)
+{
+	enum follower_sync state = import_replica_ask_wal(s->im, true);
+
+	while (state == FOLLOWER_UNSYNCED && import_interrupts == 0) {
+		tick(s);
+		(void)poll(NULL, 0, WAL_POLL_MS);
+		state = import_replica_ask_wal(s->im, false);
+	}
+	if (state == FOLLOWER_WAL_FAILS)
+		return import_fail(s->im, EX_IOERR, "the WAL cannot be written");
+	return state != FOLLOWER_UNSYNCED;
+}
+
 /* Replaces the server's data, but only after the whole file has arrived and is valid. */
 static bool replace_data(struct source *s, const char *mark)
 {
@@ -483,7 +519,7 @@ static bool replace_data(struct source *s, const char *mark)
 		im->doing = "loading";
 		s->phase = PHASE_SPOOLED;
 		input_init(&in, fill_from_spool, s);
-		is_good = import_rdb(im, &in, &has_commands);
+		is_good = import_rdb(im, &in, &has_commands) && (!im->is_replica || await_wal(s));
 		input_fini(&in);
 	}
 	close(s->spool_fd);
@@ -545,7 +581,8 @@ static bool begin_anew(struct source *s, const char *line)
 	}
 	s->im->indexes = 0;
 	s->im->keys = s->im->libraries = s->im->commands = s->im->server->refused_keys = 0;
-	s->offset = s->milestone = 0;
+	s->offset = s->milestone = s->reached = 0;
+	s->wal = (struct import_wal){ 0 };
 	s->full_syncs++;
 	s->phase = PHASE_LOADING;
 	if (!load(s)) {
@@ -553,7 +590,7 @@ static bool begin_anew(struct source *s, const char *line)
 		s->id[1] = '\0';
 		return false;
 	}
-	s->offset = offset;
+	s->offset = s->im->server->applied = offset;
 	return true;
 }
 
@@ -585,8 +622,10 @@ static bool synchronize(struct source *s)
 static void run_stream(struct source *s)
 {
 	s->phase = PHASE_STREAM;
+	s->asked.asked_ms = 0;
 	s->im->doing = "following";
 	s->is_wanted = true; /* the source sends nothing before */
+	report_phase(s);
 	input_release(&s->in);
 	while (!is_at_end(s)) {
 		const uint64_t begin = input_offset(&s->in);
@@ -596,6 +635,8 @@ static void run_stream(struct source *s)
 			return;
 		s->offset += input_offset(&s->in) - begin;
 		s->is_wanted |= c == IMPORT_COMMAND_ACK;
+		if (s->is_wal_due)
+			watch_wal(s);
 	}
 }
 
@@ -658,7 +699,7 @@ static bool start_over(struct source *s)
 	im->is_flush_due = s->is_starting_over = true;
 	snprintf(s->id, sizeof(s->id), "?");
 	s->full_syncs = 0;
-	s->is_ending = s->has_goal = false;
+	s->is_ending = s->asks_goal = s->has_goal = false;
 	/* Asked early too, to spare the source a fork. */
 	return import_cluster_may_flush(im) || im->server->is_lost;
 }
@@ -669,8 +710,6 @@ static void follow(struct source *s)
 		if (connect_source(s) && synchronize(s))
 			run_stream(s);
 		disconnect(s);
-		if (s->im->cluster)
-			client_finish(s->im->server);
 		import_cluster_tick(s->im);
 		if (s->im->server->is_lost && start_over(s))
 			continue;
@@ -691,20 +730,35 @@ static bool open_tls(struct import *im, const char *url)
 	       import_fail(im, EX_CONFIG, "%s", error);
 }
 
+/* Whether the source says how far it is shows before the long copy. */
+static void inspect(struct source *s)
+{
+	struct import_offset *o = &s->asked;
+	uint64_t reached;
+
+	*o = (struct import_offset){
+		.im = s->im, .address = s->address, .user = s->user, .password = s->password
+	};
+	import_offset_ask(o);
+	if (!o->client)
+		return;
+	o->client->timeout_ms = ASK_MS;
+	client_finish(o->client);
+	if (import_offset_take(o, &reached) &&
+	    client_info(o->client, "cluster", "cluster_enabled") != 0)
+		import_warn_partial(s->im);
+}
+
 bool import_follow(struct import *im, char *url)
 {
 	struct source s = { .im = im, .fd = -1 };
-	uint64_t reached;
 	bool is_ready = read_url(&s, url) && open_tls(im, url) && import_begin_commands(im);
 
-	/* Whether it says how far it is shows before the long copy. */
-	if (is_ready && ask_offset(&s, &reached) &&
-	    client_info(s.asked, "cluster", "cluster_enabled") != 0)
-		import_warn_partial(im);
+	if (is_ready)
+		inspect(&s);
 	if (is_ready && !im->failure[0])
 		follow(&s);
-	if (s.asked)
-		client_close(s.asked);
+	import_offset_close(&s.asked);
 	free(s.user);
 	return is_ready && is_at_end(&s);
 }

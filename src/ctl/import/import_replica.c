@@ -10,7 +10,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/ipc/control.h"
 
-enum { REPORT_MS = 50 };
+enum { REPORT_MS = 50, WAL_MS = 50, NO_WAL_MS = 1000 };
 
 static struct follower_report report;
 
@@ -78,7 +78,9 @@ bool import_replica_may_flush(const struct import *im)
 	send_report(im);
 	while (recv(FOLLOWER_FD, &answer, 1, 0) < 0 && errno == EINTR)
 		;
-	return answer == 1;
+	/* Every proxy answers this between two commands, so none is still reading the old data for
+	 * a client that it admitted before LOADING. */
+	return answer == 1 && client_call(im->server, "CLIENT LIST TYPE master");
 }
 
 void import_replica_end(const struct import *im, bool is_caught_up)
@@ -87,4 +89,55 @@ void import_replica_end(const struct import *im, bool is_caught_up)
 	report.is_caught_up = is_caught_up;
 	snprintf(report.why, sizeof(report.why), "%s", im->failure);
 	send_report(im);
+}
+
+const struct import_address *import_replica_address(struct import *im)
+{
+	static struct import_address self;
+	const bool uses_tls = im->tls.context != NULL;
+	const char *const ports[] = { "replica-announce-port", uses_tls ? "tls-port" : "port",
+				      uses_tls ? "port" : "tls-port" };
+
+	if (!im->is_replica || im->is_in_transaction)
+		return &self;
+	(void)client_setting(im->server, "replica-announce-ip", self.host, sizeof(self.host));
+	for (size_t i = 0; i < sizeof(ports) / sizeof(ports[0]); i++) {
+		if (strcmp(client_setting(im->server, ports[i], self.port, sizeof(self.port)),
+			   "0") != 0)
+			break;
+	}
+	return &self;
+}
+
+enum follower_sync import_replica_ask_wal(struct import *im, bool is_now)
+{
+	const struct buf *answer =
+		client_call(im->server, is_now ? "REPLCONF SYNCED NOW" : "REPLCONF SYNCED THEN");
+
+	return answer && answer->data[0] == ':' ? (enum follower_sync)(answer->data[1] - '0')
+						: FOLLOWER_WAL_FAILS;
+}
+
+bool import_replica_watch_wal(struct import *im, struct import_wal *wal, uint64_t offset,
+			      bool is_urgent)
+{
+	const uint64_t now_ms = clock_mono_ms(), before = wal->durable;
+	const uint64_t period_ms = wal->is_absent ? NO_WAL_MS : WAL_MS;
+	const bool is_new = wal->marked == wal->durable;
+	/* Under appendfsync always, a new mark is durable at once. */
+	const bool cannot_wait = is_urgent && is_new && !wal->is_absent;
+
+	if (wal->durable == offset || (now_ms - wal->asked_ms < period_ms && !cannot_wait))
+		return false;
+	const enum follower_sync state = import_replica_ask_wal(im, is_new);
+
+	wal->asked_ms = now_ms;
+	wal->is_absent = state == FOLLOWER_NO_WAL;
+	if (is_new)
+		wal->marked = offset;
+	if (state == FOLLOWER_SYNCED)
+		wal->durable = wal->marked;
+	if (wal->is_absent)
+		wal->durable = wal->marked = 0;
+	return wal->durable > before;
 }

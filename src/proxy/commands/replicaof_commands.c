@@ -11,6 +11,7 @@
 #include "redirect/primary.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
+#include "routing/saving.h"
 #include "session/replicaof.h"
 
 static const char *refuse_write(struct client *c, const struct command *cmd, uint32_t argc,
@@ -49,6 +50,23 @@ void replicaof_write_role(struct buf *out)
 	resp_write_int(out, master.port);
 	resp_write_bulk_str(out, follower_state_name(state));
 	resp_write_int(out, state == FOLLOWER_CONNECTED ? (int64_t)n->offset : -1);
+}
+
+void replicaof_answer_synced(struct client *c, bool is_now)
+{
+	static struct saving mark = { .written_shards = UINT64_MAX };
+	int64_t answer = FOLLOWER_NO_WAL;
+
+	if (is_now)
+		saving_mark(&mark);
+	if (proxy.settings.appendonly)
+		answer = saving_is_done(&mark) ? FOLLOWER_SYNCED : FOLLOWER_UNSYNCED;
+	for (unsigned i = 0; i < proxy.shard_count && answer == FOLLOWER_UNSYNCED; i++) {
+		if (proxy.shards[i].page->log.error != 0)
+			answer = FOLLOWER_WAL_FAILS;
+	}
+	resp_write_int(client_reply(c), answer);
+	client_reply_end(c);
 }
 
 /* False if an error was answered. */

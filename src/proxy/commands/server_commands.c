@@ -37,7 +37,7 @@ static void write_master_role(struct buf *out)
 	size_t count = 0;
 	resp_write_array_head(out, 3);
 	resp_write_bulk_str(out, "master");
-	resp_write_int(out, (int64_t)feed.offset);
+	resp_write_int(out, (int64_t)(feed.id != 0 ? feed.offset : proxy.clock->follower.offset));
 	const size_t rows = out->len;
 	for (unsigned at = 0; feed_next_replica(feed_node(), &at, &r);) {
 		if (!feed_is_following(&r, &feed) || r.state != FEED_ONLINE)

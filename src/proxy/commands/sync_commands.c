@@ -5,6 +5,7 @@
  *   REPLCONF rdb-only 1   it wants nothing but the file
  *   REPLCONF rdb-format valkey   field TTLs are written as Valkey 9 does
  *   REPLCONF version 9.0.0       the same; only Valkey sends its version
+ *   REPLCONF capa bulkhead       it is an import, or a Bulkhead with replicaof
  */
 #include <stdio.h>
 #include <string.h>
@@ -14,10 +15,12 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/export.h"
 #include "commands.h"
+#include "commands/replicaof_commands.h"
 #include "feed/replicas.h"
 #include "persist/export.h"
 #include "proxy.h"
 #include "reply/reply.h"
+#include "session/loader.h"
 
 #define ONLY_PSYNC "ERR a replica must use PSYNC; for only an RDB file, send REPLCONF rdb-only 1"
 #define LACKS_KEYS \
@@ -30,6 +33,7 @@ enum replconf {
 	REPLCONF_FUNCTIONS_ONLY = 1 << 2,
 	REPLCONF_REPLICA = 1 << 3, /* it has a port of its own */
 	REPLCONF_VALKEY = 1 << 4,
+	REPLCONF_BULKHEAD = 1 << 5,
 };
 enum { REPLCONF_PORT_SHIFT = 16 }; /* the bits from here on hold that port */
 
@@ -67,11 +71,8 @@ static bool take_host(struct client *c, const struct arg *host)
 static bool take_option(struct client *c, const struct arg *name, const struct arg *value)
 {
 	int64_t n;
-	if (arg_is(name, "ack") || arg_is(name, "getack")) {
-		if (arg_is(name, "ack") && arg_int(value, 0, INT64_MAX, &n))
-			replicas_take_ack(c, (uint64_t)n);
+	if (arg_is(name, "ack") || arg_is(name, "getack"))
 		return false;
-	}
 	if (arg_is(name, "listening-port")) {
 		if (!arg_int(value, INT64_MIN, INT64_MAX, &n)) {
 			client_error(c, "ERR value is not an integer or out of range");
@@ -82,6 +83,8 @@ static bool take_option(struct client *c, const struct arg *name, const struct a
 	} else if (arg_is(name, "capa")) {
 		if (arg_is(value, "eof"))
 			set(c, REPLCONF_MARKS, true);
+		if (arg_is(value, "bulkhead"))
+			set(c, REPLCONF_BULKHEAD, true);
 	} else if (arg_is(name, "rdb-only")) {
 		if (!arg_int(value, 0, 1, &n)) {
 			client_error(c, arg_int(value, INT64_MIN, INT64_MAX, &n)
@@ -112,12 +115,28 @@ static bool take_option(struct client *c, const struct arg *name, const struct a
 	return true;
 }
 
+/* REPLCONF ACK offset [FACK offset] */
+static void take_ack(const struct client *c, uint32_t argc, const struct arg *argv)
+{
+	int64_t applied, durable;
+	if (argc < 5 || !arg_is(&argv[3], "fack") || !arg_int(&argv[4], 0, INT64_MAX, &durable))
+		durable = 0;
+	if (arg_int(&argv[2], 0, INT64_MAX, &applied))
+		replicas_take_ack(c, (uint64_t)applied, (uint64_t)durable);
+}
+
 void proxy_replconf(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	if (argc % 2 == 0) {
 		client_error(c, "ERR syntax error");
 		return;
 	}
+	if (argc == 3 && c->user == &loader_user && arg_is(&argv[1], "synced")) {
+		replicaof_answer_synced(c, arg_is(&argv[2], "now"));
+		return;
+	}
+	if (argc > 1 && arg_is(&argv[1], "ack"))
+		take_ack(c, argc, argv);
 	for (uint32_t i = 1; i < argc; i += 2) {
 		if (!take_option(c, &argv[i], &argv[i + 1]))
 			return;
@@ -162,7 +181,8 @@ void proxy_sync(struct client *c, uint32_t argc, const struct arg *argv)
 static void add_replica(struct client *c, const struct arg *replid, const struct arg *offset)
 {
 	struct psync request = { .port = c->replconf >> REPLCONF_PORT_SHIFT,
-				 .export_flags = export_flags(c) };
+				 .export_flags = export_flags(c),
+				 .is_bulkhead = (c->replconf & REPLCONF_BULKHEAD) != 0 };
 	int64_t next; /* counts from 1 */
 	if (!arg_int(offset, INT64_MIN, INT64_MAX, &next)) {
 		client_error(c, "ERR value is not an integer or out of range");

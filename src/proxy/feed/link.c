@@ -112,6 +112,7 @@ void link_drop_with_feed(struct link *l)
 		[FEED_RELOADED] = "there was a reshard or a cold start",
 		[FEED_REPLACED] = "a state sync or a peer's flush has replaced a partition",
 		[FEED_OVERFLOWED] = "the writes did not fit in the memory for replicas",
+		[FEED_RESYNCED] = "this node has replaced its data with its own master's",
 	};
 	const bool has_new_pages = proxy.shards[0].page->feed.shards == 0;
 	uint32_t why = has_new_pages ? FEED_RELOADED : FEED_UNUSED;

@@ -12,6 +12,8 @@
 
 enum { RDB_MARK_BYTES = 40 };
 
+#define UNFIT_ADVICE "see its log, fix that, and run REPLICAOF NO ONE and REPLICAOF on it"
+
 struct link {
 	struct client *client; /* NULL: the link is free */
 	struct feed_replica *entry;
@@ -33,12 +35,15 @@ struct link {
 	struct feed_cursor sent; /* the end of the batch in `reader` */
 	struct feed_cursor acked;
 	struct feed_reader reader;
-	struct feed_needs proven;
+	struct feed_test proven;
 	struct {
-		struct feed_needs needs;
+		struct feed_test needs;
 		uint64_t multi_offset;
 		unsigned acks;
 	} proof; /* of the batch that ends at entry->unverified_offset */
+	struct {
+		uint64_t offset, cuts;
+	} unsynced; /* an earlier `acked`, which the replica's disk has yet to reach */
 };
 
 /* ---- link.c ---- */
@@ -65,7 +70,7 @@ void sync_step(struct link *l);
 
 /* Returns true if it has added output. */
 bool stream_send(struct link *l);
-void stream_take_ack(struct link *l, uint64_t offset);
+void stream_take_ack(struct link *l, uint64_t offset, uint64_t durable_offset);
 /* Measures the lag, and applies its limits. */
 void stream_check_lag(struct link *l);
 

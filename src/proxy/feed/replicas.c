@@ -34,11 +34,11 @@ void replicas_add(struct client *c, const struct psync *request)
 			      FEED_REPLICAS_MAX);
 }
 
-void replicas_take_ack(const struct client *c, uint64_t offset)
+void replicas_take_ack(const struct client *c, uint64_t offset, uint64_t durable_offset)
 {
 	struct link *l = link_of(c);
 	if (l != NULL)
-		stream_take_ack(l, offset);
+		stream_take_ack(l, offset, durable_offset);
 }
 
 void replicas_forget(const struct client *c)

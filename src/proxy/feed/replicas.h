@@ -11,12 +11,13 @@ struct psync {
 	uint64_t offset; /* of the stream that the replica has */
 	uint32_t port;
 	uint32_t export_flags; /* enum export_flag */
+	bool is_bulkhead;
 };
 
 /* Makes c a replica, or answers an error. c has nothing in flight. */
 void replicas_add(struct client *c, const struct psync *request);
-/* These two ignore a client that is no replica. */
-void replicas_take_ack(const struct client *c, uint64_t offset);
+/* These two ignore a client that is no replica. A durable offset of 0 means none. */
+void replicas_take_ack(const struct client *c, uint64_t offset, uint64_t durable_offset);
 void replicas_forget(const struct client *c);
 
 /* Once a turn. Returns true if there may be more to send at once. */

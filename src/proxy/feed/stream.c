@@ -17,7 +17,7 @@
 #include "routing/feed_node.h"
 #include "session/session.h"
 
-enum { OWED_MAX = OUTPUT_SLICE_BYTES };
+enum { OWED_MAX = OUTPUT_SLICE_BYTES, LISTED_BYTES = 70 };
 
 /* A replica finds the mark only at the end of a read, so nothing may follow it before an ACK. */
 static bool takes_stream(const struct link *l)
@@ -32,17 +32,23 @@ static bool has_more(const struct link *l)
 	       (l->entry->unverified_offset == 0 && l->sent.cuts < cuts_state()->last.cuts);
 }
 
+/* Bulkhead reports what it cannot apply, and a tool, which announces no port, executes nothing. */
+static bool is_tested(const struct link *l)
+{
+	return l->request.port != 0 && !l->request.is_bulkhead;
+}
+
 static bool load_batch(struct link *l)
 {
 	struct feed_batch batch;
 	if (!feed_next(feed_node(), &l->sent, &l->reader, &batch))
 		return false;
 	l->sent = batch.end;
-	l->proof.needs.types = batch.needs.types & ~l->proven.types;
+	l->proof.needs.bits = batch.needs.bits & ~l->proven.bits;
 	l->proof.needs.db = batch.needs.db > l->proven.db ? batch.needs.db : 0;
 	l->proof.multi_offset = batch.multi_offset;
 	l->proof.acks = 0;
-	if (l->proof.needs.types != 0 || l->proof.needs.db != 0)
+	if (is_tested(l) && (l->proof.needs.bits != 0 || l->proof.needs.db != 0))
 		l->entry->unverified_offset = batch.end.offset;
 	return true;
 }
@@ -81,9 +87,13 @@ static void drop_unfit(struct link *l)
 	if (l->proof.needs.db != 0)
 		buf_printf(&what, "database %u", l->proof.needs.db);
 	for (unsigned bit = 0; bit < FEED_NEEDS_END; bit++) {
-		if (!(l->proof.needs.types >> bit & 1))
+		if (!(l->proof.needs.bits >> bit & 1))
 			continue;
 		buf_append_str(&what, what.len > 0 ? " or " : "");
+		if (what.len > LISTED_BYTES) {
+			buf_append_str(&what, "another command");
+			break;
+		}
 		if (bit < TYPE__COUNT)
 			buf_printf(&what, "a command for the type %s", type_names[bit]);
 		else
@@ -91,10 +101,7 @@ static void drop_unfit(struct link *l)
 	}
 	l->entry->is_unfit = true;
 	l->entry->is_pinned = false;
-	link_drop(l,
-		  "the replica lacks %.*s; see its log, fix that, and run REPLICAOF NO ONE and "
-		  "REPLICAOF on it",
-		  (int)what.len, what.data);
+	link_drop(l, "the replica lacks %.*s; " UNFIT_ADVICE, (int)what.len, what.data);
 	buf_free(&what);
 }
 
@@ -110,18 +117,31 @@ static bool check_proof(struct link *l, uint64_t offset)
 		return true;
 	if (offset + FEED_GETACK_BYTES == end && l->proof.acks < FEED_PROOF_ACKS)
 		return false;
-	l->proven.types |= l->proof.needs.types;
+	l->proven.bits |= l->proof.needs.bits;
 	if (l->proof.needs.db != 0)
 		l->proven.db = l->proof.needs.db;
 	l->entry->unverified_offset = 0;
 	return true;
 }
 
-void stream_take_ack(struct link *l, uint64_t offset)
+/* The rings may have lost the cut at that offset, so it is compared with two known ones. */
+static void take_durable_offset(struct link *l, uint64_t offset)
+{
+	const uint64_t reach = offset + FEED_GETACK_BYTES;
+	if (offset == 0 || reach < l->unsynced.offset)
+		return;
+	l->entry->durable_cuts = reach >= l->acked.offset ? l->acked.cuts : l->unsynced.cuts;
+	l->unsynced.offset = l->acked.offset;
+	l->unsynced.cuts = l->acked.cuts;
+}
+
+void stream_take_ack(struct link *l, uint64_t offset, uint64_t durable_offset)
 {
 	struct feed_replica *r = l->entry;
 	const uint64_t whole_cuts = l->sent.cuts - !feed_reader_is_empty(&l->reader);
 	struct feed_batch batch;
+	if (offset == 0 && l->request.is_bulkhead)
+		return; /* it is still loading */
 	if (r->state != FEED_ONLINE)
 		log_info("replica %s:%u has loaded its RDB file", r->host, r->port);
 	r->state = FEED_ONLINE;
@@ -134,6 +154,7 @@ void stream_take_ack(struct link *l, uint64_t offset)
 	while (l->acked.cuts < whole_cuts && feed_next(feed_node(), &l->acked, NULL, &batch) &&
 	       batch.end.offset <= offset + FEED_GETACK_BYTES)
 		l->acked = batch.end;
+	take_durable_offset(l, durable_offset);
 	roster_advance(r, &l->acked);
 }
 

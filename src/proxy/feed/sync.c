@@ -10,12 +10,15 @@
 #include "feed/roster.h"
 #include "persist/export.h"
 #include "routing/feed_node.h"
+#include "session/ending.h"
+#include "session/loader.h"
 #include "session/session.h"
 
 static void begin_at(struct link *l, enum feed_state state, const struct feed_cursor *cursor)
 {
 	l->sent = l->acked = *cursor;
 	l->entry->unverified_offset = l->entry->is_unfit = 0;
+	l->entry->durable_cuts = 0;
 	l->entry->heard_ms = proxy.mono_ms;
 	roster_advance(l->entry, cursor);
 	l->entry->state = state;
@@ -133,12 +136,42 @@ static bool resume(struct link *l, const struct feed_cursor *last)
 	return true;
 }
 
-/* A full sync would erase the data of a replica that is known to be unable to load the new one. */
-static bool is_refused(const struct link *l)
+/* ---- refusals ---- */
+
+/* A full sync would erase the data of a replica that has failed a test, so it must stay refused,
+ * also after this node restarts and by other nodes. The replica itself keeps that record: it adopts
+ * the replication id in +CONTINUE, and presents it until REPLICAOF NO ONE. The id also keeps it
+ * from resuming on a Redis, without the batch that it has discarded. */
+#define UNFIT_REPLID_PREFIX "0000000000000bad"
+
+static void mark_as_unfit(struct link *l)
+{
+	struct client *c = l->client;
+	char unique[FEED_REPLID_SIZE], line[64];
+	feed_replid(l->entry->id ^ l->entry->connected_ns, unique);
+	snprintf(line, sizeof(line), "+CONTINUE " UNFIT_REPLID_PREFIX "%s\r\n",
+		 unique + strlen(UNFIT_REPLID_PREFIX));
+	link_write(l, line);
+	link_close(l);
+	client_end_wait(c, WAIT_ANSWER);
+	client_end(c);
+}
+
+/* Returns true if it has ended the link. */
+static bool refuse(struct link *l)
 {
 	const struct feed_replica *r = l->entry;
-	return (r->is_unfit && asks_from(l, r->id, r->unverified_offset)) ||
-	       proxy.mono_ms < r->retry_ms;
+	const bool is_marked =
+		strncmp(l->request.replid, UNFIT_REPLID_PREFIX, strlen(UNFIT_REPLID_PREFIX)) == 0;
+	if (r->is_unfit && asks_from(l, r->id, r->unverified_offset))
+		mark_as_unfit(l);
+	else if (is_marked && !r->is_unfit)
+		link_drop(l, "the replica could not apply an earlier write; " UNFIT_ADVICE);
+	else if (is_marked || proxy.mono_ms < r->retry_ms)
+		link_drop(l, "%s", r->problem);
+	else if (loader_is_active())
+		link_drop(l, "this node is loading its own master's data");
+	return l->client == NULL;
 }
 
 void sync_step(struct link *l)
@@ -147,8 +180,8 @@ void sync_step(struct link *l)
 	if (l->entry->state == FEED_EXPORTING) {
 		if (l->has_instant && cuts->last.cuts >= l->sent.cuts)
 			send_file(l);
-	} else if (is_refused(l)) {
-		link_drop(l, "%s", l->entry->problem);
+	} else if (refuse(l)) {
+		return;
 	} else if (cuts->answered < l->first_request) {
 		cuts_request(CUTS_CUT);
 	} else if (cuts->last.id == 0) {

@@ -25,6 +25,7 @@
 #define BUSY "ERR another export is in progress, try again later"
 #define FAILED "ERR the export has failed: see the server's log"
 #define LATE "ERR the shards do not answer, or their WALs cannot be written: try again later"
+#define LOADING "LOADING a full sync from the master is replacing the data"
 
 #define LOOK_S 0.01 /* while something is waited for that nobody tells */
 #define SIGN_S 10.0 /* that we live, to a client that waits for the first byte */
@@ -284,6 +285,11 @@ static void mark(void)
 {
 	static const char name[] = "shard_log_end";
 	const struct arg argv = { (const uint8_t *)name, sizeof(name) - 1 };
+	/* A replica's full sync may have begun since the export was admitted. */
+	if (loader_is_active()) {
+		fail(LOADING);
+		return;
+	}
 	x.marks = route_for_nobody(&command_table[COMMAND_shard_log_end], 0, 1, &argv);
 	x.stage = STAGE_HOLDS;
 	if (!x.marks)

@@ -10,6 +10,7 @@
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
 #include "session/ending.h"
+#include "session/loader.h"
 #include "session/session.h"
 
 /* Redis' letters; N for a client without any. */
@@ -20,6 +21,8 @@ static const char *flag_letters(const struct client *c, char dst[16])
 		*at++ = 'O';
 	if (c->flags & CLIENT_TAKES_RDB)
 		*at++ = 'S';
+	if (c->user == &loader_user)
+		*at++ = 'M';
 	if (pubsub_is_on(c))
 		*at++ = 'P';
 	if (transaction_length(c) >= 0)
@@ -159,6 +162,8 @@ static bool meets(const struct client *c, enum client_property property,
 	case PROPERTY_TYPE:
 		if (c->flags & CLIENT_TAKES_RDB)
 			return k->number == CLIENT_TYPE_REPLICA;
+		if (c->user == &loader_user)
+			return k->number == CLIENT_TYPE_MASTER;
 		return k->number == (pubsub_is_on(c) ? CLIENT_TYPE_PUBSUB : CLIENT_TYPE_NORMAL);
 	case PROPERTY_DB:
 		return k->number == c->db;

@@ -1,5 +1,6 @@
 #include "routing/admit.h"
 
+#include "bulkhead/feed/reader.h"
 #include "bulkhead/redis_cluster/min_replicas.h"
 #include "budget.h"
 #include "routing/throttle.h"
@@ -10,8 +11,11 @@
 static void check_replicas(const struct command *cmd, uint32_t argc, const struct arg *argv,
 			   void *are_missing)
 {
-	if ((cmd->flags & CMD_WRITE) &&
-	    min_replicas_are_missing(proxy.gossip, &proxy.settings, cmd, argc, argv))
+	if (!(cmd->flags & CMD_WRITE))
+		return;
+	const unsigned replicas =
+		feed_good_replicas(proxy.pages, proxy.page_count, &proxy.settings);
+	if (min_replicas_are_missing(proxy.gossip, replicas, &proxy.settings, cmd, argc, argv))
 		*(bool *)are_missing = true;
 }
 

@@ -128,9 +128,11 @@ static unsigned count_redis_replicas(const struct peer_wait *w)
 	const uint64_t id = feed_status(feed_node()).id;
 	struct feed_replica r;
 	unsigned count = 0;
-	for (unsigned at = 0; !w->is_durable && feed_next_replica(feed_node(), &at, &r);)
-		count += r.state == FEED_ONLINE && r.id == id &&
-			 (id != w->feed.id || r.cuts >= w->feed.cuts);
+	for (unsigned at = 0; feed_next_replica(feed_node(), &at, &r);) {
+		const uint64_t cuts = w->is_durable ? r.durable_cuts : r.cuts;
+		count += r.state == FEED_ONLINE && r.id == id && cuts != 0 &&
+			 (id != w->feed.id || cuts >= w->feed.cuts);
+	}
 	return count;
 }
 
@@ -140,7 +142,7 @@ static uint64_t redis_acks_version(void)
 	struct feed_replica r;
 	uint64_t sum = 0;
 	for (unsigned at = 0; feed_next_replica(feed_node(), &at, &r);)
-		sum += r.state == FEED_ONLINE ? r.connected_ns + r.cuts : 0;
+		sum += r.state == FEED_ONLINE ? r.connected_ns + r.cuts + r.durable_cuts : 0;
 	return sum;
 }
 

@@ -10,6 +10,11 @@ void saving_begin(struct saving *s, struct client *c, bool wants_local, int64_t 
 	*s = (struct saving){ .written_shards = c->written_shards,
 			      .wants_local = wants_local,
 			      .peers = peer_wait_create(c, replicas, true) };
+	saving_mark(s);
+}
+
+void saving_mark(struct saving *s)
+{
 	for (unsigned i = 0; i < proxy.shard_count; i++)
 		s->end[i] =
 			atomic_load_explicit(&proxy.shards[i].page->log.end, memory_order_acquire);

@@ -20,6 +20,8 @@ struct saving {
 };
 
 void saving_begin(struct saving *s, struct client *c, bool wants_local, int64_t replicas);
+/* Sets only the positions, which is enough for saving_is_done(). */
+void saving_mark(struct saving *s);
 void saving_end(struct saving *s);
 /* Without a log: never. */
 bool saving_is_done(const struct saving *s);

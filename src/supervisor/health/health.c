@@ -325,6 +325,10 @@ static void check_master(const struct supervisor *sup, struct health *h)
 		add(h, HEALTH_MASTER_LINK_DOWN, follower_failure(sup),
 		    "the link to the master %s is down, clients read old data",
 		    sup->settings.replicaof);
+	if (link->skipped > 0)
+		add(h, HEALTH_REPLICA_INCOMPLETE, amount(link->skipped, "keys or commands").text,
+		    "data of the master %s was skipped, a promotion would lose it",
+		    sup->settings.replicaof);
 }
 
 /* ---- the cluster ---- */
@@ -555,9 +559,14 @@ static void check_users(const struct supervisor *sup, struct health *h)
 
 static void check_replicas(const struct supervisor *sup, struct health *h)
 {
-	const unsigned good = gossippage_good_peers(sup->segments.gossip_map, &sup->settings,
-						    clock_mono_ms(), NULL);
+	unsigned good = gossippage_good_peers(sup->segments.gossip_map, &sup->settings,
+					      clock_mono_ms(), NULL);
 
+	for (uint32_t i = 0; i < sup->proxies; i++) {
+		const struct proxypage *page = sup->segments.proxy[i].page_map;
+
+		good += feed_good_replicas(&page, 1, &sup->settings);
+	}
 	if (good < settings_min_replicas(&sup->settings))
 		add(h, HEALTH_TOO_FEW_REPLICAS, amount(good, "connected and up to date").text,
 		    "fewer good peers than min-replicas-to-write, writes get NOREPLICAS");

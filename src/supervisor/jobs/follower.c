@@ -39,6 +39,7 @@ static const struct {
 	int signal;
 	double wait_s;
 } stop_steps[] = { { SIGTERM, 3.0 }, { SIGTERM, 2.0 }, { SIGKILL, 0.0 } };
+enum { STOP_AT_ONCE = 2 };
 
 struct follower {
 	struct supervisor *sup;
@@ -47,6 +48,7 @@ struct follower {
 	ev_timer stop;
 	unsigned stop_step; /* 0: it is not being stopped */
 	bool is_change_waiting, has_forked_master;
+	bool is_outdated;          /* a shard has lost writes that this process takes for applied */
 	bool asks_to_load;         /* this process waits for the answer */
 	unsigned retries, resyncs; /* failures in a row, before and after the master forked */
 	uint64_t start_at_ms, connected_ms;
@@ -84,9 +86,10 @@ static void answer_loading(struct supervisor *sup, bool is_recorded)
 	if (may_load) {
 		log_info("replica: the master's snapshot is valid; replacing the data");
 		words(sup)->is_partial = true;
+		words(sup)->offset = 0;
 		set_state(f, FOLLOWER_LOADING);
-	} else if (!words(sup)->is_partial) {
-		follower_file_note_master(sup); /* the data stays whole */
+	} else {
+		follower_file_note_master(sup); /* the data stays as it is */
 	}
 	if (f->asks_to_load)
 		(void)send(f->reports.fd, &may_load, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
@@ -99,8 +102,8 @@ static void note_connected(struct follower *f)
 	f->connected_ms = clock_mono_ms();
 	f->why[0] = '\0';
 	f->retries = 0;
-	follower_file_note_master(f->sup);
 	words(f->sup)->is_partial = false;
+	follower_file_note_master(f->sup);
 }
 
 static void take_report(struct follower *f)
@@ -112,15 +115,16 @@ static void take_report(struct follower *f)
 	n->heard_ms = r->heard_ms;
 	n->skipped = r->skipped;
 	f->has_forked_master |= r->state == FOLLOWER_SYNCING;
-	if (r->state == FOLLOWER_CONNECTED) {
+	if (r->state == FOLLOWER_CONNECTED || n->state == FOLLOWER_CONNECTED)
 		n->offset = r->offset;
+	if (r->state == FOLLOWER_CONNECTED) {
 		n->lag_bytes = r->lag_bytes;
 		if (n->state != FOLLOWER_CONNECTED)
 			note_connected(f);
 	}
 	if (r->state == FOLLOWER_LOADING) {
 		f->asks_to_load = true;
-		follower_file_note_partial(answer_loading);
+		follower_file_note_partial(f->sup, answer_loading);
 	} else if (r->state <= FOLLOWER_CONNECTED) {
 		set_state(f, r->state);
 	}
@@ -135,7 +139,8 @@ static void on_reports(struct ev_loop *loop, ev_io *w, int events)
 	(void)events;
 	while ((n = recv(w->fd, &report, sizeof(report), MSG_DONTWAIT)) == sizeof(report)) {
 		f->last = report;
-		take_report(f);
+		if (!f->is_outdated)
+			take_report(f);
 	}
 	if (n >= 0)
 		ev_io_stop(loop, w);
@@ -261,7 +266,7 @@ static int start(struct follower *f)
 	int pair[2], err;
 
 	f->last = (struct follower_report){ 0 };
-	f->has_forked_master = false;
+	f->has_forked_master = f->is_outdated = false;
 	f->connected_ms = 0;
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
 		return -errno;
@@ -294,15 +299,24 @@ static bool has_lost_writes(struct follower *f)
 	return has_lost;
 }
 
+/* Without an offset, this replica is Sentinel's last choice. */
+static void forget_offset(struct follower *f)
+{
+	words(f->sup)->offset = 0;
+	f->is_outdated = true;
+	if (f->child.pid != 0 && f->stop_step == 0) {
+		log_warn("replica: a shard was reloaded; starting a full sync");
+		child_signal(&f->child, SIGKILL);
+	}
+}
+
 void follower_turn(struct supervisor *sup, bool are_settings_changing)
 {
 	struct follower *f = sup->follower;
 	int err;
 
-	if (has_lost_writes(f) && f->child.pid != 0 && f->stop_step == 0) {
-		log_warn("replica: a shard was reloaded; starting a full sync");
-		child_signal(&f->child, SIGKILL);
-	}
+	if (has_lost_writes(f) && sup->settings.replicaof[0])
+		forget_offset(f);
 	if (f->child.pid != 0 || !sup->settings.replicaof[0] || sup->loader || sup->is_stopping ||
 	    are_settings_changing || clock_mono_ms() < f->start_at_ms)
 		return;
@@ -322,9 +336,9 @@ void follower_open(struct supervisor *sup)
 	ev_init(&f->stop, on_stop_timer);
 	f->reports.data = f->stop.data = f;
 	sup->follower = f;
-	/* An earlier supervisor's follower has ended with it. */
-	memset(words(sup), 0, sizeof(struct node_follower));
-	words(sup)->is_partial = follower_file_restore(sup);
+	/* An earlier supervisor's follower has ended with it. Its offset stays with the memory. */
+	set_state(f, FOLLOWER_NONE);
+	follower_file_restore(sup);
 }
 
 /* ---- settings ------------------------------------------------------------------------------- */
@@ -342,8 +356,12 @@ bool follower_delays_change(struct supervisor *sup, const struct settings *next,
 		return false;
 	}
 	f->is_change_waiting = true;
-	if (f->stop_step == 0)
-		stop_further(f);
+	if (f->stop_step != 0)
+		return true;
+	/* Without a link there is nothing to catch up with, and connect() may block for long. */
+	if (words(sup)->state != FOLLOWER_CONNECTED)
+		f->stop_step = STOP_AT_ONCE;
+	stop_further(f);
 	return true;
 }
 
@@ -361,13 +379,12 @@ void follower_settings_changed(struct supervisor *sup, const struct settings *ol
 	if (!has_new_master)
 		return;
 	f->why[0] = '\0';
-	n->offset = n->lag_bytes = n->skipped = n->heard_ms = n->down_since_ms = 0;
+	n->lag_bytes = n->skipped = n->heard_ms = n->down_since_ms = 0;
 	if (!s->replicaof[0] && n->is_partial) {
 		log_warn("replica: promoted with the incomplete data of an interrupted full sync");
 		n->is_partial = false;
 	}
-	if (!n->is_partial)
-		follower_file_note_master(sup);
+	follower_file_note_master(sup);
 }
 
 /* ---- status --------------------------------------------------------------------------------- */

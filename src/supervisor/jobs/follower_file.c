@@ -1,5 +1,11 @@
-/* The file holds "partial", or "left HOST PORT". Without the second, a restart after REPLICAOF NO
- * ONE would follow the configured master again and erase every write since the cutover. */
+/* The file has up to three lines:
+ *
+ *   partial          The data is half of a full sync. This is durable before the flush, and stays
+ *                    until the WAL has all new data.
+ *   from HOST PORT   The master of that sync. A start without replicaof completes it from there.
+ *   left HOST PORT   REPLICAOF has left the configured master. A start must not follow it again,
+ *                    which would erase every write since the cutover.
+ */
 #include "jobs/follower_file.h"
 
 #include <errno.h>
@@ -7,15 +13,18 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/replicaof.h"
+#include "bulkhead/ipc/follower.h"
 
 #include "disk/state_file.h"
 
-#define FILE_NAME "bulkhead.replica"
-#define PARTIAL "partial\n"
-#define LEFT_FORMAT "left %s\n"
+#define FILE_NAME FOLLOWER_FILE_NAME
+
+enum { FILE_BYTES_MAX = 1024 };
 
 static void (*on_partial_noted)(struct supervisor *sup, bool is_recorded);
 
@@ -37,10 +46,23 @@ static struct state_file file = { .name = FILE_NAME,
 				  .what = "writing " FILE_NAME,
 				  .on_saved = on_saved };
 
-void follower_file_note_partial(void (*done)(struct supervisor *sup, bool is_recorded))
+static void save(const struct supervisor *sup, bool is_partial)
+{
+	const char *configured = sup->given_settings.replicaof;
+	struct buf text = { 0 };
+
+	if (is_partial)
+		buf_printf(&text, FOLLOWER_FILE_PARTIAL "from %s\n", sup->settings.replicaof);
+	if (configured[0] && strcmp(configured, sup->settings.replicaof) != 0)
+		buf_printf(&text, "left %s\n", configured);
+	state_file_take(&file, &text);
+}
+
+void follower_file_note_partial(const struct supervisor *sup,
+				void (*done)(struct supervisor *sup, bool is_recorded))
 {
 	on_partial_noted = done;
-	state_file_save(&file, PARTIAL, strlen(PARTIAL));
+	save(sup, true);
 }
 
 void follower_file_retry(void)
@@ -50,43 +72,59 @@ void follower_file_retry(void)
 
 void follower_file_note_master(const struct supervisor *sup)
 {
-	const char *configured = sup->given_settings.replicaof;
-	char line[SETTINGS_VALUE_MAX] = "";
-
 	if (sup->is_dir_read_only)
 		return;
-	if (configured[0] && strcmp(configured, sup->settings.replicaof) != 0)
-		snprintf(line, sizeof(line), LEFT_FORMAT, configured);
 	on_partial_noted = NULL;
-	state_file_save(&file, line, strlen(line));
+	save(sup, sup->segments.clock_map->follower.is_partial);
 }
 
-bool follower_file_restore(struct supervisor *sup)
+static void resume_sync(struct supervisor *sup, const char *from)
 {
-	char left[SETTINGS_VALUE_MAX], *master = sup->settings.replicaof;
+	struct master_address master;
+
+	if (!replicaof_parse(from, &master) || cluster_mode(&sup->settings).is_member)
+		fatal(EX_CONFIG,
+		      "the data is incomplete: a full sync from a master was interrupted. Start "
+		      "with replicaof to repeat it, or remove %s/" FILE_NAME " to accept the data",
+		      sup->dir);
+	log_warn("the full sync from %s was interrupted, so the server stays its replica; "
+		 "REPLICAOF NO ONE accepts the incomplete data",
+		 from);
+	snprintf(sup->settings.replicaof, sizeof(sup->settings.replicaof), "%s", from);
+}
+
+void follower_file_restore(struct supervisor *sup)
+{
+	char *master = sup->settings.replicaof, *rest = NULL;
+	const char *from = "";
 	struct buf text = { 0 };
-	int err = io_read_file(FILE_NAME, sizeof(left), &text);
+	const int err = io_read_file(FILE_NAME, FILE_BYTES_MAX, &text);
 	bool is_partial;
 
 	file.arg = sup;
+	sup->segments.clock_map->follower.is_partial = false;
 	if (err == -ENOENT)
-		return false;
+		return;
 	if (err != 0)
 		fatal(EX_IOERR, "cannot read %s/" FILE_NAME ": %s", sup->dir, strerror(-err));
 	buf_append(&text, "", 1);
-	snprintf(left, sizeof(left), LEFT_FORMAT, master);
-	is_partial = strcmp(text.data, PARTIAL) == 0;
-	if (strcmp(text.data, left) == 0) {
+	is_partial = strncmp(text.data, FOLLOWER_FILE_PARTIAL, strlen(FOLLOWER_FILE_PARTIAL)) == 0;
+	for (char *line = strtok_r(text.data, "\n", &rest); line;
+	     line = strtok_r(NULL, "\n", &rest)) {
+		if (strncmp(line, "from ", 5) == 0)
+			from = line + 5;
+		if (strncmp(line, "left ", 5) != 0 || strcmp(line + 5, master) != 0)
+			continue;
 		log_warn("replicaof %s is ignored, because REPLICAOF has left that master; remove "
 			 "the setting, or run REPLICAOF %s to replace the data with the master's",
 			 master, master);
 		memset(master, 0, sizeof(sup->settings.replicaof));
 	}
+	/* An RDB file never holds half a dataset, so a master may start from one. */
+	is_partial &= master[0] || sup->is_adopted || (sup->settings.appendonly && !sup->loader);
+	if (is_partial && !master[0])
+		resume_sync(sup, from);
 	buf_free(&text);
-	if (is_partial && master[0])
-		return true;
-	if (is_partial)
-		log_warn("the data is incomplete: a full sync from a master was interrupted");
+	sup->segments.clock_map->follower.is_partial = is_partial;
 	follower_file_note_master(sup);
-	return false;
 }

@@ -5,12 +5,14 @@
 
 #include "supervisor.h"
 
-/* At the start. Clears replicaof if that master was left. True if the data is partial. */
-bool follower_file_restore(struct supervisor *sup);
+/* At the start. Clears replicaof if that master was left. If the data is partial, says so in the
+ * clock page and makes sure that replicaof is set. */
+void follower_file_restore(struct supervisor *sup);
 
 /* Before the data is replaced. Calls `done` once, from the event loop, unless another note is made
  * first. A failure is logged. */
-void follower_file_note_partial(void (*done)(struct supervisor *sup, bool is_recorded));
+void follower_file_note_partial(const struct supervisor *sup,
+				void (*done)(struct supervisor *sup, bool is_recorded));
 /* When the data is whole, and whenever replicaof has changed. */
 void follower_file_note_master(const struct supervisor *sup);
 

@@ -89,8 +89,10 @@ enum evict_result upkeep_make_room(struct worker *w)
 	defragger_keep_up(w);
 	if (budget_grant_to_cache(w) && !is_maxmemory)
 		result = EVICT_OK;
-	/* A full server must be able to start from its own save. node-memory still applies. */
-	if (result == EVICT_FAILED && is_maxmemory && w->clock->import.is_loading)
+	/* A full server must be able to start from its own save, and a replica to hold
+	 * what its master holds. node-memory still applies. */
+	if (result == EVICT_FAILED && is_maxmemory &&
+	    (w->clock->import.is_loading || w->settings.replicaof[0]))
 		result = EVICT_OK;
 	set_pressure(w, PRESSURE_OOM, result == EVICT_FAILED && is_maxmemory);
 	set_pressure(w, PRESSURE_NODE, w->is_full || (result == EVICT_FAILED && !is_maxmemory));

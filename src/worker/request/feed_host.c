@@ -25,6 +25,7 @@ void feed_host_start(struct worker *w)
 		pages[i] = i == w->index ? w->page : w->peers[i].page;
 	feed.sh = &w->shard;
 	feed.node = (struct feed_node){ pages, w->proxypages, w->shards, w->proxy_count };
+	feed.master = &w->clock->follower;
 	feed_resume(&feed, w->go.mode == START_WARM);
 	w->host.cut_feed = cut;
 }

@@ -14,6 +14,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/feed/reader.h"
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/info/info.h"
 #include "bulkhead/info/query.h"
@@ -62,7 +63,10 @@ static const char *refusal(void *arg, const struct exec *x, unsigned shard, bool
 static const char *write_refusal(void *arg, const struct exec *x)
 {
 	const struct worker *w = arg;
-	return min_replicas_are_missing(w->gossip, &w->settings, x->cmd, x->argc, x->argv)
+	if (settings_min_replicas(&w->settings) == 0)
+		return NULL;
+	const unsigned replicas = feed_good_replicas(w->proxypages, w->proxy_count, &w->settings);
+	return min_replicas_are_missing(w->gossip, replicas, &w->settings, x->cmd, x->argc, x->argv)
 		       ? ERR_NO_REPLICAS
 		       : NULL;
 }

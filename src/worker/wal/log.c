@@ -102,9 +102,10 @@ void log_apply_settings(struct worker *w)
 {
 	if (!w->log)
 		return;
-	/* Peers wait for a member's writes to become durable before they leave or drop a copy. */
-	bool is_awaited =
-		cluster_mode(&w->settings).is_member && w->settings.appendfsync == FSYNC_NO;
+	/* Peers wait for a member's writes to become durable before they leave or drop a copy,
+	 * and a replica waits for that before it serves a full sync. */
+	bool is_awaited = (cluster_mode(&w->settings).is_member || w->settings.replicaof[0]) &&
+			  w->settings.appendfsync == FSYNC_NO;
 	atomic_store_explicit(&w->log->fsync, is_awaited ? FSYNC_EVERYSEC : w->settings.appendfsync,
 			      memory_order_relaxed);
 	doorbell_kick(w->log->writer_bell.fd); /* under appendfsync no, it sleeps without a timer */

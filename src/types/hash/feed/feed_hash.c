@@ -6,9 +6,9 @@ static void set_ttl(struct feed *f, const struct effect *e, uint64_t expire_ms)
 {
 	feed_require(f, TYPE_HASH);
 	if (expire_ms == 0) {
-		feed_command(f, e, "HPERSIST", 3);
+		feed_command(f, e, feed_optional(f, FEED_HPERSIST), 3);
 	} else {
-		feed_command(f, e, "HPEXPIREAT", 4);
+		feed_command(f, e, feed_optional(f, FEED_HPEXPIREAT), 4);
 		feed_int(f, (int64_t)expire_ms);
 	}
 	feed_text(f, "FIELDS");
@@ -18,7 +18,7 @@ static void set_ttl(struct feed *f, const struct effect *e, uint64_t expire_ms)
 
 static void set(struct feed *f, const struct effect *e, uint64_t expire_ms)
 {
-	feed_command(f, e, "HSET", 2);
+	feed_command(f, e, feed_optional(f, FEED_HSET), 2);
 	feed_bytes(f, e->member, e->member_len);
 	feed_bytes(f, e->value, e->value_len);
 	if (expire_ms != 0)
@@ -33,7 +33,7 @@ static void translate(struct feed *f, const struct effect *e)
 		set(f, e, e->expire_ms);
 		break;
 	case EFFECT_HASH_ADD:
-		feed_command(f, e, "HINCRBY", 2);
+		feed_command(f, e, feed_optional(f, FEED_HINCRBY), 2);
 		feed_bytes(f, e->member, e->member_len);
 		feed_int(f, e->delta);
 		break;
@@ -45,7 +45,7 @@ static void translate(struct feed *f, const struct effect *e)
 		set_ttl(f, e, e->expire_ms);
 		break;
 	case EFFECT_HASH_REMOVE:
-		feed_command(f, e, "HDEL", 1);
+		feed_command(f, e, feed_optional(f, FEED_HDEL), 1);
 		feed_bytes(f, e->member, e->member_len);
 		break;
 	default:

@@ -17,7 +17,7 @@ static bool is_costly(const struct effect *e, uint64_t elements)
 
 static void begin_lset(struct feed *f, const struct effect *e, uint64_t index)
 {
-	feed_command(f, e, "LSET", 2);
+	feed_command(f, e, feed_optional(f, FEED_LSET), 2);
 	feed_int(f, (int64_t)index);
 }
 
@@ -34,7 +34,7 @@ static void insert_within(struct feed *f, const struct effect *e, const struct l
 	const uint8_t *text = pack_text(next.at, digits, &len);
 	begin_lset(f, e, e->offset);
 	feed_marker(f);
-	feed_command(f, e, "LINSERT", 3);
+	feed_command(f, e, feed_optional(f, FEED_LINSERT), 3);
 	feed_text(f, "BEFORE");
 	feed_marker(f);
 	feed_bytes(f, e->value, e->value_len);
@@ -46,7 +46,7 @@ static void remove_range(struct feed *f, const struct effect *e, const struct li
 {
 	const int64_t count = (int64_t)e->count;
 	if (e->offset == 0 || (ed != NULL && e->offset + e->count == ed->count)) {
-		feed_command(f, e, "LTRIM", 2);
+		feed_command(f, e, feed_optional(f, FEED_LTRIM), 2);
 		feed_int(f, e->offset == 0 ? count : 0);
 		feed_int(f, (int64_t)e->offset - 1);
 	} else if (ed == NULL || is_costly(e, e->count)) {
@@ -56,7 +56,7 @@ static void remove_range(struct feed *f, const struct effect *e, const struct li
 			begin_lset(f, e, e->offset + i);
 			feed_marker(f);
 		}
-		feed_command(f, e, "LREM", 2);
+		feed_command(f, e, feed_optional(f, FEED_LREM), 2);
 		feed_int(f, e->offset < ed->count / 2 ? count : -count);
 		feed_marker(f);
 	}
@@ -71,7 +71,7 @@ static void translate(struct feed *f, const struct effect *e)
 		begin_lset(f, e, e->offset);
 		feed_bytes(f, e->value, e->value_len);
 	} else if (e->offset == 0 || ed == NULL || e->offset == ed->count) {
-		feed_command(f, e, e->offset == 0 ? "LPUSH" : "RPUSH", 1);
+		feed_command(f, e, feed_optional(f, e->offset == 0 ? FEED_LPUSH : FEED_RPUSH), 1);
 		feed_bytes(f, e->value, e->value_len);
 	} else {
 		insert_within(f, e, ed);

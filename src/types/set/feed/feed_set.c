@@ -2,7 +2,8 @@
 
 static void translate(struct feed *f, const struct effect *e)
 {
-	feed_command(f, e, e->kind == EFFECT_SET_REMOVE ? feed_optional(f, FEED_SREM) : "SADD", 1);
+	feed_command(f, e, feed_optional(f, e->kind == EFFECT_SET_REMOVE ? FEED_SREM : FEED_SADD),
+		     1);
 	feed_bytes(f, e->member, e->member_len);
 }
 

@@ -24,7 +24,7 @@ static void add(struct feed *f, const struct effect *e)
 	char digits[PACK_DIGITS_MAX];
 	uint64_t count = 0, len;
 	(void)pack_check(e->value, e->value_len, &count);
-	feed_command(f, e, "XADD", 1 + count);
+	feed_command(f, e, feed_optional(f, FEED_XADD), 1 + count);
 	feed_id(f, e->id);
 	for (const uint8_t *at = e->value; count-- > 0; at += pack_element_size(at)) {
 		const uint8_t *text = pack_text(at, digits, &len);
@@ -41,7 +41,7 @@ static bool set_id(struct feed *f, const struct effect *e)
 	    stream_id_compare(e->id, e->id2) < 0 || e->offset < stream_now(f, e)->length ||
 	    e->offset > INT64_MAX)
 		return false;
-	feed_command(f, e, "XSETID", 5);
+	feed_command(f, e, feed_optional(f, FEED_XSETID), 5);
 	feed_id(f, e->id);
 	feed_text(f, "ENTRIESADDED");
 	feed_int(f, (int64_t)e->offset);
@@ -52,7 +52,7 @@ static bool set_id(struct feed *f, const struct effect *e)
 
 static void begin_xgroup(struct feed *f, const struct effect *e, const char *sub, uint64_t more)
 {
-	feed_subcommand(f, e, "XGROUP", sub, 1 + more);
+	feed_subcommand(f, e, feed_optional(f, FEED_XGROUP), sub, 1 + more);
 	feed_bytes(f, e->member, e->member_len);
 }
 
@@ -104,7 +104,7 @@ static bool set_pending(struct feed *f, const struct effect *e)
 		release(f, e);
 		return true;
 	}
-	feed_command(f, e, "XCLAIM", 10);
+	feed_command(f, e, feed_optional(f, FEED_XCLAIM), 10);
 	feed_bytes(f, e->member, e->member_len);
 	feed_bytes(f, e->value, e->value_len);
 	feed_int(f, 0);
@@ -123,7 +123,7 @@ static bool put_idmp(struct feed *f, const struct effect *e)
 	if (!has_entry(f, e))
 		return false;
 	feed_require(f, TYPE_STREAM);
-	feed_command(f, e, "XIDMPRECORD", 3);
+	feed_command(f, e, feed_optional(f, FEED_XIDMPRECORD), 3);
 	feed_bytes(f, e->member, e->member_len);
 	feed_bytes(f, e->value, e->value_len);
 	feed_id(f, e->id);
@@ -139,11 +139,11 @@ static bool write_command(struct feed *f, const struct effect *e)
 	case EFFECT_STREAM_INSERT:
 		return false;
 	case EFFECT_STREAM_REMOVE:
-		feed_command(f, e, "XDEL", 1);
+		feed_command(f, e, feed_optional(f, FEED_XDEL), 1);
 		feed_id(f, e->id);
 		return true;
 	case EFFECT_STREAM_TRIM:
-		feed_command(f, e, "XTRIM", 2);
+		feed_command(f, e, feed_optional(f, FEED_XTRIM), 2);
 		feed_text(f, "MAXLEN");
 		feed_int(f, (int64_t)stream_now(f, e)->length);
 		return true;
@@ -165,7 +165,7 @@ static bool write_command(struct feed *f, const struct effect *e)
 	case EFFECT_PENDING_SET:
 		return set_pending(f, e);
 	case EFFECT_PENDING_REMOVE:
-		feed_command(f, e, "XACK", 2);
+		feed_command(f, e, feed_optional(f, FEED_XACK), 2);
 		feed_bytes(f, e->member, e->member_len);
 		feed_id(f, e->id);
 		return true;
@@ -214,7 +214,7 @@ static void restore(struct feed *f, const struct effect *e, const struct entry *
 	if (idmp == NULL)
 		return;
 	feed_require(f, TYPE_STREAM);
-	feed_command(f, e, "XCFGSET", 4);
+	feed_command(f, e, feed_optional(f, FEED_XCFGSET), 4);
 	feed_text(f, "IDMP-DURATION");
 	feed_int(f, (int64_t)idmp->facts.duration_s);
 	feed_text(f, "IDMP-MAXSIZE");

@@ -9,7 +9,7 @@ enum { HLL_HEADER_LEN = 16 };
 static void set_range(struct feed *f, const struct effect *e, const uint8_t *text, uint64_t offset,
 		      uint64_t len)
 {
-	feed_command(f, e, "SETRANGE", 2);
+	feed_command(f, e, feed_optional(f, FEED_SETRANGE), 2);
 	feed_int(f, (int64_t)offset);
 	feed_bytes(f, text + offset, len);
 }
@@ -24,7 +24,7 @@ static void patch(struct feed *f, const struct effect *e)
 	} else if (len > 0) { /* an empty SETRANGE would not extend or create the string */
 		set_range(f, e, text, len - 1, 1);
 	} else {
-		feed_command(f, e, "APPEND", 1);
+		feed_command(f, e, feed_optional(f, FEED_APPEND), 1);
 		feed_text(f, "");
 	}
 	/* PFCOUNT on a replica caches its result in the header, which has to be invalidated. */
@@ -36,7 +36,7 @@ static void translate(struct feed *f, const struct effect *e)
 {
 	switch (e->kind) {
 	case EFFECT_STRING_SET:
-		feed_command(f, e, "SET", e->expire_ms != 0 ? 3 : 1);
+		feed_command(f, e, feed_optional(f, FEED_SET), e->expire_ms != 0 ? 3 : 1);
 		feed_bytes(f, e->value, e->value_len);
 		if (e->expire_ms != 0) {
 			feed_text(f, "PXAT");
@@ -47,11 +47,11 @@ static void translate(struct feed *f, const struct effect *e)
 		patch(f, e);
 		break;
 	case EFFECT_COUNTER_ADD:
-		feed_command(f, e, "INCRBY", 1);
+		feed_command(f, e, feed_optional(f, FEED_INCRBY), 1);
 		feed_int(f, e->delta);
 		break;
 	case EFFECT_COUNTER_ADD_FLOAT:
-		feed_command(f, e, "SET", 2);
+		feed_command(f, e, feed_optional(f, FEED_SET), 2);
 		feed_bytes(f, e->value, e->value_len);
 		feed_text(f, "KEEPTTL");
 		break;

@@ -5,9 +5,12 @@ static void translate(struct feed *f, const struct effect *e)
 {
 	char score[NUM_DOUBLE_MAX];
 	if (e->kind == EFFECT_ZSET_REMOVE) {
-		feed_command(f, e, "ZREM", 1);
+		feed_command(f, e, feed_optional(f, FEED_ZREM), 1);
 	} else {
-		feed_command(f, e, e->kind == EFFECT_ZSET_ADD ? "ZINCRBY" : "ZADD", 2);
+		feed_command(f, e,
+			     feed_optional(f,
+					   e->kind == EFFECT_ZSET_ADD ? FEED_ZINCRBY : FEED_ZADD),
+			     2);
 		feed_bytes(f, score, num_format_double(score, e->score));
 	}
 	feed_bytes(f, e->member, e->member_len);
