@@ -572,6 +572,7 @@ EXTRA_DIST += \
 	tests/model/replica.pml \
 	tests/model/backlog.pml \
 	tests/model/reshard.pml \
+	tests/model/flush.pml \
 	tests/model/resize.pml \
 	tests/model/bits.pml \
 	tests/model/counter.pml \

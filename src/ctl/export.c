@@ -154,7 +154,7 @@ static int take_file(struct client *c, int out)
 	return copy_file(c->fd, out, line + sizeof(eof) - 1);
 }
 
-static int export_running(const struct control_place *place, int out)
+int export_running(const struct control_place *place, int out)
 {
 	static struct losses losses;
 	char address[LOGIN_ADDRESS_MAX], error[256];

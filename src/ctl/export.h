@@ -6,5 +6,7 @@
 
 /* argv[0] is "export"; returns the exit code. */
 int export_run(const struct control_place *place, int argc, char **argv);
+/* Writes the data of a running server to the descriptor. Prints errors; returns an exit code. */
+int export_running(const struct control_place *place, int out);
 
 #endif

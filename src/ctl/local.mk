@@ -22,6 +22,7 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import/import-local.h \
 	src/ctl/import/import.c \
 	src/ctl/import/import.h \
+	src/ctl/import/import_backup.c \
 	src/ctl/import/import_cluster.c \
 	src/ctl/import/import_cluster.h \
 	src/ctl/import/import_commands.c \

@@ -643,6 +643,11 @@ static enum dispatch_result schedule(struct client *c, struct call *call)
 		c->waits_for = WAIT_FOR_EVICTION;
 		return DISPATCH_PARK;
 	}
+	if (__builtin_expect(proxy.clock->import.holders != 0, 0) &&
+	    !crdt_import_admits(c, cmd, argc, argv)) {
+		c->waits_for = 0; /* any shard's list is tried by the cron */
+		return DISPATCH_PARK;
+	}
 	return DISPATCH_NEXT;
 }
 
@@ -676,10 +681,6 @@ static enum dispatch_result execute(struct client *c, const struct call *call)
 		cross_shard_clear_keys();
 		each_command(&(struct parsed){ c, cmd, argc, argv }, cross_shard_add_keys, NULL);
 	}
-	if (__builtin_expect(atomic_load_explicit(&proxy.clock->import.holders,
-						  memory_order_relaxed),
-			     0))
-		crdt_import_note_command(c, cmd, argc, argv);
 	if (__builtin_expect(cmd->traits & TRAIT_AUDITED, 0))
 		audit_begin(c, cmd, argc, argv);
 	c->grouping = call->grouping;

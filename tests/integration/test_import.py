@@ -18,6 +18,7 @@ SMALL = {"hash-max-listpack-entries": 0, "set-max-intset-entries": 0,
 
 def ctl(node, *words, **options):
     """bulkheadctl import: (exit code, standard output, standard error)."""
+    options.setdefault("env", {**os.environ, "TMPDIR": str(node.directory)})  # --flush may leave the old data there
     done = subprocess.run([str(harness.BIN / "bulkheadctl"), "--dir", str(node.directory), "import",
                            *[str(w) for w in words]], capture_output=True, timeout=300, check=False,
                           stdin=options.pop("stdin", subprocess.DEVNULL), **options)

@@ -99,6 +99,30 @@ def test_pipe_is_spooled(node, tmp_path):
     assert not list((tmp_path / "spool").iterdir())
 
 
+@pytest.mark.parametrize("kind", ["rdb", "aof", "live"])
+def test_a_source_that_does_not_fit_brings_the_old_data_back(start, tmp_path, kind):
+    node, spool = start("one_shard"), tmp_path / "spool"
+    node.config_set("maxmemory", int(node.info("memory")["used_memory"]) + 1000000)
+    writes, redis = [["SET", i, "x" * 50000] for i in range(200)], start("redis", repl_diskless_sync_delay=0)
+    redis.wire().pipeline([*writes, ["SAVE"]])
+    (tmp_path / "aof").write_bytes(b"".join(harness.resp(*words) for words in writes))
+    source = {"rdb": [redis.directory / "dump.rdb"], "aof": [tmp_path / "aof"], "live": ["--from", f"redis://127.0.0.1:{redis.port}"]}
+    spool.mkdir()
+    with unchanged(node):
+        code, _, err = ctl(node, "--flush", *source[kind], env={**os.environ, "TMPDIR": str(spool)})
+        assert code == 69 and "OOM" in err, err
+    assert not list(spool.iterdir())
+
+
+def test_the_old_data_is_kept_if_a_command_fails(node, tmp_path):
+    (tmp_path / "aof").write_bytes(SET + harness.resp("INCR", "a"))
+    with unchanged(node):
+        code, _, err = ctl(node, "--flush", tmp_path / "aof", env={**os.environ, "TMPDIR": str(tmp_path)})
+        (backup,) = tmp_path.glob("bulkhead-import.*")
+        assert code == 1 and f"the old data is in {backup}" in err and backup.stat().st_mode & 0o077 == 0
+        import_ok(node, "--flush", backup)
+
+
 def test_db_limits_the_flush(node, start, tmp_path):
     redis = start("redis", repl_diskless_sync_delay=0)
     redis.client(db=3).set("new", 1)

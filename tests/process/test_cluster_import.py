@@ -210,7 +210,7 @@ def test_a_refused_swapdb_ends_the_import(make_mesh, start_import, options, comm
     assert source.acked < len(source.stream)
 
 
-def test_a_write_during_the_second_flush_is_reported(make_mesh, start_import):
+def test_a_write_during_the_second_flush_is_kept(make_mesh, start_import):
     mesh = make_mesh([1, 1], writers="primary", **PATIENT)
     await_version_4(mesh)
     node = await_primary(mesh)
@@ -224,9 +224,9 @@ def test_a_write_during_the_second_flush_is_reported(make_mesh, start_import):
         await_event("the write and the flush wait", lambda: client.info("clients")["blocked_clients"] == 2, every=0.05)
         client.execute_command("CLIENT", "UNPAUSE")
         source.await_applied(full_syncs=2)
-    source.importer.send_signal(signal.SIGINT)
-    source.importer.wait(60)
-    assert client.get("k") or (source.importer.returncode == 1 and "may have been removed" in source.importer.stderr.read())
+        assert other.recv(5) == b"+OK\r\n"
+    finish(source)
+    assert client.get("k") == "v"
 
 
 @pytest.mark.parametrize("head, tail, suspends_expiry", [

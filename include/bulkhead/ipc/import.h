@@ -1,7 +1,15 @@
-/* CRDT.IMPORT token [END], which `bulkheadctl import` sends to the members of a cluster with
+/* CRDT.IMPORT token [END | HOLD], which `bulkheadctl import` sends to the members of a cluster with
  * primaries (ADR 122). It suspends expiry on all members for IMPORT_LEASE_MS, or ends that. The
  * reply is a JSON text that names the primaries and the members, this node first. It also says
  * whether another client has written during the lease. IMPORT_NO_LEASE suspends nothing.
+ *
+ * HOLD also makes other clients' writes wait on this node, until a renewal without it or the end of
+ * the lease. Every write is then either reported in the reply or held, so the import can flush:
+ *
+ *   proxy:       increment client_writes;  wait if holds_writes is set
+ *   supervisor:  set holds_writes;         report a write if client_writes has changed
+ *
+ * All four accesses are sequentially consistent, so at least one side sees the other's store.
  *
  * When the node stops being the primary of any partition, such a connection gets ERR_STEPPED_DOWN
  * after its last reply. A connection that ends without it may have lost replies. */
@@ -19,6 +27,7 @@ enum import_action {
 	IMPORT_RENEW,
 	IMPORT_END,
 	IMPORT_NOTE_WRITE, /* of a client that is no import; it gets no result */
+	IMPORT_HOLD,
 };
 
 struct import_lease_request {

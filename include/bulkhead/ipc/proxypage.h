@@ -181,6 +181,7 @@ struct proxypage {
 	_Atomic uint64_t last_partition_write[BH_PARTITIONS];
 	/* Of each shard, the arena_epoch in which it knows all subscriptions of this proxy. */
 	_Atomic uint64_t subscribed_epoch[BH_SHARDS_MAX];
+	_Atomic uint64_t client_writes; /* counted only during an import (ipc/import.h) */
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");

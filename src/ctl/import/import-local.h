@@ -8,6 +8,7 @@
  *   import_indexes.c     search indexes, in files and commands
  *   import_pieces.c      large values, in several commands
  *   import_strings.c     small strings, in batches
+ *   import_backup.c      the data that --flush deletes
  *   import_server.c      the server's limits, its flush, import mode
  *   import_cluster.c     the primary of a cluster, through its changes
  *   import_router.c      with a primary for each partition: where a request goes
@@ -72,6 +73,9 @@ struct import {
 	bool is_flush_due;    /* the target is flushed once the source has been validated */
 	bool keeps_libraries; /* it has function libraries that this import must not flush */
 	bool is_partial;      /* the source is one node of a cluster, and the operator was told */
+	char *backup;         /* path of a file with the flushed data; NULL: none */
+	bool has_flushed, is_loaded; /* the second: the source's files or snapshot, to the end */
+	bool is_restoring;           /* the source is such a file */
 	/* validation: the input is parsed, and nothing is sent */
 	bool is_checking;
 	bool has_content;               /* an RDB file or a complete command was seen */
@@ -117,6 +121,18 @@ bool import_await_wal(struct import *im);
 bool import_begin_commands(struct import *im);
 /* Returns once keys expire again. */
 void import_end_commands(struct import *im);
+
+/* Updates and returns im->evicted. */
+uint64_t import_count_evictions(struct import *im);
+/* Returns true if import_flush() would delete anything. */
+bool import_has_data(struct import *im);
+
+/* Before the flush for --flush: exports the server's data, and calls `on_wait` meanwhile. If that
+ * is impossible, it only warns. Returns false if the import was interrupted. */
+bool import_backup_create(struct import *im, void (*on_wait)(void *arg), void *arg);
+/* The source's data has been sent. Removes the backup if the server has taken all of it. */
+void import_backup_settle(struct import *im);
+void import_backup_remove(struct import *im);
 
 /* Empties the server, or only the database that --db names. */
 bool import_flush(struct import *im);
@@ -213,6 +229,10 @@ const char *import_packed_format(struct input *in);
 struct input *import_gzip_open(struct import *im, struct input *raw);
 void import_gzip_close(struct input *plain);
 
+/* Creates a file that only this user can read, in $TMPDIR or /var/tmp. Returns -1 with errno on
+ * failure. The caller frees *ret_path in any case. */
+int import_temporary_file(char **ret_path);
+
 struct import_spool {
 	struct import *im;
 	struct input *in;
@@ -239,8 +259,11 @@ bool import_cluster_begin(struct import *im);
 bool import_cluster_take_lease(struct import *im);
 /* Fails the import unless nobody else has written since it took the lease. */
 bool import_cluster_may_flush(struct import *im);
-/* Reports a write that has come since then as a loss. */
+/* The same, and makes their writes wait until the second call, which is due in any case. */
+bool import_cluster_begin_flush(struct import *im);
 void import_cluster_end_flush(struct import *im);
+/* Returns true if others may have written, as of the last renewal. False without a cluster. */
+bool import_cluster_has_other_writes(const struct import *im);
 /* Stops sending to a server that `is_lost`. */
 void import_cluster_disconnect(struct import *im);
 /* Replaces a server that `is_lost`. All data must then be copied again. */

@@ -1,10 +1,12 @@
 #include "import/import.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sysexits.h>
 
 #include "bulkhead/base/clock.h"
@@ -12,7 +14,10 @@
 #include "import/import-local.h"
 #include "usage.h"
 
-enum { INTERRUPTED = 130 }; /* exit code, as shells have it */
+enum {
+	CLOSE_MS = 60000,
+	INTERRUPTED = 130, /* exit code, as shells have it */
+};
 
 static const char usage[] =
 	"usage: bulkheadctl [--socket PATH | --dir DIR] import [OPTIONS] FILE\n"
@@ -48,7 +53,6 @@ static void print_summary(struct import *im)
 {
 	const double seconds = (double)(clock_mono_ms() - im->begun_ms + 1) / 1000;
 	const uint64_t keys = im->keys - im->server->refused_keys;
-	uint64_t evicted;
 
 	/* Of what was under way when the server refused, nothing is known. */
 	printf("imported %s%" PRIu64 " keys", im->failure[0] ? "at most " : "", keys);
@@ -62,10 +66,7 @@ static void print_summary(struct import *im)
 		printf(", %" PRIu64 " commands", im->commands);
 	printf(" from %.1f MB in %.1f s: %.1f MB/s, %.0f keys/s\n", (double)im->bytes / 1e6,
 	       seconds, (double)im->bytes / 1e6 / seconds, (double)keys / seconds);
-	evicted = im->server->router.arg ? 0 : client_info(im->server, "stats", "evicted_keys");
-	if (evicted > im->evicted_before)
-		im->evicted += evicted - im->evicted_before;
-	if (im->evicted > 0)
+	if (import_count_evictions(im) > 0)
 		fprintf(stderr,
 			"  %" PRIu64 " keys were evicted meanwhile: maxmemory is too small\n",
 			im->evicted);
@@ -96,6 +97,54 @@ static bool run(struct import *im, char *from, const char *path)
 	else
 		print_summary(im);
 	return is_good;
+}
+
+static void init(struct import *im, const struct control_place *place)
+{
+	*im = (struct import){ .place = place,
+			       .only_db = IMPORT_DB_ALL,
+			       .mode_fd = -1,
+			       .lag = -1,
+			       .doing = "importing" };
+	im->begun_ms = im->shown_ms = clock_mono_ms();
+}
+
+/* Requests that the server has received but not answered would run after the next flush. */
+static bool await_close(struct import *im)
+{
+	struct pollfd p = { .fd = im->server->fd, .events = POLLIN };
+	char bytes[4096];
+
+	if (im->server->router.arg)
+		return true; /* it leaves none unanswered */
+	(void)shutdown(p.fd, SHUT_WR);
+	while (poll(&p, 1, CLOSE_MS) > 0) {
+		if (recv(p.fd, bytes, sizeof(bytes), 0) <= 0)
+			return true;
+	}
+	return false;
+}
+
+/* Undoes a --flush whose source could not be loaded. Returns true if all old data is back. */
+static bool restore(struct import *failed)
+{
+	static struct import im;
+
+	if (failed->is_loaded || failed->server->is_lost || import_interrupts > 0 ||
+	    import_cluster_has_other_writes(failed) || !await_close(failed))
+		return false;
+	fputs("bulkheadctl import: restoring the old data\n", stderr);
+	init(&im, failed->place);
+	memcpy(im.address, failed->address, sizeof(im.address));
+	im.only_db = failed->only_db;
+	im.flushes = im.is_restoring = true;
+	const bool is_good = run(&im, NULL, failed->backup);
+
+	if (im.failure[0])
+		fprintf(stderr, "bulkheadctl import: %s\n", im.failure);
+	if (im.server)
+		client_close(im.server);
+	return is_good && im.code == 0;
 }
 
 struct arguments {
@@ -151,13 +200,11 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 
 int import_run(const struct control_place *place, int argc, char **argv)
 {
-	static struct import im = {
-		.only_db = IMPORT_DB_ALL, .mode_fd = -1, .lag = -1, .doing = "importing"
-	};
+	static struct import im;
 	struct arguments a = { 0 };
 	const struct sigaction act = { .sa_handler = on_interrupt }; /* calls end with EINTR */
 
-	im.place = place;
+	init(&im, place);
 	usage_set("bulkheadctl import", usage);
 	parse(&im, &a, argc, argv);
 	if (!im.is_startup)
@@ -165,7 +212,6 @@ int import_run(const struct control_place *place, int argc, char **argv)
 	signal(SIGPIPE, SIG_IGN); /* a source that is gone is an error of the call */
 	sigaction(SIGINT, &act, NULL);
 	sigaction(SIGTERM, &act, NULL);
-	im.begun_ms = im.shown_ms = clock_mono_ms();
 	if (!run(&im, a.from, a.path) && !im.failure[0])
 		(void)import_fail(&im, INTERRUPTED, "interrupted%s",
 				  im.is_flush_due ? "" : ": the import is incomplete");
@@ -173,6 +219,12 @@ int import_run(const struct control_place *place, int argc, char **argv)
 		fprintf(stderr, "bulkheadctl import: %s\n", im.failure);
 	if (im.is_flush_due && !im.is_replica)
 		fputs("bulkheadctl import: the server was not flushed\n", stderr);
+	if (im.backup && (!im.has_flushed || restore(&im)))
+		import_backup_remove(&im);
+	if (im.backup)
+		fprintf(stderr,
+			"bulkheadctl import: the old data is in %s; import that file to go back, or remove it\n",
+			im.backup);
 	if (im.server)
 		client_close(im.server);
 	return im.code;

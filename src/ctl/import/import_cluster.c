@@ -5,7 +5,8 @@
  *   handover        The old primary says that no unanswered request has run, and its successor has
  *                   all others. The rest is sent there, so each command runs exactly once.
  *   anything else   Nobody knows which writes the primary has. A file import fails. A live one
- *                   flushes and copies again, if no other client has written.
+ *                   flushes and copies again, if no other client has written. Their writes wait
+ *                   from that check to the end of the flush.
  *   a failed primary returns
  *                   Its unsent writes merge, and survive the earlier flush: one more copy.
  *
@@ -68,7 +69,7 @@ static struct client *on_handover(void *arg)
 	struct import_cluster *c = im->cluster;
 	struct client *next = connect_primary(im);
 
-	if (next && !is_successor(c)) {
+	if (next && (!is_successor(c) || (c->is_flushing && c->has_other_writes))) {
 		client_close(next);
 		return NULL;
 	}
@@ -155,12 +156,30 @@ bool import_cluster_may_flush(struct import *im)
 					       : "may have written while it was out of contact");
 }
 
+bool import_cluster_begin_flush(struct import *im)
+{
+	im->cluster->holds_writes = true;
+	im->cluster->is_flushing = import_cluster_may_flush(im);
+	return im->cluster->is_flushing;
+}
+
 void import_cluster_end_flush(struct import *im)
 {
-	/* A proxy reports a write before it runs, so any that the flush removed is known. */
-	if (renew_on_primaries(im) && im->cluster->has_other_writes)
+	struct import_cluster *c = im->cluster;
+	const bool has_flushed = c->is_flushing;
+
+	c->is_flushing = false;
+	/* A member of an older release holds no writes, and none holds those of another import. */
+	if (has_flushed && renew_on_primaries(im) && (c->has_other_writes || c->has_lapsed))
 		losses_add(&im->losses, "another client's first writes",
 			   "they came during the flush, and may have been removed");
+	c->holds_writes = false;
+	(void)renew_on_primaries(im);
+}
+
+bool import_cluster_has_other_writes(const struct import *im)
+{
+	return im->cluster && (im->cluster->has_other_writes || im->cluster->has_lapsed);
 }
 
 /* ---- the start and the end ---- */

@@ -44,6 +44,8 @@ struct import_cluster {
 	struct cluster_node *watched;
 	uint64_t looked_ms, renewed_ms;
 	bool has_lease, has_lapsed, has_other_writes;
+	bool holds_writes; /* every renewal asks for that */
+	bool is_flushing;  /* a new primary that reports other writes must not get the flush */
 	unsigned deposed_looks;
 	char error[TLS_ERROR_MAX], tls_error[TLS_ERROR_MAX];
 	/* Each partition has its own primary. `latest` is then any member that knows of one. */

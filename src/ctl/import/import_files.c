@@ -377,6 +377,14 @@ static bool open_path(struct import *im, struct sources *all, const char *path)
 	return is_good;
 }
 
+static void on_backup_wait(void *arg)
+{
+	struct import *im = arg;
+
+	(void)client_call(im->server, "PING");
+	import_cluster_tick(im);
+}
+
 bool import_path(struct import *im, const char *path)
 {
 	struct sources *all = mem_calloc(1, sizeof(*all));
@@ -385,8 +393,10 @@ bool import_path(struct import *im, const char *path)
 	if (is_good && (im->flushes || im->replaces))
 		is_good = check_sources(im, all);
 	if (is_good && im->flushes)
-		is_good = import_flush(im);
+		is_good = import_backup_create(im, on_backup_wait, im) && import_flush(im);
 	is_good = is_good && import_sources(all) && (!im->is_startup || require_content(im));
+	if (is_good)
+		import_backup_settle(im);
 	for (size_t i = 0; i < all->count; i++) {
 		close(all->at[i].fd);
 		mem_free(all->at[i].name);

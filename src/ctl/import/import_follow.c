@@ -482,6 +482,21 @@ static size_t fill_from_spool(void *arg, void *dst, size_t n)
 	return got > 0 ? (size_t)got : 0;
 }
 
+static void on_backup_wait(void *s)
+{
+	tick(s);
+}
+
+static bool flush(struct source *s)
+{
+	if (import_interrupts > 0 || !import_replica_may_flush(s->im))
+		return false;
+	s->phase = PHASE_SPOOLED;
+	if (s->is_starting_over)
+		return import_flush_again(s->im);
+	return import_backup_create(s->im, on_backup_wait, s) && import_flush(s->im);
+}
+
 /* A replica serves its new data only when a crash can no longer leave half of it. */
 static bool await_wal(struct source *s)
 {
@@ -512,12 +527,10 @@ static bool replace_data(struct source *s, const char *mark)
 	is_good = receive_file(s, mark);
 	im->is_checking = false;
 	s->spool_fd = import_spool_end(&spool);
-	is_good = is_good && import_interrupts == 0 && import_replica_may_flush(im) &&
-		  (s->is_starting_over ? import_flush_again(im) : import_flush(im));
+	is_good = is_good && flush(s);
 	if (is_good) {
 		s->is_starting_over = false;
 		im->doing = "loading";
-		s->phase = PHASE_SPOOLED;
 		input_init(&in, fill_from_spool, s);
 		is_good = import_rdb(im, &in, &has_commands) && (!im->is_replica || await_wal(s));
 		input_fini(&in);
@@ -591,6 +604,7 @@ static bool begin_anew(struct source *s, const char *line)
 		return false;
 	}
 	s->offset = s->im->server->applied = offset;
+	import_backup_settle(s->im);
 	return true;
 }
 

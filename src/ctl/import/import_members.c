@@ -98,10 +98,20 @@ static void take_partitions(struct import_cluster *c, const json_t *records,
 	}
 }
 
+static const struct buf *send_renewal(const struct import_cluster *c, struct client *member)
+{
+	static const char too_old[] = "-ERR syntax error\r\n";
+	const char *const argv[] = { "CRDT.IMPORT", c->token, "HOLD" };
+	const struct buf *reply = client_call_args(member, 2u + c->holds_writes, argv);
+
+	if (reply && reply->len == strlen(too_old) && memcmp(reply->data, too_old, reply->len) == 0)
+		return client_call_args(member, 2, argv);
+	return reply;
+}
+
 bool import_cluster_renew(struct import_cluster *c, struct client *member)
 {
-	const struct buf *reply =
-		client_call_args(member, 2, (const char *const[]){ "CRDT.IMPORT", c->token });
+	const struct buf *reply = send_renewal(c, member);
 	struct resp_head head;
 	json_t *view = NULL;
 

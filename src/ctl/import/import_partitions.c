@@ -64,6 +64,8 @@ static void review_links(struct import *im)
 	}
 	if (c->has_failed_over)
 		client_lose(im->server, FAILED_OVER);
+	if (c->is_flushing && c->has_other_writes)
+		client_lose(im->server, "another client has written before the flush");
 }
 
 static void on_wait(void *arg)

@@ -126,7 +126,10 @@ bool import_flush(struct import *im)
 	im->is_flush_due = false;
 	if (is_all && im->flushes)
 		im->keeps_libraries = false;
-	if (is_refused(client_call(im->server, is_all ? "FLUSHALL" : "FLUSHDB")) ||
+	const struct buf *reply = client_call(im->server, is_all ? "FLUSHALL" : "FLUSHDB");
+
+	im->has_flushed |= !reply || !is_refused(reply);
+	if (is_refused(reply) ||
 	    (!im->keeps_libraries && is_refused(client_call(im->server, "FUNCTION FLUSH"))))
 		return import_fail(im, EX_UNAVAILABLE, "the server could not be emptied");
 	return true;
@@ -134,8 +137,9 @@ bool import_flush(struct import *im)
 
 bool import_flush_again(struct import *im)
 {
-	if (import_cluster_may_flush(im) && import_flush(im))
-		import_cluster_end_flush(im);
+	if (import_cluster_begin_flush(im))
+		(void)import_flush(im);
+	import_cluster_end_flush(im);
 	return !im->failure[0];
 }
 
@@ -154,6 +158,23 @@ static bool has_keys(struct import *im)
 	if (im->only_db != IMPORT_DB_ALL)
 		snprintf(text, sizeof(text), "db%" PRId64 ":keys=", im->only_db);
 	return says(im, "INFO keyspace", text);
+}
+
+bool import_has_data(struct import *im)
+{
+	return has_keys(im) || (im->keeps_libraries && im->only_db == IMPORT_DB_ALL);
+}
+
+uint64_t import_count_evictions(struct import *im)
+{
+	const uint64_t evicted =
+		im->server->router.arg ? 0 : client_info(im->server, "stats", "evicted_keys");
+
+	if (evicted > im->evicted_before) {
+		im->evicted += evicted - im->evicted_before;
+		im->evicted_before = evicted;
+	}
+	return im->evicted;
 }
 
 static bool begin_import_mode(struct import *im)

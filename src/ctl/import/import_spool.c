@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,12 +11,24 @@
 #include <unistd.h>
 
 #include "bulkhead/base/io.h"
+#include "bulkhead/base/mem.h"
+
+#define TEMPLATE "/bulkhead-import.XXXXXX"
 
 static const char *directory(void)
 {
 	const char *dir = getenv("TMPDIR");
 
 	return dir && dir[0] ? dir : "/var/tmp"; /* /tmp is often in memory */
+}
+
+int import_temporary_file(char **ret_path)
+{
+	const size_t size = strlen(directory()) + sizeof(TEMPLATE);
+
+	*ret_path = mem_alloc(size);
+	snprintf(*ret_path, size, "%s" TEMPLATE, directory());
+	return mkostemp(*ret_path, O_CLOEXEC);
 }
 
 static bool fail(struct import *im, int error)
@@ -44,15 +55,17 @@ static size_t fill(void *arg, void *dst, size_t n)
 bool import_spool_begin(struct import_spool *s, struct import *im, struct input *in)
 {
 	const size_t buffered = input_buffered(in);
-	char path[PATH_MAX];
+	char *path;
 
 	*s = (struct import_spool){ .im = im, .in = in, .fill = in->fill, .arg = in->arg };
-	if (snprintf(path, sizeof(path), "%s/bulkhead-import.XXXXXX", directory()) >= PATH_MAX)
-		return fail(im, ENAMETOOLONG);
-	s->fd = mkostemp(path, O_CLOEXEC);
+	s->fd = import_temporary_file(&path);
 	if (s->fd < 0)
-		return fail(im, errno);
-	(void)unlink(path);
+		(void)fail(im, errno);
+	else
+		(void)unlink(path);
+	mem_free(path);
+	if (s->fd < 0)
+		return false;
 	if (buffered > 0 && !append(s, in->bytes.data + in->at, buffered)) {
 		close(s->fd);
 		return false;

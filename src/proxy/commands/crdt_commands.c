@@ -140,8 +140,12 @@ void proxy_crdt_conflicts(struct client *c, uint32_t argc, const struct arg *arg
 
 void proxy_crdt_import(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	struct import_lease_request request = { .action = argc == 3 ? IMPORT_END : IMPORT_RENEW };
-	if (argc > 3 || (argc == 3 && !arg_is(&argv[2], "end")) ||
+	struct import_lease_request request = { .action = IMPORT_RENEW };
+	if (argc == 3 && arg_is(&argv[2], "end"))
+		request.action = IMPORT_END;
+	if (argc == 3 && arg_is(&argv[2], "hold"))
+		request.action = IMPORT_HOLD;
+	if ((argc > 2 && request.action == IMPORT_RENEW) ||
 	    !num_parse_u64((const char *)argv[1].ptr, argv[1].len, &request.token)) {
 		client_error(c, "ERR syntax error");
 		return;
@@ -150,20 +154,25 @@ void proxy_crdt_import(struct client *c, uint32_t argc, const struct arg *argv)
 	relay_request(c, CONTROL_IMPORT_LEASE, &request, sizeof(request));
 }
 
-void crdt_import_note_command(const struct client *c, const struct command *cmd, uint32_t argc,
-			      const struct arg *argv)
+bool crdt_import_admits(const struct client *c, const struct command *cmd, uint32_t argc,
+			const struct arg *argv)
 {
 	enum { REPORT_EVERY_MS = 100 };
 	static uint64_t due_ms;
 	const struct control_request head = { 0 };
 	const struct import_lease_request note = { IMPORT_NO_LEASE, IMPORT_NOTE_WRITE };
-	if (proxy.gossip == NULL || (c->flags & CLIENT_IMPORTS) || proxy.mono_ms < due_ms)
-		return;
+	if (proxy.gossip == NULL || (c->flags & CLIENT_IMPORTS))
+		return true;
 	const bool may_write =
 		cmd->id == COMMAND_exec && c->transaction
 			? (transaction_flags(c) & (CMD_WRITE | CMD_MAY_REPLICATE)) != 0
 			: (cmd->flags & CMD_WRITE) || scripts_may_write(cmd, argc, argv);
-	if (may_write &&
+	if (!may_write || proxy.clock->import.holds_writes)
+		return !may_write;
+	proxy.page->client_writes = proxy.page->client_writes + 1;
+	/* The peers must learn of it soon, because this node may fail. */
+	if (proxy.mono_ms >= due_ms &&
 	    outbox_send(CONTROL_IMPORT_LEASE, &head, sizeof(head), &note, sizeof(note)))
 		due_ms = proxy.mono_ms + REPORT_EVERY_MS;
+	return !proxy.clock->import.holds_writes;
 }

@@ -4,8 +4,9 @@
 
 #include "proxy.h"
 
-/* Reports the command to the supervisor if it may write. Due only in import mode. */
-void crdt_import_note_command(const struct client *c, const struct command *cmd, uint32_t argc,
-			      const struct arg *argv);
+/* Reports the command to the supervisor if it may write. Returns false if it has to wait for an
+ * import's flush. Due only in import mode. */
+bool crdt_import_admits(const struct client *c, const struct command *cmd, uint32_t argc,
+			const struct arg *argv);
 
 #endif

@@ -20,6 +20,8 @@
 
 enum { TOKEN_BYTES = sizeof(uint64_t), MARK_BYTES = TOKEN_BYTES + 1 };
 
+static uint64_t holding_token; /* of the import for which writes wait, or IMPORT_NO_LEASE */
+
 static struct slice name_mark(struct slice token, uint8_t name[MARK_BYTES])
 {
 	memcpy(name, token.ptr, TOKEN_BYTES);
@@ -58,6 +60,26 @@ static void mark_other_leases(struct slice token)
 	}
 }
 
+static void hold_writes(struct supervisor *sup, uint64_t token)
+{
+	holding_token = token;
+	sup->segments.clock_map->import.holds_writes = token != IMPORT_NO_LEASE;
+}
+
+/* Marks the leases for writes whose IMPORT_NOTE_WRITE may still be on its way. */
+static void look_at_writes(const struct supervisor *sup)
+{
+	static const uint8_t nobody[TOKEN_BYTES];
+	static uint64_t seen = UINT64_MAX;
+	uint64_t writes = 0;
+
+	for (uint32_t i = 0; i < sup->proxies; i++)
+		writes += sup->segments.proxy[i].page_map->client_writes;
+	if (writes > seen)
+		mark_other_leases((struct slice){ nobody, sizeof(nobody) });
+	seen = writes;
+}
+
 static bool has_expired(const struct definition_notice *lease)
 {
 	struct wire body = wire_of(lease->body);
@@ -73,6 +95,7 @@ void import_lease_review(struct supervisor *sup)
 	const struct definition_notice *lease;
 	bool is_held = false;
 
+	look_at_writes(sup);
 	for (size_t i = 0; (lease = registers_at(DEFINITION_IMPORT, i)); i++) {
 		if (lease->name.len == MARK_BYTES &&
 		    is_present((struct slice){ lease->name.ptr, TOKEN_BYTES }))
@@ -83,6 +106,8 @@ void import_lease_review(struct supervisor *sup)
 		else
 			is_held |= lease->state.is_present && lease->name.len == TOKEN_BYTES;
 	}
+	if (!is_present((struct slice){ (const uint8_t *)&holding_token, TOKEN_BYTES }))
+		hold_writes(sup, IMPORT_NO_LEASE);
 	if (is_held && !was_held) {
 		import->holders++;
 		log_info("import mode: keys do not expire during the import into the cluster");
@@ -192,8 +217,13 @@ void import_lease_take_request(struct slot *proxy, const struct control_message 
 	const struct import_lease_request *lease = (const void *)(request + 1);
 	const struct slice token = { (const uint8_t *)&lease->token, sizeof(lease->token) };
 	struct buf reply = { 0 };
+
+	if (holding_token == IMPORT_NO_LEASE || holding_token == lease->token)
+		hold_writes(proxy->sup,
+			    lease->action == IMPORT_HOLD ? lease->token : IMPORT_NO_LEASE);
+	look_at_writes(proxy->sup);
 	const char *error =
-		lease->action == IMPORT_RENEW
+		lease->action == IMPORT_RENEW || lease->action == IMPORT_HOLD
 			? renew(proxy->sup, token, lease->token != IMPORT_NO_LEASE, &reply)
 			: NULL;
 	const struct control_request result = { .id = request->id, .result = error != NULL };
