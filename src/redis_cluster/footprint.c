@@ -104,6 +104,16 @@ const char *footprint_ask(unsigned partition, const struct topology *t, const st
 		       : redirection("ASK", partition * SLOTS_PER_PARTITION, primary, t, caller);
 }
 
+const char *footprint_ask_peer(unsigned node_id, const struct topology *t,
+			       const struct caller *caller)
+{
+	for (unsigned node = 1; node < t->routes.node_count; node++) {
+		if (t->routes.node[node].node_id == node_id && t->routes.node[node].is_up)
+			return redirection("ASK", 0, node, t, caller);
+	}
+	return NULL;
+}
+
 const char *footprint_redirection(const struct footprint *f, const struct topology *t,
 				  const struct caller *caller)
 {

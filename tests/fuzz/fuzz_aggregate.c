@@ -88,7 +88,7 @@ static void try_expression(struct arg text)
 
 static void run(struct search_request *r, const struct search_index *index)
 {
-	struct search_cursors *cursors = search_cursors_create(1 << 10);
+	struct search_cursors *cursors = search_cursors_create(1 << 10, 0);
 	struct buf reply = { 0 };
 	size_t len;
 	search_request_use_cursors(r, cursors);

@@ -585,10 +585,29 @@ def test_a_strong_replica_redirects_the_searches_of_cluster_clients(make_mesh):
         primary, replica, _ = sorted(nodes, key=lambda node: node.redis.info("replication")["role"])
         with replica.connect() as s:
             s.sendall(resp(*command))
-            return receive_line(s) == b"-MOVED %d 127.0.0.1:%d\r\n" % (redis.crc.key_slot(b"i"), primary.port)
+            return receive_line(s) == b"-ASK 0 127.0.0.1:%d\r\n" % primary.port
 
     for command in CREATE, COUNT, ("FT.AGGREGATE", "i", "*"), ("FT.INFO", "i"), ("FT.DROPINDEX", "i"):
-        await_event(f"{command[0]} gets MOVED", lambda words=command: is_redirected(words), every=0.05)
+        await_event(f"{command[0]} gets ASK", lambda words=command: is_redirected(words), every=0.05)
+    with redis.RedisCluster("127.0.0.1", nodes[0].port, decode_responses=True, socket_timeout=60) as cluster:
+        cluster.execute_command(*CREATE)
+        for node in cluster.get_nodes():  # after a failover, the client's default node is a replica
+            cluster.set_default_node(node)
+            await_event("it finds the key", lambda: cluster.execute_command(*COUNT) == [1], every=0.05)
+
+
+def test_a_cursor_is_read_through_any_node(make_mesh):
+    nodes = make_mesh((1, 1), writers="primary", cluster_enabled="yes")
+    modes.await_settled(nodes)
+    modes.call(nodes, *CREATE)
+    for i in range(4):
+        modes.call(nodes, "HSET", f"d:{i}", "n", i)
+    await_figure(nodes[0].client(), "documents", 4)
+    cursor = nodes[0].client().execute_command("FT.AGGREGATE", "i", "*", "LOAD", 1, "n", "WITHCURSOR", "COUNT", 1)[1]
+    assert cursor < 1 << 53
+    with redis.RedisCluster("127.0.0.1", nodes[0].port, decode_responses=True, socket_timeout=60) as cluster:
+        pages = [cluster.execute_command("FT.CURSOR", "READ", "i", cursor, target_nodes=node) for node in cluster.get_nodes()]
+    assert [page[1] for page in pages] == [cursor] * 2 and pages[0] != pages[1]
 
 
 def test_an_index_returns_at_the_limit_where_it_has_fit(make_cluster):

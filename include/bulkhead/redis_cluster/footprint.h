@@ -31,5 +31,8 @@ const char *footprint_redirection(const struct footprint *f, const struct topolo
  * primary. Some clients follow MOVED only by the command's keys. */
 const char *footprint_ask(unsigned partition, const struct topology *t,
 			  const struct caller *caller);
+/* Likewise, the ASK for the member with this id. Returns NULL unless that is a peer that is up. */
+const char *footprint_ask_peer(unsigned node_id, const struct topology *t,
+			       const struct caller *caller);
 
 #endif

@@ -16,10 +16,22 @@ enum {
 	CURSOR_PAGE_ROWS = 1000, /* without COUNT */
 };
 
+/* A cursor's id is CURSOR_HAS_NODE, the node's id, and random bits, so that one from an earlier
+ * process finds nothing. JavaScript keeps such numbers exact. */
+enum { CURSOR_RANDOM_BITS = 40 };
+#define CURSOR_HAS_NODE (INT64_C(1) << 52)
+
+/* Returns the id of the member that has made the cursor, or 0 if the cursor names none. */
+static inline unsigned search_cursor_node(int64_t id)
+{
+	return id / CURSOR_HAS_NODE == 1 ? (unsigned)(id % CURSOR_HAS_NODE >> CURSOR_RANDOM_BITS)
+					 : 0;
+}
+
 struct search_cursors;
 
 /* Uses getrandom(2), here only. All cursors together hold at most `bytes_max`. */
-struct search_cursors *search_cursors_create(uint64_t bytes_max);
+struct search_cursors *search_cursors_create(uint64_t bytes_max, unsigned node_id);
 void search_cursors_destroy(struct search_cursors *table);
 /* Changes that limit. Open cursors stay. */
 void search_cursors_set_limit(struct search_cursors *table, uint64_t bytes_max);

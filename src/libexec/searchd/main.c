@@ -56,7 +56,8 @@ static void start(void)
 	host = indexes_host();
 	host.request_cut = links_request_cut;
 	searchd.changes = changes_create(&host, searchd.views, searchd.shards);
-	searchd.cursors = search_cursors_create(heap_pool_limit(POOL_SEARCH_CURSORS));
+	searchd.cursors = search_cursors_create(heap_pool_limit(POOL_SEARCH_CURSORS),
+						(unsigned)searchd.settings.node_id);
 	searchd_watch(EPOLL_CTL_ADD, searchd.wake, EPOLLIN, EVENT_WAKE);
 	searchd_watch(EPOLL_CTL_ADD, changes_fd(searchd.changes), EPOLLIN, EVENT_CHANGES);
 	searchd.page->beat_ms = clock_mono_ms();

@@ -5,8 +5,11 @@
 #include "bulkhead/base/glob.h"
 #include "bulkhead/base/search_options.h"
 #include "bulkhead/command/arg.h"
+#include "bulkhead/redis_cluster/footprint.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/search/cursors.h"
 #include "commands.h"
+#include "redirect/redirect.h"
 #include "reply/reply.h"
 #include "search/requests.h"
 
@@ -15,9 +18,25 @@ void proxy_ft_aggregate(struct client *c, uint32_t argc, const struct arg *argv)
 	searches_run(c, COMMAND_ft_aggregate, argc, argv);
 }
 
+/* Cluster clients send a command without keys to any node. Returns the redirection to the node that
+ * has the cursor, or NULL. A command is redirected only once. */
+static const char *find_cursor(const struct client *c, const struct arg *cursor)
+{
+	const bool has_asked = c->asked_command != 0 && c->asked_command == c->total_commands;
+	int64_t id;
+	if (!proxy.may_redirect || c->capture || has_asked || !arg_int(cursor, 1, INT64_MAX, &id))
+		return NULL;
+	const struct caller caller = redirect_caller(c);
+	return footprint_ask_peer(search_cursor_node(id), redirect_topology(), &caller);
+}
+
 void proxy_ft_cursor(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	searches_run(c, COMMAND_ft_cursor, argc, argv);
+	const char *redirection = find_cursor(c, &argv[3]);
+	if (redirection)
+		client_error(c, redirection);
+	else
+		searches_run(c, COMMAND_ft_cursor, argc, argv);
 }
 
 void proxy_ft_info(struct client *c, uint32_t argc, const struct arg *argv)

@@ -3,6 +3,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/permission.h"
+#include "bulkhead/redis_cluster/footprint.h"
 #include "multi/transaction.h"
 #include "redirect/redirect.h"
 #include "redirect/strong.h"
@@ -315,11 +316,11 @@ static const char *find_refusal(const struct topology *t, const struct demand *d
 		return strong_no_quorum();
 	if (proxy.may_redirect && redirect_has_slot(d->c, cmd, argc, argv)) /* it gets MOVED */
 		return NULL;
-	/* A cluster client that only searches would not learn of the new primary otherwise. */
-	const bool names_index = proxy.may_redirect && (cmd->acl & ACL_SEARCH) && argc > 1;
-	const char *moved = names_index ? redirect_by_name(d->c, &argv[1]) : NULL;
-	if (moved)
-		return moved;
+	/* A cluster client that only searches would not find the new primary otherwise. */
+	if (proxy.may_redirect && (cmd->acl & ACL_SEARCH)) {
+		const struct caller caller = redirect_caller(d->c);
+		return footprint_ask(0, t, &caller);
+	}
 	return d->writes ? ERR_READ_ONLY_REPLICA : ERR_REPLICA_READ;
 }
 

@@ -256,13 +256,6 @@ bool redirect_has_slot(const struct client *c, const struct command *cmd, uint32
 	return !partset_is_empty(&needed);
 }
 
-const char *redirect_by_name(const struct client *c, const struct arg *name)
-{
-	struct footprint f = { .slot = key_slot(name->ptr, name->len) };
-	partset_add(&f.partitions, f.slot / SLOTS_PER_PARTITION);
-	return redirection(c, &f);
-}
-
 const char *redirect_while_loading(const struct client *c, const struct command *cmd, uint32_t argc,
 				   const struct arg *argv)
 {

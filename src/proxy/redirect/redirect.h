@@ -29,8 +29,6 @@ struct partset redirect_needs_primary(const struct client *c, const struct comma
 /* Returns true if the command has a slot for which redirect_command() can name the primary. */
 bool redirect_has_slot(const struct client *c, const struct command *cmd, uint32_t argc,
 		       const struct arg *argv);
-/* Returns MOVED for the slot of `name`, which need not be a key; or NULL if this node serves it. */
-const char *redirect_by_name(const struct client *c, const struct arg *name);
 /* The client has been taken over from the previous proxy process. */
 void redirect_restore(struct client *c);
 /* If the client is an import, tells it that the node has stepped down, and ends its connection. */

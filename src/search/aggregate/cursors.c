@@ -11,10 +11,6 @@
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
 
-/* Ids are random, so that one from an earlier process finds nothing. JavaScript keeps them
- * exact. */
-#define ID_MAX (UINT64_C(1) << 48)
-
 struct cursor {
 	struct list link;
 	int64_t id;
@@ -29,6 +25,7 @@ struct search_cursors {
 	pthread_mutex_t lock;
 	struct list cursors;
 	uint64_t bytes, bytes_max;
+	int64_t first_id;
 	struct rng rng;
 };
 
@@ -46,12 +43,14 @@ static void close_cursor(struct search_cursors *table, struct cursor *c)
 	mem_free(c);
 }
 
-struct search_cursors *search_cursors_create(uint64_t bytes_max)
+struct search_cursors *search_cursors_create(uint64_t bytes_max, unsigned node_id)
 {
 	struct search_cursors *table = mem_calloc(1, sizeof(*table));
 	pthread_mutex_init(&table->lock, NULL);
 	list_init(&table->cursors);
 	table->bytes_max = bytes_max;
+	if (node_id != 0)
+		table->first_id = CURSOR_HAS_NODE | (int64_t)node_id << CURSOR_RANDOM_BITS;
 	rand_bytes(&table->rng, sizeof(table->rng));
 	return table;
 }
@@ -183,7 +182,8 @@ static struct cursor *add_cursor(struct search_cursors *table, struct schema *sc
 	};
 	*rows = (struct reply_rows){ 0 };
 	while (c->id == 0 || find_cursor(table, c->id) != NULL)
-		c->id = (int64_t)rng_below(&table->rng, ID_MAX);
+		c->id = table->first_id +
+			(int64_t)rng_below(&table->rng, UINT64_C(1) << CURSOR_RANDOM_BITS);
 	list_append(&table->cursors, &c->link);
 	table->bytes += c->rows.bytes.cap;
 	return c;
