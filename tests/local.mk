@@ -750,6 +750,7 @@ EXTRA_DIST += \
 	tests/process/test_job_queue.py \
 	tests/process/test_kill.py \
 	tests/process/test_large_values.py \
+	tests/process/test_large_writes.py \
 	tests/process/test_last_release.py \
 	tests/process/test_compact_limits.py \
 	tests/process/test_limits.py \

@@ -65,12 +65,16 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/maintain.c \
 	src/crdt/merge/accesses.c \
 	src/crdt/merge/accesses.h \
+	src/crdt/merge/assembly.c \
+	src/crdt/merge/assembly.h \
 	src/crdt/merge/digest_key.c \
 	src/crdt/merge/digest_key.h \
 	src/crdt/merge/merge.c \
 	src/crdt/merge/merge.h \
 	src/crdt/merge/record.c \
 	src/crdt/merge/record.h \
+	src/crdt/merge/reference.c \
+	src/crdt/merge/reference.h \
 	src/crdt/merge/settle.c \
 	src/crdt/merge/settle.h \
 	src/crdt/merge/transact.c \

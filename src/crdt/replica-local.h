@@ -69,6 +69,7 @@ struct replica {
 	/* recording */
 	struct prior prior;
 	size_t op_begin;
+	uint64_t omitted_tx; /* tx.begun_id of the last one whose operations are incomplete */
 	/* replica_buffer() */
 	struct buf **buffers;
 	unsigned buffers_used, buffers_count;
@@ -79,6 +80,9 @@ struct replica {
 	uint64_t local_end; /* the backlog has only merged deltas after this position */
 	uint64_t received_ms, stable_ms;
 	bool has_peers;
+	uint64_t unsent;       /* backlog position, */
+	unsigned poll_flags;   /* and enum poll_flag, of the last WORKER_POLL */
+	struct buf assemblies; /* merge/assembly.c */
 	struct retention retention;
 	uint64_t libraries_offered; /* scripts.library_changes at that time */
 	unsigned protocol;          /* of the last WORKER_PROTOCOL */
@@ -87,9 +91,9 @@ struct replica {
 	/* strong mode */
 	uint64_t cut_lsn, durable_lsn; /* of the last WORKER_CUT; log.stable at the last look */
 	uint64_t marked_tx;            /* tx.id of the last BACKLOG_MARK */
-	uint64_t grown_ms; /* when a transaction last needed a larger backlog; 0: it has shrunk */
-	uint64_t merged_bytes; /* that the open transaction has put into the backlog */
-	struct buf accesses;   /* to report; crdt/accesses.h */
+	uint64_t grown_ms;             /* when a larger backlog was last needed; 0: it has shrunk */
+	uint64_t merged_bytes;         /* that the open transaction has put into the backlog */
+	struct buf accesses;           /* to report; crdt/accesses.h */
 	struct replica_subscribers subscribers;
 	/* state sync; NULL: none */
 	struct source *sources[PARTITION_COPIES_MAX];

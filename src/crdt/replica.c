@@ -13,6 +13,7 @@
 #include "diff/unfinished.h"
 #include "in_place.h"
 #include "merge/accesses.h"
+#include "merge/assembly.h"
 #include "merge/record.h"
 #include "object/dirty.h"
 #include "object/retention.h"
@@ -45,7 +46,7 @@ static bool can_keep_backlog(const struct replica *r)
 	const struct replica_words *ring = &r->sh->page->replica;
 	const uint64_t size = ring->size, configured = r->config.backlog_bytes;
 	const bool has_grown =
-		r->config.transaction_bytes_max != 0 && size > configured && size % configured == 0;
+		r->config.may_grow_backlog && size > configured && size % configured == 0;
 	const bool was_killed_in_reset = ring->begin > ring->end;
 	return (size == configured || has_grown) && !was_killed_in_reset;
 }
@@ -90,6 +91,7 @@ void replica_destroy(struct replica *r)
 		compare_cancel(r, p);
 	}
 	record_detach(r);
+	assembly_free(r);
 	subscribers_reset(r);
 	accesses_reset(r);
 	r->sh->recording.subscribers = NULL;

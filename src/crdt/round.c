@@ -12,6 +12,7 @@
 #include "copy/receiver.h"
 #include "cut.h"
 #include "library_set.h"
+#include "merge/assembly.h"
 #include "object/stamps.h"
 #include "replica-local.h"
 #include "round-local.h"
@@ -93,6 +94,14 @@ enum round_state round_check(const struct replica *r, uint64_t *ret_key)
 
 /* ---- staging ---- */
 
+/* Returns true for the stub of a delta that the partition lacks. */
+static bool is_new_stub(const struct replica *r, unsigned type, struct slice item,
+			struct delta *ret)
+{
+	return type == WORKER_DELTAS && delta_decode(item, ret) && ret->form == DELTA_STUB &&
+	       !vector_covers(replicated_vector(r->sh, ret->partition), ret->span.last);
+}
+
 /* Returns why an item cannot be merged now, as far as that is known without trying. */
 static enum refusal foresee(const struct replica *r, unsigned type, struct slice item)
 {
@@ -109,7 +118,8 @@ static enum refusal foresee(const struct replica *r, unsigned type, struct slice
 		    !vector_covers(replicated_vector(r->sh, item.ptr[0]), v.span[i].last))
 			return REFUSAL_CLOCK;
 	}
-	return REFUSAL_NONE;
+	struct delta stub;
+	return is_new_stub(r, type, item, &stub) ? assembly_find(r, &stub, &item) : REFUSAL_NONE;
 }
 
 /* Returns false, with a WORKER_REFUSED in `out` unless the items are malformed. */
@@ -139,6 +149,31 @@ static bool vote(const struct replica *r, struct wire *items, enum refusal press
 	return true;
 }
 
+/* Copies the items to the staging area, and returns their bytes. Deltas replace their stubs while
+ * there is room, so that a successor can merge them too. */
+static uint64_t copy_items(struct replica *r, struct slice items)
+{
+	uint8_t *to = staging_area(r);
+	uint64_t spare = SHARDPAGE_STAGING_BYTES - items.len;
+	struct wire in = wire_of(items);
+	while (in.left > 0 && r->assemblies.len > 0) {
+		const unsigned type = *to++ = (uint8_t)wire_u8(&in);
+		struct slice item = wire_bytes(&in);
+		struct delta stub;
+		const bool is_replaced = is_new_stub(r, type, item, &stub) &&
+					 stub.length <= spare &&
+					 assembly_find(r, &stub, &item) == REFUSAL_NONE;
+		to += varint_encode(to, item.len);
+		to = mempcpy(to, item.ptr, item.len);
+		if (is_replaced) {
+			spare -= item.len;
+			assembly_drop(r, &stub);
+		}
+	}
+	memcpy(to, in.at, in.left);
+	return (uint64_t)(to - staging_area(r)) + in.left;
+}
+
 void round_stage(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out)
 {
 	struct round_words *words = &r->sh->page->round;
@@ -157,8 +192,7 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 		return;
 	}
 	/* A round that this one replaces is never decided. */
-	memcpy(staging_area(r), items.ptr, items.len);
-	words->bytes = items.len;
+	words->bytes = copy_items(r, items);
 	words->published = 0;
 	words->verifies = verifies;
 	words->closes = closes;

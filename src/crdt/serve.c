@@ -19,6 +19,8 @@
 #include "in_place.h"
 #include "libraries.h"
 #include "merge/accesses.h"
+#include "merge/assembly.h"
+#include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
 #include "object/recent.h"
@@ -36,6 +38,7 @@ void replica_connect(struct replica *r)
 	r->wants_wake = r->is_cut_due = false;
 	r->local_end = r->sh->page->replica.end;
 	r->libraries_offered = 0;
+	r->unsent = UINT64_MAX;
 	subscribers_reset(r);
 	accesses_reset(r);
 	audit_cancel_all(r);
@@ -62,8 +65,7 @@ static void serve_deltas(struct replica *r, struct wire *in, enum refusal pressu
 		struct slice delta = wire_bytes(in);
 		if (!wire_require(in, delta.len > 0) || is_refused[delta.ptr[0]])
 			continue;
-		enum refusal refusal =
-			pressure != REFUSAL_NONE ? pressure : replica_merge_delta(r, delta);
+		enum refusal refusal = merge_delta(r, delta, pressure);
 		is_refused[delta.ptr[0]] = refusal != REFUSAL_NONE;
 		serve_put_refusal(r, WORKER_DELTAS, delta.ptr[0], refusal, out);
 	}
@@ -80,10 +82,13 @@ void serve_put_vectors(struct replica *r, struct buf *out)
 	}
 }
 
-static void serve_poll(struct replica *r, struct buf *out)
+static void serve_poll(struct replica *r, struct wire *in, struct buf *out)
 {
 	struct shard *sh = r->sh;
 	const uint64_t clock_ms = shard_steady_ms(sh);
+	r->unsent = in->left > 0 ? wire_u64(in) : UINT64_MAX; /* an older gossip sends neither */
+	r->poll_flags = in->left > 0 ? wire_u8(in) : 0;
+	assembly_sweep(r);
 	tx_begin(sh);
 	tx_stamp_seen(sh, tx_stamp_at(clock_ms)); /* holds even if the clock goes back */
 	tx_commit(sh);
@@ -227,7 +232,7 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 	case WORKER_POLL:
 		libraries_offer(r, out);
 		accesses_report(r, true, out);
-		serve_poll(r, out);
+		serve_poll(r, &in, out);
 		break;
 	case WORKER_SLEEP:
 		r->wake_after = wire_u64(&in);

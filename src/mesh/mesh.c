@@ -64,7 +64,8 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 				     newer << PEER_HELLO_VERSION_SHIFT };
 	if (config->protocol_max == 0)
 		m->self.recoveries |= PEER_HELLO_LANES | PEER_HELLO_ACK_PACE |
-				      PEER_HELLO_LARGE_DELTAS | PEER_HELLO_DIFFS;
+				      PEER_HELLO_LARGE_DELTAS | PEER_HELLO_DELTA_PIECES |
+				      PEER_HELLO_DIFFS;
 	m->may_adopt_rule = config->may_adopt_rule;
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
 	m->escrow_key_bound = config->escrow_key_bound;

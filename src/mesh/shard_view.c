@@ -23,7 +23,9 @@
 #include "sync/causal/replace.h"
 #include "sync/causal/rounds.h"
 #include "sync/copy.h"
+#include "sync/inbox.h"
 #include "sync/libraries.h"
+#include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/report.h"
 #include "sync/rollback/rollback.h"
@@ -78,6 +80,17 @@ static bool is_ack_due(struct mesh *m, const struct worker_channel *channel)
 	       elapsed_us(m, channel->polled_us) >= LAZY_POLL_US;
 }
 
+static void put_poll(const struct mesh *m, struct worker_channel *channel)
+{
+	struct buf *out = &channel->stream->out.buf;
+	const size_t begin = worker_message_begin(out, WORKER_POLL);
+	wire_put_u64(out, push_oldest_unsent(m, channel));
+	wire_put_u8(out, inbox_expects_stubs(m) * POLL_EXPECTS_STUBS |
+				 push_may_send_references(m) * POLL_TAKES_REFERENCES |
+				 m->primary.is_on * POLL_HAS_ONE_WRITER);
+	wire_end_section(out, begin);
+}
+
 void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 {
 	if (channel->stream == NULL)
@@ -98,7 +111,7 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 		wake_in(m, POLL_US - elapsed_us(m, channel->polled_us));
 		return;
 	}
-	channel_put(channel, WORKER_POLL, (struct slice){ 0 });
+	put_poll(m, channel);
 	channel->wants_poll = channel->has_unpolled_deltas = false;
 	channel->is_polling = true;
 	channel->polled_us = m->now.mono_us;
@@ -121,12 +134,13 @@ static void note_own_stamp(struct mesh *m, unsigned p, uint64_t stamp)
 /* Returns false if only the worker can tell what was written next. */
 static bool scan_chunk(struct mesh *m, struct worker_channel *channel, uint64_t *count)
 {
-	if (!backlog_read(channel->page, channel->scanned, CHUNK_BYTES, &channel->chunk))
-		return false;
-	uint64_t end = channel->scanned + channel->chunk.len;
-	struct wire records = wire_of(slice_of_buf(&channel->chunk));
 	struct backlog_record record;
-	while (backlog_next(&records, &record) && record.kind != BACKLOG_OMITTED) {
+	struct wire rest;
+	if (!channel_read_backlog(channel, channel->scanned, CHUNK_BYTES, &record, &rest))
+		return false;
+	do {
+		if (record.kind == BACKLOG_OMITTED)
+			return false;
 		if (record.kind == BACKLOG_OWN) {
 			struct wire head = wire_of(record.payload);
 			unsigned p = read_partition(channel, &head);
@@ -136,10 +150,10 @@ static bool scan_chunk(struct mesh *m, struct worker_channel *channel, uint64_t 
 			stored_add(&m->partition[p].fed, &span);
 			note_own_stamp(m, p, span.last);
 		}
-		channel->scanned = end - records.left;
+		channel->scanned += record.bytes;
 		*count += record.kind != BACKLOG_MERGED;
-	}
-	return channel->chunk.len > 0 && channel->scanned == end;
+	} while (backlog_next(&rest, &record));
+	return true;
 }
 
 /* Own writes are noted before they leave, since the peers' next deltas depend on them. */
@@ -292,6 +306,8 @@ static void on_refused(struct mesh *m, struct worker_channel *channel, struct wi
 	/* A gap is the echo of an earlier refusal: these deltas were already on their way. */
 	if (refusal == REFUSAL_GAP)
 		repair_cancel(m, p);
+	else if (refusal == REFUSAL_DIVERGED)
+		repair_skip_backlogs(m, p);
 	else
 		repair_pause(m, p, refusal, stored_get(&m->partition[p].fed),
 			     request == WORKER_STATE_PUT);

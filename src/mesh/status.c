@@ -28,8 +28,9 @@ static void describe_link(const struct mesh *m, const struct peer_link *l,
 			  struct mesh_peer_status *row)
 {
 	row->paused_ms = l->report.paused_us != 0 ? elapsed_us(m, l->report.paused_us) / 1000 : 0;
-	row->is_copying = l->transfer.stored_us != 0 && l->report.refusal == REFUSAL_NONE &&
-			  elapsed_us(m, l->transfer.stored_us) < STALL_US;
+	const uint64_t copied_us = max_u64(l->transfer.stored_us, l->push.merging_us);
+	row->is_copying = copied_us != 0 && l->report.refusal == REFUSAL_NONE &&
+			  m->now.mono_us < copied_us + STALL_US;
 	row->needs_state = offsets_needs_state(m, l);
 	row->client_port = l->offsets.client_port;
 	memcpy(row->client_host, l->offsets.client_host, sizeof(row->client_host));

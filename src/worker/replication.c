@@ -106,7 +106,7 @@ void replication_start(struct worker *w)
 		.shards = w->shards,
 		.backlog_bytes =
 			backlog < SHARDPAGE_BACKLOG_BYTES ? backlog : SHARDPAGE_BACKLOG_BYTES,
-		.transaction_bytes_max = s->peer_backlog_size,
+		.may_grow_backlog = true,
 		.expire_hold_ms = (uint64_t)s->peer_expire_hold * 1000,
 		.host = causal_host(w),
 		.mono_ms = clock_mono_ms,

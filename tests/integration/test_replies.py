@@ -311,7 +311,7 @@ def test_every_command_is_asked():
                     asked[name] = asked.get(name, 0) + 1
     # Newer than 7.0; what ends a shard, or would fail the commands after it; what is not a command of its own; what
     # can be asked only once; what needs a log (test_commands_save.py).
-    exempt = {*newer_names(), "debug|segfault", "debug|panic", "debug|oom", "debug|undo-bytes", "debug|diverge",
+    exempt = {*newer_names(), "debug|segfault", "debug|panic", "debug|oom", "debug|undo-bytes", "debug|diverge", "debug|delta-bytes",
               "debug|set-disable-deny-scripts", "debug|loadaof", "debug|reload", "bgrewriteaof", "bgsave",
               "lastsave", "save", "sync", "psync"}
     seldom = {"monitor", "config|rewrite", "debug|jmap"}

@@ -235,6 +235,7 @@ static const struct shapes all_shapes[] = {
 	{ COMMAND_debug_set_disable_deny_scripts, { "debug set-disable-deny-scripts 0" } },
 	{ COMMAND_debug_sleep, { "debug sleep 0" } },
 	{ COMMAND_debug_populate, { "debug populate 2", "debug populate 2 k 20" } },
+	{ COMMAND_debug_delta_bytes, { "debug delta-bytes 0" } },
 	{ COMMAND_debug_undo_bytes, { "debug undo-bytes 1gb" } },
 	{ COMMAND_digest, { "digest k" } },
 	{ COMMAND_dump, { "dump k", "dump X" } },

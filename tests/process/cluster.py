@@ -155,6 +155,14 @@ class Node(harness.Cluster):
             (shutil.rmtree if path.is_dir() else os.unlink)(path)
 
 
+def write_unsent(node, *command):
+    """Runs a write that the peers can get only by a state sync. The node needs enable-debug-command."""
+    node.redis.execute_command("DEBUG", "DELTA-BYTES", 1)
+    reply = node.redis.execute_command(*command)
+    node.redis.execute_command("DEBUG", "DELTA-BYTES", 0)
+    return reply
+
+
 def _pairs(flat):
     return dict(zip(flat[::2], flat[1::2]))
 

@@ -4,6 +4,7 @@ import contextlib
 import pytest
 import redis
 
+from cluster import write_unsent
 from harness import await_event, long_or_short
 from slow_link import SlowRelay
 from test_failover import try_call
@@ -12,7 +13,7 @@ from test_strong_replies import serving_primary
 
 MIB = 1 << 20
 QUEUE, JOBS = "bull:q:wait", 3500
-TIGHT = {"node_memory": "80mb", "peer_backlog_size": "2mb", "cluster_audit_interval": 0}
+TIGHT = {"node_memory": "80mb", "peer_backlog_size": "2mb", "cluster_audit_interval": 0, "enable_debug_command": "yes"}
 
 
 def length(node):
@@ -40,7 +41,7 @@ def fill(mesh):
 
 
 def push_beyond_the_backlog(node):
-    node.redis.rpush(QUEUE, "y" * (2 * MIB + 1))
+    write_unsent(node, "RPUSH", QUEUE, "y" * (2 * MIB + 1))
 
 
 @pytest.mark.parametrize("consistency", ["eventual", "strong"])
@@ -128,13 +129,15 @@ def test_a_shutdown_waits_for_a_large_delta(make_mesh):
     assert [length(node) for node in mesh if node is not primary] == [2]
 
 
-def test_a_state_sync_extends_the_shutdown_timeout(make_mesh):
-    mesh = make_mesh([1, 1], relayed=True, relay=NarrowRelay, writers="primary", shutdown_timeout=2, peer_backlog_size="2mb")
+@pytest.mark.parametrize("delta_bytes", [1, 0], ids=["state", "pieces"])
+def test_a_state_sync_extends_the_shutdown_timeout(make_mesh, delta_bytes):
+    mesh = make_mesh([1, 1], relayed=True, relay=NarrowRelay, writers="primary", shutdown_timeout=2, peer_backlog_size="2mb", enable_debug_command="yes")
     primary = serving_primary(mesh)
     (replica,) = (node for node in mesh if node is not primary)
     set_rate(mesh, MIB)
+    primary.redis.execute_command("DEBUG", "DELTA-BYTES", delta_bytes)
     primary.redis.rpush(QUEUE, *["x" * 10000] * 1500)
-    await_event("the state sync begins", lambda: "state sync from" in replica.log(), every=0.02)
+    await_event("the transfer begins", lambda: replica.peer(primary.node_id)["bytes_received"] > MIB // 2, every=0.02)
     stop_on_a_slow_link(mesh, primary, "waiting for a state sync")
     assert length(replica) == 1500
 

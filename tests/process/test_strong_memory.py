@@ -133,8 +133,9 @@ def test_gossip_returns_the_buffers_of_large_writes(make_mesh):
 
 @pytest.mark.parametrize("restarts", [False, True])
 def test_replicas_return_to_their_last_cut_when_the_primary_dies(make_mesh, restarts):
-    mesh = start(make_mesh, (2, 2, 1), relayed=True, relay=MeteredRelay, **TIGHT)
+    mesh = start(make_mesh, (2, 2, 1), relayed=True, relay=MeteredRelay, enable_debug_command="yes", **TIGHT)
     primary = fill_queue(mesh)
+    primary.redis.execute_command("DEBUG", "DELTA-BYTES", "1mb")
     replicas = [node for node in mesh if node is not primary]
     links = [[mesh.relays[primary, node], mesh.relays[node, primary]] for node in replicas]
     for there, back in links:

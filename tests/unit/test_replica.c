@@ -420,7 +420,7 @@ START_TEST(test_backlog_keeps_its_records_when_resized)
 	for (unsigned round = 0; round < 100; round++) {
 		for (unsigned i = 0; i < 10; i++)
 			run_all(0, "INCR k");
-		backlog_grow(sh, 1, 6000 + 100 * round);
+		ck_assert(backlog_grow(sh, 1, 6000 + 100 * round));
 		run_all(0, "DEL big");
 		run_all(0, "SETRANGE big 5000 x");
 		ck_assert_uint_gt(net_send_deltas(&net, 0, 1, UINT64_MAX), 0);
@@ -432,6 +432,80 @@ START_TEST(test_backlog_keeps_its_records_when_resized)
 	expect_everywhere("GET k", "$4 2000", "resized");
 	expect_everywhere("STRLEN big", ":5001", "resized");
 	net_close(&net);
+}
+END_TEST
+
+/* Runs a command on node 0, and returns its delta, which lies in `bytes`. */
+static struct slice delta_of(const char *line, struct buf *bytes)
+{
+	struct shard *sh = &net.node[0].h.sh;
+	const uint64_t position = sh->page->replica.end;
+	struct backlog_record record;
+	run_all(0, line);
+	backlog_publish(sh);
+	ck_assert(backlog_read_part(sh->page, position, 0, UINT64_MAX, bytes, &record));
+	return record.payload;
+}
+
+/* Gives node 1 a range of the delta; from its end on, that is the stub. */
+static enum refusal merge_piece(struct slice delta, uint64_t from, uint64_t to)
+{
+	struct buf piece = { 0 };
+	struct delta d;
+	ck_assert(delta_decode(delta, &d));
+	delta_put_piece(&piece, d.head, delta.len, from,
+			(struct slice){ delta.ptr + from, to - from });
+	struct wire in = wire_of(slice_of_buf(&piece));
+	const enum refusal refusal = replica_merge_delta(net.node[1].replica, wire_bytes(&in));
+	buf_free(&piece);
+	return refusal;
+}
+
+START_TEST(test_a_stub_needs_all_pieces)
+{
+	struct buf bytes = { 0 };
+	net_open(&net, 2);
+	const struct slice delta = delta_of("SETRANGE k 300 x", &bytes);
+	(void)net_run(&net, 1, "GET k"); /* advances its clock */
+	ck_assert_int_eq(merge_piece(delta, delta.len, delta.len), REFUSAL_GAP);
+	(void)merge_piece(delta, 0, 100);
+	(void)merge_piece(delta, 101, delta.len);
+	ck_assert_int_eq(merge_piece(delta, delta.len, delta.len), REFUSAL_GAP);
+	(void)merge_piece(delta, 0, 200);
+	(void)merge_piece(delta, 0, 100);
+	(void)merge_piece(delta, 150, delta.len);
+	ck_assert_str_eq(net_run(&net, 1, "EXISTS k"), ":0\r\n");
+	for (unsigned i = 0; i < 2; i++)
+		ck_assert_int_eq(merge_piece(delta, delta.len, delta.len), REFUSAL_NONE);
+	expect_everywhere("STRLEN k", ":301", "assembled");
+	buf_free(&bytes);
+	net_close(&net);
+}
+END_TEST
+
+START_TEST(test_a_reference_is_refused_after_a_concurrent_write)
+{
+	static const char *const writes[] = { "SET {t}other 1", "APPEND {t}a x", "SADD {t}b x",
+					      "FLUSHDB" };
+	const uint8_t poll[10] = { WORKER_POLL, [9] = POLL_TAKES_REFERENCES | POLL_HAS_ONE_WRITER };
+	struct buf bytes = { 0 };
+	for (size_t i = 0; i < sizeof(writes) / sizeof(*writes); i++) {
+		net_open(&net, 2);
+		ck_assert(replica_serve(net.node[0].replica, (struct slice){ poll, sizeof(poll) },
+					REFUSAL_NONE, &bytes));
+		run_all(0, "SETRANGE {t}a 1100000 x");
+		net_sync(&net, false);
+		const struct slice delta = delta_of("RENAME {t}a {t}b", &bytes);
+		run_all(1, writes[i]);
+		ck_assert_uint_lt(delta.len, 200);
+		ck_assert_int_eq(replica_merge_delta(net.node[1].replica, delta),
+				 i == 0 ? REFUSAL_NONE : REFUSAL_DIVERGED);
+		net_sync(&net, true);
+		ck_assert_ptr_null(net_difference(&net, 0, 1));
+		expect_everywhere("EXISTS {t}b", ":1", writes[i]);
+		net_close(&net);
+	}
+	buf_free(&bytes);
 }
 END_TEST
 
@@ -453,6 +527,8 @@ int main(void)
 		TEST(test_refusals),
 		TEST(test_backlog_wraps_and_omits),
 		TEST(test_backlog_keeps_its_records_when_resized),
+		TEST(test_a_stub_needs_all_pieces),
+		TEST_SLOW(test_a_reference_is_refused_after_a_concurrent_write),
 	};
 	return RUN_TESTS("replica", tests);
 }

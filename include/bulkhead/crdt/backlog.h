@@ -26,7 +26,7 @@ enum { BACKLOG_BYTES_MIN = 4096 };
 enum backlog_kind {
 	BACKLOG_OWN,     /* a delta of this node */
 	BACKLOG_MERGED,  /* a delta from a peer */
-	BACKLOG_OMITTED, /* empty: a local transaction was too large, peers need a state sync */
+	BACKLOG_OMITTED, /* empty: a local transaction found no room, peers need a state sync */
 	BACKLOG_PUBLISH, /* a client's message: partition u8, then bytes private to src/crdt */
 	BACKLOG_MARK,    /* empty; strong mode: a change without a delta, which replies wait for */
 };
@@ -38,6 +38,7 @@ struct backlog_record {
 	 * participants. Else 0. */
 	uint64_t key, shards;
 	struct slice payload;
+	uint64_t payload_bytes, bytes; /* of the whole payload, and of the whole record */
 };
 
 /* ---- any process that maps the page ---- */
@@ -48,6 +49,10 @@ struct backlog_record {
 bool backlog_read(const struct shardpage *page, uint64_t position, uint64_t bytes, struct buf *out);
 /* Decodes the next of the records that were read. Returns false at their end. */
 bool backlog_next(struct wire *in, struct backlog_record *ret);
+/* Reads the committed record at `position`, but only up to `bytes` of its payload, from `offset`
+ * on. They replace `out`. Returns false if it has been overwritten. */
+bool backlog_read_part(const struct shardpage *page, uint64_t position, uint64_t offset,
+		       uint64_t bytes, struct buf *out, struct backlog_record *ret);
 
 /* ---- the worker ---- */
 
@@ -56,13 +61,17 @@ bool backlog_next(struct wire *in, struct backlog_record *ret);
 void backlog_reset(struct shard *sh, uint64_t bytes);
 /* Returns true if one transaction may append so many records with so many payload bytes. */
 bool backlog_takes(const struct shard *sh, uint64_t records, uint64_t bytes);
-/* Enlarges the ring until backlog_takes() is true. `bytes` is at most DELTA_BYTES_MAX. */
-void backlog_grow(struct shard *sh, uint64_t records, uint64_t bytes);
+/* Enlarges the ring until backlog_takes() is true. Returns false if it cannot be that large. */
+bool backlog_grow(struct shard *sh, uint64_t records, uint64_t bytes);
 /* Returns to the size of the last reset, keeps the newest records, and frees the other pages.
  * Between transactions. */
 void backlog_shrink(struct shard *sh, uint64_t bytes);
 /* In the open transaction, before its WAL frame is appended. */
 void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice payload);
+/* The same in steps: exactly `bytes` of payload must follow by backlog_write(). Both return the
+ * offset in the ring at which the next part goes. */
+uint64_t backlog_begin(struct shard *sh, enum backlog_kind kind, uint64_t bytes);
+uint64_t backlog_write(struct shard *sh, uint64_t offset, struct slice part);
 /* Lets readers see what was committed. Not while a transaction is prepared. */
 void backlog_publish(struct shard *sh);
 

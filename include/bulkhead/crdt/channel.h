@@ -19,9 +19,10 @@ enum { PEER_VERSION_OLDEST = 2, PEER_VERSION_3, PEER_VERSION_4, PEER_VERSION = P
 enum worker_message {
 	/* ---- gossip to worker ---- */
 	/* Deltas, each as a byte string; about 64 KiB of them, or one. Each is merged, skipped if
-	 * the partition has it, or refused. */
+	 * the partition has it, or refused. A piece is kept until its stub comes. */
 	WORKER_DELTAS = 1,
-	/* No fields. Answered by WORKER_VECTORS. */
+	/* The oldest backlog position that a peer awaits u64, enum poll_flag u8. Answered by
+	 * WORKER_VECTORS. */
 	WORKER_POLL,
 	/* Backlog position u64. Answered by WORKER_WAKE once a record follows it that is not a
 	 * merged delta, or an eighth of the backlog does. */
@@ -156,6 +157,12 @@ enum worker_message {
 	WORKER_UNFINISHED,
 };
 
+enum poll_flag {
+	POLL_EXPECTS_STUBS = 1,    /* otherwise the pieces so far are of no more use */
+	POLL_TAKES_REFERENCES = 2, /* every connected peer does */
+	POLL_HAS_ONE_WRITER = 4,   /* per partition */
+};
+
 enum refusal {
 	REFUSAL_NONE,
 	REFUSAL_GAP,       /* the delta's context is missing */
@@ -166,6 +173,7 @@ enum refusal {
 	REFUSAL_OVERLAP,   /* vector_conflicts() */
 	REFUSAL_EPOCHS,    /* the vector is full */
 	REFUSAL_MALFORMED,
+	REFUSAL_DIVERGED, /* the delta refers to a value that differs here; never sent to a peer */
 	REFUSAL__COUNT
 };
 

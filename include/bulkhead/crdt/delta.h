@@ -13,6 +13,14 @@
  * A partition with vector v already has the delta if vector_covers(v, span.last), and can apply it
  * if vector_includes(v, context); afterwards its vector is vector_add(v, span).
  *
+ * The deltas of a large transaction travel in *pieces* (ADR 145). A piece has its delta's head,
+ * so it is routed and ordered like one. In place of the operations it has
+ *
+ *   0 u8 | length of the whole delta varint | offset varint | the delta's bytes from there
+ *
+ * A piece changes no vector. The *stub*, whose offset is the length, follows the pieces and stands
+ * for the delta.
+ *
  * Pure; any process. Decoders trust nothing.
  */
 #ifndef BULKHEAD_CRDT_DELTA_H
@@ -21,8 +29,10 @@
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/store/vector.h"
 
-/* Longest delta. A longer write reaches peers by state sync. */
-#define DELTA_BYTES_MAX (64ull << 20)
+/* Longest delta, which must fit the backlog's address space. */
+#define DELTA_BYTES_MAX (896ull << 20)
+/* Longest delta that is sent whole to a peer that knows no pieces. */
+#define WHOLE_DELTA_BYTES_MAX (64ull << 20)
 /* Longest delta or published message that peers of every release accept. */
 #define PORTABLE_ITEM_BYTES_MAX (16ull << 20)
 /* A write whose stamp is further ahead of the local clock waits. */
@@ -34,10 +44,17 @@ enum { CLOCK_SET_BACK_MS = 4 * CLOCK_SKEW_MAX_MS };
  * tolerated skew. */
 enum { STABLE_MARGIN_MS = 4 * CLOCK_SKEW_MAX_MS };
 
+enum { DELTA_HEAD_BYTES_MAX = 8 << 10 };
+
+enum delta_form { DELTA_WHOLE, DELTA_PIECE, DELTA_STUB };
+
 struct delta {
 	unsigned partition;
 	struct span span;
-	struct slice ops;
+	enum delta_form form;
+	struct slice head;
+	struct slice ops;        /* of a piece: its part of the delta */
+	uint64_t length, offset; /* of a piece or stub */
 	struct vector context;
 };
 
@@ -45,6 +62,11 @@ void delta_put_head(struct buf *out, unsigned partition, const struct span *span
 		    const struct vector *context);
 /* Returns false if the head is malformed. The operations are not checked. */
 bool delta_decode(struct slice bytes, struct delta *ret);
+/* Appends a piece or stub as a byte string. */
+void delta_put_piece(struct buf *out, struct slice head, uint64_t length, uint64_t offset,
+		     struct slice part);
+/* Returns true if an operation of a whole delta refers to a value instead of containing it. */
+bool delta_has_reference(const struct delta *d);
 
 void wire_put_span(struct buf *out, const struct span *s);
 struct span wire_span(struct wire *in);

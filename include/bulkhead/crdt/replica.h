@@ -19,7 +19,7 @@ struct replica_config {
 	unsigned node_id; /* 1 … NODE_ID_MAX */
 	unsigned shards;  /* of this node */
 	uint64_t backlog_bytes;
-	uint64_t transaction_bytes_max; /* for which the backlog grows; 0: it never does */
+	bool may_grow_backlog; /* for a large transaction */
 	/* How long history is kept, at most, for a member that is unreachable. */
 	uint64_t expire_hold_ms;
 	const struct round_host *host; /* in causal and strong mode; else NULL */

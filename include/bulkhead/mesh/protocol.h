@@ -22,12 +22,14 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 #define PEER_HELLO_RULE (PEER_HELLO_LANES >> 2)
 /* Likewise if it accepts deltas beyond PORTABLE_ITEM_BYTES_MAX. */
 #define PEER_HELLO_LARGE_DELTAS (PEER_HELLO_LANES >> 3)
+/* Likewise if it accepts deltas in pieces, and with references (crdt/delta.h). */
+#define PEER_HELLO_DELTA_PIECES (PEER_HELLO_LANES >> 4)
 /* Likewise if it answers PEER_DIFF_QUERY. */
 #define PEER_HELLO_DIFFS (PEER_HELLO_LANES >> 8)
 
 /* Longest message before and after the handshake. */
 #define PEER_HANDSHAKE_MAX (32ull << 10)
-#define PEER_MESSAGE_MAX (2 * DELTA_BYTES_MAX + 64)
+#define PEER_MESSAGE_MAX (2 * WHOLE_DELTA_BYTES_MAX + 64)
 
 enum peer_type {
 	/* Magic u64, version in use varint, cluster name, node id varint, instance u64, recovery

@@ -165,6 +165,16 @@ struct effect replicated_span_effect(const struct shard *sh, unsigned partition,
 				     const struct span *s);
 struct span replicated_span_of(const struct effect *e);
 
+enum transfer_kind { TRANSFER_COPY, TRANSFER_MOVE };
+
+/* A value that RENAME, MOVE or COPY takes to another key. */
+struct value_transfer {
+	enum transfer_kind kind;
+	unsigned from_db, to_db;
+	const struct key *from, *to;
+	struct entry *value, *overwritten; /* the second may be NULL */
+};
+
 /* Tells src/crdt what effects alone do not. */
 struct write_recorder {
 	/* The next effect depends on the present state of the key `e` (NULL: absent), or of its
@@ -188,6 +198,9 @@ struct write_recorder {
 			      uint32_t group_len, struct stream_id id);
 	/* Returns false while a member may not know the types after the core types. */
 	bool (*allows_later_types)(const struct shard *sh);
+	/* Does the transfer and returns the new entry, if peers can repeat it with their own copy
+	 * of the value. Otherwise returns NULL, and may have removed and cleared `overwritten`. */
+	struct entry *(*transfer)(struct shard *sh, struct value_transfer *t);
 };
 
 /* Returns true if writes are now recorded: they are a client's, not a merge's or metadata. */

@@ -174,6 +174,7 @@ struct string_intent {
 struct recording {
 	const struct write_recorder *recorder; /* NULL on a standalone node */
 	struct buf ops;
+	uint64_t delta_bytes_max; /* DEBUG DELTA-BYTES; 0: no limit */
 	struct string_intent intent;
 	/* Of the peers' clients, by kind: this shard's channels, and all patterns. May be NULL. */
 	const struct channel_counts *subscribers;

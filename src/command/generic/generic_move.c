@@ -4,6 +4,7 @@
  * refer to another's state, so a move between partitions still writes the value to the WAL.
  */
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/value.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
@@ -30,6 +31,18 @@ static bool same_key(const struct key *a, const struct key *b)
 static void error_same(struct exec *x)
 {
 	exec_error(x, "ERR source and destination objects are the same");
+}
+
+/* Returns the new entry. */
+static struct entry *transfer(struct shard *sh, struct value_transfer t)
+{
+	struct entry *e =
+		replicated_is_recording(sh) ? sh->recording.recorder->transfer(sh, &t) : NULL;
+	if (e != NULL)
+		return e;
+	if (t.kind == TRANSFER_COPY)
+		return mut_value_copy(sh, t.value, t.to_db, t.to, t.overwritten);
+	return mut_value_move(sh, t.from_db, t.from, t.value, t.to_db, t.to, t.overwritten);
 }
 
 /* To another shard a value cannot move, so it is copied. */
@@ -87,7 +100,8 @@ static bool rename_key(struct exec *x, bool only_if_free)
 		if (!rename_foreign(x, &from, e, &to, old))
 			return false;
 	} else {
-		carry_use(x, e, mut_value_move(x->sh, x->db, &from, e, x->db, &to, old));
+		const struct value_transfer t = { TRANSFER_MOVE, x->db, x->db, &from, &to, e, old };
+		carry_use(x, e, transfer(x->sh, t));
 		exec_notify(x, &from, NOTIFY_GENERIC, "rename_from");
 	}
 	exec_notify(x, &to, NOTIFY_GENERIC, "rename_to");
@@ -143,7 +157,8 @@ void run_copy(struct exec *x)
 		return;
 	if (copies) {
 		const int old_type = notify_type_of(old);
-		mut_value_copy(x->sh, e, db, &to, old);
+		const struct value_transfer t = { TRANSFER_COPY, x->db, db, &from, &to, e, old };
+		(void)transfer(x->sh, t);
 		if (old)
 			notify(x->sh, db, &to, NOTIFY_NEW, "new");
 		notify(x->sh, db, &to, NOTIFY_GENERIC, "copy_to");
@@ -166,7 +181,8 @@ void run_move(struct exec *x)
 	struct entry *e = exec_lookup_write(x, &k);
 	bool moves = e && !mut_lookup_write(x->sh, db, &k);
 	if (moves) {
-		carry_use(x, e, mut_value_move(x->sh, x->db, &k, e, db, &k, NULL));
+		const struct value_transfer t = { TRANSFER_MOVE, x->db, db, &k, &k, e, NULL };
+		carry_use(x, e, transfer(x->sh, t));
 		exec_notify(x, &k, NOTIFY_GENERIC, "move_from");
 		notify(x->sh, db, &k, NOTIFY_GENERIC, "move_to");
 	}

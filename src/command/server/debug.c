@@ -181,6 +181,17 @@ void run_debug_undo_bytes(struct exec *x)
 	resp_write_ok(x->reply);
 }
 
+/* Lets tests cause a state sync with a single write. */
+void run_debug_delta_bytes(struct exec *x)
+{
+	char text[NUMBER_TEXT_MAX];
+	read_text(&x->argv[2], text);
+	if (num_parse_memory(text, &x->sh->recording.delta_bytes_max))
+		resp_write_ok(x->reply);
+	else
+		exec_error(x, "ERR argument must be a memory value");
+}
+
 /* ---- ends ---- */
 
 /* True if this shard shall suffer: DEBUG SEGFAULT [shard], all shards without an argument. */

@@ -73,8 +73,9 @@ static enum refusal replay_records(struct replica *r, void *arg)
 	p->has_gap = !backlog_read(r->sh->page, b->position, 2 * r->config.piece_bytes, records);
 	for (struct wire in = wire_of(slice_of_buf(records));
 	     !p->has_gap && recent_next(&in, b->partition, &b->reached, &d);) {
-		/* A delta applies only after all writes that it depends on. */
-		p->has_gap = !vector_includes(&b->reached, &d.context);
+		/* A delta applies only after all writes that it depends on, and a reference only
+		 * to the value that its origin had. */
+		p->has_gap = !vector_includes(&b->reached, &d.context) || delta_has_reference(&d);
 		if (p->has_gap)
 			break;
 		if (!merge_staged_delta(r, &d, &b->reached, &filter))

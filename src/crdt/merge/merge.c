@@ -11,6 +11,8 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/tracking.h"
+#include "merge/assembly.h"
+#include "merge/reference.h"
 #include "merge/settle.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
@@ -34,6 +36,7 @@ struct merge {
 	struct slice bytes;
 	const struct span *span;         /* of a delta */
 	const struct key_filter *staged; /* NULL: the delta is for the partition itself */
+	enum refusal failure;            /* what it means if an operation is not applied */
 	/* A command raises its event once, not once per element. */
 	const char *last_event;
 	unsigned last_db;
@@ -167,6 +170,7 @@ static void merge_init(struct merge *m, struct replica *r, unsigned partition,
 	m->sides = (struct sides){ &m->ours, theirs };
 	m->last_event = NULL;
 	m->staged = NULL;
+	m->failure = REFUSAL_MALFORMED;
 }
 
 /* ---- deltas ---- */
@@ -256,6 +260,15 @@ static void remove_objects(struct merge *m, const struct object *like, unsigned 
 	}
 }
 
+static bool apply_reference(struct merge *m, unsigned db, const struct key *k, struct op *op)
+{
+	const enum refusal refusal =
+		m->staged == NULL ? reference_apply(m->r, db, k, op) : REFUSAL_DIVERGED;
+	if (refusal != REFUSAL_NONE)
+		m->failure = refusal;
+	return refusal == REFUSAL_NONE;
+}
+
 static bool apply_op(struct merge *m, struct op *op)
 {
 	struct replica *r = m->r;
@@ -271,8 +284,7 @@ static bool apply_op(struct merge *m, struct op *op)
 		apply_flush(m, wire_u8(in));
 		return !in->is_bad;
 	}
-	if (!key_decode(in, m->partition, &k) ||
-	    (target >= TYPE__COUNT && target != OP_REMOVES_ONLY))
+	if (!key_decode(in, m->partition, &k) || (target >= TYPE__COUNT && target < OP_REFERENCE))
 		return false;
 	if (m->staged == NULL)
 		audit_note_write(r, db, &k);
@@ -280,6 +292,8 @@ static bool apply_op(struct merge *m, struct op *op)
 		db += STAGED_DB;
 	else
 		return true;
+	if (target == OP_REFERENCE)
+		return apply_reference(m, db, &k, op);
 	const int old_type = type_before(r, db, &k);
 	struct object o = { .db = db, .key = &k, .reason = removal >> OP_REASON_SHIFT };
 	unsigned removed = op_removed_types(target, removal, in);
@@ -334,7 +348,7 @@ static enum refusal apply_delta(struct replica *r, void *arg)
 	if (!add_span(m, m->span) || !vector_add(m->theirs, m->span))
 		return REFUSAL_EPOCHS;
 	if (!apply_ops(m))
-		return REFUSAL_MALFORMED;
+		return m->failure;
 	const uint64_t end = r->sh->page->replica.end;
 	if (backlog_takes(r->sh, 1, r->merged_bytes + m->bytes.len))
 		backlog_append(r->sh, BACKLOG_MERGED, m->bytes);
@@ -343,24 +357,44 @@ static enum refusal apply_delta(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
-enum refusal replica_merge_delta(struct replica *r, struct slice delta)
+static enum refusal merge_decoded(struct replica *r, struct delta *d, struct slice bytes)
+{
+	struct merge m;
+	merge_init(&m, r, d->partition, &d->context);
+	enum refusal refusal = check_span(&m, &d->span);
+	if (refusal != REFUSAL_NONE || vector_covers(&m.ours, d->span.last))
+		return refusal;
+	if (r->is_unfinished[d->partition])
+		return REFUSAL_GAP;
+	if (!vector_includes(&m.ours, &d->context) && !FAULT_BREAKS("replica.causal"))
+		return REFUSAL_GAP;
+	if (d->form == DELTA_STUB && (refusal = assembly_find(r, d, &bytes)) != REFUSAL_NONE)
+		return refusal;
+	m.in = wire_of((struct slice){ bytes.ptr + d->head.len, bytes.len - d->head.len });
+	m.bytes = bytes;
+	m.span = &d->span;
+	return replica_transact(r, apply_delta, &m);
+}
+
+enum refusal merge_delta(struct replica *r, struct slice delta, enum refusal pressure)
 {
 	struct delta d;
-	struct merge m;
 	if (!delta_decode(delta, &d) || !replica_owns(r, d.partition))
 		return REFUSAL_MALFORMED;
-	merge_init(&m, r, d.partition, &d.context);
-	enum refusal refusal = check_span(&m, &d.span);
-	if (refusal != REFUSAL_NONE || vector_covers(&m.ours, d.span.last))
-		return refusal;
-	if (r->is_unfinished[d.partition])
-		return REFUSAL_GAP;
-	if (!vector_includes(&m.ours, &d.context) && !FAULT_BREAKS("replica.causal"))
-		return REFUSAL_GAP;
-	m.in = wire_of(d.ops);
-	m.bytes = delta;
-	m.span = &d.span;
-	return replica_transact(r, apply_delta, &m);
+	if (d.form == DELTA_PIECE) {
+		assembly_add(r, &d, pressure);
+		return REFUSAL_NONE;
+	}
+	const enum refusal refusal =
+		pressure != REFUSAL_NONE ? pressure : merge_decoded(r, &d, delta);
+	if (d.form == DELTA_STUB)
+		assembly_drop(r, &d);
+	return refusal;
+}
+
+enum refusal replica_merge_delta(struct replica *r, struct slice delta)
+{
+	return merge_delta(r, delta, REFUSAL_NONE);
 }
 
 /* ---- states ---- */

@@ -4,6 +4,9 @@
 #include "bulkhead/crdt/delta.h"
 #include "object/object.h"
 
+/* Like replica_merge_delta(), but refuses with `pressure` unless that is REFUSAL_NONE. */
+enum refusal merge_delta(struct replica *r, struct slice delta, enum refusal pressure);
+
 /* Appends the key's name and state. */
 void merge_dump_key(struct replica *r, unsigned db, const struct key *k, struct buf *out);
 /* Stores such a state, without the name, under a key that has no object. In the open transaction.

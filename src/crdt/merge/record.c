@@ -7,12 +7,14 @@
 #include "merge/record.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/memory.h"
 #include "merge/accesses.h"
+#include "merge/reference.h"
 #include "object/dirty.h"
 #include "object/key.h"
 #include "object/object.h"
@@ -29,9 +31,10 @@
 enum { TAG_PUBLISH = BH_PARTITIONS };
 
 enum {
+	/* A grown backlog outlasts the sending by this, in case a peer has to ask again. */
 	GROWN_BACKLOG_MS = 10 * 1000,
-	TRANSACTION_COPIES =
-		5, /* two in the backlog, one in gossip, and one for each of two peers */
+	GROWN_WHEN_FULL_MS = 1000,
+	QUEUED_TRANSACTIONS_MAX = 8, /* large ones, for which the backlog grows further */
 };
 
 static struct replica *replica_of(const struct shard *sh)
@@ -159,6 +162,30 @@ static void created(struct shard *sh, unsigned db, const struct key *k)
 	replica_release(r, mark);
 }
 
+/* Only the value travels as a reference. The removals and the TTL are ordinary operations. */
+static struct entry *transfer(struct shard *sh, struct value_transfer *t)
+{
+	struct replica *r = replica_of(sh);
+	if (!reference_is_worthwhile(r, t))
+		return NULL;
+	if (t->overwritten != NULL)
+		mut_key_remove(sh, t->to_db, t->to, t->overwritten, REMOVE_OVERWRITTEN);
+	t->overwritten = NULL;
+	const unsigned mark = replica_mark(r);
+	sh->tx.fixed_stamp = tx_stamp(sh);
+	struct entry *e = reference_record(r, t);
+	if (e != NULL && t->kind == TRANSFER_MOVE) {
+		const struct object source = key_object(r, t->from_db, t->from, TYPE_STRING);
+		const struct effect removal = object_effect(&source, EFFECT_KEY_REMOVE);
+		record_key_effect(r, &removal);
+	}
+	sh->tx.fixed_stamp = 0;
+	replica_release(r, mark);
+	if (e == NULL || entry_type(e) == TYPE_STRING || entry_expire(e) == 0)
+		return e;
+	return mut_ttl_set(sh, t->to_db, t->to, e, entry_expire(e));
+}
+
 static void accessed(struct shard *sh, unsigned db, const struct key *k, const struct entry *e)
 {
 	accesses_note(replica_of(sh), db, k, e);
@@ -270,21 +297,40 @@ static void issue(struct replica *r, unsigned partition, const struct span *span
 	r->sh->page->replica.deltas_made++;
 }
 
-/* Appends the delta of the first partition among the operations as a section; returns how many
- * they are. Past DELTA_BYTES_MAX nothing more is copied: it will not be sent. */
-static size_t put_delta(struct replica *r, const struct tagged *ops, size_t count, uint64_t stamp,
-			struct buf *out)
+/* A delta that has been issued. Its operations are copied only once, into the backlog. */
+struct issued {
+	const struct tagged *ops;
+	size_t count;
+	uint64_t head_bytes, bytes;
+};
+
+/* Issues the delta of the first partition among the operations, and appends its head. */
+static struct issued issue_ops(struct replica *r, const struct tagged *ops, size_t count,
+			       uint64_t stamp, struct buf *heads)
 {
 	struct span span = replica_own_span(r, ops->tag);
-	size_t n = 0, begin = wire_begin_section(out);
+	const size_t begin = heads->len;
+	uint8_t length[VARINT_BYTES_MAX];
 	span.last = stamp;
-	issue(r, ops->tag, &span, out);
-	for (; n < count && ops[n].tag == ops->tag; n++) {
-		if (out->len <= DELTA_BYTES_MAX)
-			wire_put_bytes(out, ops[n].bytes);
+	issue(r, ops->tag, &span, heads);
+	struct issued d = { ops, 0, heads->len - begin, heads->len - begin };
+	for (; d.count < count && ops[d.count].tag == ops->tag; d.count++)
+		d.bytes += varint_encode(length, ops[d.count].bytes.len) + ops[d.count].bytes.len;
+	return d;
+}
+
+static void append_issued(struct replica *r, const struct issued *d, struct wire *heads)
+{
+	struct shard *sh = r->sh;
+	uint64_t at = backlog_begin(sh, BACKLOG_OWN, d->bytes);
+	at = backlog_write(sh, at, wire_take(heads, d->head_bytes));
+	for (const struct tagged *op = d->ops; op < d->ops + d->count; op++) {
+		uint8_t length[VARINT_BYTES_MAX];
+		const size_t len = varint_encode(length, op->bytes.len);
+		at = backlog_write(sh, at, (struct slice){ length, len });
+		at = backlog_write(sh, at, op->bytes);
 	}
-	wire_end_section(out, begin);
-	return n;
+	r->local_end = sh->page->replica.end;
 }
 
 /* A flush leaves a partition that has never been written as it is: this node may not be meant to
@@ -307,52 +353,75 @@ static void append(struct replica *r, enum backlog_kind kind, struct slice paylo
 	r->local_end = r->sh->page->replica.end;
 }
 
-/* Returns false if peers have to get the transaction by a state sync. */
+static uint64_t unsent_bytes(const struct replica *r)
+{
+	const struct replica_words *ring = &r->sh->page->replica;
+	const uint64_t from = MAX(r->unsent, ring->begin);
+	return ring->end - MIN(from, ring->end);
+}
+
+/* Returns false if peers have to get the transaction by a state sync. The records take the place of
+ * the operations' buffer, which the transaction's memory includes and its end frees. */
 static bool reserve_backlog(struct replica *r, uint64_t records, uint64_t bytes)
 {
 	struct shard *sh = r->sh;
+	const uint64_t debug_max = sh->recording.delta_bytes_max;
 	const bool fits = backlog_takes(sh, records, bytes);
-	if (bytes > DELTA_BYTES_MAX)
+	if (bytes > DELTA_BYTES_MAX || (debug_max != 0 && bytes > debug_max) ||
+	    r->omitted_tx == sh->tx.begun_id)
 		return false;
-	if (fits && bytes <= r->config.backlog_bytes / 2)
-		return true;
-	if (!fits && (bytes > r->config.transaction_bytes_max ||
-		      !memory_allows_keeping(sh, TRANSACTION_COPIES * bytes)))
-		return false;
-	backlog_grow(sh, records, bytes);
+	if (!r->config.may_grow_backlog || (fits && bytes <= r->config.backlog_bytes / 2))
+		return fits;
+	const uint64_t queued = MIN(unsent_bytes(r) + bytes, QUEUED_TRANSACTIONS_MAX * bytes);
 	r->grown_ms = sh->now_ms;
-	return true;
+	if (!memory_is_over_node_limit(sh) && memory_allows_keeping(sh, 2 * queued) &&
+	    backlog_grow(sh, records, queued))
+		return true;
+	return fits || (memory_allows_keeping(sh, 0) && backlog_grow(sh, records, bytes));
 }
 
 void record_maintain(struct replica *r)
 {
-	if (r->grown_ms == 0 || r->sh->now_ms - r->grown_ms < GROWN_BACKLOG_MS)
+	struct shard *sh = r->sh;
+	if (r->grown_ms == 0)
 		return;
-	backlog_shrink(r->sh, r->config.backlog_bytes);
+	if (unsent_bytes(r) > r->config.backlog_bytes / 2)
+		r->grown_ms = sh->now_ms;
+	if (sh->now_ms - r->grown_ms <
+	    (memory_is_over_node_limit(sh) ? GROWN_WHEN_FULL_MS : GROWN_BACKLOG_MS))
+		return;
+	backlog_shrink(sh, r->config.backlog_bytes);
 	r->grown_ms = 0;
 }
 
 static void prepare(struct shard *sh)
 {
 	struct replica *r = replica_of(sh);
+	struct issued deltas[BH_PARTITIONS];
 	size_t count, at = 0, records = 0;
 	replica_release(r, 0); /* also what a command that was cut short has left */
 	const struct tagged *ops = sort_ops(r, &count);
-	struct buf *deltas = replica_buffer(r);
-	uint64_t stamp = tx_stamp(sh);
+	struct buf *heads = replica_buffer(r);
+	uint64_t stamp = tx_stamp(sh), bytes = 0;
 	while (at < count && ops[at].tag != TAG_PUBLISH) {
-		size_t idle = count_idle_flushes(r, ops + at, count - at);
-		at += idle > 0 ? idle : put_delta(r, ops + at, count - at, stamp, deltas);
-		records += idle == 0;
+		const size_t idle = count_idle_flushes(r, ops + at, count - at);
+		at += idle;
+		if (idle > 0)
+			continue;
+		deltas[records] = issue_ops(r, ops + at, count - at, stamp, heads);
+		at += deltas[records].count;
+		bytes += deltas[records++].bytes;
 	}
-	if (!reserve_backlog(r, records, deltas->len)) {
+	if (reserve_backlog(r, records, bytes)) {
+		struct wire in = wire_of(slice_of_buf(heads));
+		for (size_t i = 0; i < records; i++)
+			append_issued(r, &deltas[i], &in);
+	} else {
 		append(r, BACKLOG_OMITTED, (struct slice){ 0 });
-		buf_clear(deltas);
 		records = 1;
+		bytes = 0;
 	}
-	for (struct wire in = wire_of(slice_of_buf(deltas)); in.left > 0;)
-		append(r, BACKLOG_OWN, wire_section(&in));
-	for (uint64_t bytes = deltas->len; at < count; at++) {
+	for (; at < count; at++) {
 		bytes += ops[at].bytes.len;
 		if (backlog_takes(sh, ++records, bytes))
 			append(r, BACKLOG_PUBLISH, ops[at].bytes);
@@ -390,7 +459,8 @@ void record_attach(struct replica *r)
 {
 	r->recorder =
 		(struct write_recorder){ before,    created, accessed,      subscribed,
-					 published, prepare, was_delivered, allows_later_types };
+					 published, prepare, was_delivered, allows_later_types,
+					 transfer };
 	r->sh->recording.recorder = &r->recorder;
 	r->sh->recording.intent.use = STRING_PLAIN;
 	r->sh->recording.is_strong = r->config.is_strong;

@@ -6,7 +6,7 @@
 
 void record_attach(struct replica *r);
 void record_detach(struct replica *r);
-/* Shrinks the backlog once peers have had time to read its large transactions. */
+/* Shrinks the backlog some time after its large transactions have been sent. */
 void record_maintain(struct replica *r);
 
 /* Issues an empty delta that extends this node's span back to `first_ms`. In a transaction that

@@ -5,6 +5,8 @@
  */
 #include "bulkhead/crdt/backlog.h"
 
+#include <sys/param.h>
+
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/tx.h"
@@ -113,7 +115,8 @@ bool backlog_read(const struct shardpage *page, uint64_t position, uint64_t byte
 	return false;
 }
 
-bool backlog_next(struct wire *in, struct backlog_record *ret)
+/* Decodes what precedes the payload. */
+static bool decode_head(struct wire *in, struct backlog_record *ret)
 {
 	struct head head;
 	uint64_t left = in->left;
@@ -121,13 +124,56 @@ bool backlog_next(struct wire *in, struct backlog_record *ret)
 		return false;
 	memcpy(&head, in->at, sizeof(head));
 	(void)wire_take(in, sizeof(head));
-	*ret = (struct backlog_record){ .kind = head.kind, .lsn = head.lsn };
+	*ret = (struct backlog_record){ .kind = head.kind, .lsn = head.lsn, .bytes = head.bytes };
 	if (head.is_cross_shard) {
 		ret->key = wire_u64(in);
 		ret->shards = wire_u64(in);
 	}
-	ret->payload = wire_take(in, head.bytes - (left - in->left));
+	ret->payload_bytes = head.bytes - (left - in->left);
+	return ret->payload_bytes < head.bytes;
+}
+
+bool backlog_next(struct wire *in, struct backlog_record *ret)
+{
+	if (!decode_head(in, ret))
+		return false;
+	ret->payload = wire_take(in, ret->payload_bytes);
 	return !in->is_bad;
+}
+
+/* Returns false if what is there cannot be a record of a ring of that size. */
+static bool copy_part(const struct shardpage *page, uint64_t size, uint64_t position,
+		      uint64_t offset, uint64_t bytes, struct buf *out, struct backlog_record *ret)
+{
+	uint8_t head[sizeof(struct head) + sizeof(struct cross_shard)];
+	struct wire in = wire_of((struct slice){ head, sizeof(head) });
+	copy_out(page, size, position, head, sizeof(head));
+	if (!decode_head(&in, ret) || ret->bytes > size || offset > ret->payload_bytes)
+		return false;
+	const uint64_t left = ret->payload_bytes - offset;
+	buf_clear(out);
+	buf_reserve(out, MAX(MIN(bytes, left), 1));
+	out->len = MIN(bytes, left);
+	copy_out(page, size, position + ret->bytes - left, out->data, out->len);
+	ret->payload = slice_of_buf(out);
+	return true;
+}
+
+bool backlog_read_part(const struct shardpage *page, uint64_t position, uint64_t offset,
+		       uint64_t bytes, struct buf *out, struct backlog_record *ret)
+{
+	const struct replica_words *words = &page->replica;
+	uint64_t resizes, size;
+	bool is_record;
+	if (position >= load(&words->committed))
+		return false;
+	do {
+		resizes = load(&words->resizes);
+		size = load(&words->size);
+		is_record = copy_part(page, size, position, offset, bytes, out, ret);
+		atomic_thread_fence(memory_order_acquire);
+	} while (size != load(&words->size) || resizes != load(&words->resizes));
+	return is_record && position >= load(&words->begin);
 }
 
 void backlog_reset(struct shard *sh, uint64_t bytes)
@@ -149,7 +195,9 @@ void backlog_reset(struct shard *sh, uint64_t bytes)
 /* A transaction must not overwrite its own records: a rollback would leave `begin` after `end`. */
 static uint64_t size_for(uint64_t records, uint64_t bytes)
 {
-	return 2 * (records * (sizeof(struct head) + sizeof(struct cross_shard)) + bytes);
+	enum { SPARE_BYTES_MAX = 64 << 20 }; /* for the writes that follow while it is being sent */
+	bytes += records * (sizeof(struct head) + sizeof(struct cross_shard));
+	return bytes + MIN(bytes, SPARE_BYTES_MAX);
 }
 
 bool backlog_takes(const struct shard *sh, uint64_t records, uint64_t bytes)
@@ -188,11 +236,15 @@ static void resize(struct shardpage *page, uint64_t to)
 	atomic_thread_fence(memory_order_release); /* before the old layout is overwritten */
 }
 
-void backlog_grow(struct shard *sh, uint64_t records, uint64_t bytes)
+bool backlog_grow(struct shard *sh, uint64_t records, uint64_t bytes)
 {
 	const uint64_t size = load(&sh->page->replica.size);
-	if (!backlog_takes(sh, records, bytes))
-		resize(sh->page, (size_for(records, bytes) / size + 1) * size);
+	const uint64_t needed = roundup(size_for(records, bytes), size);
+	if (needed > SHARDPAGE_BACKLOG_BYTES)
+		return false;
+	if (needed > size)
+		resize(sh->page, needed);
+	return true;
 }
 
 void backlog_shrink(struct shard *sh, uint64_t bytes)
@@ -203,13 +255,12 @@ void backlog_shrink(struct shard *sh, uint64_t bytes)
 			   SHARDPAGE_BACKLOG_BYTES - bytes);
 }
 
-void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice payload)
+uint64_t backlog_begin(struct shard *sh, enum backlog_kind kind, uint64_t bytes)
 {
 	struct replica_words *words = &sh->page->replica;
 	const struct cross_shard cross = { sh->journal.key, sh->journal.shards };
 	const struct head head = {
-		.bytes =
-			(uint32_t)(sizeof(head) + (cross.shards ? sizeof(cross) : 0) + payload.len),
+		.bytes = (uint32_t)(sizeof(head) + (cross.shards ? sizeof(cross) : 0) + bytes),
 		.kind = (uint16_t)kind,
 		.is_cross_shard = cross.shards != 0,
 		.lsn = load(&sh->page->log.end),
@@ -219,8 +270,6 @@ void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice paylo
 	uint64_t offset = copy_in(sh->page, size, words->end % size, &head, sizeof(head));
 	if (head.is_cross_shard)
 		offset = copy_in(sh->page, size, offset, &cross, sizeof(cross));
-	if (payload.len > 0)
-		(void)copy_in(sh->page, size, offset, payload.ptr, payload.len);
 	/* The ring is larger than the cache, and make_room() reads ahead of the writes. */
 	for (uint64_t ahead = PREFETCH_FROM; ahead < PREFETCH_TO; ahead += LINE_BYTES)
 		__builtin_prefetch((char *)sh->page + SHARDPAGE_BACKLOG_OFFSET + offset + ahead, 1);
@@ -232,6 +281,19 @@ void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice paylo
 		tx_touch_quiet(sh, &words->omitted_end, sizeof(words->omitted_end));
 		words->omitted_end = words->end;
 	}
+	return offset;
+}
+
+uint64_t backlog_write(struct shard *sh, uint64_t offset, struct slice part)
+{
+	return copy_in(sh->page, load(&sh->page->replica.size), offset, part.ptr, part.len);
+}
+
+void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice payload)
+{
+	const uint64_t offset = backlog_begin(sh, kind, payload.len);
+	if (payload.len > 0)
+		(void)backlog_write(sh, offset, payload);
 }
 
 void backlog_publish(struct shard *sh)

@@ -5,6 +5,7 @@
 #include "bulkhead/crdt/delta.h"
 
 #include "bulkhead/store/tx.h"
+#include "object/op.h"
 
 _Static_assert(BH_PARTITIONS == 256 && VECTOR_SPANS_MAX == 255, "any byte is a valid number");
 
@@ -12,6 +13,9 @@ _Static_assert(BH_PARTITIONS == 256 && VECTOR_SPANS_MAX == 255, "any byte is a v
  * once, and the decoders work on a copy of the reader, which the compiler keeps in registers. */
 
 enum { SPAN_BYTES_MAX = sizeof(uint64_t) + 2 * VARINT_BYTES_MAX };
+_Static_assert(2 + (1 + VECTOR_SPANS_MAX) * SPAN_BYTES_MAX <= DELTA_HEAD_BYTES_MAX, "a head");
+
+enum { PIECE_MARK = 0 }; /* no operation has this length */
 
 static uint8_t *reserve(struct buf *out, uint64_t spans)
 {
@@ -96,6 +100,39 @@ bool delta_decode(struct slice bytes, struct delta *ret)
 	ret->partition = wire_u8(&in);
 	ret->span = wire_span(&in);
 	(void)wire_vector(&in, &ret->context);
+	ret->head = (struct slice){ bytes.ptr, bytes.len - in.left };
+	ret->form = DELTA_WHOLE;
+	if (in.left > 0 && *in.at == PIECE_MARK) {
+		(void)wire_u8(&in);
+		ret->length = wire_varint(&in);
+		ret->offset = wire_varint(&in);
+		ret->form = ret->offset == ret->length ? DELTA_STUB : DELTA_PIECE;
+		(void)wire_require(&in, ret->length <= DELTA_BYTES_MAX &&
+						ret->offset <= ret->length &&
+						in.left <= ret->length - ret->offset);
+	}
 	ret->ops = wire_take(&in, in.left);
 	return !in.is_bad && bytes.len <= DELTA_BYTES_MAX;
+}
+
+void delta_put_piece(struct buf *out, struct slice head, uint64_t length, uint64_t offset,
+		     struct slice part)
+{
+	uint8_t fields[1 + 2 * VARINT_BYTES_MAX] = { PIECE_MARK };
+	size_t len = 1 + varint_encode(fields + 1, length);
+	len += varint_encode(fields + len, offset);
+	wire_put_varint(out, head.len + len + part.len);
+	buf_append(out, head.ptr, head.len);
+	buf_append(out, fields, len);
+	buf_append(out, part.ptr, part.len);
+}
+
+bool delta_has_reference(const struct delta *d)
+{
+	for (struct wire in = wire_of(d->ops); in.left > 0;) {
+		struct wire op = wire_of(wire_bytes(&in));
+		if ((wire_u8(&op) & (BH_MEMBER_DBS - 1)) == OP_REFERENCE)
+			return true;
+	}
+	return false;
 }

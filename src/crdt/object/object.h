@@ -133,6 +133,8 @@ struct object_type {
 	void (*sweep)(struct object *o, struct sweep *sweep);
 	/* Removes the metadata under derived names, without telling peers. */
 	void (*drop_derived)(struct object *o);
+	/* Nodes with the same writes may have different values, so no reference can name one. */
+	bool has_local_state;
 	/* For types that are made of cells (cell/cell.h). */
 	const char *const *events; /* names by enum change_event */
 	enum cell_content { CELL_BYTES, CELL_SCORE, CELL_NOTHING } content;

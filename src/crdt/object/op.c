@@ -5,6 +5,8 @@
  */
 #include "object/op.h"
 
+#include "bulkhead/store/memory.h"
+#include "bulkhead/store/value.h"
 #include "object/dirty.h"
 #include "replica-local.h"
 
@@ -58,6 +60,33 @@ struct buf *object_op_begin_overwrite(const struct object *o)
 void object_op_end(const struct object *o)
 {
 	wire_end_section(&o->sh->recording.ops, o->r->op_begin);
+}
+
+/* A reference that fails costs a state sync, so it has to save more than a few pieces. */
+bool op_may_refer_to(const struct replica *r, const struct entry *value)
+{
+	enum { PIECES_MIN = 8, SAMPLES = 8 };
+	return (r->poll_flags & POLL_TAKES_REFERENCES) &&
+	       value_bytes(r->sh, value, SAMPLES) > PIECES_MIN * r->config.piece_bytes;
+}
+
+void op_put_reference(const struct object *o, enum transfer_kind kind, unsigned from_db,
+		      const struct key *from)
+{
+	struct buf *out = op_begin(o, OP_REFERENCE, 0);
+	wire_put_u8(out, kind);
+	wire_put_u8(out, from_db);
+	wire_put_bytes(out, (struct slice){ from->ptr, from->len });
+	object_op_end(o);
+}
+
+bool op_reserve(struct replica *r, uint64_t bytes)
+{
+	if (bytes <= r->config.backlog_bytes / 2 ||
+	    (bytes <= DELTA_BYTES_MAX && memory_allows_heap(r->sh, 2 * bytes)))
+		return true;
+	r->omitted_tx = r->sh->tx.begun_id;
+	return false;
 }
 
 const struct prior *op_prior(const struct replica *r)

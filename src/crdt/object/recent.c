@@ -52,11 +52,20 @@ static void list_keys(const struct delta *d, void *names)
 		struct wire op = wire_of(wire_bytes(&in));
 		unsigned head = wire_u8(&op);
 		(void)wire_take(&op, 1 + sizeof(uint64_t));
-		if ((head & (BH_MEMBER_DBS - 1)) == OP_FLUSH)
-			continue;
-		wire_put_u8(names, head >> OP_DB_SHIFT);
+		const bool is_flush = (head & (BH_MEMBER_DBS - 1)) == OP_FLUSH;
+		wire_put_u8(names, is_flush ? RECENT_FLUSH : head >> OP_DB_SHIFT);
 		wire_put_bytes(names, wire_bytes(&op));
 	}
+}
+
+/* Reads on from *position, but skips records that are too large to be copied. */
+static bool read_records(const struct shardpage *page, uint64_t *position, struct buf *out)
+{
+	struct backlog_record record;
+	while (backlog_read_part(page, *position, 0, 0, out, &record) &&
+	       record.bytes > SEARCH_BYTES_MAX)
+		*position += record.bytes;
+	return backlog_read(page, *position, READ_BYTES, out) && out->len > 0;
 }
 
 /* Adds the deltas from the position on to `reached`, as long as it has their contexts. */
@@ -65,8 +74,7 @@ static void follow(struct replica *r, const struct recent_search *search, uint64
 {
 	struct buf *records = replica_buffer(r);
 	struct delta d;
-	for (; backlog_read(r->sh->page, position, READ_BYTES, records) && records->len > 0;
-	     position += records->len) {
+	for (; read_records(r->sh->page, &position, records); position += records->len) {
 		for (struct wire in = wire_of(slice_of_buf(records));
 		     recent_next(&in, search->partition, reached, &d);) {
 			if (!vector_includes(reached, &d.context) || !vector_add(reached, &d.span))

@@ -25,8 +25,10 @@ struct recent_search {
 bool recent_visit(struct replica *r, const struct recent_search *search, const struct vector *ours,
 		  const struct vector *seen);
 
+enum { RECENT_FLUSH = UINT8_MAX };
+
 struct written_key {
-	unsigned db;
+	unsigned db; /* or RECENT_FLUSH, without a name */
 	struct slice name;
 };
 

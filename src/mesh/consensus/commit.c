@@ -124,7 +124,7 @@ static uint64_t granted_by(const struct mesh *m, const struct peer *peer)
 	return peer->consensus.granted_us;
 }
 
-/* A large write takes time on a slow link, as a delta or as a state sync. A replica that lacks
+/* A large write takes time on a slow link, and then to merge. A replica that lacks
  * earlier cuts as well may need any time, and does not count. */
 static uint64_t progress_of(const struct mesh *m, const struct peer *peer)
 {
@@ -132,7 +132,7 @@ static uint64_t progress_of(const struct mesh *m, const struct peer *peer)
 	const uint64_t accepted = accepted_by(m, peer);
 	if (accepted == 0 || accepted < log->committed)
 		return 0;
-	if (accepted > log->committed)
+	if (accepted > log->committed || m->now.mono_us < peer->link->push.merging_us)
 		return m->now.mono_us;
 	return max_u64(peer->link->transfer.stored_us, peer->link->flow.progress_us);
 }
@@ -253,6 +253,8 @@ void commit_on_accepted(struct mesh *m, struct peer_link *l, struct wire *in)
 	if (!wire_require(in, index <= log->held && stamp <= m->now.mono_us))
 		return;
 	l->consensus.accepted = max_u64(l->consensus.accepted, index);
+	if (index >= l->push.merging_index)
+		l->push.merging_us = 0;
 	if (index != 0) /* so that the peer can be told if it returns with less */
 		peer->witness.cut = (struct cut_id){ term, index };
 	if (counts(l))

@@ -142,6 +142,16 @@ struct peer {
 };
 
 /* How far a link has got in one local backlog. */
+/* A transaction whose deltas on one shard take this much leaves in pieces. */
+enum { LARGE_FRAME_BYTES = 16 * CHUNK_BYTES };
+
+/* The deltas of the transaction at a cursor, by backlog position. */
+struct frame {
+	uint64_t begin, end;
+	bool is_large;
+	uint64_t next, offset; /* the record, and the place in its payload, of the next piece */
+};
+
 struct cursor {
 	uint64_t position;
 	uint64_t live;       /* the furthest position so far; ahead of `position` in a replay */
@@ -151,12 +161,15 @@ struct cursor {
 	uint64_t limit;      /* causal mode: the position of the last cut sent, + 1; else 0 */
 	uint64_t blocked_us; /* since when it waits for the disk or another shard, or 0 */
 	uint64_t split_end;  /* durable transactions before this position may leave in parts */
+	struct frame live_frame, replayed_frame;
 };
 
 struct link_push {
 	struct cursor cursor[BH_SHARDS_MAX];
 	unsigned first_shard; /* rotates, for fairness */
 	bool has_more;
+	/* Until when the peer may be busy with large deltas; in strong mode, a cut with them. */
+	uint64_t merging_us, merging_index;
 	struct partset requested, replaying;
 	struct stored_vector theirs[BH_PARTITIONS]; /* what the peer has after the replay so far */
 	uint64_t resume[BH_PARTITIONS];             /* `theirs` covers all records before this */
@@ -477,6 +490,7 @@ struct mesh {
 	struct primary primary;
 	struct late_writes late;
 	struct spool spool;
+	uint64_t piece_us; /* when a piece of a delta last went to a worker */
 	struct offsets offsets;
 	struct crashes crashes;
 	struct culprits culprits;

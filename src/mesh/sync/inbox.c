@@ -7,6 +7,9 @@
  *
  * Deltas that wait for a state get extra room, since fetching them again may take another state.
  *
+ * The pieces of a large delta wait in the same queues, but then go straight to the worker, which
+ * assembles them. Only the stub counts as the delta.
+ *
  * Invariant: `held_bytes` is the size of the queues, and only partitions that this node wants have
  * one.
  */
@@ -21,7 +24,7 @@
 #include "transport/channel.h"
 #include "util/containers.h"
 
-enum { STUCK_US = 250 * 1000 };
+enum { STUCK_US = 250 * 1000, PIECES_US = 5000 * 1000 };
 
 enum verdict { VERDICT_KNOWN, VERDICT_USABLE, VERDICT_EARLY, VERDICT_OVERLAP };
 
@@ -48,6 +51,13 @@ static bool feed(struct mesh *m, struct peer_link *l, const struct delta *delta,
 	enum verdict verdict = judge(m, delta);
 	if (verdict == VERDICT_EARLY)
 		return false;
+	if (delta->form == DELTA_PIECE) {
+		if (verdict == VERDICT_USABLE)
+			channel_put_delta(part->channel, bytes);
+		m->piece_us = m->now.mono_us;
+		partset_remove(&l->inbox.stuck, delta->partition);
+		return true;
+	}
 	/* Refusing an overlap is left to the worker. */
 	if (verdict == VERDICT_OVERLAP ||
 	    (verdict == VERDICT_USABLE && !late_defer(m, delta, bytes) &&
@@ -166,6 +176,19 @@ static void release_channel(struct mesh *m, struct worker_channel *channel)
 	}
 }
 
+static bool has_recent_pieces(const struct mesh *m)
+{
+	return m->piece_us != 0 && elapsed_us(m, m->piece_us) < PIECES_US;
+}
+
+bool inbox_expects_stubs(const struct mesh *m)
+{
+	uint64_t waiting = m->late.bytes + (m->causal != NULL ? m->causal->pending.bytes : 0);
+	for (unsigned i = 0; i < m->links; i++)
+		waiting += m->link[i]->inbox.held_bytes;
+	return waiting > 0 || has_recent_pieces(m);
+}
+
 static void shed(struct mesh *m, struct peer_link *l)
 {
 	bool is_stuck = elapsed_us(m, l->inbox.progress_us) > STUCK_US;
@@ -177,6 +200,9 @@ static void shed(struct mesh *m, struct peer_link *l)
 							   repair->stage == REPAIR_REPLAYED);
 		if (fifo_len(&l->inbox.held[p]) <= repair->hold_bytes ||
 		    !(is_stuck || (is_hopeless && !is_replayed)))
+			continue;
+		/* A large delta keeps its worker busy, and would have to be sent again in full. */
+		if (has_recent_pieces(m) && !is_hopeless && inbox_is_flowing(m, p))
 			continue;
 		/* Otherwise it would look as if the peer's backlog did not reach. */
 		if (is_replayed && inbox_is_flowing(m, p))

@@ -11,5 +11,7 @@ bool inbox_is_full(const struct peer_link *l);
 void inbox_discard(struct peer_link *l, unsigned p);
 /* Returns true if a held delta waits only for the worker. */
 bool inbox_is_flowing(const struct mesh *m, unsigned p);
+/* Returns true if stubs may still follow the pieces that the workers have. */
+bool inbox_expects_stubs(const struct mesh *m);
 
 #endif

@@ -39,7 +39,7 @@ bool late_defer(struct mesh *m, const struct delta *delta, struct slice bytes)
 	struct late_writes *late = &m->late;
 	const unsigned p = delta->partition;
 	if (!partset_has(&late->partitions, p) &&
-	    !(partset_has(&m->primary.active, p) && delta->ops.len > 0))
+	    !(partset_has(&m->primary.active, p) && bytes.len > delta->head.len))
 		return false;
 	if (late->bytes + bytes.len > link_held_bytes_max(m))
 		late_release(m);

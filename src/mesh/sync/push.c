@@ -9,6 +9,10 @@
  * the lowest key can always bring all its participants' cursors to its parts. A primary of all keys
  * sends durable transactions in one message too, since its successor does not wait for its return.
  *
+ * A large transaction is sent in two passes. The first reads its deltas from the backlog in pieces,
+ * as the link has room, and leaves the cursor alone. The second is the ordinary one, with stubs in
+ * place of the deltas, so all the rules above hold for any size.
+ *
  * Invariant: a cursor is never ahead of `live` or `published`, so a replay repeats no published
  * message. A partition is replayed only while its cursor has a replay end.
  */
@@ -25,12 +29,15 @@ enum { PASS_BYTES_MAX = 4 * WINDOW_BYTES };
 enum { BATCH_BYTES_MIN = CHUNK_BYTES / 16 };
 /* How long a transaction waits for a crashed shard's part once another node is the primary. */
 enum { RECOVERY_US = 60 * 1000 * 1000 };
+/* A peer that merges large deltas more slowly than this counts as stalled. */
+enum { MERGED_BYTES_PER_US = 2 };
 
 struct reader {
 	struct worker_channel *channel;
 	struct cursor *cursor;
 	uint64_t durable_lsn;
 	bool sends_only_durable;
+	uint64_t whole_bytes_max; /* of a longer delta, only the head is read */
 	struct wire rest;
 	struct backlog_record head;
 	uint64_t head_bytes; /* 0: not decoded yet */
@@ -44,6 +51,7 @@ struct batch {
 	uint64_t passed;
 	uint64_t room;
 	struct reader *reader; /* by shard */
+	struct buf head, part; /* of the piece that is being made */
 };
 
 void push_open(const struct mesh *m, struct peer_link *l)
@@ -79,6 +87,7 @@ static void begin_replay(struct peer_link *l, const struct worker_channel *chann
 	    partset_next(&l->push.requested, channel->first) >= channel->end)
 		return;
 	c->replay_end = load_acquire(&channel->page->replica.committed);
+	c->replayed_frame = (struct frame){ 0 };
 	size_t begin = peer_begin(link_out(l), PEER_REPLAY_BEGIN);
 	PARTSET_RANGE (p, &l->push.requested, channel->first, channel->end) {
 		wire_put_u8(link_out(l), p);
@@ -101,9 +110,15 @@ static void end_replay(struct peer_link *l, const struct worker_channel *channel
 	l->push.cursor[channel->shard].replay_end = 0;
 }
 
+/* Returns the position up to which records may be sent. */
+static uint64_t end_of(const struct cursor *c, const struct worker_channel *channel)
+{
+	return c->limit != 0 ? min_u64(c->limit - 1, channel->committed) : channel->committed;
+}
+
 static bool is_at_end(const struct cursor *c, const struct worker_channel *channel)
 {
-	return c->position >= channel->committed || (c->limit != 0 && c->position + 1 >= c->limit);
+	return c->position >= end_of(c, channel);
 }
 
 /* Returns the record at the cursor, or NULL at the end. */
@@ -114,12 +129,10 @@ static const struct backlog_record *peek(struct reader *r)
 	while (r->head_bytes == 0) {
 		if (is_at_end(c, channel))
 			return NULL;
-		uint64_t left = r->rest.left;
-		if (backlog_next(&r->rest, &r->head)) {
-			r->head_bytes = left - r->rest.left;
-		} else if (backlog_read(channel->page, c->position, CHUNK_BYTES, &channel->chunk) &&
-			   channel->chunk.len > 0) {
-			r->rest = wire_of(slice_of_buf(&channel->chunk));
+		if (backlog_next(&r->rest, &r->head) ||
+		    channel_read_backlog(channel, c->position, r->whole_bytes_max, &r->head,
+					 &r->rest)) {
+			r->head_bytes = r->head.bytes;
 		} else {
 			/* Overwritten. Live deltas after a gap are useless: the peer will pull. */
 			uint64_t oldest = load_acquire(&channel->page->replica.begin);
@@ -132,21 +145,29 @@ static const struct backlog_record *peek(struct reader *r)
 	return &r->head;
 }
 
+/* Returns true if the peer has pulled the delta's partition and lacks it. */
+static bool is_pulled(const struct mesh *m, const struct link_push *push, struct slice bytes,
+		      struct delta *ret)
+{
+	struct wire head = wire_of(bytes);
+	unsigned p = wire_u8(&head);
+	if (!partset_has(&push->replaying, p) ||
+	    vector_covers(stored_get(&push->theirs[p]), wire_u64(&head)) ||
+	    !delta_decode(bytes, ret))
+		return false;
+	/* The backlog outlives a dropped copy, whose writes may have been given up for lost. */
+	return m->ownership.factor == 0 ||
+	       vector_covers(stored_get(&m->partition[p].fed), ret->span.last);
+}
+
 /* Returns true if the peer has pulled the delta, and notes that it gets it. */
 static bool replay_takes(const struct mesh *m, struct link_push *push, const struct reader *r)
 {
-	struct wire head = wire_of(r->head.payload);
-	unsigned p = wire_u8(&head);
-	if (!partset_has(&push->replaying, p))
-		return false;
-	const struct vector *theirs = stored_get(&push->theirs[p]);
 	struct delta delta;
-	if (vector_covers(theirs, wire_u64(&head)) || !delta_decode(r->head.payload, &delta))
+	if (!is_pulled(m, push, r->head.payload, &delta))
 		return false;
-	/* The backlog outlives a dropped copy, whose writes may have been given up for lost. */
-	if (m->ownership.factor != 0 &&
-	    !vector_covers(stored_get(&m->partition[p].fed), delta.span.last))
-		return false;
+	const unsigned p = delta.partition;
+	const struct vector *theirs = stored_get(&push->theirs[p]);
 	if (!vector_includes(theirs, &delta.context)) {
 		push->resume[p] = min_u64(push->resume[p], r->cursor->position);
 		return false;
@@ -170,7 +191,134 @@ static bool may_have_subscribers(const struct peer_link *l, struct slice publish
 static uint64_t item_bytes_max(const struct peer_link *l)
 {
 	const bool takes_large = l->stream->remote.recoveries & PEER_HELLO_LARGE_DELTAS;
-	return takes_large ? DELTA_BYTES_MAX : PORTABLE_ITEM_BYTES_MAX;
+	return takes_large ? WHOLE_DELTA_BYTES_MAX : PORTABLE_ITEM_BYTES_MAX;
+}
+
+static bool is_full(const struct batch *b)
+{
+	return b->out->len - b->begin >= b->room || b->passed >= PASS_BYTES_MAX;
+}
+
+/* ---- pieces ---- */
+
+static bool takes_pieces(const struct peer_link *l)
+{
+	return (l->stream->remote.recoveries & PEER_HELLO_DELTA_PIECES) != 0;
+}
+
+/* A replay may interrupt the pieces of a live transaction, which then go on where they were. */
+static struct frame *frame_at(struct cursor *c)
+{
+	return c->position < c->live ? &c->replayed_frame : &c->live_frame;
+}
+
+/* Finds the transaction that begins with the delta at the cursor. An own one has one delta per
+ * partition, in ascending order. */
+static struct frame measure_frame(struct batch *b, const struct reader *r)
+{
+	const uint64_t begin = r->cursor->position;
+	uint64_t end = begin + r->head.bytes;
+	unsigned partition = r->head.payload.ptr[0];
+	struct wire rest = r->rest;
+	struct backlog_record next;
+	while (r->head.kind == BACKLOG_OWN && end < end_of(r->cursor, r->channel) &&
+	       (backlog_next(&rest, &next) ||
+		backlog_read_part(r->channel->page, end, 0, 1, &b->head, &next)) &&
+	       next.kind == BACKLOG_OWN && next.lsn == r->head.lsn &&
+	       next.payload.ptr[0] > partition) {
+		partition = next.payload.ptr[0];
+		end += next.bytes;
+	}
+	const bool is_large = end - begin > LARGE_FRAME_BYTES;
+	return (struct frame){ begin, end, is_large, .next = is_large ? begin : end };
+}
+
+/* Returns true if take() will send the delta. A wrong answer costs only a repair. */
+static bool will_send(const struct batch *b, const struct cursor *c,
+		      const struct backlog_record *record, struct delta *ret)
+{
+	const struct link_push *push = &b->link->push;
+	if (record->kind == BACKLOG_OWN && c->position >= c->live &&
+	    partset_has(&b->link->ownership.wants, record->payload.ptr[0]))
+		return delta_decode(record->payload, ret);
+	return is_pulled(b->m, push, record->payload, ret) &&
+	       vector_includes(stored_get(&push->theirs[ret->partition]), &ret->context);
+}
+
+/* Sends the frame's next piece, or skips a delta. Returns false if that has been overwritten. */
+static bool send_piece(struct batch *b, const struct reader *r, struct frame *f)
+{
+	const struct shardpage *page = r->channel->page;
+	struct backlog_record record;
+	struct delta delta;
+	if (!backlog_read_part(page, f->next, 0, DELTA_HEAD_BYTES_MAX, &b->head, &record))
+		return false;
+	if (will_send(b, r->cursor, &record, &delta)) {
+		if (!backlog_read_part(page, f->next, f->offset, CHUNK_BYTES, &b->part, &record))
+			return false;
+		wire_put_u8(b->out, PEER_ITEM_DELTA);
+		delta_put_piece(b->out, delta.head, record.payload_bytes, f->offset,
+				record.payload);
+		b->link->push.merging_us = max_u64(b->link->push.merging_us, b->m->now.mono_us);
+		f->offset += record.payload.len;
+		if (f->offset < record.payload_bytes)
+			return true;
+	}
+	f->next += record.bytes;
+	f->offset = 0;
+	return true;
+}
+
+/* Returns true once the record at the cursor may be taken, and false if the batch is full. */
+static bool send_pieces(struct batch *b, struct reader *r)
+{
+	struct frame *f = frame_at(r->cursor);
+	if (!is_delta(&r->head) || !takes_pieces(b->link))
+		return true;
+	if (r->cursor->position < f->begin || r->cursor->position >= f->end)
+		*f = measure_frame(b, r);
+	r->cursor->blocked_us = 0;
+	while (f->next < f->end && !is_full(b)) {
+		if (!send_piece(b, r, f))
+			f->next = f->end; /* the peer refuses the stubs, and repairs the gap */
+	}
+	return f->next >= f->end;
+}
+
+static void put_stub(struct batch *b, const struct delta *delta, uint64_t length)
+{
+	struct link_push *push = &b->link->push;
+	wire_put_u8(b->out, PEER_ITEM_DELTA);
+	delta_put_piece(b->out, delta->head, length, length, (struct slice){ 0 });
+	push->merging_us =
+		max_u64(push->merging_us, b->m->now.mono_us) + length / MERGED_BYTES_PER_US;
+	if (b->m->consensus != NULL)
+		push->merging_index = b->m->consensus->log.held;
+}
+
+/* ---- records ---- */
+
+/* A peer of an older release gets by a state sync what it cannot take. */
+static bool suits_peer(const struct peer_link *l, const struct backlog_record *record)
+{
+	struct delta delta;
+	if (record->payload_bytes > item_bytes_max(l))
+		return false;
+	return takes_pieces(l) || !is_delta(record) ||
+	       (delta_decode(record->payload, &delta) && !delta_has_reference(&delta));
+}
+
+static void put_record(struct batch *b, struct reader *r)
+{
+	const struct backlog_record *record = &r->head;
+	struct delta delta;
+	if (is_delta(record) && frame_at(r->cursor)->is_large) {
+		if (delta_decode(record->payload, &delta))
+			put_stub(b, &delta, record->payload_bytes);
+	} else if (suits_peer(b->link, record)) {
+		wire_put_u8(b->out, is_delta(record) ? PEER_ITEM_DELTA : PEER_ITEM_PUBLISH);
+		wire_put_bytes(b->out, record->payload);
+	}
 }
 
 /* Passes the record that peek() returned. */
@@ -190,10 +338,8 @@ static void take(struct batch *b, struct reader *r)
 			!holds_messages_for(b->m, b->link) &&
 			may_have_subscribers(b->link, record->payload);
 	}
-	if (sends && record->payload.len <= item_bytes_max(b->link)) {
-		wire_put_u8(b->out, is_delta(record) ? PEER_ITEM_DELTA : PEER_ITEM_PUBLISH);
-		wire_put_bytes(b->out, record->payload);
-	}
+	if (sends)
+		put_record(b, r);
 	c->position += r->head_bytes;
 	c->live = max_u64(c->live, c->position);
 	c->published = max_u64(c->published, c->position);
@@ -207,7 +353,7 @@ static void take_frame(struct batch *b, struct reader *r)
 {
 	uint64_t lsn = r->head.lsn, key = r->head.key;
 	while (b->out->len - b->begin < item_bytes_max(b->link) && peek(r) != NULL &&
-	       r->head.lsn == lsn && r->head.key == key)
+	       r->head.lsn == lsn && r->head.key == key && send_pieces(b, r))
 		take(b, r);
 }
 
@@ -236,6 +382,14 @@ static bool take_cross_shard(struct batch *b, uint64_t key, uint64_t shards)
 		    (peek(r) != NULL && r->head.key == key && awaits_fsync(r)))
 			return false;
 	}
+	bool has_pieces = true;
+	for (unsigned i = 0; i < b->m->self.shards; i++) {
+		struct reader *r = &b->reader[i];
+		if ((shards >> i & 1) && peek(r) != NULL && r->head.key == key)
+			has_pieces &= send_pieces(b, r);
+	}
+	if (!has_pieces)
+		return true;
 	uint64_t before = b->passed;
 	for (unsigned i = 0; i < b->m->self.shards; i++) {
 		struct reader *r = &b->reader[i];
@@ -261,20 +415,17 @@ static bool may_split(const struct batch *b, struct reader *r)
 /* Returns false if the record at the cursor has to wait. */
 static bool take_next(struct batch *b, struct reader *r)
 {
-	if (!is_delta(&r->head) || may_split(b, r))
-		take(b, r);
-	else if (awaits_fsync(r))
+	if (!is_delta(&r->head) || may_split(b, r)) {
+		if (send_pieces(b, r))
+			take(b, r);
+		return true;
+	}
+	if (awaits_fsync(r))
 		return false;
-	else if (r->head.shards != 0 && !FAULT_BREAKS("mesh.cross_shard"))
+	if (r->head.shards != 0 && !FAULT_BREAKS("mesh.cross_shard"))
 		return take_cross_shard(b, r->head.key, r->head.shards);
-	else
-		take_frame(b, r);
+	take_frame(b, r);
 	return true;
-}
-
-static bool is_full(const struct batch *b)
-{
-	return b->out->len - b->begin >= b->room || b->passed >= PASS_BYTES_MAX;
 }
 
 static void fill(struct batch *b)
@@ -338,6 +489,29 @@ static uint64_t find_durable_lsn(const struct mesh *m, const struct worker_chann
 	return channel->page->is_recovering ? lsn : stable;
 }
 
+/* A peer that refuses merges would ask for the same replay without end. */
+uint64_t push_oldest_unsent(const struct mesh *m, const struct worker_channel *channel)
+{
+	uint64_t oldest = UINT64_MAX;
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		const struct cursor *c = &l->push.cursor[channel->shard];
+		if (sends_writes_to(m, l))
+			oldest = min_u64(oldest,
+					 l->report.refusal == REFUSAL_NONE ? c->position : c->live);
+	}
+	return oldest;
+}
+
+bool push_may_send_references(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->links; i++) {
+		if (!takes_pieces(m->link[i]))
+			return false;
+	}
+	return (m->self.recoveries & PEER_HELLO_DELTA_PIECES) != 0;
+}
+
 void push_send(struct mesh *m, struct peer_link *l)
 {
 	struct reader reader[BH_SHARDS_MAX];
@@ -350,6 +524,7 @@ void push_send(struct mesh *m, struct peer_link *l)
 			.durable_lsn = m->consensus != NULL ? UINT64_MAX
 							    : find_durable_lsn(m, &m->channel[i]),
 			.sends_only_durable = channel_sends_only_durable(m, &m->channel[i]),
+			.whole_bytes_max = takes_pieces(l) ? LARGE_FRAME_BYTES : item_bytes_max(l),
 		};
 	}
 	struct batch b = { .m = m, .link = l, .out = link_out(l), .reader = reader };
@@ -358,6 +533,8 @@ void push_send(struct mesh *m, struct peer_link *l)
 	b.begin = peer_begin(b.out, PEER_BATCH);
 	size_t len_empty = b.out->len;
 	fill(&b);
+	buf_free(&b.head);
+	buf_free(&b.part);
 	if (is_full(&b))
 		wake_in(m, 0);
 	wire_end_section(b.out, b.begin);

@@ -54,6 +54,16 @@ void repair_cancel(struct mesh *m, unsigned p)
 	finish(m, p);
 }
 
+void repair_skip_backlogs(struct mesh *m, unsigned p)
+{
+	if (m->partition[p].repair.stage != REPAIR_STATE)
+		repair_cancel(m, p);
+	for (unsigned i = 0; i < m->links; i++) {
+		if (partset_has(&m->link[i]->report.behind, p))
+			partset_add(&m->link[i]->repair.needs_state, p);
+	}
+}
+
 void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused,
 		  bool is_state)
 {

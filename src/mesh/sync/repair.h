@@ -18,6 +18,8 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state);
 bool repair_replace(struct mesh *m, unsigned p, struct peer_link *l);
 /* Gives up the partition's current attempt, if any; another follows if it still lags. */
 void repair_cancel(struct mesh *m, unsigned p);
+/* The partition cannot apply its next delta, so it needs a state. */
+void repair_skip_backlogs(struct mesh *m, unsigned p);
 /* Also delays the next attempt. `refused` includes the writes that were not merged. */
 void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct vector *refused,
 		  bool is_state);

@@ -84,6 +84,23 @@ bool channel_waits_for_disk(const struct mesh *m, struct worker_channel *channel
 	       load_acquire(&log->end) - written > SHARDPAGE_LOG_BYTES / WAL_SHARE;
 }
 
+bool channel_read_backlog(struct worker_channel *channel, uint64_t position,
+			  uint64_t whole_bytes_max, struct backlog_record *ret,
+			  struct wire *ret_rest)
+{
+	const struct shardpage *page = channel->page;
+	struct buf *chunk = &channel->chunk;
+	*ret_rest = (struct wire){ 0 };
+	if (!backlog_read_part(page, position, 0, 0, chunk, ret))
+		return false;
+	if (ret->payload_bytes > whole_bytes_max && ret->kind != BACKLOG_PUBLISH)
+		return backlog_read_part(page, position, 0, DELTA_HEAD_BYTES_MAX, chunk, ret);
+	if (!backlog_read(page, position, CHUNK_BYTES, chunk))
+		return false;
+	*ret_rest = wire_of(slice_of_buf(chunk));
+	return backlog_next(ret_rest, ret);
+}
+
 void channel_end_batch(struct worker_channel *channel)
 {
 	if (channel->open_batch != 0)

@@ -16,5 +16,10 @@ bool channel_sends_only_durable(const struct mesh *m, const struct worker_channe
 bool channels_have_reported(const struct mesh *m);
 /* Returns true while the worker's disk is too far behind for more pieces of a state sync. */
 bool channel_waits_for_disk(const struct mesh *m, struct worker_channel *channel);
+/* Reads a backlog record, and some later ones for backlog_next(), into the channel's `chunk`. Of
+ * a delta above `whole_bytes_max` it reads only the head. Returns false if there is no record. */
+bool channel_read_backlog(struct worker_channel *channel, uint64_t position,
+			  uint64_t whole_bytes_max, struct backlog_record *ret,
+			  struct wire *ret_rest);
 
 #endif

@@ -228,15 +228,33 @@ struct entry *mut_value_copy(struct shard *sh, const struct entry *from, unsigne
 	return e;
 }
 
-struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct key *from_key,
-			     struct entry *from, unsigned db, const struct key *k,
-			     struct entry *old)
+static struct entry *move_entry(struct shard *sh, unsigned from_db, const struct key *from_key,
+				struct entry *from, unsigned db, const struct key *k,
+				struct entry *old)
 {
 	struct entry_plan plan = entry_plan_of(from);
 	mut_before_change(sh, from_db, from_key, from);
 	tx_lock_partition(sh, from_key->partition);
 	struct entry *e = dots_place_whole(sh, db, k, old, &plan, false);
 	mut_detach(sh, from_db, from_key, from);
+	return e;
+}
+
+static void emit_move(struct shard *sh, unsigned from_db, const struct key *from_key, unsigned db,
+		      const struct key *k, const struct entry *e)
+{
+	struct effect move = mut_effect(EFFECT_KEY_MOVE, db, k, e);
+	move.offset = from_db;
+	move.member = from_key->ptr;
+	move.member_len = from_key->len;
+	mut_emit(sh, &move);
+}
+
+struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct key *from_key,
+			     struct entry *from, unsigned db, const struct key *k,
+			     struct entry *old)
+{
+	struct entry *e = move_entry(sh, from_db, from_key, from, db, k, old);
 	/* Partitions are loaded independently, and peers need the contents under new dots. */
 	if (from_key->partition != k->partition || replicated_membership(sh) != 0 ||
 	    replicated_is_recording(sh)) {
@@ -244,13 +262,17 @@ struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct ke
 		emit_remove(sh, from_db, from_key, from, REMOVE_DELETED);
 		return e;
 	}
-	struct effect move = mut_effect(EFFECT_KEY_MOVE, db, k, e);
-	move.offset = from_db;
-	move.member = from_key->ptr;
-	move.member_len = from_key->len;
 	if (old != NULL)
 		emit_remove(sh, db, k, e, REMOVE_OVERWRITTEN);
-	mut_emit(sh, &move);
+	emit_move(sh, from_db, from_key, db, k, e);
+	return e;
+}
+
+struct entry *mut_value_rename(struct shard *sh, unsigned from_db, const struct key *from_key,
+			       struct entry *from, unsigned db, const struct key *k)
+{
+	struct entry *e = move_entry(sh, from_db, from_key, from, db, k, NULL);
+	emit_move(sh, from_db, from_key, db, k, e);
 	return e;
 }
 

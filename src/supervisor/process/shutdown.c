@@ -129,7 +129,7 @@ static bool extend_wait(const struct supervisor *sup)
 	if (request.extensions++ == 0)
 		log_warn(
 			"shutdown-timeout has passed, but no replica has all writes: waiting for a "
-			"state sync. SHUTDOWN NOW stops at once");
+			"state sync or a large write. SHUTDOWN NOW stops at once");
 	words(sup)->until_ms = clock_mono_ms() + timeout_ms;
 	notify_waiting(timeout_ms);
 	return true;

@@ -33,7 +33,8 @@
 
 /* The rest of the staging area is for the function libraries. */
 #define ROUND_BYTES_MAX (SHARDPAGE_STAGING_BYTES / 8 * 7)
-_Static_assert(DELTA_BYTES_MAX <= SHARDPAGE_STAGING_BYTES / 2, "fits beside other pending writes");
+_Static_assert(WHOLE_DELTA_BYTES_MAX <= SHARDPAGE_STAGING_BYTES / 2,
+	       "fits beside other pending writes");
 
 /* Returns the shards that are not lost, if some are and these are consistent; otherwise 0. */
 static uint64_t find_spared(const struct mesh *m)

@@ -11,12 +11,14 @@
  */
 #include "bulkhead/base/settings.h"
 #include "bulkhead/command/modules.h"
+#include "bulkhead/store/value.h"
 #include "cell/conflicts.h"
 #include "object/digest.h"
 #include "object/key.h"
 #include "object/op.h"
 #include "object/scratch.h"
 #include "object/stamps.h"
+#include "replica-local.h"
 #include "types/filter/crdt/versions.h"
 
 static void put_edit(const struct filter_edit *edit, struct buf *out)
@@ -54,9 +56,7 @@ static void record_creation(struct versions *v, const struct effect *e, struct f
 	struct buf *out = object_op_begin(v->o);
 	wire_put_u8(out, FILTER_OP_CREATE);
 	wire_put_varint(out, e->offset);
-	/* A longer delta is never sent: peers get the value by state sync. */
-	const uint64_t end = out->len + DELTA_BYTES_MAX;
-	for (struct filter_edit edit; out->len <= end && filter_edits_next(&value, &edit);)
+	for (struct filter_edit edit; filter_edits_next(&value, &edit);)
 		put_edit(&edit, out);
 	object_op_end(v->o);
 }
@@ -117,8 +117,31 @@ static void record_edit(struct versions *v, const struct effect *e, const struct
 	version_edit(v, share, filter_edits_in(slice_of_buf(edits).ptr, edits->len), true);
 }
 
+/* Returns true if peers are very likely to have the value as it was before the edit. */
+static bool is_uncontended(const struct versions *v)
+{
+	const struct replica *r = v->o->r;
+	return v->count == 1 && ((r->poll_flags & POLL_HAS_ONE_WRITER) ||
+				 tx_stamp_ms(v->shares->last) < r->stable_ms);
+}
+
+/* Makes the edited data a new version. */
+static void record_takeover(struct versions *v, const struct effect *e)
+{
+	const struct object *o = v->o;
+	const struct entry *data = object_data(o);
+	if (is_uncontended(v) && op_may_refer_to(o->r, data)) {
+		start_version(v);
+		op_put_reference(o, TRANSFER_MOVE, o->db, o->key);
+		record_edit(v, e, v->shares);
+		return;
+	}
+	const bool fits = op_reserve(o->r, value_bytes(o->sh, data, 0));
+	record_creation(v, e, filter_edits_of(fits ? filter_of(data) : NULL));
+}
+
 /* Edits that do not commute fit only the state that they were made on, which a peer may have left.
- * So only the node that created such a version edits it, and any other sends a new one. */
+ * So only the node that created such a version edits it, and any other makes a new one. */
 static void record(struct object *o, const struct effect *e)
 {
 	struct versions v = versions_load(o);
@@ -128,7 +151,7 @@ static void record(struct object *o, const struct effect *e)
 	else if (versions_commute(&v) ? v.count > 0 : own != NULL && !v.is_spread)
 		record_edit(&v, e, own);
 	else
-		record_creation(&v, e, filter_edits_of(filter_of(object_data(o))));
+		record_takeover(&v, e);
 	versions_store_meta(&v);
 }
 

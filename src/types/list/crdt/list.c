@@ -727,14 +727,23 @@ static bool convert(struct object *o, struct conversion *c)
 {
 	if (!c->has_begun)
 		record_removal(o); /* the metadata of an earlier attempt */
-	struct effect insert = object_effect(o, EFFECT_LIST_INSERT);
 	const uint64_t length = list_count(object_data(o));
 	const unsigned mark = replica_mark(o->r);
+	struct buf *encoded = replica_buffer(o->r);
+	struct list_id id = { .dot = o->sh->tx.fixed_stamp };
+	struct list_edit ed;
+	open_list(&ed, o, o->meta_db);
+	if (c->has_begun && id_at(ed.entry, 0).dot == id.dot)
+		id.ordinal = c->cursor; /* all pieces have one dot */
 	for (uint64_t count = conversion_elements(o->r); count > 0 && c->cursor < length; count--) {
-		insert.offset = c->cursor++;
-		record(o, &insert);
-		replica_release(o->r, mark);
+		buf_clear(encoded);
+		wire_put_list_id(encoded, &id);
+		mut_list_push(&ed, false, encoded->data, encoded->len);
+		id.ordinal++;
+		c->cursor++;
 	}
+	(void)mut_list_close(&ed, LIST_FIT_NOT);
+	replica_release(o->r, mark);
 	return c->cursor == length;
 }
 

@@ -684,4 +684,5 @@ const struct object_type stream_object = {
 	.merge_piece = merge_piece,
 	.parts = &parts,
 	.drop_derived = record_removal,
+	.has_local_state = true, /* in its groups */
 };
