@@ -22,6 +22,7 @@
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/version.h"
+#include "bulkhead/mesh/stopping.h"
 #include "bulkhead/mesh/trim.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
@@ -186,8 +187,8 @@ static uint64_t step(struct gossip *g)
 }
 
 /* Gives connected peers time to acknowledge the writes made so far: what is left of a shutdown's
- * wait, but at least a short time. In strong mode they have all that was acknowledged, and it is
- * the vote state that has to be saved. */
+ * wait, but at least a short time. In strong mode they have all that was acknowledged, but the
+ * vote state has to be saved, and the primary may need this node for its last commits. */
 static void drain(struct gossip *g)
 {
 	uint64_t positions[BH_SHARDS_MAX] = { 0 };
@@ -200,7 +201,7 @@ static void drain(struct gossip *g)
 	while (g->now.mono_us < until_us) {
 		uint64_t deadline_us = step(g);
 		if (mesh_commit(g->mesh) != NULL
-			    ? !g->is_saving
+			    ? !g->is_saving && !mesh_is_needed(g->mesh)
 			    : gossippage_is_acked(g->page, positions, g->shards))
 			return;
 		handle_events(g, deadline_us);

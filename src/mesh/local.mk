@@ -16,6 +16,7 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/partset.h \
 	include/bulkhead/mesh/primary.h \
 	include/bulkhead/mesh/protocol.h \
+	include/bulkhead/mesh/stopping.h \
 	include/bulkhead/mesh/routes.h \
 	include/bulkhead/mesh/trim.h \
 	include/bulkhead/mesh/table.h \
@@ -44,6 +45,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/consensus/election_state.h \
 	src/mesh/consensus/source.c \
 	src/mesh/consensus/source.h \
+	src/mesh/consensus/suspension.c \
+	src/mesh/consensus/suspension.h \
 	src/mesh/consensus/vote_state.c \
 	src/mesh/consensus/vote_state.h \
 	src/mesh/consensus/voters.c \

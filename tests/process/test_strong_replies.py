@@ -482,3 +482,19 @@ def test_acknowledged_writes_survive_a_power_failure_of_all_nodes(make_mesh):
             node.start()
         first, second = call(serving_primary(mesh), "MGET", *keys)
         assert first == second and int(first) - writer.answered in (0, 1)
+
+
+@pytest.mark.parametrize("is_together", [False, True], ids=["one_by_one", "together"])
+def test_stopping_the_majority_loses_no_job(make_mesh, is_together):
+    mesh, primary, replicas = start(make_mesh, (2, 1, 1), shutdown_timeout=30)
+    assert call(primary, "RPUSH", "jobs", *range(5000)) == 5000
+    if not is_together:
+        assert replicas[0].stop() == 0
+    for node in replicas:
+        node.process.terminate()
+    replies = []
+    with connection(primary.port) as link:
+        await_event("a pop fails", lambda: replies.append(ask(link, "LPOP", "jobs")) or not replies[-1].isdigit(), every=0.02)
+    assert replies.pop().startswith("NOQUORUM") and [node.process.wait(60) for node in replicas] == [0, 0]
+    replicas[0].start()
+    assert call(serving_primary([node for node in mesh if node.is_running()]), "LLEN", "jobs") == 5000 - len(replies)

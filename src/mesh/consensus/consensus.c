@@ -11,6 +11,7 @@
 #include "consensus/commit.h"
 #include "consensus/election_state.h"
 #include "consensus/source.h"
+#include "consensus/suspension.h"
 #include "consensus/vote_state.h"
 #include "consensus/voters.h"
 #include "membership/reach.h"
@@ -115,7 +116,8 @@ static void tell_routes(struct mesh *m)
 	const bool is_led =
 		c->role == ROLE_PRIMARY || is_interval || (is_granting && c->holder == named);
 	const struct partset vacant = is_led ? (struct partset){ 0 } : partset_all();
-	const bool holds_clients = (is_interval && named == m->self.node_id) || is_resuming(m);
+	const bool holds_clients = (is_interval && named == m->self.node_id) || is_resuming(m) ||
+				   c->suspension == SUSPENSION_DRAINING;
 	assess_quorum(m, is_granting);
 	for (struct peer *peer = m->peer; peer < m->peer + MESH_PEERS_MAX; peer++) {
 		if (peer->node_id != 0)
@@ -167,6 +169,8 @@ void consensus_step(struct mesh *m, bool is_tick)
 	/* Before its first commit, a primary's change of voters could race with a former one's. */
 	if (reviews && c->role == ROLE_PRIMARY && c->log.committed != 0)
 		voters_step(m);
+	if (reviews || c->suspension == SUSPENSION_DRAINING)
+		suspension_step(m);
 	if (reviews || c->is_due)
 		tell_routes(m);
 	/* The workers go on while their node seeks re-election. Their replies are held. */

@@ -16,6 +16,7 @@
 #include "sync/causal/log.h"
 
 enum { IS_FREE = 1, CAN_LEAD = 2, IS_UNANIMOUS = 4, IS_BEHIND = 8 };
+enum { IS_STOPPING = 16, NEEDS_RECEIVER = 32 }; /* older releases ignore these */
 
 struct peer_link *election_state_link(const struct mesh *m, unsigned node_id)
 {
@@ -95,6 +96,9 @@ static struct election_state own_election_state(const struct mesh *m, const stru
 		.is_free = election_state_is_free(m),
 		.can_lead = election_state_can_lead(m),
 		.is_behind = election_state_is_behind(m),
+		.is_stopping = m->primary.host.is_stopping,
+		.needs_receiver = c->role == ROLE_PRIMARY && (!l->consensus.election.is_stopping ||
+							      c->suspension == SUSPENSION_DRAINING),
 		.is_unanimous = c->role == ROLE_PRIMARY && c->is_unanimous,
 		.successor = c->successor,
 		.reason = c->reason,
@@ -114,7 +118,8 @@ static struct election_state own_election_state(const struct mesh *m, const stru
 static void put_election_state(struct buf *out, const struct election_state *s)
 {
 	const uint64_t flags = s->is_free * IS_FREE | s->can_lead * CAN_LEAD |
-			       s->is_unanimous * IS_UNANIMOUS | s->is_behind * IS_BEHIND;
+			       s->is_unanimous * IS_UNANIMOUS | s->is_behind * IS_BEHIND |
+			       s->is_stopping * IS_STOPPING | s->needs_receiver * NEEDS_RECEIVER;
 	const uint64_t fields[] = {
 		s->role,
 		s->term,
@@ -224,6 +229,8 @@ static void read_election_state(struct wire *in, struct election_state *s)
 	s->is_free = flags & IS_FREE;
 	s->can_lead = flags & CAN_LEAD;
 	s->is_behind = flags & IS_BEHIND;
+	s->is_stopping = flags & IS_STOPPING;
+	s->needs_receiver = flags & NEEDS_RECEIVER;
 	s->is_unanimous = flags & IS_UNANIMOUS;
 	s->cut = read_cut(in);
 	s->successor = (unsigned)read_up_to(in, NODE_ID_MAX);

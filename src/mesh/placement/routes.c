@@ -174,7 +174,8 @@ static void follow_records(const struct mesh *m, struct mesh_routes *routes)
 	routes->failover_orders = pr->host.failover_orders;
 	routes->writable = pr->writable;
 	/* It keeps its lease, or the reads of READONLY clients would delay the handover. */
-	if (m->consensus != NULL && m->consensus->is_interim)
+	if (m->consensus != NULL &&
+	    (m->consensus->is_interim || m->consensus->suspension == SUSPENSION_DRAINED))
 		routes->writable = (struct partset){ 0 };
 	for (unsigned i = 0; i < m->self.shards; i++)
 		routes->arena_epoch[i] = m->channel[i].arena_epoch;

@@ -42,10 +42,12 @@ struct election_state {
 	enum recovery_state recovery;
 	bool is_free; /* no lease keeps it from voting */
 	bool can_lead;
-	bool is_behind;     /* it cannot confirm writes now */
-	bool is_unanimous;  /* a primary that all voters elected */
-	struct cut_id cut;  /* its latest, if it is free */
-	unsigned successor; /* to which it has just handed over, or 0 */
+	bool is_behind; /* it cannot confirm writes now */
+	bool is_stopping;
+	bool needs_receiver; /* a primary whose commands may depend on the receiver */
+	bool is_unanimous;   /* a primary that all voters elected */
+	struct cut_id cut;   /* its latest, if it is free */
+	unsigned successor;  /* to which it has just handed over, or 0 */
 	enum primary_reason reason;
 	uint64_t members_digest; /* until the cluster is founded */
 	struct voters voters;
@@ -151,6 +153,8 @@ struct consensus {
 	enum primary_reason reason;
 	uint64_t interval_until_us;
 	bool is_interim; /* elected despite replica-priority 0, only to pass its cut on */
+
+	enum { SUSPENSION_NONE, SUSPENSION_DRAINING, SUSPENSION_DRAINED } suspension;
 
 	uint64_t voters_index; /* a cut that was made under the present voters */
 	uint64_t committed_us; /* when the committed index last grew */
