@@ -1,4 +1,6 @@
 """Exports take bounded memory, whatever the shape of the data (ADR 137)."""
+import contextlib
+import itertools
 import os
 import random
 import shutil
@@ -6,7 +8,7 @@ import subprocess
 import tempfile
 
 import pytest
-from harness import BIN, await_event, long_or_short
+from harness import BIN, await_event, children_of, long_or_short, status_kib
 from test_types import COUNT, TYPES, add
 
 MIB = 1 << 20
@@ -175,3 +177,34 @@ def test_a_node_just_below_its_limit(make_node, tmp_path, shape, appendonly, pol
     copy = make_node()
     copy.ctl("import", str(tmp_path / "x.rdb"))
     assert copy.client().execute_command("DEBUG", "DIGEST") == expected
+
+
+# ---- rewrites at startup ----
+
+@pytest.mark.parametrize("shape, change", [("family", {"shards": 2}), ("list", {"colocate": "k=moved"})], ids=["reshard", "colocate"])
+def test_a_rewrite_holds_little_data_in_memory(make_mesh, shape, change):
+    limit = long_or_short(1024, 80) * MIB
+    (node,) = make_mesh([1], node_memory=limit, maxmemory=limit * 2 // 3, enable_debug_command="yes", checkpoint_rate=0)
+    for first in itertools.count(0, 100):
+        if node.redis.info("memory")["used_memory_dataset"] > limit * 6 // 10:
+            break
+        pipe = node.redis.pipeline(transaction=False)
+        for i in range(first, first + 100):
+            pipe.execute_command(*SHAPES[shape](i))
+        pipe.execute()
+    expected, samples = node.redis.execute_command("DEBUG", "DIGEST"), []
+    assert node.stop() == 0
+    node.shards = change.get("shards", 1)
+    node.settings.update(change)
+
+    def has_ended():
+        for pid in children_of(node.process.pid):
+            with contextlib.suppress(OSError):  # it has exited
+                if os.readlink(f"/proc/{pid}/exe").endswith("bulkhead-export"):
+                    samples.append(status_kib(pid, "RssAnon") + status_kib(pid, "RssShmem"))
+        return node.log().count("ready: ") == 2
+    node.launch()
+    await_event("the rewrite has ended", has_ended)
+    node.await_all_up()
+    print(f"peak: {max(samples)} KiB")
+    assert max(samples) * 1024 < 8 * MIB + limit // 32 and node.client().execute_command("DEBUG", "DIGEST") == expected

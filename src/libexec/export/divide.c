@@ -1,6 +1,9 @@
 /* Another number of shards: each of the new ones loads its partitions from the files of the old
- * ones and writes a checkpoint, behind which its log will begin. One shard is in memory at a
- * time. With another placement rule, keys can move between any two, so all are. */
+ * ones and writes a checkpoint, behind which its log will begin. One shard is loaded at a time.
+ * With another placement rule, keys can move between any two, so all are.
+ *
+ * A shard can hold most of the data, and a restart under systemd keeps the old shards in memory
+ * meanwhile. So unless the data is small, it is loaded into a mapped temporary file (ADR 137). */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -21,8 +24,24 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/replicated.h"
 #include "export-local.h"
+#include "temp.h"
 
 enum { STEP_BYTES = 256 << 10, FIRST_FILE = 1 };
+
+static bool is_paged;
+
+void divide_limit_memory(const char *dir, uint64_t file_bytes, uint64_t memory)
+{
+	if (file_bytes * MEMORY_PER_BYTE <= memory)
+		return;
+	temp_open(dir, file_bytes * MEMORY_PER_BYTE, UINT64_MAX);
+	is_paged = temp_is_on_disk();
+	if (is_paged)
+		temp_heap_install(memory);
+	else
+		log_warn(
+			"no disk has room for temporary files, so the data is rewritten in memory");
+}
 
 static void load(struct copy *c, const struct source *sources, unsigned n, unsigned shard,
 		 unsigned shards)
@@ -31,7 +50,10 @@ static void load(struct copy *c, const struct source *sources, unsigned n, unsig
 	uint64_t bytes = 0;
 	for (unsigned i = 0; i < n; i++)
 		bytes += source_bytes(&sources[i]);
-	copy_begin(c, shard, bytes);
+	if (is_paged)
+		copy_begin_paged(c, shard);
+	else
+		copy_begin(c, shard, bytes);
 	for (unsigned i = overlap.first; i <= overlap.last; i++) {
 		const struct partition_range share = split_share(i, n, shard, shards);
 		copy_add(c, &sources[i], share.first, share.end - 1);

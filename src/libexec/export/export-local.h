@@ -126,6 +126,10 @@ void incomplete_check_shard(const struct shard *sh);
 
 /* ---- divide.c ---- */
 
+enum { MEMORY_PER_BYTE = 2 }; /* of the files, roughly, once they are loaded */
+
+/* Makes the rewrites below use temporary files if the data takes more than `memory`. */
+void divide_limit_memory(const char *dir, uint64_t file_bytes, uint64_t memory);
 /* Durably creates a new shard's empty WAL and the file of its checkpoint. Returns a descriptor for
  * writing that, or a negative errno. */
 int divide_create_files(int new_dir, unsigned shard, unsigned shards);

@@ -55,7 +55,7 @@
 #include "export-local.h"
 #include "temp.h"
 
-enum { MARK_BYTES = 40, MEMORY_PER_BYTE = 2 /* of the files */ };
+enum { MARK_BYTES = 40 };
 #define MEMORY_DEFAULT (1ull << 30)
 
 struct export
@@ -152,11 +152,17 @@ static bool is_dir_usable(const struct export *x)
 	return x->snapshots == 0 || (fstat(x->sources[0].file.fd, &st) == 0 && st.st_nlink > 0);
 }
 
-static void open_temp_files(const struct export *x)
+static uint64_t file_bytes(const struct export *x)
 {
 	uint64_t bytes = 0;
 	for (unsigned i = 0; i < x->shards; i++)
 		bytes += source_bytes(&x->sources[i]);
+	return bytes;
+}
+
+static void open_temp_files(const struct export *x)
+{
+	const uint64_t bytes = file_bytes(x);
 	temp_open(is_dir_usable(x) ? x->dir : NULL, bytes, x->spare);
 	temp_heap_install(x->memory);
 	spool_configure(x->memory / 2 / BATCH_PARTS_MAX, bytes);
@@ -203,6 +209,8 @@ static void open_sources(struct export *x)
 		refuse_incomplete(x);
 		incomplete_check_directory(x->dir);
 		shut_in(x);
+	} else {
+		divide_limit_memory(x->dir, file_bytes(x), x->memory);
 	}
 	if (!x->is_running)
 		cut_logs(x->sources, x->shards, escrow);

@@ -30,6 +30,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/pools.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/newer.h"
 #include "bulkhead/log/rule.h"
@@ -85,9 +86,10 @@ static void make_all(const struct supervisor *sup, uint32_t shards)
  * all of that. `options` are for bulkhead-export; unused ones are NULL. Returns true on success. */
 static bool rewrite(const struct supervisor *sup, uint32_t new_shards, const char *const options[4])
 {
-	char shards[16];
+	char shards[16], memory[24];
 	char *argv[] = { (char *)"bulkhead-export", (char *)"--stopped",
 			 (char *)"--shards",        shards,
+			 (char *)"--memory",        memory,
 			 (char *)sup->dir,          (char *)options[0],
 			 (char *)options[1],        (char *)options[2],
 			 (char *)options[3],        NULL };
@@ -101,6 +103,8 @@ static bool rewrite(const struct supervisor *sup, uint32_t new_shards, const cha
 	int err;
 
 	snprintf(shards, sizeof(shards), "%u", new_shards);
+	snprintf(memory, sizeof(memory), "%" PRIu64,
+		 pool_limit(POOL_EXPORT, sup->settings.node_memory));
 	err = child_start(sup, &child, &divider);
 	if (err != 0)
 		fatal(EX_OSERR, "cannot start bulkhead-export: %s", strerror(-err));
