@@ -209,6 +209,16 @@ static void drain(struct gossip *g)
 	log_warn("a peer has not acknowledged the last writes; they are sent after the next start");
 }
 
+/* The member table says whether the next start may change the placement rule at once. */
+static void finish_saving(struct gossip *g)
+{
+	const uint64_t until_us = g->now.mono_us + GOSSIP_DRAIN_MS * 1000 / 2;
+	for (uint64_t deadline_us = 0; g->is_saving && g->now.mono_us < until_us;) {
+		handle_events(g, deadline_us);
+		deadline_us = step(g);
+	}
+}
+
 static void start(struct gossip *g)
 {
 	const struct control_ready ready = { 0 };
@@ -249,5 +259,7 @@ int main(int argc, char **argv, char **envp)
 		handle_events(&g, step(&g));
 	g.is_stopping = true;
 	drain(&g);
+	if (g.clock->shutdown.is_final)
+		finish_saving(&g);
 	gossip_exit(&g);
 }

@@ -254,6 +254,8 @@ static void tick(struct mesh *m)
 	offsets_tick(m);
 	uint64_t membership_hash = members_hash(m);
 	cluster_id_tick(m, membership_hash);
+	if (rule_change_is_postponed(m))
+		membership_hash = 0; /* the workers' background work would add writes */
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		report_watermarks(m, &m->channel[i], membership_hash);
 		m->channel[i].wants_poll = true;
@@ -288,6 +290,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	primary_step(m, is_tick);
 	late_step(m);
 	write_links(m, is_tick);
+	rule_change_step(m);
 	causal_step(m);
 	messages_step(m);
 	barrier_step(m);

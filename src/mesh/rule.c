@@ -18,6 +18,7 @@
 #include "catch_up.h"
 #include "membership/members.h"
 #include "membership/origins.h"
+#include "state/lookup.h"
 #include "transport/channel.h"
 #include "transport/connection.h"
 
@@ -204,6 +205,13 @@ static bool check_relocations(struct mesh *m, struct mesh_stream *s)
 	return !s->rule.would_double;
 }
 
+void rule_note_peer(struct mesh *m, const struct mesh_stream *s, const char *value)
+{
+	struct peer *peer = members_peer(m, s->remote.node_id);
+	if (peer != NULL)
+		peer->has_other_rule = strcmp(value, colocate_current.value) != 0;
+}
+
 bool rule_check(struct mesh *m, struct mesh_stream *s)
 {
 	struct rule_exchange *x = &s->rule;
@@ -215,6 +223,7 @@ bool rule_check(struct mesh *m, struct mesh_stream *s)
 	}
 	if (x->claim == PEER_CLAIM_NONE || m->rule_to_adopt[0] != '\0')
 		return false;
+	rule_note_peer(m, s, x->value);
 	if (strcmp(x->value, colocate_current.value) == 0)
 		return check_relocations(m, s);
 	if (x->own_claim == PEER_CLAIM_LOADING)

@@ -1,14 +1,21 @@
-/* Decides when a member that has changed its placement rule may take writes again (ADR 117).
+/* Decides when a member may change its placement rule, and then take writes again (ADR 117).
  *
  * The moved keys of the member with the most recent data replace those of all others
  * (crdt/relocate.c), which would undo a write to an earlier copy. So only members with the old rule
  * take writes during a change. The supervisor records the change before it rewrites the files.
  *
- * Invariant: a node that has moved keys refuses writes until it is linked to every member, which
- * shows that all have its rule, and has merged the relocations of each.
+ * The member that changes last must have all writes. So a node changes only once its own writes are
+ * with every member that still has the old rule. A graceful stop usually records that. Otherwise
+ * the next start postpones the change: the node runs with the old rule and refuses writes, until it
+ * can record it and restart.
+ *
+ * Invariant: a member with the old rule has the writes of all that have changed. A node that has
+ * moved keys refuses writes until it is linked to every member, which shows that all have its
+ * rule, and has merged the relocations of each.
  */
 #include "rule_change.h"
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/crdt/relocate.h"
 #include "membership/members.h"
 #include "state/lookup.h"
@@ -63,7 +70,7 @@ static bool is_complete(const struct mesh *m)
 void rule_change_tick(struct mesh *m)
 {
 	struct rule_change *change = &m->members.table.rule_change;
-	if (change->rule_hash == 0 || !channels_have_reported(m))
+	if (change->rule_hash % 2 == 0 || !channels_have_reported(m))
 		return;
 	if (is_complete(m)) {
 		*change = (struct rule_change){ 0 };
@@ -73,4 +80,54 @@ void rule_change_tick(struct mesh *m)
 		change->refuses_writes = !change->refuses_writes;
 		m->members.version++;
 	}
+}
+
+/* ---- before the change ---- */
+
+static bool has_own_writes(const struct mesh *m, const struct peer *peer)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		const struct worker_channel *channel = &m->channel[i];
+		const uint64_t end = load_acquire(&channel->page->replica.committed_own);
+		const bool has_written = channel->scanned < end ||
+					 partset_next(&m->written, channel->first) < channel->end;
+		if (!channel->is_ready || (has_written && peer->acked[i] < end))
+			return false;
+	}
+	return true;
+}
+
+static bool has_delivered(const struct mesh *m)
+{
+	const struct members *ms = &m->members;
+	for (unsigned i = 1; i < ms->table.rows; i++) {
+		const struct peer *peer = ms->peer[i];
+		if (!member_is_removed(&ms->table.row[i]) &&
+		    (peer == NULL || !(peer->has_other_rule || has_own_writes(m, peer))))
+			return false;
+	}
+	return true;
+}
+
+bool rule_change_is_postponed(const struct mesh *m)
+{
+	const struct rule_change *change = &m->members.table.rule_change;
+	return change->rule_hash % 2 == 0 && change->refuses_writes;
+}
+
+void rule_change_step(struct mesh *m)
+{
+	struct rule_change *change = &m->members.table.rule_change;
+	const struct mesh_host *host = &m->primary.host;
+	/* A node may still return to a release before version 4, which cannot read the record. */
+	const bool has_ended = host->is_stopping && host->has_no_proxy && m->consensus == NULL &&
+			       change->rule_hash == 0 && members_count(m) > 1 &&
+			       m->members.table.protocol >= PEER_VERSION_4;
+	if ((has_ended || change->rule_hash == RULE_POSTPONED) && has_delivered(m)) {
+		change->rule_hash = RULE_MAY_CHANGE;
+		m->members.version++;
+	}
+	/* Asks the supervisor to restart. It knows the new rule. */
+	if (change->rule_hash == RULE_MAY_CHANGE && change->refuses_writes && members_are_saved(m))
+		memcpy(m->rule_to_adopt, colocate_current.value, sizeof(m->rule_to_adopt));
 }

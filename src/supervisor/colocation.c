@@ -17,6 +17,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/io.h"
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
 
@@ -30,7 +31,7 @@
 
 /* A node adopts only once, so two peers with different rules cannot keep it restarting. */
 static bool is_rule_final;
-static bool is_marked;
+static bool is_marked, is_postponed;
 
 bool colocation_may_adopt(const struct supervisor *sup)
 {
@@ -48,6 +49,27 @@ bool colocation_choose(struct supervisor *sup, const char *stored)
 	if (colocation_may_adopt(sup))
 		snprintf(sup->settings.colocate, sizeof(sup->settings.colocate), "%s", stored);
 	return strcmp(sup->settings.colocate, stored) != 0;
+}
+
+/* A member adopts a rule only if it has no keys. Hash slots need the new rule, so they wait too. */
+void colocation_postpone(struct supervisor *sup, const char *stored)
+{
+	struct settings *s = &sup->settings;
+
+	if (is_rule_final)
+		return;
+	log_warn("postponing the change to colocate '%s', because a member may lack this node's "
+		 "last writes. The node refuses writes, and restarts by itself once all members "
+		 "have them",
+		 s->colocate);
+	snprintf(s->colocate, sizeof(s->colocate), "%s", stored);
+	cluster_mode_drop_slots(s);
+	is_postponed = is_rule_final = true;
+}
+
+bool colocation_is_postponed(void)
+{
+	return is_postponed;
 }
 
 int colocation_hand_over(const char *rule)

@@ -15,6 +15,10 @@ void colocation_start(const struct supervisor *sup);
  * for another rule. */
 bool colocation_choose(struct supervisor *sup, const char *stored);
 
+/* Runs with the rule `stored` instead of the configured one, unless that was adopted. */
+void colocation_postpone(struct supervisor *sup, const char *stored);
+bool colocation_is_postponed(void);
+
 /* Returns true if this process may replace its rule with that of its cluster. */
 bool colocation_may_adopt(const struct supervisor *sup);
 void colocation_forbid_adoption(void);

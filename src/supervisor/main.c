@@ -230,6 +230,7 @@ static void create_node(struct supervisor *sup)
 	if (!sup->is_adopted)
 		hold_end();
 	colocation_start(sup);
+	member_file_begin_run(sup);
 	sup->shards = (uint32_t)sup->settings.shards;
 	shard_count_start(sup);
 	sup->proxies = (uint32_t)sup->settings.proxies;

@@ -1,5 +1,6 @@
 """The placement rule in a cluster: adopting it, refusing another one, and changing it."""
 import os
+import re
 import signal
 import time
 
@@ -7,7 +8,7 @@ import pytest
 
 import harness
 import test_strong_replies
-from cluster import contents
+from cluster import await_equal, contents
 from harness import await_event
 from test_colocate import fill, restart, rule_of, used_shards
 from test_failover import call, try_call
@@ -55,7 +56,7 @@ def force_rule(node, rule):
     """Like a node whose member table was restored from before its last change."""
     assert node.stop() == 0
     table = node.directory / "bulkhead.members"
-    table.write_text("".join(line for line in table.read_text().splitlines(True) if not line.startswith("rule-change")))
+    table.write_text(re.sub(r"(rule-change .*\n)?^(?=writers |end$)", "rule-change 2 0 .\n", table.read_text(), count=1, flags=re.M))
     restart(node, colocate=rule)
 
 
@@ -149,7 +150,29 @@ def test_a_member_that_was_down_does_not_bring_old_values_back(make_mesh):
     a.redis.lpop("queue:jobs")
     restart(a, colocate="none")
     restart(b, colocate="none")
-    assert mesh.await_converged()[0, b"queue:jobs"].value == [b"2", b"3"]
+    await_changed(mesh)
+    assert await_equal(mesh)[0, b"queue:jobs"].value == [b"2", b"3"]
+
+
+@pytest.mark.parametrize("consistency, setting", [("eventual", {"cluster_enabled": "yes"}), ("causal", {"colocate": "none"})], ids=["slots", "causal"])
+def test_a_failure_during_the_change_loses_no_write(make_mesh, consistency, setting):
+    a, b, c = mesh = make_mesh([1, 2, 1], relayed=True, writers="any", appendfsync="always", consistency=consistency, consistency_wait=1)
+    await_formed(mesh)
+    a.redis.rpush("queue:jobs", "a")
+    mesh.await_converged()
+    restart(a, **setting)
+    mesh.partition([a, b], [a, c])
+    b.redis.rpush("queue:jobs", "b")
+    c.redis.rpush("queue:jobs", "c")
+    b.crash()
+    restart(c, **setting)
+    assert call(c, "LPOP", "queue:jobs") == "READONLY"
+    b.settings.update(setting)
+    b.start()
+    mesh.heal()
+    await_changed(mesh)
+    await_event("all writes show", lambda: ["a", "b", "c"] in [try_call(node, "LRANGE", "queue:jobs", 0, -1) for node in mesh], every=0.02)
+    assert [rule_of(node) for node in mesh] == ["none"] * 3 and "postponing" not in a.log()
 
 
 @pytest.mark.parametrize("setting", [{"colocate": "none"}, {"replication_factor": 1}, {"cluster_enabled": "yes"}], ids=lambda s: next(iter(s)))

@@ -22,7 +22,7 @@ def test_a_copy_that_an_earlier_release_dropped_is_awaited_from_all_members(make
     assert source.stop() == 0
     table = node.directory / "bulkhead.members"
     line = "dropped " + f"{2 ** 64 - 1} " * 4 + ".\n"
-    table.write_text(re.sub(r"^(?=writers |end$)", line, table.read_text(), count=1, flags=re.M))
+    table.write_text(re.sub(r"^(?=rule-change |writers |end$)", line, table.read_text(), count=1, flags=re.M))
     assert_export_fails(node, tmp_path / "dump.rdb")
 
     node.start_syncing()

@@ -77,4 +77,11 @@ static inline __attribute__((always_inline)) struct cluster_mode cluster_mode(
 	};
 }
 
+/* Changes the settings to a mode without has_cluster_protocol. */
+static inline void cluster_mode_drop_slots(struct settings *s)
+{
+	s->cluster_enabled = false;
+	s->replication_factor = s->replication_factor_max = 0;
+}
+
 #endif

@@ -50,8 +50,14 @@ struct pins {
 
 /* A change of the placement rule that some member may not have made yet (mesh/rule_change.c). */
 struct rule_change {
-	uint32_t rule_hash; /* of the new rule; 0: there is no change */
+	uint32_t rule_hash; /* of the new rule, which is odd; one of those below; 0: no change */
 	bool refuses_writes;
+};
+
+/* The states before a change. Older releases take them for a failed change, and forget them. */
+enum {
+	RULE_MAY_CHANGE = 2, /* every member with this node's rule has its writes */
+	RULE_POSTPONED = 4,  /* the node keeps its rule until then, against its setting */
 };
 
 /* What a node saves. */

@@ -124,6 +124,7 @@ struct peer {
 	unsigned protocol_max;                  /* as of its latest link; 0: there has been none */
 	uint64_t admitted_version;              /* of the member table */
 	uint64_t heard_instance, heard_version; /* reach.c */
+	bool has_other_rule;                    /* for placement, as of its latest handshake */
 	struct peer_link *link;
 	struct address announced;
 	char address[MESH_ADDRESS_SIZE]; /* of its latest link */

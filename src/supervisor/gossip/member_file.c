@@ -262,14 +262,37 @@ static uint32_t hash_rule(const char *rule)
 	return crc32c(0, rule, strlen(rule)) | 1;
 }
 
+static void set_rule_change(const struct supervisor *sup, struct rule_change change)
+{
+	members.table.rule_change = change;
+	save_table(sup);
+}
+
+static bool is_rule_change_unfinished(void)
+{
+	return members.table.rule_change.rule_hash % 2 != 0;
+}
+
 void member_file_review_rule_change(const struct supervisor *sup, const char *stored)
 {
-	struct rule_change *change = &members.table.rule_change;
+	if (is_rule_change_unfinished() &&
+	    (stored == NULL || members.table.rule_change.rule_hash != hash_rule(stored)))
+		set_rule_change(sup, (struct rule_change){ RULE_MAY_CHANGE, false });
+}
 
-	if (change->rule_hash == 0 || (stored != NULL && change->rule_hash == hash_rule(stored)))
-		return;
-	*change = (struct rule_change){ 0 };
-	save_table(sup);
+bool member_file_may_owe_writes(const struct supervisor *sup)
+{
+	return is_member_with_peers() && !cluster_mode(&sup->settings).has_consensus &&
+	       !is_rule_change_unfinished() &&
+	       members.table.rule_change.rule_hash != RULE_MAY_CHANGE;
+}
+
+void member_file_begin_run(const struct supervisor *sup)
+{
+	if (colocation_is_postponed())
+		set_rule_change(sup, (struct rule_change){ RULE_POSTPONED, true });
+	else if (members.table.rule_change.rule_hash != 0 && !is_rule_change_unfinished())
+		set_rule_change(sup, (struct rule_change){ 0 });
 }
 
 /* In strong mode only a majority with one rule takes writes, and its data replaces all other. */
@@ -279,14 +302,13 @@ void member_file_begin_rule_change(const struct supervisor *sup, const char *sto
 
 	if (!is_member_with_peers() || cluster_mode(s).has_consensus)
 		return;
-	if (members.table.rule_change.refuses_writes)
+	if (is_rule_change_unfinished() && members.table.rule_change.refuses_writes)
 		fatal(EX_CONFIG,
 		      "cannot change colocate to '%.64s': the change to '%.64s' is unfinished. "
 		      "Complete it on all members first, or rename this node's wal directory so "
 		      "that it copies the data of its peers",
 		      s->colocate, stored);
-	members.table.rule_change = (struct rule_change){ hash_rule(s->colocate), true };
-	save_table(sup);
+	set_rule_change(sup, (struct rule_change){ hash_rule(s->colocate), true });
 }
 
 void member_file_greet(struct slot *gossip)

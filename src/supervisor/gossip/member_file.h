@@ -54,6 +54,10 @@ bool member_file_may_lack_partitions(void);
 /* Forgets a recorded change of the placement rule unless the files have that rule: its rewrite has
  * failed, or the data was removed. `stored` is NULL without files. */
 void member_file_review_rule_change(const struct supervisor *sup, const char *stored);
+/* Returns true if a member with the same placement rule may lack writes of this node. */
+bool member_file_may_owe_writes(const struct supervisor *sup);
+/* Saves that this may be so from now on, or that the change is postponed. Before roles start. */
+void member_file_begin_run(const struct supervisor *sup);
 /* Saves that the node is about to rewrite its files for the configured rule. Exits if an earlier
  * change is unfinished. */
 void member_file_begin_rule_change(const struct supervisor *sup, const char *stored);

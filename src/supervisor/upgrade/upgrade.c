@@ -561,11 +561,29 @@ void upgrade_after_stop(struct supervisor *sup)
 	sup->upgrade = (struct upgrade_state){ .phase = UPGRADE_STOPPING, .is_restart = true };
 }
 
+static bool may_restart_for_rule(struct supervisor *sup)
+{
+	return sup->upgrade.phase == UPGRADE_IDLE && !obstacle(sup) && is_wal_complete(sup);
+}
+
+static void restart_for_rule(struct supervisor *sup)
+{
+	sup->upgrade = (struct upgrade_state){ .phase = UPGRADE_STOPPING };
+	sup->node_hooks->stop(sup);
+}
+
 void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg)
 {
 	struct supervisor *sup = gossip->sup;
 	struct colocate_rule rule;
 
+	if (colocation_is_postponed()) {
+		if (!may_restart_for_rule(sup))
+			return; /* gossip asks again */
+		log_info("the members have this node's writes: restarting to change colocate");
+		restart_for_rule(sup);
+		return;
+	}
 	if (!colocation_may_adopt(sup) ||
 	    !colocate_parse((const char *)msg->payload, msg->head.len, &rule, NULL)) {
 		slot_violation(gossip, "it requested an invalid placement rule");
@@ -577,12 +595,10 @@ void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg)
 		slot_violation(gossip, "it requested a placement rule for incomplete data");
 		return;
 	}
-	if (sup->upgrade.phase != UPGRADE_IDLE || obstacle(sup) || !is_wal_complete(sup) ||
-	    colocation_hand_over(rule.value) != 0)
+	if (!may_restart_for_rule(sup) || colocation_hand_over(rule.value) != 0)
 		return; /* gossip asks again */
 	log_info("the cluster has colocate '%s': restarting to adopt it", rule.value);
-	sup->upgrade = (struct upgrade_state){ .phase = UPGRADE_STOPPING };
-	sup->node_hooks->stop(sup);
+	restart_for_rule(sup);
 }
 
 void upgrade_install_restore(struct admin_client *client, bool is_check_only)

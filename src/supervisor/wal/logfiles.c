@@ -219,6 +219,9 @@ void logfiles_open(struct supervisor *sup)
 		log_info("shards: %u, taken from the WAL in %s", found, sup->dir);
 		s->shards = (int)found;
 	}
+	if (needs_new_rule(sup) && member_file_may_owe_writes(sup) &&
+	    !member_file_may_lack_partitions())
+		colocation_postpone(sup, colocate_current.value);
 	if (found != (uint32_t)s->shards && !needs_new_rule(sup))
 		divide_anew(sup, found);
 	if (needs_new_rule(sup))
