@@ -71,6 +71,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/merge/digest_key.h \
 	src/crdt/merge/merge.c \
 	src/crdt/merge/merge.h \
+	src/crdt/merge/prune_ops.c \
+	src/crdt/merge/prune_ops.h \
 	src/crdt/merge/record.c \
 	src/crdt/merge/record.h \
 	src/crdt/merge/reference.c \

@@ -5,6 +5,7 @@
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/crdt/replica.h"
 #include "bulkhead/store/channel_counts.h"
+#include "bulkhead/store/compact.h"
 #include "bulkhead/store/tx.h"
 #include "object/object.h"
 
@@ -62,6 +63,7 @@ struct replica_subscribers {
 struct replica {
 	struct effect_tap tap;
 	struct write_recorder recorder;
+	struct tx_log log;
 	struct shard *sh;
 	const struct object_type *const *types; /* object_types, for the layers below them */
 	struct replica_config config;

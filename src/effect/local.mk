@@ -5,5 +5,6 @@ src_effect_libeffect_a_SOURCES = \
 	include/bulkhead/effect/effect.h \
 	src/effect/apply-local.h \
 	src/effect/apply.c \
-	src/effect/codec.c
+	src/effect/codec.c \
+	src/effect/prune_effects.c
 src_effect_libeffect_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/effect

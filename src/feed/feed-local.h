@@ -1,6 +1,7 @@
 /* What the files of the writer share. Each calls only those that are listed after it.
  *
  *   writer.c     start, cut and end
+ *   spans.c      dropping commands that their transaction has made obsolete
  *   translate.c  effects as commands
  *   indexes.c    search indexes as commands
  *   stale.c      the keys that are sent whole at the next cut
@@ -28,6 +29,23 @@ static inline uint64_t feed_needed_bits(const struct feed *f)
 {
 	return feed_words(f)->tail.needs.types | (uint64_t)feed_words(f)->more_needs << 32;
 }
+
+/* ---- spans.c ---- */
+
+struct feed_span {
+	uint64_t begin, end;
+	uint64_t name_at; /* in feed.names: the key, then the source of a move */
+	uint32_t key_len, source_len;
+	uint64_t needs, first_needs; /* of feed_needed_bits(); those that the batch lacked before */
+	uint16_t db;
+	uint8_t partition;
+	uint8_t action; /* enum prune_action */
+};
+
+/* feed_translate() for a transaction with a scope. */
+void feed_translate_prunable(struct feed *f, const struct effect *e);
+/* The `prune` of feed.log. */
+uint64_t feed_prune(struct tx_log *log, const struct tx_savepoint *since);
 
 /* ---- translate.c ---- */
 

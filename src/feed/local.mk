@@ -10,6 +10,7 @@ src_feed_libfeed_a_SOURCES = \
 	src/feed/reader.c \
 	src/feed/ring.h \
 	src/feed/segment.c \
+	src/feed/spans.c \
 	src/feed/stale.c \
 	src/feed/translate.c \
 	src/feed/type.h \

@@ -14,26 +14,36 @@ enum {
 	SMALL_TX_BYTES = 1 << 20,
 };
 
+static void forget_rolled_back_spans(struct feed *f, uint64_t end)
+{
+	const struct feed_span *spans = (const void *)f->spans.data;
+	size_t count = f->spans.len / sizeof(*spans);
+	while (count > 0 && spans[count - 1].end > end)
+		f->names.len = spans[--count].name_at;
+	f->spans.len = count * sizeof(*spans);
+}
+
 struct feed_tail *feed_edit_tail(struct feed *f)
 {
 	struct feed_tail *tail = &feed_words(f)->tail;
 	if (f->touched_tx == f->sh->tx.id)
 		return tail;
 	tx_touch_quiet(f->sh, tail, sizeof(*tail));
+	tx_touch_quiet(f->sh, &feed_words(f)->more_needs, sizeof(uint32_t));
 	f->touched_tx = f->sh->tx.id;
 	if (f->begun_tx != f->sh->tx.begun_id) {
 		f->begun_tx = f->sh->tx.begun_id;
 		f->begun_end = tail->end;
+		f->spans.len = f->names.len = 0;
 	}
+	forget_rolled_back_spans(f, tail->end);
 	return tail;
 }
 
 void feed_set_needed_bits(struct feed *f, uint64_t bits)
 {
-	uint32_t *more = &feed_words(f)->more_needs;
 	feed_edit_tail(f)->needs.types = (uint32_t)bits;
-	tx_touch_quiet(f->sh, more, sizeof(*more));
-	*more = (uint32_t)(bits >> 32);
+	feed_words(f)->more_needs = (uint32_t)(bits >> 32);
 }
 
 void feed_end(struct feed *f, enum feed_end why)

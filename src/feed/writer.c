@@ -21,7 +21,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct feed *f = (struct feed *)(void *)sink;
 	if (check_whole(f))
-		feed_translate(f, e);
+		(tx_has_scope(f->sh) ? feed_translate_prunable : feed_translate)(f, e);
 	effect_tap_pass(&f->tap, e);
 }
 
@@ -39,8 +39,11 @@ static void attach(struct feed *f)
 {
 	post_observe(publish, f);
 	f->tap.sink.emit = emit;
-	if (!f->is_attached)
+	f->log.prune = feed_prune;
+	if (!f->is_attached) {
 		effect_tap_attach(&f->sh->sink, &f->tap);
+		tx_log_attach(f->sh, &f->log);
+	}
 	f->is_attached = true;
 }
 
@@ -165,11 +168,14 @@ void feed_cut_for_export(struct feed *f)
 
 void feed_tick(struct feed *f)
 {
+	buf_free(&f->spans);
+	buf_free(&f->names);
 	if (!f->is_attached || (feed_is_on(f) && feed_trim(f)))
 		return;
 	feed_end(f, FEED_UNUSED);
 	feed_release(f);
 	effect_tap_detach(&f->sh->sink, &f->tap);
+	tx_log_detach(f->sh, &f->log);
 	post_observe(NULL, NULL);
 	f->is_attached = false;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "bulkhead/base/fault.h"
+#include "bulkhead/base/list.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/frame.h"
@@ -60,6 +61,14 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	effect_encode(e, frame);
 	wal->sh->page->log.changes++;
 	wal->sh->page->log.dirty += !effect_is_hidden(e);
+}
+
+static uint64_t prune(struct tx_log *log, const struct tx_savepoint *since)
+{
+	struct shard *sh = list_container(log, struct wal, log)->sh;
+	effect_prune(sh, &sh->journal.frame,
+		     since->journal_len > 0 ? since->journal_len : sizeof(struct wal_frame));
+	return sh->journal.frame.len - since->journal_len;
 }
 
 bool wal_has_room_for_part(const struct log_words *log)
@@ -130,6 +139,8 @@ void wal_attach(struct wal *wal, struct shard *sh, void (*wait)(struct wal *wal)
 	sh->sink = &wal->sink;
 	sh->journal.wal = wal;
 	sh->journal.append = append;
+	wal->log.prune = prune;
+	tx_log_attach(sh, &wal->log);
 }
 
 uint64_t wal_piece(const struct shardpage *page, uint64_t from, uint64_t to, const void **ret,

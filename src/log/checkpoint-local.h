@@ -4,6 +4,7 @@
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/log/checkpoint.h"
+#include "bulkhead/store/compact.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/replicated.h"
@@ -107,6 +108,7 @@ struct found {
 
 struct checkpoint {
 	struct effect_tap tap;
+	struct tx_log log;
 	struct shard *sh;
 	unsigned shard, shards; /* that the file is for; of the node */
 	/* It is the copy of one partition, `first`. Else it has all, and their staged databases. */

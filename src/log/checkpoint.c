@@ -11,6 +11,7 @@
 
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/hash.h"
+#include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
@@ -140,6 +141,20 @@ static void hear(struct checkpoint *c, const struct effect *e)
 	effect_encode(e, &c->heard);
 	tx_touch_quiet(c->sh, followed, sizeof(*followed));
 	*followed += c->heard.len - before;
+}
+
+/* The cursor stands still during a transaction, so all effects on a key are heard, or none. */
+static uint64_t prune_heard(struct tx_log *log, const struct tx_savepoint *since)
+{
+	struct checkpoint *c = list_container(log, struct checkpoint, log);
+	const uint64_t before = tx_word_at(c->sh, since, c->followed);
+	if (c->is_lost || before == *c->followed)
+		return 0;
+	settle_heard(c);
+	const size_t from = c->heard.len - (*c->followed - before);
+	effect_prune(c->sh, &c->heard, from);
+	*c->followed = before + (c->heard.len - from); /* saved by hear() */
+	return c->heard.len - from;
 }
 
 static void consider(struct checkpoint *c, const struct effect *e)
@@ -399,6 +414,8 @@ static struct checkpoint *begin(struct shard *sh, uint64_t *followed)
 	c->followed = followed;
 	c->heard_at = *followed;
 	effect_tap_attach(&sh->sink, &c->tap);
+	c->log.prune = prune_heard;
+	tx_log_attach(sh, &c->log);
 	return c;
 }
 
@@ -565,6 +582,7 @@ void checkpoint_end(struct checkpoint *c)
 		return;
 	BH_ASSERT(!c->sh->tx.is_open);
 	effect_tap_detach(&c->sh->sink, &c->tap);
+	tx_log_detach(c->sh, &c->log);
 	buf_free(&c->heard);
 	buf_free(&c->last);
 	buf_free(&c->value.state);

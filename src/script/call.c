@@ -210,6 +210,7 @@ struct attempt {
 static void attempt(void *arg)
 {
 	const struct attempt *a = arg;
+	tx_scope_step(a->x->sh, script_run.scope);
 	if (command_handler(a->y->cmd->id))
 		command_run(a->x, a->y, RUN_BY_KEYS);
 	else

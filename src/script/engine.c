@@ -307,7 +307,10 @@ void engine_run(engine_push_fn push)
 	struct script_run *run = &script_run;
 	struct exec *x = run->x;
 	struct described d;
+	struct tx_scope scope;
 	d.place[0] = 0;
+	tx_scope_begin(x->sh, &scope);
+	run->scope = &scope;
 	begin(run);
 	pushing = push;
 	bool is_done = call_protected(run->engine->L, call_and_reply, &d);
@@ -333,10 +336,12 @@ void engine_run(engine_push_fn push)
 		x->is_aborted = true;
 		break;
 	case DOOM_NONE:
+		tx_scope_end(x->sh, &scope);
 		if (!is_done)
 			reply_error(run, &d);
 		break;
 	}
+	run->scope = NULL;
 	run->x = NULL;
 }
 

@@ -19,6 +19,7 @@
 
 #include "bulkhead/command/exec.h"
 #include "bulkhead/command/script_flags.h"
+#include "bulkhead/store/compact.h"
 
 struct library;
 
@@ -61,6 +62,7 @@ struct script_run {
 	uint64_t time_us;     /* what TIME has said: for a script it stands still */
 	uint32_t keys;        /* of x's arguments */
 	int function;         /* reference of what is to be called */
+	struct tx_scope *scope;
 	enum script_doom doom;
 	char error[SCRIPT_ERROR_MAX];
 };

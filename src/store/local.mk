@@ -7,6 +7,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/catalog.h \
 	include/bulkhead/store/channel_counts.h \
 	include/bulkhead/store/channels.h \
+	include/bulkhead/store/compact.h \
 	include/bulkhead/store/defrag.h \
 	include/bulkhead/store/dict.h \
 	include/bulkhead/store/digest.h \
@@ -24,6 +25,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/pack.h \
 	include/bulkhead/store/post.h \
 	include/bulkhead/store/post_client.h \
+	include/bulkhead/store/prune.h \
 	include/bulkhead/store/reader.h \
 	include/bulkhead/store/replaced.h \
 	include/bulkhead/store/replicated.h \
@@ -93,6 +95,7 @@ src_store_libstore_a_SOURCES = \
 	src/store/reclaim/expire-local.h \
 	src/store/reclaim/expire.c \
 	src/store/reclaim/lazyfree.c \
+	src/store/reclaim/lazyfree.h \
 	src/store/replication/dot_array.c \
 	src/store/replication/dots-local.h \
 	src/store/replication/dots.c \
@@ -101,10 +104,14 @@ src_store_libstore_a_SOURCES = \
 	src/store/replication/unchanged.c \
 	src/store/replication/vector.c \
 	src/store/scripts.c \
+	src/store/tx/compact.c \
 	src/store/tx/lock_check.c \
+	src/store/tx/prune.c \
 	src/store/tx/tx-local.h \
 	src/store/tx/tx.c \
 	src/store/tx/tx_lock.c \
 	src/store/tx/tx_recover.c \
-	src/store/tx/undo_check.c
+	src/store/tx/undo_check.c \
+	src/store/tx/undo_index.c \
+	src/store/tx/undo_index.h
 src_store_libstore_a_CPPFLAGS = $(STORE_CPPFLAGS)

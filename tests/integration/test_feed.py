@@ -189,6 +189,28 @@ def test_replicas_equal_the_node_after_random_commands_and_kills(start, replica_
     assert syncs(node) == (len(replicas), 0)
 
 
+def test_scratch_values_are_not_sent(start, replica_of):
+    node, rng = start("four_shards"), harness.seeded()
+    wire, replica = node.wire(), replica_of(node)
+    wire("ZADD", "source", *[word for i in range(300) for word in (i, i)])
+    assert_equal(node, replica)
+    before = int(info(replica)["slave_repl_offset"])
+    wire.pipeline([["MULTI"], *[["ZUNIONSTORE", "week", 1, "source"], ["DEL", "week"]] * 3, ["EXEC"]])
+    assert_equal(node, replica)
+    assert int(info(replica)["slave_repl_offset"]) - before < 1000
+    lines = ["ZUNIONSTORE A 1 source", "SORT source STORE A", "DEL A", "SET A 1", "RENAME A B", "COPY A B REPLACE", "LTRIM A 1 0", "ZPOPMIN A 150",
+             "XADD A * f v", "EXPIRE A 999", "PUBLISH A B"] * 4 + ["MOVE A 1", "COPY A B DB 1 REPLACE"]
+    script = "for _, words in ipairs(cjson.decode(ARGV[1])) do redis.pcall(unpack(words)) end"
+    keys = ["{t}a", "{t}b", "{t}c", "week"]
+
+    def commands(count):
+        return [[rng.choice(keys) if word in "AB" else word for word in line.split()] for line in rng.choices(lines, k=count)]
+    for _ in range(harness.long_or_short(300, 6)):
+        wire.pipeline([["MULTI"], *commands(15), ["EVAL", script, 5, *keys, "source", json.dumps(commands(15))], *commands(5), ["EXEC"]])
+        assert_equal(node, replica)
+    assert syncs(node) == (1, 0)
+
+
 UNUSUAL = """
 RPUSH l a b c a b c; LINSERT l BEFORE c x; LREM l -1 b; LSET l 1 y; RPOP l
 RENAME l other; COPY other l DB 3

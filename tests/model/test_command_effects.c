@@ -12,6 +12,7 @@
 
 #include "../unit/test_base.h"
 #include "bulkhead/effect/effect.h"
+#include "bulkhead/store/compact.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
@@ -37,7 +38,8 @@ enum spoil { SPOIL_NOTHING, SPOIL_DROP, SPOIL_CHANGE };
 
 struct tap {
 	struct effect_sink sink;
-	struct buf bytes; /* encoded effects of the running command */
+	struct buf bytes;  /* encoded effects of the running command */
+	struct buf *frame; /* takes them instead, if it is not NULL */
 	unsigned seen[EFFECT__COUNT];
 	unsigned count;   /* of the running command */
 	unsigned changes; /* of those, what is not the end of an expired key */
@@ -99,7 +101,7 @@ static void emit(struct effect_sink *sink, const struct effect *given)
 			return;
 		change(&e);
 	}
-	effect_encode(&e, &t->bytes);
+	effect_encode(&e, t->frame != NULL ? t->frame : &t->bytes);
 }
 
 /* ---- the two shards ---- */
@@ -325,6 +327,98 @@ START_TEST(test_effects_reproduce_every_command)
 }
 END_TEST
 
+/* ---- transactions that are compacted ---- */
+
+static uint64_t pruned_bytes;
+
+static bool is_drawn(uint64_t one_in)
+{
+	return rng_below(&m.commands.rng, one_in) == 0;
+}
+
+static uint64_t prune_frame(struct tx_log *log, const struct tx_savepoint *since)
+{
+	const size_t before = m.tap.frame->len;
+	(void)log;
+	effect_prune(&m.a.sh, m.tap.frame, since->journal_len);
+	pruned_bytes += before - m.tap.frame->len;
+	return 0;
+}
+
+static void run_in_tx(enum command_id row)
+{
+	const struct tx_savepoint before = tx_save(&m.a.sh);
+	if (command_arity_ok(&command_table[row], m.commands.argc) &&
+	    !harness_in_tx(&m.a, &command_table[row], m.commands.argc, m.commands.argv))
+		tx_rollback_to(&m.a.sh, &before);
+}
+
+/* Gives a key a large block, or so many blocks that they are not freed at once. */
+static void grow_value(void)
+{
+	static uint64_t filler[20000];
+	const bool is_string = is_drawn(2);
+	commands_line(&m.commands, is_string ? "append k v" : "sadd k v");
+	for (filler[0] = is_string ? 1 : 80; filler[0] > 0; filler[0]--) {
+		const uint64_t len = is_string ? rng_below(&m.commands.rng, sizeof(filler)) : 70;
+		m.commands.argv[2] = (struct arg){ (const uint8_t *)filler, (uint32_t)len };
+		run_in_tx(is_string ? COMMAND_append : COMMAND_sadd);
+	}
+}
+
+static void run_scope(bool may_nest)
+{
+	struct tx_scope scope;
+	tx_scope_begin(&m.a.sh, &scope);
+	for (unsigned i = 0; i < (may_nest ? 120 : 30); i++) {
+		const struct shapes *s =
+			is_drawn(4) ? commands_of(is_drawn(3) ? COMMAND_del : COMMAND_rename)
+				    : commands_any_row(&m.commands);
+		m.a.db = is_drawn(8);
+		commands_row_line(&m.commands, s);
+		run_in_tx(s->row);
+		if (is_drawn(15))
+			grow_value();
+		if (is_drawn(15))
+			tx_scope_compact(&m.a.sh, &scope);
+		if (may_nest && is_drawn(60))
+			run_scope(false);
+	}
+	tx_scope_end(&m.a.sh, &scope);
+	if (!may_nest && is_drawn(2))
+		tx_rollback_to(&m.a.sh, &scope.begin);
+}
+
+START_TEST(test_compacted_transactions_replay_and_roll_back)
+{
+	struct tx_log log = { .prune = prune_frame };
+	model_open(number_from("BULKHEAD_TEST_SEED", 1));
+	m.tap.frame = &m.a.sh.journal.frame;
+	tx_log_attach(&m.a.sh, &log);
+	for (uint64_t i = 0; i < 20 + number_from("BULKHEAD_TEST_ROUNDS", ROUNDS) / 200; i++) {
+		m.commands.has_modules = i % 2 == 0;
+		m.commands.tag = i / 10 % 2 == 0 ? "{t}" : NULL;
+		m.b.sh.now_ms = m.b.now_ms = m.a.now_ms += 300;
+		buf_clear(&m.tap.bytes);
+		tx_begin(&m.a.sh);
+		run_scope(true);
+		if (is_drawn(3)) {
+			tx_rollback(&m.a.sh);
+		} else {
+			buf_append(&m.tap.bytes, m.tap.frame->data, m.tap.frame->len);
+			tx_commit(&m.a.sh);
+		}
+		ck_assert_msg(apply_effects() && shards_agree(), "seed %llu, transaction %llu",
+			      (unsigned long long)m.seed, (unsigned long long)i);
+		harness_verify(&m.a);
+		while (lazyfree_step(&m.a.sh, 1000) || arena_maintain(&m.a.sh))
+			;
+	}
+	ck_assert_uint_gt(pruned_bytes, 0);
+	model_close();
+}
+END_TEST
+
 #ifdef HAS_ALL_KINDS
 /* The test must be able to fail: effects of each kind are lost, or changed, and that must be
  * noticed. */
@@ -355,6 +449,7 @@ int main(void)
 		TEST(test_effects_table_is_covered),
 		TEST_SLOW(test_effects_reproduce_every_example),
 		TEST_SLOW(test_effects_reproduce_every_command),
+		TEST_SLOW(test_compacted_transactions_replay_and_roll_back),
 #ifdef HAS_ALL_KINDS
 		TEST_SLOW(test_effects_that_are_wrong_are_noticed),
 #endif

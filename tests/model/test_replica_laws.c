@@ -9,7 +9,10 @@
 #include "../unit/test_base.h"
 #include "../unit/test_child.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/effect/effect.h"
+#include "bulkhead/store/compact.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/prune.h"
 #include "commands.h"
 
 enum { WRITERS = 3, LEFT = 3, RIGHT = 4, NODES = 5, STEPS = 120, LINES_MAX = 16 };
@@ -33,10 +36,22 @@ static const char *const generic[LINES_MAX] = {
 	"DEL k", "DEL k", "PEXPIRE k #1", "PERSIST k", "COPY k {k}2 REPLACE", "RENAME {k}2 k"
 };
 
+/* Further families, in histories with transactions. */
+static const char *const others[][LINES_MAX] = {
+	{ "JSON.SET k $ [#,[#]]", "JSON.NUMINCRBY k $[0] #", "JSON.ARRAPPEND k $[1] #",
+	  "JSON.ARRPOP k $[1]", "JSON.DEL k" },
+	{ "SETBIT k 3### 1", "SETRANGE k 4## #", "BITFIELD k GET u1 0 INCRBY u7 3### 1",
+	  "SETBIT k 3### 0", "APPEND k #" },
+	{ "BF.ADD k #", "CF.ADD k #", "CF.DEL k #", "CMS.INITBYDIM k 9 2", "CMS.INCRBY k # #",
+	  "TOPK.RESERVE k 2", "TOPK.ADD k #" },
+	{ "XADD k * f #", "XGROUP CREATE k g 0 MKSTREAM", "XREADGROUP GROUP g c STREAMS k >",
+	  "XGROUP DESTROY k g" },
+};
+
 static struct net net;
 static struct commands gen;
 static uint64_t seed;
-static bool is_verbose;
+static bool is_verbose, has_transactions;
 
 static unsigned below(unsigned n)
 {
@@ -56,15 +71,14 @@ static void write_any_command(unsigned node)
 		commands_keep_payload(&gen);
 }
 
-static void write_something(unsigned family, unsigned node)
+static char *draw_line(unsigned family)
 {
-	char line[64];
-	if (family == ALL_COMMANDS) {
-		write_any_command(node);
-		return;
-	}
+	static char line[64];
 	const char *const *lines =
 		below(6) == 0 ? generic : families[family == MIXED ? below(FAMILIES) : family];
+	if (has_transactions && family == MIXED && below(3) != 0)
+		lines = below(4) == 0 ? generic
+				      : others[seed / 40 % (sizeof(others) / sizeof(others[0]))];
 	const char *shape = NULL;
 	while (shape == NULL)
 		shape = lines[below(LINES_MAX)];
@@ -72,8 +86,51 @@ static void write_something(unsigned family, unsigned node)
 	for (char *c = line; (c = strchr(c, '#')) != NULL;)
 		*c = (char)('0' + below(10));
 	if (is_verbose)
-		printf("%s", line);
-	(void)net_run(&net, node, "%s", line);
+		printf("%s; ", line);
+	return line;
+}
+
+static void run_in_tx(char *line)
+{
+	struct arg argv[WORDS_MAX];
+	uint32_t argc = 0;
+	for (char *word; (word = strsep(&line, " ")) != NULL;)
+		argv[argc++] = (struct arg){ (const uint8_t *)word, (uint32_t)strlen(word) };
+	const struct tx_savepoint before = tx_save(&gen.on->sh);
+	if (!harness_in_tx(gen.on, command_find(argc, argv, &(bool){ false }), argc, argv))
+		tx_rollback_to(&gen.on->sh, &before);
+}
+
+/* A long scratch value makes the operations and effects worth pruning. */
+static void write_transaction(unsigned family, unsigned node)
+{
+	char scratch[2 * PRUNE_BYTES_MIN];
+	struct shard *sh = &net.node[node].h.sh;
+	struct tx_scope scope;
+	gen.on = &net.node[node].h;
+	gen.on->now_ms = ++net.now_ms;
+	snprintf(scratch, sizeof(scratch), "SET scratch %0*d", PRUNE_BYTES_MIN, 0);
+	tx_begin(sh);
+	tx_scope_begin(sh, &scope);
+	run_in_tx(scratch);
+	for (unsigned left = 2 + below(8); left > 0; left--)
+		run_in_tx(below(6) == 0 ? (char[]){ "DEL k" } : draw_line(family));
+	run_in_tx((char[]){ "DEL scratch" });
+	const size_t ops_len = sh->recording.ops.len;
+	effect_prune(sh, &sh->journal.frame, 0);
+	tx_scope_compact(sh, &scope);
+	BH_ASSERT(sh->recording.ops.len + PRUNE_BYTES_MIN < ops_len);
+	tx_commit(sh);
+}
+
+static void write_something(unsigned family, unsigned node)
+{
+	if (family == ALL_COMMANDS)
+		write_any_command(node);
+	else if (has_transactions && below(3) == 0)
+		write_transaction(family, node);
+	else
+		(void)net_run(&net, node, "%s", draw_line(family));
 }
 
 static void expect_equal(unsigned a, unsigned b, const char *law)
@@ -135,6 +192,7 @@ static void check_laws(void)
 static void run_seed(void)
 {
 	unsigned family = (unsigned)(seed % (ALL_COMMANDS + 1));
+	has_transactions = seed / (ALL_COMMANDS + 1) % 4 == 1;
 	rng_seed(&gen.rng, seed);
 	net_open(&net, NODES);
 	net.count = WRITERS;

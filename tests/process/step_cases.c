@@ -8,6 +8,8 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/compact.h"
+#include "bulkhead/store/mutate.h"
 #include "bulkhead/store/upkeep.h"
 
 const char step_base_setup[] =
@@ -44,6 +46,26 @@ static void maintain(struct shard *sh)
 {
 	while (arena_maintain(sh))
 		;
+}
+
+/* The third value takes the block of the first. The TTL leaves undo records that have to move. */
+static void overwrite_and_compact(struct shard *sh)
+{
+	static const char values[3][1100] = { "first", "second", "third" };
+	struct tx_scope scope;
+	struct key k;
+	key_init(&k, "s5", 2);
+	tx_begin(sh);
+	tx_scope_begin(sh, &scope);
+	for (unsigned i = 0; i < 3; i++) {
+		(void)mut_string_set(sh, 0, &k, keyspace_find(sh, 0, &k), values[i],
+				     sizeof(values[i]), TTL_NONE);
+		if (i != 1)
+			continue;
+		(void)mut_ttl_set(sh, 0, &k, keyspace_find(sh, 0, &k), INT64_MAX / 2);
+		tx_scope_compact(sh, &scope);
+	}
+	tx_commit(sh);
 }
 
 /* A stream whose group has given two of its entries to a consumer. */
@@ -304,6 +326,7 @@ static const struct step_case listed[] = {
 	LONG_CASE("APPEND to 1 MiB", "SET x %1048576", "APPEND x %100000"),
 	LONG_CASE("SETRANGE in 1 MiB", "SET x %1048576", "SETRANGE x 500000 %200000"),
 	LONG_CASE("DEL of 2 MiB", "SET x %2097152", "DEL x"),
+	WORK_CASE("compaction", "", overwrite_and_compact, BEFORE_OR_AFTER),
 	WORK_CASE("expiry", "", expire_keys, FEWER_KEYS),
 	WORK_CASE("lazy freeing", "FLUSHALL ASYNC|SET s1 v", free_lazily, SAME_CONTENT),
 	WORK_CASE("eviction", "", evict, FEWER_KEYS),

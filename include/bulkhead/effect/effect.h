@@ -52,6 +52,10 @@ void effect_encode(const struct effect *e, struct buf *out);
  * into `p`. Trusts nothing. Any process. */
 size_t effect_decode(const void *p, size_t n, struct effect *ret);
 
+/* Drops the obsolete ones (store/prune.h) among the encoded effects from `from` on. They are the
+ * open transaction's latest, and include all that it has since had on their keys. Worker. */
+void effect_prune(struct shard *sh, struct buf *effects, size_t from);
+
 /* Makes the change that the effect tells of, in the open transaction, under the effect's own
  * stamp, which the clock of stamps is moved past. Nothing expires by it. A sink gets the effect as
  * it is. Returns false, with nothing changed, if the effect does not fit what the shard holds: it

@@ -8,6 +8,7 @@
 
 #include "bulkhead/feed/reader.h"
 #include "bulkhead/ipc/clockpage.h"
+#include "bulkhead/store/compact.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/shard.h"
 
@@ -24,6 +25,9 @@ struct feed {
 	uint64_t unchecked_bytes; /* appended since the limits were checked */
 	struct feed_test tested;  /* by an earlier batch, which all present replicas get */
 	uint64_t tested_cuts;     /* tail.cuts when that was last updated */
+	struct tx_log log;
+	struct buf spans, names; /* of the open transaction; spans.c */
+	uint64_t span_tx;        /* the tx.id that began the last span */
 };
 
 /* Continues a predecessor's feed if `is_warm`, and ends it otherwise. Call it before the first

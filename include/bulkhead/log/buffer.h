@@ -13,6 +13,7 @@
 #ifndef BULKHEAD_LOG_BUFFER_H
 #define BULKHEAD_LOG_BUFFER_H
 
+#include "bulkhead/store/compact.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/shard.h"
 
@@ -21,6 +22,7 @@
 
 struct wal {
 	struct effect_sink sink;
+	struct tx_log log;
 	struct shard *sh;
 	/* The buffer has no room: returns when there may be some. May leave by tx_out_of_room(). In
 	 * the open transaction. */

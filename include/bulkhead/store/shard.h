@@ -43,6 +43,7 @@ static inline bool evict_policy_is_lrm(enum evict_policy policy)
 }
 
 struct lock_check;
+struct tx_log;
 struct tx_range;
 struct tx_refuge;
 struct tx_saved;
@@ -68,6 +69,9 @@ struct tx {
 	/* Not 0: tx_stamp() returns this, and writes are not recorded. Set while an effect
 	 * is replayed, a peer's write is merged or metadata is written; any rollback clears it. */
 	uint64_t fixed_stamp;
+	uint64_t command_undo_len; /* undo_len at the latest savepoint */
+	uint64_t scope_tx;         /* see tx_has_scope() */
+	uint64_t discarded_stamp;  /* see tx_note_discard() */
 	bool is_open;
 	bool is_prepared;              /* the freed blocks have been returned */
 	bool made_odd;                 /* this transaction made seq odd and has to make it even */
@@ -233,6 +237,7 @@ struct shard {
 	/* Sees a hash or JSON value of database 0 before each change. Only at the first call for a
 	 * key in a transaction is the value sure to be intact. Usually NULL. */
 	void (*before_change)(const struct key *k, const struct entry *e);
+	struct tx_log *logs; /* store/compact.h */
 	struct origin origin;
 	struct post post;
 	struct journal journal;

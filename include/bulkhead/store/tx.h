@@ -5,7 +5,7 @@
  * Before any store into the arena, or into a word of the shardpage marked [tx], its before-image
  * goes to the undo area. A block allocated in the open transaction needs no touch, a block freed in
  * it is handed back to the allocator inside the transaction, right before the commit, so nothing
- * can reuse it earlier. The commit is one store, undo_len = 0.
+ * can reuse it earlier (store/compact.h has the exception). The commit is one store, undo_len = 0.
  *
  *   undo area:  image 0 | foot 0 | image 1 | foot 1 | … ← undo_len      (images padded to 8 bytes)
  *
@@ -31,7 +31,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/store/shard.h"
 
-/* Over this, a script or EXEC is refused before it goes on (tx_is_full). */
+/* Over this, a command that may stop early does so (tx_is_full). */
 #define TX_UNDO_SOFT_BYTES (64ull << 20)
 /* What the undo area keeps in memory after a big transaction; from there on it is looked whether an
  * image was saved already. */
@@ -49,6 +49,8 @@ struct tx_foot {
 	uint32_t check;
 };
 _Static_assert(sizeof(struct tx_foot) == 16, "part of the shared layout");
+/* In `len`: so many bytes, this foot included, hold no record. A record always follows. */
+#define TX_FOOT_IS_GAP 0x80000000u
 
 static inline uint32_t tx_foot_check(uint64_t address, uint32_t len, uint64_t image_at)
 {
@@ -173,7 +175,7 @@ _Noreturn void tx_out_of_room(struct shard *sh, enum tx_shortage what, const cha
 bool tx_can_end(const struct shard *sh);
 /* Undo bytes that the open transaction may still take. */
 uint64_t tx_undo_room(const struct shard *sh);
-/* Undo bytes so far are over the soft limit: the caller answers an error and rolls back. */
+/* The running command's undo bytes are over the soft limit. */
 bool tx_is_full(const struct shard *sh);
 /* Returns freed blocks, so that of tx_commit() only its one store is left: a successor may then
  * commit just as well (tx_recover_commit()). Nothing may be touched or freed after it, unless it is
@@ -194,6 +196,8 @@ struct tx_savepoint tx_save(struct shard *sh);
 /* Undoes what has been done since; the transaction stays open. Savepoints taken since mean nothing
  * any more. */
 void tx_rollback_to(struct shard *sh, const struct tx_savepoint *point);
+/* Returns what a [tx] word was at the savepoint. Reads all undo records since. */
+uint64_t tx_word_at(const struct shard *sh, const struct tx_savepoint *point, const void *word);
 /* Takes tx_prepare() back, and what has been done since the savepoint, which came before it: the
  * transaction goes on. */
 void tx_unprepare(struct shard *sh, const struct tx_savepoint *point);

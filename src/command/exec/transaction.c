@@ -22,6 +22,7 @@
 #include "bulkhead/command/observer.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/compact.h"
 #include "bulkhead/store/memory.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
@@ -130,6 +131,8 @@ void run_shard_exec(struct exec *x)
 	const size_t type_at = x->reply->len;
 	resp_write_array_head(x->reply, h.count);
 	const struct exec_observer *observer = command_begin_observing(x);
+	struct tx_scope scope;
+	tx_scope_begin(x->sh, &scope);
 	for (uint32_t i = 0; i < h.count && !x->is_aborted && !x->is_foreign; i++) {
 		struct transaction_entry e = transaction_entry_at(x, i);
 		struct exec y = *x;
@@ -144,6 +147,7 @@ void run_shard_exec(struct exec *x)
 		y.reply = &reply;
 		at += e.argc;
 		buf_clear(&reply);
+		tx_scope_step(x->sh, &scope);
 		uint64_t begin_ns = clock_mono_ns();
 		if (x->home && !observer && remote_defer_queued(&y, e.shard))
 			x->reply->data[type_at] = TRANSACTION_PARTIAL;
@@ -167,6 +171,9 @@ void run_shard_exec(struct exec *x)
 		add_reply(x, &y);
 	}
 	buf_free(&reply);
-	if (observer && !x->is_aborted && !x->is_foreign && !x->needs_all)
+	if (x->is_aborted || x->is_foreign || x->needs_all)
+		return;
+	tx_scope_end(x->sh, &scope);
+	if (observer)
 		observer->end(x);
 }

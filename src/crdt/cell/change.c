@@ -131,6 +131,12 @@ void change_encode(const struct change *change, enum change_event event, struct 
 	cell_encode(&change->items, change->dot, true, out);
 }
 
+void change_encode_key_removal(struct buf *out)
+{
+	wire_put_u8(out, KEY_OP_CHANGE);
+	change_encode(&(struct change){ .clear = CLEAR_OVERWRITE }, EVENT_REMOVE, out);
+}
+
 bool change_decode(struct object *o, struct op *op, struct change *ret)
 {
 	struct wire *in = &op->payload;

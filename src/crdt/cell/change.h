@@ -38,4 +38,9 @@ void change_encode(const struct change *change, enum change_event event, struct 
 /* Reads the rest of the operation and sets the object's event. Returns false if it is malformed. */
 bool change_decode(struct object *o, struct op *op, struct change *ret);
 
+/* An operation on a key's own cell has this byte before a change. */
+enum { KEY_OP_CHANGE };
+/* Appends the payload of the operation that deletes a key without metadata. */
+void change_encode_key_removal(struct buf *out);
+
 #endif

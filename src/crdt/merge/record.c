@@ -14,6 +14,7 @@
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/memory.h"
 #include "merge/accesses.h"
+#include "merge/prune_ops.h"
 #include "merge/reference.h"
 #include "object/dirty.h"
 #include "object/key.h"
@@ -89,6 +90,9 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 	bool is_set = e->kind == EFFECT_STRING_SET && r->sh->recording.intent.use == STRING_PLAIN;
 	if (tables != 0 || !is_set) /* else nothing is looked up */
 		k.hash = hash_bytes(k.ptr, k.len);
+	struct buf *ops = &r->sh->recording.ops;
+	const size_t first_op = ops->len;
+	const bool is_plain = tx_has_scope(r->sh) && key_tables_with(r->sh, e->db, &k, tables) == 0;
 	if (tables & ALL_TYPES << HIDDEN_SHADOW)
 		remove_shadows(r, e->db, &k);
 	if (tables != 0 && (e->kind == EFFECT_STRING_SET || e->kind == EFFECT_KEY_REMOVE))
@@ -104,6 +108,9 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 		o.data_db = hidden_db(e->db, HIDDEN_SHADOW + TYPE_STRING);
 		string_note_key_ttl(&o);
 	}
+	if (is_plain && ops->len > first_op)
+		memcpy(ops->data + first_op, &(uint16_t){ e->partition | OP_TAG_PLAIN },
+		       sizeof(uint16_t));
 }
 
 static void emit(struct effect_sink *sink, const struct effect *e)
@@ -277,7 +284,7 @@ static const struct tagged *sort_ops(struct replica *r, size_t *ret_count)
 	bool is_sorted = true;
 	struct tagged op = { 0 };
 	for (struct wire in = wire_of(slice_of_buf(&r->sh->recording.ops)); in.left > 0;) {
-		unsigned tag = (unsigned)wire_word(&in, sizeof(uint16_t));
+		unsigned tag = (unsigned)wire_word(&in, sizeof(uint16_t)) & ~(unsigned)OP_TAG_PLAIN;
 		is_sorted &= tag >= op.tag;
 		op = (struct tagged){ tag, wire_section(&in) };
 		buf_append(index, &op, sizeof(op));
@@ -466,10 +473,13 @@ void record_attach(struct replica *r)
 	r->sh->recording.is_strong = r->config.is_strong;
 	r->tap.sink.emit = emit;
 	effect_tap_attach(&r->sh->sink, &r->tap);
+	r->log.prune = prune_ops;
+	tx_log_attach(r->sh, &r->log);
 }
 
 void record_detach(struct replica *r)
 {
 	effect_tap_detach(&r->sh->sink, &r->tap);
+	tx_log_detach(r->sh, &r->log);
 	r->sh->recording.recorder = NULL;
 }

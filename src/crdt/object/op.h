@@ -54,5 +54,7 @@ unsigned op_removed_types(unsigned target, unsigned removal, struct wire *payloa
 /* Starts a section of sh->recording.ops under a tag: a partition, or BH_PARTITIONS for a
  * message. */
 struct buf *op_begin_tagged(struct replica *r, uint16_t tag);
+/* Added to a tag if the key had no metadata before the operation; for merge/prune_ops.c. */
+enum { OP_TAG_PLAIN = 1 << 15 };
 
 #endif

@@ -230,11 +230,12 @@ bool large_grow(struct shard *sh, uint32_t index, uint64_t bytes);
 /* --- called by tx.c
  * ----------------------------------------------------------------------------- */
 
-/* Hands the blocks of tx.freed back, in the open transaction. */
+/* Hand one block, or those of tx.freed, back, in the open transaction. */
+void arena_release(struct shard *sh, void *block);
 void arena_apply_frees(struct shard *sh);
 /* Images are restored, the records still there: pages that what was undone had made resident in
- * cold chunks go back to the kernel. `fresh_from`: how many blocks had been allocated before. */
-void arena_rolled_back(struct shard *sh, size_t fresh_from);
+ * cold chunks go back to the kernel. The arguments are undo_len and fresh_count before it. */
+void arena_rolled_back(struct shard *sh, uint64_t undo_from, size_t fresh_from);
 /* Marks all free memory for AddressSanitizer, after a successor took over. */
 void arena_poison_free(struct shard *sh);
 

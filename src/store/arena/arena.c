@@ -163,31 +163,34 @@ void arena_free(struct shard *sh, void *block)
 	tx->freed[tx->freed_count++] = block;
 }
 
-void arena_apply_frees(struct shard *sh)
+void arena_release(struct shard *sh, void *block)
 {
 	struct arena_heap *h = heap_of(sh);
-	for (size_t i = 0; i < sh->tx.freed_count; i++) {
-		void *block = sh->tx.freed[i];
-		uint32_t index = chunk_of(h, block);
-		if (index == UINT32_MAX)
-			panic("arena: free of %p, outside the arena", block);
+	uint32_t index = chunk_of(h, block);
+	if (index == UINT32_MAX)
+		panic("arena: free of %p, outside the arena", block);
 #ifdef ARENA_ASAN
-		size_t usable = arena_usable(sh, block);
+	size_t usable = arena_usable(sh, block);
 #endif
-		switch (chunk_at(h, index)->kind) {
-		case CHUNK_SMALL:
-			small_release(sh, index, block);
-			break;
-		case CHUNK_LARGE:
-			large_release(sh, index, block);
-			break;
-		default:
-			panic("arena: free of %p, in no allocated chunk", block);
-		}
-#ifdef ARENA_ASAN
-		ARENA_POISON(block, usable);
-#endif
+	switch (chunk_at(h, index)->kind) {
+	case CHUNK_SMALL:
+		small_release(sh, index, block);
+		break;
+	case CHUNK_LARGE:
+		large_release(sh, index, block);
+		break;
+	default:
+		panic("arena: free of %p, in no allocated chunk", block);
 	}
+#ifdef ARENA_ASAN
+	ARENA_POISON(block, usable);
+#endif
+}
+
+void arena_apply_frees(struct shard *sh)
+{
+	for (size_t i = 0; i < sh->tx.freed_count; i++)
+		arena_release(sh, sh->tx.freed[i]);
 }
 
 size_t arena_usable(const struct shard *sh, const void *block)

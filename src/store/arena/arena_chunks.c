@@ -426,15 +426,16 @@ static void drop_residency(struct arena_heap *h, uint32_t first, uint64_t n)
 
 /* The undone transaction's records name the heads of all runs that it took, cut or made longer. A
  * run that is cold again may have pages; so may what lies after `end` again, and behind the end of
- * a large block that did not grow after all. */
-void arena_rolled_back(struct shard *sh, size_t fresh_from)
+ * a large block that did not grow after all. An empty chunk of small blocks may have lost pages
+ * while it was part of a large block. */
+void arena_rolled_back(struct shard *sh, uint64_t undo_from, size_t fresh_from)
 {
 	struct arena_heap *h = heap_of(sh);
 	uintptr_t table = (uintptr_t)chunk_at(h, 0);
 	bool is_end_lower = false;
 	struct tx_record r;
 	uint64_t at = atomic_load_explicit(&sh->page->undo_len, memory_order_relaxed);
-	while (at > 0) {
+	while (at > undo_from) {
 		if (!tx_record_before(sh, &at, &r))
 			BH_NEVER("the records were just applied");
 		uint64_t i = ((uintptr_t)r.target - table) / sizeof(struct chunk);
@@ -446,6 +447,8 @@ void arena_rolled_back(struct shard *sh, size_t fresh_from)
 			is_end_lower = true;
 		else if (c->run > h->chunk_count - index)
 			continue; /* corrupt, which arena_verify() reports */
+		else if (c->kind == CHUNK_SMALL)
+			chunks_use(h, index, ARENA_CHUNK_PAGES, 0);
 		else if (c->kind == CHUNK_COLD)
 			drop_residency(h, index, c->run);
 		else if (c->kind == CHUNK_LARGE && (c->pages - 1) / ARENA_CHUNK_PAGES + 1 == c->run)

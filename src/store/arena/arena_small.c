@@ -11,8 +11,10 @@
  * which keeps a class that hovers around a chunk's boundary from taking and giving it all the
  * time. */
 #include "arena/arena-local.h"
+#include "tx/tx-local.h"
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/compact.h"
 #include "bulkhead/store/memory.h"
 
 enum { SPARSE_SHARE = 16 }; /* a chunk is sparse if 1/n of its blocks are free */
@@ -78,6 +80,10 @@ static uint32_t take_chunk(struct shard *sh, unsigned class)
 	list_append(sh, class, index);
 	chunks_use(h, index, ARENA_CHUNK_PAGES, ARENA_CHUNK_PAGES);
 	ARENA_POISON(chunk_memory(h, index), ARENA_CHUNK_BYTES);
+#ifdef BH_UNDO_CHECK
+	if (tx_has_scope(sh)) /* a large block that was here may have had pages cleared */
+		tx_fresh_add(sh, chunk_memory(h, index), ARENA_CHUNK_BYTES, false);
+#endif
 	return index;
 }
 

@@ -6,6 +6,7 @@
 #include "keyspace/mutate-local.h"
 
 #include "bulkhead/base/num.h"
+#include "bulkhead/store/compact.h"
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/tx.h"
 
@@ -76,6 +77,8 @@ struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, stru
 	void *old_value = old != NULL ? entry_value(old) : NULL;
 	uint64_t *old_dots = old != NULL ? entry_dots(old) : NULL;
 	uint8_t had = old != NULL ? old->flags : 0;
+	if (old_value != NULL && old_value != plan->block && !plan->has_moved_old)
+		tx_note_discard(sh, old->stamp);
 	struct entry *e = old;
 	uint8_t word[3];
 	access_word(sh, old != NULL ? old->lru : NULL, word);
@@ -130,6 +133,7 @@ void mut_detach(struct shard *sh, unsigned db, const struct key *k, struct entry
 	}
 	count(sh, sh->page->keys, db, -1);
 	sh->page->changes++;
+	tx_note_discard(sh, e->stamp);
 	arena_free(sh, e);
 }
 

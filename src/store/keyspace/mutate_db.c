@@ -6,6 +6,7 @@
 #include "keyspace/mutate-local.h"
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/compact.h"
 #include "bulkhead/store/replaced.h"
 #include "bulkhead/store/tx.h"
 
@@ -24,6 +25,7 @@ static void detach(struct shard *sh, struct keyspace_root *root, struct keyspace
 	ks->next = root->graveyard;
 	root->graveyard = ks;
 	root->graveyard_len += ks->keys.count;
+	tx_note_discard(sh, sh->page->hlc);
 }
 
 /* What a database counts of its keys. */

@@ -1,11 +1,11 @@
 /* Taking apart what was given up: big values and flushed keyspaces, a few blocks per transaction.
- * Worker only, between requests.
+ * Worker only.
  *
  * Of each keyspace the indexes of expiry go first: they name entries of the other table, so they
  * never name one that is gone. */
+#include "reclaim/lazyfree.h"
+
 #include "keyspace/entry-local.h"
-#include "keyspace/keyspace-local.h"
-#include "keyspace/value-local.h"
 #include "replication/dots-local.h"
 
 #include "bulkhead/base/clock.h"
@@ -30,33 +30,31 @@ static void touch_graveyard(struct shard *sh, struct keyspace_root *root)
 	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));
 }
 
-/* One transaction's worth of the first dead value; returns the number of values freed. */
-static size_t dismantle_value(struct shard *sh, struct keyspace_root *root)
+size_t lazyfree_value(struct shard *sh, struct value_head **place)
 {
-	struct value_head *value = root->dead_values;
-	tx_begin(sh);
+	struct keyspace_root *root = keyspace_root_of(sh);
+	struct value_head *value = *place;
 	tx_touch(sh, &root->dead_values, sizeof(root->dead_values) + sizeof(root->dead_values_len));
 	bool is_done = value_shed(sh, value, BLOCKS_PER_TX);
 	if (is_done) {
-		root->dead_values = value->next;
+		tx_touch(sh, place, sizeof(*place));
+		*place = value->next;
 		root->dead_values_len--;
 		arena_free(sh, value);
 	}
-	tx_commit(sh);
 	return is_done;
 }
 
-/* One transaction's worth of the first keyspace; returns the number of keys freed. */
-static size_t dismantle(struct shard *sh, struct keyspace_root *root)
+size_t lazyfree_keyspace(struct shard *sh, struct keyspace **place)
 {
-	struct keyspace *ks = root->graveyard;
+	struct keyspace_root *root = keyspace_root_of(sh);
+	struct keyspace *ks = *place;
+	const size_t freed_max = sh->tx.freed_count + BLOCKS_PER_TX;
 	bool more;
 	size_t keys = 0;
-	tx_begin(sh);
 	touch_graveyard(sh, root);
 	for (unsigned i = 0;
-	     i < BUCKETS_PER_TX && ks->keys.table != NULL && sh->tx.freed_count < BLOCKS_PER_TX;
-	     i++) {
+	     i < BUCKETS_PER_TX && ks->keys.table != NULL && sh->tx.freed_count < freed_max; i++) {
 		if (ks->expires.table != NULL)
 			(void)dict_shed(sh, &ks->expires, NULL, NULL, &more);
 		else if (ks->subexpires.table != NULL)
@@ -65,11 +63,11 @@ static size_t dismantle(struct shard *sh, struct keyspace_root *root)
 			keys += dict_shed(sh, &ks->keys, free_entry, sh, &more);
 	}
 	if (ks->keys.table == NULL) {
-		root->graveyard = ks->next;
+		tx_touch(sh, place, sizeof(*place));
+		*place = ks->next;
 		arena_free(sh, ks);
 	}
 	root->graveyard_len -= keys;
-	tx_commit(sh);
 	return keys;
 }
 
@@ -87,8 +85,11 @@ bool lazyfree_step(struct shard *sh, uint64_t budget_us)
 		return false;
 	uint64_t deadline = clock_mono_ns() + budget_us * 1000;
 	do {
-		stats->lazyfreed_objects +=
-			root->dead_values != NULL ? dismantle_value(sh, root) : dismantle(sh, root);
+		tx_begin(sh);
+		stats->lazyfreed_objects += root->dead_values != NULL
+						    ? lazyfree_value(sh, &root->dead_values)
+						    : lazyfree_keyspace(sh, &root->graveyard);
+		tx_commit(sh);
 		stats->lazyfree_pending = lazyfree_pending(sh);
 	} while ((root->graveyard != NULL || root->dead_values != NULL) &&
 		 clock_mono_ns() < deadline);

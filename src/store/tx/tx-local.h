@@ -21,12 +21,14 @@ struct tx_range {
 /* May this range be saved and restored? Arena or page header, but not seq and undo_len
  * themselves. */
 bool tx_range_is_legal(const struct shard *sh, uint64_t address, uint64_t len);
-/* Reads the record that ends at *at and moves *at to its begin. False if there is no record that
- * makes sense; *at is 0 after the first record. */
+/* Reads the record that ends at *at and moves *at to the end of the previous one. False if there is
+ * no record that makes sense; *at is 0 after the first record. */
 bool tx_record_before(const struct shard *sh, uint64_t *at, struct tx_record *ret);
 /* Restores all images from `from` on, newest first; false, with nothing changed, if a record makes
  * no sense. */
 bool tx_apply_undo(struct shard *sh, bool with_arena, uint64_t from);
+/* Drops the records from `len` on; the transaction stays open. */
+void tx_cut_undo(struct shard *sh, uint64_t len);
 /* Appends to tx.fresh. */
 void tx_fresh_add(struct shard *sh, const void *ptr, uint64_t len, bool is_block);
 /* Makes the shard's `seq` odd until the transaction ends. */

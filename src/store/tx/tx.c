@@ -69,10 +69,18 @@ uint64_t tx_undo_room(const struct shard *sh)
 	return max > sh->tx.undo_len ? max - sh->tx.undo_len : 0;
 }
 
+/* Freeing a block saves up to three words. The rest happens at most once per chunk. */
 bool tx_can_end(const struct shard *sh)
 {
-	enum { REPLY_UNDO = 65536, FREED_UNDO = 1024 };
-	return tx_undo_room(sh) >= REPLY_UNDO + sh->tx.freed_count * FREED_UNDO;
+	enum {
+		REPLY_UNDO = 65536,
+		CHUNK_UNDO = 1024,
+		BLOCK_UNDO = 3 * (8 + sizeof(struct tx_foot))
+	};
+	const uint64_t blocks = sh->tx.freed_count, chunks = heap_of(sh)->hot.end;
+	const uint64_t bytes =
+		blocks <= chunks ? blocks * CHUNK_UNDO : chunks * CHUNK_UNDO + blocks * BLOCK_UNDO;
+	return tx_undo_room(sh) >= REPLY_UNDO + bytes;
 }
 
 /* The rollback frees the transaction's own buffers, so they are not lost. */
@@ -208,7 +216,7 @@ void tx_fresh_add(struct shard *sh, const void *ptr, uint64_t len, bool is_block
 
 bool tx_is_full(const struct shard *sh)
 {
-	return sh->tx.undo_len > TX_UNDO_SOFT_BYTES;
+	return sh->tx.undo_len > sh->tx.command_undo_len + TX_UNDO_SOFT_BYTES;
 }
 
 static void shrink_lists(struct tx *tx)
@@ -250,7 +258,7 @@ static void finish(struct shard *sh, bool is_committed)
 	struct tx *tx = &sh->tx;
 	uint64_t undo_len = tx->undo_len;
 	tx->fast_span = tx->fast_len = 0;
-	tx->undo_len = 0;
+	tx->undo_len = tx->command_undo_len = 0;
 	if (tx->freed_count > tx->freed_peak)
 		tx->freed_peak = tx->freed_count;
 	tx->freed_count = 0;
@@ -278,6 +286,7 @@ static void finish(struct shard *sh, bool is_committed)
 		sh->page->stats.undo_bytes_peak = undo_len;
 	if (__builtin_expect(tx->saved != NULL, 0)) {
 		forget_saved(tx);
+		shrink_lists(tx);
 	}
 	if (__builtin_expect(undo_len > TX_UNDO_KEEP_BYTES, 0)) {
 		(void)region_punch(sh->page, SHARDPAGE_UNDO_OFFSET + TX_UNDO_KEEP_BYTES,
@@ -317,7 +326,7 @@ void tx_rollback(struct shard *sh)
 	BH_ASSERT(tx->is_open);
 	if (!tx_apply_undo(sh, true, 0))
 		panic("tx: undo area of shard %u contradicts itself", sh->index);
-	arena_rolled_back(sh, 0);
+	arena_rolled_back(sh, 0, 0);
 	undo_check_rollback(sh);
 	FAULT_POINT("tx-rollback");
 	sh->page->stats.rollbacks++;
@@ -329,9 +338,26 @@ struct tx_savepoint tx_save(struct shard *sh)
 	struct tx *tx = &sh->tx;
 	BH_ASSERT(tx->is_open && !tx->is_prepared);
 	tx->id++; /* nothing counts as saved in this transaction */
+	tx->command_undo_len = tx->undo_len;
 	return (struct tx_savepoint){ tx->undo_len,          tx->freed_count,
 				      tx->fresh_count,       sh->post.letters.len,
 				      sh->journal.frame.len, sh->recording.ops.len };
+}
+
+void tx_cut_undo(struct shard *sh, uint64_t len)
+{
+	struct tx *tx = &sh->tx;
+	const uint64_t before = tx->undo_len,
+		       kept = len > TX_UNDO_KEEP_BYTES ? len : TX_UNDO_KEEP_BYTES;
+	tx->undo_len = len;
+	atomic_signal_fence(memory_order_seq_cst);
+	atomic_store_explicit(&sh->page->undo_len, len, memory_order_relaxed);
+	atomic_signal_fence(memory_order_seq_cst);
+	tx->id++; /* the images are gone */
+	if (before > sh->page->stats.undo_bytes_peak)
+		sh->page->stats.undo_bytes_peak = before;
+	if (before > kept)
+		(void)region_punch(sh->page, SHARDPAGE_UNDO_OFFSET + kept, before - kept);
 }
 
 void tx_rollback_to(struct shard *sh, const struct tx_savepoint *point)
@@ -340,18 +366,14 @@ void tx_rollback_to(struct shard *sh, const struct tx_savepoint *point)
 	BH_ASSERT(tx->is_open && !tx->is_prepared && point->undo_len <= tx->undo_len);
 	if (!tx_apply_undo(sh, true, point->undo_len))
 		panic("tx: undo area of shard %u contradicts itself", sh->index);
-	arena_rolled_back(sh, point->fresh_count);
+	arena_rolled_back(sh, point->undo_len, point->fresh_count);
 	/* The records go when what they restore is in place: who dies before restores it again. */
-	tx->undo_len = point->undo_len;
-	atomic_signal_fence(memory_order_seq_cst);
-	atomic_store_explicit(&sh->page->undo_len, tx->undo_len, memory_order_relaxed);
-	atomic_signal_fence(memory_order_seq_cst);
+	tx_cut_undo(sh, point->undo_len);
 	tx->freed_count = point->freed_count;
 	post_cut(sh, point->post_len);
 	buf_clear(&sh->post.subkeys); /* savepoints lie between commands */
 	cut_journal(sh, point->journal_len);
 	cut_recording(sh, point->ops_len);
-	tx->id++; /* the images are gone */
 }
 
 void tx_unprepare(struct shard *sh, const struct tx_savepoint *point)

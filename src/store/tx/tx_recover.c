@@ -12,6 +12,22 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
 
+/* Moves *at over the gap that ends there, if there is one. False: it makes no sense. */
+static bool skip_gap(const uint8_t *undo, uint64_t *at)
+{
+	struct tx_foot foot;
+	if (*at < sizeof(foot))
+		return true;
+	memcpy(&foot, undo + *at - sizeof(foot), sizeof(foot));
+	if (!(foot.len & TX_FOOT_IS_GAP))
+		return true;
+	const uint64_t bytes = foot.len - TX_FOOT_IS_GAP;
+	if (bytes > *at || foot.check != tx_foot_check(0, foot.len, *at - bytes))
+		return false;
+	*at -= bytes;
+	return true;
+}
+
 bool tx_record_before(const struct shard *sh, uint64_t *at, struct tx_record *ret)
 {
 	const uint8_t *undo = (const uint8_t *)sh->page + SHARDPAGE_UNDO_OFFSET;
@@ -31,7 +47,7 @@ bool tx_record_before(const struct shard *sh, uint64_t *at, struct tx_record *re
 	ret->image = undo + end;
 	ret->len = foot.len;
 	*at = end;
-	return true;
+	return skip_gap(undo, at);
 }
 
 /* Of a record that is not to be restored, because the arena is given up. */
@@ -89,7 +105,7 @@ static enum tx_recovery undo_open(struct shard *sh, bool keep_arena)
 		if (!tx_apply_undo(sh, keep_arena, 0))
 			return TX_RECOVERY_CORRUPT;
 		if (keep_arena)
-			arena_rolled_back(sh, 0);
+			arena_rolled_back(sh, 0, 0);
 		sh->page->stats.rollbacks++;
 	}
 	close_undo(sh);
@@ -129,19 +145,23 @@ void tx_discard(struct shard *sh)
 	close_undo(sh);
 }
 
-uint64_t tx_word_before(struct shardpage *page, const void *word)
+uint64_t tx_word_at(const struct shard *sh, const struct tx_savepoint *point, const void *word)
 {
-	const struct shard sh = { .page = page };
 	struct tx_record r;
 	uint64_t now, before;
 	memcpy(&now, word, sizeof(now));
 	before = now;
-	for (uint64_t at = page->undo_len; at > 0;) {
-		if (!tx_record_before(&sh, &at, &r))
+	for (uint64_t at = sh->page->undo_len; at > point->undo_len;) {
+		if (!tx_record_before(sh, &at, &r))
 			return now;
 		uint64_t offset = (uintptr_t)word - (uintptr_t)r.target;
 		if (offset < r.len && r.len - offset >= sizeof(before))
 			memcpy(&before, r.image + offset, sizeof(before));
 	}
 	return before;
+}
+
+uint64_t tx_word_before(struct shardpage *page, const void *word)
+{
+	return tx_word_at(&(struct shard){ .page = page }, &(struct tx_savepoint){ 0 }, word);
 }

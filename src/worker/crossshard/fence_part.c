@@ -7,6 +7,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/compact.h"
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/tx.h"
 #include "blocking/waiters.h"
@@ -42,6 +43,7 @@ struct part {
 	struct buf orders;     /* of the running command: struct fence_order and message, … */
 	/* Where the transaction was when it was prepared. */
 	struct tx_savepoint unprepared;
+	struct tx_scope scope;
 };
 
 static const struct fence_words *home_words(const struct part *p)
@@ -165,6 +167,7 @@ static bool run_message(struct part *p, const uint8_t *at, uint64_t bytes)
 		w->shard.is_importing = false; /* as in serve(); serve_request() restores it */
 	serve_mark_open(w, p->link, position, &x);
 	serve_set_origin(w, head);
+	tx_scope_step(&w->shard, &p->scope);
 	struct tx_savepoint before = tx_save(&w->shard);
 	const uint64_t begin_ns = msg.is_reply_direct ? clock_mono_ns() : 0;
 	FAULT_POINT("fence.run");
@@ -238,6 +241,7 @@ static void prepare(struct part *p)
 {
 	struct worker *w = p->op.w;
 	p->prepares++;
+	tx_scope_end(&w->shard, &p->scope);
 	p->unprepared = tx_save(&w->shard);
 	write_record(p);
 	log_note_part(w, p->head);
@@ -289,6 +293,7 @@ static void serve_request_of_home(struct part *p)
 	if (!p->is_open) {
 		ownership_refresh(); /* the coordinator's view of the lease must not be newer */
 		tx_begin(&w->shard);
+		tx_scope_begin(&w->shard, &p->scope);
 	}
 	p->is_open = true;
 	buf_clear(&p->orders);

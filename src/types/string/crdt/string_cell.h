@@ -13,7 +13,12 @@
 struct prior;
 
 /* The first byte of an operation on a string. The last is from version 3 of the peer protocol. */
-enum string_op { STRING_OP_CHANGE, STRING_OP_PATCH, STRING_OP_HLL, STRING_OP_REWRITE };
+enum string_op {
+	STRING_OP_CHANGE = KEY_OP_CHANGE,
+	STRING_OP_PATCH,
+	STRING_OP_HLL,
+	STRING_OP_REWRITE
+};
 
 struct string_cell {
 	struct cell cell;

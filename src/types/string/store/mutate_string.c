@@ -11,6 +11,7 @@
 #include "keyspace/mutate-local.h"
 
 #include "bulkhead/base/num.h"
+#include "bulkhead/store/compact.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
 
@@ -83,6 +84,8 @@ struct entry *mut_string_set(struct shard *sh, unsigned db, const struct key *k,
 {
 	int64_t number;
 	struct entry *e;
+	if (old != NULL && db < BH_DBS)
+		tx_note_discard(sh, old->stamp);
 	expire_ms = expire_for(old, expire_ms);
 	if (len <= INT_TEXT_MAX && num_parse_i64(value, len, &number))
 		e = place_int(sh, db, k, old, number, expire_ms);
@@ -120,6 +123,8 @@ struct entry *mut_string_fill(struct shard *sh, unsigned db, const struct key *k
 	uint8_t embedded[ENTRY_EMBED_MAX], *bytes = embedded;
 	struct entry_plan plan = { .type = TYPE_STRING, .encoding = ENCODING_RAW };
 	replicated_before(sh, old, NULL, 0);
+	if (old != NULL)
+		tx_note_discard(sh, old->stamp);
 	plan.expire_ms = expire_for(old, expire_ms);
 	if (len <= ENTRY_EMBED_MAX) {
 		plan.bytes = embedded;
