@@ -12,6 +12,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/colocate.h \
 	include/bulkhead/base/commit.h \
 	include/bulkhead/base/credentials.h \
+	include/bulkhead/base/edits.h \
 	include/bulkhead/base/fault.h \
 	include/bulkhead/base/glob.h \
 	include/bulkhead/base/hash.h \
@@ -55,6 +56,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/crc.c \
 	src/base/crc32c.c \
 	src/base/credentials.c \
+	src/base/edits.c \
 	src/base/fault.c \
 	src/base/glob.c \
 	src/base/hash.c \

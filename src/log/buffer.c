@@ -58,7 +58,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 		memory_enforce(wal->sh, 0, 2 * bytes); /* the frame and its copy in the buffer */
 	if (frame->len == 0)
 		buf_append(frame, &empty, sizeof(empty));
-	effect_encode(e, frame);
+	effect_encode(e->shorter != NULL ? e->shorter : e, frame);
 	wal->sh->page->log.changes++;
 	wal->sh->page->log.dirty += !effect_is_hidden(e);
 }

@@ -1,4 +1,5 @@
 /* Effects: encoding and decoding, what a decoder must refuse, and what applying them does. */
+#include "bulkhead/base/edits.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/image.h"
 #include "bulkhead/store/replicated.h"
@@ -539,6 +540,35 @@ START_TEST(test_effect_apply_passes_the_effect_on)
 }
 END_TEST
 
+START_TEST(test_edit_scripts)
+{
+	const struct arg old = { bytes_of("abcdef"), 6 };
+	uint8_t from[1000], to[2000], script[4000], out[2000];
+	struct rng rng;
+	ck_assert(edits_apply(old, (struct arg){ bytes_of("\2\0\1\2XY"), 6 }, out, 7));
+	ck_assert_mem_eq(out, "abXYdef", 7);
+	ck_assert(!edits_apply(old, (struct arg){ bytes_of("\6\0\1\0"), 4 }, out, 6));
+	rng_seed(&rng, 1);
+	for (uint32_t round = 0; round < sizeof(from); round++) {
+		uint32_t len = 0;
+		for (uint32_t i = 0; i < round; i++) {
+			from[i] = (uint8_t)rng_below(&rng, 2 + round % 7);
+			if (rng_below(&rng, 1 + round % 100) != 0)
+				to[len++] = from[i];
+			if (rng_below(&rng, 1 + round % 90) == 0)
+				to[len++] = 9;
+		}
+		const struct arg a = { from, round }, b = { to, len };
+		const uint32_t n = edits_find(a, b, script, sizeof(script));
+		ck_assert(edits_apply(a, (struct arg){ script, n }, out, len));
+		ck_assert(memcmp(out, to, len) == 0);
+		ck_assert(!edits_apply(a, (struct arg){ script, n }, out, len + 1));
+		ck_assert(n == 0 || !edits_apply(a, (struct arg){ script, n - 1 }, out, len));
+		ck_assert(n == 0 || edits_find(a, b, script, n - 1) == 0);
+	}
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
@@ -555,6 +585,7 @@ int main(void)
 		TEST(test_effect_apply_to_libraries),
 		TEST(test_effect_apply_refuses_what_does_not_fit),
 		TEST(test_effect_apply_knows_when),
+		TEST(test_edit_scripts),
 		TEST(test_effect_apply_keeps_stamps),
 		TEST(test_effect_apply_passes_the_effect_on),
 	};

@@ -89,6 +89,8 @@ struct effect {
 	/* Not encoded, and valid only during emit(); may be NULL. What the mutator knows of the
 	 * previous state, for the type's commands to Redis replicas (feed/type.h). */
 	const void *context;
+	/* Likewise: the same change in fewer bytes, which the WAL takes instead. */
+	const struct effect *shorter;
 };
 
 /* Returns effect_type(), or the type that a TYPE_OP names. */

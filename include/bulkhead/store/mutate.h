@@ -35,6 +35,10 @@ struct entry *mut_string_set(struct shard *sh, unsigned db, const struct key *k,
  * length). `e` NULL creates the key. Result is at most 512 MiB: the caller checked. */
 struct entry *mut_string_patch(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
 			       uint64_t offset, const void *bytes, uint64_t len);
+/* Replaces the string by a similar one, which becomes "raw" and keeps the expiry. The WAL gets only
+ * the differences. Both have at most EDITS_STRING_MAX bytes. */
+struct entry *mut_string_update(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
+				const uint8_t *value, uint32_t len);
 /* Creates or overwrites the key with a "raw" string of `len` bytes, 1 … 512 MiB by the caller.
  * `fill` writes them where they stay; what it reads may be the value that is overwritten. */
 typedef void (*string_fill_fn)(uint8_t *bytes, uint64_t len, void *arg);

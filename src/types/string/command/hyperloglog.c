@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/edits.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/watch.h"
@@ -17,6 +18,7 @@ static const char error_corrupt[] = "INVALIDOBJ Corrupted HLL object detected";
 
 /* A worker runs one command at a time. */
 static struct hll work;
+_Static_assert(sizeof(work.bytes) <= EDITS_STRING_MAX, "for mut_string_update()");
 
 /* ---- keys ---- */
 
@@ -84,45 +86,20 @@ static struct entry *make_raw(struct exec *x, const struct key *k, struct entry 
 	return write_part(x, k, e, len, NULL, 0);
 }
 
-enum { COMPARED_AT_ONCE = 128 };
-
-/* Return where the first difference in a range begins; where the last one ends. */
-static uint64_t skip_equal(const uint8_t *a, const uint8_t *b, uint64_t from, uint64_t to)
-{
-	while (to - from >= COMPARED_AT_ONCE && memcmp(a + from, b + from, COMPARED_AT_ONCE) == 0)
-		from += COMPARED_AT_ONCE;
-	while (from < to && a[from] == b[from])
-		from++;
-	return from;
-}
-
-static uint64_t skip_equal_backward(const uint8_t *a, const uint8_t *b, uint64_t from, uint64_t to)
-{
-	while (to - from >= COMPARED_AT_ONCE &&
-	       memcmp(a + to - COMPARED_AT_ONCE, b + to - COMPARED_AT_ONCE, COMPARED_AT_ONCE) == 0)
-		to -= COMPARED_AT_ONCE;
-	while (to > from && a[to - 1] == b[to - 1])
-		to--;
-	return to;
-}
-
 /* Writes `work` over the key's value, as much of it as differs. */
 static void store(struct exec *x, const struct key *k, struct entry *e)
 {
 	char digits[24];
 	uint64_t len = 0;
 	const uint8_t *old = e ? entry_string(e, digits, &len) : NULL;
-	if (len == 0 || work.len < len) {
+	if (len == 0) {
 		write_whole(x, k, e);
-		return;
-	}
-	const uint64_t from = skip_equal(old, work.bytes, 0, len);
-	const uint64_t to =
-		work.len > len ? work.len : skip_equal_backward(old, work.bytes, from, len);
-	if (from < to)
-		write_part(x, k, e, from, work.bytes + from, to - from);
-	else
+	} else if (len == work.len && memcmp(old, work.bytes, len) == 0) {
 		(void)make_raw(x, k, e);
+	} else {
+		replicated_intend_hll(x->sh, work.len);
+		(void)mut_string_update(x->sh, x->db, k, e, work.bytes, work.len);
+	}
 }
 
 /* ---- PFADD ---- */

@@ -205,7 +205,7 @@ bool hyperloglog_raise(const struct object *o, const struct place *place, struct
 	if (!raise_in_copy(o, h, registers))
 		return false;
 	struct entry *e = keyspace_find(o->sh, place->db, &place->key);
-	(void)mut_string_set(o->sh, place->db, &place->key, e, h->bytes, h->len, TTL_KEEP);
+	(void)mut_string_update(o->sh, place->db, &place->key, e, h->bytes, h->len);
 	return true;
 }
 

@@ -152,9 +152,11 @@ static bool record_registers(struct object *o, struct string_cell *s, const stru
 	return true;
 }
 
-/* Without a value of the right kind to change, the result is sent whole, as by SET KEEPTTL. */
+/* Without a value of the right kind to change, the result is sent whole, as by SET KEEPTTL. A new
+ * string that is mostly padding is sent as an empty one and the patch. */
 static void record_in_place(struct object *o, struct string_cell *s, const struct effect *e)
 {
+	enum { PADDING_BYTES_MAX = 256 };
 	enum string_use use = o->sh->recording.intent.use;
 	const struct item *winner = cell_winner(&s->cell);
 	struct slice now = string_read(o, &(struct place){ o->db, *o->key });
@@ -165,13 +167,16 @@ static void record_in_place(struct object *o, struct string_cell *s, const struc
 		if (use != STRING_HLL || record_registers(o, s, e, now))
 			return;
 	}
+	const bool is_padded = !cell_exists(&s->cell) && e->offset > PADDING_BYTES_MAX;
 	struct effect whole = *e;
 	whole.kind = EFFECT_STRING_SET;
 	whole.value = now.ptr;
-	whole.value_len = now.len;
+	whole.value_len = is_padded ? 0 : now.len;
 	whole.expire_ms = entry_expire(object_data(o));
 	registry_remove_collections(o->r, &whole, o->key);
 	record_change(o, s, &whole, use);
+	if (is_padded)
+		record_patch(o, s, e);
 }
 
 static void record(struct object *o, const struct effect *e)

@@ -10,7 +10,9 @@
  * appending costs constant time per byte. */
 #include "keyspace/mutate-local.h"
 
+#include "bulkhead/base/edits.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/store/compact.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
@@ -100,16 +102,25 @@ struct entry *mut_string_set(struct shard *sh, unsigned db, const struct key *k,
 	return e;
 }
 
+/* `edit` may be NULL. */
+static void emit_with(struct shard *sh, struct effect *effect, struct effect *edit)
+{
+	if (edit != NULL)
+		edit->stamp = effect->stamp;
+	effect->shorter = edit;
+	mut_emit(sh, effect);
+}
+
 /* A short text becomes "raw" by an empty patch. */
 static void emit_raw(struct shard *sh, unsigned db, const struct key *k, const struct entry *e,
-		     const uint8_t *bytes, uint64_t len)
+		     const uint8_t *bytes, uint64_t len, struct effect *edit)
 {
 	if (sh->sink == NULL)
 		return;
 	struct effect set = mut_effect(EFFECT_STRING_SET, db, k, e);
 	set.value = bytes;
 	set.value_len = len;
-	mut_emit(sh, &set);
+	emit_with(sh, &set, edit);
 	if (len <= ENTRY_EMBSTR_MAX) {
 		struct effect patch = mut_effect(EFFECT_STRING_PATCH, db, k, e);
 		patch.offset = len;
@@ -117,8 +128,9 @@ static void emit_raw(struct shard *sh, unsigned db, const struct key *k, const s
 	}
 }
 
-struct entry *mut_string_fill(struct shard *sh, unsigned db, const struct key *k, struct entry *old,
-			      uint64_t len, uint64_t expire_ms, string_fill_fn fill, void *arg)
+static struct entry *fill_string(struct shard *sh, unsigned db, const struct key *k,
+				 struct entry *old, uint64_t len, uint64_t expire_ms,
+				 string_fill_fn fill, void *arg, struct effect *edit)
 {
 	uint8_t embedded[ENTRY_EMBED_MAX], *bytes = embedded;
 	struct entry_plan plan = { .type = TYPE_STRING, .encoding = ENCODING_RAW };
@@ -137,8 +149,14 @@ struct entry *mut_string_fill(struct shard *sh, unsigned db, const struct key *k
 	}
 	fill(bytes, len, arg);
 	struct entry *e = mut_place(sh, db, k, old, &plan);
-	emit_raw(sh, db, k, e, bytes, len);
+	emit_raw(sh, db, k, e, bytes, len, edit);
 	return e;
+}
+
+struct entry *mut_string_fill(struct shard *sh, unsigned db, const struct key *k, struct entry *old,
+			      uint64_t len, uint64_t expire_ms, string_fill_fn fill, void *arg)
+{
+	return fill_string(sh, db, k, old, len, expire_ms, fill, arg, NULL);
 }
 
 struct entry *mut_counter_add(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
@@ -260,8 +278,9 @@ static struct string_block *block_patched_copy(struct shard *sh, const uint8_t *
 	return block;
 }
 
-struct entry *mut_string_patch(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
-			       uint64_t offset, const void *bytes, uint64_t len)
+static struct entry *patch_string(struct shard *sh, unsigned db, const struct key *k,
+				  struct entry *e, uint64_t offset, const void *bytes, uint64_t len,
+				  struct effect *edit)
 {
 	char digits[24];
 	uint8_t embedded[ENTRY_EMBED_MAX];
@@ -291,9 +310,43 @@ struct entry *mut_string_patch(struct shard *sh, unsigned db, const struct key *
 		effect.offset = offset;
 		effect.value = bytes;
 		effect.value_len = len;
-		mut_emit(sh, &effect);
+		emit_with(sh, &effect, edit);
 	}
 	return e;
+}
+
+struct entry *mut_string_patch(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
+			       uint64_t offset, const void *bytes, uint64_t len)
+{
+	return patch_string(sh, db, k, e, offset, bytes, len, NULL);
+}
+
+static void copy_value(uint8_t *bytes, uint64_t len, void *arg)
+{
+	memcpy(bytes, ((const struct arg *)arg)->ptr, len);
+}
+
+struct entry *mut_string_update(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
+				const uint8_t *value, uint32_t len)
+{
+	static uint8_t script[EDITS_STRING_MAX];
+	char digits[24];
+	uint64_t old_len;
+	const uint8_t *bytes = entry_string(e, digits, &old_len);
+	BH_ASSERT(old_len <= EDITS_STRING_MAX && len <= EDITS_STRING_MAX);
+	struct arg old = { bytes, (uint32_t)old_len }, new = { value, len };
+	const uint32_t from = len < old.len ? 0 : edits_common_prefix(bytes, value, old.len);
+	uint32_t differing = len - from;
+	if (len == old.len)
+		differing -= edits_common_suffix(bytes + from, value + from, differing);
+	struct effect edit = mut_effect(EFFECT_STRING_EDIT, db, k, e);
+	edit.count = len;
+	edit.value = script;
+	edit.value_len = sh->journal.wal != NULL ? edits_find(old, new, script, differing) : 0;
+	struct effect *shorter = edit.value_len > 0 ? &edit : NULL;
+	if (len < old.len)
+		return fill_string(sh, db, k, e, len, TTL_KEEP, copy_value, &new, shorter);
+	return patch_string(sh, db, k, e, from, value + from, differing, shorter);
 }
 
 void mut_string_reserve(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
