@@ -588,6 +588,7 @@ EXTRA_DIST += \
 	tests/model/barrier.pml \
 	tests/model/ledger.pml \
 	tests/model/snapshot.pml \
+	tests/model/undo.pml \
 	tests/model/transfer.pml \
 	tests/model/run-spin \
 	tests/process/applications/celery_app.py \
@@ -768,6 +769,7 @@ EXTRA_DIST += \
 	tests/process/test_monitoring.py \
 	tests/process/test_narrowed_pops.py \
 	tests/process/test_consumer_wakeups.py \
+	tests/process/test_net_change.py \
 	tests/process/test_node_memory.py \
 	tests/process/test_node_eviction.py \
 	tests/process/test_backup_tools.py \

@@ -26,8 +26,7 @@ ASAN_OPTIONS = os.environ.get("ASAN_OPTIONS", "handle_segv=0:abort_on_error=1")
 LUA_STACK = 3900  # elements whose pairs Redis' unpack() takes
 WATCHED_MAX = 20000  # keys; Redis takes quadratic time for them
 ADDRESSES_PER_BYTE = 40  # eight for a value of just over 8 KiB, a copy of it, and the reserve of a request
-TOO_LARGE = "ERR command too large for this server"
-TRANSACTION_ARGUMENTS_MAX = 1_048_574
+TOO_LARGE = ("ERR command too large for this server", "ERR transaction too large for this server")
 EXPECTED_ERRORS = (r"killed by SIGKILL", r"no heartbeat for .*SIGABRT", "the interrupted request fails with WORKERLOST",
                    r"is held|crash loop|restarts in", "workers keep restarting; the previous file is unchanged")
 
@@ -177,7 +176,6 @@ class Case:
         self.work = Work(rng, **bounds)
         declared_max = WATCHED_MAX if self.wrapper == "watch" else 1 << 17
         self.requests = client.wrap(self.wrapper, self.work, rng.choice([0, 1, declared_max]))
-        self.arguments = sum(map(len, self.requests))
         self.resp, self.is_tls = rng.choice([2, 3]), rng.random() < 0.2
         self.is_slow = rng.random() < 0.15
         self.share = rng.choice([1, rng.random()]) if rng.random() < 0.12 else None
@@ -206,7 +204,6 @@ class Case:
                 "node_memory" in settings and re.search("OOM|not enough memory", error) or
                 "see arena-gib" in error and self._may_fill_arena() or
                 "slab_bytes" in settings and error.startswith(TOO_LARGE) or
-                error.startswith("ERR transaction too large") and self.arguments > TRANSACTION_ARGUMENTS_MAX or
                 settings.get("consistency") == "causal" and error.startswith("LOADING") and self.fault_name)
 
     def _play(self, server, seconds=None):

@@ -222,12 +222,11 @@ def test_a_million_arguments(big_node):
 
 
 def test_more_arguments_than_that(node):
-    """Above 2^20 arguments the answer is a clear error, and the connection goes on."""
     wire = node.wire(timeout=300)
     count = (1 << 20) + 10
     wire.send_raw(b"*%d\r\n$3\r\nDEL\r\n" % (count + 1) + b"$1\r\nk\r\n" * count)
     reply = wire.read()
-    assert reply == 0 or "arguments" in str(reply) or "Protocol error" in str(reply), reply
+    assert reply == 0
     assert node.wire()("PING") == "PONG"
 
 

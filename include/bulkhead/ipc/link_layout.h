@@ -48,12 +48,10 @@ enum { REQUEST_INLINE_MAX = 64 };
 enum { REQUEST_INLINE_MAX = 2048 };
 #endif
 
-/* Bounds that a reader enforces, so that a hostile proxy cannot choose how much the worker
- * allocates. */
+/* Bounds that a reader enforces. The first two follow from the size of the head's fields. */
+#define REQUEST_BODY_MAX 0xfffff000u /* argument table and inline bytes */
 enum {
-	REQUEST_ARGC_MAX = 1 << 20,
-	/* Argument table and inline bytes. The proxy refuses a command with more. */
-	REQUEST_BODY_MAX = 256 << 20,
+	REQUEST_ARGC_MAX = REQUEST_BODY_MAX / 8,
 	LINK_RING_BYTES_MIN = 1024, /* a quarter holds any head and a small body */
 	LINK_RING_BYTES_MAX = 256 << 20,
 };

@@ -13,6 +13,7 @@
 #define TIMEOUT_MS_DEFAULT 1000
 
 #define NOT_INT "ERR value is not an integer or out of range"
+enum { KEYS_MAX = 524287, NAMES_BYTES_MAX = 128 << 20 };
 #define TOO_LARGE "ERR too many keys: at most 524287, with names of 128 MiB"
 #define TWO_FORMS \
 	"ERR When using MIGRATE KEYS option, the key argument must be set to the empty string"
@@ -49,7 +50,7 @@ static const char *size_refusal(const struct migrate_wish *wish)
 	uint64_t bytes = 0;
 	for (uint32_t i = 0; i < wish->count; i++)
 		bytes += wish->keys[i].len;
-	if (wish->count > REQUEST_ARGC_MAX / 2 - 1 || bytes > REQUEST_BODY_MAX / 2)
+	if (wish->count > KEYS_MAX || bytes > NAMES_BYTES_MAX)
 		return TOO_LARGE;
 	return budget_allows(POOL_ARGUMENT, bytes) ? NULL : ERR_OOM_NODE;
 }

@@ -35,7 +35,6 @@ enum {
 	WATCHED_MAX = 1 << 20,
 	GROUPED_KEYS_MAX = 32, /* of a WATCH: its coordinator compares each with the others */
 };
-#define QUEUE_BYTES_MAX (1ull << 30)
 
 /* ---- the queue ---- */
 
@@ -264,14 +263,14 @@ static uint64_t send_bytes_of(uint32_t argc, const struct arg *argv)
 	return bytes;
 }
 
-static const char *refusal(const struct transaction *t, const struct command *cmd, uint32_t argc,
-			   uint64_t bytes)
+static const char *refusal(const struct transaction *t, const struct command *cmd, uint32_t argc)
 {
 	if (cmd->flags & CMD_NO_MULTI)
 		return "ERR Command not allowed inside a transaction";
-	if (t->queue.len + bytes > QUEUE_BYTES_MAX ||
+	/* EXEC could not send it. */
+	if (t->queue.len > proxy.settings.slab_bytes ||
 	    args_to_send(cmd, argc) > QUEUE_ARGS_MAX - t->args)
-		return "ERR transaction too large for this server";
+		return "ERR transaction too large for this server: it exceeds slab-bytes";
 	return budget_allows(POOL_REQUEST, t->send_bytes) ? NULL : ERR_OOM_NODE;
 }
 
@@ -295,7 +294,7 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 		bytes += argv[i].len;
 	bytes = (bytes + 7) & ~7ull;
 	t->send_bytes += send_bytes_of(argc, argv);
-	const char *text = refusal(t, cmd, argc, bytes);
+	const char *text = refusal(t, cmd, argc);
 	unsigned home = NO_SHARD;
 	uint64_t shards = cmd->where == RUN_PROXY ? 0 : shards_of(cmd, argc, argv, &home);
 	if (!text && cmd->where != RUN_PROXY)

@@ -11,10 +11,7 @@
 #include "memory/slab.h"
 #include "reply/pending.h"
 
-_Static_assert(REQUEST_ARGC_MAX == 1 << 20 && REQUEST_BODY_MAX == 256 << 20, "said below");
-#define TOO_LARGE \
-	"ERR command too large for this server: at most 1048576 arguments and 256 MiB of short " \
-	"arguments"
+#define TOO_LARGE "ERR command too large for this server: at most 4 GiB of short arguments"
 #define TOO_LARGE_FOR_SLAB \
 	"ERR command too large for this server: its arguments need more than half of slab-bytes"
 
@@ -34,7 +31,7 @@ const char *draft_size_refusal(const struct draft *drafts, unsigned n)
 	uint64_t slab = 0;
 	for (unsigned i = 0; i < n; i++) {
 		const struct draft *d = &drafts[i];
-		if (d->argc > REQUEST_ARGC_MAX || d->body_bytes > REQUEST_BODY_MAX)
+		if (d->body_bytes > REQUEST_BODY_MAX)
 			return TOO_LARGE;
 		slab += d->slab_bytes;
 		if (!draft_is_inline(d))

@@ -119,6 +119,7 @@ void calls_note(void *arg, const struct exec *x, uint64_t usec)
 {
 	struct worker *w = arg;
 	int64_t slow = w->settings.slowlog_log_slower_than;
+	crashpage_beat(w->crash);                              /* a long EXEC is no stall */
 	if (x->is_error && !x->in_script && x->reply->len > 1) /* of scripts these tell it */
 		calls_note_error(w, x->reply->data + 1, x->reply->len - 1);
 	if (slow >= 0 && usec >= (uint64_t)slow && !(x->cmd->flags & CMD_SKIP_SLOWLOG))
