@@ -37,8 +37,9 @@ def test_a_copy_that_an_earlier_release_dropped_is_awaited_from_all_members(make
 
 
 def test_backups_of_a_strong_replica_fail_while_it_has_made_room(make_mesh, make_cluster, tmp_path):
-    mesh = make_archived(make_mesh, [2, 2, 2], consistency="strong", relayed=True, relay=MeteredRelay, **TIGHT).start()
+    mesh = make_archived(make_mesh, [2, 2, 2], consistency="strong", relayed=True, relay=MeteredRelay, enable_debug_command="yes", **TIGHT).start()
     primary = fill_queue(mesh)
+    primary.redis.execute_command("DEBUG", "DELTA-BYTES", "1mb")
     replica, other = (node for node in mesh if node is not primary)
     await_archives([replica], now_ms())
     other.crash()

@@ -5,15 +5,15 @@ const char *refusal_text(enum refusal refusal)
 	static const char *const texts[REFUSAL__COUNT] = {
 		[REFUSAL_NONE] = "no error",
 		[REFUSAL_GAP] = "earlier writes are missing",
-		[REFUSAL_CLOCK] = "a write is stamped too far ahead of this node's clock; "
-				  "synchronize the clocks",
+		[REFUSAL_CLOCK] = ("a write is stamped too far ahead of this node's clock; "
+				   "synchronize the clocks"),
 		[REFUSAL_MEMORY] = "out of memory; raise node-memory or arena-gib",
 		[REFUSAL_DISK] = "the WAL cannot be written",
 		[REFUSAL_TOO_LARGE] =
 			"the partition is too large to synchronize in one transaction",
 		[REFUSAL_OVERLAP] =
-			"two nodes wrote under the same node-id, or a node's clock went "
-			"back across a restart",
+			("two nodes wrote under the same node-id, or a node's clock went "
+			 "back across a restart"),
 		[REFUSAL_EPOCHS] = "the version vector is full; reconnect all peers",
 		[REFUSAL_MALFORMED] = "malformed replication data",
 		[REFUSAL_DIVERGED] = "a write refers to a value that was changed concurrently",
