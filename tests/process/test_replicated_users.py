@@ -439,3 +439,7 @@ def test_a_starting_member_among_peers_of_the_last_release(make_mesh, released):
     c.start()
     await_same_users(mesh, "current")
     assert valid(mesh, "default", "p1", "leaked", "current") == [["current"]] * 3
+    for node in mesh:
+        node.stop()
+    a.programs, a.settings["serve_while_syncing"] = c.programs, "yes"  # alone, with the files that the release wrote
+    assert valid([a.start()], "default", "p1", "current") == [["current"]]

@@ -382,7 +382,8 @@ static void fetch(struct download *j)
 	download_run(j);
 	restore_cut(j->log, j->history->shards, j->request->time_ms);
 	refuse_dropped(j);
-	users_restore(j->request, MIN(j->request->time_ms, end_of(j->history)));
+	if (j->history->node_id != 0)
+		users_restore(j->request, MIN(j->request->time_ms, end_of(j->history)));
 	for (unsigned i = 0; i < j->history->shards; i++)
 		finish_log(j, &j->log[i]);
 	mark_detached(j);

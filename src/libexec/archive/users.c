@@ -143,7 +143,10 @@ static void download(const struct restore_request *r, struct buf *object)
 	for (unsigned attempt = 0;; attempt++) {
 		buf_clear(object);
 		err = place_get(r->place, OBJECT_NAME, object, NULL);
-		if (err == 0 || err == -ENOENT)
+		/* S3 denies access to a missing object if the key may not list the bucket. */
+		if (err == -EACCES)
+			log_warn("restoring no replicated users: %s", place_why(r->place));
+		if (err == 0 || err == -ENOENT || err == -EACCES)
 			break;
 		if (attempt == r->retries || !place_is_failure_temporary(r->place))
 			fatal(EX_UNAVAILABLE, "cannot read the archive's users: %s",
