@@ -556,6 +556,7 @@ EXTRA_DIST += \
 	tests/integration/test_watch_noop.py \
 	tests/integration/test_words.py \
 	tests/integration/wire.py \
+	tests/model/close.pml \
 	tests/model/commit.pml \
 	tests/model/doorbell.pml \
 	tests/model/block.pml \

@@ -10,6 +10,7 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/exec.h \
 	include/bulkhead/command/feed_cut.h \
 	include/bulkhead/command/fingerprint.h \
+	include/bulkhead/command/may_pop.h \
 	include/bulkhead/command/migrate.h \
 	include/bulkhead/command/modules.h \
 	include/bulkhead/command/observer.h \

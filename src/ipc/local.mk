@@ -5,6 +5,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/admin.h \
 	include/bulkhead/ipc/balance.h \
 	include/bulkhead/ipc/clockpage.h \
+	include/bulkhead/ipc/consumers.h \
 	include/bulkhead/ipc/control.h \
 	include/bulkhead/ipc/crashpage.h \
 	include/bulkhead/ipc/culprit.h \

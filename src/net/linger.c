@@ -28,7 +28,7 @@ struct lingering {
 
 /* Sockets with and without unacknowledged output; each list has its oldest entry first. */
 static struct list sending = { &sending, &sending }, delivered = { &delivered, &delivered };
-static unsigned count;
+static unsigned count, cut_short;
 static bool is_exiting;
 static ev_timer poll_timer;
 
@@ -77,6 +77,7 @@ static void close_delivered(uint64_t now_ms)
 		const uint64_t waited_ms = now_ms - l->progress_ms;
 		if (waited_ms < (is_exiting ? LINGER_SILENCE_MS : LINGER_GRACE_MS))
 			return;
+		cut_short += !l->is_active && waited_ms < LINGER_GRACE_MS;
 		if (!l->is_active || waited_ms >= LINGER_GRACE_MS)
 			close(release(l));
 	}
@@ -162,4 +163,9 @@ void linger_end_grace(void)
 {
 	is_exiting = true;
 	close_delivered(clock_mono_ms());
+}
+
+unsigned linger_count_cut_short(void)
+{
+	return cut_short;
 }

@@ -10,6 +10,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/consumers.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/startup.h"
@@ -37,6 +38,7 @@
 #include "routing/shards.h"
 #include "search/requests.h"
 #include "sentinel/view.h"
+#include "session/consumers.h"
 
 static struct shard_link *shard_of(const struct control_segment *seg)
 {
@@ -114,7 +116,9 @@ static void take_bell(struct control_message *msg)
 	const struct control_bell *bell = control_payload(msg, sizeof(*bell));
 	if (!bell || msg->fd < 0)
 		panic("BELL message without a bell");
-	if (bell->role == ROLE_PROXY) {
+	if (bell->role == ROLE_PROXY && bell->index >= HANGUP_SET_INDEX) {
+		consumers_attach(msg->fd);
+	} else if (bell->role == ROLE_PROXY) {
 		proxy.own_bell = msg->fd;
 	} else if (bell->role == ROLE_GOSSIP) {
 		peer_wait_attach(msg->fd);

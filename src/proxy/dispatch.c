@@ -45,6 +45,7 @@
 #include "routing/used.h"
 #include "search/drop.h"
 #include "sentinel/sentinel.h"
+#include "session/consumers.h"
 #include "session/ending.h"
 #include "session/loader.h"
 #include "session/session.h"
@@ -619,10 +620,6 @@ static enum dispatch_result schedule(struct client *c, struct call *call)
 		return hold(c, cmd, argc, argv);
 	if (client_skips(c, cmd))
 		return DISPATCH_DONE;
-	if ((cmd->flags & CMD_BLOCKING) && client_forgoes_pop(c, cmd)) {
-		client_end(c);
-		return DISPATCH_DONE;
-	}
 	if (yield_concerns(cmd)) {
 		const enum dispatch_result r = yield_admit(c, cmd, argc, argv);
 		if (r != DISPATCH_DONE)
@@ -683,6 +680,8 @@ static enum dispatch_result execute(struct client *c, const struct call *call)
 	}
 	if (__builtin_expect(cmd->traits & TRAIT_AUDITED, 0))
 		audit_begin(c, cmd, argc, argv);
+	if ((cmd->flags & (CMD_BLOCKING | CMD_WRITE)) == (CMD_BLOCKING | CMD_WRITE))
+		consumers_note_pop(c, blocked_is_suspended(c));
 	c->grouping = call->grouping;
 	const enum dispatch_result r =
 		call->script_shard < 0 ? run(c, cmd, argc, argv) : run_single_shard_script(c, call);

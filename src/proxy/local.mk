@@ -246,6 +246,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/sentinel/subcommands.h \
 	src/proxy/sentinel/view.c \
 	src/proxy/sentinel/view.h \
+	src/proxy/session/consumers.c \
+	src/proxy/session/consumers.h \
 	src/proxy/session/ending.c \
 	src/proxy/session/ending.h \
 	src/proxy/session/hooks.h \

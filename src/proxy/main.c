@@ -475,6 +475,10 @@ static void finish_requests(void)
 	while (proxy.client_count + linger_count() + pending_count_awaited(shards_absent()) > 0 &&
 	       may_wait(deadline_ms))
 		turn();
+	if (linger_count_cut_short() > 0)
+		log_info("closed %u silent connections that had recent replies; a client that "
+			 "writes before it reads them can lose them",
+			 linger_count_cut_short());
 }
 
 static void on_tick(struct ev_loop *loop, struct ev_timer *timer, int events)

@@ -18,5 +18,6 @@ unsigned proxy_count_in_use(void)
 void proxy_read_clocks(void)
 {
 	proxy.now_ms = clock_real_ms();
-	proxy.mono_ms = clock_mono_ms();
+	proxy.mono_ns = clock_mono_ns();
+	proxy.mono_ms = proxy.mono_ns / 1000000;
 }

@@ -319,11 +319,14 @@ struct client {
 	size_t pending_bytes; /* replies that are finished but not at their turn */
 	size_t reply_bytes;   /* what its next reply may be expected to take */
 	size_t last_reply_bytes;
-	bool is_multiplexed; /* its last input came before the replies to the earlier one */
-	bool has_sent_all;   /* its input has ended */
-	bool is_unreachable; /* its socket has failed: its input still runs, without replies */
-	bool is_muted;       /* it gets no more replies, and is about to end: reply/outage.h */
-	bool is_dismissed;   /* client_dismiss() */
+	bool is_multiplexed;   /* its last input came before the replies to the earlier one */
+	bool has_sent_all;     /* its input has ended */
+	bool is_unreachable;   /* its socket has failed: its input still runs, without replies */
+	bool is_muted;         /* it gets no more replies, and is about to end: reply/outage.h */
+	bool is_dismissed;     /* client_dismiss() */
+	bool is_in_hangup_set; /* session/consumers.h */
+	bool has_left_unread;  /* it has hung up while its socket was not read */
+	uint64_t present_ns;   /* its input counts as received at this monotonic time */
 	enum client_wait wait;
 	unsigned waits_for;      /* of the last attempt to run its next command */
 	uint64_t busy_shards;    /* shards that may have something of this connection in flight */
@@ -342,7 +345,6 @@ struct client {
 	} speculation;            /* pipeline.c */
 	struct {
 		uint64_t since_ns; /* its next command follows the writes up to then; 0: not set */
-		uint64_t push_ms;  /* active_ms at its last command that may push */
 		bool has_pushed;   /* a request in flight may make a blocked client ready */
 	} yield;
 	uint8_t times_blocked; /* saturates; see blocked_is_consumer() */
@@ -460,6 +462,7 @@ struct proxy {
 	bool is_monitored; /* some proxy has one */
 	uint64_t now_ms;   /* wall clock, which may step: for expiry and what users see as times */
 	uint64_t mono_ms;  /* for intervals */
+	uint64_t mono_ns;
 	struct control_quarantine quarantine[QUARANTINE_MAX];
 	unsigned quarantine_count;
 	bool may_redirect; /* a member of a cluster, in cluster mode */
@@ -486,7 +489,7 @@ static inline struct proxy_stats *proxy_stats(void)
  * are this one and the others that have clients. */
 unsigned proxy_count_in_use(void);
 
-/* Sets now_ms and mono_ms. */
+/* Sets now_ms, mono_ms and mono_ns. */
 void proxy_read_clocks(void);
 
 /* So many bytes were read, written or copied in this turn: all that is not small is counted, for

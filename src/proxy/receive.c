@@ -36,6 +36,7 @@
 
 #define UNSAVED \
 	"-MISCONF Errors writing to the AOF file: the change is in memory, but not on the disk\r\n"
+#define CANNOT_BLOCK "-ERR internal error: the command cannot block\r\n"
 
 /* A single-shard script asks for all shards only if a cold start has lost its text and the worker
  * found it in no other shard. Clients know from Redis' restarts how to recover from NOSCRIPT. */
@@ -159,12 +160,13 @@ static void deliver_waiting(struct shard_link *l, struct pending *p, const struc
 	} else {
 		buf_append(&copy, payload, head->len);
 	}
-	if (is_there) {
-		blocked_waiting(p, l->index, (const uint8_t *)copy.data, copy.len);
-		if (is_part)
-			end_part(p, l->index, false);
-	} else {
+	if (!is_there) {
 		take_part(p, l->index, LOST_REPLY, sizeof(LOST_REPLY) - 1, true);
+	} else if (!blocked_waiting(p, (const uint8_t *)copy.data, copy.len)) {
+		log_error("shard %u blocked a non-blocking request", l->index);
+		take_part(p, l->index, CANNOT_BLOCK, sizeof(CANNOT_BLOCK) - 1, true);
+	} else if (is_part) {
+		end_part(p, l->index, false);
 	}
 	buf_free(&copy);
 }

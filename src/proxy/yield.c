@@ -75,7 +75,6 @@ static void note_push(struct client *c, const struct command *cmd, uint32_t argc
 		      const struct arg *argv)
 {
 	c->yield.has_pushed = true;
-	c->yield.push_ms = c->active_ms;
 	if (!awaited_any_here())
 		return;
 	if (cmd->id == COMMAND_exec && c->transaction)

@@ -27,6 +27,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/post_client.h \
 	include/bulkhead/store/prune.h \
 	include/bulkhead/store/reader.h \
+	include/bulkhead/store/refills.h \
 	include/bulkhead/store/replaced.h \
 	include/bulkhead/store/replicated.h \
 	include/bulkhead/store/scripts.h \
@@ -85,6 +86,7 @@ src_store_libstore_a_SOURCES = \
 	src/store/notify/channels.c \
 	src/store/notify/notify.c \
 	src/store/notify/post.c \
+	src/store/notify/refills.c \
 	src/store/notify/tracking.c \
 	src/store/notify/watch.c \
 	src/store/reclaim/access.c \

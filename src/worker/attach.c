@@ -12,10 +12,12 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/consumers.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/startup.h"
 #include "attach.h"
+#include "blocking/departed.h"
 #include "checkpoint/snapshot.h"
 #include "crash.h"
 #include "exit_pipe.h"
@@ -110,8 +112,9 @@ static void take_bell(struct worker *w, struct control_message *msg)
 	} else if (bell->role == ROLE_WORKER) {
 		BH_ASSERT(bell->index < BH_SHARDS_MAX);
 		w->worker_bells[bell->index].fd = msg->fd;
+	} else if (bell->index >= HANGUP_SET_INDEX) {
+		departed_attach(bell->index - HANGUP_SET_INDEX, msg->fd);
 	} else {
-		BH_ASSERT(bell->index < BH_PROXIES_MAX);
 		if (w->proxy_bells[bell->index].fd > 0)
 			close(w->proxy_bells[bell->index].fd);
 		w->proxy_bells[bell->index].fd = msg->fd;

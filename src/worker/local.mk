@@ -6,6 +6,8 @@ WORKER_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/worker
 src_worker_libworker_a_SOURCES = \
 	src/worker/attach.c \
 	src/worker/attach.h \
+	src/worker/blocking/departed.c \
+	src/worker/blocking/departed.h \
 	src/worker/blocking/narrowed.c \
 	src/worker/blocking/narrowed.h \
 	src/worker/blocking/waiters-local.h \

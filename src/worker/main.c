@@ -35,6 +35,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/digest.h"
 #include "attach.h"
+#include "blocking/departed.h"
 #include "causal_state.h"
 #include "checkpoint/saver.h"
 #include "hooks.h"
@@ -122,6 +123,7 @@ static void start(struct worker *w)
 	log_lock(w);
 	worker_take_over(w);
 	w->was_started = true;
+	departed_start(w);
 	mem_keep_freed(); /* from here on, the timer returns what is idle */
 	upkeep_start(w);
 	crashpage_set_phase(w->crash, CRASH_PHASE_RUNNING);

@@ -16,6 +16,7 @@ import plain_client
 import pytest
 import redis
 from harness import await_event, long_or_short, seeded
+from test_pipeline_order import stopped
 
 SHARDS = 4
 # In the life of one who waits: where the worker that has him may die.
@@ -216,18 +217,16 @@ def test_the_order_survives_the_worker(make_cluster):
 @pytest.mark.parametrize("is_pushed", [True, False])
 def test_a_closing_client_gets_the_element_that_was_popped_for_it(make_cluster, is_pushed):
     """primary-port ends its connections with a half-close. Here that overtakes the shard's reply."""
-    cluster = make_cluster(shards=1)
-    client, popper, pusher = cluster.client(), cluster.connect(), cluster.connect()
+    cluster = make_cluster(shards=1, proxies=2)
+    client, sockets = cluster.client(), cluster.connect_to_proxies(1)
+    popper, pusher = sockets[0][0], sockets[1][0]
     popper.sendall(harness.resp("BRPOP", "jobs", 0))
     await_event("it waits", lambda: client.info("clients")["blocked_clients"] == 1)
-    worker = cluster.pid("worker")
-    os.kill(worker, harness.signal.SIGSTOP)
-    await_event("the worker is stopped", lambda: harness.process_state(worker) == "T")
-    pusher.sendall(harness.resp("LPUSH", "jobs" if is_pushed else "other", "job"))
-    assert client.ping() and client.ping()  # two turns of the proxy
-    popper.shutdown(socket.SHUT_WR)
-    assert client.ping() and client.ping()
-    os.kill(worker, harness.signal.SIGCONT)
+    with stopped(cluster, "proxy", 0):
+        for key in "jobs" if is_pushed else "other", "later":  # the second reply follows the pop
+            pusher.sendall(harness.resp("LPUSH", key, "job"))
+            assert harness.receive_line(pusher) == b":1\r\n"
+        popper.shutdown(socket.SHUT_WR)
     assert harness.receive(popper, lambda data: False) == (harness.resp("jobs", "job") if is_pushed else b"")
     assert client.lpush("jobs", "next") == 1 and client.lrange("jobs", 0, -1) == ["next"]
 

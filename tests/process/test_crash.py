@@ -279,6 +279,21 @@ def test_blocking_commands_end_as_in_any_handover(make_mesh, tmp_path, mode):
     await_event("no abandoned command has popped it", lambda: any(try_call(node, "LPOP", queue) == "job" for node in mesh))
 
 
+def test_a_pipelined_pop_ends_as_in_any_handover(make_mesh, tmp_path):
+    _, old, key = start_with_faulty_disks(make_mesh, tmp_path, "primary")
+    slot = old.slot("worker", 0)
+    with old.connect() as client, stalled_syncs(old):
+        await_event("the node writes", lambda: try_call(old, "RPUSH", key, "a", "b") == 2)
+        os.kill(slot["pid"], signal.SIGSTOP)
+        await_event("the worker has stopped", lambda: harness.process_state(slot["pid"]) == "T")
+        client.sendall(resp("BLPOP", key, 0) + resp("BRPOP", key, 0))
+        await_event("both are queued", lambda: "cmd=brpop" in call(old, "CLIENT", "LIST"))
+        os.kill(slot["pid"], signal.SIGSEGV)
+        os.kill(slot["pid"], signal.SIGCONT)
+        assert client.recv(100) == b""
+    old.await_successor(slot)
+
+
 def is_quarantined(node):
     return "debug|segfault" in node.ctl("quarantine", "list")
 

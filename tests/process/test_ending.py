@@ -3,7 +3,6 @@ import contextlib
 import signal
 import socket
 import struct
-import time
 
 import pytest
 
@@ -12,6 +11,7 @@ from harness import await_event, receive, receive_line, resp
 from test_connection_limits import FULL, STALLED, fixture_make_node, stopped_worker
 from test_discovery import await_primary, connect as connect_to, start
 from test_isolation import Outage
+from test_pipeline_order import call, connect as connect_to_each, pipeline, stopped
 from test_strong_replies import serving_primary
 
 __all__ = ["fixture_make_node"]
@@ -20,7 +20,6 @@ JOB = b"x" * 100_000
 JOB_REPLY = b"$%d\r\n%s\r\n" % (len(JOB), JOB)
 FEW, MANY = 10, 120  # jobs that fit in the server's socket, and that do not
 POP = resp("LPOP", "jobs")
-LATE_S = 0.15  # above the server's LATE_POP_MS
 
 
 def prefetch(consumer, admin, count, then=b""):
@@ -93,6 +92,7 @@ def test_replies_outlast_a_shutdown(make_node):
         assert harness.is_closed(idle)
         assert [consume(consumer) for consumer, _ in consumers] == [count for _, count in consumers]
         assert node.process.wait(30) == 0
+    assert "silent connections that had recent replies" in node.log()
 
 
 def test_a_client_that_does_not_read_holds_nothing_for_long(make_cluster):
@@ -202,7 +202,7 @@ def send_until_queued(admin, s, *commands):
     await_event("it is queued", lambda: any(c["cmd"] == commands[-1][0].lower() for c in admin.client_list()))
 
 
-def check_job_stays(node, stall, commands, leave=socket.socket.close, seconds=LATE_S):
+def check_job_stays(node, stall, commands, leave=socket.socket.close):
     """During the stall, a consumer sends the commands and leaves. Then a job is pushed."""
     admin = node.client()
     push = ("ZADD", STALLED, 1, "job") if commands[-1][0].startswith("BZ") else ("LPUSH", STALLED, "job")
@@ -212,7 +212,6 @@ def check_job_stays(node, stall, commands, leave=socket.socket.close, seconds=LA
         leave(consumer)
         await_event("it has left", lambda: admin.info("clients")["connected_clients"] == 2)
         send_until_queued(admin, producer, push)
-        time.sleep(seconds)
     assert receive_line(producer) == b":1\r\n"
     producer.close()
     await_alone(admin)
@@ -225,14 +224,15 @@ def check_job_stays(node, stall, commands, leave=socket.socket.close, seconds=LA
 def test_a_pop_takes_no_job_that_came_after_its_client_left(make_cluster, leave, keys):
     """The proxy may hold or retry a pop on several shards, for example until a new worker has attached its rings."""
     node = make_cluster()
-    check_job_stays(node, stopped_worker(node), [("BRPOP", *keys, 0)], leave, LATE_S if len(keys) > 1 else 0)
+    check_job_stays(node, stopped_worker(node), [("BRPOP", *keys, 0)], leave)
 
 
 @pytest.mark.parametrize("leave", [socket.socket.close, reset])
 def test_a_pop_behind_a_slow_command_takes_no_job_for_a_client_that_left(make_cluster, leave):
     node = make_cluster()
     for pop in [("BRPOP", STALLED, "a", 0), ("BLPOP", STALLED, 0), ("BLMPOP", 0, 2, "a", STALLED, "LEFT"),
-                ("BZPOPMIN", STALLED, "a", 0), ("BZMPOP", 0, 2, STALLED, "a", "MAX")]:
+                ("BZPOPMIN", STALLED, "a", 0), ("BZMPOP", 0, 2, STALLED, "a", "MAX"),
+                ("BLMOVE", STALLED, "a", "LEFT", "LEFT", 0), ("BRPOPLPUSH", STALLED, "{b}taken", 0)]:
         check_job_stays(node, stopped_worker(node), [("DEL", "{b}none", "a"), pop], leave)
 
 
@@ -272,7 +272,6 @@ def test_a_late_pop_serves_a_client_that_stays_or_has_pushed(make_cluster):
         send_until_queued(admin, stays, ("DEL", "{b}none", "a"), ("BRPOP", STALLED, "a", 0))
         send_until_queued(admin, half_closed, ("RPUSH", "{b}own", "job"), ("BLPOP", "{b}own", "a", 0))
         half_closed.shutdown(socket.SHUT_WR)
-        time.sleep(LATE_S)
     assert receive(stays, lambda data: b"job" in data) == b":0\r\n" + resp(STALLED, "job")
     assert receive(half_closed, lambda data: False) == b":1\r\n" + resp("{b}own", "job")
 
@@ -306,3 +305,70 @@ def test_a_push_on_another_proxy_does_not_pass_the_end_of_a_pop(make_cluster, le
         assert receive_line(producer) == b":1\r\n"
         await_event("the pop has ended", lambda: b"cmd=brpop" not in ask(near, "CLIENT", "LIST"))
         assert ask(producer, "DEL", STALLED).startswith(b":1\r\n")
+
+
+LIST, SORTED, STREAM = ("RPUSH", STALLED, "job"), ("ZADD", STALLED, 1, "job"), ("XADD", STALLED, "1-1", "job", 1)
+READ_GROUP = ("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0)
+POPS = [(LIST, ("BRPOP", STALLED, 0)), (LIST, ("BLPOP", "a", STALLED, 0)), (LIST, ("BLMPOP", 0, 1, STALLED, "LEFT", "COUNT", 2)),
+        (LIST, ("BLMOVE", STALLED, "{b}taken", "LEFT", "LEFT", 0)), (LIST, ("BRPOPLPUSH", STALLED, "a", 0)),
+        (SORTED, ("BZPOPMIN", STALLED, 0)), (SORTED, ("BZMPOP", 0, 2, "a", STALLED, "MAX")),
+        (STREAM, (*READ_GROUP, "NOACK", "STREAMS", STALLED, ">")), (STREAM, (*READ_GROUP, "STREAMS", "a", STALLED, ">", ">"))]
+
+
+def empty_the_queues(admin, push):
+    call(admin, "FLUSHALL")
+    for key in (STALLED, "a") * (push is STREAM):
+        call(admin, "XGROUP", "CREATE", key, "g", "$", "MKSTREAM")
+
+
+def await_clients(admin, field, count):
+    await_event(f"{field} is {count}", lambda: f"\n{field}:{count}\r".encode() in call(admin, "INFO", "clients"))
+
+
+def has_job(admin, push):
+    return bool(call(admin, *(("XREADGROUP", "GROUP", "g", "c", "STREAMS", STALLED, ">") if push is STREAM else ("EXISTS", STALLED))))
+
+
+@pytest.mark.parametrize("leave", [socket.socket.close, reset])
+def test_a_pop_takes_no_job_before_its_proxy_has_seen_the_close(make_cluster, leave):
+    node = make_cluster(proxies=2)
+    consumers, (producer, *_) = connect_to_each(node, len(POPS))
+    for consumer, (push, pop) in zip(consumers, POPS):
+        empty_the_queues(producer, push)
+        pipeline(consumer, pop)
+        await_clients(producer, "blocked_clients", 1)
+        with stopped(node, "proxy", 0):
+            leave(socket.socket(fileno=consumer.sock.detach()))
+            pipeline(producer, push)
+            producer.read()
+        await_clients(producer, "blocked_clients", 0)
+        assert has_job(producer, push), pop
+
+
+@pytest.mark.parametrize("is_there", [True, False])
+def test_a_delayed_pop_of_a_half_closed_client_takes_only_an_earlier_job(make_cluster, is_there):
+    """The pop is still in the socket, behind a command that suspends the client."""
+    node = make_cluster(shards=2, proxies=2)
+    consumers, (admin, *_) = connect_to_each(node, len(POPS))
+    for consumer, (push, pop) in zip(consumers, POPS):
+        empty_the_queues(admin, push)
+        if is_there:
+            call(admin, *map(str, push))
+        with stopped(node, "worker", 1):
+            pipeline(consumer, ("INCR", "{a}slow"), ("INFO", "keyspace"))
+            await_event("it is suspended", lambda: b"cmd=info" in call(admin, "CLIENT", "LIST"))
+            pipeline(consumer, pop, ("ECHO", "after"))
+            consumer.sock.shutdown(socket.SHUT_WR)
+            for _ in range(2):  # its proxy has stopped reading it
+                call(admin, "CLIENT", "LIST")
+            if not is_there:
+                call(admin, *map(str, push))
+        replies = receive(consumer.sock, lambda data: False)
+        assert (b"job" in replies, b"after" in replies, not has_job(admin, push)) == (is_there,) * 3, pop
+
+
+def test_a_half_closed_pipeline_pops_all_that_it_has_pushed(make_cluster):
+    keys, client = [f"{{b}}{number}" for number in range(600)], make_cluster().connect()
+    client.sendall(b"".join([resp("RPUSH", key, "job") for key in keys] + [resp("BLPOP", key, 0) for key in keys]))
+    client.shutdown(socket.SHUT_WR)
+    assert receive(client, lambda data: False).count(b"job") == len(keys)

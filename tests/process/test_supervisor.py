@@ -246,9 +246,10 @@ def test_each_role_gets_what_it_may_see(make_node):
     assert sorted(got["proxypage"]) == [(0, "ro"), (0, "ro"), (1, "ro"), (1, "rw")]
     assert sorted(got["requests"]) == [(0, "ro"), (1, "ro"), (1, "rw")]
     assert sorted(h for h in worker if h.startswith("bell")) == \
-        ["bell proxy 0", "bell proxy 1", "bell supervisor 0", "bell worker 0", "bell worker 1", "bell worker 2"]
+        ["bell proxy 0", "bell proxy 1", "bell proxy 16", "bell proxy 17", "bell supervisor 0",
+         "bell worker 0", "bell worker 1", "bell worker 2"]
     assert sorted(h for h in node.heard("proxy", 1) if h.startswith("bell")) == \
-        ["bell proxy 1", "bell worker 0", "bell worker 1", "bell worker 2"]
+        ["bell proxy 1", "bell proxy 17", "bell worker 0", "bell worker 1", "bell worker 2"]
     assert "listener proxy 0" in node.heard("proxy", 1)
     assert node.stop() == 0
 

@@ -38,5 +38,7 @@ int linger_take(void);
 /* From now on, ends the grace of a peer that sends nothing within LINGER_SILENCE_MS. For a process
  * that exits once no socket is left. */
 void linger_end_grace(void);
+/* Returns the number of sockets that have been closed early for that reason. */
+unsigned linger_count_cut_short(void);
 
 #endif

@@ -10,10 +10,26 @@
 #include <string.h>
 
 #include "bulkhead/base/num.h"
+#include "bulkhead/command/may_pop.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/handlers.h"
 #include "types/stream/command/stream_args.h"
 #include "types/stream/store/stream.h"
+
+static exec_pop_check_fn pop_check;
+static void *pop_check_arg;
+
+void exec_set_pop_check(exec_pop_check_fn check, void *arg)
+{
+	pop_check = check;
+	pop_check_arg = arg;
+}
+
+bool exec_may_pop(const struct exec *x, const struct key *k)
+{
+	return !(x->cmd->flags & CMD_BLOCKING) || !x->waiting || !pop_check ||
+	       pop_check(x, k, pop_check_arg);
+}
 
 bool exec_wait(struct exec *x, enum exec_awaited kind, uint32_t first, uint32_t count,
 	       uint32_t step, uint64_t timeout_ms)

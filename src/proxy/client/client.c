@@ -75,6 +75,7 @@ struct client *client_create(const struct accepted *connection)
 	c->is_sentinel = connection->is_sentinel;
 	c->resp = 2;
 	c->created_ms = c->active_ms = c->written_ms = proxy.mono_ms;
+	c->present_ns = proxy.mono_ns;
 	snprintf(c->peer, sizeof(c->peer), "%s", connection->peer);
 	snprintf(c->local, sizeof(c->local), "%s", connection->local);
 	resp_parser_init(&c->parser, &proxy.limits);
@@ -393,8 +394,6 @@ static void unsuspend(struct client *c)
 	c->in_at = c->suspended->len = 0;
 	client_restart_parser(c);
 	c->is_holding = resp_parse(&c->parser, in.data, in.len) == RESP_COMMAND;
-	if (!c->transaction && client_has_left(c)) /* a pop would take an element for nobody */
-		client_end(c);
 }
 
 void client_process(struct client *c)
@@ -513,9 +512,7 @@ static void end_of_input(struct client *c)
 		client_note_hangup(c);
 	if (c->wait == WAIT_PARKED || !list_empty(&c->woken))
 		return;
-	if (c->is_unreachable && c->wait == WAIT_DATA && c->in_at == c->in.len)
-		client_close(c); /* a retry would pop for nobody */
-	else if (c->wait == WAIT_DATA && !blocked_is_idle(c))
+	if (c->wait == WAIT_DATA && !blocked_is_idle(c))
 		blocked_recall(c);
 	else if (client_may_run(c) || c->wait == WAIT_DATA)
 		client_end(c);
@@ -579,6 +576,8 @@ static void read_client(struct client *c)
 	coalesce_note(c);
 	c->is_multiplexed = c->first != NULL;
 	c->active_ms = proxy.mono_ms;
+	if (!c->has_left_unread)
+		c->present_ns = proxy.mono_ns;
 	if (has_sent_too_much(c)) {
 		log_warn("client %llu closed: query buffer over client-query-buffer-limit",
 			 (unsigned long long)c->public_id);

@@ -28,7 +28,6 @@
 #include "reply/reply.h"
 #include "routing/blocked.h"
 #include "routing/shards.h"
-#include "session/ending.h"
 #include "session/session.h"
 
 static struct control_takeover order;
@@ -151,6 +150,8 @@ static struct client *restore_session(int fd, const struct record_head *head,
 	c->is_pinned = head->marks & MARK_PINNED;
 	c->created_ms = head->created_ms;
 	c->active_ms = head->active_ms;
+	c->present_ns = head->active_ms * 1000000;
+	client_note_unread(c);
 	c->total_in = head->total_in;
 	c->total_out = head->total_out;
 	c->total_commands = head->total_commands;
@@ -197,11 +198,6 @@ static void restore_features(struct client *c, const struct record_head *head,
 static void restore_streams(struct client *c, const struct record_head *head, struct buf *input,
 			    struct buf *output)
 {
-	/* The command would take an element for a client that is gone. */
-	if ((head->marks & MARK_BLOCKED) && client_has_left(c)) {
-		client_end(c);
-		buf_clear(input);
-	}
 	c->in = *input;
 	buf_init(input);
 	/* As a held command it does not consume CLIENT REPLY SKIP or CLIENT CACHING again. */

@@ -56,13 +56,6 @@ bool batch_join(struct client *c, unsigned shard, uint32_t record_bytes)
 	return false;
 }
 
-void batch_cover_ring(unsigned shard)
-{
-	struct shard_link *l = &proxy.shards[shard];
-	if (proxy.page_count > 1 && l->state == SHARD_UP && !l->batch_begin && has_ticket())
-		(void)begin(l, 0);
-}
-
 void batch_publish_shard_write(unsigned shard, uint64_t key)
 {
 	atomic_store_explicit(&proxy.page->last_shard_write[shard], key, memory_order_release);

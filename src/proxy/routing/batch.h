@@ -25,10 +25,6 @@ static inline bool batch_cover_previous(struct client *c)
 	return c->is_last_ordered;
 }
 
-/* Orders the records that are in the shard's ring before all that other proxies send after this
- * turn. Does nothing if the shard is down or its ring is full. */
-void batch_cover_ring(unsigned shard);
-
 /* Publishes the record just written, or stages it if the shard is in the open batch. */
 static inline void batch_submit_quietly(struct shard_link *l)
 {

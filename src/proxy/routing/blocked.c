@@ -25,7 +25,6 @@
 #include "reply/pending.h"
 #include "routing/again.h"
 #include "routing/awaited.h"
-#include "routing/batch.h"
 #include "routing/blocked-local.h"
 #include "routing/narrow.h"
 #include "routing/peer_wait.h"
@@ -35,6 +34,7 @@
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "routing/sources.h"
+#include "session/consumers.h"
 #include "session/ending.h"
 #include "session/session.h"
 #include "stats/stats.h"
@@ -361,6 +361,7 @@ static void count(struct blocked *b, uint64_t timeout_ms)
 	struct client *c = b->pending->client;
 	if (b->pending->again && !blocked_is_consumer(c)) /* WAIT does not count */
 		c->times_blocked++;
+	consumers_note_waiting(c);
 	client_waits(c);
 	uint64_t now_ms = clock_mono_ms();
 	if (b->deadline_ms != 0)
@@ -500,6 +501,17 @@ static bool take_back(struct pending *p)
 	return l->page->is_recovering && l->reply_position >= shards_written_tail(l);
 }
 
+/* The outcome of a pipelined blocking command is its group's, which is unknown. So the connection
+ * ends before its reply, and the client repeats the rest of the pipeline on the next primary. */
+static void end_speculation(struct pending *p)
+{
+	if (!again_is_speculative(p) || !(command_table[p->command].flags & CMD_BLOCKING))
+		return;
+	client_end(p->client);
+	for (; p; p = p->next)
+		p->is_silent = true;
+}
+
 /* Ends a command whose shard has timed out. In a handover its client gets the usual reply. If the
  * outcome is unknown, it loses the connection instead, which clients take as that. */
 static void end_without_shard(struct pending *p, void *unused)
@@ -507,8 +519,10 @@ static void end_without_shard(struct pending *p, void *unused)
 	const struct blocked *b = p->blocked;
 	struct client *c = p->client;
 	(void)unused;
-	if (!b)
+	if (!b) {
+		end_speculation(p);
 		return;
+	}
 	if (!shards_await_handover(again_head(p)->shards)) {
 		pending_fail(p, SHARD_TIMED_OUT_IN_FLIGHT);
 		return;
@@ -575,14 +589,6 @@ void blocked_suspend(struct client *c)
 		end_waiting(p->blocked, ENDS_BY_HANDOVER);
 }
 
-/* For a client that has left. A worker that has been held up reads the rings in any order, so a
- * later push on another proxy could pass the command or its cancellation. */
-static void order_before_pushes(const struct blocked *b)
-{
-	if ((b->is_of_one || b->is_trying) && sole_shard(b) >= 0)
-		batch_cover_ring((unsigned)sole_shard(b));
-}
-
 void blocked_recall(struct client *c)
 {
 	struct pending *p = c->wait == WAIT_DATA ? blocked_pending(c) : NULL;
@@ -600,7 +606,6 @@ void blocked_recall(struct client *c)
 		return;
 	}
 	uncount(b);
-	order_before_pushes(b);
 	end_waiting(b, ENDS_BY_CLOSE);
 }
 
@@ -667,7 +672,6 @@ static void blocked_abandon(struct pending *p)
 	/* The next worker would run it before it sees the cancellation, and pop for nobody. */
 	if (sole_shard(b) >= 0 && !p->is_waiting)
 		again_withdraw(p, (unsigned)sole_shard(b));
-	order_before_pushes(b);
 	if (!b->is_of_one || b->is_cancelled)
 		return;
 	b->ending = ENDS_BY_TIMEOUT;
@@ -865,8 +869,7 @@ bool blocked_gives_up(struct pending *p)
 	struct blocked *b = p->blocked;
 	if (!b || b->ending == NOT_ENDING)
 		return false;
-	if (!b->awaited && !shards_await_handover(again_head(p)->shards) &&
-	    !(p->client && client_forgoes_pop(p->client, &command_table[p->command])))
+	if (!b->awaited && !shards_await_handover(again_head(p)->shards))
 		return false;
 	proxy.page->commands[p->command].calls++; /* try() has expected a worker to count one */
 	blocked_finish(b);
@@ -907,7 +910,7 @@ static void note_registered(struct errand *e, uint32_t generation)
 	}
 }
 
-void blocked_waiting(struct pending *p, unsigned shard, const uint8_t *bytes, size_t len)
+bool blocked_waiting(struct pending *p, const uint8_t *bytes, size_t len)
 {
 	struct reply_waiting w = { 0 };
 	struct blocked *b = p->blocked;
@@ -919,14 +922,10 @@ void blocked_waiting(struct pending *p, unsigned shard, const uint8_t *bytes, si
 			note_registered(p->on_done_arg, w.generation);
 		else
 			p->is_waiting = true;
-		return;
+		return true;
 	}
-	if (!b || !take_changes(p, bytes, len, &w)) {
-		log_error("shard %u blocked a non-blocking request", shard);
-		resp_write_error(&p->reply, "ERR internal error: the command cannot block");
-		pending_finish(p);
-		return;
-	}
+	if (!b || !take_changes(p, bytes, len, &w))
+		return false;
 	if (b->is_of_one) {
 		note_registered(&b->errands[0], w.generation);
 		again_leave_slab(p);
@@ -937,6 +936,7 @@ void blocked_waiting(struct pending *p, unsigned shard, const uint8_t *bytes, si
 		count(b, w.timeout_ms);
 	else if (b->is_of_one && !b->is_cancelled)
 		blocked_abandon(p);
+	return true;
 }
 
 void blocked_shard_up(unsigned shard)

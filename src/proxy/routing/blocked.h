@@ -50,8 +50,9 @@ uint32_t blocked_arrival(const struct client *c);
 void blocked_begin_peers(struct pending *p, struct peer_wait *wait, uint64_t timeout_ms);
 /* Waits for the disks (WAITAOF), and then ends the saving. */
 void blocked_begin_saving(struct pending *p, const struct saving *saving, uint64_t timeout_ms);
-/* The shard says that p's request waits; `bytes` are a struct reply_waiting and what follows it. */
-void blocked_waiting(struct pending *p, unsigned shard, const uint8_t *bytes, size_t len);
+/* The shard says that p's request waits; `bytes` are a struct reply_waiting and what follows it.
+ * Returns false if they are malformed, or if the request cannot wait. Never frees p. */
+bool blocked_waiting(struct pending *p, const uint8_t *bytes, size_t len);
 /* All parts have answered, and the home that there is nothing. False: p is to be answered. */
 bool blocked_found_nothing(struct pending *p);
 /* The same after direct reads, before which the workers had these quiet_epoch()s. p has a client,
@@ -64,7 +65,7 @@ void blocked_try_early(unsigned shard, unsigned db, uint64_t hash);
  * not been notified; p then waits on, or is finished. */
 bool blocked_was_too_early(struct pending *p);
 /* Before p is sent again. Returns true if it was finished instead, because its client has timed out
- * or left since it was woken, or because of client_forgoes_pop(). */
+ * or left since it was woken. */
 bool blocked_gives_up(struct pending *p);
 /* The shard has a new worker, or will have none: `text` is then the error to answer. */
 void blocked_shard_up(unsigned shard);

@@ -8,9 +8,6 @@
 
 /* Short, because operators kill a client that does not read in order to free its buffers. */
 enum { DISMISSED_STALL_MS = 2000 };
-/* TCP does not tell a close from a half-close, after which the client still reads. So only a delay
- * well above that of normal work cancels a pop. */
-enum { LATE_POP_MS = 100 };
 
 void client_end(struct client *c)
 {
@@ -63,17 +60,4 @@ bool client_skips(const struct client *c, const struct command *cmd)
 	/* A script may publish, and a read that blocks keeps the later commands from running. */
 	return (cmd->flags & (CMD_READONLY | CMD_SCRIPT | CMD_BLOCKING)) == CMD_READONLY &&
 	       cmd->id != COMMAND_touch;
-}
-
-bool client_forgoes_pop(struct client *c, const struct command *cmd)
-{
-	/* A move keeps the element in its destination, and a stream keeps its entries. */
-	if (cmd->pop != POP_SYNTAX_KEYS && cmd->pop != POP_SYNTAX_COUNTED)
-		return false;
-	if (proxy.mono_ms - c->active_ms < LATE_POP_MS)
-		return false;
-	/* A pipeline may pop what it has pushed itself. */
-	if (c->yield.push_ms == c->active_ms)
-		return false;
-	return (c->flags & CLIENT_HUNG_UP) || client_has_left(c);
 }

@@ -24,8 +24,5 @@ bool client_is_overdue(const struct client *c);
 /* Returns true if the reply is all that the command is for, and the client's socket has failed.
  * No output limit slows such a client down, so its reads could otherwise take minutes. */
 bool client_skips(const struct client *c, const struct command *cmd);
-/* Returns true if this blocking command is a pop that must not run: the server has delayed it, and
- * the client has closed. It could take a job that was pushed since, which nobody would read. */
-bool client_forgoes_pop(struct client *c, const struct command *cmd);
 
 #endif

@@ -5,6 +5,7 @@
 #include "session/session.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -18,6 +19,7 @@
 #include "memory/slab.h"
 #include "proxy.h"
 #include "reply/pending.h"
+#include "session/consumers.h"
 #include "session/hooks.h"
 #include "session/move.h"
 #include "session/pause.h"
@@ -74,8 +76,16 @@ static void report_buffered_input(struct client *c)
 		ev_feed_event(proxy.loop, &c->reader, EV_READ);
 }
 
+void client_note_unread(struct client *c)
+{
+	struct pollfd socket = { .fd = c->fd, .events = POLLRDHUP };
+	c->has_left_unread = c->has_left_unread || poll(&socket, 1, 0) > 0;
+}
+
 static void start_reading(struct client *c)
 {
+	if (!ev_is_active(&c->reader) && c->total_in > 0)
+		client_note_unread(c);
 	ev_io_start(proxy.loop, &c->reader);
 	report_buffered_input(c);
 }
@@ -130,6 +140,7 @@ int client_detach(struct client *c)
 	c->flags |= CLIENT_CLOSING;
 	client_want_writable(c, false);
 	loop_unwatch(&c->reader);
+	consumers_remove(c);
 	list_remove(&c->readable);
 	list_remove(&c->woken);
 	table_remove(&by_id, &c->by_id);

@@ -27,6 +27,9 @@ void client_note_hangup(struct client *c);
 bool client_close_hung_up(void);
 /* It will send no more; for clients that are not read. */
 bool client_has_left(struct client *c);
+/* Call when c's socket has not been read for a while. If c has hung up meanwhile, the rest of its
+ * input counts as received before that, so that its pops take nothing that was pushed later. */
+void client_note_unread(struct client *c);
 /* Returns true if the client may use DEBUG. */
 bool debug_is_allowed(const struct client *c);
 

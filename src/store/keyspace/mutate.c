@@ -8,6 +8,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/store/compact.h"
 #include "bulkhead/store/notify.h"
+#include "bulkhead/store/refills.h"
 #include "bulkhead/store/tx.h"
 
 void mut_emit(struct shard *sh, const struct effect *effect)
@@ -100,6 +101,8 @@ struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, stru
 	count(sh, sh->page->keys, db, old == NULL);
 	if (db >= BH_DBS)
 		return e;
+	if (old == NULL && value_types[plan->type]->supply != NULL)
+		refills_note(sh, db, k);
 	if (old == NULL && !sh->post.is_replacing)
 		notify(sh, db, k, NOTIFY_NEW, "new");
 	sh->post.is_replacing = false;

@@ -7,6 +7,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/compact.h"
+#include "bulkhead/store/refills.h"
 #include "bulkhead/store/replaced.h"
 #include "bulkhead/store/tx.h"
 
@@ -186,6 +187,7 @@ void mut_partition_adopt(struct shard *sh, unsigned partition)
 	sh->page->changes++;
 	if (is_seen)
 		tracking_flushed(sh);
+	refills_note_all(sh);
 	const struct effect effect = {
 		.kind = EFFECT_PARTITION_ADOPT,
 		.context = &replaced,
@@ -220,6 +222,7 @@ void mut_swapdb(struct shard *sh, unsigned a, unsigned b)
 	uint64_t keys = page->keys[a], expires = page->expires[a];
 	uint64_t subexpires = page->subexpires[a];
 	swap_rows(sh, a, b);
+	refills_note_all(sh);
 	set_counter(sh, &page->keys[a], page->keys[b]);
 	set_counter(sh, &page->keys[b], keys);
 	set_counter(sh, &page->expires[a], page->expires[b]);

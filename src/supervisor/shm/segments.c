@@ -13,11 +13,13 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/consumers.h"
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/ipc/region.h"
@@ -218,6 +220,8 @@ static void take_back_requests(struct supervisor *sup, uint32_t slot, uint32_t p
 		p->dead_generation = generation;
 }
 
+static int hangup_sets[BH_PROXIES_MAX]; /* ipc/consumers.h */
+
 static void have_proxy(struct supervisor *sup, uint32_t i, bool keeps_link)
 {
 	struct proxy_segments *p = &sup->segments.proxy[i];
@@ -228,6 +232,9 @@ static void have_proxy(struct supervisor *sup, uint32_t i, bool keeps_link)
 		write_proxypage_header(p->page, i);
 	p->page_map = must_map(p->page_ro, PROXYPAGE_BYTES, false, "ticket page");
 	p->bell = must_create_bell();
+	hangup_sets[i] = epoll_create1(EPOLL_CLOEXEC);
+	if (hangup_sets[i] < 0)
+		fatal(EX_OSERR, "cannot create an epoll instance: %s", strerror(errno));
 	have_crashpage(&sup->proxy[i], is_kept, 0);
 	for (uint32_t g = 0; is_kept && g < BH_RING_GENERATIONS; g++)
 		take_back_requests(sup, i, g, keeps_link);
@@ -383,6 +390,7 @@ void segments_send_worker(struct slot *worker)
 		const struct proxy_segments *p = &seg->proxy[i];
 
 		send_bell(worker, ROLE_PROXY, i, p->bell);
+		send_bell(worker, ROLE_PROXY, HANGUP_SET_INDEX + i, hangup_sets[i]);
 		for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
 			const struct request_generation *req = &p->requests[g];
 
@@ -444,6 +452,7 @@ void segments_send_proxy(struct slot *proxy)
 		send_bell(proxy, ROLE_GOSSIP, 0, seg->gossip_bell);
 	}
 	send_bell(proxy, ROLE_PROXY, proxy->index, seg->proxy[proxy->index].bell);
+	send_bell(proxy, ROLE_PROXY, HANGUP_SET_INDEX + proxy->index, hangup_sets[proxy->index]);
 	send_requests(&proxy->channel, proxy->index, req, true);
 	for (uint32_t i = 0; i < sup->listeners; i++) {
 		struct control_bell msg = { .role = ROLE_PROXY, .index = i };

@@ -9,6 +9,7 @@
  * A key's waiters are served in the order of their arrival while it has something for them. What
  * one brings to another key (BLMOVE) goes on there: each is served at most once, so it ends.
  */
+#include "blocking/departed.h"
 #include "blocking/waiters-local.h"
 #include "blocking/waiters.h"
 #include "bulkhead/base/clock.h"
@@ -259,7 +260,10 @@ static bool serve_key(struct waiters *t, struct awaited *a)
 			continue;
 		if (wt->kind != AWAIT_GROUP && value_supply(e) <= kept)
 			continue;
-		if (kept > 0 && (wt->cmd->flags & CMD_WRITE) && !waiter_only_watches(wt))
+		const bool takes = (wt->cmd->flags & CMD_WRITE) && !waiter_only_watches(wt);
+		if (takes && departed_has(w, wt->link, wt->client))
+			continue;
+		if (takes && kept > 0)
 			break; /* it would take the first element, or all */
 		enum serve_result r = try(w, wt, wait->arg);
 		e = find(w, a);
@@ -286,6 +290,7 @@ void waiters_serve_ready(struct worker *w)
 	struct waiters *t = w->waiters;
 	BH_ASSERT(!w->shard.tx.is_open);
 	t->is_stuck = false;
+	departed_refresh();
 	while (!list_empty(&t->ready) && !t->is_stuck) {
 		struct awaited *a = list_container(t->ready.next, struct awaited, ready);
 		list_remove(&a->ready);

@@ -16,8 +16,6 @@ Push = collections.namedtuple("Push", "queue invoked completed")
 
 
 class Jobs(Application):
-    loss = "job-lost"
-
     def __init__(self, *args):
         super().__init__(*args)
         self.queues = [f"{self.name}:{priority}" for priority in ("high", "low", "bulk")[:self.rng.randint(1, 3)]]
@@ -67,13 +65,11 @@ class Jobs(Application):
             if taker := next((pop for pop in pops if pop[0] <= gone and push.invoked < pop[1]), None):
                 pops.remove(taker)
             else:
-                report.violation(self.loss, f"{job} is gone, and no waiting consumer can have taken it; {push}")
+                report.violation("job-lost", f"{job} is gone, and no waiting consumer can have taken it; {push}")
 
 
 class ImpatientJobs(Jobs):
     """Consumers leave while they are blocked."""
-
-    loss = "job-lost-at-close"
 
     def _wait_and_leave(self, link):
         with self.connect() as consumer:

@@ -2,6 +2,7 @@
  * BRPOPLPUSH, BLMPOP, which wait for an element. */
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/command/may_pop.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/handlers.h"
 #include "types/list/command/list_common.h"
@@ -68,10 +69,12 @@ static void move(struct exec *x, bool from_head, bool to_head, const uint64_t *t
 	exec_key(x, 1, &from);
 	exec_key(x, 2, &to);
 	struct entry *e = exec_lookup_write(x, &from);
-	if (!e)
-		wait_for_source(x, timeout_ms);
-	if (!e || !exec_is_type(x, e, TYPE_LIST))
+	if (!exec_is_type(x, e, TYPE_LIST))
 		return;
+	if (!e || !exec_may_pop(x, &from)) {
+		wait_for_source(x, timeout_ms);
+		return;
+	}
 	struct entry *target = exec_lookup_write(x, &to);
 	if (!exec_is_type(x, target, TYPE_LIST))
 		return;
@@ -168,6 +171,8 @@ static bool pop_any(struct exec *x, uint32_t first, uint32_t n, bool at_head, in
 		struct entry *e = exec_lookup_write(x, &k);
 		if (!exec_is_type(x, e, TYPE_LIST))
 			return true;
+		if (e && !exec_may_pop(x, &k))
+			continue;
 		if (e && !exec_is_own(x, &k)) {
 			pop_foreign(x, &k, at_head, count);
 			return true;

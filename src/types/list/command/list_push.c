@@ -1,4 +1,5 @@
 /* Commands at the ends of lists: LPUSH, RPUSH, LPUSHX, RPUSHX, LPOP, RPOP. */
+#include "bulkhead/command/may_pop.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/handlers.h"
 #include "types/list/command/list_common.h"
@@ -139,7 +140,7 @@ static void pop_or_wait(struct exec *x, bool at_head)
 		struct entry *e = exec_lookup_write(x, &k);
 		if (!exec_is_type(x, e, TYPE_LIST))
 			return;
-		if (!e)
+		if (!e || !exec_may_pop(x, &k))
 			continue;
 		reply_key(x, &k);
 		if (exec_is_own(x, &k)) {

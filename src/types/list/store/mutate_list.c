@@ -8,6 +8,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/notify.h"
+#include "bulkhead/store/refills.h"
 #include "bulkhead/store/tx.h"
 #include "types/list/store/list-local.h"
 #include "types/list/store/mutate_list.h"
@@ -146,6 +147,7 @@ void mut_list_push(struct list_edit *ed, bool at_head, const void *bytes, uint64
 	else
 		pack_insert(sh, &ed->pack, at_head ? pack_first(ed->pack) : NULL, bytes, len,
 			    PACK_ROOMY);
+	refills_note_push(ed->sh, ed->db, ed->key);
 	emit(ed, EFFECT_LIST_INSERT, at_head ? 0 : ed->count, bytes, len);
 	ed->count++;
 }

@@ -7,6 +7,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/command/may_pop.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
@@ -490,6 +491,8 @@ static bool ship_group(struct exec *x, const struct reading *r, const struct sou
 static bool serve(struct exec *x, const struct reading *r, const struct source *src,
 		  bool *ret_served)
 {
+	if (r->blocks && src->is_new && !exec_may_pop(x, &src->key))
+		return true;
 	if (r->is_group && !exec_is_own(x, &src->key))
 		return ship_group(x, r, src, ret_served);
 	if (r->is_group)

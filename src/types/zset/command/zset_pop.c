@@ -5,6 +5,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/rand.h"
+#include "bulkhead/command/may_pop.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/handlers.h"
 #include "types/zset/command/zset_args.h"
@@ -130,6 +131,8 @@ static bool find_first(struct exec *x, uint32_t first, uint32_t count, struct ke
 		*ret = exec_lookup_write(x, k);
 		if (!exec_is_type(x, *ret, TYPE_ZSET))
 			return false;
+		if (*ret != NULL && !exec_may_pop(x, k))
+			*ret = NULL;
 	}
 	return true;
 }

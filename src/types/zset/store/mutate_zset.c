@@ -11,6 +11,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/notify.h"
+#include "bulkhead/store/refills.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/watch.h"
 #include "container/pack-local.h"
@@ -348,6 +349,8 @@ struct entry *mut_zset_add(struct shard *sh, unsigned db, const struct key *k, s
 		if (t.has_dots)
 			dot_store(sh, slot, t.e->stamp);
 	}
+	if (*ret == ZSET_ADDED)
+		refills_note_push(sh, db, k);
 	emit(&t, flags & ZSET_ADD_INCR ? EFFECT_ZSET_ADD : EFFECT_ZSET_SET, &given);
 	if (is_unchanged)
 		watch_restore(sh, savepoint);
