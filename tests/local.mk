@@ -556,6 +556,7 @@ EXTRA_DIST += \
 	tests/integration/test_watch_noop.py \
 	tests/integration/test_words.py \
 	tests/integration/wire.py \
+	tests/model/arrival.pml \
 	tests/model/close.pml \
 	tests/model/commit.pml \
 	tests/model/doorbell.pml \
@@ -636,6 +637,7 @@ EXTRA_DIST += \
 	tests/process/manager.py \
 	tests/process/manual.py \
 	tests/process/slow_link.py \
+	tests/process/test_arrival_order.py \
 	tests/process/test_peer_subscribers.py \
 	tests/process/test_shard_repair.py \
 	tests/process/test_shared_reads.py \

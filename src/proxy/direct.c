@@ -1,9 +1,9 @@
 /* Commands that a proxy does without the shard's worker.
  *
  * Simple reads are answered from the shards' arenas (PROTOCOLS 3, store/reader.h), provided that
- * the connection has no request in flight and the shards have executed every published cross-shard
- * transaction. Anything unusual is left to the worker. Reads are reported to it in batches, so that
- * LRU and LFU know that the keys are in use.
+ * the connection has no request in flight, this proxy has queued no write to the keys, and the
+ * shards have executed every published cross-shard transaction. Anything unusual is left to the
+ * worker. Reads are reported to it in batches, so that LRU and LFU know that the keys are in use.
  *
  * A long value is copied once this way, and three times through the worker. But any write to its
  * partition spoils the copy, so the snapshot is checked after each piece, and there is one attempt.
@@ -25,12 +25,14 @@
 #include "direct/answer.h"
 #include "direct/lookahead.h"
 #include "proxy.h"
+#include "pubsub/audience.h"
 #include "pubsub/message_order.h"
 #include "pubsub/pubsub.h"
 #include "redirect/strong.h"
 #include "reply/reply.h"
 #include "routing/batch.h"
 #include "routing/group.h"
+#include "routing/queued.h"
 #include "routing/route.h"
 #include "routing/shards.h"
 #include "session/session.h"
@@ -290,9 +292,10 @@ static bool read_directly(struct client *c, const struct command *cmd, uint32_t 
 	r->shards = 0;
 	lookahead_keys(c, &argv[1], r->count, r->lookups);
 	for (unsigned i = 0; i < r->count; i++) {
-		if (!r->lookups[i].view)
+		const struct read_lookup *l = &r->lookups[i];
+		if (!l->view || queued_has(QUEUED_WRITE, l->shard, &l->key))
 			return false;
-		r->shards |= 1ull << r->lookups[i].shard;
+		r->shards |= 1ull << l->shard;
 	}
 	const struct answer a = { argc, argv, c->resp, r->found, &proxy.scratch, may_copy };
 	const bool needs_majority = cluster_mode(&proxy.settings).replies_need_majority;
@@ -351,10 +354,14 @@ static bool others_listen(const struct shard_link *l, enum channel_kind kind)
 
 static bool publish(struct client *c, enum channel_kind kind, const struct arg *argv)
 {
-	unsigned s = route_shard_of(argv[1].ptr, argv[1].len);
+	struct key channel;
+	key_init(&channel, argv[1].ptr, argv[1].len);
+	unsigned s = partition_shard(channel.partition, proxy.shard_count);
 	struct shard_link *l = &proxy.shards[s];
 	if (cluster_mode(&proxy.settings).is_member || l->page->feed.id != 0)
 		return false; /* peers and Redis replicas get it from the worker */
+	if (audience_is_changing(s) || queued_has(QUEUED_WRITE, s, &channel))
+		return false;
 	if (c->first || l->state != SHARD_UP || argv[1].len + argv[2].len > MESSAGE_MAX ||
 	    !knows_all_listeners(l) || others_listen(l, kind) ||
 	    (kind == CHANNEL_EXACT && others_listen(l, CHANNEL_PATTERN)) || !has_all_messages(l) ||

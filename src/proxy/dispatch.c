@@ -24,6 +24,7 @@
 #include "multi/transaction.h"
 #include "pipeline.h"
 #include "proxy.h"
+#include "pubsub/audience.h"
 #include "pubsub/message_order.h"
 #include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
@@ -36,8 +37,10 @@
 #include "routing/admit.h"
 #include "routing/barriers.h"
 #include "routing/blocked.h"
+#include "routing/group.h"
 #include "routing/loaded.h"
 #include "routing/quarantine.h"
+#include "routing/queued.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
@@ -648,6 +651,24 @@ static enum dispatch_result schedule(struct client *c, struct call *call)
 	return DISPATCH_NEXT;
 }
 
+/* Keeps the command behind what other connections have sent before it, and what is in no ring yet:
+ * changes of subscriptions, and the open group. */
+static void follow_other_clients(const struct client *c, struct call *call)
+{
+	const struct command *cmd = call->cmd;
+	bool meets = false;
+	if (call->message_shards != 0 || cmd->parent == COMMAND_pubsub)
+		audience_flush();
+	if (!queued_has_group() || call->grouping >= GROUPING_NEEDED || group_has(c))
+		return;
+	each_command(&(struct parsed){ c, cmd, call->argc, call->argv }, queued_check_group,
+		     &meets);
+	if (meets && call->grouping != GROUPING_NONE)
+		call->grouping = GROUPING_NEEDED;
+	else if (meets)
+		group_publish();
+}
+
 static enum dispatch_result run_single_shard_script(struct client *c, const struct call *call)
 {
 	lap_ns = 0;
@@ -713,7 +734,8 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 		r = enqueue(c, call.cmd, argc, argv);
 	if (r == DISPATCH_NEXT)
 		r = schedule(c, &call);
-	if (r == DISPATCH_NEXT)
-		r = execute(c, &call);
-	return r;
+	if (r != DISPATCH_NEXT)
+		return r;
+	follow_other_clients(c, &call);
+	return execute(c, &call);
 }

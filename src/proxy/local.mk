@@ -214,6 +214,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/pop_form.c \
 	src/proxy/routing/pop_form.h \
 	src/proxy/routing/quarantine.h \
+	src/proxy/routing/queued.c \
+	src/proxy/routing/queued.h \
 	src/proxy/routing/quiet.c \
 	src/proxy/routing/quiet.h \
 	src/proxy/routing/route.c \

@@ -23,6 +23,7 @@
 #include "routing/blocked.h"
 #include "routing/group.h"
 #include "routing/loaded.h"
+#include "routing/peek.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/throttle.h"
@@ -90,8 +91,8 @@ static bool has_more_input(const struct client *c)
 	return c->in_at + c->parser.consumed < c->in.len;
 }
 
-/* Returns true if the command's keys are few, and on one shard. */
-static bool is_single_shard(const struct command *cmd, uint32_t argc, const struct arg *argv)
+/* Returns the bit of the shard that has all of the command's few keys, or 0. */
+static uint64_t sole_shard(const struct command *cmd, uint32_t argc, const struct arg *argv)
 {
 	enum { KEYS_MAX = 32 };
 	struct key_ref keys[KEYS_MAX];
@@ -99,7 +100,19 @@ static bool is_single_shard(const struct command *cmd, uint32_t argc, const stru
 	uint64_t shards = 0;
 	for (int i = 0; i < n && n <= KEYS_MAX; i++)
 		shards |= 1ull << route_shard_of(argv[keys[i].index].ptr, argv[keys[i].index].len);
-	return __builtin_popcountll(shards) == 1;
+	return __builtin_popcountll(shards) == 1 ? shards : 0;
+}
+
+/* Returns true if c's blocking command can be sent now, without a group: any requests before it are
+ * in the same ring, so they are answered first. No other client's command then comes between an
+ * XADD and the `XREAD BLOCK … $` that follows it. */
+static bool may_block_alone(const struct client *c, const struct command *cmd, uint32_t argc,
+			    const struct arg *argv)
+{
+	if (c->speculation.is_active)
+		return false;
+	return !c->first || (!(c->flags & CLIENT_FENCED) && !c->pubsub && c->busy_shards != 0 &&
+			     c->busy_shards == sole_shard(cmd, argc, argv));
 }
 
 /* Returns true if c's running command, a blocking one, may become a speculative member. */
@@ -115,9 +128,13 @@ static bool may_speculate(struct client *c, const struct command *cmd, uint32_t 
 		return true;
 	/* A last command saves only its wait for earlier replies. On several shards, that wait and
 	 * a narrowed pop cost less than a two-phase commit. */
-	if (!has_more_input(c) && !(c->first && is_single_shard(cmd, argc, argv)))
+	if (!has_more_input(c) && !(c->first && sole_shard(cmd, argc, argv) != 0))
 		return false;
 	if (blocked_is_suspended(c)) /* it has blocked before a handover, and keeps its place */
+		return false;
+	/* After an abort, other connections' later commands would have passed it. */
+	if (may_block_alone(c, cmd, argc, argv) &&
+	    (!has_more_input(c) || peek_will_block(c, cmd, argc, argv)))
 		return false;
 	if (c->speculation.skips > 0) {
 		c->speculation.skips -= !c->is_holding;
@@ -146,6 +163,11 @@ void pipeline_end_speculation(struct client *c)
 static bool depends_on_earlier(struct client *c, const struct command *cmd, uint32_t argc,
 			       const struct arg *argv, uint64_t message_shards)
 {
+	if (c->speculation.is_active)
+		return true;
+	if ((cmd->flags & CMD_BLOCKING) && blocked_may_wait(cmd, argc, argv))
+		return !may_block_alone(c, cmd, argc, argv) ||
+		       message_order_must_wait(c, message_shards);
 	/* It would overtake the open group, which is in no ring yet. */
 	if (group_has(c) && !(cmd->traits & TRAIT_INDEPENDENT))
 		return true;
@@ -163,8 +185,7 @@ bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
 		return false;
 	const bool blocks = (cmd->flags & CMD_BLOCKING) && blocked_may_wait(cmd, argc, argv);
 	const bool is_speculative = blocks || c->speculation.is_active;
-	const bool depends = c->first && (is_speculative ||
-					  depends_on_earlier(c, cmd, argc, argv, message_shards));
+	const bool depends = c->first && depends_on_earlier(c, cmd, argc, argv, message_shards);
 	enum grouping wanted = GROUPING_NONE;
 	if (is_speculative)
 		wanted = !blocks || may_speculate(c, cmd, argc, argv) ? GROUPING_SPECULATIVE

@@ -101,11 +101,14 @@ class Connection:
             return Unknown("partial")
         return elements
 
+    def send(self, requests):
+        self._output = memoryview(b"".join(map(_encode, requests)))
+        self._flush()
+
     def exchange(self, requests):
         """Sends them at once, and returns a Result for each."""
         invoked, results = now(), []
-        self._output = memoryview(b"".join(map(_encode, requests)))
-        self._flush()
+        self.send(requests)
         try:
             for words in requests:
                 reply = self.receive()

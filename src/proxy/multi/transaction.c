@@ -23,6 +23,7 @@
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
+#include "routing/queued.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
@@ -656,6 +657,7 @@ static enum dispatch_result send_whole(struct client *c)
 			request_add(&r, &it);
 	}
 	request_end(&r, c);
+	transaction_each(c, queued_collect, NULL);
 	enum dispatch_result result =
 		route_transaction(c, flags_of(t), home, shards, r.argc, r.argv);
 	request_free(&r);

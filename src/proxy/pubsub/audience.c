@@ -24,6 +24,8 @@ static struct list untold_ones = { &untold_ones, &untold_ones };
 static unsigned untold_count;
 static uint64_t unregistered = UINT64_MAX; /* shards whose subscribed_epoch is to be published */
 static unsigned batches_in_flight[BH_SHARDS_MAX];
+static uint64_t batches_sent;
+static bool has_unflushed; /* changes since the last audience_flush() */
 static struct list patterns = { &patterns, &patterns }, prefixes = { &prefixes, &prefixes };
 
 /* ---- audiences ---- */
@@ -116,6 +118,7 @@ static struct audience *create(enum channel_kind kind, const void *name, uint32_
 
 static void add_untold(struct audience *a)
 {
+	has_unflushed = true;
 	if (!list_empty(&a->untold_ones))
 		return;
 	list_append(&untold_ones, &a->untold_ones);
@@ -131,9 +134,9 @@ static void remove_untold(struct audience *a)
 /* It has something to tell, or waits for an answer, or is of no use any more. */
 static void consider(struct audience *a)
 {
-	if ((a->untold & ~a->asked) != 0)
+	if (a->untold != 0)
 		add_untold(a);
-	if (a->untold != 0 || a->asked != 0 || !list_empty(&a->staying) ||
+	if (a->untold != 0 || a->batches != 0 || !list_empty(&a->staying) ||
 	    !list_empty(&a->changing))
 		return;
 	table_remove(&audiences, &a->node);
@@ -188,6 +191,7 @@ static void change(struct subscription *s, enum subscription_state state)
 {
 	struct audience *a = s->audience;
 	s->state = state;
+	s->changed_at = batches_sent;
 	s->untold = s->unanswered = a->untold = a->shards;
 	list_remove(&s->of_audience);
 	list_append(&a->changing, &s->of_audience);
@@ -272,22 +276,23 @@ static void answered(struct subscription *s, uint64_t shard)
 /* A request, until it is answered. */
 struct batch {
 	unsigned shard, count;
+	uint64_t number;  /* batches_sent, with this one */
 	struct buf names; /* until it is sent */
 	struct audience *audiences[BATCH_NAMES];
 };
 
-static bool is_change_told(const struct subscription *s, uint64_t shard)
+static bool is_change_told(const struct subscription *s, const struct batch *b)
 {
-	return (s->unanswered & shard) && !(s->untold & shard);
+	return (s->unanswered >> b->shard & 1) && s->changed_at < b->number;
 }
 
 /* The shard has no memory for a new name. */
-static void refuse(struct audience *a, uint64_t shard)
+static void refuse(struct audience *a, const struct batch *b)
 {
 	for (struct list *it = a->changing.next; it != &a->changing;) {
 		struct subscription *s = list_container(it, struct subscription, of_audience);
 		it = it->next;
-		if (s->state != SUBSCRIPTION_JOINS || !is_change_told(s, shard))
+		if (s->state != SUBSCRIPTION_JOINS || !is_change_told(s, b))
 			continue;
 		log_warn("client %llu closed: no memory for its subscription",
 			 (unsigned long long)s->client->id);
@@ -296,16 +301,18 @@ static void refuse(struct audience *a, uint64_t shard)
 	}
 }
 
-static void settle(struct audience *a, uint64_t shard, bool is_known, bool is_refused)
+static void settle(struct audience *a, const struct batch *b, bool is_known, bool is_refused)
 {
+	const uint64_t shard = 1ull << b->shard;
 	if (is_refused)
-		refuse(a, shard);
+		refuse(a, b);
 	list_each_safe (it, &a->changing) {
 		struct subscription *s = list_container(it, struct subscription, of_audience);
-		if (is_known && is_change_told(s, shard))
+		if (is_known && is_change_told(s, b))
 			answered(s, shard);
 	}
-	a->asked &= ~shard; /* not before: it keeps the audience from being freed */
+	a->asked &= ~shard;
+	a->batches--; /* not before: it keeps the audience from being freed */
 	if (!is_known)
 		a->untold |= shard;
 	/* Untold again: the shard has started cold since it gave this answer. */
@@ -324,7 +331,7 @@ static void on_answer(struct pending *p, void *arg)
 	bool is_refused = p->reply.len >= sizeof(no_memory) - 1 &&
 			  memcmp(p->reply.data, no_memory, sizeof(no_memory) - 1) == 0;
 	for (unsigned i = 0; i < b->count; i++)
-		settle(b->audiences[i], 1ull << b->shard, is_known, is_refused);
+		settle(b->audiences[i], b, is_known, is_refused);
 	batches_in_flight[b->shard]--;
 	mem_free(b);
 }
@@ -333,6 +340,7 @@ static void note_told(struct audience *a, uint64_t shard)
 {
 	a->untold &= ~shard;
 	a->asked |= shard;
+	a->batches++;
 	list_each (it, &a->changing)
 		list_container(it, struct subscription, of_audience)->untold &= ~shard;
 }
@@ -353,6 +361,7 @@ static bool send(struct batch *b)
 	}
 	p->on_done = on_answer;
 	p->on_done_arg = b;
+	b->number = ++batches_sent;
 	batches_in_flight[b->shard]++;
 	for (unsigned i = 0; i < b->count; i++)
 		note_told(b->audiences[i], 1ull << b->shard);
@@ -371,14 +380,20 @@ static struct batch *add(struct batch *b, unsigned shard, struct audience *a)
 	return b;
 }
 
-/* One shard. */
-static void tell(unsigned shard)
+/* Returns the shards to tell now. Changes of one name usually gather while a request is unanswered.
+ * Those of a prefix always do, because `unheard` relies on that. */
+static uint64_t due_shards(const struct audience *a, bool is_flush)
+{
+	return is_flush && a->kind != CHANNEL_PREFIX ? a->untold : a->untold & ~a->asked;
+}
+
+static void tell(unsigned shard, bool is_flush)
 {
 	struct batch *b = NULL;
 	bool is_full = false;
 	list_each (it, &untold_ones) {
 		struct audience *a = list_container(it, struct audience, untold_ones);
-		if (!((a->untold & ~a->asked) >> shard & 1))
+		if (!(due_shards(a, is_flush) >> shard & 1))
 			continue;
 		b = add(b, shard, a);
 		if (b->count < BATCH_NAMES && b->names.len < BATCH_BYTES)
@@ -405,21 +420,38 @@ static void publish_registered(uint64_t shards)
 	}
 }
 
-void audience_step(void)
+static void tell_all(bool is_flush)
 {
 	uint64_t shards = 0;
 	list_each (it, &untold_ones) {
 		const struct audience *a = list_container(it, struct audience, untold_ones);
-		shards |= a->untold & ~a->asked;
+		shards |= due_shards(a, is_flush);
 	}
 	publish_registered(unregistered & all_shards() & ~shards);
 	for (; shards != 0; shards &= shards - 1)
-		tell((unsigned)__builtin_ctzll(shards));
+		tell((unsigned)__builtin_ctzll(shards), is_flush);
 	list_each_safe (it, &untold_ones) {
 		struct audience *a = list_container(it, struct audience, untold_ones);
-		if ((a->untold & ~a->asked) == 0)
+		if (a->untold == 0)
 			remove_untold(a);
 	}
+}
+
+void audience_step(void)
+{
+	tell_all(false);
+}
+
+void audience_flush(void)
+{
+	if (has_unflushed)
+		tell_all(true);
+	has_unflushed = false;
+}
+
+bool audience_is_changing(unsigned shard)
+{
+	return batches_in_flight[shard] > 0;
 }
 
 bool audience_is_told(void)

@@ -32,6 +32,7 @@ struct audience {
 	uint64_t asked;          /* those that have been told and have not answered */
 	uint64_t unheard;        /* of a prefix: those that did not tell of changes for a while */
 	size_t bytes;            /* that each subscription counts for; a reshard leaves it */
+	uint32_t batches;        /* unanswered requests that name it */
 	uint32_t clients;        /* without those on their way out */
 	uint32_t len;
 	enum channel_kind kind;
@@ -48,6 +49,7 @@ struct subscription {
 	uint64_t hears;      /* shards whose messages the client gets */
 	uint64_t untold;     /* shards that have not been told of the change */
 	uint64_t unanswered; /* shards that have not answered to it */
+	uint64_t changed_at; /* the number of requests that had been sent before the change */
 	enum subscription_state state;
 	uint32_t confirmed_at; /* when its client has had so many replies that waited: pubsub.c */
 };
@@ -85,7 +87,12 @@ void audience_step(void);
 /* The same, if it is little: so what clients send reaches the shards in the order in which it came
  * here. */
 void audience_tell_now(void);
-/* Returns true if audience_step() has nothing to send. */
+/* Sends all changes, even those that wait for the answer to an earlier one. Call it before a
+ * request that may publish or count subscribers. */
+void audience_flush(void);
+/* Returns true if the shard has yet to confirm a change. */
+bool audience_is_changing(unsigned shard);
+/* Returns true if all changes have been sent. */
 bool audience_is_told(void);
 /* The shard has an empty dataset, which knows nothing. */
 void audience_forgotten(unsigned shard);

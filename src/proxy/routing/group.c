@@ -14,6 +14,7 @@
 #include "reply/pending.h"
 #include "routing/again.h"
 #include "routing/batch.h"
+#include "routing/queued.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "session/replicaof.h"
@@ -298,6 +299,7 @@ void group_publish(void)
 		for (unsigned i = 0; i < group.count; i++)
 			again_send_in_turn(members[i].pending);
 	}
+	queued_note_group_sent();
 	const uint64_t key = proxy.page->last_multi[group.home];
 	previous.home = group.home;
 	previous.key = key != key_before && is_multi_shard(group.shards) ? key : 0;

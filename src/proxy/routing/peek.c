@@ -9,6 +9,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/mesh/page.h"
+#include "routing/queued.h"
 #include "routing/quiet.h"
 #include "routing/shards.h"
 #include "types/stream/store/reader_stream.h"
@@ -58,6 +59,7 @@ static bool has_nothing(struct peek *pk, unsigned db, const struct arg *argv, ui
 	key_init(&key, name->ptr, name->len);
 	*k = (struct peek_key){ .shard = partition_shard(key.partition, proxy.shard_count),
 				.partition = key.partition };
+	k->has_queued_push = queued_has(QUEUED_PUSH, k->shard, &key); /* before the read */
 	const struct arena_view *view = &proxy.shards[k->shard].view;
 	if (!arena_read_begin(view, k->partition, &k->version))
 		return false;
@@ -105,7 +107,9 @@ static bool read_keys(struct peek *pk, unsigned db, const struct arg *argv, stru
 	for (pk->count = 0; pk->count < pk->form.key_count; pk->count++) {
 		const struct peek_key *k = &pk->keys[pk->count];
 		const bool looks_empty = has_nothing(pk, db, argv, pk->count);
-		const bool is_pushed = hint.expects_push && hint.pushed == pk->count;
+		/* A command that is blocked already hears of queued pushes from their shards. */
+		const bool is_pushed = (hint.expects_push && hint.pushed == pk->count) ||
+				       (k->has_queued_push && (hint.is_new || !pk->form.blocks));
 		if (looks_empty && !is_pushed && is_current(k)) {
 			pk->empty_shards |= 1ull << k->shard;
 			continue;
@@ -163,4 +167,21 @@ const struct peek *peek_keys(const struct client *c, unsigned db, const struct c
 			return NULL;
 	}
 	return &pk;
+}
+
+bool peek_will_block(const struct client *c, const struct command *cmd, uint32_t argc,
+		     const struct arg *argv)
+{
+	static struct peek pk;
+	if (shards_absent() != 0 || !pop_form_parse(cmd, argc, argv, &pk.form))
+		return false;
+	for (uint32_t i = 0; i < pk.form.key_count; i++) {
+		const bool awaits_next =
+			cmd->id == COMMAND_xread &&
+			arg_is(&argv[pk.form.first_key + pk.form.key_count + i], "$");
+		if (!awaits_next &&
+		    (!has_nothing(&pk, c->db, argv, i) || (c->first && pk.keys[i].has_queued_push)))
+			return false;
+	}
+	return true;
 }

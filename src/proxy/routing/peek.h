@@ -11,6 +11,7 @@ struct peek_key {
 	unsigned shard, partition;
 	uint64_t version; /* of its partition */
 	bool exists;
+	bool has_queued_push;
 	bool is_unreadable;       /* such as an expired key */
 	struct stream_id last_id; /* of a stream */
 };
@@ -28,6 +29,7 @@ struct peek {
 
 /* What the caller knows beyond the arenas. */
 struct peek_hint {
+	bool is_new;       /* the command has just been received */
 	bool is_retry;     /* an attempt on one shard has failed */
 	bool expects_push; /* a push to the key at position `pushed` is on its way */
 	uint32_t pushed;
@@ -38,5 +40,9 @@ struct peek_hint {
 const struct peek *peek_keys(const struct client *c, unsigned db, const struct command *cmd,
 			     uint32_t argc, const struct arg *argv, uint64_t shards,
 			     struct peek_hint hint);
+/* Returns true if no key of the blocking command seems to have anything. This is only a
+ * prediction. */
+bool peek_will_block(const struct client *c, const struct command *cmd, uint32_t argc,
+		     const struct arg *argv);
 
 #endif

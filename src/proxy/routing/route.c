@@ -26,6 +26,7 @@
 #include "routing/draft.h"
 #include "routing/group.h"
 #include "routing/narrow.h"
+#include "routing/queued.h"
 #include "routing/quiet.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
@@ -282,10 +283,21 @@ static enum dispatch_result route_single(struct client *c, const struct command 
 	return route_to_one(c, cmd, flags, shard, argc, argv, false);
 }
 
+/* Records the collected writes, if c's command has become a request that has yet to run. */
+static enum dispatch_result note_queued(const struct client *c, enum dispatch_result r)
+{
+	if (r != DISPATCH_DONE || !c->last || blocked_is_idle(c))
+		queued_commit(0, false);
+	else
+		queued_commit(group_has(c) ? c->last_shards : c->last->shard_mask, group_has(c));
+	return r;
+}
+
 enum dispatch_result route_confined(struct client *c, const struct command *cmd, unsigned shard,
 				    uint32_t argc, const struct arg *argv)
 {
-	return route_to_one(c, cmd, cmd->flags, shard, argc, argv, true);
+	queued_collect(cmd, argc, argv, NULL);
+	return note_queued(c, route_to_one(c, cmd, cmd->flags, shard, argc, argv, true));
 }
 
 /* Most commands: one key, a short record, a shard that takes it now. False: this is another one,
@@ -314,6 +326,8 @@ static bool route_plain(struct client *c, const struct command *cmd, uint32_t ar
 		return false;
 	struct request_head head;
 	(void)send_single(c, cmd, cmd->flags, &d, false, &head);
+	if (cmd->flags & CMD_WRITE)
+		queued_note_key(cmd, d.shard, &argv[1]);
 	if ((cmd->traits & TRAIT_SERVES_MOVE))
 		batch_writes.shards |= 1ull << d.shard;
 	else if (cmd->flags & CMD_WRITE)
@@ -623,7 +637,7 @@ static bool route_narrowed(struct client *c, const struct command *cmd, unsigned
 	if (c->first || c->grouping >= GROUPING_PIPELINED)
 		return false;
 	const struct peek *pk =
-		peek_keys(c, c->db, cmd, argc, argv, shards, (struct peek_hint){ 0 });
+		peek_keys(c, c->db, cmd, argc, argv, shards, (struct peek_hint){ .is_new = true });
 	if (!pk)
 		return false;
 	struct request_source *sources = scratch_take(&args, argc * sizeof(*sources));
@@ -726,8 +740,8 @@ enum dispatch_result route_transaction(struct client *c, uint32_t flags, unsigne
 {
 	const struct command *cmd = &command_table[COMMAND_shard_exec];
 	if (shards == 1ull << home)
-		return route_single(c, cmd, flags, home, argc, argv);
-	return route_at_home(c, cmd, flags, home, shards, argc, argv);
+		return note_queued(c, route_single(c, cmd, flags, home, argc, argv));
+	return note_queued(c, route_at_home(c, cmd, flags, home, shards, argc, argv));
 }
 
 /* A script goes to the shard of its keys, or to a home; without keys any shard will do: all know
@@ -914,24 +928,22 @@ static enum dispatch_result route_by_keys(struct client *c, const struct command
 }
 
 /* Empty shards are skipped, which saves a retry with all shards. This is a direct read, so it
- * must not overtake the client's requests in flight, nor show an uncommitted removal. */
+ * must not overtake requests in flight, nor show an uncommitted removal. */
 static unsigned next_scan_shard(const struct client *c, const struct arg *cursor)
 {
 	unsigned s = command_scan_shard(cursor, proxy.shard_count);
 	while (s + 1 < proxy.shard_count && proxy.shards[s].state == SHARD_UP &&
 	       c->busy_shards == 0 && !cluster_mode(&proxy.settings).replies_need_majority &&
+	       !queued_has_any(s) &&
 	       arena_read_is_empty(&proxy.shards[s].view, c->db, shards_horizon(s)))
 		s++;
 	return s;
 }
 
-enum dispatch_result route(struct client *c, const struct command *cmd, uint32_t argc,
-			   const struct arg *argv)
+static enum dispatch_result route_by_placement(struct client *c, const struct command *cmd,
+					       uint32_t argc, const struct arg *argv)
 {
 	switch ((enum run_where)cmd->where) {
-	case RUN_ONE:
-		return route_plain(c, cmd, argc, argv) ? DISPATCH_DONE
-						       : route_by_keys(c, cmd, argc, argv);
 	case RUN_SCAN:
 		/* As a local member it would abort its group at the end of the shard. */
 		if (c->grouping >= GROUPING_PIPELINED)
@@ -953,4 +965,16 @@ enum dispatch_result route(struct client *c, const struct command *cmd, uint32_t
 	default:
 		return route_by_keys(c, cmd, argc, argv);
 	}
+}
+
+enum dispatch_result route(struct client *c, const struct command *cmd, uint32_t argc,
+			   const struct arg *argv)
+{
+	if (cmd->where == RUN_ONE && route_plain(c, cmd, argc, argv))
+		return DISPATCH_DONE;
+	const enum dispatch_result r = route_by_placement(c, cmd, argc, argv);
+	/* The shards' horizons cover a command that was split. */
+	if (c->last && (c->last->parts_total == 1 || c->last->again))
+		queued_collect(cmd, argc, argv, NULL);
+	return note_queued(c, r);
 }

@@ -18,7 +18,8 @@ bool route_head(struct pending *p, unsigned shard, const struct request_head *he
 bool route_again(struct pending *p, const struct request_head *first, uint32_t flags,
 		 const struct request_source *args, uint32_t argc, const char **refusal);
 /* A shard_exec request (command/transaction.h) whose keys are of `shards`, home included; `flags`
- * (enum command_flag) are those of its commands. */
+ * (enum command_flag) are those of its commands, which the caller has passed to
+ * queued_collect(). */
 enum dispatch_result route_transaction(struct client *c, uint32_t flags, unsigned home,
 				       uint64_t shards, uint32_t argc, const struct arg *argv);
 /* An internal command of rows RUN_ALL in front of c's next one, without a reply; the arguments are

@@ -11,6 +11,7 @@
 #include "reply/pending.h"
 #include "routing/batch.h"
 #include "routing/blocked.h"
+#include "routing/queued.h"
 #include "routing/quiet.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
@@ -73,6 +74,7 @@ void shards_start(void)
 	}
 	loaded = proxy.settings.appendonly ? 0 : proxy.shard_count;
 	blocked_start();
+	queued_reset();
 }
 
 uint64_t shards_horizon(unsigned shard)
@@ -86,7 +88,8 @@ uint64_t shards_horizon(unsigned shard)
 bool shards_is_behind(unsigned shard)
 {
 	uint64_t done = atomic_load_explicit(&proxy.shards[shard].page->done, memory_order_acquire);
-	return (done < shards_horizon(shard) || shardpage_is_in_round(proxy.shards[shard].page) ||
+	return (done < shards_horizon(shard) || queued_has_any(shard) ||
+		shardpage_is_in_round(proxy.shards[shard].page) ||
 		cluster_mode(&proxy.settings).replies_need_majority) &&
 	       !shards_refusal(shard);
 }
