@@ -41,12 +41,15 @@ static bool must_wait_to_publish(const struct client *c, const struct command *c
 }
 
 /* A new text reaches some shard ahead of the open group and of any retry, and the others can read
- * it there. An earlier EVALSHA must not find it. */
+ * it there. An earlier EVALSHA must not find it. Nor must a flush remove the copies that an earlier
+ * EVALSHA needs if its own shard starts cold. */
 bool pipeline_holds_script(const struct client *c, const struct command *cmd,
 			   const struct arg *argv)
 {
 	if (!(c->flags & CLIENT_NAMES_SCRIPT) || !c->first || proxy.shard_count == 1)
 		return false;
+	if (cmd->id == COMMAND_script_flush)
+		return true;
 	return cmd->id == COMMAND_script_load ? !loaded_has(&argv[2]) : scripts_is_new(cmd, argv);
 }
 

@@ -88,7 +88,7 @@ def test_commands_behind_a_slow_script_of_their_connection_are_not_busy(cluster)
     assert wire.read() == 1
 
 
-def queue_during_a_crash(cluster, wire, same_proxy, *commands):
+def queue_during_a_crash(cluster, wire, same_proxy, *commands, last=None):
     """The commands are in the ring of shard 0 when it starts cold."""
     cluster.expect_errors(r"worker 0 .*killed by SIGSEGV", r"COLD START of shard", r"bulkhead-worker\[0\]")
     slot = cluster.slot("worker", 0)
@@ -96,7 +96,7 @@ def queue_during_a_crash(cluster, wire, same_proxy, *commands):
         cluster.kill_slot(slot, signal.SIGSEGV)
         await_event("the worker has died", lambda: process_state(slot["pid"]) == "Z")
         pipeline(wire, *commands)
-        last = f"cmd={commands[-1][0].lower()} ".encode()
+        last = f"cmd={last or commands[-1][0].lower()} ".encode()
         await_event("the proxy has sent the commands", lambda: last in call(same_proxy, "CLIENT", "LIST"))
     cluster.await_successor(slot)
 
@@ -142,3 +142,22 @@ def test_a_script_that_no_other_shard_has_stored_yet_is_retried_after_a_cold_sta
         queue_during_a_crash(cluster, wire, same_proxy, script)
         allow_early_reply(wire)
     assert wire.read() == 1
+
+
+def test_a_later_flush_does_not_take_the_script_from_a_cold_shard(cluster):
+    (wire, same_proxy), _ = connect(cluster, 2)
+    key = cluster.keys_on(0, 1)[0]
+    script = ("EVALSHA", introduce(wire, COUNT, key), "1", key)
+    queue_during_a_crash(cluster, wire, same_proxy, script, ("SCRIPT", "FLUSH"), last="script|flush")
+    assert [wire.read(), wire.read()] == [1, "OK"]
+
+
+def test_a_cold_shard_waits_for_a_script_that_the_others_have_yet_to_store(cluster):
+    (wire, same_proxy), _ = connect(cluster, 2)
+    key = cluster.keys_on(0, 1)[0]
+    script = ("EVALSHA", hashlib.sha1(b"return 7").hexdigest(), "1", key)
+    with stopped(cluster, "worker", 1):
+        assert call(wire, "EVAL", "return 7", "1", key) == call(wire, *script) == 7
+        queue_during_a_crash(cluster, wire, same_proxy, script, ("INCRBY", key, "10"))
+        allow_early_reply(wire)
+    assert [wire.read(), wire.read()] == [7, 10]

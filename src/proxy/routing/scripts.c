@@ -44,6 +44,7 @@ static uint64_t known[KNOWN_PLACES]; /* hashes; 0: free */
 static uint64_t epoch;               /* of the shards' scripts, when `known` was begun */
 static uint64_t skipped;   /* shards that have missed a text or a report, and are not back yet */
 static uint64_t own_epoch; /* counts their returns, and the SCRIPT FLUSHes of this proxy */
+static uint64_t unstored;  /* texts that some shard has yet to confirm */
 
 static struct {
 	uint64_t scripts, functions; /* shards that they occupy */
@@ -78,6 +79,7 @@ void scripts_forget_shards(void)
 static void on_stored(struct pending *p, void *arg)
 {
 	uint64_t h = (uint64_t)(uintptr_t)arg;
+	unstored--;
 	if (p->reply.len > 0 && p->reply.data[0] == '-' && known[h % KNOWN_PLACES] == h)
 		known[h % KNOWN_PLACES] = 0;
 }
@@ -123,6 +125,7 @@ static bool store(const struct arg *text, uint64_t h)
 	struct pending *p = scripts_tell_shards("eval", text);
 	if (!p)
 		return false;
+	unstored++;
 	p->on_done = on_stored;
 	p->on_done_arg = (void *)(uintptr_t)h;
 	known[h % KNOWN_PLACES] = h;
@@ -286,7 +289,8 @@ int scripts_confined_shard(const struct command *cmd, uint32_t argc, const struc
 		return -1;
 	uint64_t h = hash_of(argv[1].ptr, argv[1].len);
 	const struct proof *proof = &proofs[h % PROOF_PLACES];
-	if (proof->hash != h || (!is_evalsha && !is_announced(h)))
+	/* A shard that starts cold reads the text from another, which must have it by then. */
+	if (proof->hash != h || (is_evalsha ? unstored > 0 : !is_announced(h)))
 		return -1;
 	int shard = declared_shard(argc, argv, proof->reach != SCRIPT_REACH_KEYS);
 	if (shard < 0)
