@@ -135,6 +135,9 @@ EXTRA_DIST += \
 	docs/adr/0143-state-sync-merges-a-diff.md \
 	docs/adr/0145-a-large-write-travels-in-pieces-or-by-reference.md \
 	docs/adr/0148-a-transaction-is-compacted.md \
+	docs/adr/0149-workers-ask-the-kernel-before-a-pop.md \
+	docs/adr/0150-commands-follow-their-proxys-earlier-ones.md \
+	docs/adr/0151-one-table-of-holds.md \
 	docs/adr/0153-one-function-resolves-settings-and-users.md \
 	docs/adr/0154-the-supervisor-writes-the-audit-log.md \
 	docs/adr/README.md \

@@ -638,6 +638,7 @@ EXTRA_DIST += \
 	tests/process/manual.py \
 	tests/process/slow_link.py \
 	tests/process/test_arrival_order.py \
+	tests/process/test_holds.py \
 	tests/process/test_peer_subscribers.py \
 	tests/process/test_shard_repair.py \
 	tests/process/test_shared_reads.py \

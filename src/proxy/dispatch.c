@@ -51,6 +51,7 @@
 #include "session/consumers.h"
 #include "session/ending.h"
 #include "session/loader.h"
+#include "session/pause.h"
 #include "session/session.h"
 #include "stats/cross_shard.h"
 #include "stats/slowlog.h"
@@ -237,6 +238,7 @@ void dispatch_begin(void)
 	note_since(&syncing_ms, shards_catch_up() == MESH_SYNCING);
 	scripts_look();
 	yield_look();
+	pause_look();
 	if (cluster_mode(&proxy.settings).replies_need_majority)
 		strong_look();
 }
@@ -408,6 +410,8 @@ __attribute__((noinline)) static enum admission admit_first(const struct client 
 	struct admit_request r = { cmd->flags, c->user == &loader_user, each_command, &parsed };
 	if (cmd->id == COMMAND_replconf && (c->flags & CLIENT_TAKES_RDB))
 		return ADMIT_RUN; /* a pause is how operators let a replica catch up */
+	if (!(cmd->flags & CMD_WRITE) && blocked_has_waited(c))
+		return ADMIT_RUN; /* it was admitted before the pause, and only goes on waiting */
 	if (cmd->id == COMMAND_exec && c->transaction)
 		r.flags = transaction_flags(c);
 	else if (!(c->flags & CLIENT_ONLY_READS) && scripts_may_write(cmd, argc, argv))

@@ -86,6 +86,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/direct/range.h \
 	src/proxy/dispatch.c \
 	src/proxy/dispatch.h \
+	src/proxy/drain.c \
+	src/proxy/drain.h \
 	src/proxy/feature_hooks.c \
 	src/proxy/feature_hooks.h \
 	src/proxy/feed/cuts.c \
@@ -127,6 +129,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/persist/migrator.h \
 	src/proxy/persist/snapshot.c \
 	src/proxy/persist/snapshot.h \
+	src/proxy/holds.c \
+	src/proxy/holds.h \
 	src/proxy/proxy.c \
 	src/proxy/pipeline.c \
 	src/proxy/pipeline.h \
@@ -195,8 +199,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/busy.h \
 	src/proxy/routing/draft.c \
 	src/proxy/routing/draft.h \
-	src/proxy/routing/drain.c \
-	src/proxy/routing/drain.h \
 	src/proxy/routing/early.c \
 	src/proxy/routing/early.h \
 	src/proxy/routing/feed_node.c \
@@ -228,6 +230,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/shards.h \
 	src/proxy/routing/sources.c \
 	src/proxy/routing/sources.h \
+	src/proxy/routing/suspended.c \
 	src/proxy/routing/throttle.c \
 	src/proxy/routing/throttle.h \
 	src/proxy/routing/undeclared.c \

@@ -52,6 +52,7 @@
 #include "commands/commands.h"
 #include "control/relay.h"
 #include "direct.h"
+#include "drain.h"
 #include "feature_hooks.h"
 #include "feed/replicas.h"
 #include "feed/roster.h"
@@ -60,6 +61,7 @@
 #include "handover/shed.h"
 #include "handover/take.h"
 #include "handover/transfer.h"
+#include "holds.h"
 #include "memory/bigmem.h"
 #include "memory/slab.h"
 #include "multi/transaction.h"
@@ -76,7 +78,6 @@
 #include "redirect/primary.h"
 #include "redirect/redirect.h"
 #include "reply/loan.h"
-#include "reply/pending.h"
 #include "report/figures.h"
 #include "routing/again.h"
 #include "routing/awaited.h"
@@ -175,6 +176,7 @@ static void on_cron(void *unused)
 	trim_idle_clients();
 	shutdown_cron();
 	pause_cron();
+	client_deadline_cron();
 	client_output_cron();
 	client_ending_cron();
 	shards_cron();
@@ -379,6 +381,7 @@ static void look_for_events(bool has_work)
 static void turn(void)
 {
 	crashpage_beat(proxy.crash);
+	pause_look();
 	changes_send();
 	audience_step();
 	group_publish_if_due();
@@ -419,7 +422,7 @@ static void turn(void)
 	if (proxy.settings.sentinel_port != 0)
 		events_step();
 	client_run_woken();
-	if (proxy.has_primary)
+	if (hold_is_on(HOLD_FAILOVER) && drain(DRAIN_REQUESTS))
 		primary_note_drained();
 	any = replicas_step() || any;
 	shed_choose();
@@ -461,18 +464,18 @@ static void finish_requests(void)
 {
 	const uint64_t time_ms = (uint64_t)proxy.settings.shutdown_deadline_ms / 2;
 	const uint64_t deadline_ms = clock_mono_ms() + time_ms;
-	proxy.is_finishing = true;
+	hold_set(HOLD_EXIT, HELD_INPUT, HOLD_UNTIL_ENDED);
 	linger_end_grace();
 	each_client(client_update_reader);
 	do {
 		each_client(blocked_recall);
 		turn();
-	} while ((pending_count_awaited(shards_absent()) > 0 || replicas_are_behind()) &&
+	} while ((!drain(DRAIN_AWAITED) || replicas_are_behind()) &&
 		 may_wait(deadline_ms - time_ms / 2));
 	searches_interrupt();
 	each_client(client_end);
 	client_flush_all();
-	while (proxy.client_count + linger_count() + pending_count_awaited(shards_absent()) > 0 &&
+	while ((!drain(DRAIN_AWAITED) || proxy.client_count + linger_count() > 0) &&
 	       may_wait(deadline_ms))
 		turn();
 	if (linger_count_cut_short() > 0)

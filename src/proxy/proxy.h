@@ -202,6 +202,7 @@ struct suspended {
 	uint64_t number;      /* it is the next command while total_commands has this value */
 	uint64_t deadline_ms; /* monotonic; 0: none */
 	uint64_t arrival;     /* orders it among other blocked commands */
+	bool ends_with_error; /* at the deadline, which CLIENT UNBLOCK has set */
 	size_t len;           /* 0: the command is in the client's input */
 	char command[];       /* in RESP */
 };
@@ -415,14 +416,6 @@ enum dispatch_result {
 
 /* ---- the rest ---- */
 
-/* What the switch of an online reshard allows (handover/reshard.c). */
-enum proxy_reshard {
-	PROXY_SERVING,
-	PROXY_PAUSED,    /* no client starts a command */
-	PROXY_DETACHED,  /* and every request ring counts as full */
-	PROXY_RESTORING, /* only the blocked commands that were taken back run */
-};
-
 struct proxy {
 	unsigned slot;
 	uint32_t generation;
@@ -444,7 +437,6 @@ struct proxy {
 	uint64_t requests_bytes;
 	struct shard_link shards[BH_SHARDS_MAX];
 	unsigned shard_count;
-	enum proxy_reshard reshard;
 	int own_bell;
 	int listeners[PROXY_LISTENERS_MAX];
 	unsigned listener_count;
@@ -468,7 +460,6 @@ struct proxy {
 	bool may_redirect; /* a member of a cluster, in cluster mode */
 	bool has_primary;  /* the cluster has `writers = primary` */
 	bool is_going, is_stopping, is_orphan;
-	bool is_finishing; /* it stops without a successor, and reads no more commands */
 	uint64_t stop_deadline_ms;
 	uint64_t turns;      /* of the loop */
 	uint64_t turn_bytes; /* see proxy_worked() */

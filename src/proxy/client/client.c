@@ -222,6 +222,15 @@ static void protocol_error(struct client *c)
 	client_end(c);
 }
 
+static inline void end_command(struct client *c)
+{
+	c->total_commands++;
+	if (c->move)
+		move_end(c);
+	if (c->parser.big_count > 0)
+		client_give_back_bigs(c); /* those that went to a shard have been taken over */
+}
+
 /* Runs one complete command. False: it waits and comes again. */
 static bool run_command(struct client *c)
 {
@@ -245,11 +254,7 @@ static bool run_command(struct client *c)
 		pause_hold(c);
 		return false;
 	}
-	c->total_commands++;
-	if (c->move)
-		move_end(c);
-	if (c->parser.big_count > 0)
-		client_give_back_bigs(c); /* those that went to a shard have been taken over */
+	end_command(c);
 	return true;
 }
 
@@ -394,6 +399,26 @@ static void unsuspend(struct client *c)
 	c->in_at = c->suspended->len = 0;
 	client_restart_parser(c);
 	c->is_holding = resp_parse(&c->parser, in.data, in.len) == RESP_COMMAND;
+}
+
+void client_deadline_cron(void)
+{
+	list_each (it, &proxy.clients) {
+		struct client *c = list_container(it, struct client, all);
+		if (!c->suspended || (c->suspended->len == 0 && !c->is_holding) ||
+		    (c->flags & CLIENT_CLOSE_AFTER_REPLY) || !blocked_time_out(c))
+			continue;
+		if (c->suspended->len == 0) {
+			client_dequeue(c);
+			end_command(c);
+			c->in_at += c->parser.consumed;
+			c->is_holding = false;
+		} else {
+			c->total_commands++;
+			c->suspended->len = 0;
+		}
+		client_wake(c);
+	}
 }
 
 void client_process(struct client *c)

@@ -25,6 +25,8 @@ void client_resume(struct client *c);
 void client_resume_parked(unsigned what);
 /* The same for everything that clients wait for, at leisure. */
 void client_parked_cron(void);
+/* Times out the blocked commands that were taken back, whatever keeps them from running again. */
+void client_deadline_cron(void);
 /* Once a turn: continues clients that gave way to others. True if there were any. */
 bool client_turns_step(void);
 

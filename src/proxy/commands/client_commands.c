@@ -5,11 +5,11 @@
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "control/relay.h"
+#include "drain.h"
 #include "proxy.h"
 #include "reply/reply.h"
 #include "report/client_registry.h"
 #include "routing/blocked.h"
-#include "routing/drain.h"
 #include "session/pause.h"
 #include "session/session.h"
 

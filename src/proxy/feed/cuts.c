@@ -3,6 +3,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
+#include "holds.h"
 #include "proxy.h"
 #include "routing/feed_node.h"
 #include "routing/route.h"
@@ -68,7 +69,7 @@ void cuts_request(enum cuts_request what)
 	const struct command *cmd = &command_table[COMMAND_shard_feed];
 	char digits[NUM_I64_MAX];
 	uint64_t id = 0;
-	if (is_in_flight || proxy.mono_ms < next_ms || proxy.reshard != PROXY_SERVING)
+	if (is_in_flight || proxy.mono_ms < next_ms || hold_is_on(HOLD_RESHARD))
 		return;
 	if (what == CUTS_START) {
 		rand_bytes(&id, sizeof(id));

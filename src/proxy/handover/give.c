@@ -24,11 +24,11 @@
 #include "client/client.h"
 #include "client/client_write.h"
 #include "control/relay.h"
+#include "drain.h"
 #include "handover/record.h"
+#include "holds.h"
 #include "multi/transaction.h"
-#include "pubsub/audience.h"
 #include "pubsub/pubsub.h"
-#include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
 #include "search/requests.h"
@@ -147,11 +147,6 @@ static void close_surplus(bool is_late)
 	}
 }
 
-static bool is_link_idle(void)
-{
-	return pending_count() == 0 && audience_is_told();
-}
-
 static bool has_waited_for_absent_shard(uint64_t frozen_ms)
 {
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
@@ -171,6 +166,7 @@ static void settle(void (*turn)(void))
 	while (!drain_step() && clock_mono_ms() - begin_ms < drain_ms && !proxy.is_orphan)
 		turn();
 	uint64_t frozen_ms = clock_mono_ms();
+	hold_set(HOLD_EXIT, HELD_INPUT | HELD_NEW | HELD_TAKEN_BACK, HOLD_UNTIL_ENDED);
 	do {
 		/* Each time: a TLS handshake may have ended. */
 		list_each (it, &proxy.clients)
@@ -179,7 +175,7 @@ static void settle(void (*turn)(void))
 			searches_interrupt();
 		client_flush_all();
 		close_surplus(false);
-		if (is_link_idle())
+		if (drain(DRAIN_LINK))
 			break;
 		turn();
 	} while (clock_mono_ms() - begin_ms < order.drain_ms && !proxy.is_orphan &&
@@ -320,7 +316,7 @@ static int send_client(struct client *c)
 static int send_all(void)
 {
 	struct control_takeover done = { .connections = (uint32_t)proxy.client_count,
-					 .keeps_link = is_link_idle() };
+					 .keeps_link = drain(DRAIN_LINK) };
 	struct handover_head head = { .magic = HANDOVER_MAGIC,
 				      .next_client_id = proxy.page->balance.last_client_number,
 				      .peers = relay_peers() };

@@ -19,21 +19,21 @@
 #include "client/accept.h"
 #include "client/client.h"
 #include "direct.h"
+#include "drain.h"
+#include "holds.h"
 #include "multi/transaction.h"
 #include "pubsub/audience.h"
 #include "pubsub/tracking.h"
 #include "receive.h"
 #include "redirect/primary.h"
 #include "reply/loan.h"
-#include "reply/pending.h"
-#include "routing/again.h"
 #include "routing/blocked.h"
-#include "routing/group.h"
-#include "routing/quiet.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "search/requests.h"
 #include "session/session.h"
+
+enum { PAUSED = HELD_NEW | HELD_TAKEN_BACK };
 
 static struct control_reshard order;
 static bool is_echo_due;
@@ -44,6 +44,11 @@ static struct {
 	uint64_t bytes;
 	unsigned count;
 } retired;
+
+static void hold(unsigned held)
+{
+	hold_set(HOLD_RESHARD, held, HOLD_UNTIL_ENDED);
+}
 
 static void each_client(void (*visit)(struct client *c))
 {
@@ -61,7 +66,7 @@ static void release_arenas(void)
 
 static void unmap_shards(void)
 {
-	BH_ASSERT(proxy.reshard == PROXY_DETACHED);
+	BH_ASSERT(holds_stop(HELD_RINGS));
 	while (receive_replies()) /* the last messages */
 		;
 	BH_ASSERT(proxy.in_flight == 0 && loans_are_returned());
@@ -104,7 +109,7 @@ static void attach_shards(void)
 	accept_reserve_descriptors((int)proxy.shard_count - (int)retired.count);
 	for (unsigned s = 0; s < proxy.shard_count; s++)
 		proxy.shards[s].told_epoch = proxy.shards[s].page->arena_epoch;
-	proxy.reshard = PROXY_PAUSED;
+	hold(PAUSED);
 	each_client(reroute_client);
 	audience_reroute();
 	audience_step();   /* before the workers start, and so before a peer's first write */
@@ -143,7 +148,7 @@ void reshard_told(const struct control_message *msg)
 	is_echo_due = order.step != RESHARD_RESUME && order.step != RESHARD_RELEASE;
 	switch (order.step) {
 	case RESHARD_PAUSE:
-		proxy.reshard = PROXY_PAUSED;
+		hold(PAUSED);
 		direct_flush_samples();
 		break;
 	case RESHARD_DETACH:
@@ -158,11 +163,11 @@ void reshard_told(const struct control_message *msg)
 	case RESHARD_RESTORE:
 		if (proxy.gossip != NULL && primary_step()) /* the new gossip has ended the lease */
 			client_parked_cron();
-		proxy.reshard = PROXY_RESTORING;
+		hold(HELD_NEW);
 		wake_blocked_clients();
 		break;
 	case RESHARD_RESUME:
-		proxy.reshard = PROXY_SERVING;
+		hold(0);
 		each_client(client_wake);
 		break;
 	case RESHARD_RELEASE:
@@ -178,36 +183,15 @@ bool reshard_is_attaching(void)
 	return order.step == RESHARD_UNMAP;
 }
 
-/* Returns true if all that is left unanswered are blocked commands, and the shards know them. */
-static bool is_idle(void)
-{
-	if (proxy.in_flight > 0 || !again_is_idle() || !group_is_empty() || !audience_is_told() ||
-	    !loans_are_returned() || !list_empty(&proxy.woken))
-		return false;
-	list_each (it, &proxy.clients) {
-		const struct client *c = list_container(it, struct client, all);
-		if (c->move || (c->first && !blocked_is_idle(c) && !searches_is_awaited(c)))
-			return false;
-		if (order.step == RESHARD_RESTORE && c->wait == WAIT_PARKED &&
-		    blocked_is_suspended(c))
-			return false;
-	}
-	return true;
-}
-
 void reshard_step(void)
 {
 	if (!is_echo_due)
 		return;
-	if (quiet_in_flight() > 0)
-		quiet_wake_all();
-	if (order.step != RESHARD_ATTACH && !is_idle())
+	if (order.step != RESHARD_ATTACH &&
+	    !drain(order.step == RESHARD_DETACH ? DRAIN_SHARDS : DRAIN_TO_BLOCKED))
 		return;
-	if (order.step == RESHARD_DETACH) {
-		if (pending_count() > searches_count())
-			return;
-		proxy.reshard = PROXY_DETACHED;
-	}
+	if (order.step == RESHARD_DETACH)
+		hold(PAUSED | HELD_RINGS);
 	is_echo_due = control_send(PROCFD_CONTROL, proxy.generation, CONTROL_RESHARD, &order,
 				   sizeof(order), NULL, 0, -1) != 0;
 }

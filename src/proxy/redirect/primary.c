@@ -4,15 +4,13 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/permission.h"
 #include "bulkhead/redis_cluster/footprint.h"
+#include "holds.h"
 #include "multi/transaction.h"
 #include "redirect/redirect.h"
 #include "redirect/strong.h"
 #include "reply/outage.h"
 #include "reply/reply.h"
-#include "routing/again.h"
 #include "routing/blocked.h"
-#include "routing/group.h"
-#include "routing/quiet.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "session/ending.h"
@@ -152,8 +150,7 @@ static bool awaits_successor(const struct topology *t)
 /* A reshard stops gossip and holds all commands. Peers wait for it, and so do the clients. */
 static bool awaits_new_shards(void)
 {
-	return proxy.reshard != PROXY_SERVING &&
-	       proxy.mono_ms < proxy.clock->start.primary_until_ms;
+	return hold_is_on(HOLD_RESHARD) && proxy.mono_ms < proxy.clock->start.primary_until_ms;
 }
 
 /* Without strong consistency the node keeps its clients for as long as their writes wait, because
@@ -213,6 +210,8 @@ bool primary_step(void)
 	state.version = t->version;
 	state.has_lease = has_lease;
 	find_awaited(t);
+	hold_set(HOLD_FAILOVER, proxy.has_primary && t->routes.is_draining ? HELD_FOR_SHARDS : 0,
+		 HOLD_UNTIL_ENDED);
 	state.is_open = !t->routes.is_draining && !awaits && !awaits_primary(t) && !is_replica(t);
 	if (lacks_majority(t))
 		release_waiting_clients();
@@ -225,12 +224,7 @@ bool primary_step(void)
 
 void primary_note_drained(void)
 {
-	const struct topology *t = redirect_topology();
-	if (t->routes.is_draining && quiet_in_flight() > 0)
-		quiet_wake_all();
-	if (t->routes.is_draining && t->version == state.version && shards_are_drained() &&
-	    again_is_idle() && group_is_empty())
-		proxy.page->routes_drained = t->version;
+	proxy.page->routes_drained = state.version;
 }
 
 static bool uses_shards(const struct command *cmd)
@@ -339,7 +333,7 @@ bool primary_holds(const struct client *c, const struct command *cmd, uint32_t a
 	if (c->user == &loader_user)
 		return false;
 	/* New routes are dealt with at the next step. */
-	if ((t->routes.is_draining || t->version != state.version) && uses_shards(cmd))
+	if ((holds_stop(HELD_FOR_SHARDS) || t->version != state.version) && uses_shards(cmd))
 		return true;
 	if (state.awaits_successor && may_write(c, cmd, argc, argv))
 		return true;

@@ -8,7 +8,7 @@
 
 /* Once a turn, on a member; sets proxy.has_primary. Returns true if held commands may go on. */
 bool primary_step(void);
-/* At the end of a turn's commands. */
+/* Tells gossip that the requests from before HOLD_FAILOVER have ended. */
 void primary_note_drained(void);
 /* Before each command. Returns false if primary_holds() would let any command run. */
 bool primary_may_hold(void);

@@ -13,6 +13,7 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "holds.h"
 #include "proxy.h"
 
 struct loan {
@@ -157,7 +158,7 @@ static void copy_slice(struct loan *loan)
 
 static bool has_lent_too_much(const struct shard_link *l)
 {
-	if (proxy.reshard != PROXY_SERVING) /* its arena is about to be replaced */
+	if (hold_is_on(HOLD_RESHARD)) /* its arena is about to be replaced */
 		return l->loan_count > 0;
 	return l->loan_count > LOANS_WELCOME || l->lent_bytes > LINK_LENT_BYTES_MAX;
 }

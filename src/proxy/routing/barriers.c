@@ -4,6 +4,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/mesh/page.h"
+#include "holds.h"
 #include "reply/pending.h"
 #include "routing/peer_wait.h"
 
@@ -60,7 +61,7 @@ static bool must_wait(const struct held_reply *h)
 {
 	return !barriers_have_passed(BARRIER_DEFINITIONS, h->since_us) &&
 	       proxy.mono_ms < h->since_us / 1000 + BARRIER_DEFINITIONS_MS && !proxy.is_stopping &&
-	       proxy.reshard == PROXY_SERVING;
+	       !hold_is_on(HOLD_RESHARD);
 }
 
 void barriers_step(void)

@@ -1,8 +1,10 @@
-/* What blocked.c and blocked_acks.c share. */
+/* What blocked.c, blocked_acks.c and suspended.c share. */
 #ifndef BULKHEAD_PROXY_ROUTING_BLOCKED_LOCAL_H
 #define BULKHEAD_PROXY_ROUTING_BLOCKED_LOCAL_H
 
 #include "routing/blocked.h"
+
+#define UNBLOCKED "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
 enum ending {
 	NOT_ENDING,

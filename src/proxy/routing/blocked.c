@@ -45,8 +45,6 @@ enum { CONSUMER_BLOCKS = 3 };
 /* Of a shard's oldest blocked commands, so many are searched for an early attempt. */
 enum { EARLY_SEARCH_MAX = 128 };
 
-#define UNBLOCKED "UNBLOCKED client unblocked via CLIENT UNBLOCK"
-
 enum errand_state {
 	ERRAND_IDLE, /* the shard knows nothing of it, or has told that there may be something */
 	ERRAND_UNSENT,
@@ -412,16 +410,6 @@ static void write_command(const struct blocked *b, struct buf *out)
 	}
 }
 
-void blocked_take_back(struct client *c, const char *command, size_t len, uint64_t deadline_ms,
-		       uint64_t arrival)
-{
-	c->total_commands--;
-	blocked_expect(c, deadline_ms, arrival);
-	c->suspended = mem_realloc(c->suspended, sizeof(*c->suspended) + len);
-	c->suspended->len = len;
-	memcpy(c->suspended->command, command, len);
-}
-
 /* The command has had no effect, and counts as not run. */
 static void suspend(const struct blocked *b, struct client *c)
 {
@@ -609,17 +597,6 @@ void blocked_recall(struct client *c)
 	end_waiting(b, ENDS_BY_CLOSE);
 }
 
-bool blocked_is_suspended(const struct client *c)
-{
-	return c->suspended && c->suspended->number == c->total_commands;
-}
-
-void blocked_expect(struct client *c, uint64_t deadline_ms, uint64_t arrival)
-{
-	c->suspended = mem_realloc(c->suspended, sizeof(*c->suspended));
-	*c->suspended = (struct suspended){ c->total_commands, deadline_ms, arrival, 0 };
-}
-
 void blocked_deny(struct pending *p, const char *error)
 {
 	if (!p->blocked || p->blocked->ending != NOT_ENDING)
@@ -645,6 +622,11 @@ uint64_t blocked_unblock(const struct unblock_order *order)
 {
 	const struct client *c = client_find_public(order->client);
 	struct pending *p = c ? blocked_pending(c) : NULL;
+	if (c && blocked_has_waited(c)) {
+		c->suspended->deadline_ms = proxy.mono_ms;
+		c->suspended->ends_with_error = order->with_error;
+		return 1;
+	}
 	if (!p || p->blocked->ending != NOT_ENDING)
 		return 0;
 	end_waiting(p->blocked, order->with_error ? ENDS_BY_ERROR : ENDS_BY_TIMEOUT);

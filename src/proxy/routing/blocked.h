@@ -92,6 +92,11 @@ void blocked_take_back(struct client *c, const char *command, size_t len, uint64
 void blocked_recall(struct client *c);
 /* Returns true if c->suspended describes c's next command. */
 bool blocked_is_suspended(const struct client *c);
+/* Returns true if that command was blocked, and is not a search or an EXEC. */
+bool blocked_has_waited(const struct client *c);
+/* Answers that command if it waits for data and its deadline has passed. Returns true then, and the
+ * caller removes the command. */
+bool blocked_time_out(struct client *c);
 /* If c's next command blocks, it has this deadline instead of its timeout. */
 void blocked_expect(struct client *c, uint64_t deadline_ms, uint64_t arrival);
 

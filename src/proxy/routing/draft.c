@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
+#include "holds.h"
 #include "memory/slab.h"
 #include "reply/pending.h"
 
@@ -87,7 +88,7 @@ bool draft_secure(struct client *c, struct draft *drafts, unsigned n, struct blo
 {
 	for (unsigned i = 0; i < n; i++) {
 		*waits_for = drafts[i].shard;
-		if (proxy.reshard == PROXY_DETACHED || !draft_fits_ring(&drafts[i], c != NULL))
+		if (holds_stop(HELD_RINGS) || !draft_fits_ring(&drafts[i], c != NULL))
 			return false;
 	}
 	*waits_for = WAIT_FOR_SLAB;

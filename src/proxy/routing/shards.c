@@ -170,16 +170,6 @@ uint64_t shards_in_flight(void)
 	return proxy.in_flight - quiet_in_flight();
 }
 
-bool shards_are_drained(void)
-{
-	uint64_t given_up = 0;
-	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		if (proxy.shards[s].has_timed_out)
-			given_up += proxy.shards[s].in_flight;
-	}
-	return shards_in_flight() <= given_up;
-}
-
 void shards_check_deadlines(void)
 {
 	for (unsigned s = 0; s < proxy.shard_count; s++)
@@ -198,8 +188,6 @@ void shards_note_reply(struct shard_link *l)
 void shards_ring_bells(void)
 {
 	batch_publish();
-	if (proxy.is_stopping && quiet_in_flight() > 0)
-		quiet_wake_all();
 	for (; proxy.bells_due != 0; proxy.bells_due &= proxy.bells_due - 1)
 		doorbell_ring(&proxy.shards[__builtin_ctzll(proxy.bells_due)].bell);
 }

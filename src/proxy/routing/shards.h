@@ -15,8 +15,6 @@
 void shards_start(void);
 /* Fails the requests for shards that are down and no longer waited for. */
 void shards_check_deadlines(void);
-/* Returns true if no request is in flight, except those. */
-bool shards_are_drained(void);
 /* Returns true once l->reader is usable. */
 bool shards_has_reader(struct shard_link *l);
 /* Returns the shards that have unread replies or are not attached yet. */

@@ -26,6 +26,7 @@
 #include "acl/acl_log.h"
 #include "budget.h"
 #include "control/outbox.h"
+#include "holds.h"
 #include "redirect/strong.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
@@ -175,7 +176,7 @@ static bool route_cut(uint64_t cut, uint32_t keep, bool accepts_stale,
 		{ (const uint8_t *)digits[1], (uint32_t)num_format_i64(digits[1], keep) },
 	};
 	/* Requests to all shards would wait for an absent one, and so would all after them. */
-	if (proxy.reshard == PROXY_DETACHED || shards_serving() != route_all_shards())
+	if (holds_stop(HELD_RINGS) || shards_serving() != route_all_shards())
 		return false;
 	struct pending *p = route_for_nobody(cmd, 0, 3, argv);
 	if (!p)
@@ -203,7 +204,7 @@ static void take_cut(uint64_t cut, struct arg payload)
 	uint32_t keep = 0;
 	memcpy(&keep, payload.ptr, MIN(payload.len, sizeof(keep)));
 	/* A restart or reshard waits for the rings to drain. */
-	const bool is_draining = proxy.is_stopping || proxy.reshard != PROXY_SERVING;
+	const bool is_draining = proxy.is_stopping || hold_is_on(HOLD_RESHARD);
 	if ((is_draining && count == 0) || !route_cut(cut, keep, true, on_cut, cut))
 		search_link_put(&peer, FRAME_CUT_FAILED, cut, NULL, 0);
 }

@@ -27,6 +27,10 @@ void pause_start(void);
 /* A second order while the first lasts can only make it longer and stricter, as in Redis. */
 void pause_apply(const struct pause_order *order);
 
+/* Follows the supervisor, which begins and ends the pause of a shutdown. Call it before commands
+ * run. */
+void pause_look(void);
+
 /* Must a request with these flags (enum command_flag) wait? */
 bool pause_holds(uint32_t flags);
 /* Holds the client, whose command the parser keeps, until the pause is over. */

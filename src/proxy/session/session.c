@@ -15,6 +15,7 @@
 #include "bulkhead/net/loop.h"
 #include "bulkhead/tls/stream.h"
 #include "budget.h"
+#include "holds.h"
 #include "memory/bigmem.h"
 #include "memory/slab.h"
 #include "proxy.h"
@@ -325,11 +326,11 @@ void client_note_reply(struct client *c, size_t bytes)
 }
 
 /* A command whose arguments are being moved has begun, so it goes on. */
-static bool waits_for_reshard(const struct client *c)
+static bool is_next_command_held(const struct client *c)
 {
-	if (__builtin_expect(proxy.reshard == PROXY_SERVING, 1) || c->move)
+	if (__builtin_expect(!holds_stop(HELD_NEW), 1) || c->move)
 		return false;
-	return proxy.reshard != PROXY_RESTORING || !c->suspended ||
+	return holds_stop(HELD_TAKEN_BACK) || !c->suspended ||
 	       c->suspended->number != c->total_commands;
 }
 
@@ -338,7 +339,7 @@ bool client_may_run(const struct client *c)
 	const uint32_t stopped =
 		CLIENT_CLOSE_AFTER_REPLY | CLIENT_CLOSING | CLIENT_BARRIER | CLIENT_FROZEN;
 	return c->wait == WAIT_NONE && !c->is_muted && !(c->flags & stopped) &&
-	       !waits_for_reshard(c);
+	       !is_next_command_held(c);
 }
 
 /* Many clients read no reply before they have sent their whole pipeline. So one that is suspended
@@ -359,7 +360,7 @@ static bool may_read(const struct client *c)
 {
 	if (c->flags & CLIENT_CLOSE_AFTER_REPLY)
 		return !c->has_sent_all && !(c->flags & CLIENT_CLOSING);
-	if ((proxy.is_finishing && !(c->flags & CLIENT_TAKES_RDB)) ||
+	if ((holds_stop(HELD_INPUT) && !(c->flags & CLIENT_TAKES_RDB)) ||
 	    (c->flags & (CLIENT_CLOSING | CLIENT_BARRIER | CLIENT_FROZEN)))
 		return false;
 	return client_may_run(c) || c->wait == WAIT_DATA || is_read_ahead(c);

@@ -1,0 +1,45 @@
+"""Holds add up, and a blocked command keeps its deadline through all of them (ADR 151)."""
+import pytest
+
+from harness import await_event
+from test_arrival_order import connect
+from test_pipeline_order import call, pipeline
+
+TIMED = [(("BLPOP", "a", 2), None), (("BZPOPMIN", "a", "b", 2), None), (("BLMOVE", "a", "b", "LEFT", "LEFT", 2), None),
+         (("XREAD", "BLOCK", 2000, "STREAMS", "a", "$"), None), (("WAIT", 1, 2000), 0)]
+RESTART, RESHARD = ("restart", "proxy", "0"), ("reshard", "3")
+
+
+def block(node, admin, command):
+    """Returns the connection and its id."""
+    wire = connect(node)
+    number = str(call(wire, "CLIENT", "ID"))
+    pipeline(wire, command, ("ECHO", "next"))
+    await_event("it is received", lambda: b"cmd=client|id" not in call(admin, "CLIENT", "LIST", "ID", number))
+    return wire, number
+
+
+@pytest.mark.parametrize("operation, mode", [(RESTART, "WRITE"), (RESTART, "ALL"), (RESHARD, "WRITE")])
+def test_a_blocked_command_times_out_during_a_pause(make_cluster, operation, mode):
+    node = make_cluster(shards=2, proxies=1, appendonly="yes")
+    admin = connect(node)
+    wires = [block(node, admin, command)[0] for command, _ in TIMED]
+    call(admin, "CLIENT", "PAUSE", "600000", mode)
+    node.ctl(*operation)
+    assert [wire.read() for wire in wires] == [reply for _, reply in TIMED]
+    if mode == "WRITE":
+        assert [wire.read() for wire in wires] == [b"next"] * len(TIMED)
+    assert node.stop() == 0
+
+
+def test_a_held_pop_can_be_unblocked_and_the_others_keep_waiting(make_cluster):
+    node = make_cluster(shards=2, proxies=1)
+    admin = connect(node)
+    (ended, number), (kept, _) = (block(node, admin, ("BLPOP", "a", 0)) for _ in range(2))
+    call(admin, "CLIENT", "PAUSE", "600000", "WRITE")
+    node.ctl(*RESTART)
+    assert call(admin, "CLIENT", "UNBLOCK", number, "ERROR") == 1
+    assert "UNBLOCKED" in str(ended.read()) and ended.read() == b"next"
+    call(admin, "CLIENT", "UNPAUSE")
+    call(admin, "RPUSH", "a", "job")
+    assert kept.read() == [b"a", b"job"]
