@@ -9,7 +9,7 @@ from simulator import launch, plan, shrink, waiting
 from simulator.modes import MODES
 
 PROGRAMS = os.environ.get("BULKHEAD_BIN", launch.TESTS.parent / "src")
-SEEDS = [13, 18, 42, 47, 54, 100, 112, 139, 146, 176, 239, 249, 254, 267, 299]
+SEEDS = [13, 18, 42, 47, 54, 100, 112, 139, 146, 176, 239, 249, 254, 267, 299, 315]
 REPEATED_SEEDS = [2, 49, 196]
 RUNS = [f"--seeds {seed}" for seed in SEEDS] + [f"--seeds {seed} --twice" for seed in REPEATED_SEEDS]
 if os.environ.get("BULKHEAD_LONG") == "1":
