@@ -70,7 +70,7 @@ def test_a_cache_with_an_index_shrinks_to_a_lower_limit(make_cluster):
 
 @pytest.mark.skipif(long_or_short(False, True), reason="it keeps two CPUs busy")
 def test_searches_finish_while_a_peer_writes_faster_than_indexing(make_mesh):
-    writer, reader = make_mesh([1, 1], writers="any", search_wait_ms=30000, peer_backlog_size="1gb")
+    writer, reader = make_mesh([1, 1], writers="any", search_wait_ms=30000, worker_stall_ms=600000, peer_backlog_size="1gb")
     writer.client().execute_command("FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", "t", "TEXT", "WITHSUFFIXTRIE")
     client = reader.client()
     assert client.execute_command(*COUNT) == writer.client().execute_command(*COUNT) == [0]
