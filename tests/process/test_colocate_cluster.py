@@ -154,7 +154,8 @@ def test_a_member_that_was_down_does_not_bring_old_values_back(make_mesh):
     assert await_equal(mesh)[0, b"queue:jobs"].value == [b"2", b"3"]
 
 
-@pytest.mark.parametrize("consistency, setting", [("eventual", {"cluster_enabled": "yes"}), ("causal", {"colocate": "none"})], ids=["slots", "causal"])
+@pytest.mark.parametrize("consistency, setting", [("eventual", {"cluster_enabled": "yes"}),
+                                                  *harness.long_or_short([("causal", {"colocate": "none"})], [])])
 def test_a_failure_during_the_change_loses_no_write(make_mesh, consistency, setting):
     a, b, c = mesh = make_mesh([1, 2, 1], relayed=True, writers="any", appendfsync="always", consistency=consistency, consistency_wait=1)
     await_formed(mesh)

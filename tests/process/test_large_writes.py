@@ -63,7 +63,7 @@ def items(count=300, width=4000):
 
 # ---- pieces ----
 
-@pytest.mark.parametrize("mode", MODES)
+@pytest.mark.parametrize("mode", long_or_short(MODES, ["any", "strong"]))
 def test_writes_larger_than_the_backlog(make_mesh, mode):
     mesh, writer = start(make_mesh, mode)
     values = items(long_or_short(20000, 300))
@@ -83,7 +83,7 @@ def test_gossip_never_holds_a_whole_write(make_mesh):
     assert status_kib(mesh[1].pid("gossip"), "VmHWM") < before + 25 * 1024  # held deltas may take 8 MiB, in a buffer of twice that
 
 
-@pytest.mark.parametrize("victim", ["worker", "gossip"])
+@pytest.mark.parametrize("victim", long_or_short(["worker", "gossip"], ["worker"]))
 def test_a_transaction_stays_whole_if_its_pieces_are_lost(make_mesh, victim):
     mesh, primary = start(make_mesh, "primary", relayed=True, relay=NarrowRelay)
     (replica,) = (node for node in mesh if node is not primary)
@@ -133,6 +133,8 @@ def test_rename_copy_and_move_send_no_value(make_mesh, mode):
         run(mesh, primary, (change, live, *arguments), (change, copy, *arguments), ("RPUSH", built, "new"))
         await_all(mesh, LATER_MS, "PEXPIRETIME", copy)
         await_all(mesh, -1, "PEXPIRETIME", built)
+    keys += ["{t}built", "{t}live", "{t}copy"]
+    run(mesh, primary, ("RPUSH", "{t}built", *items()), ("COPY", "{t}built", "{t}copy"), ("RENAME", "{t}built", "{t}live"), ("DEL", "{t}copy"))
     assert_same(mesh, primary, *keys)
     replica = next(node for node in mesh if node is not primary)
     assert replica.stop() == 0
@@ -141,7 +143,7 @@ def test_rename_copy_and_move_send_no_value(make_mesh, mode):
     assert state_syncs(mesh) == 0
 
 
-@pytest.mark.parametrize("consistency", ["eventual", "causal"])
+@pytest.mark.parametrize("consistency", long_or_short(["eventual", "causal"], ["causal"]))
 def test_a_rename_that_is_concurrent_with_a_write_to_its_source(make_mesh, consistency):
     mesh, old = start(make_mesh, "primary", relayed=True, consistency=consistency)
     (new,) = (node for node in mesh if node is not old)

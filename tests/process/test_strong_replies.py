@@ -484,7 +484,7 @@ def test_acknowledged_writes_survive_a_power_failure_of_all_nodes(make_mesh):
         assert first == second and int(first) - writer.answered in (0, 1)
 
 
-@pytest.mark.parametrize("is_together", [False, True], ids=["one_by_one", "together"])
+@pytest.mark.parametrize("is_together", long_or_short([False, True], [False]))
 def test_stopping_the_majority_loses_no_job(make_mesh, is_together):
     mesh, primary, replicas = start(make_mesh, (2, 1, 1), shutdown_timeout=30)
     assert call(primary, "RPUSH", "jobs", *range(5000)) == 5000

@@ -143,9 +143,6 @@ struct peer {
 };
 
 /* How far a link has got in one local backlog. */
-/* A transaction whose deltas on one shard take this much leaves in pieces. */
-enum { LARGE_FRAME_BYTES = 16 * CHUNK_BYTES };
-
 /* The deltas of the transaction at a cursor, by backlog position. */
 struct frame {
 	uint64_t begin, end;

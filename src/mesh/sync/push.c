@@ -29,6 +29,8 @@ enum { PASS_BYTES_MAX = 4 * WINDOW_BYTES };
 enum { BATCH_BYTES_MIN = CHUNK_BYTES / 16 };
 /* How long a transaction waits for a crashed shard's part once another node is the primary. */
 enum { RECOVERY_US = 60 * 1000 * 1000 };
+/* A transaction whose deltas on one shard take more leaves in pieces. */
+enum { WHOLE_FRAME_BYTES_MAX = 1 << 20, DELTA_PIECE_BYTES = 64 << 10 };
 /* A peer that merges large deltas more slowly than this counts as stalled. */
 enum { MERGED_BYTES_PER_US = 2 };
 
@@ -229,7 +231,7 @@ static struct frame measure_frame(struct batch *b, const struct reader *r)
 		partition = next.payload.ptr[0];
 		end += next.bytes;
 	}
-	const bool is_large = end - begin > LARGE_FRAME_BYTES;
+	const bool is_large = end - begin > WHOLE_FRAME_BYTES_MAX;
 	return (struct frame){ begin, end, is_large, .next = is_large ? begin : end };
 }
 
@@ -254,7 +256,8 @@ static bool send_piece(struct batch *b, const struct reader *r, struct frame *f)
 	if (!backlog_read_part(page, f->next, 0, DELTA_HEAD_BYTES_MAX, &b->head, &record))
 		return false;
 	if (will_send(b, r->cursor, &record, &delta)) {
-		if (!backlog_read_part(page, f->next, f->offset, CHUNK_BYTES, &b->part, &record))
+		if (!backlog_read_part(page, f->next, f->offset, DELTA_PIECE_BYTES, &b->part,
+				       &record))
 			return false;
 		wire_put_u8(b->out, PEER_ITEM_DELTA);
 		delta_put_piece(b->out, delta.head, record.payload_bytes, f->offset,
@@ -524,7 +527,8 @@ void push_send(struct mesh *m, struct peer_link *l)
 			.durable_lsn = m->consensus != NULL ? UINT64_MAX
 							    : find_durable_lsn(m, &m->channel[i]),
 			.sends_only_durable = channel_sends_only_durable(m, &m->channel[i]),
-			.whole_bytes_max = takes_pieces(l) ? LARGE_FRAME_BYTES : item_bytes_max(l),
+			.whole_bytes_max =
+				takes_pieces(l) ? WHOLE_FRAME_BYTES_MAX : item_bytes_max(l),
 		};
 	}
 	struct batch b = { .m = m, .link = l, .out = link_out(l), .reader = reader };
