@@ -20,7 +20,7 @@
 #include "round-local.h"
 
 /* A full cache is always at its limit, so the data may exceed that by 1/n of node-memory. */
-enum { EXCESS_SHARE = 64 };
+enum { EXCESS_SHARE = 32 };
 
 struct request {
 	unsigned partition;
@@ -53,9 +53,10 @@ static enum refusal check(struct replica *r, const struct request *q, const stru
 	struct vector joined;
 	if (c == NULL)
 		return REFUSAL_GAP;
-	if (q->pressure != REFUSAL_NONE && (q->pressure != REFUSAL_MEMORY || c->growth >= 0))
+	const int64_t growth = compare_growth(r, c);
+	if (q->pressure != REFUSAL_NONE && (q->pressure != REFUSAL_MEMORY || growth >= 0))
 		return q->pressure;
-	if (!has_room(r, c->growth))
+	if (!has_room(r, growth))
 		return REFUSAL_MEMORY;
 	vector_copy(&joined, replicated_vector(r->sh, q->partition));
 	if (!vector_join(&joined, &c->theirs) || joined.count == VECTOR_SPANS_MAX)

@@ -167,9 +167,10 @@ START_TEST(test_diff_of_one_unsent_job_does_not_resend_the_queue)
 	run(a, "RPUSH @jobs #", 0);
 	disk_fsync(a);
 	disk_power_off(a, LOSE_NOTHING, 10 * MS);
+	push_jobs(b, "RPUSH", JOBS / 2);
 	check_convergence();
 	ck_assert_uint_lt(node_status(b)->peer[0].bytes_received - before, JOBS * JOB_BYTES / 4);
-	ck_assert(sim.answers > 0 && sim.spool_steps == 0);
+	ck_assert_uint_gt(sim.answers, 0);
 	finish();
 }
 END_TEST

@@ -2,7 +2,8 @@
  *
  *   query:   nothing at first; then the last answer's vector | the receiver's vector
  *            | is_ending u8 | tasks
- *   answer:  the partition's vector | tasks, including those that the source has deferred
+ *   answer:  the partition's vector | its size varint, or 0 unless is_ending
+ *            | tasks, including those that the source has deferred
  *
  * Invariant: the states of an answer are as of its vector. Each unit that was written since the
  * last answer is among them, or among the deferred or postponed tasks.
@@ -13,6 +14,7 @@
 #include "diff/written.h"
 #include "object/key.h"
 #include "object/scratch.h"
+#include "object/size.h"
 
 /* Of an answer, in pieces. Recent writes have their own share, so that the walks still advance. */
 enum { WRITTEN_PIECES = 16, ANSWER_PIECES = 4, WORK_PIECES = 16 };
@@ -31,6 +33,16 @@ static enum task_kind reply_kind(const struct task *task)
 	return task->kind == TASK_RESEND ? TASK_CHANGE : TASK_STATE;
 }
 
+static struct slice shorten(struct turn *t, const struct task *unit, struct slice state)
+{
+	const struct part_type *parts = t->r->types[unit->type]->parts;
+	if (parts == NULL || parts->omit_known == NULL)
+		return state;
+	struct buf *shorter = replica_buffer(t->r);
+	parts->omit_known(state, t->receiver, shorter);
+	return slice_of_buf(shorter);
+}
+
 static void send_unit(struct turn *t, struct task *task)
 {
 	struct unit_dump d;
@@ -41,13 +53,14 @@ static void send_unit(struct turn *t, struct task *task)
 	if (task->number != NO_DIGEST && unit_digest(t, task, &d) == task->number &&
 	    d.rest.len == 0)
 		return;
+	struct buf *name = replica_buffer(t->r);
+	const unsigned mark = replica_mark(t->r);
 	do {
 		d = unit_dump(t, task);
 		task->part = d.part;
-		task->state = d.state;
+		task->state = shorten(t, task, d.state);
 		task_put(t->out, reply_kind(task), task, 0);
-		task->part = d.rest;
-	} while (d.rest.len > 0 && !turn_is_over(t));
+	} while (unit_advance(t, task, d.rest, name, mark) && !turn_is_over(t));
 	if (d.rest.len > 0)
 		task_put(t->deferred, task->kind, task, NO_DIGEST);
 }
@@ -88,6 +101,15 @@ static void visit_or_postpone(struct turn *t, struct task *task)
 		visit(t, task);
 }
 
+/* An answer passes through about ten buffers, which a small node must have room for. */
+static uint64_t answer_bytes(const struct replica *r)
+{
+	enum { ANSWER_SHARE = 1024 };
+	const uint64_t share = r->sh->node_part_bytes * r->config.shards / ANSWER_SHARE;
+	const uint64_t most = ANSWER_PIECES * r->config.piece_bytes;
+	return share != 0 && share < most ? share : most;
+}
+
 static enum refusal answer(struct replica *r, unsigned partition, struct wire query,
 			   struct buf *out)
 {
@@ -97,18 +119,22 @@ static enum refusal answer(struct replica *r, unsigned partition, struct wire qu
 	if (!replica_can_copy(r) || r->is_unfinished[partition])
 		return REFUSAL_GAP;
 	wire_put_vector(out, replicated_vector(r->sh, partition));
-	if (query.left == 0)
+	if (query.left == 0) {
+		wire_put_varint(out, 0);
 		return REFUSAL_NONE;
+	}
 	if (!wire_vector(&query, &since) || !wire_vector(&query, &receiver))
 		return REFUSAL_MALFORMED;
 	if (!vector_includes(replicated_vector(r->sh, partition), &since) ||
 	    !written_list(r, partition, &since, &receiver, written))
 		return REFUSAL_GAP;
 	const bool is_ending = wire_u8(&query) != 0;
+	wire_put_varint(out, is_ending ? size_estimate(r, partition) : 0);
+	t.receiver = &receiver;
 	t.out_max = out->len + WRITTEN_PIECES * r->config.piece_bytes;
 	turn_run(&t, slice_of_buf(written), is_ending ? visit : visit_or_postpone);
 	t.work_max = t.work + WORK_PIECES * r->config.piece_bytes;
-	t.out_max = out->len + ANSWER_PIECES * r->config.piece_bytes;
+	t.out_max = out->len + answer_bytes(r);
 	turn_run(&t, wire_take(&query, query.left), visit);
 	return t.refusal;
 }

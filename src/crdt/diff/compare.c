@@ -19,6 +19,7 @@
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/scratch.h"
+#include "object/size.h"
 
 enum {
 	WORK_PIECES = 16, /* for one query */
@@ -78,6 +79,16 @@ const struct comparison *compare_find(const struct replica *r, unsigned partitio
 	return c != NULL && c->id == id && c->stage == stage && !has_gained(r, c) ? c : NULL;
 }
 
+/* The walks measure the growth, but miss or repeat the source's writes meanwhile. Within that
+ * error the sizes of the two partitions decide, which are only sampled. */
+int64_t compare_growth(const struct replica *r, const struct comparison *c)
+{
+	const int64_t sampled = (int64_t)(c->their_bytes - size_estimate(r, c->partition));
+	const int64_t low = c->growth - (int64_t)c->changed_bytes,
+		      high = c->growth + (int64_t)c->changed_bytes;
+	return sampled < low ? low : sampled > high ? high : sampled;
+}
+
 /* ---- queries ---- */
 
 static void probe(struct turn *t, struct task *unit)
@@ -88,13 +99,14 @@ static void probe(struct turn *t, struct task *unit)
 static void fetch(struct turn *t, struct task *unit)
 {
 	struct unit_dump d;
+	struct buf *name = replica_buffer(t->r);
+	const unsigned mark = replica_mark(t->r);
 	do {
 		const uint64_t digest = unit_digest(t, unit, &d);
 		unit->part = d.part;
 		if (digest != unit->number)
 			task_put(t->out, TASK_FETCH, unit, digest);
-		unit->part = d.rest;
-	} while (d.rest.len > 0 && !turn_is_over(t));
+	} while (unit_advance(t, unit, d.rest, name, mark) && !turn_is_over(t));
 	if (d.rest.len > 0)
 		task_put(t->deferred, TASK_OFFER, unit, NO_DIGEST);
 }
@@ -130,6 +142,7 @@ static enum refusal make_query(struct replica *r, struct comparison *c, struct b
 			  .work_max = WORK_PIECES * r->config.piece_bytes };
 	wire_put_vector(query, &c->theirs);
 	wire_put_vector(query, &c->ours);
+	const bool was_ending = c->is_ending;
 	if (c->tasks.len == 0) {
 		buf_append(&c->tasks, c->postponed.data, c->postponed.len);
 		buf_free(&c->postponed);
@@ -141,7 +154,7 @@ static enum refusal make_query(struct replica *r, struct comparison *c, struct b
 	turn_run(&t, slice_of_buf(&c->tasks), visit);
 	buf_free(&c->tasks);
 	c->tasks = deferred;
-	if (query->len == empty && deferred.len == 0 && c->postponed.len == 0)
+	if (was_ending && query->len == empty && deferred.len == 0 && c->postponed.len == 0)
 		c->stage = c->is_spooled ? DIFF_SPOOLED : DIFF_HELD;
 	return query->len > TASKS_BYTES_MAX ? REFUSAL_TOO_LARGE : t.refusal;
 }
@@ -180,6 +193,8 @@ static bool try_state(struct turn *t, struct trial *trial, const struct task *ta
 	c->cost += before / REMOVAL_DISCOUNT;
 	if (is_weighed)
 		c->growth += (int64_t)unit_bytes(t, task) - (int64_t)before;
+	else
+		c->changed_bytes += task->key.len + task->part.len + task->state.len;
 	return true;
 }
 
@@ -255,6 +270,7 @@ static enum refusal take_answer(struct replica *r, struct comparison *c, struct 
 		return refusal < REFUSAL__COUNT ? refusal : REFUSAL_MALFORMED;
 	if (!wire_vector(&answer, &c->theirs))
 		return REFUSAL_MALFORMED;
+	c->their_bytes = wire_varint(&answer);
 	if (!c->has_answer)
 		vector_copy(&c->first, &c->theirs);
 	else if (has_gained(r, c) && !written_list(r, c->partition, &c->ours, ours, &c->tasks))

@@ -15,8 +15,9 @@ struct comparison {
 	bool is_ending; /* the source postpones no more */
 	/* What gossip does not have of the diff: sections, each a vector and states as of it. */
 	struct buf diff;
-	uint64_t cost;  /* of merging that, in bytes */
-	int64_t growth; /* of the data by the whole diff, roughly */
+	uint64_t cost;                       /* of merging that, in bytes */
+	int64_t growth;                      /* of the data by each TASK_STATE */
+	uint64_t changed_bytes, their_bytes; /* of TASK_CHANGE; of the source's partition */
 };
 
 /* Answers WORKER_DIFF_BEGIN or WORKER_DIFF_STEP. */
@@ -24,6 +25,8 @@ void compare_serve(struct replica *r, enum worker_message type, struct wire *in,
 /* Returns the partition's comparison if it has that id and stage, and its diff is still valid. */
 const struct comparison *compare_find(const struct replica *r, unsigned partition, uint64_t id,
 				      enum diff_stage stage);
+/* Returns about how many bytes a complete diff adds to the data. */
+int64_t compare_growth(const struct replica *r, const struct comparison *c);
 void compare_cancel(struct replica *r, unsigned partition);
 /* Ends the comparisons that gossip has given up. */
 void compare_maintain(struct replica *r);

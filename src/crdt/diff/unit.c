@@ -247,6 +247,16 @@ uint64_t unit_digest(struct turn *t, const struct task *unit, struct unit_dump *
 	return hash_xxh3(ret->state.ptr, ret->state.len) | 1;
 }
 
+bool unit_advance(struct turn *t, struct task *unit, struct slice rest, struct buf *name,
+		  unsigned mark)
+{
+	buf_clear(name);
+	buf_append(name, rest.ptr, rest.len);
+	unit->part = slice_of_buf(name);
+	replica_release(t->r, mark);
+	return rest.len > 0;
+}
+
 uint64_t unit_bytes(struct turn *t, const struct task *unit)
 {
 	struct key k;
@@ -258,12 +268,10 @@ uint64_t unit_bytes(struct turn *t, const struct task *unit)
 	struct buf *part = replica_buffer(t->r);
 	const unsigned mark = replica_mark(t->r);
 	uint64_t bytes = 0;
-	for (struct task rest = *unit; rest.part.len > 0; rest.part = slice_of_buf(part)) {
+	for (struct task rest = *unit; rest.part.len > 0;) {
 		const struct unit_dump d = unit_dump(t, &rest);
 		bytes += d.state.len;
-		buf_clear(part);
-		buf_append(part, d.rest.ptr, d.rest.len);
-		replica_release(t->r, mark);
+		(void)unit_advance(t, &rest, d.rest, part, mark);
 	}
 	return bytes > 0 ? UNIT_OVERHEAD + bytes : 0;
 }

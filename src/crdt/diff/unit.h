@@ -46,6 +46,7 @@ struct turn {
 	struct buf *out;                  /* tasks for the other node */
 	struct buf *deferred;             /* tasks for a later turn; may be `out` */
 	uint64_t work, work_max, out_max; /* in bytes */
+	const struct vector *receiver;    /* on the source */
 	enum refusal refusal;
 };
 
@@ -76,6 +77,10 @@ bool unit_exists(struct turn *t, const struct task *unit);
 struct unit_dump unit_dump(struct turn *t, const struct task *unit);
 /* Returns the digest of the unit's start, and that start without its state in *ret. */
 uint64_t unit_digest(struct turn *t, const struct task *unit, struct unit_dump *ret);
+/* Makes the unit its rest, whose name it keeps in `name`, and releases the replica buffers from
+ * `mark` on. Returns false if there is no rest. */
+bool unit_advance(struct turn *t, struct task *unit, struct slice rest, struct buf *name,
+		  unsigned mark);
 /* Returns about how much memory the unit takes. */
 uint64_t unit_bytes(struct turn *t, const struct task *unit);
 /* Merges the task's state, in the open transaction and without keyspace events. Returns false if it

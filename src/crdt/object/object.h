@@ -85,6 +85,8 @@ struct part_type {
 	 * stands for the whole object. */
 	bool (*merge)(struct object *o, struct slice part, struct slice state,
 		      const struct sides *sides);
+	/* Optional. Appends the state without the values that a node with that vector ignores. */
+	void (*omit_known)(struct slice state, const struct vector *seen, struct buf *out);
 	bool has_ranges; /* one call of list() covers every value of the type */
 };
 

@@ -589,8 +589,21 @@ static void list_written(struct wire payload, struct buf *names)
 	list_window(names, (struct window){ first.encoded_id, last.encoded_id, 0 });
 }
 
-static const struct part_type parts = { list_parts, list_written, dump_part, merge_part,
-					.has_ranges = true };
+static void omit_known(struct slice state, const struct vector *seen, struct buf *out)
+{
+	struct wire in = wire_of(state);
+	for (struct element e; read_element(&in, &e);) {
+		const bool is_known = vector_covers(seen, e.id.dot) &&
+				      (e.id.set_stamp == 0 || vector_covers(seen, e.id.set_stamp));
+		buf_append(out, e.encoded_id.ptr, e.encoded_id.len);
+		wire_put_bytes(out, is_known ? (struct slice){ 0 } : e.value);
+	}
+}
+
+static const struct part_type parts = {
+	list_parts,        list_written, dump_part, merge_part, .omit_known = omit_known,
+	.has_ranges = true
+};
 
 /* The cursor has the name of the rest. Both sides limit the piece. */
 static bool merge_piece(struct object *o, struct object *from, const struct sides *sides,
