@@ -224,6 +224,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/shm/memory.h \
 	src/supervisor/shm/shard_set.c \
 	src/supervisor/shm/shard_set.h \
+	src/supervisor/shm/sync_loan.c \
+	src/supervisor/shm/sync_loan.h \
 	src/supervisor/shm/transient.c \
 	src/supervisor/shm/transient.h \
 	src/supervisor/shm/nodepage.c \

@@ -36,6 +36,7 @@
 #include "jobs/snapshots.h"
 #include "process/cgroup.h"
 #include "shm/segments.h"
+#include "shm/sync_loan.h"
 #include "shm/transient.h"
 
 #define PROC_FILE_MAX 8192
@@ -217,7 +218,7 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 		if (c->pid == exports_pid(sup))
 			f->loans += f->private + f->page_tables - before;
 	}
-	f->loans += exports_buffer_bytes(sup);
+	f->loans += exports_buffer_bytes(sup) + sync_loan_measure(sup);
 }
 
 /* Returns about what the indexes will release for keys that are gone already. */
