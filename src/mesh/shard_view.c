@@ -116,7 +116,9 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 	channel->is_polling = true;
 	channel->polled_us = m->now.mono_us;
 	channel->polled_membership_hash =
-		causal_has_leftovers(m) || m->late.bytes != 0 ? 0 : members_hash(m);
+		causal_has_leftovers(m) || m->late.bytes != 0 || spool_has_writes(m)
+			? 0
+			: members_hash(m);
 }
 
 static unsigned read_partition(const struct worker_channel *channel, struct wire *in)

@@ -1,10 +1,14 @@
 """A member that is without a partition recovers from its peers, and makes no backup that looks complete."""
+import os
 import re
+import signal
 
 from harness import await_event, resp
 from test_archive import now_ms, restore, state
 from test_cluster_restore import await_archives, make_archived
+import test_large_family as family
 from test_strong_memory import JOBS, MIB, TIGHT, MeteredRelay, fill_queue
+from test_strong_replies import serving_primary
 
 EX_DATAERR = 65
 
@@ -62,3 +66,30 @@ def test_backups_of_a_strong_replica_fail_while_it_has_made_room(make_mesh, make
     restore(place, node.directory, "--to-time", advice[1])
     node.start_again()
     assert node.client().llen("jobs") == JOBS
+
+
+def test_backups_fail_during_a_merge_in_place_which_ends_without_the_source(make_mesh, tmp_path):
+    mesh = make_archived(make_mesh, [1, 1], writers="primary", **{**family.TIGHT, "node_memory": "90mb"}).start()
+    serving_primary(mesh).redis.config_set("node-memory", "512mb")
+    primary, (replica,) = family.fill(mesh)
+    gossip = replica.pid("gossip")
+
+    def stop_in_a_merge():
+        merges = replica.log().count("is merged from disk")
+        os.kill(gossip, signal.SIGSTOP)
+        for _ in range(30):
+            primary.redis.pipeline().ltrim(family.QUEUE, 50, -1).rpush(family.QUEUE, *["z" * 10000] * 50).execute()
+        os.kill(gossip, signal.SIGCONT)
+        await_event("the merge begins", lambda: replica.log().count("is merged from disk") > merges, every=0.002)
+        os.kill(gossip, signal.SIGSTOP)
+        return family.length(replica) is None
+    await_event("gossip is stopped before the merge ends", stop_in_a_merge)
+    primary.crash()
+    await_archives([replica], now_ms())
+    replica.crash()
+    assert_export_fails(replica, tmp_path / "dump.rdb")
+    assert "lacks data" in restore(replica.settings["archive"], tmp_path / "restored", code=EX_DATAERR)
+    replica.settings["consistency_wait"] = 1
+    replica.start()
+    family.await_length([replica], family.JOBS)
+    assert replica.redis.lindex(family.QUEUE, -1) == "z" * 10000

@@ -4,6 +4,7 @@
 
 #include "../unit/replica_net.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/store/gate.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
 #include "moves.h"
@@ -274,6 +275,10 @@ static void check_filters(struct node *n, const long long *sum)
 void check_node(struct node *n)
 {
 	long long sum[TAGS_MAX] = { 0 };
+	EACH_WORKER (w, n) {
+		if (gate_has(w->h.sh.page, GATE_MERGING))
+			return; /* no client can look */
+	}
 	EACH_WORKER (w, n)
 		sim_require(n->protocol_max != PEER_VERSION_OLDEST ||
 				    !replicated_uses_version_3(&w->h.sh),
@@ -313,6 +318,10 @@ static bool is_online(struct node *n)
 	static struct mesh_status status;
 	if (n->mesh == NULL || n->cross.shards != 0)
 		return false;
+	EACH_WORKER (w, n) {
+		if (gate_has(w->h.sh.page, GATE_MERGING))
+			return false;
+	}
 	mesh_status(n->mesh, &status);
 	for (unsigned i = 0; i < status.peer_count; i++) {
 		if (status.peer[i].state != MESH_PEER_ONLINE || status.peer[i].lag_bytes != 0)

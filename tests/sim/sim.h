@@ -372,7 +372,8 @@ void check_acks(struct node *n);
 /* After each step: a node that has caught up has what all others had when it began to. */
 void check_catch_up(struct node *n);
 void check_loss(struct node *n, enum loss loss);
-/* Counters and deleted keys agree with the writes that the node has. Holds at any time. */
+/* Counters and deleted keys agree with the writes that the node has. Holds at any time
+ * outside a merge in place. */
 void check_node(struct node *n);
 void check_each_key(struct worker *w, void (*visit)(struct worker *, unsigned, const struct key *));
 /* Returns the code of workload_library(). */

@@ -367,8 +367,8 @@ static void refuse_dropped(const struct download *j)
 		return;
 	(void)log_remove_new_dir(j->dir_fd);
 	fatal(EX_DATAERR,
-	      "the archive lacks data at that time: node %u had dropped a partition at %s, and had "
-	      "no new copy yet. Use --to-time %" PRIu64 ", or another member's archive; "
+	      "the archive lacks data at that time: node %u began to replace a partition at %s, "
+	      "and had not finished. Use --to-time %" PRIu64 ", or another member's archive; "
 	      "--accept-data-loss restores the rest",
 	      j->history->node_id, show_time(since_ms, text), since_ms - 1);
 }

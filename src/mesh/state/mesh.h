@@ -404,6 +404,7 @@ struct repair {
 	bool is_replacement; /* the attempt is for an audit, not for missing writes */
 	bool has_replaced;   /* the last such attempt has succeeded */
 	bool has_compared;   /* in this attempt, which then needs a copy */
+	unsigned gaps;       /* comparisons that had to start over */
 	unsigned copy_node;  /* whose pieces came last; it can continue */
 };
 

@@ -17,6 +17,7 @@
 
 #include "bulkhead/crdt/copy.h"
 #include "sync/causal/room.h"
+#include "sync/inbox.h"
 #include "sync/repair.h"
 #include "sync/spool.h"
 #include "transport/channel.h"
@@ -24,6 +25,7 @@
 
 enum {
 	UNANSWERED_MAX = 2,
+	GAPS_MAX = 8, /* in a row, before a copy is tried that seems not to fit */
 	QUEUED_BYTES_MAX = 64 << 20,
 	WRITES_WAIT_US = 5 * 1000 * 1000,
 };
@@ -206,8 +208,16 @@ static void abandon_comparison(struct mesh *m, unsigned p, enum refusal refusal)
 		repair_pause(m, p, refusal, stored_get(&r->goal), true);
 		return;
 	}
+	/* The usual gap is that the source has merged a diff of this node's. */
+	const bool starts_over =
+		refusal == REFUSAL_GAP && spool_is_reserved(m, p) && ++r->gaps < GAPS_MAX;
+	if (starts_over) {
+		retry_soon(m, p);
+		return;
+	}
 	copy_begin(m, p);
 	r->has_compared = true;
+	r->gaps = 0;
 }
 
 void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct wire *in)
@@ -232,10 +242,13 @@ void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct w
 	if (spool_is_reserved(m, p))
 		spool_append(m, id, spooled, stage == DIFF_SPOOLED);
 	if (stage == DIFF_COMPARING) {
+		if (!inbox_is_flowing(m, p))
+			inbox_discard(r->source, p); /* the next answer includes them */
 		send_query(r, p, wire_take(&rest, rest.left));
 		return;
 	}
 	end_request(r->source, p, true);
+	r->gaps = 0;
 	if (stage == DIFF_HELD) {
 		(void)wire_require(in, adopt(m, r->source, wire_take(&rest, rest.left)));
 	} else {
@@ -289,6 +302,8 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 	} else if (refusal == REFUSAL_GAP) {
 		repair_cancel(m, p);
 	} else if (refusal != REFUSAL_NONE || (is_crowded && spares_clients(m, p))) {
+		/* The source need not keep a copy that the worker has discarded. */
+		end_request(r->source, p, offset == 0 && r->copy == REPAIR_ASKS_SOURCE);
 		repair_pause(m, p, refusal != REFUSAL_NONE ? refusal : REFUSAL_MEMORY,
 			     stored_get(&r->goal), r->copy != REPAIR_ASKS_WORKER);
 	} else if (stage == COPY_RECEIVING) {

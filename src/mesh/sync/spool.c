@@ -61,6 +61,13 @@ bool spool_blocks(const struct mesh *m, unsigned p)
 	return spool_is_merging(m, p) || partset_has(&m->spool.unfinished, p);
 }
 
+bool spool_has_writes(const struct mesh *m)
+{
+	const struct spool *s = &m->spool;
+	return s->stage == SPOOL_SCANNING || spool_is_merging(m, s->partition) ||
+	       !partset_is_empty(&s->unfinished);
+}
+
 static void pause_partition(struct mesh *m, enum refusal refusal)
 {
 	const unsigned p = m->spool.partition;

@@ -16,6 +16,8 @@ bool spool_is_behind(const struct mesh *m, unsigned p);
 bool spool_is_merging(const struct mesh *m, unsigned p);
 /* Returns true if the partition can take no delta, and no state but a diff. */
 bool spool_blocks(const struct mesh *m, unsigned p);
+/* Returns true if the node may hold writes that its vectors do not show, and that outlast links. */
+bool spool_has_writes(const struct mesh *m);
 
 void spool_on_answer(struct mesh *m, const struct worker_channel *channel, struct wire *in);
 void spool_on_unfinished(struct mesh *m, const struct worker_channel *channel, struct wire *in);

@@ -6,8 +6,9 @@
 #include "shm/sync_loan.h"
 
 #include "bulkhead/mesh/page.h"
+#include "bulkhead/store/gate.h"
 
-#include "gossip/rollback_file.h"
+#include "shm/segments.h"
 #include "shm/transient.h"
 
 /* Measurements after a state sync, until the processes have returned its buffers. */
@@ -20,6 +21,16 @@ static bool is_syncing(const struct gossippage *page)
 	for (unsigned i = 0; i < s->peer_count && i < MESH_STATUS_MAX; i++) {
 		if (s->peer[i].sync_total > 0 || s->peer[i].is_copying ||
 		    s->peer[i].state == MESH_PEER_PAUSED)
+			return true;
+	}
+	return false;
+}
+
+static bool is_gated(const struct supervisor *sup)
+{
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		if (segments_read_word(sup, i, offsetof(struct shardpage, gate.is_closed)) &
+		    GATE_MERGING)
 			return true;
 	}
 	return false;
@@ -39,7 +50,7 @@ uint64_t sync_loan_measure(struct supervisor *sup)
 		if (slot->pid > 0 && (slot->role == ROLE_WORKER || slot->role == ROLE_GOSSIP))
 			bytes += slot->measured.private_bytes;
 	}
-	if (is_syncing(sup->segments.gossip_map) || rollback_file_is_in_use())
+	if (is_syncing(sup->segments.gossip_map) || is_gated(sup))
 		samples_left = REPAYMENT_SAMPLES;
 	if (samples_left == 0) {
 		usual_bytes = transient_add(&history, bytes, false);

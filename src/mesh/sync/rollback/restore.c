@@ -32,15 +32,11 @@ struct partset restore_find_changed(const struct mesh *m)
 void restore_begin(struct mesh *m)
 {
 	struct rollback *r = &m->causal->rollback;
-	if (r->is_torn)
-		events_log(m, true,
-			   "loading the partitions that this node had dropped to catch up");
-	else
-		events_log(
-			m, true,
-			"the primary was lost while this node was catching up: returning to cut %" PRIu64
-			" of epoch %" PRIu64 ", so that it can be elected",
-			r->cut.index, r->cut.term);
+	events_log(m, true,
+		   "the primary was lost while this node was catching up: %s cut %" PRIu64
+		   " of epoch %" PRIu64 ", so that it can be elected",
+		   r->is_torn ? "loading the partitions that it has dropped since" : "returning to",
+		   r->cut.index, r->cut.term);
 	r->stage = ROLLBACK_RESTORING;
 	PARTSET_EACH (p, &m->repairing)
 		repair_cancel(m, p);
