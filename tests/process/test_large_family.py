@@ -170,8 +170,10 @@ def test_a_primary_returns_with_writes_that_it_had_not_sent(make_mesh, has_diver
     await_event("the replica takes over", lambda: try_call(new, "RPUSH", QUEUE, "later") == JOBS + 1, every=0.05)
     if has_diverged:
         push_beyond_the_backlog(new)
+    received = new.peer(old.node_id)["bytes_received"]
     mesh.heal()
     old.start()
     await_event("they agree", lambda: length(old) == length(new) == JOBS + 2 + has_diverged, 120, every=0.05)
     assert "unsent" in old.redis.lrange(QUEUE, -3, -1)
     assert "is paused" not in new.log() and "from disk" not in new.log()
+    assert new.peer(old.node_id)["bytes_received"] - received < MIB
