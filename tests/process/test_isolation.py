@@ -4,6 +4,8 @@ import re
 import signal
 import time
 
+import pytest
+
 import harness
 from harness import await_event, receive, resp
 from installation import install_with_failing_worker
@@ -205,6 +207,26 @@ def test_waitaof_waits_for_an_absent_shard_only_after_writing_to_it(make_cluster
     assert waitaof(writer, 50) == ":0"
     outage.end(0)
     assert waitaof(writer, 0) == ":1"
+
+
+@pytest.mark.parametrize("prefix", ["", "S"])
+def test_a_refused_subscription_is_undone_on_the_running_shards_too(make_cluster, tmp_path, prefix):
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
+    cluster, client = outage.cluster, outage.cluster.client()
+    (there,), (silent, busy) = cluster.keys_on(0, 1), cluster.keys_on(1, 2)
+    kept, closed = cluster.connect(), cluster.connect()
+    outage.begin(0)
+    kept.sendall(resp(prefix + "SUBSCRIBE", silent, there))
+    await_event("it waits", lambda: client.info("clients")["pubsub_clients"] == 1)
+    closed.sendall(resp(prefix + "SUBSCRIBE", busy, there))
+    await_event("a message is queued", lambda: client.execute_command(prefix + "PUBLISH", busy, "early") == 1)
+
+    client.config_set("shard-timeout-ms", 1)
+    assert replies(kept, 1) == [NOT_EXECUTED]
+    assert ask(kept, ("STRLEN", silent)) == [":0"]
+    assert closed.makefile().read().startswith(NOT_EXECUTED)
+    assert client.info("clients")["pubsub_clients"] == 0
+    outage.end(0)
 
 
 def test_subscription_changes_that_time_out_leave_a_usable_connection(make_cluster, tmp_path):

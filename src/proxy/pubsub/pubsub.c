@@ -256,15 +256,16 @@ static void finish(struct client *c)
 	pending_finish(p);
 }
 
-/* Ends the subscriptions that still wait for a shard. Returns true if they were being added. */
+/* Ends the subscriptions that the command changes, also those that their shards know already.
+ * Returns true if any was being added. */
 static bool end_changing(struct client *c, enum channel_kind kind)
 {
 	bool were_joining = false;
 	list_each_safe (it, &c->pubsub->subscriptions[kind]) {
 		struct subscription *s = list_container(it, struct subscription, of_client);
-		if (s->state == SUBSCRIPTION_STAYS)
+		if (s->state == SUBSCRIPTION_STAYS && !is_unconfirmed(s))
 			continue;
-		if (s->state == SUBSCRIPTION_JOINS) {
+		if (s->state != SUBSCRIPTION_LEAVES) {
 			were_joining = true;
 			count(c, kind, -1);
 		}
@@ -281,8 +282,10 @@ static void report_undone(struct client *c, const char *error)
 	buf_clear(&ps->confirmations);
 	resp_write_error(&ps->confirmations, error);
 	stats_count_error(error, strlen(error));
-	/* During EXEC all messages are held, and one error cannot answer several commands. */
-	if ((c->answering && ps->held.len > 0) || ps->is_joined)
+	/* During EXEC all messages are held, and one error cannot answer several commands.
+	 * A message that is queued behind the reply may belong to an undone subscription. */
+	if ((c->answering && ps->held.len > 0) || ps->is_joined ||
+	    (ps->reply->next && ps->reply->next->is_message))
 		client_end(c);
 	c->pending_bytes -= ps->held.len;
 	buf_free(&ps->held);
