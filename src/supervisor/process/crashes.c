@@ -160,7 +160,8 @@ void crashes_open(struct supervisor *sup)
 	memset(log, 0, sizeof(*log));
 	log->crash_bytes = sizeof(struct crash);
 	log->quarantined_bytes = sizeof(struct quarantined);
-	log->next_id = log->first_id = 1;
+	log->first_id = 1;
+	log->next_id = 1;
 	log->magic = CRASHLOG_MAGIC;
 }
 

@@ -82,7 +82,8 @@ void log_prepare(struct worker *w)
 		fatal(EX_OSERR, "cannot create a timer for the WAL: %m");
 	log->w = w;
 	log->peers = (struct wal_peers){ w->index, w->shards, peer_words, w };
-	log->answer_fd = log->next_fd = -1;
+	log->answer_fd = -1;
+	log->next_fd = -1;
 	log->writer_bell = (struct doorbell){ .fd = bell, .sleeper = &log->sleep };
 	log->worker_bell = (struct doorbell){ .fd = w->own_bell, .sleeper = &w->page->sleep };
 	log->writer = (struct wal_writer){ .page = w->page,
