@@ -646,6 +646,7 @@ EXTRA_DIST += \
 	tests/process/test_strong_applications.py \
 	tests/process/test_strong_histories.py \
 	tests/process/tutorial.py \
+	tests/process/memory_watch.py \
 	tests/process/mixed_data.py \
 	tests/process/modes.py \
 	tests/process/monitoring.py \

@@ -18,6 +18,7 @@ import client
 import faults
 import limits
 from certificates import Authority
+from memory_watch import MemoryWatch
 from servers import IS_SANITIZED, MIB, Node, RedisServer, await_event, harness
 from wire import Closed, ReplyError
 from work import Work, normalized
@@ -52,25 +53,6 @@ def load_library(wire):
     reply = wire.any("FUNCTION", "LOAD", client.LIBRARY)
     assert not isinstance(reply, ReplyError) or reply.args[0].startswith("LOADING"), reply
     return not isinstance(reply, ReplyError)
-
-
-class MemoryWatch(threading.Thread):
-    """The peak of a node's resident memory. A sanitizer multiplies private memory, so then only shared memory counts."""
-
-    def __init__(self, node):
-        super().__init__(daemon=True)
-        self.node, self.peak, self.ended = node, 0, threading.Event()
-        self.start()
-
-    def run(self):
-        field = re.compile(r"^Pss_Shmem: +(\d+)" if IS_SANITIZED else r"^Pss_(?:Anon|Shmem): +(\d+)", re.M)
-        while not self.ended.wait(0.1):
-            pids, kib = [self.node.process.pid, *harness.children_of(self.node.process.pid)], 0
-            for pid in pids:
-                with contextlib.suppress(OSError):
-                    kib += sum(map(int, field.findall(Path(f"/proc/{pid}/smaps_rollup").read_text())))
-            if pids[1:] == harness.children_of(pids[0]):  # else a share of a page was counted twice
-                self.peak = max(self.peak, kib << 10)
 
 
 class Round:
@@ -131,7 +113,7 @@ class Round:
                                  notify_keyspace_events=settings.get("notify_keyspace_events", "")).start()
         for server in self.redis, self.node:
             await_event("the library is loaded", lambda wire=server.wire(): load_library(wire), every=0.05)
-        self.watch = MemoryWatch(self.node)
+        self.watch = MemoryWatch([self.node], is_shared_only=IS_SANITIZED)
         if settings["worker_stall_ms"] == faults.IMPATIENT_MS:  # a command must not take that long
             self.bounds["elements_max"] = min(self.bounds["elements_max"], 1 << 13)
         self.bounds["value_max"] = min(self.bounds["value_max"], settings.get("proto_max_bulk_len", 1 << 40) // 2 - 64)
@@ -160,7 +142,7 @@ class Round:
             assert not errors, f"an error in the log: {errors[0]}"
             assert not re.search(r"Sanitizer|runtime error", node.log()), "a sanitizer's report"
         limit = self.node.settings.get("node_memory", float("inf"))
-        assert self.watch.peak <= limit, f"{self.watch.peak >> 20} MiB in use, with node-memory {limit >> 20} MiB"
+        assert (peak := self.watch.peaks[self.node]) <= limit, f"{peak >> 20} MiB in use, with node-memory {limit >> 20} MiB"
 
 
 class Case:

@@ -37,11 +37,27 @@ call('HPEXPIREAT', tag .. 'hash1', far, 'FIELDS', 1, text(1, 10))
 call('XGROUP', 'CREATE', tag .. 'stream1', 'group', 0)
 call('XREADGROUP', 'GROUP', 'group', 'consumer', 'COUNT', 3, 'STREAMS', tag .. 'stream1', '>')
 """
+FAMILY = "queue:mail"  # the default rule keeps the keys with this prefix in one partition
+JOBS = """
+for i = 1, 300 do
+    local id = string.format('%06d:%03d', ARGV[1], i)
+    if ARGV[2] == 'family' then redis.call('HSET', KEYS[1] .. ':' .. id, 'name', 'mail', 'data', id:rep(150)) end
+    redis.call('RPUSH', KEYS[1], ARGV[2] == 'family' and id or id:rep(150))
+end
+"""
 
 
 def used_bytes(node):
     with plain_client.Redis("127.0.0.1", node.port, socket_timeout=60) as client:
         return client.info("memory")["used_memory_dataset"]
+
+
+def fill_one_partition(node, size, shape):
+    """Writes `size` bytes as one "list", or as a "family" of jobs with the list of their ids."""
+    client, number = node.client(), 0
+    while used_bytes(node) < size:
+        number += 1
+        client.eval(JOBS, 1, FAMILY, number, shape)
 
 
 def fill(node, size):

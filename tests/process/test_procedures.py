@@ -1,6 +1,7 @@
 """The manual's procedures lose nothing, with data of all types at 90 % of maxmemory. A job queue runs beside those that are online.
 
 BULKHEAD_DATA_MB sets the size of the data, from 12 up. The long run has 1,024, and needs about 8 GB of memory and 15 GB of disk.
+With BULKHEAD_DATA_SHAPE=family or list, four fifths of the data are in one colocated family or in one list.
 """
 import os
 import shutil
@@ -15,9 +16,11 @@ import pytest
 import harness
 import mixed_data
 from cluster import Mesh
+from memory_watch import MemoryWatch
 from prefetching_queue import QUEUE, Queue
 
 DATA_MB = int(os.environ.get("BULKHEAD_DATA_MB") or harness.long_or_short(1024, 12))
+SHAPE = os.environ.get("BULKHEAD_DATA_SHAPE")
 SECONDS = 60 + DATA_MB  # for any one step
 MAXMEMORY = (DATA_MB << 20) * 10 // 9
 # By default maxmemory is 75 % of node-memory. A small node needs more than that for its processes.
@@ -92,6 +95,8 @@ def prepare(node, peer=None):
             await_event("the protocol is agreed", lambda: node.cluster_status()["protocol"] > 2)
             leave(peer)
             primary_of([node])
+        if SHAPE:
+            mixed_data.fill_one_partition(node, (DATA_MB << 20) * 4 // 5, SHAPE)
         mixed_data.fill(node, DATA_MB << 20)
         allow_long_digests(node)
         digests = mixed_data.digests(node)
@@ -127,6 +132,17 @@ def patience_and_disk_space(monkeypatch, tmp_path):
     yield
     for directory in list(tmp_path.glob("**/wal")) + list(tmp_path.glob("backup")):
         shutil.rmtree(directory, ignore_errors=True)
+
+
+@pytest.fixture(autouse=True)
+def within_node_memory(request, make_cluster):
+    watch = MemoryWatch(request.node.clusters, every=0.5)
+    yield
+    watch.ended.set()
+    watch.join()
+    peak = max(watch.peaks.values(), default=0)
+    print(f"the peak was {peak >> 20} of {SETTINGS['node_memory'] >> 20} MiB")
+    assert peak <= SETTINGS["node_memory"]
 
 
 @pytest.fixture
@@ -188,6 +204,22 @@ def test_replace_a_lost_node(make_members, data):
         start(lost)
         await_online(nodes)
     check([lost], data)
+
+
+@pytest.mark.parametrize("settings", harness.long_or_short([{}, {"consistency": "causal"}, {"consistency": "strong"}], [{}]), ids=str)
+def test_return_after_the_backlog_has_moved_on(make_members, data, settings):
+    nodes = make_members(data, 3, peer_backlog_size="4mb", **settings)
+    with Queue(nodes, SECONDS):
+        away = primary_of(nodes)
+        stop(away)
+        client = primary_of([node for node in nodes if node is not away]).client()
+        for _ in range(100):
+            client.rpush(mixed_data.FAMILY, os.urandom(80000))
+            client.rpop(mixed_data.FAMILY)
+            client.wait(1, 0)
+        start(away)
+        await_online(nodes)
+    check([away], data)
 
 
 def test_replace_a_strong_primary(make_members, data):

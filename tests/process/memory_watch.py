@@ -1,0 +1,31 @@
+"""Samples the resident memory of nodes, as the kernel counts it."""
+import collections
+import contextlib
+import re
+import threading
+from pathlib import Path
+
+import harness
+
+
+class MemoryWatch(threading.Thread):
+    """The list of nodes may grow, and nodes may restart. A sanitizer multiplies private memory, so leave that out under one."""
+
+    def __init__(self, nodes, every=0.1, is_shared_only=False):
+        super().__init__(daemon=True)
+        self.peaks, self.ended = collections.Counter(), threading.Event()
+        self._nodes, self._every = nodes, every
+        self._field = re.compile(r"^Pss_Shmem: +(\d+)" if is_shared_only else r"^Pss_(?:Anon|Shmem): +(\d+)", re.M)
+        self.start()
+
+    def _sample(self, node):
+        pids, kib = [node.process.pid, *harness.children_of(node.process.pid)], 0
+        for pid in pids:
+            with contextlib.suppress(OSError):
+                kib += sum(map(int, self._field.findall(Path(f"/proc/{pid}/smaps_rollup").read_text())))
+        return kib << 10 if pids[1:] == harness.children_of(pids[0]) else 0  # else a share of a page was counted twice
+
+    def run(self):
+        while not self.ended.wait(self._every):
+            for node in [node for node in self._nodes if node.process]:
+                self.peaks[node] = max(self.peaks[node], self._sample(node))
