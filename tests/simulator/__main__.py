@@ -27,9 +27,20 @@ def seed_range(text):
 
 def plan_file(path):
     try:
-        return json.loads(Path(path).read_text())
+        return plan.checked(json.loads(Path(path).read_bytes()))
     except (OSError, ValueError) as error:
         raise argparse.ArgumentTypeError(f"cannot read the plan {path}: {error}") from None
+
+
+def program_directory(path):
+    if not (Path(path) / "bulkheadd").exists():
+        raise argparse.ArgumentTypeError(f"{path} has no bulkheadd")
+    return Path(path).resolve()
+
+
+def has_planted_bug(programs, rule):
+    files = (path.read_bytes() for path in programs.glob("bulkhead*") if path.is_file())
+    return any(b"BULKHEAD_BREAK\0" in data and rule.encode() + b"\0" in data for data in files)
 
 
 def parse_options():
@@ -40,7 +51,8 @@ def parse_options():
     add("--mode", choices=MODES, help="default: each seed draws one")
     add("--theme", choices=plan.THEMES, help="the kinds of steps; default: each seed draws them")
     add("--plan", type=plan_file, metavar="FILE", help="run a saved plan instead of seeds")
-    add("--programs", type=Path, metavar="DIR", default=ROOT / "src", help="default: those of the default build")
+    add("--programs", type=program_directory, metavar="DIR", default=str(ROOT / "src"), help="default: those of the default build")
+    add("--upgrade-from", type=program_directory, metavar="DIR", help="begin with those programs, and upgrade node by node")
     add("--break", dest="rule", help="plant a bug of base/fault.h; needs the programs of the fault variant")
     add("--twice", action="store_true", help="run each seed twice, and fail unless the traces and logs are equal")
     add("--strict", action="store_true", help="fail at the faults of tests/simulator/waiting.list too")
@@ -48,9 +60,8 @@ def parse_options():
     add("--log", action="store_true", help="print the plan and the log of passing seeds too")
     add("--jobs", type=int, choices=range(1, launch.CPUS + 1), default=launch.CPUS, metavar="N", help="default: one per CPU")
     options = parser.parse_args()
-    options.programs = options.programs.resolve()
-    if not (options.programs / "bulkheadd").exists():
-        parser.error(f"{options.programs} has no bulkheadd")
+    if options.rule and not has_planted_bug(options.programs, options.rule):
+        parser.error(f"no program in {options.programs} has the bug '{options.rule}'; use the fault variant and a name from FAULT_BREAKS")
     if not options.seeds:
         options.seeds, options.minutes = itertools.count(random.getrandbits(31)), options.minutes or 1
     return options
@@ -71,6 +82,7 @@ class Campaign:
     def _explain(self, planned, outcome, check):
         path = RESULTS / f"{planned['seed']}-{planned['mode']}.json"
         if not self.options.brief and check not in ("determinism", "simulator"):
+            print(f"seed {planned['seed']} fails {check}; shortening its plan, which takes some dozens of runs", flush=True)
             planned = shrink.shrink(planned, lambda candidate: check in self._run(candidate).violations)
             outcome = self._run(planned)
         RESULTS.mkdir(parents=True, exist_ok=True)
@@ -101,6 +113,8 @@ class Campaign:
                 planned = next(self._plans, None)
             if not planned:
                 return
+            if self.options.upgrade_from:
+                planned = plan.after_upgrade(planned, self.options.upgrade_from)
             has_passed, text = self._judge(planned | ({"break": self.options.rule} if self.options.rule else {}))
             with self._lock:
                 self.passed += has_passed

@@ -1,6 +1,7 @@
 """Checks that all copies of the data agree: the members, an export and the archive. Data is a digest for each key."""
 import collections
 import contextlib
+import re
 
 from consistency.outcomes import Error
 
@@ -47,8 +48,18 @@ def _describe(keys):
     return f"{len(keys)} keys, such as {sorted(keys)[:4]}"
 
 
+def _find_nonzero(deployment, fields):
+    """Returns a text if some member has such a figure in INFO."""
+    for node in deployment.nodes if deployment.mode.is_cluster else []:
+        if found := re.search(rf"({fields}):[1-9]\d*", str(node.ask("INFO", "replication"))):
+            return f"{node} reports {found[0]}"
+    return None
+
+
 def _compare_members(deployment):
-    """Returns the data, or a text about a difference."""
+    """Returns the data, or a text about a difference. A node keeps a partition that it no longer serves until its move has ended."""
+    if moving := _find_nonzero(deployment, "incoming_partitions|outgoing_partitions"):
+        return moving
     holders = collections.defaultdict(list)
     try:
         for node, data in _read(deployment, deployment.nodes).items():
@@ -72,6 +83,12 @@ def await_agreement(deployment):
     return data
 
 
+def check_audits(deployment):
+    """An audit repairs a divergence, and so hides it from the comparison of the members."""
+    if found := _find_nonzero(deployment, "audit_divergences"):
+        report.violation("agreement", found)
+
+
 def check_kept(earlier, data):
     if changed := [key for key, digest in earlier.items() if data.get(key) != digest]:
         report.violation("old-data", f"data of earlier rounds is lost or changed: {_describe(changed)}")
@@ -86,8 +103,10 @@ def _check_backup(deployment, check, host, data, install):
     if not loop.until(lambda: isinstance(spare.ask("DBSIZE"), int), RECOVERY_S, 0.05):
         report.abort(check, "no server starts from it")
     with spare.connect(30) as link:
-        if differences := {key for key, _ in _lasting(_digests(link, link("KEYS", "*"))).items() ^ data.items()}:
-            report.violation(check, f"it differs from its server in {_describe(differences)}")
+        copy = _lasting(_digests(link, link("KEYS", "*")))
+    if differences := {key for key, _ in copy.items() ^ data.items()}:
+        report.violation(check, f"it differs from its server in {_describe(differences)}; it lacks {len(data.keys() - copy)}, "
+                                f"and has {len(copy.keys() - data)} more")
 
 
 def check_backups(deployment, node):

@@ -1,4 +1,5 @@
 """The nodes of a run, and what the current round's steps allow them to lose."""
+import dataclasses
 import random
 import re
 import shutil
@@ -43,12 +44,16 @@ class Round:
 class Deployment:
     def __init__(self, plan, programs):
         self.setup, self.mode, self.programs = plan["setup"], MODES[plan["mode"]], programs
+        if self.setup["fourth_node"]:
+            self.mode = dataclasses.replace(self.mode, nodes=4)
         self.settings = self.mode.settings | self.setup["settings"]
         self.round = Round(self.mode)
         self.passwords = Passwords(self)
         machine, rng = plan["machine"], random.Random(plan["seed"])
         self.network = Network(rng, machine["latency"], machine["bytes_per_second"])
-        self.nodes = [Node(host, programs, self._settings_of(host)) for host in range(1, self.mode.nodes + 1)]
+        self.operator = loop.Lock()
+        first_programs = plan.get("upgrade_from", programs)
+        self.nodes = [Node(host, first_programs, self._settings_of(host)) for host in range(1, self.mode.nodes + 1)]
         self.clock_skew = machine["clock_skew"]
         for node in self.nodes:
             node.machine.sync_ns = int(machine["sync"] * 1e9)
@@ -69,7 +74,8 @@ class Deployment:
             settings["archive"].mkdir()
         return settings
 
-    def start_new_archive(self, node):
+    def erase(self, node):
+        node.disk.erase()
         if self.setup["archive"]:
             shutil.rmtree(self.archive_of(node.host))
             self.archive_of(node.host).mkdir()

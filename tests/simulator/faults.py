@@ -50,7 +50,7 @@ def pause(_, node, rng, program, seconds):
 
 
 @contextlib.contextmanager
-def _switched_off(deployment, node, rng):
+def switched_off(deployment, node, rng):
     with node.held_down(), deployment.network.isolate(node.host):
         node.send_signal(signal.SIGKILL)
         node.disk.lose_power(rng)
@@ -62,18 +62,17 @@ def _switched_off(deployment, node, rng):
 def power_failure(deployment, node, rng, seconds, everywhere):
     with contextlib.ExitStack() as stack:
         for victim in deployment.nodes if everywhere else [node]:
-            stack.enter_context(_switched_off(deployment, victim, rng))
+            stack.enter_context(switched_off(deployment, victim, rng))
         loop.sleep(seconds)
 
 
 def lose_host(deployment, node, rng, seconds):
     """An empty node replaces it. A round loses only one disk, because confirmed writes are on only two."""
-    with _switched_off(deployment, node, rng):
+    with switched_off(deployment, node, rng):
         if not deployment.round.has_lost_disk:
             deployment.round.has_lost_disk = True
             deployment.round.forgetful_hosts.add(node.host)
-            node.disk.erase()
-            deployment.start_new_archive(node)
+            deployment.erase(node)
         loop.sleep(seconds)
 
 

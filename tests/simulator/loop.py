@@ -80,6 +80,17 @@ def join(activities):
     until(lambda: all(activity.dead for activity in activities), float("inf"), 0.01)
 
 
+class Lock:
+    is_held = False
+
+    def __enter__(self):
+        until(lambda: not self.is_held, float("inf"))
+        self.is_held = True
+
+    def __exit__(self, *_):
+        self.is_held = False
+
+
 def run(function):
     main = start(function)
     while not main.dead:

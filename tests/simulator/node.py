@@ -23,7 +23,8 @@ def _section(setting):
 
 class Node:
     def __init__(self, host, programs, settings):
-        self.host, self.programs = host, Path(programs)
+        self.host, self.programs = host, world.ROOT / f"programs{host}"
+        self.install(programs)
         self.machine, self.disk = world.controls.host[host], Disk(host)
         self.machine.cpus = 2
         self.needs_login = "requirepass" in settings
@@ -37,6 +38,10 @@ class Node:
 
     def __repr__(self):
         return f"host {self.host}"
+
+    def install(self, programs):
+        self.programs.unlink(missing_ok=True)
+        self.programs.symlink_to(programs)
 
     def configure(self, settings):
         """Edits the configuration file."""

@@ -4,7 +4,7 @@ import signal
 from . import faults, loop, world
 
 
-def _ctl(node, *words):
+def ctl(node, *words):
     status, output = node.ctl(*words)
     return f"exit code {status}: {output}" if status else None
 
@@ -16,33 +16,33 @@ def _command(node, *words):
 
 def restart(_, node, rng, program):
     if program not in ("worker", "proxy"):
-        return _ctl(node, "restart", program)
+        return ctl(node, "restart", program)
     reply = node.ask("CONFIG", "GET", "shards" if program == "worker" else "proxies")
-    return _ctl(node, "restart", program, rng.randrange(int(reply[1])) if isinstance(reply, list) else 0)
+    return ctl(node, "restart", program, rng.randrange(int(reply[1])) if isinstance(reply, list) else 0)
 
 
 def upgrade(_deployment, node, _):
-    return _ctl(node, "upgrade")
+    return ctl(node, "upgrade")
 
 
 def reshard(deployment, node, _, shards):
     if node.ask("CONFIG", "GET", "shards") == ["shards", str(shards)]:
         shards += 1
-    if deployment.setup["fill"] and _ctl(node, "reshard", shards, "--dry-run"):
+    if deployment.setup["fill"] and ctl(node, "reshard", shards, "--dry-run"):
         return None  # it needs memory for a second copy, and says so beforehand
-    return _ctl(node, "reshard", shards)
+    return ctl(node, "reshard", shards)
 
 
 def checkpoint(_deployment, node, _):
-    return _ctl(node, "checkpoint")
+    return ctl(node, "checkpoint")
 
 
 def export(_deployment, node, _):
-    return _ctl(node, "export", world.ROOT / "discarded.rdb")
+    return ctl(node, "export", world.ROOT / "discarded.rdb")
 
 
 def reload(_deployment, node, _):
-    return _ctl(node, "reload")
+    return ctl(node, "reload")
 
 
 def pause_clients(_deployment, node, _, commands, seconds):
@@ -65,11 +65,11 @@ def stop(deployment, node, _, seconds):
 
 
 def failover(_deployment, node, _):
-    return _ctl(node, "cluster", "failover")
+    return ctl(node, "cluster", "failover")
 
 
 def restart_cluster(_deployment, node, _):
-    return _ctl(node, "cluster", "restart", "--timeout", 20)
+    return ctl(node, "cluster", "restart", "--timeout", 20)
 
 
 def change_password(deployment, node, _, by):
@@ -77,11 +77,12 @@ def change_password(deployment, node, _, by):
         for member in deployment.nodes:
             member.configure({"requirepass": password})
         for member in deployment.running:
-            _ctl(member, "reload")
+            ctl(member, "reload")
 
     def send_command(password):
         if deployment.mode.is_cluster:
             return _command(node, "ACL", "SETUSER", "default", "resetpass", ">" + password)
         return _command(node, "CONFIG", "SET", "requirepass", password) or _command(node, "CONFIG", "REWRITE")
 
-    return deployment.passwords.change(edit_files if by == "file" else send_command)
+    with deployment.operator:
+        return deployment.passwords.change(edit_files if by == "file" else send_command)

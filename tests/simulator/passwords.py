@@ -26,7 +26,7 @@ class Passwords:
     def __init__(self, deployment):
         self.deployment = deployment
         self.current, self.retired = deployment.settings.get("requirepass"), []
-        self._numbers, self._is_changing = itertools.count(1), False
+        self._numbers = itertools.count(1)
 
     def _works_everywhere(self, password):
         nodes = self.deployment.running
@@ -39,9 +39,7 @@ class Passwords:
         return self._works_everywhere(password)
 
     def change(self, apply):
-        """Calls apply(password), after any other change has ended. Like that, it returns None or the reason of a failure."""
-        loop.until(lambda: not self._is_changing, float("inf"))
-        self._is_changing = True
+        """Calls apply(password). Like that, it returns None or the reason of a failure."""
         if not self.deployment.round.faults:  # this change could hide a revival
             self.check()
         password = f"password{next(self._numbers)}"
@@ -50,7 +48,6 @@ class Passwords:
             report.log(f"{password} replaces {self.current}")
             self.retired.append(self.current)
             self.current = password
-        self._is_changing = False
         return failure
 
     def check(self):

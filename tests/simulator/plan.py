@@ -7,7 +7,7 @@ import random
 
 from .modes import MODES
 
-# The functions of faults.py and operations.py, each with the choices for its arguments.
+# The functions of faults.py, operations.py and members.py, each with the choices for its arguments.
 PROGRAMS = ["worker"] * 4 + ["proxy", "proxy", "gossip", "gossip", "search", "bulkheadd", "any"]
 SECONDS = [0.02, 0.3, 0.3, 1, 1, 2.5, 2.5, 6, 12]
 FAULTS = {
@@ -39,10 +39,11 @@ OPERATIONS = {
     "restart_cluster": {},
     "change_password": {"by": ["file", "command"]},
 }
-STEPS = FAULTS | OPERATIONS
+PROCEDURES = {"leave_and_join": {}, "forget_and_join": {}, "repair_shard": {}, "rebalance": {}, "upgrade_all": {}}
+STEPS = FAULTS | OPERATIONS | PROCEDURES
 
 THEMES = {
-    "anything": list(STEPS),
+    "anything": [*FAULTS, *OPERATIONS],
     "processes": ["kill", "kill", "crash", "pause", "restart", "slow_script"],
     "operations": list(OPERATIONS),
     "interrupted-operations": [*OPERATIONS, *["kill", "kill", "crash", "power_failure"] * 2],
@@ -50,10 +51,11 @@ THEMES = {
     "network": ["cut", "cut", "reset_links", "slow_links", "pause", "power_failure", "step_clock", "failover"],
     "copies": ["lose_host", "lose_host", "lose_host", "power_failure", "kill", "reset_links", "export"],
     "access": ["change_password"] * 5 + ["reload", "stop", "upgrade", "power_failure"],
+    "members": [*PROCEDURES, *PROCEDURES, "kill", "kill", "cut", "reset_links", "pause", "failover", "reshard", "export"],
 }
 
 APPLICATIONS = ["objects", "transactions", "jobs", "impatient_jobs", "transfers", "ledger", "messages", "expiry", "documents",
-                "merges"]
+                "merges", "caches", "monitoring"]
 
 # Each is applied with the given chance.
 VARIATIONS = [
@@ -68,6 +70,8 @@ TIGHT_MEMORY = {"node-memory": "96mb", "maxmemory": "48mb"}
 
 def _allows(mode, setup, name):
     """Does the set-up have what a step, program or application needs?"""
+    if name in PROCEDURES:
+        return mode.is_cluster and not setup["member_down"] and (mode.redirects or name != "rebalance")
     if name in ("lose_host", "cut", "reset_links", "slow_links", "fall_behind", "restart_cluster", "gossip"):
         return mode.is_cluster
     if name in ("crash", "power_failure", "stop", "checkpoint", "bulkheadd", "any", "ledger"):
@@ -84,6 +88,8 @@ def _draw_setup(rng, mode, theme):
             settings |= {name: rng.choice(values) for name, values in choices.items()}
     if theme == "access" or rng.random() < 0.1:
         settings |= {"requirepass": "password0"} | ({"replicate-users": "yes"} if mode.is_cluster else {})
+    if theme in ("members", "network") and mode.is_cluster and rng.random() < 0.3:
+        settings["cluster-audit-interval"] = 10
     is_full = rng.random() < (0.7 if theme == "copies" else 0.08)
     if is_full:
         settings |= TIGHT_MEMORY
@@ -94,6 +100,7 @@ def _draw_setup(rng, mode, theme):
         "fill": rng.choice(["list", "list", "family", "even"]) if is_full else None,
         "member_down": mode.copies > 2 and rng.random() < (0.6 if theme in ("copies", "access") else 0.1),
         "archive": mode.has_wal and rng.random() < 0.25,
+        "fourth_node": theme == "members" and mode.is_strong,  # none of three may leave
         "index": mode.copies == mode.nodes and rng.random() < 0.3,
     }
 
@@ -119,7 +126,7 @@ def draw(seed, mode_name=None, theme=None):
     drawn_theme = rng.choice(list(THEMES))
     theme = theme or drawn_theme
     drawn_mode = rng.choice([name for name in [*MODES, *["single"] * 5, "primary", "strong"]
-                             if MODES[name].is_cluster or theme not in ("network", "copies")])
+                             if MODES[name].is_cluster or theme not in ("network", "copies", "members")])
     mode_name = mode_name or drawn_mode
     mode = MODES[mode_name]
     setup = _draw_setup(rng, mode, theme)
@@ -139,6 +146,45 @@ def draw(seed, mode_name=None, theme=None):
         "rounds": [{"seed": rng.getrandbits(16), "applications": sorted(rng.sample(applications, rng.randint(2, 5))),
                     "steps": _draw_steps(rng, theme, allows)} for _ in range(rng.randint(1, 3))],
     }
+
+
+def _check_fields(what, value, example):
+    """The value must have the example's fields, with lists and dictionaries in the same places."""
+    for name, usual in example.items():
+        if not isinstance(value, dict) or name not in value:
+            raise ValueError(f"{what} lacks '{name}'")
+        if isinstance(usual, (list, dict)) and not isinstance(value[name], type(usual)):
+            raise ValueError(f"'{name}' of {what} is not a {type(usual).__name__}")
+
+
+def _check_name(what, name, known):
+    if name not in list(known):
+        raise ValueError(f"there is no {what} '{name}'; use one of {', '.join(known)}")
+
+
+def checked(plan):
+    """Returns an edited plan, or raises ValueError."""
+    example = draw(0)
+    _check_fields("the plan", plan, example)
+    _check_name("mode", plan["mode"], MODES)
+    for part in ("setup", "machine"):
+        _check_fields(f"'{part}'", plan[part], example[part])
+    for round_ in plan["rounds"]:
+        _check_fields("a round", round_, example["rounds"][0])
+        for name in round_["applications"]:
+            _check_name("application", name, APPLICATIONS)
+        for step in round_["steps"]:
+            _check_fields("a step", step, dict.fromkeys(["do", "awaits", "delay", "on", "seed"]))
+            _check_name("step", step["do"], STEPS)
+            _check_fields(f"the step {step['do']}", step, dict.fromkeys(STEPS[step["do"]]))
+    return plan
+
+
+def after_upgrade(plan, old_programs):
+    """Returns a plan that begins on other programs, and upgrades node by node while its first applications run."""
+    step = _draw_step(random.Random(plan["seed"]), ["upgrade_all"], None)
+    return plan | {"upgrade_from": str(old_programs), "setup": plan["setup"] | {"member_down": False},
+                   "rounds": [plan["rounds"][0] | {"steps": [step]}, *plan["rounds"]]}
 
 
 def schedules(plan, count):

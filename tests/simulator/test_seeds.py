@@ -1,4 +1,5 @@
 """Fixed seeds, and in the long run new ones. scripts/simulate repeats and shortens a failure."""
+import json
 import os
 import subprocess
 import sys
@@ -9,7 +10,7 @@ from simulator import launch, plan, shrink, waiting
 from simulator.modes import MODES
 
 PROGRAMS = os.environ.get("BULKHEAD_BIN", launch.TESTS.parent / "src")
-SEEDS = [13, 18, 42, 47, 54, 100, 112, 139, 146, 176, 239, 249, 254, 267, 299, 315]
+SEEDS = [30, 42, 176, 189, 233, 335, 357, 435, 454, 466, 566, 578, 588, 602, 614, 633, 672, 690, 773, 886]
 REPEATED_SEEDS = [2, 49, 196]
 RUNS = [f"--seeds {seed}" for seed in SEEDS] + [f"--seeds {seed} --twice" for seed in REPEATED_SEEDS]
 if os.environ.get("BULKHEAD_LONG") == "1":
@@ -45,6 +46,15 @@ def test_a_plan_shrinks_to_what_the_failure_needs():
     short = shrink.shrink(whole, fails)
     assert fails(short)
     assert [(round_["applications"], len(round_["steps"])) for round_ in short["rounds"]] == [(["jobs"], 2)]
+
+
+@pytest.mark.parametrize("old, new, error", [
+    ('"seed"', '"sed"', "the plan lacks 'seed'"), ('"do": "', '"do": "x', "there is no step 'x"),
+    ('"applications": [', '"applications": ["x", ', "there is no application 'x'"), ('"delay"', '"x"', "a step lacks 'delay'")])
+def test_a_mistake_in_an_edited_plan_is_named(old, new, error):
+    text = json.dumps(plan.checked(plan.draw(1)))
+    with pytest.raises(ValueError, match=error):
+        plan.checked(json.loads(text.replace(old, new, 1)))
 
 
 def test_a_waiting_seed_is_fixed_when_no_schedule_fails():

@@ -12,7 +12,7 @@ import traceback
 
 from consistency.outcomes import Error
 
-from . import applications, bulk, copies, faults, health, loop, operations, plan, report
+from . import applications, bulk, copies, faults, health, loop, members, operations, plan, report
 from .client import Connection
 from .deployment import Deployment, Round
 from .world import controls, now
@@ -69,7 +69,7 @@ class Trial:
         deployment.round.busy_until = now() + BUSY_S
         if kind in plan.FAULTS:
             deployment.round.faults.add(kind)
-        function = getattr(faults if kind in plan.FAULTS else operations, kind)
+        function = getattr(faults if kind in plan.FAULTS else members if kind in plan.PROCEDURES else operations, kind)
         failure = function(deployment, node, rng, **{name: step[name] for name in plan.STEPS[kind]})
         report.log(f"END of {kind} on {node}" + (f": {failure}" if failure else ""))
         if failure and is_alone:
@@ -119,6 +119,7 @@ class Trial:
     def _check(self, running):
         deployment = self.deployment
         data = copies.await_agreement(deployment)
+        copies.check_audits(deployment)
         bulk.check_fill(deployment)
         if deployment.mode.has_wal or not deployment.setup["fill"]:
             copies.check_kept(self.data, data)

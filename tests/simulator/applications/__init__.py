@@ -1,9 +1,12 @@
 """The applications of plan.APPLICATIONS."""
+from .caches import Caches
 from .documents import Documents
 from .jobs import ImpatientJobs, Jobs
 from .messages import Messages
+from .monitoring import Monitoring
 from .serial import Objects, Transactions
 from .totals import Expiry, Ledger, Merges, Transfers
 
 KINDS = {"objects": Objects, "transactions": Transactions, "jobs": Jobs, "impatient_jobs": ImpatientJobs, "transfers": Transfers,
-         "ledger": Ledger, "messages": Messages, "expiry": Expiry, "documents": Documents, "merges": Merges}
+         "ledger": Ledger, "messages": Messages, "expiry": Expiry, "documents": Documents, "merges": Merges, "caches": Caches,
+         "monitoring": Monitoring}
