@@ -78,15 +78,23 @@ def test_a_node_keeps_its_checkpoint_and_wal(make_cluster, older, tmp_path):
     assert node.stop() == 0
 
 
-def test_a_cache_keeps_its_memory_and_connections_there_and_back(make_cluster, released, tmp_path):
+def test_a_cache_keeps_its_memory_and_connections_and_goes_back_through_the_wal(make_cluster, released, tmp_path):
+    """That release lacks some commands, so it cannot take the memory over (ADR 58)."""
     node = make_cluster(programs=install(tmp_path / "programs", released))
     client = node.client(single_connection_client=True)
     client.client_setname("kept")
     client.set("k", "v")
-    for programs in harness.BIN, released:
-        install(node.programs, programs)
-        assert "data kept in memory" in node.ctl("upgrade")
-        assert client.get("k") == "v" and client.client_getname() == "kept"
+    install(node.programs, harness.BIN)
+    assert "data kept in memory" in node.ctl("upgrade")
+    install(node.programs, released)
+    with pytest.raises(AssertionError, match="config set appendonly yes"):
+        node.ctl("upgrade")
+    assert client.get("k") == "v" and client.client_getname() == "kept"
+
+    client.config_set("appendonly", "yes")
+    assert client.execute_command("WAITAOF", 1, 0, 0) == [1, 0]
+    node.ctl("upgrade")
+    assert node.client().get("k") == "v"
     assert node.stop() == 0
 
 
