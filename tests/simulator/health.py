@@ -26,10 +26,11 @@ def watch(deployment):
                 write_canary(name, link)
             truthful = now()
         except Error as error:
-            if now() - truthful > ASK_S and any(node.ctl("health") != (0, "ok") for node in deployment.nodes):
+            failing = now() - truthful  # before asking: a paused supervisor answers only when the fault is over
+            if failing > ASK_S and any(node.ctl("health") != (0, "ok") for node in deployment.nodes):
                 truthful = now()
-            elif now() - truthful > ASK_S + NOTICE_S:
-                report.violation("health", f"writes have failed for {now() - truthful:.1f} s, and all nodes say ok: {error}")
+            elif failing > ASK_S + NOTICE_S:
+                report.violation("health", f"writes have failed for {failing:.1f} s, and all nodes say ok: {error}")
 
 
 def await_recovery(deployment):
