@@ -134,6 +134,7 @@ EXTRA_DIST += \
 	docs/adr/0142-the-shipped-programs-run-under-a-seeded-scheduler.md \
 	docs/adr/0143-state-sync-merges-a-diff.md \
 	docs/adr/0145-a-large-write-travels-in-pieces-or-by-reference.md \
+	docs/adr/0147-memory-is-reserved-in-one-ledger.md \
 	docs/adr/0148-a-transaction-is-compacted.md \
 	docs/adr/0149-workers-ask-the-kernel-before-a-pop.md \
 	docs/adr/0150-commands-follow-their-proxys-earlier-ones.md \

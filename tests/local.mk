@@ -669,6 +669,7 @@ EXTRA_DIST += \
 	tests/process/test_archive_stop.py \
 	tests/process/test_audit.py \
 	tests/process/test_audit_log.py \
+	tests/process/test_cgroup.py \
 	tests/process/test_checker.py \
 	tests/process/test_history_checkers.py \
 	tests/process/test_config_files.py \
@@ -689,6 +690,7 @@ EXTRA_DIST += \
 	tests/process/test_sentinel_clients.py \
 	tests/process/test_sentinel_config.py \
 	tests/process/resharding.py \
+	tests/process/test_reservations.py \
 	tests/process/test_reshard.py \
 	tests/process/test_reshard_faults.py \
 	tests/process/test_reshard_members.py \
@@ -737,6 +739,7 @@ EXTRA_DIST += \
 	tests/process/test_scripts.py \
 	tests/process/test_search_changes.py \
 	tests/process/test_search_drop.py \
+	tests/process/test_search_memory.py \
 	tests/process/test_search_multi.py \
 	tests/process/test_search_process.py \
 	tests/process/test_secret_files.py \

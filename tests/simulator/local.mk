@@ -24,9 +24,11 @@ EXTRA_DIST += \
 	tests/simulator/__main__.py \
 	tests/simulator/applications/__init__.py \
 	tests/simulator/applications/base.py \
+	tests/simulator/applications/caches.py \
 	tests/simulator/applications/documents.py \
 	tests/simulator/applications/jobs.py \
 	tests/simulator/applications/messages.py \
+	tests/simulator/applications/monitoring.py \
 	tests/simulator/applications/serial.py \
 	tests/simulator/applications/totals.py \
 	tests/simulator/bulk.py \
@@ -39,6 +41,7 @@ EXTRA_DIST += \
 	tests/simulator/health.py \
 	tests/simulator/launch.py \
 	tests/simulator/loop.py \
+	tests/simulator/members.py \
 	tests/simulator/modes.py \
 	tests/simulator/network.py \
 	tests/simulator/node.py \

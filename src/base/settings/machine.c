@@ -111,7 +111,7 @@ static void apply_v1_memory(struct settings_machine *m, const char *dir)
 	if (m->swap_bytes != 0 && read_numbers(dir, "memory.memsw.limit_in_bytes", v) >= 1)
 		m->combined_bytes = MIN(m->combined_bytes, (uint64_t)v[0]);
 	if (m->oom_kills >= 0)
-		return; /* the nearest group has told the rest, and a parent's statistics are slow */
+		return; /* the nearest group had the rest, and a parent's statistics are slow */
 	/* It covers the parents too, including those that a container cannot see. */
 	limit_memory(m, read_field(dir, "memory.stat", "hierarchical_memory_limit"));
 	m->oom_kills = read_field(dir, "memory.oom_control", "oom_kill");

@@ -24,8 +24,8 @@ enum {
 	VISIT_WORK = 32,
 	UNCHECKED_BYTES = 1 << 20, /* a shorter document is sent even if memory is full */
 	COPIES = 2,                /* of a document: here and in the search process */
-	/* Searches wait so long for the memory to copy a document. Then it is deferred: left out, with
-	 * its name kept in the ring. */
+	/* Searches wait so long for the memory to copy a document. Then it is deferred: left out,
+	 * with its name kept in the ring. */
 	STALL_MS = 1000,
 	SHORTAGE_GAP_MS = 3000, /* without a refusal, after which a shortage has ended */
 	DOCUMENT_BYTES_MAX = 256 << 20,

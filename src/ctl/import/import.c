@@ -223,7 +223,8 @@ int import_run(const struct control_place *place, int argc, char **argv)
 		import_backup_remove(&im);
 	if (im.backup)
 		fprintf(stderr,
-			"bulkheadctl import: the old data is in %s; import that file to go back, or remove it\n",
+			"bulkheadctl import: the old data is in %s; "
+			"import that file to go back, or remove it\n",
 			im.backup);
 	if (im.server)
 		client_close(im.server);

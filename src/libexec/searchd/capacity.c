@@ -43,7 +43,7 @@ static bool can_evict(void)
 	return has_keys;
 }
 
-/* Returns true if a new index of `bytes` would make a node refuse the writes that it accepts now. */
+/* Returns true if a new index of `bytes` would make a node refuse writes that it accepts now. */
 static bool exceeds_maxmemory(const struct index *ix, double bytes)
 {
 	const uint64_t limit = searchd.settings.maxmemory;

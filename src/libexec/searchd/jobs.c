@@ -254,10 +254,10 @@ static struct index *ready_index(struct job *job)
 	if (!ix)
 		fail(job, unknown_index_error(job->cmd, job->index_name, error));
 	else if (ix->is_failed && is_query)
-		fail(job,
-		     ix->exceeds_maxmemory
-			     ? "OOM the index does not fit into 'maxmemory'; raise it or remove data"
-			     : "OOM the index does not fit into 'node-memory'; raise it or remove data");
+		fail(job, ix->exceeds_maxmemory ? "OOM the index does not fit into 'maxmemory'; "
+						  "raise it or remove data"
+						: "OOM the index does not fit into 'node-memory'; "
+						  "raise it or remove data");
 	else if (!reads_index(job, ix) || is_readable(job, ix))
 		return ix;
 	return NULL;

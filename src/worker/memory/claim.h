@@ -8,7 +8,7 @@ struct worker;
 
 struct claim {
 	struct ledger ledger;
-	/* At the measurement: this worker, its buffers in the shardpage, and the rest of the node. */
+	/* As measured: this worker, its buffers in the shardpage, and the rest of the node. */
 	uint64_t measured_bytes, buffer_bytes, others_bytes;
 	uint64_t kept_bytes;         /* that requests have left in the heap since */
 	uint64_t booked_growth;      /* the booking, less measured_bytes */
