@@ -1,5 +1,6 @@
 """A job queue in one partition that does not fit in memory twice, and writes larger than a shard's backlog."""
 import contextlib
+import time
 
 import pytest
 import redis
@@ -91,6 +92,21 @@ def test_a_replica_without_room_for_a_second_copy_catches_up(make_mesh, settings
     assert replica.redis.lindex(QUEUE, -1) == "z" * 10000 and "is merged from disk" in replica.log()
     assert [node.redis.info("stats")["evicted_keys"] for node in mesh] == [0, 0]
     await_event("the file is emptied", lambda: (replica.directory / "bulkhead.rollback").stat().st_size == 0)
+
+
+def test_a_comparison_ends_while_a_large_string_keeps_changing(make_mesh):
+    mesh = make_mesh([1, 1], relayed=True, writers="any", **{**TIGHT, "node_memory": "160mb"})
+    mesh[0].redis.config_set("node-memory", "512mb")
+    fill(mesh)
+    writer, (replica,) = fill(mesh)
+    writer.redis.set("bull:q:seen", "x" * 2_200_000)
+    assert writer.redis.wait(1, 50000) == 1
+    write_unsent(writer, "RPUSH", QUEUE, "unsent")
+    for bit in range(2000):
+        writer.redis.pipeline().setbit("bull:q:seen", 8 * bit, 1).incr("bull:q:id").execute()
+        assert (replica.directory / "bulkhead.rollback").stat().st_size < 20 * MIB
+        time.sleep(0.001)
+    await_length(mesh, 2 * JOBS + 1)
 
 
 @pytest.mark.parametrize("nodes", long_or_short([2, 3], [3]))

@@ -91,14 +91,30 @@ static void visit(struct turn *t, struct task *task)
 		send_unit(t, task);
 }
 
+static bool is_large(const struct turn *t, const struct task *task)
+{
+	return (task->part.len == 0 || task->part.ptr[0] == PART_REST) &&
+	       unit_is_of_large_value(t, task);
+}
+
 /* A large unit that clients keep writing would otherwise be in every answer. */
 static void visit_or_postpone(struct turn *t, struct task *task)
 {
-	if ((task->part.len == 0 || task->part.ptr[0] == PART_REST) &&
-	    unit_is_of_large_value(t, task))
+	if (is_large(t, task))
 		task_put(t->out, TASK_POSTPONE, task, task->kind);
 	else
 		visit(t, task);
+}
+
+/* Only an answer that defers nothing ends a comparison, so such units get their own share. */
+static void visit_at_end(struct turn *t, struct task *task)
+{
+	const uint64_t room = is_large(t, task) ? unit_whole_bytes_max(t->r) - t->large_bytes : 0;
+	const size_t before = t->out->len;
+	visit(t, task);
+	const uint64_t sent = t->out->len - before, extra = sent < room ? sent : room;
+	t->large_bytes += extra;
+	t->out_max += extra;
 }
 
 /* An answer passes through about ten buffers, which a small node must have room for. */
@@ -132,7 +148,7 @@ static enum refusal answer(struct replica *r, unsigned partition, struct wire qu
 	wire_put_varint(out, is_ending ? size_estimate(r, partition) : 0);
 	t.receiver = &receiver;
 	t.out_max = out->len + WRITTEN_PIECES * r->config.piece_bytes;
-	turn_run(&t, slice_of_buf(written), is_ending ? visit : visit_or_postpone);
+	turn_run(&t, slice_of_buf(written), is_ending ? visit_at_end : visit_or_postpone);
 	t.work_max = t.work + WORK_PIECES * r->config.piece_bytes;
 	t.out_max = out->len + answer_bytes(r);
 	turn_run(&t, wire_take(&query, query.left), visit);

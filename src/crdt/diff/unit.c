@@ -195,11 +195,15 @@ bool unit_exists(struct turn *t, const struct task *unit)
 	return unit->part.len > 0 ? unit_dump(t, unit).state.len > 0 : object_exists(&o);
 }
 
+uint64_t unit_whole_bytes_max(const struct replica *r)
+{
+	const uint64_t share = r->sh->node_part_bytes * r->config.shards / WHOLE_SHARE;
+	return share != 0 && share < WHOLE_BYTES_MAX ? share : WHOLE_BYTES_MAX;
+}
+
 static bool fits_in_message(const struct object *o)
 {
-	const uint64_t share = o->sh->node_part_bytes * o->r->config.shards / WHOLE_SHARE;
-	return !is_large(o) ||
-	       object_bytes(o) <= (share != 0 && share < WHOLE_BYTES_MAX ? share : WHOLE_BYTES_MAX);
+	return !is_large(o) || object_bytes(o) <= unit_whole_bytes_max(o->r);
 }
 
 struct unit_dump unit_dump(struct turn *t, const struct task *unit)

@@ -47,6 +47,7 @@ struct turn {
 	struct buf *deferred;             /* tasks for a later turn; may be `out` */
 	uint64_t work, work_max, out_max; /* in bytes */
 	const struct vector *receiver;    /* on the source */
+	uint64_t large_bytes;             /* by which large units have raised out_max */
 	enum refusal refusal;
 };
 
@@ -73,6 +74,8 @@ bool unit_is_of_large_value(const struct turn *t, const struct task *unit);
 /* Returns true for a whole object that is large and has parts. */
 bool unit_must_split(const struct turn *t, const struct task *unit);
 bool unit_exists(struct turn *t, const struct task *unit);
+/* Returns the size of the largest object that is sent whole. */
+uint64_t unit_whole_bytes_max(const struct replica *r);
 /* Sets the turn's refusal if the part is malformed, or a whole object too large for a message. */
 struct unit_dump unit_dump(struct turn *t, const struct task *unit);
 /* Returns the digest of the unit's start, and that start without its state in *ret. */
