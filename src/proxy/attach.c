@@ -202,6 +202,7 @@ static bool dispatch_connections(struct control_message *msg)
 		return true;
 	case CONTROL_RESHARD:
 		reshard_told(msg);
+		budget_watch_holders();
 		return true;
 	case CONTROL_BALANCE:
 		take_balance(msg);

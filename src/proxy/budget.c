@@ -49,8 +49,15 @@ static struct {
 
 void budget_init(void)
 {
+	ledger_join(&ledger.node, proxy.clock, LEDGER_FIRST_PROXY + proxy.slot,
+		    &proxy.page->booked_bytes);
+	budget_watch_holders();
+}
+
+void budget_watch_holders(void)
+{
 	struct ledger *l = &ledger.node;
-	ledger_join(l, proxy.clock, LEDGER_FIRST_PROXY + proxy.slot, &proxy.page->booked_bytes);
+	l->other_count = 0;
 	for (unsigned s = 0; s < proxy.shard_count; s++)
 		ledger_watch(l, s, &proxy.shards[s].page->claim.booked_bytes);
 	for (unsigned slot = 0; slot < proxy.page_count; slot++) {

@@ -11,6 +11,8 @@ struct shardpage;
 
 /* Joins the ledger, once all pages are mapped. */
 void budget_init(void);
+/* Due whenever shardpages have been unmapped or replaced: the ledger points into them. */
+void budget_watch_holders(void);
 /* Returns true if the node, with all reservations, is above `percent` of node-memory. */
 bool budget_is_above(unsigned percent);
 /* Over 90 % of node-memory. */

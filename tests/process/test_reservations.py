@@ -32,6 +32,13 @@ def test_merges_on_all_shards_share_the_room_without_a_measurement(make_mesh):
     assert measure(small, limit + 1) < limit + 2 * MIB
 
 
+def test_a_proxy_follows_the_bookings_of_fewer_shards(make_cluster):
+    node = make_cluster(appendonly="yes", shards=2, node_memory="512mb")
+    proxy = node.pid("proxy")
+    node.ctl("reshard", "1")
+    assert node.client().set("k", "v" * 2 * MIB) and node.pid("proxy") == proxy
+
+
 def test_unpaced_writes_under_a_volatile_policy_wait_for_eviction(make_cluster):
     node = make_cluster(appendonly="yes", node_memory="48mb", maxmemory=0, maxmemory_policy="volatile-ttl")
     pipe = node.client().pipeline(transaction=False)
