@@ -5,8 +5,6 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
 
-enum { FILTER_SMALL_BYTES = 1 << 20 }; /* by which a filter may pass the limit, like any write */
-
 /* Returns how many of `len` bytes lie in the table, and in the page of the first. */
 static uint64_t run_length(const struct filter *f, uint64_t table, uint64_t offset, uint64_t len)
 {
@@ -48,9 +46,6 @@ bool filter_may_reserve(struct shard *sh, uint64_t bytes)
 {
 	if (bytes <= FILTER_PAGE_BYTES)
 		return true; /* like any small value, for which the request was admitted */
-	if (sh->policy == EVICT_NONE && sh->node_limit != 0 && bytes > FILTER_SMALL_BYTES &&
-	    memory_data_bytes(sh) + bytes > sh->node_limit)
-		return false;
 	return bytes <= FILTER_TABLE_BYTES_MAX &&
 	       (sh->node_maxmemory == 0 || bytes <= sh->node_maxmemory) &&
 	       arena_has_room(sh, bytes) && memory_allows(sh, bytes);
@@ -102,7 +97,6 @@ static bool grow(struct shard *sh, struct filter *f, uint64_t table, uint64_t by
 	const uint64_t pages = table_pages(&old);
 	tx_touch(sh, t, sizeof(*t));
 	t->bytes = bytes;
-	arena_promise(sh, (int64_t)(bytes - old.bytes));
 	if (table_pages(t) > 1)
 		t->pages = extended_copy(sh, table_slot(&old, 0), pages * sizeof(void *),
 					 table_pages(t) * sizeof(void *));
@@ -110,8 +104,6 @@ static bool grow(struct shard *sh, struct filter *f, uint64_t table, uint64_t by
 		arena_free(sh, old.pages);
 	uint8_t **last = pages > 0 ? table_slot(t, pages - 1) : NULL;
 	if (last != NULL && *last != NULL) {
-		arena_promise(sh, (int64_t)(table_page_bytes(&old, pages - 1) -
-					    table_page_bytes(t, pages - 1)));
 		arena_free(sh, *last);
 		*last = extended_copy(sh, *last, table_page_bytes(&old, pages - 1),
 				      table_page_bytes(t, pages - 1));
@@ -119,22 +111,13 @@ static bool grow(struct shard *sh, struct filter *f, uint64_t table, uint64_t by
 	return true;
 }
 
-void table_free_pages(struct shard *sh, const struct filter_table *t, uint64_t first)
-{
-	uint64_t unwritten = 0;
-	for (uint64_t page = first; page < table_pages(t); page++) {
-		unwritten += *table_slot(t, page) == NULL ? table_page_bytes(t, page) : 0;
-		arena_free(sh, *table_slot(t, page));
-	}
-	arena_promise(sh, -(int64_t)unwritten);
-}
-
 static bool drop(struct shard *sh, struct filter *f, uint64_t table)
 {
 	if (filter_table_bytes(f, table) == 0)
 		return false;
 	struct filter_table *t = &f->tables[table];
-	table_free_pages(sh, t, 0);
+	for (uint64_t page = 0; page < table_pages(t); page++)
+		arena_free(sh, *table_slot(t, page));
 	if (table_pages(t) > 1)
 		arena_free(sh, t->pages);
 	tx_touch(sh, t, sizeof(*t));
@@ -190,7 +173,6 @@ static uint8_t *add_page(struct shard *sh, struct filter_table *t, uint64_t page
 {
 	uint8_t **slot = table_slot(t, page);
 	tx_touch(sh, slot, sizeof(*slot));
-	arena_promise(sh, -(int64_t)table_page_bytes(t, page));
 	*slot = extended_copy(sh, NULL, 0, table_page_bytes(t, page));
 	return *slot;
 }

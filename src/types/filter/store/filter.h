@@ -1,7 +1,6 @@
 /* The storage that Bloom filters, cuckoo filters, count-min sketches and top-k lists share
  * (ADR 128). A value is a list of tables. A table is an array of bytes, in pages that are allocated
- * when they are first written, but count as data from the start. Each type gives its tables
- * their meaning.
+ * when they are first written. Each type gives its tables their meaning.
  *
  * Outside a table, bytes read as zero and writes are ignored. So no contents, not even those
  * of a value that is half loaded, can lead to an access outside it.

@@ -20,7 +20,8 @@ static uint64_t blocks(const void *value)
 static void shed_pages(struct shard *sh, struct filter_table *t, uint64_t count)
 {
 	const uint64_t kept = table_pages(t) - count;
-	table_free_pages(sh, t, kept);
+	for (uint64_t page = kept; page < kept + count; page++)
+		arena_free(sh, t->pages[page]);
 	tx_touch(sh, t, sizeof(*t));
 	t->bytes = kept * FILTER_PAGE_BYTES;
 }
