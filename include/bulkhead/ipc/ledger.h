@@ -35,7 +35,7 @@ enum { LEDGER_STEP_BYTES = 256 << 10 };
 struct node_ledger {
 	_Atomic uint64_t sample; /* lags behind node_memory's under a supervisor without a ledger */
 	_Atomic uint64_t rest_bytes; /* of everything that is no holder */
-	/* Data that has no pages yet: that of recovering shards, and unwritten parts of filters. */
+	/* Data that has no pages yet: that of recovering shards. */
 	_Atomic uint64_t promised_bytes;
 	_Atomic uint64_t measured[LEDGER_HOLDERS];
 };

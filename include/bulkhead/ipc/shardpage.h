@@ -358,9 +358,8 @@ struct shard_claim {
 	_Atomic uint64_t recent_bytes; /* of its arena that lately held no data, at most */
 	/* What its arena holds, and what it held at the sample in shard_usage. */
 	_Atomic uint64_t arena_bytes, sampled_arena_bytes;
-	_Atomic uint64_t booked_bytes;   /* ipc/ledger.h */
-	_Atomic uint64_t loan_bytes;     /* of buffers that must not displace data */
-	_Atomic uint64_t promised_bytes; /* the part of data_bytes in arena_promised_bytes() */
+	_Atomic uint64_t booked_bytes; /* ipc/ledger.h */
+	_Atomic uint64_t loan_bytes;   /* of buffers that must not displace data */
 };
 
 /* Stores only a changed value, so that the line stays in the readers' caches. */

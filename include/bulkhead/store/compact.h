@@ -63,8 +63,8 @@ static inline bool tx_scope_has_discarded(const struct shard *sh, const struct t
 /* A figure that grows with all that a transaction holds. */
 static inline uint64_t tx_scope_bytes(const struct shard *sh)
 {
-	return arena_used_bytes(sh) + arena_promised_bytes(sh) + sh->tx.undo_len +
-	       sh->journal.frame.len + sh->recording.ops.len;
+	return arena_used_bytes(sh) + sh->tx.undo_len + sh->journal.frame.len +
+	       sh->recording.ops.len;
 }
 
 static inline void tx_scope_step(struct shard *sh, struct tx_scope *scope)

@@ -2,7 +2,7 @@
  *
  *   used     memory in blocks of the arena, as the allocator rounded them
  *   replies  the part of it that holds replies which their proxy has not read yet
- *   data     used - replies + arena_promised_bytes(): keys, values, their tables
+ *   data     used - replies: keys, values, their tables
  *
  * maxmemory is for the data: a client that reads slowly, or an allocator that keeps pages, must not
  * cost others their keys. INFO says the same: used_memory_dataset is the data of all shards, and

@@ -265,19 +265,6 @@ uint64_t arena_slack_bytes(const struct shard *sh)
 	return heap_of(sh)->hot.slack;
 }
 
-void arena_promise(struct shard *sh, int64_t bytes)
-{
-	struct arena_heap *h = heap_of(sh);
-	const int64_t sum = (int64_t)h->promised_bytes + bytes;
-	tx_touch_quiet(sh, &h->promised_bytes, sizeof(h->promised_bytes));
-	h->promised_bytes = sum > 0 ? (uint64_t)sum : 0;
-}
-
-uint64_t arena_promised_bytes(const struct shard *sh)
-{
-	return heap_of(sh)->promised_bytes;
-}
-
 /* Sum of the residency table. Eight bytes at a time: each is at most 16, so that fifteen words add
  * up without a carry from byte to byte. */
 static uint64_t resident_pages(struct arena_heap *h)

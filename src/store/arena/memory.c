@@ -22,7 +22,7 @@ static uint64_t excess(uint64_t bytes, uint64_t over)
 
 uint64_t memory_data_bytes(const struct shard *sh)
 {
-	return arena_used_bytes(sh) - sh->reply_bytes + arena_promised_bytes(sh);
+	return arena_used_bytes(sh) - sh->reply_bytes;
 }
 
 bool memory_is_over_maxmemory(const struct shard *sh)

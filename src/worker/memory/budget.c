@@ -103,7 +103,7 @@ static void apply(struct worker *w, const struct node_memory *m)
 	int64_t tight = room_for_data(w, m, gone);
 	int64_t full = room_without(m, NODE_FULL_PERCENT, gone);
 	const uint64_t held = arena_held_bytes(sh) - arena_slack_bytes(sh);
-	const uint64_t own = MAX(held, memory_data_bytes(sh)); /* with what is promised */
+	const uint64_t own = MAX(held, memory_data_bytes(sh));
 	uint64_t all = m->arenas + ledger_promised(&w->claim.ledger);
 	/* Indexes shrink with the data, so they bear their part of a lowered limit. A smaller
 	 * excess comes from their own growth. */
@@ -174,18 +174,11 @@ void budget_note_release(struct worker *w)
 		w->is_full = false;
 }
 
-static uint64_t allocated_data_bytes(const struct shardpage *page)
-{
-	const uint64_t data = page->usage.data_bytes, promised = page->claim.promised_bytes;
-	return data - MIN(data, promised);
-}
-
 bool budget_data_fits(struct worker *w, uint64_t limit)
 {
 	static uint64_t checked;
 	const struct node_memory *m = &w->clock->memory;
-	/* Earlier releases have accepted filters that cannot all be filled. */
-	uint64_t data = memory_data_bytes(&w->shard) - arena_promised_bytes(&w->shard);
+	uint64_t data = memory_data_bytes(&w->shard);
 	if (limit == 0 || data / LOAD_STEP_BYTES == checked / LOAD_STEP_BYTES)
 		return true;
 	checked = data;
@@ -195,7 +188,7 @@ bool budget_data_fits(struct worker *w, uint64_t limit)
 	uint64_t total = data + m->shardpages + m->replies + m->requests + m->pages +
 			 m->page_tables + m->private;
 	for (unsigned s = 0; s < w->shards; s++)
-		total += s == w->index ? 0 : allocated_data_bytes(w->peers[s].page);
+		total += s == w->index ? 0 : w->peers[s].page->usage.data_bytes;
 	return total <= limit / 100 * LOAD_PERCENT;
 }
 

@@ -28,8 +28,7 @@ void upkeep_publish_memory(struct worker *w)
 	st->used_memory_dataset = memory_data_bytes(&w->shard);
 	st->reply_bytes = w->shard.reply_bytes;
 	st->lazyfree_pending = lazyfree_pending(&w->shard);
-	st->used_memory =
-		arena_used_bytes(&w->shard) + arena_promised_bytes(&w->shard) + mem_used();
+	st->used_memory = arena_used_bytes(&w->shard) + mem_used();
 	st->active_bytes = st->used_memory + w->overhead_bytes;
 	const struct scripts *scripts = scripts_of(&w->shard);
 	st->eval_lua_bytes = script_eval_bytes();

@@ -33,8 +33,7 @@ static uint64_t spare_bytes(struct worker *w)
 {
 	if (!shares_node_memory(w))
 		return 0;
-	uint64_t bytes = remainder_of(w->usage.held_bytes, defragger_least_footprint(w) +
-								   arena_promised_bytes(&w->shard));
+	uint64_t bytes = remainder_of(w->usage.held_bytes, defragger_least_footprint(w));
 	return bytes - bytes % SPARE_STEP_BYTES;
 }
 
@@ -44,7 +43,6 @@ void usage_publish(struct worker *w)
 	struct shard_usage *own = &w->page->usage;
 	uint64_t data = memory_data_bytes(sh);
 	shard_usage_set(&own->data_bytes, data);
-	shard_usage_set(&w->page->claim.promised_bytes, arena_promised_bytes(sh));
 	claim_note_growth(w);
 	shard_usage_set(&own->spare_bytes, spare_bytes(w));
 	shard_usage_set(&own->is_freeing, lazyfree_pending(sh) != 0);
