@@ -3,7 +3,7 @@ import contextlib
 
 import pytest
 
-from harness import await_event
+from harness import await_event, receive, resp
 from test_pipeline_order import Connection, call, pipeline, stopped
 
 KEY, NEAR, FAR = "b", "{b}near", "a"  # of shards 0, 0 and 1
@@ -86,6 +86,17 @@ def test_a_pipelined_xread_gets_the_entry_that_follows_it(node, before):
     reader, writer = send_in_order(node, [add] * before + [("XREAD", "BLOCK", 5000, "STREAMS", KEY, "$"), add],
                                    [("XADD", KEY, "*", "from", "writer")])
     assert [reader.read() for _ in range(before + 1)][-1] == [[b"b", [[writer.read(), [b"from", b"writer"]]]]]
+
+
+def test_an_invalidation_passes_a_pipelined_pop(node):
+    admin, cache = connect(node), node.connect()
+    cache.sendall(resp("HELLO", 3) + resp("CLIENT", "TRACKING", "ON") + resp("GET", FAR) + resp("PING"))
+    receive(cache, lambda data: b"PONG" in data)
+    with stopped(node, "worker", 0):
+        cache.sendall(resp("SET", NEAR, 1) + resp("BLPOP", KEY, 0))
+        await_event("it is queued", lambda: b"cmd=blpop" in call(admin, "CLIENT", "LIST"))
+        call(admin, "SET", FAR, "1")
+    assert b"invalidate" in receive(cache, lambda data: b"invalidate" in data)
 
 
 def test_other_keys_stay_readable_while_a_write_is_queued(node):
