@@ -627,6 +627,8 @@ static enum dispatch_result schedule(struct client *c, struct call *call)
 		return hold(c, cmd, argc, argv);
 	if (client_skips(c, cmd))
 		return DISPATCH_DONE;
+	if ((cmd->flags & CMD_BLOCKING) && blocked_time_out(c)) /* before the cron has seen it */
+		return DISPATCH_DONE;
 	if (yield_concerns(cmd)) {
 		const enum dispatch_result r = yield_admit(c, cmd, argc, argv);
 		if (r != DISPATCH_DONE)

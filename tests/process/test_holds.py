@@ -43,3 +43,14 @@ def test_a_held_pop_can_be_unblocked_and_the_others_keep_waiting(make_cluster):
     call(admin, "CLIENT", "UNPAUSE")
     call(admin, "RPUSH", "a", "job")
     assert kept.read() == [b"a", b"job"]
+
+
+def test_an_unblocked_pop_takes_nothing_when_its_hold_ends(make_cluster):
+    node = make_cluster(shards=2, proxies=1)
+    admin = connect(node)
+    wire, number = block(node, admin, ("BLPOP", "a", 0))
+    call(admin, "CLIENT", "PAUSE", "600000", "WRITE")
+    node.ctl(*RESTART)
+    pipeline(admin, ("CLIENT", "UNBLOCK", number, "ERROR"), ("CLIENT", "UNPAUSE"), ("RPUSH", "a", "job"))
+    assert admin.read() == 1
+    assert "UNBLOCKED" in str(wire.read()) and wire.read() == b"next"
