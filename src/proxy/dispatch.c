@@ -629,6 +629,8 @@ static enum dispatch_result schedule(struct client *c, struct call *call)
 		return DISPATCH_DONE;
 	if ((cmd->flags & CMD_BLOCKING) && blocked_time_out(c)) /* before the cron has seen it */
 		return DISPATCH_DONE;
+	if (__builtin_expect(cmd->flags & CMD_NO_AUTH, 0) && audit_delays(c, cmd))
+		return DISPATCH_WAIT;
 	if (yield_concerns(cmd)) {
 		const enum dispatch_result r = yield_admit(c, cmd, argc, argv);
 		if (r != DISPATCH_DONE)

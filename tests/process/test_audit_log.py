@@ -58,3 +58,11 @@ def test_a_flood_is_counted_while_the_file_cannot_be_written(make_cluster, tmp_p
     await_event("all are counted", lambda: sum(e["count"] for e in events(path)) == 1001, every=0.05)
     assert len(events(path)) < 200 and "command default flushall ok" in brief(path)
     await_event("the warning ends", lambda: node.ctl("health") == "ok\n", every=0.05)
+
+
+def test_a_later_login_does_not_take_over_a_command(make_cluster):
+    node = make_cluster(shards=1, config="audit-log = audit.json\nuser = guest on nopass\n")
+    send_all(node, ("EVAL", "redis.call('FLUSHDB')", "0"), ("AUTH", "guest", "x"))
+    send_all(node, ("MULTI",), ("FLUSHDB",), ("EXEC",), ("HELLO", "2", "AUTH", "guest", "x"))
+    node.stop()
+    assert brief(node.directory / "audit.json") == ["command default flushdb 0 ok"] * 2

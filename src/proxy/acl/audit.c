@@ -202,6 +202,11 @@ void audit_end(const struct client *c)
 	p->on_done_arg = mem_memdup(&a, sizeof(a));
 }
 
+bool audit_delays(const struct client *c, const struct command *cmd)
+{
+	return is_on() && c->first && cmd->id != COMMAND_quit;
+}
+
 void audit_from_shard(const struct pending *p, const uint8_t *payload, size_t len)
 {
 	struct audit_call call;

@@ -14,6 +14,10 @@ void audit_begin(const struct client *c, const struct command *cmd, uint32_t arg
 		 const struct arg *argv);
 void audit_end(const struct client *c);
 
+/* Returns true if the command, which has CMD_NO_AUTH, must wait for c's requests in flight. It may
+ * change the user, to whom audit_from_shard() ascribes what they have run. */
+bool audit_delays(const struct client *c, const struct command *cmd);
+
 /* Takes a REPLY_AUDITED of p. */
 void audit_from_shard(const struct pending *p, const uint8_t *payload, size_t len);
 
