@@ -66,3 +66,12 @@ def test_a_later_login_does_not_take_over_a_command(make_cluster):
     send_all(node, ("MULTI",), ("FLUSHDB",), ("EXEC",), ("HELLO", "2", "AUTH", "guest", "x"))
     node.stop()
     assert brief(node.directory / "audit.json") == ["command default flushdb 0 ok"] * 2
+
+
+def test_the_errors_of_a_script_displace_no_command(make_cluster):
+    node = make_cluster(shards=1, config="audit-log = audit.json\n")
+    Client(node)("EVAL", """redis.call('SET', 'k', 'x')
+        for i = 1, 12000 do redis.pcall('INCR', 'k') redis.pcall('LPOP', 'k') end
+        for i = 1, 5 do redis.call('FLUSHDB') end""", 0)
+    node.stop()
+    assert brief(node.directory / "audit.json") == ["command default flushdb 0 ok"] * 5

@@ -2,7 +2,8 @@
  * scripts'.
  *
  * They are noted while the request runs, and go to its proxy in front of the reply. So nobody hears
- * of what is undone and run again. A note that finds no room is dropped.
+ * of what is undone and run again. A note that finds no room is dropped, but those for the audit
+ * log have extra room here, and go into the ring first.
  */
 #include <string.h>
 
@@ -38,7 +39,8 @@ void calls_pack_slow(struct buf *out, const struct exec *x)
 
 static void note(struct worker *w, const struct note *n, const struct buf *payload)
 {
-	if (w->notes.len + sizeof(*n) + payload->len > NOTES_BYTES_MAX)
+	const size_t bytes_max = n->kind == REPLY_AUDITED ? 2 * NOTES_BYTES_MAX : NOTES_BYTES_MAX;
+	if (w->notes.len + sizeof(*n) + payload->len > bytes_max)
 		return;
 	buf_append(&w->notes, n, sizeof(*n));
 	buf_append(&w->notes, payload->data, payload->len);
@@ -148,7 +150,7 @@ void calls_note_denied(void *arg, const struct exec *x, enum acl_verdict verdict
 	buf_free(&payload);
 }
 
-void calls_tell(struct worker *w, struct link *l, uint64_t token)
+static void tell(struct worker *w, struct link *l, uint64_t token, bool is_audited)
 {
 	for (size_t at = 0; at < w->notes.len;) {
 		struct note n;
@@ -158,9 +160,18 @@ void calls_tell(struct worker *w, struct link *l, uint64_t token)
 		struct reply_head head = {
 			.kind = n.kind, .flags = n.flags, .token = token, .usec = n.usec
 		};
-		reply_write(w, l, &head, &payload);
+		if ((n.kind == REPLY_AUDITED) == is_audited)
+			reply_write(w, l, &head, &payload);
 		at += n.len;
 	}
+}
+
+void calls_tell(struct worker *w, struct link *l, uint64_t token)
+{
+	if (w->notes.len == 0)
+		return;
+	tell(w, l, token, true);
+	tell(w, l, token, false);
 }
 
 void calls_forget(struct worker *w)
