@@ -48,6 +48,14 @@ def test_each_event_is_one_line_without_secrets(make_cluster):
     assert "hunter" not in path.read_text() and path.stat().st_mode & 0o777 == 0o600
 
 
+def test_a_password_in_place_of_a_name_is_not_logged(make_cluster):
+    node = make_cluster(shards=1, config="audit-log = audit.json\n")
+    send_all(node, *(("ACL", "SETUSER", sign + "hunter") for sign in "><#!"))
+    assert node.stop() == 0
+    text = (node.directory / "audit.json").read_text()
+    assert text.count("acl|setuser") == 4 and "hunter" not in text
+
+
 def test_a_flood_is_counted_while_the_file_cannot_be_written(make_cluster, tmp_path):
     path = tmp_path / "audit.json"
     os.mkfifo(path)

@@ -149,7 +149,8 @@ static void name_objects(struct audit_event *e, const struct command *cmd, unsig
 	AUDIT_ADD_STR(e->action, cmd->name);
 	if (cmd->traits & TRAIT_EDITS_USER) {
 		for (uint32_t i = 2; i < (cmd->id == COMMAND_acl_setuser ? 3 : argc); i++) {
-			if (argv[i].len > 0 && argv[i].ptr[0] != '>') /* the name was forgotten */
+			/* If the name was forgotten, this can be a password or its hash. */
+			if (argv[i].len > 0 && !strchr("><#!", argv[i].ptr[0]))
 				AUDIT_ADD(e->object, argv[i].ptr, argv[i].len);
 		}
 	} else if (cmd->flags & CMD_NEEDS_RULES) {
