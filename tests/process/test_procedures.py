@@ -214,7 +214,7 @@ def test_return_after_the_backlog_has_moved_on(make_members, data, settings):
         stop(away)
         client = primary_of([node for node in nodes if node is not away]).client()
         for _ in range(100):
-            client.rpush(mixed_data.FAMILY, os.urandom(80000))
+            client.rpush(mixed_data.FAMILY, os.urandom(40000).hex())
             client.rpop(mixed_data.FAMILY)
             client.wait(1, 0)
         start(away)

@@ -37,6 +37,7 @@ def test_a_proxy_follows_the_bookings_of_fewer_shards(make_cluster):
     proxy = node.pid("proxy")
     node.ctl("reshard", "1")
     assert node.client().set("k", "v" * 2 * MIB) and node.pid("proxy") == proxy
+    assert node.stop() == 0  # it has fewer processes than at its start
 
 
 def test_unpaced_writes_under_a_volatile_policy_wait_for_eviction(make_cluster):
