@@ -56,6 +56,7 @@ THEMES = {
 
 APPLICATIONS = ["objects", "transactions", "jobs", "impatient_jobs", "transfers", "ledger", "messages", "expiry", "documents",
                 "merges", "caches", "monitoring"]
+FAIL_ON_LAST_RELEASE = ("impatient_jobs", "messages")  # it loses jobs at a close, and keeps no order between connections
 
 # Each is applied with the given chance.
 VARIATIONS = [
@@ -183,8 +184,9 @@ def checked(plan):
 def after_upgrade(plan, old_programs):
     """Returns a plan that begins on other programs, and upgrades node by node while its first applications run."""
     step = _draw_step(random.Random(plan["seed"]), ["upgrade_all"], None)
+    applications = [name for name in plan["rounds"][0]["applications"] if name not in FAIL_ON_LAST_RELEASE]
     return plan | {"upgrade_from": str(old_programs), "setup": plan["setup"] | {"member_down": False},
-                   "rounds": [plan["rounds"][0] | {"steps": [step]}, *plan["rounds"]]}
+                   "rounds": [plan["rounds"][0] | {"steps": [step], "applications": applications}, *plan["rounds"]]}
 
 
 def schedules(plan, count):
