@@ -300,7 +300,7 @@ static const struct {
 
 START_TEST(processes_follow_the_cpus)
 {
-	struct settings_machine m = { machines[_i].cpus, 8ull << 30 };
+	struct settings_machine m = { .cpus = machines[_i].cpus, .memory_bytes = 8ull << 30 };
 
 	settings_resolve_for(&s, &m);
 	ck_assert_int_eq(s.proxies, machines[_i].proxies);
@@ -314,7 +314,7 @@ END_TEST
 
 START_TEST(computed_values_follow_written_ones)
 {
-	struct settings_machine m = { 16, 1ull << 40 };
+	struct settings_machine m = { .cpus = 16, .memory_bytes = 1ull << 40 };
 
 	ck_assert(parse("proxies = 3\nmaxmemory = 10000000001\n"));
 	settings_resolve_for(&s, &m);
@@ -344,7 +344,7 @@ END_TEST
 
 START_TEST(defaults_follow_node_memory)
 {
-	struct settings_machine m = { 64, 128 << 20 };
+	struct settings_machine m = { .cpus = 64, .memory_bytes = 128 << 20 };
 
 	settings_resolve_for(&s, &m);
 	ck_assert(s.proxies == 4 && s.shards == 2 && s.peer_backlog_size == 8 << 20);
@@ -362,7 +362,7 @@ END_TEST
 
 START_TEST(reload_keeps_what_is_fixed)
 {
-	struct settings_machine m = { 2, 8ull << 30 };
+	struct settings_machine m = { .cpus = 2, .memory_bytes = 8ull << 30 };
 	struct settings next;
 
 	settings_resolve_for(&s, &m);
