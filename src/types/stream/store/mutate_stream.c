@@ -62,29 +62,13 @@ struct stream_id mut_stream_unique_id(struct stream_edit *ed, struct stream_id l
 	return id.ms >= lowest.ms ? id : lowest;
 }
 
-/* Returns true if some group may have no unread entry. */
-static bool has_idle_group(const struct stream *s)
-{
-	enum { SEARCHED_MAX = 8 };
-	const struct stream_group *g;
-	if (s->length == 0 || s->groups.count > SEARCHED_MAX)
-		return true;
-	STREAM_EACH_GROUP (g, s) {
-		if (stream_id_compare(g->last, s->last) >= 0)
-			return true;
-	}
-	return false;
-}
-
 void mut_stream_add(struct stream_edit *ed, struct stream_id id, const struct stream_fields *f)
 {
 	renew(ed);
 	struct stream *s = ed->stream;
 	bool is_last = stream_id_compare(id, s->last) > 0;
-	if (has_idle_group(s))
-		refills_note(ed->sh, ed->db, ed->key);
-	else
-		refills_note_push(ed->sh, ed->db, ed->key);
+	/* Some group may have had no unread entry. An append visits no group to find that out. */
+	refills_note(ed->sh, ed->db, ed->key);
 	if (is_last)
 		stream_append(ed->sh, s, id, f);
 	else
