@@ -105,7 +105,7 @@ void net_recover(struct net *n, unsigned node, size_t wal_bytes)
 
 const char *net_run(struct net *n, unsigned node, const char *format, ...)
 {
-	char line[1024];
+	char line[8192];
 	va_list args;
 	va_start(args, format);
 	/* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): started above */

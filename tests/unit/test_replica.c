@@ -389,6 +389,14 @@ START_TEST(test_refusals)
 }
 END_TEST
 
+/* Returns a SET of that many bytes, until the next call. A delta omits SETRANGE's padding. */
+static const char *long_set(const char *key, int bytes)
+{
+	static char line[6000];
+	snprintf(line, sizeof(line), "SET %s %0*d", key, bytes, 0);
+	return line;
+}
+
 START_TEST(test_backlog_wraps_and_omits)
 {
 	struct shard *sh = &net.node[0].h.sh;
@@ -402,7 +410,7 @@ START_TEST(test_backlog_wraps_and_omits)
 	}
 	expect_everywhere("GET k", "$3 300", "wrapped");
 	ck_assert(!backlog_read(sh->page, first, 1, &records));
-	run_all(0, "SETRANGE big 5000 x");
+	run_all(0, long_set("big", 5001));
 	ck_assert_uint_eq(net_send_deltas(&net, 0, 1, UINT64_MAX), 0);
 	net_send_state(&net, 0, 1);
 	expect_everywhere("STRLEN big", ":5001", "omitted");
@@ -422,7 +430,7 @@ START_TEST(test_backlog_keeps_its_records_when_resized)
 			run_all(0, "INCR k");
 		ck_assert(backlog_grow(sh, 1, 6000 + 100 * round));
 		run_all(0, "DEL big");
-		run_all(0, "SETRANGE big 5000 x");
+		run_all(0, long_set("big", 5001));
 		ck_assert_uint_gt(net_send_deltas(&net, 0, 1, UINT64_MAX), 0);
 		for (unsigned i = 0; i < 10; i++)
 			run_all(0, "INCR k");
@@ -465,7 +473,7 @@ START_TEST(test_a_stub_needs_all_pieces)
 {
 	struct buf bytes = { 0 };
 	net_open(&net, 2);
-	const struct slice delta = delta_of("SETRANGE k 300 x", &bytes);
+	const struct slice delta = delta_of(long_set("k", 301), &bytes);
 	(void)net_run(&net, 1, "GET k"); /* advances its clock */
 	ck_assert_int_eq(merge_piece(delta, delta.len, delta.len), REFUSAL_GAP);
 	(void)merge_piece(delta, 0, 100);
