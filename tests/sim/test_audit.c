@@ -180,6 +180,7 @@ static void start_with_large_key(unsigned nodes, bool is_causal)
 	sim_start();
 	sim_run(2 * SECOND);
 	(void)workload_command(a, TAG, "SETRANGE @large # x", AUDIT_BYTES_MAX + 1);
+	(void)run(a, "BITOP OR @large @large"); /* replaces the patch, and so its metadata */
 	(void)run(a, "SET @small v");
 	check_convergence();
 }
