@@ -8,6 +8,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/frame.h"
+#include "bulkhead/log/unsynced.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
@@ -59,6 +60,8 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	if (frame->len == 0)
 		buf_append(frame, &empty, sizeof(empty));
 	effect_encode(e->shorter != NULL ? e->shorter : e, frame);
+	if (wal->notes_keys)
+		unsynced_note(wal->sh, e);
 	wal->sh->page->log.changes++;
 	wal->sh->page->log.dirty += !effect_is_hidden(e);
 }

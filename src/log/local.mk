@@ -15,6 +15,7 @@ src_log_liblog_a_SOURCES = \
 	include/bulkhead/log/reshard_stream.h \
 	include/bulkhead/log/rule.h \
 	include/bulkhead/log/split.h \
+	include/bulkhead/log/unsynced.h \
 	include/bulkhead/log/writer.h \
 	src/log/buffer.c \
 	src/log/checkpoint-local.h \
@@ -35,5 +36,6 @@ src_log_liblog_a_SOURCES = \
 	src/log/reshard_stream.c \
 	src/log/rule.c \
 	src/log/split.c \
+	src/log/unsynced.c \
 	src/log/writer.c
 src_log_liblog_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/log

@@ -2,8 +2,9 @@
  *
  * Simple reads are answered from the shards' arenas (PROTOCOLS 3, store/reader.h), provided that
  * the connection has no request in flight, this proxy has queued no write to the keys, and the
- * shards have executed every published cross-shard transaction. Anything unusual is left to the
- * worker. Reads are reported to it in batches, so that LRU and LFU know that the keys are in use.
+ * shards have executed every published cross-shard transaction. With `appendfsync always`, the keys
+ * must also be durable. Anything unusual is left to the worker.
+ * Reads are reported to it in batches, so that LRU and LFU know that the keys are in use.
  *
  * A long value is copied once this way, and three times through the worker. But any write to its
  * partition spoils the copy, so the snapshot is checked after each piece, and there is one attempt.
@@ -18,6 +19,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/scratch.h"
+#include "bulkhead/log/unsynced.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
@@ -51,6 +53,7 @@ enum { TURN_LONG_BYTES = 4 << 20 };
 struct read {
 	unsigned count;
 	uint64_t shards;
+	bool needs_sync;
 	uint64_t seq[READ_ARGS_MAX];
 	struct read_lookup lookups[READ_ARGS_MAX];
 	struct read_entry entries[READ_ARGS_MAX];
@@ -183,6 +186,9 @@ static bool begin_snapshot(struct read *r)
 		const struct read_lookup *l = &r->lookups[i];
 		if (!arena_read_begin(l->view, l->key.partition, &r->seq[i]))
 			return false;
+		if (r->needs_sync && unsynced_has(l->view->page, &l->key) &&
+		    !FAULT_BREAKS("direct.unsynced"))
+			return false;
 	}
 	for (uint64_t left = r->shards; left != 0; left &= left - 1) {
 		unsigned s = (unsigned)__builtin_ctzll(left);
@@ -267,11 +273,8 @@ static void count_read(const struct client *c, const struct read *r, bool is_acc
 
 static bool may_read(const struct client *c, uint32_t argc, const struct arg *argv)
 {
-	const struct cluster_mode mode = cluster_mode(&proxy.settings);
-	/* With appendfsync always an answer waits for the disk, and the shard knows how long. */
 	if ((c->busy_shards != 0 && !FAULT_BREAKS("direct.own_writes")) ||
-	    (c->flags & (CLIENT_MONITOR | CLIENT_TRACKS)) ||
-	    (mode.holds_replies && !mode.replies_need_majority) || argc - 1 > READ_ARGS_MAX)
+	    (c->flags & (CLIENT_MONITOR | CLIENT_TRACKS)) || argc - 1 > READ_ARGS_MAX)
 		return false;
 	/* A read of a longer key could not be reported to the worker. */
 	for (uint32_t i = 1; i < argc; i++) {
@@ -298,7 +301,9 @@ static bool read_directly(struct client *c, const struct command *cmd, uint32_t 
 		r->shards |= 1ull << l->shard;
 	}
 	const struct answer a = { argc, argv, c->resp, r->found, &proxy.scratch, may_copy };
-	const bool needs_majority = cluster_mode(&proxy.settings).replies_need_majority;
+	const struct cluster_mode mode = cluster_mode(&proxy.settings);
+	const bool needs_majority = mode.replies_need_majority;
+	r->needs_sync = mode.holds_replies && !needs_majority;
 	const uint64_t leadership = needs_majority ? gossippage_leadership(proxy.gossip) : 0;
 	bool is_answered = build_reply(r, c->db, kind, &a) &&
 			   (!needs_majority || strong_confirms_read(c, r->shards, leadership));

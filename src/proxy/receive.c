@@ -36,6 +36,9 @@
 
 #define UNSAVED \
 	"-MISCONF Errors writing to the AOF file: the change is in memory, but not on the disk\r\n"
+#define UNSAVED_READ \
+	"-MISCONF Errors writing to the AOF file: the reply could show a change that is not on " \
+	"the disk\r\n"
 #define CANNOT_BLOCK "-ERR internal error: the command cannot block\r\n"
 
 /* A single-shard script asks for all shards only if a cold start has lost its text and the worker
@@ -198,12 +201,12 @@ static void deliver_needs_all(struct shard_link *l, struct pending *p,
 	shards_note_reply(l);
 }
 
-/* The shard's disk refuses what the command may have written. */
+/* The shard's disk refuses what the command may have written or read. */
 static bool is_unsaved(const struct pending *p, const struct reply_head *head)
 {
 	return (head->flags & REPLY_IS_UNSAVED) &&
 	       !(head->flags & (REPLY_IS_ERROR | REPLY_IS_RETRY)) && head->kind != REPLY_SLOW &&
-	       (command_table[p->command].flags & (CMD_WRITE | CMD_SCRIPT));
+	       command_touches_data(&command_table[p->command]);
 }
 
 /* The node has begun to leave since the write was admitted, and may have handed over without it. */
@@ -305,7 +308,9 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 	if (is_stranded(p, head))
 		pending_fail(p, ERR_LEFT_MEANWHILE);
 	if (is_unsaved(p, head)) {
-		take_part(p, l->index, UNSAVED, sizeof(UNSAVED) - 1, true);
+		const bool is_read = command_table[p->command].flags & CMD_READONLY;
+		const char *error = is_read ? UNSAVED_READ : UNSAVED;
+		take_part(p, l->index, error, strlen(error), true);
 		if (was_owed)
 			shards_note_reply(l);
 		return true;

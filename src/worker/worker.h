@@ -80,6 +80,7 @@ struct link {
 	uint64_t void_from; /* multis of a dead generation from this ticket on are void; 0: none */
 	struct held_replies held[WORKER_HELD_MAX]; /* oldest first; see log.c */
 	unsigned held_count;
+	uint64_t exempt_tail; /* the unpublished replies before it show only durable data */
 	const struct request_segment *seg; /* mapped, `bytes` long; read only through `reader` */
 	uint64_t bytes;
 	struct request_reader reader; /* when is_ready */

@@ -3,6 +3,7 @@ import concurrent.futures
 import contextlib
 import os
 import re
+import select
 import shutil
 import signal
 import subprocess
@@ -176,6 +177,44 @@ def test_a_pop_that_waits_for_the_disk_is_not_repeated_after_a_restart(disk):
     disk.become(GOOD)
     assert b"first" in harness.receive(blocked, lambda data: data.count(b"\r\n") == 5)
     assert node.client().lrange("queue", 0, -1) == ["second"]
+
+
+def test_a_durable_key_is_read_while_another_waits_for_the_disk(disk):
+    node = disk.start(shards=1, appendonly="yes", appendfsync="always", worker_stall_ms=600000, shard_timeout_ms=600000)
+    client, writer, reader = node.client(), node.connect(), node.connect()
+    assert client.set("durable", 1) and client.set("other", 1)
+    disk.become(SYNCS_STALL)
+    writer.sendall(harness.resp("SET", "new", "value"))
+    await_event("it has been executed", lambda: client.info("keyspace")["db0"]["keys"] == 3)
+    reader.sendall(harness.resp("GET", "new"))
+    await_event("the worker has run that read", lambda: "cmdstat_get" in client.info("commandstats"))
+    assert client.mget("durable", "absent") == ["1", None]
+    assert select.select([reader, writer], [], [], 0)[0] == []
+    disk.become(GOOD)
+    assert harness.receive(reader, lambda data: data.count(b"\r\n") == 2) == b"$5\r\nvalue\r\n"
+
+
+@pytest.mark.parametrize("write, hidden, shown", [
+    ("SET {a}old 2", ["GET {a}old", "MGET b {a}old", "DUMP {a}old", "SORT_RO {a}set BY nosort GET {a}o*"], "GET {a}other"),
+    ("RENAME {a}old {a}new", ["EXISTS {a}old", "GET {a}new", "DBSIZE", "KEYS *"], "MGET b {a}other"),
+    ("SADD {a}set 2", ["SMEMBERS {a}set", "SUNION {b}set {a}set", "SUNION {a}set {b}set"], "DUMP {a}other"),
+    ("FLUSHALL", ["GET {a}old", "TYPE {a}set", "RANDOMKEY"], "PING")])
+def test_a_failing_disk_hides_only_unsynced_writes(disk, write, hidden, shown):
+    node = disk.start(appendonly="yes", appendfsync="always")
+    client = node.client(decode_responses=False)
+    assert client.mset({"{a}old": 1, "{a}other": 1, "b": 1}) and client.sadd("{a}set", "ld")
+    expected = client.execute_command(*shown.split())
+    disk.become(FULL)
+    assert "the change is in memory" in error_of(node, *write.split())
+    for _ in ("before a restart", "after it"):
+        for command in hidden:
+            assert "could show a change" in error_of(node, *command.split()), command
+        assert client.execute_command(*shown.split()) == expected
+        node.ctl("restart", "worker", *map(str, node.shards_of("a")))
+    disk.become(GOOD)
+    await_event("writes are accepted", lambda: accepts_writes(node))
+    for command in hidden:
+        client.execute_command(*command.split())
 
 
 @contextlib.contextmanager

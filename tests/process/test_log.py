@@ -370,8 +370,7 @@ def test_a_disk_that_refuses(make_cluster, mode):
         return None
 
     await_event("writes are refused", lambda: str(write()).startswith("MISCONF Errors writing to the AOF file"))
-    if mode == "everysec":
-        assert client.get("a") == "1"
+    assert client.get("a") == "1"
     assert cluster.client().info("persistence")["aof_last_write_status"] == "err"
     resource.prlimit(worker, resource.RLIMIT_FSIZE, (hard, hard))
     await_event("writes are taken", lambda: write() == "OK")
@@ -462,7 +461,7 @@ def takes_writes(client, key):
 
 
 def test_a_disk_that_refuses_stops_the_shards_that_depend_on_it(make_cluster):
-    """What they wrote behind a shared operation could be cut off with it. Reads, and other shards, go on."""
+    """What they wrote behind a shared operation could be cut off with it. Other keys, and other shards, go on."""
     cluster = make_cluster(shards=4, **logged("always"))
     cluster.expect_errors(r"cannot be written")
     client = cluster.client()
@@ -470,7 +469,9 @@ def test_a_disk_that_refuses_stops_the_shards_that_depend_on_it(make_cluster):
     limit_files_of(cluster, 1, 0)
     with pytest.raises(redis.ResponseError, match="MISCONF"):
         client.mset({here: 7, there: 7})
-    assert not takes_writes(client, here) and client.get(here) == "7"
+    assert not takes_writes(client, here) and client.get(cluster.keys_on(0, 2)[1]) is None
+    with pytest.raises(redis.ResponseError, match="MISCONF"):
+        client.get(here)
     assert takes_writes(client, apart)
     limit_files_of(cluster, 1, resource.RLIM_INFINITY)
     await_event("both take writes again", lambda: takes_writes(client, here) and takes_writes(client, there))

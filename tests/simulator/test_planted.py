@@ -23,19 +23,18 @@ class Bug:
     theme: str
     checks: str  # all must fail in one run
     needs: str  # words of features()
-    avoids: str = ""  # those with which the checks can fail without the bug
 
 
 BUGS = [
     # The proxy
     Bug("direct.own_writes", "single", "operations", "serial-order", "transactions"),
+    Bug("direct.unsynced", "single", "disks", "serial-order", "objects appendfsync=always stalled_disk,power_failure"),
     Bug("handover.position", "single", "operations", "message-order", "messages proxy-balance=spread upgrade"),
     Bug("blocked.cancel", "single", "operations", "job-lost", "jobs shards=1"),
     Bug("waitaof.stable", "single", "disks", "confirmed-data", "ledger power_failure"),
     Bug("reply.flush", "single", "operations", "crash", "transactions shards=3"),
     # The worker
-    Bug("log.reply", "single", "disks", "serial-order", "transactions appendfsync=always sync=0.03 power_failure",
-        avoids="stalled_disk full_disk"),  # reads then return data that is not on disk
+    Bug("log.reply", "single", "disks", "serial-order", "transactions appendfsync=always sync=0.03 power_failure"),
     Bug("waiters.commit", "single", "operations", "job-repeated", "jobs shards=1"),
     Bug("takeover.decision", "single", "processes", "atomicity", "transfers kill:worker:3 one_step"),
     Bug("takeover.warm", "cache", "operations", "old-data", "later_round upgrade"),
@@ -70,10 +69,9 @@ def features(planned):
 def candidates(bug):
     needs = set(bug.needs.split())
     costly = {"fill", "later_round", "slow_script", "archive"} - needs
-    unwanted = costly | set(bug.avoids.split())
     for seed in SEEDS:
         planned = plan.draw(seed, bug.mode, bug.theme)
-        if needs <= (words := features(planned)) and not unwanted & words:
+        if needs <= (words := features(planned)) and not costly & words:
             yield planned
 
 

@@ -258,6 +258,14 @@ static inline bool command_is_move(const struct command *cmd)
 	return cmd->pop == POP_SYNTAX_MOVE || cmd->pop == POP_SYNTAX_MOVE_ENDS;
 }
 
+/* Returns true if the command may read or write stored data. Internal reads without
+ * TRAIT_READS_DATA concern connections and files. */
+static inline bool command_touches_data(const struct command *cmd)
+{
+	return (cmd->flags & (CMD_WRITE | CMD_SCRIPT)) || (cmd->traits & TRAIT_READS_DATA) ||
+	       (cmd->flags & (CMD_READONLY | CMD_INTERNAL)) == CMD_READONLY;
+}
+
 bool command_arity_ok(const struct command *cmd, uint32_t argc);
 /* Number of keys, refs in `out` (room for `max`; more keys than max: call again with more). -1: the
  * arguments are not of the command's form. All positions are checked against argc. */

@@ -192,8 +192,8 @@ enum reply_flag {
 	/* And with all shards: it came to a key of one that took no part. */
 	REPLY_NEEDS_ALL = 1u << 3,
 	REPLY_OF_SCRIPT = 1u << 4, /* a slow command that a script has called */
-	/* What the command has changed is not on the disk, as it should be, and the disk refuses:
-	 * a command that may write is answered an error instead. */
+	/* What the command has changed or read may not be on the disk, as it should be, and the
+	 * disk refuses: a command that touches data is answered an error instead. */
 	REPLY_IS_UNSAVED = 1u << 5,
 	/* The enum script_reach of an EVAL's or EVALSHA's script, times REPLY_REACH_UNIT. */
 	REPLY_REACH_UNIT = 1u << 6,

@@ -28,6 +28,7 @@ struct wal {
 	 * the open transaction. */
 	void (*wait)(struct wal *wal);
 	uint64_t unwritten_max; /* with more bytes in the buffer, the next frame waits */
+	bool notes_keys;        /* in the table of log/unsynced.h */
 };
 
 /* From now on each transaction of the shard that changes something leaves a frame. The shard has no

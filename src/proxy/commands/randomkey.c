@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
@@ -28,7 +29,7 @@ static uint64_t keys_of(unsigned db, uint64_t except, unsigned shard)
 {
 	if (except >> shard & 1 || shards_refusal(shard))
 		return 0;
-	bool is_behind = shards_is_behind(shard);
+	bool is_behind = shards_is_behind(shard) || cluster_mode(&proxy.settings).holds_replies;
 	uint64_t keys = proxy.shards[shard].page->keys[db];
 	return keys == 0 && is_behind ? 1 : keys;
 }

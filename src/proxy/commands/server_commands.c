@@ -68,7 +68,7 @@ void proxy_role(struct client *c, uint32_t argc, const struct arg *argv)
 
 static bool must_ask_shards(void)
 {
-	bool is_behind = false;
+	bool is_behind = cluster_mode(&proxy.settings).holds_replies; /* keys may be unsynced */
 	if (proxy.may_redirect || cluster_mode(&proxy.settings).replies_need_majority)
 		return true; /* the counts in their pages include copies, or uncommitted keys */
 	for (unsigned s = 0; s < proxy.shard_count; s++) {

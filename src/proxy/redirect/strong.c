@@ -68,10 +68,7 @@ const char *strong_no_quorum(void)
 
 bool strong_covers(const struct command *cmd)
 {
-	/* Internal reads without the trait concern connections and files. */
-	return (cmd->flags & (CMD_WRITE | CMD_SCRIPT | CMD_MAY_REPLICATE)) ||
-	       (cmd->flags & (CMD_READONLY | CMD_INTERNAL)) == CMD_READONLY ||
-	       (cmd->traits & TRAIT_READS_DATA);
+	return (cmd->flags & CMD_MAY_REPLICATE) || command_touches_data(cmd);
 }
 
 const char *strong_reply_error(const struct pending *p, uint16_t flags)

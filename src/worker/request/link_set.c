@@ -157,7 +157,7 @@ static void adopt(struct worker *w, struct link *l)
 	if (ring->generation != l->generation)
 		reply_ring_begin(w->replies, l->slot, l->generation);
 	l->published_applied = ring->consumed;
-	l->published_tail = ring->tail;
+	l->published_tail = l->exempt_tail = ring->tail;
 	serve_publish(w, l);
 	l->is_ready = true;
 	if (l->is_dead) {

@@ -260,6 +260,7 @@ struct attempt {
 	uint64_t position;
 	struct exec *x;
 	bool is_admitted;
+	bool is_exempt; /* see log_exempts() */
 };
 
 static void conclude(const struct attempt *a)
@@ -276,6 +277,8 @@ static void conclude(const struct attempt *a)
 		serve_reject(a->w, a->l, a->head, a->position, "another shard's key");
 	else
 		finish(a->w, a->l, a->head, a->position, a->x, a->is_admitted);
+	if (a->is_exempt)
+		a->l->exempt_tail = link_position(a->w, a->l)->reply_tail;
 }
 
 /* Up to the commit, for the blocks that it frees take undo as well. */
@@ -385,7 +388,8 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 	serve_mark_open(w, l, position, &x);
 	w->shard.keeps_expired = serve_keeps_expired(w, &x);
 	w->room = upkeep_make_room(w);
-	struct attempt a = { w, l, head, position, &x, serve_admits(w, &x, head) };
+	const bool is_exempt = w->log && log_exempts(w, l, &x);
+	struct attempt a = { w, l, head, position, &x, serve_admits(w, &x, head), is_exempt };
 	serve_set_origin(w, head);
 	tx_begin(&w->shard);
 	enum tx_shortage shortage = tx_try(&w->shard, attempt, &a);

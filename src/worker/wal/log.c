@@ -13,6 +13,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/timerfd.h>
 #include <sysexits.h>
 #include <time.h>
@@ -25,12 +26,15 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/pools.h"
 #include "bulkhead/base/thread.h"
+#include "bulkhead/base/scratch.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/log/unsynced.h"
 #include "bulkhead/store/tx.h"
 #include "crossshard/bell.h"
 #include "request/links.h"
+#include "request/publish.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
 
@@ -99,6 +103,14 @@ void log_prepare(struct worker *w)
 	thread_start("wal", log_writer_main, log);
 }
 
+static void maintain_unsynced(struct worker *w)
+{
+	const bool is_wanted = w->log && w->log->fsync == FSYNC_ALWAYS;
+	if (w->log)
+		w->log->wal.notes_keys = is_wanted;
+	unsynced_maintain(&w->shard, is_wanted);
+}
+
 void log_apply_settings(struct worker *w)
 {
 	if (!w->log)
@@ -109,6 +121,8 @@ void log_apply_settings(struct worker *w)
 			  w->settings.appendfsync == FSYNC_NO;
 	atomic_store_explicit(&w->log->fsync, is_awaited ? FSYNC_EVERYSEC : w->settings.appendfsync,
 			      memory_order_relaxed);
+	if (w->shard.journal.wal)
+		maintain_unsynced(w);
 	doorbell_kick(w->log->writer_bell.fd); /* under appendfsync no, it sleeps without a timer */
 }
 
@@ -347,6 +361,7 @@ void log_attach(struct worker *w)
 		forget_log(w->page);
 	else if (!w->shard.journal.wal)
 		wal_attach(&w->log->wal, &w->shard, wait_for_writer);
+	maintain_unsynced(w);
 }
 
 uint64_t log_settle(struct worker_log *log)
@@ -535,8 +550,34 @@ void log_note_part(struct worker *w, const struct request_head *head)
 
 /* ---- replies ---- */
 
+static bool reads_durable_keys(const struct worker *w, const struct exec *x)
+{
+	static struct scratch memory;
+	if ((x->cmd->flags & (CMD_READONLY | CMD_INTERNAL | CMD_SCRIPT)) != CMD_READONLY ||
+	    (x->cmd->traits & TRAIT_KEY_PATTERNS))
+		return false;
+	struct key_ref *keys = scratch_take(&memory, x->argc * sizeof(*keys));
+	const int count = command_keys(x->cmd, x->argc, x->argv, keys, x->argc);
+	for (int i = 0; i < count; i++) {
+		struct key k;
+		key_init(&k, x->argv[keys[i].index].ptr, x->argv[keys[i].index].len);
+		if (unsynced_has(w->page, &k))
+			return false;
+	}
+	return count > 0;
+}
+
+bool log_exempts(struct worker *w, struct link *l, const struct exec *x)
+{
+	if (log_words_refusal(words(w)) == 0 || w->log->fsync != FSYNC_ALWAYS ||
+	    !reads_durable_keys(w, x))
+		return false;
+	serve_publish(w, l);
+	return l->published_tail == link_position(w, l)->reply_tail;
+}
+
 /* All of them wait, for a read may have seen what is not on the disk yet. When the disk refuses,
- * reads must go on: then writes are answered that they are not saved, and nobody waits. */
+ * nobody waits: replies are flagged instead, and the proxy answers an error for those with data. */
 bool log_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *reply_tail)
 {
 	struct worker_log *log = w->log;
@@ -553,8 +594,8 @@ bool log_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *re
 		n++;
 	if (n < l->held_count && log_words_refusal(words(w)) != 0) {
 		uint64_t from = n > 0 ? l->held[n - 1].reply_tail : l->published_tail;
-		reply_ring_flag(w->replies, l->slot, l->index, from, now.reply_tail,
-				REPLY_IS_UNSAVED);
+		reply_ring_flag(w->replies, l->slot, l->index, MAX(from, l->exempt_tail),
+				now.reply_tail, REPLY_IS_UNSAVED);
 		n = l->held_count;
 	}
 	return link_release(l, n, applied, reply_tail);
