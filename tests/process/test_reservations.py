@@ -9,6 +9,7 @@ from test_export_memory import measure
 from test_node_memory import MIB, OOM_NODE, fill, memory
 
 VALUE = "v" * 100000
+ARENA_RESERVE = 4 * MIB  # beside 120 MiB of data
 
 
 @contextlib.contextmanager
@@ -61,7 +62,11 @@ def test_a_lagging_redis_replica_takes_no_memory_from_the_data(make_cluster):
         replica.sendall(resp("REPLCONF", "ACK", str(offset)))
         await_event("it is online", lambda: client.info("replication")["slave0"]["state"] == "online", every=0.05)
         client.setrange("data", 120 * MIB, "x")
-        limit = (measure(node, 255 * MIB) + 3 * MIB) * 100 // 90
+        measure(node, 255 * MIB)
+        now = memory(node)
+        # The arena may still be refilling its reserve of free pages, so its final size counts.
+        arena = client.memory_usage("data") + ARENA_RESERVE
+        limit = (now["used"] - now["arenas"] + arena + 3 * MIB) * 100 // 90
         for i in range(8):
             measure(node, limit + i)
             assert fill(client, "k", 1, 1000) == (1, "") and memory(node)["state"] == "easy"

@@ -297,6 +297,25 @@ START_TEST(test_arena_growth_into_the_reserve_leaves_no_tail_resident)
 }
 END_TEST
 
+START_TEST(test_arena_overwritten_block_is_used_again)
+{
+	const size_t bytes = 10000 * (size_t)(_i + 1);
+	store_open(&s);
+	maintain();
+	const uint64_t before = arena_held_bytes(&s.sh);
+	void *old = alloc_filled(bytes);
+	for (int i = 0; i < 100; i++) {
+		void *block = alloc_filled(bytes);
+		free_one(old);
+		old = block;
+	}
+	ck_assert_uint_le(arena_held_bytes(&s.sh), before + 3 * bytes);
+	free_one(old);
+	assert_empty();
+	store_close(&s);
+}
+END_TEST
+
 START_TEST(test_arena_gives_memory_back)
 {
 	enum { N = 12, SIZE = 10u << 20 };
@@ -850,6 +869,7 @@ int main(void)
 	tcase_add_loop_test(tc, test_arena_large_blocks_leave_no_tail_resident, 0, 6);
 	tcase_add_loop_test(tc, test_arena_undone_growth_leaves_no_tail_resident, 0, 2);
 	tcase_add_test(tc, test_arena_growth_into_the_reserve_leaves_no_tail_resident);
+	tcase_add_loop_test(tc, test_arena_overwritten_block_is_used_again, 0, 5);
 	tcase_add_test(tc, test_arena_gives_memory_back);
 	tcase_add_test(tc, test_arena_at_rest_keeps_the_least_reserve);
 	tcase_add_loop_test(tc, test_arena_undone_allocation_gives_memory_back, 0, 4);

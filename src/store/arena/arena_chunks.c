@@ -174,6 +174,17 @@ static void cut_front(struct shard *sh, uint32_t first, uint32_t n)
 		take_from_warm(sh, n);
 }
 
+/* Takes the last chunk of a warm run that has several, and returns it. */
+static uint32_t cut_last(struct shard *sh, uint32_t first)
+{
+	const uint32_t keep = chunk_at(heap_of(sh), first)->run - 1;
+	bin_remove(sh, first);
+	unmark_run(sh, first);
+	insert_run(sh, first, keep, CHUNK_WARM);
+	take_from_warm(sh, 1);
+	return first + keep;
+}
+
 static void move_end(struct shard *sh, uint32_t end)
 {
 	struct arena_heap *h = heap_of(sh);
@@ -224,12 +235,19 @@ uint32_t chunks_take_cold(struct shard *sh, uint32_t n, enum chunk_kind kind)
 	return first;
 }
 
+static bool fits(struct arena_heap *h, uint32_t index, unsigned pages)
+{
+	return *resident_of(h, index) <= pages;
+}
+
+/* Returns a warm run whose first or last chunk fits. A freed block often lies at the end, because
+ * it has merged with the reserve before it. */
 static uint32_t find_fitting(struct arena_heap *h, unsigned pages)
 {
 	int look = 0;
 	for (unsigned b = bin_from(&h->warm, 0); b < ARENA_BINS; b = bin_from(&h->warm, b + 1)) {
 		for (uint32_t i = h->warm.head[b]; i != 0; i = chunk_at(h, i)->next) {
-			if (*resident_of(h, i) <= pages)
+			if (fits(h, i, pages) || fits(h, i + chunk_at(h, i)->run - 1, pages))
 				return i;
 			if (++look == FITTING_LOOK_MAX)
 				return 0;
@@ -243,7 +261,10 @@ uint32_t chunks_take_fitting(struct shard *sh, unsigned pages, enum chunk_kind k
 	uint32_t first = find_fitting(heap_of(sh), pages);
 	if (first == 0)
 		return chunks_take_cold(sh, 1, kind);
-	cut_front(sh, first, 1);
+	if (fits(heap_of(sh), first, pages))
+		cut_front(sh, first, 1);
+	else
+		first = cut_last(sh, first);
 	mark_run(sh, first, 1, kind);
 	return first;
 }
