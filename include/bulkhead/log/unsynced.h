@@ -1,7 +1,7 @@
 /* Which keys have writes that a power failure can still lose.
  *
- * With `appendfsync always`, no reply may show such a write. So the worker notes, in a table that is
- * indexed by the key's hash, the WAL position that must be durable before the key is read. Keys
+ * With `appendfsync always`, no reply may show such a write. So the worker notes, in a table that
+ * is indexed by the key's hash, the WAL position that must be durable before the key is read. Keys
  * that share a slot only make each other wait. The table lies in the shardpage, so it outlives a
  * worker as the WAL buffer does.
  *

@@ -349,6 +349,12 @@ static bool serve_without_running(struct worker *w, struct link *l, const struct
 	return true;
 }
 
+static bool publishes_earlier_replies(struct worker *w, struct link *l)
+{
+	serve_publish(w, l);
+	return l->published_tail == link_position(w, l)->reply_tail;
+}
+
 static void serve(struct worker *w, struct link *l, const struct request_head *head,
 		  uint64_t position, bool is_void)
 {
@@ -388,7 +394,7 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 	serve_mark_open(w, l, position, &x);
 	w->shard.keeps_expired = serve_keeps_expired(w, &x);
 	w->room = upkeep_make_room(w);
-	const bool is_exempt = w->log && log_exempts(w, l, &x);
+	const bool is_exempt = w->log && log_exempts(w, &x) && publishes_earlier_replies(w, l);
 	struct attempt a = { w, l, head, position, &x, serve_admits(w, &x, head), is_exempt };
 	serve_set_origin(w, head);
 	tx_begin(&w->shard);

@@ -34,7 +34,6 @@
 #include "bulkhead/store/tx.h"
 #include "crossshard/bell.h"
 #include "request/links.h"
-#include "request/publish.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
 
@@ -567,13 +566,10 @@ static bool reads_durable_keys(const struct worker *w, const struct exec *x)
 	return count > 0;
 }
 
-bool log_exempts(struct worker *w, struct link *l, const struct exec *x)
+bool log_exempts(const struct worker *w, const struct exec *x)
 {
-	if (log_words_refusal(words(w)) == 0 || w->log->fsync != FSYNC_ALWAYS ||
-	    !reads_durable_keys(w, x))
-		return false;
-	serve_publish(w, l);
-	return l->published_tail == link_position(w, l)->reply_tail;
+	return log_words_refusal(words(w)) != 0 && w->log->fsync == FSYNC_ALWAYS &&
+	       reads_durable_keys(w, x);
 }
 
 /* All of them wait, for a read may have seen what is not on the disk yet. When the disk refuses,

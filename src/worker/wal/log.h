@@ -34,10 +34,9 @@ void log_note_client(struct worker *w, uint64_t client_id);
 void log_make_room_for_part(struct worker *w);
 /* The open transaction is the shard's part in this one: its frame says so, even if it is empty. */
 void log_note_part(struct worker *w, const struct request_head *head);
-/* Before a request runs, with a WAL. Returns true if the disk refuses, but the reply is valid because
- * the command reads only durable keys. All earlier replies of the link have then been published, and
- * the caller sets link.exempt_tail after the commit. */
-bool log_exempts(struct worker *w, struct link *l, const struct exec *x);
+/* With a WAL: returns true if the disk refuses, but the command reads only durable keys. Its reply
+ * stands if link.exempt_tail covers it. */
+bool log_exempts(const struct worker *w, const struct exec *x);
 /* Which of the link's positions may be shown. False: none that has not been. */
 bool log_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *reply_tail);
 /* Instead of sleeping: naps until a sync ends, if one is under way, and returns true. */
