@@ -15,6 +15,12 @@ def write_canary(name, link):
     link("MSET", *(word for i in range(8) for word in (f"{name}:canary{i}", 1)))
 
 
+def says_ok(node):
+    """A paused supervisor answers only when the fault is over, and a monitor takes that silence for a failure."""
+    asked = now()
+    return node.ctl("health") == (0, "ok") and now() - asked < ASK_S
+
+
 def watch(deployment):
     """Runs through a round. If no node has taken a write for a while, some node must say so."""
     round_, name = deployment.round, deployment.name("health")
@@ -26,8 +32,8 @@ def watch(deployment):
                 write_canary(name, link)
             truthful = now()
         except Error as error:
-            failing = now() - truthful  # before asking: a paused supervisor answers only when the fault is over
-            if failing > ASK_S and any(node.ctl("health") != (0, "ok") for node in deployment.nodes):
+            failing = now() - truthful
+            if failing > ASK_S and not all(map(says_ok, deployment.nodes)):
                 truthful = now()
             elif failing > ASK_S + NOTICE_S:
                 report.violation("health", f"writes have failed for {failing:.1f} s, and all nodes say ok: {error}")
