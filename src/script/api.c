@@ -169,6 +169,8 @@ static void add_constants(lua_State *L)
 	}
 	lua_pushliteral(L, REDIS_VERSION_SPOKEN);
 	lua_setfield(L, -2, "REDIS_VERSION");
+	lua_pushliteral(L, "bulkhead");
+	lua_setfield(L, -2, "SERVER_NAME");
 }
 
 void api_open(lua_State *L)

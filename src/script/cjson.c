@@ -106,6 +106,13 @@ static int decode_invalid_numbers(lua_State *L)
 	return 1;
 }
 
+static int decode_array_with_array_mt(lua_State *L)
+{
+	take_arguments(L, 1);
+	set_switch(L, 1, &cjson_settings(L)->marks_arrays);
+	return 1;
+}
+
 static int cjson_new(lua_State *L)
 {
 	script_open_cjson(L);
@@ -116,6 +123,7 @@ void script_open_cjson(lua_State *L)
 {
 	static const luaL_Reg functions[] = {
 		{ "decode", cjson_decode },
+		{ "decode_array_with_array_mt", decode_array_with_array_mt },
 		{ "decode_invalid_numbers", decode_invalid_numbers },
 		{ "decode_max_depth", decode_max_depth },
 		{ "encode", cjson_encode },

@@ -16,7 +16,11 @@ struct cjson {
 	bool keeps_buffer; /* kept for the answer only: there is no buffer between two calls */
 	enum cjson_invalid encode_invalid;
 	bool decodes_invalid;
+	bool marks_arrays; /* decoded arrays get a metatable with CJSON_ARRAY_FIELD */
 };
+
+/* A table whose metatable has this field is encoded as an array, even if it is empty. */
+#define CJSON_ARRAY_FIELD "__is_cjson_array"
 
 static inline struct cjson *cjson_settings(lua_State *L)
 {

@@ -296,6 +296,12 @@ static void parse_array(struct decoder *d)
 {
 	enter(d);
 	lua_newtable(d->L);
+	if (d->cjson->marks_arrays) {
+		lua_createtable(d->L, 0, 1);
+		lua_pushboolean(d->L, true);
+		lua_setfield(d->L, -2, CJSON_ARRAY_FIELD);
+		lua_setmetatable(d->L, -2);
+	}
 	struct token token = next_token(d);
 	for (lua_Integer i = 1; token.type != TOKEN_ARRAY_END; i++) {
 		parse_value(d, &token);

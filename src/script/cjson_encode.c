@@ -155,11 +155,24 @@ static void add_object(struct encoder *e, lua_State *L, int depth)
 	outbuf_add_byte(&e->out, '}');
 }
 
+static bool is_marked_array(lua_State *L)
+{
+	if (luaL_getmetafield(L, -1, CJSON_ARRAY_FIELD) == LUA_TNIL)
+		return false;
+	const bool is_marked = lua_toboolean(L, -1);
+	lua_pop(L, 1);
+	return is_marked;
+}
+
 static void add_table(struct encoder *e, lua_State *L, int depth)
 {
 	/* Three for this table's traversal, two for the buffer. */
 	if (depth > e->cjson->encode_depth || depth > SCRIPT_NESTING_MAX || !lua_checkstack(L, 5))
 		luaL_error(L, "Cannot serialise, excessive nesting (%d)", depth);
+	if (is_marked_array(L)) {
+		add_array(e, L, (lua_Integer)lua_rawlen(L, -1), depth);
+		return;
+	}
 	lua_Integer len = measure_array(e, L);
 	if (len > 0)
 		add_array(e, L, len, depth);

@@ -75,6 +75,8 @@ lua_State *engine_state(struct engine *e)
 	api_open(L);
 	lua_pop(L, 1);
 	script_sandbox_protect(L);
+	lua_getglobal(L, "redis");
+	script_sandbox_set_global(L, "server"); /* Valkey's name for it */
 	e->L = L;
 	e->number++;
 	return L;

@@ -101,6 +101,8 @@ static void open(lua_State *L)
 	api_open_for_loading(L);
 	refuse_unknown_in(L);
 	protect(L);
+	lua_pushvalue(L, -1);
+	lua_setfield(L, -3, "server");
 	lua_setfield(L, -2, "redis");
 	refuse_unknown_in(L);
 	lua_rawsetp(L, LUA_REGISTRYINDEX, &loading_key);

@@ -147,7 +147,7 @@ static unsigned global_value(const struct arg *name)
 		{ "next", V_OTHER },     { "os", V_OTHER },       { "pcall", V_OTHER },
 		{ "select", V_OTHER },   { "string", V_OTHER },   { "struct", V_OTHER },
 		{ "table", V_OTHER },    { "tonumber", V_OTHER }, { "tostring", V_OTHER },
-		{ "type", V_OTHER },     { "xpcall", V_OTHER },
+		{ "type", V_OTHER },     { "xpcall", V_OTHER },   { "server", V_REDIS },
 	};
 	for (size_t i = 0; i < sizeof(globals) / sizeof(globals[0]); i++) {
 		if (is_named(name, globals[i].name))

@@ -143,6 +143,24 @@ def test_newer_than_the_reference(node):
     assert before == after
 
 
+def test_valkeys_name_for_the_api(node):
+    wire = node.wire()
+    assert wire("EVAL", "return server == redis and server.call('INCR', KEYS[1])", 1, "n") == 1
+    assert "readonly table" in wire.error("EVAL", "server.call = nil", 0)
+    wire("FUNCTION", "LOAD", "#!lua name=count\nserver.register_function('up', function(k) return server.call('INCR', k[1]) end)")
+    assert wire("FCALL", "up", 1, "n") == 2
+    wire("FUNCTION", "DELETE", "count")
+
+
+@pytest.mark.parametrize("expression, reply", [  # the replies are those of Redis 8.8
+    ("c.decode('[[],{}]')", b"[[],{}]"), ("getmetatable(c.decode('[]'))", b'{"__is_cjson_array":true}'),
+    ("setmetatable({1, 2, a = 3}, {__is_cjson_array = true})", b"[1,2]"),
+    ("setmetatable({a = 3}, {__is_cjson_array = false})", b'{"a":3}'), ("cjson.new().decode('[]')", b"{}")])
+def test_cjson_keeps_empty_arrays(node, expression, reply):
+    script = f"local c = cjson.new() c.decode_array_with_array_mt(true) return c.encode({expression})"
+    assert node.wire()("EVAL", script, 0) == reply
+
+
 def test_scripts_of_eval_are_bounded(node):
     wire = node.wire()
     loaded = wire("SCRIPT", "LOAD", "return 'kept'").decode()

@@ -132,7 +132,7 @@ CASE("bit.band = nil", "false|user_script:1: Attempt to modify a readonly table"
 CASE("math.random = nil", "false|user_script:1: Attempt to modify a readonly table")
 CASE("redis.sha1hex = nil", "false|user_script:1: Attempt to modify a readonly table")
 CASE("local n = 0 for k in pairs(bit) do n = n + 1 end for k in pairs(struct) do n = n + 1 end for k in next, redis do n = n + 0 end return n", "true|15")
-CASE("local t = {} for k in pairs(cjson) do t[#t+1] = k end table.sort(t) return t", "true|{_NAME,_VERSION,decode,decode_invalid_numbers,decode_max_depth,encode,encode_invalid_numbers,encode_keep_buffer,encode_max_depth,encode_number_precision,encode_sparse_array,new,null}")
+CASE("local t = {} for k in pairs(cjson) do if k ~= 'decode_array_with_array_mt' then t[#t+1] = k end end table.sort(t) return t", "true|{_NAME,_VERSION,decode,decode_invalid_numbers,decode_max_depth,encode,encode_invalid_numbers,encode_keep_buffer,encode_max_depth,encode_number_precision,encode_sparse_array,new,null}")
 CASE("local t = {} for k in pairs(math) do t[#t+1] = k end table.sort(t) return t", "true|{abs,acos,asin,atan,atan2,ceil,cos,cosh,deg,exp,floor,fmod,frexp,huge,ldexp,log,log10,max,min,mod,modf,pi,pow,rad,random,randomseed,sin,sinh,sqrt,tan,tanh}")
 CASE("local t = {} for k in pairs(bit) do t[#t+1] = k end table.sort(t) return t", "true|{arshift,band,bnot,bor,bswap,bxor,lshift,rol,ror,rshift,tobit,tohex}")
 CASE("local t = {} for k in pairs(cmsgpack) do t[#t+1] = k end table.sort(t) return t", "true|{_COPYRIGHT,_DESCRIPTION,_NAME,_VERSION,pack,unpack,unpack_limit,unpack_one}")

@@ -140,7 +140,7 @@ bit.band = nil
 math.random = nil
 redis.sha1hex = nil
 local n = 0 for k in pairs(bit) do n = n + 1 end for k in pairs(struct) do n = n + 1 end for k in next, redis do n = n + 0 end return n
-local t = {} for k in pairs(cjson) do t[#t+1] = k end table.sort(t) return t
+local t = {} for k in pairs(cjson) do if k ~= 'decode_array_with_array_mt' then t[#t+1] = k end end table.sort(t) return t
 local t = {} for k in pairs(math) do t[#t+1] = k end table.sort(t) return t
 local t = {} for k in pairs(bit) do t[#t+1] = k end table.sort(t) return t
 local t = {} for k in pairs(cmsgpack) do t[#t+1] = k end table.sort(t) return t

@@ -26,6 +26,7 @@ START_TEST(test_declared_keys)
 	static const char *const scripts[] = {
 		"",
 		"return {1.5, true, ARGV[1], KEYS[1], #KEYS}",
+		"return server.call('GET', KEYS[1])",
 		"local n = redis.call('INCR', KEYS[1]) redis.call('EXPIRE', KEYS[1], 60) return n",
 		"if redis.call('get', KEYS[1]) == ARGV[1] then redis.pcall('del', KEYS[1]) end",
 		"local key, now = KEYS[1], redis.call('TIME')[1] redis.call('ZADD', key, now, now)",
@@ -65,6 +66,7 @@ START_TEST(test_other_keys)
 {
 	static const char *const scripts[] = {
 		GET("'x'"),
+		"return server.call('GET', 'x')",
 		GET("ARGV[1]"),
 		GET("'x' .. KEYS[1]"),
 		GET("KEYS[1] or 'x'"),
