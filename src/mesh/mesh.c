@@ -169,17 +169,20 @@ static void read_input(struct mesh *m, bool is_tick)
 }
 
 /* Returns true if there are new records. While this node keeps writing, it looks once per BATCH_US,
- * and less often above about 30,000 a second: wakeups and system calls cost more than deltas. */
+ * and less often above about 30,000 a second: wakeups and system calls cost more than deltas. While
+ * clients wait for acknowledgements, only a large batch is followed by a pause. */
 static bool scan_backlogs(struct mesh *m)
 {
-	enum { US_PER_RECORD = 32, BATCH_MAX_US = 8 * BATCH_US };
+	enum { US_PER_RECORD = 32, BATCH_MAX_US = 8 * BATCH_US, LARGE_BATCH_RECORDS = 128 };
 	uint64_t records = 0;
 	bool has_grown = false;
 	if ((m->links > 0 || m->consensus != NULL) && m->now.mono_us >= m->batch_us) {
 		for (unsigned i = 0; i < m->self.shards; i++)
 			has_grown |= shard_view_scan(m, &m->channel[i], &records);
 		uint64_t pause_us = min_u64(records * US_PER_RECORD, BATCH_MAX_US);
-		if (has_grown && m->consensus == NULL && (records > 0 || m->causal != NULL))
+		const uint64_t least_records = ack_is_awaited(m) ? LARGE_BATCH_RECORDS : 1;
+		if (has_grown && m->consensus == NULL &&
+		    (records >= least_records || m->causal != NULL))
 			m->batch_us = m->now.mono_us + max_u64(pause_us, BATCH_US);
 	}
 	if (m->now.mono_us < m->batch_us)

@@ -107,7 +107,8 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 	channel->wants_poll |= is_ack_due(m, channel);
 	if (!channel->wants_poll || channel->is_polling)
 		return;
-	if (elapsed_us(m, channel->polled_us) < POLL_US) {
+	const bool is_awaited = channel->has_unpolled_deltas && ack_is_awaited(m);
+	if (!is_awaited && elapsed_us(m, channel->polled_us) < POLL_US) {
 		wake_in(m, POLL_US - elapsed_us(m, channel->polled_us));
 		return;
 	}

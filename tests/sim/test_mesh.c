@@ -157,6 +157,22 @@ START_TEST(test_mesh_a_late_wait_gets_its_acknowledgements_at_once)
 }
 END_TEST
 
+START_TEST(test_mesh_a_waiting_client_sits_out_no_timer)
+{
+	enum { WRITES = 50, STEP_US = 20 };
+	uint64_t waited_us = 0;
+	start_healthy();
+	for (unsigned i = 0; i < WRITES; i++) {
+		set_waiting(a, true);
+		(void)workload_increment(a, FIRST_TAG);
+		for (; sim.write[i].acked == 0 && waited_us < 1000 * MS; waited_us += STEP_US)
+			sim_run(STEP_US);
+	}
+	ck_assert_uint_lt(waited_us / WRITES, MS);
+	sim_heal_and_finish();
+}
+END_TEST
+
 START_TEST(test_mesh_an_older_release_is_always_acknowledged_at_once)
 {
 	sim_init(1, 3);
@@ -716,6 +732,7 @@ int main(void)
 		TEST_SLOW(test_mesh_writes_arrive_and_are_acknowledged_promptly),
 		TEST_SLOW(test_mesh_a_lone_write_wakes_a_peer_once),
 		TEST_SLOW(test_mesh_a_late_wait_gets_its_acknowledgements_at_once),
+		TEST_SLOW(test_mesh_a_waiting_client_sits_out_no_timer),
 		TEST_SLOW(test_mesh_an_older_release_is_always_acknowledged_at_once),
 		TEST_SLOW(test_mesh_watermarks_follow_the_clock_without_peers),
 		TEST_SLOW(test_mesh_peer_lists_may_differ_and_change),

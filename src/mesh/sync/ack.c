@@ -36,6 +36,11 @@ bool ack_is_urgent(const struct mesh *m)
 	return !allows_lazy(m);
 }
 
+bool ack_is_awaited(const struct mesh *m)
+{
+	return m->causal == NULL && ack_is_urgent(m);
+}
+
 static void send_pace(const struct mesh *m, struct peer_link *l)
 {
 	if (l->ack.allows_lazy == allows_lazy(m) || !link_has_room(l, OUTPUT_BYTES_MAX) ||

@@ -7,6 +7,9 @@
 void ack_hasten(struct mesh *m);
 /* Returns true if this node or a peer needs to know at once what the workers have merged. */
 bool ack_is_urgent(const struct mesh *m);
+/* Returns true if that is because a client waits. No timer may then delay a write or its
+ * acknowledgement. */
+bool ack_is_awaited(const struct mesh *m);
 void ack_on_pace(struct peer_link *l, struct wire *in);
 void ack_on_ack(struct peer_link *l, struct wire *in);
 /* The peer has announced its partitions; `added` are those that it did not want before. */
