@@ -75,6 +75,7 @@ UNIT_TESTS = \
 	tests/unit/test_store_reader \
 	tests/unit/test_store_tx \
 	tests/unit/test_supervisor_advice \
+	tests/unit/test_supervisor_conflicts \
 	tests/unit/test_supervisor_crashes \
 	tests/unit/test_supervisor_nodepage \
 	tests/unit/test_supervisor_packing \
@@ -154,6 +155,8 @@ tests_unit_test_proxy_slowlog_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_slowlog_LDADD = $(PROXY_LIBS) $(LDADD)
 tests_unit_test_supervisor_advice_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_advice_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
+tests_unit_test_supervisor_conflicts_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
+tests_unit_test_supervisor_conflicts_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_crashes_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_crashes_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_nodepage_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
@@ -784,6 +787,7 @@ EXTRA_DIST += \
 	tests/process/test_containers.py \
 	tests/process/test_import_waits.py \
 	tests/process/test_object_store.py \
+	tests/process/test_operations.py \
 	tests/process/test_otlp.py \
 	tests/process/test_oom.py \
 	tests/process/test_overrides.py \

@@ -75,7 +75,7 @@ static const char usage[] =
 	"  restart gossip [--now]       restart replication; clients are not affected\n"
 	"  restart search [--now]       restart the search process; searches wait\n"
 	"  restart --rolling            restart workers, proxies, gossip and search\n"
-	"  upgrade [--check]            replace all processes with the installed programs\n"
+	"  upgrade [--check | --force]  replace all processes with the installed programs\n"
 	"  reshard N [--dry-run]        change the number of shards while serving\n"
 	"  reshard --cancel             abandon that, and keep the present number\n"
 	"  config show [--json]         list the settings and users with their sources\n"

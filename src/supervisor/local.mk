@@ -169,6 +169,11 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/metrics/spans.h \
 	src/supervisor/node.c \
 	src/supervisor/node.h \
+	src/supervisor/operations/conflicts.c \
+	src/supervisor/operations/conflicts.h \
+	src/supervisor/operations/operations.c \
+	src/supervisor/operations/operations.def \
+	src/supervisor/operations/operations.h \
 	src/supervisor/process/cgroup.c \
 	src/supervisor/process/cgroup.h \
 	src/supervisor/process/child.c \

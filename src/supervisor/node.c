@@ -53,6 +53,7 @@
 #include "jobs/snapshots.h"
 #include "listeners.h"
 #include "logfile.h"
+#include "operations/operations.h"
 #include "process/cgroup.h"
 #include "process/heartbeat.h"
 #include "process/roles.h"
@@ -112,8 +113,8 @@ static bool awaits_last_jobs(struct supervisor *sup)
 		return true;
 	if (exports_finish(sup))
 		return true;
-	/* After an upgrade the successor's archiver goes on. */
-	return !upgrade_is_stopping(&sup->upgrade) && archiver_finish(sup);
+	/* After an upgrade the successor's archiver goes on. Others may replace the WAL. */
+	return !upgrade_is_for(&sup->upgrade, OPERATION_UPGRADE) && archiver_finish(sup);
 }
 
 static void continue_stop(struct supervisor *sup)
@@ -161,6 +162,7 @@ void node_stop(struct supervisor *sup)
 		return;
 	}
 	sup->is_stopping = true;
+	operations_review(sup);
 	log_info("stopping: the proxies finish their requests first");
 	if (s->appendonly && !logswitch_has_all(sup) && !upgrade_is_stopping(&sup->upgrade))
 		log_warn("stopping before the first checkpoint is complete: the data is in "
@@ -169,7 +171,7 @@ void node_stop(struct supervisor *sup)
 		    upgrade_is_stopping(&sup->upgrade) ? "RELOADING=1\nSTATUS=Upgrading"
 						       : "STOPPING=1\nSTATUS=Stopping",
 		    (unsigned long long)longest_ms * 1000);
-	if (!upgrade_is_stopping(&sup->upgrade) || sup->upgrade.is_restart) {
+	if (!upgrade_is_stopping(&sup->upgrade) || sup->upgrade.kind == OPERATION_NODE_RESTART) {
 		const uint64_t now_ms = clock_mono_ms(),
 			       until_ms = sup->segments.clock_map->shutdown.until_ms;
 
@@ -405,6 +407,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	}
 	logfile_tick(sup);
 	shutdown_tick(sup);
+	operations_review(sup);
 	notify_ready(sup);
 	notify_retry();
 	ask_for_patience(sup);

@@ -3,6 +3,7 @@ import concurrent.futures
 import contextlib
 import functools
 import os
+import re
 import resource
 import select
 import signal
@@ -332,7 +333,8 @@ def test_an_unanswered_request_costs_its_connection_and_the_subscribers(make_gat
     await_event("the worker is gone", lambda: not harness.is_alive(slot["pid"]))
     busy.send("INCR", "n")
     await_read(busy)
-    cluster.ctl(*RESTART)
+    done = cluster.ctl(*RESTART, check=False)
+    assert done.returncode == 1 and "connections lost in the handover" in done.stderr
     assert is_closed(busy) and is_closed(subscriber)
     assert tracker.read() == [b"invalidate", None] and idle("PING") == "PONG"
     cluster.gate.unlink()
@@ -472,12 +474,29 @@ def test_many_connections(make_cluster, limit, count):
     cluster = make_cluster(shards=1, maxclients=count, rlimits={resource.RLIMIT_NOFILE: limit})
     connections = [wire(cluster) for _ in range(count)]
     ids = [c("CLIENT", "ID") for c in connections]
-    cluster.ctl(*RESTART)
-    cluster.ctl(*UPGRADE)
+    for how in RESTART, UPGRADE:
+        done = cluster.ctl(*how, check=False)
+        assert (done.returncode, "prlimit" in done.stderr) == ((1, True) if limit < 1000 else (0, False))
+    assert [c("CLIENT", "ID") for c in connections] == ids
+    cluster.ctl("upgrade", "--force")
     kept = count - cluster.log().count("too many connections")
     assert (500 < kept < count) if limit < 1000 else kept == count
     assert [c("CLIENT", "ID") for c in connections[:kept]] == ids[:kept]
     assert all(is_closed(c) for c in connections[kept:])
+
+
+def test_a_restart_of_one_proxy_may_use_all_descriptors(make_cluster):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    cluster = make_cluster(shards=1, proxies=2)
+    resource.prlimit(cluster.process.pid, resource.RLIMIT_NOFILE, (700, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+    connections = [wire(cluster, sock=s) for sockets in cluster.connect_to_proxies(260).values() for s in sockets]
+    await_event("only those are left", lambda: b"connected_clients:520\r\n" in connections[0]("INFO", "clients"))
+    cluster.ctl("restart", "--rolling")
+    assert all(c("PING") == "PONG" for c in connections)
+    advice = re.search("prlimit .*", cluster.ctl(*UPGRADE, check=False).stderr)[0]
+    subprocess.run(advice.split(), check=True)
+    cluster.ctl(*UPGRADE)
+    assert all(c("PING") == "PONG" for c in connections)
 
 
 def test_kills_during_restarts_lose_no_write(make_cluster):

@@ -138,7 +138,7 @@ def test_an_incomplete_shard_never_serves(make_mesh, tmp_path):
                 node.client().execute_command(*words)
         health = node.ctl("health", check=False)
         assert health.returncode == 1 and "copying its data" in health.stdout and not state(node)["pid"]
-    assert "shard 0 is being copied from the peers" in node.ctl("reshard", "3", check=False).stderr
+    assert "a shard is being copied from the peers" in node.ctl("reshard", "3", check=False).stderr
     assert node.ctl("export", str(tmp_path / "partial.rdb"), check=False).returncode not in (0, 64)
     peer.start()
     check_repaired(mesh, *damage)

@@ -127,7 +127,8 @@ struct proxypage {
 	uint32_t abi;
 	uint32_t slot;
 	_Atomic uint64_t booked_bytes; /* ipc/ledger.h */
-	uint8_t pad0[40];
+	uint64_t handover_closed; /* clients that handovers have cut off, over all generations */
+	uint8_t pad0[32];
 	_Alignas(64) _Atomic uint64_t intent; /* ticket being published, 0 outside publication */
 	_Atomic uint64_t ticket;              /* last ticket taken */
 	uint8_t pad1[48];

@@ -143,6 +143,7 @@ static void close_surplus(bool is_late)
 		log_warn("client %llu closed by the restart: %s", (unsigned long long)c->public_id,
 			 c->first ? "its request did not finish in time"
 				  : "too many connections or buffered bytes to hand over");
+		proxy.page->handover_closed++;
 		client_close(c);
 	}
 }

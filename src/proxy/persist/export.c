@@ -211,10 +211,13 @@ void export_proceed(void)
 		fail(FAILED);
 }
 
+/* Once the exporter has ended, a restart no longer waits. So the rest of the file, at most a socket
+ * buffer, moves to the client's output, which a handover keeps. */
 void export_step(void)
 {
 	if (x.stage == STAGE_ORDERED && !ev_is_active(&x.reader) &&
-	    client_owed(x.client) < OWED_MAX / 2)
+	    (client_owed(x.client) < OWED_MAX / 2 ||
+	     atomic_load_explicit(&proxy.clock->exports.begun_ms, memory_order_acquire) == 0))
 		ev_io_start(proxy.loop, &x.reader);
 }
 

@@ -90,7 +90,7 @@ static void free_client(struct admin_client *client)
 		log_info("import mode released: the last importer has disconnected");
 	if (client->fd >= 0)
 		close(client->fd);
-	if (client->job)
+	if (client->job && client->operation.stage == OPERATION_RUNNING)
 		log_info("bulkheadctl disconnected; the restart it requested continues");
 	end_audit(client, AUDIT_UNKNOWN);
 	mem_free(client->job);
@@ -186,8 +186,9 @@ static void send_datagram(struct admin_client *client, enum admin_answer kind, c
 	BH_ASSERT(len < ADMIN_ANSWER_MAX);
 	if (client->is_gone || client->is_ended)
 		return;
-	if (client->peer.node_id != 0) {
-		admin_send_to_peer(client->sup, &client->peer, kind, text, len);
+	if (client->fd < 0) {
+		if (client->peer.node_id != 0)
+			admin_send_to_peer(client->sup, &client->peer, kind, text, len);
 		if (kind == ADMIN_END)
 			cut_off(client);
 		return;
@@ -425,18 +426,26 @@ struct admin_client *admin_find(const struct supervisor *sup, uint64_t id)
 	return NULL;
 }
 
+struct admin_client *admin_add_own(struct supervisor *sup)
+{
+	if (sup->admin->n_clients >= ADMIN_CLIENTS_MAX)
+		return NULL;
+	struct admin_client *client = create_client(sup->admin, -1);
+
+	client->has_request = true;
+	return client;
+}
+
 struct admin_client *admin_add_peer(struct supervisor *sup, const struct admin_peer *peer)
 {
 	unsigned peers = 0;
 
 	list_each (it, &sup->admin->clients)
 		peers += list_container(it, struct admin_client, link)->peer.node_id != 0;
-	if (peers >= ADMIN_PEERS_MAX || sup->admin->n_clients >= ADMIN_CLIENTS_MAX)
-		return NULL;
-	struct admin_client *client = create_client(sup->admin, -1);
+	struct admin_client *client = peers < ADMIN_PEERS_MAX ? admin_add_own(sup) : NULL;
 
-	client->has_request = true;
-	client->peer = *peer;
+	if (client)
+		client->peer = *peer;
 	return client;
 }
 

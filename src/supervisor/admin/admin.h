@@ -5,6 +5,7 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/list.h"
 
+#include "operations/operations.h"
 #include "supervisor.h"
 
 enum {
@@ -40,7 +41,8 @@ struct admin_client {
 	struct audit_event *audited;             /* logged again at its end; NULL: none */
 	bool waits_for_stop;
 	bool holds_import_mode;
-	bool wants_restart;      /* instead of the upgrade that it begins */
+	bool may_drop_clients; /* upgrade --force */
+	struct operation_request operation;
 	struct admin_peer peer;  /* this client is that member, and has no socket */
 	struct admin_peer asked; /* it waits for that member's answer */
 };
@@ -93,6 +95,9 @@ void admin_change_done(struct supervisor *sup, uint64_t client, const char *erro
 
 /* Returns a client whose answers go to that member, or NULL if there are too many. */
 struct admin_client *admin_add_peer(struct supervisor *sup, const struct admin_peer *peer);
+/* Returns a client for a request of the server itself, or NULL if there are too many. Nobody
+ * reads its answers. */
+struct admin_client *admin_add_own(struct supervisor *sup);
 /* Sends the token, the kind and the text through gossip. The message may be lost. */
 void admin_send_to_peer(struct supervisor *sup, const struct admin_peer *peer, unsigned kind,
 			const char *text, size_t len);

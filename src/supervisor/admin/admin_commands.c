@@ -206,11 +206,6 @@ static void run_restart(struct admin_client *client, const struct words *args)
 	uint64_t index;
 	struct slot *slot;
 
-	if (sup->is_stopping || is_switching_shards(sup)) {
-		admin_err(client, "the node is %s\n", sup->is_stopping ? "stopping" : "resharding");
-		admin_end(client, EX_TEMPFAIL);
-		return;
-	}
 	if (args->n == 2 && is_word(args, 1, "--rolling")) {
 		restart_rolling(client);
 		return;
@@ -243,10 +238,11 @@ static void run_reshard(struct admin_client *client, const struct words *args)
 
 static void run_upgrade(struct admin_client *client, const struct words *args)
 {
-	if (args->n > 1 && !is_word(args, 1, "--check"))
-		refuse(client, "usage: upgrade [--check]");
+	client->may_drop_clients = is_word(args, 1, "--force");
+	if (args->n > 1 && !is_word(args, 1, "--check") && !client->may_drop_clients)
+		refuse(client, "usage: upgrade [--check | --force]");
 	else
-		upgrade_begin(client, args->n > 1);
+		upgrade_begin(client, OPERATION_UPGRADE, is_word(args, 1, "--check"));
 }
 
 /* ---- the rest
@@ -383,13 +379,16 @@ static void run_version(struct admin_client *client, const struct words *args)
 
 static void run_install_restore(struct admin_client *client, const struct words *args)
 {
-	upgrade_install_restore(client, args->n > 1);
+	upgrade_begin(client, OPERATION_RESTORE, args->n > 1);
 }
 
 static void run_import_mode(struct admin_client *client, const struct words *args)
 {
 	(void)args;
-	admin_hold_import_mode(client);
+	operation_begin(client, &(struct operation_request){ .kind = OPERATION_IMPORT,
+							     .check = operation_passed,
+							     .run = admin_hold_import_mode,
+							     .refusal = "import refused" });
 }
 
 static const struct {

@@ -156,6 +156,7 @@ static bool delays_restart(enum health_kind kind)
 static bool require_health(struct admin_client *client, struct figure_source *view)
 {
 	const struct mesh_status *mesh = &view->status.mesh;
+	const char *rival = operations_judge(client->sup, OPERATION_NODE_RESTART).why;
 	char why[HEALTH_TEXT_MAX] = "";
 	struct health health;
 
@@ -177,6 +178,8 @@ static bool require_health(struct admin_client *client, struct figure_source *vi
 	}
 	if (!why[0] && mesh->placement.incoming + mesh->placement.outgoing > 0)
 		snprintf(why, sizeof(why), "partitions are moving");
+	if (!why[0] && rival)
+		snprintf(why, sizeof(why), "%s", rival);
 	return !why[0] || fail(client, EX_TEMPFAIL, why);
 }
 
@@ -216,8 +219,7 @@ static void run_release(struct admin_client *client, const char *token)
 static void run_check_restart(struct admin_client *client, const char *unused)
 {
 	(void)unused;
-	client->wants_restart = true;
-	upgrade_begin(client, true);
+	upgrade_begin(client, OPERATION_NODE_RESTART, true);
 }
 
 static void run_restart(struct admin_client *client, const char *run_id)
@@ -225,11 +227,10 @@ static void run_restart(struct admin_client *client, const char *run_id)
 	const struct clockpage *page = client->sup->segments.clock_map;
 	struct figure_source view;
 
-	client->wants_restart = true;
 	if (strncmp(run_id, (const char *)page->run_id, sizeof(page->run_id)) != 0)
 		admin_end(client, 0); /* that run has ended already */
 	else if (require_health(client, &view))
-		upgrade_begin(client, false);
+		upgrade_begin(client, OPERATION_NODE_RESTART, false);
 }
 
 static const struct {

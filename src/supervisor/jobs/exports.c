@@ -26,6 +26,7 @@
 #include "disk/disk.h"
 #include "jobs/loader_wal.h"
 #include "jobs/snapshots.h"
+#include "operations/operations.h"
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "upgrade/state.h"
@@ -64,6 +65,13 @@ bool exports_hold_files(const struct supervisor *sup)
 pid_t exports_pid(const struct supervisor *sup)
 {
 	return sup->exports->child.pid;
+}
+
+bool exports_has_client(const struct supervisor *sup)
+{
+	const struct exports *x = sup->exports;
+
+	return x->child.pid != 0 && x->saves == 0 && !x->is_snapshot && !x->is_last;
 }
 
 uint64_t exports_buffer_bytes(const struct supervisor *sup)
@@ -283,7 +291,7 @@ void exports_asked(struct slot *proxy, const struct control_export *request)
 	char why[SLOT_REASON_MAX];
 	int fd;
 
-	if (sup->settings.appendonly ? !logswitch_has_all(sup) : request->saves != 0) {
+	if (!sup->settings.appendonly && request->saves != 0) {
 		refuse(proxy, request, 1, NEW_LOG);
 		return;
 	}
@@ -291,9 +299,17 @@ void exports_asked(struct slot *proxy, const struct control_export *request)
 		abandon(x);
 	if (x->child.pid == 0)
 		snapshots_make_way(sup);
-	if (x->child.pid != 0 || sup->loader || snapshots_are_busy(sup) ||
-	    is_switching_shards(sup)) {
+	const struct conflict conflict =
+		operations_judge(sup, request->saves == 0 ? OPERATION_EXPORT : OPERATION_SAVE);
+
+	if (conflict.verdict == CONFLICT_WAIT) {
 		refuse(proxy, request, EXPORT_IS_BUSY, "");
+		return;
+	}
+	if (conflict.verdict == CONFLICT_REFUSE) {
+		snprintf(why, sizeof(why), "ERR RDB export refused: %s; try again later",
+			 conflict.why);
+		refuse(proxy, request, 1, conflict.rival == OPERATION_WAL_ENABLE ? NEW_LOG : why);
 		return;
 	}
 	x->saves = request->saves;

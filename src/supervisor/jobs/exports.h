@@ -27,6 +27,9 @@ bool exports_finish(struct supervisor *sup);
 /* Of the exporter; 0: there is none. */
 pid_t exports_pid(const struct supervisor *sup);
 
+/* Returns true while an exporter reads the WAL for a client. */
+bool exports_has_client(const struct supervisor *sup);
+
 /* Returns an estimate of the buffers that a proxy holds for the current export, if any. */
 uint64_t exports_buffer_bytes(const struct supervisor *sup);
 

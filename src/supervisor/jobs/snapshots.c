@@ -442,6 +442,11 @@ bool snapshots_are_busy(const struct supervisor *sup)
 	return sup->snapshots->stage != STAGE_IDLE;
 }
 
+bool snapshots_has_client(const struct supervisor *sup)
+{
+	return snapshots_are_busy(sup) && words(sup->snapshots)->begun_ms == 0;
+}
+
 void snapshots_make_way(struct supervisor *sup)
 {
 	struct snapshots *s = sup->snapshots;

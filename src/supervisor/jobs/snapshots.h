@@ -13,6 +13,8 @@ void snapshots_loaded(struct supervisor *sup);
 /* With each tick: starts a save that was requested or is due, and drives the one in progress. */
 void snapshots_turn(struct supervisor *sup);
 bool snapshots_are_busy(const struct supervisor *sup);
+/* Returns true if that snapshot is for an export, not a save. */
+bool snapshots_has_client(const struct supervisor *sup);
 /* Postpones a save that is still waiting for its files, so that an export can go first. */
 void snapshots_make_way(struct supervisor *sup);
 /* Returns the bytes of memory that the snapshot's files take. */

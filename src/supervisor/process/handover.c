@@ -11,6 +11,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -43,6 +44,17 @@ static struct handover {
 	uint32_t sockets_max;
 	bool keeps_link;
 } handovers[BH_PROXIES_MAX];
+
+/* Outlives a handover that has failed. */
+static struct losses {
+	uint64_t clients;       /* all of them, until the handover has completed */
+	uint64_t closed_before; /* handover_closed of the proxypage, when it began */
+} losses[BH_PROXIES_MAX];
+
+static const struct proxypage *page_of(const struct slot *proxy)
+{
+	return proxy->sup->segments.proxy[proxy->index].page_map;
+}
 
 static uint32_t count(const struct handover *h)
 {
@@ -123,26 +135,57 @@ static uint64_t weight_of(const struct supervisor *sup, uint32_t slot)
 	return MIN(clients, INT32_MAX) + 2 * TRANSFER_LANES;
 }
 
-/* An upgrade holds the connections of all proxies at once. So the descriptors that no other
- * handover may use are divided among the remaining proxies, in proportion to their clients. */
-static uint32_t sockets_allowed(const struct supervisor *sup, uint32_t slot)
+/* Returns the descriptors that the supervisor needs besides those of a new handover. */
+static uint64_t descriptors_reserved(const struct supervisor *sup)
 {
-	const uint64_t own = weight_of(sup, slot);
-	uint64_t all = own;
 	uint64_t reserved = FDS_RESERVED + FDS_PER_SLOT * (sup->shards + sup->proxies);
+
+	for (const struct handover *h = handovers; h < handovers + sup->proxies; h++)
+		reserved += h->state == ASKED ? h->sockets_max : count(h);
+	return reserved;
+}
+
+static uint64_t descriptors_max(void)
+{
 	struct rlimit files;
 
-	for (uint32_t i = 0; i < sup->proxies; i++) {
-		const struct handover *h = &handovers[i];
+	return getrlimit(RLIMIT_NOFILE, &files) == 0 ? MIN(files.rlim_cur, INT32_MAX) : 0;
+}
 
-		if (h->state != NONE)
-			reserved += h->state == ASKED ? h->sockets_max : count(h);
-		else if (i != slot)
-			all += weight_of(sup, i);
-	}
-	if (getrlimit(RLIMIT_NOFILE, &files) != 0 || files.rlim_cur <= reserved)
-		return 0;
-	return (uint32_t)(MIN(files.rlim_cur - reserved, INT32_MAX) * own / all);
+static uint64_t weight_of_all(const struct supervisor *sup)
+{
+	uint64_t all = 0;
+
+	for (uint32_t i = 0; i < sup->proxies; i++)
+		all += handovers[i].state == NONE ? weight_of(sup, i) : 0;
+	return all;
+}
+
+bool handover_has_room(const struct supervisor *sup, const struct slot *proxy,
+		       char why[HANDOVER_WHY_MAX])
+{
+	const bool is_under_way = proxy && handovers[proxy->index].state != NONE;
+	const uint64_t needed = descriptors_reserved(sup) +
+				(proxy ? weight_of(sup, proxy->index) : weight_of_all(sup));
+
+	if (is_under_way || needed <= descriptors_max())
+		return true;
+	snprintf(why, HANDOVER_WHY_MAX,
+		 "the supervisor cannot hold the connections within its limit of %" PRIu64
+		 " open files. Raise it with: prlimit --pid %d --nofile=%" PRIu64,
+		 descriptors_max(), (int)getpid(), needed + needed / 4);
+	return false;
+}
+
+/* An upgrade holds the connections of all proxies at once. So the descriptors that no other
+ * handover may use are divided among the remaining proxies, in proportion to their clients. If they
+ * do not suffice for all, this proxy comes first. */
+static uint32_t sockets_allowed(const struct supervisor *sup, uint32_t slot)
+{
+	const uint64_t own = weight_of(sup, slot), all = MAX(weight_of_all(sup), own);
+	const uint64_t left = descriptors_max() - MIN(descriptors_reserved(sup), descriptors_max());
+
+	return (uint32_t)MIN(left, MAX(own, left * own / all));
 }
 
 void handover_ask(struct slot *slot, uint32_t deadline_ms)
@@ -152,6 +195,10 @@ void handover_ask(struct slot *slot, uint32_t deadline_ms)
 
 	if (slot->role != ROLE_PROXY || !slot->is_granted || slot->policy.state > SLOT_UP)
 		return;
+	losses[slot->index] = (struct losses){
+		.clients = page_of(slot)->stats.connected_clients,
+		.closed_before = page_of(slot)->handover_closed,
+	};
 	order.connections_max = sockets_allowed(slot->sup, slot->index);
 	file = region_create("bulkhead-handover", HANDOVER_FILE_BYTES);
 	if (file < 0) {
@@ -207,11 +254,23 @@ void handover_proxy_gone(struct slot *proxy, bool is_clean)
 		return;
 	}
 	/* Workers would wait for this publication for as long as the link lives. */
-	if (proxy->sup->segments.proxy[proxy->index].page_map->intent != 0)
+	if (page_of(proxy)->intent != 0)
 		h->keeps_link = false;
+	losses[proxy->index].clients =
+		page_of(proxy)->handover_closed - losses[proxy->index].closed_before;
 	tickets_repair(proxy->sup, proxy->index);
 	hold(h, proxy->index);
 	log_info("%s: holding %u connections for its successor", slot_name(proxy), count(h));
+}
+
+uint64_t handover_take_dropped(const struct slot *slot)
+{
+	if (slot->role != ROLE_PROXY)
+		return 0;
+	const uint64_t dropped = losses[slot->index].clients;
+
+	losses[slot->index].clients = 0;
+	return dropped;
 }
 
 uint32_t handover_connections(const struct slot *slot)

@@ -7,6 +7,13 @@
 /* Takes over what the previous supervisor held during an upgrade. Once, before segments_open(). */
 void handover_open(struct supervisor *sup);
 
+enum { HANDOVER_WHY_MAX = 192 };
+
+/* Returns true if the supervisor can hold the connections of that proxy, or with NULL of all
+ * proxies. Otherwise `why` says what to do. */
+bool handover_has_room(const struct supervisor *sup, const struct slot *proxy,
+		       char why[HANDOVER_WHY_MAX]);
+
 /* Call before a graceful stop that takes at most deadline_ms. Does nothing unless the slot is a
  * running proxy. */
 void handover_ask(struct slot *slot, uint32_t deadline_ms);
@@ -17,6 +24,10 @@ void handover_on_done(struct slot *proxy, const struct control_message *msg);
 
 /* A proxy that had been started with GO was reaped. */
 void handover_proxy_gone(struct slot *proxy, bool is_clean);
+
+/* After that: returns, once, how many connections the slot's handover has failed to keep. Those
+ * that are never passed on, such as TLS, count only if they were cut off. */
+uint64_t handover_take_dropped(const struct slot *slot);
 
 /* Returns how many connections are held for the slot. */
 uint32_t handover_connections(const struct slot *slot);

@@ -1,13 +1,17 @@
 /*
  * A restart asked for by an operator. The work is done by the policy; a job watches one slot after
  * the other, says what happens when, and goes on to the next slot only when the present one is up.
- * A running process is stopped only after a trial run of the program that is to replace it.
+ * Each slot is one request of operations.h, whose check is a trial run of the new program.
  * When one does not come up, the job ends there: a rolling restart must not spread a bad binary.
  *
  * A newly installed program is used by the restarted slot alone, until its process is ready. Then
  * it becomes the node's program for that role. If the slot fails, it returns to the node's program.
  */
 #include "process/restart.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sysexits.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
@@ -21,6 +25,8 @@
 #include "process/roles.h"
 #include "process/spawn.h"
 
+#define REPLACED "its program cannot be opened or has just been replaced; try again"
+
 static double ms_since(uint64_t then_ns)
 {
 	return (double)(clock_mono_ns() - then_ns) / 1e6;
@@ -33,29 +39,6 @@ static void end_job(struct restart_job *job, int code)
 	client->job = NULL;
 	mem_free(job);
 	admin_end(client, code);
-}
-
-static void ask(struct restart_job *job)
-{
-	struct slot *slot = job->slots[job->at];
-
-	job->asked_ns = clock_mono_ns();
-	if (slot->pid == 0)
-		admin_out(job->client, "%s: is %s (%s); starting it\n", slot_name(slot),
-			  slot_state_name(slot->policy.state), slot->reason);
-	else if (slot->policy.state == SLOT_STOPPING)
-		admin_out(job->client, "%s: is already stopping\n", slot_name(slot));
-	else
-		admin_out(job->client, "%s: %s (pid %d, generation %u)\n", slot_name(slot),
-			  job->is_now ? "killed" : "asked to stop", (int)slot->pid,
-			  slot->generation);
-	log_info("%s: restart%s requested by an operator", slot_label(slot),
-		 job->is_now ? " without waiting" : "");
-	if (!job->is_now) {
-		sole_primary_begin_pause(slot->sup);
-		handover_ask(slot, (uint32_t)slot->sup->settings.restart_deadline_ms);
-	}
-	slot_event(slot, job->is_now ? SLOT_RESTART_NOW : SLOT_RESTART);
 }
 
 /* Makes the slot start the probed program next. Returns false if that is no longer installed. */
@@ -81,44 +64,102 @@ static void end_trial(struct slot *slot, bool is_ready)
 	slot->trial = NULL;
 }
 
+static void ask(struct admin_client *client)
+{
+	struct restart_job *job = client->job;
+	struct slot *slot = job->slots[job->at];
+
+	if (job->has_probed && !begin_trial(slot, job->probed)) {
+		if (slot->pid != 0) {
+			operation_refuse(client, 1, REPLACED, "");
+			return;
+		}
+		admin_out(client, "%s: keeps the running version: " REPLACED "\n", slot_name(slot));
+	}
+	job->asked_ns = clock_mono_ns();
+	if (slot->pid == 0)
+		admin_out(job->client, "%s: is %s (%s); starting it\n", slot_name(slot),
+			  slot_state_name(slot->policy.state), slot->reason);
+	else if (slot->policy.state == SLOT_STOPPING)
+		admin_out(job->client, "%s: is already stopping\n", slot_name(slot));
+	else
+		admin_out(job->client, "%s: %s (pid %d, generation %u)\n", slot_name(slot),
+			  job->is_now ? "killed" : "asked to stop", (int)slot->pid,
+			  slot->generation);
+	log_info("%s: restart%s requested by an operator", slot_label(slot),
+		 job->is_now ? " without waiting" : "");
+	(void)handover_take_dropped(slot); /* of a restart that nobody has watched */
+	if (!job->is_now) {
+		sole_primary_begin_pause(slot->sup);
+		handover_ask(slot, (uint32_t)slot->sup->settings.restart_deadline_ms);
+	}
+	slot_event(slot, job->is_now ? SLOT_RESTART_NOW : SLOT_RESTART);
+}
+
+static enum operation kind_of(const struct restart_job *job, const struct slot *slot)
+{
+	if (job->is_now || slot->pid == 0 || !role_is_essential(slot->role))
+		return OPERATION_RESTART_OTHER;
+	return slot->role == ROLE_WORKER ? OPERATION_RESTART_WORKER : OPERATION_RESTART_PROXY;
+}
+
 static void on_probed(struct supervisor *sup, uint64_t client_id, const char *error,
 		      const char *output)
 {
-	struct admin_client *client = admin_find(sup, client_id);
-	struct restart_job *job = client ? client->job : NULL;
+	struct admin_client *client = operation_find_checking(sup, client_id);
+	char why[HANDOVER_WHY_MAX];
 
 	(void)output;
-	if (!job)
+	if (!client)
 		return;
+	const struct slot *slot = client->job->slots[client->job->at];
+
+	if (error && slot->pid != 0) {
+		operation_refuse(client, 1, error, "");
+	} else if (client->operation.kind == OPERATION_RESTART_PROXY &&
+		   !handover_has_room(sup, slot, why)) {
+		operation_refuse(client, 1, why, "Or disconnect its clients with --now.\n");
+	} else {
+		if (error)
+			admin_out(client, "%s: keeps the running version: %s\n", slot_name(slot),
+				  error);
+		client->job->has_probed = !error;
+		operation_passed(client);
+	}
+}
+
+static void check_slot(struct admin_client *client)
+{
+	struct restart_job *job = client->job;
 	struct slot *slot = job->slots[job->at];
 
-	if (is_shutting_down(sup))
-		error = "the node is stopping";
-	if (!error && !begin_trial(slot, job->probed))
-		error = "its program cannot be opened or has just been replaced; try again";
-	if (error && (slot->pid != 0 || is_shutting_down(sup))) {
-		log_warn("%s: restart refused: %s", slot_label(slot), error);
-		admin_err(client, "%s: not restarted: %s\n", slot_name(slot), error);
-		end_job(job, 1);
+	/* A reshard may have ended during the wait. */
+	if (slot->role == ROLE_WORKER && job->shards != client->sup->shards) {
+		operation_refuse(client, EX_TEMPFAIL, "a reshard has replaced the workers", "");
 		return;
 	}
-	if (error)
-		admin_out(client, "%s: keeps the running version: %s\n", slot_name(slot), error);
-	ask(job);
+	const char *name = spawn_program_name(slot->role);
+	const struct program *own = programs_get(name);
+
+	job->has_probed = false;
+	job->probed = program_identify(name);
+	if (slot->pid == 0 && own && program_id_equals(own->id, job->probed))
+		operation_passed(client);
+	else
+		probe_role(slot->sup, slot->role, on_probed, client->id);
 }
 
 static void begin_slot(struct restart_job *job)
 {
-	struct slot *slot = job->slots[job->at];
-	const char *name = spawn_program_name(slot->role);
-	const struct program *own = programs_get(name);
+	const struct slot *slot = job->slots[job->at];
+	struct operation_request request = { .kind = kind_of(job, slot),
+					     .check = check_slot,
+					     .run = ask,
+					     .is_continued = job->at > 0 };
 
 	job->asked_ns = 0;
-	job->probed = program_identify(name);
-	if (slot->pid == 0 && own && program_id_equals(own->id, job->probed))
-		ask(job);
-	else
-		probe_role(slot->sup, slot->role, on_probed, job->client->id);
+	snprintf(request.refusal, sizeof(request.refusal), "%s: not restarted", slot_name(slot));
+	operation_begin(job->client, &request);
 }
 
 static void advance(struct restart_job *job)
@@ -127,7 +168,18 @@ static void advance(struct restart_job *job)
 	if (job->at < job->n)
 		begin_slot(job);
 	else
-		end_job(job, 0);
+		end_job(job, job->has_dropped_clients);
+}
+
+static void report_dropped(struct restart_job *job, const struct slot *slot)
+{
+	const uint64_t dropped = job->is_now ? 0 : handover_take_dropped(slot);
+
+	if (dropped == 0)
+		return;
+	job->has_dropped_clients = true;
+	admin_err(job->client, "%s: connections lost in the handover: %" PRIu64 "; see the log\n",
+		  slot_name(slot), dropped);
 }
 
 static void observe(struct restart_job *job, struct slot *slot, enum restart_step step)
@@ -141,6 +193,7 @@ static void observe(struct restart_job *job, struct slot *slot, enum restart_ste
 		admin_out(job->client, "%s: started pid %d, generation %u, after %.1f ms\n",
 			  slot_name(slot), (int)slot->pid, slot->generation,
 			  ms_since(job->asked_ns));
+		report_dropped(job, slot);
 		if (handover_connections(slot) > 0)
 			admin_out(job->client, "%s: connections handed over: %u\n", slot_name(slot),
 				  handover_connections(slot));
@@ -181,6 +234,7 @@ void restart_begin(struct admin_client *client, struct slot *const *slots, uint3
 	BH_ASSERT(n > 0 && n <= SLOTS_MAX && !client->job);
 	job->client = client;
 	job->n = n;
+	job->shards = client->sup->shards;
 	job->is_now = is_now;
 	for (uint32_t i = 0; i < n; i++)
 		job->slots[i] = slots[i];

@@ -19,7 +19,9 @@ struct restart_job {
 	struct admin_client *client;
 	struct slot *slots[SLOTS_MAX]; /* one after the other */
 	uint32_t n, at;
-	bool is_now;
+	uint32_t shards; /* when the slots were chosen */
+	bool is_now, has_dropped_clients;
+	bool has_probed;          /* the trial run has succeeded */
 	struct program_id probed; /* the installed program, before its trial run */
 	uint64_t asked_ns;        /* 0: the present slot's program is still being checked */
 };

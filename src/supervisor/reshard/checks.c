@@ -10,14 +10,11 @@
 #include "bulkhead/base/machine.h"
 #include "bulkhead/ipc/shardpage.h"
 
-#include "admin/admin.h"
 #include "config/settings_sync.h"
-#include "disk/disk.h"
 #include "gossip/gossip.h"
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
-#include "jobs/exports.h"
-#include "jobs/snapshots.h"
+#include "operations/operations.h"
 #include "process/roles.h"
 #include "reshard/reshard-local.h"
 #include "shm/memory.h"
@@ -45,19 +42,11 @@ void reshard_fail(struct reshard *r, const char *format, ...)
 void checks_node(struct reshard *r)
 {
 	const struct supervisor *sup = r->sup;
-	uint64_t stalled_ms;
+	const struct conflict conflict =
+		conflicts_judge(OPERATION_RESHARD, operations_running(sup) & ~OP(RESHARD));
 
-	if (is_shutting_down(sup))
-		reshard_fail(r, "the node is stopping");
-	if (!sup->was_ready)
-		reshard_fail(r, "the node is still starting");
-	if (sup->upgrade.phase != UPGRADE_IDLE)
-		reshard_fail(r, "an upgrade is running");
-	if (sup->settings.appendonly != r->has_wal || sup->log.is_busy ||
-	    sup->log.state != (r->has_wal ? LOGSWITCH_WHOLE : LOGSWITCH_OFF))
-		reshard_fail(r, "appendonly is being changed");
-	if (disk_stall(&stalled_ms))
-		reshard_fail(r, "a disk does not respond");
+	if (conflict.why)
+		reshard_fail(r, "%s", conflict.why);
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		const struct slot *worker = &sup->worker[i];
 		const int error = shard_figures_read(sup, i).wal_error;
@@ -66,8 +55,6 @@ void checks_node(struct reshard *r)
 			reshard_fail(r, "shard %u is down: its worker is %s", i,
 				     worker->is_frozen ? "frozen"
 						       : slot_state_name(worker->policy.state));
-		if (slot_is_repairing(worker))
-			reshard_fail(r, "shard %u is being copied from the peers", i);
 		if (error != 0)
 			reshard_fail(r, "the WAL of shard %u cannot be written: %s", i,
 				     strerror(error));
@@ -169,10 +156,6 @@ static const char *process_obstacle(struct supervisor *sup)
 		if (slot->role != ROLE_SEARCH && (slot->policy.state != SLOT_UP || slot->is_frozen))
 			return slot_name(slot);
 	}
-	list_each (it, &sup->admin->clients) {
-		if (list_container(it, struct admin_client, link)->job)
-			return "a restart";
-	}
 	for (uint32_t i = 0; i < sup->proxies; i++) {
 		for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
 			if (sup->segments.proxy[i].requests[g].is_dead)
@@ -195,14 +178,17 @@ const char *checks_obstacle(const struct reshard *r)
 {
 	const struct supervisor *sup = r->sup;
 	const struct archive_report *archive = archiver_report(sup);
+	const struct conflict conflict = operations_judge(sup, OPERATION_RESHARD_SWITCH);
 	const char *obstacle = process_obstacle(r->sup);
 
 	for (uint32_t i = 0; i < sup->shards && !obstacle; i++)
 		obstacle = shard_obstacle(r, shard_figures_page(sup, i));
 	if (obstacle)
 		return obstacle;
-	if (snapshots_are_busy(sup) || exports_pid(sup) != 0)
-		return "a save or an export";
+	if (conflict.why)
+		return conflict.rival == OPERATION_EXPORT || conflict.rival == OPERATION_SAVE
+			       ? "a save or an export"
+			       : "a restart";
 	if (settings_sync_is_busy(sup))
 		return "a change of settings";
 	if (!escrow_is_idle(sup))

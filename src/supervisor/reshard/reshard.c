@@ -42,7 +42,6 @@ enum {
 	PROGRESS_MS = 1000,
 	RETRY_MS = 200, /* between two attempts to switch */
 	ATTEMPTS_MAX = 20,
-	WAIT_MS_MAX = 600000,    /* for the switch; the new files grow meanwhile */
 	SILENCE_MS_MAX = 60000,  /* of the builder */
 	DISK_RESERVE = 64 << 20, /* or 1/16 of a smaller disk */
 };
@@ -274,8 +273,9 @@ static void try_switch(struct reshard *r, uint64_t now_ms)
 	snprintf(course.obstacle, sizeof(course.obstacle), "%s", obstacle ? obstacle : "");
 	if (r->attempts == ATTEMPTS_MAX)
 		reshard_fail(r, "requests in flight outlasted %d attempts to pause", ATTEMPTS_MAX);
-	else if (obstacle && now_ms - course.copied_ms > WAIT_MS_MAX)
-		reshard_fail(r, "it has waited %d s for %s", WAIT_MS_MAX / 1000, obstacle);
+	else if (obstacle && now_ms - course.copied_ms > OPERATION_WAIT_MS_MAX)
+		reshard_fail(r, "it has waited %d s for %s", OPERATION_WAIT_MS_MAX / 1000,
+			     obstacle);
 	if (obstacle || r->failure[0])
 		return;
 	course.phase = SWITCHING;

@@ -5,18 +5,25 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "operations/conflicts.h"
+
 struct upgrade_state {
-	enum { UPGRADE_IDLE, UPGRADE_CHECKING, UPGRADE_STOPPING } phase;
-	bool is_check_only;
-	bool is_restart;   /* the node stops as for a shutdown, and its settings may change */
-	bool keeps_memory; /* the result of the last check */
-	uint64_t client;   /* the admin client that waits while the roles stop */
+	bool is_stopping;    /* the other members count only while this is set */
+	enum operation kind; /* UPGRADE, NODE_RESTART, RESTORE or RULE_CHANGE */
+	bool keeps_memory;   /* the result of the last check */
+	uint64_t client;     /* the admin client that waits while the roles stop */
 };
 
-/* Returns true while the roles are being stopped for an upgrade. */
+/* Returns true while the roles are being stopped for a new supervisor. */
 static inline bool upgrade_is_stopping(const struct upgrade_state *upgrade)
 {
-	return upgrade->phase == UPGRADE_STOPPING;
+	return upgrade->is_stopping;
+}
+
+/* Returns true while they are being stopped for that operation. */
+static inline bool upgrade_is_for(const struct upgrade_state *upgrade, enum operation kind)
+{
+	return upgrade->is_stopping && upgrade->kind == kind;
 }
 
 /* Returns true while they are being stopped for a successor that takes over the memory. */

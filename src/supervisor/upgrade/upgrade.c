@@ -6,7 +6,8 @@
  * Everything that can refuse comes first. If the new version cannot use the memory but the WAL has
  * all data, the successor recovers from disk (nodepage_open()).
  *
- * `cluster restart` takes the same steps, but stops as a shutdown does, with a handover.
+ * `cluster restart` takes the same steps, but stops as a shutdown does, with a handover. So do a
+ * restore and a change of the placement rule, whose successors start from the files.
  */
 #include "upgrade/upgrade.h"
 
@@ -23,6 +24,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
@@ -45,9 +47,11 @@
 #include "gossip/member_file.h"
 #include "gossip/rollback_file.h"
 #include "gossip/sole_primary.h"
+#include "jobs/archiver.h"
 #include "jobs/escrow.h"
 #include "jobs/follower.h"
 #include "jobs/snapshots.h"
+#include "operations/operations.h"
 #include "process/early_exit.h"
 #include "process/handover.h"
 #include "process/probe.h"
@@ -62,10 +66,14 @@
 #include "wal/restore.h"
 
 #define OPERATOR_NAME "operator"
-#define REFUSED "%s refused, nothing was changed: "
 #define STALLED "a disk does not respond"
 
-enum { RETRY_S = 2, CHILDREN_BYTES_MAX = 1 << 20 };
+enum {
+	RETRY_S = 2,
+	CHILDREN_BYTES_MAX = 1 << 20,
+	RULE_CHECK_VALID_MS = 1000,
+	RULE_CHECK_RETRY_MS = 5000,
+};
 
 /* How this process was started. */
 static struct {
@@ -244,12 +252,10 @@ void upgrade_retry_on_failure(void)
 		fatal_set_hook(retry);
 }
 
-static bool has_accepted_restore;
-
 /* After the roles have stopped, so that the disk delays no client. */
 static void confirm_restore(const struct supervisor *sup)
 {
-	const int err = has_accepted_restore ? restore_confirm(sup->dir_fd) : 0;
+	const int err = sup->upgrade.kind == OPERATION_RESTORE ? restore_confirm(sup->dir_fd) : 0;
 	char text[256];
 
 	if (err == 0)
@@ -265,8 +271,10 @@ void upgrade_exec(struct supervisor *sup)
 	struct admin_client *client = admin_find(sup, sup->upgrade.client);
 	char text[PROGRAM_PATH_MAX + 128];
 
-	if (sup->upgrade.phase != UPGRADE_STOPPING || sup->is_now)
+	if (!sup->upgrade.is_stopping || sup->is_now)
 		return;
+	if (sup->upgrade.kind != OPERATION_UPGRADE)
+		(void)archiver_close(sup);
 	if (!sup->upgrade.keeps_memory)
 		early_exit_finish(); /* recovery needs their memory */
 	if (!each_child(end_auxiliary, sup)) {
@@ -276,8 +284,9 @@ void upgrade_exec(struct supervisor *sup)
 	if (escrow_is_all_durable(sup))
 		nodepage_note_saved(sup);
 	sup->segments.clock_map->start.next_catch_up =
-		sup->upgrade.is_restart || users_wait_holds_logins(sup) ? MESH_SYNCING
-									: gossip_catch_up(sup);
+		sup->upgrade.kind == OPERATION_NODE_RESTART || users_wait_holds_logins(sup)
+			? MESH_SYNCING
+			: gossip_catch_up(sup);
 	if (client) {
 		origin.operator_fd = client->fd;
 		inherit_note(OPERATOR_NAME, client->fd);
@@ -291,47 +300,7 @@ void upgrade_exec(struct supervisor *sup)
 	retry(strerror(-execute("/proc/self/exe")));
 }
 
-/* ---- the command ---------------------------------------------------------------------------- */
-
-/* The follower of REPLICAOF imports too, but the successor starts it again. */
-static bool is_operators_import(const struct admin_client *client)
-{
-	struct ucred peer;
-	socklen_t len = sizeof(peer);
-
-	return client->holds_import_mode &&
-	       (getsockopt(client->fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) != 0 ||
-		peer.pid == 0 || peer.pid != follower_pid(client->sup));
-}
-
-/* Returns why an upgrade must wait, or NULL. */
-static const char *obstacle(const struct supervisor *sup)
-{
-	uint64_t stalled_ms;
-	if (is_shutting_down(sup))
-		return "the node is stopping";
-	if (!sup->was_ready)
-		return "the node is still starting";
-	if (sup->has_reshard)
-		return "a reshard is running";
-	if (disk_stall(&stalled_ms))
-		return STALLED;
-	list_each (it, &sup->admin->clients) {
-		if (is_operators_import(list_container(it, struct admin_client, link)))
-			return "an import is running";
-	}
-	return NULL;
-}
-
-static void refuse(struct admin_client *client, int code, const char *why, const char *details)
-{
-	const char *what = client->wants_restart ? "restart" : "upgrade";
-
-	log_warn(REFUSED "%s", what, why);
-	admin_err(client, REFUSED "%s\n", what, why);
-	admin_err(client, "%s", details);
-	admin_end(client, code);
-}
+/* ---- the checks ----------------------------------------------------------------------------- */
 
 static bool is_wal_complete(const struct supervisor *sup)
 {
@@ -350,12 +319,15 @@ static bool is_wal_complete(const struct supervisor *sup)
 /* Returns false after refusing. */
 static bool accept_settings(struct admin_client *client, const char *report)
 {
+	const enum operation kind = client->operation.kind;
 	enum upgrade_scope scope = UPGRADE_KEEPS_SETTINGS;
 	const char *why = "the configuration changes settings that need a restart";
 	struct buf changes = { 0 };
 
-	if (client->wants_restart) {
-		scope = is_wal_complete(client->sup) ? RESTART_MAY_RECOVER : RESTART_KEEPS_MEMORY;
+	if (kind != OPERATION_UPGRADE) {
+		scope = kind == OPERATION_RESTORE || is_wal_complete(client->sup)
+				? RESTART_MAY_RECOVER
+				: RESTART_KEEPS_MEMORY;
 		why = "the configuration changes settings that a rolling restart cannot apply";
 	}
 	upgrade_check_settings(client->sup, report, scope, &changes);
@@ -363,8 +335,21 @@ static bool accept_settings(struct admin_client *client, const char *report)
 		return true;
 	buf_append_str(&changes, "Set the old values again, or restart the server.\n");
 	buf_append(&changes, "", 1);
-	refuse(client, 1, why, changes.data);
+	operation_refuse(client, 1, why, changes.data);
 	buf_free(&changes);
+	return false;
+}
+
+/* Returns false after refusing. */
+static bool accept_connections(struct admin_client *client)
+{
+	char why[HANDOVER_WHY_MAX];
+
+	if (client->operation.kind != OPERATION_UPGRADE || client->may_drop_clients ||
+	    handover_has_room(client->sup, NULL, why))
+		return true;
+	operation_refuse(client, 1, why,
+			 "Or close the surplus with: bulkheadctl upgrade --force\n");
 	return false;
 }
 
@@ -384,11 +369,15 @@ static bool accept_report(struct admin_client *client, const char *report)
 	char why[256];
 
 	if (!version_parse(report, &v)) {
-		refuse(client, 1, "the installed bulkheadd does not report its version", "");
+		operation_refuse(client, 1, "the installed bulkheadd does not report its version",
+				 "");
 		return false;
 	}
 	if (!accept_settings(client, report))
 		return false;
+	if (client->operation.kind == OPERATION_RESTORE ||
+	    client->operation.kind == OPERATION_RULE_CHANGE)
+		return true; /* the successor starts from the files */
 	command_numbers_parse(report, &commands);
 	if (v.abi != BH_ABI)
 		snprintf(why, sizeof(why), "the ABI changes from %u to %u", BH_ABI, v.abi);
@@ -401,11 +390,14 @@ static bool accept_report(struct admin_client *client, const char *report)
 	if (!sup->upgrade.keeps_memory && !is_wal_complete(sup)) {
 		snprintf(why + strlen(why), sizeof(why) - strlen(why),
 			 ", and not all data is on disk");
-		refuse(client, 1, why,
-		       logswitch_has_all(sup) ? "Repair the WAL first; see bulkheadctl status.\n"
-					      : steps);
+		operation_refuse(client, 1, why,
+				 logswitch_has_all(sup)
+					 ? "Repair the WAL first; see bulkheadctl status.\n"
+					 : steps);
 		return false;
 	}
+	if (sup->upgrade.keeps_memory && !accept_connections(client))
+		return false;
 	admin_out(client, "%s: version %s, abi %u; programs and configuration are usable\n",
 		  origin.program, v.release, v.abi);
 	if (follower_pid(sup) != 0)
@@ -419,45 +411,20 @@ static bool accept_report(struct admin_client *client, const char *report)
 static void on_checked(struct supervisor *sup, uint64_t client_id, const char *error,
 		       const char *report)
 {
-	struct admin_client *client = admin_find(sup, client_id);
+	struct admin_client *client = operation_find_checking(sup, client_id);
 
-	sup->upgrade.phase = UPGRADE_IDLE;
-	if (!client)
+	/* The checks store their result, which must not change while the roles stop. */
+	if (!client || sup->upgrade.is_stopping)
 		return;
-	if (obstacle(sup)) {
-		refuse(client, EX_TEMPFAIL, obstacle(sup), "");
-		return;
-	}
-	if (error) {
-		refuse(client, 1, error, report);
-		return;
-	}
-	if (!upgrade_check_reads_rule(sup, report)) {
-		refuse(client, 1, "the installed release cannot read data with a colocate rule",
-		       "Reinstall the running release, restart it with colocate = none, and then "
-		       "remove that setting.\n");
-		return;
-	}
-	if (!accept_report(client, report))
-		return;
-	if (sup->upgrade.is_check_only) {
-		admin_end(client, 0);
-		return;
-	}
-	if (client->wants_restart) {
-		log_info("restarting as a part of a rolling restart of the cluster");
-		admin_end(client, 0);
-		shutdown_restart(sup);
-		return;
-	}
-	log_info("upgrade requested by an operator");
-	if (sup->upgrade.keeps_memory)
-		sole_primary_begin_pause(sup);
-	sup->upgrade.phase = UPGRADE_STOPPING;
-	sup->upgrade.client = client_id;
-	for (uint32_t i = 0; i < sup->proxies && sup->upgrade.keeps_memory; i++)
-		handover_ask(&sup->proxy[i], (uint32_t)sup->settings.shutdown_deadline_ms);
-	sup->node_hooks->stop(sup);
+	if (error)
+		operation_refuse(client, 1, error, report);
+	else if (!upgrade_check_reads_rule(sup, report))
+		operation_refuse(client, 1,
+				 "the installed release cannot read data with a colocate rule",
+				 "Reinstall the running release, restart it with colocate = none, "
+				 "and then remove that setting.\n");
+	else if (accept_report(client, report))
+		operation_passed(client);
 }
 
 /* The successor needs the disk before it serves anybody, so the disk is tried first. */
@@ -487,12 +454,11 @@ static int try_disk(struct disk_job *job)
 
 static void refuse_check(struct disk_check *check, int code, const char *why)
 {
-	struct admin_client *client = admin_find(check->sup, check->client);
+	struct admin_client *client = operation_find_checking(check->sup, check->client);
 
-	check->sup->upgrade.phase = UPGRADE_IDLE;
 	check->client = 0;
 	if (client)
-		refuse(client, code, why, "");
+		operation_refuse(client, code, why, "");
 }
 
 static void on_disk_timeout(struct disk_job *job)
@@ -531,20 +497,16 @@ static void on_disk_tried(struct disk_job *job, int result)
 	mem_free(check);
 }
 
-void upgrade_begin(struct admin_client *client, bool is_check_only)
+static void check_successor(struct admin_client *client)
 {
 	struct supervisor *sup = client->sup;
-	const char *why =
-		sup->upgrade.phase != UPGRADE_IDLE ? "another upgrade is running" : obstacle(sup);
-	struct disk_check *check;
 
-	if (why) {
-		refuse(client, EX_TEMPFAIL, why, "");
+	if (client->operation.kind == OPERATION_RESTORE && restore_obstacle(sup)) {
+		operation_refuse(client, EX_TEMPFAIL, restore_obstacle(sup), "");
 		return;
 	}
-	sup->upgrade.phase = UPGRADE_CHECKING;
-	sup->upgrade.is_check_only = is_check_only;
-	check = mem_alloc(sizeof(*check));
+	struct disk_check *check = mem_alloc(sizeof(*check));
+
 	*check = (struct disk_check){ .job = { .what = "syncing the data directory",
 					       .run = try_disk,
 					       .done = on_disk_tried,
@@ -556,20 +518,96 @@ void upgrade_begin(struct admin_client *client, bool is_check_only)
 	disk_submit(DISK_DATA, &check->job);
 }
 
+/* ---- the operations ------------------------------------------------------------------------- */
+
+static void stop_roles(struct supervisor *sup, enum operation kind, uint64_t client)
+{
+	const bool keeps_memory = kind == OPERATION_UPGRADE && sup->upgrade.keeps_memory;
+
+	if (keeps_memory)
+		sole_primary_begin_pause(sup);
+	sup->upgrade = (struct upgrade_state){ true, kind, keeps_memory, client };
+	for (uint32_t i = 0; i < sup->proxies && keeps_memory; i++)
+		handover_ask(&sup->proxy[i], (uint32_t)sup->settings.shutdown_deadline_ms);
+	sup->node_hooks->stop(sup);
+}
+
+static void run_upgrade(struct admin_client *client)
+{
+	log_info("upgrade requested by an operator");
+	stop_roles(client->sup, OPERATION_UPGRADE, client->id);
+}
+
+static void run_restore(struct admin_client *client)
+{
+	log_info("restore requested by an operator: restarting");
+	stop_roles(client->sup, OPERATION_RESTORE, client->id);
+}
+
+static void run_node_restart(struct admin_client *client)
+{
+	log_info("restarting as a part of a rolling restart of the cluster");
+	admin_end(client, 0);
+	shutdown_restart(client->sup);
+}
+
 void upgrade_after_stop(struct supervisor *sup)
 {
-	sup->upgrade = (struct upgrade_state){ .phase = UPGRADE_STOPPING, .is_restart = true };
+	sup->upgrade =
+		(struct upgrade_state){ .is_stopping = true, .kind = OPERATION_NODE_RESTART };
+}
+
+/* Gossip repeats its request while the rule is needed. The checks take time, so they only permit
+ * the restart for the next request. */
+static struct {
+	uint64_t client, begun_ms, permitted_until_ms;
+} rule_check;
+
+static void permit_rule_change(struct admin_client *client)
+{
+	rule_check.permitted_until_ms = clock_mono_ms() + RULE_CHECK_VALID_MS;
+	admin_end(client, 0);
+}
+
+void upgrade_begin(struct admin_client *client, enum operation kind, bool is_check_only)
+{
+	static const struct {
+		const char *name;
+		void (*run)(struct admin_client *client);
+	} kinds[] = {
+		[OPERATION_UPGRADE] = { "upgrade", run_upgrade },
+		[OPERATION_NODE_RESTART] = { "restart", run_node_restart },
+		[OPERATION_RESTORE] = { "restore", run_restore },
+		[OPERATION_RULE_CHANGE] = { "restart for the colocate rule", permit_rule_change },
+	};
+	struct operation_request request = { .kind = kind,
+					     .check = check_successor,
+					     .run = is_check_only ? NULL : kinds[kind].run };
+
+	snprintf(request.refusal, sizeof(request.refusal), "%s refused, nothing was changed",
+		 kinds[kind].name);
+	operation_begin(client, &request);
 }
 
 static bool may_restart_for_rule(struct supervisor *sup)
 {
-	return sup->upgrade.phase == UPGRADE_IDLE && !obstacle(sup) && is_wal_complete(sup);
-}
+	const uint64_t now_ms = clock_mono_ms();
 
-static void restart_for_rule(struct supervisor *sup)
-{
-	sup->upgrade = (struct upgrade_state){ .phase = UPGRADE_STOPPING };
-	sup->node_hooks->stop(sup);
+	if (operations_judge(sup, OPERATION_RULE_CHANGE).why || !is_wal_complete(sup))
+		return false;
+	if (now_ms < rule_check.permitted_until_ms)
+		return true;
+	if (admin_find(sup, rule_check.client) ||
+	    (rule_check.client != 0 && now_ms < rule_check.begun_ms + RULE_CHECK_RETRY_MS))
+		return false;
+	struct admin_client *client = admin_add_own(sup);
+
+	if (client) {
+		rule_check.client = client->id;
+		rule_check.begun_ms = now_ms;
+		upgrade_begin(client, OPERATION_RULE_CHANGE, false);
+	}
+	return false;
 }
 
 void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg)
@@ -581,7 +619,7 @@ void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg)
 		if (!may_restart_for_rule(sup))
 			return; /* gossip asks again */
 		log_info("the members have this node's writes: restarting to change colocate");
-		restart_for_rule(sup);
+		stop_roles(sup, OPERATION_RULE_CHANGE, 0);
 		return;
 	}
 	if (!colocation_may_adopt(sup) ||
@@ -598,26 +636,7 @@ void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg)
 	if (!may_restart_for_rule(sup) || colocation_hand_over(rule.value) != 0)
 		return; /* gossip asks again */
 	log_info("the cluster has colocate '%s': restarting to adopt it", rule.value);
-	restart_for_rule(sup);
-}
-
-void upgrade_install_restore(struct admin_client *client, bool is_check_only)
-{
-	struct supervisor *sup = client->sup;
-	const char *why = restore_obstacle(sup);
-
-	if (!why)
-		why = sup->upgrade.phase != UPGRADE_IDLE ? "the node is restarting" : obstacle(sup);
-	if (why)
-		admin_err(client, "restore refused: %s\n", why);
-	if (why || is_check_only) {
-		admin_end(client, why ? EX_TEMPFAIL : 0);
-		return;
-	}
-	log_info("restore requested by an operator: restarting");
-	has_accepted_restore = true;
-	sup->upgrade = (struct upgrade_state){ .phase = UPGRADE_STOPPING, .client = client->id };
-	sup->node_hooks->stop(sup);
+	stop_roles(sup, OPERATION_RULE_CHANGE, 0);
 }
 
 void upgrade_tell_workers(struct supervisor *sup)
@@ -630,7 +649,7 @@ void upgrade_tell_workers(struct supervisor *sup)
 
 void upgrade_cancel(struct supervisor *sup)
 {
-	if (sup->upgrade.phase != UPGRADE_STOPPING)
+	if (!sup->upgrade.is_stopping)
 		return;
 	/* The final save or sync needs workers. The signal stays pending across the exec. */
 	if (sup->is_gossip_gone && (sup->upgrade.keeps_memory || snapshots_save_at_stop(sup))) {
@@ -638,7 +657,7 @@ void upgrade_cancel(struct supervisor *sup)
 		raise(SIGTERM);
 		return;
 	}
-	sup->upgrade.phase = UPGRADE_IDLE;
+	sup->upgrade.is_stopping = false;
 	log_warn("upgrade cancelled: the node is stopping");
 	notify_send("STOPPING=1\nSTATUS=Stopping");
 }

@@ -16,18 +16,15 @@ const char *upgrade_find_replaced(void);
 /* From now until hold_end(), a failed start after an upgrade is retried, to keep the data. */
 void upgrade_retry_on_failure(void);
 
-/* Checks the installed programs and, unless is_check_only, begins. Answers the client. */
-void upgrade_begin(struct admin_client *client, bool is_check_only);
+/* Checks the disk, the installed programs and the configuration and, unless is_check_only, replaces
+ * the supervisor. `kind` is UPGRADE, NODE_RESTART or RESTORE. Answers the client. */
+void upgrade_begin(struct admin_client *client, enum operation kind, bool is_check_only);
 
 /* Makes the stop that follows end with a new supervisor. For shutdown_restart(). */
 void upgrade_after_stop(struct supervisor *sup);
 
 /* Handles CONTROL_COLOCATE: restarts the node from its files, with its cluster's placement rule. */
 void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg);
-
-/* Handles ADMIN_INSTALL_RESTORE: restarts the node, which installs the pending restore. A refusal
- * has the code EX_TEMPFAIL. */
-void upgrade_install_restore(struct admin_client *client, bool is_check_only);
 
 /* Before the workers are asked to stop. */
 void upgrade_tell_workers(struct supervisor *sup);

@@ -18,6 +18,7 @@
 #include "gossip/member_file.h"
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
+#include "operations/operations.h"
 #include "process/early_exit.h"
 #include "process/roles.h"
 
@@ -130,7 +131,9 @@ static void advance(struct move *m, struct slot *worker)
 void damaged_tick(struct supervisor *sup)
 {
 	archiver_review_repairs(sup);
-	for (uint32_t i = 0; i < sup->shards && !sup->is_stopping; i++) {
+	if (operations_judge(sup, OPERATION_REPAIR).why)
+		return;
+	for (uint32_t i = 0; i < sup->shards; i++) {
 		if (slot_is_repairing(&sup->worker[i]))
 			advance(&moves[i], &sup->worker[i]);
 		else

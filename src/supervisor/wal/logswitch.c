@@ -14,6 +14,7 @@
 #include "bulkhead/log/names.h"
 
 #include "disk/disk.h"
+#include "operations/operations.h"
 #include "process/roles.h"
 #include "wal/logfiles.h"
 
@@ -306,7 +307,10 @@ static void follow_setting(struct supervisor *sup)
 
 void logswitch_turn(struct supervisor *sup)
 {
-	if (sup->is_stopping || sup->loader || sup->has_reshard || sup->log.is_busy)
+	const enum operation kind =
+		sup->settings.appendonly ? OPERATION_WAL_ENABLE : OPERATION_WAL_DISABLE;
+
+	if (sup->log.is_busy || operations_judge(sup, kind).why)
 		return;
 	follow_setting(sup);
 	if (sup->log.is_busy || !have_all_followed(sup))
