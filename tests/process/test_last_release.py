@@ -6,6 +6,7 @@ import harness
 from harness import await_event
 from test_convergence import Workload
 from test_failover import try_call
+from test_min_replicas import conditions
 from test_rolling_upgrade import await_online
 
 
@@ -134,3 +135,43 @@ def test_old_and_new_nodes_follow_one_primary(make_mesh, older, tmp_path, settin
         write(f"after {node.node_id}")
     await_event("all writes are read", lambda: any(try_call(node, "MGET", *written) == written for node in mesh), every=0.02)
     assert not any("malformed" in node.log() for node in mesh)
+
+
+def leave_half_synced(node):
+    """Stops the node, and marks its data as the last release does during a full sync."""
+    node.client().set("half", 1)
+    assert node.stop() == 0
+    (node.directory / "bulkhead.replica").write_text("partial\n")
+
+
+def is_loading(node):
+    try:
+        node.client().get("half")
+    except redis.BusyLoadingError:
+        return True
+    return False
+
+
+def test_half_a_dataset_without_a_master_opens_and_waits_for_the_operator(make_cluster):
+    node = make_cluster(appendonly="yes")
+    leave_half_synced(node)
+    node.start_again()
+    assert is_loading(node) and "replica_loading" in conditions(node)
+    assert node.stop() == 0
+    node.start_again()
+    assert is_loading(node)
+    assert node.client().execute_command("REPLICAOF", "NO", "ONE")
+    assert node.client().get("half") == "1" and node.stop() == 0
+    node.start_again()
+    assert node.client().get("half") == "1"
+
+
+def test_half_a_dataset_reaches_no_peer_before_it_is_accepted(make_mesh):
+    half, peer = mesh = make_mesh([1, 1], start=False, writers="any")
+    half.start()
+    leave_half_synced(half)
+    mesh.start()
+    await_event("they are connected", lambda: "is connected" in peer.log())
+    assert is_loading(half) and try_call(peer, "GET", "half") != "1"
+    assert half.client().execute_command("REPLICAOF", "NO", "ONE")
+    await_event("the data arrives", lambda: try_call(peer, "GET", "half") == "1", every=0.02)

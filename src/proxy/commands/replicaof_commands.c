@@ -103,7 +103,10 @@ void proxy_replicaof(struct client *c, uint32_t argc, const struct arg *argv)
 
 	(void)argc;
 	next.replicaof[0] = '\0';
-	if (is_no_one && primary_roles() != NULL && primary_roles()->primary[0] != 0) {
+	if (is_no_one && !proxy.settings.replicaof[0] && proxy.clock->follower.is_partial) {
+		buf_append_str(&change, "replicaof = \n");
+		relay_request(c, CONTROL_SETTINGS_SET, change.data, change.len);
+	} else if (is_no_one && primary_roles() != NULL && primary_roles()->primary[0] != 0) {
 		client_error(c, "ERR the cluster chooses its primary; to make it this node, run "
 				"'bulkheadctl cluster failover --to ID'");
 	} else if (is_no_one || set_master(c, &argv[1], &argv[2], &next)) {

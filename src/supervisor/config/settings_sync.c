@@ -471,9 +471,8 @@ static void copy_present(struct settings_sync *sync)
 	sync->next_users = (struct users_edit){ .users = &sync->sup->users };
 }
 
-static bool names_requirepass(const struct change *change)
+static bool has_line(const struct change *change, const char *prefix)
 {
-	static const char prefix[] = "requirepass =";
 	struct text_line line;
 
 	for (const char *at = change->text; lines_next(&at, change->text + change->len, &line);) {
@@ -487,7 +486,7 @@ static bool names_requirepass(const struct change *change)
 static const char *follow_requirepass(struct settings_sync *sync)
 {
 	if (strcmp(sync->sup->settings.requirepass, sync->next.requirepass) == 0 &&
-	    !names_requirepass(sync->change))
+	    !has_line(sync->change, "requirepass ="))
 		return NULL;
 	const char *refusal = users_wait_refusal(sync->sup);
 
@@ -546,6 +545,9 @@ static void begin_set(struct settings_sync *sync)
 		return;
 	}
 	why = follow_requirepass(sync);
+	if (!why && !sync->sup->settings.replicaof[0] && !sync->next.replicaof[0] &&
+	    has_line(sync->change, "replicaof ="))
+		follower_note_master(sync->sup);
 	if (!why && settings_changes_name_tls(sync->change->text, sync->change->len))
 		propose_with_certificates(sync);
 	else if (why || (settings_diff(&sync->sup->settings, &sync->next, NULL, NULL) == 0 &&

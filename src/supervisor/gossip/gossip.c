@@ -87,9 +87,12 @@ static void reconcile_dialer(struct supervisor *sup)
 
 void gossip_reconcile(struct supervisor *sup)
 {
+	/* Peers must not get half of a former master's data before an operator accepts it. */
+	const bool is_whole = !sup->segments.clock_map->follower.is_partial;
+
 	if (sup->gossip.policy.state != SLOT_UP)
 		return;
-	for (uint32_t i = 0; i < sup->shards; i++) {
+	for (uint32_t i = 0; i < sup->shards && is_whole; i++) {
 		struct slot *worker = &sup->worker[i];
 
 		if (worker->policy.state == SLOT_UP &&

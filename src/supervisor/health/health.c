@@ -315,6 +315,9 @@ static void check_master(const struct supervisor *sup, struct health *h)
 {
 	const struct node_follower *link = &sup->segments.clock_map->follower;
 
+	if (!sup->settings.replicaof[0] && link->is_partial)
+		add(h, HEALTH_REPLICA_LOADING, "REPLICAOF NO ONE accepts the data",
+		    "a full sync from a former master is incomplete, clients get LOADING");
 	if (!sup->settings.replicaof[0])
 		return;
 	if (link->is_partial)

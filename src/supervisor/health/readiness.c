@@ -12,7 +12,7 @@ enum { UNREACHABLE_MS = 5000 }; /* as long as primary-port lets a new client wai
 
 static bool is_loading(const struct supervisor *sup)
 {
-	if (sup->settings.replicaof[0] != '\0' && sup->segments.clock_map->follower.is_partial)
+	if (sup->segments.clock_map->follower.is_partial)
 		return true;
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		const struct shardpage *page = shard_figures_page(sup, i);

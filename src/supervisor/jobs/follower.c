@@ -365,6 +365,15 @@ bool follower_delays_change(struct supervisor *sup, const struct settings *next,
 	return true;
 }
 
+void follower_note_master(struct supervisor *sup)
+{
+	if (!sup->settings.replicaof[0] && words(sup)->is_partial) {
+		log_warn("replica: promoted with the incomplete data of an interrupted full sync");
+		words(sup)->is_partial = false;
+	}
+	follower_file_note_master(sup);
+}
+
 void follower_settings_changed(struct supervisor *sup, const struct settings *old)
 {
 	const struct settings *s = &sup->settings;
@@ -380,11 +389,7 @@ void follower_settings_changed(struct supervisor *sup, const struct settings *ol
 		return;
 	f->why[0] = '\0';
 	n->lag_bytes = n->skipped = n->heard_ms = n->down_since_ms = 0;
-	if (!s->replicaof[0] && n->is_partial) {
-		log_warn("replica: promoted with the incomplete data of an interrupted full sync");
-		n->is_partial = false;
-	}
-	follower_file_note_master(sup);
+	follower_note_master(sup);
 }
 
 /* ---- status --------------------------------------------------------------------------------- */

@@ -22,6 +22,8 @@ bool follower_delays_change(struct supervisor *sup, const struct settings *next,
 
 /* After sup->settings has changed. */
 void follower_settings_changed(struct supervisor *sup, const struct settings *old);
+/* After REPLICAOF, even if it changes no setting. Without a master, accepts incomplete data. */
+void follower_note_master(struct supervisor *sup);
 
 /* 0: none runs. */
 pid_t follower_pid(const struct supervisor *sup);

@@ -5,6 +5,8 @@
  *   from HOST PORT   The master of that sync. A start without replicaof completes it from there.
  *   left HOST PORT   REPLICAOF has left the configured master. A start must not follow it again,
  *                    which would erase every write since the cutover.
+ *
+ * Older releases know only a single line, and stop reading at a NUL. So one follows `partial`.
  */
 #include "jobs/follower_file.h"
 
@@ -52,7 +54,9 @@ static void save(const struct supervisor *sup, bool is_partial)
 	struct buf text = { 0 };
 
 	if (is_partial)
-		buf_printf(&text, FOLLOWER_FILE_PARTIAL "from %s\n", sup->settings.replicaof);
+		buf_append(&text, FOLLOWER_FILE_PARTIAL, sizeof(FOLLOWER_FILE_PARTIAL));
+	if (is_partial && sup->settings.replicaof[0])
+		buf_printf(&text, "from %s\n", sup->settings.replicaof);
 	if (configured[0] && strcmp(configured, sup->settings.replicaof) != 0)
 		buf_printf(&text, "left %s\n", configured);
 	state_file_take(&file, &text);
@@ -82,11 +86,12 @@ static void resume_sync(struct supervisor *sup, const char *from)
 {
 	struct master_address master;
 
-	if (!replicaof_parse(from, &master) || cluster_mode(&sup->settings).is_member)
-		fatal(EX_CONFIG,
-		      "the data is incomplete: a full sync from a master was interrupted. Start "
-		      "with replicaof to repeat it, or remove %s/" FILE_NAME " to accept the data",
-		      sup->dir);
+	if (!replicaof_parse(from, &master) || cluster_mode(&sup->settings).is_member) {
+		log_warn("the data is incomplete, because a full sync from a master was "
+			 "interrupted. Clients get LOADING until another one completes, or "
+			 "REPLICAOF NO ONE accepts the data");
+		return;
+	}
 	log_warn("the full sync from %s was interrupted, so the server stays its replica; "
 		 "REPLICAOF NO ONE accepts the incomplete data",
 		 from);
@@ -107,6 +112,10 @@ void follower_file_restore(struct supervisor *sup)
 		return;
 	if (err != 0)
 		fatal(EX_IOERR, "cannot read %s/" FILE_NAME ": %s", sup->dir, strerror(-err));
+	for (size_t i = 0; i < text.len; i++) {
+		if (text.data[i] == '\0')
+			text.data[i] = '\n';
+	}
 	buf_append(&text, "", 1);
 	is_partial = strncmp(text.data, FOLLOWER_FILE_PARTIAL, strlen(FOLLOWER_FILE_PARTIAL)) == 0;
 	for (char *line = strtok_r(text.data, "\n", &rest); line;

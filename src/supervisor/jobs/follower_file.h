@@ -6,7 +6,7 @@
 #include "supervisor.h"
 
 /* At the start. Clears replicaof if that master was left. If the data is partial, says so in the
- * clock page and makes sure that replicaof is set. */
+ * clock page, and sets replicaof if the file names the master. */
 void follower_file_restore(struct supervisor *sup);
 
 /* Before the data is replaced. Calls `done` once, from the event loop, unless another note is made
