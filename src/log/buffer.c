@@ -43,6 +43,20 @@ static void copy_to_ring(struct shardpage *page, uint64_t lsn, const char *bytes
 	memcpy(at_offset(page, SHARDPAGE_LOG_OFFSET), bytes + first, len - first);
 }
 
+/* The supervisor sets its word and then reads `newer_frame`. This does the reverse, and all four
+ * accesses are sequentially consistent. So the supervisor knows of every newer effect. */
+static bool may_use_newer_effect(const struct wal *wal)
+{
+	struct log_words *log = &wal->sh->page->log;
+	if (wal->keeps_old_format == NULL)
+		return true;
+	if (*wal->keeps_old_format)
+		return false;
+	tx_touch_quiet(wal->sh, &log->newer_frame, sizeof(log->newer_frame));
+	log->newer_frame = load(&log->end) + 1;
+	return !*wal->keeps_old_format;
+}
+
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	static const struct wal_frame empty;
@@ -59,7 +73,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 		memory_enforce(wal->sh, 0, 2 * bytes); /* the frame and its copy in the buffer */
 	if (frame->len == 0)
 		buf_append(frame, &empty, sizeof(empty));
-	effect_encode(e->shorter != NULL ? e->shorter : e, frame);
+	effect_encode(e->shorter != NULL && may_use_newer_effect(wal) ? e->shorter : e, frame);
 	if (wal->notes_keys)
 		unsynced_note(wal->sh, e);
 	wal->sh->page->log.changes++;
@@ -139,6 +153,7 @@ void wal_attach(struct wal *wal, struct shard *sh, void (*wait)(struct wal *wal)
 	wal->sh = sh;
 	wal->wait = wait;
 	wal->unwritten_max = UINT64_MAX;
+	wal->keeps_old_format = NULL;
 	sh->sink = &wal->sink;
 	sh->journal.wal = wal;
 	sh->journal.append = append;

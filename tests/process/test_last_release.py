@@ -175,3 +175,44 @@ def test_half_a_dataset_reaches_no_peer_before_it_is_accepted(make_mesh):
     assert is_loading(half) and try_call(peer, "GET", "half") != "1"
     assert half.client().execute_command("REPLICAOF", "NO", "ONE")
     await_event("the data arrives", lambda: try_call(peer, "GET", "half") == "1", every=0.02)
+
+
+@pytest.mark.parametrize("has_restarted", [False, True])
+def test_going_back_is_refused_until_the_old_release_can_replay_the_wal(make_cluster, released, tmp_path, has_restarted):
+    node = make_cluster(programs=install(tmp_path / "programs", harness.BIN), appendonly="yes")
+
+    def add(items):
+        client = node.client()
+        for item in items:
+            client.pfadd("seen", item)
+        return client.pfcount("seen")
+
+    add(range(100))
+    if has_restarted:
+        assert node.stop() == 0
+        node.start_again()
+    install(node.programs, released)
+    with pytest.raises(AssertionError, match="bulkheadctl checkpoint"):
+        node.ctl("upgrade")
+    node.ctl("checkpoint")
+    count = add(range(100, 200))
+    node.ctl("upgrade")
+    assert (released / "bulkheadd").samefile(f"/proc/{node.process.pid}/exe")
+    assert node.client().pfcount("seen") == count
+    assert node.stop() == 0
+
+
+def test_half_a_dataset_does_not_go_back_as_a_whole_one(make_cluster, released, tmp_path):
+    master = make_cluster()
+    node = make_cluster(programs=install(tmp_path / "programs", harness.BIN), appendonly="yes")
+    leave_half_synced(node)
+    master.client().execute_command("ACL", "SETUSER", "default", "-psync", "-sync")
+    node.settings["replicaof"] = f"127.0.0.1 {master.port}"
+    node.start_again()
+    install(node.programs, released)
+    with pytest.raises(AssertionError, match="incomplete full sync"):
+        node.ctl("upgrade")
+    assert node.stop() == 0
+    node.start_again()
+    assert is_loading(node)
+    assert node.stop() == 0

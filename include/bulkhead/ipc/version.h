@@ -9,6 +9,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* Rises when a release can leave something in the data directory that its predecessor cannot read
+ * (ADR 155). 1: STRING_EDIT in the WAL, a merge in place, and a held change of the rule. */
+enum { DATA_FORMAT = 1 };
+
 struct version {
 	char program[32];
 	char release[64];

@@ -29,6 +29,7 @@ struct wal {
 	void (*wait)(struct wal *wal);
 	uint64_t unwritten_max; /* with more bytes in the buffer, the next frame waits */
 	bool notes_keys;        /* in the table of log/unsynced.h */
+	const _Atomic uint32_t *keeps_old_format; /* in the clock page; may be NULL */
 };
 
 /* From now on each transaction of the shard that changes something leaves a frame. The shard has no

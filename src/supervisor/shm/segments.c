@@ -290,6 +290,7 @@ void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot 
 	must_have(sup, sup->is_adopted, "clock", 0, 0, CLOCKPAGE_BYTES, &seg->clock,
 		  &seg->clock_ro);
 	seg->clock_map = must_map(seg->clock, CLOCKPAGE_BYTES, true, "clock page");
+	seg->clock_map->keeps_old_format = false;
 	have_crash_log(sup);
 	for (uint32_t i = 0; i < sup->shards; i++)
 		have_shard(sup, i);

@@ -15,7 +15,9 @@
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/gate.h"
 
+#include "admin/shard_figures.h"
 #include "config/resolve.h"
 #include "process/probe.h"
 #include "process/spawn.h"
@@ -67,6 +69,7 @@ void upgrade_check_finish(struct supervisor *sup)
 			printf("setting %s %s\n", settings_name(id),
 			       config_value(&sup->settings, id, value));
 	}
+	printf("format %d\n", DATA_FORMAT);
 	command_numbers_print();
 	exit(0);
 }
@@ -105,10 +108,53 @@ static void compare(const struct supervisor *sup, const char *name, const char *
 		buf_printf(errors, "%s would change from '%s' to '%s'\n", name, running, value);
 }
 
-bool upgrade_check_reads_rule(const struct supervisor *sup, const char *report)
+static bool reads_rule(const struct supervisor *sup, const char *report)
 {
 	return strcmp(sup->settings.colocate, COLOCATE_NONE) == 0 ||
 	       !strstr(report, "\nsetting ") || strstr(report, "\nsetting colocate ");
+}
+
+static struct unreadable find_newer_in_shard(const struct supervisor *sup, uint32_t shard)
+{
+	const struct shardpage *page = shard_figures_page(sup, shard);
+
+	if (gate_has(page, GATE_HOLDING | GATE_MERGING))
+		return (struct unreadable){ "a partition that is being merged from disk",
+					    "Repeat the command when health is ok.\n" };
+	if (sup->settings.appendonly && page->log.newer_frame > page->checkpoint.cut)
+		return (struct unreadable){
+			"the WAL records of PFADD and PFMERGE",
+			"New writes now avoid these records. Run bulkheadctl checkpoint, and then "
+			"repeat the command.\n"
+		};
+	return (struct unreadable){ 0 };
+}
+
+struct unreadable upgrade_check_data(const struct supervisor *sup, const char *report)
+{
+	struct clockpage *clock = sup->segments.clock_map;
+	struct unreadable found = { 0 };
+
+	if (!reads_rule(sup, report))
+		return (struct unreadable){
+			"data with a colocate rule",
+			"Reinstall the running release, restart it with colocate = none, and then "
+			"remove that setting.\n"
+		};
+	clock->keeps_old_format = !strstr(report, "\nformat "); /* log/buffer.c has the ordering */
+	if (!clock->keeps_old_format)
+		return found;
+	if (clock->follower.is_partial)
+		return (struct unreadable){
+			"the data of an incomplete full sync",
+			"Let the sync complete, or accept the data with REPLICAOF NO ONE.\n"
+		};
+	if (clock->is_changing_rule)
+		return (struct unreadable){ "the state of an unfinished change of colocate",
+					    "Complete the change on all members first.\n" };
+	for (uint32_t i = 0; i < sup->shards && !found.what; i++)
+		found = find_newer_in_shard(sup, i);
+	return found;
 }
 
 void upgrade_check_settings(const struct supervisor *sup, const char *report,

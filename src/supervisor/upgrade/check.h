@@ -5,6 +5,7 @@
  *
  *   bulkheadd 1.2.0, abi 18, layout 0123456789abcdef
  *   setting shards auto                                 one for each setting that needs a restart
+ *   format 1                                            DATA_FORMAT; without the line, 0
  */
 #ifndef BULKHEAD_SUPERVISOR_UPGRADE_CHECK_H
 #define BULKHEAD_SUPERVISOR_UPGRADE_CHECK_H
@@ -29,8 +30,13 @@ _Noreturn void upgrade_check_finish(struct supervisor *sup);
 void upgrade_check_settings(const struct supervisor *sup, const char *report,
 			    enum upgrade_scope scope, struct buf *errors);
 
-/* Running supervisor: returns false if the data has a placement rule, and the report lists
- * settings without `colocate`. */
-bool upgrade_check_reads_rule(const struct supervisor *sup, const char *report);
+struct unreadable {
+	const char *what; /* NULL: nothing */
+	const char *advice;
+};
+
+/* Running supervisor: returns a part of the data that the report's release cannot read. From then
+ * on, the workers write no WAL record that this release lacks. */
+struct unreadable upgrade_check_data(const struct supervisor *sup, const char *report);
 
 #endif
