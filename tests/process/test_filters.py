@@ -56,8 +56,9 @@ def test_a_filter_must_fit_into_node_memory(make_cluster):
     assert client.dbsize() == 0
 
 
-def test_stored_filters_evict_nothing_for_their_unwritten_pages(make_cluster):
-    node = make_cluster(appendonly="yes", maxmemory="16mb", maxmemory_policy="allkeys-lru")
+@pytest.mark.parametrize("files", [{"appendonly": "yes"}, {"save": "3600 1"}], ids=["wal", "rdb"])
+def test_stored_filters_evict_nothing_for_their_unwritten_pages(make_cluster, files):
+    node = make_cluster(**files, maxmemory="16mb", maxmemory_policy="allkeys-lru")
     client = node.client()
     client.config_set("maxmemory", 0)
     for i in range(8):
@@ -67,11 +68,33 @@ def test_stored_filters_evict_nothing_for_their_unwritten_pages(make_cluster):
     assert node.client().set("more", 1) and node.client().dbsize() == 9
 
 
+@pytest.mark.parametrize("limits", [{"maxmemory": "40mb"}, {"maxmemory": "40mb", "maxmemory_policy": "allkeys-lru"}, {"node_memory": "96mb"}],
+                         ids=["maxmemory", "cache", "node-memory"])
+def test_a_new_filter_needs_room_beside_the_unwritten_pages_of_the_others(make_cluster, limits):
+    node = make_cluster(shards=2, appendonly="yes", **limits)
+
+    def reserve(key):
+        try:
+            return node.client().execute_command("BF.RESERVE", key, 0.01, 5000000)  # 6.6 MiB
+        except redis.ResponseError as error:
+            assert "memory" in str(error)
+            return False
+
+    reserved = [key for key in (f"k{i}" for i in range(20)) if reserve(key)]
+    assert 5 <= len(reserved) <= (7 if "maxmemory" in limits else 13) and node.client().set("plain", 1)
+    assert node.stop() == 0
+    node.start_again()
+    assert node.client().dbsize() == len(reserved) + 1 and not all(map(reserve, ["a", "b", "c"]))
+    node.client().delete(*reserved)
+    await_event("their room is free", lambda: reserve("more"), every=0.02)
+
+
 def test_filters_that_together_exceed_memory_refuse_writes_and_keep_their_items(make_cluster):
-    run = make_cluster(maxmemory="16mb").client().execute_command
+    run = make_cluster().client().execute_command
     keys, filled = [f"{{k}}{i}" for i in range(8)], []
     for key in keys:
         run("BF.RESERVE", key, 0.01, 5000000)
+    run("CONFIG", "SET", "maxmemory", "16mb")
     with pytest.raises(redis.ResponseError, match="maxmemory"):
         for key in keys:
             run("BF.MADD", key, *range(1000))

@@ -360,8 +360,9 @@ struct shard_claim {
 	_Atomic uint64_t recent_bytes; /* of its arena that lately held no data, at most */
 	/* What its arena holds, and what it held at the sample in shard_usage. */
 	_Atomic uint64_t arena_bytes, sampled_arena_bytes;
-	_Atomic uint64_t booked_bytes; /* ipc/ledger.h */
-	_Atomic uint64_t loan_bytes;   /* of buffers that must not displace data */
+	_Atomic uint64_t booked_bytes;    /* ipc/ledger.h */
+	_Atomic uint64_t loan_bytes;      /* of buffers that must not displace data */
+	_Atomic uint64_t unwritten_bytes; /* arena_unwritten_bytes() */
 };
 
 /* Stores only a changed value, so that the line stays in the readers' caches. */

@@ -63,6 +63,10 @@ bool arena_attach(struct shard *sh, void *memory, uint64_t bytes);
 bool arena_has_room(const struct shard *sh, uint64_t bytes);
 bool arena_has_room_for_blocks(const struct shard *sh, uint64_t bytes, uint64_t pieces);
 bool arena_has_room_for_block(const struct shard *sh, uint64_t bytes);
+/* Changes the bytes that values own but will allocate only when they are written. In a
+ * transaction. The sum stops at 0, because an arena of an earlier release has not counted them. */
+void arena_count_unwritten(struct shard *sh, int64_t bytes);
+uint64_t arena_unwritten_bytes(const struct shard *sh);
 /* 8-byte aligned block of at least `bytes` (1 … ARENA_BLOCK_MAX), contents undefined. In a
  * transaction. Panics when the address space is exhausted. */
 void *arena_alloc(struct shard *sh, size_t bytes);

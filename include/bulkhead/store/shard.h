@@ -258,6 +258,7 @@ struct shard {
 	/* limits in bytes, 0: none; see store/memory.h */
 	uint64_t maxmemory;        /* of the data: what the other shards leave */
 	uint64_t node_maxmemory;   /* of the data of all shards: the setting */
+	uint64_t others_unwritten; /* the other shards' arena_unwritten_bytes() */
 	uint64_t node_limit;       /* of the data, by what is left of node-memory */
 	uint64_t node_ceiling;     /* of memory_taken_bytes() */
 	uint64_t reply_bytes;      /* in blocks that hold unread replies: no data */

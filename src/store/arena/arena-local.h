@@ -103,6 +103,7 @@ struct arena_hot {
 
 struct arena_heap {
 	struct arena pub;
+	uint64_t unwritten_bytes; /* [tx] */
 	_Alignas(64) struct arena_hot hot;
 	uint32_t chunk_count;                     /* of the whole segment */
 	uint32_t table_chunks;                    /* header and tables */

@@ -265,6 +265,19 @@ uint64_t arena_slack_bytes(const struct shard *sh)
 	return heap_of(sh)->hot.slack;
 }
 
+void arena_count_unwritten(struct shard *sh, int64_t bytes)
+{
+	struct arena_heap *h = heap_of(sh);
+	const int64_t sum = (int64_t)h->unwritten_bytes + bytes;
+	tx_touch_quiet(sh, &h->unwritten_bytes, sizeof(h->unwritten_bytes));
+	h->unwritten_bytes = sum > 0 ? (uint64_t)sum : 0;
+}
+
+uint64_t arena_unwritten_bytes(const struct shard *sh)
+{
+	return heap_of(sh)->unwritten_bytes;
+}
+
 /* Sum of the residency table. Eight bytes at a time: each is at most 16, so that fifteen words add
  * up without a carry from byte to byte. */
 static uint64_t resident_pages(struct arena_heap *h)

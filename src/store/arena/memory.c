@@ -134,6 +134,23 @@ bool memory_has_spare(struct shard *sh, uint64_t bytes)
 	       (sh->node_limit == 0 || data <= sh->node_limit) && has_room(sh, bytes, bytes);
 }
 
+static bool is_within(uint64_t bytes, uint64_t limit)
+{
+	return limit == 0 || bytes <= limit;
+}
+
+/* A cache can evict all other data. Otherwise the value may pass maxmemory, like any write. */
+bool memory_may_promise(const struct shard *sh, uint64_t bytes)
+{
+	const uint64_t unwritten = arena_unwritten_bytes(sh) + sh->others_unwritten;
+	if (sh->policy != EVICT_NONE)
+		return is_within(unwritten + bytes, sh->node_maxmemory) &&
+		       is_within(unwritten + bytes,
+				 sh->account.node_bytes / 100 * NODE_TIGHT_PERCENT);
+	const uint64_t filled = memory_data_bytes(sh) + unwritten;
+	return is_within(filled, sh->maxmemory) && is_within(filled + bytes, sh->node_limit);
+}
+
 bool memory_allows_heap(struct shard *sh, uint64_t bytes)
 {
 	return allows(sh, bytes, 0);

@@ -43,6 +43,7 @@ void usage_publish(struct worker *w)
 	struct shard_usage *own = &w->page->usage;
 	uint64_t data = memory_data_bytes(sh);
 	shard_usage_set(&own->data_bytes, data);
+	shard_usage_set(&w->page->claim.unwritten_bytes, arena_unwritten_bytes(sh));
 	claim_note_growth(w);
 	shard_usage_set(&own->spare_bytes, spare_bytes(w));
 	shard_usage_set(&own->is_freeing, lazyfree_pending(sh) != 0);
@@ -72,6 +73,7 @@ void usage_refresh(struct worker *w)
 	uint64_t data = 0, grown = 0, tracked = 0, staged = w->page->usage.staged_bytes;
 	usage_publish(w);
 	u->has_old_sample = false;
+	sh->others_unwritten = 0;
 	for (unsigned s = 0; s < w->shards; s++) {
 		if (s == w->index)
 			continue;
@@ -79,6 +81,7 @@ void usage_refresh(struct worker *w)
 		data += other->data_bytes;
 		tracked += other->tracked_keys;
 		staged += other->staged_bytes;
+		sh->others_unwritten += w->peers[s].page->claim.unwritten_bytes;
 		if (other->sample == w->budget_sample)
 			grown += other->grown_bytes;
 		else if (other->sample > w->budget_sample && other->grown_bytes != 0)

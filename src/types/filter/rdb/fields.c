@@ -36,7 +36,7 @@ bool filter_rdb_may_reserve(struct rdb_reader *r, uint64_t bytes)
 	enum { LZF_RATIO_MAX = 128 };
 	if (bytes == 0 || bytes / LZF_RATIO_MAX > rdb_rest(r))
 		return false; /* the input cannot have that many */
-	r->target->lacks_memory = !filter_may_reserve(r->target->sh, bytes);
+	r->target->lacks_memory = !filter_fits(r->target->sh, bytes);
 	return !r->target->lacks_memory;
 }
 

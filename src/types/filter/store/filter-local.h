@@ -22,6 +22,8 @@ static inline uint8_t **table_slot(const struct filter_table *t, uint64_t page)
 	return t->bytes <= FILTER_PAGE_BYTES ? (uint8_t **)&t->page : &t->pages[page];
 }
 
+/* Frees the pages from `first` on, and stops counting those that were never written. */
+void table_free_pages(struct shard *sh, const struct filter_table *t, uint64_t first);
 /* Returns a value without tables. */
 struct filter *filter_create(struct shard *sh, enum value_type type);
 /* Returns true if the edit has changed the value. */

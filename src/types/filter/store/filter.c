@@ -42,13 +42,19 @@ uint64_t filter_bytes_from(const struct filter *f, uint64_t first)
 	return bytes;
 }
 
-bool filter_may_reserve(struct shard *sh, uint64_t bytes)
+bool filter_fits(struct shard *sh, uint64_t bytes)
 {
 	if (bytes <= FILTER_PAGE_BYTES)
 		return true; /* like any small value, for which the request was admitted */
 	return bytes <= FILTER_TABLE_BYTES_MAX &&
 	       (sh->node_maxmemory == 0 || bytes <= sh->node_maxmemory) &&
 	       arena_has_room(sh, bytes) && memory_allows(sh, bytes);
+}
+
+bool filter_may_reserve(struct shard *sh, uint64_t bytes)
+{
+	return filter_fits(sh, bytes) &&
+	       (bytes <= FILTER_PAGE_BYTES || sh->is_importing || memory_may_promise(sh, bytes));
 }
 
 /* ---- sizes ---- */
@@ -97,6 +103,7 @@ static bool grow(struct shard *sh, struct filter *f, uint64_t table, uint64_t by
 	const uint64_t pages = table_pages(&old);
 	tx_touch(sh, t, sizeof(*t));
 	t->bytes = bytes;
+	arena_count_unwritten(sh, (int64_t)(bytes - old.bytes));
 	if (table_pages(t) > 1)
 		t->pages = extended_copy(sh, table_slot(&old, 0), pages * sizeof(void *),
 					 table_pages(t) * sizeof(void *));
@@ -104,6 +111,8 @@ static bool grow(struct shard *sh, struct filter *f, uint64_t table, uint64_t by
 		arena_free(sh, old.pages);
 	uint8_t **last = pages > 0 ? table_slot(t, pages - 1) : NULL;
 	if (last != NULL && *last != NULL) {
+		arena_count_unwritten(sh, (int64_t)(table_page_bytes(&old, pages - 1) -
+						    table_page_bytes(t, pages - 1)));
 		arena_free(sh, *last);
 		*last = extended_copy(sh, *last, table_page_bytes(&old, pages - 1),
 				      table_page_bytes(t, pages - 1));
@@ -111,13 +120,22 @@ static bool grow(struct shard *sh, struct filter *f, uint64_t table, uint64_t by
 	return true;
 }
 
+void table_free_pages(struct shard *sh, const struct filter_table *t, uint64_t first)
+{
+	uint64_t unwritten = 0;
+	for (uint64_t page = first; page < table_pages(t); page++) {
+		unwritten += *table_slot(t, page) == NULL ? table_page_bytes(t, page) : 0;
+		arena_free(sh, *table_slot(t, page));
+	}
+	arena_count_unwritten(sh, -(int64_t)unwritten);
+}
+
 static bool drop(struct shard *sh, struct filter *f, uint64_t table)
 {
 	if (filter_table_bytes(f, table) == 0)
 		return false;
 	struct filter_table *t = &f->tables[table];
-	for (uint64_t page = 0; page < table_pages(t); page++)
-		arena_free(sh, *table_slot(t, page));
+	table_free_pages(sh, t, 0);
 	if (table_pages(t) > 1)
 		arena_free(sh, t->pages);
 	tx_touch(sh, t, sizeof(*t));
@@ -173,6 +191,7 @@ static uint8_t *add_page(struct shard *sh, struct filter_table *t, uint64_t page
 {
 	uint8_t **slot = table_slot(t, page);
 	tx_touch(sh, slot, sizeof(*slot));
+	arena_count_unwritten(sh, -(int64_t)table_page_bytes(t, page));
 	*slot = extended_copy(sh, NULL, 0, table_page_bytes(t, page));
 	return *slot;
 }

@@ -20,8 +20,7 @@ static uint64_t blocks(const void *value)
 static void shed_pages(struct shard *sh, struct filter_table *t, uint64_t count)
 {
 	const uint64_t kept = table_pages(t) - count;
-	for (uint64_t page = kept; page < kept + count; page++)
-		arena_free(sh, t->pages[page]);
+	table_free_pages(sh, t, kept);
 	tx_touch(sh, t, sizeof(*t));
 	t->bytes = kept * FILTER_PAGE_BYTES;
 }
