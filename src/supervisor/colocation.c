@@ -31,7 +31,7 @@
 
 /* A node adopts only once, so two peers with different rules cannot keep it restarting. */
 static bool is_rule_final;
-static bool is_marked, is_postponed;
+static bool is_marked, is_postponed, was_postponed;
 
 bool colocation_may_adopt(const struct supervisor *sup)
 {
@@ -70,6 +70,16 @@ void colocation_postpone(struct supervisor *sup, const char *stored)
 bool colocation_is_postponed(void)
 {
 	return is_postponed;
+}
+
+void colocation_note_postponed(void)
+{
+	was_postponed = true;
+}
+
+bool colocation_was_postponed(void)
+{
+	return was_postponed;
 }
 
 int colocation_hand_over(const char *rule)

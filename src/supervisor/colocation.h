@@ -18,6 +18,9 @@ bool colocation_choose(struct supervisor *sup, const char *stored);
 /* Runs with the rule `stored` instead of the configured one, unless that was adopted. */
 void colocation_postpone(struct supervisor *sup, const char *stored);
 bool colocation_is_postponed(void);
+/* Records that the previous run had postponed its change. Before the memory is taken over. */
+void colocation_note_postponed(void);
+bool colocation_was_postponed(void);
 
 /* Returns true if this process may replace its rule with that of its cluster. */
 bool colocation_may_adopt(const struct supervisor *sup);

@@ -10,6 +10,7 @@ import harness
 import test_strong_replies
 from cluster import await_equal, contents
 from harness import await_event
+from manager import Manager
 from test_colocate import fill, restart, rule_of, used_shards
 from test_failover import call, try_call
 from test_min_replicas import conditions
@@ -174,6 +175,28 @@ def test_a_failure_during_the_change_loses_no_write(make_mesh, consistency, sett
     await_changed(mesh)
     await_event("all writes show", lambda: ["a", "b", "c"] in [try_call(node, "LRANGE", "queue:jobs", 0, -1) for node in mesh], every=0.02)
     assert [rule_of(node) for node in mesh] == ["none"] * 3 and "postponing" not in a.log()
+
+
+def test_a_crash_during_a_postponed_change_keeps_the_memory(make_mesh, tmp_path, request):
+    a, b = mesh = make_mesh([1, 1], relayed=True, writers="any", appendfsync="always", consistency_wait=1)
+    await_formed(mesh)
+    mesh.await_converged()
+    mesh.partition([a], [b])
+    a.redis.rpush("queue:jobs", "unsent")
+    a.crash()
+    a.manager = Manager(tmp_path / "notify", 512)
+    request.addfinalizer(a.manager.end)
+    a.settings["colocate"] = "none"
+    a.start()
+    assert "postponing" in a.log()
+    a.crash()
+    assert a.start().status()["took_over"]
+    mesh.heal()
+    await_event("the write arrives", lambda: try_call(b, "LLEN", "queue:jobs") == 1, every=0.02)
+    restart(b, colocate="none")
+    await_changed(mesh)
+    assert rule_of(a) == "none" and await_equal(mesh)[0, b"queue:jobs"].value == [b"unsent"]
+    assert a.stop() == 0
 
 
 @pytest.mark.parametrize("setting", [{"colocate": "none"}, {"replication_factor": 1}, {"cluster_enabled": "yes"}], ids=lambda s: next(iter(s)))

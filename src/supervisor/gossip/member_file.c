@@ -144,6 +144,8 @@ void member_file_open(struct supervisor *sup)
 	buf_clear(&members.text);
 	membership_encode(table, &members.text);
 	file.arg = sup;
+	if (table->rule_change.rule_hash % 2 == 0 && table->rule_change.refuses_writes)
+		colocation_note_postponed();
 	if (cluster_mode(s).has_auto_writers && cluster_mode(s).prefers_primary && !has_primary(s))
 		log_warn(ANY_WRITER_WARNING);
 	if (!exists || members.is_dirty)

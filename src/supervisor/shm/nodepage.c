@@ -135,22 +135,31 @@ static struct node_shape shape_wanted(const struct settings *s, const struct nod
 	return shape;
 }
 
+static uint32_t page_state(const struct supervisor *sup)
+{
+	return atomic_load_explicit(&sup->segments.node_map->state, memory_order_acquire);
+}
+
 static bool is_rule_changed(struct supervisor *sup, char *reason, size_t size)
 {
 	const char *text = sup->segments.node_map->colocate;
 	struct colocate_rule kept;
 
-	if (!colocate_parse(text, strnlen(text, COLOCATE_TEXT_SIZE), &kept, NULL))
+	if (!colocate_parse(text, strnlen(text, COLOCATE_TEXT_SIZE), &kept, NULL)) {
 		snprintf(reason, size, "the node page is corrupt");
-	else if (colocation_choose(sup, kept.value))
-		snprintf(reason, size,
-			 "colocate is '%.200s'%s, but the data in memory was created with '%.200s'",
-			 sup->settings.colocate,
-			 cluster_mode(&sup->settings).has_cluster_protocol ? " in cluster mode"
-									   : "",
-			 kept.value);
-	else
+		return true;
+	}
+	/* Only the WAL can be rewritten, and after a crash the memory has more. */
+	if (colocation_choose(sup, kept.value) && colocation_was_postponed() &&
+	    page_state(sup) != NODEPAGE_SAVED)
+		colocation_postpone(sup, kept.value);
+	if (!colocation_choose(sup, kept.value))
 		return false;
+	snprintf(reason, size,
+		 "colocate is '%.200s'%s, but the data in memory was created with '%.200s'",
+		 sup->settings.colocate,
+		 cluster_mode(&sup->settings).has_cluster_protocol ? " in cluster mode" : "",
+		 kept.value);
 	return true;
 }
 
@@ -234,11 +243,6 @@ static void make_page(struct supervisor *sup)
 	err = fdstore_put(STORE_NAME, fd, true);
 	if (err != 0)
 		nodepage_tear(sup, STORE_NAME, err);
-}
-
-static uint32_t page_state(const struct supervisor *sup)
-{
-	return atomic_load_explicit(&sup->segments.node_map->state, memory_order_acquire);
 }
 
 static void drop_page(struct supervisor *sup)
