@@ -172,6 +172,7 @@ uint64_t feed_prune(struct tx_log *log, const struct tx_savepoint *since)
 	size_t count, cut_count;
 	if (!feed_is_on(f) || tail->end < from + PRUNE_BYTES_MIN)
 		return 0;
+	p.value_bytes_min = prune_announced_bytes(f->sh, tail->end - from);
 	const struct feed_span *spans = spans_of(f, &count);
 	size_t first = count;
 	while (first > 0 && spans[first - 1].begin >= from)

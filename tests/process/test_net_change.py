@@ -3,6 +3,7 @@ import json
 
 import pytest
 
+from harness import await_event
 from test_types import SAMPLES, TYPES, add, holds
 
 RUN_ALL = "for _, words in ipairs(cjson.decode(ARGV[1])) do redis.call(unpack(words)) end"
@@ -116,3 +117,24 @@ def test_more_than_a_million_arguments(make_cluster):
     connection.send_packed_command([b"MULTI\r\n", *push, b"EXEC\r\n"])
     assert [connection.read_response() for _ in range(4)][-1] == [count, 1]
     connection.disconnect()
+
+
+@pytest.mark.parametrize("is_peer", [True, False], ids=["peer", "replicaof"])
+def test_other_nodes_raise_the_events_of_scratch_values(make_mesh, make_cluster, is_peer):
+    if is_peer:
+        writer, reader = (node.redis for node in make_mesh([1, 1], notify_keyspace_events="EA"))
+    else:
+        master, replica = make_cluster(notify_keyspace_events="EA"), make_cluster(notify_keyspace_events="EA")
+        writer, reader = master.client(), replica.client()
+        reader.execute_command("REPLICAOF", "127.0.0.1", master.port)
+        await_event("the link is up", lambda: reader.info("replication")["master_link_status"] == "up", every=0.02)
+    listener = reader.pubsub()
+    listener.psubscribe("__keyevent@0__:*")
+    assert listener.get_message(timeout=60)["type"] == "psubscribe"
+    writer.pipeline().set("{k}scratch", "x" * 100_000).delete("{k}scratch").set("{k}end", 1).execute()
+    events = []
+    while ("set", "{k}end") not in events:
+        message = listener.get_message(timeout=60)
+        events.append((message["channel"].split(":")[1], message["data"]))
+    assert [event for event, key in events if key == "{k}scratch"] == ["set", "del"]
+    reader.execute_command("REPLICAOF", "NO", "ONE")

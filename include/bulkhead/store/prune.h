@@ -59,6 +59,11 @@ struct prune {
 	struct buf cuts, text; /* the result */
 };
 
+/* Other nodes raise keyspace events from the records that they get. So if this node has events for
+ * writes enabled, a log of so many bytes for other nodes is kept whole, as far as memory allows.
+ * Returns the value_bytes_min for that. */
+uint64_t prune_announced_bytes(const struct shard *sh, uint64_t log_bytes);
+
 /* Describes an effect on a key, without its place in the log. */
 struct prune_record prune_record_of(const struct effect *e);
 

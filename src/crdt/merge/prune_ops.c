@@ -11,15 +11,12 @@
 #include "merge/prune_ops.h"
 
 #include "bulkhead/base/list.h"
-#include "bulkhead/store/notify.h"
 #include "bulkhead/store/prune.h"
 #include "cell/change.h"
 #include "object/key.h"
 #include "object/op.h"
 #include "replica-local.h"
 
-/* Peers raise keyspace events from operations. If those are wanted, smaller values are sent. */
-enum { ANNOUNCED_BYTES_MAX = 16 << 10 };
 enum { OTHER_CORE_TYPES = ((1 << CORE_TYPES) - 1) & ~(1 << TYPE_STRING) };
 
 /* What DEL records for a key without metadata. */
@@ -71,8 +68,7 @@ uint64_t prune_ops(struct tx_log *log, const struct tx_savepoint *since)
 	struct prune p = { .sh = sh, .put_removal = put_removal, .is_absent = is_absent };
 	if (ops->len < since->ops_len + PRUNE_BYTES_MIN)
 		return 0;
-	if (sh->notify & ~(unsigned)(NOTIFY_CHANNELS | NOTIFY_EXPIRED | NOTIFY_EVICTED))
-		p.value_bytes_min = ANNOUNCED_BYTES_MAX;
+	p.value_bytes_min = prune_announced_bytes(sh, ops->len);
 	struct wire in = wire_of(slice_of_buf(ops));
 	(void)wire_take(&in, since->ops_len);
 	while (in.left > 0) {

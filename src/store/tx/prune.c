@@ -13,6 +13,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/settings.h"
 #include "bulkhead/store/memory.h"
 
 enum { REMOVAL_BYTES = 64, SLOTS_MIN = 16, UNCHECKED_BYTES = 64 << 10, LOG_KEEP_BYTES = 4 << 20 };
@@ -173,6 +174,17 @@ static void move(struct prune *p, uint32_t target, const struct prune_record *r)
 		close_history(to);
 	}
 	close_history(from);
+}
+
+uint64_t prune_announced_bytes(const struct shard *sh, uint64_t log_bytes)
+{
+	enum { LOG_BYTES_MAX = 64 << 20, ROOM_SHARE = 8, SMALL_VALUE_BYTES = 16 << 10 };
+	const unsigned others = NOTIFY_CHANNELS | NOTIFY_EXPIRED | NOTIFY_EVICTED | NOTIFY_MISS;
+	if ((sh->notify & ~others) == 0)
+		return 0;
+	const bool has_room =
+		log_bytes <= LOG_BYTES_MAX && log_bytes <= memory_room(sh) / ROOM_SHARE;
+	return has_room ? UINT64_MAX : SMALL_VALUE_BYTES;
 }
 
 struct prune_record prune_record_of(const struct effect *e)
