@@ -193,3 +193,16 @@ def test_a_primary_returns_with_writes_that_it_had_not_sent(make_mesh, has_diver
     assert "unsent" in old.redis.lrange(QUEUE, -3, -1)
     assert "is paused" not in new.log() and "from disk" not in new.log()
     assert new.peer(old.node_id)["bytes_received"] - received < MIB
+
+
+def test_a_merge_in_place_does_not_resync_a_redis_replica(make_mesh, make_cluster):
+    mesh = make_mesh([1, 2], writers="any", **{**TIGHT, "node_memory": "88mb"})
+    writer, (merging,) = fill(mesh)
+    writer.redis.config_set("node-memory", "512mb")
+    last = make_cluster(shards=1).client()
+    last.execute_command("REPLICAOF", "127.0.0.1", merging.port)
+    await_event("the link is up", lambda: last.info("replication")["master_link_status"] == "up", every=0.02)
+    write_unsent(writer, "RPUSH", QUEUE, *["z" * 10000] * 170, "last")
+    await_event("the write arrives", lambda: last.lindex(QUEUE, -1) == "last", 120, every=0.02)
+    assert "is merged from disk" in merging.log() and merging.redis.info("stats")["sync_full"] == 1
+    last.execute_command("REPLICAOF", "NO", "ONE")

@@ -4,6 +4,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/command/feed_cut.h"
+#include "bulkhead/store/gate.h"
 #include "bulkhead/store/tracking.h"
 #include "bulkhead/store/tx.h"
 #include "exec/exec-local.h"
@@ -117,7 +118,8 @@ void run_shard_feed(struct exec *x)
 	int64_t new_id = 0;
 	if (x->argc > 1 && !exec_i64(x, 1, NULL, &new_id))
 		return;
-	if (page->gate.is_closed) { /* a replica's clients must not see this state either */
+	/* A replica's clients must not see this state either. */
+	if (gate_has(page, GATE_ROUND | GATE_MERGING)) {
 		exec_error(x, ERR_CATCHING_UP);
 		return;
 	}

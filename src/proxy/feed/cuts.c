@@ -3,6 +3,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/gate.h"
 #include "holds.h"
 #include "proxy.h"
 #include "routing/feed_node.h"
@@ -64,12 +65,24 @@ static void on_reply(struct pending *p, void *arg)
 	cuts.answered = cuts.sent;
 }
 
+/* A half-merged shard refuses a cut that the others make, which ends the feed. It announces the
+ * merge first, and still makes the cuts that are on their way. */
+static bool is_a_shard_merging(void)
+{
+	for (unsigned i = 0; i < proxy.shard_count; i++) {
+		if (gate_has(proxy.shards[i].page, GATE_HOLDING | GATE_MERGING))
+			return true;
+	}
+	return false;
+}
+
 void cuts_request(enum cuts_request what)
 {
 	const struct command *cmd = &command_table[COMMAND_shard_feed];
 	char digits[NUM_I64_MAX];
 	uint64_t id = 0;
-	if (is_in_flight || proxy.mono_ms < next_ms || hold_is_on(HOLD_RESHARD))
+	if (is_in_flight || proxy.mono_ms < next_ms || hold_is_on(HOLD_RESHARD) ||
+	    is_a_shard_merging())
 		return;
 	if (what == CUTS_START) {
 		rand_bytes(&id, sizeof(id));
