@@ -44,6 +44,26 @@ static bool is_current(const struct mesh *m, unsigned p, uint64_t attempt)
 	return attempt != 0 && m->partition[p].repair.attempt == attempt;
 }
 
+/* How a worker's answer to a request about a copy or a comparison begins. */
+struct status {
+	unsigned partition, refusal;
+	struct wire rest;
+};
+
+/* Counts the answer. Returns false if it is malformed, or its attempt has ended. */
+static bool take_status(const struct mesh *m, struct worker_channel *channel, struct wire *in,
+			struct status *ret)
+{
+	ret->partition = wire_u8(in);
+	const uint64_t attempt = wire_varint(in);
+	ret->refusal = wire_u8(in);
+	ret->rest = wire_of(wire_take(in, in->left));
+	if (!wire_require(in, channel->copy_unanswered > 0 && ret->refusal < REFUSAL__COUNT))
+		return false;
+	channel->copy_unanswered--;
+	return is_current(m, ret->partition, attempt);
+}
+
 void copy_begin(struct mesh *m, unsigned p)
 {
 	m->partition[p].repair.attempt = ++m->copy_attempts;
@@ -222,18 +242,14 @@ static void abandon_comparison(struct mesh *m, unsigned p, enum refusal refusal)
 
 void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct wire *in)
 {
-	const unsigned p = wire_u8(in);
-	const uint64_t attempt = wire_varint(in);
-	const unsigned refusal = wire_u8(in);
-	struct wire rest = wire_of(wire_take(in, in->left));
+	struct status status;
+	if (!take_status(m, channel, in, &status))
+		return;
+	const unsigned p = status.partition;
+	struct wire rest = status.rest;
 	struct repair *r = &m->partition[p].repair;
-	if (!wire_require(in, channel->copy_unanswered > 0 && refusal < REFUSAL__COUNT))
-		return;
-	channel->copy_unanswered--;
-	if (!is_current(m, p, attempt))
-		return;
-	if (refusal != REFUSAL_NONE) {
-		abandon_comparison(m, p, refusal);
+	if (status.refusal != REFUSAL_NONE) {
+		abandon_comparison(m, p, status.refusal);
 		return;
 	}
 	const unsigned stage = wire_u8(&rest);
@@ -270,17 +286,15 @@ static bool spares_clients(const struct mesh *m, unsigned p)
 
 void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire *in)
 {
-	unsigned p = wire_u8(in);
-	uint64_t attempt = wire_varint(in);
-	unsigned refusal = wire_u8(in), stage = wire_u8(in);
-	bool needs_copy = wire_u8(in) != 0;
-	uint64_t crowded_bytes = wire_varint(in), offset = wire_varint(in);
-	struct wire rest = wire_of(wire_take(in, in->left));
-	struct repair *r = &m->partition[p].repair;
-	if (!wire_require(in, channel->copy_unanswered > 0 && refusal < REFUSAL__COUNT))
+	struct status status;
+	if (!take_status(m, channel, in, &status))
 		return;
-	channel->copy_unanswered--;
-	if (!is_current(m, p, attempt))
+	struct wire rest = status.rest;
+	const unsigned p = status.partition, refusal = status.refusal, stage = wire_u8(&rest);
+	const bool needs_copy = wire_u8(&rest) != 0;
+	const uint64_t crowded_bytes = wire_varint(&rest), offset = wire_varint(&rest);
+	struct repair *r = &m->partition[p].repair;
+	if (!wire_require(in, !rest.is_bad))
 		return;
 	const bool is_short =
 		refusal == REFUSAL_MEMORY ||
