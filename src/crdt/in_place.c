@@ -37,6 +37,7 @@ void in_place_reset(struct replica *r)
 {
 	gate_set(r->sh->page, GATE_HOLDING, false);
 	buf_free(&r->spooled);
+	buf_free(&r->restarts);
 }
 
 static bool has_room(const struct replica *r, int64_t growth)
@@ -104,13 +105,15 @@ static enum refusal merge_sections(struct replica *r, void *arg)
 {
 	struct request *q = arg;
 	(void)put_mark(r, q); /* a restore may read only the WAL after a recent checkpoint */
-	return diff_merge(r, q->partition, &q->unmerged, q->step == SPOOL_STEP_REMOVE);
+	return diff_merge(r, q->partition, &q->unmerged, q->step == SPOOL_STEP_REMOVE,
+			  &r->restarts);
 }
 
+/* check() has admitted the result. Nothing can free memory behind the gate, so a shortage that has
+ * arisen since must wait until the merge is over, as it does after a recovery. */
 static enum refusal merge(struct replica *r, struct request *q)
 {
-	if (q->pressure != REFUSAL_NONE &&
-	    (q->pressure != REFUSAL_MEMORY || q->step == SPOOL_STEP_MERGE))
+	if (q->pressure != REFUSAL_NONE && q->pressure != REFUSAL_MEMORY)
 		return q->pressure;
 	buf_append(&r->spooled, q->bytes.ptr, q->bytes.len);
 	q->unmerged = wire_of(slice_of_buf(&r->spooled));

@@ -106,6 +106,7 @@ struct replica {
 	struct comparison *comparisons[BH_PARTITIONS];
 	bool is_unfinished[BH_PARTITIONS], has_reported_unfinished; /* diff/unfinished.h */
 	struct buf spooled;                                         /* not yet merged */
+	struct buf restarts;                                        /* of that diff: diff_merge() */
 	struct {
 		uint64_t position, next;
 	} recent[RECENT_DEPTHS]; /* object/recent.c */

@@ -105,6 +105,7 @@ void replica_destroy(struct replica *r)
 	buf_free(&r->prior.value);
 	buf_free(&r->conflicts);
 	buf_free(&r->spooled);
+	buf_free(&r->restarts);
 	buf_free(&r->conversion.large);
 	audit_cancel_all(r);
 	mem_free(r);

@@ -167,12 +167,13 @@ def test_half_a_dataset_without_a_master_opens_and_waits_for_the_operator(make_c
 
 
 def test_half_a_dataset_reaches_no_peer_before_it_is_accepted(make_mesh):
-    half, peer = mesh = make_mesh([1, 1], start=False, writers="any")
+    half, peer = make_mesh([1, 1], start=False, writers="any", consistency_wait=1)
     half.start()
     leave_half_synced(half)
-    mesh.start()
-    await_event("they are connected", lambda: "is connected" in peer.log())
-    assert is_loading(half) and try_call(peer, "GET", "half") != "1"
+    half.start()
+    peer.start()
+    await_event("the peer serves without it", lambda: try_call(peer, "EXISTS", "half") in (0, 1), every=0.02)
+    assert is_loading(half) and not peer.redis.exists("half")
     assert half.client().execute_command("REPLICAOF", "NO", "ONE")
     await_event("the data arrives", lambda: try_call(peer, "GET", "half") == "1", every=0.02)
 

@@ -1,4 +1,5 @@
 /* The event loops of a node's gossip process and workers. */
+#include "bulkhead/base/mem.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/upkeep.h"
@@ -108,6 +109,7 @@ static void start_worker(struct worker *w)
 					       .is_strong = sim.is_strong,
 					       .has_lost_writes = w->has_lost_writes,
 					       .piece_bytes = sim.piece_bytes,
+					       .may_grow_backlog = sim.may_grow_backlog,
 					       .copy_keep_ms = COPY_KEEP_MS,
 					       .expire_hold_ms = EXPIRE_HOLD_MS };
 	w->h.sh.page->is_recovering = false;
@@ -116,6 +118,15 @@ static void start_worker(struct worker *w)
 	for (bool has_more = true; has_more;)
 		BH_ASSERT(replica_convert(w->replica, &has_more) == REFUSAL_NONE);
 	worker_leave(w);
+}
+
+static void serve_and_measure(struct worker *w, struct slice message, enum refusal pressure)
+{
+	mem_trim();
+	const uint64_t before = mem_used();
+	BH_ASSERT(replica_serve(w->replica, message, pressure, &w->answers));
+	if (mem_peak() > before + sim.rebase_heap_bytes)
+		sim.rebase_heap_bytes = mem_peak() - before;
 }
 
 static void serve(struct worker *w)
@@ -130,11 +141,14 @@ static void serve(struct worker *w)
 		const enum refusal pressure = worker_begin_request(w, message.len);
 		sim.states_merged += message.ptr[0] == WORKER_STATE_PUT;
 		sim.pieces += message.ptr[0] == WORKER_COPY_PUT;
+		sim.comparisons += message.ptr[0] == WORKER_DIFF_BEGIN;
 		sim.answers += message.ptr[0] == WORKER_DIFF_STEP;
 		sim.spool_steps += message.ptr[0] == WORKER_SPOOL;
 		sim.rebase_steps += message.ptr[0] == WORKER_COPY_STEP;
 		sim.refusals += message.ptr[0] == WORKER_DELTAS && pressure != REFUSAL_NONE;
-		if (sim.factor != 0)
+		if (sim.measures_rebase && message.ptr[0] == WORKER_COPY_STEP)
+			serve_and_measure(w, message, pressure);
+		else if (sim.factor != 0)
 			moves_serve(w, message, pressure);
 		else
 			BH_ASSERT(replica_serve(w->replica, message, pressure, &w->answers));

@@ -175,7 +175,10 @@ struct sim {
 	uint64_t states_merged, refusals, writes_rescued;
 	uint64_t late_writes;
 	uint64_t piece_bytes; /* of state sync; 0: as in production */
-	uint64_t pieces, rebase_steps, answers, spool_steps;
+	bool may_grow_backlog;
+	bool measures_rebase;
+	uint64_t rebase_heap_bytes; /* the most that one step has taken */
+	uint64_t pieces, rebase_steps, comparisons, answers, spool_steps;
 	uint64_t joins, leaves, disk_lost_us;
 	bool cuts_power_after_leave;
 	const char *answer; /* to the last membership_command() */

@@ -159,6 +159,30 @@ START_TEST(test_copy_keeps_the_writes_of_the_receiver)
 }
 END_TEST
 
+START_TEST(test_copy_replays_own_writes_without_reading_a_large_one_elsewhere)
+{
+	enum { LARGE_BYTES = 4 << 20, OTHER_TAG = 1 };
+	sim_init(1, 2);
+	sim.piece_bytes = PIECE;
+	sim.may_grow_backlog = sim.measures_rebase = true;
+	a->backlog_bytes = b->backlog_bytes = 64 << 10;
+	b->shards = 1;
+	sim_start();
+	sim_run(2 * SECOND);
+	separate(7 * SECOND);
+	sim_run(6 * SECOND);
+	for (unsigned i = 0; i < 100; i++)
+		workload_value(a, TAG, "SET", "@key#", i, 2000);
+	(void)workload_command(b, TAG, "SET @own #", 1);
+	workload_value(b, OTHER_TAG, "SET", "@large", 0, LARGE_BYTES);
+	(void)workload_command(b, TAG, "SET @own #", 2);
+	check_convergence();
+	ck_assert_uint_gt(sim.rebase_steps, 0);
+	ck_assert_uint_lt(sim.rebase_heap_bytes, LARGE_BYTES / 2);
+	finish();
+}
+END_TEST
+
 /* The removals take the quick way, and must spare what their origin had not seen. */
 START_TEST(test_copy_large_removals_spare_concurrent_writes)
 {
@@ -238,6 +262,7 @@ int main(void)
 		TEST_SLOW(test_copy_continues_after_a_break),
 		TEST_SLOW(test_copy_starts_over_after_a_crash),
 		TEST_SLOW(test_copy_keeps_the_writes_of_the_receiver),
+		TEST_SLOW(test_copy_replays_own_writes_without_reading_a_large_one_elsewhere),
 		TEST_SLOW(test_copy_large_removals_spare_concurrent_writes),
 		TEST_SLOW(test_copy_pauses_and_keeps_an_old_one_that_leaves_no_room),
 	};

@@ -4,6 +4,7 @@
 #include "bulkhead/store/gate.h"
 #include "causal.h"
 #include "file.h"
+#include "primary.h"
 #include "seeds.h"
 #include "suite.h"
 
@@ -63,16 +64,22 @@ static void change(struct node *n)
 		    1 + below(ELEMENTS));
 }
 
-static void start(uint64_t seed, unsigned nodes, bool is_causal)
+enum mode { EVENTUAL, CAUSAL, PRIMARY };
+
+static void start(uint64_t seed, unsigned nodes, enum mode mode)
 {
 	sim_init(seed, nodes);
 	sim.piece_bytes = PIECE;
-	if (is_causal)
+	sim.may_grow_backlog = true;
+	if (mode == CAUSAL)
 		causal_enable(true);
+	if (mode == PRIMARY)
+		primary_enable(false);
 	EACH_NODE (n)
 		n->backlog_bytes = 64 << 10;
 	sim_start();
-	sim_run(2 * SECOND);
+	sim_run((mode == PRIMARY ? 4 : 2) * SECOND);
+	ck_assert(mode != PRIMARY || primary_of(TAG) == a);
 	run(a, "SETRANGE @string # x", 2000);
 	run(a, "XGROUP CREATE @stream g # MKSTREAM", 0);
 	for (unsigned i = 1; i <= ELEMENTS; i++) {
@@ -126,7 +133,7 @@ static void restart(struct node *n, unsigned how)
 
 static void run_seed(uint64_t seed)
 {
-	start(seed, 3, seed % 4 == 0);
+	start(seed, 3, seed % 4 == 0 ? CAUSAL : EVENTUAL);
 	EACH_NODE (n) {
 		node_kill_gossip(n, 100 * MS);
 		for (unsigned left = below(300); left > 0; left--)
@@ -162,7 +169,7 @@ END_TEST
 
 START_TEST(test_diff_of_one_unsent_job_does_not_resend_the_queue)
 {
-	start(1, 2, false);
+	start(1, 2, EVENTUAL);
 	const uint64_t before = node_status(b)->peer[0].bytes_received;
 	run(a, "RPUSH @jobs #", 0);
 	disk_fsync(a);
@@ -178,7 +185,7 @@ END_TEST
 /* Returns the last write that b misses. */
 static unsigned leave_behind(void)
 {
-	start(1, 2, false);
+	start(1, 2, EVENTUAL);
 	push_jobs(a, "LPUSH", JOBS);
 	return workload_increment(a, TAG);
 }
@@ -276,6 +283,85 @@ START_TEST(test_diff_changes_nothing_without_room_on_disk_or_for_the_result)
 }
 END_TEST
 
+START_TEST(test_diff_is_merged_to_its_end_if_memory_runs_short)
+{
+	const unsigned last = begin_merge();
+	const uint64_t memory_bytes = b->memory_bytes;
+	b->memory_bytes /= 2;
+	node_configure(b);
+	sim_run(2 * SECOND);
+	ck_assert(!is_merging(b) && node_has(b, last));
+	b->memory_bytes = memory_bytes;
+	node_configure(b);
+	finish();
+}
+END_TEST
+
+/* Makes b compare a large set or the queue, and returns once a part of that is in the diff. */
+static void begin_spooling(enum mode mode, bool is_set)
+{
+	start(1, 2, mode);
+	a->memory_bytes *= is_set ? 2 : 8; /* room to copy the value, but not to send it whole */
+	node_configure(a);
+	for (unsigned i = 0; is_set && i < 1500; i++)
+		run(a, "SADD @big a-member-with-a-rather-long-name-#", i);
+	push_jobs(a, "LPUSH", is_set ? 0 : JOBS);
+	for (sim.answers = 0; sim.answers < (is_set ? 130 : 90);) {
+		ck_assert_uint_lt(sim.now_us, 60 * SECOND);
+		sim_run(MS / 10);
+	}
+	sim.comparisons = 0;
+}
+
+/* With one writer the large values travel by reference, and otherwise in large deltas. */
+static void replace_value(enum mode mode, bool is_set, unsigned how)
+{
+	static const char *const lines[][4] = {
+		{ "COPY @jobs @next", "LTRIM @next # -1", "RENAME @next @jobs" },
+		{ "COPY @big @next", "SPOP @next #", "RENAME @next @big" },
+	};
+	begin_spooling(mode, is_set);
+	workload_transaction(a, TAG, lines[is_set], 50);
+	while (how < 4 && !is_merging(b)) {
+		ck_assert_uint_lt(sim.now_us, 60 * SECOND);
+		sim_run(MS / 10);
+	}
+	if (how < 4) {
+		disk_fsync(b);
+		restart(b, how);
+	}
+	check_convergence();
+	ck_assert(how < 4 || sim.comparisons == 0);
+	finish();
+}
+
+START_TEST(test_diff_goes_on_when_a_large_value_is_replaced)
+{
+	replace_value(EVENTUAL, false, 4);
+	replace_value(PRIMARY, true, 4);
+	for (unsigned how = 0; how < 2; how++)
+		replace_value(EVENTUAL, true, how);
+}
+END_TEST
+
+START_TEST(test_diff_has_a_limit_on_disk)
+{
+	enum { HOT_KEYS = 60, HOT_BYTES = 300 }; /* more than one answer takes */
+	begin_spooling(EVENTUAL, false);
+	for (uint64_t written = 0; written < 5 * b->memory_bytes; written += HOT_KEYS * HOT_BYTES) {
+		for (unsigned i = 0; i < HOT_KEYS; i++)
+			workload_value(a, TAG, "SET", "@hot#", i, HOT_BYTES);
+		for (const uint64_t answers = sim.answers, until_us = sim.now_us + 20 * MS;
+		     sim.answers == answers && sim.now_us < until_us;)
+			sim_run(MS / 10);
+		ck_assert_uint_lt(file_bytes(b)->len, 3 * b->memory_bytes);
+	}
+	faults_heal();
+	check_convergence();
+	sim_finish();
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
@@ -288,6 +374,9 @@ int main(void)
 		TEST_SLOW(test_diff_with_a_corrupt_file_comes_again),
 		TEST_SLOW(test_diff_that_nobody_has_is_given_up),
 		TEST_SLOW(test_diff_changes_nothing_without_room_on_disk_or_for_the_result),
+		TEST_SLOW(test_diff_is_merged_to_its_end_if_memory_runs_short),
+		TEST_SLOW(test_diff_goes_on_when_a_large_value_is_replaced),
+		TEST_SLOW(test_diff_has_a_limit_on_disk),
 	};
 	mem_keep_freed();
 	return run_tests("diff", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));

@@ -69,8 +69,10 @@ static enum refusal replay_records(struct replica *r, void *arg)
 	struct rebase *b = p->b;
 	const struct key_filter filter = { is_behind_walk, b };
 	struct buf *records = replica_buffer(r);
+	const struct recent_reading reading = { b->partition, &b->reached,
+						2 * r->config.piece_bytes, MERGE_COPIES };
 	struct delta d;
-	p->has_gap = !backlog_read(r->sh->page, b->position, 2 * r->config.piece_bytes, records);
+	p->has_gap = !recent_read(r, &reading, &b->position, records);
 	for (struct wire in = wire_of(slice_of_buf(records));
 	     !p->has_gap && recent_next(&in, b->partition, &b->reached, &d);) {
 		/* A delta applies only after all writes that it depends on, and a reference only

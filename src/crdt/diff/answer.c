@@ -50,6 +50,11 @@ static void send_unit(struct turn *t, struct task *task)
 		task_put(t->out, TASK_SPLIT, task, 0);
 		return;
 	}
+	if (task->kind == TASK_RESEND && unit_must_split(t, task) &&
+	    !unit_fits_in_message(t, task)) {
+		task_put(t->out, TASK_RESTART, task, unit_bytes(t, task));
+		return;
+	}
 	if (task->number != NO_DIGEST && unit_digest(t, task, &d) == task->number &&
 	    d.rest.len == 0)
 		return;

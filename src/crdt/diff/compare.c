@@ -8,9 +8,12 @@
  * Invariant: once no task is left, merging the diff equals merging the source's whole state as of
  * its last answer. A unit is left out only if merging it changed nothing at some time. That stays
  * true, except after a write on the source (answer.c), or one that arrives here although the source
- * had it from the start (has_gained()). Both fetch the unit again.
+ * had it from the start (has_gained()). Both fetch the unit again. An object that was replaced, and
+ * is too large to be sent whole, is compared from the start instead (TASK_RESTART).
  */
 #include "diff/compare.h"
+
+#include <sys/param.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -27,6 +30,8 @@ enum {
 	HELD_PIECES = 32,
 	HELD_SHARE = 32,
 	REMOVAL_DISCOUNT = 8, /* removing data costs less than storing it */
+	RESTARTS_MAX = 64,
+	DIFF_MEMORIES = 2, /* the limit of a diff's growth and of its repetitions, in node-memory */
 };
 
 void compare_cancel(struct replica *r, unsigned partition)
@@ -37,6 +42,7 @@ void compare_cancel(struct replica *r, unsigned partition)
 	buf_free(&c->tasks);
 	buf_free(&c->postponed);
 	buf_free(&c->diff);
+	buf_free(&c->restarts);
 	mem_free(c);
 	r->comparisons[partition] = NULL;
 }
@@ -191,19 +197,62 @@ static bool try_state(struct turn *t, struct trial *trial, const struct task *ta
 		return true;
 	task_put(&c->diff, task->kind, task, task->number);
 	c->cost += before / REMOVAL_DISCOUNT;
-	if (is_weighed)
-		c->growth += (int64_t)unit_bytes(t, task) - (int64_t)before;
-	else
+	if (is_weighed) {
+		const uint64_t after = unit_bytes(t, task);
+		c->growth += (int64_t)after - (int64_t)before;
+		c->voidable_bytes += MAX(after, before);
+	} else {
 		c->changed_bytes += task->key.len + task->part.len + task->state.len;
+	}
 	return true;
+}
+
+static bool is_restarted(const struct comparison *c, const struct task *unit)
+{
+	struct wire in = wire_of(slice_of_buf(&c->restarts));
+	for (struct task t; task_next(&in, c->partition, &t);) {
+		if (t.number == c->answers && task_has_same_object(&t, unit))
+			return true;
+	}
+	return false;
+}
+
+/* The growth includes void states, and the walk of the keys may compare the object once more. */
+static void restart(struct comparison *c, const struct task *object)
+{
+	if (c->restart_count > RESTARTS_MAX || is_restarted(c, object))
+		return;
+	task_put(&c->diff, TASK_RESTART, object, c->answers);
+	task_put(&c->restarts, TASK_RESTART, object, c->answers);
+	c->restart_count++;
+	c->changed_bytes += c->voidable_bytes + MIN(object->number, BH_ARENA_STRIDE);
+	c->voidable_bytes = 0;
+}
+
+/* Replaces all tasks about the objects that the last answer has restarted by a split of each. */
+static void split_restarted(struct comparison *c)
+{
+	struct wire restarts = wire_of(slice_of_buf(&c->restarts));
+	struct wire tasks = wire_of(slice_of_buf(&c->tasks));
+	struct buf kept = { 0 };
+	for (struct task t; task_next(&restarts, c->partition, &t);) {
+		if (t.number == c->answers)
+			task_put(&kept, TASK_SPLIT, &t, 0);
+	}
+	for (struct task t; task_next(&tasks, c->partition, &t);) {
+		if (!is_restarted(c, &t))
+			task_put(&kept, t.kind, &t, t.number);
+	}
+	buf_free(&c->tasks);
+	c->tasks = kept;
 }
 
 static void postpone(struct comparison *c, const struct task *task)
 {
 	struct wire in = wire_of(slice_of_buf(&c->postponed));
 	for (struct task t; task_next(&in, c->partition, &t);) {
-		if (t.kind == task->number && t.db == task->db && t.type == task->type &&
-		    slice_equals(t.key, task->key) && slice_equals(t.part, task->part))
+		if (t.kind == task->number && task_has_same_object(&t, task) &&
+		    slice_equals(t.part, task->part))
 			return;
 	}
 	task_put(&c->postponed, (enum task_kind)task->number, task, NO_DIGEST);
@@ -218,6 +267,8 @@ static enum refusal try_answer(struct replica *r, void *arg)
 	for (struct task task; task_next(&trial->answer, t.partition, &task);) {
 		if (task.kind == TASK_POSTPONE)
 			postpone(trial->c, &task);
+		else if (task.kind == TASK_RESTART)
+			restart(trial->c, &task);
 		else if (task.kind < TASK_STATE)
 			task_put(&trial->tasks, task.kind, &task, task.number);
 		else if (task.kind == TASK_STATE && unit_must_split(&t, &task))
@@ -234,9 +285,11 @@ static enum refusal sort_tasks(struct replica *r, struct comparison *c, struct w
 {
 	struct trial trial = { .sink = { note_effect }, .c = c, .answer = answer };
 	struct effect_sink *const sink = r->sh->sink;
+	const unsigned restart_count = c->restart_count;
 	const uint64_t changes = r->sh->page->changes, rollbacks = r->sh->page->stats.rollbacks;
 	const size_t start = c->diff.len, section = wire_begin_section(&c->diff);
 	wire_put_vector(&c->diff, &c->theirs);
+	wire_put_varint(&c->diff, c->answers);
 	const size_t empty = c->diff.len;
 	r->sh->sink = &trial.sink;
 	const enum refusal refusal = replica_transact(r, try_answer, &trial);
@@ -250,6 +303,8 @@ static enum refusal sort_tasks(struct replica *r, struct comparison *c, struct w
 	buf_append(&trial.tasks, c->tasks.data, c->tasks.len);
 	buf_free(&c->tasks);
 	c->tasks = trial.tasks;
+	if (c->restart_count > restart_count)
+		split_restarted(c);
 	return trial.is_complete ? REFUSAL_NONE : refusal;
 }
 
@@ -262,6 +317,18 @@ static bool holds_too_much(const struct replica *r)
 	return cost > HELD_PIECES * r->config.piece_bytes || (share != 0 && cost > share);
 }
 
+/* REFUSAL_GAP: writes outrun the comparison. This also limits the spool, to the states that differ
+ * and their repetitions. */
+static enum refusal check_limits(const struct replica *r, const struct comparison *c)
+{
+	const uint64_t most = DIFF_MEMORIES * r->sh->node_part_bytes * r->config.shards;
+	if (c->tasks.len + c->postponed.len > TASKS_BYTES_MAX || c->restart_count > RESTARTS_MAX ||
+	    (most != 0 && c->changed_bytes > most))
+		return REFUSAL_GAP;
+	return most != 0 && c->growth > (int64_t)(most + c->changed_bytes) ? REFUSAL_MEMORY
+									   : REFUSAL_NONE;
+}
+
 static enum refusal take_answer(struct replica *r, struct comparison *c, struct wire answer)
 {
 	const struct vector *ours = replicated_vector(r->sh, c->partition);
@@ -271,11 +338,11 @@ static enum refusal take_answer(struct replica *r, struct comparison *c, struct 
 	if (!wire_vector(&answer, &c->theirs))
 		return REFUSAL_MALFORMED;
 	c->their_bytes = wire_varint(&answer);
-	if (!c->has_answer)
+	if (c->answers == 0)
 		vector_copy(&c->first, &c->theirs);
 	else if (has_gained(r, c) && !written_list(r, c->partition, &c->ours, ours, &c->tasks))
 		return REFUSAL_GAP;
-	c->has_answer = true;
+	c->answers++;
 	vector_copy(&c->ours, ours);
 	refusal = merge_check_vector(r, c->partition, &c->theirs);
 	if (refusal == REFUSAL_NONE)
@@ -285,7 +352,7 @@ static enum refusal take_answer(struct replica *r, struct comparison *c, struct 
 	c->is_spooled |= c->cost > 0 && holds_too_much(r);
 	if (c->is_spooled && !c->may_spool)
 		return REFUSAL_TOO_LARGE;
-	return c->tasks.len + c->postponed.len > TASKS_BYTES_MAX ? REFUSAL_GAP : REFUSAL_NONE;
+	return check_limits(r, c);
 }
 
 /* ---- requests ---- */

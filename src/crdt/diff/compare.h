@@ -8,16 +8,22 @@ struct comparison {
 	unsigned partition;
 	enum diff_stage stage;
 	uint64_t id, attempt, used_ms;
-	bool has_answer, may_spool, is_spooled;
+	bool may_spool, is_spooled;
 	struct vector first, theirs; /* of the source's first and latest answer */
 	struct vector ours;          /* at the latest answer */
 	struct buf tasks, postponed;
 	bool is_ending; /* the source postpones no more */
-	/* What gossip does not have of the diff: sections, each a vector and states as of it. */
+	/* What gossip does not have of the diff: a section for each answer, with its vector, its
+	 * number varint, and states as of it. */
 	struct buf diff;
-	uint64_t cost;                       /* of merging that, in bytes */
-	int64_t growth;                      /* of the data by each TASK_STATE */
-	uint64_t changed_bytes, their_bytes; /* of TASK_CHANGE; of the source's partition */
+	uint64_t answers;
+	struct buf restarts; /* each TASK_RESTART, with the number of its section */
+	unsigned restart_count;
+	uint64_t voidable_bytes; /* of each TASK_STATE since the last one */
+	uint64_t cost;           /* of merging that, in bytes */
+	int64_t growth;          /* of the data by each TASK_STATE */
+	uint64_t changed_bytes;  /* of TASK_CHANGE, and of states that may be void */
+	uint64_t their_bytes;    /* of the source's partition */
 };
 
 /* Answers WORKER_DIFF_BEGIN or WORKER_DIFF_STEP. */

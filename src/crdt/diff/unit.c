@@ -47,12 +47,15 @@ static bool is_valid(const struct task *t)
 		return false;
 	if (t->kind == TASK_POSTPONE && t->number != TASK_FETCH && t->number != TASK_RESEND)
 		return false;
+	if (t->kind == TASK_RESTART && (t->type == UNIT_ANY_TYPE || t->part.len > 0))
+		return false;
 	if (t->type == UNIT_ANY_TYPE && t->number >> DICT_CURSOR_BITS != 0)
 		return false;
 	if (t->type == UNIT_ANY_TYPE)
 		return t->part.len == 0 && t->kind != TASK_PROBE && t->kind != TASK_OFFER &&
 		       t->kind != TASK_SPLIT;
-	const bool needs_parts = t->part.len > 0 || t->kind == TASK_SPLIT || is_walk(t);
+	const bool needs_parts =
+		t->part.len > 0 || t->kind == TASK_SPLIT || t->kind == TASK_RESTART || is_walk(t);
 	return t->type < TYPE__COUNT && (!needs_parts || object_types[t->type]->parts != NULL);
 }
 
@@ -73,6 +76,11 @@ bool task_next(struct wire *in, unsigned partition, struct task *ret)
 	ret->number = wire_varint(in);
 	ret->state = wire_bytes(in);
 	return wire_require(in, is_valid(ret));
+}
+
+bool task_has_same_object(const struct task *a, const struct task *b)
+{
+	return a->db == b->db && a->type == b->type && slice_equals(a->key, b->key);
 }
 
 /* ---- turns ---- */
@@ -201,9 +209,12 @@ uint64_t unit_whole_bytes_max(const struct replica *r)
 	return share != 0 && share < WHOLE_BYTES_MAX ? share : WHOLE_BYTES_MAX;
 }
 
-static bool fits_in_message(const struct object *o)
+bool unit_fits_in_message(const struct turn *t, const struct task *unit)
 {
-	return !is_large(o) || object_bytes(o) <= unit_whole_bytes_max(o->r);
+	struct key k;
+	const struct object o = unit_object(t->r, t->partition, unit, &k);
+	return unit->part.len > 0 || !is_large(&o) ||
+	       object_bytes(&o) <= unit_whole_bytes_max(t->r);
 }
 
 struct unit_dump unit_dump(struct turn *t, const struct task *unit)
@@ -214,7 +225,7 @@ struct unit_dump unit_dump(struct turn *t, const struct task *unit)
 	if (unit->part.len > 0) {
 		if (!object_methods(&o)->parts->dump(&o, unit->part, &d))
 			t->refusal = REFUSAL_MALFORMED;
-	} else if (!fits_in_message(&o)) {
+	} else if (!unit_fits_in_message(t, unit)) {
 		t->refusal = REFUSAL_TOO_LARGE;
 	} else if (object_exists(&o)) {
 		object_methods(&o)->dump(&o, d.state);

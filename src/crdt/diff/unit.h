@@ -21,6 +21,7 @@ enum task_kind {
 	TASK_OFFER,         /* fetches the unit unless `number` is its digest */
 	TASK_SPLIT,         /* compares the object part by part */
 	TASK_POSTPONE,      /* sends it as the kind in `number`, once no other task is left */
+	TASK_RESTART,       /* voids the object's states so far, and splits it; number: size */
 	TASK_STATE,         /* adds the state to the diff if merging it would change anything */
 	TASK_CHANGE,        /* adds it anyway, because it may undo an earlier state of the diff */
 	TASK__COUNT
@@ -60,6 +61,7 @@ struct unit_dump {
 void task_put(struct buf *out, enum task_kind kind, const struct task *unit, uint64_t number);
 /* Returns false at the end, or with `in` marked as malformed. */
 bool task_next(struct wire *in, unsigned partition, struct task *ret);
+bool task_has_same_object(const struct task *a, const struct task *b);
 
 bool turn_is_over(const struct turn *t);
 /* Visits the tasks until the turn is over, and defers the others. */
@@ -76,6 +78,8 @@ bool unit_must_split(const struct turn *t, const struct task *unit);
 bool unit_exists(struct turn *t, const struct task *unit);
 /* Returns the size of the largest object that is sent whole. */
 uint64_t unit_whole_bytes_max(const struct replica *r);
+/* Returns true for a part, or an object of up to that size. */
+bool unit_fits_in_message(const struct turn *t, const struct task *unit);
 /* Sets the turn's refusal if the part is malformed, or a whole object too large for a message. */
 struct unit_dump unit_dump(struct turn *t, const struct task *unit);
 /* Returns the digest of the unit's start, and that start without its state in *ret. */

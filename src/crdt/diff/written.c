@@ -33,9 +33,10 @@ static void list_op(struct listing *l, enum task_kind kind, struct wire op)
 	const unsigned target = head & (BH_MEMBER_DBS - 1);
 	(void)wire_u64(&op);
 	struct task task = { .kind = kind, .db = head >> OP_DB_SHIFT, .key = wire_bytes(&op) };
-	l->is_incomplete |= target >= TYPE__COUNT && target != OP_REMOVES_ONLY;
+	l->is_incomplete |= target == OP_FLUSH;
 	task.type = UNIT_ANY_TYPE;
-	task.number = op_removed_types(target, removal, &op);
+	/* A reference replaces its key. The source of a move has a removal of its own. */
+	task.number = target == OP_REFERENCE ? ALL_TYPES : op_removed_types(target, removal, &op);
 	if (task.number != 0)
 		add(l, &task);
 	if (target >= TYPE__COUNT)

@@ -10,11 +10,9 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/memory.h"
+#include "merge/merge.h"
 
-enum {
-	ASSEMBLIES_MAX = 16 * BH_PARTITIONS,
-	MERGE_COPIES = 3, /* the delta, its data, and its WAL frame */
-};
+enum { ASSEMBLIES_MAX = 16 * BH_PARTITIONS };
 
 struct assembly {
 	unsigned partition;

@@ -4,6 +4,8 @@
 #include "bulkhead/crdt/delta.h"
 #include "object/object.h"
 
+enum { MERGE_COPIES = 3 }; /* in memory at once: the delta, its data, and its WAL frame */
+
 /* Like replica_merge_delta(), but refuses with `pressure` unless that is REFUSAL_NONE. */
 enum refusal merge_delta(struct replica *r, struct slice delta, enum refusal pressure);
 

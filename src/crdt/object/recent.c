@@ -6,11 +6,13 @@
 #include <stdlib.h>
 
 #include "bulkhead/crdt/backlog.h"
+#include "bulkhead/store/memory.h"
 #include "object/op.h"
 #include "object/scratch.h"
 #include "types/zset/store/zset.h"
 
 enum { NEAREST_BYTES = 16 << 10, SEARCH_BYTES_MAX = 8 << 20, READ_BYTES = 64 << 10 };
+enum { UNCHECKED_PIECES = 64 }; /* a smaller record is copied in any case */
 
 void recent_note(struct replica *r)
 {
@@ -33,14 +35,20 @@ uint64_t recent_position(const struct replica *r, unsigned depth)
 	return recent_is_oldest(r, depth) ? r->sh->page->replica.begin : r->recent[depth].position;
 }
 
+static bool is_wanted(const struct backlog_record *record, unsigned partition,
+		      const struct vector *seen, struct delta *ret)
+{
+	return (record->kind == BACKLOG_OWN || record->kind == BACKLOG_MERGED) &&
+	       record->payload.ptr[0] == partition && delta_decode(record->payload, ret) &&
+	       !vector_covers(seen, ret->span.last);
+}
+
 bool recent_next(struct wire *records, unsigned partition, const struct vector *seen,
 		 struct delta *ret)
 {
 	struct backlog_record record;
 	while (backlog_next(records, &record)) {
-		if ((record.kind == BACKLOG_OWN || record.kind == BACKLOG_MERGED) &&
-		    record.payload.ptr[0] == partition && delta_decode(record.payload, ret) &&
-		    !vector_covers(seen, ret->span.last))
+		if (is_wanted(&record, partition, seen, ret))
 			return true;
 	}
 	return false;
@@ -58,14 +66,18 @@ static void list_keys(const struct delta *d, void *names)
 	}
 }
 
-/* Reads on from *position, but skips records that are too large to be copied. */
-static bool read_records(const struct shardpage *page, uint64_t *position, struct buf *out)
+bool recent_read(struct replica *r, const struct recent_reading *reading, uint64_t *position,
+		 struct buf *out)
 {
+	const struct shardpage *page = r->sh->page;
 	struct backlog_record record;
-	while (backlog_read_part(page, *position, 0, 0, out, &record) &&
-	       record.bytes > SEARCH_BYTES_MAX)
+	struct delta head;
+	while (backlog_read_part(page, *position, 0, DELTA_HEAD_BYTES_MAX, out, &record) &&
+	       record.bytes > UNCHECKED_PIECES * r->config.piece_bytes &&
+	       !(is_wanted(&record, reading->partition, reading->seen, &head) &&
+		 memory_allows_heap(r->sh, reading->copies * record.bytes)))
 		*position += record.bytes;
-	return backlog_read(page, *position, READ_BYTES, out) && out->len > 0;
+	return backlog_read(page, *position, reading->bytes, out);
 }
 
 /* Adds the deltas from the position on to `reached`, as long as it has their contexts. */
@@ -73,8 +85,10 @@ static void follow(struct replica *r, const struct recent_search *search, uint64
 		   struct vector *reached)
 {
 	struct buf *records = replica_buffer(r);
+	const struct recent_reading reading = { search->partition, reached, READ_BYTES, 1 };
 	struct delta d;
-	for (; read_records(r->sh->page, &position, records); position += records->len) {
+	for (; recent_read(r, &reading, &position, records) && records->len > 0;
+	     position += records->len) {
 		for (struct wire in = wire_of(slice_of_buf(records));
 		     recent_next(&in, search->partition, reached, &d);) {
 			if (!vector_includes(reached, &d.context) || !vector_add(reached, &d.span))

@@ -9,6 +9,18 @@ void recent_note(struct replica *r);
 /* Returns the position of a record. It lies about twice as far back with each depth. */
 uint64_t recent_position(const struct replica *r, unsigned depth);
 bool recent_is_oldest(const struct replica *r, unsigned depth);
+
+struct recent_reading {
+	unsigned partition;
+	const struct vector *seen;
+	uint64_t bytes;  /* about how many to read */
+	unsigned copies; /* of a large delta that have to fit in memory */
+};
+
+/* Like backlog_read(), but first moves *position past large records, up to one that recent_next()
+ * would return and that fits in memory. */
+bool recent_read(struct replica *r, const struct recent_reading *reading, uint64_t *position,
+		 struct buf *out);
 /* Reads on to the partition's next delta that `seen` lacks. Returns false at the end. */
 bool recent_next(struct wire *records, unsigned partition, const struct vector *seen,
 		 struct delta *ret);
