@@ -142,6 +142,7 @@ EXTRA_DIST += \
 	docs/adr/0153-one-function-resolves-settings-and-users.md \
 	docs/adr/0154-the-supervisor-writes-the-audit-log.md \
 	docs/adr/0155-the-running-release-checks-the-data-format.md \
+	docs/adr/0158-peers-acknowledge-definitions.md \
 	docs/adr/0161-one-table-of-operations.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \

@@ -687,6 +687,7 @@ EXTRA_DIST += \
 	tests/process/test_crash.py \
 	tests/process/test_cross_shard_cost.py \
 	tests/process/test_databases.py \
+	tests/process/test_definition_acks.py \
 	tests/process/test_defrag.py \
 	tests/process/test_destructive.py \
 	tests/process/test_discovery.py \

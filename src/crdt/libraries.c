@@ -66,6 +66,7 @@ static enum refusal merge(struct replica *r, void *arg)
 	replicated_begin_version_3(r->sh);
 	if (catalog_kind_of(n->name.ptr, n->name.len) != CATALOG_NONE)
 		replicated_begin_version_4(r->sh);
+	r->sh->tx.fixed_stamp = tx_stamp(r->sh); /* it is no change of this node */
 	if (n->state.is_present)
 		libraries_put(r->sh, (uint32_t)n->name.len, n->code_len, n->functions, n->data.ptr,
 			      n->data.len);

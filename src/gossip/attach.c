@@ -210,6 +210,7 @@ static void take_order(struct gossip *g, const struct control_message *msg)
 		membership_run_command(g, msg);
 		break;
 	case CONTROL_DEFINITIONS:
+	case CONTROL_USERS_SENT:
 	case CONTROL_PEER_ADMIN:
 		management_take(g, msg);
 		break;

@@ -143,10 +143,11 @@ void dial_due_peers(struct gossip *g);
 void dial_read_result(struct gossip *g);
 
 /* publish.c */
+bool publish_has_new_acks(const struct gossip *g);
 void publish_acks(struct gossip *g);
 void publish_routes(struct gossip *g);
 void publish_catch_up(struct gossip *g);
-void publish_barriers(struct gossip *g);
+void publish_barrier(struct gossip *g);
 /* Returns what the previous gossip process has left in the page. */
 struct mesh_commit published_commit(const struct gossip *g);
 void publish_commit(struct gossip *g);

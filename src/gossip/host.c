@@ -58,16 +58,6 @@ static void run_order(struct gossip *g, uint64_t order, uint64_t timeout_ms)
 				    kind == ORDER_FAILOVER_FORCE);
 }
 
-_Static_assert((int)PROXYPAGE_BARRIERS == BARRIER_KINDS, "a word for each kind");
-
-static void want_barriers(const struct gossip *g, const struct proxypage *page)
-{
-	for (unsigned kind = 0; kind < BARRIER_KINDS; kind++) {
-		const uint64_t since_us = page->barrier_wanted_us[kind];
-		mesh_want_barrier(g->mesh, kind, MIN(since_us, g->now.mono_us));
-	}
-}
-
 void host_report(struct gossip *g)
 {
 	const uint64_t now_ms = g->now.mono_us / 1000;
@@ -76,6 +66,7 @@ void host_report(struct gossip *g)
 				  .drained_version = g->routes_version };
 	host.is_restarting = g->is_stopping && !host.is_stopping;
 	host.has_no_proxy = true;
+	host.users_changed_us = g->clock->users_changed_us;
 	host.cannot_search = g->clock->cannot_search;
 	host.awaits_acks = g->has_bell_rung || g->is_stopping || g->clock->shutdown.is_waiting;
 	host.awaits_acks |= g->clock->is_resharding;
@@ -86,7 +77,7 @@ void host_report(struct gossip *g)
 			    !(g->is_stopping && host.is_stopping);
 		host.has_no_proxy &= !runs;
 		host.awaits_acks |= page->peer_waits != 0;
-		want_barriers(g, page);
+		mesh_want_barrier(g->mesh, MIN(page->barrier_wanted_us, g->now.mono_us));
 		if (runs && page->routes_drained != g->page->routes_version)
 			host.drained_version = 0;
 		if (order != g->failover_order[i] && order != 0)

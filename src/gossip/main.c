@@ -168,10 +168,10 @@ static uint64_t step(struct gossip *g)
 	membership_save(g);
 	management_pass(g);
 	file_start_job(g->mesh);
-	if (mesh_acked_version(g->mesh) != g->acked_version)
+	if (publish_has_new_acks(g))
 		publish_acks(g);
 	publish_catch_up(g);
-	publish_barriers(g);
+	publish_barrier(g);
 	if (g->now.mono_us >= g->status_due_us) {
 		g->status_due_us = g->now.mono_us + GOSSIP_STATUS_PERIOD_MS * 1000;
 		accept_expire(g);
@@ -198,11 +198,12 @@ static void drain(struct gossip *g)
 	crashpage_set_phase(g->crash, CRASH_PHASE_STOPPING);
 	for (unsigned i = 0; i < g->shards; i++)
 		positions[i] = atomic_load(&g->shardpages[i]->replica.committed_own);
+	const struct write_position last = { positions, g->shards,
+					     definition_position_now(g->shardpages[0], g->clock) };
 	while (g->now.mono_us < until_us) {
 		uint64_t deadline_us = step(g);
-		if (mesh_commit(g->mesh) != NULL
-			    ? !g->is_saving && !mesh_is_needed(g->mesh)
-			    : gossippage_is_acked(g->page, positions, g->shards))
+		if (mesh_commit(g->mesh) != NULL ? !g->is_saving && !mesh_is_needed(g->mesh)
+						 : gossippage_is_acked(g->page, &last))
 			return;
 		handle_events(g, deadline_us);
 	}

@@ -10,6 +10,8 @@ void management_take(struct gossip *g, const struct control_message *msg)
 	struct wire in = wire_of((struct slice){ msg->payload, msg->head.len });
 	if (msg->head.type == CONTROL_DEFINITIONS) {
 		mesh_put_definitions(g->mesh, wire_take(&in, in.left));
+	} else if (msg->head.type == CONTROL_USERS_SENT) {
+		mesh_note_users_sent(g->mesh, wire_u64(&in));
 	} else {
 		const unsigned to = (unsigned)wire_word(&in, sizeof(uint32_t));
 		mesh_send_admin(g->mesh, to, wire_take(&in, in.left));

@@ -14,9 +14,32 @@ static void flip(_Atomic uint64_t *version)
 	atomic_thread_fence(memory_order_seq_cst);
 }
 
+static void store_definition_acks(const struct gossip *g, unsigned slot, unsigned row,
+				  struct gossip_definition_acks *acks)
+{
+	for (unsigned is_durable = 0; is_durable < 2; is_durable++) {
+		const struct definition_position acked =
+			mesh_definitions_acked(g->mesh, slot, is_durable);
+		atomic_store_explicit(&acks->libraries[row][is_durable], acked.libraries,
+				      memory_order_relaxed);
+		atomic_store_explicit(&acks->users[row][is_durable], acked.users,
+				      memory_order_relaxed);
+	}
+}
+
+bool publish_has_new_acks(const struct gossip *g)
+{
+	const struct gossip_definition_acks *acks =
+		&g->page->definition_acks[g->page->acks_version & 1];
+	return mesh_acked_version(g->mesh) != g->acked_version ||
+	       mesh_users_committed(g->mesh) != acks->users_committed;
+}
+
 void publish_acks(struct gossip *g)
 {
-	struct gossip_acks *acks = &g->page->acks[(g->page->acks_version + 1) & 1];
+	const uint64_t version = g->page->acks_version + 1;
+	struct gossip_acks *acks = &g->page->acks[version & 1];
+	struct gossip_definition_acks *definitions = &g->page->definition_acks[version & 1];
 	unsigned peers = 0;
 	for (unsigned slot = 0; slot < MESH_PEERS_MAX; slot++) {
 		if (mesh_slot_node(g->mesh, slot) == 0)
@@ -33,8 +56,11 @@ void publish_acks(struct gossip *g)
 					      memory_order_relaxed);
 		atomic_store_explicit(&acks->node_id[peers], mesh_slot_node(g->mesh, slot),
 				      memory_order_relaxed);
-		peers++;
+		store_definition_acks(g, slot, peers++, definitions);
 	}
+	atomic_store_explicit(&definitions->users_committed, mesh_users_committed(g->mesh),
+			      memory_order_relaxed);
+	atomic_store_explicit(&definitions->version, version, memory_order_relaxed);
 	atomic_store_explicit(&acks->peers, peers, memory_order_relaxed);
 	flip(&g->page->acks_version);
 	g->acked_version = mesh_acked_version(g->mesh);
@@ -56,22 +82,16 @@ void publish_routes(struct gossip *g)
 		doorbell_kick(g->proxy_bells[i]);
 }
 
-static void publish_barrier(struct gossip *g, enum barrier_kind kind)
+void publish_barrier(struct gossip *g)
 {
-	const uint64_t before_us = g->page->barrier_us[kind];
-	if (mesh_barrier_us(g->mesh, kind) <= before_us)
+	const uint64_t before_us = g->page->barrier_us;
+	if (mesh_barrier_us(g->mesh) <= before_us)
 		return;
-	g->page->barrier_us[kind] = mesh_barrier_us(g->mesh, kind);
+	g->page->barrier_us = mesh_barrier_us(g->mesh);
 	for (unsigned i = 0; i < g->proxies; i++) {
-		if (g->proxypages[i]->barrier_wanted_us[kind] >= before_us)
+		if (g->proxypages[i]->barrier_wanted_us >= before_us)
 			doorbell_kick(g->proxy_bells[i]);
 	}
-}
-
-void publish_barriers(struct gossip *g)
-{
-	for (unsigned kind = 0; kind < BARRIER_KINDS; kind++)
-		publish_barrier(g, kind);
 }
 
 void publish_catch_up(struct gossip *g)

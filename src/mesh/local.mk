@@ -148,8 +148,6 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/accesses.h \
 	src/mesh/sync/ack.c \
 	src/mesh/sync/ack.h \
-	src/mesh/sync/barrier.c \
-	src/mesh/sync/barrier.h \
 	src/mesh/sync/causal/cuts.c \
 	src/mesh/sync/causal/cuts.h \
 	src/mesh/sync/causal/gate.c \
@@ -170,8 +168,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/copy.h \
 	src/mesh/sync/culprits.c \
 	src/mesh/sync/culprits.h \
-	src/mesh/sync/definition_barrier.c \
-	src/mesh/sync/definition_barrier.h \
+	src/mesh/sync/definition_acks.c \
+	src/mesh/sync/definition_acks.h \
 	src/mesh/sync/definitions.c \
 	src/mesh/sync/definitions.h \
 	src/mesh/sync/inbox.c \

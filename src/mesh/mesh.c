@@ -30,16 +30,17 @@
 #include "state/mesh.h"
 #include "sync/accesses.h"
 #include "sync/ack.h"
-#include "sync/barrier.h"
 #include "sync/causal/rounds.h"
 #include "sync/copy.h"
 #include "sync/culprits.h"
+#include "sync/definition_acks.h"
 #include "sync/definitions.h"
 #include "sync/inbox.h"
 #include "sync/late.h"
 #include "sync/libraries.h"
 #include "sync/messages.h"
 #include "sync/push.h"
+#include "sync/read_barrier.h"
 #include "sync/repair.h"
 #include "sync/report.h"
 #include "sync/spool.h"
@@ -296,7 +297,8 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	rule_change_step(m);
 	causal_step(m);
 	messages_step(m);
-	barrier_step(m);
+	read_barrier_step(m);
+	definition_acks_step(m);
 	for (unsigned i = 0; i < m->links; i++)
 		lanes_flush(m->link[i]);
 	for (unsigned i = 0; i < m->self.shards; i++) {

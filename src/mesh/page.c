@@ -107,18 +107,28 @@ uint64_t gossippage_routes(const struct gossippage *page, struct mesh_routes *re
 	return 0;
 }
 
-static unsigned count_acks(const struct gossip_acks *acks, bool is_durable,
-			   const uint64_t *positions, unsigned shards,
-			   const struct partset *partitions)
+static bool has_definitions(const struct gossippage *page, uint64_t version, unsigned peer,
+			    bool is_durable, struct definition_position wanted)
 {
+	const struct gossip_definition_acks *acks = &page->definition_acks[version & 1];
+	const struct definition_position acked = { acks->libraries[peer][is_durable],
+						   acks->users[peer][is_durable] };
+	return acks->version != version || definition_position_covers(acked, wanted);
+}
+
+static unsigned count_acks(const struct gossippage *page, uint64_t version, bool is_durable,
+			   const struct write_position *position, const struct partset *partitions)
+{
+	const struct gossip_acks *acks = &page->acks[version & 1];
 	unsigned acknowledged[MESH_PEERS_MAX], count = 0;
 	for (unsigned peer = 0; peer < MESH_PEERS_MAX && peer < acks->peers; peer++) {
 		const _Atomic uint64_t *acked =
 			is_durable ? acks->durable[peer] : acks->position[peer];
 		unsigned shard = 0;
-		while (shard < shards && acked[shard] >= positions[shard])
+		while (shard < position->shards && acked[shard] >= position->backlogs[shard])
 			shard++;
-		if (shard == shards)
+		if (shard == position->shards &&
+		    has_definitions(page, version, peer, is_durable, position->definitions))
 			acknowledged[count++] = peer;
 	}
 	unsigned least = count;
@@ -132,36 +142,44 @@ static unsigned count_acks(const struct gossip_acks *acks, bool is_durable,
 	return least;
 }
 
-static unsigned read_acks(const struct gossippage *page, bool is_durable, const uint64_t *positions,
-			  unsigned shards, const struct partset *partitions)
+static unsigned read_acks(const struct gossippage *page, bool is_durable,
+			  const struct write_position *position, const struct partset *partitions)
 {
 	for (unsigned i = 0; i < READ_ATTEMPTS; i++) {
 		uint64_t version = atomic_load(&page->acks_version);
-		unsigned count = count_acks(&page->acks[version & 1], is_durable, positions, shards,
-					    partitions);
+		unsigned count = count_acks(page, version, is_durable, position, partitions);
 		if (is_unchanged(&page->acks_version, version))
 			return count;
 	}
 	return 0;
 }
 
-unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *positions,
-			       unsigned shards, const struct partset *partitions)
+unsigned gossippage_count_acks(const struct gossippage *page, const struct write_position *position,
+			       const struct partset *partitions)
 {
-	return read_acks(page, false, positions, shards, partitions);
+	return read_acks(page, false, position, partitions);
 }
 
-bool gossippage_is_acked(const struct gossippage *page, const uint64_t *positions, unsigned shards)
+bool gossippage_is_acked(const struct gossippage *page, const struct write_position *position)
 {
 	const struct partset any = { 0 };
 	uint64_t connected = page->acks[atomic_load(&page->acks_version) & 1].peers;
-	return gossippage_count_acks(page, positions, shards, &any) >= connected;
+	return gossippage_count_acks(page, position, &any) >= connected;
 }
 
-unsigned gossippage_count_durable(const struct gossippage *page, const uint64_t *positions,
-				  unsigned shards, const struct partset *partitions)
+unsigned gossippage_count_durable(const struct gossippage *page,
+				  const struct write_position *position,
+				  const struct partset *partitions)
 {
-	return read_acks(page, true, positions, shards, partitions);
+	return read_acks(page, true, position, partitions);
+}
+
+bool gossippage_has_committed_users(const struct gossippage *page, uint64_t changed_us)
+{
+	const uint64_t version = atomic_load(&page->acks_version);
+	const struct gossip_definition_acks *acks = &page->definition_acks[version & 1];
+	const bool is_committed = acks->version != version || acks->users_committed >= changed_us;
+	return is_committed && is_unchanged(&page->acks_version, version);
 }
 
 void gossippage_acked_by(const struct gossippage *page, unsigned node_id, unsigned shards,

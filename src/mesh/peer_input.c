@@ -26,7 +26,7 @@
 #include "sync/causal/cuts.h"
 #include "sync/copy.h"
 #include "sync/culprits.h"
-#include "sync/definition_barrier.h"
+#include "sync/definition_acks.h"
 #include "sync/definitions.h"
 #include "sync/inbox.h"
 #include "sync/management.h"
@@ -80,9 +80,9 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 	else if (type == PEER_BARRIER)
 		read_barrier_on_answer(m, l, in);
 	else if (type == PEER_DEFINITIONS_ASK)
-		definition_barrier_on_ask(m, l, in);
+		definition_acks_on_ask(l, in);
 	else if (type == PEER_DEFINITIONS_HELD)
-		definition_barrier_on_answer(l, in);
+		definition_acks_on_answer(m, l, in);
 	else if (type == PEER_SUBSCRIBERS)
 		subscribers_on_peer_counts(m, l, in);
 	else if (type == PEER_ACCESSES)

@@ -407,6 +407,7 @@ static void turn(void)
 	migrate_step();
 	export_step();
 	barriers_step();
+	relay_step();
 	client_resume_parked(WAIT_FOR_BARRIER);
 	any = bigmem_step() || any;
 	any = slab_step() || any;

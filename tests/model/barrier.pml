@@ -1,6 +1,7 @@
 /*
- * Barriers between members (mesh/barrier.h). Two clients each begin to wait at some time, and go on
- * when a barrier that began later has passed. Links and channels keep their order.
+ * Waiting for other members: the acknowledgements of definitions (src/mesh/sync/definition_acks.c),
+ * and the read barrier (mesh/barrier.h). Two clients each begin to wait at some time, and go on when
+ * a round that began later has passed. Links and channels keep their order.
  *
  * By default the clients change a definition on node A, and wait for node B's worker. With -DREAD
  * they write to the primary of a partition, which may move from B to C, and then search on A.

@@ -105,6 +105,7 @@ def test_libraries_replicate_with_an_older_release(make_mesh, older):
     await_version_3(mesh.start())
     for loader, remover in (old, new), (new, old):
         function(loader, "LOAD", library("f", loader.node_id))
+        assert loader.redis.wait(1, 60000) == 1
         await_result(mesh, "f", loader.node_id)
         function(remover, "DELETE", "f")
         await_result(mesh, "f", None)

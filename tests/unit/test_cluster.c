@@ -112,8 +112,9 @@ END_TEST
 static unsigned acks(unsigned partitions)
 {
 	const uint64_t positions[] = { 10, 20 };
+	const struct write_position position = { .backlogs = positions, .shards = 2 };
 	const struct partset set = set_of(partitions);
-	return gossippage_count_acks(&page, positions, 2, &set);
+	return gossippage_count_acks(&page, &position, &set);
 }
 
 START_TEST(counts_the_acknowledged_copies_of_the_weakest_partition)

@@ -156,6 +156,8 @@ struct clockpage {
 	_Atomic uint32_t is_changing_rule, lacks_partitions;
 	/* Likewise, a bit for each shard with a `lost` partition. It serves no client (ADR 124). */
 	_Atomic uint64_t repairing_shards;
+	/* When this node last changed a replicated user, by the monotonic clock, or 0. */
+	_Atomic uint64_t users_changed_us;
 };
 _Static_assert(sizeof(struct clockpage) <= CLOCKPAGE_BYTES, "fits its segment");
 

@@ -107,6 +107,7 @@ enum control_type {
 	CONTROL_SEARCH_LINK,   /* → role: struct control_bell, the other end, + fd, a socket */
 	CONTROL_SEARCH_CACHE,  /* → search: fd, the file of its graph cache */
 	CONTROL_AUDIT,         /* ← proxy, only with audit-log: struct audit_event */
+	CONTROL_USERS_SENT,    /* → gossip: uint64_t, for mesh_note_users_sent() */
 	CONTROL__COUNT
 };
 

@@ -110,8 +110,6 @@ enum failover_order {
 	ORDER_FAILOVER_ABORT,
 };
 
-enum { PROXYPAGE_BARRIERS = 2 }; /* the kinds of mesh/barrier.h */
-
 enum { AWAITED_COUNTERS = 1 << 15 };
 
 /* The keys of the commands that are blocked on several shards (proxy/routing/awaited.c). */
@@ -152,7 +150,7 @@ struct proxypage {
 	_Alignas(64) _Atomic uint64_t script_kill[BH_SHARDS_MAX];
 	struct proxy_tls_stats tls;
 	struct proxy_rates rates;
-	_Atomic uint32_t peer_waits; /* clients in WAIT, for which gossip rings the doorbell */
+	_Atomic uint32_t peer_waits; /* replies that wait for peers; gossip rings the doorbell */
 	uint64_t direct_reads[BH_SHARDS_MAX]; /* stats.direct_reads by shard */
 	int64_t tls_expiry_s;                 /* of the server certificate, as Unix time; 0: none */
 	uint64_t partition_commands[BH_PARTITIONS]; /* only under a replication factor */
@@ -169,7 +167,8 @@ struct proxypage {
 	bool was_writer; /* since clients were last disconnected */
 	bool has_led;    /* it has been the primary, not just one of many writers */
 	/* For mesh_want_barrier(). Gossip rings the doorbell when a barrier passes. */
-	_Atomic uint64_t barrier_wanted_us[PROXYPAGE_BARRIERS];
+	_Atomic uint64_t barrier_wanted_us;
+	uint64_t unused_word;
 	_Atomic uint64_t barrier_failed_ms; /* when a search gave up; 0: one has passed since */
 	_Alignas(64) struct balance_words balance;
 	struct span_ring spans;
@@ -207,6 +206,11 @@ static inline bool bakery_is_void(uint64_t key, uint64_t void_from)
 }
 
 /* ---- the proxy's side ---- */
+
+static inline void proxypage_add_peer_waits(struct proxypage *own, int count)
+{
+	atomic_store(&own->peer_waits, atomic_load(&own->peer_waits) + (uint32_t)count);
+}
 
 /* Largest key of a multi that any proxy has sent to `shard` (acquire): what a single request is
  * stamped with. `pages` has `n` entries here and below: pages[i] is slot i's, none is NULL. Call it

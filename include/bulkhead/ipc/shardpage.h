@@ -284,6 +284,9 @@ struct replica_words {
 	/* Under a replication factor: scripts' writes outside the partitions of their keys. */
 	_Atomic uint64_t undeclared_writes;
 	_Atomic uint64_t resizes; /* incremented before each change of `size` that keeps records */
+	/* Outside strong mode: of a client's last change of a library or an index definition. It is
+	 * stored before the commit, and not rolled back. */
+	_Atomic uint64_t libraries_stamp;
 };
 
 /* Causal mode: the shard's part in the latest round (crdt/round.h). */

@@ -13,6 +13,8 @@ enum { MESH_ADMIN_BYTES_MAX = 32 << 10 };
 void mesh_open_definitions(struct mesh *m, bool replicates_users);
 /* Takes a batch that the supervisor holds. An empty one says that it has sent all of that kind. */
 void mesh_put_definitions(struct mesh *m, struct slice batch);
+/* The batches so far have all changes of users up to that users_changed_us. */
+void mesh_note_users_sent(struct mesh *m, uint64_t changed_us);
 /* Replaces *out with a batch that the supervisor lacks. Returns false if none is due. */
 bool mesh_take_definitions(struct mesh *m, struct buf *out);
 

@@ -177,9 +177,10 @@ struct mesh_host {
 	bool is_restarting; /* this gossip process is about to be replaced */
 	bool has_no_proxy;
 	bool cannot_search;
-	bool awaits_acks;         /* peers then acknowledge at once, for MESH_URGENT_ACKS_MS */
-	uint64_t stop_by_us;      /* when shutdown-timeout ends */
-	uint64_t failover_orders; /* passed on in the routes */
+	bool awaits_acks;          /* peers then acknowledge at once, for MESH_URGENT_ACKS_MS */
+	uint64_t stop_by_us;       /* when shutdown-timeout ends */
+	uint64_t failover_orders;  /* passed on in the routes */
+	uint64_t users_changed_us; /* as in the clock page */
 	/* The mesh_routes_version() under which every proxy has drained (routes.h), or 0. */
 	uint64_t drained_version;
 };
@@ -417,7 +418,26 @@ unsigned mesh_slot_node(const struct mesh *m, unsigned slot);
 uint64_t mesh_acked(const struct mesh *m, unsigned slot, unsigned shard);
 /* The same for the writes that the node has on disk. */
 uint64_t mesh_durable(const struct mesh *m, unsigned slot, unsigned shard);
-/* Returns a number that changes whenever a result of the functions above does. */
+
+/* How far a node has changed its definitions: replica.libraries_stamp of shard 0, and the clock
+ * page's users_changed_us. Both only grow. */
+struct definition_position {
+	uint64_t libraries, users;
+};
+
+static inline bool definition_position_covers(struct definition_position a,
+					      struct definition_position b)
+{
+	return a.libraries >= b.libraries && a.users >= b.users;
+}
+
+/* Like mesh_acked() or mesh_durable(), for this node's changes of definitions. */
+struct definition_position mesh_definitions_acked(const struct mesh *m, unsigned slot,
+						  bool is_durable);
+/* Returns the position up to which a majority of the voters has this node's changes of users, or
+ * UINT64_MAX if there are no voters. */
+uint64_t mesh_users_committed(const struct mesh *m);
+/* Returns a number that changes whenever an acknowledgement does. */
 uint64_t mesh_acked_version(const struct mesh *m);
 
 /* Numbers of connected peers that hold a partition and keep up with this node's writes. */

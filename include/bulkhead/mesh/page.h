@@ -46,6 +46,15 @@ struct gossip_acks {
 	_Atomic uint64_t holds[MESH_PEERS_MAX][PARTSET_WORDS];    /* mesh_slot_partitions() */
 };
 
+/* The rest of struct gossip_acks. It counts only if it has the current acks_version, since the
+ * gossip process may be of a release that does not write it. */
+struct gossip_definition_acks {
+	_Atomic uint64_t version;
+	_Atomic uint64_t users_committed; /* mesh_users_committed() */
+	/* mesh_definitions_acked(), by peer and is_durable. */
+	_Atomic uint64_t libraries[MESH_PEERS_MAX][2], users[MESH_PEERS_MAX][2];
+};
+
 /* Strong mode: struct mesh_commit. A new leadership period is stored before its positions. */
 struct gossip_commit {
 	_Atomic uint64_t leadership;
@@ -55,7 +64,7 @@ struct gossip_commit {
 
 struct gossippage {
 	_Atomic uint64_t status_version, acks_version;
-	_Atomic uint64_t barrier_us[BARRIER_KINDS]; /* mesh_barrier_us() */
+	_Atomic uint64_t barrier_us; /* mesh_barrier_us() */
 	/* Every worker and proxy polls these, so they do not share a cache line with the above. */
 	_Alignas(64) _Atomic uint64_t routes_version;
 	_Atomic uint64_t lease_ms;     /* mesh_lease_us(); stored after the routes that it is for */
@@ -65,6 +74,7 @@ struct gossippage {
 	struct mesh_routes routes[2];
 	struct gossip_acks acks[2];
 	struct gossip_status status[2];
+	struct gossip_definition_acks definition_acks[2];
 };
 _Static_assert(sizeof(struct gossippage) <= GOSSIPPAGE_BYTES, "fits its segment");
 
@@ -131,15 +141,32 @@ static inline enum commit_state gossippage_commit_state(const struct gossippage 
 	return is_done ? COMMIT_DONE : COMMIT_PENDING;
 }
 
-/* Counts the peers that have acknowledged the given backlog position of every shard. Returns the
- * smallest number of them that receive any one of `partitions`, or all if that set is empty. */
-unsigned gossippage_count_acks(const struct gossippage *page, const uint64_t *positions,
-			       unsigned shards, const struct partset *partitions);
-/* Returns true if every connected peer has acknowledged those positions. */
-bool gossippage_is_acked(const struct gossippage *page, const uint64_t *positions, unsigned shards);
+/* A point in the order of this node's writes. */
+struct write_position {
+	const uint64_t *backlogs; /* by shard */
+	unsigned shards;
+	struct definition_position definitions;
+};
+
+static inline struct definition_position definition_position_now(const struct shardpage *shard_0,
+								 const struct clockpage *clock)
+{
+	return (struct definition_position){ shard_0->replica.libraries_stamp,
+					     clock->users_changed_us };
+}
+
+/* Counts the peers that have acknowledged the position. Returns the smallest number of them that
+ * receive any one of `partitions`, or all if that set is empty. */
+unsigned gossippage_count_acks(const struct gossippage *page, const struct write_position *position,
+			       const struct partset *partitions);
+/* Returns true if every connected peer has acknowledged the position. */
+bool gossippage_is_acked(const struct gossippage *page, const struct write_position *position);
 /* Like gossippage_count_acks(), for the peers that have those writes on disk. */
-unsigned gossippage_count_durable(const struct gossippage *page, const uint64_t *positions,
-				  unsigned shards, const struct partset *partitions);
+unsigned gossippage_count_durable(const struct gossippage *page,
+				  const struct write_position *position,
+				  const struct partset *partitions);
+/* Returns false while a majority of the voters lacks the users of that users_changed_us. */
+bool gossippage_has_committed_users(const struct gossippage *page, uint64_t changed_us);
 
 /* Copies the positions that a peer has acknowledged. They are 0 if it is not connected. */
 void gossippage_acked_by(const struct gossippage *page, unsigned node_id, unsigned shards,

@@ -168,9 +168,10 @@ enum peer_type {
 	PEER_BARRIER_ASK,
 	/* Version 4. That number. Repeated: a partition u8, its vector. */
 	PEER_BARRIER,
-	/* Version 4. The number of a definition barrier, as a varint. */
+	/* Version 4. A varint that names the question, and is not 0. */
 	PEER_DEFINITIONS_ASK,
-	/* Version 4. That number, once the workers have every library that was offered. */
+	/* Version 4. That number, once the sender has every library and user that was offered.
+	 * Release 0.3 does not wait for the users, and drops the question after a second. */
 	PEER_DEFINITIONS_HELD,
 	/* With PEER_HELLO_DIFFS: a query of crdt/diff.h, and its answer. */
 	PEER_DIFF_QUERY = 80,

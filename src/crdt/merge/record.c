@@ -113,6 +113,16 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 		       sizeof(uint16_t));
 }
 
+/* Gives the change a position that replies or acknowledgements can wait for. */
+static void record_library_change(struct replica *r, uint64_t stamp)
+{
+	_Atomic uint64_t *position = &r->sh->page->replica.libraries_stamp;
+	if (!r->config.is_strong)
+		*position = MAX(*position + 1, stamp);
+	else if (!replica_is_read_only(r))
+		record_mark(r);
+}
+
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct replica *r = (struct replica *)(void *)sink;
@@ -131,9 +141,8 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 		record_flush(r, e->db, e->partition);
 	else if (e->partition != EFFECT_ALL_PARTITIONS)
 		record_key_effect(r, e);
-	else if (r->config.is_strong && !replica_is_read_only(r) &&
-		 (e->kind == EFFECT_LIBRARY_PUT || e->kind == EFFECT_LIBRARY_REMOVE))
-		record_mark(r);
+	else if (e->kind == EFFECT_LIBRARY_PUT || e->kind == EFFECT_LIBRARY_REMOVE)
+		record_library_change(r, e->stamp);
 	sh->tx.fixed_stamp = 0;
 	sh->recording.intent.use = STRING_PLAIN;
 	r->prior.tx = 0;

@@ -18,6 +18,7 @@
 #include "primary/leaders.h"
 #include "state/lookup.h"
 #include "sync/causal/log.h"
+#include "sync/management.h"
 #include "transport/channel.h"
 #include "transport/lanes.h"
 #include "util/events.h"
@@ -143,6 +144,19 @@ static uint64_t could_follow(const struct mesh *m, const struct peer *peer)
 	return counts(l) && l->consensus.election.term <= m->consensus->log.term;
 }
 
+static uint64_t users_held_by(const struct mesh *m, const struct peer *peer)
+{
+	(void)m;
+	return peer->link != NULL ? peer->link->definition_acks.held.users : 0;
+}
+
+uint64_t mesh_users_committed(const struct mesh *m)
+{
+	if (m->consensus == NULL || m->consensus->saved.voters.count == 0)
+		return UINT64_MAX;
+	return majority_value(m, UINT64_MAX, users_held_by);
+}
+
 /* Opens the primary to clients. Its first commit proves that all of its data is committed. */
 static void activate(struct mesh *m)
 {
@@ -191,7 +205,8 @@ static void lead(struct mesh *m, bool is_tick)
 	if (is_tick || c->stamp == 0)
 		c->stamp = majority_value(m, true, could_follow) ? m->now.mono_us : 0;
 	const uint64_t index = majority_value(m, acknowledge(m), accepted_by);
-	if (index > c->log.committed) {
+	/* The voters have offered their users before their votes. */
+	if (index > c->log.committed && (c->log.committed != 0 || !management_awaits_users(m))) {
 		BH_ASSERT(index <= c->log.made);
 		if (c->log.committed == 0)
 			activate(m);

@@ -26,6 +26,7 @@
 #include "primary/quorum.h"
 #include "primary/unmerged.h"
 #include "state/lookup.h"
+#include "sync/definitions.h"
 #include "util/events.h"
 
 enum {
@@ -331,6 +332,16 @@ static bool may_succeed(struct mesh *m, unsigned p)
 	return false;
 }
 
+/* After a failover, a peer may be the only one that has a library or user which WAIT has counted.
+ * Its offers precede its agreement. One that this node refuses must not keep it from leading. */
+static bool awaits_definitions(const struct mesh *m, unsigned p)
+{
+	enum { PATIENCE_MS = 1000 };
+	const struct leadership_record *record = leader_of(m, p);
+	return !reason_is_handover(record->reason) &&
+	       m->now.wall_ms - record->since_ms < PATIENCE_MS && !definitions_have_arrived(m);
+}
+
 static void activate(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
@@ -343,7 +354,7 @@ static void activate(struct mesh *m)
 		/* New writes would bypass the handover's fence. */
 		if (partset_has(&pr->handover.partitions, p))
 			continue;
-		if (election_awaited(m, p) == NULL)
+		if (election_awaited(m, p) == NULL && !awaits_definitions(m, p))
 			partset_add(&confirmed, p);
 	}
 	/* The clients of a sole primary expect it to write every key. */

@@ -3,7 +3,7 @@
  *
  *   1. The proxies hold new commands and finish those that they have sent.
  *   2. The workers are fenced, and answer a poll.
- *   3. Each successor acknowledges the vectors of that answer.
+ *   3. Each successor acknowledges the vectors of that answer, and this node's definitions.
  *   4. The records name the successors. Clients wait here until those have announced the records.
  *
  * Nothing has left the node before step 4, so until then it can choose another successor, and at
@@ -28,6 +28,7 @@
 #include "primary/quorum.h"
 #include "primary/unmerged.h"
 #include "state/lookup.h"
+#include "sync/definition_acks.h"
 #include "util/events.h"
 
 enum {
@@ -230,7 +231,7 @@ static bool has_all_writes(const struct mesh *m, const struct peer_link *l, unsi
 	if (m->consensus != NULL)
 		return m->consensus->log.fence_index != 0 && has_last_cut(m, l);
 	const struct mesh_partition *part = &m->partition[p];
-	if (!crash_knows_writes(part->channel))
+	if (!crash_knows_writes(part->channel) || !definition_acks_are_complete(m, l))
 		return false;
 	/* A crashed worker has not reported its last writes, but the backlog has them. */
 	const bool has_crashed =

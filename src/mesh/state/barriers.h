@@ -9,13 +9,7 @@
 struct barrier {
 	uint64_t wanted_us;
 	uint64_t began_us, passed_us; /* equal while none runs */
-};
-
-struct barriers {
-	struct barrier of[BARRIER_KINDS];
-	struct partset missing; /* for the read barrier */
-	unsigned polls;         /* that shard 0 has answered for the definition barrier */
-	uint64_t poll_us;       /* the next one counts if it is not sent earlier */
+	struct partset missing;
 };
 
 /* Of a peer: those of the partitions that it leads, or of all. */
@@ -29,11 +23,6 @@ struct link_read_barrier {
 	uint64_t requested;      /* the peer's, to answer once the positions are scanned; 0: none */
 	uint64_t relays_from_us; /* when it came, if it is for all partitions; otherwise 0 */
 	uint64_t position[BH_SHARDS_MAX];
-};
-
-struct link_definition_barrier {
-	uint64_t asked, answered;         /* this node's */
-	uint64_t requested, requested_us; /* the peer's; 0: none */
 };
 
 #endif

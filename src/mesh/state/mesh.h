@@ -322,7 +322,7 @@ struct peer_link {
 	struct link_offsets offsets;
 	uint32_t rate[BH_PARTITIONS]; /* placement/load.c */
 	struct link_read_barrier read_barrier;
-	struct link_definition_barrier definition_barrier;
+	struct link_definition_acks definition_acks;
 };
 
 /* The state or piece that a worker is making for a peer. */
@@ -367,6 +367,7 @@ struct worker_channel {
 	bool is_withdrawn; /* the worker was last sent no watermarks */
 	bool had_peers;
 	uint64_t libraries_offered; /* up to this change */
+	uint64_t libraries_lsn;     /* the WAL has the libraries that it has offered up to here */
 	unsigned protocol;          /* of the last WORKER_PROTOCOL on this stream */
 	unsigned library_polls;     /* answered since that named version 3 */
 	size_t open_batch;          /* start of the unfinished WORKER_DELTAS, or 0 */
@@ -497,7 +498,8 @@ struct mesh {
 	uint64_t rejected;
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE];
 	uint64_t warning[RECENT_WARNINGS], warnings; /* hashes of the last ones logged */
-	struct barriers barriers;
+	struct barrier barrier;
+	struct definition_acks definition_acks;
 };
 
 static inline const struct member *members_self(const struct mesh *m)

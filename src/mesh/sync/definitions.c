@@ -130,10 +130,29 @@ bool definitions_read_notice(enum definition_kind kind, struct wire *in,
 	return wire_require(in, kinds[kind].is_valid(*in)) && definition_notice_read(in, ret);
 }
 
+static bool is_everywhere(const struct mesh *m, const struct known_definition *e)
+{
+	const unsigned holders = kinds[e->kind].is_in_shards ? m->self.shards : 1;
+	return (unsigned)__builtin_popcountll(e->holders) == holders;
+}
+
+static bool has_arrived(const struct mesh *m, enum definition_kind kind)
+{
+	EACH_DEFINITION (e, &m->definitions[kind]) {
+		if (e->source != NULL || (e->changed != 0 && !is_everywhere(m, e)))
+			return false;
+	}
+	return true;
+}
+
+bool definitions_have_arrived(const struct mesh *m)
+{
+	return has_arrived(m, DEFINITION_LIBRARY) && has_arrived(m, DEFINITION_USER);
+}
+
 static void review(struct mesh *m, enum definition_kind kind)
 {
 	struct known_definitions *all = &m->definitions[kind];
-	const unsigned holders = kinds[kind].is_in_shards ? m->self.shards : 1;
 	size_t kept = 0;
 	all->lacking = 0;
 	EACH_DEFINITION (e, all) {
@@ -141,9 +160,8 @@ static void review(struct mesh *m, enum definition_kind kind)
 			all->lacking = UINT64_MAX;
 		else if (e->state.is_present)
 			all->lacking |= ~e->holders;
-		bool is_everywhere = (unsigned)__builtin_popcountll(e->holders) == holders;
 		if (e->source == NULL &&
-		    (e->changed == 0 || (is_everywhere && is_obsolete(m, &e->state))))
+		    (e->changed == 0 || (is_everywhere(m, e) && is_obsolete(m, &e->state))))
 			free_entry(e);
 		else
 			all->entry[kept++] = *e;
@@ -247,19 +265,27 @@ void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned ki
 				   "node %u has a function library whose version is %" PRIu64
 				   " s ahead of this node's clock; it may have to wait until then",
 				   l->peer->node_id, (n.state.version - m->now.wall_ms) / 1000);
-		e->awaited = n.state;
-		e->source = l;
+		if (e->source == NULL || definition_state_compare(&n.state, &e->awaited) > 0) {
+			e->awaited = n.state;
+			e->source = l;
+		}
 		n.type = NOTICE_ASK;
 		put_to_peer(l, kind, &n);
 	}
 }
 
+/* Another peer may have offered the same state, and asked whether it has arrived. That peer asks
+ * again, after its body. */
 void definitions_close_link(struct mesh *m, const struct peer_link *l)
 {
+	bool was_source = false;
 	for (unsigned kind = 0; kind < DEFINITION_KINDS; kind++) {
 		EACH_DEFINITION (e, &m->definitions[kind]) {
+			was_source |= e->source == l;
 			if (e->source == l)
 				e->source = NULL;
 		}
 	}
+	for (unsigned i = 0; i < m->links && was_source; i++)
+		m->link[i]->definition_acks.requested = 0;
 }

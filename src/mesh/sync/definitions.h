@@ -17,6 +17,8 @@ bool definitions_read_notice(enum definition_kind kind, struct wire *in,
  * for. */
 bool definitions_learn_from_holder(struct mesh *m, struct known_definition *e, unsigned holder,
 				   const struct definition_notice *n);
+/* Returns true if the holders have every library and user that this node has heard of. */
+bool definitions_have_arrived(const struct mesh *m);
 void definitions_tick(struct mesh *m);
 void definitions_free(struct mesh *m);
 

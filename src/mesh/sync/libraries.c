@@ -31,6 +31,7 @@ void libraries_on_worker_notice(struct mesh *m, struct worker_channel *channel, 
 			channel_put(channel, WORKER_LIBRARY, slice_of_buf(&e->body));
 		return;
 	}
+	channel->libraries_lsn = load_acquire(&channel->page->log.end);
 	if (definitions_learn_from_holder(m, e, channel->shard, &n)) {
 		n.type = NOTICE_ASK;
 		put_to_worker(channel, &n);
@@ -48,7 +49,10 @@ void libraries_note_poll(struct mesh *m, struct worker_channel *channel)
 void libraries_close_channel(struct mesh *m, struct worker_channel *channel)
 {
 	channel->library_polls = 0;
-	channel->libraries_offered = 0;
+	if (channel->shard == 0)
+		m->definition_acks.polls_left =
+			0; /* the bodies that were asked for will not come */
+	channel->libraries_offered = channel->libraries_lsn = 0;
 	EACH_DEFINITION (e, &m->definitions[DEFINITION_LIBRARY])
 		e->holders &= ~(1ull << channel->shard);
 }

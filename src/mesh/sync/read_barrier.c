@@ -5,6 +5,9 @@
  * If only a third node hears a primary, that node is asked for all partitions. It passes a barrier
  * of its own first.
  *
+ * One barrier runs at a time, for all requests that began to wait before it. The model is
+ * tests/model/barrier.pml.
+ *
  * Invariant: a partition leaves `missing` only if this node has all that some node had while it
  * held the partition's lease, after the barrier began.
  */
@@ -27,21 +30,20 @@ static struct partset leased_partitions(const struct mesh *m)
 void read_barrier_on_ask(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct link_read_barrier *b = &l->read_barrier;
-	struct barrier *own = &m->barriers.of[BARRIER_READ];
 	b->requested = wire_varint(in);
 	b->relays_from_us = wire_u8(in) != 0 ? m->now.mono_us : 0;
-	own->wanted_us = max_u64(own->wanted_us, b->relays_from_us);
+	mesh_want_barrier(m, b->relays_from_us);
 	for (unsigned i = 0; i < m->self.shards; i++)
 		b->position[i] = load_acquire(&m->channel[i].page->replica.committed_own);
 }
 
 /* `fed` has this node's writes as far as the backlog is scanned, and those it has received. */
-void read_barrier_answer(const struct mesh *m, struct peer_link *l)
+static void answer(const struct mesh *m, struct peer_link *l)
 {
 	struct link_read_barrier *b = &l->read_barrier;
 	const bool relays = b->relays_from_us != 0;
 	if (b->requested == 0 || !link_has_room(l, OUTPUT_BYTES_MAX) ||
-	    (relays && m->barriers.of[BARRIER_READ].passed_us <= b->relays_from_us))
+	    (relays && m->barrier.passed_us <= b->relays_from_us))
 		return;
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		if (m->channel[i].is_ready && m->channel[i].scanned < b->position[i])
@@ -63,9 +65,10 @@ void read_barrier_answer(const struct mesh *m, struct peer_link *l)
 
 /* ---- the reader's side ---- */
 
-void read_barrier_begin(struct mesh *m)
+static void begin(struct mesh *m)
 {
-	m->barriers.missing = partset_all();
+	m->barrier.began_us = m->now.mono_us;
+	m->barrier.missing = partset_all();
 	for (unsigned i = 0; i < m->links; i++) {
 		m->link[i]->read_barrier.ask_us = 0;
 		m->link[i]->read_barrier.has_goal = (struct partset){ 0 };
@@ -82,7 +85,7 @@ static void ask(const struct mesh *m, struct peer_link *l)
 	    !link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
 	const size_t begin = peer_begin(link_out(l), PEER_BARRIER_ASK);
-	wire_put_varint(link_out(l), m->barriers.of[BARRIER_READ].began_us);
+	wire_put_varint(link_out(l), m->barrier.began_us);
 	wire_put_u8(link_out(l), b->need == NEEDS_ALL_GOALS);
 	wire_end_section(link_out(l), begin);
 	b->ask_us = UINT64_MAX;
@@ -108,9 +111,9 @@ static bool has_reached(const struct mesh *m, unsigned p)
 	return false;
 }
 
-bool read_barrier_advance(struct mesh *m)
+static bool has_passed(struct mesh *m)
 {
-	struct partset *missing = &m->barriers.missing;
+	struct partset *missing = &m->barrier.missing;
 	if (!m->primary.is_on)
 		return true;
 	if (!version_is_in_use(m, PEER_VERSION_4))
@@ -130,10 +133,42 @@ bool read_barrier_advance(struct mesh *m)
 	return partset_is_empty(missing);
 }
 
+static void advance(struct mesh *m)
+{
+	struct barrier *b = &m->barrier;
+	if (b->wanted_us == 0 || b->wanted_us < b->passed_us)
+		return;
+	if (b->began_us == b->passed_us)
+		begin(m);
+	if (!has_passed(m))
+		return;
+	b->passed_us = b->began_us;
+	if (b->wanted_us >= b->passed_us)
+		wake_in(m, 1);
+}
+
+/* The answers come last, because one may wait for this node's own barrier. */
+void read_barrier_step(struct mesh *m)
+{
+	advance(m);
+	for (unsigned i = 0; i < m->links; i++)
+		answer(m, m->link[i]);
+}
+
+void mesh_want_barrier(struct mesh *m, uint64_t since_us)
+{
+	m->barrier.wanted_us = max_u64(m->barrier.wanted_us, since_us);
+}
+
+uint64_t mesh_barrier_us(const struct mesh *m)
+{
+	return m->barrier.passed_us;
+}
+
 void read_barrier_on_answer(const struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct link_read_barrier *b = &l->read_barrier;
-	const bool is_current = wire_varint(in) == m->barriers.of[BARRIER_READ].began_us;
+	const bool is_current = wire_varint(in) == m->barrier.began_us;
 	if (is_current)
 		b->ask_us = m->now.mono_us + TICK_US;
 	while (in->left > 0) {

@@ -23,7 +23,7 @@ void durable_on_ask(const struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	l->durable.requested = wire_varint(in);
 	for (unsigned i = 0; i < m->self.shards; i++)
-		l->durable.lsn[i] = m->channel[i].vectors_lsn;
+		l->durable.lsn[i] = max_u64(m->channel[i].vectors_lsn, m->channel[i].libraries_lsn);
 }
 
 void durable_on_answer(struct peer_link *l, struct wire *in)

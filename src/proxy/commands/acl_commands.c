@@ -446,6 +446,9 @@ void proxy_acl_deluser(struct client *c, uint32_t argc, const struct arg *argv)
 		if (users_find(&argv[i])) /* the request has room for only some thousand */
 			users_pack(&packed, argv[i].ptr, argv[i].len);
 	}
+	/* It may repeat an UNCERTAIN deletion. No user has the empty name. */
+	if (packed.len == head_len && relay_has_uncommitted_users())
+		users_pack(&packed, "", 0);
 	if (packed.len == head_len)
 		reply_int(c, 0);
 	else

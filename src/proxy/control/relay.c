@@ -19,13 +19,16 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/mesh/page.h"
 #include "bulkhead/resp/writer.h"
 #include "control/outbox.h"
 #include "proxy.h"
+#include "redirect/strong.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "session/session.h"
@@ -35,6 +38,8 @@
 enum { RELAY_ANSWER = 0x100, RELAY_NEXT = 0x200 };
 
 #define REPEAT_S 0.002
+
+enum { MAJORITY_PATIENCE_MS = 3000 };
 
 struct question {
 	struct list link;
@@ -64,6 +69,10 @@ struct request {
 	uint64_t id;
 	uint64_t deadline_ms;
 	bool blocks; /* its client */
+	/* The clock page's users_changed_us when it was sent, and then when it was answered. */
+	uint64_t users_changed_us;
+	bool edits_users, awaits_majority;
+	struct buf result; /* while it awaits the majority */
 	unsigned count;
 	struct pending *pendings[];
 };
@@ -392,6 +401,9 @@ static void end_request(struct request *r, bool is_error, const char *text, size
 		}
 		pending_finish(p);
 	}
+	if (r->awaits_majority)
+		proxypage_add_peer_waits(proxy.page, -1);
+	buf_free(&r->result);
 	mem_free(r);
 }
 
@@ -400,12 +412,14 @@ static struct request *send_request(unsigned count, enum control_type type, cons
 				    size_t tail_len, const char **ret_error)
 {
 	struct control_request head = { .id = ++last_id };
+	const uint64_t users_changed_us = proxy.clock->users_changed_us;
 	struct request *r = mem_calloc(1, sizeof(*r) + count * sizeof(*r->pendings));
 	if (request_count == RELAY_REQUESTS_MAX)
 		*ret_error = "ERR too many configuration changes are in progress, try again later";
 	else if (!outbox_send(type, &head, sizeof(head), tail, tail_len))
 		*ret_error = "ERR cannot send the request to the supervisor, try again later";
 	r->id = head.id;
+	r->users_changed_us = users_changed_us;
 	r->deadline_ms = clock_mono_ms() + RELAY_RESULT_PATIENCE_MS;
 	list_init(&r->link);
 	list_append(&requests, &r->link);
@@ -423,6 +437,7 @@ void relay_request(struct client *c, enum control_type type, const void *tail, s
 		return;
 	}
 	r->blocks = true;
+	r->edits_users = (c->last_command->traits & TRAIT_EDITS_USER) != 0;
 	r->pendings[r->count++] = pending_block(c);
 }
 
@@ -433,8 +448,42 @@ void relay_request_for(struct pending *const *pendings, unsigned count, enum con
 	struct request *r = send_request(count, type, tail, tail_len, &error);
 	memcpy(r->pendings, pendings, count * sizeof(*pendings));
 	r->count = count;
+	r->edits_users = (command_table[pendings[0]->command].traits & TRAIT_EDITS_USER) != 0;
 	if (error)
 		end_request(r, true, error, strlen(error));
+}
+
+bool relay_has_uncommitted_users(void)
+{
+	return proxy.gossip && cluster_mode(&proxy.settings).replies_need_majority &&
+	       !gossippage_has_committed_users(proxy.gossip, proxy.clock->users_changed_us);
+}
+
+/* In strong mode a change of users is confirmed once a majority has it. So is a repeated one that
+ * changes nothing. Returns true if the result has to wait for that. */
+static bool await_majority(struct request *r, const char *text, size_t len)
+{
+	const uint64_t changed_us = proxy.clock->users_changed_us;
+	if ((changed_us == r->users_changed_us && !r->edits_users) ||
+	    !relay_has_uncommitted_users())
+		return false;
+	r->users_changed_us = changed_us;
+	r->awaits_majority = true;
+	r->deadline_ms = clock_mono_ms() + MAJORITY_PATIENCE_MS;
+	buf_append(&r->result, text, len);
+	proxypage_add_peer_waits(proxy.page, 1);
+	return true;
+}
+
+void relay_step(void)
+{
+	list_each_safe (it, &requests) {
+		struct request *r = list_container(it, struct request, link);
+		if (r->awaits_majority &&
+		    gossippage_has_committed_users(proxy.gossip, r->users_changed_us))
+			end_request(r, false, r->result.len > 0 ? r->result.data : "",
+				    r->result.len);
+	}
 }
 
 void relay_result(const struct control_message *msg)
@@ -451,7 +500,7 @@ void relay_result(const struct control_message *msg)
 			continue;
 		if (head->result != 0 && len == 0)
 			end_request(r, true, no_reason, sizeof(no_reason) - 1);
-		else
+		else if (head->result != 0 || !await_majority(r, text, len))
 			end_request(r, head->result != 0, text, len);
 		return;
 	}
@@ -486,7 +535,8 @@ void relay_cron(void)
 		finish_open();
 	list_each_safe (it, &requests) {
 		struct request *r = list_container(it, struct request, link);
+		const char *error = r->awaits_majority ? ERR_UNCERTAIN : late;
 		if (now >= r->deadline_ms)
-			end_request(r, true, late, sizeof(late) - 1);
+			end_request(r, true, error, strlen(error));
 	}
 }

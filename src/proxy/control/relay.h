@@ -109,6 +109,10 @@ void relay_expect(uint32_t slots);
 
 /* Announces this proxy to the others. Once, when it starts. */
 void relay_start(void);
+/* Returns true in strong mode while no majority has this node's last change of users. */
+bool relay_has_uncommitted_users(void);
+/* Once per iteration of the event loop. Passes on the results that have waited for a majority. */
+void relay_step(void);
 /* Gives up on answers that are late. Called from the proxy's timer. */
 void relay_cron(void);
 

@@ -8,25 +8,28 @@
 #include "reply/pending.h"
 #include "routing/peer_wait.h"
 
+enum { DEFINITION_PATIENCE_MS = 1000 };
+
 struct held_reply {
 	struct list link;
 	struct pending *pending;
-	uint64_t since_us;
+	struct write_position position;
+	uint64_t until_ms;
 };
 
 static struct list held = { &held, &held }; /* oldest first */
 
-void barriers_want(enum barrier_kind kind, uint64_t since_us)
+void barriers_want(uint64_t since_us)
 {
-	if (since_us <= proxy.page->barrier_wanted_us[kind])
+	if (since_us <= proxy.page->barrier_wanted_us)
 		return;
-	proxy.page->barrier_wanted_us[kind] = since_us;
+	proxy.page->barrier_wanted_us = since_us;
 	peer_wait_ring_gossip();
 }
 
-bool barriers_have_passed(enum barrier_kind kind, uint64_t since_us)
+bool barriers_have_passed(uint64_t since_us)
 {
-	return since_us < proxy.gossip->barrier_us[kind];
+	return since_us < proxy.gossip->barrier_us;
 }
 
 void barriers_on_definition(struct pending *p, void *arg)
@@ -36,9 +39,13 @@ void barriers_on_definition(struct pending *p, void *arg)
 		return;
 	struct held_reply *h = mem_alloc(sizeof(*h));
 	h->pending = pending_defer_reply(p);
-	h->since_us = clock_mono_ns() / 1000;
+	h->position = (struct write_position){
+		.definitions.libraries = proxy.shards[0].page->replica.libraries_stamp,
+	};
+	h->until_ms = clock_mono_ms() + DEFINITION_PATIENCE_MS;
 	list_append(&held, &h->link);
-	barriers_want(BARRIER_DEFINITIONS, h->since_us);
+	proxypage_add_peer_waits(proxy.page, 1);
+	peer_wait_ring_gossip();
 }
 
 /* In strong mode the reply waits for a majority anyway, and only the primary searches. */
@@ -56,12 +63,11 @@ void barriers_watch_reply(struct client *c, const struct command *cmd,
 		p->on_done = on_done;
 }
 
-/* The time limit is for a gossip process that does not run. */
+/* The time limit is for a gossip process or a peer that does not run. */
 static bool must_wait(const struct held_reply *h)
 {
-	return !barriers_have_passed(BARRIER_DEFINITIONS, h->since_us) &&
-	       proxy.mono_ms < h->since_us / 1000 + BARRIER_DEFINITIONS_MS && !proxy.is_stopping &&
-	       !hold_is_on(HOLD_RESHARD);
+	return !gossippage_is_acked(proxy.gossip, &h->position) && proxy.mono_ms < h->until_ms &&
+	       !proxy.is_stopping && !hold_is_on(HOLD_RESHARD);
 }
 
 void barriers_step(void)
@@ -71,6 +77,7 @@ void barriers_step(void)
 		if (must_wait(h))
 			return;
 		list_remove(&h->link);
+		proxypage_add_peer_waits(proxy.page, -1);
 		pending_finish(h->pending);
 		mem_free(h);
 	}

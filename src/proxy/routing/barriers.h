@@ -1,8 +1,8 @@
-/* Waiting for other members, by the barriers of mesh/barrier.h. Members only; nothing blocks. */
+/* Waiting for other members: for their writes (mesh/barrier.h), and until they have an index
+ * definition. Members only; nothing blocks. */
 #ifndef BULKHEAD_PROXY_ROUTING_BARRIERS_H
 #define BULKHEAD_PROXY_ROUTING_BARRIERS_H
 
-#include "bulkhead/mesh/barrier.h"
 #include "proxy.h"
 
 #define ERR_BEHIND_PRIMARY \
@@ -10,8 +10,8 @@
 
 /* Asks for a barrier that begins after `since_us`. Call it before barriers_have_passed(): gossip
  * then rings the doorbell for any barrier that this does not see. */
-void barriers_want(enum barrier_kind kind, uint64_t since_us);
-bool barriers_have_passed(enum barrier_kind kind, uint64_t since_us);
+void barriers_want(uint64_t since_us);
+bool barriers_have_passed(uint64_t since_us);
 
 /* For a command with TRAIT_DEFINES, before it is sent: returns true if its reply must be held. */
 bool barriers_concern(const struct command *cmd);

@@ -13,8 +13,9 @@ struct peer_wait {
 	uint64_t client;
 	struct written written;
 	struct feed_status feed; /* on a standalone node, which counts its Redis replicas */
-	unsigned count;       /* the highest so far: a peer may acknowledge and then disconnect */
-	uint64_t positions[]; /* by shard */
+	unsigned count; /* the highest so far: a peer may acknowledge and then disconnect */
+	struct write_position position;
+	uint64_t backlogs[];
 };
 
 static uint32_t waits;
@@ -31,13 +32,15 @@ void peer_wait_ring_gossip(void)
 		doorbell_kick(gossip_bell);
 }
 
-/* Peers acknowledge lazily unless gossip asks them not to. One ring covers the next waits too. */
-static void hasten_acks(void)
+/* Peers acknowledge lazily unless gossip asks them not to. One ring covers the next waits too, but
+ * no worker wakes gossip for a changed library. */
+static void hasten_acks(struct definition_position definitions)
 {
-	static uint64_t due_ms;
-	if (gossip_bell < 0 || clock_mono_ms() < due_ms)
+	static uint64_t due_ms, libraries;
+	if (gossip_bell < 0 || (clock_mono_ms() < due_ms && definitions.libraries == libraries))
 		return;
 	due_ms = clock_mono_ms() + MESH_URGENT_ACKS_MS / 2;
+	libraries = definitions.libraries;
 	doorbell_kick(gossip_bell);
 }
 
@@ -82,9 +85,13 @@ struct peer_wait *peer_wait_create(struct client *c, int64_t wanted, bool is_dur
 	if (is_durable) /* what an earlier WAIT has counted may not be on disk */
 		partset_join(&w->written.recent, &w->written.earlier);
 	for (unsigned i = 0; i < proxy.shard_count; i++)
-		w->positions[i] = atomic_load(&proxy.shards[i].page->replica.committed_own);
-	atomic_store(&proxy.page->peer_waits, ++waits);
-	hasten_acks();
+		w->backlogs[i] = atomic_load(&proxy.shards[i].page->replica.committed_own);
+	w->position = (struct write_position){ w->backlogs, proxy.shard_count,
+					       definition_position_now(proxy.shards[0].page,
+								       proxy.clock) };
+	waits++;
+	proxypage_add_peer_waits(proxy.page, 1);
+	hasten_acks(w->position.definitions);
 	return w;
 }
 
@@ -98,21 +105,21 @@ void peer_wait_destroy(struct peer_wait *w)
 		c->written.recent = (struct partset){ 0 };
 		c->written.earlier_count = w->count;
 	}
-	atomic_store(&proxy.page->peer_waits, --waits);
+	waits--;
+	proxypage_add_peer_waits(proxy.page, -1);
 	mem_free(w);
 }
 
 static unsigned count_acks(const struct peer_wait *w, const struct partset *partitions)
 {
-	return gossippage_count_acks(proxy.gossip, w->positions, proxy.shard_count, partitions);
+	return gossippage_count_acks(proxy.gossip, &w->position, partitions);
 }
 
 static unsigned count_now(const struct peer_wait *w)
 {
 	const struct written *written = &w->written;
 	if (w->is_durable)
-		return gossippage_count_durable(proxy.gossip, w->positions, proxy.shard_count,
-						&written->recent);
+		return gossippage_count_durable(proxy.gossip, &w->position, &written->recent);
 	if (partset_is_empty(&written->earlier))
 		return count_acks(w, &written->recent);
 	unsigned earlier = count_acks(w, &written->earlier);

@@ -21,8 +21,8 @@ static bool has_passed_barrier(struct client *c)
 		c->barrier.command = c->total_commands;
 		c->barrier.since_us = clock_mono_ns() / 1000;
 	}
-	barriers_want(BARRIER_READ, c->barrier.since_us);
-	return barriers_have_passed(BARRIER_READ, c->barrier.since_us);
+	barriers_want(c->barrier.since_us);
+	return barriers_have_passed(c->barrier.since_us);
 }
 
 static void on_done(struct pending *p, void *arg)

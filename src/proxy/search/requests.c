@@ -338,9 +338,8 @@ static const char *refusal(const struct search *s)
 static void pass_barrier(void)
 {
 	struct list *behind = &searches[BEHIND];
-	barriers_want(BARRIER_READ, search_at(behind->prev)->arrived_us);
-	while (!list_empty(behind) &&
-	       barriers_have_passed(BARRIER_READ, search_at(behind->next)->arrived_us)) {
+	barriers_want(search_at(behind->prev)->arrived_us);
+	while (!list_empty(behind) && barriers_have_passed(search_at(behind->next)->arrived_us)) {
 		proxy.page->barrier_failed_ms = 0;
 		enter(search_at(behind->next), QUEUED);
 	}

@@ -20,7 +20,7 @@ struct entry_copy {
 static struct table {
 	struct entry_copy **entry; /* by name */
 	size_t count, capacity, bytes;
-	bool has_unsent, has_sent_end;
+	bool has_unsent, has_sent_end, is_withheld;
 } tables[DEFINITION_KINDS];
 
 /* Returns the name's entry or NULL, and in either case its position. */
@@ -137,8 +137,10 @@ static void send_batch(struct channel *gossip, struct buf *batch)
 	buf_free(batch);
 }
 
-static void send_table(struct channel *gossip, enum definition_kind kind)
+static void send_table(struct supervisor *sup, enum definition_kind kind)
 {
+	const uint64_t changed_us = sup->segments.clock_map->users_changed_us;
+	struct channel *gossip = &sup->gossip.channel;
 	struct table *t = &tables[kind];
 	struct buf batch = { 0 };
 
@@ -159,6 +161,8 @@ static void send_table(struct channel *gossip, enum definition_kind kind)
 	if (!t->has_sent_end)
 		wire_put_u8(&batch, kind);
 	send_batch(gossip, &batch);
+	if (kind == DEFINITION_USER && changed_us != 0)
+		channel_send(gossip, CONTROL_USERS_SENT, &changed_us, sizeof(changed_us), -1);
 	t->has_sent_end = true;
 	t->has_unsent = false;
 }
@@ -166,9 +170,14 @@ static void send_table(struct channel *gossip, enum definition_kind kind)
 void registers_send(struct supervisor *sup)
 {
 	for (unsigned kind = 0; kind < DEFINITION_KINDS && sup->gossip.is_granted; kind++) {
-		if (tables[kind].has_unsent)
-			send_table(&sup->gossip.channel, kind);
+		if (tables[kind].has_unsent && !tables[kind].is_withheld)
+			send_table(sup, kind);
 	}
+}
+
+void registers_withhold(enum definition_kind kind, bool is_withheld)
+{
+	tables[kind].is_withheld = is_withheld;
 }
 
 void registers_greet(struct supervisor *sup)

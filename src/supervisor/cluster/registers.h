@@ -27,6 +27,8 @@ const struct definition_notice *registers_remove(enum definition_kind kind, stru
 
 /* Sends the new states to gossip without waiting for the tick. */
 void registers_send(struct supervisor *sup);
+/* Keeps the states of that kind from being sent, or ends that. */
+void registers_withhold(enum definition_kind kind, bool is_withheld);
 /* Sends all of them to a new gossip process, after GO. */
 void registers_greet(struct supervisor *sup);
 void registers_tick(struct supervisor *sup);

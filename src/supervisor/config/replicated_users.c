@@ -147,6 +147,13 @@ static void save(struct supervisor *sup, const struct buf *applied, const struct
 		users_file_append(&history, applied, notices);
 }
 
+static void note_change(struct clockpage *clock)
+{
+	const uint64_t now_us = clock_mono_ns() / 1000, last_us = clock->users_changed_us;
+
+	clock->users_changed_us = now_us > last_us ? now_us : last_us + 1;
+}
+
 void replicated_users_commit(struct supervisor *sup, const struct buf *patch,
 			     const struct buf *accepted, bool was_missed)
 {
@@ -163,10 +170,19 @@ void replicated_users_commit(struct supervisor *sup, const struct buf *patch,
 		(void)set_tentative(&(struct arg){ n.name.ptr, (uint32_t)n.name.len }, false);
 		definition_put_section(&notices, registers_store(DEFINITION_USER, &n));
 	}
+	if (accepted->len == 0 && notices.len > 0)
+		note_change(sup->segments.clock_map);
+	registers_withhold(DEFINITION_USER, accepted->len > 0); /* sending confirms them */
 	registers_send(sup);
 	save(sup, &applied, &notices);
 	buf_free(&applied);
 	buf_free(&notices);
+}
+
+void replicated_users_on_saved(struct supervisor *sup)
+{
+	registers_withhold(DEFINITION_USER, false);
+	registers_send(sup);
 }
 
 void replicated_users_confirm(struct supervisor *sup)

@@ -24,6 +24,8 @@ bool replicated_users_merge(const struct supervisor *sup, struct slice notices,
  * setting. */
 void replicated_users_commit(struct supervisor *sup, const struct buf *patch,
 			     const struct buf *accepted, bool was_missed);
+/* After that, once the disk has the change or has not responded: confirms a peer's users. */
+void replicated_users_on_saved(struct supervisor *sup);
 
 /* Between two changes: once the peers' users have arrived, makes the tentative changes that still
  * stand win against those of members that start later. */

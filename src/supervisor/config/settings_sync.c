@@ -289,6 +289,7 @@ static void on_recorded(void *arg)
 	struct settings_sync *sync = arg;
 	char reason[SETTINGS_REASON_MAX];
 
+	replicated_users_on_saved(sync->sup);
 	finish(sync, sync->change->kind == CHANGE_REWRITE ? config_report_unsaved(sync->sup, reason)
 							  : NULL);
 }

@@ -42,7 +42,11 @@ bool shutdown_has_lagging_peer(const struct supervisor *sup)
 		return false;
 	for (uint32_t i = 0; i < sup->shards; i++)
 		positions[i] = shard_figures_page(sup, i)->replica.committed_own;
-	return !gossippage_is_acked(sup->segments.gossip_map, positions, sup->shards);
+	const struct write_position last = { positions, sup->shards,
+					     definition_position_now(shard_figures_page(sup, 0),
+								     sup->segments.clock_map) };
+
+	return !gossippage_is_acked(sup->segments.gossip_map, &last);
 }
 
 bool shutdown_can_hand_over(const struct supervisor *sup)
@@ -74,13 +78,14 @@ static bool has_current_peer(const struct supervisor *sup, bool or_backlog)
 {
 	const struct partset any = { 0 };
 	uint64_t positions[BH_SHARDS_MAX];
+	const struct write_position last = { .backlogs = positions, .shards = sup->shards };
 
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		const struct replica_words *ring = &shard_figures_page(sup, i)->replica;
 
 		positions[i] = or_backlog ? handover_position(sup, ring) : ring->committed_own;
 	}
-	return gossippage_count_acks(sup->segments.gossip_map, positions, sup->shards, &any) > 0;
+	return gossippage_count_acks(sup->segments.gossip_map, &last, &any) > 0;
 }
 
 /* A replica that needs a state sync still looks ready for a second. */
