@@ -1,9 +1,11 @@
 """Holds add up, and a blocked command keeps its deadline through all of them (ADR 151)."""
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 from harness import await_event
 from test_arrival_order import connect
-from test_pipeline_order import call, pipeline
+from test_pipeline_order import call, connect as connect_to_both, pipeline, stopped
 
 TIMED = [(("BLPOP", "a", 2), None), (("BZPOPMIN", "a", "b", 2), None), (("BLMOVE", "a", "b", "LEFT", "LEFT", 2), None),
          (("XREAD", "BLOCK", 2000, "STREAMS", "a", "$"), None), (("WAIT", 1, 2000), 0)]
@@ -54,3 +56,24 @@ def test_an_unblocked_pop_takes_nothing_when_its_hold_ends(make_cluster):
     pipeline(admin, ("CLIENT", "UNBLOCK", number, "ERROR"), ("CLIENT", "UNPAUSE"), ("RPUSH", "a", "job"))
     assert admin.read() == 1
     assert "UNBLOCKED" in str(wire.read()) and wire.read() == b"next"
+
+
+@pytest.mark.parametrize("command", [("WAIT", 1, 0), ("WAITAOF", 0, 1, 0)], ids=lambda words: words[0])
+def test_a_held_wait_can_be_unblocked_with_an_error(make_cluster, command):
+    node = make_cluster(shards=1, proxies=2)
+    (waiter, writer), (admin, _) = connect_to_both(node, 2)
+    number = call(waiter, "CLIENT", "ID")
+
+    def await_blocked(count):
+        await_event(f"{count} clients are blocked", lambda: b"blocked_clients:%d" % count in call(admin, "INFO", "clients"))
+
+    pipeline(waiter, command, ("ECHO", "next"))
+    await_blocked(1)
+    with ThreadPoolExecutor() as pool:
+        with stopped(node, "worker", 0):
+            pipeline(writer, ("SET", "a", 1))  # the restart waits for it
+            restart = pool.submit(node.ctl, *RESTART)
+            await_blocked(0)
+            assert call(admin, "CLIENT", "UNBLOCK", number, "ERROR") == 1
+        restart.result()
+    assert "UNBLOCKED" in str(waiter.read()) and waiter.read() == b"next"

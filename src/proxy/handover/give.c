@@ -246,6 +246,7 @@ static struct record_head head_of(const struct client *c)
 	};
 	if (blocked_is_suspended(c)) {
 		head.marks |= MARK_BEGUN | MARK_BLOCKED;
+		head.marks |= c->suspended->ends_with_error ? MARK_UNBLOCKED : 0;
 		head.deadline_ms = c->suspended->deadline_ms;
 		head.arrival = c->suspended->arrival;
 	}

@@ -43,7 +43,8 @@ enum record_mark {
 	MARK_BEGUN = 1u << 3,   /* the first command of the input was dispatched, without effect */
 	MARK_BLOCKED = 1u << 4, /* and blocked: see deadline_ms and arrival */
 	MARK_PINNED = 1u << 5,
-	MARKS_ALL = (1u << 6) - 1,
+	MARK_UNBLOCKED = 1u << 6, /* the blocked command ends with the error of CLIENT UNBLOCK */
+	MARKS_ALL = (1u << 7) - 1,
 };
 
 struct record_head {

@@ -203,8 +203,10 @@ static void restore_streams(struct client *c, const struct record_head *head, st
 	/* As a held command it does not consume CLIENT REPLY SKIP or CLIENT CACHING again. */
 	if ((head->marks & MARK_BEGUN) && c->in.len > 0)
 		c->is_holding = resp_parse(&c->parser, c->in.data, c->in.len) == RESP_COMMAND;
-	if (head->marks & MARK_BLOCKED)
+	if (head->marks & MARK_BLOCKED) {
 		blocked_expect(c, head->deadline_ms, head->arrival);
+		c->suspended->ends_with_error = (head->marks & MARK_UNBLOCKED) != 0;
+	}
 	if (c->is_holding)
 		ev_io_stop(proxy.loop, &c->reader);
 	output_add(&c->out, chunk_bytes(output));

@@ -37,11 +37,13 @@ bool blocked_has_waited(const struct client *c)
 
 bool blocked_time_out(struct client *c)
 {
-	if (!blocked_has_waited(c) || c->last_command->where == RUN_PROXY || c->first ||
-	    c->suspended->deadline_ms == 0 || proxy.mono_ms < c->suspended->deadline_ms)
+	if (!blocked_has_waited(c) || c->first || c->suspended->deadline_ms == 0 ||
+	    proxy.mono_ms < c->suspended->deadline_ms)
 		return false;
 	if (c->suspended->ends_with_error) {
 		client_error(c, UNBLOCKED);
+	} else if (c->last_command->where == RUN_PROXY) {
+		return false; /* WAIT has to run again for its count */
 	} else {
 		resp_write_nil_array(client_reply(c), c->resp);
 		client_reply_end(c);
