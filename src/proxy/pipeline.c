@@ -106,12 +106,6 @@ static uint64_t sole_shard(const struct command *cmd, uint32_t argc, const struc
 	return __builtin_popcountll(shards) == 1 ? shards : 0;
 }
 
-/* A message passes a blocked command only if that was the client's first request when it came. */
-static bool gets_messages(const struct client *c)
-{
-	return c->pubsub || c->tracking.options != 0 || (c->flags & CLIENT_IS_TARGET);
-}
-
 /* Returns true if c's blocking command can be sent now, without a group: any requests before it are
  * in the same ring, so they are answered first. No other client's command then comes between an
  * XADD and the `XREAD BLOCK … $` that follows it. */
@@ -120,8 +114,8 @@ static bool may_block_alone(const struct client *c, const struct command *cmd, u
 {
 	if (c->speculation.is_active)
 		return false;
-	return !c->first || (!(c->flags & CLIENT_FENCED) && !gets_messages(c) &&
-			     c->busy_shards != 0 && c->busy_shards == sole_shard(cmd, argc, argv));
+	return !c->first || (!(c->flags & CLIENT_FENCED) && c->busy_shards != 0 &&
+			     c->busy_shards == sole_shard(cmd, argc, argv));
 }
 
 /* Returns true if c's running command, a blocking one, may become a speculative member. */

@@ -107,3 +107,19 @@ def test_other_keys_stay_readable_while_a_write_is_queued(node):
         for number in range(2):  # one of them may share the write's hash
             pipeline(Connection(0, sock=node.connect()), ("GET", f"{NEAR}{number}"))
         await_event("one is answered", lambda: b"cmdstat_get:" in call(reader, "INFO", "commandstats"))
+
+
+def test_an_invalidation_passes_a_pop_that_was_pipelined(node):
+    target, tracker = connect(node), connect(node)
+    number = call(target, "CLIENT", "ID")
+    call(target, "HELLO", 3)
+    with stopped(node, "worker", 0):
+        pipeline(target, ("SET", KEY, 1), ("BLPOP", NEAR, 0))
+        for _ in range(2):  # the proxy reads it by the second turn
+            call(tracker, "PING")
+        call(tracker, "CLIENT", "TRACKING", "ON", "REDIRECT", number)
+        call(tracker, "GET", FAR)
+        call(tracker, "SET", FAR, 1)
+        call(tracker, "GET", FAR)
+    expected = b"+OK\r\n>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n"
+    assert receive(target.sock, lambda received: len(received) >= len(expected)) == expected

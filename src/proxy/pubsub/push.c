@@ -68,9 +68,10 @@ void push_give(struct client *c, const struct buf *text, unsigned shard, enum pu
 		buf_append(output_tail(&c->out), text->data, text->len);
 		client_wrote(c);
 	} else {
-		if (c->wait == WAIT_DATA && !c->first->next)
-			buf_append(&overtaking, &c->id, sizeof(c->id));
+		const struct pending *last = c->last;
 		pending_push(c, text, shard, place);
+		if (c->wait == WAIT_DATA && last->blocked && c->last != last)
+			buf_append(&overtaking, &c->id, sizeof(c->id));
 	}
 }
 
