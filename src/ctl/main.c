@@ -208,7 +208,7 @@ static int run_on_server(const struct control_place *place, int argc, char **arg
 	int code = control_converse(fd, request, len, stdout);
 
 	/* The connection ends with the supervisor, so the next one can be started at once. */
-	if (code == EX_OK && strcmp(argv[0], "stop") == 0)
+	if ((code == EX_OK || code == ADMIN_EXIT_NOT_ARCHIVED) && strcmp(argv[0], "stop") == 0)
 		(void)TEMP_FAILURE_RETRY(read(fd, request, 1));
 	return code;
 }

@@ -291,7 +291,7 @@ int main(int argc, char **argv, char **envp)
 	monitor_close();
 	listeners_close(sup);
 	loader_close(sup);
-	if (code == 0 && sup->was_ready)
+	if ((code == 0 || code == ADMIN_EXIT_NOT_ARCHIVED) && sup->was_ready)
 		overrides_discard(sup);
 	datadir_close(sup);
 	return code;

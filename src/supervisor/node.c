@@ -19,6 +19,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/proctitle.h"
+#include "bulkhead/ipc/admin.h"
 
 #include "admin/admin.h"
 #include "admin/audit_log.h"
@@ -499,15 +500,18 @@ int node_run(struct supervisor *sup)
 	roles_start(sup);
 	ev_run(sup->loop, 0);
 	disk_stop();
-	audit_log_flush();
 	if (upgrade_is_stopping(&sup->upgrade))
 		overrides_hand_over(sup);
 	log_queue_stop();
 	gossip_stop_dialer(sup);
 	upgrade_exec(sup);
 	early_exit_finish();
-	admin_stopped(sup, archiver_close(sup));
-	audit_log_flush();
+	const char *warning = archiver_close(sup);
+
+	if (warning && sup->was_ready && sup->exit_code == 0)
+		sup->exit_code = ADMIN_EXIT_NOT_ARCHIVED;
+	admin_stopped(sup, warning);
+	audit_log_close();
 	log_info("stopped");
 	return sup->exit_code;
 }

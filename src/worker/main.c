@@ -39,6 +39,7 @@
 #include "causal_state.h"
 #include "checkpoint/saver.h"
 #include "hooks.h"
+#include "request/calls.h"
 #include "request/link_set.h"
 #include "request/loop.h"
 #include "request/ownership.h"
@@ -142,6 +143,7 @@ static void rest(struct worker *w)
 {
 	bool has_saved = saver_turn(w);
 	has_saved |= reshard_turn(w);
+	calls_report_dropped(w);
 	if ((!reshard_is_starting(w) && upkeep_idle_step(w)) || has_saved) {
 		ticker_note_work(&w->ticker);
 		ev_run(w->loop, EVRUN_NOWAIT);

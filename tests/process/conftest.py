@@ -136,8 +136,9 @@ def check_afterwards(cluster):
     if cluster.process and cluster.process.poll() is None:
         cluster.await_all_up()
         cluster.await_no_leaks()
+        earlier = len(cluster.log())
         code = cluster.stop()
-        assert code == 0, f"bulkheadd ended with {code}"
+        assert code == (harness.NOT_ARCHIVED if "archive: stopping before" in cluster.log()[earlier:] else 0), f"bulkheadd ended with {code}"
     left = [pid for pid in cluster.known_pids if harness.is_alive(pid) and cluster._is_ours(pid)]
     assert not left, f"processes outlived the node: {left}"
     bad = cluster.unexpected_errors()

@@ -38,6 +38,7 @@ READY_S = 60.0
 PROXIES_MAX = 16  # BH_PROXIES_MAX
 PORTS_FIRST, PORTS_EACH, PORTS_RUNS = 28100, 100, 46  # scripts/redis-tcl has those below
 PR_SET_PDEATHSIG = 1
+NOT_ARCHIVED = 79  # the exit status of a stop that could not complete the archive
 _libc = ctypes.CDLL(None, use_errno=True)
 
 

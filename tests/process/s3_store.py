@@ -89,7 +89,7 @@ class Handler(BaseHTTPRequestHandler):
                 store.objects.pop(self.path, None)
                 self.answer(204)
             elif there is None:
-                self.refuse(404, "NoSuchKey")
+                self.refuse(*((404, "NoSuchKey") if store.may_list else (403, "AccessDenied")))
             else:
                 self.answer(200, there[1], ETag=there[0])
 
@@ -135,6 +135,7 @@ class Store:
         self.conditions = 0  # that were kept
         self.choose_fault = lambda method, path: None  # or one of FAULTS; called under the lock
         self.before_request = lambda method, path: None  # called without the lock
+        self.may_list = True  # otherwise a missing object is refused, as on AWS
         self.region = None  # of the last signature
         self.token = None  # the session token that requests must carry
         self.if_match_form = lambda etag: etag  # the only one that matches

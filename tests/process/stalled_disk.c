@@ -3,6 +3,7 @@
  *
  *	BULKHEAD_FAULTY_DIR   the directory, which is also the server's working directory
  *	BULKHEAD_DISK_STATE   a file whose first byte is an enum state; it may change at any time
+ *	BULKHEAD_FAULTY_PATHS_ONLY   if set, only calls with an absolute path in it are affected
  *
  * A sandboxed process cannot find out a descriptor's path, so every named file on the directory's
  * device counts as being in it.
@@ -34,6 +35,7 @@ enum access { OPEN, READ, CHANGE, APPEND, SYNC };
 static const volatile char *state;
 static char dir[PATH_MAX]; /* a copy: the process title overwrites the environment */
 static dev_t device;
+static bool is_paths_only;
 
 __attribute__((constructor)) static void map_state(void)
 {
@@ -44,6 +46,7 @@ __attribute__((constructor)) static void map_state(void)
 		abort();
 	snprintf(dir, sizeof(dir), "%s", name);
 	device = st.st_dev;
+	is_paths_only = getenv("BULKHEAD_FAULTY_PATHS_ONLY") != NULL;
 	const int fd = (int)syscall(SYS_openat, AT_FDCWD, path, O_RDONLY);
 	const void *mapped = mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, 0);
 
@@ -73,13 +76,15 @@ static bool file_fails(int fd, enum access access)
 {
 	struct stat st;
 
-	return state && *state != GOOD && fstat(fd, &st) == 0 && st.st_dev == device &&
-	       st.st_nlink > 0 && (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode)) && fails(access);
+	return state && !is_paths_only && *state != GOOD && fstat(fd, &st) == 0 &&
+	       st.st_dev == device && st.st_nlink > 0 &&
+	       (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode)) && fails(access);
 }
 
 static bool path_fails(const char *path, enum access access)
 {
-	return state && (path[0] != '/' || strncmp(path, dir, strlen(dir)) == 0) && fails(access);
+	return state && (path[0] == '/' ? strncmp(path, dir, strlen(dir)) == 0 : !is_paths_only) &&
+	       fails(access);
 }
 
 static int open_file(int at, const char *path, int flags, va_list rest)

@@ -14,7 +14,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness import BIN, TOP, await_event, free_port, long_or_short, seeded
+from harness import BIN, NOT_ARCHIVED, TOP, await_event, free_port, long_or_short, seeded
 from prerequisites import npm_install
 from s3_store import FAULTS, KEY, SECRET, Store, make_certificate
 from test_checkpoint import checkpoints
@@ -164,7 +164,7 @@ def test_a_stop_completes_the_first_restore_point_or_warns(make_cluster, archive
     await_event("the archiver has failed", lambda: state(cluster)["failures"])
     if not is_away:
         place.mkdir()
-    assert cluster.stop() == 0
+    assert cluster.stop() == (NOT_ARCHIVED if is_away else 0)
     warns = "stopping before a restore point" in cluster.log()
     assert warns == is_away
     if not warns:
@@ -398,7 +398,7 @@ def test_another_place_in_its_stead(make_cluster, place):
     place.mkdir()
     cluster.client().set("b", 2)  # so that there is something to write
     await_event("it is noticed", lambda: "is it mounted?" in state(cluster)["failure"])
-    assert cluster.stop() == 0
+    assert cluster.stop() == NOT_ARCHIVED
     assert "is it mounted?" in archive_by_hand(cluster, place, "cannot be written")
     assert not (place / "manifest").exists()
     place.rename(place.parent / "empty")
@@ -639,7 +639,7 @@ def test_https_to_a_stranger(make_cluster, tmp_path, trusted, address):
         cluster = make_cluster(environment=environment, **archived("s3://b/p", archive_endpoint=store.url))
         cluster.expect_errors(r"the archive cannot be written: .*certificate")
         assert "certificate" in await_event("it is told", lambda: requests or state(cluster)["failure"])
-        assert cluster.stop() == 0
+        assert cluster.stop() == NOT_ARCHIVED
         assert "certificate" in restore("s3://b/p", tmp_path / "x", "--endpoint", store.url, environment=environment,
                                         code=69)
     assert not requests

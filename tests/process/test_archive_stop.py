@@ -5,12 +5,13 @@ import threading
 import time
 
 import pytest
-from harness import await_event
-from test_archive import STRICT_KEYS, archive, archived, archiver_pid, await_archived, place, restore, state
+from harness import NOT_ARCHIVED, await_event
+from test_archive import STRICT_KEYS, archive, archived, archiver_pid, await_archived, now_ms, place, restore, state
 from test_archive_faults import store
+from test_failing_disk import FULL, GOOD, disk
 from test_object_store import BUCKET, archiving
 
-__all__ = ["archive", "place", "store"]  # fixtures
+__all__ = ["archive", "disk", "place", "store"]  # fixtures
 
 KEYS = {f"k{i}": i for i in range(100)}
 PATIENT = {"shutdown_deadline_ms": 60000, "appendfsync": "no"}  # only the stop makes the end of the WAL final
@@ -20,7 +21,7 @@ WARNING = "warning: archive: stopping before the end of the WAL was archived"
 def stop(node):
     """Returns the warnings of bulkheadctl."""
     done = node.ctl("stop", check=False)
-    assert done.returncode == 0 and node.process.wait(60) == 0
+    assert done.returncode == node.process.wait(60) == (NOT_ARCHIVED if done.stderr else 0)
     return done.stderr
 
 
@@ -94,7 +95,7 @@ def test_a_failure_is_reported_and_the_next_start_uploads_the_rest(make_cluster,
         node.process.terminate()
         await_event("the stop waits", lambda: "copying the rest" in node.log())
         node.process.send_signal(signal.SIGINT)
-        node.process.wait(60)
+        assert node.process.wait(60) == NOT_ARCHIVED
     else:
         assert WARNING in stop(node)
     assert any(WARNING in line and cause in line for line in node.log().splitlines())
@@ -117,3 +118,33 @@ def test_a_restore_warns_of_a_newer_timeline_without_a_restore_point(make_cluste
     after_reshard(node)
     assert WARNING in stop(node)
     assert "history 2 is newer" in restore(BUCKET, tmp_path / "restored", "--endpoint", store.url, environment=STRICT_KEYS)
+
+
+def test_the_users_do_not_hold_back_the_wal(make_mesh, store):
+    def withhold_users(method, path):
+        store.may_list = not path.endswith("/users")
+        return "error" if method == "PUT" and path.endswith("/users") and is_refused.is_set() else None
+    is_refused = threading.Event()
+    (node,) = mesh = make_mesh([1], start=False, replicate_users="yes", environment=STRICT_KEYS, archive=BUCKET,
+                               archive_endpoint=store.url, archive_interval=1)
+    store.choose_fault = withhold_users
+    mesh.start()
+    node.expect_errors("the archive lacks the latest users")
+    node.redis.execute_command("ACL", "SETUSER", "first")
+    await_event("a key without ListBucket creates the object", lambda: b"first" in store.objects.get("/b/p/users", (0, b""))[1])
+    is_refused.set()
+    node.redis.execute_command("ACL", "SETUSER", "second")
+    await_event("health warns", lambda: "lacks the latest users" in node.ctl("health"), every=0.05)
+    await_archived(node)
+    assert "stopping before the users were archived" in stop(node)
+
+
+def test_the_restore_point_stops_while_the_wal_is_not_written(disk, store):
+    node = disk.start(shards=1, environment=STRICT_KEYS, **archived(BUCKET, archive_endpoint=store.url))
+    await_archived(node)
+    disk.lose_writes(node, FULL)
+    written_ms = now_ms()
+    await_event("the archiver has had time", lambda: now_ms() > written_ms + 4000, every=0.1)
+    assert state(node)["reached_ms"] <= written_ms
+    disk.become(GOOD)
+    await_archived(node)

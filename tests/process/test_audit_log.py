@@ -4,7 +4,7 @@ import os
 import re
 import socket
 
-from harness import await_event, resp
+from harness import TOOLS, await_event, resp
 from test_search_changes import Client
 
 
@@ -66,6 +66,7 @@ def test_a_flood_is_counted_while_the_file_cannot_be_written(make_cluster, tmp_p
     await_event("all are counted", lambda: sum(e["count"] for e in events(path)) == 1001, every=0.05)
     assert len(events(path)) < 200 and "command default flushall ok" in brief(path)
     await_event("the warning ends", lambda: node.ctl("health") == "ok\n", every=0.05)
+    assert node.stop() == 0  # the first count of its processes may have included a writer
 
 
 def test_a_later_login_does_not_take_over_a_command(make_cluster):
@@ -83,3 +84,35 @@ def test_the_errors_of_a_script_displace_no_command(make_cluster):
         for i = 1, 5 do redis.call('FLUSHDB') end""", 0)
     node.stop()
     assert brief(node.directory / "audit.json") == ["command default flushdb 0 ok"] * 5
+
+
+def test_the_events_of_a_script_that_find_no_room_are_counted(make_cluster):
+    node = make_cluster(shards=1, ring_bytes="64kb", config="audit-log = audit.json\nuser = app on nopass ~* +@all -get\n")
+    send_all(node, ("AUTH", "app", "x"), ("EVAL", """for i = 1, 200 do redis.pcall('GET', 'k') end
+        for i = 1, 30000 do redis.call('FLUSHDB') end""", "0"))
+
+    def totals():
+        found = events(node.directory / "audit.json")
+        return [sum(e["count"] for e in found if e["event"] == kind) for kind in ("denial", "command")]
+    await_event("all are counted", lambda: totals() == [200, 30000], every=0.05)
+    assert "command omitted" in brief(node.directory / "audit.json")
+
+
+def test_a_hung_disk_delays_no_upgrade_and_loses_no_event(make_cluster, tmp_path):
+    state, place = tmp_path / "state", tmp_path / "audit"
+    state.write_text("g")
+    place.mkdir()
+    node = make_cluster(shards=1, audit_log=place / "log", environment={
+        "LD_PRELOAD": str(TOOLS / "stalled_disk.so"), "BULKHEAD_FAULTY_DIR": str(place), "BULKHEAD_FAULTY_PATHS_ONLY": "1",
+        "BULKHEAD_DISK_STATE": str(state)})
+    with open(state, "r+b", buffering=0) as switch:
+        switch.write(b"a")
+        try:
+            node.client().flushall()
+            await_event("health warns", lambda: "its disk does not respond" in node.ctl("health"), every=0.2)
+            assert "kept in memory" in node.ctl("upgrade")
+        finally:
+            switch.seek(0)
+            switch.write(b"g")
+    expected = {"command default flushall ok", f"control uid {os.geteuid()} upgrade started", "control upgrade ok"}
+    await_event("the events arrive", lambda: set(brief(place / "log")) == expected, every=0.05)

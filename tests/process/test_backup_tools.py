@@ -6,7 +6,7 @@ import subprocess
 import time
 
 import pytest
-from harness import BIN, await_event, free_port
+from harness import BIN, NOT_ARCHIVED, await_event, free_port
 from s3_store import Store
 from test_archive import (STRICT_KEYS, archive, archived, await_archived, keep_one_second, now_ms, place,
                           restart_with, restore, state, stop_archived)
@@ -154,7 +154,7 @@ def test_an_unreachable_store_stops_neither_start_nor_upgrade(make_cluster):
     cluster.allowed_errors += ["archive"]
     cluster.client().set("a", 1)
     assert "data kept in memory" in cluster.ctl("upgrade")
-    assert cluster.client().get("a") == "1" and cluster.stop() == 0
+    assert cluster.client().get("a") == "1" and cluster.stop() == NOT_ARCHIVED
 
 
 @pytest.mark.parametrize("compression", ["no", "zstd"])

@@ -8,7 +8,7 @@ import struct
 import subprocess
 
 import pytest
-from harness import BIN, TOP, await_event, free_port
+from harness import BIN, NOT_ARCHIVED, TOP, await_event, free_port
 
 
 def test_every_log_line_is_json(make_cluster, tmp_path):
@@ -21,7 +21,7 @@ def test_every_log_line_is_json(make_cluster, tmp_path):
     node.allowed_errors.append("archiv")
     await_event("the archiver and the import speak",
                 lambda: '"role":"import"' in node.log() and '"level":"error","role":"archiver"' in node.log())
-    assert node.stop() == 0
+    assert node.stop() == NOT_ARCHIVED
     lines = [json.loads(line) for line in node.log().splitlines()]
     assert {("supervisor", None), ("worker", 0), ("worker", 1)} <= {(line["role"], line.get("slot")) for line in lines}
     assert any(name in line["message"] and line["level"] == "error" for line in lines)

@@ -41,4 +41,8 @@ enum admin_answer {
 #define ADMIN_MEMBER "member"
 #define ADMIN_SECRET_MARK "=" /* the rest of a request is not logged */
 
+/* Exit status of the server, and of `stop`: all data is on its disk, but not in the archive. It is
+ * beyond sysexits.h, so that a service manager can tell it from failures that a restart cures. */
+enum { ADMIN_EXIT_NOT_ARCHIVED = 79 };
+
 #endif

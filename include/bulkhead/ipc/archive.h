@@ -19,13 +19,17 @@
 #include "bulkhead/ipc/limits.h"
 
 enum { ARCHIVE_REPORTS_FD = 0, ARCHIVE_WHY_MAX = 512, ARCHIVE_HAS_ENDED = 1 /* a byte */ };
+enum { ARCHIVE_EXIT_LACKS_USERS = 73 }; /* but it has all data */
 
-/* How much of its cluster's data a member has. Sent before the archiver starts, and on a change. */
+/* How much of its cluster's data, and of its own, the node's WAL has. Sent before the archiver
+ * starts, and on a change. */
 struct archive_member {
-	uint32_t node_id;
+	uint32_t node_id;    /* 0: it is no member */
 	uint32_t is_partial; /* it holds only some partitions */
 	/* wall clock: it has kept up with its peers; UINT64_MAX: it does not */
 	uint64_t current_since_ms;
+	/* wall clock: later writes may not have reached the files; UINT64_MAX: no WAL is held up */
+	uint64_t written_until_ms;
 };
 
 struct archive_report {

@@ -30,7 +30,8 @@ struct course {
 	unsigned soon, failures; /* in a row */
 	uint64_t logs_ms;        /* monotonic: when logs were copied last */
 	bool has_more_logs;
-	char told[ARCHIVE_WHY_MAX]; /* the log has this failure */
+	char users_why[ARCHIVE_WHY_MAX]; /* "": the archive has them */
+	char told[ARCHIVE_WHY_MAX];      /* the log has this failure */
 	/* Pruning and deleting have their own back-off, so that they never delay the copy. */
 	uint64_t prune_due_ms, cleanup_due_ms; /* monotonic */
 	unsigned cleanup_failures;             /* in a row */
@@ -41,7 +42,8 @@ struct course {
 
 static void tell(struct archiver *a, struct course *c)
 {
-	const char *why = c->failures > 0 ? a->why : a->flaw[0] ? a->flaw : c->cleanup_why;
+	const char *lesser = c->users_why[0] ? c->users_why : c->cleanup_why;
+	const char *why = c->failures > 0 ? a->why : a->flaw[0] ? a->flaw : lesser;
 
 	memcpy(a->report.why, why, sizeof(a->report.why));
 	if (strcmp(c->told, why) == 0)
@@ -110,15 +112,24 @@ static void clean_up(struct archiver *a, struct course *c, bool *ret_has_more)
 			 "files older than archive-keep cannot be deleted: %.400s", a->why);
 }
 
+/* A failure does not hold back the WAL, whose files the server cannot keep for long. */
+static void copy_users(struct archiver *a, char why[ARCHIVE_WHY_MAX])
+{
+	why[0] = '\0';
+	if (users_archive(a) == 0)
+		return;
+	a->report.failures++;
+	snprintf(why, ARCHIVE_WHY_MAX, "the archive lacks the latest users: %.450s", a->why);
+}
+
 static int turn(struct archiver *a, struct course *c, bool *ret_has_more)
 {
 	uint64_t now_ms = clock_mono_ms();
 	int err = a->is_joined ? 0 : archiver_join(a);
 
 	if (err == 0 && (c->has_more_logs || now_ms - c->logs_ms >= round_ms(a))) {
-		err = users_archive(a);
-		if (err == 0)
-			err = archiver_copy_logs(a, &c->has_more_logs);
+		copy_users(a, c->users_why);
+		err = archiver_copy_logs(a, &c->has_more_logs);
 		if (err == 0 && !c->has_more_logs)
 			c->logs_ms = now_ms;
 	}
@@ -163,8 +174,6 @@ static int last_turn(struct archiver *a)
 	int err = a->is_joined ? 0 : archiver_join(a);
 
 	if (err == 0)
-		err = users_archive(a);
-	if (err == 0)
 		err = archiver_copy_logs(a, &has_more);
 	if (err == 0 && !has_more && !a->report.is_restorable)
 		err = archiver_copy_checkpoint(a, &has_more);
@@ -202,9 +211,13 @@ static _Noreturn void finish(struct archiver *a)
 	if (err != 0) {
 		log_warn("cannot archive the end of the WAL: %s", a->why);
 		memcpy(a->report.why, a->why, sizeof(a->report.why));
+	} else {
+		copy_users(a, a->report.why);
 	}
 	archiver_send_report(a);
-	exit(err == 0 ? EX_OK : EX_TEMPFAIL);
+	if (err != 0)
+		exit(EX_TEMPFAIL);
+	exit(a->report.why[0] ? ARCHIVE_EXIT_LACKS_USERS : EX_OK);
 }
 
 static void await_turn(struct archiver *a, uint64_t wait_ms)

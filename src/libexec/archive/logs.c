@@ -185,8 +185,11 @@ static void advance(struct archiver *a, struct history *h, uint64_t reached_ms)
 int archiver_copy_logs(struct archiver *a, bool *ret_has_more)
 {
 	struct history *h = archiver_history(a);
-	uint64_t reached_ms = UINT64_MAX;
 	int err = archiver_read_escrow(a);
+
+	/* Before the files are read, so that it says no more than they have. */
+	(void)archiver_receive_member(a);
+	uint64_t reached_ms = a->member.written_until_ms;
 
 	*ret_has_more = false;
 	a->looked_ms = clock_mono_ms();

@@ -208,6 +208,7 @@ static _Noreturn void archive(const struct options *o)
 {
 	static struct archiver a;
 
+	a.member.written_until_ms = UINT64_MAX;
 	a.interval_ms = parse_number(o->interval) * 1000;
 	a.keep_ms = parse_number(o->keep) * 1000;
 	a.compresses = o->compression && strcmp(o->compression, "zstd") == 0;

@@ -303,8 +303,10 @@ static int put(struct place *p, const char *name, const struct buf *data, char *
 {
 	struct request r = { .s3 = of(p), .method = "PUT", .name = name, .data = data };
 	int err = version ? check_version(p, name, version) : 0;
+	/* Then only the store's condition can tell that the object is missing. */
+	const bool is_hidden = err == -EACCES && !version[0];
 
-	if (err != 0)
+	if (err != 0 && !is_hidden)
 		return err;
 	if (version && !version[0]) {
 		r.condition = "If-None-Match";
@@ -312,7 +314,7 @@ static int put(struct place *p, const char *name, const struct buf *data, char *
 	}
 	err = version && version[0] ? replace(&r, version) : perform(&r);
 	r.condition = NULL;
-	if (err == -ENOSYS && version)
+	if (err == -ENOSYS && version && !is_hidden)
 		err = perform(&r); /* it does not know conditions, and says so */
 	if (err == 0 && version)
 		snprintf(version, PLACE_VERSION_MAX, "%s", r.etag);

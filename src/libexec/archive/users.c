@@ -105,7 +105,9 @@ static int upload(struct archiver *a, uint64_t own_ms, const struct buf *users)
 	wire_put_u64(&object, own_ms);
 	wire_put_bytes(&object, slice_of_buf(users));
 	wire_put_u64(&object, crc32c(0, object.data, object.len));
-	if (err == 0 || err == -ENOENT)
+	/* S3 denies access to a missing object if the key may not list the bucket. With the empty
+	 * version, the write fails if the object does exist. */
+	if (err == 0 || err == -ENOENT || err == -EACCES)
 		err = place_put(a->place, OBJECT_NAME, &object, version);
 	buf_free(&old);
 	buf_free(&object);

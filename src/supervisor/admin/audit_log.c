@@ -1,7 +1,8 @@
 /*
- * Lines collect in memory, and one job at a time appends and syncs them on a disk thread. Each job
- * opens the file by name, so it can be rotated without a signal. A failed job keeps the bytes that
- * it has not written, and is repeated.
+ * Lines collect in memory, and one child process at a time appends and syncs them. A thread would
+ * not do: one that hangs in a disk keeps the supervisor from exiting or executing its successor.
+ * Each child opens the file by name, so it can be rotated without a signal. The bytes that it fails
+ * to write are tried again.
  *
  * Invariant: every event is in the file, waits for it, or is counted as omitted. Failed logins and
  * denials get only half of the memory, so they displace no change.
@@ -11,16 +12,26 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/json.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
 
 #include "disk/disk.h"
+#include "process/child.h"
+#include "systemd/fdstore.h"
 
-enum { WAITING_BYTES_MAX = 2 << 20 };
+enum {
+	WAITING_BYTES_MAX = 2 << 20,
+	RETRY_MS = 1000,
+	UPGRADE_WAIT_MS = 100, /* clients are paused meanwhile */
+};
 
 static const char *const kind_names[AUDIT_KINDS] = { "login", "denial", "command", "control",
 						     "change" };
@@ -30,56 +41,95 @@ static const char *const result_names[AUDIT_RESULTS] = { "ok",      "failed",  "
 static struct {
 	char path[SETTINGS_VALUE_MAX];
 	struct buf waiting;
-	struct buf writing; /* belongs to the disk thread while is_busy */
-	bool is_busy;
-	int error; /* of the last job */
+	struct buf writing;
+	const struct supervisor *sup;
+	struct child writer;
+	size_t *written;   /* of `writing`; shared with the writer */
+	uint64_t begun_ms; /* when the last writer was started */
+	int error;         /* of the last one that has ended */
 	uint64_t omitted[AUDIT_KINDS];
 } audit;
 
-/* Neither a FIFO without a reader nor a full pipe blocks the queue. */
-static int append(struct disk_job *job)
+/* Runs in the child, which must not keep the supervisor's sockets and locks open. Returns 0 or an
+ * errno. Neither a FIFO without a reader nor a full pipe blocks it. */
+static int append(const struct buf *lines, size_t *written)
 {
+	(void)close_range(STDERR_FILENO + 1, ~0u, 0);
 	const int fd =
 		open(audit.path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY | O_NONBLOCK,
 		     0600);
-	int err = 0;
 
-	(void)job;
 	if (fd < 0)
-		return -errno;
-	while (err == 0 && audit.writing.len > 0) {
-		const ssize_t n = write(fd, audit.writing.data, audit.writing.len);
+		return errno;
+	while (*written < lines->len) {
+		const ssize_t n = write(fd, lines->data + *written, lines->len - *written);
 
 		if (n >= 0)
-			buf_consume(&audit.writing, (size_t)n);
+			*written += (size_t)n;
 		else if (errno != EINTR)
-			err = -errno;
+			return errno;
 	}
-	if (err == 0 && fdatasync(fd) != 0 && errno != EINVAL)
-		err = -errno;
-	close(fd);
-	return err;
+	return fdatasync(fd) != 0 && errno != EINVAL ? errno : 0;
 }
 
-static void on_appended(struct disk_job *job, int result)
+static void note_result(int error)
 {
-	(void)job;
-	if (result != 0 && audit.error == 0)
+	if (error != 0 && audit.error == 0)
 		log_warn("cannot write the audit log %s: %s; retrying", audit.path,
-			 strerror(-result));
-	audit.error = result;
-	audit.is_busy = false;
+			 strerror(error));
+	audit.error = error;
+	buf_consume(&audit.writing, *audit.written);
+	*audit.written = 0;
 }
 
-static void submit(void)
+static void on_writer_ended(void *owner, const siginfo_t *info)
 {
-	static struct disk_job job;
+	(void)owner;
+	note_result(info->si_code == CLD_EXITED ? info->si_status : EINTR);
+}
 
-	job = (struct disk_job){ .what = "writing the audit log",
-				 .run = append,
-				 .done = on_appended };
-	audit.is_busy = true;
-	disk_submit(DISK_LOGFILE, &job);
+/* Returns the child's pid, or -1. It outlives this process, and a signal to the whole service. */
+static pid_t fork_writer(const struct buf *lines, size_t *written)
+{
+	sigset_t all, before;
+
+	sigfillset(&all);
+	sigprocmask(SIG_SETMASK, &all, &before);
+	const pid_t pid = fork();
+
+	if (pid == 0)
+		_exit(append(lines, written));
+	sigprocmask(SIG_SETMASK, &before, NULL);
+	return pid;
+}
+
+static void start_writer(void)
+{
+	const pid_t pid = fork_writer(&audit.writing, audit.written);
+
+	audit.begun_ms = clock_mono_ms();
+	if (pid >= 0 && child_adopt(audit.sup, &audit.writer, pid))
+		return;
+	const int error = errno;
+
+	if (pid >= 0 && kill(pid, SIGKILL) == 0)
+		(void)TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
+	note_result(error);
+}
+
+/* Returns false if the writer still runs afterwards. */
+static bool await_writer(uint64_t timeout_ms)
+{
+	siginfo_t info;
+
+	if (audit.writer.pid != 0 && child_wait(&audit.writer, (int)timeout_ms, &info))
+		on_writer_ended(NULL, &info);
+	return audit.writer.pid == 0;
+}
+
+static bool is_stalled(void)
+{
+	return audit.writer.pid != 0 && clock_mono_ms() - audit.begun_ms > DISK_STALL_MS;
 }
 
 static void put_line(const struct audit_event *e)
@@ -107,25 +157,62 @@ static void put_line(const struct audit_event *e)
 	buf_free(&line);
 }
 
+static void put_omitted(void)
+{
+	for (unsigned kind = 0; kind < AUDIT_KINDS; kind++) {
+		if (audit.omitted[kind] > 0)
+			put_line(&(struct audit_event){ .time_ms = clock_real_ms(),
+							.count = audit.omitted[kind],
+							.kind = kind,
+							.result = AUDIT_OMITTED });
+		audit.omitted[kind] = 0;
+	}
+}
+
+static void take_waiting(void)
+{
+	put_omitted();
+	buf_append(&audit.writing, audit.waiting.data, audit.waiting.len);
+	buf_free(&audit.waiting);
+}
+
 void audit_log_flush(void)
 {
-	if (audit.is_busy)
+	if (audit.writer.pid != 0 ||
+	    (audit.error != 0 && clock_mono_ms() - audit.begun_ms < RETRY_MS))
 		return;
 	if (audit.writing.len == 0) {
-		for (unsigned kind = 0; kind < AUDIT_KINDS; kind++) {
-			if (audit.omitted[kind] > 0)
-				put_line(&(struct audit_event){ .time_ms = clock_real_ms(),
-								.count = audit.omitted[kind],
-								.kind = kind,
-								.result = AUDIT_OMITTED });
-			audit.omitted[kind] = 0;
-		}
 		buf_free(&audit.writing);
-		audit.writing = audit.waiting;
-		audit.waiting = (struct buf){ 0 };
+		take_waiting();
 	}
 	if (audit.writing.len > 0 || audit.error != 0)
-		submit();
+		start_writer();
+}
+
+/* A writer that does not end in time is left to finish when its disk responds. */
+void audit_log_close(void)
+{
+	if (!audit.path[0])
+		return;
+	const uint64_t patience_ms =
+		upgrade_is_stopping(&audit.sup->upgrade) ? UPGRADE_WAIT_MS : DISK_STALL_MS;
+
+	if (await_writer(is_stalled() ? 0 : patience_ms)) {
+		take_waiting();
+		if (audit.writing.len > 0)
+			start_writer();
+		(void)await_writer(patience_ms);
+	} else {
+		put_omitted();
+		if (audit.waiting.len > 0 && fork_writer(&audit.waiting, &(size_t){ 0 }) < 0)
+			log_warn("the last events of the audit log are lost: %m");
+	}
+	if (audit.writer.pid == 0 && audit.writing.len > 0)
+		log_warn("the last events of the audit log are lost: %s", strerror(audit.error));
+	else if (is_stalled())
+		log_warn("the last events of the audit log wait for its disk in another process");
+	child_forget(&audit.writer);
+	audit.path[0] = '\0';
 }
 
 static void add(const struct audit_event *e)
@@ -146,14 +233,17 @@ void audit_log_add(struct audit_event *event)
 	add(event);
 }
 
-void audit_log_take(struct slot *proxy, const struct control_message *msg)
+void audit_log_take(struct slot *sender, const struct control_message *msg)
 {
 	struct audit_event e;
 
-	(void)proxy;
 	memcpy(&e, msg->payload, sizeof(e));
 	e.user[sizeof(e.user) - 1] = e.address[sizeof(e.address) - 1] = '\0';
 	e.action[sizeof(e.action) - 1] = e.object[sizeof(e.object) - 1] = '\0';
+	if (sender->role == ROLE_WORKER) /* it knows no users, and only counts */
+		e = (struct audit_event){
+			clock_real_ms(), e.count, e.kind, AUDIT_OMITTED, "", "", "", ""
+		};
 	if (e.kind <= AUDIT_COMMAND && e.result < AUDIT_RESULTS)
 		add(&e);
 }
@@ -161,11 +251,26 @@ void audit_log_take(struct slot *proxy, const struct control_message *msg)
 void audit_log_open(const struct supervisor *sup)
 {
 	snprintf(audit.path, sizeof(audit.path), "%s", sup->settings.audit_log);
-	if (audit.path[0])
-		submit();
+	if (!audit.path[0])
+		return;
+	audit.sup = sup;
+	audit.writer.on_death = on_writer_ended;
+	audit.written = mmap(NULL, sizeof(*audit.written), PROT_READ | PROT_WRITE,
+			     MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	if (audit.written == MAP_FAILED)
+		fatal(EX_OSERR, "cannot map memory for the audit log: %m");
+	start_writer();
+	(void)await_writer(fdstore_is_from_upgrade() ? 0 : DISK_STALL_MS);
+}
+
+pid_t audit_log_writer(void)
+{
+	return audit.writer.pid;
 }
 
 const char *audit_log_failure(void)
 {
-	return audit.error != 0 ? strerror(-audit.error) : NULL;
+	if (is_stalled())
+		return "its disk does not respond";
+	return audit.error != 0 ? strerror(audit.error) : NULL;
 }

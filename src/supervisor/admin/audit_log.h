@@ -1,5 +1,5 @@
-/* Writes the audit log (ADR 154). Without audit-log, all functions do nothing. Only the first
- * blocks. */
+/* Writes the audit log (ADR 154). Without audit-log, all functions do nothing. Only opening
+ * and closing block, each for a limited time. */
 #ifndef BULKHEAD_SUPERVISOR_ADMIN_AUDIT_LOG_H
 #define BULKHEAD_SUPERVISOR_ADMIN_AUDIT_LOG_H
 
@@ -14,10 +14,17 @@ void audit_log_open(const struct supervisor *sup);
 void audit_log_add(struct audit_event *event);
 
 /* Takes CONTROL_AUDIT. */
-void audit_log_take(struct slot *proxy, const struct control_message *msg);
+void audit_log_take(struct slot *sender, const struct control_message *msg);
 
-/* With each tick, and after disk_stop(): writes what has waited. */
+/* With each tick: writes what has waited. */
 void audit_log_flush(void);
+
+/* Writes the rest, before the process exits or executes its successor. May leave child processes
+ * behind, which must not be killed. */
+void audit_log_close(void);
+
+/* Returns the pid of the child that is writing, or 0. */
+pid_t audit_log_writer(void);
 
 /* Returns why events do not reach the file, or NULL. */
 const char *audit_log_failure(void);

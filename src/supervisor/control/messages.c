@@ -259,7 +259,7 @@ static const struct permission permissions[CONTROL__COUNT] = {
 					   sizeof(struct import_lease_request),
 				   true, false, false },
 	[CONTROL_SEARCH_WANTED] = { on_search_wanted, 0, true, false, false },
-	[CONTROL_AUDIT] = { audit_log_take, sizeof(struct audit_event), true, false, false },
+	[CONTROL_AUDIT] = { audit_log_take, sizeof(struct audit_event), true, true, false },
 	[CONTROL_CULPRITS] = { quarantine_take_culprits, 0, false, false, false },
 	[CONTROL_COLOCATE] = { on_colocate, 0, false, false, false },
 	[CONTROL_CLUSTER] = { cluster_command_take, sizeof(struct control_cluster), false, false,

@@ -16,7 +16,7 @@ enum disk_queue {
 	DISK_DATA,    /* the WAL's files and snapshots */
 	DISK_STATE,   /* state_file.h */
 	DISK_CONFIG,  /* the configuration, ACL file, certificates and temporary files */
-	DISK_LOGFILE, /* reopening the log file; the audit log */
+	DISK_LOGFILE, /* reopening the log file */
 	DISK_BULK,    /* freeing what a reshard has replaced */
 	DISK_QUEUE__COUNT
 };

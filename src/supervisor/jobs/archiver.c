@@ -42,6 +42,7 @@ enum {
 	SAY_EVERY_MS = 60000,
 	ARCHIVER_NICE = 19,
 	WATCH_MS = 200,
+	HELD_UP_MS = 2 * WATCH_MS, /* the archiver itself allows a second for the way to a file */
 	LAG_TOLERATED_MS = 5000,
 	BACKOFF_BASE = 1,   /* skips the first step of the backoff, which is no delay */
 	RENEW_MS = 60000,   /* for the end of the WALs that a reshard has replaced */
@@ -53,6 +54,7 @@ enum last_copy {
 	LAST_COPY_BY_RUNNING, /* the process that ran before the stop */
 	LAST_COPY_BY_NEW,
 	LAST_COPY_COMPLETE,
+	LAST_COPY_LACKS_USERS,
 	LAST_COPY_FAILED,
 };
 
@@ -68,6 +70,10 @@ struct archiver {
 	uint64_t earlier_ms; /* reached_ms of the timeline before the last reshard; 0: none */
 	uint64_t renewed_ms; /* since when the process finishes that; 0: it does not */
 	ev_timer watch;
+	struct wal_mark {
+		uint64_t committed, at_ms; /* a position that the files lacked then; wall clock */
+		uint64_t written_ms;       /* they have all that was committed before */
+	} mark[BH_SHARDS_MAX];
 	struct archive_member member;
 	bool is_member_sent;
 	enum last_copy last_copy;
@@ -157,7 +163,7 @@ static void on_report(struct ev_loop *loop, ev_io *w, int events)
 		ev_io_stop(loop, w); /* it has ended, or is none of ours */
 }
 
-/* ---- what it is told of the cluster --------------------------------------------------------- */
+/* ---- what it is told of the WALs ------------------------------------------------------------ */
 
 /* Returns false if the peers may have writes that do not reach this node. */
 static bool is_current(const struct supervisor *sup)
@@ -187,29 +193,68 @@ static void send_member(struct archiver *a, int fd)
 		send(fd, &a->member, sizeof(a->member), MSG_DONTWAIT | MSG_NOSIGNAL) > 0;
 }
 
+/* Returns when the shard's files last had all its writes, or UINT64_MAX if they keep up. The files
+ * of a stalled disk look like those of an idle shard. */
+static uint64_t written_until_ms(struct archiver *a, uint32_t shard, uint64_t now_ms)
+{
+	const struct log_words *wal = &shard_figures_page(a->sup, shard)->log;
+	const uint64_t committed = wal->committed, written = wal->written;
+	struct wal_mark *mark = &a->mark[shard];
+
+	if (written >= committed)
+		*mark = (struct wal_mark){ committed, now_ms, now_ms };
+	else if (written >= mark->committed || committed < mark->committed)
+		*mark = (struct wal_mark){ committed, now_ms, mark->at_ms };
+	return mark->written_ms + HELD_UP_MS < now_ms ? mark->written_ms : UINT64_MAX;
+}
+
+static void update_member(struct archiver *a)
+{
+	const bool was_current = a->member.current_since_ms != UINT64_MAX;
+	const uint64_t now_ms = clock_real_ms();
+	struct archive_member next = a->member;
+
+	if (a->sup->has_gossip && !a->sup->is_stopping && is_current(a->sup) != was_current)
+		next.current_since_ms = was_current ? UINT64_MAX : now_ms;
+	next.written_until_ms = UINT64_MAX;
+	for (uint32_t i = 0; i < a->sup->shards; i++) {
+		const uint64_t until_ms = written_until_ms(a, i, now_ms);
+
+		next.written_until_ms = MIN(next.written_until_ms, until_ms);
+	}
+	a->is_member_sent &= memcmp(&next, &a->member, sizeof(next)) == 0;
+	a->member = next;
+	if (!a->is_member_sent && a->child.pid != 0)
+		send_member(a, a->reports);
+}
+
 static void on_watch(struct ev_loop *loop, ev_timer *w, int events)
 {
 	struct archiver *a = w->data;
-	const bool was_current = a->member.current_since_ms != UINT64_MAX;
 
 	(void)loop;
 	(void)events;
-	if (a->sup->is_stopping)
-		return;
-	if (is_current(a->sup) != was_current) {
-		a->member.current_since_ms = was_current ? UINT64_MAX : clock_real_ms();
-		a->is_member_sent = false;
-	}
-	if (!a->is_member_sent && a->child.pid != 0)
-		send_member(a, a->reports);
+	if (a->last_copy == LAST_COPY_NOT_BEGUN && a->renewed_ms == 0 &&
+	    !is_switching_shards(a->sup))
+		update_member(a);
+}
+
+static void reset_marks(struct archiver *a)
+{
+	const uint64_t now_ms = clock_real_ms();
+
+	for (uint32_t i = 0; i < BH_SHARDS_MAX; i++)
+		a->mark[i] = (struct wal_mark){ 0, now_ms, now_ms };
 }
 
 static void watch_member(struct archiver *a)
 {
 	const struct settings *s = &a->sup->settings;
 
-	a->member = (struct archive_member){ (uint32_t)s->node_id, !cluster_mode(s).has_all_keys,
-					     UINT64_MAX };
+	a->member =
+		(struct archive_member){ a->sup->has_gossip ? (uint32_t)s->node_id : 0,
+					 !cluster_mode(s).has_all_keys, UINT64_MAX, UINT64_MAX };
+	reset_marks(a);
 	ev_timer_init(&a->watch, on_watch, WATCH_MS / 1000.0, WATCH_MS / 1000.0);
 	a->watch.data = a;
 	ev_timer_start(a->sup->loop, &a->watch);
@@ -288,8 +333,7 @@ static void begin(struct archiver *a)
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
 		err = -errno;
 	if (err == 0) {
-		if (a->sup->has_gossip)
-			send_member(a, pair[0]);
+		send_member(a, pair[0]);
 		if (a->last_copy == LAST_COPY_BY_NEW)
 			send_end(pair[0]);
 		err = start(a, pair[1]);
@@ -364,6 +408,8 @@ static void continue_last_copy(struct archiver *a, const siginfo_t *info)
 	ev_timer_stop(a->sup->loop, &a->silence);
 	if (info->si_status == EX_OK && a->renewed_ms == 0) {
 		a->last_copy = LAST_COPY_COMPLETE;
+	} else if (info->si_status == ARCHIVE_EXIT_LACKS_USERS && a->renewed_ms == 0) {
+		a->last_copy = LAST_COPY_LACKS_USERS;
 	} else if (a->last_copy == LAST_COPY_BY_RUNNING) {
 		start_last_process(a);
 	} else {
@@ -480,8 +526,7 @@ void archiver_open(struct supervisor *sup)
 	ev_init(&a->silence, on_silence);
 	a->silence.data = a;
 	sup->archiver = a;
-	if (sup->has_gossip)
-		watch_member(a);
+	watch_member(a);
 	begin(a);
 }
 
@@ -494,6 +539,7 @@ void archiver_renew(struct supervisor *sup)
 		return;
 	a->copied += a->last.copied;
 	a->failed += a->last.failures;
+	reset_marks(a);
 	a->earlier_ms = a->last.reached_ms;
 	a->last = (struct archive_report){ .shards = sup->shards, .reached_ms = a->earlier_ms };
 	publish(a);
@@ -521,6 +567,8 @@ bool archiver_finish(struct supervisor *sup)
 	if (!a || a->last_copy != LAST_COPY_NOT_BEGUN)
 		return archiver_is_finishing(sup);
 	log_info("archive: copying the rest; SIGINT stops without it");
+	if (a->renewed_ms == 0)
+		update_member(a);
 	if (a->child.pid == 0) {
 		start_last_process(a);
 		return archiver_is_finishing(sup);
@@ -545,13 +593,17 @@ const char *archiver_close(struct supervisor *sup)
 	/* Not for ever: it may hang in a file system that is gone. */
 	if (a->child.pid != 0)
 		(void)child_wait(&a->child, RESPONSE_MS, &info);
+	const char *missed =
+		"the end of the WAL was archived, so a restore may lack the last writes";
+
+	if (a->last_copy == LAST_COPY_LACKS_USERS)
+		missed = "the users were archived, so a restore may revive a password";
+	else if (a->last.reached_ms == 0)
+		missed = "a restore point was confirmed, so the data may have no backup";
 	snprintf(warning, sizeof(warning),
 		 "archive: stopping before %s: %s. Keep the data directory; the next start "
 		 "uploads the rest",
-		 a->last.reached_ms == 0
-			 ? "a restore point was confirmed, so the data may have no backup"
-			 : "the end of the WAL was archived, so a restore may lack the last writes",
-		 a->last_copy == LAST_COPY_FAILED ? a->last.why : "the stop was forced");
+		 missed, a->last_copy > LAST_COPY_COMPLETE ? a->last.why : "the stop was forced");
 	log_warn("%s", warning);
 	return warning;
 }

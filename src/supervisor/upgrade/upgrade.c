@@ -215,7 +215,7 @@ static void end_child(struct supervisor *sup, pid_t pid)
  * page tables are still being freed is left for the successor to reap. */
 static void end_auxiliary(struct supervisor *sup, pid_t pid)
 {
-	if (!early_exit_is_unreaped(pid))
+	if (!early_exit_is_unreaped(pid) && pid != audit_log_writer())
 		end_child(sup, pid);
 }
 
@@ -292,6 +292,7 @@ void upgrade_exec(struct supervisor *sup)
 		inherit_note(OPERATOR_NAME, client->fd);
 	}
 	confirm_restore(sup);
+	audit_log_close();
 	log_info("upgrade: executing %s", origin.program);
 	snprintf(text, sizeof(text), "cannot execute %s: %s; the supervisor keeps its version",
 		 origin.program, strerror(-execute(origin.program)));

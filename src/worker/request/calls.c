@@ -3,12 +3,15 @@
  *
  * They are noted while the request runs, and go to its proxy in front of the reply. So nobody hears
  * of what is undone and run again. A note that finds no room is dropped, but those for the audit
- * log have extra room here, and go into the ring first.
+ * log have extra room here, and go into the ring first. Those that are dropped even so are counted,
+ * and the supervisor gets the counts.
  */
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/ipc/audit.h"
+#include "bulkhead/ipc/control.h"
+#include "bulkhead/ipc/procfd.h"
 #include "request/calls.h"
 #include "request/reply.h"
 #include "worker.h"
@@ -20,6 +23,16 @@ struct note {
 	uint16_t kind, flags; /* of its record */
 	uint32_t usec, len;
 };
+
+/* Events that the audit log lacks, by enum audit_kind: of the running request, and of earlier ones
+ * until the supervisor has been told. */
+static uint64_t dropped[AUDIT_COMMAND + 1], untold[AUDIT_COMMAND + 1];
+
+static void count_dropped(uint16_t kind)
+{
+	dropped[AUDIT_DENIAL] += kind == REPLY_DENIED;
+	dropped[AUDIT_COMMAND] += kind == REPLY_AUDITED;
+}
 
 /* argc, then length and bytes of each argument: at most `args`, and `bytes` of each. */
 static void pack(struct buf *out, const struct exec *x, uint32_t args, uint32_t bytes)
@@ -40,8 +53,10 @@ void calls_pack_slow(struct buf *out, const struct exec *x)
 static void note(struct worker *w, const struct note *n, const struct buf *payload)
 {
 	const size_t bytes_max = n->kind == REPLY_AUDITED ? 2 * NOTES_BYTES_MAX : NOTES_BYTES_MAX;
-	if (w->notes.len + sizeof(*n) + payload->len > bytes_max)
+	if (w->notes.len + sizeof(*n) + payload->len > bytes_max) {
+		count_dropped(n->kind);
 		return;
+	}
 	buf_append(&w->notes, n, sizeof(*n));
 	buf_append(&w->notes, payload->data, payload->len);
 }
@@ -139,8 +154,10 @@ void calls_note_denied(void *arg, const struct exec *x, enum acl_verdict verdict
 	struct reply_denied head = { .command = x->cmd->id, .verdict = verdict };
 	const struct arg *name = &x->argv[index];
 	struct buf payload = { 0 };
-	if (w->denials++ >= DENIALS_MAX)
+	if (w->denials++ >= DENIALS_MAX) {
+		count_dropped(REPLY_DENIED);
 		return;
+	}
 	buf_append(&payload, &head, sizeof(head));
 	if (index > 0)
 		buf_append(&payload, name->ptr,
@@ -160,8 +177,8 @@ static void tell(struct worker *w, struct link *l, uint64_t token, bool is_audit
 		struct reply_head head = {
 			.kind = n.kind, .flags = n.flags, .token = token, .usec = n.usec
 		};
-		if ((n.kind == REPLY_AUDITED) == is_audited)
-			reply_write(w, l, &head, &payload);
+		if ((n.kind == REPLY_AUDITED) == is_audited && !reply_note(w, l, &head, &payload))
+			count_dropped(n.kind);
 		at += n.len;
 	}
 }
@@ -172,6 +189,25 @@ void calls_tell(struct worker *w, struct link *l, uint64_t token)
 		return;
 	tell(w, l, token, true);
 	tell(w, l, token, false);
+	if (w->settings.audit_log[0] == '\0')
+		return;
+	for (unsigned kind = 0; kind <= AUDIT_COMMAND; kind++)
+		untold[kind] += dropped[kind];
+	calls_report_dropped(w);
+}
+
+void calls_report_dropped(const struct worker *w)
+{
+	for (unsigned kind = AUDIT_DENIAL; kind <= AUDIT_COMMAND; kind++) {
+		if (untold[kind] == 0)
+			continue;
+		const struct audit_event e = { .count = untold[kind],
+					       .kind = kind,
+					       .result = AUDIT_OMITTED };
+		if (control_send(PROCFD_CONTROL, w->generation, CONTROL_AUDIT, &e, sizeof(e), NULL,
+				 0, -1) == 0)
+			untold[kind] = 0;
+	}
 }
 
 void calls_forget(struct worker *w)
@@ -179,4 +215,5 @@ void calls_forget(struct worker *w)
 	buf_free(&w->notes);
 	w->last_error_at = SIZE_MAX;
 	w->denials = 0;
+	memset(dropped, 0, sizeof(dropped));
 }

@@ -14,6 +14,8 @@ void calls_note_error(void *arg, const char *text, size_t len);
 bool calls_are_watched(const struct worker *w);
 /* Writes what was noted, in front of the reply. */
 void calls_tell(struct worker *w, struct link *l, uint64_t token);
+/* Sends the counts of dropped audit events that found the control socket full. */
+void calls_report_dropped(const struct worker *w);
 /* It has not happened. */
 void calls_forget(struct worker *w);
 

@@ -107,8 +107,7 @@ void reply_write(struct worker *w, struct link *l, struct reply_head *head,
 		write_inline(w, l, head, payload->data, payload->len);
 		return;
 	}
-	if (head->kind == REPLY_SLOW || head->kind == REPLY_CALLED || head->kind == REPLY_DENIED ||
-	    head->kind == REPLY_FAILED || head->kind == REPLY_AUDITED)
+	if (head->kind == REPLY_SLOW)
 		return; /* not worth a blob */
 	if (room < 2 * REPLY_RECORD_MAX_SMALL) {
 		/* Cannot happen with a proxy that keeps to the ring sizes: reply_head is behind. */
@@ -120,6 +119,15 @@ void reply_write(struct worker *w, struct link *l, struct reply_head *head,
 		return;
 	}
 	write_blob(w, l, head, payload);
+}
+
+bool reply_note(struct worker *w, struct link *l, struct reply_head *head,
+		const struct buf *payload)
+{
+	if (!fits_inline(w, l, room_of(w, l, link_position(w, l)), payload->len))
+		return false;
+	reply_write(w, l, head, payload);
+	return true;
 }
 
 bool reply_tell(struct worker *w, struct link *l, struct reply_head *head,

@@ -8,6 +8,9 @@
  * are given; a long payload makes it a blob) to its reply ring. */
 void reply_write(struct worker *w, struct link *l, struct reply_head *head,
 		 const struct buf *payload);
+/* The same for a note that precedes the reply. Returns false if the ring has no room for it. */
+bool reply_note(struct worker *w, struct link *l, struct reply_head *head,
+		const struct buf *payload);
 /* The same for what the link's proxy does not expect now: a message, or the reply to a request that
  * was consumed long ago. It must leave room for the replies of the requests that the ring holds:
  * false if it cannot be written, and nothing has happened. True also if nobody is there any more.
