@@ -44,13 +44,15 @@ static void write_node(const struct summary *s, struct buf *out)
 {
 	unsigned long up_s = (unsigned long)s->uptime_s;
 
-	buf_append_str(out, s->state);
-	if (strcmp(s->state, "ok") == 0 && s->condition_total > 0)
+	buf_append_str(out, s->is_impaired ? "impaired" : s->state);
+	if (strcmp(s->state, "ok") == 0 && s->condition_total > 0 && !s->is_impaired)
 		buf_append_str(out, " with warnings");
 	buf_printf(out, ", up %lu:%02lu:%02lu, %.0f clients, %.0f keys, memory %s", up_s / 3600,
 		   up_s / 60 % 60, up_s % 60, s->clients, s->keys, bytes(s->memory_bytes).text);
 	if (s->memory_limit_bytes > 0)
 		buf_printf(out, " of %s", bytes(s->memory_limit_bytes).text);
+	if (s->role[0])
+		buf_printf(out, "\nrole: %s", s->role);
 	buf_printf(out, "\nops/s %s, p50 %s, p99 %s, hit rate %s\n",
 		   number(s->load.per_second, "").text, duration(s->load.p50_s).text,
 		   duration(s->load.p99_s).text, number(100 * s->hit_ratio, "%").text);
@@ -127,6 +129,16 @@ static void write_peers(const struct summary *s, struct buf *out)
 			   p->last_error[0] ? "  " : "", p->last_error);
 }
 
+static void write_indexes(const struct summary *s, struct buf *out)
+{
+	if (s->index_count > 0)
+		buf_printf(out, "\n%-30s %-10s %10s %10s\n", "index", "state", "documents",
+			   "failures");
+	for (const struct summary_index *ix = s->index; ix < s->index + s->index_count; ix++)
+		buf_printf(out, "%-30s %-10s %10.0f %10.0f\n", ix->name, ix->state, ix->documents,
+			   ix->failures);
+}
+
 static void write_ranking(const char *heading, const struct summary_ranking *r, struct buf *out)
 {
 	if (r->count > 0)
@@ -145,6 +157,7 @@ void top_frame_write(const struct summary *s, struct buf *out)
 	write_processes(s, out);
 	write_last_exits(s, out);
 	write_peers(s, out);
+	write_indexes(s, out);
 	write_ranking("command", &s->commands, out);
 	write_ranking("error", &s->errors, out);
 }

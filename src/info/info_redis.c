@@ -157,6 +157,18 @@ static void info_scripts(const struct info *i)
 	size_line(i, "used_memory_scripts", t->script_bytes + t->library_bytes);
 }
 
+/* Returns the bytes of the WALs that wait in memory. */
+static uint64_t unwritten_bytes(const struct info *i)
+{
+	uint64_t bytes = 0;
+	for (unsigned s = 0; s < i->node->shard_count; s++) {
+		const struct log_words *log = &i->node->shards[s]->log;
+		const uint64_t written = log->written, end = log->end;
+		bytes += end > written ? end - written : 0;
+	}
+	return i->node->settings->appendonly ? bytes : 0;
+}
+
 /* used_memory_dataset is what maxmemory limits. It is used_memory without what Redis' formula takes
  * off: mem_not_counted_for_evict (store/memory.h). */
 void info_memory(const struct info *i)
@@ -199,7 +211,7 @@ void info_memory(const struct info *i)
 	info_number(i, "mem_clients_slaves", feed.replica_bytes);
 	info_number(i, "mem_clients_normal", t->proxy.client_memory_bytes);
 	info_number(i, "mem_cluster_links", 0);
-	info_number(i, "mem_aof_buffer", 0);
+	info_number(i, "mem_aof_buffer", unwritten_bytes(i));
 	info_line(i, "mem_allocator", "bulkhead-arena");
 	info_defrag_running(i);
 	info_number(i, "lazyfree_pending_objects", t->shard.lazyfree_pending);
@@ -211,12 +223,11 @@ void info_memory(const struct info *i)
  * not the machine. */
 static void info_log(const struct info *i, const struct checkpoints *saves)
 {
-	uint64_t waiting = 0, unsynced = 0, syncs = 0, failures = 0, waits = 0;
+	uint64_t unsynced = 0, syncs = 0, failures = 0, waits = 0;
 	bool is_good = true;
 	for (unsigned s = 0; s < i->node->shard_count; s++) {
 		const struct log_words *log = &i->node->shards[s]->log;
-		uint64_t synced = log->synced, written = log->written, end = log->end;
-		waiting += end - written;
+		uint64_t synced = log->synced, end = log->end;
 		unsynced += end - synced;
 		syncs += log->syncs;
 		failures += log->failures;
@@ -230,7 +241,7 @@ static void info_log(const struct info *i, const struct checkpoints *saves)
 	info_number(i, "aof_current_size", saves->bytes + saves->log_bytes);
 	info_number(i, "aof_base_size", saves->bytes);
 	info_number(i, "aof_pending_rewrite", saves->is_scheduled);
-	info_number(i, "aof_buffer_length", waiting);
+	info_number(i, "aof_buffer_length", unwritten_bytes(i));
 	info_number(i, "log_unsynced_bytes", unsynced);
 	info_number(i, "log_syncs", syncs);
 	info_number(i, "log_failures", failures);

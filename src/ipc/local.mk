@@ -20,6 +20,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/handover.h \
 	include/bulkhead/ipc/histogram.h \
 	include/bulkhead/ipc/hotkeys.h \
+	include/bulkhead/ipc/index_rows.h \
 	include/bulkhead/ipc/key_samples.h \
 	include/bulkhead/ipc/import.h \
 	include/bulkhead/ipc/ledger.h \

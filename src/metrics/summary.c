@@ -105,6 +105,16 @@ static void read_primary(const struct snapshot *now, const struct sample *partit
 	p->age_s = value_of(find_like(now, "cluster_primary_age_seconds", partitions));
 }
 
+static void read_index(const struct snapshot *now, const struct sample *documents,
+		       struct summary_index *ix)
+{
+	sample_label(documents, "index", ix->name, sizeof(ix->name));
+	sample_label(find_like(now, "index_state_info", documents), "state", ix->state,
+		     sizeof(ix->state));
+	ix->documents = documents->value;
+	ix->failures = value_of(find_like(now, "index_failures", documents));
+}
+
 static bool is_ahead(const struct summary_ranked *a, const struct summary_ranked *b)
 {
 	if (a->per_second > b->per_second || a->per_second < b->per_second)
@@ -208,6 +218,8 @@ static void read_node(const struct interval *in, struct summary *s)
 	sample_label(snapshot_next(now, "state_info", NULL), "state", s->state, sizeof(s->state));
 	sample_label(snapshot_next(now, "build_info", NULL), "version", s->version,
 		     sizeof(s->version));
+	sample_label(snapshot_next(now, "role_info", NULL), "role", s->role, sizeof(s->role));
+	s->is_impaired = snapshot_value(now, "impaired") > 0;
 	s->clients = snapshot_value(now, "connected_clients");
 	s->memory_bytes = snapshot_value(now, "node_memory_used_bytes");
 	s->memory_limit_bytes = snapshot_value(now, "node_memory_limit_bytes");
@@ -244,6 +256,10 @@ void summary_make(const struct snapshot *now, const struct snapshot *before, str
 	while (ret->primary_count < SUMMARY_PEERS_MAX &&
 	       (at = snapshot_next(now, "cluster_primary_partitions", at)))
 		read_primary(now, at, &ret->primary[ret->primary_count++]);
+	at = NULL;
+	while (ret->index_count < SUMMARY_INDEXES_MAX &&
+	       (at = snapshot_next(now, "index_documents", at)))
+		read_index(now, at, &ret->index[ret->index_count++]);
 	rank(&in, "command_calls_total", "command", &ret->commands);
 	rank(&in, "errors_total", "code", &ret->errors);
 }

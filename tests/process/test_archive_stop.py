@@ -145,6 +145,6 @@ def test_the_restore_point_stops_while_the_wal_is_not_written(disk, store):
     disk.lose_writes(node, FULL)
     written_ms = now_ms()
     await_event("the archiver has had time", lambda: now_ms() > written_ms + 4000, every=0.1)
-    assert state(node)["reached_ms"] <= written_ms
+    assert state(node)["reached_ms"] <= written_ms and node.client().info("memory")["mem_aof_buffer"] > 0
     disk.become(GOOD)
     await_archived(node)

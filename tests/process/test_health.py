@@ -13,8 +13,9 @@ import harness
 from harness import await_event
 from monitoring import parse, request
 
-SEVERITY = {name: severity.lower() for name, severity in re.findall(
-    r'^CONDITION\(\w+, "(\w+)", (\w+)\)', (harness.TOP / "src/supervisor/health/conditions.def").read_text(), re.M)}
+ROWS = re.findall(r'^CONDITION\(\w+, "(\w+)", (\w+)\)', (harness.TOP / "src/supervisor/health/conditions.def").read_text(), re.M)
+SEVERITY = {name: "error" if severity == "ERROR" else "warning" for name, severity in ROWS}
+IMPAIRING = {name for name, severity in ROWS if severity == "HARM"}
 
 
 def conditions(node):
@@ -35,16 +36,18 @@ def check_all_views(node, *names):
     assert [c["severity"] for c in found] == [SEVERITY[name] for name in names]
 
     health, status = node.ctl("health", check=False), node.ctl("status")
-    assert (health.returncode, health.stdout.split("\n")[0]) == (0 if is_ok else 1, state)
+    is_impaired = is_ok and bool(IMPAIRING & set(names))
+    assert (health.returncode, health.stdout.split("\n")[0]) == (0 if is_ok else 1, "impaired" if is_impaired else state)
+    assert node.ctl("health", "--strict", check=False).returncode == bool(names)
     assert status.startswith("ready: " if is_ok else "degraded: ")
     assert all(f"\n{line}" in health.stdout and f"\n{line}" in status for line in lines)
 
     metrics = parse(node.ctl("metrics"))
-    assert metrics["healthy"] == is_ok
+    assert (metrics["healthy"], metrics["impaired"]) == (is_ok, is_impaired)
     for name, severity in SEVERITY.items():
         assert metrics[f'health_conditions{{condition="{name}",severity="{severity}"}}'] == names.count(name)
     top = node.ctl("top", "--interval", "0.1")
-    assert top.startswith("ok with warnings, " if is_ok and names else f"{state}, ")
+    assert top.startswith("impaired, " if is_impaired else "ok with warnings, " if is_ok and names else f"{state}, ")
     assert all(f"\n{c['severity']}: {c['text']}\n" in top for c in found)
 
     probe = (200 if is_ok else 503, "".join(f"{line}\n" for line in [state, *lines]))

@@ -171,3 +171,16 @@ def test_config_get_shows_the_region_in_use(make_cluster, line, region):
     node.ctl("reload")
     assert node.client().config_get("archive-region") == {"archive-region": region}
     assert "eu-central-1" not in (node.directory / "bulkhead.conf").read_text()
+
+
+@pytest.mark.parametrize("winner", ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "--endpoint"])
+def test_the_environment_can_name_the_endpoint(store, winner):
+    """Whatever the program chooses, its requests go to the store, which is also its proxy."""
+    sources = ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "--endpoint"]
+    given = {name: f"{store.url}/{name}" for name in sources[:sources.index(winner) + 1]}
+    option = ["--endpoint", given.pop("--endpoint")] if winner == "--endpoint" else []
+    paths = []
+    store.before_request = lambda _, path: paths.append(path)
+    subprocess.run([BIN / "bulkheadctl", "restore", "--from", BUCKET, "--list", "--retries", "0", *option], capture_output=True,
+                   env={**STRICT_KEYS, **given, "https_proxy": store.url}, timeout=60, check=False)
+    assert paths == [f"/{winner}/b/p/manifest"]

@@ -4,6 +4,7 @@ import json
 import os
 import platform
 import random
+import re
 import select
 import shutil
 import signal
@@ -630,3 +631,23 @@ def test_an_index_returns_at_the_limit_where_it_has_fit(make_cluster):
     client.config_set("node-memory", int((node.status()["memory"]["used"] + index_bytes) / 0.915))
     await_figure(client, "indexes_failed", 0)
     assert client.execute_command(*COUNT) == [6000]
+
+
+def test_reports_name_each_index_and_its_failures(make_cluster):
+    node = make_cluster(shards=1, admin_port=harness.free_port())
+    client, name = node.client(), '<b>"x\x1b'
+    for other in range(33):
+        client.execute_command("FT.CREATE", "o" * 64 + str(other), "PREFIX", 1, "none:", "SCHEMA", "t", "TAG")
+    client.execute_command("FT.CREATE", name, "SCHEMA", "n", "NUMERIC")
+    for key, value in enumerate([1, 2, "x", "y", "z"]):
+        client.hset(key, "n", value)
+
+    def first_on_page():
+        code, text, _ = monitoring.request(node, "/page.json")
+        return code == 200 and [[index[field] for field in ("state", "documents", "failures")]
+                                for index in json.loads(text)["search"]["index_list"][:1]]
+    await_event("the page has it first", lambda: first_on_page() == [["ok", 2, 3]], every=0.1)
+    listed = [index["name"] for index in node.status()["search"]["index_list"]]
+    assert len(set(listed)) == 32 and listed[0].startswith("<b>") and "and 2 more" in node.ctl("status")
+    for text in node.ctl("status"), node.ctl("top", "--interval", "0.1"):
+        assert re.search(r"^<b>\S+ +ok .* 2 +3$", text, re.M) and "\x1b" not in text

@@ -233,3 +233,11 @@ def test_hotkeys_escapes_names_and_replaces_an_abandoned_run(make_cluster):
     node.status()  # the supervisor has seen them go
     out = ctl_during(lambda: client.get(b'a "b"\n\x1b[2J\xff\\'), lambda out: "key\n" in out, node, "hotkeys", "--seconds", "1")
     assert re.fullmatch(r' *[\d.]+ +100\.0% +\d+ +0 +[01] +0  (.*)', out.splitlines()[-1])[1] == r'"a \"b\"\x0a\x1b[2J\xff\\"'
+
+
+def test_the_role_is_shown(make_mesh):
+    mesh = make_mesh([1, 1], writers="primary")
+    await_event("one is the primary", lambda: sorted(node.status()["node_role"] for node in mesh) == ["primary", "replica"], every=0.05)
+    for node in mesh:
+        await_event("the views agree", lambda node=node: all(f"\nrole: {node.status()['node_role']}\n" in node.ctl(*words)
+                                                             for words in (["status"], ["top", "--interval", "0.1"])))

@@ -12,6 +12,7 @@
 #include "bulkhead/store/tx.h"
 
 #include "../../src/libexec/archive/archive-local.h"
+#include "../../src/libexec/archive/aws_keys.h"
 #include "../../src/libexec/archive/dropped.h"
 
 #define SESSION "0123456789abcdef"
@@ -312,6 +313,17 @@ START_TEST(test_absences_are_merged_and_never_forgotten)
 }
 END_TEST
 
+START_TEST(test_the_regions_of_china_have_their_own_domain)
+{
+	char url[AWS_ENDPOINT_MAX];
+
+	aws_default_endpoint("s3", "cn-northwest-1", url);
+	ck_assert_str_eq(url, "https://s3.cn-northwest-1.amazonaws.com.cn");
+	aws_default_endpoint("s3", "ca-central-1", url);
+	ck_assert_str_eq(url, "https://s3.ca-central-1.amazonaws.com");
+}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("archive");
@@ -328,6 +340,7 @@ int main(void)
 	tcase_add_test(tc, test_operations_are_whole);
 	tcase_add_test(tc, test_a_restore_reads_the_wal_of_a_whole_absence);
 	tcase_add_test(tc, test_absences_are_merged_and_never_forgotten);
+	tcase_add_test(tc, test_the_regions_of_china_have_their_own_domain);
 	suite_add_tcase(suite, tc);
 	runner = srunner_create(suite);
 	srunner_run_all(runner, CK_NORMAL);

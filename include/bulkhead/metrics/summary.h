@@ -13,6 +13,7 @@ enum {
 	SUMMARY_PEERS_MAX = 160,
 	SUMMARY_RANKED_MAX = 8,
 	SUMMARY_CONDITIONS_MAX = 32,
+	SUMMARY_INDEXES_MAX = 32,
 };
 
 struct summary_load {
@@ -63,8 +64,14 @@ struct summary_search {
 	double indexes, documents, bytes, indexed_percent, unlinked_vectors;
 };
 
+struct summary_index {
+	char name[SAMPLE_VALUE_MAX], state[SUMMARY_WORD_MAX];
+	double documents, failures;
+};
+
 struct summary {
-	char state[SUMMARY_WORD_MAX], version[SUMMARY_WORD_MAX];
+	char state[SUMMARY_WORD_MAX], version[SUMMARY_WORD_MAX], role[SUMMARY_WORD_MAX];
+	bool is_impaired;
 	double uptime_s, clients, keys, memory_bytes, memory_limit_bytes, hit_ratio;
 	double cross_shard_ratio[REQUEST_CLASSES]; /* of all requests */
 	double node_id;
@@ -74,7 +81,8 @@ struct summary {
 	struct summary_persistence persistence;
 	struct summary_search search;
 	struct summary_load load;
-	unsigned process_count, peer_count, primary_count;
+	unsigned process_count, peer_count, primary_count, index_count;
+	struct summary_index index[SUMMARY_INDEXES_MAX];
 	struct summary_process process[SUMMARY_PROCESSES_MAX];
 	struct summary_peer peer[SUMMARY_PEERS_MAX];
 	struct summary_primary primary[SUMMARY_PEERS_MAX];

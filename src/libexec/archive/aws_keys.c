@@ -45,6 +45,17 @@ const char *aws_variable(const char *name)
 	return value && value[0] ? value : NULL;
 }
 
+const char *aws_configured_endpoint(const char *variable)
+{
+	return aws_variable(aws_variable(variable) ? variable : "AWS_ENDPOINT_URL");
+}
+
+void aws_default_endpoint(const char *service, const char *region, char url[AWS_ENDPOINT_MAX])
+{
+	snprintf(url, AWS_ENDPOINT_MAX, "https://%.8s.%.63s.amazonaws.com%s", service, region,
+		 strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+}
+
 static bool is_no_break_space(const char *at, const char *end)
 {
 	return end - at >= 2 && memcmp(at, LINES_NO_BREAK_SPACE, 2) == 0;

@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-enum { AWS_KEY_MAX = 256, AWS_TOKEN_MAX = 16384, AWS_ERROR_MAX = 512 };
+enum { AWS_KEY_MAX = 256, AWS_TOKEN_MAX = 16384, AWS_ERROR_MAX = 512, AWS_ENDPOINT_MAX = 128 };
 
 struct aws_keys {
 	char key[AWS_KEY_MAX], secret[AWS_KEY_MAX];
@@ -18,6 +18,13 @@ bool aws_refuse(char error[AWS_ERROR_MAX], const char *format, ...)
 
 /* Returns the environment variable, or NULL if it is unset or empty. */
 const char *aws_variable(const char *name);
+
+/* Returns the value of `variable`, which names one service's endpoint, or else that of
+ * AWS_ENDPOINT_URL, or NULL. */
+const char *aws_configured_endpoint(const char *variable);
+
+/* Writes the URL that AWS has for a service in a region. */
+void aws_default_endpoint(const char *service, const char *region, char url[AWS_ENDPOINT_MAX]);
 
 /* Validates and copies the values, of which NULL means empty. `source` is for the error. */
 bool aws_keys_set(const char *key, const char *secret, const char *token, const char *source,

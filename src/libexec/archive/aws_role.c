@@ -128,22 +128,21 @@ static bool take_expiration(const struct exchange *x, const char *text)
 
 static const char *sts_endpoint(void)
 {
-	const char *own = aws_variable("AWS_ENDPOINT_URL_STS");
-
-	return own ? own : aws_variable("AWS_ENDPOINT_URL");
+	return aws_configured_endpoint("AWS_ENDPOINT_URL_STS");
 }
 
 static void demand_sts_endpoint(void)
 {
 	const char *region = aws_variable("AWS_REGION");
+	char url[AWS_ENDPOINT_MAX];
 
 	if (!region)
 		region = aws_variable("AWS_DEFAULT_REGION");
+	aws_default_endpoint("sts", region ? region : "REGION", url);
 	fatal(EX_CONFIG,
-	      IDENTITY_FILE
-	      " is set, but no STS endpoint, and EKS sets none. Add "
-	      "AWS_ENDPOINT_URL_STS=https://sts.%.40s.amazonaws.com%s to the environment",
-	      region ? region : "REGION", region && strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+	      IDENTITY_FILE " is set, but no STS endpoint, and EKS sets none. Add "
+			    "AWS_ENDPOINT_URL_STS=%s to the environment",
+	      url);
 }
 
 bool aws_role_has_web_identity(void)

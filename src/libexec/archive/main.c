@@ -6,6 +6,7 @@
  * it does or does not do, no request waits. `bulkheadctl restore` is the other way.
  */
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +15,7 @@
 #include <unistd.h>
 
 #include "archive-local.h"
+#include "aws_keys.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/num.h"
@@ -163,6 +165,19 @@ static unsigned parse_count(const char *name, const char *text, unsigned min, un
 	return (unsigned)n;
 }
 
+static void take_endpoint_variable(struct place_options *place)
+{
+	const char *ignores = aws_variable("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS");
+	const char *endpoint = aws_configured_endpoint("AWS_ENDPOINT_URL_S3");
+	static char copy[PATH_MAX];
+
+	if (strncmp(place->to, "s3://", 5) != 0 || place->endpoint[0] || !endpoint ||
+	    (ignores && strcasecmp(ignores, "true") == 0))
+		return;
+	snprintf(copy, sizeof(copy), "%s", endpoint);
+	place->endpoint = copy;
+}
+
 /* The arguments are changed in place, so that `ps` does not show a password either. */
 static void hide_userinfo(const struct place_options *place)
 {
@@ -234,6 +249,7 @@ int main(int argc, char **argv)
 	logfile_follow();
 	signal(SIGPIPE, SIG_IGN);
 	parse(&o, argc, argv);
+	take_endpoint_variable(&o.place);
 	hide_userinfo(&o.place);
 	if (!o.is_restore && !o.is_probe)
 		archive(&o);

@@ -366,24 +366,24 @@ static void set_base(struct s3 *s3, const struct place_options *o, const char *r
 	static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 				      "0123456789-._/";
 	const char *path = o->to + strlen("s3://");
-	size_t len = strlen(path), endpoint = strlen(o->endpoint);
+	char aws[AWS_ENDPOINT_MAX];
+
+	aws_default_endpoint("s3", region, aws);
+	const char *url = o->endpoint[0] ? o->endpoint : aws;
+	size_t len = strlen(path), endpoint = strlen(url);
 
 	while (len > 0 && path[len - 1] == '/')
 		len--;
-	while (endpoint > 0 && o->endpoint[endpoint - 1] == '/')
+	while (endpoint > 0 && url[endpoint - 1] == '/')
 		endpoint--;
 	if (len == 0 || path[0] == '/' || strspn(path, allowed) < len)
 		fatal(EX_CONFIG,
 		      "%s is not s3://BUCKET/PREFIX of letters, digits and the characters -._/",
 		      o->to);
-	if (endpoint + len + strlen(region) + 32 > sizeof(s3->base))
+	if (endpoint + len + 32 > sizeof(s3->base))
 		fatal(EX_CONFIG, "the archive URL is too long");
-	if (endpoint > 0)
-		snprintf(s3->base, sizeof(s3->base), "%s%.*s/%.*s", missing_scheme(o->endpoint),
-			 (int)endpoint, o->endpoint, (int)len, path);
-	else
-		snprintf(s3->base, sizeof(s3->base), "https://s3.%s.amazonaws.com/%.*s", region,
-			 (int)len, path);
+	snprintf(s3->base, sizeof(s3->base), "%s%.*s/%.*s", missing_scheme(url), (int)endpoint, url,
+		 (int)len, path);
 }
 
 /* It may become part of a host name. */

@@ -145,6 +145,16 @@ static void put_search(struct buf *out, const struct summary_search *s)
 	put_number(out, "bytes", s->bytes);
 	put_number(out, "indexed_percent", s->indexed_percent);
 	put_number(out, "unlinked_vectors", s->unlinked_vectors);
+	json_begin_array(out, "index_list");
+	for (unsigned i = 0; i < summary.index_count; i++) {
+		json_begin_object(out, NULL);
+		json_put_string(out, "name", summary.index[i].name);
+		json_put_string(out, "state", summary.index[i].state);
+		put_number(out, "documents", summary.index[i].documents);
+		put_number(out, "failures", summary.index[i].failures);
+		json_end_object(out);
+	}
+	json_end_array(out);
 	json_end_object(out);
 }
 
@@ -177,6 +187,8 @@ void report_write_json(struct buf *out)
 
 	json_begin_object(out, NULL);
 	json_put_string(out, "state", summary.state);
+	json_put_bool(out, "impaired", summary.is_impaired);
+	json_put_string(out, "role", summary.role);
 	json_put_string(out, "version", summary.version);
 	put_number(out, "node_id", summary.node_id);
 	put_conditions(out);

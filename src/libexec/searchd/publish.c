@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/ipc/index_rows.h"
 #include "capacity.h"
 #include "heap.h"
 #include "indexes.h"
@@ -51,6 +52,28 @@ void publish_indexes(void)
 	capacity_publish();
 }
 
+/* Fills the rows from `count` on with the indexes that have failures, or with the others. Returns
+ * the new count. */
+static unsigned put_rows(struct index_rows *rows, unsigned count, bool with_failures)
+{
+	list_each (it, &searchd.indexes) {
+		const struct index *ix = index_at(it);
+		const struct search_statistics *figures = &ix->state.statistics;
+		if (ix->is_dropped || count == INDEX_ROWS_MAX ||
+		    (ix->is_failed || figures->failures > 0) != with_failures)
+			continue;
+		struct index_row row = {
+			.documents = ix->is_failed ? 0 : figures->documents,
+			.failures = figures->failures,
+			.percent = ix->state.is_complete ? 100 : (uint32_t)(100 * ix->scanned),
+			.is_failed = ix->is_failed,
+		};
+		put_name(row.name, ix);
+		rows->row[count++] = row;
+	}
+	return count;
+}
+
 /* The page has the times of earlier processes too. */
 static void add_time(_Atomic uint64_t *total, uint64_t *added, struct timeval time)
 {
@@ -72,6 +95,8 @@ void publish_statistics(void)
 			ix->state.statistics.vector_bytes > 0; /* linkers change them */
 	}
 	publish_indexes();
+	struct index_rows *rows = index_rows_of(page);
+	rows->count = put_rows(rows, put_rows(rows, 0, true), false);
 	page->rescans = changes_restarts(searchd.changes);
 	page->memory_bytes = heap_bytes();
 	page->beat_ms = clock_mono_ms();

@@ -83,13 +83,16 @@ static void run_health(struct admin_client *client, const struct words *args)
 	struct buf text = { 0 };
 	struct health health;
 
-	(void)args;
+	if (args->n > 1 && !is_word(args, 1, "--strict")) {
+		refuse(client, "usage: health [--strict]");
+		return;
+	}
 	health_evaluate(client->sup, &health);
-	buf_printf(&text, "%s\n", health.state);
+	buf_printf(&text, "%s\n", health.is_impaired ? "impaired" : health.state);
 	health_write_text(&health, &text);
 	admin_text(client, &text);
 	buf_free(&text);
-	admin_end(client, health.is_ok ? 0 : 1);
+	admin_end(client, health.is_ok && (args->n == 1 || health.count == 0) ? 0 : 1);
 	health_fini(&health);
 }
 
@@ -408,7 +411,7 @@ static const struct {
 	{ "quarantine", run_quarantine, 4, true },
 	{ "abi", run_version, 1, false },
 	{ ADMIN_IMPORT_MODE, run_import_mode, 1, true },
-	{ "health", run_health, 1, false },
+	{ "health", run_health, 2, false },
 	{ "upgrade", run_upgrade, 2, true },
 	{ "metrics", run_metrics, 1, false },
 	{ "hotkeys", run_hotkeys, 6, false },

@@ -12,6 +12,7 @@
 #include "admin/slot_report.h"
 #include "config/settings_sync.h"
 #include "gossip/gossip.h"
+#include "gossip/sole_primary.h"
 #include "health/health.h"
 #include "jobs/archiver.h"
 #include "jobs/follower.h"
@@ -130,6 +131,7 @@ void status_text(struct supervisor *sup, struct buf *out)
 	health_fini(&health);
 	if (sup->is_adopted)
 		buf_append_str(out, "shared memory was taken over from the previous instance\n");
+	buf_printf(out, "role: %s\n", sole_primary_role(sup));
 	text_memory(sup, out);
 	text_archive(sup, out);
 	text_import(sup, out);
@@ -150,6 +152,7 @@ void status_text(struct supervisor *sup, struct buf *out)
 			   slot->ready_ns != 0 ? age : "-", slot->deaths, start_name(slot), note);
 	}
 	text_shards(sup, out);
+	search_report_text(sup, out);
 }
 
 /* ---- JSON
@@ -263,6 +266,7 @@ void status_json(struct supervisor *sup, struct buf *out)
 	health_evaluate(sup, &health);
 	health_write_json(&health, out);
 	health_fini(&health);
+	json_put_string(out, "node_role", sole_primary_role(sup));
 	json_put_int(out, "pid", getpid());
 	json_put_uint(out, "abi", BH_ABI);
 	json_put_uint(out, "up_ms", clock_mono_ms() - sup->started_ms);

@@ -32,6 +32,25 @@ static enum primary find_primary(const struct supervisor *sup)
 	return partset_includes(&routes.writable, &all) ? PRIMARY_HERE : PRIMARY_UNKNOWN;
 }
 
+const char *sole_primary_role(const struct supervisor *sup)
+{
+	const enum primary primary = find_primary(sup);
+	struct gossip_status status;
+	const struct mesh_primary_status *mesh = &status.mesh.primary;
+
+	if (primary == PRIMARY_HERE)
+		return "primary";
+	if (!sup->has_gossip)
+		return "replica";
+	if (!gossippage_status(sup->segments.gossip_map, clock_mono_ms(), &status))
+		return "unknown";
+	if (!mesh->has_primary)
+		return "one of several writers";
+	if (mesh->own.partitions > 0 && mesh->own.partitions < BH_PARTITIONS)
+		return "primary of some partitions";
+	return primary == PRIMARY_ELSEWHERE ? "replica" : "unknown";
+}
+
 static bool are_up(const struct slot *slots, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++) {

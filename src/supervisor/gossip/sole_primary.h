@@ -15,4 +15,8 @@ void sole_primary_begin_pause(struct supervisor *sup);
  * lasts. Ends the pause if the node is back, or another one is the primary. */
 bool sole_primary_check(struct supervisor *sup, bool is_ready);
 
+/* Returns the node's role, for people: "primary", "replica", "primary of some partitions", "one of
+ * several writers" or "unknown". */
+const char *sole_primary_role(const struct supervisor *sup);
+
 #endif

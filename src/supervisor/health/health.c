@@ -42,7 +42,7 @@ enum {
 
 #define CATCHING_UP_TEXT "the node is catching up with its peers, clients get LOADING"
 
-enum severity { SEVERITY_ERROR, SEVERITY_WARNING };
+enum severity { SEVERITY_ERROR, SEVERITY_HARM, SEVERITY_WARNING };
 
 static const struct {
 	const char *name;
@@ -632,6 +632,8 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	ret->is_degraded =
 		ret->count > 0 && kinds[ret->condition[0].kind].severity == SEVERITY_ERROR;
 	ret->is_ok = !ret->is_degraded;
+	for (size_t i = 0; i < ret->count && ret->is_ok; i++)
+		ret->is_impaired |= kinds[ret->condition[i].kind].severity == SEVERITY_HARM;
 	ret->state = ret->is_ok ? "ok" : "degraded";
 }
 
@@ -646,7 +648,7 @@ void health_write_text(const struct health *health, struct buf *out)
 		const struct health_condition *c = &health->condition[i];
 
 		buf_printf(out, "%s%s%s%s\n",
-			   kinds[c->kind].severity == SEVERITY_WARNING ? "warning: " : "", c->text,
+			   kinds[c->kind].severity != SEVERITY_ERROR ? "warning: " : "", c->text,
 			   c->detail[0] ? ": " : "", c->detail);
 	}
 }
@@ -654,6 +656,7 @@ void health_write_text(const struct health *health, struct buf *out)
 void health_write_json(const struct health *health, struct buf *out)
 {
 	json_put_string(out, "health", health->state);
+	json_put_bool(out, "impaired", health->is_impaired);
 	json_begin_array(out, "conditions");
 	for (size_t i = 0; i < health->count; i++) {
 		const struct health_condition *c = &health->condition[i];

@@ -27,6 +27,7 @@ struct health_condition {
 struct health {
 	const char *state; /* "ok" (perhaps with warnings), "degraded", "starting" or "stopping" */
 	bool is_ok, is_degraded;
+	bool is_impaired; /* it is ok for programs, but people are told of harm to the data */
 	/* In the order of conditions.def, so errors come first. At most one of each kind for each
 	 * process or peer, and no two with the same text. */
 	struct health_condition *condition;

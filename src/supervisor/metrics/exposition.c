@@ -90,6 +90,8 @@ static void put_node(struct scrape *s)
 	    is_ready && !readiness_is_lost(sup));
 	put(s, "primary", "1 if the node is the one that takes all writes.",
 	    sole_primary_check(sup, is_ready));
+	metrics_family(&s->w, "role_info", "Role of the node, as in bulkheadctl status.");
+	put_info(s, "role", sole_primary_role(sup));
 	put(s, "uptime_seconds", "Time since the supervisor started.",
 	    (double)(clock_mono_ms() - sup->started_ms) / 1e3);
 	put_count(s, "crashes_total", "Entries added to bulkheadctl crash list.",
@@ -118,6 +120,8 @@ static void put_health(struct scrape *s)
 	metrics_family(&s->w, "state_info", "State of the node, as in bulkheadctl health.");
 	put_info(s, "state", health.state);
 	put(s, "healthy", "1 if the node is ready and not degraded.", health.is_ok);
+	put(s, "impaired", "1 if it is healthy, but data is lost, out of date or not backed up.",
+	    health.is_impaired);
 	metrics_family(&s->w, "health_condition_info", "A line of bulkheadctl health.");
 	for (size_t i = 0; i < health.count; i++) {
 		counts[health.condition[i].kind]++;

@@ -7,6 +7,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/json.h"
+#include "bulkhead/ipc/index_rows.h"
 #include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/ipc/searchpage.h"
 
@@ -115,6 +116,98 @@ void search_report_health(const struct supervisor *sup, struct health *h, search
 		    "see bulkheadctl crash list");
 }
 
+/* ---- each index ---- */
+
+struct listed_index {
+	char name[DETAIL_MAX]; /* printable, and unique in its list */
+	const char *state;
+	struct index_row row;
+};
+
+/* Returns how many there are. */
+static unsigned list_indexes(const struct supervisor *sup, struct listed_index list[INDEX_ROWS_MAX])
+{
+	const struct index_rows *rows = index_rows_of(sup->segments.search_map);
+	const uint64_t count = sup->search.policy.state == SLOT_UP ? rows->count : 0;
+	unsigned n = 0;
+
+	for (; n < count && n < INDEX_ROWS_MAX; n++) {
+		struct listed_index *ix = &list[n];
+
+		ix->row = rows->row[n];
+		ix->state = ix->row.is_failed       ? "failed"
+			    : ix->row.percent < 100 ? "building"
+						    : "ok";
+		quote(ix->row.name, ix->name);
+		for (unsigned i = 0; i < n; i++) { /* long names may begin alike */
+			const size_t len = strlen(ix->name);
+
+			if (strcmp(list[i].name, ix->name) == 0)
+				snprintf(ix->name + len, sizeof(ix->name) - len, " #%u", n + 1);
+		}
+	}
+	return n;
+}
+
+void search_report_text(const struct supervisor *sup, struct buf *out)
+{
+	struct listed_index list[INDEX_ROWS_MAX];
+	const unsigned count = list_indexes(sup, list);
+	const uint64_t all = sup->segments.search_map->indexes;
+
+	if (count > 0)
+		buf_printf(out, "\n%-24s  %-8s  %7s  %12s  %10s\n", "index", "state", "scanned",
+			   "documents", "failures");
+	for (const struct listed_index *ix = list; ix < list + count; ix++)
+		buf_printf(out, "%-24s  %-8s  %5u %%  %12" PRIu64 "  %10" PRIu64 "\n", ix->name,
+			   ix->state, ix->row.percent, ix->row.documents, ix->row.failures);
+	if (count == INDEX_ROWS_MAX && all > count)
+		buf_printf(out, "and %" PRIu64 " more; see FT._LIST\n", all - count);
+}
+
+static void json_indexes(const struct supervisor *sup, struct buf *out)
+{
+	struct listed_index list[INDEX_ROWS_MAX];
+	const unsigned count = list_indexes(sup, list);
+
+	json_begin_array(out, "index_list");
+	for (const struct listed_index *ix = list; ix < list + count; ix++) {
+		json_begin_object(out, NULL);
+		json_put_string(out, "name", ix->name);
+		json_put_string(out, "state", ix->state);
+		json_put_uint(out, "percent", ix->row.percent);
+		json_put_uint(out, "documents", ix->row.documents);
+		json_put_uint(out, "failures", ix->row.failures);
+		json_end_object(out);
+	}
+	json_end_array(out);
+}
+
+static void put_indexes(const struct supervisor *sup, struct metrics_writer *w)
+{
+	struct listed_index list[INDEX_ROWS_MAX];
+	const unsigned count = list_indexes(sup, list);
+
+	metrics_family(w, "index_state_info", "State of an index: ok, building or failed.");
+	for (unsigned i = 0; i < count; i++) {
+		metrics_label(w, "index", list[i].name);
+		metrics_label(w, "state", list[i].state);
+		metrics_sample(w, 1);
+	}
+	metrics_family(w, "index_documents", "Documents in an index.");
+	for (unsigned i = 0; i < count; i++) {
+		metrics_label(w, "index", list[i].name);
+		metrics_sample(w, (double)list[i].row.documents);
+	}
+	metrics_family(w, "index_failures", "hash_indexing_failures of FT.INFO.");
+	for (unsigned i = 0; i < count; i++) {
+		metrics_label(w, "index", list[i].name);
+		metrics_sample(w, (double)list[i].row.failures);
+	}
+}
+
+/* ---- the whole process ---- */
+
 void search_report_json(const struct supervisor *sup, struct buf *out)
 {
 	if (!sup->has_search)
@@ -123,6 +216,7 @@ void search_report_json(const struct supervisor *sup, struct buf *out)
 #define FIGURE(name, help) json_put_uint(out, #name, sup->segments.search_map->name);
 #include "bulkhead/ipc/searchpage.def"
 #undef FIGURE
+	json_indexes(sup, out);
 	json_end_object(out);
 }
 
@@ -143,4 +237,5 @@ void search_report_metrics(const struct supervisor *sup, struct metrics_writer *
 #undef FIGURE
 	put(w, "search_cpu_seconds_total", "CPU time of the search process.",
 	    (double)(page->cpu_user_us + page->cpu_sys_us) / 1e6);
+	put_indexes(sup, w);
 }

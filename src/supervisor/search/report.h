@@ -21,4 +21,7 @@ bool search_is_changing(const struct slot *slot);
 /* Writes the note of a process that is up. */
 void search_report_note(const struct supervisor *sup, char *dst, size_t size);
 
+/* Appends a table of the indexes, if there are any. */
+void search_report_text(const struct supervisor *sup, struct buf *out);
+
 #endif

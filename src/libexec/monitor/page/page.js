@@ -33,7 +33,7 @@ function age(seconds) {
 
 function severity(state) {
   if (["ok", "up", "online"].includes(state)) return "good";
-  return ["starting", "loading", "draining", "stopping", "syncing", "relayed", "warning", WITH_WARNINGS].includes(state) ? "warn" : "bad";
+  return ["starting", "loading", "building", "draining", "stopping", "syncing", "relayed", "warning", WITH_WARNINGS].includes(state) ? "warn" : "bad";
 }
 
 // ---- elements ----
@@ -160,17 +160,25 @@ function drawSearch(search) {
   byId("search").parentElement.hidden = search.indexes === null;
   fillTiles("search", [
     ["Indexes", count(search.indexes)],
-    ["Indexed", percent(search.indexed_percent / 100)],
+    ["Scanned", percent(search.indexed_percent / 100)],
     ["Documents", count(search.documents)],
     ["Index memory", bytes(search.bytes)],
     ["Vectors to link", count(search.unlinked_vectors)],
+  ]);
+  byId("indexes").parentElement.hidden = search.index_list.length === 0;
+  fillTable("indexes", search.index_list, [
+    ["index", (index) => index.name, "text"],
+    ["state", (index) => badge(index.state), "text"],
+    ["documents", (index) => count(index.documents)],
+    ["failures", (index) => html("span", index.failures > 0 ? "bad" : "", count(index.failures))],
   ]);
 }
 
 function drawHealth(node) {
   const omitted = node.condition_total - node.conditions.length;
   const more = omitted > 0 ? [{ severity: "", condition: "", text: `and ${omitted} more; see bulkheadctl health` }] : [];
-  showState(node.state === "ok" && node.condition_total > 0 ? WITH_WARNINGS : node.state);
+  const state = node.state === "ok" && node.condition_total > 0 ? WITH_WARNINGS : node.state;
+  showState(node.impaired ? "impaired" : state);
   byId("health").hidden = node.condition_total === 0;
   fillTable("conditions", [...node.conditions, ...more], [
     ["severity", (c) => badge(c.severity), "text"],
@@ -223,7 +231,7 @@ function draw(node) {
   const id = node.node_id === null ? "" : `node ${node.node_id} · `;
 
   drawHealth(node);
-  byId("about").textContent = `${id}${location.host} · version ${node.version} · up ${age(node.uptime_s)}`;
+  byId("about").textContent = `${id}${node.role} · ${location.host} · version ${node.version} · up ${age(node.uptime_s)}`;
   for (const section of document.querySelectorAll(".replicated")) section.hidden = node.peers.length === 0;
   drawTotals(node);
   drawPersistence(node);
