@@ -478,8 +478,9 @@ def test_many_connections(make_cluster, limit, count):
         done = cluster.ctl(*how, check=False)
         assert (done.returncode, "prlimit" in done.stderr) == ((1, True) if limit < 1000 else (0, False))
     assert [c("CLIENT", "ID") for c in connections] == ids
-    cluster.ctl("upgrade", "--force")
+    done = cluster.ctl("upgrade", "--force", check=False)
     kept = count - cluster.log().count("too many connections")
+    assert done.returncode == 0 and (f"lost in the handover: {count - kept};" in done.stderr) == (kept < count)
     assert (500 < kept < count) if limit < 1000 else kept == count
     assert [c("CLIENT", "ID") for c in connections[:kept]] == ids[:kept]
     assert all(is_closed(c) for c in connections[kept:])

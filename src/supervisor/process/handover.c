@@ -27,6 +27,7 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 
+#include "admin/admin.h"
 #include "crossshard/proxydeath.h"
 #include "crossshard/tickets.h"
 #include "process/roles.h"
@@ -263,14 +264,16 @@ void handover_proxy_gone(struct slot *proxy, bool is_clean)
 	log_info("%s: holding %u connections for its successor", slot_name(proxy), count(h));
 }
 
-uint64_t handover_take_dropped(const struct slot *slot)
+bool handover_report_dropped(const struct slot *slot, struct admin_client *client)
 {
-	if (slot->role != ROLE_PROXY)
-		return 0;
-	const uint64_t dropped = losses[slot->index].clients;
-
+	if (slot->role != ROLE_PROXY || losses[slot->index].clients == 0)
+		return false;
+	if (client)
+		admin_err(client,
+			  "%s: connections lost in the handover: %" PRIu64 "; see the log\n",
+			  slot_name(slot), losses[slot->index].clients);
 	losses[slot->index].clients = 0;
-	return dropped;
+	return true;
 }
 
 uint32_t handover_connections(const struct slot *slot)

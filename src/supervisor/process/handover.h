@@ -4,6 +4,8 @@
 
 #include "supervisor.h"
 
+struct admin_client;
+
 /* Takes over what the previous supervisor held during an upgrade. Once, before segments_open(). */
 void handover_open(struct supervisor *sup);
 
@@ -25,9 +27,10 @@ void handover_on_done(struct slot *proxy, const struct control_message *msg);
 /* A proxy that had been started with GO was reaped. */
 void handover_proxy_gone(struct slot *proxy, bool is_clean);
 
-/* After that: returns, once, how many connections the slot's handover has failed to keep. Those
- * that are never passed on, such as TLS, count only if they were cut off. */
-uint64_t handover_take_dropped(const struct slot *slot);
+/* After that: returns true, once, if the slot's handover has lost connections, and tells `client`
+ * unless that is NULL. Those that are never passed on, such as TLS, count only if they were cut
+ * off. */
+bool handover_report_dropped(const struct slot *slot, struct admin_client *client);
 
 /* Returns how many connections are held for the slot. */
 uint32_t handover_connections(const struct slot *slot);

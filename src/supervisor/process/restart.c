@@ -9,7 +9,6 @@
  */
 #include "process/restart.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <sysexits.h>
 
@@ -88,7 +87,7 @@ static void ask(struct admin_client *client)
 			  slot->generation);
 	log_info("%s: restart%s requested by an operator", slot_label(slot),
 		 job->is_now ? " without waiting" : "");
-	(void)handover_take_dropped(slot); /* of a restart that nobody has watched */
+	(void)handover_report_dropped(slot, NULL); /* of a restart that nobody has watched */
 	if (!job->is_now) {
 		sole_primary_begin_pause(slot->sup);
 		handover_ask(slot, (uint32_t)slot->sup->settings.restart_deadline_ms);
@@ -171,17 +170,6 @@ static void advance(struct restart_job *job)
 		end_job(job, job->has_dropped_clients);
 }
 
-static void report_dropped(struct restart_job *job, const struct slot *slot)
-{
-	const uint64_t dropped = job->is_now ? 0 : handover_take_dropped(slot);
-
-	if (dropped == 0)
-		return;
-	job->has_dropped_clients = true;
-	admin_err(job->client, "%s: connections lost in the handover: %" PRIu64 "; see the log\n",
-		  slot_name(slot), dropped);
-}
-
 static void observe(struct restart_job *job, struct slot *slot, enum restart_step step)
 {
 	switch (step) {
@@ -193,7 +181,7 @@ static void observe(struct restart_job *job, struct slot *slot, enum restart_ste
 		admin_out(job->client, "%s: started pid %d, generation %u, after %.1f ms\n",
 			  slot_name(slot), (int)slot->pid, slot->generation,
 			  ms_since(job->asked_ns));
-		report_dropped(job, slot);
+		job->has_dropped_clients |= handover_report_dropped(slot, job->client);
 		if (handover_connections(slot) > 0)
 			admin_out(job->client, "%s: connections handed over: %u\n", slot_name(slot),
 				  handover_connections(slot));

@@ -287,6 +287,8 @@ void upgrade_exec(struct supervisor *sup)
 		sup->upgrade.kind == OPERATION_NODE_RESTART || users_wait_holds_logins(sup)
 			? MESH_SYNCING
 			: gossip_catch_up(sup);
+	for (uint32_t i = 0; i < sup->proxies && client; i++)
+		(void)handover_report_dropped(&sup->proxy[i], client);
 	if (client) {
 		origin.operator_fd = client->fd;
 		inherit_note(OPERATOR_NAME, client->fd);
