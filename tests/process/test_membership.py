@@ -143,6 +143,9 @@ def test_forgotten_node_returns_only_empty(make_mesh):
     assert_read_only(c)
     assert "can rejoin only with an empty data directory" in c.log()
     assert c.redis.get("unsent") == "1" and a.redis.get("unsent") is None
+    assert "bulkheadctl export can still read its data" in c.log()
+    c.ctl("export", c.directory / "saved.rdb")
+    assert b"unsent" in (c.directory / "saved.rdb").read_bytes()
 
     assert c.stop() == 0
     c.lose_disk()

@@ -160,8 +160,9 @@ static void consider(struct supervisor *sup, const char *name, bool is_aof)
 		log_info("%s/%s is not loaded: the server has its own WAL", sup->dir, name);
 	} else {
 		log_warn("%s/%s is not loaded: the server has its own WAL; "
-			 "to load it, use bulkheadctl import",
-			 sup->dir, name);
+			 "to %s, use bulkheadctl import%s",
+			 sup->dir, name, is_aof ? "replace the data with it" : "load it",
+			 is_aof ? " --flush" : "");
 	}
 }
 
