@@ -8,7 +8,6 @@ import socket
 import pytest
 
 from harness import await_event
-from installation import install, replace
 from resharding import note_count
 
 REQUESTS = {"upgrade": "upgrade", "restore": "install-restore", "worker": "restart worker 0", "proxy": "restart proxy 0",
@@ -44,15 +43,12 @@ class Request:
 
 
 @pytest.fixture
-def make_node(make_mesh, make_cluster, tmp_path):
-    """Starts a lone member or a cache, whose new workers and proxies wait while node.gate exists."""
+def make_node(make_mesh, make_cluster):
+    """Starts a lone member or a cache, without the deadlines that would end a held operation."""
     def make(is_member=True):
-        programs, gate = install(tmp_path / "programs"), tmp_path / "gate"
-        for role in "worker", "proxy":
-            replace(programs / f"bulkhead-{role}", f'[[ $1 = --* ]] || while [ -e {gate} ]; do sleep 0.01; done\nexec "$REAL" "$@"')
-        options = {"programs": programs, "shutdown_deadline_ms": 600000, "config": "[server]\n"}
+        options = {"shutdown_deadline_ms": 600000, "restart_deadline_ms": 600000, "worker_stall_ms": 600000, "config": "[server]\n"}
         node = make_mesh([1], **options)[0] if is_member else make_cluster(1, **options)
-        node.gate, node.redis = gate, node.client()
+        node.redis = node.client()
         node.redis.mset({key: random.randbytes(1 << 20) for key in range(16)})  # more than the buffers of an export
         return node
     return make
@@ -77,12 +73,14 @@ def importing(node):
 
 
 @contextlib.contextmanager
-def restarting(node, role):
-    node.gate.touch()
-    request = Request(node, REQUESTS[role])
-    assert request.read_until("started pid") is None
+def replacing(node, role, wanted):
+    """The request runs, but cannot stop the frozen process."""
+    pid = node.pid(role)
+    os.kill(pid, signal.SIGSTOP)
+    request = Request(node, REQUESTS[wanted])
+    await_event("it runs", lambda: "requested by an operator" in node.log())
     yield
-    node.gate.unlink()
+    os.kill(pid, signal.SIGCONT)
     request.finish()
 
 
@@ -103,37 +101,21 @@ def await_wal(node):
 
 @contextlib.contextmanager
 def enabling_the_wal(node):
-    node.gate.touch()
-    worker = node.pid("worker")
-    node.redis.config_set("appendonly", "yes")
-    await_event("the worker is replaced", lambda: node.pid("worker") not in (0, worker))
+    node.redis.config_set("checkpoint-rate", "10kb", "appendonly", "yes")
     yield
-    node.gate.unlink()
+    node.redis.config_set("checkpoint-rate", 0)
     await_wal(node)
-
-
-@contextlib.contextmanager
-def upgrading(node):
-    """The roles cannot stop while gossip is frozen."""
-    gossip = node.pid("gossip")
-    os.kill(gossip, signal.SIGSTOP)
-    request = Request(node, "upgrade")
-    await_event("the roles are stopping", lambda: "upgrade requested" in node.log())
-    yield
-    with contextlib.suppress(ProcessLookupError):
-        os.kill(gossip, signal.SIGCONT)
-    request.finish()
 
 
 # What is running, how it is named, which requests wait for it, and which it refuses. All others go on beside it.
 RUNNING = {
     "export": (exporting, "an export is running", {"upgrade", "restore", "proxy"}, set()),
     "import": (importing, "an import is running", set(), {"upgrade", "restore"}),
-    "worker": (lambda node: restarting(node, "worker"), "a worker is being restarted", {"upgrade", "restore"}, {"reshard"}),
-    "proxy": (lambda node: restarting(node, "proxy"), "a proxy is being restarted", {"upgrade", "restore"}, set()),
+    "worker": (lambda node: replacing(node, "worker", "worker"), "a worker is being restarted", {"upgrade", "restore"}, {"reshard"}),
+    "proxy": (lambda node: replacing(node, "proxy", "proxy"), "a proxy is being restarted", {"upgrade", "restore"}, set()),
     "reshard": (resharding, "reshard is running", {"worker"}, {"upgrade", "restore", "reshard"}),
     "wal": (enabling_the_wal, "appendonly is being turned on", {"upgrade"}, {"reshard"}),
-    "upgrade": (upgrading, "an upgrade is running", set(), set(REQUESTS)),
+    "upgrade": (lambda node: replacing(node, "worker", "upgrade"), "an upgrade is running", set(), set(REQUESTS)),
 }
 
 
