@@ -170,6 +170,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/reply/pending.h \
 	src/proxy/reply/reply.c \
 	src/proxy/reply/reply.h \
+	src/proxy/reply/unsaved.c \
+	src/proxy/reply/unsaved.h \
 	src/proxy/report/client_registry.c \
 	src/proxy/report/client_registry.h \
 	src/proxy/report/figures.c \

@@ -23,6 +23,7 @@
 #include "reply/loan.h"
 #include "reply/merge.h"
 #include "reply/pending.h"
+#include "reply/unsaved.h"
 #include "routing/again.h"
 #include "routing/blocked.h"
 #include "routing/scripts.h"
@@ -34,11 +35,6 @@
 #include "stats/spans.h"
 #include "stats/stats.h"
 
-#define UNSAVED \
-	"-MISCONF Errors writing to the AOF file: the change is in memory, but not on the disk\r\n"
-#define UNSAVED_READ \
-	"-MISCONF Errors writing to the AOF file: the reply could show a change that is not on " \
-	"the disk\r\n"
 #define CANNOT_BLOCK "-ERR internal error: the command cannot block\r\n"
 
 /* A single-shard script asks for all shards only if a cold start has lost its text and the worker
@@ -201,12 +197,19 @@ static void deliver_needs_all(struct shard_link *l, struct pending *p,
 	shards_note_reply(l);
 }
 
-/* The shard's disk refuses what the command may have written or read. */
-static bool is_unsaved(const struct pending *p, const struct reply_head *head)
+/* Returns true if an error has taken the place of a reply that the disk has not confirmed. */
+__attribute__((noinline)) static bool is_unsaved(const struct shard_link *l, struct pending *p,
+						 const struct reply_head *head,
+						 const uint8_t *payload)
 {
-	return (head->flags & REPLY_IS_UNSAVED) &&
-	       !(head->flags & (REPLY_IS_ERROR | REPLY_IS_RETRY)) && head->kind != REPLY_SLOW &&
-	       command_touches_data(&command_table[p->command]);
+	const char *error = unsaved_reply_error(&command_table[p->command], head, payload);
+	struct buf reply = { 0 };
+	if (error == NULL)
+		return false;
+	resp_write_error(&reply, error);
+	take_part(p, l->index, reply.data, reply.len, true);
+	buf_free(&reply);
+	return true;
 }
 
 /* The node has begun to leave since the write was admitted, and may have handed over without it. */
@@ -307,10 +310,7 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 	note_size(p, head->kind == REPLY_BLOB ? blob.len : head->len);
 	if (is_stranded(p, head))
 		pending_fail(p, ERR_LEFT_MEANWHILE);
-	if (is_unsaved(p, head)) {
-		const bool is_read = command_table[p->command].flags & CMD_READONLY;
-		const char *error = is_read ? UNSAVED_READ : UNSAVED;
-		take_part(p, l->index, error, strlen(error), true);
+	if ((head->flags & REPLY_IS_UNSAVED) && is_unsaved(l, p, head, payload)) {
 		if (was_owed)
 			shards_note_reply(l);
 		return true;

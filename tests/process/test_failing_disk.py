@@ -217,6 +217,23 @@ def test_a_failing_disk_hides_only_unsynced_writes(disk, write, hidden, shown):
         client.execute_command(*command.split())
 
 
+def test_errors_and_searches_show_no_unsynced_write(disk):
+    node = disk.start(appendonly="yes", appendfsync="always")
+    client = node.client()
+    client.execute_command("FT.CREATE", "i", "SCHEMA", "t", "TAG")
+    assert client.execute_command("FT.SEARCH", "i", "*") == [0]
+    disk.become(FULL)
+    assert "the change is in memory" in error_of(node, "HSET", "k", "t", "new")
+    script = "return redis.error_reply(redis.call('hget', KEYS[1], 't'))"
+    for command in (["GET", "k"], ["EVAL_RO", script, 1, "k"], ["FT.SEARCH", "i", "*"], ["FT.TAGVALS", "i", "t"]):
+        assert "could show a change" in error_of(node, *command), command
+    assert error_of(node, "EVAL", script, 1, "k").startswith("MISCONF")
+    assert "No space left" in error_of(node, "SET", "k", "v")
+    disk.become(GOOD)
+    await_event("writes are accepted", lambda: accepts_writes(node))
+    assert client.execute_command("FT.TAGVALS", "i", "t") == ["new"]
+
+
 @contextlib.contextmanager
 def traced(pid, path):
     """Records the system calls of the process' main thread, with the path of each descriptor."""

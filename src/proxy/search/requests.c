@@ -30,6 +30,7 @@
 #include "redirect/strong.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
+#include "reply/unsaved.h"
 #include "routing/barriers.h"
 #include "routing/blocked.h"
 #include "routing/quarantine.h"
@@ -393,6 +394,8 @@ static const char *obstacle(const struct search *s)
 	}
 	if (strong_is_stalled())
 		return strong_no_quorum(); /* no cut would be confirmed */
+	if (unsaved_read_error())
+		return unsaved_read_error();
 	if (s->state != SENT &&
 	    proxy.mono_ms > s->begun_ms + (uint64_t)proxy.settings.search_wait_ms &&
 	    has_lasted(0, s))
@@ -453,6 +456,8 @@ static const char *first_refusal(const struct client *c, uint32_t argc, const st
 		return "ERR this server was built without search";
 	if (!cluster_mode(&proxy.settings).has_all_keys && !has_no_index())
 		return "ERR search needs all keys on every node, but replication-factor is set";
+	if (!has_no_index() && unsaved_read_error())
+		return unsaved_read_error();
 	for (uint32_t i = 0; i < argc; i++)
 		bytes += ARGUMENT_OVERHEAD + (uint64_t)argv[i].len;
 	if (bytes > SEARCH_REQUEST_BYTES_MAX)

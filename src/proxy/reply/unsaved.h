@@ -1,0 +1,15 @@
+/* With `appendfsync always` and a failing disk, MISCONF replaces each reply that could show a write
+ * which is not on the disk (log/unsynced.h). */
+#ifndef BULKHEAD_PROXY_REPLY_UNSAVED_H
+#define BULKHEAD_PROXY_REPLY_UNSAVED_H
+
+#include "bulkhead/command/table.h"
+#include "bulkhead/ipc/link_layout.h"
+
+/* Returns the error that replaces a record with REPLY_IS_UNSAVED, or NULL if the record stands. */
+const char *unsaved_reply_error(const struct command *cmd, const struct reply_head *head,
+				const uint8_t *payload);
+/* Returns the error for a read of all shards that does not pass through their workers, or NULL. */
+const char *unsaved_read_error(void);
+
+#endif
