@@ -4,6 +4,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/mesh/page.h"
+#include "reply/reply.h"
 
 #define NO_MAJORITY "this node cannot reach a majority, command not executed"
 

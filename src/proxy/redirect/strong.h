@@ -5,8 +5,6 @@
 
 #include "proxy.h"
 
-#define ERR_UNCERTAIN \
-	"UNCERTAIN no majority has confirmed the command, which may or may not take effect"
 #define ERR_REPLICA_READ \
 	"READONLY this node is a replica: use the primary, or send READONLY to accept stale reads"
 

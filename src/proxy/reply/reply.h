@@ -4,6 +4,9 @@
 
 #include "proxy.h"
 
+#define ERR_UNCERTAIN \
+	"UNCERTAIN no majority has confirmed the command, which may or may not take effect"
+
 /* Where a reply of the running command goes, in order; end with client_reply_end(). */
 struct buf *client_reply(struct client *c);
 void client_reply_end(struct client *c);

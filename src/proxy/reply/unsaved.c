@@ -4,7 +4,6 @@
 
 #include "bulkhead/base/cluster_mode.h"
 #include "proxy.h"
-#include "routing/shards.h"
 
 #define PREFIX "MISCONF Errors writing to the AOF file: "
 #define ERR_UNSAVED_WRITE PREFIX "the change is in memory, but not on the disk"
