@@ -88,6 +88,10 @@ static uint64_t data_to_keep(const struct worker *w, const struct node_memory *m
 	uint64_t data = memory_data_bytes(&w->shard), keep = limit_for(own, tight, 1, own, all);
 	uint64_t most = limit_for(data, full < TIGHT_GROWTH_BYTES ? full : TIGHT_GROWTH_BYTES,
 				  w->shards, own, all);
+	/* Free chunks are about to be returned, so no key has to go for them. With indexes, most of
+	 * the part is their memory, which only the eviction of keys releases. */
+	if (most < data && searchpage_charge(w->search_page, data) == 0)
+		most = MIN(data, most + arena_reserve_bytes(&w->shard));
 	return most < keep ? most : keep;
 }
 
