@@ -186,8 +186,7 @@ static bool begin_snapshot(struct read *r)
 		const struct read_lookup *l = &r->lookups[i];
 		if (!arena_read_begin(l->view, l->key.partition, &r->seq[i]))
 			return false;
-		if (r->needs_sync && unsynced_has(l->view->page, &l->key) &&
-		    !FAULT_BREAKS("direct.unsynced"))
+		if (r->needs_sync && unsynced_has(l->view->page, &l->key))
 			return false;
 	}
 	for (uint64_t left = r->shards; left != 0; left &= left - 1) {

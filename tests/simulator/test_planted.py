@@ -28,7 +28,6 @@ class Bug:
 BUGS = [
     # The proxy
     Bug("direct.own_writes", "single", "operations", "serial-order", "transactions"),
-    Bug("direct.unsynced", "single", "disks", "serial-order", "objects appendfsync=always stalled_disk,power_failure"),
     Bug("handover.position", "single", "operations", "message-order", "messages proxy-balance=spread upgrade"),
     Bug("blocked.cancel", "single", "operations", "job-lost", "jobs shards=1"),
     Bug("waitaof.stable", "single", "disks", "confirmed-data", "ledger power_failure"),
