@@ -3,6 +3,7 @@
  * Decoding is for bytes from a damaged file or a less trusted process: whatever it accepts is an
  * effect that a mutator could have emitted, and encoding that gives the same bytes again.
  */
+#include <endian.h>
 #include <math.h>
 #include <string.h>
 
@@ -109,44 +110,46 @@ bool effect_is_valid(const struct effect *e)
 
 /* ---- encoding ---- */
 
-static void put_byte(struct buf *out, unsigned v)
+/* Each function below writes at `out`, where there is room, and advances it. */
+struct writer {
+	uint8_t *at;
+};
+
+static void put_byte(struct writer *out, unsigned v)
 {
-	uint8_t b = (uint8_t)v;
-	buf_append(out, &b, 1);
+	*out->at++ = (uint8_t)v;
 }
 
-static inline void put_varint(struct buf *out, uint64_t v)
+static inline void put_varint(struct writer *out, uint64_t v)
 {
-	buf_reserve(out, VARINT_BYTES_MAX);
-	out->len += varint_encode((uint8_t *)out->data + out->len, v);
+	out->at += varint_encode(out->at, v);
 }
 
-static void put_signed(struct buf *out, int64_t v)
+static void put_signed(struct writer *out, int64_t v)
 {
 	put_varint(out, (uint64_t)v << 1 ^ (v < 0 ? UINT64_MAX : 0));
 }
 
-static void put_word(struct buf *out, uint64_t word)
+static void put_word(struct writer *out, uint64_t word)
 {
-	uint8_t b[WORD_BYTES];
-	for (unsigned i = 0; i < WORD_BYTES; i++)
-		b[i] = (uint8_t)(word >> 8 * i);
-	buf_append(out, b, sizeof(b));
+	word = htole64(word);
+	out->at = mempcpy(out->at, &word, WORD_BYTES);
 }
 
-static void put_id(struct buf *out, struct stream_id id)
+static void put_id(struct writer *out, struct stream_id id)
 {
 	put_word(out, id.ms);
 	put_word(out, id.seq);
 }
 
-static void put_bytes(struct buf *out, const uint8_t *p, uint64_t n)
+static void put_bytes(struct writer *out, const uint8_t *p, uint64_t n)
 {
 	put_varint(out, n);
-	buf_append(out, p, n);
+	if (n > 0)
+		out->at = mempcpy(out->at, p, n);
 }
 
-static void put_hidden_db(struct buf *out, unsigned hidden)
+static void put_hidden_db(struct writer *out, unsigned hidden)
 {
 	const unsigned db = visible_db(hidden), table = hidden - hidden_db(db, 0);
 	const unsigned first = BH_MEMBER_DBS + db * STORED_TABLES;
@@ -162,7 +165,7 @@ static void put_hidden_db(struct buf *out, unsigned hidden)
 	}
 }
 
-static void put_db(struct buf *out, unsigned db)
+static void put_db(struct writer *out, unsigned db)
 {
 	if (db >= STAGED_DB)
 		put_byte(out, DB_BYTE_STAGED);
@@ -180,7 +183,7 @@ static void put_db(struct buf *out, unsigned db)
 	}
 }
 
-static void put_fields(struct buf *out, const struct effect *e, unsigned fields)
+static void put_fields(struct writer *out, const struct effect *e, unsigned fields)
 {
 	uint64_t score;
 	memcpy(&score, &e->score, sizeof(score));
@@ -212,10 +215,14 @@ static void put_fields(struct buf *out, const struct effect *e, unsigned fields)
 	}
 }
 
-void effect_encode(const struct effect *e, struct buf *out)
+void effect_encode(const struct effect *e, struct buf *to)
 {
+	enum { NUMBERS_BYTES_MAX = 160 }; /* of the head and of all fields */
 	bool all = e->partition == EFFECT_ALL_PARTITIONS;
 	BH_ASSERT(effect_is_valid(e));
+	buf_reserve(to, NUMBERS_BYTES_MAX + (size_t)e->key_len + e->delta_text_len + e->member_len +
+				e->value_len);
+	struct writer writer = { (uint8_t *)to->data + to->len }, *out = &writer;
 	put_byte(out, (unsigned)e->kind | (e->scope == EFFECT_LOCAL ? HEAD_LOCAL : 0u) |
 			      (all ? HEAD_ALL_PARTITIONS : 0u));
 	put_db(out, e->db);
@@ -225,6 +232,7 @@ void effect_encode(const struct effect *e, struct buf *out)
 	if (is_about_a_key(e->kind))
 		put_bytes(out, e->key, e->key_len);
 	put_fields(out, e, effect_fields(e->kind));
+	to->len = (size_t)(out->at - (uint8_t *)to->data);
 }
 
 /* ---- decoding ---- */
