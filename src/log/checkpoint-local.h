@@ -86,13 +86,26 @@ uint64_t checkpoint_count_keys(const struct shard *sh, unsigned first, unsigned 
 
 /* ---- writing ---- */
 
-/* A value of many blocks that is written in pieces. Its key is checkpoint.last. What has been
- * written of it follows, like all that was written; the rest is passed over until it is reached. */
+/* A key whose entry may change or go between two steps. */
+struct named_key {
+	uint16_t db, partition;
+	struct buf name;
+};
+
+/* Returns its entry or NULL, and the key in *ret. */
+const struct entry *named_key_find(const struct shard *sh, const struct named_key *k,
+				   struct key *ret);
+/* Returns true if the effect is about this key alone. */
+bool named_key_is_changed(const struct named_key *k, const struct effect *e);
+void named_key_follow_swap(struct named_key *k, const struct effect *swap);
+
+/* A value of many blocks that is written in pieces. What has been written of it follows, like all
+ * that was written; the rest is passed over until it is reached. */
 struct piecemeal {
 	bool is_active;
 	/* It was replaced, or has gone: nothing is left to be written, all of it follows. */
 	bool is_followed;
-	uint16_t db;
+	struct named_key key;
 	enum value_type type;
 	/* How far it was written: an element's dict_position(), index, offset; entries of a
 	 * stream. */
@@ -105,6 +118,8 @@ struct found {
 	uint64_t position;
 	const struct entry *entry;
 };
+
+enum { POSTPONED_MAX = 32 };
 
 struct checkpoint {
 	struct effect_tap tap;
@@ -131,6 +146,8 @@ struct checkpoint {
 	struct buf last;
 	uint64_t keys; /* written so far */
 	struct piecemeal value;
+	struct named_key postponed[POSTPONED_MAX];
+	unsigned postponed_count, markers;
 	uint64_t libraries_seen; /* scripts.library_changes when they were begun */
 	unsigned passes;
 	struct buf libraries; /* pointers to those that are still to be written */
@@ -155,8 +172,20 @@ bool checkpoint_has_enough(const struct checkpoint *c);
 /* An effect on the key, without what belongs to a kind. */
 struct effect checkpoint_effect(unsigned db, const struct key *k, const struct entry *e);
 
-/* The value at the cursor's place is to be written in pieces. */
-void piecemeal_begin(struct checkpoint *c, unsigned db, const struct entry *e);
+/* Returns false, with nothing written, if the value has to be written in pieces. */
+bool checkpoint_write_whole(struct checkpoint *c, unsigned db, unsigned partition,
+			    const struct entry *e);
+
+/* Returns true, and the effect to hear in *ret, if the target of a KEY_MOVE is to be postponed. */
+bool postponed_make_marker(struct checkpoint *c, const struct effect *move, struct effect *ret);
+/* Takes each heard effect in turn. Returns true if it must not be written. */
+bool postponed_follow(struct checkpoint *c, const struct effect *e);
+/* Writes a postponed key, or begins its pieces. */
+void postponed_begin_next(struct checkpoint *c);
+void postponed_free(struct checkpoint *c);
+
+/* The value is to be written in pieces. */
+void piecemeal_begin(struct checkpoint *c, unsigned db, unsigned partition, const struct entry *e);
 /* Writes some of it. True: all of it. */
 bool piecemeal_go_on(struct checkpoint *c);
 /* Tells of the effect what concerns what has been written, while a value is written in pieces. */

@@ -180,8 +180,13 @@ static void consider_move(struct checkpoint *c, const struct effect *move)
 {
 	struct move_listener listener = { { consider_moved }, c };
 	const struct effect removal = effect_source_removal(move);
-	if (!c->is_lost && concerns_written(c, move))
-		mut_emit_move_target(c->sh, move, &listener.sink);
+	struct effect marker;
+	if (!c->is_lost && concerns_written(c, move)) {
+		if (postponed_make_marker(c, move, &marker))
+			consider(c, &marker);
+		else
+			mut_emit_move_target(c->sh, move, &listener.sink);
+	}
 	consider(c, &removal);
 }
 
@@ -226,7 +231,7 @@ static void rewind_partition(struct checkpoint *c, const struct effect *adoption
 
 static void follow_effect(struct checkpoint *c, struct effect *e, const char *bytes, size_t len)
 {
-	if (c->is_rewound && e->partition == c->partition)
+	if ((c->is_rewound && e->partition == c->partition) || postponed_follow(c, e))
 		return;
 	if (e->kind == EFFECT_PARTITION_ADOPT &&
 	    (c->is_partition || e->partition == c->partition)) {
@@ -331,11 +336,11 @@ struct effect checkpoint_effect(unsigned db, const struct key *k, const struct e
 	};
 }
 
-/* False: the value has to be written in pieces. */
-static bool write_whole(struct checkpoint *c, unsigned db, const struct entry *e)
+bool checkpoint_write_whole(struct checkpoint *c, unsigned db, unsigned partition,
+			    const struct entry *e)
 {
 	struct image image;
-	struct key k = { .partition = (uint8_t)c->partition };
+	struct key k = { .partition = (uint8_t)partition };
 	if (!is_whole(e, &image))
 		return false;
 	if (replicated_membership(c->sh) == 0)
@@ -389,10 +394,10 @@ static void write_bucket(struct checkpoint *c)
 		qsort(found, n, sizeof(*found), by_place);
 	for (size_t i = 0; i < n; i++) {
 		c->keys++;
-		if (write_whole(c, db, found[i].entry))
+		if (checkpoint_write_whole(c, db, c->partition, found[i].entry))
 			continue;
 		stand_at(c, &found[i]);
-		piecemeal_begin(c, db, found[i].entry);
+		piecemeal_begin(c, db, c->partition, found[i].entry);
 		if (!piecemeal_go_on(c))
 			return;
 	}
@@ -520,6 +525,8 @@ static bool go_on(struct checkpoint *c)
 			(void)piecemeal_go_on(c);
 		else if (c->partition < c->end)
 			write_bucket(c);
+		else if (c->postponed_count > 0)
+			postponed_begin_next(c);
 		else
 			return c->is_partition || checkpoint_libraries_go_on(c);
 	}
@@ -585,6 +592,8 @@ void checkpoint_end(struct checkpoint *c)
 	tx_log_detach(c->sh, &c->log);
 	buf_free(&c->heard);
 	buf_free(&c->last);
+	postponed_free(c);
+	buf_free(&c->value.key.name);
 	buf_free(&c->value.state);
 	buf_free(&c->value.name);
 	buf_free(&c->libraries);

@@ -21,6 +21,7 @@ src_log_liblog_a_SOURCES = \
 	src/log/checkpoint-local.h \
 	src/log/checkpoint.c \
 	src/log/checkpoint_libraries.c \
+	src/log/checkpoint_postponed.c \
 	src/log/checkpoint_read.c \
 	src/log/checkpoint_sum.c \
 	src/log/escrow.c \

@@ -17,6 +17,32 @@ static const struct piece_ops *const types[TYPE__COUNT] = {
 #undef TYPE
 };
 
+/* ---- its key ---- */
+
+const struct entry *named_key_find(const struct shard *sh, const struct named_key *k,
+				   struct key *ret)
+{
+	key_init(ret, k->name.data, k->name.len);
+	ret->partition = (uint8_t)k->partition; /* differs for derived names of hidden keys */
+	return keyspace_find(sh, k->db, ret);
+}
+
+bool named_key_is_changed(const struct named_key *k, const struct effect *e)
+{
+	return e->kind != EFFECT_PARTITION_DROP && e->kind != EFFECT_PARTITION_ADOPT &&
+	       e->kind != EFFECT_FLUSH && e->partition == k->partition && e->db == k->db &&
+	       e->key_len == k->name.len &&
+	       (e->key_len == 0 || memcmp(e->key, k->name.data, e->key_len) == 0);
+}
+
+void named_key_follow_swap(struct named_key *k, const struct effect *swap)
+{
+	if (k->db == swap->db)
+		k->db = (uint16_t)swap->offset;
+	else if (k->db == swap->offset)
+		k->db = swap->db;
+}
+
 /* ---- writing ---- */
 
 struct telling {
@@ -25,17 +51,21 @@ struct telling {
 	const struct entry *entry;
 };
 
-void piecemeal_begin(struct checkpoint *c, unsigned db, const struct entry *e)
+void piecemeal_begin(struct checkpoint *c, unsigned db, unsigned partition, const struct entry *e)
 {
 	struct piecemeal *v = &c->value;
+	uint32_t len;
+	const uint8_t *name = entry_key(e, &len);
 	const size_t state_bytes = types[entry_type(e)]->state_bytes;
 	*v = (struct piecemeal){
 		.is_active = true,
-		.db = (uint16_t)db,
+		.key = { (uint16_t)db, (uint16_t)partition, v->key.name },
 		.type = entry_type(e),
 		.state = v->state,
 		.name = v->name,
 	};
+	buf_clear(&v->key.name);
+	buf_append(&v->key.name, name, len);
 	buf_clear(&v->name);
 	if (state_bytes > 0) {
 		buf_reserve(&v->state, state_bytes);
@@ -80,12 +110,10 @@ bool piecemeal_go_on(struct checkpoint *c)
 {
 	struct piecemeal *v = &c->value;
 	struct key k;
-	key_init(&k, c->last.data, c->last.len);
-	k.partition = (uint8_t)c->partition; /* differs for derived names of hidden keys */
-	const struct entry *e = v->is_followed ? NULL : keyspace_find(c->sh, v->db, &k);
+	const struct entry *e = v->is_followed ? NULL : named_key_find(c->sh, &v->key, &k);
 	/* Without an entry its elements have gone one by one, and with them the written ones. */
 	if (e != NULL) {
-		struct effect effect = checkpoint_effect(v->db, &k, e);
+		struct effect effect = checkpoint_effect(v->key.db, &k, e);
 		BH_ASSERT(entry_type(e) == v->type);
 		if (!types[v->type]->write(c, &effect, e))
 			return false;
@@ -131,33 +159,21 @@ static void follow_value(struct checkpoint *c, struct effect *e)
 	}
 }
 
-static void follow_swap(struct piecemeal *v, const struct effect *e)
-{
-	if (v->db == e->db)
-		v->db = (uint16_t)e->offset;
-	else if (v->db == e->offset)
-		v->db = e->db;
-}
-
 void piecemeal_follow(struct checkpoint *c, struct effect *e)
 {
 	struct piecemeal *v = &c->value;
-	bool is_of_value = !v->is_followed && e->kind != EFFECT_PARTITION_DROP &&
-			   e->kind != EFFECT_FLUSH && e->partition == c->partition &&
-			   e->db == v->db && e->key_len == c->last.len &&
-			   memcmp(e->key, c->last.data, e->key_len) == 0;
-	if (is_of_value) {
+	if (!v->is_followed && named_key_is_changed(&v->key, e)) {
 		follow_value(c, e);
 		return;
 	}
-	bool is_staged = v->db >= STAGED_DB;
+	const bool is_staged = v->key.db >= STAGED_DB;
+	const bool has_key = e->partition == v->key.partition;
 	if (e->kind == EFFECT_FLUSH &&
-	    (e->db == visible_db(v->db) || (e->db == EFFECT_ALL_DBS && !is_staged)))
-		v->is_followed |=
-			e->partition == EFFECT_ALL_PARTITIONS || e->partition == c->partition;
-	else if (e->kind == EFFECT_PARTITION_DROP)
-		v->is_followed |= e->partition == c->partition && !is_staged;
+	    (e->db == visible_db(v->key.db) || (e->db == EFFECT_ALL_DBS && !is_staged)))
+		v->is_followed |= e->partition == EFFECT_ALL_PARTITIONS || has_key;
+	else if (e->kind == EFFECT_PARTITION_DROP || e->kind == EFFECT_PARTITION_ADOPT)
+		v->is_followed |= has_key && !is_staged;
 	else if (e->kind == EFFECT_SWAPDB)
-		follow_swap(v, e);
+		named_key_follow_swap(&v->key, e);
 	checkpoint_tell(c, e);
 }

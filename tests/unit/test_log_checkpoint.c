@@ -235,6 +235,37 @@ END_TEST
 
 /* XSETID may go back when the last entries are gone: then new ones come before some that were
  * written. */
+/* Each RENAME comes in the middle of the list's pieces. */
+START_TEST(test_a_renamed_value_is_not_copied_in_memory)
+{
+	struct harness a, b;
+	struct checkpoint_reader r;
+	char line[200];
+	open_two(&a, &b);
+	for (unsigned i = 0; i < 3000; i++) {
+		snprintf(line, sizeof(line), "rpush {l}0 %0100u", i);
+		run(&a, line);
+	}
+	struct checkpoint *c = checkpoint_begin(&a.sh, a.shards);
+	buf_clear(&file);
+	while (file.len < 100000)
+		ck_assert_int_eq(step(c, 1000), CHECKPOINT_GOES_ON);
+	for (unsigned i = 0; i < 8; i++) {
+		snprintf(line, sizeof(line), "rename {l}%u {l}%u", i, i + 1);
+		run(&a, line);
+		ck_assert_uint_lt(checkpoint_backlog(c), 1000);
+		for (const size_t end = file.len + 20000; file.len < end;)
+			ck_assert_int_eq(step(c, 1000), CHECKPOINT_GOES_ON);
+	}
+	while (step(c, 1000) == CHECKPOINT_GOES_ON)
+		;
+	checkpoint_end(c);
+	read_checkpoint(&b, &r);
+	assert_same(&a, &b);
+	close_two(&a, &b);
+}
+END_TEST
+
 START_TEST(test_a_stream_goes_back)
 {
 	struct harness a, b;
@@ -569,6 +600,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST(test_all_that_a_shard_holds),
 		TEST_SLOW(test_values_change_while_they_are_written),
+		TEST_SLOW(test_a_renamed_value_is_not_copied_in_memory),
 		TEST(test_a_stream_goes_back),
 		TEST(test_a_stream_gets_late_entries),
 		TEST(test_libraries),

@@ -88,7 +88,7 @@ enum checkpoint_state checkpoint_step(struct checkpoint *c, uint64_t position, u
 				      uint64_t bytes, struct buf *out);
 /* While `is_deferred`, steps follow changes but do not end the checkpoint. */
 void checkpoint_defer_end(struct checkpoint *c, bool is_deferred);
-/* Has the cursor passed all data? Then one step with unlimited budgets can end the checkpoint. */
+/* Has the cursor passed all data? A later RENAME or adoption can make that false again. */
 bool checkpoint_is_copied(const struct checkpoint *c);
 /* Bytes of what has changed that wait. From CHECKPOINT_FOLLOW_BYTES on it wants a step, however
  * slowly the rest is written. */

@@ -179,8 +179,10 @@ enum copier_result copier_step(struct copier *c)
 enum copier_result copier_cut(struct copier *c)
 {
 	checkpoint_defer_end(c->checkpoint, false);
-	enum copier_result result = copy(c, UINT64_MAX, UINT64_MAX);
-	BH_ASSERT(result != COPIER_WORKED);
+	enum copier_result result;
+	do
+		result = copy(c, UINT64_MAX, UINT64_MAX);
+	while (result == COPIER_WORKED); /* a key may have been renamed just now */
 	return result;
 }
 
