@@ -1,6 +1,7 @@
 EXTRA_DIST += src/types/string/commands.def src/types/string/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/string/store/mutate_string.c \
+	src/types/string/store/string_room.h \
 	src/types/string/store/value_string.c
 src_effect_libeffect_a_SOURCES += \
 	src/types/string/effect/apply_string.c

@@ -11,6 +11,7 @@
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
 #include "types/string/command/bitmap.h"
+#include "types/string/store/string_room.h"
 
 enum { BYTE_BITS = 8 };
 
@@ -57,7 +58,8 @@ bool bitmap_may_write(struct exec *x, const struct entry *e, uint64_t last_bit, 
 	if (wanted > exec_string_max(x)) /* a field that begins inside the limit */
 		return offset_is_wrong(x);
 	*ret_grows = wanted > length_of(e);
-	return !*ret_grows || exec_may_hold_string(x, wanted);
+	return !*ret_grows || mut_string_extend_block(x->sh, e, wanted) ||
+	       exec_may_hold_string(x, wanted);
 }
 
 void bitmap_end_write(struct exec *x, const struct key *k, struct entry *e, uint64_t last_bit)
@@ -100,7 +102,8 @@ void run_setbit(struct exec *x)
 	uint8_t new = bit ? old | mask : old &(uint8_t)~mask;
 	if (at < len && new == old) {
 		bitmap_end_write(x, &k, mut_unchanged_bits(x->sh, x->db, &k, e, offset, 1), offset);
-	} else if (at < len || exec_may_hold_string(x, at + 1)) {
+	} else if (at < len || mut_string_extend_block(x->sh, e, at + 1) ||
+		   exec_may_hold_string(x, at + 1)) {
 		replicated_intend_bits(x->sh, offset, 1);
 		mut_string_patch(x->sh, x->db, &k, e, at, &new, 1);
 	} else {

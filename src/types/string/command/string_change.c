@@ -6,6 +6,7 @@
 #include "bulkhead/resp/writer.h"
 #include "exec/handlers.h"
 #include "types/string/command/string_options.h"
+#include "types/string/store/string_room.h"
 
 /* ---- integers ---- */
 
@@ -108,14 +109,15 @@ void run_incrbyfloat(struct exec *x)
 
 /* ---- bytes ---- */
 
-static bool length_is_allowed(struct exec *x, uint64_t before, uint64_t more)
+static bool length_is_allowed(struct exec *x, const struct entry *e, uint64_t before, uint64_t more)
 {
 	uint64_t max = exec_string_max(x);
 	if (before > max || more > max - before) {
 		exec_error(x, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
 		return false;
 	}
-	return exec_may_hold_string(x, before + more);
+	return mut_string_extend_block(x->sh, e, before + more) ||
+	       exec_may_hold_string(x, before + more);
 }
 
 static uint64_t length_of(const struct entry *e)
@@ -136,7 +138,7 @@ void run_append(struct exec *x)
 	if (!exec_is_string(x, e))
 		return;
 	uint64_t len = length_of(e);
-	if (e && !length_is_allowed(x, len, a->len))
+	if (e && !length_is_allowed(x, e, len, a->len))
 		return;
 	if (!e)
 		mut_string_set(x->sh, x->db, &k, NULL, a->ptr, a->len, TTL_NONE);
@@ -166,7 +168,7 @@ void run_setrange(struct exec *x)
 		resp_write_int(x->reply, (int64_t)len);
 		return;
 	}
-	if (!length_is_allowed(x, (uint64_t)offset, a->len))
+	if (!length_is_allowed(x, e, (uint64_t)offset, a->len))
 		return;
 	mut_string_patch(x->sh, x->db, &k, e, (uint64_t)offset, a->ptr, a->len);
 	exec_notify(x, &k, NOTIFY_STRING, "setrange");

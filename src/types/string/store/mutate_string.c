@@ -16,6 +16,7 @@
 #include "bulkhead/store/compact.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
+#include "types/string/store/string_room.h"
 
 #define GROW_STEP_MAX (1ull << 20)
 
@@ -240,6 +241,19 @@ static bool block_grow(struct shard *sh, struct string_block *block, uint64_t le
 	tx_touch(sh, block, sizeof(*block));
 	block->cap = arena_usable(sh, block) - sizeof(*block);
 	return true;
+}
+
+bool mut_string_extend_block(struct shard *sh, const struct entry *e, uint64_t len)
+{
+	struct string_block *block = e != NULL ? entry_value(e) : NULL;
+	uint32_t key_len;
+	if (block == NULL || block->cap < GROW_STEP_MAX)
+		return false;
+	if (len <= block->cap)
+		return true;
+	const uint8_t *key = entry_key(e, &key_len);
+	tx_lock_partition(sh, key_partition(key, key_len));
+	return memory_allows(sh, grown_capacity(len) - block->cap) && block_grow(sh, block, len);
 }
 
 /* Saving what is overwritten costs a copy of it; beyond some length a copy of the whole value into
