@@ -8,7 +8,6 @@
 #include "in_place.h"
 
 #include "bulkhead/store/gate.h"
-#include "bulkhead/store/memory.h"
 #include "copy/receiver.h"
 #include "copy/source.h"
 #include "diff/apply.h"
@@ -18,9 +17,6 @@
 #include "merge/transact.h"
 #include "object/dirty.h"
 #include "round-local.h"
-
-/* A full cache is always at its limit, so the data may exceed that by 1/n of node-memory. */
-enum { EXCESS_SHARE = 32 };
 
 struct request {
 	unsigned partition;
@@ -40,14 +36,6 @@ void in_place_reset(struct replica *r)
 	buf_free(&r->restarts);
 }
 
-static bool has_room(const struct replica *r, int64_t growth)
-{
-	const struct shard *sh = r->sh;
-	const uint64_t excess = sh->node_part_bytes * r->config.shards / EXCESS_SHARE;
-	return growth <= 0 || sh->node_limit == 0 ||
-	       memory_data_bytes(sh) + (uint64_t)growth <= sh->node_limit + excess;
-}
-
 /* Returns why the merge could not be completed. There is no way back once it has begun. */
 static enum refusal check(struct replica *r, const struct request *q, const struct comparison *c)
 {
@@ -57,7 +45,7 @@ static enum refusal check(struct replica *r, const struct request *q, const stru
 	const int64_t growth = compare_growth(r, c);
 	if (q->pressure != REFUSAL_NONE && (q->pressure != REFUSAL_MEMORY || growth >= 0))
 		return q->pressure;
-	if (!has_room(r, growth))
+	if (!compare_has_room(r, growth))
 		return REFUSAL_MEMORY;
 	vector_copy(&joined, replicated_vector(r->sh, q->partition));
 	if (!vector_join(&joined, &c->theirs) || joined.count == VECTOR_SPANS_MAX)

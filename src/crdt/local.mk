@@ -52,6 +52,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/diff/unfinished.h \
 	src/crdt/diff/unit.c \
 	src/crdt/diff/unit.h \
+	src/crdt/diff/whole.c \
+	src/crdt/diff/whole.h \
 	src/crdt/diff/written.c \
 	src/crdt/diff/written.h \
 	src/crdt/in_place.c \
@@ -79,6 +81,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/merge/reference.h \
 	src/crdt/merge/settle.c \
 	src/crdt/merge/settle.h \
+	src/crdt/merge/staged.c \
+	src/crdt/merge/staged.h \
 	src/crdt/merge/transact.c \
 	src/crdt/merge/transact.h \
 	src/crdt/object/backlog.c \

@@ -141,6 +141,8 @@ static void serve_copy_get(struct replica *r, struct wire *in, struct buf *out)
 static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum refusal pressure,
 		       struct buf *out)
 {
+	if (type == WORKER_COPY_PUT && compare_serve_piece(r, in, out))
+		return true;
 	if (type == WORKER_COPY_GET)
 		serve_copy_get(r, in, out);
 	else if (type == WORKER_COPY_END)

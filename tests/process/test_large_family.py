@@ -109,6 +109,70 @@ def test_a_comparison_ends_while_a_large_string_keeps_changing(make_mesh):
     await_length(mesh, 2 * JOBS + 1)
 
 
+BITMAP, PIECE, PIECES = "bull:q:seen", 100_000, 350
+
+
+def write_bitmap(node, byte, wait=0):
+    """It takes 35 MB, and has no parts that could be compared."""
+    for piece in reversed(range(PIECES)):
+        node.redis.setrange(BITMAP, piece * PIECE, byte * PIECE)
+        assert not wait or piece % 5 or node.redis.wait(wait, 50000) == wait
+
+
+def await_same_data(mesh):
+    def digest(node):
+        with contextlib.suppress(redis.ConnectionError):
+            return node.redis.execute_command("DEBUG", "DIGEST")
+        return node
+    await_event("the nodes agree", lambda: len(set(map(digest, mesh))) == 1, 120, every=0.2)
+
+
+@pytest.mark.parametrize("settings", [{"writers": "primary"}, {"writers": "any", "consistency": "causal"}], ids=lambda s: "-".join(s.values()))
+def test_a_replica_without_room_for_a_second_string_catches_up(make_mesh, settings):
+    mesh = make_mesh([1, 1], maxmemory_policy="allkeys-lru", **TIGHT, **settings)
+    writer = serving_primary(mesh) if settings["writers"] == "primary" else mesh[0]
+    replica = mesh[1 - mesh.index(writer)]
+    write_bitmap(writer, "a", wait=1)
+    assert replica.stop() == 0
+    write_bitmap(writer, "b")
+    writer.redis.rpush(QUEUE, "job")
+    replica.start()
+    await_same_data(mesh)
+    assert "is merged from disk" in replica.log() and "is paused" not in replica.log()
+    assert [node.redis.info("stats")["evicted_keys"] for node in mesh] == [0, 0]
+    writer.redis.setrange(BITMAP, 0, "later")
+    assert writer.redis.wait(1, 50000) == 1 and replica.redis.getrange(BITMAP, 0, 5) == "laterb"
+
+
+def test_a_replacement_from_disk_ends_after_a_crash_without_the_source(make_mesh):
+    writer, replica = mesh = make_mesh([1, 1], writers="any", **TIGHT)
+    write_bitmap(writer, "a", wait=1)
+    assert replica.stop() == 0
+    write_bitmap(writer, "b")
+    replica.launch()
+    await_event("the merge begins", lambda: "is merged from disk" in replica.log(), 120, every=0.002)
+    for node in reversed(mesh):
+        node.crash()
+    replica.settings["consistency_wait"] = 1
+    replica.start()
+    await_event("it serves the new string", lambda: try_call(replica, "BITCOUNT", BITMAP) == 3 * PIECE * PIECES, 120, every=0.05)
+    assert replica.redis.getrange(BITMAP, -1, -1) == "b" and replica.redis.getrange(BITMAP, 0, 0) == "b"
+
+
+def test_an_unsent_job_arrives_although_a_large_string_beside_it_is_old(make_mesh):
+    writer, other = mesh = make_mesh([1, 1], relayed=True, writers="any", **TIGHT)
+    write_bitmap(writer, "a", wait=1)
+    mesh.partition([writer], [other])
+    other.redis.rpush(QUEUE, "unsent")
+    assert other.stop() == 0
+    write_bitmap(writer, "b")
+    mesh.heal()
+    other.start()
+    await_same_data(mesh)
+    assert other.redis.lrange(QUEUE, 0, -1) == ["unsent"] and other.redis.getrange(BITMAP, 0, 0) == "b"
+    assert "is paused" not in writer.log()
+
+
 @pytest.mark.parametrize("nodes", long_or_short([2, 3], [3]))
 def test_a_shutdown_waits_for_the_state_sync(make_mesh, nodes):
     primary, replicas = fill(make_mesh([1] * nodes, writers="primary", shutdown_timeout=50, **{**TIGHT, "node_memory": "256mb"}))

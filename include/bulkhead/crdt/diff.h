@@ -20,6 +20,9 @@ enum diff_stage {
 	DIFF_COMPARING, /* the status ends with the next query */
 	DIFF_HELD,      /* with the state that merges the diff: partition u8, vector, id u64 */
 	DIFF_SPOOLED,   /* with nothing; gossip has the whole diff */
+	/* The diff is the source's copy (crdt/copy.h), which the worker takes by WORKER_COPY_PUT. The
+	 * status ends with its id u64 and the offset varint. The diff starts over with it. */
+	DIFF_COPYING,
 };
 
 /* The requests of WORKER_SPOOL, in their order. REFUSAL_GAP: the worker has no use for the file. */

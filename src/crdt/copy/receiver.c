@@ -12,7 +12,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/crdt/copy.h"
-#include "bulkhead/effect/effect.h"
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/notify.h"
@@ -21,9 +20,9 @@
 #include "diff/apply.h"
 #include "diff/compare.h"
 #include "merge/merge.h"
+#include "merge/staged.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
-#include "object/key.h"
 #include "object/size.h"
 #include "object/stamps.h"
 
@@ -60,18 +59,10 @@ static bool replaces(const struct replica *r)
 	return r->config.is_strong && !FAULT_BREAKS("strong.void");
 }
 
-static void flush_staged(struct shard *sh, unsigned partition, unsigned flushed)
-{
-	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {
-		if (flushed == db || flushed == EFFECT_ALL_DBS)
-			mut_flush_partition(sh, STAGED_DB + db, partition);
-	}
-}
-
 static enum refusal clear(struct replica *r, void *arg)
 {
 	r->sh->tx.fixed_stamp = tx_stamp_at(shard_steady_ms(r->sh));
-	flush_staged(r->sh, *(const unsigned *)arg, EFFECT_ALL_DBS);
+	staged_flush(r->sh, *(const unsigned *)arg, EFFECT_ALL_DBS);
 	return REFUSAL_NONE;
 }
 
@@ -129,33 +120,6 @@ void receiver_maintain(struct replica *r)
 
 /* ---- pieces ---- */
 
-static bool reserve_string(struct shard *sh, const struct effect *e)
-{
-	const struct key k = key_in_partition(e->partition, (struct slice){ e->key, e->key_len });
-	struct entry *string = keyspace_find(sh, e->db, &k);
-	if (string == NULL || entry_type(string) != TYPE_STRING)
-		return false;
-	mut_string_reserve(sh, e->db, &k, string, e->offset);
-	return true;
-}
-
-static bool stage_effect(struct shard *sh, unsigned partition, struct effect *e)
-{
-	if (e->kind == EFFECT_FLUSH || e->kind == EFFECT_PARTITION_DROP) {
-		flush_staged(sh, partition, e->kind == EFFECT_FLUSH ? e->db : EFFECT_ALL_DBS);
-		return true;
-	}
-	/* The effect comes from a peer, and must change nothing outside the staged copy. */
-	if (e->partition != partition || e->db >= STAGED_DB || !db_is_replicated(e->db) ||
-	    e->kind == EFFECT_VECTOR_ADD || e->kind == EFFECT_KEY_MOVE ||
-	    e->kind == EFFECT_PARTITION_ADOPT)
-		return false;
-	e->db += STAGED_DB;
-	if (e->kind == EFFECT_STRING_PATCH && e->scope == EFFECT_LOCAL)
-		return reserve_string(sh, e);
-	return effect_apply(sh, e);
-}
-
 struct storing {
 	const struct receiver *c;
 	uint64_t used;
@@ -174,14 +138,11 @@ static enum refusal store_blocks(struct replica *r, void *arg)
 	mut_membership(sh, replicated_membership(sh), r->config.node_id);
 	while ((found = checkpoint_find_block(bytes.ptr + s->used, bytes.len - s->used, s->crc,
 					      &block)) == CHECKPOINT_READ) {
-		for (uint64_t at = 0, used; at < block.bytes; at += used) {
-			struct effect e;
-			used = effect_decode(block.records + at, block.bytes - at, &e);
-			if (used > 0 && replica_is_stamp_early(r, e.stamp))
-				return REFUSAL_CLOCK;
-			if (used == 0 || !stage_effect(sh, s->c->partition, &e))
-				return REFUSAL_MALFORMED;
-		}
+		const enum refusal refusal =
+			staged_store(r, s->c->partition,
+				     (struct slice){ block.records, block.bytes });
+		if (refusal != REFUSAL_NONE)
+			return refusal;
 		s->used += block.used;
 		s->crc = block.crc;
 	}
@@ -291,7 +252,7 @@ static enum refusal replace_by_state(struct replica *r, void *arg)
 	const unsigned partition = s->bytes.ptr[0];
 	const size_t events = notify_mark(r->sh);
 	replacement_begin(r, partition, s->theirs);
-	flush_staged(r->sh, partition, EFFECT_ALL_DBS);
+	staged_flush(r->sh, partition, EFFECT_ALL_DBS);
 	mut_partition_adopt(r->sh, partition);
 	const enum refusal refusal = merge_load_state(r, s->bytes);
 	notify_drop(r->sh, events);

@@ -4,6 +4,7 @@
  *            | is_ending u8 | tasks
  *   answer:  the partition's vector | its size varint, or 0 unless is_ending
  *            | tasks, including those that the source has deferred
+ *            REFUSAL_TOO_LARGE has only the vector and the size.
  *
  * Invariant: the states of an answer are as of its vector. Each unit that was written since the
  * last answer is among them, or among the deferred or postponed tasks.
@@ -178,6 +179,10 @@ void answer_serve(struct replica *r, struct wire *in, struct buf *out)
 	if (refusal != REFUSAL_NONE) {
 		out->len = start;
 		wire_put_u8(out, refusal);
+	}
+	if (refusal == REFUSAL_TOO_LARGE) {
+		wire_put_vector(out, replicated_vector(r->sh, partition));
+		wire_put_varint(out, size_estimate(r, partition));
 	}
 	wire_end_section(out, section);
 	replica_release(r, 0);

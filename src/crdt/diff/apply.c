@@ -13,6 +13,7 @@
 #include "diff/compare.h"
 #include "diff/unfinished.h"
 #include "diff/unit.h"
+#include "diff/whole.h"
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
@@ -50,6 +51,8 @@ static bool merge_section(struct replica *r, unsigned partition, struct wire in,
 		tx_stamp_seen(r->sh, theirs.span[i].last);
 	r->sh->tx.fixed_stamp = 0;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
+	if (section == WHOLE_SECTION)
+		return whole_merge(r, partition, in, &theirs, only_removes);
 	for (struct task task; task_next(&in, partition, &task);) {
 		const bool is_restart = task.kind == TASK_RESTART;
 		if (is_void(restarts, partition, &task, section - is_restart))

@@ -17,7 +17,9 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/memory.h"
 #include "diff/unit.h"
+#include "diff/whole.h"
 #include "diff/written.h"
 #include "merge/merge.h"
 #include "merge/transact.h"
@@ -43,6 +45,7 @@ void compare_cancel(struct replica *r, unsigned partition)
 	buf_free(&c->postponed);
 	buf_free(&c->diff);
 	buf_free(&c->restarts);
+	buf_free(&c->copy.bytes);
 	mem_free(c);
 	r->comparisons[partition] = NULL;
 }
@@ -78,11 +81,17 @@ static bool has_gained(const struct replica *r, const struct comparison *c)
 	return false;
 }
 
+static bool is_valid(const struct replica *r, const struct comparison *c)
+{
+	return c->is_whole ? vector_includes(&c->theirs, replicated_vector(r->sh, c->partition))
+			   : !has_gained(r, c);
+}
+
 const struct comparison *compare_find(const struct replica *r, unsigned partition, uint64_t id,
 				      enum diff_stage stage)
 {
 	const struct comparison *c = r->comparisons[partition];
-	return c != NULL && c->id == id && c->stage == stage && !has_gained(r, c) ? c : NULL;
+	return c != NULL && c->id == id && c->stage == stage && is_valid(r, c) ? c : NULL;
 }
 
 /* The walks measure the growth, but miss or repeat the source's writes meanwhile. Within that
@@ -93,6 +102,17 @@ int64_t compare_growth(const struct replica *r, const struct comparison *c)
 	const int64_t low = c->growth - (int64_t)c->changed_bytes,
 		      high = c->growth + (int64_t)c->changed_bytes;
 	return sampled < low ? low : sampled > high ? high : sampled;
+}
+
+/* A full cache is always at its limit, so the data may exceed that by 1/n of node-memory. */
+enum { EXCESS_SHARE = 32 };
+
+bool compare_has_room(const struct replica *r, int64_t growth)
+{
+	const struct shard *sh = r->sh;
+	const uint64_t excess = sh->node_part_bytes * r->config.shards / EXCESS_SHARE;
+	return growth <= 0 || sh->node_limit == 0 ||
+	       memory_data_bytes(sh) + (uint64_t)growth <= sh->node_limit + excess;
 }
 
 /* ---- queries ---- */
@@ -323,16 +343,33 @@ static enum refusal check_limits(const struct replica *r, const struct compariso
 {
 	const uint64_t most = DIFF_MEMORIES * r->sh->node_part_bytes * r->config.shards;
 	if (c->tasks.len + c->postponed.len > TASKS_BYTES_MAX || c->restart_count > RESTARTS_MAX ||
-	    (most != 0 && c->changed_bytes > most))
+	    (most != 0 && MAX(c->changed_bytes, c->copy.offset) > most))
 		return REFUSAL_GAP;
 	return most != 0 && c->growth > (int64_t)(most + c->changed_bytes) ? REFUSAL_MEMORY
 									   : REFUSAL_NONE;
+}
+
+/* A value fits in no answer. The states so far are void. */
+static enum refusal begin_whole(const struct replica *r, struct comparison *c, struct wire answer)
+{
+	if (!wire_vector(&answer, &c->theirs))
+		return REFUSAL_MALFORMED;
+	c->growth = (int64_t)(wire_varint(&answer) - size_estimate(r, c->partition));
+	c->changed_bytes = 0;
+	c->is_whole = c->is_spooled = true;
+	c->stage = DIFF_COPYING;
+	buf_free(&c->diff);
+	if (!is_valid(r, c))
+		return REFUSAL_TOO_LARGE;
+	return compare_has_room(r, c->growth) ? REFUSAL_NONE : REFUSAL_MEMORY;
 }
 
 static enum refusal take_answer(struct replica *r, struct comparison *c, struct wire answer)
 {
 	const struct vector *ours = replicated_vector(r->sh, c->partition);
 	enum refusal refusal = wire_u8(&answer);
+	if (refusal == REFUSAL_TOO_LARGE && c->may_spool)
+		return begin_whole(r, c, answer);
 	if (refusal != REFUSAL_NONE)
 		return refusal < REFUSAL__COUNT ? refusal : REFUSAL_MALFORMED;
 	if (!wire_vector(&answer, &c->theirs))
@@ -385,11 +422,31 @@ static void put_progress(struct comparison *c, struct slice query, struct buf *o
 		wire_put_u8(out, c->partition);
 		wire_put_varint(out, c->attempt);
 		buf_append(out, query.ptr, query.len);
+	} else if (c->stage == DIFF_COPYING) {
+		wire_put_u64(out, c->copy.id);
+		wire_put_varint(out, c->copy.offset);
 	} else if (c->stage == DIFF_HELD) {
 		wire_put_u8(out, c->partition);
 		wire_put_vector(out, &c->theirs);
 		wire_put_u64(out, c->id);
 	}
+}
+
+/* A refusal ends the comparison. */
+static void put_status(struct replica *r, unsigned partition, uint64_t attempt,
+		       enum refusal refusal, struct slice query, struct buf *out)
+{
+	const size_t section = worker_message_begin(out, WORKER_DIFF_STATUS);
+	wire_put_u8(out, partition);
+	wire_put_varint(out, attempt);
+	wire_put_u8(out, refusal);
+	if (refusal == REFUSAL_NONE) {
+		r->comparisons[partition]->used_ms = r->sh->now_ms;
+		put_progress(r->comparisons[partition], query, out);
+	} else {
+		compare_cancel(r, partition);
+	}
+	wire_end_section(out, section);
 }
 
 void compare_serve(struct replica *r, enum worker_message type, struct wire *in, struct buf *out)
@@ -405,18 +462,25 @@ void compare_serve(struct replica *r, enum worker_message type, struct wire *in,
 	enum refusal refusal = REFUSAL_NONE;
 	if (c == NULL || c->attempt != attempt || c->stage != DIFF_COMPARING)
 		refusal = REFUSAL_GAP;
-	else if (type == WORKER_DIFF_STEP && (refusal = take_answer(r, c, *in)) == REFUSAL_NONE)
+	else if (type == WORKER_DIFF_STEP && (refusal = take_answer(r, c, *in)) == REFUSAL_NONE &&
+		 !c->is_whole)
 		refusal = make_query(r, c, &query);
-	const size_t section = worker_message_begin(out, WORKER_DIFF_STATUS);
-	wire_put_u8(out, partition);
-	wire_put_varint(out, attempt);
-	wire_put_u8(out, refusal);
-	if (refusal == REFUSAL_NONE) {
-		c->used_ms = r->sh->now_ms;
-		put_progress(c, slice_of_buf(&query), out);
-	} else {
-		compare_cancel(r, partition);
-	}
-	wire_end_section(out, section);
+	put_status(r, partition, attempt, refusal, slice_of_buf(&query), out);
 	buf_free(&query);
+}
+
+bool compare_serve_piece(struct replica *r, struct wire *in, struct buf *out)
+{
+	struct wire fields = *in;
+	struct piece piece;
+	struct comparison *c =
+		piece_decode(&fields, &piece) ? r->comparisons[piece.partition] : NULL;
+	if (c == NULL || c->attempt != piece.attempt || c->stage != DIFF_COPYING)
+		return false;
+	*in = fields;
+	enum refusal refusal = whole_take_piece(r, c, &piece);
+	if (refusal == REFUSAL_NONE)
+		refusal = check_limits(r, c);
+	put_status(r, c->partition, c->attempt, refusal, (struct slice){ 0 }, out);
+	return true;
 }

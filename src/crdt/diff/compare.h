@@ -4,6 +4,13 @@
 #include "bulkhead/crdt/diff.h"
 #include "replica-local.h"
 
+/* How far the source's copy has arrived (whole.c). */
+struct copy_stream {
+	uint64_t id, offset;
+	struct buf bytes; /* of an incomplete block */
+	uint32_t crc;     /* of the block before them */
+};
+
 struct comparison {
 	unsigned partition;
 	enum diff_stage stage;
@@ -24,15 +31,21 @@ struct comparison {
 	int64_t growth;          /* of the data by each TASK_STATE */
 	uint64_t changed_bytes;  /* of TASK_CHANGE, and of states that may be void */
 	uint64_t their_bytes;    /* of the source's partition */
+	bool is_whole;           /* the diff is the source's copy */
+	struct copy_stream copy;
 };
 
 /* Answers WORKER_DIFF_BEGIN or WORKER_DIFF_STEP. */
 void compare_serve(struct replica *r, enum worker_message type, struct wire *in, struct buf *out);
+/* Answers WORKER_COPY_PUT. Returns false, with nothing read, unless a comparison awaits the piece. */
+bool compare_serve_piece(struct replica *r, struct wire *in, struct buf *out);
 /* Returns the partition's comparison if it has that id and stage, and its diff is still valid. */
 const struct comparison *compare_find(const struct replica *r, unsigned partition, uint64_t id,
 				      enum diff_stage stage);
 /* Returns about how many bytes a complete diff adds to the data. */
 int64_t compare_growth(const struct replica *r, const struct comparison *c);
+/* Returns true if the data may grow by that much in a merge in place. */
+bool compare_has_room(const struct replica *r, int64_t growth);
 void compare_cancel(struct replica *r, unsigned partition);
 /* Ends the comparisons that gossip has given up. */
 void compare_maintain(struct replica *r);

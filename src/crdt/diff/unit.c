@@ -226,7 +226,9 @@ struct unit_dump unit_dump(struct turn *t, const struct task *unit)
 		if (!object_methods(&o)->parts->dump(&o, unit->part, &d))
 			t->refusal = REFUSAL_MALFORMED;
 	} else if (!unit_fits_in_message(t, unit)) {
-		t->refusal = REFUSAL_TOO_LARGE;
+		if (t->receiver == NULL || object_methods(&o)->dump_known == NULL ||
+		    !object_methods(&o)->dump_known(&o, t->receiver, d.state))
+			t->refusal = REFUSAL_TOO_LARGE;
 	} else if (object_exists(&o)) {
 		object_methods(&o)->dump(&o, d.state);
 	}

@@ -126,6 +126,9 @@ struct object_type {
 	bool (*merge_piece)(struct object *o, struct object *from, const struct sides *sides,
 			    struct merge_cursor *cursor);
 	const struct part_type *parts;
+	/* Like dump(), but without the value, for a node that has seen every write in it. Returns
+	 * false if a node with that vector has not. */
+	bool (*dump_known)(struct object *o, const struct vector *seen, struct buf *out);
 	/* Appends the metadata that digest() leaves out although it decides later merges. */
 	void (*dump_history)(struct object *o, struct buf *out);
 	/* Fills in what record() needs of the value before a write; see write_recorder.before. */
@@ -135,8 +138,10 @@ struct object_type {
 	void (*sweep)(struct object *o, struct sweep *sweep);
 	/* Removes the metadata under derived names, without telling peers. */
 	void (*drop_derived)(struct object *o);
-	/* Nodes with the same writes may have different values, so no reference can name one. */
-	bool has_local_state;
+	/* For the state in which nodes with the same writes may differ, and which convert() leaves
+	 * out. The first appends the operations that create it. The second removes it. */
+	void (*record_local)(struct object *o);
+	void (*drop_local)(struct object *o);
 	/* For types that are made of cells (cell/cell.h). */
 	const char *const *events; /* names by enum change_event */
 	enum cell_content { CELL_BYTES, CELL_SCORE, CELL_NOTHING } content;

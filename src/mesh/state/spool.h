@@ -24,7 +24,8 @@ struct spool {
 	uint64_t attempt, id;
 	struct fifo unwritten;
 	enum spool_step step;
-	bool has_end; /* the last record is appended */
+	bool is_stale; /* the file has to be emptied first */
+	bool has_end;  /* the last record is appended */
 	bool awaits_worker;
 	uint64_t offset, next; /* of the record for the worker, and of the one after it */
 	uint64_t due_us, lsn;

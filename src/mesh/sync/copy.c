@@ -240,6 +240,17 @@ static void abandon_comparison(struct mesh *m, unsigned p, enum refusal refusal)
 	r->gaps = 0;
 }
 
+static void ask_for_spooled_copy(struct mesh *m, unsigned p, struct wire *progress)
+{
+	struct repair *r = &m->partition[p].repair;
+	const uint64_t id = wire_u64(progress), offset = wire_varint(progress);
+	if (r->copy == REPAIR_COMPARES) {
+		spool_start_over(m, p);
+		r->copy = REPAIR_ASKS_WORKER;
+	}
+	send_offset(r, p, true, id, offset);
+}
+
 void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct wire *in)
 {
 	struct status status;
@@ -257,6 +268,10 @@ void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct w
 	const struct slice spooled = wire_bytes(&rest);
 	if (spool_is_reserved(m, p))
 		spool_append(m, id, spooled, stage == DIFF_SPOOLED);
+	if (stage == DIFF_COPYING) {
+		ask_for_spooled_copy(m, p, &rest);
+		return;
+	}
 	if (stage == DIFF_COMPARING) {
 		if (!inbox_is_flowing(m, p))
 			inbox_discard(r->source, p); /* the next answer includes them */

@@ -108,6 +108,15 @@ void spool_append(struct mesh *m, uint64_t id, struct slice bytes, bool is_last)
 		s->stage = SPOOL_SYNCING;
 }
 
+void spool_start_over(struct mesh *m, unsigned p)
+{
+	struct spool *s = &m->spool;
+	if (!spool_is_reserved(m, p))
+		return;
+	fifo_free(&s->unwritten);
+	s->is_stale = true;
+}
+
 static void write_record(struct mesh *m, struct spool *s)
 {
 	const uint64_t len = min_u64(fifo_len(&s->unwritten), RECORD_BYTES);
@@ -134,6 +143,9 @@ static void receive(struct mesh *m, struct spool *s)
 			   strerror(s->file.error));
 		pause_partition(m, REFUSAL_DISK);
 		release(m);
+	} else if (s->is_stale) {
+		s->is_stale = false;
+		records_clear(&s->file);
 	} else if (fifo_len(&s->unwritten) > 0 || (s->stage == SPOOL_SYNCING && !s->has_end)) {
 		write_record(m, s);
 	} else if (s->stage == SPOOL_SYNCING && records_sync(&s->file)) {

@@ -9,6 +9,8 @@ bool spool_reserve(struct mesh *m, unsigned p);
 bool spool_is_reserved(const struct mesh *m, unsigned p);
 /* Appends to the diff with that id. After the last bytes, the spool goes on without the source. */
 void spool_append(struct mesh *m, uint64_t id, struct slice bytes, bool is_last);
+/* Discards what has been appended for the partition. */
+void spool_start_over(struct mesh *m, unsigned p);
 /* Returns true while so much waits for the disk that the partition must get no more. */
 bool spool_is_behind(const struct mesh *m, unsigned p);
 

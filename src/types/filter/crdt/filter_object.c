@@ -252,6 +252,19 @@ static void dump(struct object *o, struct buf *out)
 	}
 }
 
+static bool dump_known(struct object *o, const struct vector *seen, struct buf *out)
+{
+	const struct versions v = versions_load(o);
+	SHARES_EACH (s, &v) {
+		if (!vector_covers(seen, s->last) || !vector_covers(seen, s->version))
+			return false;
+		buf_append(out, s, sizeof(*s));
+		put_section(filter_edits_of(NULL), NULL, out);
+		put_section(filter_edits_of(NULL), NULL, out);
+	}
+	return true;
+}
+
 /* Removes the versions that the other side has seen and does not have. */
 static void remove_seen(struct versions *v, const struct vector *seen, struct peer_shares theirs)
 {
@@ -453,7 +466,8 @@ static bool digest(struct object *o, struct digest *d)
 #define FILTER_METHODS \
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, digest, convert, \
 		       outlives_removal), \
-		.merge_piece = merge_piece, .drop_derived = record_removal
+		.merge_piece = merge_piece, .dump_known = dump_known, \
+		.drop_derived = record_removal
 
 const struct object_type bloom_object = { FILTER_METHODS };
 const struct object_type cuckoo_object = { FILTER_METHODS };

@@ -51,6 +51,8 @@ void patch_sweep(const struct object *o, uint64_t dot, struct sweep *sweep);
 /* ---- patch_merge.c ---- */
 
 void patch_dump(const struct object *o, const struct item *value, struct buf *out);
+/* Returns true if the vector covers every change of the value that is still in effect. */
+bool patch_is_known(const struct object *o, const struct item *value, const struct vector *seen);
 /* Merges a peer's version of a value that the stored cell has. Returns false if its ranges are
  * malformed. */
 bool patch_merge(const struct object *o, const struct item *theirs, struct slice ranges,

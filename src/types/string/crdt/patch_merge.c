@@ -52,6 +52,17 @@ void patch_dump(const struct object *o, const struct item *value, struct buf *ou
 	}
 }
 
+bool patch_is_known(const struct object *o, const struct item *value, const struct vector *seen)
+{
+	const struct place ranges = ranges_of(o, value->dot);
+	const struct range_list list = ranges_within(o, &ranges, 0, UINT64_MAX);
+	for (size_t i = 0; i < list.count; i++) {
+		if (!vector_covers(seen, list.range[i].stamp))
+			return false;
+	}
+	return value->use != STRING_HLL && witnesses_are_covered(value->witnesses, seen);
+}
+
 static struct range_list decode(const struct object *o, struct wire *in, uint64_t bytes)
 {
 	struct buf *list = replica_buffer(o->r);

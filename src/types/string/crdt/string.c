@@ -270,6 +270,25 @@ static void dump(struct object *o, struct buf *out)
 	}
 }
 
+static bool dump_known(struct object *o, const struct vector *seen, struct buf *out)
+{
+	const struct string_cell s = string_load(o);
+	struct buf *cell = replica_buffer(o->r);
+	CELL_EACH (item, &s.cell) {
+		if (item->kind == ITEM_PART || !vector_covers(seen, item->dot))
+			return false;
+		if (item->kind != ITEM_VALUE || item->floor == 0)
+			continue;
+		if (!patch_is_known(o, item, seen))
+			return false;
+		item->floor = 0;
+		item->witnesses = (struct slice){ 0 };
+	}
+	cell_encode(&s.cell, 0, false, cell);
+	wire_put_bytes(out, slice_of_buf(cell));
+	return true;
+}
+
 static void dump_history(struct object *o, struct buf *out)
 {
 	const struct string_cell s = string_load(o);
@@ -376,6 +395,7 @@ const struct object_type string_object = {
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, string_digest, convert,
 		       outlives_removal),
 	.read_prior = read_prior,
+	.dump_known = dump_known,
 	.dump_history = dump_history,
 	.sweep = string_sweep,
 	.drop_derived = drop_derived,
