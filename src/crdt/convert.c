@@ -38,6 +38,8 @@ static enum refusal convert_large(struct replica *r, void *arg)
 	c->has_begun = !object_types[o.type]->convert(&o, c);
 	if (c->has_begun)
 		return REFUSAL_NONE;
+	if (object_types[o.type]->record_local != NULL)
+		object_types[o.type]->record_local(&o);
 	finish_value(&o);
 	buf_consume(&c->large, c->large.len - names.left);
 	c->cursor = 0;

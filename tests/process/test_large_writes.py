@@ -116,6 +116,8 @@ def samples():
             ([("ZADD", *pairs), ("ZINCRBY", 2, values[0])], ("ZINCRBY", 3, values[0])),
             ([("HSET", *pairs), ("HINCRBY", "n", 2), ("HPEXPIREAT", LATER_MS, "FIELDS", 1, "n")], ("HINCRBY", "n", 3)),
             ([("JSON.SET", "$", str(values).replace("'", '"')), ("JSON.ARRINSERT", "$", 1, 5)], ("JSON.NUMINCRBY", "$[1]", 1)),
+            ([*(("XADD", "*", "f", value) for value in values), ("XADD", "IDMP", "producer", "iid", "*", "f", "v"), ("XTRIM", "MAXLEN", 299)],
+             ("XADD", "*", "f", "more")),
             ([("CMS.INITBYDIM", 200000, 2), ("CMS.INCRBY", *[word for i in range(2000) for word in (i, 1)])], ("CMS.INCRBY", 1, 1))]
 
 
@@ -140,6 +142,28 @@ def test_rename_copy_and_move_send_no_value(make_mesh, mode):
     assert replica.stop() == 0
     replica.start()
     assert_same(mesh, primary, *keys)
+    assert state_syncs(mesh) == 0
+
+
+@pytest.mark.parametrize("mode", ["primary", "strong"])
+def test_a_renamed_stream_keeps_its_groups(make_mesh, mode):
+    mesh, old = start(make_mesh, mode, relayed=True)
+    run(mesh, old, *(("XADD", "{t}built", f"1-{i + 1}", "f", value) for i, value in enumerate(items())), ("XDEL", "{t}built", "1-9"),
+        ("XGROUP", "CREATE", "{t}built", "idle", "$"), ("XGROUP", "CREATE", "{t}built", "busy", 0),
+        ("XREADGROUP", "GROUP", "busy", "worker", "COUNT", 3, "STREAMS", "{t}built", ">"), ("XACK", "{t}built", "busy", "1-2"))
+    groups = old.redis.xinfo_groups("{t}built")
+    record_traffic(mesh)
+    run(mesh, old, ("COPY", "{t}built", "{t}copy"), ("RENAME", "{t}built", "{t}live"))
+    assert traffic(mesh) < MIB // 2
+    assert old.stop() == 0
+    old.start()
+    new = serving_primary(mesh)
+    assert new is not old and not new.redis.exists("{t}built")
+    for key in "{t}live", "{t}copy":
+        assert new.redis.xinfo_groups(key) == groups and new.redis.xlen(key) == 299
+        assert [entry["message_id"] for entry in new.redis.xpending_range(key, "busy", "-", "+", 9)] == ["1-1", "1-3"]
+        assert new.redis.xreadgroup("busy", "worker", {key: ">"}, count=1)[0][1][0][0] == "1-4"
+    assert_same(mesh, new, "{t}live", "{t}copy")
     assert state_syncs(mesh) == 0
 
 

@@ -1,7 +1,8 @@
 /* A reference names a value of the same partition instead of containing it. Origin and receiver run
  * the same steps: they move or copy their own value, and give all its elements the operation's dot,
  * as the conversion of standalone data does. The result is a state that ordinary writes could have
- * made, so it merges like any other. A reference to the key itself only renews the dots.
+ * made, so it merges like any other. A reference to the key itself only renews the dots. The groups
+ * of a stream can differ between nodes, so they follow as ordinary operations.
  *
  * The receiver's value equals the origin's unless it has writes that the origin had not seen. It
  * then refuses the delta, and gets its result by a state sync.
@@ -34,14 +35,9 @@ static bool has_dots_in_metadata(enum value_type type)
 	return type != TYPE_STRING && object_types[type]->collection == NULL;
 }
 
-static bool is_same_on_all_nodes(const struct entry *value)
-{
-	return !object_types[entry_type(value)]->has_local_state;
-}
-
 static bool is_possible(const struct shard *sh, const struct value_transfer *t)
 {
-	if (t->value == NULL || !is_same_on_all_nodes(t->value))
+	if (t->value == NULL)
 		return false;
 	return is_in_place(t) ||
 	       (key_types(sh, t->to_db, t->to) == 0 &&
@@ -72,16 +68,17 @@ static struct object run(struct replica *r, const struct value_transfer *t)
 bool reference_is_worthwhile(const struct replica *r, const struct value_transfer *t)
 {
 	return t->from->partition == t->to->partition && (r->poll_flags & POLL_HAS_ONE_WRITER) &&
-	       !r->is_unfinished[t->to->partition] && is_same_on_all_nodes(t->value) &&
-	       op_may_refer_to(r, t->value);
+	       !r->is_unfinished[t->to->partition] && op_may_refer_to(r, t->value);
 }
 
 struct entry *reference_record(struct replica *r, const struct value_transfer *t)
 {
 	if (!is_possible(r->sh, t))
 		return NULL;
-	const struct object target = run(r, t);
+	struct object target = run(r, t);
 	op_put_reference(&target, t->kind, t->from_db, t->from);
+	if (object_types[target.type]->record_local != NULL)
+		object_types[target.type]->record_local(&target);
 	return object_data(&target);
 }
 
@@ -126,7 +123,9 @@ enum refusal reference_apply(struct replica *r, unsigned db, const struct key *k
 					  NULL };
 	if (!is_possible(r->sh, &t) || has_concurrent_writes(r, &t, op))
 		return REFUSAL_DIVERGED;
-	(void)run(r, &t);
+	struct object target = run(r, &t);
+	if (object_types[target.type]->drop_local != NULL)
+		object_types[target.type]->drop_local(&target);
 	if (!is_in_place(&t))
 		raise_events(r->sh, &t);
 	return REFUSAL_NONE;

@@ -625,49 +625,72 @@ static bool merge_piece(struct object *o, struct object *from, const struct side
 	return is_last;
 }
 
-static bool convert_entries(struct object *o, struct conversion *c, uint64_t count)
-{
-	struct effect add = object_effect(o, EFFECT_STREAM_ADD);
-	const unsigned mark = replica_mark(o->r);
-	struct stream_walk w;
-	struct stream_entry e;
-	if (!stream_id_increment(&c->last))
-		return true;
-	stream_walk_init(&w, stream_of(object_data(o)), c->last, STREAM_ID_MAX, false);
-	for (; count > 0; count--) {
-		if (!stream_walk_next(&w, &e))
-			return true;
-		add.id = c->last = e.id;
-		record(o, &add);
-		replica_release(o->r, mark);
-	}
-	return false;
-}
-
-/* Writes what the stream has besides its entries, as a client would. */
-static void convert_rest(const struct object *o)
-{
-	struct shard *sh = o->sh;
-	sh->tx.fixed_stamp = 0;
-	const struct stream *s = stream_of(object_data(o));
-	struct effect base = object_effect(o, EFFECT__NONE);
-	base.stamp = tx_stamp(sh);
-	stream_tell_ids(sh->sink, &base, s);
-	stream_tell_idmp(sh->sink, &base, s);
-	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
-	     pos = otree_next(&stream_group_type, pos))
-		stream_tell_group(sh->sink, &base,
-				  *(struct stream_group **)otree_item(&stream_group_type, pos));
-}
-
 static bool convert(struct object *o, struct conversion *c)
 {
+	struct replicated_stream s;
+	struct stream_walk w;
+	struct stream_entry e;
 	if (!c->has_begun)
 		record_removal(o); /* the metadata of an earlier attempt */
-	if (!convert_entries(o, c, conversion_elements(o->r)))
-		return false;
-	convert_rest(o);
-	return true;
+	const unsigned all_buffers = replica_mark(o->r);
+	open_stream(&s, o);
+	const unsigned buffers = replica_mark(o->r);
+	struct stream_head head = stream_heads_next(&s);
+	bool has_more = stream_id_increment(&c->last);
+	stream_walk_init(&w, s.data.stream, c->last, STREAM_ID_MAX, false);
+	for (uint64_t left = conversion_elements(o->r);
+	     has_more && left > 0 && (has_more = stream_walk_next(&w, &e)); left--) {
+		c->last = e.id;
+		stream_entries_record_add(&s, e.id);
+		replica_release(o->r, buffers);
+	}
+	head.last = s.data.stream->last;
+	head.max_deleted = s.data.stream->max_deleted;
+	head.added = s.data.stream->added;
+	stream_heads_replace(&s, &head, NULL, true);
+	stream_heads_store(&s);
+	replica_release(o->r, all_buffers);
+	return !has_more;
+}
+
+struct recording_sink {
+	struct effect_sink sink;
+	struct object *o;
+};
+
+static void record_told(struct effect_sink *sink, const struct effect *e)
+{
+	struct object *o = ((struct recording_sink *)(void *)sink)->o;
+	const unsigned buffers = replica_mark(o->r);
+	record(o, e);
+	replica_release(o->r, buffers);
+}
+
+/* Records what the stream has besides its entries, as if a client had just written it. */
+static void record_local(struct object *o)
+{
+	struct recording_sink to = { { record_told }, o };
+	const struct stream *s = stream_of(object_data(o));
+	const struct effect base = object_effect(o, EFFECT__NONE);
+	const struct stream_group *g;
+	stream_tell_ids(&to.sink, &base, s);
+	stream_tell_idmp(&to.sink, &base, s);
+	STREAM_EACH_GROUP (g, s) {
+		stream_tell_group(&to.sink, &base, g);
+		for (struct otree_pos pos = otree_first(&g->pending); !otree_is_end(pos);
+		     pos = otree_next(&stream_item_type, pos))
+			stream_tell_pending(&to.sink, &base, g, otree_item(&stream_item_type, pos));
+	}
+}
+
+static void drop_local(struct object *o)
+{
+	struct replicated_stream s;
+	open_stream(&s, o);
+	for (struct stream_group *g; (g = stream_groups_at(&s, 0)) != NULL;)
+		mut_group_remove(&s.data, g);
+	if (s.data.stream->idmp != NULL)
+		mut_idmp_drop(&s.data);
 }
 
 static bool outlives_removal(const struct effect *e)
@@ -684,5 +707,6 @@ const struct object_type stream_object = {
 	.merge_piece = merge_piece,
 	.parts = &parts,
 	.drop_derived = record_removal,
-	.has_local_state = true, /* in its groups */
+	.record_local = record_local,
+	.drop_local = drop_local,
 };
