@@ -20,8 +20,8 @@ enum diff_stage {
 	DIFF_COMPARING, /* the status ends with the next query */
 	DIFF_HELD,      /* with the state that merges the diff: partition u8, vector, id u64 */
 	DIFF_SPOOLED,   /* with nothing; gossip has the whole diff */
-	/* The diff is the source's copy (crdt/copy.h), which the worker takes by WORKER_COPY_PUT. The
-	 * status ends with its id u64 and the offset varint. The diff starts over with it. */
+	/* The diff starts over as the source's copy (crdt/copy.h), which the worker takes by
+	 * WORKER_COPY_PUT. The status ends with the copy's id u64 and offset varint. */
 	DIFF_COPYING,
 };
 

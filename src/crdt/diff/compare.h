@@ -37,7 +37,7 @@ struct comparison {
 
 /* Answers WORKER_DIFF_BEGIN or WORKER_DIFF_STEP. */
 void compare_serve(struct replica *r, enum worker_message type, struct wire *in, struct buf *out);
-/* Answers WORKER_COPY_PUT. Returns false, with nothing read, unless a comparison awaits the piece. */
+/* Answers WORKER_COPY_PUT. Returns false, with nothing read, if no comparison awaits it. */
 bool compare_serve_piece(struct replica *r, struct wire *in, struct buf *out);
 /* Returns the partition's comparison if it has that id and stage, and its diff is still valid. */
 const struct comparison *compare_find(const struct replica *r, unsigned partition, uint64_t id,
