@@ -67,6 +67,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/generic/sort.c \
 	src/command/generic/sort.h \
 	src/command/generic/sort_pattern.c \
+	src/command/generic/unwritten.h \
 	src/command/pubsub/channels.c \
 	src/command/pubsub/tracking.c \
 	src/command/scripting/functions.c \

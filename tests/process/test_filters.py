@@ -89,6 +89,26 @@ def test_a_new_filter_needs_room_beside_the_unwritten_pages_of_the_others(make_c
     await_event("their room is free", lambda: reserve("more"), every=0.02)
 
 
+@pytest.mark.parametrize("way", ["COPY", "RESTORE", "BF.LOADCHUNK", "CF.LOADCHUNK"])
+def test_a_copied_filter_needs_that_room_too(make_cluster, way):
+    client = make_cluster(shards=2, maxmemory="16mb").client(decode_responses=False)
+    client.response_callbacks.clear()
+    run = client.execute_command
+    run(*(("CF.RESERVE", "f", 2000000) if way == "CF.LOADCHUNK" else ("BF.RESERVE", "f", 0.01, 1500000)))  # 2 MiB
+    run("CF.ADD" if way == "CF.LOADCHUNK" else "BF.ADD", "f", "item")
+    stored = run("DUMP", "f") if way == "RESTORE" else run(way[:3] + "SCANDUMP", "f", 0)[1] if "CHUNK" in way else None
+
+    def create(key):
+        return run("COPY", "f", key) if way == "COPY" else run(way, key, int(way != "RESTORE"), stored)
+
+    with pytest.raises(redis.ResponseError, match="memory"):
+        for count in range(12):
+            create(f"k{count}")
+    assert 6 <= count <= 8 and run("DBSIZE") == count + 1
+    run("CONFIG", "SET", "import-mode", "yes")
+    assert create("imported")
+
+
 def test_filters_that_together_exceed_memory_refuse_writes_and_keep_their_items(make_cluster):
     run = make_cluster().client().execute_command
     keys, filled = [f"{{k}}{i}" for i in range(8)], []

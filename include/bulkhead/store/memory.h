@@ -43,7 +43,8 @@ bool memory_allows(struct shard *sh, uint64_t bytes);
 /* The same for a block that is larger than it has to be, and must not make any key go. */
 bool memory_has_spare(struct shard *sh, uint64_t bytes);
 /* Returns true if a new value with so many unwritten bytes leaves room to write all such bytes of
- * the node. Reserves nothing: they count against no other write, and evict no key. */
+ * the node, or is stored data. Reserves nothing: they count against no other write, and evict no
+ * key. */
 bool memory_may_promise(const struct shard *sh, uint64_t bytes);
 /* Like memory_allows(), for the private heap, to which the arena's free pages are of no use. */
 bool memory_allows_heap(struct shard *sh, uint64_t bytes);

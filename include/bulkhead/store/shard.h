@@ -246,9 +246,10 @@ struct shard {
 	unsigned notify;      /* events that are wanted: enum settings_notify; see store/notify.h */
 	uint64_t links_alive; /* links whose proxies live, a bit each; see store/channels.h */
 	uint64_t links_unregistered; /* those that may have subscriptions which the arena lacks */
-	uint64_t now_ms;      /* wall clock of the running request; one value for all it does */
+	uint64_t now_ms;          /* wall clock of the running request; one value for all it does */
 	uint64_t arena_tx_header; /* tx id that touched the arena header's hot words */
 	uint16_t actor;           /* 12-bit origin of stamps */
+	bool takes_stored_data;   /* from files, an import or a Redis master */
 	/* policy, from the settings */
 	unsigned databases; /* 0: the default; see shard_databases() */
 	enum evict_policy policy;

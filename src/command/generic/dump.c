@@ -14,6 +14,7 @@
 #include "bulkhead/resp/writer.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "generic/unwritten.h"
 #include "generic/dump.h"
 
 enum {
@@ -130,6 +131,7 @@ static void store(struct exec *x, const struct restore *r, const struct key *k,
 	struct rdb_target target = { .sh = x->sh, .db = x->db, .key = k };
 	struct entry *old = exec_lookup_write(x, k);
 	const int old_type = notify_type_of(old);
+	const uint64_t unwritten = arena_unwritten_bytes(x->sh);
 	if (old)
 		mut_key_remove(x->sh, x->db, k, old, REMOVE_OVERWRITTEN);
 	x->sh->post.is_replacing = false; /* to Redis it is a new key */
@@ -138,6 +140,8 @@ static void store(struct exec *x, const struct restore *r, const struct key *k,
 		exec_abort(x, target.lacks_memory ? ERR_OOM_NODE : "ERR Bad data format");
 		return;
 	}
+	if (!admit_unwritten(x, unwritten))
+		return;
 	struct entry *e = target.entry;
 	if (expire_ms != TTL_NONE && expire_ms <= shard_expiry_ms(x->sh)) {
 		mut_key_remove(x->sh, x->db, k, e, REMOVE_DELETED);

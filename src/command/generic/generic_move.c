@@ -8,6 +8,7 @@
 #include "bulkhead/store/value.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "generic/unwritten.h"
 
 /* Elements looked at to estimate what a copy takes. */
 enum { COPY_SAMPLES = 5 };
@@ -158,7 +159,10 @@ void run_copy(struct exec *x)
 	if (copies) {
 		const int old_type = notify_type_of(old);
 		const struct value_transfer t = { TRANSFER_COPY, x->db, db, &from, &to, e, old };
+		const uint64_t unwritten = arena_unwritten_bytes(x->sh);
 		(void)transfer(x->sh, t);
+		if (!admit_unwritten(x, unwritten))
+			return;
 		if (old)
 			notify(x->sh, db, &to, NOTIFY_NEW, "new");
 		notify(x->sh, db, &to, NOTIFY_GENERIC, "copy_to");

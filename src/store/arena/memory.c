@@ -143,6 +143,8 @@ static bool is_within(uint64_t bytes, uint64_t limit)
 bool memory_may_promise(const struct shard *sh, uint64_t bytes)
 {
 	const uint64_t unwritten = arena_unwritten_bytes(sh) + sh->others_unwritten;
+	if (sh->takes_stored_data)
+		return true;
 	if (sh->policy != EVICT_NONE)
 		return is_within(unwritten + bytes, sh->node_maxmemory) &&
 		       is_within(unwritten + bytes,

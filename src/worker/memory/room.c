@@ -44,6 +44,13 @@ void upkeep_publish_memory(struct worker *w)
 		set_pressure(w, PRESSURE_OOM, false); /* a removal made room */
 }
 
+/* A full server must be able to start from its own save, and a replica to hold what its master
+ * holds. */
+static bool copies_a_dataset(const struct worker *w)
+{
+	return w->clock->import.is_loading || w->settings.replicaof[0];
+}
+
 void upkeep_look_at_pause(struct worker *w)
 {
 	ownership_refresh();
@@ -56,6 +63,7 @@ void upkeep_look_at_pause(struct worker *w)
 	w->shard.is_importing =
 		w->settings.import_mode ||
 		atomic_load_explicit(&w->clock->import.holders, memory_order_relaxed) > 0;
+	w->shard.takes_stored_data = w->shard.is_importing || copies_a_dataset(w);
 }
 
 static bool is_all_fenced(const struct worker *w)
@@ -88,11 +96,8 @@ enum evict_result upkeep_make_room(struct worker *w)
 	defragger_keep_up(w);
 	if (budget_grant_to_cache(w) && !is_maxmemory)
 		result = EVICT_OK;
-	/* A full server must be able to start from its own save, and a replica to hold
-	 * what its master holds. node-memory still applies. */
-	if (result == EVICT_FAILED && is_maxmemory &&
-	    (w->clock->import.is_loading || w->settings.replicaof[0]))
-		result = EVICT_OK;
+	if (result == EVICT_FAILED && is_maxmemory && copies_a_dataset(w))
+		result = EVICT_OK; /* node-memory still applies */
 	set_pressure(w, PRESSURE_OOM, result == EVICT_FAILED && is_maxmemory);
 	set_pressure(w, PRESSURE_NODE, w->is_full || (result == EVICT_FAILED && !is_maxmemory));
 	return result;

@@ -272,7 +272,7 @@ static const char *load_header(struct filter_editor *ed, const struct arg *chunk
 	const uint64_t bytes = bloom_scandump_check(chunk->ptr, chunk->len);
 	if (bytes == 0)
 		return ERR_BAD_DATA;
-	if (!filter_fits(ed->sh, bytes))
+	if (!filter_may_reserve(ed->sh, bytes))
 		return ERR_FILTER_MEMORY;
 	bloom_scandump_load(ed, chunk->ptr);
 	return NULL;

@@ -285,7 +285,7 @@ static const char *load_header(struct filter_editor *ed, const struct arg *chunk
 		       bytes = cuckoo_plan_bytes(&h, layers);
 	if (bytes == 0)
 		return "Couldn't create filter!";
-	if (!filter_fits(ed->sh, bytes))
+	if (!filter_may_reserve(ed->sh, bytes))
 		return ERR_FILTER_MEMORY;
 	cuckoo_create(ed, &h, layers);
 	return NULL;

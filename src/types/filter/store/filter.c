@@ -54,7 +54,7 @@ bool filter_fits(struct shard *sh, uint64_t bytes)
 bool filter_may_reserve(struct shard *sh, uint64_t bytes)
 {
 	return filter_fits(sh, bytes) &&
-	       (bytes <= FILTER_PAGE_BYTES || sh->is_importing || memory_may_promise(sh, bytes));
+	       (bytes <= FILTER_PAGE_BYTES || memory_may_promise(sh, bytes));
 }
 
 /* ---- sizes ---- */

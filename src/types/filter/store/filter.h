@@ -82,7 +82,7 @@ void filter_append(const struct filter *f, uint64_t table, uint64_t offset, uint
 uint64_t filter_bytes_from(const struct filter *f, uint64_t first);
 /* Returns true if tables of so many bytes would fit into memory once they are all written. */
 bool filter_fits(struct shard *sh, uint64_t bytes);
-/* Likewise, beside the unwritten pages of all other filters. For new tables, not stored ones. */
+/* Likewise, beside the unwritten pages of all other filters. */
 bool filter_may_reserve(struct shard *sh, uint64_t bytes);
 
 /* Limits a stored parameter that divides or bounds a loop. */
