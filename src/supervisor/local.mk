@@ -223,6 +223,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/search/search.h \
 	src/supervisor/shard_count.c \
 	src/supervisor/shard_count.h \
+	src/supervisor/shm/allowance.c \
+	src/supervisor/shm/allowance.h \
 	src/supervisor/shm/clock.c \
 	src/supervisor/shm/clock.h \
 	src/supervisor/shm/memory.c \

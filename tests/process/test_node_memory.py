@@ -234,6 +234,20 @@ def test_a_full_node_evicts_its_way_back(make_cluster):
     assert client.dbsize() > 1500
 
 
+@pytest.mark.parametrize("activedefrag", ["yes", "no"])
+def test_a_lower_limit_evicts_only_the_keys_that_do_not_fit(make_cluster, activedefrag):
+    """Random eviction frees no page until the arenas have been defragmented."""
+    cluster = make_cluster(shards=2, node_memory="512mb", maxmemory="0", maxmemory_policy="allkeys-random", activedefrag=activedefrag)
+    client = cluster.client()
+    assert fill(client, "k", 8000, 8000) == (8000, "")
+    set_node_memory(cluster, client, 511 * MIB)
+    figures = memory(cluster)
+    limit = (figures["used"] - figures["arenas"] + 2000 * 8192) * 100 // 90
+    set_node_memory(cluster, client, limit)
+    await_event("the node fits", lambda: memory(cluster)["used"] < 0.97 * limit, seconds=30, every=0.05)
+    assert client.set("k", 1) and client.dbsize() > 2000 * 0.9
+
+
 @pytest.mark.parametrize("kind", ["SET", "MSET", "EXEC", "EVAL"])
 def test_a_full_cache_delays_writes_instead_of_refusing_them(make_cluster, kind):
     """All data is on one shard, so the other one has nothing to evict."""

@@ -25,6 +25,8 @@ enum { SEARCH_TAKES_PROXYPAGES = 1 };
 enum { SEARCH_EXPANSION = 8, SEARCH_SUFFIX_EXPANSION = 24 };
 /* Of node-memory, which indexing one document may take. */
 enum { SEARCH_DOCUMENT_SHARE = 2 };
+/* Of node-memory, which gaps in the heap may take before they are worth a rebuild. */
+enum { SEARCH_GAP_SHARE = 32 };
 /* The copies of a document on its way to an index. */
 enum { SEARCH_COPIES = 4 };
 /* The data may grow ahead of the indexes by the free memory over this factor and the expansion. */
@@ -35,6 +37,8 @@ struct search_cache_head {
 	uint64_t built_bytes, built_data_bytes, built_names;
 	uint64_t check; /* the complement of their sum */
 };
+
+enum { SEARCHPAGE_HELD_BITS = 512 };
 
 struct searchpage {
 	/* For searchpage_charge(): the size of the indexes, and of the data that they reflect. */
@@ -59,8 +63,13 @@ struct searchpage {
 	char building[SEARCHPAGE_NAME_BYTES], failed[SEARCHPAGE_NAME_BYTES];
 	_Alignas(64) _Atomic uint64_t booked_bytes; /* ipc/ledger.h */
 	_Atomic uint64_t loan_bytes;         /* of new indexes, which may yet prove too large */
-	_Atomic uint64_t obsolete_bytes;     /* of removed documents, which it is going to return */
+	_Atomic uint64_t obsolete_bytes;     /* of removed documents, for which no key is evicted */
 	_Atomic uint64_t documents_deferred; /* left out until there is memory for them */
+	/* Until this monotonic time, writes wait if their keys have a prefix of a lagging index. */
+	_Alignas(64) _Atomic uint64_t held_until_ms;
+	_Atomic uint64_t held_version; /* rises after each change of the next two */
+	/* Those prefixes, for changes/prefix_filter.h. */
+	uint64_t held_lengths, held_bits[SEARCHPAGE_HELD_BITS / 64];
 };
 _Static_assert(sizeof(struct searchpage) <= SEARCHPAGE_BYTES, "fits its segment");
 

@@ -359,13 +359,14 @@ struct shard_usage {
 
 /* Memory that a shard's requests take between two measurements (worker/memory/claim.c). */
 struct shard_claim {
-	uint64_t unused;
-	_Atomic uint64_t recent_bytes; /* of its arena that lately held no data, at most */
+	_Atomic uint64_t overhead_bytes; /* of the allocator, which defragmentation leaves */
+	_Atomic uint64_t recent_bytes;   /* of its arena that lately held no data, at most */
 	/* What its arena holds, and what it held at the sample in shard_usage. */
 	_Atomic uint64_t arena_bytes, sampled_arena_bytes;
 	_Atomic uint64_t booked_bytes;    /* ipc/ledger.h */
 	_Atomic uint64_t loan_bytes;      /* of buffers that must not displace data */
 	_Atomic uint64_t unwritten_bytes; /* arena_unwritten_bytes() */
+	_Atomic uint64_t stuck_bytes;     /* unread replies, and gaps that no pass will close */
 };
 
 /* Stores only a changed value, so that the line stays in the readers' caches. */

@@ -35,6 +35,7 @@
 #include "jobs/exports.h"
 #include "jobs/snapshots.h"
 #include "process/cgroup.h"
+#include "shm/allowance.h"
 #include "shm/segments.h"
 #include "shm/sync_loan.h"
 #include "shm/transient.h"
@@ -82,7 +83,12 @@ struct figures {
 	bool has_process[LEDGER_HOLDERS];
 	/* What requests can drive besides data, by shard and for all proxies. */
 	uint64_t of_shard[BH_SHARDS_MAX], of_proxies, of_searches;
-	uint64_t data, promised, indexes, obsolete;
+	uint64_t data_of_shard[BH_SHARDS_MAX];
+	uint64_t data, overhead, stuck, promised;
+	uint64_t indexes, obsolete; /* in the search process */
+	/* The indexes' size for this data, the part of it that has no pages yet, and the part of
+	 * `indexes` that is for keys which are gone. */
+	uint64_t charge, unbuilt, outdated, headroom;
 	uint64_t loans, buffer_loans; /* the second are part of the first, and of `of_shard` */
 };
 
@@ -105,7 +111,10 @@ static void add_shard(const struct supervisor *sup, uint32_t i, struct figures *
 	uint64_t not_data = arena > data ? arena - data : 0;
 	uint64_t loan = f->has_process[i] ? PAGE_WORD(sup, i, claim.loan_bytes) : 0;
 
+	f->data_of_shard[i] = data;
 	f->data += data;
+	f->overhead += PAGE_WORD(sup, i, claim.overhead_bytes);
+	f->stuck += PAGE_WORD(sup, i, claim.stuck_bytes);
 	/* A shard that recovers keeps its former figure. */
 	f->promised += data - MIN(data, arena);
 	f->of_holder[i] += arena + page;
@@ -221,14 +230,16 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 	f->loans += exports_buffer_bytes(sup) + sync_loan_measure(sup);
 }
 
-/* Returns about what the indexes will release for keys that are gone already. */
-static uint64_t obsolete_index_bytes(const struct supervisor *sup, const struct figures *f)
+static void add_charge(const struct searchpage *page, uint64_t limit, struct figures *f)
 {
-	const uint64_t charged = sup->segments.search_map->charged_bytes;
-	const uint64_t held = charged < f->indexes ? charged : f->indexes;
-	const uint64_t needed = searchpage_charge(sup->segments.search_map, f->data);
+	BH_ASSERT(page != NULL); /* else GCC 14 warns of a null access */
+	const uint64_t charged = page->charged_bytes, headroom = page->headroom_bytes;
+	const uint64_t held = MIN(charged, f->indexes);
 
-	return f->obsolete + (held > needed ? held - needed : 0);
+	f->charge = searchpage_charge(page, f->data);
+	f->unbuilt = f->charge - MIN(f->charge, f->indexes);
+	f->outdated = held - MIN(held, f->charge);
+	f->headroom = MIN(headroom, limit / SEARCH_DOCUMENT_SHARE);
 }
 
 /* Returns the part of `loans` that is granted. That is at most the memory between the two lines, so
@@ -264,7 +275,7 @@ static void publish_transient(const struct supervisor *sup, const struct figures
 	bool is_full = node_memory_room(m, NODE_FULL_PERCENT) < 0;
 	uint64_t lasting = transient_add(&history, bytes, is_full);
 
-	bytes += obsolete_index_bytes(sup, f);
+	bytes += f->obsolete + f->outdated;
 	atomic_store_explicit(&m->transient, running + bytes - lasting, memory_order_relaxed);
 }
 
@@ -272,11 +283,7 @@ static void publish_transient(const struct supervisor *sup, const struct figures
 static void publish_reserved(const struct supervisor *sup, const struct figures *f)
 {
 	BH_ASSERT(sup->segments.search_map != NULL); /* else GCC 14 warns of a null access */
-	const uint64_t charge = searchpage_charge(sup->segments.search_map, f->data);
-	const uint64_t headroom = sup->segments.search_map->headroom_bytes,
-		       most = sup->segments.clock_map->memory.limit / SEARCH_DOCUMENT_SHARE;
-	const uint64_t bytes = (charge > f->indexes ? charge - f->indexes : 0) +
-			       (headroom < most ? headroom : most);
+	const uint64_t bytes = f->unbuilt + f->headroom;
 
 	if (bytes == sup->segments.search_map->reserved_bytes)
 		return;
@@ -302,7 +309,38 @@ static void publish_ledger(struct clockpage *page, const struct figures *f, uint
 	ledger->sample = page->memory.sample + 1;
 }
 
-static void publish(struct clockpage *page, const struct figures *f, uint64_t limit)
+/* Returns what is left below `percent` for arenas and indexes, once transient memory is gone. */
+static int64_t left_for_data(const struct node_memory *m, const struct figures *f, unsigned percent)
+{
+	return node_memory_room(m, percent) +
+	       (int64_t)(m->transient + f->arenas + f->charge - f->unbuilt);
+}
+
+static void publish_allowances(struct clockpage *page, const struct figures *f, unsigned shards)
+{
+	const struct node_memory *m = &page->memory;
+
+	if (m->limit == 0)
+		return;
+	/* The search process does not return so few gaps, and they must not keep the node full. */
+	const uint64_t kept = f->obsolete <= m->limit / SEARCH_GAP_SHARE ? f->obsolete : 0;
+	const struct allowance_figures figures = {
+		.limit = m->limit,
+		.tight_bytes = left_for_data(m, f, NODE_TIGHT_PERCENT),
+		.full_bytes = left_for_data(m, f, NODE_FULL_PERCENT) - (int64_t)kept,
+		.index_bytes = f->charge,
+		.headroom_bytes = f->headroom,
+		.data_bytes = f->data,
+		.overhead_bytes = f->overhead,
+		.stuck_bytes = f->stuck,
+	};
+
+	for (unsigned i = 0; i < shards; i++)
+		page->allowance_bytes[i] = allowance_of(&figures, f->data_of_shard[i]);
+}
+
+static void publish(struct clockpage *page, const struct figures *f, unsigned shards,
+		    uint64_t limit)
 {
 	struct node_memory *m = &page->memory;
 	uint64_t used = f->arenas + f->shardpages + f->replies + f->requests + f->pages +
@@ -320,6 +358,7 @@ static void publish(struct clockpage *page, const struct figures *f, uint64_t li
 	atomic_store_explicit(&m->without_loans, used - MIN(used, granted(f->loans, limit)),
 			      memory_order_relaxed);
 	atomic_store_explicit(&m->used, used, memory_order_relaxed);
+	publish_allowances(page, f, shards);
 	publish_ledger(page, f, used);
 	atomic_store_explicit(&m->sample, sample + 1, memory_order_release);
 }
@@ -441,11 +480,13 @@ void memory_measure(struct supervisor *sup)
 	struct node_memory *m = &sup->segments.clock_map->memory;
 
 	atomic_store(&m->begun, m->sample + 1);
+	const uint64_t limit = cgroup_node_limit(sup->settings.node_memory);
 	struct figures f = measure(sup);
 
+	add_charge(sup->segments.search_map, limit, &f);
 	publish_transient(sup, &f);
 	publish_reserved(sup, &f);
-	publish(sup->segments.clock_map, &f, cgroup_node_limit(sup->settings.node_memory));
+	publish(sup->segments.clock_map, &f, sup->shards, limit);
 	judge_progress(sup);
 	report(sup);
 	if (node_memory_room(m, NODE_TIGHT_PERCENT) < 0)

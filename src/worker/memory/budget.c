@@ -11,14 +11,14 @@
  * more than there is until the supervisor looks again, however late that is. Of the 97 % line each
  * may take half at once, and a large request may claim the rest (claim.c).
  *
- * The transient memory of requests and clients can keep the data from growing, but never lowers
- * node_limit below what is there: no key is evicted for a read (ADR 62).
- *
  * What the arena holds includes its free pages and the unused parts of its chunks. They are room,
  * because using them takes nothing from the machine; and they keep a fragmented arena, which gives
- * nothing back however much is evicted, from being emptied for that. Only over the 97 % line are
- * keys evicted whatever it holds. Chunk ends that no block fits are left out, and defragger.c makes
- * the rest usable for every size.
+ * nothing back however much is evicted, from being emptied for that. Chunk ends that no block fits
+ * are left out, and defragger.c makes the rest usable for every size.
+ *
+ * Invariant: no key is evicted while the shard is within its *allowance*, the data that fits once
+ * all memory that can be returned has been (supervisor/shm/allowance.c). Such memory only keeps the
+ * data from growing. Over the 97 % line, the allowance is the limit, whatever the arena holds.
  */
 #include "worker.h"
 
@@ -64,35 +64,23 @@ static int64_t room_without(const struct node_memory *m, unsigned percent, uint6
 	return room == INT64_MAX ? room : room + (int64_t)ignored;
 }
 
-/* The same for the 90 % line, less what is promised to data and reserved for indexes. The latter
- * shrinks with the data, so a cache evicts for it in steps. */
+/* The same for the 90 % line, less what is promised to data and reserved for indexes. */
 static int64_t room_for_data(const struct worker *w, const struct node_memory *m, uint64_t ignored)
 {
-	enum { STEP_SHARE = 64 };
-	int64_t room = room_without(m, NODE_TIGHT_PERCENT, ignored);
+	const int64_t room = room_without(m, NODE_TIGHT_PERCENT, ignored);
 	if (room == INT64_MAX)
 		return room;
-	room -= (int64_t)ledger_promised(&w->claim.ledger);
 	const uint64_t reserved = w->search_page ? w->search_page->reserved_bytes : 0;
-	const uint64_t most = (room > 0 ? (uint64_t)room : 0) + m->limit / STEP_SHARE;
-	return room - (int64_t)(reserved < most ? reserved : most);
+	return room - (int64_t)(ledger_promised(&w->claim.ledger) + reserved);
 }
 
-/* The data that this shard may keep when the node is over the 90 % line. */
-static uint64_t data_to_keep(const struct worker *w, const struct node_memory *m, uint64_t own,
-			     uint64_t all)
+/* Returns node_limit for a node over the 90 % line, where the arena may keep `part_bytes`. */
+static uint64_t data_to_keep(const struct worker *w, uint64_t part_bytes)
 {
-	uint64_t transient = atomic_load_explicit(&m->transient, memory_order_relaxed);
-	int64_t tight = room_for_data(w, m, transient);
-	int64_t full = room_without(m, NODE_FULL_PERCENT, transient);
-	uint64_t data = memory_data_bytes(&w->shard), keep = limit_for(own, tight, 1, own, all);
-	uint64_t most = limit_for(data, full < TIGHT_GROWTH_BYTES ? full : TIGHT_GROWTH_BYTES,
-				  w->shards, own, all);
-	/* Free chunks are about to be returned, so no key has to go for them. With indexes, most of
-	 * the part is their memory, which only the eviction of keys releases. */
-	if (most < data && searchpage_charge(w->search_page, data) == 0)
-		most = MIN(data, most + arena_reserve_bytes(&w->shard));
-	return most < keep ? most : keep;
+	const uint64_t allowance = w->clock->allowance_bytes[w->index];
+	const uint64_t grown = memory_data_bytes(&w->shard) + TIGHT_GROWTH_BYTES / w->shards;
+	const uint64_t keep = MIN(allowance, grown);
+	return w->is_full && allowance != 0 ? keep : MAX(keep, part_bytes);
 }
 
 static void apply(struct worker *w, const struct node_memory *m)
@@ -108,19 +96,13 @@ static void apply(struct worker *w, const struct node_memory *m)
 	int64_t full = room_without(m, NODE_FULL_PERCENT, gone);
 	const uint64_t held = arena_held_bytes(sh) - arena_slack_bytes(sh);
 	const uint64_t own = MAX(held, memory_data_bytes(sh));
-	uint64_t all = m->arenas + ledger_promised(&w->claim.ledger);
-	/* Indexes shrink with the data, so they bear their part of a lowered limit. A smaller
-	 * excess comes from their own growth. */
-	if (node_memory_room(m, 100) < 0)
-		all += searchpage_charge(w->search_page, all);
+	const uint64_t all = m->arenas + ledger_promised(&w->claim.ledger);
 	w->is_tight = tight < 0;
 	w->is_full = full < 0;
 	sh->node_limit = limit_for(own, tight, 1, own, all);
-	if (w->is_tight) {
-		uint64_t keep = data_to_keep(w, m, own, all);
-		if (w->is_full || keep > sh->node_limit)
-			sh->node_limit = keep;
-	}
+	if (w->is_tight)
+		sh->node_limit = data_to_keep(w, sh->node_limit);
+	usage_publish_overhead(w);
 	w->usage.held_bytes = w->is_tight ? sh->node_limit : own;
 	w->usage.room_bytes = tight > 0 && tight != INT64_MAX ? (uint64_t)tight : 0;
 	w->usage.is_current = false;

@@ -111,7 +111,7 @@ static void stop(struct worker *w)
 	publish(w); /* adds the time since the last tick */
 	ev_timer_stop(w->loop, &f->wakeup);
 	defrag_fini(&f->pass);
-	f->is_running = f->is_purge = f->is_for_others = false;
+	f->is_running = f->is_purge = f->is_forced = false;
 	publish(w);
 }
 
@@ -146,7 +146,7 @@ void defragger_tick(struct worker *w)
 	unsigned percent = wanted_percent(w), max = max_percent(&w->settings);
 	if (!f->is_running && percent > 0)
 		start(w, percent);
-	else if (f->is_running && !f->is_purge && !f->is_for_others && !w->settings.activedefrag)
+	else if (f->is_running && !f->is_purge && !f->is_forced && !w->settings.activedefrag)
 		stop(w);
 	if (f->percent < percent)
 		f->percent = percent;
@@ -242,7 +242,7 @@ static void release_now(struct worker *w)
 	uint64_t deadline_ns = clock_mono_ns() + KEEP_UP_NS_MAX;
 	(void)eviction_run(w, KEEP_UP_NS_MAX / 2 / 1000);
 	for (unsigned passes = 0; passes < 2 && w->is_full; passes++) {
-		(void)start_urgently(w);
+		w->defragger.is_forced = start_urgently(w);
 		catch_up(w, UINT64_MAX, deadline_ns);
 		budget_note_release(w);
 	}
@@ -251,11 +251,9 @@ static void release_now(struct worker *w)
 void defragger_keep_up(struct worker *w)
 {
 	const struct defragger *f = &w->defragger;
-	if (!w->settings.activedefrag)
-		return;
 	if (w->is_full && budget_can_evict(w)) {
 		release_now(w);
-	} else if (!has_room(w, 0) && start_urgently(w)) {
+	} else if (w->settings.activedefrag && !has_room(w, 0) && start_urgently(w)) {
 		charge_growth(w);
 		if (f->pass.scanned_bytes < f->scan_target)
 			catch_up(w, f->scan_target, clock_mono_ns() + KEEP_UP_NS_MAX);
@@ -273,7 +271,7 @@ bool defragger_release(struct worker *w)
 	if (w->page->claim.arena_bytes <=
 	    arena_slack_bytes(&w->shard) + defragger_least_footprint(w))
 		return false;
-	const bool has_pass = w->defragger.is_for_others = start_urgently(w);
+	const bool has_pass = w->defragger.is_forced = start_urgently(w);
 	const uint64_t deadline_ns = clock_mono_ns() + RELEASE_STEP_NS;
 	for (uint64_t now_ns = clock_mono_ns(); w->defragger.is_running && now_ns < deadline_ns;)
 		now_ns = run_slice(w, now_ns);

@@ -11,8 +11,8 @@ struct worker;
 struct defragger {
 	struct defrag pass;
 	bool is_running, is_purge;
-	bool is_for_others; /* another shard needs the pages, so activedefrag does not apply */
-	unsigned percent;   /* of the worker's time */
+	bool is_forced;   /* the node needs the pages, so activedefrag does not apply */
+	unsigned percent; /* of the worker's time */
 	struct ev_timer wakeup;
 	uint64_t begun_ns, next_slice_ns;
 	uint64_t begun_bytes; /* fragmented when the pass began */

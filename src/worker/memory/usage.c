@@ -37,6 +37,18 @@ static uint64_t spare_bytes(struct worker *w)
 	return bytes - bytes % SPARE_STEP_BYTES;
 }
 
+/* The chunks that defragmentation releases take their ends along. */
+void usage_publish_overhead(struct worker *w)
+{
+	const struct shard *sh = &w->shard;
+	const uint64_t slack = arena_slack_bytes(sh), gaps = arena_fragmented_bytes(sh);
+	const uint64_t tables = arena_overhead_bytes(sh) - slack - gaps;
+	const uint64_t least = defragger_least_footprint(w);
+	const double kept = (double)least / (double)(arena_used_bytes(sh) + gaps + 1);
+	shard_usage_set(&w->page->claim.overhead_bytes, tables + (uint64_t)(kept * (double)slack));
+	shard_usage_set(&w->page->claim.stuck_bytes, least - memory_data_bytes(sh));
+}
+
 void usage_publish(struct worker *w)
 {
 	const struct shard *sh = &w->shard;
@@ -45,6 +57,8 @@ void usage_publish(struct worker *w)
 	shard_usage_set(&own->data_bytes, data);
 	shard_usage_set(&w->page->claim.unwritten_bytes, arena_unwritten_bytes(sh));
 	claim_note_growth(w);
+	if (w->is_tight)
+		usage_publish_overhead(w);
 	shard_usage_set(&own->spare_bytes, spare_bytes(w));
 	shard_usage_set(&own->is_freeing, lazyfree_pending(sh) != 0);
 	/* CLIENT PAUSE does not count: it ends for all shards at once, before idle ones notice. */

@@ -25,6 +25,8 @@ struct usage {
 
 /* Publishes this shard's usage. Call it before replies become visible. */
 void usage_publish(struct worker *w);
+/* Publishes what the arena needs besides its data, for the supervisor's allowances. */
+void usage_publish_overhead(struct worker *w);
 /* Publishes, then sets this shard's limits to what the other shards leave. */
 void usage_refresh(struct worker *w);
 /* The worker has been woken, perhaps after writes to other shards. */
