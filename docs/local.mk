@@ -144,6 +144,8 @@ EXTRA_DIST += \
 	docs/adr/0155-the-running-release-checks-the-data-format.md \
 	docs/adr/0158-peers-acknowledge-definitions.md \
 	docs/adr/0161-one-table-of-operations.md \
+	docs/adr/0162-eviction-aims-at-an-allowance.md \
+	docs/adr/0163-an-index-that-lags-holds-its-own-writers.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/CODE.md \

@@ -17,6 +17,7 @@
  *   PUT       index id | key | deadline | document as a section
  *   REFUSE    index id | key | deadline
  *   REMOVE    index id | key
+ *   REPLACED  partition u8; any of its keys may have changed
  */
 #ifndef BULKHEAD_CHANGES_PROTOCOL_H
 #define BULKHEAD_CHANGES_PROTOCOL_H
@@ -41,6 +42,7 @@ enum changes_record {
 	CHANGES_REFUSE,
 	CHANGES_REMOVE,
 	CHANGES_DEADLINE, /* a PUT without the document, which has not changed */
+	CHANGES_REPLACED,
 };
 
 enum {

@@ -16,8 +16,10 @@ static uint64_t until_ms;
 
 static bool are_searches_waiting(const struct worker *w)
 {
-	return w->page->search.throttled_until_ms > clock_mono_ms() && w->search_page &&
-	       w->search_page->requests_active > 0;
+	const struct searchpage *page = w->search_page;
+	const uint64_t now_ms = clock_mono_ms();
+	return page && (page->held_until_ms > now_ms ||
+			(w->page->search.throttled_until_ms > now_ms && page->requests_active > 0));
 }
 
 static void on_timer(struct ev_loop *loop, struct ev_timer *t, int events)

@@ -531,19 +531,25 @@ def test_merges_and_state_syncs_reach_the_indexes(make_mesh):
             assert_agrees_with_keys(call)
 
 
-def test_an_adopted_partition_reaches_the_index(make_mesh):
-    mesh = make_mesh([1, 2], relayed=True, peer_backlog_size="256kb")
+@pytest.mark.parametrize("more", ["", "for i = 1, 66000 do redis.call('SET', KEYS[1] .. 's' .. i, 1) end",
+                                  "for i = 1, 1200 do redis.call('HSET', 'd:' .. KEYS[1] .. i .. string.rep('x', 8000), 'n', 3) end"],
+                         ids=["few keys", "too many to visit", "too many for the ring"])
+def test_an_adopted_partition_reaches_the_index(make_mesh, more):
+    mesh = make_mesh([1, 2], relayed=True, peer_backlog_size="256kb", node_memory="256mb")
     modes.call(mesh[:1], *HASHES.split())
     source, copy = (await_index(node, "h") for node in mesh)
-    source.many(["HSET d:{a}gone n 1", "HSET d:{a}changed n 1"])
+    source.many(["HSET d:{a}gone n 1", "HSET d:{a}changed n 1"] + [f"HSET d:{i} n 0" for i in range(500)])
     mesh.await_converged()
-    assert copy.count() == 2
+    assert copy.count() == 502
     rescans = copy.rescans()
     mesh.partition(mesh[:1], mesh[1:])
     source.many(["DEL d:{a}gone", "HSET d:{a}changed n 2", "HSET d:{a}new n 2"] + [f"SET {{a}}{i} " + "x" * 10000 for i in range(300)])
+    source("EVAL", more, 1, "{a}")
     mesh.heal()
     mesh.await_converged()
-    assert copy.count() == 2 and set(copy.find("h", "@n:[2 2]")) == {"d:{a}changed", "d:{a}new"}
+    assert copy.count() == source.count() and copy.count("h", "@n:[0 2]") == 502
+    assert copy.find("h", "@n:[1 2]") == {"d:{a}changed": {"n": "2"}, "d:{a}new": {"n": "2"}}
+    await_event("the figures are current", lambda: f"search_documents:{source.count()}" in copy("INFO search"), every=0.05)
     assert "state sync from" in mesh[1].log() and copy.rescans() == rescans
 
 

@@ -1,23 +1,26 @@
 """A shortage of memory costs at most the document or the new index that does not fit."""
+import contextlib
+import select
+
 import pytest
 
-from harness import await_event, long_or_short
+from harness import await_event, long_or_short, receive_line, resp
 from test_export_memory import measure
 from test_node_memory import MIB, answer_of, memory
 from test_reservations import stopped
 from test_search_changes import repeating
-from test_search_process import COUNT, CREATE, conditions, figure, indexed
+from test_search_process import COUNT, CREATE, conditions, figure, indexed, with_bug
 
 WRITE_RARE_WORDS = """for i = ARGV[1], ARGV[2] do
     local words = {}
     for j = 1, 50 do words[j] = 'w' .. i .. 'x' .. j end
-    redis.call('HSET', KEYS[1] .. i, 't', table.concat(words, ' '), 'pad', ARGV[3])
+    redis.call('HSET', KEYS[1] .. i .. ARGV[4], 't', table.concat(words, ' '), 'pad', ARGV[3])
 end"""
 
 
-def add_documents(client, count, pad=""):
+def add_documents(client, count, pad="", suffix=""):
     for first in range(0, count, 200):
-        client.eval(WRITE_RARE_WORDS, 1, f"d:{{{first}}}", first, first + 199, pad)
+        client.eval(WRITE_RARE_WORDS, 1, f"d:{{{first}}}", first, first + 199, pad, suffix)
 
 
 @pytest.mark.parametrize("limit", [{"maxmemory": 0, "node_memory": "32mb"}, {"maxmemory": "8mb"}], ids=["node-memory", "maxmemory"])
@@ -55,17 +58,73 @@ def test_a_document_waits_alone_for_memory(make_cluster, text, room):
     assert "does not fit" not in node.log()
 
 
-def test_a_cache_with_an_index_shrinks_to_a_lower_limit(make_cluster):
-    node = make_cluster(maxmemory=0, node_memory="512mb", maxmemory_policy="allkeys-random")
+@pytest.mark.parametrize("share, lag", [(0.5, None), (0.2, "documents"), (0.2, "removals"), (0.2, "crash")])
+def test_a_cache_with_an_index_shrinks_to_a_lower_limit(make_cluster, share, lag):
+    """The index may lag with documents that precede the removals, or with more removals than the ring holds. After a crash,
+    its rebuild takes keys that are about to be evicted."""
+    node = make_cluster(shards=2, maxmemory=0, node_memory="512mb", maxmemory_policy="allkeys-random")
     client = indexed(node, 0)
     empty = measure(node, 511 * MIB)
-    add_documents(client, 6000, "x" * 1000)
+    add_documents(client, 6000, **{"suffix" if lag == "removals" else "pad": "x" * 1000})
     assert client.execute_command(*COUNT) == [6000]
-    limit = (empty + measure(node, 510 * MIB)) // 2 * 100 // 90
-    measure(node, limit)
+    limit = int(empty + (measure(node, 510 * MIB) - empty) * share) * 100 // 90
+    with stopped(node.pid("search")) if lag in ("documents", "removals") else contextlib.nullcontext():
+        if lag == "documents":
+            add_documents(client, 200, suffix="new")
+        measure(node, limit)
+        if lag == "crash":
+            node.kill("search", 0)
+        await_event("keys are evicted", lambda: client.dbsize() < 4500, every=0.05)
     await_event("the node fits", lambda: client.execute_command(*COUNT) == [client.dbsize()] == [figure(client, "documents")]
-                and measure(node, memory(node)["limit"] ^ 1) < limit * 0.94, seconds=30, every=0.2)
-    assert client.dbsize() > 3000 * 0.85
+                and measure(node, memory(node)["limit"] ^ 1) < limit * 0.97, seconds=30, every=0.2)
+    assert client.dbsize() > 6000 * share * 0.95 and "does not fit" not in node.log()
+
+
+@pytest.mark.skipif(long_or_short(False, True), reason="eviction takes many seconds")
+def test_a_small_cache_keeps_the_keys_that_fit_beside_a_new_index(make_cluster):
+    node = make_cluster(shards=2, maxmemory=0, node_memory="512mb", maxmemory_policy="allkeys-random")
+    client = node.client()
+    limit = measure(node, 511 * MIB) + 14 * MIB
+    add_documents(client, 5000, "x" * 1000)
+    measure(node, limit)
+    client.execute_command(*CREATE)
+    assert client.execute_command(*COUNT)[0] >= client.dbsize() > 700
+
+
+def test_deleting_documents_brings_a_node_below_a_lower_limit(make_cluster):
+    node = make_cluster(maxmemory=0, node_memory="512mb")
+    client = indexed(node, 0)
+    add_documents(client, 6000)
+    assert client.execute_command(*COUNT) == [6000]
+    limit = measure(node, 511 * MIB) * 2 // 3
+    measure(node, limit)
+    for first in range(1000, 6000, 200):
+        client.delete(*(f"d:{{{first}}}{i}" for i in range(first, first + 200)))
+    await_event("writes work again", lambda: answer_of(client, "SET", "k", 1) is True, seconds=30, every=0.2)
+    assert client.execute_command(*COUNT) == [1000]
+
+
+@pytest.mark.parametrize("count, size, limit", [(1, 3 * MIB, "128mb"), (4000, 8000, "8gb")], ids=["a large document", "a load"])
+def test_an_index_that_lags_delays_no_search_of_another(make_cluster, tmp_path, count, size, limit):
+    """The first document never gets indexed. The load must be held long before it has filled the queues."""
+    node = make_cluster(1, programs=with_bug(tmp_path / "bin", "index_document", "loop"), worker_stall_ms=600000, node_memory=limit,
+                        search_wait_ms=20000)
+    client = indexed(node, 0)
+    client.execute_command("FT.CREATE", "other", "PREFIX", 1, "o:", "SCHEMA", "t", "TEXT")
+    assert client.execute_command("FT.SEARCH", "other", "*") == [0]
+    with node.connect() as s:
+        for written in range(count):
+            s.sendall(resp("HSET", f"d:{written}", "t", "x" * size))
+            is_held = not select.select([s], [], [], 0.5 if written else 30)[0]
+            assert client.execute_command("FT.SEARCH", "other", "*") == [0]
+            if is_held:
+                break
+            receive_line(s)
+        assert written < 1000
+        client.execute_command("FT.CREATE", "third", "PREFIX", 1, "t:", "SCHEMA", "t", "TEXT")  # needs another cut
+        assert client.execute_command("FT.SEARCH", "other", "*") == [0]
+    client.execute_command("FT.DROPINDEX", "i")
+    node.kill("search", 0)
 
 
 @pytest.mark.skipif(long_or_short(False, True), reason="it keeps two CPUs busy")

@@ -9,25 +9,38 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/ipc/changes.h"
 
-static inline void prefix_filter_add(struct prefix_filter *f, struct arg prefix)
+/* A filter is a word with a bit for each length of a prefix, and an array of `count` bits. */
+static inline void prefix_bits_add(uint64_t *lengths, uint64_t *bits, unsigned count,
+				   struct arg prefix)
 {
 	const unsigned len = prefix.len < 63 ? prefix.len : 63;
-	const uint64_t bit = hash_xxh3(prefix.ptr, len) % CHANGES_FILTER_BITS;
-	f->lengths |= 1ull << len;
-	f->bits[bit / 64] |= 1ull << bit % 64;
+	const uint64_t bit = hash_xxh3(prefix.ptr, len) % count;
+	*lengths |= 1ull << len;
+	bits[bit / 64] |= 1ull << bit % 64;
+}
+
+static inline bool prefix_bits_cover(uint64_t lengths, const uint64_t *bits, unsigned count,
+				     struct arg key)
+{
+	for (uint64_t left = lengths; left != 0; left &= left - 1) {
+		const unsigned len = (unsigned)__builtin_ctzll(left);
+		if (len > key.len)
+			break;
+		const uint64_t bit = hash_xxh3(key.ptr, len) % count;
+		if (bits[bit / 64] >> bit % 64 & 1)
+			return true;
+	}
+	return false;
+}
+
+static inline void prefix_filter_add(struct prefix_filter *f, struct arg prefix)
+{
+	prefix_bits_add(&f->lengths, f->bits, CHANGES_FILTER_BITS, prefix);
 }
 
 static inline bool prefix_filter_covers(const struct prefix_filter *f, struct arg key)
 {
-	for (uint64_t left = f->lengths; left != 0; left &= left - 1) {
-		const unsigned len = (unsigned)__builtin_ctzll(left);
-		if (len > key.len)
-			break;
-		const uint64_t bit = hash_xxh3(key.ptr, len) % CHANGES_FILTER_BITS;
-		if (f->bits[bit / 64] >> bit % 64 & 1)
-			return true;
-	}
-	return false;
+	return prefix_bits_cover(f->lengths, f->bits, CHANGES_FILTER_BITS, key);
 }
 
 #endif

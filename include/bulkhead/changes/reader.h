@@ -29,6 +29,14 @@ struct changes_key {
 	bool is_deadline_only; /* the document is unchanged, and left out */
 };
 
+/* The partitions that a scan covers. */
+struct changes_scope {
+	uint64_t words[BH_PARTITIONS / 64];
+};
+
+bool changes_scope_is_whole(const struct changes_scope *scope);
+bool changes_scope_covers(const struct changes_scope *scope, struct arg key);
+
 /* `index` is what add() has returned. The host may queue the events of an index, in order. */
 struct changes_host {
 	void *arg;
@@ -38,9 +46,10 @@ struct changes_host {
 	void (*drop)(void *arg, void *index);
 	void (*put)(void *arg, void *index, const struct changes_key *key);
 	void (*remove)(void *arg, void *index, struct arg key);
-	/* Every key is put between these two, so the host removes the others at the end. A scan
-	 * may begin again before it has ended. The index is complete at the next boundary. */
-	void (*scan_begin)(void *arg, void *index);
+	/* Every key of the scope is put between these two, so the host removes its other keys at
+	 * the end. A scan may begin again before it has ended, with the whole scope. The index is
+	 * complete at the next boundary, unless another scan has begun. */
+	void (*scan_begin)(void *arg, void *index, const struct changes_scope *scope);
 	void (*scan_end)(void *arg, void *index);
 	/* The events so far bring every index that is not being scanned exactly to this cut. */
 	void (*boundary)(void *arg, uint64_t cut);
@@ -57,10 +66,14 @@ void changes_destroy(struct changes_reader *r);
 void changes_connect(struct changes_reader *r, unsigned shard, int fd);
 /* Returns an epoll descriptor, which is readable when changes_step() has work. */
 int changes_fd(const struct changes_reader *r);
-/* Does a bounded amount of work. Without `wants_events`, it only serves loads. Returns the
- * milliseconds until the next call is due, or -1. Also call it after a mark that has not been
- * reached, and after the functions below that take no const reader. */
-int changes_step(struct changes_reader *r, bool wants_events);
+
+/* What the host has room for. Each includes the ones before it. */
+enum changes_intake { CHANGES_TAKE_LOADS, CHANGES_TAKE_WRITES, CHANGES_TAKE_SCANS };
+
+/* Does a bounded amount of work. Returns the milliseconds until the next call is due, or -1. Also
+ * call it after a mark that has not been reached, after the functions below that take no const
+ * reader, and when the intake has risen. */
+int changes_step(struct changes_reader *r, enum changes_intake intake);
 void changes_cut_done(struct changes_reader *r, uint64_t cut, bool is_ok);
 /* Scans the keys of an index again, for a host that has discarded it or some of its events. */
 void changes_rescan(struct changes_reader *r, void *index);

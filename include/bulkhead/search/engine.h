@@ -56,11 +56,14 @@ struct search_cost search_index_cost(struct search_index *index, struct arg key,
 struct search_sweep {
 	uint64_t mark;
 	uint32_t position; /* begins at 0 */
+	/* Returns true for the keys that the rescan has looked for. NULL: all. */
+	bool (*covers)(const void *scope, struct arg key);
+	const void *scope;
 };
 
 uint64_t search_index_mark(struct search_index *index);
-/* Examines at most `steps` keys. Returns true once the sweep is complete. If no key was put since
- * the mark, it frees all at once, which is much faster. */
+/* Examines at most `steps` keys. Returns true once the sweep is complete. If it covers all
+ * keys and none was put since the mark, it frees them at once, which is much faster. */
 bool search_index_sweep(struct search_index *index, struct search_sweep *sweep, uint32_t steps);
 
 /* Returns the earliest deadline of a key or field, or UINT64_MAX. Before a match at that time or

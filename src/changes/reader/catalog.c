@@ -3,6 +3,9 @@
  * Shard 0 decides what exists. The others may differ for a moment, because each merges a peer's
  * definitions on its own. An index is complete once every shard has scanned it, and has noted its
  * changes ever since the scan began there.
+ *
+ * A replaced partition is scanned alone. A scan that is under way may have put its old keys, and
+ * so would keep them; therefore the partition waits for another.
  */
 #include <stdlib.h>
 
@@ -64,16 +67,76 @@ static struct followed *find_index(const struct changes_reader *r, const void *i
 
 /* ---- scans ---- */
 
-void reader_begin_scan(struct changes_reader *r, struct followed *f)
+static bool has_partition(const struct changes_scope *scope, unsigned partition)
 {
-	if (f == NULL || f->index == NULL)
-		return;
+	return scope->words[partition / 64] >> partition % 64 & 1;
+}
+
+static bool is_empty(const struct changes_scope *scope)
+{
+	return memcmp(scope, &(struct changes_scope){ 0 }, sizeof(*scope)) == 0;
+}
+
+static struct changes_scope whole_scope(void)
+{
+	struct changes_scope scope;
+	memset(&scope, 0xff, sizeof(scope));
+	return scope;
+}
+
+bool changes_scope_is_whole(const struct changes_scope *scope)
+{
+	const struct changes_scope whole = whole_scope();
+	return memcmp(scope, &whole, sizeof(whole)) == 0;
+}
+
+bool changes_scope_covers(const struct changes_scope *scope, struct arg key)
+{
+	return has_partition(scope, key_partition(key.ptr, key.len));
+}
+
+/* Skips the partitions outside the scope. A FETCH may run into them, which does no harm. */
+static void move_cursor(const struct changes_reader *r, struct followed *f, unsigned shard,
+			uint64_t cursor)
+{
+	const uint64_t end = first_cursor(shard + 1, r->shards);
+	while (cursor < end &&
+	       !has_partition(&f->scope, (unsigned)(cursor >> CURSOR_PARTITION_SHIFT)))
+		cursor = ((cursor >> CURSOR_PARTITION_SHIFT) + 1) << CURSOR_PARTITION_SHIFT;
+	f->cursor[shard] = cursor;
+	if (cursor == end)
+		f->unscanned &= ~(1ull << shard);
+}
+
+static void begin_scan(struct changes_reader *r, struct followed *f, struct changes_scope scope)
+{
 	r->scanning += f->unscanned == 0;
 	f->unscanned = all_shards(r);
 	f->asked = 0;
+	f->scope = scope;
+	f->next_scope = (struct changes_scope){ 0 };
 	for (unsigned i = 0; i < r->shards; i++)
-		f->cursor[i] = first_cursor(i, r->shards);
-	r->host.scan_begin(r->host.arg, f->index);
+		move_cursor(r, f, i, first_cursor(i, r->shards));
+	r->host.scan_begin(r->host.arg, f->index, &scope);
+}
+
+void reader_begin_scan(struct changes_reader *r, struct followed *f)
+{
+	if (f != NULL && f->index != NULL)
+		begin_scan(r, f, whole_scope());
+}
+
+void reader_scan_partition(struct changes_reader *r, unsigned partition)
+{
+	r->is_at_cut = false;
+	for (size_t i = 0; i < r->count; i++) {
+		struct followed *f = r->by_id[i];
+		if (f->index == NULL)
+			continue;
+		f->next_scope.words[partition / 64] |= 1ull << partition % 64;
+		if (f->unscanned == 0)
+			begin_scan(r, f, f->next_scope);
+	}
 }
 
 void changes_rescan(struct changes_reader *r, void *index)
@@ -106,7 +169,7 @@ static bool needs_scan(const struct followed *f, unsigned shard)
 
 const struct followed *reader_next_scan(const struct changes_reader *r, struct worker_link *l)
 {
-	for (size_t i = 0; r->scanning > 0 && i < r->count; i++, l->next_scan++) {
+	for (size_t i = 0; r->may_scan && r->scanning > 0 && i < r->count; i++, l->next_scan++) {
 		const struct followed *f = r->by_id[l->next_scan % r->count];
 		if (needs_scan(f, l->shard))
 			return f;
@@ -124,7 +187,7 @@ void reader_request_scan(struct changes_reader *r, struct worker_link *l)
 	for (size_t i = 0; r->scanning > 0 && i < r->count; i++) {
 		struct followed *f = r->by_id[i];
 		f->asked &= ~(1ull << l->shard);
-		if (needs_scan(f, l->shard) && f->cursor[l->shard] == cursor) {
+		if (first != NULL && needs_scan(f, l->shard) && f->cursor[l->shard] == cursor) {
 			f->asked |= 1ull << l->shard;
 			wire_put_u64(&l->out, f->id);
 		}
@@ -138,15 +201,16 @@ void reader_advance_scan(struct changes_reader *r, unsigned shard, uint64_t curs
 		if (!(f->asked >> shard & 1))
 			continue;
 		f->asked &= ~(1ull << shard);
-		f->cursor[shard] = cursor;
-		if (cursor == first_cursor(shard + 1, r->shards))
-			f->unscanned &= ~(1ull << shard);
+		move_cursor(r, f, shard, cursor);
 		if (f->unscanned != 0)
 			continue;
 		r->scanning--;
 		r->is_at_cut = false;
 		r->host.scan_end(r->host.arg, f->index);
-		(void)reader_want_cut(r);
+		if (is_empty(&f->next_scope))
+			(void)reader_want_cut(r);
+		else
+			begin_scan(r, f, f->next_scope);
 	}
 }
 

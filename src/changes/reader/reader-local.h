@@ -14,9 +14,10 @@ struct followed {
 	struct schema *schema; /* NULL: an alias, or unreadable */
 	void *index;           /* the host's */
 	bool is_listed, is_paused;
-	uint64_t known;     /* shards that note its changes */
-	uint64_t unscanned; /* 0: the scan has ended */
-	uint64_t asked;     /* shards whose FETCH continues its scan */
+	uint64_t known;                         /* shards that note its changes */
+	uint64_t unscanned;                     /* 0: the scan has ended */
+	uint64_t asked;                         /* shards whose FETCH continues its scan */
+	struct changes_scope scope, next_scope; /* of its scan, and of the one to follow */
 	uint64_t cursor[];
 };
 
@@ -60,6 +61,7 @@ struct changes_reader {
 
 	struct followed **by_id, **by_name;
 	size_t count, scanning;
+	bool may_scan; /* during this step */
 
 	struct changes_pin *pins;
 	uint64_t released_cut;
@@ -89,6 +91,8 @@ struct followed *reader_find_index(const struct changes_reader *r, uint64_t id);
 void reader_apply_catalog(struct changes_reader *r, struct worker_link *l, struct slice record);
 void reader_clear_catalog(struct changes_reader *r);
 void reader_begin_scan(struct changes_reader *r, struct followed *f);
+/* Has each index scan the partition, after its present scan. */
+void reader_scan_partition(struct changes_reader *r, unsigned partition);
 /* Returns the index whose scan should go on next on this shard, or NULL. */
 const struct followed *reader_next_scan(const struct changes_reader *r, struct worker_link *l);
 /* Appends the cursor and ids of a FETCH. */

@@ -57,6 +57,10 @@ static void apply_record(struct changes_reader *r, struct worker_link *l, struct
 		reader_apply_catalog(r, l, wire_section(in));
 		return;
 	}
+	if (type == CHANGES_REPLACED) {
+		reader_scan_partition(r, wire_u8(in));
+		return;
+	}
 	const struct followed *f = reader_find_index(r, wire_u64(in));
 	struct changes_key key = { .name = read_word(in),
 				   .is_deadline_only = type == CHANGES_DEADLINE };
@@ -265,11 +269,13 @@ static void report_busy(struct changes_reader *r)
 	}
 }
 
-int changes_step(struct changes_reader *r, bool wants_events)
+int changes_step(struct changes_reader *r, enum changes_intake intake)
 {
+	const bool wants_events = intake >= CHANGES_TAKE_WRITES;
 	struct epoll_event events[BH_SHARDS_MAX];
 	const int count = epoll_wait(r->epoll_fd, events, BH_SHARDS_MAX, 0);
 	r->now_ms = clock_mono_ms();
+	r->may_scan = intake == CHANGES_TAKE_SCANS;
 	for (int i = 0; i < count; i++)
 		receive(r, events[i].data.ptr);
 	const int due_ms = wants_events ? advance(r) : BUSY_PERIOD_MS;

@@ -190,18 +190,29 @@ void source_extend_lease(struct source *s)
 		s->words->throttled_until_ms = s->lease_ms;
 }
 
+static void write_next_change(struct batch *b)
+{
+	struct name_ring *ring = &b->s->ring;
+	const bool is_partition = name_ring_is_partition(ring, ring->sent);
+	const bool is_deadline_only = name_ring_is_deadline_only(ring, ring->sent);
+	const struct arg name = name_ring_next(ring, &ring->sent);
+	struct key k;
+	if (is_partition) {
+		wire_put_u8(b->out, CHANGES_REPLACED);
+		wire_put_u8(b->out, name.ptr[0]);
+		return;
+	}
+	key_init(&k, name.ptr, name.len);
+	if (!write_change(b, &k, is_deadline_only))
+		source_queue(b->s, &k, is_deadline_only);
+}
+
 static void write_changes(struct batch *b)
 {
 	struct source *s = b->s;
 	const uint64_t first = s->ring.sent, end = s->words->tail;
-	while (s->ring.sent < end && may_continue(b)) {
-		const bool is_deadline_only = name_ring_is_deadline_only(&s->ring, s->ring.sent);
-		const struct arg name = name_ring_next(&s->ring, &s->ring.sent);
-		struct key k;
-		key_init(&k, name.ptr, name.len);
-		if (!write_change(b, &k, is_deadline_only))
-			source_queue(s, &k, is_deadline_only);
-	}
+	while (s->ring.sent < end && may_continue(b))
+		write_next_change(b);
 	if (s->ring.sent < end || (b->head.flags & BATCH_IS_STALLED))
 		b->head.flags |= BATCH_HAS_MORE;
 	throttle(b, s->ring.sent - first);

@@ -1,8 +1,8 @@
 /* Notes the changes to indexed keys, inside their transactions (model: tests/model/search.pml).
  *
  * Invariant: while a session lasts, every key whose document differs from the last one sent is
- * waiting in the ring. A change that cannot be noted ends the session, and the search process then
- * scans everything. Both happen before the commit, and so before any reply.
+ * waiting in the ring, or its partition is. A change that cannot be noted ends the session, and the
+ * search process then scans everything. Both happen before the commit, and so before any reply.
  */
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
@@ -113,16 +113,32 @@ static void note_key(struct source *s, const struct effect *e)
 }
 
 static void note_replaced(const struct effect *key, const struct entry *entry, bool is_old,
-			  void *arg)
+			  void *has_room)
 {
-	struct source *s = arg;
+	struct source *s = &changes_source;
 	struct key k;
 	if (key->db != 0 || s->words->session == 0 || !type_is_indexable((int)entry_type(entry)))
 		return;
+	if (name_ring_is_half_full(&s->ring, source_bytes_max(s))) {
+		*(bool *)has_room = false;
+		return;
+	}
 	key_init(&k, key->key, key->key_len);
 	if (is_old)
 		before_change(&k, entry);
 	note_key(s, key);
+}
+
+/* Searches wait for a scan, so the keys are named unless they are too many. */
+static void note_partition(struct source *s, const struct effect *e)
+{
+	bool has_room = true;
+	s->whole_key_tx = s->sh->tx.begun_id;
+	if (replaced_visit(s->sh, e, note_replaced, &has_room) && has_room)
+		return;
+	source_forget_versions(s);
+	if (!name_ring_push_partition(&s->ring, (uint8_t)e->partition, source_bytes_max(s)))
+		s->words->session = 0;
 }
 
 static void note(struct source *s, const struct effect *e)
@@ -141,9 +157,7 @@ static void note(struct source *s, const struct effect *e)
 		break;
 	case EFFECT_PARTITION_DROP:
 	case EFFECT_PARTITION_ADOPT:
-		s->whole_key_tx = s->sh->tx.begun_id;
-		if (!replaced_visit(s->sh, e, note_replaced, s))
-			s->words->session = 0;
+		note_partition(s, e);
 		break;
 	case EFFECT_KEY_MOVE: {
 		const struct effect removal = effect_source_removal(e);

@@ -9,6 +9,10 @@
  *
  * What indexes will need is set aside before data can take it: their former size during a rebuild,
  * the room to index the largest document again, and that for recent writes (lead.c).
+ *
+ * Removed documents leave *gaps* in the heap, which only new ones can use. Evicting keys makes more
+ * of them, so a cache does not evict for them. It accepts a few, and restarts this process to
+ * return more if the indexes have become smaller for good.
  */
 #include "capacity.h"
 
@@ -27,13 +31,13 @@ enum {
 	STARVED_CACHE_MS = 10000, /* eviction and defragmentation take time */
 	RETRY_MS = 1000,
 	RETRY_DOUBLINGS_MAX = 8,
-	DATA_SHARE = 64,     /* of maxmemory, which indexes cannot take from a cache */
-	EXCESS_SHARE = 16,   /* by which a new index may pass it, as on a copy of a full node */
-	OBSOLETE_SHARE = 32, /* of node-memory in gaps of the heap, which is worth a rebuild */
+	DATA_SHARE = 64,   /* of maxmemory, which indexes cannot take from a cache */
+	EXCESS_SHARE = 16, /* by which a new index may pass it, as on a copy of a full node */
 	SPARE_PERCENT = NODE_FULL_PERCENT - NODE_TIGHT_PERCENT - 1, /* that data leaves free */
 };
 
-static bool is_rebuilt; /* the indexes that this process has found at its start */
+static bool is_rebuilt;   /* the indexes that this process has found at its start */
+static bool has_outgrown; /* building them has filled a cache, and so taken more than stays */
 
 static bool can_evict(void)
 {
@@ -41,6 +45,13 @@ static bool can_evict(void)
 	for (unsigned i = 0; i < searchd.shards; i++)
 		has_keys |= searchd.views[i].page->usage.evictable_keys != 0;
 	return has_keys;
+}
+
+/* Returns true if the node is full, and eviction is still bringing it down. */
+static bool is_making_room(void)
+{
+	const struct node_memory *m = &searchd.clock->memory;
+	return node_memory_room(m, NODE_FULL_PERCENT) < 0 && !m->is_stuck && can_evict();
 }
 
 /* Returns true if a new index of `bytes` would make a node refuse writes that it accepts now. */
@@ -93,49 +104,85 @@ static void review(struct index *ix)
 	struct index_state *state = &ix->state;
 	ix->wants_deferred = state->deferred > 0 &&
 			     heap_room(writer_line(state)) >= state->deferred_needed_bytes;
+	if (ix->wants_deferred)
+		index_activate(ix);
 	if (!state->is_starved)
 		return;
 	state->is_starved = false; /* the writer tries again */
 	ix->starved_ms += TICK_MS;
+	has_outgrown |= !is_rebuilt && can_evict();
+	/* Gaps in the arenas can keep a cache above that line, but not above 97 %. */
+	state->is_overdue = can_evict() && (state->is_overdue || ix->starved_ms > STARVED_MS);
 	state->must_defer = ix->starved_ms > patience_ms(ix);
-	if (state->must_defer && !state->can_defer)
+	if (state->must_defer && !state->can_defer && !is_making_room())
 		give_up(ix);
 }
 
-/* Removed documents leave gaps in the heap, which only new ones can use. After node-memory has been
- * lowered there will be none, so no key is evicted for the gaps, and a successor starts without
- * them. */
-static void shrink_to_lower_limit(void)
+/* ---- gaps ---- */
+
+static uint64_t gap_bytes(void)
 {
-	static uint64_t peak_bytes, peak_limit;
-	const uint64_t bytes = searchd.page->index_bytes, limit = searchd.clock->memory.limit;
-	const uint64_t bound = limit != 0 ? limit : UINT64_MAX, unused = heap_unused_bytes();
+	static uint64_t peak_bytes;
+	const uint64_t bytes = searchd.page->index_bytes;
 	peak_bytes = MAX(peak_bytes, bytes);
-	peak_limit = MAX(peak_limit, bound);
-	const uint64_t gaps = MIN(peak_bytes - bytes, unused);
-	const bool is_due = bound < peak_limit && gaps > bound / OBSOLETE_SHARE && can_evict();
-	const int64_t excess = -node_memory_room(&searchd.clock->memory, NODE_TIGHT_PERCENT);
-	searchd.page->obsolete_bytes = is_due ? gaps : 0;
-	if (!is_due || excess < (int64_t)(bound / OBSOLETE_SHARE) || !is_rebuilt)
+	return MIN(peak_bytes - bytes, heap_unused_bytes());
+}
+
+/* Returns about what the indexes hold for removals that cannot reach them now. */
+static uint64_t withheld_bytes(void)
+{
+	bool is_withheld = indexes_have_stale_keys();
+	list_each (it, &searchd.active)
+		is_withheld |= active_index_at(it)->starved_ms > 0;
+	const uint64_t needed = searchpage_charge(searchd.page, heap_data_bytes());
+	return is_withheld ? searchd.page->charged_bytes - needed : 0;
+}
+
+static bool was_lowered(uint64_t limit)
+{
+	static uint64_t peak_limit;
+	peak_limit = MAX(peak_limit, limit);
+	return limit < peak_limit;
+}
+
+/* Where no key can be evicted, the successor must have the room to rebuild the indexes. */
+static void return_gaps(uint64_t gaps)
+{
+	const struct node_memory *m = &searchd.clock->memory;
+	const uint64_t setting = m->limit, limit = setting != 0 ? setting : UINT64_MAX;
+	const uint64_t few = limit / SEARCH_GAP_SHARE;
+	const bool is_lower = was_lowered(limit);
+	const uint64_t bytes = gaps + (is_lower ? withheld_bytes() : 0);
+	const bool is_due = bytes > few && (is_lower || has_outgrown);
+	searchd.page->obsolete_bytes = is_due ? gaps : can_evict() ? MIN(gaps, few) : 0;
+	if (!is_due || node_memory_room(m, NODE_TIGHT_PERCENT) > -(int64_t)few ||
+	    (!is_lower && searchd.page->indexes_building > 0) ||
+	    (!can_evict() && node_memory_room(m, NODE_FULL_PERCENT) < -(int64_t)bytes))
 		return;
-	log_info("restarting to return the %" PRIu64
-		 " MiB of removed documents, because node-memory was lowered",
-		 gaps >> 20);
+	log_info("restarting to return the %" PRIu64 " MiB of removed documents, because %s",
+		 bytes >> 20,
+		 is_lower ? "node-memory was lowered" : "keys were evicted for the indexes");
 	searchd.is_stopping = true;
 }
 
 void capacity_tick(void)
 {
+	const uint64_t gaps = gap_bytes();
+	uint64_t reusable = gaps;
 	list_each (it, &searchd.indexes) {
 		struct index *ix = index_at(it);
 		if (ix->is_dropped)
 			continue;
+		if (ix->state.is_starved && !ix->is_writing) {
+			reusable /= 2; /* documents often take more than they reserve */
+			ix->state.reusable_bytes = reusable;
+		}
 		if (!ix->is_failed)
 			review(ix);
 		else if (should_fit(ix) && index_retry(ix))
 			log_info("building index '%.*s' again", WORD_PRINT(ix->schema->name));
 	}
-	shrink_to_lower_limit();
+	return_gaps(gaps);
 }
 
 /* ---- what is set aside ---- */
@@ -158,7 +205,8 @@ static void charge(uint64_t bytes, uint64_t fit_names)
 	if (s->maxmemory != 0 && s->maxmemory_policy != POLICY_NOEVICTION)
 		bytes = MIN(bytes, s->maxmemory - s->maxmemory / DATA_SHARE);
 	searchd.page->charged_bytes = bytes;
-	if (is_rebuilt) {
+	/* During a large eviction, the two sizes are of different times. */
+	if (is_rebuilt && !is_making_room()) {
 		searchd.page->built_bytes = bytes;
 		searchd.page->built_data_bytes = searchd.page->data_bytes;
 		searchd.page->built_names = fit_names;

@@ -11,7 +11,7 @@ enum change_kind {
 	CHANGE_DEADLINE,
 	CHANGE_REMOVE,
 	CHANGE_ALTER,
-	CHANGE_SCAN_BEGIN,
+	CHANGE_SCAN_BEGIN, /* its document is a struct changes_scope */
 	CHANGE_SCAN_END,
 	CHANGE_BOUNDARY,
 };
@@ -36,10 +36,13 @@ struct index_state {
 	uint64_t quarantined; /* documents */
 	uint32_t expansion;   /* SEARCH_EXPANSION, or more */
 	bool is_complete;     /* no scan is under way */
+	bool has_stale;       /* it may keep removed keys until that scan ends */
 	bool has_fit;    /* it has been complete with this schema, maybe in an earlier process */
 	bool is_starved; /* its next change has found no memory */
 	bool can_defer;  /* that change is a large document, which the index can go on without */
+	bool is_overdue; /* a cache has made no room for it below the line of a new index */
 	bool must_defer; /* capacity.c has stopped waiting for the memory */
+	uint64_t reusable_bytes;        /* of gaps in the heap, which the batch may fill */
 	uint64_t wanted_bytes;          /* the size of that change */
 	uint64_t needed_bytes;          /* the memory to index it */
 	uint32_t deferred;              /* documents that are left out until they find memory */
@@ -60,12 +63,14 @@ struct index_writer {
 	struct index_state state;
 	struct buf batch; /* changes, of which those before `at` are applied */
 	size_t at;
+	size_t inexact_end;      /* a removal that ends there has been applied early */
 	struct search_cost cost; /* of the change at `at`; zeros unless it has been estimated */
 	uint64_t reserved_bytes, unspent_bytes; /* of node-memory, during a task */
 	struct deferred_document deferred[DEFERRED_MAX];
 	struct search_sweep sweep;
-	bool has_graphs; /* the cache has been loaded */
-	bool is_altered; /* `graphs` is out of date */
+	struct changes_scope scope; /* of the scan */
+	bool has_graphs;            /* the cache has been loaded */
+	bool is_altered;            /* `graphs` is out of date */
 };
 
 /* For searchpage.built_names. */
@@ -75,13 +80,15 @@ static inline uint64_t index_name_bit(const struct schema *schema)
 }
 
 struct index {
-	struct list link;
+	struct list link, active_link;
+	uint64_t rested_cut;   /* the last one when it left searchd.active */
 	struct schema *schema; /* the latest; the engine gets it through the queue */
 	struct buf queue;
 	struct index_writer writer;
-	struct index_state state; /* the writer's, as of its last task */
-	size_t batch_bytes;       /* likewise: that are left */
-	struct buf graphs;        /* graphs.c */
+	struct index_state state;            /* the writer's, as of its last task */
+	size_t batch_bytes;                  /* likewise: that are left */
+	size_t queue_largest, batch_largest; /* the size of their largest change */
+	struct buf graphs;                   /* graphs.c */
 	unsigned readers;
 	bool is_writing;
 	bool is_saving; /* graphs.c uses its vectors */
@@ -92,7 +99,9 @@ struct index {
 	uint64_t asked_cut;        /* for that */
 	uint64_t wanted_expiry_ms; /* a search waits for the keys up to then to be removed */
 	uint64_t scan_begun_ms, uses;
-	double scanned; /* publish.c: the progress of its scan at the last tick */
+	double scanned;         /* publish.c: the progress of its scan at the last tick */
+	uint64_t held_since_ms; /* intake.c: when its queue became too long; 0: it is not */
+	bool is_held;           /* likewise: its prefixes are in the search page */
 	/* capacity.c */
 	bool is_failed;         /* it is discarded, and ignores changes */
 	bool exceeds_maxmemory; /* the reason for that */
@@ -106,6 +115,11 @@ struct index {
 static inline struct index *index_at(struct list *link)
 {
 	return list_container(link, struct index, link);
+}
+
+static inline struct index *active_index_at(struct list *link)
+{
+	return list_container(link, struct index, active_link);
 }
 
 #endif

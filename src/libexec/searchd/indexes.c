@@ -2,18 +2,38 @@
  *
  * The writer stops at every boundary, and searches that can run there go first. They cannot starve
  * it: a search that arrives after a change needs a later boundary.
+ *
+ * An index without work *rests*: it leaves searchd.active, and nothing visits it until it is
+ * needed. It has then passed all boundaries in between, since it had no changes.
  */
 #include "indexes.h"
+
+#include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/search/cursors.h"
 #include "graphs.h"
-#include "heap.h"
 #include "writer.h"
 
-/* Enough to keep a writer busy. An index that waits for a slow search or memory queues more. */
-enum { QUEUE_BYTES = 256 << 10 };
+void index_activate(struct index *ix)
+{
+	const uint64_t cut = changes_last_cut(searchd.changes);
+	if (!list_empty(&ix->active_link))
+		return;
+	if (cut != ix->rested_cut)
+		ix->state.cut = ix->state.passed_cut = cut;
+	list_append(&searchd.active, &ix->active_link);
+}
+
+static void rest_if_idle(struct index *ix)
+{
+	if (!index_is_idle(ix) || ix->readers > 0 || ix->is_saving || ix->wants_boundary ||
+	    ix->held_since_ms != 0 || ix->state.has_stale)
+		return;
+	ix->rested_cut = changes_last_cut(searchd.changes);
+	list_remove(&ix->active_link);
+}
 
 /* ---- the queues ---- */
 
@@ -23,6 +43,8 @@ static void enqueue(struct index *ix, struct change c, struct arg key, struct ar
 		return;
 	if (c.kind == CHANGE_ALTER)
 		c.schema = schema_retain(ix->schema);
+	index_activate(ix);
+	ix->queue_largest = MAX(ix->queue_largest, sizeof(c) + key.len + document.len);
 	c.key_len = key.len;
 	c.document_len = document.len;
 	buf_append(&ix->queue, &c, sizeof(c));
@@ -52,6 +74,7 @@ static void *on_add(void *arg, struct schema *schema)
 	ix->state.has_fit = (searchd.page->built_names & index_name_bit(schema)) != 0 &&
 			    changes_last_cut(searchd.changes) == 0;
 	list_append(&searchd.indexes, &ix->link);
+	list_append(&searchd.active, &ix->active_link);
 	on_alter(arg, ix, schema);
 	return ix;
 }
@@ -60,6 +83,7 @@ static void on_drop(void *arg, void *index)
 {
 	struct index *ix = index;
 	(void)arg;
+	index_activate(ix);
 	ix->is_dropped = true;
 	writer_free_changes(&ix->queue, 0);
 	search_cursors_drop(searchd.cursors, ix->schema);
@@ -79,13 +103,14 @@ static void on_remove(void *arg, void *index, struct arg key)
 	enqueue(index, (struct change){ .kind = CHANGE_REMOVE }, key, (struct arg){ 0 });
 }
 
-static void on_scan_begin(void *arg, void *index)
+static void on_scan_begin(void *arg, void *index, const struct changes_scope *scope)
 {
 	struct index *ix = index;
 	(void)arg;
 	if (ix->state.is_complete)
 		ix->scan_begun_ms = clock_mono_ms();
-	enqueue_marker(ix, CHANGE_SCAN_BEGIN, 0);
+	enqueue(ix, (struct change){ .kind = CHANGE_SCAN_BEGIN }, (struct arg){ 0 },
+		(struct arg){ (const uint8_t *)scope, sizeof(*scope) });
 }
 
 static void on_scan_end(void *arg, void *index)
@@ -103,8 +128,8 @@ bool index_is_idle(const struct index *ix)
 static void on_boundary(void *arg, uint64_t cut)
 {
 	(void)arg;
-	list_each (it, &searchd.indexes) {
-		struct index *ix = index_at(it);
+	list_each (it, &searchd.active) {
+		struct index *ix = active_index_at(it);
 		if (index_is_idle(ix))
 			ix->state.cut = ix->state.passed_cut = cut;
 		else
@@ -124,29 +149,27 @@ struct changes_host indexes_host(void)
 				      .boundary = on_boundary };
 }
 
-bool indexes_want_changes(void)
-{
-	uint64_t bytes = 0;
-	list_each (it, &searchd.indexes) {
-		const struct index *ix = index_at(it);
-		if (ix->queue.len > QUEUE_BYTES && ix->readers == 0 && ix->starved_bytes == 0)
-			return false;
-		if (ix->queue.len + ix->batch_bytes > ix->starved_bytes)
-			bytes += ix->queue.len + ix->batch_bytes - ix->starved_bytes;
-	}
-	return bytes <= heap_pool_limit(POOL_SEARCH_CHANGES);
-}
-
 void indexes_request_boundary(void)
 {
-	list_each (it, &searchd.indexes) {
-		struct index *ix = index_at(it);
+	list_each (it, &searchd.active) {
+		struct index *ix = active_index_at(it);
 		const uint64_t last_cut = changes_last_cut(searchd.changes);
 		if (ix->wants_boundary && ix->state.passed_cut == last_cut &&
-		    ix->asked_cut <= last_cut)
+		    ix->asked_cut <= last_cut) {
 			ix->asked_cut = searchd_mark();
+			searchd_await(ix->asked_cut);
+		}
 		ix->wants_boundary = false;
 	}
+}
+
+bool indexes_have_stale_keys(void)
+{
+	list_each (it, &searchd.active) {
+		if (active_index_at(it)->state.has_stale)
+			return true;
+	}
+	return false;
 }
 
 double index_progress(const struct index *ix)
@@ -204,12 +227,13 @@ static void finish_writing(void *index)
 	if (w->is_altered && w->has_graphs)
 		graphs_list(ix);
 	w->is_altered = false;
-	list_remove(&ix->link);
+	list_remove(&ix->active_link);
 	if (ix->is_dropped && !w->engine) {
+		list_remove(&ix->link);
 		schema_release(ix->schema);
 		mem_free(ix);
 	} else {
-		list_append(&searchd.indexes, &ix->link); /* indexes take turns */
+		list_append(&searchd.active, &ix->active_link); /* indexes take turns */
 	}
 }
 
@@ -221,6 +245,22 @@ static bool needs_writer(const struct index *ix)
 		return !ix->is_saving && (ix->is_dropped || ix->writer.engine);
 	return ix->wanted_expiry_ms != 0 || ix->wants_deferred ||
 	       (!index_is_idle(ix) && !ix->state.is_starved);
+}
+
+/* A starved writer takes it early, for the removals in it. */
+static void take_queue(struct index *ix)
+{
+	struct buf *batch = &ix->writer.batch;
+	ix->batch_bytes += ix->queue.len;
+	ix->batch_largest = MAX(batch->len > 0 ? ix->batch_largest : 0, ix->queue_largest);
+	ix->queue_largest = 0;
+	if (batch->len == 0) {
+		*batch = ix->queue;
+		buf_init(&ix->queue);
+	} else {
+		buf_append(batch, ix->queue.data, ix->queue.len);
+		buf_free(&ix->queue);
+	}
 }
 
 static struct task begin_writing(struct index *ix)
@@ -237,10 +277,8 @@ static struct task begin_writing(struct index *ix)
 		task.run = run_expire;
 	} else if (ix->wants_deferred) {
 		task.run = run_deferred;
-	} else if (w->batch.len == 0) {
-		w->batch = ix->queue;
-		ix->batch_bytes = ix->queue.len;
-		buf_init(&ix->queue);
+	} else if (w->batch.len == 0 || (ix->starved_ms > 0 && !ix->state.is_complete)) {
+		take_queue(ix);
 	}
 	ix->wanted_expiry_ms = 0;
 	ix->wants_deferred = false;
@@ -277,10 +315,12 @@ static struct task begin_measuring(struct index *ix)
 
 bool indexes_take_task(struct task *ret)
 {
-	list_each (it, &searchd.indexes) {
-		struct index *ix = index_at(it);
-		if (!needs_writer(ix) && !needs_measuring(ix))
+	list_each_safe (it, &searchd.active) {
+		struct index *ix = active_index_at(it);
+		if (!needs_writer(ix) && !needs_measuring(ix)) {
+			rest_if_idle(ix);
 			continue;
+		}
 		if (ret)
 			*ret = needs_writer(ix) ? begin_writing(ix) : begin_measuring(ix);
 		return true;
@@ -298,6 +338,7 @@ void index_restore_expired(struct index *ix)
 
 void index_fail(struct index *ix)
 {
+	index_activate(ix);
 	ix->is_failed = true;
 	writer_free_changes(&ix->queue, 0);
 }

@@ -6,10 +6,13 @@
 
 /* Returns the callbacks for changes_create(), without request_cut. */
 struct changes_host indexes_host(void);
-/* Returns false while the queues are full. */
-bool indexes_want_changes(void);
+/* Call it before reading the index's cuts, or asking for a task of it. It may rest again in the
+ * next indexes_take_task(). */
+void index_activate(struct index *ix);
 /* Returns true if it has no changes to apply. */
 bool index_is_idle(const struct index *ix);
+/* Returns true if an index may keep removed keys until its scan ends. */
+bool indexes_have_stale_keys(void);
 /* Returns how much of it is built, from 0 to 1. */
 double index_progress(const struct index *ix);
 /* Asks for a cut if a search waits for an index that has stopped between two boundaries. */

@@ -115,6 +115,7 @@ static void await_cut(struct job *job, bool needs_pin)
 	job->waiting_since_ms = clock_mono_ms();
 	job->wanted.now_ms = clock_real_ms();
 	job->mark = needs_pin ? changes_pin(searchd.changes, &job->pin) : searchd_mark();
+	searchd_await(job->mark);
 	if (needs_pin)
 		searchd.changes_due_ms = 0;
 	if (job->mark == 0)
@@ -251,6 +252,8 @@ static struct index *ready_index(struct job *job)
 	struct index *ix = changes_find(searchd.changes, job->index_name);
 	const bool is_query = job->cmd->id != COMMAND_ft_info && job->cmd->id != COMMAND_ft_cursor;
 	char error[UNKNOWN_INDEX_BYTES];
+	if (ix)
+		index_activate(ix);
 	if (!ix)
 		fail(job, unknown_index_error(job->cmd, job->index_name, error));
 	else if (ix->is_failed && is_query)

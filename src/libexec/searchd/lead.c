@@ -13,7 +13,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "heap.h"
-#include "index.h"
+#include "indexes.h"
 
 enum {
 	OVERSHOOT_SHARE = 64, /* of a limit, by which the indexes may pass it */
@@ -78,7 +78,9 @@ static void advance_base(uint64_t bytes, uint64_t passed_cut, uint64_t lead_byte
 		next.cut = searchd_mark();
 	}
 	if (next.cut != 0 && passed_cut >= next.cut) {
-		base.low_bytes = base.high_bytes = next.data_bytes;
+		base.low_bytes = next.data_bytes;
+		if (!indexes_have_stale_keys())
+			base.high_bytes = next.data_bytes;
 		next.cut = next.idle_ms = 0;
 	}
 	base.low_bytes = base.low_bytes == 0 ? bytes : MIN(base.low_bytes, bytes);
@@ -90,8 +92,8 @@ void lead_publish(uint64_t data_bytes, uint64_t index_bytes)
 	const uint64_t lead_bytes = lead_max(data_bytes, index_bytes);
 	uint64_t passed_cut = changes_last_cut(searchd.changes);
 	bool is_starved = false, applies_removals = true;
-	list_each (it, &searchd.indexes) {
-		const struct index *ix = index_at(it);
+	list_each (it, &searchd.active) {
+		const struct index *ix = active_index_at(it);
 		if (ix->is_dropped || ix->is_failed)
 			continue;
 		passed_cut = MIN(passed_cut, ix->state.passed_cut);

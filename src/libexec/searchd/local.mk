@@ -16,6 +16,8 @@ src_bulkhead_search_SOURCES = \
 	src/libexec/searchd/index.h \
 	src/libexec/searchd/indexes.c \
 	src/libexec/searchd/indexes.h \
+	src/libexec/searchd/intake.c \
+	src/libexec/searchd/intake.h \
 	src/libexec/searchd/job.c \
 	src/libexec/searchd/job.h \
 	src/libexec/searchd/jobs.c \

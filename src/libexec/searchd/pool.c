@@ -17,6 +17,7 @@
 #include "bulkhead/vector/linker.h"
 #include "activity.h"
 #include "indexes.h"
+#include "intake.h"
 #include "jobs.h"
 #include "links.h"
 #include "publish.h"
@@ -24,20 +25,20 @@
 enum { SPARE_THREADS = 24, WRITER_THREADS = 2, LINKERS_AUTO_MAX = 8, EVENTS_MAX = 16 };
 
 static unsigned idle_threads;
-static bool wants_changes;
+static enum changes_intake intake; /* of the last step */
 
 static bool are_changes_due(void)
 {
 	return searchd.changes_due_ms <= clock_mono_ms() ||
-	       (!wants_changes && indexes_want_changes());
+	       (intake != CHANGES_TAKE_SCANS && intake_level() > intake);
 }
 
 static void step_changes(void)
 {
 	if (!are_changes_due())
 		return;
-	wants_changes = indexes_want_changes();
-	const int ms = changes_step(searchd.changes, wants_changes);
+	intake = intake_level();
+	const int ms = changes_step(searchd.changes, intake);
 	searchd.changes_due_ms = ms < 0 ? UINT64_MAX : clock_mono_ms() + (uint64_t)ms;
 	/* For another event, if the step has left input. */
 	searchd_watch(EPOLL_CTL_MOD, changes_fd(searchd.changes), EPOLLIN, EVENT_CHANGES);
@@ -102,12 +103,13 @@ static void *serve(void *arg)
 		step_changes();
 		const bool has_task = take_task(&task, &is_writer);
 		indexes_request_boundary();
+		intake_publish_holds();
 		if (has_task)
 			run_task(&task);
 		else
 			await_events();
 		if (has_task && is_writer)
-			publish_indexes();
+			publish_after_task();
 	}
 	return arg;
 }

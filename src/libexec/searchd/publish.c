@@ -15,7 +15,7 @@ static void put_name(char dst[SEARCHPAGE_NAME_BYTES], const struct index *ix)
 	memcpy(dst, name.ptr, name.len < SEARCHPAGE_NAME_BYTES ? name.len : SEARCHPAGE_NAME_BYTES);
 }
 
-void publish_indexes(void)
+static void publish_indexes(void)
 {
 	struct searchpage *page = searchd.page;
 	uint64_t count = 0, building = 0, failed = 0, quarantined = 0;
@@ -50,6 +50,17 @@ void publish_indexes(void)
 	page->documents = sum.documents;
 	page->indexes = count;
 	capacity_publish();
+}
+
+/* It visits all indexes, so with many of them it skips some tasks. */
+void publish_after_task(void)
+{
+	enum { INDEXES_PER_TASK = 16 };
+	static uint64_t tasks;
+	if (++tasks * INDEXES_PER_TASK < searchd.page->indexes)
+		return;
+	tasks = 0;
+	publish_indexes();
 }
 
 /* Fills the rows from `count` on with the indexes that have failures, or with the others. Returns
@@ -89,10 +100,12 @@ void publish_statistics(void)
 	struct rusage usage;
 	list_each (it, &searchd.indexes) {
 		struct index *ix = index_at(it);
-		/* Too slow for publish_indexes(), which follows every task of every index. */
+		/* Too slow for publish_indexes(), which follows the tasks of every index. */
 		ix->scanned = ix->state.is_complete ? 0 : index_progress(ix);
 		ix->wants_statistics =
 			ix->state.statistics.vector_bytes > 0; /* linkers change them */
+		if (ix->wants_statistics)
+			index_activate(ix);
 	}
 	publish_indexes();
 	struct index_rows *rows = index_rows_of(page);

@@ -3,7 +3,7 @@
 #define BULKHEAD_LIBEXEC_SEARCHD_PUBLISH_H
 
 /* Publishes what the writers have reported. */
-void publish_indexes(void);
+void publish_after_task(void);
 /* Measures and publishes everything; for the tick. */
 void publish_statistics(void);
 

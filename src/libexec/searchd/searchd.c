@@ -2,11 +2,13 @@
 
 #include <sys/epoll.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/doorbell.h"
 
 struct searchd searchd = { .mutex = PTHREAD_MUTEX_INITIALIZER,
-			   .indexes = { &searchd.indexes, &searchd.indexes } };
+			   .indexes = { &searchd.indexes, &searchd.indexes },
+			   .active = { &searchd.active, &searchd.active } };
 
 void searchd_lock(void)
 {
@@ -36,4 +38,12 @@ uint64_t searchd_mark(void)
 	if (mark > changes_last_cut(searchd.changes))
 		searchd.changes_due_ms = 0;
 	return mark;
+}
+
+void searchd_await(uint64_t cut)
+{
+	if (cut <= changes_last_cut(searchd.changes))
+		return;
+	searchd.awaited_cut = cut;
+	searchd.awaited_ms = clock_mono_ms();
 }

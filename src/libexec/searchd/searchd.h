@@ -40,6 +40,9 @@ struct searchd {
 	uint64_t changes_due_ms; /* of the next changes_step(); 0: at once */
 	struct search_cursors *cursors;
 	struct list indexes; /* including dropped ones that are not freed yet */
+	struct list active;  /* those that may have work; see index_activate() */
+	/* The latest cut that a search has had to wait for, and when it began to. */
+	uint64_t awaited_cut, awaited_ms;
 	int epoll, wake;
 	bool is_going, is_stopping;
 };
@@ -53,5 +56,7 @@ void searchd_wake(void);
 void searchd_watch(int operation, int fd, uint32_t events, uint32_t token);
 /* Returns changes_mark(), and schedules the work that it may need. */
 uint64_t searchd_mark(void);
+/* Notes that a search needs this cut. */
+void searchd_await(uint64_t cut);
 
 #endif

@@ -37,17 +37,28 @@ static size_t size_of(const struct change *c)
 	return sizeof(*c) + (size_t)c->key_len + c->document_len;
 }
 
+static struct arg key_at(const struct buf *changes, size_t at, const struct change *c)
+{
+	return (struct arg){ (const uint8_t *)changes->data + at + sizeof(*c), c->key_len };
+}
+
 static struct arg key_of(const struct index_writer *w, const struct change *c)
 {
-	return (struct arg){ (const uint8_t *)w->batch.data + w->at + sizeof(*c), c->key_len };
+	return key_at(&w->batch, w->at, c);
+}
+
+static struct changes_scope scope_of(const struct index_writer *w, const struct change *c)
+{
+	struct changes_scope scope;
+	memcpy(&scope, key_of(w, c).ptr + c->key_len, sizeof(scope));
+	return scope;
 }
 
 /* A large document may take longer than worker-stall-ms, and so may removing one. */
-static void expect_end(const struct index_writer *w, const struct change *c)
+static void expect_end(const struct index_writer *w, struct arg key, uint64_t bytes)
 {
-	uint64_t bytes = c->document_len;
 	if (w->state.statistics.largest_bytes > 0)
-		bytes += search_index_document_bytes(w->engine, key_of(w, c));
+		bytes += search_index_document_bytes(w->engine, key);
 	activity_expect_end(clock_mono_ms() + bytes / SLOWEST_BYTES_PER_MS);
 }
 
@@ -107,6 +118,24 @@ static void alter(struct index_writer *w, struct schema *schema)
 	schema_release(schema);
 }
 
+static bool is_in_scope(const void *scope, struct arg key)
+{
+	return changes_scope_covers(scope, key);
+}
+
+static void begin_scan(struct index_writer *w, const struct change *c)
+{
+	w->scope = scope_of(w, c);
+	const bool is_whole = changes_scope_is_whole(&w->scope);
+	w->sweep = (struct search_sweep){ .mark = search_index_mark(w->engine),
+					  .covers = is_whole ? NULL : is_in_scope,
+					  .scope = &w->scope };
+	w->state.is_complete = false;
+	w->state.has_stale = search_index_statistics(w->engine).documents > 0;
+	if (is_whole)
+		w->state.quarantined = 0;
+}
+
 static bool end_scan(struct index_writer *w)
 {
 	activity_expect_end(UINT64_MAX); /* both steps take time in proportion to the index */
@@ -117,6 +146,7 @@ static bool end_scan(struct index_writer *w)
 		w->has_graphs = w->is_altered = true;
 	}
 	w->state.is_complete = w->state.has_fit = true;
+	w->state.has_stale = false;
 	return true;
 }
 
@@ -134,7 +164,14 @@ static void forget_deferred(struct index_writer *w, uint32_t i)
 	w->deferred[i] = w->deferred[--w->state.deferred];
 }
 
-/* A scan sends every key again. */
+static bool is_sent_again(const struct index_writer *w, const struct change *c, struct arg key)
+{
+	if (c->kind != CHANGE_SCAN_BEGIN)
+		return c->kind == CHANGE_ALTER;
+	const struct changes_scope scope = scope_of(w, c);
+	return changes_scope_covers(&scope, key);
+}
+
 static void update_deferred(struct index_writer *w, const struct change *c)
 {
 	const bool has_key =
@@ -145,7 +182,7 @@ static void update_deferred(struct index_writer *w, const struct change *c)
 		if (is_same && c->kind == CHANGE_DEADLINE)
 			memcpy(w->deferred[i].change.data + offsetof(struct change, number),
 			       &c->number, sizeof(c->number));
-		else if (is_same || c->kind == CHANGE_ALTER || c->kind == CHANGE_SCAN_BEGIN)
+		else if (is_same || is_sent_again(w, c, deferred_key(&w->deferred[i])))
 			forget_deferred(w, i);
 	}
 }
@@ -190,14 +227,13 @@ static bool apply(struct index_writer *w, const struct change *c)
 		alter(w, c->schema);
 		break;
 	case CHANGE_SCAN_BEGIN:
-		w->sweep = (struct search_sweep){ .mark = search_index_mark(w->engine) };
-		w->state.is_complete = false;
-		w->state.quarantined = 0;
+		begin_scan(w, c);
 		break;
 	case CHANGE_SCAN_END:
 		return end_scan(w);
 	case CHANGE_BOUNDARY:
-		w->state.cut = w->state.passed_cut = c->number;
+		w->state.passed_cut = c->number;
+		w->state.cut = w->at < w->inexact_end ? 0 : c->number;
 		break;
 	}
 	return true;
@@ -227,7 +263,7 @@ static void estimate(struct index_writer *w, const struct change *c)
 /* An index that has fit only catches up, and the removals that relieve it may be queued later. */
 unsigned writer_line(const struct index_state *state)
 {
-	return state->has_fit ? NODE_RECOVERY_PERCENT : NODE_LOAN_PERCENT;
+	return state->has_fit || state->is_overdue ? NODE_RECOVERY_PERCENT : NODE_LOAN_PERCENT;
 }
 
 static void release(struct index_writer *w)
@@ -249,13 +285,21 @@ static bool reserve(struct index_writer *w, uint64_t bytes)
 	return true;
 }
 
+static bool fills_gaps(struct index_writer *w, const struct change *c)
+{
+	if (c->document_len > EXEMPT_BYTES || needed_bytes(w, c) > w->state.reusable_bytes)
+		return false;
+	w->state.reusable_bytes -= needed_bytes(w, c);
+	return true;
+}
+
 static bool reserve_for(struct index_writer *w, const struct change *c)
 {
 	if (c->kind != CHANGE_PUT || is_too_large(w, c) ||
 	    (w->state.is_complete && w->batch.len <= EXEMPT_BYTES))
 		return true;
 	estimate(w, c);
-	return is_too_large(w, c) || reserve(w, needed_bytes(w, c));
+	return is_too_large(w, c) || fills_gaps(w, c) || reserve(w, needed_bytes(w, c));
 }
 
 /* Returns false if the change has to wait for memory. After one document has waited in vain, the
@@ -287,12 +331,29 @@ static void measure(struct index_writer *w)
 	w->state.statistics = search_index_statistics(w->engine);
 }
 
+/* A cache evicts keys for a starved index, and would evict them all if the index kept them. So an
+ * index that answers no search yet applies the later removals at once. It applies them again in
+ * their turn, and is exact from the last one on. */
+static void remove_ahead(struct index_writer *w)
+{
+	for (size_t at = w->at; at < w->batch.len;) {
+		const struct change c = change_at(&w->batch, at);
+		const struct arg key = key_at(&w->batch, at, &c);
+		at += size_of(&c);
+		if (c.kind != CHANGE_REMOVE)
+			continue;
+		expect_end(w, key, 0);
+		search_index_remove(w->engine, key);
+		w->inexact_end = at;
+	}
+}
+
 void writer_apply(struct index_writer *w)
 {
 	const uint64_t begun_ns = clock_mono_ns();
 	do {
 		struct change c = change_at(&w->batch, w->at);
-		expect_end(w, &c);
+		expect_end(w, key_of(w, &c), c.document_len);
 		if (!admit(w, &c))
 			break;
 		if (apply(w, &c))
@@ -300,9 +361,11 @@ void writer_apply(struct index_writer *w)
 		w->cost = (struct search_cost){ 0 };
 	} while (w->at < w->batch.len && w->state.cut == 0 &&
 		 clock_mono_ns() - begun_ns < SLICE_NS);
+	if (w->state.is_starved && !w->state.is_complete)
+		remove_ahead(w);
 	if (w->at == w->batch.len) {
 		buf_free(&w->batch);
-		w->at = 0;
+		w->at = w->inexact_end = w->state.reusable_bytes = 0;
 	}
 	release(w);
 	w->state.busy_ns += clock_mono_ns() - begun_ns;

@@ -14,6 +14,8 @@ enum { LARGE_BYTES = 64 << 10 }; /* a smaller write fits above the line at which
 #define POLL_SECONDS 0.001
 
 static bool is_on, has_indexes;
+static bool holds_all;                 /* otherwise only the keys of lagging indexes */
+static uint64_t held_version;          /* of those, at the last step */
 static uint64_t first_ms, first_limit; /* from when the first index appeared */
 static uint64_t lead_bytes = UINT64_MAX;
 static struct ev_timer timer;
@@ -66,23 +68,27 @@ static uint64_t lead_left(void)
 
 bool throttle_step(void)
 {
-	const bool was_on = is_on, had_indexes = has_indexes;
+	const bool was_on = is_on, held_all = holds_all, had_indexes = has_indexes;
+	const uint64_t version = held_version;
 	has_indexes = SEARCH_IS_BUILT && proxy.shards[0].page->search.index_count > 0;
 	if (has_indexes && !had_indexes)
 		set_first_limit();
 	lead_bytes = has_indexes ? lead_left() : UINT64_MAX;
-	is_on = lead_bytes == 0;
+	holds_all = lead_bytes == 0;
 	for (unsigned i = 0; has_indexes && i < proxy.shard_count; i++) {
 		if (proxy.shards[i].page->search.throttled_until_ms > proxy.mono_ms)
-			is_on = true;
+			holds_all = true;
 	}
+	is_on = holds_all || (has_indexes && proxy.search->held_until_ms > proxy.mono_ms);
+	if (is_on)
+		held_version = proxy.search->held_version;
 	if (is_on && !was_on) {
 		ev_timer_init(&timer, wake, POLL_SECONDS, POLL_SECONDS);
 		ev_timer_start(proxy.loop, &timer);
 	} else if (!is_on && was_on) {
 		ev_timer_stop(proxy.loop, &timer);
 	}
-	return !is_on && was_on;
+	return was_on && !holds_all && (held_all || !is_on || held_version != version);
 }
 
 bool throttle_is_on(void)
@@ -108,17 +114,29 @@ static const struct prefix_filter *prefixes(void)
 	return &shardpage_changes(proxy.shards[0].page)->prefixes;
 }
 
-static void check_keys(const struct command *cmd, uint32_t argc, const struct arg *argv,
-		       void *is_indexed)
+/* Returns true if the command may write a document whose key passes the test. */
+static bool writes_key(const struct command *cmd, uint32_t argc, const struct arg *argv,
+		       bool (*test)(struct arg key))
 {
 	struct key_ref keys[KEYS_MAX];
 	if (!may_write_document(cmd))
-		return;
+		return false;
 	const int count = command_keys(cmd, argc, argv, keys, KEYS_MAX);
 	bool found = count > KEYS_MAX || (count == 0 && (cmd->flags & CMD_SCRIPT));
 	for (int i = 0; i < count && !found; i++)
-		found = prefix_filter_covers(prefixes(), argv[keys[i].index]);
-	*(bool *)is_indexed |= found;
+		found = test(argv[keys[i].index]);
+	return found;
+}
+
+static bool is_indexed(struct arg key)
+{
+	return prefix_filter_covers(prefixes(), key);
+}
+
+static bool is_of_lagging_index(struct arg key)
+{
+	return prefix_bits_cover(proxy.search->held_lengths, proxy.search->held_bits,
+				 SEARCHPAGE_HELD_BITS, key);
 }
 
 bool throttle_refuses(const struct client *c, const struct command *cmd, uint32_t argc,
@@ -129,29 +147,28 @@ bool throttle_refuses(const struct client *c, const struct command *cmd, uint32_
 		return false;
 	const uint64_t factor = SEARCH_COPIES + MAX(proxy.search->expansion, SEARCH_EXPANSION);
 	uint64_t bytes = 0;
-	bool is_indexed = false;
 	for (uint32_t i = 0; i < argc; i++)
 		bytes += argv[i].len;
 	/* A document beyond the pool's limit is stored without being indexed. */
-	if (bytes > LARGE_BYTES && bytes * factor > room_below(NODE_RECOVERY_PERCENT) &&
-	    bytes <= pool_limit(POOL_SEARCH_COPIES, proxy.clock->memory.limit))
-		check_keys(cmd, argc, argv, &is_indexed);
-	return is_indexed;
+	return bytes > LARGE_BYTES && bytes * factor > room_below(NODE_RECOVERY_PERCENT) &&
+	       bytes <= pool_limit(POOL_SEARCH_COPIES, proxy.clock->memory.limit) &&
+	       writes_key(cmd, argc, argv, is_indexed);
 }
 
 static void check_command(const struct command *cmd, uint32_t argc, const struct arg *argv,
-			  void *is_indexed)
+			  void *is_held)
 {
 	if (prefixes()->lengths == 0)
-		*(bool *)is_indexed |= may_write_document(cmd);
+		*(bool *)is_held |= may_write_document(cmd);
 	else
-		check_keys(cmd, argc, argv, is_indexed);
+		*(bool *)is_held |=
+			writes_key(cmd, argc, argv, holds_all ? is_indexed : is_of_lagging_index);
 }
 
 bool throttle_holds(const struct admit_request *r)
 {
-	bool is_indexed = false;
+	bool is_held = false;
 	if (is_on && (r->flags & (CMD_WRITE | CMD_MAY_REPLICATE)))
-		r->each(r->source, check_command, &is_indexed);
-	return is_indexed;
+		r->each(r->source, check_command, &is_held);
+	return is_held;
 }

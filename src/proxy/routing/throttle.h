@@ -1,5 +1,6 @@
 /* Slows writes to indexed keys down to the speed of the search process, so that searches finish
- * during a bulk load (ADR 130). The workers decide when. Proxy only; nothing blocks. */
+ * during a bulk load (ADR 130). The workers decide that for all indexes together, and the search
+ * process for each one. Proxy only; nothing blocks. */
 #ifndef BULKHEAD_PROXY_ROUTING_THROTTLE_H
 #define BULKHEAD_PROXY_ROUTING_THROTTLE_H
 

@@ -19,7 +19,7 @@ struct version {
 	struct schema_values values; /* of the changed fields */
 	struct value_offset {
 		size_t strings, numbers;
-	} *offsets;       /* where each field's values begin, and where the last end */
+	} * offsets;      /* where each field's values begin, and where the last end */
 	struct buf texts; /* struct text_value */
 };
 
@@ -391,11 +391,12 @@ uint64_t search_index_mark(struct search_index *index)
 
 bool search_index_sweep(struct search_index *index, struct search_sweep *sweep, uint32_t steps)
 {
-	if (index->used_mark < sweep->mark)
+	if (!sweep->covers && index->used_mark < sweep->mark)
 		index_clear(index);
 	for (; steps > 0 && sweep->position < index->table.last_id; steps--) {
 		const struct record *r = index->table.rows[++sweep->position].record;
-		if (r && r->mark < sweep->mark)
+		if (r && r->mark < sweep->mark &&
+		    (!sweep->covers || sweep->covers(sweep->scope, r->key.name)))
 			replace(index, sweep->position, NULL);
 	}
 	return sweep->position >= index->table.last_id;

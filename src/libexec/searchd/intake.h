@@ -1,0 +1,12 @@
+/* Limits the queues of the indexes, so that one that lags delays no search of another (ADR 163). */
+#ifndef BULKHEAD_LIBEXEC_SEARCHD_INTAKE_H
+#define BULKHEAD_LIBEXEC_SEARCHD_INTAKE_H
+
+#include "bulkhead/changes/reader.h"
+
+/* Returns what the queues have room for. */
+enum changes_intake intake_level(void);
+/* Tells proxies and workers which indexes' writes have to wait. */
+void intake_publish_holds(void);
+
+#endif
