@@ -19,6 +19,7 @@
 #define TICK (NODE_ID_MAX + 1ull) /* between consecutive stamps of a node */
 
 struct relocation {
+	struct effect_tap tap; /* in front of the recorder */
 	struct shard *sh;
 	struct replica *r; /* NULL: the data is a standalone node's */
 	uint64_t dot, moved;
@@ -109,7 +110,15 @@ static struct entry *move_value(const struct relocation *m)
 	return e;
 }
 
-/* The recorder builds the metadata. Its operations are dropped, because peers get only states. */
+/* The recorder builds the metadata. Its operations would be a second copy of the value, and peers
+ * get only states. */
+static void drop_operations(struct effect_sink *sink, const struct effect *e)
+{
+	const struct relocation *m = (struct relocation *)(void *)sink;
+	effect_tap_pass(&m->tap, e);
+	buf_clear(&m->sh->recording.ops);
+}
+
 static enum refusal move_recorded(struct replica *r, void *arg)
 {
 	const struct relocation *m = arg;
@@ -120,7 +129,7 @@ static enum refusal move_recorded(struct replica *r, void *arg)
 	const struct entry *e = move_value(m);
 	BH_ASSERT(e->stamp == m->dot);
 	sh->page->hlc = hlc;
-	buf_clear(&sh->recording.ops);
+	buf_clear(&sh->recording.ops); /* those that no effect has caused */
 	return REFUSAL_NONE;
 }
 
@@ -189,7 +198,10 @@ static enum refusal move_as_origin(struct relocation *m, unsigned origin)
 	m->r = replica_create(sh, &(struct replica_config){ .node_id = origin,
 							    .shards = 1,
 							    .backlog_bytes = BACKLOG_BYTES_MIN });
+	m->tap.sink.emit = drop_operations;
+	effect_tap_attach(&sh->sink, &m->tap);
 	const enum refusal refusal = move_keys(m);
+	effect_tap_detach(&sh->sink, &m->tap);
 	replica_destroy(m->r);
 	set_member(sh, member);
 	sh->now_ms = now_ms;

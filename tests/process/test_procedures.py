@@ -286,6 +286,28 @@ def test_reshard_a_primary(make_members, data):
     check([node], data)
 
 
+def test_change_the_rule_of_a_standalone_node(make_cluster, standalone_data):
+    node = make_cluster(**SETTINGS)
+    stop(node)
+    shutil.rmtree(node.directory / "wal")
+    copy_wal(standalone_data.node, node)
+    node.settings["colocate"] = "{queue}:*"
+    check([node.start()], standalone_data)
+
+
+@pytest.mark.parametrize("consistency", harness.long_or_short(["eventual", "strong"], ["eventual"]))
+def test_change_the_rule(make_members, data, consistency):
+    """The family moves to another partition, and stays together."""
+    nodes = make_members(data, 3, consistency=consistency)
+    with Queue(nodes, SECONDS):
+        for node in nodes:
+            stop(node)
+            node.settings["colocate"] = "{queue}:*"
+            start(node)
+        await_online(nodes)
+    check(nodes, data)
+
+
 def test_restore_to_an_earlier_time(make_members, data, tmp_path):
     archive = tmp_path / "backup"
     archive.mkdir()
