@@ -191,7 +191,7 @@ static struct token scan_number(struct decoder *d)
 {
 	const char *start = d->at;
 	char *end;
-	double number = strtod(start, &end);
+	double number = script_parse_number(start, &end);
 	if (end == start)
 		return token_error(start, "invalid number");
 	d->at = end;

@@ -82,8 +82,11 @@ static void add_number(struct encoder *e, lua_State *L, int index)
 		return;
 	}
 	char text[SCRIPT_NUMBER_MAX];
-	int n = snprintf(text, sizeof(text), "%.*g", e->cjson->precision, number);
-	outbuf_add(&e->out, text, (size_t)n);
+	const size_t len =
+		e->cjson->precision == SCRIPT_NUMBER_DIGITS
+			? script_format_number(text, number)
+			: (size_t)snprintf(text, sizeof(text), "%.*g", e->cjson->precision, number);
+	outbuf_add(&e->out, text, len);
 }
 
 /*

@@ -7,12 +7,12 @@
  * Garbage is collected between requests. It is collected right after the script if the next request
  * might need the memory.
  */
-#include "bulkhead/base/mem.h"
 #include "bulkhead/base/pools.h"
 #include "bulkhead/script/sandbox.h"
 #include "bulkhead/script/script.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/scripts.h"
+#include "blocks.h"
 #include "engine.h"
 
 #define ERR_OOM_CODE \
@@ -66,11 +66,7 @@ void *heap_allocate(void *arg, void *block, size_t old_size, size_t size)
 	if (size > old && !may_grow(e, size - old))
 		return NULL;
 	e->bytes = e->bytes - old + size;
-	if (size == 0) {
-		mem_free(block);
-		return NULL;
-	}
-	return mem_realloc(block, size);
+	return blocks_resize(block, old, size);
 }
 
 static int clear_arguments(lua_State *L)
@@ -99,6 +95,7 @@ void heap_collect(struct engine *e)
 		before = e->bytes;
 		lua_gc(e->L, LUA_GCCOLLECT, 0);
 	} while (e->bytes < before - before / 4);
+	blocks_trim();
 	e->live_bytes = e->bytes;
 }
 

@@ -12,6 +12,8 @@ src_script_libscript_a_SOURCES = \
 	src/script/api.c \
 	src/script/base.c \
 	src/script/bit.c \
+	src/script/blocks.c \
+	src/script/blocks.h \
 	src/script/bytecode.c \
 	src/script/bytecode.h \
 	src/script/call.c \

@@ -70,14 +70,28 @@ const char *__real_luaL_tolstring(lua_State *L, int index, size_t *len);
 double __wrap_fmod(double a, double b);
 double __real_fmod(double a, double b);
 
+double script_parse_number(const char *text, char **end)
+{
+	enum { EXACT_DIGITS = 15 };
+	const char *at = text;
+	int64_t whole = 0;
+	for (; *at >= '0' && *at <= '9' && at - text < EXACT_DIGITS; at++)
+		whole = 10 * whole + (*at - '0');
+	if (at == text || (*at != '\0' && *at != ',' && *at != ']' && *at != '}'))
+		return strtod(text, end);
+	*end = (char *)(uintptr_t)at;
+	return (double)whole;
+}
+
 /* Answers the text's length with its terminator, or 0 if it is not a number. */
 size_t __wrap_luaO_str2num(const char *text, struct lua_value *out)
 {
 	char *end;
-	double number = strtod(text, &end);
+	double number = script_parse_number(text, &end);
 	if (end == text)
 		return 0;
-	end += strspn(end, " \t\n\v\f\r");
+	if (*end != '\0')
+		end += strspn(end, " \t\n\v\f\r");
 	if (*end != '\0')
 		return 0;
 	out->value.number = number;
@@ -88,7 +102,8 @@ size_t __wrap_luaO_str2num(const char *text, struct lua_value *out)
 size_t script_format_number(char text[SCRIPT_NUMBER_MAX], double number)
 {
 	/* Below 10^14 "%.14g" writes a whole number in full; zero may have a sign. */
-	if (fabs(number) < 1e14 && number != 0 && number == (double)(int64_t)number)
+	if (fabs(number) < 1e14 && (number != 0 || !signbit(number)) &&
+	    number == (double)(int64_t)number)
 		return num_format_i64(text, (int64_t)number);
 	return (size_t)snprintf(text, SCRIPT_NUMBER_MAX, "%.14g", number);
 }

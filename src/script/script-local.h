@@ -11,6 +11,9 @@
 
 /* Numbers, numbers.c. */
 #define SCRIPT_NUMBER_MAX 32
+#define SCRIPT_NUMBER_DIGITS 14
+/* Like strtod(3), but faster for whole numbers. */
+double script_parse_number(const char *text, char **end);
 /* Writes `number` as Lua 5.1 does, terminated; returns the length. Raises nothing. */
 size_t script_format_number(char text[SCRIPT_NUMBER_MAX], double number);
 /* `number` without its fraction; what does not fit becomes INT64_MIN, as x86-64's conversion does

@@ -15,19 +15,23 @@ void scripts_have_changed(struct exec *x)
 	atomic_fetch_add_explicit(&x->sh->page->scripts_epoch, 1, memory_order_release);
 }
 
+/* A hexadecimal digit's value plus one, and 0 for other bytes. */
+static const uint8_t digits[UINT8_MAX + 1] = {
+	['0'] = 1,  ['1'] = 2,  ['2'] = 3,  ['3'] = 4,  ['4'] = 5,  ['5'] = 6,
+	['6'] = 7,  ['7'] = 8,  ['8'] = 9,  ['9'] = 10, ['a'] = 11, ['b'] = 12,
+	['c'] = 13, ['d'] = 14, ['e'] = 15, ['f'] = 16, ['A'] = 11, ['B'] = 12,
+	['C'] = 13, ['D'] = 14, ['E'] = 15, ['F'] = 16,
+};
+
 bool script_sha_parse(const struct arg *a, uint8_t ret[HASH_SHA1_SIZE])
 {
 	if (a->len != 2 * HASH_SHA1_SIZE)
 		return false;
-	for (uint32_t i = 0; i < a->len; i++) {
-		unsigned c = a->ptr[i], digit;
-		if (c >= '0' && c <= '9')
-			digit = c - '0';
-		else if ((c | 32) >= 'a' && (c | 32) <= 'f')
-			digit = (c | 32) - 'a' + 10;
-		else
+	for (size_t i = 0; i < HASH_SHA1_SIZE; i++) {
+		const unsigned high = digits[a->ptr[2 * i]], low = digits[a->ptr[2 * i + 1]];
+		if (high == 0 || low == 0)
 			return false;
-		ret[i / 2] = (uint8_t)(i % 2 ? ret[i / 2] | digit : digit << 4);
+		ret[i] = (uint8_t)((high - 1) << 4 | (low - 1));
 	}
 	return true;
 }
