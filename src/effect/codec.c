@@ -219,7 +219,9 @@ void effect_encode(const struct effect *e, struct buf *to)
 {
 	enum { NUMBERS_BYTES_MAX = 160 }; /* of the head and of all fields */
 	bool all = e->partition == EFFECT_ALL_PARTITIONS;
-	BH_ASSERT(effect_is_valid(e));
+#if defined(BH_UNDO_CHECK) || defined(__SANITIZE_ADDRESS__)
+	BH_ASSERT(effect_is_valid(e)); /* hashes the key again */
+#endif
 	buf_reserve(to, NUMBERS_BYTES_MAX + (size_t)e->key_len + e->delta_text_len + e->member_len +
 				e->value_len);
 	struct writer writer = { (uint8_t *)to->data + to->len }, *out = &writer;
