@@ -30,11 +30,22 @@ enum token {
 };
 
 /* Each pattern has a space before it. */
-static const char default_patterns[] =
 #define PATTERN(text) " " text
+static const char default_patterns[] =
+#define DEFAULT_PATTERNS
 #include "bulkhead/base/colocate.def"
-#undef PATTERN
+#undef DEFAULT_PATTERNS
 	;
+static const char library_patterns[] =
+#include "bulkhead/base/colocate.def"
+	;
+#undef PATTERN
+
+static const struct built_in {
+	const char *word, *patterns;
+} built_ins[] = { { COLOCATE_DEFAULT, &default_patterns[1] },
+		  { COLOCATE_LIBRARIES, &library_patterns[1] } };
+enum { BUILT_INS = sizeof(built_ins) / sizeof(*built_ins) };
 
 struct colocate_rule colocate_current = { .value = COLOCATE_NONE };
 
@@ -213,17 +224,20 @@ static bool is_word(const char *word, size_t len, const char *wanted)
 	return len == strlen(wanted) && strncasecmp(word, wanted, len) == 0;
 }
 
-/* Joins the words by single spaces, and expands `default`. Returns false if they do not fit. */
+/* Joins the words by single spaces, and expands the built-in ones. False: they do not fit. */
 static bool set_text(struct colocate_rule *rule, const char *at)
 {
 	size_t used = 0;
 	for (at += strspn(at, BLANKS); *at != '\0'; at += strspn(at, BLANKS)) {
 		const size_t len = strcspn(at, BLANKS);
-		const bool is_default = is_word(at, len, COLOCATE_DEFAULT);
+		const char *patterns = NULL;
+		for (unsigned i = 0; i < BUILT_INS; i++)
+			patterns = is_word(at, len, built_ins[i].word) ? built_ins[i].patterns
+								       : patterns;
 		used += (size_t)snprintf(rule->text + used, sizeof(rule->text) - used, "%s%.*s",
 					 used > 0 ? " " : "",
-					 (int)(is_default ? sizeof(default_patterns) : len),
-					 is_default ? default_patterns + 1 : at);
+					 (int)(patterns != NULL ? strlen(patterns) : len),
+					 patterns != NULL ? patterns : at);
 		if (used >= sizeof(rule->text))
 			return false;
 		at += len;
@@ -233,16 +247,23 @@ static bool set_text(struct colocate_rule *rule, const char *at)
 	return true;
 }
 
+/* Replaces the first whole occurrence of the patterns by their word, which is shorter. */
+static void abbreviate(char *text, const struct built_in *b)
+{
+	const size_t len = strlen(b->patterns), word_len = strlen(b->word);
+	char *found = strstr(text, b->patterns);
+	if (found == NULL || (found > text && found[-1] != ' ') ||
+	    (found[len] != ' ' && found[len] != '\0'))
+		return;
+	memmove(mempcpy(found, b->word, word_len), found + len, strlen(found + len) + 1);
+}
+
 static void set_value(struct colocate_rule *rule)
 {
-	const char *text = rule->text, *found = strstr(text, default_patterns + 1);
-	const char *rest = found != NULL ? found + strlen(default_patterns + 1) : NULL;
-	const char *whole = text[0] != '\0' ? text : COLOCATE_NONE;
-	if (found != NULL && (found == text || found[-1] == ' ') && (*rest == ' ' || *rest == '\0'))
-		snprintf(rule->value, sizeof(rule->value), "%.*s" COLOCATE_DEFAULT "%s",
-			 (int)(found - text), text, rest);
-	else
-		memcpy(rule->value, whole, strlen(whole) + 1);
+	const char *whole = rule->text[0] != '\0' ? rule->text : COLOCATE_NONE;
+	memcpy(rule->value, whole, strlen(whole) + 1);
+	for (unsigned i = 0; i < BUILT_INS; i++)
+		abbreviate(rule->value, &built_ins[i]);
 }
 
 bool colocate_parse(const char *text, size_t len, struct colocate_rule *ret, char *reason)
@@ -255,8 +276,9 @@ bool colocate_parse(const char *text, size_t len, struct colocate_rule *ret, cha
 		memcpy(given, text, len);
 	if (strlen(given) != len || !set_text(ret, given)) {
 		snprintf(reason, COLOCATE_REASON_SIZE,
-			 "use at most %d characters, of which default takes %zu",
-			 COLOCATE_TEXT_SIZE - 1, strlen(default_patterns + 1));
+			 "use at most %d characters, of which default takes %zu and libraries %zu",
+			 COLOCATE_TEXT_SIZE - 1, strlen(default_patterns + 1),
+			 strlen(library_patterns + 1));
 		return false;
 	}
 	for (const char *at = ret->text; *at != '\0'; at += *at == ' ') {

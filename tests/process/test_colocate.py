@@ -63,6 +63,14 @@ def test_a_family_shares_a_shard_and_other_keys_are_spread(make_cluster):
     assert used_shards(node) == [0, 1, 2, 3]
 
 
+def test_only_new_data_gets_the_patterns_of_more_libraries(make_cluster):
+    new, old = make_cluster(shards=4), make_cluster(shards=4, colocate="default", **logged())
+    restart(old, colocate="auto")
+    for node in new, old:
+        node.client().mset({f"dramatiq:{i}": i for i in range(100)})
+    assert [(rule_of(node), len(used_shards(node))) for node in (new, old)] == [("default libraries", 1), ("default", 4)]
+
+
 def test_names_that_are_derived_may_leave_the_family(make_cluster):
     client = make_cluster(shards=4).client()
     client.rpush("bull:a:ids", *range(20))

@@ -236,9 +236,9 @@ def test_a_member_that_changes_back_copies_the_data(make_mesh):
     restart(b, colocate="none")
     a.redis.lpop("queue:jobs")
     assert b.stop() == 0
-    assert_refused(b, "is unfinished", colocate="default")
+    assert_refused(b, "is unfinished", colocate="default libraries")
     (b.directory / "wal").rename(b.directory / "wal.kept")
-    b.settings["colocate"] = "default"
+    b.settings["colocate"] = "default libraries"
     b.start().await_catch_up()
     b.redis.rpush("queue:jobs", 3)
     assert mesh.await_converged()[0, b"queue:jobs"].value == [b"2", b"3"]
@@ -401,7 +401,7 @@ def test_strong_mode_changes_the_rule(make_mesh):
     assert call(primary, "RPUSH", "queue:jobs", 1, 2, 3) == 3
     await_stale(mesh, 3, "LLEN", "queue:jobs")
     await_no_rollback(mesh)
-    for rule in "none", "default":  # by mistake, on one node
+    for rule in "none", "default libraries":  # by mistake, on one node
         assert replica.stop() == 0
         replica.settings["colocate"] = rule
         replica.start()

@@ -45,8 +45,17 @@ START_TEST(test_default_joins_the_keys_of_each_library)
 		{ "x-database-queues:a", "x-database-queues:a", "x-database-queues:a:delayed" },
 		{ "horizon", "horizon:17", "horizon:recent_jobs" },
 		{ "x_horizon", "x_horizon:17", "x_horizon:queue:a" },
+		{ "immich_bull:ocr", "immich_bull:ocr:wait", "immich_bull:ocr:17" },
+		{ "bullmq:mail", "bullmq:mail:wait", "bullmq:mail:17:lock" },
+		{ "sidekiq", "sidekiq:queues", "sidekiq:queue:low", "sidekiq:schedule" },
+		{ "dramatiq", "dramatiq", "dramatiq:default.msgs", "dramatiq:__heartbeats__" },
+		{ "arq", "arq:queue", "arq:job:17", "arq:in-progress:17" },
+		{ "saq", "saq:job:default:17", "saq:default:queued" },
+		{ "b_api", "b_api_settings", "b_api_job_weights", "b_api_job_expirations",
+		  "b_api_job_clients", "b_api_client_running", "b_api_client_num_queued",
+		  "b_api_client_last_registered", "b_api_client_last_seen" },
 	};
-	ck_assert(parse("default"));
+	ck_assert(parse(COLOCATE_OF_NEW_DATA));
 	for (size_t i = 0; i < COUNT(families); i++) {
 		for (const char *const *name = &families[i][1]; *name != NULL; name++)
 			ck_assert_str_eq(tag_of(*name), families[i][0]);
@@ -67,9 +76,17 @@ START_TEST(test_default_leaves_other_keys_alone)
 					     "stat:visits",
 					     "celery-task-meta-7",
 					     "x_database_x_cache_:user:1" };
-	ck_assert(parse("default"));
+	ck_assert(parse(COLOCATE_OF_NEW_DATA));
 	for (size_t i = 0; i < COUNT(names); i++)
 		ck_assert_str_eq(tag_of(names[i]), names[i]);
+}
+END_TEST
+
+START_TEST(test_default_keeps_its_released_patterns)
+{
+	ck_assert(parse("default"));
+	ck_assert_uint_eq(strlen(rule.text), 257);
+	ck_assert_str_eq(tag_of("dramatiq:default"), "dramatiq:default");
 }
 END_TEST
 
@@ -87,6 +104,8 @@ START_TEST(test_texts_are_canonical)
 	static const char *const cases[][2] = { { "", "none" },
 						{ " NONE\t", "none" },
 						{ "Default", "default" },
+						{ "LIBRARIES a=b default",
+						  "libraries a=b default" },
 						{ " a=b \t default  {c}* ", "a=b default {c}*" } };
 	char text[COLOCATE_TEXT_SIZE];
 	for (size_t i = 0; i < COUNT(cases); i++) {
@@ -210,6 +229,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST(test_default_joins_the_keys_of_each_library),
 		TEST(test_default_leaves_other_keys_alone),
+		TEST(test_default_keeps_its_released_patterns),
 		TEST(test_first_match_with_a_tag_wins),
 		TEST(test_texts_are_canonical),
 		TEST(test_refusals_name_the_remedy),

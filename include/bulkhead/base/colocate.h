@@ -18,6 +18,8 @@ enum { COLOCATE_TEXT_SIZE = 1024, COLOCATE_PATTERNS_MAX = 64, COLOCATE_REASON_SI
 
 #define COLOCATE_NONE "none"
 #define COLOCATE_DEFAULT "default"
+#define COLOCATE_LIBRARIES "libraries"
+#define COLOCATE_OF_NEW_DATA COLOCATE_DEFAULT " " COLOCATE_LIBRARIES
 
 struct colocate_pattern {
 	uint16_t token;        /* its first one */
@@ -26,7 +28,7 @@ struct colocate_pattern {
 
 struct colocate_rule {
 	/* Both are canonical, and parse to this rule. `text` lists every pattern, for files and
-	 * peers. `value` is for people, and uses the two words above. */
+	 * peers. `value` is for people, and uses the words above. */
 	char text[COLOCATE_TEXT_SIZE], value[COLOCATE_TEXT_SIZE];
 	/* The rest is private. By byte, a bit for each pattern that allows it as a name's first
 	 * byte, and as the second and fourth last of the name's first part. A colon stands for a

@@ -111,7 +111,7 @@ void settings_resolve_for(struct settings *s, const struct settings_machine *m)
 		s->peer_backlog_size = auto_backlog_bytes(s);
 	if (is_auto[SETTING_ID_colocate])
 		strcpy(s->colocate,
-		       cluster_mode(s).has_cluster_protocol ? COLOCATE_NONE : COLOCATE_DEFAULT);
+		       cluster_mode(s).has_cluster_protocol ? COLOCATE_NONE : COLOCATE_OF_NEW_DATA);
 	if (is_auto[SETTING_ID_arena_gib])
 		s->arena_gib = auto_arena_gib(s, m);
 }
