@@ -5,6 +5,7 @@ EXTRA_DIST += \
 	docs/BACKUP.md \
 	docs/BENCHMARKS.md \
 	docs/CAUSAL.md \
+	docs/CHECKLIST.md \
 	docs/CHECKPOINTS.md \
 	docs/CHOOSING.md \
 	docs/CLUSTER.md \
@@ -17,6 +18,7 @@ EXTRA_DIST += \
 	docs/FAILOVER.md \
 	docs/FILTERS.md \
 	docs/GLOSSARY.md \
+	docs/GUARANTEES.md \
 	docs/JSON.md \
 	docs/MANAGING.md \
 	docs/MERGING.md \
@@ -24,12 +26,14 @@ EXTRA_DIST += \
 	docs/MONITORING.md \
 	docs/OPERATIONS.md \
 	docs/PLACEMENT.md \
+	docs/README.md \
 	docs/RECOVERY.md \
 	docs/REPLICATION.md \
 	docs/SCRIPTS.md \
 	docs/SEARCH.md \
 	docs/SECURITY.md \
 	docs/SERVICE.md \
+	docs/SETTINGS.md \
 	docs/TLS.md \
 	docs/TUTORIAL.md \
 	docs/UPGRADING.md \

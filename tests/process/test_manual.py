@@ -386,6 +386,21 @@ def test_links_resolve():
     assert not broken
 
 
+def test_each_guarantee_names_its_tests():
+    rows = re.findall(r"^\| .* \| (.*) \|$", (harness.TOP / "docs/GUARANTEES.md").read_text("utf-8"), re.M)[1:]
+    assert rows
+    for cell in rows:
+        tests = re.findall(r"`(test_\w+\.py)::(\w+)`", cell)
+        assert tests, cell
+        for file, name in tests:
+            assert f"def {name}(" in (harness.TOP / "tests/process" / file).read_text("utf-8"), name
+
+
+def test_the_index_lists_every_page():
+    index = (harness.TOP / "docs/README.md").read_text("utf-8")
+    assert not [page.name for page in (harness.TOP / "docs").glob("*.md") if page.name != "README.md" and f"]({page.name})" not in index]
+
+
 def test_cited_decisions_are_in_the_index():
     index = set(re.findall(r"^\| \[?(\d+)", (harness.TOP / "docs/adr/README.md").read_text("utf-8"), re.M))
     cited = {(path.name, number)
