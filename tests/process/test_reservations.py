@@ -93,3 +93,11 @@ def test_other_shards_leave_the_memory_of_one_that_recovers(make_cluster, tmp_pa
         slow.write_text("")
     node.await_all_up()
     assert error == OOM_NODE and stored < 280
+
+
+def test_a_collection_that_one_command_creates_has_no_spare_room(make_cluster):
+    client, members = make_cluster().client(), [f"member:{i:09}" for i in range(10)]
+    client.pipeline().rpush("list", *members).sadd("set", *members).sadd("integers", *range(100000, 100050)).execute()
+    for key in "list", "set", "integers":
+        client.copy(key, key.upper())
+        assert client.memory_usage(key) <= 260 and client.memory_usage(key) <= client.memory_usage(key.upper())

@@ -23,6 +23,8 @@ static void push(struct exec *x, bool at_head, bool only_if_there)
 		bytes += x->argv[i].len;
 	mut_list_open(&ed, x->sh, x->db, &k, e);
 	mut_list_expect(&ed, bytes, x->argc - 2);
+	for (uint32_t i = 2; !e && !ed.list && i < x->argc; i++)
+		ed.room += pack_element_bytes(x->argv[i].ptr, x->argv[i].len);
 	for (uint32_t i = 2; i < x->argc; i++)
 		mut_list_push(&ed, at_head, x->argv[i].ptr, x->argv[i].len);
 	resp_write_int(x->reply, (int64_t)ed.count);

@@ -135,8 +135,9 @@ void mut_list_push(struct list_edit *ed, bool at_head, const void *bytes, uint64
 	struct shard *sh = ed->sh;
 	if (ed->list == NULL && ed->pack == NULL) {
 		mut_list_expect(ed, len, 1);
+		const uint64_t room = ed->room != 0 ? ed->room : pack_element_bytes(bytes, len);
 		if (ed->list == NULL)
-			ed->pack = pack_create(sh, pack_element_bytes(bytes, len), !at_head);
+			ed->pack = pack_create(sh, room, !at_head);
 	} else if (ed->list == NULL) {
 		BH_ASSERT(ed->count > 0);
 		if (!list_pack_takes(sh, ed->pack, len))

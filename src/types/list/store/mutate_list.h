@@ -20,6 +20,8 @@ struct list_edit {
 	uint64_t count; /* elements now */
 	uint64_t rest;  /* that were not taken out of the value, because they were the last ones */
 	uint64_t stamp; /* of the effects; 0: nobody wants them */
+	/* The bytes that a new pack takes at least, if the caller knows what it will add. */
+	uint64_t room;
 	unsigned db;
 };
 

@@ -1,4 +1,5 @@
 /* Commands that change one set, or move a member. */
+#include "bulkhead/store/pack.h"
 #include "exec/handlers.h"
 #include "types/set/command/set_common.h"
 
@@ -13,6 +14,8 @@ void run_sadd(struct exec *x)
 		return;
 	mut_set_open(&ed, x->sh, x->db, &k, e);
 	mut_set_expect(&ed, x->argc - 2);
+	for (uint32_t i = 2; !e && i < x->argc; i++)
+		ed.room += pack_element_bytes(x->argv[i].ptr, x->argv[i].len);
 	for (uint32_t i = 2; i < x->argc; i++) {
 		struct set_member m = set_arg_member(x, i);
 		added += mut_set_add(&ed, &m);

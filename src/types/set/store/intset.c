@@ -134,6 +134,11 @@ struct intset *intset_create(struct shard *sh)
 	return create(sh, bytes_for(1, WIDTH_MIN), WIDTH_MIN);
 }
 
+struct intset *intset_create_for(struct shard *sh, uint64_t count, int64_t number)
+{
+	return create(sh, bytes_for(count, width_for(number)), width_for(number));
+}
+
 /* Moves to a new block: the elements before `index`, a gap or not, the others without `skip`. */
 static void move(struct shard *sh, struct intset **set, uint64_t bytes, uint32_t width,
 		 uint32_t index, uint32_t gap, uint32_t skip)

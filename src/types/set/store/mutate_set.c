@@ -203,10 +203,12 @@ static void start(struct set_edit *ed, struct set_member *m)
 	struct shard *sh = ed->sh;
 	uint64_t n = ed->expected > 0 ? ed->expected : 1;
 	if (n <= intset_max(sh) && set_member_number(m)) {
-		ed->value = intset_create(sh);
+		ed->value = intset_create_for(sh, ed->room != 0 ? n : 1, m->number);
 		ed->encoding = ENCODING_INTSET;
 	} else if (n <= pack_max(sh) && pack_takes(sh, 0, 0, m)) {
-		ed->value = pack_create(sh, pack_element_bytes(m->bytes, m->len), true);
+		const uint64_t least = pack_element_bytes(m->bytes, m->len);
+		const bool is_known = ed->room != 0 && ed->room <= PACK_COLLECTION_BYTES_MAX;
+		ed->value = pack_create(sh, is_known ? ed->room : least, true);
 		ed->encoding = ENCODING_LISTPACK;
 	} else {
 		ed->value = set_table_create(sh, dots_are_on(sh, ed->db));

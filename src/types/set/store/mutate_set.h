@@ -19,6 +19,8 @@ struct set_edit {
 	unsigned db;
 	uint64_t stamp;    /* of the effects; 0: nobody wants them */
 	uint64_t expected; /* members to come; 0: not known */
+	/* The bytes that those members take in a pack, if the caller knows them, or 0. */
+	uint64_t room;
 	bool has_changed;
 	bool writes_dots; /* each added member gets `stamp` as its dot */
 };

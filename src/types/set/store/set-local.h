@@ -23,6 +23,8 @@ _Static_assert(sizeof(struct intset) == 8, "header");
 enum { INTSET_COUNT_MAX = 1 << 15 };
 
 struct intset *intset_create(struct shard *sh);
+/* With room for so many numbers of that one's width. */
+struct intset *intset_create_for(struct shard *sh, uint64_t count, int64_t number);
 int64_t intset_at(const struct intset *set, uint32_t index);
 /* Where the number is, or (false) would be. */
 bool intset_find(const struct intset *set, int64_t number, uint32_t *ret_index);
