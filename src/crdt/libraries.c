@@ -2,6 +2,10 @@
  *
  * Invariant: a merge only raises the state of a name. A refused one is not reported: gossip offers
  * a state again until the worker has offered it too.
+ *
+ * A newer state of the same index may lack fields, because it comes from a concurrent FT.ALTER. The
+ * shard then adds them and takes the next version, which replicates in turn. That ends, because the
+ * fields of an index only grow (ADR 165).
  */
 #include "libraries.h"
 
@@ -77,6 +81,49 @@ static enum refusal merge(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
+static bool decode_index(const struct library_notice *n, struct catalog_entry *ret)
+{
+	return n->state.is_present &&
+	       catalog_decode((struct arg){ n->data.ptr, (uint32_t)n->name.len },
+			      (struct arg){ n->data.ptr + n->name.len, n->code_len }, ret);
+}
+
+/* Changes n to a state that has own's fields too, with its body in `data`. */
+static void keep_own_fields(const struct replica *r, struct library_notice *n,
+			    const struct library_notice *own, struct buf *data)
+{
+	struct catalog_entry theirs, ours;
+	struct buf text = { 0 };
+	if (r->config.unite_schemas == NULL || n->state.version == INT64_MAX ||
+	    !decode_index(n, &theirs) || !decode_index(own, &ours) ||
+	    !catalog_is_same_index(&theirs, &ours) ||
+	    !r->config.unite_schemas(theirs.text, ours.text, &text))
+		return;
+	theirs.text = (struct arg){ (const uint8_t *)text.data, (uint32_t)text.len };
+	theirs.head.first_stamp = theirs.head.stamp_count = 0; /* as after a plain FT.ALTER */
+	const uint32_t name_len = catalog_encode(&theirs, data);
+	buf_free(&text);
+	n->data = slice_of_buf(data);
+	n->code_len = (uint32_t)data->len - name_len;
+	n->state.version++;
+}
+
+static struct library_notice describe_stored(const struct replica *r, struct slice name)
+{
+	return describe(name, libraries_find(r->sh, name.ptr, name.len),
+			library_version_find(r->sh, name.ptr, name.len));
+}
+
+static void take(struct replica *r, struct library_notice n, const struct library_notice *own,
+		 struct buf *out)
+{
+	struct buf data = { 0 };
+	keep_own_fields(r, &n, own, &data);
+	if (replica_transact(r, merge, &n) == REFUSAL_NONE)
+		put(out, NOTICE_OFFER, describe_stored(r, n.name));
+	buf_free(&data);
+}
+
 /* As with a write's stamp. A version that merely counts on from this shard's is never early, so
  * changes replicate after all clocks have been set back. */
 static bool is_early(const struct replica *r, const struct definition_state *s,
@@ -91,9 +138,7 @@ void libraries_serve(struct replica *r, struct wire *in, enum refusal pressure, 
 	struct library_notice n;
 	if (!library_notice_read(in, &n) || r->config.is_strong)
 		return;
-	const struct library_notice own =
-		describe(n.name, libraries_find(r->sh, n.name.ptr, n.name.len),
-			 library_version_find(r->sh, n.name.ptr, n.name.len));
+	const struct library_notice own = describe_stored(r, n.name);
 	if (n.kind == NOTICE_ASK) {
 		if (own.state.is_present &&
 		    own.name.len + own.data.len <= LIBRARY_REPLICATED_BYTES_MAX)
@@ -104,8 +149,8 @@ void libraries_serve(struct replica *r, struct wire *in, enum refusal pressure, 
 		return;
 	} else if (n.kind == NOTICE_OFFER && n.state.is_present) {
 		put(out, NOTICE_ASK, n);
-	} else if (replica_transact(r, merge, &n) == REFUSAL_NONE) {
-		put(out, NOTICE_OFFER, n);
+	} else {
+		take(r, n, &own, out);
 	}
 }
 

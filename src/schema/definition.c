@@ -190,6 +190,35 @@ struct schema *schema_alter(const struct schema *old, const struct arg *args, ui
 	return complete(&draft, parse_alter, (struct arguments){ args, count, error });
 }
 
+static struct schema *add_missing_fields(const struct schema *s, const struct schema *other)
+{
+	struct search_error error;
+	struct schema draft = draft_of(s);
+	draft.fields = mem_realloc(draft.fields,
+				   (s->field_count + other->field_count) * sizeof(*draft.fields));
+	for (uint32_t i = 0; i < other->field_count; i++) {
+		if (schema_find(s, other->fields[i].name) == NULL)
+			draft.fields[draft.field_count++] = other->fields[i];
+	}
+	struct schema *all = draft.field_count > s->field_count ? load_draft(&draft, &error) : NULL;
+	mem_free(draft.fields);
+	return all;
+}
+
+bool schema_unite(struct arg stored, struct arg other, struct buf *out)
+{
+	struct search_error error;
+	struct schema *a = schema_load(stored, &error), *b = schema_load(other, &error);
+	struct schema *all = a && b ? add_missing_fields(a, b) : NULL;
+	const bool has_grown = all != NULL;
+	if (has_grown)
+		buf_append(out, all->stored.ptr, all->stored.len);
+	schema_release(all);
+	schema_release(a);
+	schema_release(b);
+	return has_grown;
+}
+
 bool schema_extends(const struct schema *s, const struct schema *old)
 {
 	if (s == old)

@@ -12,6 +12,7 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/replica.h"
 #include "bulkhead/net/loop.h"
+#include "bulkhead/schema/definition.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
@@ -110,6 +111,7 @@ void replication_start(struct worker *w)
 		.expire_hold_ms = (uint64_t)s->peer_expire_hold * 1000,
 		.host = causal_host(w),
 		.mono_ms = clock_mono_ms,
+		.unite_schemas = schema_unite,
 		.has_lost_writes = w->page->has_lost_writes,
 		.is_strong = cluster_mode(s).has_consensus,
 	};

@@ -476,6 +476,29 @@ def test_an_index_can_be_created_again_after_a_flush_of_all_primaries(make_mesh)
     assert [call("FLUSHALL") for call in calls] == ["OK"] * 3
     assert calls[1](HASHES) == "OK"
     assert [call.count() for call in calls] == [0] * 3
+    await_event("the first has warned", lambda: "drops all search indexes on all nodes" in mesh[0].log())
+
+
+def test_concurrent_changes_of_an_index_keep_all_fields_and_undo_no_drop(make_mesh):
+    mesh = make_mesh([2, 1, 1], relayed=True)
+    for name in "h", "dropped", "replaced":
+        modes.call(mesh, "FT.CREATE", name, "SCHEMA", "n", "NUMERIC")
+    modes.call(mesh, "HSET", "d", "a", "x", "b", "x", "c", "x", "same", 1)
+    a, b, c = calls = [await_index(node, "replaced") for node in mesh]
+    mesh.await_converged()
+    mesh.partition()
+    assert a.many(["FT.DROPINDEX dropped", "FT.DROPINDEX replaced", "FT.CREATE replaced SCHEMA a TAG"]) == ["OK"] * 3
+    assert a.many(["FT.ALTER h SCHEMA ADD a TAG", "FT.ALTER h SCHEMA ADD same TAG"]) == ["OK"] * 2
+    assert b.many(["FT.ALTER dropped SCHEMA ADD b TAG", "FT.ALTER replaced SCHEMA ADD b TAG", "FT.ALTER h SCHEMA ADD b TAG"]) == ["OK"] * 3
+    assert c("FT.ALTER h SKIPINITIALSCAN SCHEMA ADD c TAG same NUMERIC") == "OK"
+    mesh.heal()
+
+    def fields(call, index):
+        return [field[1:6:4] for field in pairs(call("FT.INFO", index))["attributes"]]
+    await_event("the drop stands", lambda: all(sorted(call("FT._LIST")) == ["h", "replaced"] for call in calls))
+    await_event("the new index stands", lambda: all(fields(call, "replaced") == [["a", "TAG"]] for call in calls))
+    await_event("all have the same five fields", lambda: len(fields(a, "h")) == 5 and fields(a, "h") == fields(b, "h") == fields(c, "h"))
+    await_event("they are indexed", lambda: all(call.count("h", "@a:{x} @b:{x} @c:{x}") == 1 for call in calls))
 
 
 @pytest.mark.parametrize("settings", [{}, {"consistency": "causal"}, {"writers": "primary", "cluster_enabled": "yes"}],

@@ -9,6 +9,7 @@
 #ifndef BULKHEAD_CRDT_REPLICA_H
 #define BULKHEAD_CRDT_REPLICA_H
 
+#include "bulkhead/base/arg.h"
 #include "bulkhead/crdt/channel.h"
 
 struct replica;
@@ -24,6 +25,8 @@ struct replica_config {
 	uint64_t expire_hold_ms;
 	const struct round_host *host; /* in causal and strong mode; else NULL */
 	uint64_t (*mono_ms)(void);     /* NULL: stamps follow every step of the clock */
+	/* schema_unite(), for concurrent changes of an index. NULL: one replaces the other. */
+	bool (*unite_schemas)(struct arg stored, struct arg other, struct buf *out);
 	bool is_strong;
 	bool has_lost_writes; /* recovery has dropped durable ones */
 	/* For state sync (crdt/copy.h); 0: the default. The size of a piece, at most PIECE_BYTES,

@@ -115,6 +115,10 @@ struct schema *schema_alter(const struct schema *old, const struct arg *args, ui
 			    struct search_error *error);
 struct schema *schema_load(struct arg stored, struct search_error *error);
 
+/* Appends the stored form `stored`, extended by the fields of `other` whose names it lacks. Returns
+ * false, and appends nothing, if there are none or they exceed a limit. */
+bool schema_unite(struct arg stored, struct arg other, struct buf *out);
+
 struct schema *schema_retain(struct schema *s);
 /* Drops a reference; NULL is allowed. */
 void schema_release(struct schema *s);

@@ -44,6 +44,14 @@ static inline bool library_is_of_search(const struct library *lib)
 	return catalog_kind_of(lib->data, lib->name_len) != CATALOG_NONE;
 }
 
+/* Returns true if both are states of one index, which differ only by FT.ALTER. */
+static inline bool catalog_is_same_index(const struct catalog_entry *a,
+					 const struct catalog_entry *b)
+{
+	return a->kind == CATALOG_INDEX && b->kind == CATALOG_INDEX &&
+	       a->head.lineage == b->head.lineage;
+}
+
 /* Decodes a library's name and code. Returns false for a function library and malformed bytes. */
 bool catalog_decode(struct arg name, struct arg code, struct catalog_entry *ret);
 bool catalog_read(const struct library *lib, struct catalog_entry *ret);

@@ -16,22 +16,25 @@
 
 enum { DUMP_LIBRARY = 0xf5, FOOTER_VERSION_BYTES = 2, FOOTER_BYTES = 10 };
 
-/* On a cluster member, puts a client's change after those that the shard has seen. Every shard
- * finds the same version: a load runs at the time of its transaction, and a removal needs none. */
-static void raise_version(struct shard *sh, const void *name, uint32_t len, bool is_removal)
+/* On a cluster member, puts a client's change after those that the shard has seen. One that
+ * `follows_clock` also comes after the earlier changes that it has not seen (ADR 75, 165). */
+static void raise_version(struct shard *sh, const void *name, uint32_t len, bool is_removal,
+			  bool follows_clock)
 {
 	if (!replicated_merges_libraries(sh))
 		return;
 	const struct library_version *old = library_version_find(sh, name, len);
 	uint64_t version = (old ? old->version : 0) + 1;
-	if (!is_removal && version < sh->now_ms)
+	if (follows_clock && version < sh->now_ms)
 		version = sh->now_ms;
 	library_version_set(sh, name, len, version, is_removal ? sh->now_ms : 0);
 }
 
 static void remove_library(struct shard *sh, const struct library *lib)
 {
-	raise_version(sh, library_name(lib), lib->name_len, true);
+	/* No FT.ALTER, which only counts on, may undo a drop. */
+	const bool is_index = catalog_kind_of(library_name(lib), lib->name_len) == CATALOG_INDEX;
+	raise_version(sh, library_name(lib), lib->name_len, true, is_index);
 	libraries_remove(sh, lib);
 }
 
@@ -194,12 +197,16 @@ void run_shard_function_put(struct exec *x)
 	}
 	if (!exec_may_store(x, data->len, 1))
 		return;
-	struct catalog_entry entry;
+	struct catalog_entry entry, old;
+	bool is_altered = false;
 	if (catalog_decode((struct arg){ data->ptr, h.name_len },
-			   (struct arg){ data->ptr + h.name_len, h.code_len }, &entry))
+			   (struct arg){ data->ptr + h.name_len, h.code_len }, &entry)) {
 		prepare_for_index(x->sh, &entry);
+		is_altered = catalog_find(x->sh, entry.kind, entry.name, &old) != NULL &&
+			     catalog_is_same_index(&entry, &old);
+	}
 	libraries_put(x->sh, h.name_len, h.code_len, h.functions, data->ptr, data->len);
-	raise_version(x->sh, data->ptr, h.name_len, false);
+	raise_version(x->sh, data->ptr, h.name_len, false, !is_altered);
 	resp_write_ok(x->reply);
 }
 

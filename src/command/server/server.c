@@ -1,10 +1,12 @@
 /* Commands on whole databases, and MEMORY PURGE. Every shard runs them on its part. */
 #include <string.h>
 
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/command/feed_cut.h"
 #include "bulkhead/store/gate.h"
+#include "bulkhead/store/scripts.h"
 #include "bulkhead/store/tracking.h"
 #include "bulkhead/store/tx.h"
 #include "exec/exec-local.h"
@@ -24,13 +26,25 @@ static bool flush_mode_is_valid(struct exec *x)
 	return false;
 }
 
+/* As in Redis, a flush drops the indexes. A definition belongs to the whole cluster, so the keys of
+ * other primaries lose their index too. */
+static void drop_indexes(const struct exec *x, const struct key_scope *scope)
+{
+	if (scripts_of(x->sh)->index_count > 0 && x->sh->index == 0 && x->sh->fence.has_primary &&
+	    scope && memchr(scope->is_listed, false, sizeof(scope->is_listed)) != NULL)
+		log_warn("%s drops all search indexes on all nodes, but the other primaries keep "
+			 "their keys; flush them too, or create the indexes again",
+			 x->cmd->name);
+	libraries_remove_all(x->sh, true);
+}
+
 /* Under `writers = primary` a node empties only the partitions whose primary it is. */
 static void flush(const struct exec *x, unsigned db)
 {
 	struct shard *sh = x->sh;
 	const struct key_scope *scope = scope_current();
 	if ((db == 0 || db == EFFECT_ALL_DBS) && !(scope && scope->writes_nothing))
-		libraries_remove_all(sh, true); /* as in Redis, the indexes go with their keys */
+		drop_indexes(x, scope);
 	if (!sh->fence.is_in_use) {
 		mut_flush(sh, db);
 		return;
