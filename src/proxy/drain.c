@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "holds.h"
+#include "multi/transaction.h"
 #include "pubsub/audience.h"
 #include "reply/loan.h"
 #include "reply/pending.h"
@@ -38,7 +39,13 @@ static bool have_requests_ended(void)
 		if (proxy.shards[s].in_flight > 0 && !proxy.shards[s].has_timed_out)
 			return false;
 	}
-	return again_is_idle() && group_is_empty();
+	if (!again_is_idle() || !group_is_empty())
+		return false;
+	list_each (it, &proxy.clients) {
+		if (transaction_is_about_to_send(list_container(it, struct client, all)))
+			return false;
+	}
+	return true;
 }
 
 static bool is_at_rest(const struct client *c)

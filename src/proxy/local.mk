@@ -119,6 +119,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/multi/transaction-local.h \
 	src/proxy/multi/transaction.c \
 	src/proxy/multi/transaction.h \
+	src/proxy/multi/transaction_lead.c \
 	src/proxy/multi/transaction_reply.c \
 	src/proxy/multi/transaction_search.c \
 	src/proxy/persist/export.c \

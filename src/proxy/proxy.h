@@ -158,6 +158,8 @@ struct pending {
 	bool is_multi_write; /* cross-shard: no worker refuses its parts */
 	bool accepts_stale;  /* its client had sent READONLY */
 	bool is_member;      /* of a group, and not yet sent alone: group.h */
+	bool has_changed;    /* several shards: one that has answered may have changed data */
+	bool has_write;      /* of an EXEC: it has a write command */
 	uint32_t usec;       /* of the slowest part that has answered */
 	uint64_t shard_mask; /* shards that still owe a part */
 	size_t bytes;        /* of what it keeps, as counted in its client's pending_bytes */

@@ -320,3 +320,51 @@ def test_memory_that_runs_out_refuses_the_whole(big_node):
     assert wire("STRLEN", A) == 2 * MIB
     assert transaction(wire, ("DEL", A), ("GET", A)) == [1, None]
     big_node.config_set("maxmemory", "0")
+
+
+def test_leading_commands_come_before_the_key_commands(server):
+    wire = server.wire()
+    limit = wire("CONFIG", "GET", "set-max-intset-entries")[1]
+    try:
+        assert transaction(wire, ("SELECT", 1), ("CONFIG", "SET", "set-max-intset-entries", 1), ("SADD", A, 1, 2), ("SADD", B, 1, 2),
+                           ("PING",), ("CONFIG", "SET", "set-max-intset-entries", 9)) == ["OK", "OK", 2, 2, "PONG", "OK"]
+        assert b"intset" not in (wire("OBJECT", "ENCODING", A), wire("OBJECT", "ENCODING", B))
+    finally:
+        wire("CONFIG", "SET", "set-max-intset-entries", limit)
+    before, _ = transaction(wire, ("INFO", "keyspace"), ("SET", C, "x" * 100_000))
+    assert b"db1:keys=2," in before
+    assert transaction(wire, ("CONFIG", "RESETSTAT"), ("SADD", A, 3)) == ["OK", 1]
+    assert b"cmdstat_sadd:calls=1," in wire("INFO", "commandstats")
+
+
+def test_tracking_covers_the_reads_that_follow_it_in_a_transaction(server):
+    wire, other = server.wire(), server.wire()
+    other("SET", A, 1)
+    listener = server.wire()
+    number = listener("CLIENT", "ID")
+    listener("SUBSCRIBE", "__redis__:invalidate")
+    assert transaction(wire, ("CLIENT", "TRACKING", "ON", "REDIRECT", number), ("GET", A), ("GET", B)) == ["OK", b"1", None]
+    other("SET", A, 2)
+    assert listener.read() == [b"message", b"__redis__:invalidate", [A.encode()]]
+
+
+@pytest.mark.parametrize("leading", [("INFO", "keyspace"), ("CONFIG", "RESETSTAT")])
+def test_a_failed_watch_stops_the_leading_commands_too(server, leading):
+    wire, other = server.wire(), server.wire()
+    wire("WATCH", A)
+    other("SET", A, 1)
+    assert transaction(wire, leading, ("SET", B, 1), ("CONFIG", "RESETSTAT")) is None
+    assert b"cmdstat_set:" in wire("INFO", "commandstats") and wire("GET", B) is None
+    wire("WATCH", A)
+    assert transaction(wire, leading, ("SET", B, 1))[1:] == ["OK"]
+    other("SET", A, 2)
+    assert transaction(wire, ("GET", A)) == [b"2"]
+
+
+@pytest.mark.parametrize("setting, value", [("maxmemory", 1), ("min-replicas-to-write", 1)])
+def test_a_limit_does_not_stop_the_transaction_that_sets_it(server, setting, value):
+    wire = server.wire()
+    try:
+        assert transaction(wire, ("CONFIG", "SET", setting, value), ("SET", A, 1), ("SET", B, 1)) == ["OK"] * 3
+    finally:
+        wire("CONFIG", "SET", setting, 0)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import await_event, process_state, resp
+from harness import await_event, process_state, receive, resp
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration"))
 
@@ -133,3 +133,21 @@ def test_a_stopped_shard_does_not_block_other_pipelines(cluster, keys):
                 pipeline(wire, *[("INCR", key) for key in keys[1:]])
                 assert [wire.read() for _ in keys[1:]] == [2 * i + n] * 3
     assert user.read() == 0
+
+
+def test_a_pause_holds_the_key_commands_of_a_transaction_that_has_begun(make_cluster):
+    """Its MIGRATE comes first, so it moves the old value."""
+    cluster, target = make_cluster(shards=2), make_cluster(shards=1)
+    client, link = cluster.client(), cluster.connect()
+    client.set("key", "old")
+    with stopped(target, "proxy", 0):
+        link.sendall(b"".join(resp(*words) for words in (
+            ["MULTI"], ["MIGRATE", "127.0.0.1", target.port, "key", 0, 60000, "COPY"], ["SET", "key", "n" * 3_000_000], ["EXEC"], ["PING"])))
+        await_event("it has begun", lambda: any(c["cmd"] == "exec" for c in client.client_list()))
+        parked = client.info("bulkhead")["parked_commands"]
+        assert client.execute_command("CLIENT", "PAUSE", 600000, "WRITE")
+    await_event("it waits", lambda: target.client().get("key") == "old" and client.info("bulkhead")["parked_commands"] > parked + 1)
+    assert client.get("key") == "old"
+    client.execute_command("CLIENT", "UNPAUSE")
+    assert receive(link, lambda data: data.endswith(b"+PONG\r\n")).endswith(b"*2\r\n+OK\r\n+OK\r\n+PONG\r\n")
+    assert client.strlen("key") == 3_000_000

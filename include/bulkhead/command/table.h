@@ -104,6 +104,9 @@ enum command_trait {
 	TRAIT_RUNS_IN_STEPS = 1u << 18,
 	TRAIT_DEFINES = 1u << 19, /* may change an index or alias; its reply waits for peers */
 	TRAIT_AUDITED = 1u << 23, /* the audit log records each call */
+	/* Proxy commands that run before the key commands that follow them in MULTI (ADR 166). */
+	TRAIT_SHOWS_EFFECTS = 1u << 28, /* it changes nothing, and would show what they do */
+	TRAIT_SETS_UP = 1u << 29,       /* it changes what they do, or erases their traces */
 };
 
 /* The arguments of a command that takes elements from whichever of its keys has some. A timeout is

@@ -53,6 +53,8 @@ struct transaction {
 	uint64_t send_bytes; /* of memory that sending them will take */
 	uint32_t of_proxy;   /* commands that no shard runs */
 	bool is_spoilt;
+	bool is_unsent;  /* its leading commands run first: transaction_lead.c */
+	bool has_set_up; /* one of those has an effect, so EXEC cannot fail as a whole */
 	struct transaction_searches searches;
 	/* transaction_reply.c */
 	struct pending *answer; /* the reply of EXEC, which grows; else NULL */
@@ -80,6 +82,16 @@ void transaction_free(struct transaction *t);
 /* Puts the reply of EXEC together, and runs what is the proxy's for it. Takes over t, and the
  * shards' reply (an array; NULL: they had nothing to do). The end of the turn begins with it. */
 void transaction_answer(struct client *c, struct transaction *t, struct buf *of_shards);
+
+/* Sends the shards' commands of t, which is c's. A refusal is c's next reply. */
+enum dispatch_result transaction_send(struct client *c, const struct transaction *t);
+
+/* ---- transaction_lead.c ---- */
+
+/* Decides whether the commands before the first key command run before it, and sets is_unsent. */
+void transaction_lead_plan(const struct client *c, struct transaction *t);
+/* Sends the key commands of c->answering, or parks c. Their reply arrives in of_shards. */
+void transaction_lead_send(struct client *c);
 
 /* ---- transaction_search.c ---- */
 

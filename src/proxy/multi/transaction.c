@@ -2,7 +2,7 @@
  *
  * Commands of keys go to their shard as one request (command/transaction.h). With keys on several,
  * a home gets all of them and has the others do their part. Those that a proxy runs (PING, SELECT,
- * CLIENT …) stay here: transaction_reply.c.
+ * CLIENT …) stay here: transaction_reply.c, transaction_lead.c.
  */
 #include "multi/transaction-local.h"
 
@@ -620,10 +620,10 @@ static void request_add_place(struct request *r, const struct transaction_item *
 	request_add(r, &(struct transaction_item){ .q = q, .argv = argv });
 }
 
-static void request_end(struct request *r, const struct client *c)
+static void request_end(struct request *r, const struct client *c, const struct transaction *t)
 {
 	struct transaction_head head = {
-		.flags = flags_of(c->transaction),
+		.flags = flags_of(t),
 		.count = r->count,
 		.watching = c->watch.shards,
 		.watched = c->watch.has_failed ? -1 : c->watch.named, /* no count matches -1 */
@@ -635,9 +635,9 @@ static void request_end(struct request *r, const struct client *c)
 }
 
 /* All of it for one shard, be it the home of others. */
-static enum dispatch_result send_whole(struct client *c)
+enum dispatch_result transaction_send(struct client *c, const struct transaction *t)
 {
-	struct transaction *t = c->transaction;
+	const struct pending *before = c->last;
 	struct request r;
 	struct transaction_item it;
 	size_t at = 0;
@@ -656,11 +656,14 @@ static enum dispatch_result send_whole(struct client *c)
 		else if (!transaction_is_ours(&it))
 			request_add(&r, &it);
 	}
-	request_end(&r, c);
-	transaction_each(c, queued_collect, NULL);
+	request_end(&r, c, t);
+	for (at = 0; transaction_next(t, &at, &it);)
+		queued_collect(it.cmd, it.q.argc, it.argv, NULL);
 	enum dispatch_result result =
 		route_transaction(c, flags_of(t), home, shards, r.argc, r.argv);
 	request_free(&r);
+	if (c->last != before && c->last)
+		c->last->has_write = (t->flags & CMD_WRITE) != 0;
 	return result;
 }
 
@@ -707,7 +710,7 @@ static enum dispatch_result send(struct client *c)
 {
 	struct transaction *t = c->transaction;
 	const struct pending *before = c->last;
-	enum dispatch_result result = send_whole(c);
+	enum dispatch_result result = transaction_send(c, t);
 	if (result != DISPATCH_DONE)
 		return result;
 	if (c->last == before || c->last->state == PENDING_DONE) {
@@ -773,7 +776,9 @@ enum dispatch_result transaction_exec(struct client *c, const struct arg *name, 
 		request_text_write(&t->searches.exec, 1, name);
 	}
 	const bool is_first_attempt = !blocked_is_suspended(c);
-	bool is_ours = t->count == t->of_proxy && c->watch.shards == 0;
+	if (t->of_proxy > 0)
+		transaction_lead_plan(c, t);
+	bool is_ours = t->is_unsent || (t->count == t->of_proxy && c->watch.shards == 0);
 	enum dispatch_result result = is_ours ? DISPATCH_DONE : send(c);
 	if (result != DISPATCH_DONE)
 		return result;

@@ -44,6 +44,8 @@ enum dispatch_result transaction_exec(struct client *c, const struct arg *name, 
 				      transaction_run_fn run);
 /* Goes on with the reply of c's EXEC, which c->answering is about. */
 void transaction_continue(struct client *c, transaction_run_fn run);
+/* Returns true if c's EXEC has yet to send its key commands, and no pause holds them. */
+bool transaction_is_about_to_send(const struct client *c);
 /* Has the client queued a write command? Scripts do not count. */
 bool transaction_has_write(const struct client *c);
 /* What CLIENT PAUSE takes an EXEC for. */

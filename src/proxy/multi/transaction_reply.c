@@ -1,9 +1,9 @@
 /* The reply of an EXEC that has commands for the proxy.
  *
- * These are run one after the other when the shards have answered, and their replies take their
- * places among the shards'. Some have to ask other processes (CLIENT PAUSE, CONFIG SET, SUBSCRIBE
- * …): their replies come as pendings behind that of EXEC, which stays open until it is whole, and
- * so lets nothing else out.
+ * These are run one after the other when the shards have answered, except for leading ones
+ * (transaction_lead.c), and their replies take their places among the shards'. Some have to ask
+ * other processes (CLIENT PAUSE, CONFIG SET, SUBSCRIBE …): their replies come as pendings behind
+ * that of EXEC, which stays open until it is whole, and so lets nothing else out.
  */
 #include <string.h>
 
@@ -37,6 +37,28 @@ static void run_here(struct client *c, const struct transaction_item *it, transa
 		add_reply(&c->answering->answer->reply, &out);
 	if (out.cap > PROXY_READ_BYTES)
 		buf_free(&out);
+}
+
+/* Moves past the head of the shards' reply. Returns false if that is no array. */
+static bool open_elements(struct transaction *t)
+{
+	struct resp_head head;
+	if (t->used == 0 &&
+	    resp_read_head(t->of_shards.data, t->of_shards.len, &head) == RESP_READ_DONE &&
+	    head.type == '*' && !head.is_nil)
+		t->used = head.bytes;
+	return t->used > 0;
+}
+
+/* The leading commands have run, so the error must not say that all was discarded. */
+static void repeat_refusal(struct transaction *t)
+{
+	static const char prefix[] = "-EXECABORT Transaction discarded because of: ";
+	const struct buf *error = &t->of_shards;
+	const size_t len = sizeof(prefix) - 1;
+	const size_t skip = error->len > len && memcmp(error->data, prefix, len) == 0 ? len : 1;
+	buf_append(&t->answer->reply, error->data, 1);
+	buf_append(&t->answer->reply, error->data + skip, error->len - skip);
 }
 
 static void take_element(struct transaction *t)
@@ -77,6 +99,24 @@ static void end(struct client *c)
 	pubsub_release(c);
 }
 
+/* `at` is its place in the queue. */
+static void pass_key_command(struct client *c, size_t at)
+{
+	struct transaction *t = c->answering;
+	if (t->is_unsent) {
+		transaction_lead_send(c);
+		t->at = at; /* once more, with the shards' reply */
+	} else if (open_elements(t)) {
+		take_element(t);
+	} else if (t->has_set_up) {
+		repeat_refusal(t);
+	} else {
+		buf_clear(&t->answer->reply);
+		buf_append(&t->answer->reply, t->of_shards.data, t->of_shards.len);
+		t->at = t->queue.len;
+	}
+}
+
 void transaction_continue(struct client *c, transaction_run_fn run)
 {
 	struct transaction *t = c->answering;
@@ -91,7 +131,7 @@ void transaction_continue(struct client *c, transaction_run_fn run)
 		if (early)
 			buf_append(&t->answer->reply, early->data, early->len);
 		else if (!transaction_is_ours(&it))
-			take_element(t);
+			pass_key_command(c, at);
 		else
 			run_here(c, &it, run);
 		if (c->flags & CLIENT_CLOSING)
@@ -105,13 +145,11 @@ void transaction_continue(struct client *c, transaction_run_fn run)
 
 void transaction_answer(struct client *c, struct transaction *t, struct buf *of_shards)
 {
-	struct resp_head head;
 	t->answer = pending_create(c, &command_table[COMMAND_exec], 1);
 	if (of_shards) {
 		t->of_shards = *of_shards;
 		*of_shards = (struct buf){ 0 };
-		if (resp_read_head(t->of_shards.data, t->of_shards.len, &head) == RESP_READ_DONE)
-			t->used = head.bytes;
+		(void)open_elements(t);
 	}
 	resp_write_array_head(&t->answer->reply, t->count);
 	c->answering = t;
