@@ -310,6 +310,8 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 	note_size(p, head->kind == REPLY_BLOB ? blob.len : head->len);
 	if (is_stranded(p, head))
 		pending_fail(p, ERR_LEFT_MEANWHILE);
+	if (p->parts_total > 1)
+		unsaved_note_part(p, head);
 	if ((head->flags & REPLY_IS_UNSAVED) && is_unsaved(l, p, head, payload)) {
 		if (was_owed)
 			shards_note_reply(l);

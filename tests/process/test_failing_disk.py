@@ -234,6 +234,40 @@ def test_errors_and_searches_show_no_unsynced_write(disk):
     assert client.execute_command("FT.TAGVALS", "i", "t") == ["new"]
 
 
+@pytest.mark.parametrize("unsynced", ["a", "b"])
+def test_only_a_request_that_has_written_is_said_to_be_in_memory(disk, unsynced):
+    """With the write on either shard, since the error comes from the first one that has any."""
+    node = disk.start(appendonly="yes", appendfsync="always")
+
+    def error_of_exec(*commands):
+        link = node.connect()
+        link.sendall(b"".join(harness.resp(*line.split()) for line in ("MULTI", *commands, "EXEC")))
+        return harness.receive(link, lambda data: data.count(b"\r\n") == len(commands) + 2).decode().splitlines()[-1]
+    disk.become(FULL)
+    assert "the change is in memory" in error_of_exec("GET a", "GET b", f"SET {unsynced} 1")
+    assert "could show a change" in error_of_exec(f"GET {unsynced}")
+    assert "could show a change" in error_of_exec("GET a", "GET b")
+    for keys in ([unsynced], ["a", "b"]):
+        assert "could show a change" in error_of(node, "EVAL", "return redis.call('MGET', unpack(KEYS))", len(keys), *keys)
+
+
+@pytest.mark.parametrize("write, channel", [
+    (["SET", "a", "1"], "__keyspace@0__:a"),
+    (["EVAL", "redis.call('SET', KEYS[1], 1) redis.call('PUBLISH', 'a', 1)", 1, "a"], "a"),
+    (["EVAL", "redis.call('SET', KEYS[1], 1) redis.call('PUBLISH', 'b', 1)", 1, "a"], "b")])
+def test_no_message_shows_an_unsynced_write(disk, write, channel):
+    node = disk.start(appendonly="yes", appendfsync="always", notify_keyspace_events="K$")
+    exact, pattern, other = (node.connect() for _ in range(3))
+    for link, words in (exact, ["SUBSCRIBE", channel]), (pattern, ["PSUBSCRIBE", channel[:-1] + "[ab]"]), (other, ["SUBSCRIBE", "{a}news"]):
+        link.sendall(harness.resp(*words))
+        harness.receive(link, lambda data: data.endswith(b":1\r\n"))
+    disk.become(FULL)
+    assert "the change is in memory" in error_of(node, *write)
+    assert exact.recv(100) == pattern.recv(100) == b""
+    assert node.client().publish("{a}news", "plain") == 1
+    harness.receive(other, lambda data: data.endswith(b"plain\r\n"))
+
+
 @contextlib.contextmanager
 def traced(pid, path):
     """Records the system calls of the process' main thread, with the path of each descriptor."""

@@ -192,6 +192,9 @@ enum reply_flag {
 	/* And with all shards: it came to a key of one that took no part. */
 	REPLY_NEEDS_ALL = 1u << 3,
 	REPLY_OF_SCRIPT = 1u << 4, /* a slow command that a script has called */
+	/* The same bit in other records: a reply whose request has changed no data on this shard,
+	 * or a message that shows no data. */
+	REPLY_IS_UNCHANGED = REPLY_OF_SCRIPT,
 	/* What the command has changed or read may not be on the disk, as it should be, and the
 	 * disk refuses: a command that touches data is answered an error instead. */
 	REPLY_IS_UNSAVED = 1u << 5,

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "bulkhead/base/glob.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -509,6 +510,20 @@ static struct client *first_of(const struct audience *a)
 	const struct list *l = list_empty(&a->staying) ? &a->changing : &a->staying;
 	return list_empty(l) ? NULL
 			     : list_container(l->next, struct subscription, of_audience)->client;
+}
+
+struct client *audience_find_hearer(enum channel_kind kind, const void *channel, uint32_t len)
+{
+	const struct audience *a = audience_find(kind, channel, len);
+	struct client *c = a ? first_of(a) : NULL;
+	if (c || kind != CHANNEL_EXACT)
+		return c;
+	list_each (it, audience_patterns()) {
+		a = list_container(it, struct audience, patterns);
+		if (first_of(a) && glob_match(a->name, a->len, channel, len, false))
+			return first_of(a);
+	}
+	return NULL;
 }
 
 static struct client *find_listener(unsigned shard)

@@ -96,6 +96,8 @@ bool audience_is_changing(unsigned shard);
 bool audience_is_told(void);
 /* The shard has an empty dataset, which knows nothing. */
 void audience_forgotten(unsigned shard);
+/* Returns one of the clients that are subscribed to the channel, also by a pattern; or NULL. */
+struct client *audience_find_hearer(enum channel_kind kind, const void *channel, uint32_t len);
 /* Closes all clients that get messages of channels from the shard. */
 void audience_close_all(unsigned shard, const char *why);
 

@@ -186,8 +186,22 @@ uint64_t messages_give(enum channel_kind kind, unsigned shard, const struct arg 
 	return deliver_to_all(&m);
 }
 
+/* The write becomes durable if the disk recovers, so its subscribers must learn that they have
+ * missed something. */
+static void withhold(const struct message *m)
+{
+	unsigned closed = 0;
+	for (struct client *c;
+	     (c = audience_find_hearer(m->kind, m->channel, m->channel_len)) != NULL; closed++)
+		client_close(c);
+	if (closed > 0)
+		log_warn("%u subscribers closed: a message of shard %u could show a change that is "
+			 "not on the disk",
+			 closed, m->shard);
+}
+
 /* What a worker wrote: our own mistake if it does not fit, but no reason to die. */
-static void take(unsigned shard, const char *payload, size_t len)
+static void take(unsigned shard, uint16_t flags, const char *payload, size_t len)
 {
 	struct message_head head;
 	memcpy(&head, payload, sizeof(head));
@@ -207,10 +221,13 @@ static void take(unsigned shard, const char *payload, size_t len)
 		.bytes = payload + sizeof(head) + head.channel_len,
 		.len = len - sizeof(head) - head.channel_len,
 	};
-	(void)deliver_to_all(&m);
+	if ((flags & (REPLY_IS_UNSAVED | REPLY_IS_UNCHANGED)) == REPLY_IS_UNSAVED)
+		withhold(&m);
+	else
+		(void)deliver_to_all(&m);
 }
 
-static bool take_blob(struct shard_link *l, const uint8_t *payload)
+static bool take_blob(struct shard_link *l, uint16_t flags, const uint8_t *payload)
 {
 	static struct buf bytes;
 	struct reply_blob blob;
@@ -219,7 +236,7 @@ static bool take_blob(struct shard_link *l, const uint8_t *payload)
 	if (blob.len < sizeof(struct message_head) || !loan_is_possible(l, &blob) ||
 	    !loan_copy(l, &blob, &bytes))
 		return false;
-	take(l->index, bytes.data, bytes.len);
+	take(l->index, flags, bytes.data, bytes.len);
 	if (bytes.cap > KEEP_BYTES)
 		buf_free(&bytes);
 	return true;
@@ -238,10 +255,10 @@ void messages_take(struct shard_link *l, const struct reply_head *head, const ui
 	if (head->flags & REPLY_IS_UNCOMMITTED)
 		lose(l, "no majority has confirmed the messages");
 	else if (head->kind == REPLY_MESSAGE)
-		take(l->index, (const char *)payload, head->len);
+		take(l->index, head->flags, (const char *)payload, head->len);
 	else if (head->kind == REPLY_MESSAGES_LOST)
 		lose(l, "this proxy could not keep up with the messages");
-	else if (!take_blob(l, payload))
+	else if (!take_blob(l, head->flags, payload))
 		lose(l, "a cold start discarded the messages");
 }
 

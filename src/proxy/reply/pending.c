@@ -17,6 +17,7 @@
 #include "reply/outage.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
+#include "reply/unsaved.h"
 #include "stats/slowlog.h"
 #include "stats/stats.h"
 
@@ -111,6 +112,7 @@ static struct pending *take(const struct command *cmd, unsigned parts)
 	p->is_silent = p->takes_loans = p->is_message = p->is_confined = false;
 	p->wants_again = p->wants_all = p->found_nothing = p->is_waiting = false;
 	p->is_multi_write = p->accepts_stale = p->is_member = false;
+	p->has_write = p->has_changed = false;
 	p->bytes = 0;
 	p->usec = 0;
 	if (parts > 1)
@@ -525,8 +527,10 @@ bool pending_part_end(struct pending *p, unsigned shard, bool is_error)
 
 void pending_complete(struct pending *p)
 {
-	if (p->parts_total > 1 && pending_wants_reply(p))
+	if (p->parts_total > 1 && pending_wants_reply(p)) {
+		unsaved_join_parts(p);
 		merge_parts(p);
+	}
 	complete(p);
 }
 
@@ -535,7 +539,7 @@ void pending_renew(struct pending *p, unsigned parts)
 	pending_free_parts(p->parts, p->parts_total);
 	p->parts = parts > 1 ? mem_calloc(parts, sizeof(*p->parts)) : NULL;
 	p->parts_total = p->parts_left = (uint16_t)parts;
-	p->wants_again = p->wants_all = p->found_nothing = false;
+	p->wants_again = p->wants_all = p->found_nothing = p->has_changed = false;
 	p->generation++;
 	pending_forget_marks(p->client);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/resp/writer.h"
 #include "proxy.h"
 
 #define PREFIX "MISCONF Errors writing to the AOF file: "
@@ -26,7 +27,28 @@ const char *unsaved_reply_error(const struct command *cmd, const struct reply_he
 		return NULL;
 	/* A script keeps the writes that it has made before an error. */
 	const bool has_failed = (head->flags & REPLY_IS_ERROR) && !(cmd->flags & CMD_SCRIPT);
-	return (cmd->flags & CMD_READONLY) || has_failed ? ERR_UNSAVED_READ : ERR_UNSAVED_WRITE;
+	const bool is_unchanged = (cmd->flags & CMD_READONLY) || (head->flags & REPLY_IS_UNCHANGED);
+	return is_unchanged || has_failed ? ERR_UNSAVED_READ : ERR_UNSAVED_WRITE;
+}
+
+void unsaved_note_part(struct pending *p, const struct reply_head *head)
+{
+	const struct command *cmd = &command_table[p->command];
+	p->has_changed |= command_is_logged(cmd) && !(cmd->flags & CMD_READONLY) &&
+			  !(head->flags & REPLY_IS_UNCHANGED);
+}
+
+void unsaved_join_parts(struct pending *p)
+{
+	static const char of_read[] = "-" ERR_UNSAVED_READ "\r\n";
+	for (unsigned i = 0; p->has_changed && i < p->parts_total; i++) {
+		struct buf *reply = &p->parts[i].reply;
+		if (reply->len != sizeof(of_read) - 1 ||
+		    memcmp(reply->data, of_read, reply->len) != 0)
+			continue;
+		buf_clear(reply);
+		resp_write_error(reply, ERR_UNSAVED_WRITE);
+	}
 }
 
 const char *unsaved_read_error(void)

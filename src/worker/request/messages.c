@@ -55,13 +55,11 @@ static void note_behind(struct worker *w, const struct link *l)
 			      memory_order_release);
 }
 
-static bool tell(struct worker *w, struct link *l, enum reply_kind kind, uint64_t stamp,
-		 char *bytes, size_t len)
+static bool tell(struct worker *w, struct link *l, struct reply_head head, char *bytes, size_t len)
 {
-	struct reply_head head = { .kind = kind, .token = stamp };
 	const struct buf payload = { .data = bytes, .len = len };
 	/* Another proxy must have it by the time the writer has its reply. */
-	if (stamp != 0 || w->proxy_count > 1)
+	if (head.token != 0 || w->proxy_count > 1)
 		w->unpublished |= 1ull << links_number(l);
 	return reply_tell(w, l, &head, &payload);
 }
@@ -124,6 +122,15 @@ static void let_wait(struct worker *w, struct link_backlog *b, uint64_t stamp, c
 	blob_count(w);
 }
 
+/* Returns true for a client's or peer's PUBLISH by itself. Events, and the messages of scripts and
+ * transactions, can show a write. */
+static bool is_plain_publish(const struct worker *w)
+{
+	if (w->shard.origin.order != 0)
+		return false;
+	return w->running ? w->running->cmd->where == RUN_CHANNEL : w->shard.journal.frame.len == 0;
+}
+
 /* Returns false if the message is dropped. */
 static bool send(struct worker *w, struct link *l, uint64_t stamp, char *bytes, size_t len)
 {
@@ -133,7 +140,10 @@ static bool send(struct worker *w, struct link *l, uint64_t stamp, char *bytes, 
 	if (FAULT_BREAKS("messages.every") && w->shard.now_ms % 8 == 0)
 		return false;
 	bool may = reply_has_room(w, l, len) || may_keep(w, l, len);
-	if (may && !b->first && tell(w, l, REPLY_MESSAGE, stamp, bytes, len))
+	const struct reply_head head = { .kind = REPLY_MESSAGE,
+					 .flags = is_plain_publish(w) ? REPLY_IS_UNCHANGED : 0,
+					 .token = stamp };
+	if (may && !b->first && tell(w, l, head, bytes, len))
 		return true;
 	tx_touch_quiet(&w->shard, b, sizeof(*b));
 	if (may_keep(w, l, len))
@@ -199,12 +209,14 @@ static bool send_first(struct worker *w, struct link *l, struct link_backlog *b)
 	struct shard *sh = &w->shard;
 	struct waiting *m = b->first;
 	if (!m) {
-		if (!b->is_lost || !tell(w, l, REPLY_MESSAGES_LOST, 0, NULL, 0))
+		const struct reply_head lost = { .kind = REPLY_MESSAGES_LOST };
+		if (!b->is_lost || !tell(w, l, lost, NULL, 0))
 			return false;
 		b->is_lost = 0;
 		return true;
 	}
-	if (!tell(w, l, REPLY_MESSAGE, m->stamp, m->bytes, m->len))
+	const struct reply_head head = { .kind = REPLY_MESSAGE, .token = m->stamp };
+	if (!tell(w, l, head, m->bytes, m->len))
 		return false;
 	b->first = m->next;
 	if (!b->first)
