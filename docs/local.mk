@@ -150,6 +150,7 @@ EXTRA_DIST += \
 	docs/adr/0161-one-table-of-operations.md \
 	docs/adr/0162-eviction-aims-at-an-allowance.md \
 	docs/adr/0163-an-index-that-lags-holds-its-own-writers.md \
+	docs/adr/0164-the-kernel-marks-a-dead-worker.md \
 	docs/adr/0165-changes-of-an-index-are-united.md \
 	docs/adr/0166-leading-commands-of-a-transaction-run-first.md \
 	docs/adr/README.md \

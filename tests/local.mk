@@ -559,6 +559,7 @@ EXTRA_DIST += \
 	tests/integration/test_watch_noop.py \
 	tests/integration/test_words.py \
 	tests/integration/wire.py \
+	tests/model/absent.pml \
 	tests/model/arrival.pml \
 	tests/model/close.pml \
 	tests/model/commit.pml \

@@ -2,6 +2,8 @@
  * ones. */
 #include "bulkhead/ipc/fence.h"
 
+#include <linux/futex.h>
+
 void fence_arrive(struct fence_words *own, uint64_t key, unsigned self, unsigned home)
 {
 	/* Before anybody learns that it is here: nothing is left of its last operation. */
@@ -10,6 +12,8 @@ void fence_arrive(struct fence_words *own, uint64_t key, unsigned self, unsigned
 	for (unsigned i = 0; home == self && i < BH_SHARDS_MAX; i++)
 		atomic_store_explicit(&own->lane[i].number, 0, memory_order_relaxed);
 	fence_set(own, key, home == self ? FENCE_HOME : FENCE_READY);
+	if (home == self) /* not earlier: a successor that finds no HOME leads it itself */
+		atomic_store_explicit(&own->led, key, memory_order_release);
 }
 
 void fence_decline(struct fence_words *own, uint64_t key, unsigned home)
@@ -39,9 +43,21 @@ static bool has_commit(const struct fence_words *home, uint64_t key)
 	return false;
 }
 
+bool fence_worker_is_dead(const struct fence_words *f)
+{
+	return (atomic_load_explicit(&f->life, memory_order_acquire) & FUTEX_OWNER_DIED) != 0;
+}
+
+/* `led` comes first: until then, `life` may still show the death of a predecessor. */
+static bool has_died_in(const struct fence_words *home, uint64_t key)
+{
+	return atomic_load_explicit(&home->led, memory_order_acquire) == key &&
+	       fence_worker_is_dead(home);
+}
+
 enum fence_verdict fence_verdict(const struct fence_words *home, uint64_t key)
 {
-	bool is_over = fence_state_in(home, key) == FENCE_LEFT ||
+	bool is_over = has_died_in(home, key) || fence_state_in(home, key) == FENCE_LEFT ||
 		       atomic_load_explicit(&home->aborted, memory_order_acquire) == key;
 
 	/* In this order: the entry is there before its home leaves. */
@@ -83,7 +99,8 @@ uint64_t fence_settle_dead(struct fence_words *dead)
 {
 	uint64_t word = fence_ready(dead), key = fence_key_of(word);
 
-	if (fence_state_of(word) != FENCE_HOME || fence_verdict(dead, key) != FENCE_UNDECIDED)
+	/* The successor overwrites `life`, so the abort needs a record of its own. */
+	if (fence_state_of(word) != FENCE_HOME || has_commit(dead, key) || dead->aborted == key)
 		return 0;
 	atomic_store_explicit(&dead->aborted, key, memory_order_release);
 	return key;

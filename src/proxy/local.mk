@@ -182,6 +182,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/report/info.h \
 	src/proxy/report/info_bulkhead.c \
 	src/proxy/report/info_peers.c \
+	src/proxy/routing/absent.c \
+	src/proxy/routing/absent.h \
 	src/proxy/routing/admit.c \
 	src/proxy/routing/admit.h \
 	src/proxy/routing/again.c \

@@ -24,6 +24,7 @@
 #include "reply/merge.h"
 #include "reply/pending.h"
 #include "reply/unsaved.h"
+#include "routing/absent.h"
 #include "routing/again.h"
 #include "routing/blocked.h"
 #include "routing/scripts.h"
@@ -427,7 +428,7 @@ void receive_shard_state(const struct control_shard_state *state)
 	}
 	if (l->state == SHARD_HELD) {
 		blocked_shard_held(l->index, SHARD_IS_HELD_IN_FLIGHT);
-		pending_fail_shard(l->index, SHARD_IS_HELD, SHARD_IS_HELD_IN_FLIGHT);
+		absent_fail_requests(l, SHARD_IS_HELD, SHARD_IS_HELD_IN_FLIGHT);
 	}
 	client_resume_parked(l->index);
 }

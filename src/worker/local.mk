@@ -51,6 +51,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/format.h \
 	src/worker/hooks.c \
 	src/worker/hooks.h \
+	src/worker/life.c \
+	src/worker/life.h \
 	src/worker/memory/budget.c \
 	src/worker/memory/budget.h \
 	src/worker/memory/claim.c \

@@ -39,6 +39,7 @@
 #include "causal_state.h"
 #include "checkpoint/saver.h"
 #include "hooks.h"
+#include "life.h"
 #include "request/calls.h"
 #include "request/link_set.h"
 #include "request/loop.h"
@@ -119,6 +120,7 @@ static void start(struct worker *w)
 	saver_prepare(w);
 	if (w->settings.worker_sched_batch)
 		scheduling_prepare();
+	life_prepare(&w->page->fence);
 	/* Before anything that a proxy has written is looked at. */
 	sandbox_enter(ROLE_WORKER, w->settings.sandbox);
 	log_lock(w);

@@ -7,7 +7,8 @@
  *   cold   it crashed (or the layout differs): the dataset is not trusted. It comes back from the
  *          log; without one the shard starts empty, loudly. Positions in the shardpage are kept:
  *          published replies are delivered, requests not yet run go to the new dataset, and the
- *          request that crashed is answered WORKERLOST, not run again.
+ *          request that crashed is answered WORKERLOST, not run again. The exception is a part of
+ *          a split write.
  *
  * Every step may be cut short by another kill and is repeated by the next successor.
  */
@@ -21,6 +22,7 @@
 #include "bulkhead/store/tx.h"
 #include "crossshard/fence.h"
 #include "format.h"
+#include "life.h"
 #include "request/blob.h"
 #include "request/feed_host.h"
 #include "request/link_set.h"
@@ -37,6 +39,8 @@
 
 /* Workers that one request may take with it before it is answered instead of run again. */
 enum { FATAL_DEATHS_MAX = 3 };
+/* The same for a part of a split write that crashes them. The quarantine begins at that count. */
+enum { PART_DEATHS_MAX = 2 };
 
 static void start_page(struct worker *w)
 {
@@ -144,6 +148,28 @@ static bool advance_to(struct worker *w, struct link *l, uint64_t wanted, struct
 	}
 }
 
+/* The other shards keep their parts of such a write, so dropping this one would leave half. */
+static bool is_part_of_split_write(const struct request_head *head)
+{
+	return head->kind == REQUEST_MULTI && !(head->flags & REQUEST_FENCED) &&
+	       head->command < COMMAND__COUNT &&
+	       (command_table[head->command].flags & (CMD_WRITE | CMD_ADMIN)) == CMD_WRITE;
+}
+
+/* Returns true if the part stays at the front of its ring, and false if it is given up. */
+static bool runs_part_again(const struct worker *w, const struct request_head *head)
+{
+	const char *name = command_table[head->command].name;
+	if (w->page->fatal_deaths < PART_DEATHS_MAX) {
+		log_info("the interrupted part of a cross-shard %s runs again", name);
+		return true;
+	}
+	log_error("the part of shard %u in a cross-shard %s is LOST, because it has ended %d "
+		  "workers; the other shards keep their parts",
+		  w->index, name, PART_DEATHS_MAX);
+	return false;
+}
+
 /* The request that was running when the predecessor crashed gets its answer. */
 static void answer_open_request(struct worker *w, uint64_t open_link, uint64_t open_position)
 {
@@ -156,6 +182,8 @@ static void answer_open_request(struct worker *w, uint64_t open_link, uint64_t o
 			continue;
 		struct request_head head;
 		if (!advance_to(w, l, open_position, &head))
+			return;
+		if (is_part_of_split_write(&head) && runs_part_again(w, &head))
 			return;
 		log_error("the interrupted request fails with WORKERLOST");
 		w->page->stats.worker_lost_replies++;
@@ -219,6 +247,7 @@ void worker_take_over(struct worker *w)
 	page->stats.watched_keys = 0;
 	links_refresh(w);
 	w->is_lost = is_fatal_again(page, open_link, open_position) || w->go.skip_open;
+	life_begin(&page->fence);
 	fence_resume(w, was_rolled_back);
 	if (w->is_lost)
 		answer_open_request(w, open_link, open_position);

@@ -131,6 +131,22 @@ def test_the_quarantine_recognizes_a_request_by_its_part_on_another_shard(make_c
     await_event("it is refused", lambda: call(node, *request).startswith("QUARANTINED"))
 
 
+@pytest.mark.parametrize("setting", ["reload", "verify"])
+def test_a_crash_leaves_no_half_of_a_split_write(make_cluster, setting):
+    node = make_cluster(shards=2, appendonly="yes", worker_crash=setting, shard_timeout_ms=0, **OPTIONS)
+    node.expect_errors(*CRASH)
+    near, far = node.keys_on(0, 1)[0], node.keys_on(1, 1)[0]
+    slot, answers = node.slot("worker", 1), []
+
+    def crashes():
+        answers.append(call(node, "MSET", near, len(answers), far, len(answers)))
+        return node.pid("worker", 1) != slot["pid"]
+    with harness.step_kill_in_background("--pid", slot["pid"], "--at", node.function_address("worker", 1, "run_mset"),
+                                         "--steps", 0, "--signal", int(signal.SIGSEGV)):
+        await_event("the worker crashes", crashes)
+    assert call(node, "MGET", near, far) == [str(len(answers) - 1)] * 2 and set(answers) == {"OK"}
+
+
 def test_a_successor_does_not_wait_for_the_core_dump(make_cluster):
     """A tracer holds the dumping thread before it exits, as a slow dump would."""
     seize, resume, stop_at_exit, any_thread = 0x4206, 7, 0x40, 0x40000000

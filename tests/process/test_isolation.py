@@ -143,7 +143,7 @@ def test_requests_to_an_absent_shard_have_a_deadline(make_cluster, tmp_path):
     await_event("the healthy shard has run its part", lambda: client.get(here) == "1")
 
     client.config_set("shard-timeout-ms", 1)
-    assert replies(shared, 3) == [MAY_TAKE_EFFECT, NOT_EXECUTED, ":1"]
+    assert replies(shared, 3) == [NOT_EXECUTED, NOT_EXECUTED, ":1"]
     assert replies(renamer, 1) == [NOT_EXECUTED]
     assert ask(shared, ("INCR", there), ("MSET", there, 7, here, 7), ("INCR", here)) == [NOT_EXECUTED, NOT_EXECUTED, ":2"]
     client.client_unblock(max(int(c["id"]) for c in client.client_list()
@@ -154,9 +154,50 @@ def test_requests_to_an_absent_shard_have_a_deadline(make_cluster, tmp_path):
     outage.end(0)
     await_event("the proxy knows", lambda: cluster.shard_info(0)["state"] == "up")
     assert ask(shared, ("INCR", there), ("EXISTS", renamed), ("RPUSH", queue, "job"), ("RPUSH", empty, "kept")) == \
-        [":2", ":0", ":1", ":1"]
+        [":1", ":0", ":1", ":1"]
     assert replies(waiter, 5)[-1] == "job"
     assert ask(shared, ("LLEN", empty)) == [":1"]
+
+
+def test_a_write_that_has_failed_does_not_run_when_the_shard_returns(make_cluster, tmp_path):
+    """Only a split command does, because the other shard has run its part."""
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
+    cluster, client = outage.cluster, outage.cluster.client()
+    (there, split), (here,) = cluster.keys_on(0, 2), cluster.keys_on(1, 1)
+    requests = [([["SET", there, 1]], NOT_EXECUTED),
+                ([["EVAL", "return redis.call('SET', KEYS[1], 1)", 1, there]], NOT_EXECUTED),
+                ([["MULTI"], ["SET", there, 1], ["EXEC"]], "-EXECABORT Transaction discarded because of: " + NOT_EXECUTED[1:]),
+                ([["MULTI"], ["LLEN", there], ["EXEC"]], NOT_EXECUTED),
+                ([["MSET", split, 1, here, 1]], MAY_TAKE_EFFECT)]
+    outage.begin(0)
+    links = [cluster.connect() for _ in requests]
+    for link, (commands, _) in zip(links, requests):
+        link.sendall(b"".join(resp(*command) for command in commands))
+    await_event("all are queued", lambda: {"set", "eval", "mset"} <= set(names := [c["cmd"] for c in client.client_list()]) and
+                names.count("exec") == 2)
+    client.config_set("shard-timeout-ms", 1)
+    for link, (commands, error) in zip(links, requests):
+        assert replies(link, len(commands))[-1] == error
+    outage.end(0)
+    await_event("the proxy knows", lambda: cluster.shard_info(0)["state"] == "up")
+    assert ask(links[0], ("INCRBY", there, 0), ("INCRBY", split, 0), ("INCRBY", here, 0)) == [":0", ":1", ":1"]
+
+
+def test_a_write_whose_reply_died_with_its_worker_is_not_denied(make_cluster, tmp_path):
+    state = tmp_path / "disk"
+    state.write_text("g")
+    outage = Outage(make_cluster, tmp_path, shards=1, shard_timeout_ms=1, appendonly="yes", appendfsync="always", environment={
+        "LD_PRELOAD": str(harness.TOOLS / "stalled_disk.so"), "BULKHEAD_DISK_STATE": str(state), "BULKHEAD_FAULTY_DIR": str(tmp_path)})
+    cluster, link = outage.cluster, outage.cluster.connect()
+    with open(state, "r+b", buffering=0) as file:
+        os.pwrite(file.fileno(), b"s", 0)
+        link.sendall(resp("INCR", "n"))
+        await_event("it has been executed", lambda: cluster.client().info("keyspace"))
+        outage.begin(0)
+        assert replies(link, 1) == [MAY_TAKE_EFFECT]
+        os.pwrite(file.fileno(), b"g", 0)
+    outage.end(0)
+    await_event("it was kept", lambda: ask(link, ("INCRBY", "n", 0)) == [":1"])
 
 
 def test_a_blocking_command_that_has_failed_pops_nothing(make_cluster, tmp_path):
@@ -186,6 +227,18 @@ def test_a_transaction_that_only_reads_gets_an_error_that_clients_retry(make_clu
     for other in there, here:
         assert ask(link, ["MULTI"], ["LLEN", there], ["LLEN", other], ["EXEC"], ["LLEN", here])[3:] == [NOT_EXECUTED, ":0"]
         assert ask(link, ["MULTI"], ["LLEN", there], ["LPOP", other], ["EXEC"])[3].startswith("-EXECABORT")
+    outage.end(0)
+
+
+def test_a_transaction_is_not_called_discarded_after_a_leading_command_has_run(make_cluster, tmp_path):
+    outage = Outage(make_cluster, tmp_path, shards=2, shard_timeout_ms=0)
+    (there,), link = outage.cluster.keys_on(0, 1), outage.cluster.connect()
+    outage.begin(0)
+    for timeout_ms in 2, 1:
+        link.sendall(b"".join(resp(*line.split()) for line in (
+            "MULTI", f"CONFIG SET shard-timeout-ms {timeout_ms}", f"SET {there} 1", "PING", "EXEC")))
+        assert replies(link, 8)[4:] == ["*3", "+OK", NOT_EXECUTED, "+PONG"]
+    assert ask(link, ["MULTI"], ["SLOWLOG", "LEN"], ["SET", there, 1], ["EXEC"])[3].startswith("-EXECABORT")
     outage.end(0)
 
 

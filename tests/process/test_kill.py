@@ -197,7 +197,7 @@ def test_sigsegv_is_cold_and_alone(make_cluster):
     others = [r for r in cluster.status()["roles"] if r["role"] == "worker" and r["slot"] != victim]
     assert all(r["deaths"] == 0 for r in others)
     assert cluster.log().count("COLD START of shard 1") == len(moments)
-    assert report["worker_lost"][victim] >= 1, "no crash hit a request: nothing was tested"
+    assert report["worker_lost"][victim] >= 1 or "mset runs again" in cluster.log(), "no crash hit a request: nothing was tested"
     print(f"SIGSEGV x {len(moments)}: {report['ops']} answers checked, WORKERLOST {report['worker_lost']}, "
           f"back after {describe(outages)}; errors on other shards: 0")
     print(f"  other shards meanwhile: {describe(harness.bystander_pauses(report, moments))}")

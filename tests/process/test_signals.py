@@ -199,13 +199,10 @@ def publish_until_stopped(s, pid, request):
 def test_stopped_supervisor_is_not_missed(make_cluster):
     """Traffic needs no supervisor. A worker that dies meanwhile comes back when it goes on."""
     cluster = make_cluster(shards=2, proxies=2)
-    every_command = cluster.load(clients=20, probes=1).await_running()
-    # MGET can take a two-phase commit, and only the supervisor aborts that of a dead coordinator (PROTOCOLS 4).
-    load = cluster.load(clients=20, probes=1, mix="set=4,get=4,incr=5,mset=2").await_running()
+    load = cluster.load(clients=20, probes=1).await_running()
     slot = cluster.slot("worker", 1)
     with stopped(cluster.process.pid):
-        every_command.await_progress(500)
-        every_command.stop_clean()
+        load.await_progress(500)
         cluster.kill_slot(slot)
         load.await_progress(1, shards=[0])
         load.await_progress(20, shards=[0])
@@ -215,6 +212,25 @@ def test_stopped_supervisor_is_not_missed(make_cluster):
     load.stop_clean()
     assert cluster.slot("worker", 1)["start"] == "warm"
     assert all(r["deaths"] == 0 for r in cluster.status()["roles"] if r["role"] == "proxy")
+
+
+def test_a_dead_coordinator_frees_its_participants_without_the_supervisor(make_cluster):
+    cluster = make_cluster(shards=2, busy_reply_threshold=10)
+    (near,), (far,) = cluster.keys_on(1, 1), cluster.keys_on(0, 1)
+    slot, caller, other = cluster.slot("worker", 1), cluster.connect(), cluster.connect()
+
+    def ask(*words):
+        other.sendall(harness.resp(*words))
+        return harness.receive(other, lambda data: data.endswith(b"\r\n"))
+    # Its second run, by the next worker, finds the key and ends.
+    script = "if redis.call('INCR', KEYS[2]) == 1 then while true do end end return 7"
+    caller.sendall(harness.resp("EVAL", script, 2, near, far))
+    await_event("the script holds the other shard", lambda: ask("STRLEN", far).startswith(b"-BUSY"))
+    with stopped(cluster.process.pid):
+        cluster.kill_slot(slot)
+        await_event("that shard has undone its part, and serves", lambda: ask("INCRBY", far, 10) == b":10\r\n")
+    assert harness.receive(caller, lambda data: data.endswith(b"\r\n")) == b":7\r\n"
+    assert ask("INCRBY", far, 0) == b":11\r\n"
 
 
 def test_sigterm_stops_in_order(make_cluster):

@@ -30,7 +30,8 @@
  * or the participant sees started: the two fences see to that.
  *
  * Every word is written by the worker of its page, but `aborted`, which the supervisor writes when
- * that worker is dead. All of them survive it. No function blocks.
+ * that worker is dead, and `life`, which the kernel marks at its death. All of them survive it. No
+ * function blocks.
  */
 #ifndef BULKHEAD_IPC_FENCE_H
 #define BULKHEAD_IPC_FENCE_H
@@ -114,6 +115,10 @@ struct fence_words {
 	/* As coordinator: low bits of the key whose request it last began to read; a hint. */
 	_Atomic uint32_t reading;
 	_Alignas(64) _Atomic int cpu; /* where it last waited for another worker; only a hint */
+	/* A robust futex that nobody waits on: the thread id of the last worker that has served
+	 * requests, or FUTEX_OWNER_DIED once it has ended. 0: unknown. */
+	_Atomic uint32_t life;
+	_Atomic uint64_t led; /* the last key whose home has set `life`; older releases do not */
 	_Alignas(64) struct fence_commit {
 		_Atomic uint64_t key;
 		uint64_t shards; /* its participants; only read by its home */
@@ -187,6 +192,10 @@ static inline bool fence_is_asked(const struct fence_words *home, const struct f
 /* The home, when all are READY: from now on no participant leaves by itself. Contains the fence;
  * the caller then looks at all of them again. */
 void fence_start(struct fence_words *own, uint64_t key);
+
+/* Returns true if the last worker that has served this shard is dead. Its successor sets `life` and
+ * issues a full fence before it reads a request. */
+bool fence_worker_is_dead(const struct fence_words *f);
 
 /* What became of operation `key`, as its home's words tell. */
 enum fence_verdict fence_verdict(const struct fence_words *home, uint64_t key);

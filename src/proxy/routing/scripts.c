@@ -309,9 +309,11 @@ void scripts_look(void)
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		const struct script_words *w = &proxy.shards[s].page->script;
 		uint64_t shards = atomic_load_explicit(&w->shards, memory_order_acquire);
-		busy.soon |= atomic_load_explicit(&w->long_shards, memory_order_relaxed);
-		if (shards == 0)
+		const uint64_t soon = atomic_load_explicit(&w->long_shards, memory_order_relaxed);
+		/* A script ends with its worker, however long the next one takes. */
+		if ((shards | soon) == 0 || fence_worker_is_dead(&proxy.shards[s].page->fence))
 			continue;
+		busy.soon |= soon;
 		if (w->is_function)
 			busy.functions |= shards;
 		else

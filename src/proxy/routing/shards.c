@@ -9,6 +9,7 @@
 #include "bulkhead/base/panic.h"
 #include "proxy.h"
 #include "reply/pending.h"
+#include "routing/absent.h"
 #include "routing/batch.h"
 #include "routing/blocked.h"
 #include "routing/queued.h"
@@ -23,8 +24,7 @@ static uint64_t overdue;    /* shards that have been away for shard-timeout-ms *
 static const _Atomic uint64_t no_tail, *tails[BH_SHARDS_MAX]; /* of the others' reply rings */
 
 /* The deadline counts from the start of the outage, so it also bounds the wait of each request.
- * Requests cannot be taken back from the ring: the next worker runs them. After a handover it would
- * only refuse them, so they do not wait for that. */
+ * After a handover the next worker would only refuse requests, so they do not wait for it. */
 static void check_deadline(struct shard_link *l)
 {
 	const uint64_t limit_ms = (uint64_t)proxy.settings.shard_timeout_ms;
@@ -40,7 +40,7 @@ static void check_deadline(struct shard_link *l)
 		return;
 	if (!is_overdue)
 		blocked_shard_abandoned(l->index);
-	pending_fail_shard(l->index, SHARD_TIMED_OUT, SHARD_TIMED_OUT_IN_FLIGHT);
+	absent_fail_requests(l, SHARD_TIMED_OUT, SHARD_TIMED_OUT_IN_FLIGHT);
 }
 
 bool shards_await_handover(uint64_t shards)

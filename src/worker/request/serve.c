@@ -37,7 +37,8 @@
 #include "wal/log.h"
 #include "worker.h"
 
-/* A client sees this only if the slow script ended while its proxy withdrew the request. */
+/* A client sees this only if the slow script ended while its proxy withdrew the request. After an
+ * outage it has had its error already. */
 #define ERR_WITHDRAWN "BUSY Redis is busy running a script."
 
 static void copy_range(struct buf *copies, struct arg *argv, uint32_t count)
@@ -327,17 +328,24 @@ static void return_inherited_pop(struct worker *w, struct link *l, const struct 
 	tx_commit(&w->shard);
 }
 
+/* A part of a split command cannot be withdrawn: the other shards may have run theirs. Nor can a
+ * two-phase commit that an earlier worker has entered: its coordinator may be reading the arena. */
+static bool may_be_withdrawn(const struct worker *w, const struct request_head *head)
+{
+	return head->kind != REQUEST_MULTI ||
+	       ((head->flags & REQUEST_FENCED) &&
+		fence_state_in(&w->page->fence, head->order) == FENCE_NONE);
+}
+
 /* Returns true if the record has no command to run, and has been dealt with. */
 static bool serve_without_running(struct worker *w, struct link *l, const struct request_head *head,
 				  uint64_t position, bool is_void)
 {
-	/* A part of a split command cannot be withdrawn: the other shards may have run theirs. */
-	const bool is_whole = head->kind != REQUEST_MULTI || (head->flags & REQUEST_FENCED);
 	if (is_void)
 		skip(w, l, head, position);
 	else if (head->kind == REQUEST_SAMPLE)
 		serve_sample(w, l, head, position);
-	else if (is_whole && request_is_withdrawn(&l->reader, position))
+	else if (request_is_withdrawn(&l->reader, position) && may_be_withdrawn(w, head))
 		serve_refuse(w, l, head, position, ERR_WITHDRAWN);
 	else if ((head->flags & REQUEST_MEMBER) ||
 		 (head->kind == REQUEST_SINGLE && waiters_is_too_early(w, l, head)))
