@@ -231,11 +231,23 @@ def test_lag_after_passing_a_deleted_entry(node):
         assert wire("XINFO", "GROUPS", "s")[0][8:] == [b"entries-read", read, b"lag", lag]
 
 
+def test_a_group_has_read_no_more_than_was_added(node):
+    wire = node.wire()
+    for n in 1, 2, 3:
+        wire("XADD", "s", n, "f", "v")
+    for command, read in (("XGROUP CREATE s g 1 ENTRIESREAD 9", 3), ("XREADGROUP GROUP g c COUNT 1 STREAMS s >", 4),
+                          ("XGROUP SETID s g 2 ENTRIESREAD 5", 3)):
+        wire(*command.split())
+        assert wire("XINFO", "GROUPS", "s")[0][8:] == [b"entries-read", read, b"lag", 0]
+    wire("XADD", "s", 4, "f", "v")
+    assert wire("XINFO", "GROUPS", "s")[0][-1] == 1
+
+
 def test_a_group_in_front_of_all_entries(node):
     """What it was said to have read is not counted on, as in Redis 7.4; in 7.0 its lag becomes -1."""
     wire = node.wire()
-    wire("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM", "ENTRIESREAD", 1)
     wire("XADD", "s", 5, "f", "v")
+    wire("XGROUP", "CREATE", "s", "g", 0, "ENTRIESREAD", 1)
     assert wire("XINFO", "GROUPS", "s")[0][8:] == [b"entries-read", 1, b"lag", 1]
     wire("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
     assert wire("XINFO", "GROUPS", "s")[0][8:] == [b"entries-read", 1, b"lag", 0]

@@ -76,6 +76,15 @@ static bool read_id(struct exec *x, const struct group_options *o, bool takes_en
 	return true;
 }
 
+/* A group cannot have read more entries than the stream ever had. */
+static void set_group(struct exec *x, struct group_options *o, struct stream_id id)
+{
+	const uint64_t added = o->ed.stream->added;
+	if (o->entries_read > 0 && (uint64_t)o->entries_read > added)
+		o->entries_read = (int64_t)added;
+	(void)mut_group_set(&o->ed, stream_arg_name(&x->argv[3]), id, o->entries_read);
+}
+
 void run_xgroup_create(struct exec *x)
 {
 	enum { ARGS_MAX = 8 };
@@ -95,7 +104,7 @@ void run_xgroup_create(struct exec *x)
 	}
 	if (!o.ed.entry)
 		mut_stream_set_id(&o.ed, STREAM_ID_MIN, STREAM_ID_MIN, 0);
-	(void)mut_group_set(&o.ed, stream_arg_name(&x->argv[3]), id, o.entries_read);
+	set_group(x, &o, id);
 	exec_notify(x, &o.key, NOTIFY_STREAM, "xgroup-create");
 	resp_write_ok(x->reply);
 }
@@ -113,7 +122,7 @@ void run_xgroup_setid(struct exec *x)
 	}
 	if (!read_id(x, &o, true, &id))
 		return;
-	(void)mut_group_set(&o.ed, stream_arg_name(&x->argv[3]), id, o.entries_read);
+	set_group(x, &o, id);
 	exec_notify(x, &o.key, NOTIFY_STREAM, "xgroup-setid");
 	resp_write_ok(x->reply);
 }

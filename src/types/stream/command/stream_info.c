@@ -60,7 +60,7 @@ static void lag_field(struct exec *x, const struct stream *s, const struct strea
 	if (read == STREAM_READ_UNKNOWN)
 		resp_write_nil(x->reply, x->resp);
 	else
-		resp_write_int(x->reply, added - read);
+		resp_write_int(x->reply, read < added ? added - read : 0);
 }
 
 static void read_fields(struct exec *x, const struct stream *s, const struct stream_group *g)
