@@ -11,6 +11,8 @@ src_json_libjson_a_SOURCES = \
 	src/json/cbor.c \
 	src/json/location.c \
 	src/json/number.c \
+	src/json/one_pass.c \
+	src/json/one_pass.h \
 	src/json/parse.c \
 	src/json/path-local.h \
 	src/json/path_compile.c \

@@ -11,7 +11,7 @@ struct json_patterns;
 struct json_patterns *json_patterns_create(int64_t *work);
 void json_patterns_destroy(struct json_patterns *p);
 /* Both texts are valid UTF-8. As in Redis, an invalid pattern matches nothing. */
-bool json_patterns_match(struct json_patterns *p, struct json_bytes pattern, bool is_anchored,
+bool json_patterns_match(struct json_patterns *p, struct json_bytes text, bool is_anchored,
 			 struct json_bytes subject);
 
 #endif

@@ -1,6 +1,8 @@
 """JSON commands. tests/process/test_json.py has the random ones, so these are mostly special forms and bad input."""
 import base64
 import json
+import random
+import re
 import shlex
 import struct
 
@@ -108,10 +110,46 @@ def test_depth(client, leaf):
 def test_work_is_limited(big_node):
     wire = big_node.wire()
     text = stored(wire, "[" * 60 + '"%s!"' % ("a" * 60) + "]" * 60)
-    for path in "$" + "..*" * 20, "$" + "[0,0]" * 50 + ".x", "$" + "..[?$" * 9 + ".x" + "]" * 9, "$..[?@=~'^(a+)+$']":
+    for path in "$" + "..*" * 20, "$" + "[0,0]" * 50 + ".x", "$" + "..[?$" * 9 + ".x" + "]" * 9, "$..[?@=~'^(?=a)(a+)+$']":
         assert "too much work" in wire.error("JSON.DEL", "k", path), path
     assert "longer than 512 MiB" in wire.error("JSON.GET", "k", "INDENT", " " * 1000000)
     assert wire("JSON.GET", "k").decode() == text
+
+
+def matching(wire, test):
+    return json.loads(wire("JSON.GET", "k", f"$[?{test}].n"))
+
+
+def test_the_work_of_a_pattern_is_linear(big_node):
+    wire = big_node.wire()
+    words = "the fox jumps over a lazy dog, tut " * 15000
+    stored(wire, json.dumps([{"n": 0, "t": words}, {"n": 1, "t": words + "cat"}, {"n": 2, "t": "a" * 60 + "!"}]))
+    for pattern in "fox.*dog.*cat", "(?i)FOX.+?dog[^!]+(cat|cow)$":
+        assert matching(wire, f"@.t=~'{pattern}'") == [1], pattern
+    assert (matching(wire, "match(@.t,'.*fox.*dog.*t ')"), matching(wire, "@.t=~'^(a+)+$'")) == ([0], [])
+
+
+def test_a_pattern_matches_alike_in_one_pass(client):
+    """The first text makes each pattern exceed its allowance for backtracking, so the others are matched without it."""
+    rng = random.Random(1)
+    atoms = ["a", "b", "é", ".", "[ab]", "[^a]", "[+]", r"\+", r"\w", r"\\", "(a|bé)", "(?:a+b)", "(?i:B)", "(?s:.)", "(a|)"]
+    texts = ["".join(rng.choices("aabbé+\\\n", k=rng.randrange(6))) for _ in range(60)]
+    stored(client, json.dumps([{"t": "z" * 40 + "!y"}, *({"n": n, "t": t} for n, t in enumerate(texts))]))
+    for _ in range(150):
+        pattern = "(z+)+y|" + rng.choice(["", "^"]) + "".join(
+            rng.choice(atoms) + rng.choice(["", "+", "+?", "*", "?", "{2}", "{1,2}", "{1,}"]) for _ in range(3))
+        for function, test in ("search", re.search), ("match", re.fullmatch):
+            assert matching(client, f"{function}(@.t,{json.dumps(pattern, ensure_ascii=False)})") == \
+                [n for n, t in enumerate(texts) if test(pattern, t)], (function, pattern)
+
+
+def test_integers_above_63_bits_stay_exact(client):
+    for number, command, operand, result in [
+            (2 ** 63, "NUMINCRBY", 1, 2 ** 63 + 1), (2 ** 63, "NUMINCRBY", -1, 2 ** 63 - 1), (-1, "NUMINCRBY", 2 ** 64 - 1, 2 ** 64 - 2),
+            (2 ** 63, "NUMMULTBY", -1, -2 ** 63), (2 ** 63 + 1, "NUMPOWBY", 1, 2 ** 63 + 1), (2 ** 64 - 1, "NUMINCRBY", 1, "1.8446744073709552e19"),
+            (2 ** 64 - 1, "NUMMULTBY", 2 ** 64 - 1, "3.402823669209385e38")]:
+        stored(client, f"[{number}]")
+        assert client("JSON." + command, "k", "$[0]", operand).decode() == f"[{result}]"
 
 
 def test_merge_patches_outer_matches_first(client):

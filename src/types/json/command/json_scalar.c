@@ -25,11 +25,28 @@ static bool power_overflows(int64_t base, int64_t exponent, int64_t *ret)
 	return overflows;
 }
 
+/* Sets a->result if an operand is above 2^63 - 1, and the result is an integer that JSON keeps. */
+static bool compute_unsigned(struct arithmetic *a, struct json_number left,
+			     struct json_number right)
+{
+	__int128 result = left.integer;
+	if (!left.is_integer || !right.is_integer || (a->operation == RAISE && right.integer != 1))
+		return false;
+	if (a->operation == ADD)
+		result += right.integer;
+	else if (__builtin_mul_overflow(left.integer, right.integer, &result))
+		return false;
+	a->result = json_number_of_integer(result);
+	return result >= INT64_MIN && result <= UINT64_MAX;
+}
+
 /* Sets a->result, or returns the error. */
 static const char *compute(struct arithmetic *a, struct json_number left)
 {
 	const struct json_number right = json_number_read(a->operand);
 	if (!json_number_is_i64(left) || !json_number_is_i64(right)) {
+		if (compute_unsigned(a, left, right))
+			return NULL;
 		a->result = json_number_of_real(a->operation == ADD ? left.real + right.real
 						: a->operation == MULTIPLY
 							? left.real * right.real

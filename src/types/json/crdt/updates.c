@@ -141,6 +141,7 @@ static struct json_value value_of(const struct counter *c, char text[JSON_NUMBER
 	struct part sum = { .whole = (unsigned __int128)base.integer,
 			    .real = base.is_integer ? 0 : base.real,
 			    .is_real = !base.is_integer };
+	bool is_unsigned = !json_number_is_i64(base);
 	for (size_t i = 0; i < c->count; i++) {
 		const struct part *p = &c->parts[i];
 		if (p->fingerprint == fingerprint || FAULT_BREAKS("json.increments_add"))
@@ -148,12 +149,15 @@ static struct json_value value_of(const struct counter *c, char text[JSON_NUMBER
 		sum.whole += p->whole;
 		sum.real = saturate(sum.real + p->real);
 		sum.is_real |= p->is_real;
+		is_unsigned |= !json_number_is_i64(json_number_read(p->result));
 	}
 	__int128 whole = (__int128)sum.whole;
 	if (sum.is_real)
 		return json_number_write(text,
 					 json_number_of_real(saturate(sum.real + (double)whole)));
-	whole = whole > INT64_MAX ? INT64_MAX : whole < INT64_MIN ? INT64_MIN : whole;
+	/* The sum stops at 2^63 - 1, as one node's increments do, unless a node was above it. */
+	const __int128 most = is_unsigned ? (__int128)UINT64_MAX : INT64_MAX;
+	whole = whole > most ? most : whole < INT64_MIN ? INT64_MIN : whole;
 	return json_number_write(text, json_number_of_integer(whole));
 }
 
