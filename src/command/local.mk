@@ -15,7 +15,6 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/modules.h \
 	include/bulkhead/command/observer.h \
 	include/bulkhead/command/permission.h \
-	include/bulkhead/command/redis_version.h \
 	include/bulkhead/command/redo.h \
 	include/bulkhead/command/run.h \
 	include/bulkhead/command/scope.h \

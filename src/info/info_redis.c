@@ -10,7 +10,6 @@
 #include "bulkhead/base/replicaof.h"
 #include "bulkhead/ipc/follower.h"
 #include "bulkhead/command/modules.h"
-#include "bulkhead/command/redis_version.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/feed/reader.h"
 #include "bulkhead/info/checkpoints.h"
@@ -40,7 +39,7 @@ void info_server(const struct info *i)
 {
 	uint64_t now_us = clock_real_us();
 	uint64_t up_s = clockpage_uptime_ms(i->node->clock) / 1000;
-	info_line(i, "redis_version", "%s", REDIS_VERSION_SPOKEN);
+	info_line(i, "redis_version", "%s", i->node->settings->reported_redis_version);
 	info_line(i, "redis_mode", "%s",
 		  cluster_mode(i->node->settings).has_cluster_protocol ? "cluster" : "standalone");
 	info_line(i, "os", "%.64s %.64s %.64s", os.sysname, os.release, os.machine);
@@ -493,7 +492,7 @@ void info_cpu(const struct info *i)
 
 void info_modules(const struct info *i)
 {
-	modules_write_info(i->out);
+	modules_write_info(i->out, i->node->settings);
 }
 
 void info_commandstats(const struct info *i)

@@ -1,4 +1,3 @@
-#include "bulkhead/command/redis_version.h"
 #include "bulkhead/resp/writer.h"
 #include "queries.h"
 
@@ -47,7 +46,8 @@ const char *query_lolwut(const struct query *q)
 		return "ERR value is not an integer or out of range";
 	buf_init(&text);
 	draw_ship(q->node, &text);
-	buf_append_str(&text, "Bulkhead, speaking Redis ver. " REDIS_VERSION_SPOKEN "\n");
+	buf_printf(&text, "Bulkhead, speaking Redis ver. %s\n",
+		   q->node->settings->reported_redis_version);
 	resp_write_verbatim(q->out, q->resp, "txt", text.data, text.len);
 	buf_free(&text);
 	return NULL;

@@ -2,7 +2,8 @@
 #include <string.h>
 
 #include "bulkhead/base/log.h"
-#include "bulkhead/command/redis_version.h"
+#include "bulkhead/base/settings.h"
+#include "bulkhead/script/script.h"
 #include "engine.h"
 
 enum { LOG_TEXT_MAX = 1024 };
@@ -158,8 +159,14 @@ static const struct {
 	{ "REPL_SLAVE", REPL_REPLICA },
 	{ "REPL_REPLICA", REPL_REPLICA },
 	{ "REPL_ALL", REPL_ALL },
-	{ "REDIS_VERSION_NUM", REDIS_VERSION_NUMBER },
 };
+
+static struct settings_version version;
+
+void script_set_redis_version(const struct settings *s)
+{
+	version = settings_redis_version(s);
+}
 
 static void add_constants(lua_State *L)
 {
@@ -167,7 +174,9 @@ static void add_constants(lua_State *L)
 		lua_pushinteger(L, numbers[i].value);
 		lua_setfield(L, -2, numbers[i].name);
 	}
-	lua_pushliteral(L, REDIS_VERSION_SPOKEN);
+	lua_pushinteger(L, version.major << 16 | version.minor << 8 | version.patch);
+	lua_setfield(L, -2, "REDIS_VERSION_NUM");
+	lua_pushfstring(L, "%d.%d.%d", (int)version.major, (int)version.minor, (int)version.patch);
 	lua_setfield(L, -2, "REDIS_VERSION");
 	lua_pushliteral(L, "bulkhead");
 	lua_setfield(L, -2, "SERVER_NAME");

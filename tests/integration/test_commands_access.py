@@ -221,3 +221,14 @@ def test_timeout(server):
     server.lift_idle_limit()
     server.wire()("CLIENT", "UNPAUSE")
     assert held.read() == "OK"
+
+
+@pytest.mark.parametrize("settings, version, number, of_modules", [({}, b"7.4.0", 0x070400, 80000),
+                                                                   ({"reported-redis-version": "8.10.2"}, b"8.10.2", 0x080a02, 81002)])
+def test_the_reported_version(start, settings, version, number, of_modules):
+    wire = start("one_shard", **settings).wire()
+    body = "return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}"
+    wire("FUNCTION", "LOAD", f"#!lua name=l\nredis.register_function('f', function() {body} end)")
+    assert wire("EVAL", body, 0) == wire("FCALL", "f", 0) == [version, number]
+    assert b"redis_version:%s\r" % version in wire("INFO") and version in wire("HELLO") and version in wire("LOLWUT")
+    assert {module[3] for module in wire("MODULE", "LIST")} == {of_modules} and b"ver=%d," % of_modules in wire("INFO", "modules")

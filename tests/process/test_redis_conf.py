@@ -121,6 +121,7 @@ def test_settings_that_config_get_hides(tmp_path):
     ("loadmodule redisearch.so TIMEOUT", "loadmodule: bad value for TIMEOUT"),
     ("search-ext-load scorer.so", "use the built-in scorers"),
     ("slave-serve-stale-data no", "only 'yes' is supported. Clients would read stale data"),
+    ("reported-redis-version 8.4.x", "three numbers"),
     ("appenddirname wal", "keeps its WAL under that name"),
     ('user bob "~a b"', "cannot contain spaces"),
 ])

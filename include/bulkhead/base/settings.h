@@ -293,6 +293,13 @@ bool settings_accept_reload(const struct settings *old, struct settings *next, s
 int settings_check(const struct settings *old, const struct settings *next,
 		   char reason[SETTINGS_REASON_MAX]);
 
+struct settings_version {
+	unsigned major, minor, patch; /* each below 100 */
+};
+
+/* Returns the parts of reported-redis-version. The major one is 0 if it has another form. */
+struct settings_version settings_redis_version(const struct settings *s);
+
 /* The least node-memory with which the roles of this configuration can work. */
 uint64_t settings_node_memory_min(const struct settings *s);
 

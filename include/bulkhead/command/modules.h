@@ -6,6 +6,8 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/command/table.h"
 
+struct settings;
+
 enum {
 	ACL_FILTERS = ACL_BLOOM | ACL_CUCKOO | ACL_CMS | ACL_TOPK,
 	ACL_MODULES = ACL_JSON | ACL_FILTERS,
@@ -14,8 +16,8 @@ enum {
 /* Returns the name of the command's module, or NULL. */
 const char *modules_name_of(const struct command *cmd);
 /* Appends the reply to MODULE LIST. */
-void modules_write_list(struct buf *out, int resp);
+void modules_write_list(struct buf *out, int resp, const struct settings *settings);
 /* Appends the lines of INFO modules. */
-void modules_write_info(struct buf *out);
+void modules_write_info(struct buf *out, const struct settings *settings);
 
 #endif

@@ -15,7 +15,11 @@ void script_start(void);
 /* What Lua may take for scripts, and as much again for functions. At any time. */
 void script_set_memory(uint64_t bytes);
 
+struct settings;
 struct shard;
+
+/* Takes the version that scripts see. Call it before the first script or library. */
+void script_set_redis_version(const struct settings *s);
 
 /* Between requests: frees what Lua holds for scripts and libraries that are gone. */
 void script_follow(const struct shard *sh);

@@ -120,6 +120,29 @@ static bool rule_keeps_slots(const struct settings *s, char *reason)
 			       "keys a {hash tag}");
 }
 
+struct settings_version settings_redis_version(const struct settings *s)
+{
+	const char *at = s->reported_redis_version;
+	unsigned parts[3] = { 0 };
+
+	for (size_t i = 0; i < 3; i++) {
+		const size_t digits = strspn(at, "0123456789");
+		if (digits < 1 || digits > 2 || at[digits] != (i < 2 ? '.' : '\0'))
+			return (struct settings_version){ 0 };
+		for (; *at >= '0'; at++)
+			parts[i] = 10 * parts[i] + (unsigned)(*at - '0');
+		at++;
+	}
+	return (struct settings_version){ parts[0], parts[1], parts[2] };
+}
+
+static bool is_version(const struct settings *s, char *reason)
+{
+	return settings_redis_version(s).major > 0 ||
+	       settings_refuse(reason, "reported-redis-version must be three numbers below 100, "
+				       "such as 8.4.0");
+}
+
 static const struct check {
 	enum settings_id id; /* of the setting that is blamed */
 	int other;           /* another one on which it depends, or -1 */
@@ -127,6 +150,7 @@ static const struct check {
 } checks[] = {
 	{ SETTING_ID_tls_port, -1, settings_check_tls_port },
 	{ SETTING_ID_unixsocketperm, -1, settings_check_unixsocketperm },
+	{ SETTING_ID_reported_redis_version, -1, is_version },
 	{ SETTING_ID_node_memory, -1, node_memory_is_enough },
 	{ SETTING_ID_proto_max_bulk_len, SETTING_ID_slab_bytes, longest_argument_fits },
 	{ SETTING_ID_save, -1, save_points_are_good },

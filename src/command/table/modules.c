@@ -1,9 +1,8 @@
 #include "bulkhead/command/modules.h"
 
+#include "bulkhead/base/settings.h"
 #include "bulkhead/command/acl.h"
 #include "bulkhead/resp/writer.h"
-
-enum { MODULE_VERSION = 80000 };
 
 static const struct module {
 	const char *name;
@@ -22,6 +21,13 @@ static bool has_commands(const struct module *m)
 	return (m->categories & acl_used_categories()) != 0;
 }
 
+/* From Redis 8 on, the modules have the server's version. */
+static unsigned version_of(const struct settings *settings)
+{
+	const struct settings_version v = settings_redis_version(settings);
+	return v.major < 8 ? 80000 : v.major * 10000 + v.minor * 100 + v.patch;
+}
+
 const char *modules_name_of(const struct command *cmd)
 {
 	for (const struct module *m = modules; m < modules + MODULES; m++) {
@@ -31,7 +37,7 @@ const char *modules_name_of(const struct command *cmd)
 	return NULL;
 }
 
-void modules_write_list(struct buf *out, int resp)
+void modules_write_list(struct buf *out, int resp, const struct settings *settings)
 {
 	size_t begin = out->len, count = 0;
 	for (const struct module *m = modules; m < modules + MODULES; m++) {
@@ -41,7 +47,7 @@ void modules_write_list(struct buf *out, int resp)
 		resp_write_bulk_str(out, "name");
 		resp_write_bulk_str(out, m->name);
 		resp_write_bulk_str(out, "ver");
-		resp_write_int(out, MODULE_VERSION);
+		resp_write_int(out, version_of(settings));
 		resp_write_bulk_str(out, "path");
 		resp_write_bulk_str(out, "");
 		resp_write_bulk_str(out, "args");
@@ -51,13 +57,13 @@ void modules_write_list(struct buf *out, int resp)
 	resp_insert_head(out, begin, resp, '*', count);
 }
 
-void modules_write_info(struct buf *out)
+void modules_write_info(struct buf *out, const struct settings *settings)
 {
 	for (const struct module *m = modules; m < modules + MODULES; m++) {
 		if (has_commands(m))
 			buf_printf(out,
-				   "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],"
+				   "module:name=%s,ver=%u,api=1,filters=0,usedby=[],using=[],"
 				   "options=[]\r\n",
-				   m->name, MODULE_VERSION);
+				   m->name, version_of(settings));
 	}
 }

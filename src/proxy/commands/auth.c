@@ -173,7 +173,7 @@ static void reply_hello(struct client *c)
 	resp_write_bulk_str(out, "server");
 	resp_write_bulk_str(out, "redis"); /* clients look whether they understand the server */
 	resp_write_bulk_str(out, "version");
-	resp_write_bulk_str(out, REDIS_VERSION_SPOKEN);
+	resp_write_bulk_str(out, proxy.settings.reported_redis_version);
 	resp_write_bulk_str(out, "proto");
 	resp_write_int(out, c->resp);
 	resp_write_bulk_str(out, "id");
@@ -192,7 +192,7 @@ static void reply_hello(struct client *c)
 	if (c->is_sentinel)
 		resp_write_array_head(out, 0);
 	else
-		modules_write_list(out, c->resp);
+		modules_write_list(out, c->resp, &proxy.settings);
 	client_reply_end(c);
 }
 

@@ -10,7 +10,6 @@
 #include <stdint.h>
 
 #include "bulkhead/command/arg.h"
-#include "bulkhead/command/redis_version.h"
 #include "bulkhead/command/table.h"
 
 struct client;

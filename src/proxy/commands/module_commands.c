@@ -21,6 +21,6 @@ void proxy_module_list(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	(void)argc;
 	(void)argv;
-	modules_write_list(client_reply(c), c->resp);
+	modules_write_list(client_reply(c), c->resp, &proxy.settings);
 	client_reply_end(c);
 }

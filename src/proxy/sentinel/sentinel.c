@@ -17,8 +17,9 @@
 static void write_server_section(struct buf *text)
 {
 	buf_printf(text,
-		   "# Server\r\nredis_version:" REDIS_VERSION_SPOKEN "\r\nredis_mode:sentinel\r\n"
+		   "# Server\r\nredis_version:%s\r\nredis_mode:sentinel\r\n"
 		   "run_id:%s\r\ntcp_port:%d\r\nuptime_in_seconds:%" PRIu64 "\r\n",
+		   proxy.settings.reported_redis_version,
 		   cluster_id_of(redirect_topology(), "sentinel", 0).text,
 		   proxy.settings.sentinel_port, clockpage_uptime_ms(proxy.clock) / 1000);
 }

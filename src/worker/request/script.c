@@ -231,6 +231,7 @@ void script_host_forget(struct worker *w)
 void script_host_apply_settings(struct worker *w)
 {
 	script_set_memory((uint64_t)w->settings.script_memory);
+	script_set_redis_version(&w->settings);
 }
 
 void script_host_start(struct worker *w)
