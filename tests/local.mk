@@ -547,6 +547,9 @@ EXTRA_DIST += \
 	tests/integration/test_replicaof.py \
 	tests/integration/test_replies.py \
 	tests/integration/test_search_aggregate.py \
+	tests/integration/test_search_explain.py \
+	tests/integration/test_search_highlight.py \
+	tests/integration/test_search_hybrid.py \
 	tests/integration/test_search_migration.py \
 	tests/integration/test_search_probes.py \
 	tests/integration/test_search_replies.py \

@@ -45,9 +45,8 @@ struct projection *projection_create(const struct document_selection *selection,
 		const struct arg name = selection->names[i];
 		struct projected_path *at = &p->paths[i];
 		at->path = (struct json_path){ .nodes = &at->nodes, .literals = &at->literals };
-		at->is_valid =
-			json_path_compile(&at->path,
-					  (struct json_bytes){ (const char *)name.ptr, name.len });
+		at->is_valid = json_path_compile_for_search(
+			&at->path, (struct json_bytes){ (const char *)name.ptr, name.len });
 		at->member = member_of(name);
 	}
 	return p;

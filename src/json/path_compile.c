@@ -327,10 +327,9 @@ bool json_path_is_legacy(struct json_bytes text)
 	       (text.len > 1 && text.ptr[1] != '.' && text.ptr[1] != '[');
 }
 
-bool json_path_compile(struct json_path *path, struct json_bytes text)
+static bool compile(struct json_path *path, struct json_bytes text, bool is_legacy)
 {
-	*path = (struct json_path){ path->nodes, path->literals,
-				    .is_legacy = json_path_is_legacy(text) };
+	*path = (struct json_path){ path->nodes, path->literals, .is_legacy = is_legacy };
 	if (text.len == 1 && (text.ptr[0] == '$' || text.ptr[0] == '.'))
 		return true;
 	const char *begin = text.len > 0 ? text.ptr : "";
@@ -343,6 +342,17 @@ bool json_path_compile(struct json_path *path, struct json_bytes text)
 	if (path->first == 0 || c.at != c.end)
 		path->first = fail(&c, "expected '.', '..' or '['");
 	return path->error == NULL;
+}
+
+bool json_path_compile(struct json_path *path, struct json_bytes text)
+{
+	return compile(path, text, json_path_is_legacy(text));
+}
+
+bool json_path_compile_for_search(struct json_path *path, struct json_bytes text)
+{
+	const bool lacks_dot = text.len > 1 && text.ptr[0] == '$' && is_name_character(text.ptr[1]);
+	return compile(path, text, !lacks_dot && json_path_is_legacy(text));
 }
 
 bool json_path_is_singular(const struct json_path *path)

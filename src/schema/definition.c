@@ -44,7 +44,8 @@ bool schema_check_path(struct arg text, struct search_error *error)
 	struct buf nodes = { 0 }, literals = { 0 };
 	struct json_path path = { .nodes = &nodes, .literals = &literals };
 	bool is_valid =
-		json_path_compile(&path, (struct json_bytes){ (const char *)text.ptr, text.len });
+		json_path_compile_for_search(&path, (struct json_bytes){ (const char *)text.ptr,
+									 text.len });
 	buf_free(&nodes);
 	buf_free(&literals);
 	return is_valid || search_fail(error, "Invalid JSONPath '%.*s' at offset %zu: %s",

@@ -25,8 +25,8 @@ static const char *const languages[] = {
 };
 
 /* Keywords that Redis has and Bulkhead refuses. */
-static const char *const unsupported[] = { "TEMPORARY", "INDEXALL",   "ASYNC",   "PHONETIC",
-					   "GEOSHAPE",  "SVS-VAMANA", "chinese", NULL };
+static const char *const unsupported[] = { "TEMPORARY",  "ASYNC",   "PHONETIC", "GEOSHAPE",
+					   "SVS-VAMANA", "chinese", NULL };
 
 enum {
 	SCALAR_FLAGS = SCHEMA_SORTABLE | SCHEMA_UNF | SCHEMA_NOINDEX | SCHEMA_INDEXMISSING,
@@ -286,6 +286,10 @@ static bool read_option(struct schema *s, struct arguments *a)
 		s->language = schema_language(word);
 		return s->language || search_fail(a->error, "Invalid language");
 	}
+	/* Every index has the list of all documents that this asks for, so it is not stored. */
+	if (arguments_accept(a, "INDEXALL"))
+		return arguments_accept(a, "ENABLE") || arguments_accept(a, "DISABLE") ||
+		       search_fail(a->error, "Invalid argument for `INDEXALL`, use ENABLE/DISABLE");
 	if (arguments_accept(a, "PREFIX"))
 		return read_list(a, "PREFIX", SCHEMA_PREFIXES_MAX, &s->prefixes, &s->prefix_count);
 	if (arguments_accept(a, "STOPWORDS"))

@@ -8,8 +8,14 @@ SEARCH_LIBS = src/search/libsearch.a src/vector/libvector.a src/schema/libschema
 src_search_libsearch_a_CPPFLAGS = $(SEARCH_CPPFLAGS)
 src_search_libsearch_a_SOURCES = \
 	include/bulkhead/search/engine.h \
+	src/search/command/excerpt.c \
+	src/search/command/excerpt.h \
+	src/search/command/explain.c \
+	src/search/command/highlight.c \
 	src/search/command/info.c \
 	src/search/command/options.c \
+	src/search/command/profile.c \
+	src/search/command/profile.h \
 	src/search/command/request.c \
 	src/search/command/request.h \
 	src/search/command/search.c \
@@ -26,10 +32,13 @@ src_search_libsearch_a_SOURCES = \
 	src/search/eval/match.c \
 	src/search/eval/match.h \
 	src/search/eval/neighbours.c \
+	src/search/eval/probe.c \
+	src/search/eval/probe.h \
 	src/search/eval/range.c \
 	src/search/eval/ranking.c \
 	src/search/eval/ranking.h \
 	src/search/eval/tag.c \
+	src/search/eval/words.c \
 	src/search/index/bitmap.h \
 	src/search/index/field.c \
 	src/search/index/field.h \

@@ -16,7 +16,7 @@ LEFT_OUT = {
     "needs another server, its payload, or another eviction policy": "migrate restore restore-asking object|freq",
     "the wrappers measure scripts": "eval_ro evalsha_ro fcall_ro",
     "the part `search` measures indexes": "ft._list ft.aggregate ft.aliasadd ft.aliasdel ft.aliaslist ft.aliasupdate ft.alter ft.create "
-                                          "ft.cursor ft.drop ft.dropindex ft.info ft.search ft.tagvals",
+                                          "ft.cursor ft.drop ft.dropindex ft.explain ft.explaincli ft.hybrid ft.info ft.profile ft.search ft.tagvals",
 }
 
 

@@ -111,6 +111,13 @@ def test_only_database_0_is_indexed(run):
     assert text(run("FT.SEARCH i one")) == "[1 k [t one]]"
 
 
+def test_a_path_needs_no_dot_after_the_root(run):
+    create(run, "ON JSON INDEXALL ENABLE SCHEMA $name AS name TAG $ids[0] AS id NUMERIC")
+    run("JSON.SET k $", '{"name":"ada","$name":"bob","ids":[7],"x":"y"}')
+    assert text(run("FT.SEARCH i '@name:{ada} @id:[7 7]' RETURN 2 name $x")) == "[1 k [name ada $x y]]"
+    assert run("JSON.GET k $name") == b'"bob"'
+
+
 def test_bad_definitions_are_refused(run):
     for arguments, message in [
             ("ON SET SCHEMA t TEXT", "Invalid rule type"), ("PREFIX 9 a SCHEMA t TEXT", "Bad arguments for PREFIX"),
@@ -118,6 +125,7 @@ def test_bad_definitions_are_refused(run):
             ("SCHEMA t TEXT t TAG", "Duplicate field in schema - t"), ("SCHEMA t TEXT u", "does not have a type"),
             ("SCHEMA t WORDS", "Invalid field type"), ("SCHEMA t TAG SEPARATOR ab", "single character"),
             ("TEMPORARY 9 SCHEMA t TEXT", "Unsupported"), ("SCHEMA t TEXT PHONETIC dm:en", "Unsupported"),
+            ("INDEXALL SCHEMA t TEXT", "use ENABLE/DISABLE"),
             ("SCHEMA t GEOSHAPE", "Unsupported"), ("LANGUAGE chinese SCHEMA t TEXT", "Unsupported"),
             ("FILTER @a> SCHEMA t TEXT", "Syntax error"), ("ON JSON SCHEMA $[ TEXT", "Invalid JSONPath"),
             ("SCHEMA v VECTOR FLAT 2 DIM 32769", "(1 to 32768)"), ("SCHEMA v VECTOR FLAT 2 M 4", "algorithm FLAT: M"),
@@ -134,7 +142,7 @@ def test_bad_searches_are_refused(run):
     for arguments, message in [
             ("* LIMIT 0 2000000000", "LIMIT exceeds maximum"), ("* LIMIT 2000000000 1", "OFFSET exceeds maximum"),
             ("* LIMIT -1 1", "two numeric arguments"), ("* SORTBY x", "`x` not loaded nor in schema"), ("* SORTBY v", "Cannot sort"),
-            ("* HIGHLIGHT", "Unsupported"), ("* NOCONTENT FAST", "Unknown argument `FAST` at position 2"), ("* DIALECT 3", "DIALECT"),
+            ("* EXPLAINSCORE", "Unsupported"), ("* NOCONTENT FAST", "Unknown argument `FAST` at position 2"), ("* DIALECT 3", "DIALECT"),
             ("* RETURN 2 t AS", "accompanied with NAME"), ("* RETURN 2049" + " t" * 2049, "limited to 2048"),
             ("x INFIELDS 2 t typo DIALECT 2", "Unknown field `typo`"), ("* INFIELDS 1 typo DIALECT 2", "Unknown field `typo`"),
             ("* PARAMS 1 a", "pairs"), ("* SCORER x", "No such scorer"), ("* FILTER t 1 2", "not a numeric field"),

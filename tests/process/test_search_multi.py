@@ -20,6 +20,7 @@ CHANGES = {
              "SWAPDB 1 0", "FT.DROPINDEX h", "FT.DROPINDEX h DD", "FT.DROPINDEX all DD"],
     "FT.SEARCH j *": ["JSON.NUMINCRBY d:json $.n 1", "JSON.ARRAPPEND d:json $.a 1", "JSON.DEL d:json"],
     "FT.AGGREGATE alias * GROUPBY 0 REDUCE COUNT 0": ["DEL d:0", "FT.ALIASUPDATE alias all", "FT.ALIASDEL alias"],
+    "FT.EXPLAIN alias *": ["FT.ALIASDEL alias"],
     "FT.TAGVALS h t": ["HSET d:0 t x"],
     "FT.TAGVALS h more": ["FT.ALTER h SCHEMA ADD more TAG"],
 }

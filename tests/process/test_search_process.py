@@ -155,7 +155,8 @@ def test_key_patterns_hold_through_aliases_and_cursors(make_cluster):
     user = node.client(username="u", password="p")
     for pattern in ("~d:", "~d:1*", "%W~d:*", "~d[:*", "(~d:* +get)"):
         admin.execute_command("ACL", "SETUSER", "u", "resetkeys", "~e:*", pattern)
-        for words in (COUNT, ("FT.AGGREGATE", "alias", "*"), ("FT.INFO", "alias"), ("FT.TAGVALS", "both", "t"), ("FT.CURSOR", "READ", "alias", cursor)):
+        for words in (COUNT, ("FT.AGGREGATE", "alias", "*"), ("FT.INFO", "alias"), ("FT.TAGVALS", "both", "t"), ("FT.CURSOR", "READ", "alias", cursor),
+                      *map(str.split, ("FT.EXPLAIN i *", "FT.EXPLAINCLI i *", "FT.PROFILE i SEARCH QUERY *", "FT.HYBRID i SEARCH * VSIM @v $p"))):
             assert "required permissions" in error_of(user, *words), pattern
     assert "Cursor not found" in error_of(user, "FT.CURSOR", "READ", "own", cursor)
     assert {"key", "d:"} <= set(map(str, admin.execute_command("ACL", "LOG", 1)[0]))

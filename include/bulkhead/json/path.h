@@ -19,6 +19,8 @@ struct json_path {
 bool json_path_is_legacy(struct json_bytes text);
 /* Compiles untrusted text. Returns false, and sets the error, if it is no path. */
 bool json_path_compile(struct json_path *path, struct json_bytes text);
+/* Likewise for the FT commands, where `$name` means `$.name`, as in Redis. */
+bool json_path_compile_for_search(struct json_path *path, struct json_bytes text);
 /* Returns true if each segment is one name or one index. */
 bool json_path_is_singular(const struct json_path *path);
 /* Removes the last segment of a singular path, which must have one. Returns its name, which is

@@ -98,7 +98,15 @@ struct search_progress {
 void search_index_info(const struct search_index *index, const struct search_progress *progress,
 		       int resp, struct buf *out);
 
-enum search_command { SEARCH_SEARCH, SEARCH_AGGREGATE, SEARCH_TAGVALS };
+enum search_command {
+	SEARCH_SEARCH,
+	SEARCH_AGGREGATE,
+	SEARCH_TAGVALS,
+	SEARCH_HYBRID,
+	SEARCH_EXPLAIN,
+	SEARCH_EXPLAINCLI,
+	SEARCH_PROFILE,
+};
 
 struct search_limits {
 	uint32_t dialect;               /* DEFAULT_DIALECT */

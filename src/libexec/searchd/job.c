@@ -99,9 +99,22 @@ static const struct arg *denied_prefix(const struct job *job)
 
 static enum search_command engine_command(const struct command *cmd)
 {
-	if (cmd->id == COMMAND_ft_tagvals)
+	switch (cmd->id) {
+	case COMMAND_ft_aggregate:
+		return SEARCH_AGGREGATE;
+	case COMMAND_ft_explain:
+		return SEARCH_EXPLAIN;
+	case COMMAND_ft_explaincli:
+		return SEARCH_EXPLAINCLI;
+	case COMMAND_ft_hybrid:
+		return SEARCH_HYBRID;
+	case COMMAND_ft_profile:
+		return SEARCH_PROFILE;
+	case COMMAND_ft_tagvals:
 		return SEARCH_TAGVALS;
-	return cmd->id == COMMAND_ft_aggregate ? SEARCH_AGGREGATE : SEARCH_SEARCH;
+	default:
+		return SEARCH_SEARCH;
+	}
 }
 
 FAULT_FUNCTION static void match_query(struct job *job)

@@ -39,9 +39,29 @@ void proxy_ft_cursor(struct client *c, uint32_t argc, const struct arg *argv)
 		searches_run(c, COMMAND_ft_cursor, argc, argv);
 }
 
+void proxy_ft_explain(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	searches_run(c, COMMAND_ft_explain, argc, argv);
+}
+
+void proxy_ft_explaincli(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	searches_run(c, COMMAND_ft_explaincli, argc, argv);
+}
+
+void proxy_ft_hybrid(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	searches_run(c, COMMAND_ft_hybrid, argc, argv);
+}
+
 void proxy_ft_info(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	searches_run(c, COMMAND_ft_info, argc, argv);
+}
+
+void proxy_ft_profile(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	searches_run(c, COMMAND_ft_profile, argc, argv);
 }
 
 void proxy_ft_search(struct client *c, uint32_t argc, const struct arg *argv)

@@ -47,10 +47,17 @@ static bool is_key(struct arg name)
 	return word_equals(name, word_of("__key"));
 }
 
+static bool is_hybrid_score(const struct binder *b, struct arg name)
+{
+	return b->plan->is_hybrid && word_equals(name, word_of("__score"));
+}
+
 static bool add_loaded(struct binder *b, struct arg name, struct arg path, bool is_folded)
 {
 	if (is_key(path))
 		return add_column(b, (struct column){ name, .origin = COLUMN_KEY });
+	if (is_hybrid_score(b, path))
+		return add_column(b, (struct column){ name, .origin = COLUMN_SCORE });
 	return add_column(b, (struct column){ name, COLUMN_FIELD, request_select(b->request, path),
 					      .is_folded = is_folded });
 }
@@ -62,7 +69,7 @@ static bool add_implicit(struct binder *b, struct arg name)
 	if (word_equals(name, word_of(EXPR_TERMS_PROPERTY)))
 		return add_column(b, (struct column){ name, COLUMN_TERMS, .is_hidden = true });
 	const struct schema_field *field = schema_find(b->request->schema, name);
-	if (!is_first || (field == NULL && !has_all && !is_key(name)))
+	if (!is_first || (field == NULL && !has_all && !is_key(name) && !is_hybrid_score(b, name)))
 		return search_fail(b->error, "Property `%.*s` not loaded nor in %s",
 				   WORD_PRINT(name), is_first ? "schema" : "pipeline");
 	const uint32_t flags = field != NULL && !has_all ? field->flags : 0;

@@ -1,13 +1,7 @@
 /* FT.AGGREGATE, as the phases of a request. */
-#include "aggregate/cursors.h"
-#include "aggregate/pipeline.h"
+#include "aggregate/command.h"
 
-struct aggregate {
-	struct search_request request;
-	struct plan plan;
-	struct pipeline pipeline;
-	struct search_cursors *cursors;
-};
+#include "aggregate/cursors.h"
 
 static struct aggregate *aggregate_of(struct search_request *r)
 {
@@ -28,14 +22,6 @@ static uint64_t hits_needed(const struct plan *plan)
 	return needed;
 }
 
-static bool has_words(const struct query_node *node)
-{
-	for (const struct query_node *child = node->first; child != NULL; child = child->next)
-		if (has_words(child))
-			return true;
-	return node->kind == QUERY_TEXT;
-}
-
 /* FIRST_VALUE without BY takes Redis' oldest document. Shards have no common order of age, so a
  * group is represented by its best match instead. */
 static enum match_order order_of_hits(const struct plan *plan, const struct match_plan *match)
@@ -45,7 +31,8 @@ static enum match_order order_of_hits(const struct plan *plan, const struct matc
 	for (uint32_t i = 0; i < plan->step_count; i++)
 		for (uint32_t k = 0; k < plan->steps[i].reducer_count; k++)
 			if (plan->steps[i].reducers[k].reducer.takes_first_row)
-				return has_words(match->query.root) ? MATCH_BY_SCORE : MATCH_BY_KEY;
+				return query_has_words(match->query.root) ? MATCH_BY_SCORE
+									  : MATCH_BY_KEY;
 	return MATCH_BY_KEY;
 }
 
@@ -55,12 +42,14 @@ static bool parse(struct search_request *r, struct arguments *args)
 	if (!plan_parse(plan, r, args) || !request_parse_query(r, args->error) ||
 	    !plan_bind(plan, r, args->error))
 		return false;
+	if (plan->has_cursor && r->plan.is_profiled)
+		return search_fail(args->error, "FT.PROFILE does not support cursors");
 	r->plan.order = order_of_hits(plan, &r->plan);
 	r->plan.limit = hits_needed(plan);
 	return true;
 }
 
-static void begin(struct search_request *r, const struct search_index *index)
+void aggregate_begin(struct search_request *r, const struct search_index *index)
 {
 	struct aggregate *a = aggregate_of(r);
 	(void)index;
@@ -70,7 +59,7 @@ static void begin(struct search_request *r, const struct search_index *index)
 	pipeline_init(&a->pipeline, r, &a->plan);
 }
 
-static bool consume(struct search_request *r, const struct hit *hit, struct arg content)
+bool aggregate_consume(struct search_request *r, const struct hit *hit, struct arg content)
 {
 	return pipeline_add(&aggregate_of(r)->pipeline, hit, content);
 }
@@ -89,7 +78,7 @@ static void finish(struct search_request *r, struct buf *out)
 		reply_rows_send(rows, UINT64_MAX, r->call.resp, out);
 }
 
-static void fini(struct search_request *r)
+void aggregate_fini(struct search_request *r)
 {
 	pipeline_fini(&aggregate_of(r)->pipeline);
 	plan_fini(&aggregate_of(r)->plan);
@@ -98,10 +87,10 @@ static void fini(struct search_request *r)
 const struct request_ops aggregate_ops = {
 	.size = sizeof(struct aggregate),
 	.parse = parse,
-	.begin = begin,
-	.consume = consume,
+	.begin = aggregate_begin,
+	.consume = aggregate_consume,
 	.finish = finish,
-	.fini = fini,
+	.fini = aggregate_fini,
 };
 
 void search_request_use_cursors(struct search_request *r, struct search_cursors *table)

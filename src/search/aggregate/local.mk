@@ -1,10 +1,14 @@
-# FT.AGGREGATE and its cursors.
+# FT.AGGREGATE, its cursors, and FT.HYBRID.
 src_search_libsearch_a_SOURCES += \
 	include/bulkhead/search/cursors.h \
 	src/search/aggregate/bind.c \
 	src/search/aggregate/command.c \
+	src/search/aggregate/command.h \
 	src/search/aggregate/cursors.c \
 	src/search/aggregate/cursors.h \
+	src/search/aggregate/hybrid.c \
+	src/search/aggregate/hybrid.h \
+	src/search/aggregate/hybrid_parse.c \
 	src/search/aggregate/memory.c \
 	src/search/aggregate/memory.h \
 	src/search/aggregate/parse.c \

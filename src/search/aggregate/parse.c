@@ -216,6 +216,58 @@ bool plan_parse(struct plan *plan, struct search_request *r, struct arguments *a
 	return true;
 }
 
+static bool is_hybrid_clause(struct arg word)
+{
+	static const char *const keywords[] = { "LOAD",  "APPLY",  "FILTER",  "GROUPBY", "SORTBY",
+						"LIMIT", "PARAMS", "TIMEOUT", "FORMAT" };
+	for (size_t i = 0; i < sizeof(keywords) / sizeof(*keywords); i++) {
+		if (word_is(word, keywords[i]))
+			return true;
+	}
+	return false;
+}
+
+/* Adds the defaults. The hits come best first, so a LIMIT alone sorts them by score. */
+static bool complete_hybrid(struct parser *p, bool shows_score, bool is_sorted)
+{
+	static const struct arg loaded[] = { { (const uint8_t *)"__key", sizeof("__key") - 1 },
+					     { (const uint8_t *)"__score",
+					       sizeof("__score") - 1 } };
+	struct plan *plan = p->plan;
+	bool has_load = false;
+	for (const struct step *s = plan->steps + 1; s < plan->steps + plan->step_count; s++) {
+		has_load |= s->kind == STEP_LOAD || s->kind == STEP_LOAD_ALL;
+		if (!is_sorted && s->kind == STEP_ARRANGE && s->names.left > 0)
+			return search_fail(p->args->error, "NOSORT is not allowed with SORTBY");
+	}
+	if (!has_load)
+		plan->steps[0].names =
+			(struct arguments){ loaded, 1 + shows_score, p->args->error };
+	struct step *last = is_sorted ? arrange_step(p) : NULL;
+	if (last != NULL && last->limit == 0)
+		last->limit = AGGREGATE_SORTED_ROWS;
+	return last != NULL || !is_sorted;
+}
+
+bool plan_parse_hybrid(struct plan *plan, struct search_request *r, struct arguments *args,
+		       bool shows_score)
+{
+	struct parser p = { plan, r, args };
+	row_pool_init(&plan->pool, &r->budget);
+	plan->is_hybrid = true;
+	bool is_sorted = true, is_good = add_step(&p, STEP_LOAD) != NULL;
+	while (is_good && args->left > 0) {
+		if (arguments_accept(args, "NOSORT"))
+			is_sorted = false;
+		else if (is_hybrid_clause(*args->next))
+			is_good = parse_clause(&p);
+		else
+			return search_fail(args->error, "Unsupported argument `%.*s` in FT.HYBRID",
+					   WORD_PRINT(*args->next));
+	}
+	return is_good && complete_hybrid(&p, shows_score, is_sorted);
+}
+
 void plan_fini(struct plan *plan)
 {
 	for (uint32_t i = 0; i < plan->step_count; i++)

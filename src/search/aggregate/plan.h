@@ -71,12 +71,17 @@ struct plan {
 	uint32_t grouping_count;
 	bool is_count_only; /* LIMIT 0 0 */
 	bool has_cursor;
+	bool is_hybrid; /* `__score` needs no ADDSCORES */
 	uint32_t page_rows, idle_ms;
 };
 
 /* Reads the arguments after the query into a zeroed plan. On failure it sets the request's
  * error. */
 bool plan_parse(struct plan *plan, struct search_request *r, struct arguments *args);
+/* Likewise for the steps of FT.HYBRID. Without a LOAD, a row has the key, and the score if
+ * `shows_score`. */
+bool plan_parse_hybrid(struct plan *plan, struct search_request *r, struct arguments *args,
+		       bool shows_score);
 /* Resolves the names, once the query is parsed, and selects the content. It fails in the same
  * way. */
 bool plan_bind(struct plan *plan, struct search_request *r, struct search_error *error);

@@ -96,8 +96,6 @@ static struct resp_head take_head(struct reply_rows *rows)
 static void send_row(struct reply_rows *rows, int resp, struct buf *out)
 {
 	size_t left = (size_t)take_head(rows).value;
-	if (resp == 3)
-		buf_append_str(out, row_head);
 	resp_write_map_head(out, resp, left / 2);
 	for (; left > 0; left--) {
 		const size_t start = rows->sent;
@@ -112,8 +110,13 @@ static void send_row(struct reply_rows *rows, int resp, struct buf *out)
 			rows->sent += (size_t)head.value + strlen("\r\n");
 		buf_append(out, rows->bytes.data + start, rows->sent - start);
 	}
-	if (resp == 3)
-		buf_append_str(out, row_tail);
+}
+
+void reply_rows_send_maps(struct reply_rows *rows, int resp, struct buf *out)
+{
+	resp_write_array_head(out, rows->count);
+	for (; rows->count > 0; rows->count--)
+		send_row(rows, resp, out);
 }
 
 void reply_rows_send(struct reply_rows *rows, uint64_t limit, int resp, struct buf *out)
@@ -127,8 +130,11 @@ void reply_rows_send(struct reply_rows *rows, uint64_t limit, int resp, struct b
 		resp_write_array_head(out, count + 1);
 		resp_write_int(out, (int64_t)rows->total);
 	}
-	for (uint64_t i = 0; i < count; i++)
+	for (uint64_t i = 0; i < count; i++) {
+		buf_append_str(out, resp == 3 ? row_head : "");
 		send_row(rows, resp, out);
+		buf_append_str(out, resp == 3 ? row_tail : "");
+	}
 	rows->count -= count;
 	if (resp == 3) {
 		resp_write_simple(out, "total_results");

@@ -18,5 +18,7 @@ bool reply_rows_add(struct reply_rows *rows, struct search_request *r, const str
 
 /* Appends a reply with at most `limit` of the rows that are left. */
 void reply_rows_send(struct reply_rows *rows, uint64_t limit, int resp, struct buf *out);
+/* Appends all rows as an array of maps, for FT.HYBRID. */
+void reply_rows_send_maps(struct reply_rows *rows, int resp, struct buf *out);
 
 #endif

@@ -1,24 +1,40 @@
 /* The phases of a request. */
 #include "command/request.h"
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
+#include "command/profile.h"
 
 static const struct request_ops *const commands[] = {
 	[SEARCH_SEARCH] = &search_ops,
 	[SEARCH_AGGREGATE] = &aggregate_ops,
 	[SEARCH_TAGVALS] = &tagvals_ops,
+	[SEARCH_HYBRID] = &hybrid_ops,
 };
 
-struct search_request *search_request_create(struct schema *schema, const struct search_call *call,
-					     struct search_error *error)
+static bool is_explained(const struct search_call *call)
+{
+	return call->command == SEARCH_EXPLAIN || call->command == SEARCH_EXPLAINCLI;
+}
+
+static uint64_t now_ns(const struct search_request *r)
+{
+	return r->plan.is_profiled || r->ops == &hybrid_ops ? clock_mono_ns() : 0;
+}
+
+static struct search_request *create(const struct request_ops *ops, struct schema *schema,
+				     const struct search_call *call, bool is_profiled,
+				     struct search_error *error)
 {
 	if (call->count == 0) {
 		search_fail(error, "No query string provided");
 		return NULL;
 	}
-	struct search_request *r = mem_calloc(1, commands[call->command]->size);
-	r->ops = commands[call->command];
+	struct search_request *r = mem_calloc(1, ops->size);
+	r->ops = ops;
+	r->plan.is_profiled = is_profiled;
+	r->times.created_ns = now_ns(r);
 	r->schema = schema_retain(schema);
 	r->call = *call;
 	r->call.args = words_copy(call->args, call->count);
@@ -39,7 +55,24 @@ struct search_request *search_request_create(struct schema *schema, const struct
 	if (r->call.limits.timeout_ms > 0)
 		r->budget.deadline_ms = call->started_ms + r->call.limits.timeout_ms;
 	r->parsed_bytes = r->budget.bytes;
+	r->times.parsed_ns = now_ns(r);
 	return r;
+}
+
+struct search_request *search_request_create(struct schema *schema, const struct search_call *call,
+					     struct search_error *error)
+{
+	if (is_explained(call)) {
+		/* Tools pass on the options of either command. */
+		struct search_error ignored;
+		struct search_request *r = create(&search_ops, schema, call, false, error);
+		return r ? r : create(&aggregate_ops, schema, call, false, &ignored);
+	}
+	struct search_call inner = *call;
+	bool is_profiled = call->command == SEARCH_PROFILE;
+	if (is_profiled && !profile_unwrap(&inner, error))
+		return NULL;
+	return create(commands[inner.command], schema, &inner, is_profiled, error);
 }
 
 void search_request_destroy(struct search_request *r)
@@ -70,8 +103,13 @@ void search_request_match(struct search_request *r, const struct search_index *i
 	hits_clear(&r->hits);
 	r->consumed = 0;
 	r->budget.bytes = r->parsed_bytes;
-	if (search_budget_poll(&r->budget) && r->plan.query.root)
+	if (!search_budget_poll(&r->budget) || is_explained(&r->call))
+		return;
+	if (r->ops->match)
+		r->ops->match(r, index);
+	else if (r->plan.query.root)
 		match_run(index, &r->plan, &r->budget, &r->hits);
+	r->times.matched_ns = now_ns(r);
 	if (search_budget_is_ok(&r->budget))
 		r->ops->begin(r, index);
 }
@@ -103,6 +141,16 @@ bool search_request_lacks_memory(const struct search_request *r)
 	return r->budget.lacks_memory;
 }
 
+static void write_reply(struct search_request *r, struct buf *out)
+{
+	if (is_explained(&r->call))
+		explain_write(r, out);
+	else if (r->plan.is_profiled && r->ops != &hybrid_ops) /* its reply contains the profile */
+		profile_finish(r, out);
+	else
+		r->ops->finish(r, out);
+}
+
 bool search_request_finish(struct search_request *r, struct buf *out)
 {
 	BH_ASSERT(search_request_pending(r) == 0);
@@ -110,7 +158,7 @@ bool search_request_finish(struct search_request *r, struct buf *out)
 		search_request_supply(r, word_of(""));
 	size_t start = out->len;
 	if (search_budget_is_ok(&r->budget))
-		r->ops->finish(r, out);
+		write_reply(r, out);
 	if (search_budget_is_ok(&r->budget))
 		return true;
 	out->len = start;

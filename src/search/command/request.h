@@ -1,4 +1,4 @@
-/* What FT.SEARCH and FT.AGGREGATE share: the query with its options, and the hits. A command's own
+/* What the commands with a query share: the query with its options, and the hits. A command's own
  * state is a struct that begins with a struct search_request. */
 #ifndef BULKHEAD_SEARCH_COMMAND_REQUEST_H
 #define BULKHEAD_SEARCH_COMMAND_REQUEST_H
@@ -10,6 +10,8 @@ struct request_ops {
 	size_t size; /* of the command's struct, which starts zeroed */
 	/* Reads the arguments after the query or field name. They live as long as the request. */
 	bool (*parse)(struct search_request *r, struct arguments *args);
+	/* Optional. Fills the hits in place of a match of the plan. */
+	void (*match)(struct search_request *r, const struct search_index *index);
 	/* Runs after each match, with the index still locked. Discards what was consumed before. */
 	void (*begin)(struct search_request *r, const struct search_index *index);
 	/* Gets each hit in order. The content is empty without a selection, and valid only during
@@ -21,7 +23,7 @@ struct request_ops {
 	void (*fini)(struct search_request *r);
 };
 
-extern const struct request_ops search_ops, aggregate_ops, tagvals_ops;
+extern const struct request_ops search_ops, aggregate_ops, tagvals_ops, hybrid_ops;
 
 struct search_request {
 	const struct request_ops *ops;
@@ -35,6 +37,9 @@ struct search_request {
 	struct hits hits;
 	size_t consumed;
 	uint64_t parsed_bytes; /* of the budget, before a match */
+	struct {
+		uint64_t created_ns, parsed_ns, matched_ns;
+	} times; /* monotonic; only for FT.PROFILE and FT.HYBRID */
 };
 
 enum request_option { REQUEST_OPTION_READ, REQUEST_OPTION_UNKNOWN, REQUEST_OPTION_BAD };
@@ -44,6 +49,9 @@ enum request_option { REQUEST_OPTION_READ, REQUEST_OPTION_UNKNOWN, REQUEST_OPTIO
 enum request_option request_read_option(struct search_request *r, struct arguments *args);
 /* Parses the query, after the last option. Sets the plan's query and distance names. */
 bool request_parse_query(struct search_request *r, struct search_error *error);
+
+/* Appends the reply to FT.EXPLAIN or FT.EXPLAINCLI. */
+void explain_write(struct search_request *r, struct buf *out);
 
 /* Where the value of a name comes from. */
 struct request_source {

@@ -98,7 +98,7 @@ static bool read_filter(struct search_request *r, struct arguments *a, enum sche
 
 static bool refuse_option(const struct search_request *r, const struct arguments *a)
 {
-	static const char *const known[] = { "HIGHLIGHT", "SUMMARIZE", "EXPLAINSCORE", "EXPANDER" };
+	static const char *const known[] = { "EXPLAINSCORE", "EXPANDER" };
 	for (size_t i = 0; i < sizeof(known) / sizeof(*known); i++)
 		if (word_is(*a->next, known[i]))
 			return search_fail(a->error, "Unsupported argument `%s`", known[i]);
@@ -128,6 +128,10 @@ static bool read_option(struct search *s, struct arguments *a)
 		return read_filter(r, a, SCHEMA_NUMERIC);
 	if (arguments_accept(a, "GEOFILTER"))
 		return read_filter(r, a, SCHEMA_GEO);
+	if (arguments_accept(a, "HIGHLIGHT"))
+		return highlight_read(s, a, false);
+	if (arguments_accept(a, "SUMMARIZE"))
+		return highlight_read(s, a, true);
 	if (read_flag(a, "NOCONTENT", &s->omits_content) ||
 	    read_flag(a, "WITHSCORES", &r->plan.has_scores) ||
 	    read_flag(a, "WITHSORTKEYS", &s->has_sort_keys) ||
@@ -222,16 +226,21 @@ static bool parse(struct search_request *r, struct arguments *args)
 	s->omits_content |= r->plan.limit == 0 || (s->returned.next && s->returned.left == 0);
 	if (s->omits_content)
 		return true;
-	if (s->returned.next)
-		return plan_returned_columns(s, &s->returned);
-	plan_default_columns(s);
-	return true;
+	if (!s->returned.next)
+		plan_default_columns(s);
+	else if (!plan_returned_columns(s, &s->returned))
+		return false;
+	return s->clause_count == 0 || highlight_plan(s, args->error);
 }
 
 static void fini(struct search_request *r)
 {
 	struct search *s = (struct search *)r;
 	mem_free(s->columns);
+	mem_free(s->clauses);
+	mem_free(s->styles);
+	excerpter_fini(&s->excerpter);
+	buf_free(&s->decoded);
 	buf_free(&s->reply);
 }
 

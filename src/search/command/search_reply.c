@@ -58,6 +58,18 @@ static void write_json(struct search *s, struct arg text)
 	}
 }
 
+/* Writes the value of a hash field, or a JSON string. */
+static void write_styled(struct search *s, const struct hit *hit,
+			 const struct request_source *source, struct arg value)
+{
+	if (s->request.schema->is_json) {
+		buf_clear(&s->decoded);
+		json_decode_string(&s->decoded, json_text((const char *)value.ptr, value.len));
+		value = word_of_buf(&s->decoded);
+	}
+	write_word(s, s->styles ? highlight_apply(s, hit, source, value) : value);
+}
+
 /* Returns false if the hit has no such value. */
 static bool write_column(struct search *s, const struct column *c, const struct hit *hit,
 			 struct arg content)
@@ -71,12 +83,16 @@ static bool write_column(struct search *s, const struct column *c, const struct 
 	if (c->distance >= 0)
 		resp_write_bulk(&s->reply, text,
 				expr_format_number(text, hit->distances[c->distance]));
-	else if (s->request.schema->is_json && !c->is_key)
+	else if (c->is_key)
+		write_word(s, value);
+	else if (s->request.schema->is_json &&
+		 !(s->styles && word_starts_with(value, word_of("\""))))
 		write_json(s, value);
-	else if (c->source.field && c->source.field->type == SCHEMA_NUMERIC && s->returned.next)
+	else if (c->source.field && c->source.field->type == SCHEMA_NUMERIC && s->returned.next &&
+		 !s->request.schema->is_json)
 		write_number(s, value);
 	else
-		write_word(s, value);
+		write_styled(s, hit, &c->source, value);
 	return true;
 }
 
@@ -111,7 +127,7 @@ static void write_fields(struct search *s, const struct hit *hit, struct arg con
 		if (is_hidden(s, item.name))
 			continue;
 		write_word(s, item.name);
-		write_word(s, item.value);
+		write_styled(s, hit, &(struct request_source){ .path = item.name }, item.value);
 		count++;
 	}
 	resp_insert_head(&s->reply, start, s->request.call.resp, '%', count);
@@ -161,7 +177,7 @@ void search_reply_begin(struct search_request *r, const struct search_index *ind
 {
 	struct search *s = (struct search *)r;
 	(void)index;
-	s->reply.len = s->charged_bytes = 0;
+	s->reply.len = s->charged_bytes = s->excerpter.charged_bytes = 0;
 	buf_reserve(&s->reply, 512);
 	if (r->call.resp == 2) {
 		resp_write_array_head(&s->reply, 1 + r->hits.count * parts_per_result(s));

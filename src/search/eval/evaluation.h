@@ -20,9 +20,13 @@ struct evaluation {
 	struct search_budget *budget;
 	struct text_search text;
 	struct neighbours *neighbours;
+	struct match_profile *profile;
+	struct probe *probe; /* the parent of the next iterator, or NULL */
 };
 
 /* Each returns an iterator, also if it has failed the budget. */
+/* Any kind except QUERY_KNN. */
+struct iterator *evaluate_node(struct evaluation *e, const struct query_node *node);
 /* QUERY_ALL, QUERY_NOT and QUERY_OPTIONAL. Takes over the child, which is NULL for the first. */
 struct iterator *evaluate_all(struct evaluation *e, const struct query_node *node,
 			      struct iterator *child);
@@ -41,5 +45,8 @@ const struct neighbours *neighbours_find(struct evaluation *e, const struct quer
 double neighbours_distance(const struct neighbours *n, uint32_t doc);
 /* Frees a list. */
 void neighbours_destroy(struct neighbours *first);
+
+/* Sets hits->words. */
+void matched_words_find(struct evaluation *e, struct hits *hits);
 
 #endif

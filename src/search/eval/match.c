@@ -1,4 +1,5 @@
 /* Turns a query into iterators, ranks their matches, and takes references to the best records. */
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "eval/ranking.h"
 
@@ -8,15 +9,13 @@ struct matcher {
 	struct iterator *filtered; /* within FILTER, GEOFILTER and INKEYS; it owns the other */
 };
 
-static struct iterator *evaluate(struct evaluation *e, const struct query_node *node);
-
 static struct iterator *evaluate_group(struct evaluation *e, const struct query_node *node)
 {
 	struct iterator_group group = { .children = mem_calloc(node->child_count, sizeof(void *)),
 					.weight = node->weight,
 					.budget = e->budget };
 	for (const struct query_node *child = node->first; child; child = child->next)
-		group.children[group.count++] = evaluate(e, child);
+		group.children[group.count++] = evaluate_node(e, child);
 	struct iterator *it;
 	if (node->kind == QUERY_AND) {
 		group.slop = node->proximity.slop;
@@ -30,7 +29,7 @@ static struct iterator *evaluate_group(struct evaluation *e, const struct query_
 	return it;
 }
 
-static struct iterator *evaluate(struct evaluation *e, const struct query_node *node)
+static struct iterator *open_node(struct evaluation *e, const struct query_node *node)
 {
 	if (!search_budget_is_ok(e->budget) || !search_budget_spend(e->budget, 8))
 		return iterator_create_empty();
@@ -41,7 +40,7 @@ static struct iterator *evaluate(struct evaluation *e, const struct query_node *
 		return evaluate_all(e, node, NULL);
 	case QUERY_NOT:
 	case QUERY_OPTIONAL:
-		return evaluate_all(e, node, evaluate(e, node->first));
+		return evaluate_all(e, node, evaluate_node(e, node->first));
 	case QUERY_AND:
 	case QUERY_OR:
 		return evaluate_group(e, node);
@@ -62,15 +61,27 @@ static struct iterator *evaluate(struct evaluation *e, const struct query_node *
 	BH_NEVER("KNN below the root of a query");
 }
 
+struct iterator *evaluate_node(struct evaluation *e, const struct query_node *node)
+{
+	struct probe *parent = e->probe;
+	if (!parent)
+		return open_node(e, node);
+	struct probe *probe = e->probe = probe_open(parent, node, e->budget);
+	struct iterator *it = probe_attach(probe, open_node(e, node));
+	e->probe = parent;
+	return it;
+}
+
 static struct iterator *evaluate_keys(struct evaluation *e, struct arguments keys)
 {
+	struct probe *probe = probe_open(e->probe, NULL, e->budget);
 	struct buf ids = { 0 };
 	for (uint32_t i = 0; i < keys.left && search_budget_spend(e->budget, 8); i++) {
 		uint32_t doc = table_find(&e->index->table, keys.next[i]);
 		if (doc)
 			buf_append(&ids, &doc, sizeof(doc));
 	}
-	return evaluate_ids(e, &ids, 0);
+	return probe_attach(probe, evaluate_ids(e, &ids, 0));
 }
 
 static bool has_filters(const struct match_plan *plan)
@@ -78,24 +89,43 @@ static bool has_filters(const struct match_plan *plan)
 	return plan->filter_count > 0 || plan->keys.next;
 }
 
-static struct matcher open_matcher(struct evaluation *e, const struct query_node *node)
+static struct matcher open_filtered(struct evaluation *e, const struct query_node *node)
 {
+	static const struct query_node intersection = { .kind = QUERY_AND };
 	const struct match_plan *plan = e->plan;
-	struct matcher m;
-	m.filtered = m.scored = evaluate(e, node);
-	if (!has_filters(plan))
-		return m;
+	struct probe *parent = e->probe;
+	e->probe = probe_open(parent, &intersection, e->budget);
+	struct matcher m = { .scored = evaluate_node(e, node) };
 	struct iterator_group group = { .children =
 						mem_calloc(plan->filter_count + 2, sizeof(void *)),
 					.slop = QUERY_SLOP_ANY,
 					.budget = e->budget };
 	group.children[group.count++] = m.scored;
 	for (uint32_t i = 0; i < plan->filter_count; i++)
-		group.children[group.count++] = evaluate(e, &plan->filters[i]);
+		group.children[group.count++] = evaluate_node(e, &plan->filters[i]);
 	if (plan->keys.next)
 		group.children[group.count++] = evaluate_keys(e, plan->keys);
-	m.filtered = iterator_create_intersection(&group);
+	m.filtered = probe_attach(e->probe, iterator_create_intersection(&group));
+	e->probe = parent;
 	mem_free(group.children);
+	return m;
+}
+
+/* Reads the clock only for a profile. */
+static uint64_t now_ns(const struct evaluation *e)
+{
+	return e->plan->is_profiled ? clock_mono_ns() : 0;
+}
+
+static struct matcher open_matcher(struct evaluation *e, const struct query_node *node)
+{
+	uint64_t begun_ns = now_ns(e);
+	struct matcher m;
+	if (has_filters(e->plan))
+		m = open_filtered(e, node);
+	else
+		m.filtered = m.scored = evaluate_node(e, node);
+	e->profile->open_ns = now_ns(e) - begun_ns;
 	return m;
 }
 
@@ -122,7 +152,7 @@ static inline double score(struct evaluation *e, struct iterator *it, uint32_t d
 		return score_payload(e, doc);
 	double sum = it ? iterator_score(it) : text_score_filter(&e->text);
 	if (it && text_score_uses_distance(&e->text))
-		sum /= iterator_distance(it);
+		sum /= iterator_distance(probe_unwrap(it));
 	double own = s->score_field.ptr ? e->index->table.rows[doc].record->score : s->score;
 	return text_score_finish(&e->text, doc, sum, own);
 }
@@ -161,15 +191,21 @@ static void rank_nearest(struct ranking *r, struct evaluation *e, const struct q
 	static const struct query_node all = { .kind = QUERY_ALL };
 	const struct query_node *filter = root->first ? root->first : &all;
 	struct matcher m = { 0 };
+	struct probe *probe = e->probe = probe_open(e->probe, root, e->budget);
 	if (filter->kind != QUERY_ALL || has_filters(e->plan))
 		m = open_matcher(e, filter);
 	const struct neighbours *nearest = neighbours_find(e, root, m.filtered);
 	if (m.filtered)
 		iterator_destroy(m.filtered);
+	probe_close(probe);
+	if (probe)
+		probe->reads = probe->estimate = (uint32_t)nearest->count;
+	e->probe = NULL;
 
 	/* A second pass over the filter scores only the documents that were chosen. */
 	bool is_scored = needs_scores(e->plan);
-	struct iterator *it = is_scored && filter->kind != QUERY_ALL ? evaluate(e, filter) : NULL;
+	struct iterator *it =
+		is_scored && filter->kind != QUERY_ALL ? evaluate_node(e, filter) : NULL;
 	begin_ranking(r, e);
 	for (size_t i = 0; i < nearest->count && search_budget_spend(e->budget, 4); i++) {
 		uint32_t doc = nearest->at[i].doc;
@@ -183,6 +219,12 @@ static void rank_nearest(struct ranking *r, struct evaluation *e, const struct q
 		iterator_destroy(it);
 }
 
+/* The best score can be infinite. */
+static double normalize(double score, double best)
+{
+	return score == best ? 1 : score / best;
+}
+
 static void take_hits(const struct evaluation *e, const struct ranking *r, struct hits *hits)
 {
 	size_t count = r->count > e->plan->offset ? r->count - e->plan->offset : 0;
@@ -192,12 +234,15 @@ static void take_hits(const struct evaluation *e, const struct ranking *r, struc
 								     width * sizeof(double))))
 		return;
 	const struct candidate *page = r->at + e->plan->offset;
+	bool is_normalized = e->plan->scorer == TEXT_BM25STD_NORM && r->best_score > 0;
 	hits->count = count;
 	hits->at = mem_alloc(count * sizeof(*hits->at));
 	hits->distances = mem_alloc(count * width * sizeof(*hits->distances));
 	for (size_t i = 0; i < count; i++) {
 		hits->at[i] = (struct hit){ .record = e->index->table.rows[page[i].doc].record,
-					    .score = page[i].score,
+					    .score = is_normalized ? normalize(page[i].score,
+									       r->best_score)
+								   : page[i].score,
 					    .distances = hits->distances + i * width };
 		__builtin_prefetch(&hits->at[i].record->references, 1);
 	}
@@ -222,18 +267,26 @@ void match_run(const struct search_index *index, const struct match_plan *plan,
 			  .scorer = plan->scorer,
 			  .document_count = index->table.indexed_count,
 			  .language = plan->language },
+		.profile = &hits->profile,
+		.probe = plan->is_profiled ? &hits->profile.top : NULL,
 	};
-	uint64_t bytes_before = budget->bytes;
+	uint64_t bytes_before = budget->bytes, begun_ns = now_ns(&e);
 	text_search_init(&e.text);
 	struct ranking ranking;
 	if (plan->query.root->kind == QUERY_KNN)
 		rank_nearest(&ranking, &e, plan->query.root);
 	else
 		rank_matches(&ranking, &e, plan->query.root);
+	uint64_t matched_ns = now_ns(&e);
 	ranking_sort(&ranking);
 	budget->bytes = bytes_before; /* only the hits outlive the match */
 	take_hits(&e, &ranking, hits);
 	ranking_fini(&ranking);
+	hits->profile.match_ns = matched_ns - begun_ns - hits->profile.open_ns;
+	hits->profile.sort_ns = now_ns(&e) - matched_ns;
+	e.probe = NULL;
+	if (plan->needs_words)
+		matched_words_find(&e, hits);
 	neighbours_destroy(e.neighbours);
 	text_search_fini(&e.text);
 }
@@ -244,6 +297,11 @@ void hits_clear(struct hits *hits)
 		record_release(hits->at[i].record);
 	mem_free(hits->at);
 	mem_free(hits->distances);
+	for (struct matched_word *w = hits->words, *next; w; w = next) {
+		next = w->next;
+		mem_free(w);
+	}
+	probe_fini(&hits->profile.top);
 	*hits = (struct hits){ 0 };
 }
 

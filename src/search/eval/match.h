@@ -3,6 +3,7 @@
 #define BULKHEAD_SEARCH_EVAL_MATCH_H
 
 #include "eval/budget.h"
+#include "eval/probe.h"
 #include "index/record.h"
 #include "text/search.h"
 
@@ -17,6 +18,8 @@ struct match_plan {
 	uint32_t sort_by; /* the number of the distance or field */
 	bool is_descending;
 	bool has_scores;
+	bool mutes_tags;               /* they add nothing to a score */
+	bool needs_words, is_profiled; /* for those members of the hits */
 	uint64_t offset, limit;
 
 	/* Set by the query and its options. */
@@ -37,11 +40,27 @@ struct hit {
 	const double *distances; /* one for each name; NaN if the hit has none */
 };
 
+/* A word or pattern of the query, and the hits that owe their match to it. */
+struct matched_word {
+	const struct query_text *text;
+	struct arg stem; /* empty if only the text itself matches */
+	double rarity;   /* its inverse document frequency */
+	struct matched_word *next;
+	bool is_in_hit[];
+};
+
+struct match_profile {
+	struct probe top; /* its child is the root */
+	uint64_t open_ns, match_ns, sort_ns;
+};
+
 struct hits {
 	struct hit *at;
 	size_t count;
 	uint64_t total; /* before the offset and the limit */
 	double *distances;
+	struct matched_word *words;
+	struct match_profile profile;
 };
 
 /* Fills empty hits. After an error, which fails the budget, they stay empty. */

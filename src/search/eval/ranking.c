@@ -113,6 +113,7 @@ void ranking_offer(struct ranking *r, uint32_t doc, double score)
 	r->total++;
 	if (r->wanted == 0)
 		return;
+	r->best_score = score > r->best_score ? score : r->best_score;
 	struct candidate c = { .doc = doc, .score = score };
 	enum match_order order = r->e->plan->order;
 	if (order == MATCH_BY_SCORE)

@@ -19,6 +19,7 @@ struct ranking {
 	struct candidate *at; /* once `wanted` are there, a heap with the last on top */
 	size_t count, capacity, wanted;
 	uint64_t total;
+	double best_score; /* of all matches, kept or not */
 	struct sort_value value;
 };
 

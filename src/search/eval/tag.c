@@ -77,8 +77,8 @@ static void add_tag(void *context, struct arg name, void *value)
 	const struct tag *tag = value;
 	(void)name;
 	struct run *r = create_run(x->e, x->tree, (uintptr_t)tag, tag->documents);
-	r->text = &x->e->text;
-	r->idf = text_score_idf(r->text, tag->documents);
+	r->text = x->e->plan->mutes_tags ? NULL : &x->e->text;
+	r->idf = text_score_idf(&x->e->text, tag->documents);
 	buf_append(&x->iterators, &(struct iterator *){ &r->base }, sizeof(void *));
 }
 

@@ -213,3 +213,11 @@ bool query_parse(const struct schema *schema, const struct query_options *option
 		*query = p.query;
 	return !p.has_failed;
 }
+
+bool query_has_words(const struct query_node *node)
+{
+	for (const struct query_node *child = node->first; child; child = child->next)
+		if (query_has_words(child))
+			return true;
+	return node->kind == QUERY_TEXT;
+}

@@ -64,6 +64,7 @@ enum query_policy { QUERY_POLICY_AUTO, QUERY_POLICY_ADHOC_BF, QUERY_POLICY_BATCH
 struct query_vector {
 	struct arg blob;  /* has the field's size; may be unaligned */
 	struct arg alias; /* of the distance; KNN always has one, a range may have none (len 0) */
+	struct arg parameter; /* the name of the blob */
 	uint64_t k;
 	double radius;
 	double epsilon;      /* 0: the field's */
@@ -112,6 +113,9 @@ struct query {
  */
 bool query_parse(const struct schema *schema, const struct query_options *options, struct arg text,
 		 struct query *query, struct search_error *error);
+
+/* Returns true if the node or a descendant is a QUERY_TEXT. */
+bool query_has_words(const struct query_node *node);
 
 /* Frees the tree. A zeroed query is allowed. */
 void query_fini(struct query *query);

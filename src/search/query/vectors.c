@@ -12,6 +12,7 @@ static struct query_node *parse_vector(struct query_parser *p, enum query_kind k
 	const struct schema_field *field = parser_typed_field(p, name, SCHEMA_VECTOR);
 	struct query_node *node = parser_field_node(p, kind, field);
 	node->vector.blob = parser_parameter(p, &token);
+	node->vector.parameter = parser_keep(p, token.text);
 	if (field && node->vector.blob.len != field->vector.bytes)
 		parser_fail(
 			p,

@@ -26,6 +26,9 @@ void stop_words_init(struct stop_words *list, const struct schema *schema);
 void stop_words_fini(struct stop_words *list);
 bool stop_words_contain(const struct stop_words *list, struct arg folded);
 
+/* A shorter word of a document is indexed without its stem. */
+enum { TEXT_STEMMED_BYTES_MIN = 4 };
+
 /* It starts zeroed, and keeps Snowball's state for the last language. */
 struct stemmer {
 	const char *language;

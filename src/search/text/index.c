@@ -13,7 +13,6 @@
 #include "text/survey.h"
 
 enum {
-	STEMMED_BYTES_MIN = 4,
 	VALUE_DISTANCE = 100, /* between the values of one field, so that no phrase spans two */
 	STEM_DISCOUNT = 5,
 	WEIGHT_MAX = 1000000,
@@ -143,7 +142,7 @@ static struct term *stem_of(struct analysis *a, struct term *term, struct arg wo
 
 static bool is_stemmed(const struct text_index *index, struct arg word, uint32_t field)
 {
-	return word.len >= STEMMED_BYTES_MIN && text_fields_has(&index->stemmed_fields, field);
+	return word.len >= TEXT_STEMMED_BYTES_MIN && text_fields_has(&index->stemmed_fields, field);
 }
 
 static void note_word(struct analysis *a, struct arg word)

@@ -16,6 +16,7 @@ bool text_scorer_parse(struct arg name, enum text_scorer *ret)
 	static const char *const names[] = {
 		[TEXT_BM25STD] = "BM25STD",
 		[TEXT_BM25STD_TANH] = "BM25STD.TANH",
+		[TEXT_BM25STD_NORM] = "BM25STD.NORM",
 		[TEXT_BM25] = "BM25",
 		[TEXT_TFIDF] = "TFIDF",
 		[TEXT_TFIDF_DOCNORM] = "TFIDF.DOCNORM",
@@ -34,7 +35,8 @@ bool text_scorer_parse(struct arg name, enum text_scorer *ret)
 
 static bool is_okapi(const struct text_search *s)
 {
-	return s->scorer == TEXT_BM25STD || s->scorer == TEXT_BM25STD_TANH;
+	return s->scorer == TEXT_BM25STD || s->scorer == TEXT_BM25STD_TANH ||
+	       s->scorer == TEXT_BM25STD_NORM;
 }
 
 static struct text_norms norms_of(const struct text_search *s, uint32_t doc)
@@ -96,6 +98,7 @@ double text_score_finish(const struct text_search *s, uint32_t doc, double root_
 	double score = document_score * root_score;
 	switch (s->scorer) {
 	case TEXT_BM25STD:
+	case TEXT_BM25STD_NORM:
 	case TEXT_BM25:
 		break;
 	case TEXT_BM25STD_TANH:

@@ -10,6 +10,7 @@
 enum text_scorer {
 	TEXT_BM25STD,
 	TEXT_BM25STD_TANH,
+	TEXT_BM25STD_NORM, /* the caller divides by the best score of all matches */
 	TEXT_BM25,
 	TEXT_TFIDF,
 	TEXT_TFIDF_DOCNORM,
