@@ -147,6 +147,7 @@ EXTRA_DIST += \
 	docs/adr/0154-the-supervisor-writes-the-audit-log.md \
 	docs/adr/0155-the-running-release-checks-the-data-format.md \
 	docs/adr/0158-peers-acknowledge-definitions.md \
+	docs/adr/0159-the-successors-history-stands.md \
 	docs/adr/0161-one-table-of-operations.md \
 	docs/adr/0170-query-extras-cost-nothing-unless-used.md \
 	docs/adr/0162-eviction-aims-at-an-allowance.md \

@@ -569,6 +569,7 @@ EXTRA_DIST += \
 	tests/model/doorbell.pml \
 	tests/model/block.pml \
 	tests/model/yield.pml \
+	tests/model/history.pml \
 	tests/model/hold.pml \
 	tests/model/log.pml \
 	tests/model/escrow.pml \
@@ -729,6 +730,7 @@ EXTRA_DIST += \
 	tests/process/test_failover.py \
 	tests/process/test_strong_voters.py \
 	tests/process/test_health.py \
+	tests/process/test_history.py \
 	tests/process/test_health_cluster.py \
 	tests/process/test_maelstrom.py \
 	tests/process/test_pubsub.py \

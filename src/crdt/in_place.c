@@ -13,6 +13,7 @@
 #include "diff/apply.h"
 #include "diff/compare.h"
 #include "diff/unfinished.h"
+#include "history/ruling.h"
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
@@ -53,7 +54,9 @@ static enum refusal check(struct replica *r, const struct request *q, const stru
 	/* FINISH adds the goal, so the diff must replace one whose file was lost. */
 	if (q->has_mark && !vector_includes(&joined, &q->mark.goal))
 		return REFUSAL_GAP;
-	return merge_check_vector(r, q->partition, &c->theirs);
+	const enum refusal refusal = merge_check_vector(r, q->partition, &c->theirs);
+	return refusal != REFUSAL_NONE ? refusal
+				       : ruling_check_in_place(r, q->partition, &c->theirs);
 }
 
 static enum refusal put_mark(struct replica *r, void *arg)

@@ -9,6 +9,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	include/bulkhead/crdt/definition.h \
 	include/bulkhead/crdt/delta.h \
 	include/bulkhead/crdt/diff.h \
+	include/bulkhead/crdt/history.h \
 	include/bulkhead/crdt/library.h \
 	include/bulkhead/crdt/relocate.h \
 	include/bulkhead/crdt/channel.h \
@@ -56,6 +57,15 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/diff/whole.h \
 	src/crdt/diff/written.c \
 	src/crdt/diff/written.h \
+	src/crdt/history/commands.c \
+	src/crdt/history/commands.h \
+	src/crdt/history/ruling.c \
+	src/crdt/history/ruling.h \
+	src/crdt/history/term.c \
+	src/crdt/history/touched.c \
+	src/crdt/history/touched.h \
+	src/crdt/history/unsent.c \
+	src/crdt/history/unsent.h \
 	src/crdt/in_place.c \
 	src/crdt/in_place.h \
 	src/crdt/libraries.c \

@@ -11,6 +11,7 @@
 #include "copy/receiver.h"
 #include "copy/source.h"
 #include "diff/compare.h"
+#include "history/touched.h"
 #include "libraries.h"
 #include "merge/record.h"
 #include "merge/transact.h"
@@ -122,6 +123,7 @@ bool replica_maintain(struct replica *r)
 	source_maintain(r);
 	receiver_maintain(r);
 	compare_maintain(r);
+	touched_maintain(r);
 	for (unsigned p = r->first; p < r->end && !replica_is_read_only(r); p++) {
 		if (merge_from(r, p) != 0)
 			(void)replica_transact(r, merge_epochs, &p);

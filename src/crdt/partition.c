@@ -1,4 +1,5 @@
-/* The beginning and the end of a node's copy of a partition, under a replication factor.
+/* The beginning and the end of a node's copy of a partition, under a replication factor, and the
+ * beginning of a primary's term in it.
  *
  * Invariant: a copy is dropped only if the owners' vector includes it, and later writes to the
  * partition belong to a new epoch.
@@ -6,6 +7,7 @@
 #include "partition.h"
 
 #include "bulkhead/store/replicated.h"
+#include "history/touched.h"
 #include "merge/record.h"
 #include "merge/transact.h"
 #include "object/stamps.h"
@@ -24,6 +26,27 @@ void replica_claim(struct replica *r, unsigned partition)
 		(void)replica_transact(r, claim, &partition);
 }
 
+struct marking {
+	unsigned partition;
+	struct span span;
+};
+
+static enum refusal mark_term(struct replica *r, void *arg)
+{
+	const struct marking *m = arg;
+	record_span(r, m->partition, &m->span);
+	return REFUSAL_NONE;
+}
+
+void replica_mark_term(struct replica *r, unsigned partition, uint64_t term)
+{
+	const uint64_t before = vector_term(replicated_vector(r->sh, partition));
+	if (term > before && replicated_vector(r->sh, partition)->count < VECTOR_SPANS_MAX - 1 &&
+	    replica_transact(r, mark_term, &(struct marking){ partition, term_span(term) }) ==
+		    REFUSAL_NONE)
+		touched_begin(r, partition, before, term);
+}
+
 static enum refusal drop(struct replica *r, void *arg)
 {
 	unsigned partition = *(const unsigned *)arg;
@@ -31,6 +54,7 @@ static enum refusal drop(struct replica *r, void *arg)
 	if (!FAULT_BREAKS("replica.drop_epoch"))
 		record_end_epoch(r, partition);
 	mut_partition_drop(r->sh, partition);
+	touched_lose_track(r, partition);
 	r->is_reported[partition] = false;
 	return REFUSAL_NONE;
 }

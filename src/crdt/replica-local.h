@@ -110,6 +110,9 @@ struct replica {
 	struct {
 		uint64_t position, next;
 	} recent[RECENT_DEPTHS]; /* object/recent.c */
+	/* after a failover; NULL: none */
+	struct touched *touched;
+	struct ruling *rulings[BH_PARTITIONS];
 	/* background work */
 	struct conversion conversion;
 	struct walk sharing, sweeps[TYPE__COUNT], patch_sweep;

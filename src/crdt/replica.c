@@ -11,6 +11,8 @@
 #include "cut.h"
 #include "diff/compare.h"
 #include "diff/unfinished.h"
+#include "history/ruling.h"
+#include "history/touched.h"
 #include "in_place.h"
 #include "merge/accesses.h"
 #include "merge/assembly.h"
@@ -90,6 +92,8 @@ void replica_destroy(struct replica *r)
 		receiver_cancel(r, p);
 		compare_cancel(r, p);
 	}
+	ruling_cancel_all(r);
+	touched_free(r);
 	record_detach(r);
 	assembly_free(r);
 	subscribers_reset(r);

@@ -7,6 +7,7 @@
 
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/diff.h"
+#include "bulkhead/crdt/history.h"
 #include "bulkhead/store/post_client.h"
 #include "audit/audit.h"
 #include "copy/receiver.h"
@@ -16,6 +17,8 @@
 #include "diff/answer.h"
 #include "diff/compare.h"
 #include "diff/unfinished.h"
+#include "history/ruling.h"
+#include "history/unsent.h"
 #include "in_place.h"
 #include "libraries.h"
 #include "merge/accesses.h"
@@ -43,6 +46,7 @@ void replica_connect(struct replica *r)
 	accesses_reset(r);
 	audit_cancel_all(r);
 	in_place_reset(r);
+	ruling_cancel_all(r);
 }
 
 void serve_put_refusal(const struct replica *r, enum worker_message request, unsigned partition,
@@ -98,7 +102,7 @@ static void serve_poll(struct replica *r, struct wire *in, struct buf *out)
 	wire_put_u64(out, clock_ms);
 	wire_put_u64(out, sh->page->replica.end);
 	wire_put_u64(out, sh->page->log.end);
-	wire_put_u8(out, replicated_membership(sh) | WORKER_KNOWS_DIFFS);
+	wire_put_u8(out, replicated_membership(sh) | WORKER_KNOWS_DIFFS | WORKER_KNOWS_HISTORY);
 	serve_put_vectors(r, out);
 	wire_end_section(out, begin);
 }
@@ -137,7 +141,7 @@ static void serve_copy_get(struct replica *r, struct wire *in, struct buf *out)
 		serve_state_get(r, &partition, out);
 }
 
-/* Returns false if the message is not about a copy or a diff. */
+/* Returns false if the message is not about a state sync. */
 static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum refusal pressure,
 		       struct buf *out)
 {
@@ -160,6 +164,10 @@ static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum r
 		compare_serve(r, type, in, out);
 	else if (type == WORKER_SPOOL)
 		in_place_serve(r, in, pressure, out);
+	else if (type == WORKER_UNSENT_GET)
+		unsent_serve(r, in, out);
+	else if (type == WORKER_JUDGE)
+		ruling_serve(r, in, out);
 	else
 		return false;
 	return true;
@@ -182,6 +190,14 @@ static void serve_claim(struct replica *r, struct wire *in)
 	unsigned partition = wire_u8(in);
 	if (wire_require(in, replica_owns(r, partition)))
 		replica_claim(r, partition);
+}
+
+static void serve_term(struct replica *r, struct wire *in)
+{
+	const unsigned partition = wire_u8(in);
+	const uint64_t term = wire_varint(in);
+	if (wire_require(in, replica_owns(r, partition) && term > 0 && term <= TERM_MAX))
+		replica_mark_term(r, partition, term);
 }
 
 static void serve_drop(struct replica *r, struct wire *in, struct buf *out)
@@ -262,6 +278,9 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		break;
 	case WORKER_CLAIM:
 		serve_claim(r, &in);
+		break;
+	case WORKER_TERM:
+		serve_term(r, &in);
 		break;
 	case WORKER_DROP:
 		serve_drop(r, &in, out);

@@ -16,6 +16,7 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/mesh/colocation.h"
 #include "bulkhead/mesh/management.h"
+#include "bulkhead/mesh/unsent.h"
 #include "bulkhead/redis_cluster/topology.h"
 #include "file.h"
 #include "gossip.h"
@@ -178,6 +179,7 @@ static void create_mesh(struct gossip *g)
 	mesh_compare_rules(g->mesh);
 	mesh_open_definitions(g->mesh, g->settings.replicate_users);
 	file_attach(g->mesh);
+	mesh_unsent_attach(g->mesh);
 	host_start(g);
 }
 
@@ -213,6 +215,9 @@ static void take_order(struct gossip *g, const struct control_message *msg)
 	case CONTROL_USERS_SENT:
 	case CONTROL_PEER_ADMIN:
 		management_take(g, msg);
+		break;
+	case CONTROL_UNSENT:
+		unsent_on_answer(g, msg);
 		break;
 	case CONTROL_RESHARD:
 		host_detach(g, msg);

@@ -97,6 +97,10 @@ const char *membership_own_address(const struct gossip *g);
 /* A node that listens on a wildcard learns its address from an authenticated connection. */
 void membership_note_socket(struct gossip *g, int fd);
 
+/* unsent.c */
+void unsent_pass(struct gossip *g);
+void unsent_on_answer(struct gossip *g, const struct control_message *msg);
+
 /* management.c */
 void management_take(struct gossip *g, const struct control_message *msg);
 /* After each step. */

@@ -12,6 +12,7 @@ src_bulkhead_gossip_SOURCES = \
 	src/gossip/host.c \
 	src/gossip/main.c \
 	src/gossip/management.c \
+	src/gossip/unsent.c \
 	src/gossip/membership.c \
 	src/gossip/publish.c
 src_bulkhead_gossip_LDADD = $(REDIS_CLUSTER_LIBS) $(MESH_LIBS) $(SANDBOX_LIBS) $(TLS_LIBS)

@@ -167,6 +167,7 @@ static uint64_t step(struct gossip *g)
 	dial_due_peers(g);
 	membership_save(g);
 	management_pass(g);
+	unsent_pass(g);
 	file_start_job(g->mesh);
 	if (publish_has_new_acks(g))
 		publish_acks(g);

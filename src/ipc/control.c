@@ -88,6 +88,7 @@ static const struct control_rule {
 	[CONTROL_MEMBERS] = { sizeof(uint64_t), false },
 	[CONTROL_DEFINITIONS] = { 1, false },
 	[CONTROL_USERS_SENT] = { sizeof(uint64_t), false },
+	[CONTROL_UNSENT] = { sizeof(struct control_unsent), false },
 	[CONTROL_PEER_ADMIN] = { sizeof(uint32_t), false },
 	[CONTROL_IMPORT_LEASE] = { sizeof(struct control_request), false },
 	[CONTROL_SEARCH_WANTED] = { 0, false },

@@ -20,6 +20,7 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/routes.h \
 	include/bulkhead/mesh/trim.h \
 	include/bulkhead/mesh/table.h \
+	include/bulkhead/mesh/unsent.h \
 	include/bulkhead/mesh/user_sources.h \
 	include/bulkhead/mesh/table_file.h \
 	src/mesh/audit/audit.c \
@@ -132,6 +133,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/state/consensus.h \
 	src/mesh/state/crash.h \
 	src/mesh/state/definitions.h \
+	src/mesh/state/late.h \
 	src/mesh/state/lookup.c \
 	src/mesh/state/lookup.h \
 	src/mesh/state/membership.h \
@@ -174,8 +176,16 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/definitions.h \
 	src/mesh/sync/inbox.c \
 	src/mesh/sync/inbox.h \
-	src/mesh/sync/late.c \
-	src/mesh/sync/late.h \
+	src/mesh/sync/late/answer.c \
+	src/mesh/sync/late/answer.h \
+	src/mesh/sync/late/case.c \
+	src/mesh/sync/late/case.h \
+	src/mesh/sync/late/fetch.c \
+	src/mesh/sync/late/fetch.h \
+	src/mesh/sync/late/terms.c \
+	src/mesh/sync/late/terms.h \
+	src/mesh/sync/late/transactions.c \
+	src/mesh/sync/late/transactions.h \
 	src/mesh/sync/libraries.c \
 	src/mesh/sync/libraries.h \
 	src/mesh/sync/management.c \

@@ -36,7 +36,8 @@
 #include "sync/definition_acks.h"
 #include "sync/definitions.h"
 #include "sync/inbox.h"
-#include "sync/late.h"
+#include "sync/late/answer.h"
+#include "sync/late/case.h"
 #include "sync/libraries.h"
 #include "sync/messages.h"
 #include "sync/push.h"
@@ -66,7 +67,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	if (config->protocol_max == 0)
 		m->self.recoveries |= PEER_HELLO_LANES | PEER_HELLO_ACK_PACE |
 				      PEER_HELLO_LARGE_DELTAS | PEER_HELLO_DELTA_PIECES |
-				      PEER_HELLO_DIFFS;
+				      PEER_HELLO_DIFFS | PEER_HELLO_UNSENT;
 	m->may_adopt_rule = config->may_adopt_rule;
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
 	m->escrow_key_bound = config->escrow_key_bound;
@@ -292,7 +293,8 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	culprits_step(m);
 	consensus_step(m, is_tick);
 	primary_step(m, is_tick);
-	late_step(m);
+	late_step(m, is_tick);
+	answer_step(m);
 	write_links(m, is_tick);
 	rule_change_step(m);
 	causal_step(m);

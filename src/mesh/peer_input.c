@@ -29,6 +29,8 @@
 #include "sync/definition_acks.h"
 #include "sync/definitions.h"
 #include "sync/inbox.h"
+#include "sync/late/answer.h"
+#include "sync/late/case.h"
 #include "sync/management.h"
 #include "sync/messages.h"
 #include "sync/push.h"
@@ -99,6 +101,10 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		transfer_on_query(m, l, in);
 	else if (type == PEER_DIFF_ANSWER)
 		copy_on_answer(m, l, in);
+	else if (type == PEER_UNSENT_ASK)
+		answer_on_ask(m, l, in);
+	else if (type == PEER_UNSENT)
+		late_on_unsent(m, l, in);
 	else if (type == PEER_AUDIT)
 		audit_relay_on_request(m, l->peer->node_id, in);
 	else if (wire_require(in, type == PEER_AUDITED))

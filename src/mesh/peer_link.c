@@ -15,6 +15,8 @@
 #include "sync/causal/cuts.h"
 #include "sync/definitions.h"
 #include "sync/inbox.h"
+#include "sync/late/answer.h"
+#include "sync/late/case.h"
 #include "sync/push.h"
 #include "sync/read_barrier.h"
 #include "sync/repair.h"
@@ -55,6 +57,8 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 	reach_note_unlink(m, l);
 	quorum_note_unlink(m, l);
 	inbox_close(m, l);
+	late_close_link(m, l);
+	answer_close_link(l);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (m->partition[p].repair.source == l)
 			repair_cancel(m, p);

@@ -24,6 +24,8 @@
 #include "sync/causal/rounds.h"
 #include "sync/copy.h"
 #include "sync/inbox.h"
+#include "sync/late/answer.h"
+#include "sync/late/case.h"
 #include "sync/libraries.h"
 #include "sync/push.h"
 #include "sync/repair.h"
@@ -50,7 +52,9 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	channel->received_ms = channel->stable_ms = channel->heard_ms = 0;
 	channel->protocol = 0;
 	channel->members_digest = 0;
-	buf_free(&channel->late_deltas);
+	channel->is_marking = false;
+	late_close_channel(m);
+	answer_close_channel(m, channel);
 	buf_free(&channel->dump.state);
 	channel->dump.stage = DUMP_NONE;
 	fifo_free(&channel->copy_requests);
@@ -117,7 +121,7 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 	channel->is_polling = true;
 	channel->polled_us = m->now.mono_us;
 	channel->polled_membership_hash =
-		causal_has_leftovers(m) || m->late.bytes != 0 || spool_has_writes(m)
+		causal_has_leftovers(m) || m->late.held_bytes != 0 || spool_has_writes(m)
 			? 0
 			: members_hash(m);
 }
@@ -187,7 +191,12 @@ static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 		stored_join(&m->partition[p].fed, v);
 	for (uint64_t i = 0; i < v->count; i++) {
 		unsigned node_id = stamp_node(v->span[i].last);
-		origins_add(m, &m->origins.seen, node_id);
+		/* Earlier releases take a term for the writes of a node, which may have had
+		 * data. */
+		origins_add(m,
+			    span_term(&v->span[i]) != 0 ? &m->origins.without_data
+							: &m->origins.seen,
+			    node_id);
 		if (node_id == m->self.node_id)
 			note_own_stamp(m, p, v->span[i].last);
 	}
@@ -257,8 +266,10 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	channel->membership_hash = channel->polled_membership_hash;
 	channel->answered_us = channel->polled_us;
 	channel->is_polling = false;
+	channel->is_marking &= channel->wants_poll;
 	channel->is_ready = channel->has_reported = true;
 	channel->knows_diffs = (membership & WORKER_KNOWS_DIFFS) != 0;
+	channel->knows_history = (membership & WORKER_KNOWS_HISTORY) != 0;
 	libraries_note_poll(m, channel);
 	if ((membership & MEMBERSHIP_VERSION_4) && m->members.protocol_max >= PEER_VERSION_4)
 		version_adopt(m, PEER_VERSION_4);
@@ -329,6 +340,10 @@ static void on_sync_message(struct mesh *m, struct worker_channel *channel, unsi
 		copy_on_status(m, channel, in);
 	else if (type == WORKER_DIFF_STATUS)
 		copy_on_comparison(m, channel, in);
+	else if (type == WORKER_UNSENT)
+		answer_on_worker(m, channel, in);
+	else if (type == WORKER_JUDGED)
+		late_on_judged(m, in);
 	else if (type == WORKER_SPOOLED)
 		spool_on_answer(m, channel, in);
 	else if (wire_require(in, type == WORKER_UNFINISHED))

@@ -112,6 +112,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/gossip/rollback_file.h \
 	src/supervisor/gossip/sole_primary.c \
 	src/supervisor/gossip/sole_primary.h \
+	src/supervisor/gossip/unsent_files.c \
+	src/supervisor/gossip/unsent_files.h \
 	src/supervisor/health/checkpoint_watch.c \
 	src/supervisor/health/checkpoint_watch.h \
 	src/supervisor/health/conditions.def \

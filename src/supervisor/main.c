@@ -50,6 +50,7 @@
 #include "datadir.h"
 #include "gossip/member_file.h"
 #include "gossip/rollback_file.h"
+#include "gossip/unsent_files.h"
 #include "hooks.h"
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
@@ -225,6 +226,7 @@ static void create_node(struct supervisor *sup)
 	colocation_open(sup);
 	member_file_open(sup);
 	rollback_file_open(sup);
+	unsent_files_open();
 	shard_count_open(sup);
 	sup->is_adopted = nodepage_open(sup, logfiles_open);
 	if (!sup->is_adopted)

@@ -41,6 +41,7 @@
 #include "gossip/cluster_status.h"
 #include "gossip/gossip.h"
 #include "gossip/member_file.h"
+#include "gossip/unsent_files.h"
 #include "health/checkpoint_watch.h"
 #include "health/request_watch.h"
 #include "health/wal_watch.h"
@@ -382,6 +383,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	overrides_retry();
 	audit_log_flush();
 	member_file_retry();
+	unsent_files_tick();
 	follower_file_retry();
 	cluster_command_tick(sup);
 	if (sup->has_gossip) {

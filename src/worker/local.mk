@@ -136,6 +136,7 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/wal/log_load.c \
 	src/worker/wal/log_repair.c \
 	src/worker/wal/log_open.c \
+	src/worker/wal/log_tail.c \
 	src/worker/wal/log_thread.c \
 	src/worker/worker.h
 src_worker_libworker_a_CPPFLAGS = $(WORKER_CPPFLAGS)

@@ -114,6 +114,8 @@ void replication_start(struct worker *w)
 		.unite_schemas = schema_unite,
 		.has_lost_writes = w->page->has_lost_writes,
 		.is_strong = cluster_mode(s).has_consensus,
+		.read_wal = log_read_tail,
+		.context = w,
 	};
 	w->shard.now_ms = clock_real_ms();
 	w->replication.replica = replica_create(&w->shard, &config);

@@ -3,9 +3,10 @@ import pytest
 import redis
 
 import harness
+import test_history
 from harness import await_event
 from test_convergence import Workload
-from test_failover import try_call
+from test_failover import primary_of, try_call
 from test_min_replicas import conditions
 from test_rolling_upgrade import await_online
 
@@ -134,6 +135,25 @@ def test_old_and_new_nodes_follow_one_primary(make_mesh, older, tmp_path, settin
         upgrade_member(mesh, node)
         write(f"after {node.node_id}")
     await_event("all writes are read", lambda: any(try_call(node, "MGET", *written) == written for node in mesh), every=0.02)
+    assert not any("malformed" in node.log() for node in mesh)
+
+
+def test_old_nodes_follow_a_new_successor(make_mesh, released, tmp_path):
+    """They pass its term on as a write. The former primary cannot list its unsent writes, which merge as before."""
+    mesh = make_released(make_mesh, released, tmp_path, writers="primary", appendfsync="always")
+    old = primary_of(mesh)
+    new, replica = (node for node in mesh if node is not old)
+    upgrade_member(mesh, new)
+    assert try_call(replica, "CONFIG", "SET", "replica-priority", 0) == "OK"
+    test_history.run(old, ("SET", "n", 1))
+    test_history.confirm(old, 2)
+    test_history.crash_with_unsent(old, ("INCR", "n"), ("RPUSH", "jobs", "a"))
+    assert primary_of([new, replica]) is new
+    test_history.run(new, ("INCR", "n"))
+    test_history.confirm(new, 1)
+    old.start()
+    await_event("the job arrives", lambda: try_call(new, "LLEN", "jobs") == 1, every=0.05)
+    assert test_history.values(test_history.converged(mesh, new)) == {"n": b"3", "jobs": [b"a"]}
     assert not any("malformed" in node.log() for node in mesh)
 
 

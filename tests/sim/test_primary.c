@@ -460,8 +460,8 @@ static void cut_off_the_primary(void)
 	finish(1);
 }
 
-/* More late writes than can wait for a cut: the first are merged behind the closed gate, and the
- * last wait until node 1 has heard that it is no longer the primary. */
+/* More late writes than can wait for a cut, and node 1 hears late that it is no longer the
+ * primary. */
 static void return_with_many_late_writes(void)
 {
 	for (unsigned writes = 20; writes < 26; writes++) {
@@ -933,7 +933,6 @@ static const struct planted {
 	{ "primary.catch_up", "the new primary is behind", elect_a_lagging_node },
 	{ "primary.loss", "the new primary is behind", reload_a_shard },
 	{ "primary.relay", "the primary has changed", break_one_link },
-	{ "causal.late", "without its cause", return_with_many_late_writes },
 	{ "primary.grace", "the primary has changed", restart_gossip },
 }, *bug;
 

@@ -139,8 +139,7 @@ START_TEST(test_unmerged_a_failover_with_many_paused_partitions)
 	check_convergence();
 	set_memory(90);
 	const struct node *former = diverge(add_keys);
-	EACH_NODE (n)
-		ck_assert_uint_gt(node_status(n)->paused_partitions, 16);
+	ck_assert_uint_gt(node_status(primary_of(0))->paused_partitions, 16);
 	node_kill_gossip(primary_of(0), 120 * SECOND);
 	sim_run(3 * SECOND);
 	ck_assert(has_primary() && primary_of(0) != former);
@@ -168,8 +167,8 @@ START_TEST(test_unmerged_retries_neither_end_the_pause_nor_fill_the_primary)
 	for (unsigned i = 0; i < 900; i++) {
 		sim_run(100 * MS);
 		ck_assert_uint_lt(node_data_bytes(primary_of(0)), bytes + bytes / 10);
-		EACH_NODE (n)
-			ck_assert_uint_eq(node_status(n)->paused_partitions, 1);
+		EACH_NODE (n) /* only the primary takes unsent writes */
+			ck_assert_uint_eq(node_status(n)->paused_partitions, n == primary_of(0));
 	}
 	finish();
 }

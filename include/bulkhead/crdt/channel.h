@@ -155,6 +155,23 @@ enum worker_message {
 	WORKER_SPOOLED,
 	/* From the worker, ahead of that or WORKER_VECTORS: each half-merged partition, as u8. */
 	WORKER_UNFINISHED,
+
+	/* ---- a former primary's unsent writes (crdt/history.h) ---- */
+	/* To the worker: partition u8, term varint. Adds it to the vector, by a delta. */
+	WORKER_TERM = 96,
+	/* To the former primary's worker: a number varint, a limit in bytes varint; then partition
+	 * u8, is_asked u8 and the primary's vector for each that the primary holds. */
+	WORKER_UNSENT_GET,
+	/* The answer: that number, enum unsent_extent u8, the writes to the asked partitions. */
+	WORKER_UNSENT,
+	/* To the primary's worker: the case's number varint, partition u8, enum unsent_extent u8,
+	 * enum stray_rule u8, the former primary's id varint and vector, and its writes without
+	 * their commands. */
+	WORKER_JUDGE,
+	/* The answer: that number, the partition u8, enum stray_finding u8, a section with the
+	 * sequence varint of each accepted write that conflicts; then a write for each new
+	 * stray. */
+	WORKER_JUDGED,
 };
 
 enum poll_flag {

@@ -15,6 +15,7 @@
 struct replica;
 struct round_host;
 struct shard;
+struct wal_view;
 
 struct replica_config {
 	unsigned node_id; /* 1 … NODE_ID_MAX */
@@ -32,6 +33,11 @@ struct replica_config {
 	/* For state sync (crdt/copy.h); 0: the default. The size of a piece, at most PIECE_BYTES,
 	 * and how long a copy that was broken off waits to be continued. */
 	uint64_t piece_bytes, copy_keep_ms;
+	/* Visits the latest frames of the WAL, oldest first. Returns false, and visits none, while
+	 * it has to be called again later. May be NULL. */
+	bool (*read_wal)(void *context, bool (*visit)(void *arg, const struct wal_view *frame),
+			 void *arg);
+	void *context;
 };
 
 /* Starts recording, after recovery and after the WAL's sink is attached. Continues the epoch and

@@ -108,6 +108,7 @@ enum control_type {
 	CONTROL_SEARCH_CACHE,  /* → search: fd, the file of its graph cache */
 	CONTROL_AUDIT,         /* ← proxy, only with audit-log: struct audit_event */
 	CONTROL_USERS_SENT,    /* → gossip: uint64_t, for mesh_note_users_sent() */
+	CONTROL_UNSENT,        /* ↔ gossip: struct control_unsent; from gossip, then bytes */
 	CONTROL__COUNT
 };
 
@@ -296,6 +297,12 @@ struct control_dial {
 struct control_cluster {
 	uint64_t id, elapsed_ms;
 	uint32_t is_first, result; /* enum mesh_result */
+};
+
+/* A piece of a file with rejected writes (mesh/unsent.h). The answer to each has the offset of the
+ * next, and comes for the last one when the file is durable. Offset 0 asks to begin again later. */
+struct control_unsent {
+	uint64_t number, offset, total;
 };
 
 /* After STOP, gossip waits at most this long for its peers' acknowledgements. */

@@ -26,6 +26,8 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 #define PEER_HELLO_DELTA_PIECES (PEER_HELLO_LANES >> 4)
 /* Likewise if it answers PEER_DIFF_QUERY. */
 #define PEER_HELLO_DIFFS (PEER_HELLO_LANES >> 8)
+/* Likewise if it answers PEER_UNSENT_ASK. */
+#define PEER_HELLO_UNSENT (PEER_HELLO_LANES >> 12)
 
 /* Longest message before and after the handshake. */
 #define PEER_HANDSHAKE_MAX (32ull << 10)
@@ -176,6 +178,11 @@ enum peer_type {
 	/* With PEER_HELLO_DIFFS: a query of crdt/diff.h, and its answer. */
 	PEER_DIFF_QUERY = 80,
 	PEER_DIFF_ANSWER,
+	/* With PEER_HELLO_UNSENT (crdt/history.h). A number varint; then partition u8, is_asked u8
+	 * and vector for each that the sender holds. */
+	PEER_UNSENT_ASK = 96,
+	/* That number, enum unsent_extent u8, and the unsent writes to the asked partitions. */
+	PEER_UNSENT,
 };
 
 /* Holding published messages for a node that reshards (src/mesh/sync/messages.c). */

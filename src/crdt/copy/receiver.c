@@ -19,6 +19,7 @@
 #include "copy/replacement.h"
 #include "diff/apply.h"
 #include "diff/compare.h"
+#include "history/ruling.h"
 #include "merge/merge.h"
 #include "merge/staged.h"
 #include "merge/transact.h"
@@ -321,7 +322,7 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 	if (refusal == REFUSAL_NONE)
 		refusal = rebase_finish(r, &c->rebase);
 	if (refusal == REFUSAL_NONE)
-		refusal = replica_transact(r, adopt, c);
+		refusal = ruling_transact(r, partition, &c->theirs, adopt, c);
 	if (refusal == REFUSAL_NONE)
 		set_staged_bytes(r, partition, 0);
 	receiver_cancel(r, partition);

@@ -14,8 +14,8 @@
 #include "diff/unfinished.h"
 #include "diff/unit.h"
 #include "diff/whole.h"
+#include "history/ruling.h"
 #include "merge/merge.h"
-#include "merge/transact.h"
 #include "object/dirty.h"
 
 /* Any other state replaces what it removes, and Redis replicas must not see the key in between. */
@@ -106,7 +106,8 @@ enum refusal diff_merge_held(struct replica *r, unsigned partition, uint64_t id)
 	enum refusal refusal =
 		c != NULL ? merge_check_vector(r, partition, &c->theirs) : REFUSAL_GAP;
 	if (refusal == REFUSAL_NONE)
-		refusal = replica_transact(r, merge_held, r->comparisons[partition]);
+		refusal = ruling_transact(r, partition, &c->theirs, merge_held,
+					  r->comparisons[partition]);
 	compare_cancel(r, partition);
 	if (r->is_unfinished[partition])
 		unfinished_refresh(r);

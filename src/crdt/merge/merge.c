@@ -11,6 +11,8 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/tracking.h"
+#include "history/ruling.h"
+#include "history/touched.h"
 #include "merge/assembly.h"
 #include "merge/reference.h"
 #include "merge/settle.h"
@@ -321,7 +323,10 @@ static bool apply_ops(struct merge *m)
 	const bool saw_everything = vector_includes(m->theirs, &m->ours);
 	const unsigned mark = replica_mark(m->r);
 	while (m->in.left > 0) {
-		op.payload = wire_of(wire_bytes(&m->in));
+		const struct slice bytes = wire_bytes(&m->in);
+		if (m->r->touched != NULL && m->staged == NULL)
+			touched_note(m->r, m->partition, bytes);
+		op.payload = wire_of(bytes);
 		op.saw_everything = saw_everything;
 		if (!apply_op(m, &op))
 			return false;
@@ -373,7 +378,10 @@ static enum refusal merge_decoded(struct replica *r, struct delta *d, struct sli
 	m.in = wire_of((struct slice){ bytes.ptr + d->head.len, bytes.len - d->head.len });
 	m.bytes = bytes;
 	m.span = &d->span;
-	return replica_transact(r, apply_delta, &m);
+	refusal = replica_transact(r, apply_delta, &m);
+	if (refusal == REFUSAL_NONE && span_term(&d->span) != 0)
+		touched_begin(r, d->partition, vector_term(&m.ours), span_term(&d->span));
+	return refusal;
 }
 
 enum refusal merge_delta(struct replica *r, struct slice delta, enum refusal pressure)
@@ -423,12 +431,13 @@ bool merge_add_vector(struct replica *r, unsigned partition, const struct vector
 static enum refusal apply_state(struct replica *r, void *arg)
 {
 	struct merge *m = arg;
+	struct wire in = m->in;
 	if (!merge_add_vector(r, m->partition, m->theirs))
 		return REFUSAL_EPOCHS;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {
-		struct slice keys = wire_section(&m->in);
-		if (m->in.is_bad || !merge_db(m, db, wire_of(keys)))
+		struct slice keys = wire_section(&in);
+		if (in.is_bad || !merge_db(m, db, wire_of(keys)))
 			return REFUSAL_MALFORMED;
 	}
 	r->sh->page->replica.states_merged++;
@@ -447,7 +456,9 @@ enum refusal replica_merge_state(struct replica *r, struct slice state)
 	enum refusal refusal = merge_check_vector(r, partition, &theirs);
 	if (refusal != REFUSAL_NONE || vector_includes(&m.ours, &theirs))
 		return refusal;
-	return r->is_unfinished[partition] ? REFUSAL_GAP : replica_transact(r, apply_state, &m);
+	if (r->is_unfinished[partition])
+		return REFUSAL_GAP;
+	return ruling_transact(r, partition, &theirs, apply_state, &m);
 }
 
 enum refusal merge_load_state(struct replica *r, struct slice state)

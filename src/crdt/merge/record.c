@@ -13,6 +13,7 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/memory.h"
+#include "history/touched.h"
 #include "merge/accesses.h"
 #include "merge/prune_ops.h"
 #include "merge/reference.h"
@@ -330,8 +331,13 @@ static struct issued issue_ops(struct replica *r, const struct tagged *ops, size
 	span.last = stamp;
 	issue(r, ops->tag, &span, heads);
 	struct issued d = { ops, 0, heads->len - begin, heads->len - begin };
-	for (; d.count < count && ops[d.count].tag == ops->tag; d.count++)
+	for (; d.count < count && ops[d.count].tag == ops->tag; d.count++) {
 		d.bytes += varint_encode(length, ops[d.count].bytes.len) + ops[d.count].bytes.len;
+		if (r->touched != NULL)
+			touched_note(r, ops->tag, ops[d.count].bytes);
+	}
+	if (r->omitted_tx == r->sh->tx.begun_id)
+		touched_lose_track(r, ops->tag);
 	return d;
 }
 
@@ -445,16 +451,21 @@ static void prepare(struct shard *sh)
 	replica_release(r, 0);
 }
 
-void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_ms)
+void record_span(struct replica *r, unsigned partition, const struct span *span)
 {
-	const struct span span = { first_ms, replicated_epoch_start_ms(r->sh, partition),
-				   tx_stamp(r->sh) };
 	struct buf *delta = replica_buffer(r);
-	issue(r, partition, &span, delta);
+	issue(r, partition, span, delta);
 	if (backlog_takes(r->sh, 1, delta->len))
 		append(r, BACKLOG_OWN, slice_of_buf(delta));
 	else
 		append(r, BACKLOG_OMITTED, (struct slice){ 0 });
+}
+
+void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_ms)
+{
+	const struct span span = { first_ms, replicated_epoch_start_ms(r->sh, partition),
+				   tx_stamp(r->sh) };
+	record_span(r, partition, &span);
 }
 
 void record_end_epoch(struct replica *r, unsigned partition)

@@ -9,8 +9,10 @@ void record_detach(struct replica *r);
 /* Shrinks the backlog some time after its large transactions have been sent. */
 void record_maintain(struct replica *r);
 
-/* Issues an empty delta that extends this node's span back to `first_ms`. In a transaction that
- * records nothing else. */
+/* Issues an empty delta with the span, which fits the vector. In a transaction that records nothing
+ * else. */
+void record_span(struct replica *r, unsigned partition, const struct span *span);
+/* The same to extend this node's span back to `first_ms`. */
 void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_ms);
 /* Before the partition's writes are dropped: later ones get a new span. If they extended the old
  * one, peers would take them to have seen and removed those. In the open transaction. */

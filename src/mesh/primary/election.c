@@ -27,6 +27,7 @@
 #include "primary/unmerged.h"
 #include "state/lookup.h"
 #include "sync/definitions.h"
+#include "sync/late/terms.h"
 #include "util/events.h"
 
 enum {
@@ -73,6 +74,17 @@ static bool is_unobtainable(const struct peer_link *l, unsigned p)
 	return report_shard(l, p)->is_stalled || partset_has(&l->primary.deferred, p);
 }
 
+/* Returns true if this node would have to fetch the peer's writes while clients wait. A former
+ * primary has to wait for that peer's ruling too, so it leads only if the peer cannot. */
+static bool lags_behind(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	const struct stance *theirs = &l->primary.stance;
+	if (terms_is_own_late(m, l, p))
+		return !l->primary.has_arrived || partset_has(&theirs->writing, p) ||
+		       (partset_has(&theirs->ready, p) && !priority_bars(m, p, l->peer->node_id));
+	return elapsed_us(m, l->report.target[p].since_us) > LAG_MAX_US;
+}
+
 /* Returns the partitions that this node could lead now. */
 static struct partset find_ready(const struct mesh *m)
 {
@@ -98,9 +110,7 @@ static struct partset find_ready(const struct mesh *m)
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
 		PARTSET_EACH (p, &l->report.behind) {
-			/* It would have to fetch this peer's writes while clients wait. */
-			if (reach_hears(m, l) && !is_unobtainable(l, p) &&
-			    elapsed_us(m, l->report.target[p].since_us) > LAG_MAX_US)
+			if (reach_hears(m, l) && !is_unobtainable(l, p) && lags_behind(m, l, p))
 				partset_remove(&ready, p);
 		}
 	}
@@ -366,7 +376,9 @@ static void activate(struct mesh *m)
 								  : !may_resume(m, p))
 			partset_remove(&confirmed, p);
 	}
-	if (partset_is_empty(&confirmed))
+	const struct partset unmarked = terms_mark(m, &confirmed);
+	confirmed = partset_without(confirmed, &unmarked);
+	if (partset_is_empty(&confirmed) || (!pr->is_spread && !partset_is_empty(&unmarked)))
 		return;
 	BH_ASSERT(pr->has_quorum && m->consensus == NULL);
 	partset_join(&pr->active, &confirmed);
@@ -393,5 +405,6 @@ void election_step(struct mesh *m)
 		PARTSET_EACH (p, &open)
 			claim(m, p);
 	}
+	(void)terms_mark(m, &pr->writable);
 	activate(m);
 }

@@ -1,8 +1,11 @@
-/* Who may become primary while replication is paused (ADR 134).
+/* Whose writes a new primary need not wait for (ADR 134, 159).
  *
- * A new primary normally has all writes of the peers that it hears. If two nodes cannot merge each
- * other's writes, neither ever would. The one that has the latest of those writes then leads
- * without the other's, which merge when the pause ends.
+ * It normally has all writes of the peers that it hears. It leads without a former primary's unsent
+ * writes, which it judges later (sync/late/). The terms in the vectors decide that, not the clocks.
+ *
+ * Nodes with the same term can have concurrent writes too, from `writers = any` or from a failover
+ * under an earlier release. If two cannot merge each other's, neither could ever lead. The one that
+ * has the latest of those writes then leads without the other's, which merge when the pause ends.
  *
  * Invariant: a node never defers the writes of a peer that has all of its own.
  */
@@ -11,6 +14,7 @@
 #include "membership/reach.h"
 #include "placement/ownership.h"
 #include "state/lookup.h"
+#include "sync/late/terms.h"
 #include "util/containers.h"
 
 enum { PATIENCE_US = 3000 * 1000 }; /* a short lack of memory is waited out */
@@ -53,7 +57,7 @@ static bool has_latest_write(const struct mesh *m, const struct peer_link *l, un
 		own_stamp = max_u64(own_stamp, latest_missing(ours, theirs));
 		peer_stamp = max_u64(peer_stamp, latest_missing(theirs, ours));
 	}
-	return own_stamp > peer_stamp || FAULT_BREAKS("primary.latest");
+	return own_stamp > peer_stamp;
 }
 
 static struct partset find_deferred(const struct mesh *m, const struct peer_link *l)
@@ -78,8 +82,18 @@ static struct partset find_deferred(const struct mesh *m, const struct peer_link
 
 void unmerged_assess(struct mesh *m)
 {
-	for (unsigned i = 0; i < m->links; i++)
-		m->link[i]->primary.deferred = find_deferred(m, m->link[i]);
+	for (unsigned i = 0; i < m->links; i++) {
+		struct peer_link *l = m->link[i];
+		l->primary.deferred = find_deferred(m, l);
+		PARTSET_EACH (p, &l->report.behind) {
+			const bool is_late = terms_is_own_late(m, l, p);
+			if (terms_is_peer_late(m, l, p) ||
+			    (is_late && FAULT_BREAKS("primary.latest")))
+				partset_add(&l->primary.deferred, p);
+			else if (is_late)
+				partset_remove(&l->primary.deferred, p);
+		}
+	}
 }
 
 const struct peer_link *unmerged_blocker(const struct mesh *m, unsigned p)

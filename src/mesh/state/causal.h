@@ -75,8 +75,7 @@ struct pending {
 	bool has_news;                  /* an item may have become safe */
 	bool is_full;                   /* over the limit even after the last round */
 	bool needs_reset;
-	bool awaits_late_writes; /* sync/late.c */
-	bool awaits_saving;      /* sync/rollback/ */
+	bool awaits_saving; /* sync/rollback/ */
 };
 
 struct gate {

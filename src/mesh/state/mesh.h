@@ -25,6 +25,7 @@
 #include "state/consensus.h"
 #include "state/crash.h"
 #include "state/definitions.h"
+#include "state/late.h"
 #include "state/membership.h"
 #include "state/messages.h"
 #include "state/offsets.h"
@@ -323,6 +324,7 @@ struct peer_link {
 	uint32_t rate[BH_PARTITIONS]; /* placement/load.c */
 	struct link_read_barrier read_barrier;
 	struct link_definition_acks definition_acks;
+	struct link_unsent unsent;
 };
 
 /* The state or piece that a worker is making for a peer. */
@@ -347,7 +349,8 @@ struct worker_channel {
 	struct mesh_stream *stream;
 	bool has_reported; /* ever */
 	bool is_ready;     /* it has on this stream */
-	bool knows_diffs;
+	bool knows_diffs, knows_history;
+	bool is_marking; /* the vectors do not show the result of WORKER_TERM yet */
 	bool is_polling, wants_poll, has_unpolled_deltas, is_sleeping;
 	uint64_t polled_us, polled_membership_hash;
 	uint64_t answered_us; /* when the last poll that was answered was sent */
@@ -380,7 +383,6 @@ struct worker_channel {
 	unsigned copy_unanswered;
 	struct disk_job_seen disk_job[COPIER_KINDS];
 	uint64_t deferred_bytes; /* causal mode: counts as unsent output */
-	struct buf late_deltas;  /* as in WORKER_DELTAS */
 };
 
 struct repair {
@@ -427,12 +429,6 @@ struct catch_up {
 	bool was_alone; /* it knew no other member at the last tick, and has had no link since */
 	bool serves_while_syncing;
 	bool is_refused; /* by a seed in strong mode */
-};
-
-/* A former primary's writes that wait for the rest of them (sync/late.c). */
-struct late_writes {
-	struct partset partitions;
-	uint64_t bytes, since_us;
 };
 
 struct mesh {
@@ -488,7 +484,7 @@ struct mesh {
 	struct routing routing;
 	struct load load;
 	struct primary primary;
-	struct late_writes late;
+	struct late late;
 	struct spool spool;
 	uint64_t piece_us; /* when a piece of a delta last went to a worker */
 	struct offsets offsets;

@@ -5,6 +5,8 @@
  * not move either, they are discarded so that the other partitions go on. That is always safe: the
  * vectors still show the lag, and repair.c fetches the deltas again.
  *
+ * A former primary's unsent deltas are dropped: the primary fetches its state instead (late/).
+ *
  * Deltas that wait for a state get extra room, since fetching them again may take another state.
  *
  * The pieces of a large delta wait in the same queues, but then go straight to the worker, which
@@ -18,7 +20,7 @@
 #include "sync/causal/cuts.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
-#include "sync/late.h"
+#include "sync/late/terms.h"
 #include "sync/repair.h"
 #include "sync/spool.h"
 #include "transport/channel.h"
@@ -26,7 +28,7 @@
 
 enum { STUCK_US = 250 * 1000, PIECES_US = 5000 * 1000 };
 
-enum verdict { VERDICT_KNOWN, VERDICT_USABLE, VERDICT_EARLY, VERDICT_OVERLAP };
+enum verdict { VERDICT_KNOWN, VERDICT_USABLE, VERDICT_EARLY, VERDICT_OVERLAP, VERDICT_LATE };
 
 static enum verdict judge(const struct mesh *m, const struct delta *delta)
 {
@@ -37,7 +39,9 @@ static enum verdict judge(const struct mesh *m, const struct delta *delta)
 		return VERDICT_OVERLAP;
 	if (vector_covers(fed, delta->span.last))
 		return VERDICT_KNOWN;
-	return vector_includes(fed, &delta->context) ? VERDICT_USABLE : VERDICT_EARLY;
+	if (!vector_includes(fed, &delta->context) || terms_hold_delta(m, delta))
+		return VERDICT_EARLY;
+	return terms_refuse_delta(m, delta) ? VERDICT_LATE : VERDICT_USABLE;
 }
 
 /* Returns false if the delta has to be held. */
@@ -60,8 +64,7 @@ static bool feed(struct mesh *m, struct peer_link *l, const struct delta *delta,
 	}
 	/* Refusing an overlap is left to the worker. */
 	if (verdict == VERDICT_OVERLAP ||
-	    (verdict == VERDICT_USABLE && !late_defer(m, delta, bytes) &&
-	     !causal_defer(m, WORKER_DELTAS, bytes)))
+	    (verdict == VERDICT_USABLE && !causal_defer(m, WORKER_DELTAS, bytes)))
 		channel_put_delta(part->channel, bytes);
 	if (verdict == VERDICT_USABLE) {
 		stored_add(&part->fed, &delta->span);
@@ -183,7 +186,7 @@ static bool has_recent_pieces(const struct mesh *m)
 
 bool inbox_expects_stubs(const struct mesh *m)
 {
-	uint64_t waiting = m->late.bytes + (m->causal != NULL ? m->causal->pending.bytes : 0);
+	uint64_t waiting = m->causal != NULL ? m->causal->pending.bytes : 0;
 	for (unsigned i = 0; i < m->links; i++)
 		waiting += m->link[i]->inbox.held_bytes;
 	return waiting > 0 || has_recent_pieces(m);

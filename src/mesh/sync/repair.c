@@ -22,7 +22,8 @@
 #include "sync/causal/room.h"
 #include "sync/copy.h"
 #include "sync/inbox.h"
-#include "sync/late.h"
+#include "sync/late/fetch.h"
+#include "sync/late/terms.h"
 #include "sync/spool.h"
 #include "sync/transfer.h"
 #include "transport/channel.h"
@@ -207,6 +208,17 @@ void repair_note_state(struct mesh *m, struct peer_link *l, unsigned p)
 		clear_needs_state(m->link[i], p);
 }
 
+void repair_feed_state(struct mesh *m, const struct vector *v, struct buf *state)
+{
+	const unsigned p = (uint8_t)state->data[0];
+	struct mesh_partition *part = &m->partition[p];
+	if (!causal_defer(m, WORKER_STATE_PUT, slice_of_buf(state)))
+		channel_put_state(part->channel, state);
+	part->channel->wants_poll = true;
+	stored_join(&part->fed, v);
+	partset_add(&m->releasable, p);
+}
+
 /* A state that arrives after its request was given up is still used if there is room, except in
  * strong mode, where it may be of another term. */
 bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
@@ -226,19 +238,16 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 	repair_note_state(m, l, p);
 	if (vector_includes(stored_get(&part->fed), &v) && !replace_is_due(m, p))
 		return true;
-	late_release(m);
-	if (!causal_defer(m, WORKER_STATE_PUT, slice_of_buf(state)))
-		channel_put_state(part->channel, state);
-	part->channel->wants_poll = true;
-	stored_join(&part->fed, &v);
-	partset_add(&m->releasable, p);
+	if (!late_takes_state(m, l, &v, state))
+		repair_feed_state(m, &v, state);
 	return true;
 }
 
 static bool is_responsive(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	return elapsed_us(m, l->stream->received_us) < SILENCE_US &&
-	       !report_shard(l, p)->is_stalled && causal_is_source(m, l);
+	       !report_shard(l, p)->is_stalled &&
+	       (causal_is_source(m, l) || late_awaits_state(m, l, p));
 }
 
 /* Returns true if the link's target has writes that will not arrive by themselves. */
@@ -247,7 +256,10 @@ static bool is_overdue(const struct mesh *m, const struct peer_link *l, unsigned
 	const struct target *target = &l->report.target[p];
 	if (replace_is_due(m, p))
 		return true;
-	if (!partset_has(&l->report.behind, p) || elapsed_us(m, target->since_us) < GRACE_US)
+	if (late_awaits_state(m, l, p))
+		return partset_has(&l->report.behind, p);
+	if (!partset_has(&l->report.behind, p) || elapsed_us(m, target->since_us) < GRACE_US ||
+	    terms_differ(m, l, p))
 		return false;
 	const struct vector *fed = stored_get(&m->partition[p].fed), *v = causal_goal(m, l, p);
 	bool is_missing = false;
@@ -311,12 +323,13 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 		repair_pause(m, p, REFUSAL_DISK, causal_goal(m, l, p), false);
 		return;
 	}
-	if (!partset_has(&l->repair.needs_state, p) && !replace_is_due(m, p)) {
+	if (!partset_has(&l->repair.needs_state, p) && !replace_is_due(m, p) &&
+	    !late_awaits_state(m, l, p)) {
 		partset_add(&l->repair.to_pull, p);
 		r->stage = REPAIR_PULL;
 	} else if (*states < STATES_IN_FLIGHT_MAX && !awaits_version_3(m, l)) {
 		if (*states == 0 && l->repair.synced == 0 && r->refusal == REFUSAL_NONE &&
-		    !replace_is_due(m, p))
+		    !replace_is_due(m, p) && !late_awaits_state(m, l, p))
 			events_log(m, false,
 				   "peer %s: state sync from node %u, whose backlog no longer "
 				   "has the missing writes",

@@ -25,6 +25,7 @@
 #include "crossshard/proxydeath.h"
 #include "gossip/cluster_command.h"
 #include "gossip/member_file.h"
+#include "gossip/unsent_files.h"
 #include "jobs/exports.h"
 #include "jobs/migrators.h"
 #include "jobs/snapshots.h"
@@ -253,6 +254,8 @@ static const struct permission permissions[CONTROL__COUNT] = {
 	[CONTROL_MIGRATE] = { on_migrate, sizeof(struct control_request), true, false, false },
 	[CONTROL_MEMBERS] = { member_file_take, sizeof(uint64_t), false, false, false },
 	[CONTROL_DEFINITIONS] = { on_definitions, 1, false, false, false },
+	[CONTROL_UNSENT] = { unsent_files_take, sizeof(struct control_unsent), false, false,
+			     false },
 	[CONTROL_PEER_ADMIN] = { member_requests_take, sizeof(uint32_t), false, false, false },
 	[CONTROL_IMPORT_LEASE] = { import_lease_take_request,
 				   sizeof(struct control_request) +
@@ -279,7 +282,8 @@ static bool is_of_role(enum role role, const struct permission *p)
 		       p->handle == on_config_ack || p->handle == member_file_take ||
 		       p->handle == cluster_command_take || p->handle == on_colocate ||
 		       p->handle == on_definitions || p->handle == member_requests_take ||
-		       p->handle == quarantine_take_culprits || p->handle == reshard_on_echo;
+		       p->handle == unsent_files_take || p->handle == quarantine_take_culprits ||
+		       p->handle == reshard_on_echo;
 	return role == ROLE_PROXY ? p->by_proxy : p->by_worker;
 }
 

@@ -13,6 +13,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/channel.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/crdt/history.h"
 #include "bulkhead/mesh/table.h"
 #include "bulkhead/store/vector.h"
 
@@ -330,7 +331,7 @@ static bool is_id_taken(unsigned node_id)
 		if (members.table.row[i].node_id == node_id)
 			return true;
 	}
-	return node_id == members.table.node_id;
+	return node_id == members.table.node_id || node_id == TERM_NODE_ID;
 }
 
 /* Members of different releases must agree on this function. */

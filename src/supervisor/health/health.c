@@ -24,6 +24,7 @@
 #include "config/users_wait.h"
 #include "disk/disk.h"
 #include "gossip/cluster_status.h"
+#include "gossip/unsent_files.h"
 #include "health/checkpoint_watch.h"
 #include "health/request_watch.h"
 #include "health/wal_watch.h"
@@ -510,6 +511,30 @@ static void check_history(const struct gossip_status *status, struct health *h)
 		    "CRDT.CONFLICTS");
 }
 
+/* The default quorum of an even number of members allows this, and so does a forced failover. */
+static void check_majority(const struct mesh_status *mesh, struct health *h)
+{
+	const struct mesh_primary_status *primary = &mesh->primary;
+
+	if (primary->own.partitions > 0 && 2 * primary->heard <= mesh->members &&
+	    (primary->heard >= primary->quorum || primary->obstacle[0] == '\0'))
+		add(h, HEALTH_NO_MAJORITY, amount(primary->heard, "members heard").text,
+		    "this node is primary without a majority, so the other members may have a "
+		    "primary too");
+}
+
+static void check_unsent(struct health *h)
+{
+	if (unsent_files_error() != 0)
+		add(h, HEALTH_UNSENT_WRITES, strerror(unsent_files_error()),
+		    "a former primary cannot catch up, because its conflicting writes cannot be "
+		    "saved in " UNSENT_DIR "/");
+	if (unsent_files_count() > 0)
+		add(h, HEALTH_UNSENT_WRITES, amount(unsent_files_count(), "files").text,
+		    "writes of a former primary were not applied; review the files in " UNSENT_DIR
+		    "/ of the data directory, and remove them");
+}
+
 static void check_catch_up(const struct mesh_status *mesh, bool is_current, struct health *h)
 {
 	const struct amount left = amount(mesh->missing_partitions, "partitions left");
@@ -599,6 +624,9 @@ static void check_cluster(const struct supervisor *sup, struct health *h)
 	if (is_current && sup->settings.primary_port != 0)
 		check_primary_port(&view.status.mesh, h);
 	check_history(&view.status, h);
+	check_unsent(h);
+	if (is_current && !cluster_mode(&sup->settings).has_consensus)
+		check_majority(&view.status.mesh, h);
 	check_catch_up(&view.status.mesh, is_current, h);
 	if (cluster_mode(&sup->settings).merges_causally)
 		check_causality(sup, is_current ? view.status.mesh.gate : MESH_GATE_OPEN, h);

@@ -19,7 +19,8 @@ src_feed_libfeed_a_SOURCES += \
 src_crdt_libcrdt_a_SOURCES += \
 	src/types/list/crdt/list.c \
 	src/types/list/crdt/list_id.c \
-	src/types/list/crdt/list_id.h
+	src/types/list/crdt/list_id.h \
+	src/types/list/crdt/list_object.h
 src_command_libcommand_a_SOURCES += \
 	src/types/list/command/list_change.c \
 	src/types/list/command/list_common.h \

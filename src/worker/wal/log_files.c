@@ -64,6 +64,11 @@ void log_told(struct worker *w, struct control_message *msg)
 		w->hooks.checkpoint_answer(w, msg);
 		return;
 	}
+	if (answer->request == LOG_READ && log->tail.stage == TAIL_OPENING) {
+		log_tail_take(log, answer->number, msg->fd);
+		msg->fd = -1;
+		return;
+	}
 	if (answer->request != LOG_NEXT || !log->is_next_asked) {
 		log->answer = *answer;
 		log->answer_fd = msg->fd;

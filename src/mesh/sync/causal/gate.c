@@ -290,12 +290,6 @@ static bool is_covered_by_cuts(const struct causal *c)
 	return true;
 }
 
-static bool is_merge_postponed(const struct pending *pending)
-{
-	return pending->needs_reset ||
-	       (pending->awaits_late_writes && pending->bytes > 0 && !FAULT_BREAKS("causal.late"));
-}
-
 void gate_step(struct mesh *m)
 {
 	struct causal *c = m->causal;
@@ -314,7 +308,7 @@ void gate_step(struct mesh *m)
 	/* Open the gate only after every write merged outside a round has been applied and a cut
 	 * covers it. The opening round must merge all safe writes. */
 	if (!flushes && !gate->is_all_unverified && !gate->has_unanswered_flush &&
-	    !is_merge_postponed(&c->pending))
+	    !c->pending.needs_reset)
 		gate->is_verified = m->consensus != NULL
 					    ? log_can_complete(m)
 					    : is_covered_by_cuts(c) || ask_all_members(m);

@@ -139,8 +139,7 @@ bool causal_defers_messages(const struct mesh *m)
 bool pending_is_ready(const struct causal *c)
 {
 	return c->pending.has_news && c->pending.bytes > 0 && !c->pending.needs_reset &&
-	       !c->pending.awaits_late_writes && !c->pending.awaits_saving &&
-	       partset_is_empty(&c->pending.states.used);
+	       !c->pending.awaits_saving && partset_is_empty(&c->pending.states.used);
 }
 
 static bool is_safe(const struct pending *pending, unsigned type, struct slice item)

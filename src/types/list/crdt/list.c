@@ -9,6 +9,8 @@
  *   state             (id | value as a byte string) for each element
  *   part              PART_RANGE u8 | a bit for each excluded end u8 | two ids as byte strings
  */
+#include <stdlib.h>
+
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/notify.h"
@@ -20,6 +22,7 @@
 #include "object/scratch.h"
 #include "replica-local.h"
 #include "types/list/crdt/list_id.h"
+#include "types/list/crdt/list_object.h"
 #include "types/list/store/mutate_list.h"
 
 /* The kinds of insertions, and those of removals, differ only in their keyspace event. */
@@ -735,6 +738,59 @@ static void remove_list(struct object *o, const struct op *op)
 	if (object_meta(o) == NULL)
 		o->event = NULL;
 }
+
+/* ---- a former primary's writes ---- */
+
+bool list_op_inserts(struct wire payload, struct slice *ret_value)
+{
+	const unsigned kind = wire_u8(&payload);
+	(void)wire_list_id(&payload);
+	*ret_value = wire_take(&payload, payload.left);
+	return kind <= OP_LINSERT;
+}
+
+static int compare_dots(const void *a, const void *b)
+{
+	const uint64_t *x = a, *y = b;
+	return *x < *y ? -1 : *x > *y;
+}
+
+void list_select_elements(struct object *o, struct buf *dots, struct buf *out)
+{
+	const size_t count = dots->len / sizeof(uint64_t);
+	const struct entry *meta = object_meta(o);
+	if (count == 0 || meta == NULL)
+		return;
+	qsort(dots->data, count, sizeof(uint64_t), compare_dots);
+	struct list_place id = place_at(meta, 0), value = place_at(object_data(o), 0);
+	do {
+		const uint64_t dot = id_of(id.at).dot;
+		if (bsearch(&dot, dots->data, count, sizeof(dot), compare_dots) != NULL)
+			dump_element(&id, &value, out);
+	} while (list_next(&id) && list_next(&value));
+}
+
+void list_push_selected(const struct object *o, struct slice elements)
+{
+	struct buf *heads = replica_buffer(o->r);
+	struct wire in = wire_of(elements);
+	struct list_edit ed;
+	if (elements.len == 0)
+		return;
+	open_list(&ed, o, o->db);
+	for (struct element e; read_element(&in, &e);) {
+		if (e.id.is_descending)
+			buf_append(heads, &e.value, sizeof(e.value));
+		else
+			mut_list_push(&ed, false, e.value.ptr, e.value.len);
+	}
+	const struct slice *values = (const void *)heads->data;
+	for (size_t i = heads->len / sizeof(*values); i-- > 0;)
+		mut_list_push(&ed, true, values[i].ptr, values[i].len);
+	(void)mut_list_close(&ed, LIST_FIT_NOT);
+}
+
+/* ---- the type ---- */
 
 static bool convert(struct object *o, struct conversion *c)
 {

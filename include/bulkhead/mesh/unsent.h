@@ -1,0 +1,19 @@
+/* The transactions of a former primary that this node has rejected (ADR 159), as RESP commands. The
+ * mesh does no I/O, so its driver saves them. Nothing of that node is merged meanwhile.
+ */
+#ifndef BULKHEAD_MESH_UNSENT_H
+#define BULKHEAD_MESH_UNSENT_H
+
+#include "bulkhead/crdt/wire.h"
+
+struct mesh;
+
+/* Says that the driver saves them. Before the first step. Otherwise nothing can be rejected, and
+ * unsent writes merge as concurrent ones. */
+void mesh_unsent_attach(struct mesh *m);
+/* Returns the number of the text that waits to be saved, or 0. *ret lasts until the next step. */
+uint64_t mesh_unsent_text(const struct mesh *m, struct slice *ret);
+/* That text is durable. */
+void mesh_unsent_saved(struct mesh *m, uint64_t number);
+
+#endif

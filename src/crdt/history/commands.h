@@ -1,0 +1,23 @@
+/* Changes as the RESP commands that repeat them, for an operator. */
+#ifndef BULKHEAD_CRDT_HISTORY_COMMANDS_H
+#define BULKHEAD_CRDT_HISTORY_COMMANDS_H
+
+#include "bulkhead/crdt/wire.h"
+#include "bulkhead/store/effect.h"
+#include "bulkhead/store/entry.h"
+
+#define LENGTH_UNKNOWN UINT64_MAX
+
+/* Appends the commands for an effect; none for an expiry or an eviction. Returns false, with
+ * nothing appended, if only the key's whole value can express it. A list's insertion becomes RPUSH.
+ * Removals from lists and trims of streams are left to commands_of_removal(). */
+bool commands_of_effect(const struct effect *e, struct buf *out);
+/* Turns the commands of a list's insertion into LPUSH. */
+void commands_push_at_head(char *commands);
+/* For EFFECT_LIST_REMOVE and EFFECT_STREAM_TRIM, given the value's length afterwards. Returns false
+ * like commands_of_effect(). */
+bool commands_of_removal(const struct effect *e, uint64_t length, struct buf *out);
+/* Appends the command that gives the key this value and TTL, or that deletes it for NULL. */
+void commands_of_value(struct slice key, const struct entry *value, struct buf *out);
+
+#endif

@@ -1,0 +1,639 @@
+/* A ruling lists a partition's unsent writes, each accepted or rejected with its transaction.
+ * Gossip makes it from the conflicts that all shards report (mesh/sync/late.c).
+ *
+ * The former primary's state is merged as any other, so the nodes converge whatever the ruling
+ * says. The same transaction then *restores* each key that has a rejected write: it stores the
+ * value from before the merge as a new write, which has seen the unsent ones and so replaces them
+ * on every node. Accepted pushes are repeated on a restored list.
+ *
+ * If the list may lack writes, the merge is tried first and rolled back. That shows the strays
+ * (crdt/history.h). If they are to be saved, the merge is refused, the next WORKER_JUDGED reports
+ * them with their merged values, and from then on they are restored too.
+ *
+ * Invariant: a late state is merged only if, in that very transaction, each key that changes is
+ * restored or has no conflict.
+ */
+#include "history/ruling.h"
+
+#include <stdlib.h>
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/store/memory.h"
+#include "bulkhead/store/notify.h"
+#include "bulkhead/store/value.h"
+#include "history/commands.h"
+#include "history/touched.h"
+#include "merge/transact.h"
+#include "object/key.h"
+#include "object/scratch.h"
+#include "types/list/crdt/list_object.h"
+#include "types/stream/store/mutate_stream.h"
+
+enum {
+	SIZE_SAMPLES = 8,
+	RESTORE_COPIES = 4, /* the kept value, the new one, its delta and its WAL frame */
+	STRAY_COPIES = 4,   /* the commands here, in the answer, in gossip and in the supervisor */
+};
+#define STRAY_BYTES_MAX (STATE_BYTES_MAX / 2)
+
+struct ruling {
+	unsigned partition, origin;
+	uint64_t number; /* of gossip's case */
+	enum unsent_extent extent;
+	enum stray_rule stray_rule;
+	enum stray_finding finding; /* of the last trial */
+	struct buf listed, strays;  /* encoded writes; a stray is a rejected one */
+	struct buf unreported;      /* the latest strays again, with their commands */
+	struct buf index;           /* of both, as struct unsent_write, sorted by key */
+};
+
+/* The writes of one key. */
+struct group {
+	const struct unsent_write *first, *end;
+	unsigned flags; /* of any */
+};
+
+#define GROUP_EACH(w, g) for (const struct unsent_write *w = (g)->first; w < (g)->end; w++)
+
+static void cancel(struct replica *r, unsigned partition)
+{
+	struct ruling *ruling = r->rulings[partition];
+	if (ruling == NULL)
+		return;
+	buf_free(&ruling->listed);
+	buf_free(&ruling->strays);
+	buf_free(&ruling->unreported);
+	buf_free(&ruling->index);
+	mem_free(ruling);
+	r->rulings[partition] = NULL;
+}
+
+void ruling_cancel_all(struct replica *r)
+{
+	for (unsigned p = r->first; p < r->end; p++)
+		cancel(r, p);
+}
+
+static int by_key(const void *a, const void *b)
+{
+	const struct unsent_write *x = a, *y = b;
+	if (x->db != y->db)
+		return x->db < y->db ? -1 : 1;
+	if (x->key.len != y->key.len)
+		return x->key.len < y->key.len ? -1 : 1;
+	return x->key.len > 0 ? memcmp(x->key.ptr, y->key.ptr, x->key.len) : 0;
+}
+
+static void index_writes(struct buf *index, const struct buf *encoded)
+{
+	struct wire in = wire_of(slice_of_buf(encoded));
+	for (struct unsent_write w; unsent_write_next(&in, &w);)
+		buf_append(index, &w, sizeof(w));
+	if (index->len > 0)
+		qsort(index->data, index->len / sizeof(struct unsent_write),
+		      sizeof(struct unsent_write), by_key);
+}
+
+/* Begin with an empty group. Returns false after the last. */
+static bool next_group(const struct buf *index, struct group *g)
+{
+	const struct unsent_write *all = (const void *)index->data;
+	const size_t count = index->len / sizeof(*all);
+	if (count == 0 || g->end == all + count)
+		return false;
+	g->first = g->end = g->end != NULL ? g->end : all;
+	for (g->flags = 0; g->end < all + count && by_key(g->first, g->end) == 0; g->end++)
+		g->flags |= g->end->flags;
+	return true;
+}
+
+static struct entry *find(const struct replica *r, const struct unsent_write *w)
+{
+	const struct key k = key_in_partition(w->partition, w->key);
+	return keyspace_find(r->sh, w->db, &k);
+}
+
+/* ---- judging ---- */
+
+/* An element that is added to a queue, or taken from it, changes none that the primary has written.
+ * So in doubt it is accepted. */
+static bool is_of_queue(const struct unsent_write *w)
+{
+	return (w->type == TYPE_LIST || w->type == TYPE_STREAM) && !(w->flags & WRITE_MOVES);
+}
+
+/* Returns true if the write may undo or alter one that `theirs` lacks. */
+static bool conflicts(const struct replica *r, const struct ruling *ruling,
+		      const struct unsent_write *w, const struct vector *theirs)
+{
+	const struct entry *e = find(r, w);
+	const bool is_absent = e == NULL;
+	if (is_absent ? w->action == ACTION_REMOVE : vector_covers(theirs, e->stamp))
+		return false;
+	if (!is_absent && w->type != WRITE_ANY_TYPE && w->type != entry_type(e))
+		return true;
+	if (!touched_is_complete(r, w->partition, theirs))
+		return !is_of_queue(w);
+	if (touched_was_flushed(r, w->partition, w->db))
+		return true;
+	if (is_of_queue(w) && touched_is_crowded(r))
+		return false;
+	/* The key may have other writes, which are not listed. */
+	if (ruling->extent != UNSENT_ALL && !is_of_queue(w))
+		return !is_absent || touched_conflicts(r, w, 0, ACTION_SET, false);
+	if (!(w->flags & (WRITE_OF_MEMBER | WRITE_MOVES)))
+		return touched_conflicts(r, w, 0, w->action, is_absent);
+	/* The primary has moved the same element, and may have finished with it. */
+	if (w->flags & WRITE_MOVES ? touched_conflicts(r, w, w->member, ACTION_SET, false)
+				   : touched_conflicts(r, w, w->member, w->action, is_absent))
+		return true;
+	return touched_conflicts(r, w, 0, ACTION_ADD, is_absent);
+}
+
+/* Appends the sequence of each accepted write that conflicts. */
+static void list_conflicts(const struct replica *r, const struct ruling *ruling,
+			   const struct vector *theirs, struct buf *out)
+{
+	struct wire in = wire_of(slice_of_buf(&ruling->listed));
+	for (struct unsent_write w; unsent_write_next(&in, &w);) {
+		if (!(w.flags & WRITE_IS_REJECTED) && conflicts(r, ruling, &w, theirs))
+			wire_put_varint(out, w.sequence);
+	}
+}
+
+static bool check_writes(struct wire in, unsigned partition)
+{
+	struct key k;
+	for (struct unsent_write w; unsent_write_next(&in, &w);) {
+		key_init(&k, w.key.ptr, (uint32_t)w.key.len);
+		(void)wire_require(&in, w.partition == partition && k.partition == partition);
+	}
+	return !in.is_bad;
+}
+
+void ruling_serve(struct replica *r, struct wire *in, struct buf *out)
+{
+	struct vector theirs;
+	const uint64_t number = wire_varint(in);
+	const unsigned p = wire_u8(in), extent = wire_u8(in), stray_rule = wire_u8(in);
+	const unsigned origin = (unsigned)wire_varint(in);
+	if (!wire_vector(in, &theirs) || !wire_require(in, replica_owns(r, p)))
+		return;
+	const struct slice listed = wire_take(in, in->left);
+	if (r->rulings[p] != NULL && r->rulings[p]->number != number)
+		cancel(r, p);
+	if (r->rulings[p] == NULL)
+		r->rulings[p] = mem_calloc(1, sizeof(struct ruling));
+	struct ruling *ruling = r->rulings[p];
+	ruling->partition = p;
+	ruling->origin = origin;
+	ruling->number = number;
+	ruling->extent = extent;
+	ruling->stray_rule = stray_rule;
+	buf_clear(&ruling->listed);
+	if (check_writes(wire_of(listed), p))
+		buf_append(&ruling->listed, listed.ptr, listed.len);
+	else
+		ruling->extent = UNSENT_UNKNOWN; /* the peer's fault, so not a malformed request */
+	const size_t begin = worker_message_begin(out, WORKER_JUDGED);
+	wire_put_varint(out, number);
+	wire_put_u8(out, p);
+	wire_put_u8(out, ruling->finding);
+	const size_t section = wire_begin_section(out);
+	list_conflicts(r, ruling, &theirs, out);
+	wire_end_section(out, section);
+	buf_append(out, ruling->unreported.data, ruling->unreported.len);
+	buf_free(&ruling->unreported);
+	wire_end_section(out, begin);
+}
+
+/* ---- strays ---- */
+
+struct merging {
+	struct effect_sink sink; /* of a trial */
+	struct ruling *ruling;
+	enum refusal (*merge)(struct replica *r, void *arg);
+	void *arg;
+	bool is_tried;                  /* the trial has run to its end */
+	struct buf changed;             /* keys, as encoded writes */
+	struct buf suspects, summaries; /* those that may be strays; their merged values */
+	struct buf strays;
+};
+
+/* Returns true if the file will have all that the merge does to the key, or needs nothing. */
+static bool explains(const struct group *g)
+{
+	bool lacks_commands = false;
+	GROUP_EACH(w, g)
+	{
+		if (w->sequence == UINT64_MAX)
+			return true; /* a known stray */
+		lacks_commands |=
+			(w->flags & WRITE_IS_REJECTED) && (w->flags & WRITE_LACKS_COMMANDS);
+	}
+	return !lacks_commands;
+}
+
+static bool explains_all(const struct replica *r, const struct ruling *ruling,
+			 const struct vector *theirs)
+{
+	const struct vector *ours = replicated_vector(r->sh, ruling->partition);
+	for (const struct span *s = theirs->span; s < theirs->span + theirs->count; s++) {
+		if (stamp_node(s->last) != ruling->origin && !vector_covers_span(ours, s))
+			return false;
+	}
+	for (struct group g = { 0 }; next_group(&ruling->index, &g);) {
+		if (!explains(&g))
+			return false;
+	}
+	return ruling->extent == UNSENT_ALL;
+}
+
+static void put_stray(struct buf *out, unsigned partition, unsigned db, struct slice key)
+{
+	unsent_write_put(out, &(struct unsent_write){ .sequence = UINT64_MAX,
+						      .partition = partition,
+						      .db = db,
+						      .flags = WRITE_IS_REJECTED,
+						      .key = key });
+}
+
+static void note_change(struct effect_sink *sink, const struct effect *e)
+{
+	struct merging *m = (struct merging *)(void *)sink;
+	if (!effect_is_hidden(e) && e->kind != EFFECT_PARTITION_ADOPT)
+		put_stray(&m->changed, e->partition, e->db, (struct slice){ e->key, e->key_len });
+}
+
+/* The adoption of a copy has no effect for each key, so any may change. */
+static void note_staged(struct replica *r, struct merging *m)
+{
+	const unsigned p = m->ruling->partition, mark = replica_mark(r);
+	for (unsigned db = 0; db < BH_MEMBER_DBS && replicated_has_staged(r->sh, p); db++) {
+		struct buf *names = replica_buffer(r);
+		key_list(r->sh, db, p, names);
+		key_list(r->sh, STAGED_DB + db, p, names);
+		for (struct wire in = wire_of(slice_of_buf(names)); in.left > 0;)
+			put_stray(&m->changed, p, db, wire_bytes(&in));
+		replica_release(r, mark);
+	}
+}
+
+static void list_suspects(struct replica *r, struct merging *m)
+{
+	struct buf *index = replica_buffer(r);
+	struct group known = { 0 };
+	bool has_known = next_group(&m->ruling->index, &known);
+	index_writes(index, &m->changed);
+	for (struct group g = { 0 }; next_group(index, &g);) {
+		while (has_known && by_key(known.first, g.first) < 0)
+			has_known = next_group(&m->ruling->index, &known);
+		if (!has_known || by_key(known.first, g.first) != 0 || !explains(&known))
+			unsent_write_put(&m->suspects, g.first);
+	}
+}
+
+struct summary {
+	uint8_t type, digest[KEYSPACE_DIGEST_BYTES];
+};
+
+static struct summary summary_of(const struct entry *e)
+{
+	struct summary s = { .type = e != NULL ? (uint8_t)entry_type(e) : WRITE_ANY_TYPE };
+	if (e != NULL)
+		keyspace_digest_entry(e, s.digest);
+	return s;
+}
+
+/* This and the next function always refuse, for the rollback. */
+static enum refusal try_for_digests(struct replica *r, void *arg)
+{
+	struct merging *m = arg;
+	note_staged(r, m);
+	const enum refusal refusal = m->merge(r, m->arg);
+	if (refusal != REFUSAL_NONE)
+		return refusal;
+	list_suspects(r, m);
+	struct wire in = wire_of(slice_of_buf(&m->suspects));
+	for (struct unsent_write w; unsent_write_next(&in, &w);) {
+		const struct summary merged = summary_of(find(r, &w));
+		buf_append(&m->summaries, &merged, sizeof(merged));
+	}
+	m->is_tried = true;
+	return REFUSAL_GAP;
+}
+
+static enum refusal try_for_commands(struct replica *r, void *arg)
+{
+	struct merging *m = arg;
+	struct buf *out = &m->ruling->unreported;
+	const enum refusal refusal = m->merge(r, m->arg);
+	if (refusal != REFUSAL_NONE)
+		return refusal;
+	struct buf *commands = replica_buffer(r);
+	struct wire in = wire_of(slice_of_buf(&m->strays));
+	for (struct unsent_write w; unsent_write_next(&in, &w); buf_clear(commands)) {
+		const struct entry *e = find(r, &w);
+		const uint64_t bytes =
+			out->len + (e != NULL ? value_bytes(r->sh, e, SIZE_SAMPLES) : 0);
+		if (bytes > STRAY_BYTES_MAX)
+			return REFUSAL_TOO_LARGE;
+		if (!memory_allows_heap(r->sh, STRAY_COPIES * bytes))
+			return REFUSAL_MEMORY;
+		commands_of_value(w.key, e, commands);
+		w.commands = slice_of_buf(commands);
+		unsent_write_put(out, &w);
+	}
+	m->is_tried = true;
+	return REFUSAL_GAP;
+}
+
+static enum refusal try(struct replica *r, struct merging *m,
+			enum refusal (*fn)(struct replica *r, void *arg))
+{
+	struct shardpage *page = r->sh->page;
+	struct effect_sink *const sink = r->sh->sink;
+	const uint64_t changes = page->changes, rollbacks = page->stats.rollbacks,
+		       merged = page->replica.states_merged;
+	m->is_tried = false;
+	r->sh->sink = &m->sink;
+	const enum refusal refusal = replica_transact(r, fn, m);
+	r->sh->sink = sink;
+	page->changes = changes;
+	page->stats.rollbacks = rollbacks;
+	page->replica.states_merged = merged;
+	return m->is_tried ? REFUSAL_NONE : refusal;
+}
+
+/* Lists the suspects whose value the merge changes. */
+static enum stray_finding list_strays(const struct replica *r, struct merging *m,
+				      const struct vector *theirs)
+{
+	const struct summary *merged = (const void *)m->summaries.data;
+	struct wire in = wire_of(slice_of_buf(&m->suspects));
+	bool has_conflict = false;
+	for (struct unsent_write w; unsent_write_next(&in, &w); merged++) {
+		const struct summary now = summary_of(find(r, &w));
+		if (memcmp(&now, merged, sizeof(now)) == 0)
+			continue;
+		unsent_write_put(&m->strays, &w);
+		w.type = merged->type;
+		w.action = is_of_queue(&w) ? ACTION_ADD : ACTION_SET;
+		has_conflict |= conflicts(r, m->ruling, &w, theirs);
+	}
+	if (has_conflict)
+		return FOUND_CONFLICT;
+	return m->strays.len > 0 ? FOUND_HARMLESS_STRAYS : FOUND_NO_STRAY;
+}
+
+/* Returns REFUSAL_GAP if gossip has to hear of the result first. */
+static enum refusal find_strays(struct replica *r, struct merging *m, const struct vector *theirs)
+{
+	struct ruling *ruling = m->ruling;
+	enum refusal refusal = try(r, m, try_for_digests);
+	if (refusal != REFUSAL_NONE)
+		return refusal;
+	ruling->finding = list_strays(r, m, theirs);
+	if (ruling->stray_rule == STRAYS_SURVEY ||
+	    (ruling->stray_rule == STRAYS_ACCEPT && ruling->finding == FOUND_CONFLICT))
+		return REFUSAL_GAP;
+	if (ruling->stray_rule == STRAYS_ACCEPT || ruling->finding == FOUND_NO_STRAY)
+		return REFUSAL_NONE;
+	refusal = try(r, m, try_for_commands);
+	if (refusal != REFUSAL_NONE) {
+		buf_free(&m->ruling->unreported);
+		return refusal;
+	}
+	buf_append(&m->ruling->strays, m->strays.data, m->strays.len);
+	return REFUSAL_GAP;
+}
+
+/* ---- restoring ---- */
+
+/* Returns the name under which the value is kept during the merge. It lies in a replica buffer. */
+static struct key kept_name(struct replica *r, const struct unsent_write *w)
+{
+	const struct key k = key_in_partition(w->partition, w->key);
+	const struct object o = key_object(r, w->db, &k, TYPE_STRING);
+	return object_derive_key(&o, 1, replica_buffer(r)); /* no write has this dot */
+}
+
+/* The copy is gone before the commit, so neither it nor its removal is logged. */
+static const struct entry *keep(struct replica *r, const struct unsent_write *w)
+{
+	struct shard *sh = r->sh;
+	struct effect_sink *const sink = sh->sink;
+	const struct entry *e = find(r, w);
+	const unsigned mark = replica_mark(r);
+	const struct key name = kept_name(r, w);
+	sh->sink = NULL;
+	if (e != NULL)
+		e = mut_value_copy(sh, e, hidden_db(w->db, HIDDEN_DERIVED), &name, NULL);
+	sh->sink = sink;
+	replica_release(r, mark);
+	return e;
+}
+
+/* An adoption has detached the copy with its table, which stays readable until the commit. */
+static void discard_kept(struct replica *r, const struct unsent_write *w)
+{
+	struct shard *sh = r->sh;
+	struct effect_sink *const sink = sh->sink;
+	const struct key name = kept_name(r, w);
+	const unsigned db = hidden_db(w->db, HIDDEN_DERIVED);
+	struct entry *e = keyspace_find(sh, db, &name);
+	sh->sink = NULL;
+	if (e != NULL)
+		mut_key_remove(sh, db, &name, e, REMOVE_DELETED);
+	sh->sink = sink;
+}
+
+static void restore(struct replica *r, const struct group *g, const struct entry *kept)
+{
+	struct shard *sh = r->sh;
+	const unsigned db = g->first->db, mark = replica_mark(r);
+	const struct key k = key_in_partition(g->first->partition, g->first->key);
+	const uint64_t fixed_stamp = sh->tx.fixed_stamp;
+	struct buf *dots = replica_buffer(r), *pushed = replica_buffer(r);
+	GROUP_EACH(w, g)
+	{
+		struct wire detail = wire_of(w->detail);
+		if ((w->flags & (WRITE_PUSHES | WRITE_IS_REJECTED)) == WRITE_PUSHES)
+			wire_put_u64(dots, wire_u64(&detail));
+	}
+	struct object list = key_locate(r, db, &k, TYPE_LIST);
+	list_select_elements(&list, dots, pushed);
+	sh->tx.fixed_stamp = 0;
+	struct entry *merged = keyspace_find(sh, db, &k);
+	if (merged != NULL)
+		mut_key_remove(sh, db, &k, merged, REMOVE_DELETED);
+	if (kept != NULL)
+		(void)mut_value_copy(sh, kept, db, &k, NULL);
+	list_push_selected(&list, slice_of_buf(pushed));
+	sh->tx.fixed_stamp = fixed_stamp;
+	discard_kept(r, g->first);
+	replica_release(r, mark);
+}
+
+/* Returns the stream's group that the write has delivered an entry of, or NULL. */
+static struct stream_group *group_of_delivery(const struct entry *e, const struct unsent_write *w,
+					      struct stream_id *ret)
+{
+	struct wire in = wire_of(w->detail);
+	ret->ms = wire_u64(&in);
+	ret->seq = wire_u64(&in);
+	if (!(w->flags & WRITE_DELIVERS) || e == NULL || entry_type(e) != TYPE_STREAM)
+		return NULL;
+	return stream_group_find(stream_of(e), (struct stream_name){ in.at, (uint32_t)in.left });
+}
+
+/* Returns true if the primary has delivered the entry too, and has it acknowledged. */
+static bool is_finished(const struct replica *r, const struct unsent_write *w)
+{
+	const struct entry *e = w->flags & WRITE_DELIVERS ? find(r, w) : NULL;
+	struct stream_entry unused;
+	struct stream_id id;
+	const struct stream_group *g = group_of_delivery(e, w, &id);
+	return g != NULL && stream_id_compare(id, g->last) <= 0 &&
+	       stream_find(stream_of(e), id, &unused) && stream_pending_find(g, id) == NULL;
+}
+
+static void acknowledge(struct replica *r, const struct unsent_write *w)
+{
+	const struct key k = key_in_partition(w->partition, w->key);
+	const uint64_t fixed_stamp = r->sh->tx.fixed_stamp;
+	struct entry *e = find(r, w);
+	struct stream_edit ed;
+	struct stream_id id;
+	struct stream_group *g = group_of_delivery(e, w, &id);
+	if (g == NULL)
+		return;
+	r->sh->tx.fixed_stamp = 0;
+	mut_stream_open(&ed, r->sh, w->db, &k, e);
+	(void)mut_pending_remove(&ed, g, id);
+	r->sh->tx.fixed_stamp = fixed_stamp;
+}
+
+/* What follows the merge: a key to restore, or with an empty group a delivery to take back. */
+struct amendment {
+	struct group group;
+	const struct entry *kept;
+};
+
+/* Returns the bytes of the values to restore. */
+static uint64_t list_amendments(const struct replica *r, const struct ruling *ruling,
+				struct buf *out)
+{
+	uint64_t bytes = 0;
+	for (struct group g = { 0 }; next_group(&ruling->index, &g);) {
+		if (g.flags & WRITE_IS_REJECTED) {
+			const struct entry *e = find(r, g.first);
+			bytes += e != NULL ? value_bytes(r->sh, e, SIZE_SAMPLES) : 0;
+			buf_append(out, &(struct amendment){ .group = g },
+				   sizeof(struct amendment));
+			continue;
+		}
+		GROUP_EACH(w, &g)
+		{
+			if (is_finished(r, w))
+				buf_append(out, &(struct amendment){ .group = { w, w, 0 } },
+					   sizeof(struct amendment));
+		}
+	}
+	return bytes;
+}
+
+static enum refusal merge_and_amend(struct replica *r, void *arg)
+{
+	const struct merging *m = arg;
+	struct buf *list = replica_buffer(r);
+	const uint64_t bytes = list_amendments(r, m->ruling, list);
+	if (bytes > 0 && !memory_allows(r->sh, RESTORE_COPIES * bytes))
+		return REFUSAL_MEMORY;
+	struct amendment *all = (void *)list->data;
+	const size_t count = list->len / sizeof(*all), events = notify_mark(r->sh);
+	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
+	for (size_t i = 0; i < count; i++) {
+		if (all[i].group.first < all[i].group.end)
+			all[i].kept = keep(r, all[i].group.first);
+	}
+	const enum refusal refusal = m->merge(r, m->arg);
+	for (size_t i = 0; i < count && refusal == REFUSAL_NONE; i++) {
+		if (all[i].group.first < all[i].group.end)
+			restore(r, &all[i].group, all[i].kept);
+		else
+			acknowledge(r, all[i].group.first);
+	}
+	if (count > 0)
+		notify_drop(r->sh, events); /* they would tell of rejected writes */
+	return refusal;
+}
+
+/* ---- merging ---- */
+
+/* Sets *ret to the ruling that the merge must follow, or to NULL for an ordinary merge. */
+static enum refusal admit(struct replica *r, unsigned partition, const struct vector *theirs,
+			  struct ruling **ret)
+{
+	const struct vector *ours = replicated_vector(r->sh, partition);
+	const bool has_history = (r->poll_flags & POLL_HAS_ONE_WRITER) && !r->config.is_strong;
+	struct ruling *ruling = r->rulings[partition];
+	struct buf found = { 0 };
+	*ret = NULL;
+	if (has_history && vector_is_late(ours, theirs))
+		return REFUSAL_GAP;
+	if (!has_history || !vector_is_late(theirs, ours)) {
+		touched_lose_track(r, partition);
+		return REFUSAL_NONE;
+	}
+	if (ruling == NULL || ruling->unreported.len > 0)
+		return REFUSAL_GAP;
+	if (ruling->extent == UNSENT_TRUSTED)
+		return REFUSAL_NONE;
+	list_conflicts(r, ruling, theirs, &found);
+	const bool has_conflict = found.len > 0;
+	buf_free(&found);
+	buf_clear(&ruling->index);
+	index_writes(&ruling->index, &ruling->listed);
+	index_writes(&ruling->index, &ruling->strays);
+	*ret = ruling;
+	return has_conflict ? REFUSAL_GAP : REFUSAL_NONE;
+}
+
+enum refusal ruling_transact(struct replica *r, unsigned partition, const struct vector *theirs,
+			     enum refusal (*merge)(struct replica *r, void *arg), void *arg)
+{
+	struct merging m = { .sink = { note_change }, .merge = merge, .arg = arg };
+	struct effect_sink *const sink = r->sh->sink;
+	enum refusal refusal = admit(r, partition, theirs, &m.ruling);
+	if (refusal != REFUSAL_NONE)
+		return refusal;
+	if (m.ruling == NULL)
+		return replica_transact(r, merge, arg);
+	if (!explains_all(r, m.ruling, theirs))
+		refusal = find_strays(r, &m, theirs);
+	if (refusal == REFUSAL_NONE)
+		refusal = replica_transact(r, merge_and_amend, &m);
+	r->sh->sink = sink; /* a shortage may have ended keep() */
+	if (refusal == REFUSAL_NONE)
+		cancel(r, partition);
+	buf_free(&m.changed);
+	buf_free(&m.suspects);
+	buf_free(&m.summaries);
+	buf_free(&m.strays);
+	return refusal;
+}
+
+enum refusal ruling_check_in_place(struct replica *r, unsigned partition,
+				   const struct vector *theirs)
+{
+	struct ruling *ruling;
+	struct buf amendments = { 0 };
+	const enum refusal refusal = admit(r, partition, theirs, &ruling);
+	if (refusal != REFUSAL_NONE || ruling == NULL)
+		return refusal;
+	(void)list_amendments(r, ruling, &amendments);
+	const bool is_plain = amendments.len == 0 && explains_all(r, ruling, theirs);
+	buf_free(&amendments);
+	return is_plain ? REFUSAL_NONE : REFUSAL_MEMORY;
+}

@@ -1,0 +1,415 @@
+/* Only the WAL still knows which writes formed a transaction: a state does not, and the backlog is
+ * empty after a start from files. A frame is unsent in each partition where it has added a span
+ * that the primary's vector lacks. A replica can have such frames too. It has merged each
+ * partition's part on its own, so all that it has merged counts as one transaction.
+ *
+ * The first pass reads the frames, and notes each visible effect with its commands. The second goes
+ * backwards through the notes of each key, from its present value. That yields the length of a list
+ * at each write, and so the end at which it was pushed or popped.
+ *
+ * Invariant: the answer is UNSENT_ALL only if the frames are contiguous, reach the partitions'
+ * vectors, and begin with the WAL or with a write that the primary has. That write must be this
+ * node's own exactly if the unsent one is.
+ */
+#include "history/unsent.h"
+
+#include <stdlib.h>
+
+#include "bulkhead/base/mem.h"
+#include "bulkhead/effect/effect.h"
+#include "bulkhead/log/frame.h"
+#include "bulkhead/store/memory.h"
+#include "bulkhead/store/value.h"
+#include "history/commands.h"
+#include "history/touched.h"
+#include "object/key.h"
+#include "types/list/store/list.h"
+#include "types/stream/store/stream.h"
+
+enum {
+	SHARD_BITS = 8, /* of a sequence */
+	SIZE_SAMPLES = 8,
+	MEMORY_COPIES = 4, /* the notes, the answer, and both again in gossip */
+	BYTES_MIN = 256 << 10,
+	SPAN_WORDS = VECTOR_SPANS_MAX / 64 + 1,
+};
+
+/* Part of a buffer that may move. */
+struct extent {
+	size_t at, len;
+};
+
+struct note {
+	struct unsent_write write; /* its slices are set last */
+	struct extent key, detail, commands;
+	enum effect_kind kind;
+	uint64_t offset, count;
+	bool needs_value; /* no command expresses it */
+};
+
+struct listing {
+	struct replica *r;
+	struct slice primary[BH_PARTITIONS]; /* its vectors, encoded */
+	bool is_asked[BH_PARTITIONS];
+	uint64_t reached[BH_PARTITIONS][SPAN_WORDS]; /* a bit for each span whose end a frame has */
+	uint64_t bytes_max;                          /* of the names, and again of the commands */
+	uint64_t next_lsn, frames;
+	/* By whether they are this node's own: sent writes precede the first unsent one. */
+	bool has_beginning[2];
+	bool is_own; /* the frame that is being read */
+	enum unsent_extent extent;
+	struct buf notes, names, commands;
+};
+
+static struct slice slice_in(const struct buf *b, struct extent e)
+{
+	return (struct slice){ slice_of_buf(b).ptr + e.at, e.len };
+}
+
+static struct extent since(const struct buf *b, size_t at)
+{
+	return (struct extent){ at, b->len - at };
+}
+
+static bool primary_has(const struct listing *l, unsigned partition, uint64_t stamp)
+{
+	struct vector v;
+	struct wire in = wire_of(l->primary[partition]);
+	return in.left > 0 && wire_vector(&in, &v) && vector_covers(&v, stamp);
+}
+
+static void worsen(struct listing *l, enum unsent_extent extent)
+{
+	l->extent = extent > l->extent ? extent : l->extent;
+}
+
+/* ---- the first pass ---- */
+
+static enum write_action action_of(const struct effect *e)
+{
+	switch (e->kind) {
+	case EFFECT_KEY_REMOVE:
+		return e->reason == REMOVE_OVERWRITTEN ? ACTION_SET : ACTION_REMOVE;
+	case EFFECT_SET_REMOVE:
+	case EFFECT_HASH_REMOVE:
+	case EFFECT_ZSET_REMOVE:
+		return ACTION_REMOVE;
+	case EFFECT_COUNTER_ADD:
+	case EFFECT_COUNTER_ADD_FLOAT:
+	case EFFECT_HASH_ADD:
+	case EFFECT_HASH_ADD_FLOAT:
+	case EFFECT_ZSET_ADD:
+	case EFFECT_SET_ADD:
+	case EFFECT_SET_REFRESH:
+		return ACTION_ADD;
+	default:
+		return effect_type(e->kind) == TYPE_LIST || effect_type(e->kind) == TYPE_STREAM
+			       ? ACTION_ADD
+			       : ACTION_SET;
+	}
+}
+
+static void describe(struct listing *l, const struct effect *e, struct note *n)
+{
+	const int type = effect_value_type(e);
+	struct unsent_write *w = &n->write;
+	const size_t detail = l->names.len;
+	w->type = type >= 0 ? (unsigned)type : WRITE_ANY_TYPE;
+	w->action = action_of(e);
+	if (type >= 0 && l->r->types[type]->collection != NULL) {
+		w->flags = WRITE_OF_MEMBER;
+		w->member = touched_member((struct slice){ e->member, e->member_len });
+	} else if (e->kind == EFFECT_LIST_INSERT) {
+		w->flags = WRITE_PUSHES;
+		w->member = touched_member((struct slice){ e->value, e->value_len });
+		wire_put_u64(&l->names, e->stamp);
+	} else if (e->kind == EFFECT_LIST_REMOVE) {
+		w->flags = WRITE_POPS;
+	} else if (e->kind == EFFECT_PENDING_SET) {
+		w->flags = WRITE_DELIVERS;
+		wire_put_u64(&l->names, e->id.ms);
+		wire_put_u64(&l->names, e->id.seq);
+		buf_append(&l->names, e->member, e->member_len);
+	}
+	n->detail = since(&l->names, detail);
+}
+
+static void note_effect(struct listing *l, const struct wal_view *frame, const struct effect *e)
+{
+	struct note n = { .write = { .order = l->is_own ? frame->key : 0,
+				     .partition = e->partition,
+				     .db = e->db },
+			  .key = { l->names.len, e->key_len },
+			  .kind = e->kind,
+			  .offset = e->offset,
+			  .count = e->count };
+	if (l->notes.len / 4 + l->names.len + e->key_len > l->bytes_max) {
+		worsen(l, UNSENT_UNKNOWN);
+		return;
+	}
+	if (l->is_own && frame->shards == 0)
+		n.write.sequence = l->frames << SHARD_BITS | l->r->sh->index;
+	buf_append(&l->names, e->key, e->key_len);
+	describe(l, e, &n);
+	const size_t commands = l->commands.len;
+	if (commands + e->key_len + e->member_len + e->value_len > l->bytes_max)
+		n.write.flags |= WRITE_LACKS_COMMANDS;
+	else
+		n.needs_value = !commands_of_effect(e, &l->commands);
+	n.commands = since(&l->commands, commands);
+	buf_append(&l->notes, &n, sizeof(n));
+}
+
+static bool next_effect(struct wire *in, struct effect *ret)
+{
+	const size_t len = in->left > 0 ? effect_decode(in->at, in->left, ret) : 0;
+	(void)wire_take(in, len);
+	return len > 0;
+}
+
+static bool is_visible(const struct effect *e)
+{
+	if (e->kind == EFFECT_SET_REFRESH || e->kind == EFFECT_ZSET_REFRESH)
+		return e->db < BH_MEMBER_DBS; /* it gives the member a new dot */
+	return !effect_is_hidden(e);
+}
+
+static void note_reached(struct listing *l, unsigned partition, uint64_t stamp)
+{
+	const struct vector *v = replicated_vector(l->r->sh, partition);
+	for (uint64_t i = 0; i < v->count; i++)
+		l->reached[partition][i / 64] |= (uint64_t)(v->span[i].last == stamp) << i % 64;
+}
+
+/* Sets the partitions in which the frame is unsent. Returns false if there are none. */
+static bool find_unsent(struct listing *l, struct wire in, bool is_unsent[BH_PARTITIONS])
+{
+	bool has_unsent = false, has_sent = false, has_own = false;
+	for (struct effect e; next_effect(&in, &e);) {
+		if (e.kind != EFFECT_VECTOR_ADD)
+			continue;
+		const uint64_t stamp = replicated_span_of(&e).last;
+		has_own |= stamp_node(stamp) == l->r->config.node_id;
+		if (primary_has(l, e.partition, stamp)) {
+			has_sent = true;
+		} else if (l->is_asked[e.partition]) {
+			has_unsent = is_unsent[e.partition] = true;
+			note_reached(l, e.partition, stamp);
+		}
+	}
+	l->is_own = has_own;
+	if (has_unsent && !l->has_beginning[has_own])
+		worsen(l, UNSENT_LATEST);
+	l->has_beginning[has_own] |= has_sent;
+	return has_unsent;
+}
+
+static bool read_frame(void *arg, const struct wal_view *frame)
+{
+	struct listing *l = arg;
+	struct wire in = wire_of((struct slice){ frame->payload, frame->payload_bytes });
+	bool is_unsent[BH_PARTITIONS] = { 0 };
+	if (frame->lsn != l->next_lsn && l->frames > 0)
+		worsen(l, l->notes.len > 0 ? UNSENT_UNKNOWN : UNSENT_LATEST);
+	if (frame->lsn == 0)
+		l->has_beginning[false] = l->has_beginning[true] = true;
+	l->next_lsn = frame->lsn + frame->bytes;
+	l->frames++;
+	if (!find_unsent(l, in, is_unsent))
+		return true;
+	for (struct effect e; next_effect(&in, &e);) {
+		const bool is_of_all = e.partition == EFFECT_ALL_PARTITIONS;
+		if (!is_visible(&e) || !(is_of_all || is_unsent[e.partition]))
+			continue;
+		/* These change keys without naming them. */
+		if (e.kind == EFFECT_FLUSH || e.kind == EFFECT_PARTITION_ADOPT)
+			worsen(l, e.kind == EFFECT_FLUSH ? UNSENT_FLUSH : UNSENT_UNKNOWN);
+		else if (!is_of_all)
+			note_effect(l, frame, &e);
+	}
+	return true;
+}
+
+static bool has_reached_vectors(const struct listing *l)
+{
+	for (unsigned p = l->r->first; p < l->r->end; p++) {
+		const struct vector *v = replicated_vector(l->r->sh, p);
+		for (uint64_t i = 0; i < v->count && l->is_asked[p]; i++) {
+			if (!(l->reached[p][i / 64] >> i % 64 & 1) &&
+			    !primary_has(l, p, v->span[i].last))
+				return false;
+		}
+	}
+	return true;
+}
+
+/* ---- the second pass ---- */
+
+static bool has_same_key(const struct note *a, const struct note *b)
+{
+	return a->write.db == b->write.db && slice_equals(a->write.key, b->write.key);
+}
+
+/* Of one key, the latest note comes first. */
+static int by_key(const void *a, const void *b)
+{
+	const struct note *x = *(struct note *const *)a, *y = *(struct note *const *)b;
+	if (x->write.db != y->write.db)
+		return x->write.db < y->write.db ? -1 : 1;
+	if (x->key.len != y->key.len)
+		return x->key.len < y->key.len ? -1 : 1;
+	const int order =
+		x->key.len > 0 ? memcmp(x->write.key.ptr, y->write.key.ptr, x->key.len) : 0;
+	return order != 0 ? order : x < y ? 1 : -1;
+}
+
+static uint64_t length_of(const struct entry *value)
+{
+	if (value != NULL && entry_type(value) == TYPE_LIST)
+		return list_count(value);
+	return value != NULL && entry_type(value) == TYPE_STREAM ? stream_of(value)->length : 0;
+}
+
+static void finish_insertion(struct listing *l, struct note *n, uint64_t length)
+{
+	if (n->offset + 1 == length || (n->offset > 0 && length == LENGTH_UNKNOWN))
+		return;
+	if (n->offset > 0) {
+		n->write.flags &= ~(unsigned)WRITE_PUSHES;
+		n->needs_value = true;
+	} else if (n->commands.len > 0) {
+		commands_push_at_head(l->commands.data + n->commands.at);
+	}
+}
+
+static void finish_removal(struct listing *l, struct note *n, uint64_t length)
+{
+	const struct effect e = { .kind = n->kind,
+				  .key = n->write.key.ptr,
+				  .key_len = (uint32_t)n->key.len,
+				  .offset = n->offset,
+				  .count = n->count };
+	const size_t commands = l->commands.len;
+	if (commands + n->key.len > l->bytes_max)
+		n->write.flags |= WRITE_LACKS_COMMANDS;
+	else
+		n->needs_value = !commands_of_removal(&e, length, &l->commands);
+	n->commands = since(&l->commands, commands);
+}
+
+/* Completes a note, given the length after its write. Returns the length before. */
+static uint64_t finish_note(struct listing *l, struct note *n, uint64_t length)
+{
+	const bool removes = n->kind == EFFECT_LIST_REMOVE || n->kind == EFFECT_STREAM_TRIM;
+	if (n->kind == EFFECT_LIST_INSERT)
+		finish_insertion(l, n, length);
+	else if (removes)
+		finish_removal(l, n, length);
+	if (length == LENGTH_UNKNOWN || n->kind == EFFECT_KEY_REMOVE ||
+	    n->kind == EFFECT_STRING_SET)
+		return LENGTH_UNKNOWN;
+	if (removes || n->kind == EFFECT_STREAM_REMOVE)
+		return length + (removes ? n->count : 1);
+	return length - (n->kind == EFFECT_LIST_INSERT || n->kind == EFFECT_STREAM_ADD ||
+			 n->kind == EFFECT_STREAM_INSERT);
+}
+
+/* The key's final value replaces all its commands. Its writes then stand or fall together. */
+static void use_value(struct listing *l, struct note **notes, size_t count,
+		      const struct entry *value)
+{
+	const size_t commands = l->commands.len;
+	const uint64_t bytes = value != NULL ? value_bytes(l->r->sh, value, SIZE_SAMPLES) : 0;
+	for (size_t i = 0; i < count; i++) {
+		notes[i]->commands.len = 0;
+		notes[i]->write.flags &= ~(unsigned)WRITE_PUSHES;
+	}
+	if (commands + bytes <= l->bytes_max)
+		commands_of_value(notes[0]->write.key, value, &l->commands);
+	if (l->commands.len == commands || l->commands.len > 2 * l->bytes_max) {
+		l->commands.len = commands;
+		notes[0]->write.flags |= WRITE_LACKS_COMMANDS;
+	}
+	notes[0]->commands = since(&l->commands, commands);
+}
+
+static void finish_key(struct listing *l, struct note **notes, size_t count)
+{
+	const struct unsent_write *w = &notes[0]->write;
+	const struct key k = key_in_partition(w->partition, w->key);
+	const struct entry *value = keyspace_find(l->r->sh, w->db, &k);
+	uint64_t length = length_of(value);
+	bool needs_value = false;
+	for (size_t i = 0; i < count; i++) {
+		length = finish_note(l, notes[i], length);
+		needs_value |= notes[i]->needs_value;
+	}
+	if (needs_value)
+		use_value(l, notes, count, value);
+}
+
+static void put_notes(struct listing *l, struct buf *out)
+{
+	struct note *notes = (void *)l->notes.data;
+	const size_t count = l->notes.len / sizeof(*notes);
+	struct note **sorted = mem_calloc(count + 1, sizeof(struct note *));
+	for (size_t i = 0; i < count; i++) {
+		notes[i].write.key = slice_in(&l->names, notes[i].key);
+		notes[i].write.detail = slice_in(&l->names, notes[i].detail);
+		sorted[i] = &notes[i];
+	}
+	qsort(sorted, count, sizeof(struct note *), by_key);
+	for (size_t first = 0, end = 0; first < count; first = end) {
+		while (end < count && has_same_key(sorted[first], sorted[end]))
+			end++;
+		finish_key(l, sorted + first, end - first);
+	}
+	mem_free(sorted);
+	for (size_t i = 0; i < count; i++) {
+		notes[i].write.commands = slice_in(&l->commands, notes[i].commands);
+		unsent_write_put(out, &notes[i].write);
+	}
+}
+
+/* ---- the request ---- */
+
+static void read_request(struct listing *l, struct wire *in)
+{
+	l->bytes_max = wire_varint(in);
+	while (l->bytes_max > BYTES_MIN &&
+	       !memory_allows_heap(l->r->sh, MEMORY_COPIES * l->bytes_max))
+		l->bytes_max /= 2;
+	while (in->left > 0) {
+		struct vector v;
+		const unsigned p = wire_u8(in);
+		l->is_asked[p] = wire_u8(in) != 0;
+		l->primary[p].ptr = in->at;
+		if (!wire_vector(in, &v))
+			return;
+		l->primary[p].len = (uint64_t)(in->at - l->primary[p].ptr);
+	}
+}
+
+void unsent_serve(struct replica *r, struct wire *in, struct buf *out)
+{
+	struct listing l = { .r = r };
+	const uint64_t number = wire_varint(in);
+	read_request(&l, in);
+	if (in->is_bad)
+		return;
+	if (has_reached_vectors(&l))
+		l.extent = UNSENT_ALL; /* nothing of this shard is unsent */
+	else if (r->config.read_wal != NULL &&
+		 !r->config.read_wal(r->config.context, read_frame, &l))
+		l.extent = UNSENT_PENDING;
+	else if (!has_reached_vectors(&l))
+		worsen(&l, UNSENT_UNKNOWN);
+	const size_t begin = worker_message_begin(out, WORKER_UNSENT);
+	wire_put_varint(out, number);
+	wire_put_u8(out, l.extent);
+	put_notes(&l, out);
+	wire_end_section(out, begin);
+	buf_free(&l.notes);
+	buf_free(&l.names);
+	buf_free(&l.commands);
+}

@@ -1,0 +1,58 @@
+/* The state of sync/late/: a former primary's unsent writes (ADR 159, tests/model/history.pml).
+ *
+ * The primary handles one peer's at a time, as a *case*:
+ *
+ *   NONE → ASKING → JUDGING → FETCHING ──states have arrived──▶ JUDGING → SAVING
+ *                                 ▲                                          │
+ *                                 └──────── the workers get the states ◀─────┘
+ */
+#ifndef BULKHEAD_MESH_STATE_LATE_H
+#define BULKHEAD_MESH_STATE_LATE_H
+
+#include "bulkhead/crdt/history.h"
+#include "util/containers.h"
+
+/* The unsent writes, sorted by transaction (sync/late/transactions.c). */
+struct unsent_list {
+	struct buf encoded;
+	struct listed_write *write;
+	struct listed_transaction *transaction;
+	struct keyed_write *by_key;
+	uint32_t writes, transactions;
+};
+
+struct late {
+	bool has_files; /* the driver saves rejected transactions */
+	uint64_t cases, texts, asks;
+	unsigned turn; /* of the links */
+
+	enum { LATE_NONE, LATE_ASKING, LATE_JUDGING, LATE_FETCHING, LATE_SAVING } stage;
+	struct peer_link *link;
+	enum unsent_extent extent;
+	enum stray_rule stray_rule;
+	enum stray_finding finding; /* the worst */
+	struct partset surveyed;
+	bool has_conflict; /* of a listed write */
+	struct unsent_list list;
+	struct partset open;     /* still late */
+	struct partset outdated; /* their workers have yet to get the latest ruling */
+	struct partset judging;  /* their answers are awaited */
+	struct partset held;     /* their states have arrived */
+	struct buf state[BH_PARTITIONS];
+	uint64_t held_bytes;
+	bool is_judged;    /* the first round has ended, so states are fetched */
+	bool is_releasing; /* the held states follow this round of judging */
+	struct buf strays; /* encoded writes, yet to be saved */
+	struct buf text;
+};
+
+/* The answer to a peer's PEER_UNSENT_ASK (sync/late/answer.c). */
+struct link_unsent {
+	uint64_t theirs, ours;        /* the numbers of its request, and of those to the workers */
+	uint64_t unasked, unanswered; /* a bit for each shard */
+	uint64_t retry_us;
+	enum unsent_extent extent;
+	struct buf vectors, writes;
+};
+
+#endif

@@ -1,0 +1,33 @@
+/* Repair fetches the late states for a case (case.c), which holds them until they are judged. */
+#include "sync/late/fetch.h"
+
+#include "sync/late/terms.h"
+
+bool late_is_surveyed(const struct late *c, unsigned p)
+{
+	return c->stray_rule == STRAYS_SURVEY && partset_has(&c->surveyed, p);
+}
+
+bool late_awaits_state(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	const struct late *c = &m->late;
+	return c->link == l && c->is_judged && partset_has(&c->open, p) &&
+	       !partset_has(&c->held, p) && !late_is_surveyed(c, p) && terms_is_peer_late(m, l, p);
+}
+
+bool late_takes_state(struct mesh *m, struct peer_link *l, const struct vector *v,
+		      struct buf *state)
+{
+	struct late *c = &m->late;
+	const unsigned p = (uint8_t)state->data[0];
+	if (!terms_apply(m) || !vector_is_late(v, stored_get(&m->partition[p].fed)))
+		return terms_hold_vector(m, p, v);
+	if (!late_awaits_state(m, l, p))
+		return true;
+	buf_append(&c->state[p], state->data, state->len);
+	c->held_bytes += state->len;
+	partset_add(&c->held, p);
+	partset_add(&c->outdated, p);
+	partset_remove(&l->repair.got_state, p); /* a second fetch is not due to the backlog */
+	return true;
+}

@@ -1,0 +1,15 @@
+#ifndef BULKHEAD_MESH_SYNC_LATE_FETCH_H
+#define BULKHEAD_MESH_SYNC_LATE_FETCH_H
+
+#include "state/mesh.h"
+
+/* Returns true if the partition waits for the survey of the others. */
+bool late_is_surveyed(const struct late *c, unsigned p);
+/* Returns true if repair is to fetch the peer's state, although it is late. */
+bool late_awaits_state(const struct mesh *m, const struct peer_link *l, unsigned p);
+/* For each state that is about to be fed. Returns true if it has kept or dropped it instead. May
+ * take over the memory of `state`. */
+bool late_takes_state(struct mesh *m, struct peer_link *l, const struct vector *v,
+		      struct buf *state);
+
+#endif

@@ -1,0 +1,145 @@
+/* Keeps the history of a former primary and that of its successor apart, until a primary has judged
+ * the unsent writes (crdt/history.h).
+ *
+ * A node with the later term takes no late delta or state. A node with late writes does not take
+ * the later term, because its state would then no longer look late.
+ *
+ * Invariant: a vector with a term has no write of an earlier term but those that the term's primary
+ * had before it wrote, and those that a primary has judged.
+ */
+#include "sync/late/terms.h"
+
+#include "state/lookup.h"
+#include "transport/channel.h"
+
+bool terms_apply(const struct mesh *m)
+{
+	return m->primary.is_on && m->consensus == NULL;
+}
+
+bool terms_is_peer_late(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	return terms_apply(m) &&
+	       vector_is_late(stored_get(&l->report.latest[p]), stored_get(&m->partition[p].fed));
+}
+
+bool terms_is_own_late(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	return terms_apply(m) &&
+	       vector_is_late(stored_get(&m->partition[p].fed), stored_get(&l->report.latest[p]));
+}
+
+bool terms_differ(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	return terms_is_peer_late(m, l, p) ||
+	       terms_hold_vector(m, p, stored_get(&l->report.latest[p]));
+}
+
+/* Workers that may still write can have more than `fed` shows. */
+static bool may_be_writing(const struct mesh *m, unsigned p)
+{
+	return partset_has(&m->primary.stance.writing, p);
+}
+
+bool terms_hold_vector(const struct mesh *m, unsigned p, const struct vector *v)
+{
+	const struct vector *fed = stored_get(&m->partition[p].fed);
+	return terms_apply(m) && vector_term(v) > vector_term(fed) &&
+	       (may_be_writing(m, p) || vector_is_late(fed, v));
+}
+
+bool terms_hold_delta(const struct mesh *m, const struct delta *delta)
+{
+	const unsigned p = delta->partition;
+	return span_term(&delta->span) != 0 && terms_apply(m) &&
+	       (may_be_writing(m, p) ||
+		!vector_includes(&delta->context, stored_get(&m->partition[p].fed)));
+}
+
+/* A delta without operations changes no data. One without a context is of a node that joins. */
+bool terms_refuse_delta(const struct mesh *m, const struct delta *delta)
+{
+	const uint64_t term = vector_term(stored_get(&m->partition[delta->partition].fed));
+	return term != 0 && vector_term(&delta->context) < term && terms_apply(m) &&
+	       (delta->form != DELTA_WHOLE || delta->ops.len > 0) && delta->context.count > 0;
+}
+
+/* ---- marking ---- */
+
+/* Terms are ordered like the records. */
+static uint64_t term_of(const struct leadership_record *record)
+{
+	return (record->term * (NODE_ID_MAX + 1) + record->node_id) * 2;
+}
+
+/* Returns the term that the partition needs, or 0. After a handover it needs none, since the
+ * successor has every write. But if that happened on one side of a split, and the other side had a
+ * failover, the winning record may have the lower term in its vector. */
+static uint64_t find_term(const struct mesh *m, unsigned p)
+{
+	const struct leadership_record *record = &m->members.table.primary[p];
+	const uint64_t marked = vector_term(stored_get(&m->partition[p].applied));
+	uint64_t term = 0;
+	if (!partset_has(&m->primary.active, p))
+		return record->reason == REASON_FIRST || reason_is_handover(record->reason)
+			       ? 0
+			       : term_of(record);
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		if (!partset_has(&l->report.behind, p) ||
+		    l->primary.rank[p] != leadership_rank(record))
+			continue;
+		const uint64_t theirs = vector_term(stored_get(&l->report.latest[p]));
+		if (theirs > marked)
+			term = max_u64(term,
+				       max_u64(term_of(record), theirs + 1) | TERM_IS_RETROACTIVE);
+	}
+	return term;
+}
+
+static bool lacks_term(const struct mesh *m, unsigned p, uint64_t term)
+{
+	const struct vector *applied = stored_get(&m->partition[p].applied);
+	return term != 0 && term <= TERM_MAX && applied->count < VECTOR_SPANS_MAX - 1 &&
+	       !vector_covers(applied, term_span(term).last) &&
+	       m->partition[p].channel->knows_history;
+}
+
+/* A request is repeated only after a poll has shown that the worker has refused it. */
+struct partset terms_mark(struct mesh *m, const struct partset *partitions)
+{
+	struct partset unmarked = { 0 };
+	for (unsigned i = 0; i < m->self.shards && members_row(m, TERM_NODE_ID) == NULL; i++) {
+		struct worker_channel *channel = &m->channel[i];
+		const bool may_ask = channel->is_ready && !channel->is_marking;
+		PARTSET_RANGE (p, partitions, channel->first, channel->end) {
+			const uint64_t term = find_term(m, p);
+			if (!lacks_term(m, p, term))
+				continue;
+			partset_add(&unmarked, p);
+			if (!may_ask)
+				continue;
+			buf_clear(&channel->chunk);
+			wire_put_u8(&channel->chunk, p);
+			wire_put_varint(&channel->chunk, term);
+			channel_put(channel, WORKER_TERM, slice_of_buf(&channel->chunk));
+			channel->is_marking = channel->wants_poll = true;
+		}
+	}
+	return unmarked;
+}
+
+/* A term that was held is tried again. A node that was late cannot follow the deltas, since the
+ * primary's backlog lacks the merge of its state. */
+void terms_tick(struct mesh *m)
+{
+	for (unsigned i = 0; i < m->links && terms_apply(m); i++) {
+		struct peer_link *l = m->link[i];
+		PARTSET_EACH (p, &l->report.behind) {
+			if (terms_is_own_late(m, l, p))
+				partset_add(&l->repair.needs_state, p);
+			if (fifo_len(&l->inbox.held[p]) > 0)
+				partset_add(&m->releasable, p);
+		}
+	}
+}

@@ -1,0 +1,238 @@
+/* Decides which unsent transactions fall with one that conflicts.
+ *
+ * A state has only the result of all writes to a key, so the key keeps either all of them or none.
+ * A rejected transaction therefore rejects its keys, and a rejected key the transactions that wrote
+ * it. A push is the exception, because it can be repeated on the restored list.
+ *
+ * Invariant: every write of an accepted transaction is a push, or is to a key that no rejected
+ * transaction has written. Keys are compared by a hash, and a collision only rejects more.
+ */
+#include "sync/late/transactions.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "bulkhead/base/hash.h"
+#include "bulkhead/base/mem.h"
+
+struct listed_write {
+	uint64_t order, sequence;
+	uint32_t at; /* in `encoded` */
+	uint32_t transaction;
+	uint32_t key; /* the place of its key's first write in `by_key` */
+	uint8_t partition, flags;
+};
+
+struct listed_transaction {
+	uint32_t first, end; /* its writes */
+	bool is_rejected, is_saved;
+};
+
+struct keyed_write {
+	uint64_t hash;
+	uint32_t write;
+	bool is_rejected; /* the key; only in its first */
+};
+
+static struct unsent_write decode(const struct unsent_list *list, uint32_t write)
+{
+	struct wire in = wire_of(slice_of_buf(&list->encoded));
+	struct unsent_write w = { 0 };
+	(void)wire_take(&in, list->write[write].at);
+	(void)unsent_write_next(&in, &w);
+	return w;
+}
+
+static int by_transaction(const void *a, const void *b)
+{
+	const struct listed_write *x = a, *y = b;
+	if (x->order != y->order)
+		return x->order < y->order ? -1 : 1;
+	if (x->sequence != y->sequence)
+		return x->sequence < y->sequence ? -1 : 1;
+	return x->at < y->at ? -1 : 1;
+}
+
+static int by_hash(const void *a, const void *b)
+{
+	const struct keyed_write *x = a, *y = b;
+	return x->hash < y->hash ? -1 : x->hash > y->hash;
+}
+
+static void index_keys(struct unsent_list *list)
+{
+	list->by_key = mem_calloc(list->writes, sizeof(*list->by_key));
+	for (uint32_t i = 0; i < list->writes; i++) {
+		const struct unsent_write w = decode(list, i);
+		list->by_key[i] =
+			(struct keyed_write){ hash_xxh3(w.key.ptr, w.key.len) + w.db, i, false };
+	}
+	qsort(list->by_key, list->writes, sizeof(*list->by_key), by_hash);
+	for (uint32_t i = 0, first = 0; i < list->writes; i++) {
+		first = list->by_key[i].hash == list->by_key[first].hash ? first : i;
+		list->write[list->by_key[i].write].key = first;
+	}
+}
+
+static void find_moves(struct unsent_list *list, const struct listed_transaction *t)
+{
+	const struct listed_write *pop = NULL;
+	for (uint32_t i = t->first; i < t->end && pop == NULL; i++)
+		pop = list->write[i].flags & WRITE_POPS ? &list->write[i] : NULL;
+	for (uint32_t i = t->first; i < t->end && pop != NULL; i++) {
+		if ((list->write[i].flags & WRITE_PUSHES) && list->write[i].key != pop->key)
+			list->write[i].flags |= WRITE_MOVES;
+	}
+}
+
+static void index_transactions(struct unsent_list *list)
+{
+	list->transaction = mem_calloc(list->writes, sizeof(*list->transaction));
+	for (uint32_t i = 0; i < list->writes; i++) {
+		struct listed_write *w = &list->write[i];
+		if (i == 0 || w->order != w[-1].order || w->sequence != w[-1].sequence)
+			list->transaction[list->transactions++].first = i;
+		w->transaction = list->transactions - 1;
+		list->transaction[w->transaction].end = i + 1;
+	}
+	for (uint32_t i = 0; i < list->transactions; i++)
+		find_moves(list, &list->transaction[i]);
+}
+
+bool transactions_read(struct unsent_list *list, struct slice writes)
+{
+	struct wire in = wire_of(writes);
+	struct unsent_write w;
+	uint32_t count = 0;
+	while (unsent_write_next(&in, &w))
+		count++;
+	if (in.is_bad || count == 0)
+		return !in.is_bad;
+	buf_append(&list->encoded, writes.ptr, writes.len);
+	list->write = mem_calloc(count, sizeof(*list->write));
+	for (in = wire_of(writes); list->writes < count; list->writes++) {
+		const uint32_t at = (uint32_t)(writes.len - in.left);
+		(void)unsent_write_next(&in, &w);
+		list->write[list->writes] =
+			(struct listed_write){ w.order, w.sequence, at,
+					       .partition = (uint8_t)w.partition,
+					       .flags = (uint8_t)(w.flags & (WRITE_MOVES - 1)) };
+	}
+	qsort(list->write, count, sizeof(*list->write), by_transaction);
+	index_keys(list);
+	index_transactions(list);
+	return true;
+}
+
+void transactions_free(struct unsent_list *list)
+{
+	buf_free(&list->encoded);
+	mem_free(list->write);
+	mem_free(list->transaction);
+	mem_free(list->by_key);
+	*list = (struct unsent_list){ 0 };
+}
+
+static void reject_transaction(struct unsent_list *list, uint32_t number, struct buf *due)
+{
+	if (!list->transaction[number].is_rejected)
+		buf_append(due, &number, sizeof(number));
+	list->transaction[number].is_rejected = true;
+}
+
+static void reject_key(struct unsent_list *list, uint32_t key, struct buf *due)
+{
+	if (list->by_key[key].is_rejected)
+		return;
+	list->by_key[key].is_rejected = true;
+	for (uint32_t i = key; i < list->writes && list->by_key[i].hash == list->by_key[key].hash;
+	     i++) {
+		const struct listed_write *w = &list->write[list->by_key[i].write];
+		if (!(w->flags & WRITE_PUSHES))
+			reject_transaction(list, w->transaction, due);
+	}
+}
+
+void transactions_reject(struct unsent_list *list, uint64_t number, struct partset *changed)
+{
+	struct buf due = { 0 };
+	if (number < list->transactions)
+		reject_transaction(list, (uint32_t)number, &due);
+	while (due.len > 0) {
+		uint32_t next;
+		due.len -= sizeof(next);
+		memcpy(&next, due.data + due.len, sizeof(next));
+		for (uint32_t i = list->transaction[next].first; i < list->transaction[next].end;
+		     i++) {
+			partset_add(changed, list->write[i].partition);
+			reject_key(list, list->write[i].key, &due);
+		}
+	}
+	buf_free(&due);
+}
+
+void transactions_put_writes(const struct unsent_list *list, struct buf *const out[BH_PARTITIONS])
+{
+	for (uint32_t i = 0; i < list->writes; i++) {
+		const struct listed_write *listed = &list->write[i];
+		if (out[listed->partition] == NULL)
+			continue;
+		struct unsent_write w = decode(list, i);
+		w.order = 0;
+		w.sequence = listed->transaction;
+		w.flags = listed->flags;
+		if (list->transaction[listed->transaction].is_rejected)
+			w.flags |= WRITE_IS_REJECTED;
+		w.commands = (struct slice){ 0 };
+		unsent_write_put(out[listed->partition], &w);
+	}
+}
+
+/* ---- the file ---- */
+
+struct text {
+	struct buf *out;
+	unsigned db;
+	bool is_in_transaction;
+	uint64_t transactions;
+};
+
+static void put_commands(struct text *t, const struct unsent_write *w)
+{
+	if (w->commands.len == 0)
+		return;
+	if (w->db != t->db)
+		buf_printf(t->out, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%u\r\n", w->db < 10 ? 1 : 2,
+			   w->db);
+	if (!t->is_in_transaction)
+		buf_append_str(t->out, "*1\r\n$5\r\nMULTI\r\n");
+	buf_append(t->out, w->commands.ptr, w->commands.len);
+	t->db = w->db;
+	t->is_in_transaction = true;
+}
+
+static void end_transaction(struct text *t)
+{
+	if (t->is_in_transaction)
+		buf_append_str(t->out, "*1\r\n$4\r\nEXEC\r\n");
+	t->transactions += t->is_in_transaction;
+	t->is_in_transaction = false;
+}
+
+uint64_t transactions_put_commands(struct unsent_list *list, struct slice strays, struct buf *out)
+{
+	struct text text = { .out = out, .db = BH_MEMBER_DBS };
+	struct unsent_write w;
+	for (uint32_t i = 0; i < list->transactions; i++) {
+		struct listed_transaction *t = &list->transaction[i];
+		for (uint32_t at = t->first; at < t->end && t->is_rejected && !t->is_saved; at++) {
+			w = decode(list, at);
+			put_commands(&text, &w);
+		}
+		t->is_saved = t->is_rejected;
+		end_transaction(&text);
+	}
+	for (struct wire in = wire_of(strays); unsent_write_next(&in, &w); end_transaction(&text))
+		put_commands(&text, &w);
+	return text.transactions;
+}

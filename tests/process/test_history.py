@@ -1,0 +1,332 @@
+"""With `writers = primary`, the successor's history stands when a former primary returns with unsent writes."""
+import contextlib
+import os
+import signal
+import socket
+
+import pytest
+
+import cluster
+from harness import await_event
+from test_failover import ask, await_spread, call, connection, owner_of, primary_of
+
+FAR = 4000000000000  # an expiry in ms
+
+
+def run(node, *commands):
+    """One at a time, on one connection. A list of commands is a transaction."""
+    with connection(node.port) as link:
+        for command in commands:
+            for words in [("MULTI",), *command, ("EXEC",)] if isinstance(command, list) else [command]:
+                reply = ask(link, *words)
+                assert not str(reply).startswith(("ERR", "READONLY", "MOVED", "WRONGTYPE")), (words, reply)
+
+
+def confirm(node, peers):
+    assert call(node, "WAIT", peers, 60000) == peers
+
+
+def crash_with_unsent(old, *commands):
+    gossip = old.pids()["gossip", 0]
+    old.allowed_errors += [r"gossip 0 .*killed by SIGKILL"]  # if the supervisor lives to see it
+    with connection(old.port) as link:
+        os.kill(gossip, signal.SIGSTOP)  # the lease lasts for half a second, so they go in one pipeline
+        words = [w for c in commands for w in ([("MULTI",), *c, ("EXEC",)] if isinstance(c, list) else [c])]
+        link.send_packed_command(link.pack_commands(words))
+        for _ in words:
+            link.read_response()
+    old.process.send_signal(signal.SIGSTOP)
+    os.kill(gossip, signal.SIGKILL)
+    old.crash()
+
+
+class Failover:
+    """Of two nodes, both lead while they are apart, so the former primary can take its time to write."""
+
+    def __init__(self, make_mesh, *before, shards=(2, 3), **options):
+        self.mesh = make_mesh(shards, relayed=True, writers="primary", **options)
+        self.old = primary_of(self.mesh)
+        self.new, = (node for node in self.mesh if node is not self.old)
+        run(self.old, ("SET", "first", 1), *before)
+        confirm(self.old, 1)
+        self.mesh.partition([self.old], [self.new])
+        primary_of([self.new])
+
+    def restart_old(self):
+        assert call(self.old, "WAITAOF", 1, 0, 60000)[0] == 1
+        self.old.crash()
+        self.old.start()
+
+    def heal(self):
+        """Returns the keys of database 0, on which both nodes agree."""
+        self.mesh.heal()
+        assert primary_of(self.mesh) is self.new
+        return converged(self.mesh, self.new)
+
+
+def converged(mesh, primary):
+    run(primary, ("SET", "last", 1))
+    confirm(primary, len(mesh) - 1)
+    data = {key.decode(): item for (db, key), item in cluster.await_equal(mesh).items() if db == 0}
+    return {key: item for key, item in data.items() if key not in ("first", "last")}
+
+
+def values(data):
+    return {key: item.value for key, item in data.items()}
+
+
+def files(node):
+    return sorted(node.directory.glob("unsent/*.resp"))
+
+
+def saved(node):
+    """Returns the transactions in the node's files, each a list of commands as text."""
+    transactions = []
+    for path in files(node):
+        with path.open("rb") as file:
+            while head := file.readline():
+                words = [file.read(int(file.readline()[1:]) + 2)[:-2].decode("latin1") for _ in range(int(head[1:]))]
+                if words == ["MULTI"]:
+                    transactions.append([])
+                elif words[0] not in ("EXEC", "SELECT"):
+                    transactions[-1].append(" ".join(words))
+    return transactions
+
+
+def replay(node, paths):
+    with socket.create_connection(("127.0.0.1", node.port), 60) as s:
+        s.sendall(b"".join(path.read_bytes() for path in paths) + b"ECHO replayed\r\n")
+        replies = b""
+        while not replies.endswith(b"replayed\r\n"):
+            replies += s.recv(1 << 16)
+    return [line for line in replies.split(b"\r\n") if line.startswith(b"-") and not line.startswith(b"-BUSYGROUP")]
+
+
+def conditions(node):
+    return {c["condition"]: c["detail"] for c in node.status()["conditions"]}
+
+
+@pytest.mark.parametrize("options", [{}, {"consistency": "causal"}], ids=str)
+def test_a_primary_that_restarts_undoes_nothing(make_mesh, options):
+    mesh = make_mesh([2, 2, 1], writers="primary", appendfsync="always", **options)
+    old = primary_of(mesh)
+    run(old, ("SET", "session", "one"), ("SET", "stock", 10), ("SET", "hits", 1))
+    confirm(old, 2)
+    crash_with_unsent(old, ("SET", "session", "two"), ("SET", "token", "old"), ("DECRBY", "stock", 3), ("RPUSH", "jobs", "a"),
+                      ("INCRBY", "hits", 10), ("SET", "new", "kept"))
+    new = primary_of([node for node in mesh if node is not old])
+    run(new, ("DEL", "session"), ("SET", "token", "new", "PXAT", FAR), ("SET", "stock", 0), ("INCRBY", "hits", 100))
+    old.start()
+    data = converged(mesh, new)
+    assert values(data) == {"token": b"new", "stock": b"0", "jobs": [b"a"], "hits": b"111", "new": b"kept"}
+    assert data["token"].expiry == FAR
+    assert sorted(saved(new)) == [["INCRBY stock -3"], ["SET session two"], ["SET token old"]]
+    assert conditions(new)["unsent_writes"] == "1 files"
+    assert replay(new, files(new)) == [] and call(new, "MGET", "session", "stock") == ["two", "-3"]
+    files(new)[0].unlink()
+    await_event("health is content", lambda: "unsent_writes" not in conditions(new), every=0.1)
+
+
+# key: (before the failover, unsent, on the successor). The second conflicts with the third.
+CONFLICTS = {
+    "created and removed": ([], ["SET K old"], ["SET K new", "DEL K"]),
+    "deleted": (["SET K 1"], ["DEL K"], [f"PEXPIREAT K {FAR}"]),
+    "persisted": ([f"SET K 1 PXAT {FAR + 5}"], ["PERSIST K"], [f"PEXPIREAT K {FAR}"]),
+    "appended": (["SET K a"], ["APPEND K b"], ["SETRANGE K 0 c"]),
+    "counter": (["SET K 5", "INCR K"], ["INCR K"], ["DEL K"]),
+    "float": (["SET K 5"], ["INCRBYFLOAT K 0.5"], ["SET K 1"]),
+    "field": (["HSET K a 1 b 1"], ["HSET K a 2"], ["HDEL K a"]),
+    "field counter": (["HSET K a 1"], ["HINCRBY K a 2"], ["HSET K a 0"]),
+    "field TTL": (["HSET K a 1"], ["HSET K a 2"], [f"HPEXPIREAT K {FAR} FIELDS 1 a"]),
+    "hash": (["HSET K a 1"], ["HSET K b 2"], ["DEL K"]),
+    "hash TTL": (["HSET K a 1"], ["DEL K"], [f"PEXPIREAT K {FAR}"]),
+    "member": (["SADD K a b"], ["SADD K a"], ["SREM K a"]),
+    "removed member": (["SADD K a b"], ["SREM K a"], ["SADD K a"]),
+    "score": (["ZADD K 1 a"], ["ZINCRBY K 2 a"], ["ZADD K 0 a"]),
+    "list": (["RPUSH K a"], ["RPUSH K b"], ["DEL K"]),
+    "deleted list": (["RPUSH K a"], ["DEL K"], ["RPUSH K b"]),
+    "stream": (["XADD K 1-1 a 1"], ["XADD K 2-1 a 2"], ["DEL K"]),
+    "deleted stream": (["XADD K 1-1 a 1", "XGROUP CREATE K g 0", "XREADGROUP GROUP g c STREAMS K >"], ["DEL K"], ["XADD K 2-1 a 2"]),
+    "type": ([], ["HSET K a 1"], ["SET K text"]),
+    "document": (['JSON.SET K $ {"a":1,"b":1}'], ["JSON.SET K $.a 2"], ["JSON.DEL K $.a"]),
+    "counts": (["PFADD K a"], ["PFADD K b"], ["DEL K", "PFADD K c"]),
+}
+# The same without a conflict, and the result.
+COMPATIBLE = {
+    "other field": (["HSET K a 1"], ["HSET K b 2"], ["HSET K c 3"], {b"a": (b"1", -1), b"b": (b"2", -1), b"c": (b"3", -1)}),
+    "same member": (["SADD K a"], ["SADD K a b"], ["SADD K a c"], {b"a", b"b", b"c"}),
+    "both remove": (["SADD K a b c"], ["SREM K a b"], ["SREM K a"], {b"c"}),
+    "drained queue": (["RPUSH K a"], ["RPUSH K b"], ["LPOP K"], [b"b"]),
+    "finished job": (["RPUSH K a b"], ["RPUSH K c d", "LPOP K", "RPOP K"], [], [b"b", b"c"]),
+    "untouched": (["SET K 1"], ["SET K 2"], [], b"2"),
+}
+
+
+def commands(cases, column):
+    return [tuple(key if word == "K" else word for word in text.split()) for key, case in cases.items() for text in case[column]]
+
+
+@pytest.mark.parametrize("way", ["live", "restart", "checkpoint"])
+def test_each_type(make_mesh, way):
+    cases = CONFLICTS | COMPATIBLE
+    f = Failover(make_mesh, *commands(cases, 0))
+    run(f.old, *commands(cases, 1))
+    run(f.new, *commands(cases, 2))
+    expected = {key.decode(): item for (_, key), item in cluster.contents(f.new.port).items() if key != b"first"}
+    if way == "checkpoint":  # it replaces the WAL, so all writes count as one transaction
+        f.old.ctl("checkpoint")
+    if way != "live":
+        f.restart_old()
+    data = f.heal()
+    if way == "checkpoint":
+        assert data == expected
+        assert ["SET untouched 2"] in saved(f.new)
+        return
+    assert {key: data.get(key) for key in CONFLICTS} == {key: expected.get(key) for key in CONFLICTS}
+    assert {key: data[key].value for key in COMPATIBLE} == {key: case[3] for key, case in COMPATIBLE.items()}
+    assert len(saved(f.new)) == len(CONFLICTS) and call(f.new, "XPENDING", "deleted stream", "g")[0] == 1
+    assert [error.split()[0] for error in replay(f.new, files(f.new))] == [b"-WRONGTYPE"]  # the key "type"
+
+
+@pytest.mark.parametrize("options", [{}, {"consistency": "causal"}], ids=str)
+def test_writes_that_a_checkpoint_has_replaced_arrive_if_none_conflicts(make_mesh, options):
+    f = Failover(make_mesh, ("MSET", "deleted", 1, "changed", 1), ("RPUSH", "jobs", "a"), **options)
+    run(f.old, ("DEL", "deleted"), ("RPUSH", "jobs", "b"))
+    f.old.ctl("checkpoint")
+    run(f.old, ("SET", "changed", 2))
+    run(f.new, ("RPUSH", "jobs", "c"), ("SET", "other", 1))
+    assert values(f.heal()) == {"changed": b"2", "jobs": [b"a", b"b", b"c"], "other": b"1"} and not files(f.new)
+
+
+def test_a_transaction_falls_whole_and_other_jobs_arrive(make_mesh):
+    keys = [f"k{i}" for i in range(8)]  # on all shards
+    f = Failover(make_mesh, ("MSET", *(word for key in keys for word in (key, "before"))), ("RPUSH", "jobs", "waiting"))
+    run(f.old, ("RPUSH", "jobs", "early"),
+        [("MSET", *(word for key in keys for word in (key, "unsent"))), ("RPUSH", "jobs", "part")],
+        [("SET", "k1", "depends"), ("SET", "follower", 1)],
+        [("HSET", "job", "data", 1), ("LPUSH", "jobs", "urgent")], ("RPUSH", "jobs", "late"))
+    run(f.new, ("SET", "k0", "later"))
+    f.restart_old()
+    assert values(f.heal()) == {**dict.fromkeys(keys, b"before"), "k0": b"later", "job": {b"data": (b"1", -1)},
+                                "jobs": [b"urgent", b"waiting", b"early", b"late"]}
+    assert [sorted(t) for t in saved(f.new)] == [["RPUSH jobs part", *(f"SET {key} unsent" for key in keys)],
+                                                 ["SET follower 1", "SET k1 depends"]]
+
+
+def test_jobs_that_the_successor_has_finished_stay_finished(make_mesh):
+    f = Failover(make_mesh, ("LPUSH", "jobs", "a"), ("XADD", "events", "1-1", "n", 1), ("XGROUP", "CREATE", "events", "g", 0))
+    take = [("LMOVE", "jobs", "active", "RIGHT", "LEFT"), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "events", ">")]
+    run(f.old, *take, ("LPUSH", "jobs", "b"), ("XADD", "events", "2-1", "n", 2))
+    run(f.new, *take, ("LREM", "active", 1, "a"), ("XACK", "events", "g", "1-1"))
+    data = values(f.heal())
+    assert data["jobs"] == [b"b"] and "active" not in data and len(data["events"][0]) == 2
+    assert [call(node, "XPENDING", "events", "g")[0] for node in f.mesh] == [0, 0]
+
+
+@pytest.mark.parametrize("flusher", ["old", "new"])
+def test_a_flush(make_mesh, flusher):
+    f = Failover(make_mesh, ("SET", "a", 1))
+    run(getattr(f, flusher), ("FLUSHALL",))
+    run(f.old, ("RPUSH", "b", 1))
+    run(f.new, ("SET", "c", 1))
+    assert values(f.heal()) == {"c": b"1"} | ({"a": b"1"} if flusher == "old" else {})
+    assert ["RPUSH b 1"] in saved(f.new) and (["DEL a"] in saved(f.new)) == (flusher == "old")
+
+
+@pytest.mark.parametrize("unsent_kb, way", [(1, "diff"), (6000, "copy")])
+def test_a_large_partition(make_mesh, unsent_kb, way):
+    f = Failover(make_mesh, *(("RPUSH", "{p}jobs", "x" * 10000) for _ in range(60)), ("HSET", "{p}hash", "a", 1, "b", 1), shards=(1, 1))
+    run(f.old, ("HSET", "{p}hash", "a", 2), *(("RPUSH", "{p}jobs", "y" * 10 * unsent_kb) for _ in range(100)))
+    run(f.new, ("HDEL", "{p}hash", "a"))
+    data = values(f.heal())
+    assert data["{p}hash"] == {b"b": (b"1", -1)} and len(data["{p}jobs"]) == 160
+    assert saved(f.new) == [["HSET {p}hash a 2"]]
+
+
+def test_a_successor_that_has_restarted_saves_what_is_in_doubt(make_mesh):
+    """It no longer knows what it has removed."""
+    f = Failover(make_mesh, ("SET", "session", "one"), ("SET", "untouched", 1))
+    run(f.old, ("SET", "session", "two"), ("SET", "untouched", 2), ("RPUSH", "jobs", "a"))
+    run(f.new, ("DEL", "session"))
+    assert call(f.new, "WAITAOF", 1, 0, 60000)[0] == 1
+    f.new.crash()
+    primary_of([f.new.start()])
+    assert values(f.heal()) == {"untouched": b"2", "jobs": [b"a"]}
+    assert saved(f.new) == [["SET session two"]]
+    f.new.stop()
+    assert "unsent_writes" in conditions(f.new.start())
+
+
+def test_nothing_merges_before_the_file_is_durable(make_mesh):
+    f = Failover(make_mesh, ("SET", "session", "one"))
+    run(f.old, ("SET", "session", "two"), ("RPUSH", "jobs", "a"))
+    run(f.new, ("DEL", "session"))
+    await_event("both warn of a second primary", lambda: all("no_majority" in conditions(node) for node in f.mesh), every=0.05)
+    (f.new.directory / "unsent").write_text("")
+    f.new.allowed_errors += ["cannot save the writes of a former primary"]
+    f.mesh.heal()
+    await_event("health says why", lambda: conditions(f.new).get("unsent_writes") == "Not a directory", every=0.05)
+    assert call(f.new, "EXISTS", "session", "jobs") == 0
+    (f.new.directory / "unsent").unlink()
+    assert values(f.heal()) == {"jobs": [b"a"]} and saved(f.new) == [["SET session two"]]
+    assert "no_majority" not in conditions(f.new)
+
+
+@pytest.mark.parametrize("priority", [100, 0])
+def test_the_former_primary_returns_after_its_successor_has_failed(make_mesh, priority):
+    """The third node has the successor's history. With priority 0 it judges for the former primary, which has to lead."""
+    mesh = make_mesh([1, 1, 1], writers="primary", appendfsync="always")
+    old = primary_of(mesh)
+    run(old, ("SET", "session", "one"))
+    confirm(old, 2)
+    crash_with_unsent(old, ("SET", "session", "two"), ("SET", "new", "kept"))
+    new = primary_of([node for node in mesh if node is not old])
+    third, = (node for node in mesh if node not in (old, new))
+    run(new, ("DEL", "session"))
+    assert call(new, "WAITAOF", 1, 1, 60000) == [1, 1]
+    run(third, ("CONFIG", "SET", "replica-priority", priority))
+    new.crash()
+    old.start()
+    await_event("the unsent write has merged", lambda: call(third, "GET", "new") == "kept", every=0.05)
+    assert values(converged([old, third], primary_of([old, third]))) == {"new": b"kept"}
+    assert saved(third) == [["SET session two"]]
+    new.start()
+
+
+@pytest.mark.parametrize("conflicts", [False, True])
+def test_writes_that_only_a_replica_has(make_mesh, conflicts):
+    """It does not know their transactions, so they stand or fall together."""
+    mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", failover_quorum=1)
+    old = primary_of(mesh)
+    new, replica = (node for node in mesh if node is not old)
+    confirm(old, 2)
+    mesh.partition([old, replica], [new])
+    run(old, ("SET", "session", "two"), ("RPUSH", "jobs", "a"))
+    assert call(old, "WAIT", 1, 60000) == 1
+    run(replica, ("CONFIG", "SET", "replica-priority", 0))
+    old.crash()
+    run(primary_of([new]), ("SET", "session" if conflicts else "other", "later"))
+    mesh.heal()
+    assert values(converged([new, replica], primary_of([new, replica]))) == (
+        {"session": b"later"} if conflicts else {"session": b"two", "jobs": [b"a"], "other": b"later"})
+    assert saved(new) == [["SET session two", "RPUSH jobs a"]] * conflicts
+    old.start()
+
+
+def test_cluster_mode(make_mesh):
+    mesh = make_mesh([1, 2, 1], writers="primary", cluster_enabled="yes", appendfsync="always")
+    await_spread(mesh)
+    old = owner_of(mesh, "{t}")
+    rest = [node for node in mesh if node is not old]
+    run(old, ("SET", "{t}session", "one"))
+    confirm(old, 2)
+    crash_with_unsent(old, [("SET", "{t}session", "two"), ("SET", "{t}other", 1)], ("RPUSH", "{t}jobs", "a"))
+    new = await_event("another node has the slot", lambda: next((n for n in rest if call(n, "DEL", "{t}session") == 1), None), every=0.05)
+    old.start()
+
+    def read_on_old():
+        with contextlib.suppress(OSError):
+            return call(old, "LRANGE", "{t}jobs", 0, -1) == ["a"]
+    await_event("the slot is back with the job", read_on_old, every=0.05)
+    assert call(old, "EXISTS", "{t}session", "{t}other") == 0
+    assert saved(new) == [["SET {t}session two", "SET {t}other 1"]]
