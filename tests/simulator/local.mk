@@ -26,6 +26,7 @@ EXTRA_DIST += \
 	tests/simulator/applications/base.py \
 	tests/simulator/applications/caches.py \
 	tests/simulator/applications/documents.py \
+	tests/simulator/applications/history.py \
 	tests/simulator/applications/jobs.py \
 	tests/simulator/applications/messages.py \
 	tests/simulator/applications/monitoring.py \

@@ -95,13 +95,17 @@ class Trial:
             begun.append(loop.start(self._run_step, step, primary, is_alone))
         loop.join(begun)
 
+    def _keeps_history(self):
+        mode = self.deployment.mode
+        return mode.has_primary and not mode.is_strong and "upgrade_from" not in self.plan
+
     def _run_round(self, number, planned):
         deployment = self.deployment
         report.log(f"ROUND {number}")
         reseed(planned["seed"])
         round_ = deployment.round = Round(deployment.mode)
         running = [applications.KINDS[name](deployment, f"{name}{number}", random.Random(f"{name}{planned['seed']}"))
-                   for name in planned["applications"]]
+                   for name in planned["applications"] + ["history"] * self._keeps_history()]
         clients = [client for application in running for client in application.start()] + [loop.start(health.watch, deployment)]
         round_.busy_until = now() + 2 * BUSY_S
         loop.sleep(BUSY_S)

@@ -1,6 +1,7 @@
-"""The applications of plan.APPLICATIONS."""
+"""The applications of plan.APPLICATIONS, and History, which runs in every round that can have an asynchronous failover."""
 from .caches import Caches
 from .documents import Documents
+from .history import History
 from .jobs import ImpatientJobs, Jobs
 from .messages import Messages
 from .monitoring import Monitoring
@@ -9,4 +10,4 @@ from .totals import Expiry, Ledger, Merges, Transfers
 
 KINDS = {"objects": Objects, "transactions": Transactions, "jobs": Jobs, "impatient_jobs": ImpatientJobs, "transfers": Transfers,
          "ledger": Ledger, "messages": Messages, "expiry": Expiry, "documents": Documents, "merges": Merges, "caches": Caches,
-         "monitoring": Monitoring}
+         "monitoring": Monitoring, "history": History}
