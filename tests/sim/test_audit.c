@@ -219,9 +219,10 @@ END_TEST
 
 START_TEST(test_audit_copies_over_no_key_without_a_majority)
 {
-	start_with_large_key(2, false);
+	start_with_large_key(3, false);
 	divergence_plant(b, TAG, "DEL @large");
 	divergence_plant(b, TAG, "DEBUG DIVERGE @small w");
+	divergence_plant(c, TAG, "DEBUG DIVERGE @small x");
 	await_audit();
 	assert_logged(a, "other keys of its partition must be repaired first");
 	ck_assert_str_eq(run(b, "GET @small"), "$1\r\nw\r\n");
@@ -284,16 +285,18 @@ END_TEST
 START_TEST(test_audit_destroys_nothing_without_a_majority)
 {
 	start(2);
-	(void)run(a, "MSET @lost v @wrong v");
+	(void)run(a, "MSET @deleted v @wrong v");
+	(void)run(a, "DEL @deleted");
 	await_audit();
-	divergence_plant(a, TAG, "DEL @lost");
+	divergence_plant(b, TAG, "DEBUG DIVERGE @deleted v");
 	divergence_plant(a, TAG, "DEBUG DIVERGE @wrong w");
 	await_audit();
 	await_audit();
-	ck_assert_str_eq(run(a, "MGET @lost @wrong"), "*2\r\n$1\r\nv\r\n$1\r\nw\r\n");
-	ck_assert_str_eq(run(b, "MGET @lost @wrong"), "*2\r\n$1\r\nv\r\n$1\r\nv\r\n");
-	ck_assert_uint_eq(audit_of(b).unrepaired, 1);
+	ck_assert_str_eq(run(a, "MGET @deleted @wrong"), "*2\r\n$-1\r\n$1\r\nw\r\n");
+	ck_assert_str_eq(run(b, "MGET @deleted @wrong"), "*2\r\n$1\r\nv\r\n$1\r\nv\r\n");
+	ck_assert_uint_eq(audit_of(b).unrepaired, 2);
 	assert_logged(b, "not repaired: no version has a majority");
+	(void)run(b, "DEL @deleted");
 	(void)run(b, "SET @wrong v");
 	await_audit();
 	ck_assert_uint_eq(audit_of(b).unrepaired, 0);

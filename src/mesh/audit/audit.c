@@ -269,7 +269,8 @@ static void repair_next(struct mesh *m)
 		if (!round->has_all_copies) {
 			close_finding(m, "some members are not online");
 		} else if (source < 0) {
-			close_finding(m, "no version has a majority; write the key again");
+			close_finding(m,
+				      "no version has a majority; write or delete the key again");
 		} else if (f->bytes > AUDIT_BYTES_MAX) {
 			const char *obstacle = ask_for_copy(m);
 			if (obstacle == NULL)

@@ -123,16 +123,11 @@ bool audit_compare_lists(struct audit_round *round)
 
 int audit_choose_source(const struct finding *f, unsigned copies)
 {
-	unsigned absent = count_equal(f, copies, 0);
-	int only_version = -1;
 	for (unsigned i = 0; i < copies; i++) {
-		unsigned equal = count_equal(f, copies, f->digest[i]);
-		if (2 * equal > copies)
+		if (2 * count_equal(f, copies, f->digest[i]) > copies)
 			return (int)i;
-		if (f->digest[i] != 0 && equal + absent == copies)
-			only_version = (int)i;
 	}
-	return only_version;
+	return -1;
 }
 
 static bool may_copy_from(const struct audit_round *round, unsigned copy)
