@@ -14,7 +14,7 @@ import mixed_data
 from certificates import Authority
 from harness import await_event, long_or_short, resp
 from resharding import begin_and_stop, held_before_switch, note_count, outcome, processes, reshard
-from test_archive import Archive, archived, await_archived, restore
+from test_archive import Archive, archived, await_archived, restore, state
 from test_checkpoint import LIBRARY
 from test_handover import await_blocked, await_read, wire
 from test_log import digest, kill_everything, logged
@@ -342,7 +342,8 @@ def test_the_archive_restores_both_sides(request, make_cluster, tmp_path):
                                       ([], 3, ["last", "after"])):
         assert archive.start_from(place, *options, shards=shards).client().mget("k0", "k1") == expected
     begun_ms = int(re.search(r"history 3 (\d+)", (place / "manifest").read_text())[1])
-    answer = restore(place, tmp_path / "gap", "--to-time", str(begun_ms - 1), code=65)
-    for number, nearest in enumerate(re.search(r"in a gap .* nearest restorable times are (\S+) and (\S+)", answer).groups()):
-        restore(place, tmp_path / f"nearest{number}", "--to-time", nearest)
+    assert archive.start_from(place, "--to-time", str(begun_ms), shards=3).client().get("k0") == "last"
+    for time_ms in range(begun_ms - 1000, min(begun_ms + 1000, state(cluster)["reached_ms"]), 100):
+        assert "missing" not in restore(place, tmp_path / f"at{time_ms}", "--to-time", str(time_ms))
+    assert "2 shards" in restore(place, tmp_path / "before", "--to-time", str(begun_ms - 1))
     assert cluster.ctl("health").startswith("ok") and cluster.stop() == 0

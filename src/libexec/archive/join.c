@@ -98,7 +98,8 @@ static int is_continued(struct archiver *a, const struct history *h, bool *ret)
 	return err;
 }
 
-/* From the newest checkpoint on, whose copy begins next. */
+/* From the newest checkpoint on, whose copy begins next. Unless that is a reshard's, the history
+ * begins now. */
 static int begin_shard(struct archiver *a, struct history *h, unsigned shard)
 {
 	struct archived_checkpoint c = { 0 };
@@ -107,6 +108,8 @@ static int begin_shard(struct archiver *a, struct history *h, unsigned shard)
 	if (err != 0)
 		return err;
 	h->begins_empty[shard] = fd < 0;
+	if (fd < 0 || c.begun_ms >= a->switched_ms)
+		h->begun_ms = clock_real_ms();
 	if (fd >= 0)
 		close(fd);
 	history_add_log(h, shard, c.cut, c.cut, a->session);
@@ -116,7 +119,7 @@ static int begin_shard(struct archiver *a, struct history *h, unsigned shard)
 
 static int begin_history(struct archiver *a)
 {
-	struct history *h = manifest_add(&a->manifest, a->shards, clock_real_ms());
+	struct history *h = manifest_add(&a->manifest, a->shards, a->switched_ms);
 	int err = 0;
 
 	memcpy(h->colocate, colocate_current.text, sizeof(h->colocate));

@@ -73,7 +73,8 @@ static int copy_shard(struct archiver *a, unsigned shard, uint64_t *reached_ms)
 	struct history *h = archiver_history(a);
 	struct tail *t = &a->tail[shard];
 	struct tail_round round;
-	uint64_t end = history_end(h, shard), now_ms = clock_real_ms();
+	const uint64_t end = history_end(h, shard);
+	const uint64_t filed_ms = clock_real_ms() - (a->has_ended ? 0 : BUFFERED_MS);
 	int err;
 
 	switch (tail_look(t, end, &h->last[shard])) {
@@ -90,7 +91,7 @@ static int copy_shard(struct archiver *a, unsigned shard, uint64_t *reached_ms)
 	if (a->has_ended)
 		t->final = t->end;
 	if (t->end == end)
-		*reached_ms = now_ms - BUFFERED_MS;
+		*reached_ms = filed_ms;
 	if (t->final <= end)
 		return 0;
 	/* The store may still complete a PUT that has failed, even after its retry. So the retry
@@ -106,7 +107,7 @@ static int copy_shard(struct archiver *a, unsigned shard, uint64_t *reached_ms)
 	note_beginning(&a->beginnings[shard], end);
 	h->last[shard] = round.last;
 	a->has_changed = true;
-	*reached_ms = now_ms - BUFFERED_MS;
+	*reached_ms = filed_ms;
 	if (round.to != t->end && round.last_ms < *reached_ms)
 		*reached_ms = round.last_ms;
 	return 0;

@@ -101,8 +101,8 @@ static _Noreturn void ends_earlier(const struct manifest *m, const struct histor
 	}
 	if (is_gap || next_ms != UINT64_MAX)
 		fatal(EX_DATAERR,
-		      "%s is in a gap between two histories, as after a reshard, and cannot be "
-		      "restored; the nearest restorable times are %s and %s",
+		      "%s is in a gap between two histories, and cannot be restored; the "
+		      "nearest restorable times are %s and %s",
 		      wanted, reached,
 		      next_ms != UINT64_MAX
 			      ? show_time(next_ms, next)
@@ -118,7 +118,7 @@ static void warn_of_newer(const struct manifest *m, const struct history *chosen
 {
 	const struct history *last = &m->history[m->histories - 1];
 
-	if (last->begun_ms > chosen->reached_ms && !history_has(last, UINT64_MAX))
+	if (last->begun_ms >= chosen->reached_ms && !history_has(last, UINT64_MAX))
 		log_warn("history %zu is newer but has no restore point, so its writes are missing",
 			 m->histories);
 }

@@ -34,6 +34,7 @@
 #include "bulkhead/ipc/archive.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/mesh/page.h"
+#include "bulkhead/store/tx.h"
 
 #include "hooks.h"
 #include "process/spawn.h"
@@ -69,6 +70,8 @@ struct archiver {
 	struct archive_report last;
 	uint64_t earlier_ms; /* reached_ms of the timeline before the last reshard; 0: none */
 	uint64_t renewed_ms; /* since when the process finishes that; 0: it does not */
+	/* Wall clock: the checkpoints from that reshard are the state of this time; 0: none. */
+	uint64_t switched_ms;
 	ev_timer watch;
 	struct wal_mark {
 		uint64_t committed, at_ms; /* a position that the files lacked then; wall clock */
@@ -272,7 +275,7 @@ static int start(struct archiver *a, int reports)
 {
 	struct supervisor *sup = a->sup;
 	struct settings *s = &sup->settings;
-	char interval[24], keep[24];
+	char interval[24], keep[24], switched[24];
 	char *argv[] = { (char *)"bulkhead-archiver",
 			 (char *)"--from",
 			 s->archive,
@@ -288,6 +291,8 @@ static int start(struct archiver *a, int reports)
 			 interval,
 			 (char *)"--keep",
 			 keep,
+			 (char *)"--switched",
+			 switched,
 			 s->archive_compression == ARCHIVE_COMPRESSION_NO ? NULL
 									  : (char *)"--compression",
 			 (char *)"zstd",
@@ -295,6 +300,7 @@ static int start(struct archiver *a, int reports)
 
 	snprintf(interval, sizeof(interval), "%d", s->archive_interval);
 	snprintf(keep, sizeof(keep), "%" PRIu64, (uint64_t)s->archive_keep * 86400);
+	snprintf(switched, sizeof(switched), "%" PRIu64, a->switched_ms);
 	return child_start(sup, &a->child,
 			   &(struct helper){ .argv = argv,
 					     .in = reports,
@@ -530,13 +536,26 @@ void archiver_open(struct supervisor *sup)
 	begin(a);
 }
 
-/* Its reports are ignored from now on, because they have the old count. */
+/* A restore goes by the writes' stamps, which can be ahead of the clock. */
+static bool has_later_stamps(const struct supervisor *sup, uint64_t time_ms)
+{
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		if (tx_stamp_ms(shard_figures_page(sup, i)->hlc) > time_ms)
+			return true;
+	}
+	return false;
+}
+
+/* No worker runs, so the old timeline ends and the new one begins with the state of this moment.
+ * The process' reports are ignored from now on, because they have the old count. */
 void archiver_renew(struct supervisor *sup)
 {
+	const uint64_t now_ms = clock_real_ms();
 	struct archiver *a = sup->archiver;
 
 	if (!a)
 		return;
+	a->switched_ms = has_later_stamps(sup, now_ms) ? 0 : now_ms;
 	a->copied += a->last.copied;
 	a->failed += a->last.failures;
 	reset_marks(a);
@@ -546,6 +565,9 @@ void archiver_renew(struct supervisor *sup)
 	if (a->child.pid == 0)
 		return;
 	a->renewed_ms = clock_mono_ms();
+	a->member.written_until_ms = now_ms;
+	send_member(a, a->reports);
+	a->member.written_until_ms = UINT64_MAX;
 	send_end(a->reports);
 }
 

@@ -135,8 +135,8 @@ static void describe_success(const struct reshard *r, struct buf *out)
 			   given->shards, r->to);
 	if (r->sup->archiver)
 		buf_append_str(out,
-			       "the archive begins a new timeline; it cannot restore to a "
-			       "time between the switch and the upload of the new checkpoints\n");
+			       "the archive begins a new timeline; later writes are not backed "
+			       "up until it has the new checkpoints\n");
 }
 
 static void finish(struct reshard *r)
