@@ -67,6 +67,7 @@
 #include "process/deaths.h"
 #include "process/handover.h"
 #include "process/kernel.h"
+#include "process/programs.h"
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "process/ulimits.h"
@@ -269,10 +270,12 @@ int main(int argc, char **argv, char **envp)
 	fill_standard_descriptors();
 	log_open("supervisor", -1);
 	logfile_guess_format();
+	programs_resume_supervisor(argv);
 	fdstore_open();
 	proctitle_init(argc, argv, envp);
 	upgrade_open(argv);
 	notify_open();
+	programs_take_stored();
 	if (nodepage_is_kept())
 		hold_begin();
 	else
@@ -287,7 +290,9 @@ int main(int argc, char **argv, char **envp)
 	lower_oom_score();
 	create_node(sup);
 	hold_end();
+	programs_store();
 	code = node_run(sup);
+	programs_unstore();
 	if (escrow_is_all_durable(sup))
 		nodepage_note_saved(sup);
 	monitor_close();

@@ -56,6 +56,8 @@ def test_what_is_kept(service):
     cluster = service(shards=2, proxies=1)
     want = ["node", "clock-0", "crashes-0", "proxypage-0", "crash-proxy-0", "requests-0.1", "listen-0"]
     want += [f"{kind}-{i}" for kind in ("arena", "shardpage", "replies", "crash-worker") for i in range(2)]
+    want += ["bulkheadd", "bulkheadctl", *(f"bulkhead-{name}" for name in (
+        "worker proxy gossip search archiver dialer escrow export migrate monitor relay tracer").split())]
     assert cluster.manager.names() == sorted(want)
     assert not cluster.status()["took_over"]
     cluster.ctl("restart", "proxy", "0")

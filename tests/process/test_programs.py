@@ -11,9 +11,10 @@ import pytest
 from harness import BIN, await_event, children_of, free_port
 from installation import install, replace, restore
 from test_archive import archived, await_archived, place
+from test_fdstore import service
 from test_upgrade import NEXT_ABI, programs_dir, refusal
 
-__all__ = ["place", "programs_dir"]  # fixtures
+__all__ = ["place", "programs_dir", "service"]  # fixtures
 
 KEYS = {f"k{i}": str(i) for i in range(100)}
 
@@ -127,6 +128,29 @@ def test_a_program_that_fails_after_its_trial_run_does_not_spread(make_cluster, 
     path.unlink()
     assert "keeps the running version" in node.ctl("restart", "worker", "0")
     assert has_keys(node)
+
+
+def test_a_crash_of_the_supervisor_resumes_the_programs_that_ran(service, programs_dir):
+    """The installed children would not fit the cache's memory. Only a graceful stop or an upgrade brings the installed programs."""
+    node, supervisor = service(programs=programs_dir), programs_dir / "bulkheadd"
+    node.client().mset(KEYS)
+    reinstall(supervisor)
+    unusable = install_unusable(programs_dir)
+    for _ in range(2):
+        node.process.kill()
+        node.process.wait()
+        node.start_again()
+        assert Path(f"/proc/{node.process.pid}/comm").read_text() == "bulkheadd\n"
+        crash(node, "worker")
+        assert has_keys(node) and pending(node) == [str(supervisor)]
+    for path in unusable:
+        reinstall(path)
+    node.ctl("upgrade")
+    assert has_keys(node) and not pending(node)
+    reinstall(supervisor)
+    assert node.stop() == 0
+    node.start_again()
+    assert has_keys(node) and not pending(node)
 
 
 @pytest.fixture

@@ -5,6 +5,7 @@ import re
 import subprocess
 
 import pytest
+from conftest import await_event
 
 
 def check_new_installation(guest, prefix, config):
@@ -33,13 +34,18 @@ def test_install_remove_purge(guest):
     assert guest.run("find /etc /usr /var/lib /var/log -name '*bulkhead*' -prune") == "/var/lib/bulkhead"
 
 
-def test_upgrade_replaces_every_process_and_keeps_connections(guest, service, tmp_path):
+def upload_newer(guest, tmp_path):
+    """The same programs in other files, under a higher version."""
     tree = tmp_path / "tree"
     subprocess.run(["dpkg-deb", "--raw-extract", os.environ["BULKHEAD_DEB"], tree], check=True)
     control = tree / "DEBIAN/control"
     control.write_text(re.sub(r"^Version: .*", r"\g<0>+1", control.read_text(), flags=re.M))
     subprocess.run(["dpkg-deb", "--root-owner-group", "-Znone", "--build", tree, tmp_path / "newer.deb"], check=True)
     guest.upload(tmp_path / "newer.deb", "newer.deb")
+
+
+def test_upgrade_replaces_every_process_and_keeps_connections(guest, service, tmp_path):
+    upload_newer(guest, tmp_path)
     service("[server]\nappendonly = no\n")
     output = guest.run(r"""exec 3<>/dev/tcp/127.0.0.1/6379
         printf 'SELECT 5\r\nINCR n\r\n' >&3; read -r <&3; read -r <&3
@@ -51,6 +57,36 @@ def test_upgrade_replaces_every_process_and_keeps_connections(guest, service, tm
     assert (guest.show("ActiveState"), guest.show("NRestarts")) == ("active", "0")
     guest.run("systemctl reload bulkhead; systemctl restart bulkhead")
     assert guest.run("redis-cli -n 5 get n; stat -c %U /etc/bulkhead/bulkhead.conf").split() == ["2", "bulkhead"]
+
+
+def test_a_package_over_a_running_cache_loses_nothing(guest, service, tmp_path):
+    """A worker is killed after each step. Between unpacking and configuring, the node runs programs that have no name."""
+    def worker():
+        return next(role for role in json.loads(guest.run("bulkheadctl status --json"))["roles"] if role["role"] == "worker")
+
+    def kill_and_check(is_pending):
+        pid = worker()["pid"]
+        guest.run(f"kill -KILL {pid}")
+        await_event("the worker is back", lambda: (now := worker())["pid"] != pid and now["state"] == "up")
+        assert guest.run("redis-cli mget $(seq -f k%g 100)").split() == [str(i) for i in range(1, 101)]
+        assert guest.run("redis-cli config get maxclients; redis-cli config get hz").split() == ["maxclients", "77", "hz", "20"]
+        assert ("upgrade_pending" in guest.run("bulkheadctl status --json")) == is_pending
+
+    upload_newer(guest, tmp_path)
+    service("[server]\nappendonly = no\nshards = 2\n")
+    guest.run("redis-cli mset $(for i in $(seq 100); do echo k$i $i; done)")
+    guest.run("redis-cli -e config set maxclients 77; redis-cli -e config rewrite; redis-cli -e config set hz 20")
+    kill_and_check(False)
+    guest.run("dpkg --unpack newer.deb")
+    kill_and_check(True)
+    guest.run("systemctl kill --kill-who=main --signal=KILL bulkhead")
+    guest.wait_for("bulkheadctl status --json | grep '\"took_over\":true' && redis-cli -e ping")
+    kill_and_check(True)
+    assert "not upgraded" not in guest.run("dpkg --force-confold --configure bulkhead")
+    kill_and_check(False)
+    guest.run("systemctl reload bulkhead; grep 'maxclients = 77' /etc/bulkhead/bulkhead.conf")
+    kill_and_check(False)
+    assert guest.show("NRestarts") == "1"
 
 
 @pytest.mark.skipif("BULKHEAD_BUILD" not in os.environ, reason="--deb names no build directory")

@@ -3,6 +3,10 @@
  * shared memory. So the supervisor opens every program at its start, and executes the descriptors.
  * They keep the files alive after their names have gone.
  *
+ * While the node runs, the service manager holds them too, and the supervisor's own. After a crash
+ * it starts the installed supervisor, which executes the held one. That gets one attempt: it takes
+ * the programs out of the store until its start has succeeded.
+ *
  * Invariant: an open program is replaced only by programs_adopt(), after an operator's restart has
  * brought up a process of the new one (restart.c). An upgrade closes all of them with its exec.
  */
@@ -11,14 +15,21 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/install.h"
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+
+#include "systemd/fdstore.h"
+#include "systemd/notify.h"
+
+#define SUPERVISOR_NAME "bulkheadd"
 
 static const char *const names[] = {
 	"bulkhead-worker",   "bulkhead-proxy",   "bulkhead-gossip", "bulkhead-search",
@@ -33,15 +44,21 @@ enum { DIR_BYTES = 1024 };
 
 static char dirs[DIRS][DIR_BYTES];
 static struct program *held[PROGRAMS]; /* NULL: it has been missing so far */
+static char *installed_supervisor;     /* its path, after a crash */
+static bool is_resumed, is_stored;
 
 /* ---- the installed programs ---- */
 
 static void find_dirs(void)
 {
 	char *own = dirs[DIR_OWN], *slash;
+	char *installed = installed_supervisor ? realpath(installed_supervisor, NULL) : NULL;
 
-	if (readlink("/proc/self/exe", own, DIR_BYTES - 1) < 0)
+	if (installed)
+		snprintf(own, DIR_BYTES, "%s", installed);
+	else if (readlink("/proc/self/exe", own, DIR_BYTES - 1) < 0)
 		fatal(EX_OSERR, "cannot read /proc/self/exe: %m");
+	free(installed);
 	slash = strrchr(own, '/');
 	if (slash)
 		*slash = '\0';
@@ -178,6 +195,8 @@ void programs_adopt(struct program *program)
 
 	program_close(held[i]);
 	held[i] = program;
+	if (is_stored && fdstore_remove(program->name, false) == 0)
+		(void)fdstore_put(program->name, program->fd, false);
 }
 
 const char *programs_find_replaced(void)
@@ -189,4 +208,87 @@ const char *programs_find_replaced(void)
 			return p->path;
 	}
 	return NULL;
+}
+
+/* ---- across a crash of the supervisor ---- */
+
+static bool is_same_file(struct program_id a, struct program_id b)
+{
+	return a.device == b.device && a.inode == b.inode;
+}
+
+void programs_resume_supervisor(char *const *argv)
+{
+	const int fd = fdstore_peek(SUPERVISOR_NAME);
+
+	if (fd < 0 || argv[0] == NULL)
+		return;
+	if (!is_same_file(identify_at(fd, ""), identify_at(AT_FDCWD, "/proc/self/exe"))) {
+		log_warn("another version is installed; resuming the one that ran until the crash");
+		fexecve(fd, argv, environ);
+		log_error("cannot execute the previous supervisor: %m");
+	} else {
+		installed_supervisor = argv[0][0] == '/' ? mem_strdup(argv[0]) : NULL;
+		is_resumed = true;
+	}
+}
+
+const char *programs_installed_supervisor(void)
+{
+	return installed_supervisor;
+}
+
+static int take_stored(const char *name)
+{
+	const int fd = fdstore_take(name);
+
+	if (fd >= 0)
+		(void)fdstore_remove(name, true);
+	return fd;
+}
+
+void programs_take_stored(void)
+{
+	int fd = take_stored(SUPERVISOR_NAME);
+
+	if (fd >= 0)
+		close(fd);
+	if (is_resumed)
+		find_dirs();
+	for (size_t i = 0; i < PROGRAMS; i++) {
+		struct program p = { .name = names[i], .fd = take_stored(names[i]) };
+
+		if (p.fd < 0)
+			continue;
+		p.id = identify_at(p.fd, "");
+		(void)program_find(p.name, p.path);
+		if (is_resumed && !is_same_file(p.id, program_identify(p.name)))
+			held[i] = mem_memdup(&p, sizeof(p));
+		else
+			close(p.fd);
+	}
+}
+
+void programs_store(void)
+{
+	int err = 0;
+
+	if (!notify_is_on())
+		return;
+	is_stored = true;
+	for (size_t i = 0; i < PROGRAMS && err == 0; i++)
+		err = held[i] ? fdstore_put(names[i], held[i]->fd, true) : 0;
+	/* Last, because the others count only with it. It stays open, for an upgrade to pass on. */
+	const int own = err == 0 ? open("/proc/self/exe", O_PATH | O_CLOEXEC) : -1;
+
+	if (own >= 0)
+		(void)fdstore_put(SUPERVISOR_NAME, own, true);
+}
+
+void programs_unstore(void)
+{
+	int err = is_stored ? fdstore_remove(SUPERVISOR_NAME, true) : 0;
+
+	for (size_t i = 0; i < PROGRAMS && is_stored && err == 0; i++)
+		err = fdstore_remove(names[i], true);
 }

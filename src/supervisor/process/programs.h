@@ -60,4 +60,22 @@ void programs_adopt(struct program *program);
 /* Returns the path of a program that has been replaced or removed on disk, or NULL. */
 const char *programs_find_replaced(void);
 
+/* ---- across a crash of the supervisor; in the order of the calls ---- */
+
+/* Before fdstore_open(). If the previous supervisor has crashed and was another program, executes
+ * that one. Returns if there is none, or it fails. */
+void programs_resume_supervisor(char *const *argv);
+
+/* After a crash, returns the path that the service manager starts. Otherwise NULL. */
+const char *programs_installed_supervisor(void);
+
+/* After notify_open(): takes the programs out of the store. After a crash they are the node's. */
+void programs_take_stored(void);
+
+/* Once the start has succeeded. */
+void programs_store(void);
+
+/* At a graceful stop, so that the next start runs the installed programs. */
+void programs_unstore(void);
+
 #endif

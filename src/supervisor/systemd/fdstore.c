@@ -59,6 +59,19 @@ static void add_returned(const char *name, int fd)
 	returned[returned_count++] = (struct returned){ mem_strdup(name), fd };
 }
 
+int fdstore_peek(const char *name)
+{
+	const char *text = getenv("LISTEN_FDNAMES");
+	char *copy = mem_strdup(text ? text : ""), *names = copy;
+	const size_t count = count_returned();
+	size_t i = 0;
+
+	while (i < count && strcmp(next_name(&names), name) != 0)
+		i++;
+	mem_free(copy);
+	return i < count ? LISTEN_FDS_START + (int)i : -1;
+}
+
 void fdstore_open(void)
 {
 	const char *text = getenv("LISTEN_FDNAMES");

@@ -13,6 +13,9 @@
 
 #include "bulkhead/base/buf.h"
 
+/* Before fdstore_open(): returns the manager's descriptor of this name, or -1. Changes nothing. */
+int fdstore_peek(const char *name);
+
 /* Reads and removes LISTEN_FDS and its companions, and takes charge of the descriptors. Once, at
  * start. */
 void fdstore_open(void);

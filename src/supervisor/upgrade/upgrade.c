@@ -99,6 +99,8 @@ static void remember_program(void)
 {
 	const char *path = (const char *)getauxval(AT_EXECFN);
 
+	if (programs_installed_supervisor())
+		path = programs_installed_supervisor();
 	/* Started through a descriptor. */
 	if (!path || strncmp(path, "/dev/fd/", 8) == 0 || strncmp(path, "/proc/", 6) == 0) {
 		char *deleted;
