@@ -2,7 +2,9 @@
 import os
 import re
 import resource
+import shutil
 import signal
+import time
 
 import pytest
 import redis
@@ -11,7 +13,7 @@ import harness
 from harness import await_event
 from installation import install_with_failing_worker
 from resharding import note_count
-from test_archive import archived, await_archived
+from test_archive import archived, await_archived, restore
 from test_health import await_conditions, file_size_limit
 
 KEYS = {f"k{i}": "v" * 100 for i in range(100)}
@@ -166,3 +168,102 @@ def test_promoting_a_member(make_mesh):
     words = advised(str(refusal.value), "cluster failover", ID=replica.node_id)
     await_event("it is ready to take over", lambda: replica.ctl(*words, check=False).returncode == 0, every=0.1)
     await_event("it is the primary", lambda: replica.status()["node_role"] == "primary", every=0.05)
+
+
+def refused_start(node, text):
+    """Returns the line that says why."""
+    node.expect_errors(text)
+    node.launch()
+    assert node.process.wait(60) == 78
+    return await_logged(node, text)
+
+
+@pytest.mark.parametrize("name, advice", [
+    ("bulkhead.overrides", "remove the file to start without the settings"), ("bulkhead.shards", "set shards and remove that file"),
+    ("bulkhead.members", "remove it so that the node learns the members"), ("bulkhead.users", "get the others from the peers"),
+    ("bulkhead.users.restored", "remove the file to start without them")])
+def test_a_corrupt_file_of_the_supervisor(make_mesh, name, advice):
+    node, peer = make_mesh([1, 1], replicate_users="yes")
+    peer.redis.mset(KEYS)
+    peer.redis.execute_command("ACL", "SETUSER", "app")
+    assert node.stop() == 0
+    (node.directory / name).write_text("corrupt\n")
+    assert name in refused_start(node, advice)
+    (node.directory / name).unlink()
+    node.start().await_catch_up()
+    assert node.client().dbsize() == len(KEYS) and "app" in node.client().acl_users()
+
+
+@pytest.mark.parametrize("remedy", ["appendonly", "move"])
+def test_an_aof_that_is_much_older_than_the_rdb_file(make_cluster, remedy):
+    node = make_cluster(shards=1)
+    assert node.stop() == 0
+    export_of(make_cluster, node.directory / "dump.rdb")
+    aof = node.directory / "appendonly.aof"
+    aof.write_bytes(harness.resp("SET", "old", "1"))
+    os.utime(aof, (time.time() - 7200,) * 2)
+    node.settings = {}
+    refused_start(node, "Set appendonly yes to load it, or move it away")
+    if remedy == "move":
+        aof.rename(aof.with_name("moved"))
+    else:
+        node.settings["appendonly"] = "yes"
+    node.start_again()
+    assert node.client().dbsize() == (len(KEYS) if remedy == "move" else 1) and node.stop() == 0
+
+
+def test_a_restore_that_cannot_be_installed(make_mesh):
+    (node,) = make_mesh([1])
+    node.redis.mset(KEYS)
+    assert node.stop() == 0
+    node.ctl("cluster", "restore", "--to-time", "1", "--empty")
+    node.settings["cluster_merge_data"] = "yes"
+    shutil.rmtree(re.search(r"Correct that, or remove (\S+)", refused_start(node, "cannot install the restored data"))[1])
+    assert node.start().client().dbsize() == len(KEYS)
+
+
+def test_a_restore_over_a_wal_or_into_a_gap(make_cluster, tmp_path):
+    place = tmp_path / "archive"
+    place.mkdir()
+    node = make_cluster(shards=1, **archived(place))
+    node.client().mset(KEYS)
+    await_archived(node)
+    assert node.stop() == 0
+    assert "move it away" in restore(place, node.directory, code=73)
+    (node.directory / "wal").rename(tmp_path / "moved")
+    restore(place, node.directory)
+    node.shards = 2
+    node.start_again()
+    node.before = node.census()
+    await_archived(node)
+    assert node.client().dbsize() == len(KEYS)
+    begun_ms = int(re.search(r"history 2 (\d+)", (place / "manifest").read_text())[1])
+    answer = restore(place, tmp_path / "gap", "--to-time", str(begun_ms - 1), code=65)
+    for number, nearest in enumerate(re.search(r"in a gap .* nearest restorable times are (\S+) and (\S+)", answer).groups()):
+        restore(place, tmp_path / f"nearest{number}", "--to-time", nearest)
+
+
+def test_a_setting_that_members_take_only_at_a_restart(make_mesh):
+    mesh = make_mesh([1, 1], config="hz = 10\n")
+    advice = mesh[0].ctl("cluster", "config", "set", "databases", "8", check=False).stderr
+    for node in mesh:
+        (node.directory / "bulkhead.conf").write_text("databases = 8\n")
+    mesh[0].ctl(*advised(advice, "cluster restart"))
+    assert [node.client().config_get("databases") for node in mesh] == [{"databases": "8"}] * 2
+
+
+def test_a_repair_of_an_intact_shard(make_mesh):
+    node, _ = make_mesh([1, 1])
+    node.redis.mset(KEYS)
+    node.ctl(*advised(node.ctl("cluster", "repair-shard", "0", check=False).stderr, "checkpoint"))
+    assert node.redis.dbsize() == len(KEYS) and node.redis.info("persistence")["rdb_changes_since_last_save"] == 0
+
+
+def test_a_member_that_is_no_longer_listed(make_mesh):
+    node, peer = mesh = make_mesh([1, 1], start=False)
+    node.config = f"peers = {node.settings.pop('peers')}\n"
+    mesh.start()
+    (node.directory / "bulkhead.conf").write_text("peers =\n")
+    node.ctl("reload")
+    peer.ctl(*advised(await_logged(node, "is no longer in peers"), "cluster leave"))
+    await_event("it is no member", lambda: node.cluster_status()["peers"] == [], every=0.05)
