@@ -155,6 +155,8 @@ EXTRA_DIST += \
 	docs/adr/0164-the-kernel-marks-a-dead-worker.md \
 	docs/adr/0165-changes-of-an-index-are-united.md \
 	docs/adr/0166-leading-commands-of-a-transaction-run-first.md \
+	docs/adr/0167-a-start-checks-the-clock-with-the-peers.md \
+	docs/adr/0168-a-new-node-asks-all-members-first.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/CODE.md \

@@ -1,6 +1,7 @@
 /* The writer of the gossip page (mesh/page.h). */
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/mesh/barrier.h"
+#include "bulkhead/mesh/clock_check.h"
 #include "bulkhead/mesh/user_sources.h"
 #include "gossip.h"
 
@@ -100,6 +101,9 @@ void publish_catch_up(struct gossip *g)
 	const enum user_sources last = (enum user_sources)g->page->user_sources;
 	const enum user_sources next =
 		g->settings.replicate_users ? mesh_user_sources(g->mesh, last) : last;
+	const enum clock_check clock = mesh_clock_check(g->mesh);
+	if (g->page->clock_check != clock)
+		g->page->clock_check = clock;
 	if (next != last)
 		g->page->user_sources = next;
 	if (g->page->catch_up != word)
@@ -164,4 +168,5 @@ void publish_status(struct gossip *g)
 			&status->good_peers);
 	mesh_status(g->mesh, &status->mesh);
 	flip(&g->page->status_version);
+	update(&g->page->link_bytes, mesh_link_bytes(g->mesh));
 }

@@ -14,6 +14,7 @@
 #include "bulkhead/feed/reader.h"
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/ipc/searchpage.h"
+#include "bulkhead/mesh/page.h"
 #include "sections.h"
 
 enum { LRU_BITS = 24 };
@@ -209,7 +210,7 @@ void info_memory(const struct info *i)
 	info_number(i, "mem_total_replication_buffers", backlog_bytes + feed.replica_bytes);
 	info_number(i, "mem_clients_slaves", feed.replica_bytes);
 	info_number(i, "mem_clients_normal", t->proxy.client_memory_bytes);
-	info_number(i, "mem_cluster_links", 0);
+	info_number(i, "mem_cluster_links", i->node->gossip ? i->node->gossip->link_bytes : 0);
 	info_number(i, "mem_aof_buffer", unwritten_bytes(i));
 	info_line(i, "mem_allocator", "bulkhead-arena");
 	info_defrag_running(i);

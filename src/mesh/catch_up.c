@@ -23,7 +23,9 @@
 #include "bulkhead/mesh/user_sources.h"
 #include "membership/addresses.h"
 #include "membership/members.h"
+#include "membership/origins.h"
 #include "membership/reach.h"
+#include "membership/vetting.h"
 #include "placement/ownership.h"
 #include "state/lookup.h"
 #include "sync/definitions.h"
@@ -66,22 +68,12 @@ void catch_up_init(struct mesh *m, enum mesh_catch_up state)
 	m->catch_up.was_alone = is_alone(m);
 }
 
-static bool has_foreign_writes(const struct mesh *m, const struct origins *origins)
-{
-	struct nodeset others = origins->seen;
-	uint64_t any = 0;
-	others.word[m->self.node_id / 64] &= ~(1ull << m->self.node_id % 64);
-	for (unsigned i = 0; i < sizeof(others.word) / sizeof(*others.word); i++)
-		any |= others.word[i];
-	return any != 0;
-}
-
 /* A node that was alone joins if its first peer has data. If that peer is empty, it is the one that
  * joins, and this node's clients are not disturbed. */
 void catch_up_open(struct mesh *m, const struct peer_link *l)
 {
 	struct catch_up *c = &m->catch_up;
-	if (c->was_alone && has_foreign_writes(m, &l->stream->origins) &&
+	if (c->was_alone && origins_have_foreign_writes(m, &l->stream->origins) &&
 	    !FAULT_BREAKS("catch_up.join"))
 		begin(m, c->serves_while_syncing ? MESH_BEHIND : MESH_SYNCING);
 	c->was_alone = c->is_refused = false;
@@ -131,34 +123,10 @@ enum mesh_catch_up mesh_catch_up(const struct mesh *m)
 	return m->catch_up.state;
 }
 
-static bool is_first_attempt(const struct mesh *m, const struct address *a)
-{
-	return a->text[0] != '\0' && a->failures == 0 && address_is_pending(m, a);
-}
-
-/* Returns true while a node that is not connected may still turn out to be reachable. */
 static bool expects_link(const struct mesh *m, uint64_t patience_us)
 {
-	if (elapsed_us(m, m->catch_up.began_us) >= patience_us ||
-	    member_is_removed(members_self(m)) || FAULT_BREAKS("catch_up.dial"))
-		return false;
-	for (unsigned i = 0; i < m->addresses; i++) {
-		if (is_first_attempt(m, m->address[i]))
-			return true;
-	}
-	for (unsigned i = 0; i < m->connections; i++) {
-		const struct mesh_stream *s = m->connection[i];
-		if (s->phase >= PHASE_IDENTIFIED && s->link == NULL && !s->is_finished)
-			return true;
-	}
-	for (const struct peer *peer = m->peer; peer < m->peer + MESH_PEERS_MAX; peer++) {
-		if (peer->node_id == 0 || peer->link != NULL)
-			continue;
-		if (reach_relay(m, peer) != NULL || (seeds_find(m, peer->announced.text) == NULL &&
-						     is_first_attempt(m, &peer->announced)))
-			return true;
-	}
-	return false;
+	return elapsed_us(m, m->catch_up.began_us) < patience_us &&
+	       !FAULT_BREAKS("catch_up.dial") && reach_expects_link(m);
 }
 
 static bool is_overdue(const struct mesh *m, const struct peer_link *l)
@@ -307,6 +275,8 @@ static void note_progress(struct mesh *m)
 {
 	struct catch_up *c = &m->catch_up;
 	unsigned count = partset_count(&c->missing);
+	if (vetting_is_on(m))
+		c->progress_us = m->now.mono_us;
 	if (count < c->missing_min) {
 		c->missing_min = count;
 		c->progress_us = m->now.mono_us;

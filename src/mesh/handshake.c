@@ -146,8 +146,8 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 			"replication-factor is %u on node %u and %u on node %u; set the same "
 			"on all nodes",
 			m->ownership.factor, m->self.node_id, factor, s->remote.node_id);
-	else
-		(void)connection_check_clock(m, s, wall_ms);
+	else if (connection_check_clock(m, s, wall_ms))
+		m->members.peer_clock = (struct peer_clock){ wall_ms, m->now.mono_us };
 }
 
 /* Returns true unless a link to the same node id is in the way. That link may be the remains of a

@@ -4,6 +4,7 @@ MESH_LIBS = src/mesh/libmesh.a $(CRDT_LIBS)
 src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/vote_state.h \
 	include/bulkhead/mesh/barrier.h \
+	include/bulkhead/mesh/clock_check.h \
 	include/bulkhead/mesh/colocation.h \
 	include/bulkhead/mesh/culprits.h \
 	include/bulkhead/mesh/figures.def \
@@ -61,6 +62,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/membership/absence.h \
 	src/mesh/membership/addresses.c \
 	src/mesh/membership/addresses.h \
+	src/mesh/membership/clock_check.c \
 	src/mesh/membership/cluster_id.c \
 	src/mesh/membership/cluster_id.h \
 	src/mesh/membership/leave.c \
@@ -74,6 +76,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/membership/table.c \
 	src/mesh/membership/version.c \
 	src/mesh/membership/version.h \
+	src/mesh/membership/vetting.c \
+	src/mesh/membership/vetting.h \
 	src/mesh/mesh.c \
 	src/mesh/offsets.c \
 	src/mesh/offsets.h \

@@ -16,6 +16,7 @@
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "membership/reach.h"
+#include "membership/vetting.h"
 #include "offsets.h"
 #include "peer_input.h"
 #include "peer_link.h"
@@ -92,6 +93,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	mesh_configure(m, options);
 	causal_create(m, config);
 	members_open(m, config->membership);
+	vetting_init(m);
 	consensus_open(m, config);
 	catch_up_init(m, config->catch_up);
 	primary_open(m, config);
@@ -277,6 +279,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	m->deadline_us = m->tick_us;
 
 	read_input(m, is_tick);
+	vetting_step(m);
 	inbox_step(m);
 	libraries_step(m);
 	if (is_tick)

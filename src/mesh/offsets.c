@@ -92,6 +92,12 @@ bool offsets_needs_state(const struct mesh *m, const struct peer_link *l)
 	return l->offsets.resync == RESYNC_FULL || is_catching_up(m, l);
 }
 
+uint64_t offsets_state_lag_ms(const struct mesh *m, const struct peer_link *l)
+{
+	const uint64_t since_us = l->offsets.needs_since_us;
+	return since_us != 0 ? elapsed_us(m, since_us) / 1000 : 0;
+}
+
 static bool has_acked_since(const struct mesh *m, const struct peer *peer, uint64_t since_us)
 {
 	for (unsigned i = 0; i < m->self.shards; i++) {
@@ -118,6 +124,10 @@ static void count_syncs(struct mesh *m, struct peer_link *l)
 		syncs->partial_ok += own->resync == RESYNC_PARTIAL;
 		own->resync = RESYNC_DONE;
 	}
+	if (!offsets_needs_state(m, l))
+		own->needs_since_us = 0;
+	else if (own->needs_since_us == 0)
+		own->needs_since_us = m->now.mono_us;
 }
 
 /* ---- offsets ---- */

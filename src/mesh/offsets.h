@@ -12,6 +12,8 @@ struct lag {
 struct lag offsets_lag(const struct mesh *m, const struct peer *peer);
 /* Returns true while the peer takes states from this node, or has partitions to catch up on. */
 bool offsets_needs_state(const struct mesh *m, const struct peer_link *l);
+/* Returns how long that has lasted. Such a peer lags even if this node has written nothing. */
+uint64_t offsets_state_lag_ms(const struct mesh *m, const struct peer_link *l);
 
 void offsets_tick(struct mesh *m);
 void offsets_send(const struct mesh *m, struct peer_link *l);

@@ -14,6 +14,7 @@
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "membership/reach.h"
+#include "membership/vetting.h"
 #include "offsets.h"
 #include "placement/load.h"
 #include "placement/ownership.h"
@@ -240,7 +241,8 @@ static void on_fragment(struct mesh *m, struct mesh_stream *s, struct slice frag
 
 void peer_input_read(struct mesh *m, struct mesh_stream *s)
 {
-	while (!s->is_finished && s->phase >= PHASE_HELLO_SENT) {
+	while (!s->is_finished && s->phase >= PHASE_HELLO_SENT &&
+	       !vetting_holds_input(m, s->link)) {
 		struct wire in = wire_of(fifo_bytes(&s->in));
 		uint64_t len = wire_word(&in, sizeof(uint32_t));
 		uint64_t limit = s->link != NULL ? PEER_MESSAGE_MAX : PEER_HANDSHAKE_MAX;

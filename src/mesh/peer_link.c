@@ -10,6 +10,7 @@
 #include "consensus/consensus.h"
 #include "membership/members.h"
 #include "membership/reach.h"
+#include "membership/vetting.h"
 #include "placement/ownership.h"
 #include "primary/quorum.h"
 #include "sync/causal/cuts.h"
@@ -43,6 +44,7 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 	push_open(m, l);
 	causal_open_link(m, l);
 	consensus_open_link(l);
+	vetting_open(m, l);
 	catch_up_open(m, l);
 	ownership_open(m, l);
 	subscribers_open_link(l);

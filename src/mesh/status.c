@@ -32,6 +32,7 @@ static void describe_link(const struct mesh *m, const struct peer_link *l,
 	row->is_copying = copied_us != 0 && l->report.refusal == REFUSAL_NONE &&
 			  m->now.mono_us < copied_us + STALL_US;
 	row->needs_state = offsets_needs_state(m, l);
+	row->lag_ms = max_u64(row->lag_ms, offsets_state_lag_ms(m, l));
 	row->client_port = l->offsets.client_port;
 	memcpy(row->client_host, l->offsets.client_host, sizeof(row->client_host));
 	row->sync_done = l->repair.synced;
@@ -174,4 +175,19 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 	}
 	primary_describe(m, ret);
 	consensus_describe(m, ret);
+}
+
+uint64_t mesh_link_bytes(const struct mesh *m)
+{
+	uint64_t bytes = 0;
+	for (unsigned i = 0; i < m->connections; i++) {
+		const struct mesh_stream *s = m->connection[i];
+		const struct peer_link *l = s->link;
+		bytes += sizeof(*s) + s->in.buf.cap + s->out.buf.cap;
+		if (l != NULL)
+			bytes += sizeof(*l) + l->lanes.queue.buf.cap + l->lanes.incoming.cap +
+				 l->inbox.held_bytes + l->transfer.chunks.buf.cap +
+				 l->transfer.incoming.cap;
+	}
+	return bytes;
 }

@@ -123,6 +123,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/health/readiness.h \
 	src/supervisor/health/request_watch.c \
 	src/supervisor/health/request_watch.h \
+	src/supervisor/health/restore_watch.c \
+	src/supervisor/health/restore_watch.h \
 	src/supervisor/health/saturation.c \
 	src/supervisor/health/saturation.h \
 	src/supervisor/health/wal_watch.c \

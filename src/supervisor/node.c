@@ -32,6 +32,7 @@
 #include "config/overrides.h"
 #include "config/settings_sync.h"
 #include "config/users_file.h"
+#include "config/users_wait.h"
 #include "control/handshake.h"
 #include "crossshard/publication.h"
 #include "crossshard/tickets.h"
@@ -44,6 +45,7 @@
 #include "gossip/unsent_files.h"
 #include "health/checkpoint_watch.h"
 #include "health/request_watch.h"
+#include "health/restore_watch.h"
 #include "health/wal_watch.h"
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
@@ -68,6 +70,7 @@
 #include "wal/damaged.h"
 #include "wal/logfiles.h"
 #include "wal/logswitch.h"
+#include "wal/restore.h"
 
 /* How often and by how much a start that takes long asks systemd for patience. */
 enum { PATIENCE_EVERY_MS = 5000, PATIENCE_MS = 30000 };
@@ -390,7 +393,9 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 		users_file_retry();
 		dropped_edits_retry();
 		settings_sync_tick(sup);
-		profile_tick(sup);
+		profile_tick(sup, (users_wait_is_confirmed(sup) ? 0 : PROFILE_USERS_UNCONFIRMED) |
+					  (restore_was_empty() ? PROFILE_RESTORED_EMPTY : 0));
+		restore_watch_tick(sup);
 		import_lease_review(sup);
 		registers_tick(sup);
 	}

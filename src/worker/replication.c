@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <sysexits.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
@@ -11,11 +12,14 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/replica.h"
+#include "bulkhead/mesh/clock_check.h"
+#include "bulkhead/mesh/page.h"
 #include "bulkhead/net/loop.h"
 #include "bulkhead/schema/definition.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
+#include "bulkhead/store/tx.h"
 #include "causal_state.h"
 #include "memory/budget.h"
 #include "memory/room.h"
@@ -80,6 +84,31 @@ static void convert(struct worker *w)
 		 w->index, clock_mono_ms() - begun_ms);
 }
 
+/* A new epoch begins at the present time, and stamps never go back: with a clock that is a day
+ * ahead, peers would delay this node's writes for a day after its correction. So after a long pause
+ * in its stamps, a shard waits for gossip to compare the clock with the peers' (ADR 167). */
+static void await_clock_check(struct worker *w)
+{
+	enum { UNCHECKED_MS = 60 * 1000, GOSSIP_START_MS = 5000, POLL_NS = 10 * 1000 * 1000 };
+	const uint64_t begun_ms = clock_mono_ms();
+	bool has_warned = false;
+	while (clock_real_ms() > tx_stamp_ms(w->page->hlc) + UNCHECKED_MS) {
+		const bool is_ahead = w->gossip->clock_check == CLOCK_CHECK_AHEAD;
+		if (w->gossip->clock_check == CLOCK_CHECK_PASSED ||
+		    (!is_ahead && !has_warned && clock_mono_ms() > begun_ms + GOSSIP_START_MS))
+			return;
+		if (is_ahead && !has_warned)
+			log_warn(CLOCK_AHEAD_TEXT "; " CLOCK_AHEAD_ADVICE);
+		has_warned |= is_ahead;
+		w->hooks.read_control_while_loading(w);
+		if (w->is_stopping) {
+			crashpage_set_phase(w->crash, CRASH_PHASE_DONE);
+			_exit(EX_OK);
+		}
+		nanosleep(&(struct timespec){ .tv_nsec = POLL_NS }, NULL);
+	}
+}
+
 void replication_start(struct worker *w)
 {
 	const struct settings *s = &w->settings;
@@ -117,6 +146,8 @@ void replication_start(struct worker *w)
 		.read_wal = log_read_tail,
 		.context = w,
 	};
+	if (membership != 0 && w->shard.arena->root->member.epoch_start_ms == 0)
+		await_clock_check(w);
 	w->shard.now_ms = clock_real_ms();
 	w->replication.replica = replica_create(&w->shard, &config);
 	w->page->has_lost_writes = false;

@@ -184,3 +184,33 @@ def test_a_library_from_the_future_waits_for_its_time(make_mesh, tmp_path):
     assert results(b, "early") == {None}
     clock.set(HOUR)
     await_result([b], "early", 1)
+
+
+@pytest.mark.parametrize("remedy", ["correct", "serve", "stop"])
+def test_a_start_with_the_clock_ahead_waits_for_its_correction(make_mesh, tmp_path, remedy):
+    clock = Clock(tmp_path / "shift", 0)
+    a, b = mesh = make_mesh([1, 2], start=False)
+    b.environment, b.config = clock.environment, "hz = 11\n"
+    mesh.start()
+    b.redis.set("session", "v", ex=HOUR)
+    mesh.await_converged()
+    assert b.stop() == 0
+    clock.set(24 * HOUR)
+    b.launch()
+    await_event("the shards wait", lambda: "clock is ahead of its peers'" in b.log(), every=0.05)
+    health = b.ctl("health", check=False)
+    assert health.returncode == 1 and "correct the wrong clock, or set serve-while-syncing = yes and reload" in health.stdout
+    if remedy == "serve":
+        (b.directory / "bulkhead.conf").write_text("serve-while-syncing = yes\n")
+        b.ctl("reload")
+        b.await_state("ready")
+        assert b.client().set("k", "v")
+        return
+    if remedy == "stop":
+        assert b.stop() == 0
+    clock.set(0)
+    if remedy == "stop":
+        b.launch()
+    b.await_state("ready")
+    b.client().mset({f"k{i}": "after" for i in range(10)})
+    assert len(mesh.await_converged()) == 11

@@ -1,5 +1,6 @@
 """Restores of a cluster and of one member's archive, by the commands in the manual."""
 import os
+import re
 import shlex
 import shutil
 import socket
@@ -119,6 +120,32 @@ def test_stopped_nodes_with_one_archive(make_mesh, mode):
     (a.directory / "members").rename(a.directory / "bulkhead.members")
     start_together(mesh)
     check_restored(mesh)
+
+
+@pytest.mark.parametrize("mode, empty, is_missing", [("factor", 2, True), ("factor", 1, False), ("any", 3, True)])
+def test_too_many_empty_nodes_are_reported(make_mesh, mode, empty, is_missing):
+    mesh = make_archived(make_mesh, (1, 1, 1), **MODES[mode])
+    start_together(mesh)
+    time_ms = make_mistake(mesh)
+    for node in mesh:
+        node.crash()
+    for node in mesh[:empty]:
+        node.ctl("cluster", "restore", "--to-time", str(time_ms), "--empty")
+    for node in mesh[empty:]:
+        follow_manual(node, time_ms)
+    start_together(mesh)
+    if is_missing:
+        await_event("health says so", lambda: re.match(r"impaired\n.*restored with --empty: restore the cluster again",
+                                                       mesh[0].ctl("health", check=False).stdout, re.S), every=0.05)
+        assert None in read(mesh, DATA).values()
+        for node in mesh:
+            node.crash()
+        for node in mesh:
+            refusal = follow_manual(node, time_ms, check=False)
+            follow_manual(node, re.search(r"--to-time (\d+), which is 1 ms earlier", refusal.stderr)[1])
+        start_together(mesh)
+    check_restored(mesh)
+    assert not any("--empty" in node.ctl("health", check=False).stdout for node in mesh)
 
 
 def test_an_archive_of_some_partitions_replaces_no_other(make_mesh):

@@ -1,7 +1,11 @@
 """The health conditions of a cluster's members, with the exit status that each gives."""
+import os
+
 import pytest
 
 from harness import await_event
+from slow_link import SlowRelay
+from test_failover import fail_over, primary_of
 
 
 def await_condition(node, name, status):
@@ -54,3 +58,28 @@ def test_a_node_that_serves_without_having_caught_up(make_mesh, consistency):
     await_condition(node, "behind_peers", 0)
     peer.start()
     await_healthy(node)
+
+
+class ThrottledRelay(SlowRelay):
+    round_trip = loss = 0
+
+
+def test_a_primary_that_has_written_nothing_while_its_replica_loads(make_mesh):
+    mesh = make_mesh([1, 1], relayed=True, relay=ThrottledRelay, writers="primary")
+    old = primary_of(mesh)
+    (new,) = set(mesh) - {old}
+    old.redis.set("large", os.urandom(4 << 20))
+    mesh.await_converged()
+    fail_over(old)
+    old.stop()
+    old.lose_disk()
+    for relay in mesh.relays.values():
+        relay.rate = 30000
+    old.start_syncing()
+    await_condition(new, "no_current_replica", 1)
+    assert new.client().info("memory")["mem_cluster_links"] > 0
+    for relay in mesh.relays.values():
+        relay.rate = None
+    await_healthy(new)
+    old.stop()
+    await_event("no link is left", lambda: new.client().info("memory")["mem_cluster_links"] < 10000, every=0.05)

@@ -186,3 +186,30 @@ def test_a_reused_address_does_not_unite_two_clusters(make_mesh):
                                                         for p in node.cluster_status()["peers"]))
     assert a.client().dbsize() == d.client().dbsize() == 1
     assert f"cluster id: {ids[0]}\n" in a.ctl("cluster", "status")
+
+
+def test_two_nodes_that_wrote_under_one_id_are_reported_and_can_be_repaired(make_mesh):
+    """Each joins on its side of a network partition. The repair follows the manual."""
+    a, b, kept, refused = mesh = make_mesh([1] * 4, relayed=True, start=False)
+    refused.settings["node_id"] = kept.node_id
+    mesh.partition([a, b])
+    for node in a, b:
+        node.start()
+    a.await_peers(1)
+    mesh.partition([a, kept], [b, refused])
+    for node in kept, refused:
+        node.start()
+    for _ in range(2):
+        for node, member in (kept, a), (refused, b):
+            count = node.redis.incr(f"{{t}}{node.port}")
+            await_event("the write arrives", lambda: member.redis.get(f"{{t}}{node.port}") == str(count), every=0.02)
+    mesh.heal()
+    await_event("the log names the id", lambda: "duplicate node-id 3" in refused.log(), every=0.05)
+    assert refused.stop() == 0
+    await_event("health names the cause", lambda: "two nodes wrote under the same node-id" in b.ctl("health", check=False).stdout, every=0.1)
+    b.ctl("export", b.directory.parent / "saved.rdb")
+    assert b.stop() == 0
+    b.lose_disk()
+    b.start()
+    assert (0, f"{{t}}{kept.port}".encode()) in await_equal([a, b, kept])
+    assert f"{{t}}{refused.port}".encode() in (b.directory.parent / "saved.rdb").read_bytes()

@@ -5,6 +5,8 @@ import hashlib
 import pytest
 
 from harness import await_event, long_or_short, receive_line, resp
+from test_archive import now_ms
+from test_clock_steps import HOUR, Clock
 from test_cluster_restore import await_archives, follow_manual, make_archived, take_time
 
 
@@ -275,7 +277,7 @@ def test_a_member_that_starts_alone_admits_clients_only_on_request(make_mesh):
     for value in "yes", "no":
         (b.directory / "bulkhead.conf").write_text(f"serve-while-syncing = {value}\n")
         b.ctl("reload")
-    assert condition(b, "users_unconfirmed") == "" and condition(b, "users_awaited") is None
+    assert condition(b, "users_unconfirmed") and condition(b, "users_awaited") is None
     with b.connect() as revoked, b.connect() as other:
         assert ask(revoked, "AUTH", "app", "old").startswith(b"+OK") and ask(other, "AUTH", "other", "pw").startswith(b"+OK")
         for words in "ACL SETUSER app +set", "ACL SETUSER added on", "ACL DELUSER other", "ACL LOAD", "CONFIG SET requirepass x":
@@ -317,6 +319,7 @@ def test_two_outdated_members_revive_no_password(make_mesh):
     c.start()
     b.settings["consistency_wait"] = 3600
     b.start().await_catch_up()
+    await_event("both warn", lambda: condition(b, "users_unconfirmed") and condition(c, "users_unconfirmed"), every=0.05)
     acl(b, "SETUSER app +set", "p1")
     acl(b, "SETUSER other off", "p1")
     with b.connect() as revoked:
@@ -325,6 +328,32 @@ def test_two_outdated_members_revive_no_password(make_mesh):
         assert revoked.recv(1) == b""
     await_same_users(mesh, "p1")
     assert valid(mesh, "app", "old", "new") == [["new"]] * 3 and valid(mesh, "other", "pw") == [[]] * 3
+    await_event("nobody warns", lambda: not any(condition(node, "users_unconfirmed") for node in mesh), every=0.05)
+
+
+def test_outdated_members_that_are_fewer_than_half_admit_nobody(make_mesh):
+    a, b, *majority = with_files(make_mesh, 5, "user app on >old\n").start()
+    a.stop()
+    b.stop()
+    acl(majority[0], "SETUSER app resetpass >new", "p1")
+    await_login(majority, "app", "new")
+    for node in majority[1:]:
+        node.stop()
+    witness = majority[0]
+    await_login([a.start()], "app", "new")  # two of five, but one has run all the time
+    assert condition(a, "users_unconfirmed") is None
+    a.stop()
+    witness.stop()
+    for node in a, b:
+        node.start()
+    for node in a, b:
+        node.await_peers(1)
+        node.await_catch_up()
+        with node.connect() as early:
+            assert ask(early, "AUTH", "app", "old").startswith(b"-LOADING")
+        assert "start another member" in condition(node, "users_awaited")
+    await_login([a, b, witness.start()], "app", "new")
+    assert valid([a, b], "app", "old") == [[], []]
 
 
 def test_files_that_are_read_late_revive_no_password(make_mesh):
@@ -400,6 +429,47 @@ def test_a_restore_brings_the_latest_users(make_mesh, starts_empty):
     follow_manual(node, time_ms)
     await_login([node.start()], "default", "p2")
     assert acl(node, "LIST", "p2") == users and not (node.directory / "bulkhead.users.restored").exists()
+
+
+def pass_hours(node, clock, hours):
+    """Lets the node forget old removals, and rewrite its file of users."""
+    clock.set(hours * HOUR)
+    await_event("the time has settled", lambda: 0 <= node.cluster_status()["settled_ms_ago"] < 60000, every=0.05)
+    time_ms = now_ms()
+    await_event("the supervisor has ticked", lambda: now_ms() > time_ms + 500)
+    node.acl_file.write_text(f"user hour{hours}\n")
+    node.ctl("reload")
+
+
+@pytest.mark.parametrize("later_deletions", long_or_short([0, 10000], [0]))
+def test_a_restore_revives_no_user_that_was_deleted_long_ago(make_mesh, tmp_path, later_deletions):
+    """The archive has the user in the copy of an earlier data directory. Beyond the limit, the deletion is forgotten."""
+    clock = Clock(tmp_path / "shift", 0)
+    (node,) = make_archived(make_mesh, [1], replicate_users="yes", aclfile="users.acl", environment=clock.environment)
+
+    def replace_directory():
+        node.stop()
+        node.lose_disk()
+        node.acl_file.touch()
+        follow_manual(node, time_ms)
+        node.start()
+
+    node.acl_file = node.directory / "users.acl"
+    node.acl_file.touch()
+    acl(node.start(), "SETUSER gone on >pw")
+    time_ms = take_time([node])
+    await_archives([node], time_ms)
+    replace_directory()
+    assert acl(node, "DELUSER gone") == 1
+    for first in range(0, later_deletions, 500):
+        pipe = node.client().pipeline(transaction=False)
+        for i in range(first, first + 500):
+            pipe.execute_command("ACL", "SETUSER", i)
+        pipe.execute_command("ACL", "DELUSER", *range(first, first + 500)).execute()
+    for hours in 2, 4:
+        pass_hours(node, clock, hours)
+    replace_directory()
+    assert ("gone" in acl(node, "USERS")) == (later_deletions > 0)
 
 
 def test_an_upgrade_does_not_wait_for_users(make_mesh):

@@ -243,8 +243,8 @@ static void check_queue(struct node *n, unsigned write)
 		    "the group of write %u would not continue exactly on node %u", write, n->id);
 }
 
-/* A node that starts empty knows no bans. If it meets a forgotten node first, it takes that node's
- * writes and passes them on. */
+/* A node that starts empty knows no bans. If it meets a forgotten node while it reaches no member
+ * that knows of the ban, it takes that node's writes and passes them on. */
 static bool may_evade_ban(const struct write *write)
 {
 	EACH_NODE (n) {

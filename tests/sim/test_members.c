@@ -703,6 +703,38 @@ START_TEST(test_members_forget_keeps_writes_that_reached_any_member)
 }
 END_TEST
 
+/* The new node's only seed is the forgotten one, which reaches no member. */
+START_TEST(test_members_new_node_takes_nothing_from_a_forgotten_one)
+{
+	for (unsigned reaches_members = 0; reaches_members < 2; reaches_members++) {
+		start(4, 3);
+		network_cut(a, c);
+		network_cut(b, c);
+		unsigned stranded = workload_increment(c, 0);
+		sim_run(3 * SECOND);
+		c->members.is_doomed = true;
+		assert_command(a, "forget 3", MESH_DONE, "no longer a member");
+		for (struct node *n = a; n <= b; n++)
+			n->blocked_until_us[d->index] = d->blocked_until_us[n->index] =
+				reaches_members ? sim.now_us + 700 * MS : NEVER;
+		d->listed = 1u << c->index;
+		d->members.is_doomed = !reaches_members;
+		d->resume_us = 0;
+		sim_run(6 * SECOND);
+		ck_assert(node_has(d, stranded) == !reaches_members);
+		if (reaches_members) {
+			ck_assert_str_eq(state_of(a, d), "online");
+		} else {
+			b->members.is_doomed = a->members.is_doomed = true;
+			faults_heal();
+			sim_run(3 * SECOND);
+		}
+		ck_assert(has_logged(d, "copied data from node 3") == !reaches_members);
+		sim_finish();
+	}
+}
+END_TEST
+
 /* Neither may talk the other out of serving. */
 START_TEST(test_members_that_forgot_each_other_stay_apart)
 {
@@ -792,6 +824,7 @@ int main(void)
 		TEST_SLOW(test_members_leave_moves_partitions_first),
 		TEST_SLOW(test_members_last_active_node_takes_over_all_partitions),
 		TEST_SLOW(test_members_forget_keeps_writes_that_reached_any_member),
+		TEST_SLOW(test_members_new_node_takes_nothing_from_a_forgotten_one),
 		TEST_SLOW(test_members_that_forgot_each_other_stay_apart),
 		TEST_SLOW(test_members_seed_of_a_removed_node_holds_nothing_up),
 #ifdef BH_FAULT

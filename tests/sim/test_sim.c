@@ -18,7 +18,7 @@
 
 enum { SEEDS = 50, LONG_SEEDS = 10000, BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };
 
-enum { CAUSAL_EVERY = 5 }; /* seeds */
+enum { CAUSAL_EVERY = 5, SHORT_WAIT_EVERY = 20 }; /* seeds */
 static bool checks_eventual_mode;
 
 enum { ABSENCE_EVERY = 11, BURSTS_PER_ABSENCE = 20 }; /* seeds; bursts */
@@ -53,6 +53,8 @@ static uint64_t run_seed(uint64_t seed)
 		causal_enable(false);
 	else if (seed % CAUSAL_EVERY == 0 || getenv("CAUSAL_SIM") != NULL)
 		causal_enable_randomly();
+	if (sim.consistency_wait_ms > 5000 && seed % SHORT_WAIT_EVERY == 0)
+		sim.consistency_wait_ms = 200; /* so that a short series has some that end */
 	EACH_NODE (n)
 		n->protocol_max = seed % UPGRADE_EVERY == 0 ? PEER_VERSION_OLDEST : 0;
 	sim.piece_bytes = seed % 4 == 1 ? 0 : 32u << seed % 5;

@@ -396,6 +396,8 @@ struct mesh_status {
 
 /* Meant to be called a few times a second. */
 void mesh_status(const struct mesh *m, struct mesh_status *ret);
+/* Returns the memory of the connections to peers, with their buffers. */
+uint64_t mesh_link_bytes(const struct mesh *m);
 
 static inline const char *mesh_peer_state_name(enum mesh_peer_state state)
 {

@@ -65,11 +65,13 @@ struct gossip_commit {
 struct gossippage {
 	_Atomic uint64_t status_version, acks_version;
 	_Atomic uint64_t barrier_us; /* mesh_barrier_us() */
+	_Atomic uint64_t link_bytes; /* mesh_link_bytes() */
 	/* Every worker and proxy polls these, so they do not share a cache line with the above. */
 	_Alignas(64) _Atomic uint64_t routes_version;
 	_Atomic uint64_t lease_ms;     /* mesh_lease_us(); stored after the routes that it is for */
 	_Atomic uint64_t catch_up;     /* mesh_catch_up() + 1; 0: gossip has not run yet */
 	_Atomic uint64_t user_sources; /* mesh_user_sources() */
+	_Atomic uint64_t clock_check;  /* mesh_clock_check() */
 	_Alignas(64) struct gossip_commit commit;
 	struct mesh_routes routes[2];
 	struct gossip_acks acks[2];

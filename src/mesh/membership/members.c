@@ -307,7 +307,7 @@ void members_read_hello(struct mesh_stream *s, struct wire *in)
 					       (s->claim.removed_ms > s->incarnation));
 }
 
-static bool is_banned(const struct mesh *m, const struct mesh_stream *s)
+bool members_is_banned(const struct mesh *m, const struct mesh_stream *s)
 {
 	const struct member *row = members_row(m, s->remote.node_id);
 	return row != NULL && row->removed_ms > s->incarnation && !FAULT_BREAKS("members.ban");
@@ -327,7 +327,7 @@ bool members_check(struct mesh *m, struct mesh_stream *s)
 	if (member_is_removed(&s->claim))
 		merge_row(m, &s->claim);
 	const struct member *row = members_row(m, s->remote.node_id);
-	if (is_banned(m, s) || member_is_removed(&s->claim))
+	if (members_is_banned(m, s) || member_is_removed(&s->claim))
 		refuse_removed(m, s);
 	else if (row == NULL && m->members.table.rows == MEMBER_ROWS_MAX)
 		connection_end(m, s, PEER_BYE_REFUSED,
@@ -379,7 +379,7 @@ static void review_peer(struct mesh *m, unsigned index, link_destroy_fn *destroy
 	const struct member *row = &m->members.table.row[index];
 	struct peer *peer = m->members.peer[index];
 	struct peer_link *l = peer->link;
-	if (l != NULL && !is_banned(m, l->stream)) {
+	if (l != NULL && !members_is_banned(m, l->stream)) {
 		if (member_is_removed(row))
 			readmit(m, row->node_id, row->removed_ms);
 		return;
@@ -392,6 +392,11 @@ static void review_peer(struct mesh *m, unsigned index, link_destroy_fn *destroy
 		destroy_link(m, l);
 	}
 	if (member_is_removed(row)) {
+		if (row->removed_ms < peer->trusted_ms)
+			events_log(m, true,
+				   "this node copied data from node %u before it learned of that "
+				   "node's removal; writes that the removal discarded may be back",
+				   row->node_id);
 		address_abandon(m, &peer->announced);
 		reach_forget(m, peer);
 		free_peer(peer);
@@ -446,7 +451,7 @@ uint64_t members_hash(const struct mesh *m)
 	uint64_t sum = ms->digest + hash_identity(&m->self);
 	for (unsigned i = 1; i < ms->table.rows; i++) {
 		const struct peer_link *l = ms->peer[i] != NULL ? ms->peer[i]->link : NULL;
-		if (l != NULL && !is_banned(m, l->stream))
+		if (l != NULL && !members_is_banned(m, l->stream))
 			sum += hash_identity(&l->stream->remote);
 		else if (l != NULL ||
 			 (!member_is_removed(&ms->table.row[i]) && !FAULT_BREAKS("members.down")))

@@ -35,4 +35,7 @@ void members_on_rows(struct mesh *m, struct peer_link *l, struct wire *in);
 void members_on_removed(struct mesh *m);
 void members_note_unlink(struct peer_link *l);
 
+/* Returns true if the connection is to an incarnation that has been removed. */
+bool members_is_banned(const struct mesh *m, const struct mesh_stream *s);
+
 #endif

@@ -111,3 +111,13 @@ bool origins_check(struct mesh *m, struct mesh_stream *s)
 			ours.is_certain ? theirs.node_id : ours.node_id);
 	return false;
 }
+
+bool origins_have_foreign_writes(const struct mesh *m, const struct origins *origins)
+{
+	struct nodeset others = origins->seen;
+	uint64_t any = 0;
+	others.word[m->self.node_id / 64] &= ~(1ull << m->self.node_id % 64);
+	for (unsigned i = 0; i < sizeof(others.word) / sizeof(*others.word); i++)
+		any |= others.word[i];
+	return any != 0;
+}

@@ -7,6 +7,7 @@
  */
 #include "membership/reach.h"
 
+#include "membership/addresses.h"
 #include "state/lookup.h"
 #include "transport/connection.h"
 
@@ -65,6 +66,34 @@ bool reach_is_up(const struct mesh *m, unsigned node_id)
 	const struct peer *peer = members_peer(m, node_id);
 	return node_id == m->self.node_id ||
 	       (peer != NULL && (reach_hears(m, peer->link) || reach_relay(m, peer) != NULL));
+}
+
+static bool is_first_attempt(const struct mesh *m, const struct address *a)
+{
+	return a->text[0] != '\0' && a->failures == 0 && address_is_pending(m, a);
+}
+
+bool reach_expects_link(const struct mesh *m)
+{
+	if (member_is_removed(members_self(m)))
+		return false;
+	for (unsigned i = 0; i < m->addresses; i++) {
+		if (is_first_attempt(m, m->address[i]))
+			return true;
+	}
+	for (unsigned i = 0; i < m->connections; i++) {
+		const struct mesh_stream *s = m->connection[i];
+		if (s->phase >= PHASE_IDENTIFIED && s->link == NULL && !s->is_finished)
+			return true;
+	}
+	for (const struct peer *peer = m->peer; peer < m->peer + MESH_PEERS_MAX; peer++) {
+		if (peer->node_id == 0 || peer->link != NULL)
+			continue;
+		if (reach_relay(m, peer) != NULL || (seeds_find(m, peer->announced.text) == NULL &&
+						     is_first_attempt(m, &peer->announced)))
+			return true;
+	}
+	return false;
 }
 
 /* Returns true if a peer with an id below `below_id` hears another node with the stream's id. */

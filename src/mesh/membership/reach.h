@@ -23,6 +23,8 @@ bool reach_hears(const struct mesh *m, const struct peer_link *l);
 const struct peer_link *reach_relay(const struct mesh *m, const struct peer *peer);
 /* Returns true if this node or any node that it hears hears the member. */
 bool reach_is_up(const struct mesh *m, unsigned node_id);
+/* Returns true while a node that is not connected may still turn out to be reachable. */
+bool reach_expects_link(const struct mesh *m);
 /* Returns false while a member hears another node with that id. May end the connection. */
 bool reach_check(struct mesh *m, struct mesh_stream *s);
 void reach_tick(struct mesh *m);

@@ -33,6 +33,16 @@ struct detection {
 	uint64_t changed_us; /* when that last changed */
 };
 
+struct vetting {
+	enum { VETTING_OVER, VETTING_DUE, VETTING_ON } stage;
+	uint64_t began_us;
+};
+
+/* The clock in the latest HELLO, and when that arrived; all 0: there has been none. */
+struct peer_clock {
+	uint64_t wall_ms, seen_us;
+};
+
 struct members {
 	struct member_table table;           /* row 0 is this node's; the seeds are not kept here */
 	uint8_t row_number[NODE_ID_MAX + 1]; /* index + 1 */
@@ -54,6 +64,8 @@ struct members {
 	uint64_t saved_cluster_id;       /* the one that peers are told */
 	uint64_t agreed_hash, agreed_us; /* cluster_id.c: the membership hash, and since when */
 	struct leave leave;
+	struct vetting vetting;
+	struct peer_clock peer_clock;
 };
 
 struct link_reach {

@@ -126,6 +126,7 @@ struct peer {
 	uint64_t admitted_version;              /* of the member table */
 	uint64_t heard_instance, heard_version; /* reach.c */
 	bool has_other_rule;                    /* for placement, as of its latest handshake */
+	uint64_t trusted_ms; /* when this node, being new, began to take its data; 0: never */
 	struct peer_link *link;
 	struct address announced;
 	char address[MESH_ADDRESS_SIZE]; /* of its latest link */
@@ -298,6 +299,7 @@ struct peer_link {
 	struct peer *peer;
 	uint64_t origins_version, members_version; /* sent */
 	bool has_members;                          /* the peer's table has arrived */
+	bool is_vetted;                            /* membership/vetting.c */
 	uint64_t cluster_id;                       /* that the peer has saved */
 	struct link_definitions definitions[DEFINITION_KINDS];
 	struct link_subscribers subscribers;

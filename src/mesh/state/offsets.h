@@ -19,7 +19,8 @@ struct peer_offsets {
 struct link_offsets {
 	uint64_t sent_hash; /* of the last PEER_OFFSET */
 	enum { RESYNC_PARTIAL, RESYNC_FULL, RESYNC_DONE } resync;
-	uint64_t state_us; /* when the peer last needed a state */
+	uint64_t state_us;       /* when the peer last needed a state */
+	uint64_t needs_since_us; /* since when offsets_needs_state() holds; 0: it does not */
 	uint16_t client_port;
 	char client_host[MESH_HOST_SIZE];
 };

@@ -56,7 +56,7 @@ bool auth_wait_ends_soon(void)
 {
 	const uint64_t sources = atomic_load(&proxy.gossip->user_sources);
 	return proxy.settings.serve_while_syncing ||
-	       (sources != USER_SOURCES_UNREACHABLE &&
+	       (sources != USER_SOURCES_UNREACHABLE && sources != USER_SOURCES_SOME &&
 		(sources != USER_SOURCES_UNJOINED || !users_are_open()));
 }
 

@@ -102,7 +102,7 @@ void import_lease_review(struct supervisor *sup)
 			continue;
 		/* The lowest version spares a renewal that this node has not heard of. */
 		if (lease->state.is_present && has_expired(lease))
-			registers_remove(DEFINITION_IMPORT, lease->name, 0, false);
+			registers_remove(DEFINITION_IMPORT, lease->name, 0, REMOVAL_BRIEF);
 		else
 			is_held |= lease->state.is_present && lease->name.len == TOKEN_BYTES;
 	}
@@ -230,7 +230,7 @@ void import_lease_take_request(struct slot *proxy, const struct control_message 
 
 	mark_other_leases(token); /* to them, this import is another client too */
 	if (lease->action == IMPORT_END && registers_find(DEFINITION_IMPORT, token))
-		registers_remove(DEFINITION_IMPORT, token, clock_real_ms(), false);
+		registers_remove(DEFINITION_IMPORT, token, clock_real_ms(), REMOVAL_BRIEF);
 	import_lease_review(proxy->sup);
 	registers_send(proxy->sup);
 	if (lease->action == IMPORT_NOTE_WRITE)

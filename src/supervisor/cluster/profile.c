@@ -2,6 +2,7 @@
  * A profile is a register that has its member's id as the name:
  *
  *   section of settings | section of users | digest of the users that did not fit, u64
+ *   | flags, u8, unless they are 0
  *
  * Each section holds pairs of byte strings: a name and a value. A setting that only one of two
  * profiles has is not compared, so that releases may list different ones.
@@ -64,6 +65,7 @@ static const enum settings_id agreed[] = {
 struct profile {
 	struct wire settings, users;
 	uint64_t unlisted;
+	unsigned flags;
 };
 
 struct pair {
@@ -72,6 +74,7 @@ struct pair {
 
 static struct buf own;
 static uint64_t own_generation;
+static unsigned own_flags;
 
 static struct slice slice_of_text(const char *text)
 {
@@ -137,6 +140,8 @@ static void encode(const struct supervisor *sup, struct buf *out)
 	}
 	wire_end_section(out, begin);
 	wire_put_u64(out, unlisted);
+	if (own_flags != 0)
+		wire_put_u8(out, own_flags);
 	BH_ASSERT(out->len < DEFINITION_NOTICE_BYTES_MAX - ACL_NAME_MAX);
 }
 
@@ -155,6 +160,7 @@ static struct profile decode(struct slice bytes)
 	p.settings = wire_of(wire_section(&in));
 	p.users = wire_of(wire_section(&in));
 	p.unlisted = wire_u64(&in);
+	p.flags = in.left > 0 ? wire_u8(&in) : 0;
 	return p;
 }
 
@@ -251,6 +257,11 @@ static void compare_users(struct profile ours, struct profile theirs, char list[
 
 static uint64_t equal_ms[NODE_ID_MAX + 1]; /* when the member's profile last was like ours */
 
+static struct slice without_flags(struct slice profile)
+{
+	return (struct slice){ profile.ptr, profile.len - (decode(profile).flags != 0) };
+}
+
 static void note_equal_profiles(void)
 {
 	const struct definition_notice *n;
@@ -259,18 +270,20 @@ static void note_equal_profiles(void)
 		struct wire name = wire_of(n->name);
 		const uint64_t node_id = wire_word(&name, sizeof(uint32_t));
 
-		if (node_id <= NODE_ID_MAX && slice_equals(n->body, slice_of_buf(&own)))
+		if (node_id <= NODE_ID_MAX &&
+		    slice_equals(without_flags(n->body), without_flags(slice_of_buf(&own))))
 			equal_ms[node_id] = clock_mono_ms();
 	}
 }
 
-void profile_tick(const struct supervisor *sup)
+void profile_tick(const struct supervisor *sup, unsigned flags)
 {
 	const uint32_t node_id = (uint32_t)sup->settings.node_id;
 	const struct definition_notice *published =
 		registers_find(DEFINITION_PROFILE, name_of(&node_id));
 
-	if (own_generation != settings_sync_generation(sup)) {
+	if (own_generation != settings_sync_generation(sup) || own_flags != flags) {
+		own_flags = flags;
 		own_generation = settings_sync_generation(sup);
 		buf_clear(&own);
 		encode(sup, &own);
@@ -280,6 +293,15 @@ void profile_tick(const struct supervisor *sup)
 		registers_write(DEFINITION_PROFILE, name_of(&node_id), clock_real_ms(),
 				slice_of_buf(&own));
 	note_equal_profiles();
+}
+
+bool profile_flags(uint32_t node_id, unsigned *ret)
+{
+	const struct definition_notice *n = registers_find(DEFINITION_PROFILE, name_of(&node_id));
+
+	if (n)
+		*ret = decode(n->body).flags;
+	return n != NULL;
 }
 
 void profile_compare(uint32_t node_id, struct profile_differences *ret)

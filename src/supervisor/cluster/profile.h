@@ -9,8 +9,16 @@ struct profile_differences {
 	char settings[SLOT_REASON_MAX], users[SLOT_REASON_MAX];
 };
 
+/* What a member says of its present run. Release 0.3 sets none. */
+enum {
+	PROFILE_USERS_UNCONFIRMED = 1, /* config/users_wait.h */
+	PROFILE_RESTORED_EMPTY = 2,    /* by cluster restore --empty */
+};
+
 /* Publishes this node's profile if it has changed. */
-void profile_tick(const struct supervisor *sup);
+void profile_tick(const struct supervisor *sup, unsigned flags);
+/* Returns false if the member's profile has not arrived. */
+bool profile_flags(uint32_t node_id, unsigned *ret);
 void profile_compare(uint32_t node_id, struct profile_differences *ret);
 
 #endif

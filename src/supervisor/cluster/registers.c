@@ -1,5 +1,7 @@
 #include "cluster/registers.h"
 
+#include <stdlib.h>
+
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
@@ -9,7 +11,12 @@ enum {
 	TABLE_BYTES_MAX = 32 << 20,
 	QUEUED_BYTES_MAX = 1 << 20, /* on the way to gossip; the rest waits for a later tick */
 	FORGET_EVERY_MS = 60000,
+	REMOVALS_KEPT_MAX = 10000,
 };
+
+/* In place of a removal's time. Every release keeps a removal until that time has passed. */
+#define TIE_PERMANENT INT64_MAX
+#define TIE_KEPT (INT64_MAX - 1)
 
 struct entry_copy {
 	struct definition_notice notice; /* points into `bytes` */
@@ -120,11 +127,13 @@ const struct definition_notice *registers_write(enum definition_kind kind, struc
 }
 
 const struct definition_notice *registers_remove(enum definition_kind kind, struct slice name,
-						 uint64_t version, bool is_permanent)
+						 uint64_t version, enum removal_life life)
 {
-	const struct definition_state state = { next_version(kind, name, version), false,
-						is_permanent ? INT64_MAX : clock_real_ms() };
+	struct definition_state state = { next_version(kind, name, version), false,
+					  clock_real_ms() };
 
+	if (life != REMOVAL_BRIEF)
+		state.tie = life == REMOVAL_KEPT ? TIE_KEPT : TIE_PERMANENT;
 	return registers_store(kind, &(struct definition_notice){ .name = name, .state = state });
 }
 
@@ -204,16 +213,51 @@ static void forget_removals(struct table *t, uint64_t stable_ms)
 	t->count = kept;
 }
 
+static bool is_kept(const struct entry_copy *e)
+{
+	return !e->notice.state.is_present && e->notice.state.tie == TIE_KEPT;
+}
+
+static int by_version(const void *a, const void *b)
+{
+	const uint64_t x = (*(struct entry_copy *const *)a)->notice.state.version;
+	const uint64_t y = (*(struct entry_copy *const *)b)->notice.state.version;
+
+	return (x > y) - (x < y);
+}
+
+/* Repeats the oldest as brief ones, so that all members forget them. */
+static void limit_kept_removals(struct table *t)
+{
+	if (t->count <= REMOVALS_KEPT_MAX)
+		return;
+	struct entry_copy **kept = mem_calloc(t->count, sizeof(*kept));
+	size_t count = 0;
+
+	for (size_t i = 0; i < t->count; i++) {
+		if (is_kept(t->entry[i]))
+			kept[count++] = t->entry[i];
+	}
+	qsort(kept, count, sizeof(*kept), by_version);
+	for (size_t i = 0; i + REMOVALS_KEPT_MAX < count; i++) {
+		kept[i]->notice.state.version++;
+		kept[i]->notice.state.tie = clock_real_ms();
+		kept[i]->is_unsent = t->has_unsent = true;
+	}
+	mem_free(kept);
+}
+
 void registers_tick(struct supervisor *sup)
 {
-	static uint64_t due_ms;
+	static uint64_t period;
 	struct gossip_status status;
 
 	registers_send(sup);
-	if (clock_mono_ms() < due_ms ||
-	    !gossippage_status(sup->segments.gossip_map, clock_mono_ms(), &status))
+	if (!gossippage_status(sup->segments.gossip_map, clock_mono_ms(), &status) ||
+	    status.mesh.stable_ms / FORGET_EVERY_MS == period)
 		return;
-	due_ms = clock_mono_ms() + FORGET_EVERY_MS;
+	period = status.mesh.stable_ms / FORGET_EVERY_MS;
+	limit_kept_removals(&tables[DEFINITION_USER]);
 	for (unsigned kind = 0; kind < DEFINITION_KINDS; kind++)
 		forget_removals(&tables[kind], status.mesh.stable_ms);
 }

@@ -18,12 +18,18 @@ bool registers_accept(enum definition_kind kind, const struct definition_notice 
 const struct definition_notice *registers_store(enum definition_kind kind,
 						const struct definition_notice *n);
 
-/* Changes by this node. They raise `version` above the name's present one if necessary. A permanent
- * removal is never forgotten. */
+/* When a removal is forgotten. From then on, an old copy of the name could bring it back. */
+enum removal_life {
+	REMOVAL_BRIEF,     /* soon after all members have it */
+	REMOVAL_KEPT,      /* when there are 10,000 later ones; for users */
+	REMOVAL_PERMANENT, /* never */
+};
+
+/* Changes by this node. They raise `version` above the name's present one if necessary. */
 const struct definition_notice *registers_write(enum definition_kind kind, struct slice name,
 						uint64_t version, struct slice body);
 const struct definition_notice *registers_remove(enum definition_kind kind, struct slice name,
-						 uint64_t version, bool is_permanent);
+						 uint64_t version, enum removal_life life);
 
 /* Sends the new states to gossip without waiting for the tick. */
 void registers_send(struct supervisor *sup);

@@ -77,12 +77,14 @@ static bool set_tentative(const struct arg *name, bool is_tentative)
 	return old.is_there;
 }
 
-/* The removal of a configured user is never forgotten, or the files of a new node would undo it. */
+/* The removal of a configured user is never forgotten, or the files of a new node would undo it.
+ * That of another is kept for the old copies in backups. */
 static const struct definition_notice *write_register(const struct supervisor *sup,
 						      const struct users_entry *user,
 						      const struct user_change *change)
 {
 	const struct slice name = slice_of_arg(user->name);
+	const bool is_configured = users_text_find(&history.configured, &user->name).is_there;
 	const enum user_sources sources = users_wait_state(sup);
 	const uint64_t version = users_version_next(change, sources, clock_real_ms());
 
@@ -90,7 +92,7 @@ static const struct definition_notice *write_register(const struct supervisor *s
 								  sources < USER_SOURCES_SOME));
 	if (is_deletion(user))
 		return registers_remove(DEFINITION_USER, name, version,
-					users_text_find(&history.configured, &user->name).is_there);
+					is_configured ? REMOVAL_PERMANENT : REMOVAL_KEPT);
 	return registers_write(DEFINITION_USER, name, version, slice_of_arg(user->rules));
 }
 

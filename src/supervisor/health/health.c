@@ -14,6 +14,7 @@
 #include "bulkhead/feed/reader.h"
 #include "bulkhead/ipc/follower.h"
 #include "bulkhead/ipc/searchpage.h"
+#include "bulkhead/mesh/clock_check.h"
 
 #include "admin/audit_log.h"
 #include "admin/slot_report.h"
@@ -27,6 +28,7 @@
 #include "gossip/unsent_files.h"
 #include "health/checkpoint_watch.h"
 #include "health/request_watch.h"
+#include "health/restore_watch.h"
 #include "health/wal_watch.h"
 #include "jobs/archiver.h"
 #include "jobs/follower.h"
@@ -569,9 +571,9 @@ static void check_users(const struct supervisor *sup, struct health *h)
 	if (users_wait_holds_logins(sup))
 		add(h, HEALTH_USERS_AWAITED, users_wait_is_unanswered(sup) ? USERS_WAIT_ADVICE : "",
 		    USERS_WAIT_HELD);
-	else if (users_wait_is_unanswered(sup))
-		add(h, HEALTH_USERS_UNCONFIRMED, "",
-		    "no peer has sent the cluster's users, revoked logins may work here");
+	else if (users_wait_is_unanswered(sup) || users_wait_lacks_witness(sup))
+		add(h, HEALTH_USERS_UNCONFIRMED, "start the other members, or forget them",
+		    USERS_WAIT_CAUSE ", revoked logins may work here");
 	if (password_is_ignored(&sup->given_users, sup->given_settings.requirepass))
 		add(h, HEALTH_EDIT_DROPPED, "", PASSWORD_IGNORED);
 	for (size_t at = 0; users_text_next(dropped_edits_users(), &at, &user);)
@@ -583,6 +585,22 @@ static void check_users(const struct supervisor *sup, struct health *h)
 		    "an edit of the configured users is not in force; make it with ACL SETUSER or "
 		    "ACL DELUSER, or give the configuration the cluster's users");
 	buf_free(&names);
+}
+
+static void check_clock(const struct supervisor *sup, struct health *h)
+{
+	for (uint32_t i = 0; i < sup->shards && sup->has_gossip; i++) {
+		if (sup->worker[i].policy.state != SLOT_UP &&
+		    sup->segments.gossip_map->clock_check == CLOCK_CHECK_AHEAD)
+			add(h, HEALTH_CLOCK_AHEAD, CLOCK_AHEAD_ADVICE, CLOCK_AHEAD_TEXT);
+	}
+}
+
+static void check_restore(struct health *h)
+{
+	if (restore_watch_missing() > 0)
+		add(h, HEALTH_RESTORE_INCOMPLETE, RESTORE_MISSING_ADVICE, RESTORE_MISSING_FORMAT,
+		    restore_watch_missing());
 }
 
 static void check_replicas(const struct supervisor *sup, struct health *h)
@@ -654,6 +672,8 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	check_master(sup, ret);
 	check_redis_replicas(sup, ret);
 	check_replicas(sup, ret);
+	check_clock(sup, ret);
+	check_restore(ret);
 	check_cluster(sup, ret);
 	if (!sup->was_ready || is_shutting_down(sup))
 		return;

@@ -25,10 +25,16 @@
 #define STAGED_WAL RESTORE_READY_DIR "/" LOG_DIR
 
 static char kept_dir[LOG_NAME_BYTES];
+static bool was_empty;
 
 const char *restore_kept_dir(void)
 {
 	return kept_dir[0] ? kept_dir : NULL;
+}
+
+bool restore_was_empty(void)
+{
+	return was_empty;
 }
 
 const char *restore_obstacle(const struct supervisor *sup)
@@ -116,6 +122,7 @@ void restore_install(struct supervisor *sup)
 	else /* an earlier start has done that */
 		require(sup, errno == ENOENT && access(kept_dir, F_OK) == 0, STAGED_WAL);
 	require(sup, fsync(sup->dir_fd) == 0, LOG_DIR);
+	was_empty = log_count_shards(sup->dir_fd) == 0;
 	member_file_restore(sup, order.cluster_id);
 	errno = -log_remove_tree(sup->dir_fd, RESTORE_READY_DIR);
 	require(sup, errno == 0 && fsync(sup->dir_fd) == 0, RESTORE_READY_DIR);

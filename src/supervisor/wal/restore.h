@@ -11,6 +11,9 @@ void restore_install(struct supervisor *sup);
 /* Returns the directory with the files that this start has replaced, or NULL. */
 const char *restore_kept_dir(void);
 
+/* Returns true if this start has installed a restore without data. */
+bool restore_was_empty(void);
+
 /* Returns why the cluster cannot be restored while this node runs, or NULL. */
 const char *restore_obstacle(const struct supervisor *sup);
 
