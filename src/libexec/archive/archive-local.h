@@ -64,7 +64,7 @@ struct archiver {
 	int dir_fd;
 	unsigned shards;
 	uint64_t interval_ms, keep_ms; /* keep_ms 0: for ever */
-	/* Wall clock, or 0: checkpoints that began before it are from a reshard, and have exactly the
+	/* Wall clock, or 0: checkpoints that began before it are from a reshard, and have the
 	 * state of that time. */
 	uint64_t switched_ms;
 	bool compresses;
