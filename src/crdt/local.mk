@@ -59,6 +59,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/diff/written.h \
 	src/crdt/history/commands.c \
 	src/crdt/history/commands.h \
+	src/crdt/history/revert.c \
+	src/crdt/history/revert.h \
 	src/crdt/history/ruling.c \
 	src/crdt/history/ruling.h \
 	src/crdt/history/term.c \

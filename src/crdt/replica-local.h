@@ -113,6 +113,7 @@ struct replica {
 	/* after a failover; NULL: none */
 	struct touched *touched;
 	struct ruling *rulings[BH_PARTITIONS];
+	struct buf *list_removal; /* gets the values that a merge removes, before the effect */
 	/* background work */
 	struct conversion conversion;
 	struct walk sharing, sweeps[TYPE__COUNT], patch_sweep;

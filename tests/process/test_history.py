@@ -1,6 +1,7 @@
 """With `writers = primary`, the successor's history stands when a former primary returns with unsent writes."""
 import contextlib
 import os
+import random
 import signal
 import socket
 
@@ -231,6 +232,29 @@ def test_a_flush(make_mesh, flusher):
     run(f.new, ("SET", "c", 1))
     assert values(f.heal()) == {"c": b"1"} | ({"a": b"1"} if flusher == "old" else {})
     assert ["RPUSH b 1"] in saved(f.new) and (["DEL a"] in saved(f.new)) == (flusher == "old")
+
+
+@pytest.mark.parametrize("seed", [1, 2])
+def test_a_large_collection_is_restored_where_it_has_changed(make_mesh, seed):
+    rng, names = random.Random(seed), [f"{i:0100}" for i in range(3000 * seed)]
+    keys = ["list", "hash", "set", "zset"]
+    f = Failover(make_mesh, ("RPUSH", "list", *names), ("HSET", "hash", *(word for name in names for word in (name, 5))),
+                 ("HPEXPIREAT", "hash", FAR, "FIELDS", 10, *names[:10]), ("SADD", "set", *names),
+                 ("ZADD", "zset", *(word for name in names for word in (5, name))), ("PEXPIREAT", "list", FAR), shards=(1, 1))
+    unsent = [("SET", "conflict", "old"), ("PERSIST", "list"), ("PEXPIREAT", "set", FAR), ("LPOP", "list", 7), ("RPOP", "list", 3)]
+    for i, name in enumerate(names[:20] + rng.sample(names[20:-20], 100)):
+        unsent += [rng.choice([("LREM", "list", 1, name), ("LPUSH", "list", i), ("RPUSH", "list", i)]),
+                   rng.choice([("HSET", "hash", name, i), ("HSET", "hash", i, i), ("HINCRBY", "hash", name, 1), ("HDEL", "hash", name)]),
+                   rng.choice([("SADD", "set", i), ("SREM", "set", name)]),
+                   rng.choice([("ZADD", "zset", i, i), ("ZINCRBY", "zset", 1, name), ("ZREM", "zset", name)])]
+    run(f.old, unsent)
+    run(f.new, ("SET", "conflict", "new"), ("LPOP", "list", 2), ("LPUSH", "list", "new"), ("RPUSH", "list", "new"),
+        ("HSET", "hash", names[1], "new"), ("SREM", "set", names[2]), ("ZADD", "zset", 0, names[3]))
+    expected, logged = cluster.contents(f.new.port), f.new.redis.info()["aof_current_size"]
+    data = f.heal()
+    assert 0 < f.new.redis.info()["aof_current_size"] - logged < len("".join(names))
+    assert {key: data[key] for key in keys} == {key: expected[0, key.encode()] for key in keys}
+    assert len(saved(f.new)) == 1
 
 
 @pytest.mark.parametrize("unsent_kb, way", [(1, "diff"), (6000, "copy")])

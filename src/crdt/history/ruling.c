@@ -1,10 +1,11 @@
 /* A ruling lists a partition's unsent writes, each accepted or rejected with its transaction.
- * Gossip makes it from the conflicts that all shards report (mesh/sync/late.c).
+ * Gossip makes it from the conflicts that all shards report (mesh/sync/late/case.c).
  *
  * The former primary's state is merged as any other, so the nodes converge whatever the ruling
  * says. The same transaction then *restores* each key that has a rejected write: it stores the
  * value from before the merge as a new write, which has seen the unsent ones and so replaces them
- * on every node. Accepted pushes are repeated on a restored list.
+ * on every node. Of a large collection it rewrites only what the merge has changed (revert.c).
+ * Accepted pushes are repeated on a restored list.
  *
  * If the list may lack writes, the merge is tried first and rolled back. That shows the strays
  * (crdt/history.h). If they are to be saved, the merge is refused, the next WORKER_JUDGED reports
@@ -22,6 +23,7 @@
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/value.h"
 #include "history/commands.h"
+#include "history/revert.h"
 #include "history/touched.h"
 #include "merge/transact.h"
 #include "object/key.h"
@@ -74,16 +76,6 @@ void ruling_cancel_all(struct replica *r)
 		cancel(r, p);
 }
 
-static int by_key(const void *a, const void *b)
-{
-	const struct unsent_write *x = a, *y = b;
-	if (x->db != y->db)
-		return x->db < y->db ? -1 : 1;
-	if (x->key.len != y->key.len)
-		return x->key.len < y->key.len ? -1 : 1;
-	return x->key.len > 0 ? memcmp(x->key.ptr, y->key.ptr, x->key.len) : 0;
-}
-
 static void index_writes(struct buf *index, const struct buf *encoded)
 {
 	struct wire in = wire_of(slice_of_buf(encoded));
@@ -91,7 +83,7 @@ static void index_writes(struct buf *index, const struct buf *encoded)
 		buf_append(index, &w, sizeof(w));
 	if (index->len > 0)
 		qsort(index->data, index->len / sizeof(struct unsent_write),
-		      sizeof(struct unsent_write), by_key);
+		      sizeof(struct unsent_write), compare_keys_of_writes);
 }
 
 /* Begin with an empty group. Returns false after the last. */
@@ -102,7 +94,8 @@ static bool next_group(const struct buf *index, struct group *g)
 	if (count == 0 || g->end == all + count)
 		return false;
 	g->first = g->end = g->end != NULL ? g->end : all;
-	for (g->flags = 0; g->end < all + count && by_key(g->first, g->end) == 0; g->end++)
+	for (g->flags = 0; g->end < all + count && compare_keys_of_writes(g->first, g->end) == 0;
+	     g->end++)
 		g->flags |= g->end->flags;
 	return true;
 }
@@ -218,6 +211,7 @@ struct merging {
 	struct buf changed;             /* keys, as encoded writes */
 	struct buf suspects, summaries; /* those that may be strays; their merged values */
 	struct buf strays;
+	struct reversal reversal;
 };
 
 /* Returns true if the file will have all that the merge does to the key, or needs nothing. */
@@ -286,9 +280,10 @@ static void list_suspects(struct replica *r, struct merging *m)
 	bool has_known = next_group(&m->ruling->index, &known);
 	index_writes(index, &m->changed);
 	for (struct group g = { 0 }; next_group(index, &g);) {
-		while (has_known && by_key(known.first, g.first) < 0)
+		while (has_known && compare_keys_of_writes(known.first, g.first) < 0)
 			has_known = next_group(&m->ruling->index, &known);
-		if (!has_known || by_key(known.first, g.first) != 0 || !explains(&known))
+		if (!has_known || compare_keys_of_writes(known.first, g.first) != 0 ||
+		    !explains(&known))
 			unsent_write_put(&m->suspects, g.first);
 	}
 }
@@ -448,8 +443,27 @@ static void discard_kept(struct replica *r, const struct unsent_write *w)
 	sh->sink = sink;
 }
 
-static void restore(struct replica *r, const struct group *g, const struct entry *kept)
+/* What follows the merge: a key to restore, or with an empty group a delivery to take back. */
+struct amendment {
+	struct group group;
+	const struct key_changes *changes; /* or NULL: it is restored from the next */
+	const struct entry *kept;
+};
+
+static void replace_by_kept(struct replica *r, const struct unsent_write *w,
+			    const struct entry *kept)
 {
+	const struct key k = key_in_partition(w->partition, w->key);
+	struct entry *merged = find(r, w);
+	if (merged != NULL)
+		mut_key_remove(r->sh, w->db, &k, merged, REMOVE_DELETED);
+	if (kept != NULL)
+		(void)mut_value_copy(r->sh, kept, w->db, &k, NULL);
+}
+
+static void restore(struct replica *r, const struct amendment *a)
+{
+	const struct group *g = &a->group;
 	struct shard *sh = r->sh;
 	const unsigned db = g->first->db, mark = replica_mark(r);
 	const struct key k = key_in_partition(g->first->partition, g->first->key);
@@ -464,11 +478,10 @@ static void restore(struct replica *r, const struct group *g, const struct entry
 	struct object list = key_locate(r, db, &k, TYPE_LIST);
 	list_select_elements(&list, dots, pushed);
 	sh->tx.fixed_stamp = 0;
-	struct entry *merged = keyspace_find(sh, db, &k);
-	if (merged != NULL)
-		mut_key_remove(sh, db, &k, merged, REMOVE_DELETED);
-	if (kept != NULL)
-		(void)mut_value_copy(sh, kept, db, &k, NULL);
+	if (a->changes != NULL)
+		key_changes_revert(r, a->changes);
+	else
+		replace_by_kept(r, g->first, a->kept);
 	list_push_selected(&list, slice_of_buf(pushed));
 	sh->tx.fixed_stamp = fixed_stamp;
 	discard_kept(r, g->first);
@@ -514,21 +527,10 @@ static void acknowledge(struct replica *r, const struct unsent_write *w)
 	r->sh->tx.fixed_stamp = fixed_stamp;
 }
 
-/* What follows the merge: a key to restore, or with an empty group a delivery to take back. */
-struct amendment {
-	struct group group;
-	const struct entry *kept;
-};
-
-/* Returns the bytes of the values to restore. */
-static uint64_t list_amendments(const struct replica *r, const struct ruling *ruling,
-				struct buf *out)
+static void list_amendments(const struct replica *r, const struct ruling *ruling, struct buf *out)
 {
-	uint64_t bytes = 0;
 	for (struct group g = { 0 }; next_group(&ruling->index, &g);) {
 		if (g.flags & WRITE_IS_REJECTED) {
-			const struct entry *e = find(r, g.first);
-			bytes += e != NULL ? value_bytes(r->sh, e, SIZE_SAMPLES) : 0;
 			buf_append(out, &(struct amendment){ .group = g },
 				   sizeof(struct amendment));
 			continue;
@@ -540,27 +542,73 @@ static uint64_t list_amendments(const struct replica *r, const struct ruling *ru
 					   sizeof(struct amendment));
 		}
 	}
-	return bytes;
+}
+
+static bool is_restore(const struct amendment *a)
+{
+	return a->group.first < a->group.end;
+}
+
+static enum refusal merge_and_follow(struct replica *r, struct merging *m)
+{
+	reversal_begin(&m->reversal);
+	const enum refusal refusal = m->merge(r, m->arg);
+	reversal_end(&m->reversal);
+	return refusal == REFUSAL_NONE && m->reversal.has_failed ? REFUSAL_GAP : refusal;
+}
+
+static enum refusal try_for_changes(struct replica *r, void *arg)
+{
+	struct merging *m = arg;
+	const enum refusal refusal = merge_and_follow(r, m);
+	m->is_tried = refusal == REFUSAL_NONE;
+	return m->is_tried ? REFUSAL_GAP : refusal;
+}
+
+/* The adoption of a copy has no effect for each key, so it cannot be followed. */
+static enum refusal find_changes(struct replica *r, struct merging *m)
+{
+	if (replicated_has_staged(r->sh, m->ruling->partition))
+		return REFUSAL_NONE;
+	for (struct group g = { 0 }; next_group(&m->ruling->index, &g);) {
+		if (g.flags & WRITE_IS_REJECTED)
+			reversal_consider(&m->reversal, r, g.first);
+	}
+	return m->reversal.keys.len > 0 ? try(r, m, try_for_changes) : REFUSAL_NONE;
+}
+
+/* Decides how the key is restored, and returns the bytes that this writes. */
+static uint64_t plan_restore(const struct replica *r, const struct merging *m, struct amendment *a)
+{
+	const struct entry *e = find(r, a->group.first);
+	a->changes = reversal_find(&m->reversal, a->group.first);
+	if (a->changes != NULL)
+		return key_changes_bytes(a->changes);
+	return e != NULL ? value_bytes(r->sh, e, SIZE_SAMPLES) : 0;
 }
 
 static enum refusal merge_and_amend(struct replica *r, void *arg)
 {
-	const struct merging *m = arg;
+	struct merging *m = arg;
 	struct buf *list = replica_buffer(r);
-	const uint64_t bytes = list_amendments(r, m->ruling, list);
-	if (bytes > 0 && !memory_allows(r->sh, RESTORE_COPIES * bytes))
-		return REFUSAL_MEMORY;
+	list_amendments(r, m->ruling, list);
+	reversal_prepare(&m->reversal);
 	struct amendment *all = (void *)list->data;
 	const size_t count = list->len / sizeof(*all), events = notify_mark(r->sh);
+	uint64_t bytes = 0;
+	for (size_t i = 0; i < count; i++)
+		bytes += is_restore(&all[i]) ? plan_restore(r, m, &all[i]) : 0;
+	if (bytes > 0 && !memory_allows(r->sh, RESTORE_COPIES * bytes))
+		return REFUSAL_MEMORY;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	for (size_t i = 0; i < count; i++) {
-		if (all[i].group.first < all[i].group.end)
+		if (is_restore(&all[i]) && all[i].changes == NULL)
 			all[i].kept = keep(r, all[i].group.first);
 	}
-	const enum refusal refusal = m->merge(r, m->arg);
+	const enum refusal refusal = merge_and_follow(r, m);
 	for (size_t i = 0; i < count && refusal == REFUSAL_NONE; i++) {
-		if (all[i].group.first < all[i].group.end)
-			restore(r, &all[i].group, all[i].kept);
+		if (is_restore(&all[i]))
+			restore(r, &all[i]);
 		else
 			acknowledge(r, all[i].group.first);
 	}
@@ -613,7 +661,10 @@ enum refusal ruling_transact(struct replica *r, unsigned partition, const struct
 	if (!explains_all(r, m.ruling, theirs))
 		refusal = find_strays(r, &m, theirs);
 	if (refusal == REFUSAL_NONE)
+		refusal = find_changes(r, &m);
+	if (refusal == REFUSAL_NONE)
 		refusal = replica_transact(r, merge_and_amend, &m);
+	reversal_end(&m.reversal);
 	r->sh->sink = sink; /* a shortage may have ended keep() */
 	if (refusal == REFUSAL_NONE)
 		cancel(r, partition);
@@ -621,6 +672,7 @@ enum refusal ruling_transact(struct replica *r, unsigned partition, const struct
 	buf_free(&m.suspects);
 	buf_free(&m.summaries);
 	buf_free(&m.strays);
+	reversal_free(&m.reversal);
 	return refusal;
 }
 
@@ -632,7 +684,7 @@ enum refusal ruling_check_in_place(struct replica *r, unsigned partition,
 	const enum refusal refusal = admit(r, partition, theirs, &ruling);
 	if (refusal != REFUSAL_NONE || ruling == NULL)
 		return refusal;
-	(void)list_amendments(r, ruling, &amendments);
+	list_amendments(r, ruling, &amendments);
 	const bool is_plain = amendments.len == 0 && explains_all(r, ruling, theirs);
 	buf_free(&amendments);
 	return is_plain ? REFUSAL_NONE : REFUSAL_MEMORY;

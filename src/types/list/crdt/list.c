@@ -88,6 +88,21 @@ static void set_at(const struct object *o, unsigned db, uint64_t index, struct s
 	(void)mut_list_close(&ed, LIST_FIT_EXACTLY);
 }
 
+static struct slice text_of(const uint8_t *element, char digits[PACK_DIGITS_MAX])
+{
+	struct slice text;
+	text.ptr = pack_text(element, digits, &text.len);
+	return text;
+}
+
+static void copy_values(struct list_place place, uint64_t count, struct buf *out)
+{
+	char digits[PACK_DIGITS_MAX];
+	do
+		wire_put_bytes(out, text_of(place.at, digits));
+	while (--count > 0 && list_next(&place));
+}
+
 static void remove_at(const struct object *o, unsigned db, uint64_t index, uint64_t count)
 {
 	struct list_edit ed;
@@ -96,18 +111,13 @@ static void remove_at(const struct object *o, unsigned db, uint64_t index, uint6
 		object_drop(o, db, o->key);
 		return;
 	}
+	if (o->r->list_removal != NULL && db == o->data_db)
+		copy_values(place_at(ed.entry, index), count, o->r->list_removal);
 	mut_list_remove(&ed, index, count);
 	(void)mut_list_close(&ed, LIST_FIT_HALF);
 }
 
 /* ---- ids ---- */
-
-static struct slice text_of(const uint8_t *element, char digits[PACK_DIGITS_MAX])
-{
-	struct slice text;
-	text.ptr = pack_text(element, digits, &text.len);
-	return text;
-}
 
 /* The prefix lies in the pack: an id with a prefix never reads as a number, because a length byte
  * that is a digit makes it too long for one. */
