@@ -11,7 +11,8 @@
  *
  * Invariant: a member with the old rule has the writes of all that have changed. A node that has
  * moved keys refuses writes until it is linked to every member, which shows that all have its
- * rule, and has merged the relocations of each.
+ * rule, and has merged the relocations of each. With one writer that holds even if no key moves,
+ * and the node does not lead meanwhile: it would succeed a primary whose writes it cannot get.
  */
 #include "rule_change.h"
 
@@ -76,7 +77,7 @@ void rule_change_tick(struct mesh *m)
 		*change = (struct rule_change){ 0 };
 		m->members.version++;
 		events_log(m, false, "all members have the new colocate rule");
-	} else if (change->refuses_writes != knows_of_moved_keys(m)) {
+	} else if (change->refuses_writes != (m->primary.is_on || knows_of_moved_keys(m))) {
 		change->refuses_writes = !change->refuses_writes;
 		m->members.version++;
 	}

@@ -217,6 +217,22 @@ def test_a_change_loses_no_write_to_keys_that_move(make_mesh, setting):
     await_event("all writes show", lambda: list("2345") in [try_call(node, "LRANGE", "queue:jobs", 0, -1) for node in mesh], every=0.02)
 
 
+@pytest.mark.parametrize("queue", ["queue:jobs", "jobs"], ids=["moves", "stays"])
+def test_no_node_succeeds_the_primary_that_has_the_old_rule(make_mesh, queue):
+    a, b = mesh = make_mesh([1, 2], writers="primary")
+    await_formed(mesh)
+    serving_primary(mesh).redis.rpush(queue, 1, 2, 3)
+    mesh.await_converged()
+    restart(a, colocate="none")
+    await_event("it serves, and has no primary", lambda: try_call(a, "LLEN", queue) == 3 and "no_primary" in conditions(a), every=0.05)
+    serving_primary([b]).redis.pipeline().lpop(queue).set("new", 1).execute()
+    restart(b, colocate="none")
+    await_changed(mesh)
+    assert serving_primary(mesh).redis.rpush(queue, 4) == 3
+    assert {key: item.value for (_, key), item in await_equal(mesh).items()} == {queue.encode(): [b"2", b"3", b"4"], b"new": b"1"}
+    assert not any(list(node.directory.glob("unsent/*")) for node in mesh)
+
+
 def test_a_change_waits_for_a_lost_member_until_it_is_forgotten(make_mesh):
     a, b = mesh = make_mesh([1, 1], writers="any")
     a.redis.rpush("queue:jobs", 1)

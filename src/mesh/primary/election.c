@@ -101,6 +101,9 @@ static struct partset find_ready(const struct mesh *m)
 	if (pr->host.has_no_proxy || pr->wal_good_us != m->now.mono_us ||
 	    pr->shards_good_us != m->now.mono_us || m->members.table.is_read_only)
 		return none;
+	/* A member with the old placement rule may still be the primary (rule_change.c). */
+	if (m->members.table.rule_change.refuses_writes)
+		return none;
 	/* That peer would wait for this node to take over. */
 	if (priority_is_misread(m))
 		return none;
