@@ -38,6 +38,10 @@ class StreamRules:
     def small(self):
         return b"%d" % self.rng.randint(-1, 5) if self.rng.random() < 0.9 else self.integer()
 
+    def entries_read(self):
+        """Redis 8.8 limits a larger count to the entries that were added, and 7.4 does not."""
+        return self.rng.choice([b"0", b"0", b"-1", b"-2", b"x"])
+
     def trimming(self):
         rng = self.rng
         how = rng.choice([[b"MAXLEN"], [b"MAXLEN", b"~"], [b"MAXLEN", b"="], [b"MINID"], [b"MINID", b"~"]])
@@ -101,11 +105,11 @@ class StreamRules:
     def rule_xgroup__create(self):
         return [b"xgroup", b"create", self.stream(), self.group(),
                 self.rng.choice([b"0", b"$", b"0-0", self.entry_id()])] + self.some(
-            [b"MKSTREAM"], [b"ENTRIESREAD", self.small()])
+            [b"MKSTREAM"], [b"ENTRIESREAD", self.entries_read()])
 
     def rule_xgroup__setid(self):
         return [b"xgroup", b"setid", self.stream(), self.group(),
-                self.rng.choice([b"0", b"$", b"-", self.entry_id()])] + self.some([b"ENTRIESREAD", self.small()])
+                self.rng.choice([b"0", b"$", b"-", self.entry_id()])] + self.some([b"ENTRIESREAD", self.entries_read()])
 
     def rule_xgroup__destroy(self):
         return [b"xgroup", b"destroy", self.stream(), self.group()]

@@ -2377,7 +2377,7 @@ xgroup create s h 0 entriesread
 xgroup create s h 0 entriesread x
 xgroup create s h 0 entriesread -2
 xgroup create s h 0 entriesread -1
-xgroup create s i 0 ENTRIESREAD 3 MKSTREAM
+xgroup create s i 0 ENTRIESREAD 0 MKSTREAM
 xgroup create s j 0 mkstream mkstream mkstream mkstream
 xgroup setid s g 1-1
 xgroup setid s g 1-1 entriesread 5

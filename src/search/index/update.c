@@ -12,15 +12,17 @@
 /* The working memory for a larger document is freed after the write. */
 enum { KEPT_BYTES_MAX = 64 << 10 };
 
+struct value_offset {
+	size_t strings, numbers;
+};
+
 /* The key before or after the write. */
 struct version {
-	const struct record *record; /* NULL if it is not indexed */
-	struct arg *parts;           /* of the record's document, by source */
-	struct schema_values values; /* of the changed fields */
-	struct value_offset {
-		size_t strings, numbers;
-	} * offsets;      /* where each field's values begin, and where the last end */
-	struct buf texts; /* struct text_value */
+	const struct record *record;  /* NULL if it is not indexed */
+	struct arg *parts;            /* of the record's document, by source */
+	struct schema_values values;  /* of the changed fields */
+	struct value_offset *offsets; /* where each field's values begin, and where the last end */
+	struct buf texts;             /* struct text_value */
 };
 
 struct update {
