@@ -105,6 +105,23 @@ def test_product_search(operator, section):
     assert operator.client().dbsize() == 3
 
 
+@follows("SEARCH.md#highlights-and-summaries")
+def test_highlights(operator, section):
+    operator.follow("SEARCH.md#a-product-search")
+    operator.follow(section)  # compares the output with the manual's
+    assert operator.client().hget("product:3", "name") == "Running jacket"
+
+
+@follows("FAILOVER.md#unsent-writes")
+def test_replay_unsent_writes(running, section):
+    """test_history.py replays files that a primary has written."""
+    (running.data / "unsent").mkdir()
+    (running.data / "unsent/1.resp").write_bytes(b"*1\r\n$5\r\nMULTI\r\n*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n*1\r\n$4\r\nEXEC\r\n")
+    example, = (block.text for block in manual.BLOCKS if block.section == section)
+    subprocess.run(example.replace("redis-cli", f"redis-cli -p {running.port}"), shell=True, cwd=running.data, check=True, timeout=60)
+    assert running.client().get("n") == "1"
+
+
 @follows("SEARCH.md#a-semantic-cache")
 def test_semantic_cache(running, section):
     running.follow(section)
