@@ -148,6 +148,15 @@ def children_of(pid):
         return []
 
 
+def descriptors(pid):
+    """{/proc/PID/fd/N: what it names}, without those that the process closes meanwhile."""
+    found = {}
+    for path in Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            found[path] = os.readlink(path)
+    return found
+
+
 def open_files(pid):
     """What the descriptors of a process name, as a multiset; numbers that differ by chance are left out. Of its
     log a worker has one file or two open, the next one."""
@@ -166,7 +175,7 @@ def socket_pair_count(pid):
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
         rows = map(str.split, Path(f"/proc/{pid}/net/unix").read_text(errors="replace").splitlines())
         unnamed = {f"socket:[{row[6]}]" for row in rows if len(row) == 7 and row[4] == "0001"}
-        return sum(os.readlink(fd) in unnamed for fd in Path(f"/proc/{pid}/fd").iterdir() if int(fd.name) > 2)
+        return sum(name in unnamed for fd, name in descriptors(pid).items() if int(fd.name) > 2)
     return 0
 
 

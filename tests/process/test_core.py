@@ -7,7 +7,7 @@ from pathlib import Path
 
 import harness
 import pytest
-from harness import await_event, long_or_short
+from harness import await_event, descriptors, long_or_short
 
 CORE_MAX = 64 << 20
 
@@ -38,8 +38,7 @@ def test_no_shared_mapping_is_dumped_or_inherited(make_cluster):
 
 def arena_bytes(cluster):
     """Memory that the only shard's arena takes, through the supervisor's descriptor."""
-    directory = Path(f"/proc/{cluster.process.pid}/fd")
-    return max(os.stat(p).st_blocks * 512 for p in directory.iterdir() if "arena" in os.readlink(p))
+    return max(os.stat(fd).st_blocks * 512 for fd, name in descriptors(cluster.process.pid).items() if "arena" in name)
 
 
 def core_files(cluster):

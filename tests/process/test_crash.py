@@ -8,12 +8,11 @@ import mmap
 import os
 import re
 import signal
-from pathlib import Path
 
 import pytest
 
 import harness
-from harness import await_event, long_or_short, resp
+from harness import await_event, descriptors, long_or_short, resp
 from prerequisites import unavailable
 from test_failover import Counter, ask, await_spread, call, connection, owner_of, primary_of, try_call
 
@@ -28,7 +27,7 @@ def crash(node, shard=0, sig=signal.SIGSEGV):
 
 def overwrite(node, old, new):
     """Changes bytes in the arena of a node with one shard, as a stray write would."""
-    path = next(fd for fd in Path(f"/proc/{node.process.pid}/fd").iterdir() if re.match("/memfd:.*arena", os.path.realpath(fd)))
+    path = next(fd for fd, name in descriptors(node.process.pid).items() if re.match("/memfd:.*arena", name))
     path.chmod(0o600)
     with open(path, "r+b") as file, mmap.mmap(file.fileno(), 0) as arena:
         at, end = -1, 0
@@ -78,7 +77,7 @@ def test_a_digest_keeps_the_heartbeat_going(make_cluster):
             return int.from_bytes(os.pread(file.fileno(), 8, 24), "little")  # crashpage.heartbeat
 
     node, count = make_cluster(shards=1, appendonly="no", **OPTIONS), 10000
-    page = next(fd for fd in Path(f"/proc/{node.process.pid}/fd").iterdir() if "crash-worker" in os.path.realpath(fd))
+    page = next(fd for fd, name in descriptors(node.process.pid).items() if "crash-worker" in name)
     page.chmod(0o600)
     call(node, "DEBUG", "POPULATE", count)
     call(node, "SADD", "set", *range(count))

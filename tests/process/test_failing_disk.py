@@ -15,7 +15,7 @@ import redis
 import harness
 import manager
 from certificates import Authority
-from harness import TOOLS, await_event, long_or_short
+from harness import TOOLS, await_event, descriptors, long_or_short
 from prerequisites import unavailable
 
 GOOD, SYNCS_STALL, ALL_STALLS, FULL, READ_ONLY, IO_ERRORS = "gsafre"  # stalled_disk.c
@@ -137,7 +137,7 @@ def is_in_disk_wait(pid, thread_name):
 
 
 def has_wal_file(pid):
-    return any(os.readlink(fd).endswith(".log") for fd in Path(f"/proc/{pid}/fd").iterdir())
+    return any(name.endswith(".log") for name in descriptors(pid).values())
 
 
 def test_a_worker_with_a_thread_in_disk_wait_is_replaced(freeze, make_cluster, tmp_path):

@@ -19,7 +19,7 @@ import pytest
 
 import harness
 from certificates import Authority
-from harness import await_event, long_or_short, resp
+from harness import await_event, descriptors, long_or_short, resp
 from installation import install, replace
 from prerequisites import npm_install
 
@@ -386,7 +386,7 @@ def test_the_successor_rejects_a_damaged_state(make_gated):
         connection = wire(cluster)
         connection("CLIENT", "SETNAME", "name")
         with between_processes(cluster):
-            [path] = (p for p in Path(f"/proc/{cluster.process.pid}/fd").iterdir() if "handover" in os.path.realpath(p))
+            [path] = (fd for fd, name in descriptors(cluster.process.pid).items() if "handover" in name)
             path.chmod(0o600)
             with open(path, "r+b") as state:
                 state.seek(offset)

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import harness
 import pytest
-from harness import await_event, inject
+from harness import await_event, descriptors, inject
 from monitoring import monitor_pid
 
 if platform.machine() != "x86_64":
@@ -43,8 +43,8 @@ def call(pid, name, *args):
 
 def memfd_of(pid, name):
     """A descriptor of the process, or of any other, that names this segment: /proc/PID/fd/N."""
-    for entry in Path(f"/proc/{pid}/fd").iterdir():
-        if os.readlink(entry).startswith(f"/memfd:{name}"):
+    for entry, target in descriptors(pid).items():
+        if target.startswith(f"/memfd:{name}"):
             return str(entry)
     raise AssertionError(f"{pid} has no {name}")
 
