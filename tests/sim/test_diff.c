@@ -10,6 +10,7 @@
 
 enum { SEEDS = 4, LONG_SEEDS = 1000, LONG_LIMIT_S = 3600 };
 enum { TAG = 0, ELEMENTS = 100, JOBS = 400, JOB_BYTES = 1000, PIECE = 1024 };
+enum { HUGE_BYTES = 60000 }; /* of a string that fits in no answer */
 
 static struct node *const a = &sim.node[0], *const b = &sim.node[1];
 
@@ -35,6 +36,9 @@ static void change(struct node *n)
 {
 	static const char *const lines[] = {
 		"SETRANGE @string #0 x",
+		"SETBIT @huge #00 1",
+		"SETRANGE @huge #0 written-in-place-#",
+		"APPEND @huge #",
 		"LPUSH @list a-rather-long-element-#",
 		"RPUSH @list #",
 		"LPOP @list",
@@ -101,6 +105,19 @@ static void start(uint64_t seed, unsigned nodes, enum mode mode)
 	sim.pieces = 0;
 }
 
+static void add_huge_string(void)
+{
+	EACH_NODE (n) {
+		n->memory_bytes += HUGE_BYTES * 3 / 2;
+		node_configure(n);
+	}
+	run(a, "SETRANGE @huge # x", HUGE_BYTES);
+	check_convergence();
+	EACH_NODE (n)
+		disk_fsync(n);
+	sim.pieces = 0;
+}
+
 static void finish(void)
 {
 	faults_heal();
@@ -134,6 +151,7 @@ static void restart(struct node *n, unsigned how)
 static void run_seed(uint64_t seed)
 {
 	start(seed, 3, seed % 4 == 0 ? CAUSAL : EVENTUAL);
+	add_huge_string();
 	EACH_NODE (n) {
 		node_kill_gossip(n, 100 * MS);
 		for (unsigned left = below(300); left > 0; left--)
@@ -179,6 +197,27 @@ START_TEST(test_diff_of_one_unsent_job_does_not_resend_the_queue)
 	ck_assert_uint_lt(node_status(b)->peer[0].bytes_received - before, JOBS * JOB_BYTES / 2);
 	ck_assert_uint_gt(sim.answers, 0);
 	finish();
+}
+END_TEST
+
+/* The increment fails, but lengthens the string. */
+START_TEST(test_diff_of_a_huge_string_has_only_its_changes)
+{
+	static const char *const lines[][2] = {
+		{ "SETRANGE @huge # unsent", "SETRANGE @huge # of-the-other-node" },
+		{ "BITFIELD @huge OVERFLOW FAIL INCRBY u2 #00000 9", "GETBIT @huge #" },
+	};
+	for (size_t i = 0; i < COUNT_OF(lines); i++) {
+		start(1, 2, EVENTUAL);
+		add_huge_string();
+		node_kill_gossip(a, 100 * MS);
+		run(a, lines[i][0], 5);
+		disk_fsync(a);
+		disk_power_off(a, LOSE_NOTHING, 10 * MS);
+		run(b, lines[i][1], 8);
+		push_jobs(b, "RPUSH", JOBS / 2);
+		finish();
+	}
 }
 END_TEST
 
@@ -369,6 +408,7 @@ int main(void)
 		  test_diff_converges_under_writes_and_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_diff_of_one_unsent_job_does_not_resend_the_queue),
+		TEST_SLOW(test_diff_of_a_huge_string_has_only_its_changes),
 		TEST_SLOW(test_diff_is_merged_to_its_end_without_the_source),
 		TEST_SLOW(test_diff_is_not_begun_from_an_incomplete_file),
 		TEST_SLOW(test_diff_with_a_corrupt_file_comes_again),

@@ -226,8 +226,9 @@ struct unit_dump unit_dump(struct turn *t, const struct task *unit)
 		if (!object_methods(&o)->parts->dump(&o, unit->part, &d))
 			t->refusal = REFUSAL_MALFORMED;
 	} else if (!unit_fits_in_message(t, unit)) {
-		if (t->receiver == NULL || object_methods(&o)->dump_known == NULL ||
-		    !object_methods(&o)->dump_known(&o, t->receiver, d.state))
+		if (t->receiver == NULL || object_methods(&o)->dump_unseen == NULL ||
+		    !object_methods(&o)->dump_unseen(&o, t->receiver, unit_whole_bytes_max(t->r),
+						     d.state))
 			t->refusal = REFUSAL_TOO_LARGE;
 	} else if (object_exists(&o)) {
 		object_methods(&o)->dump(&o, d.state);

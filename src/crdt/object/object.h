@@ -126,9 +126,10 @@ struct object_type {
 	bool (*merge_piece)(struct object *o, struct object *from, const struct sides *sides,
 			    struct merge_cursor *cursor);
 	const struct part_type *parts;
-	/* Like dump(), but without the value, for a node that has seen every write in it. Returns
-	 * false if a node with that vector has not. */
-	bool (*dump_known)(struct object *o, const struct vector *seen, struct buf *out);
+	/* Like dump(), but without the value: has only the changes of it that a node with that
+	 * vector lacks. Returns false if they cannot be told apart, or exceed `bytes_max`. */
+	bool (*dump_unseen)(struct object *o, const struct vector *seen, uint64_t bytes_max,
+			    struct buf *out);
 	/* Appends the metadata that digest() leaves out although it decides later merges. */
 	void (*dump_history)(struct object *o, struct buf *out);
 	/* Fills in what record() needs of the value before a write; see write_recorder.before. */

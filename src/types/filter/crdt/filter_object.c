@@ -252,7 +252,9 @@ static void dump(struct object *o, struct buf *out)
 	}
 }
 
-static bool dump_known(struct object *o, const struct vector *seen, struct buf *out)
+/* Edits have no stamps, so the other node must have them all. */
+static bool dump_unseen(struct object *o, const struct vector *seen, uint64_t bytes_max,
+			struct buf *out)
 {
 	const struct versions v = versions_load(o);
 	SHARES_EACH (s, &v) {
@@ -262,7 +264,7 @@ static bool dump_known(struct object *o, const struct vector *seen, struct buf *
 		put_section(filter_edits_of(NULL), NULL, out);
 		put_section(filter_edits_of(NULL), NULL, out);
 	}
-	return true;
+	return out->len <= bytes_max;
 }
 
 /* Removes the versions that the other side has seen and does not have. */
@@ -466,7 +468,7 @@ static bool digest(struct object *o, struct digest *d)
 #define FILTER_METHODS \
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, digest, convert, \
 		       outlives_removal), \
-		.merge_piece = merge_piece, .dump_known = dump_known, \
+		.merge_piece = merge_piece, .dump_unseen = dump_unseen, \
 		.drop_derived = record_removal
 
 const struct object_type bloom_object = { FILTER_METHODS };

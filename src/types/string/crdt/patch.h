@@ -12,6 +12,7 @@
  *   patch:   first bit varint | bits varint | the bytes that hold them
  *   ranges:  for each, first bit varint | bits varint | stamp u64; since version 3, an empty range
  *            marks the next as unordered
+ *   unseen:  for each, the value's dot u64 | stamp u64 | patch
  */
 #ifndef BULKHEAD_TYPES_STRING_CRDT_PATCH_H
 #define BULKHEAD_TYPES_STRING_CRDT_PATCH_H
@@ -51,8 +52,10 @@ void patch_sweep(const struct object *o, uint64_t dot, struct sweep *sweep);
 /* ---- patch_merge.c ---- */
 
 void patch_dump(const struct object *o, const struct item *value, struct buf *out);
-/* Returns true if the vector covers every change of the value that is still in effect. */
-bool patch_is_known(const struct object *o, const struct item *value, const struct vector *seen);
+/* Appends the changes of the value that are in effect and that the vector does not cover. Returns
+ * false if some have lost their stamps, or if `out` would exceed `bytes_max`. */
+bool patch_dump_unseen(const struct object *o, const struct item *value, const struct vector *seen,
+		       uint64_t bytes_max, struct buf *out);
 /* Merges a peer's version of a value that the stored cell has. Returns false if its ranges are
  * malformed. */
 bool patch_merge(const struct object *o, const struct item *theirs, struct slice ranges,

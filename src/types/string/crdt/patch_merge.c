@@ -52,15 +52,33 @@ void patch_dump(const struct object *o, const struct item *value, struct buf *ou
 	}
 }
 
-bool patch_is_known(const struct object *o, const struct item *value, const struct vector *seen)
+static void put_unseen(const struct item *value, struct patch p, struct buf *out)
 {
+	p.bytes = value->value.ptr + p.from / 8;
+	wire_put_u64(out, value->dot);
+	wire_put_u64(out, p.stamp);
+	patch_encode(&p, out);
+}
+
+/* The length always comes first, as an empty patch, since a write that only lengthens has no range. */
+bool patch_dump_unseen(const struct object *o, const struct item *value, const struct vector *seen,
+		       uint64_t bytes_max, struct buf *out)
+{
+	if (value->use == STRING_HLL || !witnesses_are_covered(value->witnesses, seen))
+		return false;
 	const struct place ranges = ranges_of(o, value->dot);
 	const struct range_list list = ranges_within(o, &ranges, 0, UINT64_MAX);
-	for (size_t i = 0; i < list.count; i++) {
-		if (!vector_covers(seen, list.range[i].stamp))
+	const uint64_t bits = value->value.len * 8;
+	put_unseen(value, (struct patch){ bits, bits, value->dot, NULL }, out);
+	for (const struct range *r = list.range; r < list.range + list.count; r++) {
+		if (vector_covers(seen, r->stamp))
+			continue;
+		if (r->is_unordered || range_is_placeholder(r) ||
+		    out->len + (r->to - r->from) / 8 > bytes_max)
 			return false;
+		put_unseen(value, (struct patch){ r->from, r->to, r->stamp, NULL }, out);
 	}
-	return value->use != STRING_HLL && witnesses_are_covered(value->witnesses, seen);
+	return true;
 }
 
 static struct range_list decode(const struct object *o, struct wire *in, uint64_t bytes)

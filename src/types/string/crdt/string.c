@@ -5,6 +5,7 @@
  *
  *   operation:  enum string_op u8 | a change, a patch, registers, or a value's dot u64 and a patch
  *   state:      the cell as a byte string | a section for each value with a floor (patch.h)
+ *               | unseen patches, if the cell comes without its values
  */
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/settings.h"
@@ -270,22 +271,25 @@ static void dump(struct object *o, struct buf *out)
 	}
 }
 
-static bool dump_known(struct object *o, const struct vector *seen, struct buf *out)
+static bool dump_unseen(struct object *o, const struct vector *seen, uint64_t bytes_max,
+			struct buf *out)
 {
 	const struct string_cell s = string_load(o);
-	struct buf *cell = replica_buffer(o->r);
+	struct buf *cell = replica_buffer(o->r), *patches = replica_buffer(o->r);
 	CELL_EACH (item, &s.cell) {
-		if (item->kind == ITEM_PART || !vector_covers(seen, item->dot))
+		if (item->kind == ITEM_PART ||
+		    (item->kind == ITEM_VALUE && !vector_covers(seen, item->dot)))
 			return false;
 		if (item->kind != ITEM_VALUE || item->floor == 0)
 			continue;
-		if (!patch_is_known(o, item, seen))
+		if (!patch_dump_unseen(o, item, seen, bytes_max, patches))
 			return false;
 		item->floor = 0;
 		item->witnesses = (struct slice){ 0 };
 	}
 	cell_encode(&s.cell, 0, false, cell);
 	wire_put_bytes(out, slice_of_buf(cell));
+	buf_append(out, patches->data, patches->len);
 	return true;
 }
 
@@ -322,6 +326,30 @@ static bool merge_in_place(struct object *o, const struct item *theirs, struct s
 	return true;
 }
 
+/* Applies one patch of dump_unseen(). */
+static bool merge_unseen(struct object *o, struct wire *state, const struct sides *sides)
+{
+	const uint64_t dot = wire_u64(state), stamp = wire_u64(state);
+	struct patch p;
+	if (!patch_decode(state, stamp, &p))
+		return false;
+	struct string_cell s = string_load(o);
+	struct item *value = cell_find(&s.cell, ITEM_VALUE, dot);
+	if (value == NULL ||
+	    (p.from == p.to ? p.to <= value->value.len * 8 : vector_covers(sides->ours, stamp)))
+		return true;
+	if (value->use == STRING_HLL)
+		return false;
+	if (value->floor == 0) {
+		value->floor = 1;
+		string_store_meta(o, &s);
+	}
+	patch_apply(o, &s.cell, value, &p, sides->theirs);
+	if (cell_sole_value(&s.cell) == NULL)
+		show_patch(o, &p);
+	return true;
+}
+
 static bool merge(struct object *o, struct wire *state, const struct sides *sides)
 {
 	struct string_cell s = string_load(o);
@@ -337,6 +365,8 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 			return false;
 		replica_release(o->r, mark);
 	}
+	while (state->left > 0 && wire_require(state, merge_unseen(o, state, sides)))
+		replica_release(o->r, mark);
 	return !state->is_bad;
 }
 
@@ -395,7 +425,7 @@ const struct object_type string_object = {
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, string_digest, convert,
 		       outlives_removal),
 	.read_prior = read_prior,
-	.dump_known = dump_known,
+	.dump_unseen = dump_unseen,
 	.dump_history = dump_history,
 	.sweep = string_sweep,
 	.drop_derived = drop_derived,
