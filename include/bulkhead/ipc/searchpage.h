@@ -76,13 +76,17 @@ _Static_assert(sizeof(struct searchpage) <= SEARCHPAGE_BYTES, "fits its segment"
 /* Returns what the indexes add to `data_bytes`, the data of all shards, under a limit.
  *
  * Indexes shrink only some time after their keys were removed. Until then they count as shrinking
- * in proportion to the data; otherwise eviction would go on meanwhile. `page` may be NULL. */
+ * in proportion to the data; otherwise eviction would go on meanwhile. `page` may be NULL.
+ *
+ * The two fields are read in the opposite order to their writes. So the size of large indexes is
+ * never paired with that of the data after an eviction. */
 static inline uint64_t searchpage_charge(const struct searchpage *page, uint64_t data_bytes)
 {
-	const uint64_t bytes = page ? page->charged_bytes : 0, then = bytes ? page->data_bytes : 0;
+	const uint64_t then = page ? page->data_bytes : 0, bytes = page ? page->charged_bytes : 0;
 
-	return data_bytes >= then ? bytes
-				  : (uint64_t)((unsigned __int128)bytes * data_bytes / then);
+	return bytes == 0 || data_bytes >= then
+		       ? bytes
+		       : (uint64_t)((unsigned __int128)bytes * data_bytes / then);
 }
 
 #endif

@@ -199,16 +199,17 @@ static uint64_t rebuilt_bytes(uint64_t bytes, uint64_t data_bytes, double scanne
 	return MAX(bytes, (uint64_t)former);
 }
 
-static void charge(uint64_t bytes, uint64_t fit_names)
+static void charge(uint64_t bytes, uint64_t base_bytes, uint64_t fit_names)
 {
 	const struct settings *s = &searchd.settings;
 	if (s->maxmemory != 0 && s->maxmemory_policy != POLICY_NOEVICTION)
 		bytes = MIN(bytes, s->maxmemory - s->maxmemory / DATA_SHARE);
 	searchd.page->charged_bytes = bytes;
+	searchd.page->data_bytes = base_bytes; /* in this order: see searchpage_charge() */
 	/* During a large eviction, the two sizes are of different times. */
 	if (is_rebuilt && !is_making_room()) {
 		searchd.page->built_bytes = bytes;
-		searchd.page->built_data_bytes = searchd.page->data_bytes;
+		searchd.page->built_data_bytes = base_bytes;
 		searchd.page->built_names = fit_names;
 	}
 }
@@ -251,8 +252,12 @@ static void lend(uint64_t loan, uint64_t index_bytes)
 		searchd.page->indexes_failed == 0 ? loan : MAX(loan, MIN(before, other));
 }
 
+/* The last figures stand for the successor, which will not index the keys that are gone. So they
+ * must not say that the indexes have stopped shrinking. */
 void capacity_publish(void)
 {
+	if (searchd.is_stopping)
+		return;
 	struct searchpage *page = searchd.page;
 	const uint64_t data_bytes = heap_data_bytes();
 	const bool evicts = can_evict();
@@ -279,6 +284,5 @@ void capacity_publish(void)
 	lend(loan, bytes);
 	page->headroom_bytes = is_rebuilt ? headroom : MAX(headroom, page->headroom_bytes);
 	bytes = is_rebuilt ? bytes - loan : rebuilt_bytes(bytes - loan, data_bytes, scanned);
-	lead_publish(data_bytes, bytes + loan);
-	charge(bytes, fit_names);
+	charge(bytes, lead_publish(data_bytes, bytes + loan), fit_names);
 }

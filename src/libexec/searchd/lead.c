@@ -87,7 +87,7 @@ static void advance_base(uint64_t bytes, uint64_t passed_cut, uint64_t lead_byte
 	base.high_bytes = follows_removals ? MAX(base.high_bytes, bytes) : bytes;
 }
 
-void lead_publish(uint64_t data_bytes, uint64_t index_bytes)
+uint64_t lead_publish(uint64_t data_bytes, uint64_t index_bytes)
 {
 	const uint64_t lead_bytes = lead_max(data_bytes, index_bytes);
 	uint64_t passed_cut = changes_last_cut(searchd.changes);
@@ -103,7 +103,7 @@ void lead_publish(uint64_t data_bytes, uint64_t index_bytes)
 	advance_base(data_bytes, passed_cut, lead_bytes);
 	if (!applies_removals)
 		base.high_bytes = data_bytes;
-	searchd.page->data_bytes = base.high_bytes;
 	searchd.page->data_bytes_max =
 		is_starved || next.idle_ms >= HOLD_MS ? UINT64_MAX : base.low_bytes + lead_bytes;
+	return base.high_bytes;
 }
