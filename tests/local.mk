@@ -731,6 +731,7 @@ EXTRA_DIST += \
 	tests/process/test_strong_voters.py \
 	tests/process/test_health.py \
 	tests/process/test_history.py \
+	tests/process/test_withdrawal.py \
 	tests/process/test_health_cluster.py \
 	tests/process/test_maelstrom.py \
 	tests/process/test_pubsub.py \

@@ -14,6 +14,7 @@
 #include "diff/compare.h"
 #include "diff/unfinished.h"
 #include "history/ruling.h"
+#include "history/touched.h"
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
@@ -55,8 +56,12 @@ static enum refusal check(struct replica *r, const struct request *q, const stru
 	if (q->has_mark && !vector_includes(&joined, &q->mark.goal))
 		return REFUSAL_GAP;
 	const enum refusal refusal = merge_check_vector(r, q->partition, &c->theirs);
-	return refusal != REFUSAL_NONE ? refusal
-				       : ruling_check_in_place(r, q->partition, &c->theirs);
+	if (refusal != REFUSAL_NONE)
+		return refusal;
+	if (!c->withdraws)
+		return ruling_check_in_place(r, q->partition, &c->theirs);
+	touched_lose_track(r, q->partition);
+	return REFUSAL_NONE;
 }
 
 static enum refusal put_mark(struct replica *r, void *arg)

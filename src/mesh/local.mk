@@ -190,6 +190,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/late/terms.h \
 	src/mesh/sync/late/transactions.c \
 	src/mesh/sync/late/transactions.h \
+	src/mesh/sync/late/withdraw.c \
+	src/mesh/sync/late/withdraw.h \
 	src/mesh/sync/libraries.c \
 	src/mesh/sync/libraries.h \
 	src/mesh/sync/management.c \

@@ -32,6 +32,7 @@
 #include "sync/inbox.h"
 #include "sync/late/answer.h"
 #include "sync/late/case.h"
+#include "sync/late/withdraw.h"
 #include "sync/management.h"
 #include "sync/messages.h"
 #include "sync/push.h"
@@ -106,6 +107,8 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		answer_on_ask(m, l, in);
 	else if (type == PEER_UNSENT)
 		late_on_unsent(m, l, in);
+	else if (type == PEER_UNSENT_SAVED)
+		withdraw_on_saved(l, in);
 	else if (type == PEER_AUDIT)
 		audit_relay_on_request(m, l->peer->node_id, in);
 	else if (wire_require(in, type == PEER_AUDITED))

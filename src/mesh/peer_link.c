@@ -18,6 +18,7 @@
 #include "sync/inbox.h"
 #include "sync/late/answer.h"
 #include "sync/late/case.h"
+#include "sync/late/withdraw.h"
 #include "sync/push.h"
 #include "sync/read_barrier.h"
 #include "sync/repair.h"
@@ -61,6 +62,7 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 	inbox_close(m, l);
 	late_close_link(m, l);
 	answer_close_link(l);
+	withdraw_close_link(l);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (m->partition[p].repair.source == l)
 			repair_cancel(m, p);

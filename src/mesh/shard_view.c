@@ -26,6 +26,7 @@
 #include "sync/inbox.h"
 #include "sync/late/answer.h"
 #include "sync/late/case.h"
+#include "sync/late/withdraw.h"
 #include "sync/libraries.h"
 #include "sync/push.h"
 #include "sync/repair.h"
@@ -183,6 +184,7 @@ bool shard_view_scan(struct mesh *m, struct worker_channel *channel, uint64_t *c
 
 static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 {
+	withdraw_note_vector(m, p, v);
 	stored_set(&m->partition[p].applied, v);
 	causal_note_vector(m, p);
 	if (v->count == 0 && m->consensus == NULL)

@@ -142,7 +142,8 @@ enum worker_message {
 	WORKER_DIFF_QUERY = 64,
 	/* lsn u64, as above; then the answer. */
 	WORKER_DIFF_ANSWER,
-	/* To the receiver's worker: partition u8, attempt varint, may_spool u8; an answer. */
+	/* To the receiver's worker: partition u8, attempt varint, may_spool u8, and for a withdrawal
+	 * the vector of the writes that may be dropped; an answer. */
 	WORKER_DIFF_BEGIN,
 	WORKER_DIFF_STEP,
 	/* The answer to each: partition u8, attempt varint, enum refusal u8. Unless it refuses:
@@ -168,9 +169,9 @@ enum worker_message {
 	 * enum stray_rule u8, the former primary's id varint and vector, and its writes without
 	 * their commands. */
 	WORKER_JUDGE,
-	/* The answer: that number, the partition u8, enum stray_finding u8, a section with the
-	 * sequence varint of each accepted write that conflicts; then a write for each new
-	 * stray. */
+	/* The answer: that number, the partition u8, enum stray_finding u8, lacks_room u8 to
+	 * restore the rejected keys, a section with the sequence varint of each accepted write
+	 * that conflicts; then a write for each new stray. */
 	WORKER_JUDGED,
 };
 

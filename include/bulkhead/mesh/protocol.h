@@ -183,6 +183,8 @@ enum peer_type {
 	PEER_UNSENT_ASK = 96,
 	/* That number, enum unsent_extent u8, and the unsent writes to the asked partitions. */
 	PEER_UNSENT,
+	/* Partition u8 and vector for each whose unsent writes the receiver is to drop. */
+	PEER_UNSENT_SAVED = 104,
 };
 
 /* Holding published messages for a node that reshards (src/mesh/sync/messages.c). */

@@ -83,8 +83,10 @@ static bool has_gained(const struct replica *r, const struct comparison *c)
 
 static bool is_valid(const struct replica *r, const struct comparison *c)
 {
-	return c->is_whole ? vector_includes(&c->theirs, replicated_vector(r->sh, c->partition))
-			   : !has_gained(r, c);
+	const struct vector *ours = replicated_vector(r->sh, c->partition);
+	if (c->withdraws)
+		return vector_includes(&c->saved, ours);
+	return c->is_whole ? vector_includes(&c->theirs, ours) : !has_gained(r, c);
 }
 
 const struct comparison *compare_find(const struct replica *r, unsigned partition, uint64_t id,
@@ -349,7 +351,7 @@ static enum refusal check_limits(const struct replica *r, const struct compariso
 									   : REFUSAL_NONE;
 }
 
-/* A value fits in no answer. The states so far are void. */
+/* A value fits in no answer, or this node withdraws its writes. The states so far are void. */
 static enum refusal begin_whole(const struct replica *r, struct comparison *c, struct wire answer)
 {
 	if (!wire_vector(&answer, &c->theirs))
@@ -368,7 +370,10 @@ static enum refusal take_answer(struct replica *r, struct comparison *c, struct 
 {
 	const struct vector *ours = replicated_vector(r->sh, c->partition);
 	enum refusal refusal = wire_u8(&answer);
-	if (refusal == REFUSAL_TOO_LARGE && c->may_spool)
+	/* Only the second answer tells the size. */
+	if (refusal == REFUSAL_TOO_LARGE
+		    ? c->may_spool
+		    : refusal == REFUSAL_NONE && c->withdraws && c->answers > 0)
 		return begin_whole(r, c, answer);
 	if (refusal != REFUSAL_NONE)
 		return refusal < REFUSAL__COUNT ? refusal : REFUSAL_MALFORMED;
@@ -394,17 +399,20 @@ static enum refusal take_answer(struct replica *r, struct comparison *c, struct 
 
 /* ---- requests ---- */
 
-static void begin(struct replica *r, unsigned partition, uint64_t attempt, bool may_spool)
+static void begin(struct replica *r, unsigned partition, uint64_t attempt, struct wire *in)
 {
 	const struct task keys = { .type = UNIT_ANY_TYPE };
 	compare_cancel(r, partition);
 	struct comparison *c = r->comparisons[partition] = mem_calloc(1, sizeof(*c));
 	c->partition = partition;
 	c->attempt = attempt;
-	c->may_spool = may_spool;
+	c->may_spool = wire_u8(in) != 0;
+	c->withdraws = in->left > 0 && wire_vector(in, &c->saved);
 	tx_begin(r->sh);
 	c->id = tx_stamp(r->sh);
 	tx_commit(r->sh);
+	if (c->withdraws)
+		return;
 	task_put(&c->tasks, TASK_WALK_RECEIVER, &keys, 0);
 	task_put(&c->tasks, TASK_WALK_SOURCE, &keys, 0);
 }
@@ -457,7 +465,7 @@ void compare_serve(struct replica *r, enum worker_message type, struct wire *in,
 	if (!wire_require(in, replica_owns(r, partition)))
 		return;
 	if (type == WORKER_DIFF_BEGIN)
-		begin(r, partition, attempt, wire_u8(in) != 0);
+		begin(r, partition, attempt, in);
 	struct comparison *c = r->comparisons[partition];
 	enum refusal refusal = REFUSAL_NONE;
 	if (c == NULL || c->attempt != attempt || c->stage != DIFF_COMPARING)

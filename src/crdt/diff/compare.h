@@ -33,6 +33,8 @@ struct comparison {
 	uint64_t their_bytes;    /* of the source's partition */
 	bool is_whole;           /* the diff is the source's copy */
 	struct copy_stream copy;
+	bool withdraws; /* the copy is taken anyway, and may lack the writes in `saved` */
+	struct vector saved;
 };
 
 /* Answers WORKER_DIFF_BEGIN or WORKER_DIFF_STEP. */

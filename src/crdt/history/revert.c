@@ -75,18 +75,21 @@ static struct wire texts_of(const struct key_changes *c, const struct step *s)
 	return in;
 }
 
+bool reversal_handles(enum value_type type)
+{
+	return type == TYPE_LIST || type == TYPE_HASH || type == TYPE_SET || type == TYPE_ZSET;
+}
+
 void reversal_consider(struct reversal *v, struct replica *r, const struct unsent_write *w)
 {
 	const struct key k = key_of(w);
 	const struct entry *e = keyspace_find(r->sh, w->db, &k);
 	const uint64_t bytes = e != NULL ? value_bytes(r->sh, e, SIZE_SAMPLES) : 0;
-	if (bytes < LARGE_BYTES)
+	if (bytes < LARGE_BYTES || !reversal_handles(entry_type(e)))
 		return;
 	struct key_changes c = { .write = *w, .type = entry_type(e), .expire_ms = entry_expire(e) };
 	if (c.type == TYPE_LIST)
 		c.element_bytes = bytes / list_count(e);
-	else if (c.type != TYPE_HASH && c.type != TYPE_SET && c.type != TYPE_ZSET)
-		return;
 	v->r = r;
 	buf_append(&v->keys, &c, sizeof(c));
 }

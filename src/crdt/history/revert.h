@@ -20,6 +20,8 @@ struct reversal {
 /* Orders writes by database and key. For qsort(). */
 int compare_keys_of_writes(const void *a, const void *b);
 
+/* Returns true if a value of that type can be restored without a copy. */
+bool reversal_handles(enum value_type type);
 /* Adds the write's key, if a copy of its value is worth avoiding. Keys come in sorted order, and
  * the write outlives the reversal. */
 void reversal_consider(struct reversal *v, struct replica *r, const struct unsent_write *w);

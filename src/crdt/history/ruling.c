@@ -34,7 +34,8 @@
 enum {
 	SIZE_SAMPLES = 8,
 	RESTORE_COPIES = 4, /* the kept value, the new one, its delta and its WAL frame */
-	STRAY_COPIES = 4,   /* the commands here, in the answer, in gossip and in the supervisor */
+	LARGE_RESTORE_BYTES = 1 << 20, /* for a smaller one, the merge itself decides */
+	STRAY_COPIES = 4, /* the commands here, in the answer, in gossip and in the supervisor */
 };
 #define STRAY_BYTES_MAX (STATE_BYTES_MAX / 2)
 
@@ -98,6 +99,13 @@ static bool next_group(const struct buf *index, struct group *g)
 	     g->end++)
 		g->flags |= g->end->flags;
 	return true;
+}
+
+static void index_ruling(struct ruling *ruling)
+{
+	buf_clear(&ruling->index);
+	index_writes(&ruling->index, &ruling->listed);
+	index_writes(&ruling->index, &ruling->strays);
 }
 
 static struct entry *find(const struct replica *r, const struct unsent_write *w)
@@ -164,6 +172,30 @@ static bool check_writes(struct wire in, unsigned partition)
 	return !in.is_bad;
 }
 
+static bool needs_copy(const struct entry *e, const struct group *g)
+{
+	bool is_replaced = false;
+	GROUP_EACH(w, g)
+	{
+		is_replaced |= w->type == WRITE_ANY_TYPE ? w->action == ACTION_REMOVE
+							 : w->type != entry_type(e);
+	}
+	return is_replaced || !reversal_handles(entry_type(e));
+}
+
+/* Gossip learns this before it feeds any partition, so that no transaction is merged in part. */
+static bool lacks_room(struct replica *r, struct ruling *ruling)
+{
+	uint64_t bytes = 0;
+	index_ruling(ruling);
+	for (struct group g = { 0 }; next_group(&ruling->index, &g);) {
+		const struct entry *e = g.flags & WRITE_IS_REJECTED ? find(r, g.first) : NULL;
+		if (e != NULL && needs_copy(e, &g))
+			bytes += value_bytes(r->sh, e, SIZE_SAMPLES);
+	}
+	return bytes > LARGE_RESTORE_BYTES && !memory_allows(r->sh, RESTORE_COPIES * bytes);
+}
+
 void ruling_serve(struct replica *r, struct wire *in, struct buf *out)
 {
 	struct vector theirs;
@@ -192,6 +224,7 @@ void ruling_serve(struct replica *r, struct wire *in, struct buf *out)
 	wire_put_varint(out, number);
 	wire_put_u8(out, p);
 	wire_put_u8(out, ruling->finding);
+	wire_put_u8(out, lacks_room(r, ruling));
 	const size_t section = wire_begin_section(out);
 	list_conflicts(r, ruling, &theirs, out);
 	wire_end_section(out, section);
@@ -641,9 +674,7 @@ static enum refusal admit(struct replica *r, unsigned partition, const struct ve
 	list_conflicts(r, ruling, theirs, &found);
 	const bool has_conflict = found.len > 0;
 	buf_free(&found);
-	buf_clear(&ruling->index);
-	index_writes(&ruling->index, &ruling->listed);
-	index_writes(&ruling->index, &ruling->strays);
+	index_ruling(ruling);
 	*ret = ruling;
 	return has_conflict ? REFUSAL_GAP : REFUSAL_NONE;
 }

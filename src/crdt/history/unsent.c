@@ -181,11 +181,25 @@ static void note_reached(struct listing *l, unsigned partition, uint64_t stamp)
 		l->reached[partition][i / 64] |= (uint64_t)(v->span[i].last == stamp) << i % 64;
 }
 
+/* The partition was replaced, so this node no longer has its earlier writes. */
+static void forget_partition(struct listing *l, unsigned partition)
+{
+	struct note *notes = (void *)l->notes.data;
+	size_t kept = 0;
+	for (size_t i = 0; i < l->notes.len / sizeof(*notes); i++) {
+		if (notes[i].write.partition != partition)
+			notes[kept++] = notes[i];
+	}
+	l->notes.len = kept * sizeof(*notes);
+}
+
 /* Sets the partitions in which the frame is unsent. Returns false if there are none. */
 static bool find_unsent(struct listing *l, struct wire in, bool is_unsent[BH_PARTITIONS])
 {
 	bool has_unsent = false, has_sent = false, has_own = false;
 	for (struct effect e; next_effect(&in, &e);) {
+		if (e.kind == EFFECT_PARTITION_DROP)
+			forget_partition(l, e.partition);
 		if (e.kind != EFFECT_VECTOR_ADD)
 			continue;
 		const uint64_t stamp = replicated_span_of(&e).last;
@@ -378,7 +392,7 @@ static void read_request(struct listing *l, struct wire *in)
 	l->bytes_max = wire_varint(in);
 	while (l->bytes_max > BYTES_MIN &&
 	       !memory_allows_heap(l->r->sh, MEMORY_COPIES * l->bytes_max))
-		l->bytes_max /= 2;
+		l->bytes_max -= l->bytes_max / 8;
 	while (in->left > 0) {
 		struct vector v;
 		const unsigned p = wire_u8(in);

@@ -44,6 +44,14 @@ struct late {
 	bool is_releasing; /* the held states follow this round of judging */
 	struct buf strays; /* encoded writes, yet to be saved */
 	struct buf text;
+	/* withdraw.c: the partitions that were considered, that the peer is to replace, and that
+	 * it has been told of; its vectors then. */
+	struct partset considered, withdrawn, told;
+	struct stored_vector saved[BH_PARTITIONS];
+
+	/* As a late node: it has yet to reconnect, since that shard has withdrawn writes. */
+	bool has_withdrawn;
+	unsigned withdrawn_shard;
 };
 
 /* The answer to a peer's PEER_UNSENT_ASK (sync/late/answer.c). */

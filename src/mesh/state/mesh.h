@@ -327,6 +327,7 @@ struct peer_link {
 	struct link_read_barrier read_barrier;
 	struct link_definition_acks definition_acks;
 	struct link_unsent unsent;
+	struct stored_vector saved[BH_PARTITIONS]; /* by PEER_UNSENT_SAVED */
 };
 
 /* The state or piece that a worker is making for a peer. */

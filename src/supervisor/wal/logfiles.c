@@ -389,8 +389,9 @@ static int perform(struct request *r, int dir)
  * supervisor. */
 static bool is_expected(uint32_t request, int err)
 {
-	return (err == -ENOENT && (request == LOG_REMOVE || request == LOG_CHECKPOINT ||
-				   request == LOG_CHECKPOINT_DROP || request == LOG_ESCROW)) ||
+	return (err == -ENOENT &&
+		(request == LOG_REMOVE || request == LOG_CHECKPOINT ||
+		 request == LOG_CHECKPOINT_DROP || request == LOG_ESCROW || request == LOG_READ)) ||
 	       (err == -EAGAIN && (request == LOG_DIRECTORY || request == LOG_REMOVE)) ||
 	       (err == -EBUSY && request == LOG_REMOVE);
 }

@@ -86,19 +86,21 @@ void answer_close_channel(struct mesh *m, const struct worker_channel *channel)
 			m->link[i]->unsent.unanswered & 1ull << channel->shard;
 }
 
-static void ask_workers(struct mesh *m, struct link_unsent *u)
+/* One at a time, so that each may use what the earlier ones have left: one queue can have it all. */
+static void ask_worker(struct mesh *m, struct link_unsent *u)
 {
-	for (uint64_t left = u->unasked; left != 0; left &= left - 1) {
-		struct worker_channel *channel = &m->channel[__builtin_ctzll(left)];
-		if (!channel->is_ready || !channel->knows_history)
-			continue;
-		buf_clear(&channel->chunk);
-		wire_put_varint(&channel->chunk, u->ours);
-		wire_put_varint(&channel->chunk, LIST_BYTES / m->self.shards);
-		buf_append(&channel->chunk, u->vectors.data, u->vectors.len);
-		channel_put(channel, WORKER_UNSENT_GET, slice_of_buf(&channel->chunk));
-		u->unasked &= ~(1ull << channel->shard);
-	}
+	if (u->unasked == 0 || u->unasked != u->unanswered)
+		return;
+	struct worker_channel *channel = &m->channel[__builtin_ctzll(u->unasked)];
+	if (!channel->is_ready || !channel->knows_history)
+		return;
+	const uint64_t left = LIST_BYTES - min_u64(u->writes.len, LIST_BYTES);
+	buf_clear(&channel->chunk);
+	wire_put_varint(&channel->chunk, u->ours);
+	wire_put_varint(&channel->chunk, max_u64(left, LIST_BYTES / m->self.shards));
+	buf_append(&channel->chunk, u->vectors.data, u->vectors.len);
+	channel_put(channel, WORKER_UNSENT_GET, slice_of_buf(&channel->chunk));
+	u->unasked &= ~(1ull << channel->shard);
 }
 
 void answer_step(struct mesh *m)
@@ -108,6 +110,6 @@ void answer_step(struct mesh *m)
 		if (u->unasked != 0 && m->now.mono_us < u->retry_us)
 			wake_in(m, u->retry_us - m->now.mono_us);
 		else
-			ask_workers(m, u);
+			ask_worker(m, u);
 	}
 }

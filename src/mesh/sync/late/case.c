@@ -11,6 +11,8 @@
  * If the list may be incomplete, the states are first fed for a survey, in which no worker merges.
  * If that finds strays (crdt/history.h), all unsent writes are merged or all are saved.
  *
+ * A partition that there is no memory to merge is left out (withdraw.c).
+ *
  * A case keeps nothing that has to last. After any failure the next one starts from the vectors.
  *
  * Invariant: a state is fed only when its worker has the latest ruling, and every transaction that
@@ -27,6 +29,7 @@
 #include "sync/late/fetch.h"
 #include "sync/late/terms.h"
 #include "sync/late/transactions.h"
+#include "sync/late/withdraw.h"
 #include "sync/repair.h"
 #include "transport/channel.h"
 #include "util/events.h"
@@ -47,6 +50,7 @@ static void end_case(struct mesh *m)
 	}
 	PARTSET_EACH (p, &c->held)
 		buf_free(&c->state[p]);
+	withdraw_end_case(m);
 	transactions_free(&c->list);
 	buf_free(&c->strays);
 	buf_free(&c->text);
@@ -233,6 +237,7 @@ void late_on_judged(struct mesh *m, struct wire *in)
 	const uint64_t number = wire_varint(in);
 	const unsigned p = wire_u8(in);
 	const enum stray_finding finding = wire_u8(in);
+	const bool lacks_room = wire_u8(in) != 0;
 	struct wire conflicts = wire_of(wire_section(in));
 	const struct slice strays = wire_take(in, in->left);
 	if (number != c->cases || !partset_has(&c->judging, p))
@@ -245,6 +250,8 @@ void late_on_judged(struct mesh *m, struct wire *in)
 	while (conflicts.left > 0)
 		transactions_reject(&c->list, wire_varint(&conflicts), &c->outdated);
 	buf_append(&c->strays, strays.ptr, strays.len);
+	if (lacks_room)
+		withdraw_request(m, p);
 }
 
 static void review_stray_rule(struct late *c)
@@ -374,7 +381,7 @@ static bool review(struct mesh *m)
 		else if (!terms_apply(m) || !may_judge(m, c->link, p))
 			return false;
 	}
-	return !partset_is_empty(&c->open) && reach_hears(m, c->link);
+	return !partset_is_empty(&c->open) && reach_hears(m, c->link) && !withdraw_is_outdated(m);
 }
 
 static void judge(struct mesh *m)
@@ -396,8 +403,10 @@ static void judge(struct mesh *m)
 		c->stage = LATE_SAVING;
 		return;
 	}
-	if (c->is_releasing)
+	if (c->is_releasing) {
+		withdraw_tell(m);
 		feed_states(m);
+	}
 	c->is_judged = m->is_repair_due = true;
 	c->stage = LATE_FETCHING;
 	wake_in(m, 0);
@@ -406,13 +415,15 @@ static void judge(struct mesh *m)
 void late_step(struct mesh *m, bool is_tick)
 {
 	struct late *c = &m->late;
-	if (is_tick)
+	if (is_tick) {
 		terms_tick(m);
+		withdraw_tick(m);
+	}
 	if (c->link != NULL && (!review(m) || (is_tick && should_yield(m))))
 		end_case(m);
 	if (c->link == NULL && is_tick && terms_apply(m))
 		begin_case(m);
-	if (c->stage == LATE_FETCHING && should_release(m)) {
+	if (c->stage == LATE_FETCHING && (withdraw_review(m) || should_release(m))) {
 		c->stage = LATE_JUDGING;
 		c->is_releasing = true;
 	}

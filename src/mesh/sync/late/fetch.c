@@ -12,7 +12,8 @@ bool late_awaits_state(const struct mesh *m, const struct peer_link *l, unsigned
 {
 	const struct late *c = &m->late;
 	return c->link == l && c->is_judged && partset_has(&c->open, p) &&
-	       !partset_has(&c->held, p) && !late_is_surveyed(c, p) && terms_is_peer_late(m, l, p);
+	       !partset_has(&c->held, p) && !partset_has(&c->withdrawn, p) &&
+	       !late_is_surveyed(c, p) && terms_is_peer_late(m, l, p);
 }
 
 bool late_takes_state(struct mesh *m, struct peer_link *l, const struct vector *v,

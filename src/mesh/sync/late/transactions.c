@@ -171,6 +171,32 @@ void transactions_reject(struct unsent_list *list, uint64_t number, struct parts
 	buf_free(&due);
 }
 
+bool transactions_has_rejected(const struct unsent_list *list, unsigned partition)
+{
+	for (uint32_t i = 0; i < list->writes; i++) {
+		const struct listed_write *w = &list->write[i];
+		if (w->partition == partition && list->transaction[w->transaction].is_rejected)
+			return true;
+	}
+	return false;
+}
+
+bool transactions_reject_partition(struct unsent_list *list, unsigned partition,
+				   struct partset *changed)
+{
+	for (uint32_t i = 0; i < list->writes; i++) {
+		const struct listed_write *w = &list->write[i];
+		if (w->partition == partition && (w->flags & WRITE_LACKS_COMMANDS))
+			return false;
+	}
+	for (uint32_t i = 0; i < list->writes; i++) {
+		const struct listed_write *w = &list->write[i];
+		if (w->partition == partition)
+			transactions_reject(list, w->transaction, changed);
+	}
+	return true;
+}
+
 void transactions_put_writes(const struct unsent_list *list, struct buf *const out[BH_PARTITIONS])
 {
 	for (uint32_t i = 0; i < list->writes; i++) {

@@ -1,0 +1,172 @@
+/* The primary may lack the memory to merge a late state, for example if it would have to restore a
+ * queue that fills the node. The late node then *withdraws* its writes to that partition:
+ *
+ *   1. The primary rejects every transaction that wrote the partition, and saves them.
+ *   2. It sends PEER_UNSENT_SAVED, with the late node's vector.
+ *   3. That node replaces its partition by the primary's, through the spool (crdt/diff/whole.c).
+ *   4. Its vector has shrunk, so it reconnects, like any node that has lost writes.
+ *
+ * The primary's vector never covers the withdrawn writes. So a replica that has some of them is
+ * still late, and gets a case of its own.
+ *
+ * Invariant: a node drops an unsent write only if a durable file has its whole transaction.
+ */
+#include "sync/late/withdraw.h"
+
+#include "catch_up.h"
+#include "state/lookup.h"
+#include "sync/late/terms.h"
+#include "sync/late/transactions.h"
+#include "sync/repair.h"
+#include "util/events.h"
+
+/* Without a rejected write, the next attempts merge in place, or find the shortage over. */
+enum { PATIENCE_US = 1000 * 1000 };
+
+static void free_vectors(struct stored_vector of[BH_PARTITIONS])
+{
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		stored_free(&of[p]);
+}
+
+/* ---- the primary ---- */
+
+/* A WAL shows the transactions of its own node only. */
+static bool has_only_own_writes(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	const struct vector *theirs = stored_get(&l->report.latest[p]);
+	for (const struct span *s = theirs->span; s < theirs->span + theirs->count; s++) {
+		if (stamp_node(s->last) != l->peer->node_id && span_term(s) == 0 &&
+		    !vector_covers_span(stored_get(&m->partition[p].applied), s))
+			return false;
+	}
+	return true;
+}
+
+void withdraw_request(struct mesh *m, unsigned p)
+{
+	struct late *c = &m->late;
+	if (c->extent != UNSENT_ALL || partset_has(&c->withdrawn, p) ||
+	    !has_only_own_writes(m, c->link, p) ||
+	    !transactions_reject_partition(&c->list, p, &c->outdated))
+		return;
+	partset_add(&c->withdrawn, p);
+	stored_set(&c->saved[p], stored_get(&c->link->report.latest[p]));
+	partset_remove(&c->held, p);
+	c->held_bytes -= c->state[p].len;
+	buf_free(&c->state[p]);
+	if (m->partition[p].repair.source == c->link)
+		repair_cancel(m, p);
+	events_log(m, true,
+		   "there is no memory to merge the unsent writes of node %u to partition %u, so "
+		   "all are saved, and that node replaces its copy",
+		   c->link->peer->node_id, p);
+}
+
+bool withdraw_review(struct mesh *m)
+{
+	struct late *c = &m->late;
+	bool has_news = false, is_last = true;
+	PARTSET_EACH (p, &c->open) {
+		const struct repair *r = &m->partition[p].repair;
+		if ((r->refusal == REFUSAL_MEMORY || r->refusal == REFUSAL_TOO_LARGE) &&
+		    r->stage == REPAIR_NONE && !partset_has(&c->held, p) &&
+		    !partset_has(&c->considered, p) && terms_is_peer_late(m, c->link, p) &&
+		    (r->backoff_us > PATIENCE_US || transactions_has_rejected(&c->list, p))) {
+			withdraw_request(m, p);
+			partset_add(&c->considered, p);
+		}
+		has_news |= partset_has(&c->withdrawn, p) && !partset_has(&c->told, p);
+		is_last &= partset_has(&c->withdrawn, p) || partset_has(&m->paused, p);
+	}
+	return has_news && is_last;
+}
+
+/* The peer's reconnection ends the case, so the other partitions are merged first. */
+void withdraw_tell(struct mesh *m)
+{
+	struct late *c = &m->late;
+	const struct partset due = partset_without(c->withdrawn, &c->told);
+	PARTSET_EACH (p, &c->open) {
+		if (!partset_has(&c->withdrawn, p) && !partset_has(&m->paused, p))
+			return;
+	}
+	if (partset_is_empty(&due))
+		return;
+	struct buf *out = link_out(c->link);
+	const size_t begin = peer_begin(out, PEER_UNSENT_SAVED);
+	PARTSET_EACH (p, &due) {
+		wire_put_u8(out, p);
+		wire_put_vector(out, stored_get(&c->saved[p]));
+	}
+	wire_end_section(out, begin);
+	c->told = c->withdrawn;
+}
+
+bool withdraw_is_outdated(const struct mesh *m)
+{
+	const struct late *c = &m->late;
+	PARTSET_EACH (p, &c->withdrawn) {
+		if (terms_is_peer_late(m, c->link, p) &&
+		    !stored_includes(&c->saved[p], &c->link->report.latest[p]))
+			return true;
+	}
+	return false;
+}
+
+void withdraw_end_case(struct mesh *m)
+{
+	struct late *c = &m->late;
+	free_vectors(c->saved);
+	c->withdrawn = c->told = c->considered = (struct partset){ 0 };
+}
+
+/* ---- the late node ---- */
+
+void withdraw_on_saved(struct peer_link *l, struct wire *in)
+{
+	while (in->left > 0) {
+		struct vector v;
+		const unsigned p = wire_u8(in);
+		if (wire_vector(in, &v))
+			stored_set(&l->saved[p], &v);
+	}
+}
+
+const struct vector *withdraw_saved(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	const bool is_due = l->saved[p].vector != NULL && terms_is_own_late(m, l, p) &&
+			    stored_includes(&l->saved[p], &m->partition[p].fed);
+	return is_due ? stored_get(&l->saved[p]) : NULL;
+}
+
+/* It needs no knowledge of the withdrawal, which an earlier gossip process may have begun. */
+void withdraw_note_vector(struct mesh *m, unsigned p, const struct vector *v)
+{
+	if (!terms_apply(m) || partset_has(&m->primary.active, p) ||
+	    !vector_is_late(stored_get(&m->partition[p].fed), v))
+		return;
+	stored_free(&m->partition[p].fed);
+	m->partition[p].own_last = 0;
+	partset_remove(&m->written, p);
+	m->late.has_withdrawn = true;
+	m->late.withdrawn_shard = m->partition[p].channel->shard;
+}
+
+void withdraw_tick(struct mesh *m)
+{
+	for (unsigned i = 0; i < m->links && m->late.has_withdrawn; i++) {
+		PARTSET_EACH (p, &m->link[i]->report.behind) {
+			if (withdraw_saved(m, m->link[i], p) != NULL)
+				return;
+		}
+	}
+	if (m->late.has_withdrawn)
+		catch_up_after_loss(m, m->late.withdrawn_shard, "has withdrawn its unsent writes");
+	m->late.has_withdrawn = false;
+}
+
+void withdraw_close_link(struct peer_link *l)
+{
+	free_vectors(l->saved);
+}

@@ -1,0 +1,28 @@
+#ifndef BULKHEAD_MESH_SYNC_LATE_WITHDRAW_H
+#define BULKHEAD_MESH_SYNC_LATE_WITHDRAW_H
+
+#include "state/mesh.h"
+
+/* ---- the primary, in a case (case.c) ---- */
+
+/* Rejects all of the partition's transactions, unless the file could not have every write. */
+void withdraw_request(struct mesh *m, unsigned p);
+/* Does so for each partition whose merge is refused for its size. Returns true if the peer is to be
+ * told, once the rejected transactions are durable. */
+bool withdraw_review(struct mesh *m);
+void withdraw_tell(struct mesh *m);
+/* Returns true if the peer has got unsent writes since it was told. */
+bool withdraw_is_outdated(const struct mesh *m);
+void withdraw_end_case(struct mesh *m);
+
+/* ---- the late node ---- */
+
+void withdraw_on_saved(struct peer_link *l, struct wire *in);
+/* Returns the vector that the peer has saved, if it covers the partition's unsent writes. */
+const struct vector *withdraw_saved(const struct mesh *m, const struct peer_link *l, unsigned p);
+/* For each vector that a worker reports, before it is noted. */
+void withdraw_note_vector(struct mesh *m, unsigned p, const struct vector *v);
+void withdraw_tick(struct mesh *m);
+void withdraw_close_link(struct peer_link *l);
+
+#endif

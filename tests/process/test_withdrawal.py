@@ -1,0 +1,59 @@
+"""A former primary catches up although its successor has no memory to merge the unsent writes."""
+import pytest
+
+from harness import await_event
+from test_failover import call, primary_of
+from test_history import Failover, confirm, converged, files, replay, run, saved, values
+
+JOB, JOBS = "x" * 100_000, 220
+FILL = {"list": ("RPUSH", "{q}", JOB), "stream": ("XADD", "{q}", "*", "job", JOB), "string": ("APPEND", "{q}", JOB)}
+CONFLICT = ("SET", "conflict", "old")
+CASES = {
+    "an entry": ("stream", [[("XADD", "{q}", "*", "job", "unsent"), CONFLICT], ("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", "{q}", ">")]),
+    "a removal": ("list", [[("DEL", "{q}"), CONFLICT]]),
+    "a bit": ("string", [[("SETBIT", "{q}", 0, 1), CONFLICT]]),
+    "many jobs": ("list", [[("SET", "{q}state", "old"), CONFLICT], *[FILL["list"]] * 50]),
+}
+
+
+def fail_over(make_mesh, case, **options):
+    kind, unsent = CASES[case]
+    groups = [("XGROUP", "CREATE", "{q}", "g", 0)] * (kind == "stream")
+    f = Failover(make_mesh, *[FILL[kind]] * JOBS, *groups, shards=(4, 4) if case == "many jobs" else (1, 1), **options)
+    run(f.old, *unsent, [("RPUSH", "{q}other", "job"), ("INCR", "jobs")], ("SET", "harmless", "old"))
+    run(f.new, ("SET", "conflict", "new"))
+    for node, room in (f.new, 16 << 20), (f.old, 64 << 20 if case == "many jobs" else 16 << 20):
+        node.redis.config_set("node-memory", node.status()["memory"]["used"] + room)
+    return f
+
+
+@pytest.mark.parametrize("case, options", [*((case, {}) for case in CASES), ("an entry", {"consistency": "causal"})], ids=str)
+def test_the_writes_are_saved_and_the_partition_is_replaced(make_mesh, case, options):
+    f = fail_over(make_mesh, case, peer_backlog_size="2mb", enable_debug_command="yes", **options)
+    expected = call(f.new, "DEBUG", "DIGEST-VALUE", "{q}")
+    if case != "a bit":
+        f.restart_old()
+    f.mesh.heal()
+    await_event("it has withdrawn its writes", lambda: "has withdrawn" in f.old.log(), every=0.05)
+    for node in f.mesh:
+        node.redis.config_set("node-memory", "512mb")  # for the replies
+    data = values(f.heal())
+    assert call(f.old, "DEBUG", "DIGEST-VALUE", "{q}") == call(f.new, "DEBUG", "DIGEST-VALUE", "{q}") == expected
+    assert {key: data[key] for key in data if key != "{q}"} == {"conflict": b"new", "harmless": b"old"}
+    assert len(saved(f.new)) == len(CASES[case][1]) + 1
+
+    assert replay(f.new, files(f.new)) == []
+    run(f.new, ("FAILOVER",))
+    await_event("the former primary leads again", lambda: primary_of(f.mesh) is f.old)
+    run(f.old, ("RPUSH", "{q}other", "later"))
+    confirm(f.old, 1)
+    assert values(converged(f.mesh, f.old))["{q}other"] == [b"job", b"later"]
+
+
+def test_the_primary_does_not_load_a_queue_that_it_has_removed(make_mesh):
+    f = Failover(make_mesh, *[FILL["list"]] * JOBS, shards=(1, 1), peer_backlog_size="2mb")
+    run(f.old, ("RPUSH", "{q}", "unsent"))
+    run(f.new, ("DEL", "{q}"))
+    logged = f.new.redis.info()["aof_current_size"]
+    assert f.heal() == {} and saved(f.new) == [["RPUSH {q} unsent"]]
+    assert f.new.redis.info()["aof_current_size"] - logged < len(JOB)
