@@ -184,6 +184,20 @@ def test_large_values_come_in_pieces(node, start):
     assert node.wire().pipeline(counts) == [180, 90, 90, 90]
 
 
+@pytest.mark.parametrize("is_random", [False, True])
+def test_a_long_string_needs_its_memory_once(node, start, is_random):
+    redis = start("redis")
+    wire = redis.wire()
+    for at in range(0, 30 << 20, 1 << 20):
+        wire("SETRANGE", "bitmap", at, os.urandom(1 << 20) if is_random else at)
+    wire("EXPIREAT", "bitmap", NEVER // 1000)
+    wire("SAVE")
+    assert node.wire()("CONFIG", "SET", "node-memory", "72mb") == b"OK"
+    import_ok(node, redis.directory / "dump.rdb")
+    node.wire()("CONFIG", "SET", "node-memory", "1gb")
+    assert_same(node, redis, [0])
+
+
 def rdb_file(*items, version=11):
     body = b"REDIS%04d" % version + b"".join(items) + b"\xff"
     return body + rdb.crc64(body).to_bytes(8, "little")

@@ -82,6 +82,14 @@ static void set_expiry(struct import *im, const struct rdb_file *f)
 
 /* ---- strings -------------------------------------------------------------------------------- */
 
+static void set_range(struct import *im, const struct rdb_file *f, const struct buf *text,
+		      size_t from, size_t to)
+{
+	resp_write_bulk_int(begin(im, f, "SETRANGE", 2), (int64_t)from);
+	put_long(im, text->data + from, to - from);
+	import_key_sent(im, f);
+}
+
 void import_pieces_string(struct import *im, struct rdb_file *f)
 {
 	const uint8_t *p = f->value;
@@ -90,12 +98,15 @@ void import_pieces_string(struct import *im, struct rdb_file *f)
 	if (!rdb_text_read(&p, p + f->value_len, im->string_max, &text)) {
 		f->fit = RDB_VALUE_TOO_LONG;
 	} else if (clear_key(im, f)) {
-		for (size_t at = 0, len; at < text.len; at += len) {
-			len = text.len - at < im->request_max ? text.len - at : im->request_max;
-			(void)begin(im, f, at == 0 ? "SET" : "APPEND", 1);
-			put_long(im, text.data + at, len);
-			import_key_sent(im, f);
-		}
+		const size_t piece = im->request_max < PIECE_BYTES ? im->request_max : PIECE_BYTES;
+		const size_t last = text.len > piece ? text.len - piece : 0;
+		const uint64_t losses = im->losses.count;
+
+		/* The end comes first, so the server allocates the string once and never moves it. */
+		set_range(im, f, &text, last, text.len);
+		client_finish(im->server);
+		for (size_t at = 0; at < last && im->losses.count == losses; at += piece)
+			set_range(im, f, &text, at, at + piece < last ? at + piece : last);
 		set_expiry(im, f);
 	}
 	buf_free(&text);

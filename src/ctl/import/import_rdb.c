@@ -66,11 +66,26 @@ static void restore(struct import *im, const struct rdb_file *f)
 	import_key_sent(im, f);
 }
 
+/* RESTORE would need memory for it several times. */
+static bool is_long_string(const struct rdb_file *f)
+{
+	enum { COMPRESSION_MAX = 128 };
+	const uint8_t *p = f->value;
+	struct buf text = { 0 };
+
+	if (f->kind != IMPORT_STRING_KIND || f->value_len <= f->whole_max / COMPRESSION_MAX)
+		return false;
+	const bool is_long = !rdb_text_read(&p, p + f->value_len, f->whole_max, &text);
+
+	buf_free(&text);
+	return is_long;
+}
+
 static void import_whole(struct import *im, struct rdb_file *f)
 {
 	if (f->value_len > f->whole_max && import_pieces_module(im, f))
 		return;
-	if (f->value_len <= whole_max(im)) {
+	if (f->value_len <= whole_max(im) && !is_long_string(f)) {
 		if (!import_strings_add(im, f))
 			restore(im, f);
 	} else if (f->kind == IMPORT_STRING_KIND) {
