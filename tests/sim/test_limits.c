@@ -394,6 +394,23 @@ static bool has_queue(struct node *n)
 	return replicated_vector(&node_worker(n, p)->h.sh, p)->count > 0;
 }
 
+static void recover_without_the_queue(struct node *b)
+{
+	for (unsigned ms = 0; has_queue(b); ms++) {
+		sim_require(ms < 10000, "the queue is not dropped");
+		sim_run(MS);
+	}
+	disk_power_off(a, LOSE_NOTHING, 600 * SECOND);
+	disk_power_off(&sim.node[2], LOSE_NOTHING, 600 * SECOND);
+	disk_power_off(b, LOSE_NOTHING, 10 * MS);
+	sim_run(5 * SECOND);
+	ck_assert_int_eq(membership_command(b, "recover --accept-data-loss", 0), MESH_PENDING);
+	sim_run(5 * SECOND);
+	ck_assert(has_queue(b) && workload_admits(b, 0));
+	ck_assert_uint_gt(node_data_bytes(b), DATA_BYTES);
+	sim_finish();
+}
+
 /* The replica's shards have lost their cut, and the majority needs it. */
 START_TEST(test_limits_a_partial_replica_saves_what_it_drops)
 {
@@ -405,19 +422,19 @@ START_TEST(test_limits_a_partial_replica_saves_what_it_drops)
 		worker_kill(w, 100 * MS);
 		w->has_lost_writes = true;
 	}
-	for (unsigned ms = 0; has_queue(b); ms++) {
-		sim_require(ms < 10000, "the queue is not dropped");
-		sim_run(MS);
-	}
-	disk_power_off(a, LOSE_NOTHING, 600 * SECOND);
-	disk_power_off(b, LOSE_NOTHING, 10 * MS);
-	sim_run(5 * SECOND);
-	ck_assert(!has_queue(b));
-	ck_assert_int_eq(membership_command(b, "recover --accept-data-loss", 0), MESH_PENDING);
-	sim_run(5 * SECOND);
-	ck_assert(has_queue(b) && workload_admits(b, 0));
-	ck_assert_uint_gt(node_data_bytes(b), DATA_BYTES);
-	sim_finish();
+	recover_without_the_queue(b);
+}
+END_TEST
+
+/* The majority does not need the replica, until both other nodes are lost. */
+START_TEST(test_limits_a_returning_replica_saves_what_it_drops)
+{
+	struct node *const b = &sim.node[1];
+	start_strong(ONE_QUEUE);
+	disk_power_off(b, LOSE_NOTHING, 8 * SECOND);
+	write_a_large_cut();
+	sim_run(8 * SECOND + 50 * MS);
+	recover_without_the_queue(b);
 }
 END_TEST
 
@@ -468,6 +485,7 @@ int main(void)
 		TEST_SLOW(test_limits_a_replica_that_cannot_save_keeps_its_cut),
 		TEST_SLOW(test_limits_a_corrupt_rollback_file_is_not_served),
 		TEST_SLOW(test_limits_a_partial_replica_saves_what_it_drops),
+		TEST_SLOW(test_limits_a_returning_replica_saves_what_it_drops),
 		TEST_SLOW(test_limits_catches_a_planted_standstill),
 	};
 	mem_keep_freed();

@@ -2,7 +2,7 @@
  *
  *   SCANNING ──▶ NONE ──data is to change in place──▶ SAVING ◀──▶ RESTORING
  *                 ▲                                     │
- *                 └──── a later cut is held or committed
+ *                 └──── a later cut is held
  *
  * A new mesh scans the file, and continues in SAVING if its predecessor has left one.
  */
@@ -43,7 +43,7 @@ struct rollback {
 		ROLLBACK_RESTORING,
 	} stage;
 	struct cut_id cut;
-	bool is_torn; /* the shards were at no cut, and the file has only what was dropped */
+	bool is_torn; /* the file need only have what was dropped, and so restores no cut */
 	struct stored_vector vector[BH_PARTITIONS]; /* of the shards at that cut */
 	struct partset saved;                       /* complete in the file, or empty at the cut */
 	uint64_t begin[BH_PARTITIONS];              /* of each one's first piece in the file */

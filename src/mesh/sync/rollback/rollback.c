@@ -3,18 +3,19 @@
  * A replica whose data is at no one cut cannot lead. If the primary fails then, it may be the only
  * voter of the majority that has all committed writes, and no election could succeed. So it saves
  * each partition before the first change (save.c), and restores them if it turns out to be needed
- * (restore.c). Once a majority holds a later cut, every election has a better candidate, and the
- * file is discarded.
+ * (restore.c).
  *
  * The first record has the cut and all its vectors. The others are pieces (crdt/copy.h). A
  * partition is unchanged exactly if it still has its vector, so no progress has to be recorded, and
  * any process may die at any step. The model is tests/model/rollback.pml.
  *
- * A replica that is partial without such a file has no cut to return to. It still saves each
- * partition that it drops, as it is then, and `cluster recover` loads those that have not returned.
+ * A replica that is partial without such a file has no cut to return to. Once a majority holds a
+ * later cut it needs none, because every election has a better candidate. In both cases the file
+ * is *torn*: the replica saves only each partition that it drops, as it is then, and `cluster
+ * recover` loads those that have not returned.
  *
  * Invariant: while there is a cut to return to, a partition changes only after its copy is durable.
- * Until a majority holds a later cut, none is dropped without a durable copy.
+ * None is ever dropped without a durable copy.
  */
 #include "sync/rollback/rollback.h"
 
@@ -100,18 +101,30 @@ static bool is_obsolete(const struct mesh *m)
 {
 	const struct rollback *r = &m->causal->rollback;
 	if (r->is_torn)
-		return !log_is_partial(m) || log_is_overtaken(m);
+		return !log_is_partial(m) &&
+		       (!log_is_overtaken(m) ||
+			partset_is_empty(&m->consensus->log.replacement.crowded));
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		if (cut_precedes(r->cut, m->channel[i].cut) ||
 		    cut_precedes(m->channel[i].cut, r->cut))
 			return true;
 	}
-	if (r->cut.term == 0 || log_is_overtaken(m))
+	if (r->cut.term == 0)
 		return true;
 	if (log_is_partial(m))
 		return false;
 	const struct partset changed = restore_find_changed(m);
-	return !partset_is_empty(&changed);
+	return !partset_is_empty(&changed) || log_is_overtaken(m);
+}
+
+/* The second condition finds a file that an earlier process has come to treat as torn. */
+static bool has_become_torn(const struct mesh *m)
+{
+	const struct rollback *r = &m->causal->rollback;
+	if (r->is_torn || !m->consensus->log.is_known)
+		return false;
+	const struct partset changed = restore_find_changed(m);
+	return log_is_overtaken(m) || !partset_includes(&r->saved, &changed);
 }
 
 bool rollback_is_possible(const struct mesh *m)
@@ -148,6 +161,8 @@ void rollback_step(struct mesh *m)
 		give_up(m);
 	} else if (is_obsolete(m)) {
 		discard(m);
+	} else if (has_become_torn(m)) {
+		r->is_torn = true;
 	} else if (is_needed_to_lead(m)) {
 		if (r->stage == ROLLBACK_SAVING) {
 			save_end_copy(m);
@@ -163,9 +178,10 @@ bool rollback_permits(struct mesh *m, const struct partset *partitions)
 {
 	struct rollback *r = &m->causal->rollback;
 	const struct cut_log *log = &m->consensus->log;
-	if (r->stage == ROLLBACK_NO_FILE || log->cut.term == 0 || log_is_overtaken(m))
+	if (r->stage == ROLLBACK_NO_FILE || log->cut.term == 0)
 		return true;
-	const bool is_torn = r->stage == ROLLBACK_NONE ? log_is_partial(m) : r->is_torn;
+	const bool is_torn =
+		r->stage == ROLLBACK_NONE ? log_is_partial(m) || log_is_overtaken(m) : r->is_torn;
 	if (is_torn) {
 		partitions = &log->replacement.crowded;
 		if (partset_is_empty(partitions))
@@ -186,7 +202,7 @@ bool rollback_permits(struct mesh *m, const struct partset *partitions)
 			   "the next cut does not fit in memory beside cut %" PRIu64
 			   " of epoch %" PRIu64 ": saving the partitions that it changes",
 			   log->cut.index, log->cut.term);
-		save_begin(m);
+		save_begin(m, is_torn);
 	}
 	if (!save_step(m, partitions))
 		return false;

@@ -10,7 +10,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/crdt/round.h"
-#include "sync/causal/log.h"
 #include "sync/records.h"
 #include "transport/channel.h"
 
@@ -52,27 +51,34 @@ static bool note_piece(struct rollback *r, const struct piece *piece)
 	return true;
 }
 
+/* A file gets a partition that has left the cut only after it has become torn. */
+static bool scan_piece(struct rollback *r, struct wire in)
+{
+	struct piece piece;
+	if (!piece_decode(&in, &piece))
+		return false;
+	r->is_torn |= piece.is_last && !rollback_is_at_cut(r, piece.partition, &piece.vector);
+	return note_piece(r, &piece);
+}
+
 bool save_scan(struct rollback *r)
 {
 	struct slice record;
 	enum record_result result;
 	for (uint64_t at = r->file.end;
 	     (result = records_read(&r->file, &at, &record)) == RECORD_READ; r->file.end = at) {
-		struct wire in = wire_of(record);
-		struct piece piece;
-		if (r->file.end == 0 ? !note_head(r, in)
-				     : !piece_decode(&in, &piece) || !note_piece(r, &piece))
+		if (!(r->file.end == 0 ? note_head : scan_piece)(r, wire_of(record)))
 			return true;
 	}
 	return result == RECORD_MISSING;
 }
 
-void save_begin(struct mesh *m)
+void save_begin(struct mesh *m, bool is_torn)
 {
 	struct rollback *r = &m->causal->rollback;
 	struct buf head = { 0 };
 	BH_ASSERT(r->file.end == 0);
-	wire_put_u8(&head, log_is_partial(m) ? TORN_FILE_VERSION : FILE_VERSION);
+	wire_put_u8(&head, is_torn ? TORN_FILE_VERSION : FILE_VERSION);
 	wire_put_cut_id(&head, m->consensus->log.cut);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
 		wire_put_vector(&head, stored_get(&m->partition[p].applied));
