@@ -192,7 +192,7 @@ def test_a_long_string_needs_its_memory_once(node, start, is_random):
         wire("SETRANGE", "bitmap", at, os.urandom(1 << 20) if is_random else at)
     wire("EXPIREAT", "bitmap", NEVER // 1000)
     wire("SAVE")
-    assert node.wire()("CONFIG", "SET", "node-memory", "72mb") == b"OK"
+    assert node.wire()("CONFIG", "SET", "node-memory", "72mb") == "OK"
     import_ok(node, redis.directory / "dump.rdb")
     node.wire()("CONFIG", "SET", "node-memory", "1gb")
     assert_same(node, redis, [0])

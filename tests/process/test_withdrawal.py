@@ -57,3 +57,11 @@ def test_the_primary_does_not_load_a_queue_that_it_has_removed(make_mesh):
     logged = f.new.redis.info()["aof_current_size"]
     assert f.heal() == {} and saved(f.new) == [["RPUSH {q} unsent"]]
     assert f.new.redis.info()["aof_current_size"] - logged < len(JOB)
+
+
+def test_a_write_that_loses_shows_a_conflict_after_a_checkpoint(make_mesh):
+    f = Failover(make_mesh, ("MSET", "alice", 100, "bob", 0))
+    run(f.old, [("SET", "alice", 70), ("SET", "bob", 30)])
+    f.old.ctl("checkpoint")
+    run(f.new, ("SET", "alice", 90))
+    assert values(f.heal()) == {"alice": b"90", "bob": b"0"} and saved(f.new)

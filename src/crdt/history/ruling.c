@@ -240,8 +240,9 @@ struct merging {
 	struct ruling *ruling;
 	enum refusal (*merge)(struct replica *r, void *arg);
 	void *arg;
-	bool is_tried;                  /* the trial has run to its end */
-	struct buf changed;             /* keys, as encoded writes */
+	bool has_loser;     /* a write has met a concurrent one, and may have changed nothing */
+	bool is_tried;      /* the trial has run to its end */
+	struct buf changed; /* keys, as encoded writes */
 	struct buf suspects, summaries; /* those that may be strays; their merged values */
 	struct buf strays;
 	struct reversal reversal;
@@ -341,6 +342,7 @@ static enum refusal try_for_digests(struct replica *r, void *arg)
 	const enum refusal refusal = m->merge(r, m->arg);
 	if (refusal != REFUSAL_NONE)
 		return refusal;
+	m->has_loser = r->conflicts.len > 0;
 	list_suspects(r, m);
 	struct wire in = wire_of(slice_of_buf(&m->suspects));
 	for (struct unsent_write w; unsent_write_next(&in, &w);) {
@@ -399,7 +401,7 @@ static enum stray_finding list_strays(const struct replica *r, struct merging *m
 {
 	const struct summary *merged = (const void *)m->summaries.data;
 	struct wire in = wire_of(slice_of_buf(&m->suspects));
-	bool has_conflict = false;
+	bool has_conflict = m->has_loser;
 	for (struct unsent_write w; unsent_write_next(&in, &w); merged++) {
 		const struct summary now = summary_of(find(r, &w));
 		if (memcmp(&now, merged, sizeof(now)) == 0)
@@ -425,7 +427,7 @@ static enum refusal find_strays(struct replica *r, struct merging *m, const stru
 	if (ruling->stray_rule == STRAYS_SURVEY ||
 	    (ruling->stray_rule == STRAYS_ACCEPT && ruling->finding == FOUND_CONFLICT))
 		return REFUSAL_GAP;
-	if (ruling->stray_rule == STRAYS_ACCEPT || ruling->finding == FOUND_NO_STRAY)
+	if (ruling->stray_rule == STRAYS_ACCEPT || m->strays.len == 0)
 		return REFUSAL_NONE;
 	refusal = try(r, m, try_for_commands);
 	if (refusal != REFUSAL_NONE) {

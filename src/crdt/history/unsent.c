@@ -53,6 +53,7 @@ struct listing {
 	bool is_asked[BH_PARTITIONS];
 	uint64_t reached[BH_PARTITIONS][SPAN_WORDS]; /* a bit for each span whose end a frame has */
 	uint64_t bytes_max;                          /* of the names, and again of the commands */
+	uint64_t granted;                            /* the part of that which memory allows */
 	uint64_t next_lsn, frames;
 	/* By whether they are this node's own: sent writes precede the first unsent one. */
 	bool has_beginning[2];
@@ -81,6 +82,17 @@ static bool primary_has(const struct listing *l, unsigned partition, uint64_t st
 static void worsen(struct listing *l, enum unsent_extent extent)
 {
 	l->extent = extent > l->extent ? extent : l->extent;
+}
+
+/* Memory is reserved as the list grows, so that a shard with few writes leaves it to the next. */
+static bool fits(struct listing *l, uint64_t bytes)
+{
+	if (bytes <= l->granted || bytes > l->bytes_max)
+		return bytes <= l->bytes_max;
+	if (!memory_allows_heap(l->r->sh, MEMORY_COPIES * bytes))
+		return false;
+	l->granted = bytes + BYTES_MIN;
+	return true;
 }
 
 /* ---- the first pass ---- */
@@ -143,7 +155,7 @@ static void note_effect(struct listing *l, const struct wal_view *frame, const s
 			  .kind = e->kind,
 			  .offset = e->offset,
 			  .count = e->count };
-	if (l->notes.len / 4 + l->names.len + e->key_len > l->bytes_max) {
+	if (!fits(l, l->notes.len / 4 + l->names.len + e->key_len)) {
 		worsen(l, UNSENT_UNKNOWN);
 		return;
 	}
@@ -152,7 +164,7 @@ static void note_effect(struct listing *l, const struct wal_view *frame, const s
 	buf_append(&l->names, e->key, e->key_len);
 	describe(l, e, &n);
 	const size_t commands = l->commands.len;
-	if (commands + e->key_len + e->member_len + e->value_len > l->bytes_max)
+	if (!fits(l, commands + e->key_len + e->member_len + e->value_len))
 		n.write.flags |= WRITE_LACKS_COMMANDS;
 	else
 		n.needs_value = !commands_of_effect(e, &l->commands);
@@ -304,7 +316,7 @@ static void finish_removal(struct listing *l, struct note *n, uint64_t length)
 				  .offset = n->offset,
 				  .count = n->count };
 	const size_t commands = l->commands.len;
-	if (commands + n->key.len > l->bytes_max)
+	if (!fits(l, commands + n->key.len))
 		n->write.flags |= WRITE_LACKS_COMMANDS;
 	else
 		n->needs_value = !commands_of_removal(&e, length, &l->commands);
@@ -338,7 +350,7 @@ static void use_value(struct listing *l, struct note **notes, size_t count,
 		notes[i]->commands.len = 0;
 		notes[i]->write.flags &= ~(unsigned)WRITE_PUSHES;
 	}
-	if (commands + bytes <= l->bytes_max)
+	if (fits(l, commands + bytes))
 		commands_of_value(notes[0]->write.key, value, &l->commands);
 	if (l->commands.len == commands || l->commands.len > 2 * l->bytes_max) {
 		l->commands.len = commands;
@@ -390,9 +402,7 @@ static void put_notes(struct listing *l, struct buf *out)
 static void read_request(struct listing *l, struct wire *in)
 {
 	l->bytes_max = wire_varint(in);
-	while (l->bytes_max > BYTES_MIN &&
-	       !memory_allows_heap(l->r->sh, MEMORY_COPIES * l->bytes_max))
-		l->bytes_max -= l->bytes_max / 8;
+	l->granted = BYTES_MIN;
 	while (in->left > 0) {
 		struct vector v;
 		const unsigned p = wire_u8(in);
