@@ -2,6 +2,7 @@
 import pytest
 
 from harness import await_event
+from test_export_memory import measure
 from test_failover import call, primary_of
 from test_history import Failover, confirm, converged, files, replay, run, saved, values
 
@@ -22,8 +23,8 @@ def fail_over(make_mesh, case, **options):
     f = Failover(make_mesh, *[FILL[kind]] * JOBS, *groups, shards=(4, 4) if case == "many jobs" else (1, 1), **options)
     run(f.old, *unsent, [("RPUSH", "{q}other", "job"), ("INCR", "jobs")], ("SET", "harmless", "old"))
     run(f.new, ("SET", "conflict", "new"))
-    for node, room in (f.new, 16 << 20), (f.old, 64 << 20 if case == "many jobs" else 16 << 20):
-        node.redis.config_set("node-memory", node.status()["memory"]["used"] + room)
+    for node, mib in zip((f.new, f.old), (64, 128) if case == "many jobs" else (52, 60)):
+        measure(node, mib << 20)
     return f
 
 
@@ -36,7 +37,7 @@ def test_the_writes_are_saved_and_the_partition_is_replaced(make_mesh, case, opt
     f.mesh.heal()
     await_event("it has withdrawn its writes", lambda: "has withdrawn" in f.old.log(), every=0.05)
     for node in f.mesh:
-        node.redis.config_set("node-memory", "512mb")  # for the replies
+        measure(node, 512 << 20)  # for the replies
     data = values(f.heal())
     assert call(f.old, "DEBUG", "DIGEST-VALUE", "{q}") == call(f.new, "DEBUG", "DIGEST-VALUE", "{q}") == expected
     assert {key: data[key] for key in data if key != "{q}"} == {"conflict": b"new", "harmless": b"old"}

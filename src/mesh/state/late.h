@@ -19,6 +19,7 @@ struct unsent_list {
 	struct listed_transaction *transaction;
 	struct keyed_write *by_key;
 	uint32_t writes, transactions;
+	struct partset rejected; /* those with a write of a rejected transaction */
 };
 
 struct late {

@@ -342,10 +342,11 @@ static bool should_release(const struct mesh *m)
 	const uint64_t share = m->node_memory != 0 ? m->node_memory / HELD_SHARE : UINT64_MAX;
 	if (c->held_bytes == 0)
 		return false;
-	if (c->held_bytes > min_u64(share, HELD_BYTES_MAX) ||
-	    (c->list.encoded.len > HELD_LIST_BYTES_MAX && m->causal == NULL))
+	if (c->held_bytes > min_u64(share, HELD_BYTES_MAX))
 		return true;
-	PARTSET_EACH (p, &c->open) {
+	/* A partition with a rejected write may yet be withdrawn, which rejects more. */
+	const bool is_long = c->list.encoded.len > HELD_LIST_BYTES_MAX && m->causal == NULL;
+	PARTSET_EACH (p, is_long ? &c->list.rejected : &c->open) {
 		if (late_awaits_state(m, c->link, p) && !partset_has(&m->paused, p))
 			return false;
 	}

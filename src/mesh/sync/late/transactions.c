@@ -165,20 +165,11 @@ void transactions_reject(struct unsent_list *list, uint64_t number, struct parts
 		for (uint32_t i = list->transaction[next].first; i < list->transaction[next].end;
 		     i++) {
 			partset_add(changed, list->write[i].partition);
+			partset_add(&list->rejected, list->write[i].partition);
 			reject_key(list, list->write[i].key, &due);
 		}
 	}
 	buf_free(&due);
-}
-
-bool transactions_has_rejected(const struct unsent_list *list, unsigned partition)
-{
-	for (uint32_t i = 0; i < list->writes; i++) {
-		const struct listed_write *w = &list->write[i];
-		if (w->partition == partition && list->transaction[w->transaction].is_rejected)
-			return true;
-	}
-	return false;
 }
 
 bool transactions_reject_partition(struct unsent_list *list, unsigned partition,

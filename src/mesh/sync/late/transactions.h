@@ -15,7 +15,6 @@ void transactions_reject(struct unsent_list *list, uint64_t number, struct parts
  * write lacks its commands. */
 bool transactions_reject_partition(struct unsent_list *list, unsigned partition,
 				   struct partset *changed);
-bool transactions_has_rejected(const struct unsent_list *list, unsigned partition);
 /* Appends each write to `out` of its partition, unless that is NULL. The sequence is the number of
  * its transaction, and the commands are left out. */
 void transactions_put_writes(const struct unsent_list *list, struct buf *const out[BH_PARTITIONS]);

@@ -72,7 +72,7 @@ bool withdraw_review(struct mesh *m)
 		if ((r->refusal == REFUSAL_MEMORY || r->refusal == REFUSAL_TOO_LARGE) &&
 		    r->stage == REPAIR_NONE && !partset_has(&c->held, p) &&
 		    !partset_has(&c->considered, p) && terms_is_peer_late(m, c->link, p) &&
-		    (r->backoff_us > PATIENCE_US || transactions_has_rejected(&c->list, p))) {
+		    (r->backoff_us > PATIENCE_US || partset_has(&c->list.rejected, p))) {
 			withdraw_request(m, p);
 			partset_add(&c->considered, p);
 		}
