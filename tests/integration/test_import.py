@@ -194,8 +194,10 @@ def test_a_long_string_needs_its_memory_once(node, start, is_random):
     wire("SAVE")
     assert node.wire()("CONFIG", "SET", "node-memory", "72mb") == "OK"
     import_ok(node, redis.directory / "dump.rdb")
-    node.wire()("CONFIG", "SET", "node-memory", "1gb")
-    assert_same(node, redis, [0])
+    ours = node.wire()
+    for at in range(0, 30 << 20, 1 << 18):
+        assert ours("GETRANGE", "bitmap", at, at + (1 << 18) - 1) == wire("GETRANGE", "bitmap", at, at + (1 << 18) - 1)
+    assert ours("STRLEN", "bitmap") == wire("STRLEN", "bitmap") and ours("EXPIRETIME", "bitmap") == NEVER // 1000
 
 
 def rdb_file(*items, version=11):
