@@ -3,10 +3,12 @@ import contextlib
 import os
 import signal
 
+import pytest
+
 import harness
 from harness import await_event, resp
 from test_export_memory import measure
-from test_node_memory import MIB, OOM_NODE, fill, memory
+from test_node_memory import MIB, OOM_NODE, answer_of, fill, memory
 
 VALUE = "v" * 100000
 ARENA_RESERVE = 4 * MIB  # beside 120 MiB of data
@@ -101,3 +103,36 @@ def test_a_collection_that_one_command_creates_has_no_spare_room(make_cluster):
     for key in "list", "set", "integers":
         client.copy(key, key.upper())
         assert client.memory_usage(key) <= 260 and client.memory_usage(key) <= client.memory_usage(key.upper())
+
+
+def fill_one_value(make_cluster, command):
+    """Returns the client of a node with 40 MB in one value, and room for a quarter of that."""
+    node = make_cluster(maxmemory=0, node_memory="512mb", appendonly="yes", notify_keyspace_events="EAn")
+    client = node.client()
+    for i in range(400):
+        client.execute_command(*command(i, f"{i}{VALUE}"))
+    measure(node, (measure(node, 511 * MIB) + 10 * MIB) * 100 // 97)
+    return node, client
+
+
+def test_removing_from_a_list_reserves_only_what_it_changes(make_cluster):
+    _, client = fill_one_value(make_cluster, lambda i, value: ("RPUSH", "k", value))
+    assert [client.lrem("k", 0, "absent"), client.lrem("k", 0, f"7{VALUE}"), client.llen("k")] == [0, 1, 399]
+
+
+@pytest.mark.parametrize("kept", [0, 5])
+def test_removing_a_range_of_a_sorted_set_stays_within_the_limit(make_cluster, kept):
+    node, client = fill_one_value(make_cluster, lambda i, value: ("ZADD", "k", i, value))
+    client.expire("k", 1000)
+    assert answer_of(client, "ZREMRANGEBYSCORE", "k", 0, 199).startswith("OOM") and client.zcard("k") == 400
+    with node.client().pubsub() as events:
+        events.psubscribe("*")
+        events.get_message(timeout=60)
+        assert client.zremrangebyrank("k", kept, 399 - kept) == 400 - 2 * kept
+        client.publish("end", "")
+        names = iter(lambda: events.get_message(timeout=60)["channel"].rpartition(":")[2], "end")
+        assert list(names) == ["zremrangebyrank"] + ["del"] * (kept == 0)
+    assert node.stop() == 0
+    node.start_again()
+    expected = [(f"{i}{VALUE}", i) for i in [*range(kept), *range(400 - kept, 400)]]
+    assert node.client().zrange("k", 0, -1, withscores=True) == expected and (node.client().ttl("k") > 0) == (kept > 0)

@@ -1,14 +1,8 @@
 /* Commands that change lists inside: LSET, LINSERT, LREM, LTRIM. */
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/value.h"
 #include "bulkhead/store/watch.h"
 #include "exec/handlers.h"
 #include "types/list/command/list_common.h"
-
-/* Nodes looked at to estimate a list's memory. */
-enum { SAMPLES = 5 };
-/* A list above this may have to be copied pack by pack while many of its elements are removed. */
-#define SWEEP_IN_PLACE_MAX (32ull << 20)
 
 void run_lset(struct exec *x)
 {
@@ -95,9 +89,6 @@ void run_lrem(struct exec *x)
 	if (!e)
 		resp_write_int(x->reply, 0);
 	if (!e || !exec_is_type(x, e, TYPE_LIST))
-		return;
-	uint64_t bytes = value_bytes(x->sh, e, SAMPLES);
-	if (bytes > SWEEP_IN_PLACE_MAX && !exec_may_store(x, bytes, 0))
 		return;
 	bool to_head = count < 0;
 	uint64_t max = count == 0 ? UINT64_MAX : (uint64_t)(to_head ? -count : count);
