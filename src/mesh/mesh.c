@@ -39,6 +39,7 @@
 #include "sync/inbox.h"
 #include "sync/late/answer.h"
 #include "sync/late/case.h"
+#include "sync/late/withdraw.h"
 #include "sync/libraries.h"
 #include "sync/messages.h"
 #include "sync/push.h"
@@ -297,6 +298,8 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	consensus_step(m, is_tick);
 	primary_step(m, is_tick);
 	late_step(m, is_tick);
+	if (withdraw_has_ended(m))
+		catch_up_after_loss(m, m->late.withdrawn_shard, "has withdrawn its unsent writes");
 	answer_step(m);
 	write_links(m, is_tick);
 	rule_change_step(m);

@@ -142,8 +142,8 @@ enum worker_message {
 	WORKER_DIFF_QUERY = 64,
 	/* lsn u64, as above; then the answer. */
 	WORKER_DIFF_ANSWER,
-	/* To the receiver's worker: partition u8, attempt varint, may_spool u8, and for a withdrawal
-	 * the vector of the writes that may be dropped; an answer. */
+	/* To the receiver's worker: partition u8, attempt varint, may_spool u8, and for a
+	 * withdrawal the vector of the writes that may be dropped; an answer. */
 	WORKER_DIFF_BEGIN,
 	WORKER_DIFF_STEP,
 	/* The answer to each: partition u8, attempt varint, enum refusal u8. Unless it refuses:

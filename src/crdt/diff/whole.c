@@ -1,7 +1,7 @@
 /* Strings, documents and filters have no parts, so a large one fits in no answer. If the source has
  * every write of this node, the partition needs no merge: the source's copy, which travels in
- * pieces, goes to the spool instead of the states. Its sections then replace the partition. A former
- * primary withdraws its unsent writes in the same way (mesh/sync/late/withdraw.c).
+ * pieces, goes to the spool instead of the states. Its sections then replace the partition.
+ * A former primary withdraws its unsent writes in the same way (mesh/sync/late/withdraw.c).
  *
  *   section:  vector | WHOLE_SECTION varint | enum action u8 | effects, for STORE
  *

@@ -102,7 +102,7 @@ void import_pieces_string(struct import *im, struct rdb_file *f)
 		const size_t last = text.len > piece ? text.len - piece : 0;
 		const uint64_t losses = im->losses.count;
 
-		/* The end comes first, so the server allocates the string once and never moves it. */
+		/* The end comes first, so that the server never has to move the string. */
 		set_range(im, f, &text, last, text.len);
 		client_finish(im->server);
 		for (size_t at = 0; at < last && im->losses.count == losses; at += piece)

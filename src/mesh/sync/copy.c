@@ -19,7 +19,7 @@
 #include "sync/causal/room.h"
 #include "sync/inbox.h"
 #include "sync/late/fetch.h"
-#include "sync/late/withdraw.h"
+#include "sync/late/terms.h"
 #include "sync/repair.h"
 #include "sync/spool.h"
 #include "transport/channel.h"
@@ -192,8 +192,8 @@ static void begin_comparison(struct mesh *m, unsigned p, bool lacks_room)
 	wire_put_u8(queue, p);
 	wire_put_varint(queue, r->attempt);
 	wire_put_u8(queue, may_spool);
-	if (may_spool && withdraw_saved(m, r->source, p) != NULL)
-		wire_put_vector(queue, withdraw_saved(m, r->source, p));
+	if (may_spool && terms_saved(m, r->source, p) != NULL)
+		wire_put_vector(queue, terms_saved(m, r->source, p));
 	wire_end_section(queue, begin);
 }
 
@@ -322,7 +322,7 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		return;
 	bool is_crowded =
 		stage == COPY_RECEIVING && crowded_bytes > m->node_memory / COPY_LARGE_SHARE;
-	const bool needs_spool = spool_blocks(m, p) || withdraw_saved(m, r->source, p) != NULL;
+	const bool needs_spool = spool_blocks(m, p) || terms_saved(m, r->source, p) != NULL;
 	const bool lacks_room = is_crowded || refusal == REFUSAL_MEMORY ||
 				r->refusal == REFUSAL_MEMORY || needs_spool;
 	/* A late node may still have a large value that this one has removed. */

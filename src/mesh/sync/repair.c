@@ -24,7 +24,6 @@
 #include "sync/inbox.h"
 #include "sync/late/fetch.h"
 #include "sync/late/terms.h"
-#include "sync/late/withdraw.h"
 #include "sync/spool.h"
 #include "sync/transfer.h"
 #include "transport/channel.h"
@@ -257,7 +256,7 @@ static bool is_overdue(const struct mesh *m, const struct peer_link *l, unsigned
 	const struct target *target = &l->report.target[p];
 	if (replace_is_due(m, p))
 		return true;
-	if (late_awaits_state(m, l, p) || withdraw_saved(m, l, p) != NULL)
+	if (late_awaits_state(m, l, p) || terms_saved(m, l, p) != NULL)
 		return partset_has(&l->report.behind, p);
 	if (!partset_has(&l->report.behind, p) || elapsed_us(m, target->since_us) < GRACE_US ||
 	    terms_differ(m, l, p))

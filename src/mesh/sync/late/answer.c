@@ -86,7 +86,7 @@ void answer_close_channel(struct mesh *m, const struct worker_channel *channel)
 			m->link[i]->unsent.unanswered & 1ull << channel->shard;
 }
 
-/* One at a time, so that each may use what the earlier ones have left: one queue can have it all. */
+/* One at a time, so that a shard with a large queue may use what the others have left. */
 static void ask_worker(struct mesh *m, struct link_unsent *u)
 {
 	if (u->unasked == 0 || u->unasked != u->unanswered)

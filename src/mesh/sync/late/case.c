@@ -416,10 +416,8 @@ static void judge(struct mesh *m)
 void late_step(struct mesh *m, bool is_tick)
 {
 	struct late *c = &m->late;
-	if (is_tick) {
+	if (is_tick)
 		terms_tick(m);
-		withdraw_tick(m);
-	}
 	if (c->link != NULL && (!review(m) || (is_tick && should_yield(m))))
 		end_case(m);
 	if (c->link == NULL && is_tick && terms_apply(m))

@@ -29,6 +29,13 @@ bool terms_is_own_late(const struct mesh *m, const struct peer_link *l, unsigned
 	       vector_is_late(stored_get(&m->partition[p].fed), stored_get(&l->report.latest[p]));
 }
 
+const struct vector *terms_saved(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	const bool is_due = l->saved[p].vector != NULL && terms_is_own_late(m, l, p) &&
+			    stored_includes(&l->saved[p], &m->partition[p].fed);
+	return is_due ? stored_get(&l->saved[p]) : NULL;
+}
+
 bool terms_differ(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	return terms_is_peer_late(m, l, p) ||

@@ -11,6 +11,9 @@ bool terms_apply(const struct mesh *m);
 bool terms_is_peer_late(const struct mesh *m, const struct peer_link *l, unsigned p);
 bool terms_is_own_late(const struct mesh *m, const struct peer_link *l, unsigned p);
 bool terms_differ(const struct mesh *m, const struct peer_link *l, unsigned p);
+/* Returns the vector of the peer's PEER_UNSENT_SAVED if it covers this node's unsent writes, which
+ * are then to be withdrawn (withdraw.c). */
+const struct vector *terms_saved(const struct mesh *m, const struct peer_link *l, unsigned p);
 
 /* Returns true if writes with that vector must wait until a primary has judged this node's. */
 bool terms_hold_vector(const struct mesh *m, unsigned p, const struct vector *v);

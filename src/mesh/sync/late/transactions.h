@@ -11,8 +11,8 @@ void transactions_free(struct unsent_list *list);
 /* Rejects the transaction with that number, if there is one, and all that fall with it. Adds their
  * partitions to `changed`. */
 void transactions_reject(struct unsent_list *list, uint64_t number, struct partset *changed);
-/* The same for each transaction that wrote the partition. Returns false, and rejects none, if such a
- * write lacks its commands. */
+/* The same for each transaction that wrote the partition. Returns false, and rejects none, if such
+ * a write lacks its commands. */
 bool transactions_reject_partition(struct unsent_list *list, unsigned partition,
 				   struct partset *changed);
 /* Appends each write to `out` of its partition, unless that is NULL. The sequence is the number of

@@ -13,7 +13,6 @@
  */
 #include "sync/late/withdraw.h"
 
-#include "catch_up.h"
 #include "state/lookup.h"
 #include "sync/late/terms.h"
 #include "sync/late/transactions.h"
@@ -133,13 +132,6 @@ void withdraw_on_saved(struct peer_link *l, struct wire *in)
 	}
 }
 
-const struct vector *withdraw_saved(const struct mesh *m, const struct peer_link *l, unsigned p)
-{
-	const bool is_due = l->saved[p].vector != NULL && terms_is_own_late(m, l, p) &&
-			    stored_includes(&l->saved[p], &m->partition[p].fed);
-	return is_due ? stored_get(&l->saved[p]) : NULL;
-}
-
 /* It needs no knowledge of the withdrawal, which an earlier gossip process may have begun. */
 void withdraw_note_vector(struct mesh *m, unsigned p, const struct vector *v)
 {
@@ -153,17 +145,18 @@ void withdraw_note_vector(struct mesh *m, unsigned p, const struct vector *v)
 	m->late.withdrawn_shard = m->partition[p].channel->shard;
 }
 
-void withdraw_tick(struct mesh *m)
+bool withdraw_has_ended(struct mesh *m)
 {
-	for (unsigned i = 0; i < m->links && m->late.has_withdrawn; i++) {
+	if (!m->late.has_withdrawn)
+		return false;
+	for (unsigned i = 0; i < m->links; i++) {
 		PARTSET_EACH (p, &m->link[i]->report.behind) {
-			if (withdraw_saved(m, m->link[i], p) != NULL)
-				return;
+			if (terms_saved(m, m->link[i], p) != NULL)
+				return false;
 		}
 	}
-	if (m->late.has_withdrawn)
-		catch_up_after_loss(m, m->late.withdrawn_shard, "has withdrawn its unsent writes");
 	m->late.has_withdrawn = false;
+	return true;
 }
 
 void withdraw_close_link(struct peer_link *l)

@@ -18,11 +18,10 @@ void withdraw_end_case(struct mesh *m);
 /* ---- the late node ---- */
 
 void withdraw_on_saved(struct peer_link *l, struct wire *in);
-/* Returns the vector that the peer has saved, if it covers the partition's unsent writes. */
-const struct vector *withdraw_saved(const struct mesh *m, const struct peer_link *l, unsigned p);
 /* For each vector that a worker reports, before it is noted. */
 void withdraw_note_vector(struct mesh *m, unsigned p, const struct vector *v);
-void withdraw_tick(struct mesh *m);
+/* Returns true once, after the last partition was replaced. The node must then reconnect. */
+bool withdraw_has_ended(struct mesh *m);
 void withdraw_close_link(struct peer_link *l);
 
 #endif

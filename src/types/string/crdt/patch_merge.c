@@ -60,7 +60,7 @@ static void put_unseen(const struct item *value, struct patch p, struct buf *out
 	patch_encode(&p, out);
 }
 
-/* The length always comes first, as an empty patch, since a write that only lengthens has no range. */
+/* The length comes first, as an empty patch, since a write that only lengthens has no range. */
 bool patch_dump_unseen(const struct object *o, const struct item *value, const struct vector *seen,
 		       uint64_t bytes_max, struct buf *out)
 {
