@@ -1,5 +1,6 @@
 """A command sees the effect of those that its proxy received before it, on any connection (ADR 150)."""
 import contextlib
+import hashlib
 
 import pytest
 
@@ -52,6 +53,8 @@ CASES = [
     ([("MSETNX", KEY, 1, FAR, 1)], ("GET", FAR), b"1"),
     ([("MSETNX", KEY, 1, FAR, 1)], ("INCR", FAR), 2),
     ([("MSETNX", KEY, 1, FAR, 1)], ("EVAL", "return redis.call('INCR', KEYS[1])", 1, FAR), 2),
+    ([("SCRIPT", "LOAD", "return 1")], ("EVALSHA", hashlib.sha1(b"return 1").hexdigest(), 1, FAR), 1),
+    ([("SCRIPT", "LOAD", "return 2")], ("SCRIPT", "EXISTS", hashlib.sha1(b"return 2").hexdigest()), [1]),
     ([("SUBSCRIBE", "{b}1")], ("PUBLISH", "{b}1", "m"), 1),
     ([("SSUBSCRIBE", "{b}2")], ("SPUBLISH", "{b}2", "m"), 1),
     ([("PSUBSCRIBE", "*3")], ("PUBLISH", "{b}3", "m"), 1),

@@ -32,7 +32,9 @@ BUGS = [
     Bug("blocked.cancel", "single", "operations", "job-lost", "jobs shards=1"),
     Bug("waitaof.stable", "single", "disks", "confirmed-data", "ledger power_failure"),
     Bug("reply.flush", "single", "operations", "crash", "transactions shards=3"),
+    Bug("queued.marks", "single", "operations", "arrival-order", "messages"),
     # The worker
+    Bug("departed.hangups", "single", "operations", "job-lost", "impatient_jobs"),
     Bug("log.reply", "single", "disks", "serial-order", "transactions appendfsync=always sync=0.03 power_failure"),
     Bug("waiters.commit", "single", "operations", "job-repeated", "jobs shards=1"),
     Bug("takeover.decision", "single", "processes", "atomicity", "transfers kill:worker:3 one_step"),

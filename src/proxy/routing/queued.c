@@ -7,13 +7,14 @@
  *
  *   a key         by its hash, without its database;
  *   a partition   for a script's declared keys, from which it usually derives the others;
- *   a shard       for a write or script that names no key.
+ *   a shard       for a write or script that names no key, and for SCRIPT LOAD and FLUSH.
  *
  * Invariant: no mark is below the end of a queued request that it covers. The model is
  * tests/model/arrival.pml.
  */
 #include "routing/queued.h"
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/scratch.h"
 #include "routing/scripts.h"
@@ -124,6 +125,7 @@ static void collect_key(const struct command *cmd, const struct key *k, void *un
 void queued_collect(const struct command *cmd, uint32_t argc, const struct arg *argv, void *unused)
 {
 	const bool writes = (cmd->flags & CMD_WRITE) || cmd->where == RUN_CHANNEL ||
+			    cmd->id == COMMAND_script_load || cmd->id == COMMAND_script_flush ||
 			    (cmd->flags & (CMD_SCRIPT | CMD_READONLY)) == CMD_SCRIPT;
 	if (writes && !collected.covers_shards && !each_key(cmd, argc, argv, collect_key, unused))
 		collected.covers_shards = true;
@@ -131,7 +133,7 @@ void queued_collect(const struct command *cmd, uint32_t argc, const struct arg *
 
 void queued_commit(uint64_t shards, bool is_in_group)
 {
-	void (*set)(uint64_t *mark, unsigned shard) = is_in_group ? mark_in_group : mark_in_ring;
+	void (*set)(uint64_t * mark, unsigned shard) = is_in_group ? mark_in_group : mark_in_ring;
 	if (collected.count == 0 && !collected.covers_shards)
 		return;
 	for (unsigned i = 0; i < collected.count; i++) {
@@ -161,7 +163,7 @@ void queued_note_group_sent(void)
 static bool is_ahead_of_worker(uint64_t mark, unsigned shard)
 {
 	struct request_writer *w = &proxy.shards[shard].writer;
-	if (mark <= w->consumed)
+	if (mark <= w->consumed || FAULT_BREAKS("queued.marks"))
 		return false;
 	(void)request_writer_refresh(w, 0);
 	return mark > w->consumed;
@@ -202,5 +204,6 @@ void queued_check_group(const struct command *cmd, uint32_t argc, const struct a
 			void *meets)
 {
 	if (!*(bool *)meets && !each_key(cmd, argc, argv, check_key, meets))
-		*(bool *)meets = (cmd->flags & (CMD_READONLY | CMD_WRITE | CMD_SCRIPT)) != 0;
+		*(bool *)meets = (cmd->flags & (CMD_READONLY | CMD_WRITE | CMD_SCRIPT)) ||
+				 cmd->parent == COMMAND_script || cmd->parent == COMMAND_function;
 }

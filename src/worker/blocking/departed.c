@@ -16,6 +16,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/may_pop.h"
 #include "bulkhead/ipc/consumers.h"
@@ -81,6 +82,8 @@ bool departed_has(const struct worker *w, const struct link *l, uint64_t client)
 	struct hangup_set *set = &sets[l->slot];
 	if (l->is_dead)
 		return true;
+	if (FAULT_BREAKS("departed.hangups"))
+		return false;
 	if (!(fresh_sets >> l->slot & 1))
 		read_set(set);
 	fresh_sets |= 1ull << l->slot;
