@@ -37,6 +37,10 @@
 #include "wal/log.h"
 #include "worker.h"
 
+#define PART_LOST \
+	"WORKERLOST the shard crashed twice while it ran its part of this command: only the " \
+	"other shards may have run theirs"
+
 /* Workers that one request may take with it before it is answered instead of run again. */
 enum { FATAL_DEATHS_MAX = 3 };
 /* The same for a part of a split write that crashes them. The quarantine begins at that count. */
@@ -183,11 +187,12 @@ static void answer_open_request(struct worker *w, uint64_t open_link, uint64_t o
 		struct request_head head;
 		if (!advance_to(w, l, open_position, &head))
 			return;
-		if (is_part_of_split_write(&head) && runs_part_again(w, &head))
+		const bool is_part = is_part_of_split_write(&head);
+		if (is_part && runs_part_again(w, &head))
 			return;
 		log_error("the interrupted request fails with WORKERLOST");
 		w->page->stats.worker_lost_replies++;
-		serve_refuse(w, l, &head, open_position, WORKERLOST);
+		serve_refuse(w, l, &head, open_position, is_part ? PART_LOST : WORKERLOST);
 		doorbell_kick(w->proxy_bells[l->slot].fd);
 		return;
 	}

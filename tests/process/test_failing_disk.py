@@ -196,7 +196,7 @@ def test_a_durable_key_is_read_while_another_waits_for_the_disk(disk):
 
 @pytest.mark.parametrize("write, hidden, shown", [
     ("SET {a}old 2", ["GET {a}old", "MGET b {a}old", "DUMP {a}old", "SORT_RO {a}set BY nosort GET {a}o*"], "GET {a}other"),
-    ("RENAME {a}old {a}new", ["EXISTS {a}old", "GET {a}new", "DBSIZE", "KEYS *"], "MGET b {a}other"),
+    ("RENAME {a}old {a}new", ["EXISTS {a}old", "GET {a}new", "DBSIZE", "INFO keyspace", "KEYS *"], "MGET b {a}other"),
     ("SADD {a}set 2", ["SMEMBERS {a}set", "SUNION {b}set {a}set", "SUNION {a}set {b}set"], "DUMP {a}other"),
     ("FLUSHALL", ["GET {a}old", "TYPE {a}set", "RANDOMKEY"], "PING")])
 def test_a_failing_disk_hides_only_unsynced_writes(disk, write, hidden, shown):

@@ -1,10 +1,12 @@
 /* INFO [section …] */
 #include <string.h>
 
+#include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "proxy.h"
 #include "reply/reply.h"
+#include "reply/unsaved.h"
 #include "report/figures.h"
 #include "report/info.h"
 #include "routing/quiet.h"
@@ -21,8 +23,14 @@ static void extend(const struct info *info, const char *section)
 		info_bulkhead(info);
 }
 
+/* A client that asks only for the keys gets the answer of DBSIZE. Monitoring must keep working. */
 void proxy_info(struct client *c, uint32_t argc, const struct arg *argv)
 {
+	const char *error = argc == 2 && arg_is(&argv[1], "keyspace") ? unsaved_read_error() : NULL;
+	if (error) {
+		client_error(c, error);
+		return;
+	}
 	struct buf text;
 	buf_init(&text);
 	info_write(stats_view(), argc, argv, extend, &text);
