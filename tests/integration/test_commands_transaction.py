@@ -3,7 +3,7 @@ import time
 
 import pytest
 
-from servers import IS_SANITIZED, MIB, await_event, keys_on
+from servers import IS_SANITIZED, MIB, await_event, harness, keys_on
 from wire import ReplyError
 
 A, B, C, D = (keys_on(shard, 4, 1)[0] for shard in range(4))
@@ -368,3 +368,89 @@ def test_a_limit_does_not_stop_the_transaction_that_sets_it(server, setting, val
         assert transaction(wire, ("CONFIG", "SET", setting, value), ("SET", A, 1), ("SET", B, 1)) == ["OK"] * 3
     finally:
         wire("CONFIG", "SET", setting, 0)
+
+
+def test_a_command_between_reads_and_writes_comes_before_the_writes(server):
+    wire = server.wire()
+    got = transaction(wire, ("GET", A), ("ECHO", "x"), ("GET", B), ("INFO", "keyspace"), ("SET", A, 1), ("INFO", "keyspace"))
+    assert got[:3] + got[4:5] == [None, b"x", None, "OK"] and b"db0" not in got[3] and b"db0:keys=1," in got[5]
+
+
+def test_the_protocol_changes_at_its_place(server):
+    wire = server.wire()
+    for words in ("MULTI",), ("GET", A), ("HGETALL", B), ("HELLO", 3), ("GET", A), ("HGETALL", B), ("EXEC",), ("ECHO", "end"):
+        wire.send(*words)
+    data = harness.receive(wire.sock, lambda received: received.endswith(b"\r\nend\r\n"))
+    assert b"*5\r\n$-1\r\n*0\r\n%" in data and data.endswith(b"_\r\n%0\r\n$3\r\nend\r\n")
+
+
+@pytest.mark.parametrize("change", [("AUTH", "only-a", "x"), ("ACL", "SETUSER", "wide", "resetkeys", f"~{A}", "-echo")])
+def test_rights_change_at_their_place(server, change):
+    admin, wire = server.wire(), server.wire()
+    admin("ACL", "SETUSER", "wide", "reset", "on", "nopass", "+@all", "~*")
+    admin("ACL", "SETUSER", "only-a", "reset", "on", "nopass", "+@all", "-echo", f"~{A}")
+    try:
+        wire("AUTH", "wide", "x")
+        got = transaction(wire, ("SET", B, 1), ("ECHO", "x"), change, ("SET", C, 1), ("SET", A, 1), ("ECHO", "y"))
+        assert [str(reply).split()[0] for reply in got] == ["OK", "b'x'", "OK", "NOPERM", "OK", "NOPERM"]
+        assert admin("MGET", A, B, C) == [b"1", b"1", None]
+    finally:
+        admin("ACL", "DELUSER", "wide", "only-a")
+
+
+@pytest.mark.parametrize("is_opt_in", [False, True])
+def test_tracking_begins_at_its_place(server, is_opt_in):
+    wire, other, listener = server.wire(), server.wire(), server.wire()
+    start = ("CLIENT", "TRACKING", "ON", "REDIRECT", listener("CLIENT", "ID"))
+    listener("SUBSCRIBE", "__redis__:invalidate")
+    if is_opt_in:
+        wire(*start, "OPTIN")
+        start = ("CLIENT", "CACHING", "YES")
+    assert transaction(wire, ("SET", C, 1), ("GET", A), start, ("GET", B)) == ["OK", None, "OK", None]
+    other("SET", A, 1)
+    other("SET", B, 1)
+    assert listener.read() == [b"message", b"__redis__:invalidate", [B.encode()]]
+
+
+def test_a_subscription_begins_at_its_place(big_node):
+    """Redis 7.0 puts the message into the reply of EXEC."""
+    wire = big_node.wire()
+    got = transaction(wire, ("PUBLISH", "early", "m"), ("SUBSCRIBE", "x"), ("PUBLISH", "x", "m"), ("SUBSCRIBE", "early"))
+    assert got == [0, [b"subscribe", b"x", 1], 1, [b"subscribe", b"early", 2]]
+    assert wire.read() == [b"message", b"x", b"m"]
+
+
+def test_a_subscription_precedes_the_request_that_it_awaits(big_node):
+    wire, other = big_node.wire(), big_node.wire()
+    for i in range(10):
+        other.send("BLPOP", A, 0)
+        other.send("PUBLISH", f"answer{i}", "m")
+        assert transaction(wire, ("RPUSH", A, i), ("SUBSCRIBE", f"answer{i}")) == [1, [b"subscribe", b"answer%d" % i, 1]]
+        assert other.read() and other.read() == 1 and wire.read()[-1] == b"m"
+        wire("UNSUBSCRIBE")
+
+
+@pytest.mark.parametrize("is_watching, commands", [
+    (False, [("SET", A, 1), ("MIGRATE", "127.0.0.1", None, A, 0, 1000), ("SET", A, 2)]),
+    (False, [("SET", A, 1), ("CONFIG", "SET", "notify-keyspace-events", "KEA"), ("SET", B, 2)]),
+    (False, [("SET", A, 1), ("PUBLISH", "x", 1), ("SUBSCRIBE", "x"), ("PUBLISH", "x", 2)]),
+    (False, [("EVAL", "return redis.call('SET', KEYS[1], 1)", 1, A), ("AUTH", "default", "x"), ("GET", A)]),
+    (False, [("CLIENT", "PAUSE", 1), ("HELLO", 3), ("SET", A, 1)]),
+    (True, [("CLIENT", "TRACKING", "ON"), ("SET", A, 1), ("GET", B)])])
+def test_a_transaction_without_a_right_order_is_refused(big_node, is_watching, commands):
+    wire = big_node.wire()
+    if is_watching:
+        wire("WATCH", C)
+    error = transaction(wire, *([big_node.port if word is None else word for word in words] for words in commands))
+    assert str(error).startswith("EXECABORT") and "cannot run at its place" in str(error)
+    assert wire("EXISTS", A, B) == 0 and wire("CONFIG", "GET", "notify-keyspace-events")[1] == b""
+
+
+def test_watch_and_queued_commands_are_counted_once(server):
+    wire = server.wire()
+    wire("CONFIG", "RESETSTAT")
+    wire("WATCH", A, B, C)
+    wire("WATCH", D)
+    transaction(wire, ("DBSIZE",), ("RANDOMKEY",))
+    calls = {line.split(b",")[0] for line in wire("INFO", "commandstats").split()}
+    assert calls >= {b"cmdstat_watch:calls=2", b"cmdstat_dbsize:calls=1", b"cmdstat_randomkey:calls=1"}

@@ -28,10 +28,14 @@ struct transaction_head {
 	struct watcher_id watcher;
 };
 
+/* How a command's connection differs from the request's, because HELLO or CLIENT follows it. */
+enum { TRANSACTION_PROTOCOL = 1, TRANSACTION_TOUCH = 2, TRANSACTION_TRACKING = 4 };
+
 struct transaction_entry {
 	uint16_t command; /* row */
 	uint16_t db;
-	uint32_t shard; /* that runs it, or TRANSACTION_BY_KEYS: that of its keys */
+	uint16_t shard; /* that runs it, or TRANSACTION_BY_KEYS: that of its keys */
+	uint16_t differs;
 	uint32_t argc;
 };
 

@@ -141,6 +141,10 @@ void run_shard_exec(struct exec *x)
 		y.argv = &x->argv[at];
 		y.argc = e.argc;
 		y.db = e.db;
+		if (e.differs & TRANSACTION_PROTOCOL)
+			y.resp = x->resp == 2 ? 3 : 2;
+		y.no_touch ^= (e.differs & TRANSACTION_TOUCH) != 0;
+		y.tracks ^= (e.differs & TRANSACTION_TRACKING) != 0;
 		x->queued = i;
 		x->queued_at = at;
 		x->fingerprint = y.fingerprint = 0;

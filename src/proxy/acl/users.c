@@ -348,7 +348,8 @@ static void note(struct client *c, enum acl_verdict verdict, const struct comman
 			    .reason = verdict == ACL_DENIED_KEY       ? ACL_LOG_KEY
 				      : verdict == ACL_DENIED_CHANNEL ? ACL_LOG_CHANNEL
 								      : ACL_LOG_COMMAND,
-			    .context = c->transaction ? ACL_LOG_MULTI : ACL_LOG_TOPLEVEL,
+			    .context = c->transaction || c->answering ? ACL_LOG_MULTI
+								      : ACL_LOG_TOPLEVEL,
 			    .object = verdict == ACL_DENIED_COMMAND ? name : *object });
 }
 

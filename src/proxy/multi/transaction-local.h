@@ -12,6 +12,7 @@ struct queued {
 	uint16_t command;
 	uint16_t db;
 	uint8_t shard; /* the one that runs it, NO_SHARD: that of its keys, or REFUSED */
+	uint8_t mode; /* that of the connection at its place; 0: the one when the request is sent */
 	uint32_t argc;
 	uint64_t bytes; /* of all of it */
 };
@@ -53,14 +54,20 @@ struct transaction {
 	uint64_t send_bytes; /* of memory that sending them will take */
 	uint32_t of_proxy;   /* commands that no shard runs */
 	bool is_spoilt;
-	bool is_unsent;  /* its leading commands run first: transaction_lead.c */
-	bool has_set_up; /* one of those has an effect, so EXEC cannot fail as a whole */
+	bool has_substitutes; /* commands that were replaced by their shard_command */
+	/* transaction_lead.c */
+	size_t cut;        /* in the queue: the proxy commands that begin before it run first */
+	bool is_unsent;    /* they are running */
+	bool is_leading;   /* the shards' reply has yet to be looked at */
+	bool has_set_up;   /* one of them has an effect, so EXEC cannot fail as a whole */
+	refusal_fn refuse; /* set if a command may change the rights for the later ones */
 	struct transaction_searches searches;
 	/* transaction_reply.c */
 	struct pending *answer; /* the reply of EXEC, which grows; else NULL */
 	struct buf of_shards;   /* elements, up to `used` in the answer */
 	size_t used;
-	size_t at; /* in the queue: the next command */
+	struct buf gaps; /* size_t: where the replies of key commands before the cut belong */
+	size_t at;       /* in the queue: the next command */
 };
 
 struct transaction_item {
@@ -78,6 +85,12 @@ static inline bool transaction_is_ours(const struct transaction_item *it)
 /* The command at *at, which moves on; false: there are no more. */
 bool transaction_next(const struct transaction *t, size_t *at, struct transaction_item *ret);
 void transaction_free(struct transaction *t);
+/* Marks the command, which begins at `at`, as REFUSED if `refuse` has an error for it. */
+void transaction_judge(struct client *c, struct transaction *t, struct transaction_item *it,
+		       size_t at, refusal_fn refuse);
+/* Makes the key command that begins at `at` run in the mode that c has now. */
+void transaction_keep_mode(const struct client *c, struct transaction *t,
+			   struct transaction_item *it, size_t at);
 
 /* Puts the reply of EXEC together, and runs what is the proxy's for it. Takes over t, and the
  * shards' reply (an array; NULL: they had nothing to do). The end of the turn begins with it. */
@@ -88,8 +101,9 @@ enum dispatch_result transaction_send(struct client *c, const struct transaction
 
 /* ---- transaction_lead.c ---- */
 
-/* Decides whether the commands before the first key command run before it, and sets is_unsent. */
-void transaction_lead_plan(const struct client *c, struct transaction *t);
+/* Decides which proxy commands run before the key commands. Returns false if no order is right, and
+ * has then answered EXEC with an error. */
+bool transaction_lead_plan(struct client *c, struct transaction *t, refusal_fn refuse);
 /* Sends the key commands of c->answering, or parks c. Their reply arrives in of_shards. */
 void transaction_lead_send(struct client *c);
 

@@ -51,6 +51,7 @@ void transaction_free(struct transaction *t)
 {
 	buf_free(&t->queue);
 	buf_free(&t->of_shards);
+	buf_free(&t->gaps);
 	if (t->searches.all.len > 0)
 		transaction_searches_free(t);
 	if (t->answer)
@@ -308,6 +309,7 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 	unsigned shard = NO_SHARD;
 	/* What they answer is as of their turn. */
 	if (cmd->shard_command) {
+		t->has_substitutes = true;
 		cmd = &command_table[cmd->shard_command];
 		shards = shards_of(cmd, argc, argv, &home);
 	}
@@ -347,6 +349,31 @@ bool transaction_next(const struct transaction *t, size_t *at, struct transactio
 	ret->argv = argv;
 	*at += ret->q.bytes;
 	return true;
+}
+
+void transaction_judge(struct client *c, struct transaction *t, struct transaction_item *it,
+		       size_t at, refusal_fn refuse)
+{
+	if (it->q.shard == REFUSED || !refuse(c, it->cmd, it->q.argc, it->argv))
+		return;
+	t->of_proxy += !transaction_is_ours(it);
+	it->q.shard = REFUSED;
+	memcpy(t->queue.data + at, &it->q, sizeof(it->q));
+}
+
+static uint8_t mode_of(const struct client *c)
+{
+	enum { IS_SET = 0x80 };
+	return (uint8_t)(IS_SET | (c->resp == 3 ? TRANSACTION_PROTOCOL : 0) |
+			 (c->flags & CLIENT_NO_TOUCH ? TRANSACTION_TOUCH : 0) |
+			 (c->flags & CLIENT_TRACKS ? TRANSACTION_TRACKING : 0));
+}
+
+void transaction_keep_mode(const struct client *c, struct transaction *t,
+			   struct transaction_item *it, size_t at)
+{
+	it->q.mode = mode_of(c);
+	memcpy(t->queue.data + at, &it->q, sizeof(it->q));
 }
 
 void transaction_reroute(struct client *c)
@@ -485,6 +512,7 @@ enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const st
 	if (text) {
 		watch_on(c, shards);
 		c->watch.has_failed = true;
+		proxy.page->commands[COMMAND_watch].rejected++;
 		client_error(c, text);
 		return DISPATCH_DONE;
 	}
@@ -496,6 +524,7 @@ enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const st
 	mem_free(all);
 	if (r != DISPATCH_DONE || c->last == before || c->last->state == PENDING_DONE)
 		return r; /* parked, or refused */
+	proxy.page->commands[COMMAND_watch].calls++;
 	watch_on(c, shards);
 	c->watch.named += argc - 1;
 	c->watch.key_bytes = bytes / (argc - 1);
@@ -581,12 +610,13 @@ struct request {
 	struct arg *argv;
 	uint32_t argc;
 	uint32_t count; /* commands */
+	uint8_t mode;
 	struct buf table;
 };
 
-static void request_init(struct request *r, uint32_t args)
+static void request_init(struct request *r, const struct client *c, uint32_t args)
 {
-	*r = (struct request){ .argc = TRANSACTION_ARGS };
+	*r = (struct request){ .argc = TRANSACTION_ARGS, .mode = mode_of(c) };
 	r->argv = mem_alloc((args + TRANSACTION_ARGS) * sizeof(*r->argv));
 	buf_append(&r->table, &(struct transaction_head){ 0 }, sizeof(struct transaction_head));
 }
@@ -599,7 +629,11 @@ static void request_free(struct request *r)
 
 static void request_add(struct request *r, const struct transaction_item *it)
 {
-	struct transaction_entry e = { it->q.command, it->q.db, it->q.shard, it->q.argc };
+	const struct transaction_entry e = { .command = it->q.command,
+					     .db = it->q.db,
+					     .shard = it->q.shard,
+					     .differs = it->q.mode ? it->q.mode ^ r->mode : 0,
+					     .argc = it->q.argc };
 	buf_append(&r->table, &e, sizeof(e));
 	memcpy(r->argv + r->argc, it->argv, it->q.argc * sizeof(*it->argv));
 	r->argc += it->q.argc;
@@ -648,7 +682,7 @@ enum dispatch_result transaction_send(struct client *c, const struct transaction
 	unsigned home = (unsigned)__builtin_ctzll(t->shards ? t->shards : shards);
 	if (t->home_votes > 0)
 		home = t->home;
-	request_init(&r, t->args);
+	request_init(&r, c, t->args);
 	while (transaction_next(t, &at, &it)) {
 		const struct queued_search *search = transaction_searches_next(t, it.cmd, &places);
 		if (search)
@@ -674,6 +708,17 @@ static void feed_monitors(struct client *c, const struct transaction *t)
 	while (transaction_next(t, &at, &it)) {
 		if (monitor_shows(it.cmd))
 			monitor_feed(c, it.cmd, it.q.argc, it.argv);
+	}
+}
+
+/* The shards count internal commands, which INFO does not show. */
+static void count_substitutes(const struct transaction *t)
+{
+	struct transaction_item it;
+	for (size_t at = 0; transaction_next(t, &at, &it);) {
+		proxy.page->commands[COMMAND_dbsize].calls += it.cmd->id == COMMAND_shard_dbsize;
+		proxy.page->commands[COMMAND_randomkey].calls +=
+			it.cmd->id == COMMAND_shard_randomkey;
 	}
 }
 
@@ -739,13 +784,8 @@ static void judge_again(struct client *c, refusal_fn refuse)
 	struct transaction *t = c->transaction;
 	struct transaction_item it;
 	size_t at = 0;
-	for (size_t begin = 0; transaction_next(t, &at, &it); begin = at) {
-		if (it.q.shard == REFUSED || !refuse(c, it.cmd, it.q.argc, it.argv))
-			continue;
-		t->of_proxy += !transaction_is_ours(&it);
-		it.q.shard = REFUSED;
-		memcpy(t->queue.data + begin, &it.q, sizeof(it.q));
-	}
+	for (size_t begin = 0; transaction_next(t, &at, &it); begin = at)
+		transaction_judge(c, t, &it, begin, refuse);
 }
 
 static enum dispatch_result discard(struct client *c)
@@ -776,14 +816,16 @@ enum dispatch_result transaction_exec(struct client *c, const struct arg *name, 
 		request_text_write(&t->searches.exec, 1, name);
 	}
 	const bool is_first_attempt = !blocked_is_suspended(c);
-	if (t->of_proxy > 0)
-		transaction_lead_plan(c, t);
+	if (t->of_proxy > 0 && !transaction_lead_plan(c, t, refuse))
+		return discard(c);
 	bool is_ours = t->is_unsent || (t->count == t->of_proxy && c->watch.shards == 0);
 	enum dispatch_result result = is_ours ? DISPATCH_DONE : send(c);
 	if (result != DISPATCH_DONE)
 		return result;
 	if (proxy.is_monitored && is_first_attempt)
 		feed_monitors(c, t);
+	if (t->has_substitutes && is_first_attempt)
+		count_substitutes(t);
 	if (is_ours) {
 		c->transaction = NULL;
 		transaction_answer(c, t, NULL);

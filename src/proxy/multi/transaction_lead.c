@@ -1,9 +1,11 @@
-/* Proxy commands at the start of a transaction, such as CONFIG SET before SET (ADR 166).
+/* Where the request of a transaction's key commands stands among its proxy commands (ADR 166).
  *
- *   EXEC ──> the leading commands ──> one request with all key commands ──> the other commands
+ *   EXEC ──> the proxy commands before the cut ──> one request ──> the other proxy commands
  *
- * The key commands stay one request, so they remain atomic. The reply of EXEC is open from the
- * start, and holds back the connection's later commands.
+ * The key commands stay one request, so they remain atomic, and the proxy commands keep their
+ * order. A proxy command and a key command that share a *topic*, such as a key or a channel, bound
+ * the cut from one side. If no cut is left, EXEC is refused. The connection's own state bounds it
+ * only from below, because each key command takes its rights, protocol and tracking from its place.
  *
  * Invariant: an EXEC that fails as a whole has had no effect. So under WATCH no command with an
  * effect runs first. If the shards refuse their request after such a command, each key command gets
@@ -11,48 +13,272 @@
  */
 #include "multi/transaction-local.h"
 
+#include <stdlib.h>
+#include <string.h>
+
+#include "bulkhead/base/hash.h"
+#include "bulkhead/base/scratch.h"
 #include "bulkhead/command/arg.h"
 #include "reply/pending.h"
+#include "reply/reply.h"
 #include "session/pause.h"
 #include "session/session.h"
 
-/* Redis checks this limit before a transaction starts, and the shards when their request does. */
-static bool sets_maxmemory(const struct transaction_item *it)
+#define ERR_NO_PLACE \
+	"EXECABORT Transaction discarded: '%s' cannot run at its place%s%s; send it before MULTI " \
+	"or after EXEC"
+
+/* Other topics are the hashes of keys, and the inverted hashes of channels. */
+enum { TOPIC_ANY_KEY, TOPIC_ANY_CHANNEL, TOPIC_SUBSCRIBERS, TOPIC_EVENTS, TOPIC_RULES };
+
+/* A cut, and the proxy command that asks for it. */
+struct bound {
+	size_t at;
+	const struct command *cmd;
+};
+
+struct use {
+	uint64_t topic;
+	struct bound by;
+};
+
+struct plan {
+	const struct client *c;
+	struct bound least, most;
+	size_t wanted;              /* the least cut that is also right for figures and encodings */
+	size_t first_effect;        /* of a proxy command */
+	size_t last_key, last_read; /* where those key commands end */
+	size_t first_write;
+	bool changes_rights;
+	struct buf uses;
+};
+
+static bool has_word(const struct transaction_item *it, const char *word)
 {
-	for (uint32_t i = 2; it->cmd->id == COMMAND_config_set && i < it->q.argc; i += 2) {
-		if (arg_is(&it->argv[i], "maxmemory"))
+	for (uint32_t i = 2; i < it->q.argc; i++) {
+		if (arg_is(&it->argv[i], word))
 			return true;
 	}
 	return false;
 }
 
+static bool sets(const struct transaction_item *it, const char *setting)
+{
+	return it->cmd->id == COMMAND_config_set && has_word(it, setting);
+}
+
+static bool changes_rights(const struct plan *p, const struct transaction_item *it)
+{
+	if (it->cmd->id != COMMAND_acl_setuser)
+		return it->cmd->id == COMMAND_auth ||
+		       (it->cmd->id == COMMAND_hello && has_word(it, "auth"));
+	const struct arg *name = &it->argv[2], *own = &p->c->user->name;
+	return p->changes_rights || /* an earlier AUTH may have named that user */
+	       (name->len == own->len && memcmp(name->ptr, own->ptr, own->len) == 0);
+}
+
+static bool changes_subscriptions(const struct command *cmd)
+{
+	return (cmd->flags & CMD_PUBSUB) && (cmd->traits & TRAIT_WHILE_SUBSCRIBED);
+}
+
 /* Returns true if the command could keep the key commands from running, as CLIENT PAUSE and
- * REPLICAOF can, or has rules of its own. */
+ * REPLICAOF can, or has rules of its own. Redis checks maxmemory only before a transaction. */
 static bool must_follow(const struct transaction_item *it)
 {
 	if (it->cmd->traits & (TRAIT_SHOWS_EFFECTS | TRAIT_SETS_UP))
-		return sets_maxmemory(it);
-	return (it->cmd->flags & (CMD_ADMIN | CMD_WRITE | CMD_NO_AUTH | CMD_PUBSUB)) ||
+		return sets(it, "maxmemory");
+	return ((it->cmd->flags & CMD_ADMIN) && it->cmd->id != COMMAND_acl_setuser) ||
 	       (it->cmd->traits & TRAIT_SEARCHES);
 }
 
-void transaction_lead_plan(const struct client *c, struct transaction *t)
+static bool has_effect(const struct command *cmd)
+{
+	return !(cmd->traits & TRAIT_SHOWS_EFFECTS) && cmd->id != COMMAND_ping &&
+	       cmd->id != COMMAND_echo && cmd->id != COMMAND_time;
+}
+
+/* ---- topics ---- */
+
+static void use(struct plan *p, uint64_t topic, struct bound by)
+{
+	buf_append(&p->uses, &(struct use){ topic, by }, sizeof(struct use));
+}
+
+/* Returns false if the command names no key. */
+static bool use_keys(struct plan *p, const struct transaction_item *it, struct bound by)
+{
+	static struct scratch room;
+	struct key_ref *keys = scratch_take(&room, it->q.argc * sizeof(*keys));
+	const int n = command_keys(it->cmd, it->q.argc, it->argv, keys, it->q.argc);
+	for (int i = 0; i < n && (uint32_t)i < it->q.argc; i++)
+		use(p, hash_xxh3(it->argv[keys[i].index].ptr, it->argv[keys[i].index].len), by);
+	return n > 0;
+}
+
+static void use_channels(struct plan *p, const struct transaction_item *it, struct bound by)
+{
+	const bool is_any = it->q.argc == 1 || it->cmd->id == COMMAND_psubscribe ||
+			    it->cmd->id == COMMAND_punsubscribe;
+	bool may_be_events = it->q.argc == 1;
+	/* The channels of events begin with "_", which a pattern can match in four more ways. */
+	for (const struct arg *name = it->argv + 1; name < it->argv + it->q.argc; name++) {
+		use(p, ~hash_xxh3(name->ptr, name->len), by);
+		may_be_events |= name->len > 0 && memchr("_*?[\\", name->ptr[0], is_any ? 5 : 1);
+	}
+	if (is_any)
+		use(p, TOPIC_ANY_CHANNEL, by);
+	if (may_be_events && proxy.settings.notify_keyspace_events != 0)
+		use(p, TOPIC_EVENTS, by);
+	use(p, TOPIC_SUBSCRIBERS, by);
+}
+
+static void note_key_command(struct plan *p, const struct transaction_item *it, struct bound by)
+{
+	const uint32_t flags = it->cmd->flags;
+	if (it->cmd->where == RUN_CHANNEL) {
+		use(p, ~hash_xxh3(it->argv[1].ptr, it->argv[1].len), by);
+		use(p, TOPIC_ANY_CHANNEL, by);
+	} else if (!use_keys(p, it, by) || (flags & CMD_SCRIPT)) {
+		use(p, TOPIC_ANY_KEY, by);
+	}
+	if ((flags & CMD_SCRIPT) || it->cmd->parent == COMMAND_pubsub)
+		use(p, TOPIC_SUBSCRIBERS, by);
+	if (flags & (CMD_WRITE | CMD_SCRIPT))
+		use(p, TOPIC_EVENTS, by);
+	if (flags & (CMD_SCRIPT | CMD_NEEDS_RULES)) /* the request carries one user's rules */
+		use(p, TOPIC_RULES, by);
+}
+
+static void precede(struct plan *p, struct bound by)
+{
+	if (by.at >= p->least.at)
+		p->least = (struct bound){ by.at + 1, by.cmd };
+}
+
+static void follow(struct plan *p, struct bound by)
+{
+	if (by.at < p->most.at)
+		p->most = by;
+}
+
+static void note_proxy_command(struct plan *p, const struct transaction_item *it, struct bound by)
+{
+	const struct command *cmd = it->cmd;
+	const bool tracks = cmd->id == COMMAND_client_caching ||
+			    (cmd->id == COMMAND_client_tracking && !arg_is(&it->argv[2], "off"));
+	const bool is_of_rights = changes_rights(p, it);
+	if (must_follow(it))
+		follow(p, by);
+	if (has_effect(cmd) && by.at < p->first_effect)
+		p->first_effect = by.at;
+	if (tracks ? by.at < p->last_read
+		   : by.at < p->last_key &&
+			     (is_of_rights || (cmd->id == COMMAND_hello && it->q.argc > 1)))
+		precede(p, by);
+	p->changes_rights |= is_of_rights;
+	if (is_of_rights)
+		use(p, TOPIC_RULES, by);
+	if (sets(it, "notify-keyspace-events"))
+		use(p, TOPIC_EVENTS, by);
+	if (changes_subscriptions(cmd))
+		use_channels(p, it, by);
+	if (cmd->id == COMMAND_migrate && use_keys(p, it, by))
+		use(p, TOPIC_ANY_KEY, by);
+}
+
+/* Returns true if the command is better run first, where nothing requires either side. A subscriber
+ * must not miss the answer to the transaction's writes, nor a change after its reads. */
+static bool prefers_to_lead(const struct plan *p, const struct command *cmd, size_t at)
+{
+	if ((cmd->traits & TRAIT_SUBSCRIBES) || cmd->id == COMMAND_client_unblock)
+		return true;
+	if (cmd->id == COMMAND_client_no_touch)
+		return at < p->last_key;
+	return (cmd->traits & (TRAIT_SHOWS_EFFECTS | TRAIT_SETS_UP)) && at < p->last_key &&
+	       at < p->first_write;
+}
+
+static int compare_uses(const void *a, const void *b)
+{
+	const struct use *x = a, *y = b;
+	if (x->topic != y->topic)
+		return x->topic < y->topic ? -1 : 1;
+	return (x->by.at > y->by.at) - (x->by.at < y->by.at);
+}
+
+/* The pairs that bound the cut most tightly are neighbours in their topic. */
+static void bound_by_topics(struct plan *p, const struct transaction *t)
 {
 	struct transaction_item it;
-	bool is_needed = false, has_effect = false;
-	for (size_t at = 0; t->searches.place_count == 0 && transaction_next(t, &at, &it);) {
-		if (!transaction_is_ours(&it)) {
-			t->is_unsent = is_needed && !(has_effect && c->watch.shards != 0);
-			t->has_set_up = t->is_unsent && has_effect;
-			return;
-		}
-		if (must_follow(&it))
-			return;
-		is_needed |= (it.cmd->traits & (TRAIT_SHOWS_EFFECTS | TRAIT_SETS_UP)) != 0;
-		has_effect |= !(it.cmd->traits & TRAIT_SHOWS_EFFECTS) &&
-			      it.cmd->id != COMMAND_ping && it.cmd->id != COMMAND_echo;
+	for (size_t begin = 0, at = 0; transaction_next(t, &at, &it); begin = at) {
+		if (!transaction_is_ours(&it))
+			note_key_command(p, &it, (struct bound){ begin, NULL });
+	}
+	struct use *uses = (struct use *)(void *)p->uses.data;
+	const size_t count = p->uses.len / sizeof(*uses);
+	qsort(uses, count, sizeof(*uses), compare_uses);
+	for (const struct use *u = uses; u + 1 < uses + count; u++) {
+		if (u[0].topic != u[1].topic || !u[0].by.cmd == !u[1].by.cmd)
+			continue;
+		if (u[0].by.cmd)
+			precede(p, u[0].by);
+		else
+			follow(p, u[1].by);
 	}
 }
+
+static void find_bounds(struct plan *p, const struct transaction *t)
+{
+	struct transaction_item it;
+	for (size_t begin = 0, at = 0; transaction_next(t, &at, &it); begin = at) {
+		if (transaction_is_ours(&it))
+			continue;
+		p->last_key = at;
+		if (it.cmd->flags & (CMD_READONLY | CMD_SCRIPT))
+			p->last_read = at;
+		if ((it.cmd->flags & (CMD_WRITE | CMD_SCRIPT)) && begin < p->first_write)
+			p->first_write = begin;
+	}
+	for (size_t begin = 0, at = 0; transaction_next(t, &at, &it); begin = at) {
+		if (it.cmd->where == RUN_PROXY && it.q.shard != REFUSED)
+			note_proxy_command(p, &it, (struct bound){ begin, it.cmd });
+	}
+	if (p->uses.len > 0)
+		bound_by_topics(p, t);
+	buf_free(&p->uses);
+	if (p->c->watch.shards != 0)
+		follow(p, (struct bound){ p->first_effect, &command_table[COMMAND_watch] });
+	if (t->searches.place_count > 0) /* it may be undone and sent again */
+		follow(p, (struct bound){ 0, &command_table[COMMAND_ft_search] });
+	for (size_t begin = 0, at = 0; begin < p->most.at && transaction_next(t, &at, &it);
+	     begin = at) {
+		if (p->last_key > 0 && it.cmd->where == RUN_PROXY &&
+		    prefers_to_lead(p, it.cmd, begin))
+			p->wanted = begin + 1;
+	}
+}
+
+bool transaction_lead_plan(struct client *c, struct transaction *t, refusal_fn refuse)
+{
+	struct plan p = {
+		.c = c, .most.at = SIZE_MAX, .first_effect = SIZE_MAX, .first_write = SIZE_MAX
+	};
+	find_bounds(&p, t);
+	if (p.least.at > p.most.at) {
+		const bool has_other = p.most.cmd != p.least.cmd;
+		client_errorf(c, ERR_NO_PLACE, p.least.cmd->name, has_other ? " because of " : "",
+			      has_other ? p.most.cmd->name : "");
+		return false;
+	}
+	t->cut = p.least.at > p.wanted ? p.least.at : p.wanted;
+	t->is_unsent = t->is_leading = t->cut > 0;
+	t->has_set_up = p.first_effect < t->cut;
+	t->refuse = p.changes_rights ? refuse : NULL;
+	return true;
+}
+
+/* ---- sending ---- */
 
 bool transaction_is_about_to_send(const struct client *c)
 {
@@ -72,6 +298,12 @@ static void on_reply(struct pending *p, void *unused)
 void transaction_lead_send(struct client *c)
 {
 	struct transaction *t = c->answering;
+	struct transaction_item it;
+	for (size_t begin = t->at, at = begin; t->refuse && transaction_next(t, &at, &it);
+	     begin = at) {
+		if (!transaction_is_ours(&it))
+			transaction_judge(c, t, &it, begin, t->refuse);
+	}
 	c->waits_for = 0; /* any shard's list is tried by the cron */
 	c->capture = &t->of_shards;
 	const enum dispatch_result r =

@@ -1,6 +1,6 @@
 /* The reply of an EXEC that has commands for the proxy.
  *
- * These are run one after the other when the shards have answered, except for leading ones
+ * These are run one after the other when the shards have answered, except for those before the cut
  * (transaction_lead.c), and their replies take their places among the shards'. Some have to ask
  * other processes (CLIENT PAUSE, CONFIG SET, SUBSCRIBE …): their replies come as pendings behind
  * that of EXEC, which stays open until it is whole, and so lets nothing else out.
@@ -99,21 +99,51 @@ static void end(struct client *c)
 	pubsub_release(c);
 }
 
+static void add_key_reply(struct transaction *t)
+{
+	if (open_elements(t))
+		take_element(t);
+	else
+		repeat_refusal(t);
+}
+
+/* The shards have answered a request that was sent at the cut. */
+static void fill_gaps(struct transaction *t)
+{
+	const size_t *gaps = (const void *)t->gaps.data;
+	struct buf *all = &t->answer->reply, led = *all;
+	size_t from = 0;
+	t->is_leading = false;
+	*all = (struct buf){ 0 };
+	if (open_elements(t) || t->has_set_up) {
+		for (size_t i = 0; i < t->gaps.len / sizeof(*gaps); from = gaps[i++]) {
+			buf_append(all, led.data + from, gaps[i] - from);
+			add_key_reply(t);
+		}
+		buf_append(all, led.data + from, led.len - from);
+	} else {
+		buf_append(all, t->of_shards.data, t->of_shards.len);
+		t->at = t->queue.len;
+	}
+	buf_free(&led);
+}
+
 /* `at` is its place in the queue. */
-static void pass_key_command(struct client *c, size_t at)
+static void pass(struct client *c, struct transaction_item *it, size_t at, transaction_run_fn run)
 {
 	struct transaction *t = c->answering;
-	if (t->is_unsent) {
-		transaction_lead_send(c);
-		t->at = at; /* once more, with the shards' reply */
-	} else if (open_elements(t)) {
-		take_element(t);
-	} else if (t->has_set_up) {
-		repeat_refusal(t);
+	const struct buf *early = pass_place(t, it);
+	if (t->refuse && !early && (t->is_unsent || transaction_is_ours(it)))
+		transaction_judge(c, t, it, at, t->refuse);
+	if (early) {
+		buf_append(&t->answer->reply, early->data, early->len);
+	} else if (transaction_is_ours(it)) {
+		run_here(c, it, run);
+	} else if (t->is_unsent) {
+		transaction_keep_mode(c, t, it, at);
+		buf_append(&t->gaps, &t->answer->reply.len, sizeof(size_t));
 	} else {
-		buf_clear(&t->answer->reply);
-		buf_append(&t->answer->reply, t->of_shards.data, t->of_shards.len);
-		t->at = t->queue.len;
+		add_key_reply(t);
 	}
 }
 
@@ -122,18 +152,17 @@ void transaction_continue(struct client *c, transaction_run_fn run)
 	struct transaction *t = c->answering;
 	struct transaction_item it;
 	while (pending_gather(t->answer)) {
-		size_t at = t->at;
-		if (!transaction_next(t, &t->at, &it)) {
+		if (t->is_leading && !t->is_unsent)
+			fill_gaps(t);
+		const size_t at = t->at;
+		if (t->is_unsent && at >= t->cut) {
+			transaction_lead_send(c);
+		} else if (transaction_next(t, &t->at, &it)) {
+			pass(c, &it, at, run);
+		} else {
 			end(c);
 			return;
 		}
-		const struct buf *early = pass_place(t, &it);
-		if (early)
-			buf_append(&t->answer->reply, early->data, early->len);
-		else if (!transaction_is_ours(&it))
-			pass_key_command(c, at);
-		else
-			run_here(c, &it, run);
 		if (c->flags & CLIENT_CLOSING)
 			return;
 		if (c->wait == WAIT_PARKED) {
