@@ -1,4 +1,6 @@
 """FT.DROPINDEX DD with several primaries (ADR 133)."""
+import itertools
+
 import modes
 import pytest
 import redis
@@ -56,9 +58,10 @@ def test_the_drop_ends_although_all_primaries_get_new_keys(make_mesh):
     await_everywhere(mesh, exists=False)
 
 
-def test_a_repeated_drop_deletes_what_was_written_in_between(make_mesh):
+@pytest.mark.parametrize("hops", [1, 2])
+def test_a_repeated_drop_deletes_what_was_written_in_between(make_mesh, hops):
     mesh = three_primaries(make_mesh)
-    next(redirections(mesh))
+    assert len(list(itertools.islice(redirections(mesh), hops))) == hops
     for i in range(30):
         modes.call(mesh, "HSET", f"d:{i}", "n", 2)
     list(redirections(mesh))

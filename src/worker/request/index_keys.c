@@ -2,11 +2,12 @@
  * with the last one, so an interrupted command can be repeated.
  *
  * A node deletes only the keys that it may write. If its copy has others, it sends the client to
- * their primary, and the last node drops the index (ADR 133).
+ * their primary. The command visits the primaries in the order of their ids, and the last node
+ * drops the index (ADR 133). No node remembers the command, so an abandoned one affects no later
+ * one.
  */
 #include "request/index_keys.h"
 
-#include "bulkhead/base/clock.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/changes/source.h"
 #include "bulkhead/command/drop_index.h"
@@ -18,22 +19,19 @@
 #include "request/ownership.h"
 
 enum { STEP_WORK = 1 << 20, CURSOR_PARTITION_SHIFT = 48, NO_PARTITION = BH_PARTITIONS };
-enum { VISITS_MAX = 64, VISIT_MS = 60000 };
 
 #define CURSOR_END ((uint64_t)BH_PARTITIONS << CURSOR_PARTITION_SHIFT)
 
-/* The latest commands that this node has redirected. When one returns, the keys that other
- * primaries have written since do not count, or a steady writer would keep it from ending. A lost
- * entry only costs further redirections. */
-static struct visit {
-	uint64_t lineage, stamp, until_ms;
-} visits[VISITS_MAX];
+/* A partition's keys with this stamp or a later one were written under its present primary. */
+static struct reign {
+	uint64_t term, stamp;
+} reigns[BH_PARTITIONS];
 
 struct deletion {
 	struct changes_census census;
-	struct buf *unlink;  /* struct arg: the command for the keys found so far */
-	struct visit *visit; /* NULL: the command is here for the first time */
-	uint64_t elsewhere;  /* a partition of the next primary that has keys */
+	struct buf *unlink; /* struct arg: the command for the keys found so far */
+	bool is_continued;  /* another primary has redirected the command */
+	uint64_t elsewhere; /* a partition of the next primary that has keys */
 };
 
 static const struct shard *shard_of(const struct exec *x, unsigned index)
@@ -65,42 +63,39 @@ static const char *why_not_redirected(const struct exec *x, const struct catalog
 	return NULL;
 }
 
-static struct visit *find_visit(uint64_t lineage)
-{
-	for (struct visit *v = visits; v < visits + VISITS_MAX; v++) {
-		if (v->lineage == lineage && clock_mono_ms() < v->until_ms)
-			return v;
-	}
-	return NULL;
-}
-
-/* A new command must also delete what was written since a client gave up. */
-static void forget_earlier_attempt(const struct exec *x, struct deletion *d)
-{
-	if (d->visit == NULL || word_equals(x->argv[0], word_of(DROP_INDEX_CONTINUED)))
-		return;
-	d->visit->until_ms = 0;
-	d->visit = NULL;
-}
-
-static void redirect(struct exec *x, const struct deletion *d)
-{
-	static unsigned next;
-	if (d->visit == NULL)
-		visits[next++ % VISITS_MAX] =
-			(struct visit){ d->census.definition.head.lineage, index_keys_next_stamp(x),
-					clock_mono_ms() + VISIT_MS };
-	exec_errorf(x, ERR_KEYS_ELSEWHERE "%u", (unsigned)d->elsewhere);
-}
-
-/* Orders the primaries by id, beginning after this node and wrapping around. So the client reaches
- * all of them before any a second time. */
-static uint32_t distance_to_primary(uint64_t partition)
+static uint32_t primary_id(uint64_t partition)
 {
 	const struct mesh_routes *routes = ownership_routes();
 	const unsigned primary = routes->primary[partition];
-	return primary == ROUTE_NONE ? UINT32_MAX
-				     : routes->node[primary].node_id - routes->node[0].node_id - 1;
+	return primary == ROUTE_NONE ? UINT32_MAX : routes->node[primary].node_id;
+}
+
+static bool is_passed(const struct deletion *d, uint64_t partition)
+{
+	return d->is_continued && primary_id(partition) < ownership_routes()->node[0].node_id;
+}
+
+static void note_reigns(const struct exec *x)
+{
+	const uint64_t stamp = index_keys_next_stamp(x);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const uint64_t term = ownership_routes()->term[p];
+		if (reigns[p].term != term || reigns[p].stamp == 0)
+			reigns[p] = (struct reign){ term, stamp };
+	}
+}
+
+/* The command has been to that primary, so the key is newer than the command, and a steady writer
+ * must not keep it from ending. But an older key may have come to that primary since. */
+static bool is_newer(const struct deletion *d, unsigned partition, uint64_t stamp)
+{
+	return is_passed(d, partition) && stamp >= reigns[partition].stamp;
+}
+
+/* The command goes back only when no later primary has keys. */
+static uint64_t place_in_order(const struct deletion *d, uint64_t partition)
+{
+	return (uint64_t)is_passed(d, partition) << 32 | primary_id(partition);
 }
 
 /* ---- one step ---- */
@@ -113,10 +108,10 @@ static void on_key(struct arg name, uint64_t stamp, void *deletion)
 		buf_append(d->unlink, &name, sizeof(name));
 		return;
 	}
-	if (d->visit != NULL && stamp >= d->visit->stamp)
+	if (is_newer(d, partition, stamp))
 		return;
 	if (d->elsewhere == NO_PARTITION ||
-	    distance_to_primary(partition) < distance_to_primary(d->elsewhere))
+	    place_in_order(d, partition) < place_in_order(d, d->elsewhere))
 		d->elsewhere = partition;
 }
 
@@ -145,6 +140,7 @@ static void suspend(struct exec *x, const struct deletion *d)
 	resp_write_int(x->reply, (int64_t)d->census.cursor);
 	resp_write_int(x->reply, (int64_t)d->census.definition.head.lineage);
 	resp_write_int(x->reply, (int64_t)d->elsewhere);
+	resp_write_int(x->reply, d->is_continued);
 }
 
 static bool take_number(struct arg *state, uint64_t *ret)
@@ -162,14 +158,15 @@ static bool take_number(struct arg *state, uint64_t *ret)
 static bool resume(struct exec *x, struct deletion *d)
 {
 	struct arg state = x->argv[0];
-	uint64_t cursor, lineage, elsewhere;
+	uint64_t cursor, lineage, elsewhere, is_continued;
 	if (!take_number(&state, &cursor) || !take_number(&state, &lineage) ||
 	    !take_number(&state, &elsewhere) || elsewhere > NO_PARTITION) {
-		forget_earlier_attempt(x, d);
+		d->is_continued = word_equals(x->argv[0], word_of(DROP_INDEX_CONTINUED));
 		return true;
 	}
 	d->census.cursor = cursor;
 	d->elsewhere = elsewhere;
+	d->is_continued = take_number(&state, &is_continued) && is_continued != 0;
 	if (lineage == d->census.definition.head.lineage)
 		return true;
 	exec_error(x, "ERR the index was replaced while its keys were being deleted");
@@ -191,11 +188,12 @@ bool index_keys_delete(struct exec *x, const struct catalog_entry *index, struct
 					  .on_key = on_key,
 					  .arg = &d },
 			      .unlink = scratch_buffer(&memory),
-			      .visit = find_visit(index->head.lineage),
 			      .elsewhere = NO_PARTITION };
 	struct changes_census *c = &d.census;
 	if (!resume(x, &d))
 		return false;
+	if (!ownership_may_write_all())
+		note_reigns(x);
 	do {
 		for (c->work = STEP_WORK; c->work > 0 && c->cursor < CURSOR_END;) {
 			if (!delete_on_next_shard(x, &d))
@@ -205,7 +203,7 @@ bool index_keys_delete(struct exec *x, const struct catalog_entry *index, struct
 	if (c->cursor < CURSOR_END)
 		suspend(x, &d);
 	else if (d.elsewhere != NO_PARTITION)
-		redirect(x, &d);
+		exec_errorf(x, ERR_KEYS_ELSEWHERE "%u", (unsigned)d.elsewhere);
 	else
 		return true;
 	return false;
