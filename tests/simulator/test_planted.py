@@ -42,6 +42,7 @@ BUGS = [
     Bug("takeover.wal", "single", "operations", "export", "objects restart:worker one_step"),
     Bug("messages.every", "single", "processes", "message-lost", "messages proxy-balance=spread"),
     Bug("search.changes", "single", "operations", "search index", "documents"),
+    Bug("history.conflict", "primary", "network", "history", "cut:all:6 one_step"),
     # The supervisor
     Bug("health.heartbeat", "single", "processes", "health", "pause:proxy:12 one_step"),
     Bug("settings.rewrite", "single", "access", "access", "change_password:command,stop"),

@@ -18,6 +18,7 @@
 
 #include <stdlib.h>
 
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/notify.h"
@@ -129,6 +130,8 @@ static bool conflicts(const struct replica *r, const struct ruling *ruling,
 {
 	const struct entry *e = find(r, w);
 	const bool is_absent = e == NULL;
+	if (FAULT_BREAKS("history.conflict"))
+		return false;
 	if (is_absent ? w->action == ACTION_REMOVE : vector_covers(theirs, e->stamp))
 		return false;
 	if (!is_absent && w->type != WRITE_ANY_TYPE && w->type != entry_type(e))
