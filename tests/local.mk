@@ -252,7 +252,7 @@ MODEL_TESTS += tests/sim/test_crash
 MODEL_TESTS += tests/sim/test_primary
 MODEL_TESTS += tests/sim/test_preferences
 MODEL_TESTS += tests/sim/test_strong
-MODEL_TESTS += tests/sim/test_limits tests/sim/test_links tests/sim/test_unmerged
+MODEL_TESTS += tests/sim/test_limits tests/sim/test_links tests/sim/test_unmerged tests/sim/test_whole
 MODEL_TESTS += tests/sim/test_causal
 MODEL_TESTS += tests/sim/test_catch_up
 MODEL_TESTS += tests/sim/test_copy tests/sim/test_diff
@@ -323,6 +323,8 @@ tests_sim_test_strong_SOURCES = tests/sim/test_strong.c $(SIMULATOR)
 tests_sim_test_strong_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_unmerged_SOURCES = tests/sim/test_unmerged.c $(SIMULATOR)
 tests_sim_test_unmerged_LDADD = $(tests_sim_test_mesh_LDADD)
+tests_sim_test_whole_SOURCES = tests/sim/test_whole.c $(SIMULATOR)
+tests_sim_test_whole_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_sim_SOURCES = tests/sim/test_sim.c $(SIMULATOR)
 tests_sim_test_sim_LDADD = $(tests_sim_test_mesh_LDADD)
 
@@ -570,6 +572,7 @@ EXTRA_DIST += \
 	tests/model/block.pml \
 	tests/model/yield.pml \
 	tests/model/history.pml \
+	tests/model/whole.pml \
 	tests/model/hold.pml \
 	tests/model/log.pml \
 	tests/model/escrow.pml \
@@ -601,6 +604,7 @@ EXTRA_DIST += \
 	tests/model/undo.pml \
 	tests/model/transfer.pml \
 	tests/model/run-spin \
+	tests/process/applications/bullmq_steps.js \
 	tests/process/applications/celery_app.py \
 	tests/process/applications/counter.go \
 	tests/process/applications/history.py \
@@ -732,6 +736,7 @@ EXTRA_DIST += \
 	tests/process/test_health.py \
 	tests/process/test_history.py \
 	tests/process/test_withdrawal.py \
+	tests/process/test_history_bullmq.py \
 	tests/process/test_health_cluster.py \
 	tests/process/test_maelstrom.py \
 	tests/process/test_pubsub.py \

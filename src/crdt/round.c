@@ -45,29 +45,28 @@ static void publish_bound(const struct replica *r)
 static void count_recovery(const struct replica *r)
 {
 	struct gate_words *gate = &r->sh->page->gate;
-	store(&gate->recoveries, load(&gate->recoveries) + 1);
+	if (r->config.has_gate)
+		store(&gate->recoveries, load(&gate->recoveries) + 1);
 }
 
 void round_note_drop(const struct replica *r)
 {
-	if (r->config.host != NULL)
-		count_recovery(r);
+	count_recovery(r);
 }
 
 void round_start(struct replica *r, bool is_new_epoch)
 {
 	struct shardpage *page = r->sh->page;
-	if (r->config.host == NULL) {
+	/* A round of another mode could close the gate for good. */
+	if (r->config.host == NULL || (page->round.is_in_use && !r->config.has_gate))
 		store(&page->round.applied, load(&page->round.staged));
+	if (!r->config.has_gate)
 		gate_set(page, GATE_ROUND, false);
-		page->round.is_in_use = false;
-		return;
-	}
 	if ((is_new_epoch || !page->round.is_in_use) && !r->config.is_strong &&
 	    !FAULT_BREAKS("causal.recovery"))
 		count_recovery(r);
-	page->round.is_in_use = true;
-	if (load(&page->round.bounded) != load(&page->round.staged))
+	page->round.is_in_use = r->config.has_gate;
+	if (r->config.host != NULL && load(&page->round.bounded) != load(&page->round.staged))
 		publish_bound(r);
 }
 

@@ -74,7 +74,8 @@ struct mesh *node_open(const char *const *names, unsigned count, unsigned self, 
 	const struct replica_config replica = { .node_id = self + 1,
 						.shards = 1,
 						.backlog_bytes = BACKLOG_BYTES,
-						.host = is_strong ? &node.host : NULL,
+						.host = &node.host,
+						.has_gate = is_strong,
 						.is_strong = is_strong };
 	open_shard(&node.shard);
 	node.shard.fence.has_primary = is_strong;

@@ -95,8 +95,9 @@ static bool leads_all_it_holds(const struct mesh *m, unsigned node_id)
 static void force(struct mesh *m, struct partset *goal)
 {
 	struct primary *pr = &m->primary;
+	const bool is_torn = election_lacks_parts(m);
 	PARTSET_EACH (p, &m->ownership.serves) {
-		if (is_reachable(m, p))
+		if (is_reachable(m, p) && !(is_torn && partset_has(&pr->named, p)))
 			continue;
 		leaders_appoint(m, p, m->self.node_id, REASON_FORCED);
 		partset_add(goal, p);

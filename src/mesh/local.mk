@@ -149,6 +149,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/state/rollback.h \
 	src/mesh/state/spool.h \
 	src/mesh/state/subscribers.h \
+	src/mesh/state/whole.h \
 	src/mesh/status.c \
 	src/mesh/sync/accesses.c \
 	src/mesh/sync/accesses.h \
@@ -220,6 +221,10 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/subscribers.h \
 	src/mesh/sync/transfer.c \
 	src/mesh/sync/transfer.h \
+	src/mesh/sync/whole/group.c \
+	src/mesh/sync/whole/group.h \
+	src/mesh/sync/whole/parts.c \
+	src/mesh/sync/whole/parts.h \
 	src/mesh/transport/channel.c \
 	src/mesh/transport/channel.h \
 	src/mesh/transport/connection.c \

@@ -49,6 +49,7 @@
 #include "sync/spool.h"
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
+#include "sync/whole/group.h"
 #include "transport/connection.h"
 #include "transport/durable.h"
 #include "transport/flow.h"
@@ -69,7 +70,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	if (config->protocol_max == 0)
 		m->self.recoveries |= PEER_HELLO_LANES | PEER_HELLO_ACK_PACE |
 				      PEER_HELLO_LARGE_DELTAS | PEER_HELLO_DELTA_PIECES |
-				      PEER_HELLO_DIFFS | PEER_HELLO_UNSENT;
+				      PEER_HELLO_DIFFS | PEER_HELLO_UNSENT | PEER_HELLO_PARTS;
 	m->may_adopt_rule = config->may_adopt_rule;
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
 	m->escrow_key_bound = config->escrow_key_bound;
@@ -111,6 +112,7 @@ void mesh_destroy(struct mesh *m)
 		buf_free(&m->channel[i].chunk);
 	}
 	causal_destroy(m);
+	group_free(m);
 	consensus_close(m);
 	primary_close(m);
 	members_close(m);
@@ -295,6 +297,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	accesses_step(m, is_tick);
 	crash_step(m);
 	culprits_step(m);
+	group_step(m);
 	consensus_step(m, is_tick);
 	primary_step(m, is_tick);
 	late_step(m, is_tick);

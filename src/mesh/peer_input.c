@@ -41,6 +41,7 @@
 #include "sync/report.h"
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
+#include "sync/whole/parts.h"
 #include "transport/connection.h"
 #include "transport/durable.h"
 #include "transport/flow.h"
@@ -139,6 +140,20 @@ static void on_placement_message(struct mesh *m, struct peer_link *l, unsigned t
 	}
 }
 
+static void on_parts_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
+{
+	switch (type) {
+	case PEER_PARTS_ASK:
+		parts_on_ask(m, l, in);
+		break;
+	case PEER_PARTS:
+		parts_on_answer(m, l, in);
+		break;
+	default:
+		on_placement_message(m, l, type, in);
+	}
+}
+
 static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
 {
 	switch (type) {
@@ -204,7 +219,7 @@ static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, 
 		definitions_on_peer_notice(m, l, DEFINITION_LIBRARY, in);
 		break;
 	default:
-		on_placement_message(m, l, type, in);
+		on_parts_message(m, l, type, in);
 	}
 }
 

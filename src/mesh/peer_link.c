@@ -23,6 +23,8 @@
 #include "sync/read_barrier.h"
 #include "sync/repair.h"
 #include "sync/subscribers.h"
+#include "sync/whole/group.h"
+#include "sync/whole/parts.h"
 #include "transport/flow.h"
 #include "transport/lanes.h"
 #include "util/containers.h"
@@ -43,6 +45,7 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 	lanes_open(m, l);
 	flow_open(m, l);
 	push_open(m, l);
+	parts_note_disorder(l);
 	causal_open_link(m, l);
 	consensus_open_link(l);
 	vetting_open(m, l);
@@ -60,6 +63,7 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 	reach_note_unlink(m, l);
 	quorum_note_unlink(m, l);
 	inbox_close(m, l);
+	group_close_link(m, l);
 	late_close_link(m, l);
 	answer_close_link(l);
 	withdraw_close_link(l);

@@ -35,6 +35,8 @@
 #include "sync/spool.h"
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
+#include "sync/whole/group.h"
+#include "sync/whole/parts.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 #include "util/events.h"
@@ -63,6 +65,7 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	PARTSET_RANGE (p, &m->repairing, channel->first, channel->end)
 		repair_cancel(m, p);
 	causal_abandon_round(m);
+	group_close_channel(m, channel);
 	rollback_close_channel(m, channel);
 	spool_close_channel(m, channel);
 	libraries_close_channel(m, channel);
@@ -121,10 +124,11 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 	channel->wants_poll = channel->has_unpolled_deltas = false;
 	channel->is_polling = true;
 	channel->polled_us = m->now.mono_us;
-	channel->polled_membership_hash =
-		causal_has_leftovers(m) || m->late.held_bytes != 0 || spool_has_writes(m)
-			? 0
-			: members_hash(m);
+	channel->polled_membership_hash = causal_has_leftovers(m) || group_has_leftovers(m) ||
+							  m->late.held_bytes != 0 ||
+							  spool_has_writes(m)
+						  ? 0
+						  : members_hash(m);
 }
 
 static unsigned read_partition(const struct worker_channel *channel, struct wire *in)
@@ -147,6 +151,7 @@ static bool scan_chunk(struct mesh *m, struct worker_channel *channel, uint64_t 
 	if (!channel_read_backlog(channel, channel->scanned, CHUNK_BYTES, &record, &rest))
 		return false;
 	do {
+		parts_note_record(m, &record);
 		if (record.kind == BACKLOG_OMITTED)
 			return false;
 		if (record.kind == BACKLOG_OWN) {
@@ -157,6 +162,7 @@ static bool scan_chunk(struct mesh *m, struct worker_channel *channel, uint64_t 
 				return false;
 			stored_add(&m->partition[p].fed, &span);
 			note_own_stamp(m, p, span.last);
+			parts_note_delta(m, &record, p, &span);
 		}
 		channel->scanned += record.bytes;
 		*count += record.kind != BACKLOG_MERGED;
@@ -180,6 +186,17 @@ bool shard_view_scan(struct mesh *m, struct worker_channel *channel, uint64_t *c
 		}
 	}
 	return channel->committed != before;
+}
+
+/* The worker has reported the vectors as of that position, but not which writes are parts. */
+static void skip_scan(struct mesh *m, struct worker_channel *channel, uint64_t position)
+{
+	bool is_scanning = parts_apply(m);
+	for (uint64_t count = 0; is_scanning && channel->scanned < position;)
+		is_scanning = channel->is_ready && scan_chunk(m, channel, &count);
+	if (channel->scanned < position || !channel->is_ready)
+		parts_assume(m, channel->first, channel->end);
+	channel->scanned = max_u64(channel->scanned, position);
 }
 
 static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
@@ -263,7 +280,7 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 		channel->scanned = 0;
 		ownership_on_channel_ready(m, channel);
 	}
-	channel->scanned = max_u64(channel->scanned, position);
+	skip_scan(m, channel, position);
 	channel->clock_ms = clock_ms;
 	channel->membership_hash = channel->polled_membership_hash;
 	channel->answered_us = channel->polled_us;
@@ -287,7 +304,7 @@ static void on_cut(struct mesh *m, struct worker_channel *channel, struct wire *
 	uint64_t number = wire_u64(in), position = wire_u64(in);
 	channel->cut = wire_cut_id(in);
 	channel->vectors_lsn = channel->cut_lsn = wire_u64(in);
-	(void)wire_require(in, m->causal != NULL && channel->is_ready);
+	(void)wire_require(in, channel->is_ready);
 	while (in->left > 0) {
 		struct vector v;
 		unsigned p = read_partition(channel, in);
@@ -298,7 +315,11 @@ static void on_cut(struct mesh *m, struct worker_channel *channel, struct wire *
 	}
 	if (in->is_bad)
 		return;
-	channel->scanned = max_u64(channel->scanned, position);
+	skip_scan(m, channel, position);
+	if (m->causal == NULL) {
+		group_on_shard_cut(m, channel, number);
+		return;
+	}
 	channel->committed_done = load_acquire(&channel->page->replica.committed_done);
 	channel->committed = max_u64(channel->committed, position);
 	causal_on_shard_cut(m, channel, number, position);
@@ -319,6 +340,7 @@ static void on_refused(struct mesh *m, struct worker_channel *channel, struct wi
 		return;
 	}
 	causal_note_refusal(m);
+	group_note_refusal(m, p);
 	/* A gap is the echo of an earlier refusal: these deltas were already on their way. */
 	if (refusal == REFUSAL_GAP)
 		repair_cancel(m, p);
@@ -370,7 +392,7 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 		on_cut(m, channel, &in);
 		break;
 	case WORKER_ROUND_DECLINED:
-		causal_on_declined(m, &in);
+		(m->causal != NULL ? causal_on_declined : group_on_declined)(m, &in);
 		break;
 	case WORKER_DROPPED:
 		release_on_dropped(m, channel, &in);

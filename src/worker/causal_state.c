@@ -1,7 +1,6 @@
 /* What the lower layers ask about causal mode; causal.c applies the rounds. */
 #include "causal_state.h"
 
-#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/store/gate.h"
 #include "crossshard/bell.h"
 
@@ -14,8 +13,6 @@ static uint64_t bound(void *context)
 const struct round_host *causal_host(struct worker *w)
 {
 	static struct round_host host = { .bound = bound };
-	if (!cluster_mode(&w->settings).has_rounds)
-		return NULL;
 	for (unsigned i = 0; i < w->shards; i++)
 		host.pages[i] = i == w->index ? w->page : w->peers[i].page;
 	host.context = w;

@@ -143,6 +143,7 @@ void replication_start(struct worker *w)
 		.unite_schemas = schema_unite,
 		.has_lost_writes = w->page->has_lost_writes,
 		.is_strong = cluster_mode(s).has_consensus,
+		.has_gate = cluster_mode(s).has_rounds,
 		.read_wal = log_read_tail,
 		.context = w,
 	};

@@ -44,10 +44,11 @@ def crash_with_unsent(old, *commands):
 class Failover:
     """Of two nodes, both lead while they are apart, so the former primary can take its time to write."""
 
-    def __init__(self, make_mesh, *before, shards=(2, 3), **options):
+    def __init__(self, make_mesh, *before, shards=(2, 3), prepare=lambda node: None, **options):
         self.mesh = make_mesh(shards, relayed=True, writers="primary", **options)
         self.old = primary_of(self.mesh)
         self.new, = (node for node in self.mesh if node is not self.old)
+        prepare(self.old)
         run(self.old, ("SET", "first", 1), *before)
         confirm(self.old, 1)
         self.mesh.partition([self.old], [self.new])
@@ -354,3 +355,15 @@ def test_cluster_mode(make_mesh):
     await_event("the slot is back with the job", read_on_old, every=0.05)
     assert call(old, "EXISTS", "{t}session", "{t}other") == 0
     assert saved(new) == [["SET {t}session two", "SET {t}other 1"]]
+
+
+def test_a_replica_shows_no_part_of_a_transaction(make_mesh):
+    mesh = make_mesh([2, 2], writers="primary")
+    primary = primary_of(mesh)
+    replica, = (node for node in mesh if node is not primary)
+    keys = [f"k{i}" for i in range(8)]  # on all shards
+    with connection(primary.port) as writer, connection(replica.port) as reader:
+        for round_ in range(100):
+            assert ask(writer, "MSET", *(word for key in keys for word in (key, round_))) == "OK"
+            while (found := set(ask(reader, "MGET", *keys))) != {str(round_)}:
+                assert len(found) == 1

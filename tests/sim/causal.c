@@ -134,7 +134,7 @@ static bool is_lost(unsigned write)
 
 static void check_causality(struct node *n)
 {
-	if (has_timed_out || causal_is_gated(n) || sim.is_strong)
+	if (!sim.checks_causality || has_timed_out || causal_is_gated(n) || sim.is_strong)
 		return;
 	struct view *v = look_at(n);
 	for (unsigned i = 0; i < sim.writes; i++) {
@@ -199,7 +199,7 @@ const struct round_host *causal_host(struct node *n)
 	*host = (struct round_host){ .bound = bound, .context = n };
 	for (unsigned i = 0; i < n->shards; i++)
 		host->pages[i] = n->worker[i].h.sh.page;
-	return sim.is_causal ? host : NULL;
+	return host;
 }
 
 bool causal_is_gated(const struct node *n)
@@ -232,17 +232,14 @@ static void apply_round(struct worker *w)
 void causal_admit_part(struct worker *w)
 {
 	uint64_t key;
-	if (sim.is_causal && round_check(w->replica, &key) == ROUND_DECIDED &&
-	    key < w->node->cross.key)
+	if (round_check(w->replica, &key) == ROUND_DECIDED && key < w->node->cross.key)
 		apply_round(w);
 }
 
 void causal_admit(struct worker *w)
 {
 	uint64_t key;
-	if (!sim.is_causal)
-		return;
-	if (has_part_to_run(w))
+	if (sim.is_causal && has_part_to_run(w))
 		workload_end_cross_shard(w->node);
 	if (round_check(w->replica, &key) == ROUND_DECIDED)
 		apply_round(w);
@@ -250,8 +247,6 @@ void causal_admit(struct worker *w)
 
 void causal_turn(struct worker *w)
 {
-	if (!sim.checks_causality)
-		return;
 	struct node *n = w->node;
 	struct view *v = &views[n->index];
 	const struct shardpage *page = w->h.sh.page;

@@ -107,6 +107,7 @@ static void start_worker(struct worker *w)
 					       .host = causal_host(w->node),
 					       .mono_ms = mono_ms,
 					       .is_strong = sim.is_strong,
+					       .has_gate = sim.is_causal,
 					       .has_lost_writes = w->has_lost_writes,
 					       .piece_bytes = sim.piece_bytes,
 					       .may_grow_backlog = sim.may_grow_backlog,

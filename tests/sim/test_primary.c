@@ -6,6 +6,8 @@
 #include <stdio.h>
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/crdt/history.h"
+#include "bulkhead/store/replicated.h"
 #include "../unit/test_child.h"
 #include "../unit/test_base.h"
 #include "causal.h"
@@ -519,6 +521,28 @@ static void elect_a_lagging_node(void)
 }
 
 /* The old primary still has the quorum, and learns of the new record through node 3. */
+/* The first successor's workers are too slow to mark its term, and it gives the role up. */
+static void hand_over_before_leading(void)
+{
+	start_with_a(3);
+	node_kill_gossip(a, 60 * SECOND);
+	EACH_NODE (n)
+		EACH_WORKER (w, n)
+			w->resume_us = sim.now_us + SECOND;
+	sim_run(900 * MS);
+	struct node *named = node_status(b)->primary.own.partitions > 0 ? b : c;
+	ck_assert(node_status(named)->primary.own.partitions > 0 && primary_of(0) == NULL);
+	primaries.host[named->index].is_stopping = true;
+	named->worker[0].resume_us = sim.now_us + 3 * SECOND;
+	sim_run(3 * SECOND);
+	struct node *n = primary_of(0);
+	ck_assert(n != NULL && n != named);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		ck_assert(vector_term(replicated_vector(&node_worker(n, p)->h.sh, p)) != 0);
+	primaries.host[named->index].is_stopping = false;
+	finish(2);
+}
+
 static void force_beside_a_primary(void)
 {
 	start_with_a(3);
@@ -842,6 +866,7 @@ static void (*const cases[])(void) = {
 	forget_two_handovers,
 	hand_over_back_and_forth,
 	resume_beside_a_dead_shard,
+	hand_over_before_leading,
 };
 
 START_TEST(test_primary_cases)

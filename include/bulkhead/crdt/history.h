@@ -18,7 +18,8 @@
 
 #include "bulkhead/crdt/delta.h"
 
-/* Added to the membership in WORKER_VECTORS by a worker that knows the messages about this. */
+/* Added to the membership in WORKER_VECTORS by a worker that knows the messages about this, and
+ * takes WORKER_ROUND in every mode. */
 enum { WORKER_KNOWS_HISTORY = 64 };
 
 /* A cluster that has a member with this id marks no terms. */

@@ -24,11 +24,12 @@ struct replica_config {
 	bool may_grow_backlog; /* for a large transaction */
 	/* How long history is kept, at most, for a member that is unreachable. */
 	uint64_t expire_hold_ms;
-	const struct round_host *host; /* in causal and strong mode; else NULL */
+	const struct round_host *host; /* NULL: it takes no WORKER_ROUND */
 	uint64_t (*mono_ms)(void);     /* NULL: stamps follow every step of the clock */
 	/* schema_unite(), for concurrent changes of an index. NULL: one replaces the other. */
 	bool (*unite_schemas)(struct arg stored, struct arg other, struct buf *out);
 	bool is_strong;
+	bool has_gate;        /* in causal and strong mode, where every merge is in a round */
 	bool has_lost_writes; /* recovery has dropped durable ones */
 	/* For state sync (crdt/copy.h); 0: the default. The size of a piece, at most PIECE_BYTES,
 	 * and how long a copy that was broken off waits to be continued. */

@@ -1,4 +1,5 @@
-/* Rounds: how the shards of a node in causal mode act together (tests/model/round.pml).
+/* Rounds: how the shards of a node act together (tests/model/round.pml). In causal and strong mode
+ * they merge only so. In eventual mode a replica uses a round for the parts of a transaction.
  *
  * Gossip sends every worker a WORKER_ROUND with its share of the peers' writes. The worker stages
  * it in the shardpage and goes on serving clients. Once all shards have staged it, the round is
@@ -28,6 +29,23 @@ static inline struct cut_id wire_cut_id(struct wire *in)
 {
 	const uint64_t term = wire_u64(in);
 	return (struct cut_id){ term, wire_u64(in) };
+}
+
+/* The fields of WORKER_ROUND that precede its items. */
+struct round_head {
+	uint64_t number, verifies;
+	bool closes;
+	struct cut_id cut;
+	uint64_t leads;
+};
+
+static inline void round_put_head(struct buf *out, const struct round_head *head)
+{
+	wire_put_u64(out, head->number);
+	wire_put_u64(out, head->verifies);
+	wire_put_u8(out, head->closes);
+	wire_put_cut_id(out, head->cut);
+	wire_put_u64(out, head->leads);
 }
 
 /* The node around a replica. It must outlive the replica. */

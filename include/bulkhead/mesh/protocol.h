@@ -28,6 +28,8 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 #define PEER_HELLO_DIFFS (PEER_HELLO_LANES >> 8)
 /* Likewise if it answers PEER_UNSENT_ASK. */
 #define PEER_HELLO_UNSENT (PEER_HELLO_LANES >> 12)
+/* Likewise if it answers PEER_PARTS_ASK, and takes every enum peer_item. */
+#define PEER_HELLO_PARTS (PEER_HELLO_LANES >> 14)
 
 /* Longest message before and after the handshake. */
 #define PEER_HANDSHAKE_MAX (32ull << 10)
@@ -183,6 +185,10 @@ enum peer_type {
 	PEER_UNSENT_ASK = 96,
 	/* That number, enum unsent_extent u8, and the unsent writes to the asked partitions. */
 	PEER_UNSENT,
+	/* With PEER_HELLO_PARTS (src/mesh/state/whole.h). No fields; one at a time. */
+	PEER_PARTS_ASK,
+	/* Is_unknown u8; then partition u8 and vector for each whose parts have changed. */
+	PEER_PARTS,
 	/* Partition u8 and vector for each whose unsent writes the receiver is to drop. */
 	PEER_UNSENT_SAVED = 104,
 };
@@ -204,7 +210,12 @@ enum peer_claim {
 /* Added to the replication factor in PEER_HELLO. Strong mode sets both. */
 enum { PEER_HELLO_CAUSAL = 128, PEER_HELLO_STRONG = 64 };
 
-enum peer_item { PEER_ITEM_DELTA, PEER_ITEM_PUBLISH };
+enum peer_item {
+	PEER_ITEM_DELTA,
+	PEER_ITEM_PUBLISH,
+	PEER_ITEM_PART,     /* a live delta of a transaction on several partitions */
+	PEER_ITEM_DISORDER, /* empty: the batch has replayed deltas, or live ones were skipped */
+};
 
 enum peer_bye {
 	PEER_BYE_FAILED,

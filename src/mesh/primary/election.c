@@ -28,6 +28,8 @@
 #include "state/lookup.h"
 #include "sync/definitions.h"
 #include "sync/late/terms.h"
+#include "sync/whole/group.h"
+#include "sync/whole/parts.h"
 #include "util/events.h"
 
 enum {
@@ -85,6 +87,21 @@ static bool lags_behind(const struct mesh *m, const struct peer_link *l, unsigne
 	return elapsed_us(m, l->report.target[p].since_us) > LAG_MAX_US;
 }
 
+/* If every shard of every member is heard, the node gets the other parts before it leads, or else
+ * they no longer exist. */
+bool election_lacks_parts(const struct mesh *m)
+{
+	const bool is_forced = is_primary(m, 0) && leader_of(m, 0)->reason == REASON_FORCED;
+	bool hears_all = m->primary.heard >= members_count(m);
+	if (!parts_are_torn(m) || is_forced || !partset_is_empty(&m->primary.active))
+		return false;
+	for (unsigned i = 0; i < m->links; i++) {
+		for (unsigned shard = 0; shard < m->link[i]->stream->remote.shards; shard++)
+			hears_all &= !m->link[i]->report.shard[shard].is_stalled;
+	}
+	return !hears_all && !FAULT_BREAKS("whole.lead");
+}
+
 /* Returns the partitions that this node could lead now. */
 static struct partset find_ready(const struct mesh *m)
 {
@@ -103,6 +120,8 @@ static struct partset find_ready(const struct mesh *m)
 		return none;
 	/* A member with the old placement rule may still be the primary (rule_change.c). */
 	if (m->members.table.rule_change.refuses_writes)
+		return none;
+	if (election_lacks_parts(m))
 		return none;
 	/* That peer would wait for this node to take over. */
 	if (priority_is_misread(m))
@@ -373,6 +392,8 @@ static void activate(struct mesh *m)
 	/* The clients of a sole primary expect it to write every key. */
 	if (partset_is_empty(&confirmed) ||
 	    (!pr->is_spread && !partset_equals(&confirmed, &waiting)))
+		return;
+	if (!group_is_idle(m) || election_lacks_parts(m))
 		return;
 	PARTSET_EACH (p, &confirmed) {
 		if (leader_of(m, p)->instance == m->self.instance ? !may_succeed(m, p)

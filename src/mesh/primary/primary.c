@@ -248,6 +248,10 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 	else if (!partset_is_empty(&pr->vacant) &&
 		 priority_bars_all_heard(m, partset_next(&pr->vacant, 0)))
 		snprintf(text, MESH_ERROR_SIZE, ALL_BARRED_ADVICE);
+	else if ((!partset_is_empty(&pr->vacant) || p < BH_PARTITIONS) && election_lacks_parts(m))
+		snprintf(text, MESH_ERROR_SIZE,
+			 "this node may have half of a transaction: start the former primary, or "
+			 "run cluster failover --force");
 	else if (!partset_is_empty(&pr->vacant))
 		snprintf(text, MESH_ERROR_SIZE,
 			 "%u partitions have no primary: no node that holds them is ready",

@@ -33,6 +33,7 @@
 #include "state/primary.h"
 #include "state/spool.h"
 #include "state/subscribers.h"
+#include "state/whole.h"
 #include "util/containers.h"
 
 enum {
@@ -160,7 +161,7 @@ struct cursor {
 	uint64_t pushed_ms;  /* own deltas stamped earlier have been passed */
 	uint64_t limit;      /* causal mode: the position of the last cut sent, + 1; else 0 */
 	uint64_t blocked_us; /* since when it waits for the disk or another shard, or 0 */
-	uint64_t split_end;  /* durable transactions before this position may leave in parts */
+	bool has_skipped;    /* writes, since the last batch */
 	struct frame live_frame, replayed_frame;
 };
 
@@ -328,6 +329,7 @@ struct peer_link {
 	struct link_definition_acks definition_acks;
 	struct link_unsent unsent;
 	struct stored_vector saved[BH_PARTITIONS]; /* by PEER_UNSENT_SAVED */
+	struct link_parts parts;
 };
 
 /* The state or piece that a worker is making for a peer. */
@@ -385,7 +387,7 @@ struct worker_channel {
 	struct fifo copy_requests; /* messages that wait for the worker */
 	unsigned copy_unanswered;
 	struct disk_job_seen disk_job[COPIER_KINDS];
-	uint64_t deferred_bytes; /* causal mode: counts as unsent output */
+	uint64_t deferred_bytes; /* for a round; they count as unsent output */
 };
 
 struct repair {
@@ -488,6 +490,8 @@ struct mesh {
 	struct load load;
 	struct primary primary;
 	struct late late;
+	struct parts parts;
+	struct group group;
 	struct spool spool;
 	uint64_t piece_us; /* when a piece of a delta last went to a worker */
 	struct offsets offsets;

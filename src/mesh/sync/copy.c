@@ -22,6 +22,7 @@
 #include "sync/late/terms.h"
 #include "sync/repair.h"
 #include "sync/spool.h"
+#include "sync/whole/group.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 
@@ -287,6 +288,7 @@ void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct w
 	if (stage == DIFF_HELD) {
 		(void)wire_require(in, adopt(m, r->source, wire_take(&rest, rest.left)));
 	} else {
+		group_note_bypass(m, r->source);
 		repair_note_state(m, r->source, p);
 		repair_cancel(m, p);
 	}

@@ -23,6 +23,8 @@
 #include "sync/late/terms.h"
 #include "sync/repair.h"
 #include "sync/spool.h"
+#include "sync/whole/group.h"
+#include "sync/whole/parts.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 
@@ -64,7 +66,8 @@ static bool feed(struct mesh *m, struct peer_link *l, const struct delta *delta,
 	}
 	/* Refusing an overlap is left to the worker. */
 	if (verdict == VERDICT_OVERLAP ||
-	    (verdict == VERDICT_USABLE && !causal_defer(m, WORKER_DELTAS, bytes)))
+	    (verdict == VERDICT_USABLE && !causal_defer(m, WORKER_DELTAS, bytes) &&
+	     !group_defer_delta(m, l, delta, bytes)))
 		channel_put_delta(part->channel, bytes);
 	if (verdict == VERDICT_USABLE) {
 		stored_add(&part->fed, &delta->span);
@@ -74,13 +77,15 @@ static bool feed(struct mesh *m, struct peer_link *l, const struct delta *delta,
 	return true;
 }
 
-static bool on_delta(struct mesh *m, struct peer_link *l, struct slice bytes)
+static bool on_delta(struct mesh *m, struct peer_link *l, struct slice bytes, bool is_part)
 {
 	struct delta delta;
 	if (!delta_decode(bytes, &delta))
 		return false;
 	if (!partset_has(&m->ownership.wants, delta.partition) || !takes_writes_from(m, l))
 		return true;
+	if (is_part)
+		parts_on_part(l, &delta);
 	struct fifo *held = &l->inbox.held[delta.partition];
 	uint64_t before = fifo_len(held);
 	if (before > 0 || !feed(m, l, &delta, bytes)) {
@@ -97,7 +102,8 @@ static bool on_publish(struct mesh *m, struct peer_link *l, struct slice bytes)
 	if (!takes_writes_from(m, l))
 		return true;
 	struct worker_channel *channel = m->partition[bytes.ptr[0]].channel;
-	if (!causal_on_publish(l, bytes) && channel_has_room(channel, OUTPUT_BYTES_MAX))
+	if (!causal_on_publish(l, bytes) && channel_has_room(channel, OUTPUT_BYTES_MAX) &&
+	    !group_defer_message(m, bytes))
 		channel_put(channel, WORKER_PUBLISH, bytes);
 	return true;
 }
@@ -107,8 +113,10 @@ void inbox_on_batch(struct mesh *m, struct peer_link *l, struct wire *in)
 	while (in->left > 0) {
 		unsigned item = wire_u8(in);
 		struct slice bytes = wire_bytes(in);
-		if (item == PEER_ITEM_DELTA)
-			(void)wire_require(in, on_delta(m, l, bytes));
+		if (item == PEER_ITEM_DELTA || item == PEER_ITEM_PART)
+			(void)wire_require(in, on_delta(m, l, bytes, item == PEER_ITEM_PART));
+		else if (item == PEER_ITEM_DISORDER)
+			parts_note_disorder(l);
 		else
 			(void)wire_require(in,
 					   item == PEER_ITEM_PUBLISH && on_publish(m, l, bytes));
@@ -153,7 +161,7 @@ static void release_queue(struct mesh *m, struct peer_link *l, unsigned p)
 /* The held deltas may be the rest of a transaction, and the peer a primary that has failed. */
 void inbox_close(struct mesh *m, struct peer_link *l)
 {
-	l->inbox.is_draining = has_sole_primary(m) && m->causal == NULL;
+	l->inbox.is_draining = parts_apply(m);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (l->inbox.is_draining)
 			release_queue(m, l, p);
@@ -186,7 +194,7 @@ static bool has_recent_pieces(const struct mesh *m)
 
 bool inbox_expects_stubs(const struct mesh *m)
 {
-	uint64_t waiting = m->causal != NULL ? m->causal->pending.bytes : 0;
+	uint64_t waiting = m->causal != NULL ? m->causal->pending.bytes : m->group.bytes;
 	for (unsigned i = 0; i < m->links; i++)
 		waiting += m->link[i]->inbox.held_bytes;
 	return waiting > 0 || has_recent_pieces(m);

@@ -155,7 +155,8 @@ static bool ask_peers(struct mesh *m)
 		if (reach_hears(m, l))
 			are_held &= l->messages.confirmed == number && !causal_queues_messages(l);
 	}
-	return are_held && !causal_defers_messages(m);
+	return are_held && !causal_defers_messages(m) && m->group.bytes == 0 &&
+	       m->group.stage != GROUP_IN_ROUND;
 }
 
 /* Returns true once each worker has handled all that it was sent by that time. */

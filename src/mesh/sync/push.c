@@ -8,6 +8,7 @@
  * half of it on the peer. Every shard runs cross-shard transactions in key order, so the one with
  * the lowest key can always bring all its participants' cursors to its parts. A primary of all keys
  * sends durable transactions in one message too, since its successor does not wait for its return.
+ * It marks their parts, and says when its stream has left that order (whole/parts.c).
  *
  * A large transaction is sent in two passes. The first reads its deltas from the backlog in pieces,
  * as the link has room, and leaves the cursor alone. The second is the ordinary one, with stubs in
@@ -20,6 +21,7 @@
 
 #include "bulkhead/store/channels.h"
 #include "bulkhead/store/tx.h"
+#include "sync/whole/parts.h"
 #include "transport/channel.h"
 #include "transport/flow.h"
 #include "util/containers.h"
@@ -27,8 +29,6 @@
 /* Most backlog bytes to pass in one step, sent or not. */
 enum { PASS_BYTES_MAX = 4 * WINDOW_BYTES };
 enum { BATCH_BYTES_MIN = CHUNK_BYTES / 16 };
-/* How long a transaction waits for a crashed shard's part once another node is the primary. */
-enum { RECOVERY_US = 60 * 1000 * 1000 };
 /* A transaction whose deltas on one shard take more leaves in pieces. */
 enum { WHOLE_FRAME_BYTES_MAX = 1 << 20, DELTA_PIECE_BYTES = 64 << 10 };
 /* A peer that merges large deltas more slowly than this counts as stalled. */
@@ -52,6 +52,7 @@ struct batch {
 	size_t begin;
 	uint64_t passed;
 	uint64_t room;
+	bool marks_parts, has_disorder;
 	struct reader *reader; /* by shard */
 	struct buf head, part; /* of the piece that is being made */
 };
@@ -139,6 +140,7 @@ static const struct backlog_record *peek(struct reader *r)
 			/* Overwritten. Live deltas after a gap are useless: the peer will pull. */
 			uint64_t oldest = load_acquire(&channel->page->replica.begin);
 			bool continues = c->replay_end != 0 && oldest > c->position;
+			c->has_skipped = true;
 			c->position = continues ? oldest : channel->committed;
 			c->live = max_u64(c->live, c->position);
 			c->published = max_u64(c->published, c->position);
@@ -288,10 +290,11 @@ static bool send_pieces(struct batch *b, struct reader *r)
 	return f->next >= f->end;
 }
 
-static void put_stub(struct batch *b, const struct delta *delta, uint64_t length)
+static void put_stub(struct batch *b, enum peer_item item, const struct delta *delta,
+		     uint64_t length)
 {
 	struct link_push *push = &b->link->push;
-	wire_put_u8(b->out, PEER_ITEM_DELTA);
+	wire_put_u8(b->out, item);
 	delta_put_piece(b->out, delta->head, length, length, (struct slice){ 0 });
 	push->merging_us =
 		max_u64(push->merging_us, b->m->now.mono_us) + length / MERGED_BYTES_PER_US;
@@ -311,15 +314,35 @@ static bool suits_peer(const struct peer_link *l, const struct backlog_record *r
 	       (delta_decode(record->payload, &delta) && !delta_has_reference(&delta));
 }
 
+static void put_disorder(struct batch *b)
+{
+	if (!b->marks_parts || b->has_disorder)
+		return;
+	b->has_disorder = true;
+	wire_put_u8(b->out, PEER_ITEM_DISORDER);
+	wire_put_bytes(b->out, (struct slice){ 0 });
+}
+
+static enum peer_item item_of(const struct batch *b, const struct reader *r)
+{
+	const struct frame *f = frame_at(r->cursor);
+	if (!is_delta(&r->head))
+		return PEER_ITEM_PUBLISH;
+	const bool is_part = r->head.shards != 0 || f->end - f->begin > r->head.bytes;
+	return is_part && b->marks_parts ? PEER_ITEM_PART : PEER_ITEM_DELTA;
+}
+
 static void put_record(struct batch *b, struct reader *r)
 {
 	const struct backlog_record *record = &r->head;
 	struct delta delta;
+	if (r->cursor->position < r->cursor->live || record->kind == BACKLOG_MERGED)
+		put_disorder(b);
 	if (is_delta(record) && frame_at(r->cursor)->is_large) {
 		if (delta_decode(record->payload, &delta))
-			put_stub(b, &delta, record->payload_bytes);
+			put_stub(b, item_of(b, r), &delta, record->payload_bytes);
 	} else if (suits_peer(b->link, record)) {
-		wire_put_u8(b->out, is_delta(record) ? PEER_ITEM_DELTA : PEER_ITEM_PUBLISH);
+		wire_put_u8(b->out, item_of(b, r));
 		wire_put_bytes(b->out, record->payload);
 	}
 }
@@ -343,6 +366,7 @@ static void take(struct batch *b, struct reader *r)
 	}
 	if (sends)
 		put_record(b, r);
+	c->has_skipped |= record->kind == BACKLOG_OMITTED;
 	c->position += r->head_bytes;
 	c->live = max_u64(c->live, c->position);
 	c->published = max_u64(c->published, c->position);
@@ -402,17 +426,12 @@ static bool take_cross_shard(struct batch *b, uint64_t key, uint64_t shards)
 	return b->passed != before;
 }
 
-/* A shard that is down must not hold up the durable writes of the others for good. */
-static bool may_split(const struct batch *b, struct reader *r)
+/* A shard that is down must not hold up the durable writes of the others, unless a successor would
+ * then be left with a part of a transaction. */
+static bool may_split(const struct batch *b, const struct reader *r)
 {
-	struct cursor *c = r->cursor;
-	if (r->head.lsn >= r->durable_lsn)
-		return false;
-	const uint64_t limit_us = b->m->crashes.abandoned_shards != 0 ? RECOVERY_US : STALL_US;
-	if (c->blocked_us != 0 && elapsed_us(b->m, c->blocked_us) > limit_us)
-		c->split_end = r->channel->committed;
-	return !has_sole_primary(b->m) || b->m->causal != NULL ||
-	       c->position < max_u64(c->live, c->split_end);
+	return r->head.lsn < r->durable_lsn &&
+	       (!parts_apply(b->m) || r->cursor->position < r->cursor->live);
 }
 
 /* Returns false if the record at the cursor has to wait. */
@@ -532,11 +551,17 @@ void push_send(struct mesh *m, struct peer_link *l)
 		};
 	}
 	struct batch b = { .m = m, .link = l, .out = link_out(l), .reader = reader };
+	b.marks_parts = parts_are_shared(m, l);
 	b.room = max_u64(flow_room(l), BATCH_BYTES_MIN);
 	size_t len_before = b.out->len;
 	b.begin = peer_begin(b.out, PEER_BATCH);
 	size_t len_empty = b.out->len;
 	fill(&b);
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (l->push.cursor[i].has_skipped)
+			put_disorder(&b);
+		l->push.cursor[i].has_skipped = false;
+	}
 	buf_free(&b.head);
 	buf_free(&b.part);
 	if (is_full(&b))

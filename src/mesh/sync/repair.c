@@ -26,6 +26,7 @@
 #include "sync/late/terms.h"
 #include "sync/spool.h"
 #include "sync/transfer.h"
+#include "sync/whole/group.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 #include "util/events.h"
@@ -208,11 +209,13 @@ void repair_note_state(struct mesh *m, struct peer_link *l, unsigned p)
 		clear_needs_state(m->link[i], p);
 }
 
-void repair_feed_state(struct mesh *m, const struct vector *v, struct buf *state)
+void repair_feed_state(struct mesh *m, struct peer_link *l, const struct vector *v,
+		       struct buf *state)
 {
 	const unsigned p = (uint8_t)state->data[0];
 	struct mesh_partition *part = &m->partition[p];
-	if (!causal_defer(m, WORKER_STATE_PUT, slice_of_buf(state)))
+	if (!causal_defer(m, WORKER_STATE_PUT, slice_of_buf(state)) &&
+	    (l == NULL || !group_defer_state(m, l, slice_of_buf(state))))
 		channel_put_state(part->channel, state);
 	part->channel->wants_poll = true;
 	stored_join(&part->fed, v);
@@ -239,7 +242,7 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 	if (vector_includes(stored_get(&part->fed), &v) && !replace_is_due(m, p))
 		return true;
 	if (!late_takes_state(m, l, &v, state))
-		repair_feed_state(m, &v, state);
+		repair_feed_state(m, l, &v, state);
 	return true;
 }
 
@@ -423,6 +426,11 @@ void repair_step(struct mesh *m)
 	unsigned states = 0;
 	struct partset lagging = { 0 };
 	m->is_repair_due = false;
+	PARTSET_EACH (p, &m->group.dropped) {
+		if (m->partition[p].repair.stage != REPAIR_STATE)
+			repair_cancel(m, p);
+	}
+	m->group.dropped = (struct partset){ 0 };
 	PARTSET_EACH (p, &m->paused)
 		review_pause(m, p);
 	PARTSET_EACH (p, &m->holding)

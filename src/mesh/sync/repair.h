@@ -13,8 +13,10 @@ void repair_hold_deltas(struct mesh *m, unsigned p, uint64_t state_bytes);
 void repair_release_deltas(struct mesh *m, unsigned p);
 /* Returns false if the state is malformed. May take over its memory. */
 bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state);
-/* Passes a state with that vector to its worker. May take over its memory. */
-void repair_feed_state(struct mesh *m, const struct vector *v, struct buf *state);
+/* Passes a state with that vector to its worker. May take over its memory. `l` is its source, or
+ * NULL for one that has been judged. */
+void repair_feed_state(struct mesh *m, struct peer_link *l, const struct vector *v,
+		       struct buf *state);
 /* Begins to replace the partition with the peer's copy, even if it lacks no write. Returns false
  * if it cannot now. It has ended when `is_replacement` is false again. */
 bool repair_replace(struct mesh *m, unsigned p, struct peer_link *l);

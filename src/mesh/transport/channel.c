@@ -32,6 +32,27 @@ bool channels_have_reported(const struct mesh *m)
 	return true;
 }
 
+bool channels_have_settled(struct mesh *m, uint64_t since_us, uint64_t *round)
+{
+	bool have_answered = true, is_decided = true, is_applied = true;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		struct worker_channel *channel = &m->channel[i];
+		bool is_current = channel->is_ready && channel->polled_us >= since_us;
+		channel->wants_poll |= !is_current;
+		have_answered &= is_current && !channel->is_polling;
+	}
+	if (!have_answered)
+		return false;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		uint64_t staged = load_acquire(&m->channel[i].page->round.staged);
+		is_decided &= staged == load_acquire(&m->channel[0].page->round.staged);
+		is_applied &= !shardpage_is_in_round(m->channel[i].page);
+		*round = max_u64(*round, staged);
+	}
+	wake_in(m, BATCH_US);
+	return !is_decided || is_applied;
+}
+
 uint64_t channel_durable_lsn(const struct worker_channel *channel)
 {
 	bool has_wal = atomic_load_explicit(&channel->page->log.number, memory_order_acquire) != 0;
@@ -126,6 +147,14 @@ void channel_put(struct worker_channel *channel, enum worker_message type, struc
 	size_t begin = worker_message_begin(out, type);
 	buf_append(out, fields.ptr, fields.len);
 	wire_end_section(out, begin);
+}
+
+bool state_is_reference(struct slice state)
+{
+	struct wire in = wire_of(state);
+	struct vector v;
+	(void)wire_u8(&in);
+	return wire_vector(&in, &v) && in.left == sizeof(uint64_t);
 }
 
 /* The shorter of the state and the queued output is copied into the buffer of the other. */

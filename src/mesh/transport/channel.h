@@ -7,6 +7,8 @@ void channel_put_delta(struct worker_channel *channel, struct slice delta);
 void channel_put(struct worker_channel *channel, enum worker_message type, struct slice fields);
 /* Completes the message that channel_put_delta() has begun, if any. */
 void channel_end_batch(struct worker_channel *channel);
+/* Returns true for a state that only names a copy or a diff in the worker. */
+bool state_is_reference(struct slice state);
 /* May take over the memory of `state`. The caller frees what is left. */
 void channel_put_state(struct worker_channel *channel, struct buf *state);
 /* Returns the LSN before which the WAL is durable. */
@@ -14,6 +16,9 @@ uint64_t channel_durable_lsn(const struct worker_channel *channel);
 /* Returns true if what the worker has published so far may leave only once it is durable. */
 bool channel_sends_only_durable(const struct mesh *m, const struct worker_channel *channel);
 bool channels_have_reported(const struct mesh *m);
+/* Returns true once a round that was abandoned before that time has been applied everywhere, or
+ * never will be. Raises *round to the highest number that a shard has staged. */
+bool channels_have_settled(struct mesh *m, uint64_t since_us, uint64_t *round);
 /* Returns true while the worker's disk is too far behind for more pieces of a state sync. */
 bool channel_waits_for_disk(const struct mesh *m, struct worker_channel *channel);
 /* Reads a backlog record, and some later ones for backlog_next(), into the channel's `chunk`. Of

@@ -73,15 +73,6 @@ void pending_choose_limit(struct mesh *m)
 	pending->limit = is_high ? pending->high_limit : pending->low_limit;
 }
 
-/* Returns true for a state that only names a copy or a diff in the worker. */
-static bool is_reference(struct slice state)
-{
-	struct wire in = wire_of(state);
-	struct vector v;
-	(void)wire_u8(&in);
-	return wire_vector(&in, &v) && in.left == sizeof(uint64_t);
-}
-
 /* A diff is for the partition as the worker has it, without the deltas that wait here. */
 static void move_to_front(struct buf *items, size_t begin)
 {
@@ -101,7 +92,7 @@ bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 	size_t before = items->len;
 	wire_put_u8(items, type);
 	wire_put_bytes(items, item);
-	if (type == WORKER_STATE_PUT && m->consensus == NULL && is_reference(item))
+	if (type == WORKER_STATE_PUT && m->consensus == NULL && state_is_reference(item))
 		move_to_front(items, before);
 	pending->bytes += items->len - before;
 	if (items->len > pool_rule(POOL_CAUSAL_PENDING)->bytes_max)
@@ -254,6 +245,7 @@ void pending_review_states(struct mesh *m)
 const struct vector *causal_goal(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	const struct stored_vector *target = &l->report.target[p].vector;
-	bool awaits_cut = m->causal != NULL && stored_includes(&m->partition[p].fed, target);
+	const bool awaits_cut = (m->causal != NULL || m->group.bytes > 0) &&
+				stored_includes(&m->partition[p].fed, target);
 	return stored_get(awaits_cut ? &l->report.latest[p] : target);
 }

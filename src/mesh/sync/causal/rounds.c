@@ -154,31 +154,8 @@ bool causal_send_final_cut(struct mesh *m)
 void causal_on_declined(struct mesh *m, struct wire *in)
 {
 	uint64_t number = wire_u64(in);
-	if (wire_require(in, m->causal != NULL) && number == m->causal->round.number)
+	if (number == m->causal->round.number)
 		causal_abandon_round(m);
-}
-
-/* Returns true once the abandoned round has been applied everywhere, or never will be. */
-static bool has_settled(struct mesh *m)
-{
-	struct round *round = &m->causal->round;
-	bool have_answered = true, is_decided = true, is_applied = true;
-	for (unsigned i = 0; i < m->self.shards; i++) {
-		struct worker_channel *channel = &m->channel[i];
-		bool is_current = channel->is_ready && channel->polled_us >= round->since_us;
-		channel->wants_poll |= !is_current;
-		have_answered &= is_current && !channel->is_polling;
-	}
-	if (!have_answered)
-		return false;
-	for (unsigned i = 0; i < m->self.shards; i++) {
-		uint64_t staged = load_acquire(&m->channel[i].page->round.staged);
-		is_decided &= staged == load_acquire(&m->channel[0].page->round.staged);
-		is_applied &= !shardpage_is_in_round(m->channel[i].page);
-		round->number = max_u64(round->number, staged);
-	}
-	wake_in(m, BATCH_US);
-	return !is_decided || is_applied;
 }
 
 /* ---- the start of a round ---- */
@@ -222,11 +199,13 @@ static void start(struct mesh *m)
 		struct buf *fields = &m->channel[i].chunk;
 		round->unanswered |= 1ull << i;
 		buf_clear(fields);
-		wire_put_u64(fields, round->number);
-		wire_put_u64(fields, c->gate.recoveries[i]);
-		wire_put_u8(fields, round->closes && !(c->gate.spared >> i & 1));
-		wire_put_cut_id(fields, log != NULL ? log->round_cut : (struct cut_id){ 0 });
-		wire_put_u64(fields, log != NULL ? log->round_leads : 0);
+		round_put_head(fields,
+			       &(struct round_head){
+				       .number = round->number,
+				       .verifies = c->gate.recoveries[i],
+				       .closes = round->closes && !(c->gate.spared >> i & 1),
+				       .cut = log != NULL ? log->round_cut : (struct cut_id){ 0 },
+				       .leads = log != NULL ? log->round_leads : 0 });
 		round->items += merges ? pending_take(c, i, fields) : 0;
 		if (log != NULL)
 			library_set_stage(m, fields);
@@ -291,7 +270,8 @@ void causal_step(struct mesh *m)
 		cuts_step(m, m->link[i]);
 	pending_review_states(m);
 	pending_choose_limit(m);
-	if (c->round.stage == ROUND_ABANDONED && has_settled(m))
+	if (c->round.stage == ROUND_ABANDONED &&
+	    channels_have_settled(m, c->round.since_us, &c->round.number))
 		c->round.stage = ROUND_IDLE;
 	if (c->round.stage == ROUND_IDLE) {
 		gate_step(m);

@@ -4,9 +4,10 @@
  * Deltas would replay the former primary's history in front of the clients: a job that was pushed
  * and popped there would be in its queue for a moment. A state has only the result. The states of
  * all partitions are held until the last has arrived, and judged once more just before they are
- * fed, so the parts of a transaction arrive together. If they are too large for that, they are fed
- * as they come. Clients write meanwhile, so each worker checks its ruling again as it merges. If it
- * refuses, the partition is still late, and is fetched and judged again.
+ * fed. A sole primary holds its clients from that ruling until the workers have merged, so no
+ * conflict arises between the parts of a transaction, and no reader sees some of them. If the
+ * states are too large for that, they are fed as they come. Each worker checks its ruling again as
+ * it merges. If it refuses, the partition is still late, and is fetched and judged again.
  *
  * If the list may be incomplete, the states are first fed for a survey, in which no worker merges.
  * If that finds strays (crdt/history.h), all unsent writes are merged or all are saved.
@@ -31,6 +32,7 @@
 #include "sync/late/transactions.h"
 #include "sync/late/withdraw.h"
 #include "sync/repair.h"
+#include "sync/whole/parts.h"
 #include "transport/channel.h"
 #include "util/events.h"
 
@@ -41,9 +43,21 @@ enum {
 	HELD_SHARE = 16, /* of node-memory */
 };
 
+static void set_hold(struct mesh *m, uint64_t since_us)
+{
+	m->routing.is_current &= (since_us != 0) == (m->late.holds_us != 0);
+	m->primary.is_due |= !m->routing.is_current;
+	m->late.holds_us = since_us;
+	m->late.fed_us = 0;
+	wake_in(m, 0);
+}
+
 static void end_case(struct mesh *m)
 {
 	struct late *c = &m->late;
+	if (c->holds_us != 0)
+		set_hold(m, 0);
+	m->parts.is_complete &= partset_is_empty(&c->open); /* a merge may still be running */
 	PARTSET_EACH (p, &c->open) {
 		if (m->partition[p].repair.source == c->link)
 			repair_cancel(m, p);
@@ -324,7 +338,7 @@ static void feed_states(struct mesh *m)
 		(void)wire_vector(&in, &v);
 		const bool is_due = !late_is_surveyed(c, p);
 		if (is_due)
-			repair_feed_state(m, &v, &c->state[p]);
+			repair_feed_state(m, NULL, &v, &c->state[p]);
 		buf_free(&c->state[p]);
 		if (is_due && m->causal != NULL) {
 			vectors_join(&m->causal->pending.safe, p, &v);
@@ -334,6 +348,44 @@ static void feed_states(struct mesh *m)
 	c->held = (struct partset){ 0 };
 	c->held_bytes = 0;
 	c->is_releasing = false;
+	c->fed_us = c->holds_us != 0 ? m->now.mono_us : 0;
+}
+
+/* Returns true once no client can write before the states are merged. A slow command must not keep
+ * them out for good, nor the other clients waiting. */
+static bool hold_clients(struct mesh *m)
+{
+	struct late *c = &m->late;
+	if (!has_sole_primary(m) || partset_is_empty(&m->primary.writable) ||
+	    partset_count(&c->held) < 2 || c->stray_rule == STRAYS_SURVEY)
+		return true;
+	if (c->holds_us == 0 || c->fed_us != 0) {
+		set_hold(m, m->now.mono_us);
+		c->is_drained = false;
+	}
+	if (c->is_drained)
+		return true;
+	wake_in(m, BATCH_US); /* the proxies cannot wake gossip */
+	c->is_drained =
+		(m->routing.is_current && m->primary.host.drained_version == m->routing.version) ||
+		elapsed_us(m, c->holds_us) > HANDOVER_US;
+	if (c->is_drained)
+		partset_join(&c->outdated, &c->held);
+	return c->is_drained;
+}
+
+static void review_hold(struct mesh *m)
+{
+	const struct late *c = &m->late;
+	bool have_merged = c->fed_us != 0;
+	for (unsigned i = 0; i < m->self.shards && c->fed_us != 0; i++) {
+		const bool has_merged = m->channel[i].answered_us >= c->fed_us;
+		m->channel[i].wants_poll |= !has_merged;
+		have_merged &= has_merged;
+	}
+	if (c->holds_us != 0 && (have_merged || c->stage == LATE_SAVING ||
+				 elapsed_us(m, c->holds_us) > 2 * HANDOVER_US))
+		set_hold(m, 0);
 }
 
 static bool should_release(const struct mesh *m)
@@ -377,10 +429,12 @@ static bool review(struct mesh *m)
 	PARTSET_EACH (p, &c->open) {
 		if (!partset_has(&c->held, p) &&
 		    !vector_is_late(stored_get(&c->link->report.latest[p]),
-				    stored_get(&m->partition[p].applied)))
+				    stored_get(&m->partition[p].applied))) {
 			partset_remove(&c->open, p);
-		else if (!terms_apply(m) || !may_judge(m, c->link, p))
+			parts_assume(m, p, p + 1);
+		} else if (!terms_apply(m) || !may_judge(m, c->link, p)) {
 			return false;
+		}
 	}
 	return !partset_is_empty(&c->open) && reach_hears(m, c->link) && !withdraw_is_outdated(m);
 }
@@ -404,6 +458,10 @@ static void judge(struct mesh *m)
 		c->stage = LATE_SAVING;
 		return;
 	}
+	if (c->is_releasing && !hold_clients(m))
+		return;
+	if (!partset_is_empty(&c->outdated))
+		return;
 	if (c->is_releasing) {
 		withdraw_tell(m);
 		feed_states(m);
@@ -428,4 +486,5 @@ void late_step(struct mesh *m, bool is_tick)
 	}
 	if (c->stage == LATE_JUDGING)
 		judge(m);
+	review_hold(m);
 }

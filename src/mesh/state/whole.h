@@ -1,0 +1,66 @@
+/* The state of sync/whole/: the transactions of a sole primary stay whole on its replicas (ADR 171,
+ * tests/model/whole.pml). Causal and strong mode have their cuts instead.
+ *
+ * A *part* is a delta of a transaction that writes several partitions. A node is *torn* while it
+ * may have a part without the others.
+ */
+#ifndef BULKHEAD_MESH_STATE_WHOLE_H
+#define BULKHEAD_MESH_STATE_WHOLE_H
+
+#include "bulkhead/ipc/limits.h"
+#include "util/containers.h"
+
+/* For each partition, a vector that covers its parts. */
+struct part_set {
+	struct stored_vector of[BH_PARTITIONS];
+	struct partset open; /* each owner says what it means */
+};
+
+struct parts {
+	struct part_set needed; /* of all transactions that the shards have a part of; open: those
+				   that `fed` may not include */
+	struct part_set staged; /* the same for the writes in `group`; open: not empty */
+	uint64_t version, changed[BH_PARTITIONS]; /* of `needed` */
+	bool is_complete; /* otherwise any write in the shards may be a part that `needed` lacks */
+	bool is_unknown;  /* a peer has sent writes, and was gone before it named their parts */
+	uint64_t key
+		[BH_SHARDS_MAX]; /* of each shard's last cross-shard transaction in any backlog */
+	struct last_delta {
+		uint64_t lsn;
+		unsigned partition;
+		struct span span;
+	} last[BH_SHARDS_MAX];
+};
+
+struct link_parts {
+	/* Receiving. */
+	struct part_set theirs; /* open: not yet in `needed` or `staged` */
+	bool must_ask, is_asking;
+	bool is_unknown;   /* as in its last answer */
+	bool has_deferred; /* a write of the peer that may be a part is in `group` */
+	bool has_fed;      /* or has gone to a worker */
+	bool is_comparing; /* the request is to a primary, and its answer replaces a debt */
+	uint64_t asked_us;
+	/* Answering. */
+	enum { ANSWER_NONE, ANSWER_SCANNING, ANSWER_AWAITS_SHARDS } answer;
+	uint64_t awaited[BH_SHARDS_MAX]; /* backlog positions, and then keys */
+	uint64_t sent_version;
+};
+
+/* Peers' writes that wait to be merged together. */
+struct group {
+	struct buf items[BH_SHARDS_MAX]; /* as in WORKER_ROUND */
+	uint64_t bytes;
+	struct partset partitions, in_round;
+	struct partset dropped; /* repair.c has yet to start their replays over */
+	uint64_t waiting_us;    /* since when, not counting a round; or 0 */
+	bool is_bypassed;       /* writes go straight to the workers */
+	bool must_drop, must_flush;
+	unsigned leftover_rounds; /* until the writes of closed links have reached the workers */
+
+	enum { GROUP_UNSETTLED, GROUP_IDLE, GROUP_IN_ROUND } stage;
+	uint64_t round, since_us;
+	uint64_t unanswered; /* a bit per shard */
+};
+
+#endif

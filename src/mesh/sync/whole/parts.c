@@ -1,0 +1,342 @@
+/* Tells whether this node has a part of a transaction without the others (state/whole.h).
+ *
+ * Each node knows the parts of all transactions that it has a part of, as one vector per partition.
+ * The primary finds them in its backlogs. Its live stream marks them, and has a whole transaction
+ * in one message. Repair works per partition, so after a replay, a state or a gap in the stream the
+ * receiver asks the sender for its vectors. The answer waits until the sender's shards have ended
+ * the transactions that it had begun.
+ *
+ * Where a node cannot tell, as for the data that it has at its start, it takes every write for a
+ * part. That can only make a peer wait for more.
+ *
+ * Invariant: if the node is not torn, and its data was whole when this process started, then `fed`
+ * without the deferred writes has each transaction whole or not at all.
+ */
+#include "sync/whole/parts.h"
+
+#include "transport/channel.h"
+
+/* Between two requests to a peer; and before one that only a debt calls for. */
+enum { ASK_US = 2 * BATCH_US, COMPARE_US = 4 * TICK_US };
+
+bool parts_apply(const struct mesh *m)
+{
+	return has_sole_primary(m) && m->causal == NULL;
+}
+
+bool parts_are_shared(const struct mesh *m, const struct peer_link *l)
+{
+	return parts_apply(m) &&
+	       (m->self.recoveries & l->stream->remote.recoveries & PEER_HELLO_PARTS) != 0;
+}
+
+static bool is_in_debt(const struct parts *parts)
+{
+	return parts->is_unknown || !partset_is_empty(&parts->needed.open);
+}
+
+bool parts_are_torn(const struct mesh *m)
+{
+	bool is_torn = is_in_debt(&m->parts);
+	for (unsigned i = 0; i < m->links; i++)
+		is_torn |= m->link[i]->parts.has_fed;
+	return is_torn && parts_apply(m);
+}
+
+static void set_free(struct part_set *set)
+{
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		stored_free(&set->of[p]);
+	set->open = (struct partset){ 0 };
+}
+
+void parts_free(struct mesh *m)
+{
+	set_free(&m->parts.needed);
+	set_free(&m->parts.staged);
+}
+
+void parts_recheck(struct mesh *m, unsigned p)
+{
+	partset_add(&m->parts.needed.open, p);
+}
+
+static void need(struct mesh *m, unsigned p, const struct vector *v)
+{
+	stored_join(&m->parts.needed.of[p], v);
+	m->parts.changed[p] = ++m->parts.version;
+	parts_recheck(m, p);
+}
+
+/* ---- this node's writes ---- */
+
+static void need_own(struct parts *parts, unsigned p, const struct span *span)
+{
+	stored_add(&parts->needed.of[p], span);
+	parts->changed[p] = ++parts->version;
+}
+
+void parts_note_record(struct mesh *m, const struct backlog_record *record)
+{
+	for (uint64_t left = record->shards; left != 0; left &= left - 1) {
+		uint64_t *key = &m->parts.key[__builtin_ctzll(left)];
+		*key = max_u64(*key, record->key);
+	}
+}
+
+void parts_note_delta(struct mesh *m, const struct backlog_record *record, unsigned p,
+		      const struct span *span)
+{
+	struct parts *parts = &m->parts;
+	struct last_delta *last = &parts->last[m->partition[p].channel->shard];
+	if (!parts_apply(m))
+		return;
+	const bool is_same_frame = last->span.last != 0 && last->lsn == record->lsn;
+	if (is_same_frame)
+		need_own(parts, last->partition, &last->span);
+	if (is_same_frame || record->shards != 0)
+		need_own(parts, p, span);
+	*last = (struct last_delta){ record->lsn, p, *span };
+}
+
+void parts_assume(struct mesh *m, unsigned first, unsigned end)
+{
+	for (unsigned p = first; p < end && parts_apply(m); p++)
+		need(m, p, stored_get(&m->partition[p].applied));
+}
+
+/* ---- a peer's writes ---- */
+
+void parts_on_part(struct peer_link *l, const struct delta *delta)
+{
+	stored_add(&l->parts.theirs.of[delta->partition], &delta->span);
+	partset_add(&l->parts.theirs.open, delta->partition);
+}
+
+void parts_note_disorder(struct peer_link *l)
+{
+	l->parts.must_ask = true;
+}
+
+static bool awaits_answer(const struct peer_link *l)
+{
+	return l->parts.must_ask || l->parts.is_asking;
+}
+
+bool parts_may_include(const struct peer_link *l, const struct delta *delta)
+{
+	return awaits_answer(l) || l->parts.is_unknown ||
+	       vector_covers(stored_get(&l->parts.theirs.of[delta->partition]), delta->span.last);
+}
+
+bool parts_have_arrived(const struct mesh *m, const struct peer_link *l)
+{
+	const struct part_set *theirs = &l->parts.theirs;
+	PARTSET_EACH (p, &theirs->open) {
+		if (!stored_includes(&m->partition[p].fed, &theirs->of[p]))
+			return false;
+	}
+	return !awaits_answer(l) && !l->parts.is_unknown;
+}
+
+void parts_stage(struct mesh *m, struct peer_link *l)
+{
+	struct part_set *theirs = &l->parts.theirs, *staged = &m->parts.staged;
+	PARTSET_EACH (p, &theirs->open)
+		stored_join(&staged->of[p], stored_get(&theirs->of[p]));
+	partset_join(&staged->open, &theirs->open);
+	theirs->open = (struct partset){ 0 };
+	l->parts.has_deferred = false;
+}
+
+bool parts_are_merged(const struct mesh *m)
+{
+	PARTSET_EACH (p, &m->parts.staged.open) {
+		if (!stored_includes(&m->partition[p].applied, &m->parts.staged.of[p]))
+			return false;
+	}
+	return true;
+}
+
+void parts_commit(struct mesh *m)
+{
+	struct part_set *staged = &m->parts.staged;
+	PARTSET_EACH (p, &staged->open) {
+		need(m, p, stored_get(&staged->of[p]));
+		stored_free(&staged->of[p]);
+	}
+	staged->open = (struct partset){ 0 };
+}
+
+void parts_abort(struct mesh *m)
+{
+	for (unsigned i = 0; i < m->links; i++) {
+		partset_join(&m->link[i]->parts.theirs.open, &m->parts.staged.open);
+		m->link[i]->parts.has_deferred = false;
+	}
+	set_free(&m->parts.staged);
+}
+
+/* The workers have got writes of the peer, whether or not those were whole. */
+static void incur(struct mesh *m, struct peer_link *l)
+{
+	struct part_set *theirs = &l->parts.theirs;
+	PARTSET_EACH (p, &theirs->open)
+		need(m, p, stored_get(&theirs->of[p]));
+	theirs->open = (struct partset){ 0 };
+	m->parts.is_unknown |= l->parts.is_unknown;
+	l->parts.has_fed = awaits_answer(l);
+}
+
+/* Parts that only a failed primary had may never come. What a primary has is whole by definition,
+ * so its vectors replace the debt. */
+static void forgive(struct mesh *m)
+{
+	struct parts *parts = &m->parts;
+	PARTSET_EACH (p, &parts->needed.open) {
+		stored_set(&parts->needed.of[p], stored_get(&m->partition[p].fed));
+		parts->changed[p] = ++parts->version;
+	}
+	parts->needed.open = (struct partset){ 0 };
+	parts->is_complete &= !parts->is_unknown;
+	parts->is_unknown = false;
+}
+
+void parts_on_answer(struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	struct link_parts *own = &l->parts;
+	if (!wire_require(in, own->is_asking))
+		return;
+	own->is_asking = false;
+	own->is_unknown = wire_u8(in) != 0;
+	while (in->left > 0) {
+		struct vector v;
+		const unsigned p = wire_u8(in);
+		if (!wire_vector(in, &v))
+			return;
+		stored_set(&own->theirs.of[p], &v);
+		partset_add(&own->theirs.open, p);
+	}
+	if (!own->is_comparing)
+		return;
+	own->theirs.open = partset_all();
+	own->has_fed = true;
+	forgive(m);
+}
+
+static void ask(struct mesh *m, struct peer_link *l)
+{
+	struct link_parts *own = &l->parts;
+	const bool compares = is_in_debt(&m->parts) && l->primary.has_arrived &&
+			      !partset_is_empty(&l->primary.stance.writing) &&
+			      elapsed_us(m, own->asked_us) > COMPARE_US;
+	if (own->is_asking || !(own->must_ask || compares))
+		return;
+	if (elapsed_us(m, own->asked_us) < ASK_US) {
+		wake_in(m, ASK_US - elapsed_us(m, own->asked_us));
+		return;
+	}
+	wire_end_section(link_out(l), peer_begin(link_out(l), PEER_PARTS_ASK));
+	own->must_ask = false;
+	own->is_asking = true;
+	own->asked_us = m->now.mono_us;
+	own->is_comparing = compares;
+}
+
+/* ---- answering ---- */
+
+void parts_on_ask(const struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	if (!wire_require(in, l->parts.answer == ANSWER_NONE))
+		return;
+	l->parts.answer = ANSWER_SCANNING;
+	for (unsigned i = 0; i < m->self.shards; i++)
+		l->parts.awaited[i] = load_acquire(&m->channel[i].page->replica.committed);
+}
+
+/* A shard that is down has all its parts in the backlog, or else those are lost (push.c). */
+static bool has_reached(const struct worker_channel *channel, const struct link_parts *own)
+{
+	const uint64_t awaited = own->awaited[channel->shard];
+	if (!channel->is_ready)
+		return !channel->crash.is_stopped || !channel->has_reported ||
+		       channel->scanned >= channel->crash.backlog_end;
+	if (own->answer == ANSWER_SCANNING)
+		return channel->scanned >= min_u64(awaited, channel->page->replica.committed);
+	return channel->committed_done >= awaited && channel->scanned >= channel->committed;
+}
+
+static bool have_all_reached(struct mesh *m, const struct link_parts *own)
+{
+	for (unsigned i = 0; i < m->self.shards && parts_apply(m); i++) {
+		if (!has_reached(&m->channel[i], own)) {
+			wake_in(m, BATCH_US); /* a shard that writes nothing does not wake gossip */
+			return false;
+		}
+	}
+	return true;
+}
+
+static void answer(struct mesh *m, struct peer_link *l)
+{
+	struct link_parts *own = &l->parts;
+	struct parts *parts = &m->parts;
+	if (own->answer == ANSWER_SCANNING && have_all_reached(m, own)) {
+		memcpy(own->awaited, parts->key, sizeof(own->awaited));
+		own->answer = ANSWER_AWAITS_SHARDS;
+	}
+	if (own->answer != ANSWER_AWAITS_SHARDS || !have_all_reached(m, own))
+		return;
+	if (!parts->is_complete)
+		parts_assume(m, 0, BH_PARTITIONS);
+	parts->is_complete = parts_apply(m);
+	struct buf *out = link_out(l);
+	const size_t begin = peer_begin(out, PEER_PARTS);
+	wire_put_u8(out, parts->is_unknown);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (parts->changed[p] <= own->sent_version)
+			continue;
+		wire_put_u8(out, p);
+		wire_put_vector(out, stored_get(&parts->needed.of[p]));
+	}
+	wire_end_section(out, begin);
+	own->sent_version = parts->version;
+	own->answer = ANSWER_NONE;
+}
+
+/* ---- the steps ---- */
+
+static void review_debt(struct mesh *m)
+{
+	struct part_set *needed = &m->parts.needed;
+	PARTSET_EACH (p, &needed->open) {
+		if (stored_includes(&m->partition[p].fed, &needed->of[p]))
+			partset_remove(&needed->open, p);
+	}
+	if (!parts_apply(m) || !partset_is_empty(&m->primary.active))
+		forgive(m);
+}
+
+void parts_step(struct mesh *m, bool may_answer)
+{
+	m->parts.is_complete &= parts_apply(m);
+	for (unsigned i = 0; i < m->links; i++) {
+		if (may_answer && m->link[i]->members_version != 0)
+			answer(m, m->link[i]);
+		if (m->link[i]->parts.has_fed)
+			incur(m, m->link[i]);
+	}
+	review_debt(m);
+	for (unsigned i = 0; i < m->links; i++) {
+		if (parts_are_shared(m, m->link[i]) && m->link[i]->members_version != 0)
+			ask(m, m->link[i]);
+	}
+}
+
+void parts_close_link(struct mesh *m, struct peer_link *l)
+{
+	if (l->parts.has_fed)
+		incur(m, l);
+	m->parts.is_unknown |= l->parts.has_fed;
+	set_free(&l->parts.theirs);
+}

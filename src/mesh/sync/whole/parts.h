@@ -1,0 +1,45 @@
+#ifndef BULKHEAD_MESH_SYNC_WHOLE_PARTS_H
+#define BULKHEAD_MESH_SYNC_WHOLE_PARTS_H
+
+#include "state/mesh.h"
+
+/* Returns true if this node keeps track of parts; and if it exchanges them with that peer. */
+bool parts_apply(const struct mesh *m);
+bool parts_are_shared(const struct mesh *m, const struct peer_link *l);
+bool parts_are_torn(const struct mesh *m);
+
+/* ---- this node's writes ---- */
+
+/* For each backlog record in order; and then, if it is an own delta. */
+void parts_note_record(struct mesh *m, const struct backlog_record *record);
+void parts_note_delta(struct mesh *m, const struct backlog_record *record, unsigned p,
+		      const struct span *span);
+/* Any write that these partitions have may be a part. */
+void parts_assume(struct mesh *m, unsigned first, unsigned end);
+/* `fed` of the partition may have shrunk. */
+void parts_recheck(struct mesh *m, unsigned p);
+
+/* ---- a peer's writes ---- */
+
+void parts_on_part(struct peer_link *l, const struct delta *delta);
+/* The peer's next writes are not in the order of its transactions, or some are missing. */
+void parts_note_disorder(struct peer_link *l);
+bool parts_may_include(const struct peer_link *l, const struct delta *delta);
+/* Returns true if `fed` has all parts of the transactions of which the peer has sent one. */
+bool parts_have_arrived(const struct mesh *m, const struct peer_link *l);
+/* What happens to the deferred writes: those of one peer are whole; all go to the workers; all
+ * are dropped. */
+void parts_stage(struct mesh *m, struct peer_link *l);
+void parts_commit(struct mesh *m);
+void parts_abort(struct mesh *m);
+/* Returns true if the shards have every staged part already. */
+bool parts_are_merged(const struct mesh *m);
+
+void parts_on_ask(const struct mesh *m, struct peer_link *l, struct wire *in);
+void parts_on_answer(struct mesh *m, struct peer_link *l, struct wire *in);
+/* `may_answer`: the workers have no write that is only staged. */
+void parts_step(struct mesh *m, bool may_answer);
+void parts_close_link(struct mesh *m, struct peer_link *l);
+void parts_free(struct mesh *m);
+
+#endif

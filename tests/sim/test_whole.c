@@ -1,0 +1,276 @@
+/* `writers = primary`: no replica shows half of a transaction, or leads with it. */
+#include "bulkhead/base/mem.h"
+#include "../unit/test_child.h"
+#include "primary.h"
+#include "suite.h"
+
+enum { LOOK_US = 100, SMALL_BACKLOG_BYTES = 16 << 10 };
+
+static struct node *primary, *replica;
+static unsigned far_tag;  /* on another shard than tag 0, on every node */
+static unsigned observed; /* transactions before this write are on the replica */
+
+static void start(unsigned nodes, uint64_t backlog_bytes)
+{
+	sim_init(1, nodes);
+	sim.tags = TAGS_MAX;
+	EACH_NODE (n) {
+		n->shards = 2 + n->index % 2;
+		n->backlog_bytes = backlog_bytes != 0 ? backlog_bytes : n->backlog_bytes;
+	}
+	primary_enable(false);
+	sim.consistency_wait_ms = 5000;
+	sim_start();
+	sim_run(4 * SECOND);
+	primary = primary_of(0);
+	replica = &sim.node[(primary->index + 1) % nodes];
+	observed = 0;
+	for (far_tag = 1;; far_tag++) {
+		ck_assert_uint_lt(far_tag, sim.tags);
+		bool is_far = true;
+		EACH_NODE (n)
+			is_far &= node_worker(n, sim.tag[0].partition) !=
+				  node_worker(n, sim.tag[far_tag].partition);
+		if (is_far)
+			return;
+	}
+}
+
+static void transact(void)
+{
+	(void)workload_begin_cross_shard(primary, 0, far_tag, 0);
+}
+
+static bool has_half(struct node *n, unsigned first)
+{
+	for (unsigned i = first; i < sim.writes; i += 1 + sim.write[i].is_part) {
+		if (sim.write[i].is_part && node_has(n, i) != node_has(n, i + 1))
+			return true;
+	}
+	return false;
+}
+
+/* A read waits for a round that is in progress. */
+static void watch(uint64_t us)
+{
+	for (const uint64_t end_us = sim.now_us + us; sim.now_us < end_us; sim_run(LOOK_US)) {
+		bool is_in_round = false;
+		EACH_WORKER (w, replica)
+			is_in_round |= shardpage_is_in_round(w->h.sh.page);
+		sim_require(is_in_round || !has_half(replica, observed), "a reader sees a part");
+		while (!is_in_round && observed < sim.writes && node_has(replica, observed))
+			observed += 1 + sim.write[observed].is_part;
+	}
+}
+
+static bool has_primary(void)
+{
+	return primary_of(0) != NULL;
+}
+
+static bool has_successor(void)
+{
+	return has_primary() && primary_of(0) != primary;
+}
+
+static void require_whole_successor(void)
+{
+	sim_require(sim_run_until(has_successor, 6 * SECOND), "no successor");
+	sim_require(!has_half(primary_of(0), 0), "the successor has a part");
+}
+
+static struct worker *far_worker(struct node *n)
+{
+	return node_worker(n, sim.tag[far_tag].partition);
+}
+
+static void read_beside_a_slow_shard(void)
+{
+	start(2, 0);
+	for (unsigned i = 0; i < 40; i++) {
+		far_worker(replica)->resume_us = sim.now_us + below(5 * MS);
+		transact();
+		(void)workload_increment(primary, far_tag);
+		watch(below(3 * MS));
+	}
+	watch(20 * MS);
+	ck_assert_uint_eq(observed, sim.writes);
+	sim_heal_and_finish();
+}
+
+/* Leaves the replica without a link, and behind by that many transactions. */
+static void fall_behind(unsigned transactions)
+{
+	network_cut(primary, replica);
+	for (unsigned i = 0; i < transactions; i++)
+		transact();
+	while (replica->sockets > 0)
+		socket_close(replica->socket[0], "reset");
+	sim_run(10 * MS);
+	faults_heal();
+}
+
+static void read_during_a_repair(uint64_t backlog_bytes)
+{
+	start(2, backlog_bytes);
+	sim.bytes_per_s = 1 << 20;
+	fall_behind(100);
+	for (unsigned i = 0; i < 60; i++) {
+		transact();
+		watch(10 * MS);
+	}
+	watch(200 * MS);
+	ck_assert_uint_eq(observed, sim.writes);
+	ck_assert_int_eq(far_worker(replica)->h.sh.page->replica.states_merged > 0,
+			 backlog_bytes != 0);
+	sim_heal_and_finish();
+}
+
+static void read_during_a_replay(void)
+{
+	read_during_a_repair(0);
+}
+
+START_TEST(test_whole_a_reader_on_a_replica_sees_no_part)
+{
+	read_beside_a_slow_shard();
+	read_during_a_replay();
+	read_during_a_repair(SMALL_BACKLOG_BYTES);
+}
+END_TEST
+
+START_TEST(test_whole_a_primary_fails_at_any_point_of_a_repair)
+{
+	for (unsigned i = 0; i < 16; i++) {
+		start(2, i % 4 < 2 ? 0 : SMALL_BACKLOG_BYTES);
+		sim.bytes_per_s = 1 << 20;
+		fall_behind(100);
+		for (unsigned left = 3 * i; left > 0; left--) {
+			transact();
+			sim_run(10 * MS);
+		}
+		if (i % 2 == 0)
+			disk_power_off(primary, LOSE_NOTHING, 60 * SECOND);
+		else
+			primary->resume_us = sim.now_us + 60 * SECOND;
+		require_whole_successor();
+		sim_finish();
+	}
+}
+END_TEST
+
+/* The replica has given up waiting for a shard that cannot merge. */
+static void tear(void)
+{
+	far_worker(replica)->pressure = REFUSAL_MEMORY;
+	far_worker(replica)->pressure_until_us = NEVER;
+	transact();
+	sim_run(12 * SECOND);
+	ck_assert(has_half(replica, 0));
+	disk_power_off(primary, LOSE_NOTHING, 60 * SECOND);
+	far_worker(replica)->pressure_until_us = 0;
+}
+
+static void wait_for_the_former_primary(void)
+{
+	start(2, 0);
+	tear();
+	sim_run(10 * SECOND);
+	sim_require(!has_primary(), "the successor has a part");
+	ck_assert_ptr_nonnull(strstr(node_status(replica)->primary.obstacle, "half of a trans"));
+	faults_heal();
+	ck_assert(sim_run_until(has_primary, 10 * SECOND));
+	sim_heal_and_finish();
+}
+
+START_TEST(test_whole_a_torn_replica_leads_only_by_force_or_with_the_rest)
+{
+	wait_for_the_former_primary();
+
+	start(2, 0);
+	tear();
+	sim_run(5 * SECOND);
+	ck_assert_int_eq(membership_command(replica, "failover --force", 0), MESH_PENDING);
+	ck_assert(sim_run_until(has_successor, SECOND));
+	sim_heal_and_finish();
+
+	start(3, 0);
+	tear();
+	require_whole_successor();
+	primary = primary_of(0);
+	sim_run(5 * SECOND);
+	ck_assert(!has_half(replica, 0));
+	sim_heal_and_finish();
+}
+END_TEST
+
+START_TEST(test_whole_writes_to_one_partition_never_keep_a_replica_from_leading)
+{
+	start(2, SMALL_BACKLOG_BYTES);
+	far_worker(replica)->pressure = REFUSAL_MEMORY;
+	far_worker(replica)->pressure_until_us = NEVER;
+	for (unsigned i = 0; i < 200; i++) {
+		(void)workload_increment(primary, i % 2 == 0 ? 0 : far_tag);
+		sim_run(30 * MS);
+	}
+	disk_power_off(primary, LOSE_NOTHING, 60 * SECOND);
+	require_whole_successor();
+	sim_heal_and_finish();
+}
+END_TEST
+
+/* The other shard has not run its part, and the first part is durable. */
+START_TEST(test_whole_a_part_waits_for_a_shard_that_is_down)
+{
+	start(2, 0);
+	primaries.is_checked = false;
+	const unsigned first = workload_begin_cross_shard(primary, 0, far_tag, 10 * SECOND);
+	primaries.is_checked = true;
+	far_worker(primary)->resume_us = sim.now_us + 10 * SECOND;
+	disk_fsync(primary);
+	sim_run(9 * SECOND);
+	ck_assert(!node_has(replica, first));
+	sim_heal_and_finish();
+}
+END_TEST
+
+#ifdef BH_FAULT
+static void merge_at_once(void)
+{
+	sim_plant_bug("whole.wait", "a reader sees a part");
+	read_during_a_replay();
+}
+
+static void lead_when_torn(void)
+{
+	sim_plant_bug("whole.lead", "the successor has a part");
+	wait_for_the_former_primary();
+}
+
+START_TEST(test_whole_catches_planted_bugs)
+{
+	struct child child = { 0 };
+	child_run(&child, merge_at_once);
+	ck_assert_msg(strstr(child.text, "a reader sees a part") != NULL, "%s", child.text);
+	child = (struct child){ 0 };
+	child_run(&child, lead_when_torn);
+	ck_assert_msg(strstr(child.text, "the successor has a part") != NULL, "%s", child.text);
+}
+END_TEST
+#endif
+
+int main(void)
+{
+	const struct test_entry tests[] = {
+		TEST_SLOW(test_whole_a_reader_on_a_replica_sees_no_part),
+		TEST_SLOW(test_whole_a_primary_fails_at_any_point_of_a_repair),
+		TEST_SLOW(test_whole_a_torn_replica_leads_only_by_force_or_with_the_rest),
+		TEST_SLOW(test_whole_writes_to_one_partition_never_keep_a_replica_from_leading),
+		TEST_SLOW(test_whole_a_part_waits_for_a_shard_that_is_down),
+#ifdef BH_FAULT
+		TEST_SLOW(test_whole_catches_planted_bugs),
+#endif
+	};
+	mem_keep_freed();
+	return run_sim_tests("whole", tests, COUNT_OF(tests));
+}
