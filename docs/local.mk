@@ -158,6 +158,8 @@ EXTRA_DIST += \
 	docs/adr/0167-a-start-checks-the-clock-with-the-peers.md \
 	docs/adr/0168-a-new-node-asks-all-members-first.md \
 	docs/adr/0171-a-replica-merges-a-transaction-in-a-round.md \
+	docs/adr/0183-intents-count-against-unsent-writes.md \
+	docs/adr/0184-marks-in-the-wal.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/CODE.md \

@@ -43,6 +43,8 @@ src_command_libcommand_a_SOURCES = \
 	src/command/exec/exec.c \
 	src/command/exec/handlers.c \
 	src/command/exec/handlers.h \
+	src/command/exec/intents.c \
+	src/command/exec/intents.h \
 	src/command/exec/redo.c \
 	src/command/exec/remote.c \
 	src/command/exec/remote.h \

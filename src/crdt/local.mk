@@ -59,6 +59,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/diff/written.h \
 	src/crdt/history/commands.c \
 	src/crdt/history/commands.h \
+	src/crdt/history/marks.c \
+	src/crdt/history/marks.h \
 	src/crdt/history/revert.c \
 	src/crdt/history/revert.h \
 	src/crdt/history/ruling.c \

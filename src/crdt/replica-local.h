@@ -71,7 +71,8 @@ struct replica {
 	/* recording */
 	struct prior prior;
 	size_t op_begin;
-	uint64_t omitted_tx; /* tx.begun_id of the last one whose operations are incomplete */
+	uint64_t marked_changes; /* log.changes at the last marks_put_request() */
+	uint64_t omitted_tx;     /* tx.begun_id of the last one whose operations are incomplete */
 	/* replica_buffer() */
 	struct buf **buffers;
 	unsigned buffers_used, buffers_count;

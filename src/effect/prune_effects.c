@@ -2,6 +2,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/prune.h"
+#include "bulkhead/store/replicated.h"
 
 /* KEY_REMOVE fits only a key that exists. */
 static void put_removal(const struct prune_key *key, uint64_t stamp, struct buf *out)
@@ -29,6 +30,9 @@ void effect_prune(struct shard *sh, struct buf *effects, size_t from)
 		struct prune_record r = prune_record_of(&e);
 		r.begin = at;
 		r.end = at += len;
+		/* Each request of a group keeps its effects: it may be saved as unsent. */
+		if (effect_is_mark(&e) && e.key_len == DERIVED_SUFFIX_BYTES)
+			prune_barrier(&p);
 		if (e.key != NULL)
 			prune_add(&p, &r);
 		else if (e.kind != EFFECT_FLUSH)

@@ -17,6 +17,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/entry.h \
 	include/bulkhead/store/gate.h \
 	include/bulkhead/store/image.h \
+	include/bulkhead/store/intent.h \
 	include/bulkhead/store/keyspace.h \
 	include/bulkhead/store/memory.h \
 	include/bulkhead/store/mutate.h \

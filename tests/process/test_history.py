@@ -1,11 +1,14 @@
 """With `writers = primary`, the successor's history stands when a former primary returns with unsent writes."""
 import contextlib
+import itertools
 import os
 import random
 import signal
 import socket
+import time
 
 import pytest
+import redis
 
 import cluster
 from harness import await_event
@@ -190,6 +193,191 @@ def test_each_type(make_mesh, way):
     assert [error.split()[0] for error in replay(f.new, files(f.new))] == [b"-WRONGTYPE"]  # the key "type"
 
 
+# By type: what creates a key, and the commands. The key S holds another value of the type, and D is absent.
+# W is a digit that differs between the primaries. Commands with ~ commute, and those with - only remove.
+GENERIC = ["-DEL K", "-UNLINK D K", "PEXPIREAT K 400000000000W", "PERSIST K", "RENAME K D", "RENAME S K", "COPY S K REPLACE"]
+TYPES = {
+    "string": ("SET K 10", ["SET K W", "~INCRBY K W", "APPEND K W", "SETBIT K 2W 1", "-GETDEL K", "GETEX K PXAT 400000000000W",
+                            "-BITOP OR K D"]),
+    "hash": ("HSET K a 1 b 2", ["HSET K a W", "HSET K n W", "~HINCRBY K a W", "-HDEL K a", "-HGETDEL K FIELDS 1 n",
+                                "HPEXPIREAT K 400000000000W FIELDS 2 a n"]),
+    "set": ("SADD K a b", ["~SADD K a", "~SADD K n", "-SREM K a", "-SREM K n b", "SMOVE K D a", "SUNIONSTORE K S", "-SINTERSTORE K D"]),
+    "zset": ("ZADD K 1 a 2 b", ["ZADD K W a", "ZADD K W n", "~ZINCRBY K W a", "-ZREM K a n", "-ZREMRANGEBYSCORE K 0 9",
+                                "ZUNIONSTORE K 1 S", "-ZRANGESTORE K D 0 -1"]),
+    "list": ("RPUSH K a b c", ["~RPUSH K n", "~LPUSH K W", "-LPOP K", "-RPOP K 3", "LSET K 0 W", "-LREM K 0 a", "-LREM K 0 n", "LTRIM K 0 2",
+                               "-LTRIM K 1 0", "LMOVE K D LEFT RIGHT", "LMOVE K K LEFT RIGHT", "SORT S ALPHA STORE K",
+                               "SORT K ALPHA STORE K"]),
+    "stream": ("XADD K 1-1 f a", ["~XADD K W-1 f W", "XADD K 8-1 f W", "XDEL K 1-1 3-1", "XTRIM K MINID 5", "XTRIM K MAXLEN 0"]),
+    "document": ('JSON.SET K $ {"a":1}', ["JSON.SET K $.n W", "JSON.SET K $ [W]", "JSON.DEL K $.n", "-JSON.DEL K"]),
+}
+
+
+def pipeline(node, commands):
+    """Returns the replies, with errors as exceptions."""
+    with connection(node.port) as link:
+        link.send_packed_command(link.pack_commands(commands))
+        replies = []
+        for _ in commands:
+            try:
+                replies.append(link.read_response())
+            except redis.ResponseError as error:
+                replies.append(error)
+        return replies
+
+
+def elements(item):
+    return [] if item is None else item.value[0] if item.type == "stream" else item.value
+
+
+def have_interleaved(unsent, later, found, left):
+    """Returns true if both have taken the same, or have each used their own place in a queue."""
+    if unsent.startswith("-") and later.lstrip("-").startswith(("RENAME K", "SMOVE", "LMOVE", "LPOP", "RPOP")):
+        return found == left or (found[1:] == left[1:] and left[0].type == "list" and set(elements(found[0])) < set(elements(left[0])))
+    if any(word in unsent for word in ("PUSH", "XADD")) and any(word in later for word in ("PUSH", "POP", "LSET", "LMOVE", "XADD")):
+        added = [element for element in elements(found[0]) if element not in elements(left[0])]
+        return len(added) == 1 and [e for e in elements(found[0]) if e not in added] == elements(left[0]) and found[1:] == left[1:]
+    return False
+
+
+def must_be_applied(unsent, later):
+    return (later == "PING" or unsent[0] == later[0] == "~" or (unsent == later and unsent[0] == "-")
+            or all("PUSH" in text or "POP" in text for text in (unsent, later)))
+
+
+def test_each_pair_of_commands(make_mesh):
+    """An unsent command is saved and leaves no trace, or the result is as if it had run before the successor's."""
+    cases = [(base, unsent, later, create.replace(" K ", " S ").replace(" a", " s")) for create, own in TYPES.values()
+             for base, unsent, later in itertools.product([create, "PING"], GENERIC + own, GENERIC + own + ["PING"])]
+
+    def words(text, run, number, digit=0):
+        name, *arguments = text.lstrip("~-").split()
+        return name, *(f"{word}:{{{number}}}:{run}" if word in ("K", "S", "D") else word.replace("W", str(digit)) for word in arguments)
+
+    def column(index, run, digit=0):
+        return [words(case[index], run, n, digit) for n, case in enumerate(cases)]
+
+    def states(data, run):
+        return [[data.get((0, f"{key}:{{{n}}}:{run}".encode())) for key in "KSD"] for n in range(len(cases))]
+
+    f = Failover(make_mesh, column(0, "real") + column(3, "real"))
+    pipeline(f.old, column(1, "real", 3))
+    replies = pipeline(f.new, column(2, "real", 7))
+    before = cluster.contents(f.new.port)
+    f.heal()
+    numbers = {int(t[0].split("{")[1].split("}")[0]) for t in saved(f.new)}
+    # A command that has failed, or has said that it found nothing to work on, means nothing.
+    meant = [command for command, reply in zip(column(2, "serial", 7), replies) if not isinstance(reply, Exception)
+             and (reply or command[0] not in ("LPOP", "RPOP", "LMOVE", "SMOVE", "COPY", "JSON.SET"))]
+    pipeline(f.new, column(0, "serial") + column(3, "serial") + column(1, "serial", 3) + meant)
+    after, wrong = cluster.contents(f.new.port), []
+    for n, (left, found, serial) in enumerate(zip(states(before, "real"), states(after, "real"), states(after, "serial"))):
+        base, unsent, later, _ = cases[n]
+        if n in numbers:
+            is_right = found == left and not must_be_applied(unsent, later)
+        else:
+            is_right = found == serial or have_interleaved(unsent, later, found, left)
+        if not is_right:
+            wrong.append(f"{base}; unsent {unsent}; {later}: saved {n in numbers}, {found} after {left}, serial {serial}")
+    assert not wrong, "\n".join(wrong)
+
+
+# Like CONFLICTS.
+GROUP = ["XADD K 1-1 f a", "XADD K 2-1 f b", "XGROUP CREATE K g 0", "XREADGROUP GROUP g c COUNT 1 STREAMS K >"]
+GROUP_CONFLICTS = {
+    "destroyed": (GROUP, ["XGROUP SETID K g 0"], ["XGROUP DESTROY K g"]),
+    "acknowledged": (GROUP, ["XGROUP SETID K g 0"], ["XREADGROUP GROUP g c STREAMS K >", "XACK K g 1-1 2-1"]),
+    "claimed": (GROUP, ["XGROUP SETID K g 0"], ["XCLAIM K g other 0 1-1"]),
+    "in use": (GROUP, ["XGROUP DESTROY K g"], ["XREADGROUP GROUP g c STREAMS K >"]),
+    "never created": (GROUP, ["XGROUP CREATE K h 0"], ["XGROUP DESTROY K h"]),
+    "consumer": (GROUP, ["XREADGROUP GROUP g d STREAMS K >"], ["XGROUP DELCONSUMER K g d"]),
+}
+
+
+def groups(node, key):
+    return [(group, call(node, "XPENDING", key, group[1]), [consumer[1] for consumer in call(node, "XINFO", "CONSUMERS", key, group[1])])
+            for group in call(node, "XINFO", "GROUPS", key)]
+
+
+def test_consumer_groups(make_mesh):
+    cases = GROUP_CONFLICTS | {
+        "other group": (GROUP, ["XGROUP CREATE K h 0"], ["XACK K g 1-1"]),
+        "held": (GROUP, ["XADD K 3-1 f c", "XADD K 4-1 f d", "XREADGROUP GROUP g c STREAMS K >"], ["XACK K g 2-1 3-1"]),
+    }
+    f = Failover(make_mesh, *commands(cases, 0))
+    run(f.old, *commands(cases, 1))
+    run(f.new, *commands(cases, 2))
+    expected = {key: groups(f.new, key) for key in GROUP_CONFLICTS}
+    f.heal()
+    assert {key: groups(f.new, key) for key in GROUP_CONFLICTS} == expected and len(saved(f.new)) == len(expected)
+    assert len(groups(f.new, "other group")) == 2
+    assert [entry[0] for entry in call(f.new, "XPENDING", "held", "g", "-", "+", 9)] == ["1-1", "4-1"]
+
+
+def test_what_both_have_taken_is_not_put_elsewhere(make_mesh):
+    """But a job that only the former primary has known stays where that has put it."""
+    f = Failover(make_mesh, ("RPUSH", "jobs", "a"), ("ZADD", "due", 1, "b"), ("RPUSH", "idle", "c"), ("RPUSH", "shared", "d"))
+    run(f.old, ("LMOVE", "jobs", "worker", "LEFT", "RIGHT"), [("ZREM", "due", "b"), ("RPUSH", "ready", "b")],
+        ("RPUSH", "idle", "e"), ("LMOVE", "idle", "held", "RIGHT", "LEFT"), ("LPOP", "shared"),
+        ("RPUSH", "quick", "f"), ("LMOVE", "quick", "done", "LEFT", "RIGHT"))
+    run(f.new, ("LPOP", "jobs"), ("ZPOPMIN", "due"), ("LPOP", "idle"), ("LPOP", "shared"), ("LREM", "done", 1, "f"))
+    assert values(f.heal()) == {"held": [b"e"]}
+    assert sorted(map(sorted, saved(f.new))) == [["LPOP jobs 1", "RPUSH worker a"], ["LPOP quick 1", "RPUSH done f"],
+                                                 ["RPUSH ready b", "ZREM due b"]]
+
+
+def test_a_large_value_that_is_renamed_by_reference(make_mesh):
+    names = [f"{i:04000}" for i in range(300)]
+    keys = ["popped", "deleted", "retried", "untouched"]
+    f = Failover(make_mesh, *(("RPUSH", f"{{{key}}}", *names) for key in keys))
+    run(f.old, *(("RENAME", f"{{{key}}}", f"{{{key}}}new") for key in keys))
+    run(f.new, ("LPOP", "{popped}", 10), ("DEL", "{deleted}"), ("RENAME", "{retried}", "{retried}new"), ("LPOP", "{retried}new", 20))
+    assert {key: len(value) for key, value in values(f.heal()).items()} == {"{popped}": 290, "{retried}new": 280, "{untouched}new": 300}
+    assert sorted([command.split()[0] for command in t] for t in saved(f.new)) == [["RESTORE", "DEL"]] * 3
+
+
+def test_a_removal_of_nothing_counts_on_every_shard_and_in_a_script(make_mesh):
+    keys = [f"k{i}" for i in range(12)]
+    f = Failover(make_mesh)
+    run(f.old, *(("SET", key, 1) for key in keys))
+    run(f.new, [("DEL", *keys[:4]), ("SET", "other", 1)], ("DEL", *keys[4:8]),
+        ("EVAL", "return redis.call('DEL', unpack(KEYS))", 3, *keys[8:11]))
+    assert values(f.heal()) == {"other": b"1", "k11": b"1"} and len(saved(f.new)) == 11
+
+
+def test_a_replaced_key_is_saved_as_such(make_mesh):
+    """Even a successor without a record does not take its elements for pushed jobs."""
+    f = Failover(make_mesh, ("RPUSH", "jobs", "a"), ("SADD", "admins", "root"))
+    copy = ("COPY", "jobs", "backup", "REPLACE")
+    run(f.old, copy, ("SADD", "admins", "revoked"))
+    run(f.new, copy, ("SREM", "admins", "revoked"))
+    assert call(f.new, "WAITAOF", 1, 0, 60000)[0] == 1
+    f.new.crash()
+    primary_of([f.new.start()])
+    assert values(f.heal()) == {"jobs": [b"a"], "backup": [b"a"], "admins": {b"root"}}
+    assert sorted(saved(f.new)) == [["DEL backup", "RPUSH backup a"], ["SADD admins revoked"]]
+
+
+def test_a_saved_hyperloglog_can_be_replayed(make_mesh):
+    f = Failover(make_mesh, ("PFADD", "small", "a"), ("PFADD", "dense", *range(9000)))
+    run(f.old, ("PFADD", "small", "b", "c"), ("PFADD", "dense", *range(-99, 0)))
+    counts = [call(f.old, "PFCOUNT", key) for key in ("small", "dense")]
+    run(f.new, ("PFADD", "small", *range(30)), ("PFADD", "dense", "x"))
+    f.heal()
+    assert replay(f.new, files(f.new)) == [] and [call(f.new, "PFCOUNT", key) for key in ("small", "dense")] == counts
+
+
+def test_pipelined_transactions_are_judged_one_by_one(make_mesh):
+    """The proxy commits them as a group."""
+    f = Failover(make_mesh)
+    pipeline(f.old, [words for i in range(50) for words in [("MULTI",), ("SET", f"a{i}", 1), ("SET", f"b{i}", 1), ("RPUSH", f"c{i}", 1),
+                                                            ("EXEC",), ("SET", f"d{i}", 1)]])
+    run(f.new, ("SET", "b25", 2))
+    f.restart_old()
+    data = values(f.heal())
+    assert set(data) == {f"{letter}{i}" for letter in "abcd" for i in range(50)} - {"a25", "c25"} and data["b25"] == b"2"
+    assert [sorted(t) for t in saved(f.new)] == [["RPUSH c25 1", "SET a25 1", "SET b25 1"]]
+
+
 @pytest.mark.parametrize("options", [{}, {"consistency": "causal"}], ids=str)
 def test_writes_that_a_checkpoint_has_replaced_arrive_if_none_conflicts(make_mesh, options):
     f = Failover(make_mesh, ("MSET", "deleted", 1, "changed", 1), ("RPUSH", "jobs", "a"), **options)
@@ -304,17 +492,17 @@ def test_the_former_primary_returns_after_its_successor_has_failed(make_mesh, pr
     old = primary_of(mesh)
     run(old, ("SET", "session", "one"))
     confirm(old, 2)
-    crash_with_unsent(old, ("SET", "session", "two"), ("SET", "new", "kept"))
+    crash_with_unsent(old, ("SET", "session", "two"), ("SET", "new", "kept"), ("SET", "token", 1))
     new = primary_of([node for node in mesh if node is not old])
     third, = (node for node in mesh if node not in (old, new))
-    run(new, ("DEL", "session"))
-    assert call(new, "WAITAOF", 1, 1, 60000) == [1, 1]
+    with connection(new.port) as link:
+        assert [ask(link, "DEL", "session"), ask(link, "DEL", "token"), ask(link, "WAITAOF", 1, 1, 60000)] == [1, 0, [1, 1]]
     run(third, ("CONFIG", "SET", "replica-priority", priority))
     new.crash()
     old.start()
     await_event("the unsent write has merged", lambda: call(third, "GET", "new") == "kept", every=0.05)
     assert values(converged([old, third], primary_of([old, third]))) == {"new": b"kept"}
-    assert saved(third) == [["SET session two"]]
+    assert sorted(saved(third)) == [["SET session two"], ["SET token 1"]]
     new.start()
 
 
@@ -367,3 +555,18 @@ def test_a_replica_shows_no_part_of_a_transaction(make_mesh):
             assert ask(writer, "MSET", *(word for key in keys for word in (key, round_))) == "OK"
             while (found := set(ask(reader, "MGET", *keys))) != {str(round_)}:
                 assert len(found) == 1
+
+
+def test_a_transaction_stays_whole_if_a_shard_steps_down_late(make_mesh):
+    keys = [f"k{i}" for i in range(8)]  # on all shards
+    f = Failover(make_mesh, ("MSET", *(word for key in keys for word in (key, 0))))
+    run(f.old, ("MSET", *(word for key in keys for word in (key, 1))))
+    run(f.new, ("SET", "k0", 2))
+    worker = f.old.pids()["worker", 0]
+    os.kill(worker, signal.SIGSTOP)
+    f.mesh.heal()
+    stalled = time.monotonic() + 1  # from then on, the primary waits for the shard
+    await_event("the primary has asked", lambda: "before a failover" in f.new.log_path.read_text() or time.monotonic() > stalled, every=0.01)
+    os.kill(worker, signal.SIGCONT)
+    assert values(f.heal()) == dict.fromkeys(keys, b"0") | {"k0": b"2"}
+    assert [sorted(t) for t in saved(f.new)] == [[f"SET {key} 1" for key in keys]]

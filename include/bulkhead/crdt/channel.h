@@ -161,7 +161,7 @@ enum worker_message {
 	/* To the worker: partition u8, term varint. Adds it to the vector, by a delta. */
 	WORKER_TERM = 96,
 	/* To the former primary's worker: a number varint, a limit in bytes varint; then partition
-	 * u8, is_asked u8 and the primary's vector for each that the primary holds. */
+	 * u8, enum unsent_question u8 and the primary's vector for each that the primary holds. */
 	WORKER_UNSENT_GET,
 	/* The answer: that number, enum unsent_extent u8, the writes to the asked partitions. */
 	WORKER_UNSENT,

@@ -43,12 +43,13 @@ enum write_action { ACTION_SET, ACTION_ADD, ACTION_REMOVE, ACTION__COUNT };
 enum write_flag {
 	WRITE_OF_MEMBER = 1,       /* the action is on the member, and adds to the key */
 	WRITE_PUSHES = 2,          /* at an end of a list; detail: the element's dot u64 */
-	WRITE_POPS = 4,            /* from anywhere in a list */
+	WRITE_TAKES = 4,           /* a client's removal of what the primary may have too */
 	WRITE_DELIVERS = 8,        /* a stream's entry; detail: its id as 2 u64, the group */
 	WRITE_LACKS_COMMANDS = 16, /* they were too long to be sent */
+	WRITE_APPENDS = 32,        /* a stream's entry; detail: its id */
 	/* Set by the primary's gossip. */
-	WRITE_MOVES = 32,       /* a push whose transaction pops from another list */
-	WRITE_IS_REJECTED = 64, /* its transaction is saved instead of merged */
+	WRITE_MOVES = 64,        /* it takes, and its transaction may put that elsewhere */
+	WRITE_IS_REJECTED = 128, /* its transaction is saved instead of merged */
 };
 
 enum { WRITE_ANY_TYPE = 255 };
@@ -59,7 +60,7 @@ struct unsent_write {
 	uint64_t order, sequence;
 	unsigned partition, db, type, flags;
 	enum write_action action;
-	uint64_t member; /* a hash of the member or of a pushed value */
+	uint64_t member; /* the part of the key that it changes: crdt/history/touched.h */
 	struct slice key, detail;
 	struct slice commands; /* RESP that repeats the change */
 };
@@ -68,12 +69,17 @@ void unsent_write_put(struct buf *out, const struct unsent_write *w);
 /* Returns false at the end, or with `in` marked as malformed. */
 bool unsent_write_next(struct wire *in, struct unsent_write *ret);
 
+/* What the primary says of each partition when it asks for the list. A node's shards step down and
+ * report one by one, so a transaction may have a part where the primary cannot judge yet. */
+enum unsent_question { ASKED_NOT, ASKED, ASKED_IF_LATE };
+
 /* How much a list of unsent writes covers, from best to worst. */
 enum unsent_extent {
 	UNSENT_ALL,
 	UNSENT_LATEST,  /* a checkpoint may have replaced earlier ones */
 	UNSENT_UNKNOWN, /* any may be missing */
 	UNSENT_FLUSH,   /* one is a flush, which is never applied */
+	UNSENT_UNASKED, /* no list: an ASKED_IF_LATE partition is late, so the case begins again */
 	UNSENT_PENDING, /* the worker's answer while it opens its files: ask again */
 	UNSENT_TRUSTED, /* an earlier release cannot list them; they merge as concurrent writes */
 };

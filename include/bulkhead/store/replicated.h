@@ -29,6 +29,7 @@ enum hidden_table {
 	HIDDEN__COUNT
 };
 enum { HIDDEN_DBS = BH_MEMBER_DBS * HIDDEN__COUNT, ALL_DBS = BH_DBS + HIDDEN_DBS };
+enum { DERIVED_SUFFIX_BYTES = 1 + sizeof(uint64_t) }; /* of a derived name: a type and a number */
 enum { STAGED_DB = 8192, STAGED_DBS_END = STAGED_DB + ALL_DBS };
 enum { HIDDEN_SLOTS = 2 * HIDDEN_DBS + BH_MEMBER_DBS }; /* of replicated_partition.hidden */
 _Static_assert((int)ALL_DBS <= (int)EFFECT_ALL_DBS && (int)EFFECT_ALL_DBS < (int)STAGED_DB,
@@ -95,6 +96,14 @@ static inline bool effect_is_hidden(const struct effect *e)
 {
 	return effect_visibility(e->kind) == EFFECT_HIDDEN ||
 	       (e->db >= BH_DBS && e->db != EFFECT_ALL_DBS);
+}
+
+/* Returns true for the first effect of a mark in the WAL (crdt/history/marks.c). */
+static inline bool effect_is_mark(const struct effect *e)
+{
+	return e->kind == EFFECT_STRING_SET && e->db >= BH_DBS && e->db < ALL_DBS &&
+	       e->db == hidden_db(visible_db(e->db), HIDDEN_PATCHES) &&
+	       e->key_len >= DERIVED_SUFFIX_BYTES;
 }
 
 /* Bits of keyspace_root.membership; 0 on a standalone shard. Part of files. */
@@ -175,6 +184,8 @@ struct value_transfer {
 	struct entry *value, *overwritten; /* the second may be NULL */
 };
 
+struct intent;
+
 /* Tells src/crdt what effects alone do not. */
 struct write_recorder {
 	/* The next effect depends on the present state of the key `e` (NULL: absent), or of its
@@ -201,6 +212,12 @@ struct write_recorder {
 	/* Does the transfer and returns the new entry, if peers can repeat it with their own copy
 	 * of the value. Otherwise returns NULL, and may have removed and cleared `overwritten`. */
 	struct entry *(*transfer)(struct shard *sh, struct value_transfer *t);
+	/* See store/intent.h. */
+	bool (*wants_intents)(const struct shard *sh);
+	void (*intended)(struct shard *sh, unsigned db, const struct key *k,
+			 const struct intent *intent);
+	void (*replaces_nothing)(struct shard *sh, unsigned db, const struct key *k);
+	void (*ends_request)(struct shard *sh, unsigned number);
 };
 
 /* Returns true if writes are now recorded: they are a client's, not a merge's or metadata. */

@@ -5,7 +5,9 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/modules.h"
+#include "bulkhead/store/intent.h"
 #include "exec/exec-local.h"
+#include "exec/intents.h"
 
 _Static_assert((int)COMMAND__COUNT <= (int)BH_COMMANDS_MAX,
 	       "every row has its counters in the shared pages");
@@ -29,17 +31,23 @@ static command_fn handlers[COMMAND__COUNT] = {
 };
 /* clang-format on */
 
-static void run_module_command(struct exec *x)
+static void run_with_extras(struct exec *x)
 {
-	if (exec_may_use_modules(x))
-		handlers[x->cmd->id](x);
+	const command_fn declare_intent = intent_declarers[x->cmd->id];
+	if ((x->cmd->acl & ACL_MODULES) && !exec_may_use_modules(x))
+		return;
+	handlers[x->cmd->id](x);
+	if (declare_intent != NULL && intent_is_wanted(x->sh) && !x->is_error && !x->is_aborted)
+		declare_intent(x);
 }
 
 command_fn command_handler(uint16_t id)
 {
 	if (id >= COMMAND__COUNT || handlers[id] == NULL)
 		return NULL;
-	return command_table[id].acl & ACL_MODULES ? run_module_command : handlers[id];
+	return (command_table[id].acl & ACL_MODULES) || intent_declarers[id] != NULL
+		       ? run_with_extras
+		       : handlers[id];
 }
 
 void command_set_handler(uint16_t id, command_fn fn)

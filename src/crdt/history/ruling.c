@@ -117,11 +117,74 @@ static struct entry *find(const struct replica *r, const struct unsent_write *w)
 
 /* ---- judging ---- */
 
-/* An element that is added to a queue, or taken from it, changes none that the primary has written.
- * So in doubt it is accepted. */
 static bool is_of_queue(const struct unsent_write *w)
 {
-	return (w->type == TYPE_LIST || w->type == TYPE_STREAM) && !(w->flags & WRITE_MOVES);
+	return w->type == TYPE_LIST || w->type == TYPE_STREAM;
+}
+
+/* An element that is added to a queue changes none that the primary has written. So in doubt it is
+ * accepted. */
+static bool adds_to_queue(const struct unsent_write *w)
+{
+	return is_of_queue(w) && w->action == ACTION_ADD;
+}
+
+/* Returns true if the primary may have meant to remove what the write adds, without finding it. */
+static bool may_meet_intent(const struct unsent_write *w)
+{
+	const bool has_members = w->type != WRITE_ANY_TYPE && w->type != TYPE_STRING;
+	return w->action != ACTION_REMOVE && !adds_to_queue(w) &&
+	       (has_members || w->member == MEMBER_TTL);
+}
+
+static struct stream_id id_of_entry(const struct unsent_write *w)
+{
+	struct wire in = wire_of(w->detail);
+	const uint64_t ms = wire_u64(&in);
+	return (struct stream_id){ ms, wire_u64(&in) };
+}
+
+/* Returns true if the primary has something else in the write's place. A merge that is under way
+ * may have brought the entry itself. */
+static bool is_taken(const struct replica *r, const struct unsent_write *w, const struct entry *e)
+{
+	struct stream_entry unused;
+	if (w->type != WRITE_ANY_TYPE && w->type != entry_type(e))
+		return true;
+	return (w->flags & WRITE_APPENDS) && entry_type(e) == TYPE_STREAM &&
+	       !r->is_unfinished[w->partition] &&
+	       stream_find(stream_of(e), id_of_entry(w), &unused);
+}
+
+/* Returns true if the removal of a range may include the member that the write adds. */
+static bool may_be_in_range(const struct unsent_write *w, const struct entry *e)
+{
+	if (w->type != TYPE_STREAM)
+		return w->action != ACTION_REMOVE;
+	return (w->flags & WRITE_APPENDS) &&
+	       (e == NULL || stream_of(e)->length == 0 ||
+		stream_id_compare(id_of_entry(w), stream_first_id(stream_of(e))) < 0);
+}
+
+static bool was_removed(const struct replica *r, const struct unsent_write *w, uint64_t member)
+{
+	return touched_conflicts(r, w, member, ACTION_ADD, true);
+}
+
+/* The write is compared with the record. `e` is of its type, or NULL. */
+static bool meets_record(const struct replica *r, const struct unsent_write *w,
+			 const struct entry *e)
+{
+	/* What both have taken is gone, and must not turn up where this transaction has put it. */
+	const bool moves = w->flags & WRITE_MOVES, is_absent = e == NULL && !moves;
+	const enum write_action action = moves ? ACTION_SET : w->action;
+	if (!(w->flags & WRITE_OF_MEMBER))
+		return touched_conflicts(r, w, MEMBER_NONE, action, is_absent) ||
+		       (action == ACTION_SET &&
+			(was_removed(r, w, MEMBER_INTENDED) || was_removed(r, w, MEMBER_ELEMENT)));
+	return touched_conflicts(r, w, w->member, action, is_absent) ||
+	       touched_conflicts(r, w, MEMBER_NONE, ACTION_ADD, is_absent) ||
+	       (may_be_in_range(w, e) && was_removed(r, w, MEMBER_RANGE));
 }
 
 /* Returns true if the write may undo or alter one that `theirs` lacks. */
@@ -129,29 +192,27 @@ static bool conflicts(const struct replica *r, const struct ruling *ruling,
 		      const struct unsent_write *w, const struct vector *theirs)
 {
 	const struct entry *e = find(r, w);
-	const bool is_absent = e == NULL;
+	const bool is_unchanged = e != NULL && vector_covers(theirs, e->stamp);
 	if (FAULT_BREAKS("history.conflict"))
 		return false;
-	if (is_absent ? w->action == ACTION_REMOVE : vector_covers(theirs, e->stamp))
+	if (e == NULL && w->action == ACTION_REMOVE && !(w->flags & WRITE_MOVES))
 		return false;
-	if (!is_absent && w->type != WRITE_ANY_TYPE && w->type != entry_type(e))
+	if (!touched_is_complete(r, w->partition, theirs)) {
+		if (is_unchanged)
+			return may_meet_intent(w);
+		return !adds_to_queue(w) || (e != NULL && is_taken(r, w, e));
+	}
+	if (is_unchanged && !was_removed(r, w, MEMBER_INTENDED))
+		return false;
+	if ((e != NULL && is_taken(r, w, e)) || touched_was_flushed(r, w->partition, w->db))
 		return true;
-	if (!touched_is_complete(r, w->partition, theirs))
-		return !is_of_queue(w);
-	if (touched_was_flushed(r, w->partition, w->db))
-		return true;
-	if (is_of_queue(w) && touched_is_crowded(r))
+	if (adds_to_queue(w) && touched_is_crowded(r))
 		return false;
 	/* The key may have other writes, which are not listed. */
 	if (ruling->extent != UNSENT_ALL && !is_of_queue(w))
-		return !is_absent || touched_conflicts(r, w, 0, ACTION_SET, false);
-	if (!(w->flags & (WRITE_OF_MEMBER | WRITE_MOVES)))
-		return touched_conflicts(r, w, 0, w->action, is_absent);
-	/* The primary has moved the same element, and may have finished with it. */
-	if (w->flags & WRITE_MOVES ? touched_conflicts(r, w, w->member, ACTION_SET, false)
-				   : touched_conflicts(r, w, w->member, w->action, is_absent))
-		return true;
-	return touched_conflicts(r, w, 0, ACTION_ADD, is_absent);
+		return e != NULL || touched_conflicts(r, w, MEMBER_NONE, ACTION_SET, false) ||
+		       was_removed(r, w, MEMBER_INTENDED);
+	return meets_record(r, w, e);
 }
 
 /* Appends the sequence of each accepted write that conflicts. */
@@ -538,15 +599,16 @@ static struct stream_group *group_of_delivery(const struct entry *e, const struc
 	return stream_group_find(stream_of(e), (struct stream_name){ in.at, (uint32_t)in.left });
 }
 
-/* Returns true if the primary has delivered the entry too, and has it acknowledged. */
+/* Returns true if the entry has been acknowledged on the primary. */
 static bool is_finished(const struct replica *r, const struct unsent_write *w)
 {
 	const struct entry *e = w->flags & WRITE_DELIVERS ? find(r, w) : NULL;
 	struct stream_entry unused;
 	struct stream_id id;
 	const struct stream_group *g = group_of_delivery(e, w, &id);
-	return g != NULL && stream_id_compare(id, g->last) <= 0 &&
-	       stream_find(stream_of(e), id, &unused) && stream_pending_find(g, id) == NULL;
+	return g != NULL && stream_pending_find(g, id) == NULL &&
+	       ((stream_id_compare(id, g->last) <= 0 && stream_find(stream_of(e), id, &unused)) ||
+		touched_was_acknowledged(r, w));
 }
 
 static void acknowledge(struct replica *r, const struct unsent_write *w)

@@ -6,6 +6,11 @@
  * The record is two Bloom filters of fixed size. Removals have their own, so that many other writes
  * do not put every new key of the former primary in doubt. It does not outlast the process.
  *
+ * A command that changes nothing may still mean something (store/intent.h). Its intent travels as
+ * an operation that removes no type, so that replicas record it and WAIT covers it:
+ *
+ *   payload:  0 varint | enum intent_unit u8 | action u8 | the key may not show it u8 | member u64
+ *
  * Invariant: while `since` is not 0, the filters have every operation on the partition from the
  * term after `since` - 1 on. An error can only report a conflict where there is none.
  */
@@ -13,9 +18,12 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/store/gate.h"
 #include "cell/change.h"
+#include "object/key.h"
 #include "object/op.h"
 #include "types/list/crdt/list_object.h"
+#include "types/stream/crdt/stream_object.h"
 #include "types/string/crdt/string_cell.h"
 
 enum {
@@ -24,6 +32,7 @@ enum {
 	MEMORY_SHARE = 256, /* a filter takes up to 1/n of the shard's node-memory */
 	PROBES = 4,
 	CROWDED_SHARE = 8, /* with 1/n of its bits set, a filter errs once in 4,096 questions */
+	ACKNOWLEDGED_MAX = 1024,
 };
 
 struct touched {
@@ -34,6 +43,8 @@ struct touched {
 	struct filter {
 		uint64_t *word, set_bits;
 	} filter[2];
+	/* The latest INTENT_PENDING. They finish a job, so a filter's errors would lose one. */
+	uint64_t acknowledged[ACKNOWLEDGED_MAX], acknowledgements;
 };
 
 /* A key, or one of its members. */
@@ -88,9 +99,13 @@ void touched_maintain(struct replica *r)
 		touched_free(r);
 }
 
-uint64_t touched_member(struct slice name)
+uint64_t touched_member(enum intent_unit unit, struct slice group, struct slice name)
 {
-	return hash_xxh3(name.ptr, name.len) | 1;
+	if (unit == INTENT_KEY || unit == INTENT_RANGE)
+		return unit == INTENT_KEY ? MEMBER_NONE : MEMBER_RANGE;
+	const uint64_t words[] = { unit, hash_xxh3(group.ptr, group.len),
+				   hash_xxh3(name.ptr, name.len) };
+	return hash_xxh3(words, sizeof(words)) | 1;
 }
 
 static uint64_t hash_of(struct unit u, enum write_action action)
@@ -149,7 +164,9 @@ static void note_string(struct touched *t, struct unit key, struct wire payload)
 
 static void note_element(struct touched *t, struct unit key, bool has_value, struct wire payload)
 {
-	const struct unit member = { key.db, key.key, touched_member(wire_bytes(&payload)) };
+	const struct unit member = { key.db, key.key,
+				     touched_member(INTENT_MEMBER, (struct slice){ 0 },
+						    wire_bytes(&payload)) };
 	const unsigned event = wire_u8(&payload);
 	if (event != EVENT_NONE)
 		add(t, key, ACTION_ADD);
@@ -158,10 +175,37 @@ static void note_element(struct touched *t, struct unit key, bool has_value, str
 
 static void note_list(struct touched *t, struct unit key, struct wire payload)
 {
-	struct slice value;
+	const enum write_action action = list_op_action(payload);
 	add(t, key, ACTION_ADD);
-	if (list_op_inserts(payload, &value))
-		add(t, (struct unit){ key.db, key.key, touched_member(value) }, ACTION_SET);
+	if (action != ACTION_ADD)
+		add(t, (struct unit){ key.db, key.key, MEMBER_ELEMENT }, action);
+}
+
+static void note_stream(struct touched *t, struct unit u, struct wire payload)
+{
+	struct slice group;
+	enum write_action action;
+	add(t, u, ACTION_ADD);
+	if (!stream_op_group(payload, &group, &action))
+		return;
+	u.member = touched_member(INTENT_GROUP, group, (struct slice){ 0 });
+	add(t, u, action);
+}
+
+static void note_intent(struct touched *t, struct unit u, struct wire payload)
+{
+	(void)wire_varint(&payload);
+	const unsigned unit = wire_u8(&payload), action = wire_u8(&payload);
+	const bool is_unseen = wire_u8(&payload) != 0;
+	u.member = wire_u64(&payload);
+	if (unit == INTENT_PENDING) {
+		t->acknowledged[t->acknowledgements++ % ACKNOWLEDGED_MAX] =
+			hash_of(u, ACTION_REMOVE);
+		return;
+	}
+	add(t, u, action == ACTION_SET ? ACTION_SET : ACTION_REMOVE);
+	if (is_unseen)
+		add(t, (struct unit){ u.db, u.key, MEMBER_INTENDED }, ACTION_REMOVE);
 }
 
 void touched_note(struct replica *r, unsigned partition, struct slice op)
@@ -180,14 +224,53 @@ void touched_note(struct replica *r, unsigned partition, struct slice op)
 		note_string(t, key, in);
 	} else if (target == TYPE_LIST) {
 		note_list(t, key, in);
+	} else if (target == TYPE_STREAM) {
+		note_stream(t, key, in);
+	} else if (target == OP_REMOVES_ONLY && in.left > 0 && in.at[0] == 0) {
+		note_intent(t, key, in);
 	} else if (target < TYPE__COUNT && r->types[target]->collection != NULL) {
 		note_element(t, key, r->types[target]->content != CELL_NOTHING, in);
 	} else {
-		add(t, key, target == TYPE_STREAM ? ACTION_ADD : ACTION_SET);
+		add(t, key, ACTION_SET);
 	}
 }
 
+void touched_record_intent(struct replica *r, unsigned db, const struct key *k,
+			   const struct intent *intent)
+{
+	struct shard *sh = r->sh;
+	if (r->touched == NULL || r->touched->since[k->partition] == 0)
+		return;
+	const struct object o = key_object(r, db, k, TYPE_STRING);
+	const bool is_unseen = intent->unit != INTENT_KEY || keyspace_find(sh, db, k) != NULL;
+	if (gate_has(sh->page, GATE_MERGING) &&
+	    r->is_unfinished[k->partition]) /* as for any write: merge/record.c */
+		tx_out_of_room(sh, TX_SHORT_OF_LOG, "a write to a half-merged partition");
+	sh->tx.fixed_stamp = tx_stamp(sh);
+	struct buf *out = op_begin(&o, OP_REMOVES_ONLY, 0);
+	wire_put_varint(out, 0);
+	wire_put_u8(out, intent->unit);
+	wire_put_u8(out, intent->is_set ? ACTION_SET : ACTION_REMOVE);
+	wire_put_u8(out, is_unseen);
+	wire_put_u64(out, touched_member(intent->unit,
+					 (struct slice){ intent->group, intent->group_len },
+					 (struct slice){ intent->name, intent->name_len }));
+	object_op_end(&o);
+	sh->tx.fixed_stamp = 0;
+}
+
 /* ---- questions ---- */
+
+bool touched_was_acknowledged(const struct replica *r, const struct unsent_write *w)
+{
+	const uint64_t hash = hash_of((struct unit){ w->db, w->key, w->member }, ACTION_REMOVE);
+	const struct touched *t = r->touched;
+	for (uint64_t i = 0; t != NULL && i < t->acknowledgements && i < ACKNOWLEDGED_MAX; i++) {
+		if (t->acknowledged[i] == hash)
+			return true;
+	}
+	return false;
+}
 
 bool touched_is_complete(const struct replica *r, unsigned partition, const struct vector *late)
 {

@@ -5,7 +5,8 @@
  *
  * The first pass reads the frames, and notes each visible effect with its commands. The second goes
  * backwards through the notes of each key, from its present value. That yields the length of a list
- * at each write, and so the end at which it was pushed or popped.
+ * at each write, and so the end at which it was pushed or popped. Going forwards again shows which
+ * writes concern only elements that were pushed unsent, which the primary cannot have touched.
  *
  * Invariant: the answer is UNSENT_ALL only if the frames are contiguous, reach the partitions'
  * vectors, and begin with the WAL or with a write that the primary has. That write must be this
@@ -14,20 +15,24 @@
 #include "history/unsent.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/frame.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/value.h"
 #include "history/commands.h"
+#include "history/marks.h"
 #include "history/touched.h"
 #include "object/key.h"
 #include "types/list/store/list.h"
 #include "types/stream/store/stream.h"
+#include "types/string/crdt/hyperloglog.h"
 
 enum {
-	SHARD_BITS = 8, /* of a sequence */
+	SHARD_BITS = 8, /* of a sequence; those below 2 << SHARD_BITS number a group's requests */
 	SIZE_SAMPLES = 8,
 	MEMORY_COPIES = 4, /* the notes, the answer, and both again in gossip */
 	BYTES_MIN = 256 << 10,
@@ -43,7 +48,7 @@ struct note {
 	struct unsent_write write; /* its slices are set last */
 	struct extent key, detail, commands;
 	enum effect_kind kind;
-	uint64_t offset, count;
+	uint64_t offset, count, stamp;
 	bool needs_value; /* no command expresses it */
 };
 
@@ -55,6 +60,8 @@ struct listing {
 	uint64_t bytes_max;                          /* of the names, and again of the commands */
 	uint64_t granted;                            /* the part of that which memory allows */
 	uint64_t next_lsn, frames;
+	uint64_t heads_stamp; /* of the last write to a stream's heads */
+	size_t unmarked;      /* the first note of the frame that no request has claimed */
 	/* By whether they are this node's own: sent writes precede the first unsent one. */
 	bool has_beginning[2];
 	bool is_own; /* the frame that is being read */
@@ -102,6 +109,10 @@ static enum write_action action_of(const struct effect *e)
 	switch (e->kind) {
 	case EFFECT_KEY_REMOVE:
 		return e->reason == REMOVE_OVERWRITTEN ? ACTION_SET : ACTION_REMOVE;
+	case EFFECT_LIST_SET:
+		return ACTION_SET;
+	case EFFECT_LIST_REMOVE:
+	case EFFECT_GROUP_REMOVE:
 	case EFFECT_SET_REMOVE:
 	case EFFECT_HASH_REMOVE:
 	case EFFECT_ZSET_REMOVE:
@@ -121,28 +132,58 @@ static enum write_action action_of(const struct effect *e)
 	}
 }
 
+static void describe_stream(struct listing *l, const struct effect *e, struct unsent_write *w)
+{
+	const struct slice group = { e->member, e->member_len }, none = { 0 };
+	const struct slice id = { (const uint8_t *)&e->id, sizeof(e->id) };
+	if (e->kind == EFFECT_STREAM_ADD || e->kind == EFFECT_STREAM_INSERT) {
+		w->flags = WRITE_OF_MEMBER | WRITE_APPENDS;
+		w->member = touched_member(INTENT_ENTRY, none, id);
+	} else if (e->kind == EFFECT_PENDING_SET) {
+		w->flags = WRITE_DELIVERS;
+		w->member = touched_member(INTENT_PENDING, group, id);
+	} else if (e->kind == EFFECT_CONSUMER_SET) {
+		w->flags = WRITE_OF_MEMBER;
+		w->member = touched_member(INTENT_CONSUMER, group,
+					   (struct slice){ e->value, e->value_len });
+	} else if (e->kind == EFFECT_GROUP_SET || e->kind == EFFECT_GROUP_REMOVE) {
+		w->flags = e->kind == EFFECT_GROUP_REMOVE ? WRITE_OF_MEMBER : 0;
+		w->member = touched_member(INTENT_GROUP, group, none);
+	}
+	if (!(w->flags & (WRITE_APPENDS | WRITE_DELIVERS)))
+		return;
+	wire_put_u64(&l->names, e->id.ms);
+	wire_put_u64(&l->names, e->id.seq);
+	buf_append(&l->names, group.ptr, group.len);
+}
+
 static void describe(struct listing *l, const struct effect *e, struct note *n)
 {
 	const int type = effect_value_type(e);
+	const struct slice none = { 0 };
 	struct unsent_write *w = &n->write;
 	const size_t detail = l->names.len;
 	w->type = type >= 0 ? (unsigned)type : WRITE_ANY_TYPE;
 	w->action = action_of(e);
 	if (type >= 0 && l->r->types[type]->collection != NULL) {
 		w->flags = WRITE_OF_MEMBER;
-		w->member = touched_member((struct slice){ e->member, e->member_len });
+		w->member = touched_member(INTENT_MEMBER, none,
+					   (struct slice){ e->member, e->member_len });
 	} else if (e->kind == EFFECT_LIST_INSERT) {
-		w->flags = WRITE_PUSHES;
-		w->member = touched_member((struct slice){ e->value, e->value_len });
+		w->flags = WRITE_OF_MEMBER | WRITE_PUSHES;
+		w->member = touched_member(INTENT_MEMBER, none,
+					   (struct slice){ e->value, e->value_len });
 		wire_put_u64(&l->names, e->stamp);
-	} else if (e->kind == EFFECT_LIST_REMOVE) {
-		w->flags = WRITE_POPS;
-	} else if (e->kind == EFFECT_PENDING_SET) {
-		w->flags = WRITE_DELIVERS;
-		wire_put_u64(&l->names, e->id.ms);
-		wire_put_u64(&l->names, e->id.seq);
-		buf_append(&l->names, e->member, e->member_len);
+	} else if (type == TYPE_LIST) {
+		w->flags = WRITE_OF_MEMBER;
+		w->member = MEMBER_ELEMENT;
+	} else if (type == TYPE_STREAM) {
+		describe_stream(l, e, w);
+	} else if (e->expire_ms != 0) {
+		w->member = MEMBER_TTL;
 	}
+	if (w->action == ACTION_REMOVE && e->reason == REMOVE_DELETED && type != TYPE_STREAM)
+		w->flags |= WRITE_TAKES;
 	n->detail = since(&l->names, detail);
 }
 
@@ -154,13 +195,14 @@ static void note_effect(struct listing *l, const struct wal_view *frame, const s
 			  .key = { l->names.len, e->key_len },
 			  .kind = e->kind,
 			  .offset = e->offset,
-			  .count = e->count };
+			  .count = e->count,
+			  .stamp = e->stamp };
 	if (!fits(l, l->notes.len / 4 + l->names.len + e->key_len)) {
 		worsen(l, UNSENT_UNKNOWN);
 		return;
 	}
 	if (l->is_own && frame->shards == 0)
-		n.write.sequence = l->frames << SHARD_BITS | l->r->sh->index;
+		n.write.sequence = (l->frames + 1) << SHARD_BITS | l->r->sh->index;
 	buf_append(&l->names, e->key, e->key_len);
 	describe(l, e, &n);
 	const size_t commands = l->commands.len;
@@ -184,6 +226,49 @@ static bool is_visible(const struct effect *e)
 	if (e->kind == EFFECT_SET_REFRESH || e->kind == EFFECT_ZSET_REFRESH)
 		return e->db < BH_MEMBER_DBS; /* it gives the member a new dot */
 	return !effect_is_hidden(e);
+}
+
+/* XGROUP CREATE and SETID have the effect of a read, but also write the stream's heads under the
+ * same stamp: afterwards on their origin, and before that in a merge. */
+static void find_definition(struct listing *l)
+{
+	struct note *n =
+		l->notes.len > 0 ? (struct note *)(void *)(l->notes.data + l->notes.len) - 1 : NULL;
+	if (n == NULL || n->kind != EFFECT_GROUP_SET || n->stamp != l->heads_stamp)
+		return;
+	n->write.flags |= WRITE_OF_MEMBER;
+	n->write.action = ACTION_SET;
+}
+
+static void note_request(struct listing *l, unsigned number)
+{
+	for (; l->unmarked < l->notes.len; l->unmarked += sizeof(struct note))
+		((struct note *)(void *)(l->notes.data + l->unmarked))->write.sequence = number + 1;
+}
+
+static void note_replacement(struct listing *l, const struct wal_view *frame,
+			     const struct effect *mark, struct slice key)
+{
+	const struct effect removal = { .kind = EFFECT_KEY_REMOVE,
+					.partition = mark->partition,
+					.db = (uint16_t)visible_db(mark->db),
+					.reason = REMOVE_OVERWRITTEN,
+					.key = key.ptr,
+					.key_len = (uint32_t)key.len };
+	note_effect(l, frame, &removal);
+}
+
+static void note_visible(struct listing *l, const struct wal_view *frame, const struct effect *e)
+{
+	/* These change keys without naming them. */
+	if (e->kind == EFFECT_FLUSH || e->kind == EFFECT_PARTITION_ADOPT)
+		worsen(l, e->kind == EFFECT_FLUSH ? UNSENT_FLUSH : UNSENT_UNKNOWN);
+	else if (e->partition != EFFECT_ALL_PARTITIONS)
+		note_effect(l, frame, e);
+	if (e->kind == EFFECT_KEY_MOVE && e->offset < BH_MEMBER_DBS) {
+		const struct effect removal = effect_source_removal(e);
+		note_effect(l, frame, &removal);
+	}
 }
 
 static void note_reached(struct listing *l, unsigned partition, uint64_t stamp)
@@ -243,15 +328,20 @@ static bool read_frame(void *arg, const struct wal_view *frame)
 	l->frames++;
 	if (!find_unsent(l, in, is_unsent))
 		return true;
+	l->unmarked = l->notes.len;
 	for (struct effect e; next_effect(&in, &e);) {
-		const bool is_of_all = e.partition == EFFECT_ALL_PARTITIONS;
-		if (!is_visible(&e) || !(is_of_all || is_unsent[e.partition]))
+		const struct wal_mark mark = marks_read(&e);
+		if (mark.kind == MARK_REQUEST)
+			note_request(l, mark.request);
+		if (e.partition != EFFECT_ALL_PARTITIONS && !is_unsent[e.partition])
 			continue;
-		/* These change keys without naming them. */
-		if (e.kind == EFFECT_FLUSH || e.kind == EFFECT_PARTITION_ADOPT)
-			worsen(l, e.kind == EFFECT_FLUSH ? UNSENT_FLUSH : UNSENT_UNKNOWN);
-		else if (!is_of_all)
-			note_effect(l, frame, &e);
+		if (mark.kind == MARK_REPLACEMENT)
+			note_replacement(l, frame, &e, mark.key);
+		else if (is_visible(&e))
+			note_visible(l, frame, &e);
+		else if (e.db == hidden_db(visible_db(e.db), HIDDEN_META + TYPE_STREAM))
+			l->heads_stamp = e.stamp;
+		find_definition(l);
 	}
 	return true;
 }
@@ -332,7 +422,7 @@ static uint64_t finish_note(struct listing *l, struct note *n, uint64_t length)
 	else if (removes)
 		finish_removal(l, n, length);
 	if (length == LENGTH_UNKNOWN || n->kind == EFFECT_KEY_REMOVE ||
-	    n->kind == EFFECT_STRING_SET)
+	    n->kind == EFFECT_STRING_SET || n->kind == EFFECT_KEY_MOVE)
 		return LENGTH_UNKNOWN;
 	if (removes || n->kind == EFFECT_STREAM_REMOVE)
 		return length + (removes ? n->count : 1);
@@ -359,17 +449,56 @@ static void use_value(struct listing *l, struct note **notes, size_t count,
 	notes[0]->commands = since(&l->commands, commands);
 }
 
+/* Places in a list: `first` to before `end`. */
+struct places {
+	uint64_t first, end;
+};
+
+/* Given where the elements lie that the list had before all its notes, returns that for after this
+ * one. If the note concerns none of them, it only adds to the list. */
+static struct places follow_elements(struct note *n, struct places old)
+{
+	const uint64_t end = n->offset + (n->kind == EFFECT_LIST_REMOVE ? n->count : 1);
+	if (n->kind == EFFECT_LIST_INSERT)
+		return (struct places){ old.first + (n->offset <= old.first),
+					old.end + (n->offset <= old.first || n->offset < old.end) };
+	if (n->kind != EFFECT_LIST_REMOVE && n->kind != EFFECT_LIST_SET)
+		return n->kind == EFFECT_KEY_REMOVE ? (struct places){ 0 } : old;
+	if (MAX(n->offset, old.first) >= MIN(end, old.end)) {
+		n->write.flags &= ~(unsigned)(WRITE_OF_MEMBER | WRITE_TAKES);
+		n->write.action = ACTION_ADD;
+	}
+	if (n->kind == EFFECT_LIST_SET)
+		return old;
+	return (struct places){ old.first - (MIN(end, old.first) - MIN(n->offset, old.first)),
+				old.end - (MIN(end, old.end) - MIN(n->offset, old.end)) };
+}
+
+/* Its bytes depend on all its elements, so a patch would corrupt another one. */
+static bool is_hyperloglog(const struct entry *value)
+{
+	char digits[NUM_I64_MAX];
+	struct slice bytes;
+	if (value == NULL || entry_type(value) != TYPE_STRING)
+		return false;
+	bytes.ptr = entry_string(value, digits, &bytes.len);
+	return hyperloglog_use_of(bytes) == STRING_HLL;
+}
+
 static void finish_key(struct listing *l, struct note **notes, size_t count)
 {
 	const struct unsent_write *w = &notes[0]->write;
 	const struct key k = key_in_partition(w->partition, w->key);
 	const struct entry *value = keyspace_find(l->r->sh, w->db, &k);
 	uint64_t length = length_of(value);
-	bool needs_value = false;
+	bool needs_value = is_hyperloglog(value);
 	for (size_t i = 0; i < count; i++) {
 		length = finish_note(l, notes[i], length);
 		needs_value |= notes[i]->needs_value;
 	}
+	struct places old = { 0, MIN(length, (uint64_t)INT64_MAX) };
+	for (size_t i = count; i-- > 0;)
+		old = follow_elements(notes[i], old);
 	if (needs_value)
 		use_value(l, notes, count, value);
 }
@@ -405,12 +534,15 @@ static void read_request(struct listing *l, struct wire *in)
 	l->granted = BYTES_MIN;
 	while (in->left > 0) {
 		struct vector v;
-		const unsigned p = wire_u8(in);
-		l->is_asked[p] = wire_u8(in) != 0;
+		const unsigned p = wire_u8(in), question = wire_u8(in);
+		l->is_asked[p] = question == ASKED;
 		l->primary[p].ptr = in->at;
 		if (!wire_vector(in, &v))
 			return;
 		l->primary[p].len = (uint64_t)(in->at - l->primary[p].ptr);
+		if (question == ASKED_IF_LATE && replica_owns(l->r, p) &&
+		    vector_is_late(replicated_vector(l->r->sh, p), &v))
+			l->extent = UNSENT_UNASKED;
 	}
 }
 
@@ -421,10 +553,9 @@ void unsent_serve(struct replica *r, struct wire *in, struct buf *out)
 	read_request(&l, in);
 	if (in->is_bad)
 		return;
-	if (has_reached_vectors(&l))
-		l.extent = UNSENT_ALL; /* nothing of this shard is unsent */
-	else if (r->config.read_wal != NULL &&
-		 !r->config.read_wal(r->config.context, read_frame, &l))
+	const bool has_list = l.extent != UNSENT_UNASKED && !has_reached_vectors(&l);
+	if (has_list && r->config.read_wal != NULL &&
+	    !r->config.read_wal(r->config.context, read_frame, &l))
 		l.extent = UNSENT_PENDING;
 	else if (!has_reached_vectors(&l))
 		worsen(&l, UNSENT_UNKNOWN);

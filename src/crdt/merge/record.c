@@ -12,7 +12,9 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/gate.h"
+#include "bulkhead/store/intent.h"
 #include "bulkhead/store/memory.h"
+#include "history/marks.h"
 #include "history/touched.h"
 #include "merge/accesses.h"
 #include "merge/prune_ops.h"
@@ -241,6 +243,31 @@ static bool was_delivered(struct shard *sh, unsigned db, const struct key *k, co
 	bool was = stream_object_was_delivered(&o, (struct slice){ group, len }, id);
 	replica_release(r, mark);
 	return was;
+}
+
+/* A worker that has started anew has no record, but may coordinate shards that have one. */
+static bool wants_intents(const struct shard *sh)
+{
+	const struct replica *r = replica_of(sh);
+	return (r->touched != NULL || r->stable_ms == 0) && sh->fence.has_primary &&
+	       !r->config.is_strong;
+}
+
+static void intended(struct shard *sh, unsigned db, const struct key *k,
+		     const struct intent *intent)
+{
+	touched_record_intent(replica_of(sh), db, k, intent);
+}
+
+static void replaces_nothing(struct shard *sh, unsigned db, const struct key *k)
+{
+	intent_declare(sh, db, k, &(struct intent){ .unit = INTENT_KEY });
+	marks_put_replacement(replica_of(sh), db, k);
+}
+
+static void ends_request(struct shard *sh, unsigned number)
+{
+	marks_put_request(replica_of(sh), number);
 }
 
 static bool has_had_peers(const struct replica *r)
@@ -484,10 +511,11 @@ void record_mark(struct replica *r)
 
 void record_attach(struct replica *r)
 {
-	r->recorder =
-		(struct write_recorder){ before,    created, accessed,      subscribed,
-					 published, prepare, was_delivered, allows_later_types,
-					 transfer };
+	r->recorder = (struct write_recorder){
+		before,   created,          accessed,           subscribed, published,
+		prepare,  was_delivered,    allows_later_types, transfer,   wants_intents,
+		intended, replaces_nothing, ends_request
+	};
 	r->sh->recording.recorder = &r->recorder;
 	r->sh->recording.intent.use = STRING_PLAIN;
 	r->sh->recording.is_strong = r->config.is_strong;

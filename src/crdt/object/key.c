@@ -12,8 +12,6 @@
 
 _Static_assert(HIDDEN_DERIVED <= 32, "a set of hidden tables is an unsigned");
 
-enum { DERIVED_SUFFIX_BYTES = 1 + sizeof(uint64_t) };
-
 /* ---- names ---- */
 
 struct key key_in_partition(unsigned partition, struct slice name)

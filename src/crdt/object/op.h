@@ -9,7 +9,8 @@
  *   payload                  the rest, for the target's object_type
  *
  * Later types have no bit. An operation that removes all other core types removes them too, and the
- * payload of OP_REMOVES_ONLY may name them: a varint with a bit each.
+ * payload of OP_REMOVES_ONLY may name them: a varint with a bit each. One that removes nothing
+ * carries an intent after that (history/touched.c), which a merge ignores.
  *
  * OP_REFERENCE writes a value that the receiver already has (merge/reference.h). Its payload is
  *

@@ -159,6 +159,16 @@ static struct partset find_late(const struct mesh *m, const struct peer_link *l)
 	return partset_is_empty(&late) || are_shards_ready(m, l) ? late : none;
 }
 
+/* In cluster mode, a transaction has one partition. */
+static enum unsent_question question_for(const struct mesh *m, unsigned p)
+{
+	const struct peer_link *l = m->late.link;
+	if (partset_has(&m->late.open, p))
+		return ASKED;
+	const bool is_due = partset_has(&l->primary.stance.writing, p) || may_judge(m, l, p);
+	return has_sole_primary(m) && is_due ? ASKED_IF_LATE : ASKED_NOT;
+}
+
 static void ask(struct mesh *m)
 {
 	const struct late *c = &m->late;
@@ -167,7 +177,7 @@ static void ask(struct mesh *m)
 	wire_put_varint(out, c->cases);
 	PARTSET_EACH (p, &m->ownership.wants) {
 		wire_put_u8(out, p);
-		wire_put_u8(out, partset_has(&c->open, p));
+		wire_put_u8(out, question_for(m, p));
 		wire_put_vector(out, stored_get(&m->partition[p].applied));
 	}
 	wire_end_section(out, begin);
@@ -210,12 +220,14 @@ void late_on_unsent(struct mesh *m, struct peer_link *l, struct wire *in)
 	const enum unsent_extent extent = wire_u8(in);
 	const struct slice writes = wire_take(in, in->left);
 	if (c->link != l || c->stage != LATE_ASKING || number != c->cases ||
-	    !wire_require(in, extent <= UNSENT_FLUSH) ||
+	    !wire_require(in, extent <= UNSENT_UNASKED) ||
 	    !wire_require(in, transactions_read(&c->list, writes)))
 		return;
 	c->extent = extent;
 	c->stage = LATE_JUDGING;
-	if (extent == UNSENT_FLUSH)
+	if (extent == UNSENT_UNASKED)
+		end_case(m);
+	else if (extent == UNSENT_FLUSH)
 		reject_all(c);
 	else if (extent != UNSENT_ALL)
 		c->stray_rule = STRAYS_SURVEY;

@@ -76,11 +76,11 @@ static void index_keys(struct unsent_list *list)
 
 static void find_moves(struct unsent_list *list, const struct listed_transaction *t)
 {
-	const struct listed_write *pop = NULL;
-	for (uint32_t i = t->first; i < t->end && pop == NULL; i++)
-		pop = list->write[i].flags & WRITE_POPS ? &list->write[i] : NULL;
-	for (uint32_t i = t->first; i < t->end && pop != NULL; i++) {
-		if ((list->write[i].flags & WRITE_PUSHES) && list->write[i].key != pop->key)
+	bool puts = false;
+	for (uint32_t i = t->first; i < t->end && !puts; i++)
+		puts = decode(list, i).action != ACTION_REMOVE;
+	for (uint32_t i = t->first; i < t->end && puts; i++) {
+		if (list->write[i].flags & WRITE_TAKES)
 			list->write[i].flags |= WRITE_MOVES;
 	}
 }

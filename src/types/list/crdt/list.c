@@ -751,12 +751,10 @@ static void remove_list(struct object *o, const struct op *op)
 
 /* ---- a former primary's writes ---- */
 
-bool list_op_inserts(struct wire payload, struct slice *ret_value)
+enum write_action list_op_action(struct wire payload)
 {
 	const unsigned kind = wire_u8(&payload);
-	(void)wire_list_id(&payload);
-	*ret_value = wire_take(&payload, payload.left);
-	return kind <= OP_LINSERT;
+	return kind < OP_LSET ? ACTION_ADD : kind == OP_LSET ? ACTION_SET : ACTION_REMOVE;
 }
 
 static int compare_dots(const void *a, const void *b)

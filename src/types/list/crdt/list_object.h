@@ -2,10 +2,11 @@
 #ifndef BULKHEAD_TYPES_LIST_CRDT_LIST_OBJECT_H
 #define BULKHEAD_TYPES_LIST_CRDT_LIST_OBJECT_H
 
+#include "bulkhead/crdt/history.h"
 #include "object/object.h"
 
-/* Returns true, with the value, if the operation inserts an element. */
-bool list_op_inserts(struct wire payload, struct slice *ret_value);
+/* Returns what the operation does to elements. */
+enum write_action list_op_action(struct wire payload);
 /* Appends the elements that have one of the dots, which are u64 and get sorted. */
 void list_select_elements(struct object *o, struct buf *dots, struct buf *out);
 /* Pushes such elements on the visible key, a list or absent, each at the end where it was

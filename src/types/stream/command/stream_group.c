@@ -190,8 +190,12 @@ void run_xack(struct exec *x)
 	}
 	mut_stream_open(&ed, x->sh, x->db, &k, e);
 	for (uint32_t i = 3; g && i < x->argc; i++) {
-		if (stream_arg_id(&x->argv[i], 0, NULL, &id))
-			acknowledged += mut_pending_remove(&ed, g, id);
+		if (!stream_arg_id(&x->argv[i], 0, NULL, &id))
+			continue;
+		if (mut_pending_remove(&ed, g, id))
+			acknowledged++;
+		else
+			stream_declare_removal(x, &k, g, id);
 	}
 	resp_write_int(x->reply, acknowledged);
 }

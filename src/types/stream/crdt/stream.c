@@ -267,6 +267,20 @@ static void record_removal(struct object *o)
 
 /* ---- operations ---- */
 
+bool stream_op_group(struct wire payload, struct slice *ret_name, enum write_action *ret_action)
+{
+	const unsigned kind = wire_u8(&payload);
+	if (kind != OP_DEFINE && kind != OP_GROUP && kind != OP_RECORD)
+		return false;
+	if (kind == OP_DEFINE)
+		(void)wire_stream_head(&payload, 0);
+	*ret_name = wire_bytes(&payload);
+	*ret_action = kind == OP_DEFINE ? ACTION_SET : ACTION_ADD;
+	if (kind == OP_GROUP && wire_bytes(&payload).len == 0)
+		*ret_action = ACTION_REMOVE;
+	return true;
+}
+
 static bool apply_group(struct replicated_stream *s, struct op *op)
 {
 	const struct sides sides = { op->ours, op->seen };

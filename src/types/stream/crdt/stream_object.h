@@ -2,10 +2,13 @@
 #ifndef BULKHEAD_TYPES_STREAM_CRDT_STREAM_OBJECT_H
 #define BULKHEAD_TYPES_STREAM_CRDT_STREAM_OBJECT_H
 
+#include "bulkhead/crdt/history.h"
 #include "object/object.h"
 
 /* See write_recorder.was_delivered. Changes nothing. */
 bool stream_object_was_delivered(struct object *o, struct slice group, struct stream_id id);
+/* Returns true if the operation concerns a group. Progress in it counts as an addition. */
+bool stream_op_group(struct wire payload, struct slice *ret_name, enum write_action *ret_action);
 /* Sends what the stream has kept on this node before version 3 of the peer protocol.
  * Takes the records from *budget; more may be left if that reaches 0. */
 void stream_object_share(struct object *o, uint64_t *budget);
