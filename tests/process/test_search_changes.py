@@ -314,9 +314,9 @@ def test_dryrun_agrees_with_the_rights_on_an_index(start, shards):
     call("ACL SETUSER u on nopass +@all -config|set ~own:* %R~read:*")
     for name in "own", "read", "none":
         call.many([f"FT.CREATE {name} PREFIX 1 {name}: SCHEMA t TAG", f"FT.ALIASADD a{name} {name}", f"FT.ALIASADD b{name} {name}"])
-    reads = ["FT.SEARCH a@ *", "FT.AGGREGATE @ *", "FT.INFO @", "FT.TAGVALS @ t", "FT.ALTER @ SCHEMA ADD u TAG", "FT.ALIASADD c@ @",
+    reads = ["FT.SEARCH a@ *", "FT.AGGREGATE @ *", "FT.INFO @", "FT.TAGVALS @ t", "FT.ALIASADD c@ @",
              "FT.CREATE new@ PREFIX 1 @: SCHEMA t TAG"]
-    takes = ["FT.ALIASUPDATE a@ own", "FT.ALIASDEL a@", "FT.CREATE b@ PREFIX 1 own: SCHEMA t TAG",
+    takes = ["FT.ALTER @ SCHEMA ADD u TAG", "FT.ALIASUPDATE a@ own", "FT.ALIASDEL a@", "FT.CREATE b@ PREFIX 1 own: SCHEMA t TAG",
              "FT.CREATE @ _REPLACE PREFIX 1 own: SCHEMA t TAG", "FT.DROPINDEX @"]
     allowed = {line.replace("@", name): name == "own" or (name == "read" and line in reads)
                for name in ("none", "read", "own") for line in reads + takes}

@@ -1,6 +1,6 @@
-/* A right on an index is that right on all keys with its prefixes. Using, creating or extending an
- * index needs the right to read them. Taking the index or one of its aliases away from its other
- * users needs the right to write them too.
+/* A right on an index is that right on all keys with its prefixes. Using or creating an index needs
+ * the right to read them. Whatever changes the results of its other users needs the right to write
+ * them too: altering or dropping it, or taking one of its aliases.
  *
  * The commands and ACL DRYRUN share judge(). The search process checks searches in the same way. */
 #include "request/index_rights.h"
@@ -70,6 +70,7 @@ static bool may_use_names(const struct trial *t)
 {
 	const struct arg *argv = t->x->argv;
 	switch (t->x->cmd->id) {
+	case COMMAND_ft_alter:
 	case COMMAND_ft_drop:
 	case COMMAND_ft_dropindex:
 		return may_use_index(t, argv[1], ACL_MAY_ALL);
