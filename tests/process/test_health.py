@@ -4,6 +4,7 @@ import json
 import os
 import re
 import resource
+import signal
 
 import pytest
 import redis
@@ -275,3 +276,13 @@ def test_every_condition_is_documented_and_has_an_alert():
     for name, severity, alert in rows:
         assert alerts[alert] == {"error": "critical", "warning": "warning"}[severity]
         assert (alert == general[severity]) == (name not in left_out[severity].split("|")), name
+
+
+def test_a_shard_that_has_lost_its_keys_impairs_the_node(make_cluster):
+    node = make_cluster(shards=2)
+    node.expect_errors(r".")
+    slot, _ = node.kill("worker", 1, signal.SIGSEGV)
+    node.await_successor(slot)
+    assert node.ctl("health").startswith("impaired\nwarning: shard 1 has lost its keys")
+    node.ctl("crash", "clear")
+    assert node.ctl("health", "--strict") == "ok\n"

@@ -246,6 +246,9 @@ void handshake_ready(struct slot *slot, const struct control_ready *ready)
 		slot->start.mode = START_COLD;
 	if (slot->role == ROLE_WORKER && ready->mode == START_COLD && slot->log == 0)
 		snapshots_shard_lost(slot->sup);
+	if (slot->role == ROLE_WORKER && ready->mode == START_COLD &&
+	    (slot->log == 0 || !logswitch_has_shard(slot)))
+		crashes_note_loss(slot->index);
 	nodepage_note(slot, true, true);
 	if (slot->died_ns != 0)
 		snprintf(pause, sizeof(pause), ", %.1f ms after its predecessor exited",

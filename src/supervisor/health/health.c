@@ -34,12 +34,14 @@
 #include "jobs/follower.h"
 #include "jobs/relay.h"
 #include "process/cgroup.h"
+#include "process/crashes.h"
 #include "process/roles.h"
 #include "search/report.h"
 #include "upgrade/upgrade.h"
 
 enum {
 	PEER_LAG_MS = 10000,      /* as in the alert BulkheadPeerLagging */
+	REPORTED_MS = 600000,     /* after an event that leaves no state */
 	ARCHIVE_GRACE_MS = 60000, /* beyond two archive intervals */
 };
 
@@ -242,9 +244,17 @@ static void check_clients(const struct supervisor *sup, struct health *h)
 		    "sentinel-maxclients is reached, new Sentinel connections are rejected");
 }
 
+static void check_losses(struct health *h)
+{
+	const struct shard_loss loss = crashes_last_loss();
+
+	if (loss.count != 0 && clock_mono_ms() - loss.mono_ms < REPORTED_MS)
+		add(h, HEALTH_DATA_LOST, amount(loss.count, "so far").text,
+		    "shard %u has lost its keys in a crash, because it has no WAL", loss.shard);
+}
+
 static void check_oom_kills(struct health *h)
 {
-	enum { REPORTED_MS = 10 * 60 * 1000 };
 	const struct oom_kills *kills = cgroup_oom_kills();
 
 	if (kills->count != 0 && clock_mono_ms() - kills->last_ms < REPORTED_MS)
@@ -662,6 +672,7 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	check_clients(sup, ret);
 	check_users(sup, ret);
 	search_report_health(sup, ret, add_text);
+	check_losses(ret);
 	check_oom_kills(ret);
 	check_disk(ret);
 	if (audit_log_failure())

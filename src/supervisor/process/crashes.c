@@ -518,8 +518,21 @@ bool crashes_show(const struct supervisor *sup, uint64_t id, struct buf *out)
 	return true;
 }
 
+static struct shard_loss last_loss;
+
+void crashes_note_loss(uint32_t shard)
+{
+	last_loss = (struct shard_loss){ last_loss.count + 1, shard, clock_mono_ms() };
+}
+
+struct shard_loss crashes_last_loss(void)
+{
+	return last_loss;
+}
+
 void crashes_clear(struct supervisor *sup)
 {
+	last_loss.count = 0;
 	sup->crashes->first_id = sup->crashes->next_id;
 }
 

@@ -44,6 +44,16 @@ void crashes_open(struct supervisor *sup);
  * request that has crashed twice goes into quarantine. */
 void crashes_add(struct supervisor *sup, const struct crash *crash);
 
+/* The last shard that has started without its data, until crashes_clear(). */
+struct shard_loss {
+	uint32_t count; /* 0: there is none */
+	uint32_t shard;
+	uint64_t mono_ms;
+};
+
+void crashes_note_loss(uint32_t shard);
+struct shard_loss crashes_last_loss(void);
+
 /* Sends gossip the requests that have lately crashed a worker of this node. */
 void crashes_tell_peers(struct supervisor *sup);
 
