@@ -14,6 +14,7 @@ int checkpoint_run(const struct control_place *place)
 	struct client *c;
 	int code = 0;
 
+	control_audit(place, "checkpoint");
 	login_find_address(place, "bulkheadctl checkpoint", address);
 	c = login(address, place->user, &losses, &code, error, sizeof(error));
 	if (!c) {

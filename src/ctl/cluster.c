@@ -60,15 +60,28 @@ static bool should_retry(int code, uint64_t until_ms)
 	return true;
 }
 
+static void show_wait(struct operation *op)
+{
+	char line[sizeof(op->shown)];
+
+	snprintf(line, sizeof(line), "  waiting for node %u: %.200s", op->asked, op->answer);
+	if (strcmp(line, op->shown) != 0)
+		puts(line);
+	memcpy(op->shown, line, sizeof(line));
+}
+
 static bool order(struct operation *op, const struct target *m, const char *verb,
 		  const char *argument, uint64_t patience_ms)
 {
-	const uint64_t until_ms = clock_mono_ms() + patience_ms;
+	const uint64_t begun_ms = clock_mono_ms();
 	int code;
 
-	do
+	do {
 		code = ask(op, m, verb, argument, ANSWER_MS);
-	while (should_retry(code, until_ms));
+		if (code == EX_TEMPFAIL && patience_ms > PATIENCE_MS &&
+		    clock_mono_ms() - begun_ms > PATIENCE_MS / 2)
+			show_wait(op);
+	} while (should_retry(code, begun_ms + patience_ms));
 	return code == 0;
 }
 
@@ -114,10 +127,11 @@ static void list_members(struct operation *op)
 	qsort(op->member, op->count, sizeof(op->member[0]), by_id);
 }
 
-static bool check_all(struct operation *op, const char *verb, const char *argument)
+static bool check_all(struct operation *op, const char *verb, const char *argument,
+		      uint64_t patience_ms)
 {
 	for (unsigned i = 0; i < op->count; i++) {
-		if (!order(op, &op->member[i], verb, argument, PATIENCE_MS))
+		if (!order(op, &op->member[i], verb, argument, patience_ms))
 			return false;
 	}
 	return true;
@@ -160,8 +174,8 @@ static int run_config(struct operation *op, int argc, char **argv)
 		memset(argv[i], '*', bytes - 1); /* ps would show a password */
 	}
 	list_members(op);
-	return check_all(op, "check-set", hex) ? change_all(op, "set", hex, "changed")
-					       : stop(op, "changed");
+	return check_all(op, "check-set", hex, PATIENCE_MS) ? change_all(op, "set", hex, "changed")
+							    : stop(op, "changed");
 }
 
 /* ---- cluster restart ---- */
@@ -182,16 +196,6 @@ static int poll_member(struct operation *op, struct target *m, const char *ended
 		return 0;
 	snprintf(op->answer, sizeof(op->answer), "it has not restarted");
 	return EX_TEMPFAIL;
-}
-
-static void show_wait(struct operation *op)
-{
-	char line[sizeof(op->shown)];
-
-	snprintf(line, sizeof(line), "  waiting for node %u: %.200s", op->asked, op->answer);
-	if (strcmp(line, op->shown) != 0)
-		puts(line);
-	memcpy(op->shown, line, sizeof(line));
 }
 
 /* Waits until all members are healthy in one pass. That begins with `first`, whose trouble would
@@ -272,9 +276,9 @@ static int run_restart(struct operation *op, int argc, char **argv)
 	rand_bytes(&token, sizeof(token));
 	snprintf(op->token, sizeof(op->token), "%016" PRIx64, token);
 	list_members(op);
-	bool is_good =
-		check_all(op, "check-restart", "-") &&
-		await_health(op, op->member, "", 1000 * (argc > 0 ? timeout_s : FIRST_WAIT_S));
+	const uint64_t first_wait_ms = 1000 * (argc > 0 ? timeout_s : FIRST_WAIT_S);
+	bool is_good = check_all(op, "check-restart", "-", first_wait_ms) &&
+		       await_health(op, op->member, "", first_wait_ms);
 	const uint64_t until_ms = clock_mono_ms() + PATIENCE_MS;
 
 	for (unsigned i = 0; is_good && i < op->count; i++) /* while the operator can still stop */

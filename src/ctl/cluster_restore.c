@@ -114,6 +114,10 @@ static int stage_and_install(const struct control_place *place, int argc, char *
 		return leave_pending(place);
 	if (code == EX_TEMPFAIL) /* after other failures the server may have begun */
 		fputs("Nothing was changed; run the command again.\n", stderr);
+	if (code == EX_PROTOCOL)
+		fputs("The data may be replaced already, or will be at the next start. "
+		      "See the server log, correct the cause, and start the node.\n",
+		      stderr);
 	return code;
 }
 

@@ -172,6 +172,37 @@ int control_ask(const struct control_place *place, const char *request, int time
 	return code < 0 ? EX_TEMPFAIL : code;
 }
 
+static struct {
+	struct control_place place;
+	const char *words;
+	pid_t pid;
+} audited;
+
+static void send_audit(const char *result)
+{
+	enum { TIMEOUT_MS = 5000 };
+	char request[ADMIN_REQUEST_MAX], answer[64];
+
+	snprintf(request, sizeof(request), ADMIN_AUDIT " %s %s", result, audited.words);
+	(void)control_ask(&audited.place, request, TIMEOUT_MS, answer, sizeof(answer));
+}
+
+static void audit_exit(int code, void *arg)
+{
+	(void)arg;
+	if (getpid() == audited.pid)
+		send_audit(code == 0 ? "ok" : "failed");
+}
+
+void control_audit(const struct control_place *place, const char *words)
+{
+	audited.place = *place;
+	audited.words = words;
+	audited.pid = getpid();
+	send_audit("started");
+	(void)on_exit(audit_exit, NULL);
+}
+
 int control_converse(int fd, const char *request, size_t len, FILE *out)
 {
 	const int code = converse(fd, request, len, out);

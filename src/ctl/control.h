@@ -37,4 +37,8 @@ int control_converse_across_restart(const struct control_place *place, const cha
 int control_ask(const struct control_place *place, const char *request, int timeout_ms,
 		char *answer, size_t size);
 
+/* Has the server record this program's operation in its audit log: now, and with the result when
+ * the program exits. `words` must stay valid. A server that cannot do so stops nothing. */
+void control_audit(const struct control_place *place, const char *words);
+
 #endif

@@ -330,6 +330,7 @@ int export_run(const struct control_place *place, int argc, char **argv)
 		fputs(usage, stderr);
 		return EX_USAGE;
 	}
+	control_audit(place, "export");
 	signal(SIGPIPE, SIG_IGN);
 	if (strcmp(path, "-") == 0)
 		return write_to(place, STDOUT_FILENO);

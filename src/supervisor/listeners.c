@@ -16,6 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/admin.h"
@@ -23,6 +24,8 @@
 #include "systemd/fdstore.h"
 #include "unixsocket.h"
 #include "upgrade/inherit.h"
+
+#define TRIAL_MARK "\nunavailable " /* followed by the errno, the port and the host */
 
 enum { STORE_NAME_MAX = 32, PATIENCE_MS = 10000, RETRY_MS = 10 };
 
@@ -146,7 +149,7 @@ static void store_new(struct supervisor *sup, struct kept *kept)
 
 /* ---- new ones ------------------------------------------------------------------------------- */
 
-/* Returns the listening socket or a negative errno. */
+/* Returns the listening socket or a negative errno. With a negative backlog it is only bound. */
 static int open_one(const struct addrinfo *address, int backlog)
 {
 	const int on = 1;
@@ -158,7 +161,8 @@ static int open_one(const struct addrinfo *address, int backlog)
 	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
 	if (address->ai_family == AF_INET6)
 		setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
-	if (bind(fd, address->ai_addr, address->ai_addrlen) == 0 && listen(fd, backlog) == 0)
+	if (bind(fd, address->ai_addr, address->ai_addrlen) == 0 &&
+	    (backlog < 0 || listen(fd, backlog) == 0))
 		return fd;
 	err = -errno;
 	close(fd);
@@ -364,6 +368,79 @@ void listeners_close(const struct supervisor *sup)
 
 		if ((l->type == LISTENER_UNIX || l->type == LISTENER_CTL) && unlink(l->text) != 0)
 			log_warn("cannot remove the Unix socket %s: %m", l->text);
+	}
+}
+
+/* ---- the trial before a restart ---- */
+
+static void try_port(const struct settings_addrs *addrs, int port)
+{
+	for (int i = 0; i < addrs->count && port != 0; i++) {
+		struct addrinfo *found = resolve(&addrs->addr[i], port);
+		char host[NI_MAXHOST] = "";
+
+		if (!found)
+			continue;
+		const int fd = open_one(found, -1);
+
+		(void)getnameinfo(found->ai_addr, found->ai_addrlen, host, sizeof(host), NULL, 0,
+				  NI_NUMERICHOST);
+		freeaddrinfo(found);
+		if (fd >= 0)
+			close(fd);
+		else if (!addrs->addr[i].is_optional ||
+			 (fd != -EADDRNOTAVAIL && fd != -EAFNOSUPPORT))
+			printf("%s%d %d %s\n", &TRIAL_MARK[1], -fd, port, host);
+	}
+}
+
+void listeners_try(const struct settings *s)
+{
+	for (enum listener_type type = LISTENER_TCP; type <= LISTENER_PRIMARY; type++)
+		try_port(&s->bind, port_of(s, type));
+	if (cluster_mode(s).is_member)
+		try_port(&s->peer_bind, s->peer_port);
+	try_port(&s->admin_bind, s->admin_port);
+}
+
+static bool is_wildcard(const char *host)
+{
+	return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
+}
+
+/* Returns true if the socket explains that error of a bind. */
+static bool is_cause(int fd, int error, const char *port, const char *host)
+{
+	struct sockaddr_storage at;
+	socklen_t len = sizeof(at);
+	char own_host[NI_MAXHOST], own_port[NI_MAXSERV];
+
+	if (getsockname(fd, (struct sockaddr *)&at, &len) != 0 ||
+	    getnameinfo((struct sockaddr *)&at, len, own_host, sizeof(own_host), own_port,
+			sizeof(own_port), NI_NUMERICHOST | NI_NUMERICSERV) != 0 ||
+	    strcmp(port, own_port) != 0)
+		return false;
+	return strcmp(host, own_host) == 0 ||
+	       (error == EADDRINUSE && (is_wildcard(host) || is_wildcard(own_host)));
+}
+
+void listeners_check_trial(const struct supervisor *sup, const char *report, struct buf *errors)
+{
+	for (const char *at = report; (at = strstr(at, TRIAL_MARK)); at++) {
+		char *rest, port[8], host[64];
+		const int error = (int)strtol(at + strlen(TRIAL_MARK), &rest, 10);
+		bool is_own = false;
+
+		if (sscanf(rest, "%7s %63s", port, host) != 2)
+			continue;
+		for (uint32_t i = 0; i < sup->listeners; i++)
+			is_own |= is_cause(sup->listener[i].fd, error, port, host);
+		for (uint32_t i = 0; i < sup->peer_listeners; i++)
+			is_own |= is_cause(sup->peer_listener[i], error, port, host);
+		for (uint32_t i = 0; i < sup->admin_listeners; i++)
+			is_own |= is_cause(sup->admin_listener[i], error, port, host);
+		if (!is_own)
+			buf_printf(errors, "port %s of %s: %s\n", port, host, strerror(error));
 	}
 }
 

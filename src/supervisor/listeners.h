@@ -12,6 +12,13 @@ void listeners_open(struct supervisor *sup);
 /* Removes the files of the Unix sockets. */
 void listeners_close(const struct supervisor *sup);
 
+/* For the trial run of a successor: tries each TCP address, and prints a line about each failure.
+ * Fatal if a name cannot be resolved. */
+void listeners_try(const struct settings *s);
+
+/* Appends to `errors` the failures in that report which this node's own sockets do not explain. */
+void listeners_check_trial(const struct supervisor *sup, const char *report, struct buf *errors);
+
 /* "tcp", "tls", "sentinel", "primary", "unix" or "ctl". */
 const char *listener_type_name(const struct listener *listener);
 

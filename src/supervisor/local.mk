@@ -256,6 +256,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/unixsocket.h \
 	src/supervisor/upgrade/check.c \
 	src/supervisor/upgrade/check.h \
+	src/supervisor/upgrade/edits.c \
+	src/supervisor/upgrade/edits.h \
 	src/supervisor/upgrade/inherit.c \
 	src/supervisor/upgrade/inherit.h \
 	src/supervisor/upgrade/state.h \

@@ -114,5 +114,36 @@ def test_a_hung_disk_delays_no_upgrade_and_loses_no_event(make_cluster, tmp_path
         finally:
             switch.seek(0)
             switch.write(b"g")
-    expected = {"command default flushall ok", f"control uid {os.geteuid()} upgrade started", "control upgrade ok"}
+    expected = {"command default flushall ok", *(f"control uid {os.geteuid()} upgrade {result}" for result in ("started", "ok"))}
     await_event("the events arrive", lambda: set(brief(place / "log")) == expected, every=0.05)
+
+
+def test_copies_of_the_data_and_a_shutdown_are_recorded(make_cluster, tmp_path):
+    node = make_cluster(shards=1, config="audit-log = audit.json\n")
+    dump = str(tmp_path / "dump.rdb")
+    Client(node).many(["FT.CREATE i SCHEMA t TAG", "FT.ALTER i SCHEMA ADD u TAG", "ACL SETUSER é😀 on nopass ~a +@all"])
+    for words in ("checkpoint",), ("export", dump), ("import", "--replace", dump), ("import", dump + ".missing"):
+        node.ctl(*words, check=False)
+    send_all(node, ("AUTH", "é😀", "x"), ("SORT", "a", "BY", "*"), ("EVAL", "redis.call('SORT', 'a', 'GET', '*')", "0"))
+    with node.connect() as s:
+        s.sendall(resp("SHUTDOWN"))
+        assert node.process.wait(60) == 0
+    lines = [line.replace(f"uid {os.geteuid()} ", "") for line in brief(node.directory / "audit.json")]
+    assert lines.count("denial é😀 sort denied") == 2
+    assert set(lines) >= {"command default ft.alter i ok", "command default sync ok", "command default shutdown started", "control checkpoint ok",
+                          "control export started", "control export ok", "control import --replace ok", "control import failed"}
+
+
+def test_an_upgrade_records_its_edits_and_keeps_unwritten_lines(make_cluster):
+    node = make_cluster(shards=1, config="audit-log = audit.json\n")
+    path = node.directory / "audit.json"
+    path.unlink()
+    path.mkdir()
+    node.client().flushall()
+    await_event("the line waits", lambda: "the audit log cannot be written" in node.ctl("health"), every=0.05)
+    (node.directory / "bulkhead.conf").write_text(node.config + "timeout = 900\nuser = added on >p\n")
+    node.ctl("upgrade")
+    path.rmdir()
+    assert node.stop() == 0
+    assert set(brief(path)) == {"command default flushall ok", "change files setting timeout ok", "change files user added ok",
+                                *(f"control uid {os.geteuid()} upgrade {result}" for result in ("started", "ok"))}

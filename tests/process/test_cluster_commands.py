@@ -7,6 +7,7 @@ import redis
 
 import manager
 from harness import await_event, free_port
+from installation import install, replace
 from modes import await_settled, call
 
 CONFIG = "[server]\ntcp-backlog = 100\n"
@@ -143,8 +144,10 @@ def test_priority_0_takes_no_writes_after_a_restart_in_strong_mode(make_mesh):
     assert call([primary], "GET", "k") == "old"
 
 
-def test_restart_stops_at_the_first_failure(make_mesh):
-    a, b = mesh = make_mesh([1, 1], config=CONFIG)
+def test_restart_stops_at_the_first_failure(make_mesh, tmp_path):
+    a, b = mesh = make_mesh([1, 1], start=False, config=CONFIG)
+    a.programs = install(tmp_path / "programs")
+    mesh.start()
     await_version_4(mesh)
     before = run_ids(mesh)
     edit(b, "[server]\nno-such = 1\n")
@@ -161,10 +164,12 @@ def test_restart_stops_at_the_first_failure(make_mesh):
     assert run_ids(mesh) == before
     a.expect_errors("address in use", "next attempt")
     with socket.create_server(("127.0.0.1", free_port())) as taken:
-        edit(a, f"admin-port = {taken.getsockname()[1]}\n")
+        late_edit = f"echo admin-port = {taken.getsockname()[1]} > {a.directory}/bulkhead.conf"  # after the checks
+        replace(a.programs / "bulkheadd", f'[ $1 = --check-upgrade ] || {{ {late_edit}; mv $REAL $0; exec $0 "$@"; }}\nexec $REAL "$@"')
         assert failure(b, "restart", "--timeout", "1").startswith("node 1: ")
         await_event("node 1 waits for a correction", lambda: "next attempt" in a.log(), every=0.05)
         edit(a, CONFIG)
+        await_event("it has started", lambda: a.ctl("status", check=False).returncode == 0, every=0.05)
         a.await_state("ready")  # with the port still taken: an attempt may have read the file before the edit
     assert run_ids([b]) == before[1:]
 

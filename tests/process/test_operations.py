@@ -2,12 +2,16 @@
 import contextlib
 import os
 import random
+import resource
 import signal
 import socket
+import subprocess
 
 import pytest
+import redis
 
-from harness import await_event
+from harness import BIN, await_event
+from installation import install, replace
 from resharding import note_count
 
 REQUESTS = {"upgrade": "upgrade", "restore": "install-restore", "worker": "restart worker 0", "proxy": "restart proxy 0",
@@ -182,3 +186,115 @@ def test_adopting_a_rule_checks_the_configuration(make_mesh):
     (joining.directory / "bulkhead.conf").write_text("")
     await_event("it restarts", lambda: "restarting to adopt it" in joining.log())
     joining.await_peers(1)
+
+
+@pytest.mark.parametrize("how, wal", [("signal", "yes"), ("command", "yes"), ("signal", "no")])
+def test_a_stop_waits_for_a_change_of_appendonly(make_cluster, how, wal):
+    node = make_cluster(shards=2, appendonly="no" if wal == "yes" else "yes", checkpoint_rate="1kb", save="3600 1")
+    client = node.client()
+    client.mset({key: "v" * 1000 for key in range(2000)})
+    client.config_set("appendonly", wal)
+    if how == "command":
+        assert "waiting: appendonly is being turned on" in node.ctl("stop")
+    assert node.stop() == 0
+    node.settings["appendonly"] = wal
+    assert node.start().client().dbsize() == 2000
+
+
+@pytest.mark.parametrize("end, save, status", [("failure", "", 74), ("failure", "3600 1", 0), ("nosave", "", 0)])
+def test_a_stop_without_the_new_wal(make_cluster, end, save, status):
+    node = make_cluster(shards=1, save=save, checkpoint_rate="1kb", worker_stall_ms=600000)
+    node.expect_errors(r"cannot be written", r"has failed", r"cannot create its WAL", r"cannot enable the WAL", r"is not saved")
+    client = node.client()
+    client.mset({key: "v" * 20000 for key in range(200)})
+    client.config_set("appendonly", "yes")
+    await_event("it saves", lambda: list(node.directory.glob("wal.new/*/checkpoint.new")))
+    worker = node.pid("worker")
+    os.kill(worker, signal.SIGSTOP)
+    node.process.terminate()
+    await_event("the stop waits", lambda: "waiting for the change of appendonly" in node.log())
+    if end == "failure":
+        resource.prlimit(worker, resource.RLIMIT_FSIZE, (0, resource.RLIM_INFINITY))
+    else:
+        with node.connect() as s:
+            s.sendall(b"SHUTDOWN NOSAVE\r\n")
+            await_event("it stops", lambda: "stopping: the proxies" in node.log())
+    os.kill(worker, signal.SIGCONT)
+    assert node.process.wait(60) == status and (node.directory / "dump.rdb").exists() == bool(save)
+
+
+def test_a_reshard_outlasts_appendonly_and_a_rolling_restart(make_node):
+    node = make_node(is_member=False)
+    with resharding(node):
+        with pytest.raises(redis.ResponseError, match="a reshard is running"):
+            node.redis.config_set("appendonly", "yes")
+        request = Request(node, "restart --rolling")
+        assert request.read_until("waiting: ") is None
+    request.finish()
+    assert "worker 2: ready" in request.text and node.stop() == 0
+
+
+@pytest.mark.parametrize("wanted", ["upgrade", "restart proxy 0 --now"])
+def test_a_save_from_the_wal_is_completed(make_cluster, tmp_path, wanted):
+    programs, begun, go = install(tmp_path / "programs"), tmp_path / "begun", tmp_path / "go"
+    replace(programs / "bulkhead-export", f'touch {begun}\nuntil [ -e {go} ]; do sleep 0.02; done\nexec "$REAL" "$@"')
+    node = make_cluster(shards=1, programs=programs, appendonly="yes", rdb_on_save="redis")
+    node.expect_errors(r"proxy 0 .*SIGKILL")
+    node.client().set("k", "v")
+    node.client().bgsave()
+    await_event("the exporter runs", begun.exists)
+    request = Request(node, wanted)
+    assert request.read_until("waiting: a save is running") == (None if wanted == "upgrade" else 0)
+    go.touch()
+    request.finish()
+    client = node.client()
+    await_event("the save ends", lambda: not client.info("persistence")["rdb_bgsave_in_progress"])
+    assert client.info("persistence")["rdb_last_bgsave_status"] == "ok" and (node.directory / "dump.rdb").exists()
+
+
+def test_a_restart_tries_its_ports_and_files(make_node):
+    node = make_node()
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        port = other.getsockname()[1]
+        (node.directory / "bulkhead.conf").write_text(f"admin-port = {port}\n")
+        for words in ("restart",), ("restore", "--to-time", "1", "--empty"):
+            done = node.ctl("cluster", *words, check=False)
+            assert done.returncode == 1 and f"port {port} of 127.0.0.1: Address already in use" in done.stderr
+    node.ctl("install-restore", "--check")
+    for setting in "logfile", "pidfile":
+        (node.directory / "bulkhead.conf").write_text(f"{setting} = missing/file\n")
+        assert f"{setting}: cannot create" in node.ctl("cluster", "restart", check=False).stderr
+    assert node.redis.dbsize() == 16
+
+
+def test_cluster_restart_waits_for_a_rival(make_node):
+    node = make_node()
+    with importing(node):
+        restart = subprocess.Popen([BIN / "bulkheadctl", "--dir", node.directory, "cluster", "restart", "--timeout", "60"],
+                                   stdout=subprocess.PIPE, text=True)
+        assert "an import is running" in restart.stdout.readline()
+    assert "healthy after" in restart.communicate()[0] and restart.returncode == 0
+
+
+def test_a_supervisor_that_cannot_start_answers(make_cluster, tmp_path):
+    programs = install(tmp_path / "programs")
+    node = make_cluster(shards=1, programs=programs, config="[server]\n")
+    node.expect_errors(r".")
+    node.client().set("k", "v")
+    config = node.directory / "bulkhead.conf"
+    replace(programs / "bulkheadd", f'"$REAL" "$@" && echo "no-such-setting = 1" > {config}; mv $REAL $0')
+    assert node.ctl("upgrade", check=False).returncode == 1
+    for command, status in ("health", 1), ("status", 75):
+        done = node.ctl(command, check=False)
+        assert done.returncode == status and "the new supervisor cannot start" in done.stderr
+    config.write_text("")
+    assert node.client().get("k") == "v"
+
+
+def test_an_upgrade_that_reloads_the_data_keeps_the_wal(make_cluster, tmp_path):
+    programs = install(tmp_path / "programs")
+    node = make_cluster(shards=1, programs=programs, config="appendonly = yes\n")
+    replace(programs / "bulkheadd", '"$REAL" "$@" | sed "s/abi [0-9]*/abi 9999/"')
+    assert "reloaded from disk" in node.ctl("upgrade", "--check")
+    (node.directory / "bulkhead.conf").write_text("appendonly = no\n")
+    assert "the configuration turns the WAL off" in node.ctl("upgrade", "--check", check=False).stderr

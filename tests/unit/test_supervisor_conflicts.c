@@ -13,7 +13,7 @@ enum resource {
 };
 
 /* `needs` must last while the operation runs, and `ends` is what its beginning would take away. A
- * save and a repair survive a new supervisor. A stop and --now may end anything. */
+ * save without a WAL and a repair survive a new supervisor. A stop and --now may end anything. */
 static const struct {
 	unsigned needs, ends;
 } effects[OPERATION__COUNT] = {
@@ -22,6 +22,7 @@ static const struct {
 	[OPERATION_RESTORE] = { ALL & ~EXPORTER, ALL & ~EXPORTER & ~SHARDS },
 	[OPERATION_RULE_CHANGE] = { ALL & ~EXPORTER, ALL & ~EXPORTER & ~SHARDS },
 	[OPERATION_STOP] = { SUPERVISOR | PROXIES | WORKERS, 0 },
+	[OPERATION_STOP_PENDING] = { SUPERVISOR | PROXIES, 0 },
 	[OPERATION_START] = { SUPERVISOR, 0 },
 	[OPERATION_DISK_STALL] = { SUPERVISOR, 0 },
 	[OPERATION_RESTART_WORKER] = { SUPERVISOR | SHARDS, WORKERS },
@@ -31,15 +32,17 @@ static const struct {
 	[OPERATION_RESHARD_SWITCH] = { SUPERVISOR | PROXIES | WORKERS, SHARDS },
 	[OPERATION_EXPORT] = { SUPERVISOR | PROXIES | SHARDS | EXPORTER, EXPORTER },
 	[OPERATION_SAVE] = { SHARDS | EXPORTER, EXPORTER },
+	[OPERATION_SAVE_FROM_WAL] = { SUPERVISOR | SHARDS | EXPORTER, EXPORTER },
 	[OPERATION_IMPORT] = { SUPERVISOR, 0 },
 	[OPERATION_WAL_ENABLE] = { SUPERVISOR, WORKERS },
 	[OPERATION_WAL_DISABLE] = { SUPERVISOR, WORKERS },
 };
 
-/* A switch is a part of its reshard. */
+/* A switch is a part of its reshard, and a save from the WAL is a save. */
 static uint32_t with_parent(enum operation op)
 {
-	return UINT32_C(1) << op | (op == OPERATION_RESHARD_SWITCH ? OP(RESHARD) : 0);
+	return UINT32_C(1) << op | (op == OPERATION_RESHARD_SWITCH ? OP(RESHARD) : 0) |
+	       (op == OPERATION_SAVE_FROM_WAL ? OP(SAVE) : 0);
 }
 
 static bool is_held_back(enum operation wanted, enum operation running)
@@ -80,9 +83,14 @@ START_TEST(test_a_refusal_comes_before_a_wait_and_names_its_rival)
 }
 END_TEST
 
-START_TEST(test_nothing_holds_back_a_stop)
+START_TEST(test_a_stop_waits_only_for_a_wal_switch)
 {
-	ck_assert_int_eq(conflicts_judge(OPERATION_STOP, UINT32_MAX).verdict, CONFLICT_NONE);
+	const uint32_t switches = OP(WAL_ENABLE) | OP(WAL_DISABLE);
+
+	ck_assert_int_eq(conflicts_judge(OPERATION_STOP, ~switches).verdict, CONFLICT_NONE);
+	ck_assert_int_eq(conflicts_judge(OPERATION_STOP, OP(WAL_ENABLE)).verdict, CONFLICT_WAIT);
+	ck_assert(!is_held_back(OPERATION_WAL_ENABLE, OPERATION_STOP_PENDING));
+	ck_assert(!is_held_back(OPERATION_WAL_DISABLE, OPERATION_STOP_PENDING));
 }
 END_TEST
 
@@ -91,7 +99,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST(test_no_operation_ends_what_a_running_one_needs),
 		TEST(test_a_refusal_comes_before_a_wait_and_names_its_rival),
-		TEST(test_nothing_holds_back_a_stop),
+		TEST(test_a_stop_waits_only_for_a_wal_switch),
 	};
 
 	return RUN_TESTS("supervisor/conflicts", tests);

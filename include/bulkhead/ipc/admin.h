@@ -28,6 +28,10 @@ enum admin_answer {
 /* Request that suspends expiry until the connection is closed. The answer ends at once. */
 #define ADMIN_IMPORT_MODE "hold-import-mode"
 
+/* "audit started|ok|failed NAME WORD...": records in the audit log an operation that bulkheadctl
+ * runs as a client. */
+#define ADMIN_AUDIT "audit"
+
 /* Alone, this request lists the members' ids. "member ID VERB ARGUMENT" runs on that member:
  *
  *   check-set =HEX, set =HEX   CONFIG SET, of words that each end with a NUL

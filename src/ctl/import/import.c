@@ -207,6 +207,10 @@ int import_run(const struct control_place *place, int argc, char **argv)
 	init(&im, place);
 	usage_set("bulkheadctl import", usage);
 	parse(&im, &a, argc, argv);
+	if (!im.is_startup && !im.is_replica)
+		control_audit(place, im.flushes    ? "import --flush"
+				     : im.replaces ? "import --replace"
+						   : "import");
 	if (!im.is_startup)
 		login_find_address(place, "bulkheadctl import", im.address);
 	signal(SIGPIPE, SIG_IGN); /* a source that is gone is an error of the call */

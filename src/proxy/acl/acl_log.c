@@ -132,8 +132,13 @@ void acl_log_from_shard(const struct pending *p, const struct reply_head *head,
 		return;
 	}
 	memcpy(&denied, payload, sizeof(denied));
-	if (denied.command >= COMMAND__COUNT || denied.verdict > ACL_DENIED_CHANNEL)
-		return; /* SORT's options are in no log */
+	if (denied.command >= COMMAND__COUNT)
+		return;
+	const struct arg user = p->client ? p->client->user->name : slow_sender_user(p->sender);
+	if (denied.verdict > ACL_DENIED_CHANNEL) {
+		audit_refused_option(p->client, &user, &command_table[denied.command]);
+		return;
+	}
 	const char *name = command_table[denied.command].name;
 	struct acl_event e = { .reason = ACL_LOG_COMMAND,
 			       .context = ACL_LOG_LUA,
@@ -145,7 +150,6 @@ void acl_log_from_shard(const struct pending *p, const struct reply_head *head,
 		e.object = (struct arg){ payload + sizeof(denied),
 					 head->len - (uint32_t)sizeof(denied) };
 	}
-	const struct arg user = p->client ? p->client->user->name : slow_sender_user(p->sender);
 	acl_log_add(p->client, &user, &e);
 }
 

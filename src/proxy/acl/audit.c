@@ -32,6 +32,7 @@ static struct {
 	struct audit_event event; /* its count is 0 if the command is not recorded */
 	const struct pending *last;
 	uint64_t errors;
+	bool is_shutdown; /* its success has no reply */
 } running;
 
 /* A command that waits for its reply. */
@@ -130,6 +131,12 @@ void audit_refusal(const struct client *c, const struct arg *user, const struct 
 	record(&e);
 }
 
+void audit_refused_option(const struct client *c, const struct arg *user, const struct command *cmd)
+{
+	const struct arg name = { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) };
+	audit_refusal(c, user, &(struct acl_event){ .reason = ACL_LOG_COMMAND, .object = name });
+}
+
 static void name_settings(struct audit_event *e, uint32_t argc, const struct arg *argv)
 {
 	for (uint32_t i = 2; i < argc; i += 2) {
@@ -171,6 +178,7 @@ void audit_begin(const struct client *c, const struct command *cmd, uint32_t arg
 	running.event = event_of(AUDIT_COMMAND, c->user->name, c->peer);
 	name_objects(&running.event, cmd, c->db, argc, argv);
 	running.last = c->last;
+	running.is_shutdown = cmd->id == COMMAND_shutdown;
 	running.errors = proxy_stats()->error_replies;
 }
 
@@ -195,6 +203,11 @@ void audit_end(const struct client *c)
 	if (!p || p == running.last || p->state != PENDING_OPEN) {
 		running.event.result =
 			proxy_stats()->error_replies > running.errors ? AUDIT_FAILED : AUDIT_OK;
+		record(&running.event);
+		return;
+	}
+	if (running.is_shutdown) {
+		running.event.result = AUDIT_STARTED;
 		record(&running.event);
 		return;
 	}

@@ -7,6 +7,9 @@
 
 /* Records a failed login or a denial. `c` is NULL if the connection is gone. */
 void audit_refusal(const struct client *c, const struct arg *user, const struct acl_event *event);
+/* The same for BY and GET of SORT, which ACL LOG leaves out. */
+void audit_refused_option(const struct client *c, const struct arg *user,
+			  const struct command *cmd);
 
 /* These enclose the execution of a command with TRAIT_AUDITED, which is recorded once it has its
  * reply. An attempt after which the client is parked needs no end. */

@@ -13,6 +13,7 @@
 #include "bulkhead/command/permission.h"
 #include "bulkhead/ipc/users.h"
 #include "acl/acl_log.h"
+#include "acl/audit.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "routing/blocked.h"
@@ -341,8 +342,10 @@ static void note(struct client *c, enum acl_verdict verdict, const struct comman
 		 const struct arg *object)
 {
 	const struct arg name = { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) };
-	if (verdict == ACL_DENIED_SORT_BY || verdict == ACL_DENIED_SORT_GET)
+	if (verdict == ACL_DENIED_SORT_BY || verdict == ACL_DENIED_SORT_GET) {
+		audit_refused_option(c, &c->user->name, cmd);
 		return;
+	}
 	acl_log_add(c, &c->user->name,
 		    &(struct acl_event){
 			    .reason = verdict == ACL_DENIED_KEY       ? ACL_LOG_KEY

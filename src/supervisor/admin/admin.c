@@ -19,6 +19,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
@@ -58,21 +59,28 @@ static void end_audit(struct admin_client *client, enum audit_result result)
 	client->audited = NULL;
 }
 
-void admin_audit(struct admin_client *client, uint32_t n, const char *const *words)
+struct audit_event admin_audit_event(int fd, uint32_t n, const char *const *words)
 {
 	struct audit_event e = { .kind = AUDIT_CONTROL, .result = AUDIT_STARTED };
 	struct ucred peer;
 	socklen_t len = sizeof(peer);
 
-	if (client->peer.node_id != 0) {
-		snprintf(e.address, sizeof(e.address), "node %u", client->peer.node_id);
-	} else if (getsockopt(client->fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0) {
+	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0) {
 		snprintf(e.user, sizeof(e.user), "uid %u", (unsigned)peer.uid);
 		snprintf(e.address, sizeof(e.address), "pid %d", (int)peer.pid);
 	}
 	AUDIT_ADD_STR(e.action, words[0]);
 	for (uint32_t i = 1; i < n && !strstr(words[i], ADMIN_SECRET_MARK); i++)
 		AUDIT_ADD_STR(e.object, words[i]);
+	return e;
+}
+
+void admin_audit(struct admin_client *client, uint32_t n, const char *const *words)
+{
+	struct audit_event e = admin_audit_event(client->fd, n, words);
+
+	if (client->peer.node_id != 0)
+		snprintf(e.address, sizeof(e.address), "node %u", client->peer.node_id);
 	audit_log_add(&e);
 	client->audited = mem_memdup(&e, sizeof(e));
 }
@@ -547,6 +555,9 @@ void admin_stopped(struct supervisor *sup, const char *warning)
 		if (client->waits_for_stop) {
 			if (warning)
 				admin_err(client, "warning: %s\n", warning);
+			if (sup->exit_code == EX_IOERR)
+				admin_err(client,
+					  "saving the data has failed; see the server log\n");
 			admin_out(client, "stopped\n");
 			admin_end(client, sup->exit_code);
 			/* Open until the exit, which bulkheadctl waits for: the directory is still

@@ -73,6 +73,9 @@ void admin_stopped(struct supervisor *sup, const char *warning);
 /* Returns the client with this id, or NULL if it is gone. */
 struct admin_client *admin_find(const struct supervisor *sup, uint64_t id);
 
+/* Returns the event for the start of a command by the peer of this socket. */
+struct audit_event admin_audit_event(int fd, uint32_t n, const char *const *words);
+
 /* Records the client's one operation in the audit log: now, and with its result at admin_end(). */
 void admin_audit(struct admin_client *client, uint32_t n, const char *const *words);
 

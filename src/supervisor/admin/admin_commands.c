@@ -16,6 +16,7 @@
 #include "bulkhead/ipc/staged_restore.h"
 
 #include "admin/admin.h"
+#include "admin/audit_log.h"
 #include "admin/status.h"
 #include "cluster/member_requests.h"
 #include "config/settings_sync.h"
@@ -33,7 +34,6 @@
 #include "search/search.h"
 #include "systemd/notify.h"
 #include "upgrade/upgrade.h"
-#include "wal/logswitch.h"
 
 enum { WORDS_MAX = 8 };
 
@@ -162,24 +162,6 @@ static void run_cluster(struct admin_client *client, const struct words *args)
 /* ---- restart
  * ---------------------------------------------------------------------------------- */
 
-static void restart_rolling(struct admin_client *client)
-{
-	struct supervisor *sup = client->sup;
-	struct slot *slots[SLOTS_MAX];
-	uint32_t n = 0;
-
-	/* Workers first: a proxy of the next version may expect more of them, never the reverse. */
-	for (uint32_t i = 0; i < sup->shards; i++)
-		slots[n++] = &sup->worker[i];
-	for (uint32_t i = 0; i < sup->proxies; i++)
-		slots[n++] = &sup->proxy[i];
-	if (sup->has_gossip)
-		slots[n++] = &sup->gossip;
-	if (search_is_open(sup))
-		slots[n++] = &sup->search;
-	restart_begin(client, slots, n, false);
-}
-
 static bool require_search(struct admin_client *client)
 {
 	if (search_is_open(client->sup))
@@ -210,7 +192,7 @@ static void run_restart(struct admin_client *client, const struct words *args)
 	struct slot *slot;
 
 	if (args->n == 2 && is_word(args, 1, "--rolling")) {
-		restart_rolling(client);
+		restart_begin_rolling(client);
 		return;
 	}
 	if (is_word(args, 1, "gossip") || is_word(args, 1, "search")) {
@@ -253,8 +235,12 @@ static void run_upgrade(struct admin_client *client, const struct words *args)
 
 static void run_stop(struct admin_client *client, const struct words *args)
 {
+	const char *rival = operations_judge(client->sup, OPERATION_STOP).why;
+
 	(void)args;
-	if (!logswitch_has_all(client->sup) && !snapshots_save_at_stop(client->sup))
+	if (rival && client->sup->settings.appendonly)
+		admin_out(client, "waiting: %s\n", rival);
+	if (!client->sup->settings.appendonly && !snapshots_save_at_stop(client->sup))
 		admin_err(client,
 			  "warning: without persistence stopping the node discards its data; to "
 			  "keep it across an upgrade, use: bulkheadctl upgrade%s\n",
@@ -385,6 +371,23 @@ static void run_install_restore(struct admin_client *client, const struct words 
 	upgrade_begin(client, OPERATION_RESTORE, args->n > 1);
 }
 
+static void run_audit(struct admin_client *client, const struct words *args)
+{
+	const enum audit_result result = is_word(args, 1, "started") ? AUDIT_STARTED
+					 : is_word(args, 1, "ok")    ? AUDIT_OK
+								     : AUDIT_FAILED;
+
+	if (args->n < 3) {
+		refuse(client, "malformed request");
+		return;
+	}
+	struct audit_event e = admin_audit_event(client->fd, args->n - 2, args->word + 2);
+
+	e.result = result;
+	audit_log_add(&e);
+	admin_end(client, 0);
+}
+
 static void run_import_mode(struct admin_client *client, const struct words *args)
 {
 	(void)args;
@@ -418,6 +421,7 @@ static const struct {
 	{ ADMIN_MEMBER, run_member, 4, false },
 	{ ADMIN_INSTALL_RESTORE, run_install_restore, 2, true },
 	{ "reshard", run_reshard, 3, true },
+	{ ADMIN_AUDIT, run_audit, WORDS_MAX, false },
 };
 
 static bool only_reads(const struct words *args)

@@ -2,7 +2,7 @@
  * Lines collect in memory, and one child process at a time appends and syncs them. A thread would
  * not do: one that hangs in a disk keeps the supervisor from exiting or executing its successor.
  * Each child opens the file by name, so it can be rotated without a signal. The bytes that it fails
- * to write are tried again.
+ * to write are tried again, after an upgrade by the successor.
  *
  * Invariant: every event is in the file, waits for it, or is counted as omitted. Failed logins and
  * denials get only half of the memory, so they displace no change.
@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/io.h"
 #include "bulkhead/base/json.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
@@ -26,9 +27,13 @@
 #include "disk/disk.h"
 #include "process/child.h"
 #include "systemd/fdstore.h"
+#include "upgrade/inherit.h"
+
+#define UNWRITTEN_NAME "audit-lines"
 
 enum {
 	WAITING_BYTES_MAX = 2 << 20,
+	INHERITED_BYTES_MAX = 8 * WAITING_BYTES_MAX,
 	RETRY_MS = 1000,
 	UPGRADE_WAIT_MS = 100, /* clients are paused meanwhile */
 };
@@ -132,6 +137,48 @@ static bool is_stalled(void)
 	return audit.writer.pid != 0 && clock_mono_ms() - audit.begun_ms > DISK_STALL_MS;
 }
 
+/* Returns the length of the multibyte UTF-8 character that `s` begins with, or 0. */
+static size_t decode_utf8(const unsigned char *s, uint32_t *ret)
+{
+	static const uint32_t least[] = { [2] = 0x80, [3] = 0x800, [4] = 0x10000 };
+	const size_t len = s[0] >= 0xf8   ? 0
+			   : s[0] >= 0xf0 ? 4
+			   : s[0] >= 0xe0 ? 3
+			   : s[0] >= 0xc0 ? 2
+					  : 0;
+	uint32_t c = s[0] & 0x7fu >> len;
+
+	for (size_t i = 1; i < len; i++) {
+		if ((s[i] & 0xc0) != 0x80)
+			return 0;
+		c = c << 6 | (s[i] & 0x3f);
+	}
+	if (len == 0 || c < least[len] || c > 0x10ffff || (c >= 0xd800 && c < 0xe000))
+		return 0;
+	*ret = c;
+	return len;
+}
+
+/* Unlike json_put_string(), reads the text as UTF-8 where that is valid. The file stays ASCII. */
+static void put_name(struct buf *line, const char *key, const char *text)
+{
+	buf_printf(line, ",\"%s\":\"", key);
+	for (const unsigned char *s = (const unsigned char *)text; *s;) {
+		uint32_t c = *s;
+		const size_t len = decode_utf8(s, &c);
+
+		s += len > 0 ? len : 1;
+		if (c > 0xffff)
+			buf_printf(line, "\\u%04x\\u%04x", 0xd800 + ((c - 0x10000) >> 10),
+				   0xdc00 + (c & 0x3ff));
+		else if (c < ' ' || c > '~')
+			buf_printf(line, "\\u%04x", c);
+		else
+			buf_printf(line, "%s%c", c == '"' || c == '\\' ? "\\" : "", (int)c);
+	}
+	buf_append_str(line, "\"");
+}
+
 static void put_line(const struct audit_event *e)
 {
 	const time_t seconds = (time_t)(e->time_ms / 1000);
@@ -146,10 +193,10 @@ static void put_line(const struct audit_event *e)
 	json_begin_object(&line, NULL);
 	json_put_string(&line, "time", text);
 	json_put_string(&line, "event", kind_names[e->kind]);
-	json_put_string(&line, "user", e->user);
+	put_name(&line, "user", e->user);
 	json_put_string(&line, "address", e->address);
 	json_put_string(&line, "action", e->action);
-	json_put_string(&line, "object", e->object);
+	put_name(&line, "object", e->object);
 	json_put_string(&line, "result", result_names[e->result]);
 	json_put_uint(&line, "count", e->count);
 	json_end_document(&line);
@@ -189,25 +236,56 @@ void audit_log_flush(void)
 		start_writer();
 }
 
+/* Gives the successor all lines that are not written. Returns false if that fails. */
+static bool hand_over(void)
+{
+	const int fd = memfd_create("bulkhead-" UNWRITTEN_NAME, MFD_CLOEXEC);
+	const size_t written = *audit.written;
+
+	take_waiting();
+	if (fd < 0 ||
+	    io_write_all(fd, audit.writing.data + written, audit.writing.len - written) != 0)
+		return false;
+	inherit_note(UNWRITTEN_NAME, fd);
+	buf_free(&audit.writing);
+	return true;
+}
+
+static void take_over(void)
+{
+	const int fd = fdstore_take(UNWRITTEN_NAME);
+	char path[32];
+
+	if (fd < 0)
+		return;
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+	if (io_read_file(path, INHERITED_BYTES_MAX, &audit.writing) != 0)
+		log_warn("the last events of the audit log before the upgrade are lost");
+	close(fd);
+}
+
 /* A writer that does not end in time is left to finish when its disk responds. */
 void audit_log_close(void)
 {
 	if (!audit.path[0])
 		return;
-	const uint64_t patience_ms =
-		upgrade_is_stopping(&audit.sup->upgrade) ? UPGRADE_WAIT_MS : DISK_STALL_MS;
+	const bool has_successor = upgrade_is_stopping(&audit.sup->upgrade);
+	const uint64_t patience_ms = has_successor ? UPGRADE_WAIT_MS : DISK_STALL_MS;
 
 	if (await_writer(is_stalled() ? 0 : patience_ms)) {
 		take_waiting();
 		if (audit.writing.len > 0)
 			start_writer();
 		(void)await_writer(patience_ms);
-	} else {
+	} else if (!has_successor || audit.error == 0) {
 		put_omitted();
 		if (audit.waiting.len > 0 && fork_writer(&audit.waiting, &(size_t){ 0 }) < 0)
 			log_warn("the last events of the audit log are lost: %m");
 	}
-	if (audit.writer.pid == 0 && audit.writing.len > 0)
+	if (has_successor && audit.error != 0 && audit.writing.len + audit.waiting.len > 0 &&
+	    !hand_over())
+		log_warn("the last events of the audit log are lost: %m");
+	else if (audit.writer.pid == 0 && audit.writing.len > 0)
 		log_warn("the last events of the audit log are lost: %s", strerror(audit.error));
 	else if (is_stalled())
 		log_warn("the last events of the audit log wait for its disk in another process");
@@ -259,6 +337,7 @@ void audit_log_open(const struct supervisor *sup)
 			     MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (audit.written == MAP_FAILED)
 		fatal(EX_OSERR, "cannot map memory for the audit log: %m");
+	take_over();
 	start_writer();
 	(void)await_writer(fdstore_is_from_upgrade() ? 0 : DISK_STALL_MS);
 }

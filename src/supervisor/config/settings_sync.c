@@ -424,11 +424,11 @@ static void on_deadline(struct ev_loop *loop, ev_timer *w, int events)
 /* Brings sync->next to every role; decided later. */
 static void propose(struct settings_sync *sync)
 {
-	const char *refusal = NULL;
+	const char *refusal = logswitch_refusal(sync->sup, sync->next.appendonly);
 	struct slot *slot;
 	int err;
 
-	if (follower_delays_change(sync->sup, &sync->next, &refusal))
+	if (!refusal && follower_delays_change(sync->sup, &sync->next, &refusal))
 		return;
 	err = refusal ? 0 : make_next_blobs(sync);
 	if (refusal || err != 0) {

@@ -44,6 +44,7 @@ struct exports {
 	enum { WAL_UNKNOWN, WAL_INSPECTED, WAL_UNUSED, WAL_USED } wal;
 	struct supervisor *sup;
 	const struct slot *client_of; /* the proxy that asked for this exporter */
+	uint32_t client_generation;
 	struct child child;
 	int hold; /* closed at the other end when the exporter has its files; -1: it has them */
 	ev_io opened;
@@ -114,6 +115,13 @@ static void note_end(struct exports *x, bool is_good)
 	atomic_store_explicit(&n->begun_ms, 0, memory_order_release);
 }
 
+/* The exporter needs its proxy until it has the end of the WAL. */
+static bool has_lost_proxy(const struct exports *x)
+{
+	return x->client_of->policy.state != SLOT_UP ||
+	       x->client_of->generation != x->client_generation;
+}
+
 static void on_death(void *owner, const siginfo_t *info)
 {
 	struct exports *x = owner;
@@ -125,6 +133,8 @@ static void on_death(void *owner, const siginfo_t *info)
 			  "affected",
 			  (int)info->si_pid, info->si_status);
 	release_files(x);
+	if (!is_good && x->saves != 0 && has_lost_proxy(x))
+		x->saves = 0; /* the save stays due, so the next proxy asks for it */
 	note_end(x, is_good);
 	if (x->is_last && !is_good) {
 		log_error("%s/%s is out of date; the WAL has all data", x->sup->dir,
@@ -314,6 +324,7 @@ void exports_asked(struct slot *proxy, const struct control_export *request)
 	}
 	x->saves = request->saves;
 	x->client_of = proxy;
+	x->client_generation = proxy->generation;
 	answer.request.flags = is_snapshot ? EXPORT_FROM_SNAPSHOT : 0;
 	fd = is_snapshot ? begin_with_snapshot(x) : begin(x);
 	if (fd < 0) {

@@ -69,7 +69,7 @@ uint32_t operations_running(const struct supervisor *sup)
 	if (upgrade_is_stopping(&sup->upgrade))
 		running |= UINT32_C(1) << sup->upgrade.kind;
 	else if (is_shutting_down(sup))
-		running |= OP(STOP);
+		running |= sup->is_stopping ? OP(STOP) : OP(STOP_PENDING);
 	if (!sup->was_ready)
 		running |= OP(START);
 	if (disk_stall(&stalled_ms))
@@ -79,7 +79,7 @@ uint32_t operations_running(const struct supervisor *sup)
 	if (exports_has_client(sup) || snapshots_has_client(sup))
 		running |= OP(EXPORT);
 	else if (exports_pid(sup) != 0 || snapshots_are_busy(sup))
-		running |= OP(SAVE);
+		running |= OP(SAVE) | (has_wal && exports_pid(sup) != 0 ? OP(SAVE_FROM_WAL) : 0);
 	if (sup->segments.clock_map->repairing_shards != 0)
 		running |= OP(REPAIR);
 	if (sup->log.is_busy || sup->log.state != (has_wal ? LOGSWITCH_WHOLE : LOGSWITCH_OFF))

@@ -23,6 +23,7 @@
 #include "process/probe.h"
 #include "process/roles.h"
 #include "process/spawn.h"
+#include "search/search.h"
 
 #define REPLACED "its program cannot be opened or has just been replaced; try again"
 
@@ -127,12 +128,29 @@ static void on_probed(struct supervisor *sup, uint64_t client_id, const char *er
 	}
 }
 
+/* Workers first: a proxy of the next version may expect more of them, never the reverse. */
+static void choose_all_slots(struct restart_job *job, struct supervisor *sup)
+{
+	job->n = 0;
+	job->shards = sup->shards;
+	for (uint32_t i = 0; i < sup->shards; i++)
+		job->slots[job->n++] = &sup->worker[i];
+	for (uint32_t i = 0; i < sup->proxies; i++)
+		job->slots[job->n++] = &sup->proxy[i];
+	if (sup->has_gossip)
+		job->slots[job->n++] = &sup->gossip;
+	if (search_is_open(sup))
+		job->slots[job->n++] = &sup->search;
+}
+
 static void check_slot(struct admin_client *client)
 {
 	struct restart_job *job = client->job;
 	struct slot *slot = job->slots[job->at];
 
 	/* A reshard may have ended during the wait. */
+	if (job->is_rolling && job->at == 0)
+		choose_all_slots(job, client->sup);
 	if (slot->role == ROLE_WORKER && job->shards != client->sup->shards) {
 		operation_refuse(client, EX_TEMPFAIL, "a reshard has replaced the workers", "");
 		return;
@@ -228,4 +246,14 @@ void restart_begin(struct admin_client *client, struct slot *const *slots, uint3
 		job->slots[i] = slots[i];
 	client->job = job;
 	begin_slot(job);
+}
+
+void restart_begin_rolling(struct admin_client *client)
+{
+	BH_ASSERT(!client->job);
+	client->job = mem_calloc(1, sizeof(*client->job));
+	client->job->client = client;
+	client->job->is_rolling = true;
+	choose_all_slots(client->job, client->sup);
+	begin_slot(client->job);
 }

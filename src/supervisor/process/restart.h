@@ -20,7 +20,7 @@ struct restart_job {
 	struct slot *slots[SLOTS_MAX]; /* one after the other */
 	uint32_t n, at;
 	uint32_t shards; /* when the slots were chosen */
-	bool is_now, has_dropped_clients;
+	bool is_now, is_rolling, has_dropped_clients;
 	bool has_probed;          /* the trial run has succeeded */
 	struct program_id probed; /* the installed program, before its trial run */
 	uint64_t asked_ns;        /* 0: the present slot's program is still being checked */
@@ -29,6 +29,9 @@ struct restart_job {
 /* Starts a job over `n` slots; is_now does not wait for the request at hand. The steps and the
  * exit code go to the client. */
 void restart_begin(struct admin_client *client, struct slot *const *slots, uint32_t n, bool is_now);
+
+/* The same for all slots. */
+void restart_begin_rolling(struct admin_client *client);
 
 /* Whatever waits for this slot hears of it. */
 void restart_observe(struct slot *slot, enum restart_step step);

@@ -5,8 +5,13 @@
  * Gossip gets the rest of that time for the writes that were in flight. A primary that has a
  * successor does not wait here: its handover delivers the writes, and lets clients go on at once.
  * One whose replicas all need a state sync waits beyond the timeout while that sync advances.
+ *
+ * In the same state, the stop waits for a change of appendonly to take effect. That wait has no
+ * timeout, because the data is in memory only. If the change fails, the exit status says so.
  */
 #include "process/shutdown.h"
+
+#include <sysexits.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
@@ -17,16 +22,21 @@
 #include "admin/admin.h"
 #include "admin/shard_figures.h"
 #include "jobs/snapshots.h"
+#include "operations/operations.h"
+#include "process/roles.h"
 #include "systemd/notify.h"
 #include "upgrade/upgrade.h"
+#include "wal/logswitch_state.h"
 
 enum { SYSTEMD_MARGIN_MS = 30000, EXTENSIONS_MAX = 30, RECONNECT_MS = 2000 };
 
 static struct {
 	bool is_by_client, is_restart;
 	uint32_t flags;
-	unsigned extensions; /* by another shutdown-timeout */
-	uint64_t lagged_ms;  /* when a connected peer last lacked writes */
+	unsigned extensions;   /* by another shutdown-timeout */
+	uint64_t lagged_ms;    /* when a connected peer last lacked writes */
+	bool has_awaited_wal;  /* appendonly was being turned on */
+	uint64_t wal_progress; /* when systemd was last asked to wait for that */
 } request;
 
 static struct node_shutdown *words(const struct supervisor *sup)
@@ -140,12 +150,66 @@ static bool extend_wait(const struct supervisor *sup)
 	return true;
 }
 
+static bool may_discard_data(void)
+{
+	return (request.flags & (SHUTDOWN_NOSAVE | SHUTDOWN_FORCE)) != 0;
+}
+
+/* After the supervisor has renamed a new WAL, each worker syncs that name. */
+static bool is_wal_name_unsynced(const struct supervisor *sup)
+{
+	for (uint32_t i = 0; i < sup->shards && logswitch_has_all(sup); i++) {
+		const struct shardpage *page = shard_figures_page(sup, i);
+
+		if (page->log.base == LOG_BASE_SAVED && page->checkpoint.error == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Without a WAL, only a final save needs the switch. With a held slot it may never end. */
+static bool awaits_wal_switch(struct supervisor *sup)
+{
+	struct slot *slot;
+
+	if (may_discard_data() || (!sup->was_ready && !sup->is_adopted) ||
+	    (!sup->settings.appendonly && !snapshots_save_at_stop(sup)) ||
+	    (!operations_judge(sup, OPERATION_STOP).why && !is_wal_name_unsynced(sup)))
+		return false;
+	request.has_awaited_wal |= sup->settings.appendonly;
+	slots_each(slot, i, sup)
+	{
+		if (role_is_essential(slot->role) && slot->policy.state == SLOT_HELD)
+			return false;
+	}
+	return true;
+}
+
+/* systemd waits only while the checkpoints advance. */
+static void report_wal_progress(const struct supervisor *sup)
+{
+	uint64_t progress = 0;
+
+	for (uint32_t i = 0; i < sup->shards; i++)
+		progress +=
+			sup->worker[i].generation + shard_figures_page(sup, i)->checkpoint.progress;
+	if (progress != request.wal_progress)
+		notify_send("STATUS=Writing the data before stopping\nEXTEND_TIMEOUT_USEC=%d",
+			    SYSTEMD_MARGIN_MS * 1000);
+	request.wal_progress = progress;
+}
+
 static void stop(struct supervisor *sup)
 {
 	if (request.is_by_client)
 		snapshots_shutdown_asked(sup, request.flags);
-	if (request.is_restart)
+	if (request.is_restart) {
 		upgrade_after_stop(sup);
+	} else if (request.has_awaited_wal && !may_discard_data() && !logswitch_has_all(sup) &&
+		   !snapshots_save_at_stop(sup)) {
+		log_error("stopping without a WAL: the data in memory is not saved");
+		sup->exit_code = EX_IOERR;
+	}
 	sup->node_hooks->stop(sup);
 }
 
@@ -162,18 +226,26 @@ static void begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 		request.is_by_client = is_by_client;
 		request.flags = flags;
 	}
+	if (!w->is_waiting) {
+		request.extensions = 0;
+		request.lagged_ms = 0;
+		request.has_awaited_wal = false;
+	}
 	if (flags & SHUTDOWN_NOW)
 		w->until_ms = clock_mono_ms();
 	else if (!w->is_waiting)
 		w->until_ms = clock_mono_ms() + timeout_ms;
-	if (w->until_ms <= clock_mono_ms() || !shutdown_has_lagging_peer(sup) ||
-	    has_successor(sup)) {
+	if (awaits_wal_switch(sup)) {
+		w->is_waiting = true;
+		log_info("holding writes, and waiting for the change of appendonly to take effect; "
+			 "SHUTDOWN NOSAVE stops without saving");
+	} else if (w->until_ms <= clock_mono_ms() || !shutdown_has_lagging_peer(sup) ||
+		   has_successor(sup)) {
 		stop(sup);
 	} else if (!w->is_waiting) {
 		w->is_waiting = true;
 		log_info("holding writes, and waiting up to %d s for lagging peers",
 			 sup->settings.shutdown_timeout);
-		request.extensions = 0;
 		request.lagged_ms = clock_mono_ms();
 		notify_waiting(timeout_ms);
 	}
@@ -208,6 +280,10 @@ void shutdown_tick(struct supervisor *sup)
 {
 	if (sup->is_stopping || !words(sup)->is_waiting)
 		return;
+	if (awaits_wal_switch(sup)) {
+		report_wal_progress(sup);
+		return;
+	}
 	if (shutdown_has_lagging_peer(sup) && !has_successor(sup)) {
 		request.lagged_ms = clock_mono_ms();
 		if (clock_mono_ms() < words(sup)->until_ms || extend_wait(sup))

@@ -1,4 +1,5 @@
-/* A shutdown that an operator or a client asks for. It first waits for lagging peers. */
+/* A shutdown that an operator or a client asks for. It first waits for lagging peers, and for a
+ * change of appendonly. */
 #ifndef BULKHEAD_SUPERVISOR_PROCESS_SHUTDOWN_H
 #define BULKHEAD_SUPERVISOR_PROCESS_SHUTDOWN_H
 

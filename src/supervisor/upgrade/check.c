@@ -1,5 +1,8 @@
 #include "upgrade/check.h"
 
+#include <errno.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +22,7 @@
 
 #include "admin/shard_figures.h"
 #include "config/resolve.h"
+#include "listeners.h"
 #include "process/probe.h"
 #include "process/spawn.h"
 #include "shard_count.h"
@@ -44,6 +48,17 @@ static void on_probed(struct supervisor *sup, uint64_t tag, const char *error, c
 		fatal(EX_OSFILE, "%s", error);
 }
 
+/* Creates nothing. A file that exists passes, since the running node may have it open. */
+static void require_creatable(const struct settings *s, const char *setting, const char *name)
+{
+	char path[2 * PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/%s", name[0] == '/' ? "" : s->dir, name);
+	if (name[0] && access(path, F_OK) != 0 &&
+	    (errno != ENOENT || access(dirname(path), W_OK) != 0))
+		fatal(EX_CANTCREAT, "%s: cannot create %s: %m", setting, name);
+}
+
 void upgrade_check_finish(struct supervisor *sup)
 {
 	static const char *const helpers[] = { "bulkhead-archiver", "bulkhead-escrow",
@@ -54,6 +69,8 @@ void upgrade_check_finish(struct supervisor *sup)
 	sup->loop = ev_loop_new(EVFLAG_AUTO | EVFLAG_NOENV);
 	if (!sup->loop)
 		fatal(EX_OSERR, "libev finds no usable backend");
+	require_creatable(&sup->settings, "logfile", sup->settings.logfile);
+	require_creatable(&sup->settings, "pidfile", sup->settings.pidfile);
 	spawn_locate(sup);
 	for (size_t i = 0; i < sizeof(helpers) / sizeof(helpers[0]); i++)
 		programs_require(helpers[i]);
@@ -70,6 +87,7 @@ void upgrade_check_finish(struct supervisor *sup)
 			       config_value(&sup->settings, id, value));
 	}
 	printf("format %d\n", DATA_FORMAT);
+	listeners_try(&sup->settings);
 	command_numbers_print();
 	exit(0);
 }

@@ -56,6 +56,15 @@ static bool is_noted(int fd)
 	       st.st_ino == notes[fd].inode;
 }
 
+int inherit_find(const char *name)
+{
+	for (int fd = 0; fd < note_count; fd++) {
+		if (notes[fd].name && strcmp(notes[fd].name, name) == 0 && is_noted(fd))
+			return fd;
+	}
+	return -1;
+}
+
 /* Returns the open descriptor with this number, or -1. */
 static int parse_descriptor(const char *text)
 {

@@ -12,6 +12,9 @@
  * stays the caller's. Names contain no blanks and need not be unique. */
 void inherit_note(const char *name, int fd);
 
+/* Returns a descriptor that would be passed on under this name, or -1. It stays its owner's. */
+int inherit_find(const char *name);
+
 /* Calls `visit` for each descriptor from the predecessor. Returns false if the process was not
  * started by an upgrade. Once, at start. */
 bool inherit_open(void (*visit)(const char *name, int fd));

@@ -13,6 +13,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,6 +52,7 @@
 #include "jobs/escrow.h"
 #include "jobs/follower.h"
 #include "jobs/snapshots.h"
+#include "listeners.h"
 #include "operations/operations.h"
 #include "process/early_exit.h"
 #include "process/handover.h"
@@ -61,6 +63,7 @@
 #include "systemd/fdstore.h"
 #include "systemd/notify.h"
 #include "upgrade/check.h"
+#include "upgrade/edits.h"
 #include "upgrade/inherit.h"
 #include "wal/logswitch.h"
 #include "wal/restore.h"
@@ -70,6 +73,7 @@
 
 enum {
 	RETRY_S = 2,
+	REQUEST_MS = 200, /* for a request to arrive between the retries */
 	CHILDREN_BYTES_MAX = 1 << 20,
 	RULE_CHECK_VALID_MS = 1000,
 	RULE_CHECK_RETRY_MS = 5000,
@@ -134,20 +138,28 @@ const char *upgrade_find_replaced(void)
 }
 
 /* Sends the last text of an answer (ipc/admin.h) and closes the connection. */
-static void answer_operator(int code, const char *text)
+static void answer_and_close(int fd, int code, const char *text)
 {
 	char datagram[2048];
 
+	snprintf(datagram, sizeof(datagram), "%c%s\n", code == 0 ? ADMIN_OUT : ADMIN_ERR, text);
+	send(fd, datagram, strlen(datagram), MSG_NOSIGNAL | MSG_DONTWAIT);
+	snprintf(datagram, sizeof(datagram), "%c%d", ADMIN_END, code);
+	send(fd, datagram, strlen(datagram), MSG_NOSIGNAL | MSG_DONTWAIT);
+	close(fd);
+}
+
+static void answer_operator(int code, const char *text)
+{
+	const char *name = restore_kept_dir() ? ADMIN_INSTALL_RESTORE : "upgrade";
+
 	if (origin.operator_fd < 0)
 		return;
-	audit_log_add(&(struct audit_event){ .kind = AUDIT_CONTROL,
-					     .action = "upgrade",
-					     .result = code == 0 ? AUDIT_OK : AUDIT_FAILED });
-	snprintf(datagram, sizeof(datagram), "%c%s\n", code == 0 ? ADMIN_OUT : ADMIN_ERR, text);
-	send(origin.operator_fd, datagram, strlen(datagram), MSG_NOSIGNAL | MSG_DONTWAIT);
-	snprintf(datagram, sizeof(datagram), "%c%d", ADMIN_END, code);
-	send(origin.operator_fd, datagram, strlen(datagram), MSG_NOSIGNAL | MSG_DONTWAIT);
-	close(origin.operator_fd);
+	struct audit_event e = admin_audit_event(origin.operator_fd, 1, &name);
+
+	e.result = code == 0 ? AUDIT_OK : AUDIT_FAILED;
+	audit_log_add(&e);
+	answer_and_close(origin.operator_fd, code, text);
 	origin.operator_fd = -1;
 }
 
@@ -227,6 +239,27 @@ void upgrade_adopt_children(struct supervisor *sup)
 		(void)each_child(early_exit_adopt, sup);
 }
 
+/* The control socket stays open between the attempts, so bulkheadctl would wait without a word. */
+static void refuse_requests(const char *text, uint64_t until_ms)
+{
+	struct pollfd listener = { .fd = inherit_find(ADMIN_SOCKET_NAME), .events = POLLIN };
+
+	for (uint64_t now_ms; (now_ms = clock_mono_ms()) < until_ms;) {
+		if (poll(&listener, 1, (int)(until_ms - now_ms)) <= 0)
+			continue;
+		const int fd = accept4(listener.fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+		char request[ADMIN_REQUEST_MAX] = "";
+
+		if (fd < 0) {
+			listener.fd = -1;
+			continue;
+		}
+		if (poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, REQUEST_MS) > 0)
+			(void)recv(fd, request, sizeof(request) - 1, 0);
+		answer_and_close(fd, strncmp(request, "health", 6) == 0 ? 1 : EX_TEMPFAIL, text);
+	}
+}
+
 static void retry(const char *cause)
 {
 	char text[1536];
@@ -242,7 +275,7 @@ static void retry(const char *cause)
 	for (;;) {
 		log_error("upgrade: the data is kept in memory; next attempt in %d s", RETRY_S);
 		notify_send("WATCHDOG=1\nSTATUS=Upgrade failed, keeping the data: %.400s", cause);
-		sleep(RETRY_S);
+		refuse_requests(text, clock_mono_ms() + RETRY_S * UINT64_C(1000));
 		log_error("cannot execute %s: %s", origin.program,
 			  strerror(-execute(origin.program)));
 	}
@@ -296,6 +329,7 @@ void upgrade_exec(struct supervisor *sup)
 		inherit_note(OPERATOR_NAME, client->fd);
 	}
 	confirm_restore(sup);
+	edits_audit(sup);
 	audit_log_close();
 	log_info("upgrade: executing %s", origin.program);
 	snprintf(text, sizeof(text), "cannot execute %s: %s; the supervisor keeps its version",
@@ -346,6 +380,21 @@ static bool accept_settings(struct admin_client *client, const char *report)
 }
 
 /* Returns false after refusing. */
+static bool accept_addresses(struct admin_client *client, const char *report)
+{
+	struct buf errors = { 0 };
+
+	listeners_check_trial(client->sup, report, &errors);
+	if (errors.len == 0)
+		return true;
+	buf_append(&errors, "", 1);
+	operation_refuse(client, 1, "the node could not listen on a configured address",
+			 errors.data);
+	buf_free(&errors);
+	return false;
+}
+
+/* Returns false after refusing. */
 static bool accept_connections(struct admin_client *client)
 {
 	char why[HANDOVER_WHY_MAX];
@@ -391,7 +440,7 @@ static bool accept_report(struct admin_client *client, const char *report)
 				 "");
 		return false;
 	}
-	if (!accept_settings(client, report))
+	if (!accept_settings(client, report) || !accept_addresses(client, report))
 		return false;
 	if (client->operation.kind == OPERATION_RESTORE ||
 	    client->operation.kind == OPERATION_RULE_CHANGE)
@@ -412,6 +461,13 @@ static bool accept_report(struct admin_client *client, const char *report)
 				 logswitch_has_all(sup)
 					 ? "Repair the WAL first; see bulkheadctl status.\n"
 					 : steps);
+		return false;
+	}
+	if (!sup->upgrade.keeps_memory && edits_drop_wal(sup)) {
+		snprintf(why + strlen(why), sizeof(why) - strlen(why),
+			 ", and the configuration turns the WAL off");
+		operation_refuse(client, 1, why,
+				 "Keep appendonly = yes until after the upgrade.\n");
 		return false;
 	}
 	if (sup->upgrade.keeps_memory && !accept_connections(client))
@@ -506,7 +562,7 @@ static void on_disk_tried(struct disk_job *job, int result)
 		 check->sup->settings.dir[0] != '/')
 		refuse_check(check, 1, "dir is relative to a directory that no longer exists");
 	else if (check->client != 0)
-		check_programs(check->sup, check->client);
+		edits_read(check->sup, check_programs, check->client);
 	mem_free(check);
 }
 

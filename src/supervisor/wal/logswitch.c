@@ -305,12 +305,28 @@ static void follow_setting(struct supervisor *sup)
 	}
 }
 
+static struct conflict judge(const struct supervisor *sup, bool appendonly)
+{
+	return operations_judge(sup, appendonly ? OPERATION_WAL_ENABLE : OPERATION_WAL_DISABLE);
+}
+
+const char *logswitch_refusal(const struct supervisor *sup, bool appendonly)
+{
+	static char text[128];
+
+	if (appendonly == sup->settings.appendonly)
+		return NULL;
+	const struct conflict conflict = judge(sup, appendonly);
+
+	if (conflict.verdict != CONFLICT_REFUSE)
+		return NULL;
+	snprintf(text, sizeof(text), "appendonly cannot change now: %s", conflict.why);
+	return text;
+}
+
 void logswitch_turn(struct supervisor *sup)
 {
-	const enum operation kind =
-		sup->settings.appendonly ? OPERATION_WAL_ENABLE : OPERATION_WAL_DISABLE;
-
-	if (sup->log.is_busy || operations_judge(sup, kind).why)
+	if (sup->log.is_busy || judge(sup, sup->settings.appendonly).why)
 		return;
 	follow_setting(sup);
 	if (sup->log.is_busy || !have_all_followed(sup))

@@ -28,6 +28,9 @@
  */
 void logswitch_open(struct supervisor *sup);
 
+/* Returns why appendonly cannot take this value now, or NULL. */
+const char *logswitch_refusal(const struct supervisor *sup, bool appendonly);
+
 /* Takes the next step, if one is due: after a change of settings, when a worker is ready, and with
  * each tick. */
 void logswitch_turn(struct supervisor *sup);

@@ -85,7 +85,9 @@ static enum copier_result fail(struct copier *c, int error, const char *why)
 
 static bool is_step_due(struct copier *c)
 {
-	uint64_t rate = c->flags & COPIER_UNPACED ? 0 : c->w->settings.checkpoint_rate;
+	/* A stop may be waiting for this copy. */
+	const bool is_unpaced = (c->flags & COPIER_UNPACED) || c->w->clock->shutdown.is_waiting;
+	uint64_t rate = is_unpaced ? 0 : c->w->settings.checkpoint_rate;
 	uint64_t now = clock_mono_ns();
 	uint64_t next = c->step_ns + (rate > 0 ? STEP_BYTES * 1000000000ull / rate : 0);
 	if (now < next || checkpoint_is_copied(c->checkpoint))

@@ -1,0 +1,82 @@
+/* The successor may be an earlier release, and it does not know the files as they were before. So
+ * this process reads them, and runs the resolver as the successor's start will. */
+#include "upgrade/edits.h"
+
+#include <string.h>
+
+#include "config/config_files.h"
+#include "config/config_report.h"
+#include "config/replicated_users.h"
+#include "config/resolve.h"
+#include "config/users.h"
+
+/* As the last check has read them. They may be valid only for the successor, and so unknown. */
+static struct {
+	bool are_known;
+	struct settings settings;
+	struct buf users;
+} files;
+
+/* The reads in progress. They end in this order. */
+static struct buf readers;
+
+struct reader {
+	edits_fn done;
+	uint64_t tag;
+};
+
+static void on_read(struct supervisor *sup, const char *error, const struct config_loaded *loaded)
+{
+	struct reader reader;
+
+	memcpy(&reader, readers.data, sizeof(reader));
+	buf_consume(&readers, sizeof(reader));
+	files.are_known = !error;
+	if (!error) {
+		files.settings = *loaded->settings;
+		users_copy(&files.users, loaded->users);
+	}
+	reader.done(sup, reader.tag);
+}
+
+void edits_read(struct supervisor *sup, edits_fn done, uint64_t tag)
+{
+	const struct reader reader = { done, tag };
+
+	buf_append(&readers, &reader, sizeof(reader));
+	config_files_run(sup, CONFIG_FILES_LOAD, on_read);
+}
+
+/* The caller calls config_outcome_fini() in either case. */
+static bool foresee(const struct supervisor *sup, struct config_outcome *ret)
+{
+	const struct config_inputs in = { .event = CONFIG_START,
+					  .base = { &sup->given_settings, &sup->given_users },
+					  .running = { &sup->settings, &sup->users },
+					  .files = { &files.settings, &files.users },
+					  .history = replicated_users_history(sup) };
+
+	*ret = (struct config_outcome){ 0 };
+	return files.are_known && config_resolve(&in, ret);
+}
+
+bool edits_drop_wal(const struct supervisor *sup)
+{
+	struct config_outcome out;
+	const bool drops = foresee(sup, &out) && !out.settings.appendonly;
+
+	config_outcome_fini(&out);
+	return drops;
+}
+
+void edits_audit(const struct supervisor *sup)
+{
+	struct config_outcome out;
+
+	if (!sup->settings.audit_log[0])
+		return;
+	/* In this order, an edit that removes audit-log is recorded too. */
+	if (foresee(sup, &out))
+		config_report_audit("files", &files.settings, &sup->given_settings, &out.patch);
+	config_outcome_fini(&out);
+}
