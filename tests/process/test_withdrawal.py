@@ -13,7 +13,7 @@ CASES = {
     "an entry": ("stream", [[("XADD", "{q}", "*", "job", "unsent"), CONFLICT], ("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", "{q}", ">")]),
     "a removal": ("list", [[("DEL", "{q}"), CONFLICT]]),
     "a bit": ("string", [[("SETBIT", "{q}", 0, 1), CONFLICT]]),
-    "many jobs": ("list", [[("SET", "{q}state", "old"), CONFLICT], *[FILL["list"]] * 50]),
+    "many jobs": ("list", [[("SET", "{q}state", "old"), CONFLICT], *[FILL["list"], ("LPOP", "{q}")] * 100]),
 }
 
 
@@ -23,7 +23,7 @@ def fail_over(make_mesh, case, **options):
     f = Failover(make_mesh, *[FILL[kind]] * JOBS, *groups, shards=(4, 4) if case == "many jobs" else (1, 1), **options)
     run(f.old, *unsent, [("RPUSH", "{q}other", "job"), ("INCR", "jobs")], ("SET", "harmless", "old"))
     run(f.new, ("SET", "conflict", "new"))
-    for node, mib in zip((f.new, f.old), (64, 128) if case == "many jobs" else (52, 60)):
+    for node, mib in zip((f.new, f.old), (72, 80) if case == "many jobs" else (52, 60)):
         measure(node, mib << 20)
     return f
 
@@ -42,6 +42,7 @@ def test_the_writes_are_saved_and_the_partition_is_replaced(make_mesh, case, opt
     assert call(f.old, "DEBUG", "DIGEST-VALUE", "{q}") == call(f.new, "DEBUG", "DIGEST-VALUE", "{q}") == expected
     assert {key: data[key] for key in data if key != "{q}"} == {"conflict": b"new", "harmless": b"old"}
     assert len(saved(f.new)) == len(CASES[case][1]) + 1
+    assert len(files(f.new)) > 1 or case != "many jobs", "their commands need several pages"
 
     assert replay(f.new, files(f.new)) == []
     run(f.new, ("FAILOVER",))

@@ -160,8 +160,8 @@ enum worker_message {
 	/* ---- a former primary's unsent writes (crdt/history.h) ---- */
 	/* To the worker: partition u8, term varint. Adds it to the vector, by a delta. */
 	WORKER_TERM = 96,
-	/* To the former primary's worker: a number varint, a limit in bytes varint; then partition
-	 * u8, enum unsent_question u8 and the primary's vector for each that the primary holds. */
+	/* To the former primary's worker: a number varint, a limit in bytes varint, and what
+	 * follows the number in PEER_UNSENT_ASK. */
 	WORKER_UNSENT_GET,
 	/* The answer: that number, enum unsent_extent u8, the writes to the asked partitions. */
 	WORKER_UNSENT,

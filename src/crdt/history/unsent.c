@@ -57,6 +57,7 @@ struct listing {
 	struct slice primary[BH_PARTITIONS]; /* its vectors, encoded */
 	bool is_asked[BH_PARTITIONS];
 	uint64_t reached[BH_PARTITIONS][SPAN_WORDS]; /* a bit for each span whose end a frame has */
+	uint64_t from_order, from_sequence;          /* earlier writes get no commands */
 	uint64_t bytes_max;                          /* of the names, and again of the commands */
 	uint64_t granted;                            /* the part of that which memory allows */
 	uint64_t next_lsn, frames;
@@ -67,6 +68,7 @@ struct listing {
 	bool is_own; /* the frame that is being read */
 	enum unsent_extent extent;
 	struct buf notes, names, commands;
+	size_t effect_bytes; /* the commands of the first pass; values have a limit of their own */
 };
 
 static struct slice slice_in(const struct buf *b, struct extent e)
@@ -202,14 +204,17 @@ static void note_effect(struct listing *l, const struct wal_view *frame, const s
 		return;
 	}
 	if (l->is_own && frame->shards == 0)
-		n.write.sequence = (l->frames + 1) << SHARD_BITS | l->r->sh->index;
+		n.write.sequence = (frame->lsn + 2) << SHARD_BITS | l->r->sh->index;
 	buf_append(&l->names, e->key, e->key_len);
 	describe(l, e, &n);
 	const size_t commands = l->commands.len;
-	if (!fits(l, commands + e->key_len + e->member_len + e->value_len))
+	const bool has_room = fits(l, commands + e->key_len + e->member_len + e->value_len);
+	n.needs_value = has_room && !commands_of_effect(e, &l->commands);
+	if (!has_room || n.write.order < l->from_order ||
+	    (n.write.order == l->from_order && n.write.sequence < l->from_sequence)) {
 		n.write.flags |= WRITE_LACKS_COMMANDS;
-	else
-		n.needs_value = !commands_of_effect(e, &l->commands);
+		l->commands.len = commands;
+	}
 	n.commands = since(&l->commands, commands);
 	buf_append(&l->notes, &n, sizeof(n));
 }
@@ -406,10 +411,8 @@ static void finish_removal(struct listing *l, struct note *n, uint64_t length)
 				  .offset = n->offset,
 				  .count = n->count };
 	const size_t commands = l->commands.len;
-	if (!fits(l, commands + n->key.len))
-		n->write.flags |= WRITE_LACKS_COMMANDS;
-	else
-		n->needs_value = !commands_of_removal(&e, length, &l->commands);
+	n->needs_value = !commands_of_removal(&e, length, &l->commands);
+	n->write.flags &= ~(unsigned)WRITE_LACKS_COMMANDS; /* they are as short as the names */
 	n->commands = since(&l->commands, commands);
 }
 
@@ -438,11 +441,11 @@ static void use_value(struct listing *l, struct note **notes, size_t count,
 	const uint64_t bytes = value != NULL ? value_bytes(l->r->sh, value, SIZE_SAMPLES) : 0;
 	for (size_t i = 0; i < count; i++) {
 		notes[i]->commands.len = 0;
-		notes[i]->write.flags &= ~(unsigned)WRITE_PUSHES;
+		notes[i]->write.flags &= ~(unsigned)(WRITE_PUSHES | WRITE_LACKS_COMMANDS);
 	}
-	if (fits(l, commands + bytes))
+	if (fits(l, commands - l->effect_bytes + bytes))
 		commands_of_value(notes[0]->write.key, value, &l->commands);
-	if (l->commands.len == commands || l->commands.len > 2 * l->bytes_max) {
+	if (l->commands.len == commands || l->commands.len > 3 * l->bytes_max) {
 		l->commands.len = commands;
 		notes[0]->write.flags |= WRITE_LACKS_COMMANDS;
 	}
@@ -514,6 +517,7 @@ static void put_notes(struct listing *l, struct buf *out)
 		sorted[i] = &notes[i];
 	}
 	qsort(sorted, count, sizeof(struct note *), by_key);
+	l->effect_bytes = l->commands.len;
 	for (size_t first = 0, end = 0; first < count; first = end) {
 		while (end < count && has_same_key(sorted[first], sorted[end]))
 			end++;
@@ -532,6 +536,8 @@ static void read_request(struct listing *l, struct wire *in)
 {
 	l->bytes_max = wire_varint(in);
 	l->granted = BYTES_MIN;
+	l->from_order = wire_varint(in);
+	l->from_sequence = wire_varint(in);
 	while (in->left > 0) {
 		struct vector v;
 		const unsigned p = wire_u8(in), question = wire_u8(in);

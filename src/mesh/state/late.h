@@ -19,6 +19,9 @@ struct unsent_list {
 	struct listed_transaction *transaction;
 	struct keyed_write *by_key;
 	uint32_t writes, transactions;
+	/* The transaction from which the commands were last asked for, and the first that waits for
+	 * another such page; or `transactions`. */
+	uint32_t page, wanted;
 	struct partset rejected; /* those with a write of a rejected transaction */
 };
 
@@ -33,7 +36,9 @@ struct late {
 	enum stray_rule stray_rule;
 	enum stray_finding finding; /* the worst */
 	struct partset surveyed;
-	bool has_conflict; /* of a listed write */
+	bool has_conflict;   /* of a listed write */
+	struct buf question; /* the partitions of PEER_UNSENT_ASK, the same for each page */
+	bool has_merged;     /* so the peer could no longer give the same list */
 	struct unsent_list list;
 	struct partset open;     /* still late */
 	struct partset outdated; /* their workers have yet to get the latest ruling */

@@ -23,6 +23,8 @@ void answer_close_link(struct peer_link *l)
 static bool check_vectors(struct wire in)
 {
 	struct vector v;
+	(void)wire_varint(&in);
+	(void)wire_varint(&in);
 	while (in.left > 0) {
 		(void)wire_take(&in, 2);
 		(void)wire_vector(&in, &v);

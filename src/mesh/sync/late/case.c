@@ -66,8 +66,10 @@ static void end_case(struct mesh *m)
 		buf_free(&c->state[p]);
 	withdraw_end_case(m);
 	transactions_free(&c->list);
+	buf_free(&c->question);
 	buf_free(&c->strays);
 	buf_free(&c->text);
+	c->has_merged = false;
 	c->open = c->outdated = c->judging = c->held = c->surveyed = (struct partset){ 0 };
 	c->stage = LATE_NONE;
 	c->link = NULL;
@@ -169,18 +171,28 @@ static enum unsent_question question_for(const struct mesh *m, unsigned p)
 	return has_sole_primary(m) && is_due ? ASKED_IF_LATE : ASKED_NOT;
 }
 
-static void ask(struct mesh *m)
+/* Each answer lists all writes, but has the commands of only as many as fit in memory. */
+static void ask_for_page(struct mesh *m)
 {
-	const struct late *c = &m->late;
+	struct late *c = &m->late;
 	struct buf *out = link_out(c->link);
 	const size_t begin = peer_begin(out, PEER_UNSENT_ASK);
 	wire_put_varint(out, c->cases);
+	transactions_put_page(&c->list, out);
+	buf_append(out, c->question.data, c->question.len);
+	wire_end_section(out, begin);
+	c->stage = LATE_ASKING;
+}
+
+static void ask(struct mesh *m)
+{
+	struct buf *out = &m->late.question;
 	PARTSET_EACH (p, &m->ownership.wants) {
 		wire_put_u8(out, p);
 		wire_put_u8(out, question_for(m, p));
 		wire_put_vector(out, stored_get(&m->partition[p].applied));
 	}
-	wire_end_section(out, begin);
+	ask_for_page(m);
 }
 
 static void begin_case(struct mesh *m)
@@ -213,12 +225,23 @@ static void reject_all(struct late *c)
 		transactions_reject(&c->list, i, &c->outdated);
 }
 
+static void on_page(struct mesh *m, enum unsent_extent extent, struct slice writes)
+{
+	m->late.stage = LATE_JUDGING;
+	if (extent != UNSENT_ALL || !transactions_read_page(&m->late.list, writes))
+		end_case(m);
+}
+
 void late_on_unsent(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct late *c = &m->late;
 	const uint64_t number = wire_varint(in);
 	const enum unsent_extent extent = wire_u8(in);
 	const struct slice writes = wire_take(in, in->left);
+	if (c->link == l && c->stage == LATE_ASKING && number == c->cases && c->is_releasing) {
+		on_page(m, extent, writes);
+		return;
+	}
 	if (c->link != l || c->stage != LATE_ASKING || number != c->cases ||
 	    !wire_require(in, extent <= UNSENT_UNASKED) ||
 	    !wire_require(in, transactions_read(&c->list, writes)))
@@ -300,7 +323,8 @@ static bool make_text(struct mesh *m)
 {
 	struct late *c = &m->late;
 	const uint64_t count =
-		transactions_put_commands(&c->list, slice_of_buf(&c->strays), &c->text);
+		transactions_put_commands(&c->list, c->extent == UNSENT_ALL && !c->has_merged,
+					  slice_of_buf(&c->strays), &c->text);
 	buf_free(&c->strays);
 	if (count == 0)
 		return false;
@@ -333,6 +357,7 @@ void mesh_unsent_saved(struct mesh *m, uint64_t number)
 		return;
 	buf_free(&c->text);
 	partset_join(&c->outdated, &c->held);
+	partset_join(&c->outdated, &c->list.rejected);
 	c->stage = LATE_JUDGING;
 }
 
@@ -349,6 +374,7 @@ static void feed_states(struct mesh *m)
 		(void)wire_u8(&in);
 		(void)wire_vector(&in, &v);
 		const bool is_due = !late_is_surveyed(c, p);
+		c->has_merged = true;
 		if (is_due)
 			repair_feed_state(m, NULL, &v, &c->state[p]);
 		buf_free(&c->state[p]);
@@ -468,6 +494,10 @@ static void judge(struct mesh *m)
 	}
 	if (c->is_releasing && c->stray_rule != STRAYS_SURVEY && make_text(m)) {
 		c->stage = LATE_SAVING;
+		return;
+	}
+	if (c->is_releasing && c->list.wanted < c->list.transactions) {
+		ask_for_page(m);
 		return;
 	}
 	if (c->is_releasing && !hold_clients(m))

@@ -121,7 +121,36 @@ bool transactions_read(struct unsent_list *list, struct slice writes)
 	qsort(list->write, count, sizeof(*list->write), by_transaction);
 	index_keys(list);
 	index_transactions(list);
+	list->wanted = list->transactions;
 	return true;
+}
+
+void transactions_put_page(struct unsent_list *list, struct buf *out)
+{
+	const struct listed_write *first =
+		list->transactions > 0 ? &list->write[list->transaction[list->wanted].first] : NULL;
+	wire_put_varint(out, first != NULL ? first->order : 0);
+	wire_put_varint(out, first != NULL ? first->sequence : 0);
+	list->page = list->wanted;
+	list->wanted = list->transactions;
+}
+
+bool transactions_read_page(struct unsent_list *list, struct slice writes)
+{
+	struct unsent_list page = { 0 };
+	bool is_same = transactions_read(&page, writes) && page.writes == list->writes;
+	for (uint32_t i = 0; is_same && i < list->writes; i++) {
+		struct listed_write *w = &list->write[i];
+		is_same = w->order == page.write[i].order && w->sequence == page.write[i].sequence;
+		w->at = page.write[i].at;
+		if (!list->transaction[w->transaction].is_saved)
+			w->flags = page.write[i].flags;
+	}
+	buf_free(&list->encoded);
+	list->encoded = page.encoded;
+	page.encoded = (struct buf){ 0 };
+	transactions_free(&page);
+	return is_same;
 }
 
 void transactions_free(struct unsent_list *list)
@@ -172,20 +201,13 @@ void transactions_reject(struct unsent_list *list, uint64_t number, struct parts
 	buf_free(&due);
 }
 
-bool transactions_reject_partition(struct unsent_list *list, unsigned partition,
+void transactions_reject_partition(struct unsent_list *list, unsigned partition,
 				   struct partset *changed)
 {
 	for (uint32_t i = 0; i < list->writes; i++) {
-		const struct listed_write *w = &list->write[i];
-		if (w->partition == partition && (w->flags & WRITE_LACKS_COMMANDS))
-			return false;
+		if (list->write[i].partition == partition)
+			transactions_reject(list, list->write[i].transaction, changed);
 	}
-	for (uint32_t i = 0; i < list->writes; i++) {
-		const struct listed_write *w = &list->write[i];
-		if (w->partition == partition)
-			transactions_reject(list, w->transaction, changed);
-	}
-	return true;
 }
 
 void transactions_put_writes(const struct unsent_list *list, struct buf *const out[BH_PARTITIONS])
@@ -236,12 +258,38 @@ static void end_transaction(struct text *t)
 	t->is_in_transaction = false;
 }
 
-uint64_t transactions_put_commands(struct unsent_list *list, struct slice strays, struct buf *out)
+static bool lacks_commands(const struct unsent_list *list, const struct listed_transaction *t)
+{
+	unsigned flags = 0;
+	for (uint32_t i = t->first; i < t->end; i++)
+		flags |= list->write[i].flags;
+	return (flags & WRITE_LACKS_COMMANDS) != 0;
+}
+
+bool transactions_are_saved(const struct unsent_list *list, unsigned partition)
+{
+	for (uint32_t i = 0; i < list->writes; i++) {
+		const struct listed_write *w = &list->write[i];
+		if (w->partition == partition && (!list->transaction[w->transaction].is_saved ||
+						  (w->flags & WRITE_LACKS_COMMANDS)))
+			return false;
+	}
+	return true;
+}
+
+uint64_t transactions_put_commands(struct unsent_list *list, bool has_pages, struct slice strays,
+				   struct buf *out)
 {
 	struct text text = { .out = out, .db = BH_MEMBER_DBS };
 	struct unsent_write w;
 	for (uint32_t i = 0; i < list->transactions; i++) {
 		struct listed_transaction *t = &list->transaction[i];
+		/* If it begins the page, it is too large for any. */
+		if (has_pages && t->is_rejected && !t->is_saved && i != list->page &&
+		    lacks_commands(list, t)) {
+			list->wanted = i;
+			break;
+		}
 		for (uint32_t at = t->first; at < t->end && t->is_rejected && !t->is_saved; at++) {
 			w = decode(list, at);
 			put_commands(&text, &w);

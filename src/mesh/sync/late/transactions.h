@@ -6,21 +6,29 @@
 /* Fills an empty list from encoded writes. Returns false, with an empty list, if one is
  * malformed. */
 bool transactions_read(struct unsent_list *list, struct slice writes);
+/* Appends where the commands of the next page begin. For an empty list, that is the first page. */
+void transactions_put_page(struct unsent_list *list, struct buf *out);
+/* Takes that page's commands. Returns false, with a list that can only be freed, if it has other
+ * writes. */
+bool transactions_read_page(struct unsent_list *list, struct slice writes);
 void transactions_free(struct unsent_list *list);
 
 /* Rejects the transaction with that number, if there is one, and all that fall with it. Adds their
  * partitions to `changed`. */
 void transactions_reject(struct unsent_list *list, uint64_t number, struct partset *changed);
-/* The same for each transaction that wrote the partition. Returns false, and rejects none, if such
- * a write lacks its commands. */
-bool transactions_reject_partition(struct unsent_list *list, unsigned partition,
+/* The same for each transaction that wrote the partition. */
+void transactions_reject_partition(struct unsent_list *list, unsigned partition,
 				   struct partset *changed);
 /* Appends each write to `out` of its partition, unless that is NULL. The sequence is the number of
  * its transaction, and the commands are left out. */
 void transactions_put_writes(const struct unsent_list *list, struct buf *const out[BH_PARTITIONS]);
 
 /* Appends the commands of the rejected transactions that no earlier call has, and of the writes in
- * `strays`, as one transaction each. Returns the number of transactions. */
-uint64_t transactions_put_commands(struct unsent_list *list, struct slice strays, struct buf *out);
+ * `strays`, as one transaction each. Returns the number of transactions. With `has_pages`, it stops
+ * at one that needs another page, and sets `wanted`. */
+uint64_t transactions_put_commands(struct unsent_list *list, bool has_pages, struct slice strays,
+				   struct buf *out);
+/* Returns true if those calls have appended every write to the partition. */
+bool transactions_are_saved(const struct unsent_list *list, unsigned partition);
 
 #endif

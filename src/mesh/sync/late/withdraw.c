@@ -45,10 +45,11 @@ static bool has_only_own_writes(const struct mesh *m, const struct peer_link *l,
 void withdraw_request(struct mesh *m, unsigned p)
 {
 	struct late *c = &m->late;
-	if (c->extent != UNSENT_ALL || partset_has(&c->withdrawn, p) ||
-	    !has_only_own_writes(m, c->link, p) ||
-	    !transactions_reject_partition(&c->list, p, &c->outdated))
+	if (c->extent != UNSENT_ALL || partset_has(&c->considered, p) ||
+	    !has_only_own_writes(m, c->link, p))
 		return;
+	transactions_reject_partition(&c->list, p, &c->outdated);
+	partset_add(&c->considered, p);
 	partset_add(&c->withdrawn, p);
 	stored_set(&c->saved[p], stored_get(&c->link->report.latest[p]));
 	partset_remove(&c->held, p);
@@ -70,11 +71,9 @@ bool withdraw_review(struct mesh *m)
 		const struct repair *r = &m->partition[p].repair;
 		if ((r->refusal == REFUSAL_MEMORY || r->refusal == REFUSAL_TOO_LARGE) &&
 		    r->stage == REPAIR_NONE && !partset_has(&c->held, p) &&
-		    !partset_has(&c->considered, p) && terms_is_peer_late(m, c->link, p) &&
-		    (r->backoff_us > PATIENCE_US || partset_has(&c->list.rejected, p))) {
+		    terms_is_peer_late(m, c->link, p) &&
+		    (r->backoff_us > PATIENCE_US || partset_has(&c->list.rejected, p)))
 			withdraw_request(m, p);
-			partset_add(&c->considered, p);
-		}
 		has_news |= partset_has(&c->withdrawn, p) && !partset_has(&c->told, p);
 		is_last &= partset_has(&c->withdrawn, p) || partset_has(&m->paused, p);
 	}
@@ -85,7 +84,14 @@ bool withdraw_review(struct mesh *m)
 void withdraw_tell(struct mesh *m)
 {
 	struct late *c = &m->late;
-	const struct partset due = partset_without(c->withdrawn, &c->told);
+	struct partset due = partset_without(c->withdrawn, &c->told);
+	PARTSET_EACH (p, &due) {
+		if (transactions_are_saved(&c->list, p))
+			continue;
+		partset_remove(&c->withdrawn, p); /* one transaction is too large */
+		partset_remove(&due, p);
+		partset_add(&c->outdated, p);
+	}
 	PARTSET_EACH (p, &c->open) {
 		if (!partset_has(&c->withdrawn, p) && !partset_has(&m->paused, p))
 			return;

@@ -5,7 +5,7 @@
 
 /* ---- the primary, in a case (case.c) ---- */
 
-/* Rejects all of the partition's transactions, unless the file could not have every write. */
+/* Rejects all of the partition's transactions, unless the list may lack some. */
 void withdraw_request(struct mesh *m, unsigned p);
 /* Does so for each partition whose merge is refused for its size. Returns true if the peer is to be
  * told, once the rejected transactions are durable. */
