@@ -143,9 +143,9 @@ START_TEST(test_whole_a_primary_fails_at_any_point_of_a_repair)
 {
 	for (unsigned i = 0; i < 16; i++) {
 		start(2, i % 4 < 2 ? 0 : SMALL_BACKLOG_BYTES);
-		sim.bytes_per_s = 1 << 20;
-		fall_behind(100);
-		for (unsigned left = 3 * i; left > 0; left--) {
+		sim.bytes_per_s = 256 << 10;
+		fall_behind(200);
+		for (unsigned left = 20 + 4 * i; left > 0; left--) {
 			transact();
 			sim_run(10 * MS);
 		}
@@ -219,17 +219,20 @@ START_TEST(test_whole_writes_to_one_partition_never_keep_a_replica_from_leading)
 }
 END_TEST
 
-/* The other shard has not run its part, and the first part is durable. */
+/* The first part is durable, and only the other shard knows whether there is a second. */
 START_TEST(test_whole_a_part_waits_for_a_shard_that_is_down)
 {
 	start(2, 0);
-	primaries.is_checked = false;
-	const unsigned first = workload_begin_cross_shard(primary, 0, far_tag, 10 * SECOND);
-	primaries.is_checked = true;
+	primaries.preferences[replica->index].is_barred = true;
+	node_configure(replica);
+	sim_run(SECOND);
+	const unsigned first = workload_increment_reading(primary, 0, far_worker(primary));
 	far_worker(primary)->resume_us = sim.now_us + 10 * SECOND;
 	disk_fsync(primary);
 	sim_run(9 * SECOND);
 	ck_assert(!node_has(replica, first));
+	sim_run(2 * SECOND);
+	transact();
 	sim_heal_and_finish();
 }
 END_TEST
