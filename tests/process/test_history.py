@@ -413,6 +413,18 @@ def test_jobs_that_the_successor_has_finished_stay_finished(make_mesh):
     assert [call(node, "XPENDING", "events", "g")[0] for node in f.mesh] == [0, 0]
 
 
+def test_a_saved_hyperloglog_is_added_to_the_successors(make_mesh):
+    sizes = {"sparse": 3, "{tag}dense": 4000, "odd}name": 3, "new": 0}
+    f = Failover(make_mesh, *(("PFADD", key, *range(size)) for key, size in sizes.items() if size))
+    run(f.old, [*(("PFADD", key, *(f"old{i}" for i in range(200))) for key in sizes), ("SET", "conflict", 1)])
+    run(f.new, *(("PFADD", key, *(f"new{i}" for i in range(30))) for key in sizes), ("SET", "conflict", 2))
+    keys = f.heal().keys()
+    assert replay(f.new, files(f.new)) == [] and set(call(f.new, "KEYS", "*")) == {*keys, "first", "last"}
+    for key, size in sizes.items():
+        run(f.new, ("DEL", "all"), ("PFADD", "all", *range(size), *(f"old{i}" for i in range(200)), *(f"new{i}" for i in range(30))))
+        assert call(f.new, "PFCOUNT", key) == call(f.new, "PFCOUNT", "all")
+
+
 @pytest.mark.parametrize("flusher", ["old", "new"])
 def test_a_flush(make_mesh, flusher):
     f = Failover(make_mesh, ("SET", "a", 1))

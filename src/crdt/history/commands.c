@@ -10,11 +10,15 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/pack.h"
+#include "types/string/crdt/hyperloglog.h"
 
 #define PUSH_HEAD "*3\r\n$5\r\n"
 /* Redis removes from the inside of a list only by value. */
 #define REMOVED_VALUE "bulkhead:removed"
+/* PFMERGE reads only from a key. */
+#define SOURCE_SUFFIX ":bulkhead:unsent"
 
 static void put_id(struct buf *out, struct stream_id id)
 {
@@ -190,4 +194,49 @@ void commands_of_value(struct slice key, const struct entry *value, struct buf *
 	e.value_len = payload.len;
 	put(out, &e, "RESTORE %k %e %v REPLACE ABSTTL");
 	buf_free(&payload);
+}
+
+bool commands_need_union(const struct entry *value)
+{
+	char digits[NUM_I64_MAX];
+	struct slice bytes = { 0 };
+	if (value == NULL || entry_type(value) != TYPE_STRING)
+		return false;
+	bytes.ptr = entry_string(value, digits, &bytes.len);
+	return hyperloglog_use_of(bytes) == STRING_HLL;
+}
+
+/* Returns another name in the key's slot. A name that cannot be a hash tag is given a number with
+ * the same slot as its tag. */
+static struct buf name_beside(struct slice key)
+{
+	const uint16_t slot = key_slot(key.ptr, key.len);
+	const bool has_tag = key_has_tag(key.ptr, key.len);
+	struct buf name = { 0 };
+	buf_append_str(&name, has_tag ? "" : "{");
+	buf_append(&name, key.ptr, key.len);
+	buf_append_str(&name, has_tag ? SOURCE_SUFFIX : "}" SOURCE_SUFFIX);
+	for (unsigned tag = 0; key_slot(name.data, name.len) != slot; tag++) {
+		buf_clear(&name);
+		buf_printf(&name, "{%u}" SOURCE_SUFFIX, tag);
+	}
+	return name;
+}
+
+void commands_of_union(struct slice key, const struct entry *value, struct buf *out)
+{
+	char digits[NUM_I64_MAX];
+	struct buf source = name_beside(key);
+	struct effect e = { .key = key.ptr,
+			    .key_len = (uint32_t)key.len,
+			    .member = (const uint8_t *)source.data,
+			    .member_len = source.len,
+			    .expire_ms = entry_expire(value) };
+	e.value = entry_string(value, digits, &e.value_len);
+	put(out, &e, "SET %m %v");
+	put(out, &e, "PFMERGE %k %m");
+	put(out, &e, "DEL %m");
+	if (e.expire_ms != 0)
+		put(out, &e, "PEXPIREAT %k %e");
+	buf_free(&source);
 }

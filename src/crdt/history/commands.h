@@ -19,5 +19,9 @@ void commands_push_at_head(char *commands);
 bool commands_of_removal(const struct effect *e, uint64_t length, struct buf *out);
 /* Appends the command that gives the key this value and TTL, or that deletes it for NULL. */
 void commands_of_value(struct slice key, const struct entry *value, struct buf *out);
+/* Returns true for a HyperLogLog. Its effects are raw bytes, which fit no other state of it. */
+bool commands_need_union(const struct entry *value);
+/* For such a value: appends the commands that add it to the key's, and set its TTL, if any. */
+void commands_of_union(struct slice key, const struct entry *value, struct buf *out);
 
 #endif

@@ -439,12 +439,15 @@ static void use_value(struct listing *l, struct note **notes, size_t count,
 {
 	const size_t commands = l->commands.len;
 	const uint64_t bytes = value != NULL ? value_bytes(l->r->sh, value, SIZE_SAMPLES) : 0;
+	bool is_union = commands_need_union(value);
 	for (size_t i = 0; i < count; i++) {
+		is_union &= notes[i]->kind != EFFECT_KEY_REMOVE;
 		notes[i]->commands.len = 0;
 		notes[i]->write.flags &= ~(unsigned)(WRITE_PUSHES | WRITE_LACKS_COMMANDS);
 	}
 	if (fits(l, commands - l->effect_bytes + bytes))
-		commands_of_value(notes[0]->write.key, value, &l->commands);
+		(is_union ? commands_of_union : commands_of_value)(notes[0]->write.key, value,
+								   &l->commands);
 	if (l->commands.len == commands || l->commands.len > 3 * l->bytes_max) {
 		l->commands.len = commands;
 		notes[0]->write.flags |= WRITE_LACKS_COMMANDS;
@@ -502,7 +505,7 @@ static void finish_key(struct listing *l, struct note **notes, size_t count)
 	struct places old = { 0, MIN(length, (uint64_t)INT64_MAX) };
 	for (size_t i = count; i-- > 0;)
 		old = follow_elements(notes[i], old);
-	if (needs_value)
+	if (needs_value || commands_need_union(value))
 		use_value(l, notes, count, value);
 }
 
