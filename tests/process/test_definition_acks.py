@@ -94,3 +94,15 @@ def test_strong_mode_confirms_a_change_of_users_that_a_majority_has(make_mesh, c
                     client.execute_command(*words)
         client.execute_command("ACL", "SETUSER", "other", "on", ">pw")
         assert accepts(a, "other", "pw")
+
+
+@pytest.mark.parametrize("change", [LOAD, ("FT.CREATE", "index", "SCHEMA", "name", "TAG")], ids=lambda words: words[0])
+def test_in_strong_mode_wait_counts_only_the_replicas_that_have_a_definition(make_mesh, change):
+    a, _, c = start(make_mesh, [2, 1, 1], consistency="strong")
+    a.redis.set("key", 1)
+    assert a.redis.execute_command("WAITAOF", 0, 2, 60000)[1] == 2
+    with frozen([c.pid("gossip", 0)]):
+        a.redis.execute_command(*change)
+        assert a.redis.wait(1, 60000) == 1 and a.redis.wait(2, 100) == 1
+        assert a.redis.execute_command("WAITAOF", 0, 2, 100)[1] < 2
+    assert a.redis.wait(2, 60000) == 2 and a.redis.execute_command("WAITAOF", 0, 2, 60000)[1] == 2

@@ -72,6 +72,8 @@ void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice paylo
  * offset in the ring at which the next part goes. */
 uint64_t backlog_begin(struct shard *sh, enum backlog_kind kind, uint64_t bytes);
 uint64_t backlog_write(struct shard *sh, uint64_t offset, struct slice part);
+/* Counts all records so far as this node's writes, which WAIT covers. In the open transaction. */
+void backlog_claim(struct shard *sh);
 /* Lets readers see what was committed. Not while a transaction is prepared. */
 void backlog_publish(struct shard *sh);
 

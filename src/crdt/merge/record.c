@@ -120,10 +120,12 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 static void record_library_change(struct replica *r, uint64_t stamp)
 {
 	_Atomic uint64_t *position = &r->sh->page->replica.libraries_stamp;
-	if (!r->config.is_strong)
+	if (!r->config.is_strong) {
 		*position = MAX(*position + 1, stamp);
-	else if (!replica_is_read_only(r))
+	} else if (!replica_is_read_only(r)) {
 		record_mark(r);
+		backlog_claim(r->sh);
+	}
 }
 
 static void emit(struct effect_sink *sink, const struct effect *e)

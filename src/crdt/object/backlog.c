@@ -296,6 +296,13 @@ void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice paylo
 		(void)backlog_write(sh, offset, payload);
 }
 
+void backlog_claim(struct shard *sh)
+{
+	struct replica_words *words = &sh->page->replica;
+	tx_touch_quiet(sh, &words->own_end, sizeof(words->own_end));
+	words->own_end = words->end;
+}
+
 void backlog_publish(struct shard *sh)
 {
 	struct replica_words *words = &sh->page->replica;
