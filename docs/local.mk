@@ -150,6 +150,7 @@ EXTRA_DIST += \
 	docs/adr/0159-the-successors-history-stands.md \
 	docs/adr/0161-one-table-of-operations.md \
 	docs/adr/0170-query-extras-cost-nothing-unless-used.md \
+	docs/adr/0187-a-term-orders-definitions.md \
 	docs/adr/0162-eviction-aims-at-an-allowance.md \
 	docs/adr/0163-an-index-that-lags-holds-its-own-writers.md \
 	docs/adr/0164-the-kernel-marks-a-dead-worker.md \

@@ -848,6 +848,7 @@ EXTRA_DIST += \
 	tests/process/test_top.py \
 	tests/process/test_types.py \
 	tests/process/test_unixsocket.py \
+	tests/process/test_unsent_definitions.py \
 	tests/process/test_upgrade.py \
 	tests/process/test_virtual_clock.py \
 	tests/process/test_wakeups.py \

@@ -72,6 +72,8 @@ src_command_libcommand_a_SOURCES = \
 	src/command/pubsub/channels.c \
 	src/command/pubsub/tracking.c \
 	src/command/scripting/functions.c \
+	src/command/scripting/library_versions.c \
+	src/command/scripting/library_versions.h \
 	src/command/scripting/script_flags.c \
 	src/command/scripting/script_local.h \
 	src/command/scripting/scripts.c \

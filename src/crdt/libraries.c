@@ -114,10 +114,24 @@ static struct library_notice describe_stored(const struct replica *r, struct sli
 			library_version_find(r->sh, name.ptr, name.len));
 }
 
+static bool fits_notice(const struct library_notice *n)
+{
+	return n->name.len + n->data.len <= LIBRARY_REPLICATED_BYTES_MAX;
+}
+
+/* It may be an unsent change, which gossip then has saved (ADR 187). */
+static void report_replaced(const struct replica *r, const struct library_notice *own,
+			    struct buf *out)
+{
+	if (r->sh->index == 0 && own->state.version != 0 && fits_notice(own))
+		put(out, own->state.is_present ? NOTICE_BODY : NOTICE_OFFER, *own);
+}
+
 static void take(struct replica *r, struct library_notice n, const struct library_notice *own,
 		 struct buf *out)
 {
 	struct buf data = { 0 };
+	report_replaced(r, own, out);
 	keep_own_fields(r, &n, own, &data);
 	if (replica_transact(r, merge, &n) == REFUSAL_NONE)
 		put(out, NOTICE_OFFER, describe_stored(r, n.name));
@@ -140,8 +154,7 @@ void libraries_serve(struct replica *r, struct wire *in, enum refusal pressure, 
 		return;
 	const struct library_notice own = describe_stored(r, n.name);
 	if (n.kind == NOTICE_ASK) {
-		if (own.state.is_present &&
-		    own.name.len + own.data.len <= LIBRARY_REPLICATED_BYTES_MAX)
+		if (own.state.is_present && fits_notice(&own))
 			put(out, NOTICE_BODY, own);
 	} else if (definition_state_compare(&n.state, &own.state) <= 0) {
 		put(out, NOTICE_OFFER, own);

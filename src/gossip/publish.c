@@ -2,6 +2,7 @@
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/mesh/barrier.h"
 #include "bulkhead/mesh/clock_check.h"
+#include "bulkhead/mesh/unsent.h"
 #include "bulkhead/mesh/user_sources.h"
 #include "gossip.h"
 
@@ -77,6 +78,7 @@ void publish_routes(struct gossip *g)
 	g->routes_version = mesh_routes_version(g->mesh);
 	if (routes == NULL)
 		return;
+	g->page->term_ms = mesh_term_ms(g->mesh);
 	g->page->routes[(g->page->routes_version + 1) & 1] = *routes;
 	flip(&g->page->routes_version);
 	for (unsigned i = 0; i < g->proxies; i++)

@@ -185,8 +185,12 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/late/answer.h \
 	src/mesh/sync/late/case.c \
 	src/mesh/sync/late/case.h \
+	src/mesh/sync/late/displaced.c \
+	src/mesh/sync/late/displaced.h \
 	src/mesh/sync/late/fetch.c \
 	src/mesh/sync/late/fetch.h \
+	src/mesh/sync/late/flushes.c \
+	src/mesh/sync/late/flushes.h \
 	src/mesh/sync/late/terms.c \
 	src/mesh/sync/late/terms.h \
 	src/mesh/sync/late/transactions.c \

@@ -17,6 +17,15 @@ struct library_head {
 	uint32_t name_len, code_len, functions;
 };
 
+/* What orders a change of a library after those of former primaries (ADR 187). */
+struct library_term {
+	uint64_t since_ms; /* 0: there are no primaries */
+	bool has_one_writer;
+	uint64_t removals_kept_ms; /* no shard forgets a removal sooner */
+};
+
+void libraries_set_term(struct library_term (*current)(void));
+
 /* What FUNCTION DUMP and RESTORE exchange: the next library's code, appended to `code`. 1: there is
  * one; 0: there are no more; -1: the bytes are no such thing. */
 int library_dump_next(const uint8_t **at, const uint8_t *end, struct buf *code);

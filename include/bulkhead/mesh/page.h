@@ -77,6 +77,7 @@ struct gossippage {
 	struct gossip_acks acks[2];
 	struct gossip_status status[2];
 	struct gossip_definition_acks definition_acks[2];
+	_Atomic uint64_t term_ms; /* mesh_term_ms(); stored before the routes of that term */
 };
 _Static_assert(sizeof(struct gossippage) <= GOSSIPPAGE_BYTES, "fits its segment");
 

@@ -15,5 +15,8 @@ void mesh_unsent_attach(struct mesh *m);
 uint64_t mesh_unsent_text(const struct mesh *m, struct slice *ret);
 /* That text is durable. */
 void mesh_unsent_saved(struct mesh *m, uint64_t number);
+/* Returns when the latest term of any partition began, by the wall clock; or 0 unless `writers` is
+ * `primary` outside strong mode. It orders the changes of definitions (ADR 187). */
+uint64_t mesh_term_ms(const struct mesh *m);
 
 #endif

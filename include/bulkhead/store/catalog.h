@@ -11,6 +11,8 @@
 #ifndef BULKHEAD_STORE_CATALOG_H
 #define BULKHEAD_STORE_CATALOG_H
 
+#include <string.h>
+
 #include "bulkhead/base/arg.h"
 #include "bulkhead/store/scripts.h"
 
@@ -42,6 +44,15 @@ enum catalog_kind catalog_kind_of(const void *name, size_t len);
 static inline bool library_is_of_search(const struct library *lib)
 {
 	return catalog_kind_of(lib->data, lib->name_len) != CATALOG_NONE;
+}
+
+/* A removal under one of these names stands for a flush of all function libraries, or of all
+ * indexes and aliases (ADR 187). No library has such a name, and both sort before any index or
+ * alias. */
+static inline struct arg library_flush_name(bool of_search)
+{
+	const char *name = of_search ? ":indexes" : ":functions";
+	return (struct arg){ (const uint8_t *)name, (uint32_t)strlen(name) };
 }
 
 /* Returns true if both are states of one index, which differ only by FT.ALTER. */

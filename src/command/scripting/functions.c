@@ -11,40 +11,27 @@
 #include "bulkhead/store/scripts.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "scripting/library_versions.h"
 #include "scripting/script_local.h"
 #include "util/pattern.h"
 
 enum { DUMP_LIBRARY = 0xf5, FOOTER_VERSION_BYTES = 2, FOOTER_BYTES = 10 };
 
-/* On a cluster member, puts a client's change after those that the shard has seen. One that
- * `follows_clock` also comes after the earlier changes that it has not seen (ADR 75, 165). */
-static void raise_version(struct shard *sh, const void *name, uint32_t len, bool is_removal,
-			  bool follows_clock)
-{
-	if (!replicated_merges_libraries(sh))
-		return;
-	const struct library_version *old = library_version_find(sh, name, len);
-	uint64_t version = (old ? old->version : 0) + 1;
-	if (follows_clock && version < sh->now_ms)
-		version = sh->now_ms;
-	library_version_set(sh, name, len, version, is_removal ? sh->now_ms : 0);
-}
-
 static void remove_library(struct shard *sh, const struct library *lib)
 {
-	/* No FT.ALTER, which only counts on, may undo a drop. */
-	const bool is_index = catalog_kind_of(library_name(lib), lib->name_len) == CATALOG_INDEX;
-	raise_version(sh, library_name(lib), lib->name_len, true, is_index);
+	library_versions_note_removal(sh, lib);
 	libraries_remove(sh, lib);
 }
 
 void libraries_remove_all(struct shard *sh, bool of_search)
 {
+	const uint64_t before = scripts_of(sh)->library_count;
 	for (const struct library *lib = scripts_of(sh)->libraries, *next; lib; lib = next) {
 		next = lib->next;
 		if (library_is_of_search(lib) == of_search)
 			remove_library(sh, lib);
 	}
+	library_versions_note_flush(sh, of_search, scripts_of(sh)->library_count != before);
 }
 
 void run_shard_search_remove(struct exec *x)
@@ -96,7 +83,7 @@ void run_ft_aliaslist(struct exec *x)
 
 void run_function_delete(struct exec *x)
 {
-	if (catalog_kind_of(x->argv[2].ptr, x->argv[2].len) != CATALOG_NONE) {
+	if (memchr(x->argv[2].ptr, ':', x->argv[2].len) != NULL) { /* no function library */
 		exec_error(x, "ERR Library not found");
 		return;
 	}
@@ -206,7 +193,7 @@ void run_shard_function_put(struct exec *x)
 			     catalog_is_same_index(&entry, &old);
 	}
 	libraries_put(x->sh, h.name_len, h.code_len, h.functions, data->ptr, data->len);
-	raise_version(x->sh, data->ptr, h.name_len, false, !is_altered);
+	library_versions_note_put(x->sh, libraries_find(x->sh, data->ptr, h.name_len), is_altered);
 	resp_write_ok(x->reply);
 }
 

@@ -1,4 +1,4 @@
-/* The state of sync/definitions.c and sync/definition_acks.c. */
+/* The state of sync/definitions.c, sync/definition_acks.c and sync/late/displaced.c. */
 #ifndef BULKHEAD_MESH_STATE_DEFINITIONS_H
 #define BULKHEAD_MESH_STATE_DEFINITIONS_H
 
@@ -18,6 +18,9 @@ struct known_definition {
 	/* A newer state that a peer was asked for. */
 	struct definition_state awaited;
 	const struct peer_link *source; /* NULL: none */
+	/* Of a library (sync/late/displaced.c). */
+	struct buf displaced; /* the notice of a state that shard 0 has given up */
+	struct buf judged;    /* struct definition_state: of earlier terms, and not to be saved */
 };
 
 struct link_definitions {
@@ -34,6 +37,14 @@ struct known_definitions {
 	uint64_t passed;       /* to it, up to this change */
 	bool is_collected;     /* the table has had all definitions of one holder */
 	uint64_t lacking; /* a bit for each holder that lacks a definition; as of the last tick */
+};
+
+struct displaced_definitions {
+	bool has_led;        /* a record has named this node */
+	bool has_unreported; /* an entry may have a `displaced` */
+	struct buf due;      /* RESP that follows `text` */
+	struct buf text;
+	uint64_t texts;
 };
 
 struct definition_acks {

@@ -503,6 +503,7 @@ struct mesh {
 	uint64_t warning[RECENT_WARNINGS], warnings; /* hashes of the last ones logged */
 	struct barrier barrier;
 	struct definition_acks definition_acks;
+	struct displaced_definitions displaced;
 };
 
 static inline const struct member *members_self(const struct mesh *m)

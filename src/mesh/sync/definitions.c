@@ -12,6 +12,8 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/library.h"
 #include "membership/version.h"
+#include "sync/late/displaced.h"
+#include "sync/late/flushes.h"
 #include "util/events.h"
 
 static bool is_library(struct wire notice)
@@ -40,10 +42,10 @@ static const struct kind {
 
 /* ---- the table ---- */
 
-struct known_definition *definitions_find(struct mesh *m, enum definition_kind kind,
-					  struct slice name)
+/* Returns the entry or NULL, and sets the place at which a new one belongs. */
+static struct known_definition *search(const struct known_definitions *all, struct slice name,
+				       size_t *ret_place)
 {
-	struct known_definitions *all = &m->definitions[kind];
 	size_t low = 0;
 	for (size_t high = all->count; low < high;) {
 		size_t middle = (low + high) / 2;
@@ -55,6 +57,25 @@ struct known_definition *definitions_find(struct mesh *m, enum definition_kind k
 		else
 			high = middle;
 	}
+	*ret_place = low;
+	return NULL;
+}
+
+const struct known_definition *definitions_lookup(const struct mesh *m, enum definition_kind kind,
+						  struct slice name)
+{
+	size_t place;
+	return search(&m->definitions[kind], name, &place);
+}
+
+struct known_definition *definitions_find(struct mesh *m, enum definition_kind kind,
+					  struct slice name)
+{
+	struct known_definitions *all = &m->definitions[kind];
+	size_t low = 0;
+	struct known_definition *e = search(all, name, &low);
+	if (e != NULL)
+		return e;
 	if (all->count == DEFINITION_NAMES_MAX) {
 		events_log(m, true, "more than %d %s: the rest are not replicated",
 			   DEFINITION_NAMES_MAX, kinds[kind].plural);
@@ -64,7 +85,7 @@ struct known_definition *definitions_find(struct mesh *m, enum definition_kind k
 		all->capacity = 2 * all->capacity + 1;
 		all->entry = mem_realloc(all->entry, all->capacity * sizeof(*all->entry));
 	}
-	struct known_definition *e = &all->entry[low];
+	e = &all->entry[low];
 	memmove(e + 1, e, (all->count++ - low) * sizeof(*e));
 	*e = (struct known_definition){ .kind = kind };
 	buf_append(&e->name, name.ptr, name.len);
@@ -75,6 +96,8 @@ static void free_entry(struct known_definition *e)
 {
 	buf_free(&e->name);
 	buf_free(&e->body);
+	buf_free(&e->displaced);
+	buf_free(&e->judged);
 }
 
 void definitions_free(struct mesh *m)
@@ -84,6 +107,7 @@ void definitions_free(struct mesh *m)
 			free_entry(e);
 		mem_free(m->definitions[kind].entry);
 	}
+	displaced_free(m);
 }
 
 static bool is_obsolete(const struct mesh *m, const struct definition_state *state)
@@ -94,16 +118,10 @@ static bool is_obsolete(const struct mesh *m, const struct definition_state *sta
 	return definition_is_obsolete(state, stable_ms);
 }
 
-/* Takes a newer state if the notice is complete. Returns true if it has to be asked for. A removal
- * that was forgotten is not taken again, or it would circle between the nodes. */
-static bool learn(struct mesh *m, struct known_definition *e, const struct definition_notice *n)
+void definitions_replace(struct mesh *m, struct known_definition *e,
+			 const struct definition_notice *n)
 {
-	if (definition_state_compare(&n->state, &e->state) <= 0 ||
-	    (!e->state.is_present && is_obsolete(m, &n->state)) ||
-	    (!n->state.is_present && FAULT_BREAKS("libraries.removal")))
-		return false;
-	if (n->state.is_present && n->type != NOTICE_BODY)
-		return true;
+	displaced_note_held(m, e);
 	e->state = n->state;
 	e->changed = ++m->definitions[e->kind].changes;
 	e->holders = e->passes = 0;
@@ -112,6 +130,21 @@ static bool learn(struct mesh *m, struct known_definition *e, const struct defin
 		definition_notice_put(&e->body, n);
 	if (definition_state_compare(&e->state, &e->awaited) >= 0)
 		e->source = NULL;
+}
+
+/* Takes a newer state if the notice is complete. Returns true if it has to be asked for. A removal
+ * that was forgotten is not taken again, or it would circle between the nodes. */
+static bool learn(struct mesh *m, struct known_definition *e, const struct definition_notice *n)
+{
+	if (definition_state_compare(&n->state, &e->state) <= 0 ||
+	    (!e->state.is_present && is_obsolete(m, &n->state)) ||
+	    (!n->state.is_present && FAULT_BREAKS("libraries.removal")))
+		return false;
+	if (flushes_remove(m, e, &n->state))
+		return false;
+	if (n->state.is_present && n->type != NOTICE_BODY)
+		return true;
+	definitions_replace(m, e, n);
 	return false;
 }
 
@@ -173,6 +206,8 @@ void definitions_tick(struct mesh *m)
 {
 	for (unsigned kind = 0; kind < DEFINITION_KINDS; kind++)
 		review(m, kind);
+	flushes_tick(m);
+	displaced_tick(m);
 }
 
 /* ---- peers ---- */
@@ -213,8 +248,9 @@ static void send_offers(const struct mesh *m, struct peer_link *l, enum definiti
 	sent->has_sent_end |= is_end_due;
 }
 
-void definitions_send(const struct mesh *m, struct peer_link *l)
+void definitions_send(struct mesh *m, struct peer_link *l)
 {
+	displaced_send(m, l);
 	for (unsigned kind = 0; kind < DEFINITION_KINDS; kind++)
 		send_offers(m, l, kind);
 }
@@ -245,6 +281,10 @@ static void answer_peer(struct peer_link *l, const struct known_definition *e)
 void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned kind, struct wire *in)
 {
 	struct definition_notice n;
+	if (kind == DEFINITION_DISPLACED) {
+		displaced_on_peer_notice(m, l, in);
+		return;
+	}
 	if (!wire_require(in, kind < DEFINITION_KINDS) ||
 	    !wire_require(in, version_is_spoken(m, l, kinds[kind].protocol)))
 		return;
@@ -256,6 +296,8 @@ void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned ki
 	    !(kinds[kind].is_in_shards || m->definitions[kind].is_in_supervisor))
 		return;
 	struct known_definition *e = definitions_find(m, kind, n.name);
+	if (e != NULL)
+		flushes_on_peer_notice(m, e, &n.state);
 	if (e != NULL && n.type == NOTICE_ASK) {
 		answer_peer(l, e);
 	} else if (e != NULL && learn(m, e, &n)) {

@@ -10,6 +10,12 @@
 /* Adds a name that is new. Returns NULL if there is no room for it. */
 struct known_definition *definitions_find(struct mesh *m, enum definition_kind kind,
 					  struct slice name);
+/* Returns NULL for a name that is new. */
+const struct known_definition *definitions_lookup(const struct mesh *m, enum definition_kind kind,
+						  struct slice name);
+/* Takes a complete notice of a newer state, which must not point into e->body. */
+void definitions_replace(struct mesh *m, struct known_definition *e,
+			 const struct definition_notice *n);
 /* Like definition_notice_read(), with the checks of that kind. */
 bool definitions_read_notice(enum definition_kind kind, struct wire *in,
 			     struct definition_notice *ret);
@@ -24,7 +30,7 @@ void definitions_free(struct mesh *m);
 
 void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned kind,
 				struct wire *in);
-void definitions_send(const struct mesh *m, struct peer_link *l);
+void definitions_send(struct mesh *m, struct peer_link *l);
 /* Returns false while the peer may have definitions that this node is about to hear of. */
 bool definitions_are_offered(const struct mesh *m, const struct peer_link *l,
 			     enum definition_kind kind);

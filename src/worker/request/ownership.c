@@ -5,7 +5,9 @@
 #include "bulkhead/command/permission.h"
 #include "bulkhead/command/queries.h"
 #include "bulkhead/command/scope.h"
+#include "bulkhead/command/script_store.h"
 #include "bulkhead/command/transaction.h"
+#include "bulkhead/crdt/definition.h"
 #include "bulkhead/redis_cluster/footprint.h"
 #include "bulkhead/redis_cluster/replies.h"
 #include "blocking/waiters.h"
@@ -125,6 +127,14 @@ static const struct key_scope *current_scope(void)
 	return &scope;
 }
 
+static struct library_term current_term(void)
+{
+	const uint64_t since_ms = worker->gossip->term_ms;
+	const bool is_cluster = cluster_mode(&worker->settings).has_cluster_protocol;
+	return (struct library_term){ since_ms, since_ms != 0 && !is_cluster,
+				      DEFINITION_REMOVAL_KEPT_MS };
+}
+
 void ownership_start(struct worker *w)
 {
 	const bool is_cluster = cluster_mode(&w->settings).has_cluster_protocol;
@@ -137,6 +147,8 @@ void ownership_start(struct worker *w)
 	refresh(clock_mono_ms());
 	if (is_cluster)
 		command_set_scope(current_scope);
+	if (w->gossip != NULL)
+		libraries_set_term(current_term);
 }
 
 /* Stops at a malformed entry, for which the handler rejects the whole request. */

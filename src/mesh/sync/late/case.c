@@ -27,6 +27,7 @@
 #include "membership/reach.h"
 #include "state/lookup.h"
 #include "sync/causal/pending.h"
+#include "sync/late/displaced.h"
 #include "sync/late/fetch.h"
 #include "sync/late/terms.h"
 #include "sync/late/transactions.h"
@@ -346,13 +347,14 @@ void mesh_unsent_attach(struct mesh *m)
 uint64_t mesh_unsent_text(const struct mesh *m, struct slice *ret)
 {
 	*ret = slice_of_buf(&m->late.text);
-	return ret->len > 0 ? m->late.texts : 0;
+	return ret->len > 0 ? m->late.texts : displaced_text(m, ret);
 }
 
 /* Clients have written meanwhile. */
 void mesh_unsent_saved(struct mesh *m, uint64_t number)
 {
 	struct late *c = &m->late;
+	displaced_note_saved(m, number);
 	if (c->stage != LATE_SAVING || number != c->texts)
 		return;
 	buf_free(&c->text);

@@ -9,12 +9,21 @@
  */
 #include "sync/late/terms.h"
 
+#include "bulkhead/mesh/unsent.h"
 #include "state/lookup.h"
 #include "transport/channel.h"
 
 bool terms_apply(const struct mesh *m)
 {
 	return m->primary.is_on && m->consensus == NULL;
+}
+
+uint64_t mesh_term_ms(const struct mesh *m)
+{
+	uint64_t latest_ms = 0;
+	for (unsigned p = 0; p < BH_PARTITIONS && terms_apply(m); p++)
+		latest_ms = max_u64(latest_ms, m->members.table.primary[p].since_ms);
+	return latest_ms;
 }
 
 bool terms_is_peer_late(const struct mesh *m, const struct peer_link *l, unsigned p)

@@ -1,0 +1,121 @@
+"""A former primary's unsent libraries, indexes and aliases undo nothing that its successor has changed."""
+import pytest
+
+from harness import await_event
+from test_failover import await_spread, call, primary_of
+from test_history import Failover, conditions, confirm, converged, crash_with_unsent, files, replay, run, saved
+from test_replicated_functions import library
+
+
+def load(name, result):
+    return "FUNCTION", "LOAD", "REPLACE", library(name, result)
+
+
+def create(name, field):
+    return "FT.CREATE", name, "PREFIX", 1, "doc:", "SCHEMA", field, "TAG"
+
+
+def alter(name, field):
+    return "FT.ALTER", name, "SCHEMA", "ADD", field, "TAG"
+
+
+def at_once(*commands):
+    """Outside MULTI, the reply to a change of an index would wait for the peer that is cut off."""
+    return [[command] for command in commands]
+
+
+def definitions(node):
+    """Returns each library's code and each index's fields, by name and by alias."""
+    found = {item[1]: item[-1] for item in call(node, "FUNCTION", "LIST", "WITHCODE")}
+    for name in call(node, "FT._LIST"):
+        info = call(node, "FT.INFO", name)
+        if not isinstance(info, list):
+            return None  # it was just dropped
+        found[name] = sorted(field[1] for field in info[info.index("attributes") + 1])
+        found.update(dict.fromkeys(call(node, "FT.ALIASLIST", name), name))
+    return found
+
+
+def await_outcome(mesh, primary, expected, commands):
+    """`commands` are the beginnings of those that are saved."""
+    await_event("the losers are saved", lambda: len(saved(primary)) >= len(commands), every=0.05)
+    for node in mesh:
+        await_event(f"node {node.node_id} has {expected}", lambda: definitions(node) == expected, every=0.05)
+    texts = sorted(command for command, in saved(primary))
+    assert len(texts) == len(commands) and all(map(str.startswith, texts, sorted(commands))), texts
+
+
+def text(command):
+    return " ".join(map(str, command))
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_the_successors_definitions_stand(make_mesh, restarts):
+    f = Failover(make_mesh, *(load(name, 0) for name in ("deleted", "replaced", "kept", "sent", "free")),
+                 *(create(name, "a") for name in ("altered", "dropped", "both", "named", "other")),
+                 ("FT.ALIASADD", "live", "both"), ("FT.ALIASADD", "link", "altered"))
+    run(f.new, ("FUNCTION", "DELETE", "deleted"), load("replaced", 2), load("kept", 2), load("sent", 2),
+        *at_once(alter("altered", "s"), ("FT.DROPINDEX", "dropped"), alter("both", "s"), ("FT.ALIASDEL", "live"),
+                 ("FT.ALIASADD", "name", "named")))
+    # These are later by the clock.
+    run(f.old, load("deleted", 1), load("replaced", 1), ("FUNCTION", "DELETE", "kept"), load("free", 1), load("new", 1),
+        *at_once(("FT.DROPINDEX", "altered"), alter("dropped", "u"), alter("both", "u"), ("FT.ALIASUPDATE", "live", "other"),
+                 ("FT.DROPINDEX", "named")), ("SET", "key", 1))
+    if restarts:
+        f.restart_old()
+    f.heal()
+    expected = {name: library(name, result) for name, result in dict(replaced=2, kept=2, sent=2, free=1, new=1).items()}
+    expected.update(altered=["a", "s"], link="altered", both=["a", "s", "u"], named=["a"], name="named", other=["a"])
+    await_outcome(f.mesh, f.new, expected, [
+        text(load("deleted", 1)), text(load("replaced", 1)), "FUNCTION DELETE kept", "FT.DROPINDEX altered", "FT.ALIASDEL link",
+        "FT.CREATE dropped _REPLACE", "FT.ALIASUPDATE live other", "FT.DROPINDEX named"])
+    await_event("health reports them", lambda: "unsent_writes" in conditions(f.new), every=0.05)
+    assert set(replay(f.new, files(f.new))) <= {b"-Alias does not exist"}  # the drop may come first
+    after = await_event("the indexes are known", lambda: definitions(f.new), every=0.05)
+    assert (after["deleted"], after["dropped"], after["live"]) == (library("deleted", 1), ["a", "u"], "other")
+    assert not after.keys() & {"kept", "altered", "named"}
+
+
+def test_the_successors_flush_removes_what_it_never_got(make_mesh):
+    f = Failover(make_mesh)
+    run(f.old, load("early", 1), [create("index", "a")])
+    run(f.new, ("FUNCTION", "FLUSH"), ("FLUSHALL",), load("later", 2))
+    f.heal()
+    await_outcome(f.mesh, f.new, {"later": library("later", 2)}, [text(load("early", 1)), "FT.CREATE index _REPLACE"])
+
+
+def test_an_unsent_flush_drops_no_index(make_mesh):
+    f = Failover(make_mesh, create("index", "a"), ("FT.ALIASADD", "alias", "index"))
+    run(f.old, [("FLUSHALL",)])
+    f.heal()
+    await_event("the drop is saved", lambda: ["FT.DROPINDEX index"] in saved(f.new), every=0.05)
+    for node in f.mesh:
+        await_event("the index is there", lambda: definitions(node) == {"index": ["a"], "alias": "index"}, every=0.05)
+
+
+def test_a_crash_in_a_cluster_of_three(make_mesh):
+    mesh = make_mesh([2, 1, 1], writers="primary", appendfsync="always")
+    old = primary_of(mesh)
+    run(old, load("deleted", 0), load("sent", 0))
+    confirm(old, 2)
+    crash_with_unsent(old, load("deleted", 1), load("new", 1))
+    new = primary_of([node for node in mesh if node is not old])
+    run(new, ("FUNCTION", "DELETE", "deleted"), load("sent", 2))
+    old.start()
+    converged(mesh, new)
+    await_outcome(mesh, new, {"sent": library("sent", 2), "new": library("new", 1)}, [text(load("deleted", 1))])
+
+
+def test_cluster_mode(make_mesh):
+    old, *rest = mesh = make_mesh([1, 1, 1], writers="primary", cluster_enabled="yes", appendfsync="always")
+    await_spread(mesh)
+    run(old, load("deleted", 0), create("altered", "a"))
+    confirm(old, 2)
+    crash_with_unsent(old, load("deleted", 1), load("new", 1), [("FT.DROPINDEX", "altered")])
+    await_spread(rest)
+    run(rest[0], ("FUNCTION", "DELETE", "deleted"), alter("altered", "s"))
+    old.start()
+    await_event("the losers are saved", lambda: sorted(t for node in rest for t in saved(node)) ==
+                [["FT.DROPINDEX altered"], [text(load("deleted", 1))]], every=0.05)
+    for node in mesh:
+        await_event("the successor's stand", lambda: definitions(node) == {"new": library("new", 1), "altered": ["a", "s"]}, every=0.05)
