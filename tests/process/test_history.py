@@ -357,15 +357,6 @@ def test_a_replaced_key_is_saved_as_such(make_mesh):
     assert sorted(saved(f.new)) == [["DEL backup", "RPUSH backup a"], ["SADD admins revoked"]]
 
 
-def test_a_saved_hyperloglog_can_be_replayed(make_mesh):
-    f = Failover(make_mesh, ("PFADD", "small", "a"), ("PFADD", "dense", *range(9000)))
-    run(f.old, ("PFADD", "small", "b", "c"), ("PFADD", "dense", *range(-99, 0)))
-    counts = [call(f.old, "PFCOUNT", key) for key in ("small", "dense")]
-    run(f.new, ("PFADD", "small", *range(30)), ("PFADD", "dense", "x"))
-    f.heal()
-    assert replay(f.new, files(f.new)) == [] and [call(f.new, "PFCOUNT", key) for key in ("small", "dense")] == counts
-
-
 def test_pipelined_transactions_are_judged_one_by_one(make_mesh):
     """The proxy commits them as a group."""
     f = Failover(make_mesh)

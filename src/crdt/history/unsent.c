@@ -29,7 +29,6 @@
 #include "object/key.h"
 #include "types/list/store/list.h"
 #include "types/stream/store/stream.h"
-#include "types/string/crdt/hyperloglog.h"
 
 enum {
 	SHARD_BITS = 8, /* of a sequence; those below 2 << SHARD_BITS number a group's requests */
@@ -480,24 +479,13 @@ static struct places follow_elements(struct note *n, struct places old)
 				old.end - (MIN(end, old.end) - MIN(n->offset, old.end)) };
 }
 
-/* Its bytes depend on all its elements, so a patch would corrupt another one. */
-static bool is_hyperloglog(const struct entry *value)
-{
-	char digits[NUM_I64_MAX];
-	struct slice bytes;
-	if (value == NULL || entry_type(value) != TYPE_STRING)
-		return false;
-	bytes.ptr = entry_string(value, digits, &bytes.len);
-	return hyperloglog_use_of(bytes) == STRING_HLL;
-}
-
 static void finish_key(struct listing *l, struct note **notes, size_t count)
 {
 	const struct unsent_write *w = &notes[0]->write;
 	const struct key k = key_in_partition(w->partition, w->key);
 	const struct entry *value = keyspace_find(l->r->sh, w->db, &k);
 	uint64_t length = length_of(value);
-	bool needs_value = is_hyperloglog(value);
+	bool needs_value = commands_need_union(value);
 	for (size_t i = 0; i < count; i++) {
 		length = finish_note(l, notes[i], length);
 		needs_value |= notes[i]->needs_value;
@@ -505,7 +493,7 @@ static void finish_key(struct listing *l, struct note **notes, size_t count)
 	struct places old = { 0, MIN(length, (uint64_t)INT64_MAX) };
 	for (size_t i = count; i-- > 0;)
 		old = follow_elements(notes[i], old);
-	if (needs_value || commands_need_union(value))
+	if (needs_value)
 		use_value(l, notes, count, value);
 }
 
