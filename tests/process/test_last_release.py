@@ -2,6 +2,7 @@
 import pytest
 import redis
 
+import cluster
 import harness
 import test_history
 from harness import await_event
@@ -149,12 +150,22 @@ def test_old_nodes_follow_a_new_successor(make_mesh, released, tmp_path):
     test_history.confirm(old, 2)
     test_history.crash_with_unsent(old, ("INCR", "n"), ("RPUSH", "jobs", "a"))
     assert primary_of([new, replica]) is new
-    test_history.run(new, ("INCR", "n"))
+    test_history.run(new, ("INCR", "n"), ("DEL", "absent"), ("SREM", "absent", 1))  # the old replica gets intents
     test_history.confirm(new, 1)
     old.start()
     await_event("the job arrives", lambda: try_call(new, "LLEN", "jobs") == 1, every=0.05)
     assert test_history.values(test_history.converged(mesh, new)) == {"n": b"3", "jobs": [b"a"]}
     assert not any("malformed" in node.log() for node in mesh)
+
+
+def test_the_last_release_replays_the_marks_of_a_primary(make_mesh, released):
+    node, = make_mesh([2], writers="primary", appendfsync="always")
+    test_history.run(primary_of([node]), ("RPUSH", "list", "a"), ("COPY", "list", "copy"))
+    test_history.pipeline(node, [words for i in range(20) for words in [("MULTI",), ("INCR", f"a{i}"), ("INCR", f"b{i}"), ("EXEC",)]])
+    expected = cluster.contents(node.port)
+    node.crash()
+    node.programs = released
+    assert cluster.contents(primary_of([node.start()]).port) == expected and len(expected) == 42
 
 
 def leave_half_synced(node):
