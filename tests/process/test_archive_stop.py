@@ -1,5 +1,6 @@
 """A graceful stop completes the archive, whatever the archiver was doing, or says why it could not."""
 import os
+import re
 import signal
 import threading
 import time
@@ -8,7 +9,9 @@ import pytest
 from harness import NOT_ARCHIVED, await_event
 from test_archive import STRICT_KEYS, archive, archived, archiver_pid, await_archived, now_ms, place, restore, state
 from test_archive_faults import store
+from test_clock_steps import HOUR, Clock
 from test_failing_disk import FULL, GOOD, disk
+from test_log import kill_everything
 from test_object_store import BUCKET, archiving
 
 __all__ = ["archive", "disk", "place", "store"]  # fixtures
@@ -148,3 +151,58 @@ def test_the_restore_point_stops_while_the_wal_is_not_written(disk, store):
     assert state(node)["reached_ms"] < written_ms + 3000 and node.client().info("memory")["mem_aof_buffer"] > 0
     disk.become(GOOD)
     await_archived(node)
+
+
+def spans(directory):
+    """Returns (begun_ms, reached_ms) of each timeline."""
+    return [(int(a), int(b)) for a, b in re.findall(r"^history \d+ (\d+) (\d+)", (directory / "manifest").read_text(), re.M)]
+
+
+@pytest.mark.parametrize("has_crashed, change", [(False, "shards"), (True, "shards"), (False, "colocate")])
+def test_a_rewrite_at_the_start_leaves_no_gap(make_cluster, archive, place, has_crashed, change):
+    node = make_cluster(shards=1, **{**archived(place, archive_interval=3600), "appendfsync": "always"})
+    await_event("the timeline has begun", lambda: (place / "manifest").exists())
+    node.client().mset(KEYS)
+    if has_crashed:
+        kill_everything(node)
+    else:
+        assert stop(node) == ""
+    down_ms = now_ms()
+    if change == "shards":
+        node.shards = 2
+    else:
+        node.settings["colocate"] = "none"
+    node.start_again()
+    assert stop(node) == ""
+    (_, end_ms), (begun_ms, _) = spans(place)
+    assert down_ms <= end_ms == begun_ms
+    for time_ms in down_ms, begun_ms, begun_ms + 1:
+        assert archive.start_from(place, "--to-time", str(time_ms), shards=1).client().dbsize() == len(KEYS)
+
+
+def test_a_rewrite_at_the_start_does_not_need_the_archive(make_cluster, place, tmp_path):
+    node = make_cluster(shards=1, **archived(place))
+    node.expect_errors("the archive cannot be written")
+    node.client().mset(KEYS)
+    assert stop(node) == ""
+    place.rename(tmp_path / "unmounted")
+    node.shards = 2
+    node.start_again()
+    assert "cannot complete the timeline" in node.log() and node.client().dbsize() == len(KEYS)
+    (tmp_path / "unmounted").rename(place)
+    assert stop(node) == ""
+    (_, end_ms), (begun_ms, _) = spans(place)
+    assert end_ms < begun_ms
+
+
+def test_stamps_ahead_of_the_clock_leave_no_gap_at_a_reshard(make_cluster, archive, place, tmp_path):
+    clock = Clock(tmp_path / "shift", HOUR)
+    node = make_cluster(shards=1, environment=clock.environment, **archived(place))
+    node.client().mset(KEYS)
+    clock.set(0)
+    await_event("the archive follows the clock", lambda: 0 < state(node)["reached_ms"] < now_ms())
+    after_reshard(node)
+    assert stop(node) == ""
+    (_, end_ms), (begun_ms, _) = spans(place)
+    assert end_ms == begun_ms
+    assert archive.start_from(place, "--to-time", str(begun_ms), shards=3).client().dbsize() == len(KEYS)

@@ -7,6 +7,7 @@
  *   1, 2  messages
  *
  * After ARCHIVE_HAS_ENDED it reports each step, and exits with 0 only if the archive is complete.
+ * ARCHIVE_WILL_BE_REWRITTEN is the same, but a WAL that continues no history is not copied.
  *
  * The supervisor trusts it with one thing: which files of the log need not be kept for it.
  */
@@ -18,8 +19,9 @@
 
 #include "bulkhead/ipc/limits.h"
 
-enum { ARCHIVE_REPORTS_FD = 0, ARCHIVE_WHY_MAX = 512, ARCHIVE_HAS_ENDED = 1 /* a byte */ };
-enum { ARCHIVE_EXIT_LACKS_USERS = 73 }; /* but it has all data */
+enum { ARCHIVE_REPORTS_FD = 0, ARCHIVE_WHY_MAX = 512 };
+enum { ARCHIVE_HAS_ENDED = 1, ARCHIVE_WILL_BE_REWRITTEN = 2 }; /* a byte */
+enum { ARCHIVE_EXIT_LACKS_USERS = 73 };                        /* but it has all data */
 
 /* How much of its cluster's data, and of its own, the node's WAL has. Sent before the archiver
  * starts, and on a change. */

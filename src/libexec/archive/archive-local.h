@@ -64,9 +64,10 @@ struct archiver {
 	int dir_fd;
 	unsigned shards;
 	uint64_t interval_ms, keep_ms; /* keep_ms 0: for ever */
-	/* Wall clock, or 0: checkpoints that began before it are from a reshard, and have the
-	 * state of that time. */
-	uint64_t switched_ms;
+	/* Wall clock, or 0: checkpoints that began before rewritten_ms are from a reshard or
+	 * another rewrite of the files, and have the state of switched_ms. */
+	uint64_t switched_ms, rewritten_ms;
+	bool only_continues; /* the WAL is about to be rewritten, so it gets no new history */
 	bool compresses;
 	char session[SESSION_BYTES];
 	struct escrow escrow;         /* its head only */
@@ -115,7 +116,8 @@ void archiver_send_report(struct archiver *a);
 int archiver_refused(struct archiver *a, int error);
 
 /* join.c */
-/* Reads the manifest. From now on copies get new names. */
+/* Reads the manifest. From now on copies get new names. -ESRCH: only_continues, and no history
+ * is continued. */
 int archiver_join(struct archiver *a);
 
 /* logs.c */

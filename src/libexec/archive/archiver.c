@@ -198,14 +198,17 @@ static _Noreturn void finish(struct archiver *a)
 	int err;
 
 	if (recv(ARCHIVE_REPORTS_FD, &order, sizeof(order), 0) != sizeof(order) ||
-	    order != ARCHIVE_HAS_ENDED)
+	    (order != ARCHIVE_HAS_ENDED && order != ARCHIVE_WILL_BE_REWRITTEN))
 		exit(EX_UNAVAILABLE);
 	a->has_ended = true;
+	a->only_continues = order == ARCHIVE_WILL_BE_REWRITTEN;
 	a->report.why[0] = '\0';
 	do {
 		archiver_send_report(a);
 		err = last_turn(a);
 	} while (err == -EINPROGRESS || (err == -EAGAIN && ++soon < SOON_MAX));
+	if (err == -ESRCH && a->only_continues)
+		exit(EX_OK);
 	if (err == -EAGAIN)
 		err = fail(a, "cannot read the WAL files");
 	if (err != 0) {

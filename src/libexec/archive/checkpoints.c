@@ -137,7 +137,7 @@ static int note_reach(struct archiver *a, struct copying *copying)
 		if (t->last_ms > copying->c.taken_ms)
 			copying->c.taken_ms = t->last_ms;
 	}
-	if (copying->c.begun_ms < a->switched_ms)
+	if (copying->c.begun_ms < a->rewritten_ms)
 		copying->c.taken_ms = a->switched_ms;
 	return 0;
 }

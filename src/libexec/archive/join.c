@@ -108,7 +108,7 @@ static int begin_shard(struct archiver *a, struct history *h, unsigned shard)
 	if (err != 0)
 		return err;
 	h->begins_empty[shard] = fd < 0;
-	if (fd < 0 || c.begun_ms >= a->switched_ms)
+	if (fd < 0 || c.begun_ms >= a->rewritten_ms)
 		h->begun_ms = clock_real_ms();
 	if (fd >= 0)
 		close(fd);
@@ -152,7 +152,7 @@ int archiver_join(struct archiver *a)
 	for (a->mine = a->manifest.histories; err == 0 && a->mine > 0 && !is_mine;)
 		err = is_continued(a, &a->manifest.history[--a->mine], &is_mine);
 	if (err == 0 && !is_mine)
-		err = begin_history(a);
+		err = a->only_continues ? -ESRCH : begin_history(a);
 	a->is_joined = err == 0;
 	if (err == 0)
 		err = notes_begin_session(a);

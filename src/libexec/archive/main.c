@@ -65,7 +65,7 @@ struct options {
 	bool is_trial, is_probe;  /* for bulkheadctl verify-backup, and for bulkheadd --check */
 	struct place_options place;
 	const char *dir, *time, *history, *jobs, *retries, *interval, *keep, *compression;
-	const char *switched;
+	const char *switched, *rewritten;
 };
 
 static _Noreturn void die_usage(void)
@@ -92,6 +92,7 @@ static void parse(struct options *o, int argc, char **argv)
 		{ "--interval", &o->interval }, /* the supervisor's, in seconds */
 		{ "--keep", &o->keep },         /* likewise */
 		{ "--switched", &o->switched }, /* struct archiver */
+		{ "--rewritten", &o->rewritten },
 		{ "--compression", &o->compression },
 	};
 	size_t n = sizeof(known) / sizeof(known[0]), k;
@@ -229,6 +230,7 @@ static _Noreturn void archive(const struct options *o)
 	a.interval_ms = parse_number(o->interval) * 1000;
 	a.keep_ms = parse_number(o->keep) * 1000;
 	a.switched_ms = parse_number(o->switched);
+	a.rewritten_ms = parse_number(o->rewritten);
 	a.compresses = o->compression && strcmp(o->compression, "zstd") == 0;
 	a.dir_fd = open(o->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (a.dir_fd < 0)

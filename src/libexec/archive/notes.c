@@ -90,6 +90,8 @@ int notes_miss_archive(struct archiver *a)
 {
 	bool was_there = false;
 
+	if (faccessat(a->dir_fd, NOTES_NAME, F_OK, 0) != 0 && errno == ENOENT)
+		manifest_fini(&a->notes); /* the operator has followed the advice below */
 	for (size_t i = 0; i < a->notes.histories; i++)
 		was_there |= a->notes.history[i].reached_ms != 0;
 	if (!was_there)

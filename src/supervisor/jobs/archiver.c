@@ -7,6 +7,9 @@
  * on the WALs from before a reshard, fails or hangs, one more is started for that. The stop waits
  * while reports arrive. Invariant: it ends without a warning only if a process that read the
  * current WALs has confirmed with exit status 0 that the archive has all of them.
+ *
+ * A reshard or another rewrite of the files ends a timeline. No worker runs meanwhile, so the old
+ * one is completed up to one moment, and the new one begins with the state of that moment.
  */
 #include "jobs/archiver.h"
 
@@ -34,10 +37,10 @@
 #include "bulkhead/ipc/archive.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/mesh/page.h"
-#include "bulkhead/store/tx.h"
 
 #include "hooks.h"
 #include "process/spawn.h"
+#include "systemd/notify.h"
 
 enum {
 	SAY_EVERY_MS = 60000,
@@ -70,8 +73,6 @@ struct archiver {
 	struct archive_report last;
 	uint64_t earlier_ms; /* reached_ms of the timeline before the last reshard; 0: none */
 	uint64_t renewed_ms; /* since when the process finishes that; 0: it does not */
-	/* Wall clock: the checkpoints from that reshard are the state of this time; 0: none. */
-	uint64_t switched_ms;
 	ev_timer watch;
 	struct wal_mark {
 		uint64_t committed, at_ms; /* a position that the files lacked then; wall clock */
@@ -83,6 +84,10 @@ struct archiver {
 	ev_timer silence; /* runs during the last copy */
 	bool is_hung;     /* the process was killed for its silence */
 };
+
+/* Wall clock, or 0: the checkpoints from before rewritten_ms have the state of switched_ms. A start
+ * sets them before it has an archiver. */
+static uint64_t switched_ms, rewritten_ms;
 
 static struct node_archive *words(const struct archiver *a)
 {
@@ -250,13 +255,17 @@ static void reset_marks(struct archiver *a)
 		a->mark[i] = (struct wal_mark){ 0, now_ms, now_ms };
 }
 
+static struct archive_member starting_member(const struct settings *s)
+{
+	const struct cluster_mode mode = cluster_mode(s);
+
+	return (struct archive_member){ mode.is_member ? (uint32_t)s->node_id : 0,
+					!mode.has_all_keys, UINT64_MAX, UINT64_MAX };
+}
+
 static void watch_member(struct archiver *a)
 {
-	const struct settings *s = &a->sup->settings;
-
-	a->member =
-		(struct archive_member){ a->sup->has_gossip ? (uint32_t)s->node_id : 0,
-					 !cluster_mode(s).has_all_keys, UINT64_MAX, UINT64_MAX };
+	a->member = starting_member(&a->sup->settings);
 	reset_marks(a);
 	ev_timer_init(&a->watch, on_watch, WATCH_MS / 1000.0, WATCH_MS / 1000.0);
 	a->watch.data = a;
@@ -275,7 +284,8 @@ static int start(struct archiver *a, int reports)
 {
 	struct supervisor *sup = a->sup;
 	struct settings *s = &sup->settings;
-	char interval[24], keep[24], switched[24];
+	const bool is_awaited = sup->is_stopping || !a->child.on_death;
+	char interval[24], keep[24], switched[24], rewritten[24];
 	char *argv[] = { (char *)"bulkhead-archiver",
 			 (char *)"--from",
 			 s->archive,
@@ -293,6 +303,8 @@ static int start(struct archiver *a, int reports)
 			 keep,
 			 (char *)"--switched",
 			 switched,
+			 (char *)"--rewritten",
+			 rewritten,
 			 s->archive_compression == ARCHIVE_COMPRESSION_NO ? NULL
 									  : (char *)"--compression",
 			 (char *)"zstd",
@@ -300,19 +312,18 @@ static int start(struct archiver *a, int reports)
 
 	snprintf(interval, sizeof(interval), "%d", s->archive_interval);
 	snprintf(keep, sizeof(keep), "%" PRIu64, (uint64_t)s->archive_keep * 86400);
-	snprintf(switched, sizeof(switched), "%" PRIu64, a->switched_ms);
+	snprintf(switched, sizeof(switched), "%" PRIu64, switched_ms);
+	snprintf(rewritten, sizeof(rewritten), "%" PRIu64, rewritten_ms);
 	return child_start(sup, &a->child,
 			   &(struct helper){ .argv = argv,
 					     .in = reports,
 					     .out = STDOUT_FILENO,
 					     .hold = STDERR_FILENO,
-					     .nice = sup->is_stopping ? 0 : ARCHIVER_NICE });
+					     .nice = is_awaited ? 0 : ARCHIVER_NICE });
 }
 
-static void send_end(int fd)
+static void send_order(int fd, uint8_t order)
 {
-	static const uint8_t order = ARCHIVE_HAS_ENDED;
-
 	(void)send(fd, &order, sizeof(order), MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
@@ -341,7 +352,7 @@ static void begin(struct archiver *a)
 	if (err == 0) {
 		send_member(a, pair[0]);
 		if (a->last_copy == LAST_COPY_BY_NEW)
-			send_end(pair[0]);
+			send_order(pair[0], ARCHIVE_HAS_ENDED);
 		err = start(a, pair[1]);
 		close(pair[1]);
 		if (err != 0)
@@ -536,18 +547,61 @@ void archiver_open(struct supervisor *sup)
 	begin(a);
 }
 
-/* A restore goes by the writes' stamps, which can be ahead of the clock. */
-static bool has_later_stamps(const struct supervisor *sup, uint64_t time_ms)
+/* Returns true if the process has succeeded. It is waited for while it reports progress. */
+static bool await_copy(struct archiver *a)
 {
-	for (uint32_t i = 0; i < sup->shards; i++) {
-		if (tx_stamp_ms(shard_figures_page(sup, i)->hlc) > time_ms)
-			return true;
+	uint64_t heard_ms = clock_mono_ms();
+	siginfo_t info;
+
+	while (!child_wait(&a->child, WATCH_MS, &info)) {
+		while (recv(a->reports, &a->last, sizeof(a->last), MSG_DONTWAIT) > 0)
+			heard_ms = clock_mono_ms();
+		notify_send("EXTEND_TIMEOUT_USEC=%d", RENEW_MS * 1000);
+		if (clock_mono_ms() - heard_ms <= (uint64_t)silence_max_ms(a))
+			continue;
+		child_signal(&a->child, SIGKILL);
+		if (!child_wait(&a->child, RESPONSE_MS, &info))
+			child_forget(&a->child);
+		return false;
 	}
-	return false;
+	return info.si_code == CLD_EXITED &&
+	       (info.si_status == EX_OK || info.si_status == ARCHIVE_EXIT_LACKS_USERS);
 }
 
-/* No worker runs, so the old timeline ends and the new one begins with the state of this moment.
- * The process' reports are ignored from now on, because they have the old count. */
+static bool copy_before_rewrite(struct supervisor *sup)
+{
+	struct archiver a = { .sup = sup, .member = starting_member(&sup->settings) };
+	int pair[2];
+
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
+		return false;
+	a.reports = pair[0];
+	a.member.written_until_ms = switched_ms;
+	send_member(&a, a.reports);
+	send_order(a.reports, ARCHIVE_WILL_BE_REWRITTEN);
+	const bool is_copied = start(&a, pair[1]) == 0 && await_copy(&a);
+
+	close(pair[0]);
+	close(pair[1]);
+	return is_copied;
+}
+
+void archiver_begin_rewrite(struct supervisor *sup)
+{
+	if (sup->settings.archive[0] == '\0' || switched_ms != 0)
+		return;
+	switched_ms = clock_real_ms();
+	if (!copy_before_rewrite(sup))
+		log_warn("archive: cannot complete the timeline before the WAL is rewritten, so "
+			 "the times since its end cannot be restored; local data is complete");
+}
+
+void archiver_end_rewrite(void)
+{
+	rewritten_ms = clock_real_ms() + 1;
+}
+
+/* The process' reports are ignored from now on, because they have the old count. */
 void archiver_renew(struct supervisor *sup)
 {
 	const uint64_t now_ms = clock_real_ms();
@@ -555,7 +609,7 @@ void archiver_renew(struct supervisor *sup)
 
 	if (!a)
 		return;
-	a->switched_ms = has_later_stamps(sup, now_ms) ? 0 : now_ms;
+	switched_ms = rewritten_ms = now_ms;
 	a->copied += a->last.copied;
 	a->failed += a->last.failures;
 	reset_marks(a);
@@ -568,7 +622,7 @@ void archiver_renew(struct supervisor *sup)
 	a->member.written_until_ms = now_ms;
 	send_member(a, a->reports);
 	a->member.written_until_ms = UINT64_MAX;
-	send_end(a->reports);
+	send_order(a->reports, ARCHIVE_HAS_ENDED);
 }
 
 bool archiver_is_renewing(const struct supervisor *sup)
@@ -597,7 +651,7 @@ bool archiver_finish(struct supervisor *sup)
 	}
 	a->last_copy = LAST_COPY_BY_RUNNING;
 	if (a->renewed_ms == 0)
-		send_end(a->reports);
+		send_order(a->reports, ARCHIVE_HAS_ENDED);
 	/* No other process could finish the WALs from before a reshard. */
 	expect_report(a, a->renewed_ms != 0 ? silence_max_ms(a) : RESPONSE_MS);
 	return true;

@@ -49,6 +49,11 @@ pid_t archiver_pid(const struct supervisor *sup);
 /* What it has reported last, or why it ended; NULL: there is no archive. */
 const struct archive_report *archiver_report(const struct supervisor *sup);
 
+/* Enclose a start's rewrite of the files; the second follows only its success. The first completes
+ * the archive's timeline, and blocks while that advances. A failure is only logged. */
+void archiver_begin_rewrite(struct supervisor *sup);
+void archiver_end_rewrite(void);
+
 /* A reshard has replaced the WALs. The archiver uploads the rest of the old ones, and its successor
  * begins a new timeline. */
 void archiver_renew(struct supervisor *sup);

@@ -84,7 +84,7 @@ static void make_all(const struct supervisor *sup, uint32_t shards)
 
 /* Another process does it, because this one parses no data. It takes as long as reading and writing
  * all of that. `options` are for bulkhead-export; unused ones are NULL. Returns true on success. */
-static bool rewrite(const struct supervisor *sup, uint32_t new_shards, const char *const options[4])
+static bool rewrite(struct supervisor *sup, uint32_t new_shards, const char *const options[4])
 {
 	char shards[16], memory[24];
 	char *argv[] = { (char *)"bulkhead-export", (char *)"--stopped",
@@ -105,6 +105,7 @@ static bool rewrite(const struct supervisor *sup, uint32_t new_shards, const cha
 	snprintf(shards, sizeof(shards), "%u", new_shards);
 	snprintf(memory, sizeof(memory), "%" PRIu64,
 		 pool_limit(POOL_EXPORT, sup->settings.node_memory));
+	archiver_begin_rewrite(sup);
 	err = child_start(sup, &child, &divider);
 	if (err != 0)
 		fatal(EX_OSERR, "cannot start bulkhead-export: %s", strerror(-err));
@@ -114,10 +115,13 @@ static bool rewrite(const struct supervisor *sup, uint32_t new_shards, const cha
 		log_error("bulkhead-export was killed by signal %d; if memory ran out, stop and "
 			  "start the service: a restart keeps the old data in memory meanwhile",
 			  info.si_status);
-	return info.si_code == CLD_EXITED && info.si_status == 0;
+	if (info.si_code != CLD_EXITED || info.si_status != 0)
+		return false;
+	archiver_end_rewrite();
+	return true;
 }
 
-static void divide_anew(const struct supervisor *sup, uint32_t found)
+static void divide_anew(struct supervisor *sup, uint32_t found)
 {
 	const uint32_t shards = (uint32_t)sup->settings.shards;
 
@@ -135,7 +139,7 @@ static bool needs_new_rule(struct supervisor *sup)
 	return wal_use_rule(sup->dir_fd) && colocation_choose(sup, colocate_current.value);
 }
 
-static void change_rule(const struct supervisor *sup, const char *stored)
+static void change_rule(struct supervisor *sup, const char *stored)
 {
 	const struct settings *s = &sup->settings;
 	const char *undo = cluster_mode(s).has_cluster_protocol ? "without cluster mode"
