@@ -12,6 +12,7 @@
 #include "object/op.h"
 #include "object/scratch.h"
 #include "object/size.h"
+#include "object/stamps.h"
 #include "object/walk.h"
 #include "registry.h"
 #include "replica-local.h"
@@ -58,7 +59,7 @@ static enum refusal convert_bucket(struct replica *r, void *arg)
 			membership |= keyspace_count(sh, db) > 0 ? MEMBERSHIP_HAD_DATA : 0;
 		if (scripts_of(sh)->index_count > 0) /* gossip then refuses older nodes */
 			membership |= MEMBERSHIP_VERSION_4;
-		mut_membership(sh, membership, r->config.node_id);
+		replica_mut_membership(r, membership);
 	}
 	c->db = b.db;
 	c->partition = b.partition;

@@ -124,6 +124,8 @@ bool replica_maintain(struct replica *r)
 	receiver_maintain(r);
 	compare_maintain(r);
 	touched_maintain(r);
+	if (r->trial.is_open)
+		return has_more; /* a sweep takes a stamp, which would end the trial */
 	for (unsigned p = r->first; p < r->end && !replica_is_read_only(r); p++) {
 		if (merge_from(r, p) != 0)
 			(void)replica_transact(r, merge_epochs, &p);

@@ -68,6 +68,12 @@ struct replica {
 	const struct object_type *const *types; /* object_types, for the layers below them */
 	struct replica_config config;
 	unsigned first, end; /* the shard's partitions */
+	/* An epoch that may still begin again; object/stamps.c */
+	struct {
+		bool is_open;
+		uint64_t earlier_hlc; /* of the data that the shard started with */
+		uint64_t idle_hlc;    /* the shard's, as long as it has issued no stamp */
+	} trial;
 	/* recording */
 	struct prior prior;
 	size_t op_begin;

@@ -27,22 +27,6 @@
 
 enum { COPY_KEEP_MS = 60000 };
 
-/* Stamps that were sent and then lost with the WAL's tail are at most the skew limit ahead of the
- * clock, or peers would not have taken them. */
-static void begin_epoch(struct replica *r)
-{
-	struct shard *sh = r->sh;
-	struct cluster_member *member = &sh->arena->root->member;
-	uint64_t by_clock = sh->now_ms + replica_set_back_ms(sh) + CLOCK_SKEW_MAX_MS,
-		 by_data = tx_stamp_ms(sh->page->hlc) + 1;
-	backlog_reset(sh, r->config.backlog_bytes);
-	tx_begin(sh);
-	mut_membership(sh, member->membership | MEMBERSHIP_BEGUN, r->config.node_id);
-	member->epoch_start_ms = by_clock > by_data ? by_clock : by_data;
-	tx_stamp_seen(sh, tx_stamp_at(member->epoch_start_ms));
-	tx_commit(sh);
-}
-
 static bool can_keep_backlog(const struct replica *r)
 {
 	const struct replica_words *ring = &r->sh->page->replica;
@@ -72,10 +56,10 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	in_place_reset(r);
 	round_start(r, is_new_epoch);
 	cut_start(r);
-	if (is_new_epoch)
-		begin_epoch(r);
-	else if (!can_keep_backlog(r))
+	if (is_new_epoch || !can_keep_backlog(r))
 		backlog_reset(sh, config->backlog_bytes);
+	if (is_new_epoch)
+		replica_begin_epoch(r);
 	r->grown_ms = sh->now_ms; /* a predecessor may have enlarged the backlog */
 	retention_init(r);
 	subscribers_init(r);

@@ -89,13 +89,10 @@ void serve_put_vectors(struct replica *r, struct buf *out)
 static void serve_poll(struct replica *r, struct wire *in, struct buf *out)
 {
 	struct shard *sh = r->sh;
-	const uint64_t clock_ms = shard_steady_ms(sh);
+	const uint64_t clock_ms = replica_promise_clock(r);
 	r->unsent = in->left > 0 ? wire_u64(in) : UINT64_MAX; /* an older gossip sends neither */
 	r->poll_flags = in->left > 0 ? wire_u8(in) : 0;
 	assembly_sweep(r);
-	tx_begin(sh);
-	tx_stamp_seen(sh, tx_stamp_at(clock_ms)); /* holds even if the clock goes back */
-	tx_commit(sh);
 	backlog_publish(sh);
 	unfinished_report(r, out);
 	size_t begin = worker_message_begin(out, WORKER_VECTORS);
@@ -110,7 +107,7 @@ static void serve_poll(struct replica *r, struct wire *in, struct buf *out)
 static void serve_watermarks(struct replica *r, struct wire *in)
 {
 	retention_on_watermarks(r, in);
-	replica_compare_clock(r, wire_u64(in));
+	replica_hear_clock(r, wire_u64(in));
 	retention_update(r);
 }
 

@@ -7,6 +7,7 @@
 #include "merge/transact.h"
 #include "object/key.h"
 #include "object/scratch.h"
+#include "object/stamps.h"
 #include "object/walk.h"
 #include "replica-local.h"
 #include "types/stream/crdt/stream_object.h"
@@ -22,7 +23,7 @@ static unsigned versions_in_use(const struct replica *r)
 static enum refusal record_version(struct replica *r, void *arg)
 {
 	(void)arg;
-	mut_membership(r->sh, replicated_membership(r->sh) | versions_in_use(r), r->config.node_id);
+	replica_mut_membership(r, replicated_membership(r->sh) | versions_in_use(r));
 	return REFUSAL_NONE;
 }
 

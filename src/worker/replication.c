@@ -11,6 +11,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/backlog.h"
+#include "bulkhead/crdt/delta.h"
 #include "bulkhead/crdt/replica.h"
 #include "bulkhead/mesh/clock_check.h"
 #include "bulkhead/mesh/page.h"
@@ -89,10 +90,10 @@ static void convert(struct worker *w)
  * in its stamps, a shard waits for gossip to compare the clock with the peers' (ADR 167). */
 static void await_clock_check(struct worker *w)
 {
-	enum { UNCHECKED_MS = 60 * 1000, GOSSIP_START_MS = 5000, POLL_NS = 10 * 1000 * 1000 };
+	enum { GOSSIP_START_MS = 5000, POLL_NS = 10 * 1000 * 1000 };
 	const uint64_t begun_ms = clock_mono_ms();
 	bool has_warned = false;
-	while (clock_real_ms() > tx_stamp_ms(w->page->hlc) + UNCHECKED_MS) {
+	while (clock_real_ms() > tx_stamp_ms(w->page->hlc) + CLOCK_UNCHECKED_MS) {
 		const bool is_ahead = w->gossip->clock_check == CLOCK_CHECK_AHEAD;
 		if (w->gossip->clock_check == CLOCK_CHECK_PASSED ||
 		    (!is_ahead && !has_warned && clock_mono_ms() > begun_ms + GOSSIP_START_MS))
@@ -147,7 +148,8 @@ void replication_start(struct worker *w)
 		.read_wal = log_read_tail,
 		.context = w,
 	};
-	if (membership != 0 && w->shard.arena->root->member.epoch_start_ms == 0)
+	if (membership != 0 && w->page->hlc != 0 &&
+	    w->shard.arena->root->member.epoch_start_ms == 0)
 		await_clock_check(w);
 	w->shard.now_ms = clock_real_ms();
 	w->replication.replica = replica_create(&w->shard, &config);

@@ -214,3 +214,63 @@ def test_a_start_with_the_clock_ahead_waits_for_its_correction(make_mesh, tmp_pa
     b.await_state("ready")
     b.client().mset({f"k{i}": "after" for i in range(10)})
     assert len(mesh.await_converged()) == 11
+
+
+def start_alone_a_day_ahead(make_mesh, tmp_path, is_new=False, **settings):
+    """Returns the mesh, of which only the first node runs, and that node's clock."""
+    clock = Clock(tmp_path / "shift", 0)
+    mesh = make_mesh([2, 1, 1], start=False, **settings)
+    mesh[0].environment = clock.environment
+    if not is_new:
+        mesh.start()
+        writer = mesh[0] if settings.get("writers") == "any" else serving_primary(mesh)
+        writer.client().mset({f"k{i}": "before" for i in range(10)})
+        await_event("the first node has the writes", lambda: mesh[0].redis.info("keyspace").get("db0", {}).get("keys") == 10)
+        for node in mesh:
+            assert node.stop() == 0
+    clock.set(24 * HOUR)
+    mesh[0].launch()
+    await_event("its shards are up", lambda: mesh[0].ctl("status", check=False).returncode == 0 and mesh[0].is_all_up(), every=0.05)
+    return mesh, clock
+
+
+@pytest.mark.parametrize("restarts, settings", [
+    (False, {"writers": "any"}), (True, {"writers": "any"}), (True, {"writers": "any", "is_new": True}),
+    (False, {"writers": "primary"}), (False, {"consistency": "strong"})], ids=["any", "restart", "new", "primary", "strong"])
+def test_a_lone_start_with_the_clock_ahead_leaves_no_trace(make_mesh, tmp_path, restarts, settings):
+    mesh, clock = start_alone_a_day_ahead(make_mesh, tmp_path, **settings)
+    node, *peers = mesh
+    if restarts:
+        assert node.stop() == 0
+    clock.set(0)
+    for starting in mesh if restarts else peers:
+        starting.launch()
+    for member in mesh:
+        member.await_state("ready")
+    if settings.get("writers") != "any":
+        await_event("it takes over", lambda: node.ctl("cluster", "failover", "--to", "1", check=False).returncode == 0 or
+                    node.status()["node_role"] == "primary", every=0.1)
+    node.await_peers(2)
+    client = node.client()
+    await_event("it takes writes", lambda: try_call(node, "SET", "first", "v") == "OK", every=0.02)
+    assert int(client.xadd("stream", {"f": "v"}).split("-")[0]) < (time.time() + SLACK) * 1000
+    client.mset({f"k{i}": "after" for i in range(10)})
+    assert client.wait(2, 50000) == 2
+
+
+def test_writes_that_a_lone_node_has_stamped_a_day_ahead(make_mesh, tmp_path):
+    """They cannot be stamped again, so health reports them, and the test follows its advice."""
+    mesh, clock = start_alone_a_day_ahead(make_mesh, tmp_path, writers="any")
+    node, *peers = mesh
+    node.await_state("ready")
+    node.client().set("early", "v")
+    clock.set(0)
+    for peer in peers:
+        peer.start()
+    await_event("health says what to do", lambda: "export the writer's data and start it empty" in node.ctl("health", check=False).stdout,
+                every=0.1)
+    node.ctl("export", tmp_path / "saved.rdb")
+    assert node.stop() == 0
+    node.lose_disk()
+    node.start().ctl("import", "--replace", tmp_path / "saved.rdb")
+    assert mesh.await_converged()[0, b"early"].value == b"v"

@@ -40,6 +40,9 @@ enum { CLOCK_SKEW_MAX_MS = 500 };
 /* A stamp that is further ahead than this was made before a clock was set back. A smaller lead is
  * normal after a recovery. */
 enum { CLOCK_SET_BACK_MS = 4 * CLOCK_SKEW_MAX_MS };
+
+/* A start trusts a clock that is at most this far past the shard's last stamp. */
+enum { CLOCK_UNCHECKED_MS = 60 * 1000 };
 /* The stable watermark trails by this, for a member that restarts with its clock set back by the
  * tolerated skew. */
 enum { STABLE_MARGIN_MS = 4 * CLOCK_SKEW_MAX_MS };

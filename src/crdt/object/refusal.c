@@ -6,7 +6,8 @@ const char *refusal_text(enum refusal refusal)
 		[REFUSAL_NONE] = "no error",
 		[REFUSAL_GAP] = "earlier writes are missing",
 		[REFUSAL_CLOCK] = ("a write is stamped too far ahead of this node's clock; "
-				   "synchronize the clocks"),
+				   "synchronize the clocks. If they agree, export the "
+				   "writer's data and start it empty"),
 		[REFUSAL_MEMORY] = "out of memory; raise node-memory or arena-gib",
 		[REFUSAL_DISK] = "the WAL cannot be written",
 		[REFUSAL_TOO_LARGE] =

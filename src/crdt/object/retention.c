@@ -59,6 +59,7 @@ static bool is_waiting(const struct replica *r)
 void retention_init(struct replica *r)
 {
 	r->retention.last_stable_ms = r->retention.last_heard_ms = now(r);
+	r->retention.apart_stamp = earlier(r->retention.apart_stamp, r->sh->page->hlc);
 	retention_update(r);
 }
 

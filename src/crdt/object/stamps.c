@@ -1,7 +1,14 @@
 /* The time bounds of a replica: the span of its own dots, how far its clock is trusted, and how far
- * ahead a peer's stamp may be. */
+ * ahead a peer's stamp may be.
+ *
+ * An epoch begins at the present time, which nothing confirms after a long pause. Such an epoch is
+ * *on trial* until the shard issues a stamp or hears a peer's clock. Until then neither the WAL nor
+ * a peer knows its time. So if the clock is set back, it begins again, exactly as it would after a
+ * restart (ADR 167). */
 #include "object/stamps.h"
 
+#include "bulkhead/store/replicated.h"
+#include "object/retention.h"
 #include "replica-local.h"
 
 struct span replica_own_span(const struct replica *r, unsigned partition)
@@ -21,17 +28,8 @@ struct span replica_own_span(const struct replica *r, unsigned partition)
 	return own;
 }
 
-void replica_watch_clock(struct replica *r, bool is_new_epoch)
-{
-	struct shard *sh = r->sh;
-	sh->recording.mono_ms = r->config.mono_ms;
-	sh->recording.plausible_ms = 0;
-	sh->recording.ignored_step_ms = 0;
-	if (is_new_epoch || sh->page->replica.clock_offset_ms == 0)
-		replica_compare_clock(r, sh->now_ms);
-}
-
-void replica_compare_clock(struct replica *r, uint64_t other_ms)
+/* Takes the shard's clock to be right if it is close to `other_ms`. */
+static void compare_clock(struct replica *r, uint64_t other_ms)
 {
 	struct shard *sh = r->sh;
 	const uint64_t wall_ms = sh->now_ms + (uint64_t)sh->recording.ignored_step_ms;
@@ -44,6 +42,104 @@ void replica_compare_clock(struct replica *r, uint64_t other_ms)
 	sh->recording.ignored_step_ms = 0;
 	sh->page->replica.clock_offset_ms = sh->now_ms - sh->recording.mono_ms();
 	sh->recording.plausible_ms = sh->now_ms + CLOCK_STEP_MAX_MS;
+}
+
+void replica_watch_clock(struct replica *r, bool is_new_epoch)
+{
+	struct shard *sh = r->sh;
+	sh->recording.mono_ms = r->config.mono_ms;
+	sh->recording.plausible_ms = 0;
+	sh->recording.ignored_step_ms = 0;
+	if (is_new_epoch || sh->page->replica.clock_offset_ms == 0)
+		compare_clock(r, sh->now_ms);
+}
+
+/* Stamps that were sent and then lost with the WAL's tail are at most the skew limit ahead of the
+ * clock, or peers would not have taken them. */
+static void raise_epoch(struct shard *sh)
+{
+	struct cluster_member *member = &sh->arena->root->member;
+	const uint64_t by_clock = sh->now_ms + replica_set_back_ms(sh) + CLOCK_SKEW_MAX_MS,
+		       by_data = tx_stamp_ms(sh->page->hlc) + 1;
+	tx_touch(sh, member, sizeof(*member));
+	member->epoch_start_ms = by_clock > by_data ? by_clock : by_data;
+	tx_stamp_seen(sh, tx_stamp_at(member->epoch_start_ms));
+}
+
+void replica_begin_epoch(struct replica *r)
+{
+	struct shard *sh = r->sh;
+	const unsigned membership = replicated_membership(sh);
+	const bool converts_data = !(membership & MEMBERSHIP_CONVERTED) && sh->page->hlc != 0;
+	r->trial.earlier_hlc = sh->page->hlc;
+	r->trial.is_open =
+		!converts_data && sh->now_ms > tx_stamp_ms(sh->page->hlc) + CLOCK_UNCHECKED_MS;
+	tx_begin(sh);
+	replica_mut_membership(r, membership | MEMBERSHIP_BEGUN);
+	raise_epoch(sh);
+	tx_commit(sh);
+	r->trial.idle_hlc = sh->page->hlc;
+}
+
+void replica_mut_membership(struct replica *r, unsigned membership)
+{
+	struct shard *sh = r->sh;
+	const uint64_t now_ms = sh->now_ms;
+	if (r->trial.is_open)
+		sh->now_ms = tx_stamp_ms(r->trial.earlier_hlc);
+	mut_membership(sh, membership, r->config.node_id);
+	sh->now_ms = now_ms;
+}
+
+static uint64_t latest_stamp_of_data(const struct replica *r)
+{
+	uint64_t latest = r->trial.earlier_hlc;
+	for (unsigned p = r->first; p < r->end; p++) {
+		const struct vector *v = replicated_vector(r->sh, p);
+		for (uint64_t i = 0; i < v->count; i++)
+			latest = v->span[i].last > latest ? v->span[i].last : latest;
+	}
+	return latest;
+}
+
+/* Begins an epoch on trial again if the clock has been set back. */
+static void review_trial(struct replica *r)
+{
+	struct shard *sh = r->sh;
+	const uint64_t wall_ms = sh->now_ms + (uint64_t)sh->recording.ignored_step_ms;
+	r->trial.is_open &= sh->page->hlc == r->trial.idle_hlc;
+	if (!r->trial.is_open || tx_stamp_ms(sh->page->hlc) <= wall_ms + CLOCK_SET_BACK_MS)
+		return;
+	const uint64_t latest = latest_stamp_of_data(r);
+	if (tx_stamp_ms(latest) > wall_ms)
+		return; /* it is this clock that is wrong */
+	compare_clock(r, wall_ms);
+	tx_begin(sh);
+	tx_touch_quiet(sh, &sh->page->hlc, sizeof(sh->page->hlc));
+	sh->page->hlc = latest;
+	raise_epoch(sh);
+	tx_commit(sh);
+	r->trial.idle_hlc = sh->page->hlc;
+	retention_init(r);
+}
+
+uint64_t replica_promise_clock(struct replica *r)
+{
+	struct shard *sh = r->sh;
+	review_trial(r);
+	const uint64_t clock_ms = shard_steady_ms(sh);
+	tx_begin(sh);
+	tx_stamp_seen(sh, tx_stamp_at(clock_ms));
+	tx_commit(sh);
+	r->trial.idle_hlc = sh->page->hlc;
+	return clock_ms;
+}
+
+void replica_hear_clock(struct replica *r, uint64_t other_ms)
+{
+	review_trial(r);
+	r->trial.is_open &= other_ms == 0 || !r->has_peers;
+	compare_clock(r, other_ms);
 }
 
 uint64_t replica_own_last(const struct replica *r, unsigned partition)

@@ -10,8 +10,17 @@ uint64_t replica_own_last(const struct replica *r, unsigned partition);
 
 /* Starts the check of shard_steady_ms(). A new epoch takes the clock as it is. */
 void replica_watch_clock(struct replica *r, bool is_new_epoch);
-/* Takes the shard's clock to be right if it is close to `other_ms`. */
-void replica_compare_clock(struct replica *r, uint64_t other_ms);
+/* Begins an epoch above every stamp that this node can have issued. Outside a transaction. */
+void replica_begin_epoch(struct replica *r);
+/* Like mut_membership(), but keeps the time of an epoch on trial out of the WAL. */
+void replica_mut_membership(struct replica *r, unsigned membership);
+
+/* These two run outside a transaction. */
+/* Returns a time that all later stamps exceed, even if the clock goes back. While the epoch is on
+ * trial, that holds only up to the wall clock. */
+uint64_t replica_promise_clock(struct replica *r);
+/* Takes the clock of the peers, or 0 if none is connected. Without peers it is the node's own. */
+void replica_hear_clock(struct replica *r, uint64_t other_ms);
 
 /* Returns how far the shard's stamps are ahead of the clock because it was set back, or 0. */
 uint64_t replica_set_back_ms(const struct shard *sh);

@@ -75,10 +75,13 @@ void report_send(struct mesh *m, struct peer_link *l)
 		const struct worker_channel *channel = &m->channel[i];
 		const struct cursor *c = &l->push.cursor[i];
 		bool is_current = c->position >= channel->committed;
+		/* An answer from before the clock was set back may promise too much (ADR 167). */
+		const uint64_t clock_ms =
+			min_u64(channel->clock_ms, m->now.wall_ms + CLOCK_SKEW_MAX_MS);
 		wire_put_u8(out, activity_of(m, channel, c));
-		wire_put_u64(out, channel->clock_ms);
-		wire_put_u64(out, is_current ? max_u64(channel->clock_ms + 1, m->now.wall_ms)
-					     : c->pushed_ms);
+		wire_put_u64(out, clock_ms);
+		wire_put_u64(out,
+			     is_current ? max_u64(clock_ms + 1, m->now.wall_ms) : c->pushed_ms);
 		wire_put_u64(out, channel->membership_hash);
 	}
 	PARTSET_EACH (p, &l->report.changed) {
