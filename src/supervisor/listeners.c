@@ -368,7 +368,12 @@ void listeners_close(const struct supervisor *sup)
 
 		if ((l->type == LISTENER_UNIX || l->type == LISTENER_CTL) && unlink(l->text) != 0)
 			log_warn("cannot remove the Unix socket %s: %m", l->text);
+		close(l->fd);
 	}
+	for (uint32_t i = 0; i < sup->peer_listeners; i++)
+		close(sup->peer_listener[i]);
+	for (uint32_t i = 0; i < sup->admin_listeners; i++)
+		close(sup->admin_listener[i]);
 }
 
 /* ---- the trial before a restart ---- */

@@ -9,7 +9,8 @@
  * at start. */
 void listeners_open(struct supervisor *sup);
 
-/* Removes the files of the Unix sockets. */
+/* Closes all, and removes the files of the Unix sockets. The exit would release the ports only
+ * after the memory, when bulkheadctl stop has long returned. */
 void listeners_close(const struct supervisor *sup);
 
 /* For the trial run of a successor: tries each TCP address, and prints a line about each failure.

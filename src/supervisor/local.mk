@@ -51,6 +51,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/config/overrides.h \
 	src/supervisor/config/password.c \
 	src/supervisor/config/password.h \
+	src/supervisor/config/pending_edits.c \
+	src/supervisor/config/pending_edits.h \
 	src/supervisor/config/replicated_users.c \
 	src/supervisor/config/replicated_users.h \
 	src/supervisor/config/resolve.c \

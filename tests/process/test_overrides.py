@@ -322,8 +322,52 @@ def test_a_failed_write_is_retried(make_cluster):
     obstacle = node.directory / "bulkhead.overrides.new.tmp"
     obstacle.mkdir()
     node.client().config_set("requirepass", "secret")
-    assert "cannot update" in node.log()
+    assert "cannot update" in node.log() and "free space or repair the disk" in node.ctl("health")
+    refusal = node.ctl("upgrade", check=False)
+    assert refusal.returncode == 1 and "would lose them" in refusal.stderr
     obstacle.rmdir()
     await_event("the retry succeeds", lambda: "up to date again" in node.log())
+    node.ctl("upgrade")
     crash_and_start(node)
     assert_password(node, "secret")
+
+
+@pytest.mark.parametrize("then", ["reload", "restart"])
+@pytest.mark.parametrize("style", ["ini", "redis", "aclfile"])
+def test_a_save_keeps_the_edits_that_were_not_read(make_cluster, tmp_path, style, then):
+    def write(settings, *users):
+        is_separate, sign = style == "aclfile", " " if style == "redis" else " = "
+        (tmp_path / "users.acl").write_text("".join(f"user {user}\n" for user in users))
+        lines = [*settings.items(), *([("aclfile", tmp_path / "users.acl")] if is_separate else [("user", user) for user in users])]
+        return "".join(f"{name}{sign}{value}\n" for name, value in lines)
+
+    node = make_cluster(shards=1, config=write({"requirepass": "old", "hz": 11, "timeout": 7}, "app on >p1 +get +set", "gone on >p1"))
+    path, client = node.directory / "bulkhead.conf", node.client(password="old")
+    needs_restart = {"databases": 9} if then == "restart" else {}
+    path.write_text(write({"requirepass": "new", "hz": 12, **needs_restart}, "app on >p2 +get +set"))
+    for words in "CONFIG SET hz 20 maxclients 55", "ACL SETUSER app -set", "CONFIG REWRITE", *["ACL SAVE"] * (style == "aclfile"):
+        client.execute_command(*words.split())
+    assert "keeps edits that await a reload or a restart" in node.log() and reply(node, "AUTH", "old") == "+OK"
+    node.config = path.read_text()
+    if then == "reload":
+        node.ctl("reload")
+    else:
+        assert node.stop() == 0
+        node.start_again()
+    client = node.client(password="new")
+    assert client.config_get("hz", "timeout", "maxclients", "databases") == {
+        "hz": "20", "timeout": "0", "maxclients": "55", "databases": "9" if needs_restart else "16"}
+    assert [reply(node, "AUTH", *login)[0] for login in (["old"], ["app", "p1"], ["gone", "p1"], ["app", "p2"])] == list("---+")
+    assert client.execute_command("ACL DRYRUN app SET k v") != "OK"
+
+
+def test_another_spelling_is_no_edit(make_cluster):
+    node = make_cluster(shards=1, config="replicaof = 127.0.0.1 1\nuser = app on ~a* ~b* &x &y +@read +@write +publish\n")
+    node.expect_errors("replica")
+    client = node.client()
+    for words in "REPLICAOF NO ONE", "ACL SETUSER app -@write resetchannels":
+        client.execute_command(*words.split())
+    before = client.acl_list()
+    node.config = "replicaof = 127.0.0.1 \t 1\nuser = app on ~b* ~a* &y &x +publish +@write +@read\n"
+    assert "not in force" not in reload(node)
+    assert client.role()[0] == "master" and client.acl_list() == before and node.stop() == 0

@@ -513,3 +513,43 @@ def test_a_starting_member_among_peers_of_the_last_release(make_mesh, released):
         node.stop()
     a.programs, a.settings["serve_while_syncing"] = c.programs, "yes"  # alone, with the files that the release wrote
     assert valid([a.start()], "default", "p1", "current") == [["current"]]
+
+
+def test_a_member_that_is_cut_off_undoes_no_revocation(make_mesh):
+    a, b = mesh = make_mesh([1, 1], relayed=True, replicate_users="yes")
+    for name in "login", "rights", "both":
+        acl(a, f"SETUSER {name} on >one >two ~* +get +set")
+    await_login(mesh, "both", "one")
+    mesh.partition([a], [b])
+    for words in "login <one", "rights -set", "both <one":
+        acl(a, f"SETUSER {words}")
+    revoked_ms = now_ms()
+    await_event("the other changes are later", lambda: now_ms() > revoked_ms + 100)
+    for words in "login -get", "rights +del", "both <two":
+        acl(b, f"SETUSER {words}")
+    mesh.heal()
+    await_login(mesh, "login", "one", False)
+    await_event("the users are the same", lambda: a.redis.acl_list() == b.redis.acl_list(), every=0.02)
+    assert acl(b, "DRYRUN rights SET k v") != "OK"
+    assert "a peer's change of the user both restores a password" in a.log()  # of two revocations, the later one wins
+
+
+def test_members_that_have_lost_their_disks_revive_no_password(make_mesh):
+    a, b, c = mesh = with_files(make_mesh, 3, "user app on >old\n").start()
+    acl(a, "DELUSER app", "p1")
+    a.client(password="p1").config_set("requirepass", "p2")
+    for node in mesh:
+        assert node.stop() == 0
+    for node in b, c:
+        node.lose_disk()
+        node.acl_file.write_text("user app on >old\n")
+        node.password_file.write_text("p1")
+        node.start()
+    b.await_peers(1)
+    acl(b, "SETUSER probe on >pw", "p1")
+    await_login([c], "probe", "pw")
+    for name in "default", "app":
+        acl(b, f"SETUSER {name} -keys", "p1")
+    a.start()
+    await_login(mesh, "default", "p2")
+    await_login(mesh, "app", "old", False)

@@ -1,5 +1,6 @@
 """A graceful shutdown waits for a peer that lacks acknowledged writes."""
 import signal
+import socket
 import subprocess
 
 import pytest
@@ -61,3 +62,12 @@ def test_the_wait_has_a_limit(lagging):
     a, _, _ = lagging
     a.redis.config_set("shutdown-timeout", 1)
     assert a.stop() == 0 and "shutdown-timeout has passed" in a.log()
+
+
+def test_the_ports_are_free_when_stop_returns(make_mesh):
+    (node,) = make_mesh([1], admin_port=harness.free_port())
+    node.redis.set("key", "v" * (32 << 20))  # freeing it delays the end of the process
+    node.ctl("stop")
+    for port in node.port, node.peer_port, node.settings["admin_port"]:
+        socket.create_server(("127.0.0.1", port)).close()
+    assert node.process.wait(60) == 0

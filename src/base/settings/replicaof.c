@@ -1,7 +1,9 @@
 #include "bulkhead/base/replicaof.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "bulkhead/base/num.h"
 #include "settings-local.h"
@@ -22,6 +24,19 @@ bool replicaof_parse(const char *text, struct master_address *ret)
 	memcpy(ret->host, text, len);
 	ret->port = (int)port;
 	return true;
+}
+
+/* Another spelling of the same master must not count as an edit, which would replace the data. */
+void settings_normalize_replicaof(char *text, size_t size)
+{
+	struct master_address master;
+
+	if (strcasecmp(text, "no one") == 0) {
+		memset(text, 0, size);
+	} else if (replicaof_parse(text, &master)) {
+		memset(text, 0, size);
+		snprintf(text, size, "%s %d", master.host, master.port);
+	}
 }
 
 bool settings_check_replicaof(const struct settings *s, char *reason)

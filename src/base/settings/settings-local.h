@@ -238,6 +238,7 @@ int settings_node_id_of_host(const char *host_name);
 
 /* replication.c: for settings_check(). */
 bool settings_check_node_id(const struct settings *s, char *reason);
+void settings_normalize_replicaof(char *text, size_t size);
 bool settings_check_replicaof(const struct settings *s, char *reason);
 bool settings_check_member_databases(const struct settings *s, char *reason);
 bool settings_check_peers(const struct settings *s, char *reason);

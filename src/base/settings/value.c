@@ -227,8 +227,8 @@ static bool string_parse(const struct settings_row *row, void *field, const char
 		return rule_parse(field, text, reason);
 	memset(field, 0, row->size);
 	memcpy(field, text, len);
-	if (row == &settings_rows[SETTING_ID_replicaof] && strcasecmp(text, "no one") == 0)
-		memset(field, 0, row->size);
+	if (row == &settings_rows[SETTING_ID_replicaof])
+		settings_normalize_replicaof(field, row->size);
 	if (is_s3_url(row, text))
 		url_mask_userinfo(field);
 	return true;

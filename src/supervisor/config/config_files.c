@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
+#include <sys/stat.h>
 
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
@@ -11,10 +13,15 @@
 #include "config/options.h"
 #include "config/overrides.h"
 #include "config/password.h"
+#include "config/pending_edits.h"
+#include "config/replicated_users.h"
 #include "config/resolve.h"
 #include "config/users.h"
 #include "config/users_save.h"
 #include "disk/disk.h"
+#include "process/ulimits.h"
+
+enum { KEPT_BYTES_MAX = 512 }; /* in the log */
 
 struct task {
 	struct disk_job job;
@@ -29,6 +36,9 @@ struct task {
 	bool has_saved_default; /* CONFIG REWRITE: the ACL file gives the running default user */
 	bool has_new_note;      /* the default user was written, so its password record is void */
 	struct buf given_users; /* what the ACL file gives under `given`; empty: not read */
+	/* For a write: copies of sup->given_users and of the replicated users' history, the users
+	 * to write, and the names of the edits that it keeps. */
+	struct buf base_users, history, written_users, kept;
 	struct buf error;
 };
 
@@ -60,14 +70,61 @@ static void print_users(const struct task *t, const char *path, struct buf *out)
 	struct buf old = { 0 };
 
 	(void)io_read_file(path, ACL_TEXT_MAX, &old);
-	users_save_all(&t->settings, t->given.requirepass, &t->users, &old, out);
+	users_save_all(&t->settings, t->given.requirepass, &t->written_users, &old, out);
 	wipe_and_free(&old);
+}
+
+/* A file that is missing or empty is written anew. */
+static bool may_have_edits(const char *path)
+{
+	struct stat st;
+
+	return stat(path, &st) == 0 && st.st_size > 0;
+}
+
+/* Reads the users under the settings of the last load, since an edit of requirepass is kept as a
+ * setting. A file with errors has no edits. */
+static void keep_user_edits(struct task *t, const char *source, const struct buf *lines)
+{
+	struct buf files = { 0 }, errors = { 0 };
+	struct settings given = t->given;
+
+	if (users_load(&given, source, lines, NULL, &files, &errors))
+		pending_edits_keep_users(&t->base_users, &files,
+					 config_replicates_users(&given) ? &t->history : NULL,
+					 &t->written_users, &t->kept);
+	settings_wipe(&given);
+	buf_free(&files);
+	buf_free(&errors);
+}
+
+/* Adds the configuration file's edits to `written` and t->written_users. */
+static bool keep_edits(struct task *t, struct settings *written, char reason[SETTINGS_REASON_MAX])
+{
+	struct buf lines = { 0 }, errors = { 0 };
+	struct settings files;
+	bool fits = true;
+
+	if (may_have_edits(t->options.config_path) &&
+	    options_read(&t->options, &files, &lines, &errors)) {
+		settings_resolve(&files);
+		ulimits_limit_maxclients(&files);
+		fits = pending_edits_keep_settings(&t->given, &files, written, &t->kept, reason);
+		if (!t->settings.aclfile[0])
+			keep_user_edits(t, t->options.config_path, &lines);
+	}
+	settings_wipe(&files);
+	wipe_and_free(&lines);
+	buf_free(&errors);
+	return fits;
 }
 
 static bool save_users(struct task *t)
 {
 	struct buf text = { 0 };
 
+	if (may_have_edits(t->settings.aclfile))
+		keep_user_edits(t, NULL, &(struct buf){ 0 });
 	print_users(t, t->settings.aclfile, &text);
 	const int err = settings_replace_file(t->settings.aclfile, &text);
 
@@ -117,7 +174,7 @@ static void verify_given(struct task *t, const struct settings *before)
 
 enum saved_users { USERS_DIFFER, USERS_NEED_NOTE, USERS_SAME };
 
-/* Compares the running users with those of the configuration file and the options. */
+/* Compares the users to write with those of the configuration file and the options. */
 static enum saved_users compare_users(struct task *t)
 {
 	const char *path = t->options.config_path;
@@ -125,8 +182,9 @@ static enum saved_users compare_users(struct task *t)
 	struct settings scratch;
 	const bool is_same = options_read(&t->options, &scratch, &lines, &errors) &&
 			     users_load(&t->given, path, &lines, NULL, &given, &errors) &&
-			     users_are_equal(&given, &t->users);
-	const bool needs_note = password_needs_saving(&t->users, &lines, t->given.requirepass);
+			     users_are_equal(&given, &t->written_users);
+	const bool needs_note =
+		password_needs_saving(&t->written_users, &lines, t->given.requirepass);
 
 	settings_wipe(&scratch);
 	wipe_and_free(&lines);
@@ -172,7 +230,8 @@ static bool save_password(struct task *t)
 	return err == 0;
 }
 
-static bool rewrite_with_users(const struct task *t, char reason[SETTINGS_REASON_MAX])
+static bool rewrite_with_users(const struct task *t, const struct settings *written,
+			       char reason[SETTINGS_REASON_MAX])
 {
 	struct buf users = { 0 };
 
@@ -184,36 +243,42 @@ static bool rewrite_with_users(const struct task *t, char reason[SETTINGS_REASON
 	}
 	print_users(t, t->options.config_path, &users);
 	const bool is_written =
-		settings_rewrite_file(&t->settings, &users, t->options.config_path, reason);
+		settings_rewrite_file(written, &users, t->options.config_path, reason);
 
 	buf_free(&users);
 	return is_written;
 }
 
+static bool write_file(struct task *t, const struct settings *written,
+		       char reason[SETTINGS_REASON_MAX])
+{
+	const enum saved_users saved = t->settings.aclfile[0] ? USERS_SAME : compare_users(t);
+
+	t->has_new_note = saved != USERS_SAME && rewrite_with_users(t, written, reason);
+	/* Included users cannot be rewritten, which matters only if they have changed. */
+	return t->has_new_note ||
+	       (saved != USERS_DIFFER &&
+		settings_rewrite_file(written, NULL, t->options.config_path, reason));
+}
+
 static bool rewrite(struct task *t)
 {
-	const bool has_acl_file = t->settings.aclfile[0] != '\0';
 	const bool has_new_password = strcmp(t->given.requirepass, t->settings.requirepass) != 0;
 	char reason[SETTINGS_REASON_MAX];
-	struct settings before = t->given;
+	struct settings before = t->given, written = t->settings;
+	bool is_written = keep_edits(t, &written, reason);
 
 	update_given(t);
-	const enum saved_users saved = has_acl_file ? USERS_SAME : compare_users(t);
-	bool is_written = saved != USERS_SAME && rewrite_with_users(t, reason);
-
-	t->has_new_note = is_written;
-	/* Included users cannot be rewritten, which matters only if they have changed. */
-	if (!is_written && saved != USERS_DIFFER)
-		is_written =
-			settings_rewrite_file(&t->settings, NULL, t->options.config_path, reason);
+	is_written = is_written && write_file(t, &written, reason);
 	if (is_written)
 		verify_given(t, &before);
 	settings_wipe(&before);
+	settings_wipe(&written);
 	if (!is_written) {
 		buf_append_str(&t->error, reason);
 		return false;
 	}
-	return !has_acl_file || !has_new_password || save_password(t);
+	return !t->settings.aclfile[0] || !has_new_password || save_password(t);
 }
 
 static bool perform(struct task *t)
@@ -261,6 +326,9 @@ static void note_written(const struct task *t)
 	else if (t->given_users.len > 0)
 		(void)users_copy_passwords(&sup->given_users, &t->given_users);
 	overrides_save(sup);
+	if (t->kept.len > 0)
+		log_warn("the written file keeps edits that await a reload or a restart:%.*s",
+			 (int)MIN(t->kept.len, KEPT_BYTES_MAX), t->kept.data);
 }
 
 static void on_timeout(struct disk_job *job)
@@ -293,8 +361,22 @@ static void on_done(struct disk_job *job, int result)
 	settings_wipe(&t->given);
 	buf_free(&t->users);
 	buf_free(&t->given_users);
+	buf_free(&t->base_users);
+	buf_free(&t->history);
+	buf_free(&t->written_users);
+	buf_free(&t->kept);
 	buf_free(&t->error);
 	mem_free(t);
+}
+
+static void prepare_write(struct task *t)
+{
+	const struct buf *history = replicated_users_history(t->sup);
+
+	users_copy(&t->base_users, &t->sup->given_users);
+	users_copy(&t->written_users, &t->users);
+	if (history && history->len > 0)
+		buf_append(&t->history, history->data, history->len);
 }
 
 void config_files_run(struct supervisor *sup, enum config_files_action action, config_files_fn done)
@@ -322,5 +404,7 @@ void config_files_run(struct supervisor *sup, enum config_files_action action, c
 	memcpy(t->settings.password_record, t->given.password_record,
 	       sizeof(t->given.password_record));
 	users_copy(&t->users, &sup->users);
+	if (is_write(t))
+		prepare_write(t);
 	disk_submit(DISK_CONFIG, &t->job);
 }

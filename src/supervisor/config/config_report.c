@@ -11,6 +11,7 @@
 #include "admin/admin.h"
 #include "admin/audit_log.h"
 #include "config/dropped_edits.h"
+#include "config/password.h"
 #include "config/users.h"
 #include "config/users_text.h"
 #include "process/roles.h"
@@ -126,6 +127,8 @@ static void put_setting(struct supervisor *sup, const struct settings *files, en
 		row.source = is_immutable ? "data" : "command";
 	row.is[UNSAVED] = is_changed && !is_immutable;
 	row.is[OVERRIDDEN] = __builtin_popcount(given->sources[id]) + is_changed > 1;
+	if (id == SETTING_ID_requirepass)
+		row.is[OVERRIDDEN] |= password_is_ignored(&sup->given_users, given->requirepass);
 	if (settings_differ(files, running, id)) {
 		row.configured = shown_value(files, id, configured);
 		row.is[is_immutable ? PENDING_RESTART : PENDING_RELOAD] =

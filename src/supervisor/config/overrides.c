@@ -117,9 +117,16 @@ static bool has_text(const struct buf *text)
 	return is_same;
 }
 
+static int failure; /* of the last write */
+
+const char *overrides_failure(void)
+{
+	return failure != 0 ? strerror(-failure) : NULL;
+}
+
 static void on_saved(void *arg, int err)
 {
-	static bool is_failing;
+	const bool is_failing = failure != 0;
 	const struct supervisor *sup = arg;
 
 	if (err != 0 && !is_failing)
@@ -129,7 +136,7 @@ static void on_saved(void *arg, int err)
 			 sup->dir, strerror(-err));
 	else if (err == 0 && is_failing)
 		log_info("%s/" FILE_NAME " is up to date again", sup->dir);
-	is_failing = err != 0;
+	failure = err;
 }
 
 static struct state_file file = { .name = FILE_NAME,

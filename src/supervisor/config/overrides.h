@@ -20,6 +20,13 @@ void overrides_save_change(struct supervisor *sup, const struct buf *patch);
 /* Before an upgrade, after disk_stop(): gives the file the form that every release reads. */
 void overrides_hand_over(struct supervisor *sup);
 
+#define OVERRIDES_UNSAVED \
+	"run-time changes of settings or users cannot be written to the data directory"
+#define OVERRIDES_ADVICE "free space or repair the disk"
+
+/* Returns why the file is out of date, or NULL. */
+const char *overrides_failure(void);
+
 /* With each tick: repeats a failed update. */
 void overrides_retry(void);
 

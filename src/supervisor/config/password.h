@@ -12,7 +12,7 @@
 
 #define PASSWORD_IGNORED \
 	"requirepass has no effect, because the user default is defined with nopass or another " \
-	"password; change the password in that user's line too, or remove one of the two"
+	"password; give both the same password, or remove one of the two"
 
 /* Returns true if the default user is on, and has this among its passwords. */
 bool password_is_valid(const struct buf *users, const char *password);

@@ -119,6 +119,11 @@ static void record(const struct supervisor *sup, const struct buf *patch, enum s
 
 		users_parse(patch, &user.name, &after);
 		resolve_user_note_change(&user, &before, &after, applied);
+		if (source == FROM_PEER &&
+		    resolve_user_restores_password(&user.name, &before, &after, &history.applied))
+			log_warn("a peer's change of the user %.*s restores a password that "
+				 "had been removed; if that is not intended, remove it again",
+				 (int)user.name.len, user.name.ptr);
 		if (source != FROM_PEER)
 			definition_put_section(notices, write_register(sup, &user, &change));
 		else if (set_tentative(&user.name, false))

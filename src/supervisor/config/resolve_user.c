@@ -78,6 +78,19 @@ static bool is_in_history(const struct user_edit *e, const void *bytes, size_t l
 	       memmem(e->history->data, e->history->len, &digest, sizeof(digest));
 }
 
+bool resolve_user_restores_password(const struct arg *name, const struct acl_user *before,
+				    const struct acl_user *after, const struct buf *history)
+{
+	const struct user_edit edit = { .name = *name, .history = history };
+
+	for (uint32_t i = 0; i < after->password_count; i++) {
+		if (!acl_login_has_hash(before, after->passwords[i]) &&
+		    is_in_history(&edit, after->passwords[i], HASH_SHA256_SIZE))
+			return true;
+	}
+	return false;
+}
+
 static bool cluster_has_had(const struct user_edit *e, const struct acl_user *u)
 {
 	struct buf rules = { 0 };
@@ -197,6 +210,37 @@ static bool permissions_differ(const struct acl_user *a, const struct acl_user *
 	return differ(a, b, acl_describe_keys) || differ(a, b, acl_describe_commands);
 }
 
+static bool channels_differ(const struct acl_user *a, const struct acl_user *b)
+{
+	return differ(a, b, acl_describe_channels);
+}
+
+/* Returns false if the two allow the same in that part, however their rules are ordered. */
+static bool allow_other_things(const struct acl_user *a, const struct acl_user *b, bool in_channels)
+{
+	bool is_same = a->selector_count == b->selector_count;
+
+	for (uint32_t i = 0; is_same && i < a->selector_count; i++) {
+		struct acl_selector mixed = in_channels ? a->selectors[i] : b->selectors[i];
+		const struct acl_user x = { .selectors = &a->selectors[i], .selector_count = 1 },
+				      y = { .selectors = &mixed, .selector_count = 1 };
+
+		mixed.channels = (in_channels ? b : a)->selectors[i].channels;
+		is_same = acl_user_is_within(&x, &y) && acl_user_is_within(&y, &x);
+	}
+	return !is_same;
+}
+
+static bool changes_permissions(const struct acl_user *from, const struct acl_user *to)
+{
+	return permissions_differ(from, to) && allow_other_things(from, to, false);
+}
+
+static bool changes_channels(const struct acl_user *from, const struct acl_user *to)
+{
+	return channels_differ(from, to) && allow_other_things(from, to, true);
+}
+
 static void take_selectors(const struct acl_user *from, struct acl_user *out)
 {
 	out->selector_count = from->selector_count;
@@ -205,10 +249,15 @@ static void take_selectors(const struct acl_user *from, struct acl_user *out)
 
 static void merge_permissions(const struct versions *v, bool only_revokes, struct acl_user *out)
 {
-	const bool is_edited = v->is_added || permissions_differ(&v->base, &v->files);
+	/* Rules in another order replace no change by a command. */
+	const bool is_edited = v->is_added || changes_permissions(&v->base, &v->files) ||
+			       (permissions_differ(&v->base, &v->files) &&
+				!permissions_differ(&v->base, &v->running) &&
+				!channels_differ(&v->base, &v->running));
 
 	take_selectors(is_edited || !v->is_running ? &v->files : &v->running, out);
-	if (differ(&v->base, &v->files, acl_describe_channels)) {
+	if (changes_channels(&v->base, &v->files) ||
+	    (channels_differ(&v->base, &v->files) && !channels_differ(&v->base, &v->running))) {
 		for (uint32_t i = 0; i < out->selector_count && i < v->files.selector_count; i++)
 			out->selectors[i].channels = v->files.selectors[i].channels;
 	}
@@ -249,9 +298,8 @@ static bool has_changes(const struct acl_user *u, const struct acl_user *base,
 	}
 	return (base->is_on == changed->is_on || u->is_on == changed->is_on) &&
 	       (base->has_nopass == changed->has_nopass || u->has_nopass == changed->has_nopass) &&
-	       (!permissions_differ(base, changed) || !permissions_differ(u, changed)) &&
-	       (!differ(base, changed, acl_describe_channels) ||
-		!differ(u, changed, acl_describe_channels));
+	       (!changes_permissions(base, changed) || !permissions_differ(u, changed)) &&
+	       (!changes_channels(base, changed) || !channels_differ(u, changed));
 }
 
 static bool is_open(const struct acl_user *u)

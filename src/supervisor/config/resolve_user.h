@@ -29,4 +29,8 @@ bool resolve_user_is_applied(const struct user_edit *edit);
 void resolve_user_note_change(const struct users_entry *line, const struct acl_user *before,
 			      const struct acl_user *after, struct buf *history);
 
+/* Returns true if the change adds a password that one in the history has removed. */
+bool resolve_user_restores_password(const struct arg *name, const struct acl_user *before,
+				    const struct acl_user *after, const struct buf *history);
+
 #endif

@@ -5,20 +5,23 @@
  *   1               a default user without a password, so that no join opens a node
  *   ORIGIN - time   a node's first copy of a user. The oldest wins: a join replaces nothing
  *   ORIGIN          above all first copies
- *   ORIGIN + time   a change of a copy that is known to be current. The newest wins
+ *   ORIGIN + time   a change that revokes a login, or a new user. The newest wins
+ *   previous + 16   a change that takes permissions away
+ *   previous + 4    any other change
  *   previous + 1    a tentative change: it wins only if nobody else has changed the user
  *
- * Invariant: a change that keeps a user's passwords gets the present time only after this node has
- * had the users of all members.
+ * Invariant: a change that keeps a user's logins never gets the present time, because a node that
+ * is cut off cannot know that its copy is outdated.
  */
 #include "config/users_version.h"
 
 #include "bulkhead/command/acl_login.h"
+#include "bulkhead/command/acl_within.h"
 
 #define ORIGIN (1ull << 48)
 
 /* What other changes add at least: more than a tentative change and its confirmation together. */
-enum { STEP = 4 };
+enum { STEP = 4, RESTRICTION_STEP = 16, REVOCATION_STEP = 64 };
 
 static uint64_t larger(uint64_t a, uint64_t b)
 {
@@ -28,13 +31,14 @@ static uint64_t larger(uint64_t a, uint64_t b)
 uint64_t users_version_next(const struct user_change *c, enum user_sources sources, uint64_t now_ms)
 {
 	const bool has_source = !c->is_configured && sources >= USER_SOURCES_SOME;
-	const uint64_t next = c->version + (has_source ? STEP : 1);
+	const uint64_t step = acl_user_is_within(c->before, c->after) ? STEP : RESTRICTION_STEP;
+	const uint64_t next = c->version + (has_source ? step : 1);
+	const bool is_new = c->version == 0 && sources == USER_SOURCES_ALL;
 
 	/* A revocation must hold against the older changes of a member that is down. */
 	if ((c->is_deletion && !c->is_configured) ||
-	    (has_source &&
-	     (sources == USER_SOURCES_ALL || acl_login_is_revoked(c->before, c->after))))
-		return larger(next, ORIGIN + now_ms);
+	    (has_source && (is_new || acl_login_is_revoked(c->before, c->after))))
+		return larger(c->version + REVOCATION_STEP, ORIGIN + now_ms);
 	if (c->is_default && c->after->is_on && c->after->has_nopass)
 		return next;
 	if (has_source || (c->precedes_cluster && !c->is_configured))

@@ -20,6 +20,7 @@
 #include "admin/slot_report.h"
 #include "cluster/profile.h"
 #include "config/dropped_edits.h"
+#include "config/overrides.h"
 #include "config/password.h"
 #include "config/users_text.h"
 #include "config/users_wait.h"
@@ -678,6 +679,9 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	if (audit_log_failure())
 		add(ret, HEALTH_AUDIT_LOG_FAILED, audit_log_failure(),
 		    "the audit log cannot be written");
+	if (overrides_failure())
+		add(ret, HEALTH_OVERRIDES_UNSAVED, overrides_failure(),
+		    OVERRIDES_UNSAVED "; " OVERRIDES_ADVICE);
 	check_saves(sup, ret);
 	check_archive(sup, ret);
 	check_master(sup, ret);

@@ -57,17 +57,24 @@ static int clients_allowed(const struct settings *s)
 	return (files.rlim_cur > others ? (int)(files.rlim_cur - others) : 1) * s->proxies;
 }
 
-void ulimits_lower_maxclients(struct settings *s)
+void ulimits_limit_maxclients(struct settings *s)
 {
 	const int allowed = clients_allowed(s);
 
-	if (s->maxclients <= allowed)
-		return;
-	log_warn("maxclients is lowered from %d to %d by the open file limit; raise ulimit -n or "
-		 "LimitNOFILE= to %d",
-		 s->maxclients, allowed,
-		 (s->maxclients + s->proxies - 1) / s->proxies + PROXY_OTHER_FILES + s->shards);
-	s->maxclients = allowed;
+	if (s->maxclients > allowed)
+		s->maxclients = allowed;
+}
+
+void ulimits_lower_maxclients(struct settings *s)
+{
+	const int wanted = s->maxclients;
+
+	ulimits_limit_maxclients(s);
+	if (s->maxclients < wanted)
+		log_warn("maxclients is lowered from %d to %d by the open file limit; raise "
+			 "ulimit -n or LimitNOFILE= to %d",
+			 wanted, s->maxclients,
+			 (wanted + s->proxies - 1) / s->proxies + PROXY_OTHER_FILES + s->shards);
 }
 
 bool ulimits_allow_maxclients(const struct settings *s, char reason[SETTINGS_REASON_MAX])

@@ -9,6 +9,8 @@ void ulimits_check(const struct settings *s);
 
 /* Lowers maxclients, with a warning, to what the open file limit allows. */
 void ulimits_lower_maxclients(struct settings *s);
+/* The same without the warning. */
+void ulimits_limit_maxclients(struct settings *s);
 
 /* Returns false, with the reason, if the open file limit does not allow maxclients. */
 bool ulimits_allow_maxclients(const struct settings *s, char reason[SETTINGS_REASON_MAX]);

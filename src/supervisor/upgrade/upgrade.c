@@ -42,6 +42,7 @@
 #include "admin/admin.h"
 #include "admin/audit_log.h"
 #include "colocation.h"
+#include "config/overrides.h"
 #include "config/users_wait.h"
 #include "disk/disk.h"
 #include "gossip/gossip.h"
@@ -438,6 +439,12 @@ static bool accept_report(struct admin_client *client, const char *report)
 	if (!version_parse(report, &v)) {
 		operation_refuse(client, 1, "the installed bulkheadd does not report its version",
 				 "");
+		return false;
+	}
+	if (overrides_failure()) {
+		operation_refuse(client, 1, OVERRIDES_UNSAVED,
+				 "The new supervisor would lose them, so first " OVERRIDES_ADVICE
+				 ".\n");
 		return false;
 	}
 	if (!accept_settings(client, report) || !accept_addresses(client, report))
