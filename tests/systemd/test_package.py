@@ -73,7 +73,7 @@ def test_a_package_over_a_running_cache_loses_nothing(guest, service, tmp_path):
         assert ("upgrade_pending" in guest.run("bulkheadctl status --json")) == is_pending
 
     upload_newer(guest, tmp_path)
-    service("[server]\nappendonly = no\nshards = 2\n")
+    service("[server]\nappendonly = no\n[cluster]\nshards = 2\n")
     guest.run("redis-cli mset $(for i in $(seq 100); do echo k$i $i; done)")
     guest.run("redis-cli -e config set maxclients 77; redis-cli -e config rewrite; redis-cli -e config set hz 20")
     kill_and_check(False)
