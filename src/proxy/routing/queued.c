@@ -133,7 +133,7 @@ void queued_collect(const struct command *cmd, uint32_t argc, const struct arg *
 
 void queued_commit(uint64_t shards, bool is_in_group)
 {
-	void (*set)(uint64_t * mark, unsigned shard) = is_in_group ? mark_in_group : mark_in_ring;
+	void (*set)(uint64_t *mark, unsigned shard) = is_in_group ? mark_in_group : mark_in_ring;
 	if (collected.count == 0 && !collected.covers_shards)
 		return;
 	for (unsigned i = 0; i < collected.count; i++) {
