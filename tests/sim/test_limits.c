@@ -394,15 +394,19 @@ static bool has_queue(struct node *n)
 	return replicated_vector(&node_worker(n, p)->h.sh, p)->count > 0;
 }
 
-static void recover_without_the_queue(struct node *b)
+static void await_drop(struct node *b)
 {
 	for (unsigned ms = 0; has_queue(b); ms++) {
 		sim_require(ms < 10000, "the queue is not dropped");
 		sim_run(MS);
 	}
+}
+
+static void recover_without_the_queue(struct node *b, enum loss loss)
+{
 	disk_power_off(a, LOSE_NOTHING, 600 * SECOND);
 	disk_power_off(&sim.node[2], LOSE_NOTHING, 600 * SECOND);
-	disk_power_off(b, LOSE_NOTHING, 10 * MS);
+	disk_power_off(b, loss, 10 * MS);
 	sim_run(5 * SECOND);
 	ck_assert_int_eq(membership_command(b, "recover --accept-data-loss", 0), MESH_PENDING);
 	sim_run(5 * SECOND);
@@ -422,19 +426,32 @@ START_TEST(test_limits_a_partial_replica_saves_what_it_drops)
 		worker_kill(w, 100 * MS);
 		w->has_lost_writes = true;
 	}
-	recover_without_the_queue(b);
+	await_drop(b);
+	recover_without_the_queue(b, LOSE_NOTHING);
 }
 END_TEST
 
-/* The majority does not need the replica, until both other nodes are lost. */
+/* The majority does not need the replica, until both other nodes are lost. It has not got the new
+ * queue by then, or has not synced it. */
 START_TEST(test_limits_a_returning_replica_saves_what_it_drops)
 {
 	struct node *const b = &sim.node[1];
-	start_strong(ONE_QUEUE);
-	disk_power_off(b, LOSE_NOTHING, 8 * SECOND);
-	write_a_large_cut();
-	sim_run(8 * SECOND + 50 * MS);
-	recover_without_the_queue(b);
+	for (unsigned has_caught_up = 0; has_caught_up < 2; has_caught_up++) {
+		start_strong(ONE_QUEUE);
+		disk_power_off(b, LOSE_NOTHING, 8 * SECOND);
+		write_a_large_cut();
+		sim_run(8 * SECOND + 50 * MS);
+		ck_assert(has_queue(b));
+		await_drop(b);
+		disk_fsync(b);
+		for (unsigned ms = 0; has_caught_up && (!has_queue(b) || causal_is_gated(b));
+		     ms++) {
+			sim_require(ms < 20000, "the replica does not catch up");
+			sim_run(MS);
+		}
+		sim_run(has_caught_up ? 60 * MS : 0);
+		recover_without_the_queue(b, has_caught_up ? LOSE_TAIL : LOSE_NOTHING);
+	}
 }
 END_TEST
 

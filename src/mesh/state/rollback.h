@@ -56,6 +56,9 @@ struct rollback {
 	struct partset needed;
 	int write_error; /* of the last attempt to save, or 0 */
 	uint64_t next_attempt_us;
+	/* In ROLLBACK_NONE: the file is emptied once each shard's WAL is durable up to there. */
+	bool is_retiring;
+	uint64_t retire_lsn[BH_SHARDS_MAX];
 	bool is_restored; /* the shards hold the cut again, and the gate may open */
 };
 

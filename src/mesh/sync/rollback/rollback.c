@@ -15,7 +15,7 @@
  * recover` loads those that have not returned.
  *
  * Invariant: while there is a cut to return to, a partition changes only after its copy is durable.
- * None is ever dropped without a durable copy.
+ * None is dropped without a durable copy, which stays until its successor is durable.
  */
 #include "sync/rollback/rollback.h"
 
@@ -26,6 +26,7 @@
 #include "sync/records.h"
 #include "sync/rollback/restore.h"
 #include "sync/rollback/save.h"
+#include "transport/channel.h"
 #include "util/events.h"
 
 /* A voter with complete data gets this long to win the election instead. */
@@ -45,7 +46,7 @@ static bool is_busy(const struct rollback *r)
 	return r->file.state != FILE_IDLE || r->copy.awaits_worker;
 }
 
-static void discard(struct mesh *m)
+static void reset(struct mesh *m)
 {
 	struct rollback *r = &m->causal->rollback;
 	if (r->stage == ROLLBACK_RESTORING)
@@ -54,6 +55,32 @@ static void discard(struct mesh *m)
 		save_end_copy(m);
 	rollback_free(r);
 	*r = (struct rollback){ .stage = ROLLBACK_NONE };
+}
+
+static void discard(struct mesh *m)
+{
+	reset(m);
+	records_clear(&m->causal->rollback.file);
+}
+
+/* Like discard(), but the file stays until the WALs have what has replaced its partitions. */
+static void retire(struct mesh *m)
+{
+	struct rollback *r = &m->causal->rollback;
+	reset(m);
+	r->is_retiring = true;
+	for (unsigned i = 0; i < m->self.shards; i++)
+		r->retire_lsn[i] = m->channel[i].vectors_lsn;
+}
+
+static void finish_retiring(struct mesh *m)
+{
+	struct rollback *r = &m->causal->rollback;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (r->retire_lsn[i] != 0 && channel_durable_lsn(&m->channel[i]) < r->retire_lsn[i])
+			return;
+	}
+	r->is_retiring = false;
 	records_clear(&r->file);
 }
 
@@ -148,6 +175,8 @@ void rollback_step(struct mesh *m)
 {
 	struct rollback *r = &m->causal->rollback;
 	r->is_restored = false;
+	if (r->is_retiring)
+		finish_retiring(m);
 	if (r->stage == ROLLBACK_SCANNING && !is_busy(r) && save_scan(r)) {
 		r->stage = ROLLBACK_SAVING;
 		note_needed(r);
@@ -160,7 +189,7 @@ void rollback_step(struct mesh *m)
 	} else if (r->failure != NULL || r->file.error != 0) {
 		give_up(m);
 	} else if (is_obsolete(m)) {
-		discard(m);
+		retire(m);
 	} else if (has_become_torn(m)) {
 		r->is_torn = true;
 	} else if (is_needed_to_lead(m)) {
@@ -192,7 +221,8 @@ bool rollback_permits(struct mesh *m, const struct partset *partitions)
 		}
 	}
 	/* A node that could win an election must not spoil that for a primary without a lease. */
-	if (is_busy(r) || r->stage == ROLLBACK_RESTORING || (log->electable_us != 0 && !is_torn))
+	if (is_busy(r) || r->is_retiring || r->stage == ROLLBACK_RESTORING ||
+	    (log->electable_us != 0 && !is_torn))
 		return false;
 	if (m->now.mono_us < r->next_attempt_us ||
 	    (r->stage == ROLLBACK_SAVING && r->file.error != 0))
@@ -235,6 +265,9 @@ bool rollback_on_answer(struct mesh *m, enum worker_message type, struct wire *i
 void rollback_close_channel(struct mesh *m, const struct worker_channel *channel)
 {
 	struct rollback_copy *copy = m->consensus != NULL ? &m->causal->rollback.copy : NULL;
-	if (copy != NULL && m->partition[copy->partition].channel == channel)
+	if (copy == NULL)
+		return;
+	if (m->partition[copy->partition].channel == channel)
 		rollback_copy_reset(copy);
+	m->causal->rollback.retire_lsn[channel->shard] = 0; /* its successor may never get there */
 }
