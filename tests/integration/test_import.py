@@ -184,22 +184,6 @@ def test_large_values_come_in_pieces(node, start):
     assert node.wire().pipeline(counts) == [180, 90, 90, 90]
 
 
-@pytest.mark.parametrize("is_random", [False, True])
-def test_a_long_string_needs_its_memory_once(node, start, is_random):
-    redis = start("redis")
-    wire = redis.wire()
-    for at in range(0, 30 << 20, 1 << 20):
-        wire("SETRANGE", "bitmap", at, os.urandom(1 << 20) if is_random else at)
-    wire("EXPIREAT", "bitmap", NEVER // 1000)
-    wire("SAVE")
-    assert node.wire()("CONFIG", "SET", "node-memory", "72mb") == "OK"
-    import_ok(node, redis.directory / "dump.rdb")
-    ours = node.wire()
-    for at in range(0, 30 << 20, 1 << 18):
-        assert ours("GETRANGE", "bitmap", at, at + (1 << 18) - 1) == wire("GETRANGE", "bitmap", at, at + (1 << 18) - 1)
-    assert ours("STRLEN", "bitmap") == wire("STRLEN", "bitmap") and ours("EXPIRETIME", "bitmap") == NEVER // 1000
-
-
 def rdb_file(*items, version=11):
     body = b"REDIS%04d" % version + b"".join(items) + b"\xff"
     return body + rdb.crc64(body).to_bytes(8, "little")

@@ -136,3 +136,15 @@ def test_removing_a_range_of_a_sorted_set_stays_within_the_limit(make_cluster, k
     node.start_again()
     expected = [(f"{i}{VALUE}", i) for i in [*range(kept), *range(400 - kept, 400)]]
     assert node.client().zrange("k", 0, -1, withscores=True) == expected and (node.client().ttl("k") > 0) == (kept > 0)
+
+
+@pytest.mark.parametrize("piece", [b"compressible", os.urandom(MIB)], ids=["compressed", "random"])
+def test_an_imported_string_needs_its_memory_once(make_cluster, tmp_path, piece):
+    source, target = (make_cluster(maxmemory=0, node_memory=limit, enable_debug_command="yes") for limit in ("512mb", "72mb"))
+    for at in range(30):
+        source.client().setrange("bitmap", at * MIB, piece)
+    source.client().expireat("bitmap", 4000000000)
+    source.ctl("export", tmp_path / "dump.rdb")
+    target.ctl("import", tmp_path / "dump.rdb")
+    assert len({node.client().execute_command("DEBUG", "DIGEST") for node in (source, target)}) == 1
+    assert target.client().execute_command("EXPIRETIME", "bitmap") == 4000000000
