@@ -174,12 +174,12 @@ def test_a_rename_that_is_concurrent_with_a_write_to_its_source(make_mesh, consi
     run(mesh, old, ("RPUSH", "{t}built", *items()))
     mesh.partition([old], [new])
     old.redis.rename("{t}built", "{t}live")
-    expected = contents(old.port)[0, b"{t}live"]
     await_event("the replica takes over", lambda: try_call(new, "RPUSH", "{t}built", "late") == 301, every=0.05)
+    expected = contents(new.port)[0, b"{t}built"]
     mesh.heal()
-    await_event("it has merged", lambda: try_call(new, "LLEN", "{t}built") == 1, every=0.05)
+    await_event("the rename is undone", lambda: try_call(old, "LLEN", "{t}built") == 301, every=0.05)
     merged = await_equal(mesh)
-    assert merged[0, b"{t}live"] == expected and merged[0, b"{t}built"].value == [b"late"]
+    assert merged[0, b"{t}built"] == expected and (0, b"{t}live") not in merged and list(new.directory.glob("unsent/*.resp"))
 
 
 def test_a_new_writer_does_not_resend_a_filter(make_mesh):
