@@ -146,6 +146,7 @@ void replication_start(struct worker *w)
 		.is_strong = cluster_mode(s).has_consensus,
 		.has_gate = cluster_mode(s).has_rounds,
 		.read_wal = log_read_tail,
+		.wal_start = log_tail_start(),
 		.context = w,
 	};
 	if (membership != 0 && w->page->hlc != 0 &&

@@ -21,6 +21,7 @@ def fail_over(make_mesh, case, **options):
     kind, unsent = CASES[case]
     groups = [("XGROUP", "CREATE", "{q}", "g", 0)] * (kind == "stream")
     f = Failover(make_mesh, *[FILL[kind]] * JOBS, *groups, shards=(4, 4) if case == "many jobs" else (1, 1), **options)
+    f.old.ctl("checkpoint")  # so the WAL begins with the unsent writes
     run(f.old, *unsent, [("RPUSH", "{q}other", "job"), ("INCR", "jobs")], ("SET", "harmless", "old"))
     run(f.new, ("SET", "conflict", "new"))
     for node, mib in zip((f.new, f.old), (72, 80) if case == "many jobs" else (52, 60)):

@@ -11,11 +11,18 @@
 
 #include "bulkhead/base/arg.h"
 #include "bulkhead/crdt/channel.h"
+#include "bulkhead/ipc/limits.h"
 
 struct replica;
 struct round_host;
 struct shard;
 struct wal_view;
+
+/* This node's latest write to each partition, or 0, at the cut of the shard's last checkpoint. */
+struct wal_start {
+	uint64_t lsn; /* 0: not known */
+	uint64_t own_last[BH_PARTITIONS];
+};
 
 struct replica_config {
 	unsigned node_id; /* 1 … NODE_ID_MAX */
@@ -39,6 +46,7 @@ struct replica_config {
 	bool (*read_wal)(void *context, bool (*visit)(void *arg, const struct wal_view *frame),
 			 void *arg);
 	void *context;
+	const struct wal_start *wal_start; /* may be NULL */
 };
 
 /* Starts recording, after recovery and after the WAL's sink is attached. Continues the epoch and

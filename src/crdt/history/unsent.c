@@ -10,7 +10,7 @@
  *
  * Invariant: the answer is UNSENT_ALL only if the frames are contiguous, reach the partitions'
  * vectors, and begin with the WAL or with a write that the primary has. That write must be this
- * node's own exactly if the unsent one is.
+ * node's own exactly if the unsent one is. It may be the last one before a checkpoint.
  */
 #include "history/unsent.h"
 
@@ -319,6 +319,20 @@ static bool find_unsent(struct listing *l, struct wire in, bool is_unsent[BH_PAR
 	return has_unsent;
 }
 
+/* Returns true if the primary has all that this node wrote before that frame. */
+static bool is_sent_before(const struct listing *l, uint64_t lsn)
+{
+	const struct wal_start *start = l->r->config.wal_start;
+	if (start == NULL || lsn > start->lsn)
+		return false;
+	for (unsigned p = l->r->first; p < l->r->end; p++) {
+		if (l->is_asked[p] && start->own_last[p] != 0 &&
+		    !primary_has(l, p, start->own_last[p]))
+			return false;
+	}
+	return true;
+}
+
 static bool read_frame(void *arg, const struct wal_view *frame)
 {
 	struct listing *l = arg;
@@ -328,6 +342,8 @@ static bool read_frame(void *arg, const struct wal_view *frame)
 		worsen(l, l->notes.len > 0 ? UNSENT_UNKNOWN : UNSENT_LATEST);
 	if (frame->lsn == 0)
 		l->has_beginning[false] = l->has_beginning[true] = true;
+	else if (l->frames == 0)
+		l->has_beginning[true] = is_sent_before(l, frame->lsn);
 	l->next_lsn = frame->lsn + frame->bytes;
 	l->frames++;
 	if (!find_unsent(l, in, is_unsent))

@@ -5,6 +5,9 @@
  */
 #include <unistd.h>
 
+#include "bulkhead/crdt/replica.h"
+#include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/replicated.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
 
@@ -15,6 +18,27 @@ struct reading {
 	wal_frame_fn *visit;
 	void *arg;
 };
+
+static struct wal_start start;
+
+void log_tail_note_cut(const struct worker *w, uint64_t lsn)
+{
+	const struct shard *sh = &w->shard;
+	start = (struct wal_start){ .lsn = replicated_membership(sh) != 0 ? lsn : 0 };
+	for (unsigned p = partition_first(w->index, w->shards);
+	     start.lsn != 0 && p < partition_first(w->index + 1, w->shards); p++) {
+		const struct vector *v = replicated_vector(sh, p);
+		for (const struct span *s = v->span; s < v->span + v->count; s++) {
+			if (stamp_node(s->last) == sh->arena->root->member.node_id)
+				start.own_last[p] = s->last;
+		}
+	}
+}
+
+const struct wal_start *log_tail_start(void)
+{
+	return &start;
+}
 
 static void close_files(struct log_tail *tail)
 {
