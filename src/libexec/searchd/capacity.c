@@ -165,6 +165,24 @@ static void return_gaps(uint64_t gaps)
 	searchd.is_stopping = true;
 }
 
+/* A rebuild that waits for memory holds the keys that a cache has evicted meanwhile, and further
+ * eviction would not relieve it. It starts over with those that are left. */
+static void abandon_outdated_rebuild(void)
+{
+	enum { EVICTED_SHARE = 8 };
+	static uint64_t peak_bytes;
+	const uint64_t bytes = heap_data_bytes();
+	bool is_starved = false;
+	peak_bytes = MAX(peak_bytes, bytes);
+	list_each (it, &searchd.active)
+		is_starved |= active_index_at(it)->starved_ms > 0;
+	if (is_rebuilt || !is_starved || searchd.is_stopping || searchd.page->built_bytes == 0 ||
+	    bytes > peak_bytes - peak_bytes / EVICTED_SHARE || !can_evict())
+		return;
+	log_info("restarting, because keys were evicted while the indexes were rebuilt");
+	searchd.is_stopping = true;
+}
+
 void capacity_tick(void)
 {
 	const uint64_t gaps = gap_bytes();
@@ -183,6 +201,7 @@ void capacity_tick(void)
 			log_info("building index '%.*s' again", WORD_PRINT(ix->schema->name));
 	}
 	return_gaps(gaps);
+	abandon_outdated_rebuild();
 }
 
 /* ---- what is set aside ---- */
