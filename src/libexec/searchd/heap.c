@@ -12,6 +12,9 @@
 
 enum { TRIM_BYTES = 1 << 20, TRIM_SHARE = 16, TRIM_MS = 1000, TRIM_PAUSE_FACTOR = 20 };
 
+/* What only the next measurement shows: the process' own memory, and 1/n of the heap's growth. */
+enum { START_BYTES = 4 << 20, OVERHEAD_SHARE = 4 };
+
 static struct {
 	pthread_mutex_t mutex;
 	struct ledger ledger;
@@ -47,7 +50,8 @@ static uint64_t total_bytes(void)
 {
 	const uint64_t bytes = heap_bytes();
 	heap.end_bytes = MIN(MAX(heap.end_bytes, bytes), bytes + heap.reserved_bytes);
-	return heap.measured_bytes + heap.end_bytes - MIN(heap.end_bytes, heap.base_bytes);
+	const uint64_t growth = heap.end_bytes - MIN(heap.end_bytes, heap.base_bytes);
+	return MAX(heap.measured_bytes, START_BYTES) + growth + growth / OVERHEAD_SHARE;
 }
 
 uint64_t heap_room(unsigned percent)
