@@ -41,6 +41,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/proctitle.h \
 	include/bulkhead/base/rand.h \
 	include/bulkhead/base/replicaof.h \
+	include/bulkhead/base/resident.h \
 	include/bulkhead/base/scratch.h \
 	include/bulkhead/base/settings-redis.def \
 	include/bulkhead/base/settings.def \
@@ -76,6 +77,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/panic.c \
 	src/base/proctitle.c \
 	src/base/rand.c \
+	src/base/resident.c \
 	src/base/scratch.c \
 	src/base/settings/auto.c \
 	src/base/settings/check.c \

@@ -159,6 +159,13 @@ void mem_afford(size_t bytes)
 	current = from;
 }
 
+void mem_map_tables(void)
+{
+	enum { MAPPED_FROM = 256 << 10 };
+	(void)mallopt(M_MMAP_THRESHOLD, MAPPED_FROM);
+	(void)mallopt(M_TRIM_THRESHOLD, 2 * MAPPED_FROM);
+}
+
 size_t mem_take_idle_bytes(void)
 {
 	size_t peak = mem_peak();

@@ -33,6 +33,11 @@ void ledger_watch(struct ledger *l, unsigned holder, const _Atomic uint64_t *boo
 	l->others[l->other_count++] = (struct ledger_holder){ booked, holder };
 }
 
+bool ledger_has_holders(const struct ledger *l)
+{
+	return published(l) != &none;
+}
+
 uint64_t ledger_measured(const struct ledger *l)
 {
 	return published(l)->measured[l->holder] & ~LEDGER_IS_VACANT;

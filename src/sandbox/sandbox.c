@@ -148,7 +148,7 @@ static const int search_may[] = {
 	SCMP_SYS(poll),
 	SCMP_SYS(ppoll),
 	SCMP_SYS(sched_yield),
-	/* the graph cache, which the supervisor opens */
+	/* the graph cache, which the supervisor opens, and statm */
 	SCMP_SYS(pread64),
 	SCMP_SYS(pwrite64),
 	SCMP_SYS(ftruncate),

@@ -211,13 +211,21 @@ static bool may_keep_reserve(const struct worker *w)
 	return !w->is_tight && w->usage.shortage_bytes == 0 && defragger_has_room_for_reserve(w);
 }
 
+/* Returns true if there is more to do. */
+static bool maintain_reserve(struct worker *w)
+{
+	if (arena_reserve_is_short(&w->shard) && !claim_spare_step(w))
+		return false;
+	return arena_maintain(&w->shard);
+}
+
 void upkeep_busy_step(struct worker *w)
 {
 	keep_up_with_requests(w);
 	if (w->evict_is_behind)
 		(void)upkeep_make_room(w);
 	for (unsigned n = 0; n < RESERVE_STEPS && may_keep_reserve(w); n++) {
-		if (!arena_reserve_is_low(&w->shard) || !arena_maintain(&w->shard))
+		if (!arena_reserve_is_low(&w->shard) || !maintain_reserve(w))
 			break;
 	}
 }
@@ -251,6 +259,6 @@ bool upkeep_idle_step(struct worker *w)
 	if (sh->wants_trim)
 		sh->wants_trim = arena_trim(sh);
 	else if (may_keep_reserve(w))
-		more |= arena_maintain(sh);
+		more |= maintain_reserve(w);
 	return more || sh->wants_trim || w->expire_is_behind || w->evict_is_behind;
 }

@@ -38,6 +38,10 @@ void mem_keep_freed(void);
  * to which length, between 4 and 32 MiB, buffers come from the heap. */
 void mem_afford(size_t bytes);
 
+/* For a process with large, growing tables: blocks from 256 KiB on are mapped, so they grow without
+ * a copy. By itself libc raises that length to 32 MiB as it sees such blocks freed. */
+void mem_map_tables(void);
+
 /* Returns the freed memory that has not been needed since the last call. */
 size_t mem_take_idle_bytes(void);
 

@@ -66,6 +66,9 @@ void ledger_join(struct ledger *l, const struct clockpage *clock, unsigned holde
 /* Adds another holder. The view is right once it has all of them. */
 void ledger_watch(struct ledger *l, unsigned holder, const _Atomic uint64_t *booked);
 
+/* Returns false under a supervisor of an earlier release. Its total includes the caller, who
+ * therefore books only its growth. */
+bool ledger_has_holders(const struct ledger *l);
 /* Returns the caller's memory at the last measurement. */
 uint64_t ledger_measured(const struct ledger *l);
 /* Returns what the rest of the node uses or has reserved. */

@@ -93,6 +93,8 @@ bool arena_release_one(struct shard *sh);
 void arena_tick(struct shard *sh, unsigned elapsed_ms);
 /* Should arena_maintain() be called even though requests wait? Half of the reserve is gone. */
 bool arena_reserve_is_low(const struct shard *sh);
+/* Would arena_maintain() take memory? */
+bool arena_reserve_is_short(const struct shard *sh);
 /* One step of giving all free memory back, the reserve too (MEMORY PURGE). Like arena_maintain(),
  * outside any transaction. Returns true if there is more to give. */
 bool arena_trim(struct shard *sh);

@@ -1,26 +1,26 @@
-/* The process books its last measurement, plus the growth of its heap until all reservations are
+/* The process books its resident memory, plus the growth of its heap until all reservations are
  * used. That end is kept as a size of the heap, so that a reservation which is half used does not
- * count twice. */
+ * count twice.
+ *
+ * It measures itself before each reservation. The heap's count lacks the allocator's headers and
+ * gaps, and an index can grow by a large part of a small node between the supervisor's samples. */
 #include "heap.h"
 
 #include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/resident.h"
 #include "bulkhead/vector/index.h"
 #include "searchd.h"
 
 enum { TRIM_BYTES = 1 << 20, TRIM_SHARE = 16, TRIM_MS = 1000, TRIM_PAUSE_FACTOR = 20 };
 
-/* What only the next measurement shows: the process' own memory, and 1/n of the heap's growth. */
-enum { START_BYTES = 4 << 20, OVERHEAD_SHARE = 4 };
-
 static struct {
 	pthread_mutex_t mutex;
 	struct ledger ledger;
-	uint64_t sample, measured_bytes;
-	uint64_t base_bytes,
-		tick_bytes; /* heap_bytes() before that measurement; at the last tick */
+	uint64_t measured_bytes;
+	uint64_t base_bytes; /* heap_bytes() before that measurement */
 	uint64_t reserved_bytes, end_bytes;
 } heap = { .mutex = PTHREAD_MUTEX_INITIALIZER };
 
@@ -31,6 +31,8 @@ void heap_watch(unsigned holder, const _Atomic uint64_t *booked)
 
 void heap_init(void)
 {
+	resident_init();
+	mem_map_tables(); /* no document reserves for the copy of a table */
 	ledger_join(&heap.ledger, searchd.clock, LEDGER_SEARCH, &searchd.page->booked_bytes);
 }
 
@@ -45,13 +47,18 @@ uint64_t heap_unused_bytes(void)
 	return measured - MIN(measured, bytes);
 }
 
+static void measure(void)
+{
+	heap.base_bytes = heap_bytes();
+	heap.measured_bytes = ledger_has_holders(&heap.ledger) ? resident_bytes() : 0;
+}
+
 /* Returns the process' memory once all reservations are used. */
 static uint64_t total_bytes(void)
 {
 	const uint64_t bytes = heap_bytes();
 	heap.end_bytes = MIN(MAX(heap.end_bytes, bytes), bytes + heap.reserved_bytes);
-	const uint64_t growth = heap.end_bytes - MIN(heap.end_bytes, heap.base_bytes);
-	return MAX(heap.measured_bytes, START_BYTES) + growth + growth / OVERHEAD_SHARE;
+	return heap.measured_bytes + heap.end_bytes - MIN(heap.end_bytes, heap.base_bytes);
 }
 
 uint64_t heap_room(unsigned percent)
@@ -65,6 +72,7 @@ uint64_t heap_room(unsigned percent)
 bool heap_reserve(unsigned percent, uint64_t bytes)
 {
 	pthread_mutex_lock(&heap.mutex);
+	measure();
 	const bool fits = ledger_reserve(&heap.ledger, percent, total_bytes() + bytes);
 	if (fits) {
 		heap.reserved_bytes += bytes;
@@ -99,14 +107,8 @@ uint64_t heap_data_bytes(void)
 
 void heap_tick(void)
 {
-	const uint64_t sample = searchd.clock->memory.sample;
 	pthread_mutex_lock(&heap.mutex);
-	if (sample != heap.sample) {
-		heap.sample = sample;
-		heap.measured_bytes = ledger_measured(&heap.ledger);
-		heap.base_bytes = heap.tick_bytes;
-	}
-	heap.tick_bytes = heap_bytes();
+	measure();
 	ledger_book(&heap.ledger, total_bytes());
 	pthread_mutex_unlock(&heap.mutex);
 }

@@ -20,7 +20,7 @@ void heap_release(uint64_t bytes);
 uint64_t heap_pool_limit(enum pool pool);
 /* Returns the size of the data in all shards. */
 uint64_t heap_data_bytes(void);
-/* Follows a new measurement, and books the growth that nobody has reserved. */
+/* Measures the process, and books the growth that nobody has reserved. */
 void heap_tick(void);
 /* Returns freed memory to the kernel if there is much of it. Main thread. */
 void heap_trim(void);

@@ -1,7 +1,6 @@
 /* Figures that are derived rather than counted: the view of the node, rates, memory and CPU. */
 #include "report/figures.h"
 
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -9,6 +8,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/resident.h"
 #include "bulkhead/info/info.h"
 #include "bulkhead/tls/context.h"
 #include "bulkhead/mesh/page.h"
@@ -25,8 +25,6 @@ struct rate_sample {
 
 static struct rate_sample samples[RATE_SAMPLES];
 static unsigned next_sample;
-static int statm_fd = -1;
-static long page_bytes;
 
 /* ---- sums ---- */
 
@@ -72,21 +70,6 @@ uint64_t stats_keys(unsigned db)
 static uint64_t micros(const struct timeval *t)
 {
 	return (uint64_t)t->tv_sec * 1000000 + (uint64_t)t->tv_usec;
-}
-
-/* Private memory in RAM. What is shared is counted by the shard it belongs to. */
-static uint64_t resident_bytes(void)
-{
-	char text[128];
-	ssize_t n = statm_fd < 0 ? -1 : pread(statm_fd, text, sizeof(text) - 1, 0);
-	if (n <= 0)
-		return 0;
-	text[n] = 0;
-	char *at = text + strcspn(text, " "); /* size resident shared ... */
-	unsigned long resident = strtoul(at, &at, 10), shared = strtoul(at, NULL, 10);
-	if (resident < shared)
-		return 0;
-	return (uint64_t)(resident - shared) * (uint64_t)page_bytes;
 }
 
 static void sample(void)
@@ -156,8 +139,7 @@ static void sample_client_buffers(void)
 void stats_start(void)
 {
 	/* The last chance to open it: a running proxy opens no file. */
-	statm_fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
-	page_bytes = sysconf(_SC_PAGESIZE);
+	resident_init();
 	info_init();
 	stats_cron();
 	struct proxy_stats *st = proxy_stats();

@@ -110,7 +110,7 @@ bool arena_maintain(struct shard *sh)
 	BH_ASSERT(!sh->tx.is_open);
 	if (arena_reserve_is_low(sh))
 		sh->rest.needs_little = false;
-	if (h->hot.warm_chunks < reserve_target(sh))
+	if (arena_reserve_is_short(sh))
 		return refill(sh);
 	if (h->hot.warm_chunks <= reserve_high(sh))
 		return false;
@@ -151,6 +151,11 @@ bool arena_reserve_is_low(const struct shard *sh)
 {
 	const struct arena_heap *h = heap_of(sh);
 	return h->hot.warm_chunks < reserve_target(sh) / 2;
+}
+
+bool arena_reserve_is_short(const struct shard *sh)
+{
+	return heap_of(sh)->hot.warm_chunks < reserve_target(sh);
 }
 
 bool arena_trim(struct shard *sh)

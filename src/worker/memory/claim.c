@@ -170,6 +170,13 @@ void claim_note_growth(struct worker *w)
 	share_room(&w->shard, taken_elsewhere(w));
 }
 
+bool claim_spare_step(struct worker *w)
+{
+	(void)count_arena(w);
+	const uint64_t bytes = w->claim.measured_bytes + growth(w) + LEDGER_STEP_BYTES;
+	return ledger_reserve(&w->claim.ledger, NODE_TIGHT_PERCENT, bytes);
+}
+
 static struct worker *worker_of(struct shard *sh)
 {
 	return (struct worker *)(void *)((char *)sh - offsetof(struct worker, shard));

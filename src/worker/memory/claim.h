@@ -26,6 +26,9 @@ struct claim {
 void claim_init(struct worker *w);
 /* Books what small requests have added to the arena and the shardpage, if that is much. */
 void claim_note_growth(struct worker *w);
+/* Reserves one step of free pages for the arena. A loan may have taken the room that the last
+ * measurement showed; then it returns false. */
+bool claim_spare_step(struct worker *w);
 /* A measurement has set new limits, which cover all that was taken so far. `gone_bytes` of it have
  * been returned since; the other arguments are those of struct memory_account. */
 void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes,
