@@ -31,8 +31,9 @@ enum {
 	STARVED_CACHE_MS = 10000, /* eviction and defragmentation take time */
 	RETRY_MS = 1000,
 	RETRY_DOUBLINGS_MAX = 8,
-	DATA_SHARE = 64,   /* of maxmemory, which indexes cannot take from a cache */
-	EXCESS_SHARE = 16, /* by which a new index may pass it, as on a copy of a full node */
+	TRUSTED_PERCENT = 75, /* of an index's estimated size */
+	DATA_SHARE = 64,      /* of maxmemory, which indexes cannot take from a cache */
+	EXCESS_SHARE = 16,    /* by which a new index may pass it, as on a copy of a full node */
 	SPARE_PERCENT = NODE_FULL_PERCENT - NODE_TIGHT_PERCENT - 1, /* that data leaves free */
 };
 
@@ -66,6 +67,15 @@ static bool exceeds_maxmemory(const struct index *ix, double bytes)
 
 /* ---- refused reservations ---- */
 
+/* An estimate can be too high, and must not keep an index away that has fit and would fit again.
+ * A retry needs more room than the failed build has taken, so that the attempts end. */
+static double retry_bytes(const struct index *ix, double estimate)
+{
+	const double taken = (double)(ix->state.statistics.bytes + heap_unused_bytes());
+	const double least = MAX(taken, estimate * TRUSTED_PERCENT / 100);
+	return ix->state.has_fit ? MIN(least, estimate) : estimate;
+}
+
 static void give_up(struct index *ix)
 {
 	const double scanned = ix->state.is_complete ? 1 : changes_scanned(searchd.changes, ix);
@@ -75,7 +85,7 @@ static void give_up(struct index *ix)
 		  WORD_PRINT(ix->schema->name),
 		  (bytes + (double)ix->state.needed_bytes) / (1 << 20),
 		  ix->exceeds_maxmemory ? "maxmemory" : "node-memory");
-	ix->size_ratio = bytes / (double)(heap_data_bytes() + 1);
+	ix->size_ratio = retry_bytes(ix, bytes) / (double)(heap_data_bytes() + 1);
 	ix->retry_ms = clock_mono_ms() + (RETRY_MS << MIN(ix->failures, RETRY_DOUBLINGS_MAX));
 	ix->failures++;
 	index_fail(ix);

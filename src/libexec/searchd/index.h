@@ -109,7 +109,7 @@ struct index {
 	uint64_t fit_bytes;     /* its size when it last had fit */
 	uint32_t starved_ms, failures;
 	uint64_t retry_ms;
-	double size_ratio; /* its estimated size, over that of all data */
+	double size_ratio; /* the room for a retry, over that of all data */
 };
 
 static inline struct index *index_at(struct list *link)
