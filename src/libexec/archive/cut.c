@@ -3,12 +3,14 @@
  * (log/parts.h), only that here nothing is taken for final that is behind a checkpoint.
  */
 #include <inttypes.h>
+#include <stdio.h>
 #include <sysexits.h>
 
 #include "archive-local.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/parts.h"
@@ -60,6 +62,19 @@ static uint64_t inspect_frame(const struct wal_view *frame, bool *ret_has_member
 	return latest != 0 ? tx_stamp_ms(latest) : 0;
 }
 
+/* A corrupt frame may have the time of the last intact write, so only an earlier one avoids it. */
+static _Noreturn void refuse_corrupt(const struct restored *log, uint64_t lsn, uint64_t intact_ms)
+{
+	char time[NUM_I64_MAX + 1] = "";
+
+	if (intact_ms != 0)
+		snprintf(time, sizeof(time), " %" PRIu64, intact_ms - 1);
+	fatal(EX_DATAERR,
+	      "the archived WAL of shard %u is corrupt at LSN %" PRIu64
+	      ": use --to-time%s to restore to an earlier time",
+	      log->shard, lsn, time);
+}
+
 /* Up to the first frame that is newer than the time. */
 static void survey(struct restored *log, uint64_t time_ms, struct wal_found *found)
 {
@@ -67,6 +82,7 @@ static void survey(struct restored *log, uint64_t time_ms, struct wal_found *fou
 	enum wal_next next = WAL_LIMIT;
 	struct wal_reader r;
 	struct wal_view v;
+	uint64_t intact_ms = 0;
 
 	found->last_key = log->operation;
 	wal_reader_init(&r, &wal_disk, &file, log->base, log->limit);
@@ -79,14 +95,13 @@ static void survey(struct restored *log, uint64_t time_ms, struct wal_found *fou
 			log->limit = v.lsn;
 			break;
 		}
+		if (frame_ms > intact_ms)
+			intact_ms = frame_ms;
 		note_part(found, &v);
 		log->is_of_member |= has_membership;
 	}
 	if (next != WAL_FRAME && log->base < log->limit && r.lsn != log->limit)
-		fatal(EX_DATAERR,
-		      "the archived WAL of shard %u is corrupt at LSN %" PRIu64 ": use "
-		      "--to-time to restore to an earlier time",
-		      log->shard, r.lsn);
+		refuse_corrupt(log, r.lsn, intact_ms);
 	wal_reader_fini(&r);
 }
 
