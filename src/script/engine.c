@@ -15,7 +15,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sysexits.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/num.h"
@@ -67,8 +66,7 @@ lua_State *engine_state(struct engine *e)
 	if (e->L)
 		return e->L;
 	lua_State *L = lua_newstate(heap_allocate, e);
-	if (!L)
-		fatal(EX_CONFIG, "no memory for a Lua state: raise script-memory");
+	BH_ASSERT(L != NULL); /* an empty heap is below all its limits (heap.c) */
 	lua_atpanic(L, on_panic);
 	script_sandbox_open(L);
 	lua_getglobal(L, "redis");

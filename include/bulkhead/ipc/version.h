@@ -13,6 +13,12 @@
  * (ADR 155). 1: STRING_EDIT in the WAL, a merge in place, and a held change of the rule. */
 enum { DATA_FORMAT = 1 };
 
+/* For a helper program that gets an order of another ABI. A restart would lose the data of a cache,
+ * and the node keeps its programs until an upgrade. */
+#define VERSION_MISMATCH \
+	" is from another version than the running server; install one version of all programs, " \
+	"and run bulkheadctl upgrade"
+
 struct version {
 	char program[32];
 	char release[64];

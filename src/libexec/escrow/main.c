@@ -20,6 +20,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/version.h"
 #include "bulkhead/log/names.h"
 
 enum {
@@ -57,9 +58,7 @@ static int take_order(struct agent *a)
 		fatal(EX_USAGE, "no request received: this program is started by bulkheadd");
 	memcpy(&a->order, msg.payload, sizeof(a->order));
 	if (a->order.abi != BH_ABI)
-		fatal(EX_CONFIG,
-		      "bulkhead-escrow and bulkheadd have different versions: restart the "
-		      "service");
+		fatal(EX_CONFIG, "bulkhead-escrow" VERSION_MISMATCH);
 	return msg.fd;
 }
 

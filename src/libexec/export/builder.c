@@ -22,6 +22,7 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/reshard.h"
 #include "bulkhead/ipc/startup.h"
+#include "bulkhead/ipc/version.h"
 #include "bulkhead/log/reshard_stream.h"
 #include "bulkhead/log/split.h"
 #include "bulkhead/store/arena.h"
@@ -92,7 +93,7 @@ static void begin(const struct control_message *msg)
 	const struct reshard_order *order =
 		(const void *)(msg->payload + sizeof(struct control_reshard));
 	if (order->abi != BH_ABI || order->layout_hash != arena_layout_hash())
-		fatal(EX_CONFIG, "another version is installed; run bulkheadctl upgrade first");
+		fatal(EX_CONFIG, "bulkhead-export" VERSION_MISMATCH);
 	BH_ASSERT(b.open_streams == b.old.count && msg->payload[msg->head.len - 1] == '\0');
 	colocate_use((const char *)(order + 1));
 	b.split = split_create(b.old.count, b.new.count);

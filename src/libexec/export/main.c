@@ -42,6 +42,7 @@
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/reshard.h"
+#include "bulkhead/ipc/version.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/newer.h"
 #include "bulkhead/log/rule.h"
@@ -127,7 +128,7 @@ static void take_order(struct export *x)
 		got += (size_t)n;
 	}
 	if (order.abi != BH_ABI || order.shards != x->shards)
-		fatal(EX_CONFIG, "the running server is a different version: restart it first");
+		fatal(EX_CONFIG, "bulkhead-export" VERSION_MISMATCH);
 	x->flags |= order.flags;
 	for (unsigned i = 0; i < x->shards; i++)
 		x->sources[i].limit = order.position[i];

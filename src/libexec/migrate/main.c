@@ -26,6 +26,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/migrate.h"
+#include "bulkhead/ipc/version.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/tls/stream.h"
 
@@ -245,9 +246,7 @@ int main(int argc, char **argv)
 	memcpy(&order, bytes, sizeof(order));
 	input_release(&m.in);
 	if (order.abi != BH_ABI)
-		fatal(EX_PROTOCOL,
-		      "bulkhead-migrate and the proxy have different versions: restart "
-		      "the service");
+		fatal(EX_PROTOCOL, "bulkhead-migrate" VERSION_MISMATCH);
 	order.host[sizeof(order.host) - 1] = order.port[sizeof(order.port) - 1] = '\0';
 	m.timeout_ms = (int)order.timeout_ms;
 	m.target = net_connect(order.host, order.port, m.timeout_ms, why, sizeof(why));

@@ -142,9 +142,8 @@ static void set_options(int fd)
 void accept_admit(const struct accepted *connection)
 {
 	static const char closed[] =
-		"-DENIED Bulkhead is in protected mode because no password is set and the address "
-		"to listen on was not chosen: connections are only accepted from this machine. "
-		"Set requirepass, or bind, or protected-mode no.\r\n";
+		"-DENIED Bulkhead is in protected mode because no password is set: connections "
+		"are only accepted from this machine. Set requirepass, or protected-mode no.\r\n";
 	proxy_stats()->connections_received++;
 	const bool has_room =
 		connection->is_sentinel

@@ -40,7 +40,7 @@ enum { KEYS_ON_STACK = 64, ARGS_ON_STACK = 16, NO_HOME = -1 };
 
 #define NO_TICKET \
 	"ERR cross-shard commands are unavailable: a proxy corrupted the sequence counter; " \
-	"restart the node"
+	"enable the WAL, then stop and start the server. A restart keeps the counter"
 
 unsigned route_shard_of(const void *key, size_t len)
 {

@@ -209,8 +209,8 @@ static void check_shard(const struct slot *worker, struct health *h)
 		    slot_name(worker));
 	if (busy_ms != 0)
 		add(h, HEALTH_WORKER_SATURATED, amount(busy_ms / 1000, "s so far").text,
-		    "%s: uses a whole CPU; raise shards, unless bulkheadctl hotkeys "
-		    "shows one hot key",
+		    "%s: uses a whole CPU; add shards with bulkheadctl reshard N, unless "
+		    "bulkheadctl hotkeys shows one hot key",
 		    slot_name(worker));
 	const uint64_t reserved_mib = sup->segments.search_map->reserved_bytes >> 20;
 
