@@ -199,8 +199,13 @@ def test_half_a_dataset_is_not_served(start, master, tmp_path, is_configured):
     assert "LOADING" in queuing.error("EXEC") and link(replica)["slave_priority"] == 0
     master.stop()
     assert replica.stop() == 0
-    export = subprocess.run([harness.BIN / "bulkheadctl", "--dir", replica.directory, "export", tmp_path / "half.rdb"], check=False)
-    assert export.returncode == 65
+    export = [harness.BIN / "bulkheadctl", "--dir", replica.directory, "export", tmp_path / "half.rdb"]
+    refusal = subprocess.run(export, capture_output=True, text=True, check=False)
+    assert refusal.returncode == 65
+    mark = replica.directory / refusal.stderr.split("to export the incomplete data, remove ")[1].strip()
+    mark.rename(tmp_path / "mark")
+    subprocess.run(export, check=True)
+    (tmp_path / "mark").rename(mark)
     replica.start_again()
     wire = replica.wire()
     assert wire.error("GET", "theirs").startswith("LOADING")

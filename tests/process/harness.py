@@ -170,13 +170,13 @@ def open_files(pid):
     return collections.Counter({name: n - (n == 2 and name.endswith("/.log")) for name, n in names.items()})
 
 
-def socket_pair_count(pid):
-    """The number of unnamed Unix stream sockets of a process, apart from its standard streams."""
+def socket_pairs(pid):
+    """{name: descriptor} of the unnamed Unix stream sockets of a process, apart from its standard streams."""
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
         rows = map(str.split, Path(f"/proc/{pid}/net/unix").read_text(errors="replace").splitlines())
         unnamed = {f"socket:[{row[6]}]" for row in rows if len(row) == 7 and row[4] == "0001"}
-        return sum(name in unnamed for fd, name in descriptors(pid).items() if int(fd.name) > 2)
-    return 0
+        return {name: int(fd.name) for fd, name in descriptors(pid).items() if name in unnamed and int(fd.name) > 2}
+    return {}
 
 
 def without_log_on_its_way(files):
@@ -497,7 +497,7 @@ class Cluster:
             search = pids.get(("search", 0))
             if search:
                 peers = [pid for (role, _), pid in pids.items() if role in ("worker", "proxy")]
-                if socket_pair_count(search) < len(peers) or not all(map(socket_pair_count, peers)):
+                if len(socket_pairs(search)) < len(peers) or not all(map(socket_pairs, peers)):
                     return None
             census = self._census_now()
             return census if self.pids().get(("search", 0)) == search else None

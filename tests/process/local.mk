@@ -1,6 +1,7 @@
 # Programs of the process tests: tests/process/conftest.py builds them with scripts/build.
 PROCESS_TOOLS = \
 	tests/process/big_pages.so \
+	tests/process/busy_cpu.so \
 	tests/process/clock_shift.so \
 	tests/process/cpu_count.so \
 	tests/process/mock_cgroup.so \
@@ -30,6 +31,11 @@ tests_process_big_pages_so_SOURCES = tests/process/big_pages.c
 tests_process_big_pages_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
 tests_process_big_pages_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
 tests_process_big_pages_so_LDADD =
+
+tests_process_busy_cpu_so_SOURCES = tests/process/busy_cpu.c
+tests_process_busy_cpu_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
+tests_process_busy_cpu_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
+tests_process_busy_cpu_so_LDADD =
 
 tests_process_clock_shift_so_SOURCES = tests/process/clock_shift.c
 tests_process_clock_shift_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)

@@ -389,10 +389,14 @@ def check_remote_clients(directory):
         await_primary(start(mesh))
         for node in mesh:
             for port in ("sentinel_port", "primary_port"):
-                assert reply(node, port, "PING").startswith(b"-DENIED")
+                assert re.match(rb"-DENIED .* Set requirepass, or protected-mode no\.", reply(node, port, "PING"))
                 assert reply(node, port, "PING", source="127.0.0.1", host="127.0.0.1") == b"+PONG\r\n"
         for node in mesh:
-            node.redis.config_set("protected-mode", "no")
+            node.redis.config_set("requirepass", "secret")
+        for node in mesh:
+            assert reply(node, "primary_port", "AUTH", "secret") == b"+OK\r\n"
+        for node in mesh:
+            node.client(password="secret").config_set("protected-mode", "no", "requirepass", "")
         for node in mesh:
             assert reply(node, "primary_port", "SET", "k", "v") == b"+OK\r\n"
             assert b"DEBUG command not allowed" in reply(node, "primary_port", "DEBUG", "SLEEP", "0")

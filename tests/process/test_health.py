@@ -284,5 +284,6 @@ def test_a_shard_that_has_lost_its_keys_impairs_the_node(make_cluster):
     slot, _ = node.kill("worker", 1, signal.SIGSEGV)
     node.await_successor(slot)
     assert node.ctl("health").startswith("impaired\nwarning: shard 1 has lost its keys")
+    assert re.search(r"worker +1 .*SIGSEGV", node.ctl("crash", "list"))
     node.ctl("crash", "clear")
     assert node.ctl("health", "--strict") == "ok\n"
