@@ -124,7 +124,7 @@ static void start(struct worker *w)
 	/* Before anything that a proxy has written is looked at. */
 	sandbox_enter(ROLE_WORKER, w->settings.sandbox);
 	log_lock(w);
-	worker_take_over(w);
+	const bool has_lost_part = worker_take_over(w);
 	w->was_started = true;
 	departed_start(w);
 	mem_keep_freed(); /* from here on, the timer returns what is idle */
@@ -135,6 +135,7 @@ static void start(struct worker *w)
 	ready.keys = shardpage_sum(w->page, w->page->keys);
 	ready.bytes = w->page->stats.used_memory;
 	ready.mode = w->go.mode;
+	ready.has_lost_part = has_lost_part;
 	if (control_send(PROCFD_CONTROL, w->generation, CONTROL_READY, &ready, sizeof(ready), NULL,
 			 0, -1) < 0)
 		w->is_stopping = true;

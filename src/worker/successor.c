@@ -174,11 +174,12 @@ static bool runs_part_again(const struct worker *w, const struct request_head *h
 	return false;
 }
 
-/* The request that was running when the predecessor crashed gets its answer. */
-static void answer_open_request(struct worker *w, uint64_t open_link, uint64_t open_position)
+/* The request that was running when the predecessor crashed gets its answer. Returns true if it
+ * was a part of a split write. */
+static bool answer_open_request(struct worker *w, uint64_t open_link, uint64_t open_position)
 {
 	if (open_link == UINT64_MAX)
-		return;
+		return false;
 	for (unsigned i = 0; i < w->links_used; i++) {
 		struct link *l = &w->links[i];
 		if (!l->in_use || !l->is_ready || l->is_broken ||
@@ -186,16 +187,17 @@ static void answer_open_request(struct worker *w, uint64_t open_link, uint64_t o
 			continue;
 		struct request_head head;
 		if (!advance_to(w, l, open_position, &head))
-			return;
+			return false;
 		const bool is_part = is_part_of_split_write(&head);
 		if (is_part && runs_part_again(w, &head))
-			return;
+			return false;
 		log_error("the interrupted request fails with WORKERLOST");
 		w->page->stats.worker_lost_replies++;
 		serve_refuse(w, l, &head, open_position, is_part ? PART_LOST : WORKERLOST);
 		doorbell_kick(w->proxy_bells[l->slot].fd);
-		return;
+		return is_part;
 	}
+	return false;
 }
 
 /* A request that asks for more memory than there is ends its worker by fatal() or by the kernel's
@@ -211,7 +213,7 @@ static bool is_fatal_again(struct shardpage *page, uint64_t open_link, uint64_t 
 	return open_link != UINT64_MAX && page->fatal_deaths >= FATAL_DEATHS_MAX;
 }
 
-void worker_take_over(struct worker *w)
+bool worker_take_over(struct worker *w)
 {
 	struct shardpage *page = w->page;
 	uint64_t open_link = page->magic == SHARDPAGE_MAGIC ? page->open_link : UINT64_MAX;
@@ -254,8 +256,7 @@ void worker_take_over(struct worker *w)
 	w->is_lost = is_fatal_again(page, open_link, open_position) || w->go.skip_open;
 	life_begin(&page->fence);
 	fence_resume(w, was_rolled_back);
-	if (w->is_lost)
-		answer_open_request(w, open_link, open_position);
+	const bool has_lost_part = w->is_lost && answer_open_request(w, open_link, open_position);
 	w->is_lost = false;
 	page->open_link = UINT64_MAX;
 	page->stats.waiters = page->stats.awaited_keys = page->stats.awaited_group_keys = 0;
@@ -264,4 +265,5 @@ void worker_take_over(struct worker *w)
 	if (w->go.died_mono_ns)
 		page->stats.last_start_pause_us =
 			(int64_t)(clock_mono_ns() - w->go.died_mono_ns) / 1000;
+	return has_lost_part;
 }

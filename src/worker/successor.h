@@ -4,6 +4,7 @@
 
 #include "worker.h"
 
-void worker_take_over(struct worker *w);
+/* Returns true if it has given up its part of a split write. */
+bool worker_take_over(struct worker *w);
 
 #endif

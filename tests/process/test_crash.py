@@ -10,6 +10,7 @@ import re
 import signal
 
 import pytest
+import redis
 
 import harness
 from harness import await_event, descriptors, long_or_short, resp
@@ -144,6 +145,46 @@ def test_a_crash_leaves_no_half_of_a_split_write(make_cluster, setting):
                                          "--steps", 0, "--signal", int(signal.SIGSEGV)):
         await_event("the worker crashes", crashes)
     assert call(node, "MGET", near, far) == [str(len(answers) - 1)] * 2 and set(answers) == {"OK"}
+
+
+@contextlib.contextmanager
+def crashing_at(node, shard, function):
+    """The worker gets SIGSEGV when it calls the function."""
+    pid, address = node.pid("worker", shard), node.function_address("worker", shard, function)
+    with harness.step_kill_in_background("--pid", pid, "--at", address, "--steps", 0, "--signal", int(signal.SIGSEGV)):
+        with open(f"/proc/{pid}/mem", "rb", buffering=0) as memory:
+            await_event("the breakpoint is set", lambda: os.pread(memory.fileno(), 1, address) == b"\xcc")
+        yield
+
+
+def test_health_reports_the_part_that_is_lost_after_two_crashes(make_cluster, tmp_path):
+    state = tmp_path / "disk"
+    state.write_text("g")
+    environment = {"LD_PRELOAD": str(harness.TOOLS / "stalled_disk.so"), "BULKHEAD_DISK_STATE": str(state),
+                   "BULKHEAD_FAULTY_DIR": str(tmp_path)}
+    node = make_cluster(shards=2, appendonly="yes", appendfsync="always", shard_timeout_ms=0, environment=environment, **OPTIONS)
+    node.expect_errors(*CRASH, "WAL of shard", "is LOST")
+    near, (far, unsynced) = node.keys_on(0, 1)[0], node.keys_on(1, 2)
+
+    def written_files():
+        return sum(b"an unsynced value" in path.read_bytes() for path in node.directory.glob("**/shard-1/*.log"))
+
+    def losses():
+        return [str(c) for c in node.status()["conditions"] if c["condition"] == "data_lost"]
+    with connection(node.port) as link, connection(node.port) as other, contextlib.ExitStack() as second_crash:
+        with stalled_syncs(node):  # so the first successor waits before it runs the part
+            other.send_command("SET", unsynced, "an unsynced value")
+            await_event("the sync stalls", written_files)
+            with crashing_at(node, 1, "run_mset"):
+                link.send_command("MSET", near, 1, far, 1)
+            await_event("the successor copies it to a new file", lambda: written_files() == 2)
+            second_crash.enter_context(crashing_at(node, 1, "run_mset"))
+        with pytest.raises(redis.ResponseError, match="crashed twice"):
+            link.read_response()
+    assert "lost its part of a cross-shard write" in await_event("health reports it", losses)[0]
+    assert call(node, "MGET", near, far) == ["1", None]
+    node.ctl("crash", "clear")
+    assert losses() == []
 
 
 def test_a_successor_does_not_wait_for_the_core_dump(make_cluster):

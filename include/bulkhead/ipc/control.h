@@ -173,7 +173,8 @@ struct control_go {
 };
 struct control_ready {
 	uint64_t keys, bytes;
-	uint32_t mode, pad; /* workers: how it has started, enum start_mode */
+	uint32_t mode; /* workers: how it has started, enum start_mode */
+	uint32_t has_lost_part; /* of a split write, which has crashed two predecessors */
 };
 enum heartbeat_state {
 	HEARTBEAT_OK,

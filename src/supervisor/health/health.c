@@ -247,11 +247,17 @@ static void check_clients(const struct supervisor *sup, struct health *h)
 
 static void check_losses(struct health *h)
 {
-	const struct shard_loss loss = crashes_last_loss();
+	const struct shard_loss loss = crashes_last_loss(LOSS_OF_KEYS),
+				part = crashes_last_loss(LOSS_OF_PART);
 
 	if (loss.count != 0 && clock_mono_ms() - loss.mono_ms < REPORTED_MS)
 		add(h, HEALTH_DATA_LOST, amount(loss.count, "so far").text,
 		    "shard %u has lost its keys in a crash, because it has no WAL", loss.shard);
+	if (part.count != 0 && clock_mono_ms() - part.mono_ms < REPORTED_MS)
+		add(h, HEALTH_DATA_LOST, amount(part.count, "so far").text,
+		    "shard %u has lost its part of a cross-shard write, which crashed it twice; see "
+		    "bulkheadctl crash list",
+		    part.shard);
 }
 
 static void check_oom_kills(struct health *h)

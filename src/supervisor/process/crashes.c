@@ -518,21 +518,21 @@ bool crashes_show(const struct supervisor *sup, uint64_t id, struct buf *out)
 	return true;
 }
 
-static struct shard_loss last_loss;
+static struct shard_loss last_loss[LOSS_KINDS];
 
-void crashes_note_loss(uint32_t shard)
+void crashes_note_loss(enum loss_kind kind, uint32_t shard)
 {
-	last_loss = (struct shard_loss){ last_loss.count + 1, shard, clock_mono_ms() };
+	last_loss[kind] = (struct shard_loss){ last_loss[kind].count + 1, shard, clock_mono_ms() };
 }
 
-struct shard_loss crashes_last_loss(void)
+struct shard_loss crashes_last_loss(enum loss_kind kind)
 {
-	return last_loss;
+	return last_loss[kind];
 }
 
 void crashes_clear(struct supervisor *sup)
 {
-	last_loss.count = 0;
+	memset(last_loss, 0, sizeof(last_loss));
 	sup->crashes->first_id = sup->crashes->next_id;
 }
 

@@ -44,15 +44,18 @@ void crashes_open(struct supervisor *sup);
  * request that has crashed twice goes into quarantine. */
 void crashes_add(struct supervisor *sup, const struct crash *crash);
 
-/* The last shard that has started without its data, until crashes_clear(). */
+/* A shard has started without its data, or has given up its part of a split write. */
+enum loss_kind { LOSS_OF_KEYS, LOSS_OF_PART, LOSS_KINDS };
+
+/* The last of one kind, until crashes_clear(). */
 struct shard_loss {
 	uint32_t count; /* 0: there is none */
 	uint32_t shard;
 	uint64_t mono_ms;
 };
 
-void crashes_note_loss(uint32_t shard);
-struct shard_loss crashes_last_loss(void);
+void crashes_note_loss(enum loss_kind kind, uint32_t shard);
+struct shard_loss crashes_last_loss(enum loss_kind kind);
 
 /* Sends gossip the requests that have lately crashed a worker of this node. */
 void crashes_tell_peers(struct supervisor *sup);
