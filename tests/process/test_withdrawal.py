@@ -1,7 +1,7 @@
 """A former primary catches up although its successor has no memory to merge the unsent writes."""
 import pytest
 
-from harness import await_event
+from harness import IS_LONG, await_event
 from test_export_memory import measure
 from test_failover import call, primary_of
 from test_history import Failover, confirm, converged, files, replay, run, saved, values
@@ -51,6 +51,35 @@ def test_the_writes_are_saved_and_the_partition_is_replaced(make_mesh, case, opt
     run(f.old, ("RPUSH", "{q}other", "later"))
     confirm(f.old, 1)
     assert values(converged(f.mesh, f.old))["{q}other"] == [b"job", b"later"]
+
+
+def push_too_much(make_mesh, has_list):
+    """The queue does not fit twice, and shares a transaction with a small partition."""
+    f = Failover(make_mesh, *[FILL["list"]] * JOBS, shards=(4, 4), peer_backlog_size="2mb", auto_aof_rewrite_percentage=0)
+    f.old.ctl("checkpoint")
+    run(f.old, [("RPUSH", "{q}", "job"), ("INCR", "jobs")], *[FILL["list"]] * 200)
+    if not has_list:
+        f.old.ctl("checkpoint")
+    measure(f.new, 64 << 20)
+    f.mesh.heal()
+    await_event("the merge pauses", lambda: "is paused" in f.new.log(), every=0.05)
+    return f
+
+
+if IS_LONG:
+    def test_no_part_is_merged_while_another_lacks_memory(make_mesh):
+        f = push_too_much(make_mesh, has_list=True)
+        await_event("it has withdrawn its writes", lambda: "has withdrawn" in f.old.log(), every=0.05)
+        measure(f.new, 512 << 20)
+        data = values(f.heal())
+        assert (list(data), len(data["{q}"])) == (["{q}"], JOBS)
+        assert sorted(saved(f.new)[0]) == ["INCRBY jobs 1", "RPUSH {q} job"]
+
+    def test_more_memory_ends_the_pause_of_writes_that_are_not_listed(make_mesh):
+        f = push_too_much(make_mesh, has_list=False)
+        measure(f.new, 512 << 20)
+        data = values(f.heal())
+        assert (data["jobs"], len(data["{q}"])) == (b"1", JOBS + 201)
 
 
 def test_the_primary_does_not_load_a_queue_that_it_has_removed(make_mesh):

@@ -6,8 +6,9 @@
  * all partitions are held until the last has arrived, and judged once more just before they are
  * fed. A sole primary holds its clients from that ruling until the workers have merged, so no
  * conflict arises between the parts of a transaction, and no reader sees some of them. If the
- * states are too large for that, they are fed as they come. Each worker checks its ruling again as
- * it merges. If it refuses, the partition is still late, and is fetched and judged again.
+ * states are too large for that, they are fed in several releases, and a transaction that two of
+ * these would divide is rejected first (ADR 192). Each worker checks its ruling again as it merges.
+ * If it refuses, the partition is still late, and is fetched and judged again.
  *
  * If the list may be incomplete, the states are first fed for a survey, in which no worker merges.
  * If that finds strays (crdt/history.h), all unsent writes are merged or all are saved.
@@ -33,6 +34,7 @@
 #include "sync/late/transactions.h"
 #include "sync/late/withdraw.h"
 #include "sync/repair.h"
+#include "sync/spool.h"
 #include "sync/whole/parts.h"
 #include "transport/channel.h"
 #include "util/events.h"
@@ -336,6 +338,13 @@ static bool make_text(struct mesh *m)
 		   c->extent != UNSENT_ALL
 			   ? "they are in doubt, since its WAL does not name all their keys"
 			   : "they may conflict with later writes");
+	if (c->list.divided != 0)
+		events_log(
+			m, true,
+			"%u of them are also applied in part, since their partitions could not merge together; "
+			"check them before a replay",
+			c->list.divided);
+	c->list.divided = 0;
 	return true;
 }
 
@@ -370,6 +379,8 @@ void mesh_unsent_saved(struct mesh *m, uint64_t number)
 static void feed_states(struct mesh *m)
 {
 	struct late *c = &m->late;
+	if (c->stray_rule != STRAYS_SURVEY)
+		transactions_note_fed(&c->list, &c->held);
 	PARTSET_EACH (p, &c->held) {
 		struct wire in = wire_of(slice_of_buf(&c->state[p]));
 		struct vector v;
@@ -391,15 +402,39 @@ static void feed_states(struct mesh *m)
 	c->fed_us = c->holds_us != 0 ? m->now.mono_us : 0;
 }
 
+/* Returns the partitions that have a part of a transaction on several, as far as can be told. */
+static const struct partset *find_spanned(const struct late *c)
+{
+	return c->stray_rule == STRAYS_ACCEPT ? &c->open : &c->list.spanned;
+}
+
+/* Between two releases, a client's write could reject what the first has merged. */
+static void reject_divided(struct mesh *m)
+{
+	struct late *c = &m->late;
+	struct partset later = { 0 };
+	PARTSET_EACH (p, &c->list.spanned) {
+		if (late_awaits_state(m, c->link, p) && !spool_blocks(m, p))
+			partset_add(&later, p);
+	}
+	if (partset_is_empty(&later))
+		return;
+	transactions_reject_between(&c->list, &c->held, &later, &c->outdated);
+	(void)withdraw_review(m); /* after a merge, the peer could not supply further pages */
+}
+
 /* Returns true once no client can write before the states are merged. A slow command must not keep
- * them out for good, nor the other clients waiting. */
+ * the other clients waiting, so the hold is given up. If that could divide a transaction, it is
+ * tried again later. */
 static bool hold_clients(struct mesh *m)
 {
 	struct late *c = &m->late;
 	if (!has_sole_primary(m) || partset_is_empty(&m->primary.writable) ||
 	    partset_count(&c->held) < 2 || c->stray_rule == STRAYS_SURVEY)
 		return true;
-	if (c->holds_us == 0 || c->fed_us != 0) {
+	if (c->holds_us == 0 && c->unheld_us != 0 && elapsed_us(m, c->unheld_us) < HANDOVER_US)
+		return false;
+	if (c->holds_us == 0) {
 		set_hold(m, m->now.mono_us);
 		c->is_drained = false;
 	}
@@ -407,8 +442,14 @@ static bool hold_clients(struct mesh *m)
 		return true;
 	wake_in(m, BATCH_US); /* the proxies cannot wake gossip */
 	c->is_drained =
-		(m->routing.is_current && m->primary.host.drained_version == m->routing.version) ||
-		elapsed_us(m, c->holds_us) > HANDOVER_US;
+		m->routing.is_current && m->primary.host.drained_version == m->routing.version;
+	if (!c->is_drained && elapsed_us(m, c->holds_us) > HANDOVER_US) {
+		c->is_drained = partset_is_empty(find_spanned(c));
+		if (!c->is_drained) {
+			c->unheld_us = m->now.mono_us;
+			set_hold(m, 0);
+		}
+	}
 	if (c->is_drained)
 		partset_join(&c->outdated, &c->held);
 	return c->is_drained;
@@ -423,8 +464,9 @@ static void review_hold(struct mesh *m)
 		m->channel[i].wants_poll |= !has_merged;
 		have_merged &= has_merged;
 	}
+	const bool may_lapse = c->fed_us == 0 || partset_is_empty(find_spanned(c));
 	if (c->holds_us != 0 && (have_merged || c->stage == LATE_SAVING ||
-				 elapsed_us(m, c->holds_us) > 2 * HANDOVER_US))
+				 (may_lapse && elapsed_us(m, c->holds_us) > 2 * HANDOVER_US)))
 		set_hold(m, 0);
 }
 
@@ -438,8 +480,12 @@ static bool should_release(const struct mesh *m)
 		return true;
 	/* A partition with a rejected write may yet be withdrawn, which rejects more. */
 	const bool is_long = c->list.encoded.len > HELD_LIST_BYTES_MAX && m->causal == NULL;
-	PARTSET_EACH (p, is_long ? &c->list.rejected : &c->open) {
-		if (late_awaits_state(m, c->link, p) && !partset_has(&m->paused, p))
+	struct partset awaited = is_long ? c->list.rejected : c->open;
+	partset_join(&awaited, find_spanned(c));
+	PARTSET_EACH (p, &awaited) {
+		const bool is_shared = partset_has(find_spanned(c), p);
+		if (late_awaits_state(m, c->link, p) &&
+		    (!partset_has(&m->paused, p) || (is_shared && withdraw_is_patient(m, p))))
 			return false;
 	}
 	return true;
@@ -471,6 +517,7 @@ static bool review(struct mesh *m)
 		    !vector_is_late(stored_get(&c->link->report.latest[p]),
 				    stored_get(&m->partition[p].applied))) {
 			partset_remove(&c->open, p);
+			transactions_note_merged(&c->list, p);
 			parts_assume(m, p, p + 1);
 		} else if (!terms_apply(m) || !may_judge(m, c->link, p)) {
 			return false;
@@ -485,6 +532,8 @@ static void judge(struct mesh *m)
 	if (!partset_is_empty(&c->judging))
 		return;
 	review_stray_rule(c);
+	if (c->is_releasing && c->stray_rule != STRAYS_SURVEY)
+		reject_divided(m);
 	/* A merged write would seem to conflict with itself. */
 	PARTSET_EACH (p, &c->outdated) {
 		if (!partset_has(&c->open, p) || !terms_is_peer_late(m, c->link, p))
@@ -524,7 +573,8 @@ void late_step(struct mesh *m, bool is_tick)
 		end_case(m);
 	if (c->link == NULL && is_tick && terms_apply(m))
 		begin_case(m);
-	if (c->stage == LATE_FETCHING && (withdraw_review(m) || should_release(m))) {
+	if (c->stage == LATE_FETCHING && c->fed_us == 0 &&
+	    (withdraw_review(m) || should_release(m))) {
 		c->stage = LATE_JUDGING;
 		c->is_releasing = true;
 	}

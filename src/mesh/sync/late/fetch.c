@@ -16,6 +16,13 @@ bool late_awaits_state(const struct mesh *m, const struct peer_link *l, unsigned
 	       !late_is_surveyed(c, p) && terms_is_peer_late(m, l, p);
 }
 
+bool late_needs_one_transaction(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	const struct late *c = &m->late;
+	return late_awaits_state(m, l, p) && c->extent != UNSENT_TRUSTED &&
+	       (c->extent != UNSENT_ALL || partset_has(&c->list.rejected, p));
+}
+
 bool late_takes_state(struct mesh *m, struct peer_link *l, const struct vector *v,
 		      struct buf *state)
 {

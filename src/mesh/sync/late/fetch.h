@@ -7,6 +7,8 @@
 bool late_is_surveyed(const struct late *c, unsigned p);
 /* Returns true if repair is to fetch the peer's state, although it is late. */
 bool late_awaits_state(const struct mesh *m, const struct peer_link *l, unsigned p);
+/* Returns true if that state cannot be merged in place (crdt/history/ruling.c). */
+bool late_needs_one_transaction(const struct mesh *m, const struct peer_link *l, unsigned p);
 /* For each state that is about to be fed. Returns true if it has kept or dropped it instead. May
  * take over the memory of `state`. */
 bool late_takes_state(struct mesh *m, struct peer_link *l, const struct vector *v,

@@ -21,6 +21,7 @@ struct listed_write {
 	uint32_t transaction;
 	uint32_t key; /* the place of its key's first write in `by_key` */
 	uint8_t partition, flags;
+	bool was_accepted; /* when its partition was last fed */
 };
 
 struct listed_transaction {
@@ -94,6 +95,11 @@ static void index_transactions(struct unsent_list *list)
 			list->transaction[list->transactions++].first = i;
 		w->transaction = list->transactions - 1;
 		list->transaction[w->transaction].end = i + 1;
+		if (i > 0 && w->transaction == w[-1].transaction &&
+		    w->partition != w[-1].partition) {
+			partset_add(&list->spanned, w[-1].partition);
+			partset_add(&list->spanned, w->partition);
+		}
 	}
 	for (uint32_t i = 0; i < list->transactions; i++)
 		find_moves(list, &list->transaction[i]);
@@ -210,6 +216,50 @@ void transactions_reject_partition(struct unsent_list *list, unsigned partition,
 	}
 }
 
+static bool has_merged_part(const struct unsent_list *list, const struct listed_transaction *t)
+{
+	for (const struct listed_write *w = &list->write[t->first]; w < &list->write[t->end]; w++) {
+		if (w->was_accepted && partset_has(&list->merged, w->partition))
+			return true;
+	}
+	return false;
+}
+
+void transactions_reject_between(struct unsent_list *list, const struct partset *some,
+				 const struct partset *others, struct partset *changed)
+{
+	for (uint32_t i = 0; i < list->transactions; i++) {
+		const struct listed_transaction *t = &list->transaction[i];
+		bool writes_some = false, writes_others = false;
+		for (uint32_t at = t->first; at < t->end; at++) {
+			writes_some |= partset_has(some, list->write[at].partition);
+			writes_others |= partset_has(others, list->write[at].partition);
+		}
+		if (writes_some && writes_others && !has_merged_part(list, t))
+			transactions_reject(list, i, changed);
+	}
+}
+
+void transactions_note_fed(struct unsent_list *list, const struct partset *partitions)
+{
+	for (uint32_t i = 0; i < list->writes; i++) {
+		struct listed_write *w = &list->write[i];
+		if (partset_has(partitions, w->partition))
+			w->was_accepted = !list->transaction[w->transaction].is_rejected;
+	}
+}
+
+/* A merge from disk is not fed. */
+void transactions_note_merged(struct unsent_list *list, unsigned partition)
+{
+	partset_add(&list->merged, partition);
+	for (uint32_t i = 0; i < list->writes && partset_has(&list->spanned, partition); i++) {
+		struct listed_write *w = &list->write[i];
+		if (w->partition == partition)
+			w->was_accepted |= !list->transaction[w->transaction].is_rejected;
+	}
+}
+
 void transactions_put_writes(const struct unsent_list *list, struct buf *const out[BH_PARTITIONS])
 {
 	for (uint32_t i = 0; i < list->writes; i++) {
@@ -294,6 +344,7 @@ uint64_t transactions_put_commands(struct unsent_list *list, bool has_pages, str
 			w = decode(list, at);
 			put_commands(&text, &w);
 		}
+		list->divided += t->is_rejected && !t->is_saved && has_merged_part(list, t);
 		t->is_saved = t->is_rejected;
 		end_transaction(&text);
 	}

@@ -19,6 +19,12 @@ void transactions_reject(struct unsent_list *list, uint64_t number, struct parts
 /* The same for each transaction that wrote the partition. */
 void transactions_reject_partition(struct unsent_list *list, unsigned partition,
 				   struct partset *changed);
+/* The same for each that wrote both sets, unless a part of it has been merged. */
+void transactions_reject_between(struct unsent_list *list, const struct partset *some,
+				 const struct partset *others, struct partset *changed);
+/* These partitions go to their workers, with the present verdicts. */
+void transactions_note_fed(struct unsent_list *list, const struct partset *partitions);
+void transactions_note_merged(struct unsent_list *list, unsigned partition);
 /* Appends each write to `out` of its partition, unless that is NULL. The sequence is the number of
  * its transaction, and the commands are left out. */
 void transactions_put_writes(const struct unsent_list *list, struct buf *const out[BH_PARTITIONS]);

@@ -63,6 +63,11 @@ void withdraw_request(struct mesh *m, unsigned p)
 		   c->link->peer->node_id, p);
 }
 
+bool withdraw_is_patient(const struct mesh *m, unsigned p)
+{
+	return m->partition[p].repair.backoff_us <= PATIENCE_US;
+}
+
 bool withdraw_review(struct mesh *m)
 {
 	struct late *c = &m->late;
@@ -72,7 +77,7 @@ bool withdraw_review(struct mesh *m)
 		if ((r->refusal == REFUSAL_MEMORY || r->refusal == REFUSAL_TOO_LARGE) &&
 		    r->stage == REPAIR_NONE && !partset_has(&c->held, p) &&
 		    terms_is_peer_late(m, c->link, p) &&
-		    (r->backoff_us > PATIENCE_US || partset_has(&c->list.rejected, p)))
+		    (!withdraw_is_patient(m, p) || partset_has(&c->list.rejected, p)))
 			withdraw_request(m, p);
 		has_news |= partset_has(&c->withdrawn, p) && !partset_has(&c->told, p);
 		is_last &= partset_has(&c->withdrawn, p) || partset_has(&m->paused, p);

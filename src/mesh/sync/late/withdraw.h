@@ -7,6 +7,8 @@
 
 /* Rejects all of the partition's transactions, unless the list may lack some. */
 void withdraw_request(struct mesh *m, unsigned p);
+/* Returns true while the partition's pause may be a short one. */
+bool withdraw_is_patient(const struct mesh *m, unsigned p);
 /* Does so for each partition whose merge is refused for its size. Returns true if the peer is to be
  * told, once the rejected transactions are durable. */
 bool withdraw_review(struct mesh *m);
