@@ -151,6 +151,9 @@ EXTRA_DIST += \
 	docs/adr/0161-one-table-of-operations.md \
 	docs/adr/0170-query-extras-cost-nothing-unless-used.md \
 	docs/adr/0187-a-term-orders-definitions.md \
+	docs/adr/0190-a-torn-replica-closes-the-partitions-that-lack-a-part.md \
+	docs/adr/0191-the-member-table-says-that-a-replica-is-torn.md \
+	docs/adr/0192-one-hold-covers-all-parts-of-an-unsent-transaction.md \
 	docs/adr/0162-eviction-aims-at-an-allowance.md \
 	docs/adr/0163-an-index-that-lags-holds-its-own-writers.md \
 	docs/adr/0164-the-kernel-marks-a-dead-worker.md \

@@ -572,6 +572,7 @@ EXTRA_DIST += \
 	tests/model/block.pml \
 	tests/model/yield.pml \
 	tests/model/history.pml \
+	tests/model/torn.pml \
 	tests/model/whole.pml \
 	tests/model/hold.pml \
 	tests/model/log.pml \

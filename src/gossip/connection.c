@@ -29,10 +29,12 @@ struct connection *connection_add(struct gossip *g, enum connection_state state,
 
 void connection_close(struct gossip *g, struct connection *c, const char *cause)
 {
-	if (c->stream != NULL)
+	if (c->stream != NULL) {
 		mesh_close(g->mesh, c->stream, cause);
-	else if (cause != NULL)
+		publish_closed(g); /* the peer's last writes have been fed */
+	} else if (cause != NULL) {
 		mesh_reject(g->mesh, c->address, cause);
+	}
 	tls_session_destroy(c->tls);
 	if (c->fd >= 0)
 		close(c->fd);

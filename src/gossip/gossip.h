@@ -151,6 +151,8 @@ bool publish_has_new_acks(const struct gossip *g);
 void publish_acks(struct gossip *g);
 void publish_routes(struct gossip *g);
 void publish_catch_up(struct gossip *g);
+/* Before any output goes to a worker. */
+void publish_closed(struct gossip *g);
 void publish_barrier(struct gossip *g);
 /* Returns what the previous gossip process has left in the page. */
 struct mesh_commit published_commit(const struct gossip *g);

@@ -156,6 +156,7 @@ static uint64_t step(struct gossip *g)
 		publish_status(g); /* INFO and ROLE combine the two */
 		publish_routes(g);
 	}
+	publish_closed(g);
 	publish_commit(g);
 	publish_lease(g);
 	list_each_safe (it, &g->connections) {

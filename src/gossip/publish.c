@@ -2,6 +2,7 @@
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/mesh/barrier.h"
 #include "bulkhead/mesh/clock_check.h"
+#include "bulkhead/mesh/torn.h"
 #include "bulkhead/mesh/unsent.h"
 #include "bulkhead/mesh/user_sources.h"
 #include "gossip.h"
@@ -82,6 +83,28 @@ void publish_routes(struct gossip *g)
 	g->page->routes[(g->page->routes_version + 1) & 1] = *routes;
 	flip(&g->page->routes_version);
 	for (unsigned i = 0; i < g->proxies; i++)
+		doorbell_kick(g->proxy_bells[i]);
+}
+
+/* tests/model/torn.pml */
+void publish_closed(struct gossip *g)
+{
+	struct gossip_closed *words = &g->page->closed;
+	const struct partset before = gossippage_closed(g->page);
+	const struct partset closed = mesh_closed_partitions(g->mesh);
+	const bool opens = !partset_includes(&closed, &before), is_any = !partset_is_empty(&closed);
+	if (partset_equals(&closed, &before) && is_any == (words->since_ms != 0))
+		return;
+	if (opens)
+		words->changed_key = bakery_bound(g->proxypages, g->proxies);
+	for (unsigned i = 0; i < PARTSET_WORDS; i++)
+		words->word[i] = closed.word[i];
+	flip(&words->version);
+	if (!partset_includes(&before, &closed))
+		words->changed_key = bakery_bound(g->proxypages, g->proxies);
+	if (is_any != (words->since_ms != 0))
+		words->since_ms = is_any ? g->now.mono_us / 1000 : 0;
+	for (unsigned i = 0; i < g->proxies && opens; i++)
 		doorbell_kick(g->proxy_bells[i]);
 }
 

@@ -21,6 +21,7 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/routes.h \
 	include/bulkhead/mesh/trim.h \
 	include/bulkhead/mesh/table.h \
+	include/bulkhead/mesh/torn.h \
 	include/bulkhead/mesh/unsent.h \
 	include/bulkhead/mesh/user_sources.h \
 	include/bulkhead/mesh/table_file.h \
@@ -227,6 +228,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/transfer.h \
 	src/mesh/sync/whole/group.c \
 	src/mesh/sync/whole/group.h \
+	src/mesh/sync/whole/loose.c \
+	src/mesh/sync/whole/loose.h \
 	src/mesh/sync/whole/parts.c \
 	src/mesh/sync/whole/parts.h \
 	src/mesh/transport/channel.c \

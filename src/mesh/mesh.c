@@ -50,6 +50,7 @@
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
 #include "sync/whole/group.h"
+#include "sync/whole/loose.h"
 #include "transport/connection.h"
 #include "transport/durable.h"
 #include "transport/flow.h"
@@ -95,6 +96,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	mesh_configure(m, options);
 	causal_create(m, config);
 	members_open(m, config->membership);
+	loose_open(m);
 	vetting_init(m);
 	consensus_open(m, config);
 	catch_up_init(m, config->catch_up);
@@ -124,6 +126,7 @@ void mesh_destroy(struct mesh *m)
 		stored_free(&m->release[p].vector);
 		stored_free(&m->partition[p].repair.goal);
 		stored_free(&m->partition[p].repair.refused);
+		buf_free(&m->partition[p].repair.reference);
 	}
 	audit_free(m);
 	spool_free(&m->spool);

@@ -31,6 +31,7 @@
 #include "pubsub/message_order.h"
 #include "pubsub/pubsub.h"
 #include "redirect/strong.h"
+#include "redirect/torn.h"
 #include "reply/reply.h"
 #include "routing/batch.h"
 #include "routing/group.h"
@@ -305,6 +306,7 @@ static bool read_directly(struct client *c, const struct command *cmd, uint32_t 
 	r->needs_sync = mode.holds_replies && !needs_majority;
 	const uint64_t leadership = needs_majority ? gossippage_leadership(proxy.gossip) : 0;
 	bool is_answered = build_reply(r, c->db, kind, &a) &&
+			   (r->count == 1 || torn_is_unchanged()) &&
 			   (!needs_majority || strong_confirms_read(c, r->shards, leadership));
 	if (a.out->len > ANSWER_SHORT_BYTES) {
 		long_replies.bytes += a.out->len;

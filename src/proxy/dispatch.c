@@ -32,6 +32,7 @@
 #include "redirect/primary.h"
 #include "redirect/redirect.h"
 #include "redirect/strong.h"
+#include "redirect/torn.h"
 #include "reply/reply.h"
 #include "report/hotkeys.h"
 #include "routing/admit.h"
@@ -573,6 +574,27 @@ static enum dispatch_result await_peers(struct client *c, const struct call *cal
 	return reject_loading(c, call, error);
 }
 
+static void add_read(const struct command *cmd, uint32_t argc, const struct arg *argv, void *read)
+{
+	footprint_add_read(read, cmd, argc, argv);
+}
+
+/* On a replica that has only a part of a transaction. */
+__attribute__((noinline)) static enum dispatch_result await_parts(struct client *c,
+								  const struct call *call,
+								  const struct partset *closed)
+{
+	struct footprint read = { 0 };
+	each_command(&(struct parsed){ c, call->cmd, call->argc, call->argv }, add_read, &read);
+	const struct partset lacking = partset_common(read.partitions, closed);
+	if (partset_is_empty(&lacking))
+		return DISPATCH_NEXT;
+	if (gossippage_refuses_reads(proxy.gossip, proxy.mono_ms))
+		return reject_with(c, call->cmd, ERR_TORN);
+	c->waits_for = 0; /* any shard's list is tried by the cron */
+	return DISPATCH_PARK;
+}
+
 /* Checks that this node has the data and may serve it. Refusals apply in MULTI too, but the waits
  * that admit() asks for are left to schedule(). */
 static enum dispatch_result check_node(struct client *c, struct call *call)
@@ -592,6 +614,12 @@ static enum dispatch_result check_node(struct client *c, struct call *call)
 			return await_peers(c, call, gated_ms, ERR_CATCHING_UP);
 		if (syncing_ms != 0 && needs_peers(c, cmd, call->argc, call->argv))
 			return await_peers(c, call, syncing_ms, ERR_SYNCING);
+	}
+	const struct partset *closed = proxy.has_primary ? torn_look() : NULL;
+	if (closed != NULL) {
+		const enum dispatch_result r = await_parts(c, call, closed);
+		if (r != DISPATCH_NEXT)
+			return r;
 	}
 	if (proxy.may_redirect || primary_may_hold()) {
 		const enum dispatch_result r = check_owner(c, cmd, call->argc, call->argv);

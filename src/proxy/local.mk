@@ -159,6 +159,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/redirect/redirect.h \
 	src/proxy/redirect/strong.c \
 	src/proxy/redirect/strong.h \
+	src/proxy/redirect/torn.c \
+	src/proxy/redirect/torn.h \
 	src/proxy/reply/loan.c \
 	src/proxy/reply/loan.h \
 	src/proxy/reply/merge.c \

@@ -77,6 +77,7 @@
 #include "receive.h"
 #include "redirect/primary.h"
 #include "redirect/redirect.h"
+#include "redirect/torn.h"
 #include "reply/loan.h"
 #include "report/figures.h"
 #include "routing/again.h"
@@ -418,7 +419,7 @@ static void turn(void)
 		client_resume_parked(WAIT_FOR_SLAB);
 		(void)slab_was_given(); /* what a vain attempt gave back is no news */
 	}
-	if (proxy.gossip != NULL && primary_step())
+	if (proxy.gossip != NULL && (primary_step() || torn_step()))
 		client_parked_cron();
 	if (proxy.settings.sentinel_port != 0)
 		events_step();

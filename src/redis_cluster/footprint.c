@@ -56,6 +56,20 @@ void footprint_add(struct footprint *f, const struct command *cmd, uint32_t argc
 	}
 }
 
+void footprint_add_read(struct footprint *f, const struct command *cmd, uint32_t argc,
+			const struct arg *argv)
+{
+	struct footprint own = { 0 };
+	if (!(cmd->flags & (CMD_READONLY | CMD_SCRIPT)) || (cmd->flags & CMD_LOADING) ||
+	    ((cmd->flags & CMD_INTERNAL) && cmd->id != COMMAND_shard_search_cut))
+		return;
+	if (!(cmd->flags & CMD_SCRIPT) && cmd->where != RUN_PROXY)
+		footprint_add(&own, cmd, argc, argv);
+	if (partset_is_empty(&own.partitions))
+		own.partitions = partset_all();
+	partset_join(&f->partitions, &own.partitions);
+}
+
 static bool is_served_by(const struct footprint *f, const struct route_node *node)
 {
 	return node->is_up && partset_includes(&node->serves, &f->partitions);

@@ -283,7 +283,7 @@ def await_equal(nodes, seconds=60.0, is_stale=False):
         try:
             views = [contents(node.port, is_stale) for node in nodes]
             different = differences(views)
-        except redis.ResponseError as error:  # a merge changed a key between two reads
+        except (redis.ResponseError, redis.BusyLoadingError) as error:  # a merge changed a key between two reads, or is under way
             different = {"error": error}
         if not different:
             return views[0]

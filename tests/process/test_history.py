@@ -560,6 +560,62 @@ def test_a_replica_shows_no_part_of_a_transaction(make_mesh):
                 assert len(found) == 1
 
 
+def read(node, *words):
+    try:
+        return call(node, *words)
+    except redis.BusyLoadingError:
+        return "LOADING"
+
+
+def test_a_torn_replica_hides_the_part_and_does_not_lead_after_a_restart(make_mesh):
+    mesh = make_mesh([2, 2], writers="primary", appendfsync="always", consistency_wait=1, worker_stall_ms=600000)
+    primary = primary_of(mesh)
+    replica, = (node for node in mesh if node is not primary)
+    near, far = primary.keys_on(0, 1)[0], primary.keys_on(1, 1)[0]
+    run(primary, ("SET", near, 0), ("SET", far, 0))
+    confirm(primary, 1)
+    os.kill(replica.pid("worker", 1), signal.SIGSTOP)
+    run(primary, ("MSET", near, 1, far, 1))
+    await_event("the replica gives up waiting", lambda: read(replica, "GET", near) == "1", every=0.05)
+    for words in ("GET", far), ("MGET", near, far), ("EVAL", "return redis.call('GET', ARGV[1])", 0, far), ("DBSIZE",), ("FT.SEARCH", "i", "*"):
+        assert read(replica, *words) == "LOADING", words
+    await_event("health reports it", lambda: "catching_up" in conditions(replica), every=0.05)
+    replica.crash()
+    primary.crash()
+    replica.start()
+    await_event("it knows that it is torn", lambda: "half of a transaction" in replica.cluster_status().get("primary", {}).get("obstacle", ""), every=0.05)
+    assert read(replica, "MGET", near, far) == "LOADING"
+    primary.start()
+    await_event("it has the rest", lambda: read(replica, "MGET", near, far) == ["1", "1"], every=0.05)
+
+
+def test_a_search_on_a_replica_shows_no_part_of_a_transaction(make_mesh):
+    mesh = make_mesh([2, 2], writers="primary")
+    primary = primary_of(mesh)
+    replica, = (node for node in mesh if node is not primary)
+    run(primary, ("FT.CREATE", "i", "PREFIX", 1, "k", "SCHEMA", "round", "NUMERIC"))
+    confirm(primary, 1)
+    with connection(replica.port) as reader:
+        for round_ in range(30):
+            run(primary, [("HSET", f"k{i}", "round", round_) for i in range(8)])  # on all shards
+            while (found := ask(reader, "FT.SEARCH", "i", f"@round:[{round_} {round_}]", "LIMIT", 0, 0)) != [8]:
+                assert found == [0]
+
+
+def test_a_long_list_of_unsent_transactions_is_not_merged_in_parts(make_mesh):
+    """A write between two merges would reject transactions of which the first has applied a part."""
+    count, f = 1500, Failover(make_mesh)
+    pipeline = f.old.redis.pipeline(transaction=False)
+    for i in range(count):
+        pipeline.mset({f"a{i}": "x" * 1500, f"b{i}": "unsent"})
+    pipeline.execute()
+    f.mesh.heal()
+    with connection(f.new.port) as link:
+        await_event("the first partition is merged", lambda: ask(link, "DBSIZE") > 1, every=0.001)
+        assert ask(link, "MSET", *(word for i in range(count) for word in (f"b{i}", "later"))) == "OK"
+    assert (len(f.heal()), len(saved(f.new))) == (2 * count, 0)
+
+
 def test_a_transaction_stays_whole_if_a_shard_steps_down_late(make_mesh):
     keys = [f"k{i}" for i in range(8)]  # on all shards
     f = Failover(make_mesh, ("MSET", *(word for key in keys for word in (key, 0))))

@@ -1,18 +1,20 @@
 /* `writers = primary`: no replica shows half of a transaction, or leads with it. */
 #include "bulkhead/base/mem.h"
+#include "bulkhead/mesh/torn.h"
 #include "../unit/test_child.h"
 #include "primary.h"
 #include "suite.h"
 
-enum { LOOK_US = 100, SMALL_BACKLOG_BYTES = 16 << 10 };
+enum { LOOK_US = 100, SMALL_BACKLOG_BYTES = 16 << 10, SMALL_PIECE_BYTES = 256 };
 
 static struct node *primary, *replica;
 static unsigned far_tag;  /* on another shard than tag 0, on every node */
 static unsigned observed; /* transactions before this write are on the replica */
 
-static void start(unsigned nodes, uint64_t backlog_bytes)
+static void start_with_pieces(unsigned nodes, uint64_t backlog_bytes, uint64_t piece_bytes)
 {
 	sim_init(1, nodes);
+	sim.piece_bytes = piece_bytes;
 	sim.tags = TAGS_MAX;
 	EACH_NODE (n) {
 		n->shards = 2 + n->index % 2;
@@ -34,6 +36,11 @@ static void start(unsigned nodes, uint64_t backlog_bytes)
 		if (is_far)
 			return;
 	}
+}
+
+static void start(unsigned nodes, uint64_t backlog_bytes)
+{
+	start_with_pieces(nodes, backlog_bytes, 0);
 }
 
 static void transact(void)
@@ -61,6 +68,32 @@ static void watch(uint64_t us)
 		while (!is_in_round && observed < sim.writes && node_has(replica, observed))
 			observed += 1 + sim.write[observed].is_part;
 	}
+}
+
+static bool is_closed(unsigned tag)
+{
+	const struct partset closed = mesh_closed_partitions(replica->mesh);
+	return partset_has(&closed, sim.tag[tag].partition);
+}
+
+/* Returns true if the replica has had a part. The other partition must have been closed. */
+static bool watch_closing(uint64_t us)
+{
+	bool has_had_half = false;
+	for (const uint64_t end_us = sim.now_us + us; sim.now_us < end_us; sim_run(10 * LOOK_US)) {
+		bool is_in_round = false;
+		EACH_WORKER (w, replica)
+			is_in_round |= shardpage_is_in_round(w->h.sh.page);
+		for (unsigned i = 0; i < sim.writes; i += 1 + sim.write[i].is_part) {
+			if (!sim.write[i].is_part ||
+			    node_has(replica, i) == node_has(replica, i + 1))
+				continue;
+			has_had_half = true;
+			sim_require(is_in_round || is_closed(node_has(replica, i) ? far_tag : 0),
+				    "an open partition lacks a part");
+		}
+	}
+	return has_had_half;
 }
 
 static bool has_primary(void)
@@ -139,6 +172,61 @@ START_TEST(test_whole_a_reader_on_a_replica_sees_no_part)
 }
 END_TEST
 
+static void require_open(void)
+{
+	const struct partset closed = mesh_closed_partitions(replica->mesh);
+	ck_assert(partset_is_empty(&closed));
+}
+
+static void read_during_a_copy(void)
+{
+	start_with_pieces(2, SMALL_BACKLOG_BYTES, SMALL_PIECE_BYTES);
+	fall_behind(100);
+	far_worker(replica)->slow_until_us = sim.now_us + SECOND;
+	ck_assert(watch_closing(3 * SECOND));
+	ck_assert(!has_half(replica, 0));
+	require_open();
+	sim_heal_and_finish();
+}
+
+START_TEST(test_whole_a_torn_replica_closes_what_lacks_a_part)
+{
+	read_during_a_copy();
+
+	start(2, 0);
+	far_worker(replica)->pressure = REFUSAL_MEMORY;
+	far_worker(replica)->pressure_until_us = NEVER;
+	transact();
+	ck_assert(watch_closing(12 * SECOND));
+	ck_assert(is_closed(far_tag) && !is_closed(0));
+	far_worker(replica)->pressure_until_us = 0;
+	(void)watch_closing(4 * SECOND);
+	require_open();
+	sim_heal_and_finish();
+}
+END_TEST
+
+START_TEST(test_whole_a_copy_without_parts_closes_nothing)
+{
+	start_with_pieces(2, SMALL_BACKLOG_BYTES, SMALL_PIECE_BYTES);
+	network_cut(primary, replica);
+	for (unsigned i = 0; i < 1000; i++) {
+		(void)workload_increment(primary, i % sim.tags);
+		sim_run(LOOK_US);
+	}
+	fall_behind(0);
+	for (unsigned i = 0; i < 10000; i++) {
+		if (i % 10 == 0)
+			(void)workload_increment(primary, i / 10 % sim.tags);
+		sim_run(LOOK_US);
+		require_open();
+	}
+	ck_assert_uint_gt(sim.pieces + sim.comparisons, 0);
+	ck_assert(node_has(replica, 999));
+	sim_heal_and_finish();
+}
+END_TEST
+
 START_TEST(test_whole_a_primary_fails_at_any_point_of_a_repair)
 {
 	for (unsigned i = 0; i < 16; i++) {
@@ -204,6 +292,39 @@ START_TEST(test_whole_a_torn_replica_leads_only_by_force_or_with_the_rest)
 }
 END_TEST
 
+static void restart_when_torn(bool is_only_gossip)
+{
+	start(2, 0);
+	tear();
+	if (is_only_gossip)
+		node_kill_gossip(replica, 10 * MS);
+	else
+		disk_power_off(replica, LOSE_NOTHING, 10 * MS);
+	sim_run(12 * SECOND);
+	sim_require(!has_primary(), "the successor has a part");
+	ck_assert(is_closed(far_tag));
+	faults_heal();
+	ck_assert(sim_run_until(has_primary, 10 * SECOND));
+	sim_run(5 * SECOND);
+	ck_assert(!has_half(replica, 0));
+	require_open();
+}
+
+START_TEST(test_whole_a_replica_is_torn_across_restarts_until_it_has_the_rest)
+{
+	restart_when_torn(true);
+	sim_heal_and_finish();
+
+	restart_when_torn(false);
+	disk_fsync(replica);
+	sim_run(SECOND);
+	disk_power_off(primary, LOSE_NOTHING, 60 * SECOND);
+	disk_power_off(replica, LOSE_NOTHING, 10 * MS);
+	ck_assert(sim_run_until(has_successor, 12 * SECOND));
+	sim_heal_and_finish();
+}
+END_TEST
+
 START_TEST(test_whole_writes_to_one_partition_never_keep_a_replica_from_leading)
 {
 	start(2, SMALL_BACKLOG_BYTES);
@@ -250,6 +371,18 @@ static void lead_when_torn(void)
 	wait_for_the_former_primary();
 }
 
+static void serve_when_torn(void)
+{
+	sim_plant_bug("whole.read", "an open partition lacks a part");
+	read_during_a_copy();
+}
+
+static void forget_at_a_restart(void)
+{
+	sim_plant_bug("whole.restart", "the successor has a part");
+	restart_when_torn(false);
+}
+
 START_TEST(test_whole_catches_planted_bugs)
 {
 	struct child child = { 0 };
@@ -257,6 +390,12 @@ START_TEST(test_whole_catches_planted_bugs)
 	ck_assert_msg(strstr(child.text, "a reader sees a part") != NULL, "%s", child.text);
 	child = (struct child){ 0 };
 	child_run(&child, lead_when_torn);
+	ck_assert_msg(strstr(child.text, "the successor has a part") != NULL, "%s", child.text);
+	child = (struct child){ 0 };
+	child_run(&child, serve_when_torn);
+	ck_assert_msg(strstr(child.text, "an open partition lacks") != NULL, "%s", child.text);
+	child = (struct child){ 0 };
+	child_run(&child, forget_at_a_restart);
 	ck_assert_msg(strstr(child.text, "the successor has a part") != NULL, "%s", child.text);
 }
 END_TEST
@@ -266,6 +405,9 @@ int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_whole_a_reader_on_a_replica_sees_no_part),
+		TEST_SLOW(test_whole_a_torn_replica_closes_what_lacks_a_part),
+		TEST_SLOW(test_whole_a_copy_without_parts_closes_nothing),
+		TEST_SLOW(test_whole_a_replica_is_torn_across_restarts_until_it_has_the_rest),
 		TEST_SLOW(test_whole_a_primary_fails_at_any_point_of_a_repair),
 		TEST_SLOW(test_whole_a_torn_replica_leads_only_by_force_or_with_the_rest),
 		TEST_SLOW(test_whole_writes_to_one_partition_never_keep_a_replica_from_leading),

@@ -22,6 +22,7 @@ enum {
 	/* Proxies send no writes so close to the end of the lease: a worker would refuse them. */
 	GOSSIP_LEASE_MARGIN_MS = 150,
 	GOSSIP_RECENT_MS = 1000,
+	GOSSIP_CLOSED_WAIT_MS = 1000, /* after this, reads of closed partitions fail */
 	GOSSIP_PEER_UNKNOWN = MESH_PEER_ONLINE + 1, /* the state of every peer in a stale status */
 };
 
@@ -62,6 +63,19 @@ struct gossip_commit {
 	_Atomic uint64_t progress_us, is_recovery_saved;
 };
 
+/* mesh_closed_partitions(). The version grows after the others are stored, and before a worker gets
+ * the write that closes a partition. */
+struct gossip_closed {
+	_Atomic uint64_t version;
+	_Atomic uint64_t since_ms;    /* from when there have always been some; 0: none */
+	_Atomic uint64_t changed_key; /* bakery_bound() before an opening, after a closing */
+	_Atomic uint64_t word[PARTSET_WORDS];
+};
+
+/* Clients match its beginning, and retry. */
+#define ERR_TORN \
+	"LOADING Redis is loading the dataset in memory: the rest of a transaction is missing"
+
 struct gossippage {
 	_Atomic uint64_t status_version, acks_version;
 	_Atomic uint64_t barrier_us; /* mesh_barrier_us() */
@@ -78,6 +92,7 @@ struct gossippage {
 	struct gossip_status status[2];
 	struct gossip_definition_acks definition_acks[2];
 	_Atomic uint64_t term_ms; /* mesh_term_ms(); stored before the routes of that term */
+	_Alignas(64) struct gossip_closed closed;
 };
 _Static_assert(sizeof(struct gossippage) <= GOSSIPPAGE_BYTES, "fits its segment");
 
@@ -109,6 +124,21 @@ static inline bool gossippage_is_recent(const struct gossippage *page, uint64_t 
 	if (atomic_load(&page->commit.is_recovery_saved))
 		return mono_ms < status->mono_ms + GOSSIP_STATUS_STALE_MS;
 	return mono_ms < atomic_load(&page->lease_ms) + GOSSIP_RECENT_MS;
+}
+
+static inline struct partset gossippage_closed(const struct gossippage *page)
+{
+	struct partset closed;
+	for (unsigned i = 0; i < PARTSET_WORDS; i++)
+		closed.word[i] = atomic_load_explicit(&page->closed.word[i], memory_order_acquire);
+	return closed;
+}
+
+/* Returns true if reads of the closed partitions no longer wait. */
+static inline bool gossippage_refuses_reads(const struct gossippage *page, uint64_t mono_ms)
+{
+	const uint64_t since_ms = atomic_load(&page->closed.since_ms);
+	return since_ms != 0 && mono_ms >= since_ms + GOSSIP_CLOSED_WAIT_MS;
 }
 
 enum commit_state {

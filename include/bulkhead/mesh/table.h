@@ -70,6 +70,7 @@ struct member_table {
 	unsigned protocol;      /* the version that the cluster uses; 0 stands for the oldest */
 	struct partset dropped; /* by an earlier release, and not back yet (mesh/catch_up.c) */
 	struct partset lost; /* with damaged files, until they are copied (mesh/shard_repair.c) */
+	struct partset torn; /* may have parts of transactions alone (mesh/sync/whole/loose.c) */
 	struct rule_change rule_change;
 	struct pins pins;
 	struct writers_mode writers;

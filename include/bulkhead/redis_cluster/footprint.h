@@ -18,6 +18,10 @@ struct footprint {
 void footprint_add(struct footprint *f, const struct command *cmd, uint32_t argc,
 		   const struct arg *argv);
 
+/* The same if the command only reads data. A script, and a command without keys, may read all. */
+void footprint_add_read(struct footprint *f, const struct command *cmd, uint32_t argc,
+			const struct arg *argv);
+
 static inline bool footprint_is_served(const struct footprint *f, const struct topology *t)
 {
 	return partset_includes(&t->served, &f->partitions);

@@ -407,8 +407,10 @@ struct repair {
 		REPAIR_ASKS_SOURCE,
 		REPAIR_AWAITS_WRITES, /* those of a replacement, in `goal` */
 		REPAIR_REPLACES,
+		REPAIR_AWAITS_PARTS, /* before `reference` is adopted */
 	} copy;
-	uint64_t since_us;   /* of REPAIR_AWAITS_WRITES */
+	struct buf reference;
+	uint64_t since_us;   /* of either wait */
 	bool is_replacement; /* the attempt is for an audit, not for missing writes */
 	bool has_replaced;   /* the last such attempt has succeeded */
 	bool has_compared;   /* in this attempt, which then needs a copy */
@@ -492,6 +494,7 @@ struct mesh {
 	struct late late;
 	struct parts parts;
 	struct group group;
+	struct loose loose;
 	struct spool spool;
 	uint64_t piece_us; /* when a piece of a delta last went to a worker */
 	struct offsets offsets;

@@ -17,9 +17,10 @@ struct part_set {
 };
 
 struct parts {
-	struct part_set needed; /* of all transactions that the shards have a part of; open: those
+	struct part_set needed;   /* of all transactions that the shards have a part of; open: those
 				   that `fed` may not include */
-	struct part_set staged; /* the same for the writes in `group`; open: not empty */
+	struct part_set staged;   /* the same for the writes in `group`; open: not empty */
+	struct partset unapplied; /* `applied` may not include `needed` */
 	uint64_t version, changed[BH_PARTITIONS]; /* of `needed` */
 	bool is_complete; /* otherwise any write in the shards may be a part that `needed` lacks */
 	bool is_unknown;  /* a peer has sent writes, and was gone before it named their parts */
@@ -47,6 +48,14 @@ struct link_parts {
 	uint64_t sent_version;
 };
 
+/* What has been merged outside a round, and may be a part (loose.c). */
+struct loose {
+	struct partset partitions;
+	uint64_t members_version;    /* from which the table names them */
+	uint64_t whole_us;           /* since when there have been none; or 0 */
+	uint64_t lsn[BH_SHARDS_MAX]; /* then */
+};
+
 /* Peers' writes that wait to be merged together. */
 struct group {
 	struct buf items[BH_SHARDS_MAX]; /* as in WORKER_ROUND */
@@ -56,6 +65,7 @@ struct group {
 	uint64_t waiting_us;    /* since when, not counting a round; or 0 */
 	bool is_bypassed;       /* writes go straight to the workers */
 	bool must_drop, must_flush;
+	bool awaits_table;        /* a flush is due once the member table is saved */
 	unsigned leftover_rounds; /* until the writes of closed links have reached the workers */
 
 	enum { GROUP_UNSETTLED, GROUP_IDLE, GROUP_IN_ROUND } stage;

@@ -44,7 +44,8 @@ static void queue_request(struct mesh *m, enum worker_message type, unsigned p)
 
 static bool is_current(const struct mesh *m, unsigned p, uint64_t attempt)
 {
-	return attempt != 0 && m->partition[p].repair.attempt == attempt;
+	const struct repair *r = &m->partition[p].repair;
+	return attempt != 0 && r->attempt == attempt && r->copy != REPAIR_AWAITS_PARTS;
 }
 
 /* How a worker's answer to a request about a copy or a comparison begins. */
@@ -129,13 +130,28 @@ static void send_offset(struct repair *r, unsigned p, bool needs_copy, uint64_t 
 	r->copy = REPAIR_ASKS_SOURCE;
 }
 
-static bool adopt(struct mesh *m, struct peer_link *l, struct slice state)
+static void adopt_if_permitted(struct mesh *m, unsigned p)
 {
-	struct buf copy = { 0 };
-	buf_append(&copy, state.ptr, state.len);
-	bool is_valid = repair_merge_state(m, l, &copy);
-	buf_free(&copy);
-	return is_valid;
+	struct repair *r = &m->partition[p].repair;
+	if (!group_permits_bypass(m, r->source, p, r->since_us))
+		return;
+	(void)repair_merge_state(m, r->source, &r->reference);
+	buf_free(&r->reference);
+}
+
+/* Returns false if the reference is malformed. */
+static bool adopt(struct mesh *m, unsigned p, struct slice reference)
+{
+	struct repair *r = &m->partition[p].repair;
+	if (!state_is_reference(reference) || reference.ptr[0] != p)
+		return false;
+	buf_clear(&r->reference);
+	buf_append(&r->reference, reference.ptr, reference.len);
+	r->copy = REPAIR_AWAITS_PARTS;
+	r->since_us = m->now.mono_us;
+	group_expect_bypass(r->source);
+	adopt_if_permitted(m, p);
+	return true;
 }
 
 /* The worker discards a copy that is not fit to replace the partition. */
@@ -286,9 +302,10 @@ void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct w
 	end_request(r->source, p, true);
 	r->gaps = 0;
 	if (stage == DIFF_HELD) {
-		(void)wire_require(in, adopt(m, r->source, wire_take(&rest, rest.left)));
+		(void)wire_require(in, adopt(m, p, wire_take(&rest, rest.left)));
 	} else {
-		group_note_bypass(m, r->source);
+		group_expect_bypass(r->source);
+		group_note_bypass(m, r->source, p);
 		repair_note_state(m, r->source, p);
 		repair_cancel(m, p);
 	}
@@ -325,8 +342,10 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 	bool is_crowded =
 		stage == COPY_RECEIVING && crowded_bytes > m->node_memory / COPY_LARGE_SHARE;
 	const bool needs_spool = spool_blocks(m, p) || terms_saved(m, r->source, p) != NULL;
-	const bool lacks_room = is_crowded || refusal == REFUSAL_MEMORY ||
-				r->refusal == REFUSAL_MEMORY || needs_spool;
+	/* Such a late state would be refused from the spool too, even with more memory by now. */
+	const bool was_short =
+		r->refusal == REFUSAL_MEMORY && !late_needs_one_transaction(m, r->source, p);
+	const bool lacks_room = is_crowded || refusal == REFUSAL_MEMORY || was_short || needs_spool;
 	/* A late node may still have a large value that this one has removed. */
 	const bool compares = needs_copy || needs_spool || late_awaits_state(m, r->source, p);
 	if ((refusal == REFUSAL_NONE || refusal == REFUSAL_MEMORY) && offset == 0 && compares &&
@@ -353,7 +372,7 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		else if (r->is_replacement)
 			await_writes(m, p, &rest);
 		else
-			(void)wire_require(in, adopt(m, r->source, wire_take(&rest, rest.left)));
+			(void)wire_require(in, adopt(m, p, wire_take(&rest, rest.left)));
 	}
 }
 
@@ -388,6 +407,8 @@ void copy_step(struct mesh *m)
 		    (stored_includes(&m->partition[p].applied, &r->goal) ||
 		     elapsed_us(m, r->since_us) > WRITES_WAIT_US))
 			end_replacement(m, p);
+		if (r->attempt != 0 && r->copy == REPAIR_AWAITS_PARTS)
+			adopt_if_permitted(m, p);
 	}
 	for (unsigned i = 0; i < m->self.shards; i++)
 		feed(m, &m->channel[i]);

@@ -17,6 +17,7 @@
 #include "state/lookup.h"
 #include "sync/records.h"
 #include "sync/repair.h"
+#include "sync/whole/loose.h"
 #include "transport/channel.h"
 #include "util/events.h"
 
@@ -148,7 +149,7 @@ static void receive(struct mesh *m, struct spool *s)
 		records_clear(&s->file);
 	} else if (fifo_len(&s->unwritten) > 0 || (s->stage == SPOOL_SYNCING && !s->has_end)) {
 		write_record(m, s);
-	} else if (s->stage == SPOOL_SYNCING && records_sync(&s->file)) {
+	} else if (s->stage == SPOOL_SYNCING && loose_is_recorded(m) && records_sync(&s->file)) {
 		s->stage = SPOOL_MERGING;
 		s->step = SPOOL_STEP_HOLD;
 	} else {

@@ -4,6 +4,7 @@
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/gate.h"
+#include "bulkhead/mesh/page.h"
 #include "holds.h"
 #include "proxy.h"
 #include "routing/feed_node.h"
@@ -76,13 +77,19 @@ static bool is_a_shard_merging(void)
 	return false;
 }
 
+/* A cut would pass a part of a transaction on (ADR 190). */
+static bool is_torn(void)
+{
+	return proxy.gossip != NULL && proxy.gossip->closed.since_ms != 0;
+}
+
 void cuts_request(enum cuts_request what)
 {
 	const struct command *cmd = &command_table[COMMAND_shard_feed];
 	char digits[NUM_I64_MAX];
 	uint64_t id = 0;
 	if (is_in_flight || proxy.mono_ms < next_ms || hold_is_on(HOLD_RESHARD) ||
-	    is_a_shard_merging())
+	    is_a_shard_merging() || is_torn())
 		return;
 	if (what == CUTS_START) {
 		rand_bytes(&id, sizeof(id));

@@ -255,8 +255,8 @@ static void check_losses(struct health *h)
 		    "shard %u has lost its keys in a crash, because it has no WAL", loss.shard);
 	if (part.count != 0 && clock_mono_ms() - part.mono_ms < REPORTED_MS)
 		add(h, HEALTH_DATA_LOST, amount(part.count, "so far").text,
-		    "shard %u has lost its part of a cross-shard write, which crashed it twice; see "
-		    "bulkheadctl crash list",
+		    "shard %u has lost its part of a cross-shard write, which crashed it twice; "
+		    "see bulkheadctl crash list",
 		    part.shard);
 }
 
@@ -663,6 +663,9 @@ static void check_cluster(const struct supervisor *sup, struct health *h)
 	if (is_current && !cluster_mode(&sup->settings).has_consensus)
 		check_majority(&view.status.mesh, h);
 	check_catch_up(&view.status.mesh, is_current, h);
+	if (gossippage_refuses_reads(sup->segments.gossip_map, clock_mono_ms()))
+		add(h, HEALTH_CATCHING_UP, "",
+		    "the replica lacks the rest of a transaction, reads of those keys get LOADING");
 	if (cluster_mode(&sup->settings).merges_causally)
 		check_causality(sup, is_current ? view.status.mesh.gate : MESH_GATE_OPEN, h);
 }

@@ -14,6 +14,8 @@ static bool is_loading(const struct supervisor *sup)
 {
 	if (sup->segments.clock_map->follower.is_partial)
 		return true;
+	if (sup->has_gossip && gossippage_refuses_reads(sup->segments.gossip_map, clock_mono_ms()))
+		return true;
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		const struct shardpage *page = shard_figures_page(sup, i);
 

@@ -152,7 +152,7 @@ void ownership_start(struct worker *w)
 }
 
 /* Stops at a malformed entry, for which the handler rejects the whole request. */
-static void declare_transaction(const struct exec *x)
+static void add_transaction(struct footprint *f, const struct exec *x, typeof(footprint_add) *add)
 {
 	struct transaction_head head;
 	uint32_t at = TRANSACTION_ARGS;
@@ -163,7 +163,7 @@ static void declare_transaction(const struct exec *x)
 		if (e.command >= COMMAND__COUNT || e.argc > x->argc - at ||
 		    !command_arity_ok(&command_table[e.command], e.argc))
 			return;
-		footprint_add(&declared, &command_table[e.command], e.argc, &x->argv[at]);
+		add(f, &command_table[e.command], e.argc, &x->argv[at]);
 		at += e.argc;
 	}
 }
@@ -213,7 +213,7 @@ __attribute__((noinline)) static bool check_request(struct exec *x, uint64_t mon
 	may_write = exec_may_write(x);
 	declared = (struct footprint){ 0 };
 	if (x->cmd->id == COMMAND_shard_exec)
-		declare_transaction(x);
+		add_transaction(&declared, x, footprint_add);
 	else if (x->cmd->id != COMMAND_shard_watch && x->cmd->id != COMMAND_shard_await)
 		footprint_add(&declared, x->cmd, x->argc, x->argv);
 	if (is_allowed(&declared))
@@ -226,6 +226,27 @@ bool ownership_refuses(struct exec *x)
 {
 	const uint64_t mono_ms = worker->last_ns / 1000000;
 	return !still_leads(mono_ms) && check_request(x, mono_ms);
+}
+
+/* The proxy's check is enough for a read of one partition. The shards of a split read run at
+ * different times, so no partition may have closed or opened since it was sent. */
+bool ownership_may_show_part(const struct exec *x, const struct request_head *head)
+{
+	if (leading_version != 0 || !topology.routes.has_primary)
+		return false;
+	struct partset closed = gossippage_closed(worker->gossip);
+	const bool is_split = head->kind == REQUEST_MULTI && !(head->flags & REQUEST_FENCED);
+	if (is_split && head->order <= worker->gossip->closed.changed_key)
+		closed = partset_all();
+	if (partset_is_empty(&closed))
+		return false;
+	struct footprint read = { 0 };
+	if (x->cmd->id == COMMAND_shard_exec)
+		add_transaction(&read, x, footprint_add_read);
+	else
+		footprint_add_read(&read, x->cmd, x->argc, x->argv);
+	closed = partset_common(closed, &read.partitions);
+	return !partset_is_empty(&closed) && (is_split || partset_count(&read.partitions) > 1);
 }
 
 /* In strong mode the workers of a node with replica-priority 0 lead while it only passes its cut

@@ -19,6 +19,7 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/mutate.h"
 #include "bulkhead/store/tx.h"
+#include "bulkhead/mesh/page.h"
 #include "blocking/narrowed.h"
 #include "blocking/waiters.h"
 #include "causal_state.h"
@@ -131,6 +132,8 @@ bool serve_admits(struct worker *w, struct exec *x, const struct request_head *h
 	const char *refusal = causal_refusal(w, x);
 	if (w->checks_ownership && ownership_refuses(x))
 		return false;
+	if (w->checks_ownership && ownership_may_show_part(x, head))
+		refusal = ERR_TORN;
 	if (!refusal && head->kind == REQUEST_SINGLE)
 		refusal = serve_memory_refusal(w, x, w->room, false);
 	if (refusal)

@@ -339,11 +339,10 @@ static bool make_text(struct mesh *m)
 			   ? "they are in doubt, since its WAL does not name all their keys"
 			   : "they may conflict with later writes");
 	if (c->list.divided != 0)
-		events_log(
-			m, true,
-			"%u of them are also applied in part, since their partitions could not merge together; "
-			"check them before a replay",
-			c->list.divided);
+		events_log(m, true,
+			   "%u of them are also applied in part, since their partitions could not "
+			   "merge together; check them before a replay",
+			   c->list.divided);
 	c->list.divided = 0;
 	return true;
 }

@@ -11,7 +11,7 @@
  *
  * A node must catch up even if that takes more than can wait, and one shard's trouble must not stop
  * the others for long. The group is then flushed, and writes bypass it for as long as the node is
- * torn. So a timeout decides only whether the node may lead.
+ * torn. It then neither leads nor shows a part (loose.c), whatever the timeout was.
  *
  * Invariant: `bytes` is the size of all items. A write that may be a part reaches a worker in a
  * round with the other parts, or else its link has `has_fed`.
@@ -19,6 +19,7 @@
 #include "sync/whole/group.h"
 
 #include "bulkhead/crdt/round.h"
+#include "sync/whole/loose.h"
 #include "sync/whole/parts.h"
 #include "transport/channel.h"
 
@@ -48,6 +49,13 @@ void group_free(struct mesh *m)
 
 /* ---- deferring ---- */
 
+static struct partset only(unsigned p)
+{
+	struct partset set = { 0 };
+	partset_add(&set, p);
+	return set;
+}
+
 static bool is_in_use(const struct group *g)
 {
 	return g->bytes > 0 || g->stage == GROUP_IN_ROUND;
@@ -58,7 +66,8 @@ static bool is_in_use(const struct group *g)
 static void limit_feeding(struct mesh *m, struct worker_channel *channel)
 {
 	const struct group *g = &m->group;
-	const bool is_full = g->stage != GROUP_IDLE && g->items[channel->shard].len >= WINDOW_BYTES;
+	const bool is_full = (g->stage != GROUP_IDLE || g->awaits_table) &&
+			     g->items[channel->shard].len >= WINDOW_BYTES;
 	if (!is_full && channel->deferred_bytes != 0)
 		wake_in(m, 0);
 	channel->deferred_bytes = is_full ? WINDOW_BYTES : 0;
@@ -87,11 +96,15 @@ static bool defer(struct mesh *m, struct peer_link *l, enum worker_message type,
 	const bool is_shared = parts_are_shared(m, l);
 	m->parts.is_complete &= is_shared; /* an earlier release names no parts */
 	may_be_part &= is_shared;
-	const bool waits = is_in_use(g) || (may_be_part && !g->is_bypassed);
+	const struct partset partition = only(item.ptr[0]);
+	const bool waits =
+		is_in_use(g) || (may_be_part && !(g->is_bypassed && loose_permits(m, &partition)));
 	l->parts.has_deferred |= may_be_part && waits;
 	l->parts.has_fed |= may_be_part && !waits;
 	if (waits)
 		append(m, type, item);
+	else if (may_be_part)
+		loose_note(m, &partition);
 	return waits;
 }
 
@@ -101,10 +114,32 @@ bool group_defer_delta(struct mesh *m, struct peer_link *l, const struct delta *
 	return defer(m, l, WORKER_DELTAS, bytes, parts_may_include(l, delta));
 }
 
-void group_note_bypass(struct mesh *m, struct peer_link *l)
+void group_expect_bypass(struct peer_link *l)
+{
+	parts_note_disorder(l);
+}
+
+/* With the peer's answer first, a node that lacks no part never has to close a partition. */
+bool group_permits_bypass(struct mesh *m, const struct peer_link *l, unsigned p, uint64_t since_us)
+{
+	const struct partset partition = only(p);
+	if (!parts_are_shared(m, l) || !partset_is_empty(&m->primary.writable))
+		return true;
+	wake_in(m, BATCH_US);
+	const bool may_wait = !l->parts.has_fed && elapsed_us(m, since_us) < STALL_US;
+	if (may_wait && !parts_are_named(l))
+		return false;
+	if (parts_are_confined(m, l, p))
+		return m->group.bytes == 0 || !may_wait;
+	return loose_permits(m, &partition);
+}
+
+void group_note_bypass(struct mesh *m, struct peer_link *l, unsigned p)
 {
 	const bool is_shared = parts_are_shared(m, l);
-	parts_note_disorder(l);
+	const struct partset partition = only(p);
+	if (is_shared)
+		loose_note(m, &partition);
 	m->parts.is_complete &= is_shared;
 	l->parts.has_fed |= is_shared;
 	m->group.must_flush |= m->group.bytes > 0;
@@ -113,12 +148,13 @@ void group_note_bypass(struct mesh *m, struct peer_link *l)
 /* A copy or a diff takes the worker's memory, and is for the partition as the worker has it. */
 bool group_defer_state(struct mesh *m, struct peer_link *l, struct slice state)
 {
-	if (state_is_reference(state) || m->group.bytes + state.len > limit_bytes(m)) {
-		group_note_bypass(m, l);
-		return false;
-	}
-	parts_note_disorder(l);
-	return defer(m, l, WORKER_STATE_PUT, state, true);
+	const bool is_reference = state_is_reference(state);
+	if (!is_reference)
+		parts_note_disorder(l);
+	if (!is_reference && state.len <= limit_bytes(m))
+		return defer(m, l, WORKER_STATE_PUT, state, true);
+	group_note_bypass(m, l, state.ptr[0]);
+	return false;
 }
 
 /* A message follows the writes that were sent before it. */
@@ -144,7 +180,7 @@ static void clear(struct mesh *m)
 	}
 	g->bytes = g->waiting_us = 0;
 	g->partitions = (struct partset){ 0 };
-	g->must_drop = g->must_flush = false;
+	g->must_drop = g->must_flush = g->awaits_table = false;
 }
 
 static void send_items(struct mesh *m, bool has_writes)
@@ -250,6 +286,8 @@ void group_on_declined(struct mesh *m, struct wire *in)
 void group_note_refusal(struct mesh *m, unsigned p)
 {
 	m->group.must_drop |= partset_has(&m->group.partitions, p);
+	if (partset_has(&m->group.in_round, p)) /* the other shards may merge the round anyway */
+		loose_note(m, &m->group.in_round);
 	parts_recheck(m, p);
 }
 
@@ -334,6 +372,17 @@ static void merge(struct mesh *m)
 		flush(m);
 }
 
+static void give_up_waiting(struct mesh *m)
+{
+	struct group *g = &m->group;
+	g->awaits_table = !loose_permits(m, &g->partitions);
+	if (g->awaits_table)
+		return;
+	loose_note(m, &g->partitions);
+	flush(m);
+	g->is_bypassed = true;
+}
+
 static void decide(struct mesh *m)
 {
 	struct group *g = &m->group;
@@ -345,8 +394,7 @@ static void decide(struct mesh *m)
 		drop(m);
 	} else if (g->must_flush || g->is_bypassed || is_overdue ||
 		   g->bytes > (is_whole ? SHARDPAGE_STAGING_BYTES / 2 : limit_bytes(m))) {
-		flush(m);
-		g->is_bypassed = true;
+		give_up_waiting(m);
 	} else if (is_whole && g->stage == GROUP_IDLE) {
 		merge(m);
 	}
@@ -369,6 +417,7 @@ void group_step(struct mesh *m)
 			decide(m);
 	}
 	parts_step(m, false);
+	loose_step(m);
 	if (group_is_idle(m))
 		g->leftover_rounds = 0;
 	for (unsigned i = 0; i < m->self.shards; i++)

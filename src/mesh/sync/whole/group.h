@@ -8,8 +8,11 @@ bool group_defer_delta(struct mesh *m, struct peer_link *l, const struct delta *
 		       struct slice bytes);
 bool group_defer_state(struct mesh *m, struct peer_link *l, struct slice state);
 bool group_defer_message(struct mesh *m, struct slice message);
-/* The peer's writes reach a worker in a way that no round can hold. */
-void group_note_bypass(struct mesh *m, struct peer_link *l);
+/* No round can hold a copy or a diff. Call the first when one is complete. It is to be merged once
+ * the second returns true for that time. The third is for one that bypasses group_defer_state(). */
+void group_expect_bypass(struct peer_link *l);
+bool group_permits_bypass(struct mesh *m, const struct peer_link *l, unsigned p, uint64_t since_us);
+void group_note_bypass(struct mesh *m, struct peer_link *l, unsigned p);
 
 /* Returns true if the workers have been sent all that was fed, and have merged every round. */
 bool group_is_idle(const struct mesh *m);

@@ -9,8 +9,8 @@
  * Where a node cannot tell, as for the data that it has at its start, it takes every write for a
  * part. That can only make a peer wait for more.
  *
- * Invariant: if the node is not torn, and its data was whole when this process started, then `fed`
- * without the deferred writes has each transaction whole or not at all.
+ * Invariant: if the node is not torn, and no shard has lost a part of its WAL before this process
+ * started, then `fed` without the deferred writes has each transaction whole or not at all.
  */
 #include "sync/whole/parts.h"
 
@@ -43,6 +43,14 @@ bool parts_are_torn(const struct mesh *m)
 	return is_torn && parts_apply(m);
 }
 
+struct partset parts_lacking(const struct mesh *m)
+{
+	bool is_unnamed = m->parts.is_unknown;
+	for (unsigned i = 0; i < m->links; i++)
+		is_unnamed |= m->link[i]->parts.has_fed;
+	return is_unnamed ? partset_all() : m->parts.unapplied;
+}
+
 static void set_free(struct part_set *set)
 {
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
@@ -59,6 +67,7 @@ void parts_free(struct mesh *m)
 void parts_recheck(struct mesh *m, unsigned p)
 {
 	partset_add(&m->parts.needed.open, p);
+	partset_add(&m->parts.unapplied, p);
 }
 
 static void need(struct mesh *m, unsigned p, const struct vector *v)
@@ -134,6 +143,21 @@ bool parts_have_arrived(const struct mesh *m, const struct peer_link *l)
 	const struct part_set *theirs = &l->parts.theirs;
 	PARTSET_EACH (p, &theirs->open) {
 		if (!stored_includes(&m->partition[p].fed, &theirs->of[p]))
+			return false;
+	}
+	return !awaits_answer(l) && !l->parts.is_unknown;
+}
+
+bool parts_are_named(const struct peer_link *l)
+{
+	return !awaits_answer(l);
+}
+
+bool parts_are_confined(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	for (unsigned other = 0; other < BH_PARTITIONS; other++) {
+		if (other != p &&
+		    !stored_includes(&m->partition[other].applied, &l->parts.theirs.of[other]))
 			return false;
 	}
 	return !awaits_answer(l) && !l->parts.is_unknown;
@@ -230,7 +254,8 @@ static void ask(struct mesh *m, struct peer_link *l)
 	const bool compares = is_in_debt(&m->parts) && l->primary.has_arrived &&
 			      !partset_is_empty(&l->primary.stance.writing) &&
 			      elapsed_us(m, own->asked_us) > COMPARE_US;
-	if (own->is_asking || !(own->must_ask || compares))
+	const bool may_know_more = own->is_unknown && elapsed_us(m, own->asked_us) > COMPARE_US;
+	if (own->is_asking || !(own->must_ask || compares || may_know_more))
 		return;
 	if (elapsed_us(m, own->asked_us) < ASK_US) {
 		wake_in(m, ASK_US - elapsed_us(m, own->asked_us));
@@ -315,6 +340,10 @@ static void review_debt(struct mesh *m)
 	}
 	if (!parts_apply(m) || !partset_is_empty(&m->primary.active))
 		forgive(m);
+	PARTSET_EACH (p, &m->parts.unapplied) {
+		if (stored_includes(&m->partition[p].applied, &needed->of[p]))
+			partset_remove(&m->parts.unapplied, p);
+	}
 }
 
 void parts_step(struct mesh *m, bool may_answer)

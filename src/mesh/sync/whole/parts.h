@@ -7,6 +7,8 @@
 bool parts_apply(const struct mesh *m);
 bool parts_are_shared(const struct mesh *m, const struct peer_link *l);
 bool parts_are_torn(const struct mesh *m);
+/* Returns the partitions whose workers may lack a part. */
+struct partset parts_lacking(const struct mesh *m);
 
 /* ---- this node's writes ---- */
 
@@ -27,6 +29,10 @@ void parts_note_disorder(struct peer_link *l);
 bool parts_may_include(const struct peer_link *l, const struct delta *delta);
 /* Returns true if `fed` has all parts of the transactions of which the peer has sent one. */
 bool parts_have_arrived(const struct mesh *m, const struct peer_link *l);
+/* Returns true if the peer has named all parts that it has sent; and if the workers also have those
+ * of all other partitions than `p`. */
+bool parts_are_named(const struct peer_link *l);
+bool parts_are_confined(const struct mesh *m, const struct peer_link *l, unsigned p);
 /* What happens to the deferred writes: those of one peer are whole; all go to the workers; all
  * are dropped. */
 void parts_stage(struct mesh *m, struct peer_link *l);
