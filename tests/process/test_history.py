@@ -313,6 +313,27 @@ def test_consumer_groups(make_mesh):
     assert [entry[0] for entry in call(f.new, "XPENDING", "held", "g", "-", "+", 9)] == ["1-1", "4-1"]
 
 
+def test_the_successors_deliveries_stand(make_mesh):
+    cases = {
+        "deleted": (GROUP, ["XREADGROUP GROUP g old STREAMS K >"], ["XREADGROUP GROUP g new STREAMS K >", "XACK K g 2-1", "XDEL K 2-1"]),
+        "trimmed": (GROUP, ["XCLAIM K g old 0 1-1"], ["XACK K g 1-1", "XTRIM K MINID 2"]),
+        "delivered": (GROUP, ["XREADGROUP GROUP g old STREAMS K >"], ["XREADGROUP GROUP g new STREAMS K >"]),
+        "claimed": (GROUP, ["XCLAIM K g old 0 1-1 RETRYCOUNT 7"], ["XCLAIM K g new 0 1-1"]),
+        "only unsent": (GROUP, ["XCLAIM K g old 0 1-1"], ["XREADGROUP GROUP g new STREAMS K >"]),
+        "late": (GROUP, ["XADD K 3-1 f c", "XREADGROUP GROUP g old STREAMS K >"],
+                 ["XADD K 4-1 f d", "XREADGROUP GROUP g new STREAMS K >", "XACK K g 1-1 2-1 4-1"]),
+    }
+    f = Failover(make_mesh, *commands(cases, 0))
+    run(f.new, *commands(cases, 2))
+    run(f.old, *commands(cases, 1))  # later by the clock
+    f.heal()
+    for node in f.mesh:
+        assert {key: [f"{p[0]} {p[1]} {p[3]}" for p in call(node, "XPENDING", key, "g", "-", "+", 9)] for key in cases} == {
+            "deleted": ["1-1 c 1"], "trimmed": [], "delivered": ["1-1 c 1", "2-1 new 1"], "claimed": ["1-1 new 2"],
+            "only unsent": ["1-1 old 2", "2-1 new 1"], "late": ["3-1 old 1"]}
+    assert not files(f.new)
+
+
 def test_what_both_have_taken_is_not_put_elsewhere(make_mesh):
     """But a job that only the former primary has known stays where that has put it."""
     f = Failover(make_mesh, ("RPUSH", "jobs", "a"), ("ZADD", "due", 1, "b"), ("RPUSH", "idle", "c"), ("RPUSH", "shared", "d"))
@@ -416,6 +437,25 @@ def test_a_saved_hyperloglog_is_added_to_the_successors(make_mesh):
         assert call(f.new, "PFCOUNT", key) == call(f.new, "PFCOUNT", "all")
 
 
+def test_saved_appends_and_bits_keep_the_successors_bytes(make_mesh):
+    cases = {
+        "log": (["SET K a"], ["APPEND K old", "APPEND K er"], ["APPEND K new"]),
+        "created": ([], ["APPEND K old"], ["APPEND K new"]),
+        "range": (["SET K a"], ["SETRANGE K 1 old"], ["APPEND K newer"]),
+        "bits": (["SETBIT K 0 1"], ["SETBIT K 1 1", "SETBIT K 2 0", "SETBIT K 9 1"], ["SETBIT K 2 1", "SETBIT K 3 1", "SETBIT K 8 1"]),
+        "fields": ([], ["BITFIELD K SET i7 4 -2 SET i64 19 -5"], ["BITFIELD K SET u4 0 9 SET u8 11 255 SET u5 83 17"]),
+    }
+    f = Failover(make_mesh, *commands(cases, 0))
+    run(f.old, *commands(cases, 1))
+    run(f.new, *commands(cases, 2))
+    f.restart_old()
+    f.heal()
+    assert replay(f.new, files(f.new)) == []
+    assert call(f.new, "MGET", "log", "created", "range") == ["anewolder", "newold", "aolder"]
+    assert call(f.new, "BITFIELD_RO", "bits", "GET", "u10", 0) == [0b1101000011]
+    assert call(f.new, *"BITFIELD_RO fields GET u4 0 GET i7 4 GET u8 11 GET i64 19 GET u5 83".split()) == [9, -2, 255, -5, 17]
+
+
 @pytest.mark.parametrize("flusher", ["old", "new"])
 def test_a_flush(make_mesh, flusher):
     f = Failover(make_mesh, ("SET", "a", 1))
@@ -461,16 +501,37 @@ def test_a_large_partition(make_mesh, unsent_kb, way):
 
 def test_a_successor_that_has_restarted_saves_what_is_in_doubt(make_mesh):
     """It no longer knows what it has removed."""
-    f = Failover(make_mesh, ("SET", "session", "one"), ("SET", "untouched", 1))
-    run(f.old, ("SET", "session", "two"), ("SET", "untouched", 2), ("RPUSH", "jobs", "a"))
-    run(f.new, ("DEL", "session"))
+    queues = {
+        "idle list": (["RPUSH K a"], ["RPUSH K b"], []),
+        "busy list": (["RPUSH K a b"], ["RPUSH K c"], ["LPOP K", "RPUSH K d"]),
+        "busy stream": (["XADD K 1-1 f a"], ["XADD K 2-1 f b"], ["XADD K 3-1 f c"]),
+        "deleted list": (["RPUSH K a"], ["RPUSH K b"], ["DEL K"]),
+        "replaced list": (["RPUSH K a"], ["RPUSH K b"], ["DEL K", "RPUSH K a"]),
+        "deleted stream": (["XADD K 1-1 f a"], ["XADD K 2-1 f b"], ["DEL K"]),
+        "replaced stream": (["XADD K 1-1 f a"], ["XADD K 2-1 f b"], ["DEL K", "XADD K 1-1 f a"]),
+    }
+    f = Failover(make_mesh, ("SET", "session", "one"), ("SET", "untouched", 1), *commands(queues, 0))
+    run(f.old, ("SET", "session", "two"), ("SET", "untouched", 2), *commands(queues, 1))
+    run(f.new, ("DEL", "session"), *commands(queues, 2))
     assert call(f.new, "WAITAOF", 1, 0, 60000)[0] == 1
     f.new.crash()
     primary_of([f.new.start()])
-    assert values(f.heal()) == {"untouched": b"2", "jobs": [b"a"]}
-    assert saved(f.new) == [["SET session two"]]
+    data = f.heal()
+    assert data.pop("untouched").value == b"2"
+    assert {key: len(elements(item)) for key, item in data.items()} == {
+        "idle list": 2, "busy list": 3, "busy stream": 3, "replaced list": 1, "replaced stream": 1}
+    assert sorted(saved(f.new)) == [["RPUSH deleted list b"], ["RPUSH replaced list b"], ["SET session two"],
+                                    ["XADD deleted stream 2-1 f b"], ["XADD replaced stream 2-1 f b"]]
     f.new.stop()
     assert "unsent_writes" in conditions(f.new.start())
+
+
+def test_a_crowded_record_still_shows_a_removal(make_mesh):
+    f = Failover(make_mesh, ("RPUSH", "jobs", "a"), shards=(1, 1))
+    run(f.old, ("RPUSH", "jobs", "b"))
+    remove = "for i = 1, 20 do local names = {} for j = 1, 4000 do names[j] = ARGV[1] .. i .. ':' .. j end redis.call('DEL', unpack(names)) end"
+    run(f.new, ("DEL", "jobs"), *(("EVAL", remove, 0, letter) for letter in "abcd"))
+    assert f.heal() == {} and saved(f.new) == [["RPUSH jobs b"]]
 
 
 def test_nothing_merges_before_the_file_is_durable(make_mesh):

@@ -160,12 +160,12 @@ def test_old_nodes_follow_a_new_successor(make_mesh, released, tmp_path):
 
 def test_the_last_release_replays_the_marks_of_a_primary(make_mesh, released):
     node, = make_mesh([2], writers="primary", appendfsync="always")
-    test_history.run(primary_of([node]), ("RPUSH", "list", "a"), ("COPY", "list", "copy"))
+    test_history.run(primary_of([node]), ("RPUSH", "list", "a"), ("COPY", "list", "copy"), ("APPEND", "text", "a"), ("SETBIT", "text", 9, 1))
     test_history.pipeline(node, [words for i in range(20) for words in [("MULTI",), ("INCR", f"a{i}"), ("INCR", f"b{i}"), ("EXEC",)]])
     expected = cluster.contents(node.port)
     node.crash()
     node.programs = released
-    assert cluster.contents(primary_of([node.start()]).port) == expected and len(expected) == 42
+    assert cluster.contents(primary_of([node.start()]).port) == expected and len(expected) == 43
 
 
 def leave_half_synced(node):

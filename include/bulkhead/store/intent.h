@@ -47,6 +47,14 @@ static inline void intent_replace(struct shard *sh, unsigned db, const struct ke
 		sh->recording.recorder->replaces_nothing(sh, db, k);
 }
 
+/* After a write of a string at `offset` that was meant for its end, wherever that is. */
+static inline void intent_append(struct shard *sh, unsigned db, const struct key *k,
+				 uint64_t offset)
+{
+	if (replicated_is_recording(sh))
+		sh->recording.recorder->appended(sh, db, k, offset);
+}
+
 /* Declares that the changes since the last call are of this request, one of several that commit
  * together. Never fails. */
 static inline void intent_end_request(struct shard *sh, unsigned number)

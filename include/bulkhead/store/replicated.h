@@ -218,6 +218,7 @@ struct write_recorder {
 			 const struct intent *intent);
 	void (*replaces_nothing)(struct shard *sh, unsigned db, const struct key *k);
 	void (*ends_request)(struct shard *sh, unsigned number);
+	void (*appended)(struct shard *sh, unsigned db, const struct key *k, uint64_t offset);
 };
 
 /* Returns true if writes are now recorded: they are a client's, not a merge's or metadata. */

@@ -146,6 +146,19 @@ bool commands_of_effect(const struct effect *e, struct buf *out)
 	return form->plain != NULL;
 }
 
+void commands_of_patch(const struct effect *e, uint64_t first_bit, unsigned bits, struct buf *out)
+{
+	struct effect with = *e;
+	char form[sizeof("BITFIELD %k SET i4294967295 %o %d")];
+	uint64_t value = 0;
+	for (uint64_t at = first_bit % 8; at < first_bit % 8 + bits; at++)
+		value = value << 1 | (e->value[at / 8] >> (7 - at % 8) & 1);
+	with.offset = first_bit;
+	with.delta = (int64_t)value;
+	snprintf(form, sizeof(form), "BITFIELD %%k SET %c%u %%o %%d", bits < 64 ? 'u' : 'i', bits);
+	put(out, &with, bits == 0 ? "APPEND %k %v" : bits == 1 ? "SETBIT %k %o %d" : form);
+}
+
 void commands_push_at_head(char *commands)
 {
 	commands[strlen(PUSH_HEAD)] = 'L';

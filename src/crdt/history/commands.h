@@ -12,6 +12,8 @@
  * nothing appended, if only the key's whole value can express it. A list's insertion becomes RPUSH.
  * Removals from lists and trims of streams are left to commands_of_removal(). */
 bool commands_of_effect(const struct effect *e, struct buf *out);
+/* For the write of a string that a MARK_PATCH describes (marks.h). */
+void commands_of_patch(const struct effect *e, uint64_t first_bit, unsigned bits, struct buf *out);
 /* Turns the commands of a list's insertion into LPUSH. */
 void commands_push_at_head(char *commands);
 /* For EFFECT_LIST_REMOVE and EFFECT_STREAM_TRIM, given the value's length afterwards. Returns false

@@ -3,6 +3,7 @@
  *
  *   replacement   the replaced key, 0
  *   request       the empty key, the request's number + 1
+ *   patch         the string's key, PATCH_FLAG | the first bit << WIDTH_BITS | the number of bits
  *
  * Invariant: only the WAL gets a mark, and it never gets half of one.
  */
@@ -12,6 +13,10 @@
 #include "bulkhead/log/buffer.h"
 #include "object/key.h"
 #include "object/scratch.h"
+
+enum { WIDTH_BITS = 7 };
+/* Above the bits of the longest string that a WAL takes, and far below any dot. */
+#define PATCH_FLAG (2 * 8 * EFFECT_BYTES_MAX << WIDTH_BITS)
 
 static bool is_wanted(const struct replica *r)
 {
@@ -30,17 +35,28 @@ static struct effect creation(struct replica *r, unsigned db, const struct key *
 				.key_len = name.len };
 }
 
-void marks_put_replacement(struct replica *r, unsigned db, const struct key *k)
+static void put(struct replica *r, unsigned db, const struct key *k, uint64_t number)
 {
 	if (!is_wanted(r))
 		return;
 	struct effect_sink *wal = &r->sh->journal.wal->sink;
 	const unsigned buffers = replica_mark(r);
-	struct effect e = creation(r, db, k, 0);
+	struct effect e = creation(r, db, k, number);
 	wal->emit(wal, &e);
 	e.kind = EFFECT_KEY_REMOVE;
 	wal->emit(wal, &e);
 	replica_release(r, buffers);
+}
+
+void marks_put_replacement(struct replica *r, unsigned db, const struct key *k)
+{
+	put(r, db, k, 0);
+}
+
+void marks_put_patch(struct replica *r, unsigned db, const struct key *k, uint64_t first_bit,
+		     unsigned bits)
+{
+	put(r, db, k, PATCH_FLAG | first_bit << WIDTH_BITS | bits);
 }
 
 /* Not through the sink, which may end the transaction. It leaves a frame room for this. */
@@ -67,6 +83,10 @@ struct wal_mark marks_read(const struct effect *e)
 		return (struct wal_mark){ .kind = MARK_NONE };
 	const struct key name = { .ptr = e->key, .len = e->key_len };
 	const struct key k = key_of_derived(&name, &number);
+	if (number >= PATCH_FLAG)
+		return (struct wal_mark){ MARK_PATCH, .key = { k.ptr, k.len },
+					  .first_bit = (number - PATCH_FLAG) >> WIDTH_BITS,
+					  .bits = (unsigned)(number % (1 << WIDTH_BITS)) };
 	if (number > 0)
 		return (struct wal_mark){ MARK_REQUEST, .request = (unsigned)number - 1 };
 	return (struct wal_mark){ MARK_REPLACEMENT, .key = { k.ptr, k.len } };

@@ -4,16 +4,21 @@
 
 #include "replica-local.h"
 
-enum mark_kind { MARK_NONE, MARK_REPLACEMENT, MARK_REQUEST };
+enum mark_kind { MARK_NONE, MARK_REPLACEMENT, MARK_REQUEST, MARK_PATCH };
 
 struct wal_mark {
 	enum mark_kind kind;
 	struct slice key; /* that is absent and gets a whole value, in the effect's visible_db() */
 	unsigned request; /* that has made the frame's changes since the previous such mark */
+	/* What the preceding write to `key` has meant: these bits, or with 0 bits an APPEND. */
+	uint64_t first_bit;
+	unsigned bits;
 };
 
-/* Both do nothing unless partitions have a primary. The second never fails. */
+/* They do nothing unless partitions have a primary. The last never fails. */
 void marks_put_replacement(struct replica *r, unsigned db, const struct key *k);
+void marks_put_patch(struct replica *r, unsigned db, const struct key *k, uint64_t first_bit,
+		     unsigned bits);
 void marks_put_request(struct replica *r, unsigned number);
 
 struct wal_mark marks_read(const struct effect *e);

@@ -5,7 +5,8 @@
  * says. The same transaction then *restores* each key that has a rejected write: it stores the
  * value from before the merge as a new write, which has seen the unsent ones and so replaces them
  * on every node. Of a large collection it rewrites only what the merge has changed (revert.c).
- * Accepted pushes are repeated on a restored list.
+ * Accepted pushes are repeated on a restored list. An accepted delivery is taken back if the
+ * primary has delivered, claimed or acknowledged that entry itself.
  *
  * If the list may lack writes, the merge is tried first and rolled back. That shows the strays
  * (crdt/history.h). If they are to be saved, the merge is refused, the next WORKER_JUDGED reports
@@ -30,6 +31,7 @@
 #include "object/key.h"
 #include "object/scratch.h"
 #include "types/list/crdt/list_object.h"
+#include "types/stream/crdt/stream_object.h"
 #include "types/stream/store/mutate_stream.h"
 
 enum {
@@ -122,8 +124,7 @@ static bool is_of_queue(const struct unsent_write *w)
 	return w->type == TYPE_LIST || w->type == TYPE_STREAM;
 }
 
-/* An element that is added to a queue changes none that the primary has written. So in doubt it is
- * accepted. */
+/* An element that is added to a queue changes none that the primary has written. */
 static bool adds_to_queue(const struct unsent_write *w)
 {
 	return is_of_queue(w) && w->action == ACTION_ADD;
@@ -166,6 +167,19 @@ static bool may_be_in_range(const struct unsent_write *w, const struct entry *e)
 		stream_id_compare(id_of_entry(w), stream_first_id(stream_of(e))) < 0);
 }
 
+/* Returns true if the queue still has an element that the former primary has too, which shows that
+ * nobody has removed or replaced it. */
+static bool has_lasted(struct replica *r, const struct unsent_write *w, const struct vector *theirs)
+{
+	const struct key k = key_in_partition(w->partition, w->key);
+	const unsigned mark = replica_mark(r);
+	struct object o = key_locate(r, w->db, &k, w->type);
+	const bool has = w->type == TYPE_LIST ? list_has_seen_end(&o, theirs)
+					      : stream_object_has_seen_first(&o, theirs);
+	replica_release(r, mark);
+	return has;
+}
+
 static bool was_removed(const struct replica *r, const struct unsent_write *w, uint64_t member)
 {
 	return touched_conflicts(r, w, member, ACTION_ADD, true);
@@ -188,8 +202,8 @@ static bool meets_record(const struct replica *r, const struct unsent_write *w,
 }
 
 /* Returns true if the write may undo or alter one that `theirs` lacks. */
-static bool conflicts(const struct replica *r, const struct ruling *ruling,
-		      const struct unsent_write *w, const struct vector *theirs)
+static bool conflicts(struct replica *r, const struct ruling *ruling, const struct unsent_write *w,
+		      const struct vector *theirs)
 {
 	const struct entry *e = find(r, w);
 	const bool is_unchanged = e != NULL && vector_covers(theirs, e->stamp);
@@ -200,14 +214,15 @@ static bool conflicts(const struct replica *r, const struct ruling *ruling,
 	if (!touched_is_complete(r, w->partition, theirs)) {
 		if (is_unchanged)
 			return may_meet_intent(w);
-		return !adds_to_queue(w) || (e != NULL && is_taken(r, w, e));
+		if (!adds_to_queue(w) || (e != NULL && is_taken(r, w, e)))
+			return true;
+		/* A merge that is under way was judged before it began. */
+		return !r->is_unfinished[w->partition] && (e == NULL || !has_lasted(r, w, theirs));
 	}
 	if (is_unchanged && !was_removed(r, w, MEMBER_INTENDED))
 		return false;
 	if ((e != NULL && is_taken(r, w, e)) || touched_was_flushed(r, w->partition, w->db))
 		return true;
-	if (adds_to_queue(w) && touched_is_crowded(r))
-		return false;
 	/* The key may have other writes, which are not listed. */
 	if (ruling->extent != UNSENT_ALL && !is_of_queue(w))
 		return e != NULL || touched_conflicts(r, w, MEMBER_NONE, ACTION_SET, false) ||
@@ -216,7 +231,7 @@ static bool conflicts(const struct replica *r, const struct ruling *ruling,
 }
 
 /* Appends the sequence of each accepted write that conflicts. */
-static void list_conflicts(const struct replica *r, const struct ruling *ruling,
+static void list_conflicts(struct replica *r, const struct ruling *ruling,
 			   const struct vector *theirs, struct buf *out)
 {
 	struct wire in = wire_of(slice_of_buf(&ruling->listed));
@@ -302,13 +317,14 @@ void ruling_serve(struct replica *r, struct wire *in, struct buf *out)
 struct merging {
 	struct effect_sink sink; /* of a trial */
 	struct ruling *ruling;
+	const struct vector *theirs;
 	enum refusal (*merge)(struct replica *r, void *arg);
 	void *arg;
 	bool has_loser;     /* a write has met a concurrent one, and may have changed nothing */
 	bool is_tried;      /* the trial has run to its end */
 	struct buf changed; /* keys, as encoded writes */
 	struct buf suspects, summaries; /* those that may be strays; their merged values */
-	struct buf strays;
+	struct buf strays, owners;
 	struct reversal reversal;
 };
 
@@ -460,7 +476,7 @@ static enum refusal try(struct replica *r, struct merging *m,
 }
 
 /* Lists the suspects whose value the merge changes. */
-static enum stray_finding list_strays(const struct replica *r, struct merging *m,
+static enum stray_finding list_strays(struct replica *r, struct merging *m,
 				      const struct vector *theirs)
 {
 	const struct summary *merged = (const void *)m->summaries.data;
@@ -547,6 +563,13 @@ struct amendment {
 	struct group group;
 	const struct key_changes *changes; /* or NULL: it is restored from the next */
 	const struct entry *kept;
+	/* Of a delivery: the primary's own, with its consumer's name in `merging.owners`. */
+	struct pending_entry {
+		bool exists;
+		size_t owner_at, owner_len;
+		uint64_t time_ms, count;
+	} pending;
+	bool was_absent; /* the stream's entry, so that the merge may bring it undelivered */
 };
 
 static void replace_by_kept(struct replica *r, const struct unsent_write *w,
@@ -599,47 +622,105 @@ static struct stream_group *group_of_delivery(const struct entry *e, const struc
 	return stream_group_find(stream_of(e), (struct stream_name){ in.at, (uint32_t)in.left });
 }
 
-/* Returns true if the entry has been acknowledged on the primary. */
-static bool is_finished(const struct replica *r, const struct unsent_write *w)
+/* Returns true if the primary has delivered or claimed the pending entry since the failover, and
+ * the unsent delivery may be later by the clocks. */
+static bool may_lose_owner(struct replica *r, const struct unsent_write *w,
+			   const struct stream_group *g, const struct vector *theirs)
 {
-	const struct entry *e = w->flags & WRITE_DELIVERS ? find(r, w) : NULL;
+	const struct key k = key_in_partition(w->partition, w->key);
+	const unsigned mark = replica_mark(r);
+	struct object o = key_locate(r, w->db, &k, TYPE_STREAM);
+	const uint64_t dot = stream_object_pending_dot(&o, g, id_of_entry(w));
+	bool has_later = false;
+	replica_release(r, mark);
+	for (uint64_t i = 0; i < theirs->count; i++)
+		has_later |= theirs->span[i].last > dot;
+	return dot != 0 && has_later && !vector_covers(theirs, dot);
+}
+
+/* Returns true if the merge may have to be amended for the delivery, and then completes *a. The
+ * entries from `appended` on are unsent ones. */
+static bool plan_delivery(struct replica *r, struct merging *m, struct stream_id appended,
+			  struct amendment *a)
+{
+	const struct unsent_write *w = a->group.first;
+	const struct entry *e = find(r, w);
 	struct stream_entry unused;
 	struct stream_id id;
 	const struct stream_group *g = group_of_delivery(e, w, &id);
-	return g != NULL && stream_pending_find(g, id) == NULL &&
-	       ((stream_id_compare(id, g->last) <= 0 && stream_find(stream_of(e), id, &unused)) ||
-		touched_was_acknowledged(r, w));
+	if (g == NULL)
+		return false;
+	const struct stream_pending *p = stream_pending_find(g, id);
+	if (p == NULL && touched_was_acknowledged(r, w))
+		return true;
+	if (p == NULL) {
+		a->was_absent = !stream_find(stream_of(e), id, &unused);
+		return stream_id_compare(id, g->last) <= 0 &&
+		       (!a->was_absent || stream_id_compare(id, appended) < 0);
+	}
+	if (!may_lose_owner(r, w, g, m->theirs))
+		return false;
+	a->pending = (struct pending_entry){ true, m->owners.len, p->consumer->name_len, p->time_ms,
+					     p->count };
+	buf_append(&m->owners, p->consumer->name, p->consumer->name_len);
+	return true;
 }
 
-static void acknowledge(struct replica *r, const struct unsent_write *w)
+static void take_back_delivery(struct replica *r, const struct merging *m,
+			       const struct amendment *a)
 {
+	const struct unsent_write *w = a->group.first;
 	const struct key k = key_in_partition(w->partition, w->key);
 	const uint64_t fixed_stamp = r->sh->tx.fixed_stamp;
 	struct entry *e = find(r, w);
+	struct stream_entry unused;
 	struct stream_edit ed;
 	struct stream_id id;
 	struct stream_group *g = group_of_delivery(e, w, &id);
-	if (g == NULL)
+	if (g == NULL || (a->was_absent && stream_find(stream_of(e), id, &unused)))
 		return;
 	r->sh->tx.fixed_stamp = 0;
 	mut_stream_open(&ed, r->sh, w->db, &k, e);
-	(void)mut_pending_remove(&ed, g, id);
+	if (a->pending.exists) {
+		const struct stream_name owner = { slice_of_buf(&m->owners).ptr +
+							   a->pending.owner_at,
+						   (uint32_t)a->pending.owner_len };
+		struct stream_consumer *c = stream_consumer_find(g, owner);
+		if (c == NULL)
+			c = mut_consumer_set(&ed, g, owner, (int64_t)a->pending.time_ms,
+					     (int64_t)a->pending.time_ms);
+		mut_pending_set(&ed, g, c, id, a->pending.time_ms, a->pending.count);
+	} else {
+		(void)mut_pending_remove(&ed, g, id);
+	}
 	r->sh->tx.fixed_stamp = fixed_stamp;
 }
 
-static void list_amendments(const struct replica *r, const struct ruling *ruling, struct buf *out)
+static struct stream_id first_appended(const struct group *g)
 {
-	for (struct group g = { 0 }; next_group(&ruling->index, &g);) {
+	struct stream_id first = STREAM_ID_MAX;
+	GROUP_EACH(w, g)
+	{
+		if ((w->flags & WRITE_APPENDS) && stream_id_compare(id_of_entry(w), first) < 0)
+			first = id_of_entry(w);
+	}
+	return first;
+}
+
+static void list_amendments(struct replica *r, struct merging *m, struct buf *out)
+{
+	for (struct group g = { 0 }; next_group(&m->ruling->index, &g);) {
 		if (g.flags & WRITE_IS_REJECTED) {
 			buf_append(out, &(struct amendment){ .group = g },
 				   sizeof(struct amendment));
 			continue;
 		}
+		const struct stream_id appended = first_appended(&g);
 		GROUP_EACH(w, &g)
 		{
-			if (is_finished(r, w))
-				buf_append(out, &(struct amendment){ .group = { w, w, 0 } },
-					   sizeof(struct amendment));
+			struct amendment a = { .group = { w, w, 0 } };
+			if ((w->flags & WRITE_DELIVERS) && plan_delivery(r, m, appended, &a))
+				buf_append(out, &a, sizeof(a));
 		}
 	}
 }
@@ -691,7 +772,7 @@ static enum refusal merge_and_amend(struct replica *r, void *arg)
 {
 	struct merging *m = arg;
 	struct buf *list = replica_buffer(r);
-	list_amendments(r, m->ruling, list);
+	list_amendments(r, m, list);
 	reversal_prepare(&m->reversal);
 	struct amendment *all = (void *)list->data;
 	const size_t count = list->len / sizeof(*all), events = notify_mark(r->sh);
@@ -710,7 +791,7 @@ static enum refusal merge_and_amend(struct replica *r, void *arg)
 		if (is_restore(&all[i]))
 			restore(r, &all[i]);
 		else
-			acknowledge(r, all[i].group.first);
+			take_back_delivery(r, m, &all[i]);
 	}
 	if (count > 0)
 		notify_drop(r->sh, events); /* they would tell of rejected writes */
@@ -749,7 +830,9 @@ static enum refusal admit(struct replica *r, unsigned partition, const struct ve
 enum refusal ruling_transact(struct replica *r, unsigned partition, const struct vector *theirs,
 			     enum refusal (*merge)(struct replica *r, void *arg), void *arg)
 {
-	struct merging m = { .sink = { note_change }, .merge = merge, .arg = arg };
+	struct merging m = {
+		.sink = { note_change }, .theirs = theirs, .merge = merge, .arg = arg
+	};
 	struct effect_sink *const sink = r->sh->sink;
 	enum refusal refusal = admit(r, partition, theirs, &m.ruling);
 	if (refusal != REFUSAL_NONE)
@@ -770,6 +853,7 @@ enum refusal ruling_transact(struct replica *r, unsigned partition, const struct
 	buf_free(&m.suspects);
 	buf_free(&m.summaries);
 	buf_free(&m.strays);
+	buf_free(&m.owners);
 	reversal_free(&m.reversal);
 	return refusal;
 }
@@ -777,13 +861,14 @@ enum refusal ruling_transact(struct replica *r, unsigned partition, const struct
 enum refusal ruling_check_in_place(struct replica *r, unsigned partition,
 				   const struct vector *theirs)
 {
-	struct ruling *ruling;
+	struct merging m = { .theirs = theirs };
 	struct buf amendments = { 0 };
-	const enum refusal refusal = admit(r, partition, theirs, &ruling);
-	if (refusal != REFUSAL_NONE || ruling == NULL)
+	const enum refusal refusal = admit(r, partition, theirs, &m.ruling);
+	if (refusal != REFUSAL_NONE || m.ruling == NULL)
 		return refusal;
-	list_amendments(r, ruling, &amendments);
-	const bool is_plain = amendments.len == 0 && explains_all(r, ruling, theirs);
+	list_amendments(r, &m, &amendments);
+	const bool is_plain = amendments.len == 0 && explains_all(r, m.ruling, theirs);
 	buf_free(&amendments);
+	buf_free(&m.owners);
 	return is_plain ? REFUSAL_NONE : REFUSAL_MEMORY;
 }

@@ -31,7 +31,6 @@ enum {
 	FILTER_BYTES_MAX = 1 << 20,
 	MEMORY_SHARE = 256, /* a filter takes up to 1/n of the shard's node-memory */
 	PROBES = 4,
-	CROWDED_SHARE = 8, /* with 1/n of its bits set, a filter errs once in 4,096 questions */
 	ACKNOWLEDGED_MAX = 1024,
 };
 
@@ -40,9 +39,7 @@ struct touched {
 	uint64_t begun_ms; /* of the latest term */
 	uint64_t since[BH_PARTITIONS];
 	uint16_t flushed[BH_PARTITIONS]; /* a bit for each database */
-	struct filter {
-		uint64_t *word, set_bits;
-	} filter[2];
+	uint64_t *filter[2];
 	/* The latest INTENT_PENDING. They finish a job, so a filter's errors would lose one. */
 	uint64_t acknowledged[ACKNOWLEDGED_MAX], acknowledgements;
 };
@@ -63,14 +60,14 @@ static struct touched *create(const struct replica *r)
 	struct touched *t = mem_calloc(1, sizeof(*t));
 	t->bits = 8 * bytes;
 	for (unsigned i = 0; i < 2; i++)
-		t->filter[i].word = mem_calloc(1, bytes);
+		t->filter[i] = mem_calloc(1, bytes);
 	return t;
 }
 
 void touched_free(struct replica *r)
 {
 	for (unsigned i = 0; i < 2 && r->touched != NULL; i++)
-		mem_free(r->touched->filter[i].word);
+		mem_free(r->touched->filter[i]);
 	mem_free(r->touched);
 	r->touched = NULL;
 }
@@ -121,22 +118,21 @@ static uint64_t probe(const struct touched *t, uint64_t hash, unsigned i)
 
 static void add(struct touched *t, struct unit u, enum write_action action)
 {
-	struct filter *f = &t->filter[action == ACTION_REMOVE];
+	uint64_t *filter = t->filter[action == ACTION_REMOVE];
 	const uint64_t hash = hash_of(u, action);
 	for (unsigned i = 0; i < PROBES; i++) {
 		const uint64_t bit = probe(t, hash, i);
-		f->set_bits += !(f->word[bit / 64] >> bit % 64 & 1);
-		f->word[bit / 64] |= 1ull << bit % 64;
+		filter[bit / 64] |= 1ull << bit % 64;
 	}
 }
 
 static bool has(const struct touched *t, struct unit u, enum write_action action)
 {
-	const struct filter *f = &t->filter[action == ACTION_REMOVE];
+	const uint64_t *filter = t->filter[action == ACTION_REMOVE];
 	const uint64_t hash = hash_of(u, action);
 	for (unsigned i = 0; i < PROBES; i++) {
 		const uint64_t bit = probe(t, hash, i);
-		if (!(f->word[bit / 64] >> bit % 64 & 1))
+		if (!(filter[bit / 64] >> bit % 64 & 1))
 			return false;
 	}
 	return true;
@@ -276,13 +272,6 @@ bool touched_is_complete(const struct replica *r, unsigned partition, const stru
 {
 	const uint64_t since = r->touched != NULL ? r->touched->since[partition] : 0;
 	return since != 0 && vector_term(late) >= since - 1;
-}
-
-bool touched_is_crowded(const struct replica *r)
-{
-	const struct touched *t = r->touched;
-	return t->filter[0].set_bits > t->bits / CROWDED_SHARE ||
-	       t->filter[1].set_bits > t->bits / CROWDED_SHARE;
 }
 
 bool touched_was_flushed(const struct replica *r, unsigned partition, unsigned db)

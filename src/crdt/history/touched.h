@@ -35,10 +35,8 @@ bool touched_is_complete(const struct replica *r, unsigned partition, const stru
  * It may miss one, but does not err otherwise. */
 bool touched_was_acknowledged(const struct replica *r, const struct unsent_write *w);
 
-/* The next three are for a complete record. */
+/* The next two are for a complete record. */
 
-/* Returns true if it is so full that touched_conflicts() often errs. */
-bool touched_is_crowded(const struct replica *r);
 bool touched_was_flushed(const struct replica *r, unsigned partition, unsigned db);
 /* Returns true if an action on the key, or with `member` not 0 on that member, may conflict with a
  * recorded one. Only removals count for a key that `is_absent`. */

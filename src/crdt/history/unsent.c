@@ -262,6 +262,21 @@ static void note_replacement(struct listing *l, const struct wal_view *frame,
 	note_effect(l, frame, &removal);
 }
 
+/* `e` is the effect of the frame's latest note. The marked one may have been pruned. */
+static void note_patch(struct listing *l, const struct effect *e, const struct wal_mark *mark)
+{
+	if (e->kind != EFFECT_STRING_PATCH && e->kind != EFFECT_STRING_SET)
+		return;
+	struct note *n = (struct note *)(void *)(l->notes.data + l->notes.len) - 1;
+	if (n->commands.len == 0 || e->offset != mark->first_bit / 8 ||
+	    e->value_len < (mark->first_bit % 8 + mark->bits + 7) / 8 ||
+	    !slice_equals(mark->key, (struct slice){ e->key, e->key_len }))
+		return;
+	l->commands.len = n->commands.at;
+	commands_of_patch(e, mark->first_bit, mark->bits, &l->commands);
+	n->commands = since(&l->commands, n->commands.at);
+}
+
 static void note_visible(struct listing *l, const struct wal_view *frame, const struct effect *e)
 {
 	/* These change keys without naming them. */
@@ -349,7 +364,8 @@ static bool read_frame(void *arg, const struct wal_view *frame)
 	if (!find_unsent(l, in, is_unsent))
 		return true;
 	l->unmarked = l->notes.len;
-	for (struct effect e; next_effect(&in, &e);) {
+	for (struct effect e, noted = { .kind = EFFECT_KEY_REMOVE }; next_effect(&in, &e);) {
+		const size_t notes = l->notes.len;
 		const struct wal_mark mark = marks_read(&e);
 		if (mark.kind == MARK_REQUEST)
 			note_request(l, mark.request);
@@ -357,11 +373,15 @@ static bool read_frame(void *arg, const struct wal_view *frame)
 			continue;
 		if (mark.kind == MARK_REPLACEMENT)
 			note_replacement(l, frame, &e, mark.key);
+		else if (mark.kind == MARK_PATCH)
+			note_patch(l, &noted, &mark);
 		else if (is_visible(&e))
 			note_visible(l, frame, &e);
 		else if (e.db == hidden_db(visible_db(e.db), HIDDEN_META + TYPE_STREAM))
 			l->heads_stamp = e.stamp;
 		find_definition(l);
+		if (l->notes.len > notes)
+			noted = e;
 	}
 	return true;
 }

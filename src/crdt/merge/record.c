@@ -128,6 +128,16 @@ static void record_library_change(struct replica *r, uint64_t stamp)
 	}
 }
 
+static void mark_bits(struct replica *r, const struct effect *e)
+{
+	const struct string_intent *intent = &r->sh->recording.intent;
+	const struct key k = { .ptr = e->key,
+			       .len = e->key_len,
+			       .partition = (uint8_t)e->partition };
+	if (e->kind == EFFECT_STRING_PATCH && intent->bits > 0)
+		marks_put_patch(r, e->db, &k, intent->first_bit, (unsigned)intent->bits);
+}
+
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct replica *r = (struct replica *)(void *)sink;
@@ -148,10 +158,13 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 		record_key_effect(r, e);
 	else if (e->kind == EFFECT_LIBRARY_PUT || e->kind == EFFECT_LIBRARY_REMOVE)
 		record_library_change(r, e->stamp);
+	const bool is_of_bits = sh->recording.intent.use == STRING_BITMAP;
 	sh->tx.fixed_stamp = 0;
 	sh->recording.intent.use = STRING_PLAIN;
 	r->prior.tx = 0;
 	replica_release(r, mark);
+	if (is_of_bits)
+		mark_bits(r, e);
 }
 
 /* ---- hooks ---- */
@@ -270,6 +283,11 @@ static void replaces_nothing(struct shard *sh, unsigned db, const struct key *k)
 static void ends_request(struct shard *sh, unsigned number)
 {
 	marks_put_request(replica_of(sh), number);
+}
+
+static void appended(struct shard *sh, unsigned db, const struct key *k, uint64_t offset)
+{
+	marks_put_patch(replica_of(sh), db, k, 8 * offset, 0);
 }
 
 static bool has_had_peers(const struct replica *r)
@@ -516,7 +534,7 @@ void record_attach(struct replica *r)
 	r->recorder = (struct write_recorder){
 		before,   created,          accessed,           subscribed, published,
 		prepare,  was_delivered,    allows_later_types, transfer,   wants_intents,
-		intended, replaces_nothing, ends_request
+		intended, replaces_nothing, ends_request,       appended
 	};
 	r->sh->recording.recorder = &r->recorder;
 	r->sh->recording.intent.use = STRING_PLAIN;

@@ -763,6 +763,13 @@ static int compare_dots(const void *a, const void *b)
 	return *x < *y ? -1 : *x > *y;
 }
 
+bool list_has_seen_end(const struct object *o, const struct vector *seen)
+{
+	const struct entry *meta = object_meta(o);
+	return meta != NULL && (vector_covers(seen, id_at(meta, 0).dot) ||
+				vector_covers(seen, id_at(meta, list_count(meta) - 1).dot));
+}
+
 void list_select_elements(struct object *o, struct buf *dots, struct buf *out)
 {
 	const size_t count = dots->len / sizeof(uint64_t);

@@ -7,6 +7,8 @@
 
 /* Returns what the operation does to elements. */
 enum write_action list_op_action(struct wire payload);
+/* Returns true if `seen` covers the first or the last element. */
+bool list_has_seen_end(const struct object *o, const struct vector *seen);
 /* Appends the elements that have one of the dots, which are u64 and get sorted. */
 void list_select_elements(struct object *o, struct buf *dots, struct buf *out);
 /* Pushes such elements on the visible key, a list or absent, each at the end where it was

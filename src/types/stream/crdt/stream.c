@@ -47,6 +47,28 @@ bool stream_object_was_delivered(struct object *o, struct slice group, struct st
 	return stream_groups_was_delivered(&s, group, id);
 }
 
+bool stream_object_has_seen_first(struct object *o, const struct vector *seen)
+{
+	struct replicated_stream s;
+	open_stream(&s, o);
+	if (s.data.stream == NULL || s.data.stream->length == 0)
+		return false;
+	struct buf *dots = replica_buffer(o->r);
+	stream_entries_dots(&s, stream_first_id(s.data.stream), dots);
+	struct wire in = wire_of(slice_of_buf(dots));
+	return vector_covers(seen, wire_u64(&in));
+}
+
+uint64_t stream_object_pending_dot(struct object *o, const struct stream_group *g,
+				   struct stream_id id)
+{
+	struct replicated_stream s;
+	struct group_records records;
+	open_stream(&s, o);
+	stream_records_open(&records, &s, slice_of_group(g), (struct slice){ 0 });
+	return stream_records_pending_dot(&records, id);
+}
+
 /* ---- recording ---- */
 
 /* Also stores the head, if the kind has one. */
