@@ -573,6 +573,7 @@ EXTRA_DIST += \
 	tests/model/yield.pml \
 	tests/model/history.pml \
 	tests/model/torn.pml \
+	tests/model/displaced.pml \
 	tests/model/whole.pml \
 	tests/model/hold.pml \
 	tests/model/log.pml \

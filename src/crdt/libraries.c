@@ -119,19 +119,10 @@ static bool fits_notice(const struct library_notice *n)
 	return n->name.len + n->data.len <= LIBRARY_REPLICATED_BYTES_MAX;
 }
 
-/* It may be an unsent change, which gossip then has saved (ADR 187). */
-static void report_replaced(const struct replica *r, const struct library_notice *own,
-			    struct buf *out)
-{
-	if (r->sh->index == 0 && own->state.version != 0 && fits_notice(own))
-		put(out, own->state.is_present ? NOTICE_BODY : NOTICE_OFFER, *own);
-}
-
 static void take(struct replica *r, struct library_notice n, const struct library_notice *own,
 		 struct buf *out)
 {
 	struct buf data = { 0 };
-	report_replaced(r, own, out);
 	keep_own_fields(r, &n, own, &data);
 	if (replica_transact(r, merge, &n) == REFUSAL_NONE)
 		put(out, NOTICE_OFFER, describe_stored(r, n.name));

@@ -45,6 +45,10 @@ def await_outcome(mesh, primary, expected, commands):
     assert len(texts) == len(commands) and all(map(str.startswith, texts, sorted(commands))), texts
 
 
+def saved_anywhere(mesh):
+    return {command for node in mesh for transaction in saved(node) for command in transaction}
+
+
 def text(command):
     return " ".join(map(str, command))
 
@@ -115,7 +119,66 @@ def test_cluster_mode(make_mesh):
     await_spread(rest)
     run(rest[0], ("FUNCTION", "DELETE", "deleted"), alter("altered", "s"))
     old.start()
-    await_event("the losers are saved", lambda: sorted(t for node in rest for t in saved(node)) ==
-                [["FT.DROPINDEX altered"], [text(load("deleted", 1))]], every=0.05)
+    await_event("the losers are saved", lambda: saved_anywhere(rest) == {"FT.DROPINDEX altered", text(load("deleted", 1))}, every=0.05)
     for node in mesh:
         await_event("the successor's stand", lambda: definitions(node) == {"new": library("new", 1), "altered": ["a", "s"]}, every=0.05)
+
+
+def test_a_definition_is_kept_until_its_file_is_durable(make_mesh):
+    f = Failover(make_mesh, load("both", 0), create("index", "a"))
+    run(f.old, load("both", 1), [alter("index", "u")], load("flushed", 1))
+    run(f.new, ("FUNCTION", "FLUSH"), load("both", 2), [("FT.DROPINDEX", "index")])
+    unsent = definitions(f.old)
+    (f.new.directory / "unsent").write_text("")
+    f.new.allowed_errors += ["cannot save the writes of a former primary"]
+    f.mesh.heal()
+    await_event("health says why", lambda: conditions(f.new).get("unsent_writes") == "Not a directory", every=0.05)
+    assert call(f.new, "WAITAOF", 1, 0, 60000)[0] == 1
+    f.new.crash()
+    f.restart_old()
+    assert await_event("the indexes are known", lambda: definitions(f.old), every=0.05) == unsent
+    (f.new.directory / "unsent").unlink()
+    f.new.start()
+    for node in f.mesh:
+        await_event("the successor's stand", lambda: definitions(node) == {"both": library("both", 2)}, every=0.05)
+    texts = [command for command, in saved(f.new)]
+    assert {text(load("both", 1)), text(load("flushed", 1))} < set(texts) and any(t.startswith("FT.CREATE index") for t in texts)
+
+
+@pytest.mark.parametrize("nodes", [2, 4])
+def test_two_primaries_in_cluster_mode_save_what_loses(make_mesh, nodes):
+    mesh = make_mesh([1] * nodes, relayed=True, writers="primary", cluster_enabled="yes")
+    await_spread(mesh)
+    sides = mesh[:nodes // 2], mesh[nodes // 2:]
+    a, b = sides[0][0], sides[1][0]
+    run(a, load("single", 0), load("loaded", 0), create("dropped", "a"))
+    confirm(a, nodes - 1)
+    mesh.partition(*sides)
+    for side in sides:
+        await_spread(side)
+    run(a, load("single", 1), load("loaded", 1), *at_once(create("created", "a"), alter("dropped", "u"), create("same", "a")))
+    run(b, load("loaded", 2), *at_once(create("created", "b"), ("FT.DROPINDEX", "dropped"), create("same", "a")))
+    mesh.heal()
+
+    def agreed():
+        first, *others = map(definitions, mesh)
+        return all(other == first for other in others) and first
+    found = await_event("all nodes agree", agreed, every=0.05)
+    assert found.keys() == {"single", "loaded", "created", "same"} and found["single"] == library("single", 1)
+    loser = load("loaded", 1 if found["loaded"] == library("loaded", 2) else 2)
+    indexes = saved_anywhere(mesh) - {text(loser)}
+    assert text(loser) in saved_anywhere(mesh)
+    assert sorted(command.split()[:2] for command in indexes) == [["FT.CREATE", "created"], ["FT.CREATE", "dropped"]]
+
+
+def test_an_unsent_flush_drops_no_index_in_cluster_mode(make_mesh):
+    old, *rest = mesh = make_mesh([1, 1, 1], writers="primary", cluster_enabled="yes", appendfsync="always")
+    await_spread(mesh)
+    run(old, create("index", "a"), ("FT.ALIASADD", "alias", "index"))
+    confirm(old, 2)
+    crash_with_unsent(old, [("FLUSHALL",)])
+    await_spread(rest)
+    old.start()
+    for node in mesh:
+        await_event("the index is there", lambda: definitions(node) == {"index": ["a"], "alias": "index"}, every=0.05)
+    assert "FT.DROPINDEX index" in saved_anywhere(rest)

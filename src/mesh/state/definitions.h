@@ -19,8 +19,9 @@ struct known_definition {
 	struct definition_state awaited;
 	const struct peer_link *source; /* NULL: none */
 	/* Of a library (sync/late/displaced.c). */
-	struct buf displaced; /* the notice of a state that shard 0 has given up */
-	struct buf judged;    /* struct definition_state: of earlier terms, and not to be saved */
+	uint64_t offerers[MESH_PEERS_MAX /
+			  64]; /* a bit for each peer slot that has offered `state` */
+	struct buf judged;     /* struct definition_state: those that this node has had or saved */
 };
 
 struct link_definitions {
@@ -40,11 +41,20 @@ struct known_definitions {
 };
 
 struct displaced_definitions {
-	bool has_led;        /* a record has named this node */
-	bool has_unreported; /* an entry may have a `displaced` */
-	struct buf due;      /* RESP that follows `text` */
+	/* At the latest meeting: the sum of the ranks, the time, the libraries' position. */
+	uint64_t ranks, met_ms, met_stamp;
+	bool is_collected; /* the table has reached that position */
+	uint64_t doubted;  /* its `changes` then */
+	struct buf due;    /* RESP that follows `text` */
 	struct buf text;
 	uint64_t texts;
+};
+
+struct link_displaced {
+	bool has_met;
+	bool has_ignored;   /* an offer, since they were last asked for */
+	bool awaits_end;    /* of the repeated offers */
+	uint64_t repeat_us; /* when a question is repeated; 0: none was asked */
 };
 
 struct definition_acks {

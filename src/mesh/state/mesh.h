@@ -327,6 +327,7 @@ struct peer_link {
 	uint32_t rate[BH_PARTITIONS]; /* placement/load.c */
 	struct link_read_barrier read_barrier;
 	struct link_definition_acks definition_acks;
+	struct link_displaced displaced;
 	struct link_unsent unsent;
 	struct stored_vector saved[BH_PARTITIONS]; /* by PEER_UNSENT_SAVED */
 	struct link_parts parts;

@@ -96,7 +96,6 @@ static void free_entry(struct known_definition *e)
 {
 	buf_free(&e->name);
 	buf_free(&e->body);
-	buf_free(&e->displaced);
 	buf_free(&e->judged);
 }
 
@@ -125,6 +124,7 @@ void definitions_replace(struct mesh *m, struct known_definition *e,
 	e->state = n->state;
 	e->changed = ++m->definitions[e->kind].changes;
 	e->holders = e->passes = 0;
+	memset(e->offerers, 0, sizeof(e->offerers));
 	buf_free(&e->body);
 	if (n->state.is_present)
 		definition_notice_put(&e->body, n);
@@ -132,16 +132,18 @@ void definitions_replace(struct mesh *m, struct known_definition *e,
 		e->source = NULL;
 }
 
-/* Takes a newer state if the notice is complete. Returns true if it has to be asked for. A removal
- * that was forgotten is not taken again, or it would circle between the nodes. */
+/* A removal that was forgotten is not taken again, or it would circle between the nodes. */
+static bool is_news(const struct mesh *m, const struct known_definition *e,
+		    const struct definition_state *s)
+{
+	return definition_state_compare(s, &e->state) > 0 &&
+	       (e->state.is_present || !is_obsolete(m, s)) &&
+	       (s->is_present || !FAULT_BREAKS("libraries.removal"));
+}
+
+/* Takes a newer state if the notice is complete. Returns true if it has to be asked for. */
 static bool learn(struct mesh *m, struct known_definition *e, const struct definition_notice *n)
 {
-	if (definition_state_compare(&n->state, &e->state) <= 0 ||
-	    (!e->state.is_present && is_obsolete(m, &n->state)) ||
-	    (!n->state.is_present && FAULT_BREAKS("libraries.removal")))
-		return false;
-	if (flushes_remove(m, e, &n->state))
-		return false;
 	if (n->state.is_present && n->type != NOTICE_BODY)
 		return true;
 	definitions_replace(m, e, n);
@@ -151,7 +153,7 @@ static bool learn(struct mesh *m, struct known_definition *e, const struct defin
 bool definitions_learn_from_holder(struct mesh *m, struct known_definition *e, unsigned holder,
 				   const struct definition_notice *n)
 {
-	const bool must_ask = learn(m, e, n);
+	const bool must_ask = is_news(m, e, &n->state) && learn(m, e, n);
 	const bool holds = definition_state_compare(&n->state, &e->state) >= 0;
 	e->holders = holds ? e->holders | 1ull << holder : e->holders & ~(1ull << holder);
 	return must_ask;
@@ -180,6 +182,10 @@ static bool has_arrived(const struct mesh *m, enum definition_kind kind)
 
 bool definitions_have_arrived(const struct mesh *m)
 {
+	for (unsigned i = 0; i < m->links; i++) {
+		if (displaced_lacks_offers(m->link[i]))
+			return false;
+	}
 	return has_arrived(m, DEFINITION_LIBRARY) && has_arrived(m, DEFINITION_USER);
 }
 
@@ -206,8 +212,8 @@ void definitions_tick(struct mesh *m)
 {
 	for (unsigned kind = 0; kind < DEFINITION_KINDS; kind++)
 		review(m, kind);
-	flushes_tick(m);
 	displaced_tick(m);
+	flushes_tick(m);
 }
 
 /* ---- peers ---- */
@@ -229,6 +235,14 @@ static void put_to_peer(struct peer_link *l, enum definition_kind kind,
 	wire_end_section(link_out(l), begin);
 }
 
+void definitions_put_offer(struct peer_link *l, const struct known_definition *e,
+			   const struct definition_state *s)
+{
+	struct definition_notice offer = definitions_offer(e);
+	offer.state = *s;
+	put_to_peer(l, e->kind, &offer);
+}
+
 static void send_offers(const struct mesh *m, struct peer_link *l, enum definition_kind kind)
 {
 	const struct known_definitions *all = &m->definitions[kind];
@@ -238,9 +252,8 @@ static void send_offers(const struct mesh *m, struct peer_link *l, enum definiti
 	    !version_is_in_use(m, kinds[kind].protocol) || !link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
 	EACH_DEFINITION (e, all) {
-		const struct definition_notice offer = definitions_offer(e);
 		if (e->changed > sent->offered)
-			put_to_peer(l, kind, &offer);
+			definitions_put_offer(l, e, &e->state);
 	}
 	sent->offered = all->changes;
 	if (is_end_due)
@@ -259,6 +272,8 @@ void definitions_send(struct mesh *m, struct peer_link *l)
 bool definitions_are_offered(const struct mesh *m, const struct peer_link *l,
 			     enum definition_kind kind)
 {
+	if (kind == DEFINITION_LIBRARY && displaced_lacks_offers(l))
+		return false;
 	return m->members.table.protocol < kinds[kind].protocol ||
 	       l->definitions[kind].has_received_end || FAULT_BREAKS("libraries.end");
 }
@@ -278,6 +293,38 @@ static void answer_peer(struct peer_link *l, const struct known_definition *e)
 	wire_end_section(link_out(l), begin);
 }
 
+static void await_state(struct known_definition *e, const struct peer_link *l,
+			const struct definition_state *s)
+{
+	if (e->source == NULL || definition_state_compare(s, &e->awaited) > 0) {
+		e->awaited = *s;
+		e->source = l;
+	}
+}
+
+static void on_news(struct mesh *m, struct peer_link *l, struct known_definition *e,
+		    struct definition_notice n)
+{
+	const bool is_of_library = e->kind == DEFINITION_LIBRARY;
+	if (is_of_library && displaced_postpones(m, l))
+		return;
+	flushes_on_peer_notice(m, e, &n.state);
+	if (is_of_library && displaced_keeps(m, l, e)) {
+		await_state(e, l, &n.state);
+		return;
+	}
+	if (flushes_remove(m, e, &n.state) || !learn(m, e, &n))
+		return;
+	if (is_of_library && n.state.version > m->now.wall_ms + CLOCK_SET_BACK_MS)
+		events_log(m, true,
+			   "node %u has a function library whose version is %" PRIu64
+			   " s ahead of this node's clock; it may have to wait until then",
+			   l->peer->node_id, (n.state.version - m->now.wall_ms) / 1000);
+	await_state(e, l, &n.state);
+	n.type = NOTICE_ASK;
+	put_to_peer(l, e->kind, &n);
+}
+
 void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned kind, struct wire *in)
 {
 	struct definition_notice n;
@@ -290,37 +337,29 @@ void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned ki
 		return;
 	if (in->left == 0) {
 		l->definitions[kind].has_received_end = true;
+		l->displaced.awaits_end &= kind != DEFINITION_LIBRARY;
 		return;
 	}
 	if (!definitions_read_notice(kind, in, &n) ||
 	    !(kinds[kind].is_in_shards || m->definitions[kind].is_in_supervisor))
 		return;
 	struct known_definition *e = definitions_find(m, kind, n.name);
-	if (e != NULL)
-		flushes_on_peer_notice(m, e, &n.state);
-	if (e != NULL && n.type == NOTICE_ASK) {
+	if (e == NULL)
+		return;
+	if (n.type == NOTICE_ASK) {
 		answer_peer(l, e);
-	} else if (e != NULL && learn(m, e, &n)) {
-		if (kind == DEFINITION_LIBRARY &&
-		    n.state.version > m->now.wall_ms + CLOCK_SET_BACK_MS)
-			events_log(m, true,
-				   "node %u has a function library whose version is %" PRIu64
-				   " s ahead of this node's clock; it may have to wait until then",
-				   l->peer->node_id, (n.state.version - m->now.wall_ms) / 1000);
-		if (e->source == NULL || definition_state_compare(&n.state, &e->awaited) > 0) {
-			e->awaited = n.state;
-			e->source = l;
-		}
-		n.type = NOTICE_ASK;
-		put_to_peer(l, kind, &n);
+		return;
 	}
+	if (is_news(m, e, &n.state))
+		on_news(m, l, e, n);
+	displaced_note_offer(m, l, e, &n.state);
 }
 
 /* Another peer may have offered the same state, and asked whether it has arrived. That peer asks
  * again, after its body. */
 void definitions_close_link(struct mesh *m, const struct peer_link *l)
 {
-	bool was_source = false;
+	bool was_source = displaced_lacks_offers(l);
 	for (unsigned kind = 0; kind < DEFINITION_KINDS; kind++) {
 		EACH_DEFINITION (e, &m->definitions[kind]) {
 			was_source |= e->source == l;

@@ -6,7 +6,6 @@
 
 #include "membership/version.h"
 #include "sync/definitions.h"
-#include "sync/late/displaced.h"
 #include "transport/channel.h"
 
 enum { RETRY_US = 1000 * 1000 };
@@ -33,8 +32,6 @@ void libraries_on_worker_notice(struct mesh *m, struct worker_channel *channel, 
 		return;
 	}
 	channel->libraries_lsn = load_acquire(&channel->page->log.end);
-	if (channel->shard == 0)
-		displaced_on_worker_notice(m, e, &n);
 	if (definitions_learn_from_holder(m, e, channel->shard, &n)) {
 		n.type = NOTICE_ASK;
 		put_to_worker(channel, &n);

@@ -2,14 +2,16 @@
  * name, whose version is the start of its term (store/catalog.h).
  *
  * - The successor's flush also removes the definitions that the former primary had not sent.
- * - A former primary's FLUSHALL is never applied, so it must not drop the indexes either. The
- *   primary of all keys gives them the version of its own term, which is above their removals.
+ * - A former primary's FLUSHALL is never applied, so it must not drop the indexes either. A
+ *   primary gives them a version above their removals. In cluster mode it does so after any flush
+ *   that it hears of only at a meeting (displaced.c), since its own keys remain.
  */
 #include "sync/late/flushes.h"
 
 #include "bulkhead/mesh/unsent.h"
 #include "bulkhead/store/catalog.h"
 #include "sync/definitions.h"
+#include "sync/late/displaced.h"
 #include "sync/late/terms.h"
 
 static struct slice flush_name(bool of_search)
@@ -38,11 +40,14 @@ bool flushes_remove(struct mesh *m, struct known_definition *e, const struct def
 	return true;
 }
 
-/* A flush may have arrived after a state that it removes. */
+/* A flush may have arrived after a state that it removes. One in doubt is left to the peers,
+ * which remove it when it is offered. */
 void flushes_tick(struct mesh *m)
 {
-	EACH_DEFINITION (e, &m->definitions[DEFINITION_LIBRARY])
-		(void)flushes_remove(m, e, &e->state);
+	EACH_DEFINITION (e, &m->definitions[DEFINITION_LIBRARY]) {
+		if (!displaced_is_in_doubt(m, e))
+			(void)flushes_remove(m, e, &e->state);
+	}
 }
 
 static void renew(struct mesh *m, struct known_definition *e, uint64_t version)
@@ -57,19 +62,38 @@ static void renew(struct mesh *m, struct known_definition *e, uint64_t version)
 	buf_free(&body);
 }
 
+/* The records may be newer than `active`. */
+static bool leads_any(const struct mesh *m)
+{
+	PARTSET_EACH (p, &m->primary.active) {
+		if (m->members.table.primary[p].node_id == m->self.node_id)
+			return true;
+	}
+	return false;
+}
+
+/* Returns the version at which an index outlasts the flush, or 0 if the flush counts. In cluster
+ * mode a drop takes the time, or counts on by two. */
+static uint64_t surviving_version(const struct mesh *m, const struct definition_state *flush)
+{
+	const uint64_t term_ms = mesh_term_ms(m);
+	if (!leads_any(m))
+		return 0;
+	if (has_sole_primary(m))
+		return flush->version < term_ms ? term_ms : 0;
+	return terms_apply(m) && flush->tie < m->displaced.met_ms ? flush->tie + 2 : 0;
+}
+
 void flushes_on_peer_notice(struct mesh *m, const struct known_definition *e,
 			    const struct definition_state *s)
 {
-	const struct partset all = partset_all();
-	if (e->kind != DEFINITION_LIBRARY ||
-	    !slice_equals(slice_of_buf(&e->name), flush_name(true)) ||
-	    definition_state_compare(s, &e->state) <= 0 ||
-	    !partset_equals(&m->primary.active, &all))
+	if (e->kind != DEFINITION_LIBRARY || s->is_present ||
+	    !slice_equals(slice_of_buf(&e->name), flush_name(true)))
 		return;
-	const uint64_t term_ms = mesh_term_ms(m);
+	const uint64_t version = surviving_version(m, s);
 	EACH_DEFINITION (other, &m->definitions[DEFINITION_LIBRARY]) {
-		if (s->version < term_ms && other->state.is_present && is_of_search(other) &&
-		    other->state.version < term_ms)
-			renew(m, other, term_ms);
+		if (other->state.is_present && is_of_search(other) &&
+		    other->state.version < version)
+			renew(m, other, version);
 	}
 }

@@ -7,7 +7,7 @@
  * entry that removal instead, and returns true. */
 bool flushes_remove(struct mesh *m, struct known_definition *e, const struct definition_state *s);
 void flushes_tick(struct mesh *m);
-/* Before the entry takes a peer's state. */
+/* Before the entry takes a peer's newer state. */
 void flushes_on_peer_notice(struct mesh *m, const struct known_definition *e,
 			    const struct definition_state *s);
 
