@@ -78,6 +78,7 @@ UNIT_TESTS = \
 	tests/unit/test_supervisor_conflicts \
 	tests/unit/test_supervisor_crashes \
 	tests/unit/test_supervisor_nodepage \
+	tests/unit/test_supervisor_merge \
 	tests/unit/test_supervisor_packing \
 	tests/unit/test_supervisor_policy \
 	tests/unit/test_supervisor_resolve \
@@ -200,6 +201,8 @@ tests_unit_test_supervisor_packing_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_packing_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_policy_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_policy_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
+tests_unit_test_supervisor_merge_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
+tests_unit_test_supervisor_merge_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_resolve_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
 tests_unit_test_supervisor_resolve_LDADD = $(SUPERVISOR_LIBS) $(LDADD)
 tests_unit_test_supervisor_users_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)

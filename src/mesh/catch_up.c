@@ -134,15 +134,21 @@ static bool is_overdue(const struct mesh *m, const struct peer_link *l)
 	return elapsed_us(m, l->stream->identified_us) >= ANSWER_US;
 }
 
+/* The node at such an address may be a member that this one does not know. */
+static bool has_silent_address(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->addresses && !member_is_removed(members_self(m)); i++) {
+		if (address_is_pending(m, m->address[i]))
+			return true;
+	}
+	return false;
+}
+
 static enum user_sources sources_without_peers(const struct mesh *m)
 {
 	if (!is_alone(m))
 		return USER_SOURCES_UNREACHABLE;
-	for (unsigned i = 0; i < m->addresses && !member_is_removed(members_self(m)); i++) {
-		if (address_is_pending(m, m->address[i]))
-			return USER_SOURCES_UNJOINED;
-	}
-	return USER_SOURCES_ALONE;
+	return has_silent_address(m) ? USER_SOURCES_UNJOINED : USER_SOURCES_ALONE;
 }
 
 /* Users arrive long before the data, and some partitions are served before the others. */
@@ -161,7 +167,9 @@ enum user_sources mesh_user_sources(const struct mesh *m, enum user_sources last
 	}
 	enum user_sources next = sources_without_peers(m);
 	if (sources > 0)
-		next = sources + 1 >= members_count(m) ? USER_SOURCES_ALL : USER_SOURCES_SOME;
+		next = sources + 1 >= members_count(m) && !has_silent_address(m)
+			       ? USER_SOURCES_ALL
+			       : USER_SOURCES_SOME;
 	else if (expects_link(m, FIRST_ANSWER_US))
 		return pending;
 	return next <= pending || (next != last && management_awaits_users(m)) ? pending : next;

@@ -151,6 +151,7 @@ static void apply_settings(void *arg, const char *users, size_t len)
 static void take_config(const struct control_message *msg)
 {
 	transfer_settle(); /* a change of the users must reach every client */
+	save_review();     /* a change of appendonly has waited for their end */
 	control_take_config(PROCFD_CONTROL, proxy.generation, msg, &proxy.settings, apply_settings,
 			    NULL);
 }

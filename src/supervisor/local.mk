@@ -68,6 +68,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/config/users_change.c \
 	src/supervisor/config/users_file.c \
 	src/supervisor/config/users_file.h \
+	src/supervisor/config/users_merge.c \
+	src/supervisor/config/users_merge.h \
 	src/supervisor/config/users_save.c \
 	src/supervisor/config/users_save.h \
 	src/supervisor/config/users_text.c \

@@ -389,10 +389,10 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	unsent_files_tick();
 	follower_file_retry();
 	cluster_command_tick(sup);
+	settings_sync_tick(sup);
 	if (sup->has_gossip) {
 		users_file_retry();
 		dropped_edits_retry();
-		settings_sync_tick(sup);
 		profile_tick(sup, (users_wait_is_confirmed(sup) ? 0 : PROFILE_USERS_UNCONFIRMED) |
 					  (restore_was_empty() ? PROFILE_RESTORED_EMPTY : 0));
 		restore_watch_tick(sup);
@@ -432,12 +432,23 @@ static void on_watchdog(struct ev_loop *loop, ev_timer *w, int events)
 	notify_send("WATCHDOG=1");
 }
 
+/* The event loop does not learn who has sent a signal. */
+static void audit_signal(int signum)
+{
+	struct audit_event e = { .kind = AUDIT_CONTROL, .result = AUDIT_STARTED };
+
+	AUDIT_ADD_STR(e.action, signum == SIGHUP ? "reload" : "stop");
+	snprintf(e.object, sizeof(e.object), "SIG%s", sigabbrev_np(signum));
+	audit_log_add(&e);
+}
+
 static void on_interrupt(struct ev_loop *loop, ev_signal *w, int events)
 {
 	struct supervisor *sup = w->data;
 
 	(void)loop;
 	(void)events;
+	audit_signal(w->signum);
 	if (is_shutting_down(sup)) {
 		stop_now(sup);
 		return;
@@ -450,6 +461,7 @@ static void on_terminate(struct ev_loop *loop, ev_signal *w, int events)
 {
 	(void)loop;
 	(void)events;
+	audit_signal(w->signum);
 	log_info("%s", w->signum == SIGTERM ? "SIGTERM" : "SIGQUIT");
 	shutdown_begin(w->data, false, 0);
 }
@@ -460,6 +472,7 @@ static void on_hangup(struct ev_loop *loop, ev_signal *w, int events)
 
 	(void)loop;
 	(void)events;
+	audit_signal(w->signum);
 	log_info("SIGHUP: reloading the configuration");
 	settings_sync_reload(sup, 0);
 }

@@ -200,6 +200,7 @@ struct logswitch {
 	bool is_busy;     /* the disk is working on the next state */
 	int error;        /* BEGINS: errno that ends it; 0: none */
 	bool is_set_back; /* because of that, the setting is on its way to no */
+	bool is_proposed; /* the processes are asked to change the setting: settings_sync.c */
 };
 
 /* gossip.c: the process that opens connections for one gossip generation. */

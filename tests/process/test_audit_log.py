@@ -2,10 +2,15 @@
 import json
 import os
 import re
+import signal
 import socket
 
 from harness import TOOLS, await_event, resp
+from installation import install, replace
 from test_search_changes import Client
+
+
+STOPPED = "control stop SIGTERM started"
 
 
 def events(path):
@@ -74,7 +79,7 @@ def test_a_later_login_does_not_take_over_a_command(make_cluster):
     send_all(node, ("EVAL", "redis.call('FLUSHDB')", "0"), ("AUTH", "guest", "x"))
     send_all(node, ("MULTI",), ("FLUSHDB",), ("EXEC",), ("HELLO", "2", "AUTH", "guest", "x"))
     node.stop()
-    assert brief(node.directory / "audit.json") == ["command default flushdb 0 ok"] * 2
+    assert brief(node.directory / "audit.json") == ["command default flushdb 0 ok"] * 2 + [STOPPED]
 
 
 def test_the_errors_of_a_script_displace_no_command(make_cluster):
@@ -83,7 +88,7 @@ def test_the_errors_of_a_script_displace_no_command(make_cluster):
         for i = 1, 12000 do redis.pcall('INCR', 'k') redis.pcall('LPOP', 'k') end
         for i = 1, 5 do redis.call('FLUSHDB') end""", 0)
     node.stop()
-    assert brief(node.directory / "audit.json") == ["command default flushdb 0 ok"] * 5
+    assert brief(node.directory / "audit.json") == ["command default flushdb 0 ok"] * 5 + [STOPPED]
 
 
 def test_the_events_of_a_script_that_find_no_room_are_counted(make_cluster):
@@ -145,5 +150,29 @@ def test_an_upgrade_records_its_edits_and_keeps_unwritten_lines(make_cluster):
     node.ctl("upgrade")
     path.rmdir()
     assert node.stop() == 0
-    assert set(brief(path)) == {"command default flushall ok", "change files setting timeout ok", "change files user added ok",
+    assert set(brief(path)) == {"command default flushall ok", "change files setting timeout ok", "change files user added ok", STOPPED,
                                 *(f"control uid {os.geteuid()} upgrade {result}" for result in ("started", "ok"))}
+
+
+def test_signals_and_a_replaced_index_are_recorded(make_cluster):
+    node = make_cluster(shards=2, config="audit-log = audit.json\n")
+    call = Client(node)
+    call.many(["FT.CREATE i SCHEMA t TAG", "FT.CREATE i _REPLACE SCHEMA u TAG"])
+    call.many(["FT.CREATE j SCHEMA t TAG", "FT.CREATE j _replace SCHEMA u TAG"], transaction=True)
+    node.process.send_signal(signal.SIGHUP)
+    await_event("it has reloaded", lambda: "configuration reloaded" in node.log())
+    node.process.send_signal(signal.SIGINT)
+    assert node.process.wait(60) == 0
+    assert sorted(brief(node.directory / "audit.json")) == [
+        "command default ft.create i ok", "command default ft.create j ok", "control reload SIGHUP started", "control stop SIGINT started"]
+
+
+def test_an_upgrade_says_that_it_cannot_name_its_edits(make_cluster, tmp_path):
+    programs = install(tmp_path / "programs")
+    node = make_cluster(shards=1, programs=programs, config="audit-log = audit.json\n")
+    config = node.directory / "bulkhead.conf"
+    config.write_text(node.config + "of-a-later-release = 1\n")
+    replace(programs / "bulkheadd", f'sed -i /later/d {config}; exec "$REAL" "$@"')
+    node.ctl("upgrade")
+    assert node.stop() == 0
+    assert "change files unknown" in brief(node.directory / "audit.json")

@@ -68,3 +68,20 @@ def test_a_node_without_files(make_cluster):
     node = make_cluster(shards=1)
     assert shown(node, "settings", "shards") == ["1 option"] and shown(node, "users", "default") == ["on nopass default"]
     assert "without a configuration file" in node.ctl("reload", "--dry-run", check=False).stderr
+
+
+@pytest.mark.parametrize("more, expected", [
+    ({}, "http://127.0.0.1:1 environment"), ({"AWS_ENDPOINT_URL_S3": "http://me:hunter@127.0.0.1:2"}, "(hidden) environment"),
+    ({"AWS_IGNORE_CONFIGURED_ENDPOINT_URLS": "true"}, " default"), ({"BULKHEAD_ARCHIVE_ENDPOINT": "http://127.0.0.1:3"}, "http://127.0.0.1:3 environment")])
+def test_an_endpoint_from_the_variables_of_aws(make_cluster, more, expected):
+    node = make_cluster(shards=1, environment={"AWS_ENDPOINT_URL": "http://127.0.0.1:1", **more})
+    assert shown(node, "settings", "archive-endpoint") == [expected]
+
+
+def test_a_dry_run_notices_a_new_cluster_secret(make_mesh, tmp_path):
+    secret = tmp_path / "secret"
+    secret.write_text("a" * 64)
+    (node,) = make_mesh([1], cluster_secret="", cluster_secret_file=secret)
+    assert node.ctl("reload", "--dry-run") == "no setting or user would change\n"
+    secret.write_text("b" * 64)
+    assert node.ctl("reload", "--dry-run") == "the cluster secret would change\n"

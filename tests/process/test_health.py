@@ -285,5 +285,7 @@ def test_a_shard_that_has_lost_its_keys_impairs_the_node(make_cluster):
     node.await_successor(slot)
     assert node.ctl("health").startswith("impaired\nwarning: shard 1 has lost its keys")
     assert re.search(r"worker +1 .*SIGSEGV", node.ctl("crash", "list"))
+    node.ctl("upgrade")
+    assert node.ctl("health").startswith("impaired\nwarning: shard 1 has lost its keys")
     node.ctl("crash", "clear")
     assert node.ctl("health", "--strict") == "ok\n"

@@ -10,7 +10,7 @@ import subprocess
 import pytest
 import redis
 
-from harness import BIN, await_event
+from harness import BIN, await_event, receive_line
 from installation import install, replace
 from resharding import note_count
 
@@ -199,6 +199,44 @@ def test_a_stop_waits_for_a_change_of_appendonly(make_cluster, how, wal):
     assert node.stop() == 0
     node.settings["appendonly"] = wal
     assert node.start().client().dbsize() == 2000
+
+
+@pytest.mark.parametrize("wal", ["yes", "no"])
+def test_a_stop_waits_for_a_proposed_change_of_appendonly(make_cluster, wal):
+    node = make_cluster(shards=1, appendonly="no" if wal == "yes" else "yes", save="3600 1", worker_stall_ms=600000)
+    client, worker = node.client(), node.pid("worker")
+    client.mset({key: "v" for key in range(100)})
+    os.kill(worker, signal.SIGSTOP)
+    with node.connect() as s:
+        s.sendall(f"CONFIG SET appendonly {wal}\r\n".encode())
+        await_event("it is proposed", lambda: client.config_get("appendonly") == {"appendonly": wal} or "did not answer" in node.log())
+        node.process.terminate()
+        await_event("the stop has begun", lambda: "SIGTERM" in node.log())
+        os.kill(worker, signal.SIGCONT)
+        assert node.process.wait(60) == 0
+    if "setting appendonly is now" in node.log():  # unless the worker was frozen for too long
+        node.settings["appendonly"] = wal
+    assert node.start().client().dbsize() == 100
+
+
+@pytest.mark.parametrize("wal", ["yes", "no"])
+def test_a_change_of_appendonly_fails_no_save(make_cluster, wal):
+    node = make_cluster(shards=1, appendonly="no" if wal == "yes" else "yes", checkpoint_rate="1kb")
+    client = node.client()
+    client.mset({key: "v" * 20000 for key in range(200)})
+    with node.connect() as saving:
+        saving.sendall(b"SAVE\r\n")
+        await_event("it runs", lambda: client.info("persistence")["rdb_bgsave_in_progress"])
+        with pytest.raises(redis.ResponseError, match="appendonly cannot change now: a save is running"):
+            client.config_set("appendonly", wal)
+        client.config_set("checkpoint-rate", 0)
+
+        def change():
+            with contextlib.suppress(redis.ResponseError):
+                return client.config_set("appendonly", wal)
+        await_event("it follows the save", change)
+        assert receive_line(saving).startswith(b"+OK")
+    assert node.stop() == 0
 
 
 @pytest.mark.parametrize("end, save, status", [("failure", "", 74), ("failure", "3600 1", 0), ("nosave", "", 0)])

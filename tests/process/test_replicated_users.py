@@ -34,9 +34,9 @@ def condition(node, name):
     return {c["condition"]: c["detail"] for c in node.status()["conditions"]}.get(name)
 
 
-def with_files(make_mesh, count, users="", password="p1"):
+def with_files(make_mesh, count, users="", password="p1", **options):
     """Each node has its own ACL file and password file."""
-    mesh = make_mesh([1] * count, start=False, replicate_users="yes", aclfile="users.acl")
+    mesh = make_mesh([1] * count, start=False, replicate_users="yes", aclfile="users.acl", **options)
     for node in mesh:
         node.acl_file, node.password_file = node.directory / "users.acl", node.directory / "password"
         node.acl_file.write_text(users)
@@ -163,8 +163,10 @@ def test_a_restart_during_a_rotation_keeps_both_passwords(make_mesh):
     b.password_file.write_text("p2")
     restart(b)
     assert accepts(b, "default", "p1")
+    assert "once all clients have the new password, remove the old one" in b.ctl("health", check=False).stdout
     acl(a, "SETUSER default <p1", "p2")
     await_login(mesh, "default", "p1", False)
+    assert condition(b, "edit_dropped") is None
     b.password_file.write_text("p3")
     restart(b)
     await_login(mesh, "default", "p3")
@@ -370,6 +372,11 @@ def test_files_that_are_read_late_revive_no_password(make_mesh):
         assert ask(open_before, "PING").startswith(b"+PONG")  # as in Redis
     restart(b)
     assert valid(mesh, "default", "p1", "p2", "p3") == [["p3"]] * 2
+    health = b.ctl("health", check=False).stdout
+    assert "give the configuration a current or new one: default" in health and "ACL SETUSER" not in health + b.log()
+    b.password_file.write_text("p3")
+    b.ctl("reload")
+    assert condition(b, "edit_dropped") is None and valid(mesh, "default", "p2", "p3") == [["p3"]] * 2
 
 
 def test_an_edited_line_revokes_permissions_without_its_retired_password(make_mesh):
@@ -517,21 +524,62 @@ def test_a_starting_member_among_peers_of_the_last_release(make_mesh, released):
 
 def test_a_member_that_is_cut_off_undoes_no_revocation(make_mesh):
     a, b = mesh = make_mesh([1, 1], relayed=True, replicate_users="yes")
-    for name in "login", "rights", "both":
+    for name in "login", "rights", "both", "gone", "keys", "rotated":
         acl(a, f"SETUSER {name} on >one >two ~* +get +set")
-    await_login(mesh, "both", "one")
+    await_event("the users are the same", lambda: a.redis.acl_list() == b.redis.acl_list(), every=0.02)
     mesh.partition([a], [b])
-    for words in "login <one", "rights -set", "both <one":
+    for words in "login <one", "rights -set", "both >three <one", "keys resetkeys ~a", "rotated resetpass >three":
         acl(a, f"SETUSER {words}")
+    acl(a, "DELUSER gone")
     revoked_ms = now_ms()
     await_event("the other changes are later", lambda: now_ms() > revoked_ms + 100)
-    for words in "login -get", "rights +del", "both <two":
+    for words in "login -get", *(f"rights +{name}" for name in ("del", "ttl", "incr", "decr", "type")), "both <two", "gone <two", \
+            "keys -set", "rotated resetpass >four":
         acl(b, f"SETUSER {words}")
     mesh.heal()
     await_login(mesh, "login", "one", False)
     await_event("the users are the same", lambda: a.redis.acl_list() == b.redis.acl_list(), every=0.02)
-    assert acl(b, "DRYRUN rights SET k v") != "OK"
-    assert "a peer's change of the user both restores a password" in a.log()  # of two revocations, the later one wins
+    assert [valid([b], name, "one", "two", "three", "four")[0] for name in ("login", "both", "gone", "rotated")] == [
+        ["two"], ["three"], [], ["four"]]
+    assert [words for words in ("rights SET k v", "rights GET k", "login GET k", "keys GET a", "keys GET k", "keys SET a v")
+            if acl(b, f"DRYRUN {words}") == "OK"] == ["rights GET k", "keys GET a"]
+    await_event("the log says so", lambda: "the user rights was changed on two members at once" in a.log())
+    acl(b, "SETUSER both >one")  # whoever has seen a revocation can undo it
+    await_login(mesh, "both", "one")
+
+
+def test_an_edit_at_a_start_holds_against_a_member_that_is_cut_off(make_mesh):
+    a, b, c = mesh = with_files(make_mesh, 3, "user gone on >pw\n", relayed=True).start()
+    await_same_users(mesh, "p1")
+    mesh.partition([a, b], [c])
+    a.acl_file.write_text("")
+    a.password_file.write_text("p2")
+    restart(a)
+    await_login([a, b], "default", "p2")
+    for name in "default", "gone":
+        acl(c, f"SETUSER {name} -keys +get", "p1")
+    mesh.heal()
+    await_login(mesh, "gone", "pw", False)
+    await_same_users(mesh, "p2")
+    assert valid(mesh, "default", "p1") == [[]] * 3
+
+
+def test_a_member_of_the_last_release_passes_revocations_on(make_mesh, released):
+    a, old, c = mesh = make_mesh([1, 1, 1], start=False, relayed=True, replicate_users="yes")
+    old.programs = released
+    mesh.start()
+    acl(old, "SETUSER app on >one >two >three")
+    await_login(mesh, "app", "one")
+    created_ms = now_ms()
+    await_event("the changes are later", lambda: now_ms() > created_ms + 10)
+    mesh.partition([a], [old, c])
+    acl(a, "SETUSER app <one")
+    acl(c, "SETUSER app <two")
+    await_login([old], "app", "two", False)
+    mesh.heal()
+    await_event("both hold", lambda: valid(mesh, "app", "one", "two", "three") == [["three"]] * 3, every=0.02)
+    acl(old, "SETUSER app >one")
+    await_login(mesh, "app", "one")
 
 
 def test_members_that_have_lost_their_disks_revive_no_password(make_mesh):
@@ -545,11 +593,16 @@ def test_members_that_have_lost_their_disks_revive_no_password(make_mesh):
         node.acl_file.write_text("user app on >old\n")
         node.password_file.write_text("p1")
         node.start()
+        await_event("health warns", lambda n=node: condition(n, "users_unconfirmed"), every=0.05)
     b.await_peers(1)
     acl(b, "SETUSER probe on >pw", "p1")
     await_login([c], "probe", "pw")
     for name in "default", "app":
-        acl(b, f"SETUSER {name} -keys", "p1")
+        for rules in "-keys", ">extra", "<extra":
+            acl(b, f"SETUSER {name} {rules}", "p1")
+    await_event("both warn", lambda: condition(b, "users_unconfirmed") and condition(c, "users_unconfirmed"), every=0.05)
     a.start()
     await_login(mesh, "default", "p2")
+    await_login(mesh, "default", "p1", False)
     await_login(mesh, "app", "old", False)
+    await_event("nobody warns", lambda: not any(condition(node, "users_unconfirmed") for node in mesh), every=0.05)

@@ -226,7 +226,10 @@ def test_reload_keeps_connections_and_refuses_a_bad_file(make_node, ca, tmp_path
     install("first")
     node = make_node(live, config=config, proxies=2)
     with connect(node, ca.context()) as established:
+        assert node.ctl("reload", "--dry-run") == "no setting or user would change\n"
         install("second")
+        assert node.ctl("reload", "--dry-run") == "the TLS certificates, keys or options would change\n"
+        assert server_name(node, ca) == "first"
         node.ctl("reload")
         assert server_name(node, ca) == "second"
         install("third")

@@ -10,6 +10,7 @@ enum resource {
 	SHARDS = 8, /* their number and memory */
 	EXPORTER = 16,
 	ALL = 31,
+	WAL_MODE = 32, /* the value of appendonly */
 };
 
 /* `needs` must last while the operation runs, and `ends` is what its beginning would take away. A
@@ -33,9 +34,10 @@ static const struct {
 	[OPERATION_EXPORT] = { SUPERVISOR | PROXIES | SHARDS | EXPORTER, EXPORTER },
 	[OPERATION_SAVE] = { SHARDS | EXPORTER, EXPORTER },
 	[OPERATION_SAVE_FROM_WAL] = { SUPERVISOR | SHARDS | EXPORTER, EXPORTER },
+	[OPERATION_SAVE_REQUEST] = { WAL_MODE, 0 },
 	[OPERATION_IMPORT] = { SUPERVISOR, 0 },
-	[OPERATION_WAL_ENABLE] = { SUPERVISOR, WORKERS },
-	[OPERATION_WAL_DISABLE] = { SUPERVISOR, WORKERS },
+	[OPERATION_WAL_ENABLE] = { SUPERVISOR, WORKERS | WAL_MODE },
+	[OPERATION_WAL_DISABLE] = { SUPERVISOR, WORKERS | WAL_MODE },
 };
 
 /* A switch is a part of its reshard, and a save from the WAL is a save. */

@@ -173,7 +173,8 @@ void audit_begin(const struct client *c, const struct command *cmd, uint32_t arg
 		 const struct arg *argv)
 {
 	running.event.count = 0;
-	if (!is_on() || (cmd->id == COMMAND_ft_config && !arg_is(&argv[1], "set")))
+	if (!is_on() || (cmd->id == COMMAND_ft_config && !arg_is(&argv[1], "set")) ||
+	    (cmd->id == COMMAND_ft_create && !arg_is(&argv[2], "_replace")))
 		return;
 	running.event = event_of(AUDIT_COMMAND, c->user->name, c->peer);
 	name_objects(&running.event, cmd, c->db, argc, argv);

@@ -77,5 +77,7 @@ bool shutdown_request(uint32_t flags);
 void shutdown_cron(void);
 /* SAVE, then shutdown_request(). The client gets ERR_SHUTDOWN if either fails. */
 void save_then_shut_down(struct client *c, uint32_t flags);
+/* Answers the saves that have ended, without waiting for their timer. */
+void save_review(void);
 
 #endif

@@ -199,11 +199,8 @@ static bool has_file(struct save *s, const char **ret_error)
 	return true;
 }
 
-static void look(struct ev_loop *loop, struct ev_timer *timer, int events)
+void save_review(void)
 {
-	(void)loop;
-	(void)timer;
-	(void)events;
 	list_each_safe (it, &all_saves) {
 		struct save *s = list_container(it, struct save, link);
 		const char *error;
@@ -214,6 +211,14 @@ static void look(struct ev_loop *loop, struct ev_timer *timer, int events)
 		if (error || !wants_file || has_file(s, &error))
 			end(s, error, error ? strlen(error) : 0);
 	}
+}
+
+static void look(struct ev_loop *loop, struct ev_timer *timer, int events)
+{
+	(void)loop;
+	(void)timer;
+	(void)events;
+	save_review();
 }
 
 static void on_asked(struct pending *p, void *arg)

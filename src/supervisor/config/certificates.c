@@ -346,6 +346,16 @@ void certificates_stage(struct supervisor *sup, const struct settings *next,
 	disk_submit(DISK_CONFIG, &s->job);
 }
 
+bool certificates_would_change(void)
+{
+	return staged >= 0 && !credentials_are_equal(current, staged);
+}
+
+bool certificates_secret_would_change(void)
+{
+	return staged_secret >= 0 && !credentials_are_equal(current_secret, staged_secret);
+}
+
 void certificates_commit(struct supervisor *sup)
 {
 	struct slot *slot;

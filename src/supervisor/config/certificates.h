@@ -26,4 +26,8 @@ void certificates_stage(struct supervisor *sup, const struct settings *next,
 void certificates_commit(struct supervisor *sup);
 void certificates_discard(void);
 
+/* Each returns true if what is staged differs from what is in use. */
+bool certificates_would_change(void);
+bool certificates_secret_would_change(void);
+
 #endif

@@ -10,7 +10,9 @@
 
 #include "admin/admin.h"
 #include "admin/audit_log.h"
+#include "config/certificates.h"
 #include "config/dropped_edits.h"
+#include "config/options.h"
 #include "config/password.h"
 #include "config/users.h"
 #include "config/users_text.h"
@@ -111,6 +113,20 @@ static void put_row(const struct row *row, bool is_json, struct buf *out)
 	buf_free(&states);
 }
 
+/* The archiver reads these variables itself. */
+static void show_aws_endpoint(const struct supervisor *sup, struct row *row)
+{
+	const char *ignores =
+		options_variable(&sup->options, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS");
+	const char *url = options_variable(&sup->options, "AWS_ENDPOINT_URL_S3");
+
+	url = url ? url : options_variable(&sup->options, "AWS_ENDPOINT_URL");
+	if (!url || (ignores && strcasecmp(ignores, "true") == 0))
+		return;
+	row->value = strchr(url, '@') ? MASK : url;
+	row->source = "environment";
+}
+
 static void put_setting(struct supervisor *sup, const struct settings *files, enum settings_id id,
 			bool is_json, struct buf *out)
 {
@@ -127,6 +143,8 @@ static void put_setting(struct supervisor *sup, const struct settings *files, en
 		row.source = is_immutable ? "data" : "command";
 	row.is[UNSAVED] = is_changed && !is_immutable;
 	row.is[OVERRIDDEN] = __builtin_popcount(given->sources[id]) + is_changed > 1;
+	if (id == SETTING_ID_archive_endpoint && !row.value[0])
+		show_aws_endpoint(sup, &row);
 	if (id == SETTING_ID_requirepass)
 		row.is[OVERRIDDEN] |= password_is_ignored(&sup->given_users, given->requirepass);
 	if (settings_differ(files, running, id)) {
@@ -253,6 +271,10 @@ static void list_changes(const struct supervisor *sup, const struct config_previ
 			   : exists                                ? "change"
 								   : "be added");
 	}
+	if (certificates_would_change())
+		buf_append_str(out, "the TLS certificates, keys or options would change\n");
+	if (certificates_secret_would_change())
+		buf_append_str(out, "the cluster secret would change\n");
 	if (out->len == 0)
 		buf_append_str(out, "no setting or user would change\n");
 }

@@ -12,7 +12,6 @@
 
 #include "bulkhead/base/io.h"
 
-#include "config/resolve_user.h"
 #include "config/users.h"
 #include "config/users_wait.h"
 #include "disk/state_file.h"
@@ -83,6 +82,21 @@ void dropped_edits_supersede(const struct buf *patch)
 	}
 }
 
+static enum edit_gap gap_from(const struct supervisor *sup, const struct buf *base,
+			      const struct arg *name)
+{
+	const struct user_edit edit = {
+		.name = *name, .base = base, .running = &sup->users, .files = &sup->given_users
+	};
+
+	return resolve_user_gap(&edit);
+}
+
+enum edit_gap dropped_edits_gap(const struct supervisor *sup, const struct arg *name)
+{
+	return gap_from(sup, &dropped, name);
+}
+
 void dropped_edits_review(const struct supervisor *sup, const struct buf *base)
 {
 	const bool may_be_dropped_later = users_wait_state(sup) != USER_SOURCES_ALL;
@@ -97,12 +111,7 @@ void dropped_edits_review(const struct supervisor *sup, const struct buf *base)
 	dropped = (struct buf){ 0 };
 	buf_free(&applied);
 	for (size_t at = 0; users_text_next(&all, &at, &user);) {
-		const struct user_edit edit = { .name = user.name,
-						.base = &all,
-						.running = &sup->users,
-						.files = &sup->given_users };
-
-		if (!resolve_user_is_applied(&edit))
+		if (gap_from(sup, &all, &user.name) != GAP_NONE)
 			keep_line(&dropped, &user);
 		else if (may_be_dropped_later)
 			keep_line(&applied, &user);

@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_SUPERVISOR_CONFIG_DROPPED_EDITS_H
 #define BULKHEAD_SUPERVISOR_CONFIG_DROPPED_EDITS_H
 
+#include "config/resolve_user.h"
 #include "supervisor.h"
 
 /* At start: reads the edits that the last run has left. They are void without its users. */
@@ -20,5 +21,7 @@ void dropped_edits_retry(void);
 
 /* Returns the users concerned, as a text (users_text.h) of which only the names count. */
 const struct buf *dropped_edits_users(void);
+/* Returns what one of them lacks. */
+enum edit_gap dropped_edits_gap(const struct supervisor *sup, const struct arg *name);
 
 #endif

@@ -201,23 +201,28 @@ static bool apply_sentinel_file(const struct options *options, struct settings *
 	return settings_apply_sentinel_file(s, dirname(path), errors);
 }
 
+const char *options_variable(const struct options *options, const char *name)
+{
+	const size_t len = strlen(name);
+
+	for (char *const *v = options->environment; *v; v++) {
+		if (strncmp(*v, name, len) == 0 && (*v)[len] == '=' && (*v)[len + 1] != '\0')
+			return *v + len + 1;
+	}
+	return NULL;
+}
+
 /* For CONFIG GET. The archiver reads and validates these variables itself. */
 static void take_aws_region(const struct options *options, struct settings *s)
 {
-	static const char *const prefixes[] = { "AWS_DEFAULT_REGION=",
-						"AWS_REGION=" }; /* the last wins */
+	const char *region = options_variable(options, "AWS_REGION");
 
-	for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
-		const size_t len = strlen(prefixes[i]);
-
-		for (char *const *v = options->environment; *v; v++) {
-			if (strncmp(*v, prefixes[i], len) != 0 || (*v)[len] == '\0')
-				continue;
-			memset(s->archive_region, 0, sizeof(s->archive_region));
-			snprintf(s->archive_region, sizeof(s->archive_region), "%s", *v + len);
-			s->sources[SETTING_ID_archive_region] |= SETTING_FROM_ENVIRONMENT;
-		}
-	}
+	region = region ? region : options_variable(options, "AWS_DEFAULT_REGION");
+	if (!region)
+		return;
+	memset(s->archive_region, 0, sizeof(s->archive_region));
+	snprintf(s->archive_region, sizeof(s->archive_region), "%s", region);
+	s->sources[SETTING_ID_archive_region] |= SETTING_FROM_ENVIRONMENT;
 }
 
 bool options_read(const struct options *options, struct settings *s, struct buf *lines,

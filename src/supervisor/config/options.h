@@ -26,4 +26,7 @@ bool options_read(const struct options *options, struct settings *s, struct buf 
 void options_log_errors(const struct buf *errors);
 void options_log_warnings(const struct buf *warnings);
 
+/* Returns the value of an environment variable at the start, or NULL if it was unset or empty. */
+const char *options_variable(const struct options *options, const char *name);
+
 #endif

@@ -1,5 +1,5 @@
 /*
- * Each user is a register (cluster/registers.h) whose body is its rules. The registers are the
+ * Each user is a register (cluster/registers.h) with a body as in users_merge.c. These are the
  * authority, and the files contribute only their edits. A change that is made before the peers'
  * users have arrived is tentative: it is in force and published at once, but with a version that
  * loses against any change that this node has not seen (users_version.c).
@@ -8,8 +8,11 @@
  */
 #include "config/replicated_users.h"
 
+#include <sys/param.h>
+
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/rand.h"
 #include "bulkhead/command/acl.h"
 #include "bulkhead/ipc/users.h"
 
@@ -19,6 +22,7 @@
 #include "config/resolve.h"
 #include "config/resolve_user.h"
 #include "config/users_file.h"
+#include "config/users_merge.h"
 #include "config/users_text.h"
 #include "config/users_version.h"
 #include "config/users_wait.h"
@@ -26,7 +30,8 @@
 enum { APPLIED_BYTES_MAX = 2 * ACL_USERS_MAX * sizeof(uint64_t) };
 
 static struct users_history history;
-static struct buf tentative; /* a patch (users_text.h) of which only the names count */
+static struct buf tentative; /* a text (users_text.h) with the users before those changes */
+static uint32_t author_id;
 
 const struct buf *replicated_users_history(const struct supervisor *sup)
 {
@@ -63,18 +68,39 @@ enum source {
 	FROM_OVERRIDES, /* at the first start with replicated users: overrides.h */
 };
 
-/* Returns true if the user's last change was tentative. */
-static bool set_tentative(const struct arg *name, bool is_tentative)
+/* `before` is NULL unless this change is tentative. Returns true if the user's last one was. */
+static bool set_tentative(const struct arg *name, const struct acl_user *before)
 {
 	const struct users_line old = users_text_find(&tentative, name);
 	struct buf line = { 0 };
 
-	if (is_tentative)
-		users_text_put_deletion(&line, name);
-	if (is_tentative != old.is_there)
+	if (before) {
+		buf_printf(&line, "user %.*s ", (int)name->len, name->ptr);
+		acl_user_describe(before, &line);
+		buf_append_str(&line, "\n");
+	}
+	if ((before != NULL) != old.is_there)
 		users_text_replace(&tentative, &old, &line);
 	buf_free(&line);
 	return old.is_there;
+}
+
+/* `is_binding`: no concurrent change may undo what this one revokes. */
+static const struct definition_notice *write_user(struct slice name, const struct acl_user *before,
+						  const struct acl_user *after, uint64_t version,
+						  bool is_binding)
+{
+	const struct users_author author = { author_id, clock_real_ms() };
+	const struct users_write write = { registers_find(DEFINITION_USER, name), before, after,
+					   version, is_binding ? &author : NULL };
+	struct buf body = { 0 };
+
+	users_merge_put_body(&write, &body);
+	const struct definition_notice *n =
+		registers_write(DEFINITION_USER, name, version, slice_of_buf(&body));
+
+	buf_free(&body);
+	return n;
 }
 
 /* The removal of a configured user is never forgotten, or the files of a new node would undo it.
@@ -87,13 +113,17 @@ static const struct definition_notice *write_register(const struct supervisor *s
 	const bool is_configured = users_text_find(&history.configured, &user->name).is_there;
 	const enum user_sources sources = users_wait_state(sup);
 	const uint64_t version = users_version_next(change, sources, clock_real_ms());
+	const bool is_tentative =
+		change->version != 0 && (change->is_configured || sources < USER_SOURCES_SOME);
+	/* The cluster may be past an edit of unknown age, and a new node's users are not its. */
+	const bool is_binding = !change->is_configured && !change->precedes_cluster &&
+				sources != USER_SOURCES_UNJOINED && sources != USER_SOURCES_ALONE;
 
-	(void)set_tentative(&user->name, change->version != 0 && (change->is_configured ||
-								  sources < USER_SOURCES_SOME));
+	(void)set_tentative(&user->name, is_tentative ? change->before : NULL);
 	if (is_deletion(user))
 		return registers_remove(DEFINITION_USER, name, version,
 					is_configured ? REMOVAL_PERMANENT : REMOVAL_KEPT);
-	return registers_write(DEFINITION_USER, name, version, slice_of_arg(user->rules));
+	return write_user(name, change->before, change->after, version, is_binding);
 }
 
 /* Appends the patch's digests to `applied`. Unless it comes from a peer, also writes its registers,
@@ -126,7 +156,7 @@ static void record(const struct supervisor *sup, const struct buf *patch, enum s
 				 (int)user.name.len, user.name.ptr);
 		if (source != FROM_PEER)
 			definition_put_section(notices, write_register(sup, &user, &change));
-		else if (set_tentative(&user.name, false))
+		else if (set_tentative(&user.name, NULL))
 			log_warn("this node's change of the user %.*s is dropped, because the "
 				 "cluster has one that this node had not seen; use ACL SETUSER or "
 				 "ACL DELUSER to repeat it",
@@ -174,7 +204,7 @@ void replicated_users_commit(struct supervisor *sup, const struct buf *patch,
 		dropped_edits_supersede(patch);
 	record(sup, patch, accepted->len > 0 ? FROM_PEER : FROM_OPERATOR, &applied, &notices);
 	while (definition_batch_next(&in, &n)) {
-		(void)set_tentative(&(struct arg){ n.name.ptr, (uint32_t)n.name.len }, false);
+		(void)set_tentative(&(struct arg){ n.name.ptr, (uint32_t)n.name.len }, NULL);
 		definition_put_section(&notices, registers_store(DEFINITION_USER, &n));
 	}
 	if (accepted->len == 0 && notices.len > 0)
@@ -192,6 +222,26 @@ void replicated_users_on_saved(struct supervisor *sup)
 	registers_send(sup);
 }
 
+/* Repeats a tentative change as a binding one. A removal is that if it is above the origin. */
+static const struct definition_notice *confirm(const struct users_entry *user,
+					       const struct definition_notice *own)
+{
+	struct definition_notice raised = *own;
+	struct acl_user before, after;
+
+	raised.state.version++;
+	if (!own->state.is_present) {
+		raised.state.version = MAX(raised.state.version, USERS_VERSION_ORIGIN + 1);
+		return registers_store(DEFINITION_USER, &raised);
+	}
+	users_parse(&tentative, &user->name, &before);
+	parse_register(&user->name, &after);
+	own = write_user(slice_of_arg(user->name), &before, &after, raised.state.version, true);
+	acl_user_free(&before);
+	acl_user_free(&after);
+	return own;
+}
+
 void replicated_users_confirm(struct supervisor *sup)
 {
 	struct buf notices = { 0 };
@@ -203,12 +253,8 @@ void replicated_users_confirm(struct supervisor *sup)
 		const struct definition_notice *own =
 			registers_find(DEFINITION_USER, slice_of_arg(user.name));
 
-		if (!own) /* a removal that has been forgotten */
-			continue;
-		struct definition_notice raised = *own;
-
-		raised.state.version++;
-		definition_put_section(&notices, registers_store(DEFINITION_USER, &raised));
+		if (own) /* or else a removal that has been forgotten */
+			definition_put_section(&notices, confirm(&user, own));
 	}
 	registers_send(sup);
 	save(sup, &(struct buf){ 0 }, &notices);
@@ -240,6 +286,26 @@ static bool predates_start(const struct supervisor *sup, const struct definition
 					     sup->segments.clock_map->node_started_ms);
 }
 
+/* Like edit_by_notice(), with the revocations that the peer has missed. Appends the user's next
+ * state to `accepted`. */
+static const char *edit_by_peer(struct users_edit *edit, struct definition_notice n,
+				struct buf *accepted)
+{
+	const struct definition_notice *own = registers_find(DEFINITION_USER, n.name);
+	struct buf body = { 0 };
+	const enum users_outcome outcome = own ? users_merge(own, &n, &body) : USERS_TAKEN;
+	const char *why = edit_by_notice(edit, &n);
+
+	if (!why)
+		definition_put_section(accepted, &n);
+	if (!why && outcome == USERS_REVOKED)
+		log_warn("the user %.*s was changed on two members at once; what either has "
+			 "revoked stays revoked, and grants may be lost; check it with ACL GETUSER",
+			 (int)n.name.len, n.name.ptr);
+	buf_free(&body);
+	return why;
+}
+
 bool replicated_users_merge(const struct supervisor *sup, struct slice notices,
 			    struct users_edit *edit, struct buf *accepted)
 {
@@ -255,10 +321,9 @@ bool replicated_users_merge(const struct supervisor *sup, struct slice notices,
 		last = n.name;
 		if (!registers_accept(DEFINITION_USER, &n))
 			continue;
-		const char *why = edit_by_notice(edit, &n);
+		const char *why = edit_by_peer(edit, n, accepted);
 
 		if (!why) {
-			definition_put_section(accepted, &n);
 			was_missed |= predates_start(sup, &n);
 		} else if (clock_mono_ms() >= warn_at_ms) {
 			warn_at_ms = clock_mono_ms() + WARN_EVERY_MS;
@@ -316,6 +381,7 @@ void replicated_users_open(struct supervisor *sup)
 		users_file_retire();
 		return;
 	}
+	rand_bytes(&author_id, sizeof(author_id));
 	users_wait_begin(sup);
 	dropped_edits_open(sup, users_file_exists());
 	if (users_file_read(&history)) {

@@ -23,7 +23,13 @@
 
 #include "config/users.h"
 
-#define DROPPED(why) "the edit is not in force, because " why "; use ACL SETUSER to make it"
+#define DROPPED(why, advice) "the edit is not in force, because " why "; " advice
+#define ADVICE_RETIRED "its password may be retired, so give the configuration a current or new one"
+#define ADVICE_ROTATING \
+	"once all clients have the new password, remove the old one with ACL SETUSER"
+#define ADVICE_OTHER \
+	"make it with ACL SETUSER or ACL DELUSER, or give the configuration the cluster's users"
+#define ADVICE_COMMAND "use ACL SETUSER to make it"
 
 /* A missing user is off, and has no password. */
 struct versions {
@@ -307,13 +313,29 @@ static bool is_open(const struct acl_user *u)
 	return u->is_on && u->has_nopass;
 }
 
+/* Returns true if `u` lacks a password that the edit has added. */
+static bool lacks_password(const struct versions *v, const struct acl_user *u)
+{
+	for (uint32_t i = 0; i < v->files.password_count; i++) {
+		const uint8_t *hash = v->files.passwords[i];
+
+		if (!acl_login_has_hash(u, hash) && !acl_login_has_hash(&v->base, hash))
+			return true;
+	}
+	return false;
+}
+
+#define OUTDATED "the cluster has had that change, and a later one"
+#define REMOVED "it restores what a command has removed"
+
 /* Returns why only the revoking parts of the edit apply, or NULL. */
 static const char *find_restriction(const struct versions *v, const struct acl_user *merged)
 {
 	if (v->edit->keeps_auth && is_open(merged) && !is_open(&v->running))
-		return DROPPED("it would disable authentication");
+		return DROPPED("it would disable authentication", ADVICE_COMMAND);
 	if (cluster_has_had(v->edit, &v->files) || cluster_has_had(v->edit, merged))
-		return DROPPED("the cluster has had that change, and a later one");
+		return lacks_password(v, &v->running) ? DROPPED(OUTDATED, ADVICE_RETIRED)
+						      : DROPPED(OUTDATED, ADVICE_COMMAND);
 	return NULL;
 }
 
@@ -326,7 +348,8 @@ static const char *put_merged(const struct versions *v, struct acl_user *merged,
 	const bool is_new = has_new_password(v) || (v->is_added && v->files.password_count == 0);
 
 	if (!v->is_running && (restriction || !is_new))
-		return DROPPED("a command has deleted the user, and the line has no new password");
+		return DROPPED("a command has deleted the user, and the line has no new password",
+			       "give it one, or remove it");
 	if (restriction)
 		merge(v, true, merged);
 	buf_printf(patch, "user %.*s ", (int)name->len, name->ptr);
@@ -337,8 +360,11 @@ static const char *put_merged(const struct versions *v, struct acl_user *merged,
 			       ? NULL
 			       : "the edited line replaces run-time changes";
 	if (v->edit->is_rotating)
-		return DROPPED("a start does not end the rotation of a password");
-	return restriction ? restriction : DROPPED("it restores what a command has removed");
+		return DROPPED("a start does not end the rotation of a password", ADVICE_ROTATING);
+	if (restriction)
+		return restriction;
+	return lacks_password(v, merged) ? DROPPED(REMOVED, ADVICE_RETIRED)
+					 : DROPPED(REMOVED, ADVICE_COMMAND);
 }
 
 const char *resolve_user(const struct user_edit *edit, struct buf *patch)
@@ -362,14 +388,36 @@ const char *resolve_user(const struct user_edit *edit, struct buf *patch)
 	return warning;
 }
 
-bool resolve_user_is_applied(const struct user_edit *edit)
+static enum edit_gap find_gap(const struct versions *v)
+{
+	if (v->is_removed)
+		return v->is_added || !v->is_running ? GAP_NONE : GAP_OTHER;
+	if (has_changes(&v->running, &v->base, &v->files))
+		return GAP_NONE;
+	if (lacks_password(v, &v->running) || (!v->is_running && v->files.password_count > 0))
+		return GAP_RETIRED;
+	for (uint32_t i = 0; i < v->running.password_count; i++) {
+		if (is_edited_out(v, v->running.passwords[i]) &&
+		    !has_all_passwords(&v->base, &v->files))
+			return GAP_ROTATING;
+	}
+	return GAP_OTHER;
+}
+
+enum edit_gap resolve_user_gap(const struct user_edit *edit)
 {
 	struct versions v;
 
 	versions_init(&v, edit);
-	const bool is_applied = v.is_removed ? v.is_added || !v.is_running
-					     : has_changes(&v.running, &v.base, &v.files);
+	const enum edit_gap gap = find_gap(&v);
 
 	versions_fini(&v);
-	return is_applied;
+	return gap;
+}
+
+const char *resolve_user_advice(enum edit_gap gap)
+{
+	return gap == GAP_RETIRED    ? ADVICE_RETIRED
+	       : gap == GAP_ROTATING ? ADVICE_ROTATING
+				     : ADVICE_OTHER;
 }

@@ -22,8 +22,18 @@ struct user_edit {
  * edit or of the run-time changes is dropped. */
 const char *resolve_user(const struct user_edit *edit, struct buf *patch);
 
-/* Returns true if `running` has everything in which `files` differs from `base`. */
-bool resolve_user_is_applied(const struct user_edit *edit);
+/* What `running` lacks of the difference between `base` and `files`. */
+enum edit_gap {
+	GAP_NONE,
+	GAP_RETIRED,  /* a configured password; it may have been retired */
+	GAP_ROTATING, /* it has the new password, and still the old one */
+	GAP_OTHER,
+	GAP__COUNT
+};
+
+enum edit_gap resolve_user_gap(const struct user_edit *edit);
+/* Returns what an operator can do about it. */
+const char *resolve_user_advice(enum edit_gap gap);
 
 /* Appends a change to a history: the digests of the new line, and of the removed passwords. */
 void resolve_user_note_change(const struct users_entry *line, const struct acl_user *before,

@@ -213,6 +213,8 @@ static void follow_users_wait(struct settings_sync *sync)
 
 void settings_sync_tick(struct supervisor *sup)
 {
+	if (logswitch_has_delayed_change())
+		settings_sync_resume(sup);
 	if (!sup->sync->change && !is_switching_shards(sup))
 		follow_users_wait(sup->sync);
 }
@@ -365,6 +367,7 @@ static void commit(struct settings_sync *sync)
 	if (sync->next_given.len > 0)
 		move_users(&sync->sup->given_users, &sync->next_given);
 	sync->sup->settings = sync->next;
+	sync->sup->log.is_proposed = false;
 	sync->generation = sync->next_generation;
 	keep_next_blobs(sync);
 	settings_diff(&old, &sync->next, note_secret, &saves_all);
@@ -386,6 +389,7 @@ static void commit(struct settings_sync *sync)
 
 static void roll_back(struct settings_sync *sync, const char *why)
 {
+	sync->sup->log.is_proposed = false;
 	close_blobs(sync->next_blob);
 	drop_next(sync);
 	/* A new number for the old content: generations only grow. */
@@ -424,10 +428,13 @@ static void on_deadline(struct ev_loop *loop, ev_timer *w, int events)
 /* Brings sync->next to every role; decided later. */
 static void propose(struct settings_sync *sync)
 {
-	const char *refusal = logswitch_refusal(sync->sup, sync->next.appendonly);
+	const char *refusal;
 	struct slot *slot;
 	int err;
 
+	if (logswitch_delays_change(sync->sup, sync->next.appendonly))
+		return;
+	refusal = logswitch_refusal(sync->sup, sync->next.appendonly);
 	if (!refusal && follower_delays_change(sync->sup, &sync->next, &refusal))
 		return;
 	err = refusal ? 0 : make_next_blobs(sync);
@@ -437,6 +444,7 @@ static void propose(struct settings_sync *sync)
 		return;
 	}
 	sync->next_generation = ++sync->last_generation;
+	sync->sup->log.is_proposed = sync->next.appendonly != sync->sup->settings.appendonly;
 	slots_each(slot, i, sync->sup)
 	{
 		if (is_of_users(sync) && slot->role != ROLE_PROXY) {

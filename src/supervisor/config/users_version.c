@@ -1,6 +1,6 @@
 /*
- * The higher version replaces the whole user on every member. A change of an outdated copy must
- * therefore not get the present time, or it would bring that copy's passwords back everywhere.
+ * The higher version replaces the user on every member, until one applies the revocations that it
+ * has missed (users_merge.c). So a change of an outdated copy must not get the present time.
  *
  *   1               a default user without a password, so that no join opens a node
  *   ORIGIN - time   a node's first copy of a user. The oldest wins: a join replaces nothing
@@ -18,7 +18,7 @@
 #include "bulkhead/command/acl_login.h"
 #include "bulkhead/command/acl_within.h"
 
-#define ORIGIN (1ull << 48)
+#define ORIGIN USERS_VERSION_ORIGIN
 
 /* What other changes add at least: more than a tentative change and its confirmation together. */
 enum { STEP = 4, RESTRICTION_STEP = 16, REVOCATION_STEP = 64 };

@@ -8,6 +8,8 @@
 #include "bulkhead/command/acl.h"
 #include "bulkhead/mesh/user_sources.h"
 
+#define USERS_VERSION_ORIGIN (1ull << 48) /* a version with a time is that much higher */
+
 struct user_change {
 	const struct acl_user *before, *after; /* a missing user is off */
 	uint64_t version;                      /* of `before`; 0: none */

@@ -82,7 +82,7 @@ bool users_wait_is_confirmed(const struct supervisor *sup)
 
 bool users_wait_lacks_witness(const struct supervisor *sup)
 {
-	return count_sources(sup).members != 0;
+	return count_sources(sup).members != 0 || users_wait_state(sup) == USER_SOURCES_UNJOINED;
 }
 
 /* The state says that there is one source, even if its profile is still on its way. */

@@ -15,7 +15,7 @@ enum user_sources users_wait_state(const struct supervisor *sup);
 /* Returns true once the users have come from all members, or from a peer for which this holds. */
 bool users_wait_is_confirmed(const struct supervisor *sup);
 
-/* Returns true if they have come from some peers, but are not confirmed. */
+/* Returns true if they are not confirmed, but have come from some peers or the node is new. */
 bool users_wait_lacks_witness(const struct supervisor *sup);
 
 /* Returns true if too few peers answer, and this node's users may admit clients that the cluster's

@@ -248,9 +248,9 @@ void handshake_ready(struct slot *slot, const struct control_ready *ready)
 		snapshots_shard_lost(slot->sup);
 	if (slot->role == ROLE_WORKER && ready->mode == START_COLD &&
 	    (slot->log == 0 || !logswitch_has_shard(slot)))
-		crashes_note_loss(LOSS_OF_KEYS, slot->index);
+		crashes_note_loss(slot->sup, LOSS_OF_KEYS, slot->index);
 	if (slot->role == ROLE_WORKER && ready->has_lost_part)
-		crashes_note_loss(LOSS_OF_PART, slot->index);
+		crashes_note_loss(slot->sup, LOSS_OF_PART, slot->index);
 	nodepage_note(slot, true, true);
 	if (slot->died_ns != 0)
 		snprintf(pause, sizeof(pause), ", %.1f ms after its predecessor exited",

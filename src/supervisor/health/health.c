@@ -245,10 +245,10 @@ static void check_clients(const struct supervisor *sup, struct health *h)
 		    "sentinel-maxclients is reached, new Sentinel connections are rejected");
 }
 
-static void check_losses(struct health *h)
+static void check_losses(const struct supervisor *sup, struct health *h)
 {
-	const struct shard_loss loss = crashes_last_loss(LOSS_OF_KEYS),
-				part = crashes_last_loss(LOSS_OF_PART);
+	const struct shard_loss loss = crashes_last_loss(sup, LOSS_OF_KEYS),
+				part = crashes_last_loss(sup, LOSS_OF_PART);
 
 	if (loss.count != 0 && clock_mono_ms() - loss.mono_ms < REPORTED_MS)
 		add(h, HEALTH_DATA_LOST, amount(loss.count, "so far").text,
@@ -580,28 +580,37 @@ static void check_causality(const struct supervisor *sup, enum mesh_gate gate, s
 		    "consistency-wait has passed, reads may not be causally consistent");
 }
 
-static void check_users(const struct supervisor *sup, struct health *h)
+static void check_edits(const struct supervisor *sup, enum edit_gap gap, struct health *h)
 {
 	struct buf names = { 0 };
 	struct users_entry user;
 
+	for (size_t at = 0; users_text_next(dropped_edits_users(), &at, &user);) {
+		if (dropped_edits_gap(sup, &user.name) == gap)
+			buf_printf(&names, "%s%.*s", names.len > 0 ? ", " : "", (int)user.name.len,
+				   user.name.ptr);
+	}
+	buf_append(&names, "", 1);
+	if (names.len > 1)
+		add(h, HEALTH_EDIT_DROPPED, names.data,
+		    "an edit of the configured users is not in force; %s",
+		    resolve_user_advice(gap));
+	buf_free(&names);
+}
+
+static void check_users(const struct supervisor *sup, struct health *h)
+{
 	if (users_wait_holds_logins(sup))
 		add(h, HEALTH_USERS_AWAITED, users_wait_is_unanswered(sup) ? USERS_WAIT_ADVICE : "",
 		    USERS_WAIT_HELD);
 	else if (users_wait_is_unanswered(sup) || users_wait_lacks_witness(sup))
-		add(h, HEALTH_USERS_UNCONFIRMED, "start the other members, or forget them",
+		add(h, HEALTH_USERS_UNCONFIRMED,
+		    "start the other members, or forget them and remove them from peers",
 		    USERS_WAIT_CAUSE ", revoked logins may work here");
 	if (password_is_ignored(&sup->given_users, sup->given_settings.requirepass))
 		add(h, HEALTH_EDIT_DROPPED, "", PASSWORD_IGNORED);
-	for (size_t at = 0; users_text_next(dropped_edits_users(), &at, &user);)
-		buf_printf(&names, "%s%.*s", names.len > 0 ? ", " : "", (int)user.name.len,
-			   user.name.ptr);
-	buf_append(&names, "", 1);
-	if (names.len > 1)
-		add(h, HEALTH_EDIT_DROPPED, names.data,
-		    "an edit of the configured users is not in force; make it with ACL SETUSER or "
-		    "ACL DELUSER, or give the configuration the cluster's users");
-	buf_free(&names);
+	for (enum edit_gap gap = GAP_NONE + 1; gap < GAP__COUNT; gap++)
+		check_edits(sup, gap, h);
 }
 
 static void check_clock(const struct supervisor *sup, struct health *h)
@@ -682,7 +691,7 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	check_clients(sup, ret);
 	check_users(sup, ret);
 	search_report_health(sup, ret, add_text);
-	check_losses(ret);
+	check_losses(sup, ret);
 	check_oom_kills(ret);
 	check_disk(ret);
 	if (audit_log_failure())

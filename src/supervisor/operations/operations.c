@@ -21,6 +21,7 @@
 #include "bulkhead/base/panic.h"
 
 #include "admin/admin.h"
+#include "admin/shard_figures.h"
 #include "disk/disk.h"
 #include "jobs/exports.h"
 #include "jobs/follower.h"
@@ -60,6 +61,26 @@ static uint32_t running_for_clients(const struct supervisor *sup)
 	return running;
 }
 
+/* Under rdb-on-save, the high half of `tried_saves` counts the requests that the file covers. A
+ * request does not count while a shard is down, since it may never end. */
+static bool has_save_request(const struct supervisor *sup)
+{
+	const struct clockpage *clock = sup->segments.clock_map;
+	bool has_checkpoint = false, lacks_file = sup->settings.rdb_on_save != RDB_ON_SAVE_NO;
+
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		if (sup->worker[i].policy.state != SLOT_UP)
+			return false;
+		const struct checkpoint_words *c = &shard_figures_page(sup, i)->checkpoint;
+
+		has_checkpoint |= c->wanted > c->answered;
+		lacks_file &= c->answered + c->heard > clock->exports.tried_saves >> 32;
+	}
+	if (!sup->settings.appendonly)
+		return shard_figures_page(sup, 0)->checkpoint.wanted > clock->snapshots.answered;
+	return has_checkpoint || lacks_file;
+}
+
 uint32_t operations_running(const struct supervisor *sup)
 {
 	const bool has_wal = sup->settings.appendonly;
@@ -84,6 +105,10 @@ uint32_t operations_running(const struct supervisor *sup)
 		running |= OP(REPAIR);
 	if (sup->log.is_busy || sup->log.state != (has_wal ? LOGSWITCH_WHOLE : LOGSWITCH_OFF))
 		running |= has_wal ? OP(WAL_ENABLE) : OP(WAL_DISABLE);
+	else if (sup->log.is_proposed)
+		running |= has_wal ? OP(WAL_DISABLE) : OP(WAL_ENABLE);
+	else if (has_save_request(sup))
+		running |= OP(SAVE_REQUEST);
 	return running;
 }
 

@@ -49,6 +49,7 @@ struct crash_log {
 		struct crash crash;
 	} ring[CRASHES_MAX];
 	struct quarantined quarantine[QUARANTINE_MAX];
+	struct shard_loss last_loss[LOSS_KINDS]; /* all 0 in the segment of an earlier release */
 };
 _Static_assert(sizeof(struct crash_log) <= CRASHLOG_BYTES, "fits its segment");
 
@@ -518,21 +519,21 @@ bool crashes_show(const struct supervisor *sup, uint64_t id, struct buf *out)
 	return true;
 }
 
-static struct shard_loss last_loss[LOSS_KINDS];
-
-void crashes_note_loss(enum loss_kind kind, uint32_t shard)
+void crashes_note_loss(struct supervisor *sup, enum loss_kind kind, uint32_t shard)
 {
-	last_loss[kind] = (struct shard_loss){ last_loss[kind].count + 1, shard, clock_mono_ms() };
+	struct shard_loss *last = &sup->crashes->last_loss[kind];
+
+	*last = (struct shard_loss){ last->count + 1, shard, clock_mono_ms() };
 }
 
-struct shard_loss crashes_last_loss(enum loss_kind kind)
+struct shard_loss crashes_last_loss(const struct supervisor *sup, enum loss_kind kind)
 {
-	return last_loss[kind];
+	return sup->crashes->last_loss[kind];
 }
 
 void crashes_clear(struct supervisor *sup)
 {
-	memset(last_loss, 0, sizeof(last_loss));
+	memset(sup->crashes->last_loss, 0, sizeof(sup->crashes->last_loss));
 	sup->crashes->first_id = sup->crashes->next_id;
 }
 

@@ -54,8 +54,8 @@ struct shard_loss {
 	uint64_t mono_ms;
 };
 
-void crashes_note_loss(enum loss_kind kind, uint32_t shard);
-struct shard_loss crashes_last_loss(enum loss_kind kind);
+void crashes_note_loss(struct supervisor *sup, enum loss_kind kind, uint32_t shard);
+struct shard_loss crashes_last_loss(const struct supervisor *sup, enum loss_kind kind);
 
 /* Sends gossip the requests that have lately crashed a worker of this node. */
 void crashes_tell_peers(struct supervisor *sup);

@@ -173,10 +173,10 @@ static bool awaits_wal_switch(struct supervisor *sup)
 	struct slot *slot;
 
 	if (may_discard_data() || (!sup->was_ready && !sup->is_adopted) ||
-	    (!sup->settings.appendonly && !snapshots_save_at_stop(sup)) ||
+	    (!sup->settings.appendonly && !sup->log.is_proposed && !snapshots_save_at_stop(sup)) ||
 	    (!operations_judge(sup, OPERATION_STOP).why && !is_wal_name_unsynced(sup)))
 		return false;
-	request.has_awaited_wal |= sup->settings.appendonly;
+	request.has_awaited_wal |= sup->settings.appendonly && !sup->log.is_proposed;
 	slots_each(slot, i, sup)
 	{
 		if (role_is_essential(slot->role) && slot->policy.state == SLOT_HELD)

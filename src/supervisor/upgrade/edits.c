@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "admin/audit_log.h"
 #include "config/config_files.h"
 #include "config/config_report.h"
 #include "config/replicated_users.h"
@@ -78,5 +79,8 @@ void edits_audit(const struct supervisor *sup)
 	/* In this order, an edit that removes audit-log is recorded too. */
 	if (foresee(sup, &out))
 		config_report_audit("files", &files.settings, &sup->given_settings, &out.patch);
+	else
+		audit_log_add(&(struct audit_event){
+			.kind = AUDIT_CHANGE, .result = AUDIT_UNKNOWN, .action = "files" });
 	config_outcome_fini(&out);
 }

@@ -13,7 +13,8 @@ void edits_read(struct supervisor *sup, edits_fn done, uint64_t tag);
 /* Returns true if the successor would start with appendonly = no. */
 bool edits_drop_wal(const struct supervisor *sup);
 
-/* Records in the audit log the settings and users that the successor will change. */
+/* Records in the audit log the settings and users that the successor will change, or that these
+ * are unknown. */
 void edits_audit(const struct supervisor *sup);
 
 #endif

@@ -21,6 +21,10 @@
 #define WITHOUT_LOG "appendonly = no\n"
 
 enum { STATE_BITS = 8 };
+/* Together with the wait for the processes, less than a proxy's patience with CONFIG SET. */
+enum { SAVE_WAIT_MS = 3000 };
+
+static uint64_t delay_end_ms; /* monotonic; 0: no change waits for a save */
 
 /* The job that leads to the next state; there is at most one. */
 static struct {
@@ -310,6 +314,30 @@ static struct conflict judge(const struct supervisor *sup, bool appendonly)
 	return operations_judge(sup, appendonly ? OPERATION_WAL_ENABLE : OPERATION_WAL_DISABLE);
 }
 
+static bool awaits_save(const struct supervisor *sup, bool appendonly)
+{
+	const struct conflict conflict = judge(sup, appendonly);
+
+	return appendonly != sup->settings.appendonly && conflict.why &&
+	       conflict.rival == OPERATION_SAVE_REQUEST;
+}
+
+bool logswitch_delays_change(const struct supervisor *sup, bool appendonly)
+{
+	const uint64_t now_ms = clock_mono_ms();
+
+	if (delay_end_ms == 0)
+		delay_end_ms = now_ms + SAVE_WAIT_MS;
+	if (now_ms >= delay_end_ms || !awaits_save(sup, appendonly))
+		delay_end_ms = 0;
+	return logswitch_has_delayed_change();
+}
+
+bool logswitch_has_delayed_change(void)
+{
+	return delay_end_ms != 0;
+}
+
 const char *logswitch_refusal(const struct supervisor *sup, bool appendonly)
 {
 	static char text[128];
@@ -318,7 +346,7 @@ const char *logswitch_refusal(const struct supervisor *sup, bool appendonly)
 		return NULL;
 	const struct conflict conflict = judge(sup, appendonly);
 
-	if (conflict.verdict != CONFLICT_REFUSE)
+	if (conflict.verdict != CONFLICT_REFUSE && !awaits_save(sup, appendonly))
 		return NULL;
 	snprintf(text, sizeof(text), "appendonly cannot change now: %s", conflict.why);
 	return text;

@@ -30,6 +30,10 @@ void logswitch_open(struct supervisor *sup);
 
 /* Returns why appendonly cannot take this value now, or NULL. */
 const char *logswitch_refusal(const struct supervisor *sup, bool appendonly);
+/* Before that: returns true while the change waits a short time for a save. The caller asks again
+ * with each tick for as long as the second function returns true. */
+bool logswitch_delays_change(const struct supervisor *sup, bool appendonly);
+bool logswitch_has_delayed_change(void);
 
 /* Takes the next step, if one is due: after a change of settings, when a worker is ready, and with
  * each tick. */

@@ -13,6 +13,7 @@
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/procfd.h"
 #include "request/calls.h"
+#include "request/index_args.h"
 #include "request/reply.h"
 #include "worker.h"
 
@@ -144,7 +145,8 @@ void calls_note(void *arg, const struct exec *x, uint64_t usec)
 	if (x->in_script && w->script.is_watched &&
 	    !(x->cmd->flags & (CMD_SKIP_MONITOR | CMD_ADMIN)))
 		note_called(w, x);
-	if ((x->cmd->traits & TRAIT_AUDITED) && w->settings.audit_log[0] != '\0')
+	if ((x->cmd->traits & TRAIT_AUDITED) && w->settings.audit_log[0] != '\0' &&
+	    (x->cmd->id != COMMAND_ft_create || index_args_replaces(x)))
 		note_audited(w, x);
 }
 
