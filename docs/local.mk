@@ -166,6 +166,7 @@ EXTRA_DIST += \
 	docs/adr/0171-a-replica-merges-a-transaction-in-a-round.md \
 	docs/adr/0183-intents-count-against-unsent-writes.md \
 	docs/adr/0184-marks-in-the-wal.md \
+	docs/adr/0188-a-large-removal-is-a-range.md \
 	docs/adr/README.md \
 	docs/disturbance.svg \
 	docs/internals/CODE.md \

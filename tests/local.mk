@@ -573,6 +573,7 @@ EXTRA_DIST += \
 	tests/model/commit.pml \
 	tests/model/doorbell.pml \
 	tests/model/block.pml \
+	tests/model/withdraw.pml \
 	tests/model/yield.pml \
 	tests/model/history.pml \
 	tests/model/torn.pml \
@@ -783,6 +784,7 @@ EXTRA_DIST += \
 	tests/process/test_job_queue.py \
 	tests/process/test_kill.py \
 	tests/process/test_large_values.py \
+	tests/process/test_large_removals.py \
 	tests/process/test_large_writes.py \
 	tests/process/test_last_release.py \
 	tests/process/test_compact_limits.py \

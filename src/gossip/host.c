@@ -2,6 +2,7 @@
  * their pages. */
 #include <sys/param.h>
 
+#include "bulkhead/base/pools.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/procfd.h"
@@ -67,6 +68,9 @@ void host_report(struct gossip *g)
 	host.is_restarting = g->is_stopping && !host.is_stopping;
 	host.has_no_proxy = true;
 	host.users_changed_us = g->clock->users_changed_us;
+	host.recovery_bytes = (uint64_t)MAX(node_memory_room(&g->clock->memory,
+							     pool_rule(POOL_RECOVERY)->percent),
+					    1);
 	host.cannot_search = g->clock->cannot_search;
 	host.awaits_acks = g->has_bell_rung || g->is_stopping || g->clock->shutdown.is_waiting;
 	host.awaits_acks |= g->clock->is_resharding;

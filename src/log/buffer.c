@@ -2,6 +2,8 @@
 #include "bulkhead/log/buffer.h"
 
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/list.h"
@@ -10,6 +12,7 @@
 #include "bulkhead/log/frame.h"
 #include "bulkhead/log/unsynced.h"
 #include "bulkhead/store/memory.h"
+#include "bulkhead/store/range.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 
@@ -43,6 +46,20 @@ static void copy_to_ring(struct shardpage *page, uint64_t lsn, const char *bytes
 	memcpy(at_offset(page, SHARDPAGE_LOG_OFFSET), bytes + first, len - first);
 }
 
+/* Each piece returns to the kernel once it has been copied. Its bounds are those of pages. */
+static void move_long_frame(struct journal *j, uint8_t *to)
+{
+	enum { PIECE_BYTES = 1 << 20 };
+	char *from = j->frame.data;
+	for (size_t at = 0, n; at < j->frame.len; at += n) {
+		n = MIN(j->frame.len - at, PIECE_BYTES - (uintptr_t)(from + at) % PIECE_BYTES);
+		memcpy(to + at, from + at, n);
+		if (n == PIECE_BYTES)
+			(void)madvise(from + at, n, MADV_DONTNEED);
+	}
+	j->moved_to = to;
+}
+
 /* The supervisor sets its word and then reads `newer_frame`. This does the reverse, and all four
  * accesses are sequentially consistent. So the supervisor knows of every newer effect. */
 static bool may_use_newer_effect(const struct wal *wal)
@@ -64,13 +81,17 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	struct buf *frame = &wal->sh->journal.frame;
 	uint64_t bytes = (uint64_t)e->key_len + e->value_len + e->member_len + e->delta_text_len;
 	BH_ASSERT(wal->sh->tx.is_open && !wal->sh->tx.is_prepared);
+	if (e->kind == EFFECT_ZSET_REMOVE_RANGE && !may_use_newer_effect(wal)) {
+		range_expand(wal->sh, e, sink);
+		return;
+	}
 	if (effect_is_too_long(e))
 		tx_out_of_room(wal->sh, TX_SHORT_OF_FORMAT,
 			       "the log takes no effect of this length");
 	if (frame->len + bytes + 256 > WAL_PAYLOAD_MAX)
 		tx_out_of_room(wal->sh, TX_SHORT_OF_UNDO, "the log takes no frame of this length");
-	if (frame->len + bytes > SHORT_FRAME_BYTES)
-		memory_enforce(wal->sh, 0, 2 * bytes); /* the frame and its copy in the buffer */
+	if (frame->len + bytes > SHORT_FRAME_BYTES) /* the frame, and its copy in the buffer */
+		memory_enforce(wal->sh, 0, bytes + MIN(bytes, (uint64_t)JOURNAL_COPY_BYTES_MAX));
 	if (frame->len == 0)
 		buf_append(frame, &empty, sizeof(empty));
 	effect_encode(e->shorter != NULL && may_use_newer_effect(wal) ? e->shorter : e, frame);
@@ -134,7 +155,11 @@ static void append(struct shard *sh)
 	if (part.shards)
 		add_part(sh, &part);
 	if (len > WAL_RING_FRAME_MAX) {
-		memcpy(at_offset(sh->page, SHARDPAGE_LONG_FRAME_OFFSET), j->frame.data, len);
+		uint8_t *place = at_offset(sh->page, SHARDPAGE_LONG_FRAME_OFFSET);
+		if (len > JOURNAL_COPY_BYTES_MAX)
+			move_long_frame(j, place);
+		else
+			memcpy(place, j->frame.data, len);
 		tx_touch_quiet(sh, &log->long_begin, 2 * sizeof(uint64_t));
 		atomic_store_explicit(&log->long_begin, lsn, memory_order_relaxed);
 		atomic_store_explicit(&log->long_end, lsn + len, memory_order_relaxed);

@@ -17,7 +17,9 @@
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/image.h"
+#include "bulkhead/store/memory.h"
 #include "bulkhead/store/mutate.h"
+#include "bulkhead/store/range.h"
 #include "bulkhead/store/tx.h"
 #include "types/zset/store/zset.h"
 
@@ -165,20 +167,20 @@ static void consider(struct checkpoint *c, const struct effect *e)
 		hear(c, e);
 }
 
-struct move_listener {
+struct listener {
 	struct effect_sink sink;
 	struct checkpoint *c;
 };
 
-static void consider_moved(struct effect_sink *sink, const struct effect *e)
+static void consider_part(struct effect_sink *sink, const struct effect *e)
 {
-	consider(((struct move_listener *)(void *)sink)->c, e);
+	consider(((struct listener *)(void *)sink)->c, e);
 }
 
 /* The file may have only one of the two keys, so it gets the value and a removal. */
 static void consider_move(struct checkpoint *c, const struct effect *move)
 {
-	struct move_listener listener = { { consider_moved }, c };
+	struct listener listener = { { consider_part }, c };
 	const struct effect removal = effect_source_removal(move);
 	struct effect marker;
 	if (!c->is_lost && concerns_written(c, move)) {
@@ -190,11 +192,35 @@ static void consider_move(struct checkpoint *c, const struct effect *move)
 	consider(c, &removal);
 }
 
+/* The file may have only some of the members, and an older release may read it. So it gets a
+ * removal for each, or, if those do not fit into memory, the set again. */
+static void consider_range(struct checkpoint *c, const struct effect *range)
+{
+	struct listener listener = { { consider_part }, c };
+	struct effect marker;
+	if (c->is_lost || !concerns_written(c, range))
+		return;
+	if (memory_allows_heap(c->sh, 2 * range_expanded_bytes(c->sh, range)) ||
+	    !postponed_make_marker(c, range, &marker)) {
+		range_expand(c->sh, range, &listener.sink);
+		return;
+	}
+	struct effect removal = marker;
+	removal.scope = EFFECT_GLOBAL;
+	removal.kind = EFFECT_STRING_SET; /* KEY_REMOVE fits only a key that exists */
+	consider(c, &removal);
+	removal.kind = EFFECT_KEY_REMOVE;
+	consider(c, &removal);
+	consider(c, &marker);
+}
+
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct checkpoint *c = (struct checkpoint *)(void *)sink;
 	if (e->kind == EFFECT_KEY_MOVE)
 		consider_move(c, e);
+	else if (e->kind == EFFECT_ZSET_REMOVE_RANGE)
+		consider_range(c, e);
 	else
 		consider(c, e);
 	effect_tap_pass(&c->tap, e);

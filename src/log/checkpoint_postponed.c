@@ -1,6 +1,7 @@
 /* RENAME and MOVE take constant time, but the file may lack the source key, so a checkpoint cannot
  * follow them as they are. Following the value instead would copy it in memory. So the target is
  * *postponed*: it is written in pieces after all other keys. Until then effects on it are ignored.
+ * The same is done with a sorted set that loses more members than memory could list.
  *
  * A marker among the heard effects postpones the key, so a rollback takes that back too. Each
  * marker doubles the size that the next one needs. That limits the list, and lets the checkpoint

@@ -63,6 +63,13 @@ bool rdb_file_chunks(const struct rdb_file *f, struct rdb_chunks *chunks)
 	return type != NULL && type->split != NULL && type->split(r, chunks);
 }
 
+bool rdb_file_json(const struct rdb_file *f, struct buf *out)
+{
+	struct rdb_reader r = { .p = f->value, .end = f->value + f->value_len };
+	const struct rdb_type *type = f->kind == RDB_MODULE_2 ? get_id(&r) : NULL;
+	return type != NULL && type->read_text != NULL && type->read_text(r, out);
+}
+
 bool rdb_module_read(struct rdb_target *t, struct rdb_reader *r)
 {
 	const struct rdb_type *type = get_id(r);

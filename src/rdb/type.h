@@ -34,6 +34,8 @@ struct rdb_type {
 	bool (*read_compact)(struct rdb_target *t, uint8_t kind, struct rdb_reader r);
 	/* Of a module type: see rdb_file_chunks(). The reader has no target. */
 	bool (*split)(struct rdb_reader r, struct rdb_chunks *chunks);
+	/* Likewise: see rdb_file_json(). */
+	bool (*read_text)(struct rdb_reader r, struct buf *out);
 };
 
 /* A table starts with one of these, so that a missing or NULL method does not compile. */

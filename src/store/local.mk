@@ -27,6 +27,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/post.h \
 	include/bulkhead/store/post_client.h \
 	include/bulkhead/store/prune.h \
+	include/bulkhead/store/range.h \
 	include/bulkhead/store/reader.h \
 	include/bulkhead/store/refills.h \
 	include/bulkhead/store/replaced.h \

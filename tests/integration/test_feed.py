@@ -166,6 +166,15 @@ class RawReplica:
 # ---- the data ------------------------------------------------------------------------------------
 
 
+def test_a_large_range_of_a_sorted_set(start, replica_of):
+    node = start("one_shard")
+    replica, wire = replica_of(node), node.wire()
+    await_event("it follows", lambda: info(replica)["master_link_status"] == "up")
+    wire("ZADD", "k", *(word for i in range(1500) for word in (i // 7, f"{i:01000}")))
+    assert wire("ZREMRANGEBYRANK", "k", 3, 1400) == 1398
+    assert_equal(node, replica)
+
+
 def send_random(node, grammar, while_running=lambda: None):
     commands = [words for words in grammar.sequence(60) if words[0].lower() != b"client"]
     with contextlib.closing(Connection(node.port)) as wire:

@@ -247,6 +247,33 @@ static void operate_run(void)
 	}
 }
 
+static void note_moved(void *item, void *arg)
+{
+	const uint64_t *ends = arg, number = number_of(item);
+	ck_assert(is_in[number] && number >= ends[0] && number <= ends[1]);
+	removed(number);
+}
+
+static void move_range(void)
+{
+	const uint64_t n = 1 + rng_below(&rng, 1 + rng_below(&rng, count - 1));
+	const uint64_t places[] = { 0, count - n, rng_below(&rng, count - n + 1) };
+	const uint64_t rank = places[rng_below(&rng, 3)], kept = count - n;
+	uint64_t ends[] = { number_of(otree_item(type, otree_at(tree, type, rank))),
+			    number_of(otree_item(type, otree_at(tree, type, rank + n - 1))) };
+	struct otree *moved = arena_alloc(&store.sh, sizeof(*moved));
+	const char *why = "";
+	otree_init(moved);
+	otree_move_range(&store.sh, tree, type, rank, n, moved);
+	ck_assert_msg(otree_verify(moved, type, NULL, &why), "seed %" PRIu64 ": %s", seed, why);
+	while (moved->count > 0)
+		(void)otree_shed(&store.sh, moved, type, note_moved, ends);
+	ck_assert_uint_eq(otree_blocks(moved, type), 0);
+	arena_free(&store.sh, moved);
+	ck_assert_uint_eq(count, kept);
+	ck_assert_msg(otree_verify(tree, type, NULL, &why), "seed %" PRIu64 ": %s", seed, why);
+}
+
 static void transaction(unsigned insert_percent)
 {
 	bool rollback = rng_below(&rng, 10) == 0;
@@ -257,6 +284,8 @@ static void transaction(unsigned insert_percent)
 	tx_begin(&store.sh);
 	if (rng_below(&rng, 20) == 0)
 		operate_run();
+	if (count > 1 && rng_below(&rng, rollback ? 4 : 60) == 0)
+		move_range();
 	while (ops-- > 0)
 		operate(insert_percent);
 	if (!rollback) {

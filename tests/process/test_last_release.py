@@ -234,6 +234,33 @@ def test_going_back_is_refused_until_the_old_release_can_replay_the_wal(make_clu
     assert node.stop() == 0
 
 
+def remove_a_large_range(client, key):
+    client.zadd(key, {f"{i:04000}": i for i in range(400)})
+    assert client.zremrangebyscore(key, 50, 349) == 300
+
+
+def test_the_last_release_gets_the_members_of_a_large_range_in_its_wal(make_cluster, released, tmp_path):
+    node = make_cluster(programs=install(tmp_path / "programs", harness.BIN), appendonly="yes")
+    remove_a_large_range(node.client(), "before")
+    install(node.programs, released)
+    with pytest.raises(AssertionError, match="bulkheadctl checkpoint"):
+        node.ctl("upgrade")
+    node.ctl("checkpoint")
+    remove_a_large_range(node.client(), "after")
+    assert node.stop() == 0
+    node.start_again()
+    assert [node.client().zcard(key) for key in ("before", "after")] == [100, 100]
+    assert node.stop() == 0
+
+
+def test_an_old_peer_follows_a_large_range(make_mesh, released, tmp_path):
+    mesh = make_released(make_mesh, released, tmp_path)
+    upgrade_member(mesh, mesh[0])
+    remove_a_large_range(mesh[0].client(), "k")
+    await_event("all nodes have it", lambda: all(try_call(node, "ZCARD", "k") == 100 for node in mesh), every=0.02)
+    assert not any("malformed" in node.log() for node in mesh)
+
+
 def test_half_a_dataset_does_not_go_back_as_a_whole_one(make_cluster, released, tmp_path):
     master = make_cluster()
     node = make_cluster(programs=install(tmp_path / "programs", harness.BIN), appendonly="yes")

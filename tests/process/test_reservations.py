@@ -1,5 +1,6 @@
 """Processes reserve node-memory from each other, and buffers take none from the data."""
 import contextlib
+import json
 import os
 import signal
 
@@ -8,7 +9,7 @@ import pytest
 import harness
 from harness import await_event, resp
 from test_export_memory import measure
-from test_node_memory import MIB, OOM_NODE, answer_of, fill, memory
+from test_node_memory import MIB, OOM_NODE, fill, memory
 
 VALUE = "v" * 100000
 ARENA_RESERVE = 4 * MIB  # beside 120 MiB of data
@@ -107,7 +108,7 @@ def test_a_collection_that_one_command_creates_has_no_spare_room(make_cluster):
 
 def fill_one_value(make_cluster, command):
     """Returns the client of a node with 40 MB in one value, and room for a quarter of that."""
-    node = make_cluster(maxmemory=0, node_memory="512mb", appendonly="yes", notify_keyspace_events="EAn")
+    node = make_cluster(maxmemory=0, node_memory="512mb", appendonly="yes")
     client = node.client()
     for i in range(400):
         client.execute_command(*command(i, f"{i}{VALUE}"))
@@ -120,22 +121,17 @@ def test_removing_from_a_list_reserves_only_what_it_changes(make_cluster):
     assert [client.lrem("k", 0, "absent"), client.lrem("k", 0, f"7{VALUE}"), client.llen("k")] == [0, 1, 399]
 
 
-@pytest.mark.parametrize("kept", [0, 5])
-def test_removing_a_range_of_a_sorted_set_stays_within_the_limit(make_cluster, kept):
-    node, client = fill_one_value(make_cluster, lambda i, value: ("ZADD", "k", i, value))
-    client.expire("k", 1000)
-    assert answer_of(client, "ZREMRANGEBYSCORE", "k", 0, 199).startswith("OOM") and client.zcard("k") == 400
-    with node.client().pubsub() as events:
-        events.psubscribe("*")
-        events.get_message(timeout=60)
-        assert client.zremrangebyrank("k", kept, 399 - kept) == 400 - 2 * kept
-        client.publish("end", "")
-        names = iter(lambda: events.get_message(timeout=60)["channel"].rpartition(":")[2], "end")
-        assert list(names) == ["zremrangebyrank"] + ["del"] * (kept == 0)
-    assert node.stop() == 0
+def test_a_renamed_value_is_in_the_wal_buffer_only_once(make_cluster):
+    """The room is enough for the new value and its frame, but not for a third copy."""
+    node = make_cluster(shards=2, maxmemory=0, node_memory="512mb", appendonly="yes", enable_debug_command="yes", auto_aof_rewrite_percentage=0)
+    client, (old,), (new,) = node.client(), node.keys_on(0, 1), node.keys_on(1, 1)
+    for i in range(600):
+        client.rpush(old, f"{i}{VALUE}")
+    expected = client.execute_command("DEBUG", "DIGEST-VALUE", old)
+    measure(node, (measure(node, 511 * MIB) + 170 * MIB) * 100 // 97)
+    assert client.rename(old, new) and node.stop() == 0
     node.start_again()
-    expected = [(f"{i}{VALUE}", i) for i in [*range(kept), *range(400 - kept, 400)]]
-    assert node.client().zrange("k", 0, -1, withscores=True) == expected and (node.client().ttl("k") > 0) == (kept > 0)
+    assert node.client().execute_command("DEBUG", "DIGEST-VALUE", new) == expected and node.client().keys() == [new]
 
 
 @pytest.mark.parametrize("piece", [b"compressible", os.urandom(MIB)], ids=["compressed", "random"])
@@ -148,3 +144,22 @@ def test_an_imported_string_needs_its_memory_once(make_cluster, tmp_path, piece)
     target.ctl("import", tmp_path / "dump.rdb")
     assert len({node.client().execute_command("DEBUG", "DIGEST") for node in (source, target)}) == 1
     assert target.client().execute_command("EXPIRETIME", "bitmap") == 4000000000
+
+
+DOCUMENTS = {
+    "array": lambda: [f"{i}{VALUE[:4000]}" for i in range(2500)],
+    "nested": lambda: {"": None, 'a"\\\n\0é]': [1.5, {"text": 'é"\n\x01😀' * 400000, "z": []}, [None] * 70000, 2**64 - 1],
+                       "members": {f"m{i}": {"v": None, "w": VALUE[:1000]} for i in range(3000)}},
+}
+
+
+@pytest.mark.parametrize("shape", DOCUMENTS)
+def test_an_imported_document_needs_its_memory_once(make_cluster, tmp_path, shape):
+    source, target = (make_cluster(maxmemory=0, node_memory=limit, appendonly="yes") for limit in ("512mb", "56mb"))
+    source.client().execute_command("JSON.SET", "document", "$", json.dumps(DOCUMENTS[shape]()))
+    source.client().expireat("document", 4000000000)
+    source.ctl("export", tmp_path / "dump.rdb")
+    target.ctl("import", tmp_path / "dump.rdb")
+    measure(target, 512 * MIB)
+    assert len({node.client().execute_command("JSON.GET", "document") for node in (source, target)}) == 1
+    assert target.client().execute_command("EXPIRETIME", "document") == 4000000000

@@ -3,7 +3,7 @@ import pytest
 
 from harness import IS_LONG, await_event
 from test_export_memory import measure
-from test_failover import call, primary_of
+from test_failover import call, primary_of, try_call
 from test_history import Failover, confirm, converged, files, replay, run, saved, values
 
 JOB, JOBS = "x" * 100_000, 220
@@ -51,6 +51,18 @@ def test_the_writes_are_saved_and_the_partition_is_replaced(make_mesh, case, opt
     run(f.old, ("RPUSH", "{q}other", "later"))
     confirm(f.old, 1)
     assert values(converged(f.mesh, f.old))["{q}other"] == [b"job", b"later"]
+
+
+@pytest.mark.parametrize("keys", [["{q}"], ["{q}", "a", "b", "c"]], ids=["one shard", "several shards"])
+def test_the_primary_asks_for_pages_that_it_has_room_for(make_mesh, keys):
+    f = Failover(make_mesh, ("SET", "other", JOB * 100), shards=(2, 2), peer_backlog_size="2mb")
+    run(f.old, *([("SET", key, f"{i}{JOB}") for key in keys] for i in range(80 // len(keys))))
+    run(f.new, ("SET", "{q}", "new"))
+    measure(f.new, measure(f.new, 511 << 20) + (16 << 20))
+    f.mesh.heal()
+    await_event("it has the successor's write", lambda: try_call(f.old, "GET", "{q}") == "new", every=0.05)
+    assert len(files(f.new)) > 1
+    assert [sorted(commands) for commands in saved(f.new)] == [sorted(f"SET {key} {i}{JOB}" for key in keys) for i in range(80 // len(keys))]
 
 
 def push_too_much(make_mesh, has_list):

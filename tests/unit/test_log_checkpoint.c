@@ -7,8 +7,11 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/rand.h"
+#include "bulkhead/effect/effect.h"
+#include "bulkhead/log/buffer.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/mutate.h"
 #include "bulkhead/store/tx.h"
 #include "harness.h"
 #include "test_base.h"
@@ -595,10 +598,40 @@ START_TEST(test_too_much_changes)
 END_TEST
 #endif
 
+/* Preparing moves a long frame out of the transaction's buffer. */
+START_TEST(test_a_long_wal_frame_is_whole_after_a_second_prepare)
+{
+	enum { BYTES = JOURNAL_COPY_BYTES_MAX + (1 << 20) };
+	static struct harness own;
+	static struct wal wal;
+	struct wal_view frame;
+	struct effect e;
+	struct key k;
+	uint8_t *value = memset(malloc(BYTES), 'v', BYTES);
+	harness_open_bytes(&own, 0, 1, 128 << 20);
+	wal_attach(&wal, &own.sh, NULL);
+	key_init(&k, "k", 1);
+	tx_begin(&own.sh);
+	(void)mut_string_set(&own.sh, 0, &k, NULL, value, BYTES, 0);
+	const struct tx_savepoint point = tx_save(&own.sh);
+	tx_prepare(&own.sh);
+	tx_unprepare(&own.sh, &point);
+	tx_commit(&own.sh);
+	ck_assert(wal_frame_read((const uint8_t *)own.sh.page + SHARDPAGE_LONG_FRAME_OFFSET,
+				 own.sh.page->log.end, 0, &frame));
+	ck_assert_uint_eq(effect_decode(frame.payload, frame.payload_bytes, &e),
+			  frame.payload_bytes);
+	ck_assert(e.value_len == BYTES && memcmp(e.value, value, BYTES) == 0);
+	free(value);
+	harness_close(&own);
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST(test_all_that_a_shard_holds),
+		TEST(test_a_long_wal_frame_is_whole_after_a_second_prepare),
 		TEST_SLOW(test_values_change_while_they_are_written),
 		TEST_SLOW(test_a_renamed_value_is_not_copied_in_memory),
 		TEST(test_a_stream_goes_back),

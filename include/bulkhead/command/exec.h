@@ -170,9 +170,6 @@ struct exec {
 	bool needs_all;
 	/* One of several parts that shards run independently: it cannot be refused as a whole. */
 	bool is_part;
-	/* It frees memory, but first needs some for each of any number of members. So it can be
-	 * refused like a write. */
-	bool removes_many;
 	/* A deferred command of EXEC, whose shard sends the reply to the proxy itself. */
 	bool is_reply_direct;
 	bool is_reply_unused; /* by the calling script, unless it is an error */

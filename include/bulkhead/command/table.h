@@ -57,6 +57,9 @@ enum command_flag {
 	CMD_NO_ASYNC_LOADING = 1u << 18,
 	CMD_NO_MANDATORY_KEYS = 1u << 19,
 	/* ours */
+	/* With CMD_FREES: it needs memory for each of any number of elements, so a large one is
+	 * rolled back if that does not fit. */
+	CMD_PER_ELEMENT = 1u << 22,
 	CMD_NEEDS_RULES = 1u << 23, /* only its worker knows which keys the ACL must allow */
 	CMD_BARRIER =
 		1u << 24, /* waits until everything this connection has in flight is answered */

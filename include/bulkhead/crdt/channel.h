@@ -161,7 +161,7 @@ enum worker_message {
 	/* To the worker: partition u8, term varint. Adds it to the vector, by a delta. */
 	WORKER_TERM = 96,
 	/* To the former primary's worker: a number varint, a limit in bytes varint, and what
-	 * follows the number in PEER_UNSENT_ASK. */
+	 * follows the number in PEER_UNSENT_ASK, with this shard's share of the room. */
 	WORKER_UNSENT_GET,
 	/* The answer: that number, enum unsent_extent u8, the writes to the asked partitions. */
 	WORKER_UNSENT,

@@ -180,9 +180,10 @@ enum peer_type {
 	/* With PEER_HELLO_DIFFS: a query of crdt/diff.h, and its answer. */
 	PEER_DIFF_QUERY = 80,
 	PEER_DIFF_ANSWER,
-	/* With PEER_HELLO_UNSENT (crdt/history.h). A number varint; the order and sequence varint
-	 * from which on writes get their commands; then partition u8, enum unsent_question u8 and
-	 * vector for each that the sender holds. */
+	/* With PEER_HELLO_UNSENT (crdt/history.h). A number varint; the bytes of commands that the
+	 * sender has room for, varint; the order and sequence varint from which on writes get their
+	 * commands; then partition u8, enum unsent_question u8 and vector for each that the
+	 * sender holds. */
 	PEER_UNSENT_ASK = 96,
 	/* That number, enum unsent_extent u8, and the unsent writes to the asked partitions. */
 	PEER_UNSENT,

@@ -122,6 +122,9 @@ struct rdb_chunks {
 /* Hands over the chunks of a RDB_VALUE_WHOLE. Returns false, with none handed over, if the value
  * is malformed or its type has no such command. */
 bool rdb_file_chunks(const struct rdb_file *f, struct rdb_chunks *chunks);
+/* Appends the text of a RDB_VALUE_WHOLE that is a JSON document; it still needs json_parse().
+ * Returns false if the value is malformed or of another type. */
+bool rdb_file_json(const struct rdb_file *f, struct buf *out);
 
 void rdb_file_init(struct rdb_file *f, struct input *in);
 void rdb_file_fini(struct rdb_file *f);

@@ -43,6 +43,9 @@ void dict_init(struct dict *d); /* in fresh memory: no touch */
 /* The same in a block of the open transaction, for many items: what goes into the table in this
  * transaction leaves nothing to undo, as long as it is the last one that was made so. */
 void dict_init_new(struct shard *sh, struct dict *d);
+/* Gives a table that dict_init_new() has just made the buckets for n items. Growing to that size
+ * would hold several times as much memory until the commit. */
+void dict_reserve(struct shard *sh, struct dict *d, uint64_t n);
 /* Frees the buckets, not the items. Takes time in proportion to the table. */
 void dict_destroy(struct shard *sh, struct dict *d);
 

@@ -84,6 +84,10 @@ void otree_build(struct shard *sh, struct otree *t, const struct otree_type *typ
 /* Removes the item with the key; false if there is none. */
 bool otree_remove(struct shard *sh, struct otree *t, const struct otree_type *type,
 		  const void *key);
+/* Moves n items from `rank` on, which are some but not all, to the empty tree `to`. Whole leaves
+ * change their tree, so the undo is a few bytes for each. */
+void otree_move_range(struct shard *sh, struct otree *t, const struct otree_type *type,
+		      uint64_t rank, uint64_t n, struct otree *to);
 /* Takes the last leaf out of the tree, for taking it apart in bounded steps; `visit` (may be NULL)
  * gets its items. Returns how many; the tree is empty, and owns no block, when count is 0. */
 size_t otree_shed(struct shard *sh, struct otree *t, const struct otree_type *type,

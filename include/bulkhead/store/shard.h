@@ -163,7 +163,10 @@ struct journal {
 	void (*append)(struct shard *sh); /* puts it into the log buffer; NULL: there is no log */
 	/* Of an operation over several shards that may write: its key, and all that take part. */
 	uint64_t key, shards;
+	const void *moved_to; /* where append() has put the bytes that `frame` has lost, or NULL */
 };
+/* A longer frame is moved into the log buffer rather than copied, so it is in memory only once. */
+enum { JOURNAL_COPY_BYTES_MAX = 8 << 20 };
 
 /* What a string is used as, which decides how concurrent writes merge. Part of files. */
 enum string_use { STRING_PLAIN, STRING_BITMAP, STRING_HLL, STRING_USE__COUNT };

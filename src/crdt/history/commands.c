@@ -13,6 +13,7 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/pack.h"
 #include "types/string/crdt/hyperloglog.h"
+#include "types/zset/store/range.h"
 
 #define PUSH_HEAD "*3\r\n$5\r\n"
 /* Redis removes from the inside of a list only by value. */
@@ -92,6 +93,20 @@ static void put_stream_entry(struct buf *out, const struct effect *e)
 	}
 }
 
+/* Scores mean the same on another state, but cannot separate members that share one. */
+static void put_range_removal(struct buf *out, const struct effect *e)
+{
+	struct effect last = *e;
+	const bool is_by_score = e->id.seq != 0;
+	last.score = zset_range_ends(e).last.score;
+	last.offset += e->count - 1;
+	resp_write_array_head(out, 4);
+	resp_write_bulk_str(out, is_by_score ? "ZREMRANGEBYSCORE" : "ZREMRANGEBYRANK");
+	put_field(out, e, 'k');
+	put_field(out, e, is_by_score ? 's' : 'o');
+	put_field(out, &last, is_by_score ? 's' : 'o');
+}
+
 /* `with_expiry` takes the place of `plain` if the effect has an expiry. */
 static const struct form {
 	const char *plain, *with_expiry;
@@ -135,6 +150,10 @@ bool commands_of_effect(const struct effect *e, struct buf *out)
 		return true;
 	if (e->kind == EFFECT_STREAM_ADD || e->kind == EFFECT_STREAM_INSERT) {
 		put_stream_entry(out, e);
+		return true;
+	}
+	if (e->kind == EFFECT_ZSET_REMOVE_RANGE) {
+		put_range_removal(out, e);
 		return true;
 	}
 	if (e->kind == EFFECT_GROUP_SET) /* it does not say whether the group is new */

@@ -121,7 +121,8 @@ static void note_change(struct reversal *v, struct key_changes *c, const struct 
 {
 	if (e->kind == EFFECT_TTL_SET) {
 		c->has_ttl_change = true;
-	} else if (effect_value_type(e) != (int)c->type || e->kind == EFFECT_LIST_SET) {
+	} else if (effect_value_type(e) != (int)c->type || e->kind == EFFECT_LIST_SET ||
+		   e->kind == EFFECT_ZSET_REMOVE_RANGE) {
 		c->needs_copy = true;
 		v->has_failed |= v->is_real;
 	} else if (c->type == TYPE_LIST) {

@@ -228,6 +228,8 @@ void touched_note(struct replica *r, unsigned partition, struct slice op)
 		note_element(t, key, r->types[target]->content != CELL_NOTHING, in);
 	} else {
 		add(t, key, ACTION_SET);
+		if (target == OP_REFERENCE && wire_u8(&in) == OP_REFERENCE_RANGE)
+			add(t, (struct unit){ key.db, key.key, MEMBER_RANGE }, ACTION_REMOVE);
 	}
 }
 

@@ -59,12 +59,13 @@ struct listing {
 	uint64_t from_order, from_sequence;          /* earlier writes get no commands */
 	uint64_t bytes_max;                          /* of the names, and again of the commands */
 	uint64_t granted;                            /* the part of that which memory allows */
+	uint64_t page_bytes;                         /* of commands that the primary has room for */
 	uint64_t next_lsn, frames;
 	uint64_t heads_stamp; /* of the last write to a stream's heads */
 	size_t unmarked;      /* the first note of the frame that no request has claimed */
 	/* By whether they are this node's own: sent writes precede the first unsent one. */
 	bool has_beginning[2];
-	bool is_own; /* the frame that is being read */
+	bool is_own, is_beyond_page; /* the frame that is being read */
 	enum unsent_extent extent;
 	struct buf notes, names, commands;
 	size_t effect_bytes; /* the commands of the first pass; values have a limit of their own */
@@ -117,6 +118,7 @@ static enum write_action action_of(const struct effect *e)
 	case EFFECT_SET_REMOVE:
 	case EFFECT_HASH_REMOVE:
 	case EFFECT_ZSET_REMOVE:
+	case EFFECT_ZSET_REMOVE_RANGE:
 		return ACTION_REMOVE;
 	case EFFECT_COUNTER_ADD:
 	case EFFECT_COUNTER_ADD_FLOAT:
@@ -166,7 +168,8 @@ static void describe(struct listing *l, const struct effect *e, struct note *n)
 	const size_t detail = l->names.len;
 	w->type = type >= 0 ? (unsigned)type : WRITE_ANY_TYPE;
 	w->action = action_of(e);
-	if (type >= 0 && l->r->types[type]->collection != NULL) {
+	if (type >= 0 && l->r->types[type]->collection != NULL &&
+	    e->kind != EFFECT_ZSET_REMOVE_RANGE) {
 		w->flags = WRITE_OF_MEMBER;
 		w->member = touched_member(INTENT_MEMBER, none,
 					   (struct slice){ e->member, e->member_len });
@@ -186,6 +189,17 @@ static void describe(struct listing *l, const struct effect *e, struct note *n)
 	if (w->action == ACTION_REMOVE && e->reason == REMOVE_DELETED && type != TYPE_STREAM)
 		w->flags |= WRITE_TAKES;
 	n->detail = since(&l->names, detail);
+}
+
+/* The requests of a group get their numbers later, so a page that begins among them has all. */
+static bool is_on_page(const struct listing *l, const struct wal_view *frame,
+		       const struct unsent_write *w)
+{
+	if (w->order != l->from_order)
+		return w->order > l->from_order && !l->is_beyond_page;
+	if (l->is_own && frame->shards != 0 && l->from_sequence < 2 << SHARD_BITS)
+		return true;
+	return w->sequence >= l->from_sequence && !l->is_beyond_page;
 }
 
 static void note_effect(struct listing *l, const struct wal_view *frame, const struct effect *e)
@@ -209,8 +223,7 @@ static void note_effect(struct listing *l, const struct wal_view *frame, const s
 	const size_t commands = l->commands.len;
 	const bool has_room = fits(l, commands + e->key_len + e->member_len + e->value_len);
 	n.needs_value = has_room && !commands_of_effect(e, &l->commands);
-	if (!has_room || n.write.order < l->from_order ||
-	    (n.write.order == l->from_order && n.write.sequence < l->from_sequence)) {
+	if (!has_room || !is_on_page(l, frame, &n.write)) {
 		n.write.flags |= WRITE_LACKS_COMMANDS;
 		l->commands.len = commands;
 	}
@@ -364,6 +377,8 @@ static bool read_frame(void *arg, const struct wal_view *frame)
 	if (!find_unsent(l, in, is_unsent))
 		return true;
 	l->unmarked = l->notes.len;
+	/* Only a complete list has further pages, and they begin with a transaction. */
+	l->is_beyond_page = l->extent == UNSENT_ALL && l->is_own && l->commands.len > l->page_bytes;
 	for (struct effect e, noted = { .kind = EFFECT_KEY_REMOVE }; next_effect(&in, &e);) {
 		const size_t notes = l->notes.len;
 		const struct wal_mark mark = marks_read(&e);
@@ -563,6 +578,7 @@ static void read_request(struct listing *l, struct wire *in)
 {
 	l->bytes_max = wire_varint(in);
 	l->granted = BYTES_MIN;
+	l->page_bytes = wire_varint(in);
 	l->from_order = wire_varint(in);
 	l->from_sequence = wire_varint(in);
 	while (in->left > 0) {

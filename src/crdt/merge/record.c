@@ -103,6 +103,8 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 	o.reason = e->kind == EFFECT_STRING_SET ? REMOVE_OVERWRITTEN : e->reason;
 	if (is_set && (tables == 0 || object_meta(&o) == NULL))
 		string_record_plain_set(&o, e);
+	else if (e->kind == EFFECT_ZSET_REMOVE_RANGE)
+		reference_record_range(&o, e);
 	else
 		object_types[o.type]->record(&o, e);
 	if ((tables & 1u << (HIDDEN_META + TYPE_STRING)) &&

@@ -15,6 +15,10 @@
  * OP_REFERENCE writes a value that the receiver already has (merge/reference.h). Its payload is
  *
  *   enum transfer_kind u8 | the value's database u8 | its key as a byte string
+ *
+ * or, if it removes a range of members from a sorted set,
+ *
+ *   OP_REFERENCE_RANGE u8 | their number varint | the first and the last: score u64, byte string
  */
 #ifndef BULKHEAD_CRDT_OBJECT_OP_H
 #define BULKHEAD_CRDT_OBJECT_OP_H
@@ -25,6 +29,7 @@ struct prior;
 
 enum op_target { OP_REFERENCE = 13, OP_REMOVES_ONLY = 14, OP_FLUSH = 15 };
 enum { OP_DB_SHIFT = 4, OP_REASON_SHIFT = 6, ALL_TYPES = (1 << TYPE__COUNT) - 1 };
+enum { OP_REFERENCE_RANGE = TRANSFER_MOVE + 1 };
 enum { OP_ALL_DBS = 255 }; /* in the byte that names the database of an OP_FLUSH */
 _Static_assert(BH_MEMBER_DBS == 1 << OP_DB_SHIFT && (int)CORE_TYPES == (int)OP_REASON_SHIFT &&
 		       (int)TYPE__COUNT <= (int)OP_REFERENCE,

@@ -170,6 +170,8 @@ bool import_pieces(struct import *im, struct rdb_file *f);
 void import_pieces_string(struct import *im, struct rdb_file *f);
 /* The same for a module's value. Returns false, with nothing sent, if it cannot be split. */
 bool import_pieces_module(struct import *im, const struct rdb_file *f);
+/* The same for a JSON document. Returns false, with nothing sent, if RESTORE is to take it. */
+bool import_pieces_json(struct import *im, struct rdb_file *f);
 /* Reads past the current key's value. False: the file is corrupt. */
 bool import_pieces_skip(struct rdb_file *f);
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "bulkhead/base/num.h"
+#include "bulkhead/json/parse.h"
 #include "bulkhead/rdb/file.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
@@ -150,6 +151,157 @@ bool import_pieces_module(struct import *im, const struct rdb_file *f)
 	else if (c.is_wanted)
 		set_expiry(im, f);
 	return true;
+}
+
+/* ---- JSON documents ------------------------------------------------------------------------- */
+
+struct document {
+	struct pieces p;
+	struct buf path;
+	uint64_t losses;   /* before the first command */
+	uint64_t unwaited; /* bytes that were sent since the last reply was awaited */
+};
+
+static bool has_failed(const struct document *d)
+{
+	return d->p.is_too_long || d->p.im->losses.count != d->losses ||
+	       d->p.im->server->failure[0];
+}
+
+static void add_value(struct document *d, struct json_value v)
+{
+	d->p.is_too_long |= v.len > d->p.im->request_max;
+	resp_write_bulk(&d->p.args, v.text, v.len);
+	d->p.count++;
+}
+
+/* Sends the collected values, if there are any, with the current path. */
+static void send_values(struct document *d, const char *command)
+{
+	struct pieces *p = &d->p;
+
+	p->is_too_long |= d->path.len > p->im->request_max;
+	if (p->count > 0 && !has_failed(d)) {
+		(void)begin(p->im, p->f, command, 1 + (uint64_t)p->count);
+		put_long(p->im, d->path.data, d->path.len);
+		client_put(p->im->server, p->args.data, p->args.len);
+		import_key_sent(p->im, p->f);
+		d->unwaited += d->path.len + p->args.len;
+	}
+	buf_clear(&p->args);
+	p->count = 0;
+	if (d->unwaited < PIECE_BYTES)
+		return;
+	d->unwaited = 0;
+	client_finish(p->im->server);
+	import_progress(p->im);
+}
+
+/* Every command repeats the path, so nothing is divided below a long one. */
+static bool is_divided(const struct document *d, struct json_value v, struct json_bytes name)
+{
+	enum { PATH_BYTES_MAX = 4096 };
+
+	return v.len > PIECE_BYTES && d->path.len + name.len <= PATH_BYTES_MAX;
+}
+
+static void fill_string(struct document *d, struct json_value string)
+{
+	const char *at = string.text + 1, *end = string.text + string.len - 1;
+	struct buf piece = { 0 };
+
+	while (at < end && !has_failed(d)) {
+		const char *from = at;
+
+		while (at < end && at - from < PIECE_BYTES)
+			at += json_character_bytes(at);
+		buf_clear(&piece);
+		buf_append(&piece, "\"", 1);
+		buf_append(&piece, from, (size_t)(at - from));
+		buf_append(&piece, "\"", 1);
+		add_value(d, json_text(piece.data, piece.len));
+		send_values(d, "JSON.STRAPPEND");
+	}
+	buf_free(&piece);
+}
+
+/* Sends the contents of the value at the current path, where the server has an empty one. */
+static void fill(struct document *d, struct json_value v)
+{
+	const size_t own_path = d->path.len;
+	struct json_iterator it;
+
+	if (json_kind(v) == JSON_KIND_STRING)
+		fill_string(d, v);
+	for (json_iterate(&it, v, 0); !has_failed(d) && json_next(&it); d->path.len = own_path) {
+		const struct json_child *child = &it.child;
+		const bool is_large = is_divided(d, child->value, child->name);
+
+		add_value(d, is_large ? json_empty(child->value.text[0]) : child->value);
+		if (child->name.len > 0) {
+			buf_append(&d->path, "[", 1);
+			buf_append(&d->path, child->name.ptr, child->name.len);
+			buf_append(&d->path, "]", 1);
+			send_values(d, "JSON.SET");
+		} else if (is_large || d->p.args.len >= PIECE_BYTES || d->p.count == PIECE_ARGS) {
+			send_values(d, "JSON.ARRAPPEND");
+			buf_printf(&d->path, "[%" PRIu32 "]", child->index);
+		}
+		if (is_large)
+			fill(d, child->value);
+	}
+	send_values(d, "JSON.ARRAPPEND");
+}
+
+static void send_document(struct import *im, struct rdb_file *f, struct json_value root)
+{
+	struct document d = { .p = { .im = im, .f = f }, .losses = im->losses.count };
+
+	buf_append(&d.path, "$", 1);
+	add_value(&d, json_empty(root.text[0]));
+	send_values(&d, "JSON.SET");
+	client_finish(im->server);
+	fill(&d, root);
+	client_finish(im->server);
+	if (d.p.is_too_long)
+		f->fit = RDB_VALUE_TOO_LONG;
+	if (has_failed(&d))
+		(void)ask_key(im, f, "UNLINK"); /* half a value is worse than none */
+	else
+		set_expiry(im, f);
+	buf_free(&d.path);
+	buf_free(&d.p.args);
+}
+
+/* RESTORE is better where it fits: it is atomic, and a cluster needs no metadata for each piece. */
+static bool fits_restore(struct import *im, uint64_t text_len)
+{
+	enum { UNCHECKED_BYTES = 2 * PIECE_BYTES, COPIES = 12, FOOTER_BYTES_MAX = 64 };
+
+	if (text_len <= UNCHECKED_BYTES)
+		return true;
+	if (text_len + FOOTER_BYTES_MAX > im->request_max)
+		return false;
+	client_finish(im->server);
+	const uint64_t limit = client_info(im->server, "memory", "node_memory");
+
+	return limit == 0 ||
+	       client_info_field(im->server, "node_memory_used") + COPIES * text_len <= limit;
+}
+
+bool import_pieces_json(struct import *im, struct rdb_file *f)
+{
+	struct buf text = { 0 }, scratch = { 0 };
+	struct json_parsed parsed;
+	const bool is_taken = rdb_file_json(f, &text) && !fits_restore(im, text.len) &&
+			      json_parse(json_bytes_of(&text), &scratch, &parsed) &&
+			      parsed.value.len > PIECE_BYTES;
+
+	if (is_taken && clear_key(im, f))
+		send_document(im, f, parsed.value);
+	buf_free(&text);
+	buf_free(&scratch);
+	return is_taken;
 }
 
 /* ---- lists, sets, sorted sets and hashes ---------------------------------------------------- */

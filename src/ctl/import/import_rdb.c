@@ -83,7 +83,8 @@ static bool is_long_string(const struct rdb_file *f)
 
 static void import_whole(struct import *im, struct rdb_file *f)
 {
-	if (f->value_len > f->whole_max && import_pieces_module(im, f))
+	if ((f->value_len > f->whole_max && import_pieces_module(im, f)) ||
+	    import_pieces_json(im, f))
 		return;
 	if (f->value_len <= whole_max(im) && !is_long_string(f)) {
 		if (!import_strings_add(im, f))

@@ -19,6 +19,7 @@
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/dots.h"
 #include "bulkhead/store/keyspace.h"
+#include "bulkhead/store/range.h"
 
 enum { SHARED_BYTES_MAX = 1 << 20, KEYS_MAX = 16 };
 
@@ -49,7 +50,8 @@ struct slicing {
 
 static bool is_on_element(const struct effect *e)
 {
-	return rdb_slice_removal(effect_type(e->kind)) != EFFECT__NONE;
+	return rdb_slice_removal(effect_type(e->kind)) != EFFECT__NONE &&
+	       e->kind != EFFECT_ZSET_REMOVE_RANGE;
 }
 
 static unsigned slice_of(const struct split *split, const uint8_t *member, uint64_t len)
@@ -153,6 +155,10 @@ static void prune_image(const struct batch *slice, struct shard *sh, const struc
 
 static bool apply_to_slice(const struct batch *slice, struct shard *sh, const struct effect *e)
 {
+	if (e->kind == EFFECT_ZSET_REMOVE_RANGE) {
+		struct effect part = *e;
+		return !range_narrow(sh, &part) || effect_apply(sh, &part);
+	}
 	if ((e->kind == EFFECT_TTL_SET || e->kind == EFFECT_KEY_REMOVE) &&
 	    !find(sh, e->db, e->key, e->key_len))
 		return true;

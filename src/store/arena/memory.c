@@ -1,5 +1,7 @@
 #include "bulkhead/store/memory.h"
 
+#include <sys/param.h>
+
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
@@ -40,13 +42,13 @@ bool memory_is_over(const struct shard *sh)
 	return memory_is_over_maxmemory(sh) || memory_is_over_node_limit(sh);
 }
 
-/* The WAL frame counts twice, because the commit copies it into the shardpage. The rest of its
+/* The commit copies a short WAL frame into the shardpage, and moves a long one. The rest of its
  * buffer is never touched. */
 static uint64_t bytes_outside_arena(const struct shard *sh)
 {
 	const struct buf *frame = &sh->journal.frame;
-	return excess(mem_used() - frame->cap, sh->account.heap_bytes) + 2 * frame->len +
-	       sh->tx.undo_len;
+	return excess(mem_used() - frame->cap, sh->account.heap_bytes) + frame->len +
+	       MIN(frame->len, (size_t)JOURNAL_COPY_BYTES_MAX) + sh->tx.undo_len;
 }
 
 uint64_t memory_taken_bytes(const struct shard *sh)

@@ -21,6 +21,7 @@
 #include "container/dict-local.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
@@ -368,11 +369,42 @@ void dict_init_new(struct shard *sh, struct dict *d)
 	sh->new_dict.tx = sh->tx.id;
 }
 
+void dict_reserve(struct shard *sh, struct dict *d, uint64_t n)
+{
+	const uint64_t buckets = n / GROW_ITEMS + 1;
+	const uint64_t segments = (buckets + DICT_SEGMENT_BUCKETS - 1) >> DICT_SEGMENT_SHIFT;
+	BH_ASSERT(is_new(sh, d) && d->table == NULL && buckets <= 1ull << DICT_LEVEL_MAX);
+	if (segments > 1) {
+		for (d->directory_cap = DIRECTORY_CAP_MIN; d->directory_cap < segments;)
+			d->directory_cap *= 2;
+		d->table = arena_alloc(sh, d->directory_cap * sizeof(void *));
+	}
+	for (uint64_t at = 0; at < buckets; at += DICT_SEGMENT_BUCKETS) {
+		const uint64_t count = MIN(buckets - at, (uint64_t)DICT_SEGMENT_BUCKETS);
+		struct dict_bucket *b = segment_create(sh, d, at >> DICT_SEGMENT_SHIFT, count);
+		for (uint64_t i = 0; i < count; i++)
+			clear_tags(b + i);
+	}
+	d->level = 63 - (uint32_t)__builtin_clzll(buckets);
+	d->split = (uint32_t)(buckets - (1ull << d->level));
+}
+
 void dict_destroy(struct shard *sh, struct dict *d)
 {
-	bool more = true;
-	while (more)
-		(void)dict_shed(sh, d, NULL, NULL, &more);
+	const uint64_t buckets = dict_buckets(d);
+	if (buckets == 0)
+		return;
+	for (uint64_t i = 0; i < buckets; i++) {
+		struct dict_bucket *main = dict_bucket_at(d, i);
+		for (struct dict_bucket *b = dict_next(main); b != NULL; b = dict_next(b))
+			arena_free(sh, b);
+		if (i % DICT_SEGMENT_BUCKETS == 0)
+			arena_free(sh, main);
+	}
+	if (d->directory_cap != 0)
+		arena_free(sh, d->table);
+	tx_touch(sh, d, sizeof(*d));
+	dict_init(d);
 }
 
 uint64_t dict_bytes(const struct dict *d)

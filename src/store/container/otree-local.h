@@ -79,4 +79,8 @@ static inline void *otree_inner_key(const struct otree_type *type, const struct 
 	       (size_t)i * otree_key_bytes(type);
 }
 
+/* Makes an empty tree of a chain of whole leaves. Undo remembers no node. */
+void otree_build_above(struct shard *sh, struct otree *t, const struct otree_type *type,
+		       struct otree_leaf *first, uint64_t leaves);
+
 #endif

@@ -13,6 +13,7 @@
 #include "container/otree-local.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
@@ -597,11 +598,12 @@ static bool is_empty(const struct otree_link *link, bool is_leaf)
 		       : ((struct otree_inner *)link->child)->count == 0;
 }
 
-/* The path's leaf has lost an item: nodes that are empty or sparse now go. */
+/* The path's node below `levels` inner ones has lost an item or a child: nodes that are empty or
+ * sparse now go. */
 static void repair(struct shard *sh, struct otree *t, const struct otree_type *type,
-		   const struct path *path)
+		   const struct path *path, uint32_t levels)
 {
-	for (uint32_t level = t->depth; level-- > 0;) {
+	for (uint32_t level = levels; level-- > 0;) {
 		struct otree_inner *inner = path->node[level];
 		uint32_t index = path->index[level];
 		bool are_leaves = level + 1 == t->depth;
@@ -619,12 +621,12 @@ static void repair(struct shard *sh, struct otree *t, const struct otree_type *t
 	trim_root(sh, t, type);
 }
 
-/* The first item of the path's leaf goes: what names it as the smallest one names its successor
- * now. If there is none in that part of the tree, then the part goes, with its key. */
+/* The items of the path's leaf up to `last` go: what names the first as the smallest one names
+ * their successor now. If there is none in that part of the tree, the part goes, with its key. */
 static void replace_key(struct shard *sh, const struct otree *t, const struct otree_type *type,
-			const struct path *path)
+			const struct path *path, uint32_t last)
 {
-	struct otree_pos next = otree_next(type, (struct otree_pos){ path->leaf, 0 });
+	struct otree_pos next = otree_next(type, (struct otree_pos){ path->leaf, last });
 	uint32_t level = t->depth;
 	while (level > 0 && path->index[level - 1] == 0)
 		level--;
@@ -633,6 +635,29 @@ static void replace_key(struct shard *sh, const struct otree *t, const struct ot
 	void *key = otree_inner_key(type, path->node[level - 1], path->index[level - 1]);
 	tx_touch(sh, key, otree_key_bytes(type));
 	memcpy(key, otree_item(type, next), otree_key_bytes(type));
+}
+
+static void remove_item(struct shard *sh, struct otree *t, const struct otree_type *type,
+			const struct path *path, uint32_t index)
+{
+	struct otree_leaf *leaf = path->leaf;
+	set_count(sh, t, t->count - 1);
+	if (t->count == 0) {
+		node_free(sh, t, t->root);
+		touch_shape(sh, t);
+		t->root = NULL;
+		t->leaf_cap = 0;
+		return;
+	}
+	if (index == 0)
+		replace_key(sh, t, type, path, 0);
+	path_add(sh, path, t->depth, UINT64_MAX);
+	leaf_take(sh, type, leaf, index);
+	if (t->depth > 0)
+		repair(sh, t, type, path, t->depth);
+	else if (leaf->count * 4 <= t->leaf_cap && t->leaf_cap > root_cap(type, LEAF_BYTES_MIN))
+		(void)resize_root(sh, t, type,
+				  root_cap(type, otree_leaf_bytes(type, t->leaf_cap) / 2));
 }
 
 bool otree_remove(struct shard *sh, struct otree *t, const struct otree_type *type, const void *key)
@@ -645,25 +670,104 @@ bool otree_remove(struct shard *sh, struct otree *t, const struct otree_type *ty
 	uint32_t index = leaf_lower(type, leaf, key);
 	if (index == leaf->count || type->compare(otree_leaf_item(type, leaf, index), key) != 0)
 		return false;
-	set_count(sh, t, t->count - 1);
-	if (t->count == 0) {
-		node_free(sh, t, t->root);
-		touch_shape(sh, t);
-		t->root = NULL;
-		t->leaf_cap = 0;
-		return true;
-	}
-	if (index == 0)
-		replace_key(sh, t, type, &path);
-	path_add(sh, &path, t->depth, UINT64_MAX);
-	leaf_take(sh, type, leaf, index);
-	if (t->depth > 0)
-		repair(sh, t, type, &path);
-	else if (leaf->count * 4 <= t->leaf_cap && t->leaf_cap > root_cap(type, LEAF_BYTES_MIN))
-		(void)resize_root(sh, t, type,
-				  root_cap(type, otree_leaf_bytes(type, t->leaf_cap) / 2));
+	remove_item(sh, t, type, &path, index);
 	return true;
 }
+
+/* --- moving a range ------------------------------------------------------------------------- */
+
+/* Finds the leaf with the item of that rank, and returns the item's index. */
+static uint32_t descend_to_rank(const struct otree *t, uint64_t rank, struct path *path)
+{
+	void *node = t->root;
+	for (uint32_t level = 0; level < t->depth; level++) {
+		struct otree_inner *inner = node;
+		uint32_t index = 0;
+		for (; rank >= inner->link[index].count; index++)
+			rank -= inner->link[index].count;
+		path->node[level] = inner;
+		path->index[level] = index;
+		node = inner->link[index].child;
+	}
+	path->leaf = node;
+	return (uint32_t)rank;
+}
+
+/* Takes the path's leaf out of the inner nodes, and leaves it in the chain. */
+static void detach_leaf(struct shard *sh, struct otree *t, const struct otree_type *type,
+			const struct path *path)
+{
+	const uint32_t count = path->leaf->count, parent = t->depth - 1u;
+	replace_key(sh, t, type, path, count - 1);
+	set_count(sh, t, t->count - count);
+	path_add(sh, path, parent, -(uint64_t)count);
+	inner_take(sh, type, path->node[parent], path->index[parent]);
+	tx_touch(sh, &t->nodes, sizeof(t->nodes));
+	t->nodes--;
+	repair(sh, t, type, path, parent);
+}
+
+/* Returns a new leaf with copies of n items of one leaf, or NULL for none. */
+static struct otree_leaf *copy_items(struct shard *sh, const struct otree_type *type,
+				     struct otree_pos from, uint32_t n)
+{
+	if (n == 0)
+		return NULL;
+	struct otree_leaf *leaf = arena_alloc(sh, otree_leaf_bytes(type, otree_leaf_cap(type)));
+	*leaf = (struct otree_leaf){ .count = n };
+	memcpy(leaf->items, otree_item(type, from), (size_t)n * type->item_bytes);
+	return leaf;
+}
+
+/* Makes two leaves neighbours. Either may be NULL. */
+static void join_leaves(struct shard *sh, struct otree_leaf *left, struct otree_leaf *right)
+{
+	if (left != NULL) {
+		tx_touch(sh, &left->next, sizeof(left->next));
+		left->next = right;
+	}
+	if (right != NULL) {
+		tx_touch(sh, &right->prev, sizeof(right->prev));
+		right->prev = left;
+	}
+}
+
+/* The range is some items of one leaf (the head), whole leaves, and some of another (the tail).
+ * Head and tail are copied, and removed last, because that may merge leaves. */
+void otree_move_range(struct shard *sh, struct otree *t, const struct otree_type *type,
+		      uint64_t rank, uint64_t n, struct otree *to)
+{
+	struct path path;
+	struct otree_leaf *first = NULL, *last = NULL;
+	BH_ASSERT(n > 0 && n < t->count && rank <= t->count - n);
+	const struct otree_pos begin = otree_at(t, type, rank);
+	const uint64_t behind = ((struct otree_leaf *)begin.leaf)->count - begin.index;
+	const uint32_t head_count = begin.index == 0 ? 0 : (uint32_t)MIN(n, behind);
+	struct otree_leaf *head = copy_items(sh, type, begin, head_count);
+	uint64_t left = n - head_count, leaves = 0;
+	for (; left > 0; left -= last->count, leaves++) {
+		(void)descend_to_rank(t, rank + head_count, &path);
+		if (path.leaf->count > left)
+			break;
+		last = path.leaf;
+		first = first != NULL ? first : last;
+		detach_leaf(sh, t, type, &path);
+	}
+	struct otree_leaf *tail =
+		copy_items(sh, type, otree_at(t, type, rank + head_count), (uint32_t)left);
+	if (first != NULL) {
+		join_leaves(sh, first->prev, last->next);
+		join_leaves(sh, head, first);
+	}
+	join_leaves(sh, last != NULL ? last : head, tail);
+	first = first != NULL ? first : tail;
+	otree_build_above(sh, to, type, head != NULL ? head : first,
+			  leaves + (head != NULL) + (tail != NULL));
+	for (left += head_count; left > 0; left--)
+		remove_item(sh, t, type, &path, descend_to_rank(t, rank, &path));
+}
+
+/* --- taking apart --------------------------------------------------------------------------- */
 
 size_t otree_shed(struct shard *sh, struct otree *t, const struct otree_type *type,
 		  void (*visit)(void *item, void *arg), void *arg)

@@ -20,13 +20,14 @@ static uint64_t nodes_for(uint64_t n, uint64_t cap)
 	return n / cap + (n % cap != 0);
 }
 
-static void build_leaves(struct shard *sh, const struct otree_type *type, const uint8_t *items,
-			 uint64_t n, struct orphan *ret)
+/* Returns the first. */
+static struct otree_leaf *build_leaves(struct shard *sh, const struct otree_type *type,
+				       const uint8_t *items, uint64_t n)
 {
 	uint32_t cap = otree_leaf_cap(type);
 	bool is_root = n <= cap;
-	struct otree_leaf *prev = NULL;
-	for (uint64_t at = 0; at < n; at += cap, ret++) {
+	struct otree_leaf *first = NULL, *prev = NULL;
+	for (uint64_t at = 0; at < n; at += cap) {
 		uint32_t count = (uint32_t)(n - at < cap ? n - at : cap);
 		struct otree_leaf *leaf =
 			arena_alloc(sh, otree_leaf_bytes(type, is_root ? count : cap));
@@ -35,9 +36,11 @@ static void build_leaves(struct shard *sh, const struct otree_type *type, const 
 		       (size_t)count * type->item_bytes);
 		if (prev != NULL)
 			prev->next = leaf;
+		else
+			first = leaf;
 		prev = leaf;
-		*ret = (struct orphan){ { leaf, count }, leaf->items };
 	}
+	return first;
 }
 
 /* Puts n orphans below new nodes, which take their places in the array. */
@@ -61,17 +64,16 @@ static void build_level(struct shard *sh, const struct otree_type *type, struct 
 	}
 }
 
-void otree_build(struct shard *sh, struct otree *t, const struct otree_type *type,
-		 const void *items, uint64_t n)
+void otree_build_above(struct shard *sh, struct otree *t, const struct otree_type *type,
+		       struct otree_leaf *first, uint64_t leaves)
 {
-	BH_ASSERT(t->root == NULL);
-	if (n == 0)
-		return;
-	uint32_t leaf_cap = otree_leaf_cap(type);
-	uint64_t level = nodes_for(n, leaf_cap), nodes = level;
+	uint64_t level = leaves, nodes = level;
 	uint16_t depth = 0;
 	struct orphan *orphans = mem_alloc(level * sizeof(*orphans));
-	build_leaves(sh, type, items, n, orphans);
+	struct otree_leaf *leaf = first;
+	BH_ASSERT(t->root == NULL && leaves > 0);
+	for (uint64_t i = 0; i < leaves; i++, leaf = leaf->next)
+		orphans[i] = (struct orphan){ { leaf, leaf->count }, leaf->items };
 	while (level > 1) {
 		build_level(sh, type, orphans, level);
 		level = nodes_for(level, otree_inner_cap(type));
@@ -81,11 +83,22 @@ void otree_build(struct shard *sh, struct otree *t, const struct otree_type *typ
 	BH_ASSERT(nodes <= UINT32_MAX);
 	tx_touch(sh, t, sizeof(*t));
 	*t = (struct otree){
-		.count = n,
+		.count = orphans[0].link.count,
 		.root = orphans[0].link.child,
 		.depth = depth,
-		.leaf_cap = (uint16_t)(n < leaf_cap ? n : leaf_cap),
+		.leaf_cap = (uint16_t)otree_leaf_cap(type),
 		.nodes = (uint32_t)nodes,
 	};
 	mem_free(orphans);
+}
+
+void otree_build(struct shard *sh, struct otree *t, const struct otree_type *type,
+		 const void *items, uint64_t n)
+{
+	const uint32_t leaf_cap = otree_leaf_cap(type);
+	if (n == 0)
+		return;
+	otree_build_above(sh, t, type, build_leaves(sh, type, items, n), nodes_for(n, leaf_cap));
+	if (n < leaf_cap)
+		t->leaf_cap = (uint16_t)n;
 }

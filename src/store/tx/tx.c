@@ -235,6 +235,9 @@ static void cut_journal(struct shard *sh, size_t len)
 {
 	struct buf *b = &sh->journal.frame;
 	BH_ASSERT(len <= b->len);
+	if (sh->journal.moved_to != NULL)
+		memcpy(b->data, sh->journal.moved_to, len);
+	sh->journal.moved_to = NULL;
 	b->len = len;
 	if (len == 0 && b->cap > JOURNAL_KEEP_BYTES)
 		buf_free(b);

@@ -4,6 +4,8 @@ src_store_libstore_a_SOURCES += \
 	src/types/zset/store/dots_zset.c \
 	src/types/zset/store/mutate_zset.c \
 	src/types/zset/store/mutate_zset.h \
+	src/types/zset/store/range.c \
+	src/types/zset/store/range.h \
 	src/types/zset/store/reader_zset.c \
 	src/types/zset/store/value_zset.c \
 	src/types/zset/store/zset-local.h \

@@ -121,6 +121,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	case EFFECT_TTL_SET:
 	case EFFECT_LIST_REMOVE:
 	case EFFECT_ZSET_REMOVE:
+	case EFFECT_ZSET_REMOVE_RANGE:
 	case EFFECT_CONSUMER_SET:
 	case EFFECT_CONSUMER_REMOVE:
 	case EFFECT_PENDING_REMOVE:

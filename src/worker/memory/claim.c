@@ -189,7 +189,7 @@ static bool may_abort(struct shard *sh)
 	if (!x || x->is_part)
 		return false;
 	uint32_t flags = exec_flags(x);
-	return !(flags & CMD_FREES) || (flags & CMD_SCRIPT) || x->removes_many;
+	return !(flags & CMD_FREES) || (flags & (CMD_SCRIPT | CMD_PER_ELEMENT));
 }
 
 static uint64_t publish(struct shard *sh)

@@ -23,8 +23,8 @@ void answer_close_link(struct peer_link *l)
 static bool check_vectors(struct wire in)
 {
 	struct vector v;
-	(void)wire_varint(&in);
-	(void)wire_varint(&in);
+	for (unsigned i = 0; i < 3; i++)
+		(void)wire_varint(&in);
 	while (in.left > 0) {
 		(void)wire_take(&in, 2);
 		(void)wire_vector(&in, &v);
@@ -88,6 +88,12 @@ void answer_close_channel(struct mesh *m, const struct worker_channel *channel)
 			m->link[i]->unsent.unanswered & 1ull << channel->shard;
 }
 
+/* Returns the next shard's part of `bytes`. */
+static uint64_t share_of(const struct mesh *m, const struct link_unsent *u, uint64_t bytes)
+{
+	return max_u64(bytes - min_u64(u->writes.len, bytes), bytes / m->self.shards);
+}
+
 /* One at a time, so that a shard with a large queue may use what the others have left. */
 static void ask_worker(struct mesh *m, struct link_unsent *u)
 {
@@ -96,11 +102,12 @@ static void ask_worker(struct mesh *m, struct link_unsent *u)
 	struct worker_channel *channel = &m->channel[__builtin_ctzll(u->unasked)];
 	if (!channel->is_ready || !channel->knows_history)
 		return;
-	const uint64_t left = LIST_BYTES - min_u64(u->writes.len, LIST_BYTES);
+	struct wire question = wire_of(slice_of_buf(&u->vectors));
 	buf_clear(&channel->chunk);
 	wire_put_varint(&channel->chunk, u->ours);
-	wire_put_varint(&channel->chunk, max_u64(left, LIST_BYTES / m->self.shards));
-	buf_append(&channel->chunk, u->vectors.data, u->vectors.len);
+	wire_put_varint(&channel->chunk, share_of(m, u, LIST_BYTES));
+	wire_put_varint(&channel->chunk, share_of(m, u, wire_varint(&question)));
+	buf_append(&channel->chunk, question.at, question.left);
 	channel_put(channel, WORKER_UNSENT_GET, slice_of_buf(&channel->chunk));
 	u->unasked &= ~(1ull << channel->shard);
 }

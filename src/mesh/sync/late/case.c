@@ -174,13 +174,23 @@ static enum unsent_question question_for(const struct mesh *m, unsigned p)
 	return has_sole_primary(m) && is_due ? ASKED_IF_LATE : ASKED_NOT;
 }
 
-/* Each answer lists all writes, but has the commands of only as many as fit in memory. */
+static uint64_t room_for_page(const struct mesh *m)
+{
+	/* The message, the list, the file's text here and in the supervisor, and a margin. */
+	enum { PAGE_COPIES = 6, PAGE_BYTES_MIN = 512 << 10 };
+	const uint64_t room = m->primary.host.recovery_bytes;
+	return room != 0 ? max_u64(room / PAGE_COPIES, PAGE_BYTES_MIN) : UINT64_MAX;
+}
+
+/* Each answer lists all writes, but has the commands of only as many as fit in the memory of both
+ * nodes. */
 static void ask_for_page(struct mesh *m)
 {
 	struct late *c = &m->late;
 	struct buf *out = link_out(c->link);
 	const size_t begin = peer_begin(out, PEER_UNSENT_ASK);
 	wire_put_varint(out, c->cases);
+	wire_put_varint(out, room_for_page(m));
 	transactions_put_page(&c->list, out);
 	buf_append(out, c->question.data, c->question.len);
 	wire_end_section(out, begin);

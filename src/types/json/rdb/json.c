@@ -58,6 +58,22 @@ static bool read_json(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 	return is_good;
 }
 
+static bool read_text(struct rdb_reader r, struct buf *out)
+{
+	struct rdb_string s;
+	if (r.module_version != VERSION_TEXT && r.module_version != VERSION_CBOR)
+		return false;
+	bool is_good = rdb_get_field_string(&r, &s);
+	if (is_good && r.module_version == VERSION_TEXT)
+		buf_append(out, s.bytes, s.len);
+	else if (is_good)
+		is_good = json_from_cbor((struct json_bytes){ (const char *)s.bytes, s.len },
+					 JSON_BYTES_MAX, out);
+	rdb_string_fini(&s);
+	return is_good;
+}
+
 const struct rdb_type json_rdb = {
 	RDB_MODULE_METHODS(write_json, read_json, VERSION_TEXT),
+	.read_text = read_text,
 };

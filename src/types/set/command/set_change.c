@@ -135,7 +135,6 @@ void run_spop(struct exec *x)
 	struct set_reply r = { .x = x };
 	struct set_edit ed;
 	if (x->argc == 3) {
-		x->removes_many = true;
 		pop_with_count(x);
 		return;
 	}

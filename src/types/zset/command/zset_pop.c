@@ -34,7 +34,6 @@ static void pop(struct exec *x, const struct key *k, struct entry *e, bool is_ma
 		zset_reply_element(x, form, &element);
 	}
 	exec_notify(x, k, NOTIFY_ZSET, is_max ? "zpopmax" : "zpopmin");
-	x->removes_many = true;
 	(void)mut_zset_remove_range(x->sh, x->db, k, e, is_max ? count - n : 0, n);
 }
 

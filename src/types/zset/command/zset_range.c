@@ -4,7 +4,6 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/replicated.h"
 #include "exec/handlers.h"
 #include "types/zset/command/zset_args.h"
 
@@ -225,44 +224,6 @@ void run_zlexcount(struct exec *x)
 	count(x, ZSET_BY_LEX);
 }
 
-/* Removing a member needs undo and a WAL record, and dropping the whole set needs neither. But the
- * members that stay then count as written again, which would undo another writer's removals. */
-static bool is_rewrite_cheaper(struct exec *x, const struct entry *e, uint64_t removed)
-{
-	enum { BYTES_MIN = 4 << 20, KEPT_SHARE = 4 };
-	const uint64_t kept = zset_count(e) - removed;
-	if (kept > removed / KEPT_SHARE || entry_encoding(e) == ENCODING_LISTPACK ||
-	    (kept > 0 && replicated_membership(x->sh) != 0 && !x->sh->fence.has_primary))
-		return false;
-	return exec_value_bytes(x, e, REPLY_STEP) >= BYTES_MIN;
-}
-
-/* The old members stay readable until the transaction ends. */
-static void rewrite_without(struct exec *x, const struct key *k, struct entry *e,
-			    struct zset_span span)
-{
-	const uint64_t count = zset_count(e), kept = count - (span.end - span.first);
-	const uint64_t expire_ms = entry_expire(e);
-	if (kept == 0) {
-		mut_key_remove(x->sh, x->db, k, e, REMOVE_DELETED);
-		return;
-	}
-	struct zset_element *elements = mem_calloc(kept, sizeof(*elements));
-	struct zset_iter it;
-	for (uint64_t i = 0; i < kept; i++) {
-		if (i == 0 || i == span.first)
-			zset_iter_init(&it, e, i < span.first ? i : span.end, false);
-		(void)zset_iter_next(&it, &elements[i]);
-	}
-	const size_t events = notify_mark(x->sh);
-	mut_key_remove(x->sh, x->db, k, e, REMOVE_OVERWRITTEN);
-	e = mut_zset_build(x->sh, x->db, k, elements, kept);
-	if (expire_ms != 0)
-		(void)mut_ttl_set(x->sh, x->db, k, e, expire_ms);
-	notify_drop(x->sh, events);
-	mem_free(elements);
-}
-
 static void remove_range(struct exec *x, enum zset_by by)
 {
 	struct zset_range r;
@@ -276,11 +237,7 @@ static void remove_range(struct exec *x, enum zset_by by)
 		n = span.end - span.first;
 		if (n > 0)
 			exec_notify(x, &k, NOTIFY_ZSET, x->cmd->name);
-		x->removes_many = true;
-		if (is_rewrite_cheaper(x, e, n))
-			rewrite_without(x, &k, e, span);
-		else
-			(void)mut_zset_remove_range(x->sh, x->db, &k, e, span.first, n);
+		(void)mut_zset_remove_range(x->sh, x->db, &k, e, span.first, n);
 	}
 	resp_write_int(x->reply, (int64_t)n);
 }

@@ -4,6 +4,7 @@
 #include "apply-local.h"
 #include "bulkhead/base/panic.h"
 #include "types/zset/store/mutate_zset.h"
+#include "types/zset/store/range.h"
 
 static bool add(struct shard *sh, const struct effect *e, const struct key *k, struct entry *old,
 		unsigned flags)
@@ -32,6 +33,16 @@ static bool remove_member(struct shard *sh, const struct effect *e, const struct
 	return is_found && apply_stamp(sh, old, e);
 }
 
+static bool remove_range(struct shard *sh, const struct effect *e, const struct key *k,
+			 struct entry *old)
+{
+	const struct zset_ends ends = zset_range_ends(e);
+	uint64_t rank;
+	return old != NULL && e->count > 0 && zset_range_find(old, &ends, &rank) == e->count &&
+	       rank == e->offset &&
+	       apply_stamp(sh, mut_zset_remove_range(sh, e->db, k, old, rank, e->count), e);
+}
+
 bool apply_zset(struct shard *sh, const struct effect *e, const struct key *k, struct entry *old)
 {
 	switch (e->kind) {
@@ -43,6 +54,8 @@ bool apply_zset(struct shard *sh, const struct effect *e, const struct key *k, s
 		return refresh(sh, e, k, old);
 	case EFFECT_ZSET_REMOVE:
 		return remove_member(sh, e, k, old);
+	case EFFECT_ZSET_REMOVE_RANGE:
+		return remove_range(sh, e, k, old);
 	default:
 		BH_NEVER("no effect on a sorted set");
 	}

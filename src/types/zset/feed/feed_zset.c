@@ -4,6 +4,12 @@
 static void translate(struct feed *f, const struct effect *e)
 {
 	char score[NUM_DOUBLE_MAX];
+	if (e->kind == EFFECT_ZSET_REMOVE_RANGE) {
+		feed_command(f, e, feed_optional(f, FEED_ZREMRANGEBYRANK), 2);
+		feed_int(f, (int64_t)e->offset);
+		feed_int(f, (int64_t)(e->offset + e->count - 1));
+		return;
+	}
 	if (e->kind == EFFECT_ZSET_REMOVE) {
 		feed_command(f, e, feed_optional(f, FEED_ZREM), 1);
 	} else {

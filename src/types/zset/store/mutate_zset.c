@@ -17,11 +17,14 @@
 #include "container/pack-local.h"
 #include "keyspace/mutate-local.h"
 #include "types/zset/store/mutate_zset.h"
+#include "types/zset/store/range.h"
 #include "types/zset/store/zset-local.h"
 
 enum {
 	PACK_MEMBERS_MAX = PACK_COUNT_MAX / 2,
-	PAIR_BYTES_MAX = 512, /* of pairs that are put together before they are inserted */
+	PAIR_BYTES_MAX = 512,          /* of pairs that are put together before they are inserted */
+	LARGE_REMOVAL_BYTES = 1 << 20, /* of effects, if each member had one */
+	REINDEX_SHARE = 8, /* taking an item out of a dict costs as much as n items in a new one */
 };
 
 /* What is being changed. */
@@ -456,15 +459,81 @@ static void pack_remove_range(struct target *t, uint64_t rank, uint64_t n)
 	t->e->stamp = stamp; /* that of the effects */
 }
 
+static bool is_large_removal(const struct target *t, uint64_t rank, uint64_t n)
+{
+	struct zset_iter it;
+	struct zset_element element;
+	uint64_t bytes = 0;
+	if (n == 1 || entry_encoding(t->e) == ENCODING_LISTPACK)
+		return false;
+	zset_iter_init(&it, t->e, rank, false);
+	for (; n > 0 && bytes < LARGE_REMOVAL_BYTES && zset_iter_next(&it, &element); n--)
+		bytes += ZSET_REMOVAL_OVERHEAD + t->k->len + element.len;
+	return bytes >= LARGE_REMOVAL_BYTES;
+}
+
+/* Makes the dict agree with the tree, which has lost the members of `removed`. */
+static void update_dict(struct shard *sh, struct zset *z, const struct otree *removed)
+{
+	const bool is_rebuilt = removed->count >= z->order.count / REINDEX_SHARE;
+	if (is_rebuilt) {
+		dict_destroy(sh, &z->members);
+		dict_init_new(sh, &z->members);
+		dict_reserve(sh, &z->members, z->order.count);
+	}
+	for (struct otree_pos pos = otree_first(is_rebuilt ? &z->order : removed);
+	     !otree_is_end(pos); pos = otree_next(&zset_order_type, pos)) {
+		struct zset_member *m =
+			((const struct zset_item *)otree_item(&zset_order_type, pos))->member;
+		const uint64_t hash = hash_bytes(m->bytes, m->len);
+		if (is_rebuilt)
+			dict_insert(sh, &z->members, &zset_member_type, hash, m);
+		else
+			dict_remove(sh, &z->members, hash, m);
+	}
+}
+
+/* The members become a value of their own, which is freed in the background (ADR 188). It gets the
+ * set's old block, because a script or EXEC frees its own blocks before it ends, with undo. */
+static void detach_range(struct target *t, uint64_t rank, uint64_t n)
+{
+	struct shard *sh = t->sh;
+	struct zset *removed = entry_value(t->e), *kept = arena_alloc(sh, sizeof(*kept));
+	mut_renew(sh, t->e);
+	struct effect effect = mut_effect(EFFECT_ZSET_REMOVE_RANGE, t->db, t->k, t->e);
+	zset_range_describe(t->e, rank, n, &effect);
+	mut_emit(sh, &effect);
+	*kept = *removed;
+	tx_touch(sh, removed, sizeof(*removed));
+	otree_init(&removed->order);
+	dict_init(&removed->members);
+	otree_move_range(sh, &kept->order, &zset_order_type, rank, n, &removed->order);
+	update_dict(sh, kept, &removed->order);
+	struct entry_plan plan = entry_plan_of(t->e);
+	plan.block = kept;
+	plan.has_moved_old = true;
+	t->e = mut_place(sh, t->db, t->k, t->e, &plan);
+	t->e->stamp = effect.stamp;
+	value_release(sh, t->e->type_enc, removed);
+}
+
 struct entry *mut_zset_remove_range(struct shard *sh, unsigned db, const struct key *k,
 				    struct entry *e, uint64_t rank, uint64_t n)
 {
 	struct target t = target_of(sh, db, k, e);
 	if (n == 0)
 		return e;
+	const bool is_large = is_large_removal(&t, rank, n);
 	if (n == zset_count(e)) {
-		discard(&t, rank, n);
+		if (is_large)
+			mut_key_remove(sh, db, k, e, REMOVE_DELETED);
+		else
+			discard(&t, rank, n);
 		return NULL;
+	}
+	if (is_large) {
+		detach_range(&t, rank, n);
+		return t.e;
 	}
 	if (entry_encoding(e) == ENCODING_LISTPACK) {
 		pack_remove_range(&t, rank, n);

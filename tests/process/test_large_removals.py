@@ -1,0 +1,169 @@
+"""A command that only removes data runs on a full node, and a range of a sorted set costs nothing per member (ADR 188)."""
+import pytest
+
+from cluster import await_equal
+from harness import await_event, long_or_short
+from test_export_memory import contents, loaded, measure, run_exporter
+from test_failover import try_call
+from test_large_writes import MODES, assert_same, items, record_traffic, run, start, state_syncs, traffic
+from test_node_memory import OOM_NODE, answer_of
+
+MIB = 1 << 20
+WIDE = items(200, 100000)
+LATER_MS = 4102444800000
+
+
+def scored(members, score=lambda i: i):
+    return [word for i, member in enumerate(members) for word in (score(i), member)]
+
+
+def leave_room(node, room):
+    measure(node, (measure(node, 511 * MIB) + room) * 100 // 97)
+
+
+def wal_bytes(node):
+    return node.client().info("persistence")["aof_current_size"]
+
+
+def digest(node):
+    return node.client().execute_command("DEBUG", "DIGEST")
+
+
+def make_node(make_cluster, **settings):
+    return make_cluster(**{"shards": 1, "maxmemory": 0, "node_memory": "512mb", "appendonly": "yes", "enable_debug_command": "yes",
+                           "auto_aof_rewrite_percentage": 0, **settings})
+
+
+def test_ranges_go_on_a_full_node(make_cluster):
+    node = make_node(make_cluster, notify_keyspace_events="EAn")
+    client, members = node.client(), sorted(WIDE + [member + "+" for member in WIDE])
+    for member in members:
+        client.zadd("k", {member: 0})
+    client.pexpireat("k", LATER_MS)
+    leave_room(node, 8 * MIB)
+    before = wal_bytes(node)
+    with node.client().pubsub() as events:
+        events.psubscribe("*")
+        events.get_message(timeout=60)
+        assert client.zremrangebyrank("k", 5, 104) == 100
+        assert client.pipeline().zremrangebylex("k", f"[{members[300]}", f"({members[395]}").zcard("k").execute() == [95, 205]
+        assert client.eval("return redis.call('ZREMRANGEBYRANK', KEYS[1], 10, 109)", 1, "k") == 100
+        client.publish("end", "")
+        names = iter(lambda: events.get_message(timeout=60)["channel"].rpartition(":")[2], "end")
+        assert list(names) == ["zremrangebyrank", "zremrangebylex", "zremrangebyrank"]
+    client.config_set("node-memory", "512mb")
+    assert node.stop() == 0
+    node.start_again()
+    assert wal_bytes(node) < before + MIB
+    client = node.client()
+    assert client.zrange("k", 0, -1) == members[:5] + members[105:110] + members[210:300] + members[395:]
+    assert client.execute_command("PEXPIRETIME", "k") == LATER_MS
+    assert client.zremrangebyscore("k", 0, 0) == 105 and client.dbsize() == 0
+
+
+def test_every_removal_runs_above_the_last_limit(make_cluster):
+    """The key's name would make the WAL records of 5,000 short members take 10 MB."""
+    node, long_name = make_node(make_cluster, shards=2), "z" * 2000
+    client = node.client()
+    client.response_callbacks.clear()
+    for words in (("RPUSH", "l", *range(3000)), ("SADD", "s", *range(3000)), ("ZADD", long_name, *scored(range(12000))),
+                  ("HSET", "h", *range(3000)), ("JSON.SET", "j", "$", str([list(range(3000))] * 3)), ("XADD", "x", "*", "f", "v")):
+        client.execute_command(*words)
+    for i in range(100):
+        client.set(f"other:{i}", WIDE[0] * 4)
+    measure(node, 24 * MIB)
+    await_event("the workers know", lambda: all(answer_of(client, "PERSIST", key) == OOM_NODE for key in ("l", "s", long_name)), every=0.02)
+    removals = [("LPOP", "l", 10), ("RPOP", "l"), ("BLPOP", "none", "l", 1), ("BRPOP", "l", 1), ("LMPOP", 1, "l", "LEFT"), ("LREM", "l", 0, 100),
+                ("BLMPOP", 1, 1, "l", "RIGHT"), ("LTRIM", "l", 100, -100), ("SPOP", "s", 10), ("ZPOPMIN", long_name, 10),
+                ("ZREMRANGEBYRANK", long_name, 0, 4999), ("HDEL", "h", *range(1000)), ("SREM", "s", *range(1000)), ("XTRIM", "x", "MAXLEN", 0),
+                ("JSON.ARRTRIM", "j", "$[0]", 5, 10), ("JSON.CLEAR", "j", "$[1]"), ("JSON.DEL", "j", "$[2]")]
+    for words in removals:
+        client.execute_command(*words)
+    pipe = client.pipeline()
+    for words in removals:
+        pipe.execute_command(*words)
+    pipe.execute()
+    assert (client.llen("l"), client.zcard(long_name), client.hlen("h")) == (2571, 1980, 1000)
+
+
+def test_many_short_members_need_little_undo_and_come_back_on_a_rollback(make_cluster):
+    node = make_node(make_cluster)
+    client, count = node.client(), 150000
+    for first in range(0, count, 10000):
+        client.zadd("k", {i: i * 7919 % count for i in range(first, first + 10000)})
+    before = digest(node)
+    client.execute_command("DEBUG", "UNDO-BYTES", 4000)
+    with pytest.raises(Exception, match="too many elements"):
+        client.zremrangebyscore("k", 1000, 99999)
+    client.execute_command("DEBUG", "UNDO-BYTES", 4 * MIB)
+    assert digest(node) == before
+    assert client.zremrangebyscore("k", 1000, 16999) == 16000 and client.zremrangebyscore("k", 1000, 139999) == 123000
+    assert client.zadd("k", {"new": 5000}) == 1 and client.zrank("k", "new") == 1000
+    node.kill("worker", 0)
+    node.await_all_up()
+    kept = [i for i in range(count) if not 1000 <= i * 7919 % count < 140000]
+    assert client.zcard("k") == len(kept) + 1 and None not in client.zmscore("k", kept) and client.zscore("k", 1) is None
+    assert "COLD START" not in node.log()
+
+
+def test_the_exporter_applies_a_range_to_each_slice(make_cluster, tmp_path):
+    node = make_node(make_cluster)
+    client = node.client()
+    client.execute_command("ZADD", "k", *scored(items(3000, 1000), lambda i: i // 7))
+    client.pexpireat("k", LATER_MS)
+    assert client.zremrangebyrank("k", 1, 1500) == 1500 and client.zremrangebyrank("k", 100, 1400) == 1301
+    expected = contents(node)
+    assert node.stop() == 0
+    assert loaded(make_node(make_cluster), tmp_path / "x.rdb", run_exporter(node.directory)) == expected
+
+
+@pytest.mark.parametrize("has_room", [True, False], ids=["listed", "rewritten"])
+def test_a_running_checkpoint_follows_a_range(make_cluster, has_room):
+    node = make_node(make_cluster, checkpoint_rate="1mb")
+    client = node.client()
+    for i, member in enumerate(WIDE):
+        client.zadd("k", {member: i})
+    if not has_room:
+        leave_room(node, 8 * MIB)
+    client.bgrewriteaof()
+    await_event("it has some members", lambda: any(f.stat().st_size > 200000 for f in node.directory.glob("wal/*/checkpoint.new")), every=0.02)
+    assert client.zremrangebyscore("k", 10, 169) == 160
+    client.config_set("checkpoint-rate", 0)
+    await_event("it ends", lambda: not client.info("persistence")["aof_rewrite_in_progress"], every=0.02)
+    assert client.info("persistence")["aof_last_bgrewrite_status"] == "ok"
+    client.config_set("node-memory", "512mb")
+    assert node.stop() == 0
+    node.start_again()
+    assert node.client().zrange("k", 0, -1) == WIDE[:10] + WIDE[170:]
+
+
+# ---- clusters ----
+
+@pytest.mark.parametrize("mode", long_or_short(MODES, ["any", "strong"]))
+def test_peers_need_no_state_sync(make_mesh, mode):
+    mesh, writer = start(make_mesh, mode, relayed=True)
+    members = items(1500)
+    run(mesh, writer, ("ZADD", "k", *scored(members, lambda i: i // 3)), ("ZINCRBY", "k", 1, members[7]), ("ZINCRBY", "k", 1, members[50]))
+    record_traffic(mesh)
+    run(mesh, writer, ("ZREMRANGEBYRANK", "k", 4, 700), ("ZADD", "k", 5, members[9]), ("ZPOPMAX", "k", 400), ("ZINCRBY", "k", 2, members[7]))
+    assert_same(mesh, writer, "k")
+    assert writer.redis.zcard("k") == 405 and state_syncs(mesh) == 0
+    assert traffic(mesh) < MIB or mode in ("any", "causal")
+
+
+@pytest.mark.parametrize("remover", ["former", "successor"])
+def test_a_range_that_meets_a_write_across_a_failover(make_mesh, remover):
+    mesh, old = start(make_mesh, "primary", relayed=True, appendonly="yes")
+    (new,) = (node for node in mesh if node is not old)
+    run(mesh, old, ("ZADD", "k", *scored(items(400))))
+    removal, addition = ("ZREMRANGEBYSCORE", "k", 0, 299), ("ZADD", "k", 5, "late")
+    mesh.partition([old], [new])
+    assert old.redis.execute_command(*(removal if remover == "former" else addition))
+    await_event("the replica takes over", lambda: try_call(new, *(addition if remover == "former" else removal)) in (1, 300), every=0.05)
+    mesh.heal()
+    count = 401 if remover == "former" else 100
+    await_event("the unsent write is undone", lambda: try_call(old, "ZCARD", "k") == count, every=0.05)
+    await_equal(mesh)
+    (saved,) = new.directory.glob("unsent/*.resp")
+    expected = b"ZREMRANGEBYSCORE $1 k $1 0 $3 299" if remover == "former" else b"ZADD $1 k $1 5 $4 late"
+    assert expected in saved.read_bytes().replace(b"\r\n", b" ") and new.redis.zcard("k") == count
