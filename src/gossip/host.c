@@ -2,9 +2,9 @@
  * their pages. */
 #include <sys/param.h>
 
-#include "bulkhead/base/pools.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/pools.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/reshard.h"
 #include "bulkhead/mesh/barrier.h"

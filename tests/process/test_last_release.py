@@ -1,4 +1,7 @@
 """Upgrades from the programs of the last release, and in the long run of the one before. scripts/build-release builds them."""
+import os
+import signal
+
 import pytest
 import redis
 
@@ -259,6 +262,27 @@ def test_an_old_peer_follows_a_large_range(make_mesh, released, tmp_path):
     remove_a_large_range(mesh[0].client(), "k")
     await_event("all nodes have it", lambda: all(try_call(node, "ZCARD", "k") == 100 for node in mesh), every=0.02)
     assert not any("malformed" in node.log() for node in mesh)
+
+
+def test_a_torn_replica_goes_back_only_when_it_has_caught_up(make_mesh, released, tmp_path):
+    mesh = make_mesh([2, 2], start=False, writers="primary", worker_stall_ms=600000, colocate="none")
+    for node in mesh:
+        node.programs = install(tmp_path / f"programs{node.node_id}", harness.BIN)
+    primary = primary_of(mesh.start())
+    (replica,) = set(mesh) - {primary}
+    near, far = primary.keys_on(0, 1)[0], primary.keys_on(1, 1)[0]
+    test_history.run(primary, ("MSET", near, 0, far, 0))
+    test_history.confirm(primary, 1)
+    os.kill(replica.pid("worker", 1), signal.SIGSTOP)
+    test_history.run(primary, ("MSET", near, 1, far, 1))
+    await_event("it has one part", lambda: test_history.read(replica, "GET", near) == "1", every=0.05)
+    install(replica.programs, released)
+    with pytest.raises(AssertionError, match="lacks a part of a transaction"):
+        replica.ctl("upgrade", "--check")
+    os.kill(replica.pid("worker", 1), signal.SIGCONT)
+    await_event("the check passes", lambda: replica.ctl("upgrade", "--check", check=False).returncode == 0, every=0.1)
+    replica.ctl("upgrade")
+    await_event("the old release has both parts", lambda: test_history.read(replica, "MGET", near, far) == ["1", "1"], every=0.05)
 
 
 def test_half_a_dataset_does_not_go_back_as_a_whole_one(make_cluster, released, tmp_path):

@@ -10,8 +10,8 @@
 #include <stdint.h>
 
 /* Rises when a release can leave something in the data directory that its predecessor cannot read
- * (ADR 155). 1: STRING_EDIT and ZSET_REMOVE_RANGE in the WAL, a merge in place, and a held change
- * of the rule. */
+ * (ADR 155). 1: STRING_EDIT and ZSET_REMOVE_RANGE in the WAL, a merge in place, a held change of
+ * the rule, and a torn replica. */
 enum { DATA_FORMAT = 1 };
 
 /* For a helper program that gets an order of another ABI. A restart would lose the data of a cache,

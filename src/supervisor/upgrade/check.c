@@ -22,6 +22,7 @@
 
 #include "admin/shard_figures.h"
 #include "config/resolve.h"
+#include "gossip/member_file.h"
 #include "listeners.h"
 #include "process/probe.h"
 #include "process/spawn.h"
@@ -170,6 +171,11 @@ struct unreadable upgrade_check_data(const struct supervisor *sup, const char *r
 	if (clock->is_changing_rule)
 		return (struct unreadable){ "the state of an unfinished change of colocate",
 					    "Complete the change on all members first.\n" };
+	if (member_file_is_torn())
+		return (struct unreadable){
+			"the state of a replica that lacks a part of a transaction",
+			"Repeat the command when the node has caught up.\n"
+		};
 	for (uint32_t i = 0; i < sup->shards && !found.what; i++)
 		found = find_newer_in_shard(sup, i);
 	return found;
