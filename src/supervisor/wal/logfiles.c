@@ -190,8 +190,8 @@ static void tell_of_old_logs(const struct supervisor *sup)
 	}
 	closedir(d);
 	if (newest[0])
-		log_warn("starting empty: the WAL was disabled earlier, and its old files are "
-			 "in %s/%s",
+		log_warn("starting a new WAL: the WAL was disabled earlier, and its old files are "
+			 "in %s/%s; they are not loaded",
 			 sup->dir, newest);
 }
 
