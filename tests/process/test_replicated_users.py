@@ -578,7 +578,9 @@ def test_a_member_of_the_last_release_passes_revocations_on(make_mesh, released)
     await_login([old], "app", "two", False)
     mesh.heal()
     await_event("both hold", lambda: valid(mesh, "app", "one", "two", "three") == [["three"]] * 3, every=0.02)
-    acl(old, "SETUSER app >one")
+    acl(old, "SETUSER app >one >four")  # its state does not show that it knew of the removal
+    await_event("only the new one works", lambda: valid(mesh, "app", "one", "three", "four") == [["three", "four"]] * 3, every=0.02)
+    acl(a, "SETUSER app >one")
     await_login(mesh, "app", "one")
 
 

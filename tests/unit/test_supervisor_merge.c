@@ -323,6 +323,27 @@ START_TEST(test_random_histories)
 }
 END_TEST
 
+START_TEST(test_an_earlier_release_revives_no_password)
+{
+	static struct member m[2];
+	static const char rules[] = "on >a >c +get";
+
+	for (unsigned variant = 0; variant < 4; variant++) {
+		const bool is_recreated = variant & 1, is_overtaken = variant & 2;
+
+		begin(m, 2, "on >a +get");
+		change_all(&m[0], is_recreated ? "DEL;on >a +get;>b;<a" : ">b;<a");
+		now_ms += 1000;
+		store(&m[1], (struct definition_state){ USERS_VERSION_ORIGIN + now_ms, true, 1 },
+		      (struct slice){ (const uint8_t *)rules, strlen(rules) });
+		if (is_overtaken)
+			change_all(&m[0], ">x;<x");
+		converge(m, 2);
+		expect(&m[1], "on >c >b +get");
+	}
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
@@ -330,6 +351,7 @@ int main(void)
 		TEST(test_an_outdated_member_changes_nothing),
 		TEST(test_many_rotations_during_a_split),
 		TEST(test_a_state_of_an_earlier_release),
+		TEST(test_an_earlier_release_revives_no_password),
 		TEST(test_random_histories),
 	};
 	return RUN_TESTS("supervisor_merge", tests);

@@ -12,6 +12,7 @@
  *   created varint | forgotten varint | for each mark: kind u8, stamp varint, author and digest u64
  *
  * A body without it is from an earlier release, and counts as a user created with that version.
+ * But if it has a password that a mark has retired, it counts as having seen no mark.
  *
  * Invariant: what a mark has revoked returns only by a change of a state that has seen the mark,
  * or after MARKS_MAX later marks.
@@ -50,6 +51,8 @@ struct state {
 	struct acl_user user;
 	uint64_t created;   /* a version; 0: the user comes from a node's first copy */
 	uint64_t forgotten; /* the stamp of the last mark that had no room */
+	bool is_unmarked;   /* an earlier release has written it */
+	bool is_unaware;    /* of the other state's marks, however old they are */
 	unsigned count;
 	struct mark mark[MARKS_MAX + 1]; /* oldest first */
 };
@@ -122,7 +125,7 @@ static bool has_seen(const struct state *s, const struct mark *m)
 		if (own->author == m->author && own->stamp >= m->stamp)
 			return true;
 	}
-	return m->stamp <= MAX(s->created, s->forgotten);
+	return !s->is_unaware && m->stamp <= MAX(s->created, s->forgotten);
 }
 
 /* Returns true if `s` has a mark of that kind which `other` has not seen. */
@@ -214,7 +217,9 @@ static void read_marks(const struct definition_notice *n, struct state *s)
 		m->author = (uint32_t)(pair >> 32);
 		m->digest = (uint32_t)pair;
 	}
-	if (in.is_bad || s->created > n->state.version) {
+	s->is_unmarked = in.is_bad || s->created > n->state.version;
+	s->is_unaware = false;
+	if (s->is_unmarked) {
 		s->created = creation_at(n->state.version);
 		s->forgotten = s->count = 0;
 	}
@@ -284,6 +289,20 @@ static bool has_retired(const struct state *s, const struct state *other, const 
 	return !s->user.has_nopass && !acl_login_has_hash(&s->user, hash) &&
 	       (has_unseen_for(s, other, MARK_RETIRE, digest_of(hash, HASH_SHA256_SIZE)) ||
 		has_unseen_for(s, other, MARK_RETIRE, ANY));
+}
+
+static bool has_retired_password(const struct state *s, const struct state *by)
+{
+	static const struct state unaware = { .is_unaware = true };
+
+	for (uint32_t i = 0; i < s->user.password_count; i++) {
+		const uint8_t *hash = s->user.passwords[i];
+
+		if (!acl_login_has_hash(&by->user, hash) &&
+		    has_unseen_for(by, &unaware, MARK_RETIRE, digest_of(hash, HASH_SHA256_SIZE)))
+			return true;
+	}
+	return false;
 }
 
 static void put_password(const uint8_t *hash, struct buf *out)
@@ -399,8 +418,11 @@ enum users_outcome users_merge(const struct definition_notice *own, struct defin
 		return USERS_REVOKED;
 	}
 	(void)read_state(own, &ours); /* it was validated before it was stored */
-	if (read_state(peers, &theirs))
+	if (read_state(peers, &theirs)) {
+		theirs.is_unaware = theirs.is_unmarked && has_retired_password(&theirs, &ours);
+		ours.is_unaware = ours.is_unmarked && has_retired_password(&ours, &theirs);
 		outcome = unite(&ours, &theirs, body);
+	}
 	if (outcome != USERS_TAKEN) {
 		peers->body = slice_of_buf(body);
 		peers->state = (struct definition_state){ version, true,
