@@ -130,3 +130,19 @@ def test_a_node_is_no_primary_until_it_has_caught_up(make_mesh, settings):
     assert [str(reply).split()[0] for reply in connect(b).pipeline([("GET", TAGS[0]), ("DBSIZE",)])] == ["CLUSTERDOWN", "LOADING"]
     a.start()
     await_settled(mesh, 2)
+
+
+def test_a_joining_replica_keeps_its_first_clients(make_mesh):
+    """Only a node that has taken writes closes its connections on becoming a replica."""
+    a, b = mesh = make_mesh([1, 1], start=False, relayed=True, consistency_wait=3600)
+    a.settings.update(writers="primary", peers="")
+    b.settings["peers"] = f"127.0.0.1:{mesh.relays[b, a].port}"
+    a.start().redis.set("k", "v")
+    mesh.partition([a], [b], mode="silent")
+    b.start_syncing()  # it does not know the mode yet
+    with contextlib.closing(connect(b)) as wire:
+        assert str(wire.any("GET", "k")).startswith("LOADING")
+        mesh.heal()
+        b.await_catch_up()
+        assert wire.any("GET", "k") == b"v"
+        assert str(wire.any("SET", "k", "w")).startswith("READONLY")
