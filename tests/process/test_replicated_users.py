@@ -584,6 +584,30 @@ def test_a_member_of_the_last_release_passes_revocations_on(make_mesh, released)
     await_login(mesh, "app", "one")
 
 
+def test_a_member_of_the_last_release_undoes_no_revocation(make_mesh, released):
+    a, old = mesh = make_mesh([1, 1], start=False, relayed=True, replicate_users="yes")
+    old.programs = released
+    mesh.start()
+    names = "disabled", "rights", "gone", "replaced"
+    for name in names:
+        acl(old, f"SETUSER {name} on >one ~* +get +set")
+    for name in names:
+        await_login(mesh, name, "one")
+    mesh.partition([a], [old])
+    for words in "SETUSER disabled off", "SETUSER rights -set", "DELUSER gone replaced", "SETUSER replaced on >new ~* +get":
+        acl(a, words)
+    revoked_ms = now_ms()
+    await_event("the other changes are later", lambda: now_ms() > revoked_ms + 100)
+    for name in names:
+        acl(old, f"SETUSER {name} >two")
+    mesh.heal()
+    await_login(mesh, "rights", "two")
+    await_event("the revocations hold", lambda: [valid(mesh, name, "one", "two", "new") for name in names] == [
+        [passwords] * 2 for passwords in ([], ["one", "two"], [], ["new"])], every=0.02)
+    await_event("the permission is gone", lambda: acl(old, "DRYRUN rights SET k v") != "OK", every=0.02)
+    assert [acl(node, f"DRYRUN {name} SET k v") == "OK" for node in mesh for name in ("rights", "replaced")] == [False] * 4
+
+
 def test_members_that_have_lost_their_disks_revive_no_password(make_mesh):
     a, b, c = mesh = with_files(make_mesh, 3, "user app on >old\n").start()
     acl(a, "DELUSER app", "p1")

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/rand.h"
 #include "bulkhead/command/acl_within.h"
@@ -17,7 +18,8 @@ struct member {
 	struct definition_notice n;
 	struct buf body;
 	uint32_t id;
-	uint64_t seen; /* the steps of a random history that its state follows */
+	bool is_released; /* it runs the last release, and so merges nothing */
+	uint64_t seen;    /* the steps of a random history that its state follows */
 };
 
 static const struct member nobody;
@@ -58,7 +60,9 @@ static void change(struct member *m, const char *rules)
 							    &author },
 				     &body);
 	store(m,
-	      (struct definition_state){ version, rules != NULL, hash_xxh3(body.data, body.len) },
+	      (struct definition_state){ version, rules != NULL,
+					 rules ? hash_xxh3(body.data, body.len)
+					       : DEFINITION_TIE_KEPT },
 	      slice_of_buf(&body));
 	buf_free(&body);
 	acl_user_free(&before);
@@ -73,7 +77,8 @@ static bool offer(const struct member *from, struct member *to)
 
 	if (definition_state_compare(&n.state, &to->n.state) <= 0)
 		return false;
-	(void)users_merge(&to->n, &n, &body);
+	if (!to->is_released)
+		(void)users_merge(&to->n, &n, &body);
 	store(to, n.state, n.body);
 	to->seen |= from->seen;
 	buf_free(&body);
@@ -131,7 +136,7 @@ static void expect(const struct member *m, const char *rules)
 #define GRANTS "+del;+ttl;+incr;+decr;+type"
 
 /* The second side's changes are later. */
-static const struct {
+static const struct example {
 	const char *user, *first, *second, *result;
 } examples[] = {
 	{ "on >a +get +set", "-set", GRANTS, "on >a +get -set" },
@@ -203,18 +208,78 @@ START_TEST(test_many_rotations_during_a_split)
 }
 END_TEST
 
-START_TEST(test_a_state_of_an_earlier_release)
+/* What the last release makes of the same change: no marks, and the present time. */
+static void change_as_released(struct member *m, const char *rules)
+{
+	struct acl_user after = parse(m, rules ? rules : "");
+	struct buf body = { 0 };
+
+	now_ms += 1000;
+	if (rules)
+		acl_user_describe(&after, &body);
+	store(m,
+	      (struct definition_state){ MAX(m->n.state.version + 1, USERS_VERSION_ORIGIN + now_ms),
+					 rules != NULL, now_ms },
+	      slice_of_buf(&body));
+	buf_free(&body);
+	acl_user_free(&after);
+}
+
+/* The second side runs the last release. */
+static const struct example mixed_examples[] = {
+	{ "on >a +get", "+set", ">b +del", "on >a >b +get +del" },
+	{ "on nopass +get +set", "-set", "+del", "on nopass +get -set" },
+	{ "on >a +get +set", "-set", "-get >b", "on >a >b -get -set" },
+	{ "on >a ~x ~y", "resetkeys ~x", ">b", "on >a >b ~x" },
+	{ "on >a +get", "off", ">b", "off >a >b +get" },
+	{ "on >a +get", "off;on", ">b", "on >a >b +get" },
+	{ "on nopass", ">a", "+get", "on >a +get" },
+	{ "on >a +get", "DEL", ">b", NULL },
+	{ "on >a +get +set", "DEL;on >c +get", ">b", "on >c +get -set" },
+	{ "on nopass +get", "DEL;off >c +get", "-set", "off >c +get -set" },
+};
+
+START_TEST(test_an_earlier_release_undoes_no_revocation)
 {
 	static struct member m[2];
-	static const char rules[] = "on nopass +get +set";
 
-	begin(m, 2, "on nopass +get +set");
-	change(&m[0], "-set");
-	now_ms += 1000;
-	store(&m[1], (struct definition_state){ USERS_VERSION_ORIGIN + now_ms, true, 1 },
-	      (struct slice){ (const uint8_t *)rules, strlen(rules) });
+	for (size_t i = 0; i < sizeof(mixed_examples) / sizeof(*mixed_examples); i++) {
+		begin(m, 2, mixed_examples[i].user);
+		change_all(&m[0], mixed_examples[i].first);
+		change_as_released(&m[1], mixed_examples[i].second);
+		converge(m, 2);
+		expect(&m[0], mixed_examples[i].result);
+	}
+}
+END_TEST
+
+START_TEST(test_an_earlier_release_creates_a_user_that_it_has_deleted)
+{
+	static struct member m[2];
+
+	begin(m, 2, "on >a +get");
+	change_as_released(&m[1], NULL);
 	converge(m, 2);
-	expect(&m[0], rules);
+	change_as_released(&m[1], "on >b +set");
+	converge(m, 2);
+	expect(&m[0], "on >b +set");
+}
+END_TEST
+
+/* The third member has only the deletion. */
+START_TEST(test_a_user_that_was_created_again_outlives_its_deletion)
+{
+	static struct member m[3];
+
+	begin(m, 3, "on >a +get");
+	change(&m[0], NULL);
+	converge(m, 3);
+	change(&m[0], "on >b +get +set");
+	converge(m, 2);
+	change_as_released(&m[1], "-set");
+	converge(m, 2);
+	converge(m, 3);
+	expect(&m[2], "on >b +get -set");
 }
 END_TEST
 
@@ -249,8 +314,9 @@ static unsigned widen(unsigned set)
 	return set & NOPASS ? set | PASSWORDS : set;
 }
 
-/* What a step has revoked may be there in the end only if a step that has seen it grants it. */
-static void run_history(struct rng *rng)
+/* What a step has revoked may be there in the end only if a step that has seen it grants it. The
+ * last release promises that for none of its own steps. */
+static void run_history(struct rng *rng, bool is_mixed)
 {
 	static const char *const changes[] = {
 		"on",
@@ -285,6 +351,7 @@ static void run_history(struct rng *rng)
 	} step[STEPS] = { 0 };
 
 	begin(m, MEMBERS, "on >a >b ~x ~y &c +get +set");
+	m[0].is_released = is_mixed;
 	for (unsigned i = 0; i < STEPS; i++) {
 		struct member *at = &m[rng_below(rng, MEMBERS)];
 		const unsigned before = access_of(at);
@@ -296,8 +363,8 @@ static void run_history(struct rng *rng)
 		const char *rules = changes[rng_below(rng, sizeof(changes) / sizeof(*changes))];
 
 		at->id += rng_below(rng, 8) == 0 ? MEMBERS : 0;
-		change(at, rules);
-		step[i].revoked = before & ~widen(access_of(at));
+		(at->is_released ? change_as_released : change)(at, rules);
+		step[i].revoked = at->is_released ? 0 : before & ~widen(access_of(at));
 		step[i].granted = widen(~before & access_of(at));
 		step[i].seen = at->seen;
 		at->seen |= 1ull << i;
@@ -319,7 +386,7 @@ START_TEST(test_random_histories)
 
 	rng_seed(&rng, seed ? strtoull(seed, NULL, 10) : 1);
 	for (unsigned round = 0; round < ROUNDS; round++)
-		run_history(&rng);
+		run_history(&rng, round % 2);
 }
 END_TEST
 
@@ -339,7 +406,7 @@ START_TEST(test_an_earlier_release_revives_no_password)
 		if (is_overtaken)
 			change_all(&m[0], ">x;<x");
 		converge(m, 2);
-		expect(&m[1], "on >c >b +get");
+		expect(&m[1], is_recreated ? "on >b +get" : "on >c >b +get");
 	}
 }
 END_TEST
@@ -350,7 +417,9 @@ int main(void)
 		TEST(test_examples),
 		TEST(test_an_outdated_member_changes_nothing),
 		TEST(test_many_rotations_during_a_split),
-		TEST(test_a_state_of_an_earlier_release),
+		TEST(test_an_earlier_release_undoes_no_revocation),
+		TEST(test_an_earlier_release_creates_a_user_that_it_has_deleted),
+		TEST(test_a_user_that_was_created_again_outlives_its_deletion),
 		TEST(test_an_earlier_release_revives_no_password),
 		TEST(test_random_histories),
 	};

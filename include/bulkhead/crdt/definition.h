@@ -32,6 +32,10 @@ enum {
 	DEFINITION_NOTICE_BYTES_MAX = 60 << 10, /* in a batch */
 };
 
+/* In place of a removal's time. Every release keeps a removal until that time has passed. */
+#define DEFINITION_TIE_PERMANENT INT64_MAX
+#define DEFINITION_TIE_KEPT (INT64_MAX - 1)
+
 enum notice_type { NOTICE_OFFER, NOTICE_ASK, NOTICE_BODY };
 
 /* Ordered by these fields in turn. All 0: nothing is known of the name. */

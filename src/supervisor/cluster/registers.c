@@ -14,10 +14,6 @@ enum {
 	REMOVALS_KEPT_MAX = 10000,
 };
 
-/* In place of a removal's time. Every release keeps a removal until that time has passed. */
-#define TIE_PERMANENT INT64_MAX
-#define TIE_KEPT (INT64_MAX - 1)
-
 struct entry_copy {
 	struct definition_notice notice; /* points into `bytes` */
 	bool is_unsent;
@@ -133,7 +129,7 @@ const struct definition_notice *registers_remove(enum definition_kind kind, stru
 					  clock_real_ms() };
 
 	if (life != REMOVAL_BRIEF)
-		state.tie = life == REMOVAL_KEPT ? TIE_KEPT : TIE_PERMANENT;
+		state.tie = life == REMOVAL_KEPT ? DEFINITION_TIE_KEPT : DEFINITION_TIE_PERMANENT;
 	return registers_store(kind, &(struct definition_notice){ .name = name, .state = state });
 }
 
@@ -215,7 +211,7 @@ static void forget_removals(struct table *t, uint64_t stable_ms)
 
 static bool is_kept(const struct entry_copy *e)
 {
-	return !e->notice.state.is_present && e->notice.state.tie == TIE_KEPT;
+	return !e->notice.state.is_present && e->notice.state.tie == DEFINITION_TIE_KEPT;
 }
 
 static int by_version(const void *a, const void *b)

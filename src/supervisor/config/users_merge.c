@@ -5,14 +5,14 @@
  * next version. All members that have the same two states compute the same result.
  *
  * An author's stamps rise, so a state has seen a mark if it has one of that author that is no
- * older. Marks from before the user's creation concern a deleted user, and count as seen.
+ * older. Marks from before the user's creation concern a deleted user, and count as forgotten.
  *
  * The body is "~HEX reset RULES", which every release parses as RULES. HEX stands for
  *
  *   created varint | forgotten varint | for each mark: kind u8, stamp varint, author and digest u64
  *
- * A body without it is from an earlier release, and counts as a user created with that version.
- * But if it has a password that a mark has retired, it counts as having seen no mark.
+ * A body without it is from an earlier release, and does not tell what its author knew. It ranks as
+ * a user created with that version, but has seen no mark and no deletion by this release.
  *
  * Invariant: what a mark has revoked returns only by a change of a state that has seen the mark,
  * or after MARKS_MAX later marks.
@@ -50,9 +50,7 @@ struct mark {
 struct state {
 	struct acl_user user;
 	uint64_t created;   /* a version; 0: the user comes from a node's first copy */
-	uint64_t forgotten; /* the stamp of the last mark that had no room */
-	bool is_unmarked;   /* an earlier release has written it */
-	bool is_unaware;    /* of the other state's marks, however old they are */
+	uint64_t forgotten; /* the marks up to this stamp count as seen */
 	unsigned count;
 	struct mark mark[MARKS_MAX + 1]; /* oldest first */
 };
@@ -125,7 +123,13 @@ static bool has_seen(const struct state *s, const struct mark *m)
 		if (own->author == m->author && own->stamp >= m->stamp)
 			return true;
 	}
-	return !s->is_unaware && m->stamp <= MAX(s->created, s->forgotten);
+	return m->stamp <= s->forgotten;
+}
+
+/* Returns the version up to which `s` is known to follow the deletions of its user. */
+static uint64_t seen_deletions(const struct state *s)
+{
+	return MIN(s->created, s->forgotten);
 }
 
 /* Returns true if `s` has a mark of that kind which `other` has not seen. */
@@ -197,6 +201,12 @@ static uint64_t creation_at(uint64_t version)
 	return version > USERS_VERSION_ORIGIN ? version : 0;
 }
 
+/* Returns true for a deletion by this release. Earlier ones put its time into the tie. */
+static bool is_binding_deletion(const struct definition_notice *n)
+{
+	return !n->state.is_present && n->state.tie >= DEFINITION_TIE_KEPT;
+}
+
 /* Does not touch s->user. */
 static void read_marks(const struct definition_notice *n, struct state *s)
 {
@@ -217,9 +227,7 @@ static void read_marks(const struct definition_notice *n, struct state *s)
 		m->author = (uint32_t)(pair >> 32);
 		m->digest = (uint32_t)pair;
 	}
-	s->is_unmarked = in.is_bad || s->created > n->state.version;
-	s->is_unaware = false;
-	if (s->is_unmarked) {
+	if (in.is_bad || s->created > n->state.version) {
 		s->created = creation_at(n->state.version);
 		s->forgotten = s->count = 0;
 	}
@@ -258,20 +266,25 @@ static void mark_change(const struct users_write *w, struct state *s)
 	const uint64_t last = s->count > 0 ? s->mark[s->count - 1].stamp : s->forgotten;
 	const uint64_t stamp =
 		MAX(MAX(last, w->version) + 1, USERS_VERSION_ORIGIN + w->author->now_ms);
+	/* An earlier release may still change the deleted user, whose access is no longer known. */
+	const bool replaces = w->old && is_binding_deletion(w->old);
 
-	if (before->is_on && !after->is_on)
+	if ((replaces || before->is_on) && !after->is_on)
 		add(s, (struct mark){ stamp, author, ANY, MARK_OFF });
 	if (before->has_nopass && !after->has_nopass)
 		add(s, (struct mark){ stamp, author, ANY, MARK_LOGIN });
+	if (replaces)
+		add(s, (struct mark){ stamp, author, ANY, MARK_RETIRE });
 	mark_passwords(s, (struct mark){ stamp, author, ANY, MARK_RETIRE }, before, after);
 	mark_passwords(s, (struct mark){ stamp, author, ANY, MARK_ADD }, after, before);
-	if (!acl_user_is_within(before, after))
+	if (replaces || !acl_user_is_within(before, after))
 		add(s, (struct mark){ stamp, author, digest_rights(before), MARK_RIGHTS });
 }
 
 void users_merge_put_body(const struct users_write *write, struct buf *body)
 {
-	struct state s = { .created = creation_at(write->version) };
+	const uint64_t created = creation_at(write->version);
+	struct state s = { .created = created, .forgotten = created };
 
 	if (write->old && write->old->state.is_present)
 		read_marks(write->old, &s);
@@ -289,20 +302,6 @@ static bool has_retired(const struct state *s, const struct state *other, const 
 	return !s->user.has_nopass && !acl_login_has_hash(&s->user, hash) &&
 	       (has_unseen_for(s, other, MARK_RETIRE, digest_of(hash, HASH_SHA256_SIZE)) ||
 		has_unseen_for(s, other, MARK_RETIRE, ANY));
-}
-
-static bool has_retired_password(const struct state *s, const struct state *by)
-{
-	static const struct state unaware = { .is_unaware = true };
-
-	for (uint32_t i = 0; i < s->user.password_count; i++) {
-		const uint8_t *hash = s->user.passwords[i];
-
-		if (!acl_login_has_hash(&by->user, hash) &&
-		    has_unseen_for(by, &unaware, MARK_RETIRE, digest_of(hash, HASH_SHA256_SIZE)))
-			return true;
-	}
-	return false;
 }
 
 static void put_password(const uint8_t *hash, struct buf *out)
@@ -389,6 +388,7 @@ static enum users_outcome unite(const struct state *own, const struct state *pee
 		if (!has_seen(base, m))
 			add(&next, *m);
 	}
+	next.forgotten = MAX(next.forgotten, seen_deletions(other));
 	put_rules(base, other, &rules);
 	put_marks(&next, body);
 	buf_append(body, rules.data, rules.len);
@@ -411,18 +411,16 @@ enum users_outcome users_merge(const struct definition_notice *own, struct defin
 		return USERS_TAKEN;
 	if (!own->state.is_present) {
 		read_marks(peers, &theirs);
-		if (theirs.created >= creation_at(own->state.version))
+		if ((is_binding_deletion(own) ? seen_deletions(&theirs) : theirs.created) >=
+		    creation_at(own->state.version))
 			return USERS_TAKEN;
 		*peers = (struct definition_notice){ .name = peers->name,
 						     .state = { version, false, own->state.tie } };
 		return USERS_REVOKED;
 	}
 	(void)read_state(own, &ours); /* it was validated before it was stored */
-	if (read_state(peers, &theirs)) {
-		theirs.is_unaware = theirs.is_unmarked && has_retired_password(&theirs, &ours);
-		ours.is_unaware = ours.is_unmarked && has_retired_password(&ours, &theirs);
+	if (read_state(peers, &theirs))
 		outcome = unite(&ours, &theirs, body);
-	}
 	if (outcome != USERS_TAKEN) {
 		peers->body = slice_of_buf(body);
 		peers->state = (struct definition_state){ version, true,
