@@ -49,3 +49,10 @@ uint64_t clock_real_ms(void)
 {
 	return read_ms(CLOCK_REALTIME);
 }
+
+uint64_t clock_thread_cpu_ns(void)
+{
+	struct timespec ts = read_clock(CLOCK_THREAD_CPUTIME_ID);
+
+	return (uint64_t)ts.tv_sec * NS_PER_S + (uint64_t)ts.tv_nsec;
+}

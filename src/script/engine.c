@@ -147,7 +147,7 @@ static void look(lua_State *L, uint64_t now)
 	struct script_run *run = &script_run;
 	const struct exec_host *host = run->x->host;
 	run->looked_ns = now;
-	if (run->doom == DOOM_NONE && run->is_loading && now > run->deadline_ns)
+	if (run->doom == DOOM_NONE && run->is_loading && clock_thread_cpu_ns() > run->deadline_ns)
 		run->doom = DOOM_TIMEOUT;
 	if (run->doom == DOOM_NONE && host && host->script_look(host->arg))
 		run->doom = DOOM_KILLED;

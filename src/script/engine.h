@@ -58,7 +58,7 @@ struct script_run {
 	unsigned db;
 	int resp;             /* of what redis.call() answers */
 	uint64_t looked_ns;   /* when it last looked whether it shall end */
-	uint64_t deadline_ns; /* while is_loading */
+	uint64_t deadline_ns; /* while is_loading; in CPU time */
 	uint64_t time_us;     /* what TIME has said: for a script it stands still */
 	uint32_t keys;        /* of x's arguments */
 	int function;         /* reference of what is to be called */

@@ -24,7 +24,7 @@
 #include "engine.h"
 
 enum { NAME_MAX_BYTES = 1024 };
-#define LOAD_TIMEOUT_NS 500000000ull
+#define LOAD_TIMEOUT_NS 500000000ull /* of CPU: a busy machine must not fail a reload */
 
 #define CHUNK_NAME "@user_function"
 #define BAD_NAME \
@@ -348,7 +348,7 @@ static void run_body(lua_State *L)
 	if (lua_setupvalue(L, -2, 1) == NULL)
 		lua_pop(L, 1); /* the body names no global */
 	run->is_loading = true;
-	run->deadline_ns = clock_mono_ns() + LOAD_TIMEOUT_NS;
+	run->deadline_ns = clock_thread_cpu_ns() + LOAD_TIMEOUT_NS;
 	show_globals(L, true);
 	status = lua_pcall(L, 0, 0, 0);
 	show_globals(L, false);

@@ -20,4 +20,7 @@ uint64_t clock_real_us(void);
 /* CLOCK_REALTIME in milliseconds since 1970-01-01 UTC, rounded down. */
 uint64_t clock_real_ms(void);
 
+/* The CPU time of the calling thread in nanoseconds. Unlike the others, this is a system call. */
+uint64_t clock_thread_cpu_ns(void);
+
 #endif

@@ -75,13 +75,6 @@ void coalesce_note(const struct client *c)
 	count_client(&long_window, c);
 }
 
-static uint64_t thread_cpu_ns(void)
-{
-	struct timespec t;
-	(void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-	return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
-}
-
 /* Has the proxy worked for most of the time lately? */
 static bool is_busy(void)
 {
@@ -90,7 +83,7 @@ static bool is_busy(void)
 	uint64_t now_ns = clock_mono_ns(), elapsed_ns = now_ns - looked_ns;
 	if (elapsed_ns < LOOK_MS * 1000000ull)
 		return is_busy;
-	uint64_t cpu_now_ns = thread_cpu_ns();
+	uint64_t cpu_now_ns = clock_thread_cpu_ns();
 	is_busy = (cpu_now_ns - cpu_ns) * 100 > elapsed_ns * BUSY_PERCENT;
 	looked_ns = now_ns;
 	cpu_ns = cpu_now_ns;
