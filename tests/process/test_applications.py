@@ -5,7 +5,7 @@ import pytest
 
 import harness
 from applications import hosts, trial
-from applications.history import CAPACITY, History, far_from
+from applications.history import CAPACITY, RISKS, History, far_from
 from harness import long_or_short
 from monitoring import program
 from prerequisites import unavailable
@@ -93,8 +93,10 @@ def test_a_failover_spares_the_jobs_that_wait(applications, tmp_path):
     history = trial.run(tmp_path, ["sentinel"], trial.FAULTS, interval_ms=100, stalled_ms=6000, drain_s=10, writers="primary",
                         min_replicas_to_write=1, min_replicas_max_lag=2)
     for name, found in history.violations_beyond_flight().items():
-        held = CAPACITY.get(name.split("/")[0], 0)
-        assert not far_from(found.get("lost", []), history[name].tails, 10, 4 * 10), name
+        held, lost = CAPACITY.get(name.split("/")[0], 0), found.get("lost", [])
+        if "lost" in RISKS.get(name.split("/")[0], []):  # what it holds when the old primary closes its connection
+            lost = far_from(lost, history[name].heads, held, held + 4 * 3)
+        assert not far_from(lost, history[name].tails, 10, 4 * 10), name
         assert not far_from(found.get("doubled", []), history[name].heads, held + 3, held + 4 * 3), name
         assert "exits" not in found, name
 

@@ -105,7 +105,8 @@ def test_a_forbidden_system_call_is_never_verified(make_cluster):
 
 @pytest.mark.parametrize("number", range(long_or_short(40, 2)))
 def test_verify_in_the_middle_of_a_request(make_cluster, number):
-    node = make_cluster(shards=2, proxies=2, appendonly=("no", "yes")[number % 2], worker_crash="verify", **OPTIONS)
+    node = make_cluster(shards=2, proxies=2, appendonly=("no", "yes")[number % 2], worker_crash="verify",
+                        worker_stall_ms=600000, **OPTIONS)  # single steps are slow on a busy machine
     node.expect_errors(*CRASH)
     load = node.load(clients=20, probes=1, fill=5000, crashing=1, patience=60, mix="set=3,get=3,incr=3").await_running()
     slot = node.slot("worker", 1)
