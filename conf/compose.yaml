@@ -1,4 +1,4 @@
-# One durable node with a password; see docs/CONTAINERS.md. From the top of the source tree:
+# One durable node with a password; see docs/operate/CONTAINERS.md. From the top of the source tree:
 #   openssl rand -out conf/password -hex 32
 #   docker compose -f conf/compose.yaml up --build --detach --wait
 name: bulkhead

@@ -1,4 +1,4 @@
-# Three nodes with one primary and automatic failover; see docs/CONTAINERS.md.
+# Three nodes with one primary and automatic failover; see docs/operate/CONTAINERS.md.
 #   kubectl create secret generic bulkhead \
 #     --from-literal=password="$(openssl rand -hex 32)" --from-literal=cluster-secret="$(openssl rand -hex 32)"
 #   kubectl apply -f conf/kubernetes.yaml

@@ -1,42 +1,50 @@
 # docs: texts, and the manual pages, whose version configure fills in.
 EXTRA_DIST += \
 	docs/ARCHITECTURE.md \
-	docs/AUDIT.md \
 	docs/BACKUP.md \
-	docs/BENCHMARKS.md \
-	docs/CAUSAL.md \
-	docs/CHECKLIST.md \
-	docs/CHECKPOINTS.md \
-	docs/CHOOSING.md \
-	docs/CLUSTER.md \
 	docs/COLOCATION.md \
-	docs/COMMANDS.md \
-	docs/COMPATIBILITY.md \
-	docs/CONSISTENCY.md \
 	docs/CONTAINERS.md \
-	docs/DURABILITY.md \
-	docs/FAILOVER.md \
-	docs/FILTERS.md \
-	docs/GLOSSARY.md \
-	docs/GUARANTEES.md \
-	docs/JSON.md \
-	docs/MANAGING.md \
-	docs/MERGING.md \
-	docs/MIGRATION.md \
 	docs/MONITORING.md \
-	docs/OPERATIONS.md \
-	docs/PLACEMENT.md \
 	docs/README.md \
 	docs/RECOVERY.md \
-	docs/REPLICATION.md \
-	docs/SCRIPTS.md \
-	docs/SEARCH.md \
-	docs/SECURITY.md \
-	docs/SERVICE.md \
-	docs/SETTINGS.md \
-	docs/TLS.md \
-	docs/TUTORIAL.md \
 	docs/UPGRADING.md \
+	docs/start/CHECKLIST.md \
+	docs/start/CHOOSING.md \
+	docs/start/MIGRATION.md \
+	docs/start/TUTORIAL.md \
+	docs/use/COLOCATION.md \
+	docs/use/FILTERS.md \
+	docs/use/GUARANTEES.md \
+	docs/use/JSON.md \
+	docs/use/SCRIPTS.md \
+	docs/use/SEARCH.md \
+	docs/operate/BACKUP.md \
+	docs/operate/CHECKPOINTS.md \
+	docs/operate/CONTAINERS.md \
+	docs/operate/DURABILITY.md \
+	docs/operate/MONITORING.md \
+	docs/operate/OPERATIONS.md \
+	docs/operate/RECOVERY.md \
+	docs/operate/SECURITY.md \
+	docs/operate/SERVICE.md \
+	docs/operate/TLS.md \
+	docs/operate/UPGRADING.md \
+	docs/operate/status-page.png \
+	docs/cluster/AUDIT.md \
+	docs/cluster/CAUSAL.md \
+	docs/cluster/CLUSTER.md \
+	docs/cluster/CONSISTENCY.md \
+	docs/cluster/FAILOVER.md \
+	docs/cluster/MANAGING.md \
+	docs/cluster/PLACEMENT.md \
+	docs/cluster/REPLICATION.md \
+	docs/reference/BENCHMARKS.md \
+	docs/reference/COMMANDS.md \
+	docs/reference/COMPATIBILITY.md \
+	docs/reference/GLOSSARY.md \
+	docs/reference/MERGING.md \
+	docs/reference/SETTINGS.md \
+	docs/reference/disturbance.svg \
 	docs/adr/0001-supervisor-hands-out-links.md \
 	docs/adr/0002-reply-room.md \
 	docs/adr/0003-frees-inside-the-transaction.md \
@@ -168,7 +176,6 @@ EXTRA_DIST += \
 	docs/adr/0184-marks-in-the-wal.md \
 	docs/adr/0188-a-large-removal-is-a-range.md \
 	docs/adr/README.md \
-	docs/disturbance.svg \
 	docs/internals/CODE.md \
 	docs/internals/CONSENSUS.md \
 	docs/internals/MAELSTROM.md \
@@ -182,8 +189,7 @@ EXTRA_DIST += \
 	docs/internals/SIMULATOR.md \
 	docs/internals/models.md \
 	docs/man/bulkheadctl.1 \
-	docs/man/bulkheadd.8 \
-	docs/status-page.png
+	docs/man/bulkheadd.8
 
 man_MANS = \
 	docs/man/bulkhead.conf.5 \

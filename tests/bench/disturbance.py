@@ -1,4 +1,4 @@
-"""The part `disturbance` of scripts/bench, which passes itself as `bench`. docs/BENCHMARKS.md has the method."""
+"""The part `disturbance` of scripts/bench, which passes itself as `bench`. docs/reference/BENCHMARKS.md has the method."""
 import argparse
 import concurrent.futures
 import contextlib

@@ -2,7 +2,7 @@
 reply of one shard and of four must be redis-server's, byte by byte, in RESP2 and in RESP3.
 
 What is asked stands in reply_cases.py. DIFFERENCES lists what may differ, with the reason; an entry that is
-no longer needed fails the test as well. docs/COMPATIBILITY.md tells the same for users. Further lists
+no longer needed fails the test as well. docs/reference/COMPATIBILITY.md tells the same for users. Further lists
 apply to one reference only: Redis 7.0 on Debian 12, or 8.0 on Debian 13.
 """
 import re

@@ -13,8 +13,10 @@ from collections import namedtuple
 import harness
 import plain_client
 
-TUTORIAL = harness.TOP / "docs/TUTORIAL.md"  # see tutorial.py
-PAGES = [harness.TOP / "README.md", *sorted(set((harness.TOP / "docs").glob("*.md")) - {TUTORIAL})]
+TUTORIAL = harness.TOP / "docs/start/TUTORIAL.md"  # see tutorial.py
+MANUAL = sorted(page for folder in ("start", "use", "operate", "cluster", "reference")
+                for page in (harness.TOP / "docs" / folder).glob("*.md"))
+PAGES = [harness.TOP / "README.md", *(page for page in MANUAL if page != TUTORIAL)]
 FENCE = re.compile(r"^ *```(?P<language>\w*)\n(?P<text>.*?)^ *```$", re.M | re.S)
 HEADING = re.compile(r"^#+ (?P<heading>[^\n]+)$", re.M)
 FILE_TOOLS = {"chown", "cp", "mkdir", "mv", "openssl", "rm"}

@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import time
+from pathlib import Path
 
 import pytest
 import redis
@@ -173,7 +174,7 @@ def test_cluster_member(configured, section):
 
 def test_timelines_of_concurrent_writes(make_mesh):
     """The timelines use different keys, so they share one network partition."""
-    page = (harness.TOP / "docs/MERGING.md").read_text("utf-8")
+    page = (harness.TOP / "docs/reference/MERGING.md").read_text("utf-8")
     timelines = [re.findall(r"^\| (in sync|apart) \|(.*)\|(.*)\|$", table, re.M)
                  for table in page.split("| nodes | node A | node B |")[1:]]
     assert timelines and all(timelines)
@@ -393,10 +394,11 @@ def test_configuration_example(operator, block):
 
 def test_links_resolve():
     broken = []
+    forwarding = {harness.TOP / "docs" / page.name for page in manual.MANUAL}
     for page in (*harness.TOP.glob("*.md"), *(harness.TOP / "docs").rglob("*.md")):
         for name, anchor in re.findall(r"\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)", page.read_text("utf-8")):
             target = page.parent / name if name else page
-            if not target.exists():
+            if not target.exists() or Path(os.path.normpath(target)) in forwarding:
                 broken.append(f"{page.name}: {name}")
             elif anchor and anchor not in map(manual.anchor, manual.HEADING.findall(target.read_text("utf-8"))):
                 broken.append(f"{page.name}: {name}#{anchor}")
@@ -404,7 +406,7 @@ def test_links_resolve():
 
 
 def test_each_guarantee_names_its_tests():
-    rows = re.findall(r"^\| .* \| (.*) \|$", (harness.TOP / "docs/GUARANTEES.md").read_text("utf-8"), re.M)[1:]
+    rows = re.findall(r"^\| .* \| (.*) \|$", (harness.TOP / "docs/use/GUARANTEES.md").read_text("utf-8"), re.M)[1:]
     assert rows
     for cell in rows:
         tests = re.findall(r"`(test_\w+\.py)::(\w+)`", cell)
@@ -415,7 +417,44 @@ def test_each_guarantee_names_its_tests():
 
 def test_the_index_lists_every_page():
     index = (harness.TOP / "docs/README.md").read_text("utf-8")
-    assert not [page.name for page in (harness.TOP / "docs").glob("*.md") if page.name != "README.md" and f"]({page.name})" not in index]
+    assert not [page.name for page in manual.MANUAL if f"]({page.parent.name}/{page.name})" not in index]
+
+
+def test_a_file_name_identifies_a_page():
+    """Messages, and the sections in this file, name a page without its folder."""
+    assert len({page.name for page in manual.MANUAL}) == len(manual.MANUAL)
+
+
+# What the configuration files, alert rules and messages of releases up to 0.3.0 refer to, relative to docs/.
+RELEASED_LINKS = [*(f"{name}.md" for name in "BACKUP COLOCATION CONTAINERS MONITORING RECOVERY UPGRADING".split()),
+                  *(f"MONITORING.md#bulkhead{alert}" for alert in """archivebehind archivefailing certificateexpiring checkpointfailing
+                    datadiverged degraded down memoryhigh outofmemory partitionsunavailable peerdown peerlagging processdied processdown
+                    processsaturated shardbusy slowcommands toomanyclients walfailing walstalled warning""".split())]
+
+
+def text_at(link):
+    """Returns the page or section that a link relative to docs/ leads to."""
+    name, _, anchor = link.partition("#")
+    text = (harness.TOP / "docs" / name).read_text("utf-8")
+    parts = manual.HEADING.split(text)
+    return dict(zip(map(manual.anchor, parts[1::2]), parts[2::2]))[anchor] if anchor else text
+
+
+@pytest.mark.parametrize("link", RELEASED_LINKS)
+def test_a_released_link_leads_to_its_text(link):
+    target = re.search(r"\]\((.*?)\)", text_at(link))[1]
+    assert harness.TOP / "docs" / target.partition("#")[0] in manual.MANUAL
+    assert re.split("[/#]", target)[-1] == link.split("#")[-1] and text_at(target).strip()
+
+
+def test_files_name_pages_that_exist():
+    """Only earlier releases may rely on a forwarding page."""
+    pages = {str(page.relative_to(harness.TOP)) for page in manual.MANUAL} | {"docs/ARCHITECTURE.md"}
+    known = pages | {page.name for page in manual.MANUAL}
+    named = {(path.name, name) for folder in ("conf", "docs/man") for path in (harness.TOP / folder).rglob("*") if path.is_file()
+             for name in re.findall(r"[\w/]*[A-Z]+\.md", path.read_text("latin-1"))}
+    assert named
+    assert not [(file, name) for file, name in named if name not in known and f"docs/{name}" not in pages]
 
 
 def test_cited_decisions_are_in_the_index():
@@ -431,7 +470,7 @@ def test_cited_decisions_are_in_the_index():
 
 def test_command_reference_agrees_with_a_member(make_mesh):
     """scripts/lint checks that the page is current. This checks the generator, and its list of refused commands."""
-    page = (harness.TOP / "docs/COMMANDS.md").read_text("utf-8")
+    page = (harness.TOP / "docs/reference/COMMANDS.md").read_text("utf-8")
     in_a_cluster = dict(re.findall(r"^\| \*\*(.+?)\*\*.* \| (.+) \|$", page, re.M))
     for line in page.partition("## Others")[2].splitlines():
         in_a_cluster.update(dict.fromkeys(re.findall(r"\*\*(.+?)\*\*", line), "refused" if "refused" in line else "local"))

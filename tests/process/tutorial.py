@@ -1,4 +1,4 @@
-"""Follows docs/TUTORIAL.md as its reader does: in one bash, from the first block to the last.
+"""Follows docs/start/TUTORIAL.md as its reader does: in one bash, from the first block to the last.
 
 `sh` and `console` blocks are as in manual.py. Any other block is appended to the file that its first line names.
 """

@@ -1,4 +1,4 @@
-"""The procedures of plan.PROCEDURES, as docs/CLUSTER.md, RECOVERY.md and UPGRADING.md give them.
+"""The procedures of plan.PROCEDURES, as docs/cluster/CLUSTER.md, RECOVERY.md and UPGRADING.md give them.
 
 Like a careful operator, the driver runs one at a time, begins it on a healthy cluster, and repeats a command that a fault has
 interrupted. So each must succeed whatever else happens.

@@ -24,7 +24,7 @@ def test_install_remove_purge(guest):
     assert guest.run("systemd-analyze verify --man=no bulkhead.service; dpkg --verify bulkhead") == ""
     assert guest.journal("-p warning") == ""
     check_new_installation(guest, "/usr", "/etc/bulkhead/bulkhead.conf")
-    guest.run("ls /usr/share/doc/bulkhead/docs/SERVICE.md")
+    guest.run("ls /usr/share/doc/bulkhead/docs/operate/SERVICE.md")
 
     guest.run("dpkg --remove bulkhead; ! pgrep -u bulkhead")
     guest.run("dpkg -i bulkhead.deb")

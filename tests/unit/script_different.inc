@@ -1,4 +1,4 @@
-/* Answers that differ from those of Redis; docs/SCRIPTS.md has the reasons. */
+/* Answers that differ from those of Redis; docs/use/SCRIPTS.md has the reasons. */
 /* clang-format off */
 CASE("return loadstring('x x')", "true|nil|[string \"x x\"]:1: syntax error near 'x'")
 CASE("return loadstring('return 1 +')", "true|nil|[string \"return 1 +\"]:1: unexpected symbol near <eof>")

@@ -89,7 +89,7 @@ START_TEST(test_random_histories)
 		setenv("ROUNDS", "12", 0);
 	for (size_t i = 0; i < COUNT_OF(workloads); i++) {
 		script_check_convergence(&workloads[i]);
-		/* Without BF.LOADCHUNK, which clears no bits on a member (docs/FILTERS.md). */
+		/* Without BF.LOADCHUNK, which clears no bits on a member (docs/use/FILTERS.md). */
 		struct workload alone = workloads[i];
 		alone.commands_count -= alone.commands == bloom;
 		script_check_lone_writer(&alone);

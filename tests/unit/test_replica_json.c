@@ -7,7 +7,7 @@
 #define RESULT(document) "; sync; * JSON.GET k = " document
 #define AB "{\"a\":1,\"b\":[1,2]}"
 
-/* One for each row of docs/MERGING.md, and then the cases that need losers. */
+/* One for each row of docs/reference/MERGING.md, and then the cases that need losers. */
 /* clang-format off */
 static const struct script scripts[] = {
 	{ START(AB) "0 JSON.SET k $.a 2; 1 JSON.SET k $.d 4; 2 JSON.SET k $.c 3; 1 JSON.DEL k $.b"

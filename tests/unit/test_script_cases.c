@@ -1,7 +1,7 @@
 /*
  * Scripts of which is known what Redis answers: script_cases.inc has the answers of a redis-server,
  * made by script_cases.py of script_cases.lua. script_different.inc has ours where Lua 5.3 does not
- * say the same; docs/SCRIPTS.md tells of them.
+ * say the same; docs/use/SCRIPTS.md tells of them.
  */
 #include <stdbool.h>
 #include <stdio.h>

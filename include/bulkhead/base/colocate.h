@@ -1,5 +1,5 @@
 /* The placement rule: patterns that give names without a hash tag an implicit one (ADR 117).
- * docs/COLOCATION.md has the syntax.
+ * docs/use/COLOCATION.md has the syntax.
  *
  * The rule decides partitions, so it belongs to the dataset. A process that handles keys or data
  * files calls colocate_use() first; until then it has the empty rule. Any process; no I/O.

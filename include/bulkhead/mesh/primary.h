@@ -1,5 +1,5 @@
-/* What the nodes of a cluster agree on under `writers = primary` (docs/FAILOVER.md, ADR 71). Plain
- * data; any process. mesh/routes.h says how a process learns who is primary now.
+/* What the nodes of a cluster agree on under `writers = primary` (docs/cluster/FAILOVER.md,
+ * ADR 71). Plain data; any process. mesh/routes.h says how a process learns who is primary now.
  */
 #ifndef BULKHEAD_MESH_PRIMARY_H
 #define BULKHEAD_MESH_PRIMARY_H

@@ -1,7 +1,7 @@
 /*
  * The world that a script sees: Lua 5.3 made to look like the Lua 5.1 of Redis 7, with its
  * libraries, and nothing that reaches outside of the interpreter. What differs is listed in
- * docs/SCRIPTS.md.
+ * docs/use/SCRIPTS.md.
  *
  * Only the worker uses it. Nothing here blocks. All memory is taken from the state's allocator, so
  * all functions raise a Lua error when that refuses: call them in protected mode, or with a panic

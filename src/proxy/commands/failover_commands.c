@@ -1,4 +1,4 @@
-/* FAILOVER, and ROLE on a cluster member (docs/FAILOVER.md). */
+/* FAILOVER, and ROLE on a cluster member (docs/cluster/FAILOVER.md). */
 #include "commands/failover_commands.h"
 
 #include <string.h>

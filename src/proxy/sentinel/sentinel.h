@@ -1,5 +1,5 @@
-/* The commands of sentinel-port (docs/FAILOVER.md, ADR 78). None of them needs a shard, so the port
- * answers while the node loads its data or is paused. */
+/* The commands of sentinel-port (docs/cluster/FAILOVER.md, ADR 78). None of them needs a shard,
+ * so the port answers while the node loads its data or is paused. */
 #ifndef BULKHEAD_PROXY_SENTINEL_SENTINEL_H
 #define BULKHEAD_PROXY_SENTINEL_SENTINEL_H
 

@@ -1,4 +1,4 @@
-"""What applications cost the server, beside Redis 8.8 and Valkey 9.1, for scripts/bench. docs/BENCHMARKS.md has the method."""
+"""What applications cost the server, beside Redis 8.8 and Valkey 9.1, for scripts/bench. docs/reference/BENCHMARKS.md has the method."""
 import argparse
 import contextlib
 import os

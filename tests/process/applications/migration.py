@@ -28,7 +28,7 @@ class SentinelService:
 
 def follow(section, member, start, **values):
     """Sends the command of the manual's section that starts with these words."""
-    text = (harness.TOP / "docs/MIGRATION.md").read_text("utf-8").split(f"# {section}\n")[1].split("\n#")[0]
+    text = (harness.TOP / "docs/start/MIGRATION.md").read_text("utf-8").split(f"# {section}\n")[1].split("\n#")[0]
     words = re.search(f"`({start}[^`]*)`", text)[1].split()
     reply = ask(member.host, *(values.get(word, word) for word in words))
     assert reply, words
