@@ -9,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer scrapes"
-          runbook: operate/MONITORING.md#bulkheaddown
+          runbook: operate/RUNBOOK.md#bulkheaddown
 
       # These two cover the conditions of bulkheadctl health that have no rule of their own.
       - alert: BulkheadDegraded
@@ -20,7 +20,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.text }}"
-          runbook: operate/MONITORING.md#bulkheaddegraded
+          runbook: operate/RUNBOOK.md#bulkheaddegraded
 
       - alert: BulkheadWarning
         expr: >-
@@ -30,7 +30,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.text }}"
-          runbook: operate/MONITORING.md#bulkheadwarning
+          runbook: operate/RUNBOOK.md#bulkheadwarning
 
       - alert: BulkheadProcessDown
         expr: bulkhead_process_up == 0
@@ -38,14 +38,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.role }} {{ $labels.slot }} on {{ $labels.instance }} is not up"
-          runbook: operate/MONITORING.md#bulkheadprocessdown
+          runbook: operate/RUNBOOK.md#bulkheadprocessdown
 
       - alert: BulkheadProcessDied
         expr: increase(bulkhead_process_deaths_total[15m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.role }} {{ $labels.slot }} on {{ $labels.instance }} exited unexpectedly"
-          runbook: operate/MONITORING.md#bulkheadprocessdied
+          runbook: operate/RUNBOOK.md#bulkheadprocessdied
 
       - alert: BulkheadWALFailing
         expr: bulkhead_shard_wal_failed == 1
@@ -53,7 +53,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Shard {{ $labels.shard }} on {{ $labels.instance }} rejects writes: a WAL cannot be written"
-          runbook: operate/MONITORING.md#bulkheadwalfailing
+          runbook: operate/RUNBOOK.md#bulkheadwalfailing
 
       - alert: BulkheadWALStalled
         expr: bulkhead_health_condition_info{condition="wal_stalled"}
@@ -61,7 +61,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.text }}"
-          runbook: operate/MONITORING.md#bulkheadwalstalled
+          runbook: operate/RUNBOOK.md#bulkheadwalstalled
 
       - alert: BulkheadShardBusy
         expr: bulkhead_health_condition_info{condition="shard_busy"}
@@ -69,7 +69,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.text }}"
-          runbook: operate/MONITORING.md#bulkheadshardbusy
+          runbook: operate/RUNBOOK.md#bulkheadshardbusy
 
       - alert: BulkheadCheckpointFailing
         expr: bulkhead_shard_checkpoint_failed == 1
@@ -77,7 +77,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Shard {{ $labels.shard }} on {{ $labels.instance }} cannot write checkpoints"
-          runbook: operate/MONITORING.md#bulkheadcheckpointfailing
+          runbook: operate/RUNBOOK.md#bulkheadcheckpointfailing
 
       - alert: BulkheadArchiveFailing
         expr: bulkhead_health_condition_info{condition="archive_failed"}
@@ -85,7 +85,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.text }}"
-          runbook: operate/MONITORING.md#bulkheadarchivefailing
+          runbook: operate/RUNBOOK.md#bulkheadarchivefailing
 
       - alert: BulkheadArchiveBehind
         expr: time() - bulkhead_archive_reached_timestamp_seconds > 900
@@ -93,7 +93,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The archive of {{ $labels.instance }} is more than 15 minutes behind"
-          runbook: operate/MONITORING.md#bulkheadarchivebehind
+          runbook: operate/RUNBOOK.md#bulkheadarchivebehind
 
       - alert: BulkheadMemoryHigh
         expr: bulkhead_node_memory_used_bytes / (bulkhead_node_memory_limit_bytes > 0) > 0.8
@@ -101,7 +101,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of node-memory"
-          runbook: operate/MONITORING.md#bulkheadmemoryhigh
+          runbook: operate/RUNBOOK.md#bulkheadmemoryhigh
 
       - alert: BulkheadOutOfMemory
         expr: bulkhead_shard_out_of_memory == 1
@@ -109,7 +109,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Shard {{ $labels.shard }} on {{ $labels.instance }} rejects writes with OOM"
-          runbook: operate/MONITORING.md#bulkheadoutofmemory
+          runbook: operate/RUNBOOK.md#bulkheadoutofmemory
 
       - alert: BulkheadSlowCommands
         expr: histogram_quantile(0.99, rate(bulkhead_process_command_duration_seconds_bucket[5m])) > 0.01
@@ -117,7 +117,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "p99 of {{ $labels.role }} {{ $labels.slot }} on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
-          runbook: operate/MONITORING.md#bulkheadslowcommands
+          runbook: operate/RUNBOOK.md#bulkheadslowcommands
 
       - alert: BulkheadProcessSaturated
         expr: rate(bulkhead_process_cpu_seconds_total[5m]) > 0.9
@@ -125,7 +125,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.role }} {{ $labels.slot }} on {{ $labels.instance }} uses a whole core"
-          runbook: operate/MONITORING.md#bulkheadprocesssaturated
+          runbook: operate/RUNBOOK.md#bulkheadprocesssaturated
 
       - alert: BulkheadTooManyClients
         expr: bulkhead_connected_clients / bulkhead_max_clients > 0.9
@@ -133,14 +133,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is at {{ $value | humanizePercentage }} of maxclients"
-          runbook: operate/MONITORING.md#bulkheadtoomanyclients
+          runbook: operate/RUNBOOK.md#bulkheadtoomanyclients
 
       - alert: BulkheadCertificateExpiring
         expr: bulkhead_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
           summary: "The TLS certificate of {{ $labels.instance }} expires in less than 14 days"
-          runbook: operate/MONITORING.md#bulkheadcertificateexpiring
+          runbook: operate/RUNBOOK.md#bulkheadcertificateexpiring
 
       - alert: BulkheadPeerDown
         expr: bulkhead_peer_up == 0
@@ -148,7 +148,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not replicate with {{ $labels.peer }}"
-          runbook: operate/MONITORING.md#bulkheadpeerdown
+          runbook: operate/RUNBOOK.md#bulkheadpeerdown
 
       - alert: BulkheadPeerLagging
         expr: bulkhead_peer_lag_seconds > 10 and bulkhead_peer_up == 1
@@ -156,7 +156,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.peer }} is {{ $value | humanizeDuration }} behind {{ $labels.instance }}"
-          runbook: operate/MONITORING.md#bulkheadpeerlagging
+          runbook: operate/RUNBOOK.md#bulkheadpeerlagging
 
       - alert: BulkheadPartitionsUnavailable
         expr: bulkhead_cluster_unavailable_partitions > 0
@@ -164,11 +164,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} sees no node that serves {{ $value }} partitions"
-          runbook: operate/MONITORING.md#bulkheadpartitionsunavailable
+          runbook: operate/RUNBOOK.md#bulkheadpartitionsunavailable
 
       - alert: BulkheadDataDiverged
         expr: increase(bulkhead_audit_divergences_total[1h]) > 0 or bulkhead_audit_unrepaired_keys > 0
         labels: {severity: warning}
         annotations:
           summary: "An audit found keys on which {{ $labels.instance }} and its peers disagree"
-          runbook: operate/MONITORING.md#bulkheaddatadiverged
+          runbook: operate/RUNBOOK.md#bulkheaddatadiverged

@@ -12,23 +12,29 @@ EXTRA_DIST += \
 	docs/start/CHOOSING.md \
 	docs/start/MIGRATION.md \
 	docs/start/TUTORIAL.md \
+	docs/use/CLIENTS.md \
 	docs/use/COLOCATION.md \
+	docs/use/CONNECTING.md \
 	docs/use/FILTERS.md \
 	docs/use/GUARANTEES.md \
 	docs/use/JSON.md \
 	docs/use/SCRIPTS.md \
 	docs/use/SEARCH.md \
 	docs/operate/BACKUP.md \
-	docs/operate/CHECKPOINTS.md \
+	docs/operate/CONFIGURATION.md \
 	docs/operate/CONTAINERS.md \
 	docs/operate/DURABILITY.md \
+	docs/operate/MEMORY.md \
 	docs/operate/MONITORING.md \
+	docs/operate/MOVING-BACK.md \
 	docs/operate/OPERATIONS.md \
 	docs/operate/RECOVERY.md \
+	docs/operate/RUNBOOK.md \
 	docs/operate/SECURITY.md \
 	docs/operate/SERVICE.md \
 	docs/operate/TLS.md \
 	docs/operate/UPGRADING.md \
+	docs/operate/USERS.md \
 	docs/operate/status-page.png \
 	docs/cluster/AUDIT.md \
 	docs/cluster/CAUSAL.md \
@@ -38,10 +44,12 @@ EXTRA_DIST += \
 	docs/cluster/MANAGING.md \
 	docs/cluster/PLACEMENT.md \
 	docs/cluster/REPLICATION.md \
+	docs/cluster/UNSENT.md \
 	docs/reference/BENCHMARKS.md \
 	docs/reference/COMMANDS.md \
 	docs/reference/COMPATIBILITY.md \
 	docs/reference/GLOSSARY.md \
+	docs/reference/LIMITS.md \
 	docs/reference/MERGING.md \
 	docs/reference/SETTINGS.md \
 	docs/reference/disturbance.svg \
@@ -183,8 +191,10 @@ EXTRA_DIST += \
 	docs/internals/PEER-PROTOCOL.md \
 	docs/internals/PERFORMANCE.md \
 	docs/internals/PROTOCOLS.md \
+	docs/internals/SANDBOX.md \
 	docs/internals/SHM-LAYOUT.md \
 	docs/internals/TERMS.md \
+	docs/internals/THRESHOLDS.md \
 	docs/internals/WAL.md \
 	docs/internals/SIMULATOR.md \
 	docs/internals/models.md \

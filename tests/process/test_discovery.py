@@ -125,7 +125,7 @@ def test_replies_are_those_of_redis_sentinel(make):
 def haproxy(mesh, directory):
     """Runs the manual's configuration, and yields its port."""
     port = free_port()
-    (text,) = re.findall(r"```haproxy\n(.*?)```", (harness.TOP / "docs/cluster/FAILOVER.md").read_text("utf-8"), re.S)
+    (text,) = re.findall(r"```haproxy\n(.*?)```", (harness.TOP / "docs/use/CONNECTING.md").read_text("utf-8"), re.S)
     text = text.replace("127.0.0.1:6379", f"127.0.0.1:{port}")
     for node in mesh:
         text = text.replace(f"10.0.0.{node.node_id}:6379 port 9121",

@@ -271,7 +271,7 @@ def test_every_condition_is_documented_and_has_an_alert():
     left_out = dict(re.findall(r'severity="(\w+)",\s*condition!~"([\w|]+)"', rules))
     general = {"error": "BulkheadDegraded", "warning": "BulkheadWarning"}
     rows = re.findall(r"^\| `(\w+)` \| (error|warning) \|.*\| \[(\w+)\]\(#\w+\) \|$",
-                      (harness.TOP / "docs/operate/MONITORING.md").read_text(), re.M)
+                      (harness.TOP / "docs/operate/RUNBOOK.md").read_text(), re.M)
     assert {name: severity for name, severity, _ in rows} == SEVERITY
     for name, severity, alert in rows:
         assert alerts[alert] == {"error": "critical", "warning": "warning"}[severity]

@@ -20,7 +20,7 @@ from prerequisites import npm_install
 
 DATA = {f"key:{i}": f"value:{i}" for i in range(50)}
 CTL = "bulkheadctl --dir /var/lib/bulkhead"
-TESTED = {"OPERATIONS.md#configure", "BACKUP.md#archive-to-a-directory"}  # by the fixtures
+TESTED = {"CONFIGURATION.md#configure", "BACKUP.md#archive-to-a-directory"}  # by the fixtures
 TESTED.add("BACKUP.md#restore-a-cluster")  # by test_cluster_restore.py
 
 
@@ -39,7 +39,7 @@ def operator(tmp_path_factory):
 
 @pytest.fixture
 def configured(operator):
-    operator.follow("OPERATIONS.md#configure")
+    operator.follow("CONFIGURATION.md#configure")
     return operator
 
 
@@ -113,7 +113,7 @@ def test_highlights(operator, section):
     assert operator.client().hget("product:3", "name") == "Running jacket"
 
 
-@follows("FAILOVER.md#unsent-writes")
+@follows("UNSENT.md#replay-saved-writes")
 def test_replay_unsent_writes(running, section):
     """test_history.py replays files that a primary has written."""
     (running.data / "unsent").mkdir()
@@ -157,9 +157,8 @@ def test_start(configured, section):
     assert configured.client().config_get("maxmemory") == {"maxmemory": str(2 << 30)}
 
 
-@follows("OPERATIONS.md#inspect", "OPERATIONS.md#change-settings", "OPERATIONS.md#restart-a-process",
-         "OPERATIONS.md#upgrade",
-         "CHECKPOINTS.md#triggers", "SCRIPTS.md#numbers")
+@follows("OPERATIONS.md#inspect", "CONFIGURATION.md#change-settings", "OPERATIONS.md#restart-a-process",
+         "UPGRADING.md#upgrade", "DURABILITY.md#checkpoints", "SCRIPTS.md#numbers")
 def test_commands_succeed_and_keep_the_data(running, section):
     running.follow(section)
     assert contents(running) == DATA

@@ -255,7 +255,7 @@ def test_rules_and_dashboard_use_existing_metrics(mesh, tmp_path):
     assert re.search(r"^127\.0\.0\.1:\d+ +(down|connecting) ", node.ctl("top", "--interval", "0.1"), re.M)
 
     names = {"bulkhead_" + series.partition("{")[0] for series in parse(text)}
-    for path in (ALERTS, DASHBOARD, harness.TOP / "docs/operate/MONITORING.md"):
+    for path in (ALERTS, DASHBOARD, harness.TOP / "docs/operate/MONITORING.md", harness.TOP / "docs/operate/RUNBOOK.md"):
         assert set(re.findall(r"\bbulkhead_\w*[a-z]\b", path.read_text())) <= names | {
             name.removesuffix("_bucket") for name in names}, path
     queries = [target["expr"].replace("$__rate_interval", "1m") for panel in json.loads(DASHBOARD.read_text())["panels"]
@@ -297,8 +297,8 @@ def test_every_alert_fires_and_has_a_runbook_entry(tmp_path):
     alerts = re.findall(r"alert: Bulkhead(\w+)", ALERTS.read_text())
     assert sorted(alerts) == sorted(ALERT_CASES)
     anchors = [f"bulkhead{alert.lower()}" for alert in alerts]
-    assert re.findall(r"runbook: operate/MONITORING\.md#(\w+)", ALERTS.read_text()) == anchors
-    assert set(anchors) <= set(map(manual.anchor, manual.HEADING.findall((harness.TOP / "docs/operate/MONITORING.md").read_text())))
+    assert re.findall(r"runbook: operate/RUNBOOK\.md#(\w+)", ALERTS.read_text()) == anchors
+    assert set(anchors) <= set(map(manual.anchor, manual.HEADING.findall((harness.TOP / "docs/operate/RUNBOOK.md").read_text())))
     tests = [{"interval": "1m",
               "input_series": [{"series": series, "values": values[fires]}
                                for case in ALERT_CASES.values() for series, values in case.items()],

@@ -29,7 +29,7 @@ def advised(text, verb, **placeholders):
 
 
 def runbook(alert):
-    return re.search(rf"^### {alert}\n(.*?)(^#|\Z)", (harness.TOP / "docs/operate/MONITORING.md").read_text(), re.S | re.M)[1]
+    return re.search(rf"^### {alert}\n(.*?)(^#|\Z)", (harness.TOP / "docs/operate/RUNBOOK.md").read_text(), re.S | re.M)[1]
 
 
 def await_logged(node, text):

@@ -172,7 +172,7 @@ def test_a_document_that_crashes_the_search_process(make_cluster, tmp_path):
     fill(client, [7])
     await_condition(node, "document_quarantined")
     assert client.execute_command(*COUNT) == [0] and client.delete("d:7")
-    row = re.search(r"^\| `document_quarantined` .*", (harness.TOP / "docs/operate/MONITORING.md").read_text(), re.M)[0]
+    row = re.search(r"^\| `document_quarantined` .*", (harness.TOP / "docs/operate/RUNBOOK.md").read_text(), re.M)[0]
     node.ctl(*advised(row, "restart search"))
     assert client.execute_command(*COUNT) == [0] and figure(client, "indexing_failures") == 0
     await_conditions(node)

@@ -10,7 +10,7 @@ from .world import address, now
 
 PORT = 6379
 
-# By the table in docs/reference/COMPATIBILITY.md. Any other error is a violation.
+# By the table in docs/use/CLIENTS.md. Any other error is a violation.
 REFUSALS = ("BUSY ", "CLUSTERDOWN", "EXECABORT", "LOADING", "MISCONF", "MOVED", "NOQUORUM", "OOM", "QUARANTINED", "READONLY",
             "TRYAGAIN", "UNBLOCKED")
 DOUBTS = ("UNCERTAIN", "WORKERLOST")

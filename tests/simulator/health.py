@@ -8,7 +8,7 @@ from .deployment import RECOVERY_S
 from .world import now
 
 ASK_S = 1
-NOTICE_S = 6  # the slowest conditions in docs/operate/MONITORING.md take 5 s
+NOTICE_S = 6  # the slowest conditions in docs/operate/RUNBOOK.md take 5 s
 
 
 def write_canary(name, link):

@@ -1,4 +1,4 @@
-"""The steps of MIGRATION.md's sections "Move a Sentinel deployment" and "Move back while clients run", in their order."""
+"""The steps of the manual's sections "Move a Sentinel deployment" and "Move back while clients run", in their order."""
 import re
 import signal
 import subprocess
@@ -28,7 +28,8 @@ class SentinelService:
 
 def follow(section, member, start, **values):
     """Sends the command of the manual's section that starts with these words."""
-    text = (harness.TOP / "docs/start/MIGRATION.md").read_text("utf-8").split(f"# {section}\n")[1].split("\n#")[0]
+    pages = "".join((harness.TOP / "docs" / name).read_text("utf-8") for name in ("start/MIGRATION.md", "operate/MOVING-BACK.md"))
+    text = pages.split(f"# {section}\n")[1].split("\n#")[0]
     words = re.search(f"`({start}[^`]*)`", text)[1].split()
     reply = ask(member.host, *(values.get(word, word) for word in words))
     assert reply, words

@@ -92,7 +92,7 @@ class Trial:
 
     def _start_haproxy(self):
         """With the manual's configuration, and one more line for the node that joins."""
-        (text,) = re.findall(r"```haproxy\n(.*?)```", (harness.TOP / "docs/cluster/FAILOVER.md").read_text("utf-8"), re.S)
+        (text,) = re.findall(r"```haproxy\n(.*?)```", (harness.TOP / "docs/use/CONNECTING.md").read_text("utf-8"), re.S)
         (self.directory / "haproxy.cfg").write_text(f"{text}    server node4 10.0.0.4:{stores.PORT} port {stores.ADMIN_PORT}\n")
         self._start(["haproxy", "-db", "-n", "200", "-f", "haproxy.cfg"])
         await_event("HAProxy has checked the nodes",

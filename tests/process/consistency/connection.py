@@ -6,7 +6,7 @@ from harness import resp
 
 from .outcomes import Error, Refused, Result, Unknown
 
-# By the table in docs/reference/COMPATIBILITY.md. Any other error is a violation.
+# By the table in docs/use/CLIENTS.md. Any other error is a violation.
 REFUSALS = ("BUSY ", "EXECABORT", "LOADING", "NOQUORUM", "QUARANTINED", "READONLY", "TRYAGAIN")
 DOUBTS = ("UNCERTAIN", "WORKERLOST")
 ANSWERS = ("BUSYGROUP", "NOGROUP", "ERR Function not found")  # these depend on the data
