@@ -194,7 +194,10 @@ def test_idempotency_and_released_entries_are_durable(start, tmp_path):
     (tmp_path / "s.rdb").write_bytes(test_export.ctl(node, "-")[1])
     test_export.load(redis, tmp_path / "s.rdb")
     assert_kept(redis.wire())
-    assert test_export.ctl(node, "--format", "valkey", "-")[1][:9] == b"REDIS0010"
+    assert test_export.ctl(node, "--format", "valkey", tmp_path / "old.rdb")[0] == 0
+    assert (tmp_path / "old.rdb").read_bytes()[:9] == b"REDIS0010"
+    test_export.load(older := start("redis"), tmp_path / "old.rdb")
+    assert older.wire()("XRANGE", "s", "-", "+") == wire("XRANGE", "s", "-", "+")
 
 
 def test_idempotency_records_expire(start):

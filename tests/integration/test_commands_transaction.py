@@ -444,6 +444,10 @@ def test_a_transaction_without_a_right_order_is_refused(big_node, is_watching, c
     error = transaction(wire, *([big_node.port if word is None else word for word in words] for words in commands))
     assert str(error).startswith("EXECABORT") and "cannot run at its place" in str(error)
     assert wire("EXISTS", A, B) == 0 and wire("CONFIG", "GET", "notify-keyspace-events")[1] == b""
+    if commands[1][0] == "CONFIG":
+        assert "send it before MULTI" in str(error)
+        assert wire(*commands[1]) == "OK" and transaction(wire, *commands[::2]) == ["OK", "OK"]
+        wire("CONFIG", "SET", "notify-keyspace-events", "")
 
 
 def test_watch_and_queued_commands_are_counted_once(server):

@@ -167,3 +167,6 @@ def test_import_mode_ends_with_the_last_importer(start, sig):
 def test_status_shows_the_import_mode_setting(node):
     node.config_set("import-mode", "yes")
     assert node.status()["import_mode"] and "until CONFIG SET import-mode no" in node.ctl("status")
+    node.wire()("SET", "brief", 1, "PX", 1)
+    node.config_set("import-mode", "no")
+    await_event("the key expires", lambda: node.wire()("DBSIZE") == 0)

@@ -181,10 +181,17 @@ def test_memory_time_and_size_are_limited(start):
             aggregate(wire, line)
     with pytest.raises(ReplyError, match="bytes of rows can be open"):
         for _ in range(30):
-            aggregate(wire, "i * LOAD 1 large WITHCURSOR COUNT 1")
+            _, cursor = aggregate(wire, "i * LOAD 1 large WITHCURSOR COUNT 1")
+    assert aggregate(wire, "i * LOAD 1 t WITHCURSOR COUNT 1")[1]
+    wire("FT.CURSOR", "DEL", "i", cursor)
+    assert aggregate(wire, "i * LOAD 1 large WITHCURSOR COUNT 1")[1]
+    assert len(aggregate(wire, copies.replace("large", "t"))) == 1 + 2
     wire("CONFIG", "SET", "search-max-aggregate-results", 1)
     with pytest.raises(ReplyError, match="MAXAGGREGATERESULTS"):
         aggregate(wire, "i *")
+    assert len(aggregate(wire, "i * LIMIT 0 1")) == 1 + 1
+    rows, cursor = aggregate(wire, "i * WITHCURSOR COUNT 1")
+    assert len(rows) == len(wire("FT.CURSOR", "READ", "i", cursor)[0]) == 1 + 1
 
 
 def open_cursor(wire, options=""):

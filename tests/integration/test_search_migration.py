@@ -88,6 +88,8 @@ def test_unreadable_definitions_do_not_stop_the_keys(big_node, path, data, reaso
     code, _, errors = run_import(big_node, path)
     assert code == 1 and reason in errors
     assert not names(big_node.wire()) and call(big_node, "DBSIZE") == 1
+    call(big_node, *"FT.CREATE i SCHEMA title TEXT".split())
+    assert call(big_node, *"FT.SEARCH i * NOCONTENT".split()) == [1, b"p:1"]
 
 
 def test_an_existing_index_is_replaced_only_on_request(big_node, path):

@@ -73,9 +73,9 @@ def start_import():
     source = Source()
 
     def start(node, *options):
-        source.importer = subprocess.Popen([BIN / "bulkheadctl", "--dir", node.directory, "import", *options, "--from",
-                                            f"redis://127.0.0.1:{source.listener.getsockname()[1]}"], stderr=subprocess.PIPE, text=True)
-        stack.callback(lambda: (source.importer.kill(), print(source.importer.communicate()[1])))
+        source.importer = importer = subprocess.Popen([BIN / "bulkheadctl", "--dir", node.directory, "import", *options, "--from",
+                                                       f"redis://127.0.0.1:{source.listener.getsockname()[1]}"], stderr=subprocess.PIPE, text=True)
+        stack.callback(lambda: (importer.kill(), print(importer.communicate()[1])))
         return source
 
     with source.listener, contextlib.ExitStack() as stack:
@@ -149,10 +149,12 @@ def test_a_failover_and_the_return_of_the_old_primary(make_mesh, start_import):
     assert f"node {old.node_id} may have brought back writes" in source.importer.stderr.read()
 
 
-def test_the_end_before_the_old_primary_returns_is_no_success(make_mesh, start_import):
+@pytest.mark.parametrize("remedy", ["empty", "import"])
+def test_the_end_before_the_old_primary_returns_is_no_success(make_mesh, start_import, remedy):
     mesh = make_mesh([1, 1, 1], writers="primary")
     await_version_4(mesh)
     source = start_import(mesh[0])
+    source.write("INCR n")
     source.await_applied()
     old, copies = await_primary(mesh), source.full_syncs
     old.crash()
@@ -160,6 +162,13 @@ def test_the_end_before_the_old_primary_returns_is_no_success(make_mesh, start_i
     source.importer.send_signal(signal.SIGINT)
     assert source.importer.wait(60) == 1
     assert f"node {old.node_id} failed as the primary" in source.importer.stderr.read()
+    if remedy == "empty":
+        old.lose_disk()
+    old.start().await_catch_up()
+    if remedy == "import":
+        copies = source.full_syncs
+        start_import(await_primary(mesh), "--flush").await_applied(full_syncs=copies + 1)
+    assert mesh.await_converged()[0, b"n"].value == b"1"
 
 
 @pytest.mark.parametrize("way", ["command", *long_or_short(["queued script", "import"], [])])
@@ -184,6 +193,9 @@ def test_the_writes_of_others_are_not_flushed(make_mesh, start_import, tmp_path,
     await_event("the import reacts", lambda: source.importer.poll() is not None or source.full_syncs > 1, every=0.05)
     assert source.importer.poll() == 69 and "other clients have written" in source.importer.stderr.read()
     assert client.mget("k", "imported") == ["v", "1"]
+    copies = source.full_syncs
+    start_import(await_primary(mesh), "--flush").await_applied(full_syncs=copies + 1)
+    assert client.mget("k", "imported") == [None, "1"]
 
 
 @pytest.mark.parametrize("options", [{}, {"replication_factor": 2}], ids=str)

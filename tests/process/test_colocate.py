@@ -153,10 +153,15 @@ def test_an_error_shows_the_pattern_as_it_was_written(tmp_path):
 def test_shards_with_different_rules_are_refused(make_cluster):
     node, other = make_cluster(**logged()), make_cluster(colocate="none", **logged())
     assert node.stop() == other.stop() == 0
+    backup = shutil.copytree(node.directory / "wal", node.directory / "backup")
     shutil.copytree(other.directory / "wal/shard-1", node.directory / "wal/shard-1", dirs_exist_ok=True)
     node.expect_errors("restore all shards from the same backup")
     node.launch()
     assert node.process.wait(60) == 78 and "shard-1 was written with colocate 'none'" in node.log()
+    shutil.rmtree(node.directory / "wal")
+    backup.rename(node.directory / "wal")
+    node.start_again()
+    assert rule_of(node) == "default libraries"
 
 
 def test_kept_memory_keeps_its_rule(service):

@@ -50,7 +50,8 @@ def test_a_restart_accepts_only_appended_commands(node, role):
     assert node.client().lrange("q", 0, -1) == ["a", "b"]
 
 
-def test_a_successor_that_disagrees_never_gets_the_shard(node):
+@pytest.mark.parametrize("remedy", [("restart", "worker", "0"), ("upgrade",)], ids=lambda words: words[0])
+def test_a_successor_that_disagrees_never_gets_the_shard(node, remedy):
     path = node.programs / "bulkhead-worker"
     node.expect_errors("command tables differ", "worker 0")
     rename_command(path)
@@ -58,8 +59,9 @@ def test_a_successor_that_disagrees_never_gets_the_shard(node):
     await_event("the refusal", lambda: "the command tables differ at number" in node.log())
     assert "(lpushx)" in node.log()
     await_event("the slot is held", lambda: node.slot("worker", 0)["state"] == "held")
+    assert "use bulkheadctl upgrade" in node.log()
     restore(path)
-    node.ctl("restart", "worker", "0")
+    node.ctl(*remedy)
     assert node.client().lrange("q", 0, -1) == ["a", "b"]
 
 

@@ -130,6 +130,7 @@ def test_without_a_disk(make_node, tmp_path):
             done = run_exporter(memory, "--spare", "0", TMPDIR=memory)
             if has_long_list:
                 assert done.returncode == os.EX_CANTCREAT and b"a large value needs temporary space" in done.stderr
+                assert loaded(copy, tmp_path / "x.rdb", run_exporter(memory, "--spare", "0", TMPDIR=str(tmp_path))) == expected
                 done = run_exporter(memory, "--spare", str(16 * MIB), TMPDIR=memory)
         assert loaded(copy, tmp_path / "x.rdb", done) == expected
 

@@ -4,6 +4,7 @@ import json
 import os
 import re
 import resource
+import shutil
 import signal
 
 import pytest
@@ -204,7 +205,13 @@ def test_limits_that_reject_clients(make_cluster):
 
 def test_an_expired_certificate(make_cluster, tmp_path):
     ca = certificates.Authority(tmp_path / "ca")
-    await_conditions(make_cluster(tls_port=harness.free_port(), **ca.settings(ca.issue("brief", days=0))), "certificate_expired")
+    brief = ca.issue("brief", days=0)
+    node = make_cluster(tls_port=harness.free_port(), **ca.settings(brief))
+    await_conditions(node, "certificate_expired")
+    for renewed, path in zip(ca.server, brief):
+        shutil.copy(renewed, path)
+    node.ctl("reload")
+    await_conditions(node)
 
 
 def test_a_failing_archive_is_a_warning(make_cluster, tmp_path):
@@ -234,6 +241,10 @@ def test_a_peer_that_is_down_is_a_warning(make_mesh):
     check_all_views(node, "peer_down")
     peer.start()
     await_conditions(node)
+    peer.stop()
+    await_conditions(node, "peer_down")
+    node.ctl("cluster", "forget", "2")
+    await_conditions(node)
 
 
 def test_keys_without_a_node_are_an_error(make_mesh):
@@ -248,6 +259,8 @@ def test_keys_without_a_node_are_an_error(make_mesh):
     await_event("the peer is missed", lambda: "peer_down" in [c["condition"] for c in conditions(node)], every=0.02)
     assert "partitions_unavailable" in [c["condition"] for c in conditions(node)]
     assert node.ctl("health", check=False).returncode == 1
+    peer.start()
+    await_conditions(node)
 
 
 def test_a_node_that_waits_for_its_peers_is_degraded(make_mesh):

@@ -58,9 +58,13 @@ def test_filters_wait_for_the_last_member(make_mesh, make_cluster, protocol_3, t
     for command in ("BF.ADD", "k", "a"), ("RESTORE", "k", 0, source.dump("k")):
         with pytest.raises(redis.ResponseError, match="needs peer protocol version 4"):
             new.redis.execute_command(*command)
+    assert "upgrade all members" in new.ctl("cluster", "config", "set", "hz", "11", check=False).stderr
+    assert "upgrade every member" in try_call(new, "FT.CREATE", "i", "SCHEMA", "t", "TAG")
     upgrade_member(mesh, old)
     await_event("the filter is accepted", lambda: try_call(new, "BF.ADD", "k", "a") == 1)
     await_event("it arrives", lambda: try_call(old, "BF.EXISTS", "k", "a") == 1)
+    new.ctl("cluster", "config", "set", "hz", "11")
+    assert try_call(new, "FT.CREATE", "i", "SCHEMA", "t", "TAG") == "OK"
 
 
 def test_a_node_keeps_its_checkpoint_and_wal(make_cluster, older, tmp_path):

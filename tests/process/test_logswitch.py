@@ -1,5 +1,6 @@
 """CONFIG SET appendonly while clients write, and a start with kept memory and another value (ADR 26)."""
 import contextlib
+import re
 import resource
 import signal
 import threading
@@ -252,6 +253,10 @@ def test_a_log_from_before(make_cluster):
     assert cluster.stop() == 0
     cluster.start_again()
     assert "is not loaded because appendonly is no" in cluster.log()
+    for cluster.settings["appendonly"], keys in ("yes", ["old"]), ("no", []):
+        assert cluster.stop() == 0
+        cluster.start_again()
+        assert cluster.client().keys() == keys
     cluster.client().set("new", 1)
     cluster.client().config_set("appendonly", "yes")
     assert cluster.client().save()
@@ -261,6 +266,10 @@ def test_a_log_from_before(make_cluster):
     cluster.start_again()
     assert cluster.client().keys() == ["new"]
     assert cluster.stop() == 0
+    (cluster.directory / "wal").rename(cluster.directory / "unwanted")
+    (cluster.directory / re.search(r"the old WAL is kept in (\S+)", cluster.log())[1]).rename(cluster.directory / "wal")
+    cluster.start_again()
+    assert cluster.client().keys() == ["old"] and cluster.stop() == 0
 
 
 def test_the_configuration_file(make_cluster):

@@ -13,6 +13,7 @@ import redis
 from harness import BIN, await_event, receive_line
 from installation import install, replace
 from resharding import note_count
+from test_health import await_conditions, file_size_limit
 
 REQUESTS = {"upgrade": "upgrade", "restore": "install-restore", "worker": "restart worker 0", "proxy": "restart proxy 0",
             "reshard": "reshard 2", "import": "hold-import-mode"}
@@ -336,3 +337,12 @@ def test_an_upgrade_that_reloads_the_data_keeps_the_wal(make_cluster, tmp_path):
     assert "reloaded from disk" in node.ctl("upgrade", "--check")
     (node.directory / "bulkhead.conf").write_text("appendonly = no\n")
     assert "the configuration turns the WAL off" in node.ctl("upgrade", "--check", check=False).stderr
+    (node.directory / "bulkhead.conf").write_text(node.config)
+    assert "reloaded from disk" in node.ctl("upgrade", "--check")
+    node.expect_errors("cannot be written")
+    with file_size_limit(node.pid("worker"), 0):
+        node.client().set("key", 1)
+        await_conditions(node, "wal_failed", "upgrade_pending")
+        assert "Repair the WAL first" in node.ctl("upgrade", "--check", check=False).stderr
+    await_conditions(node, "upgrade_pending")
+    assert "reloaded from disk" in node.ctl("upgrade", "--check")

@@ -85,6 +85,10 @@ def test_a_graceful_restart_returns_to_the_configuration_and_warns(make_cluster)
     assert "the next start accepts clients without a password" in node.log()
     node.start_again()
     assert node.client().config_get("hz") == {"hz": "10"}
+    assert node.stop() == 0
+    node.settings["requirepass"] = "secret"
+    node.start_again()
+    assert_password(node, "secret")
 
 
 @both_events
@@ -207,6 +211,9 @@ def test_an_edit_changes_only_its_part_of_a_user(make_cluster, event):
     assert "user deleted: the edit is not in force" in event(node)
     assert [(name, word) for name in names for word in ("old", "new") if reply(node, "AUTH", name, word) == "+OK"] == [("rotated", "new")]
     assert "+set" not in str(node.client().acl_list())
+    assert "give it one, or remove it" in node.log()
+    node.config = node.config.replace("deleted on >old", "deleted on >new")
+    assert "not in force" not in reload(node) and reply(node, "AUTH", "deleted", "new") == "+OK"
 
 
 @pytest.mark.parametrize("command", ["ACL LOAD", "CONFIG REWRITE"])

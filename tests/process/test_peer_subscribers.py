@@ -1,4 +1,6 @@
 """Outside cluster mode, PUBSUB and the reply of PUBLISH cover the subscribers of all connected nodes."""
+import re
+
 import pytest
 
 import harness
@@ -65,6 +67,10 @@ def test_too_many_channels_are_reported(make_mesh):
     with subscribe(b, "SUBSCRIBE", *names):
         await_event("it warns", lambda: "too many channels" in b.log(), every=0.05)
         assert len(a.redis.pubsub_channels()) < len(names)
+        for node in a, b:
+            node.redis.config_set("node-memory", "1gb")
+        b.ctl(*re.search(r"raise node-memory, and run bulkheadctl (.*)", b.log())[1].split())
+        await_event("all are counted", lambda: len(a.redis.pubsub_channels()) == len(names), every=0.2)
     await_event("none is left", lambda: a.redis.pubsub_channels() == [], every=0.05)
     with subscribe(b, "SUBSCRIBE", "news"):
         await_count([a], "news", 1)

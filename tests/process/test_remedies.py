@@ -93,6 +93,17 @@ def test_a_corrupt_checkpoint_before_it_is_archived(make_cluster, tmp_path):
     await_conditions(node)
 
 
+def test_idle_clients(make_cluster):
+    assert "set `timeout`" in runbook("BulkheadTooManyClients")
+    node = make_cluster(shards=1, maxclients=2)
+    leaked, operator = node.client(), node.client()
+    assert leaked.ping() and operator.ping()
+    await_conditions(node, "max_clients")
+    operator.config_set("timeout", 1)
+    await_conditions(node)
+    assert node.client().ping()
+
+
 def test_too_many_clients(make_cluster):
     node = make_cluster(shards=1, config="maxclients = 1\n")
     holder = node.client()
@@ -215,14 +226,19 @@ def test_an_aof_that_is_much_older_than_the_rdb_file(make_cluster, remedy):
     assert node.client().dbsize() == (len(KEYS) if remedy == "move" else 1) and node.stop() == 0
 
 
-def test_a_restore_that_cannot_be_installed(make_mesh):
+@pytest.mark.parametrize("remedy", ["correct", "remove"])
+def test_a_restore_that_cannot_be_installed(make_mesh, remedy):
     (node,) = make_mesh([1])
     node.redis.mset(KEYS)
     assert node.stop() == 0
     node.ctl("cluster", "restore", "--to-time", "1", "--empty")
     node.settings["cluster_merge_data"] = "yes"
-    shutil.rmtree(re.search(r"Correct that, or remove (\S+)", refused_start(node, "cannot install the restored data"))[1])
-    assert node.start().client().dbsize() == len(KEYS)
+    path = re.search(r"Correct that, or remove (\S+)", refused_start(node, "cannot install the restored data"))[1]
+    if remedy == "remove":
+        shutil.rmtree(path)
+    else:
+        del node.settings["cluster_merge_data"]
+    assert node.start().client().dbsize() == (len(KEYS) if remedy == "remove" else 0)
 
 
 def test_a_restore_over_a_wal_or_into_a_gap(make_cluster, tmp_path):

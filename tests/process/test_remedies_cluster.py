@@ -11,17 +11,20 @@ import harness
 from certificates import Authority
 from cluster import SECRET, Relay, await_equal
 from harness import await_event, free_port, receive_line
+from installation import install, replace
 from modes import await_settled, call, read, start_together, write
-from test_cluster_restore import DATA, follow_manual, make_archived, make_mistake
+from test_cluster_restore import DATA, await_archives, follow_manual, make_archived, make_mistake, take_time
 from test_colocate import restart, rule_of
-from test_colocate_cluster import await_no_rollback
+from test_colocate_cluster import await_formed, await_no_rollback
 from test_discovery import ask, await_primary, connect, start
 from test_failover import primary_of, try_call
 from test_large_family import JOBS, QUEUE, TIGHT, NarrowRelay, fill, push_beyond_the_backlog, set_rate
+from test_last_release import leave_half_synced
 from test_min_replicas import conditions
 from test_peer_input import await_cause
 from test_remedies import KEYS, advised, await_logged, refused_start
 from test_search_process import COUNT, indexed
+from test_shard_repair import ON_SHARD, corrupt, hold, make_filled, mark_lost
 from test_strong_replies import await_stale
 from test_strong_voters import await_status
 
@@ -149,6 +152,22 @@ def test_a_certificate_authority_that_clients_share(make_mesh, tmp_path):
     await_event("a certificate is no longer enough", lambda: "TLS" in node.peer(2).get("last_error", ""), every=0.05)
     restart(peer, cluster_secret=SECRET)
     assert len(mesh.await_converged()) == len(KEYS) and node.log().count("share a CA") == 1
+
+
+def test_a_cluster_that_has_used_all_its_ids(make_mesh):
+    (old,) = make_mesh([1])
+    assert old.redis.mset(KEYS) and old.stop() == 0
+    table = old.directory / "bulkhead.members"
+    removed = "".join(f"member {node_id} forgotten 1 1 \n" for node_id in range(2, 256))
+    table.write_text(re.sub(r"^member 1 .*\n", lambda own: own[0] + removed, table.read_text(), flags=re.M))
+    (new,) = make_mesh([1], start=False, node_id=256, peers=old.start().peer_address)
+    new.launch()
+    await_logged(old, "use the id of a removed node")
+    assert new.stop() == 0
+    new.lose_disk()
+    new.settings["node_id"] = 7
+    new.start().await_catch_up()
+    assert new.client().dbsize() == len(KEYS)
 
 
 # ---- commands that need another mode ----
@@ -393,3 +412,142 @@ def test_a_new_rule_for_a_member_that_stopped_during_a_state_sync(make_mesh, rem
     late.start()
     await_stale([late], JOBS + 1, "LLEN", QUEUE)
     assert rule_of(late) == "none"
+
+
+# ---- damaged and lost data ----
+
+
+def test_a_copy_of_the_data_from_the_peers(make_mesh):
+    node, _ = mesh = make_filled(make_mesh, (2, 1))
+    assert node.stop() == 0
+    corrupt(node, "*.log")
+    refused_start(node, "is corrupt")
+    (node.directory / "wal").rename(node.directory / "wal.damaged")
+    node.start().await_catch_up()
+    assert len(mesh.await_converged()) == sum(map(len, ON_SHARD))
+
+
+@pytest.mark.parametrize("remedy", ["accept", "forget"])
+def test_a_shard_that_no_peer_can_send(make_mesh, remedy):
+    node, peer = make_filled(make_mesh, (2, 1))
+    assert peer.stop() == 0
+    if remedy == "accept":
+        hold(node)
+        peer.lose_disk()
+        peer.launch()
+        await_refusal(node, "repair-shard with --accept-data-loss", "cluster", "repair-shard", "0")
+        node.ctl("cluster", "repair-shard", "0", "--accept-data-loss")
+    else:
+        assert node.stop() == 0
+        corrupt(node, "*.log")
+        mark_lost(node)
+        node.launch()
+        await_success(node, "cluster", "forget", "2")
+    await_event("the shard serves", lambda: try_call(node, "EXISTS", *ON_SHARD[0]) == 0, every=0.05)
+    assert try_call(node, "EXISTS", *ON_SHARD[1]) == len(ON_SHARD[1]) and try_call(node, "SET", ON_SHARD[0][0], 1) == "OK"
+
+
+def test_a_corrupt_copy_of_the_users_in_the_archive(make_mesh):
+    (node,) = make_archived(make_mesh, [1], replicate_users="yes").start()
+    assert node.redis.mset(KEYS) and node.redis.execute_command("ACL", "SETUSER", "app")
+    time_ms = take_time([node])
+    await_archives([node], time_ms)
+    assert node.stop() == 0
+    node.lose_disk()
+    (node.settings["archive"] / "users").write_text("corrupt\n")
+    words = "cluster", "restore", "--to-time", str(time_ms), "--from", node.settings["archive"]
+    node.ctl(*words, re.search(r"is corrupt; (--\S+) restores the data without them", node.ctl(*words, check=False).stderr)[1])
+    assert node.start().client().dbsize() == len(KEYS) and node.client().acl_users() == ["default"]
+
+
+@pytest.mark.parametrize("settings", [{}, {"colocate": "none"}], ids=["same rule", "new rule"])
+def test_a_members_data_without_its_node_id(make_mesh, make_cluster, tmp_path, settings):
+    node, _ = mesh = make_mesh([1, 1])
+    write(mesh, KEYS)
+    mesh.await_converged()
+    assert node.stop() == 0
+    member, node.settings = node.settings, {"appendonly": "yes", **settings}
+    node.expect_errors("cannot start", "exit.* 78", "held", "cannot change colocate")
+    refused_start(node, "set its node-id" if settings else "or export the data and import it")
+    node.ctl("export", tmp_path / "saved.rdb")
+    standalone = make_cluster(shards=1)
+    standalone.ctl("import", tmp_path / "saved.rdb")
+    node.settings = {**member, **settings, "peers": ""}
+    assert node.start().client().dbsize() == standalone.client().dbsize() == len(KEYS)
+
+
+def test_an_export_of_some_partitions(make_mesh, make_cluster, tmp_path):
+    mesh, target = make_filled(make_mesh, (1, 1), replication_factor=1), make_cluster(shards=1)
+    for node in mesh:
+        assert "export from every node" in node.ctl("export", tmp_path / "part.rdb", check=False).stderr
+        target.ctl("import", tmp_path / "part.rdb")
+    assert target.client().dbsize() == sum(map(len, ON_SHARD))
+
+
+# ---- strong mode ----
+
+
+def test_a_forgotten_voter(make_mesh):
+    *staying, lost = mesh = make_mesh([1, 1, 1], consistency="strong")
+    write(mesh, KEYS)
+    lost.crash()
+    await_success(staying[0], "cluster", "forget", str(lost.node_id), "--force")
+    await_event("health advises", lambda: "still counts as a voter; add a node" in staying[0].ctl("health", check=False).stdout, every=0.1)
+    (new,) = make_mesh([1], start=False, node_id=4, consistency="strong", peers=staying[0].peer_address)
+    await_status([*staying, new.start()], "voters", "1,2,4")
+    await_event("the warning ends", lambda: "voter_missing" not in conditions(staying[0]), every=0.05)
+
+
+def test_founders_that_each_lack_a_write(make_mesh):
+    mesh = make_mesh([1, 1, 1], writers="any", relayed=True)
+    mesh.partition(*([node] for node in mesh))
+    for node in mesh:
+        assert node.redis.set(node.node_id, 1) and node.stop() == 0
+        node.settings.update(consistency="strong", writers="primary")
+    mesh.heal()
+    for node in mesh:
+        node.launch()
+    await_event("health advises", lambda: "in their previous mode until no peer lags" in mesh[0].ctl("health", check=False).stdout, every=0.1)
+    restart_all(mesh, consistency="eventual", writers="any")
+    mesh.await_converged()
+    restart_all(mesh, consistency="strong", writers="primary")
+    assert read(mesh, "123") == dict.fromkeys("123", "1")
+
+
+# ---- commands for all members ----
+
+
+def test_a_member_that_misses_the_end_of_a_quarantine(make_mesh):
+    node, away = mesh = make_mesh([1, 1], relayed=True)
+    mesh.partition([node], [away])
+    node.await_peers(0)
+    away.ctl("quarantine", "add", "00000000deadbeef")
+    assert "node 2 is not connected; repeat the command there" in node.ctl("quarantine", "clear", check=False).stderr
+    assert "deadbeef" in away.ctl("quarantine", "list")
+    away.ctl("quarantine", "clear")
+    assert "deadbeef" not in away.ctl("quarantine", "list")
+
+
+@pytest.mark.parametrize("state", ["rule", "sync"])
+def test_going_back_in_a_state_that_the_last_release_cannot_read(make_mesh, make_cluster, tmp_path, state):
+    """That release reports no data format."""
+    programs = install(tmp_path / "programs")
+    if state == "rule":
+        node, peer = mesh = make_mesh([1, 1], writers="any", programs=programs)
+        await_formed(mesh)
+        node.redis.rpush("queue:jobs", 1)
+        mesh.await_converged()
+        restart(node, colocate="none")
+    else:
+        node = make_cluster(shards=1, appendonly="yes", programs=programs)
+        leave_half_synced(node)
+        node.start_again()
+    replace(programs / "bulkheadd", """[[ $1 = --check-upgrade ]] || exec "$REAL" "$@"\n"$REAL" "$@" | sed '/^format /d'""")
+    if state == "rule":
+        await_refusal(node, "Complete the change on all members first", "upgrade", "--check")
+        peer.programs = harness.BIN
+        restart(peer, colocate="none")
+    else:
+        await_refusal(node, "accept the data with REPLICAOF NO ONE", "upgrade", "--check")
+        node.client().execute_command("REPLICAOF", "NO", "ONE")
+    await_success(node, "upgrade", "--check")

@@ -28,7 +28,7 @@ from test_health import await_conditions, conditions
 from test_hostile_proxy import TICKET, Page
 from test_node_memory import MIB, memory
 from test_otlp import collector, tracing
-from test_remedies import KEYS, advised, await_logged
+from test_remedies import KEYS, advised, await_logged, refused_start
 from test_search_process import COUNT, figure, fill, indexed, with_bug
 from test_settings_variables import check
 from test_upgrade import programs_dir
@@ -208,12 +208,19 @@ def test_a_process_that_the_oom_killer_has_ended(make_cluster, tmp_path):
     assert has_keys(node)
 
 
-def test_connections_that_the_supervisor_cannot_hold(make_cluster):
+@pytest.mark.parametrize("remedy", ["prlimit", "disconnect"])
+def test_connections_that_the_supervisor_cannot_hold(make_cluster, remedy):
     node = make_cluster(shards=1)
     clients = [node.client() for _ in range(100)]
     ids = [client.client_id() for client in clients]
     resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (128, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
     advice = node.ctl("restart", "proxy", "0", check=False).stderr
+    if remedy == "disconnect":
+        before = node.slot("proxy", 0)
+        node.expect_errors("proxy 0 .*SIGKILL")
+        node.ctl("restart", "proxy", "0", re.search(r"disconnect its clients with (--\w+)", advice)[1])
+        assert node.await_successor(before) and node.client().ping()
+        return
     subprocess.run(re.search(r"prlimit --pid \d+ --nofile=\d+", advice)[0].split(), check=True, timeout=60)
     node.ctl("restart", "proxy", "0")
     assert [client.client_id() for client in clients] == ids
@@ -398,3 +405,58 @@ def test_a_source_that_drops_the_import(make_cluster, source):
         finally:
             process.send_signal(signal.SIGINT)
     assert process.returncode == 0 and source.writes == writes + 1 and has_keys(node)
+
+
+# ---- directories and indexes ----
+
+
+def test_a_wal_directory_that_is_a_link(make_cluster, tmp_path):
+    node = make_cluster(shards=1, appendonly="yes")
+    assert node.client().mset(KEYS) and node.stop() == 0
+    disk = tmp_path / "disk"
+    disk.mkdir()
+    (node.directory / "wal").symlink_to((node.directory / "wal").rename(disk / "wal"))
+    node.shards = 2
+    node.expect_errors("is a symlink")
+    node.shards = int(re.search(r"set shards back to (\d+)", refused_start(node, "cannot reshard to"))[1])
+    node.start_again()
+    assert "Link or mount the whole data directory" in node.ctl("reshard", "2", check=False).stderr and node.stop() == 0
+    node.log_path.rename(disk / "log")
+    node.directory.rename(tmp_path / "old")
+    node.directory.symlink_to(disk)
+    node.start_again()
+    node.ctl("reshard", "2")
+    assert has_keys(node) and node.stop() == 0
+
+
+def test_a_wal_directory_that_was_copied_into_another(make_cluster):
+    node = make_cluster(shards=1, appendonly="yes")
+    node.expect_errors("nested")
+    assert node.client().mset(KEYS) and node.stop() == 0
+    wal, copy = node.directory / "wal", node.directory / "copy"
+    os.renames(wal.rename(copy), wal / "wal")
+    node.launch()
+    assert node.process.wait(60) == 73 and "not nested" in node.log()
+    (wal / "wal").rename(copy).replace(wal)
+    node.start_again()
+    assert has_keys(node)
+
+
+def test_a_state_directory_that_takes_no_link(service, tmp_path):
+    (tmp_path / "state/bulkhead.dir").mkdir(parents=True)
+    node = service(shards=1, environment={"STATE_DIRECTORY": str(tmp_path / "state")})
+    options = re.search(r"bulkheadctl needs (--dir \S+)", node.log())[1].split()
+    assert subprocess.check_output([BIN / "bulkheadctl", *options, "health"], timeout=60) == b"ok\n"
+
+
+def test_an_index_that_the_search_process_cannot_read(make_cluster, programs_dir):
+    """The search process is of a version that lacks an option."""
+    path = programs_dir / "bulkhead-search"
+    path.write_bytes(path.read_bytes().replace(b"NOSTEM\0", b"NOSUCH\0"))
+    node = make_cluster(shards=1, programs=programs_dir)
+    node.expect_errors("cannot read index")
+    client = node.client()
+    client.execute_command("FT.CREATE", "i", "SCHEMA", "t", "TEXT", "NOSTEM")
+    await_logged(node, "drop it and create it again")
+    client.execute_command("FT.DROPINDEX", "i")
+    indexed(node, 3)

@@ -95,6 +95,7 @@ def test_requests_for_a_role(check, store, issuer):
     store.token = "t+/=" * 500
     check(issuer.sources["sts"])
     check({**issuer.sources["container"], "AWS_CONTAINER_AUTHORIZATION_TOKEN": "the file comes first"})
+    assert "set AWS_CONTAINER_SERVICE_ENDPOINT too" in check({"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "/v2/id"}, code=78)
     check({"AWS_CONTAINER_SERVICE_ENDPOINT": issuer.url + "/", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "/v2/id",
            "AWS_CONTAINER_AUTHORIZATION_TOKEN": "Basic x"})
     assert issuer.requests == [{"Action": "AssumeRoleWithWebIdentity", "Version": "2011-06-15", "RoleArn": ROLE,

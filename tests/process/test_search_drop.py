@@ -88,3 +88,6 @@ def test_a_drop_that_cannot_reach_all_keys_deletes_none(make_mesh):
     call.refuses(DROP, "another primary")
     call("READONLY")
     assert call.count() == 30
+    mesh.heal()
+    assert list(redirections(mesh))
+    await_event("all keys are gone", lambda: not any(node.shard_info(i)["keys"] for node in mesh for i in range(node.shards)), every=0.05)

@@ -72,6 +72,7 @@ def test_every_kind_of_write(make_cluster, shards):
     check_like_a_pipeline(call, f"FT.SEARCH h (; {SEARCH}; DEL d:0; FT.SEARCH j *; DEL d:json; {SEARCH}")
     check_like_a_pipeline(call, "FT.INFO new; FT.CREATE new SCHEMA n NUMERIC; FT.SEARCH new *; INCR calls")
     check_refused(call, f"FT.CONFIG SET DEFAULT_DIALECT 2; {SEARCH}; DEL d:0", "send 'ft.config' before MULTI")
+    assert call("FT.CONFIG SET DEFAULT_DIALECT 2") == "OK" and transact(call, f"{SEARCH}; DEL none")[1] == 0
     check_refused(call, f"HSET d:3 n 5; {SEARCH}; PEXPIRE d:3 1", "both before and after")
     cursor = transact(call, "FT.AGGREGATE h * LOAD 1 n WITHCURSOR COUNT 1; DEL d:0")[0][1]
     check_refused(call, f"FT.CURSOR READ h {cursor}; FT.DROPINDEX h DD", "after reading its cursor")

@@ -166,6 +166,23 @@ START_TEST(test_members_new_version_begins_when_the_last_member_speaks_it)
 }
 END_TEST
 
+START_TEST(test_members_new_version_begins_when_an_old_member_is_forgotten)
+{
+	sim_init(1, 3);
+	c->protocol_max = PEER_VERSION_OLDEST;
+	sim_start();
+	sim_run(SECOND);
+	disk_power_off(c, LOSE_NOTHING, 1000 * SECOND);
+	sim_run(5 * SECOND);
+	assert_version(a, PEER_VERSION_OLDEST);
+	ck_assert(await_command(a, "forget 3", 1) == MESH_DONE);
+	sim_run(3 * SECOND);
+	assert_version(a, PEER_VERSION);
+	assert_version(b, PEER_VERSION);
+	sim_finish();
+}
+END_TEST
+
 /* One shard is down while the other sends its pending entries, and then the two become one. */
 START_TEST(test_members_pending_entries_are_shared_after_resharding)
 {
@@ -800,6 +817,7 @@ int main(void)
 		TEST_SLOW(test_members_rows_have_a_total_order),
 		TEST_SLOW(test_members_bad_text_is_refused),
 		TEST_SLOW(test_members_new_version_begins_when_the_last_member_speaks_it),
+		TEST_SLOW(test_members_new_version_begins_when_an_old_member_is_forgotten),
 		TEST_SLOW(test_members_pending_entries_are_shared_after_resharding),
 		TEST_SLOW(test_members_a_long_pending_list_is_shared_in_pieces),
 		TEST_SLOW(test_members_outdated_node_is_refused_until_it_is_upgraded),

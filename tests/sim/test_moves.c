@@ -316,6 +316,10 @@ START_TEST(test_moves_refuse_another_factor)
 	ck_assert_uint_eq(node_status(a)->members, 2);
 	ck_assert_ptr_nonnull(strstr(node_status(&sim.node[2])->peer[0].last_error,
 				     "replication-factor is 3 on node 3 and 2 on node 1"));
+	sim.factor = 2;
+	disk_power_off(&sim.node[2], LOSE_NOTHING, 0);
+	sim_run(5 * SECOND);
+	ck_assert_uint_eq(node_status(a)->members, 3);
 	sim_finish();
 }
 END_TEST

@@ -317,6 +317,11 @@ START_TEST(test_strong_outlasts_a_clock_that_jumps)
 		const char *warning = node_status(n)->consensus.warning;
 		ck_assert_int_eq(strstr(warning, "clock was set back") != NULL, is_confirmed);
 		ck_assert(!is_confirmed || strong_primary() != n);
+		if (is_confirmed) {
+			disk_power_off(n, LOSE_DISK, 0);
+			(void)write_for(3 * SECOND);
+			ck_assert_ptr_null(strstr(node_status(n)->consensus.warning, "set back"));
+		}
 		finish();
 	}
 }
@@ -717,6 +722,11 @@ START_TEST(test_strong_refuses_a_node_with_other_data)
 	sim_run(6 * SECOND);
 	assert_says(node_status(d)->primary.obstacle, "never belonged to the cluster");
 	ck_assert_str_eq(workload_command(d, 0, "EXISTS @own", 0), ":1\r\n");
+	disk_power_off(d, LOSE_DISK, 0);
+	sim_run(6 * SECOND);
+	ck_assert_ptr_null(strstr(node_status(d)->primary.obstacle, "never belonged"));
+	ck_assert_uint_eq(node_status(d)->members, 4);
+	ck_assert_str_eq(workload_command(d, 0, "EXISTS @own", 0), ":0\r\n");
 	sim_finish();
 }
 END_TEST

@@ -35,7 +35,8 @@ static bool fits(struct mesh *m, const struct channel_counts *t, uint64_t bytes,
 		return true;
 	events_log(m, true,
 		   "there are too many channels: PUBSUB and PUBLISH do not count the subscribers "
-		   "of new ones on other nodes, but messages reach them; raise node-memory");
+		   "of new ones on other nodes, but messages reach them; raise node-memory, "
+		   "and run bulkheadctl restart gossip");
 	return false;
 }
 

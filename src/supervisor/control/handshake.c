@@ -61,8 +61,8 @@ void handshake_hello(struct slot *slot, const struct control_message *msg)
 	}
 	if (hello->abi != BH_ABI) {
 		snprintf(slot->reason, sizeof(slot->reason),
-			 "its program has ABI %u, the running supervisor has ABI %u: restart the "
-			 "whole service",
+			 "its program has ABI %u, the running supervisor has ABI %u: use "
+			 "bulkheadctl upgrade",
 			 hello->abi, BH_ABI);
 		log_error("%s: %s", slot_label(slot), slot->reason);
 		slot_event(slot, SLOT_BAD_HELLO);
