@@ -138,6 +138,10 @@ def test_too_many_empty_nodes_are_reported(make_mesh, mode, empty, is_missing):
         await_event("health says so", lambda: re.match(r"impaired\n.*restored with --empty: restore the cluster again",
                                                        mesh[0].ctl("health", check=False).stdout, re.S), every=0.05)
         assert None in read(mesh, DATA).values()
+        if mode == "any":
+            assert mesh[0].stop() == 0
+            mesh[0].start().await_catch_up()
+            assert "--empty" not in mesh[0].ctl("health", check=False).stdout
         for node in mesh:
             node.crash()
         for node in mesh:

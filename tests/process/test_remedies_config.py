@@ -5,6 +5,7 @@ import subprocess
 import pytest
 import redis
 
+from certificates import Authority
 from cluster import SECRET
 from harness import BIN
 from test_archive import restart_with
@@ -66,6 +67,12 @@ def test_a_configuration_that_cannot_be_read(tmp_path):
     assert "save it as UTF-8" in check(tmp_path / "c")[1] and "use a file" in check("-")[1]
     (tmp_path / "c").write_text("hz 9\n", "utf-8")
     assert check(tmp_path / "c")[0] == 0
+
+
+def test_one_port_for_tls_and_plaintext(tmp_path):
+    options = [f"--{name.replace('_', '-')}={value}" for name, value in Authority(tmp_path).settings().items()]
+    assert "for TLS only, set port to 0" in check(*options, "--tls-port=6379")[1]
+    assert check(*options, "--tls-port=6379", "--port=0")[0] == 0
 
 
 def test_ignored_defaults_of_modules(make_cluster):

@@ -23,7 +23,7 @@ from monitoring import monitor_pid, program
 from test_archive import archived, await_archived, place, restart_with
 from test_cgroup import Group
 from test_cluster_restore import take_time
-from test_fdstore import service
+from test_fdstore import assert_held, service
 from test_health import await_conditions, conditions
 from test_hostile_proxy import TICKET, Page
 from test_node_memory import MIB, memory
@@ -253,6 +253,21 @@ def test_an_unreadable_wal(make_cluster):
         subprocess.run([*remedy.format(uid).split(), path], check=True)
         node.start_again()
         assert has_keys(node) and node.client().save()
+
+
+def test_a_rewrite_that_is_killed_while_the_old_memory_is_kept(service, programs_dir, tmp_path):
+    switch = tmp_path / "memory is short"
+    replace(programs_dir / "bulkhead-export", f'[ -e "{switch}" ] && kill -KILL $$\nexec "$REAL" "$@"')
+    node = service(shards=1, appendonly="yes", programs=programs_dir)
+    node.expect_errors("killed by signal 9", "cannot reshard", "still kept in memory")
+    assert node.client().mset(KEYS) and node.stop() == 0
+    switch.touch()
+    node.shards = 2
+    assert_held(node, "stop and start the service")
+    node.manager.forget()
+    switch.unlink()
+    node.start_again()
+    assert has_keys(node) and node.stop() == 0
 
 
 def test_an_archive_for_a_cache_whose_memory_was_kept(service, place):

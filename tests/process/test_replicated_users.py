@@ -154,6 +154,9 @@ def test_edits_of_the_files(make_mesh):
     b.environment = {}
     restart(b)
     assert "it would disable authentication" in b.log() and not accepts(b, "default", "anything")
+    assert "use ACL SETUSER to make it" in b.log()
+    acl(b, "SETUSER default nopass", "p3")
+    await_login(mesh, "default", "anything")
 
 
 def test_a_restart_during_a_rotation_keeps_both_passwords(make_mesh):
@@ -247,6 +250,8 @@ def test_an_old_edit_loses_against_a_change_that_the_node_has_missed(make_mesh, 
     c.password_file.write_text("current")
     c.ctl("reload")
     assert condition(c, "edit_dropped") is None
+    acl(c, "SETUSER default resetpass >leaked", "current")  # the log's advice, for a change that was intended
+    await_login(mesh, "default", "leaked")
 
 
 def test_a_whole_cluster_restarts_with_a_new_password(make_mesh):

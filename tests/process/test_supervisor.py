@@ -703,7 +703,7 @@ def test_configuration_error_later_holds_the_slot(node):
 def test_other_abi_later_holds_the_slot(node):
     node.set("proxy", 0, "abi")
     bad = node.ctl("restart", "proxy", "0", check=False)
-    assert bad.returncode == 1 and "ABI" in bad.stderr
+    assert bad.returncode == 1 and "ABI" in bad.stderr and "use bulkheadctl upgrade" in bad.stderr
     assert node.role("proxy", 0)["state"] == "held"
     node.unset("proxy", 0, "abi")
     node.ctl("restart", "proxy", "0")

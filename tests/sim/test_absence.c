@@ -406,6 +406,31 @@ START_TEST(test_return_by_state)
 }
 END_TEST
 
+/* Two members restart so often while they are apart that no vector holds the epochs of both. */
+START_TEST(test_a_full_version_vector_shrinks_once_the_peers_are_connected)
+{
+	by_state = false;
+	start();
+	isolate(a);
+	for (unsigned i = 0; i <= VECTOR_SPANS_MAX / 2; i++) {
+		EACH_NODE (n) {
+			if (n != c) {
+				run(n, "INCR @n", 0);
+				disk_fsync(n);
+				disk_power_off(n, LOSE_NOTHING, 0);
+			}
+		}
+		sim_run(200 * MS);
+	}
+	faults_heal();
+	sim_run(5 * SECOND);
+	ck_assert_ptr_nonnull(strstr(node_status(a)->pause_cause, "reconnect all peers"));
+	sim_run(90 * SECOND);
+	expect("GET @n", "256");
+	sim_finish();
+}
+END_TEST
+
 #ifdef BH_FAULT
 static const struct planted {
 	const char *rule, *complaint;
@@ -441,6 +466,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_return_by_deltas),
 		TEST_SLOW(test_return_by_state),
+		TEST_SLOW(test_a_full_version_vector_shrinks_once_the_peers_are_connected),
 #ifdef BH_FAULT
 		TEST_SLOW(test_planted_bugs_are_caught),
 #endif

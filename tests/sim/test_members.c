@@ -175,7 +175,7 @@ START_TEST(test_members_new_version_begins_when_an_old_member_is_forgotten)
 	disk_power_off(c, LOSE_NOTHING, 1000 * SECOND);
 	sim_run(5 * SECOND);
 	assert_version(a, PEER_VERSION_OLDEST);
-	ck_assert(await_command(a, "forget 3", 1) == MESH_DONE);
+	ck_assert(await_command(a, "forget 3", 0) == MESH_DONE);
 	sim_run(3 * SECOND);
 	assert_version(a, PEER_VERSION);
 	assert_version(b, PEER_VERSION);

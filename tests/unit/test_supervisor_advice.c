@@ -151,6 +151,9 @@ START_TEST(test_a_full_rule)
 	const struct colocate_advice advice = run(&(struct scenario){ { "B high low" }, rule, "" });
 	ck_assert(advice.is_rule_full);
 	ck_assert_str_eq(advice.value, "");
+	const struct colocate_advice shorter =
+		run(&(struct scenario){ { "B high low" }, "0=x", "" });
+	ck_assert(!shorter.is_rule_full && shorter.value[0] != '\0');
 }
 END_TEST
 
