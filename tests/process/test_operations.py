@@ -147,12 +147,12 @@ def test_the_others_go_on(make_node, running):
         await_wal(node)
 
 
-@pytest.mark.parametrize("wanted, is_member", [("upgrade", False), ("upgrade", True), ("proxy", False)])
+@pytest.mark.parametrize("wanted, is_member", [("upgrade", False), ("upgrade", True), ("restart proxy 0", False), ("restart --rolling", False)])
 def test_a_request_runs_after_the_export(make_node, wanted, is_member):
     node = make_node(is_member)
     proxy = node.pid("proxy")
     with exporting(node):
-        request = Request(node, REQUESTS[wanted])
+        request = Request(node, wanted)
         assert request.read_until("waiting: ") is None
     request.finish()
     assert node.pid("proxy") != proxy

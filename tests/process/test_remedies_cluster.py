@@ -13,6 +13,7 @@ from cluster import SECRET, Relay, await_equal
 from harness import await_event, free_port, receive_line
 from installation import install, replace
 from modes import await_settled, call, read, start_together, write
+from test_archive import restore
 from test_cluster_restore import DATA, await_archives, follow_manual, make_archived, make_mistake, take_time
 from test_colocate import restart, rule_of
 from test_colocate_cluster import await_formed, await_no_rollback
@@ -23,6 +24,7 @@ from test_last_release import leave_half_synced
 from test_min_replicas import conditions
 from test_peer_input import await_cause
 from test_remedies import KEYS, advised, await_logged, refused_start
+from test_replicated_users import acl, await_login
 from test_search_process import COUNT, indexed
 from test_shard_repair import ON_SHARD, corrupt, hold, make_filled, mark_lost
 from test_strong_replies import await_stale
@@ -447,6 +449,35 @@ def test_a_shard_that_no_peer_can_send(make_mesh, remedy):
     assert try_call(node, "EXISTS", *ON_SHARD[1]) == len(ON_SHARD[1]) and try_call(node, "SET", ON_SHARD[0][0], 1) == "OK"
 
 
+def test_a_restore_into_a_wal_directory_that_is_a_link(make_mesh, tmp_path):
+    (node,) = make_mesh([1])
+    assert node.redis.mset(KEYS) and node.stop() == 0
+    wal, words = node.directory / "wal", ("cluster", "restore", "--to-time", "1", "--empty")
+    wal.symlink_to(wal.rename(tmp_path / "wal"))
+    assert "Link or mount the whole data directory" in node.ctl(*words, check=False).stderr
+    wal.unlink()
+    (tmp_path / "wal").rename(wal)
+    node.directory.symlink_to(node.directory.rename(tmp_path / "disk"))
+    node.ctl(*words)
+    assert node.start().client().dbsize() == 0
+
+
+def test_restored_data_that_cannot_be_made_standalone(make_mesh, make_cluster, tmp_path):
+    (member,) = make_archived(make_mesh, [1]).start()
+    node = make_cluster(shards=1, appendonly="yes")
+    assert member.redis.mset(KEYS) and member.stop() == node.stop() == 0
+    restore(member.settings["archive"], tmp_path / "restored")
+    wal = node.directory / "wal"
+    wal.rename(tmp_path / "old")
+    wal.symlink_to(tmp_path / "restored/wal")
+    node.expect_errors("is a symlink")
+    refused_start(node, "standalone: fix the error above")
+    wal.unlink()
+    (tmp_path / "restored/wal").rename(wal)
+    node.start_again()
+    assert node.client().dbsize() == len(KEYS)
+
+
 def test_a_corrupt_copy_of_the_users_in_the_archive(make_mesh):
     (node,) = make_archived(make_mesh, [1], replicate_users="yes").start()
     assert node.redis.mset(KEYS) and node.redis.execute_command("ACL", "SETUSER", "app")
@@ -515,6 +546,16 @@ def test_founders_that_each_lack_a_write(make_mesh):
 
 
 # ---- commands for all members ----
+
+
+def test_a_removed_password_that_a_peer_adds_again(make_mesh):
+    node, peer = mesh = make_mesh([1, 1], replicate_users="yes")
+    for member, rules, is_valid in (node, "on >old", True), (node, "<old", False), (peer, ">old", True):
+        acl(member, f"SETUSER app {rules}")
+        await_login(mesh, "app", "old", is_valid)
+    await_logged(node, "if that is not intended, remove it again")
+    acl(node, "SETUSER app <old")
+    await_login(mesh, "app", "old", False)
 
 
 def test_a_member_that_misses_the_end_of_a_quarantine(make_mesh):
