@@ -753,6 +753,7 @@ EXTRA_DIST += \
 	tests/process/test_command_numbers.py \
 	tests/process/test_remedies.py \
 	tests/process/test_remedies_cluster.py \
+	tests/process/test_remedies_config.py \
 	tests/process/test_remedies_node.py \
 	tests/process/test_rename.py \
 	tests/process/test_replicated_users.py \

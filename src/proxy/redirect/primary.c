@@ -188,8 +188,8 @@ static bool is_stalled(void)
 
 bool primary_step(void)
 {
-	/* A joining node does not know the mode yet, and takes no writes. Gossip publishes its first
-	 * routes before it ends the sync, so they are read second. */
+	/* A joining node does not know the mode yet, and takes no writes. Gossip publishes its
+	 * first routes before it ends the sync, so they are read second. */
 	const bool is_joining = !proxy.page->was_writer && shards_catch_up() == MESH_SYNCING;
 	const struct topology *t = redirect_topology();
 	if (proxy.mono_ms >= proxy.page->alive_ms + ALIVE_EVERY_MS)
