@@ -1,10 +1,13 @@
 """FT.DROPINDEX DD with several primaries (ADR 133)."""
 import itertools
+import os
+import signal
 
 import modes
 import pytest
 import redis
-from harness import await_event
+from harness import await_event, receive_line, resp
+from test_failover import await_spread
 from test_search_changes import HASHES, Client, await_index, three_primaries
 
 DROP = "FT.DROPINDEX h DD"
@@ -91,3 +94,37 @@ def test_a_drop_that_cannot_reach_all_keys_deletes_none(make_mesh):
     mesh.heal()
     assert list(redirections(mesh))
     await_event("all keys are gone", lambda: not any(node.shard_info(i)["keys"] for node in mesh for i in range(node.shards)), every=0.05)
+
+
+def test_a_client_that_follows_no_redirection_deletes_nothing(make_mesh):
+    mesh = three_primaries(make_mesh)
+    for call in map(Client, mesh):
+        await_event("it is redirected", lambda call=call: " 127.0.0.1:" in str(call.many([DROP])[0]), every=0.1)
+    assert [Client(node).count() for node in mesh] == [30] * 3
+
+
+def test_the_index_remains_until_the_peers_have_the_deletions(make_mesh):
+    """One primary has all its keys, so the client needs no redirection."""
+    mesh = three_primaries(make_mesh, worker_frozen_ms=600000, worker_stall_ms=600000)
+    modes.call(mesh, *"FT.CREATE one PREFIX 1 one: SCHEMA n NUMERIC".split())
+    await_event("all have the index", lambda: all("one" in Client(node)("FT._LIST") for node in mesh))
+    await_spread(mesh)
+    owner = await_event("all have the key", lambda: next(
+        (node for node in mesh if Client(node).many(["HSET one:1 n 1", "WAIT 2 0"]) in ([0, 2], [1, 2])), None))
+    call, worker = Client(owner), next(node for node in mesh[1:] if node is not owner).pid("worker", 0)
+    call("READONLY")
+    os.kill(worker, signal.SIGSTOP)
+    try:
+        with owner.connect() as dropper:
+            dropper.sendall(resp("FT.DROPINDEX", "one", "DD"))
+            await_event("the key is deleted", lambda: call("EXISTS one:1") == 0)
+            assert "one" in call("FT._LIST")
+            call("CONFIG SET min-replicas-to-write 9")
+            error = receive_line(dropper)
+            assert error.startswith(b"-NOREPLICAS") and error.endswith(b"so repeat the command\r\n")
+            call("CONFIG SET min-replicas-to-write 0")
+    finally:
+        os.kill(worker, signal.SIGCONT)
+    await_event("the repeated drop ends", lambda: call.many(["FT.DROPINDEX one DD"]) == ["OK"], every=0.1)
+    await_event("all have dropped it", lambda: all(Client(node)("FT._LIST") == ["h"] for node in mesh))
+    modes.await_copies(mesh, 30)

@@ -5,7 +5,7 @@
 #include "bulkhead/command/table.h"
 
 /* A worker's error while another primary has keys of the index. One of that node's partitions
- * follows. The proxy turns it into a redirection, because the address depends on the client. */
+ * and its id follow. The proxy makes it a redirection, since the address depends on the client. */
 #define ERR_KEYS_ELSEWHERE "TRYAGAIN the index still has keys in partition "
 
 /* Replaces the name of a command that has followed such a redirection. */

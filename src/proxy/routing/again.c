@@ -17,6 +17,7 @@
 #include "proxy.h"
 #include "reply/pending.h"
 #include "routing/admit.h"
+#include "routing/barriers.h"
 #include "routing/blocked.h"
 #include "routing/busy.h"
 #include "routing/narrow.h"
@@ -55,6 +56,7 @@ struct again {
 	uint32_t flags; /* of what it runs (enum command_flag) */
 	struct narrowing narrowing;
 	struct membership member;
+	struct barrier_writes *last_step; /* the next one waits until the peers have it */
 	bool is_of_loader;
 	bool is_of_aborted_group;
 	uint8_t widenings;
@@ -215,6 +217,12 @@ static bool try(struct again *a)
 		list_append(&waiting, &a->link);
 		return false;
 	}
+	if (a->last_step && !barriers_peers_have(a->last_step)) {
+		if (proxy.mono_ms >= a->until_ms)
+			return refuse(p, "TRYAGAIN another primary does not acknowledge writes");
+		list_append(&waiting, &a->link);
+		return false;
+	}
 	if (narrow_retry(p))
 		return true;
 	if (route_again(p, &a->head, a->flags, a->args, a->argc, &refusal)) {
@@ -309,6 +317,8 @@ bool again_takes_step(struct pending *p, const char *reply, size_t len)
 	if (!(cmd->traits & TRAIT_RUNS_IN_STEPS) || len == 0 || reply[0] != ':')
 		return false;
 	(void)again_change(p, 0, reply, (uint32_t)len);
+	barriers_forget_writes(p->again->last_step);
+	p->again->last_step = barriers_mark_writes();
 	p->again->until_ms = proxy.mono_ms + PATIENCE_MS;
 	p->wants_again = true;
 	return true;
@@ -501,6 +511,7 @@ void again_end(struct pending *p)
 	if (!a)
 		return;
 	narrow_end(p);
+	barriers_forget_writes(a->last_step);
 	list_remove(&a->link);
 	for (uint32_t i = 0; i < a->argc; i++)
 		disown(a, i);

@@ -32,6 +32,37 @@ bool barriers_have_passed(uint64_t since_us)
 	return since_us < proxy.gossip->barrier_us;
 }
 
+struct barrier_writes {
+	struct write_position position;
+	uint64_t backlogs[];
+};
+
+struct barrier_writes *barriers_mark_writes(void)
+{
+	if (!proxy.has_primary || cluster_mode(&proxy.settings).has_one_role)
+		return NULL;
+	struct barrier_writes *w = mem_alloc(sizeof(*w) + proxy.shard_count * sizeof(uint64_t));
+	for (unsigned i = 0; i < proxy.shard_count; i++)
+		w->backlogs[i] = atomic_load(&proxy.shards[i].page->replica.committed_own);
+	w->position =
+		(struct write_position){ .backlogs = w->backlogs, .shards = proxy.shard_count };
+	proxypage_add_peer_waits(proxy.page, 1);
+	peer_wait_ring_gossip();
+	return w;
+}
+
+bool barriers_peers_have(const struct barrier_writes *w)
+{
+	return gossippage_is_acked(proxy.gossip, &w->position);
+}
+
+void barriers_forget_writes(struct barrier_writes *w)
+{
+	if (w)
+		proxypage_add_peer_waits(proxy.page, -1);
+	mem_free(w);
+}
+
 void barriers_on_definition(struct pending *p, void *arg)
 {
 	(void)arg;

@@ -13,6 +13,14 @@
 void barriers_want(uint64_t since_us);
 bool barriers_have_passed(uint64_t since_us);
 
+/* This node's writes up to now, while a request waits for the connected peers to have them. */
+struct barrier_writes;
+/* Returns NULL unless there are several primaries. */
+struct barrier_writes *barriers_mark_writes(void);
+bool barriers_peers_have(const struct barrier_writes *w);
+/* `w` may be NULL. */
+void barriers_forget_writes(struct barrier_writes *w);
+
 /* For a command with TRAIT_DEFINES, before it is sent: returns true if its reply must be held. */
 bool barriers_concern(const struct command *cmd);
 /* The client has just sent that command. Sets the on_done of its pending, which must be or call

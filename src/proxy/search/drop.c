@@ -1,5 +1,6 @@
 #include "search/drop.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,6 +16,8 @@
 #include "search/requests.h"
 #include "session/loader.h"
 
+#define UNFINISHED "; the index may remain with a part of its keys, so repeat the command"
+
 static bool has_passed_barrier(struct client *c)
 {
 	if (c->barrier.since_us == 0 || c->barrier.command != c->total_commands) {
@@ -25,44 +28,81 @@ static bool has_passed_barrier(struct client *c)
 	return barriers_have_passed(c->barrier.since_us);
 }
 
-static void on_done(struct pending *p, void *arg)
+/* Returns the redirection for an error that ends with "PARTITION of node ID", or NULL. */
+static const char *redirection(const struct pending *p, const char *numbers, bool is_continued)
+{
+	const struct mesh_routes *routes = &redirect_topology()->routes;
+	const unsigned partition = (unsigned)(strtoul(numbers, NULL, 10) % BH_PARTITIONS);
+	const unsigned primary = routes->primary[partition];
+	const char *id = strrchr(numbers, ' ');
+	/* Another node than the worker meant would skip the primaries in between. */
+	if (!id || primary == ROUTE_NONE || routes->node[primary].node_id != strtoul(id, NULL, 10))
+		return NULL;
+	if (primary == 0 && is_continued)
+		return NULL; /* this node lacks its lease */
+	const struct caller caller = redirect_caller(p->client);
+	return footprint_ask(partition, redirect_topology(), &caller);
+}
+
+/* Errors about the command itself have the code ERR or NOPERM, or none, and clients match them. */
+static bool is_interruption(const char *reply)
+{
+	return reply[0] == '-' && isupper((unsigned char)reply[2]) &&
+	       strncmp(reply, "-ERR ", 5) != 0 && strncmp(reply, "-NOPERM ", 8) != 0;
+}
+
+static void end(struct pending *p, bool is_continued)
 {
 	static const char prefix[] = "-" ERR_KEYS_ELSEWHERE;
 	const size_t len = sizeof(prefix) - 1;
-	if (!p->client || p->reply.len <= len || memcmp(p->reply.data, prefix, len) != 0) {
-		barriers_on_definition(p, arg);
-		return;
-	}
 	buf_append(&p->reply, "", 1);
 	p->reply.len--;
-	const unsigned partition =
-		(unsigned)(strtoul(p->reply.data + len, NULL, 10) % BH_PARTITIONS);
-	if (redirect_topology()->routes.primary[partition] == 0)
-		return; /* this node lacked its lease, so TRYAGAIN is right */
-	const struct caller caller = redirect_caller(p->client);
-	buf_clear(&p->reply);
-	resp_write_error(&p->reply, footprint_ask(partition, redirect_topology(), &caller));
+	if (!p->client || !is_interruption(p->reply.data)) {
+		barriers_on_definition(p, NULL);
+		return;
+	}
+	const char *ask = strncmp(p->reply.data, prefix, len) == 0
+				  ? redirection(p, p->reply.data + len, is_continued)
+				  : NULL;
+	p->reply.len = ask ? 0 : p->reply.len - 2;
+	if (ask)
+		resp_write_error(&p->reply, ask);
+	else
+		buf_append_str(&p->reply, UNFINISHED "\r\n");
+}
+
+static void on_first_done(struct pending *p, void *unused)
+{
+	(void)unused;
+	end(p, false);
+}
+
+static void on_continued_done(struct pending *p, void *unused)
+{
+	(void)unused;
+	end(p, true);
 }
 
 enum dispatch_result drop_route(struct client *c, const struct command *cmd, uint32_t argc,
 				const struct arg *argv)
 {
+	const bool is_continued =
+		c->asked_command != 0 && c->asked_command == c->total_commands && argc <= 3;
 	if (proxy.has_primary && c->user != &loader_user &&
 	    proxy.shards[0].page->search.index_count > 0 && !has_passed_barrier(c)) {
 		if (proxy.mono_ms > c->barrier.since_us / 1000 + searches_patience_ms()) {
-			client_error(c, ERR_BEHIND_PRIMARY);
+			client_error(c, is_continued ? ERR_BEHIND_PRIMARY UNFINISHED
+						     : ERR_BEHIND_PRIMARY);
 			return DISPATCH_DONE;
 		}
 		c->waits_for = WAIT_FOR_BARRIER;
 		return DISPATCH_PARK;
 	}
-	const bool is_continued =
-		c->asked_command != 0 && c->asked_command == c->total_commands && argc <= 3;
 	const struct arg name = { (const uint8_t *)DROP_INDEX_CONTINUED,
 				  sizeof(DROP_INDEX_CONTINUED) - 1 };
 	const struct arg continued[] = { name, argv[1], argv[argc - 1] };
 	const enum dispatch_result result = route(c, cmd, argc, is_continued ? continued : argv);
 	if (result == DISPATCH_DONE)
-		barriers_watch_reply(c, cmd, on_done);
+		barriers_watch_reply(c, cmd, is_continued ? on_continued_done : on_first_done);
 	return result;
 }

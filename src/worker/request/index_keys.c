@@ -5,6 +5,13 @@
  * their primary. The command visits the primaries in the order of their ids, and the last node
  * drops the index (ADR 133). No node remembers the command, so an abandoned one affects no later
  * one.
+ *
+ *   CHECKING ──> DELETING   all keys are this node's
+ *       └──> SHARED ──> ASK ──> CONTINUED ──> ASK ──> CONTINUED …
+ *
+ * So a client that does not follow redirections deletes nothing. The last step on each node deletes
+ * nothing either, and the proxy sends it when the peers have the deletions. Otherwise the drop
+ * could outlive them in a failover.
  */
 #include "request/index_keys.h"
 
@@ -27,10 +34,12 @@ static struct reign {
 	uint64_t term, stamp;
 } reigns[BH_PARTITIONS];
 
+enum stage { DELETING, CONTINUED, CHECKING, SHARED };
+
 struct deletion {
 	struct changes_census census;
 	struct buf *unlink; /* struct arg: the command for the keys found so far */
-	bool is_continued;  /* another primary has redirected the command */
+	uint64_t stage;
 	uint64_t elsewhere; /* a partition of the next primary that has keys */
 };
 
@@ -72,7 +81,7 @@ static uint32_t primary_id(uint64_t partition)
 
 static bool is_passed(const struct deletion *d, uint64_t partition)
 {
-	return d->is_continued && primary_id(partition) < ownership_routes()->node[0].node_id;
+	return d->stage == CONTINUED && primary_id(partition) < ownership_routes()->node[0].node_id;
 }
 
 static void note_reigns(const struct exec *x)
@@ -104,10 +113,13 @@ static void on_key(struct arg name, uint64_t stamp, void *deletion)
 {
 	struct deletion *d = deletion;
 	const unsigned partition = key_partition(name.ptr, name.len);
-	if (ownership_may_write(partition)) {
+	const bool is_own = ownership_may_write(partition);
+	if (is_own && d->stage < CHECKING) {
 		buf_append(d->unlink, &name, sizeof(name));
 		return;
 	}
+	if (!is_own && d->stage == CHECKING)
+		d->stage = SHARED;
 	if (is_newer(d, partition, stamp))
 		return;
 	if (d->elsewhere == NO_PARTITION ||
@@ -140,7 +152,7 @@ static void suspend(struct exec *x, const struct deletion *d)
 	resp_write_int(x->reply, (int64_t)d->census.cursor);
 	resp_write_int(x->reply, (int64_t)d->census.definition.head.lineage);
 	resp_write_int(x->reply, (int64_t)d->elsewhere);
-	resp_write_int(x->reply, d->is_continued);
+	resp_write_int(x->reply, (int64_t)d->stage);
 }
 
 static bool take_number(struct arg *state, uint64_t *ret)
@@ -158,15 +170,16 @@ static bool take_number(struct arg *state, uint64_t *ret)
 static bool resume(struct exec *x, struct deletion *d)
 {
 	struct arg state = x->argv[0];
-	uint64_t cursor, lineage, elsewhere, is_continued;
+	uint64_t cursor, lineage, elsewhere;
 	if (!take_number(&state, &cursor) || !take_number(&state, &lineage) ||
-	    !take_number(&state, &elsewhere) || elsewhere > NO_PARTITION) {
-		d->is_continued = word_equals(x->argv[0], word_of(DROP_INDEX_CONTINUED));
+	    !take_number(&state, &elsewhere) || elsewhere > NO_PARTITION ||
+	    !take_number(&state, &d->stage)) {
+		if (word_equals(x->argv[0], word_of(DROP_INDEX_CONTINUED)))
+			d->stage = CONTINUED;
 		return true;
 	}
 	d->census.cursor = cursor;
 	d->elsewhere = elsewhere;
-	d->is_continued = take_number(&state, &is_continued) && is_continued != 0;
 	if (lineage == d->census.definition.head.lineage)
 		return true;
 	exec_error(x, "ERR the index was replaced while its keys were being deleted");
@@ -177,7 +190,8 @@ bool index_keys_delete(struct exec *x, const struct catalog_entry *index, struct
 {
 	static struct scratch_buf memory;
 	const bool is_in_multi = x->waiting == NULL;
-	const char *refusal = ownership_may_write_all() ? NULL : why_not_redirected(x, index);
+	const bool is_alone = ownership_may_write_all();
+	const char *refusal = is_alone ? NULL : why_not_redirected(x, index);
 	if (refusal != NULL) {
 		exec_error(x, refusal);
 		return false;
@@ -188,22 +202,30 @@ bool index_keys_delete(struct exec *x, const struct catalog_entry *index, struct
 					  .on_key = on_key,
 					  .arg = &d },
 			      .unlink = scratch_buffer(&memory),
+			      .stage = is_alone ? DELETING : CHECKING,
 			      .elsewhere = NO_PARTITION };
 	struct changes_census *c = &d.census;
 	if (!resume(x, &d))
 		return false;
-	if (!ownership_may_write_all())
+	if (!is_alone)
 		note_reigns(x);
+	const bool is_last_step = is_alone || c->cursor >= CURSOR_END;
 	do {
 		for (c->work = STEP_WORK; c->work > 0 && c->cursor < CURSOR_END;) {
 			if (!delete_on_next_shard(x, &d))
 				return false;
 		}
 	} while (is_in_multi && c->cursor < CURSOR_END);
-	if (c->cursor < CURSOR_END)
+	if (c->cursor >= CURSOR_END && d.stage == CHECKING) {
+		c->cursor = 0;
+		d.stage = DELETING;
+		d.elsewhere = NO_PARTITION;
+	}
+	if (c->cursor < CURSOR_END || !is_last_step)
 		suspend(x, &d);
 	else if (d.elsewhere != NO_PARTITION)
-		exec_errorf(x, ERR_KEYS_ELSEWHERE "%u", (unsigned)d.elsewhere);
+		exec_errorf(x, ERR_KEYS_ELSEWHERE "%u of node %u", (unsigned)d.elsewhere,
+			    primary_id(d.elsewhere));
 	else
 		return true;
 	return false;
