@@ -13,10 +13,12 @@
  * Every step may be cut short by another kill and is repeated by the next successor.
  */
 #include <string.h>
+#include <sysexits.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
@@ -160,13 +162,23 @@ static bool is_part_of_split_write(const struct request_head *head)
 	       (command_table[head->command].flags & (CMD_WRITE | CMD_ADMIN)) == CMD_WRITE;
 }
 
-/* Returns true if the part stays at the front of its ring, and false if it is given up. */
-static bool runs_part_again(const struct worker *w, const struct request_head *head)
+/* Returns true if the part stays at the front of its ring, and false if it is given up. A shard
+ * with data would then show half a write, so it is held unless the operator allows that. */
+static bool runs_part_again(struct worker *w, const struct request_head *head)
 {
 	const char *name = command_table[head->command].name;
 	if (w->page->fatal_deaths < PART_DEATHS_MAX) {
 		log_info("the interrupted part of a cross-shard %s runs again", name);
 		return true;
+	}
+	const bool has_lost_keys = w->go.mode == START_COLD && !w->log;
+	if (!has_lost_keys && w->settings.recover != RECOVERY_TRUNCATE) {
+		w->page->fatal_deaths = 0; /* a restart by the operator tries again */
+		fatal(EX_CONFIG,
+		      "the part of shard %u in a cross-shard %s has ended %d workers; "
+		      "bulkheadctl restart worker %u tries it again, and a start with "
+		      "--recover=truncate may give it up",
+		      w->index, name, PART_DEATHS_MAX, w->index);
 	}
 	log_error("the part of shard %u in a cross-shard %s is LOST, because it has ended %d "
 		  "workers; the other shards keep their parts",

@@ -158,20 +158,19 @@ def crashing_at(node, shard, function):
         yield
 
 
-def test_health_reports_the_part_that_is_lost_after_two_crashes(make_cluster, tmp_path):
+def crash_twice_in_a_part(make_cluster, tmp_path, **settings):
+    """Returns the node, the keys of an MSET whose part has crashed two workers of shard 1, and its error."""
     state = tmp_path / "disk"
     state.write_text("g")
     environment = {"LD_PRELOAD": str(harness.TOOLS / "stalled_disk.so"), "BULKHEAD_DISK_STATE": str(state),
                    "BULKHEAD_FAULTY_DIR": str(tmp_path)}
-    node = make_cluster(shards=2, appendonly="yes", appendfsync="always", shard_timeout_ms=0, environment=environment, **OPTIONS)
-    node.expect_errors(*CRASH, "WAL of shard", "is LOST")
+    node = make_cluster(shards=2, appendonly="yes", appendfsync="always", shard_timeout_ms=0, environment=environment,
+                        **OPTIONS, **settings)
+    node.expect_errors(*CRASH, "WAL of shard", "has ended 2 workers", "is held", "exit 78")
     near, (far, unsynced) = node.keys_on(0, 1)[0], node.keys_on(1, 2)
 
     def written_files():
         return sum(b"an unsynced value" in path.read_bytes() for path in node.directory.glob("**/shard-1/*.log"))
-
-    def losses():
-        return [str(c) for c in node.status()["conditions"] if c["condition"] == "data_lost"]
     with connection(node.port) as link, connection(node.port) as other, contextlib.ExitStack() as second_crash:
         with stalled_syncs(node):  # so the first successor waits before it runs the part
             other.send_command("SET", unsynced, "an unsynced value")
@@ -180,12 +179,37 @@ def test_health_reports_the_part_that_is_lost_after_two_crashes(make_cluster, tm
                 link.send_command("MSET", near, 1, far, 1)
             await_event("the successor copies it to a new file", lambda: written_files() == 2)
             second_crash.enter_context(crashing_at(node, 1, "run_mset"))
-        with pytest.raises(redis.ResponseError, match="crashed twice"):
+        with pytest.raises(redis.ResponseError) as error:
             link.read_response()
-    assert "lost its part of a cross-shard write" in await_event("health reports it", losses)[0]
-    assert call(node, "MGET", near, far) == ["1", None]
+    return node, (near, far), str(error.value)
+
+
+def losses(node):
+    return [str(c) for c in node.status()["conditions"] if c["condition"] == "data_lost"]
+
+
+@pytest.mark.parametrize("remedy", ["restart the worker", "restart the server"])
+def test_two_crashes_leave_no_half_of_a_split_write(make_cluster, tmp_path, remedy):
+    node, keys, error = crash_twice_in_a_part(make_cluster, tmp_path)
+    assert "may still take effect" in error
+    await_event("the shard is held", lambda: node.slot("worker", 1)["state"] == "held")
+    assert "restart worker 1" in str(node.status()["conditions"]) and "WORKERLOST" in call(node, "MGET", *keys)
+    if remedy == "restart the worker":
+        node.ctl("restart", "worker", "1")
+    else:
+        node.stop()
+        node.start_again()
+    await_event("the write is whole", lambda: call(node, "MGET", *keys) == ["1", "1"])
+    assert losses(node) == []
+
+
+def test_health_reports_the_part_that_recover_truncate_gives_up(make_cluster, tmp_path):
+    node, keys, error = crash_twice_in_a_part(make_cluster, tmp_path, recover="truncate")
+    assert "crashed twice" in error
+    assert "lost its part of a cross-shard write" in await_event("health reports it", lambda: losses(node))[0]
+    assert call(node, "MGET", *keys) == ["1", None]
     node.ctl("crash", "clear")
-    assert losses() == []
+    assert losses(node) == []
 
 
 def test_a_successor_does_not_wait_for_the_core_dump(make_cluster):

@@ -193,13 +193,16 @@ def test_who_waits_goes_down_as_well(make_node):
     assert node.is_whole() and node.client.get(node.here[1]) == "behind it"
 
 
-def test_parts_that_end_workers_at_a_step_do_not_keep_the_node_down(make_node, fault_programs):
+def test_only_the_operator_gives_up_parts_that_end_workers_at_a_step(make_node, fault_programs):
     node = make_node(programs=fault_programs, environment={"BULKHEAD_FAULT": "escrow.redo:1:kill"})
-    node.cluster.expect_errors(r"is LOST: workers died repeatedly")
+    node.cluster.expect_errors(r"workers died repeatedly", r"cannot start")
     node.owe()
     node.send(["MSET", node.here[0], "3", node.there[0], "3"])
     await_event("shard 0 has run its half", lambda: node.client.get(node.here[0]) == "3")
     node.lose_power()
+    node.cluster.launch()
+    assert node.cluster.process.wait(60) == os.EX_CONFIG and "is LOST" not in node.cluster.log()
+    node.cluster.settings["recover"] = "truncate"
     node.start_again()
     assert node.cluster.log().count("is LOST: workers died") >= 2
 

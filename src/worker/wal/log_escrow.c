@@ -62,12 +62,15 @@ static bool may_try(struct worker_log *log, uint64_t key)
 	return false;
 }
 
-/* What cannot be run would have been answered an error. That is no reason to keep a node down. */
+/* What cannot be run would have been answered an error. That is no reason to keep a node down. But
+ * only the operator gives up a part that ends workers, as in successor.c. */
 static void redo_part(struct worker_log *log, const struct escrow_part *part, const void *commands)
 {
 	struct shard *sh = &log->w->shard;
 	const char *why = "workers died repeatedly while replaying it";
 	bool tries = may_try(log, part->key);
+	if (!tries && log->w->settings.recover != RECOVERY_TRUNCATE)
+		refuse(log->w, why);
 	tx_begin(sh);
 	if (tries) {
 		FAULT_POINT("escrow.redo");
