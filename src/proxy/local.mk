@@ -120,6 +120,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/multi/transaction.c \
 	src/proxy/multi/transaction.h \
 	src/proxy/multi/transaction_lead.c \
+	src/proxy/multi/transaction_place.c \
 	src/proxy/multi/transaction_reply.c \
 	src/proxy/multi/transaction_search.c \
 	src/proxy/persist/export.c \

@@ -23,6 +23,7 @@
 #include "exit_pipe.h"
 #include "memory/room.h"
 #include "request/link_set.h"
+#include "request/placed.h"
 #include "request/script.h"
 #include "request/search_host.h"
 #include "reshard.h"
@@ -122,67 +123,17 @@ static void take_bell(struct worker *w, struct control_message *msg)
 	msg->fd = -1; /* kept */
 }
 
-static enum evict_policy policy_of(int setting)
-{
-	switch ((enum settings_maxmemory_policy)setting) {
-	case POLICY_VOLATILE_LRU:
-		return EVICT_VOLATILE_LRU;
-	case POLICY_VOLATILE_LFU:
-		return EVICT_VOLATILE_LFU;
-	case POLICY_VOLATILE_RANDOM:
-		return EVICT_VOLATILE_RANDOM;
-	case POLICY_VOLATILE_TTL:
-		return EVICT_VOLATILE_TTL;
-	case POLICY_ALLKEYS_LRU:
-		return EVICT_ALLKEYS_LRU;
-	case POLICY_ALLKEYS_LFU:
-		return EVICT_ALLKEYS_LFU;
-	case POLICY_ALLKEYS_RANDOM:
-		return EVICT_ALLKEYS_RANDOM;
-	case POLICY_VOLATILE_LRM:
-		return EVICT_VOLATILE_LRM;
-	case POLICY_ALLKEYS_LRM:
-		return EVICT_ALLKEYS_LRM;
-	case POLICY_NOEVICTION:
-		break;
-	}
-	return EVICT_NONE;
-}
-
-static struct encoding_limits limits_of(const struct settings *s)
-{
-	return (struct encoding_limits){
-		.hash_listpack_entries = (uint32_t)s->hash_max_listpack_entries,
-		.hash_listpack_value = (uint32_t)s->hash_max_listpack_value,
-		.set_intset_entries = (uint32_t)s->set_max_intset_entries,
-		.set_listpack_entries = (uint32_t)s->set_max_listpack_entries,
-		.set_listpack_value = (uint32_t)s->set_max_listpack_value,
-		.zset_listpack_entries = (uint32_t)s->zset_max_listpack_entries,
-		.zset_listpack_value = (uint32_t)s->zset_max_listpack_value,
-		.list_listpack_size = (int32_t)s->list_max_listpack_size,
-		.stream_node_bytes = (uint32_t)s->stream_node_max_bytes,
-		.stream_node_entries = (uint32_t)s->stream_node_max_entries,
-		.hll_sparse_bytes = (uint32_t)s->hll_sparse_max_bytes,
-		.stream_idmp_duration_s = (uint32_t)s->stream_idmp_duration,
-		.stream_idmp_max_size = (uint32_t)s->stream_idmp_maxsize,
-	};
-}
-
 void worker_apply_settings(struct worker *w)
 {
 	const struct settings *s = &w->settings;
 	struct shard *sh = &w->shard;
 	w->shards = (unsigned)s->shards;
-	sh->string_bytes_max = s->proto_max_bulk_len;
 	sh->databases = (unsigned)s->databases;
-	sh->limits = limits_of(s);
+	placed_use_own_settings(w);
 	/* No channel: nothing is to be done. */
 	sh->notify = s->notify_keyspace_events & NOTIFY_CHANNELS ? s->notify_keyspace_events : 0;
-	sh->policy = policy_of(s->maxmemory_policy);
 	sh->node_maxmemory = s->maxmemory;
 	sh->maxmemory_samples = (unsigned)s->maxmemory_samples;
-	sh->lfu_log_factor = (unsigned)s->lfu_log_factor;
-	sh->lfu_decay_minutes = (unsigned)s->lfu_decay_time;
 	w->usage.is_current = false;
 	script_host_apply_settings(w);
 	log_apply_settings(w);

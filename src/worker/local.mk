@@ -99,6 +99,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/messages.h \
 	src/worker/request/ownership.c \
 	src/worker/request/ownership.h \
+	src/worker/request/placed.c \
+	src/worker/request/placed.h \
 	src/worker/request/publish.c \
 	src/worker/request/publish.h \
 	src/worker/request/reply.c \

@@ -44,6 +44,7 @@
 #include "request/link_set.h"
 #include "request/loop.h"
 #include "request/ownership.h"
+#include "request/placed.h"
 #include "request/script.h"
 #include "reshard.h"
 #include "scheduling.h"
@@ -216,6 +217,7 @@ int main(int argc, char **argv, char **envp)
 	buf_init(&w.reply);
 	request_body_init(&w.body);
 	script_host_start(&w);
+	placed_install(&w);
 	receive_everything(&w);
 	w.started_us = clock_mono_ns() / 1000;
 	digest_set_progress(beat, &w);

@@ -376,6 +376,89 @@ def test_a_command_between_reads_and_writes_comes_before_the_writes(server):
     assert got[:3] + got[4:5] == [None, b"x", None, "OK"] and b"db0" not in got[3] and b"db0:keys=1," in got[5]
 
 
+def figures(text):
+    return dict(line.split(":", 1) for line in text.decode().removeprefix("txt:").split("\r\n") if ":" in line)
+
+
+# A subscription runs before the key commands, and so does all that precedes it.
+LAST = pytest.mark.parametrize("last", [("PING",), ("SUBSCRIBE", "x")], ids=["late", "early"])
+KEYS = pytest.mark.parametrize("keys", [(A, B, C, D), ("{t}a", "{t}b", "{t}c", "{t}d")], ids=["spread", "tagged"])
+
+
+@LAST
+@KEYS
+def test_info_between_writes_shows_only_the_earlier_ones(server, keys, last):
+    a, b, c, d = keys
+    wire = server.wire()
+    wire("CONFIG", "RESETSTAT")
+    whole = wire("INFO", "all")
+    got = transaction(wire, ("SET", a, 1), ("RPUSH", b, 1), ("LLEN", c), ("INFO", "all"), ("SET", c, 1, "EX", 1000), ("LLEN", b),
+                      ("INFO", "keyspace", "stats"), ("RPUSH", d, 1), ("INFO", "clients"), ("DEL", a, b, c, d), last)
+    assert got[:3] + got[4:6] + got[7:10:2] == ["OK", 1, 0, "OK", 1, 1, 4]
+    first, second = figures(got[3]), figures(got[6])
+    assert first["db0"].startswith("keys=2,expires=0,") and second["db0"].startswith("keys=3,expires=1,")
+    assert [first[f"cmdstat_{name}"].split(",")[0] for name in ("set", "rpush", "llen")] == ["calls=1"] * 3
+    assert "cmdstat_del" not in first and "db0" not in figures(got[8])
+    assert [(info["keyspace_hits"], info["keyspace_misses"]) for info in (first, second)] == [("0", "1"), ("1", "1")]
+    assert int(first["rdb_changes_since_last_save"]) == int(figures(whole)["rdb_changes_since_last_save"]) + 2
+    assert set(figures(whole)) <= set(first) and got[3].count(b"\r\n\r\n# ") == whole.count(b"\r\n\r\n# ")
+
+
+@LAST
+@KEYS
+def test_a_setting_applies_from_its_place_on(server, keys, last):
+    wire, other, name = server.wire(), server.wire(), "set-max-intset-entries"
+    limit = wire("CONFIG", "GET", name)[1]
+    a, b, c, d = keys
+    try:
+        got = transaction(wire, ("CONFIG", "SET", name, 2), ("SADD", a, 1, 2), ("CONFIG", "SET", name, 1), ("SADD", b, 1, 2),
+                          ("CONFIG", "SET", name, "junk"), ("SADD", c, 1, 2), ("CONFIG", "GET", name),
+                          ("CONFIG", "SET", name, 3), ("SADD", d, 1, 2, 3), ("CONFIG", "SET", name, 0), last)
+        assert isinstance(got.pop(4), ReplyError) and got[:-1] == ["OK", 2, "OK", 2, 2, [name.encode(), b"1"], "OK", 3, "OK"]
+        assert [other("OBJECT", "ENCODING", key) == b"intset" for key in keys] == [True, False, False, True]
+    finally:
+        other("CONFIG", "SET", name, limit)
+
+
+def test_a_setting_without_permission_applies_to_nothing(server):
+    admin, wire = server.wire(), server.wire()
+    admin("ACL", "SETUSER", "plain", "reset", "on", "nopass", "+@all", "-config", "~*")
+    try:
+        got = transaction(wire, ("SET", A, 1), ("AUTH", "plain", "x"), ("CONFIG", "SET", "set-max-intset-entries", 0), ("SADD", C, 1))
+        assert str(got[2]).startswith("NOPERM") and admin("OBJECT", "ENCODING", C) == b"intset"
+    finally:
+        admin("ACL", "DELUSER", "plain")
+
+
+def test_a_setting_of_an_aborted_transaction_does_not_last(big_node):
+    wire = big_node.wire()
+    wire("DEBUG", "UNDO-BYTES", 100_000)
+    try:
+        error = transaction(wire, ("MSET", A, 1, B, 1, C, 1, D, 1), ("CONFIG", "SET", "set-max-intset-entries", 0),
+                            *(("SET", f"{{{A}}}{i}", i) for i in range(20_000)))
+    finally:
+        wire("DEBUG", "UNDO-BYTES", 0)
+    assert isinstance(error, ReplyError)
+    assert [(wire("SADD", key, 1), wire("OBJECT", "ENCODING", key)) for key in (A, B, C, D)] == [(1, b"intset")] * 4
+
+
+def test_the_eviction_policy_changes_at_its_place(server):
+    wire = server.wire()
+    policy = wire("CONFIG", "GET", "maxmemory-policy")[1]
+    got = transaction(wire, ("SET", A, 1), ("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu"), ("RPUSH", B, 1), ("OBJECT", "FREQ", B),
+                      ("CONFIG", "SET", "maxmemory-policy", policy), ("OBJECT", "FREQ", B))
+    assert got[:5] == ["OK", "OK", 1, 5, "OK"] and isinstance(got[5], ReplyError)
+
+
+@LAST
+def test_resetstat_between_writes_erases_only_the_earlier_ones(server, last):
+    got = transaction(server.wire(), *(("SET", key, 1) for key in (A, B, C, D)), ("CONFIG", "RESETSTAT"), ("INFO", "keyspace"),
+                      *(("APPEND", key, 1) for key in (A, B, C, D)), ("DEL", A), last)
+    assert got[:5] + got[6:11] == ["OK"] * 5 + [2] * 4 + [1] and figures(got[5])["db0"].startswith("keys=4,")
+    stats = figures(server.wire()("INFO", "commandstats"))
+    assert "cmdstat_set" not in stats and stats["cmdstat_append"].startswith("calls=4,")
+
+
 def test_the_protocol_changes_at_its_place(server):
     wire = server.wire()
     for words in ("MULTI",), ("GET", A), ("HGETALL", B), ("HELLO", 3), ("GET", A), ("HGETALL", B), ("EXEC",), ("ECHO", "end"):

@@ -9,6 +9,7 @@
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "control/relay.h"
+#include "multi/transaction.h"
 #include "proxy.h"
 #include "reply/reply.h"
 #include "routing/route.h"
@@ -108,12 +109,14 @@ void proxy_config_resetstat(struct client *c, uint32_t argc, const struct arg *a
 	const struct command *cmd = &command_table[COMMAND_shard_resetstat];
 	(void)argc;
 	(void)argv;
-	if (route(c, cmd, 1, &name) == DISPATCH_PARK) {
-		client_park(c);
-		return;
+	if (!transaction_runs_placed(c)) {
+		if (route(c, cmd, 1, &name) == DISPATCH_PARK) {
+			client_park(c);
+			return;
+		}
+		if (!c->last || c->last->command != cmd->id)
+			return;            /* refused */
+		c->last->is_silent = true; /* the reply is the one that comes behind it */
 	}
-	if (!c->last || c->last->command != cmd->id)
-		return;            /* refused */
-	c->last->is_silent = true; /* the reply is the one that comes behind it */
 	relay_ask(c, RELAY_STATS_RESET, NULL, 0, reset_done);
 }

@@ -13,6 +13,7 @@ struct queued {
 	uint16_t db;
 	uint8_t shard; /* the one that runs it, NO_SHARD: that of its keys, or REFUSED */
 	uint8_t mode; /* that of the connection at its place; 0: the one when the request is sent */
+	bool is_placed; /* a proxy command for which the shards run and answer a command too */
 	uint32_t argc;
 	uint64_t bytes; /* of all of it */
 };
@@ -62,12 +63,16 @@ struct transaction {
 	bool has_set_up;   /* one of them has an effect, so EXEC cannot fail as a whole */
 	refusal_fn refuse; /* set if a command may change the rights for the later ones */
 	struct transaction_searches searches;
+	/* transaction_place.c */
+	struct settings *settings;       /* before EXEC; NULL unless a CONFIG SET is placed */
+	size_t counted_from, counted_to; /* in the queue: no CONFIG RESETSTAT up to the cut */
 	/* transaction_reply.c */
 	struct pending *answer; /* the reply of EXEC, which grows; else NULL */
 	struct buf of_shards;   /* elements, up to `used` in the answer */
 	size_t used;
-	struct buf gaps; /* size_t: where the replies of key commands before the cut belong */
-	size_t at;       /* in the queue: the next command */
+	struct buf gaps;  /* struct gap: where the replies of commands before the cut belong */
+	bool runs_placed; /* the shards do their part of the running command */
+	size_t at;        /* in the queue: the next command */
 };
 
 struct transaction_item {
@@ -106,6 +111,15 @@ enum dispatch_result transaction_send(struct client *c, const struct transaction
 bool transaction_lead_plan(struct client *c, struct transaction *t, refusal_fn refuse);
 /* Sends the key commands of c->answering, or parks c. Their reply arrives in of_shards. */
 void transaction_lead_send(struct client *c);
+
+/* ---- transaction_place.c ---- */
+
+/* Decides which proxy commands are placed, once the cut is known. The first key command begins at
+ * `first_key`, and the last one ends at `last_key`. */
+void transaction_places_plan(struct transaction *t, size_t first_key, size_t last_key);
+void transaction_places_free(struct transaction *t);
+/* Appends INFO's reply `own`, with the figures about keys and their commands from `placed`. */
+void transaction_merge_info(struct buf *out, struct arg own, struct arg placed);
 
 /* ---- transaction_search.c ---- */
 

@@ -2,7 +2,7 @@
  *
  * Commands of keys go to their shard as one request (command/transaction.h). With keys on several,
  * a home gets all of them and has the others do their part. Those that a proxy runs (PING, SELECT,
- * CLIENT …) stay here: transaction_reply.c, transaction_lead.c.
+ * CLIENT …) stay here: transaction_reply.c, transaction_lead.c, transaction_place.c.
  */
 #include "multi/transaction-local.h"
 
@@ -33,6 +33,7 @@
 enum {
 	KEYS_ON_STACK = 16,
 	QUEUE_ARGS_MAX = REQUEST_ARGC_MAX - TRANSACTION_ARGS,
+	SETTINGS_SEND_BYTES = 64 << 10, /* the text of all settings, and its copies */
 	WATCHED_MAX = 1 << 20,
 	GROUPED_KEYS_MAX = 32, /* of a WATCH: its coordinator compares each with the others */
 };
@@ -52,6 +53,7 @@ void transaction_free(struct transaction *t)
 	buf_free(&t->queue);
 	buf_free(&t->of_shards);
 	buf_free(&t->gaps);
+	transaction_places_free(t);
 	if (t->searches.all.len > 0)
 		transaction_searches_free(t);
 	if (t->answer)
@@ -205,7 +207,9 @@ static unsigned place(struct transaction *t, const struct command *cmd, uint64_t
 
 static uint32_t args_to_send(const struct command *cmd, uint32_t argc)
 {
-	return cmd->traits & TRAIT_SEARCHES ? SEARCH_PLACE_ARGC : argc;
+	if (cmd->traits & TRAIT_SEARCHES)
+		return SEARCH_PLACE_ARGC;
+	return cmd->where == RUN_PROXY ? argc + 2 : argc; /* it may be placed */
 }
 
 static void append(struct transaction *t, const struct command *cmd, unsigned shard, uint32_t argc,
@@ -296,6 +300,7 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 		bytes += argv[i].len;
 	bytes = (bytes + 7) & ~7ull;
 	t->send_bytes += send_bytes_of(argc, argv);
+	t->send_bytes += cmd->id == COMMAND_config_set ? SETTINGS_SEND_BYTES : 0;
 	const char *text = refusal(t, cmd, argc);
 	unsigned home = NO_SHARD;
 	uint64_t shards = cmd->where == RUN_PROXY ? 0 : shards_of(cmd, argc, argv, &home);
@@ -612,6 +617,7 @@ struct request {
 	uint32_t count; /* commands */
 	uint8_t mode;
 	struct buf table;
+	struct buf texts; /* struct buf: of settings */
 };
 
 static void request_init(struct request *r, const struct client *c, uint32_t args)
@@ -625,6 +631,9 @@ static void request_free(struct request *r)
 {
 	mem_free(r->argv);
 	buf_free(&r->table);
+	for (size_t at = 0; at < r->texts.len; at += sizeof(struct buf))
+		buf_free((struct buf *)(void *)(r->texts.data + at));
+	buf_free(&r->texts);
 }
 
 static void request_add(struct request *r, const struct transaction_item *it)
@@ -654,6 +663,81 @@ static void request_add_place(struct request *r, const struct transaction_item *
 	request_add(r, &(struct transaction_item){ .q = q, .argv = argv });
 }
 
+static void request_add_internal(struct request *r, enum command_id id, uint32_t argc,
+				 const struct arg *argv)
+{
+	const struct queued q = { .command = id, .shard = NO_SHARD, .argc = argc };
+	request_add(r, &(struct transaction_item){ .q = q, .argv = argv });
+}
+
+static void request_add_settings(struct request *r, const struct settings *s)
+{
+	struct buf text = { 0 };
+	settings_encode(s, SETTING_ROLE_WORKER, &text);
+	buf_append(&r->texts, &text, sizeof(text));
+	const struct arg argv[] = { { (const uint8_t *)"config", 6 },
+				    { (const uint8_t *)text.data, (uint32_t)text.len } };
+	request_add_internal(r, COMMAND_shard_settings, 2, argv);
+}
+
+static void apply_config_set(struct settings *s, const struct transaction_item *it)
+{
+	char error[SETTINGS_REASON_MAX]; /* the command itself will answer it */
+	const uint32_t count = it->q.argc - 2;
+	struct settings_text *pairs = mem_alloc(count * sizeof(*pairs));
+	for (uint32_t i = 0; i < count; i++)
+		pairs[i] = (struct settings_text){ (const char *)it->argv[i + 2].ptr,
+						   it->argv[i + 2].len };
+	(void)settings_config_set(s, pairs, count, error);
+	mem_free(pairs);
+}
+
+/* Adds one command for the placed one that begins at `at`. Returns the shards that it needs. */
+static uint64_t request_add_placed(struct request *r, const struct transaction *t,
+				   const struct transaction_item *it, size_t at,
+				   const struct settings *s)
+{
+	const struct arg keyspace[] = { it->argv[0], { (const uint8_t *)"keyspace", 8 } };
+	if (it->cmd->id == COMMAND_config_set) {
+		request_add_settings(r, s);
+	} else if (it->cmd->id == COMMAND_config_resetstat && it->q.shard != REFUSED) {
+		request_add_internal(r, COMMAND_shard_resetstat, 1, it->argv);
+		return route_all_shards();
+	} else if (at >= t->counted_from && at < t->counted_to) {
+		request_add_internal(r, COMMAND_shard_info, it->q.argc, it->argv);
+	} else { /* the proxies' counters are not those of its place */
+		request_add_internal(r, COMMAND_shard_info, 2, keyspace);
+	}
+	return 0;
+}
+
+/* Returns the shards that the commands need besides those of their keys. */
+static uint64_t request_add_all(struct request *r, const struct transaction *t, unsigned home)
+{
+	struct transaction_item it;
+	struct settings *s = t->settings ? mem_memdup(t->settings, sizeof(*s)) : NULL;
+	uint32_t places = 0;
+	uint64_t shards = 0;
+	for (size_t begin = 0, at = 0; transaction_next(t, &at, &it); begin = at) {
+		const struct queued_search *search = transaction_searches_next(t, it.cmd, &places);
+		/* First the settings at the start, since a CONFIG SET may have run too early. */
+		if (s && r->count == 0 && (search || it.q.is_placed || !transaction_is_ours(&it)))
+			request_add_settings(r, s);
+		if (s && it.cmd->id == COMMAND_config_set && it.q.shard != REFUSED)
+			apply_config_set(s, &it);
+		if (search)
+			request_add_place(r, &it, &search->place, home);
+		else if (it.q.is_placed)
+			shards |= request_add_placed(r, t, &it, begin, s);
+		else if (!transaction_is_ours(&it))
+			request_add(r, &it);
+	}
+	if (s)
+		settings_wipe(s);
+	mem_free(s);
+	return shards;
+}
+
 static void request_end(struct request *r, const struct client *c, const struct transaction *t)
 {
 	struct transaction_head head = {
@@ -674,8 +758,6 @@ enum dispatch_result transaction_send(struct client *c, const struct transaction
 	const struct pending *before = c->last;
 	struct request r;
 	struct transaction_item it;
-	size_t at = 0;
-	uint32_t places = 0;
 	uint64_t shards = t->shards | c->watch.shards;
 	if (shards == 0)
 		shards = 1ull << shards_any();
@@ -683,15 +765,9 @@ enum dispatch_result transaction_send(struct client *c, const struct transaction
 	if (t->home_votes > 0)
 		home = t->home;
 	request_init(&r, c, t->args);
-	while (transaction_next(t, &at, &it)) {
-		const struct queued_search *search = transaction_searches_next(t, it.cmd, &places);
-		if (search)
-			request_add_place(&r, &it, &search->place, home);
-		else if (!transaction_is_ours(&it))
-			request_add(&r, &it);
-	}
+	shards |= request_add_all(&r, t, home);
 	request_end(&r, c, t);
-	for (at = 0; transaction_next(t, &at, &it);)
+	for (size_t at = 0; transaction_next(t, &at, &it);)
 		queued_collect(it.cmd, it.q.argc, it.argv, NULL);
 	enum dispatch_result result =
 		route_transaction(c, flags_of(t), home, shards, r.argc, r.argv);

@@ -46,6 +46,8 @@ enum dispatch_result transaction_exec(struct client *c, const struct arg *name, 
 void transaction_continue(struct client *c, transaction_run_fn run);
 /* Returns true if c's EXEC has yet to send its key commands, and no pause holds them. */
 bool transaction_is_about_to_send(const struct client *c);
+/* Returns true if c runs a command of its EXEC whose part on the shards is in the request. */
+bool transaction_runs_placed(const struct client *c);
 /* Has the client queued a write command? Scripts do not count. */
 bool transaction_has_write(const struct client *c);
 /* What CLIENT PAUSE takes an EXEC for. */

@@ -48,7 +48,7 @@ struct plan {
 	size_t wanted;              /* the least cut that is also right for figures and encodings */
 	size_t first_effect;        /* of a proxy command */
 	size_t last_key, last_read; /* where those key commands end */
-	size_t first_write;
+	size_t first_key, first_write;
 	bool changes_rights;
 	struct buf uses;
 };
@@ -234,6 +234,8 @@ static void find_bounds(struct plan *p, const struct transaction *t)
 	for (size_t begin = 0, at = 0; transaction_next(t, &at, &it); begin = at) {
 		if (transaction_is_ours(&it))
 			continue;
+		if (p->last_key == 0)
+			p->first_key = begin;
 		p->last_key = at;
 		if (it.cmd->flags & (CMD_READONLY | CMD_SCRIPT))
 			p->last_read = at;
@@ -261,9 +263,11 @@ static void find_bounds(struct plan *p, const struct transaction *t)
 
 bool transaction_lead_plan(struct client *c, struct transaction *t, refusal_fn refuse)
 {
-	struct plan p = {
-		.c = c, .most.at = SIZE_MAX, .first_effect = SIZE_MAX, .first_write = SIZE_MAX
-	};
+	struct plan p = { .c = c,
+			  .most.at = SIZE_MAX,
+			  .first_effect = SIZE_MAX,
+			  .first_key = SIZE_MAX,
+			  .first_write = SIZE_MAX };
 	find_bounds(&p, t);
 	if (p.least.at > p.most.at) {
 		const bool has_other = p.most.cmd != p.least.cmd;
@@ -275,6 +279,7 @@ bool transaction_lead_plan(struct client *c, struct transaction *t, refusal_fn r
 	t->is_unsent = t->is_leading = t->cut > 0;
 	t->has_set_up = p.first_effect < t->cut;
 	t->refuse = p.changes_rights ? refuse : NULL;
+	transaction_places_plan(t, p.first_key, p.last_key);
 	return true;
 }
 
@@ -301,7 +306,7 @@ void transaction_lead_send(struct client *c)
 	struct transaction_item it;
 	for (size_t begin = t->at, at = begin; t->refuse && transaction_next(t, &at, &it);
 	     begin = at) {
-		if (!transaction_is_ours(&it))
+		if (!transaction_is_ours(&it) || it.q.is_placed)
 			transaction_judge(c, t, &it, begin, t->refuse);
 	}
 	c->waits_for = 0; /* any shard's list is tried by the cron */

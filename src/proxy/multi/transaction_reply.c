@@ -16,6 +16,13 @@
 #include "reply/pending.h"
 #include "reply/reply.h"
 
+/* In the reply of EXEC: where an element of the shards' reply belongs. */
+struct gap {
+	size_t at;
+	bool is_placed;      /* the element is no reply for the client */
+	uint32_t info_bytes; /* of the proxy's own reply from `at` on, which the element corrects */
+};
+
 /* The shards have committed, so a reply that does not fit cannot abort the transaction. */
 static void add_reply(struct buf *all, const struct buf *one)
 {
@@ -39,14 +46,28 @@ static void run_here(struct client *c, const struct transaction_item *it, transa
 		buf_free(&out);
 }
 
+/* Returns the next element of the shards' reply, or nothing. */
+static struct arg next_element(struct transaction *t)
+{
+	size_t bytes;
+	const char *from = t->of_shards.data + t->used;
+	if (resp_skip(from, t->of_shards.len - t->used, &bytes) != RESP_READ_DONE)
+		return (struct arg){ 0 };
+	t->used += bytes;
+	return (struct arg){ (const uint8_t *)from, (uint32_t)bytes };
+}
+
 /* Moves past the head of the shards' reply. Returns false if that is no array. */
 static bool open_elements(struct transaction *t)
 {
 	struct resp_head head;
 	if (t->used == 0 &&
 	    resp_read_head(t->of_shards.data, t->of_shards.len, &head) == RESP_READ_DONE &&
-	    head.type == '*' && !head.is_nil)
+	    head.type == '*' && !head.is_nil) {
 		t->used = head.bytes;
+		if (t->settings)
+			(void)next_element(t); /* for the settings at the start */
+	}
 	return t->used > 0;
 }
 
@@ -79,12 +100,9 @@ static const struct buf *pass_place(struct transaction *t, const struct transact
 {
 	const struct queued_search *search =
 		transaction_searches_next(t, it->cmd, &t->searches.replied);
-	size_t bytes;
 	if (!search || t->of_shards.len == 0)
 		return NULL;
-	if (resp_skip(t->of_shards.data + t->used, t->of_shards.len - t->used, &bytes) ==
-	    RESP_READ_DONE)
-		t->used += bytes;
+	(void)next_element(t);
 	return search->answer.len > 0 && it->q.shard != REFUSED ? &search->answer : NULL;
 }
 
@@ -107,18 +125,30 @@ static void add_key_reply(struct transaction *t)
 		repeat_refusal(t);
 }
 
+/* `own` is the proxy's reply if the placed command is INFO, and empty otherwise. */
+static void add_placed_reply(struct transaction *t, const void *own, uint32_t bytes)
+{
+	const struct arg placed = open_elements(t) ? next_element(t) : (struct arg){ 0 };
+	if (bytes > 0)
+		transaction_merge_info(&t->answer->reply, (struct arg){ own, bytes }, placed);
+}
+
 /* The shards have answered a request that was sent at the cut. */
 static void fill_gaps(struct transaction *t)
 {
-	const size_t *gaps = (const void *)t->gaps.data;
+	const struct gap *gaps = (const void *)t->gaps.data;
 	struct buf *all = &t->answer->reply, led = *all;
 	size_t from = 0;
 	t->is_leading = false;
 	*all = (struct buf){ 0 };
 	if (open_elements(t) || t->has_set_up) {
-		for (size_t i = 0; i < t->gaps.len / sizeof(*gaps); from = gaps[i++]) {
-			buf_append(all, led.data + from, gaps[i] - from);
-			add_key_reply(t);
+		for (size_t i = 0; i < t->gaps.len / sizeof(*gaps); i++) {
+			buf_append(all, led.data + from, gaps[i].at - from);
+			from = gaps[i].at + gaps[i].info_bytes;
+			if (gaps[i].is_placed)
+				add_placed_reply(t, led.data + gaps[i].at, gaps[i].info_bytes);
+			else
+				add_key_reply(t);
 		}
 		buf_append(all, led.data + from, led.len - from);
 	} else {
@@ -126,6 +156,29 @@ static void fill_gaps(struct transaction *t)
 		t->at = t->queue.len;
 	}
 	buf_free(&led);
+}
+
+static void run_placed(struct client *c, const struct transaction_item *it, transaction_run_fn run)
+{
+	struct transaction *t = c->answering;
+	struct buf *all = &t->answer->reply;
+	struct gap gap = { .at = all->len, .is_placed = true };
+	t->runs_placed = t->is_unsent || open_elements(t);
+	run_here(c, it, run);
+	if (c->flags & CLIENT_CLOSING)
+		return;
+	t->runs_placed = false;
+	if (c->wait == WAIT_PARKED)
+		return;
+	gap.info_bytes = it->cmd->id == COMMAND_info ? (uint32_t)(all->len - gap.at) : 0;
+	if (t->is_unsent) {
+		buf_append(&t->gaps, &gap, sizeof(gap));
+		return;
+	}
+	void *own = mem_memdup(all->data + gap.at, gap.info_bytes);
+	all->len -= gap.info_bytes;
+	add_placed_reply(t, own, gap.info_bytes);
+	mem_free(own);
 }
 
 /* `at` is its place in the queue. */
@@ -137,11 +190,14 @@ static void pass(struct client *c, struct transaction_item *it, size_t at, trans
 		transaction_judge(c, t, it, at, t->refuse);
 	if (early) {
 		buf_append(&t->answer->reply, early->data, early->len);
+	} else if (it->q.is_placed) {
+		run_placed(c, it, run);
 	} else if (transaction_is_ours(it)) {
 		run_here(c, it, run);
 	} else if (t->is_unsent) {
 		transaction_keep_mode(c, t, it, at);
-		buf_append(&t->gaps, &t->answer->reply.len, sizeof(size_t));
+		buf_append(&t->gaps, &(struct gap){ .at = t->answer->reply.len },
+			   sizeof(struct gap));
 	} else {
 		add_key_reply(t);
 	}

@@ -192,7 +192,7 @@ static void report(void *arg, struct exec *x)
 		.proxies = w->proxypages,
 		.shard_count = w->shards,
 		.proxy_count = w->proxy_count,
-		.rates = &w->proxypages[w->script.x->link / BH_RING_GENERATIONS]->rates,
+		.rates = &w->proxypages[x->link / BH_RING_GENERATIONS]->rates,
 		.good_peers = gossippage_good_peers(w->gossip, &w->settings, clock_mono_ms(), NULL),
 		.uses_epoll = ev_backend(w->loop) == EVBACKEND_EPOLL,
 	};

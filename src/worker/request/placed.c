@@ -1,0 +1,111 @@
+#include "request/placed.h"
+
+#include "bulkhead/command/run.h"
+#include "bulkhead/command/transaction.h"
+#include "bulkhead/resp/writer.h"
+
+static struct worker *worker;
+
+static enum evict_policy policy_of(int setting)
+{
+	switch ((enum settings_maxmemory_policy)setting) {
+	case POLICY_VOLATILE_LRU:
+		return EVICT_VOLATILE_LRU;
+	case POLICY_VOLATILE_LFU:
+		return EVICT_VOLATILE_LFU;
+	case POLICY_VOLATILE_RANDOM:
+		return EVICT_VOLATILE_RANDOM;
+	case POLICY_VOLATILE_TTL:
+		return EVICT_VOLATILE_TTL;
+	case POLICY_ALLKEYS_LRU:
+		return EVICT_ALLKEYS_LRU;
+	case POLICY_ALLKEYS_LFU:
+		return EVICT_ALLKEYS_LFU;
+	case POLICY_ALLKEYS_RANDOM:
+		return EVICT_ALLKEYS_RANDOM;
+	case POLICY_VOLATILE_LRM:
+		return EVICT_VOLATILE_LRM;
+	case POLICY_ALLKEYS_LRM:
+		return EVICT_ALLKEYS_LRM;
+	case POLICY_NOEVICTION:
+		break;
+	}
+	return EVICT_NONE;
+}
+
+static struct encoding_limits limits_of(const struct settings *s)
+{
+	return (struct encoding_limits){
+		.hash_listpack_entries = (uint32_t)s->hash_max_listpack_entries,
+		.hash_listpack_value = (uint32_t)s->hash_max_listpack_value,
+		.set_intset_entries = (uint32_t)s->set_max_intset_entries,
+		.set_listpack_entries = (uint32_t)s->set_max_listpack_entries,
+		.set_listpack_value = (uint32_t)s->set_max_listpack_value,
+		.zset_listpack_entries = (uint32_t)s->zset_max_listpack_entries,
+		.zset_listpack_value = (uint32_t)s->zset_max_listpack_value,
+		.list_listpack_size = (int32_t)s->list_max_listpack_size,
+		.stream_node_bytes = (uint32_t)s->stream_node_max_bytes,
+		.stream_node_entries = (uint32_t)s->stream_node_max_entries,
+		.hll_sparse_bytes = (uint32_t)s->hll_sparse_max_bytes,
+		.stream_idmp_duration_s = (uint32_t)s->stream_idmp_duration,
+		.stream_idmp_max_size = (uint32_t)s->stream_idmp_maxsize,
+	};
+}
+
+/* The settings that decide what a command stores or answers. */
+static void use_settings(struct shard *sh, const struct settings *s)
+{
+	sh->string_bytes_max = s->proto_max_bulk_len;
+	sh->limits = limits_of(s);
+	sh->policy = policy_of(s->maxmemory_policy);
+	sh->lfu_log_factor = (unsigned)s->lfu_log_factor;
+	sh->lfu_decay_minutes = (unsigned)s->lfu_decay_time;
+}
+
+void placed_use_own_settings(struct worker *w)
+{
+	use_settings(&w->shard, &w->settings);
+	w->has_placed_settings = false;
+}
+
+/* shard_settings TEXT. They last until the request ends: only the supervisor changes settings. */
+static void run_settings(struct exec *x)
+{
+	struct settings s;
+	struct buf errors = { 0 };
+	const bool is_valid =
+		settings_decode(&s, (const char *)x->argv[1].ptr, x->argv[1].len, &errors);
+	buf_free(&errors);
+	if (!is_valid) {
+		exec_abort(x, ERR_MALFORMED_REQUEST);
+		return;
+	}
+	use_settings(x->sh, &s);
+	worker->has_placed_settings = true;
+	const size_t reply_at = x->reply->len;
+	uint64_t others = x->home ? x->home->shards & ~(1ull << x->sh->index) : 0;
+	for (; others != 0; others &= others - 1) {
+		if (!command_ship(x, (unsigned)__builtin_ctzll(others), false) || x->is_error)
+			return;
+		x->reply->len = reply_at;
+	}
+	resp_write_ok(x->reply);
+}
+
+/* shard_info [SECTION …], always in RESP2. */
+static void run_info(struct exec *x)
+{
+	exec_catch_up(x);
+	struct exec y = *x;
+	y.cmd = &command_table[COMMAND_info];
+	y.resp = 2;
+	if (!x->is_aborted)
+		worker->host.report(worker, &y);
+}
+
+void placed_install(struct worker *w)
+{
+	worker = w;
+	command_set_handler(COMMAND_shard_settings, run_settings);
+	command_set_handler(COMMAND_shard_info, run_info);
+}
