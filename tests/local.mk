@@ -102,6 +102,7 @@ MODEL_TESTS = \
 	tests/model/test_resp_parser_split \
 	tests/model/test_store_alloc \
 	tests/model/test_store_dict \
+	tests/model/test_store_dot_array \
 	tests/model/test_store_dots \
 	tests/model/test_store_hash \
 	tests/model/test_store_json \
@@ -125,6 +126,7 @@ LDADD = $(COMMAND_LIBS) $(CHECK_LIBS)
 # Alone, so that the ThreadSanitizer stage need not build the rest.
 tests_unit_test_command_replies_CPPFLAGS = $(STORE_CPPFLAGS)
 tests_unit_test_store_arena_CPPFLAGS = $(STORE_CPPFLAGS)
+tests_model_test_store_dot_array_CPPFLAGS = $(STORE_CPPFLAGS)
 tests_unit_test_ipc_threads_LDADD = $(IPC_LIBS) $(CHECK_LIBS)
 if WITH_SEARCH
 UNIT_TESTS += tests/unit/test_vector_exact tests/unit/test_vector_graph tests/unit/test_vector_threads

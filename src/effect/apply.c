@@ -37,7 +37,6 @@ static bool set_image(struct shard *sh, const struct effect *e, const struct key
 		.access = (uint32_t)e->offset,
 		.bytes = e->value,
 		.len = len,
-		.dots = dot_count > 0 ? e->value + len : NULL,
 		.dot_count = dot_count,
 	};
 	struct entry *entry = image_set(sh, e->db, k, &image, e->expire_ms);

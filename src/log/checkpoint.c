@@ -319,11 +319,10 @@ static unsigned db_of_row(const struct checkpoint *c)
 }
 
 /* Is it written at once? */
-static bool is_whole(const struct entry *e, struct image *ret)
+static bool is_whole(const struct entry *e)
 {
-	return image_of(e, ret) &&
-	       ret->len + ret->dot_count * sizeof(uint64_t) <= EFFECT_BYTES_MAX &&
-	       (entry_type(e) != TYPE_STRING || ret->len <= WHOLE_STRING_MAX);
+	return image_size(e) <=
+	       (entry_type(e) == TYPE_STRING ? WHOLE_STRING_MAX : EFFECT_BYTES_MAX);
 }
 
 /* A bucket may begin before the cursor. */
@@ -332,13 +331,12 @@ static void collect(void *item, void *arg)
 	struct checkpoint *c = arg;
 	uint32_t len;
 	const uint8_t *key = entry_key(item, &len);
-	struct image image;
 	const struct found found = { dict_position(hash_bytes(key, len)), item };
 	if (found.position < c->position ||
 	    (found.position == c->position && is_up_to_last(c, key, len)))
 		return;
 	buf_append(&c->found, &found, sizeof(found));
-	c->has_pieces |= !is_whole(item, &image);
+	c->has_pieces |= !is_whole(item);
 }
 
 static int by_place(const void *a, const void *b)
@@ -367,7 +365,7 @@ bool checkpoint_write_whole(struct checkpoint *c, unsigned db, unsigned partitio
 {
 	struct image image;
 	struct key k = { .partition = (uint8_t)partition };
-	if (!is_whole(e, &image))
+	if (!is_whole(e) || !image_of(e, &c->scratch, &image))
 		return false;
 	if (replicated_membership(c->sh) == 0)
 		image.dot_count = 0; /* those of a conversion that is being undone */
@@ -379,14 +377,7 @@ bool checkpoint_write_whole(struct checkpoint *c, unsigned db, unsigned partitio
 	set.offset = image.access;
 	set.count = image.dot_count << IMAGE_DOTS_SHIFT | image.type_enc;
 	set.value = image.bytes;
-	set.value_len = image.len;
-	if (image.dot_count > 0) {
-		buf_clear(&c->scratch);
-		buf_append(&c->scratch, image.bytes, image.len);
-		buf_append(&c->scratch, image.dots, image.dot_count * sizeof(uint64_t));
-		set.value = (const uint8_t *)c->scratch.data;
-		set.value_len = c->scratch.len;
-	}
+	set.value_len = image.len + image.dot_count * sizeof(uint64_t);
 	checkpoint_tell(c, &set);
 	return true;
 }

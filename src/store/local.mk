@@ -101,6 +101,7 @@ src_store_libstore_a_SOURCES = \
 	src/store/reclaim/lazyfree.c \
 	src/store/reclaim/lazyfree.h \
 	src/store/replication/dot_array.c \
+	src/store/replication/dot_array.h \
 	src/store/replication/dots-local.h \
 	src/store/replication/dots.c \
 	src/store/replication/replaced.c \

@@ -191,8 +191,8 @@ START_TEST(test_dump_is_unchanged_and_dots_are_small)
 		close_shard();
 		buf_free(&dump);
 	}
-	ck_assert_uint_ge(extra, 5 * elements);
-	ck_assert_uint_le(extra, 12 * elements);
+	ck_assert_uint_ge(extra, elements);
+	ck_assert_uint_le(extra, 5 * elements);
 }
 END_TEST
 
@@ -270,8 +270,9 @@ END_TEST
 START_TEST(test_image_with_wrong_dot_count_is_rejected)
 {
 	struct image image;
+	struct buf scratch = { 0 };
 	open_shard(&shapes[0], true);
-	ck_assert(image_of(entry(), &image));
+	ck_assert(image_of(entry(), &scratch, &image));
 	tx_begin(&h.sh);
 	image.dot_count--;
 	ck_assert_ptr_null(image_set(&h.sh, 1, &key, &image, 0));
@@ -281,6 +282,7 @@ START_TEST(test_image_with_wrong_dot_count_is_rejected)
 	image.type_enc = TYPE_STRING << 4 | ENCODING_RAW;
 	ck_assert_ptr_null(image_set(&h.sh, 1, &key, &image, 0));
 	tx_commit(&h.sh);
+	buf_free(&scratch);
 	close_shard();
 }
 END_TEST

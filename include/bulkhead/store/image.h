@@ -21,12 +21,15 @@ struct image {
 	uint32_t access;  /* the entry's word for LRU or LFU */
 	const uint8_t *bytes;
 	uint64_t len;
-	const void *dots;   /* one u64 per element, little endian, unaligned; store/dots.h */
-	uint64_t dot_count; /* 0: the value has no dots */
+	/* Dots (store/dots.h) that follow the bytes: a u64 per element, little endian, or none. */
+	uint64_t dot_count;
 };
 
-/* The bytes lie in the arena. False: the value has several blocks. Changes nothing. */
-bool image_of(const struct entry *e, struct image *ret);
+/* The bytes lie in the arena, or in `scratch`, which is overwritten. False: the value has several
+ * blocks. Changes nothing. */
+bool image_of(const struct entry *e, struct buf *scratch, struct image *ret);
+/* Returns the bytes of that image and its dots, or UINT64_MAX if there is none. */
+uint64_t image_size(const struct entry *e);
 /* Makes the key, which must be absent, hold the value, and tells no effect. NULL, and
  * nothing has changed: the bytes are no value of this type and encoding. Trusts nothing. In the
  * open transaction. */

@@ -30,9 +30,9 @@ static inline uint32_t entry_dots_offset(uint8_t flags)
 }
 
 /* Returns the value's dot array (dots-local.h), or NULL. */
-static inline uint64_t *entry_dots(const struct entry *e)
+static inline struct dot_array *entry_dots(const struct entry *e)
 {
-	uint64_t *dots = NULL;
+	struct dot_array *dots = NULL;
 	if (e->flags & ENTRY_DOTS)
 		memcpy(&dots, e->rest + entry_dots_offset(e->flags), sizeof(dots));
 	return dots;
@@ -61,8 +61,8 @@ struct entry_plan {
 	const void *bytes;  /* embedded value of `len` bytes, when block is NULL; it may be the */
 	uint32_t len;       /* entry's present one, where it is */
 	void *block;        /* value with a block of its own, as entry_value() */
-	uint64_t *dots;     /* the block's dot array, owned and freed with it; or NULL */
-	bool has_field_ttl; /* a hash with fields that expire */
+	struct dot_array *dots; /* the block's dot array, owned and freed with it; or NULL */
+	bool has_field_ttl;     /* a hash with fields that expire */
 	/* The old value's block was freed, or belongs to something else now. */
 	bool has_moved_old;
 };

@@ -124,7 +124,7 @@ static void set_block(struct entry *e, const void *block)
 	memcpy(e->rest + entry_pointer_offset(e->flags), &block, sizeof(block));
 }
 
-static void set_dots(struct entry *e, const uint64_t *dots)
+static void set_dots(struct entry *e, const struct dot_array *dots)
 {
 	memcpy(e->rest + entry_dots_offset(e->flags), &dots, sizeof(dots));
 }

@@ -14,14 +14,14 @@ const uint8_t *image_of_pack(const void *value, uint64_t *ret_len)
 	return (const uint8_t *)pk + pk->begin;
 }
 
-bool image_of(const struct entry *e, struct image *ret)
+/* Leaves out the dots, but counts them. */
+static bool find_bytes(const struct entry *e, struct image *ret)
 {
 	const void *value = entry_value(e);
 	ret->type_enc = e->type_enc;
 	ret->access = (uint32_t)(e->lru[0] | e->lru[1] << 8 | e->lru[2] << 16);
-	ret->dots = entry_dots(e);
 	ret->dot_count = 0;
-	if (ret->dots != NULL) {
+	if (entry_dots(e) != NULL) {
 		const struct entry_plan plan = entry_plan_of(e);
 		ret->dot_count = dots_array_length(&plan);
 	}
@@ -37,6 +37,28 @@ bool image_of(const struct entry *e, struct image *ret)
 	} else {
 		return false;
 	}
+	return true;
+}
+
+uint64_t image_size(const struct entry *e)
+{
+	struct image image;
+	return find_bytes(e, &image) ? image.len + image.dot_count * DOT_BYTES : UINT64_MAX;
+}
+
+bool image_of(const struct entry *e, struct buf *scratch, struct image *ret)
+{
+	if (!find_bytes(e, ret))
+		return false;
+	if (ret->dot_count == 0)
+		return true;
+	buf_clear(scratch);
+	buf_append(scratch, ret->bytes, ret->len);
+	for (uint64_t i = 0; i < ret->dot_count; i++) {
+		const uint64_t dot = dot_array_get(entry_dots(e), i);
+		buf_append(scratch, &dot, sizeof(dot));
+	}
+	ret->bytes = (const uint8_t *)scratch->data;
 	return true;
 }
 
@@ -91,10 +113,8 @@ static bool plan_block(struct shard *sh, const struct image *image, struct entry
 		arena_free(sh, plan->block);
 		return false;
 	}
-	if (image->dot_count > 0) {
-		plan->dots = arena_alloc(sh, image->dot_count * DOT_BYTES);
-		memcpy(plan->dots, image->dots, image->dot_count * DOT_BYTES);
-	}
+	if (image->dot_count > 0)
+		plan->dots = dot_array_create_from(sh, image->bytes + image->len, image->dot_count);
 	plan->has_field_ttl = ops->has_field_ttl != NULL && ops->has_field_ttl(plan->block);
 	return true;
 }
@@ -127,7 +147,7 @@ struct entry *mut_image_set(struct shard *sh, unsigned db, const struct key *k,
 {
 	struct entry *e = place(sh, db, k, image, 0);
 	struct image stored;
-	if (e == NULL || sh->sink == NULL || !image_of(e, &stored))
+	if (e == NULL || sh->sink == NULL || !find_bytes(e, &stored))
 		return e;
 	struct effect set = mut_effect(EFFECT_IMAGE_SET, db, k, e);
 	set.offset = stored.access;

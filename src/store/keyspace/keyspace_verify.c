@@ -115,7 +115,9 @@ static bool check_dots(struct audit *a, const struct entry *e)
 	uint64_t count = dots_array_length(&plan);
 	if (count == 0)
 		return fail(a, "a dot array on a value that cannot have one");
-	return claim(a, plan.dots, count * DOT_BYTES);
+	return claim(a, plan.dots, DOT_ARRAY_BYTES_MIN) &&
+	       (dot_array_verify(plan.dots, count, a->usable) ||
+		fail(a, "a dot array is longer than its block"));
 }
 
 static bool check_dead_values(struct audit *a)

@@ -76,7 +76,7 @@ struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, stru
 	struct keyspace *ks = keyspace_make(sh, db, k->partition);
 	uint8_t old_kind = old != NULL ? old->type_enc : 0;
 	void *old_value = old != NULL ? entry_value(old) : NULL;
-	uint64_t *old_dots = old != NULL ? entry_dots(old) : NULL;
+	struct dot_array *old_dots = old != NULL ? entry_dots(old) : NULL;
 	uint8_t had = old != NULL ? old->flags : 0;
 	if (old_value != NULL && old_value != plan->block && !plan->has_moved_old)
 		tx_note_discard(sh, old->stamp);

@@ -81,7 +81,7 @@ uint64_t value_bytes(const struct shard *sh, const struct entry *e, uint64_t sam
 	const struct value_ops *ops = must_find(e->type_enc);
 	if (ops->bytes != NULL)
 		return ops->bytes(sh, value, samples);
-	const uint64_t *dots = entry_dots(e);
+	const struct dot_array *dots = entry_dots(e);
 	return arena_usable(sh, value) + (dots != NULL ? arena_usable(sh, dots) : 0);
 }
 

@@ -1,9 +1,9 @@
 /* Where dots (store/dots.h) are stored.
  *
- *   pack, intset   in a dot array: a separate block, in element order, that the entry points to
+ *   pack, intset   in a dot array (dot_array.h), which the entry points to
  *   table, tree    in the 8 bytes after each element, unaligned, if value_head.has_dots is set
  *
- * So code that only reads elements is the same with and without dots. A slot is the address of one
+ * So code that only reads elements is the same with and without dots. A slot is the place of one
  * dot; it is valid until the value changes. Functions that take a shard run in its transaction.
  */
 #ifndef BULKHEAD_STORE_REPLICATION_DOTS_LOCAL_H
@@ -14,8 +14,23 @@
 #include "keyspace/entry-local.h"
 #include "keyspace/keyspace-local.h"
 #include "keyspace/value-local.h"
+#include "replication/dot_array.h"
 
-enum { DOT_BYTES = sizeof(uint64_t) };
+struct dot_slot {
+	void *at;       /* in a table or tree; NULL in a dot array */
+	uint32_t index; /* there, among `count` */
+	uint32_t count;
+};
+
+static inline struct dot_slot dot_slot_at(void *at)
+{
+	return (struct dot_slot){ .at = at };
+}
+
+static inline struct dot_slot dot_slot_in_array(uint32_t index, uint32_t count)
+{
+	return (struct dot_slot){ .index = index, .count = count };
+}
 
 /* Returns true if elements written to this database get dots. */
 static inline bool dots_are_on(const struct shard *sh, unsigned db)
@@ -57,8 +72,8 @@ struct element_walk;
 struct element_ops {
 	/* Returns the number of elements of a value that is one block. */
 	uint64_t (*count)(enum value_encoding encoding, const void *block);
-	/* Returns the element's slot in a value that has dots, or NULL if it is absent. */
-	const void *(*find_slot)(const struct entry *e, const void *member, uint64_t len);
+	/* Returns the element's dot in a value that has dots, or 0 if it is absent. */
+	uint64_t (*find_dot)(const struct entry *e, const void *member, uint64_t len);
 	/* Both call dots_visit(): for every element, and for one bucket of a table. */
 	void (*each)(const struct entry *e, struct element_walk *w);
 	uint64_t (*scan)(const struct entry *e, uint64_t cursor, struct element_walk *w);
@@ -66,27 +81,19 @@ struct element_ops {
 	void *(*copy_table)(struct shard *sh, const void *table, bool has_dots);
 };
 
-#define ELEMENT_METHODS(count_, find_slot_, each_, scan_, copy_table_) \
-	.count = &(count_), .find_slot = &(find_slot_), .each = &(each_), .scan = &(scan_), \
+#define ELEMENT_METHODS(count_, find_dot_, each_, scan_, copy_table_) \
+	.count = &(count_), .find_dot = &(find_dot_), .each = &(each_), .scan = &(scan_), \
 	.copy_table = &(copy_table_)
 
 /* Fills in the element's dot and passes it to the walk's visitor. */
 void dots_visit(struct element_walk *w, struct element *el);
-/* find_slot() for a pack with `width` entries per element. */
-const void *dots_find_in_pack(const struct entry *e, unsigned width, const void *member,
-			      uint64_t len);
-
-/* ---- dot_array.c: `count` is the length before the change, and the array may move ---- */
-
-/* Opens a gap and returns its slot, for dot_store(). *dots may be NULL if count is 0. */
-uint64_t *dot_array_insert(struct shard *sh, uint64_t **dots, uint64_t count, uint64_t index);
-void dot_array_remove(struct shard *sh, uint64_t **dots, uint64_t count, uint64_t index,
-		      uint64_t n);
-/* `dots` may be NULL. */
-void dot_array_free(struct shard *sh, uint64_t *dots);
+/* find_dot() for a pack with `width` entries per element. */
+uint64_t dots_find_in_pack(const struct entry *e, unsigned width, const void *member, uint64_t len);
 
 /* ---- dots.c: values of any type ---- */
 
+/* Gives an element the entry's stamp as its dot. The entry stays where it is. */
+void dots_stamp(struct shard *sh, struct entry *e, struct dot_slot slot);
 /* Returns the length that the value's dot array has or would have; 0 if it cannot have one. */
 uint64_t dots_array_length(const struct entry_plan *plan);
 /* Adds slots, all 0, to the plan's value or removes them, as `db` requires, and frees what that

@@ -32,20 +32,33 @@ uint64_t dots_array_length(const struct entry_plan *plan)
 
 /* ---- one element ---- */
 
-const void *dots_find_in_pack(const struct entry *e, unsigned width, const void *member,
-			      uint64_t len)
+uint64_t dots_find_in_pack(const struct entry *e, unsigned width, const void *member, uint64_t len)
 {
 	const struct pack *pk = entry_value(e);
 	const uint8_t *at = pack_find(pk, pack_first(pk), width - 1, member, len);
-	return at != NULL ? entry_dots(e) + pack_index(pk, at) / width : NULL;
+	return at != NULL ? dot_array_get(entry_dots(e), pack_index(pk, at) / width) : 0;
 }
 
 uint64_t element_dot(const struct entry *e, const void *member, uint64_t len)
 {
 	if (e == NULL || (entry_dots(e) == NULL && !has_inline_dots(e)))
 		return 0;
-	const void *slot = ops_of(entry_type(e))->find_slot(e, member, len);
-	return slot != NULL ? dot_load(slot) : 0;
+	return ops_of(entry_type(e))->find_dot(e, member, len);
+}
+
+void dots_stamp(struct shard *sh, struct entry *e, struct dot_slot slot)
+{
+	if (slot.at != NULL) {
+		dot_store(sh, slot.at, e->stamp);
+		return;
+	}
+	struct dot_array *dots = entry_dots(e);
+	dot_array_set(sh, &dots, slot.count, slot.index, e->stamp);
+	if (dots == entry_dots(e))
+		return;
+	uint8_t *pointer = e->rest + entry_dots_offset(e->flags);
+	tx_touch(sh, pointer, sizeof(dots));
+	memcpy(pointer, &dots, sizeof(dots));
 }
 
 /* ---- all elements ---- */
@@ -53,8 +66,9 @@ uint64_t element_dot(const struct entry *e, const void *member, uint64_t len)
 struct element_walk {
 	void (*visit)(const struct element *el, void *arg);
 	void *arg;
-	const uint64_t *next_dot; /* in the dot array, if there is one */
+	const struct dot_array *dots; /* or NULL */
 	bool has_inline_dots;
+	uint64_t index; /* of the next element */
 };
 
 /* Returns the slot of an element of a table or tree, whose bytes are those in its block. */
@@ -66,8 +80,8 @@ static void *inline_slot(const struct element *el)
 
 void dots_visit(struct element_walk *w, struct element *el)
 {
-	if (w->next_dot != NULL)
-		el->dot = *w->next_dot++;
+	if (w->dots != NULL)
+		el->dot = dot_array_get(w->dots, w->index++);
 	else if (w->has_inline_dots)
 		el->dot = dot_load(inline_slot(el));
 	w->visit(el, w->arg);
@@ -78,7 +92,7 @@ void elements_each(const struct entry *e, void (*visit)(const struct element *el
 {
 	if (e == NULL)
 		return;
-	struct element_walk w = { visit, arg, entry_dots(e), has_inline_dots(e) };
+	struct element_walk w = { visit, arg, entry_dots(e), has_inline_dots(e), 0 };
 	ops_of(entry_type(e))->each(e, &w);
 }
 
@@ -89,7 +103,7 @@ uint64_t elements_scan(const struct entry *e, uint64_t cursor,
 		elements_each(e, visit, arg);
 		return 0;
 	}
-	struct element_walk w = { visit, arg, NULL, has_inline_dots(e) };
+	struct element_walk w = { visit, arg, NULL, has_inline_dots(e), 0 };
 	return ops_of(entry_type(e))->scan(e, cursor, &w);
 }
 
@@ -117,11 +131,9 @@ bool dots_adapt(struct shard *sh, unsigned db, struct entry_plan *plan)
 		plan->dots = NULL;
 		return true;
 	}
-	uint64_t bytes = dots_array_length(plan) * DOT_BYTES;
-	if (bytes == 0)
+	if (dots_array_length(plan) == 0)
 		return false;
-	plan->dots = arena_alloc(sh, bytes);
-	memset(plan->dots, 0, bytes);
+	plan->dots = dot_array_create(sh);
 	return true;
 }
 
@@ -152,14 +164,12 @@ struct entry *dots_place_whole(struct shard *sh, unsigned db, const struct key *
 {
 	mut_before_change(sh, db, k, old);
 	tx_lock_partition(sh, k->partition);
+	dot_array_free(sh, plan->dots);
+	plan->dots = NULL;
 	is_new |= dots_adapt(sh, db, plan);
 	struct entry *e = mut_place(sh, db, k, old, plan);
 	if (plan->dots != NULL) {
-		uint64_t count = dots_array_length(plan);
-		if (!is_new)
-			tx_touch(sh, plan->dots, count * DOT_BYTES);
-		for (uint64_t i = 0; i < count; i++)
-			plan->dots[i] = e->stamp;
+		dot_array_fill(sh, plan->dots, e->stamp);
 	} else if (has_inline_dots(e)) {
 		struct fill f = { sh, e->stamp, is_new };
 		elements_each(e, fill_slot, &f);

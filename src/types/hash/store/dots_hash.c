@@ -8,12 +8,12 @@ static uint64_t count(enum value_encoding encoding, const void *block)
 	return ((const struct pack *)block)->count / hash_pack_width(encoding);
 }
 
-static const void *find_slot(const struct entry *e, const void *member, uint64_t len)
+static uint64_t find_dot(const struct entry *e, const void *member, uint64_t len)
 {
 	if (entry_encoding(e) != ENCODING_HASHTABLE)
 		return dots_find_in_pack(e, hash_pack_width(entry_encoding(e)), member, len);
 	const struct hash_field *f = hash_table_find(entry_value(e), member, len);
-	return f != NULL ? hash_field_slot(f) : NULL;
+	return f != NULL ? dot_load(hash_field_slot(f)) : 0;
 }
 
 static void visit_field(const struct hash_item *item, void *arg)
@@ -44,5 +44,5 @@ static void *copy_table(struct shard *sh, const void *table, bool has_dots)
 }
 
 const struct element_ops hash_elements = {
-	ELEMENT_METHODS(count, find_slot, each, scan, copy_table),
+	ELEMENT_METHODS(count, find_dot, each, scan, copy_table),
 };

@@ -123,8 +123,8 @@ struct hash {
 	void *value;
 	/* For changes only: */
 	bool has_dots;
-	uint64_t *dots; /* of a pack */
-	void *slot;     /* with dots: of the field that was written last, for the caller to fill */
+	struct dot_array *dots; /* of a pack */
+	struct dot_slot slot;   /* with dots: of the field written last, for the caller to fill */
 };
 
 static inline struct hash hash_of(const struct entry *e)

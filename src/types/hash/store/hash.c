@@ -226,7 +226,7 @@ static void to_table(struct shard *sh, struct hash *h)
 			hash_table_put(sh, t, item.field, item.field_len, item.value,
 				       item.value_len, item.expire_ms);
 		if (h->dots != NULL)
-			dot_init(hash_field_slot(f), h->dots[i]);
+			dot_init(hash_field_slot(f), dot_array_get(h->dots, i));
 	}
 	arena_free(sh, h->value);
 	dot_array_free(sh, h->dots);
@@ -278,8 +278,8 @@ static bool table_put(struct shard *sh, struct hash *h, const void *field, uint6
 {
 	struct hash_table *t = h->value;
 	uint64_t count = t->fields.count;
-	h->slot = hash_field_slot(
-		hash_table_put(sh, t, field, field_len, value, value_len, expire_ms));
+	h->slot = dot_slot_at(hash_field_slot(
+		hash_table_put(sh, t, field, field_len, value, value_len, expire_ms)));
 	return t->fields.count > count;
 }
 
@@ -313,15 +313,16 @@ static bool pack_put(struct shard *sh, struct hash *h, const void *field, uint64
 	struct pack *pk = h->value;
 	if (at != NULL && expire_ms == had) {
 		if (h->has_dots)
-			h->slot = h->dots + pack_index(pk, at) / width;
+			h->slot = dot_slot_in_array(pack_index(pk, at) / width, pk->count / width);
 		(void)pack_replace(sh, &pk, pack_next(pk, at), value, value_len, PACK_ROOMY);
 	} else {
 		if (at != NULL)
 			pack_take(sh, h, &pk, at);
 		at = hash_pack_add(sh, &pk, width, field, field_len, value, value_len, expire_ms);
-		if (h->has_dots)
-			h->slot = dot_array_insert(sh, &h->dots, pk->count / width - 1,
-						   pack_index(pk, at) / width);
+		if (h->has_dots) {
+			h->slot = dot_slot_in_array(pack_index(pk, at) / width, pk->count / width);
+			dot_array_insert(sh, &h->dots, h->slot.count - 1, h->slot.index);
+		}
 	}
 	h->value = pk;
 	return is_new;
@@ -355,7 +356,8 @@ void hash_retime(struct shard *sh, struct hash *h, const void *field, uint64_t l
 		 uint64_t expire_ms)
 {
 	if (h->encoding == ENCODING_HASHTABLE) {
-		h->slot = hash_field_slot(hash_table_retime(sh, h->value, field, len, expire_ms));
+		h->slot = dot_slot_at(
+			hash_field_slot(hash_table_retime(sh, h->value, field, len, expire_ms)));
 		return;
 	}
 	struct hash_item item;

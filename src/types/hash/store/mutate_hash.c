@@ -47,7 +47,7 @@ static struct entry *place_written(struct shard *sh, unsigned db, const struct k
 {
 	e = place(sh, db, k, e, h);
 	if (h->has_dots)
-		dot_store(sh, h->slot, e->stamp);
+		dots_stamp(sh, e, h->slot);
 	return e;
 }
 

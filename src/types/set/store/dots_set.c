@@ -3,7 +3,7 @@
 #include "replication/dots-local.h"
 #include "types/set/store/set-local.h"
 
-static const void *find_slot(const struct entry *e, const void *member, uint64_t len)
+static uint64_t find_dot(const struct entry *e, const void *member, uint64_t len)
 {
 	struct set_member m = set_member_of(member, len);
 	uint32_t index;
@@ -11,11 +11,11 @@ static const void *find_slot(const struct entry *e, const void *member, uint64_t
 		return dots_find_in_pack(e, 1, member, len);
 	if (entry_encoding(e) == ENCODING_INTSET) {
 		if (!set_member_number(&m) || !intset_find(entry_value(e), m.number, &index))
-			return NULL;
-		return entry_dots(e) + index;
+			return 0;
+		return dot_array_get(entry_dots(e), index);
 	}
 	const struct set_item *item = set_table_find(entry_value(e), &m);
-	return item != NULL ? set_item_slot(item) : NULL;
+	return item != NULL ? dot_load(set_item_slot(item)) : 0;
 }
 
 static bool visit_member(struct set_member *m, void *arg)
@@ -41,5 +41,5 @@ static void *copy_table(struct shard *sh, const void *table, bool has_dots)
 }
 
 const struct element_ops set_elements = {
-	ELEMENT_METHODS(set_value_count, find_slot, each, scan, copy_table),
+	ELEMENT_METHODS(set_value_count, find_dot, each, scan, copy_table),
 };

@@ -140,7 +140,8 @@ struct filling {
 	struct shard *sh;
 	struct pack *pack; /* one of the two */
 	struct set_table *table;
-	const uint64_t *next_dot; /* or NULL */
+	const struct dot_array *dots; /* or NULL */
+	uint64_t index;
 };
 
 static bool fill_pack(struct set_member *m, void *arg)
@@ -153,14 +154,15 @@ static bool fill_pack(struct set_member *m, void *arg)
 static bool fill_table(struct set_member *m, void *arg)
 {
 	struct filling *f = arg;
-	set_table_insert(f->sh, f->table, m, f->next_dot != NULL ? *f->next_dot++ : 0);
+	set_table_insert(f->sh, f->table, m,
+			 f->dots != NULL ? dot_array_get(f->dots, f->index++) : 0);
 	return true;
 }
 
 /* Every member goes to a value of the other encoding; the old one, which is one block, is freed. */
 static void convert(struct set_edit *ed, enum value_encoding encoding)
 {
-	struct filling f = { .sh = ed->sh, .next_dot = ed->dots };
+	struct filling f = { .sh = ed->sh, .dots = ed->dots };
 	bool is_pack = encoding == ENCODING_LISTPACK;
 	if (is_pack)
 		f.pack = pack_create(ed->sh, arena_usable(ed->sh, ed->value), true);
@@ -229,8 +231,10 @@ static void adapt_dots(struct set_edit *ed)
 
 static void insert_dot(struct set_edit *ed, uint64_t count, uint64_t index)
 {
-	if (ed->writes_dots)
-		dot_store(ed->sh, dot_array_insert(ed->sh, &ed->dots, count, index), ed->stamp);
+	if (!ed->writes_dots)
+		return;
+	dot_array_insert(ed->sh, &ed->dots, count, index);
+	dot_array_set(ed->sh, &ed->dots, count + 1, index, ed->stamp);
 }
 
 static bool add_to_table(struct set_edit *ed, struct set_member *m)
@@ -251,7 +255,7 @@ static bool add_to_pack(struct set_edit *ed, struct set_member *m)
 	const uint8_t *at = set_pack_find(pk, m);
 	if (at != NULL) {
 		if (ed->writes_dots)
-			dot_store(ed->sh, ed->dots + pack_index(pk, at), ed->stamp);
+			dot_array_set(ed->sh, &ed->dots, pk->count, pack_index(pk, at), ed->stamp);
 		return false;
 	}
 	if (ed->expected > pack_max(ed->sh) || !pack_takes(ed->sh, pk->count, pack_bytes(pk), m)) {
@@ -279,7 +283,7 @@ static bool add_to_intset(struct set_edit *ed, struct set_member *m)
 	}
 	if (intset_find(set, m->number, &index)) {
 		if (ed->writes_dots)
-			dot_store(ed->sh, ed->dots + index, ed->stamp);
+			dot_array_set(sh, &ed->dots, set->count, index, ed->stamp);
 		return false;
 	}
 	if (set->count >= intset_max(sh) || ed->expected > intset_max(sh)) {

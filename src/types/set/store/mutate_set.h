@@ -12,9 +12,9 @@
 struct set_edit {
 	struct shard *sh;
 	const struct key *key;
-	struct entry *entry; /* NULL: the key is absent */
-	void *value;         /* NULL: there is none yet */
-	uint64_t *dots;      /* of an intset or pack; store/dots.h */
+	struct entry *entry;    /* NULL: the key is absent */
+	void *value;            /* NULL: there is none yet */
+	struct dot_array *dots; /* of an intset or pack; store/dots.h */
 	enum value_encoding encoding;
 	unsigned db;
 	uint64_t stamp;    /* of the effects; 0: nobody wants them */

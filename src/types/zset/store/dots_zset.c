@@ -9,12 +9,12 @@ static uint64_t count(enum value_encoding encoding, const void *block)
 	return ((const struct pack *)block)->count / 2;
 }
 
-static const void *find_slot(const struct entry *e, const void *member, uint64_t len)
+static uint64_t find_dot(const struct entry *e, const void *member, uint64_t len)
 {
 	if (entry_encoding(e) == ENCODING_LISTPACK)
 		return dots_find_in_pack(e, 2, member, len);
 	struct zset_member *m = zset_find_member(entry_value(e), member, len);
-	return m != NULL ? zset_member_slot(m) : NULL;
+	return m != NULL ? dot_load(zset_member_slot(m)) : 0;
 }
 
 static void visit_scored(const struct zset_element *z, void *arg)
@@ -43,5 +43,5 @@ static void *copy_table(struct shard *sh, const void *table, bool has_dots)
 }
 
 const struct element_ops zset_elements = {
-	ELEMENT_METHODS(count, find_slot, each, scan, copy_table),
+	ELEMENT_METHODS(count, find_dot, each, scan, copy_table),
 };

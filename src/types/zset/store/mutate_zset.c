@@ -33,8 +33,8 @@ struct target {
 	unsigned db;
 	const struct key *k;
 	struct entry *e;
-	bool has_dots;  /* a member that is written gets one */
-	uint64_t *dots; /* of a pack */
+	bool has_dots;          /* a member that is written gets one */
+	struct dot_array *dots; /* of a pack */
 };
 
 static struct target target_of(struct shard *sh, unsigned db, const struct key *k, struct entry *e)
@@ -100,12 +100,15 @@ static void pack_insert_pair(struct shard *sh, struct pack **pk, const uint8_t *
 
 /* Inserts the element in order. This and the other functions that write a member return the slot
  * for its dot, which is meaningful only if t->has_dots. */
-static void *pack_add_pair(struct target *t, struct pack **pk, const struct zset_element *element)
+static struct dot_slot pack_add_pair(struct target *t, struct pack **pk,
+				     const struct zset_element *element)
 {
 	const uint8_t *at = pack_lower(*pk, element);
-	void *slot = NULL;
-	if (t->has_dots)
-		slot = dot_array_insert(t->sh, &t->dots, (*pk)->count / 2, pack_index(*pk, at) / 2);
+	struct dot_slot slot = { 0 };
+	if (t->has_dots) {
+		slot = dot_slot_in_array(pack_index(*pk, at) / 2, (*pk)->count / 2 + 1u);
+		dot_array_insert(t->sh, &t->dots, slot.count - 1, slot.index);
+	}
 	pack_insert_pair(t->sh, pk, at, element);
 	return slot;
 }
@@ -117,14 +120,14 @@ static void pack_remove_pairs(struct target *t, struct pack **pk, const uint8_t 
 	(void)pack_remove(t->sh, pk, at, n * 2);
 }
 
-static void *pack_slot(const struct target *t, const struct pack *pk, const uint8_t *at)
+static struct dot_slot pack_slot(const struct target *t, const struct pack *pk, const uint8_t *at)
 {
-	return t->has_dots ? t->dots + pack_index(pk, at) / 2 : NULL;
+	return dot_slot_in_array(t->has_dots ? pack_index(pk, at) / 2 : 0, pk->count / 2);
 }
 
 /* Gives the pair at `at` another score, and with it another place if need be. */
-static void *pack_move_pair(struct target *t, struct pack **pk, const uint8_t *at,
-			    const struct zset_element *element)
+static struct dot_slot pack_move_pair(struct target *t, struct pack **pk, const uint8_t *at,
+				      const struct zset_element *element)
 {
 	char digits[PACK_DIGITS_MAX], text[ZSET_SCORE_TEXT_MAX];
 	const uint8_t *score = pack_next(*pk, at), *next = pack_next(*pk, score);
@@ -140,7 +143,7 @@ static void *pack_move_pair(struct target *t, struct pack **pk, const uint8_t *a
 		is_below = zset_compare(element, &after) < 0;
 	}
 	if (is_above && is_below) {
-		void *slot = pack_slot(t, *pk, at);
+		const struct dot_slot slot = pack_slot(t, *pk, at);
 		(void)pack_replace(t->sh, pk, score, text, zset_score_text(element->score, text),
 				   PACK_TIGHT);
 		return slot;
@@ -169,9 +172,11 @@ static void set_pack(struct target *t, const struct pack *before, struct pack *p
 	t->e = mut_place(t->sh, t->db, t->k, t->e, &plan);
 }
 
-static struct zset *tree_of_pack(struct shard *sh, const struct pack *pk, const uint64_t *dots)
+static struct zset *tree_of_pack(struct shard *sh, const struct pack *pk,
+				 const struct dot_array *dots)
 {
 	char digits[PACK_DIGITS_MAX];
+	uint64_t index = 0;
 	struct zset *z = arena_alloc(sh, sizeof(*z));
 	memset(z, 0, sizeof(*z));
 	z->head.has_dots = dots != NULL;
@@ -182,7 +187,7 @@ static struct zset *tree_of_pack(struct shard *sh, const struct pack *pk, const 
 		struct zset_member *m =
 			zset_tree_add(sh, z, &element, hash_bytes(element.bytes, element.len));
 		if (dots != NULL)
-			dot_init(zset_member_slot(m), *dots++);
+			dot_init(zset_member_slot(m), dot_array_get(dots, index++));
 	}
 	return z;
 }
@@ -244,14 +249,15 @@ static void create(struct target *t, const struct zset_element *element)
 	t->e = dots_place_whole(t->sh, t->db, t->k, NULL, &plan, true);
 }
 
-static void *add(struct target *t, const struct found *f, const struct zset_element *element)
+static struct dot_slot add(struct target *t, const struct found *f,
+			   const struct zset_element *element)
 {
 	uint64_t hash = f->hash;
 	if (entry_encoding(t->e) == ENCODING_LISTPACK) {
 		struct pack *pk = entry_value(t->e), *before = pk;
 		if (pack_fits(t->sh, pk->count / 2 + 1u, pack_bytes(pk) + element->len,
 			      element->len)) {
-			void *slot = pack_add_pair(t, &pk, element);
+			const struct dot_slot slot = pack_add_pair(t, &pk, element);
 			set_pack(t, before, pk);
 			return slot;
 		}
@@ -260,7 +266,8 @@ static void *add(struct target *t, const struct found *f, const struct zset_elem
 	} else {
 		mut_renew(t->sh, t->e);
 	}
-	return zset_member_slot(zset_tree_add(t->sh, entry_value(t->e), element, hash));
+	return dot_slot_at(
+		zset_member_slot(zset_tree_add(t->sh, entry_value(t->e), element, hash)));
 }
 
 static void tree_move(struct shard *sh, struct zset *z, struct zset_member *m, double score)
@@ -274,25 +281,26 @@ static void tree_move(struct shard *sh, struct zset *z, struct zset_member *m, d
 	otree_insert(sh, &z->order, &zset_order_type, &element, &item);
 }
 
-static void *update(struct target *t, const struct found *f, const struct zset_element *element)
+static struct dot_slot update(struct target *t, const struct found *f,
+			      const struct zset_element *element)
 {
 	if (entry_encoding(t->e) == ENCODING_LISTPACK) {
 		struct pack *pk = entry_value(t->e), *before = pk;
-		void *slot = pack_move_pair(t, &pk, f->at, element);
+		const struct dot_slot slot = pack_move_pair(t, &pk, f->at, element);
 		set_pack(t, before, pk);
 		return slot;
 	}
 	tree_move(t->sh, entry_value(t->e), f->member, element->score);
 	mut_renew(t->sh, t->e);
-	return zset_member_slot(f->member);
+	return dot_slot_at(zset_member_slot(f->member));
 }
 
 static void refresh(struct target *t, const struct found *f, const struct zset_element *element)
 {
-	void *slot = f->member != NULL ? zset_member_slot(f->member)
-				       : pack_slot(t, entry_value(t->e), f->at);
+	const struct dot_slot slot = f->member != NULL ? dot_slot_at(zset_member_slot(f->member))
+						       : pack_slot(t, entry_value(t->e), f->at);
 	mut_renew(t->sh, t->e);
-	dot_store(t->sh, slot, t->e->stamp);
+	dots_stamp(t->sh, t->e, slot);
 	emit(t, EFFECT_ZSET_REFRESH, element);
 }
 
@@ -348,9 +356,10 @@ struct entry *mut_zset_add(struct shard *sh, unsigned db, const struct key *k, s
 	if (e == NULL) {
 		create(&t, &element);
 	} else {
-		void *slot = *ret == ZSET_ADDED ? add(&t, &f, &element) : update(&t, &f, &element);
+		const struct dot_slot slot =
+			*ret == ZSET_ADDED ? add(&t, &f, &element) : update(&t, &f, &element);
 		if (t.has_dots)
-			dot_store(sh, slot, t.e->stamp);
+			dots_stamp(sh, t.e, slot);
 	}
 	if (*ret == ZSET_ADDED)
 		refills_note_push(sh, db, k);
