@@ -105,6 +105,7 @@ MODEL_TESTS = \
 	tests/model/test_store_dot_array \
 	tests/model/test_store_dots \
 	tests/model/test_store_hash \
+	tests/model/test_store_id_pack \
 	tests/model/test_store_json \
 	tests/model/test_store_damage \
 	tests/model/test_store_keyspace \

@@ -120,7 +120,7 @@ static uint64_t id_bytes(void)
 	return bytes;
 }
 
-START_TEST(test_a_pushed_element_costs_11_bytes)
+START_TEST(test_a_push_costs_a_few_bytes)
 {
 	enum { PUSHES = 200, ELEMENTS = 100 };
 	struct arg argv[2 + ELEMENTS] = { { (const uint8_t *)"RPUSH", 5 } };
@@ -129,7 +129,7 @@ START_TEST(test_a_pushed_element_costs_11_bytes)
 	net_open(&net, 1);
 	for (unsigned i = 0; i < PUSHES; i++)
 		net_run_argv(&net, 0, COUNT_OF(argv), argv);
-	ck_assert_uint_eq(id_bytes(), 11ull * PUSHES * ELEMENTS);
+	ck_assert_uint_le(id_bytes(), 12ull * PUSHES);
 	net_close(&net);
 }
 END_TEST
@@ -157,7 +157,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_concurrent_writes), TEST_SLOW(test_convergence),
 		TEST_SLOW(test_lone_writer),       TEST_SLOW(test_damage),
-		TEST_SLOW(test_interleaved_lists), TEST_SLOW(test_a_pushed_element_costs_11_bytes),
+		TEST_SLOW(test_interleaved_lists), TEST_SLOW(test_a_push_costs_a_few_bytes),
 		TEST_SLOW(test_ids_stay_short),
 	};
 	return RUN_TESTS("replica/list", tests);

@@ -47,4 +47,8 @@ unsigned element_foot_bytes(uint64_t body);
 /* The element that ends before `behind`; there must be one. */
 const uint8_t *element_before(const uint8_t *behind);
 
+/* For a pack with other contents than elements: replaces `cut` bytes at an offset in the block with
+ * a gap of `add`, and returns it. The caller fills it and sets the count. */
+uint8_t *pack_splice(struct shard *sh, struct pack **pk, uint64_t at, uint64_t cut, uint64_t add);
+
 #endif

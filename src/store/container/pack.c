@@ -247,6 +247,12 @@ static uint8_t *splice(struct shard *sh, struct pack **place, struct splice *sp)
 	return base + from + sp->front;
 }
 
+uint8_t *pack_splice(struct shard *sh, struct pack **pk, uint64_t at, uint64_t cut, uint64_t add)
+{
+	struct splice sp = { .at = at, .cut = cut, .add = add, .growth = PACK_ROOMY };
+	return splice(sh, pk, &sp);
+}
+
 static uint64_t offset_of(const struct pack *pk, const uint8_t *at)
 {
 	return at != NULL ? (uint64_t)(at - (const uint8_t *)pk) : pk->end;

@@ -50,10 +50,16 @@ bool image_of(const struct entry *e, struct buf *scratch, struct image *ret)
 {
 	if (!find_bytes(e, ret))
 		return false;
-	if (ret->dot_count == 0)
+	if (entry_type(e) == TYPE_STRING)
 		return true;
+	const struct value_ops *ops = value_ops_of(e->type_enc);
 	buf_clear(scratch);
-	buf_append(scratch, ret->bytes, ret->len);
+	if (ops->decode != NULL && ops->decode(entry_value(e), scratch))
+		ret->len = scratch->len;
+	else if (ret->dot_count > 0)
+		buf_append(scratch, ret->bytes, ret->len);
+	else
+		return true;
 	for (uint64_t i = 0; i < ret->dot_count; i++) {
 		const uint64_t dot = dot_array_get(entry_dots(e), i);
 		buf_append(scratch, &dot, sizeof(dot));
@@ -98,7 +104,8 @@ static bool claim(struct value_check *c, const void *ptr, uint64_t bytes)
 	return arena_usable(c->sh, ptr) >= bytes;
 }
 
-static bool plan_block(struct shard *sh, const struct image *image, struct entry_plan *plan)
+static bool plan_block(struct shard *sh, unsigned db, const struct image *image,
+		       struct entry_plan *plan)
 {
 	const struct value_ops *ops = value_ops_of(image->type_enc);
 	struct value_check check = { .sh = sh, .claim = claim };
@@ -115,6 +122,8 @@ static bool plan_block(struct shard *sh, const struct image *image, struct entry
 	}
 	if (image->dot_count > 0)
 		plan->dots = dot_array_create_from(sh, image->bytes + image->len, image->dot_count);
+	if (ops->encode != NULL)
+		plan->block = ops->encode(sh, db, plan->block);
 	plan->has_field_ttl = ops->has_field_ttl != NULL && ops->has_field_ttl(plan->block);
 	return true;
 }
@@ -128,7 +137,7 @@ static struct entry *place(struct shard *sh, unsigned db, const struct key *k,
 		.expire_ms = expire_ms,
 	};
 	if (!(plan.type == TYPE_STRING ? plan_string(sh, image, &plan)
-				       : plan_block(sh, image, &plan)))
+				       : plan_block(sh, db, image, &plan)))
 		return NULL;
 	return mut_place(sh, db, k, NULL, &plan);
 }

@@ -62,6 +62,10 @@ struct value_ops {
 	const uint8_t *(*to_image)(const void *value, uint64_t *ret_len);
 	/* Makes the block from untrusted bytes, or returns NULL. check() follows. */
 	void *(*from_image)(struct shard *sh, const struct image *image);
+	/* Optional, for a block that may be smaller than its image. The first appends the image and
+	 * returns true if it is. The second returns the block to keep for a checked one. */
+	bool (*decode)(const void *value, struct buf *out);
+	void *(*encode)(struct shard *sh, unsigned db, void *value);
 	/* Optional: returns true if such a block needs ENTRY_FIELD_TTL. */
 	bool (*has_field_ttl)(void *value);
 	/* Optional: the offset in the root of a dict whose lookups are worth prefetching. */

@@ -1,6 +1,8 @@
 EXTRA_DIST += src/types/list/commands.def src/types/list/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/list/store/defrag_list.c \
+	src/types/list/store/id_pack.c \
+	src/types/list/store/id_pack.h \
 	src/types/list/store/list-local.h \
 	src/types/list/store/list.c \
 	src/types/list/store/list.h \

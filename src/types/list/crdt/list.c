@@ -88,10 +88,10 @@ static void set_at(const struct object *o, unsigned db, uint64_t index, struct s
 	(void)mut_list_close(&ed, LIST_FIT_EXACTLY);
 }
 
-static struct slice text_of(const uint8_t *element, char digits[PACK_DIGITS_MAX])
+static struct slice text_of(const struct list_place *element, char digits[PACK_DIGITS_MAX])
 {
 	struct slice text;
-	text.ptr = pack_text(element, digits, &text.len);
+	text.ptr = list_text(element, digits, &text.len);
 	return text;
 }
 
@@ -99,7 +99,7 @@ static void copy_values(struct list_place place, uint64_t count, struct buf *out
 {
 	char digits[PACK_DIGITS_MAX];
 	do
-		wire_put_bytes(out, text_of(place.at, digits));
+		wire_put_bytes(out, text_of(&place, digits));
 	while (--count > 0 && list_next(&place));
 }
 
@@ -121,8 +121,14 @@ static void remove_at(const struct object *o, unsigned db, uint64_t index, uint6
 
 /* The prefix lies in the pack: an id with a prefix never reads as a number, because a length byte
  * that is a digit makes it too long for one. */
-static struct list_id id_of(const uint8_t *element)
+static struct list_id id_of(const struct list_place *element)
 {
+	if (element->at == NULL) {
+		const struct packed_id *id = &element->cursor.id;
+		return (struct list_id){ .is_descending = (id->tag & ID_TAG_DESCENDING) != 0,
+					 .dot = id->dot,
+					 .ordinal = id->tag / ID_TAG_ORDINAL };
+	}
 	char digits[PACK_DIGITS_MAX];
 	struct wire in = wire_of(text_of(element, digits));
 	return wire_list_id(&in);
@@ -130,10 +136,11 @@ static struct list_id id_of(const uint8_t *element)
 
 static struct list_id id_at(const struct entry *meta, uint64_t index)
 {
-	return id_of(place_at(meta, index).at);
+	const struct list_place place = place_at(meta, index);
+	return id_of(&place);
 }
 
-static int compare_element(const uint8_t *element, const void *id)
+static int compare_element(const struct list_place *element, const void *id)
 {
 	const struct list_id own = id_of(element);
 	return list_id_compare(&own, id);
@@ -222,9 +229,9 @@ static void dump_element(const struct list_place *id, const struct list_place *v
 			 struct buf *out)
 {
 	char digits[PACK_DIGITS_MAX];
-	const struct slice encoded = text_of(id->at, digits);
+	const struct slice encoded = text_of(id, digits);
 	buf_append(out, encoded.ptr, encoded.len);
-	wire_put_bytes(out, text_of(value->at, digits));
+	wire_put_bytes(out, text_of(value, digits));
 }
 
 static void dump(struct object *o, struct buf *out)
@@ -249,7 +256,7 @@ static bool list_digest(struct object *o, struct digest *d)
 	for (; has_more && d->work < limit; has_more = list_next(&place)) {
 		char digits[PACK_DIGITS_MAX];
 		uint64_t hash = digest_mix(d->cursor.part, (*index)++);
-		digest_add(d, o, digest_bytes(d, hash, text_of(place.at, digits)));
+		digest_add(d, o, digest_bytes(d, hash, text_of(&place, digits)));
 	}
 	if (has_more)
 		return false;
@@ -457,18 +464,18 @@ static bool is_above(struct list_id id, const struct window *w)
 	       compare_encoded(id, w->high) >= (w->excludes & EXCLUDES_HIGH ? 0 : 1);
 }
 
-static int find_start(const uint8_t *element, const void *window)
+static int find_start(const struct list_place *element, const void *window)
 {
 	return is_below(id_of(element), window) ? -1 : 1;
 }
 
-static int find_end(const uint8_t *element, const void *window)
+static int find_end(const struct list_place *element, const void *window)
 {
 	return is_above(id_of(element), window) ? 1 : -1;
 }
 
 /* Names the window's elements before one of them, and those from it on. */
-static void divide(const struct window *w, const uint8_t *element, struct buf *before,
+static void divide(const struct window *w, const struct list_place *element, struct buf *before,
 		   struct buf *after)
 {
 	char digits[PACK_DIGITS_MAX];
@@ -487,9 +494,9 @@ static uint64_t dump_window(const struct object *o, const struct window *w, uint
 		return length_of(meta);
 	const uint64_t first = id.index;
 	struct list_place value = place_at(object_data(o), first);
-	while (!is_above(id_of(id.at), w)) {
+	while (!is_above(id_of(&id), w)) {
 		if (out->state->len >= bytes) {
-			divide(w, id.at, out->taken, out->rest);
+			divide(w, &id, out->taken, out->rest);
 			break;
 		}
 		dump_element(&id, &value, out->state);
@@ -510,7 +517,7 @@ static void dump_last_piece(const struct object *o, struct window w, const struc
 	do
 		dump_element(&id, &value, out->state);
 	while (out->state->len < replica_piece_bytes(o->r) && list_prev(&id) && list_prev(&value));
-	divide(&w, id.at, out->rest, out->taken);
+	divide(&w, &id, out->rest, out->taken);
 	(void)read_window(slice_of_buf(out->taken), &w);
 	buf_clear(out->state);
 	(void)dump_window(o, &w, UINT64_MAX, out);
@@ -652,7 +659,7 @@ static bool apply_value(struct object *o, enum list_op kind, struct op *op)
 	if (op->payload.is_bad || e.id.set_stamp != (kind == OP_LSET ? op->dot : 0))
 		return false;
 	bool exists = meta != NULL && list_lower_bound(meta, compare_element, &e.id, &place) &&
-		      compare_element(place.at, &e.id) == 0;
+		      compare_element(&place, &e.id) == 0;
 	if (kind != OP_LSET) {
 		if (exists || e.id.dot != op->dot)
 			return false;
@@ -661,7 +668,7 @@ static bool apply_value(struct object *o, enum list_op kind, struct op *op)
 		set_event(o, kind);
 		return true;
 	}
-	uint64_t old_stamp = exists ? id_of(place.at).set_stamp : 0;
+	uint64_t old_stamp = exists ? id_of(&place).set_stamp : 0;
 	if (!exists)
 		conflict_note(o, CONFLICT_CHANGE_LOST, 0, op->dot);
 	else if (old_stamp != 0 && !vector_covers(op->seen, old_stamp))
@@ -686,7 +693,7 @@ static uint64_t remove_run(struct object *o, const struct id_range *range, const
 	if (meta == NULL || !list_lower_bound(meta, compare_element, &range->first, &place))
 		return 0;
 	do {
-		const struct list_id id = id_of(place.at);
+		const struct list_id id = id_of(&place);
 		if (list_id_compare(&id, &range->last) > 0)
 			break;
 		if (vector_covers(op->seen, id.dot) || FAULT_BREAKS("list.observed_remove")) {
@@ -779,7 +786,7 @@ void list_select_elements(struct object *o, struct buf *dots, struct buf *out)
 	qsort(dots->data, count, sizeof(uint64_t), compare_dots);
 	struct list_place id = place_at(meta, 0), value = place_at(object_data(o), 0);
 	do {
-		const uint64_t dot = id_of(id.at).dot;
+		const uint64_t dot = id_of(&id).dot;
 		if (bsearch(&dot, dots->data, count, sizeof(dot), compare_dots) != NULL)
 			dump_element(&id, &value, out);
 	} while (list_next(&id) && list_next(&value));

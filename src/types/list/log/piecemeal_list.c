@@ -33,7 +33,7 @@ static bool write_list(struct checkpoint *c, const struct effect *base, const st
 	if (more && !is_marked && c->is_partition)
 		repay_seek(c, e, &place);
 	while (more && !checkpoint_has_enough(c)) {
-		effect.value = pack_text(place.at, digits, &effect.value_len);
+		effect.value = list_text(&place, digits, &effect.value_len);
 		effect.offset = v->at++;
 		checkpoint_tell(c, &effect);
 		more = list_next(&place);

@@ -5,7 +5,15 @@
 
 #include "keyspace/value-local.h"
 
+#include "bulkhead/store/replicated.h"
 #include "types/list/store/list.h"
+
+/* Returns true if the database's lists may have id packs. */
+static inline bool db_holds_list_ids(unsigned db)
+{
+	return __builtin_expect(db >= BH_DBS, 0) &&
+	       db == hidden_db(visible_db(db), HIDDEN_META + TYPE_LIST);
+}
 
 struct list_node {
 	struct list_node *prev, *next;
@@ -35,6 +43,8 @@ bool list_pack_takes(const struct shard *sh, const struct pack *pk, uint64_t len
 struct list *list_create(struct shard *sh, struct pack *pk);
 /* Takes over the block. */
 void list_append_pack(struct shard *sh, struct list *list, struct pack *pk);
+/* The same at either end, after a pack that is full. */
+void list_push_pack(struct shard *sh, struct list *list, bool at_head, struct pack *pk);
 void list_push(struct shard *sh, struct list *list, bool at_head, const void *bytes, uint64_t len);
 /* Inserts before `at` in the node, or at its end if that is NULL. */
 void list_insert(struct shard *sh, struct list *list, struct list_node *node, const uint8_t *at,
@@ -43,6 +53,8 @@ void list_replace(struct shard *sh, struct list *list, struct list_node *node, c
 		  const void *bytes, uint64_t len);
 /* Removes n elements, not all, of the `count` that there are. */
 void list_cut(struct shard *sh, struct list *list, uint64_t count, uint64_t from, uint64_t n);
+/* The same in one pack of either kind. */
+void list_pack_cut(struct shard *sh, struct pack **pk, uint64_t offset, uint64_t n);
 /* Takes the node out and frees it with its pack. */
 void list_drop(struct shard *sh, struct list *list, struct list_node *node);
 void list_count_move(struct shard *sh, struct list *list);

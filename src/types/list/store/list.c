@@ -70,7 +70,8 @@ static bool holds_large(const struct shard *sh, const struct pack *pk)
 
 bool list_pack_takes(const struct shard *sh, const struct pack *pk, uint64_t len)
 {
-	return list_pack_is_within(sh->limits.list_listpack_size,
+	return !pack_has_ids(pk) &&
+	       list_pack_is_within(sh->limits.list_listpack_size,
 				   pack_bytes(pk) + len + REDIS_ELEMENT_OVERHEAD, pk->count + 1u,
 				   1) &&
 	       !is_large(sh, len) && !holds_large(sh, pk);
@@ -88,7 +89,6 @@ uint64_t list_count(const struct entry *e)
 /* A place with its node's number and its own number in there. */
 struct spot {
 	struct list_node *node;
-	const uint8_t *at;
 	uint64_t ordinal, offset;
 };
 
@@ -112,8 +112,30 @@ static struct spot spot_of(const struct list *list, uint64_t count, uint64_t ind
 		}
 	}
 	s.offset = index - begin;
-	s.at = pack_at(s.node->pack, (int64_t)s.offset);
 	return s;
+}
+
+/* Moves the place to an element of a pack, but leaves its index. */
+static void enter(struct list_place *place, const struct list_node *node, const struct pack *pk,
+		  uint64_t offset)
+{
+	place->node = node;
+	place->pack = pk;
+	place->at = NULL;
+	if (__builtin_expect(pack_has_ids(pk), 0))
+		place->cursor = id_pack_seek(pk, (uint32_t)offset);
+	else
+		place->at = pack_at(pk, (int64_t)offset);
+}
+
+static void enter_first(struct list_place *place, const struct list_node *node)
+{
+	enter(place, node, node->pack, 0);
+}
+
+static void enter_last(struct list_place *place, const struct list_node *node)
+{
+	enter(place, node, node->pack, node->pack->count - 1u);
 }
 
 bool list_seek_in(const struct pack *pk, const struct list *list, uint64_t count, int64_t index,
@@ -123,14 +145,13 @@ bool list_seek_in(const struct pack *pk, const struct list *list, uint64_t count
 		index += (int64_t)count;
 	if (index < 0 || (uint64_t)index >= count)
 		return false;
-	struct spot s = { .at = NULL };
+	struct spot s = { .offset = (uint64_t)index };
 	if (list != NULL) {
 		s = spot_of(list, count, (uint64_t)index);
 		pk = s.node->pack;
-	} else {
-		s.at = pack_at(pk, index);
 	}
-	*ret = (struct list_place){ s.node, pk, s.at, (uint64_t)index };
+	enter(ret, s.node, pk, s.offset);
+	ret->index = (uint64_t)index;
 	return true;
 }
 
@@ -148,10 +169,9 @@ struct list_mark list_mark_at(const struct entry *e, const struct list_place *pl
 	if (place->node == NULL || place->node->prev == NULL)
 		return (struct list_mark){ 0 };
 	const struct list *list = entry_value(e);
-	struct list_mark mark = { place->node, place->index, list->moves };
-	for (const uint8_t *at = place->at; (at = pack_prev(place->pack, at)) != NULL;)
-		mark.index--;
-	return mark;
+	const uint32_t offset =
+		place->at != NULL ? pack_index(place->pack, place->at) : place->cursor.index;
+	return (struct list_mark){ place->node, place->index - offset, list->moves };
 }
 
 /* A change at or just before the node's first element may give it another one, or free it. */
@@ -176,36 +196,35 @@ bool list_seek_from(const struct entry *e, const struct list_mark *mark, uint64_
 	uint64_t offset = index - mark->index;
 	for (; offset >= node->pack->count; node = node->next)
 		offset -= node->pack->count;
-	*ret = (struct list_place){ node, node->pack, pack_at(node->pack, (int64_t)offset), index };
+	enter(ret, node, node->pack, offset);
+	ret->index = index;
 	return true;
 }
 
 bool list_next(struct list_place *place)
 {
-	const uint8_t *at = pack_next(place->pack, place->at);
-	if (at == NULL) {
-		if (place->node == NULL || place->node->next == NULL)
-			return false;
-		place->node = place->node->next;
-		place->pack = place->node->pack;
-		at = pack_first(place->pack);
-	}
-	place->at = at;
+	const uint8_t *at = place->at != NULL ? pack_next(place->pack, place->at) : NULL;
+	if (at != NULL)
+		place->at = at;
+	else if (place->at == NULL && place->cursor.index + 1 < place->pack->count)
+		id_pack_next(place->pack, &place->cursor);
+	else if (!list_next_pack(place))
+		return false;
 	place->index++;
 	return true;
 }
 
 bool list_prev(struct list_place *place)
 {
-	const uint8_t *at = pack_prev(place->pack, place->at);
-	if (at == NULL) {
-		if (place->node == NULL || place->node->prev == NULL)
-			return false;
-		place->node = place->node->prev;
-		place->pack = place->node->pack;
-		at = pack_last(place->pack);
-	}
-	place->at = at;
+	const uint8_t *at = place->at != NULL ? pack_prev(place->pack, place->at) : NULL;
+	if (at != NULL)
+		place->at = at;
+	else if (place->at == NULL && place->cursor.index > 0)
+		id_pack_prev(place->pack, &place->cursor);
+	else if (place->node != NULL && place->node->prev != NULL)
+		enter_last(place, place->node->prev);
+	else
+		return false;
 	place->index--;
 	return true;
 }
@@ -214,38 +233,36 @@ bool list_next_pack(struct list_place *place)
 {
 	if (place->node == NULL || place->node->next == NULL)
 		return false;
-	place->node = place->node->next;
-	place->pack = place->node->pack;
-	place->at = pack_first(place->pack);
+	enter_first(place, place->node->next);
 	return true;
 }
 
 bool list_lower_bound(const struct entry *e,
-		      int (*compare)(const uint8_t *element, const void *key), const void *key,
-		      struct list_place *ret)
+		      int (*compare)(const struct list_place *element, const void *key),
+		      const void *key, struct list_place *ret)
 {
-	struct list_place low, high;
-	if (!list_seek(e, -1, &high) || compare(high.at, key) < 0 || !list_seek(e, 0, &low))
+	struct list_place low, high, low_last, before;
+	if (!list_seek(e, -1, &high) || compare(&high, key) < 0 || !list_seek(e, 0, &low))
 		return false;
 	/* `low` begins a pack and `high` ends one. Both close in on the pack with the element. */
 	while (low.node != high.node) {
-		const struct list_node *before = high.node->prev;
-		if (compare(pack_last(low.pack), key) >= 0) {
-			high = (struct list_place){ low.node, low.pack, pack_last(low.pack),
-						    low.index + low.pack->count - 1 };
-		} else if (compare(pack_last(before->pack), key) < 0) {
-			low = (struct list_place){ high.node, high.pack, pack_first(high.pack),
-						   high.index + 1 - high.pack->count };
-		} else {
-			low.index += low.pack->count;
-			(void)list_next_pack(&low);
-			high = (struct list_place){ before, before->pack, pack_last(before->pack),
-						    high.index - high.pack->count };
+		enter_last(&low_last, low.node);
+		low_last.index = low.index + low.pack->count - 1;
+		if (compare(&low_last, key) >= 0) {
+			high = low_last;
+			break;
 		}
+		enter_last(&before, high.node->prev);
+		before.index = high.index - high.pack->count;
+		const bool is_in_high = compare(&before, key) < 0;
+		enter_first(&low, is_in_high ? high.node : low.node->next);
+		low.index = (is_in_high ? before.index : low_last.index) + 1;
+		if (!is_in_high)
+			high = before;
 	}
-	for (; compare(low.at, key) < 0; (void)list_next(&low)) {
+	for (; compare(&low, key) < 0; (void)list_next(&low)) {
 		*ret = high;
-		if (!list_prev(&high) || compare(high.at, key) < 0)
+		if (!list_prev(&high) || compare(&high, key) < 0)
 			return true;
 	}
 	*ret = low;
@@ -316,10 +333,22 @@ static void insert_in(struct shard *sh, struct list_node *node, const uint8_t *a
 	list_node_set_pack(sh, node, pk);
 }
 
-static void remove_in(struct shard *sh, struct list_node *node, const uint8_t *at, uint64_t n)
+void list_pack_cut(struct shard *sh, struct pack **pk, uint64_t offset, uint64_t n)
+{
+	if (__builtin_expect(pack_has_ids(*pk), 0)) {
+		if (offset == 0 || offset + n == (*pk)->count) {
+			id_pack_cut(sh, pk, offset == 0, (uint32_t)n);
+			return;
+		}
+		id_pack_decode(sh, pk);
+	}
+	pack_remove(sh, pk, pack_at(*pk, (int64_t)offset), (uint32_t)n);
+}
+
+static void remove_in(struct shard *sh, struct list_node *node, uint64_t offset, uint64_t n)
 {
 	struct pack *pk = node->pack;
-	pack_remove(sh, &pk, at, (uint32_t)n);
+	list_pack_cut(sh, &pk, offset, n);
 	list_node_set_pack(sh, node, pk);
 }
 
@@ -394,7 +423,7 @@ static void merge_next(struct shard *sh, struct list *list, struct list_node *no
 {
 	struct list_node *next = node != NULL ? node->next : NULL;
 	int fill = sh->limits.list_listpack_size;
-	if (next == NULL ||
+	if (next == NULL || pack_has_ids(node->pack) || pack_has_ids(next->pack) ||
 	    !list_pack_is_within(fill, (uint64_t)pack_bytes(node->pack) + pack_bytes(next->pack),
 				 (uint64_t)node->pack->count + next->pack->count, 1))
 		return;
@@ -430,11 +459,9 @@ static void push_to_new(struct shard *sh, struct list *list, struct list_node *f
 	if (list->nodes >= LONG_NODES && full->pack->count > 1 &&
 	    room * LONG_NODES < pack_bytes(full->pack))
 		room = pack_bytes(full->pack);
-	if (full != NULL)
-		tighten(sh, full);
 	struct pack *pk = pack_create(sh, room, !at_head);
 	pack_insert(sh, &pk, NULL, bytes, len, PACK_TIGHT);
-	(void)add_node(sh, list, at_head ? NULL : full, pk);
+	list_push_pack(sh, list, at_head, pk);
 }
 
 void list_push(struct shard *sh, struct list *list, bool at_head, const void *bytes, uint64_t len)
@@ -446,6 +473,14 @@ void list_push(struct shard *sh, struct list *list, bool at_head, const void *by
 		push_to_new(sh, list, node, at_head, bytes, len);
 }
 
+void list_push_pack(struct shard *sh, struct list *list, bool at_head, struct pack *pk)
+{
+	struct list_node *full = at_head ? list->first : list->last;
+	if (full != NULL)
+		tighten(sh, full);
+	(void)add_node(sh, list, at_head ? NULL : full, pk);
+}
+
 /* Moves what lies from `at` on to a new node behind this one. */
 static void split(struct shard *sh, struct list *list, struct list_node *node, const uint8_t *at)
 {
@@ -455,7 +490,7 @@ static void split(struct shard *sh, struct list *list, struct list_node *node, c
 		n++;
 	uint64_t bytes = (uint64_t)((const uint8_t *)pk + pk->end - at);
 	struct pack *right = pack_create_from(sh, at, bytes, n);
-	remove_in(sh, node, at, n);
+	remove_in(sh, node, pk->count - n, n);
 	(void)add_node(sh, list, node, right);
 }
 
@@ -518,13 +553,13 @@ static void cut_over_nodes(struct shard *sh, struct list *list, const struct spo
 	uint64_t nodes = last->ordinal - from->ordinal + 1;
 	if (from->offset > 0) {
 		uint64_t removed = begin->pack->count - from->offset;
-		remove_in(sh, begin, from->at, removed);
+		remove_in(sh, begin, from->offset, removed);
 		begin = begin->next;
 		n -= removed;
 		nodes--;
 	}
 	if (last->offset + 1 < end->pack->count) {
-		remove_in(sh, end, pack_first(end->pack), last->offset + 1);
+		remove_in(sh, end, 0, last->offset + 1);
 		end = end->prev;
 		n -= last->offset + 1;
 		nodes--;
@@ -540,7 +575,7 @@ void list_cut(struct shard *sh, struct list *list, uint64_t count, uint64_t from
 	if (begin.offset == 0 && n == in_node) {
 		list_drop(sh, list, begin.node);
 	} else if (begin.offset + n <= in_node) {
-		remove_in(sh, begin.node, begin.at, n);
+		remove_in(sh, begin.node, begin.offset, n);
 	} else {
 		struct spot last = spot_of(list, count, from + n - 1);
 		cut_over_nodes(sh, list, &begin, &last, n);

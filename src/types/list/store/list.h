@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "bulkhead/store/pack.h"
+#include "types/list/store/id_pack.h"
 
 struct entry;
 struct list;
@@ -17,9 +18,20 @@ struct list_node;
 struct list_place {
 	const struct list_node *node; /* NULL: the list is one pack */
 	const struct pack *pack;      /* that holds it */
-	const uint8_t *at;            /* in there */
+	const uint8_t *at;            /* in there; NULL in an id pack, which no client's list has */
 	uint64_t index;               /* from the head */
+	struct id_cursor cursor;      /* in an id pack */
 };
+
+/* pack_text() for a place in a pack of either kind. */
+static inline const uint8_t *list_text(const struct list_place *place, char digits[PACK_DIGITS_MAX],
+				       uint64_t *ret_len)
+{
+	if (place->at != NULL)
+		return pack_text(place->at, digits, ret_len);
+	*ret_len = packed_id_format(place->cursor.id, digits);
+	return (const uint8_t *)digits;
+}
 
 /* A node from which a walk can go on after the list has changed, without seeking from an end. It is
  * taken and used between transactions. Its holder reports every change with list_mark_follow(). */
@@ -51,7 +63,7 @@ bool list_next_pack(struct list_place *place);
 /* In a sorted list, finds the first element for which compare() is not negative. Searches from both
  * ends at once. Returns false if there is none. */
 bool list_lower_bound(const struct entry *e,
-		      int (*compare)(const uint8_t *element, const void *key), const void *key,
-		      struct list_place *ret);
+		      int (*compare)(const struct list_place *element, const void *key),
+		      const void *key, struct list_place *ret);
 
 #endif

@@ -130,7 +130,64 @@ static struct list_node *node_of(const struct list_edit *ed, const struct list_p
 	return (struct list_node *)place->node;
 }
 
-void mut_list_push(struct list_edit *ed, bool at_head, const void *bytes, uint64_t len)
+static void set_pack(struct list_edit *ed, struct list_node *node, struct pack *pk)
+{
+	if (node != NULL)
+		list_node_set_pack(ed->sh, node, pk);
+	else
+		ed->pack = pk;
+}
+
+/* Returns the place in a plain pack, which is `plain` if the pack had to be decoded. */
+static const struct list_place *make_plain(struct list_edit *ed, const struct list_place *place,
+					   struct list_place *plain)
+{
+	if (__builtin_expect(place->at != NULL, 1))
+		return place;
+	struct pack *pk = (struct pack *)place->pack;
+	id_pack_decode(ed->sh, &pk);
+	set_pack(ed, node_of(ed, place), pk);
+	*plain = (struct list_place){ .node = place->node,
+				      .pack = pk,
+				      .at = pack_at(pk, place->cursor.index),
+				      .index = place->index };
+	return plain;
+}
+
+/* An id pack gets as many ids as a plain one would. Returns false if the id is for a plain one. */
+static bool push_id(struct list_edit *ed, bool at_head, const void *bytes, uint64_t len)
+{
+	struct shard *sh = ed->sh;
+	struct list_node *node = ed->list == NULL ? NULL
+				 : at_head        ? ed->list->first
+						  : ed->list->last;
+	struct pack *pk = node != NULL ? node->pack : ed->pack;
+	struct packed_id id;
+	if (!packed_id_parse(bytes, len, &id)) {
+		if (pk != NULL && pack_has_ids(pk)) {
+			id_pack_decode(sh, &pk);
+			set_pack(ed, node, pk);
+		}
+		return false;
+	}
+	if (pk == NULL && ed->list == NULL) {
+		ed->pack = id_pack_create(sh, id);
+	} else if (pk != NULL && pack_has_ids(pk) &&
+		   list_pack_is_within(sh->limits.list_listpack_size,
+				       (pk->count + 1ull) * ID_PLAIN_BYTES, pk->count + 1u, 1)) {
+		id_pack_push(sh, &pk, at_head, id);
+		set_pack(ed, node, pk);
+	} else if (pk != NULL && list_pack_takes(sh, pk, len)) {
+		return false;
+	} else {
+		if (ed->list == NULL)
+			to_chain(ed);
+		list_push_pack(sh, ed->list, at_head, id_pack_create(sh, id));
+	}
+	return true;
+}
+
+static void push_plain(struct list_edit *ed, bool at_head, const void *bytes, uint64_t len)
 {
 	struct shard *sh = ed->sh;
 	if (ed->list == NULL && ed->pack == NULL) {
@@ -149,6 +206,12 @@ void mut_list_push(struct list_edit *ed, bool at_head, const void *bytes, uint64
 		pack_insert(sh, &ed->pack, at_head ? pack_first(ed->pack) : NULL, bytes, len,
 			    PACK_ROOMY);
 	refills_note_push(ed->sh, ed->db, ed->key);
+}
+
+void mut_list_push(struct list_edit *ed, bool at_head, const void *bytes, uint64_t len)
+{
+	if (!db_holds_list_ids(ed->db) || !push_id(ed, at_head, bytes, len))
+		push_plain(ed, at_head, bytes, len);
 	emit(ed, EFFECT_LIST_INSERT, at_head ? 0 : ed->count, bytes, len);
 	ed->count++;
 }
@@ -157,6 +220,8 @@ void mut_list_insert(struct list_edit *ed, const struct list_place *place, bool 
 		     const void *bytes, uint64_t len)
 {
 	uint64_t index = place->index + is_behind;
+	struct list_place plain;
+	place = make_plain(ed, place, &plain);
 	mut_list_expect(ed, len, 1);
 	const uint8_t *at = is_behind ? pack_next(place->pack, place->at) : place->at;
 	if (ed->list != NULL)
@@ -170,6 +235,8 @@ void mut_list_insert(struct list_edit *ed, const struct list_place *place, bool 
 void mut_list_set(struct list_edit *ed, const struct list_place *place, const void *bytes,
 		  uint64_t len)
 {
+	struct list_place plain;
+	place = make_plain(ed, place, &plain);
 	mut_list_expect(ed, len, 1);
 	if (ed->list != NULL)
 		list_replace(ed->sh, ed->list, node_of(ed, place), place->at, bytes, len);
@@ -187,8 +254,7 @@ void mut_list_remove(struct list_edit *ed, uint64_t index, uint64_t n)
 		if (ed->list != NULL)
 			list_cut(ed->sh, ed->list, ed->count, index, n);
 		else
-			pack_remove(ed->sh, &ed->pack, pack_at(ed->pack, (int64_t)index),
-				    (uint32_t)n);
+			list_pack_cut(ed->sh, &ed->pack, index, n);
 	}
 	emit(ed, EFFECT_LIST_REMOVE, index, NULL, n);
 	ed->count -= n;
@@ -236,6 +302,7 @@ static bool remove_from_chain(struct list_edit *ed, struct list_place *place, bo
 bool mut_list_remove_at(struct list_edit *ed, struct list_place *place, bool to_head)
 {
 	bool goes_on = false;
+	BH_ASSERT(!db_holds_list_ids(ed->db));
 	emit(ed, EFFECT_LIST_REMOVE, place->index, NULL, 1);
 	if (ed->count > 1) {
 		if (ed->list != NULL) {

@@ -19,8 +19,10 @@ static void digest_pack(const struct pack *pk, uint8_t sum[VALUE_DIGEST_BYTES])
 {
 	char digits[PACK_DIGITS_MAX];
 	uint64_t len;
-	for (const uint8_t *at = pack_first(pk); at != NULL; at = pack_next(pk, at)) {
-		const uint8_t *text = pack_text(at, digits, &len);
+	struct list_place place;
+	for (bool more = list_seek_in(pk, NULL, pk->count, 0, &place); more;
+	     more = list_next(&place)) {
+		const uint8_t *text = list_text(&place, digits, &len);
 		value_digest_next(sum, text, len, NULL, 0);
 	}
 }
@@ -29,7 +31,7 @@ static bool check_pack(struct value_check *c, const struct pack *pk, const char 
 {
 	if (!c->claim(c, pk, sizeof(*pk)))
 		return false;
-	if (pack_verify(pk, arena_usable(c->sh, pk)) && pk->count > 0)
+	if (id_pack_verify_any(pk, arena_usable(c->sh, pk)))
 		return true;
 	*ret_why = "a damaged or empty pack of a list";
 	return false;
@@ -38,8 +40,10 @@ static bool check_pack(struct value_check *c, const struct pack *pk, const char 
 static void emit_pack(struct shard *sh, struct effect *effect, const struct pack *pk)
 {
 	char digits[PACK_DIGITS_MAX];
-	for (const uint8_t *at = pack_first(pk); at != NULL; at = pack_next(pk, at)) {
-		effect->value = pack_text(at, digits, &effect->value_len);
+	struct list_place place;
+	for (bool more = list_seek_in(pk, NULL, pk->count, 0, &place); more;
+	     more = list_next(&place)) {
+		effect->value = list_text(&place, digits, &effect->value_len);
 		mut_emit(sh, effect);
 		effect->offset++;
 	}
@@ -76,9 +80,26 @@ static void pack_value_emit(struct shard *sh, const struct effect *base, const v
 	emit_pack(sh, &effect, value);
 }
 
+static bool pack_value_decode(const void *value, struct buf *out)
+{
+	if (pack_has_ids(value))
+		id_pack_write_plain(value, out);
+	return pack_has_ids(value);
+}
+
+static void *pack_value_encode(struct shard *sh, unsigned db, void *value)
+{
+	struct pack *pk = value;
+	if (db_holds_list_ids(db))
+		id_pack_encode(sh, &pk);
+	return pk;
+}
+
 static const struct value_ops value_ops_list_pack = {
 	ONE_BLOCK_METHODS(pack_value_copy, pack_value_digest, pack_value_check, pack_value_emit,
 			  image_of_pack, image_to_pack),
+	.decode = pack_value_decode,
+	.encode = pack_value_encode,
 };
 
 /* --- a chain of packs ------------------------------------------------------------------------- */
