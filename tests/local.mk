@@ -53,6 +53,7 @@ UNIT_TESTS = \
 	tests/unit/test_replica_filter \
 	tests/unit/test_replica_json \
 	tests/unit/test_replica_list \
+	tests/unit/test_replica_memory \
 	tests/unit/test_replica_stream \
 	tests/unit/test_resp_parser \
 	tests/unit/test_resp_writer \
@@ -98,6 +99,7 @@ MODEL_TESTS = \
 	tests/model/test_command_redo \
 	tests/model/test_ipc_ring \
 	tests/model/test_log_checkpoint \
+	tests/model/test_replica_fold \
 	tests/model/test_replica_laws \
 	tests/model/test_resp_parser_split \
 	tests/model/test_store_alloc \
@@ -185,6 +187,10 @@ tests_unit_test_replica_json_SOURCES = tests/unit/test_replica_json.c $(REPLICA_
 tests_unit_test_replica_json_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_unit_test_replica_stream_SOURCES = tests/unit/test_replica_stream.c $(REPLICA_SCRIPT)
 tests_unit_test_replica_stream_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
+tests_unit_test_replica_memory_SOURCES = tests/unit/test_replica_memory.c $(REPLICA_NET)
+tests_unit_test_replica_memory_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
+tests_model_test_replica_fold_SOURCES = tests/model/test_replica_fold.c $(REPLICA_NET)
+tests_model_test_replica_fold_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_model_test_replica_laws_SOURCES = tests/model/test_replica_laws.c tests/model/commands.c \
 	$(REPLICA_NET)
 tests_model_test_replica_laws_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)

@@ -1,4 +1,4 @@
-/* A replica's background work: merging epochs and removing garbage.
+/* A replica's background work: merging epochs, folding metadata and removing garbage.
  *
  * Garbage is found the way expired keys are: by samples, which go on while more than a tenth of
  * them is garbage.
@@ -64,6 +64,21 @@ static enum refusal merge_epochs(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
+/* ---- folding ---- */
+
+static enum refusal fold_some(struct replica *r, void *has_more)
+{
+	*(bool *)has_more = fold_step(r->sh, &r->folding);
+	return REFUSAL_NONE;
+}
+
+/* Returns true if another step is worthwhile. */
+static bool fold_metadata(struct replica *r)
+{
+	bool has_more = false;
+	return replica_transact(r, fold_some, &has_more) == REFUSAL_NONE && has_more;
+}
+
 /* ---- garbage ---- */
 
 struct sampling {
@@ -124,6 +139,7 @@ bool replica_maintain(struct replica *r)
 	receiver_maintain(r);
 	compare_maintain(r);
 	touched_maintain(r);
+	has_more |= fold_metadata(r);
 	if (r->trial.is_open)
 		return has_more; /* a sweep takes a stamp, which would end the trial */
 	for (unsigned p = r->first; p < r->end && !replica_is_read_only(r); p++) {

@@ -17,7 +17,7 @@ void registry_remove_collections(struct replica *r, const struct effect *e, cons
 		struct object o = key_object(r, e->db, k, type);
 		if (e->reason != REMOVE_OVERWRITTEN)
 			o.reason = e->reason;
-		if (object_meta(&o) != NULL)
+		if (object_has_meta(&o))
 			object_types[type]->record_removal(&o);
 	}
 }

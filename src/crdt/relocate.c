@@ -162,9 +162,25 @@ static enum refusal remove_key(struct relocation *m)
 	return REFUSAL_NONE;
 }
 
+/* No walk over a hidden table finds folded metadata. */
+static enum refusal remove_meta(struct relocation *m)
+{
+	tx_begin(m->sh);
+	for (unsigned type = 0; type < TYPE__COUNT; type++) {
+		const unsigned db = hidden_db(m->db, HIDDEN_META + type);
+		struct entry *meta = fold_open(m->sh, db, &m->key);
+		if (meta != NULL)
+			mut_key_remove(m->sh, db, &m->key, meta, REMOVE_DELETED);
+	}
+	tx_commit(m->sh);
+	return REFUSAL_NONE;
+}
+
 /* Removes the metadata of the keys that move, and the unfinished copies of a state sync. */
 static void remove_hidden(struct relocation *m)
 {
+	for (m->db = 0; m->db < BH_MEMBER_DBS; m->db++)
+		(void)each_misplaced(m, remove_meta);
 	for (m->db = BH_DBS; m->db < ALL_DBS; m->db++)
 		(void)each_misplaced(m, remove_key);
 	tx_begin(m->sh);

@@ -7,6 +7,7 @@
 #include "bulkhead/store/channel_counts.h"
 #include "bulkhead/store/compact.h"
 #include "bulkhead/store/tx.h"
+#include "bulkhead/store/fold.h"
 #include "object/object.h"
 
 /* A string or an element as it was before the write that is being recorded. */
@@ -127,6 +128,7 @@ struct replica {
 	uint64_t samples;
 	struct audit *audit[BH_PARTITIONS]; /* NULL: none is under way */
 	struct buf conflicts;               /* of the open transaction */
+	struct fold_walk folding;
 };
 
 static inline const struct object_type *object_methods(const struct object *o)

@@ -8,6 +8,7 @@
 #include "apply-local.h"
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/fold.h"
 #include "bulkhead/store/image.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
@@ -54,36 +55,46 @@ static bool move_key(struct shard *sh, const struct effect *e, const struct key 
 			   e);
 }
 
-static bool apply_to_key(struct shard *sh, const struct effect *e)
+static bool apply_to_entry(struct shard *sh, const struct effect *e, const struct key *k,
+			   struct entry *old)
 {
-	struct key k;
 	int type = effect_value_type(e);
-	key_init(&k, e->key, e->key_len);
-	k.partition = (uint8_t)e->partition; /* differs for derived names of hidden keys */
-	struct entry *old = keyspace_find(sh, e->db, &k);
 	if (e->kind == EFFECT_TYPE_OP && type < CORE_TYPES)
 		return false; /* they define no operations */
 	if (type >= 0)
 		return (old == NULL || (int)entry_type(old) == type) &&
-		       by_type[type](sh, e, &k, old);
+		       by_type[type](sh, e, k, old);
 	switch (e->kind) {
 	case EFFECT_STRING_SET:
-		return apply_string(sh, e, &k, old);
+		return apply_string(sh, e, k, old);
 	case EFFECT_TTL_SET:
 		return old != NULL &&
-		       apply_stamp(sh, mut_ttl_set(sh, e->db, &k, old, e->expire_ms), e);
+		       apply_stamp(sh, mut_ttl_set(sh, e->db, k, old, e->expire_ms), e);
 	case EFFECT_IMAGE_SET:
-		return old == NULL && set_image(sh, e, &k);
+		return old == NULL && set_image(sh, e, k);
 	case EFFECT_KEY_MOVE:
-		return old == NULL && move_key(sh, e, &k);
+		return old == NULL && move_key(sh, e, k);
 	case EFFECT_KEY_REMOVE:
 		if (old == NULL)
 			return false;
-		mut_key_remove(sh, e->db, &k, old, e->reason);
+		mut_key_remove(sh, e->db, k, old, e->reason);
 		return true;
 	default:
 		BH_NEVER("the other kinds have a type or no key");
 	}
+}
+
+static bool apply_to_key(struct shard *sh, const struct effect *e)
+{
+	struct key k;
+	key_init(&k, e->key, e->key_len);
+	k.partition = (uint8_t)e->partition; /* differs for derived names of hidden keys */
+	if (e->db < BH_DBS)
+		return apply_to_entry(sh, e, &k, keyspace_find(sh, e->db, &k));
+	if (!apply_to_entry(sh, e, &k, fold_open(sh, e->db, &k)))
+		return false;
+	fold_after_replay(sh, e, &k);
+	return true;
 }
 
 static bool remove_library(struct shard *sh, const struct effect *e)

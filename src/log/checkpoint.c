@@ -16,6 +16,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/fold.h"
 #include "bulkhead/store/image.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/mutate.h"
@@ -326,17 +327,41 @@ static bool is_whole(const struct entry *e)
 }
 
 /* A bucket may begin before the cursor. */
-static void collect(void *item, void *arg)
+static void add_found(struct checkpoint *c, const struct entry *e, bool is_folded)
 {
-	struct checkpoint *c = arg;
 	uint32_t len;
-	const uint8_t *key = entry_key(item, &len);
-	const struct found found = { dict_position(hash_bytes(key, len)), item };
+	const uint8_t *key = entry_key(e, &len);
+	const struct found found = { dict_position(hash_bytes(key, len)), e, is_folded };
 	if (found.position < c->position ||
 	    (found.position == c->position && is_up_to_last(c, key, len)))
 		return;
 	buf_append(&c->found, &found, sizeof(found));
-	c->has_pieces |= !is_whole(item);
+	c->has_pieces |= !is_folded && !is_whole(e);
+}
+
+static void collect(void *item, void *arg)
+{
+	add_found(arg, item, false);
+}
+
+static void collect_folded(void *item, void *arg)
+{
+	if (((const struct entry *)item)->flags & ENTRY_FOLDED)
+		add_found(arg, item, true);
+}
+
+/* Finds the keys of the table from the cursor up to the position that it returns, and perhaps some
+ * beyond. A folded key has the same position as the entry that holds it. */
+static uint64_t find_keys(struct checkpoint *c, unsigned db, const struct keyspace *ks)
+{
+	buf_clear(&c->found);
+	c->has_pieces = false;
+	const uint64_t next = dict_scan(&ks->keys, c->position, collect, c);
+	if (ks->folded == 0)
+		return next;
+	const struct keyspace *holders = keyspace_at(c->sh, visible_db(db), c->partition);
+	const uint64_t other = dict_scan(&holders->keys, c->position, collect_folded, c);
+	return next == 0 || (other != 0 && other < next) ? other : next;
 }
 
 static int by_place(const void *a, const void *b)
@@ -360,8 +385,9 @@ struct effect checkpoint_effect(unsigned db, const struct key *k, const struct e
 	};
 }
 
-bool checkpoint_write_whole(struct checkpoint *c, unsigned db, unsigned partition,
-			    const struct entry *e)
+/* `named` is the entry that has the key's name. */
+static bool write_image(struct checkpoint *c, unsigned db, unsigned partition,
+			const struct entry *named, const struct entry *e)
 {
 	struct image image;
 	struct key k = { .partition = (uint8_t)partition };
@@ -369,7 +395,7 @@ bool checkpoint_write_whole(struct checkpoint *c, unsigned db, unsigned partitio
 		return false;
 	if (replicated_membership(c->sh) == 0)
 		image.dot_count = 0; /* those of a conversion that is being undone */
-	k.ptr = entry_key(e, &k.len);
+	k.ptr = entry_key(named, &k.len);
 	struct effect set = checkpoint_effect(db, &k, e);
 	set.kind = EFFECT_IMAGE_SET;
 	set.scope = effect_scope(set.kind);
@@ -380,6 +406,12 @@ bool checkpoint_write_whole(struct checkpoint *c, unsigned db, unsigned partitio
 	set.value_len = image.len + image.dot_count * sizeof(uint64_t);
 	checkpoint_tell(c, &set);
 	return true;
+}
+
+bool checkpoint_write_whole(struct checkpoint *c, unsigned db, unsigned partition,
+			    const struct entry *e)
+{
+	return write_image(c, db, partition, e, e);
 }
 
 static void stand_at(struct checkpoint *c, const struct found *f)
@@ -397,21 +429,23 @@ static void write_bucket(struct checkpoint *c)
 {
 	unsigned db = db_of_row(c);
 	const struct keyspace *ks = keyspace_at(c->sh, db, c->partition);
-	if (ks == NULL || ks->keys.count == 0) {
+	if (!fold_table_has_keys(ks)) {
 		next_table(c);
 		return;
 	}
-	buf_clear(&c->found);
 	c->looks++;
-	c->has_pieces = false;
-	uint64_t next = dict_scan(&ks->keys, c->position, collect, c);
+	const uint64_t next = find_keys(c, db, ks);
 	struct found *found = (struct found *)(void *)c->found.data;
 	size_t n = c->found.len / sizeof(*found);
 	if (c->has_pieces) /* the order matters only where it may be interrupted */
 		qsort(found, n, sizeof(*found), by_place);
 	for (size_t i = 0; i < n; i++) {
+		const struct entry *named = found[i].entry;
+		const struct entry *e = found[i].is_folded ? fold_read_from(named, db) : named;
+		if (e == NULL || (next != 0 && found[i].position >= next))
+			continue;
 		c->keys++;
-		if (checkpoint_write_whole(c, db, c->partition, found[i].entry))
+		if (write_image(c, db, c->partition, named, e))
 			continue;
 		stand_at(c, &found[i]);
 		piecemeal_begin(c, db, c->partition, found[i].entry);

@@ -9,6 +9,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/dots.h"
+#include "bulkhead/store/fold.h"
 #include "checkpoint-local.h"
 
 static const struct piece_ops *const types[TYPE__COUNT] = {
@@ -24,7 +25,7 @@ const struct entry *named_key_find(const struct shard *sh, const struct named_ke
 {
 	key_init(ret, k->name.data, k->name.len);
 	ret->partition = (uint8_t)k->partition; /* differs for derived names of hidden keys */
-	return keyspace_find(sh, k->db, ret);
+	return fold_read(sh, k->db, ret);
 }
 
 bool named_key_is_changed(const struct named_key *k, const struct effect *e)

@@ -15,6 +15,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/effect.def \
 	include/bulkhead/store/effect.h \
 	include/bulkhead/store/entry.h \
+	include/bulkhead/store/fold.h \
 	include/bulkhead/store/gate.h \
 	include/bulkhead/store/image.h \
 	include/bulkhead/store/intent.h \
@@ -104,6 +105,8 @@ src_store_libstore_a_SOURCES = \
 	src/store/replication/dot_array.h \
 	src/store/replication/dots-local.h \
 	src/store/replication/dots.c \
+	src/store/replication/fold-local.h \
+	src/store/replication/fold.c \
 	src/store/replication/replaced.c \
 	src/store/replication/replicated.c \
 	src/store/replication/unchanged.c \

@@ -149,6 +149,8 @@ static void run_history(unsigned family)
 		unsigned choice = below(200);
 		if (is_verbose)
 			printf("\nnode %u, peer %u, choice %u: ", node, peer, choice);
+		if (choice % 4 == 0)
+			net_fold(&net, choice < 130 ? node : peer);
 		if (choice < 130) {
 			write_something(family, node);
 		} else if (choice < 175) {

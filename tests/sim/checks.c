@@ -476,7 +476,7 @@ static bool is_partition_clean(struct node *n, unsigned p)
 		return false;
 	for (unsigned db = BH_DBS; db < ALL_DBS && v->count > 0; db++) {
 		const struct keyspace *ks = keyspace_at(&node_worker(n, p)->h.sh, db, p);
-		if (ks != NULL && ks->keys.count > 0) {
+		if (ks != NULL && ks->keys.count + ks->folded > 0) {
 			sim_trace("node %u has metadata in partition %u, database %u, table %u",
 				  n->id, p, visible_db(db), (db - BH_DBS) % HIDDEN__COUNT);
 			return false;

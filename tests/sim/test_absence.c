@@ -71,7 +71,7 @@ static uint64_t hidden_keys(struct node *n, unsigned table)
 {
 	const struct keyspace *ks =
 		keyspace_at(shard_of(n), hidden_db(TRACKED_DB, table), sim.tag[0].partition);
-	return ks != NULL ? ks->keys.count : 0;
+	return ks != NULL ? ks->keys.count + ks->folded : 0;
 }
 
 static uint64_t counter_records(struct node *n)

@@ -8,6 +8,7 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/effect/effect.h"
+#include "bulkhead/store/fold.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 #include "types/stream/store/stream.h"
@@ -175,6 +176,20 @@ void net_sync(struct net *n, bool by_state)
 	}
 }
 
+void net_fold(struct net *n, unsigned node)
+{
+	enum { LONG_MS = 3600 * 1000 };
+	struct shard *sh = &wake(n, node)->h.sh;
+	struct fold_walk walk = { 0 };
+	sh->now_ms += LONG_MS;
+	tx_begin(sh);
+	do
+		(void)fold_step(sh, &walk);
+	while (walk.table != 0 || walk.cursor != 0);
+	tx_commit(sh);
+	sh->now_ms -= LONG_MS;
+}
+
 void net_settle(struct net *n)
 {
 	struct buf horizon = { 0 }, out = { 0 };
@@ -320,7 +335,7 @@ uint64_t net_metadata(const struct net *n, unsigned node)
 	for (unsigned db = BH_DBS; db < ALL_DBS; db++) {
 		for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 			const struct keyspace *ks = keyspace_at(&n->node[node].h.sh, db, p);
-			keys += ks != NULL ? ks->keys.count : 0;
+			keys += ks != NULL ? ks->keys.count + ks->folded : 0;
 		}
 	}
 	return keys;

@@ -49,6 +49,8 @@ void net_send_state(struct net *n, unsigned from, unsigned to);
 void net_sync(struct net *n, bool by_state);
 /* Syncs, tells every node that everything so far is stable, and removes the garbage. */
 void net_settle(struct net *n);
+/* Folds the metadata as if it had long been quiet. */
+void net_fold(struct net *n, unsigned node);
 /* Recovers the node from the first `wal_bytes` of its WAL, an earlier wal.len, in a new epoch. */
 void net_recover(struct net *n, unsigned node, size_t wal_bytes);
 

@@ -1,5 +1,5 @@
 /* Replicated lists. */
-#include "bulkhead/store/replicated.h"
+#include "bulkhead/store/fold.h"
 #include "replica_script.h"
 #include "types/list/store/list.h"
 
@@ -113,7 +113,7 @@ static uint64_t id_bytes(void)
 	struct key k;
 	key_init(&k, "k", 1);
 	struct list_place at;
-	ck_assert(list_seek(keyspace_find(sh, hidden_db(0, HIDDEN_META + TYPE_LIST), &k), 0, &at));
+	ck_assert(list_seek(fold_read(sh, hidden_db(0, HIDDEN_META + TYPE_LIST), &k), 0, &at));
 	uint64_t bytes = pack_bytes(at.pack);
 	while (list_next_pack(&at))
 		bytes += pack_bytes(at.pack);

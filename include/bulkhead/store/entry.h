@@ -11,6 +11,7 @@
  *       [dots      8   pointer to the dot array of a pack or intset, if ENTRY_DOTS]
  *       key bytes
  *       [embedded value bytes]
+ *       [metadata of the key, if ENTRY_FOLDED]
  *
  * A 16-byte key with a 16-byte value takes 48 bytes plus its share of the table.
  */
@@ -50,6 +51,7 @@ enum entry_flag {
 	ENTRY_BIG_KEY = 4,
 	ENTRY_FIELD_TTL = 8, /* a hash with fields that expire */
 	ENTRY_DOTS = 16,     /* only with ENTRY_POINTER; store/dots.h */
+	ENTRY_FOLDED = 32,   /* store/fold.h */
 };
 
 enum { ENTRY_EMBED_MAX = 192 }; /* longer values get their own block */

@@ -37,7 +37,10 @@ struct keyspace {
 	struct dict keys;
 	struct dict expires;    /* the same entries, those with ENTRY_TTL */
 	struct dict subexpires; /* likewise, those with ENTRY_FIELD_TTL */
-	struct keyspace *next;  /* in the graveyard */
+	union {
+		uint64_t folded;       /* keys that lie elsewhere (store/fold.h) */
+		struct keyspace *next; /* in the graveyard */
+	};
 };
 
 /* The shard as a member of a cluster; store/replicated.h. */

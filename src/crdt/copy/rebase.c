@@ -122,7 +122,7 @@ static bool is_same_string(const struct object *o, const struct object *from)
 {
 	const struct entry *ours = object_data(o), *theirs = object_data(from);
 	return o->type == TYPE_STRING && ours != NULL && theirs != NULL &&
-	       ours->stamp == theirs->stamp && object_meta(o) == NULL && object_meta(from) == NULL;
+	       ours->stamp == theirs->stamp && !object_has_meta(o) && !object_has_meta(from);
 }
 
 /* Merges the key's small values and notes the large ones. Returns the bytes that it has handled. */

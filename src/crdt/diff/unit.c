@@ -160,10 +160,16 @@ struct object unit_object(struct replica *r, unsigned partition, const struct ta
 	return key_locate(r, unit->db, key, unit->type);
 }
 
+/* Folded metadata weighs next to nothing. */
+static const struct entry *unfolded_meta(const struct object *o)
+{
+	return keyspace_find(o->sh, o->meta_db, o->key);
+}
+
 static bool is_large(const struct object *o)
 {
 	return size_is_large_value(o->r, object_data(o)) ||
-	       size_is_large_value(o->r, object_meta(o));
+	       size_is_large_value(o->r, unfolded_meta(o));
 }
 
 static uint64_t entry_weight(const struct object *o, const struct entry *e)
@@ -173,7 +179,7 @@ static uint64_t entry_weight(const struct object *o, const struct entry *e)
 
 static uint64_t object_bytes(const struct object *o)
 {
-	return entry_weight(o, object_data(o)) + entry_weight(o, object_meta(o));
+	return entry_weight(o, object_data(o)) + entry_weight(o, unfolded_meta(o));
 }
 
 bool unit_is_of_large_value(const struct turn *t, const struct task *unit)
@@ -193,7 +199,7 @@ bool unit_must_split(const struct turn *t, const struct task *unit)
 
 static bool object_exists(const struct object *o)
 {
-	return object_data(o) != NULL || object_meta(o) != NULL;
+	return object_data(o) != NULL || object_has_meta(o);
 }
 
 bool unit_exists(struct turn *t, const struct task *unit)

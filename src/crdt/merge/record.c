@@ -75,7 +75,7 @@ static void remove_shadows(struct replica *r, unsigned db, const struct key *k)
 			string_object.record_removal(&o);
 			continue;
 		}
-		if (object_meta(&o) != NULL)
+		if (object_has_meta(&o))
 			object_types[type]->record_removal(&o);
 		object_drop(&o, o.data_db, k);
 		(void)op_begin(&o, OP_REMOVES_ONLY, 1u << type);
@@ -101,7 +101,7 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 	if (tables != 0 && (e->kind == EFFECT_STRING_SET || e->kind == EFFECT_KEY_REMOVE))
 		registry_remove_collections(r, e, &k);
 	o.reason = e->kind == EFFECT_STRING_SET ? REMOVE_OVERWRITTEN : e->reason;
-	if (is_set && (tables == 0 || object_meta(&o) == NULL))
+	if (is_set && (tables == 0 || !object_has_meta(&o)))
 		string_record_plain_set(&o, e);
 	else if (e->kind == EFFECT_ZSET_REMOVE_RANGE)
 		reference_record_range(&o, e);
@@ -188,7 +188,7 @@ static void created(struct shard *sh, unsigned db, const struct key *k)
 {
 	struct replica *r = replica_of(sh);
 	struct object o = key_object(r, db, k, TYPE_STRING);
-	if (object_meta(&o) == NULL)
+	if (!object_has_meta(&o))
 		return;
 	unsigned mark = replica_mark(r);
 	o.data_db = hidden_db(db, HIDDEN_SHADOW + TYPE_STRING);

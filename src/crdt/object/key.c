@@ -7,6 +7,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/fold.h"
 #include "object/op.h"
 #include "replica-local.h"
 
@@ -57,12 +58,22 @@ struct entry *object_data(const struct object *o)
 
 struct entry *object_meta(const struct object *o)
 {
-	return keyspace_find(o->sh, o->meta_db, o->key);
+	return fold_open(o->sh, o->meta_db, o->key);
+}
+
+const struct entry *object_read_meta(const struct object *o)
+{
+	return fold_read(o->sh, o->meta_db, o->key);
+}
+
+bool object_has_meta(const struct object *o)
+{
+	return fold_exists(o->sh, o->meta_db, o->key);
 }
 
 void object_drop(const struct object *o, unsigned db, const struct key *k)
 {
-	struct entry *e = keyspace_find(o->sh, db, k);
+	struct entry *e = fold_open(o->sh, db, k);
 	if (e != NULL)
 		mut_key_remove(o->sh, db, k, e, db < BH_MEMBER_DBS ? o->reason : REMOVE_DELETED);
 }
@@ -105,8 +116,7 @@ unsigned key_hidden_tables(const struct shard *sh, unsigned db, unsigned partiti
 	struct keyspace *const *hidden = sh->arena->root->replicated[partition].hidden;
 	unsigned tables = 0;
 	for (unsigned table = 0; hidden != NULL && table < HIDDEN_DERIVED; table++) {
-		const struct keyspace *ks = hidden[hidden_slot(hidden_db(db, table))];
-		if (ks != NULL && ks->keys.count > 0)
+		if (fold_table_has_keys(hidden[hidden_slot(hidden_db(db, table))]))
 			tables |= 1u << table;
 	}
 	return tables;
@@ -116,7 +126,7 @@ unsigned key_tables_with(const struct shard *sh, unsigned db, const struct key *
 {
 	for (unsigned left = tables; left != 0; left &= left - 1) {
 		unsigned table = (unsigned)__builtin_ctz(left);
-		if (keyspace_find(sh, hidden_db(db, table), k) == NULL)
+		if (!fold_exists(sh, hidden_db(db, table), k))
 			tables &= ~(1u << table);
 	}
 	return tables;

@@ -29,9 +29,13 @@ struct object key_object(struct replica *r, unsigned db, const struct key *k, un
 /* The same with data_db set to where the value is, or can be put. */
 struct object key_locate(struct replica *r, unsigned db, const struct key *k, unsigned type);
 
-/* Return the entry of the value, or of the metadata; NULL if there is none. */
+/* Return the entry of the value, or of the metadata; NULL if there is none. That of a string or a
+ * list is unfolded (store/fold.h), which needs a transaction. */
 struct entry *object_data(const struct object *o);
 struct entry *object_meta(const struct object *o);
+/* These two change nothing. See fold_read() for how long the entry is valid. */
+const struct entry *object_read_meta(const struct object *o);
+bool object_has_meta(const struct object *o);
 /* Returns an effect on the object under the fixed stamp, without the fields of its kind. */
 struct effect object_effect(const struct object *o, enum effect_kind kind);
 /* Removes a key of any database, if it is there. */

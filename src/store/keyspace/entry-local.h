@@ -7,7 +7,8 @@
 
 enum {
 	ENTRY_KEY_LEN_BIG = 0xffff, /* in key_len: the length precedes the key */
-	ENTRY_FLAGS = ENTRY_TTL | ENTRY_POINTER | ENTRY_BIG_KEY | ENTRY_FIELD_TTL | ENTRY_DOTS,
+	ENTRY_FLAGS = ENTRY_TTL | ENTRY_POINTER | ENTRY_BIG_KEY | ENTRY_FIELD_TTL | ENTRY_DOTS |
+		      ENTRY_FOLDED,
 	ENTRY_INT_BYTES = sizeof(int64_t),
 	ENTRY_EMBSTR_MAX = 44, /* Redis' limit of the encoding's name */
 };
@@ -72,6 +73,8 @@ struct entry_plan entry_plan_of(const struct entry *e);
 /* Makes an entry of its own block; stamp and access word are the caller's to fill in. */
 struct entry *entry_create(struct shard *sh, const void *key, uint32_t key_len,
 			   const struct entry_plan *plan);
+/* The same in memory that is large enough. */
+void entry_init(struct entry *e, const void *key, uint32_t key_len, const struct entry_plan *plan);
 /* Changes the entry where it is, touching what it overwrites, if its block is neither too small nor
  * far too big for the plan; false: nothing was changed. A value's block that the plan no longer
  * names stays the caller's. Of the header only stamp and access word are left as they were; they

@@ -129,12 +129,10 @@ static void set_dots(struct entry *e, const struct dot_array *dots)
 	memcpy(e->rest + entry_dots_offset(e->flags), &dots, sizeof(dots));
 }
 
-struct entry *entry_create(struct shard *sh, const void *key, uint32_t key_len,
-			   const struct entry_plan *plan)
+void entry_init(struct entry *e, const void *key, uint32_t key_len, const struct entry_plan *plan)
 {
 	uint8_t flags = flags_for(key_len, plan);
 	uint32_t value_len = plan->block != NULL ? 0 : plan->len;
-	struct entry *e = arena_alloc(sh, entry_bytes_for(flags, key_len, value_len));
 	e->flags = flags;
 	e->key_len = flags & ENTRY_BIG_KEY ? ENTRY_KEY_LEN_BIG : (uint16_t)key_len;
 	set_kind(e, plan);
@@ -153,6 +151,15 @@ struct entry *entry_create(struct shard *sh, const void *key, uint32_t key_len,
 		memcpy(at, key, key_len);
 	if (value_len > 0)
 		memcpy(at + key_len, plan->bytes, value_len);
+}
+
+struct entry *entry_create(struct shard *sh, const void *key, uint32_t key_len,
+			   const struct entry_plan *plan)
+{
+	uint32_t value_len = plan->block != NULL ? 0 : plan->len;
+	struct entry *e =
+		arena_alloc(sh, entry_bytes_for(flags_for(key_len, plan), key_len, value_len));
+	entry_init(e, key, key_len, plan);
 	return e;
 }
 

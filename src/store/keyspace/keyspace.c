@@ -110,7 +110,7 @@ struct keyspace *keyspace_make(struct shard *sh, unsigned db, unsigned partition
 		dict_init(&ks->keys);
 		dict_init(&ks->expires);
 		dict_init(&ks->subexpires);
-		ks->next = NULL;
+		ks->folded = 0;
 		tx_touch(sh, place, sizeof(*place));
 		*place = ks;
 	}

@@ -11,6 +11,7 @@
 #include "keyspace/keyspace-local.h"
 #include "keyspace/value-local.h"
 #include "replication/dots-local.h"
+#include "replication/fold-local.h"
 #include "types/set/store/set-local.h"
 
 #include "bulkhead/base/panic.h"
@@ -36,6 +37,7 @@ struct audit {
 	const struct entry *waiting[VALUES_AHEAD];
 	unsigned waiting_count;
 	uint64_t dead_keys;
+	uint64_t folded, folded_by_tables;
 	uint64_t transient;     /* scripts */
 	uint64_t tracked_items; /* clients that may hold a key, added up */
 };
@@ -180,6 +182,12 @@ static bool check_entry(void *item, void *arg)
 	const struct entry *e = item;
 	if (!claim(a, e, sizeof(*e)) || !check_header(a, e, a->usable))
 		return false;
+	if (a->is_alive && (e->flags & ENTRY_FOLDED)) {
+		const unsigned folded = fold_verify(e, a->usable);
+		if (folded == 0)
+			return fail(a, "an entry with damaged metadata");
+		a->folded += folded;
+	}
 	uint32_t key_len;
 	const uint8_t *key = entry_key(e, &key_len);
 	if (a->is_alive && a->partition < BH_PARTITIONS &&
@@ -236,6 +244,7 @@ static bool check_keyspace(struct audit *a, const struct keyspace *ks)
 	if (!claim(a, ks, sizeof(*ks)))
 		return false;
 	a->ks = ks;
+	a->folded_by_tables += a->is_alive ? ks->folded : 0;
 	a->expiring = a->subexpiring = 0;
 	if ((a->is_alive && !dict_verify(&ks->expires, NULL, &table, &why)) ||
 	    !dict_verify_for_census(&ks->keys, &entry_dict_type, &keys, &a->census, &why) ||
@@ -471,6 +480,8 @@ static bool check_all(struct audit *a, keyspace_others_fn others, uint64_t block
 		if (!check_replicated(a, &root->replicated[p]))
 			return false;
 	a->is_alive = false;
+	if (a->folded != a->folded_by_tables)
+		return fail(a, "the count of folded keys differs from the entries");
 	for (const struct keyspace *ks = root->graveyard; ks != NULL; ks = ks->next) {
 		if (!check_keyspace(a, ks))
 			return false;

@@ -10,6 +10,7 @@
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/refills.h"
 #include "bulkhead/store/tx.h"
+#include "replication/fold-local.h"
 
 void mut_emit(struct shard *sh, const struct effect *effect)
 {
@@ -73,6 +74,7 @@ struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, stru
 			const struct entry_plan *plan)
 {
 	mut_before_change(sh, db, k, old);
+	fold_before_change(sh, db, k, old);
 	struct keyspace *ks = keyspace_make(sh, db, k->partition);
 	uint8_t old_kind = old != NULL ? old->type_enc : 0;
 	void *old_value = old != NULL ? entry_value(old) : NULL;
@@ -124,6 +126,7 @@ void mut_detach(struct shard *sh, unsigned db, const struct key *k, struct entry
 {
 	struct keyspace *ks = keyspace_at(sh, db, k->partition);
 	mut_before_change(sh, db, k, e);
+	fold_before_change(sh, db, k, e);
 	tx_lock_partition(sh, k->partition);
 	dict_remove(sh, &ks->keys, k->hash, e);
 	if (e->flags & ENTRY_TTL) {

@@ -10,6 +10,7 @@
 
 struct defrag;
 struct element_ops;
+struct fold_ops;
 struct image;
 struct read_element;
 struct read_entry;
@@ -88,6 +89,7 @@ struct type_ops {
 	const struct value_ops *encodings[ENCODING__COUNT];
 	/* The rest is optional. */
 	const struct element_ops *elements; /* if they carry dots; dots-local.h */
+	const struct fold_ops *fold;        /* of its metadata; fold-local.h */
 	/* See value_supply(). */
 	uint64_t (*supply)(const struct entry *e);
 	/* See arena_read_count() and arena_read_range(). They run in proxies. */

@@ -1,5 +1,7 @@
 EXTRA_DIST += src/types/string/commands.def src/types/string/docs.def
 src_store_libstore_a_SOURCES += \
+	src/types/string/store/fold_cell.c \
+	src/types/string/store/fold_cell.h \
 	src/types/string/store/mutate_string.c \
 	src/types/string/store/string_room.h \
 	src/types/string/store/value_string.c

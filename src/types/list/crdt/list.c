@@ -13,6 +13,7 @@
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/fold.h"
 #include "bulkhead/store/notify.h"
 #include "cell/conflicts.h"
 #include "object/digest.h"
@@ -63,7 +64,7 @@ static struct list_place place_at(const struct entry *e, uint64_t index)
 
 static void open_list(struct list_edit *ed, const struct object *o, unsigned db)
 {
-	mut_list_open(ed, o->sh, db, o->key, keyspace_find(o->sh, db, o->key));
+	mut_list_open(ed, o->sh, db, o->key, fold_open(o->sh, db, o->key));
 }
 
 static void insert_at(const struct object *o, unsigned db, uint64_t index, struct slice value)
@@ -236,7 +237,7 @@ static void dump_element(const struct list_place *id, const struct list_place *v
 
 static void dump(struct object *o, struct buf *out)
 {
-	const struct entry *meta = object_meta(o);
+	const struct entry *meta = object_read_meta(o);
 	if (meta == NULL)
 		return;
 	struct list_place id = place_at(meta, 0), value = place_at(object_data(o), 0);
@@ -248,7 +249,7 @@ static void dump(struct object *o, struct buf *out)
 /* The parts are the values, then the ids. A piece grows with the list, as its seek does. */
 static bool list_digest(struct object *o, struct digest *d)
 {
-	const struct entry *e = d->cursor.part == 0 ? object_data(o) : object_meta(o);
+	const struct entry *e = d->cursor.part == 0 ? object_data(o) : object_read_meta(o);
 	uint64_t *index = &d->cursor.at, length = length_of(e);
 	uint64_t limit = d->work + DIGEST_PIECE + length / (4 * DIGEST_PIECE);
 	struct list_place place;
@@ -488,7 +489,7 @@ static void divide(const struct window *w, const struct list_place *element, str
 static uint64_t dump_window(const struct object *o, const struct window *w, uint64_t bytes,
 			    const struct part_dump *out)
 {
-	const struct entry *meta = object_meta(o);
+	const struct entry *meta = object_read_meta(o);
 	struct list_place id;
 	if (meta == NULL || !list_lower_bound(meta, find_start, w, &id))
 		return length_of(meta);
@@ -509,7 +510,7 @@ static uint64_t dump_window(const struct object *o, const struct window *w, uint
 /* Dumps the last piece of a window that begins at the head, and has more than one. */
 static void dump_last_piece(const struct object *o, struct window w, const struct part_dump *out)
 {
-	const struct entry *meta = object_meta(o);
+	const struct entry *meta = object_read_meta(o);
 	struct list_place id;
 	const uint64_t end = list_lower_bound(meta, find_end, &w, &id) ? id.index : length_of(meta);
 	struct list_place value = place_at(object_data(o), end - 1);
@@ -752,7 +753,7 @@ static void remove_list(struct object *o, const struct op *op)
 		return;
 	}
 	remove_by_merge(o, op, NULL);
-	if (object_meta(o) == NULL)
+	if (!object_has_meta(o))
 		o->event = NULL;
 }
 
@@ -772,7 +773,7 @@ static int compare_dots(const void *a, const void *b)
 
 bool list_has_seen_end(const struct object *o, const struct vector *seen)
 {
-	const struct entry *meta = object_meta(o);
+	const struct entry *meta = object_read_meta(o);
 	return meta != NULL && (vector_covers(seen, id_at(meta, 0).dot) ||
 				vector_covers(seen, id_at(meta, list_count(meta) - 1).dot));
 }
@@ -780,7 +781,7 @@ bool list_has_seen_end(const struct object *o, const struct vector *seen)
 void list_select_elements(struct object *o, struct buf *dots, struct buf *out)
 {
 	const size_t count = dots->len / sizeof(uint64_t);
-	const struct entry *meta = object_meta(o);
+	const struct entry *meta = object_read_meta(o);
 	if (count == 0 || meta == NULL)
 		return;
 	qsort(dots->data, count, sizeof(uint64_t), compare_dots);

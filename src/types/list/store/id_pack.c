@@ -22,6 +22,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/vector.h"
 #include "container/pack-local.h"
+#include "replication/fold-local.h"
 
 enum token_kind { TOKEN_RUN, TOKEN_TIME, TOKEN_TAG, TOKEN_NODE };
 
@@ -280,27 +281,29 @@ void id_pack_prev(const struct pack *pk, struct id_cursor *c)
 	go_backward(pk, c, 1);
 }
 
-static bool verify_tokens(const struct pack *pk)
+/* Follows all tokens, without trusting them. Returns the number of ids, or 0 if they are damaged. */
+static uint16_t count_ids(const struct pack *pk, struct packed_id *ret_last)
 {
 	const uint8_t *end = bytes_of(pk) + tokens_end(pk);
 	struct packed_id id = first_of(pk).id;
-	uint64_t steps = 0, value;
+	uint64_t count = 1, value;
 	struct token t = { .end = tokens_begin(pk) };
-	while (t.end < tokens_end(pk) && steps < pk->count) {
+	while (t.end < tokens_end(pk)) {
 		const bool is_within_jump = t.kind > TOKEN_TIME;
 		if (parse_varint(bytes_of(pk) + t.end, end, &value) == NULL)
-			return false;
+			return 0;
 		t = token_at(pk, t.end);
-		if (t.kind == TOKEN_RUN && (is_within_jump || t.value == 0))
-			return false;
+		count += t.kind == TOKEN_RUN ? t.value : t.kind == TOKEN_TIME;
+		if (count > PACK_COUNT_MAX ||
+		    (t.kind == TOKEN_RUN && (is_within_jump || t.value == 0)))
+			return 0;
 		if (t.kind == TOKEN_RUN)
 			id.tag = tag_after_run(id.tag, (int64_t)t.value);
 		else
 			jump(&id, &t, false);
-		steps += t.kind == TOKEN_RUN ? t.value : t.kind == TOKEN_TIME;
 	}
-	return t.kind <= TOKEN_TIME && steps + 1 == pk->count && id.dot == last_of(pk).id.dot &&
-	       id.tag == last_of(pk).id.tag;
+	*ret_last = id;
+	return t.kind <= TOKEN_TIME ? (uint16_t)count : 0;
 }
 
 bool id_pack_verify_any(const struct pack *pk, uint64_t usable)
@@ -309,7 +312,10 @@ bool id_pack_verify_any(const struct pack *pk, uint64_t usable)
 		return false;
 	if (!pack_has_ids(pk))
 		return pack_verify(pk, usable);
-	return pack_bytes(pk) >= HEAD_BYTES + ID_BYTES && verify_tokens(pk);
+	struct packed_id last = { 0 };
+	return pack_bytes(pk) >= HEAD_BYTES + ID_BYTES && pk->count > 0 &&
+	       count_ids(pk, &last) == pk->count && last.dot == last_of(pk).id.dot &&
+	       last.tag == last_of(pk).id.tag;
 }
 
 void id_pack_write_plain(const struct pack *pk, struct buf *out)
@@ -453,3 +459,38 @@ void id_pack_encode(struct shard *sh, struct pack **pk)
 	out->len = (size_t)(put_id(put_run(at, run), last) - begin);
 	recode(sh, pk, out);
 }
+
+/* ---- the folded form: the first id and the tokens ---- */
+
+static bool fold(const struct entry *meta, uint64_t expire_ms, struct folded *ret)
+{
+	const struct pack *pk = entry_value(meta);
+	(void)expire_ms;
+	if (entry_type(meta) != TYPE_LIST || entry_encoding(meta) != ENCODING_LISTPACK ||
+	    !pack_has_ids(pk) || pack_bytes(pk) - 1 - ID_BYTES > FOLDED_BYTES_MAX)
+		return false;
+	ret->len = pack_bytes(pk) - 1 - ID_BYTES;
+	memcpy(ret->bytes, bytes_of(pk) + pk->begin + 1, ret->len);
+	ret->oldest_dot = MIN(first_of(pk).id.dot, last_of(pk).id.dot);
+	return true;
+}
+
+static bool unfold(const uint8_t *bytes, uint32_t len, uint64_t expire_ms, void *room,
+		   struct entry_plan *ret)
+{
+	struct pack *pk = room;
+	struct packed_id last = { 0 };
+	(void)expire_ms;
+	if (len < ID_BYTES)
+		return false;
+	pk->begin = sizeof(*pk);
+	pk->end = pk->begin + 1u + len + ID_BYTES;
+	pk->rest[0] = ID_PACK_MARK;
+	memcpy(pk->rest + 1, bytes, len);
+	pk->count = count_ids(pk, &last);
+	(void)put_id(pk->rest + 1 + len, last);
+	*ret = (struct entry_plan){ .type = TYPE_LIST, .encoding = ENCODING_LISTPACK, .block = pk };
+	return pk->count > 0;
+}
+
+const struct fold_ops id_pack_fold = { fold, unfold };

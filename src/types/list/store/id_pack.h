@@ -12,6 +12,7 @@
 #include "bulkhead/store/pack.h"
 
 struct buf;
+struct fold_ops;
 
 enum {
 	ID_PACK_MARK = 0xf5, /* the first byte; no element begins with it */
@@ -61,5 +62,7 @@ void id_pack_cut(struct shard *sh, struct pack **pk, bool at_head, uint32_t n);
 void id_pack_decode(struct shard *sh, struct pack **pk);
 /* The reverse, if all elements are such ids. */
 void id_pack_encode(struct shard *sh, struct pack **pk);
+
+extern const struct fold_ops id_pack_fold;
 
 #endif

@@ -200,6 +200,7 @@ static const struct value_ops value_ops_list = {
 const struct type_ops list_value = {
 	.encodings[ENCODING_LISTPACK] = &value_ops_list_pack,
 	.encodings[ENCODING_QUICKLIST] = &value_ops_list,
+	.fold = &id_pack_fold,
 	.supply = list_count,
 	.read_count = list_direct_count,
 	.read_range = list_direct_range,

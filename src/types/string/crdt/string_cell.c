@@ -51,7 +51,7 @@ struct place string_place(const struct object *o, const struct cell *c, const st
 
 static struct string_cell load(const struct object *o, const struct item *data, uint64_t expire_ms)
 {
-	const struct entry *meta = object_meta(o);
+	const struct entry *meta = object_read_meta(o);
 	struct string_cell s = { cell_make(o->r), cell_make(o->r), meta != NULL };
 	if (meta != NULL) {
 		struct slice bytes = bytes_of(o, meta);
@@ -290,7 +290,7 @@ static bool has_uncommitted_ttl(const struct object *o, const struct cell *c)
 
 void string_note_key_ttl(struct object *o)
 {
-	if (!replicated_uses_version_3(o->sh) || object_meta(o) == NULL)
+	if (!replicated_uses_version_3(o->sh) || !object_has_meta(o))
 		return;
 	struct string_cell s = string_load(o);
 	if (cell_ttl(&s.cell) == 0 || has_uncommitted_ttl(o, &s.cell))

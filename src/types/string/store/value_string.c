@@ -3,6 +3,7 @@
 
 #include "bulkhead/store/arena.h"
 #include "keyspace/entry-local.h"
+#include "types/string/store/fold_cell.h"
 
 static void *copy(struct shard *sh, const void *value)
 {
@@ -36,4 +37,5 @@ static const struct value_ops value_ops_raw = {
 
 const struct type_ops string_value = {
 	.encodings[ENCODING_RAW] = &value_ops_raw,
+	.fold = &cell_fold,
 };
