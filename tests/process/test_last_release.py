@@ -303,3 +303,34 @@ def test_half_a_dataset_does_not_go_back_as_a_whole_one(make_cluster, released, 
     node.start_again()
     assert is_loading(node)
     assert node.stop() == 0
+
+
+def test_metadata_passes_between_the_releases(make_mesh, released, tmp_path):
+    """The old release's dots and ids stay in memory, and it reads the compressed ones from a checkpoint."""
+    node, = make_mesh([1], start=False, appendonly="yes")
+    node.programs = install(tmp_path / "programs", released)
+    node.start()
+
+    def write(number):
+        client = node.client()
+        for command in ("SADD set # 1#", "HSET hash f# v", "ZADD zset # m#", "RPUSH list a# b#", "LPOP list", "RPUSH list# a b",
+                        "INCR counter", "EXPIREAT counter 4000000000"):
+            client.execute_command(*command.replace("#", str(number)).split())
+        return cluster.contents(node.port)
+
+    write(1)
+    install(node.programs, harness.BIN)
+    assert "data kept in memory" in node.ctl("upgrade")
+    expected = write(2)
+    node.ctl("checkpoint")
+    assert node.stop() == 0
+    node.start()  # loading folds at once
+    node.await_catch_up()
+    node.ctl("checkpoint")
+    assert node.stop() == 0
+    install(node.programs, released)
+    node.start()
+    node.await_catch_up()
+    assert cluster.contents(node.port) == expected
+    write(3)
+    assert node.client().lrange("list", 0, -1) == ["b2", "a3", "b3"] and node.client().get("counter") == "3"
