@@ -117,7 +117,7 @@ struct piecemeal {
 struct found {
 	uint64_t position;
 	const struct entry *entry;
-	bool is_folded; /* the entry is that of the visible key, and may hold the one of this table */
+	bool is_folded; /* the entry is the visible key's, and may hold that of this table */
 };
 
 enum { POSTPONED_MAX = 32 };

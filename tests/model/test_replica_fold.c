@@ -1,6 +1,6 @@
-/* Folding changes nothing but memory. Two members take the same random writes, deltas and clock, and
- * only one of them folds. They must write the same WAL and hold the same metadata. So must a shard
- * that loads a checkpoint during which keys were folded and unfolded. SEED: the first seed. */
+/* Folding changes nothing but memory. A random history of two members runs with and without it, and
+ * must give the same WALs and metadata. So must a recovery, and a checkpoint during which keys are
+ * folded and unfolded. SEED: the first seed. */
 #include <stdio.h>
 
 #include "../unit/replica_net.h"

@@ -1,7 +1,7 @@
 /* The dots of a pack or intset, in element order, in a block of their own.
  *
- * An array does not know its length: `count` is that of its value, before the change. Functions that
- * take a shard run in its transaction, and may move the array.
+ * An array does not know its length: `count` is that of its value, before the change. Functions
+ * that take a shard run in its transaction, and may move the array.
  */
 #ifndef BULKHEAD_STORE_REPLICATION_DOT_ARRAY_H
 #define BULKHEAD_STORE_REPLICATION_DOT_ARRAY_H

@@ -281,7 +281,7 @@ void id_pack_prev(const struct pack *pk, struct id_cursor *c)
 	go_backward(pk, c, 1);
 }
 
-/* Follows all tokens, without trusting them. Returns the number of ids, or 0 if they are damaged. */
+/* Follows all tokens, and trusts none. Returns the number of ids, or 0 if they are damaged. */
 static uint16_t count_ids(const struct pack *pk, struct packed_id *ret_last)
 {
 	const uint8_t *end = bytes_of(pk) + tokens_end(pk);
