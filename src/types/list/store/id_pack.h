@@ -57,7 +57,7 @@ void id_pack_write_plain(const struct pack *pk, struct buf *out);
 struct pack *id_pack_create(struct shard *sh, struct packed_id id);
 void id_pack_push(struct shard *sh, struct pack **pk, bool at_head, struct packed_id id);
 /* Removes n ids at one end, but not all. */
-void id_pack_cut(struct shard *sh, struct pack **pk, bool at_head, uint32_t n);
+void id_pack_cut(struct shard *sh, struct pack **place, bool at_head, uint32_t n);
 /* Turns an id pack into a plain one. */
 void id_pack_decode(struct shard *sh, struct pack **pk);
 /* The reverse, if all elements are such ids. */
