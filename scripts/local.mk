@@ -4,6 +4,7 @@ EXTRA_DIST += \
 	scripts/bench \
 	scripts/bench-all \
 	scripts/build \
+	scripts/build-guided \
 	scripts/build-release \
 	scripts/check-calls \
 	scripts/check-layers \
@@ -29,7 +30,8 @@ EXTRA_DIST += \
 	scripts/test-fresh \
 	scripts/test-long \
 	scripts/test-redis-tcl \
-	scripts/test-systemd
+	scripts/test-systemd \
+	scripts/train
 
 dist-hook: dist-commit
 .PHONY: dist-commit
