@@ -45,19 +45,21 @@ void cut_start(struct replica *r)
 
 /* Raising the base on all shards gives the round a key above those of the transactions before it,
  * and below those after it. */
-static void log_round(struct replica *r, uint64_t key, struct cut_id cut, bool is_partial)
+static void log_round(struct replica *r, const struct cut_round *round, struct cut_id cut,
+		      bool is_partial)
 {
 	struct shard *sh = r->sh;
 	struct shardpage *page = sh->page;
-	mut_cut(sh, cut, is_partial);
+	if (r->config.is_strong)
+		mut_cut(sh, cut, is_partial);
 	tx_touch_quiet(sh, &page->round.logged, sizeof(page->round.logged));
 	page->round.logged = page->round.staged;
-	if (FAULT_BREAKS("strong.cut"))
+	if (round->shards == 0 || FAULT_BREAKS("strong.cut"))
 		return;
 	tx_touch_quiet(sh, &page->log.key_base, sizeof(page->log.key_base));
 	page->log.key_base++;
-	sh->journal.key = key;
-	sh->journal.shards = UINT64_MAX >> (BH_SHARDS_MAX - r->config.shards);
+	sh->journal.key = round->key;
+	sh->journal.shards = round->shards >> sh->index & 1 ? round->shards : 0;
 }
 
 static enum refusal merge_item(struct replica *r, unsigned type, struct slice item)
@@ -87,12 +89,11 @@ static enum refusal merge_and_log(struct replica *r, void *arg)
 		if (refusal != REFUSAL_NONE)
 			return refusal;
 	}
-	if (round->items.len > 0 && page->replica.end == end)
+	if (r->config.is_strong && round->items.len > 0 && page->replica.end == end)
 		record_mark(r); /* for the messages too, which follow */
 	const bool is_verified = page->gate.recoveries == page->gate.verified ||
 				 page->gate.recoveries == words->verifies;
-	log_round(r, round->key,
-		  words->cut.term != 0 && is_verified ? words->cut : member_of(r)->cut,
+	log_round(r, round, words->cut.term != 0 && is_verified ? words->cut : member_of(r)->cut,
 		  words->closes || !is_verified);
 	return REFUSAL_NONE;
 }
@@ -105,7 +106,7 @@ enum refusal cut_apply(struct replica *r, struct cut_round *round)
 	for (struct wire in = wire_of(round->items); in.left > 0;) {
 		const unsigned type = wire_u8(&in);
 		const struct slice item = wire_bytes(&in);
-		if (type == WORKER_STATE_PUT)
+		if (type == WORKER_STATE_PUT && r->config.is_strong)
 			replacement_prepare(r, item);
 	}
 	round->type = WORKER_DELTAS;
@@ -115,7 +116,7 @@ enum refusal cut_apply(struct replica *r, struct cut_round *round)
 		return REFUSAL_NONE;
 	page->gate.recoveries = page->gate.recoveries + 1;
 	tx_begin(r->sh);
-	log_round(r, round->key, member_of(r)->cut, true);
+	log_round(r, round, member_of(r)->cut, true);
 	tx_commit(r->sh);
 	return refusal;
 }

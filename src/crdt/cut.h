@@ -1,5 +1,6 @@
-/* Strong mode: a round is one transaction on each shard, and the WAL treats it as a cross-shard
- * transaction (log/parts.h). So recovery finds all shards of a replica at the same cut. */
+/* In strong and eventual mode, a round is one transaction on each shard, and the WAL treats it as a
+ * cross-shard transaction (log/parts.h). So recovery finds it on all shards or on none. In strong
+ * mode they are then at the same cut. */
 #ifndef BULKHEAD_CRDT_CUT_H
 #define BULKHEAD_CRDT_CUT_H
 
@@ -13,7 +14,8 @@ void cut_start(struct replica *r);
 
 struct cut_round {
 	struct slice items;
-	uint64_t key; /* its place among the cross-shard transactions */
+	uint64_t key;    /* its place among the cross-shard transactions */
+	uint64_t shards; /* a bit for each that logs it as a cross-shard transaction; or 0 */
 	void (*progress)(void *context);
 	/* Of the item that was refused. */
 	unsigned type, partition;

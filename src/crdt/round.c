@@ -7,6 +7,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/round.h"
+#include "bulkhead/log/buffer.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/gate.h"
 #include "copy/receiver.h"
@@ -173,6 +174,16 @@ static uint64_t copy_items(struct replica *r, struct slice items)
 	return (uint64_t)(to - staging_area(r)) + in.left;
 }
 
+/* An earlier release would skip a round that other shards have logged, and its keys would then
+ * differ from theirs. */
+static bool may_log(const struct replica *r)
+{
+	const struct wal *wal = r->sh->journal.wal;
+	if (wal != NULL && wal->keeps_old_format != NULL && *wal->keeps_old_format)
+		return false;
+	return !r->config.has_gate && !FAULT_BREAKS("whole.log");
+}
+
 void round_stage(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out)
 {
 	struct round_words *words = &r->sh->page->round;
@@ -197,6 +208,8 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 	words->closes = closes;
 	words->cut = cut;
 	words->leads = leads;
+	if (may_log(r))
+		words->loggable = number;
 	r->is_cut_due = true;
 	store(&words->staged, number);
 	publish_bound(r);
@@ -204,11 +217,11 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 
 /* ---- the point ---- */
 
-/* In strong mode only the messages are left to do. */
-static void merge_items(struct replica *r, struct buf *out, void (*progress)(void *context))
+/* Publishes the messages, and merges the writes one by one, except for the skipped partitions. */
+static void merge_items(struct replica *r, bool is_skipped[BH_PARTITIONS], struct buf *out,
+			void (*progress)(void *context))
 {
 	struct round_words *words = &r->sh->page->round;
-	bool is_refused[BH_PARTITIONS] = { 0 };
 	struct wire in = wire_of((struct slice){ staging_area(r), words->bytes });
 	while (in.left > 0) {
 		unsigned type = wire_u8(&in);
@@ -219,13 +232,13 @@ static void merge_items(struct replica *r, struct buf *out, void (*progress)(voi
 			words->published = words->bytes - in.left;
 			serve_publish_message(r, wire_of(item));
 		}
-		if (type == WORKER_PUBLISH || r->config.is_strong || is_refused[item.ptr[0]])
+		if (type == WORKER_PUBLISH || r->config.is_strong || is_skipped[item.ptr[0]])
 			continue;
 		enum refusal refusal = type == WORKER_DELTAS ? replica_merge_delta(r, item)
 							     : receiver_merge_state(r, item);
 		if (refusal == REFUSAL_NONE)
 			continue;
-		is_refused[item.ptr[0]] = true;
+		is_skipped[item.ptr[0]] = true;
 		count_recovery(r);
 		if (r->is_cut_due)
 			serve_put_refusal(r, type, item.ptr[0], refusal, out);
@@ -236,6 +249,7 @@ static void apply_cut(struct replica *r, struct buf *out, void (*progress)(void 
 {
 	struct shardpage *page = r->sh->page;
 	struct cut_round round = { .items = { staging_area(r), page->round.bytes },
+				   .shards = UINT64_MAX >> (BH_SHARDS_MAX - r->config.shards),
 				   .progress = progress };
 	(void)round_check(r, &round.key);
 	const enum refusal refusal = cut_apply(r, &round);
@@ -247,13 +261,49 @@ static void apply_cut(struct replica *r, struct buf *out, void (*progress)(void 
 	library_set_report(r, out);
 }
 
+/* Returns the shards that have items, if they are several and all shards may log the round. */
+static uint64_t find_participants(const struct replica *r)
+{
+	uint64_t shards = 0;
+	for (unsigned i = 0; i < r->config.shards; i++) {
+		const struct round_words *words = &r->config.host->pages[i]->round;
+		if (words->loggable != load(&r->sh->page->round.staged))
+			return 0;
+		shards |= (uint64_t)(words->bytes > 0) << i;
+	}
+	return (shards & (shards - 1)) != 0 ? shards : 0;
+}
+
+/* Eventual mode: merges the items in one transaction, and sets the partitions that this has dealt
+ * with. A refusal makes the node torn, and holds up only its own partition. */
+static void apply_parts(struct replica *r, bool is_done[BH_PARTITIONS], struct buf *out,
+			void (*progress)(void *context))
+{
+	struct shardpage *page = r->sh->page;
+	struct cut_round round = { .items = { staging_area(r), page->round.bytes },
+				   .shards = find_participants(r),
+				   .progress = progress };
+	if (page->round.loggable != load(&page->round.staged) ||
+	    page->round.logged == load(&page->round.staged))
+		return;
+	(void)round_check(r, &round.key);
+	const enum refusal refusal = cut_apply(r, &round);
+	for (unsigned p = r->first; p < r->end; p++)
+		is_done[p] = refusal == REFUSAL_NONE || p == round.partition;
+	if (r->is_cut_due)
+		serve_put_refusal(r, round.type, round.partition, refusal, out);
+}
+
 void round_apply(struct replica *r, struct buf *out, void (*progress)(void *context))
 {
 	struct shardpage *page = r->sh->page;
 	struct round_words *words = &page->round;
+	bool is_done[BH_PARTITIONS] = { 0 };
 	if (r->config.is_strong)
 		apply_cut(r, out, progress);
-	merge_items(r, out, progress);
+	else
+		apply_parts(r, is_done, out, progress);
+	merge_items(r, is_done, out, progress);
 	page->leads = words->leads;
 	gate_set(page, GATE_ROUND, words->closes);
 	if (words->verifies > load(&page->gate.verified))

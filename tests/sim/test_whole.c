@@ -325,6 +325,54 @@ START_TEST(test_whole_a_replica_is_torn_across_restarts_until_it_has_the_rest)
 }
 END_TEST
 
+/* Each of the replica's shards has written another part of its WAL. */
+static void lose_power_together(void)
+{
+	for (unsigned i = 1; i <= 8; i++) {
+		start(2, 0);
+		for (unsigned left = 4 * i; left > 0; left--) {
+			transact();
+			sim_run(10 * MS);
+		}
+		disk_power_off(primary, LOSE_NOTHING, 60 * SECOND);
+		disk_power_off(replica, LOSE_TAIL, 10 * MS);
+		sim_require(sim_run_until(has_successor, 12 * SECOND), "no successor");
+		require_whole_successor();
+		ck_assert_uint_eq(node_status(replica)->torn_s_ago, 0);
+		sim_finish();
+	}
+}
+
+START_TEST(test_whole_a_power_failure_leaves_a_replica_no_part)
+{
+	lose_power_together();
+}
+END_TEST
+
+/* The torn replica has the only copy of a part, and the other part is nowhere. */
+START_TEST(test_whole_a_part_whose_rest_is_lost_is_reported)
+{
+	for (unsigned i = 0; i < 4; i++) {
+		const bool is_lost = i % 2 == 0, restarts = i >= 2;
+		start(2, 0);
+		disk_checkpoint(primary);
+		far_worker(replica)->pressure = REFUSAL_MEMORY;
+		far_worker(replica)->pressure_until_us = NEVER;
+		transact();
+		sim_run(12 * SECOND);
+		disk_power_off(primary, is_lost ? LOSE_WAL : LOSE_NOTHING, SECOND);
+		far_worker(replica)->pressure_until_us = 0;
+		if (restarts)
+			disk_power_off(replica, LOSE_NOTHING, 10 * MS);
+		sim_run(12 * SECOND);
+		ck_assert(has_primary());
+		ck_assert_int_eq(has_half(primary_of(0), 0), is_lost);
+		ck_assert_int_eq(node_status(primary_of(0))->torn_s_ago != 0, is_lost);
+		sim_finish();
+	}
+}
+END_TEST
+
 START_TEST(test_whole_writes_to_one_partition_never_keep_a_replica_from_leading)
 {
 	start(2, SMALL_BACKLOG_BYTES);
@@ -383,6 +431,12 @@ static void forget_at_a_restart(void)
 	restart_when_torn(false);
 }
 
+static void log_each_part_alone(void)
+{
+	sim_plant_bug("whole.log", "the successor has a part");
+	lose_power_together();
+}
+
 START_TEST(test_whole_catches_planted_bugs)
 {
 	struct child child = { 0 };
@@ -394,6 +448,9 @@ START_TEST(test_whole_catches_planted_bugs)
 	child = (struct child){ 0 };
 	child_run(&child, serve_when_torn);
 	ck_assert_msg(strstr(child.text, "an open partition lacks") != NULL, "%s", child.text);
+	child = (struct child){ 0 };
+	child_run(&child, log_each_part_alone);
+	ck_assert_msg(strstr(child.text, "the successor has a part") != NULL, "%s", child.text);
 	child = (struct child){ 0 };
 	child_run(&child, forget_at_a_restart);
 	ck_assert_msg(strstr(child.text, "the successor has a part") != NULL, "%s", child.text);
@@ -410,6 +467,8 @@ int main(void)
 		TEST_SLOW(test_whole_a_replica_is_torn_across_restarts_until_it_has_the_rest),
 		TEST_SLOW(test_whole_a_primary_fails_at_any_point_of_a_repair),
 		TEST_SLOW(test_whole_a_torn_replica_leads_only_by_force_or_with_the_rest),
+		TEST_SLOW(test_whole_a_power_failure_leaves_a_replica_no_part),
+		TEST_SLOW(test_whole_a_part_whose_rest_is_lost_is_reported),
 		TEST_SLOW(test_whole_writes_to_one_partition_never_keep_a_replica_from_leading),
 		TEST_SLOW(test_whole_a_part_waits_for_a_shard_that_is_down),
 #ifdef BH_FAULT

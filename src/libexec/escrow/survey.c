@@ -33,6 +33,17 @@ static bool is_synced(struct agent *a, unsigned shard)
 	return load(&log->synced) >= end;
 }
 
+/* A round is in no request ring, so the escrow cannot stand in for it (crdt/cut.h). */
+static bool owes_round(const struct agent *a, unsigned shard)
+{
+	const struct shardpage *page = a->shard[shard].page;
+	for (unsigned s = 0; s < a->order.shards && shardpage_is_in_round(page); s++) {
+		if (a->shard[s].page->log.key_base > page->log.key_base)
+			return true;
+	}
+	return false;
+}
+
 bool survey_all(struct agent *a, struct escrow *e, unsigned *ret_shard)
 {
 	bool is_early = false;
@@ -49,7 +60,8 @@ bool survey_all(struct agent *a, struct escrow *e, unsigned *ret_shard)
 	for (unsigned s = 0; s < a->order.shards && !is_early; s++) {
 		bool was_read = e->head.kept[s] < e->head.key && rings_copy(a, s, e);
 		*ret_shard = s;
-		is_early = has_gone_on(a, s, e) || (was_read && !is_synced(a, s));
+		is_early =
+			owes_round(a, s) || has_gone_on(a, s, e) || (was_read && !is_synced(a, s));
 	}
 	return !is_early;
 }

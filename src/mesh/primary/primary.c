@@ -311,6 +311,8 @@ void primary_describe(const struct mesh *m, struct mesh_status *ret)
 	s->quorum = quorum_size(m);
 	s->heard = pr->heard;
 	s->unreachable_ms = elapsed_us(m, pr->reached_us) / 1000;
+	if (m->parts.lost_us != 0)
+		ret->torn_s_ago = (uint32_t)(elapsed_us(m, m->parts.lost_us) / 1000000) + 1;
 	s->vacant = partset_count(&pr->vacant);
 	PARTSET_EACH (p, &pr->vacant) /* a copy is up, but no election will end the outage */
 		ret->placement.unavailable +=

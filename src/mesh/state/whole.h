@@ -24,6 +24,9 @@ struct parts {
 	uint64_t version, changed[BH_PARTITIONS]; /* of `needed` */
 	bool is_complete; /* otherwise any write in the shards may be a part that `needed` lacks */
 	bool is_unknown;  /* a peer has sent writes, and was gone before it named their parts */
+	bool is_doubtful; /* and no member is known to have had all writes of this node */
+	bool is_settled;  /* this node leads, and has dealt with the debt that it began with */
+	uint64_t lost_us; /* when it last began to lead without a part; or 0 */
 	uint64_t key
 		[BH_SHARDS_MAX]; /* of each shard's last cross-shard transaction in any backlog */
 	struct last_delta {

@@ -542,6 +542,14 @@ static void check_majority(const struct mesh_status *mesh, struct health *h)
 		    "primary too");
 }
 
+static void check_torn(const struct mesh_status *mesh, struct health *h)
+{
+	if (mesh->torn_s_ago != 0 && mesh->torn_s_ago <= REPORTED_MS / 1000)
+		add(h, HEALTH_DATA_LOST, "",
+		    "this node became primary, and may have half of a transaction whose rest no "
+		    "member could supply");
+}
+
 static void check_unsent(struct health *h)
 {
 	if (unsent_files_error() != 0)
@@ -664,6 +672,7 @@ static void check_cluster(const struct supervisor *sup, struct health *h)
 	if (is_current) {
 		check_mesh(&view.status.mesh, h);
 		check_priorities(sup, h);
+		check_torn(&view.status.mesh, h);
 	}
 	if (is_current && sup->settings.primary_port != 0)
 		check_primary_port(&view.status.mesh, h);

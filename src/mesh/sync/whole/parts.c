@@ -9,12 +9,15 @@
  * Where a node cannot tell, as for the data that it has at its start, it takes every write for a
  * part. That can only make a peer wait for more.
  *
- * Invariant: if the node is not torn, and no shard has lost a part of its WAL before this process
- * started, then `fed` without the deferred writes has each transaction whole or not at all.
+ * Invariant: if the node is not torn, and no shard has lost a durable part of its WAL before this
+ * process started, then `fed` without the deferred writes has each transaction whole or not at all.
  */
 #include "sync/whole/parts.h"
 
+#include "membership/members.h"
+#include "state/lookup.h"
 #include "transport/channel.h"
+#include "util/events.h"
 
 /* Between two requests to a peer; and before one that only a debt calls for. */
 enum { ASK_US = 2 * BATCH_US, COMPARE_US = 4 * TICK_US };
@@ -209,6 +212,7 @@ static void incur(struct mesh *m, struct peer_link *l)
 		need(m, p, stored_get(&theirs->of[p]));
 	theirs->open = (struct partset){ 0 };
 	m->parts.is_unknown |= l->parts.is_unknown;
+	m->parts.is_doubtful |= l->parts.is_unknown;
 	l->parts.has_fed = awaits_answer(l);
 }
 
@@ -223,7 +227,7 @@ static void forgive(struct mesh *m)
 	}
 	parts->needed.open = (struct partset){ 0 };
 	parts->is_complete &= !parts->is_unknown;
-	parts->is_unknown = false;
+	parts->is_unknown = parts->is_doubtful = false;
 }
 
 void parts_on_answer(struct mesh *m, struct peer_link *l, struct wire *in)
@@ -331,6 +335,39 @@ static void answer(struct mesh *m, struct peer_link *l)
 
 /* ---- the steps ---- */
 
+static bool is_ahead_of_a_peer(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		for (unsigned p = 0; p < BH_PARTITIONS && l->report.has_arrived; p++) {
+			if (!report_shard(l, p)->is_stalled &&
+			    !stored_includes(&l->report.latest[p], &m->partition[p].applied))
+				return true;
+		}
+	}
+	return false;
+}
+
+/* A torn node leads only by force, or once it has all that the members have. The rest is then lost,
+ * for example with the former primary's power. */
+static void review_loss(struct mesh *m)
+{
+	struct parts *parts = &m->parts;
+	const bool leads = parts_apply(m) && !partset_is_empty(&m->primary.active);
+	if (parts->is_unknown && !parts->is_doubtful)
+		parts->is_doubtful =
+			is_ahead_of_a_peer(m) || (leads && m->primary.heard < members_count(m));
+	if (leads && !parts->is_settled &&
+	    (parts->is_doubtful || !partset_is_empty(&parts->needed.open))) {
+		events_log(
+			m, true,
+			"this node is the primary, and may have half of a transaction: no member "
+			"that it hears has the rest");
+		parts->lost_us = m->now.mono_us;
+	}
+	parts->is_settled = leads && (parts->is_settled || !parts_are_torn(m));
+}
+
 static void review_debt(struct mesh *m)
 {
 	struct part_set *needed = &m->parts.needed;
@@ -338,6 +375,7 @@ static void review_debt(struct mesh *m)
 		if (stored_includes(&m->partition[p].fed, &needed->of[p]))
 			partset_remove(&needed->open, p);
 	}
+	review_loss(m);
 	if (!parts_apply(m) || !partset_is_empty(&m->primary.active))
 		forgive(m);
 	PARTSET_EACH (p, &m->parts.unapplied) {
