@@ -11,8 +11,9 @@ import pytest
 import redis
 
 import cluster
-from harness import await_event
-from test_failover import ask, await_spread, call, connection, owner_of, primary_of
+from harness import await_event, seeded
+from power import Disk
+from test_failover import ask, await_spread, call, connection, owner_of, primary_of, try_call
 
 FAR = 4000000000000  # an expiry in ms
 
@@ -311,6 +312,104 @@ def test_consumer_groups(make_mesh):
     assert {key: groups(f.new, key) for key in GROUP_CONFLICTS} == expected and len(saved(f.new)) == len(expected)
     assert len(groups(f.new, "other group")) == 2
     assert [entry[0] for entry in call(f.new, "XPENDING", "held", "g", "-", "+", 9)] == ["1-1", "4-1"]
+
+
+# The stream has four entries, of which c holds 1-1 and 2-1. W is a digit that differs between the primaries.
+STREAM = [*(f"XADD K {i}-1 f a" for i in range(1, 5)), "XGROUP CREATE K g 0", "XREADGROUP GROUP g c COUNT 2 STREAMS K >"]
+DELIVERIES = ["XREADGROUP GROUP g cW COUNT 1 STREAMS K >", "XREADGROUP GROUP g c STREAMS K 0", "XCLAIM K g cW 0 1-1", "XAUTOCLAIM K g cW 0 0"]
+STREAM_COMMANDS = [*DELIVERIES, "XACK K g 1-1", "XACK K g 1-1 2-1", "XACKDEL K g IDS 1 1-1", "XGROUP CREATECONSUMER K g cW",
+                   "XGROUP DELCONSUMER K g c", "XGROUP SETID K g W", "XGROUP DESTROY K g", "XGROUP DESTROY K g; XGROUP CREATE K g W",
+                   "XGROUP CREATE K hW 0", "XDEL K 1-1", "XDELEX K DELREF IDS 1 1-1", "XTRIM K MINID 2", "XSETID K 2W", "XSETID K 1W",
+                   "XCFGSET K IDMP-MAXSIZE W", "DEL K"]
+
+
+def stream_states(node, keys):
+    """Returns a set of facts for each stream. Times and counts of deliveries are left out."""
+    questions = [("XINFO", "STREAM", key, "FULL") for key in keys]
+
+    def fields(reply):
+        return dict(zip(reply[::2], reply[1::2]))
+
+    def facts(reply):
+        stream = fields(reply)
+        yield from ((name, stream.get(name)) for name in ("last-generated-id", "idmp-maxsize"))
+        yield from (("entry", entry[0]) for entry in stream["entries"])
+        for group in map(fields, stream["groups"]):
+            yield "group", group["name"], group["last-delivered-id"]
+            yield from (("pending", group["name"], *pending[:2]) for pending in group["pending"])
+            yield from (("consumer", group["name"], fields(consumer)["name"]) for consumer in group["consumers"])
+
+    return [set() if isinstance(reply, Exception) else set(facts(reply)) for reply in pipeline(node, questions)]
+
+
+def test_each_pair_of_stream_commands(make_mesh):
+    """An unsent command is saved and leaves no trace, or the result is as if it had run before the successor's."""
+    cases = list(itertools.product(STREAM_COMMANDS, STREAM_COMMANDS + ["PING"]))
+
+    def keys(run):
+        return [f"{run}:{{{n}}}" for n in range(len(cases))]
+
+    def words(text, key, digit=0):
+        return [[key if word == "K" else word.replace("W", str(digit)) for word in part.split()] for part in text.split(";")]
+
+    def column(index, run, digit):
+        return [command for case, key in zip(cases, keys(run)) for command in
+                [("MULTI",), *words(case[index], key, digit), ("EXEC",)]]
+
+    def create(node, run):
+        pipeline(node, [words(text, key)[0] for key in keys(run) for text in STREAM])
+
+    f = Failover(make_mesh, prepare=lambda node: create(node, "real"))
+    pipeline(f.new, column(1, "real", 7))
+    pipeline(f.old, column(0, "real", 3))  # later by the clock
+    before = stream_states(f.new, keys("real"))
+    f.heal()
+    numbers = {int(t[0].split("{")[1].split("}")[0]) for t in saved(f.new)}
+    create(f.new, "serial")
+    pipeline(f.new, column(0, "serial", 3) + column(1, "serial", 7))
+    wrong = []
+    for n, (left, found, serial) in enumerate(zip(before, stream_states(f.new, keys("real")), stream_states(f.new, keys("serial")))):
+        unsent, later = cases[n]
+        if n in numbers:
+            is_right = found == left and later != "PING"
+        elif unsent in DELIVERIES and later in DELIVERIES:  # an entry that both have delivered keeps the successor's consumer
+            is_right = found == serial or all(fact in found for fact in left if fact[0] != "group")
+        elif later.startswith("XACKDEL"):  # which has found the entry pending
+            is_right = found == serial - {("entry", "1-1")}
+        elif unsent.startswith(("XDEL ", "XTRIM")) and "CLAIM" in later:  # which has found the entry
+            is_right = found == left - {("entry", "1-1")}
+        else:
+            is_right = found == serial
+        if not is_right:
+            wrong.append(f"unsent {unsent}; {later}: saved {n in numbers}, changes {found ^ left}, against a serial run {found ^ serial}")
+    assert not wrong, "\n".join(wrong)
+
+
+@pytest.mark.parametrize("has_record", [True, False])
+def test_progress_that_the_merge_would_discard_is_saved_and_jobs_arrive(make_mesh, has_record):
+    push = "XADD K 3-1 f c"
+    cases = {
+        "acknowledged": (GROUP, [push, "XACK K g 1-1"], ["XGROUP SETID K g 0"]),
+        "claimed": (GROUP, [push, "XACK K g 1-1"], ["XCLAIM K g new 0 1-1"]),
+        "read": (GROUP, [push, "XREADGROUP GROUP g old STREAMS K >"], ["XGROUP SETID K g 0"]),
+        "removed": (GROUP, [push, "XGROUP DELCONSUMER K g c"], ["XGROUP SETID K g 0"]),
+        "destroyed": (GROUP, [push, "XACK K g 1-1"], ["XGROUP DESTROY K g"]),
+        "counted": (GROUP, [push], ["XCLAIM K g new 0 1-1"]),
+    }
+    f = Failover(make_mesh, *commands(cases, 0))
+    run(f.old, *commands(cases, 1), [("XACK", "counted", "g", "1-1"), ("INCR", "done")])
+    run(f.new, *commands(cases, 2))
+    if not has_record:
+        assert call(f.new, "WAITAOF", 1, 0, 60000)[0] == 1
+        f.new.crash()
+        primary_of([f.new.start()])
+    assert {key: len(elements(item)) for key, item in f.heal().items()} == dict.fromkeys(cases, 3)
+    assert len(saved(f.new)) == len(cases) and ["INCRBY done 1", "XACK counted g 1-1"] in map(sorted, saved(f.new))
+    assert "unsent_writes" in conditions(f.new)
+    live = [key for key in cases if key != "destroyed"]
+    assert [call(f.new, "XPENDING", key, "g")[0] for key in live] == [1] * 5
+    assert replay(f.new, files(f.new)) == []
+    assert [call(f.new, "XPENDING", key, "g")[0] for key in live] == [0, 0, 3, 0, 0]
 
 
 def test_the_successors_deliveries_stand(make_mesh):
@@ -628,7 +727,12 @@ def read(node, *words):
         return "LOADING"
 
 
-def test_a_torn_replica_hides_the_part_and_does_not_lead_after_a_restart(make_mesh):
+def is_torn(node):
+    return "half of a transaction" in node.cluster_status().get("primary", {}).get("obstacle", "")
+
+
+def tear(make_mesh):
+    """Returns a replica that has restarted with half of an MSET, its stopped primary, and the keys."""
     mesh = make_mesh([2, 2], writers="primary", appendfsync="always", consistency_wait=1, worker_stall_ms=600000)
     primary = primary_of(mesh)
     replica, = (node for node in mesh if node is not primary)
@@ -644,10 +748,43 @@ def test_a_torn_replica_hides_the_part_and_does_not_lead_after_a_restart(make_me
     replica.crash()
     primary.crash()
     replica.start()
-    await_event("it knows that it is torn", lambda: "half of a transaction" in replica.cluster_status().get("primary", {}).get("obstacle", ""), every=0.05)
+    await_event("it knows that it is torn", lambda: is_torn(replica), every=0.05)
+    return replica, primary, (near, far)
+
+
+def test_a_torn_replica_hides_the_part_and_does_not_lead_after_a_restart(make_mesh):
+    replica, primary, (near, far) = tear(make_mesh)
     assert read(replica, "MGET", near, far) == "LOADING"
     primary.start()
     await_event("it has the rest", lambda: read(replica, "MGET", near, far) == ["1", "1"], every=0.05)
+
+
+def test_a_power_failure_leaves_a_replica_no_part(make_mesh):
+    """Each of its shards keeps another amount of the WAL that was not synced."""
+    mesh = make_mesh([4, 4], start=False, writers="primary", consistency_wait=1)
+    disks = {node: Disk(node.directory, seeded(), keeps=0.9) for node in mesh}
+    for node in mesh:
+        node.environment = disks[node].environment
+    primary = primary_of(mesh.start())
+    replica, = (node for node in mesh if node is not primary)
+    keys = [primary.keys_on(shard, 1)[0] for shard in range(4)]
+    await_event("the replica holds its partitions", lambda: "has caught up" in replica.log(), every=0.05)
+    with connection(primary.port) as link:
+        for round_ in range(30):
+            assert ask(link, "MSET", *(word for key in keys for word in (key, round_))) == "OK"
+            assert ask(link, "WAIT", 1, 60000) == 1 if round_ else ask(link, "WAITAOF", 1, 1, 60000) == [1, 1]
+    replica.crash()
+    primary.crash()
+    disks[replica].fail()
+    replica.start()
+    await_event("it leads, or knows that it is torn", lambda: try_call(replica, "SET", "last", 1) == "OK" or is_torn(replica), every=0.05)
+    assert is_torn(replica) or len(set(call(replica, "MGET", *keys))) == 1
+
+
+def test_a_node_that_leads_with_a_part_reports_it(make_mesh):
+    replica, _, _ = tear(make_mesh)
+    replica.ctl("cluster", "failover", "--force")
+    await_event("health reports it", lambda: "data_lost" in conditions(replica), every=0.05)
 
 
 def test_a_search_on_a_replica_shows_no_part_of_a_transaction(make_mesh):

@@ -94,6 +94,35 @@ if IS_LONG:
         assert (data["jobs"], len(data["{q}"])) == (b"1", JOBS + 201)
 
 
+def test_no_part_is_merged_if_a_worker_refuses_another(make_mesh):
+    """Only the merge shows that putting the popped jobs back needs more memory than there is."""
+    f = Failover(make_mesh, *[FILL["list"]] * JOBS, peer_backlog_size="2mb")
+    f.old.ctl("checkpoint")
+    run(f.old, [("LPOP", "{q}", JOBS - 20), CONFLICT], [("RPUSH", "{q}other", "job"), ("INCR", "jobs")], ("SET", "harmless", "old"))
+    run(f.new, ("SET", "conflict", "new"))
+    measure(f.new, 90 << 20)
+    f.mesh.heal()
+    await_event("it has withdrawn its writes", lambda: "has withdrawn" in f.old.log(), every=0.05)
+    measure(f.new, 512 << 20)
+    data = values(f.heal())
+    assert len(data.pop("{q}")) == JOBS and data == {"conflict": b"new", "harmless": b"old"}
+    assert ["INCRBY jobs 1", "RPUSH {q}other job"] in map(sorted, saved(f.new))
+
+
+def test_no_part_is_merged_from_disk(make_mesh):
+    """A write after that merge would reject the rest of the transaction."""
+    f = Failover(make_mesh, *[FILL["list"]] * JOBS, shards=(1, 1), peer_backlog_size="2mb", auto_aof_rewrite_percentage=0)
+    f.old.ctl("checkpoint")
+    run(f.old, [("RPUSH", "{q}other", "job"), ("INCR", "jobs")], *[FILL["list"], ("LPOP", "{q}")] * 60)
+    measure(f.new, 52 << 20)
+    f.mesh.heal()
+    await_event("it has decided", lambda: "merged from disk" in f.new.log() or "all are saved" in f.new.log(), every=0.001)
+    run(f.new, ("SET", "jobs", 7))
+    await_event("it has caught up", lambda: try_call(f.old, "GET", "jobs") == "7", every=0.05)
+    assert call(f.new, "EXISTS", "{q}other") == 0
+    assert ["INCRBY jobs 1", "RPUSH {q}other job"] in map(sorted, saved(f.new))
+
+
 def test_the_primary_does_not_load_a_queue_that_it_has_removed(make_mesh):
     f = Failover(make_mesh, *[FILL["list"]] * JOBS, shards=(1, 1), peer_backlog_size="2mb")
     run(f.old, ("RPUSH", "{q}", "unsent"))

@@ -167,12 +167,18 @@ enum worker_message {
 	WORKER_UNSENT,
 	/* To the primary's worker: the case's number varint, partition u8, enum unsent_extent u8,
 	 * enum stray_rule u8, the former primary's id varint and vector, and its writes without
-	 * their commands. */
+	 * their commands. A write's order is its number in gossip's list. */
 	WORKER_JUDGE,
 	/* The answer: that number, the partition u8, enum stray_finding u8, lacks_room u8 to
-	 * restore the rejected keys, a section with the sequence varint of each accepted write
-	 * that conflicts; then a write for each new stray. */
+	 * restore the rejected keys, a section with the order varint and is_void u8 of each
+	 * accepted write that conflicts; then a write for each new stray. The merge would discard a
+	 * *void* write. */
 	WORKER_JUDGED,
+	/* After a ruling: the case's number varint, and a state as in WORKER_STATE_PUT. The worker
+	 * merges it and rolls that back. Until the next ruling, no shortage then refuses it. */
+	WORKER_REHEARSE,
+	/* The answer, after any WORKER_REFUSED: that number, the partition u8, is_refused u8. */
+	WORKER_REHEARSED,
 };
 
 enum poll_flag {

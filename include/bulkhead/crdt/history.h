@@ -9,7 +9,7 @@
  * judges them, and only then does it merge that node's state.
  *
  *   write:  order varint | sequence varint | partition u8 | database u8 | type u8 | action u8 |
- *           flags u8 | member u64 | key, detail and commands as byte strings
+ *           flags varint | member u64 | key, detail and commands as byte strings
  *
  * Pure; any process. The decoder trusts nothing.
  */
@@ -41,15 +41,19 @@ bool vector_is_late(const struct vector *v, const struct vector *history);
 enum write_action { ACTION_SET, ACTION_ADD, ACTION_REMOVE, ACTION__COUNT };
 
 enum write_flag {
-	WRITE_OF_MEMBER = 1,       /* the action is on the member, and adds to the key */
-	WRITE_PUSHES = 2,          /* at an end of a list; detail: the element's dot u64 */
-	WRITE_TAKES = 4,           /* a client's removal of what the primary may have too */
-	WRITE_DELIVERS = 8,        /* a stream's entry; detail: its id as 2 u64, the group */
-	WRITE_LACKS_COMMANDS = 16, /* they were too long to be sent */
-	WRITE_APPENDS = 32,        /* a stream's entry; detail: its id */
+	WRITE_OF_MEMBER = 1,        /* the action is on the member, and adds to the key */
+	WRITE_PUSHES = 2,           /* at an end of a list; detail: the element's dot u64 */
+	WRITE_TAKES = 4,            /* a client's removal of what the primary may have too */
+	WRITE_IN_GROUP = 8,         /* progress of consumers; detail: an id as 2 u64, the group */
+	WRITE_DELIVERS = 16,        /* in a group: the entry with that id */
+	WRITE_ACKNOWLEDGES = 32,    /* likewise */
+	WRITE_APPENDS = 64,         /* a stream's entry; detail: its id */
+	WRITE_LACKS_COMMANDS = 128, /* they were too long to be sent */
+	WRITE_BY_VALUE = 256,       /* the key's value is saved instead of its commands */
 	/* Set by the primary's gossip. */
-	WRITE_MOVES = 64,        /* it takes, and its transaction may put that elsewhere */
-	WRITE_IS_REJECTED = 128, /* its transaction is saved instead of merged */
+	WRITE_MOVES = 512,        /* it takes, and its transaction may put that elsewhere */
+	WRITE_IS_REJECTED = 1024, /* its transaction is saved instead of merged */
+	WRITE_IS_PART = 2048,     /* its transaction writes other partitions too */
 };
 
 enum { WRITE_ANY_TYPE = 255 };

@@ -12,6 +12,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/pack.h"
+#include "types/stream/store/stream_idmp.h"
 #include "types/string/crdt/hyperloglog.h"
 #include "types/zset/store/range.h"
 
@@ -53,6 +54,10 @@ static void put_field(struct buf *out, const struct effect *e, char field)
 	case 'd':
 		resp_write_bulk_int(out, e->delta);
 		break;
+	case 'l':
+	case 'r':
+		resp_write_bulk_int(out, (int64_t)(field == 'l' ? e->id.ms : e->id.seq));
+		break;
 	case 'e':
 		resp_write_bulk_int(out, (int64_t)e->expire_ms);
 		break;
@@ -62,7 +67,7 @@ static void put_field(struct buf *out, const struct effect *e, char field)
 }
 
 /* Appends the words of `form`, in which % and a letter stand for a field of the effect: key,
- * member, value, text, score, id, delta, expiry, offset or count. */
+ * member, value, text, score, id or its left or right half, delta, expiry, offset or count. */
 static void put(struct buf *out, const struct effect *e, const char *form)
 {
 	size_t words = 1;
@@ -139,14 +144,21 @@ static const struct form {
 	[EFFECT_CONSUMER_REMOVE] = { "XGROUP DELCONSUMER %k %m %v" },
 	[EFFECT_PENDING_SET] = { "XCLAIM %k %m %v 0 %i TIME %e RETRYCOUNT %c FORCE JUSTID" },
 	[EFFECT_PENDING_REMOVE] = { "XACK %k %m %i" },
+	[EFFECT_IDMP_SET] = { "XCFGSET %k IDMP-DURATION %l IDMP-MAXSIZE %r" },
 };
+
+bool commands_set_limits(const struct effect *e)
+{
+	return e->kind == EFFECT_IDMP_SET && e->count != 0 && e->offset != STREAM_IDMP_GONE;
+}
 
 bool commands_of_effect(const struct effect *e, struct buf *out)
 {
 	const struct form *form = &forms[e->kind];
 	if (e->reason == REMOVE_EXPIRED || e->reason == REMOVE_EVICTED ||
 	    e->kind == EFFECT_LIST_REMOVE || e->kind == EFFECT_STREAM_TRIM ||
-	    (e->kind >= EFFECT_IDMP_SET && e->kind <= EFFECT_IDMP_REMOVE))
+	    (e->kind >= EFFECT_IDMP_SET && e->kind <= EFFECT_IDMP_REMOVE &&
+	     !commands_set_limits(e)))
 		return true;
 	if (e->kind == EFFECT_STREAM_ADD || e->kind == EFFECT_STREAM_INSERT) {
 		put_stream_entry(out, e);

@@ -26,4 +26,7 @@ bool commands_need_union(const struct entry *value);
 /* For such a value: appends the commands that add it to the key's, and set its TTL, if any. */
 void commands_of_union(struct slice key, const struct entry *value, struct buf *out);
 
+/* Returns true for the effect of XCFGSET. */
+bool commands_set_limits(const struct effect *e);
+
 #endif

@@ -6,7 +6,8 @@
  * value from before the merge as a new write, which has seen the unsent ones and so replaces them
  * on every node. Of a large collection it rewrites only what the merge has changed (revert.c).
  * Accepted pushes are repeated on a restored list. An accepted delivery is taken back if the
- * primary has delivered, claimed or acknowledged that entry itself.
+ * primary has delivered, claimed or acknowledged that entry itself. A *void* write is one that the
+ * merge discards: its transaction is rejected, but its key needs no restore.
  *
  * If the list may lack writes, the merge is tried first and rolled back. That shows the strays
  * (crdt/history.h). If they are to be saved, the merge is refused, the next WORKER_JUDGED reports
@@ -48,9 +49,10 @@ struct ruling {
 	enum unsent_extent extent;
 	enum stray_rule stray_rule;
 	enum stray_finding finding; /* of the last trial */
-	struct buf listed, strays;  /* encoded writes; a stray is a rejected one */
-	struct buf unreported;      /* the latest strays again, with their commands */
-	struct buf index;           /* of both, as struct unsent_write, sorted by key */
+	bool is_rehearsed;
+	struct buf listed, strays; /* encoded writes; a stray is a rejected one */
+	struct buf unreported;     /* the latest strays again, with their commands */
+	struct buf index;          /* of both, as struct unsent_write, sorted by key */
 };
 
 /* The writes of one key. */
@@ -185,6 +187,32 @@ static bool was_removed(const struct replica *r, const struct unsent_write *w, u
 	return touched_conflicts(r, w, member, ACTION_ADD, true);
 }
 
+static struct slice name_of_group(const struct unsent_write *w)
+{
+	struct wire in = wire_of(w->detail);
+	(void)wire_take(&in, sizeof(struct stream_id));
+	return wire_take(&in, in.left);
+}
+
+/* Returns the group of a WRITE_IN_GROUP, or NULL. */
+static struct stream_group *group_of(const struct entry *e, const struct unsent_write *w)
+{
+	const struct slice name = name_of_group(w);
+	if (e == NULL || entry_type(e) != TYPE_STREAM)
+		return NULL;
+	return stream_group_find(stream_of(e),
+				 (struct stream_name){ name.ptr, (uint32_t)name.len });
+}
+
+/* Returns true if the entry that the write delivers may have been dropped with another consumer. */
+static bool may_be_dropped(const struct replica *r, const struct unsent_write *w,
+			   const struct entry *e)
+{
+	const struct stream_group *g = w->flags & WRITE_DELIVERS ? group_of(e, w) : NULL;
+	return g != NULL && stream_id_compare(id_of_entry(w), g->last) <= 0 &&
+	       stream_pending_find(g, id_of_entry(w)) == NULL && was_removed(r, w, MEMBER_CONSUMER);
+}
+
 /* The write is compared with the record. `e` is of its type, or NULL. */
 static bool meets_record(const struct replica *r, const struct unsent_write *w,
 			 const struct entry *e)
@@ -227,17 +255,47 @@ static bool conflicts(struct replica *r, const struct ruling *ruling, const stru
 	if (ruling->extent != UNSENT_ALL && !is_of_queue(w))
 		return e != NULL || touched_conflicts(r, w, MEMBER_NONE, ACTION_SET, false) ||
 		       was_removed(r, w, MEMBER_INTENDED);
-	return meets_record(r, w, e);
+	return meets_record(r, w, e) || may_be_dropped(r, w, e);
 }
 
-/* Appends the sequence of each accepted write that conflicts. */
+/* Progress ends with the group's generation, and an acknowledgement removes only the deliveries
+ * that it has seen (types/stream/crdt/stream_records.c). */
+static bool is_void(struct replica *r, const struct unsent_write *w, const struct vector *theirs)
+{
+	const struct entry *e = w->flags & WRITE_IN_GROUP ? find(r, w) : NULL;
+	if (e == NULL || vector_covers(theirs, e->stamp))
+		return false;
+	const struct stream_group *g = group_of(e, w);
+	/* The group may also be an unsent one. Without a record, its creation conflicts anyway. */
+	if (g == NULL)
+		return !touched_is_complete(r, w->partition, theirs) ||
+		       was_removed(r, w,
+				   touched_member(INTENT_GROUP, name_of_group(w),
+						  (struct slice){ 0 }));
+	const struct key k = key_in_partition(w->partition, w->key);
+	const unsigned mark = replica_mark(r);
+	struct object o = key_locate(r, w->db, &k, TYPE_STREAM);
+	const bool has_seen_group = stream_object_has_seen_group(&o, g, theirs);
+	const uint64_t dot = w->flags & WRITE_ACKNOWLEDGES
+				     ? stream_object_pending_dot(&o, g, id_of_entry(w))
+				     : 0;
+	replica_release(r, mark);
+	return !has_seen_group || (dot != 0 && !vector_covers(theirs, dot));
+}
+
+/* Lists the accepted writes that conflict or are void. */
 static void list_conflicts(struct replica *r, const struct ruling *ruling,
 			   const struct vector *theirs, struct buf *out)
 {
 	struct wire in = wire_of(slice_of_buf(&ruling->listed));
 	for (struct unsent_write w; unsent_write_next(&in, &w);) {
-		if (!(w.flags & WRITE_IS_REJECTED) && conflicts(r, ruling, &w, theirs))
-			wire_put_varint(out, w.sequence);
+		if (w.flags & WRITE_IS_REJECTED)
+			continue;
+		const bool has_conflict = conflicts(r, ruling, &w, theirs);
+		if (has_conflict || is_void(r, &w, theirs)) {
+			wire_put_varint(out, w.order);
+			wire_put_u8(out, !has_conflict);
+		}
 	}
 }
 
@@ -294,6 +352,7 @@ void ruling_serve(struct replica *r, struct wire *in, struct buf *out)
 	ruling->number = number;
 	ruling->extent = extent;
 	ruling->stray_rule = stray_rule;
+	ruling->is_rehearsed = false;
 	buf_clear(&ruling->listed);
 	if (check_writes(wire_of(listed), p))
 		buf_append(&ruling->listed, listed.ptr, listed.len);
@@ -610,18 +669,6 @@ static void restore(struct replica *r, const struct amendment *a)
 	replica_release(r, mark);
 }
 
-/* Returns the stream's group that the write has delivered an entry of, or NULL. */
-static struct stream_group *group_of_delivery(const struct entry *e, const struct unsent_write *w,
-					      struct stream_id *ret)
-{
-	struct wire in = wire_of(w->detail);
-	ret->ms = wire_u64(&in);
-	ret->seq = wire_u64(&in);
-	if (!(w->flags & WRITE_DELIVERS) || e == NULL || entry_type(e) != TYPE_STREAM)
-		return NULL;
-	return stream_group_find(stream_of(e), (struct stream_name){ in.at, (uint32_t)in.left });
-}
-
 /* Returns true if the primary has delivered or claimed the pending entry since the failover, and
  * the unsent delivery may be later by the clocks. */
 static bool may_lose_owner(struct replica *r, const struct unsent_write *w,
@@ -646,8 +693,8 @@ static bool plan_delivery(struct replica *r, struct merging *m, struct stream_id
 	const struct unsent_write *w = a->group.first;
 	const struct entry *e = find(r, w);
 	struct stream_entry unused;
-	struct stream_id id;
-	const struct stream_group *g = group_of_delivery(e, w, &id);
+	const struct stream_id id = id_of_entry(w);
+	const struct stream_group *g = group_of(e, w);
 	if (g == NULL)
 		return false;
 	const struct stream_pending *p = stream_pending_find(g, id);
@@ -675,8 +722,8 @@ static void take_back_delivery(struct replica *r, const struct merging *m,
 	struct entry *e = find(r, w);
 	struct stream_entry unused;
 	struct stream_edit ed;
-	struct stream_id id;
-	struct stream_group *g = group_of_delivery(e, w, &id);
+	const struct stream_id id = id_of_entry(w);
+	struct stream_group *g = group_of(e, w);
 	if (g == NULL || (a->was_absent && stream_find(stream_of(e), id, &unused)))
 		return;
 	r->sh->tx.fixed_stamp = 0;
@@ -779,7 +826,7 @@ static enum refusal merge_and_amend(struct replica *r, void *arg)
 	uint64_t bytes = 0;
 	for (size_t i = 0; i < count; i++)
 		bytes += is_restore(&all[i]) ? plan_restore(r, m, &all[i]) : 0;
-	if (bytes > 0 && !memory_allows(r->sh, RESTORE_COPIES * bytes))
+	if (bytes > 0 && !m->ruling->is_rehearsed && !memory_allows(r->sh, RESTORE_COPIES * bytes))
 		return REFUSAL_MEMORY;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	for (size_t i = 0; i < count; i++) {
@@ -798,6 +845,14 @@ static enum refusal merge_and_amend(struct replica *r, void *arg)
 	return refusal;
 }
 
+static enum refusal rehearse(struct replica *r, void *arg)
+{
+	struct merging *m = arg;
+	const enum refusal refusal = merge_and_amend(r, m);
+	m->is_tried = refusal == REFUSAL_NONE;
+	return m->is_tried ? REFUSAL_GAP : refusal;
+}
+
 /* ---- merging ---- */
 
 /* Sets *ret to the ruling that the merge must follow, or to NULL for an ordinary merge. */
@@ -813,6 +868,8 @@ static enum refusal admit(struct replica *r, unsigned partition, const struct ve
 		return REFUSAL_GAP;
 	if (!has_history || !vector_is_late(theirs, ours)) {
 		touched_lose_track(r, partition);
+		if (ruling != NULL)
+			ruling->is_rehearsed = false;
 		return REFUSAL_NONE;
 	}
 	if (ruling == NULL || ruling->unreported.len > 0)
@@ -838,16 +895,18 @@ enum refusal ruling_transact(struct replica *r, unsigned partition, const struct
 	if (refusal != REFUSAL_NONE)
 		return refusal;
 	if (m.ruling == NULL)
-		return replica_transact(r, merge, arg);
+		return r->is_rehearsing ? REFUSAL_NONE : replica_transact(r, merge, arg);
 	if (!explains_all(r, m.ruling, theirs))
 		refusal = find_strays(r, &m, theirs);
 	if (refusal == REFUSAL_NONE)
 		refusal = find_changes(r, &m);
 	if (refusal == REFUSAL_NONE)
-		refusal = replica_transact(r, merge_and_amend, &m);
+		refusal = r->is_rehearsing ? try(r, &m, rehearse)
+					   : replica_transact(r, merge_and_amend, &m);
 	reversal_end(&m.reversal);
 	r->sh->sink = sink; /* a shortage may have ended keep() */
-	if (refusal == REFUSAL_NONE)
+	m.ruling->is_rehearsed = refusal == REFUSAL_NONE;
+	if (refusal == REFUSAL_NONE && !r->is_rehearsing)
 		cancel(r, partition);
 	buf_free(&m.changed);
 	buf_free(&m.suspects);
@@ -856,6 +915,20 @@ enum refusal ruling_transact(struct replica *r, unsigned partition, const struct
 	buf_free(&m.owners);
 	reversal_free(&m.reversal);
 	return refusal;
+}
+
+bool ruling_is_rehearsed(const struct replica *r, unsigned partition)
+{
+	return r->rulings[partition] != NULL && r->rulings[partition]->is_rehearsed;
+}
+
+/* A merge in place cannot wait for the other parts of a transaction, nor they for it. */
+static bool has_parts(const struct ruling *ruling)
+{
+	unsigned flags = 0;
+	for (struct group g = { 0 }; next_group(&ruling->index, &g);)
+		flags |= g.flags;
+	return (flags & WRITE_IS_PART) != 0;
 }
 
 enum refusal ruling_check_in_place(struct replica *r, unsigned partition,
@@ -867,7 +940,8 @@ enum refusal ruling_check_in_place(struct replica *r, unsigned partition,
 	if (refusal != REFUSAL_NONE || m.ruling == NULL)
 		return refusal;
 	list_amendments(r, &m, &amendments);
-	const bool is_plain = amendments.len == 0 && explains_all(r, m.ruling, theirs);
+	const bool is_plain =
+		amendments.len == 0 && !has_parts(m.ruling) && explains_all(r, m.ruling, theirs);
 	buf_free(&amendments);
 	buf_free(&m.owners);
 	return is_plain ? REFUSAL_NONE : REFUSAL_MEMORY;

@@ -13,6 +13,8 @@ void ruling_cancel_all(struct replica *r);
  * merge. */
 enum refusal ruling_transact(struct replica *r, unsigned partition, const struct vector *theirs,
 			     enum refusal (*merge)(struct replica *r, void *arg), void *arg);
+/* Returns true if that has succeeded for WORKER_REHEARSE, under the partition's present ruling. */
+bool ruling_is_rehearsed(const struct replica *r, unsigned partition);
 /* Returns why such a state cannot be merged in several transactions, which restore nothing. */
 enum refusal ruling_check_in_place(struct replica *r, unsigned partition,
 				   const struct vector *theirs);

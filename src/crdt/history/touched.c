@@ -182,6 +182,10 @@ static void note_stream(struct touched *t, struct unit u, struct wire payload)
 	struct slice group;
 	enum write_action action;
 	add(t, u, ACTION_ADD);
+	if (stream_op_sets_id(payload))
+		add(t, (struct unit){ u.db, u.key, MEMBER_LAST_ID }, ACTION_SET);
+	if (stream_op_sets_limits(payload))
+		add(t, (struct unit){ u.db, u.key, MEMBER_LIMITS }, ACTION_SET);
 	if (!stream_op_group(payload, &group, &action))
 		return;
 	u.member = touched_member(INTENT_GROUP, group, (struct slice){ 0 });
@@ -200,6 +204,8 @@ static void note_intent(struct touched *t, struct unit u, struct wire payload)
 		return;
 	}
 	add(t, u, action == ACTION_SET ? ACTION_SET : ACTION_REMOVE);
+	if (unit == INTENT_CONSUMER)
+		add(t, (struct unit){ u.db, u.key, MEMBER_CONSUMER }, ACTION_REMOVE);
 	if (is_unseen)
 		add(t, (struct unit){ u.db, u.key, MEMBER_INTENDED }, ACTION_REMOVE);
 }

@@ -14,6 +14,9 @@ enum {
 	MEMBER_INTENDED =
 		6,      /* counts as removed by each intent that the key's stamp may not show */
 	MEMBER_TTL = 8, /* only in an unsent write, whose action is on the key */
+	MEMBER_LAST_ID = 10,  /* of a stream: XSETID */
+	MEMBER_LIMITS = 12,   /* XCFGSET */
+	MEMBER_CONSUMER = 14, /* any of a stream's consumers */
 };
 
 /* The partition's vector, which had `before` as its term, has got a later one. */

@@ -135,6 +135,12 @@ static enum write_action action_of(const struct effect *e)
 	}
 }
 
+/* MKSTREAM has the same effect, with 0-0. So has a merge, whenever it moves the id. */
+static bool sets_last_id(const struct effect *e)
+{
+	return e->kind == EFFECT_STREAM_SET_ID && stream_id_compare(e->id, STREAM_ID_MIN) != 0;
+}
+
 static void describe_stream(struct listing *l, const struct effect *e, struct unsent_write *w)
 {
 	const struct slice group = { e->member, e->member_len }, none = { 0 };
@@ -143,17 +149,25 @@ static void describe_stream(struct listing *l, const struct effect *e, struct un
 		w->flags = WRITE_OF_MEMBER | WRITE_APPENDS;
 		w->member = touched_member(INTENT_ENTRY, none, id);
 	} else if (e->kind == EFFECT_PENDING_SET) {
-		w->flags = WRITE_DELIVERS;
+		w->flags = WRITE_IN_GROUP | WRITE_DELIVERS;
 		w->member = touched_member(INTENT_PENDING, group, id);
+	} else if (e->kind == EFFECT_PENDING_REMOVE) {
+		w->flags = WRITE_IN_GROUP | WRITE_ACKNOWLEDGES;
+	} else if (e->kind == EFFECT_CONSUMER_REMOVE) {
+		w->flags = WRITE_IN_GROUP;
 	} else if (e->kind == EFFECT_CONSUMER_SET) {
-		w->flags = WRITE_OF_MEMBER;
+		w->flags = WRITE_IN_GROUP | WRITE_OF_MEMBER;
 		w->member = touched_member(INTENT_CONSUMER, group,
 					   (struct slice){ e->value, e->value_len });
 	} else if (e->kind == EFFECT_GROUP_SET || e->kind == EFFECT_GROUP_REMOVE) {
-		w->flags = e->kind == EFFECT_GROUP_REMOVE ? WRITE_OF_MEMBER : 0;
+		w->flags = e->kind == EFFECT_GROUP_REMOVE ? WRITE_OF_MEMBER : WRITE_IN_GROUP;
 		w->member = touched_member(INTENT_GROUP, group, none);
+	} else if (l->is_own && (sets_last_id(e) || commands_set_limits(e))) {
+		w->flags = WRITE_OF_MEMBER;
+		w->action = ACTION_SET;
+		w->member = sets_last_id(e) ? MEMBER_LAST_ID : MEMBER_LIMITS;
 	}
-	if (!(w->flags & (WRITE_APPENDS | WRITE_DELIVERS)))
+	if (!(w->flags & (WRITE_APPENDS | WRITE_IN_GROUP)))
 		return;
 	wire_put_u64(&l->names, e->id.ms);
 	wire_put_u64(&l->names, e->id.seq);
@@ -253,7 +267,7 @@ static void find_definition(struct listing *l)
 		l->notes.len > 0 ? (struct note *)(void *)(l->notes.data + l->notes.len) - 1 : NULL;
 	if (n == NULL || n->kind != EFFECT_GROUP_SET || n->stamp != l->heads_stamp)
 		return;
-	n->write.flags |= WRITE_OF_MEMBER;
+	n->write.flags = (n->write.flags & ~(unsigned)WRITE_IN_GROUP) | WRITE_OF_MEMBER;
 	n->write.action = ACTION_SET;
 }
 
@@ -494,6 +508,7 @@ static void use_value(struct listing *l, struct note **notes, size_t count,
 		is_union &= notes[i]->kind != EFFECT_KEY_REMOVE;
 		notes[i]->commands.len = 0;
 		notes[i]->write.flags &= ~(unsigned)(WRITE_PUSHES | WRITE_LACKS_COMMANDS);
+		notes[i]->write.flags |= WRITE_BY_VALUE;
 	}
 	if (fits(l, commands - l->effect_bytes + bytes))
 		(is_union ? commands_of_union : commands_of_value)(notes[0]->write.key, value,

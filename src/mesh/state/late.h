@@ -49,13 +49,15 @@ struct late {
 	struct partset held;     /* their states have arrived */
 	struct buf state[BH_PARTITIONS];
 	uint64_t held_bytes;
-	bool is_judged;     /* the first round has ended, so states are fetched */
-	bool is_releasing;  /* the held states follow this round of judging */
-	uint64_t holds_us;  /* since when clients are held for a release; or 0 */
-	uint64_t fed_us;    /* when the states were fed during that hold; or 0 */
-	uint64_t unheld_us; /* when a hold was last given up */
-	bool is_drained;    /* their last commands have ended */
-	struct buf strays;  /* encoded writes, yet to be saved */
+	bool is_judged;       /* the first round has ended, so states are fetched */
+	bool is_releasing;    /* the held states follow this round of judging */
+	bool is_rehearsed;    /* their workers were asked to try them, under the latest rulings */
+	uint64_t holds_us;    /* since when clients are held for a release; or 0 */
+	uint64_t fed_us;      /* when the states were fed during that hold; or 0 */
+	uint64_t unheld_us;   /* when a hold was last given up */
+	bool is_drained;      /* their last commands have ended */
+	struct buf conflicts; /* of this round of judging, as in WORKER_JUDGED */
+	struct buf strays;    /* encoded writes, yet to be saved */
 	struct buf text;
 	/* withdraw.c: the partitions that were considered, that the peer is to replace, and that
 	 * it has been told of; its vectors then. */

@@ -7,8 +7,9 @@
  * fed. A sole primary holds its clients from that ruling until the workers have merged, so no
  * conflict arises between the parts of a transaction, and no reader sees some of them. If the
  * states are too large for that, they are fed in several releases, and a transaction that two of
- * these would divide is rejected first (ADR 192). Each worker checks its ruling again as it merges.
- * If it refuses, the partition is still late, and is fetched and judged again.
+ * these would divide is rejected first (ADR 192). The workers *rehearse* their merges during the
+ * hold, and get no state unless all succeed. A partition that a worker refuses is still late, and
+ * is fetched and judged again.
  *
  * If the list may be incomplete, the states are first fed for a survey, in which no worker merges.
  * If that finds strays (crdt/history.h), all unsent writes are merged or all are saved.
@@ -70,6 +71,7 @@ static void end_case(struct mesh *m)
 	withdraw_end_case(m);
 	transactions_free(&c->list);
 	buf_free(&c->question);
+	buf_free(&c->conflicts);
 	buf_free(&c->strays);
 	buf_free(&c->text);
 	c->has_merged = false;
@@ -78,7 +80,7 @@ static void end_case(struct mesh *m)
 	c->link = NULL;
 	c->held_bytes = 0;
 	c->finding = FOUND_UNTRIED;
-	c->is_judged = c->is_releasing = c->has_conflict = false;
+	c->is_judged = c->is_releasing = c->is_rehearsed = c->has_conflict = false;
 }
 
 void late_close_link(struct mesh *m, const struct peer_link *l)
@@ -275,6 +277,7 @@ static void send_rulings(struct mesh *m)
 {
 	struct late *c = &m->late;
 	struct buf message[BH_PARTITIONS] = { 0 }, *out[BH_PARTITIONS] = { 0 };
+	c->is_rehearsed = false;
 	c->judging = c->outdated;
 	c->outdated = (struct partset){ 0 };
 	PARTSET_EACH (p, &c->judging) {
@@ -300,7 +303,7 @@ void late_on_judged(struct mesh *m, struct wire *in)
 	const unsigned p = wire_u8(in);
 	const enum stray_finding finding = wire_u8(in);
 	const bool lacks_room = wire_u8(in) != 0;
-	struct wire conflicts = wire_of(wire_section(in));
+	const struct slice conflicts = wire_section(in);
 	const struct slice strays = wire_take(in, in->left);
 	if (number != c->cases || !partset_has(&c->judging, p))
 		return;
@@ -308,9 +311,8 @@ void late_on_judged(struct mesh *m, struct wire *in)
 	if (finding != FOUND_UNTRIED)
 		partset_add(&c->surveyed, p);
 	c->finding = finding > c->finding ? finding : c->finding;
-	c->has_conflict |= conflicts.left > 0;
-	while (conflicts.left > 0)
-		transactions_reject(&c->list, wire_varint(&conflicts), &c->outdated);
+	c->has_conflict |= conflicts.len > 0;
+	buf_append(&c->conflicts, conflicts.ptr, conflicts.len);
 	buf_append(&c->strays, strays.ptr, strays.len);
 	if (lacks_room)
 		withdraw_request(m, p);
@@ -323,7 +325,8 @@ static void review_stray_rule(struct late *c)
 	if (c->stray_rule == STRAYS_SURVEY ? !partset_includes(&c->surveyed, &c->open)
 					   : c->stray_rule != STRAYS_ACCEPT || !has_conflict)
 		return;
-	if (c->stray_rule == STRAYS_SURVEY && has_strays && has_conflict)
+	if ((c->stray_rule == STRAYS_SURVEY || partset_is_empty(&c->list.merged)) && has_strays &&
+	    has_conflict)
 		reject_all(c);
 	c->stray_rule = has_strays && !has_conflict ? STRAYS_ACCEPT : STRAYS_SAVE;
 	c->outdated = c->open;
@@ -407,7 +410,7 @@ static void feed_states(struct mesh *m)
 	}
 	c->held = (struct partset){ 0 };
 	c->held_bytes = 0;
-	c->is_releasing = false;
+	c->is_releasing = c->is_rehearsed = false;
 	c->fed_us = c->holds_us != 0 ? m->now.mono_us : 0;
 }
 
@@ -464,6 +467,46 @@ static bool hold_clients(struct mesh *m)
 	return c->is_drained;
 }
 
+/* Returns true if the answers have to be awaited. */
+static bool rehearse(struct mesh *m)
+{
+	struct late *c = &m->late;
+	const struct partset shared = partset_common(c->held, find_spanned(c));
+	if (c->is_rehearsed || c->holds_us == 0 || partset_count(&shared) < 2)
+		return false;
+	PARTSET_EACH (p, &shared) {
+		struct buf *out = &m->partition[p].channel->chunk;
+		buf_clear(out);
+		wire_put_varint(out, c->cases);
+		buf_append(out, c->state[p].data, c->state[p].len);
+		channel_put(m->partition[p].channel, WORKER_REHEARSE, slice_of_buf(out));
+	}
+	c->judging = shared;
+	c->is_rehearsed = true;
+	return true;
+}
+
+/* The other states wait for a refused one as for any that has not arrived. */
+void late_on_rehearsed(struct mesh *m, struct wire *in)
+{
+	struct late *c = &m->late;
+	const uint64_t number = wire_varint(in);
+	const unsigned p = wire_u8(in);
+	const bool is_refused = wire_u8(in) != 0;
+	if (number != c->cases || !partset_has(&c->judging, p))
+		return;
+	partset_remove(&c->judging, p);
+	if (!is_refused)
+		return;
+	if (partset_has(&m->paused, p)) /* until the state is merged, although it was never fed */
+		stored_join(&m->partition[p].repair.refused,
+			    stored_get(&c->link->report.latest[p]));
+	late_drop_state(c, p);
+	partset_add(&c->outdated, p);
+	c->is_releasing = false;
+	set_hold(m, 0);
+}
+
 static void review_hold(struct mesh *m)
 {
 	const struct late *c = &m->late;
@@ -473,7 +516,8 @@ static void review_hold(struct mesh *m)
 		m->channel[i].wants_poll |= !has_merged;
 		have_merged &= has_merged;
 	}
-	const bool may_lapse = c->fed_us == 0 || partset_is_empty(find_spanned(c));
+	const bool may_lapse =
+		(c->fed_us == 0 && !c->is_rehearsed) || partset_is_empty(find_spanned(c));
 	if (c->holds_us != 0 && (have_merged || c->stage == LATE_SAVING ||
 				 (may_lapse && elapsed_us(m, c->holds_us) > 2 * HANDOVER_US)))
 		set_hold(m, 0);
@@ -540,6 +584,9 @@ static void judge(struct mesh *m)
 	struct late *c = &m->late;
 	if (!partset_is_empty(&c->judging))
 		return;
+	transactions_reject_conflicts(&c->list, slice_of_buf(&c->conflicts),
+				      c->extent == UNSENT_ALL, &c->outdated);
+	buf_free(&c->conflicts);
 	review_stray_rule(c);
 	if (c->is_releasing && c->stray_rule != STRAYS_SURVEY)
 		reject_divided(m);
@@ -562,7 +609,7 @@ static void judge(struct mesh *m)
 	}
 	if (c->is_releasing && !hold_clients(m))
 		return;
-	if (!partset_is_empty(&c->outdated))
+	if (!partset_is_empty(&c->outdated) || (c->is_releasing && rehearse(m)))
 		return;
 	if (c->is_releasing) {
 		withdraw_tell(m);

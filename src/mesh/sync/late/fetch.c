@@ -20,7 +20,15 @@ bool late_needs_one_transaction(const struct mesh *m, const struct peer_link *l,
 {
 	const struct late *c = &m->late;
 	return late_awaits_state(m, l, p) && c->extent != UNSENT_TRUSTED &&
-	       (c->extent != UNSENT_ALL || partset_has(&c->list.rejected, p));
+	       (c->extent != UNSENT_ALL || partset_has(&c->list.rejected, p) ||
+		partset_has(&c->list.spanned, p));
+}
+
+void late_drop_state(struct late *c, unsigned p)
+{
+	partset_remove(&c->held, p);
+	c->held_bytes -= c->state[p].len;
+	buf_free(&c->state[p]);
 }
 
 bool late_takes_state(struct mesh *m, struct peer_link *l, const struct vector *v,

@@ -13,5 +13,6 @@ bool late_needs_one_transaction(const struct mesh *m, const struct peer_link *l,
  * take over the memory of `state`. */
 bool late_takes_state(struct mesh *m, struct peer_link *l, const struct vector *v,
 		      struct buf *state);
+void late_drop_state(struct late *c, unsigned p);
 
 #endif

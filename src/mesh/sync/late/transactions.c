@@ -2,10 +2,11 @@
  *
  * A state has only the result of all writes to a key, so the key keeps either all of them or none.
  * A rejected transaction therefore rejects its keys, and a rejected key the transactions that wrote
- * it. A push is the exception, because it can be repeated on the restored list.
+ * it. A push is the exception, because it can be repeated on the restored list. And a write
+ * that the merge discards anyway, a *void* one, does not reject its key.
  *
- * Invariant: every write of an accepted transaction is a push, or is to a key that no rejected
- * transaction has written. Keys are compared by a hash, and a collision only rejects more.
+ * Invariant: every write of an accepted transaction is a push, or is to a key on which all rejected
+ * writes are void. Keys are compared by a hash, and a collision only rejects more.
  */
 #include "sync/late/transactions.h"
 
@@ -20,13 +21,16 @@ struct listed_write {
 	uint32_t at; /* in `encoded` */
 	uint32_t transaction;
 	uint32_t key; /* the place of its key's first write in `by_key` */
-	uint8_t partition, flags;
-	bool was_accepted; /* when its partition was last fed */
+	uint16_t flags;
+	uint8_t partition;
+	bool was_accepted : 1; /* when its partition was last fed */
+	bool is_void : 1;
 };
 
 struct listed_transaction {
 	uint32_t first, end; /* its writes */
 	bool is_rejected, is_saved;
+	bool has_parts; /* it writes several partitions */
 };
 
 struct keyed_write {
@@ -97,6 +101,7 @@ static void index_transactions(struct unsent_list *list)
 		list->transaction[w->transaction].end = i + 1;
 		if (i > 0 && w->transaction == w[-1].transaction &&
 		    w->partition != w[-1].partition) {
+			list->transaction[w->transaction].has_parts = true;
 			partset_add(&list->spanned, w[-1].partition);
 			partset_add(&list->spanned, w->partition);
 		}
@@ -122,7 +127,7 @@ bool transactions_read(struct unsent_list *list, struct slice writes)
 		list->write[list->writes] =
 			(struct listed_write){ w.order, w.sequence, at,
 					       .partition = (uint8_t)w.partition,
-					       .flags = (uint8_t)(w.flags & (WRITE_MOVES - 1)) };
+					       .flags = (uint16_t)(w.flags & (WRITE_MOVES - 1)) };
 	}
 	qsort(list->write, count, sizeof(*list->write), by_transaction);
 	index_keys(list);
@@ -200,11 +205,31 @@ void transactions_reject(struct unsent_list *list, uint64_t number, struct parts
 		for (uint32_t i = list->transaction[next].first; i < list->transaction[next].end;
 		     i++) {
 			partset_add(changed, list->write[i].partition);
+			if (list->write[i].is_void)
+				continue;
 			partset_add(&list->rejected, list->write[i].partition);
 			reject_key(list, list->write[i].key, &due);
 		}
 	}
 	buf_free(&due);
+}
+
+void transactions_reject_conflicts(struct unsent_list *list, struct slice conflicts,
+				   bool is_complete, struct partset *changed)
+{
+	for (struct wire in = wire_of(conflicts); in.left > 0;) {
+		const uint64_t number = wire_varint(&in);
+		if (wire_u8(&in) == 0 || number >= list->writes || !is_complete)
+			continue;
+		struct listed_write *w = &list->write[number];
+		w->is_void = !list->transaction[w->transaction].is_rejected &&
+			     !(w->flags & (WRITE_LACKS_COMMANDS | WRITE_BY_VALUE));
+	}
+	for (struct wire in = wire_of(conflicts); in.left > 0; (void)wire_u8(&in)) {
+		const uint64_t number = wire_varint(&in);
+		if (number < list->writes)
+			transactions_reject(list, list->write[number].transaction, changed);
+	}
 }
 
 void transactions_reject_partition(struct unsent_list *list, unsigned partition,
@@ -264,14 +289,16 @@ void transactions_put_writes(const struct unsent_list *list, struct buf *const o
 {
 	for (uint32_t i = 0; i < list->writes; i++) {
 		const struct listed_write *listed = &list->write[i];
-		if (out[listed->partition] == NULL)
+		if (out[listed->partition] == NULL || listed->is_void)
 			continue;
 		struct unsent_write w = decode(list, i);
-		w.order = 0;
+		w.order = i;
 		w.sequence = listed->transaction;
 		w.flags = listed->flags;
 		if (list->transaction[listed->transaction].is_rejected)
 			w.flags |= WRITE_IS_REJECTED;
+		if (list->transaction[listed->transaction].has_parts)
+			w.flags |= WRITE_IS_PART;
 		w.commands = (struct slice){ 0 };
 		unsent_write_put(out[listed->partition], &w);
 	}

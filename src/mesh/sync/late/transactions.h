@@ -16,6 +16,10 @@ void transactions_free(struct unsent_list *list);
 /* Rejects the transaction with that number, if there is one, and all that fall with it. Adds their
  * partitions to `changed`. */
 void transactions_reject(struct unsent_list *list, uint64_t number, struct partset *changed);
+/* The same for the writes that WORKER_JUDGED lists. A void one spares its key only if the list
+ * `is_complete` and has that write's own commands. */
+void transactions_reject_conflicts(struct unsent_list *list, struct slice conflicts,
+				   bool is_complete, struct partset *changed);
 /* The same for each transaction that wrote the partition. */
 void transactions_reject_partition(struct unsent_list *list, unsigned partition,
 				   struct partset *changed);
@@ -25,8 +29,8 @@ void transactions_reject_between(struct unsent_list *list, const struct partset 
 /* These partitions go to their workers, with the present verdicts. */
 void transactions_note_fed(struct unsent_list *list, const struct partset *partitions);
 void transactions_note_merged(struct unsent_list *list, unsigned partition);
-/* Appends each write to `out` of its partition, unless that is NULL. The sequence is the number of
- * its transaction, and the commands are left out. */
+/* Appends each write that is not void to `out` of its partition, unless that is NULL. The order is
+ * its number, the sequence that of its transaction, and the commands are left out. */
 void transactions_put_writes(const struct unsent_list *list, struct buf *const out[BH_PARTITIONS]);
 
 /* Appends the commands of the rejected transactions that no earlier call has, and of the writes in

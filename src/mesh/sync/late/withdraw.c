@@ -14,6 +14,7 @@
 #include "sync/late/withdraw.h"
 
 #include "state/lookup.h"
+#include "sync/late/fetch.h"
 #include "sync/late/terms.h"
 #include "sync/late/transactions.h"
 #include "sync/repair.h"
@@ -52,9 +53,7 @@ void withdraw_request(struct mesh *m, unsigned p)
 	partset_add(&c->considered, p);
 	partset_add(&c->withdrawn, p);
 	stored_set(&c->saved[p], stored_get(&c->link->report.latest[p]));
-	partset_remove(&c->held, p);
-	c->held_bytes -= c->state[p].len;
-	buf_free(&c->state[p]);
+	late_drop_state(c, p);
 	if (m->partition[p].repair.source == c->link)
 		repair_cancel(m, p);
 	events_log(m, true,

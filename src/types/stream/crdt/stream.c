@@ -59,6 +59,20 @@ bool stream_object_has_seen_first(struct object *o, const struct vector *seen)
 	return vector_covers(seen, wire_u64(&in));
 }
 
+bool stream_object_has_seen_group(struct object *o, const struct stream_group *g,
+				  const struct vector *seen)
+{
+	struct replicated_stream s;
+	struct group_records records;
+	open_stream(&s, o);
+	stream_groups_open_records(&s, slice_of_group(g), &records);
+	for (struct wire in = wire_of(records.generations); in.left > 0;) {
+		if (vector_covers(seen, wire_u64(&in)))
+			return true;
+	}
+	return false;
+}
+
 uint64_t stream_object_pending_dot(struct object *o, const struct stream_group *g,
 				   struct stream_id id)
 {
@@ -301,6 +315,16 @@ bool stream_op_group(struct wire payload, struct slice *ret_name, enum write_act
 	if (kind == OP_GROUP && wire_bytes(&payload).len == 0)
 		*ret_action = ACTION_REMOVE;
 	return true;
+}
+
+bool stream_op_sets_id(struct wire payload)
+{
+	return wire_u8(&payload) == OP_SET_ID;
+}
+
+bool stream_op_sets_limits(struct wire payload)
+{
+	return wire_u8(&payload) == OP_IDMP_LIMITS;
 }
 
 static bool apply_group(struct replicated_stream *s, struct op *op)
