@@ -14,6 +14,7 @@ src_changes_libchanges_a_SOURCES = \
 	src/changes/reader/cuts.c \
 	src/changes/reader/reader-local.h \
 	src/changes/reader/reader.c \
+	src/changes/reader/resume.c \
 	src/changes/source/batch.c \
 	src/changes/source/census.c \
 	src/changes/source/indexes.c \

@@ -94,6 +94,8 @@ static const struct control_rule {
 	[CONTROL_SEARCH_WANTED] = { 0, false },
 	[CONTROL_SEARCH_LINK] = { sizeof(struct control_bell), true },
 	[CONTROL_SEARCH_CACHE] = { 0, true },
+	[CONTROL_SEARCH_FILE] = { 0, true },
+	[CONTROL_SEARCH_SAVE] = { 1, false },
 	[CONTROL_AUDIT] = { 1, false },
 	[CONTROL_COLOCATE] = { 0, false },
 	[CONTROL_MEMBERS_SAVED] = { sizeof(uint64_t), false },

@@ -148,10 +148,11 @@ static const int search_may[] = {
 	SCMP_SYS(poll),
 	SCMP_SYS(ppoll),
 	SCMP_SYS(sched_yield),
-	/* the graph cache, which the supervisor opens, and statm */
+	/* its files, which the supervisor opens, and statm */
 	SCMP_SYS(pread64),
 	SCMP_SYS(pwrite64),
 	SCMP_SYS(ftruncate),
+	SCMP_SYS(fstatfs),
 };
 
 static const int exporters_may[] = {

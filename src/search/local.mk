@@ -8,6 +8,7 @@ SEARCH_LIBS = src/search/libsearch.a src/vector/libvector.a src/schema/libschema
 src_search_libsearch_a_CPPFLAGS = $(SEARCH_CPPFLAGS)
 src_search_libsearch_a_SOURCES = \
 	include/bulkhead/search/engine.h \
+	include/bulkhead/search/image.h \
 	src/search/command/excerpt.c \
 	src/search/command/excerpt.h \
 	src/search/command/explain.c \
@@ -39,6 +40,10 @@ src_search_libsearch_a_SOURCES = \
 	src/search/eval/ranking.h \
 	src/search/eval/tag.c \
 	src/search/eval/words.c \
+	src/search/image/image.c \
+	src/search/image/stream.c \
+	src/search/image/stream.h \
+	src/search/image/version.c \
 	src/search/index/bitmap.h \
 	src/search/index/field.c \
 	src/search/index/field.h \

@@ -227,6 +227,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/reshard/switch.c \
 	src/supervisor/search/report.c \
 	src/supervisor/search/report.h \
+	src/supervisor/search/saved.c \
+	src/supervisor/search/saved.h \
 	src/supervisor/search/search.c \
 	src/supervisor/search/search.h \
 	src/supervisor/shard_count.c \

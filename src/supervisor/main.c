@@ -71,6 +71,7 @@
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "process/ulimits.h"
+#include "search/saved.h"
 #include "shard_count.h"
 #include "shm/clock.h"
 #include "shm/segments.h"
@@ -183,6 +184,7 @@ static void open_memory(struct supervisor *sup)
 	int err;
 
 	handover_open(sup);
+	saved_indexes_adopt();
 	segments_open(sup, handover_keeps_link);
 	if (sup->is_adopted)
 		clock_page_resume(sup->segments.clock_map);

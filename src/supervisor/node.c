@@ -42,6 +42,7 @@
 #include "gossip/cluster_status.h"
 #include "gossip/gossip.h"
 #include "gossip/member_file.h"
+#include "gossip/sole_primary.h"
 #include "gossip/unsent_files.h"
 #include "health/checkpoint_watch.h"
 #include "health/request_watch.h"
@@ -62,6 +63,7 @@
 #include "process/heartbeat.h"
 #include "process/roles.h"
 #include "process/shutdown.h"
+#include "search/saved.h"
 #include "search/search.h"
 #include "shm/clock.h"
 #include "shm/memory.h"
@@ -127,6 +129,12 @@ static void continue_stop(struct supervisor *sup)
 	if (is_switching_shards(sup) && !sup->is_now)
 		return;
 	if (!sup->are_proxies_stopping) {
+		/* Clients are served meanwhile, so the pause does not grow with the indexes. */
+		if (!sup->is_now && upgrade_is_stopping(&sup->upgrade) &&
+		    saved_indexes_are_awaited(sup))
+			return;
+		if (upgrade_keeps_memory(&sup->upgrade))
+			sole_primary_begin_pause(sup);
 		/* The relay's clients may still be owed replies by this node's proxies. */
 		if (!relay_stop(sup->is_now) || awaits_handover(sup))
 			return;
@@ -158,7 +166,7 @@ static void continue_stop(struct supervisor *sup)
 void node_stop(struct supervisor *sup)
 {
 	const struct settings *s = &sup->settings;
-	uint64_t longest_ms = 2 * ((uint64_t)s->shutdown_deadline_ms + 2 * KILL_MS) + HANDOVER_MS +
+	uint64_t longest_ms = 3 * ((uint64_t)s->shutdown_deadline_ms + 2 * KILL_MS) + HANDOVER_MS +
 			      (sup->has_gossip ? (uint64_t)s->shutdown_timeout * 1000 : 0);
 
 	if (sup->is_stopping) {
@@ -183,6 +191,9 @@ void node_stop(struct supervisor *sup)
 		sup->segments.clock_map->shutdown.is_final = true;
 		sup->handover_until_ms = (until_ms > now_ms ? until_ms : now_ms) + HANDOVER_MS;
 	}
+	if (upgrade_is_for(&sup->upgrade, OPERATION_UPGRADE) ||
+	    upgrade_is_for(&sup->upgrade, OPERATION_NODE_RESTART))
+		saved_indexes_ask(sup, SAVE_FOR_UPGRADE);
 	continue_stop(sup);
 }
 

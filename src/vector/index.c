@@ -1,4 +1,5 @@
 /* Creating and changing an index. */
+#include "bulkhead/base/buf.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "index-local.h"
@@ -65,6 +66,17 @@ bool vector_index_set(struct vector_index *ix, uint32_t doc, const void *vectors
 void vector_index_remove(struct vector_index *ix, uint32_t doc)
 {
 	vector_index_set(ix, doc, NULL, 0);
+}
+
+size_t vector_index_get(struct vector_index *ix, uint32_t doc, struct buf *out)
+{
+	pthread_rwlock_rdlock(&ix->lock);
+	const struct vector_doc *d = vdocs_find(ix, doc);
+	const size_t count = d ? d->count : 0;
+	for (size_t i = 0; i < count; i++)
+		buf_append(out, vnode_point(ix, d->uses[i].node).row, ix->space.vector_bytes);
+	pthread_rwlock_unlock(&ix->lock);
+	return count;
 }
 
 void vector_index_hold(struct vector_index *ix, bool is_held)

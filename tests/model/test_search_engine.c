@@ -1,5 +1,6 @@
-/* Compares the search engine with a model that tests every document, under random writes, expiry
- * and rescans. Vectors are two UINT8 letters, so their distances are exact and often equal. */
+/* Compares the search engine with a model that tests every document, under random writes, expiry,
+ * rescans and images. Vectors are two UINT8 letters, so their distances are exact and often
+ * equal. */
 #include <math.h>
 
 #include "../unit/search_host.h"
@@ -325,6 +326,18 @@ static void run_round(struct search_index *index, bool is_shrinking)
 		search_index_destroy(fresh);
 }
 
+/* Replaces the index by a copy from its image, after a load that has failed somewhere. */
+static struct search_index *reload(struct search_index *index)
+{
+	struct search_index *copy = search_index_create(search_index_schema(index));
+	struct buf image = host_save(index);
+	ck_assert(!host_load(copy, &image, rng_below(&rng, image.len)));
+	ck_assert(host_load(copy, &image, image.len));
+	buf_free(&image);
+	search_index_destroy(index);
+	return copy;
+}
+
 static void run(const char *sortable)
 {
 	char line[400];
@@ -348,8 +361,11 @@ static void run(const char *sortable)
 	schema_release(s);
 	rescan(index);
 
-	for (uint64_t round = 0; round < test_rounds(480); round++)
+	for (uint64_t round = 0; round < test_rounds(480); round++) {
 		run_round(index, round % 120 >= 70);
+		if (below(20) == 0)
+			index = reload(index);
+	}
 	search_index_destroy(index);
 }
 

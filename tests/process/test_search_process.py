@@ -330,7 +330,7 @@ def test_graphs_come_back_from_the_cache(make_cluster):
     node.kill("search", 0)
     await_event("the graph is loaded", lambda: "from the graph cache" in node.log(), every=0.05)
     cache.write_bytes(cache.read_bytes()[:48] + rng.randbytes(200000))
-    node.ctl("restart", "search")
+    node.ctl("restart", "search", "--now")
     assert client.execute_command(*COUNT) == [1000]
 
 
@@ -400,7 +400,8 @@ def test_an_index_keeps_its_memory_until_it_is_rebuilt(make_cluster, tmp_path, l
     await_event("the size is saved", lambda: int.from_bytes(cache.read_bytes()[:8], "little") > 0.9 * size, every=0.05)
     fill_node(client)
     stuck.rename(program)
-    node.ctl("restart", "search")
+    node.expect_errors("search 0.*SIGKILL")
+    node.ctl("restart", "search", "--now")
     assert fill_node(client) < size / 2
     node.stop()
     node.start_again()

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "bulkhead/base/rand.h"
-#include "bulkhead/search/engine.h"
+#include "bulkhead/search/image.h"
 #include "test_base.h"
 
 enum { HOST_WORDS_MAX = 128 };
@@ -40,6 +40,36 @@ static inline struct search_index *host_create(const char *definition)
 	struct search_index *index = search_index_create(s);
 	schema_release(s);
 	return index;
+}
+
+static inline bool host_store_chunk(void *image, struct buf *chunk)
+{
+	buf_append(image, chunk->data, chunk->len);
+	return true;
+}
+
+/* Gives short chunks, so that values span them and a cut image fails anywhere. */
+static inline bool host_fetch_chunk(void *image, struct buf *chunk)
+{
+	struct arg *rest = image;
+	const uint32_t len = rest->len < 61 ? rest->len : 61;
+	buf_clear(chunk);
+	buf_append(chunk, rest->ptr, len);
+	*rest = (struct arg){ rest->ptr + len, rest->len - len };
+	return len > 0;
+}
+
+static inline struct buf host_save(const struct search_index *index)
+{
+	struct buf image = { 0 };
+	ck_assert(search_image_save(index, (struct search_chunks){ host_store_chunk, &image }));
+	return image;
+}
+
+static inline bool host_load(struct search_index *index, const struct buf *image, size_t len)
+{
+	struct arg rest = { (const uint8_t *)image->data, (uint32_t)len };
+	return search_image_load(index, (struct search_chunks){ host_fetch_chunk, &rest });
 }
 
 /* Returns the request after its match. */

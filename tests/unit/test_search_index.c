@@ -1,4 +1,5 @@
 /* The tree, the stored form of schemas, and what an index costs in steps and bytes. */
+#include "bulkhead/base/hash.h"
 #include "command/request.h"
 #include "index/index.h"
 #include "search_host.h"
@@ -221,6 +222,36 @@ START_TEST(test_an_exhausted_budget_gives_an_error_and_no_short_answer)
 }
 END_TEST
 
+/* If this fails, raise IMAGE_FORMAT in src/search/image/version.c, and then enter the new hash. */
+START_TEST(test_the_image_of_known_documents_stays_the_same)
+{
+	static const char *const fields[][2] = {
+		{ "t", "The foxes' well-known\\-name JUMPED_over 3.5 \xc3\x84pfel\n"
+		       "and\tran, running!" },
+		{ "g", " Red, \xc3\x84,,blue sky " },
+		{ "n", "-1.5e3" },
+		{ "p", "13.4,52.5" },
+		{ "v", "ab" },
+	};
+	struct search_index *index = host_create(
+		"i SCHEMA t TEXT WEIGHT 7 SORTABLE g TAG INDEXEMPTY n NUMERIC SORTABLE "
+		"INDEXMISSING p GEO v VECTOR FLAT 6 TYPE UINT8 DIM 2 DISTANCE_METRIC L2");
+	struct buf document = { 0 };
+	for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++) {
+		document_append(&document,
+				&(struct document_item){ .name = word_of(fields[i][0]),
+							 .value = word_of(fields[i][1]) });
+		search_index_put(index, &(struct search_key){ word_of(fields[i][0]), i },
+				 word_of_buf(&document));
+	}
+	struct buf image = host_save(index);
+	ck_assert_uint_eq(hash_xxh3(image.data, image.len), 7311777455666699407u);
+	buf_free(&image);
+	buf_free(&document);
+	search_index_destroy(index);
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
@@ -229,6 +260,7 @@ int main(void)
 		TEST_SLOW(test_broad_clauses_are_not_listed),
 		TEST_SLOW(test_memory_and_ids_stay_level_under_replacement),
 		TEST(test_hits_outlive_their_index),
+		TEST(test_the_image_of_known_documents_stays_the_same),
 		TEST_SLOW(test_an_exhausted_budget_gives_an_error_and_no_short_answer),
 	};
 

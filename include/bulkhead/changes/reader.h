@@ -80,6 +80,15 @@ void changes_rescan(struct changes_reader *r, void *index);
 /* Stops or continues its scan. Its changes keep coming. */
 void changes_pause_scan(struct changes_reader *r, const void *index, bool is_paused);
 
+/* For a successor (ADR 200). From now on, the workers keep the names of all changed keys. So an
+ * index that has had the events so far, and any of the later ones, can be brought up to date. */
+void changes_hold(struct changes_reader *r);
+/* After that: appends what a successor needs to go on from there. */
+void changes_save(const struct changes_reader *r, struct buf *out);
+/* Adds the saved indexes to a new reader, before its first step. No scan_begin() follows for those
+ * that can go on; the host calls changes_rescan() for each of them that it has not kept. */
+void changes_resume(struct changes_reader *r, struct arg saved);
+
 /* Returns the first cut that includes all writes so far. If no indexed key has changed, that is the
  * last cut, and no other process is woken. Otherwise a boundary follows. */
 uint64_t changes_mark(struct changes_reader *r);

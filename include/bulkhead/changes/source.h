@@ -12,7 +12,7 @@
 
 /* Continues a predecessor's session, if the shardpage has one. */
 void changes_source_start(struct shard *sh, unsigned shards);
-/* Ends the session, because the search process is gone. */
+/* The search process is gone. The session goes on, so that its successor can resume it. */
 void changes_source_disconnect(void);
 /* Serves the first request in `in`. Returns its length, 0 if it is incomplete, or -1 if it is
  * malformed. */

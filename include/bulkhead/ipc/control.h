@@ -109,6 +109,8 @@ enum control_type {
 	CONTROL_AUDIT,         /* ← proxy, only with audit-log: struct audit_event */
 	CONTROL_USERS_SENT,    /* → gossip: uint64_t, for mesh_note_users_sent() */
 	CONTROL_UNSENT,        /* ↔ gossip: struct control_unsent; from gossip, then bytes */
+	CONTROL_SEARCH_FILE,   /* → search: fd; before GO to load indexes, later to save them */
+	CONTROL_SEARCH_SAVE,   /* → search: enum search_save as a byte; ← the same, when done */
 	CONTROL__COUNT
 };
 

@@ -19,7 +19,14 @@
 enum { SEARCHPAGE_NAME_BYTES = 64 };
 
 /* Bits of the byte that follows the process' HELLO. */
-enum { SEARCH_TAKES_PROXYPAGES = 1 };
+enum { SEARCH_TAKES_PROXYPAGES = 1, SEARCH_SAVES_INDEXES = 2 };
+
+/* Why the process saves its indexes (ADR 200). */
+enum search_save {
+	SAVE_FOR_UPGRADE, /* STOP follows its answer, and ends the save */
+	SAVE_FOR_RESTART, /* STOP follows at once, and waits for the save */
+	SAVE_FOR_RESHARD, /* likewise, but its shards are outdated, so it answers no search */
+};
 
 /* Indexing a document may take so many times its size. */
 enum { SEARCH_EXPANSION = 8, SEARCH_SUFFIX_EXPANSION = 24 };

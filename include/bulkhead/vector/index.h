@@ -77,6 +77,9 @@ bool vector_index_set(struct vector_index *ix, uint32_t doc, const void *vectors
 /* Removes the vectors of `doc`, if it has any. */
 void vector_index_remove(struct vector_index *ix, uint32_t doc);
 
+/* Appends the vectors of `doc` as they were set, and returns their number. */
+size_t vector_index_get(struct vector_index *ix, uint32_t doc, struct buf *out);
+
 enum vector_policy {
 	VECTOR_POLICY_AUTO,  /* the cheaper of the two */
 	VECTOR_POLICY_EXACT, /* HYBRID_POLICY ADHOC_BF */

@@ -113,6 +113,7 @@ static void begin_scan(struct changes_reader *r, struct followed *f, struct chan
 	r->scanning += f->unscanned == 0;
 	f->unscanned = all_shards(r);
 	f->asked = 0;
+	f->is_steady = false;
 	f->scope = scope;
 	f->next_scope = (struct changes_scope){ 0 };
 	for (unsigned i = 0; i < r->shards; i++)
@@ -155,7 +156,7 @@ double changes_scanned(const struct changes_reader *r, const void *index)
 {
 	const struct followed *f = r->scanning > 0 ? find_index(r, index) : NULL;
 	uint64_t partitions = 0;
-	if (f == NULL)
+	if (f == NULL || f->unscanned == 0)
 		return 1;
 	for (unsigned i = 0; i < r->shards; i++)
 		partitions += (f->cursor[i] - first_cursor(i, r->shards)) >> CURSOR_PARTITION_SHIFT;
@@ -222,6 +223,7 @@ static struct followed *create(const struct changes_reader *r, uint64_t id, stru
 	struct followed *f = mem_calloc(1, sizeof(*f) + r->shards * sizeof(f->cursor[0]));
 	struct search_error error;
 	f->id = id;
+	f->name_len = name.len;
 	buf_append(&f->bytes, name.ptr, name.len);
 	buf_append(&f->bytes, code.ptr, code.len);
 	name.ptr = slice_of_buf(&f->bytes).ptr;
@@ -278,7 +280,7 @@ void reader_clear_catalog(struct changes_reader *r)
 	drop_unlisted(r);
 }
 
-static void replace_definitions(struct changes_reader *r, struct wire in)
+void reader_replace_definitions(struct changes_reader *r, struct wire in, struct wire steady)
 {
 	struct buf all = { 0 };
 	while (in.left > 0) {
@@ -299,11 +301,13 @@ static void replace_definitions(struct changes_reader *r, struct wire in)
 	qsort(r->by_name, r->count, sizeof(void *), compare_names);
 	for (size_t i = 0; i < r->count; i++) {
 		struct followed *f = r->by_id[i];
+		const bool is_steady = wire_u8(&steady) != 0;
 		f->is_listed = false;
-		if (f->schema != NULL && f->index == NULL) {
-			f->index = r->host.add(r->host.arg, f->schema);
+		if (f->schema == NULL || f->index != NULL)
+			continue;
+		f->index = r->host.add(r->host.arg, f->schema);
+		if (!is_steady)
 			reader_begin_scan(r, f);
-		}
 	}
 }
 
@@ -337,7 +341,7 @@ void reader_apply_catalog(struct changes_reader *r, struct worker_link *l, struc
 		compare_shard(r, l);
 		return;
 	}
-	replace_definitions(r, wire_of(record));
+	reader_replace_definitions(r, wire_of(record), (struct wire){ 0 });
 	for (unsigned i = 0; i < r->shards; i++)
 		compare_shard(r, &r->links[i]);
 }

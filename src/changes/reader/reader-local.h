@@ -10,10 +10,12 @@
 struct followed {
 	uint64_t id;
 	struct catalog_entry entry; /* it points into `bytes` */
-	struct buf bytes;
+	struct buf bytes;           /* the library's name and code */
+	uint32_t name_len;
 	struct schema *schema; /* NULL: an alias, or unreadable */
 	void *index;           /* the host's */
 	bool is_listed, is_paused;
+	bool is_steady;                         /* it has not been scanned since changes_hold() */
 	uint64_t known;                         /* shards that note its changes */
 	uint64_t unscanned;                     /* 0: the scan has ended */
 	uint64_t asked;                         /* shards whose FETCH continues its scan */
@@ -33,6 +35,7 @@ struct worker_link {
 	bool has_turn; /* it has not fetched since the last cut */
 	bool is_in_session;
 	uint64_t received, acknowledged; /* ring positions */
+	uint64_t held;                   /* `received` at changes_hold() */
 	uint64_t goal;                   /* the ring's tail when a cut became wanted */
 	uint64_t retry_ms;
 	size_t next_scan; /* scans take turns */
@@ -57,6 +60,7 @@ struct changes_reader {
 	uint64_t session, begun_shards, restarts;
 	uint64_t last_cut, wanted_cut, retry_ms;
 	bool is_at_cut; /* no event has followed the last boundary, except those of scans */
+	bool is_holding;
 	struct open_cut cut;
 
 	struct followed **by_id, **by_name;
@@ -89,6 +93,9 @@ void reader_abandon_cut(struct changes_reader *r);
 
 struct followed *reader_find_index(const struct changes_reader *r, uint64_t id);
 void reader_apply_catalog(struct changes_reader *r, struct worker_link *l, struct slice record);
+/* Takes the definitions of a CATALOG record. A new index is scanned, unless its byte in `steady` is
+ * set. */
+void reader_replace_definitions(struct changes_reader *r, struct wire in, struct wire steady);
 void reader_clear_catalog(struct changes_reader *r);
 void reader_begin_scan(struct changes_reader *r, struct followed *f);
 /* Has each index scan the partition, after its present scan. */

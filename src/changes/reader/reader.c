@@ -148,7 +148,7 @@ static void fetch(struct changes_reader *r)
 			continue;
 		const size_t begin = begin_message(&l->out, CHANGES_FETCH);
 		wire_put_u64(&l->out, r->session);
-		wire_put_u64(&l->out, l->received);
+		wire_put_u64(&l->out, r->is_holding ? l->held : l->received);
 		reader_request_scan(r, l);
 		wire_end_section(&l->out, begin);
 		l->acknowledged = l->received;
@@ -176,9 +176,11 @@ static void disconnect(struct changes_reader *r, struct worker_link *l)
 	buf_free(&l->in);
 	buf_free(&l->out);
 	buf_free(&l->batches);
-	*l = (struct worker_link){
-		.shard = l->shard, .fd = -1, .catalog = l->catalog, .received = l->received
-	};
+	*l = (struct worker_link){ .shard = l->shard,
+				   .fd = -1,
+				   .catalog = l->catalog,
+				   .received = l->received,
+				   .held = l->held };
 	reader_abandon_cut(r);
 	reader_fail_loads(r, l->shard);
 }

@@ -163,6 +163,12 @@ void indexes_write(const struct indexes *t, bool with_bodies, struct buf *out)
 	wire_end_section(out, begin);
 }
 
+void indexes_forget_sent(struct indexes *t)
+{
+	for (size_t i = 0; i < t->count; i++)
+		t->by_id[i]->was_sent = false;
+}
+
 bool definition_scans(const struct catalog_entry *definition, const struct projection *p,
 		      struct projected_value *value)
 {

@@ -34,6 +34,8 @@ struct definition *indexes_find(const struct indexes *t, uint64_t id);
 struct definition *const *indexes_covering(struct indexes *t, struct arg key);
 /* Appends a CATALOG record. */
 void indexes_write(const struct indexes *t, bool with_bodies, struct buf *out);
+/* Makes the next one include all bodies. */
+void indexes_forget_sent(struct indexes *t);
 
 /* Applies SKIPINITIALSCAN to a key that a scan has found. Returns false if it is left out. */
 bool definition_scans(const struct catalog_entry *definition, const struct projection *p,

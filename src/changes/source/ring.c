@@ -119,6 +119,14 @@ void name_ring_acknowledge(struct name_ring *r, uint64_t position)
 	r->sent = r->sent > head ? r->sent : head;
 }
 
+/* The next reader may have those names already, so they must not stand for later changes. */
+void name_ring_rewind(struct name_ring *r)
+{
+	if (r->sent != r->page->search.head)
+		memset(r->queued, 0, sizeof(r->queued));
+	r->sent = r->page->search.head;
+}
+
 void name_ring_clear(struct name_ring *r)
 {
 	r->page->search.head = r->sent = r->page->search.tail;

@@ -28,6 +28,8 @@ bool name_ring_is_deadline_only(const struct name_ring *r, uint64_t position);
 struct arg name_ring_next(const struct name_ring *r, uint64_t *position);
 /* Frees the names that end at or before the position. */
 void name_ring_acknowledge(struct name_ring *r, uint64_t position);
+/* Makes the names that were not acknowledged wait again. */
+void name_ring_rewind(struct name_ring *r);
 void name_ring_clear(struct name_ring *r);
 
 #endif

@@ -91,8 +91,13 @@ int64_t changes_source_serve(const struct buf *in, struct buf *out)
 
 void changes_source_disconnect(void)
 {
-	changes_source.session = 0;
-	source_end_session(&changes_source);
+	struct source *s = &changes_source;
+	s->session = s->lease_ms = 0;
+	s->words->throttled_until_ms = 0;
+	s->has_sent_catalog = s->has_sent_news = false;
+	indexes_forget_sent(&s->indexes);
+	versions_clear(&s->versions);
+	name_ring_rewind(&s->ring);
 }
 
 void changes_source_turn(bool is_tick, struct buf *out)
@@ -102,7 +107,8 @@ void changes_source_turn(bool is_tick, struct buf *out)
 		shard_usage_set(&s->words->index_count, scripts_of(s->sh)->index_count);
 	if (!s->is_attached)
 		return;
-	const bool is_lost = s->words->session == 0;
+	const bool is_unwanted = s->session == 0 && s->words->index_count == 0;
+	const bool is_lost = s->words->session == 0 || (is_tick && is_unwanted);
 	const bool is_urgent = is_tick || s->words->throttled_until_ms != 0;
 	const bool has_changes = is_urgent ? s->words->tail > s->ring.sent
 					   : s->words->tail >= s->seen_tail + NEWS_BYTES;

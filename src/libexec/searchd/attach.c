@@ -11,7 +11,9 @@
 #include "bulkhead/ipc/startup.h"
 #include "activity.h"
 #include "graphs.h"
+#include "handover.h"
 #include "heap.h"
+#include "images.h"
 #include "links.h"
 
 static void take_segment(const struct control_message *msg)
@@ -84,6 +86,12 @@ static bool dispatch(const struct control_message *msg)
 	case CONTROL_SEARCH_CACHE:
 		graphs_open(msg->fd);
 		return true;
+	case CONTROL_SEARCH_FILE:
+		(searchd.is_going ? images_set_target : images_set_source)(msg->fd);
+		return true;
+	case CONTROL_SEARCH_SAVE:
+		handover_begin(msg->payload[0]);
+		return false;
 	case CONTROL_SEARCH_LINK:
 		take_link(msg);
 		return true;
@@ -97,7 +105,8 @@ static bool dispatch(const struct control_message *msg)
 		logfile_adopt(msg->fd);
 		return false;
 	case CONTROL_STOP:
-		searchd.is_stopping = true;
+		searchd.stops_after_save = handover_delays_stop();
+		searchd.is_stopping |= !searchd.stops_after_save;
 		return false;
 	default:
 		log_warn("unexpected control message %u", msg->head.type);

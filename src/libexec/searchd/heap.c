@@ -22,6 +22,7 @@ static struct {
 	uint64_t measured_bytes;
 	uint64_t base_bytes; /* heap_bytes() before that measurement */
 	uint64_t reserved_bytes, end_bytes;
+	_Atomic uint64_t file_bytes;
 } heap = { .mutex = PTHREAD_MUTEX_INITIALIZER };
 
 void heap_watch(unsigned holder, const _Atomic uint64_t *booked)
@@ -58,7 +59,8 @@ static uint64_t total_bytes(void)
 {
 	const uint64_t bytes = heap_bytes();
 	heap.end_bytes = MIN(MAX(heap.end_bytes, bytes), bytes + heap.reserved_bytes);
-	return heap.measured_bytes + heap.end_bytes - MIN(heap.end_bytes, heap.base_bytes);
+	return heap.measured_bytes + heap.file_bytes + heap.end_bytes -
+	       MIN(heap.end_bytes, heap.base_bytes);
 }
 
 uint64_t heap_room(unsigned percent)
@@ -90,6 +92,11 @@ void heap_release(uint64_t bytes)
 	heap.reserved_bytes -= bytes;
 	ledger_book(&heap.ledger, total_bytes());
 	pthread_mutex_unlock(&heap.mutex);
+}
+
+void heap_add_file(int64_t bytes)
+{
+	heap.file_bytes += (uint64_t)bytes;
 }
 
 uint64_t heap_pool_limit(enum pool pool)

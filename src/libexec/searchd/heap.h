@@ -17,6 +17,8 @@ uint64_t heap_room(unsigned percent);
  * it needs, which then stays booked. */
 bool heap_reserve(unsigned percent, uint64_t bytes);
 void heap_release(uint64_t bytes);
+/* Counts the growth of a file in memory, which no measurement shows. */
+void heap_add_file(int64_t bytes);
 uint64_t heap_pool_limit(enum pool pool);
 /* Returns the size of the data in all shards. */
 uint64_t heap_data_bytes(void);

@@ -4,6 +4,7 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/search/engine.h"
+#include "images.h"
 #include "searchd.h"
 
 enum change_kind {
@@ -14,6 +15,7 @@ enum change_kind {
 	CHANGE_SCAN_BEGIN, /* its document is a struct changes_scope */
 	CHANGE_SCAN_END,
 	CHANGE_BOUNDARY,
+	CHANGE_HOLD, /* the place of changes_hold() */
 };
 
 /* In a queue, it is followed by the key and the document. */
@@ -36,6 +38,7 @@ struct index_state {
 	uint64_t quarantined; /* documents */
 	uint32_t expansion;   /* SEARCH_EXPANSION, or more */
 	bool is_complete;     /* no scan is under way */
+	bool has_passed_hold; /* CHANGE_HOLD */
 	bool has_stale;       /* it may keep removed keys until that scan ends */
 	bool has_fit;    /* it has been complete with this schema, maybe in an earlier process */
 	bool is_starved; /* its next change has found no memory */
@@ -69,6 +72,9 @@ struct index_writer {
 	struct deferred_document deferred[DEFERRED_MAX];
 	struct search_sweep sweep;
 	struct changes_scope scope; /* of the scan */
+	struct image image;         /* the predecessor's, until it is loaded */
+	bool needs_scan;            /* it lacks keys until a scan of all partitions */
+	bool has_refused;           /* since then, a document that another process may accept */
 	bool has_graphs;            /* the cache has been loaded */
 	bool is_altered;            /* `graphs` is out of date */
 };
@@ -93,6 +99,8 @@ struct index {
 	bool is_writing;
 	bool is_saving; /* graphs.c uses its vectors */
 	bool is_dropped;
+	bool is_loading, owes_image; /* handover.c */
+	struct image image;          /* for the successor; its task's while it is owed */
 	bool wants_statistics, is_measuring;
 	size_t starved_bytes;      /* of its changes when the present batch first starved, or 0 */
 	bool wants_boundary;       /* a search has missed its own */

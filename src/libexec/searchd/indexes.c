@@ -224,6 +224,11 @@ static void finish_writing(void *index)
 		ix->starved_ms = 0; /* a cache frees memory a little at a time */
 	ix->batch_bytes = w->batch.len - w->at;
 	pace_scan(ix);
+	if (ix->is_loading && w->needs_scan && !ix->is_dropped) {
+		changes_rescan(searchd.changes, ix);
+		searchd.changes_due_ms = 0;
+	}
+	ix->is_loading = false;
 	if (w->is_altered && w->has_graphs)
 		graphs_list(ix);
 	w->is_altered = false;
@@ -231,6 +236,7 @@ static void finish_writing(void *index)
 	if (ix->is_dropped && !w->engine) {
 		list_remove(&ix->link);
 		schema_release(ix->schema);
+		buf_free(&ix->image.extents);
 		mem_free(ix);
 	} else {
 		list_append(&searchd.active, &ix->active_link); /* indexes take turns */
@@ -313,15 +319,56 @@ static struct task begin_measuring(struct index *ix)
 	return (struct task){ run_measure, finish_measuring, ix };
 }
 
+static void run_save(void *index)
+{
+	struct index *ix = index;
+	images_save(ix->writer.engine, &ix->image);
+}
+
+static void finish_saving(void *index)
+{
+	struct index *ix = index;
+	ix->owes_image = false;
+	ix->readers--;
+}
+
+static bool needs_saving(const struct index *ix)
+{
+	return ix->owes_image && ix->state.has_passed_hold && !ix->is_writing && !ix->is_dropped &&
+	       !ix->is_failed;
+}
+
+/* As a reader, so that searches go on until a change arrives. */
+static struct task begin_saving(struct index *ix)
+{
+	ix->state.has_passed_hold = false;
+	ix->readers++;
+	ix->image.head.expired_ms = ix->state.expired_ms;
+	ix->image.head.is_whole = ix->state.is_complete && !ix->writer.has_refused;
+	return (struct task){ run_save, finish_saving, ix };
+}
+
+void index_request_image(struct index *ix)
+{
+	index_activate(ix);
+	ix->owes_image = !ix->is_failed;
+	if (index_is_idle(ix))
+		ix->state.has_passed_hold = true;
+	else
+		enqueue_marker(ix, CHANGE_HOLD, 0);
+}
+
 bool indexes_take_task(struct task *ret)
 {
 	list_each_safe (it, &searchd.active) {
 		struct index *ix = active_index_at(it);
-		if (!needs_writer(ix) && !needs_measuring(ix)) {
+		if (!needs_saving(ix) && !needs_writer(ix) && !needs_measuring(ix)) {
 			rest_if_idle(ix);
 			continue;
 		}
-		if (ret)
+		if (ret && needs_saving(ix))
+			*ret = begin_saving(ix);
+		else if (ret)
 			*ret = needs_writer(ix) ? begin_writing(ix) : begin_measuring(ix);
 		return true;
 	}
@@ -347,7 +394,7 @@ bool index_retry(struct index *ix)
 {
 	if (ix->is_writing || ix->writer.engine)
 		return false;
-	ix->is_failed = false;
+	ix->is_failed = ix->owes_image = false;
 	enqueue_marker(ix, CHANGE_ALTER, 0);
 	changes_rescan(searchd.changes, ix);
 	searchd.changes_due_ms = 0;

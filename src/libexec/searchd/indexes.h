@@ -20,6 +20,9 @@ void indexes_request_boundary(void);
 /* Returns true if an index has a task. Unless `ret` is NULL, the caller must run it. */
 bool indexes_take_task(struct task *ret);
 
+/* Has it saved once it has applied the changes so far. */
+void index_request_image(struct index *ix);
+
 /* Scans for the keys that it has expired before the clock was set back. It has no writer now. */
 void index_restore_expired(struct index *ix);
 /* Frees an index that does not fit, and makes its searches fail. */

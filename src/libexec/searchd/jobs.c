@@ -282,6 +282,8 @@ static bool is_loaded(struct job *job)
 
 bool jobs_take_task(struct task *ret)
 {
+	if (searchd.is_outdated)
+		return false; /* the proxies send them to the next process */
 	list_each_safe (it, &jobs) {
 		struct job *job = job_at(it);
 		struct index *ix = NULL;

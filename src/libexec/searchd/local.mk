@@ -11,8 +11,12 @@ src_bulkhead_search_SOURCES = \
 	src/libexec/searchd/capacity.h \
 	src/libexec/searchd/graphs.c \
 	src/libexec/searchd/graphs.h \
+	src/libexec/searchd/handover.c \
+	src/libexec/searchd/handover.h \
 	src/libexec/searchd/heap.c \
 	src/libexec/searchd/heap.h \
+	src/libexec/searchd/images.c \
+	src/libexec/searchd/images.h \
 	src/libexec/searchd/index.h \
 	src/libexec/searchd/indexes.c \
 	src/libexec/searchd/indexes.h \

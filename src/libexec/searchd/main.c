@@ -1,8 +1,8 @@
 /* bulkhead-search: holds the indexes and answers searches (ADR 129).
  *
  * All its state is derived from the shards, so it may die at any moment, and it stops without
- * finishing anything: the proxies send their requests to the next process. It writes only its crash
- * page, the search page and the graph cache.
+ * finishing any request: the proxies send those to the next process. It writes only its crash page,
+ * the search page, the graph cache and the saved indexes.
  *
  * The main thread handles control messages and timers. pool.c has the other threads.
  */
@@ -27,6 +27,7 @@
 #include "attach.h"
 #include "capacity.h"
 #include "graphs.h"
+#include "handover.h"
 #include "heap.h"
 #include "indexes.h"
 #include "jobs.h"
@@ -34,6 +35,8 @@
 #include "links.h"
 #include "pool.h"
 #include "publish.h"
+
+enum { SAVE_POLL_MS = 5 };
 
 static volatile sig_atomic_t is_terminated;
 
@@ -61,6 +64,7 @@ static void start(void)
 	searchd_watch(EPOLL_CTL_ADD, searchd.wake, EPOLLIN, EVENT_WAKE);
 	searchd_watch(EPOLL_CTL_ADD, changes_fd(searchd.changes), EPOLLIN, EVENT_CHANGES);
 	searchd.page->beat_ms = clock_mono_ms();
+	handover_resume();
 	pool_start();
 	graphs_start();
 	sandbox_enter(ROLE_SEARCH, searchd.settings.sandbox);
@@ -92,12 +96,16 @@ static void run(void)
 	struct pollfd control = { .fd = PROCFD_CONTROL, .events = POLLIN };
 	uint64_t due_ms = 0;
 	while (!searchd.is_stopping && !is_terminated) {
+		const bool is_saving = handover_step();
 		const uint64_t now_ms = clock_mono_ms();
+		if (searchd.stops_after_save && !is_saving)
+			return;
 		if (now_ms >= due_ms) {
 			tick();
 			due_ms = clock_mono_ms() + TICK_MS;
 			searchd_wake();
-		} else if (poll(&control, 1, (int)(due_ms - now_ms)) > 0) {
+		} else if (poll(&control, 1, is_saving ? SAVE_POLL_MS : (int)(due_ms - now_ms)) >
+			   0) {
 			attach_read_control();
 			searchd_wake();
 		}
@@ -118,7 +126,7 @@ int main(int argc, char **argv, char **envp)
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGTERM, on_terminate);
 	control_greet(PROCFD_CONTROL, ROLE_SEARCH, 0, searchd.generation,
-		      &(uint8_t){ SEARCH_TAKES_PROXYPAGES }, 1);
+		      &(uint8_t){ SEARCH_TAKES_PROXYPAGES | SEARCH_SAVES_INDEXES }, 1);
 	while (!searchd.is_going && !searchd.is_stopping)
 		attach_read_control();
 	if (searchd.is_going) {
@@ -127,6 +135,7 @@ int main(int argc, char **argv, char **envp)
 		graphs_stop();
 	}
 	searchd_lock();
+	handover_finish();
 	if (searchd.crash)
 		crashpage_set_phase(searchd.crash, CRASH_PHASE_DONE);
 	_exit(EX_OK);

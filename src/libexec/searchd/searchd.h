@@ -44,7 +44,8 @@ struct searchd {
 	/* The latest cut that a search has had to wait for, and when it began to. */
 	uint64_t awaited_cut, awaited_ms;
 	int epoll, wake;
-	bool is_going, is_stopping;
+	bool is_going, is_stopping, stops_after_save;
+	bool is_outdated; /* other shards have replaced its own */
 };
 extern struct searchd searchd;
 

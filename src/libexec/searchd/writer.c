@@ -9,6 +9,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/base/log.h"
 #include "bulkhead/schema/arguments.h"
 #include "activity.h"
 #include "graphs.h"
@@ -23,6 +24,7 @@ enum {
 	/* Of short, unique words with their stems and suffixes. */
 	WORST_EXPANSION = 128,
 	SLOWEST_BYTES_PER_MS = 100,
+	HEAP_OVERHEAD_SHARE = 16,
 };
 
 static struct change change_at(const struct buf *changes, size_t at)
@@ -76,18 +78,24 @@ static bool is_too_large(const struct index_writer *w, const struct change *c)
 				 w->cost.alone_bytes) > limit / SEARCH_DOCUMENT_SHARE;
 }
 
+static void refuse(struct index_writer *w, const struct search_key *key, const char *reason)
+{
+	search_index_refuse(w->engine, key, reason);
+	w->has_refused = true;
+}
+
 static void put(struct index_writer *w, const struct change *c, struct arg name)
 {
 	const struct search_key key = { .name = name, .deadline_ms = c->number };
 	const struct arg document = { name.ptr + name.len, c->document_len };
 	if (c->problem) {
-		search_index_refuse(w->engine, &key, c->problem);
+		refuse(w, &key, c->problem);
 	} else if (is_too_large(w, c)) {
-		search_index_refuse(w->engine, &key, "The indexed fields are too large");
+		refuse(w, &key, "The indexed fields are too large");
 	} else if (activity_blame_document(name, document)) {
 		index_document(w, &key, document);
 	} else {
-		search_index_refuse(w->engine, &key, "The document is quarantined");
+		refuse(w, &key, "The document is quarantined");
 		w->state.quarantined++;
 	}
 	activity_blame_nothing();
@@ -102,19 +110,59 @@ static uint32_t expansion_of(const struct schema *schema)
 	return SEARCH_EXPANSION;
 }
 
+static void complete(struct index_writer *w)
+{
+	if (!w->has_graphs) {
+		graphs_load(w->engine);
+		w->has_graphs = w->is_altered = true;
+	}
+	w->state.is_complete = w->state.has_fit = true;
+	w->state.has_stale = false;
+}
+
+/* Without the memory for all of it, the index is built, which can wait for eviction. */
+static void load_image(struct index_writer *w)
+{
+	const struct image_head *head = &w->image.head;
+	const uint64_t bytes = head->index_bytes + head->index_bytes / HEAP_OVERHEAD_SHARE;
+	const bool fits = heap_reserve(NODE_RECOVERY_PERCENT, bytes);
+	activity_expect_end(UINT64_MAX);
+	const bool is_loaded = fits && images_load(&w->image, w->engine);
+	heap_release(fits ? bytes : 0);
+	buf_free(&w->image.extents);
+	if (!is_loaded) {
+		log_info("index '%.*s': %s; building it anew",
+			 WORD_PRINT(search_index_schema(w->engine)->name),
+			 fits ? "its saved copy is damaged or outdated"
+			      : "node-memory has no room to load it");
+		return;
+	}
+	log_info("index '%.*s': loaded from its saved copy",
+		 WORD_PRINT(search_index_schema(w->engine)->name));
+	w->state.expired_ms = head->expired_ms;
+	w->needs_scan = !head->is_whole;
+	if (head->is_whole)
+		complete(w);
+}
+
 /* The first schema creates the index. */
 static void alter(struct index_writer *w, struct schema *schema)
 {
-	w->state.has_fit &= !w->engine;
 	w->state.expansion = expansion_of(schema);
-	if (w->engine)
+	if (w->engine) {
+		w->state.has_fit &=
+			schema->field_count == search_index_schema(w->engine)->field_count;
 		search_index_alter(w->engine, schema);
-	else
+	} else {
 		w->engine = search_index_create(schema);
+		w->needs_scan = true;
+	}
 	if (!w->has_graphs)
 		graphs_hold(w->engine);
 	w->is_altered = true;
 	w->state.is_complete = false;
+	if (w->image.extents.len > 0)
+		load_image(w);
 	schema_release(schema);
 }
 
@@ -132,8 +180,10 @@ static void begin_scan(struct index_writer *w, const struct change *c)
 					  .scope = &w->scope };
 	w->state.is_complete = false;
 	w->state.has_stale = search_index_statistics(w->engine).documents > 0;
-	if (is_whole)
+	if (is_whole) {
 		w->state.quarantined = 0;
+		w->needs_scan = w->has_refused = false;
+	}
 }
 
 static bool end_scan(struct index_writer *w)
@@ -141,12 +191,8 @@ static bool end_scan(struct index_writer *w)
 	activity_expect_end(UINT64_MAX); /* both steps take time in proportion to the index */
 	if (!search_index_sweep(w->engine, &w->sweep, STEPS))
 		return false;
-	if (!w->has_graphs) {
-		graphs_load(w->engine);
-		w->has_graphs = w->is_altered = true;
-	}
-	w->state.is_complete = w->state.has_fit = true;
-	w->state.has_stale = false;
+	if (!w->needs_scan)
+		complete(w);
 	return true;
 }
 
@@ -212,8 +258,12 @@ static void defer(struct index_writer *w, struct change *c, uint64_t needed_byte
 static bool apply(struct index_writer *w, const struct change *c)
 {
 	const struct arg key = key_of(w, c);
-	w->state.cut = 0;
+	if (c->kind != CHANGE_HOLD)
+		w->state.cut = 0;
 	switch (c->kind) {
+	case CHANGE_HOLD:
+		w->state.has_passed_hold = true;
+		break;
 	case CHANGE_PUT:
 		put(w, c, key);
 		break;
@@ -411,5 +461,6 @@ void writer_discard(struct index_writer *w)
 	while (w->state.deferred > 0)
 		forget_deferred(w, 0);
 	writer_free_changes(&w->batch, w->at);
+	buf_free(&w->image.extents);
 	*w = (struct index_writer){ .state.has_fit = w->state.has_fit };
 }

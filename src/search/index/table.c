@@ -77,14 +77,30 @@ static uint64_t rank_of(const struct table *t, struct arg key)
 	       key_of_string((struct arg){ key.ptr + shared, key.len - shared }) >> 8;
 }
 
-uint32_t table_add(struct table *t, struct arg key)
+static void add_key(struct table *t, uint32_t doc, struct arg key)
 {
-	uint32_t doc = take_id(t);
 	BH_ASSERT(doc <= t->last_id && !bitmap_has(t->used, doc));
 	bitmap_set(t->used, doc, true);
 	t->rows[doc] = (struct table_row){ .key_rank = rank_of(t, key) };
 	tree_insert(&t->by_hash, hash_bytes(key.ptr, key.len), doc);
+}
+
+uint32_t table_add(struct table *t, struct arg key)
+{
+	uint32_t doc = take_id(t);
+	add_key(t, doc, key);
 	return doc;
+}
+
+void table_append(struct table *t, uint32_t doc, struct record *record)
+{
+	while (t->last_id < doc) {
+		if (++t->last_id >= t->capacity)
+			resize(t);
+		t->rows[t->last_id].record = NULL;
+	}
+	add_key(t, doc, record->key.name);
+	table_set(t, doc, record);
 }
 
 void table_set(struct table *t, uint32_t doc, struct record *record)

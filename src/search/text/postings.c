@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "bulkhead/base/bytes.h"
+#include "image/stream.h"
 #include "text/heap_bytes.h"
 
 enum {
@@ -10,6 +11,7 @@ enum {
 	MERGED_BYTES_MAX = BLOCK_BYTES * 3 / 4,
 	EMBEDDED_BYTES = sizeof(((struct posting_block *)0)->embedded),
 	GROWTH_BYTES = 16,
+	PREFETCH_BLOCKS = 4,
 };
 
 /* A posting, by offsets in its block. At the end of the block, `doc` is DOC_END. */
@@ -216,6 +218,35 @@ void postings_fini(struct postings *list)
 			mem_free(blocks[i].bytes);
 	if (list->last_block > 0)
 		mem_free(list->blocks);
+}
+
+void postings_save(const struct postings *list, struct stream *s)
+{
+	const struct posting_block *blocks = blocks_of(list);
+	stream_put(s, &list->last_block, sizeof(list->last_block));
+	for (uint32_t i = 0; i <= list->last_block; i++) {
+		const uint32_t head[] = { blocks[i].last_doc, blocks[i].len };
+		if (i + PREFETCH_BLOCKS <= list->last_block)
+			__builtin_prefetch(bytes_of(&blocks[i + PREFETCH_BLOCKS]));
+		stream_put(s, head, sizeof(head));
+		stream_put(s, bytes_of(&blocks[i]), blocks[i].len);
+	}
+}
+
+void postings_load(struct postings *list, struct stream *s, size_t *bytes)
+{
+	uint32_t last_block, head[2];
+	stream_get(s, &last_block, sizeof(last_block));
+	for (uint32_t i = 0; i <= last_block && !s->has_failed; i++) {
+		stream_get(s, head, sizeof(head));
+		struct posting_block block = { .last_doc = head[0] };
+		resize(&block, head[1], bytes);
+		stream_get(s, bytes_of(&block), block.len);
+		if (i == 0)
+			list->only = block;
+		else
+			insert_block(list, i, block, bytes);
+	}
 }
 
 struct posting_cursor postings_open(const struct postings *list)

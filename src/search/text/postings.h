@@ -10,6 +10,8 @@
 
 #include "eval/iterator.h"
 
+struct stream;
+
 struct posting_block {
 	uint32_t last_doc;
 	uint32_t len;
@@ -33,6 +35,9 @@ struct postings {
  * the list's size to `bytes`. */
 void postings_set(struct postings *list, uint32_t doc, struct arg payload, size_t *bytes);
 void postings_fini(struct postings *list);
+/* The blocks, for an image. The second fills a list that has none. */
+void postings_save(const struct postings *list, struct stream *s);
+void postings_load(struct postings *list, struct stream *s, size_t *bytes);
 
 /* It is valid until the list changes. */
 struct posting_cursor {

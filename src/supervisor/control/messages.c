@@ -35,6 +35,7 @@
 #include "process/roles.h"
 #include "process/shutdown.h"
 #include "reshard/reshard.h"
+#include "search/saved.h"
 #include "search/search.h"
 #include "shm/segments.h"
 #include "upgrade/upgrade.h"
@@ -262,6 +263,7 @@ static const struct permission permissions[CONTROL__COUNT] = {
 					   sizeof(struct import_lease_request),
 				   true, false, false },
 	[CONTROL_SEARCH_WANTED] = { on_search_wanted, 0, true, false, false },
+	[CONTROL_SEARCH_SAVE] = { saved_indexes_on_done, 1, false, false, false },
 	[CONTROL_AUDIT] = { audit_log_take, sizeof(struct audit_event), true, true, false },
 	[CONTROL_CULPRITS] = { quarantine_take_culprits, 0, false, false, false },
 	[CONTROL_COLOCATE] = { on_colocate, 0, false, false, false },
@@ -276,7 +278,8 @@ static const struct permission permissions[CONTROL__COUNT] = {
 static bool is_of_role(enum role role, const struct permission *p)
 {
 	if (role == ROLE_SEARCH)
-		return p->handle == on_hello || p->handle == on_ready || p->handle == on_config_ack;
+		return p->handle == on_hello || p->handle == on_ready ||
+		       p->handle == on_config_ack || p->handle == saved_indexes_on_done;
 	if (role == ROLE_GOSSIP)
 		return p->handle == on_hello || p->handle == on_ready ||
 		       p->handle == on_config_ack || p->handle == member_file_take ||

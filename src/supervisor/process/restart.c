@@ -23,6 +23,7 @@
 #include "process/probe.h"
 #include "process/roles.h"
 #include "process/spawn.h"
+#include "search/saved.h"
 #include "search/search.h"
 
 #define REPLACED "its program cannot be opened or has just been replaced; try again"
@@ -92,6 +93,8 @@ static void ask(struct admin_client *client)
 	if (!job->is_now) {
 		sole_primary_begin_pause(slot->sup);
 		handover_ask(slot, (uint32_t)slot->sup->settings.restart_deadline_ms);
+		if (slot->role == ROLE_SEARCH)
+			saved_indexes_ask(slot->sup, SAVE_FOR_RESTART);
 	}
 	slot_event(slot, job->is_now ? SLOT_RESTART_NOW : SLOT_RESTART);
 }

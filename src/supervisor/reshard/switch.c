@@ -33,6 +33,7 @@
 #include "process/shutdown.h"
 #include "reshard/reshard-local.h"
 #include "reshard/reshard.h"
+#include "search/saved.h"
 #include "search/search.h"
 #include "shm/segments.h"
 #include "wal/logfiles.h"
@@ -176,6 +177,7 @@ static void begin_cut(struct reshard *r)
 	if (!FAULT_BREAKS("reshard.cut"))
 		roles_broadcast(r->sup, ROLE_WORKER, CONTROL_RESHARD, &order, sizeof(order), -1);
 	roles_broadcast(r->sup, ROLE_WORKER, CONTROL_UPGRADING, NULL, 0, -1);
+	saved_indexes_ask(r->sup, SAVE_FOR_RESHARD);
 	slots_each(slot, i, r->sup)
 	{
 		if (slot->role != ROLE_PROXY)

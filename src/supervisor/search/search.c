@@ -18,6 +18,7 @@
 #include "admin/admin.h"
 #include "disk/disk.h"
 #include "process/roles.h"
+#include "search/saved.h"
 
 #define CACHE_FILE "search.cache"
 
@@ -113,6 +114,7 @@ void search_greet(struct slot *search)
 {
 	if (cache.fd >= 0)
 		channel_send(&search->channel, CONTROL_SEARCH_CACHE, NULL, 0, cache.fd);
+	saved_indexes_pass_on(search);
 }
 
 /* ---- the process ---- */
@@ -197,11 +199,13 @@ void search_reconcile(struct supervisor *sup)
 		return;
 	if (is_wanted(sup)) {
 		wanted_ms = clock_mono_ms();
+		saved_indexes_prepare(sup);
 		if (search->policy.state == SLOT_DOWN)
 			start(sup);
 	} else if (search->policy.state == SLOT_DOWN) {
 		if (sup->has_search || sup->segments.search_map->charged_bytes != 0)
 			reserve(sup, &(struct search_cache_head){ 0 });
+		saved_indexes_pass_on(NULL);
 		sup->has_search = false;
 		search->died_ns = search->paused_ns = 0;
 	} else if (search_is_open(sup) && clock_mono_ms() - wanted_ms >= RETIRE_MS &&

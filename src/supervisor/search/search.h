@@ -17,7 +17,7 @@ bool search_is_open(const struct supervisor *sup);
 /* Returns true if there is an index, but no process has begun to build it. */
 bool search_is_starting(const struct supervisor *sup);
 
-/* Sends a starting process its graph cache, if there is one. */
+/* Sends a starting process its graph cache and the saved indexes, if there are any. */
 void search_greet(struct slot *search);
 
 /* Resets what the dead process has published, except for its counters and its claim to memory. */

@@ -48,7 +48,6 @@
 #include "gossip/gossip.h"
 #include "gossip/member_file.h"
 #include "gossip/rollback_file.h"
-#include "gossip/sole_primary.h"
 #include "jobs/archiver.h"
 #include "jobs/escrow.h"
 #include "jobs/follower.h"
@@ -600,8 +599,6 @@ static void stop_roles(struct supervisor *sup, enum operation kind, uint64_t cli
 {
 	const bool keeps_memory = kind == OPERATION_UPGRADE && sup->upgrade.keeps_memory;
 
-	if (keeps_memory)
-		sole_primary_begin_pause(sup);
 	sup->upgrade = (struct upgrade_state){ true, kind, keeps_memory, client };
 	for (uint32_t i = 0; i < sup->proxies && keeps_memory; i++)
 		handover_ask(&sup->proxy[i], (uint32_t)sup->settings.shutdown_deadline_ms);
