@@ -236,3 +236,16 @@ def test_a_cancelled_upgrade_leaves_no_file(make_cluster):
         finally:
             os.kill(search, signal.SIGCONT)
     assert node.process.wait(60) == 0 and [file.name for file in node.directory.glob("search*")] == ["search.cache"]
+
+
+def test_an_awaited_index_is_built_beside_one_that_makes_no_progress(make_cluster, tmp_path):
+    programs, install = programs_with_bug(tmp_path, "text_index_update")
+    node = make_cluster(2, programs=programs, worker_stall_ms=600000, search_wait_ms=30000)
+    call = Client(node)
+    call("EVAL", "for i = 1, 3000 do redis.call('HSET', 'large:' .. i, 't', string.rep(' ', 2000)) end", 0)
+    call.fill(100)
+    call.many(["FT.CREATE large PREFIX 1 large: SCHEMA t TEXT", "FT.CREATE h PREFIX 1 d: SCHEMA n NUMERIC"])
+    assert call.count() == 100
+    install()
+    node.await_successor(node.kill("search", 0)[0])
+    assert call.count() == 100

@@ -51,6 +51,8 @@ struct changes_host {
 	 * complete at the next boundary, unless another scan has begun. */
 	void (*scan_begin)(void *arg, void *index, const struct changes_scope *scope);
 	void (*scan_end)(void *arg, void *index);
+	/* Returns false to stop its scan for this step. Its changes keep coming. */
+	bool (*may_scan)(void *arg, const void *index);
 	/* The events so far bring every index that is not being scanned exactly to this cut. */
 	void (*boundary)(void *arg, uint64_t cut);
 	/* Has a proxy send `shard_search_cut cut keep`; changes_cut_done() follows later. Returns
@@ -77,8 +79,6 @@ int changes_step(struct changes_reader *r, enum changes_intake intake);
 void changes_cut_done(struct changes_reader *r, uint64_t cut, bool is_ok);
 /* Scans the keys of an index again, for a host that has discarded it or some of its events. */
 void changes_rescan(struct changes_reader *r, void *index);
-/* Stops or continues its scan. Its changes keep coming. */
-void changes_pause_scan(struct changes_reader *r, const void *index, bool is_paused);
 
 /* For a successor (ADR 200). From now on, the workers keep the names of all changed keys. So an
  * index that has had the events so far, and any of the later ones, can be brought up to date. */

@@ -145,13 +145,6 @@ void changes_rescan(struct changes_reader *r, void *index)
 	reader_begin_scan(r, find_index(r, index));
 }
 
-void changes_pause_scan(struct changes_reader *r, const void *index, bool is_paused)
-{
-	struct followed *f = find_index(r, index);
-	if (f != NULL)
-		f->is_paused = is_paused;
-}
-
 double changes_scanned(const struct changes_reader *r, const void *index)
 {
 	const struct followed *f = r->scanning > 0 ? find_index(r, index) : NULL;
@@ -163,16 +156,16 @@ double changes_scanned(const struct changes_reader *r, const void *index)
 	return (double)partitions / BH_PARTITIONS;
 }
 
-static bool needs_scan(const struct followed *f, unsigned shard)
+static bool needs_scan(const struct changes_reader *r, const struct followed *f, unsigned shard)
 {
-	return !f->is_paused && ((f->unscanned & f->known) >> shard & 1);
+	return ((f->unscanned & f->known) >> shard & 1) && r->host.may_scan(r->host.arg, f->index);
 }
 
 const struct followed *reader_next_scan(const struct changes_reader *r, struct worker_link *l)
 {
 	for (size_t i = 0; r->may_scan && r->scanning > 0 && i < r->count; i++, l->next_scan++) {
 		const struct followed *f = r->by_id[l->next_scan % r->count];
-		if (needs_scan(f, l->shard))
+		if (needs_scan(r, f, l->shard))
 			return f;
 	}
 	return NULL;
@@ -188,7 +181,7 @@ void reader_request_scan(struct changes_reader *r, struct worker_link *l)
 	for (size_t i = 0; r->scanning > 0 && i < r->count; i++) {
 		struct followed *f = r->by_id[i];
 		f->asked &= ~(1ull << l->shard);
-		if (first != NULL && needs_scan(f, l->shard) && f->cursor[l->shard] == cursor) {
+		if (first != NULL && needs_scan(r, f, l->shard) && f->cursor[l->shard] == cursor) {
 			f->asked |= 1ull << l->shard;
 			wire_put_u64(&l->out, f->id);
 		}

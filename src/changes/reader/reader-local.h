@@ -14,7 +14,7 @@ struct followed {
 	uint32_t name_len;
 	struct schema *schema; /* NULL: an alias, or unreadable */
 	void *index;           /* the host's */
-	bool is_listed, is_paused;
+	bool is_listed;
 	bool is_steady;                         /* it has not been scanned since changes_hold() */
 	uint64_t known;                         /* shards that note its changes */
 	uint64_t unscanned;                     /* 0: the scan has ended */

@@ -99,6 +99,9 @@ struct index {
 	bool is_writing;
 	bool is_saving; /* graphs.c uses its vectors */
 	bool is_dropped;
+	bool is_scanned;             /* the reader has not ended its scan */
+	bool is_awaited;             /* a search has waited for that */
+	bool is_scan_paused;         /* its writer's last task has starved */
 	bool is_loading, owes_image; /* handover.c */
 	struct image image;          /* for the successor; its task's while it is owed */
 	bool wants_statistics, is_measuring;

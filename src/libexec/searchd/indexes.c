@@ -29,7 +29,7 @@ void index_activate(struct index *ix)
 static void rest_if_idle(struct index *ix)
 {
 	if (!index_is_idle(ix) || ix->readers > 0 || ix->is_saving || ix->wants_boundary ||
-	    ix->held_since_ms != 0 || ix->state.has_stale)
+	    ix->held_since_ms != 0 || ix->state.has_stale || ix->is_awaited)
 		return;
 	ix->rested_cut = changes_last_cut(searchd.changes);
 	list_remove(&ix->active_link);
@@ -85,6 +85,7 @@ static void on_drop(void *arg, void *index)
 	(void)arg;
 	index_activate(ix);
 	ix->is_dropped = true;
+	ix->is_scanned = ix->is_awaited = false;
 	writer_free_changes(&ix->queue, 0);
 	search_cursors_drop(searchd.cursors, ix->schema);
 }
@@ -109,14 +110,25 @@ static void on_scan_begin(void *arg, void *index, const struct changes_scope *sc
 	(void)arg;
 	if (ix->state.is_complete)
 		ix->scan_begun_ms = clock_mono_ms();
+	ix->is_scanned = true;
 	enqueue(ix, (struct change){ .kind = CHANGE_SCAN_BEGIN }, (struct arg){ 0 },
 		(struct arg){ (const uint8_t *)scope, sizeof(*scope) });
 }
 
 static void on_scan_end(void *arg, void *index)
 {
+	struct index *ix = index;
 	(void)arg;
-	enqueue_marker(index, CHANGE_SCAN_END, 0);
+	ix->is_scanned = ix->is_awaited = false;
+	enqueue_marker(ix, CHANGE_SCAN_END, 0);
+}
+
+void index_await_scan(struct index *ix)
+{
+	if (ix->is_awaited || !ix->is_scanned)
+		return;
+	ix->is_awaited = true;
+	searchd.changes_due_ms = 0;
 }
 
 bool index_is_idle(const struct index *ix)
@@ -201,8 +213,8 @@ static void run_discard(void *index)
 	writer_discard(&((struct index *)index)->writer);
 }
 
-/* The scan of a starved index would fill the queues, and so stop the changes of all indexes. */
-static void pace_scan(struct index *ix)
+/* What a starved index has must not count as filling the queues, or all indexes would stop. */
+static void note_starvation(struct index *ix)
 {
 	if (!ix->state.is_starved && (ix->starved_bytes == 0 || ix->batch_bytes > 0))
 		return;
@@ -210,7 +222,7 @@ static void pace_scan(struct index *ix)
 		ix->starved_bytes = 0;
 	else if (ix->starved_bytes == 0)
 		ix->starved_bytes = ix->queue.len + ix->batch_bytes;
-	changes_pause_scan(searchd.changes, ix, ix->state.is_starved);
+	ix->is_scan_paused = ix->state.is_starved;
 	searchd.changes_due_ms = 0;
 }
 
@@ -223,7 +235,7 @@ static void finish_writing(void *index)
 	if (w->batch.len - w->at != ix->batch_bytes)
 		ix->starved_ms = 0; /* a cache frees memory a little at a time */
 	ix->batch_bytes = w->batch.len - w->at;
-	pace_scan(ix);
+	note_starvation(ix);
 	if (ix->is_loading && w->needs_scan && !ix->is_dropped) {
 		changes_rescan(searchd.changes, ix);
 		searchd.changes_due_ms = 0;
@@ -260,6 +272,8 @@ static void take_queue(struct index *ix)
 	ix->batch_bytes += ix->queue.len;
 	ix->batch_largest = MAX(batch->len > 0 ? ix->batch_largest : 0, ix->queue_largest);
 	ix->queue_largest = 0;
+	if (ix->is_scanned)
+		searchd.changes_due_ms = 0;
 	if (batch->len == 0) {
 		*batch = ix->queue;
 		buf_init(&ix->queue);
@@ -387,6 +401,7 @@ void index_fail(struct index *ix)
 {
 	index_activate(ix);
 	ix->is_failed = true;
+	ix->is_awaited = false;
 	writer_free_changes(&ix->queue, 0);
 }
 

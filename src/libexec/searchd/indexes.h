@@ -4,11 +4,13 @@
 
 #include "index.h"
 
-/* Returns the callbacks for changes_create(), without request_cut. */
+/* Returns the callbacks for changes_create(), without may_scan and request_cut. */
 struct changes_host indexes_host(void);
 /* Call it before reading the index's cuts, or asking for a task of it. It may rest again in the
  * next indexes_take_task(). */
 void index_activate(struct index *ix);
+/* Notes that a search waits for the end of its scan. */
+void index_await_scan(struct index *ix);
 /* Returns true if it has no changes to apply. */
 bool index_is_idle(const struct index *ix);
 /* Returns true if an index may keep removed keys until its scan ends. */

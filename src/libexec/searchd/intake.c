@@ -6,6 +6,9 @@
  *   a search waits for one      Changes move on into the queues, and only scans stop. The writers
  *                               of each index whose queue becomes too long are held.
  *
+ * Scans that searches wait for go first, and count as such a search while their own queues have
+ * room. So a small index is not built at the pace of a large one, or of another's bulk load.
+ *
  * Invariant: the queues stay within POOL_SEARCH_CHANGES and one step of the reader, apart from two
  * large documents and what a starved index had when it stopped. Half of the pool is kept for the
  * second way. */
@@ -24,17 +27,32 @@ enum {
 	HOLD_MS_MAX = 10000,     /* for an index that takes nothing from its queue */
 };
 
+static bool has_urgent_scan; /* as of the last intake_level() */
+
 /* Such an index may queue more, so that the pause does not stop its writers at once. */
 static bool is_paused(const struct index *ix)
 {
 	return ix->readers > 0 || ix->starved_bytes > 0;
 }
 
+static bool has_room_to_scan(const struct index *ix)
+{
+	return !ix->is_scan_paused && ix->queue.len <= QUEUE_BYTES;
+}
+
+bool intake_may_scan(void *arg, const void *index)
+{
+	const struct index *ix = index;
+	(void)arg;
+	return has_room_to_scan(ix) && (ix->is_awaited || !has_urgent_scan);
+}
+
 enum changes_intake intake_level(void)
 {
 	const uint64_t pool = heap_pool_limit(POOL_SEARCH_CHANGES);
 	uint64_t bytes = 0, queue_largest = 0, batch_largest = 0;
-	bool is_full = false;
+	bool is_full = false, wants_scan = false;
+	has_urgent_scan = false;
 	list_each (it, &searchd.active) {
 		const struct index *ix = active_index_at(it);
 		const uint64_t waiting = ix->queue.len + ix->batch_bytes;
@@ -42,12 +60,19 @@ enum changes_intake intake_level(void)
 		queue_largest = MAX(queue_largest, MIN(ix->queue_largest, ix->queue.len));
 		batch_largest = MAX(batch_largest, MIN(ix->batch_largest, ix->batch_bytes));
 		is_full |= ix->queue.len > QUEUE_BYTES && !is_paused(ix);
+		has_urgent_scan |= ix->is_awaited && (has_room_to_scan(ix) || !is_paused(ix));
+		wants_scan |= ix->is_awaited && has_room_to_scan(ix);
 	}
 	if (!is_full && bytes <= pool / 2 + batch_largest)
 		return CHANGES_TAKE_SCANS;
+	if (bytes > pool + queue_largest + batch_largest)
+		return CHANGES_TAKE_LOADS;
+	if (wants_scan) {
+		searchd.awaited_ms = clock_mono_ms();
+		return CHANGES_TAKE_SCANS;
+	}
 	const bool is_awaited = searchd.awaited_cut > changes_last_cut(searchd.changes);
-	return is_awaited && bytes <= pool + queue_largest + batch_largest ? CHANGES_TAKE_WRITES
-									   : CHANGES_TAKE_LOADS;
+	return is_awaited ? CHANGES_TAKE_WRITES : CHANGES_TAKE_LOADS;
 }
 
 /* A scan may have a batch from each shard under way when the queue fills. */

@@ -219,6 +219,8 @@ static void begin_attempt(struct job *job, struct index *ix)
 static bool is_readable(struct job *job, struct index *ix)
 {
 	const struct index_state *state = &ix->state;
+	if (!state->is_complete && job->cmd->id != COMMAND_ft_info)
+		index_await_scan(ix);
 	if (ix->is_writing || !ix->writer.engine)
 		return false;
 	if (!state->is_complete)

@@ -30,6 +30,7 @@
 #include "handover.h"
 #include "heap.h"
 #include "indexes.h"
+#include "intake.h"
 #include "jobs.h"
 #include "lead.h"
 #include "links.h"
@@ -57,6 +58,7 @@ static void start(void)
 	heap_init();
 	links_init(&(struct links_host){ jobs_add, jobs_cancel });
 	host = indexes_host();
+	host.may_scan = intake_may_scan;
 	host.request_cut = links_request_cut;
 	searchd.changes = changes_create(&host, searchd.views, searchd.shards);
 	searchd.cursors = search_cursors_create(heap_pool_limit(POOL_SEARCH_CURSORS),
@@ -83,6 +85,8 @@ static void tick(void)
 	lead_tick();
 	capacity_tick();
 	publish_statistics();
+	if (searchd.page->indexes_building > 0)
+		searchd.changes_due_ms = 0; /* not all that lets a scan go on is an event */
 	searchd_unlock();
 	activity_tick(TICK_MS, (uint32_t)searchd.settings.worker_stall_ms);
 	search_cursors_set_limit(searchd.cursors, heap_pool_limit(POOL_SEARCH_CURSORS));

@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "bulkhead/base/bytes.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "text/index-local.h"
 #include "text/survey.h"
@@ -259,8 +260,9 @@ static void reset(struct buf *working)
 	working->len = 0;
 }
 
-void text_index_update(struct text_index *index, uint32_t doc, const struct text_document *before,
-		       const struct text_document *after)
+FAULT_FUNCTION void text_index_update(struct text_index *index, uint32_t doc,
+				      const struct text_document *before,
+				      const struct text_document *after)
 {
 	static const struct text_document no_text;
 	before = before ? before : &no_text;
