@@ -772,6 +772,7 @@ EXTRA_DIST += \
 	tests/process/test_script_pipeline.py \
 	tests/process/test_script_remote.py \
 	tests/process/test_scripts.py \
+	tests/process/test_search_alter.py \
 	tests/process/test_search_changes.py \
 	tests/process/test_search_drop.py \
 	tests/process/test_search_memory.py \

@@ -13,7 +13,7 @@
  * Records:
  *
  *   CATALOG   a section with all definitions by rising id: id | library name | code. The last two
- *             are empty except the first time that shard 0 sends them.
+ *             are empty except the first time that the shard sends them.
  *   PUT       index id | key | deadline | document as a section
  *   REFUSE    index id | key | deadline
  *   REMOVE    index id | key

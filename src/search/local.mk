@@ -12,6 +12,7 @@ src_search_libsearch_a_SOURCES = \
 	src/search/command/excerpt.c \
 	src/search/command/excerpt.h \
 	src/search/command/explain.c \
+	src/search/command/fields.c \
 	src/search/command/highlight.c \
 	src/search/command/info.c \
 	src/search/command/options.c \

@@ -6,7 +6,7 @@
  *
  *   1. takes changes_mark(), and waits until changes_last_cut() has reached that;
  *   2. resolves its index with changes_find();
- *   3. matches while the index is exactly at a boundary from the mark on, and not being scanned;
+ *   3. matches while the index is exactly at a boundary from the mark on, with complete fields;
  *   4. gets each hit's content as of that boundary, from changes_read() or else changes_load().
  *
  * After CHANGES_STALE it calls changes_pin(), and starts again.
@@ -48,8 +48,10 @@ struct changes_host {
 	void (*remove)(void *arg, void *index, struct arg key);
 	/* Every key of the scope is put between these two, so the host removes its other keys at
 	 * the end. A scan may begin again before it has ended, with the whole scope. The index is
-	 * complete at the next boundary, unless another scan has begun. */
-	void (*scan_begin)(void *arg, void *index, const struct changes_scope *scope);
+	 * complete at the next boundary, unless another scan has begun. If `only_adds_fields`, no
+	 * change has been lost, so the fields that were complete stay exact at each boundary. */
+	void (*scan_begin)(void *arg, void *index, const struct changes_scope *scope,
+			   bool only_adds_fields);
 	void (*scan_end)(void *arg, void *index);
 	/* Returns false to stop its scan for this step. Its changes keep coming. */
 	bool (*may_scan)(void *arg, const void *index);
@@ -92,6 +94,8 @@ void changes_resume(struct changes_reader *r, struct arg saved);
 /* Returns the first cut that includes all writes so far. If no indexed key has changed, that is the
  * last cut, and no other process is woken. Otherwise a boundary follows. */
 uint64_t changes_mark(struct changes_reader *r);
+/* Returns a cut that has not been requested yet, whose boundary follows. */
+uint64_t changes_next_cut(struct changes_reader *r);
 uint64_t changes_last_cut(const struct changes_reader *r);
 /* Returns the index with this name or alias, or NULL. */
 void *changes_find(const struct changes_reader *r, struct arg name);

@@ -134,6 +134,10 @@ struct search_request *search_request_create(struct schema *schema, const struct
 void search_request_destroy(struct search_request *r);
 /* Returns the monotonic time of the request's timeout, or UINT64_MAX. */
 uint64_t search_request_deadline_ms(const struct search_request *r);
+/* Makes that no later than this one. */
+void search_request_limit_time(struct search_request *r, uint64_t deadline_ms);
+/* Returns how many of the schema's fields, from the first on, it may read from the index. */
+uint32_t search_request_field_count(const struct search_request *r);
 /* Returns what the request needs from the shards for each hit, or NULL for nothing. The index
  * itself supplies the fields of the schema, except vectors. */
 const struct document_selection *search_request_selection(const struct search_request *r);

@@ -4,6 +4,9 @@
  * definitions on its own. An index is complete once every shard has scanned it, and has noted its
  * changes ever since the scan began there.
  *
+ * FT.ALTER gives an index a new id, and the shards switch to it one by one. The index takes the
+ * changes under both ids, so it loses none, and its scan only adds the new fields.
+ *
  * A replaced partition is scanned alone. A scan that is under way may have put its old keys, and
  * so would keep them; therefore the partition waits for another.
  */
@@ -35,9 +38,26 @@ static struct followed *search(struct followed *const *all, size_t count,
 	return at != NULL ? *at : NULL;
 }
 
-struct followed *reader_find_index(const struct changes_reader *r, uint64_t id)
+static struct followed *find_id(const struct changes_reader *r, uint64_t id)
 {
 	return search(r->by_id, r->count, &(struct followed){ .id = id }, compare_ids);
+}
+
+static bool has_id(const struct buf *ids, uint64_t id)
+{
+	for (struct wire in = wire_of(slice_of_buf(ids)); in.left > 0;) {
+		if (wire_u64(&in) == id)
+			return true;
+	}
+	return false;
+}
+
+struct followed *reader_find_index(const struct changes_reader *r, uint64_t id)
+{
+	struct followed *f = find_id(r, id);
+	for (size_t i = 0; f == NULL && i < r->count; i++)
+		f = has_id(&r->by_id[i]->kin, id) ? r->by_id[i] : NULL;
+	return f;
 }
 
 static struct followed *find_name(const struct changes_reader *r, enum catalog_kind kind,
@@ -108,8 +128,10 @@ static void move_cursor(const struct changes_reader *r, struct followed *f, unsi
 		f->unscanned &= ~(1ull << shard);
 }
 
-static void begin_scan(struct changes_reader *r, struct followed *f, struct changes_scope scope)
+static void begin_scan(struct changes_reader *r, struct followed *f, struct changes_scope scope,
+		       bool only_adds_fields)
 {
+	f->only_adds_fields = only_adds_fields;
 	r->scanning += f->unscanned == 0;
 	f->unscanned = all_shards(r);
 	f->asked = 0;
@@ -118,13 +140,13 @@ static void begin_scan(struct changes_reader *r, struct followed *f, struct chan
 	f->next_scope = (struct changes_scope){ 0 };
 	for (unsigned i = 0; i < r->shards; i++)
 		move_cursor(r, f, i, first_cursor(i, r->shards));
-	r->host.scan_begin(r->host.arg, f->index, &scope);
+	r->host.scan_begin(r->host.arg, f->index, &scope, only_adds_fields);
 }
 
 void reader_begin_scan(struct changes_reader *r, struct followed *f)
 {
 	if (f != NULL && f->index != NULL)
-		begin_scan(r, f, whole_scope());
+		begin_scan(r, f, whole_scope(), false);
 }
 
 void reader_scan_partition(struct changes_reader *r, unsigned partition)
@@ -136,7 +158,9 @@ void reader_scan_partition(struct changes_reader *r, unsigned partition)
 			continue;
 		f->next_scope.words[partition / 64] |= 1ull << partition % 64;
 		if (f->unscanned == 0)
-			begin_scan(r, f, f->next_scope);
+			begin_scan(r, f, f->next_scope, false);
+		else if (f->only_adds_fields)
+			reader_begin_scan(r, f); /* the host must stop its searches now */
 	}
 }
 
@@ -199,12 +223,13 @@ void reader_advance_scan(struct changes_reader *r, unsigned shard, uint64_t curs
 		if (f->unscanned != 0)
 			continue;
 		r->scanning--;
+		buf_free(&f->kin);
 		r->is_at_cut = false;
 		r->host.scan_end(r->host.arg, f->index);
 		if (is_empty(&f->next_scope))
-			(void)reader_want_cut(r);
+			(void)changes_next_cut(r);
 		else
-			begin_scan(r, f, f->next_scope);
+			begin_scan(r, f, f->next_scope, false);
 	}
 }
 
@@ -233,23 +258,45 @@ static struct followed *create(const struct changes_reader *r, uint64_t id, stru
 static void destroy(struct changes_reader *r, struct followed *f)
 {
 	r->scanning -= f->unscanned != 0;
+	buf_free(&f->kin);
 	schema_release(f->schema);
 	buf_free(&f->bytes);
 	mem_free(f);
 }
 
-/* Takes over the host's index, if the definition comes from FT.ALTER. */
-static void inherit(struct changes_reader *r, struct followed *f)
+/* Returns the index that `f` extends, if it comes from FT.ALTER. */
+static struct followed *find_altered(const struct changes_reader *r, const struct followed *f)
 {
 	struct followed *old = find_name(r, CATALOG_INDEX, f->entry.name);
 	if (f->schema == NULL || old == NULL || old->index == NULL ||
 	    old->entry.head.lineage != f->entry.head.lineage ||
 	    !schema_extends(f->schema, old->schema))
+		return NULL;
+	return old;
+}
+
+/* Takes over the host's index from the earlier version, if there is one. */
+static void inherit(struct changes_reader *r, struct followed *f)
+{
+	struct followed *old = find_altered(r, f);
+	if (old == NULL)
 		return;
 	f->index = old->index;
 	old->index = NULL;
+	f->noted = old->noted;
+	buf_append(&f->kin, old->kin.data, old->kin.len);
+	wire_put_u64(&f->kin, old->id);
 	r->host.alter(r->host.arg, f->index, f->schema);
-	reader_begin_scan(r, f);
+	begin_scan(r, f, whole_scope(), true);
+}
+
+/* For a definition that another shard has before shard 0. */
+static void expect(struct changes_reader *r, uint64_t id, struct arg name, struct arg code)
+{
+	struct followed *f = create(r, id, name, code), *old = find_altered(r, f);
+	if (old != NULL && !has_id(&old->kin, id))
+		wire_put_u64(&old->kin, id);
+	destroy(r, f);
 }
 
 static void drop_unlisted(struct changes_reader *r)
@@ -279,7 +326,7 @@ void reader_replace_definitions(struct changes_reader *r, struct wire in, struct
 	while (in.left > 0) {
 		const uint64_t id = wire_u64(&in);
 		const struct arg name = read_word(&in), code = read_word(&in);
-		struct followed *f = reader_find_index(r, id);
+		struct followed *f = find_id(r, id);
 		if (f == NULL) {
 			f = create(r, id, name, code);
 			inherit(r, f);
@@ -304,6 +351,15 @@ void reader_replace_definitions(struct changes_reader *r, struct wire in, struct
 	}
 }
 
+static bool lists_kin(const struct worker_link *l, const struct followed *f)
+{
+	for (struct wire in = wire_of(slice_of_buf(&f->kin)); in.left > 0;) {
+		if (has_id(&l->catalog, wire_u64(&in)))
+			return true;
+	}
+	return false;
+}
+
 static void compare_shard(struct changes_reader *r, const struct worker_link *l)
 {
 	const uint64_t *ids = (const void *)l->catalog.data, bit = 1ull << l->shard;
@@ -314,10 +370,16 @@ static void compare_shard(struct changes_reader *r, const struct worker_link *l)
 			at++;
 		if (at < count && ids[at] == f->id) {
 			f->known |= bit;
-		} else if (f->known & bit) {
-			f->known &= ~bit;
-			reader_begin_scan(r, f);
+			f->noted |= bit;
+			continue;
 		}
+		if ((f->noted & bit) && !lists_kin(l, f)) {
+			f->noted &= ~bit;
+			reader_begin_scan(r, f);
+		} else if (f->known & bit) {
+			begin_scan(r, f, whole_scope(), true);
+		}
+		f->known &= ~bit;
 	}
 }
 
@@ -325,9 +387,11 @@ void reader_apply_catalog(struct changes_reader *r, struct worker_link *l, struc
 {
 	buf_clear(&l->catalog);
 	for (struct wire in = wire_of(record); in.left > 0;) {
-		wire_put_u64(&l->catalog, wire_u64(&in));
-		(void)read_word(&in);
-		(void)read_word(&in);
+		const uint64_t id = wire_u64(&in);
+		const struct arg name = read_word(&in), code = read_word(&in);
+		wire_put_u64(&l->catalog, id);
+		if (l->shard != 0 && name.len > 0 && r->count > 0 && find_id(r, id) == NULL)
+			expect(r, id, name, code);
 	}
 	r->is_at_cut = false;
 	if (l->shard != 0) {

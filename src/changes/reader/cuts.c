@@ -23,7 +23,7 @@ static void set_goals(struct changes_reader *r)
 		r->links[i].goal = words_of(r, i)->tail;
 }
 
-uint64_t reader_want_cut(struct changes_reader *r)
+uint64_t changes_next_cut(struct changes_reader *r)
 {
 	if (r->wanted_cut <= r->clock)
 		set_goals(r);
@@ -37,7 +37,7 @@ uint64_t changes_mark(struct changes_reader *r)
 	for (unsigned i = 0; i < r->shards; i++) {
 		if (!r->is_at_cut || words_of(r, i)->session != r->session ||
 		    words_of(r, i)->changed_after >= r->last_cut)
-			return reader_want_cut(r);
+			return changes_next_cut(r);
 	}
 	return r->last_cut;
 }
@@ -142,7 +142,7 @@ uint64_t changes_pin(struct changes_reader *r, struct changes_pin *pin)
 	changes_unpin(r, pin);
 	if (pin->attempts == ATTEMPTS_MAX)
 		return 0;
-	*pin = (struct changes_pin){ r->pins, pin->attempts + 1, reader_want_cut(r), false };
+	*pin = (struct changes_pin){ r->pins, pin->attempts + 1, changes_next_cut(r), false };
 	r->pins = pin;
 	return pin->cut;
 }

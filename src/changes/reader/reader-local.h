@@ -15,10 +15,13 @@ struct followed {
 	struct schema *schema; /* NULL: an alias, or unreadable */
 	void *index;           /* the host's */
 	bool is_listed;
-	bool is_steady;                         /* it has not been scanned since changes_hold() */
-	uint64_t known;                         /* shards that note its changes */
-	uint64_t unscanned;                     /* 0: the scan has ended */
-	uint64_t asked;                         /* shards whose FETCH continues its scan */
+	bool is_steady;        /* it has not been scanned since changes_hold() */
+	bool only_adds_fields; /* its scan */
+	struct buf kin;     /* until that ends: the ids of its versions before and after FT.ALTER */
+	uint64_t noted;     /* shards that note its changes, under its id or one of those */
+	uint64_t known;     /* shards that do so under its id */
+	uint64_t unscanned; /* 0: the scan has ended */
+	uint64_t asked;     /* shards whose FETCH continues its scan */
 	struct changes_scope scope, next_scope; /* of its scan, and of the one to follow */
 	uint64_t cursor[];
 };
@@ -81,8 +84,6 @@ static inline uint64_t all_shards(const struct changes_reader *r)
 
 /* ---- cuts.c ---- */
 
-/* Returns the number of a cut that has not been requested yet, and has one made. */
-uint64_t reader_want_cut(struct changes_reader *r);
 /* Returns true if no shard should fetch, because a cut is open or can be requested next. */
 bool reader_is_cut_due(const struct changes_reader *r);
 /* Requests, completes or abandons the cut. */
@@ -91,6 +92,7 @@ void reader_abandon_cut(struct changes_reader *r);
 
 /* ---- catalog.c ---- */
 
+/* Also finds it by its kin. */
 struct followed *reader_find_index(const struct changes_reader *r, uint64_t id);
 void reader_apply_catalog(struct changes_reader *r, struct worker_link *l, struct slice record);
 /* Takes the definitions of a CATALOG record. A new index is scanned, unless its byte in `steady` is

@@ -73,5 +73,5 @@ void changes_resume(struct changes_reader *r, struct arg saved)
 			wire_put_u64(&l->catalog, r->by_id[i]->id);
 	}
 	for (size_t i = 0; i < r->count; i++)
-		r->by_id[i]->known = all_shards(r);
+		r->by_id[i]->known = r->by_id[i]->noted = all_shards(r);
 }

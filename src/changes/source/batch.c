@@ -274,14 +274,14 @@ static void scan(struct batch *b, struct wire ids)
 static void write_catalog(struct source *s, struct buf *out)
 {
 	if (!s->has_sent_catalog)
-		indexes_write(&s->indexes, s->sh->index == 0, out);
+		indexes_write(&s->indexes, out);
 	s->has_sent_catalog = true;
 	if (!s->has_new_catalog)
 		return;
 	s->has_new_catalog = false;
 	if (indexes_refresh(&s->indexes, s->sh))
 		source_forget_versions(s);
-	indexes_write(&s->indexes, s->sh->index == 0, out);
+	indexes_write(&s->indexes, out);
 }
 
 static void write_batch(struct batch *b, struct wire scanned_ids)

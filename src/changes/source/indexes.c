@@ -148,13 +148,13 @@ struct definition *const *indexes_covering(struct indexes *t, struct arg key)
 	return t->found;
 }
 
-void indexes_write(const struct indexes *t, bool with_bodies, struct buf *out)
+void indexes_write(const struct indexes *t, struct buf *out)
 {
 	wire_put_u8(out, CHANGES_CATALOG);
 	const size_t begin = wire_begin_section(out);
 	for (size_t i = 0; i < t->count; i++) {
 		struct definition *d = t->by_id[i];
-		const bool has_body = with_bodies && !d->was_sent;
+		const bool has_body = !d->was_sent;
 		wire_put_u64(out, d->id);
 		put_word(out, has_body ? d->library_name : (struct arg){ 0 });
 		put_word(out, has_body ? d->code : (struct arg){ 0 });

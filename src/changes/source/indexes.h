@@ -33,7 +33,7 @@ struct definition *indexes_find(const struct indexes *t, uint64_t id);
 /* Returns the indexes with a prefix of the key, followed by NULL. Valid until the next call. */
 struct definition *const *indexes_covering(struct indexes *t, struct arg key);
 /* Appends a CATALOG record. */
-void indexes_write(const struct indexes *t, bool with_bodies, struct buf *out);
+void indexes_write(const struct indexes *t, struct buf *out);
 /* Makes the next one include all bodies. */
 void indexes_forget_sent(struct indexes *t);
 

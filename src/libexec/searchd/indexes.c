@@ -104,15 +104,16 @@ static void on_remove(void *arg, void *index, struct arg key)
 	enqueue(index, (struct change){ .kind = CHANGE_REMOVE }, key, (struct arg){ 0 });
 }
 
-static void on_scan_begin(void *arg, void *index, const struct changes_scope *scope)
+static void on_scan_begin(void *arg, void *index, const struct changes_scope *scope,
+			  bool only_adds_fields)
 {
 	struct index *ix = index;
 	(void)arg;
 	if (ix->state.is_complete)
 		ix->scan_begun_ms = clock_mono_ms();
 	ix->is_scanned = true;
-	enqueue(ix, (struct change){ .kind = CHANGE_SCAN_BEGIN }, (struct arg){ 0 },
-		(struct arg){ (const uint8_t *)scope, sizeof(*scope) });
+	enqueue(ix, (struct change){ CHANGE_SCAN_BEGIN, .number = only_adds_fields },
+		(struct arg){ 0 }, (struct arg){ (const uint8_t *)scope, sizeof(*scope) });
 }
 
 static void on_scan_end(void *arg, void *index)
@@ -168,7 +169,8 @@ void indexes_request_boundary(void)
 		const uint64_t last_cut = changes_last_cut(searchd.changes);
 		if (ix->wants_boundary && ix->state.passed_cut == last_cut &&
 		    ix->asked_cut <= last_cut) {
-			ix->asked_cut = searchd_mark();
+			ix->asked_cut = changes_next_cut(searchd.changes);
+			searchd.changes_due_ms = 0;
 			searchd_await(ix->asked_cut);
 		}
 		ix->wants_boundary = false;
@@ -394,6 +396,7 @@ void index_restore_expired(struct index *ix)
 	changes_rescan(searchd.changes, ix);
 	searchd.changes_due_ms = 0;
 	ix->state.is_complete = false;
+	ix->state.exact_fields = 0;
 	ix->state.expired_ms = ix->wanted_expiry_ms = 0;
 }
 

@@ -141,7 +141,11 @@ FAULT_FUNCTION static void match_query(struct job *job)
 		resp_write_error(&job->reply, error.text);
 		return;
 	}
-	job->outcome = JOB_OPEN;
+	const bool is_extending = job->exact_fields < job->schema->field_count;
+	job->needed_fields = is_extending ? search_request_field_count(job->request) : 0;
+	job->outcome = job->needed_fields > job->exact_fields ? JOB_AGAIN : JOB_OPEN;
+	if (job->outcome == JOB_AGAIN)
+		return;
 	search_request_use_cursors(job->request, searchd.cursors);
 	search_request_limit_idle(job->request, h->cursor_idle_ms);
 	activity_expect_end(search_request_deadline_ms(job->request));

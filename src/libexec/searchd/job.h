@@ -21,6 +21,7 @@ struct job {
 	/* Scheduling: jobs.c. */
 	bool is_running;
 	bool is_large; /* it has failed with a small part of the memory, and now gets a large one */
+	uint32_t needed_fields; /* of the index, as far as an attempt has found out */
 	uint64_t mark, waiting_since_ms;
 	struct changes_pin pin;
 	struct index *index; /* while it is one of its readers */
@@ -28,13 +29,21 @@ struct job {
 	/* The present attempt. */
 	struct schema *schema;
 	struct search_progress progress;
+	uint32_t exact_fields;
 	uint64_t bytes_max;
 	struct changes_wanted wanted;
 	struct search_request *request;
 	struct changes_load *load;
 	uint64_t run_ms; /* of all attempts */
 
-	enum { JOB_OPEN, JOB_ANSWERED, JOB_NO_MEMORY, JOB_TIMED_OUT, JOB_DENIED } outcome;
+	enum {
+		JOB_OPEN,
+		JOB_ANSWERED,
+		JOB_NO_MEMORY,
+		JOB_TIMED_OUT,
+		JOB_DENIED,
+		JOB_AGAIN, /* it needs another attempt */
+	} outcome;
 	struct buf reply;
 };
 

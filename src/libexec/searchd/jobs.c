@@ -169,6 +169,12 @@ static void finish(void *arg)
 	job->is_running = false;
 	if (!job->is_cancelled && job->outcome == JOB_OPEN) {
 		begin_load(job);
+	} else if (!job->is_cancelled && job->outcome == JOB_AGAIN) {
+		end_attempt(job);
+		changes_unpin(searchd.changes, &job->pin);
+		job->pin.attempts = 0;
+		searchd.changes_due_ms = 0;
+		await_cut(job, false);
 	} else if (!job->is_cancelled && job->outcome == JOB_NO_MEMORY && !job->is_large) {
 		end_attempt(job);
 		buf_free(&job->reply);
@@ -201,6 +207,7 @@ static void begin_attempt(struct job *job, struct index *ix)
 	}
 	job->schema =
 		schema_retain(job->index ? search_index_schema(ix->writer.engine) : ix->schema);
+	job->exact_fields = ix->state.exact_fields;
 	job->wanted.cut = ix->state.cut;
 	changes_settle(searchd.changes, &job->pin, ix->state.cut);
 	if (job->pin.attempts > 0)
@@ -219,13 +226,15 @@ static void begin_attempt(struct job *job, struct index *ix)
 static bool is_readable(struct job *job, struct index *ix)
 {
 	const struct index_state *state = &ix->state;
-	if (!state->is_complete && job->cmd->id != COMMAND_ft_info)
+	const bool is_info = job->cmd->id == COMMAND_ft_info;
+	const bool needs_scan = !state->is_complete &&
+				(is_info || state->exact_fields < MAX(job->needed_fields, 1));
+	if (needs_scan && !is_info)
 		index_await_scan(ix);
 	if (ix->is_writing || !ix->writer.engine)
 		return false;
-	if (!state->is_complete)
-		return job->cmd->id == COMMAND_ft_info &&
-		       clock_mono_ms() >= ix->scan_begun_ms + INFO_PATIENCE_MS;
+	if (needs_scan)
+		return is_info && clock_mono_ms() >= ix->scan_begun_ms + INFO_PATIENCE_MS;
 	if (state->cut < job->mark) {
 		ix->wants_boundary = true;
 		return false;

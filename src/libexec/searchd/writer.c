@@ -117,6 +117,7 @@ static void complete(struct index_writer *w)
 		w->has_graphs = w->is_altered = true;
 	}
 	w->state.is_complete = w->state.has_fit = true;
+	w->state.exact_fields = search_index_schema(w->engine)->field_count;
 	w->state.has_stale = false;
 }
 
@@ -179,6 +180,8 @@ static void begin_scan(struct index_writer *w, const struct change *c)
 					  .covers = is_whole ? NULL : is_in_scope,
 					  .scope = &w->scope };
 	w->state.is_complete = false;
+	if (c->number == 0)
+		w->state.exact_fields = 0;
 	w->state.has_stale = search_index_statistics(w->engine).documents > 0;
 	if (is_whole) {
 		w->state.quarantined = 0;
@@ -382,7 +385,7 @@ static void measure(struct index_writer *w)
 }
 
 /* A cache evicts keys for a starved index, and would evict them all if the index kept them. So an
- * index that answers no search yet applies the later removals at once. It applies them again in
+ * index that is being scanned applies the later removals at once. It applies them again in
  * their turn, and is exact from the last one on. */
 static void remove_ahead(struct index_writer *w)
 {
@@ -395,6 +398,7 @@ static void remove_ahead(struct index_writer *w)
 		expect_end(w, key, 0);
 		search_index_remove(w->engine, key);
 		w->inexact_end = at;
+		w->state.cut = 0;
 	}
 }
 

@@ -152,7 +152,7 @@ static bool read_vsim(struct parser *p, struct arguments *a)
 	if (!word_starts_with(parameter, word_of("$")))
 		return search_fail(a->error, "Invalid vector argument, expected a parameter name "
 					     "starting with $");
-	const struct schema_field *field = schema_find(p->request->schema, plan_bare_name(name));
+	const struct schema_field *field = request_use_field(p->request, plan_bare_name(name));
 	if (field == NULL || field->type != SCHEMA_VECTOR)
 		return search_fail(a->error, "Expected a VECTOR field, but got `%.*s`",
 				   WORD_PRINT(name));
@@ -213,10 +213,11 @@ static bool has_vectors(const struct query_node *node)
 
 static bool parse_query(struct parser *p, const char *clause, struct arg text, struct query *ret)
 {
-	return query_parse(p->request->schema, &p->request->options, text, ret, p->error) &&
-	       (!has_vectors(ret->root) ||
-		search_fail(p->error, "Vector expressions are not allowed in FT.HYBRID %s",
-			    clause));
+	if (!query_parse(p->request->schema, &p->request->options, text, ret, p->error))
+		return false;
+	request_use_query(p->request, ret->root);
+	return !has_vectors(ret->root) ||
+	       search_fail(p->error, "Vector expressions are not allowed in FT.HYBRID %s", clause);
 }
 
 static bool find_vector(struct parser *p)

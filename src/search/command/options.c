@@ -137,6 +137,8 @@ static bool name_distances(struct search_request *r, const struct query_node *no
 
 bool request_parse_query(struct search_request *r, struct search_error *error)
 {
-	return query_parse(r->schema, &r->options, r->call.args[0], &r->plan.query, error) &&
-	       name_distances(r, r->plan.query.root, &(uint32_t){ 0 }, error);
+	if (!query_parse(r->schema, &r->options, r->call.args[0], &r->plan.query, error))
+		return false;
+	request_use_query(r, r->plan.query.root);
+	return name_distances(r, r->plan.query.root, &(uint32_t){ 0 }, error);
 }

@@ -34,6 +34,8 @@ struct search_request {
 	struct query_options options;
 	struct match_plan plan;
 	struct document_selection selection;
+	uint32_t field_count;           /* up to the last field that it names */
+	struct text_fields word_fields; /* in which it looks for words */
 	struct hits hits;
 	size_t consumed;
 	uint64_t parsed_bytes; /* of the budget, before a match */
@@ -49,6 +51,11 @@ enum request_option { REQUEST_OPTION_READ, REQUEST_OPTION_UNKNOWN, REQUEST_OPTIO
 enum request_option request_read_option(struct search_request *r, struct arguments *args);
 /* Parses the query, after the last option. Sets the plan's query and distance names. */
 bool request_parse_query(struct search_request *r, struct search_error *error);
+
+/* As schema_find(), for a field that the request reads from the index. */
+const struct schema_field *request_use_field(struct search_request *r, struct arg name);
+/* Notes the fields of a parsed query likewise. */
+void request_use_query(struct search_request *r, const struct query_node *node);
 
 /* Appends the reply to FT.EXPLAIN or FT.EXPLAINCLI. */
 void explain_write(struct search_request *r, struct buf *out);

@@ -84,7 +84,7 @@ static bool read_filter(struct search_request *r, struct arguments *a, enum sche
 	if (!arguments_word(a, "FILTER", &name) ||
 	    !(is_geo ? read_circle(a, &node.circle) : read_range(a, &node.range)))
 		return false;
-	const struct schema_field *f = schema_find(r->schema, name);
+	const struct schema_field *f = request_use_field(r, name);
 	if (!f)
 		return search_fail(a->error, "Unknown Field '%.*s'", WORD_PRINT(name));
 	if (f->type != type)
@@ -149,7 +149,7 @@ static bool plan_order(struct search *s, struct search_error *error)
 	if (!s->sort_by.ptr)
 		return true;
 	int distance = match_find_distance(plan, s->sort_by);
-	const struct schema_field *f = schema_find(s->request.schema, s->sort_by);
+	const struct schema_field *f = request_use_field(&s->request, s->sort_by);
 	if (distance < 0 && !f)
 		return search_fail(error, "Property `%.*s` not loaded nor in schema",
 				   WORD_PRINT(s->sort_by));

@@ -13,7 +13,7 @@ struct tagvals {
 static bool parse(struct search_request *r, struct arguments *args)
 {
 	struct tagvals *t = (struct tagvals *)r;
-	t->field = schema_find(r->schema, r->call.args[0]);
+	t->field = request_use_field(r, r->call.args[0]);
 	if (!t->field)
 		return search_fail(args->error, "No such field");
 	return t->field->type == SCHEMA_TAG || search_fail(args->error, "Not a tag field");

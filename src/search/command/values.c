@@ -4,7 +4,7 @@
 struct request_source request_select(struct search_request *r, struct arg name)
 {
 	const struct schema *s = r->schema;
-	struct request_source source = { .path = name, .field = schema_find(s, name) };
+	struct request_source source = { .path = name, .field = request_use_field(r, name) };
 	if (source.field)
 		source.path = source.field->path;
 	/* After FT.ALTER with SKIPINITIALSCAN, the records of older keys lack the new fields. */

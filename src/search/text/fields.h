@@ -26,6 +26,11 @@ static inline struct text_fields text_fields_intersect(struct text_fields a, str
 	return (struct text_fields){ { a.bits[0] & b.bits[0], a.bits[1] & b.bits[1] } };
 }
 
+static inline struct text_fields text_fields_unite(struct text_fields a, struct text_fields b)
+{
+	return (struct text_fields){ { a.bits[0] | b.bits[0], a.bits[1] | b.bits[1] } };
+}
+
 static inline bool text_fields_are_equal(struct text_fields a, struct text_fields b)
 {
 	return a.bits[0] == b.bits[0] && a.bits[1] == b.bits[1];
