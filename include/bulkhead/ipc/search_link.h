@@ -46,6 +46,9 @@ struct search_request_head {
 	uint16_t command, resp;
 };
 
+/* Bits of an optional byte after the command. Earlier releases neither send nor read it. */
+enum { SEARCH_MAY_PAGE = 1 }; /* a cursor need not show one moment, as it must in MULTI */
+
 /* One end of the socket, which never blocks. */
 struct search_link {
 	int fd; /* -1: closed */

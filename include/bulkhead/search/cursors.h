@@ -1,6 +1,5 @@
-/* The cursors of FT.AGGREGATE … WITHCURSOR, in the search process. A cursor holds the remaining
- * rows of a finished aggregation, so all its pages show one moment, and reading it needs neither
- * the index nor the shards. The table locks itself: any thread may call these functions.
+/* The cursors of FT.AGGREGATE … WITHCURSOR, in the search process (ADR 202). The table locks
+ * itself: any thread may call these functions.
  *
  * A cursor is found only through an index with the definition that it came from, or an extension of
  * it. So the host's ACL check of the index in FT.CURSOR also protects the rows.
@@ -42,10 +41,11 @@ void search_request_use_cursors(struct search_request *r, struct search_cursors 
 /* Likewise sets the default and the maximum of MAXIDLE. */
 void search_request_limit_idle(struct search_request *r, uint32_t idle_ms);
 
-/* Runs FT.CURSOR READ, DEL or GC and appends its reply. args[0] is the subcommand, and args[1] the
- * name or alias that the host has resolved to `schema`. Returns false if the reply is an error. */
-bool search_cursors_command(struct search_cursors *table, const struct schema *schema,
-			    const struct arg *args, uint32_t count, int resp, struct buf *out);
+/* Runs FT.CURSOR READ, DEL or GC. call->args[0] is the subcommand, and args[1] the name or alias
+ * that the host has resolved to `schema`. Returns NULL if it has appended the reply. Otherwise the
+ * request makes the page, and the cursor is busy until that is destroyed. */
+struct search_request *search_cursors_command(struct search_cursors *table, struct schema *schema,
+					      const struct search_call *call, struct buf *out);
 
 /* Frees the cursors that have been idle for too long; for a timer. Returns how many. */
 uint32_t search_cursors_expire(struct search_cursors *table);

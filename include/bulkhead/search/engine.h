@@ -126,6 +126,8 @@ struct search_call {
 	struct search_limits limits;
 	uint64_t started_ms;              /* monotonic; the timeout counts from here */
 	const _Atomic bool *is_cancelled; /* optional; must outlive the request */
+	bool may_page;                    /* the pages of a cursor may show different moments */
+	uint32_t short_pages; /* earlier attempts that ended with search_request_is_short() */
 };
 
 /* Phase 1. Copies the arguments and retains the schema. Returns NULL if it has set the error. */
@@ -159,5 +161,8 @@ bool search_request_finish(struct search_request *r, struct buf *out);
 bool search_request_has_timed_out(const struct search_request *r);
 /* Returns true if it has failed because of limits.bytes_max. */
 bool search_request_lacks_memory(const struct search_request *r);
+/* Returns true if it has failed because its hits did not fill the page of a cursor. The host then
+ * makes the request again, which takes more. */
+bool search_request_is_short(const struct search_request *r);
 
 #endif

@@ -33,6 +33,7 @@ static bool read_arguments(struct job *job, struct arg rest)
 		a->ptr = rest.ptr;
 		rest = (struct arg){ rest.ptr + a->len + 2, rest.len - a->len - 2 };
 	}
+	job->may_page = rest.len > 0 && (rest.ptr[0] & SEARCH_MAY_PAGE);
 	job->index_name = job->argv[job->cmd->id == COMMAND_ft_cursor ? 2 : 1];
 	return true;
 }
@@ -117,13 +118,15 @@ static enum search_command engine_command(const struct command *cmd)
 	}
 }
 
-FAULT_FUNCTION static void match_query(struct job *job)
+/* Returns NULL if it has written the reply. */
+static struct search_request *create_request(struct job *job)
 {
 	const struct search_request_head *h = &job->head;
+	const bool is_of_cursor = job->cmd->id == COMMAND_ft_cursor;
 	const struct search_call call = {
 		.command = engine_command(job->cmd),
-		.args = job->argv + 2,
-		.count = job->argc - 2,
+		.args = job->argv + (is_of_cursor ? 1 : 2),
+		.count = job->argc - (is_of_cursor ? 1 : 2),
 		.resp = h->resp,
 		.limits = { .dialect = h->dialect,
 			    .prefix_min = h->prefix_min,
@@ -134,20 +137,31 @@ FAULT_FUNCTION static void match_query(struct job *job)
 			    .bytes_max = job->bytes_max },
 		.started_ms = clock_mono_ms() - job->run_ms,
 		.is_cancelled = &job->is_cancelled,
+		.may_page = job->may_page,
+		.short_pages = job->short_pages,
 	};
 	struct search_error error;
-	job->request = search_request_create(job->schema, &call, &error);
-	if (!job->request) {
+	if (is_of_cursor)
+		return search_cursors_command(searchd.cursors, job->schema, &call, &job->reply);
+	struct search_request *r = search_request_create(job->schema, &call, &error);
+	if (!r)
 		resp_write_error(&job->reply, error.text);
+	return r;
+}
+
+FAULT_FUNCTION static void match_query(struct job *job)
+{
+	job->request = create_request(job);
+	if (!job->request)
 		return;
-	}
+	job->needs_index = true;
 	const bool is_extending = job->exact_fields < job->schema->field_count;
 	job->needed_fields = is_extending ? search_request_field_count(job->request) : 0;
-	job->outcome = job->needed_fields > job->exact_fields ? JOB_AGAIN : JOB_OPEN;
+	job->outcome = !job->index || job->needed_fields > job->exact_fields ? JOB_AGAIN : JOB_OPEN;
 	if (job->outcome == JOB_AGAIN)
 		return;
 	search_request_use_cursors(job->request, searchd.cursors);
-	search_request_limit_idle(job->request, h->cursor_idle_ms);
+	search_request_limit_idle(job->request, job->head.cursor_idle_ms);
 	activity_expect_end(search_request_deadline_ms(job->request));
 	search_request_match(job->request, job->index->writer.engine);
 }
@@ -174,9 +188,6 @@ void job_match(struct job *job)
 		buf_append(&job->reply, denied->ptr, denied->len);
 	else if (job->cmd->id == COMMAND_ft_info)
 		write_info(job);
-	else if (job->cmd->id == COMMAND_ft_cursor)
-		(void)search_cursors_command(searchd.cursors, job->schema, job->argv + 1,
-					     job->argc - 1, job->head.resp, &job->reply);
 	else
 		match_query(job);
 }
@@ -209,8 +220,11 @@ void job_complete(struct job *job)
 	if (!supply_content(job))
 		return;
 	(void)search_request_finish(job->request, &job->reply);
+	job->short_pages += search_request_is_short(job->request);
 	if (search_request_has_timed_out(job->request))
 		job->outcome = JOB_TIMED_OUT;
+	else if (search_request_is_short(job->request))
+		job->outcome = JOB_AGAIN;
 	else
 		job->outcome =
 			search_request_lacks_memory(job->request) ? JOB_NO_MEMORY : JOB_ANSWERED;

@@ -16,11 +16,14 @@ struct job {
 	struct arg selectors, index_name;
 	struct arg *argv;
 	uint32_t argc;
+	bool may_page;
 	_Atomic bool is_cancelled;
 
 	/* Scheduling: jobs.c. */
 	bool is_running;
 	bool is_large; /* it has failed with a small part of the memory, and now gets a large one */
+	bool needs_index; /* for FT.CURSOR, as an attempt has found out */
+	uint32_t short_pages;
 	uint32_t needed_fields; /* of the index, as far as an attempt has found out */
 	uint64_t mark, waiting_since_ms;
 	struct changes_pin pin;

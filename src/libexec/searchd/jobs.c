@@ -171,6 +171,7 @@ static void finish(void *arg)
 		begin_load(job);
 	} else if (!job->is_cancelled && job->outcome == JOB_AGAIN) {
 		end_attempt(job);
+		buf_clear(&job->reply);
 		changes_unpin(searchd.changes, &job->pin);
 		job->pin.attempts = 0;
 		searchd.changes_due_ms = 0;
@@ -193,7 +194,7 @@ static void finish(void *arg)
 
 static bool reads_index(const struct job *job, const struct index *ix)
 {
-	return job->cmd->id != COMMAND_ft_cursor && !ix->is_failed;
+	return (job->cmd->id != COMMAND_ft_cursor || job->needs_index) && !ix->is_failed;
 }
 
 static void begin_attempt(struct job *job, struct index *ix)
@@ -261,7 +262,8 @@ static struct index *ready_index(struct job *job)
 	if (changes_last_cut(searchd.changes) < job->mark || (job->is_large && has_large_grant))
 		return NULL;
 	struct index *ix = changes_find(searchd.changes, job->index_name);
-	const bool is_query = job->cmd->id != COMMAND_ft_info && job->cmd->id != COMMAND_ft_cursor;
+	const bool is_query = job->needs_index || (job->cmd->id != COMMAND_ft_info &&
+						   job->cmd->id != COMMAND_ft_cursor);
 	char error[UNKNOWN_INDEX_BYTES];
 	if (ix)
 		index_activate(ix);

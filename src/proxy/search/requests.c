@@ -152,7 +152,8 @@ void searches_suspend(struct client *c)
 	struct search *s = c->first->on_done_arg;
 	const size_t at = sizeof(*head_of(s)) + head_of(s)->selectors_len;
 	if (!c->transaction) /* else its EXEC is still the next command */
-		blocked_take_back(c, s->payload.data + at, s->payload.len - at, 0, clock_mono_ns());
+		blocked_take_back(c, s->payload.data + at, s->payload.len - at - 1, 0,
+				  clock_mono_ns());
 	cancel(s);
 	pending_finish(destroy(s));
 	client_end_wait(c, WAIT_ANSWER);
@@ -446,12 +447,14 @@ static void encode(struct search *s, const struct client *c, const struct comman
 	buf_append(&s->payload, &head, sizeof(head));
 	buf_append(&s->payload, c->user->selectors.data, head.selectors_len);
 	request_text_write(&s->payload, argc, argv);
+	buf_append(&s->payload, &(uint8_t){ c->transaction || c->answering ? 0 : SEARCH_MAY_PAGE },
+		   1);
 	s->unknown = unknown_index_error(cmd, argv[1], s->unknown_room);
 }
 
 static const char *first_refusal(const struct client *c, uint32_t argc, const struct arg *argv)
 {
-	uint64_t bytes = sizeof(struct search_request_head) + c->user->selectors.len;
+	uint64_t bytes = sizeof(struct search_request_head) + c->user->selectors.len + 1;
 	if (!SEARCH_IS_BUILT)
 		return "ERR this server was built without search";
 	if (!cluster_mode(&proxy.settings).has_all_keys && !has_no_index())

@@ -2,6 +2,7 @@
 #include "aggregate/command.h"
 
 #include "aggregate/cursors.h"
+#include "aggregate/paging.h"
 
 static struct aggregate *aggregate_of(struct search_request *r)
 {
@@ -49,6 +50,11 @@ static bool parse(struct search_request *r, struct arguments *args)
 	return true;
 }
 
+static void match(struct search_request *r, const struct search_index *index)
+{
+	paging_match(aggregate_of(r), index);
+}
+
 void aggregate_begin(struct search_request *r, const struct search_index *index)
 {
 	struct aggregate *a = aggregate_of(r);
@@ -56,30 +62,37 @@ void aggregate_begin(struct search_request *r, const struct search_index *index)
 	const uint64_t bytes = r->budget.bytes; /* the match has reset it */
 	pipeline_fini(&a->pipeline);
 	r->budget.bytes = bytes;
-	pipeline_init(&a->pipeline, r, &a->plan);
+	if (!pipeline_init(&a->pipeline, r, &a->plan) || !a->position)
+		return;
+	a->pipeline.reply.total = a->position->total;
+	memcpy(a->pipeline.seen, a->position->seen, a->plan.step_count * sizeof(*a->pipeline.seen));
 }
 
 bool aggregate_consume(struct search_request *r, const struct hit *hit, struct arg content)
 {
-	return pipeline_add(&aggregate_of(r)->pipeline, hit, content);
+	struct aggregate *a = aggregate_of(r);
+	a->page_hits++;
+	return pipeline_add(&a->pipeline, hit, content) &&
+	       (!a->plan.is_paged || paging_wants_hits(a));
 }
 
 static void finish(struct search_request *r, struct buf *out)
 {
 	struct aggregate *a = aggregate_of(r);
 	struct reply_rows *rows = &a->pipeline.reply;
-	if (!pipeline_finish(&a->pipeline))
+	if (!a->plan.is_paged && !pipeline_finish(&a->pipeline))
 		return;
 	if (a->plan.has_cursor && a->cursors == NULL)
 		search_fail(&r->budget.error, "WITHCURSOR is not available");
 	else if (a->plan.has_cursor)
-		search_cursors_open(a->cursors, r, &a->plan, rows, out);
+		cursor_send_page(a, out);
 	else if (search_budget_reserve(&r->budget, rows->bytes.len))
 		reply_rows_send(rows, UINT64_MAX, r->call.resp, out);
 }
 
 void aggregate_fini(struct search_request *r)
 {
+	cursor_release(aggregate_of(r));
 	pipeline_fini(&aggregate_of(r)->pipeline);
 	plan_fini(&aggregate_of(r)->plan);
 }
@@ -87,6 +100,7 @@ void aggregate_fini(struct search_request *r)
 const struct request_ops aggregate_ops = {
 	.size = sizeof(struct aggregate),
 	.parse = parse,
+	.match = match,
 	.begin = aggregate_begin,
 	.consume = aggregate_consume,
 	.finish = finish,

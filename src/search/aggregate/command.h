@@ -9,6 +9,11 @@ struct aggregate {
 	struct plan plan;
 	struct pipeline pipeline;
 	struct search_cursors *cursors;
+	struct cursor *cursor; /* that is busy for this request */
+	/* paging.c */
+	struct position *position; /* the cursor's; NULL for the first page */
+	size_t page_hits;          /* that the page has consumed */
+	bool is_from_ahead;        /* the hits are among the position's keys */
 };
 
 void aggregate_begin(struct search_request *r, const struct search_index *index);

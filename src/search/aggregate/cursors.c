@@ -1,21 +1,29 @@
-/* A page is written without the table's lock. Its cursor is busy meanwhile: other commands do not
+/* A cursor has either all the rows that are left, or the position of its next page.
+ *
+ * A page is made without the table's lock. Its cursor is busy meanwhile: other commands do not
  * find it, and only its reader frees it. */
 #include "aggregate/cursors.h"
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
+#include "aggregate/paging.h"
+
+enum { AHEAD_SHARE = 8 }; /* of the free memory, which one position may take */
 
 struct cursor {
 	struct list link;
 	int64_t id;
 	struct schema *schema;
 	struct reply_rows rows;
+	struct position *position;
+	uint64_t bytes; /* of those, as counted in the table */
 	uint32_t page_rows, idle_ms;
 	uint64_t deadline_ms; /* monotonic */
 	bool is_busy, is_dropped;
@@ -37,7 +45,8 @@ static struct cursor *cursor_of(struct list *link)
 static void close_cursor(struct search_cursors *table, struct cursor *c)
 {
 	list_remove(&c->link);
-	table->bytes -= c->rows.bytes.cap;
+	table->bytes -= c->bytes;
+	position_destroy(c->position);
 	buf_free(&c->rows.bytes);
 	schema_release(c->schema);
 	mem_free(c);
@@ -141,17 +150,33 @@ static void give_cursor(struct search_cursors *table, struct cursor *c)
 	pthread_mutex_lock(&table->lock);
 	c->is_busy = false;
 	c->deadline_ms = clock_mono_ms() + c->idle_ms;
-	if (c->is_dropped || c->rows.count == 0)
+	table->bytes -= c->bytes;
+	c->bytes = c->position ? c->position->bytes : c->rows.bytes.cap;
+	table->bytes += c->bytes;
+	if (c->is_dropped || (c->rows.count == 0 && !c->position))
 		close_cursor(table, c);
 	pthread_mutex_unlock(&table->lock);
 }
 
-static void send_page(struct reply_rows *rows, uint32_t limit, int64_t id, int resp,
-		      struct buf *out)
+void cursor_release(struct aggregate *a)
+{
+	if (a->cursor != NULL)
+		give_cursor(a->cursors, a->cursor);
+}
+
+/* It is closed when it is given back. */
+static void exhaust(struct cursor *c)
+{
+	position_destroy(c->position);
+	c->position = NULL;
+	c->rows.count = 0;
+}
+
+static void send_page(struct reply_rows *rows, const struct cursor *c, int resp, struct buf *out)
 {
 	resp_write_array_head(out, 2);
-	reply_rows_send(rows, limit, resp, out);
-	resp_write_int(out, rows->count > 0 ? id : 0);
+	reply_rows_send(rows, c != NULL ? c->page_rows : UINT64_MAX, resp, out);
+	resp_write_int(out, c != NULL && (c->rows.count > 0 || c->position) ? c->id : 0);
 }
 
 static bool has_space(struct search_cursors *table, struct search_request *r, size_t bytes)
@@ -168,46 +193,98 @@ static bool has_space(struct search_cursors *table, struct search_request *r, si
 	return true;
 }
 
-/* Moves the rows to a new, busy cursor. */
-static struct cursor *add_cursor(struct search_cursors *table, struct schema *schema,
-				 const struct plan *plan, struct reply_rows *rows)
+static struct cursor *add_cursor(struct search_cursors *table, const struct aggregate *a,
+				 uint64_t bytes)
 {
 	struct cursor *c = mem_alloc(sizeof(*c));
 	*c = (struct cursor){
-		.schema = schema_retain(schema),
-		.rows = *rows,
-		.page_rows = plan->page_rows,
-		.idle_ms = plan->idle_ms,
+		.schema = schema_retain(a->request.schema),
+		.bytes = bytes,
+		.idle_ms = a->plan.idle_ms,
 		.is_busy = true,
 	};
-	*rows = (struct reply_rows){ 0 };
 	while (c->id == 0 || find_cursor(table, c->id) != NULL)
 		c->id = table->first_id +
 			(int64_t)rng_below(&table->rng, UINT64_C(1) << CURSOR_RANDOM_BITS);
 	list_append(&table->cursors, &c->link);
-	table->bytes += c->rows.bytes.cap;
+	table->bytes += bytes;
 	return c;
 }
 
-void search_cursors_open(struct search_cursors *table, struct search_request *r,
-			 const struct plan *plan, struct reply_rows *rows, struct buf *out)
+/* Gives the request a cursor if it has none. Returns false if there is no space for that. */
+static bool open_cursor(struct aggregate *a, uint64_t bytes)
 {
-	if (rows->count <= plan->page_rows) {
-		send_page(rows, plan->page_rows, 0, r->call.resp, out);
-		return;
+	struct search_cursors *table = a->cursors;
+	if (a->cursor == NULL) {
+		search_cursors_expire(table);
+		pthread_mutex_lock(&table->lock);
+		a->cursor =
+			has_space(table, &a->request, bytes) ? add_cursor(table, a, bytes) : NULL;
+		pthread_mutex_unlock(&table->lock);
 	}
+	if (a->cursor != NULL)
+		a->cursor->page_rows = a->plan.page_rows;
+	return a->cursor != NULL;
+}
+
+static void keep_rows(struct aggregate *a)
+{
+	struct reply_rows *rows = &a->pipeline.reply;
 	rows->bytes.cap = rows->bytes.len;
 	rows->bytes.data = mem_realloc(rows->bytes.data, rows->bytes.cap);
-	search_cursors_expire(table);
+	if (!open_cursor(a, rows->bytes.cap))
+		return;
+	a->cursor->rows = *rows;
+	*rows = (struct reply_rows){ 0 };
+}
+
+static void keep_position(struct aggregate *a)
+{
+	struct search_cursors *table = a->cursors;
 	pthread_mutex_lock(&table->lock);
-	struct cursor *c = has_space(table, r, rows->bytes.cap)
-				   ? add_cursor(table, r->schema, plan, rows)
-				   : NULL;
+	const uint64_t free_bytes = table->bytes_max - MIN(table->bytes, table->bytes_max);
 	pthread_mutex_unlock(&table->lock);
-	if (c != NULL) {
-		send_page(&c->rows, c->page_rows, c->id, r->call.resp, out);
-		give_cursor(table, c);
-	}
+	struct position *p = paging_advance(a, free_bytes / AHEAD_SHARE);
+	if (open_cursor(a, p->bytes))
+		a->cursor->position = p;
+	else
+		position_destroy(p);
+}
+
+void cursor_send_page(struct aggregate *a, struct buf *out)
+{
+	struct reply_rows *rows = &a->pipeline.reply;
+	const bool is_last =
+		a->plan.is_paged ? paging_is_last(a) : rows->count <= a->plan.page_rows;
+	if (!is_last && search_budget_is_ok(&a->request.budget))
+		(a->plan.is_paged ? keep_position : keep_rows)(a);
+	if (!search_budget_is_ok(&a->request.budget))
+		return;
+	send_page(is_last || a->plan.is_paged ? rows : &a->cursor->rows, is_last ? NULL : a->cursor,
+		  a->request.call.resp, out);
+	if (is_last && a->cursor != NULL)
+		exhaust(a->cursor);
+}
+
+/* Returns the request for the cursor's next page, with the time and memory of `read`. */
+static struct search_request *resume(struct search_cursors *table, struct cursor *c,
+				     struct schema *schema, const struct search_call *read,
+				     struct search_error *error)
+{
+	struct search_call call = *read;
+	call.command = SEARCH_AGGREGATE;
+	call.args = c->position->call.args;
+	call.count = c->position->call.count;
+	call.limits = c->position->call.limits;
+	call.limits.bytes_max = read->limits.bytes_max;
+	struct aggregate *a = (struct aggregate *)search_request_create(schema, &call, error);
+	if (a == NULL)
+		return NULL;
+	a->cursors = table;
+	a->cursor = c;
+	a->position = c->position;
+	a->plan.page_rows = c->page_rows;
+	return &a->request;
 }
 
 struct cursor_command {
@@ -235,19 +312,19 @@ static bool parse_command(struct arguments *args, struct cursor_command *command
 	       search_fail(args->error, "Unknown argument `%.*s`", WORD_PRINT(*args->next));
 }
 
-bool search_cursors_command(struct search_cursors *table, const struct schema *schema,
-			    const struct arg *args, uint32_t count, int resp, struct buf *out)
+struct search_request *search_cursors_command(struct search_cursors *table, struct schema *schema,
+					      const struct search_call *call, struct buf *out)
 {
 	struct search_error error;
 	struct cursor_command command = { 0 };
-	if (!parse_command(&(struct arguments){ args, count, &error }, &command)) {
+	if (!parse_command(&(struct arguments){ call->args, call->count, &error }, &command)) {
 		resp_write_error(out, error.text);
-		return false;
+		return NULL;
 	}
 	const uint32_t expired = search_cursors_expire(table);
 	if (command.kind == CURSOR_GC) {
 		resp_write_int(out, expired);
-		return true;
+		return NULL;
 	}
 	struct cursor *c = take_cursor(table, schema, command.id);
 	if (c == NULL) {
@@ -255,15 +332,20 @@ bool search_cursors_command(struct search_cursors *table, const struct schema *s
 			resp_write_error(out, "Cursor does not exist");
 		else
 			resp_write_errorf(out, "Cursor not found, id: %" PRId64, command.id);
-		return false;
+		return NULL;
 	}
+	c->page_rows = command.page_rows > 0 ? command.page_rows : c->page_rows;
 	if (command.kind == CURSOR_DEL) {
-		c->rows.count = 0;
+		exhaust(c);
 		resp_write_ok(out);
+	} else if (c->position) {
+		struct search_request *r = resume(table, c, schema, call, &error);
+		if (r != NULL)
+			return r;
+		resp_write_error(out, error.text);
 	} else {
-		c->page_rows = command.page_rows > 0 ? command.page_rows : c->page_rows;
-		send_page(&c->rows, c->page_rows, c->id, resp, out);
+		send_page(&c->rows, c, call->resp, out);
 	}
 	give_cursor(table, c);
-	return true;
+	return NULL;
 }

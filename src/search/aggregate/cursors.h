@@ -1,12 +1,12 @@
 #ifndef BULKHEAD_SEARCH_AGGREGATE_CURSORS_H
 #define BULKHEAD_SEARCH_AGGREGATE_CURSORS_H
 
-#include "aggregate/reply.h"
+#include "aggregate/command.h"
 #include "bulkhead/search/cursors.h"
 
-/* Appends the first page, and moves the other rows to a new cursor. If the table is full, it fails
- * the request's budget. */
-void search_cursors_open(struct search_cursors *table, struct search_request *r,
-			 const struct plan *plan, struct reply_rows *rows, struct buf *out);
+/* Appends a page. If more follow the first, it opens a cursor, or fails the request's budget. */
+void cursor_send_page(struct aggregate *a, struct buf *out);
+/* Ends the request's use of its cursor, if it has one. */
+void cursor_release(struct aggregate *a);
 
 #endif

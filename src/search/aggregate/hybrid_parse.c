@@ -203,20 +203,12 @@ static bool read_combine(struct parser *p, struct arguments *a)
 	return is_good && read_aliases(p, a, HYBRID_COMBINED);
 }
 
-static bool has_vectors(const struct query_node *node)
-{
-	for (const struct query_node *child = node->first; child != NULL; child = child->next)
-		if (has_vectors(child))
-			return true;
-	return node->kind == QUERY_KNN || node->kind == QUERY_VECTOR_RANGE;
-}
-
 static bool parse_query(struct parser *p, const char *clause, struct arg text, struct query *ret)
 {
 	if (!query_parse(p->request->schema, &p->request->options, text, ret, p->error))
 		return false;
 	request_use_query(p->request, ret->root);
-	return !has_vectors(ret->root) ||
+	return !query_has_vectors(ret->root) ||
 	       search_fail(p->error, "Vector expressions are not allowed in FT.HYBRID %s", clause);
 }
 

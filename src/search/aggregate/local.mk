@@ -11,6 +11,8 @@ src_search_libsearch_a_SOURCES += \
 	src/search/aggregate/hybrid_parse.c \
 	src/search/aggregate/memory.c \
 	src/search/aggregate/memory.h \
+	src/search/aggregate/paging.c \
+	src/search/aggregate/paging.h \
 	src/search/aggregate/parse.c \
 	src/search/aggregate/pipeline.c \
 	src/search/aggregate/pipeline.h \

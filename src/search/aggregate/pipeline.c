@@ -18,7 +18,6 @@ struct stage {
 	struct expr_value *inputs;
 	struct value_set groups; /* arrays of keys, each with its accumulators */
 	struct sorter sorter;
-	uint64_t seen; /* rows that have reached a LIMIT */
 };
 
 static void begin_row(struct pipeline *p, size_t number)
@@ -122,7 +121,8 @@ static bool push(struct pipeline *p, uint32_t first, struct expr_value *row)
 		case STEP_ARRANGE:
 			if (step->input_count > 0 || p->is_preselecting)
 				return sorter_add(&s->sorter, row, p->row_number);
-			if (++s->seen <= step->offset || s->seen > step->offset + step->limit)
+			const uint64_t seen = ++p->seen[s - p->stages];
+			if (seen <= step->offset || seen > step->offset + step->limit)
 				return true;
 			break;
 		default: /* all columns were loaded at the start */
@@ -174,6 +174,7 @@ bool pipeline_init(struct pipeline *p, struct search_request *r, const struct pl
 	*p = (struct pipeline){ .request = r, .plan = plan, .reply.total = r->hits.total };
 	row_pool_init(&p->pool, &r->budget);
 	p->row = row_pool_take(&p->pool, plan->scopes[0].count * sizeof(*p->row));
+	p->seen = row_pool_take(&p->pool, plan->step_count * sizeof(*p->seen));
 	p->stages = row_pool_take(&p->pool, plan->step_count * sizeof(*p->stages));
 	if (p->stages == NULL)
 		return false;
@@ -185,13 +186,23 @@ bool pipeline_init(struct pipeline *p, struct search_request *r, const struct pl
 			.sorter = { .step = step, .pool = &p->pool },
 		};
 	}
-	for (uint32_t i = 0; i < plan->steps_without_content; i++) {
+	for (uint32_t i = 0; i < plan->steps_without_content && !plan->is_paged; i++) {
 		const struct step *step = &plan->steps[i];
 		if (step->kind == STEP_ARRANGE && step->offset + step->limit < r->hits.count &&
 		    search_request_selection(r) != NULL)
 			return preselect(p, &p->stages[i].sorter);
 	}
 	return search_budget_is_ok(&r->budget);
+}
+
+bool pipeline_is_at_limit(const struct pipeline *p)
+{
+	for (uint32_t i = 0; i < p->plan->step_count; i++) {
+		const struct step *step = &p->plan->steps[i];
+		if (step->kind == STEP_ARRANGE && p->seen[i] >= step->offset + step->limit)
+			return true;
+	}
+	return false;
 }
 
 static bool push_groups(struct pipeline *p, struct stage *s, uint32_t next)

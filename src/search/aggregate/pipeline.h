@@ -13,6 +13,7 @@ struct pipeline {
 	struct buf scratch;
 	struct term_finder terms;
 	struct stage *stages;   /* one for each step */
+	uint64_t *seen;         /* likewise: the rows that have reached its LIMIT */
 	struct expr_value *row; /* of the current hit */
 	size_t row_number;      /* in the order of the hits or groups */
 	bool is_preselecting;
@@ -24,6 +25,8 @@ struct pipeline {
 bool pipeline_init(struct pipeline *p, struct search_request *r, const struct plan *plan);
 /* Takes one of those hits. */
 bool pipeline_add(struct pipeline *p, const struct hit *hit, struct arg content);
+/* Returns true if a LIMIT lets no further row pass. */
+bool pipeline_is_at_limit(const struct pipeline *p);
 /* Completes p->reply. */
 bool pipeline_finish(struct pipeline *p);
 /* Leaves it all zero, which it may be already. */

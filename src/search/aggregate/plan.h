@@ -71,6 +71,7 @@ struct plan {
 	uint32_t grouping_count;
 	bool is_count_only; /* LIMIT 0 0 */
 	bool has_cursor;
+	bool is_paged;  /* the hits are only those for one page of it */
 	bool is_hybrid; /* `__score` needs no ADDSCORES */
 	uint32_t page_rows, idle_ms;
 };

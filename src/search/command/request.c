@@ -141,6 +141,11 @@ bool search_request_lacks_memory(const struct search_request *r)
 	return r->budget.lacks_memory;
 }
 
+bool search_request_is_short(const struct search_request *r)
+{
+	return r->is_short;
+}
+
 static void write_reply(struct search_request *r, struct buf *out)
 {
 	if (is_explained(&r->call))

@@ -38,6 +38,7 @@ struct search_request {
 	struct text_fields word_fields; /* in which it looks for words */
 	struct hits hits;
 	size_t consumed;
+	bool is_short;
 	uint64_t parsed_bytes; /* of the budget, before a match */
 	struct {
 		uint64_t created_ns, parsed_ns, matched_ns;

@@ -236,6 +236,10 @@ static void take_hits(const struct evaluation *e, const struct ranking *r, struc
 	const struct candidate *page = r->at + e->plan->offset;
 	bool is_normalized = e->plan->scorer == TEXT_BM25STD_NORM && r->best_score > 0;
 	hits->count = count;
+	if (r->last_doc) {
+		hits->last = e->index->table.rows[r->last_doc].record;
+		hits->last->references++;
+	}
 	hits->at = mem_alloc(count * sizeof(*hits->at));
 	hits->distances = mem_alloc(count * width * sizeof(*hits->distances));
 	for (size_t i = 0; i < count; i++) {
@@ -295,6 +299,7 @@ void hits_clear(struct hits *hits)
 {
 	for (size_t i = 0; i < hits->count; i++)
 		record_release(hits->at[i].record);
+	record_release(hits->last);
 	mem_free(hits->at);
 	mem_free(hits->distances);
 	for (struct matched_word *w = hits->words, *next; w; w = next) {

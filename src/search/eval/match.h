@@ -20,6 +20,8 @@ struct match_plan {
 	bool has_scores;
 	bool mutes_tags;               /* they add nothing to a score */
 	bool needs_words, is_profiled; /* for those members of the hits */
+	bool finds_last_key;
+	const struct arg *key_bounds; /* optional: only keys after the first, up to the second */
 	uint64_t offset, limit;
 
 	/* Set by the query and its options. */
@@ -57,7 +59,8 @@ struct match_profile {
 struct hits {
 	struct hit *at;
 	size_t count;
-	uint64_t total; /* before the offset and the limit */
+	uint64_t total;      /* before the offset and the limit */
+	struct record *last; /* if the plan asks for it: the match with the last key */
 	double *distances;
 	struct matched_word *words;
 	struct match_profile profile;

@@ -10,6 +10,8 @@ void ranking_init(struct ranking *r, const struct evaluation *e, const struct ne
 	if (e->plan->limit > 0 &&
 	    __builtin_add_overflow(e->plan->offset, e->plan->limit, &r->wanted))
 		r->wanted = SIZE_MAX;
+	for (int i = 0; e->plan->key_bounds && i < 2; i++)
+		r->bound_ranks[i] = table_rank(&e->index->table, e->plan->key_bounds[i]);
 }
 
 void ranking_fini(struct ranking *r)
@@ -110,6 +112,13 @@ static void rank_by_field(struct ranking *r, struct candidate *c)
 
 void ranking_offer(struct ranking *r, uint32_t doc, double score)
 {
+	const struct table *t = &r->e->index->table;
+	const struct arg *bounds = r->e->plan->key_bounds;
+	if (bounds && (table_compare_key(t, doc, bounds[0], r->bound_ranks[0]) <= 0 ||
+		       table_compare_key(t, doc, bounds[1], r->bound_ranks[1]) > 0))
+		return;
+	if (r->e->plan->finds_last_key && (!r->last_doc || table_compare(t, doc, r->last_doc) > 0))
+		r->last_doc = doc;
 	r->total++;
 	if (r->wanted == 0)
 		return;

@@ -19,7 +19,9 @@ struct ranking {
 	struct candidate *at; /* once `wanted` are there, a heap with the last on top */
 	size_t count, capacity, wanted;
 	uint64_t total;
-	double best_score; /* of all matches, kept or not */
+	uint64_t bound_ranks[2]; /* of the plan's key_bounds */
+	uint32_t last_doc;       /* by key, if the plan asks for it */
+	double best_score;       /* of all matches, kept or not */
 	struct sort_value value;
 };
 

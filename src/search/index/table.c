@@ -68,7 +68,7 @@ static void give_id(struct table *t, uint32_t doc)
 		resize(t);
 }
 
-static uint64_t rank_of(const struct table *t, struct arg key)
+uint64_t table_rank(const struct table *t, struct arg key)
 {
 	if (key.len >= UINT8_MAX)
 		return UINT64_MAX;
@@ -81,7 +81,7 @@ static void add_key(struct table *t, uint32_t doc, struct arg key)
 {
 	BH_ASSERT(doc <= t->last_id && !bitmap_has(t->used, doc));
 	bitmap_set(t->used, doc, true);
-	t->rows[doc] = (struct table_row){ .key_rank = rank_of(t, key) };
+	t->rows[doc] = (struct table_row){ .key_rank = table_rank(t, key) };
 	tree_insert(&t->by_hash, hash_bytes(key.ptr, key.len), doc);
 }
 
@@ -153,12 +153,20 @@ uint64_t table_bytes(const struct table *t)
 	       t->by_hash.bytes + t->by_deadline.bytes + t->by_size.bytes;
 }
 
+int table_compare_key(const struct table *t, uint32_t doc, struct arg key, uint64_t rank)
+{
+	const struct table_row *row = &t->rows[doc];
+	if (row->key_rank != rank)
+		return row->key_rank < rank ? -1 : 1;
+	if (row->record->key.name.len != key.len)
+		return row->record->key.name.len < key.len ? -1 : 1;
+	return word_compare(row->record->key.name, key);
+}
+
 int table_compare(const struct table *t, uint32_t a, uint32_t b)
 {
 	const struct table_row *x = &t->rows[a], *y = &t->rows[b];
 	if (x->key_rank != y->key_rank)
 		return x->key_rank < y->key_rank ? -1 : 1;
-	if (x->record->key.name.len != y->record->key.name.len)
-		return x->record->key.name.len < y->record->key.name.len ? -1 : 1;
-	return word_compare(x->record->key.name, y->record->key.name);
+	return table_compare_key(t, a, y->record->key.name, y->key_rank);
 }

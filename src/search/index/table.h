@@ -39,5 +39,8 @@ uint64_t table_bytes(const struct table *t);
 
 /* Orders keys by length and then by bytes, so that doc:9 comes before doc:10. */
 int table_compare(const struct table *t, uint32_t a, uint32_t b);
+/* Likewise with a key that need not exist, and its table_rank(). */
+int table_compare_key(const struct table *t, uint32_t doc, struct arg key, uint64_t rank);
+uint64_t table_rank(const struct table *t, struct arg key);
 
 #endif

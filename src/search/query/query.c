@@ -214,6 +214,14 @@ bool query_parse(const struct schema *schema, const struct query_options *option
 	return !p.has_failed;
 }
 
+bool query_has_vectors(const struct query_node *node)
+{
+	for (const struct query_node *child = node->first; child; child = child->next)
+		if (query_has_vectors(child))
+			return true;
+	return node->kind == QUERY_KNN || node->kind == QUERY_VECTOR_RANGE;
+}
+
 bool query_has_words(const struct query_node *node)
 {
 	for (const struct query_node *child = node->first; child; child = child->next)

@@ -116,6 +116,8 @@ bool query_parse(const struct schema *schema, const struct query_options *option
 
 /* Returns true if the node or a descendant is a QUERY_TEXT. */
 bool query_has_words(const struct query_node *node);
+/* Likewise for a KNN or a vector range. */
+bool query_has_vectors(const struct query_node *node);
 
 /* Frees the tree. A zeroed query is allowed. */
 void query_fini(struct query *query);
