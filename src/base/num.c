@@ -108,6 +108,8 @@ bool num_parse_ld(const char *s, size_t n, long double *out)
  * and its last one stands for the remainder, so the conversion rounds as if it were exact. */
 static double divide_exactly(uint64_t a, uint64_t b)
 {
+	if (FLT_EVAL_METHOD == 0 && (a | b) >> DBL_MANT_DIG == 0)
+		return (double)(int64_t)a / (double)(int64_t)b; /* both are exact */
 	const int a_zeros = __builtin_clzll(a), b_zeros = __builtin_clzll(b);
 	const unsigned __int128 dividend = (unsigned __int128)(a << a_zeros) << 62;
 	const uint64_t divisor = b << b_zeros, quotient = (uint64_t)(dividend / divisor);

@@ -135,6 +135,7 @@ static bool push(struct pipeline *p, uint32_t first, struct expr_value *row)
 bool pipeline_add(struct pipeline *p, const struct hit *hit, struct arg content)
 {
 	begin_row(p, (size_t)(hit - p->request->hits.at));
+	hits_prefetch(&p->request->hits, p->row_number, 3);
 	return pipeline_load(p, hit, content) && push(p, 0, p->row);
 }
 

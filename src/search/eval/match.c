@@ -248,10 +248,11 @@ static void take_hits(const struct evaluation *e, const struct ranking *r, struc
 									       r->best_score)
 								   : page[i].score,
 					    .distances = hits->distances + i * width };
-		__builtin_prefetch(&hits->at[i].record->references, 1);
 	}
-	for (size_t i = 0; i < count; i++)
+	for (size_t i = 0; i < count; i++) {
+		hits_prefetch(hits, i, 1);
 		hits->at[i].record->references++;
+	}
 	for (uint32_t k = 0; k < width; k++) {
 		const struct neighbours *n = named_neighbours(e, k);
 		for (size_t i = 0; i < count; i++)
@@ -297,8 +298,10 @@ void match_run(const struct search_index *index, const struct match_plan *plan,
 
 void hits_clear(struct hits *hits)
 {
-	for (size_t i = 0; i < hits->count; i++)
+	for (size_t i = 0; i < hits->count; i++) {
+		hits_prefetch(hits, i, 1);
 		record_release(hits->at[i].record);
+	}
 	record_release(hits->last);
 	mem_free(hits->at);
 	mem_free(hits->distances);

@@ -66,6 +66,16 @@ struct hits {
 	struct match_profile profile;
 };
 
+/* Call it at each step of a walk over the hits, whose records lie all over the heap. It
+ * fetches so many cache lines of a later one. GCC would drop a call, as one without effect. */
+__attribute__((always_inline)) static inline void hits_prefetch(const struct hits *hits, size_t at,
+								size_t lines)
+{
+	enum { AHEAD = 12, LINE_BYTES = 64 };
+	for (size_t line = 0; line < lines && at + AHEAD < hits->count; line++)
+		__builtin_prefetch((const char *)hits->at[at + AHEAD].record + line * LINE_BYTES);
+}
+
 /* Fills empty hits. After an error, which fails the budget, they stay empty. */
 void match_run(const struct search_index *index, const struct match_plan *plan,
 	       struct search_budget *budget, struct hits *hits);

@@ -4,6 +4,8 @@
 
 #include "index/keys.h"
 
+enum { RADIX_SORT_COUNT_MIN = 1024 };
+
 void ranking_init(struct ranking *r, const struct evaluation *e, const struct neighbours *n)
 {
 	*r = (struct ranking){ .e = e, .neighbours = n };
@@ -158,12 +160,46 @@ static void sort(struct ranking *r, struct candidate *at, size_t count, struct c
 										: spare[left++];
 }
 
+/* Orders them by `tie`, with a pass for each byte in which those differ. */
+static void radix_sort(struct ranking *r, struct candidate *at, size_t count,
+		       struct candidate *spare)
+{
+	struct candidate *from = at, *to = spare;
+	uint64_t differences = 0;
+	bool is_sorted = true;
+	for (size_t i = 1; i < count; i++) {
+		differences |= at[i].tie ^ at[0].tie;
+		is_sorted &= at[i - 1].tie <= at[i].tie;
+	}
+	for (unsigned shift = 0; shift < 64 && !is_sorted; shift += 8) {
+		if ((uint8_t)(differences >> shift) == 0 ||
+		    !search_budget_spend(r->e->budget, (uint32_t)(count / 4)))
+			continue;
+		uint32_t starts[UINT8_MAX + 2] = { 0 };
+		for (size_t i = 0; i < count; i++)
+			starts[(uint8_t)(from[i].tie >> shift) + 1]++;
+		for (unsigned byte = 1; byte <= UINT8_MAX; byte++)
+			starts[byte] += starts[byte - 1];
+		for (size_t i = 0; i < count; i++)
+			to[starts[(uint8_t)(from[i].tie >> shift)]++] = from[i];
+		to = from;
+		from = from == at ? spare : at;
+	}
+	if (from != at)
+		memcpy(at, from, count * sizeof(*at));
+}
+
+/* By key, radix sorts leave to the merge sort only equal ties and its last merge. */
 void ranking_sort(struct ranking *r)
 {
-	size_t size = r->count / 2 * sizeof(*r->at);
-	if (size == 0 || !search_budget_reserve(r->e->budget, size))
+	size_t half = r->count / 2, size = (r->count - half) * sizeof(*r->at);
+	if (half == 0 || !search_budget_reserve(r->e->budget, size))
 		return;
 	struct candidate *spare = mem_alloc(size);
+	if (r->e->plan->order == MATCH_BY_KEY && r->count >= RADIX_SORT_COUNT_MIN) {
+		radix_sort(r, r->at, half, spare);
+		radix_sort(r, r->at + half, r->count - half, spare);
+	}
 	sort(r, r->at, r->count, spare);
 	mem_free(spare);
 }

@@ -13,6 +13,9 @@ enum record_state {
 };
 
 struct record {
+	_Atomic uint32_t references;
+	uint16_t field_count; /* of the schema at that time */
+	uint8_t state;
 	struct search_key key;
 	/* A digest stands for each vector, unless a field has a deadline. */
 	struct arg document;
@@ -20,9 +23,6 @@ struct record {
 	double score;
 	uint64_t due_ms; /* the first deadline of the key or a field, or 0 */
 	uint64_t mark;   /* the index's, at the last put */
-	_Atomic uint32_t references;
-	uint16_t field_count; /* of the schema at that time */
-	uint8_t state;
 	uint8_t bytes[];
 };
 
