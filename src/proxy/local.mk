@@ -247,6 +247,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/used.h \
 	src/proxy/search/drop.c \
 	src/proxy/search/drop.h \
+	src/proxy/search/followers.c \
+	src/proxy/search/followers.h \
 	src/proxy/search/requests.c \
 	src/proxy/search/requests.h \
 	src/proxy/sentinel/channels.c \

@@ -27,8 +27,9 @@ enum search_frame_kind {
 	/* From the search process. */
 	FRAME_PART,
 	FRAME_REPLY,
-	FRAME_DENIED, /* a prefix of the index that the user may not read */
-	FRAME_CUT,    /* uint32_t `keep`, as in changes/reader.h */
+	FRAME_DENIED,    /* a prefix of the index that the user may not read */
+	FRAME_CUT,       /* uint32_t `keep`, as in changes/reader.h */
+	FRAME_FOLLOWERS, /* before the REPLY: those to its first followers, each as a section */
 };
 
 struct search_frame {
@@ -46,7 +47,8 @@ struct search_request_head {
 	uint16_t command, resp;
 };
 
-/* Bits of an optional byte after the command. Earlier releases neither send nor read it. */
+/* The command may be followed by a byte with these bits, and then by *followers*: the payloads of
+ * later searches, each as a section of crdt/wire.h. Earlier releases neither send nor read them. */
 enum { SEARCH_MAY_PAGE = 1 }; /* a cursor need not show one moment, as it must in MULTI */
 
 /* One end of the socket, which never blocks. */

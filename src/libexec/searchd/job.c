@@ -5,35 +5,24 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/changes/projection.h"
 #include "bulkhead/command/acl_prefix.h"
-#include "bulkhead/resp/writer.h"
+#include "bulkhead/crdt/wire.h"
+#include "bulkhead/resp/length.h"
 #include "bulkhead/search/cursors.h"
 #include "activity.h"
 
-/* Consumes a RESP header of that type, whose number is at most the bytes that follow. */
-static bool read_length(struct arg *rest, char type, uint32_t *ret)
-{
-	struct resp_head head;
-	if (resp_read_head((const char *)rest->ptr, rest->len, &head) != RESP_READ_DONE ||
-	    head.type != type || head.value < 0 ||
-	    (uint64_t)head.value + head.bytes + 2 > rest->len)
-		return false;
-	*rest = (struct arg){ rest->ptr + head.bytes, rest->len - (uint32_t)head.bytes };
-	*ret = (uint32_t)head.value;
-	return true;
-}
+/* For all followers of a job, which delay its reply and the index's writer. */
+enum { FOLLOWERS_MS = 2, FOLLOWER_REPLY_BYTES = 64 << 10, FOLLOWER_BYTES = 128 << 10 };
 
 static bool read_arguments(struct job *job, struct arg rest)
 {
-	if (!read_length(&rest, '*', &job->argc) || !command_arity_ok(job->cmd, job->argc))
+	if (!resp_take_length(&rest, '*', &job->argc) || !command_arity_ok(job->cmd, job->argc))
 		return false;
 	job->argv = mem_calloc(job->argc, sizeof(*job->argv));
-	for (struct arg *a = job->argv; a < job->argv + job->argc; a++) {
-		if (!read_length(&rest, '$', &a->len))
-			return false;
-		a->ptr = rest.ptr;
-		rest = (struct arg){ rest.ptr + a->len + 2, rest.len - a->len - 2 };
-	}
+	if (!resp_take_bulks(&rest, job->argc, job->argv))
+		return false;
 	job->may_page = rest.len > 0 && (rest.ptr[0] & SEARCH_MAY_PAGE);
+	if (rest.len > 0)
+		job->followers = (struct arg){ rest.ptr + 1, rest.len - 1 };
 	job->index_name = job->argv[job->cmd->id == COMMAND_ft_cursor ? 2 : 1];
 	return true;
 }
@@ -162,6 +151,8 @@ FAULT_FUNCTION static void match_query(struct job *job)
 		return;
 	search_request_use_cursors(job->request, searchd.cursors);
 	search_request_limit_idle(job->request, job->head.cursor_idle_ms);
+	if (job->deadline_ms != 0)
+		search_request_limit_time(job->request, job->deadline_ms);
 	activity_expect_end(search_request_deadline_ms(job->request));
 	search_request_match(job->request, job->index->writer.engine);
 }
@@ -229,4 +220,54 @@ void job_complete(struct job *job)
 		job->outcome =
 			search_request_lacks_memory(job->request) ? JOB_NO_MEMORY : JOB_ANSWERED;
 	job_clear(job);
+}
+
+void job_blame(const struct job *job)
+{
+	activity_blame_request(job->cmd->name, job->index_name, job->argc, job->head.fingerprint,
+			       job->head.client_id);
+}
+
+/* Returns false if the follower is left for a request of its own, which also reports its error. */
+static bool answer_follower(struct job *job, struct job *follower)
+{
+	struct buf *replies = &job->follower_replies;
+	follower->index = job->index;
+	follower->schema = job->schema;
+	follower->exact_fields = job->exact_fields;
+	follower->bytes_max = FOLLOWER_BYTES;
+	follower->wanted =
+		(struct changes_wanted){ .cut = job->wanted.cut, .now_ms = job->wanted.now_ms };
+	job_blame(follower);
+	job_match(follower);
+	if (follower->outcome == JOB_OPEN)
+		job_complete(follower);
+	job_clear(follower);
+	job_blame(job);
+	if (follower->outcome != JOB_ANSWERED || follower->reply.data[0] == '-' ||
+	    replies->len + follower->reply.len > FOLLOWER_REPLY_BYTES)
+		return false;
+	const size_t begin = wire_begin_section(replies);
+	buf_append(replies, follower->reply.data, follower->reply.len);
+	wire_end_section(replies, begin);
+	job->follower_count++;
+	return true;
+}
+
+void job_answer_followers(struct job *job, uint64_t begun_ms)
+{
+	struct wire in = wire_of((struct slice){ job->followers.ptr, job->followers.len });
+	bool is_answered = job->outcome == JOB_OPEN;
+	while (is_answered && in.left > 0 && clock_mono_ms() < begun_ms + FOLLOWERS_MS) {
+		const struct slice payload = wire_section(&in);
+		struct job *follower =
+			job_create((struct arg){ payload.ptr, (uint32_t)payload.len });
+		if (!follower)
+			return;
+		follower->deadline_ms = begun_ms + FOLLOWERS_MS;
+		is_answered = follower->cmd->id == COMMAND_ft_search &&
+			      word_equals(follower->index_name, job->index_name) &&
+			      answer_follower(job, follower);
+		job_destroy(follower);
+	}
 }

@@ -12,8 +12,8 @@ struct job {
 	uint64_t id;
 	struct search_request_head head;
 	const struct command *cmd;
-	uint8_t *payload; /* the next three point into it */
-	struct arg selectors, index_name;
+	uint8_t *payload; /* the next four point into it */
+	struct arg selectors, index_name, followers;
 	struct arg *argv;
 	uint32_t argc;
 	bool may_page;
@@ -37,7 +37,10 @@ struct job {
 	struct changes_wanted wanted;
 	struct search_request *request;
 	struct changes_load *load;
-	uint64_t run_ms; /* of all attempts */
+	struct buf follower_replies;
+	uint32_t follower_count; /* of those */
+	uint64_t deadline_ms;    /* of a follower; monotonic */
+	uint64_t run_ms;         /* of all attempts */
 
 	enum {
 		JOB_OPEN,
@@ -56,6 +59,11 @@ void job_destroy(struct job *job);
 
 /* Checks the user's rights, and does all that needs job->index. */
 void job_match(struct job *job);
+/* After that, while it still has the index: answers its first followers from the same state, as
+ * long as they are quick and small and need no load. */
+void job_answer_followers(struct job *job, uint64_t begun_ms);
+/* Makes this thread's crash the job's fault. */
+void job_blame(const struct job *job);
 /* Supplies the content of hits, and writes the reply. The job stays open if it needs a load. */
 void job_complete(struct job *job);
 /* Frees what these two have built, except for the reply. */

@@ -76,6 +76,8 @@ static void end_attempt(struct job *job)
 {
 	end_load(job);
 	job_clear(job);
+	buf_free(&job->follower_replies);
+	job->follower_count = 0;
 	schema_release(job->schema);
 	job->schema = NULL;
 	if (!job->is_large) {
@@ -89,6 +91,10 @@ static void end_attempt(struct job *job)
 
 static void end(struct job *job)
 {
+	if (job->follower_count > 0 && job->outcome == JOB_ANSWERED && !job->is_cancelled) {
+		searchd.page->requests_total += job->follower_count;
+		links_reply(job->proxy, FRAME_FOLLOWERS, job->id, &job->follower_replies);
+	}
 	end_attempt(job);
 	if (job->pin.attempts > 0)
 		searchd.changes_due_ms = 0;
@@ -141,6 +147,7 @@ static void release_index(struct job *job)
 	struct index *ix = job->index;
 	searchd_lock();
 	job->index = NULL;
+	ix->uses += job->follower_count;
 	const bool is_awaited = --ix->readers == 0 && (!index_is_idle(ix) || ix->wanted_expiry_ms);
 	searchd_unlock();
 	if (is_awaited)
@@ -151,10 +158,11 @@ static void run(void *arg)
 {
 	struct job *job = arg;
 	const uint64_t begun_ms = clock_mono_ms();
-	activity_blame_request(job->cmd->name, job->index_name, job->argc, job->head.fingerprint,
-			       job->head.client_id);
-	if (!job->request)
+	job_blame(job);
+	if (!job->request) {
 		job_match(job);
+		job_answer_followers(job, begun_ms);
+	}
 	if (job->index)
 		release_index(job);
 	if (job->outcome == JOB_OPEN)

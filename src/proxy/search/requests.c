@@ -36,6 +36,7 @@
 #include "routing/quarantine.h"
 #include "routing/route.h"
 #include "routing/shards.h"
+#include "search/followers.h"
 #include "session/session.h"
 #include "util/request_text.h"
 
@@ -56,6 +57,8 @@ struct search {
 	struct pending
 		*pending;    /* its token is the request's id, and its on_done_arg this struct */
 	struct buf payload;  /* of its FRAME_REQUEST */
+	size_t followers_at; /* in that */
+	struct buf follower_replies;
 	const char *unknown; /* its error if there is no index */
 	char unknown_room[UNKNOWN_INDEX_BYTES];
 	uint64_t begun_ms, connected_ms;
@@ -111,6 +114,7 @@ static struct pending *destroy(struct search *s)
 	p->ops = NULL;
 	list_remove(&s->link);
 	buf_free(&s->payload);
+	buf_free(&s->follower_replies);
 	mem_free(s);
 	count--;
 	return p;
@@ -152,7 +156,7 @@ void searches_suspend(struct client *c)
 	struct search *s = c->first->on_done_arg;
 	const size_t at = sizeof(*head_of(s)) + head_of(s)->selectors_len;
 	if (!c->transaction) /* else its EXEC is still the next command */
-		blocked_take_back(c, s->payload.data + at, s->payload.len - at - 1, 0,
+		blocked_take_back(c, s->payload.data + at, s->followers_at - at - 1, 0,
 				  clock_mono_ns());
 	cancel(s);
 	pending_finish(destroy(s));
@@ -242,8 +246,14 @@ static void take_part(struct search *s, struct arg bytes, bool is_last)
 	}
 	buf_append(&p->reply, bytes.ptr, bytes.len);
 	proxy_worked(bytes.len);
-	if (is_last)
-		client_unblock(destroy(s));
+	if (!is_last)
+		return;
+	if (p->client && s->followers_at < s->payload.len)
+		followers_keep(p->client,
+			       (struct arg){ (const uint8_t *)s->payload.data + s->followers_at,
+					     (uint32_t)(s->payload.len - s->followers_at) },
+			       &s->follower_replies);
+	client_unblock(destroy(s));
 }
 
 static void take_denial(struct search *s, struct arg prefix)
@@ -266,6 +276,7 @@ void searches_disconnect(void)
 	search_link_close(&peer);
 	list_each_safe (it, &searches[SENT]) {
 		buf_free(&search_at(it)->pending->reply);
+		buf_free(&search_at(it)->follower_replies);
 		enter(search_at(it), QUEUED);
 	}
 }
@@ -283,6 +294,8 @@ static void on_readable(struct ev_loop *loop, struct ev_io *io, int events)
 		struct search *s = find(frame.id, SENT);
 		if (frame.kind == FRAME_CUT)
 			take_cut(frame.id, payload);
+		else if (s && frame.kind == FRAME_FOLLOWERS)
+			buf_append(&s->follower_replies, payload.ptr, payload.len);
 		else if (s && frame.kind == FRAME_DENIED)
 			take_denial(s, payload);
 		else if (s)
@@ -349,6 +362,7 @@ static void pass_barrier(void)
 
 void searches_step(void)
 {
+	followers_forget();
 	if (!list_empty(&searches[BEHIND]))
 		pass_barrier();
 	while (!list_empty(&searches[QUEUED])) {
@@ -425,7 +439,7 @@ void searches_cron(void)
 
 /* ---- beginning ---- */
 
-static void encode(struct search *s, const struct client *c, const struct command *cmd,
+static void encode(struct buf *out, const struct client *c, const struct command *cmd,
 		   uint32_t argc, const struct arg *argv)
 {
 	const struct settings *set = &proxy.settings;
@@ -444,12 +458,10 @@ static void encode(struct search *s, const struct client *c, const struct comman
 		.command = cmd->id,
 		.resp = (uint16_t)c->resp,
 	};
-	buf_append(&s->payload, &head, sizeof(head));
-	buf_append(&s->payload, c->user->selectors.data, head.selectors_len);
-	request_text_write(&s->payload, argc, argv);
-	buf_append(&s->payload, &(uint8_t){ c->transaction || c->answering ? 0 : SEARCH_MAY_PAGE },
-		   1);
-	s->unknown = unknown_index_error(cmd, argv[1], s->unknown_room);
+	buf_append(out, &head, sizeof(head));
+	buf_append(out, c->user->selectors.data, head.selectors_len);
+	request_text_write(out, argc, argv);
+	buf_append(out, &(uint8_t){ c->transaction || c->answering ? 0 : SEARCH_MAY_PAGE }, 1);
 }
 
 static const char *first_refusal(const struct client *c, uint32_t argc, const struct arg *argv)
@@ -489,10 +501,20 @@ void searches_run(struct client *c, enum command_id id, uint32_t argc, const str
 		client_error(c, error);
 		return;
 	}
+	struct buf payload = { 0 };
+	encode(&payload, c, &command_table[id], argc, argv);
+	if (followers_answer(c, (struct arg){ (uint8_t *)payload.data, (uint32_t)payload.len })) {
+		buf_free(&payload);
+		return;
+	}
 	if (peer.fd < 0 && list_empty(&searches[QUEUED]) && !has_no_index())
 		(void)outbox_send(CONTROL_SEARCH_WANTED, NULL, 0, NULL, 0);
 	struct search *s = mem_calloc(1, sizeof(*s));
-	encode(s, c, &command_table[id], argc, argv);
+	s->payload = payload;
+	s->followers_at = payload.len;
+	if (id == COMMAND_ft_search && !c->capture && payload.len <= SEARCH_PART_BYTES)
+		followers_find(&s->payload, c, argv[1], encode);
+	s->unknown = unknown_index_error(&command_table[id], argv[1], s->unknown_room);
 	proxy_read_clocks();
 	s->begun_ms = s->connected_ms = proxy.mono_ms;
 	s->pending = pending_block(c);

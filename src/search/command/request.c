@@ -93,6 +93,12 @@ uint64_t search_request_deadline_ms(const struct search_request *r)
 	return r->budget.deadline_ms;
 }
 
+void search_request_limit_time(struct search_request *r, uint64_t deadline_ms)
+{
+	if (deadline_ms < r->budget.deadline_ms)
+		r->budget.deadline_ms = deadline_ms;
+}
+
 const struct document_selection *search_request_selection(const struct search_request *r)
 {
 	return r->selection.count > 0 || r->selection.has_all_fields ? &r->selection : NULL;
