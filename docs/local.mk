@@ -172,11 +172,12 @@ EXTRA_DIST += \
 	docs/adr/0192-one-hold-covers-all-parts-of-an-unsent-transaction.md \
 	docs/adr/0193-a-peer-saves-a-definition-before-it-is-given-up.md \
 	docs/adr/0196-a-revocation-holds-against-concurrent-changes.md \
-	docs/adr/0205-metadata-is-compressed-not-dropped.md \
 	docs/adr/0200-the-search-process-saves-its-indexes.md \
 	docs/adr/0201-old-fields-answer-during-alter.md \
 	docs/adr/0202-a-cursor-makes-its-pages-when-they-are-read.md \
 	docs/adr/0203-pipelined-searches-share-a-round-trip.md \
+	docs/adr/0205-metadata-is-compressed-not-dropped.md \
+	docs/adr/0206-packages-are-built-with-a-profile.md \
 	docs/adr/0162-eviction-aims-at-an-allowance.md \
 	docs/adr/0163-an-index-that-lags-holds-its-own-writers.md \
 	docs/adr/0164-the-kernel-marks-a-dead-worker.md \

@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from harness import BIN, await_event, children_of, free_port
+from harness import BIN, TOP, await_event, children_of, free_port
 from installation import install, replace, restore
 from test_archive import archived, await_archived, place
 from test_fdstore import service
@@ -186,3 +186,8 @@ def test_the_advice_to_export(refused, tmp_path):
     node.start_again()
     node.ctl(load, str(tmp_path / "saved.rdb"))
     assert has_keys(node)
+
+
+def test_the_training_of_packages_gets_no_error():
+    done = subprocess.run([TOP / "scripts/train", BIN, "36"], stderr=subprocess.PIPE, text=True, timeout=600, check=False)
+    assert done.returncode == 0, done.stderr
