@@ -247,5 +247,6 @@ def test_an_awaited_index_is_built_beside_one_that_makes_no_progress(make_cluste
     call.many(["FT.CREATE large PREFIX 1 large: SCHEMA t TEXT", "FT.CREATE h PREFIX 1 d: SCHEMA n NUMERIC"])
     assert call.count() == 100
     install()
-    node.await_successor(node.kill("search", 0)[0])
+    node.expect_errors("search 0.*SIGKILL")
+    node.ctl("restart", "search", "--now")
     assert call.count() == 100
