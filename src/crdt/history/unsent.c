@@ -38,6 +38,8 @@ enum {
 	SPAN_WORDS = VECTOR_SPANS_MAX / 64 + 1,
 };
 
+enum delta_progress { BEFORE_SPANS, IN_SENT, IN_UNSENT };
+
 /* Part of a buffer that may move. */
 struct extent {
 	size_t at, len;
@@ -375,6 +377,18 @@ static bool is_sent_before(const struct listing *l, uint64_t lsn)
 	return true;
 }
 
+/* A round merges several deltas of a partition in one frame, each after its span. The primary may
+ * have the first ones. Returns true for the effects of those. */
+static bool is_of_sent_delta(const struct listing *l, const struct effect *e,
+			     enum delta_progress progress[BH_PARTITIONS])
+{
+	if (e->kind == EFFECT_VECTOR_ADD && progress[e->partition] != IN_UNSENT)
+		progress[e->partition] = primary_has(l, e->partition, replicated_span_of(e).last)
+						 ? IN_SENT
+						 : IN_UNSENT;
+	return !l->is_own && progress[e->partition] == IN_SENT;
+}
+
 static bool read_frame(void *arg, const struct wal_view *frame)
 {
 	struct listing *l = arg;
@@ -390,6 +404,7 @@ static bool read_frame(void *arg, const struct wal_view *frame)
 	l->frames++;
 	if (!find_unsent(l, in, is_unsent))
 		return true;
+	enum delta_progress progress[BH_PARTITIONS] = { 0 };
 	l->unmarked = l->notes.len;
 	/* Only a complete list has further pages, and they begin with a transaction. */
 	l->is_beyond_page = l->extent == UNSENT_ALL && l->is_own && l->commands.len > l->page_bytes;
@@ -398,7 +413,8 @@ static bool read_frame(void *arg, const struct wal_view *frame)
 		const struct wal_mark mark = marks_read(&e);
 		if (mark.kind == MARK_REQUEST)
 			note_request(l, mark.request);
-		if (e.partition != EFFECT_ALL_PARTITIONS && !is_unsent[e.partition])
+		if (e.partition != EFFECT_ALL_PARTITIONS &&
+		    (!is_unsent[e.partition] || is_of_sent_delta(l, &e, progress)))
 			continue;
 		if (mark.kind == MARK_REPLACEMENT)
 			note_replacement(l, frame, &e, mark.key);
