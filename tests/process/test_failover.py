@@ -302,7 +302,7 @@ def test_failover_and_quorum(make_mesh):
     assert "add --force" in old._admin("cluster failover")[2]
     mesh.heal()
     assert primary_of(mesh) is new
-    await_event("the unsent write has merged", lambda: call(new, "GET", "n") == str(101 + 10 * unsent))
+    await_event("both have all writes", lambda: all(call(node, "GET", "n") == str(101 + 10 * unsent) for node in (new, old)))
 
     def page():
         with urllib.request.urlopen(f"http://127.0.0.1:{old.settings['admin_port']}/page.json") as answer:

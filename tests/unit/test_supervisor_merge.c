@@ -235,8 +235,8 @@ static const struct example mixed_examples[] = {
 	{ "on >a +get", "off;on", ">b", "on >a >b +get" },
 	{ "on nopass", ">a", "+get", "on >a +get" },
 	{ "on >a +get", "DEL", ">b", NULL },
-	{ "on >a +get +set", "DEL;on >c +get", ">b", "on >c +get -set" },
-	{ "on nopass +get", "DEL;off >c +get", "-set", "off >c +get -set" },
+	{ "on >a +get +set", "DEL;on >c +get", ">b", "on >c +get" },
+	{ "on nopass +get", "DEL;off >c +get", "-set", "off >c +get" },
 };
 
 START_TEST(test_an_earlier_release_undoes_no_revocation)
