@@ -181,7 +181,8 @@ static void run_seed(void)
 
 START_TEST(test_folding_changes_only_memory)
 {
-	const unsigned long long first = getenv("SEED") ? strtoull(getenv("SEED"), NULL, 10) : 0;
+	const char *given = getenv("SEED");
+	const unsigned long long first = given ? strtoull(given, NULL, 10) : 0;
 	for (seed = first; seed < first + SEEDS; seed++)
 		run_seed();
 }

@@ -13,7 +13,8 @@ struct folded {
 	uint64_t oldest_dot; /* in it, or near that */
 };
 
-/* `expire_ms` is that of the key, which stays the same while its metadata is folded. */
+/* Exactly two types have these. `expire_ms` is that of the key, which stays the same while its
+ * metadata is folded. */
 struct fold_ops {
 	/* Returns false if the metadata has no folded form. */
 	bool (*fold)(const struct entry *meta, uint64_t expire_ms, struct folded *ret);

@@ -2,7 +2,7 @@
  *
  * An entry with ENTRY_FOLDED ends with a part for each hidden key that it holds:
  *
- *   length | PART_OF_LIST | PART_HAS_NEXT   u8, then what the type's fold_ops have made
+ *   length | PART_OF_SECOND | PART_HAS_NEXT   u8, then what the type's fold_ops have made
  *
  * The metadata's table counts them, so a lookup tries the key's own entry only if there are some.
  * Writes work on hidden keys alone: whatever rewrites or removes an entry unfolds it first.
@@ -22,7 +22,7 @@
 #include "bulkhead/base/scratch.h"
 #include "keyspace/mutate-local.h"
 
-enum { PART_LEN = FOLDED_BYTES_MAX, PART_OF_LIST = 64, PART_HAS_NEXT = 128 };
+enum { PART_LEN = FOLDED_BYTES_MAX, PART_OF_SECOND = 64, PART_HAS_NEXT = 128 };
 
 enum {
 	QUIET_MS_MIN = 500,
@@ -33,14 +33,27 @@ enum {
 	REPLAY_SAMPLE = 4, /* keys that are looked at for each effect */
 };
 
-static const enum value_type types[] = { TYPE_STRING, TYPE_LIST };
-enum { TYPES = sizeof(types) / sizeof(types[0]), TABLES = BH_MEMBER_DBS * TYPES };
+/* A part has one bit for its type. */
+enum { TYPES = 2, TABLES = BH_MEMBER_DBS * TYPES };
+
+/* Returns the first or second type that has fold_ops. */
+static enum value_type type_at(unsigned index)
+{
+	static enum value_type types[TYPES];
+	static unsigned count;
+	for (unsigned type = 0; count < TYPES; type++) {
+		BH_ASSERT(type < TYPE__COUNT);
+		if (value_types[type] != NULL && value_types[type]->fold != NULL)
+			types[count++] = type;
+	}
+	return types[index];
+}
 
 /* ---- parts ---- */
 
 static enum value_type type_of_part(const uint8_t *part)
 {
-	return *part & PART_OF_LIST ? TYPE_LIST : TYPE_STRING;
+	return type_at((*part & PART_OF_SECOND) != 0);
 }
 
 static unsigned db_of_part(unsigned visible, const uint8_t *part)
@@ -204,7 +217,7 @@ static void add_part(struct shard *sh, unsigned visible, const struct key *k, st
 	if (other != NULL)
 		*first_part(e) |= PART_HAS_NEXT;
 	uint8_t *part = (uint8_t *)e + used;
-	*part = (uint8_t)(f->len | (type == TYPE_LIST ? PART_OF_LIST : 0));
+	*part = (uint8_t)(f->len | (type == type_at(1) ? PART_OF_SECOND : 0));
 	memcpy(part + 1, f->bytes, f->len);
 	e->flags |= ENTRY_FOLDED;
 }
@@ -283,7 +296,7 @@ static const struct keyspace *find_table(const struct shard *sh, struct fold_wal
 			w->table = (partition + 1) * TABLES - 1;
 			continue;
 		}
-		const enum value_type type = types[w->table % TYPES];
+		const enum value_type type = type_at(w->table % TYPES);
 		const unsigned db = hidden_db(w->table % TABLES / TYPES, HIDDEN_META + type);
 		const struct keyspace *ks = hidden[hidden_slot(db)];
 		if (ks != NULL && ks->keys.count > 0) {
@@ -316,12 +329,12 @@ bool fold_step(struct shard *sh, struct fold_walk *walk)
  * at a few others, so the quiet ones stay a small part of the table. */
 void fold_after_replay(struct shard *sh, const struct effect *e, const struct key *k)
 {
-	const bool is_of_list = e->db == hidden_db(visible_db(e->db), HIDDEN_META + TYPE_LIST);
-	if ((!is_of_list && e->db != hidden_db(visible_db(e->db), HIDDEN_META + TYPE_STRING)) ||
-	    !may_fold(sh))
+	unsigned i = 0;
+	while (i < TYPES && e->db != hidden_db(visible_db(e->db), HIDDEN_META + type_at(i)))
+		i++;
+	if (i == TYPES || !may_fold(sh))
 		return;
-	struct table t = { e->db, k->partition, is_of_list ? TYPE_LIST : TYPE_STRING,
-			   tx_stamp_ms(e->stamp) };
+	struct table t = { e->db, k->partition, type_at(i), tx_stamp_ms(e->stamp) };
 	struct sample s;
 	if (e->kind == EFFECT_IMAGE_SET) {
 		t.now_ms = UINT64_MAX;
