@@ -231,6 +231,18 @@ def test_sync_of_who_knows_no_marks(start, tmp_path):
     assert len(take_counted(wire)) == path.stat().st_size
 
 
+@pytest.mark.parametrize("option, command", [("listening-port 6380", "SYNC"), ("rdb-filter-only functions", "PSYNC ? -1")])
+def test_a_refused_sync_is_served_with_rdb_only(start, option, command):
+    wire = start("one_shard").wire()
+    wire("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('wanted', function() return 1 end)")
+    assert wire("REPLCONF", *option.split()) == "OK"
+    assert wire.error(*command.split()).endswith("REPLCONF rdb-only 1")
+    assert wire("REPLCONF", "rdb-only", 1) == "OK"
+    wire.send(*command.split())
+    assert command == "SYNC" or take_line(wire).startswith(b"+FULLRESYNC")
+    assert b"wanted" in take_counted(wire)
+
+
 def test_without_a_log(start, tmp_path):
     """The file is made from a snapshot, and is not a save."""
     node, redis = start("four_shards"), start("redis")

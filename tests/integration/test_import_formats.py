@@ -348,14 +348,21 @@ def test_failing_full_syncs_are_given_up(big_node):
 
 @pytest.mark.parametrize("product", ["redis-8.8", pytest.param("valkey-9.1", marks=pytest.mark.repeated)])
 def test_one_node_of_a_cluster_warns(big_node, launch, product):
-    redis = launch(product, cluster_enabled="yes", cluster_port=harness.free_port())
-    wire = redis.wire()
-    wire("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-    await_event("the cluster is up", lambda: b"cluster_state:ok" in wire("CLUSTER", "INFO"))
-    run(wire, "SET a 1;SAVE")
+    bus_port = harness.free_port()
+    redis = launch(product, cluster_enabled="yes", cluster_port=bus_port)
+    other = launch(product, cluster_enabled="yes", cluster_port=harness.free_port())
+    wires = {"a": redis.wire(), "b": other.wire()}
+    run(wires["a"], "CLUSTER ADDSLOTSRANGE 8192 16383")
+    run(wires["b"], f"CLUSTER ADDSLOTSRANGE 0 8191;CLUSTER MEET 127.0.0.1 {redis.port} {bus_port}")
+    await_event("the cluster is up", lambda: all(b"cluster_state:ok" in wire("CLUSTER", "INFO") for wire in wires.values()), every=0.05)
+    for name, wire in wires.items():
+        run(wire, f"SET {name} 1;SAVE")
     for source in (["--until-synced", "--from", f"redis://127.0.0.1:{redis.port}"], [redis.directory / "dump.rdb"]):
         code, _, err = ctl(big_node, "--flush", *source)
         assert code == 0 and err.count("one node of a cluster") == 1, err
+    assert "import a dump of each other primary" in err
+    import_ok(big_node, other.directory / "dump.rdb")
+    assert big_node.wire()("MGET", "a", "b") == [b"1", b"1"]
 
 
 # ---- configuration and users ----

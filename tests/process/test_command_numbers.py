@@ -2,7 +2,7 @@
 import re
 
 import pytest
-from harness import await_event
+from harness import TOOLS, await_event
 from installation import install, replace, restore
 
 ADDED = "s/^commands .*/& 00000002/"
@@ -62,6 +62,18 @@ def test_a_successor_that_disagrees_never_gets_the_shard(node, remedy):
     assert "use bulkheadctl upgrade" in node.log()
     restore(path)
     node.ctl(*remedy)
+    assert node.client().lrange("q", 0, -1) == ["a", "b"]
+
+
+def test_a_successor_with_another_abi(node, tmp_path):
+    """It passes the trial run, so only its handshake shows the ABI."""
+    path = node.programs / "bulkhead-proxy"
+    node.expect_errors("proxy 0")
+    (tmp_path / "proxy-0.abi").touch()
+    replace(path, f'[[ $1 = --* ]] || FAKE_DIR={tmp_path} exec -a proxy {TOOLS / "fake_role"} "$@"\nexec "$REAL" "$@"')
+    assert re.search(r"its program has ABI \d+, .*: use bulkheadctl upgrade", node.ctl("restart", "proxy", "0", check=False).stderr)
+    restore(path)
+    node.ctl("upgrade")
     assert node.client().lrange("q", 0, -1) == ["a", "b"]
 
 

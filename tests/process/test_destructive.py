@@ -61,6 +61,18 @@ def test_an_emptied_newest_file_is_refused(make_cluster, tmp_path, between, left
         assert cluster.stop() == 0
 
 
+def test_an_emptied_file_can_be_restored(make_cluster):
+    cluster, keys = stopped_with_data(make_cluster, "checkpoint")
+    path = newest_with_frames(cluster, 1)
+    backup = path.read_bytes()
+    path.write_bytes(b"")
+    cluster.launch()
+    assert cluster.process.wait(60) == 78 and "has been emptied: restore it" in cluster.log()
+    path.write_bytes(backup)
+    cluster.start_again()
+    assert cluster.client().mget(keys) == ["early", "late"]
+
+
 def test_a_missing_last_shard_is_not_taken_for_fewer_shards(make_cluster, tmp_path):
     cluster, _ = stopped_with_data(make_cluster, "checkpoint")
     cluster.expect_errors("written with 2 shards")

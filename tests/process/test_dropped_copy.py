@@ -28,6 +28,8 @@ def test_a_copy_that_an_earlier_release_dropped_is_awaited_from_all_members(make
     line = "dropped " + f"{2 ** 64 - 1} " * 4 + ".\n"
     table.write_text(re.sub(r"^(?=rule-change |writers |end$)", line, table.read_text(), count=1, flags=re.M))
     assert_export_fails(node, tmp_path / "dump.rdb")
+    source.ctl("export", tmp_path / "other.rdb")
+    assert b"only here" in (tmp_path / "other.rdb").read_bytes()
 
     node.start_syncing()
     mesh[1].start()
@@ -45,7 +47,7 @@ def test_backups_of_a_strong_replica_fail_while_it_has_made_room(make_mesh, make
     primary = fill_queue(mesh)
     primary.redis.execute_command("DEBUG", "DELTA-BYTES", "1mb")
     replica, other = (node for node in mesh if node is not primary)
-    await_archives([replica], now_ms())
+    await_archives([replica, other], now_ms())
     other.crash()
     link = mesh.relays[primary, replica]
     link.recorded = mesh.relays[replica, primary].recorded = bytearray()
@@ -61,11 +63,12 @@ def test_backups_of_a_strong_replica_fail_while_it_has_made_room(make_mesh, make
     advice = re.search(r"lacks data.*--to-time (\d+)", restore(place, tmp_path / "restored", code=EX_DATAERR))
     restore(place, tmp_path / "rest", "--accept-data-loss")
     node = make_cluster(shards=2, appendonly="yes")
-    assert node.stop() == 0
-    (node.directory / "wal").rename(tmp_path / "empty")
-    restore(place, node.directory, "--to-time", advice[1])
-    node.start_again()
-    assert node.client().llen("jobs") == JOBS
+    for i, (archive, *options) in enumerate([(place, "--to-time", advice[1]), (other.settings["archive"],)]):
+        assert node.stop() == 0
+        (node.directory / "wal").rename(tmp_path / f"wal{i}")
+        restore(archive, node.directory, *options)
+        node.start_again()
+        assert node.client().llen("jobs") == JOBS
 
 
 def test_backups_fail_during_a_merge_in_place_which_ends_without_the_source(make_mesh, tmp_path):

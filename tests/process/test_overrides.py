@@ -215,6 +215,12 @@ def test_an_edit_changes_only_its_part_of_a_user(make_cluster, event):
     node.config = node.config.replace("deleted on >old", "deleted on >new")
     assert "not in force" not in reload(node) and reply(node, "AUTH", "deleted", "new") == "+OK"
 
+    node.client().acl_deluser("deleted")
+    node.config = node.config.replace(">new +get", ">new +get +ping")
+    assert "give it one, or remove it" in reload(node)
+    node.config = node.config.replace("user = deleted on >new +get +ping\n", "")
+    assert "not in force" not in reload(node) and "deleted" not in node.client().acl_users()
+
 
 @pytest.mark.parametrize("command", ["ACL LOAD", "CONFIG REWRITE"])
 def test_reading_or_writing_the_files_is_no_edit(make_cluster, tmp_path, command):

@@ -207,7 +207,7 @@ def test_bind_takes_host_names(make_cluster, tmp_path, monkeypatch):
     assert [listener["address"] for listener in node.status()["listeners"]] == [f"127.0.0.1:{node.port}"]
 
 
-def test_a_cache_runs_in_a_read_only_directory(make_cluster):
+def test_a_cache_runs_in_a_read_only_directory(make_cluster, tmp_path):
     node = make_cluster(save="900 1")
     node.client().set("old", 1)
     assert node.stop() == 0
@@ -232,6 +232,17 @@ def test_a_cache_runs_in_a_read_only_directory(make_cluster):
             server.terminate()
             log = server.communicate(timeout=60)[1]
     assert server.returncode == 0 and "bulkheadctl cannot reach this server" in log and "bulkhead.overrides" not in log
+
+    assert "for more, set dir" in log
+    writable = tmp_path / "writable"
+    writable.mkdir()
+    health = [BIN / "bulkheadctl", "--dir", writable, "health"]
+    with subprocess.Popen([*command, "--save", "", "--dir", writable]) as server:
+        try:
+            await_event("bulkheadctl reaches it", lambda: subprocess.run(health, capture_output=True, check=False).returncode == 0, every=0.05)
+            assert node.client().save() and (writable / "dump.rdb").exists()
+        finally:
+            server.terminate()
 
 
 def test_an_aof_with_other_names_is_loaded(make_cluster):

@@ -195,15 +195,20 @@ def refused_start(node, text):
 @pytest.mark.parametrize("name, advice", [
     ("bulkhead.overrides", "remove the file to start without the settings"), ("bulkhead.shards", "set shards and remove that file"),
     ("bulkhead.members", "remove it so that the node learns the members"), ("bulkhead.users", "get the others from the peers"),
-    ("bulkhead.users.restored", "remove the file to start without them")])
+    ("bulkhead.users.restored", "remove the file to start without them"), ("bulkhead.members", "restore it")])
 def test_a_corrupt_file_of_the_supervisor(make_mesh, name, advice):
     node, peer = make_mesh([1, 1], replicate_users="yes")
     peer.redis.mset(KEYS)
     peer.redis.execute_command("ACL", "SETUSER", "app")
     assert node.stop() == 0
-    (node.directory / name).write_text("corrupt\n")
+    path = node.directory / name
+    backup = path.read_bytes() if advice == "restore it" else None
+    path.write_text("corrupt\n")
     assert name in refused_start(node, advice)
-    (node.directory / name).unlink()
+    if backup:
+        path.write_bytes(backup)
+    else:
+        path.unlink()
     node.start().await_catch_up()
     assert node.client().dbsize() == len(KEYS) and "app" in node.client().acl_users()
 
@@ -402,6 +407,8 @@ def test_a_master_that_was_left(make_cluster, remedy):
         await_event("it has synced", lambda: node.client().info("replication").get("master_link_status") == "up", every=0.02)
 
     await_sync()
+    with pytest.raises(redis.ResponseError, match="use REPLICAOF NO ONE"):
+        node.client().execute_command("PSYNC", "?", 1, "FAILOVER")
     assert node.client().execute_command("REPLICAOF NO ONE") and node.client().set("key", "own")
     restart_with(node, node.settings)
     advice = await_logged(node, "has left that master")

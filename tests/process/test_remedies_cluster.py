@@ -569,7 +569,7 @@ def test_a_member_that_misses_the_end_of_a_quarantine(make_mesh):
     assert "deadbeef" not in away.ctl("quarantine", "list")
 
 
-@pytest.mark.parametrize("state", ["rule", "sync"])
+@pytest.mark.parametrize("state", ["rule", "sync accepted", "sync completed"])
 def test_going_back_in_a_state_that_the_last_release_cannot_read(make_mesh, make_cluster, tmp_path, state):
     """That release reports no data format."""
     programs = install(tmp_path / "programs")
@@ -588,7 +588,29 @@ def test_going_back_in_a_state_that_the_last_release_cannot_read(make_mesh, make
         await_refusal(node, "Complete the change on all members first", "upgrade", "--check")
         peer.programs = harness.BIN
         restart(peer, colocate="none")
-    else:
+    elif state == "sync accepted":
         await_refusal(node, "accept the data with REPLICAOF NO ONE", "upgrade", "--check")
         node.client().execute_command("REPLICAOF", "NO", "ONE")
+    else:
+        master = make_cluster(shards=1)
+        assert master.stop() == 0
+        node.client().execute_command("REPLICAOF", "127.0.0.1", master.port)
+        await_refusal(node, "Let the sync complete", "upgrade", "--check")
+        master.start_again()
     await_success(node, "upgrade", "--check")
+    if state == "sync completed":
+        assert node.client().dbsize() == 0 and node.stop() == 0
+
+
+if harness.IS_LONG:
+    def test_a_member_whose_arena_is_too_small(make_mesh):
+        """The smallest arena has 1 GiB."""
+        writer, node = mesh = make_mesh([1, 1], start=False, writers="any", maxmemory=0, node_memory="4gb", arena_gib=2)
+        node.settings["arena_gib"] = 1
+        mesh.start()
+        for i in range(1030):
+            writer.redis.setrange(i, MIB, "x")
+        await_logged(node, "raise node-memory or arena-gib")
+        assert node.redis.dbsize() < 1030
+        restart(node, arena_gib=2)
+        await_event("it has all keys", lambda: try_call(node, "DBSIZE") == 1030, every=0.1)

@@ -1,5 +1,6 @@
 """A shortage of memory costs at most the document or the new index that does not fit."""
 import contextlib
+import json
 import select
 
 import pytest
@@ -142,3 +143,36 @@ def test_searches_finish_while_a_peer_writes_faster_than_indexing(make_mesh):
         await_event("the load runs", lambda: client.dbsize() >= 10000, every=0.05)
         for _ in range(4):
             assert client.execute_command(*COUNT)[0] >= 10000
+
+
+def test_a_search_that_lacks_room_can_ask_for_less(make_cluster):
+    node = make_cluster(shards=1, maxmemory=0)
+    client = indexed(node, 100)
+    for i in range(100):
+        client.hset(f"d:{i}", "pad", "x" * 100_000)
+    client.hset("d:large", mapping={"t": "large", "pad": "x" * 20 * MIB})
+    assert client.execute_command(*COUNT) == [101]
+    client.execute_command("MEMORY", "PURGE")
+    await_event("the requests' memory has returned", lambda: memory(node)["requests"] < MIB, every=0.1)
+    measure(node, measure(node, 500 * MIB) * 100 // 92)  # a tight node returns what it keeps for reuse
+    measure(node, memory(node)["limit"] + 1)
+    measure(node, (measure(node, memory(node)["limit"] + 1) + 6 * MIB) * 100 // 95)
+    search = ("FT.SEARCH", "i", "word", "LIMIT", 0)
+    assert "ask for fewer results or fields" in answer_of(client, *search, 100)
+    assert len(client.execute_command(*search, 1)) == 1 + 2
+    assert len(client.execute_command(*search, 100, "RETURN", 1, "t")) == 1 + 2 * 100
+    assert "select fields with RETURN" in answer_of(client, "FT.SEARCH", "i", "large")
+    assert client.execute_command("FT.SEARCH", "i", "large", "RETURN", 1, "t") == [1, "d:large", ["t", "large"]]
+
+
+def test_a_row_that_is_too_large_can_load_fewer_fields(make_cluster):
+    """Each alias has its own decoded copy of a JSON string."""
+    def load(count):
+        aliases = [word for i in range(count) for word in ("$.text", "AS", f"c{i}")]
+        return answer_of(client, "FT.AGGREGATE", "i", "*", "LOAD", len(aliases), *aliases)
+
+    client = make_cluster(shards=1, maxmemory=0, node_memory="256mb").client()
+    client.execute_command("FT.CREATE", "i", "ON", "JSON", "SCHEMA", "$.n", "NUMERIC")
+    client.execute_command("JSON.SET", "d", "$", json.dumps({"text": "x" * MIB}))
+    assert load(40) == "A row exceeds the memory limit of queries; load fewer fields"
+    assert load(1) == [1, ["c0", "x" * MIB]]

@@ -155,6 +155,22 @@ def use_cache(client, n):
     client.pipeline(transaction=False).set(pages[0], 1).mget(pages).execute()
 
 
+def test_hash_tags_help_where_the_rule_is_full(make_cluster):
+    node = make_cluster(shards=2, colocate="0" * 1015 + "=x")
+    client, queues = node.client(), node.keys_on(0, 1) + node.keys_on(1, 1)
+
+    def work():
+        client.rpush(queues[1], 1)
+        client.blpop(queues, 0)
+
+    ctl_during(work, lambda out: "or use hash tags" in out, node, "hotkeys", "--seconds", "1")
+    assert any(cross_shard_counts(client))
+    client.config_resetstat()
+    queues = ["{jobs}" + name for name in queues]
+    work()
+    assert not any(cross_shard_counts(client))
+
+
 def test_the_rule_that_hotkeys_prints_ends_cross_shard_requests(make_cluster):
     node = make_cluster(shards=4, appendonly="yes", config="[cluster]\ncolocate = default old:{*}:*\n")
     client, numbers = node.client(), itertools.count(100)
