@@ -330,6 +330,22 @@ def test_a_supervisor_that_cannot_start_answers(make_cluster, tmp_path):
     assert node.client().get("k") == "v"
 
 
+def test_the_previous_version_replaces_a_supervisor_that_cannot_start(make_cluster, tmp_path):
+    current, previous, new = tmp_path / "current", install(tmp_path / "previous"), install(tmp_path / "new")
+    current.symlink_to(previous)
+    node = make_cluster(shards=1, programs=current)
+    node.expect_errors(r".")
+    node.client().set("k", "v")
+    replace(new / "bulkheadd", f'"$REAL" "$@" && rm {new / "bulkhead-worker"}; mv $REAL $0')  # it breaks after the check
+    current.unlink()
+    current.symlink_to(new)
+    assert "reinstall the previous version" in node.ctl("upgrade", check=False).stderr
+    current.unlink()
+    current.symlink_to(previous)
+    assert node.client().get("k") == "v"
+    assert (previous / "bulkheadd").samefile(f"/proc/{node.process.pid}/exe")
+
+
 def test_an_upgrade_that_reloads_the_data_keeps_the_wal(make_cluster, tmp_path):
     programs = install(tmp_path / "programs")
     node = make_cluster(shards=1, programs=programs, config="appendonly = yes\n")
