@@ -599,18 +599,17 @@ def test_a_member_of_the_last_release_undoes_no_revocation(make_mesh, released):
     for name in names:
         await_login(mesh, name, "one")
     mesh.partition([a], [old])
-    for words in "SETUSER disabled off", "SETUSER rights -set", "DELUSER gone replaced", "SETUSER replaced on >new ~* +get":
+    for words in "SETUSER disabled off", "SETUSER rights -set", "DELUSER gone replaced", "SETUSER replaced on >one ~* +get":
         acl(a, words)
     revoked_ms = now_ms()
     await_event("the other changes are later", lambda: now_ms() > revoked_ms + 100)
     for name in names:
         acl(old, f"SETUSER {name} >two")
     mesh.heal()
-    await_login(mesh, "rights", "two")
-    await_event("the revocations hold", lambda: [valid(mesh, name, "one", "two", "new") for name in names] == [
-        [passwords] * 2 for passwords in ([], ["one", "two"], [], ["new"])], every=0.02)
-    await_event("the permission is gone", lambda: acl(old, "DRYRUN rights SET k v") != "OK", every=0.02)
-    assert [acl(node, f"DRYRUN {name} SET k v") == "OK" for node in mesh for name in ("rights", "replaced")] == [False] * 4
+    await_event("the revocations hold", lambda: [valid(mesh, name, "one", "two") for name in names] == [
+        [passwords] * 2 for passwords in ([], ["one", "two"], [], ["one", "two"])], every=0.02)
+    await_event("the permissions are gone", lambda: "OK" not in [
+        acl(node, f"DRYRUN {name} SET k v") for node in mesh for name in ("rights", "replaced")], every=0.02)
 
 
 def test_members_that_have_lost_their_disks_revive_no_password(make_mesh):

@@ -235,8 +235,8 @@ static const struct example mixed_examples[] = {
 	{ "on >a +get", "off;on", ">b", "on >a >b +get" },
 	{ "on nopass", ">a", "+get", "on >a +get" },
 	{ "on >a +get", "DEL", ">b", NULL },
-	{ "on >a +get +set", "DEL;on >c +get", ">b", "on >c +get" },
-	{ "on nopass +get", "DEL;off >c +get", "-set", "off >c +get" },
+	{ "on >a +get +set", "DEL;on >a +get", ">b", "on >a >b +get" },
+	{ "on nopass +get", "DEL;off >c +get", "-set", "off >c +get -set" },
 };
 
 START_TEST(test_an_earlier_release_undoes_no_revocation)
@@ -263,6 +263,35 @@ START_TEST(test_an_earlier_release_creates_a_user_that_it_has_deleted)
 	change_as_released(&m[1], "on >b +set");
 	converge(m, 2);
 	expect(&m[0], "on >b +set");
+}
+END_TEST
+
+START_TEST(test_a_deletion_by_an_earlier_release_keeps_a_revocation)
+{
+	static struct member m[3];
+
+	begin(m, 3, "on >a +get");
+	m[1].is_released = m[2].is_released = true;
+	change(&m[0], "resetpass >b");
+	converge(m, 2);
+	change_as_released(&m[1], NULL);
+	converge(m, 2);
+	change_as_released(&m[2], ">c");
+	converge(m, 3);
+	expect(&m[2], NULL);
+}
+END_TEST
+
+START_TEST(test_an_earlier_release_rotates_the_password_of_a_new_user)
+{
+	static struct member m[2];
+
+	begin(m, 2, "on >a +get");
+	change_all(&m[0], "DEL;on >b +get");
+	converge(m, 2);
+	change_as_released(&m[1], "resetpass >c");
+	converge(m, 2);
+	expect(&m[0], "on >c +get");
 }
 END_TEST
 
@@ -406,7 +435,7 @@ START_TEST(test_an_earlier_release_revives_no_password)
 		if (is_overtaken)
 			change_all(&m[0], ">x;<x");
 		converge(m, 2);
-		expect(&m[1], is_recreated ? "on >b +get" : "on >c >b +get");
+		expect(&m[1], "on >c >b +get");
 	}
 }
 END_TEST
@@ -419,6 +448,8 @@ int main(void)
 		TEST(test_many_rotations_during_a_split),
 		TEST(test_an_earlier_release_undoes_no_revocation),
 		TEST(test_an_earlier_release_creates_a_user_that_it_has_deleted),
+		TEST(test_a_deletion_by_an_earlier_release_keeps_a_revocation),
+		TEST(test_an_earlier_release_rotates_the_password_of_a_new_user),
 		TEST(test_a_user_that_was_created_again_outlives_its_deletion),
 		TEST(test_an_earlier_release_revives_no_password),
 		TEST(test_random_histories),

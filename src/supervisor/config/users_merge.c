@@ -266,15 +266,14 @@ static void mark_change(const struct users_write *w, struct state *s)
 	const uint64_t last = s->count > 0 ? s->mark[s->count - 1].stamp : s->forgotten;
 	const uint64_t stamp =
 		MAX(MAX(last, w->version) + 1, USERS_VERSION_ORIGIN + w->author->now_ms);
-	/* An earlier release may still change the deleted user, whose access is no longer known. */
+	/* An earlier release may still change the deleted user, whose access is no longer known. A
+	 * mark for all passwords would also undo that release's rotations of the new one's. */
 	const bool replaces = w->old && is_binding_deletion(w->old);
 
 	if ((replaces || before->is_on) && !after->is_on)
 		add(s, (struct mark){ stamp, author, ANY, MARK_OFF });
-	if (before->has_nopass && !after->has_nopass)
+	if ((replaces || before->has_nopass) && !after->has_nopass)
 		add(s, (struct mark){ stamp, author, ANY, MARK_LOGIN });
-	if (replaces)
-		add(s, (struct mark){ stamp, author, ANY, MARK_RETIRE });
 	mark_passwords(s, (struct mark){ stamp, author, ANY, MARK_RETIRE }, before, after);
 	mark_passwords(s, (struct mark){ stamp, author, ANY, MARK_ADD }, after, before);
 	if (replaces || !acl_user_is_within(before, after))
@@ -400,6 +399,17 @@ static enum users_outcome unite(const struct state *own, const struct state *pee
 	return is_same ? USERS_NOTED : USERS_REVOKED;
 }
 
+static bool has_revoked(const struct definition_notice *n)
+{
+	static const struct state unaware;
+	struct state s;
+
+	if (!n->state.is_present)
+		return false;
+	read_marks(n, &s);
+	return revokes_unseen(&s, &unaware);
+}
+
 enum users_outcome users_merge(const struct definition_notice *own, struct definition_notice *peers,
 			       struct buf *body)
 {
@@ -407,8 +417,13 @@ enum users_outcome users_merge(const struct definition_notice *own, struct defin
 	enum users_outcome outcome = USERS_TAKEN;
 	struct state ours, theirs;
 
-	if (!peers->state.is_present)
-		return USERS_TAKEN;
+	if (!peers->state.is_present) {
+		if (is_binding_deletion(peers) || !has_revoked(own))
+			return USERS_TAKEN;
+		/* The marks go with the user, so the deletion has to stand for them. */
+		peers->state = (struct definition_state){ version, false, DEFINITION_TIE_KEPT };
+		return USERS_NOTED;
+	}
 	if (!own->state.is_present) {
 		read_marks(peers, &theirs);
 		if ((is_binding_deletion(own) ? seen_deletions(&theirs) : theirs.created) >=
