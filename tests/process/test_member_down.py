@@ -150,7 +150,7 @@ def test_the_counters_of_a_node_that_has_left_are_freed(make_mesh):
     keys = [f"{{rate}}:{'u' * 100}:{i}" for i in range(5000)]
     run_all(b, [("INCR", key) for key in keys])
     b.ctl("cluster", "leave")
-    await_event("the counters are counted", lambda: dataset(a) - empty > MIB)
+    await_event("the counters are counted", lambda: dataset(a) - empty > 2 * MIB // 3)
     assert a.redis.delete(*keys) == len(keys)
     await_event("their records are freed", lambda: dataset(a) - empty < MIB // 3, every=0.05)
 

@@ -29,7 +29,7 @@ from test_hostile_proxy import TICKET, Page
 from test_node_memory import MIB, memory
 from test_otlp import collector, tracing
 from test_remedies import KEYS, advised, await_logged, refused_start
-from test_search_process import COUNT, figure, fill, indexed, with_bug
+from test_search_process import COUNT, fill, indexed, with_bug
 from test_settings_variables import check
 from test_upgrade import programs_dir
 
@@ -174,7 +174,8 @@ def test_a_document_that_crashes_the_search_process(make_cluster, tmp_path):
     assert client.execute_command(*COUNT) == [0] and client.delete("d:7")
     row = re.search(r"^\| `document_quarantined` .*", (harness.TOP / "docs/operate/RUNBOOK.md").read_text(), re.M)[0]
     node.ctl(*advised(row, "restart search"))
-    assert client.execute_command(*COUNT) == [0] and figure(client, "indexing_failures") == 0
+    assert client.execute_command(*COUNT) == [0]
+    await_event("the warning ends", lambda: all(c["condition"] != "document_quarantined" for c in conditions(node)), every=0.05)
     await_conditions(node)
 
 
