@@ -142,6 +142,16 @@ def test_dbsize_sees_ones_own_pipeline(server):
     assert wire.pipeline(commands)[1::2] == list(range(1, 201))
 
 
+def test_dbsize_shows_no_part_of_a_transaction(server):
+    reader, writer = server.wire(), server.wire()
+    script = "for i = 1, 2000 do redis.call('SET', KEYS[1] .. i, 1) end"
+    for done in range(0, 10000, 2000):
+        writer.send("EVAL", script, 1, f"{{k}}{done}:")
+        while (size := reader("DBSIZE")) != done + 2000:
+            assert size == done
+        assert writer.read() is None
+
+
 def test_memory_of_long_commands_goes_back(node):
     wire = node.wire()
     def used():

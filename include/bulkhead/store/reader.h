@@ -138,6 +138,11 @@ bool arena_read_rank(const struct read_entry *e, const struct read_bound *bound,
  * them. False: ask the owner. Never blocks. Proxy. */
 bool arena_read_listeners(const struct arena_view *view, enum channel_kind kind,
 			  uint64_t *ret_links);
+/* Adds the database's committed keys to *sum, and sets *ret_seq for arena_read_is_unchanged().
+ * Returns false if a transaction is open. */
+bool arena_read_key_count(const struct arena_view *view, unsigned db, uint64_t *sum,
+			  uint64_t *ret_seq);
+bool arena_read_is_unchanged(const struct arena_view *view, uint64_t seq);
 /* Has the database no keys? False also if only the owner can tell. `tau` is the horizon. */
 bool arena_read_is_empty(const struct arena_view *view, unsigned db, uint64_t tau);
 

@@ -66,23 +66,33 @@ void proxy_role(struct client *c, uint32_t argc, const struct arg *argv)
 	client_reply_end(c);
 }
 
-static bool must_ask_shards(void)
+/* A direct read of all shards (store/reader.h). Returns false if the workers have to count. */
+static bool count_keys(unsigned db, uint64_t *ret)
 {
-	bool is_behind = cluster_mode(&proxy.settings).holds_replies; /* keys may be unsynced */
+	uint64_t seq[BH_SHARDS_MAX];
+	bool is_exact = !cluster_mode(&proxy.settings).holds_replies; /* keys may be unsynced */
 	if (proxy.may_redirect || cluster_mode(&proxy.settings).replies_need_majority)
-		return true; /* the counts in their pages include copies, or uncommitted keys */
+		return false; /* the counts in their pages include copies, or uncommitted keys */
+	*ret = 0;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		if (proxy.shards[s].state != SHARD_UP || shards_refusal(s))
-			return false;
-		is_behind |= shards_is_behind(s);
+		if (proxy.shards[s].state != SHARD_UP || shards_refusal(s)) {
+			*ret = stats_keys(db);
+			return true;
+		}
+		is_exact =
+			is_exact && arena_read_key_count(&proxy.shards[s].view, db, ret, &seq[s]);
 	}
-	return is_behind;
+	for (unsigned s = 0; s < proxy.shard_count && is_exact; s++)
+		is_exact = !shards_is_behind(s) &&
+			   arena_read_is_unchanged(&proxy.shards[s].view, seq[s]);
+	return is_exact;
 }
 
 void proxy_dbsize(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	if (!must_ask_shards())
-		reply_int(c, (int64_t)stats_keys(c->db));
+	uint64_t keys;
+	if (count_keys(c->db, &keys))
+		reply_int(c, (int64_t)keys);
 	else if (route(c, &command_table[COMMAND_shard_dbsize], argc, argv) == DISPATCH_PARK)
 		client_park(c);
 }

@@ -438,6 +438,20 @@ bool arena_read_listeners(const struct arena_view *view, enum channel_kind kind,
 	return false;
 }
 
+bool arena_read_key_count(const struct arena_view *view, unsigned db, uint64_t *sum,
+			  uint64_t *ret_seq)
+{
+	if (!begin(&view->page->seq, ret_seq))
+		return false;
+	*sum += LOAD(view->page->keys[db]);
+	return true;
+}
+
+bool arena_read_is_unchanged(const struct arena_view *view, uint64_t seq)
+{
+	return is_valid(&view->page->seq, seq);
+}
+
 bool arena_read_is_empty(const struct arena_view *view, unsigned db, uint64_t tau)
 {
 	uint64_t seq;
