@@ -138,7 +138,6 @@ static const struct form {
 	[EFFECT_ZSET_REMOVE] = { "ZREM %k %m" },
 	[EFFECT_STREAM_REMOVE] = { "XDEL %k %i" },
 	[EFFECT_STREAM_SET_ID] = { "XSETID %k %i" },
-	[EFFECT_GROUP_SET] = { "XGROUP SETID %k %m %i" },
 	[EFFECT_GROUP_REMOVE] = { "XGROUP DESTROY %k %m" },
 	[EFFECT_CONSUMER_SET] = { "XGROUP CREATECONSUMER %k %m %v" },
 	[EFFECT_CONSUMER_REMOVE] = { "XGROUP DELCONSUMER %k %m %v" },
@@ -157,6 +156,7 @@ bool commands_of_effect(const struct effect *e, struct buf *out)
 	const struct form *form = &forms[e->kind];
 	if (e->reason == REMOVE_EXPIRED || e->reason == REMOVE_EVICTED ||
 	    e->kind == EFFECT_LIST_REMOVE || e->kind == EFFECT_STREAM_TRIM ||
+	    e->kind == EFFECT_GROUP_SET ||
 	    (e->kind >= EFFECT_IDMP_SET && e->kind <= EFFECT_IDMP_REMOVE &&
 	     !commands_set_limits(e)))
 		return true;
@@ -168,8 +168,6 @@ bool commands_of_effect(const struct effect *e, struct buf *out)
 		put_range_removal(out, e);
 		return true;
 	}
-	if (e->kind == EFFECT_GROUP_SET) /* it does not say whether the group is new */
-		put(out, e, "XGROUP CREATE %k %m %i MKSTREAM");
 	if (form->plain != NULL)
 		put(out, e,
 		    e->expire_ms != 0 && form->with_expiry != NULL ? form->with_expiry
@@ -193,6 +191,28 @@ void commands_of_patch(const struct effect *e, uint64_t first_bit, unsigned bits
 void commands_push_at_head(char *commands)
 {
 	commands[strlen(PUSH_HEAD)] = 'L';
+}
+
+size_t commands_use_next_id(char *commands, size_t key_len)
+{
+	static const char any[] = "$1\r\n*\r\n";
+	char *id = commands;
+	for (unsigned lines = 0; lines < 4; lines++) /* up to the key's length */
+		id = (char *)rawmemchr(id, '\n') + 1;
+	id += key_len + 2;
+	const char *end = (char *)rawmemchr((char *)rawmemchr(id, '\n') + 1, '\n') + 1;
+	const size_t saved = (size_t)(end - id) - strlen(any);
+	memmove(commands + saved, commands, (size_t)(id - commands));
+	memcpy(id + saved, any, sizeof(any) - 1);
+	return saved;
+}
+
+void commands_of_group(const struct effect *e, bool creates, bool moves, struct buf *out)
+{
+	if (creates)
+		put(out, e, "XGROUP CREATE %k %m %i MKSTREAM");
+	if (moves)
+		put(out, e, "XGROUP SETID %k %m %i");
 }
 
 bool commands_of_removal(const struct effect *e, uint64_t length, struct buf *out)

@@ -10,12 +10,16 @@
 
 /* Appends the commands for an effect; none for an expiry or an eviction. Returns false, with
  * nothing appended, if only the key's whole value can express it. A list's insertion becomes RPUSH.
- * Removals from lists and trims of streams are left to commands_of_removal(). */
+ * Removals from lists and trims of streams are left to commands_of_removal(), and
+ * EFFECT_GROUP_SET to commands_of_group(). */
 bool commands_of_effect(const struct effect *e, struct buf *out);
 /* For the write of a string that a MARK_PATCH describes (marks.h). */
 void commands_of_patch(const struct effect *e, uint64_t first_bit, unsigned bits, struct buf *out);
 /* Turns the commands of a list's insertion into LPUSH. */
 void commands_push_at_head(char *commands);
+/* Replaces the id in the commands of a stream's entry by `*`. Returns how much later they begin. */
+size_t commands_use_next_id(char *commands, size_t key_len);
+void commands_of_group(const struct effect *e, bool creates, bool moves, struct buf *out);
 /* For EFFECT_LIST_REMOVE and EFFECT_STREAM_TRIM, given the value's length afterwards. Returns false
  * like commands_of_effect(). */
 bool commands_of_removal(const struct effect *e, uint64_t length, struct buf *out);

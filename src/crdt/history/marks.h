@@ -10,7 +10,8 @@ struct wal_mark {
 	enum mark_kind kind;
 	struct slice key; /* that is absent and gets a whole value, in the effect's visible_db() */
 	unsigned request; /* that has made the frame's changes since the previous such mark */
-	/* What the preceding write to `key` has meant: these bits, or with 0 bits an APPEND. */
+	/* What the preceding write to `key` has meant: these bits, or with 0 bits an APPEND or the
+	 * creation of a group. */
 	uint64_t first_bit;
 	unsigned bits;
 };

@@ -33,7 +33,8 @@
 enum {
 	SHARD_BITS = 8, /* of a sequence; those below 2 << SHARD_BITS number a group's requests */
 	SIZE_SAMPLES = 8,
-	MEMORY_COPIES = 4, /* the notes, the answer, and both again in gossip */
+	OWN_ID_MS = 60 * 1000, /* an entry's id that is so near to its stamp is taken to be `*` */
+	MEMORY_COPIES = 4,     /* the notes, the answer, and both again in gossip */
 	BYTES_MIN = 256 << 10,
 	SPAN_WORDS = VECTOR_SPANS_MAX / 64 + 1,
 };
@@ -50,7 +51,8 @@ struct note {
 	struct extent key, detail, commands;
 	enum effect_kind kind;
 	uint64_t offset, count, stamp;
-	bool needs_value; /* no command expresses it */
+	bool needs_value;   /* no command expresses it */
+	bool creates_group; /* as far as a mark shows */
 };
 
 struct listing {
@@ -294,9 +296,11 @@ static void note_replacement(struct listing *l, const struct wal_view *frame,
 /* `e` is the effect of the frame's latest note. The marked one may have been pruned. */
 static void note_patch(struct listing *l, const struct effect *e, const struct wal_mark *mark)
 {
-	if (e->kind != EFFECT_STRING_PATCH && e->kind != EFFECT_STRING_SET)
+	if (e->kind != EFFECT_STRING_PATCH && e->kind != EFFECT_STRING_SET &&
+	    e->kind != EFFECT_GROUP_SET)
 		return;
 	struct note *n = (struct note *)(void *)(l->notes.data + l->notes.len) - 1;
+	n->creates_group = e->kind == EFFECT_GROUP_SET;
 	if (n->commands.len == 0 || e->offset != mark->first_bit / 8 ||
 	    e->value_len < (mark->first_bit % 8 + mark->bits + 7) / 8 ||
 	    !slice_equals(mark->key, (struct slice){ e->key, e->key_len }))
@@ -561,6 +565,32 @@ static struct places follow_elements(struct note *n, struct places old)
 				old.end - (MIN(end, old.end) - MIN(n->offset, old.end)) };
 }
 
+/* A stream that these writes have not replaced has gone on without them. So an entry gets the next
+ * id if the server chose its id, and a read moves no group. */
+static void finish_stream(struct listing *l, struct note *n, bool is_replaced)
+{
+	struct wire detail = wire_of(n->write.detail);
+	struct effect e = { .key = n->write.key.ptr, .key_len = (uint32_t)n->key.len };
+	e.id.ms = wire_u64(&detail);
+	e.id.seq = wire_u64(&detail);
+	e.member = detail.at;
+	e.member_len = detail.left;
+	if ((n->write.flags & WRITE_APPENDS) && n->commands.len > 0 && !is_replaced &&
+	    e.id.ms - tx_stamp_ms(n->stamp) + OWN_ID_MS < 2 * OWN_ID_MS) {
+		const size_t saved =
+			commands_use_next_id(l->commands.data + n->commands.at, n->key.len);
+		n->commands = (struct extent){ n->commands.at + saved, n->commands.len - saved };
+	}
+	if (n->kind != EFFECT_GROUP_SET || (n->write.flags & WRITE_LACKS_COMMANDS))
+		return;
+	const size_t commands = l->commands.len;
+	const bool is_read = (n->write.flags & WRITE_IN_GROUP) && !is_replaced;
+	const bool is_marked = stamp_node(n->stamp) == l->r->config.node_id && !is_replaced;
+	commands_of_group(&e, n->creates_group || (!is_read && !is_marked),
+			  !n->creates_group && !is_read, &l->commands);
+	n->commands = since(&l->commands, commands);
+}
+
 static void finish_key(struct listing *l, struct note **notes, size_t count)
 {
 	const struct unsent_write *w = &notes[0]->write;
@@ -573,8 +603,13 @@ static void finish_key(struct listing *l, struct note **notes, size_t count)
 		needs_value |= notes[i]->needs_value;
 	}
 	struct places old = { 0, MIN(length, (uint64_t)INT64_MAX) };
-	for (size_t i = count; i-- > 0;)
+	bool is_replaced = false;
+	for (size_t i = count; i-- > 0;) {
 		old = follow_elements(notes[i], old);
+		is_replaced |= notes[i]->kind == EFFECT_KEY_REMOVE;
+		if (notes[i]->write.type == TYPE_STREAM)
+			finish_stream(l, notes[i], is_replaced);
+	}
 	if (needs_value)
 		use_value(l, notes, count, value);
 }

@@ -130,7 +130,7 @@ static void record_library_change(struct replica *r, uint64_t stamp)
 	}
 }
 
-static void mark_bits(struct replica *r, const struct effect *e)
+static void mark_meaning(struct replica *r, const struct effect *e)
 {
 	const struct string_intent *intent = &r->sh->recording.intent;
 	const struct key k = { .ptr = e->key,
@@ -138,6 +138,8 @@ static void mark_bits(struct replica *r, const struct effect *e)
 			       .partition = (uint8_t)e->partition };
 	if (e->kind == EFFECT_STRING_PATCH && intent->bits > 0)
 		marks_put_patch(r, e->db, &k, intent->first_bit, (unsigned)intent->bits);
+	else if (e->kind == EFFECT_GROUP_SET && e->context == NULL)
+		marks_put_patch(r, e->db, &k, 0, 0);
 }
 
 static void emit(struct effect_sink *sink, const struct effect *e)
@@ -165,8 +167,8 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	sh->recording.intent.use = STRING_PLAIN;
 	r->prior.tx = 0;
 	replica_release(r, mark);
-	if (is_of_bits)
-		mark_bits(r, e);
+	if (is_of_bits || e->kind == EFFECT_GROUP_SET)
+		mark_meaning(r, e);
 }
 
 /* ---- hooks ---- */
