@@ -169,7 +169,7 @@ EXTRA_DIST += \
 	docs/adr/0187-a-term-orders-definitions.md \
 	docs/adr/0190-a-torn-replica-closes-the-partitions-that-lack-a-part.md \
 	docs/adr/0191-the-member-table-says-that-a-replica-is-torn.md \
-	docs/adr/0192-one-hold-covers-all-parts-of-an-unsent-transaction.md \
+	docs/adr/0192-all-shards-merge-an-unsent-transaction-or-none.md \
 	docs/adr/0193-a-peer-saves-a-definition-before-it-is-given-up.md \
 	docs/adr/0196-a-revocation-holds-against-concurrent-changes.md \
 	docs/adr/0200-the-search-process-saves-its-indexes.md \

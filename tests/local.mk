@@ -614,6 +614,7 @@ EXTRA_DIST += \
 	tests/model/search.pml \
 	tests/model/searchd.pml \
 	tests/model/barrier.pml \
+	tests/model/joint.pml \
 	tests/model/ledger.pml \
 	tests/model/snapshot.pml \
 	tests/model/undo.pml \

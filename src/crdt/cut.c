@@ -5,8 +5,11 @@
 #include "bulkhead/crdt/round.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/gate.h"
+#include "cell/conflicts.h"
 #include "copy/receiver.h"
 #include "copy/replacement.h"
+#include "history/ruling.h"
+#include "joint.h"
 #include "library_set.h"
 #include "merge/record.h"
 #include "merge/transact.h"
@@ -62,6 +65,13 @@ static void log_round(struct replica *r, const struct cut_round *round, struct c
 	sh->journal.shards = round->shards >> sh->index & 1 ? round->shards : 0;
 }
 
+static void log_without_items(struct replica *r, const struct cut_round *round)
+{
+	tx_begin(r->sh);
+	log_round(r, round, member_of(r)->cut, true);
+	tx_commit(r->sh);
+}
+
 static enum refusal merge_item(struct replica *r, unsigned type, struct slice item)
 {
 	if (type == WORKER_DELTAS)
@@ -115,10 +125,58 @@ enum refusal cut_apply(struct replica *r, struct cut_round *round)
 	if (refusal == REFUSAL_NONE)
 		return REFUSAL_NONE;
 	page->gate.recoveries = page->gate.recoveries + 1;
-	tx_begin(r->sh);
-	log_round(r, round, member_of(r)->cut, true);
-	tx_commit(r->sh);
+	log_without_items(r, round);
 	return refusal;
+}
+
+/* A copy takes up the latest writes in transactions of its own, since no rollback can undo that. */
+static enum refusal complete_copies(struct replica *r, struct cut_round *round)
+{
+	enum refusal refusal = REFUSAL_NONE;
+	for (struct wire in = wire_of(round->items); in.left > 0 && refusal == REFUSAL_NONE;) {
+		round->type = wire_u8(&in);
+		round->partition = wire_bytes(&in).ptr[0];
+		refusal = receiver_complete(r, round->partition);
+	}
+	return refusal;
+}
+
+static enum refusal prepare(struct replica *r, void *arg)
+{
+	const enum refusal refusal = merge_and_log(r, arg);
+	r->sh->tx.fixed_stamp = 0;
+	if (refusal == REFUSAL_NONE)
+		tx_prepare(r->sh);
+	return refusal;
+}
+
+bool cut_apply_jointly(struct replica *r, struct cut_round *round, enum refusal *ret_refusal)
+{
+	struct shard *sh = r->sh;
+	if (sh->page->round.logged == sh->page->round.staged)
+		return true;
+	const bool may_vote = joint_awaits_vote(sh->page);
+	*ret_refusal = may_vote ? complete_copies(r, round) : REFUSAL_NONE;
+	tx_begin(sh);
+	r->merged_bytes = 0;
+	if (may_vote && *ret_refusal == REFUSAL_NONE)
+		*ret_refusal = replica_transact(r, prepare, round);
+	const bool commits =
+		joint_vote(sh, r->config.host, may_vote && *ret_refusal == REFUSAL_NONE);
+	if (commits) {
+		tx_commit(sh);
+		FAULT_POINT("joint.ended");
+	} else {
+		tx_rollback(sh);
+	}
+	conflicts_publish(r, commits);
+	if (!commits)
+		log_without_items(r, round);
+	for (struct wire in = wire_of(round->items); in.left > 0 && commits;) {
+		(void)wire_u8(&in);
+		ruling_cancel(r, wire_bytes(&in).ptr[0]);
+	}
+	return commits;
 }
 
 bool cut_became_durable(struct replica *r)

@@ -72,6 +72,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/history/unsent.h \
 	src/crdt/in_place.c \
 	src/crdt/in_place.h \
+	src/crdt/joint.c \
+	src/crdt/joint.h \
 	src/crdt/libraries.c \
 	src/crdt/libraries.h \
 	src/crdt/library_set.c \

@@ -121,7 +121,6 @@ struct replica {
 	/* after a failover; NULL: none */
 	struct touched *touched;
 	struct ruling *rulings[BH_PARTITIONS];
-	bool is_rehearsing; /* during WORKER_REHEARSE: a state that could be merged stays at hand */
 	struct buf *list_removal; /* gets the values that a merge removes, before the effect */
 	/* background work */
 	struct conversion conversion;

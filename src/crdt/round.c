@@ -12,6 +12,7 @@
 #include "bulkhead/store/gate.h"
 #include "copy/receiver.h"
 #include "cut.h"
+#include "joint.h"
 #include "library_set.h"
 #include "merge/assembly.h"
 #include "object/stamps.h"
@@ -176,19 +177,26 @@ static uint64_t copy_items(struct replica *r, struct slice items)
 
 /* An earlier release would skip a round that other shards have logged, and its keys would then
  * differ from theirs. */
-static bool may_log(const struct replica *r)
+static bool may_log(const struct replica *r, bool is_joint)
 {
 	const struct wal *wal = r->sh->journal.wal;
 	if (wal != NULL && wal->keeps_old_format != NULL && *wal->keeps_old_format)
 		return false;
-	return !r->config.has_gate && !FAULT_BREAKS("whole.log");
+	return (is_joint || !r->config.has_gate) && !FAULT_BREAKS("whole.log");
+}
+
+static void put_declined(uint64_t number, struct buf *out)
+{
+	const size_t begin = worker_message_begin(out, WORKER_ROUND_DECLINED);
+	wire_put_u64(out, number);
+	wire_end_section(out, begin);
 }
 
 void round_stage(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out)
 {
 	struct round_words *words = &r->sh->page->round;
 	uint64_t number = wire_u64(in), verifies = wire_u64(in);
-	bool closes = wire_u8(in) != 0;
+	const unsigned flags = wire_u8(in);
 	const struct cut_id cut = wire_cut_id(in);
 	const uint64_t leads = wire_u64(in);
 	const struct slice items = { in->at, in->left };
@@ -196,20 +204,20 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 				      items.len <= SHARDPAGE_STAGING_BYTES))
 		return;
 	if (!vote(r, in, pressure, out)) {
-		size_t begin = worker_message_begin(out, WORKER_ROUND_DECLINED);
-		wire_put_u64(out, number);
-		wire_end_section(out, begin);
+		put_declined(number, out);
 		return;
 	}
 	/* A round that this one replaces is never decided. */
 	words->bytes = copy_items(r, items);
 	words->published = 0;
 	words->verifies = verifies;
-	words->closes = closes;
+	words->closes = flags & ROUND_CLOSES;
 	words->cut = cut;
 	words->leads = leads;
-	if (may_log(r))
+	if (may_log(r, flags & ROUND_IS_JOINT))
 		words->loggable = number;
+	if (flags & ROUND_IS_JOINT)
+		words->joint = number;
 	r->is_cut_due = true;
 	store(&words->staged, number);
 	publish_bound(r);
@@ -294,16 +302,34 @@ static void apply_parts(struct replica *r, bool is_done[BH_PARTITIONS], struct b
 		serve_put_refusal(r, round.type, round.partition, refusal, out);
 }
 
+static void apply_joint(struct replica *r, struct buf *out, void (*progress)(void *context))
+{
+	struct shardpage *page = r->sh->page;
+	struct cut_round round = { .items = { staging_area(r), page->round.bytes },
+				   .shards = find_participants(r),
+				   .progress = progress };
+	enum refusal refusal = REFUSAL_NONE;
+	(void)round_check(r, &round.key);
+	if (cut_apply_jointly(r, &round, &refusal) || !r->is_cut_due)
+		return;
+	serve_put_refusal(r, round.type, round.partition, refusal, out);
+	put_declined(load(&page->round.staged), out);
+}
+
 void round_apply(struct replica *r, struct buf *out, void (*progress)(void *context))
 {
 	struct shardpage *page = r->sh->page;
 	struct round_words *words = &page->round;
 	bool is_done[BH_PARTITIONS] = { 0 };
-	if (r->config.is_strong)
+	const bool is_joint = joint_is_staged(page);
+	if (is_joint)
+		apply_joint(r, out, progress);
+	else if (r->config.is_strong)
 		apply_cut(r, out, progress);
 	else
 		apply_parts(r, is_done, out, progress);
-	merge_items(r, is_done, out, progress);
+	if (!is_joint)
+		merge_items(r, is_done, out, progress);
 	page->leads = words->leads;
 	gate_set(page, GATE_ROUND, words->closes);
 	if (words->verifies > load(&page->gate.verified))

@@ -138,35 +138,16 @@ static void serve_copy_get(struct replica *r, struct wire *in, struct buf *out)
 		serve_state_get(r, &partition, out);
 }
 
-/* Returns false if the state is refused. */
-static bool serve_state_put(struct replica *r, struct wire *in, enum refusal pressure,
+static void serve_state_put(struct replica *r, struct wire *in, enum refusal pressure,
 			    struct buf *out)
 {
 	const struct slice state = wire_take(in, in->left);
 	if (!wire_require(in, state.len > 0))
-		return false;
+		return;
 	enum refusal refusal = receiver_foresee(r, state, pressure);
 	if (refusal == REFUSAL_NONE)
 		refusal = receiver_merge_state(r, state);
 	serve_put_refusal(r, WORKER_STATE_PUT, state.ptr[0], refusal, out);
-	return refusal == REFUSAL_NONE;
-}
-
-static void serve_rehearsal(struct replica *r, struct wire *in, enum refusal pressure,
-			    struct buf *out)
-{
-	const uint64_t number = wire_varint(in);
-	struct wire partition = *in;
-	if (!wire_require(in, !r->config.is_strong))
-		return;
-	r->is_rehearsing = true;
-	const bool is_refused = !serve_state_put(r, in, pressure, out);
-	r->is_rehearsing = false;
-	const size_t begin = worker_message_begin(out, WORKER_REHEARSED);
-	wire_put_varint(out, number);
-	wire_put_u8(out, wire_u8(&partition));
-	wire_put_u8(out, is_refused);
-	wire_end_section(out, begin);
 }
 
 /* Returns false if the message is not about a state sync. */
@@ -196,8 +177,6 @@ static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum r
 		unsent_serve(r, in, out);
 	else if (type == WORKER_JUDGE)
 		ruling_serve(r, in, out);
-	else if (type == WORKER_REHEARSE)
-		serve_rehearsal(r, in, pressure, out);
 	else
 		return false;
 	return true;
@@ -278,7 +257,7 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		serve_state_get(r, &in, out);
 		break;
 	case WORKER_STATE_PUT:
-		(void)serve_state_put(r, &in, pressure, out);
+		serve_state_put(r, &in, pressure, out);
 		break;
 	case WORKER_WATERMARKS:
 		serve_watermarks(r, &in);

@@ -368,8 +368,6 @@ static void on_sync_message(struct mesh *m, struct worker_channel *channel, unsi
 		answer_on_worker(m, channel, in);
 	else if (type == WORKER_JUDGED)
 		late_on_judged(m, in);
-	else if (type == WORKER_REHEARSED)
-		late_on_rehearsed(m, in);
 	else if (type == WORKER_SPOOLED)
 		spool_on_answer(m, channel, in);
 	else if (wire_require(in, type == WORKER_UNFINISHED))

@@ -1,5 +1,4 @@
-/* The worker's part in causal mode: it gives each round (crdt/round.h) its place among the
- * requests. In eventual mode no round is ever staged. */
+/* Gives each round (crdt/round.h) its place among the requests. */
 #ifndef BULKHEAD_WORKER_CAUSAL_H
 #define BULKHEAD_WORKER_CAUSAL_H
 

@@ -4,7 +4,7 @@
 #include "bulkhead/crdt/round.h"
 #include "worker.h"
 
-/* Returns what a replica needs for rounds, or NULL in eventual mode. */
+/* Returns what a replica needs for rounds. */
 const struct round_host *causal_host(struct worker *w);
 /* Wakes the other workers if the staged round is decided. After staging one, and after a start. */
 void causal_announce(struct worker *w);

@@ -11,7 +11,7 @@ import pytest
 import redis
 
 import cluster
-from harness import await_event, seeded
+from harness import await_event, process_state, seeded
 from power import Disk
 from test_failover import ask, await_spread, call, connection, owner_of, primary_of, try_call
 
@@ -100,12 +100,13 @@ def saved(node):
 
 
 def replay(node, paths):
+    """Returns the errors."""
     with socket.create_connection(("127.0.0.1", node.port), 60) as s:
         s.sendall(b"".join(path.read_bytes() for path in paths) + b"ECHO replayed\r\n")
         replies = b""
         while not replies.endswith(b"replayed\r\n"):
             replies += s.recv(1 << 16)
-    return [line for line in replies.split(b"\r\n") if line.startswith(b"-") and not line.startswith(b"-BUSYGROUP")]
+    return [line for line in replies.split(b"\r\n") if line.startswith(b"-")]
 
 
 def conditions(node):
@@ -410,6 +411,31 @@ def test_progress_that_the_merge_would_discard_is_saved_and_jobs_arrive(make_mes
     assert [call(f.new, "XPENDING", key, "g")[0] for key in live] == [1] * 5
     assert replay(f.new, files(f.new)) == []
     assert [call(f.new, "XPENDING", key, "g")[0] for key in live] == [0, 0, 3, 0, 0]
+
+
+def test_a_replay_adds_entries_and_rewinds_no_group(make_mesh):
+    later = ["XADD K 3-1 f c", "XREADGROUP GROUP g c STREAMS K >", "XACK K g 1-1 2-1 3-1", f"PEXPIREAT K {FAR}"]
+    cases = {
+        "added": (["XADD K * f a"], ["XADD K * f unsent"], []),
+        "numbered": (GROUP, ["XADD K 9-1 f unsent"], later),
+        "read": (GROUP, ["XREADGROUP GROUP g old STREAMS K >"], later),
+        "new group": (GROUP, ["XGROUP CREATE K h 0"], later),
+        "same group": (GROUP[:2], ["XGROUP CREATE K g 0"], [GROUP[2], *later]),
+        "rewound": (GROUP, ["XGROUP SETID K g 2-1"], later),
+        "copied": (["XADD source * f a", "XGROUP CREATE source g $"], ["COPY source K"], ["DEL K"]),
+    }
+    f = Failover(make_mesh, *commands(cases, 0))
+    run(f.old, *commands(cases, 1))
+    run(f.new, *commands(cases, 2), ("XADD", "added", f"{FAR}-0", "f", "later"), ("PEXPIREAT", "added", FAR))
+    f.heal()
+    assert [error.split()[0] for error in replay(f.new, files(f.new))] == [b"-BUSYGROUP"]
+    assert call(f.new, "INFO", "errorstats").split()[2:] == ["errorstat_BUSYGROUP:count=1"]
+    added, numbered = (call(f.new, "XREVRANGE", key, "+", "-")[0] for key in ("added", "numbered"))
+    assert added[1] == ["f", "unsent"] and numbered == ["9-1", ["f", "unsent"]]
+    assert {key: [group[7] for group in call(f.new, "XINFO", "GROUPS", key)] for key in ("read", "new group", "same group", "rewound")} == {
+        "read": ["3-1"], "new group": ["3-1", "0-0"], "same group": ["3-1"], "rewound": ["2-1"]}
+    copy, source = stream_states(f.new, ["copied", "source"])
+    assert copy == source
 
 
 def test_the_successors_deliveries_stand(make_mesh):
@@ -812,6 +838,44 @@ def test_a_long_list_of_unsent_transactions_is_not_merged_in_parts(make_mesh):
         await_event("the first partition is merged", lambda: ask(link, "DBSIZE") > 1, every=0.001)
         assert ask(link, "MSET", *(word for i in range(count) for word in (f"b{i}", "later"))) == "OK"
     assert (len(f.heal()), len(saved(f.new))) == (2 * count, 0)
+
+
+@pytest.mark.parametrize("point, options", [("joint.prepared", {}), ("joint.voted", {}), ("joint.ended", {}),
+                                            ("joint.voted", {"consistency": "causal"})], ids=str)
+@pytest.mark.parametrize("victim", ["worker", "gossip", "power"])
+def test_a_failure_during_the_merge_leaves_no_part(make_mesh, fault_programs, point, options, victim):
+    """The workers stop at that point. The former primary then becomes unreachable, so no later merge can hide a part."""
+    keys = [f"k{i}" for i in range(8)]  # on all shards
+    mesh = make_mesh([2, 2], start=False, relayed=True, writers="primary", consistency_wait=1, worker_frozen_ms=0, **options)
+    disks = {node: Disk(node.directory, seeded()) for node in mesh}
+    for node in mesh:
+        node.programs = fault_programs
+        node.environment = {"BULKHEAD_FAULT": f"{point}:1:stop", **disks[node].environment}
+        node.expect_errors("killed by SIGKILL")
+    f = Failover(lambda *_, **__: mesh.start(), ("MSET", *(word for key in keys for word in (key, "before"))))
+    run(f.old, ("MSET", *(word for key in keys for word in (key, "unsent"))))
+    assert call(f.new, "WAITAOF", 1, 0, 60000)[0] == 1
+    pids = f.new.pids()
+    first, second = pids["worker", 0], pids["worker", 1]
+    mesh.heal()
+    await_event("both workers have stopped", lambda: process_state(first) == process_state(second) == "T", every=0.01)
+    mesh.partition([f.old], [f.new])
+    os.kill(first, signal.SIGCONT)
+    if victim == "power":
+        await_event("the first worker has gone on", lambda: process_state(first) == "S", every=0.01)
+        f.new.crash()
+        disks[f.new].fail()
+        f.new.start()
+    else:
+        os.kill(second if victim == "worker" else pids["gossip", 0], signal.SIGKILL)
+        if victim == "gossip":
+            os.kill(second, signal.SIGCONT)
+    found = await_event("it serves", lambda: isinstance(reply := try_call(f.new, "MGET", *keys), list) and reply, every=0.05)
+    if victim == "power":
+        assert len(set(found)) == 1
+    else:
+        assert set(found) == {"before" if (point, victim) == ("joint.prepared", "worker") else "unsent"}
+    f.old.stop()
 
 
 def test_a_transaction_stays_whole_if_a_shard_steps_down_late(make_mesh):

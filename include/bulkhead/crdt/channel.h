@@ -58,7 +58,7 @@ enum worker_message {
 	WORKER_REFUSED,
 
 	/* ---- causal mode (crdt/round.h) ---- */
-	/* To the worker: round u64, gate_words.verified u64, is_closed u8, the cut as 2 u64,
+	/* To the worker: round u64, gate_words.verified u64, enum round_flag u8, the cut as 2 u64,
 	 * round_words.leads u64; then items, each the type WORKER_DELTAS, WORKER_STATE_PUT or
 	 * WORKER_PUBLISH and a byte string. Answered by one of the next two, unless another worker
 	 * declines the round. */
@@ -66,7 +66,8 @@ enum worker_message {
 	/* Round u64, backlog position u64, shardpage.cut as 2 u64, then the lsn and the vectors as
 	 * in WORKER_VECTORS. */
 	WORKER_CUT,
-	/* Round u64. Follows the WORKER_REFUSED that says why. */
+	/* Round u64. Follows the WORKER_REFUSED that says why. Every worker sends it for a joint
+	 * round that was rolled back. */
 	WORKER_ROUND_DECLINED,
 
 	/* ---- placement ---- */
@@ -174,11 +175,6 @@ enum worker_message {
 	 * accepted write that conflicts; then a write for each new stray. The merge would discard a
 	 * *void* write. */
 	WORKER_JUDGED,
-	/* After a ruling: the case's number varint, and a state as in WORKER_STATE_PUT. The worker
-	 * merges it and rolls that back. Until the next ruling, no shortage then refuses it. */
-	WORKER_REHEARSE,
-	/* The answer, after any WORKER_REFUSED: that number, the partition u8, is_refused u8. */
-	WORKER_REHEARSED,
 };
 
 enum poll_flag {

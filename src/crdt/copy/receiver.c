@@ -291,13 +291,17 @@ enum refusal receiver_foresee(const struct replica *r, struct slice state, enum 
 	struct vector theirs;
 	const unsigned partition = wire_u8(&in);
 	const struct receiver *c = r->receivers[partition];
-	if (ruling_is_rehearsed(r, partition)) /* other shards may have merged their parts */
-		return REFUSAL_NONE;
 	if (!replaces(r) || !wire_vector(&in, &theirs) || in.left != sizeof(uint64_t))
 		return pressure;
 	if (c == NULL || c->stage != COPY_READY || c->id != wire_u64(&in))
 		return REFUSAL_GAP;
 	return pressure == REFUSAL_MEMORY ? REFUSAL_NONE : pressure;
+}
+
+enum refusal receiver_complete(struct replica *r, unsigned partition)
+{
+	struct receiver *c = r->receivers[partition];
+	return c != NULL && c->stage == COPY_READY ? rebase_finish(r, &c->rebase) : REFUSAL_NONE;
 }
 
 enum refusal receiver_merge_state(struct replica *r, struct slice state)
@@ -326,8 +330,6 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 		refusal = rebase_finish(r, &c->rebase);
 	if (refusal == REFUSAL_NONE)
 		refusal = ruling_transact(r, partition, &c->theirs, adopt, c);
-	if (refusal == REFUSAL_NONE && r->is_rehearsing)
-		return refusal;
 	if (refusal == REFUSAL_NONE)
 		set_staged_bytes(r, partition, 0);
 	receiver_cancel(r, partition);

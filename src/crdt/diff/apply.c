@@ -108,8 +108,6 @@ enum refusal diff_merge_held(struct replica *r, unsigned partition, uint64_t id)
 	if (refusal == REFUSAL_NONE)
 		refusal = ruling_transact(r, partition, &c->theirs, merge_held,
 					  r->comparisons[partition]);
-	if (refusal == REFUSAL_NONE && r->is_rehearsing)
-		return refusal;
 	compare_cancel(r, partition);
 	if (r->is_unfinished[partition])
 		unfinished_refresh(r);

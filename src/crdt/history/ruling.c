@@ -28,6 +28,7 @@
 #include "history/commands.h"
 #include "history/revert.h"
 #include "history/touched.h"
+#include "joint.h"
 #include "merge/transact.h"
 #include "object/key.h"
 #include "object/scratch.h"
@@ -49,10 +50,9 @@ struct ruling {
 	enum unsent_extent extent;
 	enum stray_rule stray_rule;
 	enum stray_finding finding; /* of the last trial */
-	bool is_rehearsed;
-	struct buf listed, strays; /* encoded writes; a stray is a rejected one */
-	struct buf unreported;     /* the latest strays again, with their commands */
-	struct buf index;          /* of both, as struct unsent_write, sorted by key */
+	struct buf listed, strays;  /* encoded writes; a stray is a rejected one */
+	struct buf unreported;      /* the latest strays again, with their commands */
+	struct buf index;           /* of both, as struct unsent_write, sorted by key */
 };
 
 /* The writes of one key. */
@@ -63,7 +63,7 @@ struct group {
 
 #define GROUP_EACH(w, g) for (const struct unsent_write *w = (g)->first; w < (g)->end; w++)
 
-static void cancel(struct replica *r, unsigned partition)
+void ruling_cancel(struct replica *r, unsigned partition)
 {
 	struct ruling *ruling = r->rulings[partition];
 	if (ruling == NULL)
@@ -79,7 +79,7 @@ static void cancel(struct replica *r, unsigned partition)
 void ruling_cancel_all(struct replica *r)
 {
 	for (unsigned p = r->first; p < r->end; p++)
-		cancel(r, p);
+		ruling_cancel(r, p);
 }
 
 static void index_writes(struct buf *index, const struct buf *encoded)
@@ -342,8 +342,9 @@ void ruling_serve(struct replica *r, struct wire *in, struct buf *out)
 	if (!wire_vector(in, &theirs) || !wire_require(in, replica_owns(r, p)))
 		return;
 	const struct slice listed = wire_take(in, in->left);
+	joint_veto(r->sh->page); /* its states were staged under the former rulings */
 	if (r->rulings[p] != NULL && r->rulings[p]->number != number)
-		cancel(r, p);
+		ruling_cancel(r, p);
 	if (r->rulings[p] == NULL)
 		r->rulings[p] = mem_calloc(1, sizeof(struct ruling));
 	struct ruling *ruling = r->rulings[p];
@@ -352,7 +353,6 @@ void ruling_serve(struct replica *r, struct wire *in, struct buf *out)
 	ruling->number = number;
 	ruling->extent = extent;
 	ruling->stray_rule = stray_rule;
-	ruling->is_rehearsed = false;
 	buf_clear(&ruling->listed);
 	if (check_writes(wire_of(listed), p))
 		buf_append(&ruling->listed, listed.ptr, listed.len);
@@ -364,7 +364,9 @@ void ruling_serve(struct replica *r, struct wire *in, struct buf *out)
 	wire_put_u8(out, ruling->finding);
 	wire_put_u8(out, lacks_room(r, ruling));
 	const size_t section = wire_begin_section(out);
-	list_conflicts(r, ruling, &theirs, out);
+	/* A merged write would seem to conflict with itself. */
+	if (!vector_includes(replicated_vector(r->sh, p), &theirs))
+		list_conflicts(r, ruling, &theirs, out);
 	wire_end_section(out, section);
 	buf_append(out, ruling->unreported.data, ruling->unreported.len);
 	buf_free(&ruling->unreported);
@@ -381,6 +383,7 @@ struct merging {
 	void *arg;
 	bool has_loser;     /* a write has met a concurrent one, and may have changed nothing */
 	bool is_tried;      /* the trial has run to its end */
+	size_t conflicts;   /* the length of the replica's before it */
 	struct buf changed; /* keys, as encoded writes */
 	struct buf suspects, summaries; /* those that may be strays; their merged values */
 	struct buf strays, owners;
@@ -481,7 +484,7 @@ static enum refusal try_for_digests(struct replica *r, void *arg)
 	const enum refusal refusal = m->merge(r, m->arg);
 	if (refusal != REFUSAL_NONE)
 		return refusal;
-	m->has_loser = r->conflicts.len > 0;
+	m->has_loser = r->conflicts.len > m->conflicts;
 	list_suspects(r, m);
 	struct wire in = wire_of(slice_of_buf(&m->suspects));
 	for (struct unsent_write w; unsent_write_next(&in, &w);) {
@@ -524,9 +527,15 @@ static enum refusal try(struct replica *r, struct merging *m,
 	struct effect_sink *const sink = r->sh->sink;
 	const uint64_t changes = page->changes, rollbacks = page->stats.rollbacks,
 		       merged = page->replica.states_merged;
+	const bool is_nested = r->sh->tx.is_open;
+	const struct tx_savepoint before = is_nested ? tx_save(r->sh) : (struct tx_savepoint){ 0 };
 	m->is_tried = false;
+	m->conflicts = r->conflicts.len;
 	r->sh->sink = &m->sink;
 	const enum refusal refusal = replica_transact(r, fn, m);
+	if (is_nested)
+		tx_rollback_to(r->sh, &before);
+	r->conflicts.len = m->conflicts;
 	r->sh->sink = sink;
 	page->changes = changes;
 	page->stats.rollbacks = rollbacks;
@@ -826,7 +835,7 @@ static enum refusal merge_and_amend(struct replica *r, void *arg)
 	uint64_t bytes = 0;
 	for (size_t i = 0; i < count; i++)
 		bytes += is_restore(&all[i]) ? plan_restore(r, m, &all[i]) : 0;
-	if (bytes > 0 && !m->ruling->is_rehearsed && !memory_allows(r->sh, RESTORE_COPIES * bytes))
+	if (bytes > 0 && !memory_allows(r->sh, RESTORE_COPIES * bytes))
 		return REFUSAL_MEMORY;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	for (size_t i = 0; i < count; i++) {
@@ -845,14 +854,6 @@ static enum refusal merge_and_amend(struct replica *r, void *arg)
 	return refusal;
 }
 
-static enum refusal rehearse(struct replica *r, void *arg)
-{
-	struct merging *m = arg;
-	const enum refusal refusal = merge_and_amend(r, m);
-	m->is_tried = refusal == REFUSAL_NONE;
-	return m->is_tried ? REFUSAL_GAP : refusal;
-}
-
 /* ---- merging ---- */
 
 /* Sets *ret to the ruling that the merge must follow, or to NULL for an ordinary merge. */
@@ -868,8 +869,6 @@ static enum refusal admit(struct replica *r, unsigned partition, const struct ve
 		return REFUSAL_GAP;
 	if (!has_history || !vector_is_late(theirs, ours)) {
 		touched_lose_track(r, partition);
-		if (ruling != NULL)
-			ruling->is_rehearsed = false;
 		return REFUSAL_NONE;
 	}
 	if (ruling == NULL || ruling->unreported.len > 0)
@@ -895,19 +894,17 @@ enum refusal ruling_transact(struct replica *r, unsigned partition, const struct
 	if (refusal != REFUSAL_NONE)
 		return refusal;
 	if (m.ruling == NULL)
-		return r->is_rehearsing ? REFUSAL_NONE : replica_transact(r, merge, arg);
+		return replica_transact(r, merge, arg);
 	if (!explains_all(r, m.ruling, theirs))
 		refusal = find_strays(r, &m, theirs);
 	if (refusal == REFUSAL_NONE)
 		refusal = find_changes(r, &m);
 	if (refusal == REFUSAL_NONE)
-		refusal = r->is_rehearsing ? try(r, &m, rehearse)
-					   : replica_transact(r, merge_and_amend, &m);
+		refusal = replica_transact(r, merge_and_amend, &m);
 	reversal_end(&m.reversal);
 	r->sh->sink = sink; /* a shortage may have ended keep() */
-	m.ruling->is_rehearsed = refusal == REFUSAL_NONE;
-	if (refusal == REFUSAL_NONE && !r->is_rehearsing)
-		cancel(r, partition);
+	if (refusal == REFUSAL_NONE && !r->sh->tx.is_open)
+		ruling_cancel(r, partition);
 	buf_free(&m.changed);
 	buf_free(&m.suspects);
 	buf_free(&m.summaries);
@@ -915,11 +912,6 @@ enum refusal ruling_transact(struct replica *r, unsigned partition, const struct
 	buf_free(&m.owners);
 	reversal_free(&m.reversal);
 	return refusal;
-}
-
-bool ruling_is_rehearsed(const struct replica *r, unsigned partition)
-{
-	return r->rulings[partition] != NULL && r->rulings[partition]->is_rehearsed;
 }
 
 /* A merge in place cannot wait for the other parts of a transaction, nor they for it. */

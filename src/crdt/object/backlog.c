@@ -258,7 +258,10 @@ void backlog_shrink(struct shard *sh, uint64_t bytes)
 uint64_t backlog_begin(struct shard *sh, enum backlog_kind kind, uint64_t bytes)
 {
 	struct replica_words *words = &sh->page->replica;
-	const struct cross_shard cross = { sh->journal.key, sh->journal.shards };
+	/* Readers wait until `done` has reached the key, which a round does not raise. */
+	const bool is_round =
+		shardpage_is_in_round(sh->page) && sh->page->round.logged == sh->page->round.staged;
+	const struct cross_shard cross = { sh->journal.key, is_round ? 0 : sh->journal.shards };
 	const struct head head = {
 		.bytes = (uint32_t)(sizeof(head) + (cross.shards ? sizeof(cross) : 0) + bytes),
 		.kind = (uint16_t)kind,

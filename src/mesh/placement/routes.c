@@ -168,8 +168,7 @@ static void follow_records(const struct mesh *m, struct mesh_routes *routes)
 	routes->has_primary = true;
 	routes->has_quorum = !pr->stance.has_resigned;
 	routes->is_draining = pr->switching_us != 0 || pr->handover.stage == HANDOVER_DRAINING ||
-			      pr->holds_clients || m->culprits.hold_until_us != 0 ||
-			      m->late.holds_us != 0;
+			      pr->holds_clients || m->culprits.hold_until_us != 0;
 	routes->abandoned_shards = m->crashes.abandoned_shards;
 	routes->handover = pr->handover_kind;
 	routes->failover_orders = pr->host.failover_orders;

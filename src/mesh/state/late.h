@@ -5,6 +5,9 @@
  *   NONE → ASKING → JUDGING → FETCHING ──states have arrived──▶ JUDGING → SAVING
  *                                 ▲                                          │
  *                                 └──────── the workers get the states ◀─────┘
+ *
+ * If the states share a transaction, the last step is READY, until a joint round begins, and then
+ * MERGING, until that ends.
  */
 #ifndef BULKHEAD_MESH_STATE_LATE_H
 #define BULKHEAD_MESH_STATE_LATE_H
@@ -33,7 +36,15 @@ struct late {
 	uint64_t cases, texts, asks;
 	unsigned turn; /* of the links */
 
-	enum { LATE_NONE, LATE_ASKING, LATE_JUDGING, LATE_FETCHING, LATE_SAVING } stage;
+	enum {
+		LATE_NONE,
+		LATE_ASKING,
+		LATE_JUDGING,
+		LATE_FETCHING,
+		LATE_SAVING,
+		LATE_READY,
+		LATE_MERGING
+	} stage;
 	struct peer_link *link;
 	enum unsent_extent extent;
 	enum stray_rule stray_rule;
@@ -47,15 +58,11 @@ struct late {
 	struct partset outdated; /* their workers have yet to get the latest ruling */
 	struct partset judging;  /* their answers are awaited */
 	struct partset held;     /* their states have arrived */
+	struct partset joint;    /* those of them that the joint round merges */
 	struct buf state[BH_PARTITIONS];
 	uint64_t held_bytes;
 	bool is_judged;       /* the first round has ended, so states are fetched */
 	bool is_releasing;    /* the held states follow this round of judging */
-	bool is_rehearsed;    /* their workers were asked to try them, under the latest rulings */
-	uint64_t holds_us;    /* since when clients are held for a release; or 0 */
-	uint64_t fed_us;      /* when the states were fed during that hold; or 0 */
-	uint64_t unheld_us;   /* when a hold was last given up */
-	bool is_drained;      /* their last commands have ended */
 	struct buf conflicts; /* of this round of judging, as in WORKER_JUDGED */
 	struct buf strays;    /* encoded writes, yet to be saved */
 	struct buf text;

@@ -4,12 +4,10 @@
  * Deltas would replay the former primary's history in front of the clients: a job that was pushed
  * and popped there would be in its queue for a moment. A state has only the result. The states of
  * all partitions are held until the last has arrived, and judged once more just before they are
- * fed. A sole primary holds its clients from that ruling until the workers have merged, so no
- * conflict arises between the parts of a transaction, and no reader sees some of them. If the
- * states are too large for that, they are fed in several releases, and a transaction that two of
- * these would divide is rejected first (ADR 192). The workers *rehearse* their merges during the
- * hold, and get no state unless all succeed. A partition that a worker refuses is still late, and
- * is fetched and judged again.
+ * fed. States that share a transaction are merged in a joint round (crdt/round.h): by all workers
+ * at one point, or by none. If they are too large for that, they are fed in several releases, and a
+ * transaction that two of these would divide is rejected first (ADR 192). A partition that was not
+ * merged is still late, and is fetched and judged again.
  *
  * If the list may be incomplete, the states are first fed for a survey, in which no worker merges.
  * If that finds strays (crdt/history.h), all unsent writes are merged or all are saved.
@@ -47,20 +45,9 @@ enum {
 	HELD_SHARE = 16, /* of node-memory */
 };
 
-static void set_hold(struct mesh *m, uint64_t since_us)
-{
-	m->routing.is_current &= (since_us != 0) == (m->late.holds_us != 0);
-	m->primary.is_due |= !m->routing.is_current;
-	m->late.holds_us = since_us;
-	m->late.fed_us = 0;
-	wake_in(m, 0);
-}
-
 static void end_case(struct mesh *m)
 {
 	struct late *c = &m->late;
-	if (c->holds_us != 0)
-		set_hold(m, 0);
 	m->parts.is_complete &= partset_is_empty(&c->open); /* a merge may still be running */
 	PARTSET_EACH (p, &c->open) {
 		if (m->partition[p].repair.source == c->link)
@@ -80,7 +67,7 @@ static void end_case(struct mesh *m)
 	c->link = NULL;
 	c->held_bytes = 0;
 	c->finding = FOUND_UNTRIED;
-	c->is_judged = c->is_releasing = c->is_rehearsed = c->has_conflict = false;
+	c->is_judged = c->is_releasing = c->has_conflict = false;
 }
 
 void late_close_link(struct mesh *m, const struct peer_link *l)
@@ -277,7 +264,6 @@ static void send_rulings(struct mesh *m)
 {
 	struct late *c = &m->late;
 	struct buf message[BH_PARTITIONS] = { 0 }, *out[BH_PARTITIONS] = { 0 };
-	c->is_rehearsed = false;
 	c->judging = c->outdated;
 	c->outdated = (struct partset){ 0 };
 	PARTSET_EACH (p, &c->judging) {
@@ -410,8 +396,7 @@ static void feed_states(struct mesh *m)
 	}
 	c->held = (struct partset){ 0 };
 	c->held_bytes = 0;
-	c->is_releasing = c->is_rehearsed = false;
-	c->fed_us = c->holds_us != 0 ? m->now.mono_us : 0;
+	c->is_releasing = false;
 }
 
 /* Returns the partitions that have a part of a transaction on several, as far as can be told. */
@@ -435,92 +420,14 @@ static void reject_divided(struct mesh *m)
 	(void)withdraw_review(m); /* after a merge, the peer could not supply further pages */
 }
 
-/* Returns true once no client can write before the states are merged. A slow command must not keep
- * the other clients waiting, so the hold is given up. If that could divide a transaction, it is
- * tried again later. */
-static bool hold_clients(struct mesh *m)
-{
-	struct late *c = &m->late;
-	if (!has_sole_primary(m) || partset_is_empty(&m->primary.writable) ||
-	    partset_count(&c->held) < 2 || c->stray_rule == STRAYS_SURVEY)
-		return true;
-	if (c->holds_us == 0 && c->unheld_us != 0 && elapsed_us(m, c->unheld_us) < HANDOVER_US)
-		return false;
-	if (c->holds_us == 0) {
-		set_hold(m, m->now.mono_us);
-		c->is_drained = false;
-	}
-	if (c->is_drained)
-		return true;
-	wake_in(m, BATCH_US); /* the proxies cannot wake gossip */
-	c->is_drained =
-		m->routing.is_current && m->primary.host.drained_version == m->routing.version;
-	if (!c->is_drained && elapsed_us(m, c->holds_us) > HANDOVER_US) {
-		c->is_drained = partset_is_empty(find_spanned(c));
-		if (!c->is_drained) {
-			c->unheld_us = m->now.mono_us;
-			set_hold(m, 0);
-		}
-	}
-	if (c->is_drained)
-		partset_join(&c->outdated, &c->held);
-	return c->is_drained;
-}
-
-/* Returns true if the answers have to be awaited. */
-static bool rehearse(struct mesh *m)
-{
-	struct late *c = &m->late;
-	const struct partset shared = partset_common(c->held, find_spanned(c));
-	if (c->is_rehearsed || c->holds_us == 0 || partset_count(&shared) < 2)
-		return false;
-	PARTSET_EACH (p, &shared) {
-		struct buf *out = &m->partition[p].channel->chunk;
-		buf_clear(out);
-		wire_put_varint(out, c->cases);
-		buf_append(out, c->state[p].data, c->state[p].len);
-		channel_put(m->partition[p].channel, WORKER_REHEARSE, slice_of_buf(out));
-	}
-	c->judging = shared;
-	c->is_rehearsed = true;
-	return true;
-}
-
-/* The other states wait for a refused one as for any that has not arrived. */
-void late_on_rehearsed(struct mesh *m, struct wire *in)
-{
-	struct late *c = &m->late;
-	const uint64_t number = wire_varint(in);
-	const unsigned p = wire_u8(in);
-	const bool is_refused = wire_u8(in) != 0;
-	if (number != c->cases || !partset_has(&c->judging, p))
-		return;
-	partset_remove(&c->judging, p);
-	if (!is_refused)
-		return;
-	if (partset_has(&m->paused, p)) /* until the state is merged, although it was never fed */
-		stored_join(&m->partition[p].repair.refused,
-			    stored_get(&c->link->report.latest[p]));
-	late_drop_state(c, p);
-	partset_add(&c->outdated, p);
-	c->is_releasing = false;
-	set_hold(m, 0);
-}
-
-static void review_hold(struct mesh *m)
+static bool needs_joint_round(const struct mesh *m)
 {
 	const struct late *c = &m->late;
-	bool have_merged = c->fed_us != 0;
-	for (unsigned i = 0; i < m->self.shards && c->fed_us != 0; i++) {
-		const bool has_merged = m->channel[i].answered_us >= c->fed_us;
-		m->channel[i].wants_poll |= !has_merged;
-		have_merged &= has_merged;
-	}
-	const bool may_lapse =
-		(c->fed_us == 0 && !c->is_rehearsed) || partset_is_empty(find_spanned(c));
-	if (c->holds_us != 0 && (have_merged || c->stage == LATE_SAVING ||
-				 (may_lapse && elapsed_us(m, c->holds_us) > 2 * HANDOVER_US)))
-		set_hold(m, 0);
+	const struct partset shared = partset_common(c->held, find_spanned(c));
+	/* Only version 2 of the protocol has states that are too large for a round. */
+	return has_sole_primary(m) && c->stray_rule != STRAYS_SURVEY &&
+	       partset_count(&shared) > 1 &&
+	       c->held_bytes < SHARDPAGE_STAGING_BYTES - BH_PARTITIONS * VARINT_BYTES_MAX;
 }
 
 static bool should_release(const struct mesh *m)
@@ -607,14 +514,17 @@ static void judge(struct mesh *m)
 		ask_for_page(m);
 		return;
 	}
-	if (c->is_releasing && !hold_clients(m))
-		return;
-	if (!partset_is_empty(&c->outdated) || (c->is_releasing && rehearse(m)))
-		return;
-	if (c->is_releasing) {
+	if (c->is_releasing)
 		withdraw_tell(m);
-		feed_states(m);
+	if (c->is_releasing && needs_joint_round(m)) {
+		transactions_note_fed(&c->list, &c->held);
+		c->joint = c->held;
+		c->stage = LATE_READY;
+		wake_in(m, 0);
+		return;
 	}
+	if (c->is_releasing)
+		feed_states(m);
 	c->is_judged = m->is_repair_due = true;
 	c->stage = LATE_FETCHING;
 	wake_in(m, 0);
@@ -629,12 +539,10 @@ void late_step(struct mesh *m, bool is_tick)
 		end_case(m);
 	if (c->link == NULL && is_tick && terms_apply(m))
 		begin_case(m);
-	if (c->stage == LATE_FETCHING && c->fed_us == 0 &&
-	    (withdraw_review(m) || should_release(m))) {
+	if (c->stage == LATE_FETCHING && (withdraw_review(m) || should_release(m))) {
 		c->stage = LATE_JUDGING;
 		c->is_releasing = true;
 	}
 	if (c->stage == LATE_JUDGING)
 		judge(m);
-	review_hold(m);
 }

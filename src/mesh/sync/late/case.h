@@ -5,7 +5,6 @@
 
 void late_on_unsent(struct mesh *m, struct peer_link *l, struct wire *in);
 void late_on_judged(struct mesh *m, struct wire *in);
-void late_on_rehearsed(struct mesh *m, struct wire *in);
 /* After the input of a step, and the election. */
 void late_step(struct mesh *m, bool is_tick);
 void late_close_link(struct mesh *m, const struct peer_link *l);

@@ -1,4 +1,5 @@
-/* Repair fetches the late states for a case (case.c), which holds them until they are judged. */
+/* Repair fetches the late states for a case (case.c), which holds them until they are judged.
+ * Those of a joint round stay held until it ends, and count as fed only if it has merged them. */
 #include "sync/late/fetch.h"
 
 #include "sync/late/terms.h"
@@ -46,4 +47,42 @@ bool late_takes_state(struct mesh *m, struct peer_link *l, const struct vector *
 	partset_add(&c->outdated, p);
 	partset_remove(&l->repair.got_state, p); /* a second fetch is not due to the backlog */
 	return true;
+}
+
+bool late_begin_round(struct mesh *m)
+{
+	if (m->late.stage != LATE_READY)
+		return false;
+	m->late.stage = LATE_MERGING;
+	return true;
+}
+
+void late_take_items(struct mesh *m, unsigned shard, struct buf *out)
+{
+	struct late *c = &m->late;
+	PARTSET_RANGE (p, &c->joint, m->channel[shard].first, m->channel[shard].end) {
+		wire_put_u8(out, WORKER_STATE_PUT);
+		wire_put_bytes(out, slice_of_buf(&c->state[p]));
+		c->held_bytes -= c->state[p].len;
+		buf_free(&c->state[p]);
+	}
+}
+
+void late_end_round(struct mesh *m, bool is_merged)
+{
+	struct late *c = &m->late;
+	if (c->stage != LATE_MERGING)
+		return;
+	PARTSET_EACH (p, &c->joint) {
+		if (!is_merged && partset_has(&m->paused, p)) /* until the state is merged */
+			stored_join(&m->partition[p].repair.refused,
+				    stored_get(&c->link->report.latest[p]));
+		late_drop_state(c, p);
+	}
+	m->parts.is_complete = false;
+	c->has_merged |= is_merged;
+	c->is_releasing = false;
+	c->stage = LATE_FETCHING;
+	m->is_repair_due = true;
+	wake_in(m, 0);
 }

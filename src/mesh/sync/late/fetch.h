@@ -15,4 +15,10 @@ bool late_takes_state(struct mesh *m, struct peer_link *l, const struct vector *
 		      struct buf *state);
 void late_drop_state(struct late *c, unsigned p);
 
+/* For the code that runs rounds. If the first returns true, the next round is a joint one, and the
+ * second moves a shard's items to `out`. The third follows its end or abandonment. */
+bool late_begin_round(struct mesh *m);
+void late_take_items(struct mesh *m, unsigned shard, struct buf *out);
+void late_end_round(struct mesh *m, bool is_merged);
+
 #endif

@@ -19,6 +19,7 @@
 #include "sync/whole/group.h"
 
 #include "bulkhead/crdt/round.h"
+#include "sync/late/fetch.h"
 #include "sync/whole/loose.h"
 #include "sync/whole/parts.h"
 #include "transport/channel.h"
@@ -235,6 +236,7 @@ static void drop(struct mesh *m)
 static void start_round(struct mesh *m)
 {
 	struct group *g = &m->group;
+	const bool is_joint = g->bytes == 0 && late_begin_round(m);
 	g->stage = GROUP_IN_ROUND;
 	g->round++;
 	g->since_us = m->now.mono_us;
@@ -244,7 +246,10 @@ static void start_round(struct mesh *m)
 		struct buf *fields = &m->channel[i].chunk;
 		g->unanswered |= 1ull << i;
 		buf_clear(fields);
-		round_put_head(fields, &(struct round_head){ .number = g->round });
+		round_put_head(fields,
+			       &(struct round_head){ .number = g->round, .is_joint = is_joint });
+		if (is_joint)
+			late_take_items(m, i, fields);
 		buf_append(fields, g->items[i].data, g->items[i].len);
 		channel_put(&m->channel[i], WORKER_ROUND, slice_of_buf(fields));
 		if (fields->cap > OUTPUT_BYTES_MAX)
@@ -266,6 +271,7 @@ void group_on_shard_cut(struct mesh *m, const struct worker_channel *channel, ui
 	g->waiting_us = g->bytes > 0 ? m->now.mono_us : 0;
 	g->leftover_rounds -= g->leftover_rounds > 0;
 	parts_commit(m);
+	late_end_round(m, true);
 }
 
 /* The shards merge all of the round or none, but it is not known which. */
@@ -275,6 +281,7 @@ static void abandon_round(struct mesh *m)
 	g->stage = GROUP_UNSETTLED;
 	g->since_us = m->now.mono_us + 1;
 	drop(m);
+	late_end_round(m, false);
 }
 
 void group_on_declined(struct mesh *m, struct wire *in)
@@ -334,7 +341,8 @@ static bool is_any_staged(const struct mesh *m)
 static void review_round(struct mesh *m)
 {
 	struct group *g = &m->group;
-	if (g->stage == GROUP_IN_ROUND && elapsed_us(m, g->since_us) > STALL_US) {
+	if (g->stage == GROUP_IN_ROUND && m->late.stage != LATE_MERGING &&
+	    elapsed_us(m, g->since_us) > STALL_US) {
 		m->parts.is_complete = false;
 		g->is_bypassed = true;
 		abandon_round(m);
@@ -415,6 +423,8 @@ void group_step(struct mesh *m)
 				 (g->is_bypassed && g->stage != GROUP_IDLE);
 		if (g->bytes > 0)
 			decide(m);
+		if (group_is_idle(m) && m->late.stage == LATE_READY)
+			start_round(m);
 	}
 	parts_step(m, false);
 	loose_step(m);

@@ -314,7 +314,9 @@ static void answer(struct mesh *m, struct peer_link *l)
 		memcpy(own->awaited, parts->key, sizeof(own->awaited));
 		own->answer = ANSWER_AWAITS_SHARDS;
 	}
-	if (own->answer != ANSWER_AWAITS_SHARDS || !have_all_reached(m, own))
+	/* The peer may have a part of a joint round that some shards have yet to report. */
+	if (own->answer != ANSWER_AWAITS_SHARDS || m->late.stage == LATE_MERGING ||
+	    !have_all_reached(m, own))
 		return;
 	if (!parts->is_complete)
 		parts_assume(m, 0, BH_PARTITIONS);
