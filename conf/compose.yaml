@@ -5,7 +5,7 @@ name: bulkhead
 
 services:
   bulkhead:
-    image: bulkhead:0.3.0
+    image: bulkhead:0.4.0
     build:
       context: ..
       dockerfile: conf/Containerfile

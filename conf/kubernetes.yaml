@@ -72,7 +72,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: bulkhead}
       containers:
         - name: bulkhead
-          image: bulkhead:0.3.0
+          image: bulkhead:0.4.0
           env:
             - name: POD_NAME
               valueFrom:
