@@ -548,7 +548,7 @@ def test_a_member_that_is_cut_off_undoes_no_revocation(make_mesh):
         ["two"], ["three"], [], ["four"]]
     assert [words for words in ("rights SET k v", "rights GET k", "login GET k", "keys GET a", "keys GET k", "keys SET a v")
             if acl(b, f"DRYRUN {words}") == "OK"] == ["rights GET k", "keys GET a"]
-    await_event("the log says so", lambda: "the user rights was changed on two members at once" in a.log())
+    await_event("the log says so", lambda: "the user gone was changed on two members at once" in a.log())
     acl(b, "SETUSER both >one")  # whoever has seen a revocation can undo it
     await_login(mesh, "both", "one")
 
@@ -583,33 +583,77 @@ def test_a_member_of_the_last_release_passes_revocations_on(make_mesh, released)
     await_login([old], "app", "two", False)
     mesh.heal()
     await_event("both hold", lambda: valid(mesh, "app", "one", "two", "three") == [["three"]] * 3, every=0.02)
-    acl(old, "SETUSER app >one >four")  # its state does not show that it knew of the removal
-    await_event("only the new one works", lambda: valid(mesh, "app", "one", "three", "four") == [["three", "four"]] * 3, every=0.02)
-    acl(a, "SETUSER app >one")
-    await_login(mesh, "app", "one")
+    acl(old, "SETUSER app >one >four")
+    await_event("whoever has seen a revocation can undo it",
+                lambda: valid(mesh, "app", "one", "two", "three", "four") == [["one", "three", "four"]] * 3, every=0.02)
+
+
+def await_users(nodes, **expected):
+    """Each user has exactly those passwords, and "SET" if it may run that."""
+    def access(node, name):
+        passwords = valid([node], name, "one", "two", "three")[0]
+        with node.connect() as s:
+            may_set = passwords != [] and ask(s, "ACL", "DRYRUN", name, "SET", "k", "v").startswith(b"+OK")
+        return " ".join(passwords + ["SET"] * may_set)
+    await_event(f"the users are {expected}", lambda: all({name: access(n, name) for name in expected} == expected for n in nodes), every=0.02)
+
+
+def test_a_member_of_the_last_release_changes_users_as_before(make_mesh, released):
+    a, old, c = mesh = make_mesh([1, 1, 1], start=False, replicate_users="yes")
+    old.programs = released
+    mesh.start()
+    names = "gone", "replaced", "retired", "rights", "own"
+    for name in names:
+        acl(old, f"SETUSER {name} on >one ~* +get +set")
+    await_users(mesh, **dict.fromkeys(names, "one SET"))
+    for words in "DELUSER gone replaced", "SETUSER replaced on >two ~* +get", "SETUSER retired resetpass >two", "SETUSER rights -set", "SETUSER own -set":
+        acl(a, words)
+    await_users(mesh, gone="", replaced="two", retired="two SET", rights="one", own="one")
+    c.stop()
+    for words in "SETUSER gone on >one ~* +set", "SETUSER replaced >three", "SETUSER replaced <two +set", "SETUSER retired resetpass >one", \
+            "SETUSER rights +set", "DELUSER own", "SETUSER own on >two ~* +set":
+        acl(old, words)
+    expected = dict(gone="one SET", replaced="three SET", retired="one SET", rights="one SET", own="two SET")
+    await_users([a, old], **expected)
+    await_users([c.start(), a, old], **expected)
 
 
 def test_a_member_of_the_last_release_undoes_no_revocation(make_mesh, released):
     a, old = mesh = make_mesh([1, 1], start=False, relayed=True, replicate_users="yes")
     old.programs = released
     mesh.start()
-    names = "disabled", "rights", "gone", "replaced"
+    names = "disabled", "rights", "gone", "replaced", "both", "dropped"
     for name in names:
         acl(old, f"SETUSER {name} on >one ~* +get +set")
-    for name in names:
-        await_login(mesh, name, "one")
+    await_users(mesh, **dict.fromkeys(names, "one SET"))
     mesh.partition([a], [old])
-    for words in "SETUSER disabled off", "SETUSER rights -set", "DELUSER gone replaced", "SETUSER replaced on >one ~* +get":
+    for words in "SETUSER disabled off", "SETUSER rights -set", "DELUSER gone replaced", "SETUSER replaced on >three ~* +get", \
+            "SETUSER both -set", "SETUSER dropped resetpass >three":
         acl(a, words)
-    revoked_ms = now_ms()
-    await_event("the other changes are later", lambda: now_ms() > revoked_ms + 100)
     for name in names:
         acl(old, f"SETUSER {name} >two")
+    acl(old, "SETUSER both <one")
+    acl(old, "DELUSER dropped")
     mesh.heal()
-    await_event("the revocations hold", lambda: [valid(mesh, name, "one", "two") for name in names] == [
-        [passwords] * 2 for passwords in ([], ["one", "two"], [], ["one", "two"])], every=0.02)
-    await_event("the permissions are gone", lambda: "OK" not in [
-        acl(node, f"DRYRUN {name} SET k v") for node in mesh for name in ("rights", "replaced")], every=0.02)
+    await_users(mesh, disabled="", rights="one two", gone="", replaced="three", both="two", dropped="")
+
+
+def test_members_of_the_last_release_keep_a_revocation_among_themselves(make_mesh, released):
+    a, informed, away = mesh = make_mesh([1, 1, 1], start=False, relayed=True, replicate_users="yes")
+    informed.programs = away.programs = released
+    mesh.start()
+    for name in "gone", "rotated":
+        acl(away, f"SETUSER {name} on >one")
+    await_users(mesh, gone="one", rotated="one")
+    mesh.partition([a, informed], [away])
+    acl(a, "DELUSER gone")
+    acl(a, "SETUSER rotated resetpass >two")
+    await_users([informed], gone="", rotated="two")
+    a.stop()
+    for name in "gone", "rotated":
+        acl(away, f"SETUSER {name} +get")
+    mesh.heal()
+    await_users([informed, away], gone="", rotated="two")
 
 
 def test_members_that_have_lost_their_disks_revive_no_password(make_mesh):

@@ -23,13 +23,15 @@ struct member {
 };
 
 static const struct member nobody;
-static uint64_t now_ms = 1000000;
+static uint64_t now_ms = 1800000000000;
 
 static void store(struct member *m, struct definition_state state, struct slice body)
 {
 	struct buf copy = { 0 };
 
 	buf_append(&copy, body.ptr, body.len);
+	buf_append(&copy, "", 1);
+	copy.len--;
 	buf_free(&m->body);
 	m->body = copy;
 	m->n = (struct definition_notice){ .state = state, .body = slice_of_buf(&copy) };
@@ -51,14 +53,16 @@ static void change(struct member *m, const char *rules)
 {
 	struct acl_user before = parse(m, ""), after = parse(m, rules ? rules : "reset");
 	const struct user_change c = { &before, &after, m->n.state.version, .is_deletion = !rules };
-	const uint64_t version = users_version_next(&c, USER_SOURCES_ALL, now_ms += 1000);
+	uint64_t version = users_version_next(&c, USER_SOURCES_ALL, now_ms += 1000);
 	const struct users_author author = { m->id, now_ms };
 	struct buf body = { 0 };
 
 	if (rules)
-		users_merge_put_body(&(struct users_write){ &m->n, &before, &after, version,
-							    &author },
-				     &body);
+		version = users_merge_put_body(&(struct users_write){ m->n.state.version ? &m->n
+											 : NULL,
+								      &before, &after, version,
+								      &author },
+					       &body);
 	store(m,
 	      (struct definition_state){ version, rules != NULL,
 					 rules ? hash_xxh3(body.data, body.len)
@@ -69,18 +73,19 @@ static void change(struct member *m, const char *rules)
 	acl_user_free(&after);
 }
 
-/* Like gossip, passes on only a newer state. Returns true if it is one. */
+/* Returns true if the state of `to` has changed. */
 static bool offer(const struct member *from, struct member *to)
 {
 	struct definition_notice n = from->n;
+	const int order = definition_state_compare(&n.state, &to->n.state);
 	struct buf body = { 0 };
 
-	if (definition_state_compare(&n.state, &to->n.state) <= 0)
+	if (order == 0 ||
+	    (to->is_released ? order < 0 : users_merge(&to->n, &n, &body) == USERS_KEPT))
 		return false;
-	if (!to->is_released)
-		(void)users_merge(&to->n, &n, &body);
+	ck_assert_int_gt(definition_state_compare(&n.state, &to->n.state), 0);
 	store(to, n.state, n.body);
-	to->seen |= from->seen;
+	to->seen = from->seen | (to->is_released ? 0 : to->seen);
 	buf_free(&body);
 	return true;
 }
@@ -92,8 +97,14 @@ static void converge(struct member *m, unsigned count)
 	for (unsigned round = 0; has_changed; round++) {
 		ck_assert_uint_lt(round, EXCHANGES_MAX);
 		has_changed = false;
-		for (unsigned i = 0; i < count * count; i++)
-			has_changed |= offer(&m[i / count], &m[i % count]);
+		for (unsigned i = 0; i < count * count; i++) {
+			struct member *from = &m[i / count], *to = &m[i % count];
+
+			if (to->is_released &&
+			    !from->is_released) /* gossip fetches its state first */
+				has_changed |= offer(to, from);
+			has_changed |= offer(from, to);
+		}
 	}
 }
 
@@ -153,7 +164,7 @@ static const struct example {
 	{ "on >a ~x", "resetkeys ~y", "resetpass >b", "on >b ~y" },
 	{ "on >a ~* &* +@all", "-set", "resetkeys ~x", "on >a ~x &* +@all -set" },
 	{ "on >a ~x ~y &c &d +@all", "resetkeys %R~x ~y -config|set", "resetchannels &c -get",
-	  "on >a %R~x ~y &c +@all -config|set -get" },
+	  "on >a %R~x ~y &c +@all -get -config|set" },
 	{ "on >a +select|0 +ping|1 +get", "-select", "-get", "on >a +ping|1 -select -get" },
 	{ "on >a +get (~x +set)", "clearselectors", "-get", "on >a -get" },
 };
@@ -219,7 +230,8 @@ static void change_as_released(struct member *m, const char *rules)
 		acl_user_describe(&after, &body);
 	store(m,
 	      (struct definition_state){ MAX(m->n.state.version + 1, USERS_VERSION_ORIGIN + now_ms),
-					 rules != NULL, now_ms },
+					 rules != NULL,
+					 rules ? hash_xxh3(body.data, body.len) : now_ms },
 	      slice_of_buf(&body));
 	buf_free(&body);
 	acl_user_free(&after);
@@ -235,8 +247,13 @@ static const struct example mixed_examples[] = {
 	{ "on >a +get", "off;on", ">b", "on >a >b +get" },
 	{ "on nopass", ">a", "+get", "on >a +get" },
 	{ "on >a +get", "DEL", ">b", NULL },
-	{ "on >a +get +set", "DEL;on >a +get", ">b", "on >a >b +get" },
-	{ "on nopass +get", "DEL;off >c +get", "-set", "off >c +get -set" },
+	{ "on >a +get +set", "DEL;on >a +get", ">b", "on >a +get" },
+	{ "on >a +get", "DEL;on >c +get", ">b", "on >c +get" },
+	{ "on >a >b +get", "<a", "<b", "on +get" },
+	{ "on >a +get", "resetpass >c", "+set", "on >c +get +set" },
+	{ "on >a +get", "resetpass >c", NULL, NULL },
+	{ "on >a +get", "+set", NULL, NULL },
+	{ "on nopass +get", "DEL;off >c +get", "-set", "off >c +get" },
 };
 
 START_TEST(test_an_earlier_release_undoes_no_revocation)
@@ -246,6 +263,7 @@ START_TEST(test_an_earlier_release_undoes_no_revocation)
 	for (size_t i = 0; i < sizeof(mixed_examples) / sizeof(*mixed_examples); i++) {
 		begin(m, 2, mixed_examples[i].user);
 		change_all(&m[0], mixed_examples[i].first);
+		m[1].is_released = true;
 		change_as_released(&m[1], mixed_examples[i].second);
 		converge(m, 2);
 		expect(&m[0], mixed_examples[i].result);
@@ -343,9 +361,7 @@ static unsigned widen(unsigned set)
 	return set & NOPASS ? set | PASSWORDS : set;
 }
 
-/* What a step has revoked may be there in the end only if a step that has seen it grants it. The
- * last release promises that for none of its own steps. */
-static void run_history(struct rng *rng, bool is_mixed)
+static const char *random_change(struct rng *rng)
 {
 	static const char *const changes[] = {
 		"on",
@@ -373,6 +389,14 @@ static void run_history(struct rng *rng, bool is_mixed)
 		"(~x +get)",
 		"clearselectors",
 	};
+
+	return changes[rng_below(rng, sizeof(changes) / sizeof(*changes))];
+}
+
+/* What a step has revoked may be there in the end only if a step that has seen it grants it. The
+ * last release promises that for none of its own steps. */
+static void run_history(struct rng *rng, bool is_mixed)
+{
 	static struct member m[MEMBERS];
 	struct {
 		unsigned revoked, granted;
@@ -389,7 +413,7 @@ static void run_history(struct rng *rng, bool is_mixed)
 			(void)offer(&m[rng_below(rng, MEMBERS)], at);
 			continue;
 		}
-		const char *rules = changes[rng_below(rng, sizeof(changes) / sizeof(*changes))];
+		const char *rules = random_change(rng);
 
 		at->id += rng_below(rng, 8) == 0 ? MEMBERS : 0;
 		(at->is_released ? change_as_released : change)(at, rules);
@@ -419,24 +443,57 @@ START_TEST(test_random_histories)
 }
 END_TEST
 
-START_TEST(test_an_earlier_release_revives_no_password)
+/* Members that have each other's states behave like one server, whichever release they run. The
+ * last one is sometimes away, and its return changes nothing. If it runs the last release, it also
+ * changes the user meanwhile, which brings no access back. */
+static void run_sequence(struct rng *rng, bool is_away_released)
 {
-	static struct member m[2];
-	static const char rules[] = "on >a >c +get";
+	static struct member m[MEMBERS], model;
+	struct member *away = &m[MEMBERS - 1];
 
-	for (unsigned variant = 0; variant < 4; variant++) {
-		const bool is_recreated = variant & 1, is_overtaken = variant & 2;
+	begin(&model, 1, "on >a >b ~x +get");
+	begin(m, MEMBERS, "on >a >b ~x +get");
+	m[0].is_released = m[1].is_released = true;
+	away->is_released = is_away_released;
+	for (unsigned i = 0; i < STEPS; i++) {
+		struct member *at = &m[rng_below(rng, MEMBERS - 1)];
+		const char *rules = rng_below(rng, 8) == 0 ? NULL : random_change(rng);
 
-		begin(m, 2, "on >a +get");
-		change_all(&m[0], is_recreated ? "DEL;on >a +get;>b;<a" : ">b;<a");
-		now_ms += 1000;
-		store(&m[1], (struct definition_state){ USERS_VERSION_ORIGIN + now_ms, true, 1 },
-		      (struct slice){ (const uint8_t *)rules, strlen(rules) });
-		if (is_overtaken)
-			change_all(&m[0], ">x;<x");
-		converge(m, 2);
-		expect(&m[1], "on >c >b +get");
+		if (!rules && !model.n.state.is_present)
+			continue;
+		change(&model, rules);
+		(at->is_released ? change_as_released : change)(at, rules);
+		converge(m, MEMBERS - 1);
+		if (rng_below(rng, 4) == 0)
+			converge(m, MEMBERS);
+		for (unsigned k = 0; k < MEMBERS - 1; k++)
+			expect(&m[k], model.n.state.is_present ? model.body.data : NULL);
 	}
+	converge(m, MEMBERS);
+	if (!is_away_released || !model.n.state.is_present)
+		return;
+	const unsigned before = access_of(away);
+
+	change_all(&m[2], rng_below(rng, 2) ? "DEL;on >d" : "resetpass >d -get");
+	converge(m, MEMBERS - 1);
+	const unsigned revoked = before & ~access_of(&m[2]);
+
+	for (uint64_t n = 1 + rng_below(rng, 5); n > 0; n--)
+		change_as_released(away, rng_below(rng, 2) ? "+ttl" : "+type");
+	ck_assert(revoked == 0 || !offer(away, &m[0]));
+	(void)offer(away, &m[2]);
+	converge(m, MEMBERS);
+	ck_assert_uint_eq(widen(access_of(away)) & revoked, 0);
+}
+
+START_TEST(test_random_sequences_with_the_last_release)
+{
+	const char *seed = getenv("BULKHEAD_SEED");
+	struct rng rng;
+
+	rng_seed(&rng, seed ? strtoull(seed, NULL, 10) : 1);
+	for (unsigned round = 0; round < ROUNDS; round++)
+		run_sequence(&rng, round % 2);
 }
 END_TEST
 
@@ -451,7 +508,7 @@ int main(void)
 		TEST(test_a_deletion_by_an_earlier_release_keeps_a_revocation),
 		TEST(test_an_earlier_release_rotates_the_password_of_a_new_user),
 		TEST(test_a_user_that_was_created_again_outlives_its_deletion),
-		TEST(test_an_earlier_release_revives_no_password),
+		TEST(test_random_sequences_with_the_last_release),
 		TEST(test_random_histories),
 	};
 	return RUN_TESTS("supervisor_merge", tests);

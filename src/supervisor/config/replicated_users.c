@@ -8,8 +8,6 @@
  */
 #include "config/replicated_users.h"
 
-#include <sys/param.h>
-
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/rand.h"
@@ -95,7 +93,7 @@ static const struct definition_notice *write_user(struct slice name, const struc
 					   version, is_binding ? &author : NULL };
 	struct buf body = { 0 };
 
-	users_merge_put_body(&write, &body);
+	version = users_merge_put_body(&write, &body);
 	const struct definition_notice *n =
 		registers_write(DEFINITION_USER, name, version, slice_of_buf(&body));
 
@@ -222,7 +220,7 @@ void replicated_users_on_saved(struct supervisor *sup)
 	registers_send(sup);
 }
 
-/* Repeats a tentative change as a binding one. A removal is that if it is above the origin. */
+/* Repeats a tentative change as a binding one. */
 static const struct definition_notice *confirm(const struct users_entry *user,
 					       const struct definition_notice *own)
 {
@@ -231,7 +229,7 @@ static const struct definition_notice *confirm(const struct users_entry *user,
 
 	raised.state.version++;
 	if (!own->state.is_present) {
-		raised.state.version = MAX(raised.state.version, USERS_VERSION_ORIGIN + 1);
+		raised.state.version = users_version_next_epoch(own->state.version, author_id);
 		return registers_store(DEFINITION_USER, &raised);
 	}
 	users_parse(&tentative, &user->name, &before);
@@ -294,6 +292,9 @@ static const char *edit_by_peer(struct users_edit *edit, struct definition_notic
 	const struct definition_notice *own = registers_find(DEFINITION_USER, n.name);
 	struct buf body = { 0 };
 	const enum users_outcome outcome = own ? users_merge(own, &n, &body) : USERS_TAKEN;
+
+	if (outcome == USERS_KEPT)
+		return NULL;
 	const char *why = edit_by_notice(edit, &n);
 
 	if (!why)
@@ -319,7 +320,10 @@ bool replicated_users_merge(const struct supervisor *sup, struct slice notices,
 	/* In the order of names, no notice can undo an earlier one of the batch. */
 	while (definition_batch_next(&in, &n) && definition_name_compare(last, n.name) < 0) {
 		last = n.name;
-		if (!registers_accept(DEFINITION_USER, &n))
+		const struct definition_notice *own = registers_find(DEFINITION_USER, n.name);
+
+		if (!registers_accept(DEFINITION_USER, &n) &&
+		    !(own && definition_state_compare(&n.state, &own->state) < 0))
 			continue;
 		const char *why = edit_by_peer(edit, n, accepted);
 

@@ -1,18 +1,20 @@
 /*
  * Gossip spreads only the state with the highest version. So each state has marks for the
  * revocations behind it, and a member compares them before it gives its own state up. If the newer
- * one has not seen some of its marks, the member applies those, and publishes the result under the
- * next version. All members that have the same two states compute the same result.
+ * one has not seen some of its marks, the member applies those, and publishes the result in a
+ * next epoch. All members that have the same two states compute the same result.
  *
  * An author's stamps rise, so a state has seen a mark if it has one of that author that is no
  * older. Marks from before the user's creation concern a deleted user, and count as forgotten.
  *
  * The body is "~HEX reset RULES", which every release parses as RULES. HEX stands for
  *
- *   created varint | forgotten varint | for each mark: kind u8, stamp varint, author and digest u64
+ *   created, forgotten, deleted and released, varints
+ *   | for each mark: kind u8, stamp and version varints, author and digest u64
  *
- * A body without it is from an earlier release, and does not tell what its author knew. It ranks as
- * a user created with that version, but has seen no mark and no deletion by this release.
+ * A body without it is *bare*: release 0.3.0 has written it. Its epoch (users_version.c) tells
+ * which marks it has seen. Its own revocations are unknown, so it is the base of a merge even if
+ * its version is the lower one.
  *
  * Invariant: what a mark has revoked returns only by a change of a state that has seen the mark,
  * or after MARKS_MAX later marks.
@@ -42,7 +44,8 @@ enum mark_kind {
 };
 
 struct mark {
-	uint64_t stamp; /* on the scale of the versions */
+	uint64_t stamp;   /* on the scale of the versions */
+	uint64_t version; /* since which this state's line has it; 0: a merged MARK_ADD */
 	uint32_t author, digest;
 	unsigned kind;
 };
@@ -51,6 +54,10 @@ struct state {
 	struct acl_user user;
 	uint64_t created;   /* a version; 0: the user comes from a node's first copy */
 	uint64_t forgotten; /* the marks up to this stamp count as seen */
+	uint64_t deleted;  /* the version of the last deletion that it follows; marks ended there */
+	uint64_t released; /* the version of the last bare state that it follows */
+	bool is_bare;
+	uint64_t epoch; /* of a bare state, if that is on the other state's line; or 0 */
 	unsigned count;
 	struct mark mark[MARKS_MAX + 1]; /* oldest first */
 };
@@ -119,17 +126,20 @@ static void add(struct state *s, struct mark m)
 
 static bool has_seen(const struct state *s, const struct mark *m)
 {
+	/* In doubt, it has missed a revocation, and has removed an added password on purpose. */
+	if (s->is_bare)
+		return m->version <= (m->kind == MARK_ADD ? s->released : s->epoch);
 	EACH_MARK (own, s) {
 		if (own->author == m->author && own->stamp >= m->stamp)
 			return true;
 	}
-	return m->stamp <= s->forgotten;
+	return m->stamp <= s->forgotten || m->version < s->deleted;
 }
 
 /* Returns the version up to which `s` is known to follow the deletions of its user. */
 static uint64_t seen_deletions(const struct state *s)
 {
-	return MIN(s->created, s->forgotten);
+	return MAX(MIN(s->created, s->forgotten), s->deleted);
 }
 
 /* Returns true if `s` has a mark of that kind which `other` has not seen. */
@@ -172,9 +182,12 @@ static void put_marks(const struct state *s, struct buf *out)
 
 	wire_put_varint(&bytes, s->created);
 	wire_put_varint(&bytes, s->forgotten);
+	wire_put_varint(&bytes, s->deleted);
+	wire_put_varint(&bytes, s->released);
 	EACH_MARK (m, s) {
 		wire_put_u8(&bytes, m->kind);
 		wire_put_varint(&bytes, m->stamp);
+		wire_put_varint(&bytes, m->version);
 		wire_put_u64(&bytes, (uint64_t)m->author << 32 | m->digest);
 	}
 	buf_append_str(out, "~");
@@ -201,10 +214,15 @@ static uint64_t creation_at(uint64_t version)
 	return version > USERS_VERSION_ORIGIN ? version : 0;
 }
 
-/* Returns true for a deletion by this release. Earlier ones put its time into the tie. */
+static bool share_epoch(uint64_t a, uint64_t b)
+{
+	return users_version_epoch(a) != 0 && users_version_epoch(a) == users_version_epoch(b);
+}
+
+/* Returns true for a confirmed deletion by this release. */
 static bool is_binding_deletion(const struct definition_notice *n)
 {
-	return !n->state.is_present && n->state.tie >= DEFINITION_TIE_KEPT;
+	return !n->state.is_present && n->state.version == users_version_epoch(n->state.version);
 }
 
 /* Does not touch s->user. */
@@ -217,19 +235,24 @@ static void read_marks(const struct definition_notice *n, struct state *s)
 
 	s->created = wire_varint(&in);
 	s->forgotten = wire_varint(&in);
+	s->deleted = wire_varint(&in);
+	s->released = wire_varint(&in);
 	for (s->count = 0; in.left > 0 && wire_require(&in, s->count < MARKS_MAX); s->count++) {
 		struct mark *m = &s->mark[s->count];
 
 		m->kind = wire_u8(&in);
 		m->stamp = wire_varint(&in);
+		m->version = wire_varint(&in);
 		const uint64_t pair = wire_u64(&in);
 
 		m->author = (uint32_t)(pair >> 32);
 		m->digest = (uint32_t)pair;
 	}
-	if (in.is_bad || s->created > n->state.version) {
-		s->created = creation_at(n->state.version);
-		s->forgotten = s->count = 0;
+	s->is_bare = in.is_bad || s->created > n->state.version;
+	s->epoch = 0;
+	if (s->is_bare) {
+		s->created = s->released = creation_at(n->state.version);
+		s->forgotten = s->deleted = s->count = 0;
 	}
 	buf_free(&bytes);
 }
@@ -259,38 +282,49 @@ static void mark_passwords(struct state *s, struct mark m, const struct acl_user
 	}
 }
 
-static void mark_change(const struct users_write *w, struct state *s)
+static void mark_change(const struct users_write *w, uint64_t version, struct state *s)
 {
 	const struct acl_user *before = w->before, *after = w->after;
 	const uint32_t author = w->author->id;
 	const uint64_t last = s->count > 0 ? s->mark[s->count - 1].stamp : s->forgotten;
-	const uint64_t stamp =
-		MAX(MAX(last, w->version) + 1, USERS_VERSION_ORIGIN + w->author->now_ms);
-	/* An earlier release may still change the deleted user, whose access is no longer known. A
-	 * mark for all passwords would also undo that release's rotations of the new one's. */
-	const bool replaces = w->old && is_binding_deletion(w->old);
+	const uint64_t stamp = MAX(MAX(last, w->version) + 1, users_version_at(w->author->now_ms));
+	/* Release 0.3.0 may still change the deleted user, whose access is no longer known. */
+	const bool replaces = w->old && !w->old->state.is_present;
 
 	if ((replaces || before->is_on) && !after->is_on)
-		add(s, (struct mark){ stamp, author, ANY, MARK_OFF });
+		add(s, (struct mark){ stamp, version, author, ANY, MARK_OFF });
 	if ((replaces || before->has_nopass) && !after->has_nopass)
-		add(s, (struct mark){ stamp, author, ANY, MARK_LOGIN });
-	mark_passwords(s, (struct mark){ stamp, author, ANY, MARK_RETIRE }, before, after);
-	mark_passwords(s, (struct mark){ stamp, author, ANY, MARK_ADD }, after, before);
+		add(s, (struct mark){ stamp, version, author, ANY, MARK_LOGIN });
+	if (replaces)
+		add(s, (struct mark){ stamp, version, author, ANY, MARK_RETIRE });
+	mark_passwords(s, (struct mark){ stamp, version, author, ANY, MARK_RETIRE }, before, after);
+	mark_passwords(s, (struct mark){ stamp, version, author, ANY, MARK_ADD }, after, before);
 	if (replaces || !acl_user_is_within(before, after))
-		add(s, (struct mark){ stamp, author, digest_rights(before), MARK_RIGHTS });
+		add(s, (struct mark){ stamp, version, author, digest_rights(before), MARK_RIGHTS });
 }
 
-void users_merge_put_body(const struct users_write *write, struct buf *body)
+uint64_t users_merge_put_body(const struct users_write *write, struct buf *body)
 {
 	const uint64_t created = creation_at(write->version);
 	struct state s = { .created = created, .forgotten = created };
+	uint64_t version = write->version;
 
 	if (write->old && write->old->state.is_present)
 		read_marks(write->old, &s);
-	if (write->author)
-		mark_change(write, &s);
+	else if (write->old)
+		s.deleted = creation_at(write->old->state.version);
+	if (write->author) {
+		const uint64_t salt[] = { write->author->id, version };
+
+		mark_change(write,
+			    users_version_next_epoch(version, digest_of(salt, sizeof(salt)) / 2),
+			    &s);
+	}
+	EACH_MARK (m, &s)
+		version = MAX(version, m->version);
 	put_marks(&s, body);
 	acl_user_describe(write->after, body);
+	return version;
 }
 
 /* ---- two concurrent states ---- */
@@ -373,74 +407,170 @@ static void put_rules(const struct state *base, const struct state *other, struc
 	buf_free(&text);
 }
 
-static enum users_outcome unite(const struct state *own, const struct state *peers,
-				struct buf *body)
+/* Returns true if `a` has a later creation or a later bare state, which has no marks to apply. */
+static bool outranks(const struct state *a, const struct state *b)
 {
-	const struct state *base = own->created > peers->created ? own : peers;
-	const struct state *other = base == own ? peers : own;
-	struct buf rules = { 0 }, offered = { 0 };
-	struct state next = *base;
+	if (a->is_bare || b->is_bare)
+		return MAX(a->created, a->released) > MAX(b->created, b->released);
+	return a->created != b->created ? a->created > b->created : a->released > b->released;
+}
 
-	if (base == peers && !revokes_unseen(own, peers))
-		return USERS_TAKEN;
+static void find_epoch(struct state *bare, const struct state *other, uint64_t others_version)
+{
+	bool is_on_line = share_epoch(bare->released, others_version);
+
+	EACH_MARK (m, other)
+		is_on_line |= share_epoch(bare->released, m->version);
+	bare->epoch = is_on_line ? users_version_epoch(bare->released) : 0;
+}
+
+/* Appends the body that `base` has after the revocations of `other`. Returns true if its rules are
+ * those of `offered`. */
+static bool unite(const struct state *base, const struct state *other, uint64_t version,
+		  const struct acl_user *offered, struct buf *body)
+{
+	struct buf rules = { 0 }, text = { 0 };
+	struct state next = base->is_bare ? *other : *base;
+
 	EACH_MARK (m, other) {
-		if (!has_seen(base, m))
-			add(&next, *m);
+		if (!base->is_bare && !has_seen(base, m))
+			add(&next, (struct mark){ m->stamp, m->kind == MARK_ADD ? 0 : version,
+						  m->author, m->digest, m->kind });
 	}
-	next.forgotten = MAX(next.forgotten, seen_deletions(other));
+	next.forgotten = MAX(next.forgotten, MIN(other->created, other->forgotten));
+	next.deleted = MAX(base->deleted, other->deleted);
+	next.released = MAX(base->released, other->released);
 	put_rules(base, other, &rules);
 	put_marks(&next, body);
 	buf_append(body, rules.data, rules.len);
-	acl_user_describe(&peers->user, &offered);
-	const bool is_same = slice_equals(slice_of_buf(&rules), slice_of_buf(&offered));
+	acl_user_describe(offered, &text);
+	const bool is_same = slice_equals(slice_of_buf(&rules), slice_of_buf(&text));
 
 	buf_free(&rules);
-	buf_free(&offered);
+	buf_free(&text);
+	return is_same;
+}
+
+static uint64_t epoch_after(const struct definition_notice *a, const struct definition_notice *b)
+{
+	const uint64_t salt[] = { a->state.version ^ b->state.version,
+				  a->state.tie ^ b->state.tie };
+
+	return users_version_next_epoch(MAX(a->state.version, b->state.version),
+					hash_xxh3(salt, sizeof(salt)));
+}
+
+/* A bare state that has missed nothing gets the marks of `s` under its own version, so that its
+ * author's next change still wins. */
+static enum users_outcome adopt(struct state *s, struct definition_notice *bare, struct buf *body)
+{
+	s->released = bare->state.version;
+	put_marks(s, body);
+	buf_append(body, bare->body.ptr, bare->body.len);
+	const uint64_t tie = bare->state.tie + digest_of(body->data, body->len);
+
+	bare->state = (struct definition_state){ s->released + (tie < bare->state.tie), true, tie };
+	bare->body = slice_of_buf(body);
+	return USERS_NOTED;
+}
+
+static enum users_outcome merge_users(const struct definition_notice *own, struct state *ours,
+				      struct definition_notice *peers, struct state *theirs,
+				      struct buf *body)
+{
+	const bool is_newer = definition_state_compare(&peers->state, &own->state) > 0;
+	const uint64_t version = epoch_after(own, peers);
+
+	/* The member that has a lower state with marks merges it itself. */
+	if (!is_newer && !(theirs->is_bare && outranks(theirs, ours)))
+		return USERS_KEPT;
+	if (is_newer && theirs->is_bare &&
+	    (ours->is_bare || !users_version_epoch(own->state.version)))
+		return USERS_TAKEN;
+	if (is_newer && theirs->is_bare && share_epoch(own->state.version, peers->state.version))
+		return adopt(ours, peers, body);
+	struct state *base = outranks(ours, theirs) ? ours : theirs;
+	const struct state *other = base == ours ? theirs : ours;
+
+	if (base->is_bare)
+		find_epoch(base, other, (base == ours ? peers : own)->state.version);
+	else if (base == theirs && !revokes_unseen(ours, theirs))
+		return USERS_TAKEN;
+	const bool is_same = unite(base, other, version, &theirs->user, body);
+
+	peers->body = slice_of_buf(body);
+	peers->state = (struct definition_state){ version, true, hash_xxh3(body->data, body->len) };
 	return is_same ? USERS_NOTED : USERS_REVOKED;
 }
 
-static bool has_revoked(const struct definition_notice *n)
+/* The marks go with the user, so the deletion has to stand for them. */
+static void delete_again(const struct definition_notice *own, struct definition_notice *peers)
 {
-	static const struct state unaware;
-	struct state s;
+	const uint64_t tie = (peers->state.is_present ? own : peers)->state.tie;
 
-	if (!n->state.is_present)
-		return false;
-	read_marks(n, &s);
-	return revokes_unseen(&s, &unaware);
+	*peers = (struct definition_notice){
+		.name = peers->name,
+		.state = { epoch_after(own, peers), false, MAX(tie, DEFINITION_TIE_KEPT) },
+	};
+}
+
+static enum users_outcome merge_deletion(const struct definition_notice *own,
+					 struct definition_notice *peers)
+{
+	const uint64_t version = peers->state.version;
+	struct state ours;
+
+	if (definition_state_compare(&peers->state, &own->state) <= 0) {
+		read_marks(own, &ours);
+		if (!own->state.is_present ||
+		    creation_at(version) <= MAX(ours.created, ours.released))
+			return USERS_KEPT;
+		delete_again(own, peers);
+		return USERS_REVOKED;
+	}
+	if (is_binding_deletion(peers) || !users_version_epoch(own->state.version))
+		return USERS_TAKEN;
+	if (!share_epoch(own->state.version, version))
+		delete_again(own, peers);
+	else if (own->state.is_present || version > own->state.version + 1)
+		/* Once it is forgotten, 0.3.0 would create the user below this epoch. */
+		peers->state.tie = MAX(peers->state.tie, DEFINITION_TIE_KEPT);
+	return USERS_NOTED;
+}
+
+static enum users_outcome merge_creation(const struct definition_notice *own,
+					 struct definition_notice *peers,
+					 const struct state *theirs, struct buf *body)
+{
+	const uint64_t deleted = creation_at(own->state.version);
+	struct state fresh = { .created = deleted, .deleted = deleted };
+
+	if (definition_state_compare(&peers->state, &own->state) <= 0)
+		return USERS_KEPT;
+	if (theirs->is_bare && peers->state.version > deleted &&
+	    share_epoch(deleted, peers->state.version))
+		return adopt(&fresh, peers, body);
+	if ((users_version_epoch(deleted) ? seen_deletions(theirs) : theirs->created) >= deleted)
+		return USERS_TAKEN;
+	delete_again(own, peers);
+	return USERS_REVOKED;
 }
 
 enum users_outcome users_merge(const struct definition_notice *own, struct definition_notice *peers,
 			       struct buf *body)
 {
-	const uint64_t version = peers->state.version + 1;
-	enum users_outcome outcome = USERS_TAKEN;
+	enum users_outcome outcome;
 	struct state ours, theirs;
 
-	if (!peers->state.is_present) {
-		if (is_binding_deletion(peers) || !has_revoked(own))
-			return USERS_TAKEN;
-		/* The marks go with the user, so the deletion has to stand for them. */
-		peers->state = (struct definition_state){ version, false, DEFINITION_TIE_KEPT };
-		return USERS_NOTED;
-	}
-	if (!own->state.is_present) {
-		read_marks(peers, &theirs);
-		if ((is_binding_deletion(own) ? seen_deletions(&theirs) : theirs.created) >=
-		    creation_at(own->state.version))
-			return USERS_TAKEN;
-		*peers = (struct definition_notice){ .name = peers->name,
-						     .state = { version, false, own->state.tie } };
-		return USERS_REVOKED;
-	}
+	if (!peers->state.is_present)
+		return merge_deletion(own, peers);
 	(void)read_state(own, &ours); /* it was validated before it was stored */
-	if (read_state(peers, &theirs))
-		outcome = unite(&ours, &theirs, body);
-	if (outcome != USERS_TAKEN) {
-		peers->body = slice_of_buf(body);
-		peers->state = (struct definition_state){ version, true,
-							  hash_xxh3(body->data, body->len) };
-	}
+	if (!read_state(peers, &theirs))
+		outcome = USERS_TAKEN; /* the caller refuses it */
+	else if (own->state.is_present)
+		outcome = merge_users(own, &ours, peers, &theirs, body);
+	else
+		outcome = merge_creation(own, peers, &theirs, body);
 	acl_user_free(&ours.user);
 	acl_user_free(&theirs.user);
 	return outcome;

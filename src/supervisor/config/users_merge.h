@@ -18,17 +18,19 @@ struct users_write {
 	const struct users_author *author; /* NULL: other changes may undo what this revokes */
 };
 
-/* Appends the register's next body. That is also valid as the rules of `after`. */
-void users_merge_put_body(const struct users_write *write, struct buf *body);
+/* Appends the register's next body, which is also valid as the rules of `after`. Returns its
+ * version: that of `write`, or a higher one. */
+uint64_t users_merge_put_body(const struct users_write *write, struct buf *body);
 
 enum users_outcome {
+	USERS_KEPT,    /* the own state stands */
 	USERS_TAKEN,   /* the peer's state stands */
 	USERS_NOTED,   /* its rules stand, but it has to record the own revocations */
-	USERS_REVOKED, /* it would have undone a revocation */
+	USERS_REVOKED, /* one of the two would have undone a revocation */
 };
 
-/* Turns a peer's complete notice, which is newer than `own`, into the register's next state. Unless
- * the result is USERS_TAKEN, that has a higher version and points into `body`, an empty buffer. */
+/* Turns a peer's complete notice into the register's next state, unless the result is USERS_KEPT.
+ * That state is higher than `own`, and may point into `body`, an empty buffer. */
 enum users_outcome users_merge(const struct definition_notice *own, struct definition_notice *peers,
 			       struct buf *body);
 

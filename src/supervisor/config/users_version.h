@@ -22,6 +22,13 @@ struct user_change {
 uint64_t users_version_next(const struct user_change *change, enum user_sources sources,
 			    uint64_t now_ms);
 
+/* Returns the first version of that time's epochs. */
+uint64_t users_version_at(uint64_t time_ms);
+/* Returns the first version of the version's epoch, or 0 if it is in none. */
+uint64_t users_version_epoch(uint64_t version);
+/* Returns the first version of a later epoch. `salt` keeps those of concurrent changes apart. */
+uint64_t users_version_next_epoch(uint64_t version, uint64_t salt);
+
 /* Returns true if a peer's version, which replaces `own`, is known to be older than `time_ms`. */
 bool users_version_predates(uint64_t version, uint64_t own, uint64_t time_ms);
 
