@@ -299,6 +299,8 @@ static enum mesh_result run_forget(struct mesh *m, const struct mesh_command *c)
 			return MESH_PENDING;
 		if (!member_is_removed(row))
 			return command_fail(c, "node %u is still a member; try again", id);
+		if (members_peer(m, id) != NULL)
+			return MESH_PENDING; /* status shows it until the next tick */
 		buf_printf(c->out, "node %u is no longer a member, and may rejoin only empty\n",
 			   id);
 		return MESH_DONE;

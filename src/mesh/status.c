@@ -147,6 +147,10 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 	causal_describe(m, ret);
 	ret->member_state = members_self(m)->state;
 	ret->members = members_count(m);
+	ret->revived_id = (uint16_t)m->members.revived.node_id;
+	ret->revived_min_ago =
+		(uint16_t)min_u64(elapsed_us(m, m->members.revived.noticed_us) / 60000000,
+				  UINT16_MAX);
 	ret->protocol = m->members.saved_protocol;
 	ret->protocol_max = m->members.protocol_max;
 	if (cluster_id_in_force(m->members.table.cluster_id) != 0)

@@ -244,6 +244,7 @@ def test_a_peer_that_is_down_is_a_warning(make_mesh):
     peer.stop()
     await_conditions(node, "peer_down")
     node.ctl("cluster", "forget", "2")
+    assert node.cluster_status()["peers"] == []
     await_conditions(node)
 
 

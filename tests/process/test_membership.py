@@ -121,6 +121,22 @@ def test_cross_shard_write_that_ends_during_a_leave_is_not_acknowledged(make_mes
         assert "safe to stop" in leave.result()
 
 
+def test_health_reports_the_writes_of_a_forgotten_node(make_mesh):
+    a, forgotten, new = mesh = make_mesh([1, 1, 1], start=False, relayed=True)
+    a.start()
+    forgotten.start().await_catch_up()
+    await_event("it is a member", lambda: members(a).get(2) == members(forgotten).get(1) == "online", every=0.02)
+    mesh.partition([a], [forgotten, new])
+    forgotten.redis.set("discarded", 1)
+    a.ctl("cluster", "forget", "2", "--force")
+    new.start()
+    await_event("it has copied the key", lambda: new.redis.info("keyspace"), every=0.05)
+    forgotten.stop()
+    mesh.heal()
+    await_event("health says so", lambda: "forgotten_writes" in [c["condition"] for c in new.status()["conditions"]], every=0.05)
+    assert "copied data from node 2" in new.ctl("health", check=False).stdout and new.ctl("health", "--strict", check=False).returncode != 0
+
+
 def test_forgotten_node_returns_only_empty(make_mesh):
     a, b, c = mesh = seeded(make_mesh, [1, 1, 1]).start()
     c.redis.set("early", 1)
@@ -134,7 +150,7 @@ def test_forgotten_node_returns_only_empty(make_mesh):
         c.crash()
     await_event("it is down", lambda: members(a)[3] == "down", every=0.02)
     assert "loses every write" in a.ctl("cluster", "forget", "3", "--dry-run") and 3 in members(a)
-    assert "no longer a member" in a.ctl("cluster", "forget", "3")
+    assert "no longer a member" in a.ctl("cluster", "forget", "3") and 3 not in members(a)
     await_online([a, b])
 
     c.start()

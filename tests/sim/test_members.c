@@ -747,6 +747,7 @@ START_TEST(test_members_new_node_takes_nothing_from_a_forgotten_one)
 			sim_run(3 * SECOND);
 		}
 		ck_assert(has_logged(d, "copied data from node 3") == !reaches_members);
+		ck_assert_uint_eq(node_status(d)->revived_id, reaches_members ? 0 : 3);
 		sim_finish();
 	}
 }

@@ -383,12 +383,13 @@ struct mesh_status {
 	uint64_t received_ms, stable_ms; /* the lowest of all shards; see WORKER_WATERMARKS */
 	uint64_t rejected;               /* inbound connections that never became a peer's */
 	char last_rejection[MESH_ADDRESS_SIZE + MESH_ERROR_SIZE]; /* "address: cause" */
-	uint32_t paused_partitions;        /* that a local worker refuses to merge into */
-	char pause_cause[MESH_ERROR_SIZE]; /* of one of them */
-	uint32_t member_state;             /* of this node: enum member_state */
-	uint32_t members;                  /* with this node, unless it was removed */
-	uint32_t protocol, protocol_max;   /* the version in use, and this node's newest */
-	char cluster_id[CLUSTER_ID_SIZE];  /* empty: none yet */
+	uint32_t paused_partitions;           /* that a local worker refuses to merge into */
+	char pause_cause[MESH_ERROR_SIZE];    /* of one of them */
+	uint32_t member_state;                /* of this node: enum member_state */
+	uint32_t members;                     /* with this node, unless it was removed */
+	uint32_t protocol, protocol_max;      /* the version in use, and this node's newest */
+	char cluster_id[CLUSTER_ID_SIZE];     /* empty: none yet */
+	uint16_t revived_id, revived_min_ago; /* of a removed node whose data was copied; or 0 */
 	struct mesh_audit_status audit;
 	struct mesh_offset offset;
 	struct mesh_syncs syncs;

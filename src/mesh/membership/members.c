@@ -393,11 +393,13 @@ static void review_peer(struct mesh *m, unsigned index, link_destroy_fn *destroy
 		destroy_link(m, l);
 	}
 	if (member_is_removed(row)) {
-		if (row->removed_ms < peer->trusted_ms)
+		if (row->removed_ms < peer->trusted_ms) {
 			events_log(m, true,
 				   "this node copied data from node %u before it learned of that "
 				   "node's removal; writes that the removal discarded may be back",
 				   row->node_id);
+			m->members.revived = (struct revival){ row->node_id, m->now.mono_us };
+		}
 		address_abandon(m, &peer->announced);
 		reach_forget(m, peer);
 		free_peer(peer);

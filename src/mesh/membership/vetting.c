@@ -7,7 +7,7 @@
  *   DUE ─> ON ─> OVER       the node knew no member at its start, and has no peer's writes yet
  *
  * Invariant: a node that takes a removed node's writes has reached no member that knew of the
- * removal within PEER_DOWN_US. It logs that when it learns of it.
+ * removal within PEER_DOWN_US. Its log and health say so when it learns of it.
  */
 #include "membership/vetting.h"
 

@@ -38,6 +38,12 @@ struct vetting {
 	uint64_t began_us;
 };
 
+/* The last removed node whose data this node had copied, and when it learned of the removal. */
+struct revival {
+	unsigned node_id; /* 0: none */
+	uint64_t noticed_us;
+};
+
 /* The clock in the latest HELLO, and when that arrived; all 0: there has been none. */
 struct peer_clock {
 	uint64_t wall_ms, seen_us;
@@ -65,6 +71,7 @@ struct members {
 	uint64_t agreed_hash, agreed_us; /* cluster_id.c: the membership hash, and since when */
 	struct leave leave;
 	struct vetting vetting;
+	struct revival revived;
 	struct peer_clock peer_clock;
 };
 

@@ -528,6 +528,11 @@ static void check_history(const struct gossip_status *status, struct health *h)
 		add(h, HEALTH_LATE_WRITES, amount(totals->late_writes, "writes").text,
 		    "writes of a member that was away were lost or merged out of order; see "
 		    "CRDT.CONFLICTS");
+	if (status->mesh.revived_id != 0 && status->mesh.revived_min_ago < REPORTED_MS / 60000)
+		add(h, HEALTH_FORGOTTEN_WRITES, "",
+		    "this node copied data from node %u, which was removed; writes that the "
+		    "removal discarded may be back",
+		    status->mesh.revived_id);
 }
 
 /* The default quorum of an even number of members allows this, and so does a forced failover. */
