@@ -73,7 +73,9 @@ static void grow(struct vector_index *ix)
 		more = ix->capacity / GROWTH_PARTS;
 	size_t capacity = ix->capacity + more + 1;
 	if (capacity > INT32_MAX)
-		fatal(EX_OSERR, "a vector field is full at %u vectors; split its index",
+		fatal(EX_OSERR,
+		      "a vector field is full at %u vectors; drop its index, and create several "
+		      "with narrower prefixes",
 		      ix->capacity);
 	vindex_pause(ix);
 	resize(ix, (uint32_t)capacity);

@@ -6,6 +6,7 @@ import re
 import resource
 import signal
 import socket
+import socketserver
 import subprocess
 import sys
 import threading
@@ -421,6 +422,42 @@ def test_a_source_that_drops_the_import(make_cluster, source):
         finally:
             process.send_signal(signal.SIGINT)
     assert process.returncode == 0 and source.writes == writes + 1 and has_keys(node)
+
+
+def test_a_server_without_import_mode(make_cluster, tmp_path):
+    """A stand-in for the control socket answers as the first release does. The restart replaces it."""
+    node = make_cluster(shards=1)
+    node.client().set("kept", 1)
+    (tmp_path / "dump.aof").write_bytes(harness.resp("SET", "imported", 1))
+    path, moved = node.directory / "bulkhead.ctl", node.directory / "moved.ctl"
+
+    class Old(socketserver.BaseRequestHandler):
+        def handle(self):
+            request = self.request.recv(4096)
+            if request.startswith(b"hold-import-mode"):
+                self.request.send(b"x64")
+                return
+            with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as real:
+                real.connect(str(moved))
+                real.send(request)
+                while (answer := real.recv(1 << 17)) and self.request.send(answer) and answer[:1] != b"x":
+                    pass
+
+    class Server(socketserver.ThreadingUnixStreamServer):
+        socket_type = socket.SOCK_SEQPACKET
+
+    words = "import", "--flush", str(tmp_path / "dump.aof")
+    path.rename(moved)
+    with Server(str(path), Old) as old:
+        threading.Thread(target=old.serve_forever, args=(0.02,), daemon=True).start()
+        refused = node.ctl(*words, check=False)
+        old.shutdown()
+    moved.rename(path)
+    assert "it is older than bulkheadctl, so restart it" in refused.stderr and node.client().keys() == ["kept"]
+    assert node.stop() == 0
+    node.start()
+    node.ctl(*words)
+    assert node.client().keys() == ["imported"]
 
 
 # ---- directories and indexes ----

@@ -59,6 +59,22 @@ def test_a_document_waits_alone_for_memory(make_cluster, text, room):
     assert "does not fit" not in node.log()
 
 
+def test_a_document_that_there_is_no_memory_to_return(make_cluster):
+    node = make_cluster(shards=1, maxmemory=0)
+    client = indexed(node, 0)
+    client.setrange("other", 50 * MIB, "x")
+    client.hset("d:large", mapping={"t": "word", "pad": "x" * 8 * MIB})
+    assert client.execute_command(*COUNT) == [1]
+    client.execute_command("MEMORY", "PURGE")
+    await_event("the requests' memory has returned", lambda: memory(node)["requests"] < MIB, every=0.1)
+    measure(node, measure(node, 500 * MIB) * 100 // 92)  # a tight node returns what it keeps for reuse
+    measure(node, measure(node, memory(node)["limit"] + 1) * 100 // 95)
+    assert answer_of(client, "FT.SEARCH", "i", "*").startswith("OOM not enough free memory to return a document; raise 'node-memory'")
+    assert client.execute_command("FT.SEARCH", "i", "*", "RETURN", 1, "t") == [1, "d:large", ["t", "word"]]
+    measure(node, 500 * MIB)
+    await_event("it is returned", lambda: answer_of(client, "FT.SEARCH", "i", "*")[:2] == [1, "d:large"], every=0.1)
+
+
 @pytest.mark.parametrize("share, lag", [(0.5, None), (0.2, "documents"), (0.2, "removals"), (0.2, "crash")])
 def test_a_cache_with_an_index_shrinks_to_a_lower_limit(make_cluster, share, lag):
     """The index may lag with documents that precede the removals, or with more removals than the ring holds. After a crash,

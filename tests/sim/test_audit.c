@@ -172,9 +172,10 @@ START_TEST(test_audit_saves_what_it_replaces)
 }
 END_TEST
 
-static void start_with_large_key(unsigned nodes, bool is_causal)
+static void start_with_large_key(unsigned nodes, bool is_causal, unsigned protocol_of_b)
 {
 	sim_init(1, nodes);
+	b->protocol_max = protocol_of_b;
 	sim.audit_interval_ms = 1000;
 	causal_enable(is_causal);
 	sim_start();
@@ -192,7 +193,7 @@ START_TEST(test_audit_repairs_a_large_key_by_a_copy)
 		struct node *victim = is_causal ? a : c;
 		char expected[32];
 		unsigned writes = 0;
-		start_with_large_key(3, is_causal);
+		start_with_large_key(3, is_causal, 0);
 		divergence_plant(victim, TAG, "SETRANGE @large 7 wrong");
 		divergence_plant(victim, TAG, "DEBUG DIVERGE @small w");
 		for (; audit_of(victim).repairs < 2; writes++) {
@@ -217,9 +218,47 @@ START_TEST(test_audit_repairs_a_large_key_by_a_copy)
 }
 END_TEST
 
+static void write_the_large_key_again(void)
+{
+	ck_assert_uint_eq(audit_of(a).unrepaired, 1);
+	(void)run(a, "DEL @large");
+	(void)workload_command(a, TAG, "SETRANGE @large # y", AUDIT_BYTES_MAX + 1);
+	await_audit();
+	ck_assert_uint_eq(audit_of(a).unrepaired, 0);
+	ck_assert_str_eq(run(c, "BITCOUNT @large"), ":5\r\n");
+	sim_heal_and_finish();
+}
+
+START_TEST(test_audit_advises_to_write_a_key_that_an_old_member_cannot_copy)
+{
+	start_with_large_key(3, false, PEER_VERSION_OLDEST);
+	divergence_plant(c, TAG, "SETRANGE @large 7 wrong");
+	await_audit();
+	assert_logged(a, "too large for a member's release; write the key again");
+	write_the_large_key_again();
+}
+END_TEST
+
+/* Each copy is damaged before the round that checks it. */
+START_TEST(test_audit_advises_to_write_a_key_that_a_copy_does_not_repair)
+{
+	static const char advice[] = "still differs after a copy; write the key again";
+	start_with_large_key(3, false, 0);
+	sim.latency_us = 5 * MS;
+	for (unsigned i = 0; audit_of(a).unrepaired == 0; i++) {
+		ck_assert_uint_lt(i, 10000);
+		if (strcmp(run(c, "BITCOUNT @large 0 20"), ":0\r\n") == 0)
+			divergence_plant(c, TAG, "SETRANGE @large 7 wrong");
+		sim_run(MS);
+	}
+	assert_logged(a, advice);
+	write_the_large_key_again();
+}
+END_TEST
+
 START_TEST(test_audit_copies_over_no_key_without_a_majority)
 {
-	start_with_large_key(3, false);
+	start_with_large_key(3, false, 0);
 	divergence_plant(b, TAG, "DEL @large");
 	divergence_plant(b, TAG, "DEBUG DIVERGE @small w");
 	divergence_plant(c, TAG, "DEBUG DIVERGE @small x");
@@ -418,6 +457,8 @@ int main(void)
 		TEST_SLOW(test_audit_reconciles_a_member_that_nobody_remembers),
 		TEST_SLOW(test_audit_saves_what_it_replaces),
 		TEST_SLOW(test_audit_repairs_a_large_key_by_a_copy),
+		TEST_SLOW(test_audit_advises_to_write_a_key_that_an_old_member_cannot_copy),
+		TEST_SLOW(test_audit_advises_to_write_a_key_that_a_copy_does_not_repair),
 		TEST_SLOW(test_audit_copies_over_no_key_without_a_majority),
 		TEST_SLOW(test_audit_agrees_after_a_write_in_place_creates_a_key),
 		TEST_SLOW(test_audit_covers_hidden_values),

@@ -122,7 +122,8 @@ enum changes_result {
 	CHANGES_DONE,
 	CHANGES_LATER,
 	CHANGES_STALE,     /* a key has changed, and its old version was not kept */
-	CHANGES_TOO_LARGE, /* for the free memory, or for the work that a JSON path may take */
+	CHANGES_TOO_LARGE, /* for a message, or for the work that a JSON path may take */
+	CHANGES_NO_MEMORY, /* for the copies of a document */
 };
 
 struct changes_wanted {

@@ -23,8 +23,10 @@ static enum changes_result load_key(const struct source *s, const struct changes
 				      : versions_find(&s->versions, &k, wanted->cut, p, &value);
 	if (!is_known || s->words->session == 0)
 		return CHANGES_STALE;
-	if (source_write_document(s, p, &value, CONTENT_BYTES_MAX, out) != DOCUMENT_WRITTEN)
-		return CHANGES_TOO_LARGE;
+	const enum document_result result =
+		source_write_document(s, p, &value, CONTENT_BYTES_MAX, out);
+	if (result != DOCUMENT_WRITTEN)
+		return result == DOCUMENT_NO_MEMORY ? CHANGES_NO_MEMORY : CHANGES_TOO_LARGE;
 	*work -= (int64_t)(out->len - begin + p->selection.count + value.image.len);
 	return CHANGES_DONE;
 }

@@ -183,11 +183,12 @@ static bool begin_import_mode(struct import *im)
 	if (im->mode_fd < 0)
 		return import_fail(im, EX_UNAVAILABLE, "cannot connect to the control socket: %s",
 				   strerror(errno));
-	return control_converse(im->mode_fd, ADMIN_IMPORT_MODE, strlen(ADMIN_IMPORT_MODE),
-				stderr) == 0 ||
-	       import_fail(im, EX_UNAVAILABLE,
-			   "the server refuses import mode; restart it "
-			   "if it is older than bulkheadctl");
+	const int code =
+		control_converse(im->mode_fd, ADMIN_IMPORT_MODE, strlen(ADMIN_IMPORT_MODE), stderr);
+
+	return code == 0 ||
+	       import_fail(im, EX_UNAVAILABLE, "the server refuses import mode%s",
+			   code == EX_USAGE ? "; it is older than bulkheadctl, so restart it" : "");
 }
 
 bool import_begin_commands(struct import *im)

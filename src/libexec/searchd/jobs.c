@@ -297,6 +297,10 @@ static bool is_loaded(struct job *job)
 		await_cut(job, true);
 	} else if (result == CHANGES_TOO_LARGE) {
 		fail(job, "OOM a document is too large to be returned; select fields with RETURN");
+	} else if (result == CHANGES_NO_MEMORY) {
+		fail(job,
+		     "OOM not enough free memory to return a document; raise 'node-memory', or "
+		     "select fields with RETURN");
 	}
 	return result == CHANGES_DONE;
 }
