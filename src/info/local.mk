@@ -23,6 +23,7 @@ src_info_libinfo_a_SOURCES = \
 	src/info/docs/transactions.def \
 	src/info/error_codes.c \
 	src/info/help.c \
+	src/info/histogram.c \
 	src/info/info.c \
 	src/info/info_defrag.c \
 	src/info/info_format.c \

@@ -32,6 +32,8 @@ void totals_sum(const struct node_view *node, struct totals *out)
 	memset(out, 0, offsetof(struct totals, keys));
 	for (unsigned i = 0; i < node->proxy_count; i++)
 		add_proxy_stats(&out->proxy, &node->proxies[i]->stats);
+	if (node->omits_proxy_counts)
+		out->proxy.keyspace_hits = out->proxy.keyspace_misses = 0;
 	for (unsigned s = 0; s < node->shard_count; s++) {
 		const struct shardpage *page = node->shards[s];
 #define X(member) out->shard.member += page->stats.member;
@@ -69,7 +71,8 @@ void totals_command(const struct node_view *node, unsigned id, struct command_co
 {
 	uint64_t extra = 0;
 	*out = (struct command_counter){ 0 };
-	for (unsigned i = 0; i < node->proxy_count + node->shard_count; i++) {
+	for (unsigned i = node->omits_proxy_counts ? node->proxy_count : 0;
+	     i < node->proxy_count + node->shard_count; i++) {
 		const struct command_counter *c =
 			i < node->proxy_count
 				? &node->proxies[i]->commands[id]
@@ -89,7 +92,7 @@ void totals_latency(const struct node_view *node, unsigned id, uint64_t buckets[
 {
 	memset(buckets, 0, LATENCY_BUCKETS * sizeof(*buckets));
 	for (unsigned b = 0; b < LATENCY_BUCKETS; b++) {
-		for (unsigned i = 0; i < node->proxy_count; i++)
+		for (unsigned i = 0; i < node->proxy_count && !node->omits_proxy_counts; i++)
 			buckets[b] += node->proxies[i]->latency[id][b];
 		for (unsigned s = 0; s < node->shard_count; s++)
 			buckets[b] += node->shards[s]->stats.latency[id][b];

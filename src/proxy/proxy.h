@@ -292,6 +292,7 @@ struct client {
 	struct move *move;               /* of the waiting command: move.c */
 	struct transaction *transaction; /* after MULTI */
 	struct transaction *answering;   /* after EXEC, while the proxy does its part */
+	uint64_t exec_time_us;           /* when its request was sent, for the slow log; or 0 */
 	struct pubsub *pubsub;           /* after SUBSCRIBE and the like; see pubsub.h */
 	struct suspended *suspended;     /* a blocked command across a handover; see blocked.h */
 	struct {

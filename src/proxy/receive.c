@@ -1,5 +1,6 @@
 /* Takes in what the shards send: reads their reply rings, and passes each record to its pending
  * reply or to the feature that it is for. Panics if a worker violates the ring protocol. */
+#include "multi/transaction.h"
 #include "receive.h"
 
 #include <string.h>
@@ -127,7 +128,8 @@ static void note_answer(struct pending *p, const struct reply_head *head, const 
 		return;
 	if (p->client)
 		p->client->request_usec = p->usec;
-	latency_command(cmd, p->usec);
+	if (!transaction_keeps_note(p, head, NULL))
+		latency_command(cmd, p->usec);
 	spans_note(p->client, cmd, p->usec, has_failed(p, head));
 	if (p->parts_total > 1) {
 		stats_count_latency(cmd, p->usec);
@@ -269,6 +271,11 @@ static bool deliver(struct shard_link *l, const struct reply_head *head, const u
 	if (head->kind == REPLY_CALLED) {
 		monitor_take_called(payload, head->len);
 		return true;
+	}
+	if (head->kind == REPLY_FAILED || head->kind == REPLY_SLOW || head->kind == REPLY_PLACE) {
+		const struct pending *of = pending_find(head->token);
+		if ((of && transaction_keeps_note(of, head, payload)) || head->kind == REPLY_PLACE)
+			return true;
 	}
 	if (head->kind == REPLY_FAILED) {
 		stats_count_errors((const char *)payload, head->len, head->usec);

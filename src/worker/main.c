@@ -40,6 +40,7 @@
 #include "checkpoint/saver.h"
 #include "hooks.h"
 #include "life.h"
+#include "memory/room.h"
 #include "request/calls.h"
 #include "request/link_set.h"
 #include "request/loop.h"
@@ -217,7 +218,7 @@ int main(int argc, char **argv, char **envp)
 	buf_init(&w.reply);
 	request_body_init(&w.body);
 	script_host_start(&w);
-	placed_install(&w);
+	placed_install(&w, upkeep_publish_memory);
 	receive_everything(&w);
 	w.started_us = clock_mono_ns() / 1000;
 	digest_set_progress(beat, &w);

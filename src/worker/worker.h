@@ -171,7 +171,9 @@ struct worker {
 	unsigned blocked_turns;
 	/* The operation over several shards that is being resumed has crashed a predecessor. */
 	bool is_lost;
-	bool has_placed_settings; /* request/placed.h */
+	/* request/placed.h */
+	const struct settings *placed_settings; /* NULL: none */
+	bool follows_placed_reset;              /* while a placed report runs */
 	/* Deaths of proxies that were acknowledged in the running request, and count after it. */
 	struct control_proxy_dead deaths[WORKER_LINKS_MAX];
 	unsigned death_count;

@@ -459,6 +459,67 @@ def test_resetstat_between_writes_erases_only_the_earlier_ones(server, last):
     assert "cmdstat_set" not in stats and stats["cmdstat_append"].startswith("calls=4,")
 
 
+@KEYS
+def test_info_counts_from_the_reset_before_it(server, keys):
+    a, b, c, d = keys
+    wire = server.wire()
+    wire("GET", a)
+    got = transaction(wire, ("SET", a, "x"), ("GET", b), ("INCR", a), ("INFO", "all"), ("CONFIG", "RESETSTAT"), ("INFO", "all"),
+                      ("GET", c), ("LPOP", a), ("INFO", "all"), ("GET", d), ("LPOP", a))
+    first, second, third = (figures(got[i]) for i in (3, 5, 8))
+    assert int(first["keyspace_misses"]) >= 2 and "errorstat_ERR" in first and "latency_percentiles_usec_incr" in first
+    assert [(info["keyspace_misses"], info["total_error_replies"]) for info in (second, third)] == [("0", "0"), ("1", "1")]
+    assert not {"cmdstat_get", "errorstat_ERR", "errorstat_WRONGTYPE", "latency_percentiles_usec_get"} & set(second)
+    assert third["cmdstat_get"].startswith("calls=1,") and "latency_percentiles_usec_get" in third
+    assert (third["errorstat_WRONGTYPE"], figures(wire("INFO", "errorstats"))["errorstat_WRONGTYPE"]) == ("count=1", "count=2")
+
+
+@LAST
+@KEYS
+def test_memory_and_histograms_between_writes(server, keys, last):
+    wire = server.wire()
+    wire("CONFIG", "RESETSTAT")
+    looks = ("INFO", "memory"), ("MEMORY", "STATS"), ("LATENCY", "HISTOGRAM", "setrange")
+    got = transaction(wire, *(words for key in keys for words in (("SETRANGE", key, 4 * MIB, "x"), *looks)), ("DEL", *keys), last)
+    used = [int(figures(text)["used_memory"]) for text in got[1:16:4]]
+    assert all(later > earlier + 3 * MIB for earlier, later in zip(used, used[1:]))
+    assert [stats[stats.index(b"keys.count") + 1] for stats in got[2:16:4]] == [1, 2, 3, 4]
+    assert [histogram[1][1] for histogram in got[3:16:4]] == [1, 2, 3, 4]
+
+
+@KEYS
+@pytest.mark.parametrize("first", [("PING",), ("CLIENT", "NO-EVICT", "off"), ("HELLO", 2)], ids=lambda words: words[0])
+def test_the_slow_log_follows_the_order(server, keys, first):
+    a, b, c, d = keys
+    wire, name = server.wire(), "slowlog-log-slower-than"
+    limit = wire("CONFIG", "GET", name)[1]
+
+    def logged(entries):
+        return [entry[3][1].decode() for entry in entries if entry[3][0] == b"SET"]
+
+    try:
+        wire("CONFIG", "SET", name, -1)
+        wire("SLOWLOG", "RESET")
+        got = transaction(wire, first, ("SET", a, 1), ("CONFIG", "SET", name, 0), ("SET", b, 1), ("SLOWLOG", "GET"), ("SET", a, 1),
+                          ("SLOWLOG", "RESET"), ("SET", c, 1), ("SET", d, 1), ("SLOWLOG", "GET"), ("CONFIG", "SET", name, -1), ("SET", a, 1))
+        assert [logged(entries) for entries in (got[4], got[9], wire("SLOWLOG", "GET"))] == [[b], [d, c], [d, c]]
+    finally:
+        wire("CONFIG", "SET", name, limit)
+
+
+def test_latency_events_follow_the_order(server):
+    wire, name = server.wire(), "latency-monitor-threshold"
+    slow, events = ("ZADD", A, *(word for i in range(30000) for word in (i, i))), ("LATENCY", "HISTORY", "fast-command")
+    try:
+        wire("CONFIG", "SET", name, 1)
+        wire("LATENCY", "RESET")
+        got = transaction(wire, slow, events, ("CONFIG", "SET", name, 10**9), ("LATENCY", "RESET"), slow, events,
+                          ("CONFIG", "SET", name, 1), slow, events)
+        assert got[1] and not got[5] and got[8]
+    finally:
+        wire("CONFIG", "SET", name, 0)
+
+
 def test_the_protocol_changes_at_its_place(server):
     wire = server.wire()
     for words in ("MULTI",), ("GET", A), ("HGETALL", B), ("HELLO", 3), ("GET", A), ("HGETALL", B), ("EXEC",), ("ECHO", "end"):

@@ -11,7 +11,8 @@
 	ROW(memory_doctor) ROW(memory_malloc_stats) ROW(memory_stats) ROW(acl_help) \
 	ROW(client_help) ROW(command_help) ROW(config_help) ROW(debug_help) ROW(function_help) \
 	ROW(latency_help) ROW(memory_help) ROW(module_help) ROW(object_help) ROW(pubsub_help) \
-	ROW(script_help) ROW(slowlog_help) ROW(xgroup_help) ROW(xinfo_help) ROW(json_debug_help)
+	ROW(script_help) ROW(slowlog_help) ROW(xgroup_help) ROW(xinfo_help) ROW(json_debug_help) \
+	ROW(latency_histogram)
 
 /* Clients probe for this error. */
 #define ERR_CLUSTER_DISABLED "ERR This instance has cluster support disabled"

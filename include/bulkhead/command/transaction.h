@@ -81,4 +81,10 @@ bool exec_may_write(const struct exec *x);
 /* The error that refuses it as a whole. `text` says why. */
 void exec_refuse(struct exec *x, const char *text);
 
+/* The first argument of shard_info. The others are those of the command that it stands for. */
+struct transaction_report {
+	uint16_t command;       /* INFO or a query; any other only marks its place */
+	uint16_t follows_reset; /* a CONFIG RESETSTAT, which the proxies may not have run yet */
+};
+
 #endif

@@ -25,6 +25,7 @@ struct node_view {
 	uint64_t held_shards;            /* a bit each */
 	unsigned good_peers;             /* for min-replicas-to-write */
 	bool is_loading;
+	bool omits_proxy_counts; /* of commands and their keys */
 	bool uses_epoll;
 };
 

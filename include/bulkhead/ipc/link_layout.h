@@ -181,7 +181,14 @@ enum reply_kind {
 	/* Only with audit-log: EXEC or a script has run a command with TRAIT_AUDITED. The payload
 	 * is a struct audit_call (ipc/audit.h). */
 	REPLY_AUDITED = 10,
-	REPLY__LAST = REPLY_AUDITED,
+	/* EXEC has reached a placed command (ADR 166). The payload is a struct reply_place. */
+	REPLY_PLACE = 11,
+	REPLY__LAST = REPLY_PLACE,
+};
+
+struct reply_place {
+	/* The longest command since the previous place, without and with CMD_FAST. */
+	uint32_t usec[2];
 };
 
 enum reply_flag {

@@ -1,4 +1,4 @@
-/* LATENCY, over the events of all proxies and the histograms of all processes. */
+/* LATENCY, over the events of all proxies. */
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
@@ -7,7 +7,6 @@
 #include "control/relay.h"
 #include "proxy.h"
 #include "reply/reply.h"
-#include "report/figures.h"
 #include "stats/latency.h"
 
 enum { ALL_EVENTS = (1 << LATENCY_EVENT_COUNT) - 1, EVENT_ECHO_MAX = 128 };
@@ -205,68 +204,4 @@ void proxy_latency_doctor(struct client *c, uint32_t argc, const struct arg *arg
 	(void)argc;
 	(void)argv;
 	relay_ask(c, RELAY_LATENCY_EVENTS, NULL, 0, doctor_done);
-}
-
-/* ---- HISTOGRAM ---- */
-
-/* One command's calls by microseconds, cumulative; false if it has not been called. Of the powers
- * of two those are shown that add calls to the one before, as in Redis. */
-static bool write_histogram(struct buf *out, int resp, const struct command *cmd)
-{
-	uint64_t buckets[LATENCY_BUCKETS], calls = 0, sum = 0, shown = 0;
-	size_t n = 0, at;
-	totals_latency(stats_view(), cmd->id, buckets);
-	for (unsigned b = 0; b < LATENCY_BUCKETS; b++)
-		calls += buckets[b];
-	if (calls == 0)
-		return false;
-	resp_write_bulk_str(out, cmd->name);
-	resp_write_map_head(out, resp, 2);
-	resp_write_bulk_str(out, "calls");
-	resp_write_int(out, (int64_t)calls);
-	resp_write_bulk_str(out, "histogram_usec");
-	at = out->len;
-	for (unsigned b = 0; b < LATENCY_BUCKETS; b++) {
-		uint64_t top = latency_bucket_top(b);
-		sum += buckets[b];
-		if ((top & (top - 1)) != 0 || sum == shown)
-			continue;
-		resp_write_int(out, (int64_t)top);
-		resp_write_int(out, (int64_t)sum);
-		shown = sum;
-		n++;
-	}
-	resp_insert_head(out, at, resp, '%', n);
-	return true;
-}
-
-/* A container stands for its subcommands. */
-static size_t write_histograms(struct buf *out, int resp, const struct command *wanted)
-{
-	size_t n = 0;
-	for (unsigned id = 0; id < COMMAND__COUNT; id++) {
-		const struct command *cmd = &command_table[id];
-		bool fits = !wanted || cmd == wanted || cmd->parent == wanted->id;
-		if (fits && !(cmd->flags & CMD_INTERNAL))
-			n += write_histogram(out, resp, cmd);
-	}
-	return n;
-}
-
-void proxy_latency_histogram(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	struct buf *out = client_reply(c);
-	size_t at = out->len, n = 0;
-	bool is_named[COMMAND__COUNT] = { 0 }; /* the reply is a map */
-	if (argc == 2)
-		n = write_histograms(out, c->resp, NULL);
-	for (uint32_t i = 2; i < argc; i++) {
-		const struct command *cmd = command_by_name((const char *)argv[i].ptr, argv[i].len);
-		if (!cmd || is_named[cmd->id])
-			continue;
-		is_named[cmd->id] = true;
-		n += write_histograms(out, c->resp, cmd);
-	}
-	resp_insert_head(out, at, c->resp, '%', n);
-	client_reply_end(c);
 }

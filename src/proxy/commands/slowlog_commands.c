@@ -82,9 +82,8 @@ void proxy_slowlog_len(struct client *c, uint32_t argc, const struct arg *argv)
 
 static void reset_done(const struct relay_result *r, int resp, struct buf *out)
 {
-	(void)r;
 	(void)resp;
-	slowlog_reset();
+	slowlog_reset(r->question, r->question_len);
 	resp_write_ok(out);
 }
 
@@ -92,5 +91,5 @@ void proxy_slowlog_reset(struct client *c, uint32_t argc, const struct arg *argv
 {
 	(void)argc;
 	(void)argv;
-	relay_ask(c, RELAY_SLOWLOG_RESET, NULL, 0, reset_done);
+	relay_ask(c, RELAY_SLOWLOG_RESET, &c->exec_time_us, sizeof(c->exec_time_us), reset_done);
 }

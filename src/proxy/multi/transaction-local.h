@@ -64,8 +64,17 @@ struct transaction {
 	refusal_fn refuse; /* set if a command may change the rights for the later ones */
 	struct transaction_searches searches;
 	/* transaction_place.c */
-	struct settings *settings;       /* before EXEC; NULL unless a CONFIG SET is placed */
-	size_t counted_from, counted_to; /* in the queue: no CONFIG RESETSTAT up to the cut */
+	struct settings *settings;  /* before EXEC; NULL unless a CONFIG SET is placed */
+	size_t reset_at;            /* in the queue: the first placed CONFIG RESETSTAT */
+	size_t last_key;            /* where the last key command ends */
+	bool ends_with_place;       /* the request does, for a later LATENCY */
+	uint64_t sent_us;           /* on the wall clock; 0: the request is not sent yet */
+	uint32_t usec;              /* that the request took */
+	struct buf notes;           /* of the shards: each a struct reply_head and its payload */
+	size_t noted;               /* those up to here have taken effect */
+	size_t caught_up;           /* in the queue: for the commands before this */
+	uint32_t places_behind;     /* in the notes, which no later command passes */
+	struct slow_sender *sender; /* if there are notes */
 	/* transaction_reply.c */
 	struct pending *answer; /* the reply of EXEC, which grows; else NULL */
 	struct buf of_shards;   /* elements, up to `used` in the answer */
@@ -104,6 +113,9 @@ void transaction_answer(struct client *c, struct transaction *t, struct buf *of_
 /* Sends the shards' commands of t, which is c's. A refusal is c's next reply. */
 enum dispatch_result transaction_send(struct client *c, const struct transaction *t);
 
+/* Returns the transaction if p is the request of one that has proxy commands, and else NULL. */
+struct transaction *transaction_of_request(const struct pending *p);
+
 /* ---- transaction_lead.c ---- */
 
 /* Decides which proxy commands run before the key commands. Returns false if no order is right, and
@@ -118,8 +130,15 @@ void transaction_lead_send(struct client *c);
  * `first_key`, and the last one ends at `last_key`. */
 void transaction_places_plan(struct transaction *t, size_t first_key, size_t last_key);
 void transaction_places_free(struct transaction *t);
-/* Appends INFO's reply `own`, with the figures about keys and their commands from `placed`. */
-void transaction_merge_info(struct buf *out, struct arg own, struct arg placed);
+/* Returns true if the command shows or resets what key commands leave in statistics and logs. */
+bool transaction_is_of_statistics(const struct command *cmd);
+/* Returns true if the shards have a part in the reply of this placed command. */
+bool transaction_is_report(const struct command *cmd);
+/* Appends that reply, given the proxy's and the shards'. */
+void transaction_merge_report(struct buf *out, const struct command *cmd, struct arg own,
+			      struct arg placed);
+/* Lets the shards' notes up to the next place take effect, or all of them. c may be NULL. */
+void transaction_apply_notes(struct client *c, struct transaction *t, bool is_to_end);
 
 /* ---- transaction_search.c ---- */
 

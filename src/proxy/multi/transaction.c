@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "bulkhead/base/list.h"
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
@@ -692,21 +693,35 @@ static void apply_config_set(struct settings *s, const struct transaction_item *
 	mem_free(pairs);
 }
 
+static void request_add_report(struct request *r, const struct transaction_item *it,
+			       bool follows_reset)
+{
+	const struct transaction_report report = { it->q.shard == REFUSED ? COMMAND_exec
+									  : it->cmd->id,
+						   follows_reset };
+	const struct queued q = { .command = COMMAND_shard_info,
+				  .shard = NO_SHARD,
+				  .mode = it->q.mode,
+				  .argc = it->q.argc };
+	struct buf first = { 0 };
+	buf_append(&first, &report, sizeof(report));
+	buf_append(&r->texts, &first, sizeof(first));
+	request_add(r, &(struct transaction_item){ .q = q, .argv = it->argv });
+	r->argv[r->argc - q.argc] = (struct arg){ (const uint8_t *)first.data, sizeof(report) };
+}
+
 /* Adds one command for the placed one that begins at `at`. Returns the shards that it needs. */
 static uint64_t request_add_placed(struct request *r, const struct transaction *t,
 				   const struct transaction_item *it, size_t at,
 				   const struct settings *s)
 {
-	const struct arg keyspace[] = { it->argv[0], { (const uint8_t *)"keyspace", 8 } };
 	if (it->cmd->id == COMMAND_config_set) {
 		request_add_settings(r, s);
 	} else if (it->cmd->id == COMMAND_config_resetstat && it->q.shard != REFUSED) {
 		request_add_internal(r, COMMAND_shard_resetstat, 1, it->argv);
 		return route_all_shards();
-	} else if (at >= t->counted_from && at < t->counted_to) {
-		request_add_internal(r, COMMAND_shard_info, it->q.argc, it->argv);
-	} else { /* the proxies' counters are not those of its place */
-		request_add_internal(r, COMMAND_shard_info, 2, keyspace);
+	} else {
+		request_add_report(r, it, at > t->reset_at);
 	}
 	return 0;
 }
@@ -732,6 +747,9 @@ static uint64_t request_add_all(struct request *r, const struct transaction *t, 
 		else if (!transaction_is_ours(&it))
 			request_add(r, &it);
 	}
+	if (t->ends_with_place)
+		request_add_internal(r, COMMAND_shard_info, 1,
+				     &(struct arg){ (const uint8_t *)"", 0 });
 	if (s)
 		settings_wipe(s);
 	mem_free(s);
@@ -827,6 +845,16 @@ static void on_reply(struct pending *p, void *arg)
 	t->answer->is_silent = p->is_silent; /* CLIENT REPLY SKIP was for this one */
 }
 
+struct transaction *transaction_of_request(const struct pending *p)
+{
+	if (!p->client)
+		return NULL;
+	if (p->on_done == on_reply)
+		return p->on_done_arg;
+	struct transaction *t = p->client->answering;
+	return t && t->is_leading && !t->is_unsent ? t : NULL;
+}
+
 static enum dispatch_result send(struct client *c)
 {
 	struct transaction *t = c->transaction;
@@ -843,6 +871,7 @@ static enum dispatch_result send(struct client *c)
 		c->flags |= CLIENT_FENCED | CLIENT_BARRIER;
 		c->last->on_done = on_reply;
 		c->last->on_done_arg = t;
+		t->sent_us = clock_real_us();
 		c->transaction = NULL;
 		return result;
 	}

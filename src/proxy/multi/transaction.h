@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "bulkhead/command/table.h"
+#include "bulkhead/ipc/link_layout.h"
 #include "bulkhead/store/watch.h"
 #include "proxy.h"
 
@@ -48,6 +49,11 @@ void transaction_continue(struct client *c, transaction_run_fn run);
 bool transaction_is_about_to_send(const struct client *c);
 /* Returns true if c runs a command of its EXEC whose part on the shards is in the request. */
 bool transaction_runs_placed(const struct client *c);
+/* Returns true if p is the request of an EXEC that keeps this record until its reply reaches the
+ * record's place. That is done for the slow log, latency events and error counts. The
+ * reply itself has a NULL payload. */
+bool transaction_keeps_note(const struct pending *p, const struct reply_head *head,
+			    const uint8_t *payload);
 /* Has the client queued a write command? Scripts do not count. */
 bool transaction_has_write(const struct client *c);
 /* What CLIENT PAUSE takes an EXEC for. */

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/command/arg.h"
@@ -65,6 +66,18 @@ static bool has_word(const struct transaction_item *it, const char *word)
 static bool sets(const struct transaction_item *it, const char *setting)
 {
 	return it->cmd->id == COMMAND_config_set && has_word(it, setting);
+}
+
+/* Returns true if a CONFIG SET concerns more than the slow log and latency. */
+static bool sets_more(const struct transaction_item *it)
+{
+	for (uint32_t i = 2; i < it->q.argc; i += 2) {
+		const struct arg prefix = { it->argv[i].ptr,
+					    it->argv[i].len < 8 ? it->argv[i].len : 8 };
+		if (!arg_is(&prefix, "slowlog-") && !arg_is(&prefix, "latency-"))
+			return true;
+	}
+	return false;
 }
 
 static bool changes_rights(const struct plan *p, const struct transaction_item *it)
@@ -189,14 +202,18 @@ static void note_proxy_command(struct plan *p, const struct transaction_item *it
 
 /* Returns true if the command is better run first, where nothing requires either side. A subscriber
  * must not miss the answer to the transaction's writes, nor a change after its reads. */
-static bool prefers_to_lead(const struct plan *p, const struct command *cmd, size_t at)
+static bool prefers_to_lead(const struct plan *p, const struct transaction_item *it, size_t at)
 {
+	const struct command *cmd = it->cmd;
 	if ((cmd->traits & TRAIT_SUBSCRIBES) || cmd->id == COMMAND_client_unblock)
 		return true;
 	if (cmd->id == COMMAND_client_no_touch)
 		return at < p->last_key;
+	/* The notes about earlier key commands come with the shards' reply. */
+	const bool needs_notes =
+		cmd->id == COMMAND_config_set ? !sets_more(it) : transaction_is_of_statistics(cmd);
 	return (cmd->traits & (TRAIT_SHOWS_EFFECTS | TRAIT_SETS_UP)) && at < p->last_key &&
-	       at < p->first_write;
+	       at < (needs_notes ? p->first_key : p->first_write);
 }
 
 static int compare_uses(const void *a, const void *b)
@@ -255,8 +272,7 @@ static void find_bounds(struct plan *p, const struct transaction *t)
 		follow(p, (struct bound){ 0, &command_table[COMMAND_ft_search] });
 	for (size_t begin = 0, at = 0; begin < p->most.at && transaction_next(t, &at, &it);
 	     begin = at) {
-		if (p->last_key > 0 && it.cmd->where == RUN_PROXY &&
-		    prefers_to_lead(p, it.cmd, begin))
+		if (p->last_key > 0 && it.cmd->where == RUN_PROXY && prefers_to_lead(p, &it, begin))
 			p->wanted = begin + 1;
 	}
 }
@@ -319,6 +335,7 @@ void transaction_lead_send(struct client *c)
 		return;
 	}
 	t->is_unsent = false;
+	t->sent_us = clock_real_us();
 	if (t->of_shards.len > 0)
 		transaction_unwatch(c); /* it was refused */
 	else

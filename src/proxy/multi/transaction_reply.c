@@ -19,8 +19,9 @@
 /* In the reply of EXEC: where an element of the shards' reply belongs. */
 struct gap {
 	size_t at;
-	bool is_placed;      /* the element is no reply for the client */
-	uint32_t info_bytes; /* of the proxy's own reply from `at` on, which the element corrects */
+	bool is_placed; /* the element is no reply for the client */
+	const struct command *cmd;
+	uint32_t own_bytes; /* of the proxy's own reply from `at` on, which the element corrects */
 };
 
 /* The shards have committed, so a reply that does not fit cannot abort the transaction. */
@@ -110,6 +111,8 @@ static void end(struct client *c)
 {
 	struct transaction *t = c->answering;
 	struct pending *answer = t->answer;
+	transaction_apply_notes(c, t, true);
+	c->exec_time_us = 0;
 	c->answering = NULL;
 	t->answer = NULL;
 	transaction_free(t);
@@ -125,12 +128,14 @@ static void add_key_reply(struct transaction *t)
 		repeat_refusal(t);
 }
 
-/* `own` is the proxy's reply if the placed command is INFO, and empty otherwise. */
-static void add_placed_reply(struct transaction *t, const void *own, uint32_t bytes)
+/* `own` is the proxy's reply if the placed command is a report, and empty otherwise. */
+static void add_placed_reply(struct transaction *t, const struct command *cmd, const void *own,
+			     uint32_t bytes)
 {
 	const struct arg placed = open_elements(t) ? next_element(t) : (struct arg){ 0 };
 	if (bytes > 0)
-		transaction_merge_info(&t->answer->reply, (struct arg){ own, bytes }, placed);
+		transaction_merge_report(&t->answer->reply, cmd, (struct arg){ own, bytes },
+					 placed);
 }
 
 /* The shards have answered a request that was sent at the cut. */
@@ -144,9 +149,10 @@ static void fill_gaps(struct transaction *t)
 	if (open_elements(t) || t->has_set_up) {
 		for (size_t i = 0; i < t->gaps.len / sizeof(*gaps); i++) {
 			buf_append(all, led.data + from, gaps[i].at - from);
-			from = gaps[i].at + gaps[i].info_bytes;
+			from = gaps[i].at + gaps[i].own_bytes;
 			if (gaps[i].is_placed)
-				add_placed_reply(t, led.data + gaps[i].at, gaps[i].info_bytes);
+				add_placed_reply(t, gaps[i].cmd, led.data + gaps[i].at,
+						 gaps[i].own_bytes);
 			else
 				add_key_reply(t);
 		}
@@ -158,27 +164,46 @@ static void fill_gaps(struct transaction *t)
 	buf_free(&led);
 }
 
-static void run_placed(struct client *c, const struct transaction_item *it, transaction_run_fn run)
+static void run_placed(struct client *c, struct transaction_item *it, size_t at,
+		       transaction_run_fn run)
 {
 	struct transaction *t = c->answering;
 	struct buf *all = &t->answer->reply;
-	struct gap gap = { .at = all->len, .is_placed = true };
+	struct gap gap = { .at = all->len, .is_placed = true, .cmd = it->cmd };
 	t->runs_placed = t->is_unsent || open_elements(t);
+	if (t->is_unsent)
+		transaction_keep_mode(c, t, it, at);
 	run_here(c, it, run);
 	if (c->flags & CLIENT_CLOSING)
 		return;
 	t->runs_placed = false;
 	if (c->wait == WAIT_PARKED)
 		return;
-	gap.info_bytes = it->cmd->id == COMMAND_info ? (uint32_t)(all->len - gap.at) : 0;
+	gap.own_bytes = transaction_is_report(it->cmd) ? (uint32_t)(all->len - gap.at) : 0;
 	if (t->is_unsent) {
 		buf_append(&t->gaps, &gap, sizeof(gap));
+		t->places_behind++;
 		return;
 	}
-	void *own = mem_memdup(all->data + gap.at, gap.info_bytes);
-	all->len -= gap.info_bytes;
-	add_placed_reply(t, own, gap.info_bytes);
+	void *own = mem_memdup(all->data + gap.at, gap.own_bytes);
+	all->len -= gap.own_bytes;
+	add_placed_reply(t, it->cmd, own, gap.own_bytes);
 	mem_free(own);
+}
+
+/* Applies the notes of the key commands that precede the command at `at`. */
+static void catch_up(struct client *c, const struct transaction_item *it, size_t at)
+{
+	struct transaction *t = c->answering;
+	if (t->sent_us == 0 || at < t->caught_up)
+		return;
+	c->exec_time_us = t->sent_us;
+	t->caught_up = at + 1;
+	/* Places without a command here: the settings at the start, and the leading commands. */
+	for (; t->places_behind > 0; t->places_behind--)
+		transaction_apply_notes(c, t, false);
+	if (it->q.is_placed || at >= t->last_key)
+		transaction_apply_notes(c, t, !it->q.is_placed);
 }
 
 /* `at` is its place in the queue. */
@@ -186,12 +211,13 @@ static void pass(struct client *c, struct transaction_item *it, size_t at, trans
 {
 	struct transaction *t = c->answering;
 	const struct buf *early = pass_place(t, it);
+	catch_up(c, it, at);
 	if (t->refuse && !early && (t->is_unsent || transaction_is_ours(it)))
 		transaction_judge(c, t, it, at, t->refuse);
 	if (early) {
 		buf_append(&t->answer->reply, early->data, early->len);
 	} else if (it->q.is_placed) {
-		run_placed(c, it, run);
+		run_placed(c, it, at, run);
 	} else if (transaction_is_ours(it)) {
 		run_here(c, it, run);
 	} else if (t->is_unsent) {

@@ -30,14 +30,18 @@ int latency_find(const struct arg *name)
 	return -1;
 }
 
-void latency_command(const struct command *cmd, uint64_t usec)
+void latency_note(enum latency_event event, uint64_t usec)
 {
 	int64_t threshold = proxy.settings.latency_monitor_threshold;
 	uint64_t ms = usec / 1000;
 	if (threshold <= 0 || ms < (uint64_t)threshold)
 		return;
-	latency_series_add(&series[cmd->flags & CMD_FAST ? LATENCY_FAST_COMMAND : LATENCY_COMMAND],
-			   clock_real_ms() / 1000, ms);
+	latency_series_add(&series[event], clock_real_ms() / 1000, ms);
+}
+
+void latency_command(const struct command *cmd, uint64_t usec)
+{
+	latency_note(cmd->flags & CMD_FAST ? LATENCY_FAST_COMMAND : LATENCY_COMMAND, usec);
 }
 
 /* A series out of another proxy's answer: false if its count is beyond the array. */

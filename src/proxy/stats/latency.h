@@ -43,6 +43,7 @@ void latency_series_merge(struct latency_series *s, const struct latency_series 
 
 /* A command has run for `usec`. Cheap when it was short. */
 void latency_command(const struct command *cmd, uint64_t usec);
+void latency_note(enum latency_event event, uint64_t usec);
 
 /* One event over this proxy and the answers of others. */
 void latency_collect(enum latency_event event, const struct buf *answers, unsigned n,

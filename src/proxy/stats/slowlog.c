@@ -87,23 +87,26 @@ void slow_sender_unref(struct slow_sender *sender)
 		mem_free(sender);
 }
 
-static struct node *add(const char *peer, const char *name, uint64_t usec)
+/* `time_us` may be 0 for the present. */
+static struct node *add(const char *peer, const char *name, uint64_t usec, uint64_t time_us)
 {
+	struct list *newer = &log_entries;
+	while (time_us != 0 && newer->next != &log_entries &&
+	       list_container(newer->next, struct node, link)->entry.time_us > time_us)
+		newer = newer->next;
 	struct node *n = mem_calloc(1, sizeof(*n));
 	list_init(&n->link);
 	n->entry.id = next_id++ * proxy.page_count + proxy.slot;
-	n->entry.time_us = clock_real_us();
+	n->entry.time_us = time_us != 0 ? time_us : clock_real_us();
 	n->entry.usec = usec;
 	snprintf(n->peer, sizeof(n->peer), "%s", peer);
 	snprintf(n->name, sizeof(n->name), "%s", name);
 	n->entry.peer = n->peer;
 	n->entry.name = n->name;
-	list_insert(&log_entries, &n->link);
+	list_insert(newer, &n->link);
 	count++;
 	log_bytes += sizeof(*n);
-	while (count > (uint64_t)proxy.settings.slowlog_max_len)
-		drop(list_container(log_entries.prev, struct node, link));
-	return count ? n : NULL;
+	return n;
 }
 
 static void set_line(struct node *n)
@@ -111,7 +114,8 @@ static void set_line(struct node *n)
 	n->entry.line = (const uint8_t *)n->line.data;
 	n->entry.line_len = n->line.len;
 	log_bytes += n->line.cap;
-	while (!budget_allows(POOL_SLOWLOG, log_bytes) && count > 1)
+	while (count > (uint64_t)proxy.settings.slowlog_max_len ||
+	       (!budget_allows(POOL_SLOWLOG, log_bytes) && count > 1))
 		drop(list_container(log_entries.prev, struct node, link));
 }
 
@@ -125,9 +129,7 @@ static void pack(struct buf *line, const struct command *cmd, uint32_t argc, con
 void slowlog_add(const struct client *c, uint64_t usec, const struct command *cmd, uint32_t argc,
 		 const struct arg *argv)
 {
-	struct node *n = add(c->peer, c->name, usec);
-	if (!n)
-		return;
+	struct node *n = add(c->peer, c->name, usec, c->exec_time_us);
 	pack(&n->line, cmd, argc, argv);
 	set_line(n);
 }
@@ -139,12 +141,10 @@ void slowlog_keep(struct pending *p, const struct command *cmd, uint32_t argc,
 		pack(&p->line, cmd, argc, argv);
 }
 
-static void add_packed(const char *peer, const char *name, uint64_t usec, const void *line,
-		       size_t len)
+static void add_packed(const char *peer, const char *name, uint64_t usec, uint64_t time_us,
+		       const void *line, size_t len)
 {
-	struct node *n = add(peer, name, usec);
-	if (!n)
-		return;
+	struct node *n = add(peer, name, usec, time_us);
 	buf_append(&n->line, line, len);
 	set_line(n);
 }
@@ -153,7 +153,7 @@ static void add_sent(const struct pending *p, uint64_t usec, const void *line, s
 {
 	const char *peer = p->client ? p->client->peer : p->sender ? p->sender->peer : "";
 	const char *name = p->client ? p->client->name : p->sender ? p->sender->name : "";
-	add_packed(peer, name, usec, line, len);
+	add_packed(peer, name, usec, p->client ? p->client->exec_time_us : 0, line, len);
 }
 
 void slowlog_from_shard(const struct pending *p, const struct reply_head *head,
@@ -161,8 +161,9 @@ void slowlog_from_shard(const struct pending *p, const struct reply_head *head,
 {
 	if (!slow_is_valid(payload, head->len))
 		log_warn("a shard sent a malformed slow-log entry");
-	else if (head->flags & REPLY_OF_SCRIPT)
-		add_packed("", "", head->usec, payload, head->len); /* nobody is connected */
+	else if (head->flags & REPLY_OF_SCRIPT) /* nobody is connected */
+		add_packed("", "", head->usec, p->client ? p->client->exec_time_us : 0, payload,
+			   head->len);
 	else
 		add_sent(p, head->usec, payload, head->len);
 }
@@ -179,10 +180,17 @@ uint64_t slowlog_len(void)
 	return count;
 }
 
-void slowlog_reset(void)
+void slowlog_reset(const uint8_t *question, size_t len)
 {
-	while (!list_empty(&log_entries))
-		drop(list_container(log_entries.next, struct node, link));
+	const uint64_t now_us = clock_real_us(); /* the clock may have been set back */
+	uint64_t until_us = 0;
+	if (len == sizeof(until_us))
+		memcpy(&until_us, question, len);
+	list_each_safe (it, &log_entries) {
+		struct node *n = list_container(it, struct node, link);
+		if (until_us == 0 || n->entry.time_us <= until_us || n->entry.time_us > now_us)
+			drop(n);
+	}
 }
 
 /* ---- all proxies' entries as one list ---- */
@@ -296,8 +304,6 @@ void slowlog_answer_len(unsigned from, const uint8_t *question, size_t len, stru
 void slowlog_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out)
 {
 	(void)from;
-	(void)question;
-	(void)len;
 	(void)out;
-	slowlog_reset();
+	slowlog_reset(question, len);
 }

@@ -59,7 +59,8 @@ void slowlog_keep(struct pending *p, const struct command *cmd, uint32_t argc,
 size_t slowlog_collect(const struct buf *answers, unsigned n, uint64_t max,
 		       const struct slow_entry **ret);
 uint64_t slowlog_len(void);
-void slowlog_reset(void);
+/* The question is the sender's exec_time_us. Later entries stay. */
+void slowlog_reset(const uint8_t *question, size_t len);
 
 /* Messages; see relay.c. The question of GET is how many there may be, a u64. */
 void slowlog_answer_get(unsigned from, const uint8_t *question, size_t len, struct buf *out);

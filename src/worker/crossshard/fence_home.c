@@ -27,6 +27,7 @@
 #include "request/blob.h"
 #include "request/links.h"
 #include "request/ownership.h"
+#include "request/placed.h"
 #include "request/serve.h"
 #include "request/steps.h"
 #include "wal/log.h"
@@ -339,7 +340,7 @@ static bool put_off_command(struct exec *x, unsigned shard, const struct command
 	if (o.bytes > PUT_OFF_BYTES_MAX)
 		return false;
 	/* A slow log of all commands shows them in order, so one shard must report them. */
-	if (x->is_reply_direct && ld->op.w->settings.slowlog_log_slower_than == 0)
+	if (x->is_reply_direct && placed_settings(ld->op.w)->slowlog_log_slower_than == 0)
 		return false;
 	if (b->len + o.bytes > PUT_OFF_BYTES_MAX) {
 		exec_catch_up(x);

@@ -14,6 +14,7 @@
 #include "bulkhead/ipc/procfd.h"
 #include "request/calls.h"
 #include "request/index_args.h"
+#include "request/placed.h"
 #include "request/reply.h"
 #include "worker.h"
 
@@ -28,6 +29,8 @@ struct note {
 /* Events that the audit log lacks, by enum audit_kind: of the running request, and of earlier ones
  * until the supervisor has been told. */
 static uint64_t dropped[AUDIT_COMMAND + 1], untold[AUDIT_COMMAND + 1];
+
+static struct reply_place next_place;
 
 static void count_dropped(uint16_t kind)
 {
@@ -133,10 +136,28 @@ static void note_audited(struct worker *w, const struct exec *x)
 	buf_free(&payload);
 }
 
+static void note_latency(struct worker *w, const struct command *cmd, uint64_t usec)
+{
+	if (cmd->id == COMMAND_shard_info || cmd->id == COMMAND_shard_settings ||
+	    cmd->id == COMMAND_shard_resetstat) {
+		note(w, &(struct note){ .kind = REPLY_PLACE, .len = sizeof(next_place) },
+		     &(struct buf){ .data = (char *)&next_place, .len = sizeof(next_place) });
+		next_place = (struct reply_place){ 0 };
+		w->last_error_at = SIZE_MAX;
+		return;
+	}
+	uint32_t *longest = &next_place.usec[(cmd->flags & CMD_FAST) != 0];
+	if (usec > *longest)
+		*longest = usec > UINT32_MAX ? UINT32_MAX : (uint32_t)usec;
+	if (placed_settings(w)->latency_tracking)
+		w->page->stats.latency[cmd->id][latency_bucket(usec)]++;
+}
+
 void calls_note(void *arg, const struct exec *x, uint64_t usec)
 {
 	struct worker *w = arg;
-	int64_t slow = w->settings.slowlog_log_slower_than;
+	int64_t slow = placed_settings(w)->slowlog_log_slower_than;
+	note_latency(w, x->cmd, usec);
 	crashpage_beat(w->crash);                              /* a long EXEC is no stall */
 	if (x->is_error && !x->in_script && x->reply->len > 1) /* of scripts these tell it */
 		calls_note_error(w, x->reply->data + 1, x->reply->len - 1);
@@ -217,5 +238,6 @@ void calls_forget(struct worker *w)
 	buf_free(&w->notes);
 	w->last_error_at = SIZE_MAX;
 	w->denials = 0;
+	next_place = (struct reply_place){ 0 };
 	memset(dropped, 0, sizeof(dropped));
 }

@@ -1,10 +1,14 @@
 #include "request/placed.h"
 
+#include <string.h>
+
+#include "bulkhead/command/queries.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/resp/writer.h"
 
 static struct worker *worker;
+static void (*publish)(struct worker *w);
 
 static enum evict_policy policy_of(int setting)
 {
@@ -65,46 +69,87 @@ static void use_settings(struct shard *sh, const struct settings *s)
 void placed_use_own_settings(struct worker *w)
 {
 	use_settings(&w->shard, &w->settings);
-	w->has_placed_settings = false;
+	w->placed_settings = NULL;
+}
+
+/* Runs x on the other participants, and drops their replies. Returns false if x has failed. */
+static bool run_on_others(struct exec *x)
+{
+	const size_t reply_at = x->reply->len;
+	uint64_t others = x->home ? x->home->shards & ~(1ull << x->sh->index) : 0;
+	for (; others != 0; others &= others - 1) {
+		if (!command_ship(x, (unsigned)__builtin_ctzll(others), false) || x->is_error)
+			return false;
+		x->reply->len = reply_at;
+	}
+	return true;
 }
 
 /* shard_settings TEXT. They last until the request ends: only the supervisor changes settings. */
 static void run_settings(struct exec *x)
 {
-	struct settings s;
+	static struct settings s;
 	struct buf errors = { 0 };
 	const bool is_valid =
 		settings_decode(&s, (const char *)x->argv[1].ptr, x->argv[1].len, &errors);
 	buf_free(&errors);
 	if (!is_valid) {
+		placed_use_own_settings(worker);
 		exec_abort(x, ERR_MALFORMED_REQUEST);
 		return;
 	}
 	use_settings(x->sh, &s);
-	worker->has_placed_settings = true;
-	const size_t reply_at = x->reply->len;
-	uint64_t others = x->home ? x->home->shards & ~(1ull << x->sh->index) : 0;
-	for (; others != 0; others &= others - 1) {
-		if (!command_ship(x, (unsigned)__builtin_ctzll(others), false) || x->is_error)
-			return;
-		x->reply->len = reply_at;
-	}
-	resp_write_ok(x->reply);
+	worker->placed_settings = &s;
+	if (run_on_others(x))
+		resp_write_ok(x->reply);
 }
 
-/* shard_info [SECTION …], always in RESP2. */
+/* Returns the command that x is to answer, or NULL. */
+static const struct command *read_report(const struct exec *x, struct transaction_report *ret)
+{
+	if (x->argv[0].len != sizeof(*ret))
+		return NULL;
+	memcpy(ret, x->argv[0].ptr, sizeof(*ret));
+	if (ret->command >= COMMAND__COUNT)
+		return NULL;
+	const struct command *cmd = &command_table[ret->command];
+	return (cmd->id == COMMAND_info || command_is_query(cmd)) && command_arity_ok(cmd, x->argc)
+		       ? cmd
+		       : NULL;
+}
+
+/* shard_info, with a struct transaction_report. INFO is always in RESP2. */
 static void run_info(struct exec *x)
 {
+	static const struct arg only_publish = { (const uint8_t *)"info", 0 };
+	const struct arg *argv = x->argv;
+	const uint32_t argc = x->argc;
+	struct transaction_report report;
+	const struct command *cmd = read_report(x, &report);
+	publish(worker);
+	if (!cmd) {
+		resp_write_ok(x->reply);
+		return;
+	}
+	x->argv = &only_publish;
+	x->argc = 1;
+	const bool is_published = run_on_others(x);
+	x->argv = argv;
+	x->argc = argc;
 	exec_catch_up(x);
+	if (!is_published || x->is_aborted)
+		return;
 	struct exec y = *x;
-	y.cmd = &command_table[COMMAND_info];
-	y.resp = 2;
-	if (!x->is_aborted)
-		worker->host.report(worker, &y);
+	y.cmd = cmd;
+	y.resp = cmd->id == COMMAND_info ? 2 : x->resp;
+	worker->follows_placed_reset = report.follows_reset;
+	worker->host.report(worker, &y);
+	worker->follows_placed_reset = false;
 }
 
-void placed_install(struct worker *w)
+void placed_install(struct worker *w, void (*publish_memory)(struct worker *w))
 {
+	publish = publish_memory;
 	worker = w;
 	command_set_handler(COMMAND_shard_settings, run_settings);
 	command_set_handler(COMMAND_shard_info, run_info);

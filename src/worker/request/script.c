@@ -24,6 +24,7 @@
 #include "crossshard/fence.h"
 #include "request/calls.h"
 #include "request/ownership.h"
+#include "request/placed.h"
 #include "request/publish.h"
 #include "request/script.h"
 #include "request/steps.h"
@@ -184,7 +185,8 @@ static void report(void *arg, struct exec *x)
 {
 	const struct worker *w = arg;
 	struct node_view node = {
-		.settings = &w->settings,
+		.settings = placed_settings(w),
+		.omits_proxy_counts = w->follows_placed_reset,
 		.clock = w->clock,
 		.routes = ownership_routes(),
 		.gossip = w->gossip,

@@ -424,7 +424,7 @@ void serve_request(struct worker *w, struct link *l, const struct request_head *
 	const bool is_read_only = (head->flags & REQUEST_READ_ONLY) != 0;
 	const uint64_t fenced_client = (head->flags & REQUEST_FENCED) ? head->client_id : 0;
 	serve(w, l, head, position, is_void);
-	if (w->has_placed_settings)
+	if (w->placed_settings)
 		placed_use_own_settings(w);
 	if (fenced_client != 0)
 		waiters_note_attempt(w, l, fenced_client);
