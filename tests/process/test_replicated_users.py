@@ -630,6 +630,8 @@ def test_a_member_of_the_last_release_undoes_no_revocation(make_mesh, released):
     for words in "SETUSER disabled off", "SETUSER rights -set", "DELUSER gone replaced", "SETUSER replaced on >three ~* +get", \
             "SETUSER both -set", "SETUSER dropped resetpass >three":
         acl(a, words)
+    revoked_ms = now_ms()
+    await_event("the other changes are later", lambda: now_ms() > revoked_ms + 200)
     for name in names:
         acl(old, f"SETUSER {name} >two")
     acl(old, "SETUSER both <one")
