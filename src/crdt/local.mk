@@ -49,6 +49,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/diff/apply.h \
 	src/crdt/diff/compare.c \
 	src/crdt/diff/compare.h \
+	src/crdt/diff/doubt.c \
+	src/crdt/diff/doubt.h \
 	src/crdt/diff/unfinished.c \
 	src/crdt/diff/unfinished.h \
 	src/crdt/diff/unit.c \

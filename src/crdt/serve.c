@@ -171,6 +171,8 @@ static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum r
 		answer_serve(r, in, out);
 	else if (type == WORKER_DIFF_BEGIN || type == WORKER_DIFF_STEP)
 		compare_serve(r, type, in, out);
+	else if (type == WORKER_DIFF_SAVE)
+		source_serve_save(r, in, out);
 	else if (type == WORKER_SPOOL)
 		in_place_serve(r, in, pressure, out);
 	else if (type == WORKER_UNSENT_GET)

@@ -144,12 +144,12 @@ enum worker_message {
 	/* lsn u64, as above; then the answer. */
 	WORKER_DIFF_ANSWER,
 	/* To the receiver's worker: partition u8, attempt varint, may_spool u8, and for a
-	 * withdrawal the vector of the writes that may be dropped; an answer. */
+	 * withdrawal the vector of the writes that may be dropped and must_save u8; an answer. */
 	WORKER_DIFF_BEGIN,
 	WORKER_DIFF_STEP,
 	/* The answer to each: partition u8, attempt varint, enum refusal u8. Unless it refuses:
-	 * enum diff_stage u8, the diff's id u64, a byte string for the spool, and what the stage
-	 * says. */
+	 * enum diff_stage u8, the diff's id u64, a byte string for the spool, one with commands for
+	 * the operator's file, and what the stage says. */
 	WORKER_DIFF_STATUS,
 	/* To the worker: partition u8, the diff's id u64, enum spool_step u8, bytes. */
 	WORKER_SPOOL,
@@ -157,6 +157,9 @@ enum worker_message {
 	WORKER_SPOOLED,
 	/* From the worker, ahead of that or WORKER_VECTORS: each half-merged partition, as u8. */
 	WORKER_UNFINISHED,
+	/* To the worker, in DIFF_SAVING: partition u8, attempt varint. Answered by
+	 * WORKER_DIFF_STATUS. */
+	WORKER_DIFF_SAVE,
 
 	/* ---- a former primary's unsent writes (crdt/history.h) ---- */
 	/* To the worker: partition u8, term varint. Adds it to the vector, by a delta. */

@@ -23,6 +23,8 @@ enum diff_stage {
 	/* The diff starts over as the source's copy (crdt/copy.h), which the worker takes by
 	 * WORKER_COPY_PUT. The status ends with the copy's id u64 and offset varint. */
 	DIFF_COPYING,
+	/* The copy has arrived, and the worker saves the keys in doubt, by WORKER_DIFF_SAVE. */
+	DIFF_SAVING,
 };
 
 /* The requests of WORKER_SPOOL, in their order. REFUSAL_GAP: the worker has no use for the file. */

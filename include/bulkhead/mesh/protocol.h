@@ -191,7 +191,8 @@ enum peer_type {
 	PEER_PARTS_ASK,
 	/* Is_unknown u8; then partition u8 and vector for each whose parts have changed. */
 	PEER_PARTS,
-	/* Partition u8 and vector for each whose unsent writes the receiver is to drop. */
+	/* Partition u8, vector and must_save u8 for each whose unsent writes the receiver is to
+	 * drop. With must_save, the sender's files may lack some. */
 	PEER_UNSENT_SAVED = 104,
 };
 

@@ -18,6 +18,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/memory.h"
+#include "diff/doubt.h"
 #include "diff/unit.h"
 #include "diff/whole.h"
 #include "diff/written.h"
@@ -46,6 +47,8 @@ void compare_cancel(struct replica *r, unsigned partition)
 	buf_free(&c->diff);
 	buf_free(&c->restarts);
 	buf_free(&c->copy.bytes);
+	buf_free(&c->doubts.text);
+	buf_free(&c->doubts.key);
 	mem_free(c);
 	r->comparisons[partition] = NULL;
 }
@@ -408,6 +411,7 @@ static void begin(struct replica *r, unsigned partition, uint64_t attempt, struc
 	c->attempt = attempt;
 	c->may_spool = wire_u8(in) != 0;
 	c->withdraws = in->left > 0 && wire_vector(in, &c->saved);
+	c->doubts.are_wanted = c->withdraws && wire_u8(in) != 0;
 	tx_begin(r->sh);
 	c->id = tx_stamp(r->sh);
 	tx_commit(r->sh);
@@ -417,7 +421,8 @@ static void begin(struct replica *r, unsigned partition, uint64_t attempt, struc
 	task_put(&c->tasks, TASK_WALK_SOURCE, &keys, 0);
 }
 
-static void put_progress(struct comparison *c, struct slice query, struct buf *out)
+static void put_progress(const struct replica *r, struct comparison *c, struct slice query,
+			 struct buf *out)
 {
 	wire_put_u8(out, c->stage);
 	wire_put_u64(out, c->id);
@@ -426,6 +431,7 @@ static void put_progress(struct comparison *c, struct slice query, struct buf *o
 		buf_free(&c->diff);
 		c->cost = 0;
 	}
+	doubt_put_text(r, c, out);
 	if (c->stage == DIFF_COMPARING) {
 		wire_put_u8(out, c->partition);
 		wire_put_varint(out, c->attempt);
@@ -440,8 +446,7 @@ static void put_progress(struct comparison *c, struct slice query, struct buf *o
 	}
 }
 
-/* A refusal ends the comparison. */
-static void put_status(struct replica *r, unsigned partition, uint64_t attempt,
+void compare_put_status(struct replica *r, unsigned partition, uint64_t attempt,
 		       enum refusal refusal, struct slice query, struct buf *out)
 {
 	const size_t section = worker_message_begin(out, WORKER_DIFF_STATUS);
@@ -450,7 +455,7 @@ static void put_status(struct replica *r, unsigned partition, uint64_t attempt,
 	wire_put_u8(out, refusal);
 	if (refusal == REFUSAL_NONE) {
 		r->comparisons[partition]->used_ms = r->sh->now_ms;
-		put_progress(r->comparisons[partition], query, out);
+		put_progress(r, r->comparisons[partition], query, out);
 	} else {
 		compare_cancel(r, partition);
 	}
@@ -473,7 +478,7 @@ void compare_serve(struct replica *r, enum worker_message type, struct wire *in,
 	else if (type == WORKER_DIFF_STEP && (refusal = take_answer(r, c, *in)) == REFUSAL_NONE &&
 		 !c->is_whole)
 		refusal = make_query(r, c, &query);
-	put_status(r, partition, attempt, refusal, slice_of_buf(&query), out);
+	compare_put_status(r, partition, attempt, refusal, slice_of_buf(&query), out);
 	buf_free(&query);
 }
 
@@ -489,6 +494,6 @@ bool compare_serve_piece(struct replica *r, struct wire *in, struct buf *out)
 	enum refusal refusal = whole_take_piece(r, c, &piece);
 	if (refusal == REFUSAL_NONE)
 		refusal = check_limits(r, c);
-	put_status(r, c->partition, c->attempt, refusal, (struct slice){ 0 }, out);
+	compare_put_status(r, c->partition, c->attempt, refusal, (struct slice){ 0 }, out);
 	return true;
 }

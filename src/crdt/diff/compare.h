@@ -11,6 +11,14 @@ struct copy_stream {
 	uint32_t crc;     /* of the block before them */
 };
 
+/* doubt.c */
+struct doubts {
+	bool are_wanted, is_complete;
+	bool is_in_value, needs_value; /* more effects of the key follow; it is saved after them */
+	struct buf text;               /* in an open transaction, unless it is empty */
+	struct buf key;                /* of that: the database u8, and the name */
+};
+
 struct comparison {
 	unsigned partition;
 	enum diff_stage stage;
@@ -35,12 +43,16 @@ struct comparison {
 	struct copy_stream copy;
 	bool withdraws; /* the copy is taken anyway, and may lack the writes in `saved` */
 	struct vector saved;
+	struct doubts doubts;
 };
 
 /* Answers WORKER_DIFF_BEGIN or WORKER_DIFF_STEP. */
 void compare_serve(struct replica *r, enum worker_message type, struct wire *in, struct buf *out);
 /* Answers WORKER_COPY_PUT. Returns false, with nothing read, if no comparison awaits it. */
 bool compare_serve_piece(struct replica *r, struct wire *in, struct buf *out);
+/* Writes WORKER_DIFF_STATUS. A refusal ends the comparison. */
+void compare_put_status(struct replica *r, unsigned partition, uint64_t attempt,
+			enum refusal refusal, struct slice query, struct buf *out);
 /* Returns the partition's comparison if it has that id and stage, and its diff is still valid. */
 const struct comparison *compare_find(const struct replica *r, unsigned partition, uint64_t id,
 				      enum diff_stage stage);

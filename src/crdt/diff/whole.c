@@ -15,6 +15,7 @@
 
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/log/checkpoint.h"
+#include "diff/doubt.h"
 #include "diff/unfinished.h"
 #include "merge/merge.h"
 #include "merge/record.h"
@@ -48,6 +49,8 @@ static enum refusal take_blocks(const struct replica *r, struct comparison *c)
 		if (refusal != REFUSAL_NONE)
 			return refusal;
 		put_section(&c->diff, &no_writes, STORE, effects);
+		if (c->doubts.are_wanted)
+			doubt_note_theirs(r, c, effects);
 		s->crc = block.crc;
 		(void)wire_take(&in, block.used);
 	}
@@ -76,7 +79,8 @@ enum refusal whole_take_piece(const struct replica *r, struct comparison *c,
 		return REFUSAL_MALFORMED;
 	vector_copy(&c->theirs, &piece->vector);
 	put_section(&c->diff, &c->theirs, ADOPT, (struct slice){ 0 });
-	c->stage = DIFF_SPOOLED;
+	c->stage = c->doubts.are_wanted ? DIFF_SAVING : DIFF_SPOOLED;
+	s->id = s->crc = 0; /* for this node's own copy */
 	return REFUSAL_NONE;
 }
 

@@ -8,7 +8,7 @@
 /* Its sections have this in place of the number of an answer. */
 enum { WHOLE_SECTION = 0 };
 
-/* Adds a piece of the copy to the diff. The last one leads to DIFF_SPOOLED. */
+/* Adds a piece of the copy to the diff. The last one ends DIFF_COPYING. */
 enum refusal whole_take_piece(const struct replica *r, struct comparison *c,
 			      const struct piece *piece);
 /* Applies the rest of a section that has this vector, like diff_merge(). Returns false if it is

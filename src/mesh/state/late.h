@@ -66,9 +66,9 @@ struct late {
 	struct buf conflicts; /* of this round of judging, as in WORKER_JUDGED */
 	struct buf strays;    /* encoded writes, yet to be saved */
 	struct buf text;
-	/* withdraw.c: the partitions that were considered, that the peer is to replace, and that
-	 * it has been told of; its vectors then. */
-	struct partset considered, withdrawn, told;
+	/* withdraw.c: the partitions that the peer is to replace, and that it has been told of; its
+	 * vectors then. */
+	struct partset withdrawn, told;
 	struct stored_vector saved[BH_PARTITIONS];
 
 	/* As a late node: it has yet to reconnect, since that shard has withdrawn writes. */

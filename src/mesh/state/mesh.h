@@ -330,6 +330,7 @@ struct peer_link {
 	struct link_displaced displaced;
 	struct link_unsent unsent;
 	struct stored_vector saved[BH_PARTITIONS]; /* by PEER_UNSENT_SAVED */
+	struct partset unsaved;                    /* those of them with must_save */
 	struct link_parts parts;
 };
 
@@ -406,6 +407,7 @@ struct repair {
 		REPAIR_COMPARES,
 		REPAIR_AWAITS_ANSWER,
 		REPAIR_ASKS_SOURCE,
+		REPAIR_SAVES,
 		REPAIR_AWAITS_WRITES, /* those of a replacement, in `goal` */
 		REPAIR_REPLACES,
 		REPAIR_AWAITS_PARTS, /* before `reference` is adopted */

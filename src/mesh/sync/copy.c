@@ -20,6 +20,7 @@
 #include "sync/inbox.h"
 #include "sync/late/fetch.h"
 #include "sync/late/terms.h"
+#include "sync/late/withdraw.h"
 #include "sync/repair.h"
 #include "sync/spool.h"
 #include "sync/whole/group.h"
@@ -209,8 +210,10 @@ static void begin_comparison(struct mesh *m, unsigned p, bool lacks_room)
 	wire_put_u8(queue, p);
 	wire_put_varint(queue, r->attempt);
 	wire_put_u8(queue, may_spool);
-	if (may_spool && terms_saved(m, r->source, p) != NULL)
+	if (may_spool && terms_saved(m, r->source, p) != NULL) {
 		wire_put_vector(queue, terms_saved(m, r->source, p));
+		wire_put_u8(queue, partset_has(&r->source->unsaved, p));
+	}
 	wire_end_section(queue, begin);
 }
 
@@ -289,6 +292,15 @@ void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct w
 	const struct slice spooled = wire_bytes(&rest);
 	if (spool_is_reserved(m, p))
 		spool_append(m, id, spooled, stage == DIFF_SPOOLED);
+	withdraw_save(m, p, wire_bytes(&rest));
+	if (stage == DIFF_SAVING) {
+		end_request(r->source, p, true);
+		r->copy = REPAIR_SAVES;
+		queue_request(m, WORKER_DIFF_SAVE, p);
+		return;
+	}
+	if (r->copy == REPAIR_SAVES)
+		partset_remove(&r->source->unsaved, p);
 	if (stage == DIFF_COPYING) {
 		ask_for_spooled_copy(m, p, &rest);
 		return;
@@ -388,7 +400,7 @@ static void feed(struct mesh *m, struct worker_channel *channel)
 		unsigned type = wire_u8(&message);
 		const struct slice fields = { message.at, message.left };
 		unsigned p = wire_u8(&message);
-		if (spool_is_behind(m, p))
+		if (spool_is_behind(m, p) || (spool_is_reserved(m, p) && withdraw_is_saving(m)))
 			return;
 		if (is_current(m, p, wire_varint(&message))) {
 			channel_put(channel, type, fields);

@@ -3,17 +3,21 @@
  *
  *   1. The primary rejects every transaction that wrote the partition, and saves them.
  *   2. It sends PEER_UNSENT_SAVED, with the late node's vector.
- *   3. That node replaces its partition by the primary's, through the spool (crdt/diff/whole.c).
- *   4. Its vector has shrunk, so it reconnects, like any node that has lost writes.
+ *   3. That node receives the primary's partition into the spool (crdt/diff/whole.c).
+ *   4. If the primary's files may lack a write, it saves its keys in doubt (crdt/diff/doubt.c).
+ *   5. It replaces its partition.
+ *   6. Its vector has shrunk, so it reconnects, like any node that has lost writes.
  *
  * The primary's vector never covers the withdrawn writes. So a replica that has some of them is
  * still late, and gets a case of its own.
  *
- * Invariant: a node drops an unsent write only if a durable file has its whole transaction.
+ * Invariant: a node drops an unsent write only if a durable file has its whole transaction,
+ * or the values that this has left.
  */
 #include "sync/late/withdraw.h"
 
 #include "state/lookup.h"
+#include "sync/late/displaced.h"
 #include "sync/late/fetch.h"
 #include "sync/late/terms.h"
 #include "sync/late/transactions.h"
@@ -46,11 +50,15 @@ static bool has_only_own_writes(const struct mesh *m, const struct peer_link *l,
 void withdraw_request(struct mesh *m, unsigned p)
 {
 	struct late *c = &m->late;
-	if (c->extent != UNSENT_ALL || partset_has(&c->considered, p) ||
-	    !has_only_own_writes(m, c->link, p))
+	if (c->extent == UNSENT_TRUSTED || partset_has(&c->withdrawn, p))
 		return;
 	transactions_reject_partition(&c->list, p, &c->outdated);
-	partset_add(&c->considered, p);
+	if (c->extent != UNSENT_ALL) { /* all unsent writes count as one transaction */
+		for (uint32_t i = 0; i < c->list.transactions; i++)
+			transactions_reject(&c->list, i, &c->outdated);
+		c->stray_rule = STRAYS_SAVE;
+		partset_join(&c->outdated, &c->open);
+	}
 	partset_add(&c->withdrawn, p);
 	stored_set(&c->saved[p], stored_get(&c->link->report.latest[p]));
 	late_drop_state(c, p);
@@ -88,14 +96,7 @@ bool withdraw_review(struct mesh *m)
 void withdraw_tell(struct mesh *m)
 {
 	struct late *c = &m->late;
-	struct partset due = partset_without(c->withdrawn, &c->told);
-	PARTSET_EACH (p, &due) {
-		if (transactions_are_saved(&c->list, p))
-			continue;
-		partset_remove(&c->withdrawn, p); /* one transaction is too large */
-		partset_remove(&due, p);
-		partset_add(&c->outdated, p);
-	}
+	const struct partset due = partset_without(c->withdrawn, &c->told);
 	PARTSET_EACH (p, &c->open) {
 		if (!partset_has(&c->withdrawn, p) && !partset_has(&m->paused, p))
 			return;
@@ -107,6 +108,8 @@ void withdraw_tell(struct mesh *m)
 	PARTSET_EACH (p, &due) {
 		wire_put_u8(out, p);
 		wire_put_vector(out, stored_get(&c->saved[p]));
+		wire_put_u8(out, c->extent != UNSENT_ALL || !has_only_own_writes(m, c->link, p) ||
+					 !transactions_are_saved(&c->list, p));
 	}
 	wire_end_section(out, begin);
 	c->told = c->withdrawn;
@@ -127,7 +130,7 @@ void withdraw_end_case(struct mesh *m)
 {
 	struct late *c = &m->late;
 	free_vectors(c->saved);
-	c->withdrawn = c->told = c->considered = (struct partset){ 0 };
+	c->withdrawn = c->told = (struct partset){ 0 };
 }
 
 /* ---- the late node ---- */
@@ -139,7 +142,27 @@ void withdraw_on_saved(struct peer_link *l, struct wire *in)
 		const unsigned p = wire_u8(in);
 		if (wire_vector(in, &v))
 			stored_set(&l->saved[p], &v);
+		if (wire_u8(in) != 0)
+			partset_add(&l->unsaved, p);
 	}
+}
+
+/* The texts share the queue of the definitions (displaced.c). */
+void withdraw_save(struct mesh *m, unsigned p, struct slice text)
+{
+	if (text.len == 0)
+		return;
+	events_log(m, true,
+		   "this node saves the keys of partition %u that may have unsent writes, since the "
+		   "primary can neither merge nor list those",
+		   p);
+	buf_append(&m->displaced.due, text.ptr, text.len);
+	displaced_tick(m);
+}
+
+bool withdraw_is_saving(const struct mesh *m)
+{
+	return m->displaced.due.len > 0 || m->displaced.text.len > 0;
 }
 
 /* It needs no knowledge of the withdrawal, which an earlier gossip process may have begun. */

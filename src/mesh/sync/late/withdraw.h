@@ -5,7 +5,7 @@
 
 /* ---- the primary, in a case (case.c) ---- */
 
-/* Rejects all of the partition's transactions, unless the list may lack some. */
+/* Rejects all of the partition's transactions; or all, if the list may lack some. */
 void withdraw_request(struct mesh *m, unsigned p);
 /* Returns true while the partition's pause may be a short one. */
 bool withdraw_is_patient(const struct mesh *m, unsigned p);
@@ -20,6 +20,10 @@ void withdraw_end_case(struct mesh *m);
 /* ---- the late node ---- */
 
 void withdraw_on_saved(struct peer_link *l, struct wire *in);
+/* Has the driver save these commands, of the partition's keys in doubt. */
+void withdraw_save(struct mesh *m, unsigned p, struct slice text);
+/* Returns true until they are durable. */
+bool withdraw_is_saving(const struct mesh *m);
 /* For each vector that a worker reports, before it is noted. */
 void withdraw_note_vector(struct mesh *m, unsigned p, const struct vector *v);
 /* Returns true once, after the last partition was replaced. The node must then reconnect. */

@@ -1,0 +1,232 @@
+/* Without the WAL, a node cannot tell its unsent writes, but it can tell their keys. A key is *in
+ * doubt* if the primary lacks its last write, or has it from before the failover while this node
+ * does not. Each becomes the commands that give the key this node's value (ADR 197).
+ *
+ * Invariant: the text has every key to which this node has an unsent write, unless both nodes lack
+ * it, or this node has removed it and the successor has written it.
+ */
+#include "diff/doubt.h"
+
+#include <inttypes.h>
+
+#include "bulkhead/base/scratch.h"
+#include "bulkhead/crdt/history.h"
+#include "bulkhead/effect/effect.h"
+#include "bulkhead/json/location.h"
+#include "bulkhead/resp/writer.h"
+#include "bulkhead/store/memory.h"
+#include "bulkhead/store/value.h"
+#include "diff/unit.h"
+#include "history/commands.h"
+#include "object/key.h"
+#include "types/json/store/document.h"
+
+enum {
+	FILE_SHARE = 4, /* of the largest whole object */
+	TEXT_COPIES = 5,
+	SAMPLES = 8,
+};
+
+static uint64_t file_bytes(const struct replica *r)
+{
+	return unit_whole_bytes_max(r) / FILE_SHARE;
+}
+
+static struct slice key_of(const struct effect *e)
+{
+	return (struct slice){ e->key, e->key_len };
+}
+
+/* ---- the text ---- */
+
+static void put_command(struct buf *out, const char *name, unsigned more)
+{
+	resp_write_array_head(out, 1 + more);
+	resp_write_bulk_str(out, name);
+}
+
+static void select_db(struct buf *out, unsigned db)
+{
+	put_command(out, "SELECT", 1);
+	resp_write_bulk_int(out, db);
+}
+
+static bool is_latest_key(const struct doubts *d, const struct effect *e)
+{
+	return d->key.len > 0 && d->key.data[0] == (char)e->db &&
+	       slice_equals((struct slice){ (const uint8_t *)d->key.data + 1, d->key.len - 1 },
+			    key_of(e));
+}
+
+/* Each key has its own transaction in each file, so a replay works in cluster mode. */
+static void put_commands(struct doubts *d, const struct effect *e, struct slice commands)
+{
+	if (d->text.len == 0 || !is_latest_key(d, e)) {
+		if (d->text.len > 0)
+			put_command(&d->text, "EXEC", 0);
+		if (d->text.len == 0 || d->key.data[0] != (char)e->db)
+			select_db(&d->text, e->db);
+		put_command(&d->text, "MULTI", 0);
+	}
+	buf_clear(&d->key);
+	wire_put_u8(&d->key, e->db);
+	buf_append(&d->key, e->key, e->key_len);
+	buf_append(&d->text, commands.ptr, commands.len);
+}
+
+static void put_value(struct doubts *d, const struct effect *e, const struct entry *value)
+{
+	struct buf commands = { 0 };
+	commands_of_value(key_of(e), value, &commands);
+	put_commands(d, e, slice_of_buf(&commands));
+	buf_free(&commands);
+}
+
+void doubt_put_text(const struct replica *r, struct comparison *c, struct buf *out)
+{
+	struct doubts *d = &c->doubts;
+	if (d->text.len == 0 || (d->text.len < file_bytes(r) && !d->is_complete)) {
+		wire_put_varint(out, 0);
+		return;
+	}
+	put_command(&d->text, "EXEC", 0);
+	select_db(&d->text, 0); /* gossip may append definitions */
+	wire_put_bytes(out, slice_of_buf(&d->text));
+	buf_free(&d->text);
+}
+
+/* ---- a large document ---- */
+
+static void put_json(struct buf *out, const struct effect *e, const char *name,
+		     const struct buf *path, struct json_value text)
+{
+	put_command(out, name, 3);
+	resp_write_bulk(out, e->key, e->key_len);
+	resp_write_bulk(out, path->data, path->len);
+	resp_write_bulk(out, text.text, text.len);
+}
+
+static void add_step(struct buf *path, struct json_step step)
+{
+	if (step.name.len == 0)
+		buf_printf(path, "[%" PRIu32 "]", step.index);
+	else
+		buf_printf(path, "[%.*s]", (int)step.name.len, step.name.ptr);
+}
+
+/* A copy only sets values, and adds to their ends. */
+static void commands_of_json(const struct effect *e, struct buf *out)
+{
+	static struct scratch_buf memory;
+	struct buf *path = scratch_buffer(&memory);
+	struct json_change change = json_change_of(e);
+	const struct json_value text = json_text(change.value.ptr, change.value.len);
+	struct json_iterator it;
+	buf_append_str(path, "$");
+	for (struct json_step step; json_location_next(&change.member, &step);)
+		add_step(path, step);
+	if (change.operation == JSON_OP_SET || !json_is_container(text)) {
+		put_json(out, e, change.operation == JSON_OP_SET ? "JSON.SET" : "JSON.STRAPPEND",
+			 path, text);
+		return;
+	}
+	const size_t len = path->len;
+	for (json_iterate(&it, text, 0); json_next(&it); path->len = len) {
+		if (it.child.name.len > 0)
+			add_step(path, (struct json_step){ 0, it.child.name });
+		put_json(out, e, it.child.name.len > 0 ? "JSON.SET" : "JSON.ARRAPPEND", path,
+			 it.child.value);
+	}
+}
+
+/* ---- the keys ---- */
+
+static bool next_effect(struct wire *in, struct effect *ret)
+{
+	const size_t len = in->left > 0 ? effect_decode(in->at, in->left, ret) : 0;
+	(void)wire_take(in, len);
+	return len > 0;
+}
+
+/* A copy has one such effect for each key, with the stamp of its last write. */
+static bool ends_value(const struct effect *e)
+{
+	return e->kind == EFFECT_IMAGE_SET || e->kind == EFFECT_TTL_SET;
+}
+
+static const struct entry *find(const struct replica *r, const struct effect *e)
+{
+	const struct key k = key_in_partition(e->partition, key_of(e));
+	return keyspace_find(r->sh, e->db, &k);
+}
+
+/* A state sync leaves a stamp that is no write's. The copy may be newer than `theirs`. */
+static bool is_successors(const struct comparison *c, uint64_t stamp)
+{
+	bool is_latest = true;
+	for (uint64_t i = 0; i < c->theirs.count; i++) {
+		const struct span *s = &c->theirs.span[i];
+		is_latest &= span_term(s) != 0 || stamp > s->last;
+	}
+	return !vector_covers(&c->saved, stamp) && (is_latest || vector_covers(&c->theirs, stamp));
+}
+
+void doubt_note_theirs(const struct replica *r, struct comparison *c, struct slice effects)
+{
+	struct wire in = wire_of(effects);
+	for (struct effect e; next_effect(&in, &e);) {
+		if (e.db < BH_MEMBER_DBS && ends_value(&e) && find(r, &e) == NULL &&
+		    !is_successors(c, e.stamp))
+			put_value(&c->doubts, &e, NULL);
+	}
+}
+
+/* A key's stamp is that of its latest write only on the node that made the writes. */
+static bool is_in_doubt(const struct replica *r, const struct comparison *c, const struct entry *e)
+{
+	for (const struct span *s = c->saved.span; s < c->saved.span + c->saved.count; s++) {
+		if (stamp_node(s->last) != r->config.node_id && span_term(s) == 0 &&
+		    !vector_covers_span(&c->theirs, s))
+			return true;
+	}
+	return !vector_covers(&c->theirs, e->stamp);
+}
+
+/* Returns false if no command expresses the effect. */
+static bool put_part(struct doubts *d, const struct effect *e)
+{
+	struct buf commands = { 0 };
+	const bool is_json = effect_value_type(e) == TYPE_JSON;
+	if (is_json)
+		commands_of_json(e, &commands);
+	const bool is_expressed = is_json || commands_of_effect(e, &commands);
+	if (commands.len > 0 && !is_latest_key(d, e))
+		put_value(d, e, NULL);
+	if (commands.len > 0)
+		put_commands(d, e, slice_of_buf(&commands));
+	buf_free(&commands);
+	return is_expressed;
+}
+
+enum refusal doubt_note_ours(const struct replica *r, struct comparison *c, struct slice effects)
+{
+	struct doubts *d = &c->doubts;
+	struct wire in = wire_of(effects);
+	for (struct effect e; next_effect(&in, &e);) {
+		const struct entry *value = e.db < BH_MEMBER_DBS ? find(r, &e) : NULL;
+		if (value == NULL || e.reason == REMOVE_EXPIRED || !is_in_doubt(r, c, value))
+			continue;
+		const uint64_t bytes =
+			!d->is_in_value || ends_value(&e) ? value_bytes(r->sh, value, SAMPLES) : 0;
+		if (!d->is_in_value)
+			d->needs_value = bytes <= file_bytes(r) || e.kind == EFFECT_IMAGE_SET;
+		d->is_in_value = !ends_value(&e);
+		d->needs_value = d->needs_value || !put_part(d, &e);
+		if (!d->needs_value || d->is_in_value)
+			continue;
+		if (bytes > file_bytes(r) && !memory_allows_heap(r->sh, TEXT_COPIES * bytes))
+			return REFUSAL_MEMORY;
+		put_value(d, &e, value);
+	}
+	return REFUSAL_NONE;
+}

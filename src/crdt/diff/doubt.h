@@ -1,0 +1,15 @@
+/* The keys that a node saves before it withdraws writes which the primary could not save. */
+#ifndef BULKHEAD_CRDT_DIFF_DOUBT_H
+#define BULKHEAD_CRDT_DIFF_DOUBT_H
+
+#include "diff/compare.h"
+
+/* These two append to c->doubts.text. The first takes valid effects of the primary's copy, and the
+ * second those of this node's own. */
+void doubt_note_theirs(const struct replica *r, struct comparison *c, struct slice effects);
+enum refusal doubt_note_ours(const struct replica *r, struct comparison *c, struct slice effects);
+/* Moves the text to `out`, as a byte string. That is empty until the text fills a file, or is
+ * complete. */
+void doubt_put_text(const struct replica *r, struct comparison *c, struct buf *out);
+
+#endif
