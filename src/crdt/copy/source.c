@@ -171,7 +171,7 @@ void source_serve_end(struct replica *r, struct wire *in)
 
 static enum refusal save_piece(struct replica *r, struct comparison *c)
 {
-	const struct request q = { c->partition, r->config.node_id };
+	const struct request q = { .partition = c->partition, .node_id = r->config.node_id };
 	const uint64_t piece = r->config.piece_bytes;
 	struct source **place = find(r, q.partition, q.node_id);
 	if (c->copy.id == 0) {

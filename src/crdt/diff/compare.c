@@ -208,10 +208,27 @@ static void note_effect(struct effect_sink *sink, const struct effect *e)
 	((struct trial *)(void *)sink)->has_effect = true;
 }
 
+static bool take_untried(struct turn *t, struct comparison *c, const struct task *task)
+{
+	struct key k;
+	struct object o = unit_object(t->r, t->partition, task, &k);
+	struct wire state = wire_of(task->state);
+	const int64_t growth =
+		unit_windows(task)->growth(&o, &state, &(struct sides){ &c->ours, &c->theirs });
+	task_put(&c->diff, task->kind, task, task->number);
+	if (task->kind == TASK_CHANGE)
+		c->changed_bytes += task->state.len;
+	else if (unit_is_first_window(task))
+		c->growth += growth;
+	return !state.is_bad;
+}
+
 static bool try_state(struct turn *t, struct trial *trial, const struct task *task)
 {
 	struct comparison *c = trial->c;
 	const struct sides sides = { &c->ours, &c->theirs };
+	if (unit_windows(task) != NULL && unit_windows(task)->growth != NULL)
+		return take_untried(t, c, task);
 	/* A change may be undone by a later one, which would seem to free nothing. */
 	const bool is_weighed = task->kind == TASK_STATE;
 	const uint64_t before = is_weighed ? unit_bytes(t, task) : 0;
@@ -224,7 +241,9 @@ static bool try_state(struct turn *t, struct trial *trial, const struct task *ta
 	c->cost += before / REMOVAL_DISCOUNT;
 	if (is_weighed) {
 		const uint64_t after = unit_bytes(t, task);
-		c->growth += (int64_t)after - (int64_t)before;
+		/* Each window repeats the removals of the first. */
+		if (after > before || unit_windows(task) == NULL || unit_is_first_window(task))
+			c->growth += (int64_t)after - (int64_t)before;
 		c->voidable_bytes += MAX(after, before);
 	} else {
 		c->changed_bytes += task->key.len + task->part.len + task->state.len;

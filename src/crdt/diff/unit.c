@@ -54,9 +54,12 @@ static bool is_valid(const struct task *t)
 	if (t->type == UNIT_ANY_TYPE)
 		return t->part.len == 0 && t->kind != TASK_PROBE && t->kind != TASK_OFFER &&
 		       t->kind != TASK_SPLIT;
-	const bool needs_parts =
-		t->part.len > 0 || t->kind == TASK_SPLIT || t->kind == TASK_RESTART || is_walk(t);
-	return t->type < TYPE__COUNT && (!needs_parts || object_types[t->type]->parts != NULL);
+	if (t->type >= TYPE__COUNT)
+		return false;
+	if (t->kind == TASK_SPLIT || t->kind == TASK_RESTART || is_walk(t))
+		return object_types[t->type]->parts != NULL;
+	return t->part.len == 0 || object_types[t->type]->parts != NULL ||
+	       object_types[t->type]->windows != NULL;
 }
 
 bool task_next(struct wire *in, unsigned partition, struct task *ret)
@@ -81,6 +84,36 @@ bool task_next(struct wire *in, unsigned partition, struct task *ret)
 bool task_has_same_object(const struct task *a, const struct task *b)
 {
 	return a->db == b->db && a->type == b->type && slice_equals(a->key, b->key);
+}
+
+/* ---- windows: PART_WINDOW u8 | from varint | to varint ---- */
+
+void window_put(struct buf *name, struct window w)
+{
+	wire_put_u8(name, PART_WINDOW);
+	wire_put_varint(name, w.from);
+	wire_put_varint(name, w.to);
+}
+
+static struct window window_of(const struct task *unit)
+{
+	struct wire in = wire_of(unit->part);
+	struct window w = WINDOW_ALL;
+	if (wire_u8(&in) == PART_WINDOW) {
+		w.from = wire_varint(&in);
+		w.to = wire_varint(&in);
+	}
+	return w;
+}
+
+const struct window_type *unit_windows(const struct task *unit)
+{
+	return unit->part.len > 0 ? object_types[unit->type]->windows : NULL;
+}
+
+bool unit_is_first_window(const struct task *unit)
+{
+	return window_of(unit).from == 0 && window_of(unit).to == UINT64_MAX;
 }
 
 /* ---- turns ---- */
@@ -223,19 +256,31 @@ bool unit_fits_in_message(const struct turn *t, const struct task *unit)
 	       object_bytes(&o) <= unit_whole_bytes_max(t->r);
 }
 
+static struct unit_dump dump_window(struct turn *t, struct object *o, struct window w)
+{
+	const struct window_type *windows = object_methods(o)->windows;
+	const struct part_dump d = part_dump_make(t->r);
+	window_put(d.taken, w);
+	if (t->receiver == NULL || windows == NULL ||
+	    !windows->dump(o, t->receiver, &w, unit_whole_bytes_max(t->r), d.state))
+		t->refusal = REFUSAL_TOO_LARGE;
+	else if (w.from < w.to)
+		window_put(d.rest, w);
+	t->work += d.state->len;
+	return (struct unit_dump){ slice_of_buf(d.taken), slice_of_buf(d.state),
+				   slice_of_buf(d.rest) };
+}
+
 struct unit_dump unit_dump(struct turn *t, const struct task *unit)
 {
 	struct key k;
 	struct object o = unit_object(t->r, t->partition, unit, &k);
+	if (unit_windows(unit) != NULL || !unit_fits_in_message(t, unit))
+		return dump_window(t, &o, window_of(unit));
 	const struct part_dump d = part_dump_make(t->r);
 	if (unit->part.len > 0) {
 		if (!object_methods(&o)->parts->dump(&o, unit->part, &d))
 			t->refusal = REFUSAL_MALFORMED;
-	} else if (!unit_fits_in_message(t, unit)) {
-		if (t->receiver == NULL || object_methods(&o)->dump_unseen == NULL ||
-		    !object_methods(&o)->dump_unseen(&o, t->receiver, unit_whole_bytes_max(t->r),
-						     d.state))
-			t->refusal = REFUSAL_TOO_LARGE;
 	} else if (object_exists(&o)) {
 		object_methods(&o)->dump(&o, d.state);
 	}
@@ -287,7 +332,7 @@ uint64_t unit_bytes(struct turn *t, const struct task *unit)
 	if (unit->type == UNIT_ANY_TYPE)
 		return 0;
 	const struct object o = unit_object(t->r, t->partition, unit, &k);
-	if (unit->part.len == 0)
+	if (unit->part.len == 0 || unit_windows(unit) != NULL)
 		return object_bytes(&o);
 	struct buf *part = replica_buffer(t->r);
 	const unsigned mark = replica_mark(t->r);
@@ -304,6 +349,8 @@ static bool merge_object(struct object o, const struct task *unit, const struct 
 {
 	const struct object_type *type = object_methods(&o);
 	struct wire state = wire_of(unit->state);
+	if (unit_windows(unit) != NULL)
+		return type->windows->merge(&o, &state, sides);
 	if (unit->part.len > 0 || (type->parts != NULL && is_large(&o)))
 		return type->parts->merge(&o, unit->part, unit->state, sides);
 	return type->merge(&o, &state, sides);

@@ -1,5 +1,5 @@
 /* A *unit* is what two nodes compare and merge in one step: an object, or a part of a large one
- * (struct part_type). Queries, answers and diffs are lists of *tasks*, each about one unit.
+ * (struct part_type, struct window_type). Queries, answers and diffs are lists of *tasks*, each about one unit.
  *
  *   task:  kind u8 | database u8 | type u8 | key | part | number varint | state
  *
@@ -63,6 +63,12 @@ void task_put(struct buf *out, enum task_kind kind, const struct task *unit, uin
 bool task_next(struct wire *in, unsigned partition, struct task *ret);
 bool task_has_same_object(const struct task *a, const struct task *b);
 
+/* Appends the window's name as a part. */
+void window_put(struct buf *name, struct window w);
+/* Returns the type's methods if the unit is a window, and else NULL. */
+const struct window_type *unit_windows(const struct task *unit);
+bool unit_is_first_window(const struct task *unit);
+
 bool turn_is_over(const struct turn *t);
 /* Visits the tasks until the turn is over, and defers the others. */
 void turn_run(struct turn *t, struct slice tasks, void (*visit)(struct turn *, struct task *));
@@ -80,7 +86,8 @@ bool unit_exists(struct turn *t, const struct task *unit);
 uint64_t unit_whole_bytes_max(const struct replica *r);
 /* Returns true for a part, or an object of up to that size. */
 bool unit_fits_in_message(const struct turn *t, const struct task *unit);
-/* Sets the turn's refusal if the part is malformed, or a whole object too large for a message. */
+/* An object that does not fit in a message yields its first window. Sets the turn's refusal if it
+ * has none, or if the part is malformed. */
 struct unit_dump unit_dump(struct turn *t, const struct task *unit);
 /* Returns the digest of the unit's start, and that start without its state in *ret. */
 uint64_t unit_digest(struct turn *t, const struct task *unit, struct unit_dump *ret);

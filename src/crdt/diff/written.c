@@ -14,6 +14,7 @@
 #include "registry.h"
 
 struct listing {
+	struct turn turn;
 	const struct vector *receiver;
 	struct buf *tasks; /* a section each */
 	struct buf *parts;
@@ -25,6 +26,17 @@ static void add(const struct listing *l, const struct task *task)
 	const size_t begin = wire_begin_section(l->tasks);
 	task_put(l->tasks, task->kind, task, task->number);
 	wire_end_section(l->tasks, begin);
+}
+
+/* WINDOW_ALL is left to the task for the whole object, which can be postponed. */
+static void list_window(const struct listing *l, struct window w)
+{
+	const unsigned mark = replica_mark(l->turn.r);
+	struct buf *name = replica_buffer(l->turn.r);
+	window_put(name, w);
+	if (w.to != UINT64_MAX)
+		wire_put_bytes(l->parts, slice_of_buf(name));
+	replica_release(l->turn.r, mark);
 }
 
 static void list_op(struct listing *l, enum task_kind kind, struct wire op)
@@ -46,6 +58,9 @@ static void list_op(struct listing *l, enum task_kind kind, struct wire op)
 	buf_clear(l->parts);
 	if (object_types[target]->parts != NULL)
 		object_types[target]->parts->list_written(op, l->parts);
+	const struct window_type *windows = object_types[target]->windows;
+	if (windows != NULL && windows->written != NULL && !unit_fits_in_message(&l->turn, &task))
+		list_window(l, windows->written(op));
 	if (l->parts->len == 0)
 		add(l, &task);
 	for (struct wire in = wire_of(slice_of_buf(l->parts)); in.left > 0;) {
@@ -102,7 +117,8 @@ bool written_list(struct replica *r, unsigned partition, const struct vector *si
 		  const struct vector *receiver, struct buf *out)
 {
 	const unsigned mark = replica_mark(r);
-	struct listing l = { receiver, replica_buffer(r), replica_buffer(r), false };
+	struct listing l = { .turn = { .r = r, .partition = partition },
+.receiver = receiver, .tasks = replica_buffer(r), .parts = replica_buffer(r) };
 	const struct recent_search search = { partition, UINT64_MAX, list_delta, &l };
 	const bool is_complete =
 		recent_visit(r, &search, replicated_vector(r->sh, partition), since) &&

@@ -64,7 +64,7 @@ struct merge_cursor {
 };
 
 /* The first byte of a part's name. The rest is private to the type. */
-enum part_kind { PART_MEMBER, PART_RANGE, PART_REST /* all that is in no range */ };
+enum part_kind { PART_MEMBER, PART_RANGE, PART_REST /* all that is in no range */, PART_WINDOW };
 
 struct part_dump {
 	struct buf *state;
@@ -88,6 +88,32 @@ struct part_type {
 	/* Optional. Appends the state without the values that a node with that vector ignores. */
 	void (*omit_known)(struct slice state, const struct vector *seen, struct buf *out);
 	bool has_ranges; /* one call of list() covers every value of the type */
+};
+
+/* The positions `from` to before `to` of a value, in a unit that is private to its type. */
+struct window {
+	uint64_t from, to;
+};
+
+#define WINDOW_ALL ((struct window){ 0, UINT64_MAX })
+
+/* How a value without parts is sent if it fits in no message: as what the receiver lacks, window by
+ * window. Merging the states of WINDOW_ALL in order equals merging the whole state. */
+struct window_type {
+	/* Appends the state of the window's start for a node with that vector, and advances
+	 * w->from. Returns false if that would exceed `bytes_max`, or cannot be told apart. */
+	bool (*dump)(struct object *o, const struct vector *seen, struct window *w,
+		     uint64_t bytes_max, struct buf *out);
+	bool (*merge)(struct object *o, struct wire *state, const struct sides *sides);
+
+	/* The rest is optional. */
+
+	/* Returns the window that an operation changes. */
+	struct window (*written)(struct wire payload);
+	/* For a type whose merge allocates the whole value at once, so that it cannot be tried.
+	 * Returns by how much all windows make the object grow. Its merge with equal sides only
+	 * removes. */
+	int64_t (*growth)(struct object *o, struct wire *state, const struct sides *sides);
 };
 
 /* Each type defines one as FOLDER_object, in src/types/FOLDER/crdt. */
@@ -126,10 +152,7 @@ struct object_type {
 	bool (*merge_piece)(struct object *o, struct object *from, const struct sides *sides,
 			    struct merge_cursor *cursor);
 	const struct part_type *parts;
-	/* Like dump(), but without the value: has only the changes of it that a node with that
-	 * vector lacks. Returns false if they cannot be told apart, or exceed `bytes_max`. */
-	bool (*dump_unseen)(struct object *o, const struct vector *seen, uint64_t bytes_max,
-			    struct buf *out);
+	const struct window_type *windows;
 	/* Appends the metadata that digest() leaves out although it decides later merges. */
 	void (*dump_history)(struct object *o, struct buf *out);
 	/* Fills in what record() needs of the value before a write; see write_recorder.before. */

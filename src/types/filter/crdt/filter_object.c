@@ -253,10 +253,11 @@ static void dump(struct object *o, struct buf *out)
 }
 
 /* Edits have no stamps, so the other node must have them all. */
-static bool dump_unseen(struct object *o, const struct vector *seen, uint64_t bytes_max,
-			struct buf *out)
+static bool dump_unseen(struct object *o, const struct vector *seen, struct window *w,
+			uint64_t bytes_max, struct buf *out)
 {
 	const struct versions v = versions_load(o);
+	w->from = w->to;
 	SHARES_EACH (s, &v) {
 		if (!vector_covers(seen, s->last) || !vector_covers(seen, s->version))
 			return false;
@@ -465,10 +466,12 @@ static bool digest(struct object *o, struct digest *d)
 	return false;
 }
 
+static const struct window_type windows = { .dump = dump_unseen, .merge = merge };
+
 #define FILTER_METHODS \
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, digest, convert, \
 		       outlives_removal), \
-		.merge_piece = merge_piece, .dump_unseen = dump_unseen, \
+		.merge_piece = merge_piece, .windows = &windows, \
 		.drop_derived = record_removal
 
 const struct object_type bloom_object = { FILTER_METHODS };

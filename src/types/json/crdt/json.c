@@ -56,8 +56,11 @@ static bool outlives_removal(const struct effect *e)
 	return e->operation == JSON_OP_SET && e->member_len == 0;
 }
 
+static const struct window_type windows = { .dump = json_dump_window, .merge = json_merge_window };
+
 const struct object_type json_object = {
 	OBJECT_METHODS(json_record_effect, drop_metadata, json_apply, json_dump, json_merge,
 		       digest_piece, convert, outlives_removal),
+	.windows = &windows,
 	.drop_derived = drop_metadata,
 };

@@ -9,6 +9,15 @@
  *   child:      item | count varint | a loser's text as a byte string | its edits as a section
  *
  * A container that is not edited itself lists only the children with edits.
+ *
+ * A document that fits in no message is sent as *outlines*. Each has all edits, but the text of
+ * only those items that the receiver lacks and whose dots are in one window.
+ *
+ *   outline:    is_edited u8 | a section with the steps varint between all its sorted dots
+ *               | the ranges of its originals, as a byte string | entries
+ *   entry:      item with its name | is_whole u8 | text | edits as a section
+ *
+ * The text of a container that is not whole is empty, and its edits are an outline.
  */
 #include <stdlib.h>
 
@@ -92,6 +101,146 @@ void json_dump(struct object *o, struct buf *out)
 		return;
 	dump_text(json_root(d.data.entry), out);
 	dump_container(&top, out);
+}
+
+/* ---- outlines ---- */
+
+struct outline {
+	const struct vector *seen;
+	struct window window;
+	uint64_t bytes_max;
+	struct buf *omitted; /* struct omission */
+	struct buf *out;
+	bool is_too_large;
+};
+
+struct omission {
+	uint64_t dot, bytes;
+};
+
+static void outline_container(const struct scope *s, struct outline *l);
+
+static bool has_edits(const struct scope *s)
+{
+	const struct json_record *r = json_records_from(s->d->meta.entry, s->prefix);
+	return json_has_tag(s, r, TAG_APPEND) || json_has_tag(s, r, TAG_COUNTER) ||
+	       json_has_tag(s, r, TAG_EDITED) || json_has_tag(s, r, TAG_OF_ORIGINAL);
+}
+
+static void outline_child(const struct scope *s, struct json_item item, struct outline *l)
+{
+	enum { ENTRY_BYTES = 32 };
+	const bool is_whole = item.dot != 0 && !vector_covers(l->seen, item.dot);
+	struct scope inside = json_enter(s, &item);
+	struct json_child child;
+	if (is_whole ? item.dot < l->window.from || (item.dot >= l->window.to && l->omitted == NULL)
+		     : !has_edits(&inside))
+		return;
+	if (!item.is_loser && json_child_at(json_scope_value(s), item.index, &child))
+		item.name = child.name;
+	inside = json_enter(s, &item);
+	const struct json_value v = json_scope_value(&inside);
+	const bool is_outlined = !is_whole && json_is_container(v);
+	if (is_whole && l->omitted != NULL) {
+		const struct omission omission = { item.dot, ENTRY_BYTES + item.name.len + v.len };
+		buf_append(l->omitted, &omission, sizeof(omission));
+		return;
+	}
+	l->is_too_large |= l->out->len + (is_outlined ? 0 : v.len) > l->bytes_max;
+	if (l->is_too_large || s->d->is_bad)
+		return;
+	json_item_encode(l->out, &item);
+	wire_put_u8(l->out, is_whole);
+	dump_text(is_outlined ? json_empty(v.text[0]) : v, l->out);
+	const size_t begin = wire_begin_section(l->out);
+	if (is_outlined)
+		outline_container(&inside, l);
+	else
+		dump_edits(&inside, l->out);
+	wire_end_section(l->out, begin);
+}
+
+static void outline_items(const struct scope *s, struct outline *l)
+{
+	struct buf *dots = scope_buffer(s), *originals = scope_buffer(s);
+	const unsigned mark = replica_mark(s->d->o->r);
+	struct json_item item;
+	for (uint32_t index = 0; json_item_at(s, index, &item); index += item.count) {
+		const struct json_range range = { item.dot == 0 ? json_ordinal(item.position) : 0,
+						  item.count };
+		if (item.dot != 0)
+			wire_put_u64(dots, item.dot);
+		else
+			buf_append(originals, &range, sizeof(range));
+		replica_release(s->d->o->r, mark);
+	}
+	for (const struct json_record *r = json_record_from(s, TAG_LOSERS, NO_BYTES);
+	     json_has_tag(s, r, TAG_LOSERS); r = rope_next(r)) {
+		const struct buf *losers = json_losers_of(s, r);
+		for (size_t at = 0; at < losers->len; at += sizeof(item))
+			wire_put_u64(dots,
+				     ((const struct json_item *)(void *)(losers->data + at))->dot);
+		replica_release(s->d->o->r, mark);
+	}
+	qsort(dots->data, dots->len / sizeof(uint64_t), sizeof(uint64_t), compare_dots);
+	const size_t begin = wire_begin_section(l->out);
+	uint64_t last = 0;
+	for (struct wire in = wire_of(slice_of_buf(dots)); in.left > 0;) {
+		const uint64_t dot = wire_u64(&in);
+		wire_put_varint(l->out, dot - last);
+		last = dot;
+	}
+	wire_end_section(l->out, begin);
+	wire_put_bytes(l->out, slice_of_buf(originals));
+}
+
+static void outline_container(const struct scope *s, struct outline *l)
+{
+	const unsigned mark = replica_mark(s->d->o->r);
+	struct json_item item;
+	wire_put_u8(l->out, json_is_edited(s));
+	outline_items(s, l);
+	for (uint32_t index = 0; json_item_at(s, index, &item); index += item.count) {
+		const uint32_t unedited = item.dot == 0 ? count_unedited(s, &item) : 0;
+		item.count = unedited > 0 ? unedited : 1;
+		if (unedited == 0)
+			outline_child(s, item, l);
+		replica_release(s->d->o->r, mark);
+	}
+	for (const struct json_record *r = json_record_from(s, TAG_LOSERS, NO_BYTES);
+	     json_has_tag(s, r, TAG_LOSERS); r = rope_next(r)) {
+		const struct buf *losers = json_losers_of(s, r);
+		for (size_t at = 0; at < losers->len; at += sizeof(item))
+			outline_child(s, *(const struct json_item *)(void *)(losers->data + at), l);
+		replica_release(s->d->o->r, mark);
+	}
+}
+
+/* A first outline without any text shows how many fit. */
+bool json_dump_window(struct object *o, const struct vector *seen, struct window *w,
+		      uint64_t bytes_max, struct buf *out)
+{
+	enum { TEXT_SHARE = 4 };
+	struct document d;
+	const struct scope top = json_open(&d, o);
+	struct outline l = { seen, *w, bytes_max, replica_buffer(o->r), out, false };
+	if (d.data.entry != NULL)
+		outline_container(&top, &l);
+	struct omission *omitted = (void *)l.omitted->data;
+	const size_t count = l.omitted->len / sizeof(*omitted);
+	qsort(omitted, count, sizeof(*omitted), compare_dots);
+	for (uint64_t i = 0, bytes = 0; i < count && l.window.to == w->to; i++) {
+		bytes += omitted[i].bytes;
+		if (bytes > bytes_max / TEXT_SHARE && omitted[i].dot > omitted[0].dot)
+			l.window.to = omitted[i].dot;
+	}
+	l.omitted = NULL;
+	if (count > 0) {
+		buf_clear(out);
+		outline_container(&top, &l);
+	}
+	w->from = l.window.to;
+	return !l.is_too_large;
 }
 
 /* ---- reading a peer's container ---- */
@@ -242,6 +391,14 @@ static void remove_other_originals(const struct scope *s, struct buf *kept)
 	}
 }
 
+static void remove_unlisted(const struct scope *s, struct buf *originals, struct removal removal)
+{
+	if (s->depth > 0)
+		remove_other_originals(s, originals);
+	removal.takes_originals = false;
+	json_slots_clear(s, NO_BYTES, NO_BYTES, &removal);
+}
+
 /* Additions come first, so that a replaced value is not absent in between. */
 static void merge_container(const struct scope *s, const struct theirs *t)
 {
@@ -253,12 +410,8 @@ static void merge_container(const struct scope *s, const struct theirs *t)
 		survey(s, t, dots, originals);
 	for (; next_child(&c); replica_release(s->d->o->r, mark))
 		merge_child(&c, &removal);
-	if (!c.is_edited || t->is_new)
-		return;
-	if (s->depth > 0)
-		remove_other_originals(s, originals);
-	removal.takes_originals = false;
-	json_slots_clear(s, NO_BYTES, NO_BYTES, &removal);
+	if (c.is_edited && !t->is_new)
+		remove_unlisted(s, originals, removal);
 }
 
 static void merge_string(const struct scope *s, const struct theirs *t)
@@ -297,6 +450,71 @@ static void merge_value(const struct scope *s, const struct theirs *t)
 		merge_string(s, t);
 	else
 		json_counter_merge(s, t->edits);
+}
+
+static void merge_outline(const struct scope *s, struct wire in, const struct sides *sides);
+
+static void merge_entry(const struct scope *s, struct wire *in, const struct removal *removal,
+			const struct sides *sides)
+{
+	struct children c = { .s = s, .item = json_item_decode(s, in), .child = { .sides = sides } };
+	const bool is_whole = wire_u8(in) != 0;
+	const bool is_member = s->depth > 0 && json_kind(json_scope_value(s)) == JSON_KIND_OBJECT;
+	c.child.text = wire_text(in);
+	c.child.edits = wire_of(wire_section(in));
+	if (!require(s->d, !in->is_bad && is_member == (c.item.name.len > 0) &&
+				   json_is_canonical(c.child.text, JSON_DEPTH_MAX - s->depth) &&
+				   (!is_whole || (json_is_edited(s) &&
+						  vector_covers(sides->theirs, c.item.dot)))))
+		return;
+	if (is_whole) {
+		merge_child(&c, removal);
+	} else if (json_item_find(s, &c.item)) {
+		const struct scope inside = json_enter(s, &c.item);
+		if (!json_is_container(c.child.text))
+			merge_value(&inside, &c.child);
+		else if (json_kind(json_scope_value(&inside)) == json_kind(c.child.text))
+			merge_outline(&inside, c.child.edits, sides);
+	}
+}
+
+static void merge_outline(const struct scope *s, struct wire in, const struct sides *sides)
+{
+	struct buf *dots = scope_buffer(s), *originals = scope_buffer(s);
+	const struct removal removal = { true, sides->theirs, dots };
+	const unsigned mark = replica_mark(s->d->o->r);
+	const bool is_edited = wire_u8(&in) != 0;
+	uint64_t dot = 0;
+	for (struct wire steps = wire_of(wire_section(&in)); steps.left > 0;)
+		wire_put_u64(dots, dot += wire_varint(&steps));
+	uint64_t end = 0;
+	for (struct wire ranges = wire_of(wire_bytes(&in)); ranges.left > 0;) {
+		struct json_range range = { 0 };
+		const struct slice bytes = wire_take(&ranges, sizeof(range));
+		if (require(s->d, !ranges.is_bad))
+			memcpy(&range, bytes.ptr, sizeof(range));
+		(void)require(s->d, range.first >= end);
+		end = (uint64_t)range.first + range.count;
+		buf_append(originals, &range, sizeof(range));
+	}
+	if (!require(s->d, !in.is_bad && end <= ORIGINALS_MAX))
+		return;
+	if (is_edited)
+		json_begin_edits(s, json_count(json_scope_value(s)));
+	for (; in.left > 0 && !s->d->is_bad; replica_release(s->d->o->r, mark))
+		merge_entry(s, &in, &removal, sides);
+	if (is_edited && !s->d->is_bad)
+		remove_unlisted(s, originals, removal);
+}
+
+bool json_merge_window(struct object *o, struct wire *state, const struct sides *sides)
+{
+	struct document d;
+	const struct scope top = json_open(&d, o);
+	if (state->left == 0)
+		return json_merge(o, state, sides);
+	merge_outline(&top, *state, sides);
+	return !d.is_bad;
 }
 
 bool json_merge(struct object *o, struct wire *state, const struct sides *sides)

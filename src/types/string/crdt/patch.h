@@ -12,7 +12,7 @@
  *   patch:   first bit varint | bits varint | the bytes that hold them
  *   ranges:  for each, first bit varint | bits varint | stamp u64; since version 3, an empty range
  *            marks the next as unordered
- *   unseen:  for each, the value's dot u64 | stamp u64 | patch
+ *   excerpt: the value's dot u64 | patch | a section with its ranges
  */
 #ifndef BULKHEAD_TYPES_STRING_CRDT_PATCH_H
 #define BULKHEAD_TYPES_STRING_CRDT_PATCH_H
@@ -52,13 +52,12 @@ void patch_sweep(const struct object *o, uint64_t dot, struct sweep *sweep);
 /* ---- patch_merge.c ---- */
 
 void patch_dump(const struct object *o, const struct item *value, struct buf *out);
-/* Appends the changes of the value that are in effect and that the vector does not cover. Returns
- * false if some have lost their stamps, or if `out` would exceed `bytes_max`. */
-bool patch_dump_unseen(const struct object *o, const struct item *value, const struct vector *seen,
-		       uint64_t bytes_max, struct buf *out);
-/* Merges a peer's version of a value that the stored cell has. Returns false if its ranges are
- * malformed. */
-bool patch_merge(const struct object *o, const struct item *theirs, struct slice ranges,
-		 const struct sides *sides);
+/* Appends excerpts with all in these bytes of the value that a node with that vector may lack. */
+void patch_dump_unseen(const struct object *o, const struct item *value, const struct vector *seen,
+		       struct window bytes, struct buf *out);
+/* Merges an excerpt of a peer's version of a value that the stored cell has. The caller raises the
+ * floor after the last one. Returns false if the ranges are malformed. */
+bool patch_merge(const struct object *o, const struct item *theirs, const struct patch *excerpt,
+		 struct slice ranges, const struct sides *sides, bool overwrites);
 
 #endif

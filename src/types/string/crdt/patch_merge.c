@@ -4,6 +4,8 @@
  * Invariant: a segment is taken from a side only if that side is known to have the latest write of
  * both. Else it becomes unordered.
  */
+#include <sys/param.h>
+
 #include "bulkhead/base/fault.h"
 #include "cell/cell.h"
 #include "cell/conflicts.h"
@@ -37,48 +39,50 @@ struct merge {
 	uint64_t from, to; /* the segment */
 };
 
-void patch_dump(const struct object *o, const struct item *value, struct buf *out)
+static void dump_ranges(struct range_list list, uint64_t from, uint64_t to, struct buf *out)
 {
-	const struct place ranges = ranges_of(o, value->dot);
-	const struct range_list list = ranges_within(o, &ranges, 0, UINT64_MAX);
-	for (size_t i = 0; i < list.count; i++) {
-		const struct range *range = &list.range[i];
-		if (range->is_unordered) {
+	for (const struct range *r = list.range; r < list.range + list.count; r++) {
+		if (r->is_unordered) {
 			patch_put_bits(out, 0, 0);
 			wire_put_u64(out, 0);
 		}
-		patch_put_bits(out, range->from, range->to);
-		wire_put_u64(out, range->stamp);
+		patch_put_bits(out, MAX(r->from, from), MIN((uint64_t)r->to, to));
+		wire_put_u64(out, r->stamp);
 	}
 }
 
-static void put_unseen(const struct item *value, struct patch p, struct buf *out)
+void patch_dump(const struct object *o, const struct item *value, struct buf *out)
 {
-	p.bytes = value->value.ptr + p.from / 8;
-	wire_put_u64(out, value->dot);
-	wire_put_u64(out, p.stamp);
-	patch_encode(&p, out);
-}
-
-/* The length comes first, as an empty patch, since a write that only lengthens has no range. */
-bool patch_dump_unseen(const struct object *o, const struct item *value, const struct vector *seen,
-		       uint64_t bytes_max, struct buf *out)
-{
-	if (value->use == STRING_HLL || !witnesses_are_covered(value->witnesses, seen))
-		return false;
 	const struct place ranges = ranges_of(o, value->dot);
-	const struct range_list list = ranges_within(o, &ranges, 0, UINT64_MAX);
-	const uint64_t bits = value->value.len * 8;
-	put_unseen(value, (struct patch){ bits, bits, value->dot, NULL }, out);
-	for (const struct range *r = list.range; r < list.range + list.count; r++) {
-		if (vector_covers(seen, r->stamp))
-			continue;
-		if (r->is_unordered || range_is_placeholder(r) ||
-		    out->len + (r->to - r->from) / 8 > bytes_max)
-			return false;
-		put_unseen(value, (struct patch){ r->from, r->to, r->stamp, NULL }, out);
+	dump_ranges(ranges_within(o, &ranges, 0, UINT64_MAX), 0, UINT64_MAX, out);
+}
+
+static void put_excerpt(const struct item *value, struct range_list list, uint64_t from,
+			uint64_t to, struct buf *out)
+{
+	wire_put_u64(out, value->dot);
+	patch_encode(&(struct patch){ from, to, 0, value->value.ptr + from / 8 }, out);
+	const size_t begin = wire_begin_section(out);
+	dump_ranges(list, from, to, out);
+	wire_end_section(out, begin);
+}
+
+void patch_dump_unseen(const struct object *o, const struct item *value, const struct vector *seen,
+		       struct window bytes, struct buf *out)
+{
+	const uint64_t from = bytes.from * 8, to = MIN(bytes.to, value->value.len) * 8;
+	const struct place ranges = ranges_of(o, value->dot);
+	const struct range_list list = ranges_within(o, &ranges, from, to);
+	if (!vector_covers(seen, value->dot) || !witnesses_are_covered(value->witnesses, seen)) {
+		if (from < to)
+			put_excerpt(value, list, from, to, out);
+		return;
 	}
-	return true;
+	for (const struct range *r = list.range; r < list.range + list.count; r++) {
+		if (!vector_covers(seen, r->stamp))
+			put_excerpt(value, (struct range_list){ r, 1 }, MAX(r->from, from),
+				    MIN((uint64_t)r->to, to), out);
+	}
 }
 
 static struct range_list decode(const struct object *o, struct wire *in, uint64_t bytes)
@@ -112,6 +116,11 @@ static void advance(struct side *s, uint64_t from, uint64_t *to)
 	if (next->from <= from && !range_is_placeholder(next))
 		s->range = next;
 	*to = end < *to ? end : *to;
+}
+
+static uint8_t their_byte(const struct merge *m, uint64_t byte)
+{
+	return m->their_bits.bytes[byte - m->their_bits.from / 8];
 }
 
 static uint64_t stamp_of(const struct side *s)
@@ -195,7 +204,7 @@ static void guess_bytes(const struct merge *m, uint64_t begin, uint64_t end)
 	const uint8_t *ours = string_read(m->o, &m->string).ptr;
 	struct buf *bytes = replica_buffer(m->o->r);
 	for (uint64_t i = begin; i < end; i++)
-		wire_put_u8(bytes, guess_byte(m, ours[i], m->their_bits.bytes[i]));
+		wire_put_u8(bytes, guess_byte(m, ours[i], their_byte(m, i)));
 	const struct patch p = { begin * 8 > m->from ? begin * 8 : m->from,
 				 end * 8 < m->to ? end * 8 : m->to, STAMP_UNKNOWN,
 				 (const uint8_t *)bytes->data };
@@ -212,7 +221,7 @@ static bool differs(const struct merge *m, const uint8_t *ours, uint64_t byte)
 		mask &= 0xffu >> m->from % 8;
 	if (byte == m->to / 8)
 		mask &= ~(0xffu >> m->to % 8);
-	return ((ours[byte] ^ m->their_bits.bytes[byte]) & mask) != 0;
+	return ((ours[byte] ^ their_byte(m, byte)) & mask) != 0;
 }
 
 static void guess_differences(const struct merge *m)
@@ -245,12 +254,12 @@ static void merge_segment(const struct merge *m)
 		guess_differences(m);
 }
 
-bool patch_merge(const struct object *o, const struct item *theirs, struct slice ranges,
-		 const struct sides *sides)
+bool patch_merge(const struct object *o, const struct item *theirs, const struct patch *excerpt,
+		 struct slice ranges, const struct sides *sides, bool overwrites)
 {
 	const struct string_cell s = string_load(o);
 	const struct item *own = cell_find(&s.cell, ITEM_VALUE, theirs->dot);
-	const uint64_t own_bits = own->value.len * 8, bits = theirs->value.len * 8;
+	const uint64_t own_bits = overwrites ? 0 : own->value.len * 8, bits = excerpt->to;
 	struct wire in = wire_of(ranges);
 	struct merge m = {
 		.o = o,
@@ -259,16 +268,16 @@ bool patch_merge(const struct object *o, const struct item *theirs, struct slice
 		.ours = { .vector = sides->ours,
 			  .floor = own->floor,
 			  .has_dropped = witnesses_are_covered(theirs->witnesses, sides->ours) },
-		.theirs = { .ranges = decode(o, &in, theirs->value.len),
+		.theirs = { .ranges = decode(o, &in, (bits + 7) / 8),
 			    .vector = sides->theirs,
 			    .floor = theirs->floor,
 			    .has_dropped = witnesses_are_covered(own->witnesses, sides->theirs) ||
 					   FAULT_BREAKS("patch.witnesses") },
-		.their_bits = { .to = bits, .bytes = theirs->value.ptr },
+		.their_bits = *excerpt,
+		.from = excerpt->from,
 		.is_bitmap = own->use == STRING_BITMAP,
 	};
-	m.ours.ranges = ranges_within(o, &m.ranges, 0, bits);
-	patch_note_dropped(o, own->dot, theirs->floor, theirs->witnesses);
+	m.ours.ranges = ranges_within(o, &m.ranges, m.from, bits);
 	for (; m.from < bits && !in.is_bad; m.from = m.to) {
 		unsigned mark = replica_mark(o->r);
 		m.to = m.from < own_bits && own_bits < bits ? own_bits : bits;

@@ -5,10 +5,14 @@
  *
  *   operation:  enum string_op u8 | a change, a patch, registers, or a value's dot u64 and a patch
  *   state:      the cell as a byte string | a section for each value with a floor (patch.h)
- *               | unseen patches, if the cell comes without its values
+ *   window:     enum window_flag u8 | the cell without its values | the length varint of each
+ *               | excerpts (patch.h)
  */
+#include <sys/param.h>
+
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/settings.h"
+#include "bulkhead/effect/effect.h"
 #include "cell/cell.h"
 #include "cell/change.h"
 #include "cell/conflicts.h"
@@ -271,28 +275,6 @@ static void dump(struct object *o, struct buf *out)
 	}
 }
 
-static bool dump_unseen(struct object *o, const struct vector *seen, uint64_t bytes_max,
-			struct buf *out)
-{
-	const struct string_cell s = string_load(o);
-	struct buf *cell = replica_buffer(o->r), *patches = replica_buffer(o->r);
-	CELL_EACH (item, &s.cell) {
-		if (item->kind == ITEM_PART ||
-		    (item->kind == ITEM_VALUE && !vector_covers(seen, item->dot)))
-			return false;
-		if (item->kind != ITEM_VALUE || item->floor == 0)
-			continue;
-		if (!patch_dump_unseen(o, item, seen, bytes_max, patches))
-			return false;
-		item->floor = 0;
-		item->witnesses = (struct slice){ 0 };
-	}
-	cell_encode(&s.cell, 0, false, cell);
-	wire_put_bytes(out, slice_of_buf(cell));
-	buf_append(out, patches->data, patches->len);
-	return true;
-}
-
 static void dump_history(struct object *o, struct buf *out)
 {
 	const struct string_cell s = string_load(o);
@@ -312,41 +294,20 @@ static bool merge_in_place(struct object *o, const struct item *theirs, struct s
 	const struct item *own = cell_find(&s.cell, ITEM_VALUE, theirs->dot);
 	if (own == NULL)
 		return true;
+	const struct patch bits = { .to = theirs->value.len * 8, .bytes = theirs->value.ptr };
 	if (own->use == STRING_HLL) {
 		const struct place place = string_place(o, &s.cell, own);
 		struct buf *registers = replica_buffer(o->r);
 		patch_note_dropped(o, own->dot, theirs->floor, (struct slice){ 0 });
 		hyperloglog_registers(theirs->value, registers);
 		(void)hyperloglog_raise(o, &place, slice_of_buf(registers));
-	} else if (!patch_merge(o, theirs, ranges, sides)) {
+	} else if (patch_merge(o, theirs, &bits, ranges, sides, false)) {
+		patch_note_dropped(o, theirs->dot, theirs->floor, theirs->witnesses);
+	} else {
 		return false;
 	}
 	s = string_load(o);
 	(void)string_store(o, &s, CHANGED_VALUE);
-	return true;
-}
-
-/* Applies one patch of dump_unseen(). */
-static bool merge_unseen(struct object *o, struct wire *state, const struct sides *sides)
-{
-	const uint64_t dot = wire_u64(state), stamp = wire_u64(state);
-	struct patch p;
-	if (!patch_decode(state, stamp, &p))
-		return false;
-	struct string_cell s = string_load(o);
-	struct item *value = cell_find(&s.cell, ITEM_VALUE, dot);
-	if (value == NULL ||
-	    (p.from == p.to ? p.to <= value->value.len * 8 : vector_covers(sides->ours, stamp)))
-		return true;
-	if (value->use == STRING_HLL)
-		return false;
-	if (value->floor == 0) {
-		value->floor = 1;
-		string_store_meta(o, &s);
-	}
-	patch_apply(o, &s.cell, value, &p, sides->theirs);
-	if (cell_sole_value(&s.cell) == NULL)
-		show_patch(o, &p);
 	return true;
 }
 
@@ -365,10 +326,176 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 			return false;
 		replica_release(o->r, mark);
 	}
-	while (state->left > 0 && wire_require(state, merge_unseen(o, state, sides)))
-		replica_release(o->r, mark);
 	return !state->is_bad;
 }
+
+/* ---- windows, in bytes ---- */
+
+enum window_flag {
+	WINDOW_CREATES = 1, /* later windows have the rest of each value */
+	WINDOW_IS_LAST = 2, /* of those */
+};
+
+static bool dump_window(struct object *o, const struct vector *seen, struct window *w,
+			uint64_t bytes_max, struct buf *out)
+{
+	const struct string_cell s = string_load(o);
+	const uint64_t step = MIN(o->r->config.piece_bytes, bytes_max);
+	struct buf *cell = replica_buffer(o->r);
+	uint64_t end = 0;
+	cell_encode(&s.cell, 0, false, cell);
+	wire_put_u8(out, w->to == UINT64_MAX ? WINDOW_CREATES : 0);
+	wire_put_bytes(out, slice_of_buf(cell));
+	CELL_EACH (item, &s.cell) {
+		if (item->kind == ITEM_PART || item->use == STRING_HLL)
+			return false;
+		if (item->kind == ITEM_VALUE)
+			wire_put_varint(out, item->value.len);
+		end = MAX(end, MIN(item->value.len, w->to));
+	}
+	const unsigned mark = replica_mark(o->r);
+	for (const size_t full = out->len + step; w->from < end && out->len < full;) {
+		const struct window bytes = { w->from, MIN(w->from + step, end) };
+		CELL_EACH (item, &s.cell) {
+			if (item->kind == ITEM_VALUE)
+				patch_dump_unseen(o, item, seen, bytes, out);
+		}
+		w->from = bytes.to;
+		replica_release(o->r, mark);
+	}
+	if (w->from >= end) {
+		out->data[0] = w->to == UINT64_MAX ? WINDOW_CREATES | WINDOW_IS_LAST : 0;
+		w->from = w->to;
+	}
+	return true;
+}
+
+/* The values get their lengths, but no bytes. */
+static unsigned decode_window(struct wire *state, struct cell *ret)
+{
+	const unsigned flags = wire_u8(state);
+	(void)wire_require(state, cell_decode(ret, 0, wire_bytes(state)));
+	CELL_EACH (item, ret) {
+		item->value.len = item->kind == ITEM_VALUE ? wire_varint(state) : 0;
+		(void)wire_require(state, item->kind != ITEM_PART && item->use != STRING_HLL &&
+						  item->value.len <= EFFECT_BYTES_MAX);
+	}
+	return flags;
+}
+
+/* A new value begins empty. Its floor keeps the cell explicit while it is written. */
+static void merge_items(const struct object *o, const struct cell *theirs, bool creates,
+			const struct sides *sides)
+{
+	struct string_cell s = string_load(o);
+	struct cell empty = cell_make(o->r);
+	CELL_EACH (item, theirs) {
+		if (item->kind != ITEM_VALUE)
+			cell_put(&empty, item);
+		else if (creates || cell_find(&s.cell, ITEM_VALUE, item->dot) != NULL)
+			cell_put(&empty, &(struct item){ .use = item->use,
+							 .dot = item->dot,
+							 .value = { (const uint8_t *)"", 0 },
+							 .floor = 1 });
+	}
+	(void)string_store(o, &s, cell_merge(&s.cell, &empty, sides));
+}
+
+/* Returns false if the excerpt, which may be empty, is malformed. A value that this node had never
+ * seen has only the bytes of earlier windows. */
+static bool merge_excerpt(const struct object *o, const struct item *theirs, const struct patch *p,
+			  struct slice ranges, const struct sides *sides)
+{
+	struct string_cell s = string_load(o);
+	struct item *own = cell_find(&s.cell, ITEM_VALUE, theirs->dot);
+	if (own == NULL || (p->from == p->to && p->to <= own->value.len * 8))
+		return true;
+	if (own->use == STRING_HLL || p->to > theirs->value.len * 8)
+		return false;
+	if (own->floor == 0) {
+		own->floor = 1;
+		string_store_meta(o, &s);
+	}
+	if (p->from == p->to)
+		patch_apply(o, &s.cell, own, p, NULL);
+	else if (!patch_merge(o, theirs, p, ranges, sides, !vector_covers(sides->ours, own->dot)))
+		return false;
+	if (cell_sole_value(&s.cell) == NULL)
+		show_patch(o, p);
+	return true;
+}
+
+static bool merge_window(struct object *o, struct wire *state, const struct sides *sides)
+{
+	struct cell theirs = cell_make(o->r);
+	const unsigned flags = decode_window(state, &theirs), mark = replica_mark(o->r);
+	if (!state->is_bad)
+		merge_items(o, &theirs, flags & WINDOW_CREATES, sides);
+	if (state->is_bad || sides->ours == sides->theirs)
+		return !state->is_bad;
+	CELL_EACH (item, &theirs) {
+		const struct patch end = { item->value.len * 8, item->value.len * 8, item->dot, NULL };
+		if (item->kind == ITEM_VALUE &&
+		    !merge_excerpt(o, item, &end, (struct slice){ 0 }, sides))
+			return false;
+	}
+	for (struct patch p; state->left > 0; replica_release(o->r, mark)) {
+		const struct item *item = cell_find(&theirs, ITEM_VALUE, wire_u64(state));
+		if (item == NULL || !patch_decode(state, 0, &p) ||
+		    !merge_excerpt(o, item, &p, wire_section(state), sides))
+			return false;
+	}
+	const struct string_cell s = string_load(o);
+	CELL_EACH (item, &theirs) {
+		if ((flags & WINDOW_IS_LAST) && item->kind == ITEM_VALUE && item->floor != 0 &&
+		    cell_find(&s.cell, ITEM_VALUE, item->dot) != NULL)
+			patch_note_dropped(o, item->dot, item->floor, item->witnesses);
+	}
+	return !state->is_bad;
+}
+
+static struct window window_written(struct wire payload)
+{
+	const unsigned op = wire_u8(&payload);
+	struct patch p;
+	if (op == STRING_OP_CHANGE) {
+		const unsigned event = wire_u8(&payload);
+		return event == EVENT_EXPIRE || event == EVENT_PERSIST ? (struct window){ 0 }
+								       : WINDOW_ALL;
+	}
+	(void)wire_take(&payload, op == STRING_OP_REWRITE ? sizeof(uint64_t) : 1);
+	return op != STRING_OP_HLL && patch_get_bits(&payload, EFFECT_BYTES_MAX, &p)
+		       ? (struct window){ p.from / 8, (p.to + 7) / 8 }
+		       : WINDOW_ALL;
+}
+
+/* Several values are stored beside the one that clients read. */
+static int64_t stored_bytes(const struct cell *c)
+{
+	uint64_t sum = 0, longest = 0;
+	CELL_EACH (item, c) {
+		sum += item->value.len;
+		longest = MAX(longest, item->value.len);
+	}
+	return (int64_t)(cell_sole_value(c) != NULL ? sum : sum + longest);
+}
+
+static int64_t window_growth(struct object *o, struct wire *state, const struct sides *sides)
+{
+	struct string_cell s = string_load(o);
+	struct cell theirs = cell_make(o->r);
+	(void)decode_window(state, &theirs);
+	(void)cell_merge(&s.cell, &theirs, sides);
+	CELL_EACH (item, &theirs) {
+		struct item *own = cell_find(&s.cell, item->kind, item->dot);
+		if (own != NULL)
+			own->value.len = MAX(own->value.len, item->value.len);
+	}
+	return stored_bytes(&s.cell) - stored_bytes(&s.stored);
+}
+
+static const struct window_type windows = { dump_window, merge_window, window_written,
+					    window_growth };
 
 /* Unlike a collection, the string sends its own removal, because the key's TTL has to stay. */
 static void record_removal(struct object *o)
@@ -425,7 +552,7 @@ const struct object_type string_object = {
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, string_digest, convert,
 		       outlives_removal),
 	.read_prior = read_prior,
-	.dump_unseen = dump_unseen,
+	.windows = &windows,
 	.dump_history = dump_history,
 	.sweep = string_sweep,
 	.drop_derived = drop_derived,
