@@ -1,5 +1,6 @@
 /* Translates the effects that belong to no type, and passes the others to their type. */
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/pools.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/replaced.h"
@@ -8,9 +9,8 @@
 #include "feed-local.h"
 
 enum {
-	REPLACED_BYTES_MAX = 16 << 20, /* of one partition whose keys are sent again */
-	FLUSH_KEYS_MAX = 4096,         /* of one partition that are removed one by one */
-	RESTORE_COPIES = 2,            /* the payload, and its copy in the ring */
+	COMMAND_BYTES_MIN = 24, /* for a key of a partition */
+	RESTORE_COPIES = 2,     /* the payload, and its copy in the ring */
 	SIZE_SAMPLES = 64,
 };
 
@@ -155,55 +155,24 @@ static void swap(struct feed *f, uint16_t a, uint16_t b)
 	feed_close_segment(f, false, 0);
 }
 
-struct removal {
-	struct feed *f;
-	struct effect key;
-};
-
-static void remove_flushed(void *entry, void *arg)
+static void send_replaced(const struct effect *key, const struct entry *entry, bool is_old,
+			  void *arg)
 {
-	struct removal *r = arg;
-	r->key.key = entry_key(entry, &r->key.key_len);
-	feed_command(r->f, &r->key, feed_optional(r->f, FEED_UNLINK), 0);
+	struct feed *f = arg;
+	(void)entry;
+	if (feed_is_on(f) && (!is_old || feed_entry(f, key) == NULL))
+		feed_translate_key(f, key);
 }
 
-/* Redis has no partitions. Listing a large one would stall the worker; a full sync does not. */
-static void flush_partition(struct feed *f, const struct flushed_partition *flushed)
-{
-	struct removal r = { .f = f };
-	for (; r.key.db < BH_MEMBER_DBS; r.key.db++) {
-		const struct keyspace *ks = flushed != NULL ? flushed->db[r.key.db] : NULL;
-		uint64_t cursor = 0;
-		if (flushed == NULL || (ks != NULL && ks->keys.count > FLUSH_KEYS_MAX)) {
-			feed_end(f, FEED_REPLACED);
-			return;
-		}
-		do
-			cursor = ks != NULL ? dict_scan(&ks->keys, cursor, remove_flushed, &r) : 0;
-		while (cursor != 0);
-	}
-}
-
-struct replacement {
-	struct feed *f;
-	uint64_t bytes;
-};
-
-static void resend_replaced(const struct effect *key, const struct entry *entry, bool is_old,
-			    void *arg)
-{
-	struct replacement *r = arg;
-	r->bytes += is_old ? 0 : value_bytes(r->f->sh, entry, SIZE_SAMPLES);
-	if (feed_is_on(r->f))
-		feed_resend(r->f, key);
-}
-
-/* A partial shard may drop a partition long before it has the new one. Replicas keep theirs. */
+/* Redis has no partitions, so each key gets a command. Their number, and with it the worker's pause,
+ * is limited by how far a replica may lag. A partial shard may drop a partition long before it has
+ * the new one, and replicas then keep theirs. */
 static void replace_partition(struct feed *f, const struct effect *e)
 {
-	struct replacement r = { f, 0 };
-	if (f->sh->arena->root->member.is_partial ||
-	    !replaced_visit(f->sh, e, resend_replaced, &r) || r.bytes > REPLACED_BYTES_MAX)
+	const uint64_t lag =
+		pool_limit(POOL_FEED_LAG, f->sh->node_part_bytes * f->node.shard_count);
+	if ((e->kind != EFFECT_FLUSH && f->sh->arena->root->member.is_partial) ||
+	    !replaced_visit(f->sh, e, lag / COMMAND_BYTES_MIN, send_replaced, f))
 		feed_end(f, FEED_REPLACED);
 }
 
@@ -237,7 +206,7 @@ void feed_translate(struct feed *f, const struct effect *e)
 		if (e->partition == EFFECT_ALL_PARTITIONS)
 			flush(f, e);
 		else
-			flush_partition(f, e->context);
+			replace_partition(f, e);
 		break;
 	case EFFECT_SWAPDB:
 		swap(f, e->db, (uint16_t)e->offset);

@@ -173,6 +173,56 @@ def test_an_unsent_job_arrives_although_a_large_string_beside_it_is_old(make_mes
     assert "is paused" not in writer.log()
 
 
+def write_document(node, name, pieces):
+    for piece in pieces:
+        node.redis.execute_command("JSON.SET", BITMAP, f"$.{name}{piece}", f'["{name * PIECE}"]')
+        node.redis.execute_command("JSON.NUMINCRBY", BITMAP, "$.n", 1)
+
+
+@pytest.mark.parametrize("kind", ["string", "document"])
+def test_both_sides_change_a_value_that_does_not_fit_twice(make_mesh, kind):
+    mesh = make_mesh([1, 1], relayed=True, writers="any", **TIGHT)
+    if kind == "string":
+        write_bitmap(mesh[0], "a", wait=1)
+    else:
+        mesh[0].redis.execute_command("JSON.SET", BITMAP, "$", '{"n":0}')
+        for first in range(0, 300, 5):
+            write_document(mesh[0], "a", range(first, first + 5))
+            assert mesh[0].redis.wait(1, 50000) == 1
+    mesh.partition([mesh[0]], [mesh[1]])
+    for node, name, first in zip(mesh, "bc", (0, 100)):
+        for piece in range(first, first + 40):
+            if kind == "string":
+                node.redis.setrange(BITMAP, piece * PIECE, name * PIECE)
+            else:
+                node.redis.execute_command("JSON.DEL", BITMAP, f"$.a{piece}")
+                write_document(node, name, [piece])
+    mesh.heal()
+    for node in mesh:
+        assert node.redis.pipeline(transaction=False).set("bull:q:last", node.node_id).execute_command("WAIT", 1, 50000).execute()[1] == 1
+    await_same_data(mesh)
+    for node in mesh:
+        if kind == "string":
+            assert [node.redis.getrange(BITMAP, piece * PIECE, piece * PIECE) for piece in (0, 39, 40, 100, 139, 140)] == list("bbacca")
+        else:
+            assert node.redis.execute_command("JSON.OBJLEN", BITMAP) == 301 and int(node.redis.execute_command("JSON.GET", BITMAP, "n")) == 380
+
+
+def test_comparing_a_sorted_set_costs_what_differs(make_mesh):
+    writer, other = mesh = make_mesh([1, 1], relayed=True, writers="any", **TIGHT)
+    for first in range(0, 60000, 5000):
+        writer.redis.zadd("bull:q:delayed", {f"job:{i:020}": i for i in range(first, first + 5000)})
+        assert writer.redis.wait(1, 50000) == 1
+    mesh.partition([writer], [other])
+    writer.redis.pipeline().zpopmin("bull:q:delayed").zadd("bull:q:delayed", {"new": 1, f"job:{7:020}": 0}).execute()
+    assert writer.stop() == 0
+    received = other.peer(writer.node_id)["bytes_received"]
+    mesh.heal()
+    writer.start()
+    await_event("the writes arrive", lambda: other.redis.zrange("bull:q:delayed", 0, 2) == [f"job:{7:020}", f"job:{1:020}", "new"], every=0.05)
+    assert other.peer(writer.node_id)["bytes_received"] - received < 60000 * 5
+
+
 @pytest.mark.parametrize("nodes", long_or_short([2, 3], [3]))
 def test_a_shutdown_waits_for_the_state_sync(make_mesh, nodes):
     primary, replicas = fill(make_mesh([1] * nodes, writers="primary", shutdown_timeout=50, **{**TIGHT, "node_memory": "256mb"}))
@@ -284,4 +334,24 @@ def test_a_merge_in_place_does_not_resync_a_redis_replica(make_mesh, make_cluste
     write_unsent(writer, "RPUSH", QUEUE, *["z" * 10000] * 170, "last")
     await_event("the write arrives", lambda: last.lindex(QUEUE, -1) == "last", 120, every=0.02)
     assert "is merged from disk" in merging.log() and merging.redis.info("stats")["sync_full"] == 1
+    last.execute_command("REPLICAOF", "NO", "ONE")
+
+
+def test_a_large_replacement_or_flush_does_not_resync_a_redis_replica(make_mesh, make_cluster):
+    writer, merging = mesh = make_mesh([1, 1], relayed=True, writers="any", peer_backlog_size="2mb", node_memory="512mb")
+    writer.redis.mset({"bull:q:removed": 1, "bull:q:kept": 1})
+    assert writer.redis.wait(1, 50000) == 1
+    last = make_cluster(shards=1).client()
+    last.execute_command("REPLICAOF", "127.0.0.1", merging.port)
+    await_event("the link is up", lambda: last.info("replication")["master_link_status"] == "up", every=0.02)
+    mesh.partition([writer], [merging])
+    writer.redis.delete("bull:q:removed")
+    for first in range(0, 70000, 5000):
+        writer.redis.mset({f"bull:q:{i}": "x" * 250 for i in range(first, first + 5000)})
+    mesh.heal()
+    await_event("the keys arrive", lambda: last.dbsize() == 70001, 120, every=0.05)
+    assert last.exists("bull:q:removed") == 0
+    writer.redis.flushall()
+    await_event("the flush arrives", lambda: last.dbsize() == 0, 120, every=0.05)
+    assert merging.redis.info("stats")["sync_full"] == 1
     last.execute_command("REPLICAOF", "NO", "ONE")

@@ -1,10 +1,10 @@
 """A former primary catches up although its successor has no memory to merge the unsent writes."""
 import pytest
 
-from harness import IS_LONG, await_event
+from harness import IS_LONG, await_event, long_or_short
 from test_export_memory import measure
 from test_failover import call, primary_of, try_call
-from test_history import Failover, confirm, converged, files, replay, run, saved, values
+from test_history import Failover, conditions, confirm, converged, files, replay, run, saved, values
 
 JOB, JOBS = "x" * 100_000, 220
 FILL = {"list": ("RPUSH", "{q}", JOB), "stream": ("XADD", "{q}", "*", "job", JOB), "string": ("APPEND", "{q}", JOB)}
@@ -65,13 +65,11 @@ def test_the_primary_asks_for_pages_that_it_has_room_for(make_mesh, keys):
     assert [sorted(commands) for commands in saved(f.new)] == [sorted(f"SET {key} {i}{JOB}" for key in keys) for i in range(80 // len(keys))]
 
 
-def push_too_much(make_mesh, has_list):
+def push_too_much(make_mesh):
     """The queue does not fit twice, and shares a transaction with a small partition."""
     f = Failover(make_mesh, *[FILL["list"]] * JOBS, shards=(4, 4), peer_backlog_size="2mb", auto_aof_rewrite_percentage=0)
     f.old.ctl("checkpoint")
     run(f.old, [("RPUSH", "{q}", "job"), ("INCR", "jobs")], *[FILL["list"]] * 200)
-    if not has_list:
-        f.old.ctl("checkpoint")
     measure(f.new, 64 << 20)
     f.mesh.heal()
     await_event("the merge pauses", lambda: "is paused" in f.new.log(), every=0.05)
@@ -80,18 +78,12 @@ def push_too_much(make_mesh, has_list):
 
 if IS_LONG:
     def test_no_part_is_merged_while_another_lacks_memory(make_mesh):
-        f = push_too_much(make_mesh, has_list=True)
+        f = push_too_much(make_mesh)
         await_event("it has withdrawn its writes", lambda: "has withdrawn" in f.old.log(), every=0.05)
         measure(f.new, 512 << 20)
         data = values(f.heal())
         assert (list(data), len(data["{q}"])) == (["{q}"], JOBS)
         assert sorted(saved(f.new)[0]) == ["INCRBY jobs 1", "RPUSH {q} job"]
-
-    def test_more_memory_ends_the_pause_of_writes_that_are_not_listed(make_mesh):
-        f = push_too_much(make_mesh, has_list=False)
-        measure(f.new, 512 << 20)
-        data = values(f.heal())
-        assert (data["jobs"], len(data["{q}"])) == (b"1", JOBS + 201)
 
 
 def test_no_part_is_merged_if_a_worker_refuses_another(make_mesh):
@@ -138,3 +130,69 @@ def test_a_write_that_loses_shows_a_conflict_after_a_checkpoint(make_mesh):
     f.old.ctl("checkpoint")
     run(f.new, ("SET", "alice", 90))
     assert values(f.heal()) == {"alice": b"90", "bob": b"0"} and saved(f.new)
+
+
+def await_replacement(f):
+    """Returns the values on which both nodes then agree."""
+    f.mesh.heal()
+    await_event("it has withdrawn its writes", lambda: "has withdrawn" in f.old.log(), 120, every=0.05)
+    for node in f.mesh:
+        measure(node, 512 << 20)  # for the replies
+    return values(f.heal())
+
+
+def digests(node, keys):
+    return dict(zip(keys, call(node, "DEBUG", "DIGEST-VALUE", *keys)))
+
+
+# The unsent write to each small key, after the first command has created it.
+SMALL = {"string": ("SET K a", "APPEND K b"), "counter": ("SET K 1", "INCR K"), "ttl": ("SADD K a", "PEXPIREAT K 4000000000000"),
+         "hash": ("HSET K a 1 b 2", "HDEL K a"), "set": ("SADD K a b", "SREM K a"), "zset": ("ZADD K 1 a 2 b", "ZPOPMIN K"),
+         "list": ("RPUSH K a b", "LPOP K"), "stream": ("XADD K 1 f v", "XGROUP CREATE K g 0"), "json": ("JSON.SET K $ [1,2]", "JSON.ARRPOP K"),
+         "bloom": ("BF.ADD K a", "BF.ADD K b"), "removed": ("SET K a", "DEL K"), "new": ("PING", "SET K a")}
+LARGE = {"list": [FILL["list"]] * JOBS, "string": [FILL["string"]] * JOBS, "stream": [FILL["stream"]] * JOBS,
+         "json": [("JSON.SET", "{q}", "$", '{"a \\"b\\"":{},"l":[],"s":""}')] + [
+             words for i in range(JOBS // 3) for words in (("JSON.SET", "{q}", f'$["a \\"b\\""].m{i}', f'["{JOB}"]'),
+                                                           ("JSON.ARRAPPEND", "{q}", "$.l", f'"{JOB}"'), ("JSON.STRAPPEND", "{q}", "$.s", f'"{JOB}"'))]}
+UNSENT = {"list": ("LPOP", "{q}", JOBS - 5), "string": ("SETBIT", "{q}", 0, 1), "stream": ("XGROUP", "CREATE", "{q}", "g", 0),
+          "json": ("JSON.ARRPOP", "{q}", "$.l")}
+
+
+@pytest.mark.parametrize("kind", long_or_short(list(LARGE), ["stream", "json"]))
+def test_writes_that_have_left_the_wal_are_saved_as_values(make_mesh, kind):
+    def small(step):
+        return [commands[step].replace("K", "{q}" + name).split() for name, commands in SMALL.items()]
+    f = Failover(make_mesh, *LARGE[kind], *small(0), ("MSET", "{q}old", 1, "{q}gone", 1), shards=(2, 1), peer_backlog_size="2mb", enable_debug_command="yes")
+    run(f.old, UNSENT[kind], *small(1), CONFLICT, ("SET", "harmless", "old"))
+    f.old.ctl("checkpoint")
+    run(f.new, ("SET", "conflict", "new"), ("MSET", "{q}old", 2, "{q}later", 2), ("DEL", "{q}gone"))
+    written = ["{q}", *("{q}" + name for name in SMALL), "harmless"]
+    keys = written + ["conflict", "{q}old", "{q}gone", "{q}later"]
+    former, successors = digests(f.old, written), digests(f.new, keys)
+    for node, mib in zip((f.new, f.old), (52, 60)):
+        measure(node, mib << 20)
+    await_replacement(f)
+    assert digests(f.old, keys) == digests(f.new, keys) == successors
+    assert "unsent_writes" in conditions(f.old)
+    assert replay(f.new, files(f.new) + files(f.old)) == []
+    assert digests(f.new, keys) == {**successors, **former}
+
+
+def test_a_transaction_that_is_too_large_for_the_list_is_saved_as_values(make_mesh):
+    f = Failover(make_mesh, *[FILL["list"]] * JOBS, shards=(1, 1), peer_backlog_size="2mb", auto_aof_rewrite_percentage=0, enable_debug_command="yes")
+    f.old.ctl("checkpoint")
+    run(f.old, [("LPOP", "{q}", 180), *[("RPUSH", "{q}", JOB.upper())] * 180, CONFLICT])
+    run(f.new, ("SET", "conflict", "new"))
+    former = digests(f.old, ["{q}", "conflict"])
+    for node in f.mesh:
+        measure(node, 64 << 20)
+    obstacle = f.old.directory / "unsent"
+    obstacle.touch()
+    f.old.allowed_errors += ["cannot save the writes"]
+    f.mesh.heal()
+    await_event("saving fails", lambda: "cannot save the writes" in f.old.log(), 120, every=0.05)
+    assert "merged from disk" not in f.old.log()
+    obstacle.unlink()
+    assert await_replacement(f) == {"{q}": [JOB.encode()] * JOBS, "conflict": b"new"}
+    assert replay(f.new, files(f.new) + files(f.old)) == []
+    assert digests(f.new, list(former)) == former

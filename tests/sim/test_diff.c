@@ -10,7 +10,7 @@
 
 enum { SEEDS = 4, LONG_SEEDS = 1000, LONG_LIMIT_S = 3600 };
 enum { TAG = 0, ELEMENTS = 100, JOBS = 400, JOB_BYTES = 1000, PIECE = 1024 };
-enum { HUGE_BYTES = 60000 }; /* of a string that fits in no answer */
+enum { HUGE_BYTES = 60000, TEXT_BYTES = 80 }; /* of a value that fits in no answer; of its parts */
 
 static struct node *const a = &sim.node[0], *const b = &sim.node[1];
 
@@ -39,6 +39,15 @@ static void change(struct node *n)
 		"SETBIT @huge #00 1",
 		"SETRANGE @huge #0 written-in-place-#",
 		"APPEND @huge #",
+		"PEXPIRE @huge 999999#",
+		"JSON.SET @document $.o.m# [#]",
+		"JSON.DEL @document $.o.m#",
+		"JSON.ARRAPPEND @document $.o.m# {\"n\":#}",
+		"JSON.NUMINCRBY @document $..n 1",
+		"JSON.ARRINSERT @document $.l 1 [#]",
+		"JSON.ARRPOP @document $.l #",
+		"JSON.ARRAPPEND @document $.l[#] #",
+		"JSON.STRAPPEND @document $.s \t\"#\"",
 		"LPUSH @list a-rather-long-element-#",
 		"RPUSH @list #",
 		"LPOP @list",
@@ -105,13 +114,23 @@ static void start(uint64_t seed, unsigned nodes, enum mode mode)
 	sim.pieces = 0;
 }
 
-static void add_huge_string(void)
+static void add_texts(struct node *n, unsigned first, unsigned count)
+{
+	char line[TEXT_BYTES + 64];
+	snprintf(line, sizeof(line), "JSON.SET @document $.t# [\"%0*d\"]", TEXT_BYTES, 0);
+	for (unsigned i = first; i < first + count; i++)
+		run(n, line, i);
+}
+
+static void add_huge_values(void)
 {
 	EACH_NODE (n) {
-		n->memory_bytes += HUGE_BYTES * 3 / 2;
+		n->memory_bytes += HUGE_BYTES * 3;
 		node_configure(n);
 	}
 	run(a, "SETRANGE @huge # x", HUGE_BYTES);
+	run(a, "JSON.SET @document $ {\"n\":#,\"s\":\"\",\"l\":[[],[],[]],\"o\":{\"m1\":[]}}", 0);
+	add_texts(a, 0, 300);
 	check_convergence();
 	EACH_NODE (n)
 		disk_fsync(n);
@@ -151,9 +170,10 @@ static void restart(struct node *n, unsigned how)
 static void run_seed(uint64_t seed)
 {
 	start(seed, 3, seed % 4 == 0 ? CAUSAL : EVENTUAL);
-	add_huge_string();
+	add_huge_values();
 	EACH_NODE (n) {
 		node_kill_gossip(n, 100 * MS);
+		add_texts(n, below(600), below(150));
 		for (unsigned left = below(300); left > 0; left--)
 			change(n);
 		if (n == a)
@@ -209,13 +229,43 @@ START_TEST(test_diff_of_a_huge_string_has_only_its_changes)
 	};
 	for (size_t i = 0; i < COUNT_OF(lines); i++) {
 		start(1, 2, EVENTUAL);
-		add_huge_string();
+		add_huge_values();
 		node_kill_gossip(a, 100 * MS);
 		run(a, lines[i][0], 5);
 		disk_fsync(a);
 		disk_power_off(a, LOSE_NOTHING, 10 * MS);
 		run(b, lines[i][1], 8);
 		push_jobs(b, "RPUSH", JOBS / 2);
+		finish();
+	}
+}
+END_TEST
+
+static void rewrite_string(struct node *n, unsigned first, unsigned end)
+{
+	for (unsigned i = first; i < end; i += 50)
+		run(n,
+		    n == a ? "SETRANGE @huge # aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
+			   : "SETRANGE @huge # bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb",
+		    i);
+}
+
+/* Each side changes more than an answer takes. A string that is new on both keeps both values. */
+START_TEST(test_diff_merges_huge_values_that_both_sides_have_changed)
+{
+	for (unsigned replacing = 0; replacing <= 2; replacing++) {
+		start(1, 2, EVENTUAL);
+		add_huge_values();
+		EACH_NODE (n) {
+			node_kill_gossip(n, 100 * MS);
+			if ((unsigned)(n - a) < replacing)
+				run(n, "SET @huge #", 0);
+			rewrite_string(n, n == a ? 0 : HUGE_BYTES / 3,
+				       n == a ? HUGE_BYTES * 2 / 3 : HUGE_BYTES);
+			add_texts(n, n == a ? 0 : 200, 250);
+			disk_fsync(n);
+			disk_power_off(n, LOSE_NOTHING, 10 * MS);
+		}
 		finish();
 	}
 }
@@ -409,6 +459,7 @@ int main(void)
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_diff_of_one_unsent_job_does_not_resend_the_queue),
 		TEST_SLOW(test_diff_of_a_huge_string_has_only_its_changes),
+		TEST_SLOW(test_diff_merges_huge_values_that_both_sides_have_changed),
 		TEST_SLOW(test_diff_is_merged_to_its_end_without_the_source),
 		TEST_SLOW(test_diff_is_not_begun_from_an_incomplete_file),
 		TEST_SLOW(test_diff_with_a_corrupt_file_comes_again),

@@ -132,9 +132,10 @@ static void note_replaced(const struct effect *key, const struct entry *entry, b
 /* Searches wait for a scan, so the keys are named unless they are too many. */
 static void note_partition(struct source *s, const struct effect *e)
 {
+	enum { KEYS_MAX = 1 << 16 };
 	bool has_room = true;
 	s->whole_key_tx = s->sh->tx.begun_id;
-	if (replaced_visit(s->sh, e, note_replaced, &has_room) && has_room)
+	if (replaced_visit(s->sh, e, KEYS_MAX, note_replaced, &has_room) && has_room)
 		return;
 	source_forget_versions(s);
 	if (!name_ring_push_partition(&s->ring, (uint8_t)e->partition, source_bytes_max(s)))

@@ -91,6 +91,8 @@ static void visit(struct turn *t, struct task *task)
 		t->refusal = REFUSAL_MALFORMED;
 	else if (task->kind == TASK_WALK_SOURCE)
 		turn_walk(t, task, offer);
+	else if (task->kind == TASK_SUM_SOURCE)
+		turn_sum(t, task);
 	else if (task->type == UNIT_ANY_TYPE)
 		send_removal(t, task);
 	else if (task->kind != TASK_PROBE || !unit_exists(t, task))

@@ -2,7 +2,8 @@
  *
  * Nodes hash with different seeds, so they share no order of keys. The receiver walks its own to
  * find those that the source lacks, and the source walks its own and offers their digests. The
- * elements of a large hash or set are compared likewise, and lists and streams by ranges of ids.
+ * members of a large collection are compared likewise, but only in the buckets whose sums differ.
+ * Lists and streams are compared by ranges of ids.
  * The tasks of an answer go before the older ones, so few wait at a time.
  *
  * Invariant: once no task is left, merging the diff equals merging the source's whole state as of
@@ -142,16 +143,17 @@ static void fetch(struct turn *t, struct task *unit)
 		task_put(t->deferred, TASK_OFFER, unit, NO_DIGEST);
 }
 
-/* All ranges come in the walk's first step, so only a walk that probes is deferred. */
+/* All ranges come in the walk's first step, so it is not deferred. */
 static void split(struct turn *t, struct task *object)
 {
 	BH_ASSERT(!turn_is_over(t));
 	const bool has_ranges = t->r->types[object->type]->parts->has_ranges;
-	object->kind = TASK_WALK_RECEIVER;
-	object->number = 0;
-	turn_walk(t, object, has_ranges ? fetch : probe);
-	if (!has_ranges)
-		task_put(t->out, TASK_WALK_SOURCE, object, 0);
+	object->kind = has_ranges ? TASK_WALK_RECEIVER : TASK_SUM_RECEIVER;
+	object->part.len = object->number = 0;
+	if (has_ranges)
+		turn_walk(t, object, fetch);
+	else
+		turn_sum(t, object);
 }
 
 static void visit(struct turn *t, struct task *task)
@@ -160,6 +162,8 @@ static void visit(struct turn *t, struct task *task)
 		task_put(t->out, task->kind, task, task->number);
 	else if (task->kind == TASK_WALK_RECEIVER)
 		turn_walk(t, task, probe);
+	else if (task->kind == TASK_SUM_RECEIVER)
+		turn_sum(t, task);
 	else if (task->kind == TASK_SPLIT || unit_must_split(t, task))
 		split(t, task);
 	else
@@ -466,7 +470,7 @@ static void put_progress(const struct replica *r, struct comparison *c, struct s
 }
 
 void compare_put_status(struct replica *r, unsigned partition, uint64_t attempt,
-		       enum refusal refusal, struct slice query, struct buf *out)
+			enum refusal refusal, struct slice query, struct buf *out)
 {
 	const size_t section = worker_message_begin(out, WORKER_DIFF_STATUS);
 	wire_put_u8(out, partition);

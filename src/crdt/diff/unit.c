@@ -7,6 +7,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/value.h"
+#include "collection.h"
 #include "merge/settle.h"
 #include "object/digest.h"
 #include "object/key.h"
@@ -18,6 +19,9 @@ enum {
 	TASK_WORK = 512, /* a look-up costs as much as copying so many bytes */
 	UNIT_OVERHEAD = 48,
 	SAMPLES = 8,
+	SUM_DISCOUNT = 8, /* of the work for a member, since the sums travel with each turn */
+	BUCKET_MEMBERS = 64,
+	SUMS_SHARE = 4, /* of a piece */
 	/* A state is in several buffers on its way, so it may take 1/n of node-memory. */
 	WHOLE_SHARE = 32,
 	WHOLE_BYTES_MAX = 32 << 20,
@@ -41,8 +45,17 @@ static bool is_walk(const struct task *t)
 	return t->kind == TASK_WALK_SOURCE || t->kind == TASK_WALK_RECEIVER;
 }
 
+static bool is_sum(const struct task *t)
+{
+	return t->kind == TASK_SUM_SOURCE || t->kind == TASK_SUM_RECEIVER;
+}
+
 static bool is_valid(const struct task *t)
 {
+	if (is_sum(t))
+		return t->db < BH_MEMBER_DBS && t->type < TYPE__COUNT &&
+		       object_types[t->type]->collection != NULL && t->part.len > 0 &&
+		       t->part.len % (8 * sizeof(uint64_t)) == 0;
 	if (t->kind >= TASK__COUNT || t->db >= BH_MEMBER_DBS)
 		return false;
 	if (t->kind == TASK_POSTPONE && t->number != TASK_FETCH && t->number != TASK_RESEND)
@@ -88,17 +101,17 @@ bool task_has_same_object(const struct task *a, const struct task *b)
 
 /* ---- windows: PART_WINDOW u8 | from varint | to varint ---- */
 
-void window_put(struct buf *name, struct window w)
+void window_put(struct buf *name, struct value_window w)
 {
 	wire_put_u8(name, PART_WINDOW);
 	wire_put_varint(name, w.from);
 	wire_put_varint(name, w.to);
 }
 
-static struct window window_of(const struct task *unit)
+static struct value_window window_of(const struct task *unit)
 {
 	struct wire in = wire_of(unit->part);
-	struct window w = WINDOW_ALL;
+	struct value_window w = WINDOW_ALL;
 	if (wire_u8(&in) == PART_WINDOW) {
 		w.from = wire_varint(&in);
 		w.to = wire_varint(&in);
@@ -159,6 +172,17 @@ static bool walk_keys(struct turn *t, struct task *walk, struct buf *names,
 	return walk->number != 0 || ++walk->db < BH_MEMBER_DBS;
 }
 
+static uint64_t hash_of(struct slice part)
+{
+	return hash_xxh3(part.ptr, part.len);
+}
+
+static bool is_selected(const struct task *walk, struct slice part)
+{
+	const uint64_t bucket = walk->part.len > 0 ? hash_of(part) % (8 * walk->part.len) : 0;
+	return walk->part.len == 0 || (walk->part.ptr[bucket / 8] >> bucket % 8 & 1);
+}
+
 static bool walk_parts(struct turn *t, struct task *walk, struct buf *names,
 		       void (*visit)(struct turn *, struct task *))
 {
@@ -168,7 +192,10 @@ static bool walk_parts(struct turn *t, struct task *walk, struct buf *names,
 	walk->number = object_methods(&o)->parts->list(&o, walk->number, names);
 	for (struct wire in = wire_of(slice_of_buf(names)); in.left > 0;) {
 		unit.part = wire_bytes(&in);
-		visit_one(t, unit, visit);
+		if (is_selected(walk, unit.part))
+			visit_one(t, unit, visit);
+		else
+			t->work += TASK_WORK / SUM_DISCOUNT;
 	}
 	return walk->number != 0;
 }
@@ -182,6 +209,70 @@ void turn_walk(struct turn *t, struct task *walk, void (*visit)(struct turn *, s
 			return;
 	}
 	task_put(t->deferred, walk->kind, walk, walk->number);
+}
+
+static void begin_sums(struct turn *t, const struct object *o, struct buf *sums)
+{
+	const struct entry *data = object_data(o);
+	const uint64_t members = data != NULL ? object_methods(o)->collection->count(data) : 0;
+	do {
+		for (unsigned i = 0; i < 8; i++)
+			wire_put_u64(sums, 0);
+	} while (sums->len / sizeof(uint64_t) * BUCKET_MEMBERS < members &&
+		 sums->len < t->r->config.piece_bytes / SUMS_SHARE);
+}
+
+static void begin_walks(struct turn *t, struct task walk, const struct buf *sums)
+{
+	struct buf *bits = replica_buffer(t->r);
+	bool has_difference = false;
+	for (struct wire in = wire_of(slice_of_buf(sums)); in.left > 0;) {
+		unsigned byte = 0;
+		for (unsigned bit = 0; bit < 8; bit++)
+			byte |= (unsigned)(wire_u64(&in) != 0) << bit;
+		wire_put_u8(bits, byte);
+		has_difference |= byte != 0;
+	}
+	walk.part = slice_of_buf(bits);
+	if (!has_difference)
+		return;
+	task_put(t->out, TASK_WALK_RECEIVER, &walk, 0);
+	task_put(t->out, TASK_WALK_SOURCE, &walk, 0);
+}
+
+/* A member that a scan misses or repeats on one side only makes its bucket differ. */
+void turn_sum(struct turn *t, struct task *sum)
+{
+	struct key k;
+	struct object o = unit_object(t->r, t->partition, sum, &k);
+	struct buf *sums = replica_buffer(t->r), *names = replica_buffer(t->r);
+	const unsigned mark = replica_mark(t->r);
+	struct task unit = *sum;
+	struct unit_dump d;
+	if (sum->part.len == 0)
+		begin_sums(t, &o, sums);
+	buf_append(sums, sum->part.ptr, sum->part.len);
+	sum->part = slice_of_buf(sums);
+	do {
+		buf_clear(names);
+		sum->number = object_methods(&o)->parts->list(&o, sum->number, names);
+		for (struct wire in = wire_of(slice_of_buf(names)); in.left > 0;) {
+			unit.part = wire_bytes(&in);
+			const uint64_t hash = hash_of(unit.part);
+			const uint64_t term = digest_mix(hash, unit_digest(t, &unit, &d));
+			((uint64_t *)(void *)sums->data)[hash % (sums->len / sizeof(term))] +=
+				sum->kind == TASK_SUM_RECEIVER ? term : -term;
+			t->work += TASK_WORK / SUM_DISCOUNT;
+			replica_release(t->r, mark);
+		}
+		t->work++;
+	} while (sum->number != 0 && !turn_is_over(t));
+	if (sum->number != 0)
+		task_put(t->deferred, sum->kind, sum, sum->number);
+	else if (sum->kind == TASK_SUM_RECEIVER)
+		task_put(t->out, TASK_SUM_SOURCE, sum, 0);
+	else
+		begin_walks(t, *sum, sums);
 }
 
 /* ---- units ---- */
@@ -256,7 +347,7 @@ bool unit_fits_in_message(const struct turn *t, const struct task *unit)
 	       object_bytes(&o) <= unit_whole_bytes_max(t->r);
 }
 
-static struct unit_dump dump_window(struct turn *t, struct object *o, struct window w)
+static struct unit_dump dump_window(struct turn *t, struct object *o, struct value_window w)
 {
 	const struct window_type *windows = object_methods(o)->windows;
 	const struct part_dump d = part_dump_make(t->r);

@@ -4,6 +4,10 @@
  *   task:  kind u8 | database u8 | type u8 | key | part | number varint | state
  *
  * Key, part and state are byte strings. An empty part stands for the whole object.
+ *
+ * The members of a large collection fall into *buckets* by a hash that all nodes share. Each node
+ * first sums their digests by bucket, and only the members of the buckets that differ are named. The
+ * `part` of a sum has a u64 for each bucket, and that of a walk over members a bit.
  */
 #ifndef BULKHEAD_CRDT_DIFF_UNIT_H
 #define BULKHEAD_CRDT_DIFF_UNIT_H
@@ -13,11 +17,13 @@
 enum task_kind {
 	/* For the source. */
 	TASK_WALK_SOURCE, /* offers each key or part, from the cursor in `number` on */
+	TASK_SUM_SOURCE,  /* subtracts from the sums, and then begins both walks */
 	TASK_PROBE,       /* sends the unit's state if that is empty */
 	TASK_FETCH,       /* sends it unless `number` is its digest */
 	TASK_RESEND,      /* sends it as TASK_CHANGE */
 	/* For the receiver. */
 	TASK_WALK_RECEIVER, /* probes each key or part */
+	TASK_SUM_RECEIVER,  /* adds to the sums, and then passes them on */
 	TASK_OFFER,         /* fetches the unit unless `number` is its digest */
 	TASK_SPLIT,         /* compares the object part by part */
 	TASK_POSTPONE,      /* sends it as the kind in `number`, once no other task is left */
@@ -64,7 +70,7 @@ bool task_next(struct wire *in, unsigned partition, struct task *ret);
 bool task_has_same_object(const struct task *a, const struct task *b);
 
 /* Appends the window's name as a part. */
-void window_put(struct buf *name, struct window w);
+void window_put(struct buf *name, struct value_window w);
 /* Returns the type's methods if the unit is a window, and else NULL. */
 const struct window_type *unit_windows(const struct task *unit);
 bool unit_is_first_window(const struct task *unit);
@@ -74,6 +80,9 @@ bool turn_is_over(const struct turn *t);
 void turn_run(struct turn *t, struct slice tasks, void (*visit)(struct turn *, struct task *));
 /* Visits the units of a TASK_WALK_SOURCE or TASK_WALK_RECEIVER likewise. */
 void turn_walk(struct turn *t, struct task *walk, void (*visit)(struct turn *, struct task *));
+
+/* Continues a TASK_SUM_SOURCE or TASK_SUM_RECEIVER, or begins the latter if it has no part. */
+void turn_sum(struct turn *t, struct task *sum);
 
 /* Returns the unit's object, which points to *key. */
 struct object unit_object(struct replica *r, unsigned partition, const struct task *unit,

@@ -29,7 +29,7 @@ static void add(const struct listing *l, const struct task *task)
 }
 
 /* WINDOW_ALL is left to the task for the whole object, which can be postponed. */
-static void list_window(const struct listing *l, struct window w)
+static void list_window(const struct listing *l, struct value_window w)
 {
 	const unsigned mark = replica_mark(l->turn.r);
 	struct buf *name = replica_buffer(l->turn.r);
@@ -118,7 +118,9 @@ bool written_list(struct replica *r, unsigned partition, const struct vector *si
 {
 	const unsigned mark = replica_mark(r);
 	struct listing l = { .turn = { .r = r, .partition = partition },
-.receiver = receiver, .tasks = replica_buffer(r), .parts = replica_buffer(r) };
+			     .receiver = receiver,
+			     .tasks = replica_buffer(r),
+			     .parts = replica_buffer(r) };
 	const struct recent_search search = { partition, UINT64_MAX, list_delta, &l };
 	const bool is_complete =
 		recent_visit(r, &search, replicated_vector(r->sh, partition), since) &&

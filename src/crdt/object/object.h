@@ -91,25 +91,25 @@ struct part_type {
 };
 
 /* The positions `from` to before `to` of a value, in a unit that is private to its type. */
-struct window {
+struct value_window {
 	uint64_t from, to;
 };
 
-#define WINDOW_ALL ((struct window){ 0, UINT64_MAX })
+#define WINDOW_ALL ((struct value_window){ 0, UINT64_MAX })
 
 /* How a value without parts is sent if it fits in no message: as what the receiver lacks, window by
  * window. Merging the states of WINDOW_ALL in order equals merging the whole state. */
 struct window_type {
 	/* Appends the state of the window's start for a node with that vector, and advances
 	 * w->from. Returns false if that would exceed `bytes_max`, or cannot be told apart. */
-	bool (*dump)(struct object *o, const struct vector *seen, struct window *w,
+	bool (*dump)(struct object *o, const struct vector *seen, struct value_window *w,
 		     uint64_t bytes_max, struct buf *out);
 	bool (*merge)(struct object *o, struct wire *state, const struct sides *sides);
 
 	/* The rest is optional. */
 
 	/* Returns the window that an operation changes. */
-	struct window (*written)(struct wire payload);
+	struct value_window (*written)(struct wire payload);
 	/* For a type whose merge allocates the whole value at once, so that it cannot be tried.
 	 * Returns by how much all windows make the object grow. Its merge with equal sides only
 	 * removes. */

@@ -5,8 +5,6 @@
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/keyspace.h"
 
-enum { KEYS_MAX = 1 << 16 };
-
 struct walk {
 	struct effect key;
 	bool is_old;
@@ -48,16 +46,19 @@ static void visit_tables(struct walk *w, const struct flushed_partition *tables)
 	}
 }
 
-bool replaced_visit(const struct shard *sh, const struct effect *e,
+bool replaced_visit(const struct shard *sh, const struct effect *e, uint64_t keys_max,
 		    void (*visit)(const struct effect *key, const struct entry *entry, bool is_old,
 				  void *arg),
 		    void *arg)
 {
-	const struct flushed_partition *old = e->context, now = replaced_tables(sh, e->partition);
+	const struct flushed_partition *old = e->context;
+	struct flushed_partition now = { 0 };
+	if (e->kind != EFFECT_FLUSH)
+		now = replaced_tables(sh, e->partition);
 	struct walk w = {
 		{ .kind = EFFECT_KEY_REMOVE, .partition = e->partition }, true, visit, arg
 	};
-	if (old == NULL || count_keys(old) + count_keys(&now) > KEYS_MAX)
+	if (old == NULL || count_keys(old) + count_keys(&now) > keys_max)
 		return false;
 	visit_tables(&w, old);
 	w.is_old = false;

@@ -152,10 +152,11 @@ void withdraw_save(struct mesh *m, unsigned p, struct slice text)
 {
 	if (text.len == 0)
 		return;
-	events_log(m, true,
-		   "this node saves the keys of partition %u that may have unsent writes, since the "
-		   "primary can neither merge nor list those",
-		   p);
+	events_log(
+		m, true,
+		"this node saves the keys of partition %u that may have unsent writes, since the "
+		"primary can neither merge nor list those",
+		p);
 	buf_append(&m->displaced.due, text.ptr, text.len);
 	displaced_tick(m);
 }

@@ -253,7 +253,7 @@ static void dump(struct object *o, struct buf *out)
 }
 
 /* Edits have no stamps, so the other node must have them all. */
-static bool dump_unseen(struct object *o, const struct vector *seen, struct window *w,
+static bool dump_unseen(struct object *o, const struct vector *seen, struct value_window *w,
 			uint64_t bytes_max, struct buf *out)
 {
 	const struct versions v = versions_load(o);
@@ -471,8 +471,7 @@ static const struct window_type windows = { .dump = dump_unseen, .merge = merge 
 #define FILTER_METHODS \
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, digest, convert, \
 		       outlives_removal), \
-		.merge_piece = merge_piece, .windows = &windows, \
-		.drop_derived = record_removal
+		.merge_piece = merge_piece, .windows = &windows, .drop_derived = record_removal
 
 const struct object_type bloom_object = { FILTER_METHODS };
 const struct object_type cuckoo_object = { FILTER_METHODS };

@@ -207,7 +207,7 @@ void json_record_root(const struct scope *top);
 bool json_apply(struct object *o, struct op *op);
 void json_dump(struct object *o, struct buf *out);
 bool json_merge(struct object *o, struct wire *state, const struct sides *sides);
-bool json_dump_window(struct object *o, const struct vector *seen, struct window *w,
+bool json_dump_window(struct object *o, const struct vector *seen, struct value_window *w,
 		      uint64_t bytes_max, struct buf *out);
 bool json_merge_window(struct object *o, struct wire *state, const struct sides *sides);
 

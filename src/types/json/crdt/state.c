@@ -107,7 +107,7 @@ void json_dump(struct object *o, struct buf *out)
 
 struct outline {
 	const struct vector *seen;
-	struct window window;
+	struct value_window window;
 	uint64_t bytes_max;
 	struct buf *omitted; /* struct omission */
 	struct buf *out;
@@ -217,7 +217,7 @@ static void outline_container(const struct scope *s, struct outline *l)
 }
 
 /* A first outline without any text shows how many fit. */
-bool json_dump_window(struct object *o, const struct vector *seen, struct window *w,
+bool json_dump_window(struct object *o, const struct vector *seen, struct value_window *w,
 		      uint64_t bytes_max, struct buf *out)
 {
 	enum { TEXT_SHARE = 4 };
@@ -457,7 +457,9 @@ static void merge_outline(const struct scope *s, struct wire in, const struct si
 static void merge_entry(const struct scope *s, struct wire *in, const struct removal *removal,
 			const struct sides *sides)
 {
-	struct children c = { .s = s, .item = json_item_decode(s, in), .child = { .sides = sides } };
+	struct children c = { .s = s,
+			      .item = json_item_decode(s, in),
+			      .child = { .sides = sides } };
 	const bool is_whole = wire_u8(in) != 0;
 	const bool is_member = s->depth > 0 && json_kind(json_scope_value(s)) == JSON_KIND_OBJECT;
 	c.child.text = wire_text(in);

@@ -54,7 +54,7 @@ void patch_sweep(const struct object *o, uint64_t dot, struct sweep *sweep);
 void patch_dump(const struct object *o, const struct item *value, struct buf *out);
 /* Appends excerpts with all in these bytes of the value that a node with that vector may lack. */
 void patch_dump_unseen(const struct object *o, const struct item *value, const struct vector *seen,
-		       struct window bytes, struct buf *out);
+		       struct value_window bytes, struct buf *out);
 /* Merges an excerpt of a peer's version of a value that the stored cell has. The caller raises the
  * floor after the last one. Returns false if the ranges are malformed. */
 bool patch_merge(const struct object *o, const struct item *theirs, const struct patch *excerpt,

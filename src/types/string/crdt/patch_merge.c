@@ -68,7 +68,7 @@ static void put_excerpt(const struct item *value, struct range_list list, uint64
 }
 
 void patch_dump_unseen(const struct object *o, const struct item *value, const struct vector *seen,
-		       struct window bytes, struct buf *out)
+		       struct value_window bytes, struct buf *out)
 {
 	const uint64_t from = bytes.from * 8, to = MIN(bytes.to, value->value.len) * 8;
 	const struct place ranges = ranges_of(o, value->dot);

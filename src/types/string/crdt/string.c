@@ -336,7 +336,7 @@ enum window_flag {
 	WINDOW_IS_LAST = 2, /* of those */
 };
 
-static bool dump_window(struct object *o, const struct vector *seen, struct window *w,
+static bool dump_window(struct object *o, const struct vector *seen, struct value_window *w,
 			uint64_t bytes_max, struct buf *out)
 {
 	const struct string_cell s = string_load(o);
@@ -355,7 +355,7 @@ static bool dump_window(struct object *o, const struct vector *seen, struct wind
 	}
 	const unsigned mark = replica_mark(o->r);
 	for (const size_t full = out->len + step; w->from < end && out->len < full;) {
-		const struct window bytes = { w->from, MIN(w->from + step, end) };
+		const struct value_window bytes = { w->from, MIN(w->from + step, end) };
 		CELL_EACH (item, &s.cell) {
 			if (item->kind == ITEM_VALUE)
 				patch_dump_unseen(o, item, seen, bytes, out);
@@ -434,7 +434,8 @@ static bool merge_window(struct object *o, struct wire *state, const struct side
 	if (state->is_bad || sides->ours == sides->theirs)
 		return !state->is_bad;
 	CELL_EACH (item, &theirs) {
-		const struct patch end = { item->value.len * 8, item->value.len * 8, item->dot, NULL };
+		const struct patch end = { item->value.len * 8, item->value.len * 8, item->dot,
+					   NULL };
 		if (item->kind == ITEM_VALUE &&
 		    !merge_excerpt(o, item, &end, (struct slice){ 0 }, sides))
 			return false;
@@ -454,18 +455,18 @@ static bool merge_window(struct object *o, struct wire *state, const struct side
 	return !state->is_bad;
 }
 
-static struct window window_written(struct wire payload)
+static struct value_window window_written(struct wire payload)
 {
 	const unsigned op = wire_u8(&payload);
 	struct patch p;
 	if (op == STRING_OP_CHANGE) {
 		const unsigned event = wire_u8(&payload);
-		return event == EVENT_EXPIRE || event == EVENT_PERSIST ? (struct window){ 0 }
+		return event == EVENT_EXPIRE || event == EVENT_PERSIST ? (struct value_window){ 0 }
 								       : WINDOW_ALL;
 	}
 	(void)wire_take(&payload, op == STRING_OP_REWRITE ? sizeof(uint64_t) : 1);
 	return op != STRING_OP_HLL && patch_get_bits(&payload, EFFECT_BYTES_MAX, &p)
-		       ? (struct window){ p.from / 8, (p.to + 7) / 8 }
+		       ? (struct value_window){ p.from / 8, (p.to + 7) / 8 }
 		       : WINDOW_ALL;
 }
 
