@@ -40,6 +40,7 @@ static void change(struct node *n)
 		"SETRANGE @huge #0 written-in-place-#",
 		"APPEND @huge #",
 		"PEXPIRE @huge 999999#",
+		"SETRANGE @huge 50# x",
 		"JSON.SET @document $.o.m# [#]",
 		"JSON.DEL @document $.o.m#",
 		"JSON.ARRAPPEND @document $.o.m# {\"n\":#}",
@@ -70,8 +71,9 @@ static void change(struct node *n)
 		"HSET @item# f v",
 		"PEXPIRE @set 999999#",
 	};
-	static const char *const rare[] = { "DEL @list", "DEL @hash", "DEL @stream",
-					    "SUNIONSTORE @set @set" };
+	static const char *const rare[] = { "DEL @list",   "DEL @hash",
+					    "DEL @stream", "SUNIONSTORE @set @set",
+					    "SET @huge #", "DEL @huge" };
 	if (workload_admits(n, TAG))
 		run(n, one_in(400) ? rare[below(COUNT_OF(rare))] : lines[below(COUNT_OF(lines))],
 		    1 + below(ELEMENTS));

@@ -55,9 +55,11 @@ void patch_dump(const struct object *o, const struct item *value, struct buf *ou
 /* Appends excerpts with all in these bytes of the value that a node with that vector may lack. */
 void patch_dump_unseen(const struct object *o, const struct item *value, const struct vector *seen,
 		       struct value_window bytes, struct buf *out);
-/* Merges an excerpt of a peer's version of a value that the stored cell has. The caller raises the
- * floor after the last one. Returns false if the ranges are malformed. */
+/* The floor rises only with the whole. A new value is overwritten. */
+enum excerpt_kind { EXCERPT_WHOLE, EXCERPT_PART, EXCERPT_OF_NEW_VALUE };
+/* Merges an excerpt of a peer's version of a value that the stored cell has. Returns false if its
+ * ranges are malformed. */
 bool patch_merge(const struct object *o, const struct item *theirs, const struct patch *excerpt,
-		 struct slice ranges, const struct sides *sides, bool overwrites);
+		 struct slice ranges, const struct sides *sides, enum excerpt_kind kind);
 
 #endif

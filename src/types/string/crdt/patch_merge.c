@@ -255,11 +255,12 @@ static void merge_segment(const struct merge *m)
 }
 
 bool patch_merge(const struct object *o, const struct item *theirs, const struct patch *excerpt,
-		 struct slice ranges, const struct sides *sides, bool overwrites)
+		 struct slice ranges, const struct sides *sides, enum excerpt_kind kind)
 {
 	const struct string_cell s = string_load(o);
 	const struct item *own = cell_find(&s.cell, ITEM_VALUE, theirs->dot);
-	const uint64_t own_bits = overwrites ? 0 : own->value.len * 8, bits = excerpt->to;
+	const uint64_t own_bits = kind == EXCERPT_OF_NEW_VALUE ? 0 : own->value.len * 8,
+		       bits = excerpt->to;
 	struct wire in = wire_of(ranges);
 	struct merge m = {
 		.o = o,
@@ -278,6 +279,8 @@ bool patch_merge(const struct object *o, const struct item *theirs, const struct
 		.is_bitmap = own->use == STRING_BITMAP,
 	};
 	m.ours.ranges = ranges_within(o, &m.ranges, m.from, bits);
+	if (kind == EXCERPT_WHOLE)
+		patch_note_dropped(o, own->dot, theirs->floor, theirs->witnesses);
 	for (; m.from < bits && !in.is_bad; m.from = m.to) {
 		unsigned mark = replica_mark(o->r);
 		m.to = m.from < own_bits && own_bits < bits ? own_bits : bits;

@@ -301,9 +301,7 @@ static bool merge_in_place(struct object *o, const struct item *theirs, struct s
 		patch_note_dropped(o, own->dot, theirs->floor, (struct slice){ 0 });
 		hyperloglog_registers(theirs->value, registers);
 		(void)hyperloglog_raise(o, &place, slice_of_buf(registers));
-	} else if (patch_merge(o, theirs, &bits, ranges, sides, false)) {
-		patch_note_dropped(o, theirs->dot, theirs->floor, theirs->witnesses);
-	} else {
+	} else if (!patch_merge(o, theirs, &bits, ranges, sides, EXCERPT_WHOLE)) {
 		return false;
 	}
 	s = string_load(o);
@@ -418,7 +416,9 @@ static bool merge_excerpt(const struct object *o, const struct item *theirs, con
 	}
 	if (p->from == p->to)
 		patch_apply(o, &s.cell, own, p, NULL);
-	else if (!patch_merge(o, theirs, p, ranges, sides, !vector_covers(sides->ours, own->dot)))
+	else if (!patch_merge(o, theirs, p, ranges, sides,
+			      vector_covers(sides->ours, own->dot) ? EXCERPT_PART
+								   : EXCERPT_OF_NEW_VALUE))
 		return false;
 	if (cell_sole_value(&s.cell) == NULL)
 		show_patch(o, p);
