@@ -172,6 +172,7 @@ EXTRA_DIST += \
 	docs/adr/0192-all-shards-merge-an-unsent-transaction-or-none.md \
 	docs/adr/0193-a-peer-saves-a-definition-before-it-is-given-up.md \
 	docs/adr/0196-a-revocation-holds-against-concurrent-changes.md \
+	docs/adr/0197-a-late-node-saves-its-keys-in-doubt.md \
 	docs/adr/0199-a-users-version-names-its-base.md \
 	docs/adr/0200-the-search-process-saves-its-indexes.md \
 	docs/adr/0201-old-fields-answer-during-alter.md \

@@ -164,9 +164,9 @@ static void send_replaced(const struct effect *key, const struct entry *entry, b
 		feed_translate_key(f, key);
 }
 
-/* Redis has no partitions, so each key gets a command. Their number, and with it the worker's pause,
- * is limited by how far a replica may lag. A partial shard may drop a partition long before it has
- * the new one, and replicas then keep theirs. */
+/* Redis has no partitions, so each key gets a command. Their number, and so the worker's pause, is
+ * limited by how far a replica may lag. A partial shard may drop a partition long before it has the
+ * new one, and replicas then keep theirs. */
 static void replace_partition(struct feed *f, const struct effect *e)
 {
 	const uint64_t lag =

@@ -145,6 +145,13 @@ def digests(node, keys):
     return dict(zip(keys, call(node, "DEBUG", "DIGEST-VALUE", *keys)))
 
 
+def replayed(make_cluster, paths):
+    """A standalone node, since a busy primary could lose its lease."""
+    node = make_cluster(shards=1, maxmemory=0, node_memory="512mb", enable_debug_command="yes")
+    assert replay(node, paths) == []
+    return node
+
+
 # The unsent write to each small key, after the first command has created it.
 SMALL = {"string": ("SET K a", "APPEND K b"), "counter": ("SET K 1", "INCR K"), "ttl": ("SADD K a", "PEXPIREAT K 4000000000000"),
          "hash": ("HSET K a 1 b 2", "HDEL K a"), "set": ("SADD K a b", "SREM K a"), "zset": ("ZADD K 1 a 2 b", "ZPOPMIN K"),
@@ -158,8 +165,8 @@ UNSENT = {"list": ("LPOP", "{q}", JOBS - 5), "string": ("SETBIT", "{q}", 0, 1), 
           "json": ("JSON.ARRPOP", "{q}", "$.l")}
 
 
-@pytest.mark.parametrize("kind", long_or_short(list(LARGE), ["stream", "json"]))
-def test_writes_that_have_left_the_wal_are_saved_as_values(make_mesh, kind):
+@pytest.mark.parametrize("kind", long_or_short(list(LARGE), ["json"]))
+def test_writes_that_have_left_the_wal_are_saved_as_values(make_mesh, make_cluster, kind):
     def small(step):
         return [commands[step].replace("K", "{q}" + name).split() for name, commands in SMALL.items()]
     f = Failover(make_mesh, *LARGE[kind], *small(0), ("MSET", "{q}old", 1, "{q}gone", 1), shards=(2, 1), peer_backlog_size="2mb", enable_debug_command="yes")
@@ -174,11 +181,12 @@ def test_writes_that_have_left_the_wal_are_saved_as_values(make_mesh, kind):
     await_replacement(f)
     assert digests(f.old, keys) == digests(f.new, keys) == successors
     assert "unsent_writes" in conditions(f.old)
-    assert replay(f.new, files(f.new) + files(f.old)) == []
-    assert digests(f.new, keys) == {**successors, **former}
+    assert [commands for commands in saved(f.old) if len(commands) == 1 and commands[0].startswith("DEL")] == [["DEL {q}removed"]]
+    copy = replayed(make_cluster, files(f.new) + files(f.old))
+    assert digests(copy, written) == former and call(copy, "DBSIZE") == len(written) - 1
 
 
-def test_a_transaction_that_is_too_large_for_the_list_is_saved_as_values(make_mesh):
+def test_a_transaction_that_is_too_large_for_the_list_is_saved_as_values(make_mesh, make_cluster):
     f = Failover(make_mesh, *[FILL["list"]] * JOBS, shards=(1, 1), peer_backlog_size="2mb", auto_aof_rewrite_percentage=0, enable_debug_command="yes")
     f.old.ctl("checkpoint")
     run(f.old, [("LPOP", "{q}", 180), *[("RPUSH", "{q}", JOB.upper())] * 180, CONFLICT])
@@ -194,5 +202,4 @@ def test_a_transaction_that_is_too_large_for_the_list_is_saved_as_values(make_me
     assert "merged from disk" not in f.old.log()
     obstacle.unlink()
     assert await_replacement(f) == {"{q}": [JOB.encode()] * JOBS, "conflict": b"new"}
-    assert replay(f.new, files(f.new) + files(f.old)) == []
-    assert digests(f.new, list(former)) == former
+    assert digests(replayed(make_cluster, files(f.new) + files(f.old)), list(former)) == former

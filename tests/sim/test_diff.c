@@ -252,19 +252,25 @@ static void rewrite_string(struct node *n, unsigned first, unsigned end)
 		    i);
 }
 
-/* Each side changes more than an answer takes. A string that is new on both keeps both values. */
+/* Each side changes more than an answer takes. A string that is new on both keeps both values.
+ * Nodes that stay apart drop the stamps of their ranges. */
 START_TEST(test_diff_merges_huge_values_that_both_sides_have_changed)
 {
-	for (unsigned replacing = 0; replacing <= 2; replacing++) {
+	for (unsigned how = 0; how < 6; how++) {
+		const unsigned replacing = how % 3;
+		const uint64_t apart_us = how / 3 * 20 * SECOND;
 		start(1, 2, EVENTUAL);
 		add_huge_values();
 		EACH_NODE (n) {
-			node_kill_gossip(n, 100 * MS);
+			node_kill_gossip(n, 100 * MS + apart_us);
 			if ((unsigned)(n - a) < replacing)
 				run(n, "SET @huge #", 0);
 			rewrite_string(n, n == a ? 0 : HUGE_BYTES / 3,
 				       n == a ? HUGE_BYTES * 2 / 3 : HUGE_BYTES);
 			add_texts(n, n == a ? 0 : 200, 250);
+		}
+		sim_run(apart_us);
+		EACH_NODE (n) {
 			disk_fsync(n);
 			disk_power_off(n, LOSE_NOTHING, 10 * MS);
 		}

@@ -7,19 +7,14 @@
  */
 #include "diff/doubt.h"
 
-#include <inttypes.h>
-
-#include "bulkhead/base/scratch.h"
 #include "bulkhead/crdt/history.h"
 #include "bulkhead/effect/effect.h"
-#include "bulkhead/json/location.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/value.h"
 #include "diff/unit.h"
 #include "history/commands.h"
 #include "object/key.h"
-#include "types/json/store/document.h"
 
 enum {
 	FILE_SHARE = 4, /* of the largest whole object */
@@ -95,50 +90,6 @@ void doubt_put_text(const struct replica *r, struct comparison *c, struct buf *o
 	buf_free(&d->text);
 }
 
-/* ---- a large document ---- */
-
-static void put_json(struct buf *out, const struct effect *e, const char *name,
-		     const struct buf *path, struct json_value text)
-{
-	put_command(out, name, 3);
-	resp_write_bulk(out, e->key, e->key_len);
-	resp_write_bulk(out, path->data, path->len);
-	resp_write_bulk(out, text.text, text.len);
-}
-
-static void add_step(struct buf *path, struct json_step step)
-{
-	if (step.name.len == 0)
-		buf_printf(path, "[%" PRIu32 "]", step.index);
-	else
-		buf_printf(path, "[%.*s]", (int)step.name.len, step.name.ptr);
-}
-
-/* A copy only sets values, and adds to their ends. */
-static void commands_of_json(const struct effect *e, struct buf *out)
-{
-	static struct scratch_buf memory;
-	struct buf *path = scratch_buffer(&memory);
-	struct json_change change = json_change_of(e);
-	const struct json_value text = json_text(change.value.ptr, change.value.len);
-	struct json_iterator it;
-	buf_append_str(path, "$");
-	for (struct json_step step; json_location_next(&change.member, &step);)
-		add_step(path, step);
-	if (change.operation == JSON_OP_SET || !json_is_container(text)) {
-		put_json(out, e, change.operation == JSON_OP_SET ? "JSON.SET" : "JSON.STRAPPEND",
-			 path, text);
-		return;
-	}
-	const size_t len = path->len;
-	for (json_iterate(&it, text, 0); json_next(&it); path->len = len) {
-		if (it.child.name.len > 0)
-			add_step(path, (struct json_step){ 0, it.child.name });
-		put_json(out, e, it.child.name.len > 0 ? "JSON.SET" : "JSON.ARRAPPEND", path,
-			 it.child.value);
-	}
-}
-
 /* ---- the keys ---- */
 
 static bool next_effect(struct wire *in, struct effect *ret)
@@ -193,13 +144,13 @@ static bool is_in_doubt(const struct replica *r, const struct comparison *c, con
 }
 
 /* Returns false if no command expresses the effect. */
-static bool put_part(struct doubts *d, const struct effect *e)
+static bool put_part(struct doubts *d, const struct object_type *type, const struct effect *e)
 {
 	struct buf commands = { 0 };
-	const bool is_json = effect_value_type(e) == TYPE_JSON;
-	if (is_json)
-		commands_of_json(e, &commands);
-	const bool is_expressed = is_json || commands_of_effect(e, &commands);
+	const bool has_method = type->commands_of_copy != NULL && !ends_value(e);
+	if (has_method)
+		type->commands_of_copy(e, &commands);
+	const bool is_expressed = has_method || commands_of_effect(e, &commands);
 	if (commands.len > 0 && !is_latest_key(d, e))
 		put_value(d, e, NULL);
 	if (commands.len > 0)
@@ -221,7 +172,7 @@ enum refusal doubt_note_ours(const struct replica *r, struct comparison *c, stru
 		if (!d->is_in_value)
 			d->needs_value = bytes <= file_bytes(r) || e.kind == EFFECT_IMAGE_SET;
 		d->is_in_value = !ends_value(&e);
-		d->needs_value = d->needs_value || !put_part(d, &e);
+		d->needs_value = d->needs_value || !put_part(d, r->types[entry_type(value)], &e);
 		if (!d->needs_value || d->is_in_value)
 			continue;
 		if (bytes > file_bytes(r) && !memory_allows_heap(r->sh, TEXT_COPIES * bytes))

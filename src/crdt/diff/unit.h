@@ -1,13 +1,14 @@
 /* A *unit* is what two nodes compare and merge in one step: an object, or a part of a large one
- * (struct part_type, struct window_type). Queries, answers and diffs are lists of *tasks*, each about one unit.
+ * (struct part_type, struct window_type). Queries, answers and diffs are lists of *tasks*, each
+ * about one unit.
  *
  *   task:  kind u8 | database u8 | type u8 | key | part | number varint | state
  *
  * Key, part and state are byte strings. An empty part stands for the whole object.
  *
  * The members of a large collection fall into *buckets* by a hash that all nodes share. Each node
- * first sums their digests by bucket, and only the members of the buckets that differ are named. The
- * `part` of a sum has a u64 for each bucket, and that of a walk over members a bit.
+ * first sums their digests by bucket, and only the members of the buckets that differ are named.
+ * The `part` of a sum has a u64 for each bucket, and that of a walk over members a bit.
  */
 #ifndef BULKHEAD_CRDT_DIFF_UNIT_H
 #define BULKHEAD_CRDT_DIFF_UNIT_H

@@ -153,6 +153,9 @@ struct object_type {
 			    struct merge_cursor *cursor);
 	const struct part_type *parts;
 	const struct window_type *windows;
+	/* For a type whose effects history/commands.c cannot express: appends the commands for one
+	 * with which a copy builds a large value. */
+	void (*commands_of_copy)(const struct effect *e, struct buf *out);
 	/* Appends the metadata that digest() leaves out although it decides later merges. */
 	void (*dump_history)(struct object *o, struct buf *out);
 	/* Fills in what record() needs of the value before a write; see write_recorder.before. */

@@ -13,6 +13,7 @@
 #include "archive-local.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/base/rand.h"
 #include "users.h"
 
@@ -239,6 +240,7 @@ static void await_turn(struct archiver *a, uint64_t wait_ms)
 
 _Noreturn void archiver_run(struct archiver *a)
 {
+	enum { TRIM_BYTES = 1 << 20 };
 	struct course c = { 0 };
 
 	notes_read(a);
@@ -252,6 +254,8 @@ _Noreturn void archiver_run(struct archiver *a)
 		uint64_t wait_ms = judge(a, &c, err, has_more);
 
 		archiver_send_report(a);
+		if (!has_more && mem_peak() >= mem_used() + TRIM_BYTES)
+			mem_trim(); /* its pieces would count against node-memory for good */
 		await_turn(a, wait_ms);
 	}
 }

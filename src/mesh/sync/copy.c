@@ -20,7 +20,6 @@
 #include "sync/inbox.h"
 #include "sync/late/fetch.h"
 #include "sync/late/terms.h"
-#include "sync/late/withdraw.h"
 #include "sync/repair.h"
 #include "sync/spool.h"
 #include "sync/whole/group.h"
@@ -292,7 +291,7 @@ void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct w
 	const struct slice spooled = wire_bytes(&rest);
 	if (spool_is_reserved(m, p))
 		spool_append(m, id, spooled, stage == DIFF_SPOOLED);
-	withdraw_save(m, p, wire_bytes(&rest));
+	late_save_doubts(m, p, wire_bytes(&rest));
 	if (stage == DIFF_SAVING) {
 		end_request(r->source, p, true);
 		r->copy = REPAIR_SAVES;
@@ -400,7 +399,7 @@ static void feed(struct mesh *m, struct worker_channel *channel)
 		unsigned type = wire_u8(&message);
 		const struct slice fields = { message.at, message.left };
 		unsigned p = wire_u8(&message);
-		if (spool_is_behind(m, p) || (spool_is_reserved(m, p) && withdraw_is_saving(m)))
+		if (spool_is_behind(m, p) || (spool_is_reserved(m, p) && late_is_saving(m)))
 			return;
 		if (is_current(m, p, wire_varint(&message))) {
 			channel_put(channel, type, fields);

@@ -1,8 +1,12 @@
-/* Repair fetches the late states for a case (case.c), which holds them until they are judged.
- * Those of a joint round stay held until it ends, and count as fed only if it has merged them. */
+/* Repair fetches the late states for a case (case.c), which holds them until they are judged. On
+ * the late node it fetches the primary's copy, for a withdrawal (withdraw.c).
+ *
+ * The states of a joint round stay held until it ends, and count as fed only if it merges them. */
 #include "sync/late/fetch.h"
 
+#include "sync/late/displaced.h"
 #include "sync/late/terms.h"
+#include "util/events.h"
 
 bool late_is_surveyed(const struct late *c, unsigned p)
 {
@@ -85,4 +89,23 @@ void late_end_round(struct mesh *m, bool is_merged)
 	c->stage = LATE_FETCHING;
 	m->is_repair_due = true;
 	wake_in(m, 0);
+}
+
+/* The texts share the queue of the definitions (displaced.c). */
+void late_save_doubts(struct mesh *m, unsigned p, struct slice text)
+{
+	if (text.len == 0)
+		return;
+	events_log(
+		m, true,
+		"this node saves the keys of partition %u that may have unsent writes, since the "
+		"primary can neither merge nor list those",
+		p);
+	buf_append(&m->displaced.due, text.ptr, text.len);
+	displaced_tick(m);
+}
+
+bool late_is_saving(const struct mesh *m)
+{
+	return m->displaced.due.len > 0 || m->displaced.text.len > 0;
 }

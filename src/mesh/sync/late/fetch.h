@@ -21,4 +21,9 @@ bool late_begin_round(struct mesh *m);
 void late_take_items(struct mesh *m, unsigned shard, struct buf *out);
 void late_end_round(struct mesh *m, bool is_merged);
 
+/* Has the driver save these commands, of the partition's keys in doubt. */
+void late_save_doubts(struct mesh *m, unsigned p, struct slice text);
+/* Returns true until they are durable. */
+bool late_is_saving(const struct mesh *m);
+
 #endif

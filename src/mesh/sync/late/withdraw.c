@@ -17,7 +17,6 @@
 #include "sync/late/withdraw.h"
 
 #include "state/lookup.h"
-#include "sync/late/displaced.h"
 #include "sync/late/fetch.h"
 #include "sync/late/terms.h"
 #include "sync/late/transactions.h"
@@ -145,25 +144,6 @@ void withdraw_on_saved(struct peer_link *l, struct wire *in)
 		if (wire_u8(in) != 0)
 			partset_add(&l->unsaved, p);
 	}
-}
-
-/* The texts share the queue of the definitions (displaced.c). */
-void withdraw_save(struct mesh *m, unsigned p, struct slice text)
-{
-	if (text.len == 0)
-		return;
-	events_log(
-		m, true,
-		"this node saves the keys of partition %u that may have unsent writes, since the "
-		"primary can neither merge nor list those",
-		p);
-	buf_append(&m->displaced.due, text.ptr, text.len);
-	displaced_tick(m);
-}
-
-bool withdraw_is_saving(const struct mesh *m)
-{
-	return m->displaced.due.len > 0 || m->displaced.text.len > 0;
 }
 
 /* It needs no knowledge of the withdrawal, which an earlier gossip process may have begun. */

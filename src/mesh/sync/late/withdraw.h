@@ -20,10 +20,6 @@ void withdraw_end_case(struct mesh *m);
 /* ---- the late node ---- */
 
 void withdraw_on_saved(struct peer_link *l, struct wire *in);
-/* Has the driver save these commands, of the partition's keys in doubt. */
-void withdraw_save(struct mesh *m, unsigned p, struct slice text);
-/* Returns true until they are durable. */
-bool withdraw_is_saving(const struct mesh *m);
 /* For each vector that a worker reports, before it is noted. */
 void withdraw_note_vector(struct mesh *m, unsigned p, const struct vector *v);
 /* Returns true once, after the last partition was replaced. The node must then reconnect. */
