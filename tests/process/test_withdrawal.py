@@ -133,12 +133,13 @@ def test_a_write_that_loses_shows_a_conflict_after_a_checkpoint(make_mesh):
 
 
 def await_replacement(f):
-    """Returns the values on which both nodes then agree."""
     f.mesh.heal()
     await_event("it has withdrawn its writes", lambda: "has withdrawn" in f.old.log(), 120, every=0.05)
     for node in f.mesh:
-        measure(node, 512 << 20)  # for the replies
-    return values(f.heal())
+        measure(node, 512 << 20)  # for the digests
+    run(f.new, ("SET", "last", 1))
+    confirm(f.new, 1)
+    await_event("it serves", lambda: try_call(f.old, "GET", "last") == "1", every=0.05)
 
 
 def digests(node, keys):
@@ -168,7 +169,7 @@ UNSENT = {"list": ("LPOP", "{q}", JOBS - 5), "string": ("SETBIT", "{q}", 0, 1), 
 @pytest.mark.parametrize("kind", long_or_short(list(LARGE), ["json"]))
 def test_writes_that_have_left_the_wal_are_saved_as_values(make_mesh, make_cluster, kind):
     def small(step):
-        return [commands[step].replace("K", "{q}" + name).split() for name, commands in SMALL.items()]
+        return [tuple(commands[step].replace("K", "{q}" + name).split()) for name, commands in SMALL.items()]
     f = Failover(make_mesh, *LARGE[kind], *small(0), ("MSET", "{q}old", 1, "{q}gone", 1), shards=(2, 1), peer_backlog_size="2mb", enable_debug_command="yes")
     run(f.old, UNSENT[kind], *small(1), CONFLICT, ("SET", "harmless", "old"))
     f.old.ctl("checkpoint")
@@ -191,7 +192,7 @@ def test_a_transaction_that_is_too_large_for_the_list_is_saved_as_values(make_me
     f.old.ctl("checkpoint")
     run(f.old, [("LPOP", "{q}", 180), *[("RPUSH", "{q}", JOB.upper())] * 180, CONFLICT])
     run(f.new, ("SET", "conflict", "new"))
-    former = digests(f.old, ["{q}", "conflict"])
+    former, successors = (digests(node, ["{q}", "conflict"]) for node in (f.old, f.new))
     for node in f.mesh:
         measure(node, 64 << 20)
     obstacle = f.old.directory / "unsent"
@@ -201,5 +202,6 @@ def test_a_transaction_that_is_too_large_for_the_list_is_saved_as_values(make_me
     await_event("saving fails", lambda: "cannot save the writes" in f.old.log(), 120, every=0.05)
     assert "merged from disk" not in f.old.log()
     obstacle.unlink()
-    assert await_replacement(f) == {"{q}": [JOB.encode()] * JOBS, "conflict": b"new"}
+    await_replacement(f)
+    assert digests(f.old, list(former)) == digests(f.new, list(former)) == successors
     assert digests(replayed(make_cluster, files(f.new) + files(f.old)), list(former)) == former
