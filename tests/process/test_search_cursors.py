@@ -32,10 +32,17 @@ def test_pages_equal_the_whole_result(make_cluster):
     for line in ["* LOAD *", "w1|w2 ADDSCORES LOAD 1 __key", "w1|w2 ADDSCORES SCORER BM25STD.NORM", "-w1 LOAD 1 pad FILTER @n%97==0", "* FILTER @n>2990",
                  "* FILTER @n<0", "* LOAD 2 n pad LIMIT 1500 1100", "* FILTER @n%2==0 LIMIT 7 1200 APPLY @n*2 AS x", f"* INKEYS 1200 {keys} LOAD 1 n"]:
         whole = [pairs(row) for row in call(f"FT.AGGREGATE h {line}")[1:]]
-        for count in 7, 450, 5000:
+        for count in 7, 100, 5000:
             paged = list(pages(call, call(f"FT.AGGREGATE h {line} WITHCURSOR COUNT {count}")))
-            assert sum(paged, []) == whole and all(len(page) == count for page in paged[:-1]), (line, count)
+            assert sum(paged, []) == whole and all(len(page) == count for page in paged[:-1]) and len(paged[-1]) < count, (line, count)
     assert pairs(pairs(call("FT.INFO h"))["cursor_stats"])["index_total"] == 0
+
+
+@pytest.mark.parametrize("count", [1, 1200])
+def test_a_full_page_is_never_the_last(make_cluster, count):
+    call = filled(make_cluster(2), count)
+    deleted, read = (call(f"FT.AGGREGATE h * WITHCURSOR COUNT {count}")[1] for _ in range(2))
+    assert call("FT.CURSOR DEL h", deleted) == "OK" and call("FT.CURSOR READ h", read) == [[0], 0]
 
 
 def test_a_cursor_pages_through_more_than_its_memory(make_cluster):
@@ -65,7 +72,8 @@ def test_a_failed_page_loses_no_row(make_cluster):
     cursor = call("FT.AGGREGATE h * LOAD 2 n pad APPLY @pad+1 AS x LIMIT 0 1100 WITHCURSOR COUNT 500")[1]
     call.refuses(f"FT.CURSOR READ h {cursor}", "pad")
     call.many(["HSET d:700 pad 1", "FT.ALTER h SCHEMA ADD pad TEXT"])
-    assert [int(row["n"]) for row in rows(call, call("FT.CURSOR READ h", cursor))] == list(range(501, 1101))
+    call("HDEL d:1101 pad")  # beyond the LIMIT
+    assert [int(row["n"]) for row in rows(call, call("FT.CURSOR READ h", cursor, "COUNT", 300))] == list(range(501, 1101))
 
 
 @pytest.mark.parametrize("later", ["PING", "DEL d:1100; HSET d:1101 pad new"], ids=["alone", "before writes"])

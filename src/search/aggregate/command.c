@@ -66,6 +66,8 @@ void aggregate_begin(struct search_request *r, const struct search_index *index)
 		return;
 	a->pipeline.reply.total = a->position->total;
 	memcpy(a->pipeline.seen, a->position->seen, a->plan.step_count * sizeof(*a->pipeline.seen));
+	if (pipeline_is_at_limit(&a->pipeline))
+		r->consumed = r->hits.count;
 }
 
 bool aggregate_consume(struct search_request *r, const struct hit *hit, struct arg content)

@@ -1,4 +1,5 @@
 /* A cursor has either all the rows that are left, or the position of its next page.
+ * As in Redis, only a short page ends it, and so the last one can be empty.
  *
  * A page is made without the table's lock. Its cursor is busy meanwhile: other commands do not
  * find it, and only its reader frees it. */
@@ -26,7 +27,7 @@ struct cursor {
 	uint64_t bytes; /* of those, as counted in the table */
 	uint32_t page_rows, idle_ms;
 	uint64_t deadline_ms; /* monotonic */
-	bool is_busy, is_dropped;
+	bool is_busy, is_dropped, is_exhausted;
 };
 
 struct search_cursors {
@@ -153,7 +154,7 @@ static void give_cursor(struct search_cursors *table, struct cursor *c)
 	table->bytes -= c->bytes;
 	c->bytes = c->position ? c->position->bytes : c->rows.bytes.cap;
 	table->bytes += c->bytes;
-	if (c->is_dropped || (c->rows.count == 0 && !c->position))
+	if (c->is_dropped || c->is_exhausted)
 		close_cursor(table, c);
 	pthread_mutex_unlock(&table->lock);
 }
@@ -164,19 +165,15 @@ void cursor_release(struct aggregate *a)
 		give_cursor(a->cursors, a->cursor);
 }
 
-/* It is closed when it is given back. */
-static void exhaust(struct cursor *c)
+static void send_page(struct reply_rows *rows, struct cursor *c, int resp, struct buf *out)
 {
-	position_destroy(c->position);
-	c->position = NULL;
-	c->rows.count = 0;
-}
-
-static void send_page(struct reply_rows *rows, const struct cursor *c, int resp, struct buf *out)
-{
+	if (c != NULL) {
+		c->is_exhausted = rows->count < c->page_rows;
+		rows->total = rows->count > 0 ? rows->total : 0;
+	}
 	resp_write_array_head(out, 2);
 	reply_rows_send(rows, c != NULL ? c->page_rows : UINT64_MAX, resp, out);
-	resp_write_int(out, c != NULL && (c->rows.count > 0 || c->position) ? c->id : 0);
+	resp_write_int(out, c != NULL && !c->is_exhausted ? c->id : 0);
 }
 
 static bool has_space(struct search_cursors *table, struct search_request *r, size_t bytes)
@@ -255,15 +252,13 @@ void cursor_send_page(struct aggregate *a, struct buf *out)
 {
 	struct reply_rows *rows = &a->pipeline.reply;
 	const bool is_last =
-		a->plan.is_paged ? paging_is_last(a) : rows->count <= a->plan.page_rows;
+		a->plan.is_paged ? paging_is_last(a) : rows->count < a->plan.page_rows;
 	if (!is_last && search_budget_is_ok(&a->request.budget))
 		(a->plan.is_paged ? keep_position : keep_rows)(a);
 	if (!search_budget_is_ok(&a->request.budget))
 		return;
-	send_page(is_last || a->plan.is_paged ? rows : &a->cursor->rows, is_last ? NULL : a->cursor,
+	send_page(is_last || a->plan.is_paged ? rows : &a->cursor->rows, a->cursor,
 		  a->request.call.resp, out);
-	if (is_last && a->cursor != NULL)
-		exhaust(a->cursor);
 }
 
 /* Returns the request for the cursor's next page, with the time and memory of `read`. */
@@ -336,7 +331,7 @@ struct search_request *search_cursors_command(struct search_cursors *table, stru
 	}
 	c->page_rows = command.page_rows > 0 ? command.page_rows : c->page_rows;
 	if (command.kind == CURSOR_DEL) {
-		exhaust(c);
+		c->is_exhausted = true;
 		resp_write_ok(out);
 	} else if (c->position) {
 		struct search_request *r = resume(table, c, schema, call, &error);

@@ -67,14 +67,13 @@ bool paging_wants_hits(const struct aggregate *a)
 bool paging_is_last(struct aggregate *a)
 {
 	struct search_request *r = &a->request;
+	if (a->pipeline.reply.count == a->plan.page_rows)
+		return false;
 	if (pipeline_is_at_limit(&a->pipeline) ||
 	    (!a->is_from_ahead && a->page_hits == r->hits.total))
 		return true;
-	if (paging_wants_hits(a)) {
-		r->is_short = true;
-		search_fail(&r->budget.error, "The page needs more hits");
-	}
-	return false;
+	r->is_short = true;
+	return search_fail(&r->budget.error, "The page needs more hits");
 }
 
 static uint64_t bytes_of(const struct arg *words, size_t count)
