@@ -417,6 +417,16 @@ include tests/simulator/local.mk
 EXTRA_DIST += \
 	tests/fixtures/config/README.md \
 	tests/fixtures/config/sites.json.gz \
+	tests/fixtures/redis8/README.md \
+	tests/fixtures/redis8/after.txt \
+	tests/fixtures/redis8/appendonlydir/appendonly.aof.2.base.rdb \
+	tests/fixtures/redis8/appendonlydir/appendonly.aof.2.incr.aof \
+	tests/fixtures/redis8/appendonlydir/appendonly.aof.manifest \
+	tests/fixtures/redis8/before.txt \
+	tests/fixtures/redis8/dump.rdb \
+	tests/fixtures/redis8/psync.bin \
+	tests/fixtures/redis8/queries.txt \
+	tests/fixtures/redis8/replies.txt \
 	tests/fixtures/v1/README.md \
 	tests/fixtures/v1/archive.tar.gz \
 	tests/fixtures/v1/escrow.tar.gz \

@@ -1,5 +1,7 @@
 """The definitions of search indexes on their way from and to Redis."""
 import contextlib
+import pathlib
+import shutil
 import socket
 import subprocess
 import threading
@@ -17,6 +19,7 @@ from wire import encode
 
 PRODUCT = key(b"p:1", b"\x04\x02" + b"".join(map(rdb.text, [b"title", b"Hut", b"price", b"5"])))
 NUMBER = field("n", "NUMERIC")
+REDIS_8 = pathlib.Path(__file__).resolve().parents[1] / "fixtures" / "redis8"
 
 
 @pytest.fixture
@@ -156,9 +159,8 @@ def test_an_unsupported_index_in_the_dump_stops_the_start(start):
 
 
 @contextlib.contextmanager
-def fake_master(data, commands):
-    """Answers PSYNC with the file and the commands. Yields its port."""
-    stream = b"+FULLRESYNC %s 0\r\n$%d\r\n%s" % (b"a" * 40, len(data), data) + b"".join(encode(*line.split()) for line in commands)
+def fake_master(stream):
+    """Answers PSYNC with the stream. Yields its port."""
     replies = {b"PING": b"+PONG\r\n", b"INFO": b"$0\r\n\r\n", b"PSYNC": stream, b"ACK": b""}
 
     def serve():
@@ -175,23 +177,46 @@ def fake_master(data, commands):
             listener.shutdown(socket.SHUT_RDWR)
 
 
-@pytest.mark.parametrize("at_startup", [False, True])
-def test_a_log_of_redis_8(start, at_startup):
-    """Redis logs FT.ALIASUPDATE in the client's case, and the keys that DD deletes before the drop."""
-    lines = ["SELECT 0", "_FT._CREATEIFNX old PREFIX 1 o: SCHEMA a TAG", "_FT._CREATEIFNX shop SCHEMA a TAG", "_FT._ALIASADDIFNX store old",
-             "_FT._ALTERIFNX shop SCHEMA ADD title TEXT", "_ft.aliasupdate store shop", "_FT._ALIASADDIFNX gone shop", "_FT._ALIASDELIFX gone",
-             "HSET p:1 title hut", "HSET o:1 title hut", "MULTI", "DEL o:1", "_FT._DROPINDEXIFX old _FORCEKEEPDOCS", "EXEC"]
-    node = start("one_shard", appendonly="no")
-    log = node.directory / "appendonly.aof"
-    log.write_bytes(b"".join(encode(*line.split()) for line in lines))
-    if at_startup:
-        assert node.stop() == 0
-        node.settings["appendonly"] = "yes"
-        node.start_again()
-    else:
-        import_ok(node, log)
+def run_lines(node, name):
+    return subprocess.run(["redis-cli", "-p", str(node.port), "--no-raw"], input=(REDIS_8 / name).read_bytes(),
+                          capture_output=True, timeout=60, check=True).stdout
+
+
+def check_moved_from_redis_8(node):
+    """The answers equal those of Redis, and the definitions those that the same commands make here."""
+    expected = (REDIS_8 / "replies.txt").read_bytes()
     wire = node.wire()
-    assert names(wire) == ["shop"] and finds_product(wire) and isinstance(wire.any("FT.INFO", "gone"), ReplyError)
+    assert run_lines(node, "queries.txt") == expected and isinstance(wire.any("FT.INFO", "gone"), ReplyError)
+    assert "not imported" not in node.log()
+    moved = definitions(wire)
+    wire("FLUSHALL")
+    assert b"(error)" not in run_lines(node, "before.txt") + run_lines(node, "after.txt")
+    assert definitions(wire) == moved and run_lines(node, "queries.txt") == expected
+
+
+@pytest.mark.parametrize("name", ["dump.rdb", "appendonlydir"])
+def test_files_of_redis_8_are_imported(big_node, name):
+    import_ok(big_node, REDIS_8 / name)
+    check_moved_from_redis_8(big_node)
+
+
+@pytest.mark.parametrize("name, copy, appendonly", [("dump.rdb", shutil.copy, "no"), ("appendonlydir", shutil.copytree, "yes")], ids=["rdb", "aof"])
+def test_files_of_redis_8_are_loaded_at_startup(start, name, copy, appendonly):
+    node = start("one_shard", appendonly="no")
+    assert node.stop() == 0
+    copy(REDIS_8 / name, node.directory / name)
+    node.settings["appendonly"] = appendonly
+    node.start_again()
+    check_moved_from_redis_8(node)
+
+
+def test_replicaof_follows_redis_8(big_node):
+    wire = big_node.wire()
+    with fake_master((REDIS_8 / "psync.bin").read_bytes()) as port:
+        wire("REPLICAOF", "127.0.0.1", port)
+        await_event("the last write", lambda: wire.any("EXISTS", "last") == 1)
+        wire("REPLICAOF", "NO", "ONE")
+    check_moved_from_redis_8(big_node)
 
 
 def test_replicated_commands_without_an_equivalent_are_named(big_node, tmp_path):
@@ -202,15 +227,15 @@ def test_replicated_commands_without_an_equivalent_are_named(big_node, tmp_path)
     assert code == 1 and all(line.split()[0] in errors for line in lost) and call(big_node, "KEYS", "*") == [b"kept"]
 
 
-@pytest.mark.parametrize("prefix", ["FT.", "_FT."], ids=["stack", "redis8"])
-def test_replicaof_follows_the_commands_that_redis_replicates(start, prefix):
+def test_replicaof_follows_the_commands_that_redis_stack_replicates(start):
     commands = ["SELECT 0", "FT._CREATEIFNX new SCHEMA a TAG", "FT._CREATEIFNX new SCHEMA a TAG", "FT._ALTERIFNX new SCHEMA ADD b TAG",
                 "FT._ALIASADDIFNX latest shop", "FT.ALIASUPDATE latest new", "FT._ALIASADDIFNX gone new", "FT._ALIASDELIFX gone",
                 "FT._CREATEIFNX old SCHEMA price NUMERIC", "FT._DROPIFX old _FORCEKEEPDOCS", "MULTI", "FT._DROPINDEXIFX notes _FORCEKEEPDOCS",
                 "FT._CREATEIFNX shapes SCHEMA s GEOSHAPE", "HSET last b x", "EXEC"]
     node = start("four_shards")
-    wire = node.wire()
-    with fake_master(rdb_file(module_data(24, sample(24)), PRODUCT), [line.replace("FT.", prefix) for line in commands]) as port:
+    wire, data = node.wire(), rdb_file(module_data(23, sample(23)), PRODUCT)
+    stream = b"+FULLRESYNC %s 0\r\n$%d\r\n%s" % (b"a" * 40, len(data), data) + b"".join(encode(*line.split()) for line in commands)
+    with fake_master(stream) as port:
         wire("REPLICAOF", "127.0.0.1", port)
         await_event("the last write", lambda: wire.any("EXISTS", "last") == 1)
         assert names(wire) == ["new", "shop"] and finds_product(wire)
