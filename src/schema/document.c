@@ -54,7 +54,7 @@ static inline bool read_varint(struct arg *rest, uint64_t *ret)
 	return false;
 }
 
-bool document_next(struct arg *rest, struct document_item *ret)
+static inline bool next_item(struct arg *rest, struct document_item *ret)
 {
 	struct arg at = *rest;
 	uint64_t name_len, value_len, deadline_ms;
@@ -69,9 +69,14 @@ bool document_next(struct arg *rest, struct document_item *ret)
 	return true;
 }
 
+bool document_next(struct arg *rest, struct document_item *ret)
+{
+	return next_item(rest, ret);
+}
+
 bool document_find(struct arg document, struct arg name, struct arg *ret)
 {
-	for (struct document_item item; document_next(&document, &item);) {
+	for (struct document_item item; next_item(&document, &item);) {
 		if (word_equals(item.name, name)) {
 			*ret = item.value;
 			return true;

@@ -180,8 +180,11 @@ static bool bind_group(struct binder *b, struct step *step)
 	bool is_good = bind_keys(b, step);
 	for (uint32_t i = 0; is_good && i < step->reducer_count; i++) {
 		struct reducer *r = &step->reducers[i].reducer;
-		for (uint32_t j = 0; is_good && j < r->input_count; j++)
+		for (uint32_t j = 0; is_good && j < r->input_count; j++) {
 			is_good = resolve(b, plan_bare_name(r->inputs[j]), &r->columns[j]);
+			if (is_good)
+				b->scope->columns[r->columns[j]].is_reduced = true;
+		}
 	}
 	b->scope++;
 	for (uint32_t i = 0; is_good && i < step->names.left; i++)

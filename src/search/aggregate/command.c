@@ -2,6 +2,7 @@
 #include "aggregate/command.h"
 
 #include "aggregate/cursors.h"
+#include "aggregate/grouping.h"
 #include "aggregate/paging.h"
 
 static struct aggregate *aggregate_of(struct search_request *r)
@@ -52,7 +53,8 @@ static bool parse(struct search_request *r, struct arguments *args)
 
 static void match(struct search_request *r, const struct search_index *index)
 {
-	paging_match(aggregate_of(r), index);
+	if (!grouping_is_possible(r, &aggregate_of(r)->plan))
+		paging_match(aggregate_of(r), index);
 }
 
 void aggregate_begin(struct search_request *r, const struct search_index *index)
@@ -68,6 +70,14 @@ void aggregate_begin(struct search_request *r, const struct search_index *index)
 	memcpy(a->pipeline.seen, a->position->seen, a->plan.step_count * sizeof(*a->pipeline.seen));
 	if (pipeline_is_at_limit(&a->pipeline))
 		r->consumed = r->hits.count;
+}
+
+static void begin(struct search_request *r, const struct search_index *index)
+{
+	struct aggregate *a = aggregate_of(r);
+	aggregate_begin(r, index);
+	if (search_budget_is_ok(&r->budget) && grouping_is_possible(r, &a->plan))
+		grouping_match(&a->pipeline, index);
 }
 
 bool aggregate_consume(struct search_request *r, const struct hit *hit, struct arg content)
@@ -103,7 +113,7 @@ const struct request_ops aggregate_ops = {
 	.size = sizeof(struct aggregate),
 	.parse = parse,
 	.match = match,
-	.begin = aggregate_begin,
+	.begin = begin,
 	.consume = aggregate_consume,
 	.finish = finish,
 	.fini = aggregate_fini,

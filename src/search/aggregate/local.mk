@@ -6,6 +6,8 @@ src_search_libsearch_a_SOURCES += \
 	src/search/aggregate/command.h \
 	src/search/aggregate/cursors.c \
 	src/search/aggregate/cursors.h \
+	src/search/aggregate/grouping.c \
+	src/search/aggregate/grouping.h \
 	src/search/aggregate/hybrid.c \
 	src/search/aggregate/hybrid.h \
 	src/search/aggregate/hybrid_parse.c \

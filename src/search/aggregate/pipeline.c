@@ -3,24 +3,13 @@
  * SORTBY push their rows through the steps after them.
  *
  * Hits come in an order that depends only on the data. Groups keep the order of their first rows,
- * and sorting is stable. So the reply, with its rounding errors, does not depend on the shard
- * count.
+ * and sorting is stable. So the reply does not depend on the shard count.
  */
 #include "aggregate/pipeline.h"
 
 #include <inttypes.h>
 
-#include "aggregate/sort.h"
-
-/* The state of a step. */
-struct stage {
-	const struct step *step;
-	struct expr_value *inputs;
-	struct value_set groups; /* arrays of keys, each with its accumulators */
-	struct sorter sorter;
-};
-
-static void begin_row(struct pipeline *p, size_t number)
+void pipeline_begin_row(struct pipeline *p, size_t number)
 {
 	const struct search_budget *budget = p->pool.budget;
 	expr_heap_clear(&p->heap);
@@ -46,23 +35,26 @@ static bool evaluate(struct pipeline *p, struct stage *s, const struct expr_valu
 	return false;
 }
 
-static bool add_to_group(struct pipeline *p, struct stage *s, const struct expr_value *row)
+struct group *pipeline_find_group(struct pipeline *p, struct stage *s)
 {
 	const struct step *step = s->step;
 	const struct expr_value keys = { EXPR_ARRAY, step->input_count, .items = s->inputs };
-	struct set_member *group = value_set_add(&s->groups, &p->pool, &keys);
-	if (group == NULL)
-		return false;
-	if (group->data == NULL && step->reducer_count > 0)
-		group->data =
-			row_pool_take(&p->pool, step->reducer_count * sizeof(union accumulator));
-	union accumulator *accumulators = group->data;
-	for (uint32_t i = 0; i < step->reducer_count; i++) {
-		if (accumulators == NULL ||
-		    !reducer_add(&step->reducers[i].reducer, &accumulators[i], &p->pool, row))
+	const size_t bytes = sizeof(struct group) + step->reducer_count * sizeof(union accumulator);
+	struct set_member *member = value_set_add(&s->groups, &p->pool, &keys);
+	if (member != NULL && member->data == NULL)
+		member->data = row_pool_take(&p->pool, bytes);
+	return member != NULL ? member->data : NULL;
+}
+
+bool pipeline_reduce(struct pipeline *p, const struct step *step, struct group *group,
+		     const struct expr_value *row)
+{
+	for (uint32_t i = 0; group != NULL && i < step->reducer_count; i++) {
+		if (!reducer_add(&step->reducers[i].reducer, &group->accumulators[i], &p->pool,
+				 row))
 			return false;
 	}
-	return true;
+	return group != NULL;
 }
 
 /* Chooses the keys from `key` on. With an array as a key, the row joins the group of each item. */
@@ -70,7 +62,7 @@ static bool add_to_groups(struct pipeline *p, struct stage *s, const struct expr
 			  uint32_t key)
 {
 	if (key == s->step->input_count)
-		return add_to_group(p, s, row);
+		return pipeline_reduce(p, s->step, pipeline_find_group(p, s), row);
 	struct expr_value v = row[s->step->inputs[key]];
 	if (v.type == EXPR_MISSING || (v.type == EXPR_ARRAY && v.len == 0))
 		v.type = EXPR_NULL;
@@ -134,7 +126,7 @@ static bool push(struct pipeline *p, uint32_t first, struct expr_value *row)
 
 bool pipeline_add(struct pipeline *p, const struct hit *hit, struct arg content)
 {
-	begin_row(p, (size_t)(hit - p->request->hits.at));
+	pipeline_begin_row(p, (size_t)(hit - p->request->hits.at));
 	hits_prefetch(&p->request->hits, p->row_number, 3);
 	return pipeline_load(p, hit, content) && push(p, 0, p->row);
 }
@@ -214,8 +206,8 @@ static bool push_groups(struct pipeline *p, struct stage *s, uint32_t next)
 	p->reply.total = s->groups.count;
 	for (uint32_t g = 0; row != NULL && g < s->groups.count; g++) {
 		const struct set_member *group = s->groups.members[g];
-		union accumulator *accumulators = group->data;
-		begin_row(p, g);
+		union accumulator *accumulators = ((struct group *)group->data)->accumulators;
+		pipeline_begin_row(p, g);
 		memset(row, 0, row_bytes);
 		memcpy(row, group->value.items, step->input_count * sizeof(*row));
 		for (uint32_t i = 0; i < step->reducer_count; i++) {
@@ -233,7 +225,7 @@ static bool push_sorted(struct pipeline *p, struct stage *s, uint32_t next)
 {
 	bool is_good = sorter_finish(&s->sorter);
 	for (size_t i = s->step->offset; is_good && i < s->sorter.count; i++) {
-		begin_row(p, i);
+		pipeline_begin_row(p, i);
 		is_good = push(p, next, s->sorter.rows[i]->values);
 		row_pool_give(&p->pool, s->sorter.rows[i]);
 	}

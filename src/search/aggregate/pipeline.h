@@ -3,7 +3,21 @@
 #define BULKHEAD_SEARCH_AGGREGATE_PIPELINE_H
 
 #include "aggregate/reply.h"
+#include "aggregate/sort.h"
 #include "aggregate/terms.h"
+
+/* The state of a step. */
+struct stage {
+	const struct step *step;
+	struct expr_value *inputs;
+	struct value_set groups; /* arrays of keys, each with a struct group */
+	struct sorter sorter;
+};
+
+struct group {
+	uint32_t first_doc; /* grouping.c: the one with the first key */
+	union accumulator accumulators[];
+};
 
 struct pipeline {
 	struct search_request *request;
@@ -32,7 +46,17 @@ bool pipeline_finish(struct pipeline *p);
 /* Leaves it all zero, which it may be already. */
 void pipeline_fini(struct pipeline *p);
 
-/* Fills p->row with the columns of the first scope (source.c). */
+void pipeline_begin_row(struct pipeline *p, size_t number);
+/* Returns the group whose keys are s->inputs, which may be new. NULL: the budget has failed. */
+struct group *pipeline_find_group(struct pipeline *p, struct stage *s);
+/* Adds a row to such a result. */
+bool pipeline_reduce(struct pipeline *p, const struct step *step, struct group *group,
+		     const struct expr_value *row);
+
+/* Returns one column of the first scope (source.c). */
+struct expr_value pipeline_load_column(struct pipeline *p, uint32_t i, const struct hit *hit,
+				       struct arg content);
+/* Fills p->row with all of them. */
 bool pipeline_load(struct pipeline *p, const struct hit *hit, struct arg content);
 
 #endif

@@ -29,6 +29,7 @@ struct column {
 	enum column_origin origin;
 	struct request_source source; /* of a COLUMN_FIELD */
 	bool is_folded;               /* the lower case of a SORTABLE field */
+	bool is_reduced;              /* a reducer reads it */
 	bool is_hidden;               /* not in the reply */
 };
 

@@ -17,6 +17,7 @@ enum reducer_trait {
 	TAKES_ITEMS = 1 << 1, /* of an array, one by one */
 	TAKES_MISSING = 1 << 2,
 	SKIPS_NULL = 1 << 3,
+	NEEDS_ORDER = 1 << 4,
 };
 
 struct reduction {
@@ -72,10 +73,18 @@ static bool parse_sample(struct arguments *args, struct reducer *r)
 	       arguments_u32(args, "<sample size>", 0, REDUCER_SAMPLE_MAX, &r->sample_size);
 }
 
+/* Knuth's two-sum. With twice the digits, the order of the rows hardly ever shows. */
 static void add_sum(union accumulator *a, const struct reduction *x)
 {
+	const double sum = a->number + x->number, added = sum - a->number;
 	a->count++;
-	a->number += x->number;
+	a->rounding += (a->number - (sum - added)) + (x->number - added);
+	a->number = sum;
+}
+
+static double total_of(const union accumulator *a)
+{
+	return isfinite(a->rounding) ? a->number + a->rounding : a->number;
 }
 
 static void add_min(union accumulator *a, const struct reduction *x)
@@ -183,8 +192,8 @@ static double estimate_distinct(const union accumulator *a)
 }
 
 RESULT(count_of, expr_number((double)a->count))
-RESULT(sum_of, expr_number(a->count > 0 ? a->number : NAN))
-RESULT(mean_of, expr_number(a->count > 0 ? a->number / (double)a->count : NAN))
+RESULT(sum_of, expr_number(a->count > 0 ? total_of(a) : NAN))
+RESULT(mean_of, expr_number(a->count > 0 ? total_of(a) / (double)a->count : NAN))
 RESULT(min_of, expr_number(a->count > 0 ? a->number : INFINITY))
 RESULT(max_of, expr_number(a->count > 0 ? a->number : -INFINITY))
 RESULT(deviation_of, expr_number(a->count > 1 ? sqrt(a->squares / (double)(a->count - 1)) : 0))
@@ -224,14 +233,15 @@ static const struct reducer_type types[] = {
 	{ "COUNT", TAKES_MISSING, parse_nothing, add_sum, count_of },
 	{ "COUNT_DISTINCT", SKIPS_NULL, parse_property, add_distinct, distinct_of },
 	{ "COUNT_DISTINCTISH", SKIPS_NULL, parse_property, add_sketch, estimate_of },
-	{ "FIRST_VALUE", TAKES_MISSING, parse_first, add_first, first_of },
+	{ "FIRST_VALUE", TAKES_MISSING | NEEDS_ORDER, parse_first, add_first, first_of },
 	{ "MAX", TAKES_NUMBERS, parse_property, add_max, max_of },
 	{ "MIN", TAKES_NUMBERS, parse_property, add_min, min_of },
 	{ "QUANTILE", TAKES_NUMBERS | TAKES_ITEMS, parse_quantile, add_number, quantile_of },
 	{ "RANDOM_SAMPLE", 0, parse_sample, add_sample, sample_of },
-	{ "STDDEV", TAKES_NUMBERS | TAKES_ITEMS, parse_property, add_deviation, deviation_of },
+	{ "STDDEV", TAKES_NUMBERS | TAKES_ITEMS | NEEDS_ORDER, parse_property, add_deviation,
+	  deviation_of },
 	{ "SUM", TAKES_NUMBERS, parse_property, add_sum, sum_of },
-	{ "TOLIST", TAKES_ITEMS, parse_property, add_distinct, list_of },
+	{ "TOLIST", TAKES_ITEMS | NEEDS_ORDER, parse_property, add_distinct, list_of },
 	{ 0 },
 };
 
@@ -242,6 +252,7 @@ bool reducer_parse(struct arg name, struct arguments *args, struct reducer *r)
 		r->type++;
 	if (r->type->name == NULL)
 		return search_fail(args->error, "No such reducer: %.*s", WORD_PRINT(name));
+	r->needs_order = r->type->traits & NEEDS_ORDER;
 	if (!r->type->parse(args, r))
 		return false;
 	return args->left == 0 || search_fail(args->error, "Unknown argument `%.*s` for %s",
@@ -270,7 +281,7 @@ bool reducer_add(const struct reducer *r, union accumulator *a, struct row_pool 
 		if (!search_budget_is_ok(pool->budget))
 			return false;
 	}
-	return search_budget_spend(pool->budget, row_steps(v, 1));
+	return search_budget_spend(pool->budget, v->len > 0 ? row_steps(v, 1) : 1);
 }
 
 bool reducer_result(const struct reducer *r, union accumulator *a, struct row_pool *pool,

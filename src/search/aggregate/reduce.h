@@ -15,6 +15,7 @@ struct reducer {
 	double quantile;
 	bool is_descending;
 	bool takes_first_row;
+	bool needs_order; /* its result depends on that of the rows */
 };
 
 /* The state of one reducer in one group. Initially all zero. */
@@ -24,7 +25,10 @@ union accumulator {
 		uint64_t count;
 		union {
 			struct {
-				double number, squares;
+				double number;
+				union {
+					double squares, rounding;
+				};
 			};
 			struct {
 				struct expr_value **sample;

@@ -60,8 +60,8 @@ static struct expr_value from_field(struct pipeline *p, const struct column *c, 
 	return keep_scratch(p);
 }
 
-static struct expr_value load_column(struct pipeline *p, uint32_t i, const struct hit *hit,
-				     struct arg content)
+struct expr_value pipeline_load_column(struct pipeline *p, uint32_t i, const struct hit *hit,
+				       struct arg content)
 {
 	const struct column *c = &p->plan->scopes[0].columns[i];
 	const struct expr_value missing = { 0 };
@@ -89,7 +89,7 @@ bool pipeline_load(struct pipeline *p, const struct hit *hit, struct arg content
 {
 	struct search_budget *budget = &p->request->budget;
 	for (uint32_t i = 0; i < p->plan->scopes[0].count; i++) {
-		p->row[i] = load_column(p, i, hit, content);
+		p->row[i] = pipeline_load_column(p, i, hit, content);
 		if (!search_budget_spend(budget,
 					 1 + (p->row[i].len + content.len) / BYTES_PER_STEP))
 			return false;

@@ -186,6 +186,27 @@ static void rank_matches(struct ranking *r, struct evaluation *e, const struct q
 	iterator_destroy(m.filtered);
 }
 
+/* Returns the memory that the sink has taken. */
+static uint64_t pass_matches(struct ranking *r, struct evaluation *e, const struct query_node *root)
+{
+	enum { BATCH = 1024 };
+	struct matcher m = open_matcher(e, root);
+	uint32_t docs[BATCH], doc = 0;
+	uint64_t bytes = 0;
+	begin_ranking(r, e);
+	while (doc != DOC_END && search_budget_is_ok(e->budget)) {
+		size_t count = 0;
+		while (count < BATCH && (doc = iterator_seek(m.filtered, doc + 1)) != DOC_END)
+			docs[count++] = doc;
+		const uint64_t before = e->budget->bytes;
+		e->plan->sink.take(e->plan->sink.arg, docs, count);
+		bytes += e->budget->bytes - before;
+		r->total += count;
+	}
+	iterator_destroy(m.filtered);
+	return bytes;
+}
+
 static void rank_nearest(struct ranking *r, struct evaluation *e, const struct query_node *root)
 {
 	static const struct query_node all = { .kind = QUERY_ALL };
@@ -280,6 +301,8 @@ void match_run(const struct search_index *index, const struct match_plan *plan,
 	struct ranking ranking;
 	if (plan->query.root->kind == QUERY_KNN)
 		rank_nearest(&ranking, &e, plan->query.root);
+	else if (plan->sink.take)
+		bytes_before += pass_matches(&ranking, &e, plan->query.root);
 	else
 		rank_matches(&ranking, &e, plan->query.root);
 	uint64_t matched_ns = now_ns(&e);

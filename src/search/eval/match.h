@@ -12,6 +12,12 @@ enum { MATCH_DISTANCES_MAX = 256 };
 /* Ties are broken by the key. */
 enum match_order { MATCH_BY_KEY, MATCH_BY_SCORE, MATCH_BY_DISTANCE, MATCH_BY_FIELD };
 
+/* Gets some matches, in no defined order. Its memory stays in the budget. */
+struct match_sink {
+	void (*take)(void *arg, const uint32_t *docs, size_t count);
+	void *arg;
+};
+
 struct match_plan {
 	/* Set by the command. The default is all hits, by key, without scores. */
 	enum match_order order;
@@ -23,6 +29,7 @@ struct match_plan {
 	bool finds_last_key;
 	const struct arg *key_bounds; /* optional: only keys after the first, up to the second */
 	uint64_t offset, limit;
+	struct match_sink sink; /* optional, and not for a KNN: it replaces the hits */
 
 	/* Set by the query and its options. */
 	struct query query;

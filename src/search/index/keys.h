@@ -16,6 +16,14 @@ static inline uint64_t key_of_number(double number)
 	return bits >> 63 ? ~bits : bits | UINT64_C(1) << 63;
 }
 
+static inline double number_of_key(uint64_t key)
+{
+	const uint64_t bits = key >> 63 ? key & ~(UINT64_C(1) << 63) : ~key;
+	double number;
+	memcpy(&number, &bits, sizeof(number));
+	return number;
+}
+
 /* Uses the first eight bytes. */
 static inline uint64_t key_of_string(struct arg string)
 {
