@@ -42,34 +42,53 @@ static inline struct search_index *host_create(const char *definition)
 	return index;
 }
 
-static inline bool host_store_chunk(void *image, struct buf *chunk)
+/* An image here is a sequence of short chunks, so that values span them and a cut image fails
+ * anywhere. Each has a byte for its part and one for its length. */
+static inline bool host_store_chunk(void *image, unsigned part, struct buf *chunk)
 {
-	buf_append(image, chunk->data, chunk->len);
+	for (size_t at = 0; at < chunk->len; at += 61) {
+		const size_t len = chunk->len - at < 61 ? chunk->len - at : 61;
+		buf_append(image, (uint8_t[]){ (uint8_t)part, (uint8_t)len }, 2);
+		buf_append(image, chunk->data + at, len);
+	}
 	return true;
 }
 
-/* Gives short chunks, so that values span them and a cut image fails anywhere. */
-static inline bool host_fetch_chunk(void *image, struct buf *chunk)
+static inline bool host_fetch_chunk(void *rests, unsigned part, struct buf *chunk)
 {
-	struct arg *rest = image;
-	const uint32_t len = rest->len < 61 ? rest->len : 61;
+	struct arg *rest = (struct arg *)rests + part;
 	buf_clear(chunk);
-	buf_append(chunk, rest->ptr, len);
-	*rest = (struct arg){ rest->ptr + len, rest->len - len };
-	return len > 0;
+	while (chunk->len == 0 && rest->len > 2 && rest->len >= 2u + rest->ptr[1]) {
+		const uint32_t len = rest->ptr[1];
+		if (rest->ptr[0] == part)
+			buf_append(chunk, rest->ptr + 2, len);
+		*rest = (struct arg){ rest->ptr + 2 + len, rest->len - 2 - len };
+	}
+	return chunk->len > 0;
+}
+
+/* Backwards, so that the head is stored first, and the records are loaded last. */
+static inline void host_run_all(void (*run)(void *arg, unsigned number), void *arg, unsigned count)
+{
+	while (count-- > 0)
+		run(arg, count);
 }
 
 static inline struct buf host_save(const struct search_index *index)
 {
 	struct buf image = { 0 };
-	ck_assert(search_image_save(index, (struct search_chunks){ host_store_chunk, &image }));
+	ck_assert(search_image_save(index, (struct search_chunks){ host_store_chunk, &image,
+								   host_run_all }));
 	return image;
 }
 
 static inline bool host_load(struct search_index *index, const struct buf *image, size_t len)
 {
-	struct arg rest = { (const uint8_t *)image->data, (uint32_t)len };
-	return search_image_load(index, (struct search_chunks){ host_fetch_chunk, &rest });
+	struct arg rests[SEARCH_IMAGE_PARTS];
+	for (unsigned part = 0; part < SEARCH_IMAGE_PARTS; part++)
+		rests[part] = (struct arg){ (const uint8_t *)image->data, (uint32_t)len };
+	return search_image_load(index,
+				 (struct search_chunks){ host_fetch_chunk, rests, host_run_all });
 }
 
 /* Returns the request after its match. */

@@ -245,7 +245,7 @@ START_TEST(test_the_image_of_known_documents_stays_the_same)
 				 word_of_buf(&document));
 	}
 	struct buf image = host_save(index);
-	ck_assert_uint_eq(hash_xxh3(image.data, image.len), 7311777455666699407u);
+	ck_assert_uint_eq(hash_xxh3(image.data, image.len), 2652575174038660030u);
 	buf_free(&image);
 	buf_free(&document);
 	search_index_destroy(index);

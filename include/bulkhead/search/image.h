@@ -1,4 +1,4 @@
-/* An index as a sequence of chunks, from which another process makes the same index without
+/* An index as a few sequences of chunks, from which another process makes the same index without
  * analysing its documents again (ADR 200). It depends on no address and no hash seed.
  *
  * Loading trusts the bytes. The host must give back exactly the chunks that were saved, and only
@@ -8,12 +8,14 @@
 
 #include "bulkhead/search/engine.h"
 
-enum { SEARCH_CHUNK_BYTES = 128 << 10 };
+enum { SEARCH_CHUNK_BYTES = 128 << 10, SEARCH_IMAGE_PARTS = 5 };
 
 struct search_chunks {
-	/* Stores a chunk, or replaces it with the next one. Returns false if it cannot. */
-	bool (*transfer)(void *arg, struct buf *chunk);
+	/* Stores a chunk of a part, or replaces it with the next. Returns false if it cannot. */
+	bool (*transfer)(void *arg, unsigned part, struct buf *chunk);
 	void *arg;
+	/* Calls `run` with each number below `count`, in any order or in parallel. */
+	void (*run_all)(void (*run)(void *arg, unsigned number), void *arg, unsigned count);
 };
 
 /* Covers the format, and the libraries that fold and stem words. It reads their code. */

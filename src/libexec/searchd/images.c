@@ -17,14 +17,16 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/search/image.h"
 #include "heap.h"
+#include "parts.h"
 
 enum {
-	FORMAT = 1,                 /* of this file, the manifest and changes_save() */
+	FORMAT = 2,                 /* of this file, the manifest and changes_save() */
 	FREE_BYTES_MIN = 128 << 20, /* of the disk, which the WAL may need */
 };
 
 struct extent {
 	uint64_t offset, len, checksum;
+	uint64_t part; /* of an image */
 };
 
 struct file_head {
@@ -87,7 +89,7 @@ static bool write_at(const void *bytes, size_t len, uint64_t offset)
 static bool append(const struct buf *bytes, struct extent *ret)
 {
 	*ret = (struct extent){ atomic_fetch_add(&target.end, bytes->len), bytes->len,
-				hash_xxh3(bytes->data, bytes->len) };
+				.checksum = hash_xxh3(bytes->data, bytes->len) };
 	return write_at(bytes->data, bytes->len, ret->offset);
 }
 
@@ -120,12 +122,13 @@ static bool take_room(size_t bytes)
 	return true;
 }
 
-static bool store_chunk(void *extents, struct buf *chunk)
+static bool store_chunk(void *extents_by_part, unsigned part, struct buf *chunk)
 {
 	static atomic_flag has_warned = ATOMIC_FLAG_INIT;
 	struct extent e;
 	if (take_room(chunk->len) && append(chunk, &e)) {
-		buf_append(extents, &e, sizeof(e));
+		e.part = part;
+		buf_append((struct buf *)extents_by_part + part, &e, sizeof(e));
 		return true;
 	}
 	if (!atomic_flag_test_and_set(&has_warned))
@@ -137,28 +140,38 @@ void images_save(const struct search_index *engine, struct image *ret)
 {
 	ret->head.schema_hash = schema_hash(engine);
 	ret->head.index_bytes = search_index_statistics(engine).bytes;
-	if (target.fd >= 0 &&
-	    !search_image_save(engine, (struct search_chunks){ store_chunk, &ret->extents }))
-		buf_free(&ret->extents);
+	struct buf extents[SEARCH_IMAGE_PARTS] = { 0 };
+	const struct search_chunks chunks = { store_chunk, extents, parts_run };
+	const bool is_saved = target.fd >= 0 && search_image_save(engine, chunks);
+	for (unsigned part = 0; part < SEARCH_IMAGE_PARTS; part++) {
+		if (is_saved)
+			buf_append(&ret->extents, extents[part].data, extents[part].len);
+		buf_free(&extents[part]);
+	}
 }
 
 struct reading {
-	const struct extent *next;
-	size_t left;
+	const struct extent *extents;
+	size_t count, next[SEARCH_IMAGE_PARTS];
 };
 
-static bool fetch_chunk(void *arg, struct buf *chunk)
+static bool fetch_chunk(void *reading, unsigned part, struct buf *chunk)
 {
-	struct reading *r = arg;
-	return r->left-- > 0 && read_extent(*r->next++, chunk);
+	struct reading *r = reading;
+	while (r->next[part] < r->count) {
+		const struct extent e = r->extents[r->next[part]++];
+		if (e.part == part)
+			return read_extent(e, chunk);
+	}
+	return false;
 }
 
 bool images_load(const struct image *image, struct search_index *engine)
 {
 	struct reading r = { (const void *)image->extents.data,
-			     image->extents.len / sizeof(struct extent) };
+			     .count = image->extents.len / sizeof(struct extent) };
 	return image->head.schema_hash == schema_hash(engine) &&
-	       search_image_load(engine, (struct search_chunks){ fetch_chunk, &r });
+	       search_image_load(engine, (struct search_chunks){ fetch_chunk, &r, parts_run });
 }
 
 /* ---- the manifest ---- */

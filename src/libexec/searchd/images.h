@@ -19,7 +19,8 @@ struct image {
 void images_set_source(int fd);
 void images_set_target(int fd);
 
-/* Each of these two takes time in proportion to the index. Several may run at once. */
+/* These two take time in proportion to the index, and must not have the mutex. Several may run
+ * at once. */
 void images_save(const struct search_index *engine, struct image *ret);
 /* Fills an empty index. Returns false if the image is damaged or has another schema. */
 bool images_load(const struct image *image, struct search_index *engine);

@@ -20,6 +20,7 @@
 #include "intake.h"
 #include "jobs.h"
 #include "links.h"
+#include "parts.h"
 #include "publish.h"
 
 enum { SPARE_THREADS = 24, WRITER_THREADS = 2, LINKERS_AUTO_MAX = 8, EVENTS_MAX = 16 };
@@ -48,7 +49,8 @@ static void step_changes(void)
 static bool take_task(struct task *ret, bool *ret_is_writer)
 {
 	*ret_is_writer = idle_threads <= 1 + WRITER_THREADS || !jobs_take_task(ret);
-	return !*ret_is_writer || (idle_threads > 1 && indexes_take_task(ret));
+	return !*ret_is_writer ||
+	       (idle_threads > 1 && (indexes_take_task(ret) || parts_take_task(ret)));
 }
 
 static void run_task(const struct task *task)

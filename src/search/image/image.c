@@ -1,10 +1,11 @@
-/* Saves and loads the parts of an index, in this order:
+/* Saves and loads the parts of an index:
  *
- *   records    by rising id, which they keep; the id 0 ends them
- *   fields     of each: its tags, numbers or places, its missing values, sort ranks and vectors
+ *   records    in two halves, by rising id, which they keep; the id 0 ends each
  *   text       the words and then the stems with their postings, and the norms
- *   failures   of the index and of each field
+ *   fields     of each: its tags, numbers or places, its missing values, sort ranks and vectors
+ *   head       the last id, and the failures of the index and of each field
  *
+ * The head is loaded first. The others then write to separate structures, and so run in parallel.
  * Lists are in the order of their structures, so loading only appends to them.
  *
  * Invariant: wherever a transfer fails, index_clear() can free what has been loaded. */
@@ -29,9 +30,9 @@ struct __attribute__((packed)) saved_pair {
 
 /* ---- records ---- */
 
-static void save_records(const struct table *t, struct stream *s)
+static void save_records(const struct table *t, uint32_t first, uint32_t last, struct stream *s)
 {
-	for (uint32_t doc = 1; doc <= t->last_id && !s->has_failed; doc++) {
+	for (uint32_t doc = first; doc <= last && !s->has_failed; doc++) {
 		const struct record *r = t->rows[doc].record;
 		if (!r)
 			continue;
@@ -65,7 +66,7 @@ static void load_records(struct table *t, struct stream *s)
 		stream_get(s, r->bytes, len);
 		if (head.has_language)
 			r->language = schema_language(stream_get_string(s));
-		table_append(t, head.doc, r);
+		t->rows[head.doc].record = r;
 	}
 }
 
@@ -76,11 +77,13 @@ struct walk {
 	const struct tree *values;
 };
 
-/* Each entry begins with a number of documents, and the number 0 follows the last. */
+/* An upper bound of the entries comes first. Each entry begins with a number of documents, and the
+ * number 0 follows the last. */
 static void save_dictionary(const struct dictionary *d, struct walk walk,
 			    void (*visit)(void *walk, struct arg word, void *value))
 {
 	struct search_budget unlimited = { .deadline_ms = UINT64_MAX };
+	stream_put_number(walk.stream, dictionary_count(d));
 	if (!walk.stream->has_failed)
 		dictionary_walk(d, &(struct dictionary_visitor){ visit, &walk, &unlimited });
 	stream_put_number(walk.stream, 0);
@@ -99,6 +102,7 @@ static void save_tag(void *arg, struct arg name, void *value)
 
 static void load_tags(struct field_index *x, struct stream *s)
 {
+	dictionary_reserve(x->tags, stream_get_number(s));
 	for (uint64_t count; (count = stream_get_number(s)) != 0;) {
 		struct tag *tag = dictionary_add(x->tags, stream_get_string(s));
 		for (uint32_t doc; tag->documents < count && !s->has_failed; tag->documents++) {
@@ -133,6 +137,7 @@ static void save_text(const struct text_index *text, struct stream *s)
 static void load_text(struct text_index *text, struct stream *s)
 {
 	for (int kind = 0; kind < TERM_KINDS; kind++) {
+		dictionary_reserve(text->terms[kind], stream_get_number(s));
 		for (uint64_t count; (count = stream_get_number(s)) != 0;) {
 			struct term *term = dictionary_add(text->terms[kind], stream_get_string(s));
 			term->postings.count = (uint32_t)count;
@@ -239,40 +244,88 @@ static void forget_failures(struct failures *f)
 	f->count = 0;
 }
 
-bool search_image_save(const struct search_index *index, struct search_chunks chunks)
+enum { PART_LOW_RECORDS, PART_HIGH_RECORDS, PART_TEXT, PART_FIELDS, PART_HEAD };
+_Static_assert(PART_HEAD + 1 == SEARCH_IMAGE_PARTS, "the host keeps each part");
+
+struct transfer {
+	struct search_index *index;
+	struct search_chunks chunks;
+	_Atomic unsigned loaded_halves;
+	_Atomic bool has_failed;
+};
+
+static void save_part(void *transfer, unsigned part)
 {
-	const uint32_t field_count = index->schema->field_count;
-	struct stream s = { .chunks = chunks };
-	save_records(&index->table, &s);
-	for (uint32_t i = 0; i < field_count; i++)
-		save_field(&index->fields[i], &index->table, &s);
-	save_text(index->text, &s);
-	save_failures(&index->failures, &s);
-	for (uint32_t i = 0; i < field_count; i++)
-		save_failures(&index->fields[i].failures, &s);
+	struct transfer *t = transfer;
+	const struct search_index *index = t->index;
+	struct stream s = { .chunks = t->chunks, .part = part };
+	const uint32_t last_id = index->table.last_id;
+	if (part == PART_LOW_RECORDS) {
+		save_records(&index->table, 1, last_id / 2, &s);
+	} else if (part == PART_HIGH_RECORDS) {
+		save_records(&index->table, last_id / 2 + 1, last_id, &s);
+	} else if (part == PART_TEXT) {
+		save_text(index->text, &s);
+	} else if (part == PART_FIELDS) {
+		for (uint32_t i = 0; i < index->schema->field_count; i++)
+			save_field(&index->fields[i], &index->table, &s);
+	} else {
+		stream_put_number(&s, last_id);
+		save_failures(&index->failures, &s);
+		for (uint32_t i = 0; i < index->schema->field_count; i++)
+			save_failures(&index->fields[i].failures, &s);
+	}
 	stream_flush(&s);
 	stream_fini(&s);
-	return !s.has_failed;
+	if (s.has_failed)
+		t->has_failed = true;
+}
+
+static void load_part(void *transfer, unsigned part)
+{
+	struct transfer *t = transfer;
+	struct search_index *index = t->index;
+	const struct schema *schema = index->schema;
+	struct stream s = { .chunks = t->chunks, .part = part };
+	if (part == PART_LOW_RECORDS || part == PART_HIGH_RECORDS) {
+		load_records(&index->table, &s);
+		if (++t->loaded_halves == 2)
+			table_adopt_records(&index->table);
+	} else if (part == PART_TEXT) {
+		load_text(index->text, &s);
+	} else if (part == PART_FIELDS) {
+		for (uint32_t i = 0; i < schema->field_count; i++)
+			load_field(&index->fields[i], &schema->fields[i], index->table.last_id, &s);
+	} else {
+		table_extend(&index->table, (uint32_t)stream_get_number(&s));
+		index_resize_ranks(index);
+		load_failures(&index->failures, &s);
+		for (uint32_t i = 0; i < schema->field_count; i++)
+			load_failures(&index->fields[i].failures, &s);
+	}
+	stream_fini(&s);
+	if (s.has_failed)
+		t->has_failed = true;
+}
+
+bool search_image_save(const struct search_index *index, struct search_chunks chunks)
+{
+	struct transfer t = { (struct search_index *)index, .chunks = chunks };
+	chunks.run_all(save_part, &t, SEARCH_IMAGE_PARTS);
+	return !t.has_failed;
 }
 
 bool search_image_load(struct search_index *index, struct search_chunks chunks)
 {
-	const struct schema *schema = index->schema;
-	struct stream s = { .chunks = chunks };
-	load_records(&index->table, &s);
-	index_resize_ranks(index);
-	for (uint32_t i = 0; i < schema->field_count; i++)
-		load_field(&index->fields[i], &schema->fields[i], index->table.last_id, &s);
-	load_text(index->text, &s);
-	load_failures(&index->failures, &s);
-	for (uint32_t i = 0; i < schema->field_count; i++)
-		load_failures(&index->fields[i].failures, &s);
-	stream_fini(&s);
-	if (!s.has_failed)
+	struct transfer t = { index, .chunks = chunks };
+	load_part(&t, PART_HEAD);
+	if (!t.has_failed)
+		chunks.run_all(load_part, &t, PART_HEAD);
+	if (!t.has_failed)
 		return true;
 	index_clear(index);
 	forget_failures(&index->failures);
-	for (uint32_t i = 0; i < schema->field_count; i++)
+	for (uint32_t i = 0; i < index->schema->field_count; i++)
 		forget_failures(&index->fields[i].failures);
 	return false;
 }

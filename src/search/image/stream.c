@@ -12,7 +12,7 @@ void stream_fini(struct stream *s)
 
 void stream_flush(struct stream *s)
 {
-	s->has_failed = s->has_failed || !s->chunks.transfer(s->chunks.arg, &s->chunk);
+	s->has_failed = s->has_failed || !s->chunks.transfer(s->chunks.arg, s->part, &s->chunk);
 	buf_clear(&s->chunk);
 }
 
@@ -41,7 +41,7 @@ void stream_get(struct stream *s, void *bytes, size_t len)
 {
 	for (size_t done = 0, part; done < len; done += part) {
 		if (s->at == s->chunk.len && !s->has_failed) {
-			s->has_failed = !s->chunks.transfer(s->chunks.arg, &s->chunk);
+			s->has_failed = !s->chunks.transfer(s->chunks.arg, s->part, &s->chunk);
 			s->at = 0;
 		}
 		if (s->has_failed) {

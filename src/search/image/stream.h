@@ -9,6 +9,7 @@
 
 struct stream {
 	struct search_chunks chunks;
+	unsigned part;
 	struct buf chunk;
 	size_t at;         /* of reading */
 	struct buf string; /* the last one that was read */

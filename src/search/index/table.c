@@ -92,15 +92,27 @@ uint32_t table_add(struct table *t, struct arg key)
 	return doc;
 }
 
-void table_append(struct table *t, uint32_t doc, struct record *record)
+void table_extend(struct table *t, uint32_t last_id)
 {
-	while (t->last_id < doc) {
-		if (++t->last_id >= t->capacity)
-			resize(t);
-		t->rows[t->last_id].record = NULL;
+	t->last_id = last_id;
+	resize(t);
+	memset(t->rows, 0, ((size_t)last_id + 1) * sizeof(*t->rows));
+}
+
+void table_adopt_records(struct table *t)
+{
+	enum { AHEAD = 4 };
+	for (uint32_t doc = 1; doc <= t->last_id; doc++) {
+		struct record *record = t->rows[doc].record;
+		if (doc + AHEAD <= t->last_id && t->rows[doc + AHEAD].record) {
+			__builtin_prefetch(t->rows[doc + AHEAD].record);
+			__builtin_prefetch(t->rows[doc + AHEAD].record->bytes);
+		}
+		if (!record)
+			continue;
+		add_key(t, doc, record->key.name);
+		table_set(t, doc, record);
 	}
-	add_key(t, doc, record->key.name);
-	table_set(t, doc, record);
 }
 
 void table_set(struct table *t, uint32_t doc, struct record *record)

@@ -28,8 +28,9 @@ void table_clear(struct table *t);
 uint32_t table_find(const struct table *t, struct arg key);
 /* Returns an id for a new key. The caller sets its record next. */
 uint32_t table_add(struct table *t, struct arg key);
-/* Adds a new key's record under an id above all others, and takes over the reference. */
-void table_append(struct table *t, uint32_t doc, struct record *record);
+/* These fill an empty table. In between, the caller puts records into the rows up to `last_id`. */
+void table_extend(struct table *t, uint32_t last_id);
+void table_adopt_records(struct table *t);
 /* Takes over the caller's reference. NULL frees the id. */
 void table_set(struct table *t, uint32_t doc, struct record *record);
 void table_set_due(struct table *t, uint32_t doc, uint64_t due_ms);

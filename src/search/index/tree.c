@@ -51,6 +51,8 @@ static inline bool is_at(const struct tree_node *n, uint32_t slot, uint64_t key,
 static uint32_t lower_bound(const struct tree_node *n, uint64_t key, uint32_t doc)
 {
 	uint32_t low = 0, high = n->count;
+	if (high > 0 && is_below(n, high - 1, key, doc))
+		return high; /* ids rise, and a load appends */
 	while (low < high) {
 		uint32_t middle = (low + high) / 2;
 		if (is_below(n, middle, key, doc))

@@ -97,6 +97,15 @@ struct dictionary *dictionary_create(size_t value_size, bool has_suffixes)
 	return d;
 }
 
+void dictionary_reserve(struct dictionary *d, size_t count)
+{
+	if (d->count > 0 || count <= d->bucket_count)
+		return;
+	mem_free(d->buckets);
+	d->buckets = mem_calloc(count, sizeof(void *));
+	d->bucket_count = d->capacity = count;
+}
+
 void dictionary_destroy(struct dictionary *d, void (*fini)(void *value))
 {
 	for (size_t i = 0; i < d->bucket_count; i++) {

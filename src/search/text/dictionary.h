@@ -14,6 +14,8 @@ struct dictionary;
 /* With `has_suffixes`, a pattern that starts with `*` does not read all words. That takes about 24
  * bytes for each character. */
 struct dictionary *dictionary_create(size_t value_size, bool has_suffixes);
+/* Prepares an empty dictionary for so many words. */
+void dictionary_reserve(struct dictionary *d, size_t count);
 /* Calls `fini`, unless it is NULL, for each value. */
 void dictionary_destroy(struct dictionary *d, void (*fini)(void *value));
 
