@@ -178,6 +178,7 @@ EXTRA_DIST += \
 	docs/adr/0201-old-fields-answer-during-alter.md \
 	docs/adr/0202-a-cursor-makes-its-pages-when-they-are-read.md \
 	docs/adr/0203-pipelined-searches-share-a-round-trip.md \
+	docs/adr/0204-groups-are-made-during-the-match.md \
 	docs/adr/0205-metadata-is-compressed-not-dropped.md \
 	docs/adr/0206-packages-are-built-with-a-profile.md \
 	docs/adr/0162-eviction-aims-at-an-allowance.md \
