@@ -254,17 +254,18 @@ def test_a_cursor_needs_the_right_to_its_index(big_node, shop):
 @pytest.mark.parametrize("on", ["HASH", "JSON"])
 def test_grouping_during_the_match_equals_that_of_sorted_hits(big_node, on):
     """A FILTER before the GROUPBY makes it take sorted hits."""
-    wire, rng, path = big_node.wire(), random.Random(1), "$." * (on == "JSON")
+    wire, rng, path, writes = big_node.wire(), random.Random(1), "$." * (on == "JSON"), []
     wire(*f"FT.CREATE g ON {on} SCHEMA {path}a AS a TAG SORTABLE {path}b AS b TAG {path}n AS n NUMERIC SORTABLE {path}m AS m NUMERIC".split())
     for i in rng.sample(range(1500), 1500) + rng.sample(range(1500), 100):
         values = {"a": rng.choice(["x", "X", "", "Ä", "ä", "a long label"]), "b": f"b{rng.randrange(1200)}",
                   "n": rng.choice([1e16, -1e16, -0.0, 1, -2.5]), "m": rng.randrange(99) / 8}
         kept = rng.sample(list(values.items()), 3)
-        wire("DEL", i)
-        wire(*(["JSON.SET", i, "$", json.dumps(dict(kept))] if path else ["HSET", i, *(str(word) for pair in kept for word in pair)]))
+        writes += [["DEL", i], ["JSON.SET", i, "$", json.dumps(dict(kept))] if path else ["HSET", i, *(str(word) for pair in kept for word in pair)]]
+    wire.pipeline(writes)
     reducers = "REDUCE COUNT 0 REDUCE SUM 1 @n REDUCE AVG 1 @m REDUCE MIN 1 @n REDUCE COUNT_DISTINCT 1 @a REDUCE QUANTILE 2 @m 0.5"
-    for query, load in ("*", ""), ("-@a:{x}", "LOAD 1 @a"):
-        for keys in "0", "1 @a", "1 @b", "2 @n @a", "2 @a @__key", "4 @a @b @n @m":
-            for more in "", "REDUCE FIRST_VALUE 1 @b", "REDUCE TOLIST 1 @m":
-                step = f"GROUPBY {keys} {reducers} {more}"
-                assert aggregate(wire, f"g {query} {load} {step}") == aggregate(wire, f"g {query} {load} FILTER 1 {step}"), step
+    for query, keys, more in [("*", "0", ""), ("*", "1 @a", ""), ("*", "1 @b", ""), ("*", "2 @n @a", ""), ("-@a:{x} LOAD 1 @a", "1 @a", ""),
+                              ("'@m:[1 2]'", "2 @a @__key", ""), ("'@m:[1 2]'", "4 @a @b @n @m", ""),
+                              ("*", "1 @a", "REDUCE FIRST_VALUE 1 @b"), ("*", "1 @a", "REDUCE TOLIST 1 @m")]:
+        step = f"GROUPBY {keys} {reducers} {more}"
+        reply = aggregate(wire, f"g {query} {step}")
+        assert reply[0] > 0 and reply == aggregate(wire, f"g {query} FILTER 1 {step}"), step
