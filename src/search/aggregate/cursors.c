@@ -251,8 +251,7 @@ static void keep_position(struct aggregate *a)
 void cursor_send_page(struct aggregate *a, struct buf *out)
 {
 	struct reply_rows *rows = &a->pipeline.reply;
-	const bool is_last =
-		a->plan.is_paged ? paging_is_last(a) : rows->count < a->plan.page_rows;
+	const bool is_last = a->plan.is_paged ? paging_is_last(a) : rows->count < a->plan.page_rows;
 	if (!is_last && search_budget_is_ok(&a->request.budget))
 		(a->plan.is_paged ? keep_position : keep_rows)(a);
 	if (!search_budget_is_ok(&a->request.budget))
