@@ -129,7 +129,9 @@ def test_a_write_that_loses_shows_a_conflict_after_a_checkpoint(make_mesh):
     run(f.old, [("SET", "alice", 70), ("SET", "bob", 30)])
     f.old.ctl("checkpoint")
     run(f.new, ("SET", "alice", 90))
-    assert values(f.heal()) == {"alice": b"90", "bob": b"0"} and saved(f.new)
+    assert values(f.heal()) == {"alice": b"90", "bob": b"0"}
+    assert replay(f.new, files(f.new) + files(f.old)) == []
+    assert call(f.new, "MGET", "alice", "bob") == ["70", "30"]
 
 
 def await_replacement(f):
@@ -174,8 +176,8 @@ def test_writes_that_have_left_the_wal_are_saved_as_values(make_mesh, make_clust
     run(f.old, UNSENT[kind], *small(1), CONFLICT, ("SET", "harmless", "old"))
     f.old.ctl("checkpoint")
     run(f.new, ("SET", "conflict", "new"), ("MSET", "{q}old", 2, "{q}later", 2), ("DEL", "{q}gone"))
-    written = ["{q}", *("{q}" + name for name in SMALL), "harmless"]
-    keys = written + ["conflict", "{q}old", "{q}gone", "{q}later"]
+    written = ["{q}", *("{q}" + name for name in SMALL), "harmless", "conflict"]
+    keys = written + ["{q}old", "{q}gone", "{q}later"]
     former, successors = digests(f.old, written), digests(f.new, keys)
     for node, mib in zip((f.new, f.old), (52, 60)):
         measure(node, mib << 20)
