@@ -337,6 +337,15 @@ def test_dd_deletes_exactly_the_keys_of_the_index(start, shards, transaction):
     assert sorted(call("KEYS *")) == ["d:5", "d:after", "d:bad", "d:string", "other"]
 
 
+def test_skipinitialscan_leaves_out_keys_that_wait_for_another_index(start):
+    _, call = start()
+    for i in range(10):
+        assert call.many([f"FT.CREATE all{i} PREFIX 1 k{i}: SCHEMA n NUMERIC", f"FT.SEARCH all{i} *"]) == ["OK", [0]]
+        call.many([*(f"HSET k{i}:{n} n 1" for n in range(200)), f"FT.CREATE s{i} PREFIX 1 k{i}: SKIPINITIALSCAN SCHEMA n NUMERIC",
+                   f"HSET k{i}:new n 1"])
+        assert (call.count(f"s{i}"), call.count(f"all{i}")) == (1, 201)
+
+
 def test_skipinitialscan_holds_through_a_restart(start):
     node, call = start(appendonly="yes")
     old, new = ([f"HSET {prefix}{i} n 1 u 1" for i in range(count)] for prefix, count in (("old", 50), ("new", 10)))

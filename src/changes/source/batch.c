@@ -134,11 +134,16 @@ static bool write_change(struct batch *b, const struct key *k, bool is_deadline_
 	b->work -= VISIT_WORK;
 	if (b->head.cut == 0 && costly->hash == k->hash && b->now_ms < costly->due_ms)
 		return false;
-	const struct projected_value value = { keyspace_find(b->s->sh, 0, k), .work = &b->work };
+	const struct entry *e = keyspace_find(b->s->sh, 0, k);
 	b->has_deferred = false;
 	b->key_room = is_deadline_only ? UNCHECKED_BYTES : source_document_bytes_max(b->s);
-	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++)
-		write_record(b, *at, name, &value, is_deadline_only);
+	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++) {
+		struct projected_value value = { e, .work = &b->work };
+		/* A name that waits for another index may precede this one's SKIPINITIALSCAN. */
+		if (b->s->ring.sent > (*at)->known_from || !projection_fits((*at)->projection, e) ||
+		    definition_scans(&(*at)->entry, (*at)->projection, &value))
+			write_record(b, *at, name, &value, is_deadline_only);
+	}
 	if (work - b->work > COSTLY_WORK)
 		*costly = (struct costly_key){ k->hash, b->now_ms + COSTLY_PERIOD_MS };
 	return !(b->head.flags & BATCH_IS_STALLED) && !b->has_deferred;
@@ -279,7 +284,7 @@ static void write_catalog(struct source *s, struct buf *out)
 	if (!s->has_new_catalog)
 		return;
 	s->has_new_catalog = false;
-	if (indexes_refresh(&s->indexes, s->sh))
+	if (indexes_refresh(&s->indexes, s->sh, s->words->tail))
 		source_forget_versions(s);
 	indexes_write(&s->indexes, out);
 }

@@ -104,7 +104,7 @@ void indexes_clear(struct indexes *t)
 	(void)release(t);
 }
 
-bool indexes_refresh(struct indexes *t, const struct shard *sh)
+bool indexes_refresh(struct indexes *t, const struct shard *sh, uint64_t ring_position)
 {
 	struct definition **all = mem_calloc(scripts_of(sh)->library_count, sizeof(void *));
 	size_t count = 0;
@@ -114,9 +114,12 @@ bool indexes_refresh(struct indexes *t, const struct shard *sh)
 		const uint64_t id = hash_bytes(lib->sha, sizeof(lib->sha)) +
 				    hash_bytes(lib->data, lib->name_len);
 		struct definition *known = indexes_find(t, id);
+		all[count] = known != NULL ? known : compile(lib, id);
 		if (known != NULL)
 			known->is_stored = true;
-		all[count++] = known != NULL ? known : compile(lib, id);
+		else
+			all[count]->known_from = ring_position;
+		count++;
 	}
 	const bool has_freed = release(t);
 	qsort(all, count, sizeof(void *), compare_ids);

@@ -13,7 +13,8 @@ struct definition {
 	struct schema *schema; /* NULL for an alias, and if this program cannot read it */
 	struct projection *projection;
 	bool was_sent, is_scanned, is_stored;
-	uint64_t lookup; /* the last one that has found it */
+	uint64_t known_from; /* the names before that place in the ring are older than this copy */
+	uint64_t lookup;     /* the last one that has found it */
 	uint8_t bytes[];
 };
 
@@ -27,7 +28,7 @@ struct indexes {
 };
 
 /* Reads the definitions from the arena. Returns true if an index is gone. */
-bool indexes_refresh(struct indexes *t, const struct shard *sh);
+bool indexes_refresh(struct indexes *t, const struct shard *sh, uint64_t ring_position);
 void indexes_clear(struct indexes *t);
 struct definition *indexes_find(const struct indexes *t, uint64_t id);
 /* Returns the indexes with a prefix of the key, followed by NULL. Valid until the next call. */
