@@ -79,6 +79,17 @@ def test_every_kind_of_write(make_cluster, shards):
     assert len(transact(call, f"DEL d:1; FT.CURSOR READ h {cursor} COUNT 9; DEL d:2")[1][0]) == 1 + 3
 
 
+def test_a_large_cursor_is_read_at_its_place(make_cluster):
+    call, keys = prepared(make_cluster()), " ".join(f"d:{i}" for i in range(1500))
+    call.many([f"HSET {key} n 1" for key in keys.split()])
+    cursor = call("FT.AGGREGATE h * LOAD 1 n WITHCURSOR COUNT 100")[1]
+    read = f"FT.CURSOR READ h {cursor}"
+    first, second, deleted = transact(call, f"{read}; {read} COUNT 1000; DEL {keys}")
+    assert (len(first[0]) - 1, len(second[0]) - 1, deleted) == (100, 1000, 1500)
+    last = call(read)
+    assert (len(last[0]) - 1, last[1]) == (300, 0)
+
+
 def test_an_undone_attempt_leaves_no_trace(make_cluster):
     node = make_cluster(3, notify_keyspace_events="Eg", rename_command="EXEC COMMIT")
     call, subscriber, monitor = prepared(node), node.connect(), node.connect()
@@ -97,13 +108,13 @@ def test_an_undone_attempt_leaves_no_trace(make_cluster):
         assert receive(s, lambda data: data.count(b"\n") >= 7).endswith(b"*2\r\n*1\r\n:2\r\n:1\r\n")
 
 
-def begin_early_search(node, call, first="PING"):
+def begin_early_search(node, call, first="PING", key="d:0"):
     """Returns a connection whose transaction was undone, and waits for the stopped search process."""
     assert call.count() == 4
     freeze(node)
     call("CONFIG RESETSTAT")
     s = node.connect()
-    s.sendall(request(f"{first}; MULTI; FT.SEARCH h * INKEYS 1 d:0; DEL d:0; EXEC; ECHO last"))
+    s.sendall(request(f"{first}; MULTI; FT.SEARCH h * INKEYS 1 {key}; DEL {key}; EXEC; ECHO last"))
     await_event("the first attempt", lambda: "cmdstat_del" in call("INFO commandstats") and "multi=2" in call("CLIENT LIST"))
     return s
 
@@ -134,6 +145,15 @@ def test_a_concurrent_write_repeats_the_search(make_cluster, first, reply, delet
     call("HSET d:0 n 7")
     node.kill("search", 0, signal.SIGCONT)
     assert reply_of_exec(s) == reply and f"cmdstat_del:calls={deletions}," in call("INFO commandstats")
+
+
+def test_a_search_finds_no_document_that_its_deletion_has_missed(make_cluster):
+    node = make_cluster()
+    call = prepared(node)
+    s = begin_early_search(node, call, key="d:new")
+    call("HSET d:new n 7")
+    node.kill("search", 0, signal.SIGCONT)
+    assert reply_of_exec(s) == "*2 *3 :1 d:new *2 n 7 :1"
 
 
 def test_a_failed_search_deletes_nothing(make_cluster):

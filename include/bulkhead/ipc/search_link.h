@@ -49,7 +49,10 @@ struct search_request_head {
 
 /* The command may be followed by a byte with these bits, and then by *followers*: the payloads of
  * later searches, each as a section of crdt/wire.h. Earlier releases neither send nor read them. */
-enum { SEARCH_MAY_PAGE = 1 }; /* a cursor need not show one moment, as it must in MULTI */
+enum {
+	SEARCH_MAY_PAGE = 1, /* a cursor need not show one moment, as it must in MULTI */
+	SEARCH_IS_EARLY = 2, /* it precedes its transaction (command/search_place.h) */
+};
 
 /* One end of the socket, which never blocks. */
 struct search_link {

@@ -21,6 +21,7 @@ static bool read_arguments(struct job *job, struct arg rest)
 	if (!resp_take_bulks(&rest, job->argc, job->argv))
 		return false;
 	job->may_page = rest.len > 0 && (rest.ptr[0] & SEARCH_MAY_PAGE);
+	job->is_early = rest.len > 0 && (rest.ptr[0] & SEARCH_IS_EARLY);
 	if (rest.len > 0)
 		job->followers = (struct arg){ rest.ptr + 1, rest.len - 1 };
 	job->index_name = job->argv[job->cmd->id == COMMAND_ft_cursor ? 2 : 1];
@@ -127,6 +128,7 @@ static struct search_request *create_request(struct job *job)
 		.started_ms = clock_mono_ms() - job->run_ms,
 		.is_cancelled = &job->is_cancelled,
 		.may_page = job->may_page,
+		.only_holds = is_of_cursor && job->is_early,
 		.short_pages = job->short_pages,
 	};
 	struct search_error error;

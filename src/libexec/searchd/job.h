@@ -16,7 +16,7 @@ struct job {
 	struct arg selectors, index_name, followers;
 	struct arg *argv;
 	uint32_t argc;
-	bool may_page;
+	bool may_page, is_early;
 	_Atomic bool is_cancelled;
 
 	/* Scheduling: jobs.c. */

@@ -104,7 +104,8 @@ static const struct buf *pass_place(struct transaction *t, const struct transact
 	if (!search || t->of_shards.len == 0)
 		return NULL;
 	(void)next_element(t);
-	return search->answer.len > 0 && it->q.shard != REFUSED ? &search->answer : NULL;
+	const bool has_run = search->answer.len > 0 && !search->place.is_of_cursor;
+	return has_run && it->q.shard != REFUSED ? &search->answer : NULL;
 }
 
 static void end(struct client *c)

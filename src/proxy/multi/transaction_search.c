@@ -37,6 +37,7 @@ void transaction_searches_note(struct transaction *t, const struct command *cmd)
 	if (cmd->traits & TRAIT_SEARCHES) {
 		const struct queued_search s = { .at = t->queue.len,
 						 .place.is_of_cursor = cmd->id == COMMAND_ft_cursor,
+						 .place.has_obstacle = ts->obstacle != NULL,
 						 .follows = ts->obstacle };
 		buf_append(&ts->all, &s, sizeof(s));
 	} else if (cmd->where == RUN_PROXY) {
@@ -155,7 +156,7 @@ static enum dispatch_result run_early(struct client *c, struct queued_search *s,
 	if (s->answer.len == 0)
 		return DISPATCH_WAIT;
 	ts->answer_bytes += s->answer.len;
-	if (has_given_up(&s->answer))
+	if (has_given_up(&s->answer) || (s->place.is_of_cursor && s->answer.data[0] == '-'))
 		client_errorf(c, NOT_RUN "of: %.*s", (int)s->answer.len - 3, s->answer.data + 1);
 	else if (!budget_allows(POOL_REQUEST, ts->answer_bytes))
 		client_error(c, NOT_RUN "of: " ERR_OOM_NODE);

@@ -461,7 +461,8 @@ static void encode(struct buf *out, const struct client *c, const struct command
 	buf_append(out, &head, sizeof(head));
 	buf_append(out, c->user->selectors.data, head.selectors_len);
 	request_text_write(out, argc, argv);
-	buf_append(out, &(uint8_t){ c->transaction || c->answering ? 0 : SEARCH_MAY_PAGE }, 1);
+	const uint8_t bits = c->answering ? 0 : c->transaction ? SEARCH_IS_EARLY : SEARCH_MAY_PAGE;
+	buf_append(out, &bits, 1);
 }
 
 static const char *first_refusal(const struct client *c, uint32_t argc, const struct arg *argv)

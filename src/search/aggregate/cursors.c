@@ -28,6 +28,7 @@ struct cursor {
 	uint32_t page_rows, idle_ms;
 	uint64_t deadline_ms; /* monotonic */
 	bool is_busy, is_dropped, is_exhausted;
+	bool is_held; /* it has its rows, and only the request that made them uses the position */
 };
 
 struct search_cursors {
@@ -151,6 +152,10 @@ static void give_cursor(struct search_cursors *table, struct cursor *c)
 	pthread_mutex_lock(&table->lock);
 	c->is_busy = false;
 	c->deadline_ms = clock_mono_ms() + c->idle_ms;
+	if (c->is_held) {
+		position_destroy(c->position);
+		c->position = NULL;
+	}
 	table->bytes -= c->bytes;
 	c->bytes = c->position ? c->position->bytes : c->rows.bytes.cap;
 	table->bytes += c->bytes;
@@ -248,9 +253,35 @@ static void keep_position(struct aggregate *a)
 		position_destroy(p);
 }
 
+/* The rows replace the position, so that no later write changes them. */
+static void hold_rows(struct aggregate *a, struct buf *out)
+{
+	struct search_cursors *table = a->cursors;
+	struct reply_rows *rows = &a->pipeline.reply;
+	struct cursor *c = a->cursor;
+	pthread_mutex_lock(&table->lock);
+	const bool fits = table->bytes + rows->bytes.cap <= table->bytes_max;
+	pthread_mutex_unlock(&table->lock);
+	if (!fits) {
+		search_fail(
+			&a->request.budget.error,
+			"The rest of the cursor is too large to be held; read it outside MULTI");
+		return;
+	}
+	c->rows = *rows;
+	*rows = (struct reply_rows){ 0 };
+	c->is_held = true;
+	resp_write_ok(out);
+}
+
 void cursor_send_page(struct aggregate *a, struct buf *out)
 {
 	struct reply_rows *rows = &a->pipeline.reply;
+	if (a->request.call.only_holds) {
+		if (paging_is_last(a) && search_budget_is_ok(&a->request.budget))
+			hold_rows(a, out);
+		return;
+	}
 	const bool is_last = a->plan.is_paged ? paging_is_last(a) : rows->count < a->plan.page_rows;
 	if (!is_last && search_budget_is_ok(&a->request.budget))
 		(a->plan.is_paged ? keep_position : keep_rows)(a);
@@ -277,7 +308,7 @@ static struct search_request *resume(struct search_cursors *table, struct cursor
 	a->cursors = table;
 	a->cursor = c;
 	a->position = c->position;
-	a->plan.page_rows = c->page_rows;
+	a->plan.page_rows = read->only_holds ? UINT32_MAX : c->page_rows;
 	return &a->request;
 }
 
@@ -321,6 +352,12 @@ struct search_request *search_cursors_command(struct search_cursors *table, stru
 		return NULL;
 	}
 	struct cursor *c = take_cursor(table, schema, command.id);
+	if (call->only_holds && (c == NULL || !c->position || command.kind == CURSOR_DEL)) {
+		if (c != NULL)
+			give_cursor(table, c);
+		resp_write_ok(out);
+		return NULL;
+	}
 	if (c == NULL) {
 		if (command.kind == CURSOR_DEL)
 			resp_write_error(out, "Cursor does not exist");

@@ -7,6 +7,9 @@
  *   only after the search      before the transaction
  *   before and after it        never: the transaction is refused
  *
+ * A later write that changes nothing also makes it run before, if possible. Otherwise it could find
+ * a document that another client creates just after a DEL of that key.
+ *
  * An index's version is a hash of its definition and of the documents that the transaction's writes
  * name, as the transaction finds them.
  *
@@ -42,7 +45,7 @@ struct searched_index {
 	uint64_t definition;   /* a hash; 0: there is no such index */
 	struct schema *schema; /* may be NULL */
 	uint64_t version;
-	uint32_t first_change, last_change, last_definition; /* positions */
+	uint32_t first_change, last_change, last_named, last_definition; /* positions */
 };
 
 struct place {
@@ -102,15 +105,18 @@ static struct key_state state_of(const struct exec *x, const struct key *k)
 				   .expire_ms = entry_expire(e) };
 }
 
-static bool covers(const struct schema *s, const struct key *k, const struct key_state *d)
+static bool has_prefix(const struct schema *s, const struct key *k)
 {
-	if (!s || !d->exists || d->type != projection_type(s->is_json))
-		return false;
-	for (uint32_t i = 0; i < s->prefix_count; i++) {
+	for (uint32_t i = 0; s && i < s->prefix_count; i++) {
 		if (word_starts_with((struct arg){ k->ptr, k->len }, s->prefixes[i]))
 			return true;
 	}
 	return false;
+}
+
+static bool covers(const struct schema *s, const struct key *k, const struct key_state *d)
+{
+	return s && d->exists && d->type == projection_type(s->is_json) && has_prefix(s, k);
 }
 
 /* Returns true for EXPIRE and its kind, which update a key of any type without reading it. */
@@ -140,6 +146,8 @@ static void compare(const struct exec *y, const struct key *k, const struct key_
 			ix->version += hash_bytes(identity, sizeof(identity));
 		if (has_changed(y, old, &now) && (was_covered || covers(ix->schema, k, &now)))
 			note_change(ix);
+		if (was_covered || (!old->exists && !now.exists && has_prefix(ix->schema, k)))
+			ix->last_named = check.position;
 	}
 }
 
@@ -306,6 +314,24 @@ static void run(struct exec *x, struct exec *y, unsigned shard)
 	}
 }
 
+/* Returns the version at which the search at that position has to run early, or 0. */
+static uint64_t judge(struct exec *x, const struct place *place, uint32_t position)
+{
+	const struct searched_index *ix = &check.indexes[place->index];
+	const bool is_changed_before = ix->first_change <= position;
+	if (place->given.is_of_cursor) {
+		if (ix->last_definition > position)
+			exec_abort(x, ERR_CURSOR);
+		return ix->last_change > position;
+	}
+	if (ix->last_change > position && is_changed_before)
+		exec_abort(x, ERR_ENCLOSED);
+	const bool may_be_early = !is_changed_before && !place->given.has_obstacle;
+	return ix->last_change > position || (may_be_early && ix->last_named > position)
+		       ? ix->version | 1
+		       : 0;
+}
+
 static void end(struct exec *x)
 {
 	static struct scratch_buf memory;
@@ -313,14 +339,8 @@ static void end(struct exec *x)
 	const struct place *places = (const void *)check.places->data;
 	bool is_right = true;
 	for (uint32_t i = 0; i < check.places->len / sizeof(*places) && !x->is_aborted; i++) {
-		const struct search_place *given = &places[i].given;
-		const struct searched_index *ix = &check.indexes[places[i].index];
-		const bool is_early =
-			(given->is_of_cursor ? ix->last_definition : ix->last_change) > i;
-		const uint64_t version = is_early ? ix->version | 1 : 0;
-		if (is_early && (given->is_of_cursor || ix->first_change <= i))
-			exec_abort(x, given->is_of_cursor ? ERR_CURSOR : ERR_ENCLOSED);
-		is_right &= version == given->version;
+		const uint64_t version = judge(x, &places[i], i);
+		is_right &= version == places[i].given.version;
 		buf_append(versions, &version, sizeof(version));
 	}
 	forget_indexes();
