@@ -3,16 +3,17 @@
 #include "type.h"
 #include "types/list/store/mutate_list.h"
 
-enum { INNER_CHANGES_MAX = 64 };
+/* For one edit, a replica may scan the list so many times, or else so many elements. */
+enum { SCANS_MAX = 64, SCANNED_MAX = 1 << 27 };
 
 /* Returns true if one edit has changed so many inner elements that the whole list is cheaper: each
- * of them makes the replica scan the list. */
-static bool is_costly(const struct effect *e, uint64_t elements)
+ * of them makes the replica scan the list up to its place. */
+static bool is_costly(const struct effect *e, const struct list_edit *ed, uint64_t elements)
 {
-	static uint64_t stamp, changes;
-	changes = (e->stamp == stamp ? changes : 0) + elements;
+	static uint64_t stamp, scanned;
+	scanned = (e->stamp == stamp ? scanned : 0) + elements * e->offset;
 	stamp = e->stamp;
-	return changes > INNER_CHANGES_MAX;
+	return scanned > SCANS_MAX * ed->count && scanned > SCANNED_MAX;
 }
 
 static void begin_lset(struct feed *f, const struct effect *e, uint64_t index)
@@ -26,7 +27,7 @@ static void insert_within(struct feed *f, const struct effect *e, const struct l
 	char digits[PACK_DIGITS_MAX];
 	struct list_place next;
 	uint64_t len;
-	if (is_costly(e, 1) ||
+	if (is_costly(e, ed, 1) ||
 	    !list_seek_in(ed->pack, ed->list, ed->count + 1, (int64_t)e->offset + 1, &next)) {
 		feed_resend(f, e);
 		return;
@@ -49,7 +50,7 @@ static void remove_range(struct feed *f, const struct effect *e, const struct li
 		feed_command(f, e, feed_optional(f, FEED_LTRIM), 2);
 		feed_int(f, e->offset == 0 ? count : 0);
 		feed_int(f, (int64_t)e->offset - 1);
-	} else if (ed == NULL || is_costly(e, e->count)) {
+	} else if (ed == NULL || is_costly(e, ed, e->count)) {
 		feed_resend(f, e);
 	} else {
 		for (uint64_t i = 0; i < e->count; i++) {
