@@ -295,6 +295,15 @@ static void note_progress(struct mesh *m)
 	}
 }
 
+/* A former primary gets nothing before its successor has fetched its unsent writes. */
+void catch_up_note_dump(struct mesh *m, const struct dump *dump)
+{
+	if (dump->link != NULL && m->catch_up.state == MESH_SYNCING &&
+	    vector_is_late(stored_get(&m->partition[dump->partition].applied),
+			   stored_get(&dump->link->report.latest[dump->partition])))
+		m->catch_up.progress_us = m->now.mono_us;
+}
+
 static const char *obstacle(const struct mesh *m)
 {
 	if (m->links == 0)

@@ -358,7 +358,11 @@ static void on_sync_message(struct mesh *m, struct worker_channel *channel, unsi
 {
 	if ((type == WORKER_PIECE || type == WORKER_COPY_STATUS) && rollback_on_answer(m, type, in))
 		return;
-	if (type == WORKER_STATE || type == WORKER_PIECE || type == WORKER_DIFF_ANSWER)
+	const bool is_dump =
+		type == WORKER_STATE || type == WORKER_PIECE || type == WORKER_DIFF_ANSWER;
+	if (is_dump)
+		catch_up_note_dump(m, &channel->dump);
+	if (is_dump)
 		transfer_on_dump(channel, type, in);
 	else if (type == WORKER_COPY_STATUS)
 		copy_on_status(m, channel, in);
