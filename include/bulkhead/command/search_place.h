@@ -16,7 +16,7 @@ struct search_place {
 	/* 0: the search will run after the commit. Otherwise it has run already, after the attempt
 	 * that returned this number. */
 	uint64_t version;
-	/* FT.CURSOR always runs after the commit. Running early makes it hold its remaining rows. */
+	/* FT.CURSOR runs after the commit. Running it early makes it hold its remaining rows. */
 	uint32_t is_of_cursor;
 	uint32_t has_obstacle; /* it follows a command after which it cannot run early */
 };
