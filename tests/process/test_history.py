@@ -187,7 +187,7 @@ def test_each_type(make_mesh, way):
     data = f.heal()
     if way == "checkpoint":
         assert data == expected
-        assert ["SET untouched 2"] in saved(f.new)
+        assert any("SET untouched 2" in t and "SET created and removed old" in t for t in saved(f.new))
         return
     assert {key: data.get(key) for key in CONFLICTS} == {key: expected.get(key) for key in CONFLICTS}
     assert {key: data[key].value for key in COMPATIBLE} == {key: case[3] for key, case in COMPATIBLE.items()}

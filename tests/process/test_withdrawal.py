@@ -130,8 +130,7 @@ def test_a_write_that_loses_shows_a_conflict_after_a_checkpoint(make_mesh):
     f.old.ctl("checkpoint")
     run(f.new, ("SET", "alice", 90))
     assert values(f.heal()) == {"alice": b"90", "bob": b"0"}
-    assert replay(f.new, files(f.new) + files(f.old)) == []
-    assert call(f.new, "MGET", "alice", "bob") == ["70", "30"]
+    assert [sorted(t) for t in saved(f.new)] == [["SET alice 70", "SET bob 30"]] and not files(f.old)
 
 
 def await_replacement(f):

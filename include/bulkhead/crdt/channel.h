@@ -173,8 +173,8 @@ enum worker_message {
 	 * enum stray_rule u8, the former primary's id varint and vector, and its writes without
 	 * their commands. A write's order is its number in gossip's list. */
 	WORKER_JUDGE,
-	/* The answer: that number, the partition u8, enum stray_finding u8, a u8 that is 1 if
-	 * the writes must be withdrawn, a section with the order varint and is_void u8 of each
+	/* The answer: that number, the partition u8, enum stray_finding u8, lacks_room u8 to
+	 * restore the rejected keys, a section with the order varint and is_void u8 of each
 	 * accepted write that conflicts; then a write for each new stray. The merge would discard a
 	 * *void* write. */
 	WORKER_JUDGED,

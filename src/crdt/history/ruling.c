@@ -50,7 +50,6 @@ struct ruling {
 	enum unsent_extent extent;
 	enum stray_rule stray_rule;
 	enum stray_finding finding; /* of the last trial */
-	bool has_loser;             /* likewise, as in struct merging */
 	struct buf listed, strays;  /* encoded writes; a stray is a rejected one */
 	struct buf unreported;      /* the latest strays again, with their commands */
 	struct buf index;           /* of both, as struct unsent_write, sorted by key */
@@ -334,13 +333,6 @@ static bool lacks_room(struct replica *r, struct ruling *ruling)
 	return bytes > LARGE_RESTORE_BYTES && !memory_allows(r->sh, RESTORE_COPIES * bytes);
 }
 
-/* A write that loses changes nothing, so only its origin knows its value. */
-static bool hides_loser(const struct ruling *ruling)
-{
-	return ruling->has_loser && ruling->stray_rule == STRAYS_SAVE &&
-	       ruling->extent != UNSENT_ALL;
-}
-
 void ruling_serve(struct replica *r, struct wire *in, struct buf *out)
 {
 	struct vector theirs;
@@ -370,7 +362,7 @@ void ruling_serve(struct replica *r, struct wire *in, struct buf *out)
 	wire_put_varint(out, number);
 	wire_put_u8(out, p);
 	wire_put_u8(out, ruling->finding);
-	wire_put_u8(out, lacks_room(r, ruling) || hides_loser(ruling));
+	wire_put_u8(out, lacks_room(r, ruling));
 	const size_t section = wire_begin_section(out);
 	/* A merged write would seem to conflict with itself. */
 	if (!vector_includes(replicated_vector(r->sh, p), &theirs))
@@ -580,8 +572,7 @@ static enum refusal find_strays(struct replica *r, struct merging *m, const stru
 	if (refusal != REFUSAL_NONE)
 		return refusal;
 	ruling->finding = list_strays(r, m, theirs);
-	ruling->has_loser = m->has_loser;
-	if (ruling->stray_rule == STRAYS_SURVEY || hides_loser(ruling) ||
+	if (ruling->stray_rule == STRAYS_SURVEY ||
 	    (ruling->stray_rule == STRAYS_ACCEPT && ruling->finding == FOUND_CONFLICT))
 		return REFUSAL_GAP;
 	if (ruling->stray_rule == STRAYS_ACCEPT || m->strays.len == 0)

@@ -8,6 +8,9 @@
  * at each write, and so the end at which it was pushed or popped. Going forwards again shows which
  * writes concern only elements that were pushed unsent, which the primary cannot have touched.
  *
+ * If the WAL may lack writes, the keys whose last write is unsent are listed by value, as one
+ * transaction. The primary could not find those whose values lose against its own.
+ *
  * Invariant: the answer is UNSENT_ALL only if the frames are contiguous, reach the partitions'
  * vectors, and begin with the WAL or with a write that the primary has. That write must be this
  * node's own exactly if the unsent one is. It may be the last one before a checkpoint.
@@ -52,6 +55,7 @@ struct note {
 	enum effect_kind kind;
 	uint64_t offset, count, stamp;
 	bool needs_value;   /* no command expresses it */
+	bool is_in_doubt;   /* only its key's stamp shows it */
 	bool creates_group; /* as far as a mark shows */
 };
 
@@ -448,6 +452,49 @@ static bool has_reached_vectors(const struct listing *l)
 	return true;
 }
 
+struct doubt_walk {
+	struct listing *l;
+	unsigned partition, db;
+};
+
+/* The primary finds the additions to a queue itself, and those need not conflict. */
+static void note_doubt(struct entry *e, void *arg)
+{
+	const struct doubt_walk *w = arg;
+	struct listing *l = w->l;
+	uint32_t len;
+	if (entry_type(e) == TYPE_LIST || entry_type(e) == TYPE_STREAM ||
+	    stamp_node(e->stamp) != l->r->config.node_id ||
+	    !vector_covers(replicated_vector(l->r->sh, w->partition), e->stamp) ||
+	    primary_has(l, w->partition, e->stamp))
+		return;
+	const uint8_t *key = entry_key(e, &len);
+	if (!fits(l, l->notes.len / 4 + l->names.len + len))
+		return;
+	const struct note n = { .write = { .partition = w->partition,
+					   .db = w->db,
+					   .type = entry_type(e),
+					   .action = ACTION_SET,
+					   .member = entry_expire(e) != 0 ? MEMBER_TTL
+									  : MEMBER_NONE },
+				.key = { l->names.len, len },
+				.needs_value = true,
+				.is_in_doubt = true };
+	buf_append(&l->names, key, len);
+	buf_append(&l->notes, &n, sizeof(n));
+}
+
+static void note_doubts(struct listing *l)
+{
+	for (struct doubt_walk w = { l, l->r->first, 0 }; w.partition < l->r->end; w.partition++) {
+		const uint64_t first = (uint64_t)w.partition << 48, end = first + (1ull << 48);
+		for (w.db = 0; w.db < BH_MEMBER_DBS && l->is_asked[w.partition]; w.db++) {
+			for (uint64_t at = first; at < end;)
+				at = keyspace_scan(l->r->sh, w.db, at, w.partition, note_doubt, &w);
+		}
+	}
+}
+
 /* ---- the second pass ---- */
 
 static bool has_same_key(const struct note *a, const struct note *b)
@@ -614,6 +661,7 @@ static void finish_key(struct listing *l, struct note **notes, size_t count)
 		use_value(l, notes, count, value);
 }
 
+/* Appends the extent and the writes. */
 static void put_notes(struct listing *l, struct buf *out)
 {
 	struct note *notes = (void *)l->notes.data;
@@ -629,12 +677,19 @@ static void put_notes(struct listing *l, struct buf *out)
 	for (size_t first = 0, end = 0; first < count; first = end) {
 		while (end < count && has_same_key(sorted[first], sorted[end]))
 			end++;
+		/* A key that has other notes is listed by those. */
+		for (; end - first > 1 && sorted[first]->is_in_doubt; first++)
+			sorted[first]->needs_value = false;
+		if (sorted[first]->is_in_doubt)
+			worsen(l, UNSENT_UNKNOWN); /* its transaction may have written any key */
 		finish_key(l, sorted + first, end - first);
 	}
 	mem_free(sorted);
+	wire_put_u8(out, l->extent);
 	for (size_t i = 0; i < count; i++) {
 		notes[i].write.commands = slice_in(&l->commands, notes[i].commands);
-		unsent_write_put(out, &notes[i].write);
+		if (!notes[i].is_in_doubt || notes[i].needs_value)
+			unsent_write_put(out, &notes[i].write);
 	}
 }
 
@@ -674,9 +729,10 @@ void unsent_serve(struct replica *r, struct wire *in, struct buf *out)
 		l.extent = UNSENT_PENDING;
 	else if (!has_reached_vectors(&l))
 		worsen(&l, UNSENT_UNKNOWN);
+	if (l.extent == UNSENT_LATEST || l.extent == UNSENT_UNKNOWN)
+		note_doubts(&l);
 	const size_t begin = worker_message_begin(out, WORKER_UNSENT);
 	wire_put_varint(out, number);
-	wire_put_u8(out, l.extent);
 	put_notes(&l, out);
 	wire_end_section(out, begin);
 	buf_free(&l.notes);

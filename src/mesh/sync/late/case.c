@@ -288,7 +288,7 @@ void late_on_judged(struct mesh *m, struct wire *in)
 	const uint64_t number = wire_varint(in);
 	const unsigned p = wire_u8(in);
 	const enum stray_finding finding = wire_u8(in);
-	const bool must_withdraw = wire_u8(in) != 0;
+	const bool lacks_room = wire_u8(in) != 0;
 	const struct slice conflicts = wire_section(in);
 	const struct slice strays = wire_take(in, in->left);
 	if (number != c->cases || !partset_has(&c->judging, p))
@@ -300,7 +300,7 @@ void late_on_judged(struct mesh *m, struct wire *in)
 	c->has_conflict |= conflicts.len > 0;
 	buf_append(&c->conflicts, conflicts.ptr, conflicts.len);
 	buf_append(&c->strays, strays.ptr, strays.len);
-	if (must_withdraw)
+	if (lacks_room)
 		withdraw_request(m, p);
 }
 

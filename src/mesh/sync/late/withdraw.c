@@ -1,6 +1,5 @@
 /* The primary may lack the memory to merge a late state, for example if it would have to restore a
- * queue that fills the node. Or the merge would discard a write that is not listed. The late node
- * then *withdraws* its writes to that partition:
+ * queue that fills the node. The late node then *withdraws* its writes to that partition:
  *
  *   1. The primary rejects every transaction that wrote the partition, and saves them.
  *   2. It sends PEER_UNSENT_SAVED, with the late node's vector.
@@ -65,8 +64,8 @@ void withdraw_request(struct mesh *m, unsigned p)
 	if (m->partition[p].repair.source == c->link)
 		repair_cancel(m, p);
 	events_log(m, true,
-		   "the unsent writes of node %u to partition %u need too much memory or are not "
-		   "all listed, so all are saved, and that node replaces its copy",
+		   "there is no memory to merge the unsent writes of node %u to partition %u, so "
+		   "all are saved, and that node replaces its copy",
 		   c->link->peer->node_id, p);
 }
 
