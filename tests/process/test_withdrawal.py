@@ -158,7 +158,10 @@ def replayed(make_cluster, paths):
 SMALL = {"string": ("SET K a", "APPEND K b"), "counter": ("SET K 1", "INCR K"), "ttl": ("SADD K a", "PEXPIREAT K 4000000000000"),
          "hash": ("HSET K a 1 b 2", "HDEL K a"), "set": ("SADD K a b", "SREM K a"), "zset": ("ZADD K 1 a 2 b", "ZPOPMIN K"),
          "list": ("RPUSH K a b", "LPOP K"), "stream": ("XADD K 1 f v", "XGROUP CREATE K g 0"), "json": ("JSON.SET K $ [1,2]", "JSON.ARRPOP K"),
-         "bloom": ("BF.ADD K a", "BF.ADD K b"), "removed": ("SET K a", "DEL K"), "new": ("PING", "SET K a")}
+         "bloom": ("BF.ADD K a", "BF.ADD K b"), "removed": ("SET K a", "DEL K"), "new": ("PING", "SET K a"),
+         # Few pages of these are written, but the node has no room for their DUMP.
+         "sparse-bloom": ("BF.INSERT K CAPACITY 2 EXPANSION 2000 ITEMS " + " ".join(map(str, range(4010))), "BF.MADD K b c d"),
+         "sparse-cuckoo": ("CF.INSERT K CAPACITY 8000000 ITEMS a b c", "CF.DEL K b")}
 LARGE = {"list": [FILL["list"]] * JOBS, "string": [FILL["string"]] * JOBS, "stream": [FILL["stream"]] * JOBS,
          "json": [("JSON.SET", "{q}", "$", '{"a \\"b\\"":{},"l":[],"s":""}')] + [
              words for i in range(JOBS // 3) for words in (("JSON.SET", "{q}", f'$["a \\"b\\""].m{i}', f'["{JOB}"]'),

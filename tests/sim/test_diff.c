@@ -279,6 +279,148 @@ START_TEST(test_diff_merges_huge_values_that_both_sides_have_changed)
 }
 END_TEST
 
+/* ---- single values that exceed an answer ---- */
+
+static void run_with(struct node *n, const char *command, const char *path, struct buf *text)
+{
+	char key[64];
+	snprintf(key, sizeof(key), "%sdocument", sim.tag[TAG].text);
+	const struct arg argv[] = { { (const uint8_t *)command, (uint32_t)strlen(command) },
+				    { (const uint8_t *)key, (uint32_t)strlen(key) },
+				    { (const uint8_t *)path, (uint32_t)strlen(path) },
+				    { (const uint8_t *)text->data, (uint32_t)text->len } };
+	ck_assert(harness_run(worker_enter(worker_of(n)), COUNT_OF(argv), argv));
+	ck_assert_int_ne(worker_of(n)->h.reply.data[0], '-');
+	worker_leave(worker_of(n));
+	buf_free(text);
+}
+
+static void put_long_string(struct buf *text, unsigned bytes)
+{
+	buf_append_str(text, "\"");
+	for (const size_t end = text->len + bytes; text->len < end;)
+		buf_printf(text, "%u\u00e9\\n", (unsigned)below(1000));
+	buf_append_str(text, "\"");
+}
+
+static void set_document(struct node *n, const char *path)
+{
+	struct buf text = { 0 };
+	buf_append_str(&text, "{\"n\":0,\"l\":[[]");
+	for (unsigned i = 0; i < 1000; i++)
+		buf_printf(&text, ",[%u,\"an element\"]", i);
+	buf_append_str(&text, "],\"o\":{\"m0\":[]");
+	for (unsigned i = 1; i < 400; i++)
+		buf_printf(&text, ",\"m%u\":[{\"n\":%u}]", i, i);
+	buf_append_str(&text, "},\"s\":");
+	put_long_string(&text, HUGE_BYTES / 2);
+	buf_append_str(&text, "}");
+	run_with(n, "JSON.SET", path, &text);
+}
+
+static void extend_document(struct node *n)
+{
+	struct buf text = { 0 };
+	put_long_string(&text, HUGE_BYTES);
+	if (n == a)
+		run_with(n, "JSON.STRAPPEND", "$.s", &text);
+	else
+		set_document(n, "$.o.m7");
+	buf_free(&text);
+}
+
+struct huge_kind {
+	const char *create; /* NULL: a document */
+	const char *changes[8];
+};
+
+static const struct huge_kind huge_kinds[] = {
+	{ "BF.RESERVE @filter 0.00000000000000000001 4500", { "BF.ADD @filter #" } },
+	{ "CF.RESERVE @filter 60000", { "CF.ADD @filter #", "CF.DEL @filter #" } },
+	{ "CMS.INITBYDIM @filter 5000 3", { "CMS.INCRBY @filter # 1 all 1" } },
+	{ "TOPK.RESERVE @filter 9 2500 3 0.9", { "TOPK.ADD @filter # #0" } },
+	{ NULL,
+	  { "JSON.SET @document $.o.m# [#]", "JSON.DEL @document $.o.m#",
+	    "JSON.ARRAPPEND @document $.o.m# {\"n\":#}", "JSON.NUMINCRBY @document $.o.m#[0].n 1",
+	    "JSON.ARRINSERT @document $.l # [#]", "JSON.ARRPOP @document $.l #",
+	    "JSON.ARRAPPEND @document $.l[#] #", "JSON.STRAPPEND @document $.s \t\"#\"" } },
+};
+
+static void create_huge(struct node *n, const struct huge_kind *kind)
+{
+	run(n, "DEL @filter", 0);
+	if (kind->create != NULL)
+		ck_assert_int_ne(workload_command(n, TAG, kind->create, 0)[0], '-');
+	else
+		set_document(n, "$");
+}
+
+/* Returns how many changes it made. */
+static unsigned change_huge(struct node *n, const struct huge_kind *kind, unsigned count)
+{
+	unsigned done = 0, lines = 0;
+	while (lines < COUNT_OF(kind->changes) && kind->changes[lines] != NULL)
+		lines++;
+	for (; done < count && workload_admits(n, TAG); done++)
+		run(n, kind->changes[below(lines)], below(400));
+	return done;
+}
+
+static uint64_t count_of_all(void)
+{
+	const char *reply = workload_command(b, TAG, "CMS.QUERY @filter all", 0);
+	return strtoul(strchr(reply, ':') + 1, NULL, 10);
+}
+
+/* While they are apart, no node, one or both replace the value. Both change it, also during the
+ * comparison, and restart during the merge. */
+static void merge_huge(uint64_t seed, const struct huge_kind *kind, unsigned replacing)
+{
+	start(seed, 2, EVENTUAL);
+	EACH_NODE (n) {
+		n->memory_bytes += HUGE_BYTES * 7 + JOBS / 2 * JOB_BYTES;
+		node_configure(n);
+	}
+	for (unsigned i = 0; i < JOBS / 2; i++) /* so that the partition does not fit twice */
+		workload_value(a, TAG, "RPUSH", "@more", 0, JOB_BYTES);
+	create_huge(a, kind);
+	unsigned changes = change_huge(a, kind, 50), restarts = 0;
+	check_convergence();
+	sim.pieces = 0;
+	EACH_NODE (n) {
+		node_kill_gossip(n, 100 * MS);
+		if ((unsigned)(n - a) < replacing)
+			create_huge(n, kind);
+		else if (kind->create == NULL)
+			extend_document(n);
+		changes += change_huge(n, kind, 60);
+		disk_fsync(n);
+		disk_power_off(n, LOSE_NOTHING, 10 * MS);
+	}
+	for (unsigned step = 0; step < 300; step++) {
+		struct node *n = &sim.node[below(sim.nodes)];
+		changes += change_huge(n, kind, one_in(8));
+		if (is_merging(n) && one_in(3) && restarts++ < 2)
+			restart(n, below(2));
+		sim_run(below(4) * MS);
+	}
+	faults_heal();
+	check_convergence();
+	if (kind == &huge_kinds[2] && replacing == 0)
+		ck_assert_uint_eq(count_of_all(), changes);
+	finish();
+}
+
+START_TEST(test_diff_merges_filters_and_writes_that_exceed_an_answer)
+{
+	const struct seeds seeds = seeds_begin(1, LONG_SEEDS / 20);
+	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
+		for (unsigned how = 0; how < 3 * COUNT_OF(huge_kinds); how++)
+			merge_huge(seed, &huge_kinds[how / 3], how % 3);
+	}
+}
+END_TEST
+
 /* Returns the last write that b misses. */
 static unsigned leave_behind(void)
 {
@@ -465,6 +607,9 @@ int main(void)
 		{ "test_diff_converges_under_writes_and_faults",
 		  test_diff_converges_under_writes_and_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		{ "test_diff_merges_filters_and_writes_that_exceed_an_answer",
+		  test_diff_merges_filters_and_writes_that_exceed_an_answer,
+		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_diff_of_one_unsent_job_does_not_resend_the_queue),
 		TEST_SLOW(test_diff_of_a_huge_string_has_only_its_changes),
 		TEST_SLOW(test_diff_merges_huge_values_that_both_sides_have_changed),
@@ -478,5 +623,5 @@ int main(void)
 		TEST_SLOW(test_diff_has_a_limit_on_disk),
 	};
 	mem_keep_freed();
-	return run_tests("diff", tests, getenv("SEED") != NULL ? 1 : COUNT_OF(tests));
+	return run_tests("diff", tests, getenv("SEED") != NULL ? 2 : COUNT_OF(tests));
 }

@@ -235,19 +235,24 @@ static bool try_state(struct turn *t, struct trial *trial, const struct task *ta
 		return take_untried(t, c, task);
 	/* A change may be undone by a later one, which would seem to free nothing. */
 	const bool is_weighed = task->kind == TASK_STATE;
-	const uint64_t before = is_weighed ? unit_bytes(t, task) : 0;
 	trial->has_effect = task->kind == TASK_CHANGE;
+	/* A later window repeats the removals of the first, and is tried without its additions. */
+	const bool is_later = unit_windows(task) != NULL && !unit_is_first_window(task);
+	const uint64_t least = is_later ? unit_windows(task)->added_bytes(wire_of(task->state)) : 0;
+	if (is_weighed && is_later &&
+	    !unit_merge(t->r, c->partition, task, &(struct sides){ &c->theirs, &c->theirs }))
+		return false;
+	const uint64_t before = is_weighed ? unit_bytes(t, task) : 0;
 	if (!unit_merge(t->r, c->partition, task, &sides))
 		return false;
-	if (!trial->has_effect)
+	if (!trial->has_effect && !is_later)
 		return true;
 	task_put(&c->diff, task->kind, task, task->number);
 	c->cost += before / REMOVAL_DISCOUNT;
 	if (is_weighed) {
-		const uint64_t after = unit_bytes(t, task);
-		/* Each window repeats the removals of the first. */
-		if (after > before || unit_windows(task) == NULL || unit_is_first_window(task))
-			c->growth += (int64_t)after - (int64_t)before;
+		const uint64_t tried = unit_bytes(t, task);
+		const uint64_t after = is_later ? MAX(tried, before + least) : tried;
+		c->growth += (int64_t)after - (int64_t)before;
 		c->voidable_bytes += MAX(after, before);
 	} else {
 		c->changed_bytes += task->key.len + task->part.len + task->state.len;

@@ -144,12 +144,13 @@ static bool is_in_doubt(const struct replica *r, const struct comparison *c, con
 }
 
 /* Returns false if no command expresses the effect. */
-static bool put_part(struct doubts *d, const struct object_type *type, const struct effect *e)
+static bool put_part(struct doubts *d, const struct object_type *type, const struct effect *e,
+		     const struct entry *value)
 {
 	struct buf commands = { 0 };
 	const bool has_method = type->commands_of_copy != NULL && !ends_value(e);
 	if (has_method)
-		type->commands_of_copy(e, &commands);
+		type->commands_of_copy(e, value, &commands);
 	const bool is_expressed = has_method || commands_of_effect(e, &commands);
 	if (commands.len > 0 && !is_latest_key(d, e))
 		put_value(d, e, NULL);
@@ -172,7 +173,8 @@ enum refusal doubt_note_ours(const struct replica *r, struct comparison *c, stru
 		if (!d->is_in_value)
 			d->needs_value = bytes <= file_bytes(r) || e.kind == EFFECT_IMAGE_SET;
 		d->is_in_value = !ends_value(&e);
-		d->needs_value = d->needs_value || !put_part(d, r->types[entry_type(value)], &e);
+		d->needs_value =
+			d->needs_value || !put_part(d, r->types[entry_type(value)], &e, value);
 		if (!d->needs_value || d->is_in_value)
 			continue;
 		if (bytes > file_bytes(r) && !memory_allows_heap(r->sh, TEXT_COPIES * bytes))

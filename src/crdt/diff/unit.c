@@ -99,7 +99,7 @@ bool task_has_same_object(const struct task *a, const struct task *b)
 	return a->db == b->db && a->type == b->type && slice_equals(a->key, b->key);
 }
 
-/* ---- windows: PART_WINDOW u8 | from varint | to varint ---- */
+/* ---- windows: PART_WINDOW u8 | from varint | to varint | within ---- */
 
 void window_put(struct buf *name, struct value_window w)
 {
@@ -108,13 +108,15 @@ void window_put(struct buf *name, struct value_window w)
 	wire_put_varint(name, w.to);
 }
 
-static struct value_window window_of(const struct task *unit)
+static struct value_window window_of(const struct task *unit, struct buf *within)
 {
 	struct wire in = wire_of(unit->part);
 	struct value_window w = WINDOW_ALL;
 	if (wire_u8(&in) == PART_WINDOW) {
 		w.from = wire_varint(&in);
 		w.to = wire_varint(&in);
+		if (within != NULL)
+			buf_append(within, in.at, in.left);
 	}
 	return w;
 }
@@ -126,7 +128,7 @@ const struct window_type *unit_windows(const struct task *unit)
 
 bool unit_is_first_window(const struct task *unit)
 {
-	return window_of(unit).from == 0 && window_of(unit).to == UINT64_MAX;
+	return window_of(unit, NULL).from == 0 && window_of(unit, NULL).to == UINT64_MAX;
 }
 
 /* ---- turns ---- */
@@ -347,16 +349,20 @@ bool unit_fits_in_message(const struct turn *t, const struct task *unit)
 	       object_bytes(&o) <= unit_whole_bytes_max(t->r);
 }
 
-static struct unit_dump dump_window(struct turn *t, struct object *o, struct value_window w)
+static struct unit_dump dump_window(struct turn *t, struct object *o, const struct task *unit)
 {
 	const struct window_type *windows = object_methods(o)->windows;
 	const struct part_dump d = part_dump_make(t->r);
+	struct buf *within = replica_buffer(t->r);
+	struct value_window w = window_of(unit, within);
 	window_put(d.taken, w);
 	if (t->receiver == NULL || windows == NULL ||
-	    !windows->dump(o, t->receiver, &w, unit_whole_bytes_max(t->r), d.state))
+	    !windows->dump(o, t->receiver, &w, within, unit_whole_bytes_max(t->r), d.state))
 		t->refusal = REFUSAL_TOO_LARGE;
-	else if (w.from < w.to)
+	if (t->refusal == REFUSAL_NONE && w.from < w.to) {
 		window_put(d.rest, w);
+		buf_append(d.rest, within->data, within->len);
+	}
 	t->work += d.state->len;
 	return (struct unit_dump){ slice_of_buf(d.taken), slice_of_buf(d.state),
 				   slice_of_buf(d.rest) };
@@ -367,7 +373,7 @@ struct unit_dump unit_dump(struct turn *t, const struct task *unit)
 	struct key k;
 	struct object o = unit_object(t->r, t->partition, unit, &k);
 	if (unit_windows(unit) != NULL || !unit_fits_in_message(t, unit))
-		return dump_window(t, &o, window_of(unit));
+		return dump_window(t, &o, unit);
 	const struct part_dump d = part_dump_make(t->r);
 	if (unit->part.len > 0) {
 		if (!object_methods(&o)->parts->dump(&o, unit->part, &d))

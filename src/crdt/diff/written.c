@@ -28,14 +28,17 @@ static void add(const struct listing *l, const struct task *task)
 	wire_end_section(l->tasks, begin);
 }
 
-/* WINDOW_ALL is left to the task for the whole object, which can be postponed. */
-static void list_window(const struct listing *l, struct value_window w)
+static void list_windows(const struct listing *l, const struct window_type *type, struct wire op,
+			 uint64_t dot)
 {
 	const unsigned mark = replica_mark(l->turn.r);
-	struct buf *name = replica_buffer(l->turn.r);
-	window_put(name, w);
-	if (w.to != UINT64_MAX)
+	struct buf *windows = replica_buffer(l->turn.r), *name = replica_buffer(l->turn.r);
+	type->list_written(op, dot, windows);
+	for (size_t i = 0; i < windows->len / sizeof(struct value_window); i++) {
+		buf_clear(name);
+		window_put(name, ((const struct value_window *)(void *)windows->data)[i]);
 		wire_put_bytes(l->parts, slice_of_buf(name));
+	}
 	replica_release(l->turn.r, mark);
 }
 
@@ -43,7 +46,7 @@ static void list_op(struct listing *l, enum task_kind kind, struct wire op)
 {
 	const unsigned head = wire_u8(&op), removal = wire_u8(&op);
 	const unsigned target = head & (BH_MEMBER_DBS - 1);
-	(void)wire_u64(&op);
+	const uint64_t dot = wire_u64(&op);
 	struct task task = { .kind = kind, .db = head >> OP_DB_SHIFT, .key = wire_bytes(&op) };
 	l->is_incomplete |= target == OP_FLUSH;
 	task.type = UNIT_ANY_TYPE;
@@ -59,8 +62,9 @@ static void list_op(struct listing *l, enum task_kind kind, struct wire op)
 	if (object_types[target]->parts != NULL)
 		object_types[target]->parts->list_written(op, l->parts);
 	const struct window_type *windows = object_types[target]->windows;
-	if (windows != NULL && windows->written != NULL && !unit_fits_in_message(&l->turn, &task))
-		list_window(l, windows->written(op));
+	if (windows != NULL && windows->list_written != NULL &&
+	    !unit_fits_in_message(&l->turn, &task))
+		list_windows(l, windows, op, dot);
 	if (l->parts->len == 0)
 		add(l, &task);
 	for (struct wire in = wire_of(slice_of_buf(l->parts)); in.left > 0;) {

@@ -100,20 +100,24 @@ struct value_window {
 /* How a value without parts is sent if it fits in no message: as what the receiver lacks, window by
  * window. Merging the states of WINDOW_ALL in order equals merging the whole state. */
 struct window_type {
-	/* Appends the state of the window's start for a node with that vector, and advances
-	 * w->from. Returns false if that would exceed `bytes_max`, or cannot be told apart. */
+	/* Appends the state of the window's start for a node with that vector, and makes `w` the
+	 * rest. `within` may say how much of its first position is done. Returns false if the state
+	 * would exceed `bytes_max`, or cannot be told apart. */
 	bool (*dump)(struct object *o, const struct vector *seen, struct value_window *w,
-		     uint64_t bytes_max, struct buf *out);
+		     struct buf *within, uint64_t bytes_max, struct buf *out);
 	bool (*merge)(struct object *o, struct wire *state, const struct sides *sides);
 
 	/* The rest is optional. */
 
-	/* Returns the window that an operation changes. */
-	struct value_window (*written)(struct wire payload);
-	/* For a type whose merge allocates the whole value at once, so that it cannot be tried.
+	/* Appends the windows that an operation changes, as structs; none if it may be any. */
+	void (*list_written)(struct wire payload, uint64_t dot, struct buf *windows);
+	/* For a type whose merge can allocate a whole value at once, so that it cannot be tried.
 	 * Returns by how much all windows make the object grow. Its merge with equal sides only
 	 * removes. */
 	int64_t (*growth)(struct object *o, struct wire *state, const struct sides *sides);
+	/* For the others. Returns the least that a window adds after those before it. */
+	uint64_t (*added_bytes)(struct wire state);
+	bool are_large; /* even a narrow window can have a large state */
 };
 
 /* Each type defines one as FOLDER_object, in src/types/FOLDER/crdt. */
@@ -155,7 +159,8 @@ struct object_type {
 	const struct window_type *windows;
 	/* For a type whose effects history/commands.c cannot express: appends the commands for one
 	 * with which a copy builds a large value. */
-	void (*commands_of_copy)(const struct effect *e, struct buf *out);
+	void (*commands_of_copy)(const struct effect *e, const struct entry *value,
+				 struct buf *out);
 	/* Appends the metadata that digest() leaves out although it decides later merges. */
 	void (*dump_history)(struct object *o, struct buf *out);
 	/* Fills in what record() needs of the value before a write; see write_recorder.before. */

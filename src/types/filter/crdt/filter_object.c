@@ -5,12 +5,17 @@
  *                 | edits
  *   state:      for each share: struct share | its version's value as a section of edits, empty
  *               except in the first share | its subtotal likewise, empty if it is implicit
+ *   window:     from varint | to varint | a section with two sizes, varints, for each share
+ *               | the state of those positions, without the edits that the receiver has
  *
  * A creation also removes the versions that its origin had seen. `folded` is 0, or another share of
  * the origin that joins this one: each restart adds a share, and they must not pile up.
  */
+#include <sys/param.h>
+
 #include "bulkhead/base/settings.h"
 #include "bulkhead/command/modules.h"
+#include "bulkhead/resp/writer.h"
 #include "bulkhead/store/value.h"
 #include "cell/conflicts.h"
 #include "object/digest.h"
@@ -19,6 +24,8 @@
 #include "object/scratch.h"
 #include "object/stamps.h"
 #include "replica-local.h"
+#include "types/bloom/rdb/scandump.h"
+#include "types/cuckoo/rdb/scandump.h"
 #include "types/filter/crdt/versions.h"
 
 static void put_edit(const struct filter_edit *edit, struct buf *out)
@@ -252,22 +259,6 @@ static void dump(struct object *o, struct buf *out)
 	}
 }
 
-/* Edits have no stamps, so the other node must have them all. */
-static bool dump_unseen(struct object *o, const struct vector *seen, struct value_window *w,
-			uint64_t bytes_max, struct buf *out)
-{
-	const struct versions v = versions_load(o);
-	w->from = w->to;
-	SHARES_EACH (s, &v) {
-		if (!vector_covers(seen, s->last) || !vector_covers(seen, s->version))
-			return false;
-		buf_append(out, s, sizeof(*s));
-		put_section(filter_edits_of(NULL), NULL, out);
-		put_section(filter_edits_of(NULL), NULL, out);
-	}
-	return out->len <= bytes_max;
-}
-
 /* Removes the versions that the other side has seen and does not have. */
 static void remove_seen(struct versions *v, const struct vector *seen, struct peer_shares theirs)
 {
@@ -285,31 +276,50 @@ static void remove_seen(struct versions *v, const struct vector *seen, struct pe
 	}
 }
 
-/* The next two get the other side's shares of one version. */
+/* The next three get the other side's shares of one version. A NULL window is a whole state. */
 static void adopt_version(struct versions *v, struct peer_shares theirs)
 {
 	version_add(v, theirs.at->share.version, theirs.at->value);
 	for (size_t i = 0; i < theirs.count; i++) {
 		share_put(v, theirs.at[i].share);
 		if (theirs.count > 1)
-			share_set_subtotal(v, theirs.at[i].share.dot, theirs.at[i].subtotal);
+			share_set_subtotal(v, theirs.at[i].share.dot, theirs.at[i].subtotal,
+					   WINDOW_ALL);
 	}
 }
 
-static void merge_version(struct versions *v, struct peer_shares theirs, const struct sides *sides)
+/* Returns true if the merged version has several shares. */
+static bool needs_subtotals(const struct versions *v, struct peer_shares theirs,
+			    const struct sides *sides)
 {
+	SHARES_EACH (s, v) {
+		if (s->version == theirs.at->share.version && !vector_covers(sides->theirs, s->dot))
+			return true;
+	}
+	return theirs.count > 1;
+}
+
+static void merge_version(struct versions *v, struct peer_shares theirs, const struct sides *sides,
+			  const struct value_window *window)
+{
+	const struct value_window w = window != NULL ? *window : WINDOW_ALL;
 	const uint64_t version = theirs.at->share.version;
+	const bool has_subtotals = needs_subtotals(v, theirs, sides);
 	bool has_news = false;
 	for (const struct peer_share *p = theirs.at; p < theirs.at + theirs.count; p++) {
 		const struct share *ours = share_find(v, version, p->share.dot);
-		if (ours != NULL ? ours->last >= p->share.last
-				 : vector_covers(sides->ours, p->share.dot))
+		/* An earlier window has updated the share, but not the vector. */
+		if (window != NULL ? vector_covers(sides->ours, p->share.last)
+		    : ours != NULL ? ours->last >= p->share.last
+				   : vector_covers(sides->ours, p->share.dot))
 			continue;
-		if (!has_news)
+		if (!has_news && has_subtotals)
 			version_split(v, version);
 		has_news = true;
 		share_put(v, p->share);
-		share_set_subtotal(v, p->share.dot, theirs.count > 1 ? p->subtotal : p->value);
+		if (has_subtotals)
+			share_set_subtotal(v, p->share.dot,
+					   theirs.count > 1 ? p->subtotal : p->value, w);
 	}
 	if (!has_news)
 		return;
@@ -319,7 +329,7 @@ static void merge_version(struct versions *v, struct peer_shares theirs, const s
 		    !peer_has(theirs, version, s->dot))
 			share_remove(v, s); /* it was folded into one of the newer shares */
 	}
-	version_join(v, version, theirs.at->value);
+	version_join(v, version, theirs.at->value, w);
 }
 
 static void set_event(struct object *o, uint64_t command)
@@ -330,26 +340,34 @@ static void set_event(struct object *o, uint64_t command)
 	o->event_class = is_known ? NOTIFY_MODULE : NOTIFY_GENERIC;
 }
 
-static void merge_shares(struct object *o, struct peer_shares theirs, const struct sides *sides)
+/* Returns the shares of the version that begins at `first`. */
+static struct peer_shares peer_version(struct peer_shares all, size_t first)
+{
+	size_t end = first;
+	while (end < all.count && all.at[end].share.version == all.at[first].share.version)
+		end++;
+	return (struct peer_shares){ all.at + first, end - first };
+}
+
+static void merge_shares(struct object *o, struct peer_shares theirs, const struct sides *sides,
+			 const struct value_window *window)
 {
 	struct versions v = versions_load(o);
 	remove_seen(&v, sides->theirs, theirs);
-	for (size_t first = 0, end = 0; first < theirs.count; first = end) {
+	for (size_t first = 0; first < theirs.count; first += peer_version(theirs, first).count) {
 		const uint64_t version = theirs.at[first].share.version;
-		while (end < theirs.count && theirs.at[end].share.version == version)
-			end++;
-		const struct peer_shares of_version = { theirs.at + first, end - first };
 		if (version_shares(&v, version) > 0)
-			merge_version(&v, of_version, sides);
+			merge_version(&v, peer_version(theirs, first), sides, window);
 		else if (!vector_covers(sides->ours, version))
-			adopt_version(&v, of_version);
+			adopt_version(&v, peer_version(theirs, first));
 	}
 	versions_store(&v);
 	if (v.has_changed && v.count > 0)
 		set_event(o, 0);
 }
 
-static bool merge(struct object *o, struct wire *state, const struct sides *sides)
+static struct peer_shares get_shares(struct object *o, struct wire *state,
+				     const struct sides *sides)
 {
 	struct buf *list = replica_buffer(o->r);
 	for (uint64_t previous = 0; state->left > 0;) {
@@ -361,12 +379,19 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 		if (!wire_require(state, p.share.version >= previous &&
 						 vector_covers(sides->theirs, p.share.version) &&
 						 vector_covers(sides->theirs, p.share.dot)))
-			return false;
+			break;
 		previous = p.share.version;
 		buf_append(list, &p, sizeof(p));
 	}
-	merge_shares(o, peer_shares_in(list), sides);
-	return true;
+	return peer_shares_in(list);
+}
+
+static bool merge(struct object *o, struct wire *state, const struct sides *sides)
+{
+	const struct peer_shares theirs = get_shares(o, state, sides);
+	if (!state->is_bad)
+		merge_shares(o, theirs, sides, NULL);
+	return !state->is_bad;
 }
 
 /* One step, because sums must not meet an operation when they are half merged. It copies nothing,
@@ -375,8 +400,190 @@ static bool merge_piece(struct object *o, struct object *from, const struct side
 			struct merge_cursor *cursor)
 {
 	if (cursor == NULL)
-		merge_shares(o, describe(from), sides);
+		merge_shares(o, describe(from), sides, NULL);
 	return true;
+}
+
+/* ---- windows ---- */
+
+/* Returns the memory of the tables that have one of the rules. */
+static int64_t written_bytes(const struct filter *f, unsigned rules)
+{
+	struct filter_edits edits = filter_edits_of(f);
+	uint64_t bytes = 0;
+	for (struct filter_edit edit; filter_edits_next(&edits, &edit);)
+		bytes += filter_rule(f->type, edit.table) & rules ? edit.len : 0;
+	return (int64_t)bytes;
+}
+
+/* Returns the position after about so many bytes. Unwritten pages count, since the receiver may
+ * have written them. Both numbers are multiples of 8, so no sum is cut in two. */
+static uint64_t position_after(const struct filter *f, uint64_t from, uint64_t bytes)
+{
+	enum { TABLE_BYTES = 16 };
+	for (uint64_t table = from / table_position(1); f != NULL && table < f->count; table++) {
+		const uint64_t start = MAX(from, byte_position(table, 0));
+		const uint64_t end = byte_position(table, roundup(filter_table_bytes(f, table), 8));
+		if (start + bytes < end)
+			return start + bytes;
+		bytes -= MIN(bytes, MAX(start, end) - start + TABLE_BYTES);
+	}
+	return UINT64_MAX;
+}
+
+static void put_window(const struct filter *f, struct value_window w, struct buf *out)
+{
+	struct filter_edit edit;
+	for (uint64_t at = 0; window_next_edit(f, w, &at, &edit);)
+		put_edit(&edit, out);
+}
+
+/* Returns the value of the share's version if the other node lacks an edit of it, or NULL. */
+static const struct filter *unseen_value(const struct versions *v, const struct share *first,
+					 const struct vector *seen)
+{
+	SHARES_EACH (s, v) {
+		if (s->version == first->version && !vector_covers(seen, s->last))
+			return share_is_first(v, first) ? version_value(v, s->version) : NULL;
+	}
+	return NULL;
+}
+
+/* Edits have no stamps, so a version with an unseen one is sent in full. The header tells which
+ * versions are combined, so each window has it. */
+static bool dump_window(struct object *o, const struct vector *seen, struct value_window *rest,
+			struct buf *within, uint64_t bytes_max, struct buf *out)
+{
+	const struct versions v = versions_load(o);
+	const uint64_t step = MIN(o->r->config.piece_bytes, bytes_max) / (v.count + 1) / 8 * 8 + 8;
+	struct value_window w = *rest;
+	(void)within;
+	SHARES_EACH (s, &v)
+		w.to = MIN(w.to, position_after(unseen_value(&v, s, seen), w.from, step));
+	wire_put_varint(out, w.from);
+	wire_put_varint(out, w.to);
+	size_t begin = wire_begin_section(out);
+	for (size_t i = 0; i < v.count && rest->from == 0 && rest->to == UINT64_MAX; i++) {
+		const struct filter *value = version_value(&v, v.shares[i].version),
+				    *subtotal = share_subtotal(&v, v.shares[i].dot);
+		wire_put_varint(out, written_bytes(value, FILTER_ANY_RULE));
+		wire_put_varint(out,
+				written_bytes(subtotal != NULL ? subtotal : value, FILTER_SUMS));
+	}
+	wire_end_section(out, begin);
+	SHARES_EACH (s, &v) {
+		const struct filter *value = unseen_value(&v, s, seen);
+		buf_append(out, s, sizeof(*s));
+		begin = wire_begin_section(out);
+		if (versions_commute(&v))
+			put_window(value, (struct value_window){ 0, table_position(1) }, out);
+		put_window(value, w, out);
+		wire_end_section(out, begin);
+		begin = wire_begin_section(out);
+		put_window(vector_covers(seen, s->last) ? NULL : share_subtotal(&v, s->dot), w,
+			   out);
+		wire_end_section(out, begin);
+	}
+	rest->from = w.to;
+	return true;
+}
+
+/* Returns the sizes. */
+static struct wire get_window_head(struct wire *state, struct value_window *ret)
+{
+	ret->from = wire_varint(state);
+	ret->to = wire_varint(state);
+	return wire_of(wire_section(state));
+}
+
+static bool merge_window(struct object *o, struct wire *state, const struct sides *sides)
+{
+	struct value_window w;
+	(void)get_window_head(state, &w);
+	const struct peer_shares theirs = get_shares(o, state, sides);
+	if (!state->is_bad)
+		merge_shares(o, theirs, sides, &w);
+	return !state->is_bad;
+}
+
+/* Returns by how much a version that stays grows. `sizes` has two for each of their shares. */
+static int64_t version_growth(const struct versions *v, struct peer_shares theirs,
+			      const int64_t *sizes, const struct sides *sides)
+{
+	const uint64_t version = theirs.at->share.version;
+	const struct filter *ours =
+		version_shares(v, version) > 0 ? version_value(v, version) : NULL;
+	const bool has_subtotals = needs_subtotals(v, theirs, sides);
+	int64_t growth = MAX(0, sizes[0] - written_bytes(ours, FILTER_ANY_RULE));
+	bool splits = has_subtotals && version_shares(v, version) == 1, has_news = false;
+	for (size_t i = 0; i < theirs.count; i++) {
+		const struct share *s = &theirs.at[i].share;
+		if (vector_covers(sides->ours, s->last))
+			continue;
+		has_news = true;
+		splits &= share_find(v, version, s->dot) == NULL;
+		if (has_subtotals)
+			growth += sizes[2 * i + 1] -
+				  written_bytes(share_subtotal(v, s->dot), FILTER_SUMS);
+	}
+	return has_news ? growth + (splits ? written_bytes(ours, FILTER_SUMS) : 0) : 0;
+}
+
+/* Several versions need the data beside them, which has about the size of the largest. */
+static int64_t window_growth(struct object *o, struct wire *state, const struct sides *sides)
+{
+	const struct versions v = versions_load(o);
+	struct value_window w;
+	struct wire head = get_window_head(state, &w);
+	const struct peer_shares theirs = get_shares(o, state, sides);
+	if (state->is_bad || w.from > 0 || (head.left == 0 && theirs.count > 0))
+		return 0;
+	struct buf *list = replica_buffer(o->r);
+	for (size_t i = 0; i < 2 * theirs.count; i++)
+		wire_put_u64(list, wire_varint(&head) % BH_ARENA_STRIDE);
+	const int64_t *sizes = (const void *)list->data;
+	int64_t growth = 0, largest = 0, versions = 0;
+	SHARES_EACH (s, &v) {
+		const int64_t bytes =
+			written_bytes(share_is_first(&v, s) ? version_value(&v, s->version) : NULL,
+				      FILTER_ANY_RULE);
+		if (vector_covers(sides->theirs, s->version) && !peer_has(theirs, s->version, 0)) {
+			growth -= bytes + written_bytes(share_subtotal(&v, s->dot), FILTER_SUMS);
+			continue;
+		}
+		versions += share_is_first(&v, s);
+		largest = MAX(largest, bytes);
+	}
+	for (size_t i = 0; i < theirs.count; i += peer_version(theirs, i).count) {
+		const uint64_t version = theirs.at[i].share.version;
+		if (version_shares(&v, version) == 0 && vector_covers(sides->ours, version))
+			continue;
+		growth += version_growth(&v, peer_version(theirs, i), sizes + 2 * i, sides);
+		versions += version_shares(&v, version) == 0;
+		largest = MAX(largest, sizes[2 * i]);
+	}
+	return growth + (versions > 1 ? largest : 0) -
+	       written_bytes(v.is_spread ? filter_of(object_data(o)) : NULL, FILTER_ANY_RULE);
+}
+
+/* A creation or a fold changes all. */
+static void list_written(struct wire op, uint64_t dot, struct buf *windows)
+{
+	const unsigned operation = wire_u8(&op);
+	(void)dot;
+	(void)wire_varint(&op);
+	(void)wire_take(&op, 2 * sizeof(uint64_t));
+	if (operation != FILTER_OP_EDIT || wire_varint(&op) != 0)
+		return;
+	struct filter_edits edits = filter_edits_in(op.at, op.left);
+	for (struct filter_edit e; filter_edits_next(&edits, &e);) {
+		struct value_window w = { table_position(e.table), table_position(e.table + 1) };
+		if (e.kind == FILTER_PUT || e.kind == FILTER_COMBINE)
+			w = (struct value_window){ byte_position(e.table, e.offset / 8 * 8),
+						   byte_position(e.table,
+								 roundup(e.offset + e.len, 8)) };
+		buf_append(windows, &w, sizeof(w));
+	}
 }
 
 /* ---- operations ---- */
@@ -466,14 +673,52 @@ static bool digest(struct object *o, struct digest *d)
 	return false;
 }
 
-static const struct window_type windows = { .dump = dump_unseen, .merge = merge };
+/* ---- commands ---- */
+
+static void put_chunk(const struct effect *e, uint64_t cursor, struct slice bytes, struct buf *out)
+{
+	resp_write_array_head(out, 4);
+	resp_write_bulk_str(out, e->type == TYPE_BLOOM ? "BF.LOADCHUNK" : "CF.LOADCHUNK");
+	resp_write_bulk(out, e->key, e->key_len);
+	resp_write_bulk_int(out, (int64_t)cursor);
+	resp_write_bulk(out, bytes.ptr, bytes.len);
+}
+
+/* A chunk's cursor is 1 + the position of its end in all layers. */
+static void commands_of_copy(const struct effect *e, const struct entry *value, struct buf *out)
+{
+	const struct filter *f = filter_of(value);
+	const uint64_t first = e->type == TYPE_BLOOM ? BLOOM_BITMAPS : CUCKOO_LAYERS;
+	struct filter_edits edits = filter_edits_in(e->value, e->value_len);
+	if (e->operation == FILTER_OP_CREATE) {
+		struct buf header = { 0 };
+		if (e->type == TYPE_BLOOM) {
+			bloom_scandump_write(f, &header);
+		} else {
+			const struct cuckoo_header h = cuckoo_header(f);
+			cuckoo_scandump_write(&h, cuckoo_layers(f), &header);
+		}
+		put_chunk(e, 1, slice_of_buf(&header), out);
+		buf_free(&header);
+	}
+	for (struct filter_edit edit; filter_edits_next(&edits, &edit);) {
+		const uint64_t before =
+			filter_bytes_from(f, first) - filter_bytes_from(f, edit.table);
+		if (edit.table >= first && edit.len > 0)
+			put_chunk(e, 1 + before + edit.offset + edit.len,
+				  (struct slice){ edit.bytes, edit.len }, out);
+	}
+}
+
+static const struct window_type windows = { dump_window, merge_window, list_written,
+					    .growth = window_growth };
 
 #define FILTER_METHODS \
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, digest, convert, \
 		       outlives_removal), \
 		.merge_piece = merge_piece, .windows = &windows, .drop_derived = record_removal
 
-const struct object_type bloom_object = { FILTER_METHODS };
-const struct object_type cuckoo_object = { FILTER_METHODS };
+const struct object_type bloom_object = { FILTER_METHODS, .commands_of_copy = commands_of_copy };
+const struct object_type cuckoo_object = { FILTER_METHODS, .commands_of_copy = commands_of_copy };
 const struct object_type cms_object = { FILTER_METHODS };
 const struct object_type topk_object = { FILTER_METHODS };

@@ -5,6 +5,8 @@
  */
 #include "types/filter/crdt/versions.h"
 
+#include <sys/param.h>
+
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/num.h"
 #include "cell/conflicts.h"
@@ -73,6 +75,58 @@ static void write_edits(const struct versions *v, struct place p, enum start sta
 	(void)filter_end(&ed);
 }
 
+/* ---- windows ---- */
+
+bool window_next_edit(const struct filter *f, struct value_window w, uint64_t *at,
+		      struct filter_edit *ret)
+{
+	while (f != NULL && MAX(*at, w.from) < MIN(w.to, table_position(f->count))) {
+		const uint64_t table = MAX(*at, w.from) / table_position(1);
+		const uint64_t bytes = filter_table_bytes(f, table);
+		const uint64_t offset = *at - byte_position(table, 0);
+		if (*at <= table_position(table) && bytes > 0) {
+			*at = MAX(w.from, byte_position(table, 0));
+			*ret = (struct filter_edit){ FILTER_GROW, table, bytes, NULL, 0 };
+			return true;
+		}
+		if (offset >= bytes) {
+			*at = table_position(table + 1);
+			continue;
+		}
+		const uint64_t len = MIN(FILTER_PAGE_BYTES - offset % FILTER_PAGE_BYTES,
+					 MIN(bytes - offset, w.to - *at));
+		*at += len;
+		*ret = (struct filter_edit){ FILTER_COMBINE, table, offset,
+					     filter_peek(f, table, offset), len };
+		if (ret->bytes != NULL)
+			return true;
+	}
+	return false;
+}
+
+static void clear_window(struct filter_editor *ed, struct value_window w, unsigned rules)
+{
+	static const uint8_t zeros[FILTER_PAGE_BYTES];
+	struct filter_edit edit;
+	for (uint64_t at = 0; window_next_edit(ed->value, w, &at, &edit);) {
+		if (!(filter_rule(ed->value->type, edit.table) & rules))
+			at = table_position(edit.table + 1);
+		else if (edit.kind != FILTER_GROW)
+			filter_edit(ed, &(struct filter_edit){ FILTER_PUT, edit.table, edit.offset,
+							       zeros, edit.len });
+		else if (w.from <= table_position(edit.table))
+			filter_drop(ed, edit.table);
+	}
+}
+
+static void combine_window(struct filter_editor *ed, const struct filter *from,
+			   struct value_window w)
+{
+	struct filter_edit edit;
+	for (uint64_t at = 0; window_next_edit(from, w, &at, &edit);)
+		filter_edit(ed, &edit);
+}
+
 /* ---- shares ---- */
 
 struct share *share_find(const struct versions *v, uint64_t version, uint64_t dot)
@@ -115,9 +169,15 @@ const struct filter *share_subtotal(const struct versions *v, uint64_t dot)
 	return filter_of(find(v, subtotal_place(v, dot)));
 }
 
-void share_set_subtotal(const struct versions *v, uint64_t dot, struct filter_edits sums)
+void share_set_subtotal(const struct versions *v, uint64_t dot, struct filter_edits sums,
+			struct value_window w)
 {
-	write_edits(v, subtotal_place(v, dot), FROM_NOTHING, sums, FILTER_SUMS);
+	const struct place p = subtotal_place(v, dot);
+	struct filter_editor ed;
+	begin(v, &p, FROM_PRESENT, &ed);
+	clear_window(&ed, w, FILTER_SUMS);
+	filter_edit_all(&ed, sums, FILTER_SUMS);
+	(void)filter_end(&ed);
 }
 
 size_t version_shares(const struct versions *v, uint64_t version)
@@ -142,7 +202,8 @@ void version_split(struct versions *v, uint64_t version)
 {
 	const struct share *sole = sole_share(v, version);
 	if (sole != NULL)
-		share_set_subtotal(v, sole->dot, filter_edits_of(version_value(v, version)));
+		share_set_subtotal(v, sole->dot, filter_edits_of(version_value(v, version)),
+				   WINDOW_ALL);
 }
 
 static void drop_sole_subtotal(const struct versions *v, uint64_t version)
@@ -271,24 +332,23 @@ void version_edit(struct versions *v, struct share share, struct filter_edits ed
 		add_to_subtotal(v, share, edits);
 }
 
-void version_join(struct versions *v, uint64_t version, struct filter_edits theirs)
+void version_join(struct versions *v, uint64_t version, struct filter_edits theirs,
+		  struct value_window w)
 {
 	const struct place p = version_place(v, version);
 	struct filter_editor ed;
-	begin(v, &p, versions_commute(v) ? FROM_PRESENT : FROM_NOTHING, &ed);
-	filter_edit_all(&ed, theirs, FILTER_OVERWRITE | FILTER_OR);
-	for (uint64_t table = 0; table < ed.value->count; table++) {
-		if (filter_rule(v->o->type, table) & FILTER_SUMS)
-			filter_drop(&ed, table);
-	}
+	drop_sole_subtotal(v, version);
+	begin(v, &p, FROM_PRESENT, &ed);
+	clear_window(&ed, w, FILTER_OVERWRITE | FILTER_SUMS);
+	filter_edit_all(&ed, theirs,
+			sole_share(v, version) != NULL ? FILTER_ANY_RULE
+						       : FILTER_OVERWRITE | FILTER_OR);
 	SHARES_EACH (s, v) {
 		if (s->version == version)
-			filter_edit_all(&ed, filter_edits_of(share_subtotal(v, s->dot)),
-					FILTER_SUMS);
+			combine_window(&ed, share_subtotal(v, s->dot), w);
 	}
 	(void)filter_end(&ed);
-	drop_sole_subtotal(v, version);
-	v->is_stale = true;
+	v->joined = w;
 }
 
 /* ---- all of them ---- */
@@ -329,11 +389,12 @@ static void rebuild_data(const struct versions *v)
 {
 	const struct place p = data_place(v);
 	struct filter_editor ed;
-	begin(v, &p, FROM_NOTHING, &ed);
+	const struct value_window w = v->is_stale ? WINDOW_ALL : v->joined;
+	begin(v, &p, v->is_stale ? FROM_NOTHING : FROM_PRESENT, &ed);
+	clear_window(&ed, w, FILTER_ANY_RULE);
 	SHARES_EACH (s, v) {
 		if (share_is_first(v, s) && is_read(v, s->version))
-			filter_edit_all(&ed, filter_edits_of(version_value(v, s->version)),
-					FILTER_ANY_RULE);
+			combine_window(&ed, version_value(v, s->version), w);
 	}
 	(void)filter_end(&ed);
 	if (!has_several(v))
@@ -344,7 +405,7 @@ void versions_store(struct versions *v)
 {
 	if (v->count == 0)
 		drop(v, data_place(v));
-	else if (v->is_spread && v->is_stale)
+	else if (v->is_spread && (v->is_stale || v->joined.to > 0))
 		rebuild_data(v);
 	versions_store_meta(v);
 }

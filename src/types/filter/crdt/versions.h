@@ -32,10 +32,27 @@ struct versions {
 	struct buf *memory;
 	struct share *shares;
 	size_t count;
-	bool is_spread; /* the versions' values are under derived names */
-	bool is_stale;  /* if so, the data has to be built from them again */
+	bool is_spread;             /* the versions' values are under derived names */
+	bool is_stale;              /* if so, the data has to be built from them again */
+	struct value_window joined; /* or only this part of it */
 	bool has_changed;
 };
+
+/* Positions in windows. Each table has one for its size, and then those of its bytes. A window with
+ * the first empties the table, so windows with all the others must follow. */
+static inline uint64_t table_position(uint64_t table)
+{
+	return table * 2 * FILTER_TABLE_BYTES_MAX;
+}
+
+static inline uint64_t byte_position(uint64_t table, uint64_t offset)
+{
+	return table_position(table) + sizeof(uint64_t) + offset;
+}
+
+/* Iterates over the edits that build a window of a value, which may be NULL. *at begins as 0. */
+bool window_next_edit(const struct filter *f, struct value_window w, uint64_t *at,
+		      struct filter_edit *ret);
 
 #define SHARES_EACH(share_, v_) \
 	for (struct share *share_ = (v_)->shares; share_ < (v_)->shares + (v_)->count; share_++)
@@ -67,8 +84,9 @@ void version_remove(struct versions *v, uint64_t version);
 /* Applies a share's next edits, and adds the share if it is new. With `is_local`, the data already
  * has them. */
 void version_edit(struct versions *v, struct share share, struct filter_edits edits, bool is_local);
-/* Takes what a peer's value of the version has more, and sums up the subtotals. */
-void version_join(struct versions *v, uint64_t version, struct filter_edits theirs);
+/* Takes what a window of a peer's value of the version has more, and sums up the subtotals. */
+void version_join(struct versions *v, uint64_t version, struct filter_edits theirs,
+		  struct value_window w);
 /* Makes the subtotal of the version's only share explicit, if it has only one. */
 void version_split(struct versions *v, uint64_t version);
 
@@ -81,6 +99,7 @@ void share_remove(struct versions *v, struct share *s);
 void share_fold(struct versions *v, struct share *from, uint64_t into);
 /* Returns NULL if it is implicit. */
 const struct filter *share_subtotal(const struct versions *v, uint64_t dot);
-void share_set_subtotal(const struct versions *v, uint64_t dot, struct filter_edits sums);
+void share_set_subtotal(const struct versions *v, uint64_t dot, struct filter_edits sums,
+			struct value_window w);
 
 #endif

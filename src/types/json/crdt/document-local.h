@@ -198,6 +198,10 @@ void json_counter_merge(const struct scope *s, struct wire in);
 void json_append_record(const struct scope *s, uint64_t dot, uint32_t bytes);
 /* Also changes the string. */
 void json_append_merge(const struct scope *s, uint64_t dot, struct json_value text);
+/* Adds the bytes of an append from `offset` on, unless the string has them. The dot 0 stands for
+ * the bytes that the string was written with. */
+void json_append_merge_piece(const struct scope *s, uint64_t dot, uint64_t offset,
+			     struct json_bytes bytes);
 
 /* ---- operations.c and state.c: methods of struct object_type ---- */
 
@@ -208,7 +212,7 @@ bool json_apply(struct object *o, struct op *op);
 void json_dump(struct object *o, struct buf *out);
 bool json_merge(struct object *o, struct wire *state, const struct sides *sides);
 bool json_dump_window(struct object *o, const struct vector *seen, struct value_window *w,
-		      uint64_t bytes_max, struct buf *out);
+		      struct buf *within, uint64_t bytes_max, struct buf *out);
 bool json_merge_window(struct object *o, struct wire *state, const struct sides *sides);
 
 #endif

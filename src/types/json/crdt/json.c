@@ -5,6 +5,7 @@
 #include "bulkhead/json/location.h"
 #include "bulkhead/json/print.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/tx.h"
 #include "object/digest.h"
 #include "types/json/crdt/document-local.h"
 
@@ -80,13 +81,14 @@ static void add_step(struct buf *path, struct json_step step)
 }
 
 /* A copy only sets values, and adds to their ends. */
-static void commands_of_copy(const struct effect *e, struct buf *out)
+static void commands_of_copy(const struct effect *e, const struct entry *value, struct buf *out)
 {
 	static struct scratch_buf memory;
 	struct buf *path = scratch_buffer(&memory);
 	struct json_change change = json_change_of(e);
 	const struct json_value text = json_text(change.value.ptr, change.value.len);
 	struct json_iterator it;
+	(void)value;
 	buf_append_str(path, "$");
 	for (struct json_step step; json_location_next(&change.member, &step);)
 		add_step(path, step);
@@ -104,7 +106,21 @@ static void commands_of_copy(const struct effect *e, struct buf *out)
 	}
 }
 
-static const struct window_type windows = { .dump = json_dump_window, .merge = json_merge_window };
+/* Every window has all edits, so the writes of a second share one. */
+static void list_written(struct wire payload, uint64_t dot, struct buf *out)
+{
+	const uint64_t width = 1024ull << TX_STAMP_MS_SHIFT, from = dot / width * width;
+	(void)payload;
+	buf_append(out, &(struct value_window){ from, from + width }, sizeof(struct value_window));
+}
+
+static uint64_t added_bytes(struct wire state)
+{
+	return wire_u64(&state) % JSON_BYTES_MAX;
+}
+
+static const struct window_type windows = { json_dump_window, json_merge_window, list_written,
+					    .added_bytes = added_bytes, .are_large = true };
 
 const struct object_type json_object = {
 	OBJECT_METHODS(json_record_effect, drop_metadata, json_apply, json_dump, json_merge,

@@ -16,6 +16,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/json/number.h"
 #include "bulkhead/json/parse.h"
+#include "bulkhead/json/print.h"
 #include "object/digest.h"
 #include "object/stamps.h"
 #include "types/json/crdt/document-local.h"
@@ -204,17 +205,41 @@ void json_append_record(const struct scope *s, uint64_t dot, uint32_t bytes)
 	mut_json_put(&s->d->meta, json_numbered_key(s, TAG_APPEND, dot), bytes, NO_BYTES);
 }
 
-void json_append_merge(const struct scope *s, uint64_t dot, struct json_value text)
+/* Returns the bytes of the appends from that dot on. */
+static uint32_t appended_from(const struct scope *s, uint64_t dot)
 {
 	const struct entry *meta = s->d->meta.entry;
 	const struct json_bytes key = json_numbered_key(s, TAG_APPEND, dot);
 	const struct json_bytes end = json_numbered_key(s, TAG_APPEND, UINT64_MAX);
+	return rope_offset(json_records(meta), json_records_from(meta, end)) -
+	       rope_offset(json_records(meta), json_records_from(meta, key));
+}
+
+void json_append_merge(const struct scope *s, uint64_t dot, struct json_value text)
+{
+	const struct json_bytes key = json_numbered_key(s, TAG_APPEND, dot);
 	const struct json_value string = json_scope_value(s);
 	if (!require(s->d, json_is_canonical(text, 0)) || json_kind(string) != JSON_KIND_STRING ||
 	    json_record_get(s, key) != NULL)
 		return;
-	const uint32_t later = rope_offset(json_records(meta), json_records_from(meta, end)) -
-			       rope_offset(json_records(meta), json_records_from(meta, key));
-	json_scope_insert(s, json_count(string) - later, text);
+	json_scope_insert(s, json_count(string) - appended_from(s, dot), text);
 	json_append_record(s, dot, json_count(text));
+}
+
+void json_append_merge_piece(const struct scope *s, uint64_t dot, uint64_t offset,
+			     struct json_bytes bytes)
+{
+	const uint32_t count = json_count(json_scope_value(s)), later = appended_from(s, dot + 1);
+	const uint32_t present = (dot != 0 ? appended_from(s, dot) : count) - later;
+	const uint64_t skipped = present > offset ? present - offset : 0;
+	struct buf *text = scope_buffer(s);
+	if (skipped >= bytes.len)
+		return;
+	bytes = (struct json_bytes){ bytes.ptr + skipped, bytes.len - skipped };
+	json_encode_string(text, bytes);
+	if (!require(s->d, json_is_canonical(json_text(text->data, text->len), 0)))
+		return;
+	json_scope_insert(s, count - later, json_text(text->data, text->len));
+	if (dot != 0)
+		json_append_record(s, dot, present + (uint32_t)bytes.len);
 }

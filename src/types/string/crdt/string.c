@@ -335,12 +335,13 @@ enum window_flag {
 };
 
 static bool dump_window(struct object *o, const struct vector *seen, struct value_window *w,
-			uint64_t bytes_max, struct buf *out)
+			struct buf *within, uint64_t bytes_max, struct buf *out)
 {
 	const struct string_cell s = string_load(o);
 	const uint64_t step = MIN(o->r->config.piece_bytes, bytes_max);
 	struct buf *cell = replica_buffer(o->r);
 	uint64_t end = 0;
+	(void)within;
 	cell_encode(&s.cell, 0, false, cell);
 	wire_put_u8(out, w->to == UINT64_MAX ? WINDOW_CREATES : 0);
 	wire_put_bytes(out, slice_of_buf(cell));
@@ -470,6 +471,15 @@ static struct value_window window_written(struct wire payload)
 		       : WINDOW_ALL;
 }
 
+/* WINDOW_ALL is left to the task for the whole object, which can be postponed. */
+static void list_written(struct wire payload, uint64_t dot, struct buf *windows)
+{
+	const struct value_window w = window_written(payload);
+	(void)dot;
+	if (w.to != UINT64_MAX)
+		buf_append(windows, &w, sizeof(w));
+}
+
 /* Several values are stored beside the one that clients read. */
 static int64_t stored_bytes(const struct cell *c)
 {
@@ -495,8 +505,8 @@ static int64_t window_growth(struct object *o, struct wire *state, const struct 
 	return stored_bytes(&s.cell) - stored_bytes(&s.stored);
 }
 
-static const struct window_type windows = { dump_window, merge_window, window_written,
-					    window_growth };
+static const struct window_type windows = { dump_window, merge_window, list_written,
+					    .growth = window_growth };
 
 /* Unlike a collection, the string sends its own removal, because the key's TTL has to stay. */
 static void record_removal(struct object *o)
