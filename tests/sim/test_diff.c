@@ -399,7 +399,7 @@ static void merge_huge(uint64_t seed, const struct huge_kind *kind, unsigned rep
 	}
 	for (unsigned step = 0; step < 300; step++) {
 		struct node *n = &sim.node[below(sim.nodes)];
-		changes += change_huge(n, kind, one_in(8));
+		changes += change_huge(n, kind, one_in(kind->create != NULL ? 8 : 2));
 		if (is_merging(n) && one_in(3) && restarts++ < 2)
 			restart(n, below(2));
 		sim_run(below(4) * MS);
