@@ -174,9 +174,14 @@ UNSENT = {"list": ("LPOP", "{q}", JOBS - 5), "string": ("SETBIT", "{q}", 0, 1), 
 def test_writes_that_have_left_the_wal_are_saved_as_values(make_mesh, make_cluster, kind):
     def small(step):
         return [tuple(commands[step].replace("K", "{q}" + name).split()) for name, commands in SMALL.items()]
-    f = Failover(make_mesh, *LARGE[kind], *small(0), ("MSET", "{q}old", 1, "{q}gone", 1), shards=(2, 1), peer_backlog_size="2mb", enable_debug_command="yes")
+    f = Failover(make_mesh, *LARGE[kind], *small(0), ("MSET", "{q}old", 1, "{q}gone", 1), shards=(2, 1), peer_backlog_size="2mb", auto_aof_rewrite_percentage=0,
+                 enable_debug_command="yes")
     run(f.old, UNSENT[kind], *small(1), CONFLICT, ("SET", "harmless", "old"))
-    f.old.ctl("checkpoint")
+
+    def drops_the_writes():
+        f.old.ctl("checkpoint")
+        return not list(f.old.directory.glob("wal/*/000000000001.log"))
+    await_event("a checkpoint replaces the first segments", drops_the_writes)
     run(f.new, ("SET", "conflict", "new"), ("MSET", "{q}old", 2, "{q}later", 2), ("DEL", "{q}gone"))
     written = ["{q}", *("{q}" + name for name in SMALL), "harmless", "conflict"]
     keys = written + ["{q}old", "{q}gone", "{q}later"]

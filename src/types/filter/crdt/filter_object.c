@@ -411,7 +411,7 @@ static int64_t written_bytes(const struct filter *f, unsigned rules)
 {
 	struct filter_edits edits = filter_edits_of(f);
 	uint64_t bytes = 0;
-	for (struct filter_edit edit; filter_edits_next(&edits, &edit);)
+	for (struct filter_edit edit; f != NULL && filter_edits_next(&edits, &edit);)
 		bytes += filter_rule(f->type, edit.table) & rules ? edit.len : 0;
 	return (int64_t)bytes;
 }
