@@ -7,6 +7,7 @@ import redis
 
 from cluster import write_unsent
 from harness import await_event, long_or_short
+from memory_watch import MemoryWatch
 from slow_link import SlowRelay
 from test_failover import try_call
 from test_min_replicas import conditions
@@ -355,3 +356,21 @@ def test_a_large_replacement_or_flush_does_not_resync_a_redis_replica(make_mesh,
     await_event("the flush arrives", lambda: last.dbsize() == 0, 120, every=0.05)
     assert merging.redis.info("stats")["sync_full"] == 1
     last.execute_command("REPLICAOF", "NO", "ONE")
+
+
+def test_a_document_that_fits_twice_is_merged_within_node_memory(make_mesh):
+    """Merging the node's own document into a staged copy would take several more copies."""
+    mesh = make_mesh([1, 1], relayed=True, writers="any", **TIGHT)
+    mesh[0].redis.execute_command("JSON.SET", BITMAP, "$", '{"n":0}')
+    for first in range(0, 180, 5):
+        write_document(mesh[0], "a", range(first, first + 5))
+        assert mesh[0].redis.wait(1, 50000) == 1
+    mesh.partition([mesh[0]], [mesh[1]])
+    for node, name in zip(mesh, "bc"):
+        write_document(node, name, range(40))
+    watch = MemoryWatch(mesh, every=0.02)
+    mesh.heal()
+    await_event("both have all members", lambda: all(try_call(node, "JSON.OBJLEN", BITMAP) == 261 for node in mesh), 120, every=0.2)
+    watch.ended.set()
+    watch.join()
+    assert max(watch.peaks.values()) < 80 * MIB

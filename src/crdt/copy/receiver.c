@@ -366,7 +366,9 @@ static uint64_t crowded_bytes(const struct replica *r, unsigned partition, bool 
 	const uint64_t limit = r->sh->node_limit, staged = r->staged_bytes[partition];
 	const uint64_t old = is_asked ? size_estimate(r, partition) : 0;
 	const uint64_t size = old > staged ? old : staged;
-	const uint64_t needed = size - staged + 2 * PIECE_GROWTH * r->config.piece_bytes;
+	/* Merging such a value into the copy takes its state, the result and a WAL frame. */
+	const uint64_t whole = is_asked && !replaces(r) ? 3 * size_largest_whole(r, partition) : 0;
+	const uint64_t needed = size - staged + whole + 2 * PIECE_GROWTH * r->config.piece_bytes;
 	bool is_short = limit != 0 &&
 			(refusal == REFUSAL_MEMORY || memory_data_bytes(r->sh) + needed > limit);
 	return is_short && size_needs_copy(r, partition) ? size : 0;

@@ -1,9 +1,11 @@
 #include "object/size.h"
 
 #include "bulkhead/store/value.h"
+#include "object/object.h"
 
 /* One message can flush every partition, so the limit for a removal is the lower one. */
 enum { KEY_BYTES = 128, SAMPLES = 8, STATE_PIECES = 2, REMOVALS_PER_PIECE = 16 };
+enum { KEYS_MAX = 4096 }; /* of a table, for an estimate */
 
 struct scale {
 	const struct shard *sh;
@@ -61,9 +63,38 @@ bool size_is_large_value(const struct replica *r, const struct entry *e)
 	return e != NULL && value_bytes(r->sh, e, SAMPLES) > r->config.piece_bytes / 2;
 }
 
+struct largest {
+	const struct replica *r;
+	uint64_t keys, bytes;
+};
+
+static void note_largest(void *item, void *arg)
+{
+	struct largest *l = arg;
+	const uint64_t bytes = l->r->types[entry_type(item)]->merge_piece == NULL
+				       ? value_bytes(l->r->sh, item, SAMPLES)
+				       : 0;
+	l->keys++;
+	l->bytes = bytes > l->bytes ? bytes : l->bytes;
+}
+
+uint64_t size_largest_whole(const struct replica *r, unsigned partition)
+{
+	struct largest l = { .r = r };
+	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {
+		const struct keyspace *ks = keyspace_at(r->sh, db, partition);
+		uint64_t cursor = 0;
+		for (l.keys = 0; ks != NULL && l.keys < KEYS_MAX;) {
+			cursor = dict_scan(&ks->keys, cursor, note_largest, &l);
+			if (cursor == 0)
+				break;
+		}
+	}
+	return l.bytes;
+}
+
 static uint64_t estimate_table(const struct shard *sh, unsigned db, unsigned partition)
 {
-	enum { KEYS_MAX = 4096 };
 	const struct keyspace *ks = keyspace_at(sh, db, partition);
 	struct scale s = { .sh = sh };
 	uint64_t cursor = 0;
