@@ -61,7 +61,9 @@ def staying_below(cluster, limit):
 
     def sample():
         while not peaks or not ended.wait(0.02):
-            peaks.append(min(resident(pids), resident(pids)))  # a page that a second process maps meanwhile counts too much
+            # The processes are read one by one, so memory that passes from one to another would count twice.
+            first, second = ([resident([pid]) for pid in pids] for _ in range(2))
+            peaks.append(sum(map(min, first, second)))
     thread = threading.Thread(target=sample)
     thread.start()
     try:
