@@ -1,4 +1,6 @@
 """A former primary catches up although its successor has no memory to merge the unsent writes."""
+import re
+
 import pytest
 
 from harness import IS_LONG, await_event, long_or_short
@@ -209,7 +211,8 @@ def test_a_transaction_that_is_too_large_for_the_list_is_saved_as_values(make_me
     f.old.allowed_errors += ["cannot save the writes"]
     f.mesh.heal()
     await_event("saving fails", lambda: "cannot save the writes" in f.old.log(), 120, every=0.05)
-    assert "merged from disk" not in f.old.log()
+    partition = re.search(r"saves the keys of (partition \d+)", f.old.log())[1]  # the primary may have saved all of another
+    assert f"{partition} is merged" not in f.old.log()
     obstacle.unlink()
     await_replacement(f)
     assert digests(f.old, list(former)) == digests(f.new, list(former)) == successors
