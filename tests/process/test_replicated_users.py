@@ -584,8 +584,8 @@ def test_a_member_of_the_last_release_passes_revocations_on(make_mesh, released)
     mesh.heal()
     await_event("both hold", lambda: valid(mesh, "app", "one", "two", "three") == [["three"]] * 3, every=0.02)
     acl(old, "SETUSER app >one >four")
-    await_event("whoever has seen a revocation can undo it",
-                lambda: valid(mesh, "app", "one", "two", "three", "four") == [["one", "three", "four"]] * 3, every=0.02)
+    await_event("only the new password is added",
+                lambda: valid(mesh, "app", "one", "two", "three", "four") == [["three", "four"]] * 3, every=0.02)
 
 
 def await_users(nodes, **expected):
@@ -610,12 +610,29 @@ def test_a_member_of_the_last_release_changes_users_as_before(make_mesh, release
         acl(a, words)
     await_users(mesh, gone="", replaced="two", retired="two SET", rights="one", own="one")
     c.stop()
-    for words in "SETUSER gone on >one ~* +set", "SETUSER replaced >three", "SETUSER replaced <two +set", "SETUSER retired resetpass >one", \
+    for words in "SETUSER replaced >three", "SETUSER replaced <two +set", "SETUSER retired resetpass >three", \
             "SETUSER rights +set", "DELUSER own", "SETUSER own on >two ~* +set":
         acl(old, words)
-    expected = dict(gone="one SET", replaced="three SET", retired="one SET", rights="one SET", own="two SET")
+    expected = dict(gone="", replaced="three SET", retired="three SET", rights="one SET", own="two SET")
     await_users([a, old], **expected)
     await_users([c.start(), a, old], **expected)
+
+
+def test_an_edited_line_on_a_member_of_the_last_release_restores_no_login(make_mesh, released):
+    names = "gone", "replaced", "retired", "disabled", "plain"
+    a, old = mesh = with_files(make_mesh, 2, "".join(f"user {name} on >one ~* +get\n" for name in names), password="")
+    old.programs = released
+    mesh.start()
+    for words in "DELUSER gone replaced", "SETUSER replaced on >two ~* +get", "SETUSER retired resetpass >two", "SETUSER disabled off":
+        acl(a, words)
+    await_users(mesh, gone="", replaced="two", retired="two", disabled="", plain="one")
+    old.acl_file.write_text(old.acl_file.read_text().replace("+get", "+get +set"))
+    old.ctl("reload")
+    await_users(mesh, gone="", replaced="two", retired="two SET", disabled="", plain="one SET")
+    assert "has restored a revoked login of the user retired" in a.log()
+    acl(a, "SETUSER gone on >one")
+    acl(a, "SETUSER retired >one")
+    await_users(mesh, gone="one", retired="one two SET")
 
 
 def test_a_member_of_the_last_release_undoes_no_revocation(make_mesh, released):

@@ -24,6 +24,7 @@ struct member {
 
 static const struct member nobody;
 static uint64_t now_ms = 1800000000000;
+static struct acl_user configured; /* in every member's files */
 
 static void store(struct member *m, struct definition_state state, struct slice body)
 {
@@ -61,7 +62,7 @@ static void change(struct member *m, const char *rules)
 		version = users_merge_put_body(&(struct users_write){ m->n.state.version ? &m->n
 											 : NULL,
 								      &before, &after, version,
-								      &author },
+								      &author, &configured },
 					       &body);
 	store(m,
 	      (struct definition_state){ version, rules != NULL,
@@ -271,6 +272,45 @@ START_TEST(test_an_earlier_release_undoes_no_revocation)
 }
 END_TEST
 
+#define ROTATIONS \
+	"resetpass >1;resetpass >2;resetpass >3;resetpass >4;resetpass >5;resetpass >6;" \
+	"resetpass >7;resetpass >8;resetpass >9;resetpass >10"
+
+/* The second side runs the last release, has the first one's changes, and reloads an edited line. */
+static const struct example edit_examples[] = {
+	{ "on >a +get", "resetpass >b", "reset on >a +get +set", "on >b +get +set" },
+	{ "on >a +get", "resetpass >b", "reset on >a >c +get", "on >c >b +get" },
+	{ "on >a +get", "resetpass >b", "reset off >a +get", "off >b +get" },
+	{ "on >a +get", "resetpass >b", "reset on >c +get", "on >c +get" },
+	{ "on >a +get +set", "resetpass >b;-set", "reset on >a +get +set", "on >b +get -set" },
+	{ "on >a +get", ROTATIONS, "reset on >a +get +set", "on >10 +get +set" },
+	{ "on >a +get", "off", "reset on >a +get +set", "off >a +get +set" },
+	{ "on nopass +get", ">a", "reset on nopass +get +set", "on >a +get +set" },
+	{ "on >a +get", "DEL", "reset on >a +get +set", NULL },
+	{ "on >a +get", "DEL;on >b +get", "reset on >a +get", "on >b +get" },
+};
+
+START_TEST(test_an_old_line_of_an_earlier_release_restores_no_login)
+{
+	static struct member m[2];
+
+	for (size_t i = 0; i < sizeof(edit_examples) / sizeof(*edit_examples); i++) {
+		configured = parse(&nobody, edit_examples[i].user);
+		begin(m, 2, edit_examples[i].user);
+		m[1].is_released = true;
+		change_all(&m[0], edit_examples[i].first);
+		converge(m, 2);
+		for (unsigned edits = 0; edits < 2; edits++) {
+			change_as_released(&m[1], edit_examples[i].second);
+			converge(m, 2);
+			expect(&m[1], edit_examples[i].result);
+		}
+		acl_user_free(&configured);
+	}
+	configured = (struct acl_user){ 0 };
+}
+END_TEST
+
 START_TEST(test_an_earlier_release_creates_a_user_that_it_has_deleted)
 {
 	static struct member m[2];
@@ -332,7 +372,12 @@ END_TEST
 
 /* ---- random histories ---- */
 
-enum { PASSWORDS = 15 << 1, NOPASS = 1 << 5 };
+enum {
+	PASSWORDS = 15 << 1,
+	NOPASS = 1 << 5,
+	EXISTS = 1 << 11,
+	LOGINS = 1 | PASSWORDS | NOPASS | EXISTS
+};
 
 /* Returns the set of what the user has: on, each password, nopass, and each right. */
 static unsigned access_of(const struct member *m)
@@ -443,13 +488,15 @@ START_TEST(test_random_histories)
 }
 END_TEST
 
-/* Members that have each other's states behave like one server, whichever release they run. The
- * last one is sometimes away, and its return changes nothing. If it runs the last release, it also
+/* Members that have each other's states behave like one server, whichever release they run, except
+ * that only this release restores a login that it has revoked. The last one is sometimes away, and its return changes nothing. If it runs the last release, it also
  * changes the user meanwhile, which brings no access back. */
 static void run_sequence(struct rng *rng, bool is_away_released)
 {
 	static struct member m[MEMBERS], model;
 	struct member *away = &m[MEMBERS - 1];
+	/* A member that has missed changes repeats a deletion, which then counts as its own. */
+	unsigned guarded = is_away_released ? 0 : EXISTS;
 
 	begin(&model, 1, "on >a >b ~x +get");
 	begin(m, MEMBERS, "on >a >b ~x +get");
@@ -461,7 +508,14 @@ static void run_sequence(struct rng *rng, bool is_away_released)
 
 		if (!rules && !model.n.state.is_present)
 			continue;
+		const unsigned had = model.n.state.is_present ? access_of(&model) | EXISTS : 0;
+
 		change(&model, rules);
+		const unsigned has = rules ? access_of(&model) | EXISTS : 0;
+
+		at = has & ~had & guarded ? &m[2] : at;
+		if (!at->is_released)
+			guarded |= (had && rules ? had & ~has : ~0u) & LOGINS;
 		(at->is_released ? change_as_released : change)(at, rules);
 		converge(m, MEMBERS - 1);
 		if (rng_below(rng, 4) == 0)
@@ -504,6 +558,7 @@ int main(void)
 		TEST(test_an_outdated_member_changes_nothing),
 		TEST(test_many_rotations_during_a_split),
 		TEST(test_an_earlier_release_undoes_no_revocation),
+		TEST(test_an_old_line_of_an_earlier_release_restores_no_login),
 		TEST(test_an_earlier_release_creates_a_user_that_it_has_deleted),
 		TEST(test_a_deletion_by_an_earlier_release_keeps_a_revocation),
 		TEST(test_an_earlier_release_rotates_the_password_of_a_new_user),

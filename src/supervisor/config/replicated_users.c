@@ -89,14 +89,20 @@ static const struct definition_notice *write_user(struct slice name, const struc
 						  bool is_binding)
 {
 	const struct users_author author = { author_id, clock_real_ms() };
-	const struct users_write write = { registers_find(DEFINITION_USER, name), before, after,
-					   version, is_binding ? &author : NULL };
+	struct acl_user configured;
+	const struct users_write write = {
+		registers_find(DEFINITION_USER, name), before,     after, version,
+		is_binding ? &author : NULL,           &configured
+	};
 	struct buf body = { 0 };
 
+	users_parse(&history.configured, &(struct arg){ name.ptr, (uint32_t)name.len },
+		    &configured);
 	version = users_merge_put_body(&write, &body);
 	const struct definition_notice *n =
 		registers_write(DEFINITION_USER, name, version, slice_of_buf(&body));
 
+	acl_user_free(&configured);
 	buf_free(&body);
 	return n;
 }
@@ -302,6 +308,11 @@ static const char *edit_by_peer(struct users_edit *edit, struct definition_notic
 	if (!why && outcome == USERS_REVOKED)
 		log_warn("the user %.*s was changed on two members at once; what either has "
 			 "revoked stays revoked, and grants may be lost; check it with ACL GETUSER",
+			 (int)n.name.len, n.name.ptr);
+	if (!why && outcome == USERS_STALE)
+		log_warn("a member of release 0.3.0 has restored a revoked login of the user %.*s, "
+			 "perhaps from an old line of its files; it stays revoked; if you meant "
+			 "that change, repeat it on an upgraded member",
 			 (int)n.name.len, n.name.ptr);
 	buf_free(&body);
 	return why;

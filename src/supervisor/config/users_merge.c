@@ -14,7 +14,9 @@
  *
  * A body without it is *bare*: release 0.3.0 has written it. Its epoch (users_version.c) tells
  * which marks it has seen. Its own revocations are unknown, so it is the base of a merge even if
- * its version is the lower one.
+ * its version is the lower one. That release publishes an edited line of its files whole, however
+ * old the rest of the line is. So a bare state that restores a revoked login is *stale*: it counts
+ * as having seen no mark.
  *
  * Invariant: what a mark has revoked returns only by a change of a state that has seen the mark,
  * or after MARKS_MAX later marks.
@@ -56,7 +58,7 @@ struct state {
 	uint64_t forgotten; /* the marks up to this stamp count as seen */
 	uint64_t deleted;  /* the version of the last deletion that it follows; marks ended there */
 	uint64_t released; /* the version of the last bare state that it follows */
-	bool is_bare;
+	bool is_bare, is_stale;
 	uint64_t epoch; /* of a bare state, if that is on the other state's line; or 0 */
 	unsigned count;
 	struct mark mark[MARKS_MAX + 1]; /* oldest first */
@@ -128,7 +130,7 @@ static bool has_seen(const struct state *s, const struct mark *m)
 {
 	/* In doubt, it has missed a revocation, and has removed an added password on purpose. */
 	if (s->is_bare)
-		return m->version <= (m->kind == MARK_ADD ? s->released : s->epoch);
+		return !s->is_stale && m->version <= (m->kind == MARK_ADD ? s->released : s->epoch);
 	EACH_MARK (own, s) {
 		if (own->author == m->author && own->stamp >= m->stamp)
 			return true;
@@ -249,6 +251,7 @@ static void read_marks(const struct definition_notice *n, struct state *s)
 		m->digest = (uint32_t)pair;
 	}
 	s->is_bare = in.is_bad || s->created > n->state.version;
+	s->is_stale = false;
 	s->epoch = 0;
 	if (s->is_bare) {
 		s->created = s->released = creation_at(n->state.version);
@@ -298,6 +301,10 @@ static void mark_change(const struct users_write *w, uint64_t version, struct st
 	if (replaces)
 		add(s, (struct mark){ stamp, version, author, ANY, MARK_RETIRE });
 	mark_passwords(s, (struct mark){ stamp, version, author, ANY, MARK_RETIRE }, before, after);
+	/* The files' passwords identify a stale state, so their marks must remain the newest. */
+	if (w->configured && (replaces || acl_login_is_revoked(before, after)))
+		mark_passwords(s, (struct mark){ stamp, version, author, ANY, MARK_RETIRE },
+			       w->configured, after);
 	mark_passwords(s, (struct mark){ stamp, version, author, ANY, MARK_ADD }, after, before);
 	if (replaces || !acl_user_is_within(before, after))
 		add(s, (struct mark){ stamp, version, author, digest_rights(before), MARK_RIGHTS });
@@ -352,21 +359,23 @@ static void put_logins(const struct state *base, const struct state *other, stru
 	const bool ends_nopass =
 		b->has_nopass && !o->has_nopass &&
 		(has_unseen(other, base, MARK_LOGIN) || has_unseen(other, base, MARK_RETIRE));
-	bool has_lost = false;
+	bool has_lost = false, has_password = false;
 
 	buf_append_str(out, b->is_on && (o->is_on || !has_unseen(other, base, MARK_OFF)) ? "on "
 											 : "off ");
 	buf_append_str(out, b->has_nopass && !ends_nopass ? "nopass " : "");
 	for (uint32_t i = 0; i < b->password_count; i++) {
-		if (has_retired(other, base, b->passwords[i]))
-			has_lost = true;
-		else
+		const bool is_lost = has_retired(other, base, b->passwords[i]);
+
+		if (!is_lost)
 			put_password(b->passwords[i], out);
+		has_lost |= is_lost;
+		has_password |= !is_lost;
 	}
 	for (uint32_t i = 0; i < o->password_count; i++) {
 		const uint8_t *hash = o->passwords[i];
 
-		if (ends_nopass ||
+		if (ends_nopass || (base->is_stale && has_lost && !has_password) ||
 		    (has_lost && !has_retired(base, other, hash) &&
 		     has_unseen_for(other, base, MARK_ADD, digest_of(hash, HASH_SHA256_SIZE))))
 			put_password(hash, out);
@@ -415,6 +424,21 @@ static bool outranks(const struct state *a, const struct state *b)
 	return a->created != b->created ? a->created > b->created : a->released > b->released;
 }
 
+/* Returns true if `bare` has a login that `m` has revoked, and that `other` still lacks. */
+static bool restores(const struct acl_user *bare, const struct acl_user *other,
+		     const struct mark *m)
+{
+	if (m->kind == MARK_OFF)
+		return bare->is_on && !other->is_on;
+	if (m->kind == MARK_LOGIN)
+		return bare->has_nopass && !other->has_nopass;
+	for (uint32_t i = 0; m->kind == MARK_RETIRE && i < bare->password_count; i++) {
+		if (m->digest == digest_of(bare->passwords[i], HASH_SHA256_SIZE))
+			return !other->has_nopass && !acl_login_has_hash(other, bare->passwords[i]);
+	}
+	return false;
+}
+
 static void find_epoch(struct state *bare, const struct state *other, uint64_t others_version)
 {
 	bool is_on_line = share_epoch(bare->released, others_version);
@@ -422,6 +446,8 @@ static void find_epoch(struct state *bare, const struct state *other, uint64_t o
 	EACH_MARK (m, other)
 		is_on_line |= share_epoch(bare->released, m->version);
 	bare->epoch = is_on_line ? users_version_epoch(bare->released) : 0;
+	EACH_MARK (m, other)
+		bare->is_stale |= has_seen(bare, m) && restores(&bare->user, &other->user, m);
 }
 
 /* Appends the body that `base` has after the revocations of `other`. Returns true if its rules are
@@ -487,8 +513,6 @@ static enum users_outcome merge_users(const struct definition_notice *own, struc
 	if (is_newer && theirs->is_bare &&
 	    (ours->is_bare || !users_version_epoch(own->state.version)))
 		return USERS_TAKEN;
-	if (is_newer && theirs->is_bare && share_epoch(own->state.version, peers->state.version))
-		return adopt(ours, peers, body);
 	struct state *base = outranks(ours, theirs) ? ours : theirs;
 	const struct state *other = base == ours ? theirs : ours;
 
@@ -496,11 +520,16 @@ static enum users_outcome merge_users(const struct definition_notice *own, struc
 		find_epoch(base, other, (base == ours ? peers : own)->state.version);
 	else if (base == theirs && !revokes_unseen(ours, theirs))
 		return USERS_TAKEN;
+	if (is_newer && theirs->is_bare && !theirs->is_stale &&
+	    share_epoch(own->state.version, peers->state.version))
+		return adopt(ours, peers, body);
 	const bool is_same = unite(base, other, version, &theirs->user, body);
 
 	peers->body = slice_of_buf(body);
 	peers->state = (struct definition_state){ version, true, hash_xxh3(body->data, body->len) };
-	return is_same ? USERS_NOTED : USERS_REVOKED;
+	if (is_same)
+		return USERS_NOTED;
+	return base->is_stale ? USERS_STALE : USERS_REVOKED;
 }
 
 /* The marks go with the user, so the deletion has to stand for them. */
@@ -547,13 +576,15 @@ static enum users_outcome merge_creation(const struct definition_notice *own,
 
 	if (definition_state_compare(&peers->state, &own->state) <= 0)
 		return USERS_KEPT;
-	if (theirs->is_bare && peers->state.version > deleted &&
-	    share_epoch(deleted, peers->state.version))
+	const bool follows = theirs->is_bare && peers->state.version > deleted &&
+			     share_epoch(deleted, peers->state.version);
+
+	if (follows && !is_binding_deletion(own))
 		return adopt(&fresh, peers, body);
 	if ((users_version_epoch(deleted) ? seen_deletions(theirs) : theirs->created) >= deleted)
 		return USERS_TAKEN;
 	delete_again(own, peers);
-	return USERS_REVOKED;
+	return follows ? USERS_STALE : USERS_REVOKED;
 }
 
 enum users_outcome users_merge(const struct definition_notice *own, struct definition_notice *peers,

@@ -16,6 +16,7 @@ struct users_write {
 	const struct acl_user *before, *after; /* a missing user is off */
 	uint64_t version;
 	const struct users_author *author; /* NULL: other changes may undo what this revokes */
+	const struct acl_user *configured; /* the user in this node's files, or NULL */
 };
 
 /* Appends the register's next body, which is also valid as the rules of `after`. Returns its
@@ -27,6 +28,7 @@ enum users_outcome {
 	USERS_TAKEN,   /* the peer's state stands */
 	USERS_NOTED,   /* its rules stand, but it has to record the own revocations */
 	USERS_REVOKED, /* one of the two would have undone a revocation */
+	USERS_STALE,   /* release 0.3.0 would have restored a revoked login */
 };
 
 /* Turns a peer's complete notice into the register's next state, unless the result is USERS_KEPT.
