@@ -620,7 +620,8 @@ def test_a_member_of_the_last_release_changes_users_as_before(make_mesh, release
 
 def test_an_edited_line_on_a_member_of_the_last_release_restores_no_login(make_mesh, released):
     names = "gone", "replaced", "retired", "disabled", "plain"
-    a, old = mesh = with_files(make_mesh, 2, "".join(f"user {name} on >one ~* +get\n" for name in names), password="")
+    a, old = mesh = with_files(make_mesh, 2, "".join(f"user {name} on >one ~* +get\n" for name in names))
+    a.environment = old.environment = {}
     old.programs = released
     mesh.start()
     for words in "DELUSER gone replaced", "SETUSER replaced on >two ~* +get", "SETUSER retired resetpass >two", "SETUSER disabled off":

@@ -276,7 +276,7 @@ END_TEST
 	"resetpass >1;resetpass >2;resetpass >3;resetpass >4;resetpass >5;resetpass >6;" \
 	"resetpass >7;resetpass >8;resetpass >9;resetpass >10"
 
-/* The second side runs the last release, has the first one's changes, and reloads an edited line. */
+/* The second side runs the last release, has the first one's changes, and reloads its line. */
 static const struct example edit_examples[] = {
 	{ "on >a +get", "resetpass >b", "reset on >a +get +set", "on >b +get +set" },
 	{ "on >a +get", "resetpass >b", "reset on >a >c +get", "on >c >b +get" },
@@ -489,8 +489,9 @@ START_TEST(test_random_histories)
 END_TEST
 
 /* Members that have each other's states behave like one server, whichever release they run, except
- * that only this release restores a login that it has revoked. The last one is sometimes away, and its return changes nothing. If it runs the last release, it also
- * changes the user meanwhile, which brings no access back. */
+ * that only this release restores a login that it has revoked. The last one is sometimes away, and
+ * its return changes nothing. If it runs the last release, it also changes the user meanwhile,
+ * which brings no access back. */
 static void run_sequence(struct rng *rng, bool is_away_released)
 {
 	static struct member m[MEMBERS], model;
