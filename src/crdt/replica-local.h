@@ -85,8 +85,8 @@ struct replica {
 	unsigned buffers_used, buffers_count;
 	/* the gossip process */
 	bool is_reported[BH_PARTITIONS]; /* it knows the partition's vector */
-	bool wants_wake;
-	uint64_t wake_after;
+	bool wants_wake, may_repeat_wake;
+	uint64_t wake_after, woken_ms;
 	uint64_t local_end; /* the backlog has only merged deltas after this position */
 	uint64_t received_ms, stable_ms;
 	bool has_peers;

@@ -184,6 +184,13 @@ static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum r
 	return true;
 }
 
+static void serve_sleep(struct replica *r, struct wire *in)
+{
+	r->wake_after = wire_u64(in);
+	r->may_repeat_wake = wire_u8(in) != 0 && r->config.mono_ms != NULL;
+	r->wants_wake = true;
+}
+
 static void serve_claim(struct replica *r, struct wire *in)
 {
 	unsigned partition = wire_u8(in);
@@ -252,8 +259,7 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		serve_poll(r, &in, out);
 		break;
 	case WORKER_SLEEP:
-		r->wake_after = wire_u64(&in);
-		r->wants_wake = true;
+		serve_sleep(r, &in);
 		break;
 	case WORKER_STATE_GET:
 		serve_state_get(r, &in, out);
@@ -320,12 +326,19 @@ static bool is_wake_due(const struct replica *r)
 
 void replica_flush(struct replica *r, struct buf *out)
 {
+	const bool is_drained = out->len == 0;
 	backlog_publish(r->sh);
 	subscribers_report(r, out);
 	accesses_report(r, false, out);
 	recent_note(r);
 	if (!cut_became_durable(r) && !is_wake_due(r))
 		return;
-	r->wants_wake = false;
-	wire_end_section(out, worker_message_begin(out, WORKER_WAKE));
+	const uint64_t now_ms = r->may_repeat_wake ? r->config.mono_ms() : r->woken_ms;
+	const size_t begin = worker_message_begin(out, WORKER_WAKE);
+	/* A gossip process that does not read gets no more. */
+	r->wants_wake &= now_ms != r->woken_ms && is_drained;
+	r->wake_after = r->sh->page->replica.end;
+	r->woken_ms = now_ms;
+	wire_put_u8(out, r->wants_wake);
+	wire_end_section(out, begin);
 }

@@ -60,6 +60,16 @@ bool connection_has_input(const struct connection *c)
 	return c->state == CONNECTION_PEER && mesh_wants_input(c->stream) && tls_has_input(c->tls);
 }
 
+void connection_pace(const struct gossip *g, struct connection *c)
+{
+	const uint64_t until_us =
+		c->state == CONNECTION_PEER ? mesh_batches_until_us(g->mesh, c->stream) : 0;
+	const int bytes = until_us != 0 ? MESH_BATCH_BYTES : 1;
+	if ((until_us != 0) != (c->batches_until_us != 0))
+		(void)setsockopt(c->fd, SOL_SOCKET, SO_RCVLOWAT, &bytes, sizeof(bytes));
+	c->batches_until_us = until_us;
+}
+
 /* Nothing overtakes bytes that the kernel has taken, and it takes megabytes. On a link that
  * suddenly slows down, a lease would wait for all of them. Bytes in flight do not count. */
 static void limit_unsent_bytes(int fd)

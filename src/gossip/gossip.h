@@ -35,6 +35,7 @@ struct connection {
 	bool awaits_writable;
 	unsigned shard; /* CONNECTION_WORKER */
 	uint64_t opened_us;
+	uint64_t batches_until_us; /* nonzero: a little input does not make the socket readable */
 	char address[MESH_ADDRESS_SIZE];
 };
 
@@ -57,6 +58,7 @@ struct gossip {
 	struct list connections;
 	struct mesh_time now;
 	uint64_t accept_after_us, status_due_us, load_due_us, trim_due_us;
+	uint64_t commands, commanded_us; /* of the proxies' clients, and when that last changed */
 	uint64_t acked_version, routes_version; /* of the mesh, as published */
 	bool is_stopping;
 	uint64_t failover_order[BH_PROXIES_MAX]; /* the last that was handled */
@@ -130,6 +132,8 @@ void connection_close(struct gossip *g, struct connection *c, const char *cause)
 struct pollfd connection_interest(const struct connection *c);
 /* True if there is wanted input that poll(2) cannot see. */
 bool connection_has_input(const struct connection *c);
+/* Before a wait. Sets c->batches_until_us, when the socket must be read even without an event. */
+void connection_pace(const struct gossip *g, struct connection *c);
 /* Advances the handshake or reads. May close `c`, but no other connection. */
 void connection_handle(struct gossip *g, struct connection *c, int revents);
 /* Writes the mesh's output. Returns false if it closed the connection. */

@@ -59,6 +59,23 @@ static void run_order(struct gossip *g, uint64_t order, uint64_t timeout_ms)
 				    kind == ORDER_FAILOVER_FORCE);
 }
 
+/* Returns true if a client has sent a command lately, or waits for a write. */
+static bool has_readers(struct gossip *g)
+{
+	enum { LATELY_US = 2 * 1000 * 1000 };
+	uint64_t commands = 0, listeners = 0;
+	for (unsigned i = 0; i < g->proxies; i++) {
+		const struct proxy_stats *s = &g->proxypages[i]->stats;
+		commands += s->commands_processed;
+		listeners += s->blocked_clients + s->pubsub_clients + s->tracking_clients +
+			     s->monitor_clients;
+	}
+	if (commands != g->commands)
+		g->commanded_us = g->now.mono_us;
+	g->commands = commands;
+	return listeners > 0 || g->now.mono_us < g->commanded_us + LATELY_US;
+}
+
 void host_report(struct gossip *g)
 {
 	const uint64_t now_ms = g->now.mono_us / 1000;
@@ -72,6 +89,7 @@ void host_report(struct gossip *g)
 							     pool_rule(POOL_RECOVERY)->percent),
 					    1);
 	host.cannot_search = g->clock->cannot_search;
+	host.has_no_readers = !has_readers(g);
 	host.awaits_acks = g->has_bell_rung || g->is_stopping || g->clock->shutdown.is_waiting;
 	host.awaits_acks |= g->clock->is_resharding;
 	for (unsigned i = 0; i < g->proxies; i++) {

@@ -58,10 +58,12 @@ _Noreturn void gossip_exit(struct gossip *g)
 static void handle_connections(struct gossip *g, const struct pollfd *fds, nfds_t count)
 {
 	struct list *next = g->connections.next;
+	const uint64_t now_us = clock_mono_ns() / 1000;
 	uint64_t handshakes_ns = 0;
 	for (nfds_t i = 0; i < count; i++) {
 		struct connection *c = list_container(next, struct connection, link);
-		int revents = fds[i].revents | (connection_has_input(c) ? POLLIN : 0);
+		const bool is_due = c->batches_until_us != 0 && now_us >= c->batches_until_us;
+		int revents = fds[i].revents | (is_due || connection_has_input(c) ? POLLIN : 0);
 		next = next->next;
 		if (revents == 0)
 			continue;
@@ -87,8 +89,11 @@ static void handle_events(struct gossip *g, uint64_t deadline_us)
 		fds[count++] = (struct pollfd){ .fd = g->listeners[i], .events = POLLIN };
 	const nfds_t first_connection = count;
 	list_each (it, &g->connections) {
-		const struct connection *c = list_container(it, struct connection, link);
+		struct connection *c = list_container(it, struct connection, link);
 		BH_ASSERT(count - first_connection < CONNECTIONS_MAX);
+		connection_pace(g, c);
+		if (c->batches_until_us != 0 && c->batches_until_us < deadline_us)
+			deadline_us = c->batches_until_us;
 		fds[count++] = connection_interest(c);
 		if (connection_has_input(c))
 			deadline_us = 0;

@@ -156,6 +156,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/accesses.h \
 	src/mesh/sync/ack.c \
 	src/mesh/sync/ack.h \
+	src/mesh/sync/batching.c \
+	src/mesh/sync/batching.h \
 	src/mesh/sync/causal/cuts.c \
 	src/mesh/sync/causal/cuts.h \
 	src/mesh/sync/causal/gate.c \

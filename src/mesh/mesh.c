@@ -71,7 +71,8 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	if (config->protocol_max == 0)
 		m->self.recoveries |= PEER_HELLO_LANES | PEER_HELLO_ACK_PACE |
 				      PEER_HELLO_LARGE_DELTAS | PEER_HELLO_DELTA_PIECES |
-				      PEER_HELLO_DIFFS | PEER_HELLO_UNSENT | PEER_HELLO_PARTS;
+				      PEER_HELLO_DIFFS | PEER_HELLO_UNSENT | PEER_HELLO_PARTS |
+				      PEER_HELLO_PADDING;
 	m->may_adopt_rule = config->may_adopt_rule;
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
 	m->escrow_key_bound = config->escrow_key_bound;
@@ -195,7 +196,7 @@ static bool scan_backlogs(struct mesh *m)
 		    (records >= least_records || m->causal != NULL))
 			m->batch_us = m->now.mono_us + max_u64(pause_us, BATCH_US);
 	}
-	if (m->now.mono_us < m->batch_us)
+	if (m->now.mono_us < m->batch_us && (m->causal != NULL || !shard_view_is_quiet(m)))
 		wake_in(m, m->batch_us - m->now.mono_us);
 	return has_grown;
 }

@@ -24,6 +24,7 @@
 #include "rule.h"
 #include "sync/accesses.h"
 #include "sync/ack.h"
+#include "sync/batching.h"
 #include "sync/causal/cuts.h"
 #include "sync/copy.h"
 #include "sync/culprits.h"
@@ -178,6 +179,7 @@ static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, 
 		report_on_report(m, l, in);
 		break;
 	case PEER_BATCH:
+		batching_note_deltas(m, l);
 		if (wire_require(in, flow_admits_input(l)))
 			inbox_on_batch(m, l, in);
 		break;

@@ -99,6 +99,26 @@ static void put_poll(const struct mesh *m, struct worker_channel *channel)
 	wire_end_section(out, begin);
 }
 
+static void put_sleep(const struct mesh *m, struct worker_channel *channel)
+{
+	struct buf *out = &channel->stream->out.buf;
+	const size_t begin = worker_message_begin(out, WORKER_SLEEP);
+	wire_put_u64(out, channel->committed);
+	wire_put_u8(out, m->causal == NULL);
+	wire_end_section(out, begin);
+}
+
+bool shard_view_is_quiet(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		const struct worker_channel *channel = &m->channel[i];
+		if (!channel->is_sleeping ||
+		    channel->committed != load_acquire(&channel->page->replica.committed))
+			return false;
+	}
+	return true;
+}
+
 void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 {
 	if (channel->stream == NULL)
@@ -107,9 +127,7 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 	if (channel->is_ready && !channel->is_sleeping &&
 	    (m->consensus != NULL ? causal_awaits_writes(m)
 				  : m->links > 0 && m->now.mono_us >= m->batch_us)) {
-		channel_put(channel, WORKER_SLEEP,
-			    (struct slice){ (const uint8_t *)&channel->committed,
-					    sizeof(channel->committed) });
+		put_sleep(m, channel);
 		channel->is_sleeping = true;
 	}
 	channel->wants_poll |= is_ack_due(m, channel);
@@ -387,7 +405,7 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 		on_vectors(m, channel, &in);
 		break;
 	case WORKER_WAKE:
-		channel->is_sleeping = false;
+		channel->is_sleeping = wire_u8(&in) != 0;
 		break;
 	case WORKER_REFUSED:
 		on_refused(m, channel, &in);

@@ -10,5 +10,7 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel);
 bool shard_view_scan(struct mesh *m, struct worker_channel *channel, uint64_t *count);
 /* Completes the output of a step. */
 void shard_view_flush(struct mesh *m, struct worker_channel *channel);
+/* Returns true if all backlogs have been scanned, and every worker will report its next write. */
+bool shard_view_is_quiet(const struct mesh *m);
 
 #endif

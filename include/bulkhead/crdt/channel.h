@@ -24,8 +24,8 @@ enum worker_message {
 	/* The oldest backlog position that a peer awaits u64, enum poll_flag u8. Answered by
 	 * WORKER_VECTORS. */
 	WORKER_POLL,
-	/* Backlog position u64. Answered by WORKER_WAKE once a record follows it that is not a
-	 * merged delta, or an eighth of the backlog does. */
+	/* Backlog position u64, may_repeat u8. Answered by WORKER_WAKE once a record follows it
+	 * that is not a merged delta, or an eighth of the backlog does. */
 	WORKER_SLEEP,
 	/* Partition u8. Answered by WORKER_STATE or WORKER_REFUSED. */
 	WORKER_STATE_GET,
@@ -49,7 +49,8 @@ enum worker_message {
 	 * writes are stamped clock_ms or later. The vectors are as of the position, durable once
 	 * log.stable reaches the LSN. membership: the shard's bits of enum membership. */
 	WORKER_VECTORS,
-	/* No fields. */
+	/* repeats u8: the WORKER_SLEEP stands, from the present position. While writes are rare,
+	 * that saves gossip a timer and the worker a wake-up for each. */
 	WORKER_WAKE,
 	/* lsn u64, as above; then a state: partition u8, vector, bytes private to src/crdt. */
 	WORKER_STATE,

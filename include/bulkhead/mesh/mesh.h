@@ -177,6 +177,7 @@ struct mesh_host {
 	bool is_restarting; /* this gossip process is about to be replaced */
 	bool has_no_proxy;
 	bool cannot_search;
+	bool has_no_readers;       /* no client would notice that a write arrives later */
 	bool awaits_acks;          /* peers then acknowledge at once, for MESH_URGENT_ACKS_MS */
 	uint64_t stop_by_us;       /* when shutdown-timeout ends */
 	uint64_t failover_orders;  /* passed on in the routes */
@@ -220,6 +221,10 @@ void mesh_close(struct mesh *m, struct mesh_stream *s, const char *cause);
 
 /* While this is false, the driver must not read the socket. */
 bool mesh_wants_input(const struct mesh_stream *s);
+enum { MESH_BATCH_BYTES = 8 << 10 };
+/* After a step. Returns the mono_us until which less input than MESH_BATCH_BYTES may stay in the
+ * socket, or 0. */
+uint64_t mesh_batches_until_us(const struct mesh *m, const struct mesh_stream *s);
 /* Copies bytes that were read, in pieces of any size. */
 void mesh_receive(struct mesh_stream *s, struct slice bytes);
 /* Returns the bytes to write. Until they are reported sent they stay the same, but they may move

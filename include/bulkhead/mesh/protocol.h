@@ -30,6 +30,8 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 #define PEER_HELLO_UNSENT (PEER_HELLO_LANES >> 12)
 /* Likewise if it answers PEER_PARTS_ASK, and takes every enum peer_item. */
 #define PEER_HELLO_PARTS (PEER_HELLO_LANES >> 14)
+/* Likewise if it pads PEER_ACK_PACE. */
+#define PEER_HELLO_PADDING (PEER_HELLO_LANES >> 15)
 
 /* Longest message before and after the handshake. */
 #define PEER_HANDSHAKE_MAX (32ull << 10)
@@ -149,7 +151,8 @@ enum peer_type {
 	 * messages come in between: PEER_LEASE, PEER_RECEIVED, PEER_HEARTBEAT, PEER_ACCEPTED and
 	 * PEER_BYE. */
 	PEER_FRAGMENT,
-	/* is_lazy u8: whether PEER_ACK may wait for the next tick. On a new link it may not. */
+	/* is_lazy u8: whether PEER_ACK may wait for the next tick. On a new link it may not. With
+	 * PEER_HELLO_PADDING, MESH_BATCH_BYTES of zeros follow a 0. */
 	PEER_ACK_PACE,
 	/* Between PEER_HELLO and PEER_WELCOME. enum peer_claim u8, the text of the sender's
 	 * placement rule as a byte string, and a vector of its relocations (crdt/relocate.h). */

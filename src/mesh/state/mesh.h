@@ -216,6 +216,11 @@ struct link_report {
 	uint64_t paused_us;   /* since when either end refuses the other's writes, or 0 */
 };
 
+struct link_batching {
+	uint64_t deltas_us; /* when the last ones were read */
+	bool is_steady;     /* those had followed others closely */
+};
+
 struct link_ack {
 	bool sends_lazily, allows_lazy; /* the last PEER_ACK_PACE: received, and sent */
 	struct partset changed;
@@ -312,6 +317,7 @@ struct peer_link {
 	struct link_inbox inbox;
 	struct link_report report;
 	struct link_ack ack;
+	struct link_batching batching;
 	struct link_durable durable;
 	struct link_flow flow;
 	struct link_lanes lanes;
