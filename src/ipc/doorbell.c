@@ -11,7 +11,7 @@
  * has not declared anything since, so either its eventfd is still readable or it is on its way out
  * of epoll and will look at its rings before it declares the next epoch. For that the consumer must
  * look at its rings after doorbell_clear(), because clearing may swallow a ring for what came
- * since.
+ * since. An event loop need not clear it: there each write is an event of its own (net/loop.h).
  *
  * A consumer that dies asleep leaves an odd epoch behind. Its eventfd belongs to the slot and keeps
  * what was rung; the successor ends the sleep before it looks at any ring.

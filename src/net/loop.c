@@ -51,3 +51,27 @@ void loop_unwatch(struct ev_io *io)
 			return;
 	}
 }
+
+/* libev has no edge-triggered watchers, and tags each descriptor in a way of its own. A
+ * level-triggered eventfd has an event until it is read, and that event shows the tag.
+ *
+ * If libev rebuilds its set, the event is level-triggered, and repeats until the next check. */
+bool loop_mutes(const struct ev_io *io)
+{
+	enum { CHECK_EVERY = 256, EVENTS = 64 };
+	static unsigned calls;
+	static bool is_on_edge;
+
+	if (++calls % CHECK_EVERY != 0)
+		return is_on_edge;
+	struct epoll_event events[EVENTS];
+	int n = epoll_wait(epoll_fd, events, EVENTS, 0);
+
+	is_on_edge &= n >= 0;
+	while (n-- > 0) {
+		events[n].events = EPOLLIN | EPOLLET;
+		if ((uint32_t)events[n].data.u64 == (uint32_t)io->fd)
+			is_on_edge = epoll_ctl(epoll_fd, EPOLL_CTL_MOD, io->fd, &events[n]) == 0;
+	}
+	return is_on_edge;
+}

@@ -5,7 +5,7 @@
  * next instruction and takes itself away. lua_sethook() is made for being called by a signal.
  *
  * The timer goes once and starts itself again only while a script runs, so that short scripts
- * cost no system call each. */
+ * cost no system call each. It counts CPU time, so it never wakes a sleeping worker. */
 #include "interrupt.h"
 
 #include <errno.h>
@@ -49,7 +49,7 @@ void interrupt_start(lua_Hook fn)
 	struct sigevent event = { .sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGALRM };
 	hook = fn;
 	if (sigaction(SIGALRM, &action, NULL) != 0 ||
-	    timer_create(CLOCK_MONOTONIC, &event, &timer) != 0)
+	    timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &timer) != 0)
 		fatal(EX_OSERR, "cannot create the script timer: %s", strerror(errno));
 }
 

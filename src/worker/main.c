@@ -69,7 +69,9 @@ static void on_bell(struct ev_loop *loop, struct ev_io *io, int events)
 	(void)loop;
 	(void)events;
 	struct worker *w = io->data;
-	doorbell_clear(w->own_bell);
+	w->is_bell_unread = loop_mutes(io);
+	if (!w->is_bell_unread)
+		doorbell_clear(w->own_bell);
 	w->page->stats.bells++;
 }
 

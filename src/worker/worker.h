@@ -152,6 +152,7 @@ struct worker {
 	struct arena_view views[BH_SHARDS_MAX]; /* the same memory, while they are not paused */
 	struct doorbell worker_bells[BH_SHARDS_MAX];
 	int own_bell;
+	bool is_bell_unread; /* poll(2) may find a ring that the event loop has handled */
 	struct link links[WORKER_LINKS_MAX];
 	unsigned links_used;         /* links[0..links_used) may be in use */
 	unsigned next_link;          /* round robin */

@@ -314,11 +314,15 @@ def test_wait_counts_only_peers_that_have_applied(make_mesh):
 def test_wait_wakes_gossip(make_mesh):
     """Otherwise the peers would go on acknowledging lazily until its next tick."""
     a, _ = make_mesh([1, 1])
-    descriptors = Path(f"/proc/{a.pid('gossip', 0)}/fdinfo")
+    gossip, worker = (Path(f"/proc/{a.pid(role, 0)}/fdinfo") for role in ("gossip", "worker"))
+
+    def eventfds(directory):
+        return [found for path in directory.iterdir() for found in re.findall(r"eventfd-count: +(\w+)\neventfd-id: (\d+)", path.read_text())]
 
     def is_rung():
+        """The proxy's doorbell, which the worker has too, is not read."""
         with contextlib.suppress(FileNotFoundError):
-            return any(re.search(r"eventfd-count: +[1-9a-f]", path.read_text()) for path in descriptors.iterdir())
+            return bool({id for count, id in eventfds(gossip) if count != "0"} - {id for _, id in eventfds(worker)})
 
     with stopped(a, "gossip"):
         assert a.redis.set("k", 1) and a.redis.wait(1, 1) == 0

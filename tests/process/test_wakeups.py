@@ -7,8 +7,12 @@ from pathlib import Path
 from harness import await_event, receive, resp, status_kib
 
 
-def wakeups(*pids):
-    return sum(int(line.split()[1]) for pid in pids for status in Path(f"/proc/{pid}/task").glob("*/status")
+def system_calls(pid, kind):
+    return int(dict(line.split(": ") for line in Path(f"/proc/{pid}/io").read_text().splitlines())[kind])
+
+
+def wakeups(*pids, threads="*"):
+    return sum(int(line.split()[1]) for pid in pids for status in Path(f"/proc/{pid}/task").glob(f"{threads}/status")
                for line in status.read_text().splitlines() if line.startswith("voluntary"))
 
 
@@ -34,6 +38,46 @@ def test_a_lone_write_wakes_each_thread_of_its_worker_once(make_cluster):
         client.set("key", value)
         await_event("the write is in the file", lambda: any(value in f.read_bytes() for f in files), every=0.001 * (i % 8))
     assert wakeups(worker) - before < 2.5 * writes + 20 * (time.monotonic() - began)
+
+
+def test_doorbells_are_not_read(make_cluster):
+    node = make_cluster(shards=1, spin_usec=0)
+    client, pids, writes = node.client(), [node.pid("worker"), node.pid("proxy")], 3000
+    began, before = time.monotonic(), [system_calls(pid, "syscr") for pid in pids]
+    for i in range(writes):
+        client.set("key", i)
+    for pid, reads in zip(pids, before):
+        assert system_calls(pid, "syscr") - reads < writes / 6 + 60 * (time.monotonic() - began)
+
+
+def write_steadily(client, writes):
+    for i in range(writes):
+        client.set("key", i)
+        time.sleep(0.002)
+
+
+def test_a_write_wakes_its_worker_and_gossip_once(make_mesh):
+    a, _ = make_mesh([1, 1])
+    pids, writes = [a.pid("worker"), a.pid("gossip")], 600
+    began, before = time.monotonic(), [wakeups(pid, threads=pid) for pid in pids]
+    write_steadily(a.redis, writes)
+    for pid, count in zip(pids, before):
+        assert wakeups(pid, threads=pid) - count < 1.3 * writes + 120 * (time.monotonic() - began)
+
+
+def test_a_member_without_clients_merges_in_batches(make_mesh):
+    a, b = make_mesh([1, 1])
+    worker = b.pid("worker")
+
+    def batches():
+        began, before = time.monotonic(), wakeups(worker, threads=worker)
+        write_steadily(a.redis, 300)
+        return wakeups(worker, threads=worker) - before < 220 * (time.monotonic() - began)
+
+    await_event("its worker wakes about every 10 ms", batches)
+    with a.redis.pipeline(transaction=False) as pipe:
+        assert pipe.set("key", "last").wait(1, 0).execute() == [True, 1]
+    assert b.redis.get("key") == "last"
 
 
 def test_an_idle_node_rarely_wakes_and_serves_its_waiting_clients(make_cluster):

@@ -3,6 +3,7 @@
 #define BULKHEAD_NET_LOOP_H
 
 #include <ev.h>
+#include <stdbool.h>
 
 /* Creates the loop, or exits. A system call that fails in libev later is a panic that names it. */
 struct ev_loop *loop_create(void);
@@ -11,5 +12,9 @@ struct ev_loop *loop_create(void);
  * that came from another process or went to one. `io` may be started again; the socket's other
  * watchers must be stopped. */
 void loop_unwatch(struct ev_io *io);
+
+/* For the callback that watches the process' doorbell. Returns true if
+ * the callback need not read it, because only the next write to it raises another event. */
+bool loop_mutes(const struct ev_io *io);
 
 #endif

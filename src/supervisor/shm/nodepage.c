@@ -379,6 +379,7 @@ void nodepage_complete(struct supervisor *sup)
 	__atomic_store_n(&page->commands.count, command_numbers()->count, __ATOMIC_RELEASE);
 	if (!nodepage_is_torn(sup))
 		atomic_store_explicit(&page->state, NODEPAGE_WHOLE, memory_order_release);
+	sup->segments.clock_map->is_memory_kept = !nodepage_is_torn(sup) && fdstore_holds_all();
 }
 
 void nodepage_note_saved(struct supervisor *sup)
@@ -404,4 +405,6 @@ void nodepage_tear(struct supervisor *sup, const char *name, int err)
 		 sup->settings.appendonly ? "with a recovery from disk, which takes longer"
 					  : "empty");
 	atomic_store_explicit(&page->state, NODEPAGE_TORN, memory_order_release);
+	if (sup->segments.clock_map)
+		sup->segments.clock_map->is_memory_kept = false;
 }

@@ -615,6 +615,9 @@ bool log_has_news(struct worker *w)
 static void nap(struct worker_log *log, uint64_t ns)
 {
 	struct pollfd bell = { .fd = log->w->own_bell, .events = POLLIN };
+	if (log->w->is_bell_unread)
+		doorbell_clear(bell.fd);
+	log->w->is_bell_unread = false;
 	atomic_store_explicit(&log->is_napping, true, memory_order_relaxed);
 	atomic_thread_fence(memory_order_seq_cst); /* with that of tell_main_thread() */
 	if (load(&words(log->w)->synced) == log->last_synced)

@@ -6,8 +6,9 @@
  * to the place that their position says, and `written` and `synced` move after them.
  *
  * A wake-up costs more than a short write. So a frame that nobody waits for is written at once only
- * if the last write is WRITE_INTERVAL_NS old, and otherwise at the end of that interval. The main
- * thread sets the timer for that, so an interval without frames wakes nobody.
+ * if the last write is an interval old, and otherwise at the end of that interval. The main
+ * thread sets the timer for that, so an interval without frames wakes nobody. The interval is long
+ * where the buffer outlives all processes.
  */
 #include <errno.h>
 #include <poll.h>
@@ -19,6 +20,7 @@
 
 enum {
 	WRITE_INTERVAL_NS = 5000000,
+	KEPT_WRITE_INTERVAL_NS = 100000000,
 	RETRY_MS = 100, /* after a failure */
 	SYNC_MS = 1000, /* appendfsync everysec */
 	FILL_BYTES = 256 << 10,
@@ -138,11 +140,21 @@ void log_schedule_write(struct worker_log *log)
 		doorbell_ring(&log->writer_bell);
 }
 
+/* The long interval ends when the next sync is due, so that a power failure loses no more. */
+static uint64_t next_write_ns(const struct worker_log *log)
+{
+	const uint64_t now_ns = clock_mono_ns(), sync_ns = log->synced_ns + SYNC_MS * 1000000ull;
+	if (!log->w->clock->is_memory_kept)
+		return now_ns + WRITE_INTERVAL_NS;
+	const uint64_t due_ns = now_ns + KEPT_WRITE_INTERVAL_NS;
+	return sync_ns > now_ns && sync_ns < due_ns ? sync_ns : due_ns;
+}
+
 /* False: the disk refuses, or a file is missing. */
 static bool work(struct worker_log *log)
 {
 	if (unwritten_bytes(log) != 0)
-		atomic_store(&log->next_write_ns, clock_mono_ns() + WRITE_INTERVAL_NS);
+		atomic_store(&log->next_write_ns, next_write_ns(log));
 	bool is_short = unwritten_bytes(log) <= FILL_WRITE_MAX;
 	log->writer.fill_bytes = mode(log) == FSYNC_ALWAYS && is_short ? FILL_BYTES : 0;
 	if (wal_write_committed(&log->writer) != 0)
