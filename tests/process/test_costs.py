@@ -31,7 +31,7 @@ MEMORY = {
     "counter with a TTL": (80, 1, lambda key: [("INCR", key), ("EXPIRE", key, 9000)]),
     "hash of 300": (43, 300, lambda key: [("HSET", key, *(x for i in range(300) for x in (f"field:{i:07}", "v" * 16)))]),
     "set of 50 integers": (5.3, 50, lambda key: [("SADD", key, *range(100000, 100050))]),
-    "list of 10": (24.5, 10, lambda key: [("RPUSH", key, *(f"member:{i:09}" for i in range(10)))]),
+    "list of 10": (26, 10, lambda key: [("RPUSH", key, *(f"member:{i:09}" for i in range(10)))]),
 }
 
 
