@@ -55,6 +55,7 @@
 #include "session/pause.h"
 #include "session/session.h"
 #include "stats/cross_shard.h"
+#include "stats/latency.h"
 #include "stats/slowlog.h"
 #include "stats/spans.h"
 #include "stats/stats.h"
@@ -248,12 +249,14 @@ void dispatch_begin(void)
 static void ran_here(const struct client *c, const struct command *cmd, uint32_t argc,
 		     const struct arg *argv, bool is_error)
 {
-	uint64_t now = clock_mono_ns(), usec = stats_count_command(cmd, now - lap_ns);
-	int64_t slow = proxy.settings.slowlog_log_slower_than;
-	lap_ns = now;
-	spans_note(c, cmd, usec, is_error);
-	if (slow >= 0 && usec >= (uint64_t)slow && !(cmd->flags & CMD_SKIP_SLOWLOG))
-		slowlog_add(c, usec, cmd, argc, argv);
+	const uint64_t ns = clock_mono_ns() - lap_ns;
+	lap_ns += ns;
+	spans_note(c, cmd, ns / 1000, is_error);
+	if (c->answering && transaction_keeps_time(c, cmd, ns))
+		return;
+	const uint64_t usec = stats_count_command(cmd, ns);
+	latency_command(cmd, usec);
+	slowlog_add(c, usec, cmd, argc, argv);
 }
 
 static enum dispatch_result run_handler(struct client *c, const struct command *cmd, uint32_t argc,

@@ -70,6 +70,7 @@ static const struct client_hooks client_hooks = {
 	.take_messages = take_messages,
 	.memory = feature_bytes,
 	.is_subscriber = pubsub_is_on,
+	.keeps_time = transaction_keeps_time,
 };
 
 /* The new proxy may know of a pause that is over, so it is told even if there is none. */

@@ -507,6 +507,29 @@ def test_the_slow_log_follows_the_order(server, keys, first):
         wire("CONFIG", "SET", name, limit)
 
 
+@LAST
+def test_the_slow_log_has_the_proxys_commands_in_order(server, last):
+    wire, other, name = server.wire(), server.wire(), "slowlog-log-slower-than"
+    limit = other("CONFIG", "GET", name)[1]
+    commands = [("SLOWLOG", "RESET"), ("ECHO", "1"), ("APPEND", A, "2"), ("ECHO", "3"), ("APPEND", B, "4"), ("PING", "5"), ("APPEND", C, "6")]
+    try:
+        other("CONFIG", "SET", name, 0)
+        got = transaction(wire, ("APPEND", D, "0"), *commands, ("SLOWLOG", "GET"), ("APPEND", D, "7"), last)
+        assert [tuple(word.decode() for word in entry[3]) for entry in got[8]] == commands[::-1]
+        assert other.pipeline([("DEL", A, B, C, D), ("SLOWLOG", "RESET"), ("SLOWLOG", "LEN")]) == [4, "OK", 1]
+    finally:
+        other("CONFIG", "SET", name, limit)
+
+
+@pytest.mark.parametrize("later", [("PING",), ("SUBSCRIBE", "x"), ("AUTH", "default", "x"), ("HELLO", 2)], ids=lambda words: words[0])
+def test_errors_count_from_the_reset_before_them(server, later):
+    errors = [("LPOP", key) for key in (A, B, C, D)]
+    got = transaction(server.wire(), ("MSET", A, "x", B, "x", C, "x", D, "x"), ("INCR", B), *errors, ("CONFIG", "RESETSTAT"), *errors,
+                      ("INFO", "stats", "errorstats"), later, *errors)
+    for info, count in (figures(got[11]), 4), (figures(server.wire()("INFO", "stats", "errorstats")), 8):
+        assert (info["total_error_replies"], info["errorstat_WRONGTYPE"]) == (str(count), f"count={count}") and "errorstat_ERR" not in info
+
+
 def test_latency_events_follow_the_order(server):
     wire, name = server.wire(), "latency-monitor-threshold"
     slow, events = ("ZADD", A, *(word for i in range(30000) for word in (i, i))), ("LATENCY", "HISTORY", "fast-command")
@@ -602,3 +625,48 @@ def test_watch_and_queued_commands_are_counted_once(server):
     transaction(wire, ("DBSIZE",), ("RANDOMKEY",))
     calls = {line.split(b",")[0] for line in wire("INFO", "commandstats").split()}
     assert calls >= {b"cmdstat_watch:calls=2", b"cmdstat_dbsize:calls=1", b"cmdstat_randomkey:calls=1"}
+
+
+LOGGED = [("SET", A, "x"), ("INCR", A), ("LPUSH", A, 1), ("GET", B), ("RPUSH", C, 1), ("INCR", C), ("HSET", D, "f", 1), ("APPEND", D, 1), ("DBSIZE",),
+          ("EVAL", "redis.call('GET', KEYS[1]) return redis.pcall('LLEN', KEYS[2])", 2, B, A),
+          ("PING",), ("ECHO", "x"), ("SELECT", "junk"), ("CLIENT", "SETNAME", "one"), ("CLIENT", "SETNAME", "two"),
+          ("SUBSCRIBE", "x"), ("AUTH", "default", "x"), ("HELLO", 2), ("HELLO", 3), ("CLIENT", "NO-EVICT", "off"),
+          ("SLOWLOG", "GET", -1), ("SLOWLOG", "GET", 2), ("SLOWLOG", "LEN"), ("SLOWLOG", "RESET"), ("LATENCY", "LATEST"),
+          ("CONFIG", "RESETSTAT"), ("INFO", "stats", "errorstats", "commandstats"),
+          ("CONFIG", "SET", "slowlog-log-slower-than", -1), ("CONFIG", "SET", "slowlog-log-slower-than", 0),
+          ("CONFIG", "SET", "slowlog-max-len", 3, "slowlog-log-slower-than", 0)]
+
+
+def records(words, reply):
+    """Returns what a reply says about the earlier commands, without times."""
+    if words[:2] == ("SLOWLOG", "GET"):
+        return [(entry[3], entry[5]) for entry in reply]
+    if words[0] == "INFO":
+        return {name: value.split(",")[0] for name, value in figures(reply).items() if name.startswith(("cmdstat_", "errorstat_", "total_error_"))}
+    return reply if words[0] in ("SLOWLOG", "LATENCY") else isinstance(reply, ReplyError)
+
+
+def run_logged(server, other, commands):
+    wire = server.wire()
+    wire("PING")
+    other.pipeline([("DEL", A, B, C, D), ("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 128),
+                    ("LATENCY", "RESET"), ("SLOWLOG", "RESET"), ("CONFIG", "RESETSTAT")])
+    replies = wire.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]
+    wire.close()
+    if isinstance(replies, ReplyError):
+        assert "cannot run at its place" in str(replies)
+        return None
+    after = [("SLOWLOG", "GET", -1), ("INFO", "stats", "errorstats", "commandstats")]
+    return [records(words, reply) for words, reply in zip(commands + after, replies + other.pipeline(after), strict=True)]
+
+
+def test_logs_and_counters_of_random_transactions_equal_those_of_redis(node, peer):
+    rng, servers = harness.seeded(), [(each, each.wire()) for each in (node, peer)]
+    try:
+        for _ in range(1500 if harness.IS_LONG else 80):
+            commands = rng.choices(LOGGED, k=rng.randrange(2, 14))
+            ours, theirs = (run_logged(*each, commands) for each in servers)
+            assert ours is None or ours == theirs, commands
+    finally:
+        for _, other in servers:
+            other("CONFIG", "SET", "slowlog-log-slower-than", 10000, "slowlog-max-len", 128)

@@ -30,6 +30,8 @@ struct transaction_head {
 
 /* How a command's connection differs from the request's, because HELLO or CLIENT follows it. */
 enum { TRANSACTION_PROTOCOL = 1, TRANSACTION_TOUCH = 2, TRANSACTION_TRACKING = 4 };
+/* In the same member: the coordinator waits for the reply, so that all notes are in order. */
+enum { TRANSACTION_IN_ORDER = 8 };
 
 struct transaction_entry {
 	uint16_t command; /* row */

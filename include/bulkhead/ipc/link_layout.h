@@ -181,7 +181,7 @@ enum reply_kind {
 	/* Only with audit-log: EXEC or a script has run a command with TRAIT_AUDITED. The payload
 	 * is a struct audit_call (ipc/audit.h). */
 	REPLY_AUDITED = 10,
-	/* EXEC has reached a placed command (ADR 166). The payload is a struct reply_place. */
+	/* EXEC has reached its command number `usec` (ADR 166). The payload is a reply_place. */
 	REPLY_PLACE = 11,
 	REPLY__LAST = REPLY_PLACE,
 };

@@ -153,7 +153,8 @@ void run_shard_exec(struct exec *x)
 		buf_clear(&reply);
 		tx_scope_step(x->sh, &scope);
 		uint64_t begin_ns = clock_mono_ns();
-		if (x->home && !observer && remote_defer_queued(&y, e.shard))
+		if (x->home && !observer && !(e.differs & TRANSACTION_IN_ORDER) &&
+		    remote_defer_queued(&y, e.shard))
 			x->reply->data[type_at] = TRANSACTION_PARTIAL;
 		else
 			command_run(x, &y, e.shard);

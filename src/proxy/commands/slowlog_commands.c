@@ -61,8 +61,9 @@ void proxy_slowlog_get(struct client *c, uint32_t argc, const struct arg *argv)
 
 static void len_done(const struct relay_result *r, int resp, struct buf *out)
 {
-	uint64_t n = slowlog_len();
+	uint64_t n = slowlog_len(), max;
 	(void)resp;
+	memcpy(&max, r->question, sizeof(max));
 	for (unsigned i = 0; i < r->answer_count; i++) {
 		uint64_t other;
 		if (r->answers[i].len != sizeof(other))
@@ -70,14 +71,15 @@ static void len_done(const struct relay_result *r, int resp, struct buf *out)
 		memcpy(&other, r->answers[i].data, sizeof(other));
 		n += other;
 	}
-	resp_write_int(out, (int64_t)(n < longest() ? n : longest()));
+	resp_write_int(out, (int64_t)(n < max ? n : max));
 }
 
 void proxy_slowlog_len(struct client *c, uint32_t argc, const struct arg *argv)
 {
+	const uint64_t max = longest();
 	(void)argc;
 	(void)argv;
-	relay_ask(c, RELAY_SLOWLOG_LEN, NULL, 0, len_done);
+	relay_ask(c, RELAY_SLOWLOG_LEN, &max, sizeof(max), len_done);
 }
 
 static void reset_done(const struct relay_result *r, int resp, struct buf *out)

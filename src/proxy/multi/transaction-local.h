@@ -56,6 +56,7 @@ struct transaction {
 	uint32_t of_proxy;   /* commands that no shard runs */
 	bool is_spoilt;
 	bool has_substitutes; /* commands that were replaced by their shard_command */
+	bool is_uncounted;    /* as in Redis, EXEC counts after its commands */
 	/* transaction_lead.c */
 	size_t cut;        /* in the queue: the proxy commands that begin before it run first */
 	bool is_unsent;    /* they are running */
@@ -64,24 +65,27 @@ struct transaction {
 	refusal_fn refuse; /* set if a command may change the rights for the later ones */
 	struct transaction_searches searches;
 	/* transaction_place.c */
-	struct settings *settings;  /* before EXEC; NULL unless a CONFIG SET is placed */
-	size_t reset_at;            /* in the queue: the first placed CONFIG RESETSTAT */
-	size_t last_key;            /* where the last key command ends */
-	bool ends_with_place;       /* the request does, for a later LATENCY */
-	uint64_t sent_us;           /* on the wall clock; 0: the request is not sent yet */
-	uint32_t usec;              /* that the request took */
-	struct buf notes;           /* of the shards: each a struct reply_head and its payload */
-	size_t noted;               /* those up to here have taken effect */
-	size_t caught_up;           /* in the queue: for the commands before this */
-	uint32_t places_behind;     /* in the notes, which no later command passes */
+	struct settings *settings; /* before EXEC; NULL unless a CONFIG SET is placed */
+	size_t reset_at;           /* in the queue: the first placed CONFIG RESETSTAT */
+	bool has_places;
+	bool ends_with_place;    /* the request does, for a later LATENCY */
+	uint64_t sent_us;        /* on the wall clock; 0: the request is not sent yet */
+	uint32_t usec;           /* that the request took */
+	struct buf notes;        /* of the shards: each a struct reply_head and its payload */
+	size_t noted;            /* those up to here have taken effect */
+	uint32_t noted_commands; /* they cover so many commands of the request */
+	size_t counted;          /* the errors among those from here on are in no statistics yet */
 	struct slow_sender *sender; /* if there are notes */
 	/* transaction_reply.c */
 	struct pending *answer; /* the reply of EXEC, which grows; else NULL */
 	struct buf of_shards;   /* elements, up to `used` in the answer */
 	size_t used;
-	struct buf gaps;  /* struct gap: where the replies of commands before the cut belong */
-	bool runs_placed; /* the shards do their part of the running command */
-	size_t at;        /* in the queue: the next command */
+	uint32_t elements;       /* that are used */
+	struct buf led;          /* the replies of the commands that ran before the request */
+	struct buf steps, views; /* struct step and struct view, until the reply is past the cut */
+	size_t step;             /* the current one */
+	bool runs_placed;        /* the shards do their part of the running command */
+	size_t at;               /* in the queue: the next command */
 };
 
 struct transaction_item {
@@ -105,6 +109,9 @@ void transaction_judge(struct client *c, struct transaction *t, struct transacti
 /* Makes the key command that begins at `at` run in the mode that c has now. */
 void transaction_keep_mode(const struct client *c, struct transaction *t,
 			   struct transaction_item *it, size_t at);
+
+/* Counts a queued command for which the shards count an internal one, which INFO does not show. */
+void transaction_count_substitute(const struct command *cmd);
 
 /* Puts the reply of EXEC together, and runs what is the proxy's for it. Takes over t, and the
  * shards' reply (an array; NULL: they had nothing to do). The end of the turn begins with it. */
@@ -130,15 +137,17 @@ void transaction_lead_send(struct client *c);
  * `first_key`, and the last one ends at `last_key`. */
 void transaction_places_plan(struct transaction *t, size_t first_key, size_t last_key);
 void transaction_places_free(struct transaction *t);
-/* Returns true if the command shows or resets what key commands leave in statistics and logs. */
-bool transaction_is_of_statistics(const struct command *cmd);
+/* Returns true if the command shows or resets the slow log or the latency events. */
+bool transaction_is_of_logs(const struct command *cmd);
 /* Returns true if the shards have a part in the reply of this placed command. */
 bool transaction_is_report(const struct command *cmd);
-/* Appends that reply, given the proxy's and the shards'. */
-void transaction_merge_report(struct buf *out, const struct command *cmd, struct arg own,
+/* Appends that reply to the answer, given the proxy's and the shards'. */
+void transaction_merge_report(struct transaction *t, const struct command *cmd, struct arg own,
 			      struct arg placed);
-/* Lets the shards' notes up to the next place take effect, or all of them. c may be NULL. */
-void transaction_apply_notes(struct client *c, struct transaction *t, bool is_to_end);
+/* Logs the notes about the request's first `count` commands. c may be NULL. */
+void transaction_apply_notes(struct client *c, struct transaction *t, uint32_t count);
+/* Adds the errors among the applied notes to the statistics. */
+void transaction_count_errors(struct transaction *t);
 
 /* ---- transaction_search.c ---- */
 

@@ -53,8 +53,11 @@ void transaction_free(struct transaction *t)
 {
 	buf_free(&t->queue);
 	buf_free(&t->of_shards);
-	buf_free(&t->gaps);
+	buf_free(&t->led);
+	buf_free(&t->steps);
+	buf_free(&t->views);
 	transaction_places_free(t);
+	proxy.page->commands[COMMAND_exec].calls += t->is_uncounted;
 	if (t->searches.all.len > 0)
 		transaction_searches_free(t);
 	if (t->answer)
@@ -617,6 +620,7 @@ struct request {
 	uint32_t argc;
 	uint32_t count; /* commands */
 	uint8_t mode;
+	uint16_t order; /* TRANSACTION_IN_ORDER or 0 */
 	struct buf table;
 	struct buf texts; /* struct buf: of settings */
 };
@@ -642,7 +646,8 @@ static void request_add(struct request *r, const struct transaction_item *it)
 	const struct transaction_entry e = { .command = it->q.command,
 					     .db = it->q.db,
 					     .shard = it->q.shard,
-					     .differs = it->q.mode ? it->q.mode ^ r->mode : 0,
+					     .differs = (it->q.mode ? it->q.mode ^ r->mode : 0) |
+							r->order,
 					     .argc = it->q.argc };
 	buf_append(&r->table, &e, sizeof(e));
 	memcpy(r->argv + r->argc, it->argv, it->q.argc * sizeof(*it->argv));
@@ -783,6 +788,7 @@ enum dispatch_result transaction_send(struct client *c, const struct transaction
 	if (t->home_votes > 0)
 		home = t->home;
 	request_init(&r, c, t->args);
+	r.order = t->has_places ? TRANSACTION_IN_ORDER : 0;
 	shards |= request_add_all(&r, t, home);
 	request_end(&r, c, t);
 	for (size_t at = 0; transaction_next(t, &at, &it);)
@@ -805,15 +811,17 @@ static void feed_monitors(struct client *c, const struct transaction *t)
 	}
 }
 
-/* The shards count internal commands, which INFO does not show. */
+void transaction_count_substitute(const struct command *cmd)
+{
+	proxy.page->commands[COMMAND_dbsize].calls += cmd->id == COMMAND_shard_dbsize;
+	proxy.page->commands[COMMAND_randomkey].calls += cmd->id == COMMAND_shard_randomkey;
+}
+
 static void count_substitutes(const struct transaction *t)
 {
 	struct transaction_item it;
-	for (size_t at = 0; transaction_next(t, &at, &it);) {
-		proxy.page->commands[COMMAND_dbsize].calls += it.cmd->id == COMMAND_shard_dbsize;
-		proxy.page->commands[COMMAND_randomkey].calls +=
-			it.cmd->id == COMMAND_shard_randomkey;
-	}
+	for (size_t at = 0; transaction_next(t, &at, &it);)
+		transaction_count_substitute(it.cmd);
 }
 
 static bool is_of_elements(const struct buf *reply)
@@ -929,13 +937,13 @@ enum dispatch_result transaction_exec(struct client *c, const struct arg *name, 
 		return result;
 	if (proxy.is_monitored && is_first_attempt)
 		feed_monitors(c, t);
-	if (t->has_substitutes && is_first_attempt)
-		count_substitutes(t);
+	if (t->has_substitutes && t->of_proxy == 0 && is_first_attempt)
+		count_substitutes(t); /* otherwise the reply does, at their places */
+	t->is_uncounted |= is_first_attempt;
 	if (is_ours) {
 		c->transaction = NULL;
 		transaction_answer(c, t, NULL);
 	}
-	proxy.page->commands[COMMAND_exec].calls += is_first_attempt;
 	transaction_end(c);
 	return result;
 }

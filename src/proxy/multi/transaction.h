@@ -54,6 +54,9 @@ bool transaction_runs_placed(const struct client *c);
  * reply itself has a NULL payload. */
 bool transaction_keeps_note(const struct pending *p, const struct reply_head *head,
 			    const uint8_t *payload);
+/* Returns true if c's EXEC takes over the statistics of this proxy command, which has run for `ns`.
+ * It does so before its cut, to log the command after the earlier key commands. */
+bool transaction_keeps_time(const struct client *c, const struct command *cmd, uint64_t ns);
 /* Has the client queued a write command? Scripts do not count. */
 bool transaction_has_write(const struct client *c);
 /* What CLIENT PAUSE takes an EXEC for. */

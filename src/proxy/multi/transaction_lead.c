@@ -68,18 +68,6 @@ static bool sets(const struct transaction_item *it, const char *setting)
 	return it->cmd->id == COMMAND_config_set && has_word(it, setting);
 }
 
-/* Returns true if a CONFIG SET concerns more than the slow log and latency. */
-static bool sets_more(const struct transaction_item *it)
-{
-	for (uint32_t i = 2; i < it->q.argc; i += 2) {
-		const struct arg prefix = { it->argv[i].ptr,
-					    it->argv[i].len < 8 ? it->argv[i].len : 8 };
-		if (!arg_is(&prefix, "slowlog-") && !arg_is(&prefix, "latency-"))
-			return true;
-	}
-	return false;
-}
-
 static bool changes_rights(const struct plan *p, const struct transaction_item *it)
 {
 	if (it->cmd->id != COMMAND_acl_setuser)
@@ -209,11 +197,8 @@ static bool prefers_to_lead(const struct plan *p, const struct transaction_item 
 		return true;
 	if (cmd->id == COMMAND_client_no_touch)
 		return at < p->last_key;
-	/* The notes about earlier key commands come with the shards' reply. */
-	const bool needs_notes =
-		cmd->id == COMMAND_config_set ? !sets_more(it) : transaction_is_of_statistics(cmd);
 	return (cmd->traits & (TRAIT_SHOWS_EFFECTS | TRAIT_SETS_UP)) && at < p->last_key &&
-	       at < (needs_notes ? p->first_key : p->first_write);
+	       at < p->first_write;
 }
 
 static int compare_uses(const void *a, const void *b)

@@ -7,13 +7,16 @@
  *   CONFIG RESETSTAT                  shard_resetstat
  *
  * The proxy still runs the command itself, in order with its other ones. What it records of the key
- * commands comes as notes, with a REPLY_PLACE at each place, and takes effect in that order too.
+ * commands comes as notes, and takes effect in that order too. A REPLY_PLACE among them says which
+ * command the request had reached: there is one at each place, and before each slow command.
  */
 #include "multi/transaction-local.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/command/queries.h"
 #include "bulkhead/resp/writer.h"
 #include "reply/pending.h"
@@ -32,21 +35,16 @@ void transaction_places_free(struct transaction *t)
 	latency_note(LATENCY_COMMAND, t->usec);
 	t->usec = 0;
 	if (t->sender) {
-		transaction_apply_notes(NULL, t, true);
+		transaction_apply_notes(NULL, t, UINT32_MAX);
+		transaction_count_errors(t);
 		buf_free(&t->notes);
 		slow_sender_unref(t->sender);
 		t->sender = NULL;
-		t->noted = 0;
+		t->noted = t->counted = t->noted_commands = 0;
 	}
 }
 
-bool transaction_is_report(const struct command *cmd)
-{
-	return cmd->id == COMMAND_info ||
-	       (transaction_is_of_statistics(cmd) && command_is_query(cmd));
-}
-
-bool transaction_is_of_statistics(const struct command *cmd)
+static bool is_of_statistics(const struct command *cmd)
 {
 	return cmd->id == COMMAND_info || cmd->id == COMMAND_config_resetstat ||
 	       (cmd->where == RUN_PROXY &&
@@ -54,22 +52,33 @@ bool transaction_is_of_statistics(const struct command *cmd)
 		 cmd->parent == COMMAND_memory));
 }
 
+bool transaction_is_report(const struct command *cmd)
+{
+	return cmd->id == COMMAND_info || (is_of_statistics(cmd) && command_is_query(cmd));
+}
+
+bool transaction_is_of_logs(const struct command *cmd)
+{
+	return (cmd->parent == COMMAND_slowlog || cmd->parent == COMMAND_latency) &&
+	       !command_is_query(cmd);
+}
+
 void transaction_places_plan(struct transaction *t, size_t first_key, size_t last_key)
 {
 	struct transaction_item it;
 	transaction_places_free(t);
 	t->reset_at = SIZE_MAX;
-	t->last_key = last_key;
 	for (size_t begin = 0, at = 0; transaction_next(t, &at, &it); begin = at) {
 		const bool is_reset = it.cmd->id == COMMAND_config_resetstat;
 		const bool is_set = it.cmd->id == COMMAND_config_set;
-		if (!is_set && !transaction_is_of_statistics(it.cmd))
+		if (!is_set && !is_of_statistics(it.cmd))
 			continue;
 		/* A shard that is down must fail only the reset. */
 		it.q.is_placed = it.q.shard != REFUSED &&
 				 (begin < t->cut ? begin > first_key : begin < last_key) &&
 				 (!is_reset || shards_serving() == route_all_shards());
 		memcpy(t->queue.data + begin, &it.q, sizeof(it.q));
+		t->has_places |= it.q.is_placed;
 		if (is_set && it.q.is_placed && !t->settings)
 			t->settings = mem_memdup(&proxy.settings, sizeof(proxy.settings));
 		if (is_reset && it.q.is_placed && begin < t->reset_at)
@@ -77,7 +86,6 @@ void transaction_places_plan(struct transaction *t, size_t first_key, size_t las
 		t->ends_with_place |=
 			it.cmd->parent == COMMAND_latency && last_key > 0 && begin >= last_key;
 	}
-	t->places_behind = t->settings != NULL;
 }
 
 /* ---- notes ---- */
@@ -99,7 +107,16 @@ bool transaction_keeps_note(const struct pending *p, const struct reply_head *he
 	return true;
 }
 
-static void apply_place(const uint8_t *payload, size_t len)
+/* Returns the payload of the note at *at, which moves on. */
+static const char *next_note(const struct transaction *t, size_t *at, struct reply_head *ret)
+{
+	const char *payload = t->notes.data + *at + sizeof(*ret);
+	memcpy(ret, t->notes.data + *at, sizeof(*ret));
+	*at += sizeof(*ret) + ret->len;
+	return payload;
+}
+
+static void apply_place(const char *payload, size_t len)
 {
 	struct reply_place place = { 0 };
 	memcpy(&place, payload, len < sizeof(place) ? len : sizeof(place));
@@ -107,20 +124,28 @@ static void apply_place(const uint8_t *payload, size_t len)
 	latency_note(LATENCY_FAST_COMMAND, place.usec[1]);
 }
 
-void transaction_apply_notes(struct client *c, struct transaction *t, bool is_to_end)
+void transaction_apply_notes(struct client *c, struct transaction *t, uint32_t count)
 {
 	const struct pending from = { .client = c, .sender = t->sender };
-	struct reply_head head = { 0 };
-	while (t->noted < t->notes.len && (is_to_end || head.kind != REPLY_PLACE)) {
-		memcpy(&head, t->notes.data + t->noted, sizeof(head));
-		const uint8_t *payload = (const uint8_t *)t->notes.data + t->noted + sizeof(head);
-		t->noted += sizeof(head) + head.len;
-		if (head.kind == REPLY_SLOW)
-			slowlog_from_shard(&from, &head, payload);
-		else if (head.kind == REPLY_FAILED)
-			stats_count_errors((const char *)payload, head.len, head.usec);
-		else
+	struct reply_head head;
+	while (t->noted < t->notes.len && t->noted_commands < count) {
+		const char *payload = next_note(t, &t->noted, &head);
+		if (head.kind == REPLY_SLOW) {
+			slowlog_from_shard(&from, &head, (const uint8_t *)payload);
+		} else if (head.kind == REPLY_PLACE) {
 			apply_place(payload, head.len);
+			t->noted_commands = head.usec;
+		}
+	}
+}
+
+void transaction_count_errors(struct transaction *t)
+{
+	struct reply_head head;
+	while (t->counted < t->noted) {
+		const char *text = next_note(t, &t->counted, &head);
+		if (head.kind == REPLY_FAILED)
+			stats_count_errors(text, head.len, head.usec);
 	}
 }
 
@@ -190,7 +215,67 @@ static struct arg find_section(struct arg text, struct arg other)
 	return text;
 }
 
-static void merge_info(struct buf *out, struct arg own, struct arg placed)
+/* The errors of earlier key commands, which an INFO before the cut has not seen. */
+struct errors {
+	struct error_counter codes[ERROR_CODES_MAX];
+	uint64_t total;
+};
+
+static void find_errors(const struct transaction *t, struct errors *e)
+{
+	struct reply_head head;
+	for (size_t at = t->counted; at < t->noted;) {
+		const char *code, *text = next_note(t, &at, &head);
+		if (head.kind != REPLY_FAILED)
+			continue;
+		const size_t len = stats_error_code(text, head.len, &code);
+		struct error_counter *c =
+			totals_error_counter(e->codes, ERROR_CODES_MAX, code, len);
+		if (c)
+			c->count += head.usec;
+		e->total += head.usec;
+	}
+}
+
+/* Removes the errors with the code that the text begins with, and returns their number. */
+static uint64_t take_errors(struct errors *e, struct arg *text)
+{
+	const struct arg code = take(text, ":count=");
+	const size_t len = code.len - strlen(":count=");
+	for (struct error_counter *c = e->codes; c < e->codes + ERROR_CODES_MAX; c++) {
+		const uint64_t count = c->count;
+		if (count > 0 && strlen(c->code) == len && memcmp(c->code, code.ptr, len) == 0) {
+			c->count = 0;
+			return count;
+		}
+	}
+	return 0;
+}
+
+static void append_with_errors(struct buf *out, struct arg line, struct errors *e)
+{
+	struct arg rest = line;
+	uint64_t count = 0, more = 0;
+	if (take_prefix(&rest, "total_error_replies:"))
+		more = e->total;
+	else if (take_prefix(&rest, "errorstat_"))
+		more = take_errors(e, &rest);
+	if (more > 0 && num_parse_u64((const char *)rest.ptr, rest.len - 2, &count))
+		buf_printf(out, "%.*s%" PRIu64 "\r\n", (int)(line.len - rest.len), line.ptr,
+			   count + more);
+	else
+		buf_append(out, line.ptr, line.len);
+}
+
+static void append_new_errors(struct buf *out, const struct errors *e)
+{
+	for (const struct error_counter *c = e->codes; c < e->codes + ERROR_CODES_MAX; c++) {
+		if (c->count > 0)
+			buf_printf(out, "errorstat_%s:count=%" PRIu64 "\r\n", c->code, c->count);
+	}
+}
+
+static void merge_info(struct buf *out, struct arg own, struct arg placed, struct errors *errors)
 {
 	struct buf merged = { 0 };
 	struct arg text = bulk_text(own), line;
@@ -201,10 +286,14 @@ static void merge_info(struct buf *out, struct arg own, struct arg placed)
 	while (text.len > 0) {
 		struct arg section = take(&text, "\r\n\r\n");
 		struct arg better = find_section(bulk_text(placed), section);
+		const bool is_of_errors =
+			take_prefix(&(struct arg){ section.ptr, section.len }, "# Errorstats");
 		while ((line = take(&section, "\r\n")).len > 2) {
 			if (better.len == 0 || !is_about_keys(line))
-				buf_append(&merged, line.ptr, line.len);
+				append_with_errors(&merged, line, errors);
 		}
+		if (is_of_errors)
+			append_new_errors(&merged, errors);
 		while ((line = take(&better, "\r\n")).len > 2) {
 			if (is_about_keys(line))
 				buf_append(&merged, line.ptr, line.len);
@@ -216,13 +305,17 @@ static void merge_info(struct buf *out, struct arg own, struct arg placed)
 	buf_free(&merged);
 }
 
-void transaction_merge_report(struct buf *out, const struct command *cmd, struct arg own,
+void transaction_merge_report(struct transaction *t, const struct command *cmd, struct arg own,
 			      struct arg placed)
 {
-	if (cmd->id == COMMAND_info)
-		merge_info(out, own, placed);
-	else if (own.ptr[0] == '-' || placed.len == 0)
+	struct buf *out = &t->answer->reply;
+	if (cmd->id == COMMAND_info) {
+		struct errors errors = { 0 };
+		find_errors(t, &errors);
+		merge_info(out, own, placed, &errors);
+	} else if (own.ptr[0] == '-' || placed.len == 0) {
 		buf_append(out, own.ptr, own.len);
-	else
+	} else {
 		buf_append(out, placed.ptr, placed.len);
+	}
 }

@@ -4,6 +4,11 @@
  * (transaction_lead.c), and their replies take their places among the shards'. Some have to ask
  * other processes (CLIENT PAUSE, CONFIG SET, SUBSCRIBE …): their replies come as pendings behind
  * that of EXEC, which stays open until it is whole, and so lets nothing else out.
+ *
+ * The queue before the cut is walked twice. The first walk runs the proxy commands, and keeps their
+ * replies and durations. The second follows the shards' reply: it puts the replies together, and
+ * fills the slow log and the latency events in the order of the queue. SLOWLOG and LATENCY run only
+ * then. Counters need no second walk, except those of errors.
  */
 #include <string.h>
 
@@ -15,13 +20,22 @@
 #include "pubsub/pubsub.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
+#include "stats/latency.h"
+#include "stats/slowlog.h"
+#include "stats/stats.h"
 
-/* In the reply of EXEC: where an element of the shards' reply belongs. */
-struct gap {
-	size_t at;
-	bool is_placed; /* the element is no reply for the client */
-	const struct command *cmd;
-	uint32_t own_bytes; /* of the proxy's own reply from `at` on, which the element corrects */
+/* What the logs and their commands depend on, and a later command before the cut may change. */
+struct view {
+	int64_t slowlog_log_slower_than, slowlog_max_len, latency_monitor_threshold, resp;
+	char name[CLIENT_NAME_MAX];
+};
+
+/* The start of a command before the cut. The last one is the cut itself. */
+struct step {
+	size_t at;       /* in the queue */
+	size_t reply_at; /* in `led` */
+	size_t view_at;  /* in `views` */
+	int64_t usec;    /* that the command took; -1: there is nothing to log */
 };
 
 /* The shards have committed, so a reply that does not fit cannot abort the transaction. */
@@ -55,6 +69,7 @@ static struct arg next_element(struct transaction *t)
 	if (resp_skip(from, t->of_shards.len - t->used, &bytes) != RESP_READ_DONE)
 		return (struct arg){ 0 };
 	t->used += bytes;
+	t->elements++;
 	return (struct arg){ (const uint8_t *)from, (uint32_t)bytes };
 }
 
@@ -83,19 +98,6 @@ static void repeat_refusal(struct transaction *t)
 	buf_append(&t->answer->reply, error->data + skip, error->len - skip);
 }
 
-static void take_element(struct transaction *t)
-{
-	size_t bytes;
-	const char *from = t->of_shards.data + t->used;
-	if (resp_skip(from, t->of_shards.len - t->used, &bytes) != RESP_READ_DONE) {
-		resp_write_error(&t->answer->reply,
-				 "ERR internal error: a shard's reply is missing");
-		return;
-	}
-	buf_append(&t->answer->reply, from, bytes);
-	t->used += bytes;
-}
-
 /* Drops the shards' reply for the place of a search. Returns the search's answer if it has run. */
 static const struct buf *pass_place(struct transaction *t, const struct transaction_item *it)
 {
@@ -112,7 +114,7 @@ static void end(struct client *c)
 {
 	struct transaction *t = c->answering;
 	struct pending *answer = t->answer;
-	transaction_apply_notes(c, t, true);
+	transaction_apply_notes(c, t, UINT32_MAX);
 	c->exec_time_us = 0;
 	c->answering = NULL;
 	t->answer = NULL;
@@ -123,111 +125,217 @@ static void end(struct client *c)
 
 static void add_key_reply(struct transaction *t)
 {
-	if (open_elements(t))
-		take_element(t);
-	else
+	if (!open_elements(t)) {
 		repeat_refusal(t);
-}
-
-/* `own` is the proxy's reply if the placed command is a report, and empty otherwise. */
-static void add_placed_reply(struct transaction *t, const struct command *cmd, const void *own,
-			     uint32_t bytes)
-{
-	const struct arg placed = open_elements(t) ? next_element(t) : (struct arg){ 0 };
-	if (bytes > 0)
-		transaction_merge_report(&t->answer->reply, cmd, (struct arg){ own, bytes },
-					 placed);
-}
-
-/* The shards have answered a request that was sent at the cut. */
-static void fill_gaps(struct transaction *t)
-{
-	const struct gap *gaps = (const void *)t->gaps.data;
-	struct buf *all = &t->answer->reply, led = *all;
-	size_t from = 0;
-	t->is_leading = false;
-	*all = (struct buf){ 0 };
-	if (open_elements(t) || t->has_set_up) {
-		for (size_t i = 0; i < t->gaps.len / sizeof(*gaps); i++) {
-			buf_append(all, led.data + from, gaps[i].at - from);
-			from = gaps[i].at + gaps[i].own_bytes;
-			if (gaps[i].is_placed)
-				add_placed_reply(t, gaps[i].cmd, led.data + gaps[i].at,
-						 gaps[i].own_bytes);
-			else
-				add_key_reply(t);
-		}
-		buf_append(all, led.data + from, led.len - from);
-	} else {
-		buf_append(all, t->of_shards.data, t->of_shards.len);
-		t->at = t->queue.len;
+		return;
 	}
-	buf_free(&led);
+	const struct arg reply = next_element(t);
+	if (reply.len > 0)
+		buf_append(&t->answer->reply, reply.ptr, reply.len);
+	else
+		resp_write_error(&t->answer->reply,
+				 "ERR internal error: a shard's reply is missing");
 }
 
-static void run_placed(struct client *c, struct transaction_item *it, size_t at,
-		       transaction_run_fn run)
+/* Appends the proxy's reply to a command, and passes the shards' reply if it is placed. */
+static void add_own_reply(struct transaction *t, const struct transaction_item *it, struct arg own)
+{
+	const struct arg placed =
+		it->q.is_placed && open_elements(t) ? next_element(t) : (struct arg){ 0 };
+	if (own.len > 0 && it->q.is_placed && transaction_is_report(it->cmd))
+		transaction_merge_report(t, it->cmd, own, placed);
+	else
+		buf_append(&t->answer->reply, own.ptr, own.len);
+}
+
+static void run_placed(struct client *c, const struct transaction_item *it, transaction_run_fn run)
 {
 	struct transaction *t = c->answering;
 	struct buf *all = &t->answer->reply;
-	struct gap gap = { .at = all->len, .is_placed = true, .cmd = it->cmd };
+	const size_t from = all->len;
 	t->runs_placed = t->is_unsent || open_elements(t);
-	if (t->is_unsent)
-		transaction_keep_mode(c, t, it, at);
 	run_here(c, it, run);
 	if (c->flags & CLIENT_CLOSING)
 		return;
 	t->runs_placed = false;
-	if (c->wait == WAIT_PARKED)
+	if (c->wait == WAIT_PARKED || t->is_unsent)
 		return;
-	gap.own_bytes = transaction_is_report(it->cmd) ? (uint32_t)(all->len - gap.at) : 0;
-	if (t->is_unsent) {
-		buf_append(&t->gaps, &gap, sizeof(gap));
-		t->places_behind++;
-		return;
-	}
-	void *own = mem_memdup(all->data + gap.at, gap.own_bytes);
-	all->len -= gap.own_bytes;
-	add_placed_reply(t, it->cmd, own, gap.own_bytes);
+	const uint32_t bytes = (uint32_t)(all->len - from);
+	void *own = mem_memdup(all->data + from, bytes);
+	all->len = from;
+	add_own_reply(t, it, (struct arg){ own, bytes });
 	mem_free(own);
 }
 
-/* Applies the notes of the key commands that precede the command at `at`. */
-static void catch_up(struct client *c, const struct transaction_item *it, size_t at)
+/* ---- before the cut ---- */
+
+static struct view view_of(const struct client *c)
+{
+	struct view v = { proxy.settings.slowlog_log_slower_than, proxy.settings.slowlog_max_len,
+			  proxy.settings.latency_monitor_threshold, c->resp, "" };
+	memcpy(v.name, c->name, sizeof(v.name));
+	return v;
+}
+
+/* The caller restores the present one before any other client's command runs. */
+static void use_view(struct client *c, const struct view *v)
+{
+	proxy.settings.slowlog_log_slower_than = v->slowlog_log_slower_than;
+	proxy.settings.slowlog_max_len = v->slowlog_max_len;
+	proxy.settings.latency_monitor_threshold = v->latency_monitor_threshold;
+	c->resp = (int)v->resp;
+	memcpy(c->name, v->name, sizeof(c->name));
+}
+
+static struct step *current_step(const struct transaction *t)
+{
+	return (struct step *)(void *)t->steps.data + t->step;
+}
+
+static void add_step(struct client *c)
 {
 	struct transaction *t = c->answering;
-	if (t->sent_us == 0 || at < t->caught_up)
-		return;
-	c->exec_time_us = t->sent_us;
-	t->caught_up = at + 1;
-	/* Places without a command here: the settings at the start, and the leading commands. */
-	for (; t->places_behind > 0; t->places_behind--)
-		transaction_apply_notes(c, t, false);
-	if (it->q.is_placed || at >= t->last_key)
-		transaction_apply_notes(c, t, !it->q.is_placed);
+	if (t->steps.len > 0 && current_step(t)->at == t->at)
+		return; /* it was parked */
+	const struct view v = view_of(c);
+	if (t->views.len == 0 ||
+	    memcmp(t->views.data + t->views.len - sizeof(v), &v, sizeof(v)) != 0)
+		buf_append(&t->views, &v, sizeof(v));
+	const struct step step = { t->at, t->answer->reply.len, t->views.len - sizeof(v), -1 };
+	t->step = t->steps.len / sizeof(step);
+	buf_append(&t->steps, &step, sizeof(step));
 }
+
+static bool waits_for_notes(const struct transaction_item *it)
+{
+	return it->q.shard != REFUSED && transaction_is_of_logs(it->cmd);
+}
+
+bool transaction_keeps_time(const struct client *c, const struct command *cmd, uint64_t ns)
+{
+	const struct transaction *t = c->answering;
+	if (t->steps.len == 0)
+		return false;
+	current_step(t)->usec = (int64_t)(ns / 1000);
+	if (t->is_unsent)
+		(void)stats_count_command(cmd, ns);
+	return true;
+}
+
+/* The first walk. `at` is the command's place in the queue. */
+static void lead(struct client *c, struct transaction_item *it, size_t at, transaction_run_fn run)
+{
+	struct transaction *t = c->answering;
+	if (t->refuse)
+		transaction_judge(c, t, it, at, t->refuse);
+	transaction_keep_mode(c, t, it, at);
+	if (waits_for_notes(it))
+		(void)stats_count_command(it->cmd, 0);
+	else if (it->q.is_placed)
+		run_placed(c, it, run);
+	else if (transaction_is_ours(it))
+		run_here(c, it, run);
+	else
+		transaction_count_substitute(it->cmd);
+}
+
+static void end_second_walk(struct transaction *t)
+{
+	buf_free(&t->led);
+	buf_free(&t->steps);
+	buf_free(&t->views);
+}
+
+/* The shards have answered a request that was sent at the cut. */
+static void begin_second_walk(struct transaction *t)
+{
+	struct buf *all = &t->answer->reply;
+	t->is_leading = false;
+	t->led = *all;
+	*all = (struct buf){ 0 };
+	t->at = t->step = 0;
+	if (open_elements(t) || t->has_set_up) {
+		resp_write_array_head(all, t->count);
+		return;
+	}
+	buf_append(all, t->of_shards.data, t->of_shards.len);
+	t->at = t->queue.len;
+	end_second_walk(t);
+}
+
+/* Logs the command of the current step, which has ended. */
+static void log_step(const struct client *c, const struct transaction *t)
+{
+	const struct step *step = current_step(t);
+	struct transaction_item it;
+	size_t at = step->at;
+	if (step->usec < 0 || !transaction_next(t, &at, &it))
+		return;
+	latency_command(it.cmd, (uint64_t)step->usec);
+	slowlog_add(c, (uint64_t)step->usec, it.cmd, it.q.argc, it.argv);
+}
+
+static void follow(struct client *c, const struct transaction_item *it, transaction_run_fn run)
+{
+	struct transaction *t = c->answering;
+	const struct step *step = current_step(t);
+	const struct arg own = { (const uint8_t *)t->led.data + step->reply_at,
+				 (uint32_t)(step[1].reply_at - step->reply_at) };
+	if (!transaction_is_ours(it)) {
+		add_key_reply(t);
+		return;
+	}
+	transaction_apply_notes(c, t, t->elements);
+	if (it->cmd->id == COMMAND_config_resetstat && own.len > 0 && own.ptr[0] != '-')
+		t->counted = t->noted; /* it has erased these errors */
+	add_own_reply(t, it, own);
+	if (waits_for_notes(it))
+		run_here(c, it, run);
+}
+
+/* One step of the second walk. */
+static void walk_again(struct client *c, transaction_run_fn run)
+{
+	struct transaction *t = c->answering;
+	struct transaction_item it;
+	const struct view present = view_of(c);
+	const struct step *step = current_step(t) + (t->at > 0);
+	c->exec_time_us = t->sent_us;
+	use_view(c, (const void *)(t->views.data + step->view_at));
+	if (t->at > 0) {
+		log_step(c, t);
+		t->step++;
+	}
+	if (t->at < t->cut && transaction_next(t, &t->at, &it))
+		follow(c, &it, run);
+	else
+		end_second_walk(t);
+	use_view(c, &present);
+}
+
+/* ---- after the cut ---- */
 
 /* `at` is its place in the queue. */
 static void pass(struct client *c, struct transaction_item *it, size_t at, transaction_run_fn run)
 {
 	struct transaction *t = c->answering;
 	const struct buf *early = pass_place(t, it);
-	catch_up(c, it, at);
-	if (t->refuse && !early && (t->is_unsent || transaction_is_ours(it)))
-		transaction_judge(c, t, it, at, t->refuse);
-	if (early) {
-		buf_append(&t->answer->reply, early->data, early->len);
-	} else if (it->q.is_placed) {
-		run_placed(c, it, at, run);
-	} else if (transaction_is_ours(it)) {
-		run_here(c, it, run);
-	} else if (t->is_unsent) {
-		transaction_keep_mode(c, t, it, at);
-		buf_append(&t->gaps, &(struct gap){ .at = t->answer->reply.len },
-			   sizeof(struct gap));
-	} else {
+	c->exec_time_us = t->sent_us;
+	if (!transaction_is_ours(it)) {
+		transaction_count_substitute(it->cmd);
 		add_key_reply(t);
+		return;
 	}
+	transaction_apply_notes(c, t, t->elements);
+	transaction_count_errors(t);
+	if (t->refuse && !early)
+		transaction_judge(c, t, it, at, t->refuse);
+	if (early)
+		buf_append(&t->answer->reply, early->data, early->len);
+	else if (it->q.is_placed)
+		run_placed(c, it, run);
+	else
+		run_here(c, it, run);
 }
 
 void transaction_continue(struct client *c, transaction_run_fn run)
@@ -235,13 +343,17 @@ void transaction_continue(struct client *c, transaction_run_fn run)
 	struct transaction *t = c->answering;
 	struct transaction_item it;
 	while (pending_gather(t->answer)) {
-		if (t->is_leading && !t->is_unsent)
-			fill_gaps(t);
+		if (t->is_unsent)
+			add_step(c);
+		else if (t->is_leading)
+			begin_second_walk(t);
 		const size_t at = t->at;
 		if (t->is_unsent && at >= t->cut) {
 			transaction_lead_send(c);
+		} else if (!t->is_unsent && t->steps.len > 0) {
+			walk_again(c, run);
 		} else if (transaction_next(t, &t->at, &it)) {
-			pass(c, &it, at, run);
+			(t->is_unsent ? lead : pass)(c, &it, at, run);
 		} else {
 			end(c);
 			return;

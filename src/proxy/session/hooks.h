@@ -22,6 +22,9 @@ struct client_hooks {
 	size_t (*memory)(const struct client *c);
 	/* Returns true if the pubsub output limit applies. Called only if c->pubsub is set. */
 	bool (*is_subscriber)(const struct client *c);
+	/* Returns true if the client's EXEC takes over the statistics of this command, which has
+	 * run for `ns`. Called only if c->answering is set. */
+	bool (*keeps_time)(const struct client *c, const struct command *cmd, uint64_t ns);
 };
 
 #endif

@@ -24,6 +24,7 @@
 #include "session/hooks.h"
 #include "session/move.h"
 #include "session/pause.h"
+#include "stats/latency.h"
 #include "stats/slowlog.h"
 #include "stats/spans.h"
 #include "stats/stats.h"
@@ -294,14 +295,17 @@ void client_wake(struct client *c)
 static void count_answered(struct pending *p)
 {
 	const struct command *cmd = &command_table[p->command];
-	uint64_t usec = stats_count_command(cmd, clock_mono_ns() - p->began_ns);
+	const uint64_t ns = clock_mono_ns() - p->began_ns, usec = ns / 1000;
 	if (p->reply.len > 0 && p->reply.data[0] == '-') {
 		stats_count_error(p->reply.data + 1, p->reply.len - 1);
 		proxy.page->commands[cmd->id].failed++;
 	}
 	p->usec = usec < UINT32_MAX ? (uint32_t)usec : UINT32_MAX;
-	slowlog_several(p);
 	spans_note(p->client, cmd, usec, p->reply.len > 0 && p->reply.data[0] == '-');
+	if (p->client && p->client->answering && proxy.client_hooks->keeps_time(p->client, cmd, ns))
+		return;
+	latency_command(cmd, stats_count_command(cmd, ns));
+	slowlog_several(p);
 }
 
 void client_unblock(struct pending *p)

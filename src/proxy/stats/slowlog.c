@@ -129,6 +129,9 @@ static void pack(struct buf *line, const struct command *cmd, uint32_t argc, con
 void slowlog_add(const struct client *c, uint64_t usec, const struct command *cmd, uint32_t argc,
 		 const struct arg *argv)
 {
+	const int64_t slow = proxy.settings.slowlog_log_slower_than;
+	if (slow < 0 || usec < (uint64_t)slow || (cmd->flags & CMD_SKIP_SLOWLOG))
+		return;
 	struct node *n = add(c->peer, c->name, usec, c->exec_time_us);
 	pack(&n->line, cmd, argc, argv);
 	set_line(n);

@@ -46,7 +46,7 @@ struct arg slow_sender_user(const struct slow_sender *sender);
 const char *slow_sender_peer(const struct slow_sender *sender);
 void slow_sender_unref(struct slow_sender *sender);
 
-/* A command that this proxy has run itself. */
+/* A command that this proxy has run itself. It is logged if it was slow. */
 void slowlog_add(const struct client *c, uint64_t usec, const struct command *cmd, uint32_t argc,
 		 const struct arg *argv);
 

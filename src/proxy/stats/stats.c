@@ -6,7 +6,6 @@
 #include "bulkhead/info/error_codes.h"
 #include "bulkhead/info/info.h"
 #include "proxy.h"
-#include "stats/latency.h"
 
 static uint16_t ns_rest[COMMAND__COUNT]; /* below a microsecond, not counted yet */
 
@@ -19,7 +18,6 @@ uint64_t stats_count_command(const struct command *cmd, uint64_t ns)
 	ns_rest[cmd->id] = (uint16_t)(with_rest % 1000);
 	stats_count_latency(cmd, usec);
 	proxy_stats()->commands_processed++;
-	latency_command(cmd, usec);
 	return usec;
 }
 
@@ -29,8 +27,7 @@ void stats_count_latency(const struct command *cmd, uint64_t usec)
 		proxy.page->latency[cmd->id][latency_bucket(usec)]++;
 }
 
-/* "WRONGTYPE Operation against" gives WRONGTYPE; a text without a code counts as ERR. */
-static size_t error_code(const char *text, size_t len, const char **ret)
+size_t stats_error_code(const char *text, size_t len, const char **ret)
 {
 	const char *end = len ? memchr(text, ' ', len) : NULL;
 	size_t n = end ? (size_t)(end - text) : 0;
@@ -45,7 +42,7 @@ static size_t error_code(const char *text, size_t len, const char **ret)
 void stats_count_errors(const char *text, size_t len, uint64_t times)
 {
 	const char *code;
-	size_t n = error_code(text, len, &code);
+	size_t n = stats_error_code(text, len, &code);
 	struct error_counter *e =
 		totals_error_counter(proxy.page->errors, ERROR_CODES_MAX, code, n);
 	if (e)

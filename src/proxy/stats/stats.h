@@ -18,6 +18,8 @@ void stats_count_latency(const struct command *cmd, uint64_t usec);
 void stats_count_error(const char *text, size_t len);
 /* The same for `n` that commands of a transaction or script have answered. */
 void stats_count_errors(const char *text, size_t len, uint64_t n);
+/* "WRONGTYPE Operation against" gives WRONGTYPE; a text without a code counts as ERR. */
+size_t stats_error_code(const char *text, size_t len, const char **ret);
 
 /* CONFIG RESETSTAT: this proxy's part. The question is empty. */
 void stats_reset(void);

@@ -31,6 +31,7 @@ struct note {
 static uint64_t dropped[AUDIT_COMMAND + 1], untold[AUDIT_COMMAND + 1];
 
 static struct reply_place next_place;
+static uint32_t last_place; /* the number of its command in EXEC */
 
 static void count_dropped(uint16_t kind)
 {
@@ -65,9 +66,20 @@ static void note(struct worker *w, const struct note *n, const struct buf *paylo
 	buf_append(&w->notes, payload->data, payload->len);
 }
 
+static void note_place(struct worker *w)
+{
+	last_place = w->running ? w->running->queued : 0;
+	note(w,
+	     &(struct note){ .kind = REPLY_PLACE, .usec = last_place, .len = sizeof(next_place) },
+	     &(struct buf){ .data = (char *)&next_place, .len = sizeof(next_place) });
+	next_place = (struct reply_place){ 0 };
+}
+
 static void note_slow(struct worker *w, const struct exec *x, uint64_t usec)
 {
 	struct buf line = { 0 };
+	if (w->running && w->running->queued != last_place)
+		note_place(w); /* commands of the proxy may stand before this one */
 	calls_pack_slow(&line, x);
 	struct note n = { .kind = REPLY_SLOW,
 			  .flags = x->in_script ? REPLY_OF_SCRIPT : 0,
@@ -140,9 +152,7 @@ static void note_latency(struct worker *w, const struct command *cmd, uint64_t u
 {
 	if (cmd->id == COMMAND_shard_info || cmd->id == COMMAND_shard_settings ||
 	    cmd->id == COMMAND_shard_resetstat) {
-		note(w, &(struct note){ .kind = REPLY_PLACE, .len = sizeof(next_place) },
-		     &(struct buf){ .data = (char *)&next_place, .len = sizeof(next_place) });
-		next_place = (struct reply_place){ 0 };
+		note_place(w);
 		w->last_error_at = SIZE_MAX;
 		return;
 	}
@@ -239,5 +249,6 @@ void calls_forget(struct worker *w)
 	w->last_error_at = SIZE_MAX;
 	w->denials = 0;
 	next_place = (struct reply_place){ 0 };
+	last_place = 0;
 	memset(dropped, 0, sizeof(dropped));
 }
