@@ -38,6 +38,14 @@ def test_pages_equal_the_whole_result(make_cluster):
     assert pairs(pairs(call("FT.INFO h"))["cursor_stats"])["index_total"] == 0
 
 
+def test_pages_that_test_the_keys_in_their_order(make_cluster):
+    call = filled(make_cluster(2), 14000)
+    call.many(f"DEL d:{i}" for i in range(5, 14000, 50))
+    for line in ["* LOAD 1 n", "w1 ADDSCORES LOAD 1 n", "word LOAD 1 n FILTER @n%7==0", "-w1 LOAD 1 n", "w1|w2 LOAD 1 n LIMIT 10 3000"]:
+        whole, first = (call(f"FT.AGGREGATE h {line} {cursor}") for cursor in ("", "WITHCURSOR COUNT 300"))
+        assert rows(call, first) == [pairs(row) for row in whole[1:]] and (first[0][0] == whole[0] or "FILTER" in line), line
+
+
 @pytest.mark.parametrize("count", [1, 1200])
 def test_a_full_page_is_never_the_last(make_cluster, count):
     call = filled(make_cluster(2), count)

@@ -1,4 +1,6 @@
 /* The tree, the stored form of schemas, and what an index costs in steps and bytes. */
+#include <sys/param.h>
+
 #include "bulkhead/base/hash.h"
 #include "command/request.h"
 #include "index/index.h"
@@ -160,6 +162,117 @@ START_TEST(test_broad_clauses_are_not_listed)
 }
 END_TEST
 
+/* Finds the first hits by key, as a cursor does for its first page. Returns the steps. */
+static int64_t match_page(const struct search_index *index, struct search_request *r)
+{
+	hits_clear(&r->hits);
+	r->plan.order = MATCH_BY_KEY;
+	r->plan.finds_last_key = r->plan.key_bounds == NULL;
+	r->budget.steps_left = INT64_MAX;
+	match_run(index, &r->plan, &r->budget, &r->hits);
+	return INT64_MAX - r->budget.steps_left;
+}
+
+START_TEST(test_a_first_page_takes_no_more_steps_with_more_matches)
+{
+	static const char *const queries[] = { "*", "@parity:{odd}", "@n:[10 +inf]" };
+	struct search_index *indexes[] = { create_filled(4000), create_filled(16000) };
+	for (size_t i = 0; i < sizeof(queries) / sizeof(*queries); i++) {
+		int64_t steps[2];
+		for (int k = 0; k < 2; k++) {
+			struct search_request *r =
+				host_match(indexes[k], word_of(queries[i]), "NOCONTENT");
+			const uint64_t total = r->hits.total;
+			steps[k] = match_page(indexes[k], r);
+			ck_assert(r->hits.total == total && r->hits.count == 10);
+			search_request_destroy(r);
+		}
+		ck_assert_int_le(steps[1], steps[0] + 10);
+	}
+	search_index_destroy(indexes[0]);
+	search_index_destroy(indexes[1]);
+}
+END_TEST
+
+/* The first eight bytes of these keys do not order them. Some documents are unfit, and most get a
+ * tag that the keys at both ends lack. */
+static void change_at_random(struct search_index *index, struct rng *rng)
+{
+	static const char *const words[] = { "fox", "dog", "fox dog", "foxes", "running" };
+	char name[40], number[8];
+	const int n = (int)rng_below(rng, 3000);
+	snprintf(name, sizeof(name), "%c:long:prefix:%d", 'a' + n % 2, n);
+	snprintf(number, sizeof(number), "%d%s", n, rng_below(rng, 10) ? "" : "x");
+	const struct document_item items[] = {
+		{ word_of("n"), word_of(number), 0 },
+		{ word_of("g"), word_of(n > 100 && n < 2800 ? "x,x,y" : "y"), 0 },
+		{ word_of(n % 7 ? "t" : "u"), word_of(words[rng_below(rng, 5)]), 0 },
+	};
+	struct buf document = { 0 };
+	for (size_t i = 0; i < sizeof(items) / sizeof(*items); i++)
+		document_append(&document, &items[i]);
+	if (rng_below(rng, 4) == 0)
+		search_index_remove(index, word_of(name));
+	else
+		search_index_put(index, &(struct search_key){ .name = word_of(name) },
+				 word_of_buf(&document));
+	buf_free(&document);
+}
+
+/* A result without a limit is too long for a walk over the keys. */
+static void check_pages(const struct search_index *index, const char *query)
+{
+	struct search_request *all = host_match(index, word_of(query), "WITHSCORES LIMIT 0 9999");
+	struct search_request *page = host_match(index, word_of(query), "WITHSCORES LIMIT 0 30");
+	struct arg bounds[2];
+	(void)match_page(index, all);
+	(void)match_page(index, page);
+	ck_assert(all->hits.total > 0 && page->hits.total == all->hits.total &&
+		  page->hits.last == all->hits.last);
+	for (size_t at = 0; at < all->hits.count;) {
+		ck_assert_uint_eq(page->hits.count, MIN(30, all->hits.count - at));
+		for (size_t i = 0; i < page->hits.count; i++, at++)
+			ck_assert(page->hits.at[i].record == all->hits.at[at].record &&
+				  page->hits.at[i].score == all->hits.at[at].score);
+		ck_assert(at == all->hits.count || page->hits.total > page->hits.count);
+		bounds[0] = all->hits.at[at - 1].record->key.name;
+		bounds[1] = all->hits.last->key.name;
+		page->plan.key_bounds = bounds;
+		page->plan.expected = all->hits.total;
+		(void)match_page(index, page);
+	}
+	ck_assert_uint_eq(page->hits.total, 0);
+	search_request_destroy(all);
+	search_request_destroy(page);
+}
+
+START_TEST(test_pages_by_key_equal_the_whole_result)
+{
+	static const char definition[] = "i SCHEMA n NUMERIC g TAG t TEXT u TEXT INDEXMISSING";
+	static const char *const queries[] = { "*",          "@g:{x}",        "@g:{x|y}",
+					       "dog",        "@t:dog",        "fox",
+					       "running",    "do*",           "-dog",
+					       "~dog",       "@n:[900 2000]", "ismissing(@u)",
+					       "\"fox dog\"" };
+	struct search_index *index = host_create(definition);
+	struct rng rng;
+	host_seed(&rng);
+	for (uint64_t round = 0; round < test_rounds(3); round++) {
+		for (int i = 0; i < 5000; i++)
+			change_at_random(index, &rng);
+		struct buf image = host_save(index);
+		search_index_destroy(index);
+		index = host_create(definition);
+		ck_assert(host_load(index, &image, image.len));
+		buf_free(&image);
+		ck_assert_uint_eq(index->table.by_key.size, index->table.indexed_count);
+		for (size_t i = 0; i < sizeof(queries) / sizeof(*queries); i++)
+			check_pages(index, queries[i]);
+	}
+	search_index_destroy(index);
+}
+END_TEST
+
 START_TEST(test_memory_and_ids_stay_level_under_replacement)
 {
 	enum { COUNT = 2000, END = COUNT * 20 };
@@ -245,7 +358,7 @@ START_TEST(test_the_image_of_known_documents_stays_the_same)
 				 word_of_buf(&document));
 	}
 	struct buf image = host_save(index);
-	ck_assert_uint_eq(hash_xxh3(image.data, image.len), 2652575174038660030u);
+	ck_assert_uint_eq(hash_xxh3(image.data, image.len), 3078807491361542983u);
 	buf_free(&image);
 	buf_free(&document);
 	search_index_destroy(index);
@@ -258,6 +371,8 @@ int main(void)
 		TEST_SLOW(test_tree_agrees_with_an_array),
 		TEST_SLOW(test_damaged_definitions_are_refused_or_stable),
 		TEST_SLOW(test_broad_clauses_are_not_listed),
+		TEST_SLOW(test_a_first_page_takes_no_more_steps_with_more_matches),
+		TEST_SLOW(test_pages_by_key_equal_the_whole_result),
 		TEST_SLOW(test_memory_and_ids_stay_level_under_replacement),
 		TEST(test_hits_outlive_their_index),
 		TEST(test_the_image_of_known_documents_stays_the_same),

@@ -2,8 +2,9 @@
  * are in the order of their keys, and so no document comes twice or without matching then. The last
  * key that matched at the start is the end, even if a client adds keys as it reads.
  *
- * Such a match visits all documents of the query. From the second page on, it therefore takes a
- * share of them, and the next pages test only the keys that are left over.
+ * If many keys match, a page tests the index's keys in their order. Otherwise it visits all
+ * matches. From the second page on, it then takes a share of them, and the next pages test only the
+ * keys that are left over.
  *
  * Invariant: the position changes only when a page is sent. A failed read can be repeated. */
 #include "aggregate/paging.h"
@@ -11,6 +12,7 @@
 #include <sys/param.h>
 
 #include "bulkhead/search/cursors.h"
+#include "index/index.h"
 
 enum { AHEAD_SHARE = 16 };
 
@@ -53,7 +55,9 @@ void paging_match(struct aggregate *a, const struct search_index *index)
 						.left = (uint32_t)plan.limit };
 	} else if (p) {
 		plan.key_bounds = p->bounds;
-		plan.limit += p->total / AHEAD_SHARE;
+		plan.expected = p->matches;
+		if (p->matches * MATCH_KEY_TEST_VISITS < index->table.indexed_count)
+			plan.limit += p->matches / AHEAD_SHARE;
 	}
 	match_run(index, &plan, &r->budget, &r->hits);
 	a->plan.is_paged = p != NULL || r->hits.total > CURSOR_PAGE_ROWS;
@@ -107,6 +111,7 @@ struct position *paging_advance(struct aggregate *a, uint64_t bytes_max)
 	struct position *p = a->position;
 	if (!p) {
 		p = mem_calloc(1, sizeof(*p) + seen_bytes);
+		p->matches = r->hits.total;
 		p->call = r->call;
 		p->call.args = words_copy(r->call.args, r->call.count);
 	}

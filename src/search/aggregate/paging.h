@@ -12,6 +12,7 @@ struct position {
 		*ahead; /* the keys that followed the first of those, when they were last listed */
 	size_t ahead_at, ahead_count;
 	uint64_t bytes;
+	uint64_t matches;   /* at the start */
 	uint64_t total;     /* as in the reply */
 	uint64_t page_hits; /* that the last page has consumed */
 	uint64_t seen[];    /* as in the pipeline */

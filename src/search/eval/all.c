@@ -69,6 +69,7 @@ struct iterator *evaluate_all(struct evaluation *e, const struct query_node *nod
 	};
 	struct all a = { .base = { .ops = &ops,
 				   .estimate = e->index->table.indexed_count,
+				   .is_exact = node->kind != QUERY_NOT,
 				   .has_random_access =
 					   node->kind != QUERY_NOT || child->has_random_access },
 			 .e = e,

@@ -15,6 +15,7 @@ struct iterator {
 	const struct iterator_ops *ops;
 	uint32_t doc;           /* 0 before the first seek; only iterator_seek() writes it */
 	uint32_t estimate;      /* at least the number of matches */
+	bool is_exact;          /* the estimate is that number */
 	bool has_random_access; /* contains() works */
 };
 

@@ -1,4 +1,6 @@
 /* Turns a query into iterators, ranks their matches, and takes references to the best records. */
+#include <sys/param.h>
+
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "eval/ranking.h"
@@ -172,17 +174,88 @@ static void begin_ranking(struct ranking *r, const struct evaluation *e)
 	ranking_init(r, e, is_named ? named_neighbours(e, e->plan->sort_by) : e->neighbours);
 }
 
+/* Ranks the matches of `it`, which has `scored` in it. */
+static void offer_matches(struct ranking *r, struct evaluation *e, struct iterator *scored,
+			  struct iterator *it)
+{
+	const bool is_scored = needs_scores(e->plan);
+	for (uint32_t doc = 0;
+	     (doc = iterator_seek(it, doc + 1)) != DOC_END && search_budget_spend(e->budget, 1);)
+		ranking_offer(r, doc, is_scored ? score(e, scored, doc) : 0);
+}
+
+/* Ranks the matches among `count` keys, from a position in their order on. */
+static void offer_keys(struct ranking *r, struct evaluation *e, uint64_t position, uint64_t count)
+{
+	const uint64_t other_bytes = e->budget->bytes - r->capacity * sizeof(*r->at);
+	struct tree_cursor c = tree_at(&e->index->table.by_key, position);
+	struct buf ids = { 0 };
+	for (; count > 0 && search_budget_spend(e->budget, 1); count--, tree_next(&c))
+		buf_append(&ids, &(uint32_t){ tree_doc(c) }, sizeof(uint32_t));
+	const struct matcher m = open_matcher(e, e->plan->query.root);
+	struct iterator *both[] = { m.filtered, evaluate_ids(e, &ids, 0) };
+	struct iterator *it = iterator_create_intersection(&(struct iterator_group){
+		.children = both, .count = 2, .slop = QUERY_SLOP_ANY, .budget = e->budget });
+	offer_matches(r, e, m.scored, it);
+	iterator_destroy(it);
+	e->budget->bytes = other_bytes + r->capacity * sizeof(*r->at);
+}
+
+/* Keys that are yet to be tested, as positions in their order. */
+struct walk {
+	uint64_t first, end;
+	uint64_t tests_left;
+};
+
+/* Tests keys from one end until `wanted` match or none is left. Returns false if it gives up. */
+static bool walk_keys(struct ranking *r, struct evaluation *e, struct walk *w, uint64_t wanted,
+		      uint64_t batch, bool is_backward)
+{
+	for (wanted += r->total; r->total < wanted && w->first < w->end; batch *= 4) {
+		batch = MIN(batch, w->end - w->first);
+		if (batch > w->tests_left || !search_budget_is_ok(e->budget))
+			return false;
+		w->tests_left -= batch;
+		offer_keys(r, e, is_backward ? w->end - batch : w->first, batch);
+		w->end -= is_backward ? batch : 0;
+		w->first += is_backward ? 0 : batch;
+	}
+	return true;
+}
+
+/* Finds a cursor's page by testing the keys in their order, if the query has so many matches that
+ * this takes fewer steps than a visit of all. Returns false otherwise, with an empty ranking. */
+static bool rank_page(struct ranking *r, struct evaluation *e, uint64_t matches)
+{
+	enum { LAST_KEYS = 16 };
+	const struct table *t = &e->index->table;
+	const struct arg *bounds = e->plan->key_bounds;
+	if (e->plan->order != MATCH_BY_KEY || r->wanted >= matches)
+		return false;
+	struct walk w = { bounds ? table_count_until(t, bounds[0]) : 0,
+			  bounds ? table_count_until(t, bounds[1]) : t->indexed_count,
+			  matches / MATCH_KEY_TEST_VISITS };
+	const uint64_t batch = r->wanted * t->indexed_count / matches + 1;
+	if (!walk_keys(r, e, &w, r->wanted, batch, false) ||
+	    !walk_keys(r, e, &w, e->plan->finds_last_key, LAST_KEYS, true)) {
+		ranking_fini(r);
+		begin_ranking(r, e);
+		return false;
+	}
+	r->total = bounds ? r->total + (w.first < w.end) : matches;
+	return true;
+}
+
 static void rank_matches(struct ranking *r, struct evaluation *e, const struct query_node *root)
 {
+	const struct match_plan *plan = e->plan;
 	struct matcher m = open_matcher(e, root);
 	begin_ranking(r, e);
-	bool is_scored = needs_scores(e->plan);
-	if (root->kind == QUERY_ALL && r->wanted == 0 && !has_filters(e->plan))
+	const bool is_counted = plan->finds_last_key && m.filtered->is_exact;
+	if (root->kind == QUERY_ALL && r->wanted == 0 && !has_filters(plan))
 		r->total = e->index->table.indexed_count;
-	else
-		for (uint32_t doc = 0; (doc = iterator_seek(m.filtered, doc + 1)) != DOC_END &&
-				       search_budget_spend(e->budget, 1);)
-			ranking_offer(r, doc, is_scored ? score(e, m.scored, doc) : 0);
+	else if (!rank_page(r, e, is_counted ? m.filtered->estimate : plan->expected))
+		offer_matches(r, e, m.scored, m.filtered);
 	iterator_destroy(m.filtered);
 }
 

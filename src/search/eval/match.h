@@ -8,6 +8,8 @@
 #include "text/search.h"
 
 enum { MATCH_DISTANCES_MAX = 256 };
+/* A test whether a given key matches takes about as long as so many visits of matches. */
+enum { MATCH_KEY_TEST_VISITS = 4 };
 
 /* Ties are broken by the key. */
 enum match_order { MATCH_BY_KEY, MATCH_BY_SCORE, MATCH_BY_DISTANCE, MATCH_BY_FIELD };
@@ -28,6 +30,7 @@ struct match_plan {
 	bool needs_words, is_profiled; /* for those members of the hits */
 	bool finds_last_key;
 	const struct arg *key_bounds; /* optional: only keys after the first, up to the second */
+	uint64_t expected; /* with those: the matches that the query has had without them */
 	uint64_t offset, limit;
 	struct match_sink sink; /* optional, and not for a KNN: it replaces the hits */
 
@@ -66,7 +69,9 @@ struct match_profile {
 struct hits {
 	struct hit *at;
 	size_t count;
-	uint64_t total;      /* before the offset and the limit */
+	/* Before the offset and the limit. With key_bounds it may be too low, but it exceeds
+	 * `count` if more matches follow. */
+	uint64_t total;
 	struct record *last; /* if the plan asks for it: the match with the last key */
 	double *distances;
 	struct matched_word *words;

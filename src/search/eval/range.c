@@ -200,6 +200,8 @@ struct iterator *evaluate_range(struct evaluation *e, const struct query_node *n
 		values +=
 			tree_count(&e->index->fields[node->field].values, keys[i].min, keys[i].max);
 	r->base.estimate = values < UINT32_MAX ? (uint32_t)values : UINT32_MAX;
+	r->base.is_exact =
+		node->kind == QUERY_NUMERIC && !e->index->schema->is_json; /* no arrays */
 	r->tests_left = values / (node->kind == QUERY_GEO ? PLACES_PER_TEST : NUMBERS_PER_TEST);
 	return &r->base;
 }

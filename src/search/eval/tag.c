@@ -52,7 +52,10 @@ static struct run *create_run(struct evaluation *e, const struct tree *tree, uin
 	static const struct iterator_ops ops = {
 		.seek = seek, .score = score, .contains = contains, .destroy = destroy
 	};
-	struct run r = { .base = { .ops = &ops, .estimate = count, .has_random_access = true },
+	struct run r = { .base = { .ops = &ops,
+				   .estimate = count,
+				   .is_exact = true,
+				   .has_random_access = true },
 			 .tree = tree,
 			 .key = key };
 	search_budget_reserve(e->budget, sizeof(r));

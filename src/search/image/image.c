@@ -2,7 +2,8 @@
  *
  *   records    in two halves, by rising id, which they keep; the id 0 ends each
  *   text       the words and then the stems with their postings, and the norms
- *   fields     of each: its tags, numbers or places, its missing values, sort ranks and vectors
+ *   fields     of each: its tags, numbers or places, its missing values, sort ranks and vectors;
+ *              then the order of the keys
  *   head       the last id, and the failures of the index and of each field
  *
  * The head is loaded first. The others then write to separate structures, and so run in parallel.
@@ -168,7 +169,7 @@ static void load_tree(struct tree *t, struct stream *s)
 	struct saved_pair pair;
 	for (uint64_t left = stream_get_number(s); left > 0 && !s->has_failed; left--) {
 		stream_get(s, &pair, sizeof(pair));
-		tree_insert(t, pair.key, pair.doc);
+		tree_append(t, pair.key, pair.doc);
 	}
 }
 
@@ -269,6 +270,7 @@ static void save_part(void *transfer, unsigned part)
 	} else if (part == PART_FIELDS) {
 		for (uint32_t i = 0; i < index->schema->field_count; i++)
 			save_field(&index->fields[i], &index->table, &s);
+		save_tree(&index->table.by_key, &s);
 	} else {
 		stream_put_number(&s, last_id);
 		save_failures(&index->failures, &s);
@@ -296,6 +298,7 @@ static void load_part(void *transfer, unsigned part)
 	} else if (part == PART_FIELDS) {
 		for (uint32_t i = 0; i < schema->field_count; i++)
 			load_field(&index->fields[i], &schema->fields[i], index->table.last_id, &s);
+		load_tree(&index->table.by_key, &s);
 	} else {
 		table_extend(&index->table, (uint32_t)stream_get_number(&s));
 		index_resize_ranks(index);

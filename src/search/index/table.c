@@ -16,6 +16,7 @@ void table_clear(struct table *t)
 	mem_free(t->indexed);
 	tree_clear(&t->by_hash);
 	tree_clear(&t->by_deadline);
+	tree_clear(&t->by_key);
 	tree_clear(&t->by_size);
 	*t = (struct table){ .prefix_len = t->prefix_len };
 }
@@ -99,23 +100,7 @@ void table_extend(struct table *t, uint32_t last_id)
 	memset(t->rows, 0, ((size_t)last_id + 1) * sizeof(*t->rows));
 }
 
-void table_adopt_records(struct table *t)
-{
-	enum { AHEAD = 4 };
-	for (uint32_t doc = 1; doc <= t->last_id; doc++) {
-		struct record *record = t->rows[doc].record;
-		if (doc + AHEAD <= t->last_id && t->rows[doc + AHEAD].record) {
-			__builtin_prefetch(t->rows[doc + AHEAD].record);
-			__builtin_prefetch(t->rows[doc + AHEAD].record->bytes);
-		}
-		if (!record)
-			continue;
-		add_key(t, doc, record->key.name);
-		table_set(t, doc, record);
-	}
-}
-
-void table_set(struct table *t, uint32_t doc, struct record *record)
+static void set_record(struct table *t, uint32_t doc, struct record *record)
 {
 	struct record *old = t->rows[doc].record;
 	bool is_indexed = record && record->state == RECORD_INDEXED;
@@ -143,6 +128,39 @@ void table_set(struct table *t, uint32_t doc, struct record *record)
 	record_release(old);
 }
 
+void table_adopt_records(struct table *t)
+{
+	enum { AHEAD = 4 };
+	for (uint32_t doc = 1; doc <= t->last_id; doc++) {
+		struct record *record = t->rows[doc].record;
+		if (doc + AHEAD <= t->last_id && t->rows[doc + AHEAD].record) {
+			__builtin_prefetch(t->rows[doc + AHEAD].record);
+			__builtin_prefetch(t->rows[doc + AHEAD].record->bytes);
+		}
+		if (!record)
+			continue;
+		add_key(t, doc, record->key.name);
+		set_record(t, doc, record);
+	}
+}
+
+static bool precedes(const void *table, uint32_t doc, uint32_t other)
+{
+	return table_compare(table, doc, other) < 0;
+}
+
+void table_set(struct table *t, uint32_t doc, struct record *record)
+{
+	const struct tree_ties ties = { precedes, t };
+	const bool was_indexed = bitmap_has(t->indexed, doc);
+	const bool is_indexed = record && record->state == RECORD_INDEXED;
+	if (was_indexed && !is_indexed)
+		tree_remove_by(&t->by_key, t->rows[doc].key_rank, doc, &ties);
+	set_record(t, doc, record);
+	if (is_indexed && !was_indexed)
+		tree_insert_by(&t->by_key, t->rows[doc].key_rank, doc, &ties);
+}
+
 void table_set_due(struct table *t, uint32_t doc, uint64_t due_ms)
 {
 	struct record *r = t->rows[doc].record;
@@ -162,7 +180,7 @@ uint64_t table_largest_bytes(const struct table *t)
 uint64_t table_bytes(const struct table *t)
 {
 	return t->capacity * sizeof(*t->rows) + t->capacity / 4 + t->record_bytes +
-	       t->by_hash.bytes + t->by_deadline.bytes + t->by_size.bytes;
+	       t->by_hash.bytes + t->by_deadline.bytes + t->by_key.bytes + t->by_size.bytes;
 }
 
 int table_compare_key(const struct table *t, uint32_t doc, struct arg key, uint64_t rank)
@@ -181,4 +199,18 @@ int table_compare(const struct table *t, uint32_t a, uint32_t b)
 	if (x->key_rank != y->key_rank)
 		return x->key_rank < y->key_rank ? -1 : 1;
 	return table_compare_key(t, a, y->record->key.name, y->key_rank);
+}
+
+uint32_t table_count_until(const struct table *t, struct arg key)
+{
+	const uint64_t rank = table_rank(t, key);
+	uint32_t low = 0, high = t->indexed_count;
+	while (low < high) {
+		const uint32_t middle = (low + high) / 2;
+		if (table_compare_key(t, tree_doc(tree_at(&t->by_key, middle)), key, rank) <= 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
 }

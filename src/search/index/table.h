@@ -19,6 +19,7 @@ struct table {
 	uint32_t indexed_count;
 	uint32_t prefix_len; /* bytes that all keys share */
 	struct tree by_hash, by_deadline;
+	struct tree by_key;  /* the indexed documents, in the order of table_compare() */
 	struct tree by_size; /* only large documents, the largest first */
 	uint64_t record_bytes;
 };
@@ -28,7 +29,8 @@ void table_clear(struct table *t);
 uint32_t table_find(const struct table *t, struct arg key);
 /* Returns an id for a new key. The caller sets its record next. */
 uint32_t table_add(struct table *t, struct arg key);
-/* These fill an empty table. In between, the caller puts records into the rows up to `last_id`. */
+/* These fill an empty table. In between, the caller puts records into the rows up to `last_id`.
+ * It also fills by_key. */
 void table_extend(struct table *t, uint32_t last_id);
 void table_adopt_records(struct table *t);
 /* Takes over the caller's reference. NULL frees the id. */
@@ -42,6 +44,8 @@ uint64_t table_bytes(const struct table *t);
 int table_compare(const struct table *t, uint32_t a, uint32_t b);
 /* Likewise with a key that need not exist, and its table_rank(). */
 int table_compare_key(const struct table *t, uint32_t doc, struct arg key, uint64_t rank);
+/* Returns the number of indexed keys up to this one, which is a position in by_key. */
+uint32_t table_count_until(const struct table *t, struct arg key);
 uint64_t table_rank(const struct table *t, struct arg key);
 
 #endif

@@ -48,14 +48,23 @@ static inline bool is_at(const struct tree_node *n, uint32_t slot, uint64_t key,
 	return slot < n->count && n->keys[slot] == key && n->docs[slot] == doc;
 }
 
-static uint32_t lower_bound(const struct tree_node *n, uint64_t key, uint32_t doc)
+static inline bool is_below_by(const struct tree_node *n, uint32_t slot, uint64_t key, uint32_t doc,
+			       const struct tree_ties *ties)
+{
+	if (!ties || n->keys[slot] != key || n->docs[slot] == doc)
+		return is_below(n, slot, key, doc);
+	return ties->precedes(ties->arg, n->docs[slot], doc);
+}
+
+static inline uint32_t lower_bound(const struct tree_node *n, uint64_t key, uint32_t doc,
+				   const struct tree_ties *ties)
 {
 	uint32_t low = 0, high = n->count;
-	if (high > 0 && is_below(n, high - 1, key, doc))
+	if (high > 0 && is_below_by(n, high - 1, key, doc, ties))
 		return high; /* ids rise, and a load appends */
 	while (low < high) {
 		uint32_t middle = (low + high) / 2;
-		if (is_below(n, middle, key, doc))
+		if (is_below_by(n, middle, key, doc, ties))
 			low = middle + 1;
 		else
 			high = middle;
@@ -63,9 +72,10 @@ static uint32_t lower_bound(const struct tree_node *n, uint64_t key, uint32_t do
 	return low;
 }
 
-static uint32_t child_for(const struct tree_node *n, uint64_t key, uint32_t doc)
+static inline uint32_t child_for(const struct tree_node *n, uint64_t key, uint32_t doc,
+				 const struct tree_ties *ties)
 {
-	uint32_t slot = lower_bound(n, key, doc);
+	uint32_t slot = lower_bound(n, key, doc, ties);
 	return slot == 0 || is_at(n, slot, key, doc) ? slot : slot - 1;
 }
 
@@ -147,10 +157,11 @@ static void split(struct tree *t, struct tree_node *parent, uint32_t slot)
 }
 
 /* Inserts the pair if `delta` is 1, and removes it if that is -1. */
-static bool change(struct tree *t, struct tree_node *n, uint64_t key, uint32_t doc, int delta)
+static bool change(struct tree *t, struct tree_node *n, uint64_t key, uint32_t doc, int delta,
+		   const struct tree_ties *ties)
 {
 	if (!n->is_branch) {
-		uint32_t slot = lower_bound(n, key, doc);
+		uint32_t slot = lower_bound(n, key, doc, ties);
 		if (is_at(n, slot, key, doc) == (delta > 0))
 			return false;
 		if (delta > 0) {
@@ -163,9 +174,9 @@ static bool change(struct tree *t, struct tree_node *n, uint64_t key, uint32_t d
 		t->size += delta;
 		return true;
 	}
-	uint32_t slot = child_for(n, key, doc);
+	uint32_t slot = child_for(n, key, doc, ties);
 	struct tree_node *child = n->children[slot].node;
-	if (!change(t, child, key, doc, delta))
+	if (!change(t, child, key, doc, delta, ties))
 		return false;
 	set_child(n, slot, child, n->children[slot].size + delta);
 	if (child->count < SLOTS_MIN)
@@ -179,11 +190,11 @@ static bool change(struct tree *t, struct tree_node *n, uint64_t key, uint32_t d
 	return true;
 }
 
-bool tree_insert(struct tree *t, uint64_t key, uint32_t doc)
+bool tree_insert_by(struct tree *t, uint64_t key, uint32_t doc, const struct tree_ties *ties)
 {
 	if (!t->root)
 		t->root = node_create(t, false);
-	if (!change(t, t->root, key, doc, 1))
+	if (!change(t, t->root, key, doc, 1, ties))
 		return false;
 	if (t->root->count == TREE_SLOTS) {
 		struct tree_node *root = node_create(t, true);
@@ -194,10 +205,10 @@ bool tree_insert(struct tree *t, uint64_t key, uint32_t doc)
 	return true;
 }
 
-bool tree_remove(struct tree *t, uint64_t key, uint32_t doc)
+bool tree_remove_by(struct tree *t, uint64_t key, uint32_t doc, const struct tree_ties *ties)
 {
 	struct tree_node *root = t->root;
-	if (!root || !change(t, root, key, doc, -1))
+	if (!root || !change(t, root, key, doc, -1, ties))
 		return false;
 	if (root->count == 0) {
 		tree_clear(t);
@@ -208,11 +219,34 @@ bool tree_remove(struct tree *t, uint64_t key, uint32_t doc)
 	return true;
 }
 
+bool tree_insert(struct tree *t, uint64_t key, uint32_t doc)
+{
+	return tree_insert_by(t, key, doc, NULL);
+}
+
+bool tree_remove(struct tree *t, uint64_t key, uint32_t doc)
+{
+	return tree_remove_by(t, key, doc, NULL);
+}
+
+static bool always_precedes(const void *arg, uint32_t doc, uint32_t other)
+{
+	(void)arg;
+	(void)doc;
+	(void)other;
+	return true;
+}
+
+void tree_append(struct tree *t, uint64_t key, uint32_t doc)
+{
+	tree_insert_by(t, key, doc, &(struct tree_ties){ always_precedes, NULL });
+}
+
 static uint64_t count_below(const struct tree_node *n, uint64_t key, uint32_t doc)
 {
 	if (!n->is_branch)
-		return lower_bound(n, key, doc);
-	uint32_t slot = child_for(n, key, doc);
+		return lower_bound(n, key, doc, NULL);
+	uint32_t slot = child_for(n, key, doc, NULL);
 	return size_before(n, slot) + count_below(n->children[slot].node, key, doc);
 }
 
@@ -229,10 +263,23 @@ struct tree_cursor tree_seek(const struct tree *t, uint64_t key, uint32_t doc)
 	if (!n)
 		return (struct tree_cursor){ 0 };
 	while (n->is_branch)
-		n = n->children[child_for(n, key, doc)].node;
-	uint32_t slot = lower_bound(n, key, doc);
+		n = n->children[child_for(n, key, doc, NULL)].node;
+	uint32_t slot = lower_bound(n, key, doc, NULL);
 	return slot < n->count ? (struct tree_cursor){ n, slot }
 			       : (struct tree_cursor){ n->next, 0 };
+}
+
+struct tree_cursor tree_at(const struct tree *t, uint64_t position)
+{
+	BH_ASSERT(position < t->size);
+	const struct tree_node *n = t->root;
+	while (n->is_branch) {
+		const struct tree_child *child = n->children;
+		for (; position >= child->size; child++)
+			position -= child->size;
+		n = child->node;
+	}
+	return (struct tree_cursor){ n, (uint32_t)position };
 }
 
 void tree_advance(const struct tree *t, struct tree_cursor *c, uint64_t key, uint32_t doc)

@@ -230,6 +230,7 @@ static void add_reader(struct text_iterator *it, const struct term *term, enum t
 		.kind = kind,
 		.is_filtered = !text_fields_are_equal(text_fields_intersect(fields, all), all),
 	};
+	it->base.is_exact = it->count == 1 && !it->readers[0].is_filtered;
 	it->base.estimate += MIN(term->postings.count, UINT32_MAX - it->base.estimate);
 }
 
