@@ -1,6 +1,7 @@
 # changes: how search indexes follow the shards. The source runs in workers, the reader in the search process.
 noinst_LIBRARIES += src/changes/libchanges.a
 src_changes_libchanges_a_SOURCES = \
+	include/bulkhead/changes/overlay.h \
 	include/bulkhead/changes/prefix_filter.h \
 	include/bulkhead/changes/projection.h \
 	include/bulkhead/changes/reader.h \
@@ -12,6 +13,7 @@ src_changes_libchanges_a_SOURCES = \
 	src/changes/reader/catalog.c \
 	src/changes/reader/content.c \
 	src/changes/reader/cuts.c \
+	src/changes/reader/overlay.c \
 	src/changes/reader/reader-local.h \
 	src/changes/reader/reader.c \
 	src/changes/reader/resume.c \
@@ -19,6 +21,7 @@ src_changes_libchanges_a_SOURCES = \
 	src/changes/source/census.c \
 	src/changes/source/indexes.c \
 	src/changes/source/indexes.h \
+	src/changes/source/overlay.c \
 	src/changes/source/ring.c \
 	src/changes/source/ring.h \
 	src/changes/source/serve.c \

@@ -3,10 +3,10 @@
  *
  * Two threads serve two searches while a client writes twice.  An atomic block is a section under
  * the mutex.  An event wakes one thread.  The main thread's tick is left out, because it would hide
- * a lost wake-up.  search.pml checks the cuts themselves.
+ * a lost wake-up.  The first search may have an overlay.  search.pml checks the cuts themselves.
  *
  * Properties
- *   EXCLUSIVE  the index has readers or one writer
+ *   EXCLUSIVE  the index has readers, or one writer, or one search with an overlay
  *   EXACT      a match sees the index exactly at a cut, with all writes before its request
  *   PROGRESS   both searches end, though the first keeps its thread until the second has ended
  *
@@ -19,6 +19,8 @@
  *   NO_SECOND_CUT   a search that has missed its boundary asks for no other
  *   NO_HANDOFF      a thread that takes a task wakes no other
  *   NO_RELEASE      the last reader wakes no thread for the writer
+ *   SHARE_OVERLAY   a search with an overlay begins during another match
+ *   SHOW_OVERLAY    it does not count as a writer
  */
 #define PUT 0 /* any other entry of the queue is a boundary */
 #define WRITER 2 /* tasks 0 and 1 are the searches */
@@ -34,7 +36,7 @@ bool is_cut_wanted, is_cut_done, event;
 
 chan queue = [8] of { byte };
 byte cut = 1, passed_cut = 1, readers;
-bool is_writing;
+bool is_writing, has_overlay, is_overlaid, is_claimed;
 bool may_skip = true; /* once, only the threads that are reserved for writers are free */
 
 #ifdef IGNORE_READERS
@@ -48,10 +50,16 @@ bool may_skip = true; /* once, only the threads that are reserved for writers ar
 #define IS_DUE(j) (job[j] == WAITING && last_cut >= mark[j] && !is_writing)
 #endif
 #ifdef ANY_BOUNDARY
-#define IS_READY(j) (IS_DUE(j) && cut != 0)
+#define IS_READABLE(j) (IS_DUE(j) && cut != 0)
 #else
-#define IS_READY(j) (IS_DUE(j) && cut >= mark[j])
+#define IS_READABLE(j) (IS_DUE(j) && cut >= mark[j])
 #endif
+#ifdef SHARE_OVERLAY
+#define CLAIMS false
+#else
+#define CLAIMS (has_overlay && IS_READABLE(0) && readers > 0)
+#endif
+#define IS_READY(j) (IS_READABLE(j) && !CLAIMS)
 #ifdef IDLE_WRITER
 #define IS_IDLE (len(queue) == 0)
 #else
@@ -93,6 +101,7 @@ inline step_changes()
 
 inline take_task()
 {
+	is_claimed = is_claimed || CLAIMS;
 	if
 	:: IS_READY(0) -> task = 0
 	:: IS_READY(1) -> task = 1
@@ -107,6 +116,10 @@ inline take_task()
 	:: task < WRITER -> job[task] = RUNNING; readers++; entry = cut
 	:: else
 	fi;
+	is_overlaid = is_overlaid || (task == 0 && has_overlay);
+#ifndef SHOW_OVERLAY
+	is_writing = is_writing || is_overlaid;
+#endif
 #ifndef NO_HANDOFF
 	event = event || IS_READY(0) || IS_READY(1) || NEEDS_WRITER
 #endif
@@ -138,11 +151,15 @@ end:	do
 		}
 	:: task < WRITER ->
 		atomic {
-			assert(!is_writing && applied == writes_at[entry] && applied >= acknowledged[task]);
+			assert((task == 0 && has_overlay -> readers == 1 : !is_writing && !is_overlaid));
+			assert(applied == writes_at[entry] && applied >= acknowledged[task]);
 			readers--;
 #ifndef NO_RELEASE
-			event = event || (readers == 0 && !IS_IDLE)
+			event = event || (readers == 0 && (!IS_IDLE || is_claimed));
 #endif
+			is_claimed = is_claimed && readers > 0;
+			is_writing = is_writing && !is_overlaid;
+			is_overlaid = false
 		};
 		atomic { task == 1 || job[1] == ANSWERED -> job[task] = ANSWERED; take_task() }
 	od
@@ -150,6 +167,10 @@ end:	do
 
 active proctype environment()
 {
+	if
+	:: has_overlay = true
+	:: skip
+	fi;
 	do
 	:: atomic { written < 2 -> written++; event = true }
 	:: atomic { job[0] == UNSENT -> job[0] = SENT; acknowledged[0] = written; event = true }

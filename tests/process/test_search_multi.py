@@ -6,7 +6,7 @@ import modes
 import pytest
 import redis
 from harness import await_event, receive, resp
-from test_search_changes import DOCUMENTS, HASHES, Client, three_primaries
+from test_search_changes import DOCUMENTS, HASHES, Client, pairs, repeating, three_primaries
 from test_search_process import freeze
 
 SEARCH = "FT.SEARCH h *"
@@ -64,16 +64,21 @@ def test_every_kind_of_write(make_cluster, shards):
     for search, writes in CHANGES.items():
         for write in writes:
             check_like_a_pipeline(call, f"INCR calls; {search}; PING; {write}; {search}; INCR calls")
-            call.many(SETUP)
-            check_refused(call, f"HSET d:3 n 5; JSON.SET d:json $.n 5; {search}; {write}", "both before and after")
+            check_like_a_pipeline(call, f"HSET d:3 n 5; JSON.SET d:json $.n 5; {search}; {write}")
     for write in HARMLESS:
         check_like_a_pipeline(call, f"HSET d:3 n 5; {SEARCH}; {write}")
         check_like_a_pipeline(call, f"{write}; {SEARCH}; DEL d:3")
     check_like_a_pipeline(call, f"FT.SEARCH h (; {SEARCH}; DEL d:0; FT.SEARCH j *; DEL d:json; {SEARCH}")
     check_like_a_pipeline(call, "FT.INFO new; FT.CREATE new SCHEMA n NUMERIC; FT.SEARCH new *; INCR calls")
-    check_refused(call, f"FT.CONFIG SET DEFAULT_DIALECT 2; {SEARCH}; DEL d:0", "send 'ft.config' before MULTI")
-    assert call("FT.CONFIG SET DEFAULT_DIALECT 2") == "OK" and transact(call, f"{SEARCH}; DEL none")[1] == 0
-    check_refused(call, f"HSET d:3 n 5; {SEARCH}; PEXPIRE d:3 1", "both before and after")
+    check_like_a_pipeline(call, f"FT.CONFIG SET MAXSEARCHRESULTS 2; {SEARCH}; DEL d:0; FT.CONFIG SET MAXSEARCHRESULTS 99")
+    check_like_a_pipeline(call, f"FT.ALTER h SCHEMA ADD a TAG; {SEARCH}; DEL d:0; FT.TAGVALS h b; FT.ALTER h SCHEMA ADD b TAG")
+    call.many([*SETUP, SEARCH])
+    assert pairs(transact(call, "HSET d:new n 1; FT.INFO h; DEL d:0 d:1")[1])["num_docs"] == 5
+    call("FT.CREATE new SKIPINITIALSCAN SCHEMA n NUMERIC")
+    assert transact(call, "FT.SEARCH new *; DEL d:2") == [[0], 1]
+    call.many(SETUP)
+    assert transact(call, f"HSET d:3 n 5; PEXPIRE d:3 1; {SEARCH} LIMIT 0 0; PEXPIRE d:2 100000")[2] == [4]
+    call.many(SETUP)
     cursor = transact(call, "FT.AGGREGATE h * LOAD 1 n WITHCURSOR COUNT 1; DEL d:0")[0][1]
     check_refused(call, f"FT.CURSOR READ h {cursor}; FT.DROPINDEX h DD", "after reading its cursor")
     assert len(transact(call, f"DEL d:1; FT.CURSOR READ h {cursor} COUNT 9; DEL d:2")[1][0]) == 1 + 3
@@ -88,6 +93,55 @@ def test_a_large_cursor_is_read_at_its_place(make_cluster):
     assert (len(first[0]) - 1, len(second[0]) - 1, deleted) == (100, 1000, 1500)
     last = call(read)
     assert (len(last[0]) - 1, last[1]) == (300, 0)
+
+
+def test_a_cursor_shows_earlier_writes(make_cluster):
+    call = prepared(make_cluster())
+    call.fill(1500)
+    cursor = call("FT.AGGREGATE h * LOAD 1 n WITHCURSOR COUNT 2")[1]
+    read = f"FT.CURSOR READ h {cursor}"
+    assert transact(call, f"DEL d:2; HSET d:3 n 33; {read}; DEL d:3 d:4")[2][0][1:] == [["n", "33"], ["n", "4"]]
+    assert transact(call, f"{read}; FT.ALTER h SCHEMA ADD more TAG")[0][0][1:] == [["n", "5"], ["n", "6"]]
+
+
+def test_an_index_that_exists_only_in_a_transaction(make_cluster):
+    call = Client(make_cluster(2))
+    assert transact(call, f"{HASHES}; HSET d:0 n 1; {SEARCH}; FT.DROPINDEX h DD") == ["OK", 1, [1, "d:0", ["n", "1"]], "OK"]
+
+
+def test_a_script_that_writes_the_time(make_cluster):
+    call = prepared(make_cluster())
+    script = "EVAL redis.call('HSET','d:0','u',table.concat(redis.call('TIME'))) 0"
+    _, (_, _, found), deleted = transact(call, f"{script}; {SEARCH} LIMIT 0 1 RETURN 1 u; DEL d:1")
+    assert (found, deleted) == (["u", call("HGET d:0 u")], 1)
+
+
+def test_documents_too_large_to_be_copied(make_cluster):
+    call = prepared(make_cluster(2))
+    call("HSET d:0 u", "x" * (17 << 20))
+    call.many([f"HSET d:{i} u {'y' * 100_000} n {i}" for i in (1, 2, 3)])  # only their workers can read these
+    assert transact(call, f"HSET d:0 n 9; {SEARCH} NOCONTENT SORTBY n; HSET d:0 n 0")[1] == [4, "d:1", "d:2", "d:3", "d:0"]
+    found = transact(call, "HSET d:0 n 9; HSET d:2 u z; FT.SEARCH h @n:[1,3] RETURN 1 u; DEL d:1")[2]
+    assert found == [3, "d:1", ["u", "y" * 100_000], "d:2", ["u", "z"], "d:3", ["u", "y" * 100_000]]
+    assert transact(call, f"HSET d:0 a b; {SEARCH} LIMIT 0 1 RETURN 1 a; DEL d:2")[1] == [3, "d:0", ["a", "b"]]
+    assert transact(call, f"FT.ALTER h SCHEMA ADD b TAG; {SEARCH} NOCONTENT; HSET d:0 c d")[1] == [2, "d:0", "d:3"]
+    configure, value = "FT.CONFIG SET MINPREFIX 1", "y" * 100_000
+    assert transact(call, f"{configure}; HGET d:3 u; {SEARCH} LIMIT 0 0; HGET d:3 u; DEL d:3") == ["OK", value, [2], value, 1]
+    for script, reason in (f"HSET d:0 n 8; {SEARCH}; DEL d:0", "use NOCONTENT"), (f"{configure}; {SEARCH}; DEL d:0", "too large"):
+        reply = transact(call, script)
+        assert isinstance(reply, redis.exceptions.ExecAbortError) and reason in str(reply) and call("HGET d:0 n") == "9"
+
+
+def test_no_other_search_sees_an_overlay(make_cluster):
+    node = make_cluster(2, 2)
+    call = prepared(node)
+
+    def look(client, _):
+        assert client.search("h", "*", "NOCONTENT") == [4, "d:0", "d:1", "d:2", "d:3"]
+
+    with repeating(node, look, threads=2):
+        for _ in range(100):
+            assert transact(call, f"RENAME d:0 d:9; {SEARCH} NOCONTENT; RENAME d:9 d:0")[1] == [4, "d:1", "d:2", "d:3", "d:9"]
 
 
 def test_an_undone_attempt_leaves_no_trace(make_cluster):
@@ -108,14 +162,14 @@ def test_an_undone_attempt_leaves_no_trace(make_cluster):
         assert receive(s, lambda data: data.count(b"\n") >= 7).endswith(b"*2\r\n*1\r\n:2\r\n:1\r\n")
 
 
-def begin_early_search(node, call, first="PING", key="d:0"):
+def begin_early_search(node, call, first="PING", key="d:0", earlier=""):
     """Returns a connection whose transaction was undone, and waits for the stopped search process."""
     assert call.count() == 4
     freeze(node)
     call("CONFIG RESETSTAT")
     s = node.connect()
-    s.sendall(request(f"{first}; MULTI; FT.SEARCH h * INKEYS 1 {key}; DEL {key}; EXEC; ECHO last"))
-    await_event("the first attempt", lambda: "cmdstat_del" in call("INFO commandstats") and "multi=2" in call("CLIENT LIST"))
+    s.sendall(request(f"{first}; MULTI; {earlier}FT.SEARCH h * INKEYS 1 {key}; DEL {key}; EXEC; ECHO last"))
+    await_event("the first attempt", lambda: "cmdstat_del" in call("INFO commandstats") and f"multi={2 + earlier.count(';')}" in call("CLIENT LIST"))
     return s
 
 
@@ -156,11 +210,25 @@ def test_a_search_finds_no_document_that_its_deletion_has_missed(make_cluster):
     assert reply_of_exec(s) == "*2 *3 :1 d:new *2 n 7 :1"
 
 
+def test_a_search_after_a_write_finds_no_document_that_its_deletion_has_missed(make_cluster):
+    node = make_cluster()
+    call = prepared(node)
+    assert call.count() == 4
+    freeze(node)
+    call("CONFIG RESETSTAT")
+    s = node.connect()
+    s.sendall(request("PING; MULTI; HSET d:0 n 5; FT.SEARCH h * INKEYS 1 d:new; DEL d:new; EXEC; ECHO last"))
+    await_event("the first attempt", lambda: "cmdstat_del" in call("INFO commandstats"))
+    call("HSET d:new n 7")
+    node.kill("search", 0, signal.SIGCONT)
+    assert reply_of_exec(s) == "+QUEUED *3 :0 *3 :1 d:new *2 n 7 :1"
+
+
 def test_a_failed_search_deletes_nothing(make_cluster):
     node = make_cluster(shard_timeout_ms=5000)
     call = prepared(node)
-    assert reply_of_exec(begin_early_search(node, call)).startswith("-EXECABORT Transaction discarded because of: TRYAGAIN")
-    assert call("EXISTS d:0") == 1
+    assert "-EXECABORT Transaction discarded because of: TRYAGAIN" in reply_of_exec(begin_early_search(node, call, earlier="DEL d:1; "))
+    assert call("EXISTS d:0 d:1") == 2
     node.kill("search", 0, signal.SIGCONT)
 
 

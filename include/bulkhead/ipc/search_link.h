@@ -14,7 +14,8 @@
 #include "bulkhead/base/buf.h"
 
 enum {
-	SEARCH_REQUEST_BYTES_MAX = 16 << 20, /* of a payload */
+	SEARCH_REQUEST_BYTES_MAX = 16 << 20, /* of a payload, without its overlay */
+	SEARCH_OVERLAY_BYTES_MAX = 65 << 20,
 	SEARCH_PART_BYTES = 128 << 10,
 };
 
@@ -47,7 +48,9 @@ struct search_request_head {
 	uint16_t command, resp;
 };
 
-/* The command may be followed by a byte with these bits, and then by *followers*: the payloads of
+/* A bulk string before the command is an overlay (changes/overlay.h). Earlier releases refuse it.
+ *
+ * The command may be followed by a byte with these bits, and then by *followers*: the payloads of
  * later searches, each as a section of crdt/wire.h. Earlier releases neither send nor read them. */
 enum {
 	SEARCH_MAY_PAGE = 1, /* a cursor need not show one moment, as it must in MULTI */

@@ -38,6 +38,14 @@ void search_index_refuse(struct search_index *index, const struct search_key *ke
 void search_index_set_deadline(struct search_index *index, const struct search_key *key);
 void search_index_remove(struct search_index *index, struct arg key);
 
+/* Puts a key without a deadline, or with NULL removes it, and appends to `undo` how to take that
+ * back. It counts no failure. The name must outlive `undo`. */
+void search_index_try(struct search_index *index, struct arg key, const struct arg *document,
+		      struct buf *undo);
+/* Takes those changes back, and frees `undo`. The index must have had no others since, and no
+ * sweep may be under way, because the keys get other ids. */
+void search_index_revert(struct search_index *index, struct buf *undo);
+
 /* Returns the size of the key's document, or 0 if the index has none. */
 uint64_t search_index_document_bytes(const struct search_index *index, struct arg key);
 

@@ -97,8 +97,9 @@ struct index {
 	size_t queue_largest, batch_largest; /* the size of their largest change */
 	struct buf graphs;                   /* graphs.c */
 	unsigned readers;
-	bool is_writing;
-	bool is_saving; /* graphs.c uses its vectors */
+	uint64_t claimed_pass; /* jobs.c: the last one in which a job waited for those; or 0 */
+	bool is_writing;       /* a job with an overlay is both its writer and its only reader */
+	bool is_saving;        /* graphs.c uses its vectors */
 	bool is_dropped;
 	bool is_scanned;             /* the reader has not ended its scan */
 	bool is_awaited;             /* a search has waited for that */

@@ -5,16 +5,38 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/changes/projection.h"
 #include "bulkhead/command/acl_prefix.h"
+#include "bulkhead/command/exec.h"
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/resp/length.h"
 #include "bulkhead/search/cursors.h"
 #include "activity.h"
+#include "overlays.h"
+
+#define ERR_NO_VALUE \
+	"OOM the transaction writes too much for this search to return those documents; use " \
+	"NOCONTENT, or search outside MULTI"
 
 /* For all followers of a job, which delay its reply and the index's writer. */
 enum { FOLLOWERS_MS = 2, FOLLOWER_REPLY_BYTES = 64 << 10, FOLLOWER_BYTES = 128 << 10 };
 
+static bool read_overlay(struct job *job, struct arg *rest)
+{
+	struct search_error error;
+	struct arg bytes;
+	job->has_overlay = rest->len > 0 && rest->ptr[0] == '$';
+	if (!job->has_overlay)
+		return true;
+	if (!resp_take_bulks(rest, 1, &bytes) || !overlay_open(&job->overlay, bytes))
+		return false;
+	if (job->overlay.definition.len > 0)
+		job->overlay_schema = schema_load(job->overlay.definition, &error);
+	return true;
+}
+
 static bool read_arguments(struct job *job, struct arg rest)
 {
+	if (!read_overlay(job, &rest))
+		return false;
 	if (!resp_take_length(&rest, '*', &job->argc) || !command_arity_ok(job->cmd, job->argc))
 		return false;
 	job->argv = mem_calloc(job->argc, sizeof(*job->argv));
@@ -61,6 +83,8 @@ void job_clear(struct job *job)
 void job_destroy(struct job *job)
 {
 	buf_free(&job->reply);
+	schema_release(job->overlay_schema);
+	mem_free(job->overlay.keys);
 	mem_free(job->argv);
 	mem_free(job->payload);
 	mem_free(job);
@@ -148,7 +172,8 @@ FAULT_FUNCTION static void match_query(struct job *job)
 	job->needs_index = true;
 	const bool is_extending = job->exact_fields < job->schema->field_count;
 	job->needed_fields = is_extending ? search_request_field_count(job->request) : 0;
-	job->outcome = !job->index || job->needed_fields > job->exact_fields ? JOB_AGAIN : JOB_OPEN;
+	job->outcome =
+		!job->engine || job->needed_fields > job->exact_fields ? JOB_AGAIN : JOB_OPEN;
 	if (job->outcome == JOB_AGAIN)
 		return;
 	search_request_use_cursors(job->request, searchd.cursors);
@@ -156,20 +181,43 @@ FAULT_FUNCTION static void match_query(struct job *job)
 	if (job->deadline_ms != 0)
 		search_request_limit_time(job->request, job->deadline_ms);
 	activity_expect_end(search_request_deadline_ms(job->request));
-	search_request_match(job->request, job->index->writer.engine);
+	search_request_match(job->request, job->engine);
 }
 
 /* An index that has failed is shown as an empty one. */
 static void write_info(struct job *job)
 {
-	struct search_index *empty = job->index ? NULL : search_index_create(job->schema);
+	struct search_index *empty = job->engine ? NULL : search_index_create(job->schema);
 	job->progress.cursors = search_cursors_count(searchd.cursors, job->schema);
 	job->progress.all_cursors = search_cursors_count(searchd.cursors, NULL);
 	job->progress.cursors_max = CURSORS_PER_INDEX_MAX;
-	search_index_info(job->index ? job->index->writer.engine : empty, &job->progress,
-			  job->head.resp, &job->reply);
+	search_index_info(job->engine ? job->engine : empty, &job->progress, job->head.resp,
+			  &job->reply);
 	if (empty)
 		search_index_destroy(empty);
+}
+
+static void read_index(struct job *job)
+{
+	if (job->cmd->id == COMMAND_ft_info)
+		write_info(job);
+	else
+		match_query(job);
+}
+
+static void read_overlaid_index(struct job *job)
+{
+	struct applied_overlay applied = { 0 };
+	overlay_read_keys(&job->overlay);
+	if (!job->overlay_schema || !schema_extends(job->schema, job->overlay_schema)) {
+		resp_write_error(&job->reply, "TRYAGAIN another client has replaced the index");
+	} else if (!overlays_apply(&applied, job->engine, &job->overlay)) {
+		resp_write_error(&job->reply, ERR_OOM_NODE);
+	} else {
+		job_blame(job);
+		read_index(job);
+		overlays_revert(&applied, job->engine);
+	}
 }
 
 void job_match(struct job *job)
@@ -177,33 +225,50 @@ void job_match(struct job *job)
 	activity_expect_end(clock_mono_ms());
 	const struct arg *denied = denied_prefix(job);
 	job->outcome = denied ? JOB_DENIED : JOB_ANSWERED;
+	job->engine = job->index ? job->index->writer.engine : NULL;
+	if (job->overlay.is_whole)
+		job->engine = search_index_create(job->schema);
 	if (denied)
 		buf_append(&job->reply, denied->ptr, denied->len);
-	else if (job->cmd->id == COMMAND_ft_info)
-		write_info(job);
+	else if (job->has_overlay && job->engine && !job->progress.is_scanning)
+		read_overlaid_index(job);
 	else
-		match_query(job);
+		read_index(job);
+	if (job->overlay.is_whole)
+		search_index_destroy(job->engine);
+	job->engine = NULL;
 }
 
-/* Returns false at a hit that only its worker can read. */
+/* Returns false if the hit's worker has to be asked, or the job has failed. */
+static bool find_content(struct job *job, struct arg key, struct buf *room, struct arg *ret)
+{
+	const struct overlay_key *own = overlay_find(&job->overlay, key);
+	if (!own && job->load && changes_load_next(job->load, ret))
+		return true;
+	if (!job->wanted.projection)
+		job->wanted.projection = projection_create(search_request_selection(job->request),
+							   job->schema->is_json);
+	buf_clear(room);
+	const bool is_found =
+		own ? overlay_content(&job->overlay, own, job->wanted.projection, room)
+		    : changes_read(searchd.changes, &job->wanted, key, room);
+	*ret = (struct arg){ (const uint8_t *)room->data, (uint32_t)room->len };
+	if (own && !is_found) {
+		resp_write_error(&job->reply, ERR_NO_VALUE);
+		job->outcome = JOB_ANSWERED;
+	}
+	return is_found;
+}
+
 static bool supply_content(struct job *job)
 {
 	struct search_request *r = job->request;
-	struct buf content = { 0 };
-	struct arg loaded;
-	while (job->load && search_request_pending(r) > 0 && changes_load_next(job->load, &loaded))
-		search_request_supply(r, loaded);
-	if (search_request_pending(r) > 0 && !job->wanted.projection)
-		job->wanted.projection =
-			projection_create(search_request_selection(r), job->schema->is_json);
+	struct buf room = { 0 };
+	struct arg content;
 	while (search_request_pending(r) > 0 &&
-	       changes_read(searchd.changes, &job->wanted, search_request_key(r, 0)->name,
-			    &content)) {
-		search_request_supply(r, (struct arg){ (uint8_t *)content.data,
-						       (uint32_t)content.len });
-		buf_clear(&content);
-	}
-	buf_free(&content);
+	       find_content(job, search_request_key(r, 0)->name, &room, &content))
+		search_request_supply(r, content);
+	buf_free(&room);
 	return search_request_pending(r) == 0;
 }
 

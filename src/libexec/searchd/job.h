@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_LIBEXEC_SEARCHD_JOB_H
 #define BULKHEAD_LIBEXEC_SEARCHD_JOB_H
 
+#include "bulkhead/changes/overlay.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/ipc/search_link.h"
 #include "index.h"
@@ -16,7 +17,9 @@ struct job {
 	struct arg selectors, index_name, followers;
 	struct arg *argv;
 	uint32_t argc;
-	bool may_page, is_early;
+	bool may_page, is_early, has_overlay;
+	struct overlay overlay;
+	struct schema *overlay_schema; /* NULL if there is no index at its place */
 	_Atomic bool is_cancelled;
 
 	/* Scheduling: jobs.c. */
@@ -31,6 +34,7 @@ struct job {
 
 	/* The present attempt. */
 	struct schema *schema;
+	struct search_index *engine; /* during the match: the index's, or a whole overlay's */
 	struct search_progress progress;
 	uint32_t exact_fields;
 	uint64_t bytes_max;

@@ -4,9 +4,11 @@
  *            ^                            │    ^
  *            └──── a hit has changed ── waits for a load
  *
- * Only the match holds the index. A request's memory is not known beforehand, so each gets a small
- * grant, and one that exceeds it runs again with a large one. There is one large grant at a
- * time, and all grants together fit into the free memory.
+ * Only the match holds the index, and one with an overlay holds it alone.
+ *
+ * A request's memory is not known beforehand, so each gets a small grant, and one that exceeds it
+ * runs again with a large one. There is one large grant at a time, and all grants together fit
+ * into the free memory.
  */
 #include "jobs.h"
 
@@ -34,6 +36,7 @@ enum {
 static struct list jobs = { &jobs, &jobs }; /* in order of arrival */
 static uint64_t small_grants, large_reserved_bytes;
 static bool has_large_grant;
+static uint64_t pass; /* through the jobs */
 
 static struct job *job_at(struct list *link)
 {
@@ -131,9 +134,12 @@ static void await_cut(struct job *job, bool needs_pin)
 static void begin_load(struct job *job)
 {
 	struct arg keys[CHANGES_LOAD_KEYS_MAX];
-	const size_t count = MIN(search_request_pending(job->request), CHANGES_LOAD_KEYS_MAX);
-	for (size_t i = 0; i < count; i++)
-		keys[i] = search_request_key(job->request, i)->name;
+	const size_t ahead = MIN(search_request_pending(job->request), CHANGES_LOAD_KEYS_MAX);
+	size_t count = 0;
+	for (size_t i = 0; i < ahead; i++) {
+		keys[count] = search_request_key(job->request, i)->name;
+		count += overlay_find(&job->overlay, keys[count]) == NULL;
+	}
 	end_load(job);
 	job->load = changes_load(searchd.changes, &job->wanted, keys, (uint32_t)count);
 	job->waiting_since_ms = clock_mono_ms();
@@ -148,7 +154,12 @@ static void release_index(struct job *job)
 	searchd_lock();
 	job->index = NULL;
 	ix->uses += job->follower_count;
-	const bool is_awaited = --ix->readers == 0 && (!index_is_idle(ix) || ix->wanted_expiry_ms);
+	const bool is_awaited = --ix->readers == 0 && (!index_is_idle(ix) || ix->wanted_expiry_ms ||
+						       ix->claimed_pass != 0);
+	if (ix->readers == 0) {
+		ix->is_writing = false;
+		ix->claimed_pass = 0;
+	}
 	searchd_unlock();
 	if (is_awaited)
 		searchd_wake();
@@ -205,12 +216,20 @@ static bool reads_index(const struct job *job, const struct index *ix)
 	return (job->cmd->id != COMMAND_ft_cursor || job->needs_index) && !ix->is_failed;
 }
 
+/* A whole overlay has no `ix`. */
 static void begin_attempt(struct job *job, struct index *ix)
 {
 	grant(job);
+	if (!ix) {
+		job->schema = schema_retain(job->overlay_schema);
+		job->exact_fields = job->schema->field_count;
+		job->progress = (struct search_progress){ .scanned = 1, .uses = 1 };
+		return;
+	}
 	if (reads_index(job, ix)) {
 		job->index = ix;
 		ix->readers++;
+		ix->is_writing = job->has_overlay;
 		if (ix->state.is_complete)
 			searchd.page->gave_up_ms = 0;
 	}
@@ -236,8 +255,9 @@ static bool is_readable(struct job *job, struct index *ix)
 {
 	const struct index_state *state = &ix->state;
 	const bool is_info = job->cmd->id == COMMAND_ft_info;
-	const bool needs_scan = !state->is_complete &&
-				(is_info || state->exact_fields < MAX(job->needed_fields, 1));
+	const bool needs_scan =
+		!state->is_complete &&
+		(is_info || job->has_overlay || state->exact_fields < MAX(job->needed_fields, 1));
 	if (needs_scan && !is_info)
 		index_await_scan(ix);
 	if (ix->is_writing || !ix->writer.engine)
@@ -264,12 +284,24 @@ static bool is_readable(struct job *job, struct index *ix)
 	return false;
 }
 
-/* Returns the index if the job can begin an attempt. Otherwise the job may have ended. */
-static struct index *ready_index(struct job *job)
+/* Later jobs wait behind one that needs the index alone, so that they cannot starve it. */
+static bool has_turn(const struct job *job, struct index *ix)
 {
-	if (changes_last_cut(searchd.changes) < job->mark || (job->is_large && has_large_grant))
-		return NULL;
-	struct index *ix = changes_find(searchd.changes, job->index_name);
+	if (job->has_overlay && ix->readers > 0)
+		ix->claimed_pass = pass;
+	return ix->claimed_pass != pass;
+}
+
+/* Returns true if the job can begin an attempt. Otherwise it may have ended. */
+static bool is_ready(struct job *job, struct index **ret)
+{
+	const bool is_whole = job->overlay.is_whole;
+	if ((!is_whole && changes_last_cut(searchd.changes) < job->mark) ||
+	    (job->is_large && has_large_grant))
+		return false;
+	if (is_whole && job->overlay_schema)
+		return true;
+	struct index *ix = *ret = is_whole ? NULL : changes_find(searchd.changes, job->index_name);
 	const bool is_query = job->needs_index || (job->cmd->id != COMMAND_ft_info &&
 						   job->cmd->id != COMMAND_ft_cursor);
 	char error[UNKNOWN_INDEX_BYTES];
@@ -282,9 +314,9 @@ static struct index *ready_index(struct job *job)
 						  "raise it or remove data"
 						: "OOM the index does not fit into 'node-memory'; "
 						  "raise it or remove data");
-	else if (!reads_index(job, ix) || is_readable(job, ix))
-		return ix;
-	return NULL;
+	else
+		return !reads_index(job, ix) || (is_readable(job, ix) && has_turn(job, ix));
+	return false;
 }
 
 /* Returns true if the job has its content. Otherwise it may have ended. */
@@ -309,14 +341,15 @@ bool jobs_take_task(struct task *ret)
 {
 	if (searchd.is_outdated)
 		return false; /* the proxies send them to the next process */
+	pass++;
 	list_each_safe (it, &jobs) {
 		struct job *job = job_at(it);
 		struct index *ix = NULL;
-		if (job->is_running || (job->load ? !is_loaded(job) : !(ix = ready_index(job))))
+		if (job->is_running || (job->load ? !is_loaded(job) : !is_ready(job, &ix)))
 			continue;
 		if (!ret)
 			return true;
-		if (ix)
+		if (!job->load)
 			begin_attempt(job, ix);
 		job->is_running = true;
 		*ret = (struct task){ run, finish, job };

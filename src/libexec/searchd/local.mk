@@ -31,6 +31,8 @@ src_bulkhead_search_SOURCES = \
 	src/libexec/searchd/links.c \
 	src/libexec/searchd/links.h \
 	src/libexec/searchd/main.c \
+	src/libexec/searchd/overlays.c \
+	src/libexec/searchd/overlays.h \
 	src/libexec/searchd/parts.c \
 	src/libexec/searchd/parts.h \
 	src/libexec/searchd/pool.c \

@@ -19,11 +19,8 @@ enum {
 	SLICE_NS = 5000000,
 	STEPS = 256,
 	RESERVE_STEP_BYTES = 64 << 10,
-	/* A complete index takes such a batch even on a full node, which accepts few writes. */
-	EXEMPT_BYTES = 64 << 10,
 	/* Of short, unique words with their stems and suffixes. */
 	WORST_EXPANSION = 128,
-	SLOWEST_BYTES_PER_MS = 100,
 	HEAP_OVERHEAD_SHARE = 16,
 };
 
@@ -101,7 +98,7 @@ static void put(struct index_writer *w, const struct change *c, struct arg name)
 	activity_blame_nothing();
 }
 
-static uint32_t expansion_of(const struct schema *schema)
+uint32_t writer_expansion(const struct schema *schema)
 {
 	for (uint32_t i = 0; i < schema->field_count; i++) {
 		if (schema->fields[i].flags & SCHEMA_WITHSUFFIXTRIE)
@@ -149,7 +146,7 @@ static void load_image(struct index_writer *w)
 /* The first schema creates the index. */
 static void alter(struct index_writer *w, struct schema *schema)
 {
-	w->state.expansion = expansion_of(schema);
+	w->state.expansion = writer_expansion(schema);
 	if (w->engine) {
 		w->state.has_fit &=
 			schema->field_count == search_index_schema(w->engine)->field_count;

@@ -5,6 +5,14 @@
 
 #include "index.h"
 
+enum {
+	/* A complete index takes such a batch even on a full node, which accepts few writes. */
+	EXEMPT_BYTES = 64 << 10,
+	SLOWEST_BYTES_PER_MS = 100,
+};
+
+/* Returns the memory that a byte of a document usually takes in such an index. */
+uint32_t writer_expansion(const struct schema *schema);
 /* Applies changes of the batch, up to the next boundary at most. */
 void writer_apply(struct index_writer *w);
 /* Indexes the deferred documents that find memory now. */

@@ -25,9 +25,8 @@ enum {
 
 struct queued_search {
 	size_t at; /* in the queue */
-	struct search_place place;
-	const struct command *follows; /* the obstacle when it was queued */
-	struct buf answer;             /* if it has run before the transaction */
+	struct search_plan plan;
+	struct buf answer; /* if it has run before the transaction */
 };
 
 struct transaction_searches {
@@ -37,9 +36,10 @@ struct transaction_searches {
 	uint32_t replied;     /* and the first so many are in the reply of EXEC */
 	uint32_t attempts;    /* that were undone */
 	size_t answer_bytes;
-	/* The last queued command that runs after the commit and that no search may overtake. */
-	const struct command *obstacle;
-	struct buf exec; /* in RESP, under the name that the client has used */
+	bool has_obstacle;   /* a command after the commit, which no search may overtake */
+	struct buf overlays; /* the bytes of the last plans */
+	const struct queued_search *running; /* NULL unless it has a place */
+	struct buf exec;                     /* in RESP, under the name that the client has used */
 };
 
 struct transaction {
@@ -148,6 +148,8 @@ void transaction_searches_free(struct transaction *t);
 /* For a walk through the queue: returns the search, and counts it, if `cmd` is one with a place. */
 struct queued_search *transaction_searches_next(const struct transaction *t,
 						const struct command *cmd, uint32_t *passed);
+/* Replaces the plans by those in a reply, or by none. Returns false in the latter case. */
+bool transaction_searches_take_plans(struct transaction *t, struct arg reply);
 /* Runs the searches that must precede the next attempt. Returns DISPATCH_NEXT once all have their
  * answers, and DISPATCH_DONE if it has answered EXEC with an error. */
 enum dispatch_result transaction_searches_run(struct client *c, transaction_run_fn run);

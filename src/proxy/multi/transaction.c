@@ -99,7 +99,8 @@ size_t transaction_bytes(const struct client *c)
 	if (!t)
 		return c->watch.bytes;
 	return c->watch.bytes + sizeof(*t) + t->queue.cap + t->of_shards.cap + t->searches.all.cap +
-	       t->searches.answer_bytes + (t->answer ? t->answer->reply.cap : 0);
+	       t->searches.answer_bytes + t->searches.overlays.cap +
+	       (t->answer ? t->answer->reply.cap : 0);
 }
 
 bool transaction_may_be_grouped(const struct client *c)
@@ -741,7 +742,7 @@ static uint64_t request_add_all(struct request *r, const struct transaction *t, 
 		if (s && it.cmd->id == COMMAND_config_set && it.q.shard != REFUSED)
 			apply_config_set(s, &it);
 		if (search)
-			request_add_place(r, &it, &search->place, home);
+			request_add_place(r, &it, &search->plan.place, home);
 		else if (it.q.is_placed)
 			shards |= request_add_placed(r, t, &it, begin, s);
 		else if (!transaction_is_ours(&it))

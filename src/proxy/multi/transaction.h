@@ -54,6 +54,10 @@ bool transaction_runs_placed(const struct client *c);
  * reply itself has a NULL payload. */
 bool transaction_keeps_note(const struct pending *p, const struct reply_head *head,
 			    const uint8_t *payload);
+/* For the search that c's EXEC is running: returns the size of its overlay, or 0 if it has none. */
+size_t transaction_overlay_bytes(const struct client *c);
+/* Appends that overlay as a bulk string, or nothing. */
+void transaction_write_overlay(const struct client *c, struct buf *out);
 /* Has the client queued a write command? Scripts do not count. */
 bool transaction_has_write(const struct client *c);
 /* What CLIENT PAUSE takes an EXEC for. */

@@ -96,15 +96,18 @@ static void take_element(struct transaction *t)
 	t->used += bytes;
 }
 
-/* Drops the shards' reply for the place of a search. Returns the search's answer if it has run. */
+/* Takes the shards' reply for the place of a search. Returns the search's answer if it has run. */
 static const struct buf *pass_place(struct transaction *t, const struct transaction_item *it)
 {
 	const struct queued_search *search =
 		transaction_searches_next(t, it->cmd, &t->searches.replied);
+	t->searches.running = search;
 	if (!search || t->of_shards.len == 0)
 		return NULL;
-	(void)next_element(t);
-	const bool has_run = search->answer.len > 0 && !search->place.is_of_cursor;
+	const struct arg reply = next_element(t);
+	if (t->searches.replied == 1)
+		(void)transaction_searches_take_plans(t, reply);
+	const bool has_run = search->answer.len > 0 && !search->plan.place.is_of_cursor;
 	return has_run && it->q.shard != REFUSED ? &search->answer : NULL;
 }
 

@@ -1,7 +1,7 @@
 /* Searches in MULTI that a write follows (ADR 141).
  *
  *   EXEC ──> attempt ──> committed: the searches without an answer run now
- *    ^          │ undone, because a later write changes a searched index
+ *    ^          │ undone, because a later write names a searched document
  *    └── those searches run, and their answers are kept
  *
  * Invariant: between attempts nothing has changed, the client is in MULTI, and EXEC is its next
@@ -12,14 +12,19 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/resp/writer.h"
+#include "bulkhead/crdt/wire.h"
+#include "bulkhead/resp/length.h"
 #include "budget.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
 
 #define NOT_RUN "EXECABORT Transaction discarded because "
 
-enum { ATTEMPTS_MAX = 64 };
+enum {
+	/* Other clients may keep changing the documents, and a script may write the time. */
+	LEADING_ATTEMPTS_MAX = 16,
+	ATTEMPTS_MAX = 64,
+};
 
 static struct queued_search *search_at(const struct transaction *t, uint32_t i)
 {
@@ -35,14 +40,12 @@ void transaction_searches_note(struct transaction *t, const struct command *cmd)
 {
 	struct transaction_searches *ts = &t->searches;
 	if (cmd->traits & TRAIT_SEARCHES) {
-		const struct queued_search s = { .at = t->queue.len,
-						 .place.is_of_cursor = cmd->id == COMMAND_ft_cursor,
-						 .place.has_obstacle = ts->obstacle != NULL,
-						 .follows = ts->obstacle };
+		struct queued_search s = { .at = t->queue.len };
+		s.plan.place.is_of_cursor = cmd->id == COMMAND_ft_cursor;
+		s.plan.place.order = ts->has_obstacle ? SEARCH_MUST_FOLLOW : SEARCH_MAY_LEAD;
 		buf_append(&ts->all, &s, sizeof(s));
 	} else if (cmd->where == RUN_PROXY) {
-		if (may_affect_searches(cmd))
-			ts->obstacle = cmd;
+		ts->has_obstacle |= may_affect_searches(cmd);
 	} else if (cmd->flags & (CMD_WRITE | CMD_SCRIPT)) {
 		ts->place_count = (uint32_t)(ts->all.len / sizeof(struct queued_search));
 	}
@@ -67,22 +70,74 @@ void transaction_searches_free(struct transaction *t)
 {
 	forget_answers(t);
 	buf_free(&t->searches.all);
+	buf_free(&t->searches.overlays);
 	buf_free(&t->searches.exec);
+}
+
+bool transaction_searches_take_plans(struct transaction *t, struct arg reply)
+{
+	struct transaction_searches *ts = &t->searches;
+	const size_t plan_bytes = ts->place_count * sizeof(struct search_plan);
+	struct arg plans;
+	const bool has_plans = resp_take_bulks(&reply, 1, &plans) && plans.len >= plan_bytes;
+	buf_free(&ts->overlays);
+	if (has_plans)
+		buf_append(&ts->overlays, plans.ptr + plan_bytes, plans.len - plan_bytes);
+	for (uint32_t i = 0; i < ts->place_count; i++) {
+		struct search_plan *plan = &search_at(t, i)->plan;
+		if (has_plans)
+			memcpy(plan, plans.ptr + i * sizeof(*plan), sizeof(*plan));
+		else
+			*plan = (struct search_plan){ .place = plan->place };
+	}
+	return has_plans;
+}
+
+size_t transaction_overlay_bytes(const struct client *c)
+{
+	const struct transaction *t = c->answering ? c->answering : c->transaction;
+	const struct search_plan *plan =
+		t && t->searches.running ? &t->searches.running->plan : NULL;
+	size_t bytes = 0;
+	if (!plan || plan->overlay[SEARCH_HEAD].len == 0)
+		return 0;
+	for (const struct search_span *s = plan->overlay; s < plan->overlay + SEARCH_SPANS; s++) {
+		if ((uint64_t)s->at + s->len > t->searches.overlays.len)
+			return 0;
+		bytes += sizeof(s->len) + s->len;
+	}
+	return bytes;
+}
+
+void transaction_write_overlay(const struct client *c, struct buf *out)
+{
+	const size_t bytes = transaction_overlay_bytes(c);
+	if (bytes == 0)
+		return;
+	const struct transaction *t = c->answering ? c->answering : c->transaction;
+	const struct search_span *spans = t->searches.running->plan.overlay;
+	buf_printf(out, "$%zu\r\n", bytes);
+	for (unsigned i = 0; i < SEARCH_SPANS; i++) {
+		const size_t begin = wire_begin_section(out);
+		buf_append(out, t->searches.overlays.data + spans[i].at, spans[i].len);
+		wire_end_section(out, begin);
+	}
+	buf_append_str(out, "\r\n");
 }
 
 bool transaction_searches_retry(struct client *c, struct transaction *t, struct buf *reply)
 {
 	struct transaction_searches *ts = &t->searches;
-	const size_t bytes = ts->place_count * sizeof(uint64_t);
-	struct resp_head head;
-	if (resp_read_head(reply->data, reply->len, &head) != RESP_READ_DONE || head.type != '$' ||
-	    reply->len != head.bytes + bytes + 2)
+	const struct arg bytes = { (const uint8_t *)reply->data, (uint32_t)reply->len };
+	if (ts->place_count == 0 || !transaction_searches_take_plans(t, bytes))
 		return false;
-	for (uint32_t i = 0; i < ts->place_count; i++)
-		memcpy(&search_at(t, i)->place.version,
-		       reply->data + head.bytes + i * sizeof(uint64_t), sizeof(uint64_t));
+	for (uint32_t i = 0; ts->attempts == LEADING_ATTEMPTS_MAX && i < ts->place_count; i++) {
+		struct search_place *place = &search_at(t, i)->plan.place;
+		if (place->order == SEARCH_MAY_LEAD)
+			place->order = SEARCH_SHOULD_FOLLOW;
+	}
 	forget_answers(t);
-	buf_clear(reply);
+	buf_free(reply);
 	ts->attempts++;
 	c->transaction = t;
 	blocked_take_back(c, ts->exec.data, ts->exec.len, 0, clock_mono_ns());
@@ -105,6 +160,7 @@ static void ask(struct client *c, struct queued_search *s, transaction_run_fn ru
 	struct transaction_item it;
 	size_t at = s->at;
 	(void)transaction_next(c->transaction, &at, &it);
+	c->transaction->searches.running = s;
 	c->capture = &s->answer;
 	run(c, it.cmd, it.q.argc, it.argv, it.q.shard == REFUSED);
 	c->capture = NULL;
@@ -130,6 +186,7 @@ static bool has_given_up(const struct buf *reply)
 		"MOVED ",
 		"Timeout limit",
 		"ERR the search was cancelled",
+		"ERR the search process cannot read",
 	};
 	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
 		const size_t len = strlen(errors[i]);
@@ -144,19 +201,12 @@ static enum dispatch_result run_early(struct client *c, struct queued_search *s,
 				      transaction_run_fn run)
 {
 	struct transaction_searches *ts = &c->transaction->searches;
-	if (s->follows) {
-		client_errorf(c,
-			      NOT_RUN "it searches between '%s' and a change to that index; send "
-				      "'%s' before MULTI",
-			      s->follows->name, s->follows->name);
-		return DISPATCH_DONE;
-	}
 	if (s->answer.len == 0)
 		ask(c, s, run);
 	if (s->answer.len == 0)
 		return DISPATCH_WAIT;
 	ts->answer_bytes += s->answer.len;
-	if (has_given_up(&s->answer) || (s->place.is_of_cursor && s->answer.data[0] == '-'))
+	if (has_given_up(&s->answer) || (s->plan.place.is_of_cursor && s->answer.data[0] == '-'))
 		client_errorf(c, NOT_RUN "of: %.*s", (int)s->answer.len - 3, s->answer.data + 1);
 	else if (!budget_allows(POOL_REQUEST, ts->answer_bytes))
 		client_error(c, NOT_RUN "of: " ERR_OOM_NODE);
@@ -176,7 +226,7 @@ enum dispatch_result transaction_searches_run(struct client *c, transaction_run_
 	for (; ts->answered < ts->place_count; ts->answered++) {
 		struct queued_search *s = search_at(c->transaction, ts->answered);
 		const enum dispatch_result r =
-			s->place.version != 0 ? run_early(c, s, run) : DISPATCH_NEXT;
+			s->plan.place.version != 0 ? run_early(c, s, run) : DISPATCH_NEXT;
 		if (r != DISPATCH_NEXT)
 			return r;
 	}

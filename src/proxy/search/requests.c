@@ -15,6 +15,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/changes/overlay.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/command/fingerprint.h"
 #include "bulkhead/command/unknown_index.h"
@@ -23,10 +24,12 @@
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/net/loop.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/schema/definition.h"
 #include "acl/acl_log.h"
 #include "budget.h"
 #include "control/outbox.h"
 #include "holds.h"
+#include "multi/transaction.h"
 #include "redirect/strong.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
@@ -39,6 +42,9 @@
 #include "search/followers.h"
 #include "session/session.h"
 #include "util/request_text.h"
+
+_Static_assert(SEARCH_OVERLAY_BYTES_MAX > 2 * OVERLAY_LOG_BYTES_MAX + 2 * SCHEMA_BYTES_MAX,
+	       "a frame has room for any overlay");
 
 #define ERR_UNAVAILABLE "TRYAGAIN the search process is unavailable; see bulkheadctl health"
 
@@ -64,6 +70,7 @@ struct search {
 	uint64_t begun_ms, connected_ms;
 	uint64_t arrived_us; /* if BEHIND */
 	unsigned sends;
+	bool has_overlay; /* its index need not exist outside its transaction */
 };
 
 #define EMPTY(state) [state] = { &searches[state], &searches[state] }
@@ -347,7 +354,7 @@ static const char *refusal(const struct search *s)
 	if (is_in_quarantine(head_of(s)->fingerprint))
 		return "QUARANTINED this search crashed the search process twice and is refused "
 		       "for a while (bulkheadctl quarantine list)";
-	return peer.fd < 0 && has_no_index() ? s->unknown : NULL;
+	return peer.fd < 0 && !s->has_overlay && has_no_index() ? s->unknown : NULL;
 }
 
 static void pass_barrier(void)
@@ -428,6 +435,8 @@ void searches_cron(void)
 			const struct client *c = s->pending->client;
 			if (c && !(c->flags & CLIENT_HUNG_UP) && !c->has_sent_all)
 				s->connected_ms = proxy.mono_ms;
+			if (s->has_overlay && has_no_index())
+				(void)outbox_send(CONTROL_SEARCH_WANTED, NULL, 0, NULL, 0);
 			const char *error = obstacle(s);
 			if (error)
 				fail(s, error);
@@ -460,6 +469,7 @@ static void encode(struct buf *out, const struct client *c, const struct command
 	};
 	buf_append(out, &head, sizeof(head));
 	buf_append(out, c->user->selectors.data, head.selectors_len);
+	transaction_write_overlay(c, out);
 	request_text_write(out, argc, argv);
 	const uint8_t bits = c->answering ? 0 : c->transaction ? SEARCH_IS_EARLY : SEARCH_MAY_PAGE;
 	buf_append(out, &bits, 1);
@@ -479,7 +489,8 @@ static const char *first_refusal(const struct client *c, uint32_t argc, const st
 	if (bytes > SEARCH_REQUEST_BYTES_MAX)
 		return "ERR the arguments of a search may take at most 16 MiB";
 	/* Each process has it in a socket buffer and in the request, and the engine copies it. */
-	return budget_allows(POOL_REQUEST, 5 * bytes) ? NULL : ERR_OOM_NODE;
+	bytes = 5 * bytes + 4 * transaction_overlay_bytes(c);
+	return budget_allows(POOL_REQUEST, bytes) ? NULL : ERR_OOM_NODE;
 }
 
 static bool needs_confirmation(const struct client *c)
@@ -512,6 +523,7 @@ void searches_run(struct client *c, enum command_id id, uint32_t argc, const str
 		(void)outbox_send(CONTROL_SEARCH_WANTED, NULL, 0, NULL, 0);
 	struct search *s = mem_calloc(1, sizeof(*s));
 	s->payload = payload;
+	s->has_overlay = transaction_overlay_bytes(c) > 0;
 	s->followers_at = payload.len;
 	if (id == COMMAND_ft_search && !c->capture && payload.len <= SEARCH_PART_BYTES)
 		followers_find(&s->payload, c, argv[1], encode);

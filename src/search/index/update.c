@@ -4,6 +4,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/vector/index.h"
 #include "index/index.h"
 #include "index/sort_value.h"
 #include "text/index.h"
@@ -31,6 +32,7 @@ struct update {
 	bool *is_digested; /* by source: only VECTOR fields read it */
 	bool *is_changed;  /* by field */
 	bool is_text_changed;
+	bool is_trying, is_reverting;
 	struct buf document;
 	struct sort_value sort_value;
 };
@@ -118,7 +120,7 @@ static void find_changes(struct update *u, const struct schema *s, const struct 
 static const struct schema_field *decode(struct update *u, struct version *v,
 					 const struct schema *s, struct search_error *error)
 {
-	bool is_new = v == &u->after;
+	bool is_new = v == &u->after && !u->is_reverting;
 	const struct arg *parts = is_new ? u->given : v->parts;
 	schema_values_clear(&v->values);
 	buf_clear(&v->texts);
@@ -201,7 +203,7 @@ static void replace(struct search_index *index, uint32_t doc, struct record *rec
 	find_changes(u, index->schema, old, record);
 	const struct schema_field *unfit = decode(u, &u->after, index->schema, &error);
 	if (record && unfit) {
-		if (is_new_failure(old, record)) {
+		if (!u->is_trying && is_new_failure(old, record)) {
 			failures_add(&index->failures, record->key.name, error.text);
 			failures_add(&index->fields[unfit->number].failures, record->key.name,
 				     error.text);
@@ -384,6 +386,77 @@ void search_index_remove(struct search_index *index, struct arg key)
 	uint32_t doc = table_find(&index->table, key);
 	if (doc)
 		replace(index, doc, NULL);
+}
+
+/* A record has only the digests of its vectors. */
+struct saved_key {
+	struct arg name;
+	struct record *record; /* NULL: the index had none */
+	struct buf vectors;    /* for each VECTOR field a uint32_t count, and so many */
+};
+
+static void save_vectors(const struct search_index *index, uint32_t doc, struct buf *out)
+{
+	for (uint32_t i = 0; i < index->schema->field_count; i++) {
+		uint32_t count = 0;
+		const size_t at = out->len;
+		if (!index->fields[i].vectors)
+			continue;
+		buf_append(out, &count, sizeof(count));
+		count = (uint32_t)vector_index_get(index->fields[i].vectors, doc, out);
+		memcpy(out->data + at, &count, sizeof(count));
+	}
+}
+
+static void restore_vectors(struct search_index *index, uint32_t doc, const char *saved)
+{
+	for (uint32_t i = 0, count; i < index->schema->field_count; i++) {
+		if (!index->fields[i].vectors)
+			continue;
+		memcpy(&count, saved, sizeof(count));
+		saved += sizeof(count);
+		if (count > 0)
+			(void)vector_index_set(index->fields[i].vectors, doc, saved, count);
+		saved += (size_t)count * index->schema->fields[i].vector.bytes;
+	}
+}
+
+void search_index_try(struct search_index *index, struct arg key, const struct arg *document,
+		      struct buf *undo)
+{
+	const uint32_t doc = table_find(&index->table, key);
+	struct saved_key saved = { .name = key };
+	if (doc) {
+		saved.record = index->table.rows[doc].record;
+		saved.record->references++;
+		save_vectors(index, doc, &saved.vectors);
+	}
+	buf_append(undo, &saved, sizeof(saved));
+	index->update->is_trying = true;
+	if (document)
+		search_index_put(index, &(struct search_key){ .name = key }, *document);
+	else
+		search_index_remove(index, key);
+	index->update->is_trying = false;
+}
+
+void search_index_revert(struct search_index *index, struct buf *undo)
+{
+	struct saved_key *all = (void *)undo->data;
+	index->update->is_reverting = true;
+	for (size_t i = undo->len / sizeof(*all); i-- > 0;) {
+		if (!all[i].record) {
+			search_index_remove(index, all[i].name);
+			continue;
+		}
+		const uint32_t doc = find_or_add(index, all[i].name);
+		replace(index, doc, all[i].record);
+		restore_vectors(index, doc, all[i].vectors.data);
+		buf_free(&all[i].vectors);
+	}
+	index->update->is_reverting = false;
+	free_buffers(index->update);
+	buf_free(undo);
 }
 
 uint64_t search_index_mark(struct search_index *index)

@@ -221,7 +221,7 @@ static void on_migrate(struct slot *slot, const struct control_message *msg)
 static void on_search_wanted(struct slot *slot, const struct control_message *msg)
 {
 	(void)msg;
-	search_reconcile(slot->sup);
+	search_ask_for(slot->sup);
 }
 
 static const struct permission permissions[CONTROL__COUNT] = {

@@ -35,6 +35,7 @@ static struct {
 } cache = { .fd = -1 };
 
 static uint64_t wanted_ms; /* when the process was last needed */
+static bool is_asked_for;  /* by a proxy, since then */
 
 /* Sets the size that is reserved for the indexes. No search process may be running. */
 static void reserve(const struct supervisor *sup, const struct search_cache_head *head)
@@ -197,8 +198,9 @@ void search_reconcile(struct supervisor *sup)
 	publish_readiness(sup);
 	if (!sup->was_ready)
 		return;
-	if (is_wanted(sup)) {
+	if (is_wanted(sup) || (SEARCH_IS_BUILT && is_asked_for)) {
 		wanted_ms = clock_mono_ms();
+		is_asked_for = false;
 		saved_indexes_prepare(sup);
 		if (search->policy.state == SLOT_DOWN)
 			start(sup);
@@ -221,6 +223,12 @@ void search_reconcile(struct supervisor *sup)
 		    peer->search_generation != search->generation)
 			connect_slot(search, peer);
 	}
+}
+
+void search_ask_for(struct supervisor *sup)
+{
+	is_asked_for = true;
+	search_reconcile(sup);
 }
 
 bool search_is_open(const struct supervisor *sup)

@@ -10,6 +10,9 @@ void search_reserve_memory(const struct supervisor *sup);
 /* Starts or retires the process, and gives it a socket to each worker and proxy that lacks one.
  * Call it at each tick, and when a process has become ready. */
 void search_reconcile(struct supervisor *sup);
+/* Likewise, but wants the process even without an index: a transaction may search one that it
+ * creates and drops. */
+void search_ask_for(struct supervisor *sup);
 
 /* Returns true if the slot is in use and is not being shut down, so that it can be restarted. */
 bool search_is_open(const struct supervisor *sup);

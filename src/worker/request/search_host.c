@@ -154,4 +154,6 @@ void search_host_tick(struct worker *w)
 {
 	if (!w->shard.tx.is_open)
 		announce(w, true);
+	if (w->running == NULL && !w->shard.tx.is_open)
+		search_places_forget();
 }
