@@ -57,6 +57,10 @@ bool transaction_keeps_note(const struct pending *p, const struct reply_head *he
 /* Returns true if c's EXEC takes over the statistics of this proxy command, which has run for `ns`.
  * It does so before its cut, to log the command after the earlier key commands. */
 bool transaction_keeps_time(const struct client *c, const struct command *cmd, uint64_t ns);
+/* For the search that c's EXEC is running: returns the size of its overlay, or 0 if it has none. */
+size_t transaction_overlay_bytes(const struct client *c);
+/* Appends that overlay as a bulk string, or nothing. */
+void transaction_write_overlay(const struct client *c, struct buf *out);
 /* Has the client queued a write command? Scripts do not count. */
 bool transaction_has_write(const struct client *c);
 /* What CLIENT PAUSE takes an EXEC for. */
