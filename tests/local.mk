@@ -770,6 +770,7 @@ EXTRA_DIST += \
 	tests/process/test_cluster_restore.py \
 	tests/process/test_colocate.py \
 	tests/process/test_colocate_cluster.py \
+	tests/process/test_colocate_online.py \
 	tests/process/test_command_numbers.py \
 	tests/process/test_remedies.py \
 	tests/process/test_remedies_cluster.py \

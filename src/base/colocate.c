@@ -305,8 +305,13 @@ void colocate_use(const char *text)
 	char reason[COLOCATE_REASON_SIZE];
 	if (!colocate_parse(text, strlen(text), &rule, reason))
 		panic("colocate: %s", reason);
-	if (strcmp(rule.text, colocate_current.text) != 0)
-		colocate_current = rule;
+	colocate_use_parsed(&rule);
+}
+
+void colocate_use_parsed(const struct colocate_rule *rule)
+{
+	if (strcmp(rule->text, colocate_current.text) != 0)
+		colocate_current = *rule;
 }
 
 void colocate_escape(struct buf *out, const void *bytes, size_t len)

@@ -8,6 +8,7 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/channels.h \
 	include/bulkhead/command/debug_protocol.h \
 	include/bulkhead/command/exec.h \
+	include/bulkhead/command/scan.h \
 	include/bulkhead/command/feed_cut.h \
 	include/bulkhead/command/fingerprint.h \
 	include/bulkhead/command/may_pop.h \

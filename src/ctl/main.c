@@ -78,7 +78,8 @@ static const char usage[] =
 	"  restart --rolling            restart workers, proxies, gossip and search\n"
 	"  upgrade [--check | --force]  replace all processes with the installed programs\n"
 	"  reshard N [--dry-run]        change the number of shards while serving\n"
-	"  reshard --cancel             abandon that, and keep the present number\n"
+	"  reshard [N] --colocate RULE  change the placement rule in the same way\n"
+	"  reshard --cancel             abandon that, and keep the present shards\n"
 	"  config show [--json]         list the settings and users with their sources\n"
 	"  reload [--dry-run]           reload the configuration, or list what would change\n"
 	"  checkpoint                   write a checkpoint of all shards, and wait for it\n"
@@ -109,22 +110,26 @@ static const char usage[] =
 	"  --help         print this text and exit\n"
 	"  --version      print the version and exit\n";
 
-/* Joins the words with blanks. The server splits at blanks, so a word must not hold one. */
+#define BLANKS " \t\r\n"
+
+/* Joins the words with blanks. The server splits at blanks, so only a rule may hold one. */
 static size_t build_request(char request[ADMIN_REQUEST_MAX], int argc, char **argv)
 {
 	size_t n = 0;
 
 	for (int i = 0; i < argc; i++) {
+		const bool is_rule = i > 0 && strcmp(argv[i - 1], ADMIN_RULE_OPTION) == 0;
 		size_t len = strlen(argv[i]);
 
-		if (len == 0 || strpbrk(argv[i], " \t\r\n"))
+		if (len == 0 ||
+		    (is_rule ? strchr(argv[i], ADMIN_RULE_BLANK) : strpbrk(argv[i], BLANKS)))
 			die_usage("invalid argument: ", argv[i]);
 		if (n + len + 1 > ADMIN_REQUEST_MAX)
 			die_usage("the command is too long", "");
 		if (n > 0)
 			request[n++] = ' ';
-		memcpy(request + n, argv[i], len);
-		n += len;
+		for (const char *at = argv[i]; *at; at++)
+			request[n++] = strchr(BLANKS, *at) ? ADMIN_RULE_BLANK : *at;
 	}
 	return n;
 }

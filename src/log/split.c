@@ -4,12 +4,16 @@
  *                       reach them at another time: NOTE_RANGE
  *   function libraries  are the same on all shards, so a target takes its first source's
  *   membership, cut     are joined at the end, as when a start reshards
+ *
+ * With another placement rule, every target has all sources, and each effect is encoded again with
+ * its key's new partition. A checkpoint has no effect with two keys.
  */
 #include "bulkhead/log/split.h"
 
 #include <string.h>
 #include <sys/param.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -18,6 +22,10 @@
 
 struct split {
 	unsigned sources, targets;
+	struct colocate_rule source_rule, target_rule;
+	bool moves_keys; /* those differ */
+	bool is_outdated;
+	struct buf moving; /* the block's struct effect, while the sources' rule is in use */
 	struct split_source {
 		unsigned index;
 		struct shard_range targets;
@@ -52,18 +60,29 @@ struct partition_range split_share(unsigned source, unsigned sources, unsigned t
 	};
 }
 
-struct split *split_create(unsigned sources, unsigned targets)
+static struct shard_range partners(const struct split *s, unsigned shard, unsigned shards,
+				   unsigned others)
+{
+	return s->moves_keys ? (struct shard_range){ 0, others - 1 }
+			     : split_overlap(shard, shards, others);
+}
+
+struct split *split_create(unsigned sources, unsigned targets, const char *source_rule)
 {
 	struct split *s = mem_calloc(1, sizeof(*s));
-	BH_ASSERT(sources - 1 < BH_SHARDS_MAX && targets - 1 < BH_SHARDS_MAX);
+	const bool is_valid =
+		colocate_parse(source_rule, strlen(source_rule), &s->source_rule, NULL);
+	BH_ASSERT(is_valid && sources - 1 < BH_SHARDS_MAX && targets - 1 < BH_SHARDS_MAX);
+	s->target_rule = colocate_current;
+	s->moves_keys = strcmp(s->source_rule.text, s->target_rule.text) != 0;
 	s->sources = sources;
 	s->targets = targets;
 	for (unsigned i = 0; i < sources; i++) {
 		s->source[i].index = i;
-		s->source[i].targets = split_overlap(i, sources, targets);
+		s->source[i].targets = partners(s, i, sources, targets);
 	}
 	for (unsigned i = 0; i < targets; i++)
-		s->target[i].sources = split_overlap(i, targets, sources);
+		s->target[i].sources = partners(s, i, targets, sources);
 	return s;
 }
 
@@ -71,6 +90,7 @@ void split_destroy(struct split *s)
 {
 	for (unsigned i = 0; i < s->targets; i++)
 		buf_free(&s->target[i].records);
+	buf_free(&s->moving);
 	mem_free(s);
 }
 
@@ -92,15 +112,20 @@ static bool take_begin(struct split *s, struct split_source *from, const uint8_t
 	if (begin.shard != from->index || begin.shards != s->sources)
 		return false;
 	from->has_begun = true;
+	const char *rule = s->target_rule.text;
 	begin.shards = s->targets;
+	if (s->moves_keys) {
+		begin.version = rule[0] != '\0' ? CHECKPOINT_VERSION_COLOCATED : CHECKPOINT_VERSION;
+		begin.rule_crc = crc32c(0, rule, strlen(rule));
+	}
 	for (begin.shard = from->targets.first; begin.shard <= from->targets.last; begin.shard++) {
 		struct split_target *t = &s->target[begin.shard];
 		if (t->has_begun)
 			continue;
 		t->has_begun = true;
-		put_note(t, NOTE_BEGIN, n);
+		put_note(t, NOTE_BEGIN, sizeof(begin) + strlen(rule));
 		buf_append(&t->records, &begin, sizeof(begin));
-		buf_append(&t->records, p + sizeof(begin), n - sizeof(begin));
+		buf_append_str(&t->records, rule);
 	}
 	return true;
 }
@@ -155,12 +180,33 @@ static void pass_to_all(struct split *s, const struct split_source *from, bool i
 	}
 }
 
+static bool take_moving(struct split *s, const struct effect *e)
+{
+	s->is_outdated = e->kind == EFFECT_FLUSH || e->kind == EFFECT_SWAPDB;
+	if (s->is_outdated || e->key == NULL || e->db >= BH_DBS)
+		return false;
+	buf_append(&s->moving, e, sizeof(*e));
+	return true;
+}
+
+static void pass_moving(struct split *s)
+{
+	for (size_t at = 0; at < s->moving.len; at += sizeof(struct effect)) {
+		struct effect *e = (struct effect *)(void *)(s->moving.data + at);
+		e->partition = (uint16_t)key_partition(e->key, e->key_len);
+		effect_encode(e, &s->target[partition_shard(e->partition, s->targets)].records);
+	}
+	buf_clear(&s->moving);
+}
+
 static size_t take_effect(struct split *s, struct split_source *from, const uint8_t *p, size_t n)
 {
 	struct effect e;
 	const size_t len = effect_decode(p, n, &e);
 	if (len == 0)
 		return 0;
+	if (s->moves_keys)
+		return take_moving(s, &e) ? len : 0;
 	if (e.partition != EFFECT_ALL_PARTITIONS) {
 		if (partition_shard(e.partition, s->sources) != from->index)
 			return 0;
@@ -180,6 +226,21 @@ static size_t take_effect(struct split *s, struct split_source *from, const uint
 
 /* ---- blocks ---- */
 
+static bool take_records(struct split *s, struct split_source *from,
+			 const struct checkpoint_block *block)
+{
+	for (size_t at = 0, len; at < block->bytes; at += len) {
+		const uint8_t *record = block->records + at;
+		if (from->is_complete)
+			return false;
+		len = *record == 0 ? take_note(s, from, record, block->bytes - at)
+				   : take_effect(s, from, record, block->bytes - at);
+		if (len == 0 || !from->has_begun)
+			return false;
+	}
+	return true;
+}
+
 enum checkpoint_read split_read(struct split *s, unsigned source, const void *p, size_t n,
 				size_t *ret_used)
 {
@@ -189,17 +250,19 @@ enum checkpoint_read split_read(struct split *s, unsigned source, const void *p,
 	if (found != CHECKPOINT_READ)
 		return found;
 	from->crc = block.crc;
-	for (size_t at = 0, len; at < block.bytes; at += len) {
-		const uint8_t *record = block.records + at;
-		if (from->is_complete)
-			return CHECKPOINT_DAMAGED;
-		len = *record == 0 ? take_note(s, from, record, block.bytes - at)
-				   : take_effect(s, from, record, block.bytes - at);
-		if (len == 0 || !from->has_begun)
-			return CHECKPOINT_DAMAGED;
-	}
+	colocate_use_parsed(&s->source_rule); /* decoding checks each key's partition */
+	const bool is_valid = take_records(s, from, &block);
+	colocate_use_parsed(&s->target_rule);
+	pass_moving(s);
+	if (!is_valid)
+		return CHECKPOINT_DAMAGED;
 	*ret_used = block.used;
 	return from->is_complete ? CHECKPOINT_COMPLETE : CHECKPOINT_READ;
+}
+
+bool split_is_outdated(const struct split *s)
+{
+	return s->is_outdated;
 }
 
 void split_take(struct split *s, unsigned target, struct buf *out)

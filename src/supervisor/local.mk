@@ -165,6 +165,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/logfile.h \
 	src/supervisor/metrics/colocate_advice.c \
 	src/supervisor/metrics/colocate_advice.h \
+	src/supervisor/metrics/colocate_hint.c \
+	src/supervisor/metrics/colocate_hint.h \
 	src/supervisor/metrics/cross_shard_report.c \
 	src/supervisor/metrics/cross_shard_report.h \
 	src/supervisor/metrics/exposition.c \
@@ -231,8 +233,6 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/search/saved.h \
 	src/supervisor/search/search.c \
 	src/supervisor/search/search.h \
-	src/supervisor/shard_count.c \
-	src/supervisor/shard_count.h \
 	src/supervisor/shm/allowance.c \
 	src/supervisor/shm/allowance.h \
 	src/supervisor/shm/clock.c \
@@ -249,6 +249,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/shm/nodepage.h \
 	src/supervisor/shm/segments.c \
 	src/supervisor/shm/segments.h \
+	src/supervisor/superseded.c \
+	src/supervisor/superseded.h \
 	src/supervisor/supervisor.h \
 	src/supervisor/systemd/fdstore.c \
 	src/supervisor/systemd/fdstore.h \

@@ -72,7 +72,7 @@
 #include "process/spawn.h"
 #include "process/ulimits.h"
 #include "search/saved.h"
-#include "shard_count.h"
+#include "superseded.h"
 #include "shm/clock.h"
 #include "shm/segments.h"
 #include "systemd/fdstore.h"
@@ -226,18 +226,18 @@ static void create_node(struct supervisor *sup)
 	certificates_open(sup, sup->dir);
 	restore_install(sup);
 	databases_open(sup);
+	superseded_open(sup);
 	colocation_open(sup);
 	member_file_open(sup);
 	rollback_file_open(sup);
 	unsent_files_open();
-	shard_count_open(sup);
 	sup->is_adopted = nodepage_open(sup, logfiles_open);
 	if (!sup->is_adopted)
 		hold_end();
 	colocation_start(sup);
 	member_file_begin_run(sup);
 	sup->shards = (uint32_t)sup->settings.shards;
-	shard_count_start(sup);
+	superseded_start(sup);
 	sup->proxies = (uint32_t)sup->settings.proxies;
 	sup->has_gossip = cluster_mode(&sup->settings).is_member;
 	listeners_open(sup);

@@ -57,6 +57,7 @@
 #include "jobs/relay.h"
 #include "jobs/snapshots.h"
 #include "listeners.h"
+#include "metrics/colocate_hint.h"
 #include "logfile.h"
 #include "operations/operations.h"
 #include "process/cgroup.h"
@@ -388,6 +389,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	wal_watch_tick(sup, elapsed_ms);
 	checkpoint_watch_tick(sup, elapsed_ms);
 	balancer_tick(sup, elapsed_ms);
+	colocate_hint_tick(sup, elapsed_ms);
 	publication_tick(sup, elapsed_ms);
 	tickets_tick(sup);
 	handshake_retry(sup);

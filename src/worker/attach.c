@@ -12,6 +12,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/command/scan.h"
 #include "bulkhead/ipc/consumers.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
@@ -52,6 +53,7 @@ static void take_segment(struct worker *w, const struct control_message *msg)
 		w->clock = startup_map(msg, seg, 0, false);
 		hash_set_seed(w->clock->hash_seed);
 		bakery_limit = &w->clock->ticket_limit;
+		scan_set_rule_changes(w->clock->rule_changes);
 		break;
 	case SEGMENT_ARENA:
 		if (seg->index != w->index) {

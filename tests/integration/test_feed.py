@@ -497,13 +497,13 @@ def test_a_reshard_is_followed_by_one_full_sync(start, replica_of, appendonly):
     node = start("four_shards", appendonly=appendonly)
     wire, replica = node.wire(), replica_of(node)
     await_caught_up(node, replica)
-    for shards in (2, 3):
+    for change in (["2"], ["--colocate", "{?}*"], ["3"]):
         wire.pipeline([["INCR", key] for key in range(100)])
-        node.ctl("reshard", str(shards))
+        node.ctl("reshard", *change)
         for _ in range(2):  # before the full sync, and after it
             wire.pipeline([["SWAPDB", 0, 1], *(["INCR", key] for key in range(100))])
             assert wire("WAIT", 1, 0) == 1 and contents(replica) == contents(node)
-    assert syncs(node) == (3, 0) and "there was a reshard" in node.log()
+    assert syncs(node) == (4, 0) and "there was a reshard" in node.log()
 
 
 def test_tls_and_acl(start, replica_of, tmp_path):

@@ -25,8 +25,10 @@ def reshard(cluster, count):
 
 
 def begin(cluster, count):
+    """Here and below, `count` may be a list of the command's arguments."""
+    words = count if isinstance(count, list) else [str(count)]
     # pylint: disable=consider-using-with
-    return subprocess.Popen([harness.BIN / "bulkheadctl", "--dir", cluster.directory, "reshard", str(count)],
+    return subprocess.Popen([harness.BIN / "bulkheadctl", "--dir", cluster.directory, "reshard", *words],
                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
 

@@ -206,6 +206,13 @@ def test_reshard(running, section):
     assert contents(running) == DATA
 
 
+@follows("COLOCATION.md#change-the-rule")
+def test_change_the_rule(running, section):
+    running.follow(section)
+    assert running.client().config_get("colocate") == {"colocate": "default libraries {myq:*}:*"}
+    assert contents(running) == DATA
+
+
 @follows("OPERATIONS.md#reshard-at-startup")
 def test_reshard_at_startup(running, section):
     running.follow(section)

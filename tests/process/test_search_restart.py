@@ -98,6 +98,16 @@ def test_a_reshard_compares_the_keys_with_the_saved_indexes(make_cluster):
         assert answers(call) == rebuilt_answers(node, call) and node.log().count(LOADED) == loads
 
 
+def test_indexes_follow_a_change_of_the_placement_rule(make_cluster):
+    node = make_cluster(2)
+    call, before = fill(node)
+    node.ctl("reshard", "--colocate", "{*}:*")
+    assert answers(call) == before
+    call("DEL d:2 j:2")
+    write(call, range(70, 76))
+    assert before != answers(call) == rebuilt_answers(node, call) and node.log().count(LOADED) == 2
+
+
 @pytest.mark.parametrize("event", ["upgrade", "restart search"])
 def test_writes_during_the_restart_reach_the_indexes(make_cluster, event):
     node = make_cluster(2)

@@ -7,6 +7,7 @@ import os
 import pty
 import re
 import select
+import shlex
 import signal
 import struct
 import subprocess
@@ -149,6 +150,10 @@ def test_cross_shard_requests_are_counted_by_kind(make_cluster):
                node, "top", "--interval", "0.2")
 
 
+def advised_command(text):
+    return shlex.split(re.search(r"^  bulkheadctl (.*)", text, re.M)[1])
+
+
 def use_cache(client, n):
     """After a write in the same pipeline, MGET goes to the workers."""
     pages = [f"page:{n * 8 + i}" for i in range(8)]
@@ -191,13 +196,10 @@ def test_the_rule_that_hotkeys_prints_ends_cross_shard_requests(make_cluster):
     assert re.fullmatch(r"[ -~\n]*", out)
     assert re.search(r"keep spread +page:\*\n", out) and re.search(r"colocate +cart:\*\n", out), out
     assert all(cross_shard_counts(client))
-    line, keys = out.splitlines()[-1], client.dbsize()
-    assert line.startswith("colocate = default old:{*}:* "), out
+    line, keys = advised_command(out), client.dbsize()
+    assert line[-1].startswith("default old:{*}:* "), out
 
-    node.stop()
-    node.config = f"[cluster]\n{line}\n"
-    node.start_again()
-    client = node.client()
+    node.ctl(*line)
     assert client.dbsize() == keys
     client.config_resetstat()
     for n in range(50):
@@ -219,7 +221,8 @@ def test_the_rule_that_hotkeys_prints_joins_whole_queues(make_cluster):
             client.eval(TOUCH_ALL, len(keys), *keys)
 
     out = ctl_during(work, lambda out: int(out.split()[0]) > 60, node, "hotkeys", "--seconds", "1")
-    client = make_cluster(shards=4, config=f"[cluster]\n{out.splitlines()[-1]}\n").client()
+    node.ctl(*advised_command(out))
+    client.config_resetstat()
     work()
     client.delete("celery", "unacked", "mail\x06\x169")
     client.delete("bull:a:1", "bull:b:2", "bull:c:3")

@@ -44,7 +44,7 @@ struct colocate_tag {
 	size_t len;
 };
 
-/* The rule of this process. Only colocate_use() writes it. */
+/* The rule of this process. Only colocate_use() and colocate_use_parsed() write it. */
 extern struct colocate_rule colocate_current;
 
 /* Parses `len` bytes, and trusts nothing. Returns false if they are malformed; then *ret is
@@ -53,6 +53,7 @@ bool colocate_parse(const char *text, size_t len, struct colocate_rule *ret, cha
 
 /* Makes a valid text the rule of this process. Other threads may run only if it is unchanged. */
 void colocate_use(const char *text);
+void colocate_use_parsed(const struct colocate_rule *rule);
 
 /* Appends bytes as a literal part of a pattern. */
 void colocate_escape(struct buf *out, const void *bytes, size_t len);

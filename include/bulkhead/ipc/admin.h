@@ -45,6 +45,10 @@ enum admin_answer {
 #define ADMIN_MEMBER "member"
 #define ADMIN_SECRET_MARK "=" /* the rest of a request is not logged */
 
+/* The word after this option is a placement rule. A byte that no pattern has replaces blanks. */
+#define ADMIN_RULE_OPTION "--colocate"
+#define ADMIN_RULE_BLANK ','
+
 /* Exit status of the server, and of `stop`: all data is on its disk, but not in the archive. It is
  * beyond sysexits.h, so that a service manager can tell it from failures that a restart cures. */
 enum { ADMIN_EXIT_NOT_ARCHIVED = 79 };

@@ -158,6 +158,8 @@ struct clockpage {
 	_Atomic uint64_t repairing_shards;
 	/* When this node last changed a replicated user, by the monotonic clock, or 0. */
 	_Atomic uint64_t users_changed_us;
+	/* Counts the reshards for another placement rule. It changes only while no worker runs. */
+	_Atomic uint32_t rule_changes;
 	/* The data that each shard may keep, by the last measurement (ADR 162). 0: not known. */
 	_Alignas(64) _Atomic uint64_t allowance_bytes[BH_SHARDS_MAX];
 };

@@ -23,18 +23,20 @@ enum reshard_step {
 	RESHARD_PAUSE,   /* start no command, and finish those in flight */
 	RESHARD_DETACH,  /* take blocked commands back, and then send nothing more */
 	RESHARD_UNMAP,   /* no echo: the new shards' segments, bells and states follow */
-	RESHARD_ATTACH,  /* empty the request rings, and use those shards */
+	RESHARD_ATTACH,  /* empty the request rings, and use those shards; + their rule */
 	RESHARD_RESTORE, /* register subscriptions and blocked commands again */
 	RESHARD_RESUME,  /* no echo: serve clients */
 	RESHARD_RELEASE, /* no echo: the old arenas are empty, so unmapping them is quick */
 
-	/* To the builder: + fd, the data directory; struct reshard_order and the colocate rule. */
+	/* To the builder: + fd, the data directory; struct reshard_order, and the old and the new
+	 * colocate rule, each with a NUL. */
 	RESHARD_BUILD,
 	/* From the builder. */
-	RESHARD_BEHIND,  /* its files have much that is not synced */
-	RESHARD_CURRENT, /* they have little */
-	RESHARD_BUILT,   /* the new shards are complete, and their files durable */
-	RESHARD_FAILED,  /* the cause follows as text */
+	RESHARD_BEHIND,   /* its files have much that is not synced */
+	RESHARD_CURRENT,  /* they have little */
+	RESHARD_BUILT,    /* the new shards are complete, and their files durable */
+	RESHARD_FAILED,   /* the cause follows as text */
+	RESHARD_OUTDATED, /* it has ended, but a new copy may succeed: split_is_outdated() */
 };
 
 struct control_reshard {

@@ -2,7 +2,7 @@
  * while they are still being written (ADR 126). It knows no type and does no I/O.
  *
  * Each record goes to the target that owns its partition. Partitions are independent, so the
- * sources may be read in any order.
+ * sources may be read in any order. So are keys, which lets it change the placement rule too.
  */
 #ifndef BULKHEAD_LOG_SPLIT_H
 #define BULKHEAD_LOG_SPLIT_H
@@ -11,13 +11,19 @@
 
 struct split;
 
-struct split *split_create(unsigned sources, unsigned targets);
+/* The sources have the placement rule `source_rule`, and the targets that of this process. If the
+ * two differ, the sources must be a standalone node's. */
+struct split *split_create(unsigned sources, unsigned targets, const char *source_rule);
 void split_destroy(struct split *s);
 
 /* Distributes the first block in the n bytes at p, the next of that source's checkpoint, and sets
  * *ret_used to its length. Returns as checkpoint_read() does, but never CHECKPOINT_NO_ROOM. */
 enum checkpoint_read split_read(struct split *s, unsigned source, const void *p, size_t n,
 				size_t *ret_used);
+
+/* Returns true if split_read() has refused a block for a FLUSH or SWAPDB. Another rule mixes the
+ * sources' keys in each partition, so none of them can change whole databases on its own. */
+bool split_is_outdated(const struct split *s);
 
 /* Appends the target's new records to `out` as one block, if there are any. Call it for every
  * target after each split_read() and after split_end(). */

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "bulkhead/command/arg.h"
+#include "bulkhead/command/scan.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
@@ -164,6 +165,35 @@ static void reply_found(struct exec *x, const struct scan *s, uint64_t cursor)
 	buf_append(x->reply, s->keys.data, s->keys.len);
 }
 
+/* ---- after a change of the placement rule ---- */
+
+/* Keys have moved to partitions that a running iteration has passed, so it must begin again. Later
+ * cursors therefore have a mark. It is inserted below bit 31, for clients with 32-bit integers. */
+enum { MARK_SHIFT = 29, MARK_BITS = 2, MARKS = (1 << MARK_BITS) - 1 };
+#define BELOW_MARK ((1ull << MARK_SHIFT) - 1)
+
+static uint64_t mark; /* 0: cursors have none */
+
+/* The first mark is the one that a cursor without any is least likely to resemble. */
+void scan_set_rule_changes(uint32_t changes)
+{
+	mark = changes == 0 ? 0 : MARKS - (changes - 1) % MARKS;
+}
+
+/* Takes a client's cursor, and returns its next one. */
+static uint64_t advance(struct scan *s, uint64_t cursor)
+{
+	if (mark == 0)
+		return scan_cursor_encode(walk(s, scan_cursor_decode(cursor)));
+	if (cursor != 0 && (cursor >> MARK_SHIFT & MARKS) != mark)
+		return mark << MARK_SHIFT;
+	cursor = (cursor >> MARK_BITS & ~BELOW_MARK) | (cursor & BELOW_MARK);
+	cursor = scan_cursor_encode(walk(s, scan_cursor_decode(cursor)));
+	if (cursor == 0)
+		return 0;
+	return (cursor & ~BELOW_MARK) << MARK_BITS | mark << MARK_SHIFT | (cursor & BELOW_MARK);
+}
+
 void run_scan(struct exec *x)
 {
 	struct scan s = { .x = x, .count = COUNT_DEFAULT };
@@ -171,7 +201,7 @@ void run_scan(struct exec *x)
 	buf_init(&s.keys);
 	exec_catch_up(x);
 	if (!x->is_aborted && exec_cursor(x, 1, &cursor) && read_options(x, &s)) {
-		cursor = scan_cursor_encode(walk(&s, scan_cursor_decode(cursor)));
+		cursor = advance(&s, cursor);
 		if (!x->is_error)
 			reply_found(x, &s, cursor);
 	}

@@ -137,12 +137,22 @@ static int begin_history(struct archiver *a)
 	return 0;
 }
 
+/* By the open directories, because a reshard may have given their names to others. */
+static bool use_rule(const struct archiver *a)
+{
+	for (unsigned i = 0; i < a->shards; i++) {
+		if (wal_use_rule_of_shard(a->tail[i].dir))
+			return true;
+	}
+	return false;
+}
+
 int archiver_join(struct archiver *a)
 {
 	bool is_mine = false;
 	int err = read_manifest(a);
 
-	if (err == 0 && !wal_use_rule(a->dir_fd))
+	if (err == 0 && !use_rule(a))
 		err = -EAGAIN; /* no worker has written a file yet */
 	/* Another history may have the same positions, and is removed at another time. */
 	begin_session(a);

@@ -95,8 +95,9 @@ static void begin(const struct control_message *msg)
 	if (order->abi != BH_ABI || order->layout_hash != arena_layout_hash())
 		fatal(EX_CONFIG, "bulkhead-export" VERSION_MISMATCH);
 	BH_ASSERT(b.open_streams == b.old.count && msg->payload[msg->head.len - 1] == '\0');
-	colocate_use((const char *)(order + 1));
-	b.split = split_create(b.old.count, b.new.count);
+	const char *old_rule = (const char *)(order + 1);
+	colocate_use(old_rule + strlen(old_rule) + 1);
+	b.split = split_create(b.old.count, b.new.count, old_rule);
 	for (unsigned i = 0; i < b.new.count; i++) {
 		struct target *t = &b.target[i];
 		region_advise_huge(t->arena, t->copy.space, order->has_huge_pages != 0);
@@ -162,32 +163,37 @@ static void require_valid(bool is_valid, unsigned source)
 }
 
 /* These three return how many of the n bytes at p they have used; 0 if they need more. */
-static size_t take_head(unsigned source, struct shard_range targets, const char *p, size_t n)
+static size_t take_head(unsigned source, const char *p, size_t n)
 {
 	struct reshard_head head;
 	if (n < sizeof(head))
 		return 0;
 	memcpy(&head, p, sizeof(head));
-	for (unsigned i = targets.first; i <= targets.last; i++)
+	for (unsigned i = 0; i < b.new.count; i++)
 		reshard_stream_apply_head(&b.target[i].copy.sh, &head);
 	b.stream[source].stage = STAGE_BLOCKS;
 	return sizeof(head);
 }
 
-static size_t take_block(unsigned source, struct shard_range targets, const char *p, size_t n)
+static size_t take_block(unsigned source, const char *p, size_t n)
 {
 	size_t used = 0;
 	const enum checkpoint_read state = split_read(b.split, source, p, n, &used);
+	if (split_is_outdated(b.split)) {
+		report(RESHARD_OUTDATED, "");
+		_exit(EX_TEMPFAIL);
+	}
 	require_valid(state != CHECKPOINT_DAMAGED, source);
-	for (unsigned i = targets.first; i <= targets.last; i++)
+	for (unsigned i = 0; i < b.new.count; i++)
 		store(i);
 	if (state == CHECKPOINT_COMPLETE)
 		b.stream[source].stage = STAGE_TAIL;
 	return used;
 }
 
-static size_t take_tail(unsigned source, struct shard_range targets, const char *p, size_t n)
+static size_t take_tail(unsigned source, const char *p, size_t n)
 {
+	const struct shard_range targets = split_overlap(source, b.old.count, b.new.count);
 	struct reshard_tail tail;
 	if (n < sizeof(tail))
 		return 0;
@@ -209,10 +215,9 @@ static size_t take_tail(unsigned source, struct shard_range targets, const char 
 
 static void read_stream(unsigned source)
 {
-	static size_t (*const take[])(unsigned, struct shard_range, const char *, size_t) = {
+	static size_t (*const take[])(unsigned, const char *, size_t) = {
 		[STAGE_HEAD] = take_head, [STAGE_BLOCKS] = take_block, [STAGE_TAIL] = take_tail
 	};
-	const struct shard_range targets = split_overlap(source, b.old.count, b.new.count);
 	struct stream *s = &b.stream[source];
 	size_t at = 0;
 	buf_reserve(&s->in, READ_BYTES);
@@ -223,7 +228,7 @@ static void read_stream(unsigned source)
 		fatal(EX_TEMPFAIL, "worker %u has stopped copying; see the server log", source);
 	s->in.len += (size_t)n;
 	for (size_t used = 1; used > 0 && at < s->in.len; at += used)
-		used = take[s->stage](source, targets, s->in.data + at, s->in.len - at);
+		used = take[s->stage](source, s->in.data + at, s->in.len - at);
 	if (at == s->in.len)
 		clear(&s->in);
 	else if (at > 0)

@@ -8,10 +8,12 @@
  */
 #include "handover/reshard.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
@@ -30,6 +32,7 @@
 #include "routing/blocked.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "routing/undeclared.h"
 #include "search/requests.h"
 #include "session/session.h"
 
@@ -71,6 +74,7 @@ static void unmap_shards(void)
 		;
 	BH_ASSERT(proxy.in_flight == 0 && loans_are_returned());
 	scripts_forget_shards();
+	undeclared_forget();
 	searches_disconnect(); /* that process knows only the old shards */
 	release_arenas();
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
@@ -102,8 +106,10 @@ static void reroute_client(struct client *c)
 	transaction_reroute(c);
 }
 
-static void attach_shards(void)
+static void attach_shards(const char *rule)
 {
+	snprintf(proxy.settings.colocate, sizeof(proxy.settings.colocate), "%s", rule);
+	colocate_use(rule);
 	proxy.settings.shards = (int)proxy.shard_count;
 	shards_start();
 	accept_reserve_descriptors((int)proxy.shard_count - (int)retired.count);
@@ -158,7 +164,7 @@ void reshard_told(const struct control_message *msg)
 		unmap_shards();
 		break;
 	case RESHARD_ATTACH:
-		attach_shards();
+		attach_shards((const char *)msg->payload + sizeof(order));
 		break;
 	case RESHARD_RESTORE:
 		if (proxy.gossip != NULL && primary_step()) /* the new gossip has ended the lease */

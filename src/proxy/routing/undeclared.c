@@ -130,6 +130,11 @@ uint64_t undeclared_shards(uint32_t argc, const struct arg *argv, uint64_t decla
 	return declared | (shards & shards_serving());
 }
 
+void undeclared_forget(void)
+{
+	memset(hashes, 0, sizeof(hashes));
+}
+
 void undeclared_note_miss(uint32_t argc, const struct arg *argv, const struct undeclared_miss *m)
 {
 	const uint64_t hash = hash_of(&argv[1]);

@@ -22,4 +22,7 @@ uint64_t undeclared_shards(uint32_t argc, const struct arg *argv, uint64_t decla
 
 void undeclared_note_miss(uint32_t argc, const struct arg *argv, const struct undeclared_miss *m);
 
+/* After a reshard, the earlier misses say nothing about the shards. */
+void undeclared_forget(void);
+
 #endif

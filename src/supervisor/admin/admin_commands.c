@@ -420,7 +420,7 @@ static const struct {
 	{ "hotkeys", run_hotkeys, 6, false },
 	{ ADMIN_MEMBER, run_member, 4, false },
 	{ ADMIN_INSTALL_RESTORE, run_install_restore, 2, true },
-	{ "reshard", run_reshard, 3, true },
+	{ "reshard", run_reshard, 5, true },
 	{ ADMIN_AUDIT, run_audit, WORDS_MAX, false },
 };
 

@@ -19,6 +19,7 @@
 #include "jobs/monitor.h"
 #include "jobs/relay.h"
 #include "listeners.h"
+#include "metrics/colocate_hint.h"
 #include "process/cgroup.h"
 #include "process/crashes.h"
 #include "process/roles.h"
@@ -137,6 +138,7 @@ void status_text(struct supervisor *sup, struct buf *out)
 	text_import(sup, out);
 	reshard_status_text(sup, out);
 	follower_status_text(sup, out);
+	colocate_hint_text(sup, out);
 	buf_printf(out, "\n%-10s  %-8s  %8s  %10s  %-8s  %6s  %-5s  %s\n", "role", "state", "pid",
 		   "generation", "up", "deaths", "start", "note");
 	slots_each(slot, i, sup)
@@ -279,6 +281,7 @@ void status_json(struct supervisor *sup, struct buf *out)
 	search_report_json(sup, out);
 	reshard_status_json(sup, out);
 	follower_status_json(sup, out);
+	colocate_hint_json(sup, out);
 	json_put_string(out, "dir", sup->dir);
 	json_listeners(out, sup);
 	json_begin_array(out, "roles");

@@ -44,7 +44,7 @@
 #include "process/cgroup.h"
 #include "process/roles.h"
 #include "process/ulimits.h"
-#include "shard_count.h"
+#include "superseded.h"
 #include "systemd/notify.h"
 #include "wal/logswitch.h"
 
@@ -620,13 +620,13 @@ static void on_loaded(struct supervisor *sup, const char *error, const struct co
 		copy_present(sync);
 		*files = *loaded->settings;
 		users_copy(&sync->next_given, loaded->users);
-		if (shard_count_is_superseded(files->shards))
-			files->shards = sup->settings.shards;
+		superseded_replace(sup, files);
 		if (settings_accept_reload(&sup->settings, files, &errors))
 			resolve(sync, files, NULL, &errors);
 		else
 			buf_append_str(&errors, "to change these: systemctl restart bulkhead\n");
 		files->shards = loaded->settings->shards;
+		memcpy(files->colocate, loaded->settings->colocate, sizeof(files->colocate));
 	}
 	if (!end_on_errors(sync, &errors))
 		propose_with_certificates(sync);
@@ -966,9 +966,10 @@ static void renew_worker_blob(struct settings_sync *sync)
 		      strerror(-sync->blob[ROLE_WORKER]));
 }
 
-void settings_sync_set_shards(struct supervisor *sup)
+void settings_sync_set_shards(struct supervisor *sup, const char *rule)
 {
 	BH_ASSERT(!sup->sync->change);
+	snprintf(sup->settings.colocate, sizeof(sup->settings.colocate), "%s", rule);
 	sup->settings.shards = (int)sup->shards;
 	renew_worker_blob(sup->sync);
 }

@@ -63,9 +63,9 @@ void settings_sync_preview(struct supervisor *sup, uint64_t client, enum config_
 
 uint64_t settings_sync_generation(const struct supervisor *sup);
 
-/* No change begins while a reshard switches. The first makes sup->shards the setting for the
- * processes that start from now on, and the second begins the changes that have waited. */
-void settings_sync_set_shards(struct supervisor *sup);
+/* No change begins while a reshard switches. The first makes sup->shards and `rule` the settings
+ * for the processes that start from now on, and the second begins the changes that have waited. */
+void settings_sync_set_shards(struct supervisor *sup, const char *rule);
 void settings_sync_continue(struct supervisor *sup);
 
 #endif

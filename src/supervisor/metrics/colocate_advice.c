@@ -12,7 +12,9 @@
 #include <ctype.h>
 
 #include "bulkhead/base/buf.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/request_class.h"
 
 enum { GROUPS_MAX = 8, TAG_BYTES_MAX = 24, NO_GROUP = FAMILIES_MAX };
@@ -278,6 +280,27 @@ static void propose_names(struct adviser *a, unsigned group)
 	for_each_key(a, group, tag_name);
 }
 
+/* A script may get only a namespace as its key, such as jobs for jobs:wait. Returns the prefix with
+ * its separator then, and otherwise `common`. */
+static struct key_text with_separator(const struct adviser *a, unsigned group,
+				      struct key_text common)
+{
+	struct key_text longer = common;
+	bool is_name = false;
+
+	for (const struct family_request *r = a->f->request; r < a->end; r++) {
+		for (unsigned i = 0; i < r->count && is_in_group(a, r, group); i++) {
+			const struct key_text name = r->key[i].name;
+
+			if (name.len == common.len)
+				is_name = true;
+			else if (ispunct(name.ptr[common.len]))
+				longer = (struct key_text){ name.ptr, common.len + 1 };
+		}
+	}
+	return is_name ? longer : common;
+}
+
 /* Scripts often use keys that they do not declare, under the prefix of those that they do. */
 static void propose_common_prefix(struct adviser *a, unsigned group)
 {
@@ -294,11 +317,13 @@ static void propose_common_prefix(struct adviser *a, unsigned group)
 				common.len--;
 		}
 	}
+	common = with_separator(a, group, common);
 	while (common.len > 0 && !ispunct(common.ptr[common.len - 1]))
 		common.len--;
 	if (has_script && common.len > 1) {
 		choose_tag(a, group, common);
 		add_name(a, common, true, PLACE_LAST);
+		for_each_key(a, group, tag_name);
 	}
 }
 
@@ -431,6 +456,7 @@ void colocate_advise(const struct key_families *families, const char *current,
 {
 	struct adviser *a = mem_calloc(1, sizeof(*a));
 	const bool is_valid = colocate_parse(current, strlen(current), &a->accepted, NULL);
+	double cross_shard = 0, cured = 0;
 	unsigned group;
 
 	memset(ret, 0, sizeof(*ret));
@@ -450,7 +476,33 @@ void colocate_advise(const struct key_families *families, const char *current,
 
 		for (unsigned i = 0; i < r->count; i++)
 			ret->is_helped[r->key[i].family] |= is_helped;
+		cross_shard += r->sample->is_cross_shard ? r->weight : 0;
+		cured += is_helped ? r->weight : 0;
 	}
+	ret->cured_share = cured > 0 ? cured / cross_shard : 0;
 	buf_free(&a->tag);
 	mem_free(a);
+}
+
+/* A rule has no quotes, so none can end these. */
+void colocate_advice_write_command(const struct colocate_advice *advice, struct buf *out)
+{
+	buf_printf(out, "bulkheadctl reshard " ADMIN_RULE_OPTION " '%s'", advice->value);
+}
+
+void colocate_advice_write_remedy(const struct colocate_advice *advice, const struct settings *s,
+				  struct buf *out)
+{
+	buf_append_str(out, "All keys with one tag share a core, so check what else the new "
+			    "patterns match. Then ");
+	if (cluster_mode(s).is_member) {
+		buf_printf(
+			out,
+			"set this on all members, as COLOCATION.md describes:\n  colocate = %s\n",
+			advice->value);
+		return;
+	}
+	buf_append_str(out, "run:\n  ");
+	colocate_advice_write_command(advice, out);
+	buf_append_str(out, "\n");
 }

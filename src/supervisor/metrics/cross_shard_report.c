@@ -82,13 +82,8 @@ static void format_text(const struct report *r, struct buf *out)
 				    "remove unused ones, or use hash tags.\n");
 	if (r->advice.value[0] == '\0')
 		return;
-	buf_append_str(out, "\nTo keep related keys on one shard, "
-			    "put this line into [cluster] and restart.\n"
-			    "All keys with one tag share a core, "
-			    "so check what else the new patterns match.\n");
-	if (cluster_mode(r->query->settings).is_member)
-		buf_append_str(out, "All members need the same rule; follow COLOCATION.md.\n");
-	buf_printf(out, "\ncolocate = %s\n", r->advice.value);
+	buf_append_str(out, "\nAnother placement rule would keep related keys on one shard.\n");
+	colocate_advice_write_remedy(&r->advice, r->query->settings, out);
 }
 
 static void format_json(const struct report *r, struct buf *out)

@@ -19,11 +19,12 @@ enum { SECONDS_DEFAULT = 5, SECONDS_MAX = 60, COUNT_DEFAULT = 20, COUNT_MAX = 10
 struct request {
 	uint64_t seconds, count;
 	bool is_json;
+	hotkeys_samples_fn done; /* NULL: a client asks */
 };
 
 struct measurement {
 	struct supervisor *sup;
-	uint64_t client; /* its id, which is also the order's */
+	uint64_t client; /* its id, which is also the order's; 0: none */
 	struct request request;
 	ev_timer deadline;
 	uint32_t awaited; /* a bit per proxy */
@@ -146,6 +147,8 @@ static void finish(void)
 
 	if (client)
 		answer(running, client);
+	if (running->request.done)
+		running->request.done(running->sup, running->samples, running->sample_sets);
 	ev_timer_stop(running->sup->loop, &running->deadline);
 	mem_free(running);
 	running = NULL;
@@ -222,16 +225,15 @@ static bool parse_request(uint32_t argc, const char *const *argv, struct request
 	return true;
 }
 
-static void start(struct admin_client *client, const struct request *request)
+static void start(struct supervisor *sup, uint64_t client, const struct request *request)
 {
-	const struct hotkeys_order order = { client->id, request->seconds * 1000 };
-	struct supervisor *sup = client->sup;
+	const struct hotkeys_order order = { client, request->seconds * 1000 };
 	const uint32_t sample_sets = sup->proxies * KEY_STRATA;
 	struct measurement *m = mem_calloc(1, sizeof(*m) + sample_sets * sizeof(*m->samples));
 
 	m->sample_sets = sample_sets;
 	m->sup = sup;
-	m->client = client->id;
+	m->client = client;
 	m->request = *request;
 	for (uint32_t i = 0; i < sup->proxies; i++) {
 		if (sup->proxy[i].policy.state != SLOT_UP)
@@ -262,5 +264,13 @@ void hotkeys_run(struct admin_client *client, uint32_t argc, const char *const *
 	}
 	if (running)
 		finish();
-	start(client, &request);
+	start(client->sup, client->id, &request);
+}
+
+bool hotkeys_sample(struct supervisor *sup, uint64_t seconds, hotkeys_samples_fn done)
+{
+	if (running)
+		return false;
+	start(sup, 0, &(struct request){ .seconds = seconds, .done = done });
+	return true;
 }

@@ -29,6 +29,11 @@ static void on_message(void *arg, struct control_message *msg)
 		return;
 	r->builder.state = (enum reshard_step)report->step;
 	r->builder.heard_ms = clock_mono_ms();
+	if (report->step == RESHARD_OUTDATED && !r->failure[0]) {
+		r->is_outdated = true;
+		reshard_fail(r, "FLUSHDB, FLUSHALL or SWAPDB ran during each copy; "
+				"repeat the command when they pause");
+	}
 	if (report->step == RESHARD_FAILED)
 		reshard_fail(r, "%.*s", (int)(msg->head.len - sizeof(*report)),
 			     (const char *)(report + 1));
@@ -116,6 +121,7 @@ void builder_start(struct reshard *r)
 			       .has_wal = r->has_wal,
 			       .has_huge_pages = sup->settings.huge_pages,
 			       .disk_reserve = r->disk_reserve } };
+	struct buf rules = { 0 };
 	int err = spawn(r);
 
 	for (uint32_t i = 0; i < r->from && err == 0; i++)
@@ -125,8 +131,11 @@ void builder_start(struct reshard *r)
 		return;
 	}
 	send_segments(r);
+	buf_append(&rules, sup->settings.colocate, strlen(sup->settings.colocate) + 1);
+	buf_append(&rules, r->rule, strlen(r->rule) + 1);
 	channel_send_tail(&r->builder.channel, CONTROL_RESHARD_FD, &build, sizeof(build),
-			  sup->settings.colocate, strlen(sup->settings.colocate) + 1, sup->dir_fd);
+			  rules.data, rules.len, sup->dir_fd);
+	buf_free(&rules);
 }
 
 unsigned builder_progress(const struct reshard *r)

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <sys/resource.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/machine.h"
 #include "bulkhead/ipc/shardpage.h"
 
@@ -37,6 +38,19 @@ void reshard_fail(struct reshard *r, const char *format, ...)
 	va_start(args, format);
 	vsnprintf(r->failure, sizeof(r->failure), format, args);
 	va_end(args);
+}
+
+void checks_rule(struct reshard *r)
+{
+	const struct cluster_mode mode = cluster_mode(&r->sup->settings);
+
+	if (mode.has_cluster_protocol)
+		reshard_fail(r, "in cluster mode, clients find keys by hash slot, so colocate "
+				"must be none; give related keys a {hash tag}");
+	if (mode.is_member)
+		reshard_fail(r,
+			     "all members of a cluster need the same rule; set colocate on each, "
+			     "and restart them one at a time, as COLOCATION.md describes");
 }
 
 void checks_node(struct reshard *r)

@@ -8,6 +8,7 @@
 #ifndef BULKHEAD_SUPERVISOR_RESHARD_RESHARD_LOCAL_H
 #define BULKHEAD_SUPERVISOR_RESHARD_RESHARD_LOCAL_H
 
+#include "bulkhead/base/colocate.h"
 #include "bulkhead/ipc/reshard.h"
 
 #include "shm/shard_set.h"
@@ -16,9 +17,12 @@
 struct reshard {
 	struct supervisor *sup;
 	uint32_t from, to;
+	char rule[COLOCATE_TEXT_SIZE]; /* of the new shards, as a value of the setting */
+	bool changes_rule;
 	bool has_wal;
 	struct shard_set spare;        /* the new shards, and after the commit the old ones */
 	char failure[SLOT_REASON_MAX]; /* "": none */
+	bool is_outdated;              /* the failure is RESHARD_OUTDATED */
 	bool is_decided;               /* the commit has begun, so nothing else can fail it */
 	bool is_committed;
 	bool keeps_old_files; /* because the commit may not be durable */
@@ -41,6 +45,9 @@ struct reshard {
 
 /* Records why the reshard ends, unless it has a cause already or is decided. */
 void reshard_fail(struct reshard *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Calls reshard_fail() if this node cannot change its placement rule online. */
+void checks_rule(struct reshard *r);
 
 /* These three call reshard_fail(). The first is for the node's state at any time before the
  * switch. The second makes the estimate, and needs disk_free. The third is for the growing copy. */

@@ -4,6 +4,9 @@
  *
  *   CHECKING ──> PREPARING ──> COPYING <──> SWITCHING ──> ENDING ──> CLEANING
  *
+ * A copy for another placement rule cannot follow FLUSH or SWAPDB (log/split.h). It is discarded in
+ * the same way, and the course begins again.
+ *
  * It advances before the event loop sleeps, by looking at the node. So no other module has to
  * report to it.
  */
@@ -22,6 +25,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/log/names.h"
 
@@ -30,9 +34,10 @@
 #include "jobs/archiver.h"
 #include "process/launch.h"
 #include "reshard/reshard-local.h"
-#include "shard_count.h"
+#include "superseded.h"
 
-#define USAGE "usage: reshard N [--dry-run] | reshard --cancel; N is from 1 to 64\n"
+#define USAGE \
+	"usage: reshard [N] [--colocate RULE] [--dry-run] | reshard --cancel; N is from 1 to 64\n"
 #define REFUSED "reshard refused, nothing was changed: "
 #define POLL_S 0.005
 
@@ -42,27 +47,73 @@ enum {
 	PROGRESS_MS = 1000,
 	RETRY_MS = 200, /* between two attempts to switch */
 	ATTEMPTS_MAX = 20,
+	COPIES_MAX = 10,
 	SILENCE_MS_MAX = 60000,  /* of the builder */
 	DISK_RESERVE = 64 << 20, /* or 1/16 of a smaller disk */
 };
 
+struct request {
+	uint64_t client; /* of the admin socket */
+	uint32_t shards;
+	char rule[COLOCATE_TEXT_SIZE];
+	bool is_dry_run;
+	uint64_t begun_ms;
+	unsigned copies;           /* that were outdated */
+	uint64_t longest_pause_ms; /* during those */
+};
+
 static struct course {
 	struct reshard r;
+	struct request request;
 	enum phase phase;
-	bool is_dry_run;
-	uint64_t client, canceller; /* admin clients; 0: none */
-	unsigned awaited;           /* disk jobs */
+	uint64_t canceller; /* an admin client; 0: none */
+	unsigned awaited;   /* disk jobs */
 	struct disk_job job;
 	const char *dir_refusal; /* the job's, as are r.disk_free and r.disk_reserve */
 	bool is_freed;           /* likewise: the spare shards' memory */
 	unsigned progress;
 	char obstacle[64]; /* "": none */
-	uint64_t begun_ms, told_ms, copied_ms, retry_ms;
+	uint64_t told_ms, copied_ms, retry_ms;
 	ev_prepare before_sleep;
 	ev_timer poll;
 } course;
 
+static void begin(struct supervisor *sup, struct request request);
+
+/* ---- the recorded settings ---- */
+
+static void save_settings(const struct reshard *r, bool will_change)
+{
+	if (r->from != r->to)
+		superseded_save(r->sup, SETTING_ID_shards, will_change);
+	if (r->changes_rule)
+		superseded_save(r->sup, SETTING_ID_colocate, will_change);
+}
+
+/* As superseded_result(). */
+static int settings_result(const struct reshard *r)
+{
+	const int count = r->from != r->to ? superseded_result(SETTING_ID_shards) : 0;
+	const int rule = r->changes_rule ? superseded_result(SETTING_ID_colocate) : 0;
+
+	return count == 0 || rule == -EINPROGRESS ? rule : count;
+}
+
 /* ---- reports ---- */
+
+static void append_goal(const struct reshard *r, struct buf *out)
+{
+	if (r->from != r->to)
+		buf_printf(out, "from %u to %u shards%s", r->from, r->to,
+			   r->changes_rule ? " and " : "");
+	if (r->changes_rule)
+		buf_printf(out, "to colocate '%s'", r->rule);
+}
+
+static const char *kept_rule(const struct reshard *r)
+{
+	return r->changes_rule ? " and its colocate rule" : "";
+}
 
 static const char *state_name(void)
 {
@@ -75,10 +126,12 @@ static const char *state_name(void)
 
 void reshard_status_text(const struct supervisor *sup, struct buf *out)
 {
-	if (sup->has_reshard)
-		buf_printf(out, "reshard from %u to %u shards: %u %% copied, %s%s%s\n",
-			   course.r.from, course.r.to, course.progress / 10, state_name(),
-			   course.obstacle[0] ? " for " : "", course.obstacle);
+	if (!sup->has_reshard)
+		return;
+	buf_append_str(out, "reshard ");
+	append_goal(&course.r, out);
+	buf_printf(out, ": %u %% copied, %s%s%s\n", course.progress / 10, state_name(),
+		   course.obstacle[0] ? " for " : "", course.obstacle);
 }
 
 void reshard_status_json(const struct supervisor *sup, struct buf *out)
@@ -88,6 +141,7 @@ void reshard_status_json(const struct supervisor *sup, struct buf *out)
 	json_begin_object(out, "reshard");
 	json_put_uint(out, "from", course.r.from);
 	json_put_uint(out, "to", course.r.to);
+	json_put_string(out, "colocate", course.r.rule);
 	json_put_uint(out, "percent", course.progress / 10);
 	json_put_string(out, "state", state_name());
 	json_put_string(out, "waits_for", course.obstacle);
@@ -96,7 +150,7 @@ void reshard_status_json(const struct supervisor *sup, struct buf *out)
 
 static void tell_progress(const struct reshard *r)
 {
-	struct admin_client *client = admin_find(r->sup, course.client);
+	struct admin_client *client = admin_find(r->sup, course.request.client);
 	struct buf text = { 0 };
 
 	course.told_ms = clock_mono_ms();
@@ -108,31 +162,63 @@ static void tell_progress(const struct reshard *r)
 
 static void tell_plan(const struct reshard *r)
 {
-	struct admin_client *client = admin_find(r->sup, course.client);
+	struct admin_client *client = admin_find(r->sup, course.request.client);
+	struct buf goal = { 0 };
 
+	append_goal(r, &goal);
+	if (client && course.request.copies > 0)
+		admin_out(client, "a FLUSHDB, FLUSHALL or SWAPDB has outdated the copy\n");
 	if (client)
 		admin_out(client,
-			  "going from %u to %u shards copies %" PRIu64 " keys, and needs %" PRIu64
+			  "going %.*s copies %" PRIu64 " keys, and needs %" PRIu64
 			  " MiB of memory and %" PRIu64 " MiB of disk space\n",
-			  r->from, r->to, r->keys, r->memory_bytes >> 20, r->disk_bytes >> 20);
+			  (int)goal.len, goal.data, r->keys, r->memory_bytes >> 20,
+			  r->disk_bytes >> 20);
+	if (!course.request.is_dry_run)
+		log_info("resharding %.*s, as requested by an operator", (int)goal.len, goal.data);
+	buf_free(&goal);
+}
+
+static void describe_count(const struct reshard *r, struct buf *out)
+{
+	const struct settings *given = &r->sup->given_settings;
+	const int err = superseded_result(SETTING_ID_shards);
+
+	if (err != 0)
+		buf_printf(out, "warning: cannot record the count: %s; set shards = %u\n",
+			   strerror(-err), r->to);
+	else if (!given->is_auto[SETTING_ID_shards] && given->shards != (int)r->to)
+		buf_printf(out, "the configuration has shards = %d; the next start keeps %u\n",
+			   given->shards, r->to);
+}
+
+static void describe_rule(const struct reshard *r, struct buf *out)
+{
+	const struct settings *given = &r->sup->given_settings;
+	const int err = superseded_result(SETTING_ID_colocate);
+
+	if (err != 0)
+		buf_printf(out, "warning: cannot record the rule: %s; set colocate = %s\n",
+			   strerror(-err), r->rule);
+	else if (!given->is_auto[SETTING_ID_colocate] && strcmp(given->colocate, r->rule) != 0)
+		buf_printf(
+			out,
+			"the configuration has colocate = %s; the next start keeps the new rule\n",
+			given->colocate);
 }
 
 static void describe_success(const struct reshard *r, struct buf *out)
 {
-	const struct settings *given = &r->sup->given_settings;
-
-	buf_printf(out,
-		   "resharded from %u to %u shards in %.1f s; clients paused for %" PRIu64 " ms",
-		   r->from, r->to, (double)(clock_mono_ms() - course.begun_ms) / 1000,
-		   r->longest_pause_ms);
+	buf_append_str(out, "resharded ");
+	append_goal(r, out);
+	buf_printf(out, " in %.1f s; clients paused for %" PRIu64 " ms",
+		   (double)(clock_mono_ms() - course.request.begun_ms) / 1000, r->longest_pause_ms);
 	log_info("%.*s", (int)out->len, out->data);
 	buf_append_str(out, "\n");
-	if (shard_count_result() != 0)
-		buf_printf(out, "warning: cannot record the count: %s; set shards = %u\n",
-			   strerror(-shard_count_result()), r->to);
-	else if (!given->is_auto[SETTING_ID_shards] && given->shards != (int)r->to)
-		buf_printf(out, "the configuration has shards = %d; the next start keeps %u\n",
-			   given->shards, r->to);
+	if (r->from != r->to)
+		describe_count(r, out);
+	if (r->changes_rule)
+		describe_rule(r, out);
 	if (r->sup->archiver)
 		buf_append_str(out,
 			       "the archive begins a new timeline; later writes are not backed "
@@ -141,12 +227,17 @@ static void describe_success(const struct reshard *r, struct buf *out)
 
 static void finish(struct reshard *r)
 {
-	struct admin_client *client = admin_find(r->sup, course.client);
+	struct admin_client *client = admin_find(r->sup, course.request.client);
 	struct admin_client *canceller = admin_find(r->sup, course.canceller);
 	struct buf text = { 0 };
 
 	ev_prepare_stop(r->sup->loop, &course.before_sleep);
 	ev_timer_stop(r->sup->loop, &course.poll);
+	if (r->is_outdated && course.canceller == 0 && ++course.request.copies < COPIES_MAX) {
+		course.request.longest_pause_ms = r->longest_pause_ms;
+		begin(r->sup, course.request);
+		return;
+	}
 	r->sup->has_reshard = false;
 	if (r->is_committed)
 		describe_success(r, &text);
@@ -155,8 +246,8 @@ static void finish(struct reshard *r)
 	else if (course.phase == CHECKING)
 		buf_printf(&text, REFUSED "%s", r->failure);
 	else
-		buf_printf(&text, "reshard abandoned, the node keeps %u shards: %s", r->from,
-			   r->failure);
+		buf_printf(&text, "reshard abandoned, the node keeps %u shards%s: %s", r->from,
+			   kept_rule(r), r->failure);
 	if (r->failure[0])
 		log_warn("%.*s", (int)text.len, text.data);
 	if (client && r->failure[0])
@@ -166,7 +257,8 @@ static void finish(struct reshard *r)
 	if (client)
 		admin_end(client, r->failure[0] ? 1 : 0);
 	if (canceller) {
-		admin_out(canceller, "cancelled; the node keeps %u shards\n", r->from);
+		admin_out(canceller, "cancelled; the node keeps %u shards%s\n", r->from,
+			  kept_rule(r));
 		admin_end(canceller, 0);
 	}
 	buf_free(&text);
@@ -229,13 +321,12 @@ static void check(struct reshard *r)
 		reshard_fail(r, "%s", course.dir_refusal);
 	if (!r->failure[0])
 		tell_plan(r);
-	if (r->failure[0] || course.is_dry_run) {
+	if (r->failure[0] || course.request.is_dry_run) {
 		finish(r);
 		return;
 	}
-	log_info("resharding from %u to %u shards, as requested by an operator", r->from, r->to);
 	course.phase = PREPARING;
-	shard_count_save(r->sup, true);
+	save_settings(r, true);
 	err = shard_set_create(r->sup, &r->spare, r->to);
 	if (err != 0)
 		reshard_fail(r, "cannot create shared memory: %s", strerror(-err));
@@ -244,7 +335,7 @@ static void check(struct reshard *r)
 /* From here on, the next supervisor can take over either set of shards. */
 static void prepare(struct reshard *r)
 {
-	const int stored = shard_set_store(r->sup, &r->spare), saved = shard_count_result();
+	const int stored = shard_set_store(r->sup, &r->spare), saved = settings_result(r);
 
 	checks_node(r);
 	if (stored != 0 && stored != -EAGAIN)
@@ -313,7 +404,7 @@ static void stop_builder(struct reshard *r)
 	if (r->builder.child.pid != 0)
 		return;
 	course.phase = ENDING;
-	shard_count_save(r->sup, false);
+	save_settings(r, false);
 }
 
 /* The previous archiver still reads the old files. */
@@ -359,7 +450,7 @@ static void advance(struct reshard *r)
 		end(r);
 		break;
 	case CLEANING:
-		if (shard_count_result() != -EINPROGRESS)
+		if (settings_result(r) != -EINPROGRESS)
 			finish(r);
 		break;
 	}
@@ -384,22 +475,29 @@ static void on_poll(struct ev_loop *loop, ev_timer *w, int events)
 
 /* ---- the command ---- */
 
-static void begin(struct admin_client *client, uint32_t shards, bool is_dry_run)
+static bool is_another_rule(const struct supervisor *sup, const char *rule)
 {
-	struct supervisor *sup = client->sup;
+	return strcmp(rule, sup->settings.colocate) != 0;
+}
 
+static void begin(struct supervisor *sup, struct request request)
+{
 	course = (struct course){ .r = { .sup = sup,
 					 .from = sup->shards,
-					 .to = shards,
+					 .to = request.shards,
+					 .changes_rule = is_another_rule(sup, request.rule),
+					 .longest_pause_ms = request.longest_pause_ms,
 					 .has_wal = sup->settings.appendonly },
-				  .is_dry_run = is_dry_run,
-				  .client = client->id };
-	course.begun_ms = course.told_ms = clock_mono_ms();
+				  .request = request,
+				  .told_ms = clock_mono_ms() };
+	memcpy(course.r.rule, request.rule, sizeof(request.rule));
 	sup->has_reshard = true;
 	ev_prepare_init(&course.before_sleep, on_before_sleep);
 	ev_prepare_start(sup->loop, &course.before_sleep);
 	ev_timer_init(&course.poll, on_poll, POLL_S, POLL_S);
 	ev_timer_start(sup->loop, &course.poll);
+	if (course.r.changes_rule)
+		checks_rule(&course.r);
 	checks_node(&course.r);
 	if (!course.r.failure[0] && course.r.has_wal)
 		submit("examining the data directory", examine_disk);
@@ -424,27 +522,69 @@ static void cancel(struct admin_client *client)
 	reshard_fail(&course.r, "it was cancelled");
 }
 
+/* bulkheadctl sends the rule as one word. Returns false after it has said why that is invalid. */
+static bool parse_rule(struct admin_client *client, const char *word, char ret[COLOCATE_TEXT_SIZE])
+{
+	char text[ADMIN_REQUEST_MAX + 1], reason[COLOCATE_REASON_SIZE];
+	struct colocate_rule rule;
+
+	snprintf(text, sizeof(text), "%s", word);
+	for (char *at = text; (at = strchr(at, ADMIN_RULE_BLANK));)
+		*at = ' ';
+	if (strcasecmp(text, "auto") == 0) /* the rule of the data */
+		return true;
+	if (!colocate_parse(text, strlen(text), &rule, reason)) {
+		admin_err(client, "--colocate: %s\n", reason);
+		return false;
+	}
+	memcpy(ret, rule.value, sizeof(rule.value));
+	return true;
+}
+
+static bool parse_request(struct admin_client *client, uint32_t count, const char *const *words,
+			  struct request *ret)
+{
+	const char *rule = NULL;
+	uint64_t shards = 0;
+	uint32_t i = 0;
+
+	*ret = (struct request){ .client = client->id, .begun_ms = clock_mono_ms() };
+	for (; i < count; i++) {
+		if (strcmp(words[i], "--dry-run") == 0 && !ret->is_dry_run)
+			ret->is_dry_run = true;
+		else if (strcmp(words[i], ADMIN_RULE_OPTION) == 0 && !rule && i + 1 < count)
+			rule = words[++i];
+		else if (shards != 0 || !num_parse_u64(words[i], strlen(words[i]), &shards) ||
+			 shards < 1 || shards > BH_SHARDS_MAX)
+			break;
+	}
+	if (i < count || (shards == 0 && !rule)) {
+		admin_err(client, USAGE);
+		return false;
+	}
+	ret->shards = shards != 0 ? (uint32_t)shards : client->sup->shards;
+	memcpy(ret->rule, client->sup->settings.colocate, sizeof(ret->rule));
+	return !rule || parse_rule(client, rule, ret->rule);
+}
+
 void reshard_run(struct admin_client *client, uint32_t count, const char *const *words)
 {
-	const uint32_t at = count == 2 && strcmp(words[0], "--dry-run") == 0; /* of the number */
-	const bool is_dry_run = count == 2 && strcmp(words[1 - at], "--dry-run") == 0;
-	uint64_t shards;
+	struct supervisor *sup = client->sup;
+	struct request request;
 
 	if (count == 1 && strcmp(words[0], "--cancel") == 0) {
 		cancel(client);
-	} else if (count != 1u + is_dry_run ||
-		   !num_parse_u64(words[at], strlen(words[at]), &shards) || shards < 1 ||
-		   shards > BH_SHARDS_MAX) {
-		admin_err(client, USAGE);
+	} else if (!parse_request(client, count, words, &request)) {
 		admin_end(client, EX_USAGE);
-	} else if (client->sup->has_reshard) {
+	} else if (sup->has_reshard) {
 		admin_err(client, REFUSED "another reshard is running, to %u shards\n",
 			  course.r.to);
 		admin_end(client, EX_TEMPFAIL);
-	} else if (shards == client->sup->shards) {
-		admin_out(client, "the node has %u shards already\n", client->sup->shards);
+	} else if (request.shards == sup->shards && !is_another_rule(sup, request.rule)) {
+		admin_out(client, "the node has %u shards already, and colocate '%s'\n",
+			  sup->shards, request.rule);
 		admin_end(client, 0);
 	} else {
-		begin(client, (uint32_t)shards, is_dry_run);
+		begin(sup, request);
 	}
 }

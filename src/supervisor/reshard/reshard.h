@@ -1,4 +1,4 @@
-/* `bulkheadctl reshard`: changes the number of shards while the node serves (ADR 126). */
+/* `bulkheadctl reshard`: changes the shard count or the placement rule online (ADR 126). */
 #ifndef BULKHEAD_SUPERVISOR_RESHARD_RESHARD_H
 #define BULKHEAD_SUPERVISOR_RESHARD_RESHARD_H
 

@@ -68,9 +68,15 @@ static struct {
 
 static void tell_proxies(struct supervisor *sup, enum reshard_step step)
 {
+	struct buf message = { 0 };
+
 	sw.order = (struct control_reshard){ step, sw.order.number + 1 };
 	sw.echoes = 0;
-	roles_broadcast(sup, ROLE_PROXY, CONTROL_RESHARD, &sw.order, sizeof(sw.order), -1);
+	buf_append(&message, &sw.order, sizeof(sw.order));
+	if (step == RESHARD_ATTACH)
+		buf_append(&message, sup->settings.colocate, strlen(sup->settings.colocate) + 1);
+	roles_broadcast(sup, ROLE_PROXY, CONTROL_RESHARD, message.data, message.len, -1);
+	buf_free(&message);
 }
 
 void reshard_on_echo(struct slot *slot, const struct control_message *msg)
@@ -258,7 +264,8 @@ static void begin_commit(struct reshard *r)
 {
 	defer_old_workers(r);
 	r->is_decided = true;
-	nodepage_prepare_shards(r->sup, r->spare.number, r->to);
+	r->sup->segments.clock_map->rule_changes += r->changes_rule;
+	nodepage_prepare_shards(r->sup, r->spare.number, r->to, r->rule);
 	sw.exchanged = r->has_wal ? -EINPROGRESS : 0;
 	sw.job = (struct disk_job){ .what = "replacing the WAL directory",
 				    .run = exchange_directories,
@@ -318,7 +325,8 @@ static void install(struct reshard *r)
 	escrow_reset(sup);
 	if (!FAULT_BREAKS("reshard.archive"))
 		archiver_renew(sup);
-	settings_sync_set_shards(sup);
+	colocate_use(r->rule);
+	settings_sync_set_shards(sup, r->rule);
 }
 
 /* ---- after it ---- */

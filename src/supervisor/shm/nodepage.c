@@ -13,6 +13,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/log/rule.h"
 #include "bulkhead/store/arena.h"
 
 #include "colocation.h"
@@ -305,25 +306,49 @@ static void recover_instead(struct supervisor *sup, const char *reason,
 	make_page(sup);
 }
 
-void nodepage_prepare_shards(struct supervisor *sup, uint32_t number, uint32_t count)
+void nodepage_prepare_shards(struct supervisor *sup, uint32_t number, uint32_t count,
+			     const char *rule)
 {
-	sup->segments.node_map->prepared = (uint64_t)number << 32 | count;
+	struct nodepage *page = sup->segments.node_map;
+
+	snprintf(page->prepared_colocate, sizeof(page->prepared_colocate), "%s", rule);
+	page->prepared = (uint64_t)number << 32 | count;
+}
+
+static bool get_prepared_rule(const struct nodepage *page, struct colocate_rule *ret)
+{
+	const size_t len = strnlen(page->prepared_colocate, sizeof(page->prepared_colocate));
+
+	return len > 0 && colocate_parse(page->prepared_colocate, len, ret, NULL);
 }
 
 /* It can be repeated until its last store. */
 void nodepage_settle_shards(struct supervisor *sup, bool is_committed)
 {
 	struct nodepage *page = sup->segments.node_map;
+	struct colocate_rule rule;
 
 	if (is_committed) {
 		page->shard_set = (uint32_t)(page->prepared >> 32);
 		page->shape.shards = (uint32_t)page->prepared;
 	}
+	if (is_committed && get_prepared_rule(page, &rule))
+		memcpy(page->colocate, rule.text, sizeof(page->colocate));
 	for (uint32_t i = 0; i < BH_SHARDS_MAX && is_committed; i++)
 		page->worker[i] = nodepage_pack((struct node_process){
 			.generation = nodepage_unpack(page->worker[i]).generation,
 			.start.mode = START_WARM });
 	page->prepared = 0;
+}
+
+static bool is_wal_of_prepared_set(const struct supervisor *sup)
+{
+	const struct nodepage *page = sup->segments.node_map;
+	struct colocate_rule rule;
+
+	return log_count_shards(sup->dir_fd) == (uint32_t)page->prepared &&
+	       (!get_prepared_rule(page, &rule) ||
+		(wal_use_rule(sup->dir_fd) && strcmp(colocate_current.text, rule.text) == 0));
 }
 
 /* The previous supervisor died while it committed a reshard. Both sets hold the same data, so the
@@ -336,10 +361,9 @@ static void resolve_reshard(struct supervisor *sup)
 		return;
 	if (sup->settings.appendonly && fsync(sup->dir_fd) != 0)
 		fatal(EX_IOERR, "cannot sync the directory %s: %m", sup->dir);
-	nodepage_settle_shards(sup,
-			       page->shard_set == page->prepared >> 32 ||
-				       !sup->settings.appendonly ||
-				       log_count_shards(sup->dir_fd) == (uint32_t)page->prepared);
+	nodepage_settle_shards(sup, page->shard_set == page->prepared >> 32 ||
+					    !sup->settings.appendonly ||
+					    is_wal_of_prepared_set(sup));
 }
 
 bool nodepage_open(struct supervisor *sup, void (*open_wal)(struct supervisor *sup))

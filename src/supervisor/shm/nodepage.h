@@ -64,6 +64,7 @@ struct nodepage {
 	/* Online reshards number their sets of shards: the one in use, and the last one made. */
 	uint32_t shard_set, last_shard_set;
 	_Atomic uint64_t prepared; /* number << 32 | count of a set that is being committed; or 0 */
+	char prepared_colocate[COLOCATE_TEXT_SIZE]; /* the value of its rule; "": the same */
 };
 _Static_assert(sizeof(struct nodepage) <= NODEPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct nodepage, worker) == 0x30, "docs/internals/SHM-LAYOUT.md");
@@ -113,8 +114,9 @@ void nodepage_complete(struct supervisor *sup);
 void nodepage_note_saved(struct supervisor *sup);
 
 /* A reshard's set of shards is complete, and no worker runs. From now on the next supervisor takes
- * over that set, unless there is a WAL that has another count. */
-void nodepage_prepare_shards(struct supervisor *sup, uint32_t number, uint32_t count);
+ * over that set, unless there is a WAL that has another count or rule. */
+void nodepage_prepare_shards(struct supervisor *sup, uint32_t number, uint32_t count,
+			     const char *rule);
 /* Records the outcome. No worker may start before that. */
 void nodepage_settle_shards(struct supervisor *sup, bool is_committed);
 

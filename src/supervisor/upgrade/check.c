@@ -26,7 +26,9 @@
 #include "listeners.h"
 #include "process/probe.h"
 #include "process/spawn.h"
-#include "shard_count.h"
+#include "superseded.h"
+
+#define KEEPS_RULE "keeps colocate\n" /* in the report: the programs read bulkhead.colocate */
 
 static bool is_reported(enum settings_id id)
 {
@@ -87,7 +89,7 @@ void upgrade_check_finish(struct supervisor *sup)
 			printf("setting %s %s\n", settings_name(id),
 			       config_value(&sup->settings, id, value));
 	}
-	printf("format %d\n", DATA_FORMAT);
+	printf("format %d\n" KEEPS_RULE, DATA_FORMAT);
 	listeners_try(&sup->settings);
 	command_numbers_print();
 	exit(0);
@@ -119,7 +121,7 @@ static void compare(const struct supervisor *sup, const char *name, const char *
 
 	if (found < 0 || !is_reported(id) || may_change(id, scope))
 		return;
-	if (id == SETTING_ID_shards && shard_count_is_superseded((int)strtol(value, NULL, 10)))
+	if (superseded_has(id, value))
 		return;
 	settings_get(&sup->settings, id, running);
 	if (strcmp(value, running) != 0 &&
@@ -131,6 +133,21 @@ static bool reads_rule(const struct supervisor *sup, const char *report)
 {
 	return strcmp(sup->settings.colocate, COLOCATE_NONE) == 0 ||
 	       !strstr(report, "\nsetting ") || strstr(report, "\nsetting colocate ");
+}
+
+/* Returns true if the other programs would change back to the configured rule. */
+static bool undoes_rule(const struct supervisor *sup, const char *report)
+{
+	static const char prefix[] = "\nsetting colocate ";
+	const char *line = strstr(report, prefix);
+	char value[SETTINGS_VALUE_MAX];
+
+	if (!line || strstr(report, "\n" KEEPS_RULE))
+		return false;
+	line += strlen(prefix);
+	snprintf(value, sizeof(value), "%.*s", (int)strcspn(line, "\n"), line);
+	return superseded_has(SETTING_ID_colocate, value) &&
+	       strcmp(value, sup->settings.colocate) != 0;
 }
 
 static struct unreadable find_newer_in_shard(const struct supervisor *sup, uint32_t shard)
@@ -159,6 +176,12 @@ struct unreadable upgrade_check_data(const struct supervisor *sup, const char *r
 			"data with a colocate rule",
 			"Reinstall the running release, restart it with colocate = none, and then "
 			"remove that setting.\n"
+		};
+	if (undoes_rule(sup, report))
+		return (struct unreadable){
+			"the record of an online change of colocate",
+			"Set colocate in the configuration to the rule in use, and then "
+			"repeat the command.\n"
 		};
 	clock->keeps_old_format = !strstr(report, "\nformat "); /* log/buffer.c has the ordering */
 	if (!clock->keeps_old_format)
