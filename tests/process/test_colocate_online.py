@@ -140,6 +140,23 @@ def test_a_kill_at_each_step(request, make_cluster, tmp_path, failure):
     assert "rewriting it" not in node.log() and node.stop() == 0
 
 
+def test_kept_memory_follows_the_wal_after_a_kill_within_the_commit(request, make_cluster, tmp_path):
+    """Undoing the exchange gives the state just before it. Both sets have two shards, so only the rule tells them apart."""
+    systemd = manager.Manager(tmp_path / "notify", 1024)
+    request.addfinalizer(systemd.end)
+    node = make_cluster(shards=2, manager=systemd, enable_debug_command="yes", **logged())
+    before = write(node, "key")
+    running = begin_and_stop(node, ["--colocate", "*=all"], "on_exchanged")
+    node.process.kill()
+    node.process.wait()
+    outcome(running)
+    for source, target in ("wal", "spare"), ("wal.new", "wal"), ("spare", "wal.new"):
+        (node.directory / source).rename(node.directory / target)
+    node.start_again()
+    assert node.status()["took_over"] and (rule_of(node), digest(node)) == ("default libraries", before)
+    assert node.stop() == 0
+
+
 def test_the_archive_restores_both_rules(make_cluster, archive, place):
     node = make_cluster(**archived(place))
     fill(node, "q:")
