@@ -196,6 +196,34 @@ def test_a_worker_that_has_returned_memory_still_sees_the_claims_of_others(make_
         assert set(pool.map(lambda key: answer_of(cluster.client(), "EVAL_RO", script, 1, key), keys)) <= {1, OOM_NODE}
 
 
+def test_a_worker_deducts_only_its_own_returned_memory(make_cluster):
+    """The measurement after each refusal shows the heap of the other script, but no longer the refused one."""
+    limit = 200 * MIB
+    cluster = make_cluster(shards=2, proxies=1, node_memory=str(limit), maxmemory="0", busy_reply_threshold="1")
+    client, (holder,), (taker,) = cluster.client(), cluster.keys_on(0, 1), cluster.keys_on(1, 1)
+    hold = STEPS + "local t = take(110) redis.log(redis.LOG_WARNING, 'the heap is taken') while true do end"
+    with cluster.connect() as holding:
+        holding.sendall(resp("EVAL_RO", hold, 1, holder))
+        await_event("the script holds its heap", lambda: "the heap is taken" in cluster.log(), every=0.02)
+        for _ in range(3):
+            assert answer_of(client, "EVAL_RO", STEPS + "return #take(95)", 1, taker) == OOM_NODE
+            time.sleep(0.2)  # one measurement falls between the scripts
+        await_event("the script ends", lambda: answer_of(client, "SCRIPT KILL") is True, every=0.02)
+
+
+def test_a_measurement_during_a_request_does_not_hide_its_growth(make_cluster):
+    """The script writes right after a measurement, which the worker reads only when the script has ended."""
+    cluster = make_cluster(shards=1, proxies=1, node_memory="200mb", maxmemory="0", appendonly="no", busy_reply_threshold="600000")
+    write = STEPS + """
+        local function private() return tonumber(redis.call('INFO', 'memory'):match('node_memory_private:(%d+)')) end
+        local before, t = private(), take(4)
+        while private() < before + 2e6 do end
+        return redis.call('SETRANGE', KEYS[1], 6e7, 'x')"""
+    pipe = cluster.client().pipeline(transaction=False)
+    pipe.eval(write, 1, "long").eval(STEPS + "return #take(145)", 1, "long")
+    assert list(map(str, pipe.execute(raise_on_error=False))) == ["60000001", OOM_NODE]
+
+
 def test_a_full_node_runs_small_scripts(make_cluster):
     node = Node(make_cluster, "noeviction")
     node.client.mset({f"more{i}": KIB_TEXT * 10 for i in range(1000)})

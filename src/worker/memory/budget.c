@@ -57,17 +57,18 @@ static uint64_t limit_for(uint64_t base, int64_t room, unsigned divisor, uint64_
 	return base > part ? base - part : 1;
 }
 
-/* The room below `percent` of node-memory if `ignored` bytes did not count. */
-static int64_t room_without(const struct node_memory *m, unsigned percent, uint64_t ignored)
+/* The room below `percent` of node-memory, given a claim_correction(). */
+static int64_t room_below(const struct node_memory *m, unsigned percent, int64_t correction)
 {
 	int64_t room = node_memory_room(m, percent);
-	return room == INT64_MAX ? room : room + (int64_t)ignored;
+	return room == INT64_MAX ? room : room - correction;
 }
 
 /* The same for the 90 % line, less what is promised to data and reserved for indexes. */
-static int64_t room_for_data(const struct worker *w, const struct node_memory *m, uint64_t ignored)
+static int64_t room_for_data(const struct worker *w, const struct node_memory *m,
+			     int64_t correction)
 {
-	const int64_t room = room_without(m, NODE_TIGHT_PERCENT, ignored);
+	const int64_t room = room_below(m, NODE_TIGHT_PERCENT, correction);
 	if (room == INT64_MAX)
 		return room;
 	const uint64_t reserved = w->search_page ? w->search_page->reserved_bytes : 0;
@@ -86,14 +87,9 @@ static uint64_t data_to_keep(const struct worker *w, uint64_t part_bytes)
 static void apply(struct worker *w, const struct node_memory *m)
 {
 	struct shard *sh = &w->shard;
-	uint64_t transient = atomic_load_explicit(&m->transient, memory_order_relaxed);
-	uint64_t private = atomic_load_explicit(&m->private, memory_order_relaxed);
-	/* Of the heap that was returned, the measurement may have seen only a part. */
-	uint64_t returned = claim_returned_bytes(w),
-		 seen = private < transient ? private : transient;
-	uint64_t gone = returned < seen ? returned : seen;
-	int64_t tight = room_for_data(w, m, gone);
-	int64_t full = room_without(m, NODE_FULL_PERCENT, gone);
+	const int64_t correction = claim_correction(w);
+	int64_t tight = room_for_data(w, m, correction);
+	int64_t full = room_below(m, NODE_FULL_PERCENT, correction);
 	const uint64_t held = arena_held_bytes(sh) - arena_slack_bytes(sh);
 	const uint64_t own = MAX(held, memory_data_bytes(sh));
 	const uint64_t all = m->arenas + ledger_promised(&w->claim.ledger);
@@ -112,10 +108,10 @@ static void apply(struct worker *w, const struct node_memory *m)
 		w->is_tight ? 0 : pool_limit(POOL_WORKER_SPARE, sh->node_part_bytes);
 	sh->node_ceiling = limit_for(held, full, w->shards > 1 ? 2 : 1, own, all);
 	w->eviction.borrow_limit =
-		limit_for(own, room_without(m, BORROW_PERCENT, gone), 2, own, all);
+		limit_for(own, room_below(m, BORROW_PERCENT, correction), 2, own, all);
 	if (w->eviction.borrow_limit < own)
 		w->eviction.borrow_limit = own;
-	claim_restart(w, held, full > 0 && w->shards > 1 ? (uint64_t)full / 2 : 0, gone);
+	claim_restart(w, correction, held, full > 0 && w->shards > 1 ? (uint64_t)full / 2 : 0);
 	if (w->is_tight)
 		sh->wants_trim = true;
 }

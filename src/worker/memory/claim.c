@@ -132,7 +132,7 @@ static void book(struct worker *w)
 	const uint64_t wal_bytes = of_wal(w);
 	const uint64_t wal_max = pool_limit(POOL_TIGHT_WAL, w->shard.node_part_bytes);
 	c->booked_growth = growth(w);
-	ledger_book(&c->ledger, c->booked_growth < LEDGER_STEP_BYTES
+	ledger_book(&c->ledger, c->booked_growth + c->missed_bytes < LEDGER_STEP_BYTES
 					? 0
 					: c->measured_bytes + c->booked_growth);
 	shard_usage_set(&w->page->claim.loan_bytes,
@@ -200,8 +200,23 @@ static uint64_t publish(struct shard *sh)
 	return taken_elsewhere(w);
 }
 
-void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes,
-		   uint64_t gone_bytes)
+/* The worker's books say where the measurement differs. They only estimate the shardpage and the
+ * heap, so the correction is limited to what has certainly been returned or taken. */
+int64_t claim_correction(const struct worker *w)
+{
+	const struct claim *c = &w->claim;
+	const struct shard_claim *own = &w->page->claim;
+	if (w->budget_sample > c->unsure_sample)
+		return 0;
+	const uint64_t measured = ledger_measured(&c->ledger),
+		       booked = c->measured_bytes + growth(w);
+	const uint64_t taken = excess(own->arena_bytes, own->sampled_arena_bytes) +
+			       excess(mem_used(), w->shard.account.heap_bytes);
+	return (int64_t)MIN(excess(booked, measured), taken) -
+	       (int64_t)MIN(excess(measured, booked), c->returned_bytes);
+}
+
+void claim_restart(struct worker *w, int64_t correction, uint64_t held_bytes, uint64_t shared_bytes)
 {
 	const uint64_t measured = ledger_measured(&w->claim.ledger);
 	/* A request that has just been loaded is not in the measurement yet. */
@@ -214,25 +229,21 @@ void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes,
 						    .may_abort = may_abort };
 	w->claim.others_arena_bytes = other_arenas_when_measured(w);
 	w->claim.released_bytes = w->claim.kept_bytes = 0;
-	w->claim.measured_bytes = excess(measured, gone_bytes);
+	w->claim.measured_bytes = (uint64_t)MAX((int64_t)measured + correction, 0);
+	w->claim.missed_bytes = (uint64_t)MAX(correction, 0);
+	if (w->budget_sample >= w->claim.unsure_sample)
+		w->claim.returned_bytes = 0;
 	w->claim.others_bytes = excess(w->clock->memory.used, measured);
 	w->claim.buffer_bytes = of_wal(w) + of_feed(w);
 	shard_usage_set(&w->page->claim.sampled_arena_bytes, count_arena(w));
 	book(w);
 }
 
-uint64_t claim_returned_bytes(const struct worker *w)
-{
-	return w->budget_sample <= w->claim.returned_sample ? w->claim.returned_bytes : 0;
-}
-
-/* A measurement that is under way may have seen the memory, too. */
 static void trim(struct worker *w, uint64_t freed_bytes)
 {
 	mem_trim();
-	if (freed_bytes > claim_returned_bytes(w))
-		w->claim.returned_bytes = freed_bytes;
-	w->claim.returned_sample = w->clock->memory.sample + 1;
+	w->claim.returned_bytes = MAX(w->claim.returned_bytes, freed_bytes);
+	w->claim.unsure_sample = w->clock->memory.begun;
 }
 
 /* A request may have used up the shard's half of the room. Small ones get half of what is left. */
@@ -252,6 +263,7 @@ void claim_release(struct worker *w)
 	uint64_t used = mem_used(), freed = excess(mem_peak(), used);
 	if (freed >= TRIM_BYTES && freed > memory_room(&w->shard) / TRIM_SHARE)
 		trim(w, freed);
+	w->claim.unsure_sample = w->clock->memory.begun;
 	blob_note_recent(w, a->claimed_bytes);
 	divide_room(&w->shard);
 	a->claimed_bytes = 0;

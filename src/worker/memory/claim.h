@@ -17,8 +17,9 @@ struct claim {
 	uint64_t counted_data_bytes; /* when this shard's arena was last counted */
 	uint64_t recent_ms;          /* when shard_claim.recent_bytes was last confirmed */
 	uint64_t idle_check_ms;      /* when the heap was last checked for idle memory */
-	/* What was returned to the kernel, and the last measurement that may still include it. */
-	uint64_t returned_bytes, returned_sample;
+	uint64_t unsure_sample; /* the last one that began before a large request or a trim ended */
+	uint64_t returned_bytes; /* to the kernel, which such a measurement may still include */
+	uint64_t missed_bytes;   /* the part of measured_bytes that the measurement lacks */
 	uint64_t released_bytes; /* by other arenas, and added to node_ceiling */
 };
 
@@ -29,12 +30,13 @@ void claim_note_growth(struct worker *w);
 /* Reserves one step of free pages for the arena. A loan may have taken the room that the last
  * measurement showed; then it returns false. */
 bool claim_spare_step(struct worker *w);
-/* A measurement has set new limits, which cover all that was taken so far. `gone_bytes` of it have
- * been returned since; the other arguments are those of struct memory_account. */
-void claim_restart(struct worker *w, uint64_t held_bytes, uint64_t shared_bytes,
-		   uint64_t gone_bytes);
-/* Returns how much of the last measurement this worker has returned since. */
-uint64_t claim_returned_bytes(const struct worker *w);
+/* Returns what has to be added to a new measurement, because this worker has grown or shrunk
+ * since it was taken. */
+int64_t claim_correction(const struct worker *w);
+/* That measurement has set new limits, which cover all that was taken so far. The other arguments
+ * are those of struct memory_account. */
+void claim_restart(struct worker *w, int64_t correction, uint64_t held_bytes,
+		   uint64_t shared_bytes);
 /* After a request that holds a claim, once its buffers are freed. */
 void claim_release(struct worker *w);
 /* From the timer: returns freed heap memory to the kernel. */
