@@ -145,6 +145,13 @@ def await_replacement(f):
     await_event("it serves", lambda: try_call(f.old, "GET", "last") == "1", every=0.05)
 
 
+def drop_the_writes(f):
+    def are_dropped():
+        f.old.ctl("checkpoint")
+        return not list(f.old.directory.glob("wal/*/000000000001.log"))
+    await_event("a checkpoint replaces the first segments", are_dropped)
+
+
 def digests(node, keys):
     return dict(zip(keys, call(node, "DEBUG", "DIGEST-VALUE", *keys)))
 
@@ -163,7 +170,9 @@ SMALL = {"string": ("SET K a", "APPEND K b"), "counter": ("SET K 1", "INCR K"), 
          "bloom": ("BF.ADD K a", "BF.ADD K b"), "removed": ("SET K a", "DEL K"), "new": ("PING", "SET K a"),
          # Few pages of these are written, but the node has no room for their DUMP.
          "sparse-bloom": ("BF.INSERT K CAPACITY 2 EXPANSION 2000 ITEMS " + " ".join(map(str, range(4010))), "BF.MADD K b c d"),
-         "sparse-cuckoo": ("CF.INSERT K CAPACITY 8000000 ITEMS a b c", "CF.DEL K b")}
+         "sparse-cuckoo": ("CF.INSERT K CAPACITY 8000000 ITEMS a b c", "CF.DEL K b"),
+         "sparse-cms": ("CMS.INITBYDIM K 1000000 2", "CMS.INCRBY K a 1 b 2"),
+         "sparse-topk": ("TOPK.RESERVE K 3 400000 2 0.9", "TOPK.ADD K a b c d " + "e" * 300_000)}
 LARGE = {"list": [FILL["list"]] * JOBS, "string": [FILL["string"]] * JOBS, "stream": [FILL["stream"]] * JOBS,
          "json": [("JSON.SET", "{q}", "$", '{"a \\"b\\"":{},"l":[],"s":""}')] + [
              words for i in range(JOBS // 3) for words in (("JSON.SET", "{q}", f'$["a \\"b\\""].m{i}', f'["{JOB}"]'),
@@ -175,15 +184,11 @@ UNSENT = {"list": ("LPOP", "{q}", JOBS - 5), "string": ("SETBIT", "{q}", 0, 1), 
 @pytest.mark.parametrize("kind", long_or_short(list(LARGE), ["json"]))
 def test_writes_that_have_left_the_wal_are_saved_as_values(make_mesh, make_cluster, kind):
     def small(step):
-        return [tuple(commands[step].replace("K", "{q}" + name).split()) for name, commands in SMALL.items()]
+        return [tuple(commands[step].replace(" K", " {q}" + name).split()) for name, commands in SMALL.items()]
     f = Failover(make_mesh, *LARGE[kind], *small(0), ("MSET", "{q}old", 1, "{q}gone", 1), shards=(2, 1), peer_backlog_size="2mb", auto_aof_rewrite_percentage=0,
                  enable_debug_command="yes")
     run(f.old, UNSENT[kind], *small(1), CONFLICT, ("SET", "harmless", "old"))
-
-    def drops_the_writes():
-        f.old.ctl("checkpoint")
-        return not list(f.old.directory.glob("wal/*/000000000001.log"))
-    await_event("a checkpoint replaces the first segments", drops_the_writes)
+    drop_the_writes(f)
     run(f.new, ("SET", "conflict", "new"), ("MSET", "{q}old", 2, "{q}later", 2), ("DEL", "{q}gone"))
     written = ["{q}", *("{q}" + name for name in SMALL), "harmless", "conflict"]
     keys = written + ["{q}old", "{q}gone", "{q}later"]
@@ -217,3 +222,18 @@ def test_a_transaction_that_is_too_large_for_the_list_is_saved_as_values(make_me
     await_replacement(f)
     assert digests(f.old, list(former)) == digests(f.new, list(former)) == successors
     assert digests(replayed(make_cluster, files(f.new) + files(f.old)), list(former)) == former
+
+
+def test_a_large_stream_is_saved_with_its_groups(make_mesh, make_cluster):
+    f = Failover(make_mesh, *[FILL["stream"]] * JOBS, shards=(1, 1), peer_backlog_size="2mb", auto_aof_rewrite_percentage=0)
+    run(f.old, [("XGROUP", "CREATE", "{q}", "g", 0), CONFLICT], ("XREADGROUP", "GROUP", "g", "c", "COUNT", 2, "STREAMS", "{q}", ">"))
+    drop_the_writes(f)
+    run(f.new, ("SET", "conflict", "new"))
+
+    def groups(node):
+        return call(node, "XINFO", "GROUPS", "{q}")[0][:8], call(node, "XPENDING", "{q}", "g")
+    former = groups(f.old)
+    for node, mib in zip((f.new, f.old), (52, 60)):
+        measure(node, mib << 20)
+    await_replacement(f)
+    assert groups(replayed(make_cluster, files(f.new) + files(f.old))) == former

@@ -181,8 +181,11 @@ static enum refusal save_piece(struct replica *r, struct comparison *c)
 		c->copy.id = place != NULL ? (*place)->id : 0;
 	}
 	struct source *s = place != NULL ? *place : NULL;
-	if (s == NULL || s->id != c->copy.id ||
-	    checkpoint_step(s->checkpoint, 0, piece, piece, &s->bytes) != CHECKPOINT_GOES_ON)
+	if (s == NULL || s->id != c->copy.id)
+		return REFUSAL_GAP;
+	if (c->doubts.dumped.len > 0)
+		doubt_dump_piece(r, c);
+	else if (checkpoint_step(s->checkpoint, 0, piece, piece, &s->bytes) != CHECKPOINT_GOES_ON)
 		return REFUSAL_GAP;
 	s->used_ms = r->sh->now_ms;
 	enum refusal refusal = REFUSAL_NONE;
@@ -196,7 +199,7 @@ static enum refusal save_piece(struct replica *r, struct comparison *c)
 		refusal = doubt_note_ours(r, c, (struct slice){ block.records, block.bytes });
 	}
 	buf_free(&s->bytes);
-	c->doubts.is_complete = checkpoint_is_copied(s->checkpoint);
+	c->doubts.is_complete = checkpoint_is_copied(s->checkpoint) && c->doubts.dumped.len == 0;
 	if (c->doubts.is_complete || refusal != REFUSAL_NONE)
 		end(place);
 	return refusal;

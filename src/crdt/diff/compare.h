@@ -2,6 +2,7 @@
 #define BULKHEAD_CRDT_DIFF_COMPARE_H
 
 #include "bulkhead/crdt/diff.h"
+#include "bulkhead/rdb/rdb.h"
 #include "replica-local.h"
 
 /* How far the source's copy has arrived (whole.c). */
@@ -17,6 +18,8 @@ struct doubts {
 	bool is_in_value, needs_value; /* more effects of the key follow; it is saved after them */
 	struct buf text;               /* in an open transaction, unless it is empty */
 	struct buf key;                /* of that: the database u8, and the name */
+	struct buf dumped; /* the keys whose DUMP is due, likewise; each name is a byte string */
+	struct rdb_cursor cursor; /* in the first one's */
 };
 
 struct comparison {

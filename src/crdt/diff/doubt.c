@@ -151,6 +151,8 @@ static bool put_part(struct doubts *d, const struct object_type *type, const str
 	const bool has_method = type->commands_of_copy != NULL && !ends_value(e);
 	if (has_method)
 		type->commands_of_copy(e, value, &commands);
+	if (e->kind == EFFECT_GROUP_SET)
+		commands_of_group(e, true, false, &commands);
 	const bool is_expressed = has_method || commands_of_effect(e, &commands);
 	if (commands.len > 0 && !is_latest_key(d, e))
 		put_value(d, e, NULL);
@@ -177,9 +179,38 @@ enum refusal doubt_note_ours(const struct replica *r, struct comparison *c, stru
 			d->needs_value || !put_part(d, r->types[entry_type(value)], &e, value);
 		if (!d->needs_value || d->is_in_value)
 			continue;
-		if (bytes > file_bytes(r) && !memory_allows_heap(r->sh, TEXT_COPIES * bytes))
+		if (bytes > file_bytes(r) && rdb_payload_has_pieces(value)) {
+			wire_put_u8(&d->dumped, e.db);
+			wire_put_bytes(&d->dumped, key_of(&e));
+		} else if (bytes <= file_bytes(r) ||
+			   memory_allows_heap(r->sh, TEXT_COPIES * bytes)) {
+			put_value(d, &e, value);
+		} else {
 			return REFUSAL_MEMORY;
-		put_value(d, &e, value);
+		}
 	}
 	return REFUSAL_NONE;
+}
+
+/* A write meanwhile ends the withdrawal, and the next attempt saves the key again. */
+void doubt_dump_piece(const struct replica *r, struct comparison *c)
+{
+	struct doubts *d = &c->doubts;
+	struct wire in = wire_of(slice_of_buf(&d->dumped));
+	struct effect e = { .partition = (uint16_t)c->partition, .db = wire_u8(&in) };
+	struct buf commands = { 0 };
+	const struct slice key = wire_bytes(&in);
+	e.key = key.ptr;
+	e.key_len = (uint32_t)key.len;
+	const struct entry *value = find(r, &e);
+	const bool is_done =
+		value == NULL || !rdb_payload_has_pieces(value) ||
+		commands_of_value_piece(key, value, &d->cursor, r->config.piece_bytes, &commands);
+	if (commands.len > 0)
+		put_commands(d, &e, slice_of_buf(&commands));
+	buf_free(&commands);
+	if (is_done) {
+		buf_consume(&d->dumped, d->dumped.len - in.left);
+		d->cursor = (struct rdb_cursor){ 0 };
+	}
 }

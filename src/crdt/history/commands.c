@@ -12,6 +12,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/pack.h"
+#include "types/filter/store/edit.h"
 #include "types/stream/store/stream_idmp.h"
 #include "types/string/crdt/hyperloglog.h"
 #include "types/zset/store/range.h"
@@ -19,8 +20,11 @@
 #define PUSH_HEAD "*3\r\n$5\r\n"
 /* Redis removes from the inside of a list only by value. */
 #define REMOVED_VALUE "bulkhead:removed"
-/* PFMERGE reads only from a key. */
+/* Of a key that holds the source of PFMERGE, or a payload. */
 #define SOURCE_SUFFIX ":bulkhead:unsent"
+/* It has no spaces, so it is one word of a form. */
+#define RESTORE_SCRIPT \
+	"redis.call('RESTORE',KEYS[1],ARGV[1],redis.call('GETDEL',KEYS[2]),'REPLACE','ABSTTL')"
 
 static void put_id(struct buf *out, struct stream_id id)
 {
@@ -303,4 +307,26 @@ void commands_of_union(struct slice key, const struct entry *value, struct buf *
 	if (e.expire_ms != 0)
 		put(out, &e, "PEXPIREAT %k %e");
 	buf_free(&source);
+}
+
+bool commands_of_value_piece(struct slice key, const struct entry *value, struct rdb_cursor *at,
+			     uint64_t bytes, struct buf *out)
+{
+	struct buf source = name_beside(key), piece = { 0 };
+	struct effect e = { .key = key.ptr,
+			    .key_len = (uint32_t)key.len,
+			    .member = (const uint8_t *)source.data,
+			    .member_len = source.len,
+			    .offset = at->written,
+			    .expire_ms = entry_expire(value) };
+	const bool is_last = rdb_payload_write_piece(&piece, value, at, bytes);
+	e.value = (const uint8_t *)piece.data;
+	e.value_len = piece.len;
+	if (is_last || filter_trim(e.value, e.value_len) > 0) /* SETRANGE fills a gap with zeros */
+		put(out, &e, e.offset == 0 ? "SET %m %v" : "SETRANGE %m %o %v");
+	if (is_last)
+		put(out, &e, "EVAL " RESTORE_SCRIPT " 2 %k %m %e");
+	buf_free(&piece);
+	buf_free(&source);
+	return is_last;
 }

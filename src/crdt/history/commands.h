@@ -6,6 +6,8 @@
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/entry.h"
 
+struct rdb_cursor;
+
 #define LENGTH_UNKNOWN UINT64_MAX
 
 /* Appends the commands for an effect; none for an expiry or an eviction. Returns false, with
@@ -25,6 +27,10 @@ void commands_of_group(const struct effect *e, bool creates, bool moves, struct 
 bool commands_of_removal(const struct effect *e, uint64_t length, struct buf *out);
 /* Appends the command that gives the key this value and TTL, or that deletes it for NULL. */
 void commands_of_value(struct slice key, const struct entry *value, struct buf *out);
+/* The same for a value of rdb_payload_has_pieces(), about so many bytes at a time. The commands
+ * collect its DUMP in another key. Returns true after the last. */
+bool commands_of_value_piece(struct slice key, const struct entry *value, struct rdb_cursor *at,
+			     uint64_t bytes, struct buf *out);
 /* Returns true for a HyperLogLog. Its effects are raw bytes, which fit no other state of it. */
 bool commands_need_union(const struct entry *value);
 /* For such a value: appends the commands that add it to the key's, and set its TTL, if any. */
