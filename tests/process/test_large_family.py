@@ -374,3 +374,30 @@ def test_a_document_that_fits_twice_is_merged_within_node_memory(make_mesh):
     watch.ended.set()
     watch.join()
     assert max(watch.peaks.values()) < 80 * MIB
+
+
+def test_a_document_whose_edits_fit_in_no_answer_is_merged(make_mesh):
+    """Its 40,000 counters take 3 MB on the wire, and the partition does not fit twice."""
+    counters = 40000
+    mesh = make_mesh([1, 1], relayed=True, writers="any", **TIGHT)
+    fill(mesh)
+    mesh[0].redis.execute_command("JSON.SET", BITMAP, "$", str([[0] * 1000] * (counters // 1000)))
+    for row in range(counters // 1000):
+        mesh[0].redis.execute_command("JSON.NUMINCRBY", BITMAP, f"$[{row}][*]", 1)
+        assert mesh[0].redis.wait(1, 50000) == 1
+    mesh.partition([mesh[0]], [mesh[1]])
+    for row, node in enumerate(mesh):
+        node.redis.execute_command("JSON.ARRPOP", BITMAP, f"$[{row}]")
+        node.redis.execute_command("JSON.NUMINCRBY", BITMAP, "$[-1][-1]", 1)
+        push_beyond_the_backlog(node)
+    watch = MemoryWatch(mesh, every=0.02)
+    mesh.heal()
+
+    def is_merged(node):
+        assert "is paused" not in node.log()
+        return try_call(node, "JSON.GET", BITMAP, "$[-1][-1]") == "[3]"
+    await_event("both have both increments", lambda: all(map(is_merged, mesh)), 120, every=0.2)
+    watch.ended.set()
+    watch.join()
+    assert max(watch.peaks.values()) < 80 * MIB
+    assert [node.redis.execute_command("JSON.ARRLEN", BITMAP, "$[0:3]") for node in mesh] == [[999, 999, 1000]] * 2

@@ -421,6 +421,79 @@ START_TEST(test_diff_merges_filters_and_writes_that_exceed_an_answer)
 }
 END_TEST
 
+/* ---- a document whose edits exceed an answer ---- */
+
+static void edit_document(struct node *n, unsigned count)
+{
+	static const char *const lines[] = {
+		"JSON.SET @document $.o.m# [{\"n\":#},\"\"]",
+		"JSON.SET @document $.o.new# #",
+		"JSON.DEL @document $.o.m#",
+		"JSON.DEL @document $.o.new#",
+		"JSON.NUMINCRBY @document $.o.m#[0].n 1",
+		"JSON.STRAPPEND @document $.o.m#[1] \t\"#\"",
+		"JSON.CLEAR @document $.o.m#[0]",
+		"JSON.SET @document $.l[#] [#,[]]",
+		"JSON.ARRINSERT @document $.l # [#] []",
+		"JSON.ARRPOP @document $.l #",
+		"JSON.ARRPOP @document $.l[#]",
+		"JSON.ARRAPPEND @document $.l[#] # # #",
+		"JSON.ARRTRIM @document $.l[#] 2 3",
+		"JSON.ARRTRIM @document $.l 2 -3",
+		"JSON.STRAPPEND @document $.s \t\"#\"",
+	};
+	for (; count > 0 && workload_admits(n, TAG); count--)
+		run(n, lines[below(COUNT_OF(lines))], below(400));
+}
+
+/* Bits 0 and 1 of `how` make a node replace the document, and bit 2 a large member. */
+static void merge_edits(uint64_t seed, unsigned how)
+{
+	start(seed, 2, EVENTUAL);
+	EACH_NODE (n) {
+		n->memory_bytes += 3 * JOBS * JOB_BYTES;
+		node_configure(n);
+	}
+	for (unsigned i = 0; i < 3 * JOBS / 2; i++) /* so that the partition does not fit twice */
+		workload_value(a, TAG, "RPUSH", "@more", 0, JOB_BYTES);
+	set_document(a, "$");
+	run(a, "JSON.NUMINCRBY @document $.l[*][0] #", 1);
+	run(a, "PEXPIRE @document #", 99999999);
+	check_convergence();
+	sim.pieces = 0;
+	EACH_NODE (n) {
+		node_kill_gossip(n, 100 * MS);
+		if (how >> (n - a) & 1)
+			set_document(n, "$");
+		if (how & 4)
+			set_document(n, "$.o.m401");
+		run(n, "JSON.NUMINCRBY @document $.o..n #", 1);
+		edit_document(n, 500);
+		disk_fsync(n);
+		disk_power_off(n, LOSE_NOTHING, 10 * MS);
+	}
+	for (unsigned step = 0, restarts = 0; step < 400; step++) {
+		struct node *n = &sim.node[below(sim.nodes)];
+		edit_document(n, 1);
+		if (is_merging(n) && one_in(3) && restarts++ < 2)
+			restart(n, below(2));
+		sim_run(below(4) * MS);
+	}
+	faults_heal();
+	check_convergence();
+	EACH_NODE (n)
+		ck_assert_int_ne(workload_command(n, TAG, "PTTL @document", 0)[1], '-');
+	finish();
+}
+
+START_TEST(test_diff_merges_a_document_whose_edits_exceed_an_answer)
+{
+	const struct seeds seeds = seeds_begin(5, LONG_SEEDS / 5);
+	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++)
+		merge_edits(seed, (seed - 1) % 8);
+}
+END_TEST
+
 /* Returns the last write that b misses. */
 static unsigned leave_behind(void)
 {
@@ -610,6 +683,9 @@ int main(void)
 		{ "test_diff_merges_filters_and_writes_that_exceed_an_answer",
 		  test_diff_merges_filters_and_writes_that_exceed_an_answer,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		{ "test_diff_merges_a_document_whose_edits_exceed_an_answer",
+		  test_diff_merges_a_document_whose_edits_exceed_an_answer,
+		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_diff_of_one_unsent_job_does_not_resend_the_queue),
 		TEST_SLOW(test_diff_of_a_huge_string_has_only_its_changes),
 		TEST_SLOW(test_diff_merges_huge_values_that_both_sides_have_changed),
@@ -623,5 +699,5 @@ int main(void)
 		TEST_SLOW(test_diff_has_a_limit_on_disk),
 	};
 	mem_keep_freed();
-	return run_tests("diff", tests, getenv("SEED") != NULL ? 2 : COUNT_OF(tests));
+	return run_tests("diff", tests, getenv("SEED") != NULL ? 3 : COUNT_OF(tests));
 }

@@ -101,9 +101,7 @@ static void visit(struct turn *t, struct task *task)
 
 static bool is_large(const struct turn *t, const struct task *task)
 {
-	const struct window_type *windows = unit_windows(task);
-	return (task->part.len == 0 || task->part.ptr[0] == PART_REST ||
-		(windows != NULL && windows->are_large)) &&
+	return (task->part.len == 0 || task->part.ptr[0] == PART_REST) &&
 	       unit_is_of_large_value(t, task);
 }
 

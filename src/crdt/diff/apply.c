@@ -21,10 +21,8 @@
 /* Any other state replaces what it removes, and Redis replicas must not see the key in between. */
 static bool has_plain_removals(const struct replica *r, const struct task *task)
 {
-	if (task->state.len == 0)
+	if (task->state.len == 0 || unit_windows(task) != NULL)
 		return true;
-	if (unit_windows(task) != NULL)
-		return unit_windows(task)->growth != NULL;
 	const struct part_type *parts = task->part.len > 0 ? r->types[task->type]->parts : NULL;
 	return parts != NULL && parts->has_ranges && task->part.ptr[0] != PART_REST;
 }

@@ -237,22 +237,23 @@ static bool try_state(struct turn *t, struct trial *trial, const struct task *ta
 	/* A change may be undone by a later one, which would seem to free nothing. */
 	const bool is_weighed = task->kind == TASK_STATE;
 	trial->has_effect = task->kind == TASK_CHANGE;
-	/* A later window repeats the removals of the first, and is tried without its additions. */
-	const bool is_later = unit_windows(task) != NULL && !unit_is_first_window(task);
-	const uint64_t least = is_later ? unit_windows(task)->added_bytes(wire_of(task->state)) : 0;
-	if (is_weighed && is_later &&
+	const uint64_t before = is_weighed ? unit_bytes(t, task) : 0;
+	/* A window is tried without those before it, so only its removals can be measured. */
+	const uint64_t added = is_weighed && unit_windows(task) != NULL
+				       ? unit_windows(task)->added_bytes(wire_of(task->state))
+				       : 0;
+	if (added > 0 &&
 	    !unit_merge(t->r, c->partition, task, &(struct sides){ &c->theirs, &c->theirs }))
 		return false;
-	const uint64_t before = is_weighed ? unit_bytes(t, task) : 0;
+	const uint64_t least = added > 0 ? unit_bytes(t, task) + added : 0;
 	if (!unit_merge(t->r, c->partition, task, &sides))
 		return false;
-	if (!trial->has_effect && !is_later)
+	if (!trial->has_effect && added == 0)
 		return true;
 	task_put(&c->diff, task->kind, task, task->number);
 	c->cost += before / REMOVAL_DISCOUNT;
 	if (is_weighed) {
-		const uint64_t tried = unit_bytes(t, task);
-		const uint64_t after = is_later ? MAX(tried, before + least) : tried;
+		const uint64_t tried = unit_bytes(t, task), after = MAX(tried, least);
 		c->growth += (int64_t)after - (int64_t)before;
 		c->voidable_bytes += MAX(after, before);
 	} else {

@@ -1,4 +1,4 @@
-/* A changed filter, or one write to a document, can be too large for an answer. If the source has
+/* A value can be too large for an answer, and have no window that fits. If the source has
  * every write of this node, the partition needs no merge: the source's copy, which travels in
  * pieces, goes to the spool instead of the states. Its sections then replace the partition.
  * A former primary withdraws its unsent writes in the same way (mesh/sync/late/withdraw.c).

@@ -33,10 +33,12 @@ static void list_windows(const struct listing *l, const struct window_type *type
 {
 	const unsigned mark = replica_mark(l->turn.r);
 	struct buf *windows = replica_buffer(l->turn.r), *name = replica_buffer(l->turn.r);
-	type->list_written(op, dot, windows);
+	struct buf *within = replica_buffer(l->turn.r);
+	type->list_written(op, dot, windows, within);
 	for (size_t i = 0; i < windows->len / sizeof(struct value_window); i++) {
 		buf_clear(name);
 		window_put(name, ((const struct value_window *)(void *)windows->data)[i]);
+		buf_append(name, within->data, within->len);
 		wire_put_bytes(l->parts, slice_of_buf(name));
 	}
 	replica_release(l->turn.r, mark);

@@ -101,23 +101,25 @@ struct value_window {
  * window. Merging the states of WINDOW_ALL in order equals merging the whole state. */
 struct window_type {
 	/* Appends the state of the window's start for a node with that vector, and makes `w` the
-	 * rest. `within` may say how much of its first position is done. Returns false if the state
+	 * rest. `within` is the rest of its name, private to the type. Returns false if the state
 	 * would exceed `bytes_max`, or cannot be told apart. */
 	bool (*dump)(struct object *o, const struct vector *seen, struct value_window *w,
 		     struct buf *within, uint64_t bytes_max, struct buf *out);
+	/* With equal sides it adds no data. */
 	bool (*merge)(struct object *o, struct wire *state, const struct sides *sides);
 
 	/* The rest is optional. */
 
-	/* Appends the windows that an operation changes, as structs; none if it may be any. */
-	void (*list_written)(struct wire payload, uint64_t dot, struct buf *windows);
+	/* Appends the windows that an operation changes, as structs, and the `within` that they
+	 * share; none if it may be any. */
+	void (*list_written)(struct wire payload, uint64_t dot, struct buf *windows,
+			     struct buf *within);
 	/* For a type whose merge can allocate a whole value at once, so that it cannot be tried.
-	 * Returns by how much all windows make the object grow. Its merge with equal sides only
-	 * removes. */
+	 * Returns by how much all windows make the object grow. */
 	int64_t (*growth)(struct object *o, struct wire *state, const struct sides *sides);
-	/* For the others. Returns the least that a window adds after those before it. */
+	/* For the others. Returns about how much a window adds after those before it; 0 if it
+	 * does not depend on them. */
 	uint64_t (*added_bytes)(struct wire state);
-	bool are_large; /* even a narrow window can have a large state */
 };
 
 /* Each type defines one as FOLDER_object, in src/types/FOLDER/crdt. */

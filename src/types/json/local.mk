@@ -29,7 +29,8 @@ src_crdt_libcrdt_a_SOURCES += \
 	src/types/json/crdt/scope.c \
 	src/types/json/crdt/slot.c \
 	src/types/json/crdt/state.c \
-	src/types/json/crdt/updates.c
+	src/types/json/crdt/updates.c \
+	src/types/json/crdt/window.c
 src_command_libcommand_a_SOURCES += \
 	src/types/json/command/json-local.h \
 	src/types/json/command/json_array.c \

@@ -567,10 +567,11 @@ static int64_t window_growth(struct object *o, struct wire *state, const struct 
 }
 
 /* A creation or a fold changes all. */
-static void list_written(struct wire op, uint64_t dot, struct buf *windows)
+static void list_written(struct wire op, uint64_t dot, struct buf *windows, struct buf *within)
 {
 	const unsigned operation = wire_u8(&op);
 	(void)dot;
+	(void)within;
 	(void)wire_varint(&op);
 	(void)wire_take(&op, 2 * sizeof(uint64_t));
 	if (operation != FILTER_OP_EDIT || wire_varint(&op) != 0)

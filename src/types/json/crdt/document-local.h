@@ -79,8 +79,21 @@ struct json_item {
 /* Which items a write or a removal takes. */
 struct removal {
 	bool takes_originals;
-	const struct vector *seen; /* NULL: every written item */
-	const struct buf *kept;    /* sorted dots that stay nevertheless, or NULL */
+	const struct vector *seen;       /* NULL: every written item */
+	const struct buf *kept;          /* sorted dots that stay nevertheless, or NULL */
+	const struct value_window *dots; /* of the written items that it may take; NULL: all */
+};
+
+/* The slot of the member `name`, or else those from `first` to `last`. All empty: every slot. */
+struct json_slots {
+	struct json_bytes name, first, last;
+};
+
+/* What an operation changes: slots of the value that its steps lead to, or that value. */
+struct json_target {
+	struct slice steps; /* with their count */
+	struct json_slots slots;
+	bool is_append;
 };
 
 static inline bool require(struct document *d, bool condition)
@@ -114,6 +127,12 @@ static inline int compare_dots(const void *a, const void *b)
 {
 	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
 	return (x > y) - (x < y);
+}
+
+/* An empty `last` stands for the end. */
+static inline bool json_is_up_to(struct json_bytes position, struct json_bytes last)
+{
+	return last.len == 0 || json_bytes_compare(position, last) <= 0;
 }
 
 /* ---- scope.c: the records and the data of one value ---- */
@@ -159,6 +178,8 @@ struct json_bytes json_original_position(const struct scope *s, uint32_t ordinal
 /* Returns the number of ordinals before the position, which is an original's own. */
 uint32_t json_ordinal(struct json_bytes position);
 bool json_position_is_original(struct json_bytes position);
+/* Returns the ordinals from one position to another. Empty ones stand for the ends. */
+struct json_range json_ordinals(struct json_bytes first, struct json_bytes last);
 /* Returns the position for a new child at `index`. */
 struct json_bytes json_new_position(const struct scope *s, uint32_t index, uint64_t dot);
 
@@ -181,6 +202,8 @@ struct json_item json_item_decode(const struct scope *s, struct wire *in);
 struct buf *json_losers_of(const struct scope *s, const struct json_record *r);
 /* Completes an item of which the position, dot and name are known. Returns false if it is gone. */
 bool json_item_find(const struct scope *s, struct json_item *item);
+/* Returns the sorted dots in the item's slot; none if it has no losers. */
+struct buf *json_slot_dots(const struct scope *s, const struct json_item *item);
 
 /* Applies the removal to the item's slot, and then adds the item unless `text` is NULL. */
 void json_slot_write(const struct scope *s, const struct json_item *item,
@@ -188,6 +211,7 @@ void json_slot_write(const struct scope *s, const struct json_item *item,
 /* Applies it to the slots from `first` to `last`. Empty positions stand for all slots. */
 void json_slots_clear(const struct scope *s, struct json_bytes first, struct json_bytes last,
 		      const struct removal *removal);
+void json_originals_remove(const struct scope *s, uint32_t first, uint32_t end);
 
 /* ---- updates.c: changes inside a number or a string ---- */
 
@@ -196,14 +220,16 @@ void json_counter_record(const struct scope *s, const struct json_change *increm
 			 struct buf *out);
 void json_counter_merge(const struct scope *s, struct wire in);
 void json_append_record(const struct scope *s, uint64_t dot, uint32_t bytes);
+/* Returns the bytes of the appends from that dot on. */
+uint32_t json_appended_from(const struct scope *s, uint64_t dot);
 /* Also changes the string. */
 void json_append_merge(const struct scope *s, uint64_t dot, struct json_value text);
-/* Adds the bytes of an append from `offset` on, unless the string has them. The dot 0 stands for
- * the bytes that the string was written with. */
+/* Adds the bytes of an append from `offset` on, unless the string has them or lacks earlier ones.
+ * The dot 0 stands for the bytes that the string was written with. */
 void json_append_merge_piece(const struct scope *s, uint64_t dot, uint64_t offset,
 			     struct json_bytes bytes);
 
-/* ---- operations.c and state.c: methods of struct object_type ---- */
+/* ---- operations.c, state.c and window.c: methods of struct object_type ---- */
 
 void json_record_effect(struct object *o, const struct effect *e);
 /* Makes the whole document one item under the fixed stamp. */
@@ -211,8 +237,11 @@ void json_record_root(const struct scope *top);
 bool json_apply(struct object *o, struct op *op);
 void json_dump(struct object *o, struct buf *out);
 bool json_merge(struct object *o, struct wire *state, const struct sides *sides);
-bool json_dump_window(struct object *o, const struct vector *seen, struct value_window *w,
-		      struct buf *within, uint64_t bytes_max, struct buf *out);
-bool json_merge_window(struct object *o, struct wire *state, const struct sides *sides);
+extern const struct window_type json_windows;
+
+/* Returns false if the operation writes the whole document. */
+bool json_read_target(struct wire op, struct json_target *ret);
+/* Returns how many of these originals precede the first with edits. */
+uint32_t json_count_unedited(const struct scope *s, const struct json_item *item);
 
 #endif

@@ -5,7 +5,6 @@
 #include "bulkhead/json/location.h"
 #include "bulkhead/json/print.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/tx.h"
 #include "object/digest.h"
 #include "types/json/crdt/document-local.h"
 
@@ -106,26 +105,10 @@ static void commands_of_copy(const struct effect *e, const struct entry *value, 
 	}
 }
 
-/* Every window has all edits, so the writes of a second share one. */
-static void list_written(struct wire payload, uint64_t dot, struct buf *out)
-{
-	const uint64_t width = 1024ull << TX_STAMP_MS_SHIFT, from = dot / width * width;
-	(void)payload;
-	buf_append(out, &(struct value_window){ from, from + width }, sizeof(struct value_window));
-}
-
-static uint64_t added_bytes(struct wire state)
-{
-	return wire_u64(&state) % JSON_BYTES_MAX;
-}
-
-static const struct window_type windows = { json_dump_window, json_merge_window, list_written,
-					    .added_bytes = added_bytes, .are_large = true };
-
 const struct object_type json_object = {
 	OBJECT_METHODS(json_record_effect, drop_metadata, json_apply, json_dump, json_merge,
 		       digest_piece, convert, outlives_removal),
-	.windows = &windows,
+	.windows = &json_windows,
 	.commands_of_copy = commands_of_copy,
 	.drop_derived = drop_metadata,
 };

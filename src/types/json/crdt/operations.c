@@ -164,6 +164,36 @@ void json_record_effect(struct object *o, const struct effect *e)
 	object_op_end(o);
 }
 
+/* ---- reading ---- */
+
+static struct json_slots read_slot(struct wire *op)
+{
+	const struct json_bytes position = bytes_of(wire_bytes(op));
+	(void)wire_varint(op);
+	const struct json_bytes name = bytes_of(wire_bytes(op));
+	return name.len > 0 ? (struct json_slots){ name, NO_BYTES, NO_BYTES }
+			    : (struct json_slots){ NO_BYTES, position, position };
+}
+
+bool json_read_target(struct wire op, struct json_target *ret)
+{
+	const uint8_t *begin = op.at;
+	const unsigned depth = wire_u8(&op);
+	for (unsigned i = 0; i < depth; i++)
+		(void)read_slot(&op);
+	*ret = (struct json_target){ { begin, (size_t)(op.at - begin) },
+				     .slots = { NO_BYTES, NO_BYTES, NO_BYTES } };
+	const unsigned kind = wire_u8(&op);
+	ret->is_append = kind == OP_APPEND;
+	if (kind < OP_CLEAR) {
+		ret->slots = read_slot(&op);
+	} else if (kind == OP_CLEAR) {
+		ret->slots.first = bytes_of(wire_bytes(&op));
+		ret->slots.last = bytes_of(wire_bytes(&op));
+	}
+	return depth > 0 && !op.is_bad;
+}
+
 /* ---- applying ---- */
 
 static struct json_value take_text(struct wire *in)

@@ -56,6 +56,14 @@ uint32_t json_ordinal(struct json_bytes position)
 	return low;
 }
 
+struct json_range json_ordinals(struct json_bytes first, struct json_bytes last)
+{
+	const uint32_t begin = json_ordinal(first);
+	const uint32_t end =
+		last.len > 0 ? json_ordinal(last) + json_position_is_original(last) : ORIGINALS_MAX;
+	return (struct json_range){ begin, end > begin ? end - begin : 0 };
+}
+
 static const struct list_id *id_at(const struct scope *s, uint32_t index, struct list_id *id)
 {
 	struct json_item item;
@@ -185,7 +193,9 @@ static void join_at(const struct scope *s, struct json_bytes position)
 void json_item_put(const struct scope *s, const struct json_item *item)
 {
 	if (item->dot == 0) {
-		put_originals(s, json_ordinal(item->position), item->count);
+		const uint32_t first = json_ordinal(item->position);
+		put_originals(s, first, item->count);
+		join_at(s, json_original_position(s, first + item->count));
 		join_at(s, item->position);
 		return;
 	}

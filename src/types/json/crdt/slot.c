@@ -95,6 +95,18 @@ static bool find_visible(const struct scope *s, const struct json_item *slot, st
 	return exists;
 }
 
+struct buf *json_slot_dots(const struct scope *s, const struct json_item *item)
+{
+	const struct buf *losers = json_losers_of(s, json_record_get(s, losers_key(s, item)));
+	struct buf *dots = scope_buffer(s);
+	struct json_item visible;
+	for (size_t i = 0; i < count_of(losers); i++)
+		wire_put_u64(dots, items_in(losers)[i].dot);
+	if (dots->len > 0 && find_visible(s, item, &visible))
+		wire_put_u64(dots, visible.dot);
+	return dots;
+}
+
 /* ---- removing items ---- */
 
 static bool takes(const struct removal *removal, uint64_t dot)
@@ -102,6 +114,8 @@ static bool takes(const struct removal *removal, uint64_t dot)
 	const struct buf *kept = removal->kept;
 	if (dot == 0)
 		return removal->takes_originals;
+	if (removal->dots != NULL && (dot < removal->dots->from || dot >= removal->dots->to))
+		return false;
 	if (kept != NULL &&
 	    bsearch(&dot, kept->data, kept->len / sizeof(dot), sizeof(dot), compare_dots))
 		return false;
@@ -261,18 +275,13 @@ void json_slot_write(const struct scope *s, const struct json_item *item,
 
 /* ---- many slots ---- */
 
-static bool is_up_to(struct json_bytes position, struct json_bytes last)
-{
-	return last.len == 0 || json_bytes_compare(position, last) <= 0;
-}
-
 static void clear_slots_with_losers(const struct scope *s, struct json_bytes first,
 				    struct json_bytes last, const struct removal *removal)
 {
 	struct buf *from = scope_buffer(s);
 	const unsigned mark = replica_mark(s->d->o->r);
 	for (const struct json_record *r = json_record_from(s, TAG_LOSERS, first);
-	     json_has_tag(s, r, TAG_LOSERS) && is_up_to(json_key_rest(s, r), last);
+	     json_has_tag(s, r, TAG_LOSERS) && json_is_up_to(json_key_rest(s, r), last);
 	     r = json_records_from(s->d->meta.entry, json_bytes_of(from))) {
 		const struct buf *losers = json_losers_of(s, r);
 		buf_clear(from);
@@ -289,13 +298,12 @@ void json_slots_clear(const struct scope *s, struct json_bytes first, struct jso
 {
 	if (removal->seen == NULL || removal->seen->count > 0)
 		clear_slots_with_losers(s, first, last, removal);
-	const uint32_t end =
-		last.len > 0 ? json_ordinal(last) + json_position_is_original(last) : ORIGINALS_MAX;
+	const uint32_t end = json_ordinals(NO_BYTES, last).count;
 	/* These have left the records but not yet the data, which loses them in one step. */
 	struct json_range erased = { json_index_of(s, first), 0 };
 	const unsigned mark = replica_mark(s->d->o->r);
 	for (struct json_item item; !s->d->is_bad && json_item_at(s, erased.first, &item) &&
-				    is_up_to(item.position, last);) {
+				    json_is_up_to(item.position, last);) {
 		if (item.dot == 0 && item.count > end - json_ordinal(item.position))
 			item.count = end - json_ordinal(item.position);
 		if (require(s->d, item.count > 0) && takes(removal, item.dot)) {
@@ -309,4 +317,15 @@ void json_slots_clear(const struct scope *s, struct json_bytes first, struct jso
 		replica_release(s->d->o->r, mark);
 	}
 	json_scope_remove(s, erased);
+}
+
+void json_originals_remove(const struct scope *s, uint32_t first, uint32_t end)
+{
+	static const struct vector nothing;
+	const unsigned mark = replica_mark(s->d->o->r);
+	if (first < end)
+		json_slots_clear(s, json_original_position(s, first),
+				 json_original_position(s, end - 1),
+				 &(struct removal){ .takes_originals = true, .seen = &nothing });
+	replica_release(s->d->o->r, mark);
 }

@@ -205,8 +205,7 @@ void json_append_record(const struct scope *s, uint64_t dot, uint32_t bytes)
 	mut_json_put(&s->d->meta, json_numbered_key(s, TAG_APPEND, dot), bytes, NO_BYTES);
 }
 
-/* Returns the bytes of the appends from that dot on. */
-static uint32_t appended_from(const struct scope *s, uint64_t dot)
+uint32_t json_appended_from(const struct scope *s, uint64_t dot)
 {
 	const struct entry *meta = s->d->meta.entry;
 	const struct json_bytes key = json_numbered_key(s, TAG_APPEND, dot);
@@ -222,18 +221,19 @@ void json_append_merge(const struct scope *s, uint64_t dot, struct json_value te
 	if (!require(s->d, json_is_canonical(text, 0)) || json_kind(string) != JSON_KIND_STRING ||
 	    json_record_get(s, key) != NULL)
 		return;
-	json_scope_insert(s, json_count(string) - appended_from(s, dot), text);
+	json_scope_insert(s, json_count(string) - json_appended_from(s, dot), text);
 	json_append_record(s, dot, json_count(text));
 }
 
 void json_append_merge_piece(const struct scope *s, uint64_t dot, uint64_t offset,
 			     struct json_bytes bytes)
 {
-	const uint32_t count = json_count(json_scope_value(s)), later = appended_from(s, dot + 1);
-	const uint32_t present = (dot != 0 ? appended_from(s, dot) : count) - later;
-	const uint64_t skipped = present > offset ? present - offset : 0;
+	const uint32_t count = json_count(json_scope_value(s)),
+		       later = json_appended_from(s, dot + 1);
+	const uint32_t present = (dot != 0 ? json_appended_from(s, dot) : count) - later;
+	const uint64_t skipped = present - offset;
 	struct buf *text = scope_buffer(s);
-	if (skipped >= bytes.len)
+	if (offset > present || skipped >= bytes.len)
 		return;
 	bytes = (struct json_bytes){ bytes.ptr + skipped, bytes.len - skipped };
 	json_encode_string(text, bytes);

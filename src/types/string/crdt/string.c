@@ -472,10 +472,11 @@ static struct value_window window_written(struct wire payload)
 }
 
 /* WINDOW_ALL is left to the task for the whole object, which can be postponed. */
-static void list_written(struct wire payload, uint64_t dot, struct buf *windows)
+static void list_written(struct wire payload, uint64_t dot, struct buf *windows, struct buf *within)
 {
 	const struct value_window w = window_written(payload);
 	(void)dot;
+	(void)within;
 	if (w.to != UINT64_MAX)
 		buf_append(windows, &w, sizeof(w));
 }
