@@ -256,6 +256,25 @@ def test_changes_that_no_single_command_repeats(start, replica_of, kind):
     assert syncs(node) == (1, 0)
 
 
+def test_inner_removals_are_commands_until_their_scans_cost_more_than_the_list(start, replica_of):
+    node = start("one_shard")
+    wire = node.wire()
+    length = harness.long_or_short(60000, 3000)  # the limit costs the replica seconds
+    wire("RPUSH", "list", *["rare" if i % (length // 300) == 2 else "often" if i % 2 else i for i in range(length)])
+    replica = replica_of(node)
+
+    def calls_for(element):
+        assert_equal(node, replica)
+        call(replica, "CONFIG", "RESETSTAT")
+        wire("LREM", "list", 0, element)
+        assert_equal(node, replica)
+        return {name: stats["calls"] for name, stats in replica.client().info("commandstats").items()}
+    whole, few = {"cmdstat_restore", "cmdstat_rpush"}, calls_for("rare")
+    assert few["cmdstat_lrem"] == 300 and not whole & set(few)
+    assert bool(whole & set(calls_for("often"))) == harness.IS_LONG
+    assert syncs(node) == (1, 0)
+
+
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
 def test_a_sync_under_writes_repeats_none_and_splits_no_transaction(start, replica_of, appendonly):
     node = start("four_shards", appendonly=appendonly)

@@ -9,6 +9,7 @@ from cluster import write_unsent
 from harness import await_event, long_or_short
 from memory_watch import MemoryWatch
 from slow_link import SlowRelay
+from test_export_memory import measure
 from test_failover import try_call
 from test_min_replicas import conditions
 from test_strong_replies import serving_primary
@@ -377,9 +378,9 @@ def test_a_document_that_fits_twice_is_merged_within_node_memory(make_mesh):
 
 
 def test_a_document_whose_edits_fit_in_no_answer_is_merged(make_mesh):
-    """Its 40,000 counters take 3 MB on the wire, and the partition does not fit twice."""
-    counters = 40000
-    mesh = make_mesh([1, 1], relayed=True, writers="any", **TIGHT)
+    """Its 60,000 counters take 4 MB on the wire, and the partition does not fit twice."""
+    counters = 60000
+    mesh = make_mesh([1, 1], relayed=True, writers="any", **{**TIGHT, "node_memory": "256mb"})
     fill(mesh)
     mesh[0].redis.execute_command("JSON.SET", BITMAP, "$", str([[0] * 1000] * (counters // 1000)))
     for row in range(counters // 1000):
@@ -387,9 +388,10 @@ def test_a_document_whose_edits_fit_in_no_answer_is_merged(make_mesh):
         assert mesh[0].redis.wait(1, 50000) == 1
     mesh.partition([mesh[0]], [mesh[1]])
     for row, node in enumerate(mesh):
-        node.redis.execute_command("JSON.ARRPOP", BITMAP, f"$[{row}]")
+        write_unsent(node, "JSON.ARRPOP", BITMAP, f"$[{row}]")
         node.redis.execute_command("JSON.NUMINCRBY", BITMAP, "$[-1][-1]", 1)
-        push_beyond_the_backlog(node)
+        measure(node, 80 * MIB)
+        await_event("its buffers are returned", lambda node=node: node.status()["memory"]["used"] < 72 * MIB, every=0.05)
     watch = MemoryWatch(mesh, every=0.02)
     mesh.heal()
 

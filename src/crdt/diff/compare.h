@@ -16,6 +16,7 @@ struct copy_stream {
 struct doubts {
 	bool are_wanted, is_complete;
 	bool is_in_value, needs_value; /* more effects of the key follow; it is saved after them */
+	bool has_parts;                /* commands have begun to build it */
 	struct buf text;               /* in an open transaction, unless it is empty */
 	struct buf key;                /* of that: the database u8, and the name */
 	struct buf dumped; /* the keys whose DUMP is due, likewise; each name is a byte string */

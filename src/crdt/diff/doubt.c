@@ -154,8 +154,9 @@ static bool put_part(struct doubts *d, const struct object_type *type, const str
 	if (e->kind == EFFECT_GROUP_SET)
 		commands_of_group(e, true, false, &commands);
 	const bool is_expressed = has_method || commands_of_effect(e, &commands);
-	if (commands.len > 0 && !is_latest_key(d, e))
+	if (commands.len > 0 && !d->has_parts)
 		put_value(d, e, NULL);
+	d->has_parts |= commands.len > 0;
 	if (commands.len > 0)
 		put_commands(d, e, slice_of_buf(&commands));
 	buf_free(&commands);
@@ -174,6 +175,7 @@ enum refusal doubt_note_ours(const struct replica *r, struct comparison *c, stru
 			!d->is_in_value || ends_value(&e) ? value_bytes(r->sh, value, SAMPLES) : 0;
 		if (!d->is_in_value)
 			d->needs_value = bytes <= file_bytes(r) || e.kind == EFFECT_IMAGE_SET;
+		d->has_parts &= d->is_in_value;
 		d->is_in_value = !ends_value(&e);
 		d->needs_value =
 			d->needs_value || !put_part(d, r->types[entry_type(value)], &e, value);
@@ -197,7 +199,7 @@ void doubt_dump_piece(const struct replica *r, struct comparison *c)
 {
 	struct doubts *d = &c->doubts;
 	struct wire in = wire_of(slice_of_buf(&d->dumped));
-	struct effect e = { .partition = (uint16_t)c->partition, .db = wire_u8(&in) };
+	struct effect e = { .partition = (uint16_t)c->partition, .db = (uint16_t)wire_u8(&in) };
 	struct buf commands = { 0 };
 	const struct slice key = wire_bytes(&in);
 	e.key = key.ptr;
