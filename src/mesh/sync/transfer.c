@@ -13,8 +13,10 @@
 #include "transport/flow.h"
 #include "util/containers.h"
 
-/* Of all copies for one peer. */
-enum { UNACKED_BYTES_MAX = 64 * CHUNK_BYTES };
+/* Of all copies for one peer. Both nodes hold those bytes up to twice, and reserve none of them, so
+ * they may take 1/n of node-memory. */
+enum { UNACKED_BYTES_MIN = PIECE_GROWTH * PIECE_BYTES, UNACKED_BYTES_MAX = 64 * CHUNK_BYTES };
+enum { UNACKED_SHARE = 64 };
 
 void transfer_request(struct peer_link *l, unsigned p)
 {
@@ -196,6 +198,12 @@ static void queue_answer(const struct dump *dump)
 	wire_end_section(&t->chunks.buf, begin);
 }
 
+static uint64_t unacked_max(const struct mesh *m)
+{
+	const uint64_t share = m->node_memory != 0 ? m->node_memory / UNACKED_SHARE : UINT64_MAX;
+	return min_u64(max_u64(share, UNACKED_BYTES_MIN), UNACKED_BYTES_MAX);
+}
+
 /* Returns BH_PARTITIONS if the peer can be sent nothing from this worker now. */
 static unsigned choose_partition(const struct mesh *m, struct link_transfer *t,
 				 const struct worker_channel *channel)
@@ -210,7 +218,7 @@ static unsigned choose_partition(const struct mesh *m, struct link_transfer *t,
 		    (chosen == BH_PARTITIONS || (chosen < t->next_wanted && p >= t->next_wanted)))
 			chosen = p;
 	}
-	if (unacked >= UNACKED_BYTES_MAX || fifo_len(&t->chunks) >= OUTPUT_BYTES_MAX)
+	if (unacked >= unacked_max(m) || fifo_len(&t->chunks) >= OUTPUT_BYTES_MAX)
 		return BH_PARTITIONS;
 	return chosen;
 }
