@@ -18,6 +18,7 @@
 #include "bulkhead/net/loop.h"
 #include "bulkhead/schema/definition.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/gate.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
@@ -230,6 +231,7 @@ static enum refusal pressure(struct worker *w, uint64_t bytes)
 static bool serve_requests(struct worker *w)
 {
 	struct replication *r = &w->replication;
+	const bool was_merging = gate_has(w->page, GATE_MERGING);
 	size_t at = 0;
 	for (uint32_t len; r->in.len - at >= sizeof(len) && !is_congested(r);) {
 		memcpy(&len, r->in.data + at, sizeof(len));
@@ -246,6 +248,8 @@ static bool serve_requests(struct worker *w)
 			return false;
 	}
 	drop_front(&r->in, at);
+	if (was_merging && !gate_has(w->page, GATE_MERGING) && w->log != NULL)
+		log_hurry(w); /* the next partition waits for the spool until this one is durable */
 	causal_announce(w);
 	upkeep_publish_memory(w);
 	return true;

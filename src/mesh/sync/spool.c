@@ -348,4 +348,6 @@ void spool_step(struct mesh *m)
 		feed(m, s);
 	else if (channel_durable_lsn(channel_of(m)) >= s->lsn)
 		release(m);
+	else
+		wake_in(m, BATCH_US); /* no event tells of the sync's end */
 }

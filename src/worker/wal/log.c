@@ -506,6 +506,8 @@ void log_turn(struct worker *w)
 
 void log_hurry(struct worker *w)
 {
+	if (w->log->order != WRITER_WAITS)
+		hand_over(w->log);
 	atomic_store_explicit(&w->log->must_sync, true, memory_order_release);
 	kick(w->log);
 }

@@ -84,10 +84,8 @@ static bool leaves_file(const struct worker_log *log)
 	return atomic_load_explicit(&log->leaves_file, memory_order_acquire);
 }
 
-static bool wants_sync(struct worker_log *log)
+static bool wants_sync(struct worker_log *log, bool must_sync)
 {
-	/* Taken back whatever the reason is: left standing it would be news for ever. */
-	bool must_sync = atomic_exchange_explicit(&log->must_sync, false, memory_order_acquire);
 	if (leaves_file(log)) {
 		log->writer.is_full = true;
 		return true;
@@ -141,13 +139,15 @@ void log_schedule_write(struct worker_log *log)
 /* False: the disk refuses, or a file is missing. */
 static bool work(struct worker_log *log)
 {
+	/* Taken before the write, so that the sync covers all that preceded the request. */
+	bool must_sync = atomic_exchange_explicit(&log->must_sync, false, memory_order_acquire);
 	if (unwritten_bytes(log) != 0)
 		atomic_store(&log->next_write_ns, clock_mono_ns() + WRITE_INTERVAL_NS);
 	bool is_short = unwritten_bytes(log) <= FILL_WRITE_MAX;
 	log->writer.fill_bytes = mode(log) == FSYNC_ALWAYS && is_short ? FILL_BYTES : 0;
 	if (wal_write_committed(&log->writer) != 0)
 		return false;
-	if (!wants_sync(log))
+	if (!wants_sync(log, must_sync))
 		return true;
 	if (wal_sync(&log->writer) != 0)
 		return false;
