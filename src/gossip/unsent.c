@@ -1,4 +1,5 @@
-/* Passes the text of mesh/unsent.h to the supervisor, one piece at a time. */
+/* Passes the text of mesh/unsent.h to the supervisor, and fetches the tags of its files, one piece
+ * at a time. */
 #include "bulkhead/mesh/unsent.h"
 #include "bulkhead/ipc/procfd.h"
 #include "gossip.h"
@@ -9,16 +10,36 @@ enum {
 };
 
 static struct {
-	struct control_unsent next;
-	bool awaits_answer;
+	struct control_unsent next, next_tags;
+	bool awaits_answer, awaits_tags;
 	uint64_t retry_us;
 } transfer;
+
+static void ask_for_tags(const struct gossip *g, uint64_t number)
+{
+	struct control_unsent *next = &transfer.next_tags;
+	if (number != next->number)
+		*next = (struct control_unsent){ .number = number };
+	transfer.awaits_tags = control_send(PROCFD_CONTROL, g->generation, CONTROL_UNSENT, next,
+					    sizeof(*next), NULL, 0, -1) == 0;
+}
+
+static void on_tags(struct gossip *g, const struct control_message *msg)
+{
+	struct control_unsent *next = &transfer.next_tags;
+	const struct slice tags = { msg->payload + sizeof(*next), msg->head.len - sizeof(*next) };
+	memcpy(next, msg->payload, sizeof(*next));
+	transfer.awaits_tags = false;
+	mesh_unsent_recall(g->mesh, next->number, tags, next->offset == 0);
+}
 
 void unsent_pass(struct gossip *g)
 {
 	struct control_unsent *next = &transfer.next;
 	struct slice text;
 	const uint64_t number = mesh_unsent_text(g->mesh, &text);
+	if (mesh_unsent_wants_tags(g->mesh) != 0 && !transfer.awaits_tags)
+		ask_for_tags(g, mesh_unsent_wants_tags(g->mesh));
 	if (number == 0 || transfer.awaits_answer || g->now.mono_us < transfer.retry_us)
 		return;
 	if (number != next->number)
@@ -31,7 +52,13 @@ void unsent_pass(struct gossip *g)
 
 void unsent_on_answer(struct gossip *g, const struct control_message *msg)
 {
-	memcpy(&transfer.next, msg->payload, sizeof(transfer.next));
+	struct control_unsent head;
+	memcpy(&head, msg->payload, sizeof(head));
+	if (head.total == 0) {
+		on_tags(g, msg);
+		return;
+	}
+	transfer.next = head;
 	transfer.awaits_answer = false;
 	if (transfer.next.offset == transfer.next.total)
 		mesh_unsent_saved(g->mesh, transfer.next.number);

@@ -109,7 +109,7 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 	else if (type == PEER_UNSENT)
 		late_on_unsent(m, l, in);
 	else if (type == PEER_UNSENT_SAVED)
-		withdraw_on_saved(l, in);
+		withdraw_on_saved(m, l, in);
 	else if (type == PEER_AUDIT)
 		audit_relay_on_request(m, l->peer->node_id, in);
 	else if (wire_require(in, type == PEER_AUDITED))

@@ -3,6 +3,7 @@ import contextlib
 import itertools
 import os
 import random
+import shutil
 import signal
 import socket
 import time
@@ -14,6 +15,7 @@ import cluster
 from harness import await_event, process_state, seeded
 from power import Disk
 from test_failover import ask, await_spread, call, connection, owner_of, primary_of, try_call
+from test_strain import SlowRelay
 
 FAR = 4000000000000  # an expiry in ms
 
@@ -94,7 +96,7 @@ def saved(node):
                 words = [file.read(int(file.readline()[1:]) + 2)[:-2].decode("latin1") for _ in range(int(head[1:]))]
                 if words == ["MULTI"]:
                     transactions.append([])
-                elif words[0] not in ("EXEC", "SELECT"):
+                elif words[0] not in ("EXEC", "SELECT", "ECHO"):
                     transactions[-1].append(" ".join(words))
     return transactions
 
@@ -876,6 +878,59 @@ def test_a_failure_during_the_merge_leaves_no_part(make_mesh, fault_programs, po
     else:
         assert set(found) == {"before" if (point, victim) == ("joint.prepared", "worker") else "unsent"}
     f.old.stop()
+
+
+@pytest.mark.parametrize("keeps_conflict", [True, False])
+def test_a_failure_after_saving_repeats_no_transaction(make_mesh, tmp_path, keeps_conflict):
+    """Both nodes go back to before the merge, as after a power failure, and only the file lasts. So many writes take several messages."""
+    def copy(source, target):
+        shutil.rmtree(target, ignore_errors=True)
+        shutil.copytree(source, target, ignore=shutil.ignore_patterns("*.sock"))
+
+    def start_apart():
+        f.mesh.partition([f.old], [f.new])
+        primary_of([f.new.start()])
+        f.old.start()
+    f = Failover(make_mesh, ("MSET", "a", 1, "b", 1), ("RPUSH", "jobs", "first"), shards=(2, 1))
+    run(f.old, [("INCR", "a"), ("RPUSH", "jobs", *range(9000)), ("INCR", "b")])
+    run(f.new, *[("SET", "a", 1)] * keeps_conflict)
+    for node in f.mesh:
+        node.stop()
+        copy(node.directory, tmp_path / f"before{node.node_id}")
+    start_apart()
+    run(f.new, ("SET", "a", 1))
+    f.heal()
+    assert len(saved(f.new)) == 1
+    copy(f.new.directory / "unsent", tmp_path / f"before{f.new.node_id}/unsent")
+    for node in f.mesh:
+        node.stop()
+        copy(tmp_path / f"before{node.node_id}", node.directory)
+    start_apart()
+    assert call(f.old, "LLEN", "jobs") == 9001
+    f.heal()
+    assert replay(f.new, files(f.new)) == []
+    assert (call(f.new, "MGET", "a", "b"), call(f.new, "LLEN", "jobs")) == (["2", "2"], 9001)
+
+
+class DistantRelay(SlowRelay):
+    round_trip = loss = 0
+
+
+def test_a_former_primary_serves_no_old_key_while_its_writes_are_fetched(make_mesh):
+    """Its successor fetches 8 partitions in a round trip, so that takes longer than consistency-wait."""
+    keys = [f"k{i}" for i in range(1000)]  # in nearly all partitions
+    f = Failover(make_mesh, shards=(1, 1), relay=DistantRelay, consistency_wait=2)
+    run(f.old, ("MSET", *(word for key in keys for word in (key, "unsent"))))
+    run(f.new, ("SET", "first", 2))
+    assert call(f.old, "WAITAOF", 1, 0, 60000)[0] == 1
+    f.old.crash()
+    for relay in f.mesh.relays.values():
+        relay.round_trip = 0.07
+    f.mesh.heal()
+    f.old.start_syncing()
+    began = time.monotonic()
+    assert await_event("it serves", lambda: (reply := read(f.old, "GET", "first")) != "LOADING" and reply, every=0.05) == "2"
+    assert time.monotonic() - began > 2 and "may be behind" not in f.old.log()
 
 
 def test_a_transaction_stays_whole_if_a_shard_steps_down_late(make_mesh):

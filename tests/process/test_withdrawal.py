@@ -1,12 +1,17 @@
 """A former primary catches up although its successor has no memory to merge the unsent writes."""
+import contextlib
+import itertools
 import re
+from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
 
 import pytest
+import redis
 
 from harness import IS_LONG, await_event, long_or_short
 from test_export_memory import measure
 from test_failover import call, primary_of, try_call
-from test_history import Failover, conditions, confirm, converged, files, replay, run, saved, values
+from test_history import Failover, conditions, confirm, converged, files, read, replay, run, saved, values
 
 JOB, JOBS = "x" * 100_000, 220
 FILL = {"list": ("RPUSH", "{q}", JOB), "stream": ("XADD", "{q}", "*", "job", JOB), "string": ("APPEND", "{q}", JOB)}
@@ -145,6 +150,13 @@ def await_replacement(f):
     await_event("it serves", lambda: try_call(f.old, "GET", "last") == "1", every=0.05)
 
 
+def drop_wal(node):
+    def has_dropped():
+        node.ctl("checkpoint")
+        return not list(node.directory.glob("wal/*/000000000001.log"))
+    await_event("a checkpoint replaces the first segments", has_dropped)
+
+
 def digests(node, keys):
     return dict(zip(keys, call(node, "DEBUG", "DIGEST-VALUE", *keys)))
 
@@ -179,11 +191,7 @@ def test_writes_that_have_left_the_wal_are_saved_as_values(make_mesh, make_clust
     f = Failover(make_mesh, *LARGE[kind], *small(0), ("MSET", "{q}old", 1, "{q}gone", 1), shards=(2, 1), peer_backlog_size="2mb", auto_aof_rewrite_percentage=0,
                  enable_debug_command="yes")
     run(f.old, UNSENT[kind], *small(1), CONFLICT, ("SET", "harmless", "old"))
-
-    def drops_the_writes():
-        f.old.ctl("checkpoint")
-        return not list(f.old.directory.glob("wal/*/000000000001.log"))
-    await_event("a checkpoint replaces the first segments", drops_the_writes)
+    drop_wal(f.old)
     run(f.new, ("SET", "conflict", "new"), ("MSET", "{q}old", 2, "{q}later", 2), ("DEL", "{q}gone"))
     written = ["{q}", *("{q}" + name for name in SMALL), "harmless", "conflict"]
     keys = written + ["{q}old", "{q}gone", "{q}later"]
@@ -217,3 +225,108 @@ def test_a_transaction_that_is_too_large_for_the_list_is_saved_as_values(make_me
     await_replacement(f)
     assert digests(f.old, list(former)) == digests(f.new, list(former)) == successors
     assert digests(replayed(make_cluster, files(f.new) + files(f.old)), list(former)) == former
+
+
+@pytest.mark.parametrize("excess", ["values", "names", "transaction"])
+def test_writes_that_lose_are_saved_although_the_list_is_full(make_mesh, make_cluster, excess):
+    """The merge changes none of these keys, so only the former primary can tell their values."""
+    keys = [f"{{{i % 3}}}{i}" + JOB * (excess == "names") for i in range(190)]
+    f = Failover(make_mesh, shards=(1, 1), peer_backlog_size="2mb", enable_debug_command="yes")
+    writes = [("SET", key, JOB * (excess != "names")) for key in keys]
+    run(f.old, *[writes] if excess == "transaction" else writes)
+    if excess != "transaction":
+        drop_wal(f.old)
+    former = digests(f.old, keys)
+    run(f.new, *(("SET", key, "new") for key in keys))
+    f.mesh.heal()
+    await_event("it has the successor's writes", lambda: try_call(f.old, "MGET", *keys) == ["new"] * len(keys), every=0.2)
+    restored = digests(replayed(make_cluster, files(f.new) + files(f.old)), keys)
+    assert sum(restored[key] != former[key] for key in keys) == 0
+
+
+KEYS = [f"k{i}" for i in range(16)]
+BEFORE = ("MSET", *(word for key in KEYS for word in (key, "before")))
+
+
+def write_too_much(node):
+    """The list is full before the first of the keys, so each of their partitions is withdrawn."""
+    run(node, [("SET", "filler", "x" * ((16 << 20) - 4000)), *(("SET", key, "unsent" * 1000) for key in KEYS), CONFLICT])
+
+
+def reject_a_wide_transaction(make_mesh, **options):
+    f = Failover(make_mesh, BEFORE, shards=(1, 1), peer_backlog_size="2mb", **options)
+    write_too_much(f.old)
+    run(f.new, ("SET", "conflict", "new"))
+    f.mesh.heal()
+    return f
+
+
+def await_some_replacements(node):
+    await_event("some partitions are replaced", lambda: node.log().count("is merged\n") >= 4, every=0.001)
+
+
+def shows(node):
+    """Returns whether each key has the rejected write, without those that cannot be read."""
+    def show(key):
+        with contextlib.suppress(redis.ConnectionError):
+            return read(node, "GETRANGE", key, 0, 5)
+    with ThreadPoolExecutor(len(KEYS)) as pool:  # a read waits for a second before it is refused
+        return [reply == "unsent" for reply in pool.map(show, KEYS) if reply in ("before", "unsent")]
+
+
+def watch_withdrawal(node, has_gone=False):
+    def has_ended():
+        nonlocal has_gone
+        found = shows(node)
+        assert not (has_gone and any(found)), "a key has the write after another has lost it"
+        has_gone |= not all(found)
+        return found == [False] * len(KEYS)
+    await_event("the transaction is gone", has_ended, every=0.05)
+
+
+@pytest.mark.parametrize("options", [{}, {"consistency": "causal"}], ids=str)
+def test_readers_see_no_part_during_a_withdrawal(make_mesh, options):
+    f = reject_a_wide_transaction(make_mesh, **options)
+    watch_withdrawal(f.old)
+    assert "state sync from" not in f.new.log(), "the primary asks for the withdrawn writes"
+    ends = [datetime.fromisoformat(line[:23]) for line in f.old.log().splitlines() if line.endswith("is merged")]
+    gaps = sorted((b - a).total_seconds() for a, b in itertools.pairwise(ends))
+    assert gaps[len(gaps) // 4] < 0.9, "each partition waits for the WAL's periodic sync"
+
+
+def test_readers_see_no_part_after_a_restart_during_a_withdrawal(make_mesh):
+    f = reject_a_wide_transaction(make_mesh)
+    await_some_replacements(f.old)
+    f.mesh.partition([f.old], [f.new])
+    f.old.crash()
+    f.old.start()
+    assert True not in shows(f.old)
+    f.mesh.heal()
+    watch_withdrawal(f.old, has_gone=True)
+
+
+def test_readers_see_no_part_if_another_primary_continues_the_withdrawal(make_mesh):
+    """The first has restored the key that conflicts, so the rest of the transaction conflicts with nothing."""
+    mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", failover_quorum=1, peer_backlog_size="2mb")
+    old = primary_of(mesh)
+    rest = [node for node in mesh if node is not old]
+    run(old, BEFORE)
+    confirm(old, 2)
+    mesh.partition([old], rest)
+    new = primary_of(rest)
+    third, = set(rest) - {new}
+    write_too_much(old)
+    run(new, ("SET", "conflict", "new"))
+    obstacle = old.directory / "unsent"
+    obstacle.touch()
+    old.allowed_errors += ["cannot save the writes"]
+    mesh.heal()
+    await_event("saving fails", lambda: "cannot save the writes" in old.log(), every=0.05)
+    run(new, ("SET", "conflict", "later"))
+    confirm(new, 1)
+    new.crash()
+    await_event("the third node judges", lambda: "before a failover" in third.log(), every=0.05)
+    obstacle.unlink()
+    watch_withdrawal(old)
+    assert call(third, "MGET", *KEYS) == ["before"] * len(KEYS)
+    new.start()

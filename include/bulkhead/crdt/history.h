@@ -9,7 +9,7 @@
  * judges them, and only then does it merge that node's state.
  *
  *   write:  order varint | sequence varint | partition u8 | database u8 | type u8 | action u8 |
- *           flags varint | member u64 | key, detail and commands as byte strings
+ *           flags varint | member u64 | identity u64 | key, detail and commands as byte strings
  *
  * Pure; any process. The decoder trusts nothing.
  */
@@ -64,7 +64,8 @@ struct unsent_write {
 	uint64_t order, sequence;
 	unsigned partition, db, type, flags;
 	enum write_action action;
-	uint64_t member; /* the part of the key that it changes: crdt/history/touched.h */
+	uint64_t member;   /* the part of the key that it changes: crdt/history/touched.h */
+	uint64_t identity; /* with the key, the same in each list of one node */
 	struct slice key, detail;
 	struct slice commands; /* RESP that repeats the change */
 };

@@ -59,6 +59,7 @@ void unsent_write_put(struct buf *out, const struct unsent_write *w)
 	wire_put_u8(out, w->action);
 	wire_put_varint(out, w->flags);
 	wire_put_u64(out, w->member);
+	wire_put_u64(out, w->identity);
 	wire_put_bytes(out, w->key);
 	wire_put_bytes(out, w->detail);
 	wire_put_bytes(out, w->commands);
@@ -76,6 +77,7 @@ bool unsent_write_next(struct wire *in, struct unsent_write *ret)
 	ret->action = wire_u8(in);
 	ret->flags = (unsigned)wire_varint(in);
 	ret->member = wire_u64(in);
+	ret->identity = wire_u64(in);
 	ret->key = wire_bytes(in);
 	ret->detail = wire_bytes(in);
 	ret->commands = wire_bytes(in);

@@ -9,7 +9,8 @@
  * writes concern only elements that were pushed unsent, which the primary cannot have touched.
  *
  * If the WAL may lack writes, the keys whose last write is unsent are listed by value, as one
- * transaction. The primary could not find those whose values lose against its own.
+ * transaction. The primary could not find those whose values lose against its own. In a partition
+ * whose names do not all fit, one more write without commands stands for the rest.
  *
  * Invariant: the answer is UNSENT_ALL only if the frames are contiguous, reach the partitions'
  * vectors, and begin with the WAL or with a write that the primary has. That write must be this
@@ -20,6 +21,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/effect/effect.h"
@@ -56,6 +58,7 @@ struct note {
 	uint64_t offset, count, stamp;
 	bool needs_value;   /* no command expresses it */
 	bool is_in_doubt;   /* only its key's stamp shows it */
+	bool is_last;       /* such a key, which stands for the rest of its partition */
 	bool creates_group; /* as far as a mark shows */
 };
 
@@ -69,6 +72,8 @@ struct listing {
 	uint64_t granted;                            /* the part of that which memory allows */
 	uint64_t page_bytes;                         /* of commands that the primary has room for */
 	uint64_t next_lsn, frames;
+	uint64_t stamp;       /* of the frame's last span */
+	uint64_t identity;    /* of the effect that is being read */
 	uint64_t heads_stamp; /* of the last write to a stream's heads */
 	size_t unmarked;      /* the first note of the frame that no request has claimed */
 	/* By whether they are this node's own: sent writes precede the first unsent one. */
@@ -227,6 +232,7 @@ static bool is_on_page(const struct listing *l, const struct wal_view *frame,
 static void note_effect(struct listing *l, const struct wal_view *frame, const struct effect *e)
 {
 	struct note n = { .write = { .order = l->is_own ? frame->key : 0,
+				     .identity = l->identity,
 				     .partition = e->partition,
 				     .db = e->db },
 			  .key = { l->names.len, e->key_len },
@@ -356,6 +362,7 @@ static bool find_unsent(struct listing *l, struct wire in, bool is_unsent[BH_PAR
 		if (e.kind != EFFECT_VECTOR_ADD)
 			continue;
 		const uint64_t stamp = replicated_span_of(&e).last;
+		l->stamp = stamp;
 		has_own |= stamp_node(stamp) == l->r->config.node_id;
 		if (primary_has(l, e.partition, stamp)) {
 			has_sent = true;
@@ -424,6 +431,9 @@ static bool read_frame(void *arg, const struct wal_view *frame)
 		if (e.partition != EFFECT_ALL_PARTITIONS &&
 		    (!is_unsent[e.partition] || is_of_sent_delta(l, &e, progress)))
 			continue;
+		/* A place in the WAL alone is used again after a loss. */
+		const uint64_t place[] = { l->stamp, frame->lsn, in.left };
+		l->identity = hash_xxh3(place, sizeof(place));
 		if (mark.kind == MARK_REPLACEMENT)
 			note_replacement(l, frame, &e, mark.key);
 		else if (mark.kind == MARK_PATCH)
@@ -455,23 +465,24 @@ static bool has_reached_vectors(const struct listing *l)
 struct doubt_walk {
 	struct listing *l;
 	unsigned partition, db;
+	bool is_full;
 };
 
 /* The primary finds the additions to a queue itself, and those need not conflict. */
 static void note_doubt(struct entry *e, void *arg)
 {
-	const struct doubt_walk *w = arg;
+	struct doubt_walk *w = arg;
 	struct listing *l = w->l;
 	uint32_t len;
-	if (entry_type(e) == TYPE_LIST || entry_type(e) == TYPE_STREAM ||
+	if (w->is_full || entry_type(e) == TYPE_LIST || entry_type(e) == TYPE_STREAM ||
 	    stamp_node(e->stamp) != l->r->config.node_id ||
 	    !vector_covers(replicated_vector(l->r->sh, w->partition), e->stamp) ||
 	    primary_has(l, w->partition, e->stamp))
 		return;
 	const uint8_t *key = entry_key(e, &len);
-	if (!fits(l, l->notes.len / 4 + l->names.len + len))
-		return;
-	const struct note n = { .write = { .partition = w->partition,
+	w->is_full = !fits(l, l->notes.len / 4 + l->names.len + len);
+	const struct note n = { .write = { .identity = e->stamp,
+					   .partition = w->partition,
 					   .db = w->db,
 					   .type = entry_type(e),
 					   .action = ACTION_SET,
@@ -479,18 +490,20 @@ static void note_doubt(struct entry *e, void *arg)
 									  : MEMBER_NONE },
 				.key = { l->names.len, len },
 				.needs_value = true,
-				.is_in_doubt = true };
+				.is_in_doubt = true,
+				.is_last = w->is_full };
 	buf_append(&l->names, key, len);
 	buf_append(&l->notes, &n, sizeof(n));
 }
 
 static void note_doubts(struct listing *l)
 {
-	for (struct doubt_walk w = { l, l->r->first, 0 }; w.partition < l->r->end; w.partition++) {
-		const uint64_t first = (uint64_t)w.partition << 48, end = first + (1ull << 48);
-		for (w.db = 0; w.db < BH_MEMBER_DBS && l->is_asked[w.partition]; w.db++) {
-			for (uint64_t at = first; at < end;)
-				at = keyspace_scan(l->r->sh, w.db, at, w.partition, note_doubt, &w);
+	for (unsigned p = l->r->first; p < l->r->end; p++) {
+		const uint64_t first = (uint64_t)p << 48, end = first + (1ull << 48);
+		struct doubt_walk w = { .l = l, .partition = p };
+		for (; w.db < BH_MEMBER_DBS && l->is_asked[p]; w.db++) {
+			for (uint64_t at = first; at < end && !w.is_full;)
+				at = keyspace_scan(l->r->sh, w.db, at, p, note_doubt, &w);
 		}
 	}
 }
@@ -678,8 +691,11 @@ static void put_notes(struct listing *l, struct buf *out)
 		while (end < count && has_same_key(sorted[first], sorted[end]))
 			end++;
 		/* A key that has other notes is listed by those. */
-		for (; end - first > 1 && sorted[first]->is_in_doubt; first++)
+		for (; end - first > 1 && sorted[first]->is_in_doubt; first++) {
 			sorted[first]->needs_value = false;
+			if (sorted[first]->is_last)
+				worsen(l, UNSENT_UNKNOWN);
+		}
 		if (sorted[first]->is_in_doubt)
 			worsen(l, UNSENT_UNKNOWN); /* its transaction may have written any key */
 		finish_key(l, sorted + first, end - first);
@@ -688,7 +704,11 @@ static void put_notes(struct listing *l, struct buf *out)
 	wire_put_u8(out, l->extent);
 	for (size_t i = 0; i < count; i++) {
 		notes[i].write.commands = slice_in(&l->commands, notes[i].commands);
-		if (!notes[i].is_in_doubt || notes[i].needs_value)
+		if (notes[i].is_last) {
+			notes[i].write.flags |= WRITE_LACKS_COMMANDS;
+			notes[i].write.commands.len = 0;
+		}
+		if (!notes[i].is_in_doubt || notes[i].needs_value || notes[i].is_last)
 			unsent_write_put(out, &notes[i].write);
 	}
 }

@@ -2,9 +2,9 @@
  *
  * The primary handles one peer's at a time, as a *case*:
  *
- *   NONE → ASKING → JUDGING → FETCHING ──states have arrived──▶ JUDGING → SAVING
- *                                 ▲                                          │
- *                                 └──────── the workers get the states ◀─────┘
+ *   NONE → ASKING → RECALLING → JUDGING → FETCHING ──states have arrived──▶ JUDGING → SAVING
+ *                                             ▲                                          │
+ *                                             └──────── the workers get the states ◀─────┘
  *
  * If the states share a transaction, the last step is READY, until a joint round begins, and then
  * MERGING, until that ends.
@@ -26,6 +26,7 @@ struct unsent_list {
 	 * another such page; or `transactions`. */
 	uint32_t page, wanted;
 	struct partset rejected; /* those with a write of a rejected transaction */
+	struct partset unsaved;  /* those where one lacks its commands, and may lose the merge */
 	struct partset spanned;  /* those with a write of a transaction on several */
 	struct partset merged;   /* in this case */
 	uint32_t divided;        /* saved, although a merged partition has accepted a part */
@@ -39,6 +40,7 @@ struct late {
 	enum {
 		LATE_NONE,
 		LATE_ASKING,
+		LATE_RECALLING,
 		LATE_JUDGING,
 		LATE_FETCHING,
 		LATE_SAVING,
@@ -74,6 +76,7 @@ struct late {
 	/* As a late node: it has yet to reconnect, since that shard has withdrawn writes. */
 	bool has_withdrawn;
 	unsigned withdrawn_shard;
+	struct partset to_replace; /* a primary has told it to replace these, and it has not yet */
 };
 
 /* The answer to a peer's PEER_UNSENT_ASK (sync/late/answer.c). */

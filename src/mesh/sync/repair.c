@@ -264,6 +264,8 @@ static bool is_overdue(const struct mesh *m, const struct peer_link *l, unsigned
 	if (!partset_has(&l->report.behind, p) || elapsed_us(m, target->since_us) < GRACE_US ||
 	    terms_differ(m, l, p))
 		return false;
+	if (terms_apply(m) && stored_includes(&m->partition[p].fed, &l->report.latest[p]))
+		return false; /* the peer has withdrawn the target's writes, and will reconnect */
 	const struct vector *fed = stored_get(&m->partition[p].fed), *v = causal_goal(m, l, p);
 	bool is_missing = false;
 	for (uint64_t i = 0; i < v->count; i++) {

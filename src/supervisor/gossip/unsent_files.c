@@ -8,7 +8,9 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,45 +19,90 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/newfile.h"
+#include "bulkhead/mesh/unsent.h"
 #include "disk/disk.h"
 
 #define SUFFIX ".resp"
 #define FILE_BYTES_MAX (2ull << 30)
 
-enum { COUNT_PERIOD_MS = 1000, ERROR_SHOWN_MS = 5000 };
+enum {
+	COUNT_PERIOD_MS = 1000,
+	ERROR_SHOWN_MS = 5000,
+	TAG_BYTES_MAX = 32 << 20, /* the writes of further files may be saved again */
+	TAG_PIECE_BYTES = CONTROL_PAYLOAD_MAX - sizeof(struct control_unsent),
+};
+
+_Static_assert(TAG_PIECE_BYTES % sizeof(uint64_t) == 0, "a piece has whole tags");
 
 struct save {
 	struct disk_job job;
 	struct slot *gossip;
 	uint32_t generation;
 	struct control_unsent head;
-	struct buf text;
+	struct buf text; /* or the tags that have been read */
 	char path[64];
 };
 
 static struct {
 	struct buf text; /* the pieces so far */
+	struct buf tags; /* until gossip has them all */
 	uint64_t named_ms, counted_ms, failed_ms;
 	unsigned count;
 	int error;
 	bool is_counting;
 } files;
 
-static int count_files(struct disk_job *job)
+/* An operator may have edited the file, so anything else at its start means that it has none. */
+static void read_tags(DIR *dir, const char *name, struct buf *out)
+{
+	const int fd = openat(dirfd(dir), name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	FILE *file = fd >= 0 ? fdopen(fd, "r") : NULL;
+	char digits[UNSENT_TAG_DIGITS + 1] = "", *end;
+	int head_len = 0;
+
+	if (file == NULL) {
+		if (fd >= 0)
+			close(fd);
+		return;
+	}
+	if (fscanf(file, "*2 $4 ECHO $%*[0-9] " UNSENT_TAGS_PREFIX "%n", &head_len) == EOF)
+		head_len = 0;
+	while (head_len > 0 && out->len < TAG_BYTES_MAX &&
+	       fread(digits, UNSENT_TAG_DIGITS, 1, file) == 1) {
+		const uint64_t tag = strtoull(digits, &end, 16);
+
+		if (*end != '\0')
+			break;
+		buf_append(out, &tag, sizeof(tag));
+	}
+	fclose(file);
+}
+
+/* Returns the number of files. `tags` may be NULL. */
+static int list_files(struct buf *tags)
 {
 	DIR *dir = opendir(UNSENT_DIR);
 	int count = 0;
 
-	(void)job;
 	if (dir == NULL)
 		return errno == ENOENT ? 0 : -errno;
 	for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
 		const char *suffix = strrchr(e->d_name, '.');
 
-		count += suffix != NULL && strcmp(suffix, SUFFIX) == 0;
+		if (suffix == NULL || strcmp(suffix, SUFFIX) != 0)
+			continue;
+		count++;
+		if (tags != NULL)
+			read_tags(dir, e->d_name, tags);
 	}
 	closedir(dir);
 	return count;
+}
+
+static int count_files(struct disk_job *job)
+{
+	(void)job;
+	return list_files(NULL);
 }
 
 static void on_counted(struct disk_job *job, int result)
@@ -163,12 +210,60 @@ static void save(struct slot *gossip, struct control_unsent head)
 	disk_submit(DISK_STATE, &s->job);
 }
 
+static void send_tags(struct slot *gossip, struct control_unsent head)
+{
+	const size_t at = MIN(head.offset, files.tags.len);
+	const size_t len = MIN(files.tags.len - at, TAG_PIECE_BYTES);
+
+	head.offset = at + len < files.tags.len ? at + len : 0;
+	channel_send_tail(&gossip->channel, CONTROL_UNSENT, &head, sizeof(head),
+			  slice_of_buf(&files.tags).ptr + at, len, -1);
+	if (head.offset == 0)
+		buf_free(&files.tags);
+}
+
+static int collect_tags(struct disk_job *job)
+{
+	return list_files(&((struct save *)job)->text);
+}
+
+/* Without a readable directory, saving a write twice is better than never merging it. */
+static void on_collected(struct disk_job *job, int result)
+{
+	struct save *s = (struct save *)job;
+
+	(void)result;
+	buf_free(&files.tags);
+	files.tags = s->text;
+	if (s->gossip->generation == s->generation)
+		send_tags(s->gossip, s->head);
+	mem_free(s);
+}
+
+/* On the queue of the saves, so that it finds a file that an earlier case has begun. */
+static void recall(struct slot *gossip, struct control_unsent head)
+{
+	struct save *s = mem_calloc(1, sizeof(*s));
+
+	s->job = (struct disk_job){ .what = "reading " UNSENT_DIR,
+				    .run = collect_tags,
+				    .done = on_collected };
+	s->gossip = gossip;
+	s->generation = gossip->generation;
+	s->head = head;
+	disk_submit(DISK_STATE, &s->job);
+}
+
 void unsent_files_take(struct slot *gossip, const struct control_message *msg)
 {
 	struct control_unsent head;
 	const size_t len = msg->head.len - sizeof(head);
 
 	memcpy(&head, msg->payload, sizeof(head));
+	if (head.total == 0) {
+		(head.offset == 0 ? recall : send_tags)(gossip, head);
+		return;
+	}
 	if (head.offset == 0)
 		buf_free(&files.text);
 	if (head.offset == files.text.len && head.offset + len <= head.total &&
@@ -177,7 +272,7 @@ void unsent_files_take(struct slot *gossip, const struct control_message *msg)
 	else
 		buf_free(&files.text);
 	head.offset = files.text.len;
-	if (head.offset == head.total && head.total > 0)
+	if (head.offset == head.total)
 		save(gossip, head);
 	else
 		channel_send(&gossip->channel, CONTROL_UNSENT, &head, sizeof(head), -1);

@@ -9,7 +9,8 @@
 
 /* Counts the files. Before the event loop runs. */
 void unsent_files_open(void);
-/* Handles CONTROL_UNSENT. */
+/* Handles CONTROL_UNSENT. One with a total of 0 asks for the files' tags from that offset on. Some
+ * follow the answer, which has the next offset, or 0 after the last. */
 void unsent_files_take(struct slot *gossip, const struct control_message *msg);
 /* Counts the files again now and then, while there are any. */
 void unsent_files_tick(void);

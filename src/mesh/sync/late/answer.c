@@ -5,6 +5,7 @@
  */
 #include "sync/late/answer.h"
 
+#include "sync/late/withdraw.h"
 #include "transport/channel.h"
 
 enum {
@@ -46,14 +47,15 @@ void answer_on_ask(struct mesh *m, struct peer_link *l, struct wire *in)
 	buf_append(&u->vectors, vectors.ptr, vectors.len);
 }
 
-static void send_answer(struct peer_link *l)
+static void send_answer(const struct mesh *m, struct peer_link *l)
 {
 	const struct link_unsent *u = &l->unsent;
-	const bool fits = u->writes.len < PEER_MESSAGE_MAX - 64;
+	const bool fits = u->writes.len < PEER_MESSAGE_MAX - 64 - BH_PARTITIONS;
 	struct buf *out = link_out(l);
 	const size_t begin = peer_begin(out, PEER_UNSENT);
 	wire_put_varint(out, u->theirs);
 	wire_put_u8(out, fits ? u->extent : UNSENT_UNKNOWN);
+	withdraw_put_unfinished(m, out);
 	buf_append(out, u->writes.data, fits ? u->writes.len : 0);
 	wire_end_section(out, begin);
 	answer_close_link(l);
@@ -77,7 +79,7 @@ void answer_on_worker(struct mesh *m, const struct worker_channel *channel, stru
 		buf_append(&u->writes, writes.ptr, writes.len);
 		u->unanswered &= ~shard;
 		if (u->unanswered == 0)
-			send_answer(m->link[i]);
+			send_answer(m, m->link[i]);
 	}
 }
 

@@ -12,9 +12,10 @@
  * If the list may be incomplete, the states are first fed for a survey, in which no worker merges.
  * If that finds strays (crdt/history.h), all unsent writes are merged or all are saved.
  *
- * A partition that there is no memory to merge is left out (withdraw.c).
+ * A partition is left out if there is no memory to merge it, or if the list lacks the commands of a
+ * rejected write (withdraw.c).
  *
- * A case keeps nothing that has to last. After any failure the next one starts from the vectors.
+ * After any failure the next case starts from the vectors, and recalls what the files have.
  *
  * Invariant: a state is fed only when its worker has the latest ruling, and every transaction that
  * has been rejected is durable.
@@ -239,6 +240,7 @@ void late_on_unsent(struct mesh *m, struct peer_link *l, struct wire *in)
 	struct late *c = &m->late;
 	const uint64_t number = wire_varint(in);
 	const enum unsent_extent extent = wire_u8(in);
+	const struct slice unfinished = wire_section(in);
 	const struct slice writes = wire_take(in, in->left);
 	if (c->link == l && c->stage == LATE_ASKING && number == c->cases && c->is_releasing) {
 		on_page(m, extent, writes);
@@ -249,13 +251,29 @@ void late_on_unsent(struct mesh *m, struct peer_link *l, struct wire *in)
 	    !wire_require(in, transactions_read(&c->list, writes)))
 		return;
 	c->extent = extent;
-	c->stage = LATE_JUDGING;
+	c->stage = LATE_RECALLING;
 	if (extent == UNSENT_UNASKED)
 		end_case(m);
 	else if (extent == UNSENT_FLUSH)
 		reject_all(c);
 	else if (extent != UNSENT_ALL)
 		c->stray_rule = STRAYS_SURVEY;
+	withdraw_continue(m, unfinished);
+}
+
+uint64_t mesh_unsent_wants_tags(const struct mesh *m)
+{
+	return m->late.stage == LATE_RECALLING ? m->late.cases : 0;
+}
+
+void mesh_unsent_recall(struct mesh *m, uint64_t number, struct slice tags, bool is_last)
+{
+	struct late *c = &m->late;
+	if (number == 0 || number != mesh_unsent_wants_tags(m))
+		return;
+	c->has_conflict |= transactions_recall(&c->list, tags, &c->outdated);
+	if (is_last)
+		c->stage = LATE_JUDGING;
 }
 
 /* ---- judging ---- */
@@ -514,8 +532,15 @@ static void judge(struct mesh *m)
 		ask_for_page(m);
 		return;
 	}
-	if (c->is_releasing)
+	if (c->is_releasing && withdraw_unsaved(m)) {
+		wake_in(m, 0);
+		return;
+	}
+	if (c->is_releasing) {
+		PARTSET_EACH (p, &c->open) /* the peer must not show one without the others */
+			parts_assume(m, p, p + 1);
 		withdraw_tell(m);
+	}
 	if (c->is_releasing && needs_joint_round(m)) {
 		transactions_note_fed(&c->list, &c->held);
 		c->joint = c->held;

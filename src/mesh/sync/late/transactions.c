@@ -5,16 +5,21 @@
  * it. A push is the exception, because it can be repeated on the restored list. And a write
  * that the merge discards anyway, a *void* one, does not reject its key.
  *
+ * A case can end after it has saved a transaction, and before the merge. So each file begins with
+ * a *tag* for each of its writes, by which a later case rejects them without saving them again.
+ *
  * Invariant: every write of an accepted transaction is a push, or is to a key on which all rejected
  * writes are void. Keys are compared by a hash, and a collision only rejects more.
  */
 #include "sync/late/transactions.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/mesh/unsent.h"
 
 struct listed_write {
 	uint64_t order, sequence;
@@ -25,6 +30,7 @@ struct listed_write {
 	uint8_t partition;
 	bool was_accepted : 1; /* when its partition was last fed */
 	bool is_void : 1;
+	bool is_recalled : 1; /* an earlier case has saved it */
 };
 
 struct listed_transaction {
@@ -46,6 +52,14 @@ static struct unsent_write decode(const struct unsent_list *list, uint32_t write
 	(void)wire_take(&in, list->write[write].at);
 	(void)unsent_write_next(&in, &w);
 	return w;
+}
+
+/* A value says more than the write's own commands, so it has another tag. */
+static uint64_t tag_of(const struct unsent_write *w)
+{
+	const uint64_t fields[] = { w->identity, hash_xxh3(w->key.ptr, w->key.len), w->db,
+				    w->flags & WRITE_BY_VALUE };
+	return hash_xxh3(fields, sizeof(fields));
 }
 
 static int by_transaction(const void *a, const void *b)
@@ -156,6 +170,8 @@ bool transactions_read_page(struct unsent_list *list, struct slice writes)
 		w->at = page.write[i].at;
 		if (!list->transaction[w->transaction].is_saved)
 			w->flags = page.write[i].flags;
+		if (w->is_recalled)
+			w->flags &= (uint16_t)~WRITE_LACKS_COMMANDS;
 	}
 	buf_free(&list->encoded);
 	list->encoded = page.encoded;
@@ -265,6 +281,34 @@ void transactions_reject_between(struct unsent_list *list, const struct partset 
 	}
 }
 
+static int by_value(const void *a, const void *b)
+{
+	const uint64_t *x = a, *y = b;
+	return *x < *y ? -1 : *x > *y;
+}
+
+bool transactions_recall(struct unsent_list *list, struct slice tags, struct partset *changed)
+{
+	const size_t count = tags.len / sizeof(uint64_t);
+	bool has_any = false;
+	if (count == 0)
+		return false;
+	uint64_t *sorted = mem_calloc(count, sizeof(*sorted));
+	memcpy(sorted, tags.ptr, count * sizeof(*sorted));
+	qsort(sorted, count, sizeof(*sorted), by_value);
+	for (uint32_t i = 0; i < list->writes; i++) {
+		const struct unsent_write w = decode(list, i);
+		const uint64_t tag = tag_of(&w);
+		if (bsearch(&tag, sorted, count, sizeof(*sorted), by_value) == NULL)
+			continue;
+		has_any = list->write[i].is_recalled = true;
+		list->write[i].flags &= (uint16_t)~WRITE_LACKS_COMMANDS;
+		transactions_reject(list, list->write[i].transaction, changed);
+	}
+	mem_free(sorted);
+	return has_any;
+}
+
 void transactions_note_fed(struct unsent_list *list, const struct partset *partitions)
 {
 	for (uint32_t i = 0; i < list->writes; i++) {
@@ -308,6 +352,7 @@ void transactions_put_writes(const struct unsent_list *list, struct buf *const o
 
 struct text {
 	struct buf *out;
+	struct buf tags;
 	unsigned db;
 	bool is_in_transaction;
 	uint64_t transactions;
@@ -333,6 +378,36 @@ static void end_transaction(struct text *t)
 		buf_append_str(t->out, "*1\r\n$4\r\nEXEC\r\n");
 	t->transactions += t->is_in_transaction;
 	t->is_in_transaction = false;
+}
+
+/* The merge shows what a write has added to a queue, but not a value that loses. */
+static void put_listed(struct text *t, struct unsent_list *list, uint32_t write)
+{
+	const struct unsent_write w = decode(list, write);
+	if (list->write[write].is_recalled)
+		return;
+	put_commands(t, &w);
+	if (!(w.flags & WRITE_LACKS_COMMANDS))
+		buf_printf(&t->tags, "%0*" PRIx64, UNSENT_TAG_DIGITS, tag_of(&w));
+	else if (!(w.flags & (WRITE_PUSHES | WRITE_APPENDS)))
+		partset_add(&list->unsaved, w.partition);
+}
+
+static void prepend_tags(struct text *t)
+{
+	struct buf head = { 0 };
+	if (t->tags.len > 0 && t->out->len > 0) {
+		buf_printf(&head, "*2\r\n$4\r\nECHO\r\n$%zu\r\n" UNSENT_TAGS_PREFIX,
+			   strlen(UNSENT_TAGS_PREFIX) + t->tags.len);
+		buf_append(&head, t->tags.data, t->tags.len);
+		buf_append_str(&head, "\r\n");
+		buf_reserve(t->out, head.len);
+		memmove(t->out->data + head.len, t->out->data, t->out->len);
+		memcpy(t->out->data, head.data, head.len);
+		t->out->len += head.len;
+	}
+	buf_free(&head);
+	buf_free(&t->tags);
 }
 
 static bool lacks_commands(const struct unsent_list *list, const struct listed_transaction *t)
@@ -367,15 +442,14 @@ uint64_t transactions_put_commands(struct unsent_list *list, bool has_pages, str
 			list->wanted = i;
 			break;
 		}
-		for (uint32_t at = t->first; at < t->end && t->is_rejected && !t->is_saved; at++) {
-			w = decode(list, at);
-			put_commands(&text, &w);
-		}
+		for (uint32_t at = t->first; at < t->end && t->is_rejected && !t->is_saved; at++)
+			put_listed(&text, list, at);
 		list->divided += t->is_rejected && !t->is_saved && has_merged_part(list, t);
 		t->is_saved = t->is_rejected;
 		end_transaction(&text);
 	}
 	for (struct wire in = wire_of(strays); unsent_write_next(&in, &w); end_transaction(&text))
 		put_commands(&text, &w);
+	prepend_tags(&text);
 	return text.transactions;
 }

@@ -1,5 +1,6 @@
 /* The primary may lack the memory to merge a late state, for example if it would have to restore a
- * queue that fills the node. The late node then *withdraws* its writes to that partition:
+ * queue that fills the node. Or a rejected write was too large for the list, and the merge might
+ * discard it. The late node then *withdraws* its writes to that partition:
  *
  *   1. The primary rejects every transaction that wrote the partition, and saves them.
  *   2. It sends PEER_UNSENT_SAVED, with the late node's vector.
@@ -11,6 +12,8 @@
  * The primary's vector never covers the withdrawn writes. So a replica that has some of them is
  * still late, and gets a case of its own.
  *
+ * Meanwhile the late node is torn, and closes its late partitions to readers (sync/whole/parts.c).
+ *
  * Invariant: a node drops an unsent write only if a durable file has its whole transaction,
  * or the values that this has left.
  */
@@ -21,6 +24,7 @@
 #include "sync/late/terms.h"
 #include "sync/late/transactions.h"
 #include "sync/repair.h"
+#include "sync/whole/parts.h"
 #include "util/events.h"
 
 /* Without a rejected write, the next attempts merge in place, or find the shortage over. */
@@ -46,7 +50,7 @@ static bool has_only_own_writes(const struct mesh *m, const struct peer_link *l,
 	return true;
 }
 
-void withdraw_request(struct mesh *m, unsigned p)
+static void request(struct mesh *m, unsigned p, const char *cause)
 {
 	struct late *c = &m->late;
 	if (c->extent == UNSENT_TRUSTED || partset_has(&c->withdrawn, p))
@@ -64,9 +68,34 @@ void withdraw_request(struct mesh *m, unsigned p)
 	if (m->partition[p].repair.source == c->link)
 		repair_cancel(m, p);
 	events_log(m, true,
-		   "there is no memory to merge the unsent writes of node %u to partition %u, so "
-		   "all are saved, and that node replaces its copy",
-		   c->link->peer->node_id, p);
+		   "%s the unsent writes of node %u to partition %u, so all are saved, and that "
+		   "node replaces its copy",
+		   cause, c->link->peer->node_id, p);
+}
+
+void withdraw_request(struct mesh *m, unsigned p)
+{
+	request(m, p, "there is no memory to merge");
+}
+
+/* Their transactions may have lost the part that conflicts, and the rest must not be applied. */
+void withdraw_continue(struct mesh *m, struct slice partitions)
+{
+	for (size_t i = 0; i < partitions.len; i++) {
+		if (partset_has(&m->late.open, partitions.ptr[i]))
+			request(m, partitions.ptr[i], "a primary has already rejected");
+	}
+}
+
+bool withdraw_unsaved(struct mesh *m)
+{
+	struct late *c = &m->late;
+	const struct partset before = c->withdrawn;
+	PARTSET_EACH (p, &c->list.unsaved) {
+		if (partset_has(&c->open, p) && terms_is_peer_late(m, c->link, p))
+			request(m, p, "the list has no room for");
+	}
+	return !partset_equals(&before, &c->withdrawn);
 }
 
 bool withdraw_is_patient(const struct mesh *m, unsigned p)
@@ -134,7 +163,7 @@ void withdraw_end_case(struct mesh *m)
 
 /* ---- the late node ---- */
 
-void withdraw_on_saved(struct peer_link *l, struct wire *in)
+void withdraw_on_saved(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	while (in->left > 0) {
 		struct vector v;
@@ -143,12 +172,26 @@ void withdraw_on_saved(struct peer_link *l, struct wire *in)
 			stored_set(&l->saved[p], &v);
 		if (wire_u8(in) != 0)
 			partset_add(&l->unsaved, p);
+		if (in->is_bad || !terms_is_own_late(m, l, p))
+			continue;
+		partset_add(&m->late.to_replace, p);
+		parts_withdraw(m, p, &v, stored_get(&l->report.latest[p]));
 	}
+}
+
+void withdraw_put_unfinished(const struct mesh *m, struct buf *out)
+{
+	const size_t section = wire_begin_section(out);
+	PARTSET_EACH (p, &m->late.to_replace)
+		wire_put_u8(out, p);
+	wire_end_section(out, section);
 }
 
 /* It needs no knowledge of the withdrawal, which an earlier gossip process may have begun. */
 void withdraw_note_vector(struct mesh *m, unsigned p, const struct vector *v)
 {
+	if (vector_term(v) > vector_term(stored_get(&m->partition[p].applied)))
+		partset_remove(&m->late.to_replace, p);
 	if (!terms_apply(m) || partset_has(&m->primary.active, p) ||
 	    !vector_is_late(stored_get(&m->partition[p].fed), v))
 		return;

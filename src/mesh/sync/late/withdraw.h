@@ -7,9 +7,13 @@
 
 /* Rejects all of the partition's transactions; or all, if the list may lack some. */
 void withdraw_request(struct mesh *m, unsigned p);
+/* Does so for the partitions that the peer was told to replace in an earlier case. */
+void withdraw_continue(struct mesh *m, struct slice partitions);
+/* Does so where the files lack a rejected write. Returns true if that is news. */
+bool withdraw_unsaved(struct mesh *m);
 /* Returns true while the partition's pause may be a short one. */
 bool withdraw_is_patient(const struct mesh *m, unsigned p);
-/* Does so for each partition whose merge is refused for its size. Returns true if the peer is to be
+/* Withdraws each partition whose merge is refused for its size. Returns true if the peer is to be
  * told, once the rejected transactions are durable. */
 bool withdraw_review(struct mesh *m);
 void withdraw_tell(struct mesh *m);
@@ -19,7 +23,9 @@ void withdraw_end_case(struct mesh *m);
 
 /* ---- the late node ---- */
 
-void withdraw_on_saved(struct peer_link *l, struct wire *in);
+void withdraw_on_saved(struct mesh *m, struct peer_link *l, struct wire *in);
+/* Appends a section with the partitions that it has yet to replace, for withdraw_continue(). */
+void withdraw_put_unfinished(const struct mesh *m, struct buf *out);
 /* For each vector that a worker reports, before it is noted. */
 void withdraw_note_vector(struct mesh *m, unsigned p, const struct vector *v);
 /* Returns true once, after the last partition was replaced. The node must then reconnect. */

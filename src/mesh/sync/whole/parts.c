@@ -6,6 +6,9 @@
  * receiver asks the sender for its vectors. The answer waits until the sender's shards have ended
  * the transactions that it had begun.
  *
+ * A former primary takes back a rejected transaction partition by partition (sync/late/). So from
+ * the first on, the successor's term counts as a part in each of its late partitions.
+ *
  * Where a node cannot tell, as for the data that it has at its start, it takes every write for a
  * part. That can only make a peer wait for more.
  *
@@ -16,6 +19,7 @@
 
 #include "membership/members.h"
 #include "state/lookup.h"
+#include "sync/late/terms.h"
 #include "transport/channel.h"
 #include "util/events.h"
 
@@ -113,8 +117,26 @@ void parts_note_delta(struct mesh *m, const struct backlog_record *record, unsig
 
 void parts_assume(struct mesh *m, unsigned first, unsigned end)
 {
-	for (unsigned p = first; p < end && parts_apply(m); p++)
-		need(m, p, stored_get(&m->partition[p].applied));
+	for (unsigned p = first; p < end && parts_apply(m); p++) {
+		if (!partset_has(&m->late.to_replace, p))
+			need(m, p, stored_get(&m->partition[p].applied));
+	}
+}
+
+void parts_withdraw(struct mesh *m, unsigned p, const struct vector *withdrawn,
+		    const struct vector *replacement)
+{
+	const struct vector *needed = stored_get(&m->parts.needed.of[p]);
+	struct vector kept;
+	if (!parts_apply(m))
+		return;
+	vector_copy(&kept, replacement);
+	for (const struct span *s = needed->span; s < needed->span + needed->count; s++) {
+		if (!vector_covers_span(withdrawn, s))
+			(void)vector_add(&kept, s);
+	}
+	stored_free(&m->parts.needed.of[p]);
+	need(m, p, &kept);
 }
 
 /* ---- a peer's writes ---- */
@@ -230,6 +252,18 @@ static void forgive(struct mesh *m)
 	parts->is_unknown = parts->is_doubtful = false;
 }
 
+/* This primary may not know that another has begun to judge the unsent writes. */
+static void await_terms(const struct mesh *m, struct peer_link *l)
+{
+	PARTSET_EACH (p, &l->report.behind) {
+		if (!terms_is_own_late(m, l, p))
+			continue;
+		const struct span term = term_span(vector_term(stored_get(&l->report.latest[p])));
+		stored_add(&l->parts.theirs.of[p], &term);
+		partset_add(&l->parts.theirs.open, p);
+	}
+}
+
 void parts_on_answer(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct link_parts *own = &l->parts;
@@ -247,6 +281,7 @@ void parts_on_answer(struct mesh *m, struct peer_link *l, struct wire *in)
 	}
 	if (!own->is_comparing)
 		return;
+	await_terms(m, l);
 	own->theirs.open = partset_all();
 	own->has_fed = true;
 	forgive(m);
@@ -257,6 +292,7 @@ static void ask(struct mesh *m, struct peer_link *l)
 	struct link_parts *own = &l->parts;
 	const bool compares = is_in_debt(&m->parts) && l->primary.has_arrived &&
 			      !partset_is_empty(&l->primary.stance.writing) &&
+			      l->report.has_arrived && channels_have_reported(m) &&
 			      elapsed_us(m, own->asked_us) > COMPARE_US;
 	const bool may_know_more = own->is_unknown && elapsed_us(m, own->asked_us) > COMPARE_US;
 	if (own->is_asking || !(own->must_ask || compares || may_know_more))

@@ -18,6 +18,9 @@ void parts_note_delta(struct mesh *m, const struct backlog_record *record, unsig
 		      const struct span *span);
 /* Any write that these partitions have may be a part. */
 void parts_assume(struct mesh *m, unsigned first, unsigned end);
+/* These writes will never reach a peer, so none may wait for them. */
+void parts_withdraw(struct mesh *m, unsigned p, const struct vector *withdrawn,
+		    const struct vector *replacement);
 /* `fed` of the partition may have shrunk. */
 void parts_recheck(struct mesh *m, unsigned p);
 
