@@ -762,6 +762,7 @@ EXTRA_DIST += \
 	tests/process/test_strong_voters.py \
 	tests/process/test_health.py \
 	tests/process/test_history.py \
+	tests/process/test_huge_pages.py \
 	tests/process/test_withdrawal.py \
 	tests/process/test_history_bullmq.py \
 	tests/process/test_health_cluster.py \

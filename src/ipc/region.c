@@ -308,7 +308,7 @@ void region_advise_huge(void *base, uint64_t bytes, bool wanted)
 
 /* Writes one byte where a huge page fits and looks what it cost. Address space for two, because
  * the page must be aligned in memory as it is in the file. */
-static int64_t probe_mapped(int fd, uint8_t *reserved, bool wanted)
+static int64_t probe_mapped(int fd, uint8_t *reserved, int advice)
 {
 	uintptr_t mask = REGION_HUGE_BYTES - 1;
 	uint8_t *at = (uint8_t *)(((uintptr_t)reserved + mask) & ~mask);
@@ -317,14 +317,14 @@ static int64_t probe_mapped(int fd, uint8_t *reserved, bool wanted)
 	if (mmap(at, REGION_HUGE_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED, fd, 0) ==
 	    MAP_FAILED)
 		return -errno;
-	region_advise_huge(at, REGION_HUGE_BYTES, wanted);
+	(void)madvise(at, REGION_HUGE_BYTES, advice);
 	*at = 1;
 	if (fstat(fd, &st) != 0)
 		return -errno;
 	return (int64_t)st.st_blocks * 512;
 }
 
-int64_t region_probe_page_bytes(bool wanted)
+static int64_t probe(int advice)
 {
 	int fd = region_create("bulkhead-probe", REGION_HUGE_BYTES);
 	void *reserved;
@@ -334,9 +334,31 @@ int64_t region_probe_page_bytes(bool wanted)
 		return fd;
 	reserved = mmap(NULL, 2 * REGION_HUGE_BYTES, PROT_NONE,
 			MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-	bytes = reserved == MAP_FAILED ? -errno : probe_mapped(fd, reserved, wanted);
+	bytes = reserved == MAP_FAILED ? -errno : probe_mapped(fd, reserved, advice);
 	if (reserved != MAP_FAILED)
 		munmap(reserved, 2 * REGION_HUGE_BYTES);
 	close(fd);
 	return bytes;
+}
+
+int64_t region_probe_page_bytes(bool wanted)
+{
+	return probe(wanted ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
+}
+
+bool region_has_small_pages(void)
+{
+	return probe(MADV_NORMAL) == (int64_t)page_bytes();
+}
+
+enum { ADVICE_COLLAPSE = 25 }; /* MADV_COLLAPSE, which glibc 2.36 lacks */
+
+bool region_can_collapse(void)
+{
+	return madvise(NULL, 0, ADVICE_COLLAPSE) == 0;
+}
+
+void region_collapse(void *address)
+{
+	(void)madvise(address, REGION_HUGE_BYTES, ADVICE_COLLAPSE);
 }

@@ -63,6 +63,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/memory/eviction.h \
 	src/worker/memory/history.c \
 	src/worker/memory/history.h \
+	src/worker/memory/huge_pages.c \
+	src/worker/memory/huge_pages.h \
 	src/worker/memory/room.c \
 	src/worker/memory/room.h \
 	src/worker/memory/usage.c \

@@ -40,6 +40,7 @@
 #include "checkpoint/saver.h"
 #include "hooks.h"
 #include "life.h"
+#include "memory/huge_pages.h"
 #include "memory/room.h"
 #include "request/calls.h"
 #include "request/link_set.h"
@@ -118,7 +119,7 @@ static void start(struct worker *w)
 	w->shard.actor = 1;
 	rand_bytes(w->shard.rng_state, sizeof(w->shard.rng_state));
 	w->shard.now_ms = clock_real_ms();
-	region_advise_huge(w->arena_memory, w->arena_bytes, w->settings.huge_pages);
+	huge_pages_prepare(w);
 	start_watching(w);
 	log_prepare(w);
 	saver_prepare(w);

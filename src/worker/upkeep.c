@@ -21,6 +21,7 @@
 #include "checkpoint/saver.h"
 #include "crossshard/bell.h"
 #include "crossshard/order.h"
+#include "memory/huge_pages.h"
 #include "memory/room.h"
 #include "request/feed_host.h"
 #include "request/search_host.h"
@@ -132,6 +133,7 @@ static void tick(void *arg)
 	search_host_tick(w);
 	saver_tick(w);
 	defragger_tick(w);
+	huge_pages_tick(w);
 	scheduling_tick();
 	w->replication.needs_maintenance = true;
 	return_memory(w);
@@ -149,7 +151,8 @@ static bool needs_tick(const struct worker *w)
 {
 	return w->is_paused || w->shard.is_importing || w->shard.reply_bytes != 0 ||
 	       w->replication.replica != NULL || is_short_of_memory(w) || w->defragger.is_running ||
-	       waiters_need_tick(w) || saver_needs_tick(w) || log_needs_tick(w);
+	       waiters_need_tick(w) || saver_needs_tick(w) || log_needs_tick(w) ||
+	       huge_pages_need_tick();
 }
 
 static bool prepare_idle(void *arg)

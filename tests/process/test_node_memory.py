@@ -126,7 +126,7 @@ def test_used_memory_tells_one_story(make_cluster):
 @pytest.mark.parametrize("setting, flag", [("yes", "hg"), ("no", "nh")])
 def test_huge_pages_are_asked_for_or_refused(make_cluster, setting, flag):
     """The writer's mapping of its arena has the advice, and what the kernel makes of it is told."""
-    cluster = make_cluster(shards=1, proxies=1, huge_pages=setting)
+    cluster = make_cluster(shards=1, proxies=1, huge_pages=setting, collapse_pages="no")
     name = ""
     for line in Path(f"/proc/{cluster.pid('worker', 0)}/smaps").read_text().splitlines():
         if line.startswith("VmFlags:") and "memfd:bulkhead-arena-0" in name:

@@ -68,6 +68,14 @@ void region_advise_huge(void *base, uint64_t bytes, bool wanted);
  * create segments. */
 #define REGION_HUGE_BYTES (2 << 20)
 int64_t region_probe_page_bytes(bool wanted);
+/* Returns true if that is a single small page for a segment without any advice. */
+bool region_has_small_pages(void);
+
+/* Returns false before Linux 6.1, and on a kernel without huge pages. */
+bool region_can_collapse(void);
+/* Copies the REGION_HUGE_BYTES at this aligned address to a huge page, if the kernel finds one.
+ * That can take many milliseconds, and fills any holes. Any thread of the segment's writer. */
+void region_collapse(void *address);
 
 /* Reserves the fixed window BH_MAP_BEGIN..BH_MAP_END with PROT_NONE, so that no library's mapping
  * can land there first. Call first thing in main(). region_map() at a fixed address replaces a

@@ -112,6 +112,9 @@ uint64_t arena_held_bytes(const struct shard *sh);
  * a big block that were never written count as well. */
 uint64_t arena_resident_bytes(const struct shard *sh);
 
+/* Returns true if every page of these whole chunks, which lie below brk, counts in that figure. */
+bool arena_is_resident(const struct shard *sh, uint64_t offset, uint64_t bytes);
+
 /* Returns the bytes in free blocks of partly used chunks, which only their size class can use. */
 uint64_t arena_fragmented_bytes(const struct shard *sh);
 /* Returns the bytes at the ends of chunks that are too short for a block of their class. */

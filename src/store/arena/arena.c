@@ -315,6 +315,16 @@ uint64_t arena_resident_bytes(const struct shard *sh)
 	return table_bytes(heap_of(sh)) + arena_held_bytes(sh);
 }
 
+bool arena_is_resident(const struct shard *sh, uint64_t offset, uint64_t bytes)
+{
+	const uint8_t *pages = resident_of(heap_of(sh), (uint32_t)(offset >> ARENA_CHUNK_SHIFT));
+	for (uint64_t i = 0; i < bytes >> ARENA_CHUNK_SHIFT; i++) {
+		if (pages[i] < ARENA_CHUNK_PAGES)
+			return false;
+	}
+	return true;
+}
+
 /* Inlined by LTO: a direct read calls it about fifteen times per key. */
 __attribute__((always_inline)) inline bool arena_may_read(const struct arena *arena, uint64_t bytes,
 							  const void *ptr, uint64_t len)
