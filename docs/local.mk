@@ -196,6 +196,7 @@ EXTRA_DIST += \
 	docs/adr/README.md \
 	docs/internals/CODE.md \
 	docs/internals/CONSENSUS.md \
+	docs/internals/DIFFERENCES.md \
 	docs/internals/MAELSTROM.md \
 	docs/internals/MEMORY.md \
 	docs/internals/PEER-PROTOCOL.md \

@@ -284,8 +284,10 @@ def test_every_condition_is_documented_and_has_an_alert():
     alerts = dict(re.findall(r"alert: (\w+)\n(?:.*\n)*? +labels: \{severity: (\w+)\}", rules))
     left_out = dict(re.findall(r'severity="(\w+)",\s*condition!~"([\w|]+)"', rules))
     general = {"error": "BulkheadDegraded", "warning": "BulkheadWarning"}
-    rows = re.findall(r"^\| `(\w+)` \| (error|warning) \|.*\| \[(\w+)\]\(#\w+\) \|$",
-                      (harness.TOP / "docs/operate/RUNBOOK.md").read_text(), re.M)
+    page = (harness.TOP / "docs/operate/RUNBOOK.md").read_text()
+    rows = [(name, severity, alert or general[severity])
+            for severity, table in re.findall(r"^\| (error|warning) \| meaning \|\n((?:\|.*\n)+)", page, re.M)
+            for name, alert in re.findall(r"^\| `(\w+)` \| .*?(?: See \[(Bulkhead\w+)\]\(#\w+\)\.)? \|$", table, re.M)]
     assert {name: severity for name, severity, _ in rows} == SEVERITY
     for name, severity, alert in rows:
         assert alerts[alert] == {"error": "critical", "warning": "warning"}[severity]
