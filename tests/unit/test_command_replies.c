@@ -7,6 +7,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/rand.h"
+#include "bulkhead/command/scan.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
@@ -217,7 +218,7 @@ END_TEST
 /* The table of 100 million keys under one hash tag, made of one empty segment. */
 START_TEST(test_scan_cursors_of_a_huge_partition_fit_in_31_bits)
 {
-	enum { LEVEL = 25, SEGMENTS = 1 << (LEVEL - DICT_SEGMENT_SHIFT), CALLS = 50 };
+	enum { LEVEL = 25, SEGMENTS = 1 << (LEVEL - DICT_SEGMENT_SHIFT), CALLS = 200 };
 	static struct dict_bucket segment[DICT_SEGMENT_BUCKETS], *directory[SEGMENTS];
 	struct scanned s = { .calls = 0 };
 	uint64_t cursor = 0;
@@ -235,6 +236,12 @@ START_TEST(test_scan_cursors_of_a_huge_partition_fit_in_31_bits)
 		cursor = scan(&s, cursor, "COUNT 1");
 		ck_assert_uint_le(cursor, INT32_MAX);
 		ck_assert_uint_gt(dict_position(cursor / 256), before);
+		/* None of them survives a change of the placement rule. */
+		scan_set_rule_changes(1);
+		const uint64_t first = scan(&s, cursor, "COUNT 1");
+		ck_assert_uint_eq(first, scan(&s, 1, "COUNT 1"));
+		ck_assert_uint_le(scan(&s, first, "COUNT 1"), INT32_MAX);
+		scan_set_rule_changes(0);
 	}
 	*keys = real;
 	tx_check_reset(&h.sh);

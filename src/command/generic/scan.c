@@ -20,9 +20,9 @@
 enum {
 	COUNT_DEFAULT = 10,
 	STEPS_PER_COUNT = 10, /* buckets looked at, however few keys they hold */
-	/* 100 million keys under one hash tag take up to 2^25 buckets. The cursor of
-	 * every fourth of them fits in 31 bits, so a call goes on to the next such bucket. */
-	EXTRA_STEPS_MAX = 3,
+	/* Clients keep cursors in 32-bit integers, whose last two bits hold the mark. */
+	MARK_SHIFT = 29,
+	MARKS = 3,
 };
 
 struct scan {
@@ -33,7 +33,6 @@ struct scan {
 	int64_t count;
 	/* of this call */
 	int64_t visited, steps;
-	unsigned extra_steps;
 	struct buf keys; /* bulk strings */
 	size_t found;
 };
@@ -114,11 +113,13 @@ static void visit(struct entry *e, void *arg)
 	s->found++;
 }
 
-static bool may_step(struct scan *s, uint64_t cursor)
+/* A call ends only at a bucket whose cursor fits below the mark. That is every bucket of a table
+ * with up to 2^21, and every 16th for 100 million keys under one hash tag. */
+static bool may_step(const struct scan *s, uint64_t cursor)
 {
 	if (s->visited < s->count && s->steps / STEPS_PER_COUNT < s->count)
 		return true;
-	return scan_cursor_encode(cursor) > INT32_MAX && s->extra_steps++ < EXTRA_STEPS_MAX;
+	return scan_cursor_encode(cursor) >> MARK_SHIFT != 0;
 }
 
 /* NULL: the shard is not a participant. */
@@ -168,30 +169,21 @@ static void reply_found(struct exec *x, const struct scan *s, uint64_t cursor)
 /* ---- after a change of the placement rule ---- */
 
 /* Keys have moved to partitions that a running iteration has passed, so it must begin again. Later
- * cursors therefore have a mark. It is inserted below bit 31, for clients with 32-bit integers. */
-enum { MARK_SHIFT = 29, MARK_BITS = 2, MARKS = (1 << MARK_BITS) - 1 };
-#define BELOW_MARK ((1ull << MARK_SHIFT) - 1)
-
+ * cursors therefore have a mark. */
 static uint64_t mark; /* 0: cursors have none */
 
-/* The first mark is the one that a cursor without any is least likely to resemble. */
 void scan_set_rule_changes(uint32_t changes)
 {
-	mark = changes == 0 ? 0 : MARKS - (changes - 1) % MARKS;
+	mark = changes == 0 ? 0 : (uint64_t)(MARKS - (changes - 1) % MARKS) << MARK_SHIFT;
 }
 
 /* Takes a client's cursor, and returns its next one. */
 static uint64_t advance(struct scan *s, uint64_t cursor)
 {
-	if (mark == 0)
-		return scan_cursor_encode(walk(s, scan_cursor_decode(cursor)));
-	if (cursor != 0 && (cursor >> MARK_SHIFT & MARKS) != mark)
-		return mark << MARK_SHIFT;
-	cursor = (cursor >> MARK_BITS & ~BELOW_MARK) | (cursor & BELOW_MARK);
-	cursor = scan_cursor_encode(walk(s, scan_cursor_decode(cursor)));
-	if (cursor == 0)
-		return 0;
-	return (cursor & ~BELOW_MARK) << MARK_BITS | mark << MARK_SHIFT | (cursor & BELOW_MARK);
+	if (mark != 0 && cursor != 0 && cursor >> MARK_SHIFT != mark >> MARK_SHIFT)
+		return mark;
+	cursor = scan_cursor_encode(walk(s, scan_cursor_decode(cursor & ~mark)));
+	return cursor != 0 ? cursor | mark : 0;
 }
 
 void run_scan(struct exec *x)
