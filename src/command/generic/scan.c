@@ -20,9 +20,9 @@
 enum {
 	COUNT_DEFAULT = 10,
 	STEPS_PER_COUNT = 10, /* buckets looked at, however few keys they hold */
-	/* Clients keep cursors in 32-bit integers, whose last two bits hold the mark. */
-	MARK_SHIFT = 29,
-	MARKS = 3,
+	/* Clients keep cursors in 32-bit integers, whose last four bits hold the mark. */
+	MARK_SHIFT = 27,
+	MARKS = 15,
 };
 
 struct scan {
@@ -114,7 +114,7 @@ static void visit(struct entry *e, void *arg)
 }
 
 /* A call ends only at a bucket whose cursor fits below the mark. That is every bucket of a table
- * with up to 2^21, and every 16th for 100 million keys under one hash tag. */
+ * with up to 2^19, and every 64th for 100 million keys under one hash tag. */
 static bool may_step(const struct scan *s, uint64_t cursor)
 {
 	if (s->visited < s->count && s->steps / STEPS_PER_COUNT < s->count)
