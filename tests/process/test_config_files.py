@@ -1,4 +1,5 @@
 """Configuration and ACL files as editors save them and people mistype them."""
+import re
 import subprocess
 
 import pytest
@@ -33,6 +34,34 @@ def test_configuration_is_read_and_rewritten(make_cluster, bom, newline):
     node.start_again()
     client = node.client(password="two")
     assert (client.config_get(), client.acl_list()) == before
+
+
+def test_any_setting_in_any_section(make_cluster):
+    text = "[cluster]\nhz = 11\nuser = bob on >builder\n[users]\ntimeout = 900\n[Our Own]\nquarantine-seconds = 7\n"
+    node = make_cluster(shards=1, config=text)
+    path, client = node.directory / "bulkhead.conf", node.client()
+    assert client.config_get("hz", "timeout", "quarantine-seconds") == {"hz": "11", "timeout": "900", "quarantine-seconds": "7"}
+    assert re.search(r"^hz +file +- +11$", node.ctl("config", "show"), re.M) and "bob" in client.acl_users()
+    client.config_set("hz", 12)
+    path.write_text(text.replace("[users]", "[server]"))  # a line that moves is no edit
+    node.ctl("reload")
+    client.config_rewrite()
+    node.config = path.read_text()
+    assert node.config.startswith("[cluster]\nhz = 12\n") and node.config.count("hz") == 1
+    before = client.config_get(), client.acl_list()
+    assert node.stop() == 0
+    node.start_again()
+    assert (node.client().config_get(), node.client().acl_list()) == before
+
+
+@pytest.mark.parametrize("section, name, value, meant", [
+    ("monitoring", "bind", "127.0.0.1", "admin-bind"), ("replication", "port", 7000, "peer-port"), ("Admin", "port", 7000, "admin-port")])
+def test_a_name_that_its_section_seems_to_qualify_warns(check, section, name, value, meant):
+    code, output = check(f"[{section}]\n{name} = {value}\n")
+    assert code == 0 and f":2: {name} means the same in every section; write {meant} if you mean that, or move the line to [server]" in output
+    for text in f"[{section}]\n{meant} = {value}\n", f"[server]\n{name} = {value}\n", f"[log]\n{name} = {value}\n":
+        code, output = check(text)
+        assert code == 0 and "every section" not in output
 
 
 @encodings

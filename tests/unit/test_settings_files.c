@@ -161,16 +161,15 @@ START_TEST(every_error_is_listed)
 	struct settings before = s;
 
 	ck_assert(!parse("port = 1\nporrt = 2\nPORT = 3\ntimeout = soon\n[cluster]\ndatabases = 1\n"
-			 "shards = 0\nno value here\nrequirepass = \"\x01\"\n[nosuch]\nhz = 5\n"));
+			 "shards = 0\nno value here\nrequirepass = \"\x01\"\n[own]\n"
+			 "databases = 1\n"));
 	ck_assert_str_eq(
 		text_of(&out),
 		"f:2: unknown setting 'porrt'\n"
 		"f:3: setting 'PORT' was already set in line 1\n"
 		"f:4: bad value 'soon' for timeout: argument couldn't be parsed into an integer\n"
-		"f:6: setting 'databases' belongs in section [server], not [cluster]\n"
 		"f:7: bad value '0' for shards: argument must be between 1 and 64 inclusive\n"
-		"f:9: setting 'requirepass' belongs in section [server], not [cluster]\n"
-		"f:11: setting 'hz' belongs in section [server], not [nosuch]\n"
+		"f:11: setting 'databases' was already set in line 6\n"
 		"f:8: neither [section] nor name = value nor a comment\n");
 	ck_assert_mem_eq(&s, &before, sizeof(s));
 }
@@ -264,9 +263,6 @@ START_TEST(users_are_lines_of_the_file)
 	ck_assert_str_eq(text_of(&users), "\n\n\nuser a on >x +@all\n\n\n\nuser b off\n");
 	ck_assert_int_eq(s.port, 7004);
 	buf_free(&users);
-	ck_assert(!parse("[server]\nuser = a on\n"));
-	ck_assert_str_eq(text_of(&out),
-			 "f:2: setting 'user' belongs in section [users], not [server]\n");
 }
 END_TEST
 
@@ -413,6 +409,17 @@ START_TEST(rewrite_keeps_what_people_wrote)
 			 "# head\n\n[server]\n  port = 7\n; about memory\nmaxmemory =1gb\n"
 			 "hz = 100\n\n# next\n[cluster]\nshards = 3\nquarantine-seconds = 1\n"
 			 "\n[log]\nlogfile = \" x\"\n");
+}
+END_TEST
+
+START_TEST(rewrite_leaves_settings_in_their_sections)
+{
+	s.port = 7;
+	s.hz = 100;
+	s.shards = 3;
+	s.is_auto[SETTING_ID_shards] = false;
+	ck_assert_str_eq(rewrite("[server]\nshards = 2\n[own]\nport = 1\n"),
+			 "[server]\nshards = 3\nhz = 100\n[own]\nport = 7\n");
 }
 END_TEST
 
@@ -654,6 +661,7 @@ static TCase *rewrite_cases(void)
 
 	tcase_add_checked_fixture(tc, setup, teardown);
 	tcase_add_test(tc, rewrite_keeps_what_people_wrote);
+	tcase_add_test(tc, rewrite_leaves_settings_in_their_sections);
 	tcase_add_test(tc, rewrite_to_the_default_and_back_to_auto);
 	tcase_add_test(tc, rewrite_is_exact);
 	tcase_add_test(tc, rewrite_of_a_file);

@@ -207,6 +207,8 @@ static const char *const format_paragraphs[] = {
 	"Each line is a [section], NAME = VALUE, or a comment starting with # or ;. "
 	"Comments must be on their own line, because a value extends to the end of the "
 	"line. Double quotes preserve leading and trailing spaces.",
+	"Sections only group the lines. A setting means the same in any section, and may be "
+	"given once in a file.",
 	"A file whose first setting has no equals sign is read in the syntax of redis.conf "
 	"instead, with include and user lines.",
 	"Sizes take a unit: 1k is 1000 bytes and 1kb is 1024; likewise m, mb, g and gb. "

@@ -1,6 +1,7 @@
 /*
  * Configuration files: INI through inih, which splits lines into section, name and value. Every
  * problem of a file is listed, not only the first, and nothing counts unless all of it is good.
+ * Sections only group lines for the reader: names are unique, so any setting may be in any section.
  *
  * Two things differ from what inih does by default, so that any value can be written: a comment has
  * a line of its own (a ';' behind a value belongs to the value), and a value never continues on the
@@ -93,11 +94,8 @@ static void unquote(const char *value, char dst[LINE_MAX_BYTES])
 }
 
 /* So that the line keeps its number. */
-static void take_user(struct settings_parse *p, const char *section, const char *value)
+static void take_user(struct settings_parse *p, const char *value)
 {
-	if (section[0] != '\0' && strcasecmp(section, SETTINGS_USERS_SECTION) != 0)
-		settings_report(p, "setting 'user' belongs in section [%s], not [%s]",
-				SETTINGS_USERS_SECTION, section);
 	if (!p->users)
 		return;
 	for (; p->user_lines < p->line - 1; p->user_lines++)
@@ -152,12 +150,37 @@ static void warn_about_value(const struct settings_parse *p, const char *name, c
 			 p->source, p->line, name);
 }
 
-/* CONFIG REWRITE puts settings without effect into [redis], and a later release may give them
- * one. */
-static bool fits_section(const struct settings_row *row, const char *section)
+/* Could `name` in `section` be short for `other`, as port in [tls] or in [monitoring] could? */
+static bool may_mean(const struct settings_row *other, const char *section, const char *name)
 {
-	return section[0] == '\0' || strcasecmp(section, row->section) == 0 ||
-	       strcasecmp(section, "redis") == 0;
+	const size_t len = strlen(other->name), name_len = strlen(name);
+
+	if (len <= name_len + 1)
+		return false;
+	const size_t prefix_len = len - name_len - 1;
+
+	if (other->name[prefix_len] != '-' || strcmp(other->name + prefix_len + 1, name) != 0)
+		return false;
+	return strcasecmp(section, other->section) == 0 ||
+	       (strlen(section) == prefix_len &&
+		strncasecmp(section, other->name, prefix_len) == 0);
+}
+
+/* In other programs a section qualifies its names. Whoever expects that here could open the data
+ * port, and believe it to be another. */
+static void warn_about_section(const struct settings_parse *p, const struct settings_row *row,
+			       const char *section)
+{
+	if (strcasecmp(section, row->section) == 0)
+		return;
+	for (int id = 0; id < SETTINGS_COUNT; id++) {
+		if (!may_mean(&settings_rows[id], section, row->name))
+			continue;
+		log_warn("%s:%d: %s means the same in every section; write %s if you mean that, "
+			 "or move the line to [%s]",
+			 p->source, p->line, row->name, settings_rows[id].name, row->section);
+		return;
+	}
 }
 
 /* Called by inih for every "name = value". Returns 1: errors are reported here, not by inih. */
@@ -170,19 +193,18 @@ static int take_pair(void *arg, const char *section, const char *name, const cha
 
 	if (strcasecmp(name, "user") == 0) {
 		unquote(value, plain);
-		take_user(p, section, plain);
+		take_user(p, plain);
 		p->after_secret = p->line + 1;
 	} else if (id < 0) {
 		settings_report_unknown(p, name, value);
-	} else if (!fits_section(row, section)) {
-		settings_report(p, "setting '%s' belongs in section [%s], not [%s]", name,
-				row->section, section);
 	} else if (p->line_of[id] != 0) {
 		settings_report(p, "setting '%s' was already set in line %d", name, p->line_of[id]);
 	} else {
 		p->line_of[id] = p->line;
-		if (p->users) /* a file, not a message between processes */
+		if (p->users) { /* a file, not a message between processes */
+			warn_about_section(p, row, section);
 			warn_about_value(p, row->name, value);
+		}
 		unquote(value, plain);
 		if (!settings_set_row(p->s, (enum settings_id)id, plain, reason))
 			settings_report_bad_value(p, row, plain, reason);

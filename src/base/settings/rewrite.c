@@ -57,8 +57,8 @@ static int setting_of(const struct text_line *line)
 	return settings_find(p, name_len);
 }
 
-/* Returns the section this line opens, or NULL; names that are not ours count for nothing. */
-static struct section *section_of(struct rewrite *rw, const struct text_line *line)
+/* Does this line open a section? If so, `*ret` is that one, or NULL if the table has no such. */
+static bool opens_section(struct rewrite *rw, const struct text_line *line, struct section **ret)
 {
 	const char *p = line->start, *close;
 	size_t len = line->len;
@@ -66,16 +66,17 @@ static struct section *section_of(struct rewrite *rw, const struct text_line *li
 	trim(&p, &len);
 	close = len > 0 && *p == '[' ? memchr(p, ']', len) : NULL;
 	if (!close)
-		return NULL;
+		return false;
 	p++;
+	*ret = NULL;
 	for (int i = 0; i < rw->section_count; i++) {
 		const char *name = rw->sections[i].name;
 
 		if (strlen(name) == (size_t)(close - p) &&
 		    strncasecmp(name, p, (size_t)(close - p)) == 0)
-			return &rw->sections[i];
+			*ret = &rw->sections[i];
 	}
-	return NULL;
+	return true;
 }
 
 /* Notes what the file has, and where each section ends. */
@@ -85,11 +86,9 @@ static void survey(struct rewrite *rw, const char *text, const char *end)
 	struct text_line line;
 
 	for (const char *pos = text; lines_next(&pos, end, &line);) {
-		struct section *opened = section_of(rw, &line);
+		bool opened = opens_section(rw, &line, &current);
 		int id = setting_of(&line);
 
-		if (opened)
-			current = opened;
 		if (id >= 0)
 			rw->has[id] = true;
 		if (current && (opened || id >= 0))
