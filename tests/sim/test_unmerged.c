@@ -62,14 +62,19 @@ static void finish(void)
 	sim_heal_and_finish();
 }
 
+static void isolate(struct node *isolated)
+{
+	EACH_NODE (n) {
+		if (n != isolated)
+			network_cut(isolated, n);
+	}
+}
+
 /* Leaves a former primary with writes that no node has room to merge, and returns it. */
 static struct node *diverge(void (*write)(unsigned count))
 {
 	struct node *former = primary_of(0);
-	EACH_NODE (n) {
-		if (n != former)
-			network_cut(former, n);
-	}
+	isolate(former);
 	write(JOBS / 4);
 	sim_run(5 * SECOND);
 	write(JOBS / 4);
@@ -103,6 +108,30 @@ START_TEST(test_unmerged_the_node_with_the_latest_writes_leads_during_a_pause)
 {
 	for (unsigned i = 0; i < SETUPS * CHANGES; i++)
 		change_the_primary_during_a_pause(i % CHANGES, i / CHANGES);
+}
+END_TEST
+
+/* Its unsent writes have later stamps than all of its successor's. Its clock is corrected before
+ * they meet, since peers refuse one that is ahead. */
+START_TEST(test_unmerged_a_former_primary_does_not_win_by_its_clock)
+{
+	start(SOLE);
+	struct node *former = primary_of(0);
+	isolate(former);
+	former->skew_ms = 10 * 1000;
+	push_jobs(JOBS / 4);
+	sim_run(5 * SECOND);
+	former->skew_ms = 0;
+	push_jobs(JOBS / 4);
+	const unsigned last = workload_increment(primary_of(0), 0);
+	faults_heal();
+	sim_run(12 * SECOND);
+	ck_assert_uint_gt(node_status(primary_of(0))->paused_partitions, 0);
+	node_kill_gossip(primary_of(0), 120 * SECOND);
+	sim_run(2 * SECOND);
+	sim_require(sim_run_until(has_primary, SECOND), "no primary");
+	sim_require(node_has(primary_of(0), last), "the new primary is behind");
+	finish();
 }
 END_TEST
 
@@ -267,6 +296,7 @@ int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_unmerged_the_node_with_the_latest_writes_leads_during_a_pause),
+		TEST_SLOW(test_unmerged_a_former_primary_does_not_win_by_its_clock),
 		TEST_SLOW(test_unmerged_the_only_current_node_restarts_during_a_pause),
 		TEST_SLOW(test_unmerged_a_failover_with_many_paused_partitions),
 		TEST_SLOW(test_unmerged_a_primary_serves_without_room_for_a_state_sync),
