@@ -777,6 +777,7 @@ EXTRA_DIST += \
 	tests/process/test_remedies_cluster.py \
 	tests/process/test_remedies_config.py \
 	tests/process/test_remedies_node.py \
+	tests/process/test_remedies_requests.py \
 	tests/process/test_rename.py \
 	tests/process/test_replicated_users.py \
 	tests/process/test_request_memory.py \

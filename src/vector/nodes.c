@@ -64,6 +64,9 @@ static void resize(struct vector_index *ix, uint32_t capacity)
 	ix->capacity = capacity;
 }
 
+/* Volatile, so that a test can lower it in a copy of the program. */
+static const volatile uint32_t vectors_max = INT32_MAX;
+
 static void grow(struct vector_index *ix)
 {
 	size_t more = GROWTH_BYTES / ix->space.row_bytes;
@@ -72,7 +75,7 @@ static void grow(struct vector_index *ix)
 	if (more < ix->capacity / GROWTH_PARTS)
 		more = ix->capacity / GROWTH_PARTS;
 	size_t capacity = ix->capacity + more + 1;
-	if (capacity > INT32_MAX)
+	if (capacity > vectors_max)
 		fatal(EX_OSERR,
 		      "a vector field is full at %u vectors; drop its index, and create several "
 		      "with narrower prefixes",

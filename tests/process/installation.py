@@ -1,6 +1,9 @@
 """A private copy of the programs, in which a test replaces some."""
 import os
+import re
 import shutil
+import subprocess
+import sys
 
 from harness import BIN
 
@@ -24,6 +27,16 @@ def replace(path, script):
 
 def restore(path):
     path.with_name(path.name + ".real").rename(path)
+
+
+def set_constant(path, name, value):
+    """Changes a `const volatile uint32_t` in a copy of a program."""
+    tables = subprocess.run(["readelf", "-Wls", path], capture_output=True, text=True, check=True).stdout
+    address = int(re.search(rf"^ *\d+: (\w+) .* OBJECT .* {name}$", tables, re.M)[1], 16)
+    segments = [[int(word, 16) for word in words] for words in re.findall(r"^ *LOAD +(\w+) (\w+) \w+ (\w+)", tables, re.M)]
+    with open(path, "r+b") as file:
+        file.seek(next(offset + address - start for offset, start, size in segments if start <= address < start + size))
+        file.write(value.to_bytes(4, sys.byteorder))
 
 
 def install_with_failing_worker(directory, status, programs=BIN):

@@ -7,6 +7,7 @@ PROCESS_TOOLS = \
 	tests/process/mock_cgroup.so \
 	tests/process/disk_trace.so \
 	tests/process/fake_role \
+	tests/process/full_epoll.so \
 	tests/process/hung_wal.so \
 	tests/process/inject \
 	tests/process/load \
@@ -36,6 +37,11 @@ tests_process_busy_cpu_so_SOURCES = tests/process/busy_cpu.c
 tests_process_busy_cpu_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
 tests_process_busy_cpu_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
 tests_process_busy_cpu_so_LDADD =
+
+tests_process_full_epoll_so_SOURCES = tests/process/full_epoll.c
+tests_process_full_epoll_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)
+tests_process_full_epoll_so_LDFLAGS = $(tests_process_disk_trace_so_LDFLAGS)
+tests_process_full_epoll_so_LDADD =
 
 tests_process_clock_shift_so_SOURCES = tests/process/clock_shift.c
 tests_process_clock_shift_so_CFLAGS = $(tests_process_disk_trace_so_CFLAGS)

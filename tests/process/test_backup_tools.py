@@ -147,18 +147,6 @@ def test_check_tries_the_archive(place, tmp_path):
     assert "unusable" in check("s3://b/p", "--archive-endpoint", f"http://127.0.0.1:{free_port()}", code=78, **STRICT_KEYS)
 
 
-def test_an_archive_of_a_newer_release_is_left_for_that_release(make_cluster, place):
-    text = b"bulkhead-archive 9\nsomething new\n"
-    manifest = text + b"end %08x\n" % crc32c(text)
-    (place / "manifest").write_bytes(manifest)
-    cluster = make_cluster(shards=1, **archived(place))
-    cluster.allowed_errors += ["archive"]
-    cluster.client().set("a", 1)
-    await_event("it is refused", lambda: "use the release that wrote it" in cluster.log(), every=0.05)
-    assert cluster.stop() == NOT_ARCHIVED
-    assert {path.name: path.read_bytes() for path in place.rglob("*") if path.is_file()} == {"manifest": manifest}
-
-
 def test_an_unreachable_store_stops_neither_start_nor_upgrade(make_cluster):
     """Only --check tries the archive. The service starts without it, and the package runs bulkheadctl upgrade."""
     cluster = make_cluster(shards=1, environment=STRICT_KEYS,

@@ -132,3 +132,23 @@ def test_a_variable_that_is_reserved(make_cluster):
     assert done.returncode == 64 and "unset it" in done.stderr
     node.start_again()
     assert node.client().dbsize() == len(KEYS)
+
+
+def test_settings_that_config_rewrite_cannot_save(make_cluster):
+    node = make_cluster(shards=1, config="hz = 11\n", timeout=700, environment={"BULKHEAD_MAXCLIENTS": "70"})
+    wanted = {"timeout": "900", "maxclients": "90"}
+    node.client().config_set("timeout", 900, "maxclients", 90)
+    with pytest.raises(redis.ResponseError, match="so change them there"):
+        node.client().config_rewrite()
+    node.environment["BULKHEAD_MAXCLIENTS"] = "90"
+    restart_with(node, {"timeout": 900})
+    assert node.client().config_get(*wanted) == wanted and node.client().config_rewrite()
+
+
+@pytest.mark.parametrize("rule, advice, remedies", [
+    ("jobs:*", "as in cart:{*}:*, or name a tag, as in jobs:*=jobs", ["cart:{*}:*", "jobs:*=jobs"]),
+    ("auto cart:{*}:*", "to add to the built-in patterns, write default", ["default cart:{*}:*"])])
+def test_a_refused_placement_rule(rule, advice, remedies):
+    code, output = check("--set", f"colocate={rule}")
+    assert code == 78 and advice in output
+    assert [check("--set", f"colocate={remedy}")[0] for remedy in remedies] == [0] * len(remedies)

@@ -7,6 +7,7 @@ import resource
 import signal
 import socket
 import socketserver
+import struct
 import subprocess
 import sys
 import threading
@@ -18,12 +19,13 @@ import harness
 import plain_client
 import test_archive
 from cluster import Relay
-from harness import BIN, await_event, free_port, socket_pairs
-from installation import replace, restore
+from harness import BIN, NOT_ARCHIVED, await_event, free_port, socket_pairs
+from installation import replace, restore, set_constant
 from monitoring import monitor_pid, program
 from test_archive import archived, await_archived, place, restart_with
 from test_cgroup import Group
 from test_cluster_restore import take_time
+from test_ending import POPS, await_clients, connect_to_each, has_job, pipeline, stopped
 from test_fdstore import assert_held, service
 from test_health import await_conditions, conditions
 from test_hostile_proxy import TICKET, Page
@@ -126,6 +128,27 @@ def test_an_escrow_agent_of_another_version(make_cluster, programs_dir, tmp_path
     assert node.client().get(key) == "second"
 
 
+def test_an_archive_of_a_newer_release(make_cluster, programs_dir, place, tmp_path):
+    """The older release is an archiver that knows only the first format."""
+    def files():
+        return {path: path.read_bytes() for path in place.rglob("*") if path.is_file()}
+
+    set_constant(programs_dir / "bulkhead-archiver", "manifest_version_max", 1)
+    node = make_cluster(shards=1, **archived(place))
+    node.expect_errors("archive")
+    assert node.client().set("first", 1) and node.stop() == 0
+    before, node.programs = files(), programs_dir
+    node.start_again()
+    node.client().mset(KEYS)
+    await_logged(node, "use the release that wrote it")
+    assert node.stop() == NOT_ARCHIVED and files() == before
+    node.programs = BIN
+    node.start_again()
+    assert node.stop() == 0
+    test_archive.restore(place, tmp_path / "node1")
+    assert make_cluster(shards=1, appendonly="yes").client().dbsize() == len(KEYS) + 1
+
+
 # ---- processes that have gone wrong ----
 
 
@@ -226,6 +249,43 @@ def test_connections_that_the_supervisor_cannot_hold(make_cluster, remedy):
     subprocess.run(re.search(r"prlimit --pid \d+ --nofile=\d+", advice)[0].split(), check=True, timeout=60)
     node.ctl("restart", "proxy", "0")
     assert [client.client_id() for client in clients] == ids
+
+
+def test_a_recovery_that_exceeds_the_cgroup(make_cluster, tmp_path):
+    group = Group(tmp_path, 2)
+    node = make_cluster(shards=1, appendonly="yes", environment=group.environment)
+    node.expect_errors("cannot start", "exit.* 78", "held")
+    client = node.client()
+    for key in range(50):
+        client.set(key, "v" * MIB)
+    assert node.stop() == 0
+    group.write("memory.max", 40 * MIB)
+    refused_start(node, "of this machine or cgroup; raise the limit")
+    group.write("memory.max", 200 * MIB)
+    node.start_again()
+    assert node.client().dbsize() == 50
+
+
+def test_a_consumer_that_cannot_be_watched(make_cluster, tmp_path):
+    """The kernel's limit is a mock. Once it is raised, the same connection loses no job at its close."""
+    is_full = tmp_path / "full"
+    is_full.write_text("1")
+    node = make_cluster(shards=1, proxies=2, environment={"LD_PRELOAD": str(harness.TOOLS / "full_epoll.so"), "BULKHEAD_FULL": str(is_full)})
+    ((consumer,), (producer, *_)), (push, pop) = connect_to_each(node, 1), POPS[0]
+    pipeline(consumer, pop)
+    await_logged(node, "raise fs.epoll.max_user_watches")
+    with is_full.open("r+") as file:
+        file.write("0")
+    pipeline(producer, push)
+    assert producer.read() and consumer.read()
+    pipeline(consumer, pop)
+    await_clients(producer, "blocked_clients", 1)
+    with stopped(node, "proxy", 0):
+        socket.socket(fileno=consumer.sock.detach()).close()
+        pipeline(producer, push)
+        producer.read()
+    await_clients(producer, "blocked_clients", 0)
+    assert has_job(producer, push)
 
 
 # ---- files and settings ----
@@ -513,3 +573,23 @@ def test_an_index_that_the_search_process_cannot_read(make_cluster, programs_dir
     await_logged(node, "drop it and create it again")
     client.execute_command("FT.DROPINDEX", "i")
     indexed(node, 3)
+
+
+def test_a_full_vector_field(make_cluster, programs_dir):
+    def create(name, prefix):
+        client.execute_command("FT.CREATE", name, "PREFIX", 1, prefix, "SCHEMA", "v", "VECTOR", "FLAT", 6, "TYPE", "FLOAT32", "DIM", 1,
+                               "DISTANCE_METRIC", "L2")
+
+    set_constant(programs_dir / "bulkhead-search", "vectors_max", 80)
+    node = make_cluster(shards=1, programs=programs_dir)
+    node.expect_errors("search 0", "a vector field is full")
+    client = node.client()
+    for i in range(100):
+        client.hset(f"d:{i % 2}:{i}", "v", struct.pack("f", i))
+    create("all", "d:")
+    await_logged(node, "drop its index, and create several with narrower prefixes")
+    client.execute_command("FT.DROPINDEX", "all")
+    for half in 0, 1:
+        create(half, f"d:{half}:")
+    for half in 0, 1:
+        assert client.execute_command("FT.SEARCH", half, "*=>[KNN 99 @v $v]", "PARAMS", 2, "v", bytes(4), "LIMIT", 0, 0, "DIALECT", 2) == [50]

@@ -160,7 +160,8 @@ def use_cache(client, n):
     client.pipeline(transaction=False).set(pages[0], 1).mget(pages).execute()
 
 
-def test_hash_tags_help_where_the_rule_is_full(make_cluster):
+@pytest.mark.parametrize("remedy", ["hash tags", "remove"])
+def test_the_advice_where_the_rule_is_full(make_cluster, remedy):
     node = make_cluster(shards=2, colocate="0" * 1015 + "=x")
     client, queues = node.client(), node.keys_on(0, 1) + node.keys_on(1, 1)
 
@@ -168,10 +169,13 @@ def test_hash_tags_help_where_the_rule_is_full(make_cluster):
         client.rpush(queues[1], 1)
         client.blpop(queues, 0)
 
-    ctl_during(work, lambda out: "or use hash tags" in out, node, "hotkeys", "--seconds", "1")
+    ctl_during(work, lambda out: "remove unused ones, or use hash tags" in out, node, "hotkeys", "--seconds", "1")
     assert any(cross_shard_counts(client))
+    if remedy == "remove":
+        node.ctl("reshard", "--colocate", " ".join(f"{name}=jobs" for name in queues))
+    else:
+        queues = ["{jobs}" + name for name in queues]
     client.config_resetstat()
-    queues = ["{jobs}" + name for name in queues]
     work()
     assert not any(cross_shard_counts(client))
 

@@ -1,10 +1,5 @@
 /* Kernels, elements and exact answers of vector indexes, against plain arithmetic. */
-#include <sys/wait.h>
-#include <sysexits.h>
-#include <unistd.h>
-
 #include "vector/element.h"
-#include "vector/index-local.h"
 #include "vector_model.h"
 
 static void fill(enum vector_type type, void *out, size_t count, double offset, double scale)
@@ -296,37 +291,12 @@ START_TEST(test_memory_follows_the_vectors)
 }
 END_TEST
 
-START_TEST(test_a_full_field_ends_the_process_with_advice)
-{
-	static const float v[4] = { 1 };
-	char said[512] = "";
-	int ends[2], status;
-	ck_assert_int_eq(pipe(ends), 0);
-	const pid_t child = fork();
-	if (child == 0) {
-		struct vector_index *ix = vector_index_create(&(struct vector_config){ .dim = 4 });
-		dup2(ends[1], STDERR_FILENO);
-		vector_index_set(ix, 0, (const float[4]){ 2 }, 1);
-		ix->nodes.end = ix->capacity = INT32_MAX;
-		vector_index_set(ix, 1, v, 1);
-		_exit(0);
-	}
-	close(ends[1]);
-	ck_assert_int_eq(waitpid(child, &status, 0), child);
-	ck_assert_int_gt(read(ends[0], said, sizeof(said) - 1), 0);
-	close(ends[0]);
-	ck_assert(WIFEXITED(status) && WEXITSTATUS(status) == EX_OSERR);
-	ck_assert_ptr_nonnull(strstr(said, "drop its index"));
-}
-END_TEST
-
 int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST(test_kernels_agree_with_scalar),
 		TEST(test_elements_round_to_nearest_even),
 		TEST(test_nan_and_infinity_are_refused),
-		TEST(test_a_full_field_ends_the_process_with_advice),
 		TEST_SLOW(test_answers_agree_with_brute_force),
 		TEST_SLOW(test_memory_follows_the_vectors),
 	};

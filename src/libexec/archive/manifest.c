@@ -14,6 +14,9 @@
 #define LAST_WORD "end "
 enum { CRC_DIGITS = 8, VERSION_PLAIN = 1, VERSION_COMPRESSED, VERSION_COLOCATED };
 
+/* Volatile, so that a test can lower it in a copy of the program. */
+static const volatile uint32_t manifest_version_max = VERSION_COLOCATED;
+
 /* ---- memory --------------------------------------------------------------------------------- */
 
 /* A zeroed element behind the n that there are. */
@@ -513,7 +516,7 @@ const char *manifest_read(struct manifest *m, const char *text, size_t n)
 	at = read_version(text, end, &version);
 	if (!at)
 		return "is corrupt: it has no format version";
-	if (version > VERSION_COLOCATED)
+	if (version > manifest_version_max)
 		return "has a newer format: use the release that wrote it, or a later one";
 	while (at < end) {
 		const char *lf = memchr(at, '\n', (size_t)(end - at));
