@@ -530,6 +530,24 @@ def test_errors_count_from_the_reset_before_them(server, later):
         assert (info["total_error_replies"], info["errorstat_WRONGTYPE"]) == (str(count), f"count={count}") and "errorstat_ERR" not in info
 
 
+@pytest.mark.parametrize("later", [("PING",), ("SUBSCRIBE", "x"), ("HELLO", 2)], ids=lambda words: words[0])
+@pytest.mark.parametrize("first", [("PING",), ("SET", A, 1)], ids=lambda words: words[0])
+def test_errors_of_slowlog_count_at_their_place(server, first, later):
+    errors, look = [("SLOWLOG", "GET", "x"), ("SLOWLOG", "GET", 1, 2)], ("INFO", "stats", "errorstats", "commandstats")
+
+    def counted(text):
+        info = figures(text)
+        failed = info.get("cmdstat_slowlog|get", "failed_calls=0").split("failed_calls=")[1].split(",")[0]
+        return info["total_error_replies"], info.get("errorstat_ERR", "count=0").removeprefix("count="), failed
+
+    other = server.wire()
+    other("CONFIG", "RESETSTAT")
+    got = transaction(server.wire(), first, *errors, *errors, look, ("CONFIG", "RESETSTAT"), look, *errors, look, later, ("SET", B, 1))
+    assert [counted(text) for text in (got[5], got[7], got[10], other(*look))] == [(count,) * 3 for count in "4022"]
+    transaction(server.wire(), first, *errors, ("CONFIG", "RESETSTAT"), later, ("SET", B, 1))
+    assert counted(other(*look)) == ("0",) * 3
+
+
 def test_latency_events_follow_the_order(server):
     wire, name = server.wire(), "latency-monitor-threshold"
     slow, events = ("ZADD", A, *(word for i in range(30000) for word in (i, i))), ("LATENCY", "HISTORY", "fast-command")
@@ -632,18 +650,20 @@ LOGGED = [("SET", A, "x"), ("INCR", A), ("LPUSH", A, 1), ("GET", B), ("RPUSH", C
           ("PING",), ("ECHO", "x"), ("SELECT", "junk"), ("CLIENT", "SETNAME", "one"), ("CLIENT", "SETNAME", "two"),
           ("SUBSCRIBE", "x"), ("AUTH", "default", "x"), ("HELLO", 2), ("HELLO", 3), ("CLIENT", "NO-EVICT", "off"),
           ("SLOWLOG", "GET", -1), ("SLOWLOG", "GET", 2), ("SLOWLOG", "LEN"), ("SLOWLOG", "RESET"), ("LATENCY", "LATEST"),
-          ("CONFIG", "RESETSTAT"), ("INFO", "stats", "errorstats", "commandstats"),
+          ("SLOWLOG", "GET", "x"), ("LATENCY", "GRAPH", "command"), ("CONFIG", "RESETSTAT"), ("INFO", "stats", "errorstats", "commandstats"),
           ("CONFIG", "SET", "slowlog-log-slower-than", -1), ("CONFIG", "SET", "slowlog-log-slower-than", 0),
           ("CONFIG", "SET", "slowlog-max-len", 3, "slowlog-log-slower-than", 0)]
 
 
 def records(words, reply):
     """Returns what a reply says about the earlier commands, without times."""
+    if isinstance(reply, ReplyError):
+        return True
     if words[:2] == ("SLOWLOG", "GET"):
         return [(entry[3], entry[5]) for entry in reply]
     if words[0] == "INFO":
         return {name: value.split(",")[0] for name, value in figures(reply).items() if name.startswith(("cmdstat_", "errorstat_", "total_error_"))}
-    return reply if words[0] in ("SLOWLOG", "LATENCY") else isinstance(reply, ReplyError)
+    return reply if words[0] in ("SLOWLOG", "LATENCY") else False
 
 
 def run_logged(server, other, commands):

@@ -8,8 +8,6 @@
 #include "reply/reply.h"
 #include "stats/slowlog.h"
 
-enum { DEFAULT_COUNT = 10 };
-
 static uint64_t longest(void)
 {
 	return (uint64_t)proxy.settings.slowlog_max_len;
@@ -46,17 +44,15 @@ static void get_done(const struct relay_result *r, int resp, struct buf *out)
 
 void proxy_slowlog_get(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	int64_t n = DEFAULT_COUNT;
-	if (argc > 3) {
+	uint64_t max;
+	if (slowlog_parse_count(argc, argv, &max)) {
+		max = max < longest() ? max : longest();
+		relay_ask(c, RELAY_SLOWLOG_GET, &max, sizeof(max), get_done);
+	} else if (argc > 3) {
 		reply_wrong_subcommand(c, "SLOWLOG", &argv[1]);
-		return;
-	}
-	if (argc == 3 && !arg_int(&argv[2], -1, INT64_MAX, &n)) {
+	} else {
 		client_error(c, "ERR count should be greater than or equal to -1");
-		return;
 	}
-	uint64_t max = n < 0 || (uint64_t)n > longest() ? longest() : (uint64_t)n;
-	relay_ask(c, RELAY_SLOWLOG_GET, &max, sizeof(max), get_done);
 }
 
 static void len_done(const struct relay_result *r, int resp, struct buf *out)

@@ -209,8 +209,14 @@ static void add_step(struct client *c)
 	buf_append(&t->steps, &step, sizeof(step));
 }
 
+/* A command that fails must not wait: a later INFO or CONFIG RESETSTAT would precede its error. Of
+ * those that can stand before the cut, only SLOWLOG GET has errors, which its arguments decide. */
 static bool waits_for_notes(const struct transaction_item *it)
 {
+	uint64_t count;
+	if (it->cmd->id == COMMAND_slowlog_get &&
+	    !slowlog_parse_count(it->q.argc, it->argv, &count))
+		return false;
 	return it->q.shard != REFUSED && transaction_is_of_logs(it->cmd);
 }
 

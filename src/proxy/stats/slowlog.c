@@ -15,6 +15,7 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/command/arg.h"
 #include "budget.h"
 #include "proxy.h"
 #include "util/redact.h"
@@ -243,6 +244,16 @@ static void unpack(const struct buf *b)
 		push(&e);
 		at += bytes;
 	}
+}
+
+bool slowlog_parse_count(uint32_t argc, const struct arg *argv, uint64_t *ret)
+{
+	enum { DEFAULT_COUNT = 10 };
+	int64_t n = DEFAULT_COUNT;
+	if (argc > 3 || (argc == 3 && !arg_int(&argv[2], -1, INT64_MAX, &n)))
+		return false;
+	*ret = n < 0 ? UINT64_MAX : (uint64_t)n;
+	return true;
 }
 
 static int newest_first(const void *a, const void *b)

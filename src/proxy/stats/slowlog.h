@@ -54,6 +54,8 @@ void slowlog_add(const struct client *c, uint64_t usec, const struct command *cm
 void slowlog_keep(struct pending *p, const struct command *cmd, uint32_t argc,
 		  const struct arg *argv);
 
+/* Reads how many entries a SLOWLOG GET asks for. Returns false if its arguments are invalid. */
+bool slowlog_parse_count(uint32_t argc, const struct arg *argv, uint64_t *ret);
 /* Entries of this proxy and of others' answers, newest first, at most `max`. The result and what
  * its pointers mean is valid until the next call. */
 size_t slowlog_collect(const struct buf *answers, unsigned n, uint64_t max,
