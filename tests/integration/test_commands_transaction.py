@@ -521,6 +521,22 @@ def test_the_slow_log_has_the_proxys_commands_in_order(server, last):
         other("CONFIG", "SET", name, limit)
 
 
+@pytest.mark.parametrize("later", [None, ("PING",), ("SUBSCRIBE", "x")], ids=lambda words: words[0] if words else "pipeline")
+def test_only_a_new_entry_trims_the_slow_log(node, later):
+    """As in Redis 8.8. Earlier versions also trim after a command that they do not log."""
+    wire, other = [wires[0] for wires in node.wires_by_proxy()] if node.proxies == 2 else (node.wire(), node.wire())
+    node.config_set("slowlog-max-len", 128, other)
+    node.config_set("slowlog-log-slower-than", 0, other)
+    other.pipeline([("SLOWLOG", "RESET"), *[("ECHO", i) for i in range(5)], ("CONFIG", "SET", "slowlog-log-slower-than", -1)])
+    never, write, expected, commands = 10**9, ("SET", A, 1), [], []
+    for limit, threshold, length in (4, -1, 6), (4, never, 6), (0, 0, 6), (3, 0, 3), (128, never, 3), (1, never, 3):
+        commands += [("CONFIG", "SET", "slowlog-max-len", limit, "slowlog-log-slower-than", threshold), write, ("SLOWLOG", "LEN")]
+        expected.append(length)
+    got = transaction(wire, *commands, later, write) if later else wire.pipeline(commands)
+    assert got[2:len(commands):3] == expected
+    assert [entry[3][0] for entry in other("SLOWLOG", "GET", -1)] == [b"SLOWLOG", b"SET", b"CONFIG"]
+
+
 @pytest.mark.parametrize("later", [("PING",), ("SUBSCRIBE", "x"), ("AUTH", "default", "x"), ("HELLO", 2)], ids=lambda words: words[0])
 def test_errors_count_from_the_reset_before_them(server, later):
     errors = [("LPOP", key) for key in (A, B, C, D)]
@@ -652,7 +668,9 @@ LOGGED = [("SET", A, "x"), ("INCR", A), ("LPUSH", A, 1), ("GET", B), ("RPUSH", C
           ("SLOWLOG", "GET", -1), ("SLOWLOG", "GET", 2), ("SLOWLOG", "LEN"), ("SLOWLOG", "RESET"), ("LATENCY", "LATEST"),
           ("SLOWLOG", "GET", "x"), ("LATENCY", "GRAPH", "command"), ("CONFIG", "RESETSTAT"), ("INFO", "stats", "errorstats", "commandstats"),
           ("CONFIG", "SET", "slowlog-log-slower-than", -1), ("CONFIG", "SET", "slowlog-log-slower-than", 0),
-          ("CONFIG", "SET", "slowlog-max-len", 3, "slowlog-log-slower-than", 0)]
+          *[("CONFIG", "SET", "slowlog-max-len", limit, "slowlog-log-slower-than", 0) for limit in (3, 128)]]
+# Before 8.8, Redis also trims after a command that it does not log.
+LIMITS = [("CONFIG", "SET", "slowlog-max-len", limit) for limit in (0, 2, 128)]
 
 
 def records(words, reply):
@@ -684,7 +702,7 @@ def test_logs_and_counters_of_random_transactions_equal_those_of_redis(node, pee
     rng, servers = harness.seeded(), [(each, each.wire()) for each in (node, peer)]
     try:
         for _ in range(1500 if harness.IS_LONG else 80):
-            commands = rng.choices(LOGGED, k=rng.randrange(2, 14))
+            commands = rng.choices(LOGGED + LIMITS * (peer.version >= (8, 8)), k=rng.randrange(2, 14))
             ours, theirs = (run_logged(*each, commands) for each in servers)
             assert ours is None or ours == theirs, commands
     finally:

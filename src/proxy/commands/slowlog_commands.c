@@ -8,11 +8,6 @@
 #include "reply/reply.h"
 #include "stats/slowlog.h"
 
-static uint64_t longest(void)
-{
-	return (uint64_t)proxy.settings.slowlog_max_len;
-}
-
 static void write_text(void *arg, const char *text, size_t len)
 {
 	resp_write_bulk(arg, text, len);
@@ -45,37 +40,25 @@ static void get_done(const struct relay_result *r, int resp, struct buf *out)
 void proxy_slowlog_get(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	uint64_t max;
-	if (slowlog_parse_count(argc, argv, &max)) {
-		max = max < longest() ? max : longest();
+	if (slowlog_parse_count(argc, argv, &max))
 		relay_ask(c, RELAY_SLOWLOG_GET, &max, sizeof(max), get_done);
-	} else if (argc > 3) {
+	else if (argc > 3)
 		reply_wrong_subcommand(c, "SLOWLOG", &argv[1]);
-	} else {
+	else
 		client_error(c, "ERR count should be greater than or equal to -1");
-	}
 }
 
 static void len_done(const struct relay_result *r, int resp, struct buf *out)
 {
-	uint64_t n = slowlog_len(), max;
 	(void)resp;
-	memcpy(&max, r->question, sizeof(max));
-	for (unsigned i = 0; i < r->answer_count; i++) {
-		uint64_t other;
-		if (r->answers[i].len != sizeof(other))
-			continue;
-		memcpy(&other, r->answers[i].data, sizeof(other));
-		n += other;
-	}
-	resp_write_int(out, (int64_t)(n < max ? n : max));
+	resp_write_int(out, (int64_t)slowlog_len(r->answers, r->answer_count));
 }
 
 void proxy_slowlog_len(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	const uint64_t max = longest();
 	(void)argc;
 	(void)argv;
-	relay_ask(c, RELAY_SLOWLOG_LEN, &max, sizeof(max), len_done);
+	relay_ask(c, RELAY_SLOWLOG_LEN, NULL, 0, len_done);
 }
 
 static void reset_done(const struct relay_result *r, int resp, struct buf *out)

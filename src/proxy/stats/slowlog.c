@@ -4,12 +4,17 @@
  * shards run none knows the whole: the proxy keeps its command line until all have answered. Ids
  * are unique over the proxies: a proxy gives out every page_count-th number, which with one proxy
  * is every number, as in Redis.
+ *
+ * As in Redis 8.8, only a new entry trims the log, and slowlog-max-len 0 admits none. A proxy
+ * cannot trim the others' logs, so each entry keeps the limit under which it was added, and a
+ * reader of the merged list applies that to the older ones.
  */
 #include "stats/slowlog.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/list.h"
@@ -31,7 +36,13 @@ struct node {
 /* An entry in an answer: this, then peer, name and line. */
 struct packed {
 	uint64_t id, time_us, usec;
-	uint32_t peer_len, name_len, line_len, pad;
+	uint32_t peer_len, name_len, line_len;
+	uint32_t max_len; /* 0 from a proxy of an earlier release */
+};
+
+/* An entry in the answer to SLOWLOG LEN. */
+struct mark {
+	uint64_t id, time_us, max_len;
 };
 
 static struct list log_entries = { &log_entries, &log_entries }; /* newest first */
@@ -100,6 +111,7 @@ static struct node *add(const char *peer, const char *name, uint64_t usec, uint6
 	n->entry.id = next_id++ * proxy.page_count + proxy.slot;
 	n->entry.time_us = time_us != 0 ? time_us : clock_real_us();
 	n->entry.usec = usec;
+	n->entry.max_len = (uint32_t)proxy.settings.slowlog_max_len;
 	snprintf(n->peer, sizeof(n->peer), "%s", peer);
 	snprintf(n->name, sizeof(n->name), "%s", name);
 	n->entry.peer = n->peer;
@@ -112,11 +124,11 @@ static struct node *add(const char *peer, const char *name, uint64_t usec, uint6
 
 static void set_line(struct node *n)
 {
+	const uint64_t max_len = n->entry.max_len;
 	n->entry.line = (const uint8_t *)n->line.data;
 	n->entry.line_len = n->line.len;
 	log_bytes += n->line.cap;
-	while (count > (uint64_t)proxy.settings.slowlog_max_len ||
-	       (!budget_allows(POOL_SLOWLOG, log_bytes) && count > 1))
+	while (count > max_len || (!budget_allows(POOL_SLOWLOG, log_bytes) && count > 1))
 		drop(list_container(log_entries.prev, struct node, link));
 }
 
@@ -131,7 +143,8 @@ void slowlog_add(const struct client *c, uint64_t usec, const struct command *cm
 		 const struct arg *argv)
 {
 	const int64_t slow = proxy.settings.slowlog_log_slower_than;
-	if (slow < 0 || usec < (uint64_t)slow || (cmd->flags & CMD_SKIP_SLOWLOG))
+	if (slow < 0 || usec < (uint64_t)slow || (cmd->flags & CMD_SKIP_SLOWLOG) ||
+	    proxy.settings.slowlog_max_len == 0)
 		return;
 	struct node *n = add(c->peer, c->name, usec, c->exec_time_us);
 	pack(&n->line, cmd, argc, argv);
@@ -148,6 +161,8 @@ void slowlog_keep(struct pending *p, const struct command *cmd, uint32_t argc,
 static void add_packed(const char *peer, const char *name, uint64_t usec, uint64_t time_us,
 		       const void *line, size_t len)
 {
+	if (proxy.settings.slowlog_max_len == 0)
+		return;
 	struct node *n = add(peer, name, usec, time_us);
 	buf_append(&n->line, line, len);
 	set_line(n);
@@ -177,11 +192,6 @@ void slowlog_several(const struct pending *p)
 	int64_t slow = proxy.settings.slowlog_log_slower_than;
 	if (slow >= 0 && p->usec >= (uint64_t)slow && p->line.len > 0)
 		add_sent(p, p->usec, p->line.data, p->line.len);
-}
-
-uint64_t slowlog_len(void)
-{
-	return count;
 }
 
 void slowlog_reset(const uint8_t *question, size_t len)
@@ -237,12 +247,23 @@ static void unpack(const struct buf *b)
 		struct slow_entry e = { .id = head.id,
 					.time_us = head.time_us,
 					.usec = head.usec,
+					.max_len = head.max_len ? head.max_len : UINT32_MAX,
 					.peer = (const char *)p,
 					.name = (const char *)p + head.peer_len,
 					.line = p + head.peer_len + head.name_len,
 					.line_len = head.line_len };
 		push(&e);
 		at += bytes;
+	}
+}
+
+static void unpack_marks(const struct buf *b)
+{
+	struct mark m;
+	for (size_t at = 0; b->len - at >= sizeof(m); at += sizeof(m)) {
+		memcpy(&m, b->data + at, sizeof(m));
+		push(&(struct slow_entry){
+			.id = m.id, .time_us = m.time_us, .max_len = (uint32_t)m.max_len });
 	}
 }
 
@@ -264,8 +285,9 @@ static int newest_first(const void *a, const void *b)
 	return x->id < y->id ? 1 : x->id > y->id ? -1 : 0;
 }
 
-size_t slowlog_collect(const struct buf *answers, unsigned n, uint64_t max,
-		       const struct slow_entry **ret)
+/* Returns how many of the found entries no newer one has trimmed, at most `max`. */
+static size_t merge(const struct buf *answers, unsigned n, uint64_t max,
+		    void (*read_answer)(const struct buf *))
 {
 	found.len = 0;
 	list_each (it, &log_entries) {
@@ -274,11 +296,26 @@ size_t slowlog_collect(const struct buf *answers, unsigned n, uint64_t max,
 		push(&list_container(it, struct node, link)->entry);
 	}
 	for (unsigned i = 0; i < n; i++)
-		unpack(&answers[i]);
+		read_answer(&answers[i]);
 	if (n > 0 && found.len > 0)
 		qsort(found.at, found.len, sizeof(*found.at), newest_first);
+	size_t end = MIN(found.len, max);
+	for (size_t i = 0; n > 0 && i < end; i++)
+		end = MIN(end, i + found.at[i].max_len);
+	return end;
+}
+
+size_t slowlog_collect(const struct buf *answers, unsigned n, uint64_t max,
+		       const struct slow_entry **ret)
+{
+	const size_t len = merge(answers, n, max, unpack);
 	*ret = found.at;
-	return found.len < max ? found.len : max;
+	return len;
+}
+
+uint64_t slowlog_len(const struct buf *answers, unsigned n)
+{
+	return n == 0 ? count : merge(answers, n, UINT64_MAX, unpack_marks);
 }
 
 /* ---- messages ---- */
@@ -295,6 +332,7 @@ void slowlog_answer_get(unsigned from, const uint8_t *question, size_t len, stru
 		struct packed head = { .id = n->entry.id,
 				       .time_us = n->entry.time_us,
 				       .usec = n->entry.usec,
+				       .max_len = n->entry.max_len,
 				       .peer_len = (uint32_t)strlen(n->peer) + 1,
 				       .name_len = (uint32_t)strlen(n->name) + 1,
 				       .line_len = (uint32_t)n->line.len };
@@ -312,7 +350,11 @@ void slowlog_answer_len(unsigned from, const uint8_t *question, size_t len, stru
 	(void)from;
 	(void)question;
 	(void)len;
-	buf_append(out, &count, sizeof(count));
+	list_each (it, &log_entries) {
+		const struct slow_entry *e = &list_container(it, struct node, link)->entry;
+		buf_append(out, &(struct mark){ e->id, e->time_us, e->max_len },
+			   sizeof(struct mark));
+	}
 }
 
 void slowlog_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out)

@@ -23,6 +23,7 @@ struct slow_entry {
 	uint64_t id;
 	uint64_t time_us; /* wall clock */
 	uint64_t usec;
+	uint32_t max_len;        /* slowlog-max-len when it was added */
 	const char *peer, *name; /* terminated */
 	const uint8_t *line;
 	size_t line_len;
@@ -60,7 +61,8 @@ bool slowlog_parse_count(uint32_t argc, const struct arg *argv, uint64_t *ret);
  * its pointers mean is valid until the next call. */
 size_t slowlog_collect(const struct buf *answers, unsigned n, uint64_t max,
 		       const struct slow_entry **ret);
-uint64_t slowlog_len(void);
+/* Their number, given the answers to RELAY_SLOWLOG_LEN. */
+uint64_t slowlog_len(const struct buf *answers, unsigned n);
 /* The question is the sender's exec_time_us. Later entries stay. */
 void slowlog_reset(const uint8_t *question, size_t len);
 
