@@ -795,6 +795,7 @@ EXTRA_DIST += \
 	tests/process/test_search_pipeline.py \
 	tests/process/test_search_process.py \
 	tests/process/test_search_restart.py \
+	tests/process/test_search_skip.py \
 	tests/process/test_secret_files.py \
 	tests/process/test_serializable.py \
 	tests/process/counting_client.js \

@@ -46,7 +46,7 @@ def write(rng):
 
 
 def redefinition(rng):
-    name = rng.choice(["h", "j", "all"])
+    name = rng.choice(list(INDEXES))
     return rng.choice([
         *[line(f"FT.CREATE {name} {INDEXES[name]}")] * 3, line(f"FT.DROPINDEX {name}"), line(f"FT.DROPINDEX {name} DD"),
         line(f"FT.ALTER {rng.choice(['h', 'all'])} SCHEMA ADD u TAG"), line(f"FT.ALIASUPDATE alias {rng.choice('hj')}"), line("FT.ALIASDEL alias"),
@@ -100,8 +100,7 @@ def test_random_transactions(make_cluster, shards):
         repairs = [line(f"FT.CREATE {name} {schema}") for name, schema in INDEXES.items() if rng.random() < 0.5]
         kinds = rng.choices([write, search, redefinition], [5, 3, rng.choice([0, 0, 2])], k=rng.randint(3, 12))
         commands = [kind(rng) for kind in kinds]
-        if shards == 1 and redefinition not in kinds:  # otherwise, timing decides which keys SKIPINITIALSCAN leaves out
-            commands.insert(rng.randrange(len(commands)), search(rng, ["new"]))
+        commands.insert(rng.randrange(len(commands)), search(rng, ["new"]))
         checks = [search(rng), line("FT.SEARCH h * WITHSCORES"), line("DEBUG DIGEST")]
         for batch in repairs + [write(rng), write(rng)], commands, checks:
             for command, got, expected in zip(batch, run(node, batch, batch is commands), run(twin, batch, False)):

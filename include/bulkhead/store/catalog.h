@@ -22,7 +22,7 @@ enum catalog_kind { CATALOG_NONE, CATALOG_INDEX, CATALOG_ALIAS };
 
 struct catalog_head {
 	uint64_t lineage; /* random; FT.ALTER keeps it */
-	/* SKIPINITIALSCAN: scans ignore keys whose stamp is below this. */
+	/* SKIPINITIALSCAN: the index leaves out keys whose stamp is below this. */
 	uint64_t first_stamp;
 	/* The same for fields that FT.ALTER has added: 8 bytes for each of the last names of the
 	 * schema's selection. */

@@ -139,10 +139,9 @@ static bool write_change(struct batch *b, const struct key *k, bool is_deadline_
 	b->key_room = is_deadline_only ? UNCHECKED_BYTES : source_document_bytes_max(b->s);
 	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++) {
 		struct projected_value value = { e, .work = &b->work };
-		/* A name that waits for another index may precede this one's SKIPINITIALSCAN. */
-		if (b->s->ring.sent > (*at)->known_from || !projection_fits((*at)->projection, e) ||
-		    definition_scans(&(*at)->entry, (*at)->projection, &value))
-			write_record(b, *at, name, &value, is_deadline_only);
+		if (!definition_admits(&(*at)->entry, (*at)->projection, &value))
+			value.entry = NULL;
+		write_record(b, *at, name, &value, is_deadline_only);
 	}
 	if (work - b->work > COSTLY_WORK)
 		*costly = (struct costly_key){ k->hash, b->now_ms + COSTLY_PERIOD_MS };
@@ -237,7 +236,8 @@ static void scan_key(struct entry *e, void *batch)
 	b->key_room = source_document_bytes_max(b->s);
 	for (struct definition *const *at = indexes_covering(&b->s->indexes, name); *at; at++) {
 		struct projected_value value = { e, .work = &b->work };
-		if ((*at)->is_scanned && definition_scans(&(*at)->entry, (*at)->projection, &value))
+		if ((*at)->is_scanned &&
+		    definition_admits(&(*at)->entry, (*at)->projection, &value))
 			write_record(b, *at, name, &value, false);
 	}
 	if (b->has_deferred) {
@@ -284,7 +284,7 @@ static void write_catalog(struct source *s, struct buf *out)
 	if (!s->has_new_catalog)
 		return;
 	s->has_new_catalog = false;
-	if (indexes_refresh(&s->indexes, s->sh, s->words->tail))
+	if (indexes_refresh(&s->indexes, s->sh))
 		source_forget_versions(s);
 	indexes_write(&s->indexes, out);
 }

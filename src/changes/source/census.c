@@ -18,7 +18,7 @@ static void examine(struct entry *e, void *walk)
 	struct arg name;
 	name.ptr = entry_key(e, &name.len);
 	c->work -= VISIT_WORK;
-	if (!definition_scans(&c->definition, w->projection, &value) ||
+	if (!definition_admits(&c->definition, w->projection, &value) ||
 	    !schema_covers(c->schema, name))
 		return;
 	buf_clear(&w->document);

@@ -104,7 +104,7 @@ void indexes_clear(struct indexes *t)
 	(void)release(t);
 }
 
-bool indexes_refresh(struct indexes *t, const struct shard *sh, uint64_t ring_position)
+bool indexes_refresh(struct indexes *t, const struct shard *sh)
 {
 	struct definition **all = mem_calloc(scripts_of(sh)->library_count, sizeof(void *));
 	size_t count = 0;
@@ -117,8 +117,6 @@ bool indexes_refresh(struct indexes *t, const struct shard *sh, uint64_t ring_po
 		all[count] = known != NULL ? known : compile(lib, id);
 		if (known != NULL)
 			known->is_stored = true;
-		else
-			all[count]->known_from = ring_position;
 		count++;
 	}
 	const bool has_freed = release(t);
@@ -172,8 +170,8 @@ void indexes_forget_sent(struct indexes *t)
 		t->by_id[i]->was_sent = false;
 }
 
-bool definition_scans(const struct catalog_entry *definition, const struct projection *p,
-		      struct projected_value *value)
+bool definition_admits(const struct catalog_entry *definition, const struct projection *p,
+		       struct projected_value *value)
 {
 	if (!projection_fits(p, value->entry))
 		return false;

@@ -13,8 +13,7 @@ struct definition {
 	struct schema *schema; /* NULL for an alias, and if this program cannot read it */
 	struct projection *projection;
 	bool was_sent, is_scanned, is_stored;
-	uint64_t known_from; /* the names before that place in the ring are older than this copy */
-	uint64_t lookup;     /* the last one that has found it */
+	uint64_t lookup; /* the last one that has found it */
 	uint8_t bytes[];
 };
 
@@ -28,7 +27,7 @@ struct indexes {
 };
 
 /* Reads the definitions from the arena. Returns true if an index is gone. */
-bool indexes_refresh(struct indexes *t, const struct shard *sh, uint64_t ring_position);
+bool indexes_refresh(struct indexes *t, const struct shard *sh);
 void indexes_clear(struct indexes *t);
 struct definition *indexes_find(const struct indexes *t, uint64_t id);
 /* Returns the indexes with a prefix of the key, followed by NULL. Valid until the next call. */
@@ -38,8 +37,9 @@ void indexes_write(const struct indexes *t, struct buf *out);
 /* Makes the next one include all bodies. */
 void indexes_forget_sent(struct indexes *t);
 
-/* Applies SKIPINITIALSCAN to a key that a scan has found. Returns false if it is left out. */
-bool definition_scans(const struct catalog_entry *definition, const struct projection *p,
-		      struct projected_value *value);
+/* Returns false if the key has another type, or SKIPINITIALSCAN leaves it out. Only the stored key
+ * decides that, because the ring also has the names of writes that were undone. */
+bool definition_admits(const struct catalog_entry *definition, const struct projection *p,
+		       struct projected_value *value);
 
 #endif

@@ -77,7 +77,7 @@ static uint64_t add_value(struct overlay_log *log, size_t begin, const struct en
 static bool is_indexed(const struct overlay_index *index, struct projected_value *value)
 {
 	int64_t work = 0;
-	if (!definition_scans(&index->definition, index->projection, value))
+	if (!definition_admits(&index->definition, index->projection, value))
 		return false;
 	const uint64_t deadline_ms = projection_deadline(value->entry, &work);
 	return deadline_ms == 0 || deadline_ms > index->now_ms;

@@ -184,7 +184,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 
 static void attach(struct source *s)
 {
-	(void)indexes_refresh(&s->indexes, s->sh, 0);
+	(void)indexes_refresh(&s->indexes, s->sh);
 	s->has_new_catalog = s->has_sent_catalog = false;
 	s->tap.sink.emit = emit;
 	effect_tap_attach(&s->sh->sink, &s->tap);

@@ -155,13 +155,6 @@ static bool covers(const struct schema *s, const struct key *k, const struct key
 	return s && d->exists && d->type == projection_type(s->is_json) && has_prefix(s, k);
 }
 
-/* After SKIPINITIALSCAN, even a write that is undone brings a key into the index. */
-static bool skips_keys(const struct searched_index *ix)
-{
-	const struct catalog_head *head = &ix->source.definition.head;
-	return head->first_stamp != 0 || head->stamp_count != 0;
-}
-
 /* Returns true for EXPIRE and its kind, which update a key of any type without reading it. */
 static bool sets_only_ttl(const struct command *cmd)
 {
@@ -188,7 +181,7 @@ static void before_write(const struct exec *y, const struct key *k, const struct
 			continue;
 		if (!covers(ix->schema, k, old))
 			overlay_add_name(&ix->later, name, OVERLAY_ABSENT);
-		else if (ix->needs_later || skips_keys(ix))
+		else if (ix->needs_later)
 			overlay_add(&ix->later, &ix->source, name, find(y, k));
 		else
 			overlay_add_name(&ix->later, name, OVERLAY_UNCHANGED);
@@ -208,7 +201,7 @@ static void after_write(const struct exec *y, const struct key *k, const struct 
 			ix->version += hash_bytes(identity, sizeof(identity));
 		if (has_changed(y, old, &now))
 			ix->last_change = check.position;
-		if (!was_covered || skips_keys(ix))
+		if (!was_covered)
 			ix->last_absent = check.position;
 		if (check.position <= ix->last_place && !(was_covered && old->is_recent))
 			wire_put_bytes(&ix->unrecorded, (struct slice){ k->ptr, k->len });
