@@ -10,6 +10,8 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/dots.h"
+#include "bulkhead/store/scripts.h"
+#include "bulkhead/store/unchanged.h"
 #include "cell/cell.h"
 #include "cell/cell_digest.h"
 #include "cell/change.h"
@@ -202,6 +204,17 @@ static void store_meta(const struct object *o, const struct slot *s)
 	}
 }
 
+/* The key takes the element's dot as its stamp, which must not remove it from an index. */
+static void merge_element(const struct object *o, struct slice member, struct slice value,
+			  uint64_t expire_ms, uint64_t dot)
+{
+	const struct entry *old = scripts_of(o->sh)->index_count > 0 ? object_data(o) : NULL;
+	const uint64_t stamp = old != NULL ? old->stamp : 0;
+	put_element(o, member, value, expire_ms, dot);
+	if (dot < stamp)
+		(void)mut_unchanged_renew(o->sh, o->data_db, o->key, object_data(o), stamp);
+}
+
 /* Stores the cell after a merge. Returns true if clients see a difference. */
 static bool store(const struct object *o, const struct slot *s, unsigned outcome)
 {
@@ -218,7 +231,7 @@ static bool store(const struct object *o, const struct slot *s, unsigned outcome
 	uint64_t expire_ms = cell_expiry(&s->cell);
 	bool differs = !s->exists || expire_ms != s->expire_ms || !slice_equals(value, s->value);
 	if (is_implicit(o, s) && (differs || s->dot != s->cell.items->dot))
-		put_element(o, s->member, value, expire_ms, s->cell.items->dot);
+		merge_element(o, s->member, value, expire_ms, s->cell.items->dot);
 	else if (differs)
 		put_element(o, s->member, value, expire_ms, o->sh->tx.fixed_stamp);
 	return differs;

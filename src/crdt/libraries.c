@@ -63,6 +63,20 @@ void libraries_offer(struct replica *r, struct buf *out)
 	}
 }
 
+static bool decode_index(const struct library_notice *n, struct catalog_entry *ret)
+{
+	return n->state.is_present &&
+	       catalog_decode((struct arg){ n->data.ptr, (uint32_t)n->name.len },
+			      (struct arg){ n->data.ptr + n->name.len, n->code_len }, ret);
+}
+
+/* Returns 0 unless the notice has the body of an index with SKIPINITIALSCAN. */
+static uint64_t skip_stamp(const struct library_notice *n)
+{
+	struct catalog_entry index;
+	return n->kind == NOTICE_BODY && decode_index(n, &index) ? catalog_skip_stamp(&index) : 0;
+}
+
 static enum refusal merge(struct replica *r, void *arg)
 {
 	const struct library_notice *n = arg;
@@ -70,6 +84,8 @@ static enum refusal merge(struct replica *r, void *arg)
 	replicated_begin_version_3(r->sh);
 	if (catalog_kind_of(n->name.ptr, n->name.len) != CATALOG_NONE)
 		replicated_begin_version_4(r->sh);
+	/* Later writes must follow SKIPINITIALSCAN, even if this node's clock is behind. */
+	tx_stamp_seen(r->sh, skip_stamp(n));
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh); /* it is no change of this node */
 	if (n->state.is_present)
 		libraries_put(r->sh, (uint32_t)n->name.len, n->code_len, n->functions, n->data.ptr,
@@ -79,13 +95,6 @@ static enum refusal merge(struct replica *r, void *arg)
 	library_version_set(r->sh, n->name.ptr, (uint32_t)n->name.len, n->state.version,
 			    n->state.is_present ? 0 : n->state.tie);
 	return REFUSAL_NONE;
-}
-
-static bool decode_index(const struct library_notice *n, struct catalog_entry *ret)
-{
-	return n->state.is_present &&
-	       catalog_decode((struct arg){ n->data.ptr, (uint32_t)n->name.len },
-			      (struct arg){ n->data.ptr + n->name.len, n->code_len }, ret);
 }
 
 /* Changes n to a state that has own's fields too, with its body in `data`. */
@@ -149,7 +158,8 @@ void libraries_serve(struct replica *r, struct wire *in, enum refusal pressure, 
 			put(out, NOTICE_BODY, own);
 	} else if (definition_state_compare(&n.state, &own.state) <= 0) {
 		put(out, NOTICE_OFFER, own);
-	} else if (pressure != REFUSAL_NONE || is_early(r, &n.state, &own.state)) {
+	} else if (pressure != REFUSAL_NONE || is_early(r, &n.state, &own.state) ||
+		   replica_is_stamp_early(r, skip_stamp(&n))) {
 		return;
 	} else if (n.kind == NOTICE_OFFER && n.state.is_present) {
 		put(out, NOTICE_ASK, n);

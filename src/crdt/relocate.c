@@ -12,6 +12,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/catalog.h"
 #include "merge/transact.h"
 #include "object/key.h"
 #include "replica-local.h"
@@ -199,6 +200,30 @@ static void set_member(struct shard *sh, struct cluster_member member)
 	tx_commit(sh);
 }
 
+/* Moved keys get an old stamp, so an index with SKIPINITIALSCAN would lose them. It takes all keys
+ * instead, as after a plain FT.ALTER. */
+static void stop_skipping(struct shard *sh)
+{
+	struct buf data = { 0 };
+	struct catalog_entry e;
+	for (const struct library *lib = scripts_of(sh)->libraries, *next; lib; lib = next) {
+		next = lib->next;
+		if (!catalog_read(lib, &e) || catalog_skip_stamp(&e) == 0)
+			continue;
+		e.head.first_stamp = e.head.stamp_count = 0;
+		buf_clear(&data);
+		const uint32_t len = catalog_encode(&e, &data);
+		const struct library_version *v = library_version_find(sh, data.data, len);
+		const uint64_t version = v != NULL && v->version < INT64_MAX ? v->version + 1 : 0;
+		tx_begin(sh);
+		libraries_put(sh, len, (uint32_t)data.len - len, 0, data.data, data.len);
+		if (version != 0)
+			library_version_set(sh, data.data, len, version, 0);
+		tx_commit(sh);
+	}
+	buf_free(&data);
+}
+
 /* The shard acts as the origin meanwhile, with a clock that is the same on all nodes. */
 static enum refusal move_as_origin(struct relocation *m, unsigned origin)
 {
@@ -208,6 +233,7 @@ static enum refusal move_as_origin(struct relocation *m, unsigned origin)
 	m->dot = ((rank + 2) | 1) * TICK + origin; /* odd, for relocation_has_keys() */
 	sh->now_ms = TX_STAMP_EPOCH_MS;
 	remove_hidden(m);
+	stop_skipping(sh);
 	set_member(sh, (struct cluster_member){ .membership = member.membership,
 						.node_id = origin,
 						.epoch_start_ms = TX_STAMP_EPOCH_MS });

@@ -56,6 +56,34 @@ uint32_t catalog_encode(const struct catalog_entry *entry, struct buf *out)
 	return TAG_BYTES + entry->name.len;
 }
 
+/* The first stamp, and then those of the added fields. They ascend. */
+static uint64_t stamp_at(const struct catalog_entry *e, uint64_t i)
+{
+	uint64_t stamp = e->head.first_stamp;
+	if (i > 0)
+		memcpy(&stamp, e->stamps + (i - 1) * sizeof(stamp), sizeof(stamp));
+	return stamp;
+}
+
+uint64_t catalog_skip_stamp(const struct catalog_entry *entry)
+{
+	return stamp_at(entry, entry->head.stamp_count);
+}
+
+bool catalog_skips_between(const struct shard *sh, uint64_t low, uint64_t high)
+{
+	struct catalog_entry e;
+	for (const struct library *lib = scripts_of(sh)->libraries; lib != NULL; lib = lib->next) {
+		if (!catalog_read(lib, &e))
+			continue;
+		for (uint64_t i = 0; i <= e.head.stamp_count; i++) {
+			if (low < stamp_at(&e, i) && stamp_at(&e, i) <= high)
+				return true;
+		}
+	}
+	return false;
+}
+
 const struct library *catalog_find(const struct shard *sh, enum catalog_kind kind, struct arg name,
 				   struct catalog_entry *ret)
 {

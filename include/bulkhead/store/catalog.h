@@ -68,6 +68,11 @@ bool catalog_decode(struct arg name, struct arg code, struct catalog_entry *ret)
 bool catalog_read(const struct library *lib, struct catalog_entry *ret);
 /* Appends the library's name and code, and returns the length of the name. */
 uint32_t catalog_encode(const struct catalog_entry *entry, struct buf *out);
+/* Returns the stamp of the entry's last SKIPINITIALSCAN, or 0. */
+uint64_t catalog_skip_stamp(const struct catalog_entry *entry);
+/* Returns true if an index skips a key with the stamp `low`, or some of its fields, that it would
+ * take with `high`. */
+bool catalog_skips_between(const struct shard *sh, uint64_t low, uint64_t high);
 /* Returns the library of that entry, or NULL. */
 const struct library *catalog_find(const struct shard *sh, enum catalog_kind kind, struct arg name,
 				   struct catalog_entry *ret);

@@ -73,7 +73,7 @@ static void before_change(const struct key *k, const struct entry *e)
 /* After SKIPINITIALSCAN, any write brings a key into the index. */
 static bool skips_keys(const struct definition *index)
 {
-	return index->entry.head.first_stamp != 0 || index->entry.head.stamp_count != 0;
+	return catalog_skip_stamp(&index->entry) != 0;
 }
 
 static bool is_seen(const struct definition *index, const struct effect *e)

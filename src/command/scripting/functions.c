@@ -145,14 +145,11 @@ static bool fits_set(const struct shard *sh, const struct arg *data, uint32_t na
 /* Makes gossip refuse older nodes, and puts later writes after the stamps of SKIPINITIALSCAN. */
 static void prepare_for_index(struct shard *sh, const struct catalog_entry *entry)
 {
-	uint64_t stamp = entry->head.first_stamp;
 	if (replicated_membership(sh) != 0) {
 		replicated_begin_version_3(sh);
 		replicated_begin_version_4(sh);
 	}
-	if (entry->head.stamp_count > 0)
-		memcpy(&stamp, entry->text.ptr - sizeof(stamp), sizeof(stamp));
-	tx_stamp_seen(sh, stamp);
+	tx_stamp_seen(sh, catalog_skip_stamp(entry));
 }
 
 void run_shard_function_put(struct exec *x)

@@ -147,5 +147,6 @@ bool change_decode(struct object *o, struct op *op, struct change *ret)
 				       ~(unsigned)(CLEAR_OVERWRITE | CLEAR_WEAK_TTLS)) == 0))
 		return false;
 	change_set_event(o, event);
+	op->is_write = event != EVENT_NONE && event != EVENT_PERSIST && event != EVENT_EXPIRED;
 	return cell_decode(&ret->items, op->dot, wire_take(in, in->left));
 }

@@ -10,7 +10,9 @@
 
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/notify.h"
+#include "bulkhead/store/scripts.h"
 #include "bulkhead/store/tracking.h"
+#include "bulkhead/store/unchanged.h"
 #include "history/ruling.h"
 #include "history/touched.h"
 #include "merge/assembly.h"
@@ -271,6 +273,23 @@ static bool apply_reference(struct merge *m, unsigned db, const struct key *k, s
 	return refusal == REFUSAL_NONE;
 }
 
+/* Returns NULL if there is no key that an index could have. */
+static struct entry *find_indexed(struct shard *sh, unsigned db, const struct key *k)
+{
+	return db == 0 && scripts_of(sh)->index_count > 0 ? keyspace_find(sh, db, k) : NULL;
+}
+
+/* SKIPINITIALSCAN goes by a key's stamp. But a late write lowers it, and one that changes no value
+ * does not raise it. */
+static void keep_indexed(struct shard *sh, unsigned db, const struct key *k, const struct op *op,
+			 uint64_t old_stamp)
+{
+	const uint64_t latest = op->is_write && op->dot > old_stamp ? op->dot : old_stamp;
+	struct entry *e = find_indexed(sh, db, k);
+	if (e != NULL && e->stamp < latest)
+		(void)mut_unchanged_renew(sh, db, k, e, latest);
+}
+
 static bool apply_op(struct merge *m, struct op *op)
 {
 	struct replica *r = m->r;
@@ -297,6 +316,8 @@ static bool apply_op(struct merge *m, struct op *op)
 	if (target == OP_REFERENCE)
 		return apply_reference(m, db, &k, op);
 	const int old_type = type_before(r, db, &k);
+	const struct entry *old = find_indexed(r->sh, db, &k);
+	const uint64_t old_stamp = old != NULL ? old->stamp : 0;
 	struct object o = { .db = db, .key = &k, .reason = removal >> OP_REASON_SHIFT };
 	unsigned removed = op_removed_types(target, removal, in);
 	if (removed != 0)
@@ -314,6 +335,7 @@ static bool apply_op(struct merge *m, struct op *op)
 		raise_event(m, &o, events);
 	}
 	key_settle(r, db, &k);
+	keep_indexed(r->sh, db, &k, op, old_stamp);
 	return !in->is_bad;
 }
 
@@ -328,6 +350,7 @@ static bool apply_ops(struct merge *m)
 			touched_note(m->r, m->partition, bytes);
 		op.payload = wire_of(bytes);
 		op.saw_everything = saw_everything;
+		op.is_write = false;
 		if (!apply_op(m, &op))
 			return false;
 		replica_release(m->r, mark);

@@ -47,6 +47,7 @@ struct op {
 	const struct vector *ours; /* the partition's, from before the delta */
 	const struct span *origin; /* the origin's own span */
 	bool saw_everything;       /* `seen` has every write to the key that the partition has */
+	bool is_write; /* a type may set it: a client's write, even if no value changes */
 	struct wire payload;
 };
 

@@ -108,6 +108,14 @@ static bool remove_aliases(struct exec *x, struct arg index)
 
 /* ---- the commands: each returns true if the reply is OK ---- */
 
+/* For SKIPINITIALSCAN. The time covers the peers' earlier writes that have not arrived yet. */
+static uint64_t first_new_stamp(const struct exec *x)
+{
+	const uint64_t next = index_keys_next_stamp(x);
+	const uint64_t by_time = tx_stamp_at(shard_steady_ms(x->sh) + 1);
+	return replicated_membership(x->sh) != 0 && by_time > next ? by_time : next;
+}
+
 static bool create_index(struct exec *x)
 {
 	struct catalog_entry entry;
@@ -130,7 +138,7 @@ static bool create_index(struct exec *x)
 	}
 	entry = (struct catalog_entry){ .kind = CATALOG_INDEX, .name = s->name, .text = s->stored };
 	entry.head.lineage = shard_random(x->sh);
-	entry.head.first_stamp = s->options & SCHEMA_SKIPINITIALSCAN ? index_keys_next_stamp(x) : 0;
+	entry.head.first_stamp = s->options & SCHEMA_SKIPINITIALSCAN ? first_new_stamp(x) : 0;
 	return store(x, &entry) && (exists || remove_aliases(x, s->name));
 }
 
@@ -147,7 +155,7 @@ static bool alter_index(struct exec *x)
 	struct catalog_entry entry = named.entry;
 	struct buf *stamps = scratch_buffer(&memory);
 	if (s->options & SCHEMA_SKIPINITIALSCAN) {
-		const uint64_t stamp = index_keys_next_stamp(x);
+		const uint64_t stamp = first_new_stamp(x);
 		buf_append(stamps, entry.stamps, entry.head.stamp_count * sizeof(stamp));
 		for (uint32_t i = old->selection.count; i < s->selection.count; i++)
 			buf_append(stamps, &stamp, sizeof(stamp));
