@@ -34,15 +34,11 @@ include src/net/local.mk
 include src/tls/local.mk
 include src/resp/local.mk
 include src/json/local.mk
-include src/schema/local.mk
-include src/schema/expr/local.mk
-include src/vector/local.mk
-include src/search/local.mk
 include src/store/local.mk
 include src/effect/local.mk
 include src/rdb/local.mk
 include src/feed/local.mk
-include src/changes/local.mk
+include src/search/local.mk
 include src/log/local.mk
 include src/command/local.mk
 include src/info/local.mk
@@ -64,7 +60,6 @@ include src/libexec/archive/local.mk
 include src/libexec/migrate/local.mk
 include src/libexec/monitor/local.mk
 include src/libexec/relay/local.mk
-include src/libexec/searchd/local.mk
 include src/libexec/tracer/local.mk
 include src/ctl/local.mk
 include src/maelstrom/local.mk

@@ -1,6 +1,6 @@
 # command: the command table and one file per group of commands.
 noinst_LIBRARIES += src/command/libcommand.a
-COMMAND_LIBS = src/command/libcommand.a src/schema/libschema.a src/rdb/librdb.a $(LZF_LIBS) $(EFFECT_LIBS) $(RESP_LIBS) \
+COMMAND_LIBS = src/command/libcommand.a src/search/schema/libschema.a src/rdb/librdb.a $(LZF_LIBS) $(EFFECT_LIBS) $(RESP_LIBS) \
 	$(PCRE2_LIBS)
 COMMAND_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/command
 src_command_libcommand_a_SOURCES = \

@@ -6,7 +6,7 @@
 #include <sys/param.h>
 
 #include "bulkhead/rdb/indexes.h"
-#include "bulkhead/schema/portable.h"
+#include "bulkhead/search/schema/portable.h"
 
 static bool has_index(const struct export_head *head)
 {

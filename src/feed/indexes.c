@@ -6,7 +6,7 @@
  * with a leading underscore. In RediSearch 8.0, FT.ALIASUPDATE and FT._ALTERIFNX check the client's
  * user, and crash because a primary has none. */
 #include "bulkhead/base/log.h"
-#include "bulkhead/schema/portable.h"
+#include "bulkhead/search/schema/portable.h"
 #include "bulkhead/store/catalog.h"
 #include "feed-local.h"
 

@@ -1,7 +1,7 @@
 # worker: owns one shard and executes its commands. It must never link the network modules.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/worker/libworker.a
-WORKER_LIBS = src/worker/libworker.a src/changes/libchanges.a src/schema/libschema.a src/info/libinfo.a src/feed/libfeed.a $(REDIS_CLUSTER_LIBS) src/crdt/libcrdt.a $(SCRIPT_LIBS) $(LOG_LIBS) src/net/libnet.a $(SANDBOX_LIBS) $(EV_LIBS)
+WORKER_LIBS = src/worker/libworker.a src/search/changes/libchanges.a src/search/schema/libschema.a src/info/libinfo.a src/feed/libfeed.a $(REDIS_CLUSTER_LIBS) src/crdt/libcrdt.a $(SCRIPT_LIBS) $(LOG_LIBS) src/net/libnet.a $(SANDBOX_LIBS) $(EV_LIBS)
 WORKER_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/worker
 src_worker_libworker_a_SOURCES = \
 	src/worker/attach.c \

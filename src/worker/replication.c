@@ -16,7 +16,7 @@
 #include "bulkhead/mesh/clock_check.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/net/loop.h"
-#include "bulkhead/schema/definition.h"
+#include "bulkhead/search/schema/definition.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/memory.h"

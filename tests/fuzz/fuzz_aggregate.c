@@ -11,8 +11,8 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/schema/expr.h"
-#include "bulkhead/search/cursors.h"
+#include "bulkhead/search/schema/expr.h"
+#include "bulkhead/search/engine/cursors.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

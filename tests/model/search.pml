@@ -1,4 +1,4 @@
-/* How search follows the shards (src/changes): two workers with one key each, a writer, and the
+/* How search follows the shards (src/search/changes): two workers with one key each, a writer, and the
  * search process with one client.
  *
  * Transaction n sets both keys to n. It reaches the workers in the same order as the cuts, which

@@ -44,3 +44,18 @@ def test_types(tree, source, line, is_allowed):
     output = tree.run("scripts/check-layers").stdout
     assert "check-layers: 2 files" in output
     assert (f"src/{source}:1:" not in output) == is_allowed
+
+
+@pytest.mark.parametrize("module, part, is_allowed", [
+    ("search/engine", "vector", True),
+    ("search/searchd", "engine", True),
+    ("feed", "schema", True),
+    ("feed", "engine", False),
+    ("search/changes", "engine", False),
+    ("search/schema", "changes", False),
+])
+def test_the_parts_of_search_are_modules(tree, module, part, is_allowed):
+    tree.write(f"src/{module}/a.c", f'#include "bulkhead/search/{part}/b.h"\n')
+    output = tree.run("scripts/check-layers").stdout
+    assert "check-layers: 1 files" in output
+    assert (f"src/{module}/a.c:" not in output) == is_allowed

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "bulkhead/base/rand.h"
-#include "bulkhead/search/image.h"
+#include "bulkhead/search/engine/image.h"
 #include "test_base.h"
 
 enum { HOST_WORDS_MAX = 128 };

@@ -3,7 +3,7 @@
 #define BULKHEAD_TESTS_UNIT_SEARCH_SCHEMA_H
 
 #include "bulkhead/base/panic.h"
-#include "bulkhead/schema/definition.h"
+#include "bulkhead/search/schema/definition.h"
 
 #define EXAMPLE_SCHEMA \
 	"i SCHEMA title TEXT WEIGHT 5 body TEXT INDEXEMPTY tag TAG INDEXEMPTY INDEXMISSING " \

@@ -335,7 +335,7 @@ START_TEST(test_an_exhausted_budget_gives_an_error_and_no_short_answer)
 }
 END_TEST
 
-/* If this fails, raise IMAGE_FORMAT in src/search/image/version.c, and then enter the new hash. */
+/* If this fails, raise IMAGE_FORMAT in src/search/engine/image/version.c. Then enter the hash. */
 START_TEST(test_the_image_of_known_documents_stays_the_same)
 {
 	static const char *const fields[][2] = {

@@ -3,8 +3,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "vector/element.h"
-#include "vector/index-local.h"
+#include "search/vector/element.h"
+#include "search/vector/index-local.h"
 #include "vector_model.h"
 
 static void fill(enum vector_type type, void *out, size_t count, double offset, double scale)

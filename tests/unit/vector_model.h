@@ -1,4 +1,4 @@
-/* What the tests of src/vector share: random data, recall, and the invariants. */
+/* What the tests of src/search/vector share: random data, recall, and the invariants. */
 #ifndef BULKHEAD_TESTS_UNIT_VECTOR_MODEL_H
 #define BULKHEAD_TESTS_UNIT_VECTOR_MODEL_H
 
@@ -8,9 +8,9 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/rand.h"
-#include "bulkhead/vector/linker.h"
+#include "bulkhead/search/vector/linker.h"
 #include "test_base.h"
-#include "vector/index-local.h"
+#include "search/vector/index-local.h"
 
 /* Unlike ck_assert(), it makes no system call when it holds. */
 #define EXPECT(condition) \

@@ -7,7 +7,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/rdb/indexes.h"
-#include "bulkhead/schema/portable.h"
+#include "bulkhead/search/schema/portable.h"
 
 enum { NAME_BYTES = 200, HELD_BYTES_MAX = 64 << 20 };
 

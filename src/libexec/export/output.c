@@ -6,7 +6,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/rdb/indexes.h"
-#include "bulkhead/schema/arguments.h"
+#include "bulkhead/search/schema/arguments.h"
 #include "bulkhead/store/catalog.h"
 #include "bulkhead/store/keyspace.h"
 #include "export-local.h"

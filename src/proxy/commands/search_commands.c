@@ -7,7 +7,7 @@
 #include "bulkhead/command/arg.h"
 #include "bulkhead/redis_cluster/footprint.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/search/cursors.h"
+#include "bulkhead/search/engine/cursors.h"
 #include "commands.h"
 #include "redirect/redirect.h"
 #include "reply/reply.h"

@@ -3,7 +3,7 @@
 #include <sys/param.h>
 
 #include "bulkhead/base/pools.h"
-#include "bulkhead/changes/prefix_filter.h"
+#include "bulkhead/search/changes/prefix_filter.h"
 #include "bulkhead/ipc/searchpage.h"
 
 enum { KEYS_MAX = 16 };          /* a command with more counts as writing an indexed one */

@@ -2,7 +2,7 @@
 #ifndef BULKHEAD_WORKER_REQUEST_INDEX_ARGS_H
 #define BULKHEAD_WORKER_REQUEST_INDEX_ARGS_H
 
-#include "bulkhead/changes/source.h"
+#include "bulkhead/search/changes/source.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/command/script_store.h"
 

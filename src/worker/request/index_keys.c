@@ -16,7 +16,7 @@
 #include "request/index_keys.h"
 
 #include "bulkhead/base/scratch.h"
-#include "bulkhead/changes/source.h"
+#include "bulkhead/search/changes/source.h"
 #include "bulkhead/command/drop_index.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/command/script_store.h"

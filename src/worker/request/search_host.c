@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
-#include "bulkhead/changes/source.h"
+#include "bulkhead/search/changes/source.h"
 #include "bulkhead/net/loop.h"
 #include "request/index_commands.h"
 #include "request/search_places.h"

@@ -20,8 +20,8 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/scratch.h"
-#include "bulkhead/changes/overlay.h"
-#include "bulkhead/changes/source.h"
+#include "bulkhead/search/changes/overlay.h"
+#include "bulkhead/search/changes/source.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/command/observer.h"
 #include "bulkhead/command/search_place.h"

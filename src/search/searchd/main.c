@@ -1,0 +1,146 @@
+/* bulkhead-search: holds the indexes and answers searches (ADR 129).
+ *
+ * All its state is derived from the shards, so it may die at any moment, and it stops without
+ * finishing any request: the proxies send those to the next process. It writes only its crash page,
+ * the search page, the graph cache and the saved indexes.
+ *
+ * The main thread handles control messages and timers. pool.c has the other threads.
+ */
+#include <poll.h>
+#include <signal.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/log_queue.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/base/proctitle.h"
+#include "bulkhead/ipc/procfd.h"
+#include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/startup.h"
+#include "bulkhead/ipc/version.h"
+#include "bulkhead/sandbox/sandbox.h"
+#include "bulkhead/search/engine/cursors.h"
+#include "bulkhead/store/arena.h"
+#include "activity.h"
+#include "attach.h"
+#include "capacity.h"
+#include "graphs.h"
+#include "handover.h"
+#include "heap.h"
+#include "indexes.h"
+#include "intake.h"
+#include "jobs.h"
+#include "lead.h"
+#include "links.h"
+#include "pool.h"
+#include "publish.h"
+
+enum { SAVE_POLL_MS = 5 };
+
+static volatile sig_atomic_t is_terminated;
+
+static void on_terminate(int sig)
+{
+	(void)sig;
+	is_terminated = 1;
+}
+
+static void start(void)
+{
+	static struct changes_host host;
+	const struct control_ready ready = { 0 };
+	searchd.epoll = epoll_create1(EPOLL_CLOEXEC);
+	searchd.wake = doorbell_create();
+	if (searchd.epoll < 0 || searchd.wake < 0)
+		fatal(EX_OSERR, "cannot create the event loop: %m");
+	heap_init();
+	links_init(&(struct links_host){ jobs_add, jobs_cancel });
+	host = indexes_host();
+	host.may_scan = intake_may_scan;
+	host.request_cut = links_request_cut;
+	searchd.changes = changes_create(&host, searchd.views, searchd.shards);
+	searchd.cursors = search_cursors_create(heap_pool_limit(POOL_SEARCH_CURSORS),
+						(unsigned)searchd.settings.node_id);
+	searchd_watch(EPOLL_CTL_ADD, searchd.wake, EPOLLIN, EVENT_WAKE);
+	searchd_watch(EPOLL_CTL_ADD, changes_fd(searchd.changes), EPOLLIN, EVENT_CHANGES);
+	searchd.page->beat_ms = clock_mono_ms();
+	handover_resume();
+	pool_start();
+	graphs_start();
+	sandbox_enter(ROLE_SEARCH, searchd.settings.sandbox);
+	crashpage_set_phase(searchd.crash, CRASH_PHASE_RUNNING);
+	(void)control_send(PROCFD_CONTROL, searchd.generation, CONTROL_READY, &ready, sizeof(ready),
+			   NULL, 0, -1);
+}
+
+/* The heartbeat needs the mutex, so the supervisor notices a thread that never releases it. */
+static void tick(void)
+{
+	searchd_lock();
+	crashpage_beat(searchd.crash);
+	heap_tick();
+	jobs_tick();
+	lead_tick();
+	capacity_tick();
+	publish_statistics();
+	if (searchd.page->indexes_building > 0)
+		searchd.changes_due_ms = 0; /* not all that lets a scan go on is an event */
+	searchd_unlock();
+	activity_tick(TICK_MS, (uint32_t)searchd.settings.worker_stall_ms);
+	search_cursors_set_limit(searchd.cursors, heap_pool_limit(POOL_SEARCH_CURSORS));
+	(void)search_cursors_expire(searchd.cursors);
+	searchd.page->cursors = search_cursors_count(searchd.cursors, NULL);
+	heap_trim();
+}
+
+static void run(void)
+{
+	struct pollfd control = { .fd = PROCFD_CONTROL, .events = POLLIN };
+	uint64_t due_ms = 0;
+	while (!searchd.is_stopping && !is_terminated) {
+		const bool is_saving = handover_step();
+		const uint64_t now_ms = clock_mono_ms();
+		if (searchd.stops_after_save && !is_saving)
+			return;
+		if (now_ms >= due_ms) {
+			tick();
+			due_ms = clock_mono_ms() + TICK_MS;
+			searchd_wake();
+		} else if (poll(&control, 1, is_saving ? SAVE_POLL_MS : (int)(due_ms - now_ms)) >
+			   0) {
+			attach_read_control();
+			searchd_wake();
+		}
+	}
+}
+
+int main(int argc, char **argv, char **envp)
+{
+	version_answer(argc, argv, "bulkhead-search", arena_layout_hash());
+	region_require_window();
+	if (argc != 3)
+		fatal(EX_USAGE, "usage: bulkhead-search SLOT GENERATION (started by bulkheadd)");
+	searchd.generation = startup_parse_number(argv[2], "generation", UINT32_MAX);
+	log_open("search", 0);
+	log_queue_start_for_logfile();
+	proctitle_init(argc, argv, envp);
+	proctitle_set("bulkhead-search");
+	signal(SIGPIPE, SIG_IGN);
+	signal(SIGTERM, on_terminate);
+	control_greet(PROCFD_CONTROL, ROLE_SEARCH, 0, searchd.generation,
+		      &(uint8_t){ SEARCH_TAKES_PROXYPAGES | SEARCH_SAVES_INDEXES }, 1);
+	while (!searchd.is_going && !searchd.is_stopping)
+		attach_read_control();
+	if (searchd.is_going) {
+		start();
+		run();
+		graphs_stop();
+	}
+	searchd_lock();
+	handover_finish();
+	if (searchd.crash)
+		crashpage_set_phase(searchd.crash, CRASH_PHASE_DONE);
+	_exit(EX_OK);
+}
