@@ -521,6 +521,22 @@ def test_the_slow_log_has_the_proxys_commands_in_order(server, last):
         other("CONFIG", "SET", name, limit)
 
 
+@pytest.mark.parametrize("later", [None, ("PING",), ("SUBSCRIBE", "x")], ids=lambda words: words[0] if words else "pipeline")
+def test_only_a_new_entry_trims_the_slow_log(node, later):
+    """As in Redis 8.8. Earlier versions also trim after a command that they do not log."""
+    wire, other = [wires[0] for wires in node.wires_by_proxy()] if node.proxies == 2 else (node.wire(), node.wire())
+    node.config_set("slowlog-max-len", 128, other)
+    node.config_set("slowlog-log-slower-than", 0, other)
+    other.pipeline([("SLOWLOG", "RESET"), *[("ECHO", i) for i in range(5)], ("CONFIG", "SET", "slowlog-log-slower-than", -1)])
+    never, write, expected, commands = 10**9, ("SET", A, 1), [], []
+    for limit, threshold, length in (4, -1, 6), (4, never, 6), (0, 0, 6), (3, 0, 3), (128, never, 3), (1, never, 3):
+        commands += [("CONFIG", "SET", "slowlog-max-len", limit, "slowlog-log-slower-than", threshold), write, ("SLOWLOG", "LEN")]
+        expected.append(length)
+    got = transaction(wire, *commands, later, write) if later else wire.pipeline(commands)
+    assert got[2:len(commands):3] == expected
+    assert [entry[3][0] for entry in other("SLOWLOG", "GET", -1)] == [b"SLOWLOG", b"SET", b"CONFIG"]
+
+
 @pytest.mark.parametrize("later", [("PING",), ("SUBSCRIBE", "x"), ("AUTH", "default", "x"), ("HELLO", 2)], ids=lambda words: words[0])
 def test_errors_count_from_the_reset_before_them(server, later):
     errors = [("LPOP", key) for key in (A, B, C, D)]
@@ -528,6 +544,24 @@ def test_errors_count_from_the_reset_before_them(server, later):
                       ("INFO", "stats", "errorstats"), later, *errors)
     for info, count in (figures(got[11]), 4), (figures(server.wire()("INFO", "stats", "errorstats")), 8):
         assert (info["total_error_replies"], info["errorstat_WRONGTYPE"]) == (str(count), f"count={count}") and "errorstat_ERR" not in info
+
+
+@pytest.mark.parametrize("later", [("PING",), ("SUBSCRIBE", "x"), ("HELLO", 2)], ids=lambda words: words[0])
+@pytest.mark.parametrize("first", [("PING",), ("SET", A, 1)], ids=lambda words: words[0])
+def test_errors_of_slowlog_count_at_their_place(server, first, later):
+    errors, look = [("SLOWLOG", "GET", "x"), ("SLOWLOG", "GET", 1, 2)], ("INFO", "stats", "errorstats", "commandstats")
+
+    def counted(text):
+        info = figures(text)
+        failed = info.get("cmdstat_slowlog|get", "failed_calls=0").split("failed_calls=")[1].split(",")[0]
+        return info["total_error_replies"], info.get("errorstat_ERR", "count=0").removeprefix("count="), failed
+
+    other = server.wire()
+    other("CONFIG", "RESETSTAT")
+    got = transaction(server.wire(), first, *errors, *errors, look, ("CONFIG", "RESETSTAT"), look, *errors, look, later, ("SET", B, 1))
+    assert [counted(text) for text in (got[5], got[7], got[10], other(*look))] == [(count,) * 3 for count in "4022"]
+    transaction(server.wire(), first, *errors, ("CONFIG", "RESETSTAT"), later, ("SET", B, 1))
+    assert counted(other(*look)) == ("0",) * 3
 
 
 def test_latency_events_follow_the_order(server):
@@ -632,18 +666,22 @@ LOGGED = [("SET", A, "x"), ("INCR", A), ("LPUSH", A, 1), ("GET", B), ("RPUSH", C
           ("PING",), ("ECHO", "x"), ("SELECT", "junk"), ("CLIENT", "SETNAME", "one"), ("CLIENT", "SETNAME", "two"),
           ("SUBSCRIBE", "x"), ("AUTH", "default", "x"), ("HELLO", 2), ("HELLO", 3), ("CLIENT", "NO-EVICT", "off"),
           ("SLOWLOG", "GET", -1), ("SLOWLOG", "GET", 2), ("SLOWLOG", "LEN"), ("SLOWLOG", "RESET"), ("LATENCY", "LATEST"),
-          ("CONFIG", "RESETSTAT"), ("INFO", "stats", "errorstats", "commandstats"),
+          ("SLOWLOG", "GET", "x"), ("LATENCY", "GRAPH", "command"), ("CONFIG", "RESETSTAT"), ("INFO", "stats", "errorstats", "commandstats"),
           ("CONFIG", "SET", "slowlog-log-slower-than", -1), ("CONFIG", "SET", "slowlog-log-slower-than", 0),
-          ("CONFIG", "SET", "slowlog-max-len", 3, "slowlog-log-slower-than", 0)]
+          *[("CONFIG", "SET", "slowlog-max-len", limit, "slowlog-log-slower-than", 0) for limit in (3, 128)]]
+# Before 8.8, Redis also trims after a command that it does not log.
+LIMITS = [("CONFIG", "SET", "slowlog-max-len", limit) for limit in (0, 2, 128)]
 
 
 def records(words, reply):
     """Returns what a reply says about the earlier commands, without times."""
+    if isinstance(reply, ReplyError):
+        return True
     if words[:2] == ("SLOWLOG", "GET"):
         return [(entry[3], entry[5]) for entry in reply]
     if words[0] == "INFO":
         return {name: value.split(",")[0] for name, value in figures(reply).items() if name.startswith(("cmdstat_", "errorstat_", "total_error_"))}
-    return reply if words[0] in ("SLOWLOG", "LATENCY") else isinstance(reply, ReplyError)
+    return reply if words[0] in ("SLOWLOG", "LATENCY") else False
 
 
 def run_logged(server, other, commands):
@@ -664,7 +702,7 @@ def test_logs_and_counters_of_random_transactions_equal_those_of_redis(node, pee
     rng, servers = harness.seeded(), [(each, each.wire()) for each in (node, peer)]
     try:
         for _ in range(1500 if harness.IS_LONG else 80):
-            commands = rng.choices(LOGGED, k=rng.randrange(2, 14))
+            commands = rng.choices(LOGGED + LIMITS * (peer.version >= (8, 8)), k=rng.randrange(2, 14))
             ours, theirs = (run_logged(*each, commands) for each in servers)
             assert ours is None or ours == theirs, commands
     finally:

@@ -22,7 +22,7 @@ enum catalog_kind { CATALOG_NONE, CATALOG_INDEX, CATALOG_ALIAS };
 
 struct catalog_head {
 	uint64_t lineage; /* random; FT.ALTER keeps it */
-	/* SKIPINITIALSCAN: scans ignore keys whose stamp is below this. */
+	/* SKIPINITIALSCAN: the index leaves out keys whose stamp is below this. */
 	uint64_t first_stamp;
 	/* The same for fields that FT.ALTER has added: 8 bytes for each of the last names of the
 	 * schema's selection. */
@@ -68,6 +68,11 @@ bool catalog_decode(struct arg name, struct arg code, struct catalog_entry *ret)
 bool catalog_read(const struct library *lib, struct catalog_entry *ret);
 /* Appends the library's name and code, and returns the length of the name. */
 uint32_t catalog_encode(const struct catalog_entry *entry, struct buf *out);
+/* Returns the stamp of the entry's last SKIPINITIALSCAN, or 0. */
+uint64_t catalog_skip_stamp(const struct catalog_entry *entry);
+/* Returns true if an index skips a key with the stamp `low`, or some of its fields, that it would
+ * take with `high`. */
+bool catalog_skips_between(const struct shard *sh, uint64_t low, uint64_t high);
 /* Returns the library of that entry, or NULL. */
 const struct library *catalog_find(const struct shard *sh, enum catalog_kind kind, struct arg name,
 				   struct catalog_entry *ret);
