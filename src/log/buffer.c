@@ -16,6 +16,7 @@
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 
+enum { MOVE_BYTES = 1 << 20 };
 enum { SHORT_FRAME_BYTES = 64 << 10 }; /* too little to check against node-memory */
 
 static uint64_t load(const _Atomic uint64_t *word)
@@ -47,17 +48,53 @@ static void copy_to_ring(struct shardpage *page, uint64_t lsn, const char *bytes
 }
 
 /* Each piece returns to the kernel once it has been copied. Its bounds are those of pages. */
-static void move_long_frame(struct journal *j, uint8_t *to)
+static void move_bytes(uint8_t *to, uint8_t *from, size_t len)
 {
-	enum { PIECE_BYTES = 1 << 20 };
-	char *from = j->frame.data;
-	for (size_t at = 0, n; at < j->frame.len; at += n) {
-		n = MIN(j->frame.len - at, PIECE_BYTES - (uintptr_t)(from + at) % PIECE_BYTES);
+	for (size_t at = 0, n; at < len; at += n) {
+		n = MIN(len - at, MOVE_BYTES - (uintptr_t)(from + at) % MOVE_BYTES);
 		memcpy(to + at, from + at, n);
-		if (n == PIECE_BYTES)
+		if (n == MOVE_BYTES)
 			(void)madvise(from + at, n, MADV_DONTNEED);
 	}
-	j->moved_to = to;
+}
+
+void wal_offer_input(struct wal *wal, void *bytes, size_t len)
+{
+	BH_ASSERT(!wal->sh->tx.is_open);
+	if (len > 2 * MOVE_BYTES)
+		wal->input = (struct wal_input){ .begin = bytes, .end = (uint8_t *)bytes + len };
+}
+
+bool wal_end_input(struct wal *wal)
+{
+	const bool is_taken = wal->input.is_taken;
+	wal->input = (struct wal_input){ 0 };
+	return is_taken;
+}
+
+/* The pages of a gap take no memory until the commit fills it. */
+static void encode(struct wal_input *in, const struct effect *e, struct buf *frame)
+{
+	const bool is_value = e->value_len >= e->member_len;
+	const uintptr_t element = (uintptr_t)(is_value ? e->value : e->member);
+	const size_t bytes = is_value ? e->value_len : e->member_len;
+	if (bytes <= 2 * MOVE_BYTES || in->element != NULL || element < (uintptr_t)in->begin ||
+	    element + bytes > (uintptr_t)in->end) {
+		effect_encode(e, frame);
+		return;
+	}
+	in->gap_offset = effect_encode_without(e, (const uint8_t *)element, frame);
+	in->element = in->gap_offset != 0 ? (uint8_t *)element : NULL;
+	in->element_bytes = bytes;
+}
+
+static void fill_gap(struct wal_input *in, struct buf *frame)
+{
+	if (in->element == NULL || in->is_taken)
+		return;
+	BH_ASSERT(in->gap_offset + in->element_bytes <= frame->len);
+	move_bytes((uint8_t *)frame->data + in->gap_offset, in->element, in->element_bytes);
+	in->is_taken = true;
 }
 
 /* The supervisor sets its word and then reads `newer_frame`. This does the reverse, and all four
@@ -94,7 +131,8 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 		memory_enforce(wal->sh, 0, bytes + MIN(bytes, (uint64_t)JOURNAL_COPY_BYTES_MAX));
 	if (frame->len == 0)
 		buf_append(frame, &empty, sizeof(empty));
-	effect_encode(e->shorter != NULL && may_use_newer_effect(wal) ? e->shorter : e, frame);
+	encode(&wal->input, e->shorter != NULL && may_use_newer_effect(wal) ? e->shorter : e,
+	       frame);
 	if (wal->notes_keys)
 		unsynced_note(wal->sh, e);
 	wal->sh->page->log.changes++;
@@ -144,6 +182,7 @@ static void append(struct shard *sh)
 	if (j->frame.len == 0)
 		buf_append(&j->frame, &empty, sizeof(empty));
 	uint64_t lsn = atomic_load_explicit(&log->end, memory_order_relaxed);
+	fill_gap(&wal->input, &j->frame);
 	wal_frame_seal(&j->frame, lsn, load(&log->stable), part.shards ? part.key : log->last_key,
 		       part.shards);
 	uint64_t len = j->frame.len;
@@ -156,10 +195,12 @@ static void append(struct shard *sh)
 		add_part(sh, &part);
 	if (len > WAL_RING_FRAME_MAX) {
 		uint8_t *place = at_offset(sh->page, SHARDPAGE_LONG_FRAME_OFFSET);
-		if (len > JOURNAL_COPY_BYTES_MAX)
-			move_long_frame(j, place);
-		else
+		if (len > JOURNAL_COPY_BYTES_MAX) {
+			move_bytes(place, (uint8_t *)j->frame.data, len);
+			j->moved_to = place;
+		} else {
 			memcpy(place, j->frame.data, len);
+		}
 		tx_touch_quiet(sh, &log->long_begin, 2 * sizeof(uint64_t));
 		atomic_store_explicit(&log->long_begin, lsn, memory_order_relaxed);
 		atomic_store_explicit(&log->long_end, lsn + len, memory_order_relaxed);
@@ -179,6 +220,7 @@ void wal_attach(struct wal *wal, struct shard *sh, void (*wait)(struct wal *wal)
 	wal->wait = wait;
 	wal->unwritten_max = UINT64_MAX;
 	wal->keeps_old_format = NULL;
+	wal->input = (struct wal_input){ 0 };
 	sh->sink = &wal->sink;
 	sh->journal.wal = wal;
 	sh->journal.append = append;

@@ -8,6 +8,7 @@ import redis
 
 import cluster
 from harness import await_event, resp, status_kib
+from memory_watch import MemoryWatch
 from test_failover import primary_of
 from test_strong_voters import await_reply, start
 
@@ -102,6 +103,7 @@ def test_a_replica_frees_a_deleted_queue_before_it_copies_the_next(make_mesh):
 
 
 def test_a_full_replica_copies_a_queue_with_one_large_job(make_mesh):
+    """The job arrives near the end, when there is room for only one more copy of it."""
     mesh = start(make_mesh, (2, 2, 2), **TIGHT)
     primary = primary_of(mesh)
     late, other = (node for node in mesh if node is not primary)
@@ -116,8 +118,12 @@ def test_a_full_replica_copies_a_queue_with_one_large_job(make_mesh):
     for mib in range(20, 91, 10):
         await_event(f"the primary has {mib} MiB", lambda mib=mib: grow() >= mib * MIB, every=0)
     other.crash()
+    watch = MemoryWatch([late], every=0.02)
     late.start()
     await_reply([primary], 1, "WAIT", 1, 1000)
+    watch.ended.set()
+    watch.join()
+    assert 90 * MIB < watch.peaks[late] < 128 * MIB
     await_reply([primary], 1, "DEL", "jobs")
 
 

@@ -627,11 +627,49 @@ START_TEST(test_a_long_wal_frame_is_whole_after_a_second_prepare)
 }
 END_TEST
 
+START_TEST(test_a_wal_frame_takes_a_large_element_from_offered_input)
+{
+	enum { BYTES = 5 << 20, MARGIN = 1001 };
+	static struct harness own;
+	static struct wal wal;
+	struct wal_view frame;
+	struct effect e;
+	struct key k;
+	uint8_t *input = malloc(BYTES + 2 * MARGIN), *same = malloc(BYTES + 2 * MARGIN);
+	rand_bytes(same, BYTES + 2 * MARGIN);
+	memcpy(input, same, BYTES + 2 * MARGIN);
+	harness_open_bytes(&own, 0, 1, 128 << 20);
+	wal_attach(&wal, &own.sh, NULL);
+	key_init(&k, "k", 1);
+	for (int commits = 0; commits < 2; commits++) {
+		ck_assert_mem_eq(input, same, BYTES + 2 * MARGIN);
+		wal_offer_input(&wal, input, BYTES + 2 * MARGIN);
+		tx_begin(&own.sh);
+		(void)mut_string_set(&own.sh, 0, &k, NULL, input + MARGIN, BYTES, 0);
+		(commits ? tx_commit : tx_rollback)(&own.sh);
+		ck_assert_int_eq(wal_end_input(&wal), commits);
+	}
+	ck_assert(wal_frame_read((const uint8_t *)own.sh.page + SHARDPAGE_LONG_FRAME_OFFSET,
+				 own.sh.page->log.end, 0, &frame));
+	ck_assert_uint_eq(effect_decode(frame.payload, frame.payload_bytes, &e),
+			  frame.payload_bytes);
+	ck_assert(e.value_len == BYTES && memcmp(e.value, same + MARGIN, BYTES) == 0);
+	/* The middle has returned to the kernel, and the neighbours remain. */
+	ck_assert_mem_ne(input + BYTES / 2, same + BYTES / 2, 64);
+	ck_assert_mem_eq(input, same, MARGIN);
+	ck_assert_mem_eq(input + MARGIN + BYTES, same + MARGIN + BYTES, MARGIN);
+	free(input);
+	free(same);
+	harness_close(&own);
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST(test_all_that_a_shard_holds),
 		TEST(test_a_long_wal_frame_is_whole_after_a_second_prepare),
+		TEST(test_a_wal_frame_takes_a_large_element_from_offered_input),
 		TEST_SLOW(test_values_change_while_they_are_written),
 		TEST_SLOW(test_a_renamed_value_is_not_copied_in_memory),
 		TEST(test_a_stream_goes_back),

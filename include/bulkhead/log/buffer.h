@@ -20,6 +20,14 @@
 /* A longer frame waits until the ring is empty and then lies beside it. */
 #define WAL_RING_FRAME_MAX (SHARDPAGE_LOG_BYTES / 4)
 
+/* See wal_offer_input(). */
+struct wal_input {
+	uint8_t *begin, *end;
+	uint8_t *element; /* in it; NULL: the frame has no gap */
+	size_t element_bytes, gap_offset;
+	bool is_taken;
+};
+
 struct wal {
 	struct effect_sink sink;
 	struct tx_log log;
@@ -30,11 +38,19 @@ struct wal {
 	uint64_t unwritten_max; /* with more bytes in the buffer, the next frame waits */
 	bool notes_keys;        /* in the table of log/unsynced.h */
 	const _Atomic uint32_t *keeps_old_format; /* in the clock page; may be NULL */
+	struct wal_input input;
 };
 
 /* From now on each transaction of the shard that changes something leaves a frame. The shard has no
  * other sink yet. */
 void wal_attach(struct wal *wal, struct shard *sh, void (*wait)(struct wal *wal));
+
+/* The next transaction stores these bytes of private memory, and never returns to a savepoint. Its
+ * commit may then move one large element from them to the frame, instead of copying it. So that
+ * element is never in memory three times. */
+void wal_offer_input(struct wal *wal, void *bytes, size_t len);
+/* After that transaction. Returns true if the input has lost the element. */
+bool wal_end_input(struct wal *wal);
 
 /* What lies before `end` is committed, and `key` is the last operation in it. Who loads the key
  * first finds it in what it loads then. */

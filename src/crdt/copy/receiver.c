@@ -12,6 +12,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/crdt/copy.h"
+#include "bulkhead/log/buffer.h"
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/notify.h"
@@ -175,8 +176,15 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 	buf_append(&c->bytes, piece->bytes.ptr, piece->bytes.len);
 	struct storing s = { .c = c, .crc = c->crc };
 	const uint64_t before = memory_data_bytes(r->sh);
+	struct wal *wal = r->sh->journal.wal;
+	if (wal != NULL)
+		wal_offer_input(wal, c->bytes.data, c->bytes.len);
 	refusal = replica_transact(r, store_blocks, &s);
 	count_growth(r, c->partition, before);
+	if (wal != NULL && wal_end_input(wal) && refusal != REFUSAL_NONE) {
+		receiver_cancel(r, c->partition); /* its block cannot be stored again */
+		return refusal;
+	}
 	if (refusal != REFUSAL_NONE) {
 		c->bytes.len -= piece->bytes.len; /* rolled back, so the piece can come again */
 		return refusal;

@@ -8,6 +8,7 @@
 #include "worker.h"
 
 enum { FILES_MAX = 16 };
+enum { STAGED_WAL_FACTOR = 2 }; /* data is longer in the WAL than in memory */
 
 static uint64_t load(const _Atomic uint64_t *word)
 {
@@ -28,6 +29,10 @@ bool saver_log_is_long(const struct worker *w)
 	/* Each start begins a file. */
 	if (since > 0 && load(&w->page->log.file) > c->first_file + FILES_MAX)
 		return true;
+	/* A peer's copy is no growth until it is adopted, because a checkpoint would then write it
+	 * again. Meanwhile it would hold one more copy of each element. */
+	const uint64_t staged = STAGED_WAL_FACTOR * w->page->usage.staged_bytes;
+	since -= since < staged ? since : staged;
 	return set->auto_aof_rewrite_percentage > 0 &&
 	       c->bytes + since > set->auto_aof_rewrite_min_size / w->shards &&
 	       since / (uint64_t)set->auto_aof_rewrite_percentage >= c->bytes / 100;
