@@ -63,12 +63,12 @@ static size_t random_size(void)
 	case 0:
 		return 1 + rng_below(&rng, 200000);
 	case 1:
-		return 8192 - 20 + rng_below(&rng, 40);
+		return ARENA_SMALL_MAX - 20 + rng_below(&rng, 40);
 	case 2:
 		return 65536 - 20 + rng_below(&rng, 40);
 	case 3:
 	case 4:
-		return 1 + rng_below(&rng, 9000);
+		return 1 + rng_below(&rng, 14000);
 	default:
 		return 1 + rng_below(&rng, 300);
 	}

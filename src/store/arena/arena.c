@@ -101,8 +101,8 @@ bool arena_attach(struct shard *sh, void *memory, uint64_t bytes)
 	return true;
 }
 
-/* Of a chunk of small blocks less than one block is lost at the end. */
-enum { SMALL_CHUNK_YIELD = ARENA_CHUNK_BYTES - ARENA_SMALL_MAX };
+/* Of a chunk of small blocks less than an eighth is lost at the end. */
+enum { SMALL_CHUNK_YIELD = ARENA_CHUNK_BYTES / 8 * 7 };
 
 static uint64_t lesser(uint64_t a, uint64_t b)
 {
@@ -121,7 +121,8 @@ bool arena_has_room_for_blocks(const struct shard *sh, uint64_t bytes, uint64_t 
 	/* So that nothing below overflows; no segment is that large. */
 	if (bytes > ARENA_BYTES_MAX || pieces > ARENA_BYTES_MAX / ARENA_BLOCK_MIN)
 		return false;
-	/* arena_rounded() adds a seventh at most, or ARENA_BLOCK_MIN to the smallest. */
+	/* arena_rounded() adds a seventh at most, or ARENA_BLOCK_MIN to the smallest. The classes
+	 * above 8 KiB add a fifth, but lose almost nothing at the end of a chunk. */
 	uint64_t rounded = bytes + bytes / 7 + pieces * (ARENA_BLOCK_MIN + ARENA_REDZONE);
 	uint64_t large = lesser(pieces, bytes / (ARENA_SMALL_MAX - ARENA_REDZONE));
 	uint64_t begun = lesser(pieces, ARENA_CLASSES) + 1;
