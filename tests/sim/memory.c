@@ -14,8 +14,8 @@ static uint64_t table_bytes(const struct shard *sh)
 {
 	uint64_t count = 0;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
-		count += sh->arena->root->replicated[p].hidden != NULL;
-	return count * HIDDEN_SLOTS * sizeof(void *);
+		count += hidden_slot_count(&sh->arena->root->replicated[p]);
+	return count * sizeof(void *);
 }
 
 uint64_t node_data_bytes(const struct node *n)

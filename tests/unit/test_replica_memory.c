@@ -80,8 +80,31 @@ START_TEST(test_metadata_is_small)
 }
 END_TEST
 
+/* Every partition has a table of hidden databases. It grows for a higher one, and loses nothing. */
+START_TEST(test_first_metadata_is_small)
+{
+	enum { FIRST_BYTES_MAX = 1024 };
+	net_open(&net, 2);
+	(void)net_run(&net, 0, "SET {one}plain 1");
+	const uint64_t before = arena_used_bytes(&net.node[0].h.sh);
+	(void)net_run(&net, 0, "INCR {one}counter");
+	ck_assert_uint_le(arena_used_bytes(&net.node[0].h.sh) - before, FIRST_BYTES_MAX);
+	(void)net_run(&net, 1, "INCR {one}counter");
+	for (unsigned db = 1; db < BH_MEMBER_DBS; db += 7) {
+		net.node[0].h.db = db;
+		(void)net_run(&net, 0, "INCR {one}counter");
+	}
+	net_sync(&net, true);
+	ck_assert_str_eq(net_run(&net, 1, "INCR {one}counter"), ":3\r\n");
+	harness_verify(&net.node[0].h);
+	harness_verify(&net.node[1].h);
+	net_close(&net);
+}
+END_TEST
+
 int main(void)
 {
-	const struct test_entry tests[] = { TEST_SLOW(test_metadata_is_small) };
+	const struct test_entry tests[] = { TEST_SLOW(test_metadata_is_small),
+					    TEST(test_first_metadata_is_small) };
 	return RUN_TESTS("replica_memory", tests);
 }

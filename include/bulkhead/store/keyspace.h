@@ -54,9 +54,10 @@ struct cluster_member {
 
 /* Both blocks are allocated at their first use, and small: every write reads them. */
 struct replicated_partition {
-	struct keyspace **hidden; /* HIDDEN_SLOTS of them */
+	struct keyspace **hidden; /* HIDDEN_SLOTS of them, less the last `slots_omitted` */
 	struct vector *vector;    /* cut off after `capacity` spans */
-	uint64_t capacity;
+	uint32_t capacity;
+	uint32_t slots_omitted;
 	uint64_t epoch_start_ms; /* overrides the member's if it is later; not in files either */
 };
 

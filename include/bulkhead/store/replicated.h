@@ -50,6 +50,17 @@ static inline unsigned hidden_slot(unsigned db)
 	return (db < STAGED_DB ? 0 : HIDDEN_DBS) + own - BH_DBS;
 }
 
+static inline unsigned hidden_slot_count(const struct replicated_partition *p)
+{
+	return p->hidden != NULL ? HIDDEN_SLOTS - p->slots_omitted : 0;
+}
+
+/* Returns the keyspace of a hidden or staged database, or NULL. */
+static inline struct keyspace *hidden_keyspace(const struct replicated_partition *p, unsigned db)
+{
+	return hidden_slot(db) < hidden_slot_count(p) ? p->hidden[hidden_slot(db)] : NULL;
+}
+
 /* Returns false for the visible databases that only a standalone node has. */
 static inline bool db_is_replicated(unsigned db)
 {
@@ -150,8 +161,8 @@ struct effect replicated_cut_effect(const struct shard *sh);
  * it was in both. */
 struct cluster_member replicated_join_members(struct cluster_member a, struct cluster_member b);
 
-/* Returns the place of a hidden keyspace, allocating the table if needed. In the open
- * transaction. */
+/* Returns the place of a hidden keyspace. The table may grow and move for it, but not again once a
+ * staged database has had a place. In the open transaction. */
 struct keyspace **replicated_hidden_make(struct shard *sh, unsigned db, unsigned partition);
 /* Makes sure that the next mut_vector_add() allocates nothing. In the open transaction. */
 void replicated_reserve_span(struct shard *sh, unsigned partition);

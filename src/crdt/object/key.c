@@ -113,10 +113,10 @@ struct object key_locate(struct replica *r, unsigned db, const struct key *k, un
 
 unsigned key_hidden_tables(const struct shard *sh, unsigned db, unsigned partition)
 {
-	struct keyspace *const *hidden = sh->arena->root->replicated[partition].hidden;
+	const struct replicated_partition *p = &sh->arena->root->replicated[partition];
 	unsigned tables = 0;
-	for (unsigned table = 0; hidden != NULL && table < HIDDEN_DERIVED; table++) {
-		if (fold_table_has_keys(hidden[hidden_slot(hidden_db(db, table))]))
+	for (unsigned table = 0; p->hidden != NULL && table < HIDDEN_DERIVED; table++) {
+		if (fold_table_has_keys(hidden_keyspace(p, hidden_db(db, table))))
 			tables |= 1u << table;
 	}
 	return tables;

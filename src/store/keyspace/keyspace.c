@@ -91,8 +91,7 @@ struct keyspace *keyspace_at(const struct shard *sh, unsigned db, unsigned parti
 {
 	if (__builtin_expect(db < BH_DBS, 1))
 		return keyspace_row(sh, db)[partition];
-	struct keyspace *const *hidden = keyspace_root_of(sh)->replicated[partition].hidden;
-	return hidden != NULL ? hidden[hidden_slot(db)] : NULL;
+	return hidden_keyspace(&keyspace_root_of(sh)->replicated[partition], db);
 }
 
 struct keyspace **keyspace_slot(struct shard *sh, unsigned db, unsigned partition)

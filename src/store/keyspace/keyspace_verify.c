@@ -284,14 +284,16 @@ static bool check_db(struct audit *a, unsigned db)
 
 static bool check_replicated(struct audit *a, const struct replicated_partition *p)
 {
-	if (p->hidden != NULL && !claim(a, p->hidden, HIDDEN_SLOTS * sizeof(*p->hidden)))
+	if (p->slots_omitted >= HIDDEN_SLOTS)
+		return fail(a, "a table of hidden databases of impossible length");
+	if (p->hidden != NULL && !claim(a, p->hidden, hidden_slot_count(p) * sizeof(*p->hidden)))
 		return false;
-	if (p->capacity > UINT32_MAX || (p->vector == NULL && p->capacity != 0))
+	if (p->vector == NULL && p->capacity != 0)
 		return fail(a, "a version vector of impossible capacity");
 	if (p->vector != NULL && !claim(a, p->vector, vector_bytes(p->capacity)))
 		return false;
 	a->partition = BH_PARTITIONS; /* a hidden key's name does not give its partition */
-	for (unsigned i = 0; p->hidden != NULL && i < HIDDEN_SLOTS; i++) {
+	for (unsigned i = 0; i < hidden_slot_count(p); i++) {
 		if (p->hidden[i] != NULL && !check_keyspace(a, p->hidden[i]))
 			return false;
 	}

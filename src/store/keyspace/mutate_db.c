@@ -59,12 +59,11 @@ static void flush_hidden(struct shard *sh, unsigned db, unsigned first, unsigned
 	struct keyspace_root *root = keyspace_root_of(sh);
 	tx_touch(sh, &root->graveyard, sizeof(root->graveyard) + sizeof(root->graveyard_len));
 	for (unsigned p = first; p <= last; p++) {
-		for (unsigned table = 0; root->replicated[p].hidden && table < HIDDEN__COUNT;
-		     table++) {
-			struct keyspace **place =
-				&root->replicated[p].hidden[hidden_slot(hidden_db(db, table))];
-			if (*place != NULL)
-				detach(sh, root, place);
+		const struct replicated_partition *part = &root->replicated[p];
+		for (unsigned table = 0; part->hidden != NULL && table < HIDDEN__COUNT; table++) {
+			const unsigned hidden = hidden_db(db, table);
+			if (hidden_keyspace(part, hidden) != NULL)
+				detach(sh, root, &part->hidden[hidden_slot(hidden)]);
 		}
 	}
 }

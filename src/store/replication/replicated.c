@@ -84,14 +84,27 @@ struct cluster_member replicated_join_members(struct cluster_member a, struct cl
 	};
 }
 
+/* A whole table takes 6 KiB in each partition, and most members use only the first database. So it
+ * ends with the highest one that has had metadata, until the partition gets a staged copy. */
+static void grow_hidden(struct shard *sh, struct replicated_partition *p, unsigned slot)
+{
+	const unsigned had = hidden_slot_count(p);
+	const unsigned count =
+		slot < HIDDEN_DBS ? (slot / HIDDEN__COUNT + 1) * HIDDEN__COUNT : HIDDEN_SLOTS;
+	struct keyspace **hidden = arena_alloc(sh, count * sizeof(*hidden));
+	for (unsigned i = 0; i < count; i++)
+		hidden[i] = i < had ? p->hidden[i] : NULL;
+	arena_free(sh, p->hidden);
+	tx_touch(sh, p, sizeof(*p));
+	p->hidden = hidden;
+	p->slots_omitted = HIDDEN_SLOTS - count;
+}
+
 struct keyspace **replicated_hidden_make(struct shard *sh, unsigned db, unsigned partition)
 {
 	struct replicated_partition *p = &keyspace_root_of(sh)->replicated[partition];
-	if (p->hidden == NULL) {
-		tx_touch(sh, p, sizeof(*p));
-		p->hidden = arena_alloc(sh, HIDDEN_SLOTS * sizeof(*p->hidden));
-		memset(p->hidden, 0, HIDDEN_SLOTS * sizeof(*p->hidden));
-	}
+	if (hidden_slot(db) >= hidden_slot_count(p))
+		grow_hidden(sh, p, hidden_slot(db));
 	return &p->hidden[hidden_slot(db)];
 }
 
@@ -113,7 +126,7 @@ void replicated_reserve_span(struct shard *sh, unsigned partition)
 	memcpy(grown, old, vector_bytes(old->count));
 	arena_free(sh, p->vector);
 	tx_touch(sh, p, sizeof(*p));
-	p->capacity = old->count + GROWTH;
+	p->capacity = (uint32_t)old->count + GROWTH;
 	p->vector = grown;
 }
 
@@ -205,10 +218,10 @@ void mut_partition_drop(struct shard *sh, unsigned partition)
 
 bool replicated_has_staged(const struct shard *sh, unsigned partition)
 {
-	struct keyspace *const *hidden = keyspace_root_of(sh)->replicated[partition].hidden;
-	for (unsigned db = STAGED_DB; hidden != NULL && db < STAGED_DBS_END;
+	const struct replicated_partition *p = &keyspace_root_of(sh)->replicated[partition];
+	for (unsigned db = STAGED_DB; hidden_slot_count(p) == HIDDEN_SLOTS && db < STAGED_DBS_END;
 	     db = next_member_db(db)) {
-		if (hidden[hidden_slot(db)] != NULL)
+		if (hidden_keyspace(p, db) != NULL)
 			return true;
 	}
 	return false;
