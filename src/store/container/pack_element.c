@@ -229,8 +229,11 @@ const uint8_t *pack_find(const struct pack *pk, const uint8_t *from, unsigned sk
 	struct needle n = needle_of(bytes, len);
 	const uint8_t *end = pack_end(pk);
 	const uint8_t *at = from;
+	/* Names often share their beginning, so the last byte rules out most short texts. */
+	const uint8_t last = len > 0 ? ((const uint8_t *)bytes)[len - 1] : ELEMENT_TEXT6;
 	while (at != NULL && at < end) {
-		if (is_equal(at, &n))
+		const bool is_short_text = *at >= ELEMENT_TEXT6 && *at < ELEMENT_INT13;
+		if ((!is_short_text || at[*at & 0x3f] == last) && is_equal(at, &n))
 			return at;
 		for (unsigned i = 0; i <= skip && at < end; i++)
 			at += pack_element_size(at);

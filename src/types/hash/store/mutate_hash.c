@@ -90,8 +90,9 @@ struct entry *mut_hash_set(struct shard *sh, unsigned db, const struct key *k, s
 		struct effect effect = effect_on_field(EFFECT_HASH_SET, db, k, e, field, field_len);
 		effect.value = value;
 		effect.value_len = value_len;
-		(void)hash_find(e, HASH_EVERY, field, field_len, &item);
-		effect.expire_ms = item.expire_ms;
+		if ((e->flags & ENTRY_FIELD_TTL) &&
+		    hash_find(e, HASH_EVERY, field, field_len, &item))
+			effect.expire_ms = item.expire_ms;
 		mut_emit(sh, &effect);
 	}
 	return e;
