@@ -108,6 +108,7 @@ MODEL_TESTS = \
 	tests/model/test_store_dots \
 	tests/model/test_store_hash \
 	tests/model/test_store_id_pack \
+	tests/model/test_store_intset \
 	tests/model/test_store_json \
 	tests/model/test_store_damage \
 	tests/model/test_store_keyspace \
@@ -130,6 +131,7 @@ LDADD = $(COMMAND_LIBS) $(CHECK_LIBS)
 tests_unit_test_command_replies_CPPFLAGS = $(STORE_CPPFLAGS)
 tests_unit_test_store_arena_CPPFLAGS = $(STORE_CPPFLAGS)
 tests_model_test_store_dot_array_CPPFLAGS = $(STORE_CPPFLAGS)
+tests_model_test_store_intset_CPPFLAGS = $(STORE_CPPFLAGS)
 tests_unit_test_ipc_threads_LDADD = $(IPC_LIBS) $(CHECK_LIBS)
 if WITH_SEARCH
 UNIT_TESTS += tests/unit/test_vector_exact tests/unit/test_vector_graph tests/unit/test_vector_threads

@@ -165,7 +165,7 @@ static void model_remove(struct model *m, unsigned place, unsigned n)
 
 static enum pack_growth random_growth(void)
 {
-	return rng_below(&rng, 2) ? PACK_TIGHT : PACK_ROOMY;
+	return (enum pack_growth)rng_below(&rng, PACK_QUEUE + 1);
 }
 
 static void op_insert(unsigned which)
@@ -354,6 +354,8 @@ START_TEST(test_lengths)
 }
 END_TEST
 
+static enum pack_growth queue_growth = PACK_ROOMY;
+
 /* One step in a transaction of its own; is the pack in another block now? */
 static bool queue_step(struct pack **pk, bool is_push, bool is_head)
 {
@@ -361,7 +363,7 @@ static bool queue_step(struct pack **pk, bool is_push, bool is_head)
 	tx_begin(&store.sh);
 	if (is_push)
 		pack_insert(&store.sh, pk, is_head ? pack_first(*pk) : NULL, "some element", 12,
-			    PACK_ROOMY);
+			    queue_growth);
 	else
 		pack_remove(&store.sh, pk, is_head ? pack_first(*pk) : pack_last(*pk), 1);
 	tx_commit(&store.sh);
@@ -389,6 +391,32 @@ START_TEST(test_queue)
 		moves += queue_step(&pk, i % 2 == 0, i % 2 != 0);
 	ck_assert_uint_lt(moves, 200);
 	store_close(&store);
+}
+END_TEST
+
+/* Every length is tried, because some leave no room in their size class. */
+START_TEST(test_room_only_after_a_pop)
+{
+	enum { PUSHES = 100 };
+	queue_growth = PACK_QUEUE;
+	store_open(&store);
+	for (unsigned length = 100; length < 160; length++) {
+		const bool is_head = length % 2 == 0;
+		unsigned moves = 0;
+		tx_begin(&store.sh);
+		struct pack *pk = pack_create(&store.sh, 14, !is_head);
+		tx_commit(&store.sh);
+		while (pk->count < length)
+			(void)queue_step(&pk, true, is_head);
+		ck_assert_uint_eq(arena_usable(&store.sh, pk),
+				  arena_rounded(sizeof(*pk) + pack_bytes(pk)));
+		for (unsigned i = 0; i < PUSHES; i++)
+			moves += queue_step(&pk, false, !is_head) + queue_step(&pk, true, is_head);
+		ck_assert_uint_le(moves, PUSHES / 4);
+		ck_assert_uint_le(arena_usable(&store.sh, pk), pack_bytes(pk) * 5 / 4);
+	}
+	store_close(&store);
+	queue_growth = PACK_ROOMY;
 }
 END_TEST
 
@@ -477,8 +505,13 @@ END_TEST
 int main(void)
 {
 	const struct test_entry tests[] = {
-		TEST(test_random), TEST(test_format), TEST(test_lengths),
-		TEST(test_queue),  TEST(test_damage), TEST(test_verify),
+		TEST(test_random),
+		TEST(test_format),
+		TEST(test_lengths),
+		TEST(test_queue),
+		TEST(test_room_only_after_a_pop),
+		TEST(test_damage),
+		TEST(test_verify),
 	};
 
 	return RUN_TESTS("store/pack model", tests);

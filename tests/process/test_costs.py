@@ -21,17 +21,22 @@ LIMITER = "local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('expi
 INSTRUCTIONS = {
     "SET": (8100, lambda i: ("SET", f"key:{i % 500}", VALUE)),
     "GET": (4000, lambda i: ("GET", f"key:{i % 500}")),
-    "HSET": (10500, lambda i: ("HSET", f"hash:{i % 50}", f"field{i // 50 % 10}", "value")),
+    "HSET": (9600, lambda i: ("HSET", f"hash:{i % 50}", f"field{i // 50 % 10}", "value")),
     "LPUSH": (8200, lambda i: ("LPUSH", "queue", VALUE)),
     "EVAL": (21000, lambda i: ("EVAL", LIMITER, 1, f"rate:{i % 200}")),
 }
 
 # Bytes per element, the elements of a key, and its commands. tests/unit/test_replica_memory.c has the bytes on a member.
 MEMORY = {
-    "counter with a TTL": (80, 1, lambda key: [("INCR", key), ("EXPIRE", key, 9000)]),
-    "hash of 300": (43, 300, lambda key: [("HSET", key, *(x for i in range(300) for x in (f"field:{i:07}", "v" * 16)))]),
-    "set of 50 integers": (5.3, 50, lambda key: [("SADD", key, *range(100000, 100050))]),
-    "list of 10": (26, 10, lambda key: [("RPUSH", key, *(f"member:{i:09}" for i in range(10)))]),
+    "counter with a TTL": (70, 1, lambda key: [("INCR", key), ("EXPIRE", key, 9000)]),
+    "hash of 300": (37.5, 300, lambda key: [("HSET", key, *(x for i in range(300) for x in (f"field:{i:07}", "v" * 16)))]),
+    "hash of 40": (36, 40, lambda key: [("HSET", key, *(x for i in range(40) for x in (f"field:{i:07}", "v" * 16)))]),
+    "set of 50 close integers": (2.6, 50, lambda key: [("SADD", key, *range(100000, 100050))]),
+    "set of 50 integers below a million": (4.4, 50, lambda key: [("SADD", key, *range(0, 1000000, 20000))]),
+    "set of 50 times of a day": (5.7, 50, lambda key: [("SADD", key, *range(1700000000000, 1700086400000, 1728000))]),
+    "set of 60 names, added in halves": (20.5, 60, lambda key: [("SADD", key, *(f"member:{i:09}" for i in range(n, 60, 2))) for n in (0, 1)]),
+    "list of 30, pushed in halves": (71, 30, lambda key: [("LPUSH", key, *[VALUE] * 15)] * 2),
+    "list of 10": (25, 10, lambda key: [("RPUSH", key, *(f"member:{i:09}" for i in range(10)))]),
 }
 
 

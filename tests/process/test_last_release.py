@@ -305,6 +305,34 @@ def test_half_a_dataset_does_not_go_back_as_a_whole_one(make_cluster, released, 
     assert node.stop() == 0
 
 
+def test_integers_and_long_values_pass_between_the_releases(make_cluster, released, tmp_path):
+    """The old release's intsets and blocks of three pages stay in memory, and it reads intsets with a base from a checkpoint."""
+    node = make_cluster(programs=install(tmp_path / "programs", released), appendonly="yes")
+    firsts = (-20, 100000, 1 << 40)
+
+    def write(number):
+        client = node.client()
+        for first in firsts:
+            client.sadd(f"set{first}", *range(first + 40 * number, first + 40 * number + 40))
+            assert client.smismember(f"set{first}", [first - 1, first, first + 40 * number + 39]) == [0, 1, 1]
+        client.append("text", "x" * (500 if number else 9000))
+        client.set(f"text{number}", "y" * 9000)
+        return cluster.contents(node.port)
+
+    write(0)
+    install(node.programs, harness.BIN)
+    assert "data kept in memory" in node.ctl("upgrade")
+    write(1)
+    node.client().delete("text0")
+    expected = write(2)
+    node.ctl("checkpoint")
+    assert node.stop() == 0
+    install(node.programs, released)
+    node.start()
+    assert cluster.contents(node.port) == expected
+    assert node.client().smembers("set100000") == {str(100000 + i) for i in range(120)}
+
+
 def test_metadata_passes_between_the_releases(make_mesh, released, tmp_path):
     """The old release's dots and ids stay in memory, and it reads the compressed ones from a checkpoint."""
     node, = make_mesh([1], start=False, appendonly="yes")

@@ -28,8 +28,8 @@ struct image {
 /* The bytes lie in the arena, or in `scratch`, which is overwritten. False: the value has several
  * blocks. Changes nothing. */
 bool image_of(const struct entry *e, struct buf *scratch, struct image *ret);
-/* Returns the bytes of that image and its dots, or UINT64_MAX if there is none. A member's pack of
- * list ids counts as it is stored; its image has at most 1 MiB. */
+/* Returns the bytes of that image and its dots, or UINT64_MAX if there is none. An intset and a
+ * member's pack of list ids count as they are stored; their images have at most 1 MiB. */
 uint64_t image_size(const struct entry *e);
 /* Makes the key, which must be absent, hold the value, and tells no effect. NULL, and
  * nothing has changed: the bytes are no value of this type and encoding. Trusts nothing. In the

@@ -51,8 +51,9 @@ struct pack_value {
 };
 
 /* How much room a block gets when it has to grow: as little as the allocator allows, or enough for
- * more of the same. */
-enum pack_growth { PACK_TIGHT, PACK_ROOMY };
+ * more of the same. PACK_QUEUE is tight until elements leave at the other end, since the pack would
+ * then move at nearly every push. */
+enum pack_growth { PACK_TIGHT, PACK_ROOMY, PACK_QUEUE };
 
 /* ---- looking ---- */
 

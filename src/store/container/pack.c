@@ -17,6 +17,7 @@
 #include "container/pack-local.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
@@ -29,6 +30,7 @@ enum {
 	 * wanted, which is needed less often. */
 	MOVE_CHEAP = 256,
 	GROWTH_SMALL = 1024, /* bytes of a block below which it grows by an eighth only */
+	GROWTH_FULL = 8192,  /* and from which on again: a list's node is full by default */
 	SHRINK_MIN = 64,     /* smallest block worth shrinking */
 };
 
@@ -103,17 +105,19 @@ static void save_written(struct shard *sh, struct pack_saved *s, struct pack *pk
 
 /* --- blocks ----------------------------------------------------------------------------------- */
 
-static uint64_t grown(uint64_t bytes, enum pack_growth growth)
+static uint64_t roomy(uint64_t bytes)
 {
-	if (growth == PACK_TIGHT)
-		return bytes;
-	if (bytes < GROWTH_SMALL)
+	if (bytes < GROWTH_SMALL || bytes > GROWTH_FULL)
 		return bytes + bytes / 8;
-	if (bytes <= ARENA_SMALL_MAX) {
-		uint64_t more = bytes + bytes / 2;
-		return more < ARENA_SMALL_MAX ? more : ARENA_SMALL_MAX;
-	}
-	return bytes + bytes / 8;
+	return MIN(bytes + bytes / 2, GROWTH_FULL);
+}
+
+/* `add` of the bytes are new. `has_left`: the old block has dead room at its other end. */
+static uint64_t grown(uint64_t bytes, uint64_t add, enum pack_growth growth, bool has_left)
+{
+	if (growth == PACK_QUEUE && has_left)
+		return MIN(bytes + MAX(bytes / 16, 2 * add), roomy(bytes));
+	return growth == PACK_ROOMY ? roomy(bytes) : bytes;
 }
 
 static struct pack *block_create(struct shard *sh, uint64_t bytes)
@@ -167,7 +171,8 @@ static uint8_t *splice_into_new(struct shard *sh, struct pack **place, const str
 	bool is_front = is_growing && sp->front == 0 && sp->back > 0;
 	uint64_t old_room = is_front ? arena_usable(sh, old) - old->end : old->begin - sizeof(*old);
 	uint64_t total = sizeof(*old) + sp->front + sp->add + sp->back;
-	uint64_t bytes = arena_rounded(is_growing ? grown(total, sp->growth) : total);
+	uint64_t bytes =
+		arena_rounded(is_growing ? grown(total, sp->add, sp->growth, old_room > 0) : total);
 	uint64_t slack = bytes - total;
 	uint64_t kept = old_room < slack / 4 ? old_room : slack / 4;
 	struct pack *pk = block_create(sh, bytes);

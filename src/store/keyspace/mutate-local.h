@@ -28,6 +28,9 @@ struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, stru
 
 /* The entry's value was changed where it lies: a new stamp, and counted as an access. */
 void mut_renew(struct shard *sh, struct entry *e);
+/* The same for a value that may have moved to `block`, with the same encoding and dots. The caller
+ * has freed the old block. */
+void mut_renew_at(struct shard *sh, struct entry *e, void *block);
 /* Takes the key out of the tables and the counters and frees its entry, which stays readable until
  * the transaction's end. Its value's block stays. No effect. */
 void mut_detach(struct shard *sh, unsigned db, const struct key *k, struct entry *e);

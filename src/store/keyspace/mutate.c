@@ -122,6 +122,16 @@ void mut_renew(struct shard *sh, struct entry *e)
 	memcpy(e->lru, word, sizeof(word));
 }
 
+void mut_renew_at(struct shard *sh, struct entry *e, void *block)
+{
+	if (entry_value(e) != block) {
+		uint8_t *pointer = e->rest + entry_pointer_offset(e->flags);
+		tx_touch(sh, pointer, sizeof(block));
+		memcpy(pointer, &block, sizeof(block));
+	}
+	mut_renew(sh, e);
+}
+
 void mut_detach(struct shard *sh, unsigned db, const struct key *k, struct entry *e)
 {
 	struct keyspace *ks = keyspace_at(sh, db, k->partition);

@@ -240,7 +240,7 @@ static struct tracked *create(struct shard *sh, const struct key *k)
 static void add_client(struct shard *sh, struct tracked *t, uint32_t index, uint64_t client)
 {
 	struct intset *clients = t->clients;
-	intset_insert(sh, &clients, index, (int64_t)client);
+	intset_insert(sh, &clients, index, (int64_t)client, 0);
 	if (clients != t->clients) {
 		tx_touch_quiet(sh, &t->clients, sizeof(t->clients));
 		t->clients = clients;

@@ -13,6 +13,8 @@
 enum { PACK_FIELDS_MAX = PACK_COUNT_MAX / 3 };
 /* What heads, lengths and an expiry add to the texts of a field, at most. */
 enum { FIELD_OVERHEAD_MAX = 40 };
+/* The same for a usual name and value, and the element of an expiry. */
+enum { SHORT_PAIR_OVERHEAD = 4, EXPIRY_BYTES = 10 };
 
 static bool is_hidden(uint64_t expire_ms, uint64_t now_ms)
 {
@@ -269,7 +271,8 @@ static void create(struct shard *sh, struct hash *h, uint64_t field_len, uint64_
 		h->value = hash_table_create(sh, h->has_dots);
 	} else {
 		h->encoding = expires ? ENCODING_LISTPACK_EX : ENCODING_LISTPACK;
-		h->value = pack_create(sh, field_len + value_len + FIELD_OVERHEAD_MAX / 2, true);
+		const uint64_t overhead = SHORT_PAIR_OVERHEAD + (expires ? EXPIRY_BYTES : 0);
+		h->value = pack_create(sh, field_len + value_len + overhead, true);
 	}
 }
 
@@ -314,7 +317,7 @@ static bool pack_put(struct shard *sh, struct hash *h, const void *field, uint64
 	if (at != NULL && expire_ms == had) {
 		if (h->has_dots)
 			h->slot = dot_slot_in_array(pack_index(pk, at) / width, pk->count / width);
-		(void)pack_replace(sh, &pk, pack_next(pk, at), value, value_len, PACK_ROOMY);
+		(void)pack_replace(sh, &pk, pack_next(pk, at), value, value_len, PACK_TIGHT);
 	} else {
 		if (at != NULL)
 			pack_take(sh, h, &pk, at);

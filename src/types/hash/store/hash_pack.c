@@ -75,14 +75,14 @@ const uint8_t *hash_pack_add(struct shard *sh, struct pack **pk, unsigned width,
 	if (n > sizeof(room)) {
 		/* From the last to the first, each before the one behind it. */
 		if (width == 3)
-			at = pack_insert(sh, pk, at, digits, digits_len, PACK_ROOMY);
-		at = pack_insert(sh, pk, at, value, value_len, PACK_ROOMY);
-		return pack_insert(sh, pk, at, field, field_len, PACK_ROOMY);
+			at = pack_insert(sh, pk, at, digits, digits_len, PACK_TIGHT);
+		at = pack_insert(sh, pk, at, value, value_len, PACK_TIGHT);
+		return pack_insert(sh, pk, at, field, field_len, PACK_TIGHT);
 	}
 	uint8_t *to = room;
 	for (unsigned i = 0; i < width; i++) {
 		element_write(&e[i], to);
 		to += e[i].size;
 	}
-	return pack_insert_elements(sh, pk, at, room, n, (uint16_t)width, PACK_ROOMY);
+	return pack_insert_elements(sh, pk, at, room, n, (uint16_t)width, PACK_TIGHT);
 }

@@ -24,9 +24,9 @@ static struct entry *place(struct shard *sh, unsigned db, const struct key *k, s
 			   const struct hash *h)
 {
 	bool has_ttl = hash_earliest(h) != 0;
-	if (e != NULL && entry_value(e) == h->value && entry_encoding(e) == h->encoding &&
-	    entry_dots(e) == h->dots && ((e->flags & ENTRY_FIELD_TTL) != 0) == has_ttl) {
-		mut_renew(sh, e);
+	if (e != NULL && entry_encoding(e) == h->encoding && entry_dots(e) == h->dots &&
+	    ((e->flags & ENTRY_FIELD_TTL) != 0) == has_ttl) {
+		mut_renew_at(sh, e, h->value);
 		return e;
 	}
 	const struct entry_plan plan = {

@@ -109,8 +109,8 @@ struct entry *mut_list_close(struct list_edit *ed, enum list_fit fit)
 		value_release(sh, (uint8_t)(plan.type << 4 | plan.encoding), plan.block);
 		return NULL;
 	}
-	if (e != NULL && entry_value(e) == plan.block && entry_encoding(e) == plan.encoding) {
-		mut_renew(sh, e);
+	if (e != NULL && entry_encoding(e) == plan.encoding) {
+		mut_renew_at(sh, e, plan.block);
 	} else {
 		plan.expire_ms = e != NULL ? entry_expire(e) : 0;
 		e = mut_place(sh, ed->db, ed->key, e, &plan);
@@ -204,7 +204,7 @@ static void push_plain(struct list_edit *ed, bool at_head, const void *bytes, ui
 		list_push(sh, ed->list, at_head, bytes, len);
 	else
 		pack_insert(sh, &ed->pack, at_head ? pack_first(ed->pack) : NULL, bytes, len,
-			    PACK_ROOMY);
+			    PACK_QUEUE);
 	refills_note_push(ed->sh, ed->db, ed->key);
 }
 
@@ -227,7 +227,7 @@ void mut_list_insert(struct list_edit *ed, const struct list_place *place, bool 
 	if (ed->list != NULL)
 		list_insert(ed->sh, ed->list, node_of(ed, place), at, bytes, len);
 	else
-		pack_insert(ed->sh, &ed->pack, at, bytes, len, PACK_ROOMY);
+		pack_insert(ed->sh, &ed->pack, at, bytes, len, PACK_TIGHT);
 	emit(ed, EFFECT_LIST_INSERT, index, bytes, len);
 	ed->count++;
 }

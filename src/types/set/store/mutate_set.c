@@ -94,9 +94,8 @@ struct entry *mut_set_close(struct set_edit *ed)
 	}
 	if (!ed->has_changed)
 		return e;
-	if (e != NULL && entry_value(e) == ed->value && entry_encoding(e) == ed->encoding &&
-	    entry_dots(e) == ed->dots)
-		mut_renew(ed->sh, e);
+	if (e != NULL && entry_encoding(e) == ed->encoding && entry_dots(e) == ed->dots)
+		mut_renew_at(ed->sh, e, ed->value);
 	else
 		e = place(ed, e);
 	if (ed->stamp != 0)
@@ -147,7 +146,7 @@ struct filling {
 static bool fill_pack(struct set_member *m, void *arg)
 {
 	struct filling *f = arg;
-	(void)pack_insert(f->sh, &f->pack, NULL, m->bytes, m->len, PACK_ROOMY);
+	(void)pack_insert(f->sh, &f->pack, NULL, m->bytes, m->len, PACK_TIGHT);
 	return true;
 }
 
@@ -263,7 +262,7 @@ static bool add_to_pack(struct set_edit *ed, struct set_member *m)
 		return add_to_table(ed, m);
 	}
 	insert_dot(ed, pk->count, pk->count);
-	(void)pack_insert(ed->sh, &pk, NULL, m->bytes, m->len, PACK_ROOMY);
+	(void)pack_insert(ed->sh, &pk, NULL, m->bytes, m->len, PACK_TIGHT);
 	ed->value = pk;
 	return true;
 }
@@ -291,7 +290,7 @@ static bool add_to_intset(struct set_edit *ed, struct set_member *m)
 		return add_to_table(ed, m);
 	}
 	insert_dot(ed, set->count, index);
-	intset_insert(sh, &set, index, m->number);
+	intset_insert(sh, &set, index, m->number, ed->room != 0 ? ed->expected : 0);
 	ed->value = set;
 	return true;
 }

@@ -27,13 +27,16 @@ static enum read_result find_in_intset(const struct read_entry *e, const uint8_t
 	if (!reader_may_load(e->view, set, sizeof(*set)))
 		return READ_ASK;
 	uint64_t low = 0, high = LOAD(set->count), width = LOAD(set->width);
-	if ((width != 2 && width != 4 && width != 8) ||
-	    !reader_may_load(e->view, set, sizeof(*set) + high * width))
+	uint64_t base = 0, base_bytes = LOAD(set->base_bytes);
+	if (width < 1 || width > sizeof(base) || base_bytes > sizeof(base) ||
+	    !reader_may_load(e->view, set, sizeof(*set) + base_bytes + high * width))
 		return READ_ASK;
+	if (base_bytes > 0)
+		reader_copy(&base, set->data, base_bytes);
 	while (low < high) {
 		uint64_t middle = (low + high) / 2, bits = 0, unused = 64 - 8 * width;
-		reader_copy(&bits, set->data + middle * width, width);
-		int64_t number = (int64_t)(bits << unused) >> unused;
+		reader_copy(&bits, set->data + base_bytes + middle * width, width);
+		int64_t number = (int64_t)(base + (uint64_t)((int64_t)(bits << unused) >> unused));
 		if (number == wanted)
 			return READ_FOUND;
 		if (number < wanted)

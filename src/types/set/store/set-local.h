@@ -10,11 +10,14 @@
 
 /* ---- intset.c ---- */
 
-/* Integers in ascending order, all in as many bytes as the widest one ever needed. */
+/* Integers in ascending order, each as its signed distance from a base (ADR 208). Without a base
+ * and with a width of 2, 4 or 8 it is plain: the form of images, and of an earlier release. */
 struct intset {
 	uint32_t count;
-	uint32_t width; /* 2, 4 or 8 */
-	uint8_t data[];
+	uint8_t width;      /* of a distance: 1 to 8 */
+	uint8_t base_bytes; /* 8, or 0 if the base is 0 */
+	uint16_t zero;
+	uint8_t data[]; /* the base, then the distances */
 };
 _Static_assert(sizeof(struct intset) == 8, "header");
 
@@ -23,14 +26,22 @@ _Static_assert(sizeof(struct intset) == 8, "header");
 enum { INTSET_COUNT_MAX = 1 << 15 };
 
 struct intset *intset_create(struct shard *sh);
-/* With room for so many numbers of that one's width. */
+/* With room for so many numbers near that one. */
 struct intset *intset_create_for(struct shard *sh, uint64_t count, int64_t number);
+/* Returns the bytes that are in use. */
+uint64_t intset_bytes(const struct intset *set);
 int64_t intset_at(const struct intset *set, uint32_t index);
 /* Where the number is, or (false) would be. */
 bool intset_find(const struct intset *set, int64_t number, uint32_t *ret_index);
-/* At the place that intset_find() told. The block may move. */
-void intset_insert(struct shard *sh, struct intset **set, uint32_t index, int64_t number);
+/* At the place that intset_find() told. The block may move, and then gets room for `expected`
+ * numbers, or for a few more than there are. */
+void intset_insert(struct shard *sh, struct intset **set, uint32_t index, int64_t number,
+		   uint64_t expected);
 void intset_remove(struct shard *sh, struct intset **set, uint32_t index);
+bool intset_is_plain(const struct intset *set);
+/* These two need a set that is not empty. The second may replace its block. */
+void intset_append_plain(const struct intset *set, struct buf *out);
+struct intset *intset_shorten(struct shard *sh, struct intset *set);
 /* Is what lies in a block of `usable` bytes an intset? Trusts nothing. */
 bool intset_verify(const struct intset *set, uint64_t usable);
 

@@ -45,8 +45,7 @@ static void *copy_block(struct shard *sh, const void *value, uint64_t bytes)
 
 static void *copy_intset(struct shard *sh, const void *value)
 {
-	const struct intset *set = value;
-	return copy_block(sh, set, sizeof(*set) + (uint64_t)set->count * set->width);
+	return copy_block(sh, value, intset_bytes(value));
 }
 
 static void digest_intset(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
@@ -71,9 +70,22 @@ static void emit_intset(struct shard *sh, const struct effect *base, const void 
 
 static const uint8_t *intset_image(const void *value, uint64_t *ret_len)
 {
-	const struct intset *set = value;
-	*ret_len = sizeof(*set) + (uint64_t)set->count * set->width;
+	*ret_len = intset_bytes(value);
 	return value;
+}
+
+static bool decode_intset(const void *value, struct buf *out)
+{
+	if (intset_is_plain(value))
+		return false;
+	intset_append_plain(value, out);
+	return true;
+}
+
+static void *encode_intset(struct shard *sh, unsigned db, void *value)
+{
+	(void)db;
+	return intset_shorten(sh, value);
 }
 
 static void *intset_from(struct shard *sh, const struct image *image)
@@ -82,7 +94,7 @@ static void *intset_from(struct shard *sh, const struct image *image)
 	if (image->len < sizeof(head))
 		return NULL;
 	memcpy(&head, image->bytes, sizeof(head));
-	if (image->len != sizeof(head) + (uint64_t)head.count * head.width)
+	if (!intset_is_plain(&head) || image->len != intset_bytes(&head))
 		return NULL;
 	void *set = arena_alloc(sh, image->len);
 	memcpy(set, image->bytes, image->len);
@@ -92,6 +104,8 @@ static void *intset_from(struct shard *sh, const struct image *image)
 static const struct value_ops value_ops_set_intset = {
 	ONE_BLOCK_METHODS(copy_intset, digest_intset, check_intset, emit_intset, intset_image,
 			  intset_from),
+	.decode = decode_intset,
+	.encode = encode_intset,
 };
 
 /* --- packs ------------------------------------------------------------------------------------ */
