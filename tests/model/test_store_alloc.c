@@ -68,7 +68,7 @@ static size_t random_size(void)
 		return 65536 - 20 + rng_below(&rng, 40);
 	case 3:
 	case 4:
-		return 1 + rng_below(&rng, 14000);
+		return 1 + rng_below(&rng, 12000);
 	default:
 		return 1 + rng_below(&rng, 300);
 	}

@@ -28,13 +28,13 @@ INSTRUCTIONS = {
 
 # Bytes per element, the elements of a key, and its commands. tests/unit/test_replica_memory.c has the bytes on a member.
 MEMORY = {
-    "counter with a TTL": (70, 1, lambda key: [("INCR", key), ("EXPIRE", key, 9000)]),
+    "counter with a TTL": (80, 1, lambda key: [("INCR", key), ("EXPIRE", key, 9000)]),
     "hash of 300": (37.5, 300, lambda key: [("HSET", key, *(x for i in range(300) for x in (f"field:{i:07}", "v" * 16)))]),
-    "hash of 40": (36, 40, lambda key: [("HSET", key, *(x for i in range(40) for x in (f"field:{i:07}", "v" * 16)))]),
+    "hash of 40": (37.5, 40, lambda key: [("HSET", key, *(x for i in range(40) for x in (f"field:{i:07}", "v" * 16)))]),
     "set of 50 close integers": (2.6, 50, lambda key: [("SADD", key, *range(100000, 100050))]),
     "set of 50 integers below a million": (4.4, 50, lambda key: [("SADD", key, *range(0, 1000000, 20000))]),
     "set of 50 times of a day": (5.7, 50, lambda key: [("SADD", key, *range(1700000000000, 1700086400000, 1728000))]),
-    "set of 60 names, added in halves": (20.5, 60, lambda key: [("SADD", key, *(f"member:{i:09}" for i in range(n, 60, 2))) for n in (0, 1)]),
+    "set of 70 names, added in halves": (19.5, 70, lambda key: [("SADD", key, *(f"member:{i:09}" for i in range(n, 70, 2))) for n in (0, 1)]),
     "list of 30, pushed in halves": (71, 30, lambda key: [("LPUSH", key, *[VALUE] * 15)] * 2),
     "list of 10": (25, 10, lambda key: [("RPUSH", key, *(f"member:{i:09}" for i in range(10)))]),
 }

@@ -2,6 +2,7 @@
 #include "bulkhead/store/arena.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 
 #include "bulkhead/base/rand.h"
@@ -70,8 +71,8 @@ START_TEST(test_arena_rounding)
 		last = rounded;
 		if (ARENA_REDZONE == 0 && n > 64 && n <= 8192)
 			ck_assert_uint_le((rounded - n) * 8, rounded);
-		if (ARENA_REDZONE == 0 && n > 8192)
-			ck_assert_uint_le((rounded - n) * 100 / rounded, 20);
+		if (ARENA_REDZONE == 0 && n > 8192 && n <= 12288)
+			ck_assert_uint_le(rounded, MIN(n + n / 6, 12288));
 		if (n <= ARENA_SMALL_MAX)
 			ck_assert_uint_eq(arena_rounded(rounded), rounded);
 	}
@@ -115,7 +116,7 @@ END_TEST
 START_TEST(test_arena_sizes)
 {
 	static const size_t sizes[] = { 1,    16,    17,    48,    100,   4096,     8192,
-					8193, 13104, 13105, 65536, 65537, 1u << 20, 5000000 };
+					8193, 10920, 10921, 65536, 65537, 1u << 20, 5000000 };
 	uint64_t total = 0;
 	store_open(&s);
 	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
@@ -195,11 +196,11 @@ START_TEST(test_arena_large_blocks_take_only_their_pages)
 	uint64_t before = store_resident(s.arena_fd);
 	uint64_t used = arena_used_bytes(&s.sh);
 	for (int i = 0; i < N; i++)
-		alloc_filled(14000);
+		alloc_filled(11000);
 	uint64_t tables = 64u << 10;
-	ck_assert_uint_eq(arena_used_bytes(&s.sh) - used, N * (16384ull - ARENA_REDZONE));
+	ck_assert_uint_eq(arena_used_bytes(&s.sh) - used, N * (12288ull - ARENA_REDZONE));
 	ck_assert_uint_le(store_resident(s.arena_fd) - before,
-			  N * 16384ull + tables + arena_reserve_bytes(&s.sh) + (64u << 20) / 128);
+			  N * 12288ull + tables + arena_reserve_bytes(&s.sh) + (64u << 20) / 128);
 	store_close(&s);
 }
 END_TEST
@@ -220,7 +221,7 @@ static void assert_figures_tell_the_truth(uint64_t tables)
 START_TEST(test_arena_large_blocks_leave_no_tail_resident)
 {
 	enum { N = HOLES_STAY ? 400 : 20, TABLES = 2u << 20, RESERVE = 8u << 20 };
-	static const size_t sizes[] = { 14000, 20000, 61440, 65536, 65537, 140000 };
+	static const size_t sizes[] = { 11000, 20000, 61440, 65536, 65537, 140000 };
 	static void *block[N];
 	struct rng rng;
 	rng_seed(&rng, 5);
@@ -236,7 +237,7 @@ START_TEST(test_arena_large_blocks_leave_no_tail_resident)
 	ck_assert_uint_le(store_resident(s.arena_fd), net + RESERVE + TABLES);
 	/* Replaced by others, in any order. */
 	for (int i = 0; i < 4 * N; i++) {
-		size_t k = rng_below(&rng, N), size = 13200 + rng_below(&rng, sizes[_i]);
+		size_t k = rng_below(&rng, N), size = 11000 + rng_below(&rng, sizes[_i]);
 		net -= arena_usable(&s.sh, block[k]);
 		free_one(block[k]);
 		block[k] = alloc_filled(size);
@@ -259,16 +260,16 @@ START_TEST(test_arena_undone_growth_leaves_no_tail_resident)
 	uint8_t *block[N];
 	store_open(&s);
 	for (int i = 0; i < N; i++)
-		block[i] = alloc_filled(14000);
+		block[i] = alloc_filled(11000);
 	uint64_t resident = arena_resident_bytes(&s.sh);
 	uint64_t is = store_resident(s.arena_fd);
 	tx_begin(&s.sh);
 	for (int i = 0; i < N; i++) {
 		ck_assert(arena_resize_inplace(&s.sh, block[i], 60000));
-		tx_fresh(&s.sh, block[i] + 14000, 46000);
-		memset(block[i] + 14000, 'y', 46000);
+		tx_fresh(&s.sh, block[i] + 11000, 49000);
+		memset(block[i] + 11000, 'y', 49000);
 	}
-	ck_assert_uint_ge(arena_resident_bytes(&s.sh), resident + N * 45056ull);
+	ck_assert_uint_ge(arena_resident_bytes(&s.sh), resident + N * 49152ull);
 	if (_i == 1) {
 		store_crash(&s);
 		ck_assert_int_eq(store_attach(&s), TX_RECOVERY_ROLLED_BACK);
@@ -279,7 +280,7 @@ START_TEST(test_arena_undone_growth_leaves_no_tail_resident)
 	ck_assert_uint_eq(arena_reserve_bytes(&s.sh), 0);
 	if (HOLES_STAY)
 		ck_assert_uint_le(store_resident(s.arena_fd), is + 65536);
-	ck_assert_int_eq(block[7][13999], 'x');
+	ck_assert_int_eq(block[7][10999], 'x');
 	store_close(&s);
 }
 END_TEST
@@ -301,7 +302,7 @@ END_TEST
 
 START_TEST(test_arena_overwritten_block_is_used_again)
 {
-	const size_t bytes = 4000 + 10000 * (size_t)(_i + 1);
+	const size_t bytes = 11000 * (size_t)(_i + 1);
 	store_open(&s);
 	maintain();
 	const uint64_t before = arena_held_bytes(&s.sh);
@@ -514,8 +515,8 @@ END_TEST
 
 START_TEST(test_arena_has_room_for_blocks)
 {
-	static const size_t sizes[] = { 1,    16,    17,    130,   1025,  8192,
-					8193, 10921, 13105, 40000, 65537, 200000 };
+	static const size_t sizes[] = { 1,    16,   17,    130,   1025,  8192,
+					8193, 9361, 10921, 40000, 65537, 200000 };
 	size_t size = sizes[_i];
 	store_open_bytes(&s, 0, 64u << 20);
 	ck_assert(arena_has_room_for_blocks(&s.sh, 45u << 20, 1));

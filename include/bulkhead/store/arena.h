@@ -2,7 +2,7 @@
  * in it hold in every process and every generation. The allocator's whole state lies inside it and
  * changes only through tx_touch(). This layer is the only code that knows about pages.
  *
- *   chunk = 64 KiB. Blocks up to a fifth of it come from chunks of one size class (a bit per
+ *   chunk = 64 KiB. Blocks up to a sixth of it come from chunks of one size class (a bit per
  *   block); larger ones are runs of chunks of which only the pages really used are ever resident.
  *   Freed runs go back to the kernel in batches, outside transactions.
  */
@@ -23,7 +23,7 @@ static inline uint64_t arena_shard_of(const void *p)
 
 #define ARENA_MAGIC 0x616e657261484275ull
 #define ARENA_CHUNK_BYTES 65536u
-#define ARENA_SMALL_MAX 13104u
+#define ARENA_SMALL_MAX 10920u
 #define ARENA_BLOCK_MAX (1ull << 33)
 /* Limits of a segment's size; a multiple of the chunk. Only what is stored takes memory, but
  * every block over ARENA_SMALL_MAX takes whole chunks of address space: give many times what

@@ -18,7 +18,7 @@
 #include "temp.h"
 
 /* Address space, of which only what is stored takes memory. A value of little more than
- * ARENA_SMALL_MAX takes five times its size. */
+ * ARENA_SMALL_MAX takes six times its size. */
 #define SPACE_MIN (1ull << 30)
 enum { SPACE_PER_BYTE = 16 };
 

@@ -122,7 +122,7 @@ bool arena_has_room_for_blocks(const struct shard *sh, uint64_t bytes, uint64_t 
 	if (bytes > ARENA_BYTES_MAX || pieces > ARENA_BYTES_MAX / ARENA_BLOCK_MIN)
 		return false;
 	/* arena_rounded() adds a seventh at most, or ARENA_BLOCK_MIN to the smallest. The classes
-	 * above 8 KiB add a fifth, but lose almost nothing at the end of a chunk. */
+	 * above 8 KiB add a sixth, but lose almost nothing at the end of a chunk. */
 	uint64_t rounded = bytes + bytes / 7 + pieces * (ARENA_BLOCK_MIN + ARENA_REDZONE);
 	uint64_t large = lesser(pieces, bytes / (ARENA_SMALL_MAX - ARENA_REDZONE));
 	uint64_t begun = lesser(pieces, ARENA_CLASSES) + 1;

@@ -9,7 +9,7 @@
 
 /* Multiples of 8 up to 64, then eight sizes per doubling: from 64 on a block wastes at most
  * an eighth. Above 8 KiB, where rounding to pages would add up to half, a size is the largest that
- * fits a chunk seven, six or five times. */
+ * fits a chunk seven or six times. */
 #define BLOCKS(n) (ARENA_CHUNK_BYTES / (n))
 #define WORDS(n) ((BLOCKS(n) + 63) / 64)
 #define CLASS(n) \
@@ -22,12 +22,12 @@
 	CLASS((n)*9 / 8), CLASS((n)*10 / 8), CLASS((n)*11 / 8), CLASS((n)*12 / 8), \
 		CLASS((n)*13 / 8), CLASS((n)*14 / 8), CLASS((n)*15 / 8), CLASS((n)*2)
 #define PART(n) (ARENA_CHUNK_BYTES / (n) / ARENA_GRAIN * ARENA_GRAIN)
-_Static_assert(PART(5) == ARENA_SMALL_MAX, "the last class");
+_Static_assert(PART(6) == ARENA_SMALL_MAX, "the last class");
 
 const struct size_class arena_class[ARENA_CLASSES] = {
 	CLASS(16), CLASS(24), CLASS(32), CLASS(40), CLASS(48),  CLASS(56),  CLASS(64),
 	STEP(64),  STEP(128), STEP(256), STEP(512), STEP(1024), STEP(2048), STEP(4096),
-	CLASS(PART(7)), CLASS(PART(6)), CLASS(PART(5)),
+	CLASS(PART(7)), CLASS(PART(6)),
 };
 
 /* The eight classes from `class` on, of which each spans `g` grains. */
@@ -43,7 +43,7 @@ const uint8_t arena_class_of[ARENA_SMALL_MAX / ARENA_GRAIN + 1] = {
 	[0 ... 2] = 0, [3] = 1,       [4] = 2,       [5] = 3,       [6] = 4,
 	[7] = 5,       [8] = 6,       SPANS(7, 1),   SPANS(15, 2),  SPANS(23, 4),
 	SPANS(31, 8),  SPANS(39, 16), SPANS(47, 32), SPANS(55, 64),
-	PART_SPAN(63, 7), PART_SPAN(64, 6), PART_SPAN(65, 5),
+	PART_SPAN(63, 7), PART_SPAN(64, 6),
 };
 
 uint64_t arena_layout_hash(void)
