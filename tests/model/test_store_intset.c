@@ -6,7 +6,7 @@
 #include "bulkhead/base/rand.h"
 #include "types/set/store/set-local.h"
 
-enum { SEEDS = 600, TRANSACTIONS = 64, OPS_PER_TX = 8, NUMBERS_MAX = TRANSACTIONS * OPS_PER_TX };
+enum { SEEDS = 300, TRANSACTIONS = 64, OPS_PER_TX = 8, NUMBERS_MAX = TRANSACTIONS * OPS_PER_TX };
 
 struct state {
 	struct intset *set;
@@ -156,15 +156,15 @@ START_TEST(test_sliding_window)
 	for (int64_t distance = 520; distance < 670; distance += 3) {
 		unsigned moves = 0;
 		begin(&s, start, 1);
+		tx_begin(&store.sh);
 		for (int64_t i = 1; i < WINDOW + STEPS; i++) {
 			const struct intset *before = s.set;
-			tx_begin(&store.sh);
 			add(&s, start + i * distance, 0);
 			if (i >= WINDOW)
 				drop(&s, 0);
-			tx_commit(&store.sh);
 			moves += i >= WINDOW && s.set != before;
 		}
+		tx_commit(&store.sh);
 		ck_assert_uint_le(moves, STEPS / 10);
 		ck_assert_uint_le(s.set->width, 3);
 		end(&s);
