@@ -24,9 +24,9 @@ static struct entry *place(struct shard *sh, unsigned db, const struct key *k, s
 			   const struct hash *h)
 {
 	bool has_ttl = hash_earliest(h) != 0;
-	if (e != NULL && entry_value(e) == h->value && entry_encoding(e) == h->encoding &&
-	    entry_dots(e) == h->dots && ((e->flags & ENTRY_FIELD_TTL) != 0) == has_ttl) {
-		mut_renew(sh, e);
+	if (e != NULL && entry_encoding(e) == h->encoding && entry_dots(e) == h->dots &&
+	    ((e->flags & ENTRY_FIELD_TTL) != 0) == has_ttl) {
+		mut_renew_at(sh, e, h->value);
 		return e;
 	}
 	const struct entry_plan plan = {
@@ -90,8 +90,9 @@ struct entry *mut_hash_set(struct shard *sh, unsigned db, const struct key *k, s
 		struct effect effect = effect_on_field(EFFECT_HASH_SET, db, k, e, field, field_len);
 		effect.value = value;
 		effect.value_len = value_len;
-		(void)hash_find(e, HASH_EVERY, field, field_len, &item);
-		effect.expire_ms = item.expire_ms;
+		if ((e->flags & ENTRY_FIELD_TTL) &&
+		    hash_find(e, HASH_EVERY, field, field_len, &item))
+			effect.expire_ms = item.expire_ms;
 		mut_emit(sh, &effect);
 	}
 	return e;
