@@ -67,6 +67,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/history/revert.h \
 	src/crdt/history/ruling.c \
 	src/crdt/history/ruling.h \
+	src/crdt/history/steps.c \
+	src/crdt/history/steps.h \
 	src/crdt/history/term.c \
 	src/crdt/history/touched.c \
 	src/crdt/history/touched.h \

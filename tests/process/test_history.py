@@ -88,15 +88,17 @@ def files(node):
 
 
 def saved(node):
-    """Returns the transactions in the node's files, each a list of commands as text."""
-    transactions = []
+    """Returns the transactions in the node's files, each a list of commands as text. So is a command outside MULTI."""
+    transactions, is_open = [], False
     for path in files(node):
         with path.open("rb") as file:
             while head := file.readline():
                 words = [file.read(int(file.readline()[1:]) + 2)[:-2].decode("latin1") for _ in range(int(head[1:]))]
-                if words == ["MULTI"]:
+                if words[0] not in ("SELECT", "ECHO") and not is_open:
                     transactions.append([])
-                elif words[0] not in ("EXEC", "SELECT", "ECHO"):
+                if words[0] in ("MULTI", "EXEC"):
+                    is_open = words[0] == "MULTI"
+                elif words[0] not in ("SELECT", "ECHO"):
                     transactions[-1].append(" ".join(words))
     return transactions
 

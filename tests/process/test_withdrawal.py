@@ -2,6 +2,7 @@
 import contextlib
 import itertools
 import re
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
@@ -11,7 +12,7 @@ import redis
 from harness import IS_LONG, await_event, long_or_short
 from test_export_memory import measure
 from test_failover import call, primary_of, try_call
-from test_history import Failover, conditions, confirm, converged, files, read, replay, run, saved, values
+from test_history import FAR, Failover, conditions, confirm, converged, files, read, replay, run, saved, values
 
 JOB, JOBS = "x" * 100_000, 220
 FILL = {"list": ("RPUSH", "{q}", JOB), "stream": ("XADD", "{q}", "*", "job", JOB), "string": ("APPEND", "{q}", JOB)}
@@ -203,7 +204,7 @@ def test_writes_that_have_left_the_wal_are_saved_as_values(make_mesh, make_clust
     await_replacement(f)
     assert digests(f.old, keys) == digests(f.new, keys) == successors
     assert "unsent_writes" in conditions(f.old)
-    assert [commands for commands in saved(f.old) if len(commands) == 1 and commands[0].startswith("DEL")] == [["DEL {q}removed"]]
+    assert [commands for commands in saved(f.old) if commands[0].startswith("DEL") and ":bulkhead:unsent" not in commands[0]] == [["DEL {q}removed"]]
     copy = replayed(make_cluster, files(f.new) + files(f.old))
     assert digests(copy, written) == former and call(copy, "DBSIZE") == len(written) - 1
 
@@ -242,6 +243,60 @@ def test_a_large_stream_is_saved_with_its_groups(make_mesh, make_cluster):
         measure(node, mib << 20)
     await_replacement(f)
     assert groups(replayed(make_cluster, files(f.new) + files(f.old))) == former
+
+
+def pipe(node, paths):
+    """Replays as the manual does, and returns the number of errors that the operator is shown."""
+    result = subprocess.run(["redis-cli", "-p", str(node.port), "--pipe"], input=b"".join(path.read_bytes() for path in paths),
+                            capture_output=True, timeout=120)
+    return int(re.search(rb"errors: (\d+)", result.stdout)[1])
+
+
+ITEMS = [str(i) for i in range(4000)]
+# Each takes over 1 MB, and so several files.
+IN_PARTS = {"list": [("RPUSH", "K", *[JOB] * 12), ("PEXPIREAT", "K", FAR)], "string": [("SET", "K", JOB * 12)],
+            "hash": [("HSET", "K", i, JOB) for i in range(12)], "set": [("SADD", "K", f"{i}{JOB}") for i in range(12)],
+            "zset": [("ZADD", "K", i, f"{i}{JOB}") for i in range(12)],
+            "stream": [*[("XADD", "K", "*", "job", JOB)] * 12, ("XADD", "K", "*", *ITEMS * 3), ("XGROUP", "CREATE", "K", "g", 0)],
+            "json": [("JSON.SET", "K", "$", "[]"), *[("JSON.ARRAPPEND", "K", "$", f'"{JOB}"')] * 12],
+            "bloom": [("BF.INSERT", "K", "CAPACITY", 1000000, "ITEMS", *ITEMS)], "cuckoo": [("CF.INSERT", "K", "CAPACITY", 2000000, "ITEMS", *ITEMS)],
+            "cms": [("CMS.INITBYDIM", "K", 200000, 2), ("CMS.INCRBY", "K", *(word for item in ITEMS for word in (item, 1)))],
+            "topk": [("TOPK.RESERVE", "K", 3, 100000, 2, 0.9), ("TOPK.ADD", "K", *ITEMS)]}
+
+
+def test_a_replay_that_cannot_finish_keeps_the_key(make_mesh, make_cluster):
+    keys = ["{q}" + name for name in IN_PARTS]
+    f = Failover(make_mesh, shards=(1, 1), peer_backlog_size="2mb", auto_aof_rewrite_percentage=0, enable_debug_command="yes")
+    run(f.old, *(tuple("{q}" + name if word == "K" else word for word in words) for name, commands in IN_PARTS.items() for words in commands))
+    drop_wal(f.old)
+    run(f.new, ("SET", "{q}string", JOB * 120), *(("SET", key, "live") for key in keys if key != "{q}string"))
+    former = digests(f.old, keys)
+    for node, mib in zip((f.new, f.old), (52, 60)):
+        measure(node, mib << 20)
+    await_replacement(f)
+    paths = files(f.old)
+    node = make_cluster(shards=1, maxmemory=0, maxmemory_policy="noeviction", node_memory="512mb", enable_debug_command="yes")
+
+    def count_kept(paths):
+        run(node, *(("SET", key, "live") for key in keys))
+        live = digests(node, keys)
+        errors = pipe(node, paths)
+        now = digests(node, keys)
+        assert [key for key in keys if now[key] not in (live[key], former[key])] == []
+        assert call(node, "KEYS", "*bulkhead*") == []
+        kept = sum(now[key] != former[key] for key in keys)
+        assert errors >= kept and (kept > 0 or errors == 0)
+        return kept
+    run(node, ("CONFIG", "SET", "maxmemory", node.client().info()["used_memory"] + 400_000))
+    assert count_kept(paths) == len(keys)
+    run(node, ("CONFIG", "SET", "maxmemory", 0))
+    middles = [path for path in paths if b"\r\nDEL\r\n" not in path.read_bytes()]  # they neither begin nor end a value
+    assert count_kept([path for path in paths if path not in middles]) > 0
+    assert count_kept(paths) == 0
+
+    assert pipe(f.new, paths) == 0
+    confirm(f.new, 1)
+    assert digests(f.new, keys) == digests(f.old, keys) == former and call(f.new, "PEXPIRETIME", "{q}list") == FAR
 
 
 @pytest.mark.parametrize("excess", ["values", "names", "transaction"])

@@ -50,6 +50,7 @@ void compare_cancel(struct replica *r, unsigned partition)
 	buf_free(&c->copy.bytes);
 	buf_free(&c->doubts.text);
 	buf_free(&c->doubts.key);
+	steps_free(&c->doubts.steps);
 	buf_free(&c->doubts.dumped);
 	mem_free(c);
 	r->comparisons[partition] = NULL;

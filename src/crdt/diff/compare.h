@@ -3,6 +3,7 @@
 
 #include "bulkhead/crdt/diff.h"
 #include "bulkhead/rdb/rdb.h"
+#include "history/steps.h"
 #include "replica-local.h"
 
 /* How far the source's copy has arrived (whole.c). */
@@ -16,9 +17,10 @@ struct copy_stream {
 struct doubts {
 	bool are_wanted, is_complete;
 	bool is_in_value, needs_value; /* more effects of the key follow; it is saved after them */
-	bool has_parts;                /* commands have begun to build it */
-	struct buf text;               /* in an open transaction, unless it is empty */
 	struct buf key;                /* of that: the database u8, and the name */
+	struct steps steps;            /* they build its value */
+	struct buf text;
+	unsigned db;       /* that the text has selected, unless it is empty */
 	struct buf dumped; /* the keys whose DUMP is due, likewise; each name is a byte string */
 	struct rdb_cursor cursor; /* in the first one's */
 };

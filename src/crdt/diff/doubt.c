@@ -34,58 +34,46 @@ static struct slice key_of(const struct effect *e)
 
 /* ---- the text ---- */
 
-static void put_command(struct buf *out, const char *name, unsigned more)
+static void select_db(struct doubts *d, unsigned db)
 {
-	resp_write_array_head(out, 1 + more);
-	resp_write_bulk_str(out, name);
+	resp_write_array_head(&d->text, 2);
+	resp_write_bulk_str(&d->text, "SELECT");
+	resp_write_bulk_int(&d->text, db);
+	d->db = db;
 }
 
-static void select_db(struct buf *out, unsigned db)
+/* Returns the text, for a command on that database. No command needs MULTI, which would hide its
+ * error from `redis-cli --pipe`. */
+static struct buf *text_for(struct doubts *d, unsigned db)
 {
-	put_command(out, "SELECT", 1);
-	resp_write_bulk_int(out, db);
-}
-
-static bool is_latest_key(const struct doubts *d, const struct effect *e)
-{
-	return d->key.len > 0 && d->key.data[0] == (char)e->db &&
-	       slice_equals((struct slice){ (const uint8_t *)d->key.data + 1, d->key.len - 1 },
-			    key_of(e));
-}
-
-/* Each key has its own transaction in each file, so a replay works in cluster mode. */
-static void put_commands(struct doubts *d, const struct effect *e, struct slice commands)
-{
-	if (d->text.len == 0 || !is_latest_key(d, e)) {
-		if (d->text.len > 0)
-			put_command(&d->text, "EXEC", 0);
-		if (d->text.len == 0 || d->key.data[0] != (char)e->db)
-			select_db(&d->text, e->db);
-		put_command(&d->text, "MULTI", 0);
-	}
-	buf_clear(&d->key);
-	wire_put_u8(&d->key, e->db);
-	buf_append(&d->key, e->key, e->key_len);
-	buf_append(&d->text, commands.ptr, commands.len);
+	if (d->text.len == 0 || d->db != db)
+		select_db(d, db);
+	return &d->text;
 }
 
 static void put_value(struct doubts *d, const struct effect *e, const struct entry *value)
 {
-	struct buf commands = { 0 };
-	commands_of_value(key_of(e), value, &commands);
-	put_commands(d, e, slice_of_buf(&commands));
-	buf_free(&commands);
+	commands_of_value(key_of(e), value, text_for(d, e->db));
+}
+
+/* Its key has expired while it was read, or is saved in another way. */
+static void abandon_steps(struct doubts *d)
+{
+	if (d->steps.count > 0)
+		steps_abandon(&d->steps, text_for(d, (uint8_t)d->key.data[0]));
+	steps_free(&d->steps);
 }
 
 void doubt_put_text(const struct replica *r, struct comparison *c, struct buf *out)
 {
 	struct doubts *d = &c->doubts;
+	if (d->is_complete)
+		abandon_steps(d);
 	if (d->text.len == 0 || (d->text.len < file_bytes(r) && !d->is_complete)) {
 		wire_put_varint(out, 0);
 		return;
 	}
-	put_command(&d->text, "EXEC", 0);
-	select_db(&d->text, 0); /* gossip may append definitions */
+	select_db(d, 0); /* gossip may append definitions */
 	wire_put_bytes(out, slice_of_buf(&d->text));
 	buf_free(&d->text);
 }
@@ -143,24 +131,47 @@ static bool is_in_doubt(const struct replica *r, const struct comparison *c, con
 	return !vector_covers(&c->theirs, e->stamp);
 }
 
+static bool continues_value(const struct doubts *d, const struct effect *e)
+{
+	return d->is_in_value && d->key.data[0] == (char)e->db &&
+	       slice_equals((struct slice){ (const uint8_t *)d->key.data + 1, d->key.len - 1 },
+			    key_of(e));
+}
+
+static void begin_value(struct doubts *d, const struct effect *e)
+{
+	abandon_steps(d);
+	buf_clear(&d->key);
+	wire_put_u8(&d->key, e->db);
+	buf_append(&d->key, e->key, e->key_len);
+}
+
 /* Returns false if no command expresses the effect. */
-static bool put_part(struct doubts *d, const struct object_type *type, const struct effect *e,
+static bool put_part(const struct replica *r, struct doubts *d, const struct effect *e,
 		     const struct entry *value)
 {
-	struct buf commands = { 0 };
-	const bool has_method = type->commands_of_copy != NULL && !ends_value(e);
-	if (has_method)
-		type->commands_of_copy(e, value, &commands);
-	if (e->kind == EFFECT_GROUP_SET)
-		commands_of_group(e, true, false, &commands);
-	const bool is_expressed = has_method || commands_of_effect(e, &commands);
-	if (commands.len > 0 && !d->has_parts)
-		put_value(d, e, NULL);
-	d->has_parts |= commands.len > 0;
-	if (commands.len > 0)
-		put_commands(d, e, slice_of_buf(&commands));
-	buf_free(&commands);
-	return is_expressed;
+	const struct object_type *type = r->types[entry_type(value)];
+	struct steps *s = &d->steps;
+	if (ends_value(e)) {
+		const bool has_parts = s->temporary.len > 0;
+		if (has_parts)
+			steps_finish(s, entry_expire(value), text_for(d, e->db));
+		return has_parts;
+	}
+	if (s->temporary.len == 0)
+		steps_begin(s, key_of(e));
+	struct effect part = *e;
+	part.key = slice_of_buf(&s->temporary).ptr;
+	part.key_len = (uint32_t)s->temporary.len;
+	if (type->commands_of_copy != NULL)
+		type->commands_of_copy(&part, value, &s->commands);
+	else if (e->kind == EFFECT_GROUP_SET)
+		commands_of_group(&part, true, false, &s->commands);
+	else if (!commands_of_effect(&part, &s->commands))
+		return false;
+	if (s->commands.len >= r->config.piece_bytes)
+		steps_put(s, text_for(d, e->db));
+	return true;
 }
 
 enum refusal doubt_note_ours(const struct replica *r, struct comparison *c, struct slice effects)
@@ -171,16 +182,18 @@ enum refusal doubt_note_ours(const struct replica *r, struct comparison *c, stru
 		const struct entry *value = e.db < BH_MEMBER_DBS ? find(r, &e) : NULL;
 		if (value == NULL || e.reason == REMOVE_EXPIRED || !is_in_doubt(r, c, value))
 			continue;
+		const bool is_first = !continues_value(d, &e);
 		const uint64_t bytes =
-			!d->is_in_value || ends_value(&e) ? value_bytes(r->sh, value, SAMPLES) : 0;
-		if (!d->is_in_value)
+			is_first || ends_value(&e) ? value_bytes(r->sh, value, SAMPLES) : 0;
+		if (is_first) {
+			begin_value(d, &e);
 			d->needs_value = bytes <= file_bytes(r) || e.kind == EFFECT_IMAGE_SET;
-		d->has_parts &= d->is_in_value;
+		}
 		d->is_in_value = !ends_value(&e);
-		d->needs_value =
-			d->needs_value || !put_part(d, r->types[entry_type(value)], &e, value);
+		d->needs_value = d->needs_value || !put_part(r, d, &e, value);
 		if (!d->needs_value || d->is_in_value)
 			continue;
+		abandon_steps(d);
 		if (bytes > file_bytes(r) && rdb_payload_has_pieces(value)) {
 			wire_put_u8(&d->dumped, e.db);
 			wire_put_bytes(&d->dumped, key_of(&e));
@@ -209,7 +222,7 @@ void doubt_dump_piece(const struct replica *r, struct comparison *c)
 		value == NULL || !rdb_payload_has_pieces(value) ||
 		commands_of_value_piece(key, value, &d->cursor, r->config.piece_bytes, &commands);
 	if (commands.len > 0)
-		put_commands(d, &e, slice_of_buf(&commands));
+		buf_append(text_for(d, e.db), commands.data, commands.len);
 	buf_free(&commands);
 	if (is_done) {
 		buf_consume(&d->dumped, d->dumped.len - in.left);

@@ -20,8 +20,6 @@
 #define PUSH_HEAD "*3\r\n$5\r\n"
 /* Redis removes from the inside of a list only by value. */
 #define REMOVED_VALUE "bulkhead:removed"
-/* Of a key that holds the source of PFMERGE, or a payload. */
-#define SOURCE_SUFFIX ":bulkhead:unsent"
 /* It has no spaces, so it is one word of a form. */
 #define RESTORE_SCRIPT \
 	"redis.call('RESTORE',KEYS[1],ARGV[1],redis.call('GETDEL',KEYS[2]),'REPLACE','ABSTTL')"
@@ -274,27 +272,30 @@ bool commands_need_union(const struct entry *value)
 	return hyperloglog_use_of(bytes) == STRING_HLL;
 }
 
-/* Returns another name in the key's slot. A name that cannot be a hash tag is given a number with
- * the same slot as its tag. */
-static struct buf name_beside(struct slice key)
+/* A name that cannot be a hash tag is given a number with the same slot as its tag. */
+struct buf commands_name_beside(struct slice key, const char *suffix)
 {
 	const uint16_t slot = key_slot(key.ptr, key.len);
 	const bool has_tag = key_has_tag(key.ptr, key.len);
 	struct buf name = { 0 };
 	buf_append_str(&name, has_tag ? "" : "{");
 	buf_append(&name, key.ptr, key.len);
-	buf_append_str(&name, has_tag ? SOURCE_SUFFIX : "}" SOURCE_SUFFIX);
+	buf_printf(&name, "%s%s", has_tag ? "" : "}", suffix);
+	if (key_slot(name.data, name.len) == slot)
+		return name;
 	for (unsigned tag = 0; key_slot(name.data, name.len) != slot; tag++) {
 		buf_clear(&name);
-		buf_printf(&name, "{%u}" SOURCE_SUFFIX, tag);
+		buf_printf(&name, "{%u}", tag);
 	}
+	buf_append(&name, key.ptr, key.len);
+	buf_append_str(&name, suffix);
 	return name;
 }
 
 void commands_of_union(struct slice key, const struct entry *value, struct buf *out)
 {
 	char digits[NUM_I64_MAX];
-	struct buf source = name_beside(key);
+	struct buf source = commands_name_beside(key, TEMPORARY_SUFFIX);
 	struct effect e = { .key = key.ptr,
 			    .key_len = (uint32_t)key.len,
 			    .member = (const uint8_t *)source.data,
@@ -312,7 +313,7 @@ void commands_of_union(struct slice key, const struct entry *value, struct buf *
 bool commands_of_value_piece(struct slice key, const struct entry *value, struct rdb_cursor *at,
 			     uint64_t bytes, struct buf *out)
 {
-	struct buf source = name_beside(key), piece = { 0 };
+	struct buf source = commands_name_beside(key, TEMPORARY_SUFFIX), piece = { 0 };
 	struct effect e = { .key = key.ptr,
 			    .key_len = (uint32_t)key.len,
 			    .member = (const uint8_t *)source.data,
@@ -324,8 +325,10 @@ bool commands_of_value_piece(struct slice key, const struct entry *value, struct
 	e.value_len = piece.len;
 	if (is_last || filter_trim(e.value, e.value_len) > 0) /* SETRANGE fills a gap with zeros */
 		put(out, &e, e.offset == 0 ? "SET %m %v" : "SETRANGE %m %o %v");
-	if (is_last)
+	if (is_last) {
 		put(out, &e, "EVAL " RESTORE_SCRIPT " 2 %k %m %e");
+		put(out, &e, "DEL %m"); /* a script that lacks memory is rolled back */
+	}
 	buf_free(&piece);
 	buf_free(&source);
 	return is_last;

@@ -9,6 +9,8 @@
 struct rdb_cursor;
 
 #define LENGTH_UNKNOWN UINT64_MAX
+/* Of a key that holds the source of PFMERGE, a payload, or a value that is being built. */
+#define TEMPORARY_SUFFIX ":bulkhead:unsent"
 
 /* Appends the commands for an effect; none for an expiry or an eviction. Returns false, with
  * nothing appended, if only the key's whole value can express it. A list's insertion becomes RPUSH.
@@ -28,7 +30,8 @@ bool commands_of_removal(const struct effect *e, uint64_t length, struct buf *ou
 /* Appends the command that gives the key this value and TTL, or that deletes it for NULL. */
 void commands_of_value(struct slice key, const struct entry *value, struct buf *out);
 /* The same for a value of rdb_payload_has_pieces(), about so many bytes at a time. The commands
- * collect its DUMP in another key. Returns true after the last. */
+ * collect its DUMP in another key, and RESTORE checks that it is whole. Returns true after the
+ * last. */
 bool commands_of_value_piece(struct slice key, const struct entry *value, struct rdb_cursor *at,
 			     uint64_t bytes, struct buf *out);
 /* Returns true for a HyperLogLog. Its effects are raw bytes, which fit no other state of it. */
@@ -36,6 +39,8 @@ bool commands_need_union(const struct entry *value);
 /* For such a value: appends the commands that add it to the key's, and set its TTL, if any. */
 void commands_of_union(struct slice key, const struct entry *value, struct buf *out);
 
+/* Returns a name in the key's slot that has the key's name and the suffix. The caller frees it. */
+struct buf commands_name_beside(struct slice key, const char *suffix);
 /* Returns true for the effect of XCFGSET. */
 bool commands_set_limits(const struct effect *e);
 
