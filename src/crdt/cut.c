@@ -80,25 +80,44 @@ static enum refusal merge_item(struct replica *r, unsigned type, struct slice it
 					: library_set_replace(r, item);
 }
 
+/* Strays refuse a state until they are saved (history/ruling.c). The later states are still tried,
+ * or each partition with a stray would cost a round, and a new fetch of all states. */
+static enum refusal merge_items(struct replica *r, struct cut_round *round)
+{
+	uint64_t stray_bytes = 0;
+	for (struct wire in = wire_of(round->items); in.left > 0;) {
+		const unsigned type = wire_u8(&in);
+		const struct slice item = wire_bytes(&in);
+		const unsigned partition = type == WORKER_LIBRARIES ? r->first : item.ptr[0];
+		if (type == WORKER_PUBLISH)
+			continue;
+		if (round->progress != NULL)
+			round->progress(r->config.host->context);
+		if (stray_bytes == 0) {
+			round->type = type == WORKER_DELTAS ? WORKER_DELTAS : WORKER_STATE_PUT;
+			round->partition = partition;
+		}
+		const enum refusal refusal = merge_item(r, type, item);
+		if (refusal == REFUSAL_NONE)
+			continue;
+		const uint64_t found =
+			refusal == REFUSAL_GAP ? ruling_unreported_bytes(r, partition) : 0;
+		stray_bytes += found;
+		if (found == 0 || !ruling_has_room_for_strays(r, stray_bytes))
+			return stray_bytes > 0 ? REFUSAL_GAP : refusal;
+	}
+	return stray_bytes > 0 ? REFUSAL_GAP : REFUSAL_NONE;
+}
+
 static enum refusal merge_and_log(struct replica *r, void *arg)
 {
 	struct cut_round *round = arg;
 	const struct shardpage *page = r->sh->page;
 	const struct round_words *words = &page->round;
 	const uint64_t end = page->replica.end;
-	for (struct wire in = wire_of(round->items); in.left > 0;) {
-		const unsigned type = wire_u8(&in);
-		const struct slice item = wire_bytes(&in);
-		if (type == WORKER_PUBLISH)
-			continue;
-		if (round->progress != NULL)
-			round->progress(r->config.host->context);
-		round->type = type == WORKER_DELTAS ? WORKER_DELTAS : WORKER_STATE_PUT;
-		round->partition = type == WORKER_LIBRARIES ? r->first : item.ptr[0];
-		const enum refusal refusal = merge_item(r, type, item);
-		if (refusal != REFUSAL_NONE)
-			return refusal;
-	}
+	const enum refusal refusal = merge_items(r, round);
+	if (refusal != REFUSAL_NONE)
+		return refusal;
 	if (r->config.is_strong && round->items.len > 0 && page->replica.end == end)
 		record_mark(r); /* for the messages too, which follow */
 	const bool is_verified = page->gate.recoveries == page->gate.verified ||

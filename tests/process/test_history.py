@@ -529,6 +529,20 @@ def test_writes_that_a_checkpoint_has_replaced_arrive_if_none_conflicts(make_mes
     assert values(f.heal()) == {"changed": b"2", "jobs": [b"a", b"b", b"c"], "other": b"1"} and not files(f.new)
 
 
+@pytest.mark.parametrize("options", [{}, {"consistency": "causal"}], ids=str)
+def test_one_round_finds_the_unlisted_writes_of_all_partitions(make_mesh, options):
+    """Only a trial of the merge shows these lists. Each round fetches all states again, and writes a file."""
+    lists = [f"list{i}" for i in range(20)]
+    strings = ["conflict", *(f"{{{key}}}" for key in lists)]  # they count as one transaction, so the partitions merge together
+    f = Failover(make_mesh, shards=(2, 2), **options)
+    run(f.old, *(("RPUSH", key, "unsent") for key in lists), ("MSET", *(word for key in strings for word in (key, "old"))))
+    f.old.ctl("checkpoint")
+    run(f.new, ("SET", "conflict", "new"))
+    assert values(f.heal()) == {"conflict": b"new"}
+    assert sorted(command.split()[1] for commands in saved(f.new) for command in commands) == sorted(lists + strings)
+    assert len(files(f.new)) <= 3
+
+
 def test_a_transaction_falls_whole_and_other_jobs_arrive(make_mesh):
     keys = [f"k{i}" for i in range(8)]  # on all shards
     f = Failover(make_mesh, ("MSET", *(word for key in keys for word in (key, "before"))), ("RPUSH", "jobs", "waiting"))

@@ -375,6 +375,16 @@ void ruling_serve(struct replica *r, struct wire *in, struct buf *out)
 
 /* ---- strays ---- */
 
+uint64_t ruling_unreported_bytes(const struct replica *r, unsigned partition)
+{
+	return r->rulings[partition] != NULL ? r->rulings[partition]->unreported.len : 0;
+}
+
+bool ruling_has_room_for_strays(struct replica *r, uint64_t bytes)
+{
+	return bytes <= STRAY_BYTES_MAX && memory_allows_heap(r->sh, STRAY_COPIES * bytes);
+}
+
 struct merging {
 	struct effect_sink sink; /* of a trial */
 	struct ruling *ruling;

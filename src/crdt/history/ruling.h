@@ -14,6 +14,9 @@ void ruling_cancel_all(struct replica *r);
  * merge. Within an open transaction the ruling is kept, since that may yet be rolled back. */
 enum refusal ruling_transact(struct replica *r, unsigned partition, const struct vector *theirs,
 			     enum refusal (*merge)(struct replica *r, void *arg), void *arg);
+/* Returns the bytes of the strays that such a refusal has found, until gossip has heard of them. */
+uint64_t ruling_unreported_bytes(const struct replica *r, unsigned partition);
+bool ruling_has_room_for_strays(struct replica *r, uint64_t bytes);
 /* Returns why such a state cannot be merged in several transactions, which restore nothing. */
 enum refusal ruling_check_in_place(struct replica *r, unsigned partition,
 				   const struct vector *theirs);
