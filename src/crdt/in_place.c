@@ -47,7 +47,7 @@ static enum refusal check(struct replica *r, const struct request *q, const stru
 	const int64_t growth = compare_growth(r, c);
 	if (q->pressure != REFUSAL_NONE && (q->pressure != REFUSAL_MEMORY || growth >= 0))
 		return q->pressure;
-	if (!compare_has_room(r, growth))
+	if (!compare_has_room(r, c, growth))
 		return REFUSAL_MEMORY;
 	vector_copy(&joined, replicated_vector(r->sh, q->partition));
 	if (!vector_join(&joined, &c->theirs) || joined.count == VECTOR_SPANS_MAX)

@@ -299,6 +299,18 @@ def test_a_replay_that_cannot_finish_keeps_the_key(make_mesh, make_cluster):
     assert digests(f.new, keys) == digests(f.old, keys) == former and call(f.new, "PEXPIRETIME", "{q}list") == FAR
 
 
+def test_the_unwritten_pages_of_a_sketch_need_no_room(make_mesh, make_cluster):
+    """The successor's increment gives the sketch two subtotals of its size, of which few pages are written."""
+    f = Failover(make_mesh, ("CMS.INITBYDIM", "{q}", 4000000, 2), ("CMS.INCRBY", "{q}", "a", 1), shards=(1, 1), peer_backlog_size="2mb")
+    run(f.old, ("CMS.INCRBY", "{q}", "unsent", 2))
+    run(f.new, ("CMS.INCRBY", "{q}", "successor", 3))
+    for node in f.mesh:
+        measure(node, 52 << 20)
+    await_replacement(f)
+    assert call(f.old, "CMS.QUERY", "{q}", "a", "unsent", "successor") == [1, 0, 3]
+    assert call(replayed(make_cluster, files(f.new) + files(f.old)), "CMS.QUERY", "{q}", "a", "unsent", "successor") == [1, 2, 0]
+
+
 @pytest.mark.parametrize("excess", ["values", "names", "transaction"])
 def test_writes_that_lose_are_saved_although_the_list_is_full(make_mesh, make_cluster, excess):
     """The merge changes none of these keys, so only the former primary can tell their values."""

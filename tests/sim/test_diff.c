@@ -1,6 +1,7 @@
 /* State sync by difference, of values that change on every node meanwhile, and with faults while a
  * diff is merged in place. All times are simulated. SEED and ROUNDS work as in test_sim.c. */
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/pools.h"
 #include "bulkhead/store/gate.h"
 #include "causal.h"
 #include "file.h"
@@ -595,6 +596,22 @@ START_TEST(test_diff_changes_nothing_without_room_on_disk_or_for_the_result)
 }
 END_TEST
 
+/* One write can take the source above the limit of the data. */
+START_TEST(test_diff_may_take_the_memory_that_deltas_may)
+{
+	(void)leave_behind();
+	for (unsigned i = 0; i < JOBS / 10; i++)
+		workload_value(a, TAG, "RPUSH", "@jobs", 0, JOB_BYTES);
+	const unsigned last = workload_increment(a, TAG);
+	b->memory_bytes = (node_data_bytes(b) + JOBS / 10 * JOB_BYTES) * 100 / 95;
+	node_configure(b);
+	sim_run(5 * SECOND);
+	ck_assert(node_has(b, last));
+	ck_assert_uint_lt(node_data_bytes(b), b->memory_bytes * NODE_FULL_PERCENT / 100);
+	finish();
+}
+END_TEST
+
 START_TEST(test_diff_is_merged_to_its_end_if_memory_runs_short)
 {
 	const unsigned last = begin_merge();
@@ -694,6 +711,7 @@ int main(void)
 		TEST_SLOW(test_diff_with_a_corrupt_file_comes_again),
 		TEST_SLOW(test_diff_that_nobody_has_is_given_up),
 		TEST_SLOW(test_diff_changes_nothing_without_room_on_disk_or_for_the_result),
+		TEST_SLOW(test_diff_may_take_the_memory_that_deltas_may),
 		TEST_SLOW(test_diff_is_merged_to_its_end_if_memory_runs_short),
 		TEST_SLOW(test_diff_goes_on_when_a_large_value_is_replaced),
 		TEST_SLOW(test_diff_has_a_limit_on_disk),

@@ -115,12 +115,17 @@ int64_t compare_growth(const struct replica *r, const struct comparison *c)
 /* A full cache is always at its limit, so the data may exceed that by 1/n of node-memory. */
 enum { EXCESS_SHARE = 32 };
 
-bool compare_has_room(const struct replica *r, int64_t growth)
+/* If the result is the source's data, the source holds that already. Its writes may take the node
+ * to the higher limit as deltas, so they may as a diff. */
+bool compare_has_room(const struct replica *r, const struct comparison *c, int64_t growth)
 {
-	const struct shard *sh = r->sh;
+	struct shard *sh = r->sh;
 	const uint64_t excess = sh->node_part_bytes * r->config.shards / EXCESS_SHARE;
-	return growth <= 0 || sh->node_limit == 0 ||
-	       memory_data_bytes(sh) + (uint64_t)growth <= sh->node_limit + excess;
+	if (growth <= 0 || sh->node_limit == 0 ||
+	    memory_data_bytes(sh) + (uint64_t)growth <= sh->node_limit + excess)
+		return true;
+	return (c->is_whole || vector_includes(&c->theirs, replicated_vector(sh, c->partition))) &&
+	       memory_allows(sh, (uint64_t)growth);
 }
 
 /* ---- queries ---- */
@@ -397,7 +402,7 @@ static enum refusal begin_whole(const struct replica *r, struct comparison *c, s
 	buf_free(&c->diff);
 	if (!is_valid(r, c))
 		return REFUSAL_TOO_LARGE;
-	return compare_has_room(r, c->growth) ? REFUSAL_NONE : REFUSAL_MEMORY;
+	return compare_has_room(r, c, c->growth) ? REFUSAL_NONE : REFUSAL_MEMORY;
 }
 
 static enum refusal take_answer(struct replica *r, struct comparison *c, struct wire answer)

@@ -65,7 +65,7 @@ const struct comparison *compare_find(const struct replica *r, unsigned partitio
 /* Returns about how many bytes a complete diff adds to the data. */
 int64_t compare_growth(const struct replica *r, const struct comparison *c);
 /* Returns true if the data may grow by that much in a merge in place. */
-bool compare_has_room(const struct replica *r, int64_t growth);
+bool compare_has_room(const struct replica *r, const struct comparison *c, int64_t growth);
 void compare_cancel(struct replica *r, unsigned partition);
 /* Ends the comparisons that gossip has given up. */
 void compare_maintain(struct replica *r);

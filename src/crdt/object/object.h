@@ -164,6 +164,8 @@ struct object_type {
 	 * with which a copy builds a large value. */
 	void (*commands_of_copy)(const struct effect *e, const struct entry *value,
 				 struct buf *out);
+	/* Returns the part of value_bytes() that takes no memory, since it was never written. */
+	uint64_t (*unwritten_bytes)(const struct entry *value);
 	/* Appends the metadata that digest() leaves out although it decides later merges. */
 	void (*dump_history)(struct object *o, struct buf *out);
 	/* Fills in what record() needs of the value before a write; see write_recorder.before. */

@@ -10,6 +10,7 @@ enum { KEYS_MAX = 4096 }; /* of a table, for an estimate */
 struct scale {
 	const struct shard *sh;
 	uint64_t keys, bytes, limit;
+	const struct object_type *const *types;
 };
 
 static void weigh_entry(void *item, void *arg)
@@ -93,15 +94,24 @@ uint64_t size_largest_whole(const struct replica *r, unsigned partition)
 	return l.bytes;
 }
 
-static uint64_t estimate_table(const struct shard *sh, unsigned db, unsigned partition)
+static void weigh_memory(void *item, void *arg)
 {
-	const struct keyspace *ks = keyspace_at(sh, db, partition);
-	struct scale s = { .sh = sh };
+	struct scale *s = arg;
+	const struct object_type *type = s->types[entry_type(item)];
+	weigh_entry(item, s);
+	if (type->unwritten_bytes != NULL)
+		s->bytes -= type->unwritten_bytes(item);
+}
+
+static uint64_t estimate_table(const struct replica *r, unsigned db, unsigned partition)
+{
+	const struct keyspace *ks = keyspace_at(r->sh, db, partition);
+	struct scale s = { .sh = r->sh, .types = r->types };
 	uint64_t cursor = 0;
 	if (ks == NULL)
 		return 0;
 	do
-		cursor = dict_scan(&ks->keys, cursor, weigh_entry, &s);
+		cursor = dict_scan(&ks->keys, cursor, weigh_memory, &s);
 	while (cursor != 0 && s.keys < KEYS_MAX);
 	return cursor == 0 ? s.bytes : s.bytes / s.keys * ks->keys.count;
 }
@@ -110,9 +120,9 @@ uint64_t size_estimate(const struct replica *r, unsigned partition)
 {
 	uint64_t bytes = 0;
 	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {
-		bytes += estimate_table(r->sh, db, partition);
+		bytes += estimate_table(r, db, partition);
 		for (unsigned table = 0; table < HIDDEN__COUNT; table++)
-			bytes += estimate_table(r->sh, hidden_db(db, table), partition);
+			bytes += estimate_table(r, hidden_db(db, table), partition);
 	}
 	return bytes;
 }

@@ -9,7 +9,7 @@ bool size_needs_copy(const struct replica *r, unsigned partition);
 /* Return true if a peer's removal of a database's part, or of a value, should not visit it. */
 bool size_is_large_db(const struct replica *r, unsigned db, unsigned partition);
 bool size_is_large_value(const struct replica *r, const struct entry *e);
-/* Estimates the bytes of a partition from the first few thousand keys of each table. */
+/* Estimates the memory of a partition from the first few thousand keys of each table. */
 uint64_t size_estimate(const struct replica *r, unsigned partition);
 /* Returns the bytes of the largest value among those keys that cannot be merged in pieces. */
 uint64_t size_largest_whole(const struct replica *r, unsigned partition);

@@ -416,6 +416,12 @@ static int64_t written_bytes(const struct filter *f, unsigned rules)
 	return (int64_t)bytes;
 }
 
+static uint64_t unwritten_bytes(const struct entry *value)
+{
+	const struct filter *f = filter_of(value);
+	return filter_bytes_from(f, 0) - (uint64_t)written_bytes(f, FILTER_ANY_RULE);
+}
+
 /* Returns the position after about so many bytes. Unwritten pages count, since the receiver may
  * have written them. Both numbers are multiples of 8, so no sum is cut in two. */
 static uint64_t position_after(const struct filter *f, uint64_t from, uint64_t bytes)
@@ -717,7 +723,8 @@ static const struct window_type windows = { dump_window, merge_window, list_writ
 #define FILTER_METHODS \
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, digest, convert, \
 		       outlives_removal), \
-		.merge_piece = merge_piece, .windows = &windows, .drop_derived = record_removal
+		.merge_piece = merge_piece, .windows = &windows, \
+		.unwritten_bytes = unwritten_bytes, .drop_derived = record_removal
 
 const struct object_type bloom_object = { FILTER_METHODS, .commands_of_copy = commands_of_copy };
 const struct object_type cuckoo_object = { FILTER_METHODS, .commands_of_copy = commands_of_copy };
