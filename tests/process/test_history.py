@@ -88,15 +88,17 @@ def files(node):
 
 
 def saved(node):
-    """Returns the transactions in the node's files, each a list of commands as text."""
-    transactions = []
+    """Returns the transactions in the node's files, each a list of commands as text. So is a command outside MULTI."""
+    transactions, is_open = [], False
     for path in files(node):
         with path.open("rb") as file:
             while head := file.readline():
                 words = [file.read(int(file.readline()[1:]) + 2)[:-2].decode("latin1") for _ in range(int(head[1:]))]
-                if words == ["MULTI"]:
+                if words[0] not in ("SELECT", "ECHO") and not is_open:
                     transactions.append([])
-                elif words[0] not in ("EXEC", "SELECT", "ECHO"):
+                if words[0] in ("MULTI", "EXEC"):
+                    is_open = words[0] == "MULTI"
+                elif words[0] not in ("SELECT", "ECHO"):
                     transactions[-1].append(" ".join(words))
     return transactions
 
@@ -525,6 +527,20 @@ def test_writes_that_a_checkpoint_has_replaced_arrive_if_none_conflicts(make_mes
     run(f.old, ("SET", "changed", 2))
     run(f.new, ("RPUSH", "jobs", "c"), ("SET", "other", 1))
     assert values(f.heal()) == {"changed": b"2", "jobs": [b"a", b"b", b"c"], "other": b"1"} and not files(f.new)
+
+
+@pytest.mark.parametrize("options", [{}, {"consistency": "causal"}], ids=str)
+def test_one_round_finds_the_unlisted_writes_of_all_partitions(make_mesh, options):
+    """Only a trial of the merge shows these lists. Each round fetches all states again, and writes a file."""
+    lists = [f"list{i}" for i in range(20)]
+    strings = ["conflict", *(f"{{{key}}}" for key in lists)]  # they count as one transaction, so the partitions merge together
+    f = Failover(make_mesh, shards=(2, 2), **options)
+    run(f.old, *(("RPUSH", key, "unsent") for key in lists), ("MSET", *(word for key in strings for word in (key, "old"))))
+    f.old.ctl("checkpoint")
+    run(f.new, ("SET", "conflict", "new"))
+    assert values(f.heal()) == {"conflict": b"new"}
+    assert sorted(command.split()[1] for commands in saved(f.new) for command in commands) == sorted(lists + strings)
+    assert len(files(f.new)) <= 3
 
 
 def test_a_transaction_falls_whole_and_other_jobs_arrive(make_mesh):
