@@ -53,6 +53,7 @@ UNIT_TESTS = \
 	tests/unit/test_replica_filter \
 	tests/unit/test_replica_json \
 	tests/unit/test_replica_list \
+	tests/unit/test_replica_list_cost \
 	tests/unit/test_replica_memory \
 	tests/unit/test_replica_stream \
 	tests/unit/test_resp_parser \
@@ -181,6 +182,8 @@ tests_unit_test_replica_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 REPLICA_SCRIPT = tests/unit/replica_script.c tests/unit/replica_script.h $(REPLICA_NET)
 tests_unit_test_replica_list_SOURCES = tests/unit/test_replica_list.c $(REPLICA_SCRIPT)
 tests_unit_test_replica_list_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
+tests_unit_test_replica_list_cost_SOURCES = tests/unit/test_replica_list_cost.c $(REPLICA_SCRIPT)
+tests_unit_test_replica_list_cost_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_unit_test_replica_filter_SOURCES = tests/unit/test_replica_filter.c $(REPLICA_SCRIPT)
 tests_unit_test_replica_filter_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_unit_test_replica_json_SOURCES = tests/unit/test_replica_json.c $(REPLICA_SCRIPT)

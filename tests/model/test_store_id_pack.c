@@ -146,7 +146,7 @@ static void compare(const struct entry *e)
 	if (e == NULL)
 		return;
 	int index = (int)below(model.count);
-	expect(list_lower_bound(e, compare_place, &index, &place), "nothing is found");
+	expect(list_lower_bound(&store.sh, e, compare_place, &index, &place), "nothing is found");
 	do
 		expect(compare_place(&place, &index) == 0, "wrong index forwards");
 	while (list_next(&place) && ++index > 0);

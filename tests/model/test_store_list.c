@@ -253,6 +253,30 @@ static enum list_fit random_fit(void)
 	return (enum list_fit)rng_below(&rng, 3);
 }
 
+struct sought {
+	const struct model *model;
+	uint64_t index;
+};
+
+static int compare_index(const struct list_place *place, const void *key)
+{
+	const struct sought *s = key;
+	check_place(place, s->model, place->index);
+	return (place->index > s->index) - (place->index < s->index);
+}
+
+/* Uses the finger that earlier changes have left, and moves it near the place of the next one. */
+static void check_finger(const struct entry *e, const struct model *m, uint64_t near)
+{
+	const struct sought s = { m, (near + rng_below(&rng, 20)) % m->count };
+	struct list_place place, plain;
+	ck_assert(list_seek(e, (int64_t)s.index, &plain));
+	ck_assert(list_lower_bound(&store.sh, e, compare_index, &s, &place));
+	ck_assert_msg(place.at == plain.at && place.index == s.index, "seed %" PRIu64, seed);
+	place = list_place_at(&store.sh, e, s.index);
+	ck_assert_msg(place.at == plain.at && place.node == plain.node, "seed %" PRIu64, seed);
+}
+
 static void operate(unsigned insert_percent)
 {
 	unsigned which = (unsigned)rng_below(&rng, LISTS);
@@ -261,8 +285,10 @@ static void operate(unsigned insert_percent)
 	struct entry *e = mut_lookup_write(&store.sh, 0, &k);
 	struct list_edit ed;
 	struct list_place place = { .at = NULL };
-	if (e != NULL)
+	if (e != NULL) {
 		ck_assert(list_seek(e, (int64_t)rng_below(&rng, m->count), &place));
+		check_finger(e, m, place.index);
+	}
 	mut_list_open(&ed, &store.sh, 0, &k, e);
 	unsigned kind = (unsigned)rng_below(&rng, 10);
 	if (e == NULL || (kind < 6 && rng_below(&rng, 100) < insert_percent))
@@ -275,7 +301,9 @@ static void operate(unsigned insert_percent)
 		op_sweep(&ed, m, &place);
 	else
 		op_insert(&ed, m, &place);
-	(void)mut_list_close(&ed, random_fit());
+	e = mut_list_close(&ed, random_fit());
+	if (e != NULL)
+		check_finger(e, m, place.index);
 }
 
 /* Copies and renames of whole lists. */
@@ -311,6 +339,11 @@ static void transaction(unsigned insert_percent)
 		tx_rollback(&store.sh);
 		memcpy(models, models_before, sizeof(models));
 		buf_clear(&log_of_effects);
+		for (unsigned i = 0; i < LISTS; i++) {
+			if (models[i].count > 0)
+				check_finger(find(&store, 0, names[i]), &models[i],
+					     rng_below(&rng, models[i].count));
+		}
 	} else {
 		tx_commit(&store.sh);
 		replay();

@@ -93,13 +93,30 @@ struct arena_rest {
 
 struct pack;
 
+/* A pack whose header the open transaction has saved. */
+struct saved_pack {
+	const struct pack *pack;
+	bool is_whole;  /* and everything else in it, or its block is new */
+	bool has_moved; /* elements of it were moved */
+};
+
 /* What the open transaction saved of packs; store/container/pack.c. */
 struct pack_saved {
-	uint64_t tx;             /* its id; the rest means nothing in another one */
-	const struct pack *pack; /* the one changed last, whose header is saved */
-	bool is_whole;           /* and everything else in it, or its block is new */
-	bool has_moved;          /* elements of it were moved */
+	uint64_t tx; /* its id; the rest means nothing in another one */
+	/* The two changed last. A member changes a list and the list of its ids in turns. */
+	struct saved_pack last, other;
 	bool has_shed; /* elements of some pack became dead room; holds beyond savepoints */
+};
+
+struct list_node;
+
+/* Where the open transaction last sought in a long list; types/list/store/list.c. */
+struct list_finger {
+	uint64_t tx;             /* its id; the rest means nothing in another one */
+	const void *list;        /* NULL: unused */
+	struct list_node *node;  /* the one before the element's, which a change there leaves */
+	uint64_t begin, ordinal; /* the index of its first element, and its own number */
+	uint64_t index;          /* of the element */
 };
 
 struct dict;
@@ -232,6 +249,7 @@ struct shard {
 	struct shardpage *page;
 	struct tx tx;
 	struct pack_saved pack_saved;
+	struct list_finger list_fingers[2]; /* the latest first */
 	struct new_dict new_dict;
 	struct intset_saved intset_saved;
 	struct effect_sink *sink;      /* NULL: effects are not wanted and cost nothing */

@@ -219,12 +219,13 @@ static void revert_edit(struct list_edit *ed, const struct step *s, struct wire 
 	}
 	for (uint64_t index = s->index; index < s->index + s->count; index++) {
 		const struct slice value = wire_bytes(&values);
-		struct list_place place;
-		if (index > 0 &&
-		    list_seek_in(ed->pack, ed->list, ed->count, (int64_t)index, &place))
-			mut_list_insert(ed, &place, false, value.ptr, value.len);
-		else
+		if (index == 0 || index >= ed->count) {
 			mut_list_push(ed, index == 0, value.ptr, value.len);
+			continue;
+		}
+		const struct list_place place =
+			list_place_in(ed->sh, ed->pack, ed->list, ed->count, index);
+		mut_list_insert(ed, &place, false, value.ptr, value.len);
 	}
 }
 

@@ -43,19 +43,27 @@ static struct pack_saved *saved_of(struct shard *sh)
 	return s;
 }
 
-static void forget_pack(struct pack_saved *s, const struct pack *pk, bool is_whole)
+static void remember_pack(struct pack_saved *s, const struct pack *pk, bool is_whole)
 {
-	s->pack = pk;
-	s->has_moved = false;
-	s->is_whole = is_whole;
+	s->other = s->last;
+	s->last = (struct saved_pack){ .pack = pk, .is_whole = is_whole };
+}
+
+static void recall_pack(struct pack_saved *s, const struct pack *pk)
+{
+	if (s->other.pack != pk || s->last.pack == pk)
+		return;
+	const struct saved_pack recalled = s->other;
+	s->other = s->last;
+	s->last = recalled;
 }
 
 static void save_header(struct shard *sh, struct pack_saved *s, struct pack *pk)
 {
-	if (s->pack == pk)
+	if (s->last.pack == pk)
 		return;
 	tx_touch(sh, pk, sizeof(*pk));
-	forget_pack(s, pk, false);
+	remember_pack(s, pk, false);
 }
 
 static uint64_t overlap(uint64_t from, uint64_t to, uint64_t low, uint64_t high)
@@ -68,7 +76,7 @@ static uint64_t overlap(uint64_t from, uint64_t to, uint64_t low, uint64_t high)
 static uint64_t save_cost(const struct pack_saved *s, const struct pack *pk, uint64_t from,
 			  uint64_t to)
 {
-	if (s->pack == pk && s->is_whole)
+	if (s->last.pack == pk && s->last.is_whole)
 		return 0;
 	return s->has_shed ? to - from : overlap(from, to, pk->begin, pk->end);
 }
@@ -78,14 +86,14 @@ static void save_written(struct shard *sh, struct pack_saved *s, struct pack *pk
 {
 	uint8_t *base = (uint8_t *)pk;
 	save_header(sh, s, pk);
-	if (s->is_whole || from == to)
+	if (s->last.is_whole || from == to)
 		return;
-	if (is_move && s->has_moved && arena_usable(sh, pk) <= WHOLE_MAX) {
+	if (is_move && s->last.has_moved && arena_usable(sh, pk) <= WHOLE_MAX) {
 		tx_touch(sh, base + sizeof(*pk), arena_usable(sh, pk) - sizeof(*pk));
-		s->is_whole = true;
+		s->last.is_whole = true;
 		return;
 	}
-	s->has_moved |= is_move;
+	s->last.has_moved |= is_move;
 	if (s->has_shed) {
 		tx_touch(sh, base + from, to - from);
 		return;
@@ -119,7 +127,7 @@ static uint64_t grown(uint64_t bytes, enum pack_growth growth)
 static struct pack *block_create(struct shard *sh, uint64_t bytes)
 {
 	struct pack *pk = arena_alloc(sh, bytes);
-	forget_pack(saved_of(sh), pk, true);
+	remember_pack(saved_of(sh), pk, true);
 	return pk;
 }
 
@@ -220,6 +228,7 @@ static uint8_t *splice(struct shard *sh, struct pack **place, struct splice *sp)
 	struct pack_saved *s = saved_of(sh);
 	uint64_t usable = arena_usable(sh, pk);
 	bool is_front;
+	recall_pack(s, pk);
 	sp->front = sp->at - pk->begin;
 	sp->back = pk->end - sp->at - sp->cut;
 	if (sp->front + sp->add + sp->back > PACK_BYTES_MAX)

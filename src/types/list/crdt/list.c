@@ -54,12 +54,10 @@ static uint64_t length_of(const struct entry *e)
 	return e != NULL ? list_count(e) : 0;
 }
 
-static struct list_place place_at(const struct entry *e, uint64_t index)
+static struct list_place place_at(const struct object *o, const struct entry *e, uint64_t index)
 {
-	struct list_place place;
-	bool is_found = e != NULL && list_seek(e, (int64_t)index, &place);
-	BH_ASSERT(is_found);
-	return place;
+	BH_ASSERT(e != NULL);
+	return list_place_at(o->sh, e, index);
 }
 
 static void open_list(struct list_edit *ed, const struct object *o, unsigned db)
@@ -74,7 +72,7 @@ static void insert_at(const struct object *o, unsigned db, uint64_t index, struc
 	if (index == 0 || index == ed.count) {
 		mut_list_push(&ed, index != ed.count, value.ptr, value.len);
 	} else {
-		const struct list_place place = place_at(ed.entry, index);
+		const struct list_place place = place_at(o, ed.entry, index);
 		mut_list_insert(&ed, &place, false, value.ptr, value.len);
 	}
 	(void)mut_list_close(&ed, LIST_FIT_NOT);
@@ -84,7 +82,7 @@ static void set_at(const struct object *o, unsigned db, uint64_t index, struct s
 {
 	struct list_edit ed;
 	open_list(&ed, o, db);
-	const struct list_place place = place_at(ed.entry, index);
+	const struct list_place place = place_at(o, ed.entry, index);
 	mut_list_set(&ed, &place, value.ptr, value.len);
 	(void)mut_list_close(&ed, LIST_FIT_EXACTLY);
 }
@@ -113,7 +111,7 @@ static void remove_at(const struct object *o, unsigned db, uint64_t index, uint6
 		return;
 	}
 	if (o->r->list_removal != NULL && db == o->data_db)
-		copy_values(place_at(ed.entry, index), count, o->r->list_removal);
+		copy_values(place_at(o, ed.entry, index), count, o->r->list_removal);
 	mut_list_remove(&ed, index, count);
 	(void)mut_list_close(&ed, LIST_FIT_HALF);
 }
@@ -135,9 +133,9 @@ static struct list_id id_of(const struct list_place *element)
 	return wire_list_id(&in);
 }
 
-static struct list_id id_at(const struct entry *meta, uint64_t index)
+static struct list_id id_at(const struct object *o, const struct entry *meta, uint64_t index)
 {
-	const struct list_place place = place_at(meta, index);
+	const struct list_place place = place_at(o, meta, index);
 	return id_of(&place);
 }
 
@@ -171,9 +169,9 @@ static void record_insert(struct object *o, const struct entry *meta, const stru
 	struct list_id left, right;
 	enum list_op kind = OP_RPUSH;
 	if (has_left)
-		left = id_at(meta, e->offset - 1);
+		left = id_at(o, meta, e->offset - 1);
 	if (has_right) {
-		right = id_at(meta, e->offset);
+		right = id_at(o, meta, e->offset);
 		kind = has_left ? OP_LINSERT : OP_LPUSH;
 	}
 	const struct list_id id =
@@ -187,12 +185,12 @@ static void record_remove(struct object *o, const struct entry *meta, const stru
 	enum list_op kind = OP_LPOP;
 	if (e->offset > 0)
 		kind = e->offset + e->count == length_of(meta) ? OP_RPOP : OP_LREM;
-	struct list_id id = id_at(meta, e->offset);
+	struct list_id id = id_at(o, meta, e->offset);
 	struct buf *out = object_op_begin(o);
 	wire_put_u8(out, kind);
 	wire_put_list_id(out, &id);
 	if (e->count > 1) {
-		id = id_at(meta, e->offset + e->count - 1);
+		id = id_at(o, meta, e->offset + e->count - 1);
 		wire_put_list_id(out, &id);
 	}
 	object_op_end(o);
@@ -208,7 +206,7 @@ static void record(struct object *o, const struct effect *e)
 		record_remove(o, meta, e);
 	} else {
 		BH_ASSERT(e->kind == EFFECT_LIST_SET);
-		struct list_id id = id_at(meta, e->offset);
+		struct list_id id = id_at(o, meta, e->offset);
 		id.set_stamp = o->sh->tx.fixed_stamp;
 		record_value(o, OP_LSET, &id, e);
 	}
@@ -240,7 +238,7 @@ static void dump(struct object *o, struct buf *out)
 	const struct entry *meta = object_read_meta(o);
 	if (meta == NULL)
 		return;
-	struct list_place id = place_at(meta, 0), value = place_at(object_data(o), 0);
+	struct list_place id = place_at(o, meta, 0), value = place_at(o, object_data(o), 0);
 	do
 		dump_element(&id, &value, out);
 	while (list_next(&id) && list_next(&value));
@@ -341,17 +339,9 @@ static void rewrite_put(struct rewrite *w, const struct element *e, bool is_new)
 struct merge {
 	struct wire ours, theirs; /* well-formed states */
 	const struct sides *sides;
-	const struct id_range *range; /* that their state is about; NULL: the whole list */
-	uint64_t index;               /* of the first element of our state */
+	uint64_t index; /* of the first element of our state */
 	bool is_inside;
 };
-
-static bool is_removed(const struct merge *m, const struct list_id *id)
-{
-	return vector_covers(m->sides->theirs, id->dot) &&
-	       (m->range == NULL || (list_id_compare(&m->range->first, id) <= 0 &&
-				     list_id_compare(id, &m->range->last) <= 0));
-}
 
 static void merge_into(struct object *o, unsigned db, struct merge m)
 {
@@ -361,7 +351,7 @@ static void merge_into(struct object *o, unsigned db, struct merge m)
 	while (has_ours || has_theirs) {
 		int order = has_ours && has_theirs ? list_id_compare(&ours.id, &theirs.id)
 						   : has_theirs - has_ours;
-		if (order < 0 && is_removed(&m, &ours.id)) {
+		if (order < 0 && vector_covers(m.sides->theirs, ours.id.dot)) {
 			w.dropped++;
 			set_event(o, OP_LREM);
 		} else if (order == 0 && theirs.id.set_stamp > ours.id.set_stamp) {
@@ -385,8 +375,7 @@ static void merge_into(struct object *o, unsigned db, struct merge m)
 	rewrite_flush(&w);
 }
 
-static void merge_range(struct object *o, struct slice theirs, const struct sides *sides,
-			const struct id_range *range)
+static void merge_whole(struct object *o, struct slice theirs, const struct sides *sides)
 {
 	struct buf *ours = replica_buffer(o->r);
 	dump(o, ours);
@@ -394,8 +383,7 @@ static void merge_range(struct object *o, struct slice theirs, const struct side
 		return;
 	const struct merge m = { .ours = wire_of(slice_of_buf(ours)),
 				 .theirs = wire_of(theirs),
-				 .sides = sides,
-				 .range = range };
+				 .sides = sides };
 	merge_into(o, o->meta_db, m);
 	merge_into(o, o->data_db, m);
 }
@@ -405,7 +393,7 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 	const struct slice theirs = { state->at, state->left };
 	if (!check_state(state, sides->theirs))
 		return false;
-	merge_range(o, theirs, sides, NULL);
+	merge_whole(o, theirs, sides);
 	return true;
 }
 
@@ -491,10 +479,10 @@ static uint64_t dump_window(const struct object *o, const struct window *w, uint
 {
 	const struct entry *meta = object_read_meta(o);
 	struct list_place id;
-	if (meta == NULL || !list_lower_bound(meta, find_start, w, &id))
+	if (meta == NULL || !list_lower_bound(o->sh, meta, find_start, w, &id))
 		return length_of(meta);
 	const uint64_t first = id.index;
-	struct list_place value = place_at(object_data(o), first);
+	struct list_place value = place_at(o, object_data(o), first);
 	while (!is_above(id_of(&id), w)) {
 		if (out->state->len >= bytes) {
 			divide(w, &id, out->taken, out->rest);
@@ -512,9 +500,10 @@ static void dump_last_piece(const struct object *o, struct window w, const struc
 {
 	const struct entry *meta = object_read_meta(o);
 	struct list_place id;
-	const uint64_t end = list_lower_bound(meta, find_end, &w, &id) ? id.index : length_of(meta);
-	struct list_place value = place_at(object_data(o), end - 1);
-	id = place_at(meta, end - 1);
+	const uint64_t end =
+		list_lower_bound(o->sh, meta, find_end, &w, &id) ? id.index : length_of(meta);
+	struct list_place value = place_at(o, object_data(o), end - 1);
+	id = place_at(o, meta, end - 1);
 	do
 		dump_element(&id, &value, out->state);
 	while (out->state->len < replica_piece_bytes(o->r) && list_prev(&id) && list_prev(&value));
@@ -659,7 +648,8 @@ static bool apply_value(struct object *o, enum list_op kind, struct op *op)
 	e.value = wire_take(&op->payload, op->payload.left);
 	if (op->payload.is_bad || e.id.set_stamp != (kind == OP_LSET ? op->dot : 0))
 		return false;
-	bool exists = meta != NULL && list_lower_bound(meta, compare_element, &e.id, &place) &&
+	bool exists = meta != NULL &&
+		      list_lower_bound(o->sh, meta, compare_element, &e.id, &place) &&
 		      compare_element(&place, &e.id) == 0;
 	if (kind != OP_LSET) {
 		if (exists || e.id.dot != op->dot)
@@ -682,39 +672,44 @@ static bool apply_value(struct object *o, enum list_op kind, struct op *op)
 	return true;
 }
 
-/* Removes the first run of elements in the range that the origin had seen, and returns its length.
- * *ret_more: the range goes on behind it. */
-static uint64_t remove_run(struct object *o, const struct id_range *range, const struct op *op,
-			   bool *ret_more)
+/* Removes the first run of elements that the origin had seen, from the place up to `last`, and
+ * returns its length. *ret_next: the index from which the range goes on, or UINT64_MAX. */
+static uint64_t remove_run(struct object *o, struct list_place place, const struct list_id *last,
+			   const struct op *op, uint64_t *ret_next)
 {
-	const struct entry *meta = object_meta(o);
-	struct list_place place;
 	uint64_t end = 0, count = 0;
-	*ret_more = false;
-	if (meta == NULL || !list_lower_bound(meta, compare_element, &range->first, &place))
-		return 0;
+	bool has_more = false;
 	do {
 		const struct list_id id = id_of(&place);
-		if (list_id_compare(&id, &range->last) > 0)
+		if (list_id_compare(&id, last) > 0)
 			break;
 		if (vector_covers(op->seen, id.dot) || FAULT_BREAKS("list.observed_remove")) {
 			end = place.index + 1;
 			count++;
 		} else {
-			*ret_more = count > 0;
+			has_more = count > 0;
 		}
-	} while (!*ret_more && list_next(&place));
+	} while (!has_more && list_next(&place));
 	if (count > 0) {
 		remove_at(o, o->meta_db, end - count, count);
 		remove_at(o, o->data_db, end - count, count);
 	}
+	*ret_next = has_more ? end - count : UINT64_MAX;
 	return count;
 }
 
-static void remove_by_merge(struct object *o, const struct op *op, const struct id_range *range)
+/* Returns how many elements of the range the origin had seen. */
+static uint64_t remove_seen(struct object *o, const struct id_range *range, const struct op *op)
 {
-	const struct sides sides = { op->ours, op->seen };
-	merge_range(o, (struct slice){ 0 }, &sides, range);
+	const struct entry *meta = object_meta(o);
+	struct list_place place;
+	if (meta == NULL || !list_lower_bound(o->sh, meta, compare_element, &range->first, &place))
+		return 0;
+	uint64_t next, removed = remove_run(o, place, &range->last, op, &next);
+	while (next != UINT64_MAX)
+		removed +=
+			remove_run(o, place_at(o, object_meta(o), next), &range->last, op, &next);
+	return removed;
 }
 
 static bool apply_remove(struct object *o, enum list_op kind, struct op *op)
@@ -724,13 +719,7 @@ static bool apply_remove(struct object *o, enum list_op kind, struct op *op)
 	range.last = in->left > 0 ? wire_list_id(in) : range.first;
 	if (in->is_bad || in->left > 0 || list_id_compare(&range.first, &range.last) > 0)
 		return false;
-	uint64_t removed = 0;
-	bool has_more = true;
-	for (unsigned i = 0; has_more && i < EDITS_IN_PLACE_MAX; i++)
-		removed += remove_run(o, &range, op, &has_more);
-	if (has_more)
-		remove_by_merge(o, op, &range);
-	if (removed > 0)
+	if (remove_seen(o, &range, op) > 0)
 		set_event(o, kind);
 	else
 		conflict_note(o, CONFLICT_BOTH_REMOVED, 0, op->dot);
@@ -752,7 +741,7 @@ static void remove_list(struct object *o, const struct op *op)
 		object_drop(o, o->data_db, o->key);
 		return;
 	}
-	remove_by_merge(o, op, NULL);
+	merge_whole(o, (struct slice){ 0 }, &(struct sides){ op->ours, op->seen });
 	if (!object_has_meta(o))
 		o->event = NULL;
 }
@@ -774,8 +763,8 @@ static int compare_dots(const void *a, const void *b)
 bool list_has_seen_end(const struct object *o, const struct vector *seen)
 {
 	const struct entry *meta = object_read_meta(o);
-	return meta != NULL && (vector_covers(seen, id_at(meta, 0).dot) ||
-				vector_covers(seen, id_at(meta, list_count(meta) - 1).dot));
+	return meta != NULL && (vector_covers(seen, id_at(o, meta, 0).dot) ||
+				vector_covers(seen, id_at(o, meta, list_count(meta) - 1).dot));
 }
 
 void list_select_elements(struct object *o, struct buf *dots, struct buf *out)
@@ -785,7 +774,7 @@ void list_select_elements(struct object *o, struct buf *dots, struct buf *out)
 	if (count == 0 || meta == NULL)
 		return;
 	qsort(dots->data, count, sizeof(uint64_t), compare_dots);
-	struct list_place id = place_at(meta, 0), value = place_at(object_data(o), 0);
+	struct list_place id = place_at(o, meta, 0), value = place_at(o, object_data(o), 0);
 	do {
 		const uint64_t dot = id_of(&id).dot;
 		if (bsearch(&dot, dots->data, count, sizeof(dot), compare_dots) != NULL)
@@ -825,7 +814,7 @@ static bool convert(struct object *o, struct conversion *c)
 	struct list_id id = { .dot = o->sh->tx.fixed_stamp };
 	struct list_edit ed;
 	open_list(&ed, o, o->meta_db);
-	if (c->has_begun && id_at(ed.entry, 0).dot == id.dot)
+	if (c->has_begun && id_at(o, ed.entry, 0).dot == id.dot)
 		id.ordinal = c->cursor; /* all pieces have one dot */
 	for (uint64_t count = conversion_elements(o->r); count > 0 && c->cursor < length; count--) {
 		buf_clear(encoded);

@@ -23,7 +23,7 @@ static void insert(struct list_edit *ed, const struct effect *e, struct entry *o
 	if (e->offset == ed->count || e->offset == 0) {
 		mut_list_push(ed, e->offset != ed->count, e->value, e->value_len);
 	} else {
-		(void)list_seek(old, (int64_t)e->offset, &place);
+		place = list_place_at(ed->sh, old, e->offset);
 		mut_list_insert(ed, &place, false, e->value, e->value_len);
 	}
 }
@@ -39,7 +39,7 @@ bool apply_list(struct shard *sh, const struct effect *e, const struct key *k, s
 	if (e->kind == EFFECT_LIST_INSERT) {
 		insert(&ed, e, old);
 	} else if (e->kind == EFFECT_LIST_SET) {
-		(void)list_seek(old, (int64_t)e->offset, &place);
+		place = list_place_at(sh, old, e->offset);
 		mut_list_set(&ed, &place, e->value, e->value_len);
 		fit = LIST_FIT_EXACTLY;
 	} else {

@@ -39,6 +39,8 @@ bool list_pack_takes(const struct shard *sh, const struct pack *pk, uint64_t len
 /* All below are for the open transaction. list->count is not looked at and not changed: that is the
  * caller's. */
 
+/* Must follow or precede each insertion, replacement or removal that begins at `index`. */
+void list_note_change(struct shard *sh, const struct list *list, uint64_t index);
 /* A list of the pack's elements, whose block it takes over; NULL: of none. */
 struct list *list_create(struct shard *sh, struct pack *pk);
 /* Takes over the block. */

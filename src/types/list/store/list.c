@@ -4,10 +4,17 @@
  *
  * A pack is filled up to the setting list-max-listpack-size, counted as Redis counts, so that the
  * two have the same number of nodes. A large value is alone in its pack. Only the nodes at the
- * place of a change are touched; the count of elements is saved once per change by the caller. */
+ * place of a change are touched; the count of elements is saved once per change by the caller.
+ *
+ * One LREM is recorded, merged and replayed as an edit for each element, and each edit seeks. So a
+ * transaction keeps a finger where it sought last, and the next seek may start there.
+ *
+ * Invariant: a finger is dropped when its node is freed, or its node's first element or one before
+ * it changes. */
 #include "types/list/store/list-local.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
@@ -92,27 +99,72 @@ struct spot {
 	uint64_t ordinal, offset;
 };
 
-static struct spot spot_of(const struct list *list, uint64_t count, uint64_t index)
+static uint64_t distance(uint64_t a, uint64_t b)
+{
+	return a > b ? a - b : b - a;
+}
+
+/* Walks from the nearest of the two ends and the finger, which may be NULL. */
+static struct spot spot_of(const struct list *list, uint64_t count, uint64_t index,
+			   const struct list_finger *finger)
 {
 	struct spot s = { .node = list->first };
 	uint64_t begin = 0;
-	if (index <= count / 2) {
-		for (; index - begin >= s.node->pack->count; s.node = s.node->next) {
-			begin += s.node->pack->count;
-			s.ordinal++;
-		}
-	} else {
-		s.node = list->last;
-		s.ordinal = list->nodes - 1;
+	if (finger != NULL && distance(finger->begin, index) < MIN(index, count - index)) {
+		s = (struct spot){ .node = finger->node, .ordinal = finger->ordinal };
+		begin = finger->begin;
+	} else if (index > count / 2) {
+		s = (struct spot){ .node = list->last, .ordinal = list->nodes - 1 };
 		begin = count - s.node->pack->count;
-		while (begin > index) {
-			s.node = s.node->prev;
-			begin -= s.node->pack->count;
-			s.ordinal--;
-		}
+	}
+	for (; begin > index; s.ordinal--) {
+		s.node = s.node->prev;
+		begin -= s.node->pack->count;
+	}
+	for (; index - begin >= s.node->pack->count; s.ordinal++) {
+		begin += s.node->pack->count;
+		s.node = s.node->next;
 	}
 	s.offset = index - begin;
 	return s;
+}
+
+/* Returns NULL if the list has none. */
+static struct list_finger *finger_in(struct shard *sh, const struct list *list)
+{
+	for (unsigned i = 0; i < 2; i++) {
+		struct list_finger *finger = &sh->list_fingers[i];
+		if (finger->list == list && finger->tx == sh->tx.id && sh->tx.is_open)
+			return finger;
+	}
+	return NULL;
+}
+
+/* spot_of() that uses the list's finger and moves it. The outer nodes need none. */
+static struct spot point_at(struct shard *sh, const struct list *list, uint64_t count,
+			    uint64_t index)
+{
+	struct list_finger *fingers = sh->list_fingers, *old = finger_in(sh, list);
+	const struct spot s = spot_of(list, count, index, old);
+	struct list_node *before = s.node->prev;
+	if (before == NULL || s.node->next == NULL)
+		return s;
+	if (old != &fingers[0])
+		fingers[1] = fingers[0];
+	fingers[0] = (struct list_finger){ .tx = sh->tx.id,
+					   .list = list,
+					   .node = before,
+					   .begin = index - s.offset - before->pack->count,
+					   .ordinal = s.ordinal - 1,
+					   .index = index };
+	return s;
+}
+
+void list_note_change(struct shard *sh, const struct list *list, uint64_t index)
+{
+	struct list_finger *finger = finger_in(sh, list);
+	if (finger != NULL && index <= finger->begin)
+		finger->list = NULL;
 }
 
 /* Moves the place to an element of a pack, but leaves its index. */
@@ -147,7 +199,7 @@ bool list_seek_in(const struct pack *pk, const struct list *list, uint64_t count
 		return false;
 	struct spot s = { .offset = (uint64_t)index };
 	if (list != NULL) {
-		s = spot_of(list, count, (uint64_t)index);
+		s = spot_of(list, count, (uint64_t)index, NULL);
 		pk = s.node->pack;
 	}
 	enter(ret, s.node, pk, s.offset);
@@ -161,6 +213,27 @@ bool list_seek(const struct entry *e, int64_t index, struct list_place *ret)
 	bool is_pack = entry_encoding(e) == ENCODING_LISTPACK;
 	return list_seek_in(is_pack ? value : NULL, is_pack ? NULL : value, list_count(e), index,
 			    ret);
+}
+
+struct list_place list_place_in(struct shard *sh, const struct pack *pk, const struct list *list,
+				uint64_t count, uint64_t index)
+{
+	struct list_place place = { .index = index };
+	BH_ASSERT(index < count);
+	if (list == NULL) {
+		enter(&place, NULL, pk, index);
+	} else {
+		const struct spot s = point_at(sh, list, count, index);
+		enter(&place, s.node, s.node->pack, s.offset);
+	}
+	return place;
+}
+
+struct list_place list_place_at(struct shard *sh, const struct entry *e, uint64_t index)
+{
+	const void *value = entry_value(e);
+	const bool is_pack = entry_encoding(e) == ENCODING_LISTPACK;
+	return list_place_in(sh, value, is_pack ? NULL : value, list_count(e), index);
 }
 
 /* The first node gets no mark: it is freed when the list becomes one pack. */
@@ -237,28 +310,53 @@ bool list_next_pack(struct list_place *place)
 	return true;
 }
 
-bool list_lower_bound(const struct entry *e,
+/* Returns false if the list has no finger. Else *ret is the element sought last, or near it. */
+static bool find_fingered(struct shard *sh, const struct entry *e, struct list_place *ret,
+			  uint64_t *ret_offset)
+{
+	const struct list *list = entry_value(e);
+	const struct list_finger *finger =
+		entry_encoding(e) == ENCODING_LISTPACK ? NULL : finger_in(sh, list);
+	if (finger == NULL)
+		return false;
+	ret->index = MIN(finger->index, list->count - 1);
+	const struct spot s = spot_of(list, list->count, ret->index, finger);
+	enter(ret, s.node, s.node->pack, s.offset);
+	*ret_offset = s.offset;
+	return true;
+}
+
+bool list_lower_bound(struct shard *sh, const struct entry *e,
 		      int (*compare)(const struct list_place *element, const void *key),
 		      const void *key, struct list_place *ret)
 {
-	struct list_place low, high, low_last, before;
+	struct list_place low, high, low_last, before, near;
 	if (!list_seek(e, -1, &high) || compare(&high, key) < 0 || !list_seek(e, 0, &low))
 		return false;
-	/* `low` begins a pack and `high` ends one. Both close in on the pack with the element. */
+	/* The indexes at which the packs of `low` and `high` begin. */
+	uint64_t low_begin = 0, high_begin = high.index + 1 - high.pack->count, offset;
+	if (find_fingered(sh, e, &near, &offset)) {
+		const bool is_below = compare(&near, key) < 0;
+		*(is_below ? &low : &high) = near;
+		*(is_below ? &low_begin : &high_begin) = near.index - offset;
+	}
+	/* Both close in on the pack with the element. */
 	while (low.node != high.node) {
 		enter_last(&low_last, low.node);
-		low_last.index = low.index + low.pack->count - 1;
+		low_last.index = low_begin + low.pack->count - 1;
 		if (compare(&low_last, key) >= 0) {
 			high = low_last;
 			break;
 		}
 		enter_last(&before, high.node->prev);
-		before.index = high.index - high.pack->count;
+		before.index = high_begin - 1;
 		const bool is_in_high = compare(&before, key) < 0;
 		enter_first(&low, is_in_high ? high.node : low.node->next);
-		low.index = (is_in_high ? before.index : low_last.index) + 1;
-		if (!is_in_high)
+		low.index = low_begin = (is_in_high ? before.index : low_last.index) + 1;
+		if (!is_in_high) {
 			high = before;
+			high_begin -= high.pack->count;
+		}
 	}
 	for (; compare(&low, key) < 0; (void)list_next(&low)) {
 		*ret = high;
@@ -356,6 +454,7 @@ struct list *list_create(struct shard *sh, struct pack *pk)
 {
 	struct list *list = arena_alloc(sh, sizeof(*list));
 	*list = (struct list){ 0 };
+	list_note_change(sh, list, 0); /* the block may have been another list */
 	if (pk != NULL)
 		(void)add_node(sh, list, NULL, pk);
 	return list;
@@ -431,6 +530,9 @@ static void merge_next(struct shard *sh, struct list *list, struct list_node *no
 	pack_insert_elements(sh, &pk, NULL, pack_first(next->pack), pack_bytes(next->pack),
 			     next->pack->count, PACK_TIGHT);
 	list_node_set_pack(sh, node, pk);
+	struct list_finger *finger = finger_in(sh, list);
+	if (finger != NULL && finger->node == next)
+		finger->list = NULL;
 	list_drop(sh, list, next);
 	list_count_move(sh, list);
 }
@@ -570,14 +672,14 @@ static void cut_over_nodes(struct shard *sh, struct list *list, const struct spo
 
 void list_cut(struct shard *sh, struct list *list, uint64_t count, uint64_t from, uint64_t n)
 {
-	struct spot begin = spot_of(list, count, from);
+	struct spot begin = point_at(sh, list, count, from);
 	uint64_t in_node = begin.node->pack->count;
 	if (begin.offset == 0 && n == in_node) {
 		list_drop(sh, list, begin.node);
 	} else if (begin.offset + n <= in_node) {
 		remove_in(sh, begin.node, begin.offset, n);
 	} else {
-		struct spot last = spot_of(list, count, from + n - 1);
+		struct spot last = spot_of(list, count, from + n - 1, finger_in(sh, list));
 		cut_over_nodes(sh, list, &begin, &last, n);
 	}
 }

@@ -13,6 +13,7 @@
 struct entry;
 struct list;
 struct list_node;
+struct shard;
 
 /* An element of a list. Good until the list is changed. */
 struct list_place {
@@ -49,6 +50,12 @@ bool list_seek(const struct entry *e, int64_t index, struct list_place *ret);
 /* list_seek() in a list that may be in the middle of a change; `count` are its elements. */
 bool list_seek_in(const struct pack *pk, const struct list *list, uint64_t count, int64_t index,
 		  struct list_place *ret);
+/* Returns an element that is there. Within a transaction, this and mut_list_remove() also walk from
+ * the element sought last, so edits in order take linear time. The list is this shard's. */
+struct list_place list_place_at(struct shard *sh, const struct entry *e, uint64_t index);
+/* The same in a list that may be in the middle of a change. */
+struct list_place list_place_in(struct shard *sh, const struct pack *pk, const struct list *list,
+				uint64_t count, uint64_t index);
 struct list_mark list_mark_at(const struct entry *e, const struct list_place *place);
 /* At `index`, so many elements were removed and then so many inserted. */
 void list_mark_follow(struct list_mark *mark, uint64_t index, uint64_t removed, uint64_t inserted);
@@ -61,8 +68,8 @@ bool list_prev(struct list_place *place);
 /* To the first element of the next pack; place->index is not kept up. */
 bool list_next_pack(struct list_place *place);
 /* In a sorted list, finds the first element for which compare() is not negative. Searches from both
- * ends at once. Returns false if there is none. */
-bool list_lower_bound(const struct entry *e,
+ * ends at once, or from one end and where list_place_at() was. Returns false if there is none. */
+bool list_lower_bound(struct shard *sh, const struct entry *e,
 		      int (*compare)(const struct list_place *element, const void *key),
 		      const void *key, struct list_place *ret);
 

@@ -32,6 +32,8 @@ void mut_list_open(struct list_edit *ed, struct shard *sh, unsigned db, const st
 static void emit(const struct list_edit *ed, enum effect_kind kind, uint64_t offset,
 		 const void *bytes, uint64_t n)
 {
+	if (ed->list != NULL)
+		list_note_change(ed->sh, ed->list, offset);
 	if (ed->stamp == 0)
 		return;
 	struct effect effect = {
