@@ -29,8 +29,10 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/transaction.h \
 	src/command/acl/acl_check.c \
 	src/command/acl/acl_describe.c \
+	src/command/acl/acl_edit.c \
 	src/command/acl/acl_local.h \
 	include/bulkhead/command/unknown_index.h \
+	include/bulkhead/command/acl_edit.h \
 	include/bulkhead/command/acl_login.h \
 	include/bulkhead/command/acl_prefix.h \
 	include/bulkhead/command/acl_within.h \

@@ -188,7 +188,7 @@ def test_a_reload_keeps_what_config_rewrite_could_not_save(make_cluster):
 @both_events
 def test_an_edit_restores_no_access_of_other_users(make_cluster, event):
     node = make_cluster(config="".join(f"user = {name} on >old +get\n" for name in ("deleted", "off", "rotated", "edited", "removed")))
-    for words in "DELUSER deleted", "SETUSER off off", "SETUSER rotated resetpass >new", "SETUSER added on >new", "SETUSER edited off":
+    for words in "DELUSER deleted", "SETUSER off off", "SETUSER rotated resetpass >new", "SETUSER added on >new", "SETUSER edited >more":
         node.client().execute_command("ACL", *words.split())
     node.config = node.config.replace("edited on >old", "edited on >new").replace("user = removed on >old +get\n", "")
     assert "user edited: the edited line replaces" in event(node)
@@ -220,6 +220,16 @@ def test_an_edit_changes_only_its_part_of_a_user(make_cluster, event):
     assert "give it one, or remove it" in reload(node)
     node.config = node.config.replace("user = deleted on >new +get +ping\n", "")
     assert "not in force" not in reload(node) and "deleted" not in node.client().acl_users()
+
+
+@both_events
+def test_an_edit_restores_only_what_it_adds(make_cluster, event):
+    node = make_cluster(shards=1, config="user = u on >a ~k1 ~k2 &c1 &c2 +get +set (+del ~k3)\n")
+    node.client().execute_command(*"ACL SETUSER u off resetkeys ~k1 resetchannels &c1 -set clearselectors".split())
+    node.config = node.config.replace(">a", ">a >b").replace("+set", "+set +echo &c3")
+    event(node)
+    words = node.client().acl_list()[-1].split()
+    assert [w for w in words if w[0] in "o~&+("] == ["off", "~k1", "&c1", "&c3", "+get", "+echo"]
 
 
 @pytest.mark.parametrize("command", ["ACL LOAD", "CONFIG REWRITE"])

@@ -222,6 +222,25 @@ def test_the_first_reply_follows_the_clusters_users(make_mesh, mode):
     assert first_reply(c, "ACL", "WHOAMI").startswith(b"-NOAUTH")
 
 
+def test_an_edit_restores_no_permission_but_acl_load_does(make_mesh):
+    def rights(node):
+        return [[word for word in line.split() if word[0] in "~&+"] for line in acl(node, "LIST", "p1")]
+
+    lines = "user default on >p1 ~* &c1 &c2 +@admin +@connection +info +set{0}\nuser u on >a ~k1 ~k2 &c1 &c2 +set{0}\n"
+    a, b = mesh = with_files(make_mesh, 2, lines.format("")).start()
+    for words in "default resetchannels &c1 -set", "u resetkeys ~k1 resetchannels &c1 -set":
+        acl(a, f"SETUSER {words}", "p1")
+    await_event("the revocations arrive", lambda: "+set" not in str(rights(b)))
+    b.acl_file.write_text(lines.format(" +get"))
+    b.ctl("reload")
+    await_event("the edit arrives", lambda: all("+get" in user for user in rights(a)))
+    assert not {"~k2", "&c2", "+set"} & {word for node in mesh for user in rights(node) for word in user}
+    assert [condition(node, "edit_dropped") for node in mesh] == [None, None]
+    b.acl_file.write_text(lines.format(" +del"))
+    acl(b, "LOAD", "p1")
+    assert all({"&c2", "+set", "+del"} <= set(user) for user in rights(b))
+
+
 @pytest.mark.parametrize("rotation", ["command", "restart"])
 @pytest.mark.parametrize("starts_first", [False, True])
 def test_an_old_edit_loses_against_a_change_that_the_node_has_missed(make_mesh, rotation, starts_first):

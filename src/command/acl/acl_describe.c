@@ -27,7 +27,7 @@ void acl_describe_channels(const struct acl_selector *s, struct buf *out)
 	}
 }
 
-static void describe_selector(const struct acl_selector *s, struct buf *out)
+void acl_describe_selector(const struct acl_selector *s, struct buf *out)
 {
 	acl_describe_keys(s, out);
 	if (s->keys.is_all || s->keys.count > 0)
@@ -42,10 +42,10 @@ static void describe_selector(const struct acl_selector *s, struct buf *out)
 
 void acl_describe_selectors(const struct acl_user *u, struct buf *out)
 {
-	describe_selector(&u->selectors[0], out);
+	acl_describe_selector(&u->selectors[0], out);
 	for (uint32_t i = 1; i < u->selector_count; i++) {
 		buf_append_str(out, " (");
-		describe_selector(&u->selectors[i], out);
+		acl_describe_selector(&u->selectors[i], out);
 		buf_append_str(out, ")");
 	}
 }

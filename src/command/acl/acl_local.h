@@ -24,4 +24,12 @@ void acl_rules_begin(struct acl_selector *s, bool allows_all);
 bool acl_rules_allow(const struct acl_selector *s, const struct command *cmd, uint32_t argc,
 		     const struct arg *argv);
 
+void acl_describe_selector(const struct acl_selector *s, struct buf *out);
+
+/* The parts of acl_user_is_within(). */
+bool acl_patterns_are_within(const struct acl_patterns *inner, const struct acl_patterns *outer);
+bool acl_commands_are_within(const struct acl_selector *inner, const struct acl_selector *outer);
+/* Returns true also if the rule names no first argument. */
+bool acl_allows_first_arg(const struct acl_selector *s, const struct acl_rule *r);
+
 #endif

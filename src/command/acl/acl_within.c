@@ -14,7 +14,7 @@ static bool has_pattern(const struct acl_patterns *all, const struct acl_pattern
 	return all->is_all;
 }
 
-static bool patterns_are_within(const struct acl_patterns *inner, const struct acl_patterns *outer)
+bool acl_patterns_are_within(const struct acl_patterns *inner, const struct acl_patterns *outer)
 {
 	for (uint32_t i = 0; i < inner->count; i++) {
 		if (!has_pattern(outer, &inner->at[i]))
@@ -23,8 +23,7 @@ static bool patterns_are_within(const struct acl_patterns *inner, const struct a
 	return outer->is_all || !inner->is_all;
 }
 
-/* Returns true also if the rule names no first argument. */
-static bool allows_first_arg(const struct acl_selector *s, const struct acl_rule *r)
+bool acl_allows_first_arg(const struct acl_selector *s, const struct acl_rule *r)
 {
 	if (!r->first_arg || r->command >= COMMAND__COUNT)
 		return true;
@@ -33,14 +32,14 @@ static bool allows_first_arg(const struct acl_selector *s, const struct acl_rule
 	return acl_rules_allow(s, &command_table[r->command], 2, argv);
 }
 
-static bool commands_are_within(const struct acl_selector *inner, const struct acl_selector *outer)
+bool acl_commands_are_within(const struct acl_selector *inner, const struct acl_selector *outer)
 {
 	for (unsigned i = 0; i < ACL_COMMAND_WORDS; i++) {
 		if (inner->commands[i] & ~outer->commands[i])
 			return false;
 	}
 	for (uint32_t i = 0; i < inner->rule_count; i++) {
-		if (!allows_first_arg(outer, &inner->rules[i]))
+		if (!acl_allows_first_arg(outer, &inner->rules[i]))
 			return false;
 	}
 	return true;
@@ -50,9 +49,9 @@ static bool is_within_user(const struct acl_selector *inner, const struct acl_us
 {
 	for (uint32_t i = 0; i < user->selector_count; i++) {
 		const struct acl_selector *outer = &user->selectors[i];
-		if (commands_are_within(inner, outer) &&
-		    patterns_are_within(&inner->keys, &outer->keys) &&
-		    patterns_are_within(&inner->channels, &outer->channels))
+		if (acl_commands_are_within(inner, outer) &&
+		    acl_patterns_are_within(&inner->keys, &outer->keys) &&
+		    acl_patterns_are_within(&inner->channels, &outer->channels))
 			return true;
 	}
 	return false;
@@ -105,7 +104,7 @@ static void describe_common_commands(const struct acl_selector *a, const struct 
 			buf_printf(out, " -%s", cmd->name);
 	}
 	for (uint32_t i = 0; i < a->rule_count; i++) {
-		if (!allows_first_arg(b, &a->rules[i]))
+		if (!acl_allows_first_arg(b, &a->rules[i]))
 			buf_printf(out, " -%s", command_table[a->rules[i].command].name);
 	}
 }
@@ -115,7 +114,8 @@ static void describe_common(const struct acl_selector *a, const struct acl_selec
 {
 	const struct acl_selector s = { .keys = common_patterns(&a->keys, &b->keys),
 					.channels = common_patterns(&a->channels, &b->channels) };
-	const bool begins_with_b = commands_are_within(b, a) || (a->allows_all && !b->allows_all);
+	const bool begins_with_b =
+		acl_commands_are_within(b, a) || (a->allows_all && !b->allows_all);
 	acl_describe_keys(&s, out);
 	buf_append_str(out, " resetchannels ");
 	acl_describe_channels(&s, out);

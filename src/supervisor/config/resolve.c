@@ -211,7 +211,8 @@ static void resolve_one(const struct config_inputs *in, struct arg name, struct 
 				  .base = in->base.users,
 				  .running = in->running.users,
 				  .files = in->files.users,
-				  .history = in->event == CONFIG_ACL_LOAD ? NULL : in->history };
+				  .history = in->event == CONFIG_ACL_LOAD ? NULL : in->history,
+				  .is_loaded = in->event == CONFIG_ACL_LOAD };
 
 	if (users_is_default(&name))
 		add_requirepass(in, out->settings.requirepass, &edit);

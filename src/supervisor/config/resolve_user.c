@@ -1,11 +1,10 @@
 /*
- * A user has parts: its existence, on or off, its passwords, its channels, and its other
- * permissions. An edit changes only the parts in which `files` differs from `base`. Keys, commands
- * and selectors are one part, because a mix of two versions can allow more than either.
+ * A user has parts: its existence, on or off, its passwords, and those of its permissions
+ * (acl_edit.h). An edit changes only the parts in which `files` differs from `base`.
  *
  * A password is retired if a command or a peer has removed it since `base`. A new password, which
  * is neither valid nor retired, replaces the running ones. It also brings back a user that a
- * command has disabled or deleted, since that is how an operator ends a leak.
+ * command has deleted, since that is how an operator ends a leak, and no old password returns.
  *
  * The same edit reaches the files of all members, but each may read it much later. If the cluster
  * has had the edit and has moved on, only the parts that revoke access apply.
@@ -18,6 +17,7 @@
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/command/acl_edit.h"
 #include "bulkhead/command/acl_login.h"
 #include "bulkhead/command/acl_within.h"
 
@@ -35,6 +35,7 @@
 struct versions {
 	const struct user_edit *edit;
 	struct acl_user base, running, files;
+	struct acl_user permissions; /* those of `running`, with the edit */
 	bool is_added, is_running, is_removed;
 };
 
@@ -44,6 +45,7 @@ static void versions_init(struct versions *v, const struct user_edit *e)
 	v->is_added = !users_parse(e->base, &e->name, &v->base);
 	v->is_running = users_parse(e->running, &e->name, &v->running);
 	v->is_removed = !users_parse(e->files, &e->name, &v->files);
+	acl_edit_apply(&v->base, &v->running, &v->files, &v->permissions);
 }
 
 static void versions_fini(struct versions *v)
@@ -51,6 +53,7 @@ static void versions_fini(struct versions *v)
 	acl_user_free(&v->base);
 	acl_user_free(&v->running);
 	acl_user_free(&v->files);
+	acl_user_free(&v->permissions);
 }
 
 /* ---- the history ---- */
@@ -195,89 +198,36 @@ static void merge_passwords(const struct versions *v, bool only_revokes, struct 
 
 /* ---- permissions ---- */
 
-static bool differ(const struct acl_user *a, const struct acl_user *b,
-		   void (*describe)(const struct acl_selector *, struct buf *))
+static bool allow_the_same(const struct acl_user *a, const struct acl_user *b)
 {
-	struct buf of_a = { 0 }, of_b = { 0 };
-	bool is_same = a->selector_count == b->selector_count;
-
-	for (uint32_t i = 0; is_same && i < a->selector_count; i++) {
-		describe(&a->selectors[i], &of_a);
-		describe(&b->selectors[i], &of_b);
-		is_same = of_a.len + of_b.len == 0 || users_are_equal(&of_a, &of_b);
-	}
-	buf_free(&of_a);
-	buf_free(&of_b);
-	return !is_same;
+	return acl_user_is_within(a, b) && acl_user_is_within(b, a);
 }
 
-static bool permissions_differ(const struct acl_user *a, const struct acl_user *b)
+/* Returns the user whose selectors the whole edit gives. */
+static const struct acl_user *edited_permissions(const struct versions *v)
 {
-	return differ(a, b, acl_describe_keys) || differ(a, b, acl_describe_commands);
-}
+	const bool is_replaced = v->is_added || !v->is_running ||
+				 (v->edit->is_loaded && !allow_the_same(&v->base, &v->files));
 
-static bool channels_differ(const struct acl_user *a, const struct acl_user *b)
-{
-	return differ(a, b, acl_describe_channels);
-}
-
-/* Returns false if the two allow the same in that part, however their rules are ordered. */
-static bool allow_other_things(const struct acl_user *a, const struct acl_user *b, bool in_channels)
-{
-	bool is_same = a->selector_count == b->selector_count;
-
-	for (uint32_t i = 0; is_same && i < a->selector_count; i++) {
-		struct acl_selector mixed = in_channels ? a->selectors[i] : b->selectors[i];
-		const struct acl_user x = { .selectors = &a->selectors[i], .selector_count = 1 },
-				      y = { .selectors = &mixed, .selector_count = 1 };
-
-		mixed.channels = (in_channels ? b : a)->selectors[i].channels;
-		is_same = acl_user_is_within(&x, &y) && acl_user_is_within(&y, &x);
-	}
-	return !is_same;
-}
-
-static bool changes_permissions(const struct acl_user *from, const struct acl_user *to)
-{
-	return permissions_differ(from, to) && allow_other_things(from, to, false);
-}
-
-static bool changes_channels(const struct acl_user *from, const struct acl_user *to)
-{
-	return channels_differ(from, to) && allow_other_things(from, to, true);
-}
-
-static void take_selectors(const struct acl_user *from, struct acl_user *out)
-{
-	out->selector_count = from->selector_count;
-	memcpy(out->selectors, from->selectors, from->selector_count * sizeof(*from->selectors));
+	return is_replaced ? &v->files : &v->permissions;
 }
 
 static void merge_permissions(const struct versions *v, bool only_revokes, struct acl_user *out)
 {
-	/* Rules in another order replace no change by a command. */
-	const bool is_edited = v->is_added || changes_permissions(&v->base, &v->files) ||
-			       (permissions_differ(&v->base, &v->files) &&
-				!permissions_differ(&v->base, &v->running) &&
-				!channels_differ(&v->base, &v->running));
+	const struct acl_user *from = edited_permissions(v);
 
-	take_selectors(is_edited || !v->is_running ? &v->files : &v->running, out);
-	if (changes_channels(&v->base, &v->files) ||
-	    (channels_differ(&v->base, &v->files) && !channels_differ(&v->base, &v->running))) {
-		for (uint32_t i = 0; i < out->selector_count && i < v->files.selector_count; i++)
-			out->selectors[i].channels = v->files.selectors[i].channels;
-	}
-	if (only_revokes && !acl_user_is_within(out, &v->running))
-		take_selectors(&v->running, out);
+	if (only_revokes && !acl_user_is_within(from, &v->running))
+		from = &v->running;
+	out->selectors = from->selectors;
+	out->selector_count = from->selector_count;
 }
 
 /* ---- the whole user ---- */
 
-/* `out` has its own arrays, but its selectors point into `v`. */
+/* `out` has its own passwords, but its selectors point into `v`. */
 static void merge(const struct versions *v, bool only_revokes, struct acl_user *out)
 {
-	const bool takes_state = v->is_added || v->base.is_on != v->files.is_on ||
-				 (!v->edit->is_default && has_new_password(v));
+	const bool takes_state = v->is_added || v->base.is_on != v->files.is_on || !v->is_running;
 
 	out->is_on = takes_state ? v->files.is_on && (v->running.is_on || !only_revokes)
 				 : v->running.is_on;
@@ -288,9 +238,9 @@ static void merge(const struct versions *v, bool only_revokes, struct acl_user *
 	merge_permissions(v, only_revokes, out);
 }
 
-/* Returns true if `u` has every part in which `changed` differs from `base`. */
-static bool has_changes(const struct acl_user *u, const struct acl_user *base,
-			const struct acl_user *changed)
+/* Returns true if `u` logs in like `changed` wherever that differs from `base`. */
+static bool has_login_changes(const struct acl_user *u, const struct acl_user *base,
+			      const struct acl_user *changed)
 {
 	for (uint32_t i = 0; i < base->password_count + changed->password_count; i++) {
 		const uint8_t *hash = i < base->password_count
@@ -303,9 +253,19 @@ static bool has_changes(const struct acl_user *u, const struct acl_user *base,
 			return false;
 	}
 	return (base->is_on == changed->is_on || u->is_on == changed->is_on) &&
-	       (base->has_nopass == changed->has_nopass || u->has_nopass == changed->has_nopass) &&
-	       (!changes_permissions(base, changed) || !permissions_differ(u, changed)) &&
-	       (!changes_channels(base, changed) || !channels_differ(u, changed));
+	       (base->has_nopass == changed->has_nopass || u->has_nopass == changed->has_nopass);
+}
+
+static bool has_edit(const struct versions *v, const struct acl_user *u)
+{
+	return has_login_changes(u, &v->base, &v->files) &&
+	       (allow_the_same(&v->base, &v->files) || allow_the_same(u, edited_permissions(v)));
+}
+
+static bool has_run_time_changes(const struct versions *v, const struct acl_user *u)
+{
+	return has_login_changes(u, &v->base, &v->running) &&
+	       !acl_edit_drops_grant(&v->base, &v->running, u);
 }
 
 static bool is_open(const struct acl_user *u)
@@ -355,8 +315,8 @@ static const char *put_merged(const struct versions *v, struct acl_user *merged,
 	buf_printf(patch, "user %.*s ", (int)name->len, name->ptr);
 	acl_user_describe(merged, patch);
 	buf_append_str(patch, "\n");
-	if (has_changes(merged, &v->base, &v->files))
-		return has_changes(merged, &v->base, &v->running)
+	if (has_edit(v, merged))
+		return has_run_time_changes(v, merged)
 			       ? NULL
 			       : "the edited line replaces run-time changes";
 	if (v->edit->is_rotating)
@@ -374,16 +334,13 @@ const char *resolve_user(const struct user_edit *edit, struct buf *patch)
 
 	versions_init(&v, edit);
 	const size_t passwords = 1 + (size_t)v.running.password_count + v.files.password_count;
-	const size_t selectors = (size_t)v.running.selector_count + v.files.selector_count;
-	struct acl_user merged = { .passwords = mem_alloc(passwords * HASH_SHA256_SIZE),
-				   .selectors = mem_alloc(selectors * sizeof(*merged.selectors)) };
+	struct acl_user merged = { .passwords = mem_alloc(passwords * HASH_SHA256_SIZE) };
 
 	if (v.is_removed)
 		users_text_put_deletion(patch, &edit->name);
 	else
 		warning = put_merged(&v, &merged, patch);
 	mem_free(merged.passwords);
-	mem_free(merged.selectors);
 	versions_fini(&v);
 	return warning;
 }
@@ -392,7 +349,7 @@ static enum edit_gap find_gap(const struct versions *v)
 {
 	if (v->is_removed)
 		return v->is_added || !v->is_running ? GAP_NONE : GAP_OTHER;
-	if (has_changes(&v->running, &v->base, &v->files))
+	if (has_edit(v, &v->running))
 		return GAP_NONE;
 	if (lacks_password(v, &v->running) || (!v->is_running && v->files.password_count > 0))
 		return GAP_RETIRED;

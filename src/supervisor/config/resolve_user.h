@@ -9,6 +9,7 @@
 struct user_edit {
 	struct arg name;
 	const struct buf *base, *running, *files, *history; /* as in struct config_inputs */
+	bool is_loaded; /* by ACL LOAD: edited permissions replace the running ones */
 
 	bool is_default; /* only then are the next members set */
 	bool keeps_auth; /* the edit must not end authentication */
