@@ -1,6 +1,8 @@
 """A search in MULTI is answered as of its place, or the transaction changes nothing (ADR 141)."""
 import signal
 import socket
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import modes
 import pytest
@@ -230,6 +232,89 @@ def test_a_failed_search_deletes_nothing(make_cluster):
     assert "-EXECABORT Transaction discarded because of: TRYAGAIN" in reply_of_exec(begin_early_search(node, call, earlier="DEL d:1; "))
     assert call("EXISTS d:0 d:1") == 2
     node.kill("search", 0, signal.SIGCONT)
+
+
+@pytest.mark.parametrize("before, search, after", [
+    ("", "FT.SEARCH h @t:{own} RETURN 1 t", ""),
+    ("", "FT.SEARCH h @t:{own} RETURN 1 t", "; INCR calls"),
+    ("", "FT.AGGREGATE h @t:{own} LOAD 1 t", ""),
+    ("", "FT.AGGREGATE h @t:{own} LOAD 1 t WITHCURSOR", ""),
+    ("", "FT.TAGVALS h t", ""),
+    ("CLIENT TRACKING ON; GET d:text; ", "FT.SEARCH h @t:{own} RETURN 1 t", ""),
+    ("FT.CONFIG SET MINPREFIX 2; ", "FT.SEARCH h @t:{own} RETURN 1 t", "; DEL d:3"),
+])
+def test_a_search_sees_earlier_writes_that_another_client_overwrites(make_cluster, before, search, after):
+    node = make_cluster(2)
+    call, other = prepared(node), Client(node)
+    script = f"{before}HSET d:0 t own; HSET d:1 t own; {search}{after}"
+    expected = transact(call, script)
+    call.many(SETUP)
+    assert call.count() == 4
+    freeze(node)
+    call("CONFIG RESETSTAT")
+    with ThreadPoolExecutor(1) as pool:
+        reply = pool.submit(transact, call, script)
+        await_event("the first attempt", lambda: "cmdstat_hset" in other("INFO commandstats"))
+        other.many(["HSET d:0 t other", "HSET d:1 t other"])
+        node.kill("search", 0, signal.SIGCONT)
+        at = script.split("; ").index(search)
+        assert reply.result()[at] == expected[at] and "own" in str(expected[at])
+
+
+def test_a_search_after_writes_sees_no_part_of_a_transaction(make_cluster):
+    node = make_cluster(2)
+    call, other = prepared(node), Client(node)
+    assert call.count() == 4
+    freeze(node)
+    call("CONFIG RESETSTAT")
+    with ThreadPoolExecutor(1) as pool:
+        reply = pool.submit(transact, call, "HINCRBY d:0 n 1; HINCRBY d:1 n -1; FT.AGGREGATE h * GROUPBY 0 REDUCE SUM 1 @n AS sum")
+        await_event("the first attempt", lambda: "cmdstat_hincrby" in other("INFO commandstats"))
+        transact(other, "HINCRBY d:0 n 100; HINCRBY d:2 n -100")
+        node.kill("search", 0, signal.SIGCONT)
+        assert reply.result() == [101, 0, [1, ["sum", "6"]]]
+
+
+def test_a_search_after_writes_with_concurrent_writers(make_cluster):
+    node = make_cluster(3, 2)
+    call = prepared(node)
+
+    def check(client, number):
+        own = f"w{threading.get_ident()}x{number}"
+        found = transact(client, f"HSET d:0 t {own}; HSET d:1 t {own}; FT.SEARCH h @t:{{{own}}} RETURN 1 t")[2]
+        assert found == [2, "d:0", ["t", own], "d:1", ["t", own]]
+
+    with repeating(node, check, threads=2), repeating(node, lambda client, _: client("HSET d:0 t other")):
+        for i in range(30):
+            check(call, i)
+
+
+def test_a_search_after_all_writes_stops_no_transaction(make_cluster):
+    node = make_cluster(shard_timeout_ms=5000)
+    call = prepared(node)
+    call("HSET d:0 u", "x" * (17 << 20))
+    assert transact(call, f"HSET d:0 n 8; {SEARCH} LIMIT 0 1 RETURN 1 n") == [0, [4, "d:0", ["n", "8"]]]
+    call("DEL d:0")
+    assert call.count() == 3
+    freeze(node)
+    deleted, error = transact(call, f"DEL d:1; {SEARCH}")
+    assert (deleted, call("EXISTS d:1")) == (1, 0) and "unavailable" in str(error)
+    node.kill("search", 0, signal.SIGCONT)
+
+
+def test_a_full_node_answers_a_search_after_a_write(make_cluster):
+    call = prepared(make_cluster(1, maxmemory=0, node_memory="96mb"))
+    for size in 100_000, 400_000:
+        call(f"HSET d:{size} n 1 u", "x" * size)
+    assert call.count() == 6
+    with pytest.raises(redis.ResponseError, match="node-memory"):
+        for i in range(10_000):
+            call(f"SET filler:{i}", "x" * 50_000)
+    for size in 100_000, 400_000:
+        assert transact(call, f"HDEL d:{size} n; {SEARCH} LIMIT 0 0") == [1, [6]]
+    reads = "; ".join(["MGET" + " filler:0" * 100] * 20)
+    _, *refused, found, last = transact(call, f"CLIENT TRACKING ON; {reads}; DEL d:0; {SEARCH} LIMIT 0 0; EXISTS d:0")
+    assert found == [6] and all("node-memory" in str(error) for error in (*refused, last))
 
 
 def test_each_document_goes_to_one_of_many_consumers(make_cluster):

@@ -190,13 +190,14 @@ def test_a_restart_fails_the_searches_that_it_cannot_repeat(make_cluster, tmp_pa
         assert receive(tls, lambda data: data.count(b"\n") >= 6) == b"*1\r\n:1\r\n" * 3
         freeze(node)
         tls.sendall(resp("FT.INFO", "i"))
-        plain.sendall(resp("MULTI") + resp("DEL", "d:0") + resp(*COUNT) + resp(*COUNT) + resp("EXEC") + resp(*COUNT))
+        setting = resp("FT.CONFIG", "SET", "MINPREFIX", 2)  # the searches then follow the commit
+        plain.sendall(resp("MULTI") + setting + resp("DEL", "d:0") + resp(*COUNT) + resp(*COUNT) + resp("EXEC") + resp(*COUNT))
         await_event("both wait", lambda: client.dbsize() == 2 and any(c["cmd"] == "ft.info" for c in client.client_list()))
         node.ctl("restart", "proxy", "0")
         error = receive_line(tls)
     assert error.startswith(b"-TRYAGAIN a restart")
     node.kill("search", 0, signal.SIGCONT)
-    assert receive(plain, lambda data: data.count(b"\n") >= 10).splitlines()[4:] == [b"*3", b":1", error.strip(), error.strip(), b"*1", b":2"]
+    assert receive(plain, lambda data: data.count(b"\n") >= 12).splitlines()[5:] == [b"*4", b"+OK", b":1", error.strip(), error.strip(), b"*1", b":2"]
 
 
 def test_connections_move_between_searches(make_cluster):

@@ -1,4 +1,4 @@
-/* The place of a search in an EXEC that may write after it (ADR 141). The proxy marks it with
+/* The place of a search in an EXEC that may write (ADR 141). The proxy marks it with
  *
  *   shard_search_cut INDEX <struct search_place>
  *
@@ -13,7 +13,12 @@
 
 enum { SEARCH_PLACE_INDEX_ARG = 1, SEARCH_PLACE_ARG = 2, SEARCH_PLACE_ARGC = 3 };
 
-enum search_order { SEARCH_MAY_LEAD, SEARCH_SHOULD_FOLLOW, SEARCH_MUST_FOLLOW };
+enum search_order {
+	SEARCH_MAY_LEAD,
+	SEARCH_SHOULD_FOLLOW,
+	SEARCH_MUST_FOLLOW,
+	SEARCH_HAS_FAILED, /* early: it follows, and its overlay omits the earlier writes */
+};
 
 struct search_place {
 	/* 0: the search will run after the commit. Otherwise it has run already, after the attempt
@@ -21,7 +26,8 @@ struct search_place {
 	uint64_t version;
 	uint32_t needs_copy; /* of the whole index, as an attempt has found out */
 	/* FT.CURSOR runs after the commit. Running it early makes it hold its remaining rows. */
-	uint16_t is_of_cursor;
+	uint8_t is_of_cursor;
+	uint8_t opens_cursor;
 	uint16_t order; /* enum search_order */
 };
 
@@ -35,6 +41,7 @@ struct search_span {
 struct search_plan {
 	struct search_place place;
 	struct search_span overlay[SEARCH_SPANS];
+	uint64_t is_trailing; /* no later write names a document of its index */
 };
 
 #endif

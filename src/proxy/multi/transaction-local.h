@@ -31,11 +31,12 @@ struct queued_search {
 
 struct transaction_searches {
 	struct buf all;       /* struct queued_search */
-	uint32_t place_count; /* the first so many are followed by a write or script */
+	uint32_t place_count; /* all of them if there is a write or script, else 0 */
 	uint32_t answered;    /* of those, the first so many are ready for the next attempt */
 	uint32_t replied;     /* and the first so many are in the reply of EXEC */
 	uint32_t attempts;    /* that were undone */
 	size_t answer_bytes;
+	bool has_write, has_write_after_search; /* or a script */
 	bool has_obstacle;   /* a command after the commit, which no search may overtake */
 	struct buf overlays; /* the bytes of the last plans */
 	const struct queued_search *running; /* NULL unless it has a place */
@@ -152,7 +153,10 @@ void transaction_count_errors(struct transaction *t);
 /* ---- transaction_search.c ---- */
 
 /* Call it before each command is appended to the queue. */
-void transaction_searches_note(struct transaction *t, const struct command *cmd);
+void transaction_searches_note(struct transaction *t, const struct command *cmd, uint32_t argc,
+			       const struct arg *argv);
+/* Makes all searches run after the commit, so that no attempt is undone. No write may follow one. */
+void transaction_searches_postpone(struct transaction *t);
 void transaction_searches_free(struct transaction *t);
 /* For a walk through the queue: returns the search, and counts it, if `cmd` is one with a place. */
 struct queued_search *transaction_searches_next(const struct transaction *t,

@@ -331,7 +331,7 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 		add_flags(t, cmd->flags);
 	if (scripts_may_write(cmd, argc, argv))
 		t->flags |= CMD_MAY_REPLICATE;
-	transaction_searches_note(t, cmd);
+	transaction_searches_note(t, cmd, argc, argv);
 	append(t, cmd, shard, argc, argv, bytes);
 	if (cmd->id == COMMAND_select)
 		remember_select(t, argv);

@@ -253,7 +253,7 @@ static void find_bounds(struct plan *p, const struct transaction *t)
 	buf_free(&p->uses);
 	if (p->c->watch.shards != 0)
 		follow(p, (struct bound){ p->first_effect, &command_table[COMMAND_watch] });
-	if (t->searches.place_count > 0) /* it may be undone and sent again */
+	if (t->searches.has_write_after_search) /* it may be undone and sent again */
 		follow(p, (struct bound){ 0, &command_table[COMMAND_ft_search] });
 	for (size_t begin = 0, at = 0; begin < p->most.at && transaction_next(t, &at, &it);
 	     begin = at) {
@@ -278,6 +278,8 @@ bool transaction_lead_plan(struct client *c, struct transaction *t, refusal_fn r
 	}
 	t->cut = p.least.at > p.wanted ? p.least.at : p.wanted;
 	t->is_unsent = t->is_leading = t->cut > 0;
+	if (t->is_leading)
+		transaction_searches_postpone(t);
 	t->has_set_up = p.first_effect < t->cut;
 	t->refuse = p.changes_rights ? refuse : NULL;
 	transaction_places_plan(t, p.first_key, p.last_key);

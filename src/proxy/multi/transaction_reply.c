@@ -104,7 +104,7 @@ static const struct buf *pass_place(struct transaction *t, const struct transact
 	const struct queued_search *search =
 		transaction_searches_next(t, it->cmd, &t->searches.replied);
 	t->searches.running = search;
-	if (!search || t->of_shards.len == 0)
+	if (!search || !open_elements(t))
 		return NULL;
 	const struct arg reply = next_element(t);
 	if (t->searches.replied == 1)

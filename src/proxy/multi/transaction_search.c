@@ -1,7 +1,7 @@
-/* Searches in MULTI that a write follows (ADR 141).
+/* Searches in a MULTI that writes (ADR 141).
  *
  *   EXEC ──> attempt ──> committed: the searches without an answer run now
- *    ^          │ undone, because a later write names a searched document
+ *    ^          │ undone, because a write names a searched document
  *    └── those searches run, and their answers are kept
  *
  * Invariant: between attempts nothing has changed, the client is in MULTI, and EXEC is its next
@@ -10,8 +10,10 @@
 #include "multi/transaction-local.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/command/arg.h"
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/resp/length.h"
 #include "budget.h"
@@ -36,19 +38,25 @@ static bool may_affect_searches(const struct command *cmd)
 	return (cmd->flags & (CMD_WRITE | CMD_NO_AUTH)) || (cmd->acl & ACL_ADMIN);
 }
 
-void transaction_searches_note(struct transaction *t, const struct command *cmd)
+void transaction_searches_note(struct transaction *t, const struct command *cmd, uint32_t argc,
+			       const struct arg *argv)
 {
 	struct transaction_searches *ts = &t->searches;
 	if (cmd->traits & TRAIT_SEARCHES) {
 		struct queued_search s = { .at = t->queue.len };
 		s.plan.place.is_of_cursor = cmd->id == COMMAND_ft_cursor;
+		for (uint32_t i = 3; i < argc; i++)
+			s.plan.place.opens_cursor |= arg_is(&argv[i], "withcursor");
 		s.plan.place.order = ts->has_obstacle ? SEARCH_MUST_FOLLOW : SEARCH_MAY_LEAD;
 		buf_append(&ts->all, &s, sizeof(s));
 	} else if (cmd->where == RUN_PROXY) {
 		ts->has_obstacle |= may_affect_searches(cmd);
 	} else if (cmd->flags & (CMD_WRITE | CMD_SCRIPT)) {
-		ts->place_count = (uint32_t)(ts->all.len / sizeof(struct queued_search));
+		ts->has_write = true;
+		ts->has_write_after_search = ts->all.len > 0;
 	}
+	if (ts->has_write)
+		ts->place_count = (uint32_t)(ts->all.len / sizeof(struct queued_search));
 }
 
 struct queued_search *transaction_searches_next(const struct transaction *t,
@@ -64,6 +72,19 @@ static void forget_answers(struct transaction *t)
 	for (uint32_t i = 0; i < t->searches.place_count; i++)
 		buf_free(&search_at(t, i)->answer);
 	t->searches.answer_bytes = t->searches.answered = 0;
+}
+
+static void postpone(struct queued_search *s, enum search_order order)
+{
+	buf_free(&s->answer);
+	s->plan.place.version = 0;
+	s->plan.place.order = (uint16_t)MAX(s->plan.place.order, order);
+}
+
+void transaction_searches_postpone(struct transaction *t)
+{
+	for (uint32_t i = 0; i < t->searches.place_count; i++)
+		postpone(search_at(t, i), SEARCH_MUST_FOLLOW);
 }
 
 void transaction_searches_free(struct transaction *t)
@@ -197,6 +218,15 @@ static bool has_given_up(const struct buf *reply)
 	return false;
 }
 
+/* No write depends on a trailing search, and it may have failed only because of its overlay. */
+static void postpone_trailing(struct transaction *t)
+{
+	for (uint32_t i = t->searches.answered; i < t->searches.place_count; i++) {
+		if (search_at(t, i)->plan.is_trailing)
+			postpone(search_at(t, i), SEARCH_HAS_FAILED);
+	}
+}
+
 static enum dispatch_result run_early(struct client *c, struct queued_search *s,
 				      transaction_run_fn run)
 {
@@ -205,13 +235,20 @@ static enum dispatch_result run_early(struct client *c, struct queued_search *s,
 		ask(c, s, run);
 	if (s->answer.len == 0)
 		return DISPATCH_WAIT;
-	ts->answer_bytes += s->answer.len;
-	if (has_given_up(&s->answer) || (s->plan.place.is_of_cursor && s->answer.data[0] == '-'))
-		client_errorf(c, NOT_RUN "of: %.*s", (int)s->answer.len - 3, s->answer.data + 1);
-	else if (!budget_allows(POOL_REQUEST, ts->answer_bytes))
-		client_error(c, NOT_RUN "of: " ERR_OOM_NODE);
-	else
+	const bool has_failed = has_given_up(&s->answer) ||
+				(s->plan.place.is_of_cursor && s->answer.data[0] == '-');
+	if (!has_failed && budget_allows(POOL_REQUEST, ts->answer_bytes + s->answer.len)) {
+		ts->answer_bytes += s->answer.len;
 		return DISPATCH_NEXT;
+	}
+	if (s->plan.is_trailing) {
+		postpone_trailing(c->transaction);
+		return DISPATCH_NEXT;
+	}
+	if (has_failed)
+		client_errorf(c, NOT_RUN "of: %.*s", (int)s->answer.len - 3, s->answer.data + 1);
+	else
+		client_error(c, NOT_RUN "of: " ERR_OOM_NODE);
 	return DISPATCH_DONE;
 }
 

@@ -3,13 +3,17 @@
  * coordinator sees the keys of each write, also in scripts, and takes the first plan that works:
  *
  *   the search runs      its overlay has
- *   after the commit     nothing, if no later write names a document of the index
+ *   after the commit     nothing, if no write names a document of the index
  *   before it            the documents that earlier writes name, and the absent keys of later ones
- *   after it             the documents that later writes name, as those find them
+ *   after it             the documents that earlier and later writes name, as they are at its place
  *   before or after it   the whole index, if the transaction redefines it on both sides
  *
- * Running before comes first, because a search that fails can then stop the transaction. A version
- * is a hash of the overlay, and of the named documents as the transaction finds them.
+ * Running before comes first, because a search that fails can then stop the transaction, and the
+ * overlay hides no part of another client's transaction. A version is a hash of the overlay, and of
+ * the named documents as the transaction finds them.
+ *
+ * A *trailing* search is one after which no write names a document of its index. It never causes a
+ * refusal: if the earlier documents are unknown or too large, it runs after the commit without them.
  *
  * Invariant: a transaction with an early search commits only at the version that an attempt before
  * that search has found. So it overwrites no document in a state that the search has not seen.
@@ -68,6 +72,7 @@ struct place {
 	struct search_place given;
 	struct searched_index *index;
 	bool may_lead;
+	bool has_earlier; /* exact records of earlier writes, which a late search can use too */
 	/* Of the index, when the transaction was here. */
 	enum base base;
 	enum overlay_quality quality;
@@ -365,6 +370,8 @@ static void pass_place(struct exec *x, struct place *p)
 	p->earlier = (struct search_span){ ix->base_at,
 					   (uint32_t)ix->earlier.records.len - ix->base_at };
 	p->later_at = (uint32_t)ix->later.records.len;
+	p->has_earlier = p->base == BASE_INDEX && p->quality == OVERLAY_EXACT &&
+			 p->earlier.len > 0 && p->given.order != SEARCH_HAS_FAILED;
 	/* A cursor must not keep rows of an attempt that may never commit. */
 	p->may_lead = p->given.order == SEARCH_MAY_LEAD && p->base != BASE_UNKNOWN &&
 		      p->quality == OVERLAY_EXACT &&
@@ -377,13 +384,21 @@ static void pass_place(struct exec *x, struct place *p)
 
 enum method { PLAIN, EARLY, LATE, LATE_COPY, HOLD, ASK_FOR_COPY, REFUSE };
 
+static bool is_trailing(const struct place *p, uint32_t position)
+{
+	return p->index->last_named <= position;
+}
+
 static enum method choose(const struct place *p, uint32_t position)
 {
 	const struct searched_index *ix = p->index;
 	const bool is_redefined = ix->last_redefined > position;
 	const bool is_of_cursor = p->given.is_of_cursor;
-	if (ix->last_named <= position || (is_of_cursor && p->lineage == 0))
+	if ((is_trailing(p, position) && !p->has_earlier) || (is_of_cursor && p->lineage == 0))
 		return PLAIN;
+	/* Each repetition would leave a cursor open. */
+	if (is_trailing(p, position))
+		return p->may_lead && !p->given.opens_cursor ? EARLY : LATE;
 	if (is_of_cursor && p->lineage != ix->source.definition.head.lineage)
 		return REFUSE;
 	if (p->may_lead)
@@ -398,7 +413,7 @@ static enum method choose(const struct place *p, uint32_t position)
 		return LATE_COPY;
 	/* If the search needs a value that was not copied, it fails before anything has changed. */
 	if (p->base != BASE_UNKNOWN && p->quality != OVERLAY_LACKS_KEYS &&
-	    p->given.order != SEARCH_MUST_FOLLOW)
+	    p->given.order < SEARCH_MUST_FOLLOW)
 		return EARLY;
 	/* After a redefinition all shards take part, as a copy needs them to. */
 	return (is_redefined || p->base == BASE_UNKNOWN) && !p->given.needs_copy ? ASK_FOR_COPY
@@ -437,7 +452,7 @@ static void add_overlay(const struct place *p, uint32_t position, enum method me
 	/* A key can come and go between two attempts, which leaves the version as it is. */
 	const bool hides_keys = ix->last_absent > position && ix->last_redefined <= position &&
 				ix->later.quality == OVERLAY_EXACT;
-	if (method != LATE && p->earlier.len > 0)
+	if (method == LATE ? p->has_earlier : p->earlier.len > 0)
 		overlay[SEARCH_EARLIER] = send_log(ix, SEARCH_EARLIER, p->earlier);
 	if (method == LATE || hides_keys)
 		overlay[SEARCH_LATER] = send_log(ix, SEARCH_LATER, later);
@@ -448,6 +463,16 @@ static void add_overlay(const struct place *p, uint32_t position, enum method me
 static struct place *place_at(uint32_t position)
 {
 	return (struct place *)(void *)check.places.data + position;
+}
+
+static void omit_earlier_if_full(const struct exec *x)
+{
+	const uint64_t bytes = check.earlier_room.used_bytes + check.later_room.used_bytes +
+			       check.position * sizeof(struct search_plan);
+	if (memory_allows_reply(x->sh, x->reply, bytes))
+		return;
+	for (uint32_t i = 0; i < check.position; i++)
+		place_at(i)->has_earlier = false;
 }
 
 /* Returns true if the proxy has acted on these plans. */
@@ -472,7 +497,8 @@ static bool write_plans(struct buf *out, bool commits)
 	bool has_overlay = false;
 	for (uint32_t i = 0; i < check.position; i++) {
 		const enum method method = choose(place_at(i), i);
-		struct search_plan plan = { .place = right_place(place_at(i), method) };
+		struct search_plan plan = { .place = right_place(place_at(i), method),
+					    .is_trailing = is_trailing(place_at(i), i) };
 		if (commits ? method == LATE || method == LATE_COPY : method == EARLY)
 			add_overlay(place_at(i), i, method, plan.overlay);
 		has_overlay |= plan.overlay[SEARCH_HEAD].len > 0;
@@ -602,6 +628,7 @@ static void end(struct exec *x)
 {
 	static struct scratch_buf memory;
 	struct buf *plans = scratch_buffer(&memory);
+	omit_earlier_if_full(x);
 	const bool commits = judge(x);
 	if (!x->is_aborted && (write_plans(plans, commits) || !commits))
 		reply_with_plans(x, plans, commits ? check.first_mark_at : 0,
