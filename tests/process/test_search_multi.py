@@ -304,17 +304,19 @@ def test_a_search_after_all_writes_stops_no_transaction(make_cluster):
 
 def test_a_full_node_answers_a_search_after_a_write(make_cluster):
     call = prepared(make_cluster(1, maxmemory=0, node_memory="96mb"))
-    for size in 100_000, 400_000:
-        call(f"HSET d:{size} n 1 u", "x" * size)
-    assert call.count() == 6
+    call("HSET d:0 u", "x" * 400_000)
+    assert call.count() == 4
     with pytest.raises(redis.ResponseError, match="node-memory"):
         for i in range(10_000):
             call(f"SET filler:{i}", "x" * 50_000)
-    for size in 100_000, 400_000:
-        assert transact(call, f"HDEL d:{size} n; {SEARCH} LIMIT 0 0") == [1, [6]]
-    reads = "; ".join(["MGET" + " filler:0" * 100] * 20)
-    _, *refused, found, last = transact(call, f"CLIENT TRACKING ON; {reads}; DEL d:0; {SEARCH} LIMIT 0 0; EXISTS d:0")
-    assert found == [6] and all("node-memory" in str(error) for error in (*refused, last))
+    assert transact(call, f"PERSIST d:0; {SEARCH} LIMIT 0 0") == [0, [4]]
+
+
+def test_a_search_after_commands_that_the_shards_have_refused(make_cluster):
+    call = prepared(make_cluster(1, maxmemory=0, node_memory="96mb"))
+    call("SET large", "x" * 1_000_000)
+    _, *refused, found, last = transact(call, f"CLIENT TRACKING ON; MGET{' large' * 200}; DEL d:0; {SEARCH} LIMIT 0 0; EXISTS d:0")
+    assert found == [4] and all("node-memory" in str(error) for error in (*refused, last))
 
 
 def test_each_document_goes_to_one_of_many_consumers(make_cluster):
@@ -337,8 +339,8 @@ def test_in_a_cluster(make_mesh, consistency):
     modes.call(mesh, "HSET", "d:0", "n", 77)
 
     def attempt():
-        replies = (transact(Client(node), "FT.SEARCH h * INKEYS 1 d:0; HINCRBY d:0 n 1") for node in mesh)
+        replies = (transact(Client(node), "FT.SEARCH h * INKEYS 1 d:0; HINCRBY d:0 n 1; FT.SEARCH h * INKEYS 1 d:0") for node in mesh)
         return next((reply for reply in replies if isinstance(reply, list)), None)
 
-    (_, _, (_, seen)), written = await_event("the primary commits", attempt, every=0.1)
-    assert int(seen) == written - 1 >= 77
+    (_, _, (_, seen)), written, (_, _, (_, later)) = await_event("the primary commits", attempt, every=0.1)
+    assert int(seen) == written - 1 >= 77 and int(later) == written

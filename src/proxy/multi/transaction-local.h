@@ -155,7 +155,7 @@ void transaction_count_errors(struct transaction *t);
 /* Call it before each command is appended to the queue. */
 void transaction_searches_note(struct transaction *t, const struct command *cmd, uint32_t argc,
 			       const struct arg *argv);
-/* Makes all searches run after the commit, so that no attempt is undone. No write may follow one. */
+/* Makes all searches follow the commit, so that no attempt is undone. No write may follow one. */
 void transaction_searches_postpone(struct transaction *t);
 void transaction_searches_free(struct transaction *t);
 /* For a walk through the queue: returns the search, and counts it, if `cmd` is one with a place. */

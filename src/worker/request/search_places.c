@@ -5,7 +5,7 @@
  *   the search runs      its overlay has
  *   after the commit     nothing, if no write names a document of the index
  *   before it            the documents that earlier writes name, and the absent keys of later ones
- *   after it             the documents that earlier and later writes name, as they are at its place
+ *   after it             the documents that earlier and later writes name, as of its place
  *   before or after it   the whole index, if the transaction redefines it on both sides
  *
  * Running before comes first, because a search that fails can then stop the transaction, and the
@@ -13,7 +13,7 @@
  * the named documents as the transaction finds them.
  *
  * A *trailing* search is one after which no write names a document of its index. It never causes a
- * refusal: if the earlier documents are unknown or too large, it runs after the commit without them.
+ * refusal: if the earlier documents are unknown or too large, it follows the commit without them.
  *
  * Invariant: a transaction with an early search commits only at the version that an attempt before
  * that search has found. So it overwrites no document in a state that the search has not seen.
