@@ -610,12 +610,13 @@ def test_a_member_of_the_last_release_changes_users_as_before(make_mesh, release
         acl(a, words)
     await_users(mesh, gone="", replaced="two", retired="two SET", rights="one", own="one")
     c.stop()
-    for words in "SETUSER replaced >three", "SETUSER replaced <two +set", "SETUSER retired resetpass >three", \
-            "SETUSER rights +set", "DELUSER own", "SETUSER own on >two ~* +set":
+    for words in "SETUSER replaced >three", "SETUSER replaced <two", "SETUSER retired resetpass >three", \
+            "SETUSER rights >two", "SETUSER own resetpass >two", "SETUSER new on >two ~* +get", "SETUSER new +set":
         acl(old, words)
-    expected = dict(gone="", replaced="three SET", retired="three SET", rights="one SET", own="two SET")
+    expected = dict(gone="", replaced="three", retired="three SET", rights="one two", own="two", new="two SET")
     await_users([a, old], **expected)
     await_users([c.start(), a, old], **expected)
+    assert "is refused" not in a.log() + c.log()
 
 
 def test_an_edited_line_on_a_member_of_the_last_release_restores_no_login(make_mesh, released):
@@ -630,10 +631,42 @@ def test_an_edited_line_on_a_member_of_the_last_release_restores_no_login(make_m
     old.acl_file.write_text(old.acl_file.read_text().replace("+get", "+get +set"))
     old.ctl("reload")
     await_users(mesh, gone="", replaced="two", retired="two SET", disabled="", plain="one SET")
-    assert "has restored a revoked login of the user retired" in a.log()
+    assert "the user retired on a member of release 0.3.0 is refused" in a.log()
     acl(a, "SETUSER gone on >one")
     acl(a, "SETUSER retired >one")
     await_users(mesh, gone="one", retired="one two SET")
+
+
+@pytest.mark.parametrize("how", ["edit", "load"])
+def test_only_an_upgraded_member_restores_access_whoever_has_removed_it(make_mesh, released, how):
+    names = "deleted", "gone", "retired", "disabled", "opened", "rights", "narrowed", "replaced"
+    a, old, stale = mesh = with_files(make_mesh, 3, "".join(f"user {name} on >one >two ~* +get +set\n" for name in names))
+    a.environment = old.environment = stale.environment = {}
+    old.programs = stale.programs = released
+    mesh.start()
+    for words in "SETUSER deleted <one", "SETUSER opened <one", "SETUSER rights -set":
+        acl(a, words)
+    await_users(mesh, deleted="two SET", opened="two SET", rights="one two")
+    for words in "DELUSER deleted gone replaced", "SETUSER retired <one", "SETUSER disabled off", "SETUSER opened nopass", "SETUSER narrowed -set":
+        acl(old, words)
+    expected = dict(deleted="", gone="", retired="two SET", disabled="", opened="two SET", rights="one two", narrowed="one two", replaced="")
+    await_users(mesh, **expected)
+    acl(a, "SETUSER replaced on >two ~* +get")
+    expected["replaced"] = "two"
+    await_users(mesh, **expected)
+    if how == "edit":
+        stale.acl_file.write_text(stale.acl_file.read_text().replace("+get", "+get +echo"))
+        stale.ctl("reload")
+    else:
+        acl(stale, "LOAD")
+    await_event("each refusal is logged", lambda: all(a.log().count(f"user {name} on a member of release 0.3.0 is refused") > (name == "opened")
+                                                      for name in names))
+    await_users(mesh, **expected)
+    for name in "retired", "replaced":
+        acl(stale, f"SETUSER {name} >three")
+    for words in "SETUSER gone on >one", "SETUSER disabled on", "SETUSER narrowed +set":
+        acl(a, words)
+    await_users(mesh, retired="two three SET", replaced="two three", gone="one", disabled="one two SET", narrowed="one two SET")
 
 
 def test_a_member_of_the_last_release_undoes_no_revocation(make_mesh, released):

@@ -15,6 +15,7 @@
 #include "bulkhead/ipc/users.h"
 
 #include "cluster/registers.h"
+#include "config/deleted_users.h"
 #include "config/dropped_edits.h"
 #include "config/options.h"
 #include "config/resolve.h"
@@ -89,20 +90,21 @@ static const struct definition_notice *write_user(struct slice name, const struc
 						  bool is_binding)
 {
 	const struct users_author author = { author_id, clock_real_ms() };
-	struct acl_user configured;
+	struct definition_notice last;
 	const struct users_write write = {
-		registers_find(DEFINITION_USER, name), before,     after, version,
-		is_binding ? &author : NULL,           &configured
+		.old = registers_find(DEFINITION_USER, name),
+		.before = before,
+		.after = after,
+		.version = version,
+		.author = is_binding ? &author : NULL,
+		.predecessor = deleted_users_find(name, &last) ? &last : NULL,
 	};
 	struct buf body = { 0 };
 
-	users_parse(&history.configured, &(struct arg){ name.ptr, (uint32_t)name.len },
-		    &configured);
 	version = users_merge_put_body(&write, &body);
 	const struct definition_notice *n =
 		registers_write(DEFINITION_USER, name, version, slice_of_buf(&body));
 
-	acl_user_free(&configured);
 	buf_free(&body);
 	return n;
 }
@@ -152,6 +154,8 @@ static void record(const struct supervisor *sup, const struct buf *patch, enum s
 		};
 
 		users_parse(patch, &user.name, &after);
+		if (change.is_deletion)
+			deleted_users_add(registers_find(DEFINITION_USER, slice_of_arg(user.name)));
 		resolve_user_note_change(&user, &before, &after, applied);
 		if (source == FROM_PEER &&
 		    resolve_user_restores_password(&user.name, &before, &after, &history.applied))
@@ -309,11 +313,12 @@ static const char *edit_by_peer(struct users_edit *edit, struct definition_notic
 		log_warn("the user %.*s was changed on two members at once; what either has "
 			 "revoked stays revoked, and grants may be lost; check it with ACL GETUSER",
 			 (int)n.name.len, n.name.ptr);
-	if (!why && outcome == USERS_STALE)
-		log_warn("a member of release 0.3.0 has restored a revoked login of the user %.*s, "
-			 "perhaps from an old line of its files; it stays revoked; if you meant "
-			 "that change, repeat it on an upgraded member",
-			 (int)n.name.len, n.name.ptr);
+	if (!why && outcome == USERS_REFUSED)
+		log_warn(
+			"a change of the user %.*s on a member of release 0.3.0 is refused in whole "
+			"or in part, because it may restore access that was removed; check the user "
+			"with ACL GETUSER, and repeat what you meant on an upgraded member",
+			(int)n.name.len, n.name.ptr);
 	buf_free(&body);
 	return why;
 }

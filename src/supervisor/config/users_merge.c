@@ -9,14 +9,13 @@
  *
  * The body is "~HEX reset RULES", which every release parses as RULES. HEX stands for
  *
- *   created, forgotten, deleted and released, varints
+ *   created, forgotten, deleted and released, varints | is_partial u8
  *   | for each mark: kind u8, stamp and version varints, author and digest u64
  *
- * A body without it is *bare*: release 0.3.0 has written it. Its epoch (users_version.c) tells
- * which marks it has seen. Its own revocations are unknown, so it is the base of a merge even if
- * its version is the lower one. That release publishes an edited line of its files whole, however
- * old the rest of the line is. So a bare state that restores a revoked login is *stale*: it counts
- * as having seen no mark.
+ * A body without it is *bare*: release 0.3.0 has written it. That release publishes an edited line
+ * of its files whole, however old the rest of the line is. So a bare state counts as having seen no
+ * revocation and no deletion, and what it removes gets marks here (ADR 199). It is the base of a
+ * merge even if its version is the lower one.
  *
  * Invariant: what a mark has revoked returns only by a change of a state that has seen the mark,
  * or after MARKS_MAX later marks.
@@ -33,7 +32,9 @@
 enum {
 	MARKS_MAX = 48,
 	ALIKE_MAX = 8, /* of one kind and author; the oldest then stands for ANY */
-	ANY = 0,       /* as a digest */
+	/* In place of a digest, which is odd. */
+	ANY = 0,
+	PREDECESSOR = 2, /* like ANY, for the states of the deleted user of that name */
 };
 
 /* The numbers are part of the peer protocol. */
@@ -58,8 +59,9 @@ struct state {
 	uint64_t forgotten; /* the marks up to this stamp count as seen */
 	uint64_t deleted;  /* the version of the last deletion that it follows; marks ended there */
 	uint64_t released; /* the version of the last bare state that it follows */
-	bool is_bare, is_stale;
-	uint64_t epoch; /* of a bare state, if that is on the other state's line; or 0 */
+	bool is_partial;   /* a revocation has lost its mark to MARKS_MAX */
+	bool is_bare;
+	bool is_stale; /* a bare state has a password that was retired before it was made */
 	unsigned count;
 	struct mark mark[MARKS_MAX + 1]; /* oldest first */
 };
@@ -122,15 +124,16 @@ static void add(struct state *s, struct mark m)
 	limit_alike(s, &m);
 	if (s->count > MARKS_MAX) {
 		s->forgotten = MAX(s->forgotten, s->mark[0].stamp);
+		s->is_partial |= s->mark[0].kind != MARK_ADD;
 		drop(s, 0);
 	}
 }
 
 static bool has_seen(const struct state *s, const struct mark *m)
 {
-	/* In doubt, it has missed a revocation, and has removed an added password on purpose. */
 	if (s->is_bare)
-		return !s->is_stale && m->version <= (m->kind == MARK_ADD ? s->released : s->epoch);
+		return m->version <= s->released &&
+		       (m->kind == MARK_ADD ? !s->is_stale : m->digest == PREDECESSOR);
 	EACH_MARK (own, s) {
 		if (own->author == m->author && own->stamp >= m->stamp)
 			return true;
@@ -151,7 +154,7 @@ static bool has_unseen(const struct state *s, const struct state *other, enum ma
 		if (m->kind == kind && !has_seen(other, m))
 			return true;
 	}
-	return false;
+	return s->is_partial && other->is_bare;
 }
 
 /* The same for one digest. */
@@ -186,6 +189,7 @@ static void put_marks(const struct state *s, struct buf *out)
 	wire_put_varint(&bytes, s->forgotten);
 	wire_put_varint(&bytes, s->deleted);
 	wire_put_varint(&bytes, s->released);
+	wire_put_u8(&bytes, s->is_partial);
 	EACH_MARK (m, s) {
 		wire_put_u8(&bytes, m->kind);
 		wire_put_varint(&bytes, m->stamp);
@@ -216,17 +220,6 @@ static uint64_t creation_at(uint64_t version)
 	return version > USERS_VERSION_ORIGIN ? version : 0;
 }
 
-static bool share_epoch(uint64_t a, uint64_t b)
-{
-	return users_version_epoch(a) != 0 && users_version_epoch(a) == users_version_epoch(b);
-}
-
-/* Returns true for a confirmed deletion by this release. */
-static bool is_binding_deletion(const struct definition_notice *n)
-{
-	return !n->state.is_present && n->state.version == users_version_epoch(n->state.version);
-}
-
 /* Does not touch s->user. */
 static void read_marks(const struct definition_notice *n, struct state *s)
 {
@@ -239,6 +232,7 @@ static void read_marks(const struct definition_notice *n, struct state *s)
 	s->forgotten = wire_varint(&in);
 	s->deleted = wire_varint(&in);
 	s->released = wire_varint(&in);
+	s->is_partial = wire_u8(&in) != 0;
 	for (s->count = 0; in.left > 0 && wire_require(&in, s->count < MARKS_MAX); s->count++) {
 		struct mark *m = &s->mark[s->count];
 
@@ -252,10 +246,10 @@ static void read_marks(const struct definition_notice *n, struct state *s)
 	}
 	s->is_bare = in.is_bad || s->created > n->state.version;
 	s->is_stale = false;
-	s->epoch = 0;
 	if (s->is_bare) {
 		s->created = s->released = creation_at(n->state.version);
 		s->forgotten = s->deleted = s->count = 0;
+		s->is_partial = false;
 	}
 	buf_free(&bytes);
 }
@@ -268,7 +262,7 @@ static bool read_state(const struct definition_notice *n, struct state *s)
 	return !acl_user_parse(&s->user, (const char *)n->body.ptr, n->body.len, false);
 }
 
-/* ---- a change by this node ---- */
+/* ---- marking a change ---- */
 
 static void mark_passwords(struct state *s, struct mark m, const struct acl_user *of,
 			   const struct acl_user *unless_in)
@@ -285,29 +279,57 @@ static void mark_passwords(struct state *s, struct mark m, const struct acl_user
 	}
 }
 
-static void mark_change(const struct users_write *w, uint64_t version, struct state *s)
+/* Returns the fields that all marks of one change have in common. */
+static struct mark next_mark(const struct state *s, const struct users_author *author,
+			     uint64_t least, uint64_t version)
 {
-	const struct acl_user *before = w->before, *after = w->after;
-	const uint32_t author = w->author->id;
 	const uint64_t last = s->count > 0 ? s->mark[s->count - 1].stamp : s->forgotten;
-	const uint64_t stamp = MAX(MAX(last, w->version) + 1, users_version_at(w->author->now_ms));
-	/* Release 0.3.0 may still change the deleted user, whose access is no longer known. */
-	const bool replaces = w->old && !w->old->state.is_present;
+	const uint64_t stamp = MAX(MAX(last, least) + 1, users_version_at(author->now_ms));
 
-	if ((replaces || before->is_on) && !after->is_on)
-		add(s, (struct mark){ stamp, version, author, ANY, MARK_OFF });
-	if ((replaces || before->has_nopass) && !after->has_nopass)
-		add(s, (struct mark){ stamp, version, author, ANY, MARK_LOGIN });
-	if (replaces)
-		add(s, (struct mark){ stamp, version, author, ANY, MARK_RETIRE });
-	mark_passwords(s, (struct mark){ stamp, version, author, ANY, MARK_RETIRE }, before, after);
-	/* The files' passwords identify a stale state, so their marks must remain the newest. */
-	if (w->configured && (replaces || acl_login_is_revoked(before, after)))
-		mark_passwords(s, (struct mark){ stamp, version, author, ANY, MARK_RETIRE },
-			       w->configured, after);
-	mark_passwords(s, (struct mark){ stamp, version, author, ANY, MARK_ADD }, after, before);
-	if (replaces || !acl_user_is_within(before, after))
-		add(s, (struct mark){ stamp, version, author, digest_rights(before), MARK_RIGHTS });
+	return (struct mark){ .stamp = stamp, .version = version, .author = author->id };
+}
+
+static struct mark as_kind(struct mark m, enum mark_kind kind, uint32_t digest)
+{
+	m.kind = kind;
+	m.digest = digest;
+	return m;
+}
+
+static void mark_change(struct state *s, struct mark m, const struct acl_user *before,
+			const struct acl_user *after)
+{
+	if (before->is_on && !after->is_on)
+		add(s, as_kind(m, MARK_OFF, ANY));
+	if (before->has_nopass && !after->has_nopass)
+		add(s, as_kind(m, MARK_LOGIN, ANY));
+	mark_passwords(s, as_kind(m, MARK_RETIRE, ANY), before, after);
+	mark_passwords(s, as_kind(m, MARK_ADD, ANY), after, before);
+	if (!acl_user_is_within(before, after))
+		add(s, as_kind(m, MARK_RIGHTS, digest_rights(before)));
+}
+
+/* A deletion has no body, so the user's successor gets the marks for it. */
+static void mark_deletion(struct state *s, struct mark m, const struct users_write *w)
+{
+	struct state last;
+
+	if (!w->after->is_on)
+		add(s, as_kind(m, MARK_OFF, ANY));
+	if (!w->after->has_nopass)
+		add(s, as_kind(m, MARK_LOGIN, ANY));
+	add(s, as_kind(m, MARK_RIGHTS, ANY));
+	add(s, as_kind(m, MARK_RETIRE, w->predecessor ? PREDECESSOR : ANY));
+	if (!w->predecessor)
+		return;
+	(void)read_state(w->predecessor, &last); /* it was validated before it was stored */
+	EACH_MARK (old, &last) {
+		if (old->kind == MARK_RETIRE)
+			add(s, as_kind(m, MARK_RETIRE, old->digest));
+	}
+	mark_passwords(s, as_kind(m, MARK_RETIRE, ANY), &last.user, w->after);
+	s->is_partial = last.is_partial;
+	acl_user_free(&last.user);
 }
 
 uint64_t users_merge_put_body(const struct users_write *write, struct buf *body)
@@ -323,9 +345,15 @@ uint64_t users_merge_put_body(const struct users_write *write, struct buf *body)
 	if (write->author) {
 		const uint64_t salt[] = { write->author->id, version };
 
-		mark_change(write,
-			    users_version_next_epoch(version, digest_of(salt, sizeof(salt)) / 2),
-			    &s);
+		const struct mark m =
+			next_mark(&s, write->author, version,
+				  users_version_next_epoch(version,
+							   digest_of(salt, sizeof(salt)) / 2));
+
+		/* A user that was created by a tentative change has no marks yet. */
+		if (write->old && (!write->old->state.is_present || (s.deleted && s.count == 0)))
+			mark_deletion(&s, m, write);
+		mark_change(&s, m, write->before, write->after);
 	}
 	EACH_MARK (m, &s)
 		version = MAX(version, m->version);
@@ -339,9 +367,12 @@ uint64_t users_merge_put_body(const struct users_write *write, struct buf *body)
 /* Returns true if `s` has removed the password, and `other` does not know that. */
 static bool has_retired(const struct state *s, const struct state *other, const uint8_t *hash)
 {
-	return !s->user.has_nopass && !acl_login_has_hash(&s->user, hash) &&
-	       (has_unseen_for(s, other, MARK_RETIRE, digest_of(hash, HASH_SHA256_SIZE)) ||
-		has_unseen_for(s, other, MARK_RETIRE, ANY));
+	if (acl_login_has_hash(&s->user, hash) || (s->user.has_nopass && !other->is_bare))
+		return false;
+	return has_unseen_for(s, other, MARK_RETIRE, digest_of(hash, HASH_SHA256_SIZE)) ||
+	       has_unseen_for(s, other, MARK_RETIRE, ANY) ||
+	       has_unseen_for(s, other, MARK_RETIRE, PREDECESSOR) ||
+	       (s->is_partial && other->is_bare);
 }
 
 static void put_password(const uint8_t *hash, struct buf *out)
@@ -359,7 +390,7 @@ static void put_logins(const struct state *base, const struct state *other, stru
 	const bool ends_nopass =
 		b->has_nopass && !o->has_nopass &&
 		(has_unseen(other, base, MARK_LOGIN) || has_unseen(other, base, MARK_RETIRE));
-	bool has_lost = false, has_password = false;
+	bool has_lost = false;
 
 	buf_append_str(out, b->is_on && (o->is_on || !has_unseen(other, base, MARK_OFF)) ? "on "
 											 : "off ");
@@ -370,12 +401,11 @@ static void put_logins(const struct state *base, const struct state *other, stru
 		if (!is_lost)
 			put_password(b->passwords[i], out);
 		has_lost |= is_lost;
-		has_password |= !is_lost;
 	}
 	for (uint32_t i = 0; i < o->password_count; i++) {
 		const uint8_t *hash = o->passwords[i];
 
-		if (ends_nopass || (base->is_stale && has_lost && !has_password) ||
+		if (ends_nopass ||
 		    (has_lost && !has_retired(base, other, hash) &&
 		     has_unseen_for(other, base, MARK_ADD, digest_of(hash, HASH_SHA256_SIZE))))
 			put_password(hash, out);
@@ -385,7 +415,8 @@ static void put_logins(const struct state *base, const struct state *other, stru
 /* If only `other` has changed the permissions, they also keep what it has granted. */
 static void put_rights(const struct state *base, const struct state *other, struct buf *out)
 {
-	if (!has_unseen(other, base, MARK_RIGHTS))
+	if (!has_unseen(other, base, MARK_RIGHTS) ||
+	    (base->is_bare && acl_user_is_within(&base->user, &other->user)))
 		acl_describe_selectors(&base->user, out);
 	else if (!has_unseen(base, other, MARK_RIGHTS) &&
 		 has_unseen_for(other, base, MARK_RIGHTS, digest_rights(&base->user)))
@@ -424,30 +455,15 @@ static bool outranks(const struct state *a, const struct state *b)
 	return a->created != b->created ? a->created > b->created : a->released > b->released;
 }
 
-/* Returns true if `bare` has a login that `m` has revoked, and that `other` still lacks. */
-static bool restores(const struct acl_user *bare, const struct acl_user *other,
-		     const struct mark *m)
+static bool has_rules(const struct acl_user *u, const struct buf *rules)
 {
-	if (m->kind == MARK_OFF)
-		return bare->is_on && !other->is_on;
-	if (m->kind == MARK_LOGIN)
-		return bare->has_nopass && !other->has_nopass;
-	for (uint32_t i = 0; m->kind == MARK_RETIRE && i < bare->password_count; i++) {
-		if (m->digest == digest_of(bare->passwords[i], HASH_SHA256_SIZE))
-			return !other->has_nopass && !acl_login_has_hash(other, bare->passwords[i]);
-	}
-	return false;
-}
+	struct buf text = { 0 };
 
-static void find_epoch(struct state *bare, const struct state *other, uint64_t others_version)
-{
-	bool is_on_line = share_epoch(bare->released, others_version);
+	acl_user_describe(u, &text);
+	const bool is_same = slice_equals(slice_of_buf(rules), slice_of_buf(&text));
 
-	EACH_MARK (m, other)
-		is_on_line |= share_epoch(bare->released, m->version);
-	bare->epoch = is_on_line ? users_version_epoch(bare->released) : 0;
-	EACH_MARK (m, other)
-		bare->is_stale |= has_seen(bare, m) && restores(&bare->user, &other->user, m);
+	buf_free(&text);
+	return is_same;
 }
 
 /* Appends the body that `base` has after the revocations of `other`. Returns true if its rules are
@@ -455,25 +471,24 @@ static void find_epoch(struct state *bare, const struct state *other, uint64_t o
 static bool unite(const struct state *base, const struct state *other, uint64_t version,
 		  const struct acl_user *offered, struct buf *body)
 {
-	struct buf rules = { 0 }, text = { 0 };
-	struct state next = base->is_bare ? *other : *base;
+	struct buf rules = { 0 };
+	struct state next = *base;
 
 	EACH_MARK (m, other) {
-		if (!base->is_bare && !has_seen(base, m))
+		if (!has_seen(base, m))
 			add(&next, (struct mark){ m->stamp, m->kind == MARK_ADD ? 0 : version,
 						  m->author, m->digest, m->kind });
 	}
 	next.forgotten = MAX(next.forgotten, MIN(other->created, other->forgotten));
 	next.deleted = MAX(base->deleted, other->deleted);
 	next.released = MAX(base->released, other->released);
+	next.is_partial |= other->is_partial;
 	put_rules(base, other, &rules);
 	put_marks(&next, body);
 	buf_append(body, rules.data, rules.len);
-	acl_user_describe(offered, &text);
-	const bool is_same = slice_equals(slice_of_buf(&rules), slice_of_buf(&text));
+	const bool is_same = has_rules(offered, &rules);
 
 	buf_free(&rules);
-	buf_free(&text);
 	return is_same;
 }
 
@@ -486,18 +501,60 @@ static uint64_t epoch_after(const struct definition_notice *a, const struct defi
 					hash_xxh3(salt, sizeof(salt)));
 }
 
-/* A bare state that has missed nothing gets the marks of `s` under its own version, so that its
- * author's next change still wins. */
-static enum users_outcome adopt(struct state *s, struct definition_notice *bare, struct buf *body)
+static bool is_stale(const struct state *bare, const struct state *other)
 {
-	s->released = bare->state.version;
-	put_marks(s, body);
-	buf_append(body, bare->body.ptr, bare->body.len);
-	const uint64_t tie = bare->state.tie + digest_of(body->data, body->len);
+	for (uint32_t i = 0; i < bare->user.password_count; i++) {
+		const uint8_t *hash = bare->user.passwords[i];
+		const uint32_t digest = digest_of(hash, HASH_SHA256_SIZE);
+		bool has_missed = false;
 
-	bare->state = (struct definition_state){ s->released + (tie < bare->state.tie), true, tie };
-	bare->body = slice_of_buf(body);
-	return USERS_NOTED;
+		EACH_MARK (m, other)
+			has_missed |= m->kind == MARK_RETIRE && m->version > bare->released &&
+				      (m->digest == digest || m->digest % 2 == 0);
+		if (!has_missed && has_retired(other, bare, hash))
+			return true;
+	}
+	return false;
+}
+
+/* Gives `next` marks for the change to `rules`. Members that see the same change make the same. */
+static void mark_bare_change(struct state *next, const struct definition_state *bare,
+			     const struct buf *rules, uint64_t version)
+{
+	const uint64_t salt[] = { bare->version, bare->tie };
+	const struct users_author author = { .id = digest_of(salt, sizeof(salt)) };
+	struct acl_user after;
+
+	acl_user_init(&after, false);
+	(void)acl_user_parse(&after, rules->data, rules->len, false); /* put_rules() has checked */
+	mark_change(next, next_mark(next, &author, version, version), &next->user, &after);
+	next->released = bare->version;
+	acl_user_free(&after);
+}
+
+/* `made` and `bare` are those of `own` or of `peers`. Changes `other`. */
+static enum users_outcome merge_bare(const struct definition_notice *own,
+				     struct definition_notice *peers, struct definition_state made,
+				     struct state *bare, struct state *other, struct buf *body)
+{
+	struct buf rules = { 0 };
+
+	bare->is_stale = is_stale(bare, other);
+	put_rules(bare, other, &rules);
+	const bool is_refused = !has_rules(&bare->user, &rules);
+	/* Under its own version, its author's next change still wins. */
+	const bool stands = !is_refused && definition_state_compare(&made, &own->state) > 0;
+	const uint64_t version = stands ? made.version : epoch_after(own, peers);
+
+	mark_bare_change(other, &made, &rules, version);
+	put_marks(other, body);
+	buf_append(body, rules.data, rules.len);
+	buf_free(&rules);
+	const uint64_t tie = made.tie + digest_of(body->data, body->len);
+
+	peers->body = slice_of_buf(body);
+	peers->state = (struct definition_state){ version + (stands && tie < made.tie), true, tie };
+	return is_refused ? USERS_REFUSED : USERS_NOTED;
 }
 
 static enum users_outcome merge_users(const struct definition_notice *own, struct state *ours,
@@ -510,26 +567,22 @@ static enum users_outcome merge_users(const struct definition_notice *own, struc
 	/* The member that has a lower state with marks merges it itself. */
 	if (!is_newer && !(theirs->is_bare && outranks(theirs, ours)))
 		return USERS_KEPT;
-	if (is_newer && theirs->is_bare &&
-	    (ours->is_bare || !users_version_epoch(own->state.version)))
-		return USERS_TAKEN;
-	struct state *base = outranks(ours, theirs) ? ours : theirs;
-	const struct state *other = base == ours ? theirs : ours;
+	if (theirs->is_bare && theirs->released == 0)
+		return USERS_TAKEN; /* a first copy replaces only another */
+	if (theirs->is_bare)
+		return merge_bare(own, peers, peers->state, theirs, ours, body);
+	const bool is_base_ours = outranks(ours, theirs);
 
-	if (base->is_bare)
-		find_epoch(base, other, (base == ours ? peers : own)->state.version);
-	else if (base == theirs && !revokes_unseen(ours, theirs))
+	if (is_base_ours && ours->is_bare)
+		return merge_bare(own, peers, own->state, ours, theirs, body);
+	if (!is_base_ours && !revokes_unseen(ours, theirs))
 		return USERS_TAKEN;
-	if (is_newer && theirs->is_bare && !theirs->is_stale &&
-	    share_epoch(own->state.version, peers->state.version))
-		return adopt(ours, peers, body);
-	const bool is_same = unite(base, other, version, &theirs->user, body);
+	const bool is_same = unite(is_base_ours ? ours : theirs, is_base_ours ? theirs : ours,
+				   version, &theirs->user, body);
 
 	peers->body = slice_of_buf(body);
 	peers->state = (struct definition_state){ version, true, hash_xxh3(body->data, body->len) };
-	if (is_same)
-		return USERS_NOTED;
-	return base->is_stale ? USERS_STALE : USERS_REVOKED;
+	return is_same ? USERS_NOTED : USERS_REVOKED;
 }
 
 /* The marks go with the user, so the deletion has to stand for them. */
@@ -557,34 +610,35 @@ static enum users_outcome merge_deletion(const struct definition_notice *own,
 		delete_again(own, peers);
 		return USERS_REVOKED;
 	}
-	if (is_binding_deletion(peers) || !users_version_epoch(own->state.version))
+	/* A deletion by this release is confirmed or tentative, or is due to be forgotten. */
+	if (version == users_version_epoch(version) || version <= USERS_VERSION_ORIGIN ||
+	    (version == own->state.version + 1 &&
+	     (!own->state.is_present || !users_version_epoch(version))))
 		return USERS_TAKEN;
-	if (!share_epoch(own->state.version, version))
-		delete_again(own, peers);
-	else if (own->state.is_present || version > own->state.version + 1)
-		/* Once it is forgotten, 0.3.0 would create the user below this epoch. */
-		peers->state.tie = MAX(peers->state.tie, DEFINITION_TIE_KEPT);
+	/* Release 0.3.0 has made it. In an epoch, it holds against that release. */
+	if (!users_version_epoch(version))
+		peers->state.version = users_version_next_epoch(version, 0);
+	peers->state.tie = MAX(peers->state.tie, DEFINITION_TIE_KEPT);
 	return USERS_NOTED;
 }
 
 static enum users_outcome merge_creation(const struct definition_notice *own,
 					 struct definition_notice *peers,
-					 const struct state *theirs, struct buf *body)
+					 const struct state *theirs)
 {
-	const uint64_t deleted = creation_at(own->state.version);
-	struct state fresh = { .created = deleted, .deleted = deleted };
+	const uint64_t deleted = creation_at(own->state.version), version = peers->state.version;
+	/* It may have been made before the deletion's epoch reached its author. */
+	const bool is_later = theirs->is_bare && !users_version_epoch(version) &&
+			      users_version_epoch(deleted) &&
+			      users_version_next_epoch(version, 0) >= deleted;
 
-	if (definition_state_compare(&peers->state, &own->state) <= 0)
+	if (definition_state_compare(&peers->state, &own->state) <= 0 && !is_later)
 		return USERS_KEPT;
-	const bool follows = theirs->is_bare && peers->state.version > deleted &&
-			     share_epoch(deleted, peers->state.version);
-
-	if (follows && !is_binding_deletion(own))
-		return adopt(&fresh, peers, body);
-	if ((users_version_epoch(deleted) ? seen_deletions(theirs) : theirs->created) >= deleted)
+	if ((users_version_epoch(deleted) ? seen_deletions(theirs)
+					  : MAX(theirs->created, theirs->released)) >= deleted)
 		return USERS_TAKEN;
 	delete_again(own, peers);
-	return follows ? USERS_STALE : USERS_REVOKED;
+	return theirs->is_bare ? USERS_REFUSED : USERS_REVOKED;
 }
 
 enum users_outcome users_merge(const struct definition_notice *own, struct definition_notice *peers,
@@ -601,7 +655,7 @@ enum users_outcome users_merge(const struct definition_notice *own, struct defin
 	else if (own->state.is_present)
 		outcome = merge_users(own, &ours, peers, &theirs, body);
 	else
-		outcome = merge_creation(own, peers, &theirs, body);
+		outcome = merge_creation(own, peers, &theirs);
 	acl_user_free(&ours.user);
 	acl_user_free(&theirs.user);
 	return outcome;

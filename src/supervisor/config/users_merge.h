@@ -16,7 +16,8 @@ struct users_write {
 	const struct acl_user *before, *after; /* a missing user is off */
 	uint64_t version;
 	const struct users_author *author; /* NULL: other changes may undo what this revokes */
-	const struct acl_user *configured; /* the user in this node's files, or NULL */
+	/* The last state before the user's last deletion; NULL: unknown. */
+	const struct definition_notice *predecessor;
 };
 
 /* Appends the register's next body, which is also valid as the rules of `after`. Returns its
@@ -26,9 +27,9 @@ uint64_t users_merge_put_body(const struct users_write *write, struct buf *body)
 enum users_outcome {
 	USERS_KEPT,    /* the own state stands */
 	USERS_TAKEN,   /* the peer's state stands */
-	USERS_NOTED,   /* its rules stand, but it has to record the own revocations */
+	USERS_NOTED,   /* its rules stand, but it has to record revocations */
 	USERS_REVOKED, /* one of the two would have undone a revocation */
-	USERS_STALE,   /* release 0.3.0 would have restored a revoked login */
+	USERS_REFUSED, /* release 0.3.0 might have restored access that was removed */
 };
 
 /* Turns a peer's complete notice into the register's next state, unless the result is USERS_KEPT.
