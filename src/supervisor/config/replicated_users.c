@@ -314,11 +314,10 @@ static const char *edit_by_peer(struct users_edit *edit, struct definition_notic
 			 "revoked stays revoked, and grants may be lost; check it with ACL GETUSER",
 			 (int)n.name.len, n.name.ptr);
 	if (!why && outcome == USERS_REFUSED)
-		log_warn(
-			"a change of the user %.*s on a member of release 0.3.0 is refused in whole "
-			"or in part, because it may restore access that was removed; check the user "
-			"with ACL GETUSER, and repeat what you meant on an upgraded member",
-			(int)n.name.len, n.name.ptr);
+		log_warn("a change of the user %.*s on a member of release 0.3.0 is refused in "
+			 "whole or in part, because it may restore access that was removed; check "
+			 "it with ACL GETUSER, and repeat what you meant on an upgraded member",
+			 (int)n.name.len, n.name.ptr);
 	buf_free(&body);
 	return why;
 }
