@@ -8,6 +8,7 @@
 #include "../../src/proxy/proxy.h"
 #include "../../src/proxy/control/relay.h"
 #include "../../src/proxy/feature_hooks.h"
+#include "../../src/proxy/stats/slowlog.h"
 #include "bulkhead/ipc/procfd.h"
 #include "test_base.h"
 
@@ -47,14 +48,22 @@ static void start(void)
 START_TEST(more_than_the_answer_is_not_sent)
 {
 	const struct control_relay *out;
+	static struct client slow;
+	static struct clockpage clock;
+	static struct proxypage page;
 
 	start();
+	proxy.clock = &clock;
+	proxy.pages[0] = proxy.pages[1] = &page;
+	proxy.settings.slowlog_max_len = 1;
+	slowlog_add(&slow, 1, &command_table[COMMAND_ping], 1,
+		    &(struct arg){ (const uint8_t *)"ping", 4 });
 	arrive(5, RELAY_SLOWLOG_LEN, NULL, 0);
 	out = departed();
 	ck_assert_ptr_nonnull(out);
 	ck_assert_uint_eq(out->id, 5);
 	ck_assert_uint_eq(out->last, 1);
-	ck_assert_uint_eq(msg.head.len, sizeof(*out) + sizeof(uint64_t));
+	ck_assert_uint_eq(msg.head.len, sizeof(*out) + 3 * sizeof(uint64_t));
 	for (int i = 0; i < 3; i++)
 		arrive(5, 0x200, NULL, 0); /* RELAY_NEXT */
 	ck_assert_ptr_null(departed());
