@@ -220,16 +220,17 @@ static void return_crowded(unsigned factor, bool has_unsent_write)
 	separate(2 * SECOND);
 	if (has_unsent_write)
 		(void)workload_command(b, TAG, "SET @unsent v", 0);
+	b->memory_bytes = node_data_bytes(b) + (32 << 10);
 	disk_fsync(b);
 	disk_power_off(b, LOSE_NOTHING, 2 * SECOND);
 	for (unsigned i = 0; i < 2 * ELEMENTS; i++)
 		(void)workload_command(a, TAG, "RPUSH @new a-rather-long-element-#", i);
-	node_worker(b, sim.tag[TAG].partition)->h.sh.node_limit = 1;
 }
 
 static void finish_crowded(bool has_unsent_write)
 {
-	node_worker(b, sim.tag[TAG].partition)->h.sh.node_limit = 0;
+	b->memory_bytes = 1 << 30;
+	node_configure(b);
 	check_convergence();
 	ck_assert_str_eq(workload_command(b, TAG, "LLEN @old", 0), ":1000\r\n");
 	ck_assert_str_eq(workload_command(b, TAG, "EXISTS @new @unsent", 0),
