@@ -543,8 +543,8 @@ class Cluster:
                 fewer = {name: n for name, n in fewer.items() if not name.startswith("/memfd:")}
             else:  # a disk thread had a file open for a moment
                 fewer = {name: n for name, n in fewer.items() if not name.startswith(str(self.directory))}
-            # A role was just reading its limits or its use of memory.
-            fewer = {name: n for name, n in fewer.items() if not name.startswith(("/sys/", "/proc/"))}
+            # A role was just reading its limits or its use of memory, or the state of a child's thread in /proc.
+            fewer = {name: n for name, n in fewer.items() if not name.startswith(("/sys/", "/proc/", "/task/"))}
             if more or fewer:
                 difference.append(f"{key}: more {more}, fewer {fewer}")
         return difference

@@ -1,4 +1,5 @@
 """collapse-pages: full ranges of a large arena move to huge pages, and take no more memory there."""
+import contextlib
 import os
 import platform
 from pathlib import Path
@@ -33,8 +34,9 @@ def huge_bytes(cluster):
 def arena_bytes(cluster):
     folder = Path(f"/proc/{cluster.process.pid}/fd")
     for fd in folder.iterdir():
-        if fd.is_symlink() and "memfd:bulkhead-arena-0" in os.readlink(fd):
-            return fd.stat().st_blocks * 512
+        with contextlib.suppress(FileNotFoundError):  # another descriptor has been closed
+            if "memfd:bulkhead-arena-0" in os.readlink(fd):
+                return fd.stat().st_blocks * 512
     raise AssertionError("the supervisor does not hold the arena")
 
 
@@ -46,7 +48,7 @@ def test_full_ranges_become_huge_and_are_returned(make_cluster):
     await_event("most of the dense values are in huge pages", lambda: huge_bytes(cluster) >= 48 * MIB, every=0.1)
     assert arena_bytes(cluster) < 130 * MIB
 
-    cluster.kill("worker", 0)
+    cluster.await_successor(cluster.kill("worker", 0)[0])
     await_event("the successor maps them", lambda: huge_bytes(cluster) >= 48 * MIB, every=0.1)
     for i in range(0, 20000, 97):
         assert client.get(f"dense{i}") == chr(65 + i % 26) * 4000
