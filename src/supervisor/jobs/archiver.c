@@ -30,6 +30,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/fault.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -640,7 +641,8 @@ bool archiver_finish(struct supervisor *sup)
 {
 	struct archiver *a = sup->archiver;
 
-	if (!a || a->last_copy != LAST_COPY_NOT_BEGUN)
+	/* The last copy would repair an archive that has missed a reshard. */
+	if (!a || a->last_copy != LAST_COPY_NOT_BEGUN || FAULT_BREAKS("reshard.archive"))
 		return archiver_is_finishing(sup);
 	log_info("archive: copying the rest; SIGINT stops without it");
 	if (a->renewed_ms == 0)
