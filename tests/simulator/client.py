@@ -1,4 +1,5 @@
 """A client that repeats nothing, and tells of each request whether it succeeded, was refused or may still take effect."""
+import re
 import select
 import socket
 import zlib
@@ -9,6 +10,8 @@ from . import loop, report
 from .world import address, now
 
 PORT = 6379
+# The real kernel counts these pages, and two runs can differ by one.
+KERNEL_FIGURES = re.compile(rb"node_memory_\w+:.*")
 
 # By the table in docs/use/CLIENTS.md. Any other error is a violation.
 REFUSALS = ("BUSY ", "CLUSTERDOWN", "EXECABORT", "LOADING", "MISCONF", "MOVED", "NOQUORUM", "OOM", "QUARANTINED", "READONLY",
@@ -65,13 +68,13 @@ class Connection:
             data = b""
         if not data:
             raise Unknown("closed")
-        Connection.checksum = zlib.crc32(data, Connection.checksum)
         self._input, self._at = self._input[self._at:] + data, 0
 
     def _line(self, length=0):
         while (end := self._input.find(b"\r\n", self._at + length)) < 0:
             self._fill()
         line, self._at = self._input[self._at:end], end + 2
+        Connection.checksum = zlib.crc32(KERNEL_FIGURES.sub(b"", line), Connection.checksum)
         return line.decode("latin1")
 
     def _error(self, text):
