@@ -177,9 +177,11 @@ def send(bench: ModuleType, server: Any, row: Row, request: list[Command], secon
 
 
 def prepare(bench: ModuleType, server: Any, row: Row, seconds: float) -> list[Command] | None:
-    """Returns the row's request, or None if the server answers it with errors.
+    """Returns the row's request, or None if the server lacks the command or answers it with errors.
 
     One connection tries it. Several may get errors later, for example when two of them rename the same key."""
+    if server.call("COMMAND", "DOCS", row.command) == "0":  # an empty array
+        return None
     fill, commands = sweep_commands.recipes()[row.command]
     once, request = wrapped(commands, row)
     bench.pipeline_all(server, itertools.chain(fills(fill, commands, row), once))
