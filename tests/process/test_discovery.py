@@ -211,6 +211,20 @@ if harness.IS_LONG:
             check(await_primary([node for node in mesh if node is not second]), 3)
 
 
+def test_a_held_write_of_a_client_that_has_left_does_not_run_after_a_promotion(make):
+    """A balancer has closed that connection, and the client has repeated the write on the primary."""
+    mesh = make(2, "admin_port")
+    first = await_primary(mesh)
+    first.client().set("n", 0)
+    assert ask(first, "SENTINEL", "FAILOVER", NAME) == "OK"
+    second = await_primary(mesh, other_than=first)
+    with first.connect() as s:
+        s.sendall(resp("INCR", "n") * 2)
+    assert retry(lambda: second.client().incr("n")) == 1
+    await_event("it hands back", lambda: ask(second, "SENTINEL", "FAILOVER", NAME) == "OK", every=0.02)
+    assert retry(lambda: first.client().incr("n")) == 2
+
+
 def test_primary_passes_the_check_during_planned_restarts(make):
     """Otherwise a balancer closes connections, and a reply with a popped job is lost."""
     primary = await_primary(make(2, "admin_port"))

@@ -1,5 +1,7 @@
 #include "redirect/primary.h"
 
+#include <poll.h>
+
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/permission.h"
@@ -111,11 +113,25 @@ static void disconnect_clients(void)
 	}
 }
 
+/* A client that has hung up while its command waited for a primary may have repeated it on another
+ * node. So it must not run when this node takes over. */
+static void end_departed_clients(void)
+{
+	list_each_safe (it, &proxy.parked[WAIT_FOR_REPLIES]) {
+		struct client *c = list_container(it, struct client, waiting);
+		struct pollfd socket = { .fd = c->fd, .events = POLLRDHUP };
+		if (c->is_holding && poll(&socket, 1, 0) > 0)
+			client_end(c);
+	}
+}
+
 static void review_role(const struct topology *t)
 {
 	const struct route_node *primary = routes_sole_primary(&t->routes);
 	const bool needs_majority = cluster_mode(&proxy.settings).replies_need_majority;
 	if (!t->routes.has_primary || primary == t->routes.node) {
+		if (!proxy.page->was_writer)
+			end_departed_clients();
 		proxy.page->was_writer = true;
 		proxy.page->has_led = t->routes.has_primary;
 	} else if (proxy.page->was_writer &&
