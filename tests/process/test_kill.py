@@ -179,8 +179,13 @@ def test_sigsegv_is_cold_and_alone(make_cluster):
     cluster.expect_errors(r"COLD START of shard 1", r"worker 1 .*SIGSEGV", r"worker\[1\].*WORKERLOST")
     load = cluster.load(clients=50, probes=1, fill=long_or_short(200000, 20000), cold=victim, seed=seed).await_running()
     moments, outages = [], []
-    for _ in range(long_or_short(5, 3)):
-        # In the middle of a request: that is where a bug would strike.
+
+    def has_hit_a_request():
+        return "fails with WORKERLOST" in cluster.log() or "mset runs again" in cluster.log()
+
+    while len(moments) < long_or_short(5, 3) or not has_hit_a_request():
+        assert len(moments) < 30, "no crash hit a request: nothing was tested"
+        # Mostly in the middle of a request: that is where a bug would strike.
         slot = cluster.slot("worker", victim)
         harness.step_kill("--pid", slot["pid"], "--at", cluster.function_address("worker", victim, "tx_begin"),
                           "--shard", victim, "--steps", rng.randrange(128), "--signal", int(signal.SIGSEGV))
@@ -197,7 +202,7 @@ def test_sigsegv_is_cold_and_alone(make_cluster):
     others = [r for r in cluster.status()["roles"] if r["role"] == "worker" and r["slot"] != victim]
     assert all(r["deaths"] == 0 for r in others)
     assert cluster.log().count("COLD START of shard 1") == len(moments)
-    assert report["worker_lost"][victim] >= 1 or "mset runs again" in cluster.log(), "no crash hit a request: nothing was tested"
+    assert report["worker_lost"][victim] >= 1 or "mset runs again" in cluster.log()
     print(f"SIGSEGV x {len(moments)}: {report['ops']} answers checked, WORKERLOST {report['worker_lost']}, "
           f"back after {describe(outages)}; errors on other shards: 0")
     print(f"  other shards meanwhile: {describe(harness.bystander_pauses(report, moments))}")

@@ -567,7 +567,7 @@ def test_a_member_that_is_cut_off_undoes_no_revocation(make_mesh):
         ["two"], ["three"], [], ["four"]]
     assert [words for words in ("rights SET k v", "rights GET k", "login GET k", "keys GET a", "keys GET k", "keys SET a v")
             if acl(b, f"DRYRUN {words}") == "OK"] == ["rights GET k", "keys GET a"]
-    await_event("the log says so", lambda: "the user gone was changed on two members at once" in a.log())
+    await_event("the first to merge it says so", lambda: "the user gone was changed on two members at once" in a.log() + b.log())
     acl(b, "SETUSER both >one")  # whoever has seen a revocation can undo it
     await_login(mesh, "both", "one")
 
