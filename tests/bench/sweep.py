@@ -180,7 +180,7 @@ def prepare(bench: ModuleType, server: Any, row: Row, seconds: float) -> list[Co
     """Returns the row's request, or None if the server lacks the command or answers it with errors.
 
     One connection tries it. Several may get errors later, for example when two of them rename the same key."""
-    if server.call("COMMAND", "DOCS", row.command) == "0":  # an empty array
+    if not server.has(row.command):
         return None
     fill, commands = sweep_commands.recipes()[row.command]
     once, request = wrapped(commands, row)

@@ -25,7 +25,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--nodes", default=NODES, metavar="[3x]NODE[@DIR],...",
                         help="of applications: redis, valkey, Bulkhead's defaults for a number of CPUs, or SHARDS+PROXIES. 3x adds two replicas, "
                              "and DIR overrides --programs. Ratios are to the first one (default: %(default)s)")
-    parser.add_argument("--programs", metavar="DIR", help="where Bulkhead's programs are, for applications (default: src)")
 
 
 def measure(bench: ModuleType, servers: list[Any], load: loads.Load, seconds: float) -> report.Result:
