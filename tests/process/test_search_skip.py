@@ -46,6 +46,12 @@ def test_the_same_keys_stay_out_after_a_restart_and_a_reshard(make_cluster):
         assert indexed(Client(node)) == expected
 
 
+def test_an_expired_field_brings_its_key_in_as_in_redis(make_cluster):
+    call = Client(make_cluster(1))
+    call.many(["HSET old n 1 a 1", "HSET other n 1 a 1", "HPEXPIRE old 100 FIELDS 1 a", *CREATE], True)
+    await_event("the key is indexed", lambda: indexed(call) == {"old"})
+
+
 @pytest.mark.parametrize("shards", [1, 3])
 def test_a_write_that_is_undone_brings_in_no_key_or_field(make_cluster, shards):
     call = Client(make_cluster(shards))
