@@ -767,6 +767,8 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 {
 	struct call call = { .argc = argc, .argv = argv };
 	enum dispatch_result r = validate(c, &call);
+	if (c->transaction && r == DISPATCH_NEXT && call.cmd->id == COMMAND_exec)
+		r = transaction_resume_searches(c, run_queued);
 	if (r == DISPATCH_NEXT)
 		r = check_node(c, &call);
 	if (r == DISPATCH_NEXT && c->transaction && transaction_takes(call.cmd))

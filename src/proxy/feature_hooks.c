@@ -16,6 +16,7 @@
 #include "receive.h"
 #include "report/client_registry.h"
 #include "routing/blocked.h"
+#include "search/requests.h"
 #include "sentinel/channels.h"
 #include "session/hooks.h"
 #include "session/pause.h"
@@ -71,6 +72,8 @@ static const struct client_hooks client_hooks = {
 	.memory = feature_bytes,
 	.is_subscriber = pubsub_is_on,
 	.keeps_time = transaction_keeps_time,
+	.await_barrier = searches_await_barrier,
+	.forget_overlays = searches_forget_overlays,
 };
 
 /* The new proxy may know of a pause that is over, so it is told even if there is none. */

@@ -1,13 +1,16 @@
 """A search in MULTI is answered as of its place, or the transaction changes nothing (ADR 141)."""
+import os
 import signal
 import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import modes
 import pytest
 import redis
 from harness import await_event, receive, resp
+from slow_link import SlowRelay
 from test_search_changes import DOCUMENTS, HASHES, Client, pairs, repeating, three_primaries
 from test_search_process import freeze
 
@@ -261,18 +264,108 @@ def test_a_search_sees_earlier_writes_that_another_client_overwrites(make_cluste
         assert reply.result()[at] == expected[at] and "own" in str(expected[at])
 
 
-def test_a_search_after_writes_sees_no_part_of_a_transaction(make_cluster):
-    node = make_cluster(2)
-    call, other = prepared(node), Client(node)
+SUM = "FT.AGGREGATE h * GROUPBY 0 REDUCE SUM 1 @n AS sum"
+OWN_TRANSFER = "HINCRBY d:0 n 1; HINCRBY d:1 n -1"
+
+
+def overtake(node, script, *others):
+    """Returns the replies of a transaction whose searches run only after the other transactions."""
+    call, other = Client(node), Client(node)
     assert call.count() == 4
     freeze(node)
     call("CONFIG RESETSTAT")
     with ThreadPoolExecutor(1) as pool:
-        reply = pool.submit(transact, call, "HINCRBY d:0 n 1; HINCRBY d:1 n -1; FT.AGGREGATE h * GROUPBY 0 REDUCE SUM 1 @n AS sum")
+        reply = pool.submit(transact, call, script)
         await_event("the first attempt", lambda: "cmdstat_hincrby" in other("INFO commandstats"))
-        transact(other, "HINCRBY d:0 n 100; HINCRBY d:2 n -100")
+        for each in others:
+            assert isinstance(transact(other, each), list)
         node.kill("search", 0, signal.SIGCONT)
-        assert reply.result() == [101, 0, [1, ["sum", "6"]]]
+        return reply.result()
+
+
+@pytest.mark.parametrize("shards", [1, 3])
+def test_a_search_sees_no_part_of_another_transaction(make_cluster, shards):
+    node = make_cluster(shards)
+    clock = "EVAL redis.call('HSET','d:3','u',table.concat(redis.call('TIME'))) 0"  # no two attempts agree
+    for before, search, after in [("", SUM, ""), ("", f"{SUM} WITHCURSOR", ""), ("CLIENT TRACKING ON; GET d:text; ", SUM, ""),
+                                  ("FT.CONFIG SET MINPREFIX 2; ", SUM, "; HINCRBY d:0 n 5"), ("FT.ALTER h SCHEMA ADD u TAG; ", SUM, "; DEL d:0"),
+                                  ("", SUM, "; HINCRBY d:0 n 5")]:
+        prepared(node)
+        script = f"{before}{OWN_TRANSFER}; {search}{after}"
+        reply = overtake(node, script, "HINCRBY d:0 n 100; HINCRBY d:2 n -100", "DEL d:3; HINCRBY d:1 n 3", "HSET d:new n 9; HINCRBY d:0 n -9")
+        assert "['sum', '6']" in str(reply[script.split("; ").index(search)]), script
+    call = prepared(node)
+    with repeating(node, lambda client, _: transact(client, "HINCRBY d:0 n 100; HINCRBY d:2 n -100")):
+        for _ in range(5):
+            assert transact(call, f"{clock}; {OWN_TRANSFER}; {SUM}; HSET d:0 u x")[3] == [1, ["sum", "6"]]
+
+
+def test_a_snapshot_has_the_content_and_the_rules_of_its_index(make_cluster):
+    node = make_cluster(2)
+    call = prepared(node)
+    call.many(["FT.CREATE new PREFIX 1 d: SKIPINITIALSCAN SCHEMA n NUMERIC", "HSET d:1 u old", "HSET d:2 t x", "FT.ALTER h SKIPINITIALSCAN SCHEMA ADD u TAG"])
+    searches = "FT.SEARCH new * SORTBY n; FT.SEARCH h @u:{old}; FT.SEARCH j *"
+    reply = overtake(node, f"HINCRBY d:0 n 9; JSON.SET d:own $ {{}}; DEL d:own; {searches}",
+                     "HSET d:1 u new; HSET d:3 n 0; RENAME d:2 d:renamed; JSON.ARRAPPEND d:json $.a 1; DEL d:text; HSET d:text n 1")
+    assert reply[3:] == [[3, "d:1", ["n", "1", "u", "old"], "d:2", ["n", "2", "t", "x"], "d:0", ["n", "9"]], [0], [1, "d:json", ["$", '{"n":1,"a":[]}']]]
+
+
+def test_a_snapshot_has_large_documents(make_cluster):
+    node = make_cluster(2, node_memory="256mb")
+    returned = "FT.SEARCH h @n:[2,2] RETURN 1 other"
+    for size, before, search, after, expected in [(12 << 20, "", SUM, "", [1, ["sum", "7"]]),  # only its indexed fields fit
+                                                  (1 << 20, "FT.CONFIG SET MINPREFIX 2; ", returned, "; DEL d:0", [1, "d:2", ["other", "old"]]),
+                                                  (1 << 20, "", returned, "; DEL d:0", [0]), (1 << 20, "", returned, "", [0])]:
+        prepared(node)("HSET d:2 other old u", "x" * size)
+        script = f"{before}HINCRBY d:0 n 1; {search}{after}"
+        assert overtake(node, script, "HSET d:2 n 9 other new")[script.split("; ").index(search)] == expected, script
+
+
+def test_a_lost_snapshot_shows_no_part_of_a_transaction(make_cluster):
+    node = make_cluster(2)
+    replacement = "SWAPDB 0 1; HSET d:0 n 50; HSET d:far n -20; HSET d:1 n -24"
+    for before, after, expected in ("", "", "['sum', '6']"), ("", "; DEL d:0", "['sum', '6']"), ("FT.CONFIG SET MINPREFIX 2; ", "; DEL d:0", "snapshot"):
+        prepared(node)
+        script = f"{before}{OWN_TRANSFER}; {SUM}{after}"
+        assert expected in str(overtake(node, script, replacement)[script.split("; ").index(SUM)]), script
+
+
+def cpu_seconds(pid):
+    """Of all its threads."""
+    return sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13])) / os.sysconf("SC_CLK_TCK")
+
+
+@pytest.mark.parametrize("first, names", [("PING", ["h", "alias"]), ("FT.CONFIG SET MINPREFIX 2", "h"), ("FLUSHALL; " + HASHES, "h")],
+                         ids=["early", "late", "whole"])
+def test_the_cost_of_alternating_writes_and_searches_is_linear(make_cluster, first, names):
+    node = make_cluster(2)
+    call = prepared(node)
+
+    def seconds(count, is_transaction):
+        call.many([*SETUP, "DEL d:0 d:1 d:2 d:3", SEARCH])
+        steps = "; ".join(f"HSET d:{i} n {i}; FT.SEARCH {names[i % len(names)]} @n:[{i - 1},{i + 1}] LIMIT 0 0" for i in range(count))
+        script, pids = f"{first}; {steps}; FLUSHALL" if "FLUSHALL" in first else f"{first}; {steps}", [node.pid("proxy"), node.pid("search")]
+        before = sum(map(cpu_seconds, pids))
+        replies = transact(call, script) if is_transaction else call.many(script.split("; "))
+        assert [r for r in replies if isinstance(r, list)] == [[1]] + [[2]] * (count - 1)
+        return sum(map(cpu_seconds, pids)) - before
+
+    assert seconds(1500, True) < 4 * seconds(1500, False) + 0.2
+
+
+def test_a_long_transaction_shares_its_index(make_cluster):
+    node = make_cluster(2, 2)
+    call = prepared(node)
+    steps = "; ".join(f"HSET d:own{i} n 1; {SUM}" for i in range(300))
+
+    def transfer(client, number):
+        transact(client, f"HINCRBY d:{number % 4} n 7; HINCRBY d:{(number + 1) % 4} n -7")
+        assert client(SUM) == [1, ["sum", "6"]]
+
+    with repeating(node, transfer):
+        for first in "PING", "FT.CONFIG SET MINPREFIX 2":
+            replies = transact(call, f"{first}; {steps}; DEL " + " ".join(f"d:own{i}" for i in range(300)))
+            assert replies[2::2] == [[1, ["sum", str(7 + i)]] for i in range(300)]
 
 
 def test_a_search_after_writes_with_concurrent_writers(make_cluster):
@@ -327,6 +420,23 @@ def test_each_document_goes_to_one_of_many_consumers(make_cluster):
         for s in consumers:
             s.sendall(request("PING; MULTI; FT.SEARCH h * INKEYS 1 d:0; DEL d:0; EXEC; ECHO last"))
         assert sorted(map(reply_of_exec, consumers)) == ["*2 *1 :0 :0"] * 5 + [f"*2 *3 :1 d:0 *2 n {i} :1"]
+
+
+class DelayingRelay(SlowRelay):
+    round_trip, loss = 0.04, 0
+
+
+def test_a_snapshot_has_the_writes_of_other_primaries(make_mesh):
+    mesh = three_primaries(make_mesh, relayed=True, relay=DelayingRelay)
+    calls = [Client(node) for node in mesh]
+
+    def attempt(n):
+        replies = (transact(call, f"HSET d:0 t x; FT.SEARCH h @n:[{n},{n}] NOCONTENT") for call in calls)
+        return next((reply[1] for reply in replies if isinstance(reply, list) and isinstance(reply[1], list)), None)
+
+    for n in range(1, 9):
+        modes.call(mesh, "HSET", f"d:{n}", "n", n)
+        assert await_event("the primary commits", lambda n=n: attempt(n), every=0.1) == [1, f"d:{n}"]
 
 
 @pytest.mark.parametrize("consistency", ["eventual", "strong"])

@@ -12,6 +12,8 @@ struct exec_observer {
 	void (*run)(struct exec *x, struct exec *y, unsigned shard);
 	/* Follows the last command, unless x has failed. It may abort x. */
 	void (*end)(struct exec *x);
+	/* On each shard of x, when end() asks for it. */
+	void (*open_snapshot)(uint64_t id, bool keeps_large);
 };
 
 /* Call it once, before the first command. */
@@ -20,5 +22,6 @@ void command_set_observer(const struct exec_observer *o);
 const struct exec_observer *command_begin_observing(struct exec *x);
 /* Does the work of command_run(), for the observer. */
 void command_run_unobserved(struct exec *x, struct exec *y, unsigned shard);
+void command_open_snapshot(uint64_t id, bool keeps_large);
 
 #endif

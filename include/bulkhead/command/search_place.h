@@ -5,20 +5,22 @@
  * and drops that command's reply. The coordinator's *plans* are a bulk string: a struct search_plan
  * for each place, and then the bytes of the overlays. If a place differs from its plan, the
  * transaction is undone and the plans are its reply. Otherwise they may be that of the first mark.
+ *
+ * The coordinator opens the overlays' snapshot by having each shard run
+ * `shard_search_cut -ID KEEPS_LARGE`, which earlier releases ignore.
  */
 #ifndef BULKHEAD_COMMAND_SEARCH_PLACE_H
 #define BULKHEAD_COMMAND_SEARCH_PLACE_H
 
 #include <stdint.h>
 
+#define ERR_SNAPSHOT_LOST "TRYAGAIN the snapshot for this search of the transaction was lost"
+
 enum { SEARCH_PLACE_INDEX_ARG = 1, SEARCH_PLACE_ARG = 2, SEARCH_PLACE_ARGC = 3 };
 
-enum search_order {
-	SEARCH_MAY_LEAD,
-	SEARCH_SHOULD_FOLLOW,
-	SEARCH_MUST_FOLLOW,
-	SEARCH_HAS_FAILED, /* early: it follows, and its overlay omits the earlier writes */
-};
+enum search_order { SEARCH_MAY_LEAD, SEARCH_SHOULD_FOLLOW, SEARCH_MUST_FOLLOW };
+
+enum { SEARCH_VERSION_STALE = 2 }; /* no attempt has it, so the next one makes new plans */
 
 struct search_place {
 	/* 0: the search will run after the commit. Otherwise it has run already, after the attempt
@@ -26,22 +28,34 @@ struct search_place {
 	uint64_t version;
 	uint32_t needs_copy; /* of the whole index, as an attempt has found out */
 	/* FT.CURSOR runs after the commit. Running it early makes it hold its remaining rows. */
-	uint8_t is_of_cursor;
-	uint8_t opens_cursor;
+	uint16_t is_of_cursor;
 	uint16_t order; /* enum search_order */
 };
-
-/* The parts of an overlay (changes/overlay.h). Without a head there is none. */
-enum { SEARCH_HEAD, SEARCH_EARLIER, SEARCH_LATER, SEARCH_SPANS };
 
 struct search_span {
 	uint32_t at, len; /* in the bytes after the plans */
 };
 
+/* What an overlay's records are (changes/overlay.h). */
+enum search_side {
+	SEARCH_EARLIER, /* the writes before the place, on the state before the transaction */
+	SEARCH_LATER,   /* what the writes after it have replaced, on the state after the commit */
+	SEARCH_WHOLE,   /* earlier records of all documents; they need no snapshot */
+};
+
+struct search_overlay {
+	uint64_t id; /* of the attempt's overlays and snapshot; 0: the search has no overlay */
+	struct search_span head, records;
+	uint32_t side;         /* enum search_side */
+	uint16_t is_continued; /* a later search has the same head and side */
+	/* No later write changes the index. So without the overlay, the search still shows the
+	 * earlier writes and only whole transactions. */
+	uint16_t is_optional;
+};
+
 struct search_plan {
 	struct search_place place;
-	struct search_span overlay[SEARCH_SPANS];
-	uint64_t is_trailing; /* no later write names a document of its index */
+	struct search_overlay overlay;
 };
 
 #endif

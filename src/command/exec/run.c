@@ -368,6 +368,12 @@ const struct exec_observer *command_begin_observing(struct exec *x)
 	return observes ? observer : NULL;
 }
 
+void command_open_snapshot(uint64_t id, bool keeps_large)
+{
+	if (observer)
+		observer->open_snapshot(id, keeps_large);
+}
+
 void command_run(struct exec *x, struct exec *y, unsigned shard)
 {
 	if (__builtin_expect(observed_tx == x->sh->tx.begun_id, 0))

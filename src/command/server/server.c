@@ -5,6 +5,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/command/feed_cut.h"
+#include "bulkhead/command/observer.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/tracking.h"
@@ -154,6 +155,8 @@ void run_shard_search_cut(struct exec *x)
 		exec_error(x, ERR_CATCHING_UP);
 		return;
 	}
+	if (cut < 0)
+		command_open_snapshot(-(uint64_t)cut, keep != 0); /* command/search_place.h */
 	if (cut > 0 && x->home == NULL && x->host != NULL && x->host->cut_changes != NULL)
 		x->host->cut_changes(x->host->arg, (uint64_t)cut, (unsigned)keep);
 	resp_write_ok(x->reply);

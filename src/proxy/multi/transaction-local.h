@@ -37,8 +37,9 @@ struct transaction_searches {
 	uint32_t attempts;    /* that were undone */
 	size_t answer_bytes;
 	bool has_write, has_write_after_search; /* or a script */
-	bool has_obstacle;   /* a command after the commit, which no search may overtake */
-	struct buf overlays; /* the bytes of the last plans */
+	bool has_obstacle; /* a command after the commit, which no search may overtake */
+	bool has_had_barrier;
+	struct search_overlays overlays;     /* of the last plans */
 	const struct queued_search *running; /* NULL unless it has a place */
 	struct buf exec;                     /* in RESP, under the name that the client has used */
 };
@@ -153,10 +154,7 @@ void transaction_count_errors(struct transaction *t);
 /* ---- transaction_search.c ---- */
 
 /* Call it before each command is appended to the queue. */
-void transaction_searches_note(struct transaction *t, const struct command *cmd, uint32_t argc,
-			       const struct arg *argv);
-/* Makes all searches follow the commit, so that no attempt is undone. No write may follow one. */
-void transaction_searches_postpone(struct transaction *t);
+void transaction_searches_note(struct transaction *t, const struct command *cmd);
 void transaction_searches_free(struct transaction *t);
 /* For a walk through the queue: returns the search, and counts it, if `cmd` is one with a place. */
 struct queued_search *transaction_searches_next(const struct transaction *t,

@@ -102,7 +102,7 @@ size_t transaction_bytes(const struct client *c)
 	if (!t)
 		return c->watch.bytes;
 	return c->watch.bytes + sizeof(*t) + t->queue.cap + t->of_shards.cap + t->searches.all.cap +
-	       t->searches.answer_bytes + t->searches.overlays.cap +
+	       t->searches.answer_bytes + t->searches.overlays.bytes.cap +
 	       (t->answer ? t->answer->reply.cap : 0);
 }
 
@@ -331,7 +331,7 @@ void transaction_queue(struct client *c, const struct command *cmd, uint32_t arg
 		add_flags(t, cmd->flags);
 	if (scripts_may_write(cmd, argc, argv))
 		t->flags |= CMD_MAY_REPLICATE;
-	transaction_searches_note(t, cmd, argc, argv);
+	transaction_searches_note(t, cmd);
 	append(t, cmd, shard, argc, argv, bytes);
 	if (cmd->id == COMMAND_select)
 		remember_select(t, argv);
@@ -791,6 +791,8 @@ enum dispatch_result transaction_send(struct client *c, const struct transaction
 	request_init(&r, c, t->args);
 	r.order = t->has_places ? TRANSACTION_IN_ORDER : 0;
 	shards |= request_add_all(&r, t, home);
+	if (t->searches.place_count > 0)
+		shards |= shards_serving(); /* for a snapshot */
 	request_end(&r, c, t);
 	for (size_t at = 0; transaction_next(t, &at, &it);)
 		queued_collect(it.cmd, it.q.argc, it.argv, NULL);
@@ -907,6 +909,14 @@ static enum dispatch_result discard(struct client *c)
 	transaction_end(c);
 	transaction_unwatch(c);
 	return DISPATCH_DONE;
+}
+
+enum dispatch_result transaction_resume_searches(struct client *c, transaction_run_fn run)
+{
+	if (c->transaction->searches.answered == 0)
+		return DISPATCH_NEXT;
+	const enum dispatch_result r = transaction_searches_run(c, run);
+	return r == DISPATCH_DONE ? discard(c) : r;
 }
 
 enum dispatch_result transaction_exec(struct client *c, const struct arg *name, refusal_fn refuse,

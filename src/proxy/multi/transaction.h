@@ -43,6 +43,9 @@ bool transaction_watch_may_be_grouped(const struct client *c, uint32_t argc);
 /* Runs the queue, except the commands that `refuse` now rejects. `name` is that of EXEC. */
 enum dispatch_result transaction_exec(struct client *c, const struct arg *name, refusal_fn refuse,
 				      transaction_run_fn run);
+/* EXEC is dispatched again after each search that precedes the commit. This runs the next one, so
+ * that the checks of the whole queue are not repeated for each. DISPATCH_NEXT: none is left. */
+enum dispatch_result transaction_resume_searches(struct client *c, transaction_run_fn run);
 /* Goes on with the reply of c's EXEC, which c->answering is about. */
 void transaction_continue(struct client *c, transaction_run_fn run);
 /* Returns true if c's EXEC has yet to send its key commands, and no pause holds them. */
@@ -57,10 +60,20 @@ bool transaction_keeps_note(const struct pending *p, const struct reply_head *he
 /* Returns true if c's EXEC takes over the statistics of this proxy command, which has run for `ns`.
  * It does so before its cut, to log the command after the earlier key commands. */
 bool transaction_keeps_time(const struct client *c, const struct command *cmd, uint64_t ns);
-/* For the search that c's EXEC is running: returns the size of its overlay, or 0 if it has none. */
-size_t transaction_overlay_bytes(const struct client *c);
-/* Appends that overlay as a bulk string, or nothing. */
-void transaction_write_overlay(const struct client *c, struct buf *out);
+
+/* What the searches of one attempt of a transaction share (command/search_place.h). */
+struct search_overlays {
+	uint64_t id; /* 0: none */
+	struct buf bytes;
+	uint64_t connection; /* on which they were sent */
+	bool is_behind;      /* the transaction's read barrier has failed */
+};
+
+struct search_overlay;
+/* For the search that c's EXEC is running: returns its overlay, or NULL if it has none. */
+const struct search_overlay *transaction_overlay(const struct client *c);
+/* Returns the bytes to which that overlay refers. */
+struct search_overlays *transaction_overlays(const struct client *c);
 /* Has the client queued a write command? Scripts do not count. */
 bool transaction_has_write(const struct client *c);
 /* What CLIENT PAUSE takes an EXEC for. */

@@ -278,8 +278,6 @@ bool transaction_lead_plan(struct client *c, struct transaction *t, refusal_fn r
 	}
 	t->cut = p.least.at > p.wanted ? p.least.at : p.wanted;
 	t->is_unsent = t->is_leading = t->cut > 0;
-	if (t->is_leading)
-		transaction_searches_postpone(t);
 	t->has_set_up = p.first_effect < t->cut;
 	t->refuse = p.changes_rights ? refuse : NULL;
 	transaction_places_plan(t, p.first_key, p.last_key);

@@ -1,7 +1,7 @@
 /* Searches in a MULTI that writes (ADR 141).
  *
  *   EXEC ──> attempt ──> committed: the searches without an answer run now
- *    ^          │ undone, because a write names a searched document
+ *    ^          │ undone, because a later write names a searched document
  *    └── those searches run, and their answers are kept
  *
  * Invariant: between attempts nothing has changed, the client is in MULTI, and EXEC is its next
@@ -13,12 +13,11 @@
 #include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/command/arg.h"
-#include "bulkhead/crdt/wire.h"
 #include "bulkhead/resp/length.h"
 #include "budget.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
+#include "session/hooks.h"
 
 #define NOT_RUN "EXECABORT Transaction discarded because "
 
@@ -38,15 +37,12 @@ static bool may_affect_searches(const struct command *cmd)
 	return (cmd->flags & (CMD_WRITE | CMD_NO_AUTH)) || (cmd->acl & ACL_ADMIN);
 }
 
-void transaction_searches_note(struct transaction *t, const struct command *cmd, uint32_t argc,
-			       const struct arg *argv)
+void transaction_searches_note(struct transaction *t, const struct command *cmd)
 {
 	struct transaction_searches *ts = &t->searches;
 	if (cmd->traits & TRAIT_SEARCHES) {
 		struct queued_search s = { .at = t->queue.len };
 		s.plan.place.is_of_cursor = cmd->id == COMMAND_ft_cursor;
-		for (uint32_t i = 3; i < argc; i++)
-			s.plan.place.opens_cursor |= arg_is(&argv[i], "withcursor");
 		s.plan.place.order = ts->has_obstacle ? SEARCH_MUST_FOLLOW : SEARCH_MAY_LEAD;
 		buf_append(&ts->all, &s, sizeof(s));
 	} else if (cmd->where == RUN_PROXY) {
@@ -74,24 +70,19 @@ static void forget_answers(struct transaction *t)
 	t->searches.answer_bytes = t->searches.answered = 0;
 }
 
-static void postpone(struct queued_search *s, enum search_order order)
+static void forget_overlays(struct search_overlays *o)
 {
-	buf_free(&s->answer);
-	s->plan.place.version = 0;
-	s->plan.place.order = (uint16_t)MAX(s->plan.place.order, order);
-}
-
-void transaction_searches_postpone(struct transaction *t)
-{
-	for (uint32_t i = 0; i < t->searches.place_count; i++)
-		postpone(search_at(t, i), SEARCH_MUST_FOLLOW);
+	if (o->id != 0)
+		proxy.client_hooks->forget_overlays(o->id);
+	buf_free(&o->bytes);
+	o->id = o->connection = 0;
 }
 
 void transaction_searches_free(struct transaction *t)
 {
 	forget_answers(t);
 	buf_free(&t->searches.all);
-	buf_free(&t->searches.overlays);
+	forget_overlays(&t->searches.overlays);
 	buf_free(&t->searches.exec);
 }
 
@@ -101,49 +92,34 @@ bool transaction_searches_take_plans(struct transaction *t, struct arg reply)
 	const size_t plan_bytes = ts->place_count * sizeof(struct search_plan);
 	struct arg plans;
 	const bool has_plans = resp_take_bulks(&reply, 1, &plans) && plans.len >= plan_bytes;
-	buf_free(&ts->overlays);
+	forget_overlays(&ts->overlays);
 	if (has_plans)
-		buf_append(&ts->overlays, plans.ptr + plan_bytes, plans.len - plan_bytes);
+		buf_append(&ts->overlays.bytes, plans.ptr + plan_bytes, plans.len - plan_bytes);
 	for (uint32_t i = 0; i < ts->place_count; i++) {
 		struct search_plan *plan = &search_at(t, i)->plan;
 		if (has_plans)
 			memcpy(plan, plans.ptr + i * sizeof(*plan), sizeof(*plan));
 		else
 			*plan = (struct search_plan){ .place = plan->place };
+		ts->overlays.id = MAX(ts->overlays.id, plan->overlay.id);
 	}
 	return has_plans;
 }
 
-size_t transaction_overlay_bytes(const struct client *c)
+static struct transaction *executing(const struct client *c)
 {
-	const struct transaction *t = c->answering ? c->answering : c->transaction;
-	const struct search_plan *plan =
-		t && t->searches.running ? &t->searches.running->plan : NULL;
-	size_t bytes = 0;
-	if (!plan || plan->overlay[SEARCH_HEAD].len == 0)
-		return 0;
-	for (const struct search_span *s = plan->overlay; s < plan->overlay + SEARCH_SPANS; s++) {
-		if ((uint64_t)s->at + s->len > t->searches.overlays.len)
-			return 0;
-		bytes += sizeof(s->len) + s->len;
-	}
-	return bytes;
+	return c->answering ? c->answering : c->transaction;
 }
 
-void transaction_write_overlay(const struct client *c, struct buf *out)
+const struct search_overlay *transaction_overlay(const struct client *c)
 {
-	const size_t bytes = transaction_overlay_bytes(c);
-	if (bytes == 0)
-		return;
-	const struct transaction *t = c->answering ? c->answering : c->transaction;
-	const struct search_span *spans = t->searches.running->plan.overlay;
-	buf_printf(out, "$%zu\r\n", bytes);
-	for (unsigned i = 0; i < SEARCH_SPANS; i++) {
-		const size_t begin = wire_begin_section(out);
-		buf_append(out, t->searches.overlays.data + spans[i].at, spans[i].len);
-		wire_end_section(out, begin);
-	}
-	buf_append_str(out, "\r\n");
+	const struct queued_search *s = executing(c) ? executing(c)->searches.running : NULL;
+	return s && s->plan.overlay.id != 0 ? &s->plan.overlay : NULL;
+}
+
+struct search_overlays *transaction_overlays(const struct client *c)
+{
+	return &executing(c)->searches.overlays;
 }
 
 bool transaction_searches_retry(struct client *c, struct transaction *t, struct buf *reply)
@@ -218,13 +194,10 @@ static bool has_given_up(const struct buf *reply)
 	return false;
 }
 
-/* No write depends on a trailing search, and it may have failed only because of its overlay. */
-static void postpone_trailing(struct transaction *t)
+static bool has_lost_snapshot(const struct buf *reply)
 {
-	for (uint32_t i = t->searches.answered; i < t->searches.place_count; i++) {
-		if (search_at(t, i)->plan.is_trailing)
-			postpone(search_at(t, i), SEARCH_HAS_FAILED);
-	}
+	static const char error[] = "-" ERR_SNAPSHOT_LOST "\r\n";
+	return reply->len == strlen(error) && memcmp(reply->data, error, reply->len) == 0;
 }
 
 static enum dispatch_result run_early(struct client *c, struct queued_search *s,
@@ -235,14 +208,15 @@ static enum dispatch_result run_early(struct client *c, struct queued_search *s,
 		ask(c, s, run);
 	if (s->answer.len == 0)
 		return DISPATCH_WAIT;
+	if (has_lost_snapshot(&s->answer)) {
+		s->plan.place.version = SEARCH_VERSION_STALE;
+		ts->answered = ts->place_count - 1; /* the others have lost it too */
+		return DISPATCH_NEXT;
+	}
 	const bool has_failed = has_given_up(&s->answer) ||
 				(s->plan.place.is_of_cursor && s->answer.data[0] == '-');
 	if (!has_failed && budget_allows(POOL_REQUEST, ts->answer_bytes + s->answer.len)) {
 		ts->answer_bytes += s->answer.len;
-		return DISPATCH_NEXT;
-	}
-	if (s->plan.is_trailing) {
-		postpone_trailing(c->transaction);
 		return DISPATCH_NEXT;
 	}
 	if (has_failed)
@@ -252,6 +226,17 @@ static enum dispatch_result run_early(struct client *c, struct queued_search *s,
 	return DISPATCH_DONE;
 }
 
+static void on_barrier(struct pending *p, void *unused)
+{
+	(void)unused;
+	if (p->client && p->reply.len > 0) {
+		struct transaction_searches *ts = &p->client->transaction->searches;
+		ts->has_had_barrier = true;
+		ts->overlays.is_behind = p->reply.data[0] == '-';
+	}
+	buf_free(&p->reply);
+}
+
 enum dispatch_result transaction_searches_run(struct client *c, transaction_run_fn run)
 {
 	struct transaction_searches *ts = &c->transaction->searches;
@@ -259,6 +244,10 @@ enum dispatch_result transaction_searches_run(struct client *c, transaction_run_
 		client_error(c, NOT_RUN "of: TRYAGAIN other clients keep changing the documents "
 					"that it writes after searching them");
 		return DISPATCH_DONE;
+	}
+	if (!ts->has_had_barrier && proxy.client_hooks->await_barrier(c)) {
+		c->last->on_done = on_barrier;
+		return DISPATCH_WAIT;
 	}
 	for (; ts->answered < ts->place_count; ts->answered++) {
 		struct queued_search *s = search_at(c->transaction, ts->answered);

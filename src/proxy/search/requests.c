@@ -18,6 +18,7 @@
 #include "bulkhead/search/changes/overlay.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/command/fingerprint.h"
+#include "bulkhead/command/search_place.h"
 #include "bulkhead/command/unknown_index.h"
 #include "bulkhead/ipc/search_link.h"
 #include "bulkhead/ipc/searchpage.h"
@@ -62,7 +63,7 @@ struct search {
 	enum state state;
 	struct pending
 		*pending;    /* its token is the request's id, and its on_done_arg this struct */
-	struct buf payload;  /* of its FRAME_REQUEST */
+	struct buf payload;  /* of its FRAME_REQUEST; empty: it is only a read barrier */
 	size_t followers_at; /* in that */
 	struct buf follower_replies;
 	const char *unknown; /* its error if there is no index */
@@ -76,7 +77,7 @@ struct search {
 #define EMPTY(state) [state] = { &searches[state], &searches[state] }
 static struct list searches[STATES] = { EMPTY(BEHIND), EMPTY(UNCONFIRMED), EMPTY(CONFIRMING),
 					EMPTY(QUEUED), EMPTY(SENT) };
-static uint64_t count;
+static uint64_t count, connections;
 static struct search_link peer = { .fd = -1 };
 static struct ev_io reader, writer;
 
@@ -127,6 +128,21 @@ static struct pending *destroy(struct search *s)
 	return p;
 }
 
+/* A mere barrier is a part of EXEC, and does not count as a command. */
+static void finish(struct search *s)
+{
+	struct client *c = s->pending->client;
+	if (s->payload.len > 0) {
+		client_unblock(destroy(s));
+		return;
+	}
+	pending_finish(destroy(s));
+	if (c && !(c->flags & CLIENT_CLOSING)) {
+		client_end_wait(c, WAIT_ANSWER);
+		client_wake(c);
+	}
+}
+
 static void cancel(struct search *s)
 {
 	if (s->state == SENT)
@@ -138,7 +154,7 @@ static void fail(struct search *s, const char *error)
 {
 	cancel(s);
 	resp_write_error(&s->pending->reply, error);
-	client_unblock(destroy(s));
+	finish(s);
 }
 
 void searches_interrupt(void)
@@ -161,10 +177,11 @@ void searches_suspend(struct client *c)
 	if (!searches_is_awaited(c) || c->first->command == COMMAND_ft_cursor)
 		return;
 	struct search *s = c->first->on_done_arg;
-	const size_t at = sizeof(*head_of(s)) + head_of(s)->selectors_len;
-	if (!c->transaction) /* else its EXEC is still the next command */
+	if (!c->transaction) { /* else its EXEC is still the next command */
+		const size_t at = sizeof(*head_of(s)) + head_of(s)->selectors_len;
 		blocked_take_back(c, s->payload.data + at, s->followers_at - at - 1, 0,
 				  clock_mono_ns());
+	}
 	cancel(s);
 	pending_finish(destroy(s));
 	client_end_wait(c, WAIT_ANSWER);
@@ -320,9 +337,23 @@ void searches_connect(int fd)
 {
 	searches_disconnect();
 	peer.fd = fd;
+	connections++;
 	ev_io_init(&reader, on_readable, fd, EV_READ);
 	ev_io_init(&writer, on_writable, fd, EV_WRITE);
 	ev_io_start(proxy.loop, &reader);
+}
+
+static void send_overlays(struct search_overlays *o)
+{
+	if (o->connection != connections)
+		search_link_put(&peer, FRAME_OVERLAYS, o->id, o->bytes.data, o->bytes.len);
+	o->connection = connections;
+}
+
+void searches_forget_overlays(uint64_t id)
+{
+	if (peer.fd >= 0)
+		search_link_put(&peer, FRAME_FORGET, id, NULL, 0);
 }
 
 static void send_search(struct search *s)
@@ -333,6 +364,8 @@ static void send_search(struct search *s)
 		return;
 	}
 	head_of(s)->wait_ms = (uint32_t)(limit_ms - MIN(proxy.mono_ms - s->begun_ms, limit_ms / 2));
+	if (s->has_overlay && s->pending->client)
+		send_overlays(transaction_overlays(s->pending->client));
 	search_link_put(&peer, FRAME_REQUEST, pending_token(s->pending), s->payload.data,
 			s->payload.len);
 	enter(s, SENT);
@@ -362,8 +395,14 @@ static void pass_barrier(void)
 	struct list *behind = &searches[BEHIND];
 	barriers_want(search_at(behind->prev)->arrived_us);
 	while (!list_empty(behind) && barriers_have_passed(search_at(behind->next)->arrived_us)) {
+		struct search *s = search_at(behind->next);
 		proxy.page->barrier_failed_ms = 0;
-		enter(search_at(behind->next), QUEUED);
+		if (s->payload.len > 0) {
+			enter(s, QUEUED);
+		} else {
+			resp_write_ok(&s->pending->reply);
+			finish(s);
+		}
 	}
 }
 
@@ -469,27 +508,35 @@ static void encode(struct buf *out, const struct client *c, const struct command
 	};
 	buf_append(out, &head, sizeof(head));
 	buf_append(out, c->user->selectors.data, head.selectors_len);
-	transaction_write_overlay(c, out);
+	const struct search_overlay *overlay = transaction_overlay(c);
+	if (overlay && !overlay->is_optional)
+		buf_append_str(out, "$");
 	request_text_write(out, argc, argv);
-	const uint8_t bits = c->answering ? 0 : c->transaction ? SEARCH_IS_EARLY : SEARCH_MAY_PAGE;
+	uint8_t bits = c->answering ? 0 : c->transaction ? SEARCH_IS_EARLY : SEARCH_MAY_PAGE;
+	bits |= overlay ? SEARCH_HAS_OVERLAY : 0;
 	buf_append(out, &bits, 1);
+	if (overlay)
+		buf_append(out, overlay, sizeof(*overlay));
 }
 
 static const char *first_refusal(const struct client *c, uint32_t argc, const struct arg *argv)
 {
 	uint64_t bytes = sizeof(struct search_request_head) + c->user->selectors.len + 1;
+	const struct search_overlays *o = transaction_overlay(c) ? transaction_overlays(c) : NULL;
 	if (!SEARCH_IS_BUILT)
 		return "ERR this server was built without search";
 	if (!cluster_mode(&proxy.settings).has_all_keys && !has_no_index())
 		return "ERR search needs all keys on every node, but replication-factor is set";
 	if (!has_no_index() && unsaved_read_error())
 		return unsaved_read_error();
+	if (o && o->is_behind)
+		return ERR_BEHIND_PRIMARY;
 	for (uint32_t i = 0; i < argc; i++)
 		bytes += ARGUMENT_OVERHEAD + (uint64_t)argv[i].len;
 	if (bytes > SEARCH_REQUEST_BYTES_MAX)
 		return "ERR the arguments of a search may take at most 16 MiB";
 	/* Each process has it in a socket buffer and in the request, and the engine copies it. */
-	bytes = 5 * bytes + 4 * transaction_overlay_bytes(c);
+	bytes = 5 * bytes + (o && o->connection == 0 ? 4 * o->bytes.len : 0);
 	return budget_allows(POOL_REQUEST, bytes) ? NULL : ERR_OOM_NODE;
 }
 
@@ -500,10 +547,38 @@ static bool needs_confirmation(const struct client *c)
 	       !strong_confirms_read(c, route_all_shards(), gossippage_leadership(proxy.gossip));
 }
 
-static bool needs_barrier(const struct client *c, enum command_id id)
+static bool needs_barrier(const struct client *c)
 {
 	return proxy.has_primary && !cluster_mode(&proxy.settings).has_one_role &&
-	       !(c->flags & CLIENT_READS_REPLICAS) && id != COMMAND_ft_cursor && !has_no_index();
+	       !(c->flags & CLIENT_READS_REPLICAS);
+}
+
+/* Blocks the client. */
+static struct search *create(struct client *c)
+{
+	struct search *s = mem_calloc(1, sizeof(*s));
+	proxy_read_clocks();
+	s->begun_ms = s->connected_ms = proxy.mono_ms;
+	s->pending = pending_block(c);
+	s->pending->ops = &ops;
+	s->pending->on_done_arg = s;
+	count++;
+	list_init(&s->link);
+	return s;
+}
+
+static void await_barrier(struct search *s)
+{
+	s->arrived_us = clock_mono_ns() / 1000;
+	enter(s, BEHIND);
+}
+
+bool searches_await_barrier(struct client *c)
+{
+	if (!needs_barrier(c) || !cluster_mode(&proxy.settings).has_all_keys)
+		return false;
+	await_barrier(create(c));
+	return true;
 }
 
 void searches_run(struct client *c, enum command_id id, uint32_t argc, const struct arg *argv)
@@ -521,23 +596,15 @@ void searches_run(struct client *c, enum command_id id, uint32_t argc, const str
 	}
 	if (peer.fd < 0 && list_empty(&searches[QUEUED]) && !has_no_index())
 		(void)outbox_send(CONTROL_SEARCH_WANTED, NULL, 0, NULL, 0);
-	struct search *s = mem_calloc(1, sizeof(*s));
+	struct search *s = create(c);
 	s->payload = payload;
-	s->has_overlay = transaction_overlay_bytes(c) > 0;
+	s->has_overlay = transaction_overlay(c) != NULL;
 	s->followers_at = payload.len;
 	if (id == COMMAND_ft_search && !c->capture && payload.len <= SEARCH_PART_BYTES)
 		followers_find(&s->payload, c, argv[1], encode);
 	s->unknown = unknown_index_error(&command_table[id], argv[1], s->unknown_room);
-	proxy_read_clocks();
-	s->begun_ms = s->connected_ms = proxy.mono_ms;
-	s->pending = pending_block(c);
-	s->pending->ops = &ops;
-	s->pending->on_done_arg = s;
-	count++;
-	list_init(&s->link);
-	if (needs_barrier(c, id)) {
-		s->arrived_us = clock_mono_ns() / 1000;
-		enter(s, BEHIND);
+	if (needs_barrier(c) && id != COMMAND_ft_cursor && !s->has_overlay && !has_no_index()) {
+		await_barrier(s);
 		return;
 	}
 	enter(s, needs_confirmation(c) ? UNCONFIRMED : QUEUED);

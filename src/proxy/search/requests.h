@@ -4,6 +4,11 @@
 
 #include "proxy.h"
 
+/* Ends the overlays of a transaction's attempt, and their snapshot. */
+void searches_forget_overlays(uint64_t id);
+/* A snapshot hides the writes that arrive later, so its transaction needs the read barrier first.
+ * Returns true if c now waits for one. Its last pending then gets OK or an error. */
+bool searches_await_barrier(struct client *c);
 /* Runs a command with TRAIT_SEARCHES. The client runs nothing else until it has the reply. */
 void searches_run(struct client *c, enum command_id id, uint32_t argc, const struct arg *argv);
 /* Takes over the socket to a new search process, which gets all unanswered requests. */

@@ -25,6 +25,9 @@ struct client_hooks {
 	/* Returns true if the client's EXEC takes over the statistics of this command, which has
 	 * run for `ns`. Called only if c->answering is set. */
 	bool (*keeps_time)(const struct client *c, const struct command *cmd, uint64_t ns);
+	/* For transactions: as in search/requests.h. */
+	bool (*await_barrier)(struct client *c);
+	void (*forget_overlays)(uint64_t id);
 };
 
 #endif

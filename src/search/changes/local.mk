@@ -17,6 +17,9 @@ src_search_changes_libchanges_a_SOURCES = \
 	src/search/changes/reader/reader-local.h \
 	src/search/changes/reader/reader.c \
 	src/search/changes/reader/resume.c \
+	src/search/changes/reader/snapshot.c \
+	src/search/changes/snapshot_log.c \
+	src/search/changes/snapshot_log.h \
 	src/search/changes/source/batch.c \
 	src/search/changes/source/census.c \
 	src/search/changes/source/indexes.c \
@@ -25,6 +28,8 @@ src_search_changes_libchanges_a_SOURCES = \
 	src/search/changes/source/ring.c \
 	src/search/changes/source/ring.h \
 	src/search/changes/source/serve.c \
+	src/search/changes/source/snapshots.c \
+	src/search/changes/source/snapshots.h \
 	src/search/changes/source/source-local.h \
 	src/search/changes/source/tap.c \
 	src/search/changes/source/versions.c \

@@ -3,6 +3,7 @@
 #define BULKHEAD_SEARCH_CHANGES_PROJECTION_LOCAL_H
 
 #include "bulkhead/search/changes/projection.h"
+#include "bulkhead/store/catalog.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/reader.h"
 
@@ -34,6 +35,10 @@ bool projection_read(const struct projection *p, const struct read_entry *e, uns
 
 /* Returns true if the entry exists and has the projection's type. */
 bool projection_fits(const struct projection *p, const struct entry *e);
+/* Returns false if the key has another type, or SKIPINITIALSCAN leaves it out. Only the stored key
+ * decides that, because the ring also has the names of writes that were undone. */
+bool definition_admits(const struct catalog_entry *definition, const struct projection *p,
+		       struct projected_value *value);
 /* Returns false if the effect only changes parts of an existing value that are not selected. */
 bool projection_sees(const struct projection *p, const struct effect *e);
 /* Returns when a value expires, by its key's TTL or with its last field; 0: never. */

@@ -244,6 +244,18 @@ bool projection_fits(const struct projection *p, const struct entry *e)
 	return e != NULL && (int)entry_type(e) == projection_type(p->is_json);
 }
 
+bool definition_admits(const struct catalog_entry *definition, const struct projection *p,
+		       struct projected_value *value)
+{
+	if (!projection_fits(p, value->entry))
+		return false;
+	for (uint64_t i = 0, stamp; i < definition->head.stamp_count; i++) {
+		memcpy(&stamp, definition->stamps + i * sizeof(stamp), sizeof(stamp));
+		value->omitted_names += value->entry->stamp < stamp;
+	}
+	return value->entry->stamp >= definition->head.first_stamp;
+}
+
 static bool selects_location(const struct projection *p, struct json_bytes location)
 {
 	struct json_step step;

@@ -3,12 +3,13 @@
  *
  *   FETCH     session | ring position received | scan cursor | ids of the indexes to scan …
  *   LOAD      id | cut | now_ms | is_json u8 | has_all_fields u8 | section of names | keys …
- *   RELEASE   the oldest cut that is still pinned
+ *   RELEASE   the oldest cut that is still pinned | ids of snapshots that have ended …
  *   BUSY      nothing; the reader is still indexing, so writers should go on waiting
  *
  *   NEWS      nothing; there is something to fetch
  *   BATCH     struct batch_head | records …; answers a FETCH or a cut
  *   LOADED    id | enum changes_result u8 | a section for each of the first keys
+ *   SNAPSHOTS all struct open_snapshot as bytes | position | the new records (snapshot_log.h)
  *
  * Records:
  *
@@ -33,7 +34,8 @@ enum changes_message {
 	CHANGES_BUSY,
 	CHANGES_NEWS,
 	CHANGES_BATCH,
-	CHANGES_LOADED
+	CHANGES_LOADED,
+	CHANGES_SNAPSHOTS,
 };
 
 enum changes_record {

@@ -98,7 +98,8 @@ struct index {
 	struct buf graphs;                   /* graphs.c */
 	unsigned readers;
 	uint64_t claimed_pass; /* jobs.c: the last one in which a job waited for those; or 0 */
-	bool is_writing;       /* a job with an overlay is both its writer and its only reader */
+	bool is_writing;       /* a view (overlays.h) is both its writer and its only reader */
+	bool is_wanted;        /* a job has waited for that view */
 	bool is_saving;        /* graphs.c uses its vectors */
 	bool is_dropped;
 	bool is_scanned;             /* the reader has not ended its scan */

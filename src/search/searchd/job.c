@@ -10,7 +10,6 @@
 #include "bulkhead/resp/length.h"
 #include "bulkhead/search/engine/cursors.h"
 #include "activity.h"
-#include "overlays.h"
 
 #define ERR_NO_VALUE \
 	"OOM the transaction writes too much for this search to return those documents; use " \
@@ -19,35 +18,32 @@
 /* For all followers of a job, which delay its reply and the index's writer. */
 enum { FOLLOWERS_MS = 2, FOLLOWER_REPLY_BYTES = 64 << 10, FOLLOWER_BYTES = 128 << 10 };
 
-static bool read_overlay(struct job *job, struct arg *rest)
+static bool read_trailer(struct job *job, struct arg rest)
 {
-	struct search_error error;
-	struct arg bytes;
-	job->has_overlay = rest->len > 0 && rest->ptr[0] == '$';
-	if (!job->has_overlay)
+	if (rest.len == 0)
 		return true;
-	if (!resp_take_bulks(rest, 1, &bytes) || !overlay_open(&job->overlay, bytes))
+	job->may_page = rest.ptr[0] & SEARCH_MAY_PAGE;
+	job->is_early = rest.ptr[0] & SEARCH_IS_EARLY;
+	if (!(rest.ptr[0] & SEARCH_HAS_OVERLAY))
+		job->followers = (struct arg){ rest.ptr + 1, rest.len - 1 };
+	else if (rest.len == 1 + sizeof(job->place))
+		memcpy(&job->place, rest.ptr + 1, sizeof(job->place));
+	else
 		return false;
-	if (job->overlay.definition.len > 0)
-		job->overlay_schema = schema_load(job->overlay.definition, &error);
 	return true;
 }
 
 static bool read_arguments(struct job *job, struct arg rest)
 {
-	if (!read_overlay(job, &rest))
-		return false;
+	if (rest.len > 0 && rest.ptr[0] == '$')
+		rest = (struct arg){ rest.ptr + 1, rest.len - 1 };
 	if (!resp_take_length(&rest, '*', &job->argc) || !command_arity_ok(job->cmd, job->argc))
 		return false;
 	job->argv = mem_calloc(job->argc, sizeof(*job->argv));
 	if (!resp_take_bulks(&rest, job->argc, job->argv))
 		return false;
-	job->may_page = rest.len > 0 && (rest.ptr[0] & SEARCH_MAY_PAGE);
-	job->is_early = rest.len > 0 && (rest.ptr[0] & SEARCH_IS_EARLY);
-	if (rest.len > 0)
-		job->followers = (struct arg){ rest.ptr + 1, rest.len - 1 };
 	job->index_name = job->argv[job->cmd->id == COMMAND_ft_cursor ? 2 : 1];
-	return true;
+	return read_trailer(job, rest);
 }
 
 struct job *job_create(struct arg payload)
@@ -83,8 +79,6 @@ void job_clear(struct job *job)
 void job_destroy(struct job *job)
 {
 	buf_free(&job->reply);
-	schema_release(job->overlay_schema);
-	mem_free(job->overlay.keys);
 	mem_free(job->argv);
 	mem_free(job->payload);
 	mem_free(job);
@@ -207,17 +201,14 @@ static void read_index(struct job *job)
 
 static void read_overlaid_index(struct job *job)
 {
-	struct applied_overlay applied = { 0 };
-	overlay_read_keys(&job->overlay);
-	if (!job->overlay_schema || !schema_extends(job->schema, job->overlay_schema)) {
-		resp_write_error(&job->reply, "TRYAGAIN another client has replaced the index");
-	} else if (!overlays_apply(&applied, job->engine, &job->overlay)) {
-		resp_write_error(&job->reply, ERR_OOM_NODE);
-	} else {
-		job_blame(job);
-		read_index(job);
-		overlays_revert(&applied, job->engine);
+	job->view_error = view_apply(job->view);
+	job_blame(job);
+	if (job->view_error) {
+		job->outcome = JOB_AGAIN;
+		return;
 	}
+	job->engine = view_engine(job->view);
+	read_index(job);
 }
 
 void job_match(struct job *job)
@@ -226,23 +217,24 @@ void job_match(struct job *job)
 	const struct arg *denied = denied_prefix(job);
 	job->outcome = denied ? JOB_DENIED : JOB_ANSWERED;
 	job->engine = job->index ? job->index->writer.engine : NULL;
-	if (job->overlay.is_whole)
-		job->engine = search_index_create(job->schema);
 	if (denied)
 		buf_append(&job->reply, denied->ptr, denied->len);
-	else if (job->has_overlay && job->engine && !job->progress.is_scanning)
+	else if (job->is_overlaid)
 		read_overlaid_index(job);
 	else
 		read_index(job);
-	if (job->overlay.is_whole)
-		search_index_destroy(job->engine);
 	job->engine = NULL;
+}
+
+const struct overlay_record *job_overlaid(const struct job *job, struct arg key)
+{
+	return job->is_overlaid ? overlay_find(&job->view->overlay, key) : NULL;
 }
 
 /* Returns false if the hit's worker has to be asked, or the job has failed. */
 static bool find_content(struct job *job, struct arg key, struct buf *room, struct arg *ret)
 {
-	const struct overlay_key *own = overlay_find(&job->overlay, key);
+	const struct overlay_record *own = job_overlaid(job, key);
 	if (!own && job->load && changes_load_next(job->load, ret))
 		return true;
 	if (!job->wanted.projection)
@@ -250,10 +242,13 @@ static bool find_content(struct job *job, struct arg key, struct buf *room, stru
 							   job->schema->is_json);
 	buf_clear(room);
 	const bool is_found =
-		own ? overlay_content(&job->overlay, own, job->wanted.projection, room)
+		own ? overlay_content(&job->view->overlay, own, job->wanted.projection, room)
 		    : changes_read(searchd.changes, &job->wanted, key, room);
 	*ret = (struct arg){ (const uint8_t *)room->data, (uint32_t)room->len };
-	if (own && !is_found) {
+	if (own && !is_found && (own->is_kept || job->place.is_optional)) {
+		job->view_error = ERR_SNAPSHOT_LOST;
+		job->outcome = JOB_AGAIN;
+	} else if (own && !is_found) {
 		resp_write_error(&job->reply, ERR_NO_VALUE);
 		job->outcome = JOB_ANSWERED;
 	}

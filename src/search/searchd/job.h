@@ -2,10 +2,9 @@
 #ifndef BULKHEAD_SEARCH_SEARCHD_JOB_H
 #define BULKHEAD_SEARCH_SEARCHD_JOB_H
 
-#include "bulkhead/search/changes/overlay.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/ipc/search_link.h"
-#include "index.h"
+#include "overlays.h"
 
 struct job {
 	struct list link;
@@ -17,9 +16,9 @@ struct job {
 	struct arg selectors, index_name, followers;
 	struct arg *argv;
 	uint32_t argc;
-	bool may_page, is_early, has_overlay;
-	struct overlay overlay;
-	struct schema *overlay_schema; /* NULL if there is no index at its place */
+	bool may_page, is_early;
+	struct search_overlay place; /* in its transaction */
+	struct view *view;           /* NULL: it has no overlay, or goes without */
 	_Atomic bool is_cancelled;
 
 	/* Scheduling: jobs.c. */
@@ -30,9 +29,11 @@ struct job {
 	uint32_t needed_fields; /* of the index, as far as an attempt has found out */
 	uint64_t mark, waiting_since_ms;
 	struct changes_pin pin;
-	struct index *index; /* while it is one of its readers */
+	struct index *index; /* while it is one of its readers, unless its view is */
 
 	/* The present attempt. */
+	bool is_overlaid;
+	const char *view_error;
 	struct schema *schema;
 	struct search_index *engine; /* during the match: the index's, or a whole overlay's */
 	struct search_progress progress;
@@ -61,13 +62,15 @@ struct job {
 struct job *job_create(struct arg payload);
 void job_destroy(struct job *job);
 
-/* Checks the user's rights, and does all that needs job->index. */
+/* Checks the user's rights, and does all that needs job->index or its view. */
 void job_match(struct job *job);
 /* After that, while it still has the index: answers its first followers from the same state, as
  * long as they are quick and small and need no load. */
 void job_answer_followers(struct job *job, uint64_t begun_ms);
 /* Makes this thread's crash the job's fault. */
 void job_blame(const struct job *job);
+/* Returns the record that replaces a hit's content in this attempt, or NULL. */
+const struct overlay_record *job_overlaid(const struct job *job, struct arg key);
 /* Supplies the content of hits, and writes the reply. The job stays open if it needs a load. */
 void job_complete(struct job *job);
 /* Frees what these two have built, except for the reply. */

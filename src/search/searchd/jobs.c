@@ -4,7 +4,7 @@
  *            ^                            │    ^
  *            └──── a hit has changed ── waits for a load
  *
- * Only the match holds the index, and one with an overlay holds it alone.
+ * Only the match holds the index, except that a view holds it alone, and longer (overlays.c).
  *
  * A request's memory is not known beforehand, so each gets a small grant, and one that exceeds it
  * runs again with a large one. There is one large grant at a time, and all grants together fit
@@ -107,6 +107,8 @@ static void end(struct job *job)
 	if (!job->is_cancelled)
 		links_reply(job->proxy, job->outcome == JOB_DENIED ? FRAME_DENIED : FRAME_REPLY,
 			    job->id, &job->reply);
+	if (job->view)
+		view_leave(job->view, false);
 	list_remove(&job->link);
 	job_destroy(job);
 }
@@ -115,6 +117,19 @@ static void fail(struct job *job, const char *error)
 {
 	resp_write_error(&job->reply, error);
 	end(job);
+}
+
+/* Returns true if the job can go on without its view. Otherwise it has ended. */
+static bool lose_view(struct job *job, const char *error)
+{
+	if (job->view)
+		view_leave(job->view, true);
+	job->view = NULL;
+	job->view_error = NULL;
+	if (job->place.is_optional)
+		return true;
+	fail(job, error);
+	return false;
 }
 
 /* The time comes before the mark. At a later one, a key could seem expired whose deadline a write
@@ -138,7 +153,7 @@ static void begin_load(struct job *job)
 	size_t count = 0;
 	for (size_t i = 0; i < ahead; i++) {
 		keys[count] = search_request_key(job->request, i)->name;
-		count += overlay_find(&job->overlay, keys[count]) == NULL;
+		count += job_overlaid(job, keys[count]) == NULL;
 	}
 	end_load(job);
 	job->load = changes_load(searchd.changes, &job->wanted, keys, (uint32_t)count);
@@ -156,10 +171,18 @@ static void release_index(struct job *job)
 	ix->uses += job->follower_count;
 	const bool is_awaited = --ix->readers == 0 && (!index_is_idle(ix) || ix->wanted_expiry_ms ||
 						       ix->claimed_pass != 0);
-	if (ix->readers == 0) {
-		ix->is_writing = false;
+	if (ix->readers == 0)
 		ix->claimed_pass = 0;
-	}
+	searchd_unlock();
+	if (is_awaited)
+		searchd_wake();
+}
+
+static void release_view(struct job *job)
+{
+	searchd_lock();
+	view_end(job->view);
+	const bool is_awaited = view_must_yield(job->view);
 	searchd_unlock();
 	if (is_awaited)
 		searchd_wake();
@@ -173,6 +196,8 @@ static void run(void *arg)
 	if (!job->request) {
 		job_match(job);
 		job_answer_followers(job, begun_ms);
+		if (job->is_overlaid)
+			release_view(job);
 	}
 	if (job->index)
 		release_index(job);
@@ -186,6 +211,8 @@ static void finish(void *arg)
 {
 	struct job *job = arg;
 	job->is_running = false;
+	if (job->view_error && !lose_view(job, job->view_error))
+		return;
 	if (!job->is_cancelled && job->outcome == JOB_OPEN) {
 		begin_load(job);
 	} else if (!job->is_cancelled && job->outcome == JOB_AGAIN) {
@@ -216,28 +243,41 @@ static bool reads_index(const struct job *job, const struct index *ix)
 	return (job->cmd->id != COMMAND_ft_cursor || job->needs_index) && !ix->is_failed;
 }
 
+/* The view makes the index equal to its snapshot, and then has every key that has changed up to the
+ * last cut. So the other keys' content is the same at that cut, however far the index lags. */
+static void begin_reading(struct job *job, struct index *ix)
+{
+	if (job->is_overlaid) {
+		view_begin(job->view, ix, job->wanted.now_ms);
+		job->wanted.now_ms = job->view->now_ms;
+		job->wanted.cut = changes_last_cut(searchd.changes);
+	} else {
+		job->index = ix;
+		ix->readers++;
+	}
+	if (ix->state.is_complete)
+		searchd.page->gave_up_ms = 0;
+}
+
 /* A whole overlay has no `ix`. */
 static void begin_attempt(struct job *job, struct index *ix)
 {
 	grant(job);
 	if (!ix) {
-		job->schema = schema_retain(job->overlay_schema);
+		view_begin(job->view, NULL, 0);
+		job->schema = schema_retain(job->view->overlay.schema);
 		job->exact_fields = job->schema->field_count;
 		job->progress = (struct search_progress){ .scanned = 1, .uses = 1 };
 		return;
 	}
-	if (reads_index(job, ix)) {
-		job->index = ix;
-		ix->readers++;
-		ix->is_writing = job->has_overlay;
-		if (ix->state.is_complete)
-			searchd.page->gave_up_ms = 0;
-	}
-	job->schema =
-		schema_retain(job->index ? search_index_schema(ix->writer.engine) : ix->schema);
-	job->exact_fields = ix->state.exact_fields;
 	job->wanted.cut = ix->state.cut;
-	changes_settle(searchd.changes, &job->pin, ix->state.cut);
+	job->is_overlaid &= ix->state.is_complete; /* FT.INFO does not wait for a long scan */
+	if (reads_index(job, ix))
+		begin_reading(job, ix);
+	job->schema = schema_retain(reads_index(job, ix) ? search_index_schema(ix->writer.engine)
+							 : ix->schema);
+	job->exact_fields = ix->state.exact_fields;
+	changes_settle(searchd.changes, &job->pin, job->wanted.cut);
 	if (job->pin.attempts > 0)
 		searchd.changes_due_ms = 0;
 	job->progress =
@@ -257,9 +297,10 @@ static bool is_readable(struct job *job, struct index *ix)
 	const bool is_info = job->cmd->id == COMMAND_ft_info;
 	const bool needs_scan =
 		!state->is_complete &&
-		(is_info || job->has_overlay || state->exact_fields < MAX(job->needed_fields, 1));
+		(is_info || job->is_overlaid || state->exact_fields < MAX(job->needed_fields, 1));
 	if (needs_scan && !is_info)
 		index_await_scan(ix);
+	ix->is_wanted |= ix->is_writing;
 	if (ix->is_writing || !ix->writer.engine)
 		return false;
 	if (needs_scan)
@@ -287,19 +328,34 @@ static bool is_readable(struct job *job, struct index *ix)
 /* Later jobs wait behind one that needs the index alone, so that they cannot starve it. */
 static bool has_turn(const struct job *job, struct index *ix)
 {
-	if (job->has_overlay && ix->readers > 0)
+	if (job->is_overlaid && ix->readers > 0)
 		ix->claimed_pass = pass;
 	return ix->claimed_pass != pass;
+}
+
+/* As is_ready(). */
+static bool may_read(struct job *job, struct index *ix)
+{
+	const enum view_state state = job->view ? view_state(job->view) : VIEW_SAME;
+	if (state == VIEW_LOST && !lose_view(job, ERR_SNAPSHOT_LOST))
+		return false;
+	job->is_overlaid = state == VIEW_DIFFERS;
+	struct index *held = job->view ? job->view->index : NULL;
+	if (!held)
+		return is_readable(job, ix) && has_turn(job, ix);
+	held->is_wanted |= held != ix;
+	return held == ix && !view_must_yield(job->view);
 }
 
 /* Returns true if the job can begin an attempt. Otherwise it may have ended. */
 static bool is_ready(struct job *job, struct index **ret)
 {
-	const bool is_whole = job->overlay.is_whole;
+	const bool is_whole = job->view && job->place.side == SEARCH_WHOLE;
 	if ((!is_whole && changes_last_cut(searchd.changes) < job->mark) ||
-	    (job->is_large && has_large_grant))
+	    (job->is_large && has_large_grant) || (job->view && job->view->is_busy))
 		return false;
-	if (is_whole && job->overlay_schema)
+	job->is_overlaid = is_whole;
+	if (is_whole && job->view->overlay.schema)
 		return true;
 	struct index *ix = *ret = is_whole ? NULL : changes_find(searchd.changes, job->index_name);
 	const bool is_query = job->needs_index || (job->cmd->id != COMMAND_ft_info &&
@@ -315,7 +371,7 @@ static bool is_ready(struct job *job, struct index **ret)
 						: "OOM the index does not fit into 'node-memory'; "
 						  "raise it or remove data");
 	else
-		return !reads_index(job, ix) || (is_readable(job, ix) && has_turn(job, ix));
+		return !reads_index(job, ix) || may_read(job, ix);
 	return false;
 }
 
@@ -366,6 +422,11 @@ bool jobs_add(unsigned proxy, uint64_t id, struct arg payload)
 	job->proxy = proxy;
 	job->id = id;
 	list_append(&jobs, &job->link);
+	const char *error = NULL;
+	if (job->place.id != 0)
+		job->view = view_join(proxy, &job->place, &error);
+	if (error && !lose_view(job, error))
+		return true;
 	if (payload.len > LONG_REPLY_BYTES && heap_room(NODE_FULL_PERCENT) < 2ull * payload.len)
 		fail(job, ERR_OOM_NODE);
 	else

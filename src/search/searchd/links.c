@@ -75,6 +75,7 @@ static void disconnect(unsigned proxy)
 	watch(proxy, EPOLL_CTL_DEL, false);
 	search_link_close(&links[proxy].stream);
 	cancel(proxy, NULL);
+	host.forget_overlays(proxy, NULL);
 	end_cut(proxy, links[proxy].cut, false);
 }
 
@@ -95,6 +96,10 @@ static void take_frame(unsigned proxy, const struct search_frame *frame, struct 
 					sizeof(malformed) - 1);
 	} else if (frame->kind == FRAME_CANCEL) {
 		cancel(proxy, &frame->id);
+	} else if (frame->kind == FRAME_OVERLAYS) {
+		host.add_overlays(proxy, frame->id, payload);
+	} else if (frame->kind == FRAME_FORGET) {
+		host.forget_overlays(proxy, &frame->id);
 	} else {
 		end_cut(proxy, frame->id, frame->kind == FRAME_CUT_DONE);
 	}

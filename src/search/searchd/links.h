@@ -4,10 +4,12 @@
 
 #include "bulkhead/ipc/search_link.h"
 
-/* As in jobs.h. */
+/* As in jobs.h and overlays.h. */
 struct links_host {
 	bool (*add)(unsigned proxy, uint64_t id, struct arg payload);
 	void (*cancel)(unsigned proxy, const uint64_t *id);
+	void (*add_overlays)(unsigned proxy, uint64_t id, struct arg bytes);
+	void (*forget_overlays)(unsigned proxy, const uint64_t *id);
 };
 
 void links_init(const struct links_host *callbacks);

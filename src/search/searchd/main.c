@@ -34,6 +34,7 @@
 #include "jobs.h"
 #include "lead.h"
 #include "links.h"
+#include "overlays.h"
 #include "pool.h"
 #include "publish.h"
 
@@ -56,7 +57,7 @@ static void start(void)
 	if (searchd.epoll < 0 || searchd.wake < 0)
 		fatal(EX_OSERR, "cannot create the event loop: %m");
 	heap_init();
-	links_init(&(struct links_host){ jobs_add, jobs_cancel });
+	links_init(&(struct links_host){ jobs_add, jobs_cancel, overlays_add, overlays_forget });
 	host = indexes_host();
 	host.may_scan = intake_may_scan;
 	host.request_cut = links_request_cut;

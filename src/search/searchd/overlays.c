@@ -1,35 +1,331 @@
+/* A view keeps its index from one search of a transaction to the next, and applies only the
+ * documents that differ between their places. Meanwhile it is that index's writer and only reader.
+ *
+ * It gives the index back after its last search. It also does so when others wait, but only after a
+ * multiple of the time that applying has taken. So applying everything again stays a constant share
+ * of the transaction's time, and others wait in proportion to the overlay's size.
+ */
 #include "overlays.h"
 
+#include <sys/param.h>
+
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/command/exec.h"
+#include "bulkhead/resp/writer.h"
 #include "activity.h"
 #include "heap.h"
 #include "writer.h"
 
-bool overlays_apply(struct applied_overlay *a, struct search_index *index, const struct overlay *o)
+enum { HOLD_FACTOR = 8, IDLE_FACTOR = 2 };
+
+/* The bytes after the plans of one attempt (command/search_place.h). */
+struct overlay_set {
+	struct list link; /* until it is forgotten */
+	unsigned proxy, views;
+	uint64_t id;
+	bool lacks_memory;
+	uint32_t len;
+	uint8_t bytes[];
+};
+
+static struct list sets = { &sets, &sets }, views = { &views, &views };
+
+static struct overlay_set *set_at(struct list *link)
+{
+	return list_container(link, struct overlay_set, link);
+}
+
+static struct view *view_at(struct list *link)
+{
+	return list_container(link, struct view, link);
+}
+
+static struct arg span_of(const struct overlay_set *set, struct search_span span)
+{
+	return (struct arg){ set->bytes + span.at, span.len };
+}
+
+/* ---- sets ---- */
+
+void overlays_add(unsigned proxy, uint64_t id, struct arg bytes)
+{
+	const bool fits =
+		bytes.len <= EXEMPT_BYTES || heap_room(NODE_FULL_PERCENT) >= 2ull * bytes.len;
+	const uint32_t len = fits ? bytes.len : 0;
+	struct overlay_set *set = mem_alloc(sizeof(*set) + len);
+	*set = (struct overlay_set){ .proxy = proxy, .id = id, .lacks_memory = !fits, .len = len };
+	memcpy(set->bytes, bytes.ptr, len);
+	list_append(&sets, &set->link);
+}
+
+static void free_if_unused(struct overlay_set *set)
+{
+	if (set->views == 0 && list_empty(&set->link))
+		mem_free(set);
+}
+
+void overlays_forget(unsigned proxy, const uint64_t *id)
+{
+	if (id)
+		changes_snapshot_close(searchd.changes, *id);
+	list_each_safe (it, &sets) {
+		struct overlay_set *set = set_at(it);
+		if (set->proxy != proxy || (id && set->id != *id))
+			continue;
+		if (!id)
+			changes_snapshot_close(searchd.changes, set->id);
+		list_remove(&set->link);
+		free_if_unused(set);
+	}
+	searchd.changes_due_ms = 0;
+}
+
+/* ---- views ---- */
+
+static bool is_ended(const struct view *v)
+{
+	return v->is_ended || list_empty(&v->set->link);
+}
+
+static uint64_t end_of(struct search_span span)
+{
+	return (uint64_t)span.at + span.len;
+}
+
+/* Returns true if `to` is the same place as `from`, or a later one of the same index. */
+static bool leads_to(const struct search_overlay *from, const struct search_overlay *to)
+{
+	const struct search_span a = from->records, b = to->records;
+	if (from->head.at != to->head.at || from->side != to->side)
+		return false;
+	return to->side == SEARCH_LATER ? end_of(a) == end_of(b) && a.at <= b.at
+					: a.at == b.at && a.len <= b.len;
+}
+
+static struct view *find_or_create(struct overlay_set *set, const struct search_overlay *place)
+{
+	list_each (it, &views) {
+		struct view *v = view_at(it);
+		if (v->set == set && !v->is_ended && v->jobs == 0 && leads_to(&v->place, place))
+			return v;
+	}
+	struct view *v = mem_calloc(1, sizeof(*v));
+	if (!overlay_open(&v->overlay, span_of(set, place->head))) {
+		mem_free(v);
+		return NULL;
+	}
+	v->set = set;
+	set->views++;
+	list_append(&views, &v->link);
+	return v;
+}
+
+struct view *view_join(unsigned proxy, const struct search_overlay *place, const char **ret_error)
+{
+	struct overlay_set *set = NULL;
+	list_each (it, &sets) {
+		if (set_at(it)->proxy == proxy && set_at(it)->id == place->id)
+			set = set_at(it);
+	}
+	const bool is_within =
+		set && end_of(place->head) <= set->len && end_of(place->records) <= set->len;
+	struct view *v = is_within ? find_or_create(set, place) : NULL;
+	if (!v) {
+		*ret_error = set && set->lacks_memory ? ERR_OOM_NODE : ERR_SNAPSHOT_LOST;
+		return NULL;
+	}
+	v->place = *place;
+	v->jobs++;
+	return v;
+}
+
+void view_leave(struct view *v, bool has_failed)
+{
+	v->jobs--;
+	v->is_ended |= has_failed || !v->place.is_continued;
+}
+
+enum view_state view_state(const struct view *v)
+{
+	const int64_t bytes = changes_snapshot_bytes(searchd.changes, v->set->id);
+	if (bytes < 0)
+		return VIEW_LOST;
+	const bool is_empty = bytes == 0 && v->place.records.len == 0 && v->overlay.at == NULL;
+	return is_empty ? VIEW_SAME : VIEW_DIFFERS;
+}
+
+/* ---- holding an index ---- */
+
+static bool is_wanted(const struct index *ix)
+{
+	return ix->is_wanted || ix->queue.len + ix->batch_bytes > 0 || ix->wants_deferred ||
+	       ix->owes_image || ix->is_dropped || ix->is_failed;
+}
+
+/* Returns when the view has to give its index back, unless a search uses it first. */
+static uint64_t yield_ns(const struct view *v)
+{
+	if (!v->index || v->is_busy)
+		return UINT64_MAX;
+	if (is_ended(v))
+		return 0;
+	if (!is_wanted(v->index))
+		return UINT64_MAX;
+	return MIN(v->held_ns + HOLD_FACTOR * v->cost_ns, v->idle_ns + IDLE_FACTOR * v->cost_ns);
+}
+
+bool view_must_yield(const struct view *v)
+{
+	return yield_ns(v) <= clock_mono_ns();
+}
+
+uint64_t overlays_due_ms(void)
+{
+	uint64_t due_ns = UINT64_MAX;
+	list_each (it, &views)
+		due_ns = MIN(due_ns, yield_ns(view_at(it)));
+	return MAX(due_ns / 1000000, clock_mono_ms()) + 1;
+}
+
+void view_begin(struct view *v, struct index *ix, uint64_t now_ms)
+{
+	v->is_busy = true;
+	if (!ix)
+		return;
+	changes_snapshot_read(searchd.changes, v->set->id, v->kept_bytes, &v->kept);
+	if (v->index)
+		return;
+	v->index = ix;
+	v->now_ms = now_ms;
+	v->held_ns = clock_mono_ns();
+	ix->readers++;
+	ix->is_writing = true;
+	ix->is_wanted = false;
+}
+
+void view_end(struct view *v)
+{
+	v->is_busy = false;
+	v->idle_ns = clock_mono_ns();
+	v->is_ended |= !v->place.is_continued;
+}
+
+struct search_index *view_engine(const struct view *v)
+{
+	return v->whole ? v->whole : v->index->writer.engine;
+}
+
+static void apply_key(struct view *v, struct overlay_key *k)
+{
+	const struct overlay_record *r = overlay_state(k);
+	const bool exists = r && r->exists && activity_blame_document(k->name, r->document);
+	if (v->whole && exists)
+		search_index_put(v->whole, &(struct search_key){ .name = k->name }, r->document);
+	else if (v->whole)
+		search_index_remove(v->whole, k->name);
+	else if (r)
+		search_index_try(view_engine(v), k->name, exists ? &r->document : NULL, &k->undo);
+	else if (k->undo.len > 0)
+		search_index_revert(view_engine(v), &k->undo);
+}
+
+/* Returns false, and changes nothing, if node-memory has no room for the documents. */
+static bool apply_changed(struct view *v)
 {
 	uint64_t added_bytes = 0;
-	for (const struct overlay_key *k = o->keys; k < o->keys + o->count; k++) {
-		added_bytes += k->name.len + k->document.len;
-		a->bytes += search_index_document_bytes(index, k->name);
+	for (const struct overlay_key *k = v->overlay.changed; k; k = k->next_changed) {
+		added_bytes += overlay_state(k) ? k->name.len + overlay_state(k)->document.len : 0;
+		v->bytes += search_index_document_bytes(view_engine(v), k->name);
 	}
-	a->bytes += added_bytes;
-	if (added_bytes > EXEMPT_BYTES) {
-		a->reserved_bytes = added_bytes * writer_expansion(search_index_schema(index));
-		if (!heap_reserve(NODE_RECOVERY_PERCENT, a->reserved_bytes))
-			return false;
-	}
-	activity_expect_end(clock_mono_ms() + a->bytes / SLOWEST_BYTES_PER_MS);
-	for (const struct overlay_key *k = o->keys; k < o->keys + o->count; k++) {
-		const bool exists =
-			k->kind == OVERLAY_PRESENT && activity_blame_document(k->name, k->document);
-		search_index_try(index, k->name, exists ? &k->document : NULL, &a->undo);
-	}
+	v->bytes += added_bytes;
+	const uint64_t reserved_bytes =
+		added_bytes > EXEMPT_BYTES ? added_bytes * writer_expansion(v->overlay.schema) : 0;
+	if (reserved_bytes > 0 && !heap_reserve(NODE_RECOVERY_PERCENT, reserved_bytes))
+		return false;
+	activity_expect_end(clock_mono_ms() + v->bytes / SLOWEST_BYTES_PER_MS);
+	for (struct overlay_key *k; (k = overlay_take_changed(&v->overlay));)
+		apply_key(v, k);
+	heap_release(reserved_bytes);
 	return true;
 }
 
-void overlays_revert(struct applied_overlay *a, struct search_index *index)
+const char *view_apply(struct view *v)
 {
-	activity_expect_end(clock_mono_ms() + a->bytes / SLOWEST_BYTES_PER_MS);
-	search_index_revert(index, &a->undo);
-	heap_release(a->reserved_bytes);
+	struct overlay *o = &v->overlay;
+	const struct arg records = span_of(v->set, v->place.records);
+	if (v->place.side == SEARCH_WHOLE && !v->whole)
+		v->whole = search_index_create(o->schema);
+	if (!o->schema || !schema_extends(search_index_schema(view_engine(v)), o->schema))
+		return "TRYAGAIN another client has replaced the index";
+	activity_expect_end(clock_mono_ms() + (records.len + v->kept.len) / SLOWEST_BYTES_PER_MS);
+	(v->place.side == SEARCH_LATER ? overlay_pass_later : overlay_pass_earlier)(o, records);
+	if (!overlay_take_kept(o, &v->kept))
+		return ERR_SNAPSHOT_LOST;
+	const uint64_t begun_ns = clock_mono_ns();
+	const bool fits = apply_changed(v);
+	v->cost_ns += clock_mono_ns() - begun_ns;
+	return fits ? NULL : ERR_OOM_NODE;
+}
+
+/* ---- tasks ---- */
+
+static void run_revert(void *view)
+{
+	struct view *v = view;
+	activity_expect_end(clock_mono_ms() + v->bytes / SLOWEST_BYTES_PER_MS);
+	for (struct overlay_key *k = v->overlay.keys; k; k = k->next) {
+		if (k->undo.len == 0)
+			continue;
+		search_index_revert(view_engine(v), &k->undo);
+		overlay_mark_changed(&v->overlay, k);
+	}
+}
+
+static void finish_reverting(void *view)
+{
+	struct view *v = view;
+	v->index->readers--;
+	v->index->is_writing = false;
+	v->index->claimed_pass = 0;
+	v->index = NULL;
+	v->bytes = v->cost_ns = 0;
+	v->is_busy = false;
+}
+
+static void run_destroy(void *view)
+{
+	struct view *v = view;
+	activity_expect_end(UINT64_MAX); /* it takes time in proportion to the overlay */
+	if (v->whole)
+		search_index_destroy(v->whole);
+	overlay_close(&v->overlay);
+	buf_free(&v->kept);
+}
+
+static void finish_destroying(void *view)
+{
+	struct view *v = view;
+	v->set->views--;
+	free_if_unused(v->set);
+	mem_free(v);
+}
+
+bool overlays_take_task(struct task *ret)
+{
+	list_each (it, &views) {
+		struct view *v = view_at(it);
+		const bool is_unused = is_ended(v) && !v->index && v->jobs == 0;
+		if (!is_unused && !view_must_yield(v))
+			continue;
+		if (ret && is_unused) {
+			list_remove(&v->link);
+			*ret = (struct task){ run_destroy, finish_destroying, v };
+		} else if (ret) {
+			v->is_busy = true;
+			*ret = (struct task){ run_revert, finish_reverting, v };
+		}
+		return true;
+	}
+	return false;
 }

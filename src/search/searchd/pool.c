@@ -20,6 +20,7 @@
 #include "intake.h"
 #include "jobs.h"
 #include "links.h"
+#include "overlays.h"
 #include "parts.h"
 #include "publish.h"
 
@@ -50,7 +51,8 @@ static bool take_task(struct task *ret, bool *ret_is_writer)
 {
 	*ret_is_writer = idle_threads <= 1 + WRITER_THREADS || !jobs_take_task(ret);
 	return !*ret_is_writer ||
-	       (idle_threads > 1 && (indexes_take_task(ret) || parts_take_task(ret)));
+	       (idle_threads > 1 &&
+		(overlays_take_task(ret) || indexes_take_task(ret) || parts_take_task(ret)));
 }
 
 static void run_task(const struct task *task)
@@ -72,7 +74,8 @@ static void run_task(const struct task *task)
 /* Longer waits end with the main thread's tick. */
 static int timeout_ms(void)
 {
-	const uint64_t now_ms = clock_mono_ms(), due_ms = MAX(searchd.changes_due_ms, now_ms);
+	const uint64_t now_ms = clock_mono_ms();
+	const uint64_t due_ms = MAX(MIN(searchd.changes_due_ms, overlays_due_ms()), now_ms);
 	return due_ms - now_ms < TICK_MS ? (int)(due_ms - now_ms) : -1;
 }
 

@@ -3,17 +3,16 @@
  * coordinator sees the keys of each write, also in scripts, and takes the first plan that works:
  *
  *   the search runs      its overlay has
- *   after the commit     nothing, if no write names a document of the index
- *   before it            the documents that earlier writes name, and the absent keys of later ones
- *   after it             the documents that earlier and later writes name, as of its place
+ *   after the commit     no document, if no later write names one of the index
+ *   before it            the documents that earlier writes name
+ *   after it             the documents that later writes name, as of its place
  *   before or after it   the whole index, if the transaction redefines it on both sides
  *
- * Running before comes first, because a search that fails can then stop the transaction, and the
- * overlay hides no part of another client's transaction. A version is a hash of the overlay, and of
- * the named documents as the transaction finds them.
+ * Running before comes first, because a search that fails can then stop the transaction. A version
+ * is a hash of the overlay, and of the named documents as the transaction finds them.
  *
- * A *trailing* search is one after which no write names a document of its index. It never causes a
- * refusal: if the earlier documents are unknown or too large, it follows the commit without them.
+ * The attempt ends by opening a snapshot on all shards, which hides what other clients write from
+ * then on. A transaction that touches no document of the index needs neither that nor an overlay.
  *
  * Invariant: a transaction with an early search commits only at the version that an attempt before
  * that search has found. So it overwrites no document in a state that the search has not seen.
@@ -22,12 +21,15 @@
 
 #include <sys/param.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/search/changes/overlay.h"
 #include "bulkhead/search/changes/source.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/command/observer.h"
+#include "bulkhead/command/run.h"
 #include "bulkhead/command/search_place.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/crdt/wire.h"
@@ -56,24 +58,25 @@ struct searched_index {
 	struct schema *schema; /* may be NULL */
 	struct overlay_index source;
 	uint64_t version;
-	uint32_t last_place, last_change, last_named, last_absent, last_redefined; /* positions */
+	uint32_t last_place, last_change, last_named, last_redefined; /* positions */
 	/* What the earlier records from `base_at` on change. */
 	enum base { BASE_INDEX, BASE_UNKNOWN, BASE_EMPTY } base;
 	uint32_t base_at;
-	bool was_named;
+	bool was_named;          /* or redefined */
 	bool needs_later;        /* a search may have to run after the commit */
 	struct search_span head; /* of its overlays; empty: it is not written yet */
 	struct buf unrecorded;   /* the keys that were named since its last place */
 	struct overlay_log earlier, later;
-	uint32_t sent_at[SEARCH_SPANS]; /* of those logs in the plans; 0: they are not there */
+	uint32_t earlier_at, later_at; /* in the plans' bytes; 0: that log is not there */
+	uint32_t last_overlaid;        /* the position after its last place with an overlay */
 };
 
 struct place {
 	struct search_place given;
 	struct searched_index *index;
 	bool may_lead;
-	bool has_earlier; /* exact records of earlier writes, which a late search can use too */
 	/* Of the index, when the transaction was here. */
+	bool has_index;
 	enum base base;
 	enum overlay_quality quality;
 	uint64_t lineage, digest;
@@ -94,8 +97,9 @@ struct key_state {
 static struct {
 	struct searched_index indexes[CATALOG_ENTRIES_MAX];
 	uint32_t index_count, position;
-	struct buf places; /* struct place */
-	struct buf heads;  /* and at the end, the logs that the plans need */
+	uint32_t last_write; /* the position of the last command that may write */
+	struct buf places;   /* struct place */
+	struct buf heads;    /* and at the end, the logs that the plans need */
 	struct overlay_room earlier_room, later_room;
 	size_t first_mark_at;                 /* of its reply, in that of EXEC */
 	uint64_t last_stamps[BH_SHARDS_MAX];  /* before the transaction */
@@ -148,11 +152,7 @@ static struct key_state state_of(const struct exec *x, const struct key *k)
 
 static bool has_prefix(const struct schema *s, const struct key *k)
 {
-	for (uint32_t i = 0; s && i < s->prefix_count; i++) {
-		if (word_starts_with((struct arg){ k->ptr, k->len }, s->prefixes[i]))
-			return true;
-	}
-	return false;
+	return s && schema_covers(s, (struct arg){ k->ptr, k->len });
 }
 
 static bool covers(const struct schema *s, const struct key *k, const struct key_state *d)
@@ -182,14 +182,9 @@ static void before_write(const struct exec *y, const struct key *k, const struct
 {
 	const struct arg name = { k->ptr, k->len };
 	for (struct searched_index *ix = check.indexes; ix < indexes_end(); ix++) {
-		if (ix->head.len == 0 || old->is_recent || !has_prefix(ix->schema, k))
-			continue;
-		if (!covers(ix->schema, k, old))
-			overlay_add_name(&ix->later, name, OVERLAY_ABSENT);
-		else if (ix->needs_later)
+		if (ix->needs_later && ix->head.len > 0 && !old->is_recent &&
+		    has_prefix(ix->schema, k))
 			overlay_add(&ix->later, &ix->source, name, find(y, k));
-		else
-			overlay_add_name(&ix->later, name, OVERLAY_UNCHANGED);
 	}
 }
 
@@ -206,8 +201,6 @@ static void after_write(const struct exec *y, const struct key *k, const struct 
 			ix->version += hash_bytes(identity, sizeof(identity));
 		if (has_changed(y, old, &now))
 			ix->last_change = check.position;
-		if (!was_covered)
-			ix->last_absent = check.position;
 		if (check.position <= ix->last_place && !(was_covered && old->is_recent))
 			wire_put_bytes(&ix->unrecorded, (struct slice){ k->ptr, k->len });
 		ix->last_named = check.position;
@@ -292,6 +285,7 @@ static void run_without_keys(struct exec *x, struct exec *y, unsigned shard)
 		if (!resolve(x->sh, ix) && !is_replaced)
 			continue;
 		ix->last_redefined = ix->last_change = ix->last_named = check.position;
+		ix->was_named = true;
 		ix->base = BASE_UNKNOWN;
 		ix->head.len = 0;
 	}
@@ -342,7 +336,8 @@ static void copy_index(const struct exec *x, struct searched_index *ix)
 static void record_earlier(const struct exec *x, struct searched_index *ix)
 {
 	struct wire names = wire_of(slice_of_buf(&ix->unrecorded));
-	while (ix->base != BASE_UNKNOWN && names.left > 0) {
+	const bool is_needed = ix->base != BASE_UNKNOWN && check.position <= check.last_write;
+	while (is_needed && names.left > 0) {
 		const struct slice name = wire_bytes(&names);
 		record((struct arg){ name.ptr, (uint32_t)name.len }, 0, &(struct walk){ x, ix });
 	}
@@ -351,7 +346,7 @@ static void record_earlier(const struct exec *x, struct searched_index *ix)
 	if (ix->head.len > 0)
 		return;
 	ix->head.at = (uint32_t)check.heads.len;
-	overlay_write_head(&check.heads, &ix->source, ix->base == BASE_EMPTY);
+	overlay_write_head(&check.heads, &ix->source);
 	ix->head.len = (uint32_t)check.heads.len - ix->head.at;
 	check.earlier_room.used_bytes += ix->head.len;
 }
@@ -362,6 +357,7 @@ static void pass_place(struct exec *x, struct place *p)
 	if (p->given.needs_copy && ix->base != BASE_EMPTY)
 		copy_index(x, ix);
 	record_earlier(x, ix);
+	p->has_index = ix->schema != NULL;
 	p->base = ix->base;
 	p->quality = ix->earlier.quality;
 	p->lineage = ix->source.definition.head.lineage;
@@ -370,8 +366,6 @@ static void pass_place(struct exec *x, struct place *p)
 	p->earlier = (struct search_span){ ix->base_at,
 					   (uint32_t)ix->earlier.records.len - ix->base_at };
 	p->later_at = (uint32_t)ix->later.records.len;
-	p->has_earlier = p->base == BASE_INDEX && p->quality == OVERLAY_EXACT &&
-			 p->earlier.len > 0 && p->given.order != SEARCH_HAS_FAILED;
 	/* A cursor must not keep rows of an attempt that may never commit. */
 	p->may_lead = p->given.order == SEARCH_MAY_LEAD && p->base != BASE_UNKNOWN &&
 		      p->quality == OVERLAY_EXACT &&
@@ -384,21 +378,15 @@ static void pass_place(struct exec *x, struct place *p)
 
 enum method { PLAIN, EARLY, LATE, LATE_COPY, HOLD, ASK_FOR_COPY, REFUSE };
 
-static bool is_trailing(const struct place *p, uint32_t position)
-{
-	return p->index->last_named <= position;
-}
-
 static enum method choose(const struct place *p, uint32_t position)
 {
 	const struct searched_index *ix = p->index;
 	const bool is_redefined = ix->last_redefined > position;
 	const bool is_of_cursor = p->given.is_of_cursor;
-	if ((is_trailing(p, position) && !p->has_earlier) || (is_of_cursor && p->lineage == 0))
+	if (!ix->was_named || (is_of_cursor && p->lineage == 0))
 		return PLAIN;
-	/* Each repetition would leave a cursor open. */
-	if (is_trailing(p, position))
-		return p->may_lead && !p->given.opens_cursor ? EARLY : LATE;
+	if (ix->last_named <= position)
+		return ix->schema ? LATE : PLAIN;
 	if (is_of_cursor && p->lineage != ix->source.definition.head.lineage)
 		return REFUSE;
 	if (p->may_lead)
@@ -406,7 +394,7 @@ static enum method choose(const struct place *p, uint32_t position)
 	if (p->base != BASE_EMPTY && !is_redefined && ix->later.quality == OVERLAY_EXACT)
 		return LATE;
 	if (ix->last_change <= position)
-		return PLAIN;
+		return LATE;
 	if (is_of_cursor)
 		return HOLD;
 	if (p->base == BASE_EMPTY && p->quality == OVERLAY_EXACT)
@@ -432,47 +420,37 @@ static struct search_place right_place(const struct place *p, enum method method
 }
 
 /* Each log is sent once, and its overlays share it. */
-static struct search_span send_log(struct searched_index *ix, unsigned part,
+static struct search_span send_log(const struct overlay_log *log, uint32_t *sent_at,
 				   struct search_span span)
 {
-	const struct buf *log = part == SEARCH_EARLIER ? &ix->earlier.records : &ix->later.records;
-	if (span.len > 0 && ix->sent_at[part] == 0) {
-		ix->sent_at[part] = (uint32_t)check.heads.len;
-		buf_append(&check.heads, log->data, log->len);
+	if (*sent_at == 0) {
+		*sent_at = (uint32_t)check.heads.len;
+		buf_append(&check.heads, log->records.data, log->records.len);
 	}
-	return (struct search_span){ ix->sent_at[part] + span.at, span.len };
+	return (struct search_span){ *sent_at + span.at, span.len };
 }
 
-static void add_overlay(const struct place *p, uint32_t position, enum method method,
-			struct search_span overlay[SEARCH_SPANS])
+static struct search_overlay overlay_of(const struct place *p, uint32_t position,
+					enum method method, uint64_t id)
 {
 	struct searched_index *ix = p->index;
+	struct search_overlay o = { .id = id, .head = p->head, .side = SEARCH_LATER };
 	const struct search_span later = { p->later_at,
 					   (uint32_t)ix->later.records.len - p->later_at };
-	/* A key can come and go between two attempts, which leaves the version as it is. */
-	const bool hides_keys = ix->last_absent > position && ix->last_redefined <= position &&
-				ix->later.quality == OVERLAY_EXACT;
-	if (method == LATE ? p->has_earlier : p->earlier.len > 0)
-		overlay[SEARCH_EARLIER] = send_log(ix, SEARCH_EARLIER, p->earlier);
-	if (method == LATE || hides_keys)
-		overlay[SEARCH_LATER] = send_log(ix, SEARCH_LATER, later);
-	if (p->base == BASE_EMPTY || overlay[SEARCH_EARLIER].len + overlay[SEARCH_LATER].len > 0)
-		overlay[SEARCH_HEAD] = p->head;
+	if (method != LATE) {
+		o.side = p->base == BASE_EMPTY ? SEARCH_WHOLE : SEARCH_EARLIER;
+		o.records = send_log(&ix->earlier, &ix->earlier_at, p->earlier);
+		return o;
+	}
+	o.is_optional = ix->last_change <= position;
+	if (ix->later.quality == OVERLAY_EXACT && (later.len > 0 || ix->later_at != 0))
+		o.records = send_log(&ix->later, &ix->later_at, later);
+	return o;
 }
 
 static struct place *place_at(uint32_t position)
 {
 	return (struct place *)(void *)check.places.data + position;
-}
-
-static void omit_earlier_if_full(const struct exec *x)
-{
-	const uint64_t bytes = check.earlier_room.used_bytes + check.later_room.used_bytes +
-			       check.position * sizeof(struct search_plan);
-	if (memory_allows_reply(x->sh, x->reply, bytes))
-		return;
-	for (uint32_t i = 0; i < check.position; i++)
-		place_at(i)->has_earlier = false;
 }
 
 /* Returns true if the proxy has acted on these plans. */
@@ -491,36 +469,94 @@ static bool judge(struct exec *x)
 	return is_right;
 }
 
-/* Has only the overlays of the searches that run next. Returns false if there are none. */
-static bool write_plans(struct buf *out, bool commits)
+/* What the searches that run next need. */
+struct plans {
+	struct search_plan *all;
+	uint64_t id;
+	bool has_overlay, needs_overlay, needs_snapshot;
+	bool needs_large; /* a search has failed without large values, or cannot be repeated */
+};
+
+/* No two attempts of a node have the same. */
+static uint64_t next_id(const struct exec *x)
 {
-	bool has_overlay = false;
-	for (uint32_t i = 0; i < check.position; i++) {
-		const enum method method = choose(place_at(i), i);
-		struct search_plan plan = { .place = right_place(place_at(i), method),
-					    .is_trailing = is_trailing(place_at(i), i) };
-		if (commits ? method == LATE || method == LATE_COPY : method == EARLY)
-			add_overlay(place_at(i), i, method, plan.overlay);
-		has_overlay |= plan.overlay[SEARCH_HEAD].len > 0;
-		buf_append(out, &plan, sizeof(plan));
+	static uint64_t last_us;
+	last_us = MAX(last_us + 1, clock_mono_ns() / 1000);
+	return last_us * BH_SHARDS_MAX + x->sh->index;
+}
+
+static void add_overlay(struct plans *plans, uint32_t position, enum method method)
+{
+	struct searched_index *ix = place_at(position)->index;
+	struct search_overlay *o = &plans->all[position].overlay;
+	*o = overlay_of(place_at(position), position, method, plans->id);
+	if (ix->last_overlaid > 0) {
+		struct search_overlay *last = &plans->all[ix->last_overlaid - 1].overlay;
+		last->is_continued = last->head.at == o->head.at && last->side == o->side;
 	}
-	return has_overlay;
+	ix->last_overlaid = position + 1;
+	plans->has_overlay = true;
+	plans->needs_overlay |= !o->is_optional;
+	plans->needs_large |= method == LATE
+				      ? !o->is_optional
+				      : place_at(position)->given.version == SEARCH_VERSION_STALE;
+	plans->needs_snapshot |= o->side != SEARCH_WHOLE;
+}
+
+static struct plans make_plans(const struct exec *x, bool commits)
+{
+	static struct scratch memory;
+	struct plans plans = { .all = scratch_take(&memory, check.position * sizeof(*plans.all)),
+			       .id = next_id(x) };
+	for (uint32_t i = 0; i < check.position; i++) {
+		const struct place *p = place_at(i);
+		const enum method method = choose(p, i);
+		const bool is_early = method == EARLY && (p->has_index || p->base == BASE_EMPTY);
+		plans.all[i] = (struct search_plan){ .place = right_place(p, method) };
+		if (commits ? method == LATE || method == LATE_COPY : is_early)
+			add_overlay(&plans, i, method);
+	}
+	return plans;
+}
+
+/* Without all shards there is no snapshot, as the search process will find out. */
+static void open_snapshot(struct exec *x, const struct plans *plans)
+{
+	static struct scratch_buf memory;
+	char digits[NUM_I64_MAX];
+	struct exec y = *x;
+	y.cmd = &command_table[COMMAND_shard_search_cut];
+	const struct arg argv[] = {
+		word_of(y.cmd->name),
+		{ (const uint8_t *)digits, (uint32_t)num_format_i64(digits, -(int64_t)plans->id) },
+		word_of(plans->needs_large ? "1" : "0"),
+	};
+	y.argv = argv;
+	y.argc = sizeof(argv) / sizeof(argv[0]);
+	y.reply = scratch_buffer(&memory);
+	for (unsigned i = 0; i < x->shards && !y.is_aborted; i++) {
+		if (participant(x, i))
+			command_run_unobserved(x, &y, i);
+	}
+	if (y.is_aborted)
+		exec_abort(x, REFUSED "it could not be completed");
+}
+
+static size_t plan_bytes(void)
+{
+	return check.position * sizeof(struct search_plan);
 }
 
 /* Puts the plans where `len` bytes of the reply are. */
-static void reply_with_plans(struct exec *x, const struct buf *plans, size_t at, size_t len)
+static void reply_with_plans(struct exec *x, const struct plans *plans, size_t at, size_t len)
 {
 	static struct scratch_buf memory;
 	struct buf *reply = x->reply, *rest = scratch_buffer(&memory);
-	const size_t bytes = plans->len + check.heads.len;
-	if (!memory_allows_reply(x->sh, reply, bytes)) {
-		exec_abort(x, REFUSED "of: " ERR_OOM_NODE);
-		return;
-	}
+	const size_t bytes = plan_bytes() + check.heads.len;
 	buf_append(rest, reply->data + at + len, reply->len - at - len);
 	reply->len = at;
 	buf_printf(reply, "$%zu\r\n", bytes);
-	buf_append(reply, plans->data, plans->len);
+	buf_append(reply, plans->all, plan_bytes());
 	buf_append(reply, check.heads.data, check.heads.len);
 	buf_append_str(reply, "\r\n");
 	buf_append(reply, rest->data, rest->len);
@@ -545,6 +581,21 @@ static struct searched_index *index_named(const struct shard *sh, struct arg nam
 	(void)resolve(sh, ix);
 	ix->version = ix->definition;
 	return ix;
+}
+
+/* Gives the searches by an alias and by the index's name one overlay, since two would keep
+ * replacing each other. The transaction must not be able to move an alias. */
+static void unite_aliases(void)
+{
+	struct place *places = (struct place *)(void *)check.places.data;
+	for (size_t i = 0; i < check.places.len / sizeof(*places); i++) {
+		struct searched_index *first = check.indexes, *own = places[i].index;
+		while (first < own && (!own->schema || first->definition != own->definition ||
+				       !word_equals(first->schema->name, own->schema->name)))
+			first++;
+		first->last_place = MAX(first->last_place, own->last_place);
+		places[i].index = first;
+	}
 }
 
 static void add_place(struct exec *x, const struct arg *argv)
@@ -580,16 +631,24 @@ void search_places_forget(void)
 static bool begin(struct exec *x)
 {
 	struct transaction_head head = { 0 };
+	bool may_move_alias = false;
 	search_places_forget();
 	(void)transaction_read_head(x, &head);
+	check.last_write = 0;
 	for (uint32_t i = 0, at = TRANSACTION_ARGS; i < head.count; i++) {
 		const struct transaction_entry e = transaction_entry_at(x, i);
+		const struct command *cmd = &command_table[e.command];
 		if (e.command == COMMAND_shard_search_cut && !x->is_aborted)
 			add_place(x, &x->argv[at]);
+		may_move_alias |= (cmd->traits & TRAIT_DEFINES) != 0; /* no script can */
+		if (cmd->flags & (CMD_WRITE | CMD_SCRIPT))
+			check.last_write = (uint32_t)(check.places.len / sizeof(struct place));
 		at += e.argc;
 	}
 	if (check.places.len == 0)
 		return false;
+	if (!may_move_alias)
+		unite_aliases();
 	const uint64_t bytes = MAX(memory_room(x->sh) / MEMORY_SHARE, LOG_BYTES_MIN);
 	check.earlier_room = check.later_room =
 		(struct overlay_room){ .bytes_max = MIN(bytes, OVERLAY_LOG_BYTES_MAX) };
@@ -624,21 +683,34 @@ static void run(struct exec *x, struct exec *y, unsigned shard)
 	}
 }
 
+static void send_plans(struct exec *x, bool commits)
+{
+	const struct plans plans = make_plans(x, commits);
+	if (commits && !plans.has_overlay)
+		return;
+	if (!memory_allows_reply(x->sh, x->reply, plan_bytes() + check.heads.len)) {
+		if (!commits || plans.needs_overlay)
+			exec_abort(x, REFUSED "of: " ERR_OOM_NODE);
+		return;
+	}
+	if (plans.needs_snapshot)
+		open_snapshot(x, &plans);
+	if (!x->is_aborted)
+		reply_with_plans(x, &plans, commits ? check.first_mark_at : 0,
+				 commits ? strlen("+OK\r\n") : x->reply->len);
+}
+
 static void end(struct exec *x)
 {
-	static struct scratch_buf memory;
-	struct buf *plans = scratch_buffer(&memory);
-	omit_earlier_if_full(x);
 	const bool commits = judge(x);
-	if (!x->is_aborted && (write_plans(plans, commits) || !commits))
-		reply_with_plans(x, plans, commits ? check.first_mark_at : 0,
-				 commits ? strlen("+OK\r\n") : x->reply->len);
+	if (!x->is_aborted)
+		send_plans(x, commits);
 	x->is_aborted |= !commits;
 	search_places_forget();
 }
 
 void search_places_install(void)
 {
-	static const struct exec_observer observer = { begin, run, end };
+	static const struct exec_observer observer = { begin, run, end, changes_source_snapshot };
 	command_set_observer(&observer);
 }

@@ -1,12 +1,12 @@
-/* The documents that a transaction names, as they are at the place of one search (ADR 141). The
- * coordinator writes them, and the search process lays them over the index during that search.
+/* The documents in which an index differs from its state at the place of a search (ADR 141). The
+ * coordinator records those that the transaction writes, and a snapshot has those that others have
+ * changed since. The search process lays both over the index.
  *
- *   overlay   head, earlier records, later records; each is a section (crdt/wire.h)
- *   head      is_whole u8 | the transaction's time | the schema's stored form, if there is an index
- *   record    key | enum overlay_kind u8 | section: its document | section: the whole value
+ *   head      the transaction's time | first_stamp | stamps | the schema's stored form, if any
+ *   record    key | exists u8 | section: its document | section: the whole value
  *
  * Earlier records were taken at places, so a key's last one counts. Later records were taken before
- * writes, so the first one counts, unless the key has an earlier record.
+ * writes, so the first one counts. The snapshot counts for a key that has neither.
  */
 #ifndef BULKHEAD_SEARCH_CHANGES_OVERLAY_H
 #define BULKHEAD_SEARCH_CHANGES_OVERLAY_H
@@ -17,8 +17,6 @@
 struct entry;
 
 enum { OVERLAY_LOG_BYTES_MAX = 32 << 20 }; /* of the earlier records, and of the later ones */
-
-enum overlay_kind { OVERLAY_UNCHANGED, OVERLAY_ABSENT, OVERLAY_PRESENT };
 
 /* ---- worker ---- */
 
@@ -41,38 +39,62 @@ struct overlay_index {
 	uint64_t now_ms;
 };
 
-void overlay_write_head(struct buf *out, const struct overlay_index *index, bool is_whole);
+void overlay_write_head(struct buf *out, const struct overlay_index *index);
 /* Appends the state of a key with one of the index's prefixes. `e` may be NULL. */
 void overlay_add(struct overlay_log *log, const struct overlay_index *index, struct arg key,
 		 const struct entry *e);
-/* Appends a record without a document. */
-void overlay_add_name(struct overlay_log *log, struct arg key, enum overlay_kind kind);
 
 /* ---- search process ---- */
 
+struct overlay_record {
+	bool exists;
+	bool is_kept; /* by the snapshot */
+	struct arg document;
+	struct arg value;            /* empty if it did not fit */
+	struct overlay_record *next; /* the key's next later record */
+};
+
 struct overlay_key {
-	struct arg name, document;
-	struct arg value; /* empty if it did not fit */
-	enum overlay_kind kind;
-	int32_t rank; /* the lowest of a name counts */
+	struct arg name;
+	struct overlay_record *own, *last; /* the transaction's: at the place, and of all */
+	struct overlay_record *kept;       /* the snapshot's */
+	struct overlay_key *next, *next_in_bucket, *next_changed;
+	bool is_changed;
+	struct buf undo; /* the caller's */
 };
 
+/* It moves forward through the places of one index, and borrows the head and the records. */
 struct overlay {
-	bool is_whole; /* the index has no other keys */
 	uint64_t now_ms;
-	struct arg definition, earlier, later;
-	struct overlay_key *keys; /* sorted, and never OVERLAY_UNCHANGED; the caller frees them */
-	size_t count;
+	struct catalog_entry definition; /* only its stamps and text */
+	struct schema *schema;           /* NULL: there is no index at those places */
+	const uint8_t *at;               /* the place among the records; NULL before the first */
+	struct overlay_key *keys, *changed, **buckets;
+	size_t count, bucket_count;
+	struct buf blocks;
 };
 
-/* Borrows the bytes. Returns false if they are malformed. */
-bool overlay_open(struct overlay *o, struct arg bytes);
-/* Sets the keys, unless that has been done. */
-void overlay_read_keys(struct overlay *o);
-/* Returns NULL if the overlay leaves that key as it is. */
-const struct overlay_key *overlay_find(const struct overlay *o, struct arg name);
+/* Returns false if the head is malformed. */
+bool overlay_open(struct overlay *o, struct arg head);
+void overlay_close(struct overlay *o);
+/* Each moves to the place that has these records, and marks the keys that change. */
+void overlay_pass_earlier(struct overlay *o, struct arg records);
+void overlay_pass_later(struct overlay *o, struct arg records);
+/* Adds and frees what changes_snapshot_read() has appended. Returns false if a document of the
+ * index was too large to be kept. */
+bool overlay_take_kept(struct overlay *o, struct buf *records);
+void overlay_mark_changed(struct overlay *o, struct overlay_key *k);
+/* Returns a marked key and removes its mark, or returns NULL. */
+struct overlay_key *overlay_take_changed(struct overlay *o);
+
+/* These two return NULL if the overlay leaves the key as it is. */
+static inline const struct overlay_record *overlay_state(const struct overlay_key *k)
+{
+	return k->own != NULL ? k->own : k->kept;
+}
+const struct overlay_record *overlay_find(const struct overlay *o, struct arg name);
 /* Appends the content of a hit. Returns false if its value did not fit, or the work is too much. */
-bool overlay_content(const struct overlay *o, const struct overlay_key *key,
+bool overlay_content(const struct overlay *o, const struct overlay_record *record,
 		     const struct projection *p, struct buf *out);
 
 #endif

@@ -118,6 +118,15 @@ uint64_t changes_pin(struct changes_reader *r, struct changes_pin *pin);
 void changes_settle(struct changes_reader *r, struct changes_pin *pin, uint64_t cut);
 void changes_unpin(struct changes_reader *r, struct changes_pin *pin);
 
+/* Returns the size of the records that the shards have sent for a snapshot (ADR 141), or -1 if it
+ * is not open on all of them. Call it after a cut that follows its opening. */
+int64_t changes_snapshot_bytes(const struct changes_reader *r, uint64_t id);
+/* Appends those records of an open snapshot that `taken_bytes` does not count yet. That has an
+ * element per shard, and starts zeroed. */
+void changes_snapshot_read(const struct changes_reader *r, uint64_t id, uint64_t *taken_bytes,
+			   struct buf *out);
+void changes_snapshot_close(struct changes_reader *r, uint64_t id);
+
 enum changes_result {
 	CHANGES_DONE,
 	CHANGES_LATER,

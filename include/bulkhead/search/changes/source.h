@@ -20,6 +20,10 @@ int64_t changes_source_serve(const struct buf *in, struct buf *out);
 /* Makes a cut. Its transaction changes nothing, and has the same place in the order on all
  * shards. */
 void changes_source_cut(uint64_t cut, unsigned keep, struct buf *out);
+/* Opens a snapshot (ADR 141) of the state that the open transaction leaves, whether it commits or
+ * is undone. That transaction has the same place in the order on all shards, and writes no more.
+ * Without `keeps_large`, it may have only the indexed fields of a large value. */
+void changes_source_snapshot(uint64_t id, bool keeps_large);
 /* Announces changes: many at once, and any if `is_tick`. */
 void changes_source_turn(bool is_tick, struct buf *out);
 

@@ -42,7 +42,7 @@ void search_index_remove(struct search_index *index, struct arg key);
  * back. It counts no failure. The name must outlive `undo`. */
 void search_index_try(struct search_index *index, struct arg key, const struct arg *document,
 		      struct buf *undo);
-/* Takes those changes back, and frees `undo`. The index must have had no others since, and no
+/* Takes those changes back, and frees `undo`. Their keys must have had no others since, and no
  * sweep may be under way, because the keys get other ids. */
 void search_index_revert(struct search_index *index, struct buf *undo);
 

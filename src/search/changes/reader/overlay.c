@@ -1,83 +1,248 @@
+/* Each record is read once or twice, however many places the transaction has. */
 #include "bulkhead/search/changes/overlay.h"
 
-#include <stdlib.h>
+#include <sys/param.h>
 
+#include "bulkhead/base/hash.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/search/schema/arguments.h"
+#include "bulkhead/search/schema/definition.h"
 #include "projection-local.h"
 #include "protocol.h"
 
-enum { CONTENT_BYTES_MAX = 1 << 30 };
+enum { CONTENT_BYTES_MAX = 1 << 30, BUCKETS_MIN = 16 };
 
-bool overlay_open(struct overlay *o, struct arg bytes)
+static struct wire wire_of_word(struct arg word)
 {
-	struct wire in = wire_of((struct slice){ bytes.ptr, bytes.len });
-	struct wire head = wire_of(wire_section(&in));
-	*o = (struct overlay){ .is_whole = wire_u8(&head) != 0 };
-	o->now_ms = wire_u64(&head);
-	o->definition = word_of_slice(wire_take(&head, head.left));
-	o->earlier = word_of_slice(wire_section(&in));
-	o->later = word_of_slice(wire_section(&in));
-	return !in.is_bad && !head.is_bad;
+	return wire_of((struct slice){ word.ptr, word.len });
 }
 
-static void read_records(struct arg records, int32_t rank_step, struct buf *keys)
+bool overlay_open(struct overlay *o, struct arg head)
 {
-	struct overlay_key key = { 0 };
-	for (struct wire in = wire_of((struct slice){ records.ptr, records.len }); in.left > 0;) {
-		key.name = read_word(&in);
-		key.kind = wire_u8(&in);
-		key.document = word_of_slice(wire_section(&in));
-		key.value = word_of_slice(wire_section(&in));
-		key.rank += rank_step;
-		buf_append(keys, &key, sizeof(key));
+	struct wire in = wire_of_word(head);
+	struct search_error error;
+	*o = (struct overlay){ .now_ms = wire_u64(&in) };
+	o->definition.head.first_stamp = wire_u64(&in);
+	const struct slice stamps = wire_bytes(&in);
+	o->definition.stamps = stamps.ptr;
+	o->definition.head.stamp_count = stamps.len / sizeof(uint64_t);
+	o->definition.text = word_of_slice(wire_take(&in, in.left));
+	if (o->definition.text.len > 0)
+		o->schema = schema_load(o->definition.text, &error);
+	return !in.is_bad;
+}
+
+void overlay_close(struct overlay *o)
+{
+	for (size_t at = 0; at < o->blocks.len; at += sizeof(void *))
+		mem_free(*(void **)(void *)(o->blocks.data + at));
+	buf_free(&o->blocks);
+	mem_free(o->buckets);
+	schema_release(o->schema);
+}
+
+/* Frees the block with the overlay. */
+static void *own(struct overlay *o, void *block)
+{
+	buf_append(&o->blocks, &block, sizeof(block));
+	return block;
+}
+
+/* ---- keys ---- */
+
+static struct overlay_key **bucket_of(const struct overlay *o, struct arg name)
+{
+	return &o->buckets[hash_bytes(name.ptr, name.len) & (o->bucket_count - 1)];
+}
+
+static void insert(const struct overlay *o, struct overlay_key *k)
+{
+	struct overlay_key **bucket = bucket_of(o, k->name);
+	k->next_in_bucket = *bucket;
+	*bucket = k;
+}
+
+static struct overlay_key *find(const struct overlay *o, struct arg name)
+{
+	struct overlay_key *k = o->count > 0 ? *bucket_of(o, name) : NULL;
+	while (k != NULL && !word_equals(k->name, name))
+		k = k->next_in_bucket;
+	return k;
+}
+
+static struct overlay_key *find_or_add(struct overlay *o, struct arg name)
+{
+	struct overlay_key *k = find(o, name);
+	if (k != NULL)
+		return k;
+	if (o->count == o->bucket_count) {
+		o->bucket_count = MAX(2 * o->count, BUCKETS_MIN);
+		mem_free(o->buckets);
+		o->buckets = mem_calloc(o->bucket_count, sizeof(void *));
+		for (k = o->keys; k != NULL; k = k->next)
+			insert(o, k);
 	}
+	k = own(o, mem_alloc(sizeof(*k)));
+	*k = (struct overlay_key){ .name = name, .next = o->keys };
+	insert(o, k);
+	o->keys = k;
+	o->count++;
+	return k;
 }
 
-static int compare_names(const void *a, const void *b)
+void overlay_mark_changed(struct overlay *o, struct overlay_key *k)
 {
-	const struct overlay_key *x = a, *y = b;
-	return word_compare(x->name, y->name);
-}
-
-static int compare_ranks(const void *a, const void *b)
-{
-	const struct overlay_key *x = a, *y = b;
-	const int order = compare_names(a, b);
-	return order != 0 ? order : x->rank - y->rank;
-}
-
-void overlay_read_keys(struct overlay *o)
-{
-	struct buf all = { 0 };
-	if (o->keys != NULL)
+	if (k->is_changed)
 		return;
-	buf_reserve(&all, 0);
-	read_records(o->earlier, -1, &all);
-	read_records(o->later, 1, &all);
-	const size_t count = all.len / sizeof(*o->keys);
-	o->keys = (void *)all.data;
-	qsort(o->keys, count, sizeof(*o->keys), compare_ranks);
-	for (size_t i = 0; i < count;) {
-		const struct overlay_key first = o->keys[i];
-		while (i < count && word_equals(o->keys[i].name, first.name))
-			i++;
-		if (first.kind != OVERLAY_UNCHANGED)
-			o->keys[o->count++] = first;
-	}
+	k->is_changed = true;
+	k->next_changed = o->changed;
+	o->changed = k;
 }
 
-const struct overlay_key *overlay_find(const struct overlay *o, struct arg name)
+struct overlay_key *overlay_take_changed(struct overlay *o)
 {
-	if (o->count == 0)
-		return NULL;
-	return bsearch(&(struct overlay_key){ .name = name }, o->keys, o->count, sizeof(*o->keys),
-		       compare_names);
+	struct overlay_key *k = o->changed;
+	if (k != NULL) {
+		o->changed = k->next_changed;
+		k->is_changed = false;
+	}
+	return k;
 }
 
-bool overlay_content(const struct overlay *o, const struct overlay_key *key,
+const struct overlay_record *overlay_find(const struct overlay *o, struct arg name)
+{
+	const struct overlay_key *k = find(o, name);
+	return k != NULL ? overlay_state(k) : NULL;
+}
+
+/* ---- the transaction's records ---- */
+
+static struct overlay_key *read_record(struct overlay *o, struct wire *in,
+				       struct overlay_record *ret)
+{
+	struct overlay_key *k = find_or_add(o, read_word(in));
+	*ret = (struct overlay_record){ .exists = wire_u8(in) != 0 };
+	ret->document = word_of_slice(wire_section(in));
+	ret->value = word_of_slice(wire_section(in));
+	overlay_mark_changed(o, k);
+	return k;
+}
+
+static struct wire between(const uint8_t *from, const uint8_t *to)
+{
+	return wire_of((struct slice){ from, (size_t)(to - from) });
+}
+
+void overlay_pass_earlier(struct overlay *o, struct arg records)
+{
+	struct wire in = between(o->at != NULL ? o->at : records.ptr, records.ptr + records.len);
+	while (in.left > 0) {
+		struct overlay_record *r = own(o, mem_alloc(sizeof(*r)));
+		read_record(o, &in, r)->own = r;
+	}
+	o->at = records.ptr + records.len;
+}
+
+static void chain_later(struct overlay *o, struct arg records)
+{
+	for (struct wire in = wire_of_word(records); in.left > 0;) {
+		struct overlay_record *r = own(o, mem_alloc(sizeof(*r)));
+		struct overlay_key *k = read_record(o, &in, r);
+		*(k->own != NULL ? &k->last->next : &k->own) = r;
+		k->last = r;
+	}
+	o->at = records.ptr;
+}
+
+void overlay_pass_later(struct overlay *o, struct arg records)
+{
+	struct overlay_record passed;
+	if (o->at == NULL)
+		chain_later(o, records);
+	for (struct wire in = between(o->at, records.ptr); in.left > 0;) {
+		struct overlay_key *k = read_record(o, &in, &passed);
+		k->own = k->own != NULL ? k->own->next : NULL;
+	}
+	o->at = records.ptr;
+}
+
+/* ---- the snapshot's records (snapshot_log.h) ---- */
+
+/* Sets the document from the image. A path that takes too much work leaves the key out. */
+static void project(struct overlay *o, const struct projection *p, uint32_t omitted_names,
+		    struct overlay_record *r)
+{
+	const struct projected_value value = { .image = r->value, .now_ms = o->now_ms };
+	struct projection exact = *p;
+	struct buf document = { 0 };
+	exact.selection.count -= MIN(omitted_names, exact.selection.count);
+	r->exists =
+		projection_write(&exact, &value, CONTENT_BYTES_MAX, &document) <= CONTENT_BYTES_MAX;
+	buf_append(&document, "", 1);
+	r->document = (struct arg){ own(o, mem_memdup(document.data, document.len)),
+				    (uint32_t)document.len - 1 };
+	buf_free(&document);
+}
+
+static bool find_document(const struct overlay *o, struct wire documents, struct overlay_record *r)
+{
+	const uint64_t wanted = hash_bytes(o->definition.text.ptr, o->definition.text.len);
+	while (documents.left > 0 && !r->exists) {
+		r->exists = wire_u64(&documents) == wanted;
+		r->document = word_of_slice(wire_section(&documents));
+	}
+	return r->exists;
+}
+
+/* Returns false if the record lacks a state that the overlay needs. */
+static bool read_kept(struct overlay *o, const struct projection *p, struct wire *in)
+{
+	const struct arg name = read_word(in);
+	struct overlay_record r = { .is_kept = true };
+	struct entry head = { 0 };
+	struct projected_value stored = { 0 };
+	struct wire documents = { 0 };
+	if (wire_u8(in) != 0) {
+		head.type_enc = (uint8_t)wire_u8(in);
+		head.stamp = wire_u64(in);
+		const uint64_t deadline_ms = wire_u64(in);
+		stored.entry = deadline_ms == 0 || deadline_ms > o->now_ms ? &head : NULL;
+		r.value = word_of_slice(wire_section(in));
+		documents = wire_of(wire_section(in));
+	}
+	struct overlay_key *k = schema_covers(o->schema, name) ? find_or_add(o, name) : NULL;
+	if (k == NULL || k->kept != NULL)
+		return true;
+	k->kept = own(o, mem_memdup(&r, sizeof(r)));
+	if (k->own == NULL)
+		overlay_mark_changed(o, k);
+	if (!definition_admits(&o->definition, p, &stored))
+		return true;
+	if (r.value.len == 0)
+		return find_document(o, documents, k->kept);
+	project(o, p, stored.omitted_names, k->kept);
+	return true;
+}
+
+bool overlay_take_kept(struct overlay *o, struct buf *records)
+{
+	bool is_exact = true;
+	if (records->len == 0)
+		return true;
+	struct projection *p = projection_create(&o->schema->selection, o->schema->is_json);
+	struct wire in = wire_of(
+		(struct slice){ own(o, mem_memdup(records->data, records->len)), records->len });
+	buf_free(records);
+	while (in.left > 0 && is_exact)
+		is_exact = read_kept(o, p, &in);
+	projection_destroy(p);
+	return is_exact;
+}
+
+bool overlay_content(const struct overlay *o, const struct overlay_record *record,
 		     const struct projection *p, struct buf *out)
 {
-	const struct projected_value value = { .image = key->value, .now_ms = o->now_ms };
-	return key->value.len > 0 &&
+	const struct projected_value value = { .image = record->value, .now_ms = o->now_ms };
+	return record->value.len > 0 &&
 	       projection_write(p, &value, CONTENT_BYTES_MAX, out) <= CONTENT_BYTES_MAX;
 }

@@ -5,6 +5,7 @@
 #include "bulkhead/search/changes/reader.h"
 #include "bulkhead/store/catalog.h"
 #include "protocol.h"
+#include "snapshot_log.h"
 
 /* A definition that shard 0 has. The masks have a bit per shard. */
 struct followed {
@@ -34,6 +35,7 @@ struct worker_link {
 	struct buf batches; /* received, and not yet applied in full */
 	size_t applied;     /* bytes of the first one's records */
 	struct buf catalog; /* the ids of the shard's definitions */
+	struct snapshot_log snapshots;
 	bool is_fetching, has_news;
 	bool has_turn; /* it has not fetched since the last cut */
 	bool is_in_session;
@@ -107,6 +109,10 @@ const struct followed *reader_next_scan(const struct changes_reader *r, struct w
 /* Appends the cursor and ids of a FETCH. */
 void reader_request_scan(struct changes_reader *r, struct worker_link *l);
 void reader_advance_scan(struct changes_reader *r, unsigned shard, uint64_t cursor);
+
+/* ---- snapshot.c ---- */
+
+void reader_take_snapshots(struct worker_link *l, struct wire *message);
 
 /* ---- content.c ---- */
 

@@ -176,6 +176,7 @@ static void disconnect(struct changes_reader *r, struct worker_link *l)
 	buf_free(&l->in);
 	buf_free(&l->out);
 	buf_free(&l->batches);
+	snapshot_log_clear(&l->snapshots);
 	*l = (struct worker_link){ .shard = l->shard,
 				   .fd = -1,
 				   .catalog = l->catalog,
@@ -209,6 +210,8 @@ static bool take_message(struct changes_reader *r, struct worker_link *l)
 		buf_append(&l->batches, l->in.data, l->in.len - all.left);
 	else if (type == CHANGES_LOADED)
 		reader_take_content(r, l->shard, &message);
+	else if (type == CHANGES_SNAPSHOTS)
+		reader_take_snapshots(l, &message);
 	else
 		l->has_news = true;
 	drop_front(&l->in, l->in.len - all.left);

@@ -292,6 +292,7 @@ static void write_catalog(struct source *s, struct buf *out)
 static void write_batch(struct batch *b, struct wire scanned_ids)
 {
 	struct source *s = b->s;
+	snapshots_write(&s->snapshots, b->out);
 	b->begin = begin_message(b->out, CHANGES_BATCH);
 	b->now_ms = clock_mono_ms();
 	buf_append(b->out, &b->head, sizeof(b->head));

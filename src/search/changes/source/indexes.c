@@ -169,15 +169,3 @@ void indexes_forget_sent(struct indexes *t)
 	for (size_t i = 0; i < t->count; i++)
 		t->by_id[i]->was_sent = false;
 }
-
-bool definition_admits(const struct catalog_entry *definition, const struct projection *p,
-		       struct projected_value *value)
-{
-	if (!projection_fits(p, value->entry))
-		return false;
-	for (uint64_t i = 0, stamp; i < definition->head.stamp_count; i++) {
-		memcpy(&stamp, definition->stamps + i * sizeof(stamp), sizeof(stamp));
-		value->omitted_names += value->entry->stamp < stamp;
-	}
-	return value->entry->stamp >= definition->head.first_stamp;
-}

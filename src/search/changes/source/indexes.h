@@ -37,9 +37,4 @@ void indexes_write(const struct indexes *t, struct buf *out);
 /* Makes the next one include all bodies. */
 void indexes_forget_sent(struct indexes *t);
 
-/* Returns false if the key has another type, or SKIPINITIALSCAN leaves it out. Only the stored key
- * decides that, because the ring also has the names of writes that were undone. */
-bool definition_admits(const struct catalog_entry *definition, const struct projection *p,
-		       struct projected_value *value);
-
 #endif

@@ -5,10 +5,13 @@
 
 enum { RECORD_BYTES = 32 }; /* at most, besides its key, document and value */
 
-void overlay_write_head(struct buf *out, const struct overlay_index *index, bool is_whole)
+void overlay_write_head(struct buf *out, const struct overlay_index *index)
 {
-	wire_put_u8(out, is_whole);
+	const struct catalog_head *head = &index->definition.head;
 	wire_put_u64(out, index->now_ms);
+	wire_put_u64(out, head->first_stamp);
+	wire_put_bytes(out, (struct slice){ index->definition.stamps,
+					    head->stamp_count * sizeof(uint64_t) });
 	buf_append(out, index->definition.text.ptr, index->definition.text.len);
 }
 
@@ -40,25 +43,25 @@ static uint64_t room_below(const struct overlay_log *log, size_t begin, uint64_t
 	return used < limit ? limit - used : 0;
 }
 
-static bool begin_record(struct overlay_log *log, struct arg key, enum overlay_kind kind)
+static bool begin_record(struct overlay_log *log, struct arg key, bool exists)
 {
 	if (key.len >= room_below(log, log->records.len, log->room->bytes_max))
 		log->quality = OVERLAY_LACKS_KEYS;
 	if (log->quality == OVERLAY_LACKS_KEYS)
 		return false;
 	put_word(&log->records, key);
-	wire_put_u8(&log->records, kind);
+	wire_put_u8(&log->records, exists);
 	return true;
 }
 
-void overlay_add_name(struct overlay_log *log, struct arg key, enum overlay_kind kind)
+static void add_absent(struct overlay_log *log, struct arg key)
 {
 	const size_t begin = log->records.len;
-	if (!begin_record(log, key, kind))
+	if (!begin_record(log, key, false))
 		return;
 	(void)wire_begin_section(&log->records);
 	(void)wire_begin_section(&log->records);
-	log->digest += digest_pair(key, kind);
+	log->digest += digest_pair(key, 0);
 	log->room->used_bytes += log->records.len - begin;
 }
 
@@ -89,10 +92,10 @@ void overlay_add(struct overlay_log *log, const struct overlay_index *index, str
 	struct projected_value value = { .entry = e, .now_ms = index->now_ms };
 	const size_t begin = log->records.len;
 	if (!is_indexed(index, &value)) {
-		overlay_add_name(log, key, OVERLAY_ABSENT);
+		add_absent(log, key);
 		return;
 	}
-	if (!begin_record(log, key, OVERLAY_PRESENT))
+	if (!begin_record(log, key, true))
 		return;
 	const uint64_t room = room_below(log, begin, log->room->bytes_max);
 	const size_t at = wire_begin_section(&log->records);
@@ -106,7 +109,7 @@ void overlay_add(struct overlay_log *log, const struct overlay_index *index, str
 	}
 	log->records.len = begin;
 	if (bytes > source_document_bytes_max(&changes_source))
-		overlay_add_name(log, key, OVERLAY_ABSENT); /* no index takes it */
+		add_absent(log, key); /* no index takes it */
 	else
 		log->quality = OVERLAY_LACKS_KEYS;
 }

@@ -81,6 +81,8 @@ int64_t changes_source_serve(const struct buf *in, struct buf *out)
 		break;
 	case CHANGES_RELEASE:
 		versions_release(&s->versions, wire_u64(&request));
+		while (request.left > 0)
+			snapshots_close(&s->snapshots, wire_u64(&request));
 		break;
 	case CHANGES_BUSY:
 		source_extend_lease(s);
@@ -99,6 +101,7 @@ void changes_source_disconnect(void)
 	s->has_sent_catalog = s->has_sent_news = false;
 	indexes_forget_sent(&s->indexes);
 	versions_clear(&s->versions);
+	snapshots_forget_sent(&s->snapshots);
 	name_ring_rewind(&s->ring);
 }
 
@@ -107,6 +110,10 @@ void changes_source_turn(bool is_tick, struct buf *out)
 	struct source *s = &changes_source;
 	if (is_tick && s->sh->page->scripts_lost == 0)
 		shard_usage_set(&s->words->index_count, scripts_of(s->sh)->index_count);
+	if (is_tick) {
+		snapshots_expire(&s->snapshots);
+		source_update_tap(s);
+	}
 	if (!s->is_attached)
 		return;
 	const bool is_unwanted = s->session == 0 && s->words->index_count == 0;
@@ -116,6 +123,8 @@ void changes_source_turn(bool is_tick, struct buf *out)
 					   : s->words->tail >= s->seen_tail + NEWS_BYTES;
 	if (is_lost)
 		source_end_session(s);
+	if (is_tick && s->session != 0 && !snapshots_are_open(&s->snapshots))
+		snapshots_write(&s->snapshots, out); /* so that the copy is freed */
 	if (s->session == 0 || s->has_sent_news || !(is_lost || has_changes || s->has_new_catalog))
 		return;
 	wire_end_section(out, begin_message(out, CHANGES_NEWS));

@@ -3,6 +3,7 @@
 
 #include "source/indexes.h"
 #include "source/ring.h"
+#include "source/snapshots.h"
 #include "source/versions.h"
 
 struct source {
@@ -28,6 +29,7 @@ struct source {
 
 	struct indexes indexes;
 	struct versions versions;
+	struct snapshots snapshots;
 	struct name_ring ring;
 };
 
@@ -35,6 +37,8 @@ struct source {
 
 extern struct source changes_source;
 
+/* Attaches the tap while a session or a snapshot needs it, and detaches it otherwise. */
+void source_update_tap(struct source *s);
 void source_begin_session(struct source *s, uint64_t session);
 /* Ends the session, if there is one, and frees its memory. */
 void source_end_session(struct source *s);

@@ -4,6 +4,8 @@
  * waiting in the ring, or its partition is. A change that cannot be noted ends the session, and the
  * search process then scans everything. Both happen before the commit, and so before any reply.
  */
+#include <sys/param.h>
+
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/pools.h"
@@ -54,9 +56,25 @@ static void keep_version(struct source *s, const struct key *k, const struct ent
 	versions_keep(&s->versions, k, e, room < source_bytes_max(s) ? room : source_bytes_max(s));
 }
 
+/* A snapshot may be of an index that the search process does not follow yet. */
+static void keep_for_snapshots(struct source *s, const struct key *k, const struct entry *e)
+{
+	struct definition *const *indexes = NULL;
+	if (s->words->session != 0 && !s->has_new_catalog)
+		indexes = indexes_covering(&s->indexes, (struct arg){ k->ptr, k->len });
+	if (indexes != NULL && *indexes == NULL)
+		return;
+	/* The search process holds two more copies, and the write itself needs memory. */
+	const uint64_t room = s->snapshots.log.records.len + memory_room(s->sh) / 4 / s->shards;
+	snapshots_keep(&s->snapshots, k, e, indexes,
+		       MIN(MAX(room, BYTES_MIN), source_bytes_max(s)));
+}
+
 static void before_change(const struct key *k, const struct entry *e)
 {
 	struct source *s = &changes_source;
+	if (snapshots_are_open(&s->snapshots))
+		keep_for_snapshots(s, k, e);
 	const bool is_document = e != NULL && type_is_indexable((int)entry_type(e));
 	if (!is_document || (e->flags & ENTRY_FIELD_TTL))
 		s->whole_key_tx = s->sh->tx.begun_id;
@@ -142,6 +160,13 @@ static void note_partition(struct source *s, const struct effect *e)
 		s->words->session = 0;
 }
 
+static bool replaces_database_0(const struct effect *e)
+{
+	return (e->kind == EFFECT_FLUSH || e->kind == EFFECT_SWAPDB) &&
+	       (e->db == 0 || e->db == EFFECT_ALL_DBS ||
+		(e->kind == EFFECT_SWAPDB && e->offset == 0));
+}
+
 static void note(struct source *s, const struct effect *e)
 {
 	switch (e->kind) {
@@ -152,8 +177,7 @@ static void note(struct source *s, const struct effect *e)
 		break;
 	case EFFECT_FLUSH:
 	case EFFECT_SWAPDB:
-		if (e->db == 0 || e->db == EFFECT_ALL_DBS ||
-		    (e->kind == EFFECT_SWAPDB && e->offset == 0))
+		if (replaces_database_0(e))
 			s->words->session = 0;
 		break;
 	case EFFECT_PARTITION_DROP:
@@ -177,29 +201,47 @@ static void note(struct source *s, const struct effect *e)
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct source *s = (struct source *)(void *)sink;
+	if (snapshots_are_open(&s->snapshots) &&
+	    (replaces_database_0(e) || e->kind == EFFECT_PARTITION_DROP ||
+	     e->kind == EFFECT_PARTITION_ADOPT))
+		snapshots_close_all(&s->snapshots);
 	if (s->words->session != 0)
 		note(s, e);
 	effect_tap_pass(&s->tap, e);
+}
+
+void source_update_tap(struct source *s)
+{
+	const bool is_needed = s->is_attached || snapshots_are_open(&s->snapshots);
+	if (is_needed == (s->sh->before_change != NULL))
+		return;
+	s->tap.sink.emit = emit;
+	(is_needed ? effect_tap_attach : effect_tap_detach)(&s->sh->sink, &s->tap);
+	s->sh->before_change = is_needed ? before_change : NULL;
+}
+
+void changes_source_snapshot(uint64_t id, bool keeps_large)
+{
+	struct source *s = &changes_source;
+	snapshots_open(&s->snapshots, id, keeps_large);
+	source_update_tap(s);
+	note_time(s, &s->words->changed_after); /* so the next search asks for a cut */
 }
 
 static void attach(struct source *s)
 {
 	(void)indexes_refresh(&s->indexes, s->sh);
 	s->has_new_catalog = s->has_sent_catalog = false;
-	s->tap.sink.emit = emit;
-	effect_tap_attach(&s->sh->sink, &s->tap);
-	s->sh->before_change = before_change;
 	s->is_attached = true;
+	source_update_tap(s);
 }
 
 void source_end_session(struct source *s)
 {
 	s->words->session = 0;
 	s->words->throttled_until_ms = 0;
-	if (s->is_attached)
-		effect_tap_detach(&s->sh->sink, &s->tap);
 	s->is_attached = false;
-	s->sh->before_change = NULL;
+	source_update_tap(s);
 	indexes_clear(&s->indexes);
 	versions_clear(&s->versions);
 	if (s->words->tail != 0)
