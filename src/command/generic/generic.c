@@ -50,12 +50,17 @@ static bool count_by_shard(struct exec *x, int64_t *count)
 	return is_good;
 }
 
-/* A coordinator looks up other shards' keys itself and defers their removal. With many keys, a
+/* A coordinator looks up other shards' keys itself and defers a command for each. With many keys, a
  * round trip to each shard costs less. */
-static void remove_keys(struct exec *x)
+static bool counts_by_shard(const struct exec *x)
 {
 	enum { DEFERRED_PER_SHARD = 32 };
-	bool is_by_shard = x->home && x->argc > DEFERRED_PER_SHARD * x->shards;
+	return x->home && x->argc > DEFERRED_PER_SHARD * x->shards;
+}
+
+static void remove_keys(struct exec *x)
+{
+	bool is_by_shard = counts_by_shard(x);
 	int64_t removed = 0;
 	for (uint32_t i = 1; i < x->argc; i++) {
 		struct key k;
@@ -96,17 +101,27 @@ void run_exists(struct exec *x)
 	resp_write_int(x->reply, found);
 }
 
+static bool touch_foreign(struct exec *x, const struct key *k)
+{
+	const struct arg argv[] = { exec_word("touch"), exec_key_arg(k) };
+	const bool exists = exec_lookup_write(x, k) != NULL;
+	return !x->is_aborted && exec_ship(x, k, COMMAND_touch, 2, argv, NULL) && exists;
+}
+
 void run_touch(struct exec *x)
 {
+	const bool is_by_shard = counts_by_shard(x);
 	int64_t found = 0;
-	for (uint32_t i = 1; i < x->argc; i++) {
+	for (uint32_t i = 1; i < x->argc && !x->is_aborted; i++) {
 		struct key k;
 		exec_key(x, i, &k);
 		/* The one command that counts as use for a client in NO-TOUCH mode too. */
 		if (exec_is_own(x, &k))
 			found += mut_lookup_read(x->sh, x->db, &k, true) != NULL;
+		else if (x->home && !is_by_shard)
+			found += touch_foreign(x, &k);
 	}
-	if (!x->home || count_by_shard(x, &found))
+	if (!x->is_aborted && (!is_by_shard || count_by_shard(x, &found)))
 		resp_write_int(x->reply, found);
 }
 
