@@ -601,6 +601,7 @@ EXTRA_DIST += \
 	tests/model/yield.pml \
 	tests/model/history.pml \
 	tests/model/torn.pml \
+	tests/model/delegation.pml \
 	tests/model/displaced.pml \
 	tests/model/whole.pml \
 	tests/model/hold.pml \
@@ -727,6 +728,7 @@ EXTRA_DIST += \
 	tests/process/test_costs.py \
 	tests/process/test_crash.py \
 	tests/process/test_cross_shard_cost.py \
+	tests/process/test_delegation.py \
 	tests/process/test_databases.py \
 	tests/process/test_definition_acks.py \
 	tests/process/test_defrag.py \

@@ -6,6 +6,7 @@ COMMAND_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/command
 src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/acl.h \
 	include/bulkhead/command/channels.h \
+	include/bulkhead/command/coordinator.h \
 	include/bulkhead/command/debug_protocol.h \
 	include/bulkhead/command/exec.h \
 	include/bulkhead/command/scan.h \
@@ -42,6 +43,8 @@ src_command_libcommand_a_SOURCES = \
 	src/command/acl/acl_user.c \
 	src/command/acl/acl_within.c \
 	src/command/acl/permission.c \
+	src/command/exec/delegation.c \
+	src/command/exec/delegation.h \
 	src/command/exec/exec-local.h \
 	src/command/exec/exec.c \
 	src/command/exec/handlers.c \

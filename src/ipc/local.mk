@@ -27,6 +27,7 @@ src_ipc_libipc_a_SOURCES = \
 	include/bulkhead/ipc/limits.h \
 	include/bulkhead/ipc/link.h \
 	include/bulkhead/ipc/link_layout.h \
+	include/bulkhead/ipc/member_hints.h \
 	include/bulkhead/ipc/link_reply.h \
 	include/bulkhead/ipc/link_request.h \
 	include/bulkhead/ipc/message.h \

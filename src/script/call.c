@@ -13,6 +13,7 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/command/debug_protocol.h"
 #include "bulkhead/command/queries.h"
+#include "bulkhead/command/coordinator.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/tx.h"
@@ -195,7 +196,7 @@ static void run_here(struct exec *x, struct exec *y)
 		y->cmd = &command_table[y->cmd->shard_command];
 		command_run(x, y, RUN_BY_KEYS);
 	} else if (is_reported(y->cmd)) {
-		exec_catch_up(y);
+		delegation_finish(y);
 		if (!y->is_aborted)
 			x->host->report(x->host->arg, y);
 	}
@@ -390,6 +391,15 @@ static bool has_code(const char *text)
 	return strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") == strcspn(text, " ");
 }
 
+/* In RESP3, the conversion to Lua and back changes more than the form of nil. */
+static void note_tail_call(lua_State *L, const struct exec *y)
+{
+	struct coordinator *c = coordinator_of(y);
+	if (c)
+		c->is_tail_call = c->may_refer && c->may_guess && y->resp == 2 &&
+				  L == script_run.engine->L && script_is_tail_call(L);
+}
+
 static int run_call(lua_State *L, bool is_raised)
 {
 	struct script_run *run = &script_run;
@@ -427,7 +437,13 @@ static int run_call(lua_State *L, bool is_raised)
 		note_error(L, error, strlen(error));
 		return is_raised ? lua_error(L) : 1;
 	}
+	note_tail_call(L, &y);
 	run_command(L, &y, begin_ns);
+	if (y.is_reply_direct) {
+		buf_append(run->x->reply, call.reply.data, call.reply.len);
+		run->has_reply = true;
+		return 0;
+	}
 	if (y.is_reply_unused && call.reply.data[0] != '-')
 		return 0;
 	lua_settop(L, 0);

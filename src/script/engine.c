@@ -251,7 +251,8 @@ static int call_and_reply(lua_State *L)
 	call_settle_error(lua_topointer(L, -1));
 	if (has_failed)
 		return lua_error(L);
-	convert_value(L);
+	if (!script_run.has_reply)
+		convert_value(L);
 	return 0;
 }
 
@@ -271,6 +272,7 @@ static void begin(struct script_run *run)
 {
 	const struct exec_host *host = run->x->host;
 	run->doom = DOOM_NONE;
+	run->has_reply = false;
 	run->error[0] = 0;
 	run->looked_ns = clock_mono_ns();
 	run->engine->cycles = 0;

@@ -25,6 +25,9 @@ void script_numbers_check(lua_State *L);
 /* Call frames, frame.c. */
 /* In a C function: returns true if it was called as a statement. Raises nothing. */
 bool script_is_result_unused(lua_State *L);
+/* Returns true if the script ends by returning the running C function's result. L is the engine's
+ * main thread. */
+bool script_is_tail_call(lua_State *L);
 /* Panics if the function above does not work with the linked Lua. */
 void script_frame_check(lua_State *L);
 

@@ -42,6 +42,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/value.h \
 	include/bulkhead/store/vector.h \
 	include/bulkhead/store/watch.h \
+	include/bulkhead/store/watch_keys.h \
 	src/store/arena/arena-local.h \
 	src/store/arena/arena.c \
 	src/store/arena/arena_chunks.c \

@@ -1,4 +1,4 @@
-"""Instructions and bytes per request or element. The machine's load does not change them, so a lost gain fails here."""
+"""Instructions, round trips and bytes per request or element. The machine's load does not change them, so a lost gain fails here."""
 import os
 import re
 import shutil
@@ -7,6 +7,7 @@ import pytest
 
 import harness
 from prerequisites import unavailable
+from test_groups import cost_of, run, start
 
 # Callgrind writes its count to a new file, and resets it, whenever the marker function is called.
 WRAPPER = """#!/bin/sh
@@ -24,6 +25,19 @@ INSTRUCTIONS = {
     "HSET": (9600, lambda i: ("HSET", f"hash:{i % 50}", f"field{i // 50 % 10}", "value")),
     "LPUSH": (8200, lambda i: ("LPUSH", "queue", VALUE)),
     "EVAL": (21000, lambda i: ("EVAL", LIMITER, 1, f"rate:{i % 200}")),
+}
+
+# Requests with keys on two shards, of which a pipeline must share a few round trips between the workers. A is a set, and B a list.
+ROUND_TRIPS = {
+    "SUNIONSTORE": lambda a, b, c: [("SUNIONSTORE", c, a)],
+    "MULTI": lambda a, b, c: [("MULTI",), ("COPY", a, c), ("EXPIRE", c, "900"), ("EXEC",)],
+    "WATCH": lambda a, b, c: [("WATCH", a, c), ("MULTI",), ("SUNIONSTORE", c, a), ("EXEC",)],
+    "BLPOP": lambda a, b, c: [("RPUSH", b, "x"), ("BLPOP", b, c, "1")],
+    "SINTER after a write": lambda a, b, c: [("SADD", a, "x"), ("SINTER", a, c)],
+    "SINTER and PUBLISH": lambda a, b, c: [("SINTER", a, c), ("PUBLISH", c, "x")],
+    "TOUCH": lambda a, b, c: [("TOUCH", a, c)],
+    "script that returns a write": lambda a, b, c: [("EVAL", "return redis.call('SUNIONSTORE', KEYS[2], KEYS[1])", "2", a, c)],
+    "script that returns a pop": lambda a, b, c: [("EVAL", "redis.call('RPUSH', KEYS[1], 1) return redis.call('LPOP', KEYS[1])", "2", b, c)],
 }
 
 # Bytes per element, the elements of a key, and its commands. tests/unit/test_replica_memory.c has the bytes on a member.
@@ -82,6 +96,22 @@ def test_instructions_per_request(make_cluster, tmp_path):
         counts[name] = mark() // REQUESTS
     is_optimized = "-O3" in ((harness.BIN / "bulkheadd").resolve().parents[1] / "config.status").read_text()
     assert {name: n for name, n in counts.items() if n > INSTRUCTIONS[name][0] * (1 if is_optimized else 1.6)} == {}, counts
+
+
+@pytest.mark.parametrize("name", ROUND_TRIPS)
+def test_round_trips_per_pipeline(make_cluster, name):
+    """The keys change sides from request to request, so each shard would be the better coordinator of half of them."""
+    node, _, wire, _ = start(make_cluster, shards=2)
+    a, b, c = ([node.keys_on(shard, 20, prefix) for shard in range(2)] for prefix in "abc")
+    keys = [(a[side][i], b[side][i], c[1 - side][i]) for i in range(20) for side in range(2)]
+    run(wire, *(("SADD", key, "x") for key, _, _ in keys))
+
+    def is_cheap():  # a worker that is kept from running causes a retry
+        replies, round_trips, sent_again = cost_of(wire, *(command for each in keys for command in ROUND_TRIPS[name](*each)), ("PING",))
+        assert not [reply for reply in replies if reply is None or isinstance(reply, Exception)]
+        return round_trips <= 8 and sent_again == 0
+
+    harness.await_event("40 requests take few round trips", is_cheap)
 
 
 @pytest.mark.parametrize("name", MEMORY)

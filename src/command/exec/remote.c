@@ -91,6 +91,12 @@ static bool may_always_defer(const struct exec *y)
 		(y->cmd->id == COMMAND_mset && y->argc % 2 == 1));
 }
 
+void remote_refer(struct exec *y, unsigned shard)
+{
+	buf_append(y->reply, (const uint8_t[]){ TRANSACTION_REFERENCE, (uint8_t)shard },
+		   TRANSACTION_REFERENCE_BYTES);
+}
+
 bool remote_defer_queued(struct exec *y, unsigned shard)
 {
 	const struct exec_home *home = y->home;
@@ -106,8 +112,7 @@ bool remote_defer_queued(struct exec *y, unsigned shard)
 	y->is_reply_direct = true; /* for put_off() */
 	y->is_reply_direct = home->put_off(y, shard, y->cmd, y->argc, y->argv);
 	if (y->is_reply_direct && !y->is_aborted)
-		buf_append(y->reply, (const uint8_t[]){ TRANSACTION_REFERENCE, (uint8_t)shard },
-			   TRANSACTION_REFERENCE_BYTES);
+		remote_refer(y, shard);
 	return y->is_reply_direct;
 }
 

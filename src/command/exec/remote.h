@@ -11,6 +11,9 @@ bool remote_is_read_directly(const struct exec *y);
 /* Returns true if y may create keyspace events, which must not be created out of order. */
 bool remote_may_have_events(const struct exec *y);
 
+/* Appends a reference to the reply that `shard` will send for y. */
+void remote_refer(struct exec *y, unsigned shard);
+
 /* Defers a command of EXEC to `shard`, which then counts it and sends its reply to the proxy.
  * Appends a reference to that reply. Returns false if y has to run in another way. */
 bool remote_defer_queued(struct exec *y, unsigned shard);

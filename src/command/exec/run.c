@@ -10,11 +10,20 @@
 #include "bulkhead/command/observer.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/tx.h"
+#include "exec/delegation.h"
 #include "exec/exec-local.h"
 #include "exec/remote.h"
 #include "generic/scope.h"
 
 enum { KEYS_ON_STACK = 16, DIGEST_DIGITS = 40 };
+
+static const struct exec_observer *observer;
+static uint64_t observed_tx = UINT64_MAX; /* its tx.begun_id */
+
+static bool is_observed(const struct exec *x)
+{
+	return observed_tx == x->sh->tx.begun_id;
+}
 
 /* ---- one command here ---- */
 
@@ -183,11 +192,13 @@ static uint64_t all_shards(const struct exec *x)
 struct places {
 	uint64_t shards;
 	unsigned home; /* the one that it writes, if it writes one */
+	int key_count;
 };
 
-static struct places places_of(const struct exec *x, const struct exec *y)
+/* `few` gets the first KEYS_ON_STACK keys. */
+static struct places places_of(const struct exec *x, const struct exec *y, struct key_ref *few)
 {
-	struct key_ref few[KEYS_ON_STACK], *keys = few;
+	struct key_ref *keys = few;
 	struct places p = { .home = x->sh->index };
 	int n = command_keys(y->cmd, y->argc, y->argv, few, KEYS_ON_STACK);
 	if (n > KEYS_ON_STACK) {
@@ -201,12 +212,14 @@ static struct places places_of(const struct exec *x, const struct exec *y)
 		p.home = command_home(y->argv, keys, n, x->shards);
 	if (keys != few)
 		mem_free(keys);
+	p.key_count = n;
 	return p;
 }
 
 static void run_by_keys(struct exec *x, struct exec *y)
 {
-	struct places p = places_of(x, y);
+	struct key_ref keys[KEYS_ON_STACK];
+	struct places p = places_of(x, y, keys);
 	bool is_of_one = p.shards != 0 && (p.shards & (p.shards - 1)) == 0;
 	if (y->in_script && (p.shards & ~participants(x))) {
 		y->needs_all = true;
@@ -216,6 +229,11 @@ static void run_by_keys(struct exec *x, struct exec *y)
 		p.home = (unsigned)__builtin_ctzll(p.shards);
 	else if (y->cmd->where == RUN_SPLIT)
 		p.home = x->sh->index;
+	if (!is_of_one && p.key_count <= KEYS_ON_STACK && !is_observed(x) &&
+	    delegation_try(x, y, keys, p.key_count, p.home))
+		return;
+	if (is_of_one && y->in_script && delegation_try_tail_call(y, p.home))
+		return;
 	if (!x->home || p.home == x->sh->index || remote_is_read_directly(y))
 		run_here(y);
 	else if (is_of_one)
@@ -315,6 +333,11 @@ void command_run_unobserved(struct exec *x, struct exec *y, unsigned shard)
 		run_here(y);
 		return;
 	}
+	/* A request that consists of commands makes way for each of them. */
+	if (x != y || (x->cmd->where != RUN_SCRIPT && x->cmd->id != COMMAND_shard_exec))
+		delegation_make_way(y);
+	if (y->is_aborted)
+		return;
 	if (shard != RUN_BY_KEYS) {
 		if (shard >= x->shards || shard == x->sh->index || !x->home)
 			run_on(x, y, shard);
@@ -353,9 +376,6 @@ void command_run_unobserved(struct exec *x, struct exec *y, unsigned shard)
 	}
 }
 
-static const struct exec_observer *observer;
-static uint64_t observed_tx = UINT64_MAX; /* its tx.begun_id */
-
 void command_set_observer(const struct exec_observer *o)
 {
 	observer = o;
@@ -376,7 +396,7 @@ void command_open_snapshot(uint64_t id, bool keeps_large)
 
 void command_run(struct exec *x, struct exec *y, unsigned shard)
 {
-	if (__builtin_expect(observed_tx == x->sh->tx.begun_id, 0))
+	if (__builtin_expect(is_observed(x), 0))
 		observer->run(x, y, shard);
 	else
 		command_run_unobserved(x, y, shard);

@@ -24,9 +24,11 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/compact.h"
 #include "bulkhead/store/memory.h"
+#include "exec/delegation.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
 #include "exec/remote.h"
+#include "exec/watch_id.h"
 
 #define NOT_RUN "EXECABORT Transaction discarded because of: "
 
@@ -82,6 +84,23 @@ static int64_t watched_on(struct exec *x, const struct transaction_head *h, unsi
 	return n;
 }
 
+/* Has the participant check later that it has this count, which saves a round trip. Returns false
+ * if it has to be asked. Scripts and administrative commands do not run on a guess, since a
+ * rollback cannot undo all that they do. */
+static bool guess_watched(struct exec *x, const struct transaction_head *h, unsigned shard,
+			  int64_t count)
+{
+	struct coordinator *c = coordinator_of(x);
+	const struct watch_guess guess = { h->watcher, count };
+	const struct arg argv[] = { exec_word("shard_watched"),
+				    { (const uint8_t *)&guess, sizeof(guess) } };
+	if (!c || !c->may_guess || (h->flags & (CMD_SCRIPT | CMD_ADMIN)) || count <= 0 ||
+	    !(c->home.shards >> shard & 1))
+		return false;
+	c->has_guessed = true;
+	return c->home.put_off(x, shard, &command_table[COMMAND_shard_watched], 2, argv);
+}
+
 /* Are all keys that the client watches as they were? A shard whose worker was replaced knows of
  * fewer. */
 static bool is_unchanged(struct exec *x, const struct transaction_head *h)
@@ -89,8 +108,17 @@ static bool is_unchanged(struct exec *x, const struct transaction_head *h)
 	int64_t sum = 0;
 	if (FAULT_BREAKS("watch"))
 		return true;
-	for (uint64_t left = h->watching; left != 0; left &= left - 1) {
-		int64_t n = watched_on(x, h, (unsigned)__builtin_ctzll(left));
+	if (h->watching >> x->sh->index & 1) {
+		delegation_make_way_for_watch(x, &h->watcher);
+		sum = x->is_aborted ? -1 : watched_on(x, h, x->sh->index);
+	}
+	if (sum < 0 || h->watched < sum)
+		return false;
+	for (uint64_t left = h->watching & ~(1ull << x->sh->index); left != 0; left &= left - 1) {
+		const unsigned shard = (unsigned)__builtin_ctzll(left);
+		if (left == 1ull << shard && guess_watched(x, h, shard, h->watched - sum))
+			return !x->is_aborted;
+		int64_t n = watched_on(x, h, shard);
 		if (n < 0)
 			return false;
 		sum += n;
@@ -113,6 +141,16 @@ static void add_reply(struct exec *x, struct exec *y)
 		return;
 	}
 	buf_append(x->reply, y->reply->data, y->reply->len);
+}
+
+/* With `may_refer`, a participant may send y's reply to the proxy. */
+static void run_queued(struct exec *x, struct exec *y, unsigned shard, bool may_refer)
+{
+	struct coordinator *c = coordinator_of(x);
+	if (c)
+		c->may_refer = may_refer && y->cmd->where != RUN_SCRIPT;
+	if (!c || !may_refer || !remote_defer_queued(y, shard))
+		command_run(x, y, shard);
 }
 
 void run_shard_exec(struct exec *x)
@@ -153,11 +191,9 @@ void run_shard_exec(struct exec *x)
 		buf_clear(&reply);
 		tx_scope_step(x->sh, &scope);
 		uint64_t begin_ns = clock_mono_ns();
-		if (x->home && !observer && !(e.differs & TRANSACTION_IN_ORDER) &&
-		    remote_defer_queued(&y, e.shard))
+		run_queued(x, &y, e.shard, !observer && !(e.differs & TRANSACTION_IN_ORDER));
+		if (y.is_reply_direct)
 			x->reply->data[type_at] = TRANSACTION_PARTIAL;
-		else
-			command_run(x, &y, e.shard);
 		/* A deferred command that fails must abort EXEC like any other. An optimistic
 		 * transaction is retried then, so the next member of a group need not wait. */
 		if (i + 1 == h.count && !y.is_aborted && !y.needs_all && x->home &&

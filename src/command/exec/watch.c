@@ -60,10 +60,22 @@ void run_shard_watch(struct exec *x)
 		resp_write_int(x->reply, added);
 }
 
+static void check_guess(struct exec *x)
+{
+	struct watch_guess guess;
+	memcpy(&guess, x->argv[1].ptr, sizeof(guess));
+	if (watch_look(x->sh, &guess.id) == guess.count)
+		resp_write_ok(x->reply);
+	else
+		exec_error(x, "ERR a watched key has changed");
+}
+
 void run_shard_watched(struct exec *x)
 {
 	struct watcher_id id;
-	if (watch_read_id(x, &id))
+	if (x->argv[1].len == sizeof(struct watch_guess))
+		check_guess(x);
+	else if (watch_read_id(x, &id))
 		resp_write_int(x->reply, watch_look(x->sh, &id));
 }
 

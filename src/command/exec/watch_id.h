@@ -2,12 +2,17 @@
 #ifndef BULKHEAD_COMMAND_EXEC_WATCH_ID_H
 #define BULKHEAD_COMMAND_EXEC_WATCH_ID_H
 
-#include <stdbool.h>
+#include "bulkhead/store/watch.h"
 
 struct exec;
-struct watcher_id;
 
 /* False: it is none, and the proxy that has sent it breaks the rules. */
 bool watch_read_id(struct exec *x, struct watcher_id *ret);
+
+/* An argument of shard_watched in place of the watcher. Any other count is then an error. */
+struct watch_guess {
+	struct watcher_id id;
+	int64_t count;
+};
 
 #endif

@@ -302,15 +302,33 @@ static bool merge_digest(const struct pending *p, struct buf *out)
 	return true;
 }
 
-/* They are all the same, or it is the home's, and the others say nothing. */
-static void take_first(struct pending *p, struct buf *out)
+static void take_from(struct pending *p, struct part *part, size_t at, struct buf *out)
 {
-	struct part *first = &p->parts[0];
-	if (first->lent)
-		p->big = chunk_lent(first->lent, 0, loan_len(first->lent));
+	if (part->lent)
+		p->big = chunk_lent(part->lent, at, loan_len(part->lent) - at);
 	else
-		buf_append(out, first->reply.data, first->reply.len);
-	first->lent = NULL;
+		buf_append(out, part->reply.data + at, part->reply.len - at);
+	part->lent = NULL;
+}
+
+/* The parts are all the same, or only the coordinator has a reply, or it refers to the participant
+ * that has run the command. */
+static bool take_one(struct pending *p, struct buf *out)
+{
+	const size_t head_len = sizeof(TRANSACTION_PART_HEAD) - 1;
+	const struct buf *first = &p->parts[0].reply;
+	if (first->len != TRANSACTION_REFERENCE_BYTES || first->data[0] != TRANSACTION_REFERENCE) {
+		take_from(p, &p->parts[0], 0, out);
+		return true;
+	}
+	for (unsigned i = 1; i < p->parts_total; i++) {
+		struct part *part = &p->parts[i];
+		if (part->shard == (uint8_t)first->data[1] && part_len(part) > head_len) {
+			take_from(p, part, head_len, out);
+			return true;
+		}
+	}
+	return false;
 }
 
 bool merge_has_error(const struct pending *p)
@@ -331,8 +349,7 @@ static bool merge(struct pending *p, struct buf *out)
 	case MERGE_DIGEST:
 		return merge_digest(p, out);
 	default:
-		take_first(p, out);
-		return true;
+		return take_one(p, out);
 	}
 }
 

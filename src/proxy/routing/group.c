@@ -10,6 +10,7 @@
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/member_hints.h"
 #include "budget.h"
 #include "reply/pending.h"
 #include "routing/again.h"
@@ -243,16 +244,22 @@ static void stage_multi_shard(struct pending *p, struct request_head *head)
 		p->client->written_shards |= p->shard_mask;
 }
 
-static void stage_member(unsigned index)
+/* *follows_access: a participant has a member with keys since the last multi-shard one. */
+static void stage_member(unsigned index, bool *follows_access)
 {
 	struct pending *p = members[index].pending;
 	struct request_head head = *again_head(p);
 	head.flags |= REQUEST_MEMBER | (members[index].is_followed ? REQUEST_IS_FOLLOWED : 0);
 	head.member = (uint16_t)index;
 	if (is_multi_shard(head.shards)) {
+		member_set_hints(&head, MEMBER_TAKES_REFERENCE |
+						(*follows_access ? 0 : MEMBER_FOLLOWS_NO_ACCESS));
+		*follows_access = false;
 		stage_multi_shard(p, &head);
 		return;
 	}
+	if (head.home != group.home && command_table[head.command].where != RUN_CHANNEL)
+		*follows_access = true;
 	p->shard_mask = head.shards;
 	pending_forget_marks(p->client);
 	stage(head.home, &head, again_sources(p));
@@ -263,8 +270,9 @@ static void send_together(void)
 	struct request_head *heads[BH_SHARDS_MAX];
 	for (uint64_t s = group.shards; s != 0; s &= s - 1)
 		heads[__builtin_ctzll(s)] = stage_head(&proxy.shards[__builtin_ctzll(s)]);
+	bool follows_access = false;
 	for (unsigned i = 0; i < group.count; i++)
-		stage_member(i);
+		stage_member(i, &follows_access);
 	const uint64_t key =
 		bakery_begin(proxy.page, proxy.pages, proxy.page_count, proxy.horizon_max >> 8);
 	for (uint64_t s = group.shards; s != 0; s &= s - 1) {

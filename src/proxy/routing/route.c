@@ -723,7 +723,11 @@ static bool needs_coordinator(const struct command *cmd)
 static enum dispatch_result route_split(struct client *c, const struct command *cmd, uint32_t argc,
 					const struct arg *argv, const struct key_ref *keys, int n)
 {
-	if (needs_coordinator(cmd) || c->grouping >= GROUPING_NEEDED)
+	/* Alone, a WATCH would run ahead of the open group, whose writes then fail its EXEC. */
+	const bool joins_group =
+		c->grouping >= GROUPING_NEEDED ||
+		(c->grouping == GROUPING_PIPELINED && cmd->id == COMMAND_shard_watch);
+	if (needs_coordinator(cmd) || joins_group)
 		return route_home(c, cmd, argc, argv, keys, n, 0);
 	struct multi m;
 	multi_init(&m, cmd->flags);

@@ -7,6 +7,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/replicated.h"
+#include "bulkhead/store/watch_keys.h"
 
 enum { BUCKETS = 4096, KEY_BUCKETS_MIN = 4096 };
 
@@ -305,6 +306,16 @@ uint64_t watch_bytes(const struct shard *sh, const struct watcher_id *id)
 {
 	const struct watcher *watcher = sh->watches ? *place_of(sh->watches, id) : NULL;
 	return watcher ? watcher->bytes : 0;
+}
+
+bool watch_any_key(const struct shard *sh, const struct watcher_id *id,
+		   bool (*matches)(const struct key *k))
+{
+	const struct watcher *watcher = sh->watches ? *place_of(sh->watches, id) : NULL;
+	const struct watch *w = watcher ? watcher->first : NULL;
+	while (w && !matches(&w->key))
+		w = w->next_of_watcher;
+	return w != NULL;
 }
 
 int64_t watch_look(struct shard *sh, const struct watcher_id *id)

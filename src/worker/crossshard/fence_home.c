@@ -7,6 +7,7 @@
  * the command again, or, if it was the command's own mistake, its error is the reply.
  */
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
@@ -14,8 +15,10 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/command/coordinator.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/command/transaction.h"
+#include "bulkhead/ipc/member_hints.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
 #include "crossshard/bell.h"
@@ -34,6 +37,13 @@
 
 enum { KEYS_ON_STACK = 16, PUT_OFF_BYTES_MAX = 64 << 10, PENDING_PLACES = 1 << 16 };
 
+/* After a transaction with a guess has aborted, `skips` others make none. Their number doubles with
+ * each such abort, and falls by one with each commit. */
+enum { BACKOFF_MIN = 4, BACKOFF_MAX = 1024 };
+static struct {
+	unsigned skips, backoff;
+} guesses;
+
 /* By shard: commands that are put off, each behind a struct fence_order. */
 static struct buf put_off[BH_SHARDS_MAX];
 
@@ -47,12 +57,15 @@ static struct {
 
 struct lead {
 	struct fence_op op;
+	struct coordinator coordinator;
+	struct buf returned;           /* by delegated commands, each behind a struct fence_order */
 	uint64_t late;                 /* shards for which something is put off */
 	uint64_t behind;               /* those of them that may have members to run first */
 	uint64_t asked[BH_SHARDS_MAX]; /* requests, by shard */
 	uint64_t changed;              /* shards that ran one */
 	uint64_t outbox_bytes;
 	bool is_optimistic; /* see struct exec_home */
+	bool is_committed;
 	bool is_lost; /* a participant is gone, or optimism has failed: the request is retried */
 	/* With is_lost: a participant has exceeded a limit, and this reply replaces the retry. */
 	struct buf limit_error;
@@ -166,6 +179,14 @@ static void append_reply_of(const struct worker *w, unsigned shard, struct buf *
 	buf_append(out, fence_outbox(w->peers[shard].page), fence_of(w, shard)->reply_bytes);
 }
 
+/* Appends the commands that the shard has returned with that reply. */
+static void append_orders_of(const struct worker *w, unsigned shard, struct buf *out)
+{
+	const struct fence_words *f = fence_of(w, shard);
+	buf_append(out, fence_outbox(w->peers[shard].page) + f->reply_bytes,
+		   f->answer_bytes - f->reply_bytes);
+}
+
 /* The shard runs what lies in this one's outbox. */
 static enum exec_shipping have_run(struct lead *ld, unsigned shard, enum fence_request kind,
 				   uint64_t bytes)
@@ -256,8 +277,10 @@ static bool is_pending(const struct key *k)
 static void note_pending(const struct command *cmd, uint32_t argc, const struct arg *argv)
 {
 	struct key_ref keys[KEYS_ON_STACK];
-	int n = (cmd->flags & CMD_INTERNAL) ? 0
-					    : command_keys(cmd, argc, argv, keys, KEYS_ON_STACK);
+	if (cmd->id == COMMAND_shard_watch || cmd->id == COMMAND_shard_watched)
+		return; /* they leave the arena alone */
+	const bool names_keys = !(cmd->flags & CMD_INTERNAL) || cmd->id == COMMAND_shard_renamed;
+	int n = names_keys ? command_keys(cmd, argc, argv, keys, KEYS_ON_STACK) : 0;
 	pending.has_unknown_keys |= n <= 0 || n > KEYS_ON_STACK;
 	for (int i = 0; i < n && !pending.has_unknown_keys; i++) {
 		const struct arg *name = &argv[keys[i].index];
@@ -308,6 +331,8 @@ static enum exec_shipping send_late(struct lead *ld, unsigned shard)
 static enum exec_shipping run_late(struct lead *ld, unsigned shard, struct buf *reply)
 {
 	const enum exec_shipping r = send_late(ld, shard);
+	if (r == EXEC_SHIPPED) /* they must wait, because a handler may be running */
+		append_orders_of(ld->op.w, shard, &ld->returned);
 	if (r != EXEC_SHIP_ERROR)
 		return r;
 	if (ld->is_optimistic) {
@@ -331,8 +356,8 @@ static enum exec_shipping catch_up(struct exec *x, struct buf *reply)
 	return r;
 }
 
-static bool put_off_command(struct exec *x, unsigned shard, const struct command *cmd,
-			    uint32_t argc, const struct arg *argv)
+static bool defer(struct exec *x, unsigned shard, const struct command *cmd, uint32_t argc,
+		  const struct arg *argv, bool as_home)
 {
 	struct lead *ld = x->home->arg;
 	struct buf *b = &put_off[shard];
@@ -348,13 +373,37 @@ static bool put_off_command(struct exec *x, unsigned shard, const struct command
 			return true;
 	}
 	buf_append(b, &o, sizeof(o));
-	fence_write_message(ld->op.w, b, x, cmd, argc, argv, false);
+	fence_write_message(ld->op.w, b, x, cmd, argc, argv, as_home);
 	ld->behind &= ~(1ull << shard); /* every message names its member */
 	note_pending(cmd, argc, argv);
 	ld->late |= 1ull << shard;
 	x->home->is_behind = true;
 	x->home->shipped++;
 	return true;
+}
+
+static bool put_off_command(struct exec *x, unsigned shard, const struct command *cmd,
+			    uint32_t argc, const struct arg *argv)
+{
+	return defer(x, shard, cmd, argc, argv, false);
+}
+
+static bool delegate(struct exec *y, unsigned shard)
+{
+	return defer(y, shard, y->cmd, y->argc, y->argv, true);
+}
+
+static bool run_returned(struct exec *x)
+{
+	struct lead *ld = x->home->arg;
+	struct buf error = { 0 };
+	if (ld->returned.len == 0)
+		return true;
+	x->home->shipped++; /* the running request can no longer be undone alone */
+	ld->is_lost |= follow_all(ld, x, &ld->returned, &error) != EXEC_SHIPPED;
+	buf_clear(&ld->returned);
+	buf_free(&error);
+	return !ld->is_lost;
 }
 
 /* ---- single commands ---- */
@@ -382,7 +431,11 @@ static enum exec_shipping send_message(struct lead *ld, unsigned shard, const st
 	buf_append(b, message->data, message->len);
 	ld->behind &= ~own; /* every message names its member */
 	const enum exec_shipping r = send_late(ld, shard);
-	if (r != EXEC_SHIP_ERROR || fence_of(w, shard)->answer_is_error == FENCE_ERROR_OF_LAST)
+	if (r != EXEC_SHIP_ERROR)
+		return r;
+	/* An answer with an error lacks what delegated commands have returned. */
+	if (fence_of(w, shard)->answer_is_error == FENCE_ERROR_OF_LAST &&
+	    !ld->coordinator.has_delegated)
 		return r;
 	ld->is_lost = true;
 	return EXEC_SHIP_LOST;
@@ -407,11 +460,9 @@ static enum exec_shipping ship(struct exec *x, unsigned shard, const struct comm
 	buf_free(&message);
 	if (result == EXEC_SHIP_LOST)
 		return result;
-	const struct fence_words *f = fence_of(w, shard);
-	const uint8_t *answer = fence_outbox(w->peers[shard].page);
 	size_t reply_at = reply->len;
 	append_reply_of(w, shard, reply);
-	buf_append(&orders, answer + f->reply_bytes, f->answer_bytes - f->reply_bytes);
+	append_orders_of(w, shard, &orders);
 	if (result == EXEC_SHIPPED)
 		result = follow_all(ld, x, &orders, &error);
 	if (result == EXEC_SHIP_LOST) {
@@ -519,7 +570,7 @@ static void attempt(void *arg)
 		execute(x);
 	exec_track(x);
 	if (!x->is_aborted)
-		exec_catch_up(x);
+		delegation_finish(x);
 	if (x->is_foreign || x->is_aborted || x->needs_all || a->ld->is_lost ||
 	    !prepare_others(a->ld) || has_lost_lease(w, x))
 		return;
@@ -538,6 +589,7 @@ static void commit(struct lead *ld, struct fence_commit *slot)
 	FAULT_POINT("fence.decided");
 	tx_commit(&ld->op.w->shard);
 	FAULT_POINT("fence.committed");
+	ld->is_committed = true;
 }
 
 bool fence_has_lost_one(const struct exec *x)
@@ -552,15 +604,29 @@ bool fence_has_lost_one(const struct exec *x)
 	return ld->is_lost;
 }
 
+static bool all_accept_delegation(const struct fence_op *op)
+{
+	for (uint64_t s = op->shards & ~(1ull << op->home); s != 0; s &= s - 1) {
+		if (!fence_accepts_delegation(fence_of(op->w, (unsigned)__builtin_ctzll(s)),
+					      op->key))
+			return false;
+	}
+	return true;
+}
+
 /* Starts with nothing deferred. */
-static struct exec_home home_for(struct lead *ld, bool is_optimistic)
+static struct exec_home *home_for(struct lead *ld, bool is_optimistic)
 {
 	struct worker *w = ld->op.w;
 	for (unsigned shard = 0; shard < w->shards; shard++)
 		buf_clear(&put_off[shard]); /* of an operation that was undone */
 	forget_pending();
 	ld->is_optimistic = is_optimistic;
-	return (struct exec_home){
+	ld->coordinator.may_delegate = is_optimistic && all_accept_delegation(&ld->op);
+	ld->coordinator.may_guess = ld->coordinator.may_delegate && guesses.skips == 0;
+	ld->coordinator.delegate = delegate;
+	ld->coordinator.run_returned = run_returned;
+	ld->coordinator.home = (struct exec_home){
 		.shards = ld->op.shards,
 		.peers = w->peers,
 		.ship = ship,
@@ -570,16 +636,25 @@ static struct exec_home home_for(struct lead *ld, bool is_optimistic)
 		.arg = ld,
 		.is_optimistic = is_optimistic,
 	};
+	return &ld->coordinator.home;
+}
+
+/* Returns true for a request of several commands, unless their notes must stay in order. */
+static bool gains_by_optimism(const struct exec *x)
+{
+	struct transaction_head h;
+	if (exec_flags(x) & CMD_SCRIPT)
+		return true;
+	return x->cmd->id == COMMAND_shard_exec && transaction_read_head(x, &h) && h.count > 0 &&
+	       !(transaction_entry_at(x, 0).differs & TRANSACTION_IN_ORDER);
 }
 
 static void run(struct lead *ld, struct fence_commit *slot, struct link *l,
 		const struct request_head *head, uint64_t position, struct exec *x)
 {
 	struct worker *w = ld->op.w;
-	struct exec_home home =
-		home_for(ld, (exec_flags(x) & CMD_SCRIPT) && !(head->flags & REQUEST_IS_RETRY));
 	struct attempt a = { ld, l, head, position, x, 0, false };
-	x->home = &home;
+	x->home = home_for(ld, gains_by_optimism(x) && !(head->flags & REQUEST_IS_RETRY));
 	serve_set_origin(w, head);
 	tx_begin(&w->shard);
 	enum tx_shortage shortage = tx_try(&w->shard, attempt, &a);
@@ -602,7 +677,7 @@ static void run(struct lead *ld, struct fence_commit *slot, struct link *l,
 		buf_append(x->reply, ld->limit_error.data, ld->limit_error.len);
 		x->is_aborted = x->is_error = true;
 		settle_alone(w, l, head, position, x, 0);
-	} else if (x->is_aborted && !x->needs_all && !ld->is_lost) {
+	} else if (x->is_aborted && !x->needs_all && !ld->is_lost && !ld->coordinator.has_guessed) {
 		settle_alone(w, l, head, position, x, 0);
 	} else {
 		retry(w, l, head, position, x);
@@ -633,6 +708,19 @@ static bool is_home(struct worker *w, const struct exec *x)
 	return is_right;
 }
 
+static void note_guesses(const struct lead *ld)
+{
+	guesses.skips -= guesses.skips > 0;
+	if (!ld->coordinator.has_guessed)
+		return;
+	if (ld->is_committed) {
+		guesses.backoff -= guesses.backoff > 0;
+		return;
+	}
+	guesses.backoff = MIN(MAX(2 * guesses.backoff, BACKOFF_MIN), BACKOFF_MAX);
+	guesses.skips = guesses.backoff;
+}
+
 static void leave(struct lead *ld)
 {
 	struct worker *w = ld->op.w;
@@ -640,6 +728,8 @@ static void leave(struct lead *ld)
 	fence_ring(w, ld->op.shards);
 	fence_trim_outbox(w, ld->outbox_bytes);
 	buf_free(&ld->limit_error);
+	buf_free(&ld->returned);
+	note_guesses(ld);
 }
 
 void fence_lead(struct worker *w, struct link *l, const struct request_head *head,
@@ -671,23 +761,27 @@ void fence_lead(struct worker *w, struct link *l, const struct request_head *hea
 static bool run_interleaved(struct lead *ld, unsigned end)
 {
 	struct worker *w = ld->op.w;
-	struct exec_home home = home_for(ld, true);
+	struct exec_home *home = home_for(ld, true);
 	const uint64_t others = ld->op.shards & ~(1ull << w->index);
-	uint64_t passed = 0; /* shards that may have a member in such a gap */
+	uint64_t passed = 0;  /* shards that may have a member in such a gap */
+	bool has_gap = false; /* since the last joint member */
 	const struct request_head *head;
 	while (!ld->is_lost && (head = group_next(w, end)) != NULL) {
-		if (head->member > w->group.member)
-			passed = others;
 		const bool is_joint = head->kind == REQUEST_JOINT;
-		home.shards = ld->op.shards & head->shards;
-		if (is_joint && (passed & home.shards)) {
-			ld->behind |= passed & home.shards;
+		has_gap |= head->member > w->group.member;
+		if (is_joint && has_gap && !member_has_hint(head, MEMBER_FOLLOWS_NO_ACCESS))
+			passed = others;
+		has_gap &= !is_joint;
+		home->shards = ld->op.shards & head->shards;
+		if (is_joint && (passed & home->shards)) {
+			ld->behind |= passed & home->shards;
 			ld->late |= ld->behind;
-			passed &= ~home.shards;
+			passed &= ~home->shards;
 			pending.has_unknown_keys = true;
 		}
-		home.is_behind = ld->late != 0;
-		group_run_next(w, is_joint ? &home : NULL);
+		home->is_behind = ld->late != 0;
+		ld->coordinator.may_refer = member_has_hint(head, MEMBER_TAKES_REFERENCE);
+		group_run_next(w, home);
 	}
 	return !ld->is_lost && !w->group.has_failed;
 }
@@ -709,6 +803,8 @@ static bool run_parallel(struct lead *ld)
 		if (run_late(ld, shard, NULL) != EXEC_SHIPPED)
 			return false;
 	}
+	if (!run_returned(&(struct exec){ .home = &ld->coordinator.home }))
+		return false;
 	const struct fence_head msg = members_message(w);
 	w->group.member = member;
 	memcpy(fence_outbox(w->page), &msg, sizeof(msg));

@@ -40,7 +40,7 @@ struct part {
 	unsigned prepares;     /* how often the transaction was prepared */
 	bool is_open;          /* the transaction */
 	bool is_over_limit;    /* see FENCE_ERROR_LIMIT */
-	struct buf orders;     /* of the running command: struct fence_order and message, … */
+	struct buf orders;     /* for the next answer: struct fence_order and message, … */
 	/* Where the transaction was when it was prepared. */
 	struct tx_savepoint unprepared;
 	struct tx_scope scope;
@@ -169,6 +169,7 @@ static bool run_message(struct part *p, const uint8_t *at, uint64_t bytes)
 	serve_set_origin(w, head);
 	tx_scope_step(&w->shard, &p->scope);
 	struct tx_savepoint before = tx_save(&w->shard);
+	const size_t orders_before = p->orders.len;
 	const uint64_t begin_ns = msg.is_reply_direct ? clock_mono_ns() : 0;
 	FAULT_POINT("fence.run");
 	enum tx_shortage shortage = tx_try(&w->shard, handle, &x);
@@ -178,6 +179,8 @@ static bool run_message(struct part *p, const uint8_t *at, uint64_t bytes)
 	p->is_over_limit |= shortage != TX_SHORT_OF_NOTHING && shortage != TX_SHORT_OF_MEMORY;
 	if (x.is_aborted)
 		tx_rollback_to(&w->shard, &before);
+	if (x.is_error)
+		p->orders.len = orders_before;
 	/* In EXEC, a command's error is a reply like any other. */
 	const bool is_good = msg.is_reply_direct && !p->is_over_limit
 				     ? part_reply_add(w, p->link, head, &x, begin_ns)
@@ -431,6 +434,7 @@ void fence_take_part(struct worker *w, struct link *l, const struct request_head
 	if (fence_state_in(own, p.op.key) == FENCE_NONE) {
 		/* Only before it arrives: from then on the coordinator reads the arena. */
 		w->room = upkeep_make_room(w);
+		fence_offer_delegation(own, p.op.key);
 		if (waiters_is_too_early(w, l, head))
 			fence_decline(own, p.op.key, p.op.home);
 		else

@@ -10,6 +10,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/command/coordinator.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/store/intent.h"
 #include "bulkhead/store/memory.h"
@@ -138,8 +139,15 @@ static bool run(struct worker *w, const struct request_head *head, struct exec_h
 	if (!serve_open(w, &ahead, g->link, head, g->position, &x) || needs_break(w, &x) ||
 	    may_pass_waiter(w, head))
 		return false;
-	group_notice_waiting(w, head, &x);
+	const bool is_joint = head->kind == REQUEST_JOINT;
 	x.home = home;
+	if (!is_joint) {
+		delegation_make_way(&x);
+		x.home = NULL;
+	}
+	if (x.is_aborted)
+		return false;
+	group_notice_waiting(w, head, &x);
 	crashpage_beat(w->crash);
 	serve_mark_open(w, g->link, g->position, &x);
 	serve_set_origin(w, head);
@@ -147,7 +155,7 @@ static bool run(struct worker *w, const struct request_head *head, struct exec_h
 	lend_stamps(w, first_stamp_of(g, head->member), MEMBER_STAMPS);
 	FAULT_POINT("group.member");
 	const bool is_admitted = serve_admits(w, &x, head);
-	if (is_admitted && home)
+	if (is_admitted && is_joint)
 		command_run(&x, &x, RUN_BY_KEYS);
 	else if (is_admitted)
 		command_handler(x.cmd->id)(&x);
@@ -158,7 +166,8 @@ static bool run(struct worker *w, const struct request_head *head, struct exec_h
 	if (w->log)
 		log_note_client(w, head->client_id);
 	const uint32_t usec = serve_record(w, g->link, head, g->position, &x, 0);
-	tallies[tally_count++] = (struct tally){ x.cmd->id, !home, is_admitted, x.is_error, usec };
+	tallies[tally_count++] =
+		(struct tally){ x.cmd->id, !is_joint, is_admitted, x.is_error, usec };
 	return true;
 }
 
@@ -254,6 +263,7 @@ void group_end(struct worker *w, bool is_committed)
 		return;
 	for (unsigned i = 0; is_committed && i < tally_count; i++)
 		serve_count(w, &tallies[i]);
+	part_reply_end_group(w, is_committed);
 	w->group = (struct group){ 0 };
 	post_use_stamps(NULL);
 	serve_forget(w);

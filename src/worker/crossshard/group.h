@@ -12,7 +12,8 @@ void group_begin(struct worker *w, struct link *l, const struct request_head *he
 /* Returns this shard's next member if its index is below `end`, and nothing has failed. The record
  * is valid until the member has run. */
 const struct request_head *group_next(struct worker *w, unsigned end);
-/* Runs that member, inside tx_try(). `home` is for a multi-shard member on the coordinator. */
+/* Runs that member, inside tx_try(). `home` is NULL on a participant, and after the last
+ * multi-shard member. */
 void group_run_next(struct worker *w, struct exec_home *home);
 /* Runs all those below `end`, none of which this shard coordinates. GROUP_MEMBERS_MAX: the rest. */
 void group_run_local(struct worker *w, unsigned end);

@@ -1,4 +1,4 @@
-/* A participant's part of the reply to EXEC or MGET: the replies of the commands that the
+/* A participant's part of a request's reply: the replies of the commands that the
  * coordinator has deferred to it (command/transaction.h). Worker; nothing blocks. */
 #ifndef BULKHEAD_WORKER_CROSSSHARD_PART_REPLY_H
 #define BULKHEAD_WORKER_CROSSSHARD_PART_REPLY_H
@@ -6,7 +6,7 @@
 #include "worker.h"
 
 /* Appends the reply of x, which began at `begin_ns`, and counts the command. Returns false if
- * memory has run out; x's reply is then the error. */
+ * memory has run out, or if the coordinator has guessed that x succeeds and it has not. */
 bool part_reply_add(struct worker *w, struct link *l, const struct request_head *head,
 		    struct exec *x, uint64_t begin_ns);
 
@@ -17,5 +17,7 @@ void part_reply_record(struct worker *w, struct link *l, const struct request_he
 		       uint64_t position);
 
 void part_reply_clear(struct worker *w);
+/* Counts the time and errors of the delegated members if they were committed. */
+void part_reply_end_group(struct worker *w, bool is_committed);
 
 #endif
