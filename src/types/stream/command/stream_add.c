@@ -1,5 +1,6 @@
 /* Commands that change the entries of a stream: XADD, XDEL, XTRIM, XSETID. */
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/scratch.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/intent.h"
 #include "bulkhead/store/replicated.h"
@@ -7,7 +8,6 @@
 #include "types/stream/command/stream_args.h"
 
 enum {
-	ELEMENTS_KEEP = 64 << 10, /* larger buffers are given back with the next use */
 	ELEMENT_OVERHEAD = 16,    /* of a text that becomes an element, at most */
 	STORE_UNASKED = 64 << 10, /* smaller growth needs no question about memory */
 	TRIM_NODES = 100,         /* that an approximate trim looks at, in full ones */
@@ -192,11 +192,11 @@ static bool next_id(struct exec *x, const struct options *o, const struct stream
 	return true;
 }
 
-/* The arguments from `i` on as elements; good until the next call. */
+/* The arguments from `i` on as elements; good until the command ends. */
 static bool encode_fields(struct exec *x, uint32_t i, const struct stream *s,
 			  struct stream_fields *ret)
 {
-	static struct buf elements;
+	static struct scratch_buf scratch;
 	uint64_t bytes = 0;
 	for (uint32_t j = i; j < x->argc; j++)
 		bytes += x->argv[j].len + ELEMENT_OVERHEAD;
@@ -207,13 +207,11 @@ static bool encode_fields(struct exec *x, uint32_t i, const struct stream *s,
 	uint64_t growth = bytes + (s ? stream_append_cost(s) : 0);
 	if (growth > STORE_UNASKED && !exec_may_store(x, growth, 1))
 		return false;
-	buf_clear(&elements);
-	if (elements.cap > ELEMENTS_KEEP)
-		buf_free(&elements);
+	struct buf *elements = scratch_buffer(&scratch);
 	for (uint32_t j = i; j < x->argc; j++)
-		stream_put_element(&elements, x->argv[j].ptr, x->argv[j].len);
-	ret->elements = (const uint8_t *)elements.data;
-	ret->bytes = elements.len;
+		stream_put_element(elements, x->argv[j].ptr, x->argv[j].len);
+	ret->elements = (const uint8_t *)elements->data;
+	ret->bytes = elements->len;
 	ret->fields = (x->argc - i) / 2;
 	return true;
 }
