@@ -1,17 +1,31 @@
 #include "object/size.h"
 
+#include "bulkhead/store/memory.h"
 #include "bulkhead/store/value.h"
 #include "object/object.h"
 
 /* One message can flush every partition, so the limit for a removal is the lower one. */
 enum { KEY_BYTES = 128, SAMPLES = 8, STATE_PIECES = 2, REMOVALS_PER_PIECE = 16 };
 enum { KEYS_MAX = 4096 }; /* of a table, for an estimate */
+enum { COUNTED_BYTES_MAX = 1 << 20 };
 
 struct scale {
 	const struct shard *sh;
 	uint64_t keys, bytes, limit;
 	const struct object_type *const *types;
+	uint64_t counted_bytes; /* of the values that were not just sampled */
 };
+
+/* Samples miss one large element, or take all others to be as large. So a value is counted in full
+ * if that seems cheap, or if the estimate is impossible. */
+static uint64_t weigh_value(struct scale *s, const struct entry *e)
+{
+	const uint64_t sampled = value_bytes(s->sh, e, SAMPLES);
+	if (s->counted_bytes + sampled > COUNTED_BYTES_MAX && sampled <= memory_data_bytes(s->sh))
+		return sampled;
+	s->counted_bytes += sampled;
+	return value_bytes(s->sh, e, 0);
+}
 
 static void weigh_entry(void *item, void *arg)
 {
@@ -19,7 +33,7 @@ static void weigh_entry(void *item, void *arg)
 	uint32_t len;
 	(void)entry_key(item, &len);
 	s->keys++;
-	s->bytes += KEY_BYTES + len + value_bytes(s->sh, item, SAMPLES);
+	s->bytes += KEY_BYTES + len + weigh_value(s, item);
 }
 
 static void weigh_table(struct scale *s, unsigned db, unsigned partition)
@@ -59,9 +73,12 @@ bool size_is_large_db(const struct replica *r, unsigned db, unsigned partition)
 	return s.bytes > s.limit;
 }
 
+/* Samples can miss one large element, and a value that seems small is cheap to count. */
 bool size_is_large_value(const struct replica *r, const struct entry *e)
 {
-	return e != NULL && value_bytes(r->sh, e, SAMPLES) > r->config.piece_bytes / 2;
+	const uint64_t most = r->config.piece_bytes / 2;
+	return e != NULL &&
+	       (value_bytes(r->sh, e, SAMPLES) > most || value_bytes(r->sh, e, 0) > most);
 }
 
 struct largest {
