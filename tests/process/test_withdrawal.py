@@ -292,7 +292,14 @@ def test_a_replay_that_cannot_finish_keeps_the_key(make_mesh, make_cluster):
     run(node, ("CONFIG", "SET", "maxmemory", 0))
     middles = [path for path in paths if b"\r\nDEL\r\n" not in path.read_bytes()]  # they neither begin nor end a value
     assert count_kept([path for path in paths if path not in middles]) > 0
-    assert count_kept(paths) == 0
+    left = set()
+    for path in paths:  # the replay could end after each
+        pipe(node, [path])
+        ttls = {key: call(node, "TTL", key) for key in call(node, "KEYS", "*bulkhead*")}
+        assert all(ttl > 0 for ttl in ttls.values())
+        left |= set(ttls)
+    assert {"{q}list:bulkhead:unsent", "{q}list:bulkhead:unsent:steps", "{q}cms:bulkhead:unsent"} <= left
+    assert count_kept(paths) == 0 and call(node, "TTL", "{q}hash") == -1
 
     assert pipe(f.new, paths) == 0
     confirm(f.new, 1)

@@ -323,8 +323,11 @@ bool commands_of_value_piece(struct slice key, const struct entry *value, struct
 	const bool is_last = rdb_payload_write_piece(&piece, value, at, bytes);
 	e.value = (const uint8_t *)piece.data;
 	e.value_len = piece.len;
-	if (is_last || filter_trim(e.value, e.value_len) > 0) /* SETRANGE fills a gap with zeros */
+	if (is_last ||
+	    filter_trim(e.value, e.value_len) > 0) { /* SETRANGE fills a gap with zeros */
 		put(out, &e, e.offset == 0 ? "SET %m %v" : "SETRANGE %m %o %v");
+		put(out, &e, "EXPIRE %m " TEMPORARY_SECONDS);
+	}
 	if (is_last) {
 		put(out, &e, "EVAL " RESTORE_SCRIPT " 2 %k %m %e");
 		put(out, &e, "DEL %m"); /* a script that lacks memory is rolled back */

@@ -11,6 +11,8 @@ struct rdb_cursor;
 #define LENGTH_UNKNOWN UINT64_MAX
 /* Of a key that holds the source of PFMERGE, a payload, or a value that is being built. */
 #define TEMPORARY_SUFFIX ":bulkhead:unsent"
+/* Such a key expires so long after its last piece, in case the replay is interrupted. */
+#define TEMPORARY_SECONDS "3600"
 
 /* Appends the commands for an effect; none for an expiry or an eviction. Returns false, with
  * nothing appended, if only the key's whole value can express it. A list's insertion becomes RPUSH.

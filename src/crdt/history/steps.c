@@ -18,7 +18,7 @@
 
 /* KEYS: the temporary key, the progress, and the key. ARGV: the step's number, and for each command
  * the number of its words, and those. The progress has a digit for each step, which tells whether
- * the temporary key existed after it. So an eviction of either key shows too. */
+ * the temporary key existed after it. So an eviction or expiry of either key shows too. */
 static const char script[] =
 	"local done = redis.call('GET', KEYS[2]) or ''\n"
 	"if #done ~= tonumber(ARGV[1]) or\n"
@@ -32,7 +32,8 @@ static const char script[] =
 	"  redis.call(unpack(ARGV, at + 1, last))\n"
 	"  at = last + 1\n"
 	"end\n"
-	"redis.call('APPEND', KEYS[2], redis.call('EXISTS', KEYS[1]))\n";
+	"redis.call('APPEND', KEYS[2], redis.call('EXPIRE', KEYS[1], " TEMPORARY_SECONDS "))\n"
+	"redis.call('EXPIRE', KEYS[2], " TEMPORARY_SECONDS ")\n";
 
 static void put_buf(struct buf *out, const struct buf *word)
 {
@@ -113,6 +114,9 @@ void steps_finish(struct steps *s, uint64_t expire_ms, struct buf *out)
 				       .key = slice_of_buf(&s->key).ptr,
 				       .key_len = (uint32_t)s->key.len,
 				       .expire_ms = expire_ms };
+	resp_write_array_head(&s->commands, 2);
+	resp_write_bulk_str(&s->commands, "PERSIST");
+	put_buf(&s->commands, &s->temporary);
 	resp_write_array_head(&s->commands, 3);
 	resp_write_bulk_str(&s->commands, "RENAME");
 	put_buf(&s->commands, &s->temporary);
