@@ -720,6 +720,7 @@ EXTRA_DIST += \
 	tests/process/test_config_releases.py \
 	tests/process/test_config_show.py \
 	tests/process/test_state_sync.py \
+	tests/process/test_large_elements.py \
 	tests/process/test_large_family.py \
 	tests/process/test_dropped_copy.py \
 	tests/process/test_convergence.py \

@@ -47,6 +47,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/settings.def \
 	include/bulkhead/base/search_options.h \
 	include/bulkhead/base/settings.h \
+	include/bulkhead/base/spill.h \
 	include/bulkhead/base/thread.h \
 	include/bulkhead/base/url.h \
 	src/base/bits.c \
@@ -110,6 +111,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/value.c \
 	src/base/sha.c \
 	src/base/siphash.h \
+	src/base/spill.c \
 	src/base/thread.c \
 	src/base/url.c \
 	src/base/xxh3.c

@@ -20,7 +20,7 @@ enum { THREAD_CACHE_BYTES_MAX = 1024 };
 
 static atomic_size_t used_bytes, peak_bytes;
 static atomic_size_t recent_peak_bytes; /* since mem_take_idle_bytes(); at most peak_bytes */
-static const struct mem_large *large;
+static _Thread_local const struct mem_large *large;
 
 /* Two threads at once may miss a peak by what the other adds: it is a hint. */
 static void count(size_t added, size_t removed)

@@ -5,6 +5,7 @@
  */
 #include "serve.h"
 
+#include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/diff.h"
 #include "bulkhead/crdt/history.h"
@@ -184,6 +185,17 @@ static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum r
 	return true;
 }
 
+/* Comparisons and merges handle each element whole, in several buffers. Making a piece spills only
+ * what it has to (log/checkpoint.c), because its buffer holds a window of ordinary pieces. */
+static bool serve_sync(struct replica *r, unsigned type, struct wire *in, enum refusal pressure,
+		       struct buf *out)
+{
+	const bool was_automatic = spill_set_automatic(type != WORKER_COPY_GET);
+	const bool is_known = serve_copy(r, type, in, pressure, out);
+	(void)spill_set_automatic(was_automatic);
+	return is_known;
+}
+
 static void serve_sleep(struct replica *r, struct wire *in)
 {
 	r->wake_after = wire_u64(in);
@@ -310,7 +322,7 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		audit_serve(r, &in, pressure, out);
 		break;
 	default:
-		return serve_copy(r, type, &in, pressure, out) && !in.is_bad;
+		return serve_sync(r, type, &in, pressure, out) && !in.is_bad;
 	}
 	return !in.is_bad;
 }

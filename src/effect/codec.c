@@ -113,8 +113,6 @@ bool effect_is_valid(const struct effect *e)
 /* Each function below writes at `out`, where there is room, and advances it. */
 struct writer {
 	uint8_t *at;
-	const uint8_t *left_out; /* a byte string that is not copied */
-	uint8_t *gap;            /* its place */
 };
 
 static void put_byte(struct writer *out, unsigned v)
@@ -147,13 +145,8 @@ static void put_id(struct writer *out, struct stream_id id)
 static void put_bytes(struct writer *out, const uint8_t *p, uint64_t n)
 {
 	put_varint(out, n);
-	if (n == 0)
-		return;
-	if (p != out->left_out || out->gap != NULL)
-		memcpy(out->at, p, n);
-	else
-		out->gap = out->at;
-	out->at += n;
+	if (n > 0)
+		out->at = mempcpy(out->at, p, n);
 }
 
 static void put_hidden_db(struct writer *out, unsigned hidden)
@@ -222,7 +215,7 @@ static void put_fields(struct writer *out, const struct effect *e, unsigned fiel
 	}
 }
 
-size_t effect_encode_without(const struct effect *e, const uint8_t *left_out, struct buf *to)
+void effect_encode(const struct effect *e, struct buf *to)
 {
 	enum { NUMBERS_BYTES_MAX = 160 }; /* of the head and of all fields */
 	bool all = e->partition == EFFECT_ALL_PARTITIONS;
@@ -231,7 +224,7 @@ size_t effect_encode_without(const struct effect *e, const uint8_t *left_out, st
 #endif
 	buf_reserve(to, NUMBERS_BYTES_MAX + (size_t)e->key_len + e->delta_text_len + e->member_len +
 				e->value_len);
-	struct writer writer = { (uint8_t *)to->data + to->len, left_out, NULL }, *out = &writer;
+	struct writer writer = { (uint8_t *)to->data + to->len }, *out = &writer;
 	put_byte(out, (unsigned)e->kind | (e->scope == EFFECT_LOCAL ? HEAD_LOCAL : 0u) |
 			      (all ? HEAD_ALL_PARTITIONS : 0u));
 	put_db(out, e->db);
@@ -242,12 +235,6 @@ size_t effect_encode_without(const struct effect *e, const uint8_t *left_out, st
 		put_bytes(out, e->key, e->key_len);
 	put_fields(out, e, effect_fields(e->kind));
 	to->len = (size_t)(out->at - (uint8_t *)to->data);
-	return out->gap != NULL ? (size_t)(out->gap - (uint8_t *)to->data) : 0;
-}
-
-void effect_encode(const struct effect *e, struct buf *to)
-{
-	(void)effect_encode_without(e, NULL, to);
 }
 
 /* ---- decoding ---- */

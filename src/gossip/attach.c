@@ -11,6 +11,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/peers.h"
 #include "bulkhead/base/rand.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
@@ -102,6 +103,7 @@ static struct mesh_options options_of(const struct gossip *g)
 void attach_configure_mesh(struct gossip *g)
 {
 	const struct mesh_options options = options_of(g);
+	spill_set_node_memory(options.node_memory);
 	if (g->mesh != NULL)
 		mesh_configure(g->mesh, &options);
 }
@@ -276,6 +278,9 @@ static bool dispatch(struct gossip *g, const struct control_message *msg)
 		return true;
 	case CONTROL_ROLLBACK_FILE:
 		file_open(msg->fd);
+		return true;
+	case CONTROL_SPILL_FILE:
+		(void)spill_open(msg->fd, 0, 0);
 		return true;
 	default:
 		take_order(g, msg);

@@ -81,6 +81,7 @@ static const struct control_rule {
 	[CONTROL_TRANSFER] = { sizeof(struct control_transfer), true },
 	[CONTROL_DIALER] = { 0, true },
 	[CONTROL_ROLLBACK_FILE] = { 0, true },
+	[CONTROL_SPILL_FILE] = { 0, true },
 	[CONTROL_STDERR] = { 0, true },
 	[CONTROL_HOTKEYS] = { sizeof(struct hotkeys_order), false },
 	[CONTROL_KEY_SAMPLES] = { sizeof(struct key_samples), false },

@@ -8,6 +8,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/frame.h"
 #include "bulkhead/log/unsynced.h"
@@ -17,7 +18,15 @@
 #include "bulkhead/store/tx.h"
 
 enum { MOVE_BYTES = 1 << 20 };
+enum { FRAME_SLACK_SHARE = 8 };        /* growing an expected frame would copy it */
 enum { SHORT_FRAME_BYTES = 64 << 10 }; /* too little to check against node-memory */
+
+/* Stands in the place of a long frame that is in the spill file. */
+struct stub {
+	uint32_t unused, mark; /* the second is where a frame has its length */
+	uint64_t offset;
+};
+#define STUB_MARK UINT32_MAX
 
 static uint64_t load(const _Atomic uint64_t *word)
 {
@@ -58,45 +67,6 @@ static void move_bytes(uint8_t *to, uint8_t *from, size_t len)
 	}
 }
 
-void wal_offer_input(struct wal *wal, void *bytes, size_t len)
-{
-	BH_ASSERT(!wal->sh->tx.is_open);
-	if (len > 2 * MOVE_BYTES)
-		wal->input = (struct wal_input){ .begin = bytes, .end = (uint8_t *)bytes + len };
-}
-
-bool wal_end_input(struct wal *wal)
-{
-	const bool is_taken = wal->input.is_taken;
-	wal->input = (struct wal_input){ 0 };
-	return is_taken;
-}
-
-/* The pages of a gap take no memory until the commit fills it. */
-static void encode(struct wal_input *in, const struct effect *e, struct buf *frame)
-{
-	const bool is_value = e->value_len >= e->member_len;
-	const uintptr_t element = (uintptr_t)(is_value ? e->value : e->member);
-	const size_t bytes = is_value ? e->value_len : e->member_len;
-	if (bytes <= 2 * MOVE_BYTES || in->element != NULL || element < (uintptr_t)in->begin ||
-	    element + bytes > (uintptr_t)in->end) {
-		effect_encode(e, frame);
-		return;
-	}
-	in->gap_offset = effect_encode_without(e, (const uint8_t *)element, frame);
-	in->element = in->gap_offset != 0 ? (uint8_t *)element : NULL;
-	in->element_bytes = bytes;
-}
-
-static void fill_gap(struct wal_input *in, struct buf *frame)
-{
-	if (in->element == NULL || in->is_taken)
-		return;
-	BH_ASSERT(in->gap_offset + in->element_bytes <= frame->len);
-	move_bytes((uint8_t *)frame->data + in->gap_offset, in->element, in->element_bytes);
-	in->is_taken = true;
-}
-
 /* The supervisor sets its word and then reads `newer_frame`. This does the reverse, and all four
  * accesses are sequentially consistent. So the supervisor knows of every newer effect. */
 static bool may_use_newer_effect(const struct wal *wal)
@@ -131,8 +101,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 		memory_enforce(wal->sh, 0, bytes + MIN(bytes, (uint64_t)JOURNAL_COPY_BYTES_MAX));
 	if (frame->len == 0)
 		buf_append(frame, &empty, sizeof(empty));
-	encode(&wal->input, e->shorter != NULL && may_use_newer_effect(wal) ? e->shorter : e,
-	       frame);
+	effect_encode(e->shorter != NULL && may_use_newer_effect(wal) ? e->shorter : e, frame);
 	if (wal->notes_keys)
 		unsynced_note(wal->sh, e);
 	wal->sh->page->log.changes++;
@@ -170,6 +139,25 @@ static void add_part(struct shard *sh, const struct log_part *part)
 	last->shards |= part->shards;
 }
 
+/* An older release would take a stub for the frame. */
+static void put_long_frame(const struct wal *wal)
+{
+	struct journal *j = &wal->sh->journal;
+	uint8_t *place = at_offset(wal->sh->page, SHARDPAGE_LONG_FRAME_OFFSET);
+	uint8_t *frame = (uint8_t *)j->frame.data;
+	if (wal->spill != NULL && spill_has(frame) && may_use_newer_effect(wal)) {
+		const struct stub stub = { .mark = STUB_MARK,
+					   .offset = (uint64_t)(frame - wal->spill) };
+		spill_keep(frame);
+		memcpy(place, &stub, sizeof(stub));
+	} else if (j->frame.len > JOURNAL_COPY_BYTES_MAX) {
+		move_bytes(place, frame, j->frame.len);
+		j->moved_to = place;
+	} else {
+		memcpy(place, frame, j->frame.len);
+	}
+}
+
 static void append(struct shard *sh)
 {
 	static const struct wal_frame empty;
@@ -182,7 +170,6 @@ static void append(struct shard *sh)
 	if (j->frame.len == 0)
 		buf_append(&j->frame, &empty, sizeof(empty));
 	uint64_t lsn = atomic_load_explicit(&log->end, memory_order_relaxed);
-	fill_gap(&wal->input, &j->frame);
 	wal_frame_seal(&j->frame, lsn, load(&log->stable), part.shards ? part.key : log->last_key,
 		       part.shards);
 	uint64_t len = j->frame.len;
@@ -194,13 +181,7 @@ static void append(struct shard *sh)
 	if (part.shards)
 		add_part(sh, &part);
 	if (len > WAL_RING_FRAME_MAX) {
-		uint8_t *place = at_offset(sh->page, SHARDPAGE_LONG_FRAME_OFFSET);
-		if (len > JOURNAL_COPY_BYTES_MAX) {
-			move_bytes(place, (uint8_t *)j->frame.data, len);
-			j->moved_to = place;
-		} else {
-			memcpy(place, j->frame.data, len);
-		}
+		put_long_frame(wal);
 		tx_touch_quiet(sh, &log->long_begin, 2 * sizeof(uint64_t));
 		atomic_store_explicit(&log->long_begin, lsn, memory_order_relaxed);
 		atomic_store_explicit(&log->long_end, lsn + len, memory_order_relaxed);
@@ -220,7 +201,6 @@ void wal_attach(struct wal *wal, struct shard *sh, void (*wait)(struct wal *wal)
 	wal->wait = wait;
 	wal->unwritten_max = UINT64_MAX;
 	wal->keeps_old_format = NULL;
-	wal->input = (struct wal_input){ 0 };
 	sh->sink = &wal->sink;
 	sh->journal.wal = wal;
 	sh->journal.append = append;
@@ -228,13 +208,49 @@ void wal_attach(struct wal *wal, struct shard *sh, void (*wait)(struct wal *wal)
 	tx_log_attach(sh, &wal->log);
 }
 
-uint64_t wal_piece(const struct shardpage *page, uint64_t from, uint64_t to, const void **ret,
-		   bool *ret_is_long)
+uint64_t wal_expect_frame(struct wal *wal, uint64_t bytes)
+{
+	BH_ASSERT(!wal->sh->tx.is_open);
+	if (wal->spill == NULL || !spill_is_due(bytes) ||
+	    !spill_reserve(&wal->sh->journal.frame, bytes + bytes / FRAME_SLACK_SHARE))
+		return bytes + MIN(bytes, (uint64_t)JOURNAL_COPY_BYTES_MAX);
+	const bool is_old = wal->keeps_old_format != NULL && *wal->keeps_old_format;
+	return is_old || bytes <= WAL_RING_FRAME_MAX ? bytes : 0;
+}
+
+static struct wal_spilled read_stub(const struct shardpage *page, uint64_t bytes)
+{
+	struct stub stub;
+	memcpy(&stub, at_offset(page, SHARDPAGE_LONG_FRAME_OFFSET), sizeof(stub));
+	const bool is_stub = stub.mark == STUB_MARK && bytes <= SHARDPAGE_LONG_FRAME_BYTES &&
+			     stub.offset <= SPILL_FILE_BYTES_MAX - bytes;
+	return is_stub ? (struct wal_spilled){ stub.offset, bytes } : (struct wal_spilled){ 0 };
+}
+
+struct wal_spilled wal_find_spilled(const struct shardpage *page)
+{
+	const uint64_t end = load(&page->log.long_end);
+	return load(&page->log.written) < end ? read_stub(page, end - load(&page->log.long_begin))
+					      : (struct wal_spilled){ 0 };
+}
+
+bool wal_is_long_frame_spilled(const struct shardpage *page)
+{
+	return read_stub(page, 1).bytes > 0;
+}
+
+uint64_t wal_piece(const struct shardpage *page, const uint8_t *spill, uint64_t from, uint64_t to,
+		   const void **ret)
 {
 	uint64_t begin = load(&page->log.long_begin), end = load(&page->log.long_end);
-	*ret_is_long = from >= begin && from < end;
-	if (*ret_is_long) {
-		*ret = at_offset(page, SHARDPAGE_LONG_FRAME_OFFSET + (from - begin));
+	if (from >= begin && from < end) {
+		const struct wal_spilled spilled = read_stub(page, end - begin);
+		if (spilled.bytes > 0 && spill == NULL)
+			return 0;
+		const uint8_t *frame = spilled.bytes > 0
+					       ? spill + spilled.offset
+					       : at_offset(page, SHARDPAGE_LONG_FRAME_OFFSET);
+		*ret = frame + (from - begin);
 		return (to < end ? to : end) - from;
 	}
 	uint64_t offset = from % SHARDPAGE_LOG_BYTES;

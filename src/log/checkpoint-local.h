@@ -137,6 +137,7 @@ struct checkpoint {
 	size_t told;
 	uint64_t heard_at; /* *followed when the first byte behind these came */
 	bool has_begun, is_lost, has_too_long, is_copied, is_end_deferred, is_done;
+	bool lacks_room; /* for a large record, on disk and in memory */
 	bool is_rewound; /* what is left in `heard` of the cursor's partition is void */
 	/* The cursor. Keys are written by partition, row of the keyspace's root, which SWAPDB does
 	 * not change, dict_position(), and, should two be in one place, by their bytes: there all

@@ -14,6 +14,7 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/fold.h"
@@ -61,13 +62,24 @@ static void end_record(struct checkpoint *c)
 	open_block(c);
 }
 
+/* A record is built in one piece, so a large one goes to the spill file, or else needs reserved
+ * memory. Returns false if the checkpoint cannot go on. */
+static bool make_room(struct checkpoint *c, struct buf *b, const struct effect *e)
+{
+	const uint64_t bytes = (uint64_t)e->key_len + e->member_len + e->value_len;
+	c->lacks_room |= spill_is_due(bytes) && !spill_reserve(b, bytes + SPILL_BYTES_MIN) &&
+			 !memory_reserve(c->sh, POOL_RECOVERY, bytes);
+	return !c->lacks_room;
+}
+
 void checkpoint_tell(struct checkpoint *c, const struct effect *e)
 {
 	if (effect_is_too_long(e)) {
 		c->has_too_long = true;
 		return;
 	}
-	effect_encode(e, c->out);
+	if (make_room(c, c->out, e))
+		effect_encode(e, c->out);
 	end_record(c);
 }
 
@@ -90,7 +102,7 @@ static void tell(struct effect_sink *sink, const struct effect *e)
 
 bool checkpoint_has_enough(const struct checkpoint *c)
 {
-	return c->out->len - c->begin >= c->budget || c->looks >= LOOKS_MAX;
+	return c->out->len - c->begin >= c->budget || c->looks >= LOOKS_MAX || c->lacks_room;
 }
 
 /* ---- following ---- */
@@ -136,7 +148,7 @@ static void hear(struct checkpoint *c, const struct effect *e)
 	uint64_t *followed = c->followed;
 	settle_heard(c);
 	size_t before = c->heard.len;
-	if (before > c->followed_max) {
+	if (before > c->followed_max || !make_room(c, &c->heard, e)) {
 		c->is_lost = true;
 		buf_free(&c->heard);
 		return;
@@ -265,7 +277,7 @@ static void follow_effect(struct checkpoint *c, struct effect *e, const char *by
 		rewind_partition(c, e);
 	} else if (c->value.is_active) {
 		piecemeal_follow(c, e);
-	} else {
+	} else if (make_room(c, c->out, e)) {
 		buf_append(c->out, bytes, len);
 		end_record(c);
 	}
@@ -589,7 +601,7 @@ enum checkpoint_state checkpoint_step(struct checkpoint *c, uint64_t position, u
 {
 	BH_ASSERT(!c->sh->tx.is_open && !c->is_done);
 	if (c->is_lost)
-		return CHECKPOINT_LOST;
+		return c->lacks_room ? CHECKPOINT_NO_SPACE : CHECKPOINT_LOST;
 	c->out = out;
 	open_block(c);
 	if (!c->has_begun)
@@ -608,6 +620,8 @@ enum checkpoint_state checkpoint_step(struct checkpoint *c, uint64_t position, u
 	c->out = NULL;
 	if (c->has_too_long)
 		return CHECKPOINT_TOO_LONG;
+	if (c->lacks_room)
+		return CHECKPOINT_NO_SPACE;
 	return c->is_done ? CHECKPOINT_DONE : CHECKPOINT_GOES_ON;
 }
 

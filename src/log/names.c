@@ -56,6 +56,15 @@ int log_open_file(int dir_fd, uint64_t number, int flags)
 	return log_open_name(dir_fd, name, flags);
 }
 
+int log_open_unnamed_spill(int dir_fd)
+{
+	static const char name[] = SPILL_NAME ".tmp";
+	(void)unlinkat(dir_fd, name, 0);
+	const int fd = log_open_name(dir_fd, name, O_RDWR | O_CREAT | O_EXCL);
+	(void)unlinkat(dir_fd, name, 0);
+	return fd;
+}
+
 /* Recovery takes an empty file before the last one for lost data, so a file must be durably
  * non-empty before it gets a successor. One with a header was synced before that was written. */
 static int sync_unfinished(int fd)

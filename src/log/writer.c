@@ -200,7 +200,7 @@ static void fill_ahead(struct wal_writer *w)
 static int fail(struct wal_writer *w, int err)
 {
 	if (err == -EAGAIN)
-		return err; /* the next file is on its way */
+		return err; /* the next file, or the spill file, is on its way */
 	if (err != -ENOSPC && err != -EDQUOT)
 		w->is_spoiled = true;
 	return note(w, err);
@@ -214,9 +214,9 @@ int wal_write(struct wal_writer *w, uint64_t to)
 	int err = have_file(w);
 	while (err == 0 && at < to) {
 		const void *from;
-		bool is_long;
-		uint64_t n = wal_piece(w->page, at, to, &from, &is_long);
-		err = wal_write_all(w->io, w->file.fd, from, n, wal_offset(&w->file, at));
+		uint64_t n = wal_piece(w->page, w->spill, at, to, &from);
+		err = n > 0 ? wal_write_all(w->io, w->file.fd, from, n, wal_offset(&w->file, at))
+			    : -EAGAIN;
 		if (err != 0)
 			break;
 		at += n;

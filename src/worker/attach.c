@@ -29,6 +29,7 @@
 #include "request/search_host.h"
 #include "reshard.h"
 #include "wal/log.h"
+#include "wal/spill_file.h"
 #include "worker.h"
 
 /* Another shard's, which only its own worker writes. */
@@ -221,7 +222,8 @@ static void dispatch(struct worker *w, struct control_message *msg)
 		break;
 	case CONTROL_LOG_FILE:
 	case CONTROL_LOG_TOLD:
-		log_told(w, msg);
+		if (!spill_file_told(w, msg))
+			log_told(w, msg);
 		break;
 	case CONTROL_SNAPSHOT:
 	case CONTROL_SNAPSHOT_END:

@@ -142,6 +142,8 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/wal/log_open.c \
 	src/worker/wal/log_tail.c \
 	src/worker/wal/log_thread.c \
+	src/worker/wal/spill_file.c \
+	src/worker/wal/spill_file.h \
 	src/worker/worker.h
 src_worker_libworker_a_CPPFLAGS = $(WORKER_CPPFLAGS)
 

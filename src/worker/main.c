@@ -54,6 +54,7 @@
 #include "successor.h"
 #include "upkeep.h"
 #include "wal/log.h"
+#include "wal/spill_file.h"
 #include "worker.h"
 
 enum { TURNS_PER_POLL = 64, BLOCKED_SLEEP_NS = 100000 };
@@ -129,6 +130,7 @@ static void start(struct worker *w)
 	/* Before anything that a proxy has written is looked at. */
 	sandbox_enter(ROLE_WORKER, w->settings.sandbox);
 	log_lock(w);
+	spill_file_ask(w);
 	const bool has_lost_part = worker_take_over(w);
 	w->was_started = true;
 	departed_start(w);

@@ -10,6 +10,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/crdt/replica.h"
@@ -259,6 +260,9 @@ static bool serve_requests(struct worker *w)
 static bool receive(struct worker *w)
 {
 	struct replication *r = &w->replication;
+	/* An answer of a comparison can have an element of any size. */
+	if (spill_is_due(r->in.len) && r->in.data[sizeof(uint32_t)] == WORKER_DIFF_STEP)
+		(void)spill_reserve(&r->in, READ_BYTES);
 	buf_reserve(&r->in, READ_BYTES);
 	ssize_t n = read(r->channel.fd, r->in.data + r->in.len, READ_BYTES);
 	if (n > 0)

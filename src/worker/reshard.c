@@ -130,6 +130,8 @@ static enum checkpoint_state step(void)
 		log_error("cannot reshard: the data changes faster than it can be copied");
 	else if (state == CHECKPOINT_TOO_LONG)
 		log_error("cannot reshard: a key, string or element is longer than 512 MiB");
+	else if (state == CHECKPOINT_NO_SPACE)
+		log_error("cannot reshard: a large element fits neither on the disk nor in memory");
 	return state;
 }
 

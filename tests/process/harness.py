@@ -180,8 +180,8 @@ def socket_pairs(pid):
 
 
 def without_log_on_its_way(files):
-    """At any moment, also right after a start, the supervisor may be handing one file of a log to its worker."""
-    return {name: n for name, n in files.items() if "/wal/shard-" not in name or n > 1}
+    """At any moment, also right after a start, the supervisor may be handing one file of a log, or a spill file, to its worker."""
+    return {name: n for name, n in files.items() if ("/wal/shard-" not in name and not name.endswith("/spill.tmp")) or n > 1}
 
 
 def cpu_seconds(pid):

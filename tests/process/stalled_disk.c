@@ -26,10 +26,12 @@ enum state {
 	GOOD = 'g',
 	SYNCS_STALL = 's',
 	ALL_STALLS = 'a',
+	LONG_WRITES_STALL = 'l',
 	FULL = 'f',
 	READ_ONLY = 'r',
 	IO_ERRORS = 'e'
 };
+enum { LONG_WRITE_BYTES = 16 << 20 };
 enum access { OPEN, READ, CHANGE, APPEND, SYNC };
 
 static const volatile char *state;
@@ -152,6 +154,8 @@ ssize_t write(int fd, const void *bytes, size_t n)
 
 ssize_t pwrite(int fd, const void *bytes, size_t n, off_t at)
 {
+	while (state && *state == LONG_WRITES_STALL && n > LONG_WRITE_BYTES)
+		nanosleep(&(struct timespec){ .tv_nsec = 10000000 }, NULL);
 	return file_fails(fd, APPEND) ? -1 : syscall(SYS_pwrite64, fd, bytes, n, at);
 }
 

@@ -4,9 +4,12 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/rand.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/buffer.h"
 #include "bulkhead/log/recovery.h"
@@ -627,39 +630,45 @@ START_TEST(test_a_long_wal_frame_is_whole_after_a_second_prepare)
 }
 END_TEST
 
-START_TEST(test_a_wal_frame_takes_a_large_element_from_offered_input)
+START_TEST(test_a_spilled_wal_frame_stays_in_its_file_until_it_is_written)
 {
-	enum { BYTES = 5 << 20, MARGIN = 1001 };
+	enum { BYTES = 5 << 20 };
 	static struct harness own;
 	static struct wal wal;
 	struct wal_view frame;
+	struct buf other = { 0 };
 	struct effect e;
 	struct key k;
-	uint8_t *input = malloc(BYTES + 2 * MARGIN), *same = malloc(BYTES + 2 * MARGIN);
-	rand_bytes(same, BYTES + 2 * MARGIN);
-	memcpy(input, same, BYTES + 2 * MARGIN);
+	const void *piece;
+	uint8_t *value = malloc(BYTES);
+	const int fd = memfd_create("spill", 0);
+	const uint8_t *successors = spill_map(fd, false);
+	rand_bytes(value, BYTES);
 	harness_open_bytes(&own, 0, 1, 128 << 20);
 	wal_attach(&wal, &own.sh, NULL);
+	wal.spill = spill_open(fd, 0, 0);
+	spill_set_node_memory(128 << 20);
 	key_init(&k, "k", 1);
-	for (int commits = 0; commits < 2; commits++) {
-		ck_assert_mem_eq(input, same, BYTES + 2 * MARGIN);
-		wal_offer_input(&wal, input, BYTES + 2 * MARGIN);
-		tx_begin(&own.sh);
-		(void)mut_string_set(&own.sh, 0, &k, NULL, input + MARGIN, BYTES, 0);
-		(commits ? tx_commit : tx_rollback)(&own.sh);
-		ck_assert_int_eq(wal_end_input(&wal), commits);
-	}
-	ck_assert(wal_frame_read((const uint8_t *)own.sh.page + SHARDPAGE_LONG_FRAME_OFFSET,
-				 own.sh.page->log.end, 0, &frame));
+	ck_assert_uint_eq(wal_expect_frame(&wal, BYTES), 0);
+	tx_begin(&own.sh);
+	(void)mut_string_set(&own.sh, 0, &k, NULL, value, BYTES, 0);
+	tx_commit(&own.sh);
+	ck_assert(spill_reserve(&other, BYTES));
+	memset(other.data, 0, BYTES);
+	buf_free(&other);
+
+	const uint64_t end = own.sh.page->log.end;
+	ck_assert_uint_eq(wal_find_spilled(own.sh.page).bytes, end);
+	ck_assert_uint_eq(wal_piece(own.sh.page, NULL, 0, end, &piece), 0);
+	ck_assert_uint_eq(wal_piece(own.sh.page, successors, 0, end, &piece), end);
+	ck_assert(wal_frame_read(piece, end, 0, &frame));
 	ck_assert_uint_eq(effect_decode(frame.payload, frame.payload_bytes, &e),
 			  frame.payload_bytes);
-	ck_assert(e.value_len == BYTES && memcmp(e.value, same + MARGIN, BYTES) == 0);
-	/* The middle has returned to the kernel, and the neighbours remain. */
-	ck_assert_mem_ne(input + BYTES / 2, same + BYTES / 2, 64);
-	ck_assert_mem_eq(input, same, MARGIN);
-	ck_assert_mem_eq(input + MARGIN + BYTES, same + MARGIN + BYTES, MARGIN);
-	free(input);
-	free(same);
+	ck_assert(e.value_len == BYTES && memcmp(e.value, value, BYTES) == 0);
+	spill_keep(NULL);
+	ck_assert_int_eq(lseek(fd, 0, SEEK_END), 0);
+	spill_set_node_memory(0);
+	free(value);
 	harness_close(&own);
 }
 END_TEST
@@ -669,7 +678,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST(test_all_that_a_shard_holds),
 		TEST(test_a_long_wal_frame_is_whole_after_a_second_prepare),
-		TEST(test_a_wal_frame_takes_a_large_element_from_offered_input),
+		TEST(test_a_spilled_wal_frame_stays_in_its_file_until_it_is_written),
 		TEST_SLOW(test_values_change_while_they_are_written),
 		TEST_SLOW(test_a_renamed_value_is_not_copied_in_memory),
 		TEST(test_a_stream_goes_back),

@@ -14,7 +14,8 @@ struct mem_large {
 	void (*release)(void *p);
 };
 
-/* Installs the allocator for the rest of the process. Call it at most once. */
+/* Installs the allocator for the calling thread, which alone may resize and free its blocks. NULL
+ * removes one that has no blocks. */
 void mem_use_large(const struct mem_large *allocator);
 
 #endif

@@ -46,9 +46,6 @@ bool effect_is_valid(const struct effect *e);
 
 /* Appends the effect, which must be valid. Any process. */
 void effect_encode(const struct effect *e, struct buf *out);
-/* The same, but leaves a gap for the member or value that begins at `left_out`. Returns the gap's
- * offset in `out`, or 0 if the encoding has no such field. */
-size_t effect_encode_without(const struct effect *e, const uint8_t *left_out, struct buf *out);
 
 /* Reads the effect at the beginning of the n bytes at `p` and returns how many bytes it took; 0 if
  * they are no valid effect, or not all of one, and *ret is then untouched. Pointers in *ret lead

@@ -111,6 +111,7 @@ enum control_type {
 	CONTROL_UNSENT,        /* ↔ gossip: struct control_unsent; from gossip, then bytes */
 	CONTROL_SEARCH_FILE,   /* → search: fd; before GO to load indexes, later to save them */
 	CONTROL_SEARCH_SAVE,   /* → search: enum search_save as a byte; ← the same, when done */
+	CONTROL_SPILL_FILE,    /* → gossip: fd, for base/spill.h */
 	CONTROL__COUNT
 };
 
@@ -270,6 +271,7 @@ enum log_request {
 	 * for all shards: the directory that has the log from now on, to sync it. */
 	LOG_BASE,
 	LOG_GIVE_UP, /* a new log cannot be begun, for what `number` says, an errno; no answer */
+	LOG_SPILL,   /* answer: the file for base/spill.h, also if there is no log */
 	LOG_REQUEST__COUNT
 };
 struct control_log {

@@ -7,6 +7,9 @@
  * so the commit makes the frame permanent together with what it tells of, and a rollback, by
  * whomever, takes it back.
  *
+ * A long frame that was built in the spill file (base/spill.h) stays there until it is written, and
+ * the buffer has only its offset.
+ *
  * The worker's main thread calls wal_attach() and appends; wal_piece() is for the thread that
  * writes, and looks only at what was committed.
  */
@@ -20,14 +23,6 @@
 /* A longer frame waits until the ring is empty and then lies beside it. */
 #define WAL_RING_FRAME_MAX (SHARDPAGE_LOG_BYTES / 4)
 
-/* See wal_offer_input(). */
-struct wal_input {
-	uint8_t *begin, *end;
-	uint8_t *element; /* in it; NULL: the frame has no gap */
-	size_t element_bytes, gap_offset;
-	bool is_taken;
-};
-
 struct wal {
 	struct effect_sink sink;
 	struct tx_log log;
@@ -38,19 +33,25 @@ struct wal {
 	uint64_t unwritten_max; /* with more bytes in the buffer, the next frame waits */
 	bool notes_keys;        /* in the table of log/unsynced.h */
 	const _Atomic uint32_t *keeps_old_format; /* in the clock page; may be NULL */
-	struct wal_input input;
+	const uint8_t *spill; /* the mapping of the spill file, if a successor can open that */
 };
 
 /* From now on each transaction of the shard that changes something leaves a frame. The shard has no
  * other sink yet. */
 void wal_attach(struct wal *wal, struct shard *sh, void (*wait)(struct wal *wal));
 
-/* The next transaction stores these bytes of private memory, and never returns to a savepoint. Its
- * commit may then move one large element from them to the frame, instead of copying it. So that
- * element is never in memory three times. */
-void wal_offer_input(struct wal *wal, void *bytes, size_t len);
-/* After that transaction. Returns true if the input has lost the element. */
-bool wal_end_input(struct wal *wal);
+/* Prepares for a frame of about `bytes` in the next transaction. Returns how much memory it will
+ * take, which is little if the spill file has room for it. */
+uint64_t wal_expect_frame(struct wal *wal, uint64_t bytes);
+
+struct wal_spilled {
+	uint64_t offset, bytes;
+};
+
+/* Returns the place of the unwritten frame in the spill file; `bytes` is 0 if there is none. */
+struct wal_spilled wal_find_spilled(const struct shardpage *page);
+/* Returns true if the last long frame, whether written or not, was one in the spill file. */
+bool wal_is_long_frame_spilled(const struct shardpage *page);
 
 /* What lies before `end` is committed, and `key` is the last operation in it. Who loads the key
  * first finds it in what it loads then. */
@@ -67,9 +68,9 @@ bool wal_has_room(const struct log_words *log, uint64_t bytes);
  * several are final together, and later. */
 bool wal_has_room_for_part(const struct log_words *log);
 
-/* The bytes of the log from `from` on, as many of them up to `to` as lie in one piece.
- * *ret_is_long: they belong to a long frame. */
-uint64_t wal_piece(const struct shardpage *page, uint64_t from, uint64_t to, const void **ret,
-		   bool *ret_is_long);
+/* The bytes of the log from `from` on, as many of them up to `to` as lie in one piece. Returns 0 if
+ * they are in the spill file, and its mapping `spill` is NULL. */
+uint64_t wal_piece(const struct shardpage *page, const uint8_t *spill, uint64_t from, uint64_t to,
+		   const void **ret);
 
 #endif

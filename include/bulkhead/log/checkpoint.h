@@ -63,6 +63,7 @@ enum checkpoint_state {
 	CHECKPOINT_DONE,     /* complete, once the bytes are on the disk */
 	CHECKPOINT_LOST,     /* too much has changed since the last step: abandon it, begin again */
 	CHECKPOINT_TOO_LONG, /* something stored is longer than an effect can be: abandon it */
+	CHECKPOINT_NO_SPACE, /* neither disk nor memory has room for a large element: abandon it */
 };
 
 /* Between transactions. From here on every transaction is followed. One at a time. `shards`: how

@@ -11,6 +11,7 @@
 #define LOG_SUFFIX ".log"
 #define CHECKPOINT_SUFFIX ".checkpoint"
 #define ESCROW_NAME "escrow" /* in LOG_DIR: log/escrow.h */
+#define SPILL_NAME "spill"   /* in a shard's directory: base/spill.h */
 /* Exists while the WAL holds an incomplete load of Redis files (ADR 30). */
 #define WAL_LOADING_PATH LOG_DIR "/loading"
 /* In LOG_DIR: a member's archive was restored outside its cluster, and no server has used it yet.
@@ -34,6 +35,7 @@ void log_file_name(char name[LOG_NAME_BYTES], uint64_t number, const char *suffi
 
 /* These return a descriptor or a negative errno, and follow no link. `flags` as of open(2). */
 int log_open_name(int dir_fd, const char *name, int flags);
+int log_open_unnamed_spill(int dir_fd); /* for one caller at a time */
 int log_open_file(int dir_fd, uint64_t number, int flags);
 /* An empty file for the log to go on in: `last`, if a predecessor did not come to use it, or a new
  * one behind it. */

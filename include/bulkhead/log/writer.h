@@ -20,12 +20,13 @@ struct wal_writer {
 	struct shardpage *page;
 	const struct wal_io *io;
 	uint32_t shard, shards;
-	uint64_t segment_bytes; /* from here on the next file is begun, if there is one */
-	uint64_t fill_bytes;    /* zeros that are written ahead of the frames; 0: none */
-	off_t filled;           /* offset up to which the file has them */
-	int dir_fd;             /* of the files' directory */
-	struct wal_file file;   /* written now; fd -1: the spare is to be begun first */
-	struct wal_file spare;  /* empty; fd -1: none */
+	uint64_t segment_bytes;       /* from here on the next file is begun, if there is one */
+	uint64_t fill_bytes;          /* zeros that are written ahead of the frames; 0: none */
+	off_t filled;                 /* offset up to which the file has them */
+	int dir_fd;                   /* of the files' directory */
+	struct wal_file file;         /* written now; fd -1: the spare is to be begun first */
+	struct wal_file spare;        /* empty; fd -1: none */
+	const uint8_t *_Atomic spill; /* for wal_piece(); the main thread may set it late */
 	uint64_t marked;
 	uint64_t written_key; /* operations up to this key are written */
 	bool is_spoiled;      /* the file is not to be written any more */

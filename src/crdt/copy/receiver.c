@@ -11,6 +11,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/scratch.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/log/buffer.h"
 #include "bulkhead/log/checkpoint.h"
@@ -162,6 +163,31 @@ static enum refusal begin(struct replica *r, const struct piece *piece)
 	return REFUSAL_NONE;
 }
 
+/* A block with a large element spans many pieces, and is stored with the last one. Until then it
+ * waits in the spill file, where its WAL frame is built too. So only the element itself needs
+ * memory, unless the disk is full. Returns false if that memory cannot be reserved. */
+static bool admit_block(struct replica *r, struct receiver *c, const struct piece *piece)
+{
+	enum { PIECE_BYTES_MAX = PIECE_GROWTH * PIECE_BYTES };
+	struct shard *sh = r->sh;
+	struct checkpoint_block block;
+	if (checkpoint_find_block(c->bytes.data, c->bytes.len, c->crc, &block) !=
+		    CHECKPOINT_SHORT ||
+	    block.used <= PIECE_BYTES_MAX)
+		return true;
+	const uint64_t missing = block.used - c->bytes.len;
+	uint64_t bytes = block.bytes;
+	if (!spill_is_due(block.bytes) || !spill_reserve(&c->bytes, missing + PIECE_BYTES_MAX))
+		bytes += missing;
+	if (piece->bytes.len >= missing && sh->journal.wal != NULL)
+		bytes += wal_expect_frame(sh->journal.wal, block.bytes);
+	if (memory_reserve(sh, POOL_RECOVERY, bytes) ||
+	    (bytes == block.bytes && memory_allows(sh, bytes))) /* the arena's free pages count */
+		return true;
+	buf_free(&sh->journal.frame);
+	return false;
+}
+
 static enum refusal put(struct replica *r, const struct piece *piece)
 {
 	enum refusal refusal = piece->offset == 0 ? begin(r, piece) : REFUSAL_NONE;
@@ -173,25 +199,21 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 	    c->offset != piece->offset)
 		return REFUSAL_GAP;
 	c->used_ms = r->sh->now_ms;
+	if (!admit_block(r, c, piece))
+		return REFUSAL_MEMORY;
 	buf_append(&c->bytes, piece->bytes.ptr, piece->bytes.len);
 	struct storing s = { .c = c, .crc = c->crc };
 	const uint64_t before = memory_data_bytes(r->sh);
-	struct wal *wal = r->sh->journal.wal;
-	if (wal != NULL)
-		wal_offer_input(wal, c->bytes.data, c->bytes.len);
 	refusal = replica_transact(r, store_blocks, &s);
 	count_growth(r, c->partition, before);
-	if (wal != NULL && wal_end_input(wal) && refusal != REFUSAL_NONE) {
-		receiver_cancel(r, c->partition); /* its block cannot be stored again */
-		return refusal;
-	}
 	if (refusal != REFUSAL_NONE) {
 		c->bytes.len -= piece->bytes.len; /* rolled back, so the piece can come again */
 		return refusal;
 	}
-	if (s.used > 0)
+	if (s.used > 0) {
 		buf_consume(&c->bytes, s.used);
-	scratch_shrink(&c->bytes, 2 * PIECE_BYTES); /* one element can have any size */
+		scratch_shrink(&c->bytes, 2 * PIECE_BYTES); /* one element can have any size */
+	}
 	c->crc = s.crc;
 	c->offset += piece->bytes.len;
 	if (!piece->is_last)

@@ -177,13 +177,11 @@ static void visit(struct turn *t, struct task *task)
 		fetch(t, task);
 }
 
-static enum refusal make_query(struct replica *r, struct comparison *c, struct buf *query)
+static enum refusal put_tasks(struct replica *r, struct comparison *c, struct buf *query)
 {
 	struct buf deferred = { 0 };
 	struct turn t = { r, c->partition, query, &deferred,
 			  .work_max = WORK_PIECES * r->config.piece_bytes };
-	wire_put_vector(query, &c->theirs);
-	wire_put_vector(query, &c->ours);
 	const bool was_ending = c->is_ending;
 	if (c->tasks.len == 0) {
 		buf_append(&c->tasks, c->postponed.data, c->postponed.len);
@@ -199,6 +197,30 @@ static enum refusal make_query(struct replica *r, struct comparison *c, struct b
 	if (was_ending && query->len == empty && deferred.len == 0 && c->postponed.len == 0)
 		c->stage = c->is_spooled ? DIFF_SPOOLED : DIFF_HELD;
 	return query->len > TASKS_BYTES_MAX ? REFUSAL_TOO_LARGE : t.refusal;
+}
+
+/* Returns false if there is no spool for the source's copy. */
+static bool prefer_whole(struct comparison *c)
+{
+	c->needs_whole = c->may_spool;
+	return c->needs_whole;
+}
+
+/* The name of a set's member can be too long for a query. Before it takes the source's copy
+ * instead, the receiver asks for the size, by an ending query without tasks. */
+static enum refusal make_query(struct replica *r, struct comparison *c, struct buf *query)
+{
+	wire_put_vector(query, &c->theirs);
+	wire_put_vector(query, &c->ours);
+	const size_t head = query->len;
+	const enum refusal refusal = c->needs_whole ? REFUSAL_TOO_LARGE : put_tasks(r, c, query);
+	if (refusal != REFUSAL_TOO_LARGE || !prefer_whole(c))
+		return refusal;
+	query->len = head;
+	wire_put_u8(query, true);
+	buf_free(&c->diff);
+	c->stage = DIFF_COMPARING;
+	return REFUSAL_NONE;
 }
 
 /* ---- answers ---- */
@@ -234,12 +256,42 @@ static bool take_untried(struct turn *t, struct comparison *c, const struct task
 	return !state.is_bad;
 }
 
+/* There is no memory to try a large element beside the data that the diff removes. The merge
+ * validates it. */
+static void take_oversized(struct turn *t, struct comparison *c, const struct task *task)
+{
+	const struct part_type *parts = t->r->types[task->type]->parts;
+	const uint64_t before = unit_bytes(t, task);
+	task_put(&c->diff, task->kind, task, task->number);
+	if (task->kind == TASK_STATE) {
+		c->growth += (int64_t)task->state.len - (int64_t)before;
+		c->voidable_bytes += MAX(task->state.len, before);
+	} else {
+		c->changed_bytes += task->state.len;
+	}
+	/* A merge stores an element before it frees the old one, whereas a copy drops all first. */
+	if (before > unit_whole_bytes_max(t->r) && (task->part.len == 0 || !parts->has_ranges) &&
+	    vector_includes(&c->theirs, &c->ours))
+		(void)prefer_whole(c);
+}
+
+static bool is_oversized(struct replica *r, const struct task *task)
+{
+	const uint64_t bytes = task->part.len + task->state.len;
+	return task->type != UNIT_ANY_TYPE && unit_windows(task) == NULL && task->state.len > 0 &&
+	       bytes > unit_whole_bytes_max(r) && !memory_allows(r->sh, bytes);
+}
+
 static bool try_state(struct turn *t, struct trial *trial, const struct task *task)
 {
 	struct comparison *c = trial->c;
 	const struct sides sides = { &c->ours, &c->theirs };
 	if (unit_windows(task) != NULL && unit_windows(task)->growth != NULL)
 		return take_untried(t, c, task);
+	if (is_oversized(t->r, task)) {
+		take_oversized(t, c, task);
+		return true;
+	}
 	/* A change may be undone by a later one, which would seem to free nothing. */
 	const bool is_weighed = task->kind == TASK_STATE;
 	trial->has_effect = task->kind == TASK_CHANGE;
@@ -326,6 +378,9 @@ static enum refusal try_answer(struct replica *r, void *arg)
 	struct turn t = { .r = r, .partition = trial->c->partition };
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	for (struct task task; task_next(&trial->answer, t.partition, &task);) {
+		if (task.kind < TASK_STATE && task.part.len >= TASKS_BYTES_MAX &&
+		    prefer_whole(trial->c))
+			continue;
 		if (task.kind == TASK_POSTPONE)
 			postpone(trial->c, &task);
 		else if (task.kind == TASK_RESTART)
@@ -390,7 +445,8 @@ static enum refusal check_limits(const struct replica *r, const struct compariso
 									   : REFUSAL_NONE;
 }
 
-/* A value fits in no answer, or this node withdraws its writes. The states so far are void. */
+/* An element is too large for a diff, or this node withdraws its writes. The states so far are
+ * void. */
 static enum refusal begin_whole(const struct replica *r, struct comparison *c, struct wire answer)
 {
 	if (!wire_vector(&answer, &c->theirs))
@@ -412,7 +468,7 @@ static enum refusal take_answer(struct replica *r, struct comparison *c, struct 
 	/* Only the second answer tells the size. */
 	if (refusal == REFUSAL_TOO_LARGE
 		    ? c->may_spool
-		    : refusal == REFUSAL_NONE && c->withdraws && c->answers > 0)
+		    : refusal == REFUSAL_NONE && (c->withdraws || c->needs_whole) && c->answers > 0)
 		return begin_whole(r, c, answer);
 	if (refusal != REFUSAL_NONE)
 		return refusal < REFUSAL__COUNT ? refusal : REFUSAL_MALFORMED;

@@ -45,6 +45,7 @@ struct comparison {
 	int64_t growth;          /* of the data by each TASK_STATE */
 	uint64_t changed_bytes;  /* of TASK_CHANGE, and of states that may be void */
 	uint64_t their_bytes;    /* of the source's partition */
+	bool needs_whole;        /* the next answer tells only the size */
 	bool is_whole;           /* the diff is the source's copy */
 	struct copy_stream copy;
 	bool withdraws; /* the copy is taken anyway, and may lack the writes in `saved` */

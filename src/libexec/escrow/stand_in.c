@@ -8,11 +8,13 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "agent.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/log/buffer.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/reader.h"
@@ -44,6 +46,17 @@ static int open_log(void *arg, uint64_t number)
 	return log_open_file(s->dir, number, O_RDWR);
 }
 
+static int map_spill(const struct agent_shard *s, struct wal_writer *w)
+{
+	const int fd = log_open_name(s->dir, SPILL_NAME, O_RDONLY);
+	if (fd < 0)
+		return fd;
+	w->spill = spill_map(fd, false);
+	const int err = w->spill != NULL ? 0 : -errno;
+	close(fd);
+	return err;
+}
+
 static int write_rest(struct agent_shard *s, struct wal_writer *w)
 {
 	struct wal_files files = { .io = w->io, .shard = w->shard, .open = open_log, .arg = s };
@@ -60,6 +73,8 @@ static int write_rest(struct agent_shard *s, struct wal_writer *w)
 		w->spare.fd = log_open_next(s->dir, files.last, &w->spare.number);
 		err = w->spare.fd < 0 ? w->spare.fd : 0;
 	}
+	if (err == 0 && wal_find_spilled(s->page).bytes > 0)
+		err = map_spill(s, w);
 	if (err == 0)
 		err = wal_write_committed(w);
 	return err == 0 ? wal_sync(w) : err;
@@ -87,6 +102,8 @@ static void save_rest(struct agent *a, unsigned shard)
 		close(w.file.fd);
 	if (w.spare.fd >= 0)
 		close(w.spare.fd);
+	if (w.spill != NULL)
+		munmap((void *)(uintptr_t)w.spill, SPILL_FILE_BYTES_MAX);
 }
 
 static uint64_t settled_word(struct shardpage *page, const void *word, bool commits)

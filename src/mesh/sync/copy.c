@@ -15,6 +15,7 @@
  */
 #include "sync/copy.h"
 
+#include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/copy.h"
 #include "sync/causal/room.h"
 #include "sync/inbox.h"
@@ -410,8 +411,26 @@ static void feed(struct mesh *m, struct worker_channel *channel)
 	}
 }
 
+/* Returns true if this node is on either side of a comparison, or spools a copy. */
+static bool has_comparison(const struct mesh *m)
+{
+	bool has = m->spool.stage == SPOOL_RECEIVING;
+	PARTSET_EACH (p, &m->repairing) {
+		const struct repair *r = &m->partition[p].repair;
+		has |= r->attempt != 0 &&
+		       (r->copy == REPAIR_COMPARES || r->copy == REPAIR_AWAITS_ANSWER);
+	}
+	for (unsigned i = 0; i < m->links; i++) {
+		PARTSET_EACH (p, &m->link[i]->transfer.wanted)
+			has |= m->link[i]->transfer.copy[p].query.len > 0;
+	}
+	return has;
+}
+
 void copy_step(struct mesh *m)
 {
+	/* Its messages have whole elements, and pass through several buffers of this process. */
+	(void)spill_set_automatic(has_comparison(m));
 	PARTSET_EACH (p, &m->repairing) {
 		const struct repair *r = &m->partition[p].repair;
 		if (r->is_replacement && r->copy == REPAIR_AWAITS_WRITES &&

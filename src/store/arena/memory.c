@@ -4,6 +4,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
 
@@ -47,6 +48,8 @@ bool memory_is_over(const struct shard *sh)
 static uint64_t bytes_outside_arena(const struct shard *sh)
 {
 	const struct buf *frame = &sh->journal.frame;
+	if (frame->cap > SPILL_BYTES_MIN && spill_has(frame->data))
+		return excess(mem_used(), sh->account.heap_bytes) + sh->tx.undo_len;
 	return excess(mem_used() - frame->cap, sh->account.heap_bytes) + frame->len +
 	       MIN(frame->len, (size_t)JOURNAL_COPY_BYTES_MAX) + sh->tx.undo_len;
 }

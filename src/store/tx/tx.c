@@ -24,6 +24,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/post.h"
@@ -34,6 +35,8 @@
 enum { FREED_KEEP = 4096, FRESH_KEEP = 4096 };
 /* Of the buffer that a transaction's effects are gathered in. */
 enum { JOURNAL_KEEP_BYTES = 1 << 20 };
+_Static_assert((int)JOURNAL_KEEP_BYTES <= (int)SPILL_BYTES_MIN,
+	       "a spilled frame is read after its commit, so its buffer must not be reused");
 
 /* A transaction over many elements touches some words again and again: bitmaps of the allocator,
  * counts in nodes. The first image of a range is the one that counts, so the later ones are left

@@ -8,10 +8,11 @@
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/log/names.h"
 
 #define FILE_NAME ROLLBACK_FILE_NAME
 
-static int file = -1;
+static int file = -1, spill_file = -1;
 
 void rollback_file_open(const struct supervisor *sup)
 {
@@ -19,6 +20,7 @@ void rollback_file_open(const struct supervisor *sup)
 
 	if (!cluster_mode(&sup->settings).is_member)
 		return;
+	spill_file = log_open_unnamed_spill(sup->dir_fd);
 	file = openat(sup->dir_fd, FILE_NAME, flags);
 	if (file >= 0)
 		return;
@@ -39,4 +41,6 @@ void rollback_file_greet(struct slot *gossip)
 {
 	if (file >= 0)
 		channel_send(&gossip->channel, CONTROL_ROLLBACK_FILE, NULL, 0, file);
+	if (spill_file >= 0)
+		channel_send(&gossip->channel, CONTROL_SPILL_FILE, NULL, 0, spill_file);
 }

@@ -1,4 +1,4 @@
-/* DIR/bulkhead.rollback (mesh/file.h), opened for the gossip process. */
+/* DIR/bulkhead.rollback (mesh/file.h) and a spill file, opened for the gossip process. */
 #ifndef BULKHEAD_SUPERVISOR_GOSSIP_ROLLBACK_FILE_H
 #define BULKHEAD_SUPERVISOR_GOSSIP_ROLLBACK_FILE_H
 

@@ -159,7 +159,8 @@ static struct unreadable find_newer_in_shard(const struct supervisor *sup, uint3
 					    "Repeat the command when health is ok.\n" };
 	if (sup->settings.appendonly && page->log.newer_frame > page->checkpoint.cut)
 		return (struct unreadable){
-			"the WAL records of PFADD, PFMERGE or a large removal from a sorted set",
+			"the WAL records of PFADD, PFMERGE or a large removal from a sorted set, "
+			"or those of a large element in a state sync",
 			"New writes now avoid these records. Run bulkheadctl checkpoint, and then "
 			"repeat the command.\n"
 		};

@@ -379,6 +379,8 @@ static int perform(struct request *r, int dir)
 		return remove_name(dir, NEW_CHECKPOINT);
 	case LOG_REMOVE:
 		return remove_covered(&r->backlog, dir, &there, answer->number);
+	case LOG_SPILL:
+		return log_open_name(dir, SPILL_NAME, O_RDWR | O_CREAT);
 	case LOG_LOCK:
 	case LOG_BASE:
 	case LOG_GIVE_UP:
@@ -390,14 +392,14 @@ static int perform(struct request *r, int dir)
 
 /* There may be nothing more to remove, no checkpoint, or another process at work: an exporter that
  * has not opened all files yet, an archiver that has not copied them, or a worker that outlived its
- * supervisor. */
+ * supervisor. A worker does without a spill file. */
 static bool is_expected(uint32_t request, int err)
 {
 	return (err == -ENOENT &&
 		(request == LOG_REMOVE || request == LOG_CHECKPOINT ||
 		 request == LOG_CHECKPOINT_DROP || request == LOG_ESCROW || request == LOG_READ)) ||
 	       (err == -EAGAIN && (request == LOG_DIRECTORY || request == LOG_REMOVE)) ||
-	       (err == -EBUSY && request == LOG_REMOVE);
+	       (err == -EBUSY && request == LOG_REMOVE) || request == LOG_SPILL;
 }
 
 static void answer_to(struct slot *worker, struct control_log *answer, int fd)
@@ -485,6 +487,11 @@ static int run_request(struct disk_job *job)
 	return fd;
 }
 
+static int run_without_log(struct disk_job *job)
+{
+	return log_open_unnamed_spill(((struct request *)job)->dir_fd);
+}
+
 static void dispose(const struct request *r, int fd, bool is_wanted)
 {
 	struct slot *worker = r->worker;
@@ -526,7 +533,7 @@ static void submit(struct slot *worker, const struct control_log *answer)
 
 	*r = (struct request){
 		.job = { .what = "opening or removing a WAL file",
-			 .run = run_request,
+			 .run = worker->log != 0 ? run_request : run_without_log,
 			 .done = on_request_done,
 			 .owner = worker },
 		.worker = worker,
@@ -544,7 +551,8 @@ void logfiles_asked(struct slot *worker, const struct control_log *request)
 {
 	struct control_log answer = { .request = request->request, .number = request->number };
 
-	if (worker->log == 0 || request->request >= LOG_REQUEST__COUNT) {
+	if ((worker->log == 0 && request->request != LOG_SPILL) ||
+	    request->request >= LOG_REQUEST__COUNT) {
 		slot_violation(worker, "it requested a nonexistent WAL file");
 		return;
 	}
@@ -552,7 +560,8 @@ void logfiles_asked(struct slot *worker, const struct control_log *request)
 		asked_about_log(worker, request);
 	else if (request->request == LOG_LOCK)
 		answer_lock(worker, &answer);
-	else if (request->request == LOG_DIRECTORY && early_exit_has_stuck(worker))
+	else if ((request->request == LOG_DIRECTORY || request->request == LOG_SPILL) &&
+		 early_exit_has_stuck(worker))
 		answer_to(worker, &answer, -EWOULDBLOCK);
 	else if (request->request == LOG_REMOVE && exports_hold_files(worker->sup))
 		answer_to(worker, &answer, -EAGAIN);

@@ -7,6 +7,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/base/thread.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
@@ -121,7 +122,7 @@ static void write_out(struct copier *c, bool is_last)
 					    .at = (off_t)c->bytes });
 	c->bytes += filled.len;
 	buf_clear(&c->out);
-	if (c->out.cap > UNWRITTEN_MAX)
+	if (c->out.cap > UNWRITTEN_MAX || spill_has(c->out.data))
 		buf_free(&c->out);
 }
 
@@ -148,11 +149,18 @@ static enum copier_result copy(struct copier *c, uint64_t followed, uint64_t byt
 		return fail(c, -ENOBUFS, "the data changes faster than the disk can write it");
 	case CHECKPOINT_TOO_LONG:
 		return fail(c, -EFBIG, "a key, string or element is longer than 512 MiB");
+	case CHECKPOINT_NO_SPACE:
+		return fail(c, -ENOSPC, "a large element fits neither on the disk nor in memory");
 	case CHECKPOINT_DONE:
 		break;
 	}
 	copier_stop(c);
 	return COPIER_DONE;
+}
+
+static uint64_t memory_of(const struct buf *b)
+{
+	return spill_has(b->data) ? 0 : b->len;
 }
 
 enum copier_result copier_step(struct copier *c)
@@ -166,7 +174,7 @@ enum copier_result copier_step(struct copier *c)
 	uint64_t followed = c->w->page->followed, fresh = followed - c->followed;
 	c->followed = followed;
 	uint64_t backlog = checkpoint_backlog(c->checkpoint);
-	c->w->claim.copier_bytes = backlog + c->out.len + c->given.len;
+	c->w->claim.copier_bytes = backlog + memory_of(&c->out) + memory_of(&c->given);
 	if (c->out.len >= unwritten_max(c)) {
 		hold_back(c, backlog);
 		return COPIER_WAITS;

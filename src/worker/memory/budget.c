@@ -28,6 +28,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/pools.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
@@ -104,6 +105,7 @@ static void apply(struct worker *w, const struct node_memory *m)
 	w->usage.is_current = false;
 	w->defragger.footprint_limit = limit_for(own, tight, w->shards, own, all);
 	sh->node_part_bytes = atomic_load_explicit(&m->limit, memory_order_relaxed) / w->shards;
+	spill_set_node_memory(sh->node_part_bytes * w->shards);
 	sh->rest.spare_bytes_max =
 		w->is_tight ? 0 : pool_limit(POOL_WORKER_SPARE, sh->node_part_bytes);
 	sh->node_ceiling = limit_for(held, full, w->shards > 1 ? 2 : 1, own, all);

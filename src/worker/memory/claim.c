@@ -13,6 +13,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/ipc/searchpage.h"
+#include "bulkhead/log/buffer.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "request/blob.h"
@@ -91,9 +92,7 @@ static uint64_t of_own_arena(const struct worker *w)
 	return excess(own->arena_bytes, used > sampled ? used : sampled);
 }
 
-/* Returns the memory of a committed WAL frame that is too long for the ring. It outlives its
- * request's claim, and counts twice if the measurement has seen it. */
-static uint64_t of_long_frame(const struct worker *w)
+static uint64_t long_frame_bytes(const struct worker *w)
 {
 	const struct log_words *log = &w->page->log;
 	return !w->log || w->freed_long_frame >= log->long_end
@@ -101,11 +100,19 @@ static uint64_t of_long_frame(const struct worker *w)
 		       : excess(log->long_end, log->long_begin);
 }
 
+/* Returns the memory of a committed WAL frame that is too long for the ring. It outlives its
+ * request's claim, and counts twice if the measurement has seen it. */
+static uint64_t of_long_frame(const struct worker *w)
+{
+	const uint64_t bytes = long_frame_bytes(w);
+	return bytes > 0 && !wal_is_long_frame_spilled(w->page) ? bytes : 0;
+}
+
 /* Returns the bytes in the WAL's ring that wait for the disk. */
 static uint64_t of_wal(const struct worker *w)
 {
 	const struct log_words *log = &w->page->log;
-	return w->log ? excess(log->end, log->written + of_long_frame(w)) : 0;
+	return w->log ? excess(log->end, log->written + long_frame_bytes(w)) : 0;
 }
 
 static uint64_t of_feed(const struct worker *w)

@@ -27,6 +27,7 @@
 #include "bulkhead/base/pools.h"
 #include "bulkhead/base/thread.h"
 #include "bulkhead/base/scratch.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
@@ -36,6 +37,7 @@
 #include "request/links.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
+#include "wal/spill_file.h"
 
 enum {
 	AWAIT_NS = 200000,
@@ -377,7 +379,10 @@ static void free_long_frame(struct worker_log *log)
 {
 	struct worker *w = log->w;
 	uint64_t end = load(&words(w)->long_end);
-	if (end == w->freed_long_frame || load(&words(w)->written) < end)
+	if (load(&words(w)->written) < end)
+		return;
+	spill_keep(NULL); /* also after a rollback */
+	if (end == w->freed_long_frame)
 		return;
 	w->freed_long_frame = end;
 	(void)region_punch(w->page, SHARDPAGE_LONG_FRAME_OFFSET, SHARDPAGE_LONG_FRAME_BYTES);
@@ -502,6 +507,8 @@ void log_turn(struct worker *w)
 	log_report(log);
 	if (wants_next(log))
 		log_ask_next(log);
+	if (log->wal.spill == NULL)
+		spill_file_retry(w);
 }
 
 void log_hurry(struct worker *w)

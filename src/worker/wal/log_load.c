@@ -23,6 +23,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/store/tx.h"
@@ -30,6 +31,7 @@
 #include "memory/budget.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
+#include "wal/spill_file.h"
 
 enum {
 	WAIT_NS = 1000000,
@@ -341,6 +343,7 @@ void log_finish_predecessor(struct worker *w)
 	    !l->is_complete || clockpage_is_repairing(w->clock, w->index))
 		return;
 	if (l->synced != l->end) {
+		spill_file_await(w);
 		if (log_open_last(log) != 0 || log->writer.file.fd < 0)
 			return;
 		if (!try_write_rest(log) && (log_fetch_spare(log) != 0 || !try_write_rest(log)))
@@ -361,6 +364,7 @@ static void write_rest(struct worker_log *log)
 		if (err != 0)
 			pause_for_disk(log, err);
 		log_report(log);
+		spill_file_retry(log->w);
 		pause_for_others(log);
 	}
 	atomic_store_explicit(&words(log)->error, 0, memory_order_release);
@@ -549,10 +553,13 @@ bool log_load(struct worker *w)
 	}
 	if (log_is_replaced(w->log))
 		log_begin_empty(w->log, find_last_key(w->log));
+	spill_file_await(w);
+	(void)spill_set_automatic(true); /* a block or frame is read whole */
 	if (words(w->log)->is_complete)
 		load_shard(w->log);
 	else
 		load_node(w->log);
+	(void)spill_set_automatic(false);
 	words(w->log)->deadly = 0;
 	return true;
 }

@@ -93,8 +93,8 @@ static void read_buffer(const struct reading *r, uint64_t from)
 	struct wal_view frame;
 	while (from + bytes.len < end) {
 		const void *piece;
-		bool is_long;
-		const uint64_t len = wal_piece(r->w->page, from + bytes.len, end, &piece, &is_long);
+		const uint64_t len =
+			wal_piece(r->w->page, r->w->log->wal.spill, from + bytes.len, end, &piece);
 		buf_append(&bytes, piece, len);
 	}
 	for (uint64_t at = 0; at < bytes.len; at += frame.bytes) {
@@ -118,7 +118,8 @@ bool log_read_tail(void *worker, wal_frame_fn *visit, void *arg)
 		tail->stage = TAIL_OPENING;
 		log_send(r.w->log, LOG_READ, newest);
 	}
-	if (tail->stage != TAIL_OPEN)
+	if (tail->stage != TAIL_OPEN ||
+	    (r.w->log->wal.spill == NULL && wal_find_spilled(r.w->page).bytes > 0))
 		return false;
 	for (unsigned i = tail->count; i-- > 0;)
 		read_file(&r, tail, i, written);

@@ -6,6 +6,7 @@
 #include "types/stream/store/stream-local.h"
 
 #include "bulkhead/base/buf.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/store/tx.h"
 
 int stream_id_compare(struct stream_id a, struct stream_id b)
@@ -113,8 +114,12 @@ void stream_entry_copy_fields(struct stream_entry *e, struct buf *out)
 	for (uint64_t i = 0; i < e->fields; i++) {
 		const uint8_t *name, *value;
 		stream_entry_pair(e, &name, &value);
-		buf_append(out, name, pack_element_size(name));
-		buf_append(out, value, pack_element_size(value));
+		const uint64_t name_bytes = pack_element_size(name),
+			       value_bytes = pack_element_size(value);
+		if (spill_is_due(out->len + name_bytes + value_bytes))
+			(void)spill_reserve(out, name_bytes + value_bytes);
+		buf_append(out, name, name_bytes);
+		buf_append(out, value, value_bytes);
 	}
 }
 

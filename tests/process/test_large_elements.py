@@ -1,0 +1,216 @@
+"""One element that is larger than the free memory: every way of copying it stays within node-memory."""
+import contextlib
+import os
+import resource
+import signal
+
+import pytest
+import redis
+
+from cluster import write_unsent
+from harness import TOOLS, await_event, long_or_short, process_state
+from memory_watch import MemoryWatch
+from test_export_memory import measure
+from test_failover import primary_of, try_call
+
+MIB = 1 << 20
+LIMIT, ELEMENT = 80 * MIB, 40 * MIB
+ROOMY = {"node_memory": "1gb", "maxmemory": 0, "peer_backlog_size": "1mb", "cluster_audit_interval": 0, "enable_debug_command": "yes"}
+MODES = {"eventual": {"writers": "any"}, "primary": {"writers": "primary"},
+         "causal": {"writers": "any", "consistency": "causal"}, "strong": {"consistency": "strong"}}
+# The command that stores E under the name N.
+WRITES = {"list": "RPUSH q E", "hash": "HSET q N E", "set": "SADD q E", "zset": "ZADD q 1 E", "stream": "XADD q * N E", "string": "SET q E"}
+
+
+def write(node, kind, name, element):
+    return node.redis.execute_command(*({"N": name, "E": element}.get(word, word) for word in WRITES[kind].split()))
+
+
+def fill(node, kind, letter="x"):
+    """Samples of the value miss the large element among the others."""
+    for i in range(40):
+        write(node, kind, i, f"small {i}")
+    write(node, kind, "large", letter * ELEMENT)
+
+
+def digest(node):
+    with contextlib.suppress(redis.RedisError):
+        return node.redis.execute_command("DEBUG", "DIGEST")
+    return None
+
+
+def await_copy(source, node):
+    expected = digest(source)
+    assert expected
+    await_event("it has the data", lambda: digest(node) == expected, every=0.2)
+
+
+def lower_limit(node):
+    await_event("the buffers of the write are returned", lambda: node.redis.info("memory")["node_memory_used"] < LIMIT * 0.85, every=0.1)
+    measure(node, LIMIT)
+
+
+@contextlib.contextmanager
+def within_limit(*nodes):
+    watch = MemoryWatch(list(nodes), every=0.02)
+    yield
+    watch.ended.set()
+    watch.join()
+    assert [watch.peaks[node] // MIB for node in nodes if not 0 < watch.peaks[node] < LIMIT] == []
+
+
+def await_empty_spill_files(node):
+    await_event("the spill files are empty", lambda: {path.stat().st_size for path in node.directory.glob("wal/*/spill")} == {0})
+
+
+def start_pair(make_mesh, mode):
+    """Returns the writer and another node. A third one keeps the majority in strong mode."""
+    mesh = make_mesh([1] * (3 if mode == "strong" else 2), **ROOMY, **MODES[mode])
+    source = primary_of(mesh) if mode in ("primary", "strong") else mesh[0]
+    return source, next(node for node in mesh if node is not source)
+
+
+def stop_to_return_small(node):
+    assert node.stop() == 0
+    node.settings["node_memory"] = LIMIT
+
+
+@pytest.mark.parametrize("mode, kind", long_or_short(
+    [(mode, kind) for mode in MODES for kind in WRITES],
+    [("eventual", "set"), ("eventual", "stream"), ("primary", "hash"), ("primary", "string"), ("causal", "zset"), ("strong", "list")]))
+def test_a_copy_needs_no_memory_on_either_side(make_mesh, mode, kind):
+    source, node = start_pair(make_mesh, mode)
+    stop_to_return_small(node)
+    fill(source, kind)
+    lower_limit(source)
+    with within_limit(source, node):
+        node.start()
+        await_copy(source, node)
+    await_empty_spill_files(node)
+
+
+@pytest.mark.parametrize("kind, has_own_writes", long_or_short([(kind, own) for kind in ("list", "hash", "stream") for own in (False, True)],
+                                                               [("list", True), ("hash", False)]))
+def test_a_comparison_needs_no_memory_on_either_side(make_mesh, kind, has_own_writes):
+    """The node has a part of the value, and no room for that twice. A hash gets a new value for its large field."""
+    source, node = start_pair(make_mesh, "eventual")
+    fill(source, kind, "o")
+    await_copy(source, node)
+    stop_to_return_small(node)
+    if kind != "hash" or has_own_writes:
+        source.redis.delete("q")
+    write(source, kind, "other" if has_own_writes else "large", "x" * ELEMENT)
+    lower_limit(source)
+    with within_limit(source, node):
+        gossip = source.pid("gossip")
+        os.kill(gossip, signal.SIGSTOP)
+        node.start()
+        if has_own_writes:
+            await_event("it takes a write", lambda: try_call(node, "SET", "{q}own", 1) == "OK")
+        os.kill(gossip, signal.SIGCONT)
+        await_event("the source has it", lambda: source.redis.exists("{q}own") == has_own_writes, every=0.05)
+        await_copy(source, node)
+
+
+def test_a_member_that_fits_in_no_query_is_copied(make_mesh):
+    source, node = start_pair(make_mesh, "primary")
+    fill(source, "set", "o")
+    await_copy(source, node)
+    stop_to_return_small(node)
+    source.redis.delete("q")
+    fill(source, "set")
+    lower_limit(source)
+    with within_limit(source, node):
+        node.start()
+        await_copy(source, node)
+
+
+def assert_recovers_alone(source, node):
+    expected = digest(source)
+    assert source.redis.set("last", 1) and source.redis.delete("last")
+    assert source.redis.execute_command("WAIT", 1, 50000) == 1
+    assert source.stop() == 0 and node.stop() == 0
+    with within_limit(node):
+        node.start()
+        await_event("it has recovered", lambda: digest(node) == expected, every=0.2)
+
+
+def test_a_running_checkpoint_follows_the_copy(make_mesh):
+    source, node = start_pair(make_mesh, "eventual")
+    source.redis.set("a", "a" * 4 * MIB)  # its partition comes after the queue's
+    await_copy(source, node)
+    node.settings["node_memory"] = LIMIT
+    lower_limit(node)
+    node.redis.config_set("checkpoint-rate", "20kb")
+    node.redis.bgrewriteaof()
+    await_event("the checkpoint has a file", lambda: list(node.directory.glob("wal/*/checkpoint.new")))
+    with within_limit(node):
+        write_unsent(source, "RPUSH", "q", "x" * ELEMENT)
+        await_copy(source, node)
+        assert node.redis.info("persistence")["aof_rewrite_in_progress"] == 1
+        node.redis.config_set("checkpoint-rate", 0)
+        await_event("it ends", lambda: "checkpoint complete" in node.log(), every=0.05)
+    assert_recovers_alone(source, node)
+
+
+@pytest.mark.parametrize("writer", ["successor", "escrow"])
+def test_a_spilled_frame_outlives_its_worker(make_mesh, tmp_path, writer):
+    source, node = start_pair(make_mesh, "eventual")
+    stop_to_return_small(node)
+    state = tmp_path / "state"
+    state.write_text("l")  # stalled_disk.c
+    node.environment = {"LD_PRELOAD": str(TOOLS / "stalled_disk.so"), "BULKHEAD_FAULTY_DIR": str(node.directory), "BULKHEAD_DISK_STATE": str(state)}
+    node.settings["auto_aof_rewrite_percentage"] = 0
+    node.start()
+    write_unsent(source, "RPUSH", "q", "x" * ELEMENT)
+    await_event("the frame waits", lambda: node.redis.info("persistence")["aof_buffer_length"] > ELEMENT, every=0.02)
+    worker, _ = node.kill("worker", 0, signal.SIGSTOP)
+    await_event("it is stopped", lambda: process_state(worker["pid"]) == "T")
+    with open(state, "r+") as file:
+        file.write("g")
+    if writer == "escrow":
+        node.process.terminate()
+        await_event("it gets no successor", lambda: node.log().count("stopping the workers") == 2)
+    node.kill_slot(worker)
+    if writer == "escrow":
+        node.process.wait()
+        assert "the end of its WAL is now synced" in node.log()
+        assert sum(path.stat().st_size for path in node.directory.glob("wal/*/*.log")) > ELEMENT
+        node.start()
+    await_copy(source, node)
+    await_empty_spill_files(node)
+    assert_recovers_alone(source, node)
+    assert "incomplete write" not in node.log()
+
+
+def test_a_copy_waits_while_neither_disk_nor_memory_has_room(make_mesh):
+    source, node = start_pair(make_mesh, "eventual")
+    lower_limit(node)
+    worker = node.pid("worker")
+    resource.prlimit(worker, resource.RLIMIT_FSIZE, (8 * MIB, resource.RLIM_INFINITY))
+    with within_limit(node):
+        write_unsent(source, "RPUSH", "q", "x" * ELEMENT)
+        await_event("replication pauses", lambda: "is paused" in node.log(), every=0.05)
+        resource.prlimit(worker, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+        await_copy(source, node)
+
+
+@pytest.mark.parametrize("appendonly, kind", [("yes", "list"), ("no", "stream")])
+def test_checkpoints_exports_and_recovery_need_no_memory(make_cluster, tmp_path, appendonly, kind):
+    node = make_cluster(shards=1, appendonly=appendonly, node_memory="1gb", maxmemory=0, enable_debug_command="yes")
+    node.redis = node.client()
+    fill(node, kind)
+    expected = digest(node)
+    lower_limit(node)
+    with within_limit(node):
+        if appendonly == "yes":
+            node.ctl("checkpoint")
+        node.ctl("export", tmp_path / "dump.rdb")
+        assert (tmp_path / "dump.rdb").stat().st_size > 0
+        if appendonly == "yes":
+            assert node.stop() == 0
+            node.settings["node_memory"] = LIMIT
+            node.start_again()
+            node.await_all_up()
+            node.redis = node.client()
+        assert digest(node) == expected
