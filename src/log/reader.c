@@ -1,7 +1,11 @@
 /* One file of the log, frame by frame. */
 #include "bulkhead/log/reader.h"
 
+#include <errno.h>
 #include <string.h>
+#include <sys/param.h>
+
+#include "bulkhead/base/hash.h"
 
 enum { READ_CHUNK = 1 << 20 };
 
@@ -72,4 +76,43 @@ enum wal_next wal_read_next(struct wal_reader *r, struct wal_view *ret)
 	r->lsn += bytes;
 	r->done += bytes;
 	return WAL_FRAME;
+}
+
+/* ---- copying ---- */
+
+/* Passes the frame through the buffer in pieces. */
+static int copy_long_frame(struct wal_reader *r, const struct wal_file *to, struct wal_frame head)
+{
+	const uint64_t begin = r->lsn, end = begin + wal_frame_bytes(head.bytes);
+	uint32_t crc = crc32c(0, &begin, sizeof(begin));
+	while (r->lsn < end) {
+		const uint64_t have = fill(r, MIN(end - r->lsn, (uint64_t)READ_CHUNK));
+		const uint64_t n = MIN(have, end - r->lsn);
+		const char *piece = r->data.data + r->done;
+		const size_t skipped = r->lsn == begin ? sizeof(head.crc) : 0;
+		if (r->error != 0 || n == 0)
+			return r->error != 0 ? -r->error : -EIO;
+		const int err = wal_write_all(r->io, to->fd, piece, n, wal_offset(to, r->lsn));
+		if (err != 0)
+			return err;
+		crc = crc32c(crc, piece + skipped, n - skipped);
+		r->lsn += n;
+		r->done += n;
+	}
+	return crc == head.crc ? 0 : -EIO;
+}
+
+int wal_copy_next(struct wal_reader *r, const struct wal_file *to)
+{
+	struct wal_frame head = { 0 };
+	struct wal_view v;
+	if (fill(r, sizeof(head)) >= sizeof(head))
+		memcpy(&head, r->data.data + r->done, sizeof(head));
+	const uint64_t bytes = wal_frame_bytes(head.bytes);
+	if (r->error == 0 && bytes > READ_CHUNK && bytes <= r->limit - r->lsn)
+		return copy_long_frame(r, to, head);
+	if (r->error != 0 || wal_read_next(r, &v) != WAL_FRAME)
+		return r->error != 0 ? -r->error : -EIO;
+	return wal_write_all(r->io, to->fd, v.payload - sizeof(head), v.bytes,
+			     wal_offset(to, v.lsn));
 }

@@ -107,15 +107,10 @@ int wal_resume_newest(struct wal_writer *w, const struct wal_files *files)
 static int copy_unsynced(struct wal_writer *w, const struct wal_file *to)
 {
 	struct wal_reader r;
-	struct wal_view v;
-	enum wal_next next;
 	int err = 0;
 	wal_reader_init(&r, w->io, &w->file, synced(w), written(w));
-	while (err == 0 && (next = wal_read_next(&r, &v)) == WAL_FRAME)
-		err = wal_write_all(w->io, to->fd, v.payload - sizeof(struct wal_frame), v.bytes,
-				    wal_offset(to, v.lsn));
-	if (err == 0 && r.lsn != written(w))
-		err = r.error != 0 ? -r.error : -EIO;
+	while (err == 0 && r.lsn < r.limit)
+		err = wal_copy_next(&r, to);
 	wal_reader_fini(&r);
 	return err;
 }

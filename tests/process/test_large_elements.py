@@ -183,6 +183,18 @@ def test_a_spilled_frame_outlives_its_worker(make_mesh, tmp_path, writer):
     assert "incomplete write" not in node.log()
 
 
+def test_recovery_copies_an_unsynced_frame_to_the_next_file(make_mesh):
+    node, = make_mesh([1], **ROOMY, auto_aof_rewrite_percentage=0)
+    write(node, "list", None, "x" * ELEMENT)
+    expected = digest(node)
+    await_event("it is written", lambda: node.redis.info("persistence")["aof_buffer_length"] == 0)
+    node.crash()
+    node.settings["node_memory"] = LIMIT
+    with within_limit(node):
+        node.start()
+        await_event("it has recovered", lambda: digest(node) == expected, every=0.2)
+
+
 def test_a_copy_waits_while_neither_disk_nor_memory_has_room(make_mesh):
     source, node = start_pair(make_mesh, "eventual")
     lower_limit(node)

@@ -33,6 +33,9 @@ void wal_reader_init(struct wal_reader *r, const struct wal_io *io, const struct
 void wal_reader_fini(struct wal_reader *r);
 /* *ret is good until the next call. */
 enum wal_next wal_read_next(struct wal_reader *r, struct wal_view *ret);
+/* Copies the next frame, which lies before the limit, to its place in `to`, in bounded memory.
+ * Returns 0 or a negative errno: -EIO if it is corrupt, and may then be in `to` all the same. */
+int wal_copy_next(struct wal_reader *r, const struct wal_file *to);
 
 /* ---- all of them ---- */
 
