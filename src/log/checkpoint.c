@@ -28,6 +28,7 @@
 enum {
 	LOOKS_MAX = 1024,         /* buckets in a step, should most of them be empty */
 	WHOLE_STRING_MAX = 65536, /* longer ones are written in pieces */
+	AMPLE_COPIES = 4,         /* of a record, in free memory */
 };
 
 /* ---- blocks ---- */
@@ -62,13 +63,14 @@ static void end_record(struct checkpoint *c)
 	open_block(c);
 }
 
-/* A record is built in one piece, so a large one goes to the spill file, or else needs reserved
- * memory. Returns false if the checkpoint cannot go on. */
+/* A record is built in one piece. Unless memory is ample, a large one goes to the spill file, and
+ * else needs a reservation. Returns false if the checkpoint cannot go on. */
 static bool make_room(struct checkpoint *c, struct buf *b, const struct effect *e)
 {
 	const uint64_t bytes = (uint64_t)e->key_len + e->member_len + e->value_len;
-	c->lacks_room |= spill_is_due(bytes) && !spill_reserve(b, bytes + SPILL_BYTES_MIN) &&
-			 !memory_reserve(c->sh, POOL_RECOVERY, bytes);
+	if (spill_is_due(bytes) && !memory_has_spare(c->sh, AMPLE_COPIES * bytes))
+		c->lacks_room |= !spill_reserve(b, bytes + SPILL_BYTES_MIN) &&
+				 !memory_reserve(c->sh, POOL_RECOVERY, bytes);
 	return !c->lacks_room;
 }
 

@@ -37,8 +37,10 @@ bool spill_file_told(struct worker *w, struct control_message *msg)
 	is_asked = false;
 	if (base == NULL)
 		failed_ms = clock_mono_ms();
-	else if (w->log)
-		w->log->wal.spill = w->log->writer.spill = base;
+	if (w->log) {
+		w->log->wal.spill = base;
+		w->log->writer.spill = base;
+	}
 	return true;
 }
 
