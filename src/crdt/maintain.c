@@ -1,11 +1,14 @@
 /* A replica's background work: merging epochs, folding metadata and removing garbage.
  *
  * Garbage is found the way expired keys are: by samples, which go on while more than a tenth of
- * them is garbage.
+ * them is garbage. A sample visits many tables even if they are empty, so one that finds nothing to
+ * do is followed by a pause.
  *
  * Invariant: convergence never depends on removing garbage. It does depend on the samples' finding
  * unordered ranges (types/string/crdt/patch.h).
  */
+#include <sys/param.h>
+
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/gate.h"
 #include "copy/receiver.h"
@@ -27,6 +30,8 @@
 enum {
 	SAMPLE = 64,
 	GARBAGE_SHARE = 10,
+	PAUSE_MIN_MS = 50,
+	PAUSE_MAX_MS = 800,
 	/* While a peer stays away, every restart adds a span. Past the first number the newer ones
 	 * are merged once the peers that are there have had time to return lost writes. */
 	OWN_SPANS_MAX = 16,
@@ -64,11 +69,32 @@ static enum refusal merge_epochs(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
+/* ---- pauses ---- */
+
+static bool is_paused(const struct replica *r, const struct sample_pause *pause)
+{
+	return pause->ms != 0 && r->sh->page->pressure == 0 && !r->retention.is_dropping &&
+	       r->config.mono_ms() < pause->until_ms;
+}
+
+static void note_sample(const struct replica *r, struct sample_pause *pause, bool was_useful)
+{
+	if (was_useful || r->config.mono_ms == NULL) {
+		pause->ms = 0;
+		return;
+	}
+	pause->ms = MIN(MAX(2 * pause->ms, PAUSE_MIN_MS), PAUSE_MAX_MS);
+	pause->until_ms = r->config.mono_ms() + pause->ms;
+}
+
 /* ---- folding ---- */
 
-static enum refusal fold_some(struct replica *r, void *has_more)
+static enum refusal fold_some(struct replica *r, void *arg)
 {
-	*(bool *)has_more = fold_step(r->sh, &r->folding);
+	bool *has_more = arg;
+	const uint64_t undo_len = r->sh->tx.undo_len;
+	*has_more = fold_step(r->sh, &r->folding);
+	note_sample(r, &r->fold_pause, *has_more || r->sh->tx.undo_len != undo_len);
 	return REFUSAL_NONE;
 }
 
@@ -76,7 +102,8 @@ static enum refusal fold_some(struct replica *r, void *has_more)
 static bool fold_metadata(struct replica *r)
 {
 	bool has_more = false;
-	return replica_transact(r, fold_some, &has_more) == REFUSAL_NONE && has_more;
+	return !is_paused(r, &r->fold_pause) &&
+	       replica_transact(r, fold_some, &has_more) == REFUSAL_NONE && has_more;
 }
 
 /* ---- garbage ---- */
@@ -121,10 +148,15 @@ static bool sweep_table(struct replica *r, unsigned hidden, struct walk *walk)
 {
 	struct sampling s = { .hidden = hidden, .walk = walk };
 	bool was_at_start = walk->table == 0 && walk->cursor == 0;
-	if (replica_transact(r, sample, &s) != REFUSAL_NONE)
+	if (is_paused(r, &r->sweep_pause[hidden]) ||
+	    replica_transact(r, sample, &s) != REFUSAL_NONE)
 		return false;
-	return s.sweep.removed * GARBAGE_SHARE > s.sweep.seen ||
-	       (s.sweep.seen == 0 && !was_at_start);
+	const bool has_more = s.sweep.removed * GARBAGE_SHARE > s.sweep.seen ||
+			      (s.sweep.seen == 0 && !was_at_start);
+	note_sample(r, &r->sweep_pause[hidden],
+		    has_more || s.sweep.removed > 0 ||
+			    (hidden == HIDDEN_PATCHES && s.sweep.seen > 0));
+	return has_more;
 }
 
 bool replica_maintain(struct replica *r)

@@ -25,6 +25,11 @@ struct walk {
 	uint64_t cursor;
 };
 
+/* Of a kind of samples that has found nothing to do (maintain.c). */
+struct sample_pause {
+	uint64_t until_ms, ms;
+};
+
 /* See object/retention.h. */
 struct retention {
 	uint64_t heard_ms;                      /* see WORKER_WATERMARKS */
@@ -129,6 +134,7 @@ struct replica {
 	struct audit *audit[BH_PARTITIONS]; /* NULL: none is under way */
 	struct buf conflicts;               /* of the open transaction */
 	struct fold_walk folding;
+	struct sample_pause sweep_pause[HIDDEN__COUNT], fold_pause;
 };
 
 static inline const struct object_type *object_methods(const struct object *o)

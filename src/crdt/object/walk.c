@@ -9,6 +9,12 @@ static void list_entry(void *item, void *arg)
 	wire_put_bytes(arg, (struct slice){ ptr, len });
 }
 
+/* Without it, the partition has none for the later databases either. */
+static bool has_slot(const struct replica *r, unsigned partition, unsigned db)
+{
+	return hidden_slot(db) < hidden_slot_count(&r->sh->arena->root->replicated[partition]);
+}
+
 bool walk_next(const struct replica *r, struct walk *walk, unsigned hidden, struct bucket *b)
 {
 	buf_clear(b->names);
@@ -16,7 +22,7 @@ bool walk_next(const struct replica *r, struct walk *walk, unsigned hidden, stru
 		b->db = walk->table % BH_MEMBER_DBS;
 		b->partition = r->first + walk->table / BH_MEMBER_DBS;
 		if (hidden != WALK_VISIBLE &&
-		    !r->sh->arena->root->replicated[b->partition].hidden) {
+		    !has_slot(r, b->partition, hidden_db(b->db, hidden))) {
 			walk->table |= BH_MEMBER_DBS - 1;
 			continue;
 		}

@@ -292,12 +292,13 @@ static const struct keyspace *find_table(const struct shard *sh, struct fold_wal
 	for (; w->table < BH_PARTITIONS * TABLES; w->table++, w->cursor = 0) {
 		const unsigned partition = w->table / TABLES;
 		const struct replicated_partition *p = &keyspace_root_of(sh)->replicated[partition];
-		if (p->hidden == NULL) {
+		const unsigned visible = w->table % TABLES / TYPES;
+		if (hidden_slot(hidden_db(visible, 0)) >= hidden_slot_count(p)) {
 			w->table = (partition + 1) * TABLES - 1;
 			continue;
 		}
 		const enum value_type type = type_at(w->table % TYPES);
-		const unsigned db = hidden_db(w->table % TABLES / TYPES, HIDDEN_META + type);
+		const unsigned db = hidden_db(visible, HIDDEN_META + type);
 		const struct keyspace *ks = hidden_keyspace(p, db);
 		if (ks != NULL && ks->keys.count > 0) {
 			*ret = (struct table){ db, partition, type, sh->now_ms };
