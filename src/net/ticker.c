@@ -1,5 +1,7 @@
 #include "bulkhead/net/ticker.h"
 
+#include "bulkhead/base/clock.h"
+
 /* Long enough for the jobs that follow a second after work: the WAL's sync, returning buffers. */
 enum { QUIET_MS = 1200 };
 
@@ -11,6 +13,7 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	if (t->quiet_ms < QUIET_MS)
 		t->quiet_ms += (unsigned)(timer->repeat * 1000);
 	t->has_ticked = true;
+	t->ticked_ms = clock_mono_ms();
 	t->tick(t->arg);
 }
 
@@ -38,13 +41,29 @@ void ticker_start(struct ticker *t, unsigned hz)
 	ev_timer_again(t->loop, &t->timer);
 }
 
-static void begin_idle(struct ticker *t)
+static void postpone(struct ticker *t, unsigned ms)
 {
 	const double period_s = t->timer.repeat;
-	ev_now_update(t->loop);
-	t->timer.repeat = TICKER_IDLE_MS / 1000.0;
+	t->timer.repeat = ms / 1000.0;
 	ev_timer_again(t->loop, &t->timer);
 	t->timer.repeat = period_s;
+}
+
+void ticker_follow(struct ticker *t)
+{
+	enum { PERIOD_MIN_MS = 100, EARLY_MS = 25, PATIENCE_MS = 180 };
+	const unsigned period_ms = (unsigned)(t->timer.repeat * 1000 + 0.5);
+	if (period_ms < PERIOD_MIN_MS)
+		return;
+	if (clock_mono_ms() - t->ticked_ms + EARLY_MS >= period_ms)
+		on_timer(t->loop, &t->timer, 0);
+	postpone(t, period_ms > PATIENCE_MS ? period_ms : PATIENCE_MS);
+}
+
+static void begin_idle(struct ticker *t)
+{
+	ev_now_update(t->loop);
+	postpone(t, TICKER_IDLE_MS);
 	ev_check_start(t->loop, &t->waking);
 	atomic_store_explicit(t->is_idle, 1, memory_order_relaxed);
 }

@@ -243,6 +243,7 @@ static bool serve_requests(struct worker *w)
 		const struct slice message = { (const uint8_t *)r->in.data + at + sizeof(len),
 					       len };
 		at += sizeof(len) + len;
+		r->has_gossip_ticked |= len > 0 && message.ptr[0] == WORKER_WATERMARKS;
 		serve_look_around(w);
 		crashpage_beat(w->crash);
 		if (!replica_serve(r->replica, message, pressure(w, len), &r->out))
@@ -296,6 +297,9 @@ static void on_channel(struct ev_loop *loop, struct ev_io *io, int events)
 		more = was_congested ||
 		       (!peer_throttle_pause(w, tail) && more && clock_mono_ns() < until_ns);
 	}
+	if (r->has_gossip_ticked && ev_is_active(&w->ticker.timer))
+		ticker_follow(&w->ticker);
+	r->has_gossip_ticked = false;
 }
 
 void replication_connect(struct worker *w, int fd)

@@ -18,7 +18,7 @@ struct replication {
 	bool is_connected;
 	struct buf in, out;
 	size_t sent; /* of `out` */
-	bool needs_maintenance;
+	bool needs_maintenance, has_gossip_ticked;
 	uint64_t little_history_ms; /* see memory/history.c */
 };
 

@@ -24,6 +24,7 @@ struct ticker {
 
 	struct ev_timer timer;
 	struct ev_check waking;
+	uint64_t ticked_ms;
 	unsigned quiet_ms; /* in ticks without work */
 	bool has_ticked;   /* the timer has expired since the last sleep began */
 };
@@ -32,6 +33,10 @@ struct ticker {
 void ticker_start(struct ticker *t, unsigned hz);
 /* Blocks until the loop has an event or a tick is due, and runs the callbacks. */
 void ticker_sleep(struct ticker *t);
+/* For an event that recurs within 150 ms. Runs the tick if it is nearly due, and postpones the
+ * timer beyond the next such event, so that ticks take no wake-ups of their own. Does nothing at
+ * more than ten ticks a second. */
+void ticker_follow(struct ticker *t);
 
 static inline void ticker_note_work(struct ticker *t)
 {
