@@ -727,6 +727,7 @@ EXTRA_DIST += \
 	tests/process/test_conversion.py \
 	tests/process/test_core.py \
 	tests/process/test_costs.py \
+	tests/process/test_costs_member.py \
 	tests/process/test_crash.py \
 	tests/process/test_cross_shard_cost.py \
 	tests/process/test_delegation.py \

@@ -118,8 +118,10 @@ static void handle_events(struct gossip *g, uint64_t deadline_us)
 		dial_read_result(g);
 	if (fds[POLLED_FILE].revents != 0)
 		file_finish_job(g->mesh);
-	if (fds[POLLED_CONTROL].revents != 0)
+	if (fds[POLLED_CONTROL].revents != 0) {
+		g->commanded_us = now_us; /* an operator counts as a client */
 		attach_read_control(g);
+	}
 }
 
 static void pass_load(struct gossip *g)
@@ -180,7 +182,9 @@ static uint64_t step(struct gossip *g)
 	publish_catch_up(g);
 	publish_barrier(g);
 	if (g->now.mono_us >= g->status_due_us) {
-		g->status_due_us = g->now.mono_us + GOSSIP_STATUS_PERIOD_MS * 1000;
+		/* It needs no timer: the mesh's ticks are aligned in the same way. */
+		const uint64_t period_us = GOSSIP_STATUS_PERIOD_MS * 1000;
+		g->status_due_us = g->now.mono_us - g->now.mono_us % period_us + period_us;
 		accept_expire(g);
 		membership_request_rule(g);
 		membership_report_complete(g);
@@ -190,7 +194,7 @@ static uint64_t step(struct gossip *g)
 	} else if (g->clock->is_resharding && g->settings.min_replicas_to_write > 0) {
 		publish_status(g); /* the pause lasts until it shows enough good peers */
 	}
-	return deadline_us < g->status_due_us ? deadline_us : g->status_due_us;
+	return deadline_us;
 }
 
 /* Gives connected peers time to acknowledge the writes made so far: what is left of a shutdown's

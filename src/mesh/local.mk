@@ -59,6 +59,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/figures.c \
 	src/mesh/handshake.c \
 	src/mesh/handshake.h \
+	src/mesh/idle.c \
+	src/mesh/idle.h \
 	src/mesh/membership/absence.c \
 	src/mesh/membership/absence.h \
 	src/mesh/membership/addresses.c \

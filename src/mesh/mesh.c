@@ -10,6 +10,7 @@
 #include "catch_up.h"
 #include "consensus/consensus.h"
 #include "handshake.h"
+#include "idle.h"
 #include "membership/absence.h"
 #include "membership/addresses.h"
 #include "membership/cluster_id.h"
@@ -79,7 +80,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	m->log = config->log;
 	m->log_context = config->log_context;
 	m->now = now;
-	m->created_us = now.mono_us;
+	m->created_us = m->active_us = now.mono_us;
 	m->offsets.own = config->offset;
 	ack_hasten(m); /* the previous process may have been asked to */
 	for (unsigned i = 0; i < config->shards; i++) {
@@ -208,20 +209,39 @@ static void watch_if_full(struct mesh *m, const struct mesh_stream *s)
 		wake_in(m, BATCH_US);
 }
 
+/* A tick's reports wait briefly for the answers to its polls. They are then current, and leave
+ * together with the acknowledgements. */
+static bool take_reports(struct mesh *m)
+{
+	enum { ANSWERS_US = 5000 };
+	const uint64_t waited_us = elapsed_us(m, m->ticked_us);
+	if (!m->owes_reports)
+		return false;
+	for (unsigned i = 0; i < m->self.shards && m->causal == NULL && waited_us < ANSWERS_US;
+	     i++) {
+		if (m->channel[i].is_ready && m->channel[i].answered_us < m->ticked_us) {
+			wake_in(m, ANSWERS_US - waited_us);
+			return false;
+		}
+	}
+	m->owes_reports = false;
+	return true;
+}
+
 /* In a large cluster, reports go out less often: that bounds the traffic of an idle node. */
 static bool is_report_due(const struct mesh *m, struct peer_link *l)
 {
 	enum { REPORTS_PER_TICK = 8, TURN_TICKS_MAX = 8 };
 	uint64_t ticks = min_u64((m->links - 1) / REPORTS_PER_TICK + 1, TURN_TICKS_MAX);
-	if (m->tick_us < l->report.sent_tick_us + ticks * TICK_US)
+	if (m->ticked_us < l->report.due_us)
 		return false;
-	l->report.sent_tick_us = m->tick_us;
+	l->report.due_us = m->ticked_us - m->ticked_us % TICK_US + ticks * TICK_US;
 	return true;
 }
 
 static void write_links(struct mesh *m, bool is_tick)
 {
-	bool has_grown = scan_backlogs(m);
+	const bool has_grown = scan_backlogs(m), sends_reports = take_reports(m);
 	for (unsigned i = 0; i < m->links; i++) {
 		struct peer_link *l = m->link[i];
 		bool has_room = flow_room(l) > 0;
@@ -246,7 +266,7 @@ static void write_links(struct mesh *m, bool is_tick)
 		if (l->push.has_more || fifo_len(&l->transfer.chunks) > 0 ||
 		    fifo_len(&l->lanes.queue) > 0)
 			flow_note_backlog(m, l);
-		bool is_due = is_tick && is_report_due(m, l);
+		bool is_due = sends_reports && is_report_due(m, l);
 		if (is_due)
 			report_send(m, l);
 		announce_send(m, l, is_due);
@@ -274,7 +294,7 @@ static void tick(struct mesh *m)
 		report_watermarks(m, &m->channel[i], membership_hash);
 		m->channel[i].wants_poll = true;
 	}
-	m->is_repair_due = true;
+	m->is_repair_due = m->owes_reports = true;
 }
 
 uint64_t mesh_step(struct mesh *m, struct mesh_time now)
@@ -282,8 +302,8 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	bool is_tick = now.mono_us >= m->tick_us;
 	m->now = now;
 	if (is_tick)
-		m->tick_us = now.mono_us - now.mono_us % TICK_US + TICK_US;
-	m->deadline_us = m->tick_us;
+		m->ticked_us = now.mono_us;
+	m->deadline_us = UINT64_MAX;
 
 	read_input(m, is_tick);
 	vetting_step(m);
@@ -321,7 +341,8 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 		shard_view_flush(m, &m->channel[i]);
 		watch_if_full(m, m->channel[i].stream);
 	}
-	return m->deadline_us;
+	m->tick_us = idle_next_tick_us(m);
+	return max_u64(min_u64(m->deadline_us, m->tick_us), now.mono_us);
 }
 
 void mesh_close(struct mesh *m, struct mesh_stream *s, const char *cause)

@@ -11,6 +11,7 @@
 #include "audit/audit_relay.h"
 #include "consensus/consensus.h"
 #include "handshake.h"
+#include "idle.h"
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "membership/reach.h"
@@ -229,6 +230,8 @@ static void on_message(struct mesh *m, struct mesh_stream *s, struct slice messa
 {
 	struct wire in = wire_of(message);
 	unsigned type = wire_u8(&in);
+	if (type != PEER_REPORT && type != PEER_LEASE && type != PEER_RECEIVED && type != PEER_LOAD)
+		idle_note_activity(m);
 	if (type == PEER_BYE)
 		on_bye(m, s, &in);
 	else if (s->link != NULL)

@@ -11,6 +11,7 @@
 #include "bulkhead/store/replicated.h"
 #include "audit/audit_relay.h"
 #include "catch_up.h"
+#include "idle.h"
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "membership/version.h"
@@ -41,8 +42,7 @@
 #include "util/containers.h"
 #include "util/events.h"
 
-/* Between polls while deltas are being merged: if acknowledgements are urgent, and if not. */
-enum { POLL_US = 2000, LAZY_POLL_US = TICK_US / 2 };
+enum { POLL_US = 2000 }; /* between polls, unless a client waits for the answer */
 
 void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 {
@@ -70,22 +70,6 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	spool_close_channel(m, channel);
 	libraries_close_channel(m, channel);
 	subscribers_close_channel(m, channel);
-}
-
-/* Lazily, it polls just before a tick, so that the reports are current. In between, a poll only
- * goes with other messages, which wake the worker anyway. */
-static bool is_ack_due(struct mesh *m, const struct worker_channel *channel)
-{
-	const uint64_t before_tick_us = m->tick_us - POLL_US - BATCH_US;
-	if (!channel->has_unpolled_deltas)
-		return false;
-	if (ack_is_urgent(m))
-		return true;
-	if (m->now.mono_us >= before_tick_us)
-		return channel->polled_us < before_tick_us;
-	wake_in(m, before_tick_us - m->now.mono_us);
-	return fifo_len(&channel->stream->out) > 0 &&
-	       elapsed_us(m, channel->polled_us) >= LAZY_POLL_US;
 }
 
 static void put_poll(const struct mesh *m, struct worker_channel *channel)
@@ -130,7 +114,7 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 		put_sleep(m, channel);
 		channel->is_sleeping = true;
 	}
-	channel->wants_poll |= is_ack_due(m, channel);
+	channel->wants_poll |= channel->has_unpolled_deltas && ack_is_urgent(m);
 	if (!channel->wants_poll || channel->is_polling)
 		return;
 	const bool is_awaited = channel->has_unpolled_deltas && ack_is_awaited(m);
@@ -400,6 +384,8 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 {
 	struct wire in = wire_of(message);
 	const unsigned type = wire_u8(&in);
+	if (type != WORKER_VECTORS)
+		idle_note_activity(m);
 	switch (type) {
 	case WORKER_VECTORS:
 		on_vectors(m, channel, &in);

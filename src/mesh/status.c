@@ -172,7 +172,7 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 		if (is_shown(m, m->address[i]))
 			describe_address(m, m->address[i], &ret->peer[ret->peer_count++]);
 	}
-	for (unsigned i = 0; i < MESH_PEERS_MAX; i++) {
+	for (unsigned i = 0; i < m->peer_slots; i++) {
 		const struct peer *peer = &m->peer[i];
 		if (peer->node_id != 0 && !has_row(m, peer) && !member_is_removed(members_self(m)))
 			describe_unlisted(m, peer, &ret->peer[ret->peer_count++]);

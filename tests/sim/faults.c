@@ -419,6 +419,7 @@ void faults_configure(void)
 	enabled = rng_u64(&sim.rng);
 	enabled |= 1ull << below(COUNT_OF(faults));
 	sim.audit_interval_ms = 1000;
+	primaries.may_idle = sim.seed % 2 != 0;
 	sim.tags = 2 + below(4);
 	sim.favorite = 1 + below(EFFECT_MEMBERSHIP - 1);
 	sim.latency_us = 100ull << below(9);

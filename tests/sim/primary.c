@@ -17,6 +17,7 @@ void primary_before_step(struct node *n)
 {
 	struct mesh_host *host = &primaries.host[n->index];
 	host->drained_version = n->cross.shards == 0 ? mesh_routes_version(n->mesh) : 0;
+	host->has_no_readers = primaries.may_idle;
 	mesh_set_host(n->mesh, host);
 }
 

@@ -101,6 +101,28 @@ START_TEST(test_mesh_idle_cluster_is_quiet_and_current)
 }
 END_TEST
 
+/* Each sample for garbage or for metadata to fold is a transaction. */
+START_TEST(test_mesh_a_shard_without_garbage_rarely_samples)
+{
+	enum { TICKS = 50, SAMPLES_PER_TICK_MAX = 2 };
+	uint64_t samples = 0;
+	start_healthy();
+	(void)workload_increment(a, FIRST_TAG);
+	sim_run(5 * SECOND);
+	struct worker *w = node_worker(a, sim.tag[FIRST_TAG].partition);
+	for (unsigned i = 0; i < TICKS; i++) {
+		const uint64_t before = worker_enter(w)->sh.tx.id;
+		(void)replica_maintain(w->replica);
+		samples += w->h.sh.tx.id - before;
+		worker_leave(w);
+		sim_run(100 * MS);
+	}
+	ck_assert_uint_gt(samples, 0);
+	ck_assert_uint_le(samples, TICKS * SAMPLES_PER_TICK_MAX);
+	sim_heal_and_finish();
+}
+END_TEST
+
 START_TEST(test_mesh_writes_arrive_and_are_acknowledged_promptly)
 {
 	start_healthy();
@@ -130,7 +152,7 @@ START_TEST(test_mesh_a_lone_write_wakes_a_peer_once)
 		sim_run(MS);
 		ck_assert(node_has(b, i) && node_has(c, i));
 		sim_run(3 * MS);
-		ck_assert(i < 13 || sim.write[i - 13].acked == 6);
+		ck_assert(i < 26 || sim.write[i - 26].acked == 6);
 	}
 	ck_assert_uint_le(b->steps - peer_steps, WRITES + TICK_STEPS);
 	ck_assert_uint_le(a->steps - origin_steps, 2 * WRITES + TICK_STEPS);
@@ -729,6 +751,7 @@ int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_mesh_idle_cluster_is_quiet_and_current),
+		TEST_SLOW(test_mesh_a_shard_without_garbage_rarely_samples),
 		TEST_SLOW(test_mesh_writes_arrive_and_are_acknowledged_promptly),
 		TEST_SLOW(test_mesh_a_lone_write_wakes_a_peer_once),
 		TEST_SLOW(test_mesh_a_late_wait_gets_its_acknowledgements_at_once),

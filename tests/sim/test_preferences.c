@@ -1,5 +1,6 @@
 /* replica-priority, down-after-milliseconds and replication offsets in the simulator, with
- * `writers = primary` and in strong mode. SEED and ROUNDS choose the random runs. */
+ * `writers = primary` and in strong mode. Also the failure detection of idle nodes. SEED and ROUNDS
+ * choose the random runs. */
 #include "bulkhead/base/mem.h"
 #include "../unit/test_base.h"
 #include "../unit/test_child.h"
@@ -470,6 +471,63 @@ START_TEST(test_lag_begins_when_a_peer_first_lacks_a_write)
 }
 END_TEST
 
+/* ---- idle nodes ---- */
+
+static void start_quiet(bool may_idle, uint64_t phase_us)
+{
+	mode = PRIMARY;
+	start(0, 0, 0);
+	primaries.may_idle = may_idle;
+	sim_run(3 * SECOND + phase_us);
+}
+
+START_TEST(test_an_idle_primary_takes_few_steps_and_stays_ready)
+{
+	start_quiet(false, 0);
+	uint64_t before = a->steps;
+	sim_run(3 * SECOND);
+	const uint64_t full_steps = a->steps - before;
+	primaries.may_idle = true;
+	sim_run(2 * SECOND);
+	before = a->steps;
+	for (unsigned i = 0; i < 300; i++) {
+		sim_run(10 * MS);
+		ck_assert_uint_ge(mesh_lease_us(a->mesh), node_mono_us(a) + 300 * MS);
+	}
+	ck_assert_uint_le(a->steps - before, full_steps * 2 / 5);
+	const unsigned write = workload_increment(a, 0);
+	sim_run(2 * sim.latency_us);
+	ck_assert(node_has(b, write) && node_has(c, write));
+	sim_heal_and_finish();
+}
+END_TEST
+
+static uint64_t quiet_failover_us(bool may_idle, bool is_silent, uint64_t phase_us)
+{
+	start_quiet(may_idle, phase_us);
+	const uint64_t begun_us = sim.now_us;
+	if (is_silent)
+		a->resume_us = sim.now_us + 5 * SECOND;
+	else
+		node_kill_gossip(a, 5 * SECOND);
+	while (!primary_accepts(b, 0) && sim.now_us < begun_us + 4 * SECOND)
+		sim_run(MS);
+	ck_assert(primary_accepts(b, 0));
+	const uint64_t took_us = sim.now_us - begun_us;
+	sim_finish();
+	return took_us;
+}
+
+START_TEST(test_an_idle_cluster_fails_over_as_fast)
+{
+	for (unsigned run = 0; run < 6; run++) {
+		const uint64_t phase_us = 55 * MS * (run / 2);
+		const uint64_t full_us = quiet_failover_us(false, run % 2, phase_us);
+		ck_assert_uint_le(quiet_failover_us(true, run % 2, phase_us), full_us);
+	}
+}
+END_TEST
+
 #ifdef BH_FAULT
 static void run_hazard_with_bug(void)
 {
@@ -511,6 +569,8 @@ int main(void)
 		TEST_SLOW(test_leases_do_not_overlap_when_settings_differ),
 		TEST_SLOW(test_offsets_are_equal_only_without_lag_and_outlast_the_primary),
 		TEST_SLOW(test_lag_begins_when_a_peer_first_lacks_a_write),
+		TEST_SLOW(test_an_idle_primary_takes_few_steps_and_stays_ready),
+		TEST_SLOW(test_an_idle_cluster_fails_over_as_fast),
 #ifdef BH_FAULT
 		TEST_SLOW(test_planted_bugs_give_two_leases),
 #endif

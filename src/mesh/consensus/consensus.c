@@ -119,7 +119,7 @@ static void tell_routes(struct mesh *m)
 	const bool holds_clients = (is_interval && named == m->self.node_id) || is_resuming(m) ||
 				   c->suspension == SUSPENSION_DRAINING;
 	assess_quorum(m, is_granting);
-	for (struct peer *peer = m->peer; peer < m->peer + MESH_PEERS_MAX; peer++) {
+	for (struct peer *peer = m->peer; peer < m->peer + m->peer_slots; peer++) {
 		if (peer->node_id != 0)
 			peer->primary.has_failed =
 				!reach_hears(m, peer->link) && !(is_led && peer->node_id == named);

@@ -158,7 +158,7 @@ static struct address *find_due(struct mesh *m)
 			return a;
 		}
 	}
-	for (unsigned i = 0; i < MESH_PEERS_MAX; i++) {
+	for (unsigned i = 0; i < m->peer_slots; i++) {
 		struct peer *peer = &m->peer[i];
 		struct address *a = &peer->announced;
 		if (peer->node_id != 0 && peer->link == NULL && a->text[0] != '\0' &&

@@ -67,6 +67,7 @@ static void update_peer(struct mesh *m, unsigned index)
 		if (m->peer[slot].node_id != 0)
 			continue;
 		*peer = &m->peer[slot];
+		m->peer_slots = (unsigned)max_u64(m->peer_slots, slot + 1);
 		**peer = (struct peer){ .node_id = row->node_id };
 		(*peer)->admitted_version = m->members.version;
 		for (unsigned i = 0; i < m->self.shards; i++)

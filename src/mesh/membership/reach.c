@@ -86,7 +86,7 @@ bool reach_expects_link(const struct mesh *m)
 		if (s->phase >= PHASE_IDENTIFIED && s->link == NULL && !s->is_finished)
 			return true;
 	}
-	for (const struct peer *peer = m->peer; peer < m->peer + MESH_PEERS_MAX; peer++) {
+	for (const struct peer *peer = m->peer; peer < m->peer + m->peer_slots; peer++) {
 		if (peer->node_id == 0 || peer->link != NULL)
 			continue;
 		if (reach_relay(m, peer) != NULL || (seeds_find(m, peer->announced.text) == NULL &&
@@ -134,7 +134,7 @@ static void review_rival(struct mesh *m, struct peer_link *l)
 void reach_tick(struct mesh *m)
 {
 	review_detection(m);
-	for (unsigned slot = 0; slot < MESH_PEERS_MAX; slot++) {
+	for (unsigned slot = 0; slot < m->peer_slots; slot++) {
 		struct peer *peer = &m->peer[slot];
 		if (peer->node_id == 0)
 			continue;
@@ -170,7 +170,7 @@ void reach_send(const struct mesh *m, struct peer_link *l)
 	if (l->reach.version == m->members.reach_version)
 		return;
 	size_t begin = peer_begin(link_out(l), PEER_REACH);
-	for (unsigned slot = 0; slot < MESH_PEERS_MAX; slot++) {
+	for (unsigned slot = 0; slot < m->peer_slots; slot++) {
 		const struct peer *peer = &m->peer[slot];
 		if (peer->node_id == 0 || peer->heard_version <= l->reach.version)
 			continue;

@@ -167,7 +167,7 @@ void quorum_step(struct mesh *m)
 	pr->stepped_us = m->now.mono_us;
 	renew_lease(m);
 	pr->stance.suspects = (struct nodeset){ 0 };
-	for (struct peer *peer = m->peer; peer < m->peer + MESH_PEERS_MAX; peer++) {
+	for (struct peer *peer = m->peer; peer < m->peer + m->peer_slots; peer++) {
 		if (peer->node_id == 0)
 			continue;
 		if (quorum_is_informed_by(m, peer->link) &&

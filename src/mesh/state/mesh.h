@@ -207,7 +207,7 @@ struct link_report {
 	uint64_t first_ms;      /* the peer's clock in that report */
 	uint64_t last_ms;       /* and in the latest */
 	struct partset changed; /* local vectors to report */
-	uint64_t sent_tick_us;
+	uint64_t due_us;
 	struct remote_shard shard[BH_SHARDS_MAX];
 	struct stored_vector latest[BH_PARTITIONS];
 	struct partset behind; /* those with a target */
@@ -464,13 +464,17 @@ struct mesh {
 	void *log_context;
 
 	struct mesh_time now;
-	uint64_t created_us, deadline_us, tick_us, batch_us;
+	uint64_t created_us, deadline_us, batch_us;
+	uint64_t ticked_us, tick_us; /* the last tick, and the next */
+	uint64_t active_us;          /* idle.c */
+	bool owes_reports;           /* of the last tick */
 	uint64_t acks_urgent_until_us;
 
 	struct address *address[MESH_SEEDS_MAX];
 	struct mesh_stream *connection[MESH_CONNECTIONS_MAX];
 	struct peer_link *link[MESH_PEERS_MAX];
 	unsigned addresses, connections, links;
+	unsigned peer_slots; /* later ones have never been used */
 	struct peer peer[MESH_PEERS_MAX];
 	struct members members;
 	struct worker_channel channel[BH_SHARDS_MAX];

@@ -4,8 +4,8 @@
  * writes there, by whatever route. It acknowledges stamps; here they become backlog positions.
  *
  * An acknowledgement takes more wake-ups than the write: a poll of the worker, its answer, and the
- * message. So while nobody waits for them, a node lets its peers send them lazily, about twice
- * per tick. The pace changes only when they arrive, never what they say.
+ * message. So while nobody waits for them, a node lets its peers send them lazily, once per
+ * tick. The pace changes only when they arrive, never what they say.
  *
  * Invariant: a link's acknowledged position never passes its goal, and it waits only for partitions
  * that the peer wants.
@@ -244,7 +244,7 @@ void ack_step(struct mesh *m, struct peer_link *l)
 
 unsigned mesh_slot_node(const struct mesh *m, unsigned slot)
 {
-	return m->peer[slot].link != NULL ? m->peer[slot].node_id : 0;
+	return slot < m->peer_slots && m->peer[slot].link != NULL ? m->peer[slot].node_id : 0;
 }
 
 uint64_t mesh_acked(const struct mesh *m, unsigned slot, unsigned shard)
