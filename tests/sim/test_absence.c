@@ -438,7 +438,7 @@ static const struct planted {
 	bool by_state;
 } planted[] = {
 	{ "retention.same_part", "not 1", increments_after_a_dropped_record_count_alone, false },
-	{ "patch.late", "audit: replaced a key", both_sides_agree_on_the_same_bytes, false },
+	{ "patch.late", "differ in string", both_sides_agree_on_the_same_bytes, false },
 	{ "patch.witnesses", "not 20488", both_sides_keep_their_changes, true },
 }, *bug;
 
