@@ -618,6 +618,7 @@ EXTRA_DIST += \
 	tests/model/reshard.pml \
 	tests/model/flush.pml \
 	tests/model/resize.pml \
+	tests/model/base.pml \
 	tests/model/bits.pml \
 	tests/model/counter.pml \
 	tests/model/causal.pml \
@@ -631,6 +632,7 @@ EXTRA_DIST += \
 	tests/model/searchd.pml \
 	tests/model/barrier.pml \
 	tests/model/joint.pml \
+	tests/model/keeper.pml \
 	tests/model/ledger.pml \
 	tests/model/snapshot.pml \
 	tests/model/undo.pml \
@@ -772,6 +774,7 @@ EXTRA_DIST += \
 	tests/process/test_health.py \
 	tests/process/test_history.py \
 	tests/process/test_huge_pages.py \
+	tests/process/test_two_failures.py \
 	tests/process/test_withdrawal.py \
 	tests/process/test_history_bullmq.py \
 	tests/process/test_health_cluster.py \

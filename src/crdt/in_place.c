@@ -7,6 +7,7 @@
  */
 #include "in_place.h"
 
+#include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/gate.h"
 #include "copy/receiver.h"
 #include "copy/source.h"
@@ -44,6 +45,10 @@ static enum refusal check(struct replica *r, const struct request *q, const stru
 	struct vector joined;
 	if (c == NULL)
 		return REFUSAL_GAP;
+	if (c->is_base) {
+		touched_lose_track(r, q->partition);
+		return q->pressure != REFUSAL_MEMORY ? q->pressure : REFUSAL_NONE;
+	}
 	const int64_t growth = compare_growth(r, c);
 	if (q->pressure != REFUSAL_NONE && (q->pressure != REFUSAL_MEMORY || growth >= 0))
 		return q->pressure;
@@ -85,6 +90,8 @@ static enum refusal begin(struct replica *r, struct request *q)
 	if (refusal == REFUSAL_NONE) {
 		q->mark.id = q->id;
 		vector_copy(&q->mark.goal, &c->theirs);
+		if (c->is_base) /* a replay would pass the undone writes on */
+			backlog_reset(r->sh, r->config.backlog_bytes);
 		audit_cancel(r, q->partition);
 		source_cancel(r, q->partition);
 		receiver_cancel(r, q->partition);

@@ -11,23 +11,25 @@
 #include "bulkhead/mesh/file.h"
 
 static struct {
-	int fd, start_event, done_event;
+	int fd[MESH_FILES];
+	unsigned count;
+	int start_event, done_event;
 	struct mesh_file_job *_Atomic job;
 	_Atomic int error;
-} file = { .fd = -1, .done_event = -1 };
+} file = { .done_event = -1 };
 
 /* Returns 0 or an errno. */
 static int carry_out(struct mesh_file_job *job)
 {
 	const bool reads = job->kind == MESH_FILE_READ;
+	const int fd = file.fd[job->file];
 	struct buf *bytes = &job->bytes;
-	if (!reads && ftruncate(file.fd, (off_t)job->offset) != 0)
+	if (!reads && ftruncate(fd, (off_t)job->offset) != 0)
 		return errno;
 	for (size_t done = 0; done < bytes->len;) {
 		const off_t at = (off_t)(job->offset + done);
-		const ssize_t n =
-			reads ? pread(file.fd, bytes->data + done, bytes->len - done, at)
-			      : pwrite(file.fd, bytes->data + done, bytes->len - done, at);
+		const ssize_t n = reads ? pread(fd, bytes->data + done, bytes->len - done, at)
+					: pwrite(fd, bytes->data + done, bytes->len - done, at);
 		if (n > 0)
 			done += (size_t)n;
 		else if (n == 0 && reads)
@@ -35,7 +37,7 @@ static int carry_out(struct mesh_file_job *job)
 		else if (n == 0 || errno != EINTR)
 			return n == 0 ? ENOSPC : errno;
 	}
-	return job->kind == MESH_FILE_SYNC && fdatasync(file.fd) != 0 ? errno : 0;
+	return job->kind == MESH_FILE_SYNC && fdatasync(fd) != 0 ? errno : 0;
 }
 
 static void *run(void *arg)
@@ -53,7 +55,10 @@ static void *run(void *arg)
 
 void file_open(int fd)
 {
-	file.fd = fd;
+	BH_ASSERT(file.count < MESH_FILES);
+	file.fd[file.count++] = fd;
+	if (file.count < MESH_FILES)
+		return;
 	file.start_event = eventfd(0, EFD_CLOEXEC);
 	file.done_event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (file.start_event < 0 || file.done_event < 0)
@@ -63,13 +68,13 @@ void file_open(int fd)
 
 void file_attach(struct mesh *m)
 {
-	if (file.fd >= 0)
+	if (file.count == MESH_FILES)
 		mesh_file_attach(m);
 }
 
 void file_start_job(struct mesh *m)
 {
-	struct mesh_file_job *job = file.fd >= 0 ? mesh_file_take(m) : NULL;
+	struct mesh_file_job *job = file.count == MESH_FILES ? mesh_file_take(m) : NULL;
 	if (job == NULL)
 		return;
 	file.job = job;

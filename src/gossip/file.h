@@ -5,7 +5,7 @@
 
 struct mesh;
 
-/* Keeps the descriptor and starts the thread. Before the sandbox. */
+/* Keeps each descriptor of enum mesh_file, and then starts the thread. Before the sandbox. */
 void file_open(int fd);
 /* Before the mesh's first step. */
 void file_attach(struct mesh *m);

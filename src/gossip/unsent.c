@@ -15,13 +15,17 @@ static struct {
 	uint64_t retry_us;
 } transfer;
 
-static void ask_for_tags(const struct gossip *g, uint64_t number)
+static void ask_for_tags(const struct gossip *g)
 {
 	struct control_unsent *next = &transfer.next_tags;
+	struct slice terms;
+	const uint64_t number = mesh_unsent_wants_tags(g->mesh, &terms);
+	if (number == 0 || transfer.awaits_tags)
+		return;
 	if (number != next->number)
 		*next = (struct control_unsent){ .number = number };
 	transfer.awaits_tags = control_send(PROCFD_CONTROL, g->generation, CONTROL_UNSENT, next,
-					    sizeof(*next), NULL, 0, -1) == 0;
+					    sizeof(*next), terms.ptr, terms.len, -1) == 0;
 }
 
 static void on_tags(struct gossip *g, const struct control_message *msg)
@@ -38,8 +42,7 @@ void unsent_pass(struct gossip *g)
 	struct control_unsent *next = &transfer.next;
 	struct slice text;
 	const uint64_t number = mesh_unsent_text(g->mesh, &text);
-	if (mesh_unsent_wants_tags(g->mesh) != 0 && !transfer.awaits_tags)
-		ask_for_tags(g, mesh_unsent_wants_tags(g->mesh));
+	ask_for_tags(g);
 	if (number == 0 || transfer.awaits_answer || g->now.mono_us < transfer.retry_us)
 		return;
 	if (number != next->number)

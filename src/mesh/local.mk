@@ -196,6 +196,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/late/fetch.h \
 	src/mesh/sync/late/flushes.c \
 	src/mesh/sync/late/flushes.h \
+	src/mesh/sync/late/keeper.c \
+	src/mesh/sync/late/keeper.h \
 	src/mesh/sync/late/terms.c \
 	src/mesh/sync/late/terms.h \
 	src/mesh/sync/late/transactions.c \
@@ -230,12 +232,16 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/subscribers.h \
 	src/mesh/sync/transfer.c \
 	src/mesh/sync/transfer.h \
+	src/mesh/sync/whole/base.c \
+	src/mesh/sync/whole/base.h \
 	src/mesh/sync/whole/group.c \
 	src/mesh/sync/whole/group.h \
 	src/mesh/sync/whole/loose.c \
 	src/mesh/sync/whole/loose.h \
 	src/mesh/sync/whole/parts.c \
 	src/mesh/sync/whole/parts.h \
+	src/mesh/sync/whole/undo.c \
+	src/mesh/sync/whole/undo.h \
 	src/mesh/transport/channel.c \
 	src/mesh/transport/channel.h \
 	src/mesh/transport/connection.c \

@@ -40,6 +40,7 @@
 #include "sync/inbox.h"
 #include "sync/late/answer.h"
 #include "sync/late/case.h"
+#include "sync/late/keeper.h"
 #include "sync/late/withdraw.h"
 #include "sync/libraries.h"
 #include "sync/messages.h"
@@ -52,6 +53,7 @@
 #include "sync/transfer.h"
 #include "sync/whole/group.h"
 #include "sync/whole/loose.h"
+#include "sync/whole/undo.h"
 #include "transport/connection.h"
 #include "transport/durable.h"
 #include "transport/flow.h"
@@ -126,12 +128,14 @@ void mesh_destroy(struct mesh *m)
 		stored_free(&m->partition[p].applied);
 		stored_free(&m->partition[p].fed);
 		stored_free(&m->release[p].vector);
+		stored_free(&m->late.dropped[p]);
 		stored_free(&m->partition[p].repair.goal);
 		stored_free(&m->partition[p].repair.refused);
 		buf_free(&m->partition[p].repair.reference);
 	}
 	audit_free(m);
 	spool_free(&m->spool);
+	undo_free(&m->undo);
 	definitions_free(m);
 	buf_free(&m->admin_inbox);
 	subscribers_close(m);
@@ -322,9 +326,12 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	crash_step(m);
 	culprits_step(m);
 	group_step(m);
+	if (undo_step(m, is_tick))
+		catch_up_after_loss(m, m->undo.shard, "has rolled back");
 	consensus_step(m, is_tick);
 	primary_step(m, is_tick);
 	late_step(m, is_tick);
+	keeper_step(m, is_tick);
 	if (withdraw_has_ended(m))
 		catch_up_after_loss(m, m->late.withdrawn_shard, "has withdrawn its unsent writes");
 	answer_step(m);

@@ -34,6 +34,7 @@
 #include "sync/inbox.h"
 #include "sync/late/answer.h"
 #include "sync/late/case.h"
+#include "sync/late/keeper.h"
 #include "sync/late/withdraw.h"
 #include "sync/management.h"
 #include "sync/messages.h"
@@ -106,12 +107,6 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		transfer_on_query(m, l, in);
 	else if (type == PEER_DIFF_ANSWER)
 		copy_on_answer(m, l, in);
-	else if (type == PEER_UNSENT_ASK)
-		answer_on_ask(m, l, in);
-	else if (type == PEER_UNSENT)
-		late_on_unsent(m, l, in);
-	else if (type == PEER_UNSENT_SAVED)
-		withdraw_on_saved(m, l, in);
 	else if (type == PEER_AUDIT)
 		audit_relay_on_request(m, l->peer->node_id, in);
 	else if (wire_require(in, type == PEER_AUDITED))
@@ -142,6 +137,35 @@ static void on_placement_message(struct mesh *m, struct peer_link *l, unsigned t
 	}
 }
 
+static void on_unsent_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
+{
+	switch (type) {
+	case PEER_UNSENT_ASK:
+		answer_on_ask(m, l, in);
+		break;
+	case PEER_UNSENT:
+		late_on_unsent(m, l, in);
+		break;
+	case PEER_UNSENT_SAVED:
+		withdraw_on_saved(m, l, in);
+		break;
+	case PEER_UNSENT_RECALL:
+		keeper_on_recall(m, l, in);
+		break;
+	case PEER_UNSENT_TAGS:
+		late_on_tags(m, l, in);
+		break;
+	case PEER_UNSENT_TEXT:
+		keeper_on_text(m, l, in);
+		break;
+	case PEER_UNSENT_KEPT:
+		late_on_kept(m, l, in);
+		break;
+	default:
+		on_placement_message(m, l, type, in);
+	}
+}
+
 static void on_parts_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
 {
 	switch (type) {
@@ -152,7 +176,7 @@ static void on_parts_message(struct mesh *m, struct peer_link *l, unsigned type,
 		parts_on_answer(m, l, in);
 		break;
 	default:
-		on_placement_message(m, l, type, in);
+		on_unsent_message(m, l, type, in);
 	}
 }
 

@@ -38,6 +38,7 @@
 #include "sync/transfer.h"
 #include "sync/whole/group.h"
 #include "sync/whole/parts.h"
+#include "sync/whole/undo.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 #include "util/events.h"
@@ -67,6 +68,7 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	causal_abandon_round(m);
 	group_close_channel(m, channel);
 	rollback_close_channel(m, channel);
+	undo_close_channel(m, channel);
 	spool_close_channel(m, channel);
 	libraries_close_channel(m, channel);
 	subscribers_close_channel(m, channel);
@@ -359,6 +361,9 @@ static void on_sync_message(struct mesh *m, struct worker_channel *channel, unsi
 			    struct wire *in)
 {
 	if ((type == WORKER_PIECE || type == WORKER_COPY_STATUS) && rollback_on_answer(m, type, in))
+		return;
+	if ((type == WORKER_PIECE || type == WORKER_DIFF_STATUS) &&
+	    undo_on_answer(m, channel, type, in))
 		return;
 	const bool is_dump =
 		type == WORKER_STATE || type == WORKER_PIECE || type == WORKER_DIFF_ANSWER;

@@ -84,6 +84,7 @@ def values(data):
 
 
 def files(node):
+    await_event("no file is pending", lambda: not list(node.directory.glob("unsent/*.pending")), every=0.05)
     return sorted(node.directory.glob("unsent/*.resp"))
 
 
@@ -131,11 +132,11 @@ def test_a_primary_that_restarts_undoes_nothing(make_mesh, options):
     data = converged(mesh, new)
     assert values(data) == {"token": b"new", "stock": b"0", "jobs": [b"a"], "hits": b"111", "new": b"kept"}
     assert data["token"].expiry == FAR
-    assert sorted(saved(new)) == [["INCRBY stock -3"], ["SET session two"], ["SET token old"]]
-    assert conditions(new)["unsent_writes"] == "1 files"
-    assert replay(new, files(new)) == [] and call(new, "MGET", "session", "stock") == ["two", "-3"]
-    files(new)[0].unlink()
-    await_event("health is content", lambda: "unsent_writes" not in conditions(new), every=0.1)
+    assert sorted(saved(old)) == [["INCRBY stock -3"], ["SET session two"], ["SET token old"]]
+    assert conditions(old)["unsent_writes"] == "1 files"
+    assert replay(new, files(old)) == [] and call(new, "MGET", "session", "stock") == ["two", "-3"]
+    files(old)[0].unlink()
+    await_event("health is content", lambda: "unsent_writes" not in conditions(old), every=0.1)
 
 
 # key: (before the failover, unsent, on the successor). The second conflicts with the third.
@@ -191,12 +192,12 @@ def test_each_type(make_mesh, way):
     data = f.heal()
     if way == "checkpoint":
         assert data == expected
-        assert any("SET untouched 2" in t and "SET created and removed old" in t for t in saved(f.new))
+        assert any("SET untouched 2" in t and "SET created and removed old" in t for t in saved(f.old))
         return
     assert {key: data.get(key) for key in CONFLICTS} == {key: expected.get(key) for key in CONFLICTS}
     assert {key: data[key].value for key in COMPATIBLE} == {key: case[3] for key, case in COMPATIBLE.items()}
-    assert len(saved(f.new)) == len(CONFLICTS) and call(f.new, "XPENDING", "deleted stream", "g")[0] == 1
-    assert [error.split()[0] for error in replay(f.new, files(f.new))] == [b"-WRONGTYPE"]  # the key "type"
+    assert len(saved(f.old)) == len(CONFLICTS) and call(f.new, "XPENDING", "deleted stream", "g")[0] == 1
+    assert [error.split()[0] for error in replay(f.new, files(f.old))] == [b"-WRONGTYPE"]  # the key "type"
 
 
 # By type: what creates a key, and the commands. The key S holds another value of the type, and D is absent.
@@ -270,7 +271,7 @@ def test_each_pair_of_commands(make_mesh):
     replies = pipeline(f.new, column(2, "real", 7))
     before = cluster.contents(f.new.port)
     f.heal()
-    numbers = {int(t[0].split("{")[1].split("}")[0]) for t in saved(f.new)}
+    numbers = {int(t[0].split("{")[1].split("}")[0]) for t in saved(f.old)}
     # A command that has failed, or has said that it found nothing to work on, means nothing.
     meant = [command for command, reply in zip(column(2, "serial", 7), replies) if not isinstance(reply, Exception)
              and (reply or command[0] not in ("LPOP", "RPOP", "LMOVE", "SMOVE", "COPY", "JSON.SET"))]
@@ -314,7 +315,7 @@ def test_consumer_groups(make_mesh):
     run(f.new, *commands(cases, 2))
     expected = {key: groups(f.new, key) for key in GROUP_CONFLICTS}
     f.heal()
-    assert {key: groups(f.new, key) for key in GROUP_CONFLICTS} == expected and len(saved(f.new)) == len(expected)
+    assert {key: groups(f.new, key) for key in GROUP_CONFLICTS} == expected and len(saved(f.old)) == len(expected)
     assert len(groups(f.new, "other group")) == 2
     assert [entry[0] for entry in call(f.new, "XPENDING", "held", "g", "-", "+", 9)] == ["1-1", "4-1"]
 
@@ -369,7 +370,7 @@ def test_each_pair_of_stream_commands(make_mesh):
     pipeline(f.old, column(0, "real", 3))  # later by the clock
     before = stream_states(f.new, keys("real"))
     f.heal()
-    numbers = {int(t[0].split("{")[1].split("}")[0]) for t in saved(f.new)}
+    numbers = {int(t[0].split("{")[1].split("}")[0]) for t in saved(f.old)}
     create(f.new, "serial")
     pipeline(f.new, column(0, "serial", 3) + column(1, "serial", 7))
     wrong = []
@@ -409,11 +410,11 @@ def test_progress_that_the_merge_would_discard_is_saved_and_jobs_arrive(make_mes
         f.new.crash()
         primary_of([f.new.start()])
     assert {key: len(elements(item)) for key, item in f.heal().items()} == dict.fromkeys(cases, 3)
-    assert len(saved(f.new)) == len(cases) and ["INCRBY done 1", "XACK counted g 1-1"] in map(sorted, saved(f.new))
-    assert "unsent_writes" in conditions(f.new)
+    assert len(saved(f.old)) == len(cases) and ["INCRBY done 1", "XACK counted g 1-1"] in map(sorted, saved(f.old))
+    assert "unsent_writes" in conditions(f.old)
     live = [key for key in cases if key != "destroyed"]
     assert [call(f.new, "XPENDING", key, "g")[0] for key in live] == [1] * 5
-    assert replay(f.new, files(f.new)) == []
+    assert replay(f.new, files(f.old)) == []
     assert [call(f.new, "XPENDING", key, "g")[0] for key in live] == [0, 0, 3, 0, 0]
 
 
@@ -432,7 +433,7 @@ def test_a_replay_adds_entries_and_rewinds_no_group(make_mesh):
     run(f.old, *commands(cases, 1))
     run(f.new, *commands(cases, 2), ("XADD", "added", f"{FAR}-0", "f", "later"), ("PEXPIREAT", "added", FAR))
     f.heal()
-    assert [error.split()[0] for error in replay(f.new, files(f.new))] == [b"-BUSYGROUP"]
+    assert [error.split()[0] for error in replay(f.new, files(f.old))] == [b"-BUSYGROUP"]
     assert call(f.new, "INFO", "errorstats").split()[2:] == ["errorstat_BUSYGROUP:count=1"]
     added, numbered = (call(f.new, "XREVRANGE", key, "+", "-")[0] for key in ("added", "numbered"))
     assert added[1] == ["f", "unsent"] and numbered == ["9-1", ["f", "unsent"]]
@@ -460,7 +461,7 @@ def test_the_successors_deliveries_stand(make_mesh):
         assert {key: [f"{p[0]} {p[1]} {p[3]}" for p in call(node, "XPENDING", key, "g", "-", "+", 9)] for key in cases} == {
             "deleted": ["1-1 c 1"], "trimmed": [], "delivered": ["1-1 c 1", "2-1 new 1"], "claimed": ["1-1 new 2"],
             "only unsent": ["1-1 old 2", "2-1 new 1"], "late": ["3-1 old 1"]}
-    assert not files(f.new)
+    assert not files(f.old)
 
 
 def test_what_both_have_taken_is_not_put_elsewhere(make_mesh):
@@ -471,7 +472,7 @@ def test_what_both_have_taken_is_not_put_elsewhere(make_mesh):
         ("RPUSH", "quick", "f"), ("LMOVE", "quick", "done", "LEFT", "RIGHT"))
     run(f.new, ("LPOP", "jobs"), ("ZPOPMIN", "due"), ("LPOP", "idle"), ("LPOP", "shared"), ("LREM", "done", 1, "f"))
     assert values(f.heal()) == {"held": [b"e"]}
-    assert sorted(map(sorted, saved(f.new))) == [["LPOP jobs 1", "RPUSH worker a"], ["LPOP quick 1", "RPUSH done f"],
+    assert sorted(map(sorted, saved(f.old))) == [["LPOP jobs 1", "RPUSH worker a"], ["LPOP quick 1", "RPUSH done f"],
                                                  ["RPUSH ready b", "ZREM due b"]]
 
 
@@ -482,7 +483,7 @@ def test_a_large_value_that_is_renamed_by_reference(make_mesh):
     run(f.old, *(("RENAME", f"{{{key}}}", f"{{{key}}}new") for key in keys))
     run(f.new, ("LPOP", "{popped}", 10), ("DEL", "{deleted}"), ("RENAME", "{retried}", "{retried}new"), ("LPOP", "{retried}new", 20))
     assert {key: len(value) for key, value in values(f.heal()).items()} == {"{popped}": 290, "{retried}new": 280, "{untouched}new": 300}
-    assert sorted([command.split()[0] for command in t] for t in saved(f.new)) == [["RESTORE", "DEL"]] * 3
+    assert sorted([command.split()[0] for command in t] for t in saved(f.old)) == [["RESTORE", "DEL"]] * 3
 
 
 def test_a_removal_of_nothing_counts_on_every_shard_and_in_a_script(make_mesh):
@@ -491,7 +492,7 @@ def test_a_removal_of_nothing_counts_on_every_shard_and_in_a_script(make_mesh):
     run(f.old, *(("SET", key, 1) for key in keys))
     run(f.new, [("DEL", *keys[:4]), ("SET", "other", 1)], ("DEL", *keys[4:8]),
         ("EVAL", "return redis.call('DEL', unpack(KEYS))", 3, *keys[8:11]))
-    assert values(f.heal()) == {"other": b"1", "k11": b"1"} and len(saved(f.new)) == 11
+    assert values(f.heal()) == {"other": b"1", "k11": b"1"} and len(saved(f.old)) == 11
 
 
 def test_a_replaced_key_is_saved_as_such(make_mesh):
@@ -504,7 +505,7 @@ def test_a_replaced_key_is_saved_as_such(make_mesh):
     f.new.crash()
     primary_of([f.new.start()])
     assert values(f.heal()) == {"jobs": [b"a"], "backup": [b"a"], "admins": {b"root"}}
-    assert sorted(saved(f.new)) == [["DEL backup", "RPUSH backup a"], ["SADD admins revoked"]]
+    assert sorted(saved(f.old)) == [["DEL backup", "RPUSH backup a"], ["SADD admins revoked"]]
 
 
 def test_pipelined_transactions_are_judged_one_by_one(make_mesh):
@@ -516,7 +517,7 @@ def test_pipelined_transactions_are_judged_one_by_one(make_mesh):
     f.restart_old()
     data = values(f.heal())
     assert set(data) == {f"{letter}{i}" for letter in "abcd" for i in range(50)} - {"a25", "c25"} and data["b25"] == b"2"
-    assert [sorted(t) for t in saved(f.new)] == [["RPUSH c25 1", "SET a25 1", "SET b25 1"]]
+    assert [sorted(t) for t in saved(f.old)] == [["RPUSH c25 1", "SET a25 1", "SET b25 1"]]
 
 
 @pytest.mark.parametrize("options", [{}, {"consistency": "causal"}], ids=str)
@@ -526,7 +527,7 @@ def test_writes_that_a_checkpoint_has_replaced_arrive_if_none_conflicts(make_mes
     f.old.ctl("checkpoint")
     run(f.old, ("SET", "changed", 2))
     run(f.new, ("RPUSH", "jobs", "c"), ("SET", "other", 1))
-    assert values(f.heal()) == {"changed": b"2", "jobs": [b"a", b"b", b"c"], "other": b"1"} and not files(f.new)
+    assert values(f.heal()) == {"changed": b"2", "jobs": [b"a", b"b", b"c"], "other": b"1"} and not files(f.old)
 
 
 @pytest.mark.parametrize("options", [{}, {"consistency": "causal"}], ids=str)
@@ -539,8 +540,8 @@ def test_one_round_finds_the_unlisted_writes_of_all_partitions(make_mesh, option
     f.old.ctl("checkpoint")
     run(f.new, ("SET", "conflict", "new"))
     assert values(f.heal()) == {"conflict": b"new"}
-    assert sorted(command.split()[1] for commands in saved(f.new) for command in commands) == sorted(lists + strings)
-    assert len(files(f.new)) <= 3
+    assert sorted(command.split()[1] for commands in saved(f.old) for command in commands) == sorted(lists + strings)
+    assert len(files(f.old)) <= 3
 
 
 def test_a_transaction_falls_whole_and_other_jobs_arrive(make_mesh):
@@ -554,7 +555,7 @@ def test_a_transaction_falls_whole_and_other_jobs_arrive(make_mesh):
     f.restart_old()
     assert values(f.heal()) == {**dict.fromkeys(keys, b"before"), "k0": b"later", "job": {b"data": (b"1", -1)},
                                 "jobs": [b"urgent", b"waiting", b"early", b"late"]}
-    assert [sorted(t) for t in saved(f.new)] == [["RPUSH jobs part", *(f"SET {key} unsent" for key in keys)],
+    assert [sorted(t) for t in saved(f.old)] == [["RPUSH jobs part", *(f"SET {key} unsent" for key in keys)],
                                                  ["SET follower 1", "SET k1 depends"]]
 
 
@@ -574,7 +575,7 @@ def test_a_saved_hyperloglog_is_added_to_the_successors(make_mesh):
     run(f.old, [*(("PFADD", key, *(f"old{i}" for i in range(200))) for key in sizes), ("SET", "conflict", 1)])
     run(f.new, *(("PFADD", key, *(f"new{i}" for i in range(30))) for key in sizes), ("SET", "conflict", 2))
     keys = f.heal().keys()
-    assert replay(f.new, files(f.new)) == [] and set(call(f.new, "KEYS", "*")) == {*keys, "first", "last"}
+    assert replay(f.new, files(f.old)) == [] and set(call(f.new, "KEYS", "*")) == {*keys, "first", "last"}
     for key, size in sizes.items():
         run(f.new, ("DEL", "all"), ("PFADD", "all", *range(size), *(f"old{i}" for i in range(200)), *(f"new{i}" for i in range(30))))
         assert call(f.new, "PFCOUNT", key) == call(f.new, "PFCOUNT", "all")
@@ -593,7 +594,7 @@ def test_saved_appends_and_bits_keep_the_successors_bytes(make_mesh):
     run(f.new, *commands(cases, 2))
     f.restart_old()
     f.heal()
-    assert replay(f.new, files(f.new)) == []
+    assert replay(f.new, files(f.old)) == []
     assert call(f.new, "MGET", "log", "created", "range") == ["anewolder", "newold", "aolder"]
     assert call(f.new, "BITFIELD_RO", "bits", "GET", "u10", 0) == [0b1101000011]
     assert call(f.new, *"BITFIELD_RO fields GET u4 0 GET i7 4 GET u8 11 GET i64 19 GET u5 83".split()) == [9, -2, 255, -5, 17]
@@ -606,7 +607,7 @@ def test_a_flush(make_mesh, flusher):
     run(f.old, ("RPUSH", "b", 1))
     run(f.new, ("SET", "c", 1))
     assert values(f.heal()) == {"c": b"1"} | ({"a": b"1"} if flusher == "old" else {})
-    assert ["RPUSH b 1"] in saved(f.new) and (["DEL a"] in saved(f.new)) == (flusher == "old")
+    assert ["RPUSH b 1"] in saved(f.old) and (["DEL a"] in saved(f.old)) == (flusher == "old")
 
 
 @pytest.mark.parametrize("seed", [1, 2])
@@ -629,7 +630,7 @@ def test_a_large_collection_is_restored_where_it_has_changed(make_mesh, seed):
     data = f.heal()
     assert 0 < f.new.redis.info()["aof_current_size"] - logged < len("".join(names))
     assert {key: data[key] for key in keys} == {key: expected[0, key.encode()] for key in keys}
-    assert len(saved(f.new)) == 1
+    assert len(saved(f.old)) == 1
 
 
 @pytest.mark.parametrize("unsent_kb, way", [(1, "diff"), (6000, "copy")])
@@ -639,7 +640,7 @@ def test_a_large_partition(make_mesh, unsent_kb, way):
     run(f.new, ("HDEL", "{p}hash", "a"))
     data = values(f.heal())
     assert data["{p}hash"] == {b"b": (b"1", -1)} and len(data["{p}jobs"]) == 160
-    assert saved(f.new) == [["HSET {p}hash a 2"]]
+    assert saved(f.old) == [["HSET {p}hash a 2"]]
 
 
 def test_a_successor_that_has_restarted_saves_what_is_in_doubt(make_mesh):
@@ -663,10 +664,10 @@ def test_a_successor_that_has_restarted_saves_what_is_in_doubt(make_mesh):
     assert data.pop("untouched").value == b"2"
     assert {key: len(elements(item)) for key, item in data.items()} == {
         "idle list": 2, "busy list": 3, "busy stream": 3, "replaced list": 1, "replaced stream": 1}
-    assert sorted(saved(f.new)) == [["RPUSH deleted list b"], ["RPUSH replaced list b"], ["SET session two"],
+    assert sorted(saved(f.old)) == [["RPUSH deleted list b"], ["RPUSH replaced list b"], ["SET session two"],
                                     ["XADD deleted stream 2-1 f b"], ["XADD replaced stream 2-1 f b"]]
-    f.new.stop()
-    assert "unsent_writes" in conditions(f.new.start())
+    f.old.stop()
+    assert "unsent_writes" in conditions(f.old.start())
 
 
 def test_a_crowded_record_still_shows_a_removal(make_mesh):
@@ -674,7 +675,7 @@ def test_a_crowded_record_still_shows_a_removal(make_mesh):
     run(f.old, ("RPUSH", "jobs", "b"))
     remove = "for i = 1, 20 do local names = {} for j = 1, 4000 do names[j] = ARGV[1] .. i .. ':' .. j end redis.call('DEL', unpack(names)) end"
     run(f.new, ("DEL", "jobs"), *(("EVAL", remove, 0, letter) for letter in "abcd"))
-    assert f.heal() == {} and saved(f.new) == [["RPUSH jobs b"]]
+    assert f.heal() == {} and saved(f.old) == [["RPUSH jobs b"]]
 
 
 def test_nothing_merges_before_the_file_is_durable(make_mesh):
@@ -682,13 +683,13 @@ def test_nothing_merges_before_the_file_is_durable(make_mesh):
     run(f.old, ("SET", "session", "two"), ("RPUSH", "jobs", "a"))
     run(f.new, ("DEL", "session"))
     await_event("both warn of a second primary", lambda: all("no_majority" in conditions(node) for node in f.mesh), every=0.05)
-    (f.new.directory / "unsent").write_text("")
-    f.new.allowed_errors += ["cannot save the writes of a former primary"]
+    (f.old.directory / "unsent").write_text("")
+    f.old.allowed_errors += ["cannot save the writes of a former primary"]
     f.mesh.heal()
-    await_event("health says why", lambda: conditions(f.new).get("unsent_writes") == "Not a directory", every=0.05)
+    await_event("health says why", lambda: conditions(f.old).get("unsent_writes") == "Not a directory", every=0.05)
     assert call(f.new, "EXISTS", "session", "jobs") == 0
-    (f.new.directory / "unsent").unlink()
-    assert values(f.heal()) == {"jobs": [b"a"]} and saved(f.new) == [["SET session two"]]
+    (f.old.directory / "unsent").unlink()
+    assert values(f.heal()) == {"jobs": [b"a"]} and saved(f.old) == [["SET session two"]]
     assert "no_majority" not in conditions(f.new)
 
 
@@ -709,7 +710,7 @@ def test_the_former_primary_returns_after_its_successor_has_failed(make_mesh, pr
     old.start()
     await_event("the unsent write has merged", lambda: call(third, "GET", "new") == "kept", every=0.05)
     assert values(converged([old, third], primary_of([old, third]))) == {"new": b"kept"}
-    assert sorted(saved(third)) == [["SET session two"], ["SET token 1"]]
+    assert sorted(saved(old)) == [["SET session two"], ["SET token 1"]]
     new.start()
 
 
@@ -729,7 +730,7 @@ def test_writes_that_only_a_replica_has(make_mesh, conflicts):
     mesh.heal()
     assert values(converged([new, replica], primary_of([new, replica]))) == (
         {"session": b"later"} if conflicts else {"session": b"two", "jobs": [b"a"], "other": b"later"})
-    assert saved(new) == [["SET session two", "RPUSH jobs a"]] * conflicts
+    assert saved(replica) == [["SET session two", "RPUSH jobs a"]] * conflicts
     old.start()
 
 
@@ -749,7 +750,7 @@ def test_cluster_mode(make_mesh):
             return call(old, "LRANGE", "{t}jobs", 0, -1) == ["a"]
     await_event("the slot is back with the job", read_on_old, every=0.05)
     assert call(old, "EXISTS", "{t}session", "{t}other") == 0
-    assert saved(new) == [["SET {t}session two", "SET {t}other 1"]]
+    assert saved(old) == [["SET {t}session two", "SET {t}other 1"]]
 
 
 def test_a_replica_shows_no_part_of_a_transaction(make_mesh):
@@ -775,23 +776,28 @@ def is_torn(node):
     return "half of a transaction" in node.cluster_status().get("primary", {}).get("obstacle", "")
 
 
-def tear(make_mesh):
+def tear(make_mesh, before=lambda primary: None):
     """Returns a replica that has restarted with half of an MSET, its stopped primary, and the keys."""
-    mesh = make_mesh([2, 2], writers="primary", appendfsync="always", consistency_wait=1, worker_stall_ms=600000)
+    mesh = make_mesh([2, 2], relayed=True, writers="primary", appendfsync="always", consistency_wait=1, worker_stall_ms=600000)
     primary = primary_of(mesh)
     replica, = (node for node in mesh if node is not primary)
     near, far = primary.keys_on(0, 1)[0], primary.keys_on(1, 1)[0]
     run(primary, ("SET", near, 0), ("SET", far, 0))
     confirm(primary, 1)
+    before(primary)
+    run(replica, ("CONFIG", "SET", "replica-priority", 0))
     os.kill(replica.pid("worker", 1), signal.SIGSTOP)
+    mesh.partition([primary], [replica])  # a round would wait for that worker, and repair leaves it out
+    await_event("the link is down", lambda: "no_primary" in conditions(replica), every=0.05)
     run(primary, ("MSET", near, 1, far, 1))
+    mesh.heal()
     await_event("the replica gives up waiting", lambda: read(replica, "GET", near) == "1", every=0.05)
     for words in ("GET", far), ("MGET", near, far), ("EVAL", "return redis.call('GET', ARGV[1])", 0, far), ("DBSIZE",), ("FT.SEARCH", "i", "*"):
         assert read(replica, *words) == "LOADING", words
     await_event("health reports it", lambda: "catching_up" in conditions(replica), every=0.05)
     replica.crash()
     primary.crash()
-    replica.start()
+    run(replica.start(), ("CONFIG", "SET", "replica-priority", 100))
     await_event("it knows that it is torn", lambda: is_torn(replica), every=0.05)
     return replica, primary, (near, far)
 
@@ -827,6 +833,10 @@ def test_a_power_failure_leaves_a_replica_no_part(make_mesh):
 
 def test_a_node_that_leads_with_a_part_reports_it(make_mesh):
     replica, _, _ = tear(make_mesh)
+    replica.stop()
+    (replica.directory / "bulkhead.undo").unlink()
+    replica.start()
+    await_event("it knows that it is torn", lambda: is_torn(replica), every=0.05)
     replica.ctl("cluster", "failover", "--force")
     await_event("health reports it", lambda: "data_lost" in conditions(replica), every=0.05)
 
@@ -855,7 +865,7 @@ def test_a_long_list_of_unsent_transactions_is_not_merged_in_parts(make_mesh):
     with connection(f.new.port) as link:
         await_event("the first partition is merged", lambda: ask(link, "DBSIZE") > 1, every=0.001)
         assert ask(link, "MSET", *(word for i in range(count) for word in (f"b{i}", "later"))) == "OK"
-    assert (len(f.heal()), len(saved(f.new))) == (2 * count, 0)
+    assert (len(f.heal()), len(saved(f.old))) == (2 * count, 0)
 
 
 @pytest.mark.parametrize("point, options", [("joint.prepared", {}), ("joint.voted", {}), ("joint.ended", {}),
@@ -916,15 +926,15 @@ def test_a_failure_after_saving_repeats_no_transaction(make_mesh, tmp_path, keep
     start_apart()
     run(f.new, ("SET", "a", 1))
     f.heal()
-    assert len(saved(f.new)) == 1
-    copy(f.new.directory / "unsent", tmp_path / f"before{f.new.node_id}/unsent")
+    assert len(saved(f.old)) == 1
+    copy(f.old.directory / "unsent", tmp_path / f"before{f.old.node_id}/unsent")
     for node in f.mesh:
         node.stop()
         copy(tmp_path / f"before{node.node_id}", node.directory)
     start_apart()
     assert call(f.old, "LLEN", "jobs") == 9001
     f.heal()
-    assert replay(f.new, files(f.new)) == []
+    assert replay(f.new, files(f.old)) == []
     assert (call(f.new, "MGET", "a", "b"), call(f.new, "LLEN", "jobs")) == (["2", "2"], 9001)
 
 
@@ -961,4 +971,4 @@ def test_a_transaction_stays_whole_if_a_shard_steps_down_late(make_mesh):
     await_event("the primary has asked", lambda: "before a failover" in f.new.log_path.read_text() or time.monotonic() > stalled, every=0.01)
     os.kill(worker, signal.SIGCONT)
     assert values(f.heal()) == dict.fromkeys(keys, b"0") | {"k0": b"2"}
-    assert [sorted(t) for t in saved(f.new)] == [[f"SET {key} 1" for key in keys]]
+    assert [sorted(t) for t in saved(f.old)] == [[f"SET {key} 1" for key in keys]]

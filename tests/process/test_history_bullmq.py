@@ -39,4 +39,4 @@ def test_bullmq(make_mesh, case):
     assert None not in finished and len(finished) == len(set(finished))
     assert {"a", "b", "c", "last", *arriving.split()} <= set(finished)
     for name in (step[4:] for step in f"{unsent} {later}".split() if step[:3] in ("add", "put")):
-        assert (name in finished) != any(f'{{"name":"{name}"}}' in line for lines in saved(f.new) for line in lines), name
+        assert (name in finished) != any(f'{{"name":"{name}"}}' in line for lines in saved(f.old) for line in lines), name

@@ -5,6 +5,7 @@ from cluster import await_equal
 from harness import await_event, long_or_short
 from test_export_memory import contents, loaded, measure, run_exporter
 from test_failover import try_call
+from test_history import files
 from test_large_writes import MODES, assert_same, items, record_traffic, run, start, state_syncs, traffic
 from test_node_memory import OOM_NODE, answer_of
 
@@ -164,6 +165,6 @@ def test_a_range_that_meets_a_write_across_a_failover(make_mesh, remover):
     count = 401 if remover == "former" else 100
     await_event("the unsent write is undone", lambda: try_call(old, "ZCARD", "k") == count, every=0.05)
     await_equal(mesh)
-    (saved,) = new.directory.glob("unsent/*.resp")
+    (saved,) = files(old)
     expected = b"ZREMRANGEBYSCORE $1 k $1 0 $3 299" if remover == "former" else b"ZADD $1 k $1 5 $4 late"
     assert expected in saved.read_bytes().replace(b"\r\n", b" ") and new.redis.zcard("k") == count

@@ -6,6 +6,7 @@ import pytest
 from cluster import await_equal, contents
 from harness import await_event, long_or_short, status_kib
 from test_failover import try_call
+from test_history import files
 from test_large_family import NarrowRelay, set_rate
 from test_strong_replies import lines, send, serving_primary, stale
 
@@ -179,7 +180,7 @@ def test_a_rename_that_is_concurrent_with_a_write_to_its_source(make_mesh, consi
     mesh.heal()
     await_event("the rename is undone", lambda: try_call(old, "LLEN", "{t}built") == 301, every=0.05)
     merged = await_equal(mesh)
-    assert merged[0, b"{t}built"] == expected and (0, b"{t}live") not in merged and list(new.directory.glob("unsent/*.resp"))
+    assert merged[0, b"{t}built"] == expected and (0, b"{t}live") not in merged and files(old)
 
 
 def test_a_new_writer_does_not_resend_a_filter(make_mesh):

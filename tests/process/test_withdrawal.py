@@ -1,7 +1,10 @@
 """A former primary catches up although its successor has no memory to merge the unsent writes."""
 import contextlib
 import itertools
+import os
 import re
+import resource
+import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
@@ -50,10 +53,10 @@ def test_the_writes_are_saved_and_the_partition_is_replaced(make_mesh, case, opt
     data = values(f.heal())
     assert call(f.old, "DEBUG", "DIGEST-VALUE", "{q}") == call(f.new, "DEBUG", "DIGEST-VALUE", "{q}") == expected
     assert {key: data[key] for key in data if key != "{q}"} == {"conflict": b"new", "harmless": b"old"}
-    assert len(saved(f.new)) == len(CASES[case][1]) + 1
-    assert len(files(f.new)) > 1 or case != "many jobs", "their commands need several pages"
+    assert len(saved(f.old)) == len(CASES[case][1]) + 1
+    assert len(files(f.old)) > 1 or case != "many jobs", "their commands need several pages"
 
-    assert replay(f.new, files(f.new)) == []
+    assert replay(f.new, files(f.old)) == []
     run(f.new, ("FAILOVER",))
     await_event("the former primary leads again", lambda: primary_of(f.mesh) is f.old)
     run(f.old, ("RPUSH", "{q}other", "later"))
@@ -69,8 +72,8 @@ def test_the_primary_asks_for_pages_that_it_has_room_for(make_mesh, keys):
     measure(f.new, measure(f.new, 511 << 20) + (16 << 20))
     f.mesh.heal()
     await_event("it has the successor's write", lambda: try_call(f.old, "GET", "{q}") == "new", every=0.05)
-    assert len(files(f.new)) > 1
-    assert [sorted(commands) for commands in saved(f.new)] == [sorted(f"SET {key} {i}{JOB}" for key in keys) for i in range(80 // len(keys))]
+    assert len(files(f.old)) > 1
+    assert [sorted(commands) for commands in saved(f.old)] == [sorted(f"SET {key} {i}{JOB}" for key in keys) for i in range(80 // len(keys))]
 
 
 def push_too_much(make_mesh):
@@ -91,7 +94,7 @@ if IS_LONG:
         measure(f.new, 512 << 20)
         data = values(f.heal())
         assert (list(data), len(data["{q}"])) == (["{q}"], JOBS)
-        assert sorted(saved(f.new)[0]) == ["INCRBY jobs 1", "RPUSH {q} job"]
+        assert sorted(saved(f.old)[0]) == ["INCRBY jobs 1", "RPUSH {q} job"]
 
 
 def test_no_part_is_merged_if_a_worker_refuses_another(make_mesh):
@@ -106,7 +109,7 @@ def test_no_part_is_merged_if_a_worker_refuses_another(make_mesh):
     measure(f.new, 512 << 20)
     data = values(f.heal())
     assert len(data.pop("{q}")) == JOBS and data == {"conflict": b"new", "harmless": b"old"}
-    assert ["INCRBY jobs 1", "RPUSH {q}other job"] in map(sorted, saved(f.new))
+    assert ["INCRBY jobs 1", "RPUSH {q}other job"] in map(sorted, saved(f.old))
 
 
 def test_no_part_is_merged_from_disk(make_mesh):
@@ -120,7 +123,7 @@ def test_no_part_is_merged_from_disk(make_mesh):
     run(f.new, ("SET", "jobs", 7))
     await_event("it has caught up", lambda: try_call(f.old, "GET", "jobs") == "7", every=0.05)
     assert call(f.new, "EXISTS", "{q}other") == 0
-    assert ["INCRBY jobs 1", "RPUSH {q}other job"] in map(sorted, saved(f.new))
+    assert ["INCRBY jobs 1", "RPUSH {q}other job"] in map(sorted, saved(f.old))
 
 
 def test_the_primary_does_not_load_a_queue_that_it_has_removed(make_mesh):
@@ -128,7 +131,7 @@ def test_the_primary_does_not_load_a_queue_that_it_has_removed(make_mesh):
     run(f.old, ("RPUSH", "{q}", "unsent"))
     run(f.new, ("DEL", "{q}"))
     logged = f.new.redis.info()["aof_current_size"]
-    assert f.heal() == {} and saved(f.new) == [["RPUSH {q} unsent"]]
+    assert f.heal() == {} and saved(f.old) == [["RPUSH {q} unsent"]]
     assert f.new.redis.info()["aof_current_size"] - logged < len(JOB)
 
 
@@ -138,7 +141,7 @@ def test_a_write_that_loses_shows_a_conflict_after_a_checkpoint(make_mesh):
     f.old.ctl("checkpoint")
     run(f.new, ("SET", "alice", 90))
     assert values(f.heal()) == {"alice": b"90", "bob": b"0"}
-    assert [sorted(t) for t in saved(f.new)] == [["SET alice 70", "SET bob 30"]] and not files(f.old)
+    assert [sorted(t) for t in saved(f.old)] == [["SET alice 70", "SET bob 30"]] and not files(f.new)
 
 
 def await_replacement(f):
@@ -205,7 +208,7 @@ def test_writes_that_have_left_the_wal_are_saved_as_values(make_mesh, make_clust
     assert digests(f.old, keys) == digests(f.new, keys) == successors
     assert "unsent_writes" in conditions(f.old)
     assert [commands for commands in saved(f.old) if commands[0].startswith("DEL") and ":bulkhead:unsent" not in commands[0]] == [["DEL {q}removed"]]
-    copy = replayed(make_cluster, files(f.new) + files(f.old))
+    copy = replayed(make_cluster, files(f.old))
     assert digests(copy, written) == former and call(copy, "DBSIZE") == len(written) - 1
 
 
@@ -217,17 +220,9 @@ def test_a_transaction_that_is_too_large_for_the_list_is_saved_as_values(make_me
     former, successors = (digests(node, ["{q}", "conflict"]) for node in (f.old, f.new))
     for node in f.mesh:
         measure(node, 64 << 20)
-    obstacle = f.old.directory / "unsent"
-    obstacle.touch()
-    f.old.allowed_errors += ["cannot save the writes"]
-    f.mesh.heal()
-    await_event("saving fails", lambda: "cannot save the writes" in f.old.log(), 120, every=0.05)
-    partition = re.search(r"saves the keys of (partition \d+)", f.old.log())[1]  # the primary may have saved all of another
-    assert f"{partition} is merged" not in f.old.log()
-    obstacle.unlink()
     await_replacement(f)
     assert digests(f.old, list(former)) == digests(f.new, list(former)) == successors
-    assert digests(replayed(make_cluster, files(f.new) + files(f.old)), list(former)) == former
+    assert digests(replayed(make_cluster, files(f.old)), list(former)) == former
 
 
 def test_a_large_stream_is_saved_with_its_groups(make_mesh, make_cluster):
@@ -241,8 +236,16 @@ def test_a_large_stream_is_saved_with_its_groups(make_mesh, make_cluster):
     former = groups(f.old)
     for node, mib in zip((f.new, f.old), (52, 60)):
         measure(node, mib << 20)
+    limit = resource.prlimit(f.old.process.pid, resource.RLIMIT_FSIZE)
+    resource.prlimit(f.old.process.pid, resource.RLIMIT_FSIZE, (len(JOB), limit[1]))  # only the stream's files are larger
+    f.old.allowed_errors += ["cannot save the writes"]
+    f.mesh.heal()
+    await_event("saving fails", lambda: "cannot save the writes" in f.old.log(), 120, every=0.05)
+    partition = re.findall(r"saves the keys of (partition \d+)", f.old.log())[-1]
+    assert f"{partition} is merged" not in f.old.log()
+    resource.prlimit(f.old.process.pid, resource.RLIMIT_FSIZE, limit)
     await_replacement(f)
-    assert groups(replayed(make_cluster, files(f.new) + files(f.old))) == former
+    assert groups(replayed(make_cluster, files(f.old))) == former
 
 
 def pipe(node, paths):
@@ -315,7 +318,7 @@ def test_the_unwritten_pages_of_a_sketch_need_no_room(make_mesh, make_cluster):
         measure(node, 52 << 20)
     await_replacement(f)
     assert call(f.old, "CMS.QUERY", "{q}", "a", "unsent", "successor") == [1, 0, 3]
-    assert call(replayed(make_cluster, files(f.new) + files(f.old)), "CMS.QUERY", "{q}", "a", "unsent", "successor") == [1, 2, 0]
+    assert call(replayed(make_cluster, files(f.old)), "CMS.QUERY", "{q}", "a", "unsent", "successor") == [1, 2, 0]
 
 
 @pytest.mark.parametrize("excess", ["values", "names", "transaction"])
@@ -331,7 +334,7 @@ def test_writes_that_lose_are_saved_although_the_list_is_full(make_mesh, make_cl
     run(f.new, *(("SET", key, "new") for key in keys))
     f.mesh.heal()
     await_event("it has the successor's writes", lambda: try_call(f.old, "MGET", *keys) == ["new"] * len(keys), every=0.2)
-    restored = digests(replayed(make_cluster, files(f.new) + files(f.old)), keys)
+    restored = digests(replayed(make_cluster, files(f.old)), keys)
     assert sum(restored[key] != former[key] for key in keys) == 0
 
 
@@ -396,7 +399,8 @@ def test_readers_see_no_part_after_a_restart_during_a_withdrawal(make_mesh):
     watch_withdrawal(f.old, has_gone=True)
 
 
-def test_readers_see_no_part_if_another_primary_continues_the_withdrawal(make_mesh):
+@pytest.mark.parametrize("restarts", [False, True])
+def test_readers_see_no_part_if_another_primary_continues_the_withdrawal(make_mesh, restarts):
     """The first has restored the key that conflicts, so the rest of the transaction conflicts with nothing."""
     mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", failover_quorum=1, peer_backlog_size="2mb")
     old = primary_of(mesh)
@@ -408,16 +412,18 @@ def test_readers_see_no_part_if_another_primary_continues_the_withdrawal(make_me
     third, = set(rest) - {new}
     write_too_much(old)
     run(new, ("SET", "conflict", "new"))
-    obstacle = old.directory / "unsent"
-    obstacle.touch()
-    old.allowed_errors += ["cannot save the writes"]
     mesh.heal()
-    await_event("saving fails", lambda: "cannot save the writes" in old.log(), every=0.05)
+    await_some_replacements(old)
+    os.kill(old.pid("gossip", 0), signal.SIGSTOP)
     run(new, ("SET", "conflict", "later"))
     confirm(new, 1)
     new.crash()
-    await_event("the third node judges", lambda: "before a failover" in third.log(), every=0.05)
-    obstacle.unlink()
+    primary_of([third])
+    if restarts:
+        old.crash()
+        old.start()
+    else:
+        os.kill(old.pid("gossip", 0), signal.SIGCONT)
     watch_withdrawal(old)
     assert call(third, "MGET", *KEYS) == ["before"] * len(KEYS)
     new.start()

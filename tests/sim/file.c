@@ -10,13 +10,16 @@ static struct file {
 	struct buf bytes;
 	size_t durable;
 	size_t bytes_max; /* 0: no limit */
+} files[NODES_MAX][MESH_FILES];
+
+static struct work {
 	struct mesh_file_job *job;
 	uint64_t due_us;
-} files[NODES_MAX];
+} works[NODES_MAX];
 
 void file_attach(struct node *n)
 {
-	files[n->index].job = NULL;
+	works[n->index].job = NULL;
 	mesh_file_attach(n->mesh);
 }
 
@@ -44,17 +47,17 @@ static int carry_out(struct file *f, struct mesh_file_job *job)
 
 bool file_finish_job(struct node *n)
 {
-	struct file *f = &files[n->index];
+	struct work *f = &works[n->index];
 	if (f->job == NULL || sim.now_us < f->due_us)
 		return false;
-	mesh_file_done(n->mesh, carry_out(f, f->job));
+	mesh_file_done(n->mesh, carry_out(&files[n->index][f->job->file], f->job));
 	f->job = NULL;
 	return true;
 }
 
 void file_start_job(struct node *n)
 {
-	struct file *f = &files[n->index];
+	struct work *f = &works[n->index];
 	if (f->job == NULL && (f->job = mesh_file_take(n->mesh)) != NULL)
 		f->due_us = sim.now_us + (f->job->kind == MESH_FILE_SYNC ? SYNC_US : JOB_US);
 	if (f->job != NULL)
@@ -63,22 +66,25 @@ void file_start_job(struct node *n)
 
 void file_power_off(struct node *n, enum loss loss)
 {
-	struct file *f = &files[n->index];
-	f->durable = f->bytes.len = loss == LOSE_DISK ? 0 : (f->durable + f->bytes.len) / 2;
+	for (struct file *f = files[n->index]; f < files[n->index] + MESH_FILES; f++)
+		f->durable = f->bytes.len = loss == LOSE_DISK ? 0 : (f->durable + f->bytes.len) / 2;
 }
 
 void file_close(struct node *n)
 {
-	buf_free(&files[n->index].bytes);
-	files[n->index] = (struct file){ 0 };
+	for (struct file *f = files[n->index]; f < files[n->index] + MESH_FILES; f++) {
+		buf_free(&f->bytes);
+		*f = (struct file){ 0 };
+	}
+	works[n->index] = (struct work){ 0 };
 }
 
 struct buf *file_bytes(struct node *n)
 {
-	return &files[n->index].bytes;
+	return &files[n->index][MESH_FILE_OF_SYNC].bytes;
 }
 
 void file_limit_size(struct node *n, size_t bytes)
 {
-	files[n->index].bytes_max = bytes;
+	files[n->index][MESH_FILE_OF_SYNC].bytes_max = bytes;
 }

@@ -219,6 +219,8 @@ static void log_line(void *context, bool is_warning, const char *line)
 	if (is_warning)
 		buf_printf(&n->log, "%s\n", line);
 	causal_note_warning(line);
+	if (strcmp(line, "this node is whole again") == 0)
+		check_rollback(n);
 	sim_require(strstr(line, refusal_text(REFUSAL_MALFORMED)) == NULL, "%s", line);
 	sim_require(sim.has_diverged || strncmp(line, "audit", 5) != 0, "false alarm: %s", line);
 }

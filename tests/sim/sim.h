@@ -372,6 +372,8 @@ bool node_has(struct node *n, unsigned write);
 /* Called with each message before a worker handles it. */
 void check_request(struct worker *w, struct slice message);
 void check_acks(struct node *n);
+/* After a torn node has undone writes. It must have acknowledged none of them. */
+void check_rollback(struct node *n);
 /* After each step: a node that has caught up has what all others had when it began to. */
 void check_catch_up(struct node *n);
 void check_loss(struct node *n, enum loss loss);

@@ -279,7 +279,7 @@ START_TEST(test_whole_a_torn_replica_leads_only_by_force_or_with_the_rest)
 	tear();
 	sim_run(5 * SECOND);
 	ck_assert_int_eq(membership_command(replica, "failover --force", 0), MESH_PENDING);
-	ck_assert(sim_run_until(has_successor, SECOND));
+	require_whole_successor();
 	sim_heal_and_finish();
 
 	start(3, 0);
@@ -350,25 +350,80 @@ START_TEST(test_whole_a_power_failure_leaves_a_replica_no_part)
 END_TEST
 
 /* The torn replica has the only copy of a part, and the other part is nowhere. */
-START_TEST(test_whole_a_part_whose_rest_is_lost_is_reported)
+static void lose_the_rest(unsigned nodes, bool is_lost, bool restarts)
 {
-	for (unsigned i = 0; i < 4; i++) {
-		const bool is_lost = i % 2 == 0, restarts = i >= 2;
-		start(2, 0);
-		disk_checkpoint(primary);
+	start(nodes, 0);
+	transact();
+	sim_run(SECOND);
+	disk_checkpoint(primary);
+	const unsigned first = sim.writes;
+	EACH_NODE (n) {
+		far_worker(n)->pressure = n != primary ? REFUSAL_MEMORY : REFUSAL_NONE;
+		far_worker(n)->pressure_until_us = n != primary ? NEVER : 0;
+	}
+	transact();
+	sim_run(12 * SECOND);
+	ck_assert(has_half(replica, 0));
+	disk_power_off(primary, is_lost ? LOSE_WAL : LOSE_NOTHING, SECOND);
+	EACH_NODE (n)
+		far_worker(n)->pressure_until_us = 0;
+	if (restarts)
+		disk_power_off(replica, LOSE_NOTHING, 10 * MS);
+	sim_run(12 * SECOND);
+	ck_assert(has_primary());
+	EACH_NODE (n) {
+		sim_require(!has_half(n, 0), "the successor has a part");
+		ck_assert(node_has(n, 0) && node_has(n, first) == !is_lost);
+		ck_assert_uint_eq(node_status(n)->torn_s_ago, 0);
+	}
+	sim_heal_and_finish();
+}
+
+START_TEST(test_whole_a_part_whose_rest_is_lost_is_undone)
+{
+	for (unsigned i = 0; i < 8; i++)
+		lose_the_rest(2 + i / 4, i % 2 == 0, i / 2 % 2 != 0);
+}
+END_TEST
+
+static bool is_rolling_back(void)
+{
+	return memmem(replica->log.data, replica->log.len, "last whole", strlen("last whole")) !=
+	       NULL;
+}
+
+static bool is_torn(void)
+{
+	return has_half(replica, 0);
+}
+
+/* A state sync has torn the replica, which fails during its rollback. */
+START_TEST(test_whole_a_rollback_outlasts_failures)
+{
+	for (unsigned i = 0; i < 6; i++) {
+		start_with_pieces(2, SMALL_BACKLOG_BYTES, SMALL_PIECE_BYTES);
+		for (unsigned left = 20; left > 0; left--)
+			transact();
+		sim_run(SECOND);
+		disk_fsync(replica);
+		fall_behind(100);
 		far_worker(replica)->pressure = REFUSAL_MEMORY;
 		far_worker(replica)->pressure_until_us = NEVER;
-		transact();
-		sim_run(12 * SECOND);
-		disk_power_off(primary, is_lost ? LOSE_WAL : LOSE_NOTHING, SECOND);
+		ck_assert(sim_run_until(is_torn, 10 * SECOND));
+		disk_power_off(primary, LOSE_NOTHING, 60 * SECOND);
 		far_worker(replica)->pressure_until_us = 0;
-		if (restarts)
-			disk_power_off(replica, LOSE_NOTHING, 10 * MS);
-		sim_run(12 * SECOND);
-		ck_assert(has_primary());
-		ck_assert_int_eq(has_half(primary_of(0), 0), is_lost);
-		ck_assert_int_eq(node_status(primary_of(0))->torn_s_ago != 0, is_lost);
-		sim_finish();
+		sim_run(3 * SECOND);
+		ck_assert_int_eq(membership_command(replica, "failover --force", 0), MESH_PENDING);
+		ck_assert(sim_run_until(is_rolling_back, 3 * SECOND));
+		sim_run(i * 7 * MS);
+		if (i % 2 == 0)
+			node_kill_gossip(replica, 10 * MS);
+		else
+			disk_power_off(replica, LOSE_TAIL, 10 * MS);
+		sim_require(sim_run_until(has_successor, 12 * SECOND), "no successor");
+		require_whole_successor();
+		ck_assert(node_has(replica, 39) && !node_has(replica, 40));
+		sim_heal_and_finish();
 	}
 }
 END_TEST
@@ -437,6 +492,18 @@ static void log_each_part_alone(void)
 	lose_power_together();
 }
 
+static void save_no_base(void)
+{
+	sim_plant_bug("whole.undo", "the successor has a part");
+	lose_the_rest(2, true, false);
+}
+
+static void acknowledge_when_torn(void)
+{
+	sim_plant_bug("whole.ack", "an acknowledged write is undone");
+	lose_the_rest(2, true, false);
+}
+
 START_TEST(test_whole_catches_planted_bugs)
 {
 	struct child child = { 0 };
@@ -451,6 +518,12 @@ START_TEST(test_whole_catches_planted_bugs)
 	child = (struct child){ 0 };
 	child_run(&child, log_each_part_alone);
 	ck_assert_msg(strstr(child.text, "the successor has a part") != NULL, "%s", child.text);
+	child = (struct child){ 0 };
+	child_run(&child, save_no_base);
+	ck_assert_msg(strstr(child.text, "the successor has a part") != NULL, "%s", child.text);
+	child = (struct child){ 0 };
+	child_run(&child, acknowledge_when_torn);
+	ck_assert_msg(strstr(child.text, "an acknowledged write is") != NULL, "%s", child.text);
 	child = (struct child){ 0 };
 	child_run(&child, forget_at_a_restart);
 	ck_assert_msg(strstr(child.text, "the successor has a part") != NULL, "%s", child.text);
@@ -468,7 +541,8 @@ int main(void)
 		TEST_SLOW(test_whole_a_primary_fails_at_any_point_of_a_repair),
 		TEST_SLOW(test_whole_a_torn_replica_leads_only_by_force_or_with_the_rest),
 		TEST_SLOW(test_whole_a_power_failure_leaves_a_replica_no_part),
-		TEST_SLOW(test_whole_a_part_whose_rest_is_lost_is_reported),
+		TEST_SLOW(test_whole_a_part_whose_rest_is_lost_is_undone),
+		TEST_SLOW(test_whole_a_rollback_outlasts_failures),
 		TEST_SLOW(test_whole_writes_to_one_partition_never_keep_a_replica_from_leading),
 		TEST_SLOW(test_whole_a_part_waits_for_a_shard_that_is_down),
 #ifdef BH_FAULT

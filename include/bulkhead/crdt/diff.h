@@ -16,6 +16,10 @@
 /* Added to the membership in WORKER_VECTORS by a worker that knows these messages. */
 enum { WORKER_KNOWS_DIFFS = 128 };
 
+/* In place of may_spool in WORKER_DIFF_BEGIN: the diff is an earlier copy of the worker's own, and
+ * begins in DIFF_COPYING (ADR 215). */
+enum { DIFF_OF_BASE = 2 };
+
 enum diff_stage {
 	DIFF_COMPARING, /* the status ends with the next query */
 	DIFF_HELD,      /* with the state that merges the diff: partition u8, vector, id u64 */

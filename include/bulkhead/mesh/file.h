@@ -1,8 +1,8 @@
-/* The file of a state sync: the last cut in strong mode (ADR 116), and else the spool (ADR 143).
+/* The files of a state sync.
  *
- * The mesh does no I/O, so it asks
- * its driver for one read or write at a time. The driver may take any time for each, and keeps
- * calling mesh_step() meanwhile. It leaves the file as it is for the node's next mesh.
+ * The mesh does no I/O, so it asks its driver for one read or write at a time. The driver may take
+ * any time for each, and keeps calling mesh_step() meanwhile. It leaves the files as they are for
+ * the node's next mesh.
  */
 #ifndef BULKHEAD_MESH_FILE_H
 #define BULKHEAD_MESH_FILE_H
@@ -14,7 +14,14 @@
 
 struct mesh;
 
+enum mesh_file {
+	MESH_FILE_OF_SYNC, /* the last cut in strong mode (ADR 116), and else the spool (ADR 143) */
+	MESH_FILE_OF_UNDO, /* the last whole state of a torn replica (ADR 215) */
+	MESH_FILES
+};
+
 struct mesh_file_job {
+	enum mesh_file file;
 	enum {
 		MESH_FILE_READ,  /* up to bytes.len, which the driver lowers at the file's end */
 		MESH_FILE_WRITE, /* the bytes, after which the file ends */
@@ -24,8 +31,8 @@ struct mesh_file_job {
 	struct buf bytes;
 };
 
-/* Says that the driver has a file. Before the first step. Without a file, a replica cannot
- * return to its last cut, or merge a large diff. */
+/* Says that the driver has the files. Before the first step. Without them, a replica cannot
+ * roll back, or merge a large diff. */
 void mesh_file_attach(struct mesh *m);
 /* Returns the next job once, or NULL. The mesh does not touch it before mesh_file_done(), so
  * another thread may carry it out. */

@@ -192,11 +192,20 @@ enum peer_type {
 	PEER_UNSENT,
 	/* With PEER_HELLO_PARTS (src/mesh/state/whole.h). No fields; one at a time. */
 	PEER_PARTS_ASK,
-	/* Is_unknown u8; then partition u8 and vector for each whose parts have changed. */
+	/* Flags u8; then partition u8 and vector for each whose parts have changed. */
 	PEER_PARTS,
 	/* Partition u8, vector and must_save u8 for each whose unsent writes the receiver is to
-	 * drop. With must_save, the sender's files may lack some. */
+	 * drop. With must_save, the texts may lack some. */
 	PEER_UNSENT_SAVED = 104,
+	/* To the late node (src/mesh/sync/late/keeper.c): the number of PEER_UNSENT_ASK, and the
+	 * set of the late partitions. */
+	PEER_UNSENT_RECALL,
+	/* That number, is_last u8, and tags of its files as u64 (mesh/unsent.h). */
+	PEER_UNSENT_TAGS,
+	/* To the late node: that number, is_last u8, and a piece of a text to be saved. */
+	PEER_UNSENT_TEXT,
+	/* That number, and is_saved u8. Otherwise another primary has recalled the tags since. */
+	PEER_UNSENT_KEPT,
 };
 
 /* Holding published messages for a node that reshards (src/mesh/sync/messages.c). */

@@ -501,12 +501,18 @@ static void begin(struct replica *r, unsigned partition, uint64_t attempt, struc
 	struct comparison *c = r->comparisons[partition] = mem_calloc(1, sizeof(*c));
 	c->partition = partition;
 	c->attempt = attempt;
-	c->may_spool = wire_u8(in) != 0;
+	const unsigned way = wire_u8(in);
+	c->may_spool = way != 0;
 	c->withdraws = in->left > 0 && wire_vector(in, &c->saved);
 	c->doubts.are_wanted = c->withdraws && wire_u8(in) != 0;
 	tx_begin(r->sh);
 	c->id = tx_stamp(r->sh);
 	tx_commit(r->sh);
+	if (way == DIFF_OF_BASE) {
+		c->is_base = c->withdraws = c->is_whole = c->is_spooled = true;
+		c->stage = DIFF_COPYING;
+		vector_copy(&c->saved, replicated_vector(r->sh, partition));
+	}
 	if (c->withdraws)
 		return;
 	task_put(&c->tasks, TASK_WALK_RECEIVER, &keys, 0);
@@ -565,7 +571,8 @@ void compare_serve(struct replica *r, enum worker_message type, struct wire *in,
 		begin(r, partition, attempt, in);
 	struct comparison *c = r->comparisons[partition];
 	enum refusal refusal = REFUSAL_NONE;
-	if (c == NULL || c->attempt != attempt || c->stage != DIFF_COMPARING)
+	if (c == NULL || c->attempt != attempt ||
+	    (type == WORKER_DIFF_STEP && c->stage != DIFF_COMPARING))
 		refusal = REFUSAL_GAP;
 	else if (type == WORKER_DIFF_STEP && (refusal = take_answer(r, c, *in)) == REFUSAL_NONE &&
 		 !c->is_whole)

@@ -49,6 +49,7 @@ struct comparison {
 	bool is_whole;           /* the diff is the source's copy */
 	struct copy_stream copy;
 	bool withdraws; /* the copy is taken anyway, and may lack the writes in `saved` */
+	bool is_base;   /* it is the node's own earlier one, and so has fitted before */
 	struct vector saved;
 	struct doubts doubts;
 };

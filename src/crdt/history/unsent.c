@@ -66,6 +66,7 @@ struct listing {
 	struct replica *r;
 	struct slice primary[BH_PARTITIONS]; /* its vectors, encoded */
 	bool is_asked[BH_PARTITIONS];
+	bool is_dropped[BH_PARTITIONS]; /* and its next spans are those of a whole copy */
 	uint64_t reached[BH_PARTITIONS][SPAN_WORDS]; /* a bit for each span whose end a frame has */
 	uint64_t from_order, from_sequence;          /* earlier writes get no commands */
 	uint64_t bytes_max;                          /* of the names, and again of the commands */
@@ -350,12 +351,14 @@ static void forget_partition(struct listing *l, unsigned partition)
 			notes[kept++] = notes[i];
 	}
 	l->notes.len = kept * sizeof(*notes);
+	l->is_dropped[partition] = true;
 }
 
 /* Sets the partitions in which the frame is unsent. Returns false if there are none. */
 static bool find_unsent(struct listing *l, struct wire in, bool is_unsent[BH_PARTITIONS])
 {
 	bool has_unsent = false, has_sent = false, has_own = false;
+	unsigned adopted = BH_PARTITIONS;
 	for (struct effect e; next_effect(&in, &e);) {
 		if (e.kind == EFFECT_PARTITION_DROP)
 			forget_partition(l, e.partition);
@@ -369,8 +372,14 @@ static bool find_unsent(struct listing *l, struct wire in, bool is_unsent[BH_PAR
 		} else if (l->is_asked[e.partition]) {
 			has_unsent = is_unsent[e.partition] = true;
 			note_reached(l, e.partition, stamp);
+			if (l->is_dropped[e.partition])
+				worsen(l, UNSENT_UNKNOWN);
 		}
+		if (l->is_dropped[e.partition])
+			adopted = e.partition;
 	}
+	if (adopted < BH_PARTITIONS)
+		l->is_dropped[adopted] = false;
 	l->is_own = has_own;
 	if (has_unsent && !l->has_beginning[has_own])
 		worsen(l, UNSENT_LATEST);

@@ -27,14 +27,17 @@
 #include "primary/unmerged.h"
 #include "state/lookup.h"
 #include "sync/definitions.h"
+#include "sync/late/keeper.h"
 #include "sync/late/terms.h"
 #include "sync/whole/group.h"
 #include "sync/whole/parts.h"
+#include "sync/whole/undo.h"
 #include "util/events.h"
 
 enum {
 	WAL_PATIENCE_US = 1000 * 1000,
-	SHARD_PATIENCE_US = 3000 * 1000, /* far more than a worker takes to restart */
+	SHARD_PATIENCE_US = 3000 * 1000,     /* far more than a worker takes to restart */
+	UNDO_PATIENCE_US = 10 * 1000 * 1000, /* for a torn peer to roll back */
 	LAG_MAX_US = 1000 * 1000,
 	FROZEN_US = TICK_US + TICK_US / 2, /* a report has not come */
 };
@@ -71,9 +74,11 @@ static const char *find_health_failure(struct mesh *m)
 }
 
 /* Returns true if the peer's writes cannot arrive, so that waiting would prevent a failover. */
-static bool is_unobtainable(const struct peer_link *l, unsigned p)
+static bool is_unobtainable(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	return report_shard(l, p)->is_stalled || partset_has(&l->primary.deferred, p);
+	const bool stays_torn = l->parts.may_undo && partset_has(&l->report.behind, p) &&
+				elapsed_us(m, l->report.target[p].since_us) > UNDO_PATIENCE_US;
+	return report_shard(l, p)->is_stalled || partset_has(&l->primary.deferred, p) || stays_torn;
 }
 
 /* Returns true if this node would have to fetch the peer's writes while clients wait. A former
@@ -88,7 +93,7 @@ static bool lags_behind(const struct mesh *m, const struct peer_link *l, unsigne
 }
 
 /* If every shard of every member is heard, the node gets the other parts before it leads, or else
- * they no longer exist. */
+ * they no longer exist, and it rolls back. */
 bool election_lacks_parts(const struct mesh *m)
 {
 	const bool is_forced = is_primary(m, 0) && leader_of(m, 0)->reason == REASON_FORCED;
@@ -132,7 +137,7 @@ static struct partset find_ready(const struct mesh *m)
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
 		PARTSET_EACH (p, &l->report.behind) {
-			if (reach_hears(m, l) && !is_unobtainable(l, p) && lags_behind(m, l, p))
+			if (reach_hears(m, l) && !is_unobtainable(m, l, p) && lags_behind(m, l, p))
 				partset_remove(&ready, p);
 		}
 	}
@@ -302,7 +307,7 @@ static bool has_confirmed(const struct mesh *m, const struct peer_link *l, unsig
 	if (report_shard(l, p)->is_loading && needs_loading_peers(m, p))
 		return false;
 	/* A primary that lacks a write could grant a lock twice. */
-	return is_unobtainable(l, p) || FAULT_BREAKS("primary.catch_up") ||
+	return is_unobtainable(m, l, p) || FAULT_BREAKS("primary.catch_up") ||
 	       (l->report.has_arrived &&
 		stored_includes(&m->partition[p].applied, &l->report.latest[p]));
 }
@@ -332,7 +337,7 @@ static bool is_any_unobtainable(const struct mesh *m)
 {
 	for (unsigned i = 0; i < m->links; i++) {
 		PARTSET_EACH (p, &m->primary.named) {
-			if (is_unobtainable(m->link[i], p))
+			if (is_unobtainable(m, m->link[i], p))
 				return true;
 		}
 	}
@@ -393,13 +398,15 @@ static void activate(struct mesh *m)
 	if (partset_is_empty(&confirmed) ||
 	    (!pr->is_spread && !partset_equals(&confirmed, &waiting)))
 		return;
-	if (!group_is_idle(m) || election_lacks_parts(m))
+	if (!group_is_idle(m) || election_lacks_parts(m) || !undo_permits_leading(m))
 		return;
 	PARTSET_EACH (p, &confirmed) {
 		if (leader_of(m, p)->instance == m->self.instance ? !may_succeed(m, p)
 								  : !may_resume(m, p))
 			partset_remove(&confirmed, p);
 	}
+	if (!keeper_permits_leading(m, &confirmed))
+		return;
 	const struct partset unmarked = terms_mark(m, &confirmed);
 	confirmed = partset_without(confirmed, &unmarked);
 	if (partset_is_empty(&confirmed) || (!pr->is_spread && !partset_is_empty(&unmarked)))

@@ -32,9 +32,28 @@ struct unsent_list {
 	uint32_t divided;        /* saved, although a merged partition has accepted a part */
 };
 
+/* This node's files of rejected writes (sync/late/keeper.c). */
+struct keeper {
+	uint64_t numbers; /* of texts and of requests to the driver */
+	bool has_pending; /* or that is not known */
+	struct partset to_lead;
+	/* The terms for the driver, their digest, and the WAL positions that make them durable. */
+	uint64_t term[BH_PARTITIONS], terms, digest, lsn[BH_SHARDS_MAX];
+	uint64_t request;             /* that has them; or 0 */
+	uint64_t settled, settled_us; /* the digest of the last one that was answered */
+};
+
+struct link_keeper {
+	uint64_t theirs;           /* the number of the peer's case, if it may send texts */
+	struct partset partitions; /* of that case */
+	uint64_t request;          /* for tags, until the last has been sent */
+	struct buf text;
+	uint64_t text_number; /* once it is complete */
+};
+
 struct late {
 	bool has_files; /* the driver saves rejected transactions */
-	uint64_t cases, texts, asks;
+	uint64_t cases, asks;
 	unsigned turn; /* of the links */
 
 	enum {
@@ -67,13 +86,17 @@ struct late {
 	bool is_releasing;    /* the held states follow this round of judging */
 	struct buf conflicts; /* of this round of judging, as in WORKER_JUDGED */
 	struct buf strays;    /* encoded writes, yet to be saved */
-	struct buf text;
+	struct fifo text;     /* what the peer has yet to get of it */
 	/* withdraw.c: the partitions that the peer is to replace, and that it has been told of; its
 	 * vectors then. */
 	struct partset withdrawn, told;
 	struct stored_vector saved[BH_PARTITIONS];
+	/* Beyond the case: the writes that their origin has been told to drop. */
+	struct stored_vector dropped[BH_PARTITIONS];
 
-	/* As a late node: it has yet to reconnect, since that shard has withdrawn writes. */
+	/* As a late node. */
+	struct keeper keeper;
+	/* It has yet to reconnect, since that shard has withdrawn writes. */
 	bool has_withdrawn;
 	unsigned withdrawn_shard;
 	struct partset to_replace; /* a primary has told it to replace these, and it has not yet */

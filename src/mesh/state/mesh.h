@@ -335,6 +335,7 @@ struct peer_link {
 	struct link_definition_acks definition_acks;
 	struct link_displaced displaced;
 	struct link_unsent unsent;
+	struct link_keeper keeper;
 	struct stored_vector saved[BH_PARTITIONS]; /* by PEER_UNSENT_SAVED */
 	struct partset unsaved;                    /* those of them with must_save */
 	struct link_parts parts;
@@ -508,6 +509,7 @@ struct mesh {
 	struct parts parts;
 	struct group group;
 	struct loose loose;
+	struct undo undo;
 	struct spool spool;
 	uint64_t piece_us; /* when a piece of a delta last went to a worker */
 	struct offsets offsets;
@@ -628,6 +630,24 @@ static inline uint64_t link_unsent_bytes(const struct peer_link *l)
 static inline bool link_has_room(const struct peer_link *l, uint64_t limit)
 {
 	return link_unsent_bytes(l) < limit;
+}
+
+static inline bool undo_is_open(const struct mesh *m)
+{
+	return m->undo.stage >= UNDO_SCANNING;
+}
+
+/* Returns true if a rollback could take the partition's latest writes away. */
+static inline bool undo_may_revert(const struct mesh *m, unsigned p)
+{
+	return undo_is_open(m) &&
+	       (m->undo.stage == UNDO_SCANNING || partset_has(&m->undo.saved, p));
+}
+
+/* Returns false while the member table on disk differs in the loose partitions. */
+static inline bool loose_is_recorded(const struct mesh *m)
+{
+	return !m->members.is_stored || m->members.saved_version >= m->loose.members_version;
 }
 
 static inline bool channel_has_room(const struct worker_channel *channel, uint64_t limit)

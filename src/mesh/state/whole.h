@@ -8,6 +8,7 @@
 #define BULKHEAD_MESH_STATE_WHOLE_H
 
 #include "bulkhead/ipc/limits.h"
+#include "state/rollback.h"
 #include "util/containers.h"
 
 /* For each partition, a vector that covers its parts. */
@@ -40,7 +41,9 @@ struct link_parts {
 	/* Receiving. */
 	struct part_set theirs; /* open: not yet in `needed` or `staged` */
 	bool must_ask, is_asking;
+	bool has_answered;
 	bool is_unknown;   /* as in its last answer */
+	bool may_undo;     /* likewise: its undo file is open */
 	bool has_deferred; /* a write of the peer that may be a part is in `group` */
 	bool has_fed;      /* or has gone to a worker */
 	bool is_comparing; /* the request is to a primary, and its answer replaces a debt */
@@ -59,16 +62,56 @@ struct loose {
 	uint64_t lsn[BH_SHARDS_MAX]; /* then */
 };
 
+enum undo_stage {
+	UNDO_NO_FILE,
+	UNDO_CLOSED,
+	UNDO_VOID, /* the node is torn, and the file cannot undo that */
+	/* The file is open. */
+	UNDO_SCANNING,
+	UNDO_SAVING,
+	UNDO_RESTORING,
+	UNDO_RETIRING,
+};
+
+/* What lets a torn replica roll back (undo.c, base.c). */
+struct undo {
+	enum undo_stage stage;
+	uint64_t since_us;
+	struct rollback_file file;
+	struct partset wanted, saved, durable;
+	struct stored_vector base[BH_PARTITIONS]; /* of each saved one */
+	uint64_t begin[BH_PARTITIONS];            /* of its first piece in the file */
+	uint64_t durable_end;                     /* a failed write returns there */
+	struct rollback_copy copy;
+	unsigned turn;     /* of the partitions */
+	uint64_t unheeded; /* a bit for each shard that has yet to answer a cancelled request */
+	uint64_t asked_us, wanted_us, retry_us, retire_us;
+	bool is_quiet, is_logged; /* the rounds have ended; the WALs are durable up to `lsn` */
+	uint64_t lsn[BH_SHARDS_MAX];
+	bool is_used;        /* a saved partition has got a possible part */
+	const char *failure; /* a static text: why the file has to be given up */
+	bool must_reconnect;
+	unsigned shard; /* one that has rolled back */
+	/* Writes that no whole peer has had since that time; or 0. */
+	struct span excess;
+	unsigned excess_partition;
+	uint64_t excess_us;
+};
+
 /* Peers' writes that wait to be merged together. */
 struct group {
 	struct buf items[BH_SHARDS_MAX]; /* as in WORKER_ROUND */
 	uint64_t bytes;
 	struct partset partitions, in_round;
-	struct partset dropped; /* repair.c has yet to start their replays over */
-	uint64_t waiting_us;    /* since when, not counting a round; or 0 */
-	bool is_bypassed;       /* writes go straight to the workers */
+	struct partset suspects; /* those of `partitions` with a possible part */
+	struct partset dropped;  /* repair.c has yet to start their replays over */
+	uint64_t waiting_us;     /* since when, not counting a round; or 0 */
+	bool is_bypassed;        /* writes go straight to the workers */
 	bool must_drop, must_flush;
-	bool awaits_table;        /* a flush is due once the member table is saved */
+	bool awaits_permit;       /* a flush is due once loose.c permits it */
+	bool is_split;            /* some shards have been flushed, and wait for no other */
+	bool has_refusal;         /* a worker has refused a write of the round */
+	bool has_open_round;      /* one with parts was abandoned, and may yet be merged */
 	unsigned leftover_rounds; /* until the writes of closed links have reached the workers */
 
 	enum { GROUP_UNSETTLED, GROUP_IDLE, GROUP_IN_ROUND } stage;

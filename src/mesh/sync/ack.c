@@ -76,6 +76,9 @@ static void send_acks(const struct mesh *m, struct peer_link *l)
 	struct buf *out = link_out(l);
 	size_t begin = 0;
 	PARTSET_EACH (p, &l->ack.changed) {
+		if (undo_may_revert(m, p) && !FAULT_BREAKS("whole.ack"))
+			continue;
+		partset_remove(&l->ack.changed, p);
 		const struct span *span =
 			latest_span(stored_get(&m->partition[p].applied), l->peer->node_id);
 		if (span == NULL || span->last == l->ack.sent[p])
@@ -88,7 +91,6 @@ static void send_acks(const struct mesh *m, struct peer_link *l)
 	}
 	if (begin != 0)
 		wire_end_section(out, begin);
-	l->ack.changed = (struct partset){ 0 };
 }
 
 void ack_on_ack(struct peer_link *l, struct wire *in)

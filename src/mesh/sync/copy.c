@@ -316,8 +316,7 @@ void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct w
 	if (stage == DIFF_HELD) {
 		(void)wire_require(in, adopt(m, p, wire_take(&rest, rest.left)));
 	} else {
-		group_expect_bypass(r->source);
-		group_note_bypass(m, r->source, p);
+		spool_ask_group(m, r->source, p);
 		repair_note_state(m, r->source, p);
 		repair_cancel(m, p);
 	}

@@ -35,7 +35,8 @@ enum verdict { VERDICT_KNOWN, VERDICT_USABLE, VERDICT_EARLY, VERDICT_OVERLAP, VE
 static enum verdict judge(const struct mesh *m, const struct delta *delta)
 {
 	const struct vector *fed = stored_get(&m->partition[delta->partition].fed);
-	if (replace_blocks(m, delta->partition) || spool_blocks(m, delta->partition))
+	if (replace_blocks(m, delta->partition) || spool_blocks(m, delta->partition) ||
+	    m->undo.stage == UNDO_RESTORING)
 		return VERDICT_EARLY;
 	if (vector_conflicts(fed, &delta->span))
 		return VERDICT_OVERLAP;

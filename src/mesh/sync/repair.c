@@ -250,7 +250,7 @@ static bool is_responsive(const struct mesh *m, const struct peer_link *l, unsig
 {
 	return elapsed_us(m, l->stream->received_us) < SILENCE_US &&
 	       !report_shard(l, p)->is_stalled &&
-	       (causal_is_source(m, l) || late_awaits_state(m, l, p));
+	       ((causal_is_source(m, l) && !l->parts.may_undo) || late_awaits_state(m, l, p));
 }
 
 /* Returns true if the link's target has writes that will not arrive by themselves. */
@@ -315,7 +315,8 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 	const struct worker_channel *channel = m->partition[p].channel;
 	struct repair *r = &m->partition[p].repair;
 	if (r->stage != REPAIR_NONE || m->now.mono_us < r->retry_us || room_is_awaited(m, p) ||
-	    spool_is_merging(m, p) || !channel_has_room(channel, OUTPUT_BYTES_MAX) ||
+	    spool_is_merging(m, p) || m->undo.stage == UNDO_RESTORING ||
+	    !channel_has_room(channel, OUTPUT_BYTES_MAX) ||
 	    (channel->is_polling && elapsed_us(m, channel->polled_us) > 4 * TICK_US))
 		return;
 	if (m->members.table.rule_change.refuses_writes && !members_are_saved(m))

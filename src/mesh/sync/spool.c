@@ -15,9 +15,10 @@
 #include "bulkhead/base/panic.h"
 #include "membership/members.h"
 #include "state/lookup.h"
+#include "sync/late/fetch.h"
 #include "sync/records.h"
 #include "sync/repair.h"
-#include "sync/whole/loose.h"
+#include "sync/whole/group.h"
 #include "transport/channel.h"
 #include "util/events.h"
 
@@ -90,7 +91,7 @@ bool spool_reserve(struct mesh *m, unsigned p)
 
 bool spool_is_reserved(const struct mesh *m, unsigned p)
 {
-	return m->spool.stage == SPOOL_RECEIVING &&
+	return m->spool.stage == SPOOL_RECEIVING && !m->spool.is_cancelled &&
 	       m->spool.attempt == m->partition[p].repair.attempt;
 }
 
@@ -107,6 +108,40 @@ void spool_append(struct mesh *m, uint64_t id, struct slice bytes, bool is_last)
 	buf_append(&s->unwritten.buf, bytes.ptr, bytes.len);
 	if (is_last)
 		s->stage = SPOOL_SYNCING;
+}
+
+/* Returns true once the diff may be merged. */
+static bool is_permitted(struct mesh *m, struct spool *s)
+{
+	if (s->source != NULL && group_permits_bypass(m, s->source, s->partition, s->asked_us)) {
+		group_note_bypass(m, s->source, s->partition);
+		s->source = NULL;
+	}
+	return s->source == NULL;
+}
+
+void spool_ask_group(struct mesh *m, struct peer_link *l, unsigned p)
+{
+	struct spool *s = &m->spool;
+	if (s->stage != SPOOL_SYNCING || s->partition != p || late_awaits_state(m, l, p))
+		return;
+	group_expect_bypass(l);
+	s->source = l;
+	s->asked_us = m->now.mono_us;
+	(void)is_permitted(m, s);
+}
+
+void spool_cancel(struct mesh *m)
+{
+	struct spool *s = &m->spool;
+	s->is_cancelled |= s->stage == SPOOL_RECEIVING || s->source != NULL;
+	s->source = NULL;
+}
+
+void spool_close_link(struct mesh *m, const struct peer_link *l)
+{
+	if (m->spool.source == l)
+		spool_cancel(m);
 }
 
 void spool_start_over(struct mesh *m, unsigned p)
@@ -135,7 +170,8 @@ static void write_record(struct mesh *m, struct spool *s)
 
 static void receive(struct mesh *m, struct spool *s)
 {
-	if (s->stage == SPOOL_RECEIVING && !spool_is_reserved(m, s->partition)) {
+	if (s->is_cancelled ||
+	    (s->stage == SPOOL_RECEIVING && !spool_is_reserved(m, s->partition))) {
 		release(m);
 	} else if (s->file.error != 0) {
 		events_log(m, true,
@@ -149,7 +185,9 @@ static void receive(struct mesh *m, struct spool *s)
 		records_clear(&s->file);
 	} else if (fifo_len(&s->unwritten) > 0 || (s->stage == SPOOL_SYNCING && !s->has_end)) {
 		write_record(m, s);
-	} else if (s->stage == SPOOL_SYNCING && loose_is_recorded(m) && records_sync(&s->file)) {
+	} else if (s->source != NULL && s->source->parts.may_undo) {
+		release(m);
+	} else if (s->stage == SPOOL_SYNCING && records_sync(&s->file) && is_permitted(m, s)) {
 		s->stage = SPOOL_MERGING;
 		s->step = SPOOL_STEP_HOLD;
 	} else {

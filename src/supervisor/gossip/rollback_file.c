@@ -10,24 +10,29 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
 
-#define FILE_NAME ROLLBACK_FILE_NAME
+static int file = -1, undo_file = -1, spill_file = -1;
 
-static int file = -1, spill_file = -1;
+static int open_file(const struct supervisor *sup, const char *name)
+{
+	const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW;
+	int fd = openat(sup->dir_fd, name, flags);
+
+	if (fd >= 0)
+		return fd;
+	if (errno == ENOENT)
+		fd = openat(sup->dir_fd, name, flags | O_CREAT, 0600);
+	if (fd < 0 || fsync(sup->dir_fd) != 0)
+		fatal(EX_CANTCREAT, "cannot open %s/%s: %m", sup->dir, name);
+	return fd;
+}
 
 void rollback_file_open(const struct supervisor *sup)
 {
-	const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW;
-
 	if (!cluster_mode(&sup->settings).is_member)
 		return;
+	file = open_file(sup, ROLLBACK_FILE_NAME);
+	undo_file = open_file(sup, UNDO_FILE_NAME);
 	spill_file = log_open_unnamed_spill(sup->dir_fd);
-	file = openat(sup->dir_fd, FILE_NAME, flags);
-	if (file >= 0)
-		return;
-	if (errno == ENOENT)
-		file = openat(sup->dir_fd, FILE_NAME, flags | O_CREAT, 0600);
-	if (file < 0 || fsync(sup->dir_fd) != 0)
-		fatal(EX_CANTCREAT, "cannot open %s/" FILE_NAME ": %m", sup->dir);
 }
 
 bool rollback_file_is_in_use(void)
@@ -39,8 +44,10 @@ bool rollback_file_is_in_use(void)
 
 void rollback_file_greet(struct slot *gossip)
 {
-	if (file >= 0)
-		channel_send(&gossip->channel, CONTROL_ROLLBACK_FILE, NULL, 0, file);
+	if (file < 0)
+		return;
+	channel_send(&gossip->channel, CONTROL_ROLLBACK_FILE, NULL, 0, file);
+	channel_send(&gossip->channel, CONTROL_ROLLBACK_FILE, NULL, 0, undo_file);
 	if (spill_file >= 0)
 		channel_send(&gossip->channel, CONTROL_SPILL_FILE, NULL, 0, spill_file);
 }

@@ -1,5 +1,8 @@
 /* A file is collected in memory, and gets its name only when it is whole and durable. Names begin
  * with the time, so they sort in the order in which the files should be replayed.
+ *
+ * A file with tags is pending at first (mesh/unsent.h). When it is released, its tags are copied to
+ * TAGS_PATH, so that they outlast the operator's removal of the file.
  */
 #include "gossip/unsent_files.h"
 
@@ -7,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,12 +27,15 @@
 #include "disk/disk.h"
 
 #define SUFFIX ".resp"
-#define FILE_BYTES_MAX (2ull << 30)
+#define PENDING_SUFFIX ".pending"
+#define APPLIED_SUFFIX ".applied"
+#define TAGS_PATH UNSENT_DIR "/.tags"
 
 enum {
 	COUNT_PERIOD_MS = 1000,
 	ERROR_SHOWN_MS = 5000,
 	TAG_BYTES_MAX = 32 << 20, /* the writes of further files may be saved again */
+	RELEASED_TAG_BYTES_MAX = 8 << 20,
 	TAG_PIECE_BYTES = CONTROL_PAYLOAD_MAX - sizeof(struct control_unsent),
 };
 
@@ -41,6 +48,8 @@ struct save {
 	struct control_unsent head;
 	struct buf text; /* or the tags that have been read */
 	char path[64];
+	uint64_t term[BH_PARTITIONS]; /* the tags in a request, or 0 */
+	unsigned released, applied;   /* files */
 };
 
 static struct {
@@ -52,8 +61,8 @@ static struct {
 	bool is_counting;
 } files;
 
-/* An operator may have edited the file, so anything else at its start means that it has none. */
-static void read_tags(DIR *dir, const char *name, struct buf *out)
+/* Returns false if the file has nothing but its tags. */
+static bool read_tags(DIR *dir, const char *name, struct buf *out)
 {
 	const int fd = openat(dirfd(dir), name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	FILE *file = fd >= 0 ? fdopen(fd, "r") : NULL;
@@ -63,7 +72,7 @@ static void read_tags(DIR *dir, const char *name, struct buf *out)
 	if (file == NULL) {
 		if (fd >= 0)
 			close(fd);
-		return;
+		return true;
 	}
 	if (fscanf(file, "*2 $4 ECHO $%*[0-9] " UNSENT_TAGS_PREFIX "%n", &head_len) == EOF)
 		head_len = 0;
@@ -75,34 +84,47 @@ static void read_tags(DIR *dir, const char *name, struct buf *out)
 			break;
 		buf_append(out, &tag, sizeof(tag));
 	}
+	const bool has_commands = head_len == 0 || !feof(file);
+
+	fclose(file);
+	return has_commands;
+}
+
+static void read_released_tags(struct buf *out)
+{
+	FILE *file = fopen(TAGS_PATH, "re");
+
+	if (file == NULL)
+		return;
+	for (uint64_t tag; out->len < TAG_BYTES_MAX && fread(&tag, sizeof(tag), 1, file) == 1;)
+		buf_append(out, &tag, sizeof(tag));
 	fclose(file);
 }
 
-/* Returns the number of files. `tags` may be NULL. */
-static int list_files(struct buf *tags)
+/* Returns the name of the next file with that suffix, or NULL. */
+static const char *next_file(DIR *dir, const char *suffix)
 {
-	DIR *dir = opendir(UNSENT_DIR);
-	int count = 0;
-
-	if (dir == NULL)
-		return errno == ENOENT ? 0 : -errno;
 	for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
-		const char *suffix = strrchr(e->d_name, '.');
+		const char *dot = strrchr(e->d_name, '.');
 
-		if (suffix == NULL || strcmp(suffix, SUFFIX) != 0)
-			continue;
-		count++;
-		if (tags != NULL)
-			read_tags(dir, e->d_name, tags);
+		if (dot != NULL && strcmp(dot, suffix) == 0)
+			return e->d_name;
 	}
-	closedir(dir);
-	return count;
+	return NULL;
 }
 
 static int count_files(struct disk_job *job)
 {
+	DIR *dir = opendir(UNSENT_DIR);
+	int count = 0;
+
 	(void)job;
-	return list_files(NULL);
+	if (dir == NULL)
+		return errno == ENOENT ? 0 : -errno;
+	while (next_file(dir, SUFFIX) != NULL)
+		count++;
+	closedir(dir);
+	return count;
 }
 
 static void on_counted(struct disk_job *job, int result)
@@ -155,34 +177,47 @@ static int make_directory(void)
 	return err;
 }
 
-static int write_file(struct disk_job *job)
+static int replace_file(const char *path, const char *bytes, size_t len)
 {
-	const struct save *s = (struct save *)job;
 	struct newfile file;
-	int err = make_directory();
+	int err = newfile_open(&file, path, "new");
 
-	if (err == 0)
-		err = newfile_open(&file, s->path, "new");
 	if (err != 0)
 		return err;
-	err = io_write_all(file.fd, s->text.data, s->text.len);
+	err = io_write_all(file.fd, bytes, len);
 	if (err == 0)
 		return newfile_keep(&file);
 	newfile_drop(&file);
 	return err;
 }
 
+static int write_file(struct disk_job *job)
+{
+	const struct save *s = (struct save *)job;
+	const int err = make_directory();
+
+	return err != 0 ? err : replace_file(s->path, s->text.data, s->text.len);
+}
+
+static bool has_tags(const struct buf *text)
+{
+	static const char head[] = "*2\r\n$4\r\nECHO\r\n";
+
+	return text->len > strlen(head) && memcmp(text->data, head, strlen(head)) == 0;
+}
+
 static void on_written(struct disk_job *job, int result)
 {
 	struct save *s = (struct save *)job;
+	const bool is_released = result == 0 && !has_tags(&s->text);
 
-	if (result == 0)
+	if (is_released)
 		log_warn("writes of a former primary were not applied; they are saved in %s",
 			 s->path);
-	else if (unsent_files_error() != -result)
+	else if (result != 0 && unsent_files_error() != -result)
 		log_error("cannot save the writes of a former primary in %s: %s", s->path,
 			  strerror(-result));
-	files.count += result == 0;
+	files.count += is_released;
 	files.error = -result;
 	files.failed_ms = clock_mono_ms();
 	s->head.offset = result == 0 ? s->head.total : 0;
@@ -206,7 +241,8 @@ static void save(struct slot *gossip, struct control_unsent head)
 	s->head = head;
 	s->text = files.text;
 	files.text = (struct buf){ 0 };
-	snprintf(s->path, sizeof(s->path), UNSENT_DIR "/%" PRIu64 SUFFIX, files.named_ms);
+	snprintf(s->path, sizeof(s->path), UNSENT_DIR "/%" PRIu64 "%s", files.named_ms,
+		 has_tags(&s->text) ? PENDING_SUFFIX : SUFFIX);
 	disk_submit(DISK_STATE, &s->job);
 }
 
@@ -222,17 +258,116 @@ static void send_tags(struct slot *gossip, struct control_unsent head)
 		buf_free(&files.tags);
 }
 
+/* Without a readable directory, saving a write twice is better than never merging it. */
 static int collect_tags(struct disk_job *job)
 {
-	return list_files(&((struct save *)job)->text);
+	struct save *s = (struct save *)job;
+	DIR *dir = opendir(UNSENT_DIR);
+
+	if (dir == NULL)
+		return 0;
+	for (const char *name; (name = next_file(dir, PENDING_SUFFIX)) != NULL;)
+		(void)read_tags(dir, name, &s->text);
+	closedir(dir);
+	read_released_tags(&s->text);
+	return 0;
 }
 
-/* Without a readable directory, saving a write twice is better than never merging it. */
+static int keep_tags(const uint64_t *tag, const uint64_t *end)
+{
+	struct buf all = { 0 };
+
+	read_released_tags(&all);
+	for (; tag < end; tag++) {
+		if (!(*tag & UNSENT_TAG_OF_TERM))
+			buf_append(&all, tag, sizeof(*tag));
+	}
+	const size_t len = MIN(all.len, RELEASED_TAG_BYTES_MAX);
+	const int err = len > 0 ? replace_file(TAGS_PATH, all.data + all.len - len, len) : 0;
+
+	buf_free(&all);
+	return err;
+}
+
+/* Returns the suffix that a pending file with these tags is to have. If a node is to lead with
+ * only some of its writes, the operator has to see the others. */
+static const char *choose_suffix(const struct save *s, const uint64_t *tag, const uint64_t *end)
+{
+	bool has_all = true, has_any = false, leads = false;
+
+	for (; tag < end && (*tag & UNSENT_TAG_OF_TERM); tag++) {
+		const uint64_t present = s->term[unsent_tag_partition(*tag)];
+		const bool has = present == 0 || (present & ~UNSENT_TAG_LEADS) == *tag;
+
+		has_all &= has;
+		has_any |= has;
+		leads |= has && (present & UNSENT_TAG_LEADS);
+	}
+	if (leads)
+		return has_all ? APPLIED_SUFFIX : SUFFIX;
+	return has_any ? PENDING_SUFFIX : SUFFIX;
+}
+
+/* Returns 1 if the file stays pending, 0 if not, or -errno. */
+static int settle_file(struct save *s, DIR *dir, const char *name)
+{
+	struct buf tags = { 0 };
+	const bool has_commands = read_tags(dir, name, &tags);
+	const uint64_t *first = (const void *)slice_of_buf(&tags).ptr;
+	const uint64_t *end = first + tags.len / sizeof(*first);
+	const char *suffix = choose_suffix(s, first, end);
+	const bool releases = strcmp(suffix, SUFFIX) == 0;
+	const int err = releases ? keep_tags(first, end) : 0;
+	char target[NAME_MAX + 1];
+
+	buf_free(&tags);
+	if (err != 0 || strcmp(suffix, PENDING_SUFFIX) == 0)
+		return err != 0 ? err : 1;
+	snprintf(target, sizeof(target), "%.*s%s", (int)(strrchr(name, '.') - name), name, suffix);
+	if ((has_commands ? renameat(dirfd(dir), name, dirfd(dir), target)
+			  : unlinkat(dirfd(dir), name, 0)) != 0)
+		return -errno;
+	*(releases ? &s->released : &s->applied) += has_commands;
+	return fsync(dirfd(dir)) == 0 ? 0 : -errno;
+}
+
+static int settle_files(struct disk_job *job)
+{
+	struct save *s = (struct save *)job;
+	DIR *dir = opendir(UNSENT_DIR);
+	int err = 0;
+
+	if (dir == NULL)
+		return 0;
+	for (const char *name; (name = next_file(dir, PENDING_SUFFIX)) != NULL;) {
+		const int result = settle_file(s, dir, name);
+
+		if (result != 0 && s->text.len == 0)
+			wire_put_u64(&s->text, UNSENT_TAG_OF_TERM);
+		err = MIN(err, result);
+	}
+	closedir(dir);
+	return err;
+}
+
 static void on_collected(struct disk_job *job, int result)
 {
 	struct save *s = (struct save *)job;
 
-	(void)result;
+	if (s->released > 0)
+		log_warn("writes of a former primary were not applied; they are saved in %u files "
+			 "in " UNSENT_DIR,
+			 s->released);
+	if (s->applied > 0)
+		log_warn("the new primary has the writes that an earlier one had rejected, so "
+			 "do not replay " UNSENT_DIR "/*" APPLIED_SUFFIX);
+	if (result != 0) {
+		log_error("cannot save the writes of a former primary in " UNSENT_DIR ": %s",
+			  strerror(-result));
+		files.error = -result;
+		files.failed_ms = clock_mono_ms();
+	}
+	files.count += s->released;
 	buf_free(&files.tags);
 	files.tags = s->text;
 	if (s->gossip->generation == s->generation)
@@ -241,13 +376,18 @@ static void on_collected(struct disk_job *job, int result)
 }
 
 /* On the queue of the saves, so that it finds a file that an earlier case has begun. */
-static void recall(struct slot *gossip, struct control_unsent head)
+static void recall(struct slot *gossip, struct control_unsent head, struct wire terms)
 {
 	struct save *s = mem_calloc(1, sizeof(*s));
 
 	s->job = (struct disk_job){ .what = "reading " UNSENT_DIR,
-				    .run = collect_tags,
+				    .run = terms.left > 0 ? settle_files : collect_tags,
 				    .done = on_collected };
+	while (terms.left >= sizeof(uint64_t)) {
+		const uint64_t tag = wire_u64(&terms);
+
+		s->term[unsent_tag_partition(tag)] = tag;
+	}
 	s->gossip = gossip;
 	s->generation = gossip->generation;
 	s->head = head;
@@ -261,13 +401,17 @@ void unsent_files_take(struct slot *gossip, const struct control_message *msg)
 
 	memcpy(&head, msg->payload, sizeof(head));
 	if (head.total == 0) {
-		(head.offset == 0 ? recall : send_tags)(gossip, head);
+		if (head.offset == 0)
+			recall(gossip, head,
+			       wire_of((struct slice){ msg->payload + sizeof(head), len }));
+		else
+			send_tags(gossip, head);
 		return;
 	}
 	if (head.offset == 0)
 		buf_free(&files.text);
 	if (head.offset == files.text.len && head.offset + len <= head.total &&
-	    head.total <= FILE_BYTES_MAX)
+	    head.total <= UNSENT_TEXT_BYTES_MAX)
 		buf_append(&files.text, msg->payload + sizeof(head), len);
 	else
 		buf_free(&files.text);

@@ -77,8 +77,10 @@ static void replace_files(const struct supervisor *sup)
 {
 	const struct settings *s = &sup->settings;
 	/* A member without data refuses to start beside the files of Redis. */
-	const char *const names[] = { LOG_DIR,       ROLLBACK_FILE_NAME, COLOCATION_MARK_NAME,
-				      s->dbfilename, s->appendfilename,  s->appenddirname };
+	const char *const names[] = { LOG_DIR,         ROLLBACK_FILE_NAME,
+				      UNDO_FILE_NAME,  COLOCATION_MARK_NAME,
+				      s->dbfilename,   s->appendfilename,
+				      s->appenddirname };
 
 	require(sup, mkdirat(sup->dir_fd, kept_dir, 0750) == 0 || errno == EEXIST, kept_dir);
 	const int kept = log_open_name(sup->dir_fd, kept_dir, O_RDONLY | O_DIRECTORY);

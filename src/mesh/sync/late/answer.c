@@ -5,7 +5,7 @@
  */
 #include "sync/late/answer.h"
 
-#include "sync/late/withdraw.h"
+#include "sync/whole/undo.h"
 #include "transport/channel.h"
 
 enum {
@@ -47,15 +47,14 @@ void answer_on_ask(struct mesh *m, struct peer_link *l, struct wire *in)
 	buf_append(&u->vectors, vectors.ptr, vectors.len);
 }
 
-static void send_answer(const struct mesh *m, struct peer_link *l)
+static void send_answer(struct peer_link *l)
 {
 	const struct link_unsent *u = &l->unsent;
-	const bool fits = u->writes.len < PEER_MESSAGE_MAX - 64 - BH_PARTITIONS;
+	const bool fits = u->writes.len < PEER_MESSAGE_MAX - 64;
 	struct buf *out = link_out(l);
 	const size_t begin = peer_begin(out, PEER_UNSENT);
 	wire_put_varint(out, u->theirs);
 	wire_put_u8(out, fits ? u->extent : UNSENT_UNKNOWN);
-	withdraw_put_unfinished(m, out);
 	buf_append(out, u->writes.data, fits ? u->writes.len : 0);
 	wire_end_section(out, begin);
 	answer_close_link(l);
@@ -79,7 +78,7 @@ void answer_on_worker(struct mesh *m, const struct worker_channel *channel, stru
 		buf_append(&u->writes, writes.ptr, writes.len);
 		u->unanswered &= ~shard;
 		if (u->unanswered == 0)
-			send_answer(m, m->link[i]);
+			send_answer(m->link[i]);
 	}
 }
 
@@ -96,13 +95,28 @@ static uint64_t share_of(const struct mesh *m, const struct link_unsent *u, uint
 	return max_u64(bytes - min_u64(u->writes.len, bytes), bytes / m->self.shards);
 }
 
+static bool awaits_rollback(const struct mesh *m, struct wire in)
+{
+	struct vector v;
+	for (unsigned i = 0; i < 3; i++)
+		(void)wire_varint(&in);
+	while (in.left > 0 && undo_is_open(m)) {
+		const unsigned p = wire_u8(&in);
+		(void)wire_u8(&in);
+		if (wire_vector(&in, &v) && undo_precedes_ruling(m, p, &v))
+			return true;
+	}
+	return false;
+}
+
 /* One at a time, so that a shard with a large queue may use what the others have left. */
 static void ask_worker(struct mesh *m, struct link_unsent *u)
 {
 	if (u->unasked == 0 || u->unasked != u->unanswered)
 		return;
 	struct worker_channel *channel = &m->channel[__builtin_ctzll(u->unasked)];
-	if (!channel->is_ready || !channel->knows_history)
+	if (!channel->is_ready || !channel->knows_history ||
+	    awaits_rollback(m, wire_of(slice_of_buf(&u->vectors))))
 		return;
 	struct wire question = wire_of(slice_of_buf(&u->vectors));
 	buf_clear(&channel->chunk);

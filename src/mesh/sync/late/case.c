@@ -1,5 +1,5 @@
-/* The primary's side: has a former primary's unsent transactions judged, saves the rejected ones,
- * and only then lets the workers merge that node's state (state/late.h).
+/* The primary's side: has a former primary's unsent transactions judged, has that node save the
+ * rejected ones (keeper.c), and only then lets the workers merge that node's state (state/late.h).
  *
  * Deltas would replay the former primary's history in front of the clients: a job that was pushed
  * and popped there would be in its queue for a moment. A state has only the result. The states of
@@ -15,7 +15,7 @@
  * A partition is left out if there is no memory to merge it, or if the list lacks the commands of a
  * rejected write (withdraw.c).
  *
- * After any failure the next case starts from the vectors, and recalls what the files have.
+ * After any failure the next case, on any node, starts from the vectors and recalls the tags.
  *
  * Invariant: a state is fed only when its worker has the latest ruling, and every transaction that
  * has been rejected is durable.
@@ -28,7 +28,6 @@
 #include "membership/reach.h"
 #include "state/lookup.h"
 #include "sync/causal/pending.h"
-#include "sync/late/displaced.h"
 #include "sync/late/fetch.h"
 #include "sync/late/terms.h"
 #include "sync/late/transactions.h"
@@ -61,7 +60,7 @@ static void end_case(struct mesh *m)
 	buf_free(&c->question);
 	buf_free(&c->conflicts);
 	buf_free(&c->strays);
-	buf_free(&c->text);
+	fifo_free(&c->text);
 	c->has_merged = false;
 	c->open = c->outdated = c->judging = c->held = c->surveyed = (struct partset){ 0 };
 	c->stage = LATE_NONE;
@@ -235,12 +234,21 @@ static void on_page(struct mesh *m, enum unsent_extent extent, struct slice writ
 		end_case(m);
 }
 
+static void recall(struct late *c)
+{
+	struct buf *out = link_out(c->link);
+	const size_t begin = peer_begin(out, PEER_UNSENT_RECALL);
+	wire_put_varint(out, c->cases);
+	partset_put(out, &c->open);
+	wire_end_section(out, begin);
+	c->stage = LATE_RECALLING;
+}
+
 void late_on_unsent(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct late *c = &m->late;
 	const uint64_t number = wire_varint(in);
 	const enum unsent_extent extent = wire_u8(in);
-	const struct slice unfinished = wire_section(in);
 	const struct slice writes = wire_take(in, in->left);
 	if (c->link == l && c->stage == LATE_ASKING && number == c->cases && c->is_releasing) {
 		on_page(m, extent, writes);
@@ -251,27 +259,38 @@ void late_on_unsent(struct mesh *m, struct peer_link *l, struct wire *in)
 	    !wire_require(in, transactions_read(&c->list, writes)))
 		return;
 	c->extent = extent;
-	c->stage = LATE_RECALLING;
-	if (extent == UNSENT_UNASKED)
+	if (extent == UNSENT_UNASKED) {
 		end_case(m);
-	else if (extent == UNSENT_FLUSH)
+		return;
+	}
+	if (extent == UNSENT_FLUSH)
 		reject_all(c);
 	else if (extent != UNSENT_ALL)
 		c->stray_rule = STRAYS_SURVEY;
-	withdraw_continue(m, unfinished);
+	withdraw_repeated(m);
+	recall(c);
 }
 
-uint64_t mesh_unsent_wants_tags(const struct mesh *m)
+static uint64_t term_tag(const struct late *c, unsigned p)
 {
-	return m->late.stage == LATE_RECALLING ? m->late.cases : 0;
+	return unsent_term_tag(p, vector_term(stored_get(&c->link->report.latest[p])));
 }
 
-void mesh_unsent_recall(struct mesh *m, uint64_t number, struct slice tags, bool is_last)
+/* The list may no longer name a rejected write. Its partition's term still shows a conflict. */
+void late_on_tags(struct mesh *m, const struct peer_link *l, struct wire *in)
 {
 	struct late *c = &m->late;
-	if (number == 0 || number != mesh_unsent_wants_tags(m))
+	const uint64_t number = wire_varint(in);
+	const bool is_last = wire_u8(in) != 0;
+	const struct slice tags = wire_take(in, in->left);
+	if (c->link != l || c->stage != LATE_RECALLING || number != c->cases)
 		return;
 	c->has_conflict |= transactions_recall(&c->list, tags, &c->outdated);
+	for (struct wire each = wire_of(tags); each.left >= sizeof(uint64_t);) {
+		const uint64_t tag = wire_u64(&each);
+		const unsigned p = unsent_tag_partition(tag);
+		c->has_conflict |= partset_has(&c->open, p) && tag == term_tag(c, p);
+	}
 	if (is_last)
 		c->stage = LATE_JUDGING;
 }
@@ -342,15 +361,22 @@ static void review_stray_rule(struct late *c)
 static bool make_text(struct mesh *m)
 {
 	struct late *c = &m->late;
+	struct buf terms = { 0 };
+	PARTSET_EACH (p, &c->open) {
+		if (terms_is_peer_late(m, c->link, p))
+			buf_printf(&terms, "%0*" PRIx64, UNSENT_TAG_DIGITS, term_tag(c, p));
+	}
 	const uint64_t count =
 		transactions_put_commands(&c->list, c->extent == UNSENT_ALL && !c->has_merged,
-					  slice_of_buf(&c->strays), &c->text);
+					  slice_of_buf(&c->strays), slice_of_buf(&terms),
+					  &c->text.buf);
+	buf_free(&terms);
 	buf_free(&c->strays);
 	if (count == 0)
-		return false;
-	c->texts++;
+		return fifo_len(&c->text) > 0;
 	events_log(m, true,
-		   "%" PRIu64 " unsent transactions of node %u are saved instead of applied: %s",
+		   "%" PRIu64
+		   " unsent transactions of node %u are saved there instead of applied: %s",
 		   count, c->link->peer->node_id,
 		   c->extent != UNSENT_ALL
 			   ? "they are in doubt, since its WAL does not name all their keys"
@@ -364,25 +390,37 @@ static bool make_text(struct mesh *m)
 	return true;
 }
 
-void mesh_unsent_attach(struct mesh *m)
+static void send_text(struct mesh *m)
 {
-	m->late.has_files = true;
-}
-
-uint64_t mesh_unsent_text(const struct mesh *m, struct slice *ret)
-{
-	*ret = slice_of_buf(&m->late.text);
-	return ret->len > 0 ? m->late.texts : displaced_text(m, ret);
+	struct late *c = &m->late;
+	struct buf *out = link_out(c->link);
+	while (fifo_len(&c->text) > 0 && link_has_room(c->link, WINDOW_BYTES)) {
+		const uint64_t len = min_u64(fifo_len(&c->text), CHUNK_BYTES);
+		const size_t begin = peer_begin(out, PEER_UNSENT_TEXT);
+		wire_put_varint(out, c->cases);
+		wire_put_u8(out, len == fifo_len(&c->text));
+		buf_append(out, fifo_bytes(&c->text).ptr, len);
+		wire_end_section(out, begin);
+		fifo_consume(&c->text, len);
+	}
+	if (fifo_len(&c->text) > 0)
+		wake_in(m, BATCH_US);
+	else
+		fifo_free(&c->text);
 }
 
 /* Clients have written meanwhile. */
-void mesh_unsent_saved(struct mesh *m, uint64_t number)
+void late_on_kept(struct mesh *m, const struct peer_link *l, struct wire *in)
 {
 	struct late *c = &m->late;
-	displaced_note_saved(m, number);
-	if (c->stage != LATE_SAVING || number != c->texts)
+	const uint64_t number = wire_varint(in);
+	const bool is_saved = wire_u8(in) != 0;
+	if (c->link != l || number != c->cases)
 		return;
-	buf_free(&c->text);
+	if (!is_saved || !wire_require(in, c->stage == LATE_SAVING && fifo_len(&c->text) == 0)) {
+		end_case(m);
+		return;
+	}
 	partset_join(&c->outdated, &c->held);
 	partset_join(&c->outdated, &c->list.rejected);
 	c->stage = LATE_JUDGING;
@@ -570,4 +608,6 @@ void late_step(struct mesh *m, bool is_tick)
 	}
 	if (c->stage == LATE_JUDGING)
 		judge(m);
+	if (c->stage == LATE_SAVING)
+		send_text(m);
 }

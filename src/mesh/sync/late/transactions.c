@@ -7,6 +7,7 @@
  *
  * A case can end after it has saved a transaction, and before the merge. So each file begins with
  * a *tag* for each of its writes, by which a later case rejects them without saving them again.
+ * A rejected write whose commands are missing has a tag too, so that its transaction stays whole.
  *
  * Invariant: every write of an accepted transaction is a push, or is to a key on which all rejected
  * writes are void. Keys are compared by a hash, and a collision only rejects more.
@@ -54,12 +55,18 @@ static struct unsent_write decode(const struct unsent_list *list, uint32_t write
 	return w;
 }
 
-/* A value says more than the write's own commands, so it has another tag. */
-static uint64_t tag_of(const struct unsent_write *w)
+/* What a file has of a write, in the lowest bits of its tag. A value says more than commands. */
+enum saving { SAVED_NOTHING, SAVED_COMMANDS, SAVED_VALUE, SAVING_MASK };
+
+static enum saving saving_of(const struct unsent_write *w)
 {
-	const uint64_t fields[] = { w->identity, hash_xxh3(w->key.ptr, w->key.len), w->db,
-				    w->flags & WRITE_BY_VALUE };
-	return hash_xxh3(fields, sizeof(fields));
+	return w->flags & WRITE_BY_VALUE ? SAVED_VALUE : SAVED_COMMANDS;
+}
+
+static uint64_t tag_of(const struct unsent_write *w, enum saving saving)
+{
+	const uint64_t fields[] = { w->identity, hash_xxh3(w->key.ptr, w->key.len), w->db };
+	return (hash_xxh3(fields, sizeof(fields)) & ~(UNSENT_TAG_OF_TERM | SAVING_MASK)) | saving;
 }
 
 static int by_transaction(const void *a, const void *b)
@@ -287,6 +294,20 @@ static int by_value(const void *a, const void *b)
 	return *x < *y ? -1 : *x > *y;
 }
 
+static void note_recalled(struct listed_write *w)
+{
+	w->is_recalled = true;
+	w->flags &= (uint16_t)~WRITE_LACKS_COMMANDS;
+}
+
+void transactions_recall_partition(struct unsent_list *list, unsigned partition)
+{
+	for (uint32_t i = 0; i < list->writes; i++) {
+		if (list->write[i].partition == partition)
+			note_recalled(&list->write[i]);
+	}
+}
+
 bool transactions_recall(struct unsent_list *list, struct slice tags, struct partset *changed)
 {
 	const size_t count = tags.len / sizeof(uint64_t);
@@ -298,12 +319,15 @@ bool transactions_recall(struct unsent_list *list, struct slice tags, struct par
 	qsort(sorted, count, sizeof(*sorted), by_value);
 	for (uint32_t i = 0; i < list->writes; i++) {
 		const struct unsent_write w = decode(list, i);
-		const uint64_t tag = tag_of(&w);
-		if (bsearch(&tag, sorted, count, sizeof(*sorted), by_value) == NULL)
-			continue;
-		has_any = list->write[i].is_recalled = true;
-		list->write[i].flags &= (uint16_t)~WRITE_LACKS_COMMANDS;
-		transactions_reject(list, list->write[i].transaction, changed);
+		const uint64_t first = tag_of(&w, SAVED_NOTHING);
+		for (uint64_t tag = first; tag < first + SAVING_MASK; tag++) {
+			if (bsearch(&tag, sorted, count, sizeof(*sorted), by_value) == NULL)
+				continue;
+			has_any = true;
+			if (tag - first == saving_of(&w))
+				note_recalled(&list->write[i]);
+			transactions_reject(list, list->write[i].transaction, changed);
+		}
 	}
 	mem_free(sorted);
 	return has_any;
@@ -387,19 +411,21 @@ static void put_listed(struct text *t, struct unsent_list *list, uint32_t write)
 	if (list->write[write].is_recalled)
 		return;
 	put_commands(t, &w);
-	if (!(w.flags & WRITE_LACKS_COMMANDS))
-		buf_printf(&t->tags, "%0*" PRIx64, UNSENT_TAG_DIGITS, tag_of(&w));
-	else if (!(w.flags & (WRITE_PUSHES | WRITE_APPENDS)))
+	const bool is_saved = !(w.flags & WRITE_LACKS_COMMANDS);
+	buf_printf(&t->tags, "%0*" PRIx64, UNSENT_TAG_DIGITS,
+		   tag_of(&w, is_saved ? saving_of(&w) : SAVED_NOTHING));
+	if (!is_saved && !(w.flags & (WRITE_PUSHES | WRITE_APPENDS)))
 		partset_add(&list->unsaved, w.partition);
 }
 
-static void prepend_tags(struct text *t)
+static void prepend_tags(struct text *t, struct slice terms)
 {
 	struct buf head = { 0 };
-	if (t->tags.len > 0 && t->out->len > 0) {
+	if (t->tags.len > 0 || t->out->len > 0) {
 		buf_printf(&head, "*2\r\n$4\r\nECHO\r\n$%zu\r\n" UNSENT_TAGS_PREFIX,
-			   strlen(UNSENT_TAGS_PREFIX) + t->tags.len);
-		buf_append(&head, t->tags.data, t->tags.len);
+			   strlen(UNSENT_TAGS_PREFIX) + terms.len + t->tags.len);
+		buf_append(&head, terms.ptr, terms.len);
+		buf_append(&head, slice_of_buf(&t->tags).ptr, t->tags.len);
 		buf_append_str(&head, "\r\n");
 		buf_reserve(t->out, head.len);
 		memmove(t->out->data + head.len, t->out->data, t->out->len);
@@ -430,7 +456,7 @@ bool transactions_are_saved(const struct unsent_list *list, unsigned partition)
 }
 
 uint64_t transactions_put_commands(struct unsent_list *list, bool has_pages, struct slice strays,
-				   struct buf *out)
+				   struct slice terms, struct buf *out)
 {
 	struct text text = { .out = out, .db = BH_MEMBER_DBS };
 	struct unsent_write w;
@@ -450,6 +476,6 @@ uint64_t transactions_put_commands(struct unsent_list *list, bool has_pages, str
 	}
 	for (struct wire in = wire_of(strays); unsent_write_next(&in, &w); end_transaction(&text))
 		put_commands(&text, &w);
-	prepend_tags(&text);
+	prepend_tags(&text, terms);
 	return text.transactions;
 }

@@ -26,9 +26,11 @@ void transactions_reject_partition(struct unsent_list *list, unsigned partition,
 /* The same for each that wrote both sets, unless a part of it has been merged. */
 void transactions_reject_between(struct unsent_list *list, const struct partset *some,
 				 const struct partset *others, struct partset *changed);
-/* The same for each with a write that has one of these tags (mesh/unsent.h). Such a write is not
- * saved again. Returns true if there is one. */
+/* The same for each with a write that has one of these tags (mesh/unsent.h). A write that a file
+ * has is not saved again. Returns true if there is one. */
 bool transactions_recall(struct unsent_list *list, struct slice tags, struct partset *changed);
+/* The writes to the partition are in some node's files already. */
+void transactions_recall_partition(struct unsent_list *list, unsigned partition);
 /* These partitions go to their workers, with the present verdicts. */
 void transactions_note_fed(struct unsent_list *list, const struct partset *partitions);
 void transactions_note_merged(struct unsent_list *list, unsigned partition);
@@ -36,11 +38,12 @@ void transactions_note_merged(struct unsent_list *list, unsigned partition);
  * its number, the sequence that of its transaction, and the commands are left out. */
 void transactions_put_writes(const struct unsent_list *list, struct buf *const out[BH_PARTITIONS]);
 
-/* Appends the commands of the rejected transactions that no earlier call has, and of the writes in
- * `strays`, as one transaction each. Returns the number of transactions. With `has_pages`, it stops
- * at one that needs another page, and sets `wanted`. Adds to `unsaved`. */
+/* Writes the text of the rejected transactions that no earlier call has, and of the writes in
+ * `strays`, as one transaction each. Its tags begin with `terms`. Returns the number of
+ * transactions with commands. With `has_pages`, it stops at one that needs another page, and sets
+ * `wanted`. Adds to `unsaved`. */
 uint64_t transactions_put_commands(struct unsent_list *list, bool has_pages, struct slice strays,
-				   struct buf *out);
+				   struct slice terms, struct buf *out);
 /* Returns true if those calls have appended every write to the partition. */
 bool transactions_are_saved(const struct unsent_list *list, unsigned partition);
 

@@ -2,15 +2,15 @@
  * queue that fills the node. Or a rejected write was too large for the list, and the merge might
  * discard it. The late node then *withdraws* its writes to that partition:
  *
- *   1. The primary rejects every transaction that wrote the partition, and saves them.
+ *   1. The primary rejects every transaction that wrote the partition, and has them saved.
  *   2. It sends PEER_UNSENT_SAVED, with the late node's vector.
  *   3. That node receives the primary's partition into the spool (crdt/diff/whole.c).
- *   4. If the primary's files may lack a write, it saves its keys in doubt (crdt/diff/doubt.c).
+ *   4. If those files may lack a write, it saves its keys in doubt (crdt/diff/doubt.c).
  *   5. It replaces its partition.
  *   6. Its vector has shrunk, so it reconnects, like any node that has lost writes.
  *
  * The primary's vector never covers the withdrawn writes. So a replica that has some of them is
- * still late, and gets a case of its own.
+ * still late, and gets a case of its own, in which it drops them too.
  *
  * Meanwhile the late node is torn, and closes its late partitions to readers (sync/whole/parts.c).
  *
@@ -78,12 +78,44 @@ void withdraw_request(struct mesh *m, unsigned p)
 	request(m, p, "there is no memory to merge");
 }
 
-/* Their transactions may have lost the part that conflicts, and the rest must not be applied. */
-void withdraw_continue(struct mesh *m, struct slice partitions)
+static bool has_only_dropped_writes(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	for (size_t i = 0; i < partitions.len; i++) {
-		if (partset_has(&m->late.open, partitions.ptr[i]))
-			request(m, partitions.ptr[i], "a primary has already rejected");
+	const struct vector *theirs = stored_get(&l->report.latest[p]);
+	for (const struct span *s = theirs->span; s < theirs->span + theirs->count; s++) {
+		if (span_term(s) == 0 &&
+		    !vector_covers_span(stored_get(&m->partition[p].applied), s) &&
+		    (stamp_node(s->last) == l->peer->node_id ||
+		     !vector_covers_span(stored_get(&m->late.dropped[p]), s)))
+			return false;
+	}
+	return true;
+}
+
+void withdraw_repeated(struct mesh *m)
+{
+	struct late *c = &m->late;
+	PARTSET_EACH (p, &c->open) {
+		if (c->dropped[p].vector == NULL || !has_only_dropped_writes(m, c->link, p))
+			continue;
+		transactions_recall_partition(&c->list, p);
+		request(m, p, "their origin has withdrawn");
+	}
+}
+
+static bool must_save(const struct mesh *m, unsigned p)
+{
+	const struct late *c = &m->late;
+	return !has_only_dropped_writes(m, c->link, p) &&
+	       (c->extent != UNSENT_ALL || !has_only_own_writes(m, c->link, p) ||
+		!transactions_are_saved(&c->list, p));
+}
+
+static void note_dropped(struct late *c, unsigned p)
+{
+	const struct vector *v = stored_get(&c->saved[p]);
+	for (const struct span *s = v->span; s < v->span + v->count; s++) {
+		if (stamp_node(s->last) == c->link->peer->node_id)
+			stored_add(&c->dropped[p], s);
 	}
 }
 
@@ -136,8 +168,8 @@ void withdraw_tell(struct mesh *m)
 	PARTSET_EACH (p, &due) {
 		wire_put_u8(out, p);
 		wire_put_vector(out, stored_get(&c->saved[p]));
-		wire_put_u8(out, c->extent != UNSENT_ALL || !has_only_own_writes(m, c->link, p) ||
-					 !transactions_are_saved(&c->list, p));
+		wire_put_u8(out, must_save(m, p));
+		note_dropped(c, p);
 	}
 	wire_end_section(out, begin);
 	c->told = c->withdrawn;
@@ -177,14 +209,6 @@ void withdraw_on_saved(struct mesh *m, struct peer_link *l, struct wire *in)
 		partset_add(&m->late.to_replace, p);
 		parts_withdraw(m, p, &v, stored_get(&l->report.latest[p]));
 	}
-}
-
-void withdraw_put_unfinished(const struct mesh *m, struct buf *out)
-{
-	const size_t section = wire_begin_section(out);
-	PARTSET_EACH (p, &m->late.to_replace)
-		wire_put_u8(out, p);
-	wire_end_section(out, section);
 }
 
 /* It needs no knowledge of the withdrawal, which an earlier gossip process may have begun. */

@@ -7,8 +7,8 @@
 
 /* Rejects all of the partition's transactions; or all, if the list may lack some. */
 void withdraw_request(struct mesh *m, unsigned p);
-/* Does so for the partitions that the peer was told to replace in an earlier case. */
-void withdraw_continue(struct mesh *m, struct slice partitions);
+/* Does so, but saves nothing, where the peer only has writes that their origin has withdrawn. */
+void withdraw_repeated(struct mesh *m);
 /* Does so where the files lack a rejected write. Returns true if that is news. */
 bool withdraw_unsaved(struct mesh *m);
 /* Returns true while the partition's pause may be a short one. */
@@ -24,8 +24,6 @@ void withdraw_end_case(struct mesh *m);
 /* ---- the late node ---- */
 
 void withdraw_on_saved(struct mesh *m, struct peer_link *l, struct wire *in);
-/* Appends a section with the partitions that it has yet to replace, for withdraw_continue(). */
-void withdraw_put_unfinished(const struct mesh *m, struct buf *out);
 /* For each vector that a worker reports, before it is noted. */
 void withdraw_note_vector(struct mesh *m, unsigned p, const struct vector *v);
 /* Returns true once, after the last partition was replaced. The node must then reconnect. */

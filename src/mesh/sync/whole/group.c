@@ -11,7 +11,7 @@
  *
  * A node must catch up even if that takes more than can wait, and one shard's trouble must not stop
  * the others for long. The group is then flushed, and writes bypass it for as long as the node is
- * torn. It then neither leads nor shows a part (loose.c), whatever the timeout was.
+ * torn. It then neither leads nor shows a part (loose.c), and can roll back (undo.c).
  *
  * Invariant: `bytes` is the size of all items. A write that may be a part reaches a worker in a
  * round with the other parts, or else its link has `has_fed`.
@@ -57,8 +57,12 @@ static struct partset only(unsigned p)
 	return set;
 }
 
-static bool is_in_use(const struct group *g)
+/* Returns true if anything for that partition has to wait behind the items. */
+static bool follows_items(const struct mesh *m, unsigned p)
 {
+	const struct group *g = &m->group;
+	if (g->is_split)
+		return g->items[m->partition[p].channel->shard].len > 0;
 	return g->bytes > 0 || g->stage == GROUP_IN_ROUND;
 }
 
@@ -67,7 +71,7 @@ static bool is_in_use(const struct group *g)
 static void limit_feeding(struct mesh *m, struct worker_channel *channel)
 {
 	const struct group *g = &m->group;
-	const bool is_full = (g->stage != GROUP_IDLE || g->awaits_table) &&
+	const bool is_full = (g->stage != GROUP_IDLE || g->awaits_permit) &&
 			     g->items[channel->shard].len >= WINDOW_BYTES;
 	if (!is_full && channel->deferred_bytes != 0)
 		wake_in(m, 0);
@@ -98,12 +102,15 @@ static bool defer(struct mesh *m, struct peer_link *l, enum worker_message type,
 	m->parts.is_complete &= is_shared; /* an earlier release names no parts */
 	may_be_part &= is_shared;
 	const struct partset partition = only(item.ptr[0]);
+	const bool follows = follows_items(m, item.ptr[0]);
 	const bool waits =
-		is_in_use(g) || (may_be_part && !(g->is_bypassed && loose_permits(m, &partition)));
+		follows || (may_be_part && !(g->is_bypassed && loose_permits(m, &partition)));
 	l->parts.has_deferred |= may_be_part && waits;
 	l->parts.has_fed |= may_be_part && !waits;
 	if (waits)
 		append(m, type, item);
+	if (waits && may_be_part)
+		partset_join(&m->group.suspects, &partition);
 	else if (may_be_part)
 		loose_note(m, &partition);
 	return waits;
@@ -120,19 +127,21 @@ void group_expect_bypass(struct peer_link *l)
 	parts_note_disorder(l);
 }
 
-/* With the peer's answer first, a node that lacks no part never has to close a partition. */
+/* With the peer's answer first, a node that lacks no part never has to close a partition. A ruling
+ * keeps the transactions of a late state whole by itself. */
 bool group_permits_bypass(struct mesh *m, const struct peer_link *l, unsigned p, uint64_t since_us)
 {
 	const struct partset partition = only(p);
-	if (!parts_are_shared(m, l) || !partset_is_empty(&m->primary.writable))
+	if (!parts_are_shared(m, l) || !partset_is_empty(&m->primary.writable) ||
+	    late_awaits_state(m, l, p))
 		return true;
 	wake_in(m, BATCH_US);
 	const bool may_wait = !l->parts.has_fed && elapsed_us(m, since_us) < STALL_US;
 	if (may_wait && !parts_are_named(l))
 		return false;
-	if (parts_are_confined(m, l, p))
+	if (parts_are_confined(m, l, p) && !undo_is_open(m))
 		return m->group.bytes == 0 || !may_wait;
-	return loose_permits(m, &partition);
+	return !l->parts.may_undo && loose_permits(m, &partition);
 }
 
 void group_note_bypass(struct mesh *m, struct peer_link *l, unsigned p)
@@ -154,6 +163,8 @@ bool group_defer_state(struct mesh *m, struct peer_link *l, struct slice state)
 		parts_note_disorder(l);
 	if (!is_reference && state.len <= limit_bytes(m))
 		return defer(m, l, WORKER_STATE_PUT, state, true);
+	if (!is_reference && parts_are_shared(m, l))
+		m->undo.failure = "a state was too large to wait";
 	group_note_bypass(m, l, state.ptr[0]);
 	return false;
 }
@@ -162,10 +173,11 @@ bool group_defer_state(struct mesh *m, struct peer_link *l, struct slice state)
 bool group_defer_message(struct mesh *m, struct slice message)
 {
 	struct group *g = &m->group;
-	const bool waits = is_in_use(g) && g->bytes + message.len <= limit_bytes(m);
+	const bool follows = follows_items(m, message.ptr[0]);
+	const bool waits = follows && g->bytes + message.len <= limit_bytes(m);
 	if (waits)
 		append(m, WORKER_PUBLISH, message);
-	g->must_flush |= !waits && g->bytes > 0;
+	g->must_flush |= follows && !waits && g->bytes > 0;
 	return waits;
 }
 
@@ -180,25 +192,28 @@ static void clear(struct mesh *m)
 			buf_free(&g->items[i]);
 	}
 	g->bytes = g->waiting_us = 0;
-	g->partitions = (struct partset){ 0 };
-	g->must_drop = g->must_flush = g->awaits_table = false;
+	g->partitions = g->suspects = (struct partset){ 0 };
+	g->must_drop = g->must_flush = g->awaits_permit = g->is_split = false;
+}
+
+static void send_shard_items(struct mesh *m, struct worker_channel *channel, bool has_writes)
+{
+	struct wire in = wire_of(slice_of_buf(&m->group.items[channel->shard]));
+	while (in.left > 0 && channel->is_ready) {
+		const unsigned type = wire_u8(&in);
+		const struct slice item = wire_bytes(&in);
+		if (type == WORKER_DELTAS && has_writes)
+			channel_put_delta(channel, item);
+		else if (type == WORKER_PUBLISH || has_writes)
+			channel_put(channel, type, item);
+		channel->wants_poll |= type == WORKER_STATE_PUT;
+	}
 }
 
 static void send_items(struct mesh *m, bool has_writes)
 {
-	for (unsigned i = 0; i < m->self.shards; i++) {
-		struct worker_channel *channel = &m->channel[i];
-		struct wire in = wire_of(slice_of_buf(&m->group.items[i]));
-		while (in.left > 0 && channel->is_ready) {
-			const unsigned type = wire_u8(&in);
-			const struct slice item = wire_bytes(&in);
-			if (type == WORKER_DELTAS && has_writes)
-				channel_put_delta(channel, item);
-			else if (type == WORKER_PUBLISH || has_writes)
-				channel_put(channel, type, item);
-			channel->wants_poll |= type == WORKER_STATE_PUT;
-		}
-	}
+	for (unsigned i = 0; i < m->self.shards; i++)
+		send_shard_items(m, &m->channel[i], has_writes);
 	clear(m);
 }
 
@@ -241,6 +256,7 @@ static void start_round(struct mesh *m)
 	g->round++;
 	g->since_us = m->now.mono_us;
 	g->in_round = g->partitions;
+	g->has_refusal = false;
 	g->unanswered = 0;
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		struct buf *fields = &m->channel[i].chunk;
@@ -266,6 +282,8 @@ void group_on_shard_cut(struct mesh *m, const struct worker_channel *channel, ui
 	g->unanswered &= ~(1ull << channel->shard);
 	if (g->unanswered != 0)
 		return;
+	if (g->has_refusal)
+		m->undo.failure = "a shard has failed to merge its own";
 	g->stage = GROUP_IDLE;
 	g->in_round = (struct partset){ 0 };
 	g->waiting_us = g->bytes > 0 ? m->now.mono_us : 0;
@@ -279,6 +297,7 @@ static void abandon_round(struct mesh *m)
 {
 	struct group *g = &m->group;
 	g->stage = GROUP_UNSETTLED;
+	g->has_open_round |= !partset_is_empty(&g->in_round);
 	g->since_us = m->now.mono_us + 1;
 	drop(m);
 	late_end_round(m, false);
@@ -293,8 +312,10 @@ void group_on_declined(struct mesh *m, struct wire *in)
 void group_note_refusal(struct mesh *m, unsigned p)
 {
 	m->group.must_drop |= partset_has(&m->group.partitions, p);
-	if (partset_has(&m->group.in_round, p)) /* the other shards may merge the round anyway */
+	if (partset_has(&m->group.in_round, p)) { /* the other shards may merge the round anyway */
 		loose_note(m, &m->group.in_round);
+		m->group.has_refusal = true;
+	}
 	parts_recheck(m, p);
 }
 
@@ -350,6 +371,7 @@ static void review_round(struct mesh *m)
 	if (g->stage != GROUP_UNSETTLED || !channels_have_settled(m, g->since_us, &g->round))
 		return;
 	g->stage = GROUP_IDLE;
+	g->has_open_round = false;
 	if (g->bytes == 0 && is_any_staged(m))
 		start_round(m);
 }
@@ -380,13 +402,55 @@ static void merge(struct mesh *m)
 		flush(m);
 }
 
+/* For when another shard's bases cannot be saved. */
+static void flush_shard(struct mesh *m, struct worker_channel *channel)
+{
+	struct group *g = &m->group;
+	struct partset own = { 0 };
+	PARTSET_RANGE (p, &g->partitions, channel->first, channel->end)
+		partset_add(&own, p);
+	const struct partset suspects = partset_common(own, &g->suspects);
+	if (partset_is_empty(&suspects) ? !g->is_split : !loose_permits(m, &suspects))
+		return;
+	for (unsigned i = 0; i < m->links && !partset_is_empty(&suspects); i++)
+		m->link[i]->parts.has_fed |= m->link[i]->parts.has_deferred;
+	if (!partset_is_empty(&suspects))
+		loose_note(m, &suspects);
+	send_shard_items(m, channel, true);
+	g->bytes -= g->items[channel->shard].len;
+	buf_clear(&g->items[channel->shard]);
+	g->partitions = partset_without(g->partitions, &own);
+	g->suspects = partset_without(g->suspects, &own);
+	g->is_split = g->is_bypassed = true;
+}
+
+/* Otherwise two nodes could pass a part back and forth, each after it has undone it. */
+static bool has_torn_source(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		if (l->parts.has_deferred && l->parts.may_undo && !parts_have_arrived(m, l))
+			return true;
+	}
+	return false;
+}
+
 static void give_up_waiting(struct mesh *m)
 {
 	struct group *g = &m->group;
-	g->awaits_table = !loose_permits(m, &g->partitions);
-	if (g->awaits_table)
+	if (has_torn_source(m) || m->undo.stage == UNDO_RESTORING) {
+		drop(m);
 		return;
-	loose_note(m, &g->partitions);
+	}
+	g->awaits_permit = !partset_is_empty(&g->suspects) && !loose_permits(m, &g->suspects);
+	if (g->awaits_permit) {
+		for (unsigned i = 0; i < m->self.shards && elapsed_us(m, g->waiting_us) > STALL_US;
+		     i++)
+			flush_shard(m, &m->channel[i]);
+		return;
+	}
+	if (!partset_is_empty(&g->suspects))
+		loose_note(m, &g->suspects);
 	flush(m);
 	g->is_bypassed = true;
 }
@@ -398,6 +462,7 @@ static void decide(struct mesh *m)
 	const bool is_whole = silence_us == UINT64_MAX;
 	const bool is_overdue =
 		elapsed_us(m, g->waiting_us) > STALL_US && (is_whole || silence_us < PROMPT_US);
+	g->awaits_permit = false;
 	if (!is_whole && silence_us > SILENCE_US) {
 		drop(m);
 	} else if (g->must_flush || g->is_bypassed || is_overdue ||
@@ -418,12 +483,16 @@ void group_step(struct mesh *m)
 		if (g->must_drop)
 			drop(m);
 		parts_step(m, true);
+		if (m->undo.stage == UNDO_RETIRING && g->bytes > 0) { /* they wait for a round */
+			g->waiting_us = m->now.mono_us;
+			g->must_flush = false;
+		}
 		g->is_bypassed = !parts_apply(m) || !can_run_rounds(m) || parts_are_torn(m) ||
-				 !partset_is_empty(&m->primary.writable) ||
+				 undo_is_open(m) || !partset_is_empty(&m->primary.writable) ||
 				 (g->is_bypassed && g->stage != GROUP_IDLE);
 		if (g->bytes > 0)
 			decide(m);
-		if (group_is_idle(m) && m->late.stage == LATE_READY)
+		if (group_is_idle(m) && m->late.stage == LATE_READY && !undo_is_open(m))
 			start_round(m);
 	}
 	parts_step(m, false);

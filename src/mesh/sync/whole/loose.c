@@ -42,15 +42,38 @@ static void record(struct mesh *m, const struct partset *partitions)
 	m->loose.members_version = ++m->members.version;
 }
 
-bool loose_is_recorded(const struct mesh *m)
+/* Returns true if the undo file has these partitions, or could not undo anything. Otherwise undo.c
+ * saves them. */
+static bool have_bases(struct mesh *m, const struct partset *partitions)
 {
-	return !m->members.is_stored || m->members.saved_version >= m->loose.members_version;
+	struct undo *u = &m->undo;
+	if (u->stage == UNDO_NO_FILE || u->stage == UNDO_VOID || FAULT_BREAKS("whole.undo"))
+		return true;
+	if (u->stage == UNDO_CLOSED && u->file.end == 0) {
+		u->stage = UNDO_SAVING;
+		u->since_us = m->now.mono_us;
+		u->is_used = u->is_quiet = u->is_logged = false;
+		u->wanted = (struct partset){ 0 };
+		wake_in(m, 0);
+	}
+	if (u->stage != UNDO_SAVING)
+		return false;
+	partset_join(&u->wanted, partitions);
+	u->wanted_us = m->now.mono_us;
+	const struct partset unfinished =
+		partset_common(partset_without(*partitions, &u->saved), &m->spool.unfinished);
+	if (!partset_is_empty(&unfinished) && m->spool.stage >= SPOOL_FREE &&
+	    m->spool.stage <= SPOOL_SYNCING)
+		u->failure = "it has lost the file of a state sync";
+	return u->is_logged && partset_includes(&u->durable, partitions);
 }
 
 bool loose_permits(struct mesh *m, const struct partset *partitions)
 {
 	if (!is_replica(m) || FAULT_BREAKS("whole.restart"))
 		return true;
+	if (!have_bases(m, partitions))
+		return false;
 	record(m, partitions);
 	return loose_is_recorded(m);
 }
@@ -58,11 +81,14 @@ bool loose_permits(struct mesh *m, const struct partset *partitions)
 void loose_note(struct mesh *m, const struct partset *partitions)
 {
 	partset_join(&m->loose.partitions, partitions);
+	m->undo.is_used |= partset_includes(&m->undo.durable, partitions);
 }
 
 static struct partset find_closed(const struct mesh *m)
 {
 	const struct partset *loose = &m->loose.partitions;
+	if (m->undo.stage == UNDO_RESTORING)
+		return partset_all();
 	if (partset_is_empty(loose) || !is_replica(m))
 		return (struct partset){ 0 };
 	const struct partset lacking = parts_lacking(m);
@@ -90,7 +116,7 @@ static void review_record(struct mesh *m)
 	if (!is_durable)
 		return;
 	m->members.table.torn = (struct partset){ 0 };
-	m->members.version++;
+	loose->members_version = ++m->members.version;
 }
 
 void loose_step(struct mesh *m)
@@ -104,8 +130,8 @@ void loose_step(struct mesh *m)
 		part->channel->wants_poll |= partset_has(&m->parts.unapplied, p) &&
 					     !partset_has(&m->parts.needed.open, p);
 	}
-	if (!partset_is_empty(&closed)) /* a spool, or a refusal within a round, has not asked */
-		(void)loose_permits(m, &loose->partitions);
+	if (!partset_is_empty(&closed) && !FAULT_BREAKS("whole.restart"))
+		record(m, &loose->partitions); /* a refusal within a round has not asked */
 	else if (!partset_is_empty(&loose->partitions))
 		loose->whole_us = 0;
 	else if (!partset_is_empty(&m->members.table.torn))

@@ -5,11 +5,9 @@
 
 /* After the member table has been opened. */
 void loose_open(struct mesh *m);
-/* Returns true if these partitions may get parts outside a round now. Otherwise the member table is
- * being saved, and the caller asks again in each step. */
+/* Returns true if these partitions may get parts outside a round now. Otherwise their bases or the
+ * member table are being saved, and the caller asks again in each step. */
 bool loose_permits(struct mesh *m, const struct partset *partitions);
-/* Returns false while such a save is under way. */
-bool loose_is_recorded(const struct mesh *m);
 /* They have got such writes. */
 void loose_note(struct mesh *m, const struct partset *partitions);
 /* After parts_step(). */

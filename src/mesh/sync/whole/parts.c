@@ -26,6 +26,9 @@
 /* Between two requests to a peer; and before one that only a debt calls for. */
 enum { ASK_US = 2 * BATCH_US, COMPARE_US = 4 * TICK_US };
 
+/* The flags of PEER_PARTS. */
+enum { FLAG_IS_UNKNOWN = 1, FLAG_MAY_UNDO = 2 };
+
 bool parts_apply(const struct mesh *m)
 {
 	return has_sole_primary(m) && m->causal == NULL;
@@ -44,7 +47,7 @@ static bool is_in_debt(const struct parts *parts)
 
 bool parts_are_torn(const struct mesh *m)
 {
-	bool is_torn = is_in_debt(&m->parts);
+	bool is_torn = is_in_debt(&m->parts) || m->undo.stage == UNDO_RESTORING;
 	for (unsigned i = 0; i < m->links; i++)
 		is_torn |= m->link[i]->parts.has_fed;
 	return is_torn && parts_apply(m);
@@ -55,7 +58,7 @@ struct partset parts_lacking(const struct mesh *m)
 	bool is_unnamed = m->parts.is_unknown;
 	for (unsigned i = 0; i < m->links; i++)
 		is_unnamed |= m->link[i]->parts.has_fed;
-	return is_unnamed ? partset_all() : m->parts.unapplied;
+	return is_unnamed || m->undo.stage == UNDO_RESTORING ? partset_all() : m->parts.unapplied;
 }
 
 static void set_free(struct part_set *set)
@@ -240,7 +243,7 @@ static void incur(struct mesh *m, struct peer_link *l)
 
 /* Parts that only a failed primary had may never come. What a primary has is whole by definition,
  * so its vectors replace the debt. */
-static void forgive(struct mesh *m)
+void parts_forgive(struct mesh *m)
 {
 	struct parts *parts = &m->parts;
 	PARTSET_EACH (p, &parts->needed.open) {
@@ -250,6 +253,18 @@ static void forgive(struct mesh *m)
 	parts->needed.open = (struct partset){ 0 };
 	parts->is_complete &= !parts->is_unknown;
 	parts->is_unknown = parts->is_doubtful = false;
+}
+
+void parts_start_over(struct mesh *m)
+{
+	struct parts *parts = &m->parts;
+	parts_free(m);
+	parts->unapplied = (struct partset){ 0 };
+	parts->is_complete = parts->is_unknown = parts->is_doubtful = false;
+	for (unsigned i = 0; i < m->links; i++) {
+		m->link[i]->parts.has_fed = false;
+		parts_note_disorder(m->link[i]);
+	}
 }
 
 /* This primary may not know that another has begun to judge the unsent writes. */
@@ -270,7 +285,10 @@ void parts_on_answer(struct mesh *m, struct peer_link *l, struct wire *in)
 	if (!wire_require(in, own->is_asking))
 		return;
 	own->is_asking = false;
-	own->is_unknown = wire_u8(in) != 0;
+	const unsigned flags = wire_u8(in);
+	own->has_answered = true;
+	own->is_unknown = (flags & FLAG_IS_UNKNOWN) != 0;
+	own->may_undo = (flags & FLAG_MAY_UNDO) != 0;
 	while (in->left > 0) {
 		struct vector v;
 		const unsigned p = wire_u8(in);
@@ -284,7 +302,7 @@ void parts_on_answer(struct mesh *m, struct peer_link *l, struct wire *in)
 	await_terms(m, l);
 	own->theirs.open = partset_all();
 	own->has_fed = true;
-	forgive(m);
+	parts_forgive(m);
 }
 
 static void ask(struct mesh *m, struct peer_link *l)
@@ -294,7 +312,8 @@ static void ask(struct mesh *m, struct peer_link *l)
 			      !partset_is_empty(&l->primary.stance.writing) &&
 			      l->report.has_arrived && channels_have_reported(m) &&
 			      elapsed_us(m, own->asked_us) > COMPARE_US;
-	const bool may_know_more = own->is_unknown && elapsed_us(m, own->asked_us) > COMPARE_US;
+	const bool may_know_more = (own->is_unknown || own->may_undo || undo_is_open(m)) &&
+				   elapsed_us(m, own->asked_us) > COMPARE_US;
 	if (own->is_asking || !(own->must_ask || compares || may_know_more))
 		return;
 	if (elapsed_us(m, own->asked_us) < ASK_US) {
@@ -359,7 +378,7 @@ static void answer(struct mesh *m, struct peer_link *l)
 	parts->is_complete = parts_apply(m);
 	struct buf *out = link_out(l);
 	const size_t begin = peer_begin(out, PEER_PARTS);
-	wire_put_u8(out, parts->is_unknown);
+	wire_put_u8(out, parts->is_unknown * FLAG_IS_UNKNOWN | undo_is_open(m) * FLAG_MAY_UNDO);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (parts->changed[p] <= own->sent_version)
 			continue;
@@ -386,8 +405,8 @@ static bool is_ahead_of_a_peer(const struct mesh *m)
 	return false;
 }
 
-/* A torn node leads only by force, or once it has all that the members have. The rest is then lost,
- * for example with the former primary's power. */
+/* A torn node leads only if it cannot roll back (undo.c), and then by force, or once it has all
+ * that the members have. */
 static void review_loss(struct mesh *m)
 {
 	struct parts *parts = &m->parts;
@@ -415,7 +434,7 @@ static void review_debt(struct mesh *m)
 	}
 	review_loss(m);
 	if (!parts_apply(m) || !partset_is_empty(&m->primary.active))
-		forgive(m);
+		parts_forgive(m);
 	PARTSET_EACH (p, &m->parts.unapplied) {
 		if (stored_includes(&m->partition[p].applied, &needed->of[p]))
 			partset_remove(&m->parts.unapplied, p);

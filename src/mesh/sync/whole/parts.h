@@ -21,6 +21,9 @@ void parts_assume(struct mesh *m, unsigned first, unsigned end);
 /* These writes will never reach a peer, so none may wait for them. */
 void parts_withdraw(struct mesh *m, unsigned p, const struct vector *withdrawn,
 		    const struct vector *replacement);
+/* The node has turned out to be whole. After a rollback, it also no longer knows its parts. */
+void parts_forgive(struct mesh *m);
+void parts_start_over(struct mesh *m);
 /* `fed` of the partition may have shrunk. */
 void parts_recheck(struct mesh *m, unsigned p);
 
