@@ -742,7 +742,7 @@ def test_cluster_mode(make_mesh):
     run(old, ("SET", "{t}session", "one"))
     confirm(old, 2)
     crash_with_unsent(old, [("SET", "{t}session", "two"), ("SET", "{t}other", 1)], ("RPUSH", "{t}jobs", "a"))
-    new = await_event("another node has the slot", lambda: next((n for n in rest if call(n, "DEL", "{t}session") == 1), None), every=0.05)
+    await_event("another node has the slot", lambda: next((n for n in rest if call(n, "DEL", "{t}session") == 1), None), every=0.05)
     old.start()
 
     def read_on_old():
@@ -776,6 +776,17 @@ def is_torn(node):
     return "half of a transaction" in node.cluster_status().get("primary", {}).get("obstacle", "")
 
 
+def send_one_part(mesh, primary, replica, near, far):
+    """Leaves the replica with priority 0, and with its second worker stopped."""
+    run(replica, ("CONFIG", "SET", "replica-priority", 0))
+    os.kill(replica.pid("worker", 1), signal.SIGSTOP)
+    mesh.partition([primary], [replica])  # a round would wait for that worker, and repair leaves it out
+    await_event("the link is down", lambda: "no_primary" in conditions(replica), every=0.05)
+    run(primary, ("MSET", near, 1, far, 1))
+    mesh.heal()
+    await_event("the replica gives up waiting", lambda: read(replica, "GET", near) == "1", every=0.05)
+
+
 def tear(make_mesh, before=lambda primary: None):
     """Returns a replica that has restarted with half of an MSET, its stopped primary, and the keys."""
     mesh = make_mesh([2, 2], relayed=True, writers="primary", appendfsync="always", consistency_wait=1, worker_stall_ms=600000)
@@ -785,13 +796,7 @@ def tear(make_mesh, before=lambda primary: None):
     run(primary, ("SET", near, 0), ("SET", far, 0))
     confirm(primary, 1)
     before(primary)
-    run(replica, ("CONFIG", "SET", "replica-priority", 0))
-    os.kill(replica.pid("worker", 1), signal.SIGSTOP)
-    mesh.partition([primary], [replica])  # a round would wait for that worker, and repair leaves it out
-    await_event("the link is down", lambda: "no_primary" in conditions(replica), every=0.05)
-    run(primary, ("MSET", near, 1, far, 1))
-    mesh.heal()
-    await_event("the replica gives up waiting", lambda: read(replica, "GET", near) == "1", every=0.05)
+    send_one_part(mesh, primary, replica, near, far)
     for words in ("GET", far), ("MGET", near, far), ("EVAL", "return redis.call('GET', ARGV[1])", 0, far), ("DBSIZE",), ("FT.SEARCH", "i", "*"):
         assert read(replica, *words) == "LOADING", words
     await_event("health reports it", lambda: "catching_up" in conditions(replica), every=0.05)

@@ -269,7 +269,7 @@ def test_an_old_peer_follows_a_large_range(make_mesh, released, tmp_path):
 
 
 def test_a_torn_replica_goes_back_only_when_it_has_caught_up(make_mesh, released, tmp_path):
-    mesh = make_mesh([2, 2], start=False, writers="primary", worker_stall_ms=600000, colocate="none")
+    mesh = make_mesh([2, 2], start=False, relayed=True, writers="primary", worker_stall_ms=600000, colocate="none")
     for node in mesh:
         node.programs = install(tmp_path / f"programs{node.node_id}", harness.BIN)
     primary = primary_of(mesh.start())
@@ -277,9 +277,7 @@ def test_a_torn_replica_goes_back_only_when_it_has_caught_up(make_mesh, released
     near, far = primary.keys_on(0, 1)[0], primary.keys_on(1, 1)[0]
     test_history.run(primary, ("MSET", near, 0, far, 0))
     test_history.confirm(primary, 1)
-    os.kill(replica.pid("worker", 1), signal.SIGSTOP)
-    test_history.run(primary, ("MSET", near, 1, far, 1))
-    await_event("it has one part", lambda: test_history.read(replica, "GET", near) == "1", every=0.05)
+    test_history.send_one_part(mesh, primary, replica, near, far)
     install(replica.programs, released)
     with pytest.raises(AssertionError, match="lacks a part of a transaction"):
         replica.ctl("upgrade", "--check")

@@ -608,6 +608,6 @@ void late_step(struct mesh *m, bool is_tick)
 	}
 	if (c->stage == LATE_JUDGING)
 		judge(m);
-	if (c->stage == LATE_SAVING)
+	if (c->link != NULL && c->stage == LATE_SAVING)
 		send_text(m);
 }
