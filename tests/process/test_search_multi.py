@@ -324,7 +324,7 @@ def test_a_snapshot_has_large_documents(make_cluster):
 def test_a_lost_snapshot_shows_no_part_of_a_transaction(make_cluster):
     node = make_cluster(2)
     replacement = "SWAPDB 0 1; HSET d:0 n 50; HSET d:far n -20; HSET d:1 n -24"
-    for before, after, expected in ("", "", "['sum', '6']"), ("", "; DEL d:0", "['sum', '6']"), ("FT.CONFIG SET MINPREFIX 2; ", "; DEL d:0", "snapshot"):
+    for before, after, expected in ("", "", "['sum', '6']"), ("", "; DEL d:0", "['sum', '6']"), ("FT.CONFIG SET MINPREFIX 2; ", "; DEL d:0", "SNAPSHOTLOST"):
         prepared(node)
         script = f"{before}{OWN_TRANSFER}; {SUM}{after}"
         assert expected in str(overtake(node, script, replacement)[script.split("; ").index(SUM)]), script

@@ -14,7 +14,9 @@
 
 #include <stdint.h>
 
-#define ERR_SNAPSHOT_LOST "TRYAGAIN the snapshot for this search of the transaction was lost"
+/* A client gets it only after the commit, because an earlier search is repeated. */
+#define ERR_SNAPSHOT_LOST \
+	"SNAPSHOTLOST the transaction was executed, but the snapshot for this search was lost"
 
 enum { SEARCH_PLACE_INDEX_ARG = 1, SEARCH_PLACE_ARG = 2, SEARCH_PLACE_ARGC = 3 };
 
