@@ -109,6 +109,17 @@ def test_a_cursor_shows_earlier_writes(make_cluster):
     assert transact(call, f"{read}; FT.ALTER h SCHEMA ADD more TAG")[0][0][1:] == [["n", "5"], ["n", "6"]]
 
 
+def test_a_cursor_that_cannot_show_earlier_writes_stops_its_transaction(make_cluster):
+    call = prepared(make_cluster())
+    call.fill(1500)
+    call("HSET d:1400 u", "x" * (17 << 20))
+    read = f"FT.CURSOR READ h {call('FT.AGGREGATE h * LOAD 1 n WITHCURSOR COUNT 2')[1]}"
+    for later in "HSET d:1400 n 0", "FT.ALTER h SCHEMA ADD more TAG":
+        reply = transact(call, f"HSET d:2 n 22; {read}; {later}")
+        assert isinstance(reply, redis.exceptions.ExecAbortError) and "around reading its cursor" in str(reply) and call("HGET d:2 n") == "2"
+    assert transact(call, f"HSET d:2 n 22; {read}")[1][0][1:] == [["n", "22"], ["n", "3"]]
+
+
 def test_an_index_that_exists_only_in_a_transaction(make_cluster):
     call = Client(make_cluster(2))
     assert transact(call, f"{HASHES}; HSET d:0 n 1; {SEARCH}; FT.DROPINDEX h DD") == ["OK", 1, [1, "d:0", ["n", "1"]], "OK"]

@@ -42,6 +42,8 @@
 	REFUSED "the documents that it changes around a search are too large to be copied; " \
 		"search outside MULTI"
 #define ERR_CURSOR REFUSED "it drops an index after reading its cursor; read that outside MULTI"
+#define ERR_CURSOR_BETWEEN \
+	REFUSED "it changes an index too much around reading its cursor; read that outside MULTI"
 #define ERR_TOO_MANY REFUSED "it searches too many different indexes"
 
 enum {
@@ -76,7 +78,7 @@ struct place {
 	struct searched_index *index;
 	bool may_lead;
 	/* Of the index, when the transaction was here. */
-	bool has_index;
+	bool has_index, was_named;
 	enum base base;
 	enum overlay_quality quality;
 	uint64_t lineage, digest;
@@ -358,6 +360,7 @@ static void pass_place(struct exec *x, struct place *p)
 		copy_index(x, ix);
 	record_earlier(x, ix);
 	p->has_index = ix->schema != NULL;
+	p->was_named = ix->was_named;
 	p->base = ix->base;
 	p->quality = ix->earlier.quality;
 	p->lineage = ix->source.definition.head.lineage;
@@ -395,8 +398,8 @@ static enum method choose(const struct place *p, uint32_t position)
 		return LATE;
 	if (ix->last_change <= position)
 		return LATE;
-	if (is_of_cursor)
-		return HOLD;
+	if (is_of_cursor) /* held rows would lack the earlier writes */
+		return p->was_named ? REFUSE : HOLD;
 	if (p->base == BASE_EMPTY && p->quality == OVERLAY_EXACT)
 		return LATE_COPY;
 	/* If the search needs a value that was not copied, it fails before anything has changed. */
@@ -453,6 +456,14 @@ static struct place *place_at(uint32_t position)
 	return (struct place *)(void *)check.places.data + position;
 }
 
+static const char *refusal(const struct place *p)
+{
+	if (!p->given.is_of_cursor)
+		return ERR_TOO_LARGE;
+	return p->lineage == p->index->source.definition.head.lineage ? ERR_CURSOR_BETWEEN
+								      : ERR_CURSOR;
+}
+
 /* Returns true if the proxy has acted on these plans. */
 static bool judge(struct exec *x)
 {
@@ -462,7 +473,7 @@ static bool judge(struct exec *x)
 		const enum method method = choose(p, i);
 		const struct search_place right = right_place(p, method);
 		if (method == REFUSE)
-			exec_abort(x, p->given.is_of_cursor ? ERR_CURSOR : ERR_TOO_LARGE);
+			exec_abort(x, refusal(p));
 		is_right &= right.version == p->given.version &&
 			    right.needs_copy == p->given.needs_copy;
 	}
