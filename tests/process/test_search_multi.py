@@ -311,6 +311,21 @@ def test_a_search_sees_no_part_of_another_transaction(make_cluster, shards):
             assert transact(call, f"{clock}; {OWN_TRANSFER}; {SUM}; HSET d:0 u x")[3] == [1, ["sum", "6"]]
 
 
+@pytest.mark.parametrize("watch, others", [("WATCH d:0", []), ("WATCH d:0", ["SET x 1"]), ("PING", ["HGET d:0 n"]), ("PING", ["INCR x"]), ("PING", [SUM])])
+def test_a_search_is_of_the_moment_of_a_transaction_that_writes_no_document(make_cluster, watch, others):
+    node = make_cluster(2)
+    call, other = prepared(node), Client(node)
+    assert call.count() == 4
+    freeze(node)
+    call(watch)
+    with ThreadPoolExecutor(1) as pool:
+        reply = pool.submit(transact, call, "; ".join(["CLIENT SETNAME begun", *others, SUM]))
+        await_event("the commit", lambda: "name=begun" in other("CLIENT LIST") and other("INFO clients").count("blocked_clients:1"))
+        other("HINCRBY d:0 n 100")
+        node.kill("search", 0, signal.SIGCONT)
+        assert reply.result()[-1] == [1, ["sum", "6"]]
+
+
 def test_a_snapshot_has_the_content_and_the_rules_of_its_index(make_cluster):
     node = make_cluster(2)
     call = prepared(node)

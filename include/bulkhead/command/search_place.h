@@ -1,4 +1,4 @@
-/* The place of a search in an EXEC that may write (ADR 141). The proxy marks it with
+/* The place of a search in an EXEC (ADR 141). The proxy marks it with
  *
  *   shard_search_cut INDEX <struct search_place>
  *

@@ -31,13 +31,13 @@ struct queued_search {
 
 struct transaction_searches {
 	struct buf all;       /* struct queued_search */
-	uint32_t place_count; /* all of them if there is a write or script, else 0 */
+	uint32_t place_count; /* all of them or 0: transaction_searches_place() */
 	uint32_t answered;    /* of those, the first so many are ready for the next attempt */
 	uint32_t replied;     /* and the first so many are in the reply of EXEC */
 	uint32_t attempts;    /* that were undone */
 	size_t answer_bytes;
-	bool has_write, has_write_after_search; /* or a script */
-	bool has_obstacle; /* a command after the commit, which no search may overtake */
+	bool has_write_after_search; /* or a script */
+	bool has_obstacle;           /* a command after the commit, which no search may overtake */
 	bool has_had_barrier;
 	struct search_overlays overlays;     /* of the last plans */
 	const struct queued_search *running; /* NULL unless it has a place */
@@ -155,6 +155,8 @@ void transaction_count_errors(struct transaction *t);
 
 /* Call it before each command is appended to the queue. */
 void transaction_searches_note(struct transaction *t, const struct command *cmd);
+/* At EXEC: gives the searches places, unless a single one is all that reads or writes data. */
+void transaction_searches_place(struct transaction *t, bool is_watching);
 void transaction_searches_free(struct transaction *t);
 /* For a walk through the queue: returns the search, and counts it, if `cmd` is one with a place. */
 struct queued_search *transaction_searches_next(const struct transaction *t,

@@ -929,6 +929,7 @@ enum dispatch_result transaction_exec(struct client *c, const struct arg *name, 
 			      t->is_spoilt ? " previous errors." : ": " ERR_OOM_NODE);
 		return discard(c);
 	}
+	transaction_searches_place(t, c->watch.shards != 0);
 	judge_again(c, refuse);
 	if (c->first && t->of_proxy > 0)
 		return DISPATCH_WAIT;
@@ -942,7 +943,9 @@ enum dispatch_result transaction_exec(struct client *c, const struct arg *name, 
 	const bool is_first_attempt = !blocked_is_suspended(c);
 	if (t->of_proxy > 0 && !transaction_lead_plan(c, t, refuse))
 		return discard(c);
-	bool is_ours = t->is_unsent || (t->count == t->of_proxy && c->watch.shards == 0);
+	const bool needs_shards =
+		t->count > t->of_proxy || c->watch.shards != 0 || t->searches.place_count > 0;
+	bool is_ours = t->is_unsent || !needs_shards;
 	enum dispatch_result result = is_ours ? DISPATCH_DONE : send(c);
 	if (result != DISPATCH_DONE)
 		return result;

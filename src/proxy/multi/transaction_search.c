@@ -1,4 +1,4 @@
-/* Searches in a MULTI that writes (ADR 141).
+/* Searches in MULTI (ADR 141).
  *
  *   EXEC ──> attempt ──> committed: the searches without an answer run now
  *    ^          │ undone, because a later write names a searched document
@@ -48,11 +48,15 @@ void transaction_searches_note(struct transaction *t, const struct command *cmd)
 	} else if (cmd->where == RUN_PROXY) {
 		ts->has_obstacle |= may_affect_searches(cmd);
 	} else if (cmd->flags & (CMD_WRITE | CMD_SCRIPT)) {
-		ts->has_write = true;
 		ts->has_write_after_search = ts->all.len > 0;
 	}
-	if (ts->has_write)
-		ts->place_count = (uint32_t)(ts->all.len / sizeof(struct queued_search));
+}
+
+void transaction_searches_place(struct transaction *t, bool is_watching)
+{
+	const uint32_t count = (uint32_t)(t->searches.all.len / sizeof(struct queued_search));
+	if (count > 1 || t->count > t->of_proxy || is_watching)
+		t->searches.place_count = count;
 }
 
 struct queued_search *transaction_searches_next(const struct transaction *t,

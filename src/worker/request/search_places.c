@@ -12,7 +12,7 @@
  * is a hash of the overlay, and of the named documents as the transaction finds them.
  *
  * The attempt ends by opening a snapshot on all shards, which hides what other clients write from
- * then on. A transaction that touches no document of the index needs neither that nor an overlay.
+ * then on. A transaction that names no document needs it too, since its reads and WATCH can tell.
  *
  * Invariant: a transaction with an early search commits only at the version that an attempt before
  * that search has found. So it overwrites no document in a state that the search has not seen.
@@ -386,7 +386,7 @@ static enum method choose(const struct place *p, uint32_t position)
 	const struct searched_index *ix = p->index;
 	const bool is_redefined = ix->last_redefined > position;
 	const bool is_of_cursor = p->given.is_of_cursor;
-	if (!ix->was_named || (is_of_cursor && p->lineage == 0))
+	if (is_of_cursor && p->lineage == 0)
 		return PLAIN;
 	if (ix->last_named <= position)
 		return ix->schema ? LATE : PLAIN;
