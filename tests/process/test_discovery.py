@@ -267,6 +267,35 @@ def test_relay_passes_on_everything_and_survives_restarts(make):
     assert retry(relayed(replica).ping)
 
 
+@pytest.mark.parametrize("is_blocked", [True, False])
+def test_relay_keeps_the_order_of_arrival(make, is_blocked):
+    (node,) = make(1, proxies=1)
+    await_primary([node])
+    relay = monitoring.monitor_pid(node, "relay")
+    with contextlib.ExitStack() as stack:
+        consumer, writer, reader = sockets = [stack.enter_context(connect(node, "primary_port")) for _ in range(3)]
+        for s in sockets:
+            s.sendall(resp("PING"))
+            assert receive_line(s) == b"+PONG\r\n"
+        if is_blocked:
+            consumer.sendall(resp("BRPOP", "jobs", 0))
+            await_event("the consumer waits", lambda: node.redis.info("clients")["blocked_clients"] == 1)
+        for pid in (relay, node.pid("proxy")):  # epoll names a socket that it has just reported first
+            await_event("the process waits", lambda: harness.process_state(pid) == "S")
+        os.kill(relay, signal.SIGSTOP)
+        try:
+            await_event("the relay has stopped", lambda: harness.process_state(relay) == "T")
+            if not is_blocked:
+                consumer.sendall(resp("BRPOP", "jobs", 0))
+            consumer.close()
+            writer.sendall(resp("LPUSH", "jobs", "job"))
+            reader.sendall(resp("LLEN", "jobs"))
+        finally:
+            os.kill(relay, signal.SIGCONT)
+        assert receive_line(writer) == receive_line(reader) == b":1\r\n"
+    assert node.redis.llen("jobs") == 1
+
+
 def test_a_stalled_relay_is_reported_and_replaced(make):
     (node,) = make(1)
     os.kill(monitoring.monitor_pid(node, "relay"), signal.SIGSTOP)

@@ -5,6 +5,9 @@
  * request unread. A tunnel that has been OPEN never gets another server, because the connection
  * has state there.
  *
+ * Sockets are read in the order in which their bytes came, and a close goes with the bytes before
+ * it. So a push does not pass an earlier consumer's close, nor a read an earlier write.
+ *
  * A tunnel ends as a proxy's connection does (ADR 108). While it is ENDING, it discards requests
  * and passes on replies, such as the job that a BRPOP has taken, until the server closes. If the
  * client's socket fails, it discards replies and passes on the requests that have arrived.
@@ -49,6 +52,7 @@ enum state { NEW, WAITING, CONNECTING, OPEN, ENDING };
 
 struct side {
 	ev_io reader, writer;
+	struct list readable; /* in tunnels.readable, or empty */
 };
 
 struct tunnel {
@@ -66,6 +70,8 @@ struct tunnel {
 
 static struct {
 	struct list all;
+	struct list readable; /* sides, until this turn's `reading` */
+	ev_check reading;
 	unsigned count, limit;
 	unsigned open; /* in the state OPEN */
 	int keepalive_s;
@@ -93,6 +99,7 @@ static int side_stop(struct side *s)
 {
 	ev_io_stop(EV_DEFAULT, &s->reader);
 	ev_io_stop(EV_DEFAULT, &s->writer);
+	list_remove(&s->readable);
 	return s->reader.fd;
 }
 
@@ -162,9 +169,15 @@ static enum flow pass_on(struct side *from, struct side *to)
 	return FLOWING;
 }
 
+static bool has_ended(const struct side *s)
+{
+	return ev_is_active(&s->reader) && recv(s->reader.fd, slice, 1, MSG_PEEK) == 0;
+}
+
 static void read_client(struct tunnel *t)
 {
-	if (t->state == OPEN && pass_on(&t->client, &t->server) != FLOWING)
+	if (t->state == OPEN &&
+	    (pass_on(&t->client, &t->server) != FLOWING || has_ended(&t->client)))
 		end_requests(t);
 	else if (t->state == ENDING && !linger_discard(t->client.reader.fd))
 		ev_io_stop(EV_DEFAULT, &t->client.reader);
@@ -321,19 +334,38 @@ static bool note_event(void)
 	return was_idle;
 }
 
+/* libev calls back in the reverse of the kernel's order. */
 static void on_readable(struct ev_loop *loop, ev_io *io, int events)
 {
-	struct tunnel *t = io->data;
 	(void)loop;
 	(void)events;
-	if (note_event())
-		follow_primary(); /* it may end the tunnel; if not, this event comes again */
-	else if (t->state == NEW)
+	list_insert(&tunnels.readable, &list_container(io, struct side, reader)->readable);
+}
+
+static void read_side(struct side *s)
+{
+	struct tunnel *t = s->reader.data;
+	if (t->state == NEW)
 		read_first_byte(t);
-	else if (io == &t->client.reader)
+	else if (s == &t->client)
 		read_client(t);
 	else
 		read_server(t);
+}
+
+static void on_reading(struct ev_loop *loop, ev_check *check, int events)
+{
+	(void)loop;
+	(void)check;
+	(void)events;
+	if (!list_empty(&tunnels.readable) && note_event())
+		follow_primary();
+	while (!list_empty(&tunnels.readable)) {
+		struct side *s = list_container(tunnels.readable.next, struct side, readable);
+		list_remove(&s->readable);
+		if (ev_is_active(&s->reader))
+			read_side(s);
+	}
 }
 
 static void on_writable(struct ev_loop *loop, ev_io *io, int events)
@@ -390,11 +422,17 @@ static void side_open(struct tunnel *t, struct side *s, int fd)
 	ev_io_init(&s->reader, on_readable, fd, EV_READ);
 	ev_io_init(&s->writer, on_writable, fd, EV_WRITE);
 	s->reader.data = s->writer.data = t;
+	list_init(&s->readable);
 }
 
 void tunnels_init(unsigned limit, int keepalive_s)
 {
 	list_init(&tunnels.all);
+	list_init(&tunnels.readable);
+	ev_check_init(&tunnels.reading, on_reading);
+	ev_set_priority(&tunnels.reading, -1); /* after on_readable(), before a tunnel's timer */
+	ev_check_start(EV_DEFAULT, &tunnels.reading);
+	ev_unref(EV_DEFAULT); /* the process ends with its last tunnel */
 	tunnels.limit = limit;
 	tunnels.keepalive_s = keepalive_s;
 	ev_timer_init(&tunnels.refresh, on_refresh, 0, REFRESH_MS / 1000.0);
