@@ -1,12 +1,17 @@
 """BullMQ, Sidekiq, Celery, redlock, a stream group and Sentinel clients on three hosts; see applications/trial.py."""
+import json
+import os
+import signal
 import subprocess
+import sys
 
 import pytest
+import redis
 
 import harness
 from applications import hosts, trial
 from applications.history import CAPACITY, RISKS, History, far_from
-from harness import long_or_short
+from harness import await_event, long_or_short
 from monitoring import program
 from prerequisites import unavailable
 
@@ -82,9 +87,34 @@ def test_checker_excuses_only_jobs_in_flight(tmp_path, program_, lost, is_excuse
 def test_workers_outlast_a_shard_that_stays_down(applications, tmp_path, timeout_ms):
     history = trial.run(tmp_path, ["port"], ["lose_shards"], interval_ms=100, stalled_ms=6000, drain_s=10, standalone=True,
                         shards=long_or_short(4, 2), shard_timeout_ms=timeout_ms, colocate="none")
-    if timeout_ms:
-        history["celery/port"].exits = 0  # It exits if an acknowledgement fails, and must not hang instead.
-    assert not history.violations_beyond_flight()
+    fatals = history["celery/port"].fatals  # as on Redis, it exits at a refused write
+    assert all(timeout_ms and "shard unavailable" in error for error in fatals), fatals
+    assert history.violations_beyond_flight() == ({"celery/port": {"exits": len(fatals)}} if fatals else {})
+
+
+def test_celery_exits_when_redis_refuses_writes(tmp_path):
+    """Redis' counterpart of a shard that stays down: it keeps its connections, but its disk has failed."""
+    program("celery")
+    (tmp_path / "data").mkdir()
+    (tmp_path / "history").touch()
+    port, history = harness.free_port(), History(tmp_path / "history")
+    environment = {**os.environ, "ROUTES": json.dumps({"port": [["127.0.0.1", port]]}), "PASSWORD": "secret", "INTERVAL_MS": "10",
+                   "HISTORY": history.path, "SLOW": tmp_path / "slow", "STOP": tmp_path / "stop"}
+    app = [sys.executable, trial.HERE / "celery_app.py"]
+    store = [program("redis-server"), "--bind", "127.0.0.1", "--port", str(port), "--requirepass", "secret", "--dir", tmp_path / "data"]
+    processes = [subprocess.Popen(command, env=environment, start_new_session=True)  # pylint: disable=consider-using-with
+                 for command in (store, [*app, "produce", "port"], [*app, "work", "port"])]
+    try:
+        await_event("it runs tasks", lambda: history.update_from_file()["celery/port"].runs, every=0.05)
+        (tmp_path / "data").rmdir()
+        redis.Redis("127.0.0.1", port, password="secret").bgsave()
+        await_event("it has exited", lambda: processes[2].poll() is not None, every=0.05)
+        assert "MISCONF" in history.update_from_file()["celery/port"].fatals[0]
+    finally:
+        for process in processes:
+            if process.poll() is None:
+                os.killpg(process.pid, signal.SIGKILL)
+            process.wait()
 
 
 def test_a_failover_spares_the_jobs_that_wait(applications, tmp_path):

@@ -5,6 +5,7 @@ With --lossless before the other arguments, it has the settings with which a clo
 """
 import itertools
 import json
+import logging
 import os
 import sys
 import threading
@@ -68,8 +69,17 @@ def detach_failed_channels():
     kombu.transport.redis.Channel.__init__ = connect_or_detach
 
 
+def record_fatal_errors(name):
+    def note(entry):
+        if entry.getMessage().startswith("Unrecoverable error"):
+            record(name, "fatal", entry.getMessage())
+        return True
+    logging.getLogger("celery.worker").addFilter(note)
+
+
 def work(route):
     detach_failed_channels()
+    record_fatal_errors(f"celery/{route}")
     app = make_celery(route)
 
     @app.task(name="job")

@@ -37,6 +37,7 @@ class Application:
     errors: collections.Counter = dataclasses.field(default_factory=collections.Counter)
     heads: list = dataclasses.field(default_factory=list)  # at each fault, the last job that had run
     tails: list = dataclasses.field(default_factory=list)  # and the last one that had been accepted
+    fatals: list = dataclasses.field(default_factory=list)  # the errors at which a worker gave up
     emptied: int = 0
     exits: int = 0
     is_drained: bool = False
@@ -61,6 +62,8 @@ class Application:
             self.tails.append(self.head() + self.backlog())
         elif event == "exited":
             self.exits += 1
+        elif event == "fatal":
+            self.fatals.append(argument)
         elif event == "error":
             self.errors[argument] += 1
         else:
