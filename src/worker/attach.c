@@ -133,8 +133,6 @@ void worker_apply_settings(struct worker *w)
 	w->shards = (unsigned)s->shards;
 	sh->databases = (unsigned)s->databases;
 	placed_use_own_settings(w);
-	/* No channel: nothing is to be done. */
-	sh->notify = s->notify_keyspace_events & NOTIFY_CHANNELS ? s->notify_keyspace_events : 0;
 	sh->node_maxmemory = s->maxmemory;
 	sh->maxmemory_samples = (unsigned)s->maxmemory_samples;
 	w->usage.is_current = false;

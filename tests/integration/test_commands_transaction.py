@@ -420,6 +420,72 @@ def test_a_setting_applies_from_its_place_on(server, keys, last):
         other("CONFIG", "SET", name, limit)
 
 
+def watched_transaction(wire, *commands):
+    """No CONFIG SET can run before its key commands."""
+    wire("WATCH", "watched")
+    return transaction(wire, *commands)
+
+
+@KEYS
+def test_limits_apply_from_their_place_under_watch(server, keys):
+    wire, (a, b, c, _) = server.wire(), keys
+    server.config_set("set-max-intset-entries", "2")
+    server.config_set("proto-max-bulk-len", str(2 * MIB))
+    got = watched_transaction(wire, ("SADD", a, 1, 2), ("CONFIG", "SET", "set-max-intset-entries", 1, "proto-max-bulk-len", MIB),
+                              ("SADD", b, 1, 2), ("SETRANGE", c, MIB, "x"))
+    assert got[:3] == [2, "OK", 2] and "maximum allowed size" in str(got[3])
+    assert [wire("OBJECT", "ENCODING", key) == b"intset" for key in (a, b)] == [True, False]
+
+
+@KEYS
+@pytest.mark.parametrize("run", [transaction, watched_transaction])
+@pytest.mark.parametrize("classes, command", [("Em", "STRLEN"), ("E$", "INCR")])
+def test_events_are_published_from_their_setting_on(server, keys, run, classes, command):
+    wire, listener, (a, b, c, d) = server.wire(), server.wire(), keys
+    listener("PSUBSCRIBE", "__keyevent@0__:*")
+    run(wire, (command, a), ("CONFIG", "SET", "notify-keyspace-events", classes), (command, b), (command, c),
+        ("CONFIG", "SET", "notify-keyspace-events", ""), (command, d))
+    wire("PUBLISH", "__keyevent@0__:end", "end")
+    assert list(iter(lambda: listener.read()[-1].decode(), "end")) == [b, c]
+
+
+def test_a_failed_watch_changes_no_events(server):
+    wire, listener = server.wire(), server.wire()
+    listener("PSUBSCRIBE", "__keyevent@0__:*")
+    wire("WATCH", A)
+    wire("SET", A, 1)
+    assert transaction(wire, ("CONFIG", "SET", "notify-keyspace-events", "EA"), ("MSET", A, 2, B, 2)) is None
+    wire("MSET", A, 3, B, 3)
+    wire("PUBLISH", "__keyevent@0__:end", "end")
+    assert listener.read()[-1] == b"end"
+
+
+def test_a_script_needs_replicas_from_their_setting_on(server):
+    got = watched_transaction(server.wire(), ("CONFIG", "SET", "min-replicas-to-write", 1),
+                              ("EVAL", "return redis.call('SET', KEYS[1], 1)", 1, A), ("SET", B, 1),
+                              ("CONFIG", "SET", "min-replicas-to-write", 0))
+    assert str(got[1]).startswith("NOREPLICAS") and got[2] == "OK"
+
+
+def test_a_script_is_busy_after_the_threshold_of_its_place(server):
+    wire, other = server.wire(), server.wire()
+    server.config_set("busy-reply-threshold", "3600000")
+    wire("WATCH", A)
+    wire("MULTI")
+    wire("CONFIG", "SET", "busy-reply-threshold", 1)
+    wire("EVAL", "while true do end", 1, A)
+    wire.send("EXEC")
+    await_event("it can be killed", lambda: other.any("SCRIPT", "KILL") == "OK")
+    assert "killed" in str(wire.read()[1])
+
+
+def test_a_script_has_the_memory_of_its_place(node):
+    node.config_set("script-memory", str(256 * MIB))
+    script = "EVAL", "return #string.rep('x', ARGV[1])", 1, A, 20 * MIB
+    got = watched_transaction(node.wire(), script, ("CONFIG", "SET", "script-memory", 16 * MIB), script)
+    assert got[:2] == [20 * MIB, "OK"] and isinstance(got[2], ReplyError)
+
+
 def test_a_setting_without_permission_applies_to_nothing(server):
     admin, wire = server.wire(), server.wire()
     admin("ACL", "SETUSER", "plain", "reset", "on", "nopass", "+@all", "-config", "~*")
@@ -633,7 +699,8 @@ def test_a_subscription_precedes_the_request_that_it_awaits(big_node):
 
 @pytest.mark.parametrize("is_watching, commands", [
     (False, [("SET", A, 1), ("MIGRATE", "127.0.0.1", None, A, 0, 1000), ("SET", A, 2)]),
-    (False, [("SET", A, 1), ("CONFIG", "SET", "notify-keyspace-events", "KEA"), ("SET", B, 2)]),
+    (False, [("CONFIG", "SET", "notify-keyspace-events", "KEA"), ("SET", A, 1), ("PSUBSCRIBE", "__key*"), ("SET", B, 2)]),
+    (True, [("PSUBSCRIBE", "__key*"), ("CONFIG", "SET", "notify-keyspace-events", "KEA"), ("SET", B, 2)]),
     (False, [("SET", A, 1), ("PUBLISH", "x", 1), ("SUBSCRIBE", "x"), ("PUBLISH", "x", 2)]),
     (False, [("EVAL", "return redis.call('SET', KEYS[1], 1)", 1, A), ("AUTH", "default", "x"), ("GET", A)]),
     (False, [("CLIENT", "PAUSE", 1), ("HELLO", 3), ("SET", A, 1)]),
@@ -645,10 +712,7 @@ def test_a_transaction_without_a_right_order_is_refused(big_node, is_watching, c
     error = transaction(wire, *([big_node.port if word is None else word for word in words] for words in commands))
     assert str(error).startswith("EXECABORT") and "cannot run at its place" in str(error)
     assert wire("EXISTS", A, B) == 0 and wire("CONFIG", "GET", "notify-keyspace-events")[1] == b""
-    if commands[1][0] == "CONFIG":
-        assert "send it before MULTI" in str(error)
-        assert wire(*commands[1]) == "OK" and transaction(wire, *commands[::2]) == ["OK", "OK"]
-        wire("CONFIG", "SET", "notify-keyspace-events", "")
+    assert "send it before MULTI" in str(error)
 
 
 def test_watch_and_queued_commands_are_counted_once(server):

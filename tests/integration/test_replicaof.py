@@ -70,7 +70,9 @@ def test_follow_and_cut_over(start, master):
     assert wire.pipeline([["MULTI"], ["GET", "theirs"], ["LLEN", "queue"], ["EXEC"]])[3] == [b"1", 1]
     wire("CONFIG", "SET", "replica-read-only", "no")
     assert wire("SET", "local", 1) == "OK"
-    wire("CONFIG", "SET", "replica-read-only", "yes")
+    read_only, script = ["CONFIG", "SET", "replica-read-only", "yes"], ["EVAL", "return redis.call('set', 'k', 1)", 0]
+    assert "cannot run at its place" in str(wire.pipeline([["WATCH", "k"], ["MULTI"], read_only, script, ["EXEC"]])[4])
+    wire(*read_only)
 
     # Whatever the master has acknowledged is there, even if the follower is behind.
     os.kill(replica.status()["replica"]["pid"], signal.SIGSTOP)

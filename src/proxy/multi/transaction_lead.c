@@ -51,6 +51,7 @@ struct plan {
 	size_t last_key, last_read; /* where those key commands end */
 	size_t first_key, first_write;
 	bool changes_rights;
+	bool has_events; /* a write may publish some */
 	struct buf uses;
 };
 
@@ -129,7 +130,7 @@ static void use_channels(struct plan *p, const struct transaction_item *it, stru
 	}
 	if (is_any)
 		use(p, TOPIC_ANY_CHANNEL, by);
-	if (may_be_events && proxy.settings.notify_keyspace_events != 0)
+	if (may_be_events && p->has_events)
 		use(p, TOPIC_EVENTS, by);
 	use(p, TOPIC_SUBSCRIBERS, by);
 }
@@ -180,8 +181,8 @@ static void note_proxy_command(struct plan *p, const struct transaction_item *it
 	p->changes_rights |= is_of_rights;
 	if (is_of_rights)
 		use(p, TOPIC_RULES, by);
-	if (sets(it, "notify-keyspace-events"))
-		use(p, TOPIC_EVENTS, by);
+	if (sets(it, "replica-read-only") && proxy.settings.replicaof[0] != '\0')
+		use(p, TOPIC_RULES, by); /* a script's writes are checked as it runs */
 	if (changes_subscriptions(cmd))
 		use_channels(p, it, by);
 	if (cmd->id == COMMAND_migrate && use_keys(p, it, by))
@@ -233,7 +234,9 @@ static void bound_by_topics(struct plan *p, const struct transaction *t)
 static void find_bounds(struct plan *p, const struct transaction *t)
 {
 	struct transaction_item it;
+	bool are_events_on = proxy.settings.notify_keyspace_events != 0;
 	for (size_t begin = 0, at = 0; transaction_next(t, &at, &it); begin = at) {
+		are_events_on |= sets(&it, "notify-keyspace-events");
 		if (transaction_is_ours(&it))
 			continue;
 		if (p->last_key == 0)
@@ -241,7 +244,10 @@ static void find_bounds(struct plan *p, const struct transaction *t)
 		p->last_key = at;
 		if (it.cmd->flags & (CMD_READONLY | CMD_SCRIPT))
 			p->last_read = at;
-		if ((it.cmd->flags & (CMD_WRITE | CMD_SCRIPT)) && begin < p->first_write)
+		if (!(it.cmd->flags & (CMD_WRITE | CMD_SCRIPT)))
+			continue;
+		p->has_events = are_events_on;
+		if (begin < p->first_write)
 			p->first_write = begin;
 	}
 	for (size_t begin = 0, at = 0; transaction_next(t, &at, &it); begin = at) {

@@ -6,6 +6,7 @@
 #include "bulkhead/command/run.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/script/script.h"
 
 static struct worker *worker;
 static void (*publish)(struct worker *w);
@@ -56,7 +57,7 @@ static struct encoding_limits limits_of(const struct settings *s)
 	};
 }
 
-/* The settings that decide what a command stores or answers. */
+/* The settings that decide what a command stores, answers or publishes. */
 static void use_settings(struct shard *sh, const struct settings *s)
 {
 	sh->string_bytes_max = s->proto_max_bulk_len;
@@ -64,6 +65,9 @@ static void use_settings(struct shard *sh, const struct settings *s)
 	sh->policy = policy_of(s->maxmemory_policy);
 	sh->lfu_log_factor = (unsigned)s->lfu_log_factor;
 	sh->lfu_decay_minutes = (unsigned)s->lfu_decay_time;
+	/* No channel: nothing is to be done. */
+	sh->notify = s->notify_keyspace_events & NOTIFY_CHANNELS ? s->notify_keyspace_events : 0;
+	script_set_memory((uint64_t)s->script_memory);
 }
 
 void placed_use_own_settings(struct worker *w)

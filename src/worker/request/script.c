@@ -64,10 +64,11 @@ static const char *refusal(void *arg, const struct exec *x, unsigned shard, bool
 static const char *write_refusal(void *arg, const struct exec *x)
 {
 	const struct worker *w = arg;
-	if (settings_min_replicas(&w->settings) == 0)
+	const struct settings *s = placed_settings(w);
+	if (settings_min_replicas(s) == 0)
 		return NULL;
-	const unsigned replicas = feed_good_replicas(w->proxypages, w->proxy_count, &w->settings);
-	return min_replicas_are_missing(w->gossip, replicas, &w->settings, x->cmd, x->argc, x->argv)
+	const unsigned replicas = feed_good_replicas(w->proxypages, w->proxy_count, s);
+	return min_replicas_are_missing(w->gossip, replicas, s, x->cmd, x->argc, x->argv)
 		       ? ERR_NO_REPLICAS
 		       : NULL;
 }
@@ -112,7 +113,7 @@ static void tell(struct worker *w)
 	atomic_store_explicit(&s->shards, w->script.shards, memory_order_release);
 	w->script.is_slow = true;
 	log_warn("a %s has been running for %d ms", w->script.is_function ? "function" : "script",
-		 w->settings.busy_reply_threshold);
+		 placed_settings(w)->busy_reply_threshold);
 }
 
 static bool is_killed(const struct worker *w)
@@ -144,7 +145,7 @@ static bool look(void *arg)
 {
 	struct worker *w = arg;
 	uint64_t now = clock_mono_ns();
-	uint64_t limit = (uint64_t)w->settings.busy_reply_threshold * 1000000;
+	uint64_t limit = (uint64_t)placed_settings(w)->busy_reply_threshold * 1000000;
 	crashpage_beat(w->crash);
 	FAULT_POINT("script.look");
 	serve_ring_for_published(w);
@@ -232,7 +233,6 @@ void script_host_forget(struct worker *w)
 
 void script_host_apply_settings(struct worker *w)
 {
-	script_set_memory((uint64_t)w->settings.script_memory);
 	script_set_redis_version(&w->settings);
 }
 
