@@ -9,6 +9,8 @@
  */
 #include "libraries.h"
 
+#include <sys/param.h>
+
 #include "bulkhead/crdt/library.h"
 #include "bulkhead/store/catalog.h"
 #include "bulkhead/store/replicated.h"
@@ -77,6 +79,23 @@ static uint64_t skip_stamp(const struct library_notice *n)
 	return n->kind == NOTICE_BODY && decode_index(n, &index) ? catalog_skip_stamp(&index) : 0;
 }
 
+/* For flushes of all primaries, none of which has seen all others. Every node does this, so the
+ * removals count on instead of taking the time: they must not undo a later FT.CREATE. They skip the
+ * version of a concurrent FT.ALTER. */
+static void drop_flushed_indexes(struct shard *sh, uint64_t flushed_ms)
+{
+	for (const struct library *lib = scripts_of(sh)->libraries, *next; lib; lib = next) {
+		next = lib->next;
+		if (!library_is_of_search(lib))
+			continue;
+		const struct library_version *v =
+			library_version_find(sh, lib->data, lib->name_len);
+		const uint64_t version = MIN((v != NULL ? v->version : 0) + 2, INT64_MAX);
+		library_version_set(sh, lib->data, lib->name_len, version, flushed_ms);
+		libraries_remove(sh, lib);
+	}
+}
+
 static enum refusal merge(struct replica *r, void *arg)
 {
 	const struct library_notice *n = arg;
@@ -94,6 +113,8 @@ static enum refusal merge(struct replica *r, void *arg)
 		libraries_remove(r->sh, old);
 	library_version_set(r->sh, n->name.ptr, (uint32_t)n->name.len, n->state.version,
 			    n->state.is_present ? 0 : n->state.tie);
+	if (catalog_is_mark(n->name.ptr, n->name.len) && catalog_is_flushed(r->sh))
+		drop_flushed_indexes(r->sh, n->state.tie);
 	return REFUSAL_NONE;
 }
 

@@ -1,5 +1,7 @@
 #include "bulkhead/store/catalog.h"
 
+#include <sys/param.h>
+
 enum { TAG_BYTES = 6 };
 
 static const char *const tags[] = { [CATALOG_INDEX] = "index:", [CATALOG_ALIAS] = "alias:" };
@@ -94,4 +96,60 @@ const struct library *catalog_find(const struct shard *sh, enum catalog_kind kin
 			return catalog_read(lib, ret) ? lib : NULL;
 	}
 	return NULL;
+}
+
+/* ---- flush marks ---- */
+
+enum { MARK_BITS_AT = sizeof(CATALOG_MARK_PREFIX) - 1, MARK_BITS_BYTES = BH_PARTITIONS / 8 };
+
+/* At least 1, since a record cannot have version 0. */
+static uint64_t newest_definition(const struct shard *sh)
+{
+	uint64_t newest = 1;
+	for (const struct library_version *v = scripts_of(sh)->versions; v != NULL; v = v->next) {
+		if (v->removed_ms == 0 && catalog_kind_of(v->name, v->name_len) != CATALOG_NONE)
+			newest = MAX(newest, v->version);
+	}
+	return newest;
+}
+
+void catalog_mark_flush(struct shard *sh, const bool is_flushed[BH_PARTITIONS])
+{
+	uint8_t name[MARK_BITS_AT + MARK_BITS_BYTES] = CATALOG_MARK_PREFIX;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		name[MARK_BITS_AT + p / 8] |= (uint8_t)(is_flushed[p] << p % 8);
+	const struct library_version *old = library_version_find(sh, name, sizeof(name));
+	const uint64_t version = MAX(newest_definition(sh), old != NULL ? old->version : 0);
+	library_version_set(sh, name, sizeof(name), version, sh->now_ms);
+}
+
+bool catalog_is_mark(const void *name, size_t len)
+{
+	return len == MARK_BITS_AT + MARK_BITS_BYTES &&
+	       memcmp(name, CATALOG_MARK_PREFIX, MARK_BITS_AT) == 0;
+}
+
+uint64_t catalog_newest_mark(const struct shard *sh)
+{
+	uint64_t newest = 0;
+	for (const struct library_version *v = scripts_of(sh)->versions; v != NULL; v = v->next) {
+		if (catalog_is_mark(v->name, v->name_len))
+			newest = MAX(newest, v->version);
+	}
+	return newest;
+}
+
+bool catalog_is_flushed(const struct shard *sh)
+{
+	const uint64_t least = newest_definition(sh);
+	uint8_t flushed[MARK_BITS_BYTES] = { 0 }, common = UINT8_MAX;
+	for (const struct library_version *v = scripts_of(sh)->versions; v != NULL; v = v->next) {
+		if (v->version < least || !catalog_is_mark(v->name, v->name_len))
+			continue;
+		for (unsigned i = 0; i < MARK_BITS_BYTES; i++)
+			flushed[i] |= v->name[MARK_BITS_AT + i];
+	}
+	for (unsigned i = 0; i < MARK_BITS_BYTES; i++)
+		common &= flushed[i];
+	return common == UINT8_MAX;
 }

@@ -478,14 +478,42 @@ def test_a_search_sees_the_writes_of_a_relayed_primary(make_mesh):
             assert modes.call([node], "FT.SEARCH", "h", f"@n:[{n} {n}]", "NOCONTENT") == [1, f"d:{n}"]
 
 
+@pytest.mark.parametrize("flush", ["FLUSHALL", "FLUSHDB", "MULTI; FLUSHALL; EXEC"])
+def test_only_the_flush_of_the_last_primary_drops_the_indexes(make_mesh, flush):
+    mesh = three_primaries(make_mesh)
+    calls = [Client(node) for node in mesh]
+    calls[0]("FT.ALIASADD alias h")
+    for call in calls[0], calls[1], calls[0]:
+        call.many(flush.split("; "))
+        left = sum(other("DBSIZE") for other in calls)
+        assert 0 < left < 30 and [other.count("alias") for other in calls] == [left] * 3
+    assert calls[2].many([*flush.split("; "), "FT._LIST"])[-1] == []
+    await_event("all have dropped it", lambda: not any(call("FT._LIST") for call in calls))
+    assert calls[1].many([HASHES, "FT.ALIASADD alias h"]) == ["OK"] * 2
+    calls[2].many(flush.split("; "))  # the others' flushes were for the former index
+    assert [call.count() for call in calls] == [0] * 3
+
+
 def test_an_index_can_be_created_again_after_a_flush_of_all_primaries(make_mesh):
     mesh = three_primaries(make_mesh)
     calls = [Client(node) for node in mesh]
     assert calls[2].count() == 30
-    assert [call("FLUSHALL") for call in calls] == ["OK"] * 3
+    with ThreadPoolExecutor(3) as pool:
+        for creator, each in itertools.product(calls, (map, pool.map)):
+            assert list(each(lambda call: call("FLUSHALL"), calls)) == ["OK"] * 3
+            assert creator(HASHES) == "OK"
+            assert [call.count() for call in calls] == [0] * 3
+
+
+def test_flushes_that_see_none_of_the_others_drop_the_indexes(make_mesh):
+    mesh = three_primaries(make_mesh, relayed=True, failover_quorum=1, down_after_milliseconds=600_000)
+    calls = [Client(node) for node in mesh]
+    mesh.partition()
+    assert [call.many(["FLUSHALL", "DBSIZE", "FT._LIST"]) for call in calls] == [["OK", 0, ["h"]]] * 3
+    mesh.heal()
+    await_event("all have dropped it", lambda: not any(call("FT._LIST") for call in calls))
     assert calls[1](HASHES) == "OK"
     assert [call.count() for call in calls] == [0] * 3
-    await_event("the first has warned", lambda: "drops all search indexes on all nodes" in mesh[0].log())
 
 
 def test_concurrent_changes_of_an_index_keep_all_fields_and_undo_no_drop(make_mesh):
@@ -519,8 +547,9 @@ def test_peers_have_a_definition_before_its_reply(make_mesh, settings):
     for line in ["FT.CREATE i SCHEMA a TAG", "FT.ALIASADD j i", "FT.ALTER j SCHEMA ADD b TAG", "FT.TAGVALS j b", "FT.ALIASUPDATE j first",
                  "FT.TAGVALS j c", "FT.ALIASDEL j", "FT.DROPINDEX i"] * 6:
         assert next(calls)(line) in ("OK", [])
-    for line in ["FLUSHALL", HASHES, "FLUSHDB", HASHES] * 3:
-        assert next(calls)(line) == "OK"
+    for flush in ["FLUSHALL", "FLUSHDB"] * 3:
+        for line in [flush] * (3 if "writers" in settings else 1) + [HASHES]:
+            assert next(calls)(line) == "OK"
 
 
 def test_a_definition_waits_only_briefly_for_a_hung_peer(make_mesh):

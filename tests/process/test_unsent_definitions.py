@@ -176,6 +176,9 @@ def test_an_unsent_flush_drops_no_index_in_cluster_mode(make_mesh):
     await_spread(mesh)
     run(old, create("index", "a"), ("FT.ALIASADD", "alias", "index"))
     confirm(old, 2)
+    for node in rest:
+        run(node, ("FLUSHALL",))
+        confirm(node, 2)
     crash_with_unsent(old, [("FLUSHALL",)])
     await_spread(rest)
     old.start()

@@ -11,9 +11,9 @@
 #include "bulkhead/store/shard.h"
 
 struct key_scope {
-	bool is_listed[BH_PARTITIONS]; /* for DBSIZE, KEYS, SCAN and RANDOMKEY */
-	bool is_served[BH_PARTITIONS]; /* for CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT */
-	bool writes_nothing;           /* so a flush has no effect */
+	bool is_listed[BH_PARTITIONS];  /* for DBSIZE, KEYS, SCAN and RANDOMKEY */
+	bool is_served[BH_PARTITIONS];  /* for CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT */
+	bool is_written[BH_PARTITIONS]; /* for FLUSHALL and FLUSHDB */
 };
 
 /* Turns cluster mode on, before the first command. A command calls `current` once. */

@@ -55,6 +55,19 @@ static inline struct arg library_flush_name(bool of_search)
 	return (struct arg){ (const uint8_t *)name, (uint32_t)strlen(name) };
 }
 
+/* A primary that flushes only its own partitions leaves a *flush mark*: a removal whose name is
+ * this prefix and a bit for each of them. Its version is that of the newest index or alias at the
+ * time, and later changes of those take a higher one (ADR 187). */
+#define CATALOG_MARK_PREFIX ":flushed:"
+
+/* In the open transaction. */
+void catalog_mark_flush(struct shard *sh, const bool is_flushed[BH_PARTITIONS]);
+bool catalog_is_mark(const void *name, size_t len);
+/* Returns the highest version of a mark, or 0. */
+uint64_t catalog_newest_mark(const struct shard *sh);
+/* Returns true if every partition was flushed after the last change of an index or alias. */
+bool catalog_is_flushed(const struct shard *sh);
+
 /* Returns true if both are states of one index, which differ only by FT.ALTER. */
 static inline bool catalog_is_same_index(const struct catalog_entry *a,
 					 const struct catalog_entry *b)

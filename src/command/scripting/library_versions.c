@@ -7,7 +7,8 @@
  *   primary otherwise only counts, so that its versions stay below that of its successor's term,
  *   however long it goes on writing (ADR 187).
  *
- * Invariant: a version is at least that of the last flush of its kind.
+ * Invariant: a version is at least that of the last flush of its kind. That of an index or
+ * alias is above those of the flush marks that the shard had.
  */
 #include "scripting/library_versions.h"
 
@@ -49,6 +50,8 @@ static void raise_version(struct shard *sh, const struct library *lib, bool is_r
 	uint64_t version = (old != NULL ? old->version : 0) + 1 + replaces_unseen;
 	version = MAX(version, term.since_ms);
 	version = MAX(version, version_of(sh, library_flush_name(library_is_of_search(lib))));
+	if (library_is_of_search(lib))
+		version = MAX(version, catalog_newest_mark(sh) + 1);
 	if (replaces_unseen && !term.has_one_writer)
 		version = MAX(version, sh->now_ms);
 	/* Other shards may still have a removal that this one has forgotten. */

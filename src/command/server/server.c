@@ -1,11 +1,11 @@
 /* Commands on whole databases, and MEMORY PURGE. Every shard runs them on its part. */
 #include <string.h>
 
-#include "bulkhead/base/log.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/command/feed_cut.h"
 #include "bulkhead/command/observer.h"
+#include "bulkhead/store/catalog.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/tracking.h"
@@ -27,25 +27,30 @@ static bool flush_mode_is_valid(struct exec *x)
 	return false;
 }
 
-/* As in Redis, a flush drops the indexes. A definition belongs to the whole cluster, so the keys of
- * other primaries lose their index too. */
-static void drop_indexes(const struct exec *x, const struct key_scope *scope)
+/* As in Redis, a flush drops the indexes. A definition belongs to the whole cluster, so with
+ * several primaries only the last of their flushes does. If those are concurrent, the merge of the
+ * last mark does it (crdt/libraries.c). */
+static void drop_indexes(struct shard *sh)
 {
-	if (scripts_of(x->sh)->index_count > 0 && x->sh->index == 0 && x->sh->fence.has_primary &&
-	    scope && memchr(scope->is_listed, false, sizeof(scope->is_listed)) != NULL)
-		log_warn("%s drops all search indexes on all nodes, but the other primaries keep "
-			 "their keys; flush them too, or create the indexes again",
-			 x->cmd->name);
-	libraries_remove_all(x->sh, true);
+	const struct key_scope *scope = scope_current();
+	if (scope && !memchr(scope->is_written, true, sizeof(scope->is_written)))
+		return;
+	if (scope && memchr(scope->is_written, false, sizeof(scope->is_written))) {
+		if (scripts_of(sh)->index_count + scripts_of(sh)->alias_count == 0)
+			return;
+		catalog_mark_flush(sh, scope->is_written);
+		if (!catalog_is_flushed(sh))
+			return;
+	}
+	libraries_remove_all(sh, true);
 }
 
 /* Under `writers = primary` a node empties only the partitions whose primary it is. */
 static void flush(const struct exec *x, unsigned db)
 {
 	struct shard *sh = x->sh;
-	const struct key_scope *scope = scope_current();
-	if ((db == 0 || db == EFFECT_ALL_DBS) && !(scope && scope->writes_nothing))
-		drop_indexes(x, scope);
+	if (db == 0 || db == EFFECT_ALL_DBS)
+		drop_indexes(sh);
 	if (!sh->fence.is_in_use) {
 		mut_flush(sh, db);
 		return;

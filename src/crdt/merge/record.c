@@ -11,6 +11,7 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/crdt/backlog.h"
+#include "bulkhead/store/catalog.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/intent.h"
 #include "bulkhead/store/memory.h"
@@ -160,7 +161,8 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 		record_flush(r, e->db, e->partition);
 	else if (e->partition != EFFECT_ALL_PARTITIONS)
 		record_key_effect(r, e);
-	else if (e->kind == EFFECT_LIBRARY_PUT || e->kind == EFFECT_LIBRARY_REMOVE)
+	else if (e->kind == EFFECT_LIBRARY_PUT || e->kind == EFFECT_LIBRARY_REMOVE ||
+		 (e->kind == EFFECT_LIBRARY_VERSION && catalog_is_mark(e->member, e->member_len)))
 		record_library_change(r, e->stamp);
 	const bool is_of_bits = sh->recording.intent.use == STRING_BITMAP;
 	sh->tx.fixed_stamp = 0;

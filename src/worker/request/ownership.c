@@ -122,8 +122,8 @@ static const struct key_scope *current_scope(void)
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		scope.is_listed[p] = partset_has(&topology.primaries, p);
 		scope.is_served[p] = partset_has(&topology.copies, p);
+		scope.is_written[p] = partset_has(&writable, p);
 	}
-	scope.writes_nothing = partset_is_empty(&writable);
 	return &scope;
 }
 
