@@ -68,9 +68,7 @@ FIELDS = ["name", "arity", "flags", "first key", "last key", "step", "ACL catego
 
 
 def undo_entry_changes_of_8(name, entry):
-    flags, tips, specs = entry[2], entry[7], entry[8]
-    if name in WITHOUT_DENYOOM_IN_8:
-        flags.append(Status("denyoom"))
+    tips, specs = entry[7], entry[8]
     if name in NONDETERMINISTIC_IN_8:
         tips.remove(b"nondeterministic_output")
     if name == "hgetex":
@@ -95,6 +93,8 @@ def test_every_known_command_is_described_as_in_redis(tables, peer):
                 a, b = flat(a), flat(b)
             if field == "flags" and name in NEWER_IN_SCRIPTS:
                 b = flat(set(b) - {"noscript"})
+            if field == "flags" and name in WITHOUT_DENYOOM_IN_8 and peer.version < (8, 0):
+                b = flat(set(b) - {"denyoom"})
             if field == "key specifications":
                 a, b = specifications(a), specifications(b)
             if name == "wait" and field in ("flags", "ACL categories"):

@@ -4,6 +4,7 @@ import shlex
 
 import pytest
 
+import command_table
 import test_export
 from servers import await_event, keys_on
 from test_commands_command import FIELDS, by_name, flat
@@ -95,6 +96,40 @@ def test_command_info(pair, product, names):
     ours, theirs = (by_name(server.wire()("COMMAND", "INFO", *names.split())) for server in pair(product))
     for name in names.split():
         assert dict(zip(FIELDS, map(flat, ours[name]))) == dict(zip(FIELDS, map(flat, theirs[name])))
+
+
+def oom_cases():
+    """Yields (commands that prepare, command): each example of the command table, and forms that it lacks."""
+    def commands(text, key="A"):
+        return [[{"K": key, "N": "1"}.get(word, word) for word in command.split()] for command in text.split(";") if command.strip()]
+    for row in command_table.rows():
+        if row.example and "CMD_INTERNAL" not in row.flags and "." not in row.name:
+            fill, uses = commands(row.example[0]) + commands(row.example[0], "B"), commands(row.example[1])
+            for i, words in enumerate(uses):
+                if words[0].lower() == row.name.partition("|")[0] and ["MULTI"] not in uses:
+                    yield fill + uses[:i], words
+    for words in commands("""HPEXPIREAT h 1 FIELDS 1 f; HGETEX h EX 100 FIELDS 1 f; GETEX s EX 100; EXPIRE s -1; RENAME s t; MOVE s 1; SWAPDB 0 1
+                             PUBLISH c m; SPUBLISH c m; SORT_RO l; FLUSHDB; FUNCTION FLUSH; SCRIPT LOAD return; WATCH s; CLIENT SETNAME n"""):
+        yield commands("HSET h f v; SET s v; RPUSH l 1"), words
+
+
+def refused_when_full(server):
+    wire, refused = server.wire(), set()
+    for preparation, words in oom_cases():
+        for form, sent in (("alone", [words]), ("script", [("EVAL", "return redis.call(unpack(ARGV))", 0, *words)]),
+                           ("transaction", [("MULTI",), words, ("EXEC",)])):
+            wire.pipeline([("CONFIG", "SET", "maxmemory", 0), ("FLUSHALL",)])
+            await_event("it has room", lambda: wire.any("SET", "ballast", "v") == "OK", every=0.001)
+            wire.pipeline([*preparation, ("CONFIG", "SET", "maxmemory", 1)])
+            await_event("it is full", lambda: "OOM" in str(wire.any("SET", "ballast", "v")), every=0.001)
+            if "OOM" in str(wire.pipeline(sent)):
+                refused.add((form, " ".join(words)))
+    return refused
+
+
+def test_a_full_node_runs_what_redis_runs(pair):
+    ours, theirs = map(refused_when_full, pair(REDIS))
+    assert len(ours) > 100 and ours - theirs == set()
 
 
 def test_expired_fields_are_named(start):
