@@ -16,6 +16,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	include/bulkhead/crdt/replica.h \
 	include/bulkhead/crdt/round.h \
 	include/bulkhead/crdt/subscribers.h \
+	include/bulkhead/crdt/unfinished.h \
 	include/bulkhead/crdt/wire.h \
 	src/crdt/audit/audit.c \
 	src/crdt/audit/audit.h \

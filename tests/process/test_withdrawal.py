@@ -303,6 +303,15 @@ def test_a_replay_that_cannot_finish_keeps_the_key(make_mesh, make_cluster):
         left |= set(ttls)
     assert {"{q}list:bulkhead:unsent", "{q}list:bulkhead:unsent:steps", "{q}cms:bulkhead:unsent"} <= left
     assert count_kept(paths) == 0 and call(node, "TTL", "{q}hash") == -1
+    *saves, check = paths
+    unfinished = set()
+    for end in range(1, len(saves)):  # the files from there on are missing
+        run(node, ("FLUSHALL",))
+        errors = replay(node, [*saves[:end], check])
+        begun = {key.partition(":")[0] for key in call(node, "KEYS", "{q}*bulkhead*")}
+        assert {key for key in keys if f"{key} in database 0".encode() in b"".join(errors)} == begun and len(errors) == bool(begun)
+        unfinished |= begun
+    assert {"{q}list", "{q}cms"} <= unfinished
 
     assert pipe(f.new, paths) == 0
     confirm(f.new, 1)

@@ -8,6 +8,7 @@
 #include "diff/doubt.h"
 
 #include "bulkhead/crdt/history.h"
+#include "bulkhead/crdt/unfinished.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
@@ -30,6 +31,11 @@ static uint64_t file_bytes(const struct replica *r)
 static struct slice key_of(const struct effect *e)
 {
 	return (struct slice){ e->key, e->key_len };
+}
+
+static struct slice name_of_value(const struct doubts *d)
+{
+	return (struct slice){ (const uint8_t *)d->key.data + 1, d->key.len - 1 };
 }
 
 /* ---- the text ---- */
@@ -56,11 +62,33 @@ static void put_value(struct doubts *d, const struct effect *e, const struct ent
 	commands_of_value(key_of(e), value, text_for(d, e->db));
 }
 
+/* Appends the SADD before the commands of a large value, or the SREM after them. */
+static void put_unfinished(struct doubts *d, unsigned db, struct slice key, bool begins)
+{
+	struct buf *text = text_for(d, 0), member = { 0 };
+	buf_append(&member, key.ptr, key.len);
+	buf_printf(&member, " in database %u", db);
+	resp_write_array_head(text, 3);
+	resp_write_bulk_str(text, begins ? "SADD" : "SREM");
+	resp_write_bulk_str(text, UNFINISHED_KEY);
+	resp_write_bulk(text, member.data, member.len);
+	buf_free(&member);
+	if (!begins)
+		return;
+	resp_write_array_head(text, 3);
+	resp_write_bulk_str(text, "EXPIRE");
+	resp_write_bulk_str(text, UNFINISHED_KEY);
+	resp_write_bulk_str(text, UNFINISHED_SECONDS);
+}
+
 /* Its key has expired while it was read, or is saved in another way. */
 static void abandon_steps(struct doubts *d)
 {
-	if (d->steps.count > 0)
-		steps_abandon(&d->steps, text_for(d, (uint8_t)d->key.data[0]));
+	if (d->steps.count > 0) {
+		const unsigned db = (uint8_t)d->key.data[0];
+		steps_abandon(&d->steps, text_for(d, db));
+		put_unfinished(d, db, name_of_value(d), false);
+	}
 	steps_free(&d->steps);
 }
 
@@ -134,8 +162,7 @@ static bool is_in_doubt(const struct replica *r, const struct comparison *c, con
 static bool continues_value(const struct doubts *d, const struct effect *e)
 {
 	return d->is_in_value && d->key.data[0] == (char)e->db &&
-	       slice_equals((struct slice){ (const uint8_t *)d->key.data + 1, d->key.len - 1 },
-			    key_of(e));
+	       slice_equals(name_of_value(d), key_of(e));
 }
 
 static void begin_value(struct doubts *d, const struct effect *e)
@@ -153,9 +180,11 @@ static bool put_part(const struct replica *r, struct doubts *d, const struct eff
 	const struct object_type *type = r->types[entry_type(value)];
 	struct steps *s = &d->steps;
 	if (ends_value(e)) {
-		const bool has_parts = s->temporary.len > 0;
+		const bool has_parts = s->temporary.len > 0, has_steps = s->count > 0;
 		if (has_parts)
 			steps_finish(s, entry_expire(value), text_for(d, e->db));
+		if (has_steps)
+			put_unfinished(d, e->db, key_of(e), false);
 		return has_parts;
 	}
 	if (s->temporary.len == 0)
@@ -169,8 +198,11 @@ static bool put_part(const struct replica *r, struct doubts *d, const struct eff
 		commands_of_group(&part, true, false, &s->commands);
 	else if (!commands_of_effect(&part, &s->commands))
 		return false;
-	if (s->commands.len >= r->config.piece_bytes)
-		steps_put(s, text_for(d, e->db));
+	if (s->commands.len < r->config.piece_bytes)
+		return true;
+	if (s->count == 0)
+		put_unfinished(d, e->db, key_of(e), true);
+	steps_put(s, text_for(d, e->db));
 	return true;
 }
 
@@ -218,6 +250,8 @@ void doubt_dump_piece(const struct replica *r, struct comparison *c)
 	e.key = key.ptr;
 	e.key_len = (uint32_t)key.len;
 	const struct entry *value = find(r, &e);
+	if (d->cursor.written == 0)
+		put_unfinished(d, e.db, key, true);
 	const bool is_done =
 		value == NULL || !rdb_payload_has_pieces(value) ||
 		commands_of_value_piece(key, value, &d->cursor, r->config.piece_bytes, &commands);
@@ -225,6 +259,7 @@ void doubt_dump_piece(const struct replica *r, struct comparison *c)
 		buf_append(text_for(d, e.db), commands.data, commands.len);
 	buf_free(&commands);
 	if (is_done) {
+		put_unfinished(d, e.db, key, false);
 		buf_consume(&d->dumped, d->dumped.len - in.left);
 		d->cursor = (struct rdb_cursor){ 0 };
 	}

@@ -3,6 +3,8 @@
  *
  * A file with tags is pending at first (mesh/unsent.h). When it is released, its tags are copied to
  * TAGS_PATH, so that they outlast the operator's removal of the file.
+ *
+ * CHECK_PATH sorts last. Its replay fails if the files before it have ended within a value.
  */
 #include "gossip/unsent_files.h"
 
@@ -23,6 +25,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/newfile.h"
+#include "bulkhead/crdt/unfinished.h"
 #include "bulkhead/mesh/unsent.h"
 #include "disk/disk.h"
 
@@ -30,6 +33,7 @@
 #define PENDING_SUFFIX ".pending"
 #define APPLIED_SUFFIX ".applied"
 #define TAGS_PATH UNSENT_DIR "/.tags"
+#define CHECK_PATH UNSENT_DIR "/check" SUFFIX
 
 enum {
 	COUNT_PERIOD_MS = 1000,
@@ -191,11 +195,33 @@ static int replace_file(const char *path, const char *bytes, size_t len)
 	return err;
 }
 
+static int write_check(void)
+{
+	static const char script[] =
+		"local names = redis.call('SMEMBERS', KEYS[1])\n"
+		"if #names > 0 then\n"
+		"  return redis.error_reply('ERR a file is missing from the replay; ' ..\n"
+		"                           'not restored: ' .. table.concat(names, ', '))\n"
+		"end\n";
+	struct buf text = { 0 };
+
+	buf_printf(&text,
+		   "*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n"
+		   "*4\r\n$4\r\nEVAL\r\n$%zu\r\n%s\r\n$1\r\n1\r\n$%zu\r\n%s\r\n",
+		   strlen(script), script, strlen(UNFINISHED_KEY), UNFINISHED_KEY);
+	const int err = replace_file(CHECK_PATH, text.data, text.len);
+
+	buf_free(&text);
+	return err;
+}
+
 static int write_file(struct disk_job *job)
 {
 	const struct save *s = (struct save *)job;
-	const int err = make_directory();
+	int err = make_directory();
 
+	if (err == 0 && memmem(s->text.data, s->text.len, UNFINISHED_KEY, strlen(UNFINISHED_KEY)))
+		err = write_check();
 	return err != 0 ? err : replace_file(s->path, s->text.data, s->text.len);
 }
 
