@@ -6,5 +6,6 @@ src_effect_libeffect_a_SOURCES = \
 	src/effect/apply-local.h \
 	src/effect/apply.c \
 	src/effect/codec.c \
-	src/effect/prune_effects.c
+	src/effect/prune_effects.c \
+	src/effect/spill_removals.c
 src_effect_libeffect_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/effect

@@ -67,6 +67,11 @@ static void move_bytes(uint8_t *to, uint8_t *from, size_t len)
 	}
 }
 
+static bool keeps_old_format(const struct wal *wal)
+{
+	return wal->keeps_old_format != NULL && *wal->keeps_old_format;
+}
+
 /* The supervisor sets its word and then reads `newer_frame`. This does the reverse, and all four
  * accesses are sequentially consistent. So the supervisor knows of every newer effect. */
 static bool may_use_newer_effect(const struct wal *wal)
@@ -79,6 +84,16 @@ static bool may_use_newer_effect(const struct wal *wal)
 	tx_touch_quiet(wal->sh, &log->newer_frame, sizeof(log->newer_frame));
 	log->newer_frame = load(&log->end) + 1;
 	return !*wal->keeps_old_format;
+}
+
+/* A frame in memory needs room for its copy in the buffer too. */
+static void make_room(const struct wal *wal, const struct effect *e, uint64_t bytes)
+{
+	struct buf *frame = &wal->sh->journal.frame;
+	if (wal->spill != NULL && !keeps_old_format(wal))
+		effect_spill_removals(wal->sh, e, frame);
+	if (!spill_has(frame->data) || bytes > frame->cap - frame->len)
+		memory_enforce(wal->sh, 0, bytes + MIN(bytes, (uint64_t)JOURNAL_COPY_BYTES_MAX));
 }
 
 static void emit(struct effect_sink *sink, const struct effect *e)
@@ -97,8 +112,8 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 			       "the log takes no effect of this length");
 	if (frame->len + bytes + 256 > WAL_PAYLOAD_MAX)
 		tx_out_of_room(wal->sh, TX_SHORT_OF_UNDO, "the log takes no frame of this length");
-	if (frame->len + bytes > SHORT_FRAME_BYTES) /* the frame, and its copy in the buffer */
-		memory_enforce(wal->sh, 0, bytes + MIN(bytes, (uint64_t)JOURNAL_COPY_BYTES_MAX));
+	if (frame->len + bytes > SHORT_FRAME_BYTES)
+		make_room(wal, e, bytes);
 	if (frame->len == 0)
 		buf_append(frame, &empty, sizeof(empty));
 	effect_encode(e->shorter != NULL && may_use_newer_effect(wal) ? e->shorter : e, frame);
@@ -173,14 +188,17 @@ static void append(struct shard *sh)
 	wal_frame_seal(&j->frame, lsn, load(&log->stable), part.shards ? part.key : log->last_key,
 		       part.shards);
 	uint64_t len = j->frame.len;
-	while (!wal_has_room(log, len) || lsn - load(&log->written) > wal->unwritten_max)
+	const bool is_long =
+		len > WAL_RING_FRAME_MAX || (len > SPILL_BYTES_MIN && spill_has(j->frame.data));
+	while (!wal_has_room(log, is_long ? UINT64_MAX : len) ||
+	       lsn - load(&log->written) > wal->unwritten_max)
 		wal->wait(wal);
 	part.last_key = part.key;
 	part.begin = lsn;
 	part.end = lsn + len;
 	if (part.shards)
 		add_part(sh, &part);
-	if (len > WAL_RING_FRAME_MAX) {
+	if (is_long) {
 		put_long_frame(wal);
 		tx_touch_quiet(sh, &log->long_begin, 2 * sizeof(uint64_t));
 		atomic_store_explicit(&log->long_begin, lsn, memory_order_relaxed);
@@ -214,8 +232,7 @@ uint64_t wal_expect_frame(struct wal *wal, uint64_t bytes)
 	if (wal->spill == NULL || !spill_is_due(bytes) ||
 	    !spill_reserve(&wal->sh->journal.frame, bytes + bytes / FRAME_SLACK_SHARE))
 		return bytes + MIN(bytes, (uint64_t)JOURNAL_COPY_BYTES_MAX);
-	const bool is_old = wal->keeps_old_format != NULL && *wal->keeps_old_format;
-	return is_old || bytes <= WAL_RING_FRAME_MAX ? bytes : 0;
+	return keeps_old_format(wal) ? bytes : 0;
 }
 
 static struct wal_spilled read_stub(const struct shardpage *page, uint64_t bytes)

@@ -155,6 +155,7 @@ static void hear(struct checkpoint *c, const struct effect *e)
 		buf_free(&c->heard);
 		return;
 	}
+	effect_spill_removals(c->sh, e, &c->heard);
 	effect_encode(e, &c->heard);
 	tx_touch_quiet(c->sh, followed, sizeof(*followed));
 	*followed += c->heard.len - before;

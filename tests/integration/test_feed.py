@@ -275,6 +275,19 @@ def test_inner_removals_are_commands_until_their_scans_cost_more_than_the_list(s
     assert syncs(node) == (1, 0)
 
 
+def test_a_replica_follows_a_large_lrem_and_spop(start, replica_of):
+    node = start("one_shard")
+    wire = node.wire()
+    wire("RPUSH", "list", *[i if i % 7 == 3 else "often" for i in range(4200)])
+    wire("SADD", "set", *range(9000))
+    replica = replica_of(node)
+    for words in (("LREM", "list", 1200, "often"), ("LREM", "list", -1200, "often"), ("LREM", "list", 0, "often"), ("SPOP", "set", 5000)):
+        assert_equal(node, replica)
+        wire(*words)
+    assert_equal(node, replica)
+    assert syncs(node) == (1, 0)
+
+
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
 def test_a_sync_under_writes_repeats_none_and_splits_no_transaction(start, replica_of, appendonly):
     node = start("four_shards", appendonly=appendonly)

@@ -229,22 +229,27 @@ static void op_remove(struct list_edit *ed, struct model *m)
 	model_remove(m, at, n);
 }
 
-/* LREM: of one value, or of many. */
+/* LREM: of one value from the place on, or of many from an end. */
 static void op_sweep(struct list_edit *ed, struct model *m, struct list_place *place)
 {
-	bool to_head = rng_below(&rng, 2) == 0, goes_on = true;
-	unsigned wanted = m->item[rng_below(&rng, m->count)];
-	unsigned percent = rng_below(&rng, 2) == 0 ? (unsigned)rng_below(&rng, 101) : 0;
-	while (goes_on) {
-		unsigned i = (unsigned)place->index;
-		if (is_same(m->item[i], wanted) || rng_below(&rng, 100) < percent) {
-			check_place(place, m, i);
-			model_remove(m, i, 1);
-			goes_on = mut_list_remove_at(ed, place, to_head);
-			ck_assert(goes_on == (to_head ? i > 0 : i < m->count));
-		} else {
-			goes_on = to_head ? list_prev(place) : list_next(place);
+	const bool to_head = rng_below(&rng, 2) == 0;
+	for (unsigned n = rng_below(&rng, 2) == 0 ? 1 : 1 + (unsigned)rng_below(&rng, 40);;) {
+		const unsigned wanted = m->item[rng_below(&rng, m->count)];
+		const uint64_t max = rng_below(&rng, 2) == 0 ? UINT64_MAX : rng_below(&rng, 4);
+		uint64_t removed = 0;
+		for (int64_t i = (int64_t)place->index; i >= 0 && i < m->count && removed < max;) {
+			const bool goes = is_same(m->item[i], wanted);
+			if (goes)
+				model_remove(m, (unsigned)i, 1);
+			removed += goes;
+			i += to_head ? -1 : !goes;
 		}
+		ck_assert_uint_eq(mut_list_remove_equal(ed, *place, to_head, max,
+							values[wanted].bytes, values[wanted].len),
+				  removed);
+		if (--n == 0 || m->count == 0)
+			return;
+		ck_assert(list_seek_in(ed->pack, ed->list, ed->count, to_head ? -1 : 0, place));
 	}
 }
 

@@ -210,7 +210,7 @@ static void change(struct set_edit *ed, struct model *m, unsigned add_percent)
 	unsigned i = any_member();
 	struct set_member one = member(i);
 	if (m->count > 0 && rng_below(&rng, 16) == 0) {
-		mut_set_pop(ed, note_popped, m);
+		ck_assert(mut_set_pop(ed, 1, note_popped, m));
 		return;
 	}
 	bool adds = rng_below(&rng, 100) < add_percent;

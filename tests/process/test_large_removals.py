@@ -1,4 +1,4 @@
-"""A command that only removes data runs on a full node, and a range of a sorted set costs nothing per member (ADR 188)."""
+"""A command that only removes data runs on a full node, and needs little memory beside its reply (ADR 188)."""
 import pytest
 
 from cluster import await_equal
@@ -138,7 +138,123 @@ def test_a_running_checkpoint_follows_a_range(make_cluster, has_room):
     assert node.client().zrange("k", 0, -1) == WIDE[:10] + WIDE[170:]
 
 
+def push(client, elements):
+    for first in range(0, len(elements), 10000):
+        client.rpush("k", *elements[first:first + 10000])
+
+
+def add(client, members):
+    for first in range(0, len(members), 10000):
+        client.sadd("k", *members[first:first + 10000])
+
+
+def start_checkpoint(node):
+    """It stays within the value until finish_and_restart()."""
+    node.client().config_set("checkpoint-rate", "20mb")
+    node.client().bgrewriteaof()
+    await_event("it has some elements", lambda: any(f.stat().st_size > 2 * MIB for f in node.directory.glob("wal/*/checkpoint.new")), every=0.01)
+    node.client().config_set("checkpoint-rate", "100kb")
+
+
+def finish_and_restart(node):
+    client, before = node.client(), digest(node)
+    client.config_set("checkpoint-rate", 0)
+    await_event("no checkpoint runs", lambda: not client.info("persistence")["aof_rewrite_in_progress"], every=0.02)
+    assert client.info("persistence")["aof_last_bgrewrite_status"] == "ok"
+    client.config_set("node-memory", "512mb")
+    assert node.stop() == 0
+    node.start_again()
+    assert digest(node) == before
+
+
+JOB = "j" * 20
+# Lists, from which all but one JOB go.
+QUEUES = {"a run": ["first"] + [JOB] * 1000000 + ["last"], "scattered": ["x", JOB, JOB, JOB] * 300000}
+
+
+@pytest.mark.parametrize("has_checkpoint", [False, True], ids=["idle", "checkpoint"])
+@pytest.mark.parametrize("shape, sign", [("a run", 1), ("scattered", -1)])
+def test_lrem_needs_no_memory_for_what_it_removes(make_cluster, shape, sign, has_checkpoint):
+    node, elements = make_node(make_cluster), QUEUES[shape]
+    client, count = node.client(), elements.count(JOB) - 1
+    push(client, elements)
+    if has_checkpoint:
+        start_checkpoint(node)
+    leave_room(node, 8 * MIB)
+    assert client.lrem("k", sign * count, JOB) == count
+    finish_and_restart(node)
+    assert node.client().lrange("k", 0, -1) == (["first", JOB, "last"] if shape == "a run" else ["x", JOB] + ["x"] * 299999)
+
+
+@pytest.mark.parametrize("has_checkpoint", [False, True], ids=["idle", "checkpoint"])
+@pytest.mark.parametrize("size, count", [(20, 200000), (1000, 6000)])
+def test_spop_needs_little_more_than_its_reply(make_cluster, size, count, has_checkpoint):
+    """The reply has 6 MB, and needs three times that."""
+    node, members = make_node(make_cluster), [str(i).rjust(size, "m") for i in range(2 * count)]
+    client = node.client()
+    add(client, members)
+    client.pexpireat("k", LATER_MS)
+    if has_checkpoint:
+        start_checkpoint(node)
+    leave_room(node, 30 * MIB)
+    popped = client.spop("k", count)
+    finish_and_restart(node)
+    client = node.client()
+    assert len(popped) == count and sorted([*popped, *client.smembers("k")]) == sorted(members)
+    assert client.execute_command("PEXPIRETIME", "k") == LATER_MS
+
+
+@pytest.mark.parametrize("words", [("SPOP", "k", 199), ("SPOP", "k", 200), ("LPOP", "k", 200), ("RPOP", "k", 200), ("ZPOPMIN", "k", 200),
+                                   ("LMPOP", 1, "k", "LEFT", "COUNT", 200), ("BZMPOP", 1, 1, "k", "MAX", "COUNT", 200)], ids=str)
+def test_the_error_names_a_reply_that_does_not_fit(make_cluster, words):
+    node = make_node(make_cluster)
+    client = node.client()
+    for member in WIDE:
+        client.execute_command(*(("SADD", "k") if words[0] == "SPOP" else ("ZADD", "k", 0) if "Z" in words[0] else ("RPUSH", "k")), member)
+    before = digest(node)
+    leave_room(node, 8 * MIB)
+    assert answer_of(client, *words) == OOM_NODE + " The reply does not fit: remove less at a time."
+    assert digest(node) == before
+
+
+def test_the_error_names_undo_that_does_not_fit(make_cluster):
+    node = make_node(make_cluster)
+    client = node.client()
+    push(client, [JOB, "x" * 100] * 300000)
+    before = digest(node)
+    leave_room(node, 8 * MIB)
+    assert answer_of(client, "LREM", "k", 0, JOB) == OOM_NODE + " The undo log does not fit: remove less at a time."
+    assert digest(node) == before and client.lrem("k", 10000, JOB) == 10000
+
+
+def test_a_large_spop_is_rolled_back_and_survives_its_worker(make_cluster):
+    node, members = make_node(make_cluster), [f"m{i}" for i in range(50000)]
+    client = node.client()
+    add(client, members)
+    client.rpush("wide", *WIDE)
+    before = digest(node)
+    leave_room(node, 16 * MIB)
+    with pytest.raises(Exception, match="OOM"):
+        client.pipeline().spop("k", 20000).lrange("wide", 0, -1).execute()
+    assert digest(node) == before
+    first, second = client.pipeline().spop("k", 20000).spop("k", 20000).execute()
+    assert 9500 < sum(int(member[1:]) < 25000 for member in first) < 10500
+    node.kill("worker", 0)
+    node.await_all_up()
+    assert sorted([*first, *second, *client.smembers("k")]) == sorted(members) and "COLD START" not in node.log()
+
+
 # ---- clusters ----
+
+@pytest.mark.parametrize("mode", long_or_short(MODES, ["any", "strong"]))
+def test_peers_follow_a_large_spop_and_lrem(make_mesh, mode):
+    mesh, writer = start(make_mesh, mode)
+    run(mesh, writer, ("SADD", "s", *(f"m{i}" for i in range(10000))), ("RPUSH", "l", *["x", JOB, JOB, "y", JOB] * 2000))
+    run(mesh, writer, ("SPOP", "s", 5000), ("LREM", "l", 2500, JOB), ("LREM", "l", -2500, JOB), ("SADD", "s", "new"), ("LPUSH", "l", "new"))
+    for key in ("s", "l"):
+        assert_same(mesh, writer, key)
+    assert (writer.redis.scard("s"), writer.redis.llen("l")) == (5001, 5001)
+
 
 @pytest.mark.parametrize("mode", long_or_short(MODES, ["any", "strong"]))
 def test_peers_need_no_state_sync(make_mesh, mode):

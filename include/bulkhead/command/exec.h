@@ -210,7 +210,7 @@ void exec_abort(struct exec *x, const char *text);
 /* The same for a command whose transaction ran out of something; by whoever caught that. */
 void exec_abort_short(struct exec *x, enum tx_shortage what);
 const char *exec_shortage(const struct shardpage *page, enum tx_shortage what);
-/* Is x's reply ERR_OOM_NODE? */
+/* Does x's reply begin with ERR_OOM_NODE? */
 bool exec_lacked_memory(const struct exec *x);
 /* Why the shard of this page takes no writes, if its log cannot be written; else NULL. Any
  * process; the text is good until the next call. */
@@ -223,6 +223,9 @@ const char *exec_log_refusal(const struct shardpage *page);
 #define ERR_NO_SCRIPT "NOSCRIPT No matching script. Please use EVAL."
 #define ERR_OOM "OOM command not allowed when used memory > 'maxmemory'."
 #define ERR_OOM_NODE "OOM command not allowed when used memory > 'node-memory'."
+/* For commands that only remove data, which a full node does allow. */
+#define ERR_OOM_REPLY ERR_OOM_NODE " The reply does not fit: remove less at a time."
+#define ERR_OOM_UNDO ERR_OOM_NODE " The undo log does not fit: remove less at a time."
 #define ERR_REPLY_DROPPED "OOM the command was executed, but there is no memory for its reply"
 #define ERR_ELEMENT_TOO_LARGE "ERR Elements are too large to be stored"
 #define ERR_TOO_MANY_CHANGES "ERR the command changes too many elements at once"

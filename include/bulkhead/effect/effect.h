@@ -46,6 +46,9 @@ bool effect_is_valid(const struct effect *e);
 
 /* Appends the effect, which must be valid. Any process. */
 void effect_encode(const struct effect *e, struct buf *out);
+/* Before a record of the effect is appended to `log`. If it removes an element, and memory is short
+ * for so long a log, that moves to the spill file (ADR 188). */
+void effect_spill_removals(const struct shard *sh, const struct effect *e, struct buf *log);
 
 /* Reads the effect at the beginning of the n bytes at `p` and returns how many bytes it took; 0 if
  * they are no valid effect, or not all of one, and *ret is then untouched. Pointers in *ret lead

@@ -20,7 +20,7 @@
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/shard.h"
 
-/* A longer frame waits until the ring is empty and then lies beside it. */
+/* A longer frame, or a spilled one, waits until the ring is empty and then lies beside it. */
 #define WAL_RING_FRAME_MAX (SHARDPAGE_LOG_BYTES / 4)
 
 struct wal {

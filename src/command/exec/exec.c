@@ -77,7 +77,10 @@ const char *exec_shortage(const struct shardpage *page, enum tx_shortage what)
 
 void exec_abort_short(struct exec *x, enum tx_shortage what)
 {
-	exec_abort(x, exec_shortage(x->sh->page, what));
+	if (what == TX_SHORT_OF_MEMORY && (x->cmd->flags & CMD_PER_ELEMENT))
+		exec_abort(x, ERR_OOM_UNDO);
+	else
+		exec_abort(x, exec_shortage(x->sh->page, what));
 }
 
 bool exec_lacked_memory(const struct exec *x)
@@ -464,7 +467,7 @@ bool exec_may_reply(struct exec *x, uint64_t len)
 	if (memory_allows_reply(x->sh, x->reply, len))
 		return true;
 	buf_clear(x->reply);
-	exec_error(x, ERR_OOM_NODE);
+	exec_error(x, (x->cmd->flags & CMD_FREES) ? ERR_OOM_REPLY : ERR_OOM_NODE);
 	return false;
 }
 

@@ -11,6 +11,7 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/crdt/backlog.h"
+#include "bulkhead/effect/effect.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/intent.h"
 #include "bulkhead/store/memory.h"
@@ -95,6 +96,7 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 		k.hash = hash_bytes(k.ptr, k.len);
 	struct buf *ops = &r->sh->recording.ops;
 	const size_t first_op = ops->len;
+	effect_spill_removals(r->sh, e, ops);
 	const bool is_plain = tx_has_scope(r->sh) && key_tables_with(r->sh, e->db, &k, tables) == 0;
 	if (tables & ALL_TYPES << HIDDEN_SHADOW)
 		remove_shadows(r, e->db, &k);

@@ -59,24 +59,6 @@ void run_linsert(struct exec *x)
 	exec_notify(x, &k, NOTIFY_LIST, "linsert");
 }
 
-/* Removes up to `max` elements equal to the argument on the way from the place on. */
-static uint64_t remove_equal(struct exec *x, struct list_edit *ed, struct list_place *place,
-			     bool to_head, uint64_t max)
-{
-	const struct arg *value = &x->argv[3];
-	uint64_t removed = 0;
-	bool goes_on = true;
-	while (goes_on && removed < max) {
-		if (pack_equal(place->at, value->ptr, value->len)) {
-			goes_on = mut_list_remove_at(ed, place, to_head);
-			removed++;
-		} else {
-			goes_on = to_head ? list_prev(place) : list_next(place);
-		}
-	}
-	return removed;
-}
-
 void run_lrem(struct exec *x)
 {
 	struct key k;
@@ -101,7 +83,8 @@ void run_lrem(struct exec *x)
 	uint64_t removed = 0;
 	if (max > 0) {
 		mut_list_open(&ed, x->sh, x->db, &k, e);
-		removed = remove_equal(x, &ed, &place, to_head, max);
+		removed = mut_list_remove_equal(&ed, place, to_head, max, x->argv[3].ptr,
+						x->argv[3].len);
 		exec_notify(x, &k, NOTIFY_LIST, "lrem");
 		(void)mut_list_close(&ed, LIST_FIT_HALF);
 	}

@@ -6,7 +6,7 @@
  * two have the same number of nodes. A large value is alone in its pack. Only the nodes at the
  * place of a change are touched; the count of elements is saved once per change by the caller.
  *
- * One LREM is recorded, merged and replayed as an edit for each element, and each edit seeks. So a
+ * One LREM is recorded, merged and replayed as many edits, and each edit seeks. So a
  * transaction keeps a finger where it sought last, and the next seek may start there.
  *
  * Invariant: a finger is dropped when its node is freed, or its node's first element or one before

@@ -264,60 +264,103 @@ void mut_list_remove(struct list_edit *ed, uint64_t index, uint64_t n)
 		ed->rest = n;
 }
 
-/* The place after the element before `at` of the pack was removed; `at` is NULL behind the last
- * one. */
-static bool step_in_pack(struct list_place *place, const struct pack *pk, const uint8_t *at,
-			 bool to_head)
+/* --- removal by value ------------------------------------------------------------------------- */
+
+/* From so many elements on, neighbours share an effect. A former primary can save an inner removal
+ * as commands only if it is of one element (crdt/history/commands.h). */
+enum { SINGLE_EFFECTS_MAX = 1024 };
+
+struct sweep {
+	struct list_edit *ed;
+	const void *bytes;
+	uint64_t len, removed;
+	bool to_head;
+	uint64_t run_index, run_count; /* removed neighbours, whose effect is due */
+};
+
+/* The elements of one pack that are to go: all equal ones from `first` to `last`. */
+struct matches {
+	const uint8_t *first, *last;
+	uint64_t count, bytes;
+};
+
+static void end_run(struct sweep *s)
 {
-	place->pack = pk;
-	place->at = at;
-	if (to_head)
-		place->at = at != NULL ? pack_prev(pk, at) : pack_last(pk);
-	return place->at != NULL;
+	if (s->run_count == 0)
+		return;
+	emit(s->ed, EFFECT_LIST_REMOVE, s->run_index, NULL, s->run_count);
+	s->ed->count -= s->run_count;
+	s->run_count = 0;
 }
 
-/* The first element in the walk's direction in the neighbour of a node. */
-static bool step_to_node(struct list_place *place, const struct list_node *node, bool to_head)
+/* The place's index is that from before the sweep. */
+static void note_match(struct sweep *s, struct matches *m, const struct list_place *place)
 {
-	if (node == NULL)
-		return false;
-	place->node = node;
-	place->pack = node->pack;
-	place->at = to_head ? pack_last(node->pack) : pack_first(node->pack);
-	return true;
+	const uint64_t index = s->to_head ? place->index : place->index - s->removed;
+	if (index + s->to_head != s->run_index || s->removed < SINGLE_EFFECTS_MAX)
+		end_run(s);
+	s->run_index = index;
+	s->run_count++;
+	s->removed++;
+	if (m->count++ == 0)
+		m->first = m->last = place->at;
+	*(s->to_head ? &m->first : &m->last) = place->at;
+	m->bytes += pack_element_size(place->at);
 }
 
-static bool remove_from_chain(struct list_edit *ed, struct list_place *place, bool to_head)
+/* Removing them in place would save the whole pack for undo, and shrink it several times. */
+static struct pack *copy_without(const struct sweep *s, const struct pack *pk,
+				 const struct matches *m)
 {
-	struct list_node *node = node_of(ed, place);
-	const struct list_node *neighbour = to_head ? node->prev : node->next;
-	struct pack *pk = node->pack;
-	if (pk->count == 1) {
-		list_drop(ed->sh, ed->list, node);
-		return step_to_node(place, neighbour, to_head);
+	struct shard *sh = s->ed->sh;
+	struct pack *copy = pack_create(sh, pack_bytes(pk) - m->bytes, true);
+	for (const uint8_t *at = pack_first(pk); at != NULL; at = pack_next(pk, at)) {
+		if (at < m->first || at > m->last || !pack_equal(at, s->bytes, s->len))
+			pack_insert_elements(sh, &copy, NULL, at, pack_element_size(at), 1,
+					     PACK_TIGHT);
 	}
-	const uint8_t *at = pack_remove(ed->sh, &pk, place->at, 1);
-	list_node_set_pack(ed->sh, node, pk);
-	return step_in_pack(place, pk, at, to_head) || step_to_node(place, neighbour, to_head);
+	return copy;
 }
 
-bool mut_list_remove_at(struct list_edit *ed, struct list_place *place, bool to_head)
+static void remove_matches(const struct sweep *s, struct list_node *node, const struct matches *m)
 {
-	bool goes_on = false;
+	struct list_edit *ed = s->ed;
+	struct pack *old = node != NULL ? node->pack : ed->pack, *pk = old;
+	if (m->count == pk->count) {
+		if (node != NULL && ed->list->nodes > 1)
+			list_drop(ed->sh, ed->list, node);
+		else
+			ed->rest = m->count;
+		return;
+	}
+	if (m->first + m->bytes == m->last + pack_element_size(m->last)) {
+		(void)pack_remove(ed->sh, &pk, m->first, (uint32_t)m->count);
+	} else {
+		pk = copy_without(s, old, m);
+		arena_free(ed->sh, old);
+	}
+	set_pack(ed, node, pk);
+}
+
+/* A pack is changed when the place has left it. */
+uint64_t mut_list_remove_equal(struct list_edit *ed, struct list_place place, bool to_head,
+			       uint64_t max, const void *bytes, uint64_t len)
+{
+	struct sweep s = { .ed = ed, .bytes = bytes, .len = len, .to_head = to_head };
 	BH_ASSERT(!db_holds_list_ids(ed->db));
-	emit(ed, EFFECT_LIST_REMOVE, place->index, NULL, 1);
-	if (ed->count > 1) {
-		if (ed->list != NULL) {
-			goes_on = remove_from_chain(ed, place, to_head);
-		} else {
-			const uint8_t *at = pack_remove(ed->sh, &ed->pack, place->at, 1);
-			goes_on = step_in_pack(place, ed->pack, at, to_head);
-		}
+	for (bool goes_on = max > 0; goes_on;) {
+		struct list_node *node = node_of(ed, &place);
+		const struct pack *pk = place.pack;
+		struct matches m = { 0 };
+		do {
+			if (pack_equal(place.at, bytes, len))
+				note_match(&s, &m, &place);
+			goes_on = s.removed < max &&
+				  (to_head ? list_prev(&place) : list_next(&place));
+		} while (goes_on && place.pack == pk);
+		if (m.count > 0)
+			remove_matches(&s, node, &m);
 	}
-	ed->count--;
-	if (ed->count == 0)
-		ed->rest = 1;
-	if (to_head)
-		place->index--;
-	return goes_on;
+	end_run(&s);
+	return s.removed;
 }

@@ -50,8 +50,9 @@ void mut_list_set(struct list_edit *ed, const struct list_place *place, const vo
 /* Removes n elements from `index` on, which are there. After the last one the list can only be
  * closed. */
 void mut_list_remove(struct list_edit *ed, uint64_t index, uint64_t n);
-/* Removes the element at the place, which then is the next one, or the one before it if the walk
- * goes to the head. False: there is none in that direction. */
-bool mut_list_remove_at(struct list_edit *ed, struct list_place *place, bool to_head);
+/* Removes up to `max` elements equal to `bytes`, on the way from the place to one end. Returns how
+ * many. */
+uint64_t mut_list_remove_equal(struct list_edit *ed, struct list_place place, bool to_head,
+			       uint64_t max, const void *bytes, uint64_t len);
 
 #endif

@@ -93,18 +93,16 @@ static void pop_all(struct exec *x, const struct key *k, struct entry *e)
 	mut_key_remove(x->sh, x->db, k, e, REMOVE_DELETED);
 }
 
-static void pop_several(struct exec *x, const struct key *k, struct entry *e, uint64_t n)
+static void pop_some(struct exec *x, const struct key *k, struct entry *e, uint64_t n)
 {
 	struct set_reply r = { .x = x };
 	struct set_edit ed;
-	resp_write_set_head(x->reply, x->resp, n);
 	mut_set_open(&ed, x->sh, x->db, k, e);
-	for (; n > 0 && !r.is_refused; n--)
-		mut_set_pop(&ed, set_reply_member, &r);
+	const bool fits = mut_set_pop(&ed, n, set_reply_member, &r);
 	exec_notify(x, k, NOTIFY_SET, "spop");
 	(void)mut_set_close(&ed);
-	if (r.is_refused)
-		exec_abort(x, ERR_OOM_NODE);
+	if (!fits)
+		exec_abort(x, ERR_OOM_REPLY);
 }
 
 static void pop_with_count(struct exec *x)
@@ -121,19 +119,19 @@ static void pop_with_count(struct exec *x)
 	struct entry *e = exec_lookup_write(x, &k);
 	if (!exec_is_type(x, e, TYPE_SET))
 		return;
-	if (!e || n == 0)
+	if (!e || n == 0) {
 		resp_write_set_head(x->reply, x->resp, 0);
-	else if ((uint64_t)n >= set_count(e))
+	} else if ((uint64_t)n >= set_count(e)) {
 		pop_all(x, &k, e);
-	else
-		pop_several(x, &k, e, (uint64_t)n);
+	} else {
+		resp_write_set_head(x->reply, x->resp, (uint64_t)n);
+		pop_some(x, &k, e, (uint64_t)n);
+	}
 }
 
 void run_spop(struct exec *x)
 {
 	struct key k;
-	struct set_reply r = { .x = x };
-	struct set_edit ed;
 	if (x->argc == 3) {
 		pop_with_count(x);
 		return;
@@ -146,14 +144,8 @@ void run_spop(struct exec *x)
 	struct entry *e = exec_lookup_write(x, &k);
 	if (!exec_is_type(x, e, TYPE_SET))
 		return;
-	if (!e) {
+	if (e)
+		pop_some(x, &k, e, 1);
+	else
 		resp_write_nil(x->reply, x->resp);
-		return;
-	}
-	mut_set_open(&ed, x->sh, x->db, &k, e);
-	mut_set_pop(&ed, set_reply_member, &r);
-	exec_notify(x, &k, NOTIFY_SET, "spop");
-	(void)mut_set_close(&ed);
-	if (r.is_refused)
-		exec_abort(x, ERR_OOM_NODE);
 }

@@ -1,6 +1,7 @@
 /* Commands that read one set. */
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/rand.h"
@@ -19,9 +20,8 @@ bool set_reply_member(struct set_member *m, void *arg)
 	resp_write_bulk(out, m->bytes, m->len);
 	if (out->len < r->next_check)
 		return true;
-	/* It grows to twice its size before anybody asks again. */
-	r->is_refused = !exec_may_reply(r->x, out->len);
-	r->next_check = 2 * out->len + REPLY_CHECK_BYTES;
+	r->is_refused = !exec_may_reply(r->x, MIN(out->len, (size_t)REPLY_CHECK_BYTES));
+	r->next_check = out->len + REPLY_CHECK_BYTES;
 	return !r->is_refused;
 }
 
@@ -100,29 +100,24 @@ static void reply_draws(struct exec *x, const struct entry *e, uint64_t n)
 	}
 }
 
-/* A choice of `wanted` of the members that are still to come: each is taken with the probability
- * wanted / left, which gives every choice the same chance. */
 struct choice {
 	struct set_reply reply;
-	struct rng rng;
-	uint64_t wanted, left;
+	struct set_draw draw;
 };
 
 static bool choose(struct set_member *m, void *arg)
 {
 	struct choice *c = arg;
-	if (rng_below(&c->rng, c->left--) >= c->wanted)
+	if (!set_draw_takes(&c->draw))
 		return true;
-	c->wanted--;
-	return set_reply_member(m, &c->reply) && c->wanted > 0;
+	return set_reply_member(m, &c->reply) && c->draw.wanted > 0;
 }
 
 static void reply_choice(struct exec *x, const struct entry *e, uint64_t n, uint64_t count)
 {
-	struct choice c = { .reply = { .x = x }, .wanted = n, .left = count };
-	c.rng = rng_begin(x);
+	struct choice c = { .reply = { .x = x }, .draw = { rng_begin(x), n, count } };
 	(void)set_each(e, choose, &c);
-	rng_end(x, &c.rng);
+	rng_end(x, &c.draw.rng);
 }
 
 /* Few of many: draws, and again if it was drawn before. Only in tables, where a member keeps its

@@ -388,12 +388,13 @@ bool mut_set_remove(struct set_edit *ed, struct set_member *m)
 	}
 }
 
-void mut_set_pop(struct set_edit *ed, set_visit_fn visit, void *arg)
+static bool pop_one(struct set_edit *ed, set_visit_fn visit, void *arg)
 {
 	char digits[NUM_I64_MAX];
 	const struct set_place place = set_value_random(ed->sh, ed->encoding, ed->value);
 	struct set_member m = set_place_member(ed->encoding, ed->value, &place, digits);
-	(void)visit(&m, arg);
+	if (!visit(&m, arg))
+		return false;
 	tell_removal(ed, &m);
 	switch (ed->encoding) {
 	case ENCODING_INTSET:
@@ -405,4 +406,49 @@ void mut_set_pop(struct set_edit *ed, set_visit_fn visit, void *arg)
 	default:
 		set_table_remove(ed->sh, ed->value, set_member_hash(&m), place.item);
 	}
+	return true;
+}
+
+/* A pop from a table needs some 200 bytes of undo, and a split about 13 for each member of the set.
+ * So that is used from so many pops on, if they take 1/n of the members. */
+enum { SPLIT_POPS_MIN = 4096, SPLIT_SHARE = 16 };
+
+struct popping {
+	struct set_edit *ed;
+	set_visit_fn visit;
+	void *arg;
+};
+
+static bool tell_pop(struct set_member *m, void *arg)
+{
+	const struct popping *p = arg;
+	if (!p->visit(m, p->arg))
+		return false;
+	tell_removal(p->ed, m);
+	return true;
+}
+
+/* The members become a value of their own, which is freed in the background (ADR 188). It gets the
+ * set's old block, because a script or EXEC frees its own blocks before it ends, with undo. */
+static bool pop_by_split(struct set_edit *ed, uint64_t n, set_visit_fn visit, void *arg)
+{
+	struct set_table *popped = ed->value;
+	struct set_draw draw = { .wanted = n, .left = popped->dict.count };
+	rng_seed(&draw.rng, shard_random(ed->sh));
+	if (!set_table_each_drawn(popped, draw, tell_pop, &(struct popping){ ed, visit, arg }))
+		return false;
+	ed->value = set_table_split(ed->sh, popped, draw);
+	value_release(ed->sh, TYPE_SET << 4 | ENCODING_HASHTABLE, popped);
+	return true;
+}
+
+bool mut_set_pop(struct set_edit *ed, uint64_t n, set_visit_fn visit, void *arg)
+{
+	const uint64_t count = mut_set_count(ed);
+	if (ed->encoding == ENCODING_HASHTABLE && n >= SPLIT_POPS_MIN && n >= count / SPLIT_SHARE &&
+	    n < count)
+		return pop_by_split(ed, n, visit, arg);
+	while (n > 0 && pop_one(ed, visit, arg))
+		n--;
+	return n == 0;
 }

@@ -45,8 +45,9 @@ void mut_set_expect(struct set_edit *ed, uint64_t n);
 bool mut_set_add(struct set_edit *ed, struct set_member *m);
 /* The text may lie in this set too; then it means nothing afterwards. False: it is no member. */
 bool mut_set_remove(struct set_edit *ed, struct set_member *m);
-/* Takes out any member, all equally likely, after showing it to `visit`. There must be one. */
-void mut_set_pop(struct set_edit *ed, set_visit_fn visit, void *arg);
+/* Takes out any n members, all equally likely, after showing each to `visit`. There must be so
+ * many. Returns false as soon as `visit` does; the transaction must then be rolled back. */
+bool mut_set_pop(struct set_edit *ed, uint64_t n, set_visit_fn visit, void *arg);
 uint64_t mut_set_count(const struct set_edit *ed);
 
 #endif

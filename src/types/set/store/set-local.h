@@ -74,6 +74,12 @@ struct set_item *set_table_find(const struct set_table *t, struct set_member *m)
 void set_table_insert(struct shard *sh, struct set_table *t, struct set_member *m, uint64_t dot);
 /* Takes an item out and frees it; it stays readable until the end of the transaction. */
 void set_table_remove(struct shard *sh, struct set_table *t, uint64_t hash, struct set_item *item);
+/* Shows the members of the draw to `visit`. Returns false as soon as that does. */
+bool set_table_each_drawn(const struct set_table *t, struct set_draw draw, set_visit_fn visit,
+			  void *arg);
+/* Leaves only those members in the table, and returns a new one with the others. No member is
+ * copied, and none needs undo. */
+struct set_table *set_table_split(struct shard *sh, struct set_table *t, struct set_draw draw);
 
 /* ---- set.c: values that are not, or not yet, in an entry ---- */
 

@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "bulkhead/base/num.h"
+#include "bulkhead/base/rand.h"
 #include "bulkhead/store/entry.h"
 #include "bulkhead/store/shard.h"
 
@@ -48,5 +49,20 @@ bool set_each(const struct entry *e, set_visit_fn visit, void *arg);
 uint64_t set_scan(const struct entry *e, uint64_t cursor, set_visit_fn visit, void *arg);
 /* Any member, all equally likely; the text of a number is written to `digits`. */
 struct set_member set_random(struct shard *sh, const struct entry *e, char digits[NUM_I64_MAX]);
+
+/* A choice of `wanted` of the `left` members that a walk has still to meet. */
+struct set_draw {
+	struct rng rng;
+	uint64_t wanted, left;
+};
+
+/* Decides on the next member. It is taken with the probability wanted / left, which gives every
+ * choice the same chance. */
+static inline bool set_draw_takes(struct set_draw *d)
+{
+	const bool is_taken = rng_below(&d->rng, d->left--) < d->wanted;
+	d->wanted -= is_taken;
+	return is_taken;
+}
 
 #endif

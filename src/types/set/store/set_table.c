@@ -88,3 +88,64 @@ void set_table_remove(struct shard *sh, struct set_table *t, uint64_t hash, stru
 	dict_remove(sh, &t->dict, hash, item);
 	arena_free(sh, item);
 }
+
+/* ---- draws ---- */
+
+/* Each walk repeats the draw, and meets the items in the same order. */
+struct walk {
+	struct set_draw draw;
+	bool wants_drawn; /* or else the others */
+	set_visit_fn visit;
+	void *arg;
+	bool is_stopped;
+	struct shard *sh;
+	struct set_table *target; /* gets the items, if there is no `visit` */
+};
+
+static void walk_item(void *item, void *arg)
+{
+	struct walk *w = arg;
+	if (w->is_stopped || set_draw_takes(&w->draw) != w->wants_drawn)
+		return;
+	struct set_member m = set_item_member(item);
+	if (w->visit != NULL)
+		w->is_stopped = !w->visit(&m, w->arg);
+	else
+		dict_insert(w->sh, &w->target->dict, &set_dict_type, set_member_hash(&m), item);
+}
+
+static bool walk(const struct set_table *t, struct walk *w)
+{
+	uint64_t cursor = 0;
+	do
+		cursor = dict_scan(&t->dict, cursor, walk_item, w);
+	while (cursor != 0 && !w->is_stopped);
+	return !w->is_stopped;
+}
+
+bool set_table_each_drawn(const struct set_table *t, struct set_draw draw, set_visit_fn visit,
+			  void *arg)
+{
+	struct walk w = { .draw = draw, .wants_drawn = true, .visit = visit, .arg = arg };
+	return walk(t, &w);
+}
+
+static struct set_table *index_part(struct shard *sh, const struct set_table *t,
+				    struct set_draw draw, bool is_drawn)
+{
+	struct walk w = { .draw = draw, .wants_drawn = is_drawn, .sh = sh };
+	w.target = set_table_create(sh, t->head.has_dots);
+	dict_reserve(sh, &w.target->dict, is_drawn ? draw.wanted : draw.left - draw.wanted);
+	(void)walk(t, &w);
+	return w.target;
+}
+
+struct set_table *set_table_split(struct shard *sh, struct set_table *t, struct set_draw draw)
+{
+	struct set_table *drawn = index_part(sh, t, draw, true);
+	struct set_table *others = index_part(sh, t, draw, false);
+	dict_destroy(sh, &t->dict); /* which saves it for undo */
+	t->dict = drawn->dict;
+	arena_free(sh, drawn);
+	return others;
+}
