@@ -1,7 +1,7 @@
 """Keyspace events: which command says what, on redis-server, on one shard, and with the keys on four.
 
-A table of commands with the events that Redis gives; the order of the events of one key is part of it. Keys of
-different shards have no common order, so events are compared key by key.
+A table of commands with the events that Redis gives; the order of the events of one key is part of it. The
+keys of one MSET or DEL have no common order across shards, so events are compared key by key.
 """
 import pytest
 
@@ -237,6 +237,23 @@ def test_all_commands(server):
 
 def test_newer_commands(node):
     assert not list(failures_of(node, NEWER))
+
+
+@pytest.mark.parametrize("before, command, expected", [
+    (("SET", A, 1), ("RENAME", A, B), "rename_from rename_to"),
+    (("SET", A, 1), ("RENAMENX", A, B), "rename_from rename_to"),
+    (("SADD", A, 1), ("SMOVE", A, B, 1), "srem del sadd"),
+    (("RPUSH", A, 1), ("LMOVE", A, B, "LEFT", "LEFT"), "lpush lpop del"),
+])
+@pytest.mark.parametrize("is_transaction", [False, True])
+def test_the_events_of_a_move_are_in_order(server, before, command, expected, is_transaction):
+    server.config_set("notify-keyspace-events", "KA")
+    listener, wire = Listener(server), server.wire()
+    wire(*before)
+    listener.messages()
+    for words in [("MULTI",), command, ("EXEC",)] if is_transaction else [command]:
+        wire(*words)
+    assert [event for _, event in listener.messages()] == expected.split()
 
 
 def test_in_a_transaction(server):

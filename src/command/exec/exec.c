@@ -13,6 +13,7 @@
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/value.h"
 #include "exec/exec-local.h"
+#include "exec/remote.h"
 #include "types/hash/store/hash.h"
 
 enum {
@@ -369,7 +370,8 @@ bool exec_ship(struct exec *x, const struct key *k, uint16_t command, uint32_t a
 		exec_abort(x, "ERR key on a non-participating shard"); /* x->is_foreign tells why */
 		return false;
 	}
-	if (!reply && x->home->put_off &&
+	/* The events of a deferred part would follow those that the handler raises next. */
+	if (!reply && x->home->put_off && !remote_may_have_events(x) &&
 	    x->home->put_off(x, shard, &command_table[command], argc, argv))
 		return !x->is_aborted;
 	exec_catch_up(x);
