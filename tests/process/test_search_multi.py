@@ -1,4 +1,5 @@
 """A search in MULTI is answered as of its place, or the transaction changes nothing (ADR 141)."""
+import json
 import os
 import signal
 import socket
@@ -320,7 +321,7 @@ def test_a_search_is_of_the_moment_of_a_transaction_that_writes_no_document(make
     call(watch)
     with ThreadPoolExecutor(1) as pool:
         reply = pool.submit(transact, call, "; ".join(["CLIENT SETNAME begun", *others, SUM]))
-        await_event("the commit", lambda: "name=begun" in other("CLIENT LIST") and other("INFO clients").count("blocked_clients:1"))
+        await_event("the commit", lambda: any("name=begun" in c and "flags=b" in c for c in other("CLIENT LIST").splitlines()))
         other("HINCRBY d:0 n 100")
         node.kill("search", 0, signal.SIGCONT)
         assert reply.result()[-1] == [1, ["sum", "6"]]
@@ -377,6 +378,90 @@ def test_the_cost_of_alternating_writes_and_searches_is_linear(make_cluster, fir
         return sum(map(cpu_seconds, pids)) - before
 
     assert seconds(1500, True) < 4 * seconds(1500, False) + 0.2
+
+
+FIRSTS = {"early": "PING", "late": "FT.CONFIG SET MINPREFIX 2", "altered": "FT.ALTER {} SCHEMA ADD $.more TAG"}
+
+
+@pytest.mark.parametrize("first", FIRSTS)
+@pytest.mark.parametrize("index", ["h", "j"])
+def test_the_cost_of_a_search_between_writes_is_not_that_of_the_value(make_cluster, first, index):
+    node = make_cluster(2)
+    call = prepared(node)
+    assert call.count() == 4
+    pids = [node.pid("worker", 0), node.pid("worker", 1), node.pid("proxy"), node.pid("search")]
+    fields = {"n": 7, **{f"f{i}": "x" * 30 for i in range(50_000)}}
+    if index == "h":
+        call("HSET d:wide", *(word for pair in fields.items() for word in pair))
+    else:
+        call("JSON.SET d:wide $", json.dumps(fields))
+    write, name = ("HSET d:wide f1", "f1") if index == "h" else ("JSON.SET d:wide $.f1", "$.f1")
+    searches = ["@n:[7,7] NOCONTENT", f"@n:[7,7] RETURN 1 {name}", "@n:[1,1]" if first == "early" else "* LIMIT 0 0"]
+    steps = [line for i in range(1200) for line in (f"{write} {i}", f"FT.SEARCH {index} {searches[i % 3]}")]
+
+    def run(lines, is_transaction):
+        call(f"FT.SEARCH {index} * LIMIT 0 0")
+        before = sum(map(cpu_seconds, pids))
+        replies = transact(call, "; ".join(lines)) if is_transaction else call.many(lines)
+        return replies, sum(map(cpu_seconds, pids)) - before
+
+    (expected, pipelined), (replies, seconds) = run(steps, False), run([FIRSTS[first].format(index), *steps], True)
+    assert isinstance(replies, list) and replies[1:] == expected and seconds < 4 * pipelined + 0.5
+
+
+@pytest.mark.parametrize("first", FIRSTS)
+def test_a_search_between_writes_to_a_huge_value(make_cluster, first):
+    call, huge = prepared(make_cluster(2)), "x" * (20 << 20)
+    call("HSET d:0 huge", huge)
+    call("JSON.SET d:json $.huge", f'"{huge}"')
+    for index, key, write, name in ("h", "d:0", "HSET", "u"), ("j", "d:json", "JSON.SET", "$.u"):
+        searches = [f"FT.SEARCH {index} * INKEYS 1 {key} NOCONTENT", f"FT.SEARCH {index} * INKEYS 1 {key} RETURN 1 {name}",
+                    f"FT.AGGREGATE {index} * LOAD 3 {name} AS u FILTER exists(@u)"]
+        replies = transact(call, "; ".join([FIRSTS[first].format(index), *(f"{write} {key} {name} {i}; {s}" for i, s in enumerate(searches)),
+                                            f"{write} {key} {name} 9"]))
+        assert isinstance(replies, list) and [reply[1:] for reply in replies[2::2]] == [[key], [key, [name, "1"]], [["u", "2"]]]
+
+
+def test_a_search_between_writes_to_a_huge_indexed_field(make_cluster):
+    call = prepared(make_cluster(2))
+    call("FT.CREATE w PREFIX 1 w: SCHEMA n NUMERIC body TEXT")
+    call("HSET w:0 n 1 body", "word " * (4 << 20))
+    assert call.search("w", "word", "NOCONTENT") == [1, "w:0"]
+    replies = transact(call, "HSET w:0 u 1; FT.SEARCH w word NOCONTENT; HSET w:0 u 2; FT.SEARCH w word RETURN 1 u; HSET w:0 u 3")
+    assert replies == [1, [1, "w:0"], 0, [1, "w:0", ["u", "2"]], 0]
+
+
+VECTOR = "v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"
+EXPIRING = ["FT.SEARCH e * SORTBY n RETURN 3 t u v", "FT.SEARCH e @t:{x} NOCONTENT", "FT.AGGREGATE e * LOAD 2 t u SORTBY 1 @n",
+            "FT.SEARCH e *=>[KNN\t9\t@v\t$p] NOCONTENT PARAMS 2 p aaaa DIALECT 2",
+            "FT.HYBRID e SEARCH @t:{x} VSIM @v $p PARAMS 2 p aaaa"]
+
+
+@pytest.mark.parametrize("removes", [0, 1], ids=["kept", "removed"])
+@pytest.mark.parametrize("after", [[], ["DEL e:3"]], ids=["late", "early"])
+def test_a_search_judges_expiry_at_the_time_of_its_transaction(make_cluster, removes, after):
+    node = make_cluster(2, enable_debug_command="yes")
+    call, other = Client(node), Client(node)
+    call.many([f"FT.CREATE e PREFIX 1 e: SCHEMA n NUMERIC t TAG {VECTOR}", f"DEBUG SET-ACTIVE-EXPIRE {removes}"])
+    searches = [search.split(" ") for search in EXPIRING]
+
+    def run(before, after):
+        pipe = call.redis.pipeline()
+        for command in *map(str.split, before), *searches, *map(str.split, after):
+            pipe.execute_command(*command)
+        *replies, hybrid = pipe.execute()[len(before):][:len(searches)]
+        return replies, hybrid[:hybrid.index("execution_time")]
+
+    writes = [f"HSET e:{i} n {i} t x u y v aaa{i}" for i in range(4)]
+    call.many(writes)
+    expected = run([], [])
+    assert expected[0][0][0] == 4
+    wait = "EVAL string.rep('x',5e6) 0"  # other searches expire the keys meanwhile
+    with repeating(node, lambda client, _: client("FT.SEARCH e * NOCONTENT")):
+        for _ in range(10):
+            assert run([*writes, "PEXPIRE e:0 1", "HPEXPIRE e:1 1 FIELDS 2 t v", "HPEXPIRE e:1 3 FIELDS 1 u", "HPEXPIRE e:2 2 FIELDS 4 n t u v", wait], after) == expected
+    await_event("the expiry", lambda: other("FT.SEARCH e * INKEYS 3 e:0 e:1 e:2") == [1, "e:1", ["n", "1"]])
+    assert transact(call, "INCR calls; FT.SEARCH e * INKEYS 3 e:0 e:1 e:2")[1] == [1, "e:1", ["n", "1"]]
 
 
 def test_a_long_transaction_shares_its_index(make_cluster):

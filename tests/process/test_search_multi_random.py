@@ -15,6 +15,7 @@ INDEXES = {
 }
 KEYS = [f"d:{i}" for i in range(9)] + ["other"]
 SCRIPT = "redis.pcall('HSET', ARGV[1], 'n', redis.call('INCR', 'count') % 9) return redis.call('DEL', ARGV[2])"
+LARGE = 270_000  # such a value is copied only if a search needs it
 FAR_MS = 4_000_000_000_000
 
 
@@ -42,6 +43,7 @@ def write(rng):
         line(f"RENAME {key} {other}"), line(f"COPY {key} {other} REPLACE"), line(f"COPY {key} {key} DB 1 REPLACE"),
         line(f"PEXPIREAT {key} {rng.choice([1, FAR_MS])}"), line(f"HPEXPIREAT {key} {rng.choice([1, FAR_MS])} FIELDS 1 {rng.choice('nwv')}"),
         line(f"PERSIST {key}"), ["EVAL", SCRIPT, 0, key, other], line("INCR count"),
+        line(f"HSET {key} large", str(n) * LARGE), line(f"JSON.SET {key} $.large", json.dumps(str(n) * LARGE)),
     ])
 
 

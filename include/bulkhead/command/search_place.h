@@ -1,10 +1,13 @@
 /* The place of a search in an EXEC (ADR 141). The proxy marks it with
  *
- *   shard_search_cut INDEX <struct search_place>
+ *   shard_search_cut INDEX <struct search_place, and the search's needs>
  *
  * and drops that command's reply. The coordinator's *plans* are a bulk string: a struct search_plan
  * for each place, and then the bytes of the overlays. If a place differs from its plan, the
  * transaction is undone and the plans are its reply. Otherwise they may be that of the first mark.
+ *
+ * A search before the commit may answer with its *needs* (changes/overlay.h): the content that its
+ * overlay lacks. The proxy passes them on in the next attempts.
  *
  * The coordinator opens the overlays' snapshot by having each shard run
  * `shard_search_cut -ID KEEPS_LARGE`, which earlier releases ignore.
@@ -22,7 +25,10 @@ enum { SEARCH_PLACE_INDEX_ARG = 1, SEARCH_PLACE_ARG = 2, SEARCH_PLACE_ARGC = 3 }
 
 enum search_order { SEARCH_MAY_LEAD, SEARCH_SHOULD_FOLLOW, SEARCH_MUST_FOLLOW };
 
-enum { SEARCH_VERSION_STALE = 2 }; /* no attempt has it, so the next one makes new plans */
+/* No attempt has these, so the next one makes new plans. */
+enum { SEARCH_VERSION_STALE = 2, SEARCH_VERSION_NEEDY = 4 };
+
+enum { SEARCH_NEEDS_MARK = '?' }; /* precedes them in an answer; no reply begins with it */
 
 struct search_place {
 	/* 0: the search will run after the commit. Otherwise it has run already, after the attempt
@@ -48,8 +54,10 @@ enum search_side {
 struct search_overlay {
 	uint64_t id; /* of the attempt's overlays and snapshot; 0: the search has no overlay */
 	struct search_span head, records;
-	uint32_t side;         /* enum search_side */
-	uint16_t is_continued; /* a later search has the same head and side */
+	struct search_span content; /* what the search's needs have asked for */
+	uint16_t side;              /* enum search_side */
+	uint16_t is_rehearsal;      /* the search only answers with its needs */
+	uint16_t is_continued;      /* a later search has the same head and side */
 	/* No later write changes the index. So without the overlay, the search still shows the
 	 * earlier writes and only whole transactions. */
 	uint16_t is_optional;

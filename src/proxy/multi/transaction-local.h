@@ -27,6 +27,7 @@ struct queued_search {
 	size_t at; /* in the queue */
 	struct search_plan plan;
 	struct buf answer; /* if it has run before the transaction */
+	struct buf needs;  /* its last answer that began with SEARCH_NEEDS_MARK */
 };
 
 struct transaction_searches {
@@ -35,7 +36,7 @@ struct transaction_searches {
 	uint32_t answered;    /* of those, the first so many are ready for the next attempt */
 	uint32_t replied;     /* and the first so many are in the reply of EXEC */
 	uint32_t attempts;    /* that were undone */
-	size_t answer_bytes;
+	size_t answer_bytes, needs_bytes;
 	bool has_write_after_search; /* or a script */
 	bool has_obstacle;           /* a command after the commit, which no search may overtake */
 	bool has_had_barrier;

@@ -102,7 +102,7 @@ size_t transaction_bytes(const struct client *c)
 	if (!t)
 		return c->watch.bytes;
 	return c->watch.bytes + sizeof(*t) + t->queue.cap + t->of_shards.cap + t->searches.all.cap +
-	       t->searches.answer_bytes + t->searches.overlays.bytes.cap +
+	       t->searches.answer_bytes + t->searches.needs_bytes + t->searches.overlays.bytes.cap +
 	       (t->answer ? t->answer->reply.cap : 0);
 }
 
@@ -657,12 +657,17 @@ static void request_add(struct request *r, const struct transaction_item *it)
 }
 
 static void request_add_place(struct request *r, const struct transaction_item *search,
-			      const struct search_place *place, unsigned home)
+			      const struct queued_search *s, unsigned home)
 {
+	const struct search_place *place = &s->plan.place;
+	struct buf text = { 0 };
+	buf_append(&text, place, sizeof(*place));
+	buf_append(&text, s->needs.data, s->needs.len);
+	buf_append(&r->texts, &text, sizeof(text));
 	const struct arg argv[SEARCH_PLACE_ARGC] = {
 		search->argv[0],
 		search->argv[place->is_of_cursor ? 2 : 1],
-		{ (const uint8_t *)place, sizeof(*place) },
+		{ (const uint8_t *)text.data, (uint32_t)text.len },
 	};
 	const struct queued q = { .command = COMMAND_shard_search_cut,
 				  .shard = (uint8_t)home,
@@ -747,7 +752,7 @@ static uint64_t request_add_all(struct request *r, const struct transaction *t, 
 		if (s && it.cmd->id == COMMAND_config_set && it.q.shard != REFUSED)
 			apply_config_set(s, &it);
 		if (search)
-			request_add_place(r, &it, &search->plan.place, home);
+			request_add_place(r, &it, search, home);
 		else if (it.q.is_placed)
 			shards |= request_add_placed(r, t, &it, begin, s);
 		else if (!transaction_is_ours(&it))

@@ -85,6 +85,8 @@ static void forget_overlays(struct search_overlays *o)
 void transaction_searches_free(struct transaction *t)
 {
 	forget_answers(t);
+	for (uint32_t i = 0; i < t->searches.place_count; i++)
+		buf_free(&search_at(t, i)->needs);
 	buf_free(&t->searches.all);
 	forget_overlays(&t->searches.overlays);
 	buf_free(&t->searches.exec);
@@ -204,6 +206,20 @@ static bool has_lost_snapshot(const struct buf *reply)
 	return reply->len == strlen(error) && memcmp(reply->data, error, reply->len) == 0;
 }
 
+/* A rehearsal that has failed leaves only the mark, so that it is not repeated. */
+static void take_needs(struct transaction_searches *ts, struct queued_search *s)
+{
+	const char mark = SEARCH_NEEDS_MARK;
+	const bool has_needs = s->answer.data[0] == mark;
+	if (!has_needs && !s->plan.overlay.is_rehearsal)
+		return;
+	ts->needs_bytes -= s->needs.len;
+	buf_clear(&s->needs);
+	buf_append(&s->needs, has_needs ? s->answer.data : &mark, has_needs ? s->answer.len : 1);
+	ts->needs_bytes += s->needs.len;
+	s->plan.place.version = SEARCH_VERSION_NEEDY;
+}
+
 static enum dispatch_result run_early(struct client *c, struct queued_search *s,
 				      transaction_run_fn run)
 {
@@ -221,6 +237,7 @@ static enum dispatch_result run_early(struct client *c, struct queued_search *s,
 				(s->plan.place.is_of_cursor && s->answer.data[0] == '-');
 	if (!has_failed && budget_allows(POOL_REQUEST, ts->answer_bytes + s->answer.len)) {
 		ts->answer_bytes += s->answer.len;
+		take_needs(ts, s);
 		return DISPATCH_NEXT;
 	}
 	if (has_failed)

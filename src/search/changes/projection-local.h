@@ -41,6 +41,12 @@ bool definition_admits(const struct catalog_entry *definition, const struct proj
 		       struct projected_value *value);
 /* Returns false if the effect only changes parts of an existing value that are not selected. */
 bool projection_sees(const struct projection *p, const struct effect *e);
+/* Returns true if a command of the value's type, with these arguments after the key, can neither
+ * change the document nor remove the key. */
+bool projection_is_spared(const struct projection *p, const struct projected_value *v,
+			  const struct arg *words, uint32_t count);
+/* Returns false for a hash whose fields have all expired. */
+bool projection_is_alive(const struct projected_value *v);
 /* Returns when a value expires, by its key's TTL or with its last field; 0: never. */
 uint64_t projection_deadline(const struct entry *e, int64_t *work);
 

@@ -256,18 +256,22 @@ bool definition_admits(const struct catalog_entry *definition, const struct proj
 	return value->entry->stamp >= definition->head.first_stamp;
 }
 
+static bool selects_member(const struct projection *p, struct arg name)
+{
+	for (uint32_t i = 0; i < p->selection.count; i++) {
+		if (p->paths[i].member.len == 0 || word_equals(p->paths[i].member, name))
+			return true;
+	}
+	return false;
+}
+
 static bool selects_location(const struct projection *p, struct json_bytes location)
 {
 	struct json_step step;
 	if (!json_location_next(&location, &step) || step.name.len < 2)
 		return true;
-	const struct arg unquoted = { (const uint8_t *)step.name.ptr + 1,
-				      (uint32_t)step.name.len - 2 };
-	for (uint32_t i = 0; i < p->selection.count; i++) {
-		if (p->paths[i].member.len == 0 || word_equals(p->paths[i].member, unquoted))
-			return true;
-	}
-	return false;
+	return selects_member(p, (struct arg){ (const uint8_t *)step.name.ptr + 1,
+					       (uint32_t)step.name.len - 2 });
 }
 
 bool projection_sees(const struct projection *p, const struct effect *e)
@@ -280,6 +284,33 @@ bool projection_sees(const struct projection *p, const struct effect *e)
 	if (!p->is_json && writes_field && e->expire_ms == 0)
 		return selects_field(p, (struct arg){ e->member, (uint32_t)e->member_len });
 	return true;
+}
+
+/* A JSON command has its path after the key. A hash command names each field that it changes, so
+ * a selected field that it does not name keeps the key alive. */
+bool projection_is_spared(const struct projection *p, const struct projected_value *v,
+			  const struct arg *words, uint32_t count)
+{
+	struct hash_item item;
+	if (p->is_json) {
+		const struct arg member = count > 0 ? member_of(words[0]) : (struct arg){ 0 };
+		return member.len > 0 && !selects_member(p, member);
+	}
+	for (uint32_t i = 0; i < count; i++) {
+		if (selects_field(p, words[i]))
+			return false;
+	}
+	for (uint32_t i = 0; i < p->selection.count; i++) {
+		const struct arg name = p->selection.names[i];
+		if (hash_find(v->entry, v->now_ms, name.ptr, name.len, &item))
+			return true;
+	}
+	return false;
+}
+
+bool projection_is_alive(const struct projected_value *v)
+{
+	return entry_type(v->entry) != TYPE_HASH || hash_count(v->entry, v->now_ms) > 0;
 }
 
 static void raise_deadline(const struct hash_item *item, void *deadline)

@@ -25,6 +25,7 @@
 
 #include "bulkhead/base/arg.h"
 #include "bulkhead/crdt/wire.h"
+#include "bulkhead/search/schema/document.h"
 #include "bulkhead/store/keyspace.h"
 
 enum changes_message {
@@ -107,6 +108,15 @@ static inline struct arg word_of_slice(struct slice s)
 static inline struct arg read_word(struct wire *in)
 {
 	return word_of_slice(wire_bytes(in));
+}
+
+static inline void put_selection(struct buf *out, const struct document_selection *selection)
+{
+	wire_put_u8(out, selection->has_all_fields);
+	const size_t names = wire_begin_section(out);
+	for (uint32_t i = 0; i < selection->count; i++)
+		put_word(out, selection->names[i]);
+	wire_end_section(out, names);
 }
 
 #endif

@@ -30,17 +30,18 @@ struct change {
 };
 
 struct index_state {
-	uint64_t cut;          /* the boundary at which it is; 0: between two */
-	uint64_t passed_cut;   /* the last one that it has reached */
-	uint64_t deadline_ms;  /* search_index_deadline_ms() */
-	uint64_t expired_ms;   /* the time of the last expiry */
-	uint64_t busy_ns;      /* spent on changes */
-	uint64_t quarantined;  /* documents */
-	uint32_t exact_fields; /* the first ones, which searches may use even during a scan */
-	uint32_t expansion;    /* SEARCH_EXPANSION, or more */
-	bool is_complete;      /* no scan is under way */
-	bool has_passed_hold;  /* CHANGE_HOLD */
-	bool has_stale;        /* it may keep removed keys until that scan ends */
+	uint64_t cut;            /* the boundary at which it is; 0: between two */
+	uint64_t passed_cut;     /* the last one that it has reached */
+	uint64_t deadline_ms;    /* search_index_deadline_ms() */
+	uint64_t expired_ms;     /* the time of the last expiry */
+	uint64_t last_expiry_ms; /* search_index_last_expiry_ms() */
+	uint64_t busy_ns;        /* spent on changes */
+	uint64_t quarantined;    /* documents */
+	uint32_t exact_fields;   /* the first ones, which searches may use even during a scan */
+	uint32_t expansion;      /* SEARCH_EXPANSION, or more */
+	bool is_complete;        /* no scan is under way */
+	bool has_passed_hold;    /* CHANGE_HOLD */
+	bool has_stale;          /* it may keep removed keys until that scan ends */
 	bool has_fit;    /* it has been complete with this schema, maybe in an earlier process */
 	bool is_starved; /* its next change has found no memory */
 	bool can_defer;  /* that change is a large document, which the index can go on without */

@@ -199,6 +199,27 @@ static void read_index(struct job *job)
 		match_query(job);
 }
 
+static void begin_needs(struct job *job)
+{
+	wire_put_u8(&job->reply, SEARCH_NEEDS_MARK);
+	overlay_write_needs(&job->view->overlay,
+			    job->request ? search_request_selection(job->request) : NULL,
+			    &job->reply);
+	job->outcome = JOB_ANSWERED;
+}
+
+/* The transaction may raise the limits before the search. */
+static void rehearse(struct job *job)
+{
+	const enum search_command command = engine_command(job->cmd);
+	const bool has_hits = job->cmd->id != COMMAND_ft_info && command != SEARCH_EXPLAIN &&
+			      command != SEARCH_EXPLAINCLI;
+	job->head.search_results_max = job->head.aggregate_results_max = INT64_MAX;
+	job->request = has_hits ? create_request(job) : NULL;
+	if (job->request || !has_hits)
+		begin_needs(job);
+}
+
 static void read_overlaid_index(struct job *job)
 {
 	job->view_error = view_apply(job->view);
@@ -219,6 +240,8 @@ void job_match(struct job *job)
 	job->engine = job->index ? job->index->writer.engine : NULL;
 	if (denied)
 		buf_append(&job->reply, denied->ptr, denied->len);
+	else if (job->is_overlaid && job->place.is_rehearsal)
+		rehearse(job);
 	else if (job->is_overlaid)
 		read_overlaid_index(job);
 	else
@@ -229,6 +252,16 @@ void job_match(struct job *job)
 const struct overlay_record *job_overlaid(const struct job *job, struct arg key)
 {
 	return job->is_overlaid ? overlay_find(&job->view->overlay, key) : NULL;
+}
+
+static void answer_with_needs(struct job *job)
+{
+	begin_needs(job);
+	for (size_t i = 0; i < search_request_pending(job->request); i++) {
+		const struct arg key = search_request_key(job->request, i)->name;
+		if (overlay_may_need(job_overlaid(job, key)))
+			overlay_write_needed_key(key, &job->reply);
+	}
 }
 
 /* Returns false if the hit's worker has to be asked, or the job has failed. */
@@ -248,6 +281,8 @@ static bool find_content(struct job *job, struct arg key, struct buf *room, stru
 	if (own && !is_found && (own->is_kept || job->place.is_optional)) {
 		job->view_error = ERR_SNAPSHOT_LOST;
 		job->outcome = JOB_AGAIN;
+	} else if (job->is_early && overlay_may_need(own)) {
+		answer_with_needs(job);
 	} else if (own && !is_found) {
 		resp_write_error(&job->reply, ERR_NO_VALUE);
 		job->outcome = JOB_ANSWERED;

@@ -247,9 +247,10 @@ static bool reads_index(const struct job *job, const struct index *ix)
  * last cut. So the other keys' content is the same at that cut, however far the index lags. */
 static void begin_reading(struct job *job, struct index *ix)
 {
+	if (job->view)
+		job->wanted.now_ms = job->view->overlay.now_ms;
 	if (job->is_overlaid) {
-		view_begin(job->view, ix, job->wanted.now_ms);
-		job->wanted.now_ms = job->view->now_ms;
+		view_begin(job->view, ix);
 		job->wanted.cut = changes_last_cut(searchd.changes);
 	} else {
 		job->index = ix;
@@ -264,7 +265,7 @@ static void begin_attempt(struct job *job, struct index *ix)
 {
 	grant(job);
 	if (!ix) {
-		view_begin(job->view, NULL, 0);
+		view_begin(job->view, NULL);
 		job->schema = schema_retain(job->view->overlay.schema);
 		job->exact_fields = job->schema->field_count;
 		job->progress = (struct search_progress){ .scanned = 1, .uses = 1 };
@@ -336,7 +337,7 @@ static bool has_turn(const struct job *job, struct index *ix)
 /* As is_ready(). */
 static bool may_read(struct job *job, struct index *ix)
 {
-	const enum view_state state = job->view ? view_state(job->view) : VIEW_SAME;
+	const enum view_state state = job->view ? view_state(job->view, ix) : VIEW_SAME;
 	if (state == VIEW_LOST && !lose_view(job, ERR_SNAPSHOT_LOST))
 		return false;
 	job->is_overlaid = state == VIEW_DIFFERS;

@@ -128,8 +128,9 @@ struct view *view_join(unsigned proxy, const struct search_overlay *place, const
 		if (set_at(it)->proxy == proxy && set_at(it)->id == place->id)
 			set = set_at(it);
 	}
-	const bool is_within =
-		set && end_of(place->head) <= set->len && end_of(place->records) <= set->len;
+	const bool is_within = set && end_of(place->head) <= set->len &&
+			       end_of(place->records) <= set->len &&
+			       end_of(place->content) <= set->len;
 	struct view *v = is_within ? find_or_create(set, place) : NULL;
 	if (!v) {
 		*ret_error = set && set->lacks_memory ? ERR_OOM_NODE : ERR_SNAPSHOT_LOST;
@@ -146,13 +147,13 @@ void view_leave(struct view *v, bool has_failed)
 	v->is_ended |= has_failed || !v->place.is_continued;
 }
 
-enum view_state view_state(const struct view *v)
+enum view_state view_state(const struct view *v, const struct index *ix)
 {
 	const int64_t bytes = changes_snapshot_bytes(searchd.changes, v->set->id);
 	if (bytes < 0)
 		return VIEW_LOST;
 	const bool is_empty = bytes == 0 && v->place.records.len == 0 && v->overlay.at == NULL;
-	return is_empty ? VIEW_SAME : VIEW_DIFFERS;
+	return is_empty && ix->state.last_expiry_ms <= v->overlay.now_ms ? VIEW_SAME : VIEW_DIFFERS;
 }
 
 /* ---- holding an index ---- */
@@ -188,7 +189,7 @@ uint64_t overlays_due_ms(void)
 	return MAX(due_ns / 1000000, clock_mono_ms()) + 1;
 }
 
-void view_begin(struct view *v, struct index *ix, uint64_t now_ms)
+void view_begin(struct view *v, struct index *ix)
 {
 	v->is_busy = true;
 	if (!ix)
@@ -197,7 +198,6 @@ void view_begin(struct view *v, struct index *ix, uint64_t now_ms)
 	if (v->index)
 		return;
 	v->index = ix;
-	v->now_ms = now_ms;
 	v->held_ns = clock_mono_ns();
 	ix->readers++;
 	ix->is_writing = true;
@@ -218,7 +218,7 @@ struct search_index *view_engine(const struct view *v)
 
 static void apply_key(struct view *v, struct overlay_key *k)
 {
-	const struct overlay_record *r = overlay_state(k);
+	const struct overlay_record *r = overlay_document(k);
 	const bool exists = r && r->exists && activity_blame_document(k->name, r->document);
 	if (v->whole && exists)
 		search_index_put(v->whole, &(struct search_key){ .name = k->name }, r->document);
@@ -235,7 +235,8 @@ static bool apply_changed(struct view *v)
 {
 	uint64_t added_bytes = 0;
 	for (const struct overlay_key *k = v->overlay.changed; k; k = k->next_changed) {
-		added_bytes += overlay_state(k) ? k->name.len + overlay_state(k)->document.len : 0;
+		added_bytes +=
+			overlay_document(k) ? k->name.len + overlay_document(k)->document.len : 0;
 		v->bytes += search_index_document_bytes(view_engine(v), k->name);
 	}
 	v->bytes += added_bytes;
@@ -250,6 +251,15 @@ static bool apply_changed(struct view *v)
 	return true;
 }
 
+/* Other searches go by the present time, so the index may have lost keys and fields that the
+ * transaction still sees. The overlay lies on top of those. */
+static void rewind_index(struct view *v)
+{
+	activity_expect_end(UINT64_MAX); /* it takes time in proportion to what has expired */
+	search_index_rewind(view_engine(v), v->overlay.now_ms, &v->rewind_undo);
+	v->is_rewound = true;
+}
+
 const char *view_apply(struct view *v)
 {
 	struct overlay *o = &v->overlay;
@@ -258,11 +268,15 @@ const char *view_apply(struct view *v)
 		v->whole = search_index_create(o->schema);
 	if (!o->schema || !schema_extends(search_index_schema(view_engine(v)), o->schema))
 		return "TRYAGAIN another client has replaced the index";
-	activity_expect_end(clock_mono_ms() + (records.len + v->kept.len) / SLOWEST_BYTES_PER_MS);
+	activity_expect_end(clock_mono_ms() + (records.len + v->place.content.len + v->kept.len) /
+						      SLOWEST_BYTES_PER_MS);
 	(v->place.side == SEARCH_LATER ? overlay_pass_later : overlay_pass_earlier)(o, records);
+	overlay_take_content(o, span_of(v->set, v->place.content));
 	if (!overlay_take_kept(o, &v->kept))
 		return ERR_SNAPSHOT_LOST;
 	const uint64_t begun_ns = clock_mono_ns();
+	if (!v->whole && !v->is_rewound)
+		rewind_index(v);
 	const bool fits = apply_changed(v);
 	v->cost_ns += clock_mono_ns() - begun_ns;
 	return fits ? NULL : ERR_OOM_NODE;
@@ -280,6 +294,11 @@ static void run_revert(void *view)
 		search_index_revert(view_engine(v), &k->undo);
 		overlay_mark_changed(&v->overlay, k);
 	}
+	if (v->rewind_undo.len > 0) {
+		activity_expect_end(UINT64_MAX);
+		search_index_revert(view_engine(v), &v->rewind_undo);
+	}
+	v->is_rewound = false;
 }
 
 static void finish_reverting(void *view)

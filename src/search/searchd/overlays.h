@@ -15,7 +15,8 @@ struct view {
 	struct overlay overlay;
 	struct search_index *whole; /* the temporary index of SEARCH_WHOLE */
 	struct index *index;        /* that it holds; NULL: none */
-	uint64_t now_ms;            /* of that index */
+	bool is_rewound;            /* that index, to the transaction's time */
+	struct buf rewind_undo;
 	unsigned jobs;
 	bool is_busy;    /* a thread is matching, or reverting */
 	bool is_ended;   /* no further search will use it */
@@ -46,11 +47,11 @@ enum view_state {
 };
 
 /* Call it after a cut that has followed the request. */
-enum view_state view_state(const struct view *v);
+enum view_state view_state(const struct view *v, const struct index *ix);
 /* Returns true if the view must give its index back before it is used again. */
 bool view_must_yield(const struct view *v);
 /* Begins a match. `ix` is NULL for SEARCH_WHOLE, and otherwise free or held by this view. */
-void view_begin(struct view *v, struct index *ix, uint64_t now_ms);
+void view_begin(struct view *v, struct index *ix);
 /* Without the mutex: brings the index to the search's place. Returns NULL or an error. */
 const char *view_apply(struct view *v);
 struct search_index *view_engine(const struct view *v);

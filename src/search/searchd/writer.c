@@ -378,6 +378,7 @@ static void measure(struct index_writer *w)
 		least = MIN(least, w->deferred[i].needed_bytes + RESERVE_STEP_BYTES);
 	w->state.deferred_needed_bytes = least;
 	w->state.deadline_ms = search_index_deadline_ms(w->engine);
+	w->state.last_expiry_ms = search_index_last_expiry_ms(w->engine);
 	w->state.statistics = search_index_statistics(w->engine);
 }
 

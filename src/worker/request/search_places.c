@@ -11,6 +11,9 @@
  * Running before comes first, because a search that fails can then stop the transaction. A version
  * is a hash of the overlay, and of the named documents as the transaction finds them.
  *
+ * A search says what it needs of large values by running: an early one when a hit lacks its
+ * content, and a late one in a *rehearsal* without documents, if whole values have not fit.
+ *
  * The attempt ends by opening a snapshot on all shards, which hides what other clients write from
  * then on. A transaction that names no document needs it too, since its reads and WATCH can tell.
  *
@@ -23,6 +26,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/search/changes/overlay.h"
@@ -66,8 +70,10 @@ struct searched_index {
 	uint32_t base_at;
 	bool was_named;          /* or redefined */
 	bool needs_later;        /* a search may have to run after the commit */
+	bool has_follower;       /* a search should not run before it */
 	struct search_span head; /* of its overlays; empty: it is not written yet */
-	struct buf unrecorded;   /* the keys that were named since its last place */
+	struct buf
+		unrecorded; /* the keys that were named since its last place: key | is_spared u8 */
 	struct overlay_log earlier, later;
 	uint32_t earlier_at, later_at; /* in the plans' bytes; 0: that log is not there */
 	uint32_t last_overlaid;        /* the position after its last place with an overlay */
@@ -75,6 +81,7 @@ struct searched_index {
 
 struct place {
 	struct search_place given;
+	struct search_span needs; /* in check.needs, with their mark */
 	struct searched_index *index;
 	bool may_lead;
 	/* Of the index, when the transaction was here. */
@@ -82,7 +89,7 @@ struct place {
 	enum base base;
 	enum overlay_quality quality;
 	uint64_t lineage, digest;
-	struct search_span head, earlier;
+	struct search_span head, earlier, content;
 	uint32_t later_at;
 };
 
@@ -90,22 +97,28 @@ struct place {
 struct key_state {
 	int type;
 	bool exists;
-	bool is_own;    /* this transaction has written it */
-	bool is_recent; /* and has done so since the last place */
+	bool is_own; /* this transaction has written it */
 	uint64_t stamp, expire_ms;
+};
+
+/* Hashes, with open addressing; 0 is a free slot. */
+struct hash_set {
+	uint64_t *slots;
+	size_t slot_count, count;
 };
 
 /* Static, because of longjmp(). search_places_forget() clears what a transaction has left. */
 static struct {
 	struct searched_index indexes[CATALOG_ENTRIES_MAX];
 	uint32_t index_count, position;
-	uint32_t last_write; /* the position of the last command that may write */
-	struct buf places;   /* struct place */
-	struct buf heads;    /* and at the end, the logs that the plans need */
+	uint32_t last_write;      /* the position of the last command that may write */
+	struct buf places;        /* struct place */
+	struct buf heads;         /* and at the end, the logs that the plans need */
+	struct buf needs;         /* of all places */
+	struct hash_set recorded; /* since the last place: is_first_record() */
 	struct overlay_room earlier_room, later_room;
-	size_t first_mark_at;                 /* of its reply, in that of EXEC */
-	uint64_t last_stamps[BH_SHARDS_MAX];  /* before the transaction */
-	uint64_t place_stamps[BH_SHARDS_MAX]; /* at the last place */
+	size_t first_mark_at;                /* of its reply, in that of EXEC */
+	uint64_t last_stamps[BH_SHARDS_MAX]; /* before the transaction */
 } check;
 
 static struct searched_index *indexes_end(void)
@@ -129,6 +142,60 @@ static void read_stamps(const struct exec *x, uint64_t stamps[BH_SHARDS_MAX])
 	}
 }
 
+/* ---- one record for each key and place ---- */
+
+static uint64_t *slot_of(const struct hash_set *set, uint64_t hash)
+{
+	size_t at = hash >> 1;
+	while (set->slots[at % set->slot_count] != 0 && set->slots[at % set->slot_count] != hash)
+		at++;
+	return &set->slots[at % set->slot_count];
+}
+
+static void make_room(struct hash_set *set)
+{
+	enum { SLOTS_MIN = 16 };
+	const struct hash_set old = *set;
+	if (2 * set->count < set->slot_count)
+		return;
+	set->slot_count = MAX(2 * old.slot_count, SLOTS_MIN);
+	set->slots = mem_calloc(set->slot_count, sizeof(*set->slots));
+	for (size_t i = 0; i < old.slot_count; i++) {
+		if (old.slots[i] != 0)
+			*slot_of(set, old.slots[i]) = old.slots[i];
+	}
+	mem_free(old.slots);
+}
+
+static void forget_recorded(void)
+{
+	mem_free(check.recorded.slots);
+	check.recorded = (struct hash_set){ 0 };
+}
+
+static uint64_t *recorded_slot(const struct overlay_log *log, const struct key *k, bool is_spared,
+			       uint64_t *ret_hash)
+{
+	const uint64_t identity[] = { (uintptr_t)log, k->hash, is_spared };
+	*ret_hash = hash_bytes(identity, sizeof(identity)) | 1;
+	return slot_of(&check.recorded, *ret_hash);
+}
+
+/* Returns true once between two places. A record with the document also serves for one without. */
+static bool is_first_record(const struct overlay_log *log, const struct key *k, bool is_spared)
+{
+	uint64_t hash;
+	make_room(&check.recorded);
+	if (is_spared && *recorded_slot(log, k, false, &hash) != 0)
+		return false;
+	uint64_t *slot = recorded_slot(log, k, is_spared, &hash);
+	if (*slot != 0)
+		return false;
+	*slot = hash;
+	check.recorded.count++;
+	return true;
+}
+
 /* ---- commands with keys ---- */
 
 static const struct entry *find(const struct exec *x, const struct key *k)
@@ -147,7 +214,6 @@ static struct key_state state_of(const struct exec *x, const struct key *k)
 	return (struct key_state){ .exists = true,
 				   .type = (int)entry_type(e),
 				   .is_own = e->stamp > check.last_stamps[shard],
-				   .is_recent = e->stamp > check.place_stamps[shard],
 				   .stamp = e->stamp,
 				   .expire_ms = entry_expire(e) };
 }
@@ -179,20 +245,51 @@ static bool has_changed(const struct exec *y, const struct key_state *old,
 	return now->stamp != old->stamp;
 }
 
-/* Records the key as the places so far have seen it. A recent key has such a record. */
-static void before_write(const struct exec *y, const struct key *k, const struct key_state *old)
+/* A key of a command. */
+struct written_key {
+	struct key key;
+	struct key_state old;
+	uint32_t index; /* of its argument */
+};
+
+/* Returns true if the command cannot change the key's document, as the key is now. */
+static bool is_spared(const struct exec *y, const struct searched_index *ix,
+		      const struct written_key *w)
 {
-	const struct arg name = { k->ptr, k->len };
+	return (y->cmd->acl & (ix->schema->is_json ? ACL_JSON : ACL_HASH)) &&
+	       overlay_is_spared(&ix->source, find(y, &w->key), y->argv + w->index + 1,
+				 y->argc - w->index - 1);
+}
+
+/* Records the key as the places so far have seen it. Only an exact log is of use. */
+static void before_write(const struct exec *y, const struct written_key *w)
+{
+	const struct key *k = &w->key;
 	for (struct searched_index *ix = check.indexes; ix < indexes_end(); ix++) {
-		if (ix->needs_later && ix->head.len > 0 && !old->is_recent &&
-		    has_prefix(ix->schema, k))
-			overlay_add(&ix->later, &ix->source, name, find(y, k));
+		if (!ix->needs_later || ix->head.len == 0 || ix->later.quality != OVERLAY_EXACT ||
+		    !has_prefix(ix->schema, k))
+			continue;
+		const bool spares = is_spared(y, ix, w);
+		if (is_first_record(&ix->later, k, spares))
+			overlay_add(&ix->later, &ix->source, (struct arg){ k->ptr, k->len },
+				    find(y, k), spares);
 	}
 }
 
-static void after_write(const struct exec *y, const struct key *k, const struct key_state *old)
+static void note_unrecorded(struct searched_index *ix, const struct key *k, bool spares)
 {
-	const struct key_state now = state_of(y, k);
+	if (!is_first_record(&ix->earlier, k, spares))
+		return;
+	wire_put_bytes(&ix->unrecorded, (struct slice){ k->ptr, k->len });
+	wire_put_u8(&ix->unrecorded, spares);
+}
+
+static void after_write(const struct exec *y, const struct written_key *w)
+{
+	const struct key *k = &w->key;
+	const struct key_state *old = &w->old, now = state_of(y, k);
+	const bool is_changed = has_changed(y, old, &now);
+	const bool is_renewed = sets_only_ttl(y->cmd) && !is_changed;
 	const uint64_t identity[] = { k->hash, old->stamp };
 	for (struct searched_index *ix = check.indexes; ix < indexes_end(); ix++) {
 		const bool was_covered = covers(ix->schema, k, old);
@@ -201,10 +298,13 @@ static void after_write(const struct exec *y, const struct key *k, const struct 
 			continue;
 		if (was_covered && !old->is_own)
 			ix->version += hash_bytes(identity, sizeof(identity));
-		if (has_changed(y, old, &now))
+		if (is_changed)
 			ix->last_change = check.position;
-		if (check.position <= ix->last_place && !(was_covered && old->is_recent))
-			wire_put_bytes(&ix->unrecorded, (struct slice){ k->ptr, k->len });
+		if (check.position <= ix->last_place)
+			note_unrecorded(ix, k,
+					was_covered && (is_spared(y, ix, w) ||
+							(is_renewed &&
+							 overlay_ignores_stamps(&ix->source))));
 		ix->last_named = check.position;
 		ix->was_named = true;
 	}
@@ -217,10 +317,7 @@ static void run_with_keys(struct exec *x, struct exec *y, unsigned shard, uint32
 	static struct scratch refs_memory, keys_memory;
 	static struct scratch_buf names_memory;
 	struct key_ref *refs = scratch_take(&refs_memory, count * sizeof(*refs));
-	struct {
-		struct key key;
-		struct key_state old;
-	} *keys = scratch_take(&keys_memory, count * sizeof(*keys));
+	struct written_key *keys = scratch_take(&keys_memory, count * sizeof(*keys));
 	struct buf *names = scratch_buffer(&names_memory);
 	if (command_keys(y->cmd, y->argc, y->argv, refs, count) != (int)count) {
 		y->is_foreign = true; /* the proxy has changed an argument */
@@ -231,13 +328,14 @@ static void run_with_keys(struct exec *x, struct exec *y, unsigned shard, uint32
 	for (size_t i = 0, at = 0; i < count; at += keys[i++].key.len) {
 		key_init(&keys[i].key, names->data + at, y->argv[refs[i].index].len);
 		keys[i].old = state_of(y, &keys[i].key);
-		before_write(y, &keys[i].key, &keys[i].old);
+		keys[i].index = refs[i].index;
+		before_write(y, &keys[i]);
 	}
 	command_run_unobserved(x, y, shard);
 	if (!y->is_aborted && !y->needs_all)
 		exec_catch_up(y);
 	for (uint32_t i = 0; i < count && !y->is_aborted; i++)
-		after_write(y, &keys[i].key, &keys[i].old);
+		after_write(y, &keys[i]);
 }
 
 /* ---- commands without keys ---- */
@@ -290,6 +388,7 @@ static void run_without_keys(struct exec *x, struct exec *y, unsigned shard)
 		ix->was_named = true;
 		ix->base = BASE_UNKNOWN;
 		ix->head.len = 0;
+		overlay_forget_wants(&ix->later);
 	}
 }
 
@@ -300,13 +399,18 @@ struct walk {
 	struct searched_index *index;
 };
 
+static const struct entry *find_name(const void *x, struct arg name)
+{
+	struct key k;
+	key_init(&k, name.ptr, name.len);
+	return find(x, &k);
+}
+
 static void record(struct arg name, uint64_t stamp, void *walk)
 {
 	const struct walk *w = walk;
-	struct key k;
 	(void)stamp;
-	key_init(&k, name.ptr, name.len);
-	overlay_add(&w->index->earlier, &w->index->source, name, find(w->x, &k));
+	overlay_add(&w->index->earlier, &w->index->source, name, find_name(w->x, name), false);
 }
 
 static void copy_index(const struct exec *x, struct searched_index *ix)
@@ -320,6 +424,9 @@ static void copy_index(const struct exec *x, struct searched_index *ix)
 	ix->base = BASE_EMPTY;
 	ix->base_at = (uint32_t)ix->earlier.records.len;
 	ix->earlier.digest = hash_bytes(c.definition.text.ptr, c.definition.text.len);
+	ix->earlier.is_sparing = !ix->has_follower; /* after the commit, no needs can be met */
+	if (ix->earlier.quality == OVERLAY_LACKS_VALUES)
+		ix->earlier.quality = OVERLAY_EXACT;
 	ix->head.len = 0;
 	buf_clear(&ix->unrecorded);
 	while (ix->schema && ix->earlier.quality != OVERLAY_LACKS_KEYS) {
@@ -340,8 +447,10 @@ static void record_earlier(const struct exec *x, struct searched_index *ix)
 	struct wire names = wire_of(slice_of_buf(&ix->unrecorded));
 	const bool is_needed = ix->base != BASE_UNKNOWN && check.position <= check.last_write;
 	while (is_needed && names.left > 0) {
-		const struct slice name = wire_bytes(&names);
-		record((struct arg){ name.ptr, (uint32_t)name.len }, 0, &(struct walk){ x, ix });
+		const struct slice bytes = wire_bytes(&names);
+		const struct arg name = { bytes.ptr, (uint32_t)bytes.len };
+		overlay_add(&ix->earlier, &ix->source, name, find_name(x, name),
+			    wire_u8(&names) != 0);
 	}
 	buf_clear(&ix->unrecorded);
 	ix->earlier.digest = hash_bytes(&ix->earlier.digest, sizeof(uint64_t));
@@ -351,6 +460,30 @@ static void record_earlier(const struct exec *x, struct searched_index *ix)
 	overlay_write_head(&check.heads, &ix->source);
 	ix->head.len = (uint32_t)check.heads.len - ix->head.at;
 	check.earlier_room.used_bytes += ix->head.len;
+}
+
+static struct arg needs_of(const struct place *p)
+{
+	if (p->needs.len == 0)
+		return (struct arg){ 0 };
+	return (struct arg){ (const uint8_t *)check.needs.data + p->needs.at + 1,
+			     p->needs.len - 1 };
+}
+
+/* Returns false if some of it does not fit. */
+static bool record_content(const struct exec *x, struct place *p)
+{
+	struct overlay_log log = { .room = &check.earlier_room };
+	if (p->needs.len == 0 || !p->has_index || p->base == BASE_UNKNOWN)
+		return true;
+	overlay_add_needed(&log, &p->index->source, needs_of(p), find_name, x);
+	p->content = (struct search_span){ (uint32_t)check.heads.len, (uint32_t)log.records.len };
+	p->digest += log.digest;
+	if (log.quality == OVERLAY_LACKS_KEYS)
+		p->quality = OVERLAY_LACKS_KEYS;
+	buf_append(&check.heads, log.records.data, log.records.len);
+	buf_free(&log.records);
+	return log.quality == OVERLAY_EXACT;
 }
 
 static void pass_place(struct exec *x, struct place *p)
@@ -369,17 +502,20 @@ static void pass_place(struct exec *x, struct place *p)
 	p->earlier = (struct search_span){ ix->base_at,
 					   (uint32_t)ix->earlier.records.len - ix->base_at };
 	p->later_at = (uint32_t)ix->later.records.len;
+	const bool has_content = record_content(x, p);
 	/* A cursor must not keep rows of an attempt that may never commit. */
 	p->may_lead = p->given.order == SEARCH_MAY_LEAD && p->base != BASE_UNKNOWN &&
-		      p->quality == OVERLAY_EXACT &&
+		      p->quality != OVERLAY_LACKS_KEYS && has_content &&
 		      !(p->given.is_of_cursor && (ix->was_named || p->base != BASE_INDEX));
 	ix->needs_later |= !p->may_lead;
-	read_stamps(x, check.place_stamps);
+	if (!p->may_lead && p->has_index)
+		overlay_want(&ix->later, &ix->source, needs_of(p));
+	forget_recorded();
 }
 
 /* ---- plans ---- */
 
-enum method { PLAIN, EARLY, LATE, LATE_COPY, HOLD, ASK_FOR_COPY, REFUSE };
+enum method { PLAIN, EARLY, LATE, LATE_COPY, HOLD, REHEARSE, ASK_FOR_COPY, REFUSE };
 
 static enum method choose(const struct place *p, uint32_t position)
 {
@@ -396,6 +532,9 @@ static enum method choose(const struct place *p, uint32_t position)
 		return is_of_cursor ? HOLD : EARLY;
 	if (p->base != BASE_EMPTY && !is_redefined && ix->later.quality == OVERLAY_EXACT)
 		return LATE;
+	if (p->base != BASE_EMPTY && !is_redefined && !is_of_cursor && p->has_index &&
+	    ix->later.quality == OVERLAY_LACKS_VALUES && p->needs.len == 0)
+		return REHEARSE;
 	if (ix->last_change <= position)
 		return LATE;
 	if (is_of_cursor) /* held rows would lack the earlier writes */
@@ -416,7 +555,7 @@ static struct search_place right_place(const struct place *p, enum method method
 {
 	struct search_place right = p->given;
 	right.needs_copy |= method == ASK_FOR_COPY;
-	right.version = method == HOLD;
+	right.version = method == HOLD || method == REHEARSE;
 	if (method == EARLY)
 		right.version = (p->digest + (p->base == BASE_INDEX ? p->index->version : 0)) | 1;
 	return right;
@@ -440,7 +579,13 @@ static struct search_overlay overlay_of(const struct place *p, uint32_t position
 	struct search_overlay o = { .id = id, .head = p->head, .side = SEARCH_LATER };
 	const struct search_span later = { p->later_at,
 					   (uint32_t)ix->later.records.len - p->later_at };
+	if (method == REHEARSE) {
+		o.side = SEARCH_WHOLE;
+		o.is_rehearsal = true;
+		return o;
+	}
 	if (method != LATE) {
+		o.content = p->content;
 		o.side = p->base == BASE_EMPTY ? SEARCH_WHOLE : SEARCH_EARLIER;
 		o.records = send_log(&ix->earlier, &ix->earlier_at, p->earlier);
 		return o;
@@ -522,7 +667,8 @@ static struct plans make_plans(const struct exec *x, bool commits)
 	for (uint32_t i = 0; i < check.position; i++) {
 		const struct place *p = place_at(i);
 		const enum method method = choose(p, i);
-		const bool is_early = method == EARLY && (p->has_index || p->base == BASE_EMPTY);
+		const bool is_early = method == REHEARSE ||
+				      (method == EARLY && (p->has_index || p->base == BASE_EMPTY));
 		plans.all[i] = (struct search_plan){ .place = right_place(p, method) };
 		if (commits ? method == LATE || method == LATE_COPY : is_early)
 			add_overlay(&plans, i, method);
@@ -587,7 +733,8 @@ static struct searched_index *index_named(const struct shard *sh, struct arg nam
 	struct searched_index *ix = &check.indexes[check.index_count++];
 	*ix = (struct searched_index){ .name = name,
 				       .source.now_ms = shard_expiry_ms(sh),
-				       .earlier.room = &check.earlier_room,
+				       .earlier = { .room = &check.earlier_room,
+						    .is_sparing = true },
 				       .later.room = &check.later_room };
 	(void)resolve(sh, ix);
 	ix->version = ix->definition;
@@ -605,6 +752,7 @@ static void unite_aliases(void)
 				       !word_equals(first->schema->name, own->schema->name)))
 			first++;
 		first->last_place = MAX(first->last_place, own->last_place);
+		first->has_follower |= own->has_follower;
 		places[i].index = first;
 	}
 }
@@ -612,12 +760,17 @@ static void unite_aliases(void)
 static void add_place(struct exec *x, const struct arg *argv)
 {
 	struct place place = { .index = index_named(x->sh, argv[SEARCH_PLACE_INDEX_ARG]) };
-	if (argv[SEARCH_PLACE_ARG].len != sizeof(place.given)) {
+	const struct arg mark = argv[SEARCH_PLACE_ARG];
+	if (mark.len < sizeof(place.given)) {
 		x->is_foreign = true; /* of a proxy that breaks the rules */
 	} else if (!place.index) {
 		exec_abort(x, ERR_TOO_MANY);
 	} else {
-		memcpy(&place.given, argv[SEARCH_PLACE_ARG].ptr, sizeof(place.given));
+		memcpy(&place.given, mark.ptr, sizeof(place.given));
+		place.needs = (struct search_span){ (uint32_t)check.needs.len,
+						    mark.len - (uint32_t)sizeof(place.given) };
+		buf_append(&check.needs, mark.ptr + sizeof(place.given), place.needs.len);
+		place.index->has_follower |= place.given.order != SEARCH_MAY_LEAD;
 		place.index->last_place = (uint32_t)(check.places.len / sizeof(place));
 		buf_append(&check.places, &place, sizeof(place));
 	}
@@ -633,10 +786,13 @@ void search_places_forget(void)
 		buf_free(&ix->unrecorded);
 		buf_free(&ix->earlier.records);
 		buf_free(&ix->later.records);
+		overlay_forget_wants(&ix->later);
 	}
 	check.index_count = 0;
 	buf_free(&check.places);
 	buf_free(&check.heads);
+	buf_free(&check.needs);
+	forget_recorded();
 }
 
 static bool begin(struct exec *x)
@@ -665,7 +821,6 @@ static bool begin(struct exec *x)
 		(struct overlay_room){ .bytes_max = MIN(bytes, OVERLAY_LOG_BYTES_MAX) };
 	check.position = 0;
 	read_stamps(x, check.last_stamps);
-	read_stamps(x, check.place_stamps);
 	return true;
 }
 

@@ -3,10 +3,15 @@
  * changed since. The search process lays both over the index.
  *
  *   head      the transaction's time | first_stamp | stamps | the schema's stored form, if any
- *   record    key | exists u8 | section: its document | section: the whole value
+ *   record    key | overlay_kind u8 | section: its document | overlay_value u8 | section: that
+ *   needs     a hash of the schema's stored form | selection | keys
  *
  * Earlier records were taken at places, so a key's last one counts. Later records were taken before
  * writes, so the first one counts. The snapshot counts for a key that has neither.
+ *
+ * A value may be far larger than what a write changes and a search reads. So earlier records have
+ * only small values, and a search whose hits lack theirs states its needs. Later records serve
+ * searches that cannot be repeated, so they have whole values unless the needs of all are known.
  */
 #ifndef BULKHEAD_SEARCH_CHANGES_OVERLAY_H
 #define BULKHEAD_SEARCH_CHANGES_OVERLAY_H
@@ -18,19 +23,33 @@ struct entry;
 
 enum { OVERLAY_LOG_BYTES_MAX = 32 << 20 }; /* of the earlier records, and of the later ones */
 
+enum overlay_kind {
+	OVERLAY_ABSENT,
+	OVERLAY_PRESENT,
+	OVERLAY_SPARED, /* the write leaves the document as it is, and changes only other content */
+};
+
+enum overlay_value { OVERLAY_NO_VALUE, OVERLAY_WHOLE_VALUE, OVERLAY_SELECTED };
+
 /* ---- worker ---- */
 
-/* What some logs may take together. Whole values get only the first half. */
+/* What some logs may take together. Values get only the first half. */
 struct overlay_room {
 	uint64_t used_bytes, bytes_max;
 };
 
-/* It starts zeroed, except for `room`. */
+/* It starts zeroed, except for `room` and `is_sparing`. */
 struct overlay_log {
 	struct buf records;
 	struct overlay_room *room;
 	uint64_t digest; /* a sum over the records, without deadlines */
 	enum overlay_quality { OVERLAY_EXACT, OVERLAY_LACKS_VALUES, OVERLAY_LACKS_KEYS } quality;
+	bool is_sparing;      /* its values take only a constant for each record, on average */
+	int64_t credit_bytes; /* for that */
+	/* What overlay_want() has collected. */
+	enum { OVERLAY_WANTS_UNKNOWN, OVERLAY_WANTS_SELECTION, OVERLAY_WANTS_ALL } wants;
+	struct document_selection selection;
+	struct projection *projection; /* of that; NULL: not made yet */
 };
 
 struct overlay_index {
@@ -39,27 +58,50 @@ struct overlay_index {
 	uint64_t now_ms;
 };
 
+/* A key of database 0, or NULL. */
+typedef const struct entry *(*overlay_find_fn)(const void *arg, struct arg key);
+
 void overlay_write_head(struct buf *out, const struct overlay_index *index);
+/* Returns true if any write leaves a key in the index, or out of it, as long as it exists. */
+bool overlay_ignores_stamps(const struct overlay_index *index);
+/* Returns true if a command of the index's type cannot change the document of `e`, which may be
+ * NULL. `words` are the arguments after the key. */
+bool overlay_is_spared(const struct overlay_index *index, const struct entry *e,
+		       const struct arg *words, uint32_t count);
 /* Appends the state of a key with one of the index's prefixes. `e` may be NULL. */
 void overlay_add(struct overlay_log *log, const struct overlay_index *index, struct arg key,
-		 const struct entry *e);
+		 const struct entry *e, bool is_spared);
+/* Makes the log's further values serve a search with these needs too, which it borrows. Needs that
+ * are malformed, or of another definition, ask for whole values. */
+void overlay_want(struct overlay_log *log, const struct overlay_index *index, struct arg needs);
+void overlay_forget_wants(struct overlay_log *log);
+/* Appends a record with the selected content of each key in the needs. */
+void overlay_add_needed(struct overlay_log *log, const struct overlay_index *index,
+			struct arg needs, overlay_find_fn find, const void *arg);
 
 /* ---- search process ---- */
 
 struct overlay_record {
 	bool exists;
-	bool is_kept; /* by the snapshot */
-	struct arg document;
-	struct arg value;            /* empty if it did not fit */
+	bool is_kept;   /* by the snapshot */
+	bool is_needed; /* it answers the search's needs */
+	enum overlay_value has;
+	struct arg document, value;
+	/* The record that has the document: this one, unless it is spared. NULL: none of the
+	 * transaction's. */
+	const struct overlay_record *source;
 	struct overlay_record *next; /* the key's next later record */
 };
 
 struct overlay_key {
 	struct arg name;
 	struct overlay_record *own, *last; /* the transaction's: at the place, and of all */
+	struct overlay_record *sourceless; /* the first of the later ones that are so */
 	struct overlay_record *kept;       /* the snapshot's */
+	struct overlay_record needed;
+	const uint8_t *needed_at; /* the content that has supplied that */
 	struct overlay_key *next, *next_in_bucket, *next_changed;
-	bool is_changed;
+	bool is_changed; /* its document */
 	struct buf undo; /* the caller's */
 };
 
@@ -69,6 +111,7 @@ struct overlay {
 	struct catalog_entry definition; /* only its stamps and text */
 	struct schema *schema;           /* NULL: there is no index at those places */
 	const uint8_t *at;               /* the place among the records; NULL before the first */
+	struct arg content;              /* of that place */
 	struct overlay_key *keys, *changed, **buckets;
 	size_t count, bucket_count;
 	struct buf blocks;
@@ -80,6 +123,8 @@ void overlay_close(struct overlay *o);
 /* Each moves to the place that has these records, and marks the keys that change. */
 void overlay_pass_earlier(struct overlay *o, struct arg records);
 void overlay_pass_later(struct overlay *o, struct arg records);
+/* After that: takes what overlay_add_needed() has written for the place. */
+void overlay_take_content(struct overlay *o, struct arg records);
 /* Adds and frees what changes_snapshot_read() has appended. Returns false if a document of the
  * index was too large to be kept. */
 bool overlay_take_kept(struct overlay *o, struct buf *records);
@@ -87,14 +132,24 @@ void overlay_mark_changed(struct overlay *o, struct overlay_key *k);
 /* Returns a marked key and removes its mark, or returns NULL. */
 struct overlay_key *overlay_take_changed(struct overlay *o);
 
-/* These two return NULL if the overlay leaves the key as it is. */
-static inline const struct overlay_record *overlay_state(const struct overlay_key *k)
+/* These two return NULL if the overlay leaves the document, or the content, as it is. */
+static inline const struct overlay_record *overlay_document(const struct overlay_key *k)
 {
-	return k->own != NULL ? k->own : k->kept;
+	return k->own != NULL && k->own->source != NULL ? k->own->source : k->kept;
 }
 const struct overlay_record *overlay_find(const struct overlay *o, struct arg name);
-/* Appends the content of a hit. Returns false if its value did not fit, or the work is too much. */
+/* Appends the content of a hit. Returns false if it has no value, or the work is too much. */
 bool overlay_content(const struct overlay *o, const struct overlay_record *record,
 		     const struct projection *p, struct buf *out);
+
+/* Returns true if needs that name its key may get the content that the record lacks. */
+static inline bool overlay_may_need(const struct overlay_record *r)
+{
+	return r != NULL && r->has == OVERLAY_NO_VALUE && !r->is_kept && !r->is_needed;
+}
+/* Begins needs, with the keys that the place has needed before. NULL selects nothing. */
+void overlay_write_needs(const struct overlay *o, const struct document_selection *selection,
+			 struct buf *out);
+void overlay_write_needed_key(struct arg key, struct buf *out);
 
 #endif

@@ -79,6 +79,11 @@ bool search_index_sweep(struct search_index *index, struct search_sweep *sweep, 
  * `steps` keys. */
 uint64_t search_index_deadline_ms(const struct search_index *index);
 bool search_index_expire(struct search_index *index, uint64_t now_ms, uint32_t steps);
+/* The index keeps what has expired until the host puts or removes the key. Returns the latest
+ * deadline of that, or 0. */
+uint64_t search_index_last_expiry_ms(const struct search_index *index);
+/* Brings back what has expired after `now_ms`, with an `undo` as for search_index_try(). */
+void search_index_rewind(struct search_index *index, uint64_t now_ms, struct buf *undo);
 
 struct search_statistics {
 	uint64_t documents, failures;

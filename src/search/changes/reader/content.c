@@ -37,7 +37,6 @@ bool changes_read(const struct changes_reader *r, const struct changes_wanted *w
 static enum changes_result request(struct worker_link *l, const struct changes_load *load,
 				   const struct changes_wanted *wanted, const struct arg *keys)
 {
-	const struct document_selection *selection = &wanted->projection->selection;
 	struct buf *out = &l->out;
 	if (l->fd < 0)
 		return CHANGES_STALE; /* the next attempt waits for a cut, and so for the worker */
@@ -46,11 +45,7 @@ static enum changes_result request(struct worker_link *l, const struct changes_l
 	wire_put_u64(out, wanted->cut);
 	wire_put_u64(out, wanted->now_ms);
 	wire_put_u8(out, wanted->projection->is_json);
-	wire_put_u8(out, selection->has_all_fields);
-	const size_t names = wire_begin_section(out);
-	for (uint32_t i = 0; i < selection->count; i++)
-		put_word(out, selection->names[i]);
-	wire_end_section(out, names);
+	put_selection(out, &wanted->projection->selection);
 	for (uint32_t i = 0; i < load->count && out->len <= CHANGES_REQUEST_BYTES_MAX; i++) {
 		if (load->shard_of[i] == l->shard)
 			put_word(out, keys[i]);

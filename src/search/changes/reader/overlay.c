@@ -112,20 +112,31 @@ struct overlay_key *overlay_take_changed(struct overlay *o)
 const struct overlay_record *overlay_find(const struct overlay *o, struct arg name)
 {
 	const struct overlay_key *k = find(o, name);
-	return k != NULL ? overlay_state(k) : NULL;
+	if (k == NULL || k->own == NULL)
+		return k != NULL ? k->kept : NULL;
+	return k->needed_at != NULL && k->needed_at == o->content.ptr ? &k->needed : k->own;
 }
 
 /* ---- the transaction's records ---- */
 
-static struct overlay_key *read_record(struct overlay *o, struct wire *in,
-				       struct overlay_record *ret)
+static struct arg read_record(struct wire *in, struct overlay_record *ret)
 {
-	struct overlay_key *k = find_or_add(o, read_word(in));
-	*ret = (struct overlay_record){ .exists = wire_u8(in) != 0 };
+	const struct arg name = read_word(in);
+	const enum overlay_kind kind = wire_u8(in);
+	*ret = (struct overlay_record){ .exists = kind != OVERLAY_ABSENT,
+					.source = kind != OVERLAY_SPARED ? ret : NULL };
 	ret->document = word_of_slice(wire_section(in));
+	ret->has = wire_u8(in);
 	ret->value = word_of_slice(wire_section(in));
-	overlay_mark_changed(o, k);
-	return k;
+	return name;
+}
+
+static void set_own(struct overlay *o, struct overlay_key *k, struct overlay_record *r)
+{
+	const struct overlay_record *before = overlay_document(k);
+	k->own = r;
+	if (overlay_document(k) != before)
+		overlay_mark_changed(o, k);
 }
 
 static struct wire between(const uint8_t *from, const uint8_t *to)
@@ -138,7 +149,10 @@ void overlay_pass_earlier(struct overlay *o, struct arg records)
 	struct wire in = between(o->at != NULL ? o->at : records.ptr, records.ptr + records.len);
 	while (in.left > 0) {
 		struct overlay_record *r = own(o, mem_alloc(sizeof(*r)));
-		read_record(o, &in, r)->own = r;
+		struct overlay_key *k = find_or_add(o, read_record(&in, r));
+		if (r->source == NULL && k->own != NULL)
+			r->source = k->own->source;
+		set_own(o, k, r);
 	}
 	o->at = records.ptr + records.len;
 }
@@ -147,9 +161,15 @@ static void chain_later(struct overlay *o, struct arg records)
 {
 	for (struct wire in = wire_of_word(records); in.left > 0;) {
 		struct overlay_record *r = own(o, mem_alloc(sizeof(*r)));
-		struct overlay_key *k = read_record(o, &in, r);
+		struct overlay_key *k = find_or_add(o, read_record(&in, r));
 		*(k->own != NULL ? &k->last->next : &k->own) = r;
 		k->last = r;
+		k->sourceless = k->sourceless != NULL ? k->sourceless : r;
+		for (; r->source != NULL && k->sourceless != NULL;
+		     k->sourceless = k->sourceless->next)
+			k->sourceless->source = r;
+		if (r->source != NULL)
+			overlay_mark_changed(o, k);
 	}
 	o->at = records.ptr;
 }
@@ -160,19 +180,50 @@ void overlay_pass_later(struct overlay *o, struct arg records)
 	if (o->at == NULL)
 		chain_later(o, records);
 	for (struct wire in = between(o->at, records.ptr); in.left > 0;) {
-		struct overlay_key *k = read_record(o, &in, &passed);
-		k->own = k->own != NULL ? k->own->next : NULL;
+		struct overlay_key *k = find_or_add(o, read_record(&in, &passed));
+		set_own(o, k, k->own != NULL ? k->own->next : NULL);
 	}
 	o->at = records.ptr;
+}
+
+/* ---- needs ---- */
+
+void overlay_take_content(struct overlay *o, struct arg records)
+{
+	o->content = records.len > 0 ? records : (struct arg){ 0 };
+	for (struct wire in = wire_of_word(records); in.left > 0;) {
+		struct overlay_record r;
+		struct overlay_key *k = find_or_add(o, read_record(&in, &r));
+		k->needed = (struct overlay_record){ .is_needed = true,
+						     .has = r.has,
+						     .value = r.value };
+		k->needed_at = records.ptr;
+	}
+}
+
+void overlay_write_needs(const struct overlay *o, const struct document_selection *selection,
+			 struct buf *out)
+{
+	static const struct document_selection nothing;
+	struct overlay_record r;
+	wire_put_u64(out, hash_bytes(o->definition.text.ptr, o->definition.text.len));
+	put_selection(out, selection != NULL ? selection : &nothing);
+	for (struct wire in = wire_of_word(o->content); in.left > 0;)
+		put_word(out, read_record(&in, &r));
+}
+
+void overlay_write_needed_key(struct arg key, struct buf *out)
+{
+	put_word(out, key);
 }
 
 /* ---- the snapshot's records (snapshot_log.h) ---- */
 
 /* Sets the document from the image. A path that takes too much work leaves the key out. */
 static void project(struct overlay *o, const struct projection *p, uint32_t omitted_names,
-		    struct overlay_record *r)
+		    struct arg image, struct overlay_record *r)
 {
-	const struct projected_value value = { .image = r->value, .now_ms = o->now_ms };
+	const struct projected_value value = { .image = image, .now_ms = o->now_ms };
 	struct projection exact = *p;
 	struct buf document = { 0 };
 	exact.selection.count -= MIN(omitted_names, exact.selection.count);
@@ -208,19 +259,23 @@ static bool read_kept(struct overlay *o, const struct projection *p, struct wire
 		const uint64_t deadline_ms = wire_u64(in);
 		stored.entry = deadline_ms == 0 || deadline_ms > o->now_ms ? &head : NULL;
 		r.value = word_of_slice(wire_section(in));
+		r.has = r.value.len > 0 ? OVERLAY_WHOLE_VALUE : OVERLAY_NO_VALUE;
 		documents = wire_of(wire_section(in));
 	}
 	struct overlay_key *k = schema_covers(o->schema, name) ? find_or_add(o, name) : NULL;
 	if (k == NULL || k->kept != NULL)
 		return true;
 	k->kept = own(o, mem_memdup(&r, sizeof(r)));
-	if (k->own == NULL)
+	if (overlay_document(k) == k->kept)
 		overlay_mark_changed(o, k);
 	if (!definition_admits(&o->definition, p, &stored))
 		return true;
-	if (r.value.len == 0)
-		return find_document(o, documents, k->kept);
-	project(o, p, stored.omitted_names, k->kept);
+	if (r.value.len > 0)
+		project(o, p, stored.omitted_names, r.value, k->kept);
+	else if (!find_document(o, documents, k->kept))
+		return false;
+	else if (!p->is_json) /* leaves out the expired fields */
+		project(o, p, stored.omitted_names, k->kept->document, k->kept);
 	return true;
 }
 
@@ -243,6 +298,8 @@ bool overlay_content(const struct overlay *o, const struct overlay_record *recor
 		     const struct projection *p, struct buf *out)
 {
 	const struct projected_value value = { .image = record->value, .now_ms = o->now_ms };
-	return record->value.len > 0 &&
-	       projection_write(p, &value, CONTENT_BYTES_MAX, out) <= CONTENT_BYTES_MAX;
+	if (record->has == OVERLAY_WHOLE_VALUE)
+		return projection_write(p, &value, CONTENT_BYTES_MAX, out) <= CONTENT_BYTES_MAX;
+	buf_append(out, record->value.ptr, record->value.len);
+	return record->has == OVERLAY_SELECTED;
 }

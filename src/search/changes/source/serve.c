@@ -31,19 +31,26 @@ static enum changes_result load_key(const struct source *s, const struct changes
 	return CHANGES_DONE;
 }
 
-/* The result points into `names`, which points into the request. */
-static struct projection *read_projection(struct wire *request, struct buf *names)
+bool source_read_selection(struct wire *in, struct buf *names, struct document_selection *ret)
 {
-	const bool is_json = wire_u8(request) != 0;
-	struct document_selection selection = { .has_all_fields = wire_u8(request) != 0 };
-	for (struct wire in = wire_of(wire_section(request)); in.left > 0; selection.count++) {
-		const struct arg name = read_word(&in);
-		if (selection.count == LOAD_NAMES_MAX)
-			return NULL;
+	*ret = (struct document_selection){ .has_all_fields = wire_u8(in) != 0 };
+	for (struct wire list = wire_of(wire_section(in)); list.left > 0; ret->count++) {
+		const struct arg name = read_word(&list);
+		if (ret->count == LOAD_NAMES_MAX)
+			return false;
 		buf_append(names, &name, sizeof(name));
 	}
-	selection.names = (const void *)names->data;
-	return projection_create(&selection, is_json);
+	ret->names = (const void *)names->data;
+	return true;
+}
+
+static struct projection *read_projection(struct wire *request, struct buf *names)
+{
+	struct document_selection selection;
+	const bool is_json = wire_u8(request) != 0;
+	return source_read_selection(request, names, &selection)
+		       ? projection_create(&selection, is_json)
+		       : NULL;
 }
 
 static void load(const struct source *s, struct wire *request, struct buf *out)

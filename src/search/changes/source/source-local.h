@@ -60,5 +60,8 @@ enum document_result source_write_document(const struct source *s, const struct 
 					   struct buf *out);
 void source_extend_lease(struct source *s);
 void source_fetch(struct source *s, struct wire *request, struct buf *out);
+/* Reads what put_selection() has written. The result points into `names`, which points into the
+ * input. Returns false if there are too many. */
+bool source_read_selection(struct wire *in, struct buf *names, struct document_selection *ret);
 
 #endif

@@ -38,6 +38,7 @@ void search_index_destroy(struct search_index *index)
 	mem_free(index->fields);
 	text_index_destroy(index->text);
 	table_clear(&index->table);
+	table_clear(&index->expired);
 	failures_fini(&index->failures);
 	update_destroy(index->update);
 	schema_release(index->schema);
@@ -65,6 +66,7 @@ void index_clear(struct search_index *index)
 	text_index_destroy(index->text);
 	index->text = text_index_create(index->schema);
 	table_clear(&index->table);
+	table_clear(&index->expired);
 	index_resize_ranks(index);
 }
 
@@ -88,7 +90,7 @@ struct search_statistics search_index_statistics(const struct search_index *inde
 		.failures = index->failures.count,
 		.largest_bytes = table_largest_bytes(&index->table),
 		.bytes = sizeof(*index) + table_bytes(&index->table) +
-			 text_index_stats(index->text).bytes,
+			 table_bytes(&index->expired) + text_index_stats(index->text).bytes,
 	};
 	for (uint32_t i = 0; i < index->schema->field_count; i++) {
 		const struct field_index *x = &index->fields[i];

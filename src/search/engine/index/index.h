@@ -11,6 +11,9 @@
 struct search_index {
 	struct schema *schema;
 	struct table table;
+	/* The records as they were before anything of them expired, until the host puts or removes
+	 * their keys. Their vectors follow the document, and due_ms is the last deadline passed. */
+	struct table expired;
 	struct field_index *fields;
 	struct text_index *text;
 	uint32_t rank_capacity; /* of each field's sort_ranks */

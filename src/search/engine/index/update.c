@@ -1,6 +1,8 @@
 /* Writes to an index. Each replaces the record of one key, and updates the fields whose items
  * differ between the two records. All new values are checked first, so a document is indexed whole
  * or not at all. */
+#include <sys/param.h>
+
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
@@ -294,6 +296,20 @@ static uint64_t first_field_deadline_ms(struct arg document)
 	return first_ms;
 }
 
+static void remove_key(struct search_index *index, struct arg key)
+{
+	uint32_t doc = table_find(&index->table, key);
+	if (doc)
+		replace(index, doc, NULL);
+}
+
+static void forget_expired(struct search_index *index, struct arg key)
+{
+	uint32_t doc = index->expired.last_id > 0 ? table_find(&index->expired, key) : 0;
+	if (doc)
+		table_set(&index->expired, doc, NULL);
+}
+
 static void put(struct search_index *index, const struct search_key *key, struct arg document,
 		uint64_t mark)
 {
@@ -301,7 +317,7 @@ static void put(struct search_index *index, const struct search_key *key, struct
 	uint64_t field_deadline_ms = first_field_deadline_ms(document);
 	bool passes = schema_admits(s, key->name, document);
 	if (!passes && !field_deadline_ms) {
-		search_index_remove(index, key->name);
+		remove_key(index, key->name);
 		return;
 	}
 	schema_split(s, document, index->update->given);
@@ -319,6 +335,7 @@ static void put(struct search_index *index, const struct search_key *key, struct
 
 void search_index_put(struct search_index *index, const struct search_key *key, struct arg document)
 {
+	forget_expired(index, key->name);
 	put(index, key, document, index->mark);
 }
 
@@ -365,6 +382,7 @@ void search_index_refuse(struct search_index *index, const struct search_key *ke
 {
 	struct record *r = record_create(index, key, word_of(""), RECORD_UNFIT);
 	uint32_t doc = find_or_add(index, key->name);
+	forget_expired(index, key->name);
 	if (is_new_failure(index->table.rows[doc].record, r))
 		failures_add(&index->failures, key->name, reason);
 	replace(index, doc, r);
@@ -383,9 +401,8 @@ void search_index_set_deadline(struct search_index *index, const struct search_k
 
 void search_index_remove(struct search_index *index, struct arg key)
 {
-	uint32_t doc = table_find(&index->table, key);
-	if (doc)
-		replace(index, doc, NULL);
+	forget_expired(index, key);
+	remove_key(index, key);
 }
 
 /* A record has only the digests of its vectors. */
@@ -397,7 +414,7 @@ struct saved_key {
 
 static void save_vectors(const struct search_index *index, uint32_t doc, struct buf *out)
 {
-	for (uint32_t i = 0; i < index->schema->field_count; i++) {
+	for (uint32_t i = 0; i < index->table.rows[doc].record->field_count; i++) {
 		uint32_t count = 0;
 		const size_t at = out->len;
 		if (!index->fields[i].vectors)
@@ -408,9 +425,14 @@ static void save_vectors(const struct search_index *index, uint32_t doc, struct 
 	}
 }
 
-static void restore_vectors(struct search_index *index, uint32_t doc, const char *saved)
+/* Takes over a reference to the record. `saved` is what save_vectors() has written for it. */
+static void restore(struct search_index *index, struct record *record, const char *saved)
 {
-	for (uint32_t i = 0, count; i < index->schema->field_count; i++) {
+	const uint32_t doc = find_or_add(index, record->key.name);
+	index->update->is_reverting = true;
+	replace(index, doc, record);
+	index->update->is_reverting = false;
+	for (uint32_t i = 0, count; i < record->field_count; i++) {
 		if (!index->fields[i].vectors)
 			continue;
 		memcpy(&count, saved, sizeof(count));
@@ -421,8 +443,7 @@ static void restore_vectors(struct search_index *index, uint32_t doc, const char
 	}
 }
 
-void search_index_try(struct search_index *index, struct arg key, const struct arg *document,
-		      struct buf *undo)
+static void save_key(struct search_index *index, struct arg key, struct buf *undo)
 {
 	const uint32_t doc = table_find(&index->table, key);
 	struct saved_key saved = { .name = key };
@@ -432,29 +453,30 @@ void search_index_try(struct search_index *index, struct arg key, const struct a
 		save_vectors(index, doc, &saved.vectors);
 	}
 	buf_append(undo, &saved, sizeof(saved));
+}
+
+void search_index_try(struct search_index *index, struct arg key, const struct arg *document,
+		      struct buf *undo)
+{
+	save_key(index, key, undo);
 	index->update->is_trying = true;
 	if (document)
-		search_index_put(index, &(struct search_key){ .name = key }, *document);
+		put(index, &(struct search_key){ .name = key }, *document, index->mark);
 	else
-		search_index_remove(index, key);
+		remove_key(index, key);
 	index->update->is_trying = false;
 }
 
 void search_index_revert(struct search_index *index, struct buf *undo)
 {
 	struct saved_key *all = (void *)undo->data;
-	index->update->is_reverting = true;
 	for (size_t i = undo->len / sizeof(*all); i-- > 0;) {
-		if (!all[i].record) {
-			search_index_remove(index, all[i].name);
-			continue;
-		}
-		const uint32_t doc = find_or_add(index, all[i].name);
-		replace(index, doc, all[i].record);
-		restore_vectors(index, doc, all[i].vectors.data);
+		if (all[i].record)
+			restore(index, all[i].record, all[i].vectors.data);
+		else
+			remove_key(index, all[i].name);
 		buf_free(&all[i].vectors);
 	}
-	index->update->is_reverting = false;
 	free_buffers(index->update);
 	buf_free(undo);
 }
@@ -464,23 +486,37 @@ uint64_t search_index_mark(struct search_index *index)
 	return ++index->mark;
 }
 
+static bool is_swept(const struct search_sweep *sweep, const struct table *t, uint32_t doc)
+{
+	const struct record *r = doc <= t->last_id ? t->rows[doc].record : NULL;
+	return r && r->mark < sweep->mark &&
+	       (!sweep->covers || sweep->covers(sweep->scope, r->key.name));
+}
+
 bool search_index_sweep(struct search_index *index, struct search_sweep *sweep, uint32_t steps)
 {
 	if (!sweep->covers && index->used_mark < sweep->mark)
 		index_clear(index);
-	for (; steps > 0 && sweep->position < index->table.last_id; steps--) {
-		const struct record *r = index->table.rows[++sweep->position].record;
-		if (r && r->mark < sweep->mark &&
-		    (!sweep->covers || sweep->covers(sweep->scope, r->key.name)))
+	for (; sweep->position < MAX(index->table.last_id, index->expired.last_id); steps--) {
+		if (steps == 0)
+			return false;
+		if (is_swept(sweep, &index->table, ++sweep->position))
 			replace(index, sweep->position, NULL);
+		if (is_swept(sweep, &index->expired, sweep->position))
+			table_set(&index->expired, sweep->position, NULL);
 	}
-	return sweep->position >= index->table.last_id;
+	return true;
 }
 
 uint64_t search_index_deadline_ms(const struct search_index *index)
 {
 	struct tree_cursor first = tree_seek(&index->table.by_deadline, 0, 0);
 	return first.leaf ? tree_key(first) : UINT64_MAX;
+}
+
+static bool has_key_expired(const struct record *r, uint64_t now_ms)
+{
+	return r->key.deadline_ms && r->key.deadline_ms <= now_ms;
 }
 
 static void expire_fields(struct search_index *index, const struct record *r, uint64_t now_ms)
@@ -494,6 +530,35 @@ static void expire_fields(struct search_index *index, const struct record *r, ui
 	buf_free(&remaining);
 }
 
+static struct record *copy_with_vectors(const struct search_index *index, uint32_t doc)
+{
+	const struct record *r = index->table.rows[doc].record;
+	struct buf bytes = { 0 };
+	buf_append(&bytes, r, record_bytes(r));
+	save_vectors(index, doc, &bytes);
+	struct record *copy = mem_memdup(bytes.data, bytes.len);
+	buf_free(&bytes);
+	copy->references = 1;
+	copy->key.name.ptr = copy->bytes;
+	copy->document.ptr = copy->bytes + r->key.name.len;
+	return copy;
+}
+
+static void keep_expired(struct search_index *index, uint32_t doc, uint64_t now_ms)
+{
+	const struct record *r = index->table.rows[doc].record;
+	uint64_t last_ms = r->key.deadline_ms <= now_ms ? r->key.deadline_ms : 0;
+	struct arg rest = r->document;
+	for (struct document_item item; document_next(&rest, &item);)
+		last_ms = item.deadline_ms <= now_ms ? MAX(last_ms, item.deadline_ms) : last_ms;
+	uint32_t kept = table_find(&index->expired, r->key.name);
+	if (!kept) {
+		kept = table_add(&index->expired, r->key.name);
+		table_set(&index->expired, kept, copy_with_vectors(index, doc));
+	}
+	table_set_due(&index->expired, kept, last_ms);
+}
+
 bool search_index_expire(struct search_index *index, uint64_t now_ms, uint32_t steps)
 {
 	for (;; steps--) {
@@ -503,9 +568,34 @@ bool search_index_expire(struct search_index *index, uint64_t now_ms, uint32_t s
 		if (steps == 0)
 			return false;
 		const struct record *r = index->table.rows[tree_doc(first)].record;
-		if (r->key.deadline_ms && r->key.deadline_ms <= now_ms)
+		keep_expired(index, tree_doc(first), now_ms);
+		if (has_key_expired(r, now_ms))
 			replace(index, tree_doc(first), NULL);
 		else
 			expire_fields(index, r, now_ms);
 	}
+}
+
+uint64_t search_index_last_expiry_ms(const struct search_index *index)
+{
+	const struct tree *t = &index->expired.by_deadline;
+	return t->size > 0 ? tree_key(tree_at(t, t->size - 1)) : 0;
+}
+
+void search_index_rewind(struct search_index *index, uint64_t now_ms, struct buf *undo)
+{
+	struct tree_cursor c = tree_seek(&index->expired.by_deadline, now_ms + 1, 0);
+	for (index->update->is_trying = true; c.leaf; tree_next(&c)) {
+		struct record *r = index->expired.rows[tree_doc(c)].record;
+		if (has_key_expired(r, now_ms))
+			continue;
+		save_key(index, r->key.name, undo);
+		if (first_field_deadline_ms(r->document) != 0) {
+			expire_fields(index, r, now_ms);
+		} else {
+			r->references++;
+			restore(index, r, (const char *)r->document.ptr + r->document.len);
+		}
+	}
+	index->update->is_trying = false;
 }
