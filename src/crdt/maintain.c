@@ -55,7 +55,8 @@ static uint64_t merge_from(const struct replica *r, unsigned partition)
 			count++;
 		}
 	}
-	if (count > 0 && r->has_peers && r->stable_ms >= epoch_start_ms)
+	if (count > 0 && r->has_peers && r->stable_ms >= epoch_start_ms &&
+	    !retention_holds_epochs(r, epoch_start_ms, v->count))
 		return oldest->first_ms;
 	if (count > OWN_SPANS_MAX && r->sh->now_ms > epoch_start_ms + FORCED_MERGE_MS)
 		return oldest[OWN_SPANS_KEPT].first_ms;

@@ -38,6 +38,7 @@ struct retention {
 	uint64_t base_bytes;          /* the least data since the shard began to wait */
 	uint64_t apart_stamp;         /* the clock when it last lost touch with a member */
 	bool is_dropping, is_apart, knows_members;
+	bool may_have_unknown_peers;
 	unsigned members;
 	struct known_member {
 		unsigned node_id;

@@ -77,6 +77,8 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/membership/reach.c \
 	src/mesh/membership/reach.h \
 	src/mesh/membership/table.c \
+	src/mesh/membership/unawaited.c \
+	src/mesh/membership/unawaited.h \
 	src/mesh/membership/version.c \
 	src/mesh/membership/version.h \
 	src/mesh/membership/vetting.c \

@@ -17,6 +17,7 @@
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "membership/reach.h"
+#include "membership/unawaited.h"
 #include "membership/vetting.h"
 #include "offsets.h"
 #include "peer_input.h"
@@ -102,6 +103,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	members_open(m, config->membership);
 	loose_open(m);
 	vetting_init(m);
+	unawaited_init(m);
 	consensus_open(m, config);
 	catch_up_init(m, config->catch_up);
 	primary_open(m, config);

@@ -14,6 +14,7 @@
 #include "idle.h"
 #include "membership/members.h"
 #include "membership/origins.h"
+#include "membership/unawaited.h"
 #include "membership/version.h"
 #include "placement/ownership.h"
 #include "placement/release.h"
@@ -206,6 +207,7 @@ static void skip_scan(struct mesh *m, struct worker_channel *channel, uint64_t p
 static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 {
 	withdraw_note_vector(m, p, v);
+	unawaited_note_vector(m, p, v);
 	stored_set(&m->partition[p].applied, v);
 	causal_note_vector(m, p);
 	if (v->count == 0 && m->consensus == NULL)

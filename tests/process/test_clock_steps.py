@@ -269,6 +269,9 @@ def test_writes_that_a_lone_node_has_stamped_a_day_ahead(make_mesh, tmp_path):
         peer.start()
     await_event("health says what to do", lambda: "export the writer's data and start it empty" in node.ctl("health", check=False).stdout,
                 every=0.1)
+    for member in mesh:
+        await_event("every member reports it", lambda: "replication_paused" in [c["condition"] for c in member.status()["conditions"]],
+                    every=0.1)
     node.ctl("export", tmp_path / "saved.rdb")
     assert node.stop() == 0
     node.lose_disk()

@@ -137,6 +137,38 @@ def test_health_reports_the_writes_of_a_forgotten_node(make_mesh):
     assert "copied data from node 2" in new.ctl("health", check=False).stdout and new.ctl("health", "--strict", check=False).returncode != 0
 
 
+def test_a_member_that_nobody_remembers_keeps_its_writes_and_is_reported(make_mesh):
+    seed, other, stranger = mesh = make_mesh([1, 1, 1], start=False, relayed=True)
+    for node, peer in (seed, other), (other, seed):
+        node.settings["peers"] = f"127.0.0.1:{mesh.relays[node, peer].port}"
+        node.start()
+    await_online([seed, other])
+    seed.redis.set("{t}shared", 1)
+    mesh.await_converged()
+    mesh.partition([seed, stranger], [other])
+    await_event("the link has ended", lambda: members(seed)[2] == members(other)[1] == "down", every=0.05)
+    seed.redis.set("{t}rescued", 1)
+    stranger.start()
+    await_event("it has copied both keys", lambda: stranger.redis.info("keyspace").get("db0", {}).get("keys") == 2, every=0.05)
+    assert seed.stop() == 0
+    seed.lose_disk()
+    mesh.partition([seed, other], [stranger])
+    seed.start()
+    await_online([seed, other])
+    since = time.monotonic() + 2  # by which the seed would merge its epochs
+
+    def has_settled(node):
+        age_ms = node.cluster_status()["settled_ms_ago"]
+        return age_ms is not None and 0 <= age_ms < (time.monotonic() - since) * 1000
+
+    await_event("nobody waits for the stranger", lambda: has_settled(seed) and has_settled(other), every=0.1)
+    mesh.heal()
+    await_online(mesh)
+    assert (0, b"{t}rescued") in mesh.await_converged()
+    for node in seed, other:
+        await_event("health says so", lambda: "forgotten_writes" in [c["condition"] for c in node.status()["conditions"]], every=0.05)
+
+
 def test_forgotten_node_returns_only_empty(make_mesh):
     a, b, c = mesh = seeded(make_mesh, [1, 1, 1]).start()
     c.redis.set("early", 1)
@@ -223,6 +255,7 @@ def test_two_nodes_that_wrote_under_one_id_are_reported_and_can_be_repaired(make
     await_event("the log names the id", lambda: "duplicate node-id 3" in refused.log(), every=0.05)
     assert refused.stop() == 0
     await_event("health names the cause", lambda: "two nodes wrote under the same node-id" in b.ctl("health", check=False).stdout, every=0.1)
+    await_event("the node is impaired", lambda: "merging_paused" in [c["condition"] for c in b.status()["conditions"]], every=0.1)
     b.ctl("export", b.directory.parent / "saved.rdb")
     assert b.stop() == 0
     b.lose_disk()

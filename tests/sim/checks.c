@@ -61,7 +61,7 @@ static bool has_unknown_holder(const struct node *n, unsigned write)
 		EACH_NODE (witness) {
 			if (witness != holder && witness->was_emptied &&
 			    witness->lost_us >= sim.write[write].at_us)
-				return sim_exempt(EXEMPT_UNKNOWN_HOLDER);
+				return true;
 		}
 	}
 	return false;
@@ -85,10 +85,30 @@ static void check_watermarks(struct worker *w, uint64_t received_ms, uint64_t st
 		struct write *write = &sim.write[w->stable_checked];
 		if (write->stamp_ms >= stable_ms)
 			break;
-		if (worker_for(n, write) == w && !node_has(n, w->stable_checked) &&
-		    !has_unknown_holder(n, w->stable_checked))
+		if (worker_for(n, write) != w || node_has(n, w->stable_checked))
+			continue;
+		if (!has_unknown_holder(n, w->stable_checked))
 			write->settled_without |= 1u << n->index;
+		if (write->origin != n->index)
+			write->must_report |= 1u << n->index;
 	}
+}
+
+void check_forget_watermarks(const struct node *n)
+{
+	for (unsigned i = 0; i < sim.writes && n->index < LISTED_MAX; i++)
+		sim.write[i].must_report &= ~(1u << n->index);
+}
+
+/* In a random run, data can escape the watermarks only through a node that has lost its files. */
+void check_warning(const struct node *n, const char *line)
+{
+	if (strstr(line, "that the cluster no longer waited for") == NULL)
+		return;
+	const bool has_planted_bug = getenv("BULKHEAD_BREAK") != NULL; /* another check finds it */
+	sim_require(sim.disk_lost_us != 0 || sim.has_diverged || has_planted_bug,
+		    "false alarm on node %u: %s", n->id, line);
+	sim.unawaited_us = sim.now_us;
 }
 
 static void check_publish(const struct node *n, struct wire *in)
@@ -209,6 +229,7 @@ void check_loss(struct node *n, enum loss loss)
 {
 	n->lost_us = sim.now_us;
 	n->was_emptied |= loss == LOSE_DISK;
+	check_forget_watermarks(n);
 	if (loss >= LOSE_WAL)
 		sim.disk_lost_us = sim.now_us;
 	if (sim.is_strong) {
@@ -259,13 +280,13 @@ static void check_queue(struct node *n, unsigned write)
 }
 
 /* A node that starts empty knows no bans. If it meets a forgotten node while it reaches no member
- * that knows of the ban, it takes that node's writes and passes them on. */
+ * that knows of the ban, it takes that node's writes and passes them on. A member then has to
+ * report them. */
 static bool may_evade_ban(const struct write *write)
 {
 	EACH_NODE (n) {
 		if (n->was_emptied && n->index != write->origin)
-			return sim.node[write->origin].members.is_doomed &&
-			       sim_exempt(EXEMPT_EVADED_BAN);
+			return sim.node[write->origin].members.is_doomed;
 	}
 	return false;
 }
@@ -520,8 +541,13 @@ static bool is_clean(void)
 void check_reclamation(void)
 {
 	sim_require(sim_run_until(is_clean, RECLAIM_LIMIT_US), "metadata is not reclaimed");
-	for (unsigned i = 0; i < sim.writes; i++)
-		sim_require(sim.write[i].settled_without == 0 || !node_has(sim.node, i) ||
-				    may_evade_ban(&sim.write[i]),
+	for (unsigned i = 0; i < sim.writes; i++) {
+		const struct write *write = &sim.write[i];
+		if (!node_has(sim.node, i))
+			continue;
+		sim_require(write->settled_without == 0 || may_evade_ban(write),
 			    "write %u arrived after stable_ms", i);
+		sim_require(write->must_report == 0 || sim.unawaited_us > write->at_us,
+			    "write %u arrived after stable_ms, and no node reported it", i);
+	}
 }

@@ -10,7 +10,7 @@
 #include "strong.h"
 
 #define WALL_START_MS 1800000000000ull
-enum { MAINTAIN_MS = 500, EXPIRE_HOLD_MS = 3000, COPY_KEEP_MS = 8000 };
+enum { MAINTAIN_MS = 500, COPY_KEEP_MS = 8000 };
 
 uint64_t node_wall_ms(const struct node *n)
 {
@@ -112,7 +112,7 @@ static void start_worker(struct worker *w)
 					       .piece_bytes = sim.piece_bytes,
 					       .may_grow_backlog = sim.may_grow_backlog,
 					       .copy_keep_ms = COPY_KEEP_MS,
-					       .expire_hold_ms = EXPIRE_HOLD_MS };
+					       .expire_hold_ms = sim.expire_hold_ms };
 	w->h.sh.page->is_recovering = false;
 	w->replica = replica_create(&worker_enter(w)->sh, &config);
 	w->has_lost_writes = false;
@@ -219,6 +219,7 @@ static void log_line(void *context, bool is_warning, const char *line)
 	if (is_warning)
 		buf_printf(&n->log, "%s\n", line);
 	causal_note_warning(line);
+	check_warning(n, line);
 	if (strcmp(line, "this node is whole again") == 0)
 		check_rollback(n);
 	sim_require(strstr(line, refusal_text(REFUSAL_MALFORMED)) == NULL, "%s", line);
@@ -260,6 +261,7 @@ void node_kill_gossip(struct node *n, uint64_t for_us)
 	if (n->mesh != NULL)
 		mesh_destroy(n->mesh);
 	n->mesh = NULL;
+	check_forget_watermarks(n);
 	while (n->sockets > 0)
 		socket_close(n->socket[0], NULL);
 	EACH_WORKER (w, n)

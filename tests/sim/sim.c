@@ -19,8 +19,6 @@ static struct {
 	const char *name;
 	unsigned percent_max, runs;
 } exemptions[EXEMPT__COUNT] = {
-	[EXEMPT_UNKNOWN_HOLDER] = { "a write of a member that nobody remembers", 1, 0 },
-	[EXEMPT_EVADED_BAN] = { "a write that evades a ban through an empty node", 1, 0 },
 	[EXEMPT_SECOND_FIRST_ELECTION] = { "a first election in each half", 2, 0 },
 };
 static unsigned runs;
@@ -65,6 +63,7 @@ void sim_init(uint64_t seed, unsigned nodes)
 	sim.latency_us = 200;
 	sim.pipe_bytes = 256 << 10;
 	sim.consistency_wait_ms = 5000;
+	sim.expire_hold_ms = 3000;
 	sim.nodes = nodes;
 	sim.tags = TAGS_MAX;
 	rng_seed(&sim.rng, seed);

@@ -140,12 +140,11 @@ struct write {
 	bool is_part;   /* of a cross-shard transaction */
 	bool has_queue; /* it left one of three entries pending, in version 3 */
 	unsigned acked, durable, settled_without, delivered; /* a bit per node */
+	unsigned must_report; /* nodes that settled without it, and have not restarted since */
 };
 
 /* The cases in which a checker excuses what it would otherwise report. */
 enum exemption {
-	EXEMPT_UNKNOWN_HOLDER,
-	EXEMPT_EVADED_BAN,
 	EXEMPT_SECOND_FIRST_ELECTION,
 	EXEMPT__COUNT,
 };
@@ -182,7 +181,8 @@ struct sim {
 	uint64_t joins, leaves, disk_lost_us;
 	bool cuts_power_after_leave;
 	const char *answer; /* to the last membership_command() */
-	uint64_t audit_interval_ms;
+	uint64_t audit_interval_ms, expire_hold_ms;
+	uint64_t unawaited_us; /* when a node last reported data that nobody waited for, or 0 */
 	bool is_exempt[EXEMPT__COUNT];
 	bool has_diverged; /* on purpose; until then an audit must find nothing */
 };
@@ -377,6 +377,10 @@ void check_rollback(struct node *n);
 /* After each step: a node that has caught up has what all others had when it began to. */
 void check_catch_up(struct node *n);
 void check_loss(struct node *n, enum loss loss);
+/* The node's gossip process no longer knows which watermarks it has issued. */
+void check_forget_watermarks(const struct node *n);
+/* Called with each warning in a node's log. */
+void check_warning(const struct node *n, const char *line);
 /* Counters and deleted keys agree with the writes that the node has. Holds at any time
  * outside a merge in place. */
 void check_node(struct node *n);

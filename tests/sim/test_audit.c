@@ -96,38 +96,39 @@ START_TEST(test_audit_repairs_every_type)
 }
 END_TEST
 
-/* Node c joins through a alone and copies a write. Then a loses its disk, so nobody waits for c. */
-static void lose_track_of_a_member(uint64_t absence_us)
+/* The stranger joins through the seed alone and copies a write. Then the seed loses its disk, so
+ * nobody waits for the stranger. The caller has called sim_init() for three nodes. */
+static void lose_track_of(struct node *stranger, struct node *seed, uint64_t absence_us)
 {
-	sim_init(1, 3);
-	sim.audit_interval_ms = 1000;
 	sim.has_diverged = true;
 	EACH_NODE (n) {
-		n->listed = 1;
+		n->listed = 1u << seed->index;
 		n->has_partial_list = true;
 	}
-	c->resume_us = NEVER;
+	stranger->resume_us = NEVER;
 	sim_start();
 	sim_run(3 * SECOND);
-	(void)run(a, "SET @deleted v");
-	(void)run(a, "INCRBY @count 1");
+	(void)run(seed, "SET @deleted v");
+	(void)run(seed, "INCRBY @count 1");
 	sim_run(SECOND);
-	network_cut(a, b);
-	network_cut(b, c);
+	network_cut(seed, b);
+	network_cut(b, stranger);
 	sim_run(5 * SECOND);
-	(void)run(a, "SET @lost v");
-	c->resume_us = 0;
+	(void)run(seed, "SET @lost v");
+	if (absence_us < sim.expire_hold_ms * MS) /* a tracked write has to survive */
+		(void)workload_increment(seed, TAG);
+	stranger->resume_us = 0;
 	sim_run(3 * SECOND);
-	ck_assert_str_eq(run(c, "EXISTS @lost @deleted"), ":2\r\n");
+	ck_assert_str_eq(run(stranger, "EXISTS @lost @deleted"), ":2\r\n");
 
-	network_cut(a, c);
-	disk_power_off(a, LOSE_DISK, SECOND);
-	a->blocked_until_us[b->index] = b->blocked_until_us[a->index] = 0;
+	network_cut(seed, stranger);
+	disk_power_off(seed, LOSE_DISK, SECOND);
+	seed->blocked_until_us[b->index] = b->blocked_until_us[seed->index] = 0;
 	sim_run(2 * SECOND);
 	(void)run(b, "DEL @deleted");
-	(void)run(a, "INCRBY @count 10");
+	(void)run(seed, "INCRBY @count 10");
 	(void)run(b, "INCRBY @count 100");
-	(void)run(c, "INCRBY @count 1000");
+	(void)run(stranger, "INCRBY @count 1000");
 	sim_run(absence_us);
 	ck_assert_uint_eq(node_status(b)->members, 2);
 }
@@ -135,7 +136,9 @@ static void lose_track_of_a_member(uint64_t absence_us)
 START_TEST(test_audit_reconciles_a_member_that_nobody_remembers)
 {
 	for (uint64_t absence_s = 0; absence_s <= 60; absence_s += 60) {
-		lose_track_of_a_member(absence_s * SECOND);
+		sim_init(1, 3);
+		sim.audit_interval_ms = 1000;
+		lose_track_of(c, a, absence_s * SECOND);
 		faults_heal();
 		sim_run(10 * SECOND);
 		await_audit();
@@ -146,6 +149,52 @@ START_TEST(test_audit_reconciles_a_member_that_nobody_remembers)
 		ck_assert_uint_eq(audit_of(a).divergences, absence_s != 0);
 		if (absence_s != 0)
 			assert_logged(c, "its old value is saved");
+		sim_finish();
+	}
+}
+END_TEST
+
+START_TEST(test_audit_is_not_needed_if_that_member_returns_within_the_hold)
+{
+	sim_init(1, 3);
+	sim.expire_hold_ms = 600 * 1000;
+	lose_track_of(c, a, 250 * SECOND);
+	node_kill_gossip(a, 0);
+	worker_kill(a->worker, 0);
+	sim_run(250 * SECOND);
+	faults_heal();
+	check_convergence();
+	ck_assert_str_eq(run(b, "MGET @lost @deleted @count"),
+			 "*3\r\n$1\r\nv\r\n$-1\r\n$4\r\n1111\r\n");
+	ck_assert_uint_ne(node_status(b)->revived_id, 0);
+	sim_run(100 * SECOND);
+	check_reclamation();
+	ck_assert_uint_ne(sim.write[0].must_report, 0);
+	sim_finish();
+}
+END_TEST
+
+/* The stranger has the highest id or the lowest. After a restart, only the data shows how far the
+ * watermarks had got. */
+START_TEST(test_audit_begins_at_once_if_that_member_returns_later)
+{
+	for (unsigned i = 0; i < 4; i++) {
+		struct node *stranger = i & 1 ? a : c, *seed = i & 1 ? c : a;
+		sim_init(1, 3);
+		sim.audit_interval_ms = 1000ull * 3600 * 1000;
+		lose_track_of(stranger, seed, 60 * SECOND);
+		EACH_NODE (n) {
+			if (i & 2)
+				node_kill_gossip(n, 0);
+		}
+		faults_heal();
+		sim_run(3 * SECOND);
+		ck_assert_uint_eq(node_status(b)->revived_id, stranger->id);
+		sim_run(10 * SECOND);
+		check_convergence();
+		ck_assert_str_eq(run(b, "GET @count"), "$4\r\n1111\r\n");
+		ck_assert_uint_eq(audit_of(stranger).repairs, 1);
+		assert_logged(stranger, "its old value is saved");
 		sim_finish();
 	}
 }
@@ -455,6 +504,8 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_audit_repairs_every_type),
 		TEST_SLOW(test_audit_reconciles_a_member_that_nobody_remembers),
+		TEST_SLOW(test_audit_is_not_needed_if_that_member_returns_within_the_hold),
+		TEST_SLOW(test_audit_begins_at_once_if_that_member_returns_later),
 		TEST_SLOW(test_audit_saves_what_it_replaces),
 		TEST_SLOW(test_audit_repairs_a_large_key_by_a_copy),
 		TEST_SLOW(test_audit_advises_to_write_a_key_that_an_old_member_cannot_copy),

@@ -725,6 +725,7 @@ START_TEST(test_members_new_node_takes_nothing_from_a_forgotten_one)
 {
 	for (unsigned reaches_members = 0; reaches_members < 2; reaches_members++) {
 		start(4, 3);
+		sim.has_diverged = !reaches_members;
 		network_cut(a, c);
 		network_cut(b, c);
 		unsigned stranded = workload_increment(c, 0);
@@ -750,6 +751,65 @@ START_TEST(test_members_new_node_takes_nothing_from_a_forgotten_one)
 		ck_assert_uint_eq(node_status(d)->revived_id, reaches_members ? 0 : 3);
 		sim_finish();
 	}
+}
+END_TEST
+
+/* The new node restarts, and so cannot tell any more where its data came from. The write is older
+ * than the members' stable watermark, or younger. */
+START_TEST(test_members_report_the_writes_of_a_forgotten_node)
+{
+	for (unsigned is_recent = 0; is_recent < 2; is_recent++) {
+		start(4, 3);
+		sim.has_diverged = true;
+		for (struct node *n = a; n <= b; n++) {
+			network_cut(n, c);
+			network_cut(n, d);
+		}
+		unsigned stranded = workload_increment(c, 0);
+		sim_run(3 * SECOND);
+		c->members.is_doomed = d->members.is_doomed = true;
+		assert_command(a, "forget 3", MESH_DONE, "no longer a member");
+		d->listed = 1u << c->index;
+		d->resume_us = 0;
+		sim_run(6 * SECOND);
+		if (is_recent)
+			stranded = workload_increment(c, 0);
+		sim_run(10 * MS);
+		node_kill_gossip(c, 1000 * SECOND);
+		node_kill_gossip(d, 0);
+		for (struct node *n = a; n <= b; n++)
+			n->blocked_until_us[d->index] = d->blocked_until_us[n->index] = 0;
+		sim_run(5 * SECOND);
+		for (struct node *n = a; n <= b; n++) {
+			ck_assert(node_has(n, stranded) && node_status(n)->revived_id != 0);
+			ck_assert(has_logged(n, "writes of node 3 have arrived"));
+		}
+		sim_finish();
+	}
+}
+END_TEST
+
+/* Node c joins long after its first write, and later loses its disk. Node d joins without b. */
+START_TEST(test_members_report_nothing_of_ordinary_joins)
+{
+	start(4, 2);
+	(void)workload_increment(a, 0);
+	c->listed = 0;
+	c->resume_us = 0;
+	sim_run(SECOND);
+	(void)workload_command(c, 0, "SET @early v", 0);
+	sim_run(10 * SECOND);
+	assert_command(c, "join a:1", MESH_DONE, "3 members");
+	sim_run(5 * SECOND);
+	node_kill_gossip(b, 10 * SECOND);
+	d->resume_us = 0;
+	sim_run(15 * SECOND);
+	disk_power_off(c, LOSE_DISK, 0);
+	sim_run(10 * SECOND);
+	ck_assert_str_eq(workload_command(c, 0, "EXISTS @early", 0), ":1\r\n");
+	EACH_NODE (n)
+		ck_assert_uint_eq(node_status(n)->revived_id, 0);
+	sim_finish();
 }
 END_TEST
 
@@ -844,6 +904,8 @@ int main(void)
 		TEST_SLOW(test_members_last_active_node_takes_over_all_partitions),
 		TEST_SLOW(test_members_forget_keeps_writes_that_reached_any_member),
 		TEST_SLOW(test_members_new_node_takes_nothing_from_a_forgotten_one),
+		TEST_SLOW(test_members_report_the_writes_of_a_forgotten_node),
+		TEST_SLOW(test_members_report_nothing_of_ordinary_joins),
 		TEST_SLOW(test_members_that_forgot_each_other_stay_apart),
 		TEST_SLOW(test_members_seed_of_a_removed_node_holds_nothing_up),
 #ifdef BH_FAULT

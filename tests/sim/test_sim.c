@@ -95,7 +95,7 @@ START_TEST(test_sim_converges_under_faults)
 {
 	const struct seeds seeds = seeds_begin(SEEDS / SLOWDOWN, LONG_SEEDS);
 	uint64_t states = 0, refusals = 0, rescued = 0, joins = 0, leaves = 0, late = 0;
-	uint64_t pieces = 0, steps = 0;
+	uint64_t pieces = 0, steps = 0, unawaited = 0;
 	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
 		(void)run_seed(seed);
 		states += sim.states_merged;
@@ -106,6 +106,7 @@ START_TEST(test_sim_converges_under_faults)
 		joins += sim.joins;
 		late += sim.late_writes;
 		leaves += sim.leaves;
+		unawaited += sim.unawaited_us != 0;
 	}
 	uint64_t rarest = faults_report();
 	lower(&rarest, causal_report());
@@ -117,6 +118,7 @@ START_TEST(test_sim_converges_under_faults)
 	       pieces, steps);
 	printf("%10" PRIu64 " completed leaves\n%10" PRIu64 " joins by one seed\n", leaves, joins);
 	printf("%10" PRIu64 " writes after their history was dropped\n", late);
+	printf("%10" PRIu64 " runs with a report of data that nobody waited for\n", unawaited);
 	sim_report_exemptions();
 	fflush(stdout);
 	if (seeds.count >= SEEDS)
@@ -147,7 +149,7 @@ static void excuse_every_run(void)
 	for (uint64_t seed = 1; seed <= 5; seed++) {
 		sim_init(seed, 1);
 		sim_start();
-		(void)sim_exempt(EXEMPT_EVADED_BAN);
+		(void)sim_exempt(EXEMPT_SECOND_FIRST_ELECTION);
 		sim_finish();
 	}
 }

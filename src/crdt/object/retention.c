@@ -113,7 +113,9 @@ void retention_on_watermarks(struct replica *r, struct wire *in)
 	struct retention *t = &r->retention;
 	r->received_ms = wire_u64(in);
 	r->stable_ms = wire_u64(in);
-	r->has_peers = wire_u8(in) != 0;
+	const unsigned peers = wire_u8(in);
+	r->has_peers = peers != 0;
+	t->may_have_unknown_peers = (peers & PEERS_MAY_BE_UNKNOWN) != 0;
 	t->heard_ms = earlier(wire_u64(in), now(r));
 	t->last_stable_ms = r->stable_ms != 0 ? r->stable_ms : t->last_stable_ms;
 	t->last_heard_ms = t->heard_ms != 0 ? t->heard_ms : t->last_heard_ms;
@@ -164,6 +166,14 @@ bool retention_drops_part(const struct replica *r, unsigned partition, uint64_t 
 			       replicated_uses_version_3(r->sh);
 	}
 	return t->knows_members;
+}
+
+/* Only the lost disk may have known of a member that holds more of its writes. A merged span would
+ * cover those, and they would count as deleted. */
+bool retention_holds_epochs(const struct replica *r, uint64_t epoch_start_ms, uint64_t spans)
+{
+	return r->retention.may_have_unknown_peers && spans < VECTOR_SPANS_MAX / 2 &&
+	       r->stable_ms < epoch_start_ms + r->config.expire_hold_ms;
 }
 
 bool retention_doubts_part(const struct replica *r, uint64_t dot)

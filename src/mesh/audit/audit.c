@@ -1,5 +1,6 @@
 /* Coordinates audits, one partition at a time. Of the connected nodes that hold a partition, the
- * one with the lowest id does so.
+ * one with the lowest id does so. A stranger (membership/unawaited.c) does not know that an audit
+ * is due, so its id is passed over for that pass.
  *
  *   SCAN → SUMS → END                          the copies agree
  *   SCAN → SUMS → LIST → (GET → PUT)… → END    some keys differ
@@ -14,6 +15,7 @@
 #include "audit/audit_compare.h"
 #include "audit/audit_relay.h"
 #include "membership/members.h"
+#include "membership/unawaited.h"
 #include "membership/version.h"
 #include "placement/ownership.h"
 #include "state/lookup.h"
@@ -116,7 +118,7 @@ static void begin_round(struct mesh *m, unsigned p)
 		const struct peer_link *l = m->link[i];
 		if (!ownership_shares(m, l, p))
 			continue;
-		if (l->peer->node_id < m->self.node_id)
+		if (l->peer->node_id < m->self.node_id && l->peer->node_id != m->audit.stranger_id)
 			return;
 		if (!l->report.has_arrived || partset_has(&l->repair.catching_up, p) ||
 		    report_shard(l, p)->is_stalled || l->report.refusal != REFUSAL_NONE)
@@ -181,6 +183,24 @@ static void schedule(struct mesh *m)
 	while (a->interval_ms != 0 && a->round.copies == 0 && a->passed < BH_PARTITIONS &&
 	       elapsed_us(m, a->pass_us) >= (a->passed + 1) * a->interval_ms * 1000 / BH_PARTITIONS)
 		begin_round(m, (m->self.instance / 2 + a->passed++) % BH_PARTITIONS);
+}
+
+/* Audits all partitions without pauses once a stranger has appeared and all members are online. */
+static void hurry(struct mesh *m)
+{
+	struct mesh_audit *a = &m->audit;
+	const unsigned stranger_id = unawaited_report_stranger(m);
+	if (stranger_id != 0) {
+		a->stranger_id = stranger_id;
+		a->hurried = 0;
+	}
+	while (a->stranger_id != 0 && a->round.copies == 0 && unawaited_has_settled(m) &&
+	       members_hash(m) != 0) {
+		if (a->interval_ms == 0 || a->hurried == BH_PARTITIONS)
+			a->stranger_id = 0;
+		else
+			begin_round(m, a->hurried++);
+	}
 }
 
 /* ---- repairs ---- */
@@ -386,7 +406,9 @@ void audit_step(struct mesh *m, bool is_tick)
 {
 	if (m->audit.round.copies > 0)
 		review(m);
-	if (is_tick)
+	if (is_tick) {
+		hurry(m);
 		schedule(m);
+	}
 	audit_relay_step(m);
 }

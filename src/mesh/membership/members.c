@@ -14,6 +14,7 @@
 #include "membership/cluster_id.h"
 #include "membership/leave.h"
 #include "membership/reach.h"
+#include "membership/unawaited.h"
 #include "membership/version.h"
 #include "state/lookup.h"
 #include "transport/connection.h"
@@ -354,6 +355,7 @@ struct peer *members_admit(struct mesh *m, const struct mesh_stream *s)
 	memcpy(peer->address, s->address, sizeof(peer->address));
 	peer->contact = m->now;
 	peer->incarnation = s->incarnation;
+	peer->is_stranger |= peer->protocol_max == 0 && unawaited_is_stranger(m, s);
 	peer->protocol_max = s->protocol_max;
 	addresses_note_link(m, peer, &s->remote);
 	return peer;

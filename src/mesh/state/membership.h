@@ -38,7 +38,15 @@ struct vetting {
 	uint64_t began_us;
 };
 
-/* The last removed node whose data this node had copied, and when it learned of the removal. */
+/* The member table with which a stable watermark last advanced; until it has, the saved one. */
+struct awaited {
+	uint64_t version;
+	unsigned rows;
+	bool is_member[MEMBER_ROWS_MAX]; /* by row */
+	uint64_t stable_ms;              /* 0: it has not advanced */
+};
+
+/* The last node whose discarded or unawaited data has appeared, and when this node noticed it. */
 struct revival {
 	unsigned node_id; /* 0: none */
 	uint64_t noticed_us;
@@ -71,6 +79,7 @@ struct members {
 	uint64_t agreed_hash, agreed_us; /* cluster_id.c: the membership hash, and since when */
 	struct leave leave;
 	struct vetting vetting;
+	struct awaited awaited[BH_SHARDS_MAX];
 	struct revival revived;
 	struct peer_clock peer_clock;
 };

@@ -127,6 +127,7 @@ struct peer {
 	uint64_t admitted_version;              /* of the member table */
 	uint64_t heard_instance, heard_version; /* reach.c */
 	bool has_other_rule;                    /* for placement, as of its latest handshake */
+	bool is_stranger;                       /* at its first link; unawaited.c */
 	uint64_t trusted_ms; /* when this node, being new, began to take its data; 0: never */
 	struct peer_link *link;
 	struct address announced;
@@ -433,6 +434,7 @@ struct mesh_partition {
 	struct stored_vector applied; /* as the worker reported */
 	struct stored_vector fed;     /* once it has handled all that it was sent */
 	uint64_t own_last;            /* this node's latest stamp */
+	uint64_t settled_ms;          /* its latest stable watermark; unawaited.c */
 	uint64_t returned_lsn;        /* at which a dropped copy was back, or 0 */
 	unsigned release_turn;        /* rotates over the links, for fairness */
 	struct repair repair;

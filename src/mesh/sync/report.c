@@ -17,6 +17,7 @@
 #include <stdio.h>
 
 #include "membership/absence.h"
+#include "membership/unawaited.h"
 #include "state/lookup.h"
 #include "sync/causal/rounds.h"
 #include "sync/repair.h"
@@ -129,13 +130,13 @@ static uint64_t cluster_clock_ms(const struct mesh *m, bool has_peers)
 	return clock_ms;
 }
 
-static void put_watermarks(struct worker_channel *channel, uint64_t stable_ms, bool has_peers,
+static void put_watermarks(struct worker_channel *channel, uint64_t stable_ms, unsigned peers,
 			   uint64_t cluster_ms)
 {
 	buf_clear(&channel->chunk);
 	wire_put_u64(&channel->chunk, channel->received_ms);
 	wire_put_u64(&channel->chunk, stable_ms);
-	wire_put_u8(&channel->chunk, has_peers);
+	wire_put_u8(&channel->chunk, peers);
 	wire_put_u64(&channel->chunk, channel->heard_ms);
 	wire_put_u64(&channel->chunk, cluster_ms);
 	channel_put(channel, WORKER_WATERMARKS, slice_of_buf(&channel->chunk));
@@ -151,7 +152,7 @@ void report_withdraw_watermarks(struct mesh *m, struct worker_channel *channel)
 	if (channel->is_withdrawn)
 		return;
 	channel->received_ms = channel->stable_ms = channel->heard_ms = 0;
-	put_watermarks(channel, 0, channel->had_peers, 0);
+	put_watermarks(channel, 0, channel->had_peers ? PEERS_EXIST : 0, 0);
 }
 
 void report_note_applied(const struct mesh *m, struct peer_link *l, unsigned p)
@@ -227,7 +228,7 @@ static void limit_watermarks(struct watermarks *h, const struct remote_shard *sh
 		shard->membership_hash == h->membership_hash && received_ms > shard->membership_ms;
 }
 
-static void advance_watermarks(const struct mesh *m, struct worker_channel *channel,
+static void advance_watermarks(struct mesh *m, struct worker_channel *channel,
 			       uint64_t membership_hash)
 {
 	struct watermarks h = { membership_hash, m->now.wall_ms,
@@ -255,6 +256,17 @@ static void advance_watermarks(const struct mesh *m, struct worker_channel *chan
 		channel->stable_ms = h.received_ms;
 	else if (h.is_agreed && h.received_ms > STABLE_MARGIN_MS)
 		channel->stable_ms = h.received_ms - STABLE_MARGIN_MS;
+	else
+		return;
+	unawaited_note_stable(m, channel);
+}
+
+/* Returns the bits of enum watermark_peers. */
+static unsigned describe_peers(const struct mesh *m, const struct worker_channel *channel)
+{
+	if (!channel->had_peers || FAULT_BREAKS("mesh.merge_epochs"))
+		return 0;
+	return PEERS_EXIST | (unawaited_follows_lost_disk(m, channel) ? PEERS_MAY_BE_UNKNOWN : 0);
 }
 
 void report_watermarks(struct mesh *m, struct worker_channel *channel, uint64_t membership_hash)
@@ -274,6 +286,5 @@ void report_watermarks(struct mesh *m, struct worker_channel *channel, uint64_t 
 	put_watermarks(channel,
 		       FAULT_BREAKS("mesh.stable") ? m->now.wall_ms - STABLE_MARGIN_MS
 						   : channel->stable_ms,
-		       has_peers && !FAULT_BREAKS("mesh.merge_epochs"),
-		       cluster_clock_ms(m, has_peers));
+		       describe_peers(m, channel), cluster_clock_ms(m, has_peers));
 }

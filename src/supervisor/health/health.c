@@ -530,8 +530,8 @@ static void check_history(const struct gossip_status *status, struct health *h)
 		    "CRDT.CONFLICTS");
 	if (status->mesh.revived_id != 0 && status->mesh.revived_min_ago < REPORTED_MS / 60000)
 		add(h, HEALTH_FORGOTTEN_WRITES, "",
-		    "this node copied data from node %u, which was removed; writes that the "
-		    "removal discarded may be back",
+		    "this node copied data from node %u that the cluster had discarded or lost "
+		    "track of; old writes may be back, and keys may differ",
 		    status->mesh.revived_id);
 }
 
