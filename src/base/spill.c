@@ -223,6 +223,11 @@ bool spill_set_automatic(bool is_on)
 	return was_on;
 }
 
+bool spill_is_in_use(void)
+{
+	return spill.count > 0;
+}
+
 bool spill_has(const void *p)
 {
 	return spill.base != NULL && (uintptr_t)p - (uintptr_t)spill.base < SPILL_FILE_BYTES_MAX;

@@ -112,6 +112,29 @@ def test_a_comparison_needs_no_memory_on_either_side(make_mesh, kind, has_own_wr
         await_copy(source, node)
 
 
+def test_an_answer_for_a_peer_that_has_left_needs_no_memory(make_mesh):
+    source, node = start_pair(make_mesh, "eventual")
+    fill(source, "hash", "o")
+    await_copy(source, node)
+    stop_to_return_small(node)
+    write(source, "hash", "large", "x" * ELEMENT)
+    lower_limit(source)
+    source.redis.config_set("worker-frozen-ms", 0)
+    await_empty_spill_files(source)
+    worker, (spill,) = source.pid("worker"), source.directory.glob("wal/*/spill")
+    sent = source.peer(node.node_id)["states_sent"]
+    with within_limit(source):
+        node.launch()
+        # The earlier answers have only digests, and take less. A slow poll can miss the last one.
+        await_event("the worker makes the answer",
+                    lambda: spill.stat().st_size > 4 * ELEMENT or source.peer(node.node_id).get("states_sent", 0) > sent, every=0.002)
+        os.kill(worker, signal.SIGSTOP)
+        node.crash()
+        await_event("the link has closed", lambda: source.cluster_status()["connected_peers"] == 0)
+        os.kill(worker, signal.SIGCONT)
+        await_empty_spill_files(source)
+
+
 def test_a_member_that_fits_in_no_query_is_copied(make_mesh):
     source, node = start_pair(make_mesh, "primary")
     fill(source, "set", "o")

@@ -43,6 +43,8 @@ bool spill_reserve(struct buf *b, size_t n);
 /* While this is on, every block above twice the threshold is allocated in the file. Returns the
  * previous state. */
 bool spill_set_automatic(bool is_on);
+/* Returns true while the file has a block. */
+bool spill_is_in_use(void);
 /* Returns true if `p` points into the file. */
 bool spill_has(const void *p);
 /* The block's contents outlast its mem_free(), until the next call. NULL keeps none. */

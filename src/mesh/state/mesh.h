@@ -284,6 +284,7 @@ struct wanted_copy {
 struct link_transfer {
 	struct wanted_copy copy[BH_PARTITIONS];
 	struct partset copying; /* by us, until PEER_COPY_END */
+	struct partset queried; /* by us; the answer may still come, even after PEER_COPY_END */
 	unsigned next_wanted;   /* rotates, for fairness */
 	struct partset wanted;  /* by the peer */
 	struct fifo chunks;     /* messages for it */
@@ -349,6 +350,7 @@ struct dump {
 	unsigned partition, turn;
 	uint64_t attempt;         /* as in wanted_copy */
 	enum worker_message kind; /* WORKER_STATE, WORKER_PIECE or WORKER_DIFF_ANSWER */
+	bool is_answer;           /* to a query */
 	uint64_t lsn, since_us;
 	struct buf state;
 };

@@ -226,6 +226,7 @@ void copy_on_answer(struct mesh *m, struct peer_link *l, struct wire *in)
 	struct buf *queue = &part->channel->copy_requests.buf;
 	(void)wire_take(in, in->left);
 	l->transfer.chunk_us = m->now.mono_us;
+	partset_remove(&l->transfer.queried, p);
 	if (!is_current(m, p, attempt) || part->repair.source != l ||
 	    !wire_require(in, part->repair.copy == REPAIR_AWAITS_ANSWER))
 		return;
@@ -241,6 +242,7 @@ static void send_query(struct repair *r, unsigned p, struct slice query)
 	buf_append(link_out(r->source), query.ptr, query.len);
 	wire_end_section(link_out(r->source), begin);
 	partset_add(&r->source->transfer.copying, p);
+	partset_add(&r->source->transfer.queried, p);
 	r->copy = REPAIR_AWAITS_ANSWER;
 }
 
@@ -426,10 +428,24 @@ static bool has_comparison(const struct mesh *m)
 	return has;
 }
 
+/* An answer can outlast its comparison: in the worker, on a link, or in a buffer here. */
+static bool may_have_late_answer(struct mesh *m)
+{
+	bool may = spill_is_in_use();
+	for (unsigned i = 0; i < m->self.shards; i++)
+		may |= m->channel[i].dump.stage != DUMP_NONE && m->channel[i].dump.is_answer;
+	for (unsigned i = 0; i < m->links; i++) {
+		struct partset *queried = &m->link[i]->transfer.queried;
+		*queried = partset_common(*queried, &m->repairing);
+		may |= !partset_is_empty(queried);
+	}
+	return may;
+}
+
 void copy_step(struct mesh *m)
 {
 	/* Its messages have whole elements, and pass through several buffers of this process. */
-	(void)spill_set_automatic(has_comparison(m));
+	(void)spill_set_automatic(may_have_late_answer(m) || has_comparison(m));
 	PARTSET_EACH (p, &m->repairing) {
 		const struct repair *r = &m->partition[p].repair;
 		if (r->is_replacement && r->copy == REPAIR_AWAITS_WRITES &&

@@ -259,6 +259,7 @@ static void begin_dump(const struct mesh *m, struct worker_channel *channel)
 		l->transfer.next_wanted = p + 1;
 		dump->attempt = l->transfer.copy[p].attempt;
 		dump->kind = WORKER_STATE;
+		dump->is_answer = l->transfer.copy[p].query.len > 0;
 		dump->stage = DUMP_REQUESTED;
 		dump->link = l;
 		dump->partition = p;
