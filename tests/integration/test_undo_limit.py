@@ -12,7 +12,7 @@ ELEMENTS = 3000
 def fill(wire, tag=""):
     """A key of each type; the commands that are too much for them."""
     numbers = range(ELEMENTS)
-    wire("RPUSH", tag + "list", *(word for i in numbers for word in (b"value:%d" % i, b"x")))
+    wire("RPUSH", tag + "list", *(word for i in numbers for word in (b"%0500d" % i, b"x")))  # LREM changes each pack once
     wire("SADD", tag + "set", *(b"value:%d" % i for i in numbers))
     wire("HSET", tag + "hash", *(word for i in numbers for word in (b"field:%d" % i, b"value")))
     wire("ZADD", tag + "zset", *(word for i in numbers for word in (b"%d" % i, b"value:%d" % i)))
