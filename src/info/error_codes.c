@@ -6,12 +6,13 @@
 
 /* tests/process/test_admin_port.py compares this list with the error texts in the sources. */
 static const char *const builtin[] = {
-	"BUSY",         "BUSYGROUP", "BUSYKEY",     "CLUSTERDOWN", "CROSSSLOT",   "DENIED",
-	"ERR",          "EXECABORT", "INPROG",      "INVALIDOBJ",  "IOERR",       "LOADING",
-	"MASTERDOWN",   "MISCONF",   "MOVED",       "NOAUTH",      "NOGOODSLAVE", "NOGROUP",
-	"NOMASTERLINK", "NOPERM",    "NOPROTO",     "NOQUORUM",    "NOREPLICAS",  "NOSCRIPT",
-	"NOTBUSY",      "OOM",       "QUARANTINED", "READONLY",    "STEPPEDDOWN", "TESTFAILED",
-	"TRYAGAIN",     "UNBLOCKED", "UNCERTAIN",   "WORKERLOST",  "WRONGPASS",   "WRONGTYPE",
+	"BUSY",         "BUSYGROUP", "BUSYKEY",     "CLUSTERDOWN", "CROSSSLOT",    "DENIED",
+	"ERR",          "EXECABORT", "INPROG",      "INVALIDOBJ",  "IOERR",        "LOADING",
+	"MASTERDOWN",   "MISCONF",   "MOVED",       "NOAUTH",      "NOGOODSLAVE",  "NOGROUP",
+	"NOMASTERLINK", "NOPERM",    "NOPROTO",     "NOQUORUM",    "NOREPLICAS",   "NOSCRIPT",
+	"NOTBUSY",      "OOM",       "QUARANTINED", "READONLY",    "SNAPSHOTLOST", "STEPPEDDOWN",
+	"TESTFAILED",   "TRYAGAIN",  "UNBLOCKED",   "UNCERTAIN",   "WORKERLOST",   "WRONGPASS",
+	"WRONGTYPE",
 };
 
 enum { BUILTIN_COUNT = sizeof(builtin) / sizeof(builtin[0]) };
