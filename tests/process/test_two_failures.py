@@ -71,8 +71,10 @@ def test_a_node_that_leads_with_a_rejected_transaction_offers_no_replay(make_mes
 def test_a_rejected_transaction_that_a_third_node_takes_without_a_ruling_is_not_offered(make_mesh):
     mesh, old, new = fail_during_the_return(make_mesh, 3, is_third_apart=True)
     third, = set(mesh) - {old, new}
-    run(third, ("CONFIG", "SET", "replica-priority", 100))
     mesh.heal()
+    # If it led first, it would rule on the transaction.
+    await_event("it has the transaction", lambda: try_call(third, "MGET", "a", "b") == ["1", "1"], every=0.05)
+    run(third, ("CONFIG", "SET", "replica-priority", 100))
     assert values(converged([old, third], primary_of([old, third]))) == {"a": b"1", "b": b"1", "jobs": [b"job"]}
     assert not files(old) and not files(third)
     new.start()
