@@ -158,8 +158,8 @@ def slowest_refusal(bench: ModuleType, event: str) -> float:
                 failover.ask(link, *words)
             except redis.ResponseError:
                 refused += 1
-            except redis.ConnectionError:
-                link = None
+            except redis.ConnectionError:  # how a node with a sentinel-port refuses
+                link, refused = None, refused + 1
             longest = max(longest, time.monotonic() - began)
             time.sleep(failover.WRITE_EVERY_S)
         return longest
