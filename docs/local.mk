@@ -52,7 +52,6 @@ EXTRA_DIST += \
 	docs/reference/LIMITS.md \
 	docs/reference/MERGING.md \
 	docs/reference/SETTINGS.md \
-	docs/reference/disturbance.svg \
 	docs/adr/0001-supervisor-hands-out-links.md \
 	docs/adr/0002-reply-room.md \
 	docs/adr/0003-frees-inside-the-transaction.md \
