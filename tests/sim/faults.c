@@ -152,12 +152,9 @@ static bool clock_ahead(struct node *n)
 	return set_clock(n, (int64_t)(duration_us() / MS), 0);
 }
 
-/* Until an emptied node has heard a peer, a clock that goes back begins its epoch again (ADR 167),
- * which amounts to a recovery with that clock. */
 static bool clock_behind(struct node *n)
 {
-	const int64_t jump_ms = -(int64_t)below(10000);
-	return (!n->was_emptied || n->catch_up == MESH_CAUGHT_UP) && set_clock(n, jump_ms, 0);
+	return set_clock(n, -(int64_t)below(10000), 0);
 }
 
 static bool clock_frozen(struct node *n)
