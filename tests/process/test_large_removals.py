@@ -129,12 +129,7 @@ def test_a_running_checkpoint_follows_a_range(make_cluster, has_room):
     client.bgrewriteaof()
     await_event("it has some members", lambda: any(f.stat().st_size > 200000 for f in node.directory.glob("wal/*/checkpoint.new")), every=0.02)
     assert client.zremrangebyscore("k", 10, 169) == 160
-    client.config_set("checkpoint-rate", 0)
-    await_event("it ends", lambda: not client.info("persistence")["aof_rewrite_in_progress"], every=0.02)
-    assert client.info("persistence")["aof_last_bgrewrite_status"] == "ok"
-    client.config_set("node-memory", "512mb")
-    assert node.stop() == 0
-    node.start_again()
+    finish_and_restart(node)
     assert node.client().zrange("k", 0, -1) == WIDE[:10] + WIDE[170:]
 
 
