@@ -33,6 +33,13 @@ def limit_to_usage(node, policy, less=0):
     set_node_memory(node, client, memory(node)["used"] * 100 // 90 - less)
 
 
+def fits(client):
+    """As in Redis, no key is evicted for gaps between blocks. So the 90 % line applies without them, and they may add 4 % (ADR 162)."""
+    info = client.info("memory")
+    used, limit = info["node_memory_used"], info["node_memory"]
+    return used - info["allocator_frag_bytes"] <= limit * 0.90 and used < limit * 0.94
+
+
 def add_jobs(client):
     names = [f"{{queue}}job:{i}" for i in range(JOBS)]
     write(client, names)
@@ -61,7 +68,7 @@ def test_a_lower_limit_evicts_the_cold_keys_of_other_shards(make_cluster):
     jobs = add_jobs(client)
     await_event("the jobs are measured", lambda: memory(node)["arenas"] > (PAGES + JOBS) * 4096)
     limit_to_usage(node, "allkeys-lru", less=40 * MIB)
-    await_event("the node fits", lambda: (figures := memory(node))["used"] < figures["limit"] * 0.92, every=0.05)
+    await_event("the node fits", lambda: fits(client), every=0.05)
     assert count(client, jobs) > JOBS * 0.95
 
 
