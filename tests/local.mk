@@ -626,6 +626,7 @@ EXTRA_DIST += \
 	tests/model/spool.pml \
 	tests/model/round.pml \
 	tests/model/group.pml \
+	tests/model/passing.pml \
 	tests/model/peek.pml \
 	tests/model/pipeline.pml \
 	tests/model/search.pml \
@@ -863,6 +864,7 @@ EXTRA_DIST += \
 	tests/process/test_groups.py \
 	tests/process/test_many_users.py \
 	tests/process/test_pipelined_waits.py \
+	tests/process/test_passing_reads.py \
 	tests/process/test_pipeline_order.py \
 	tests/process/test_power.py \
 	tests/process/test_prerequisites.py \

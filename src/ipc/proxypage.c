@@ -63,6 +63,7 @@ void proxypage_own(struct proxypage *page, uint32_t slot)
 	page->slot = slot;
 	page->magic = PROXYPAGE_MAGIC;
 	atomic_store_explicit(&page->intent, 0, memory_order_release);
+	atomic_store(&page->is_idle, false);
 	sleep_word_end(&page->sleep);
 }
 

@@ -2,8 +2,8 @@
  *
  * Simple reads are answered from the shards' arenas (PROTOCOLS 3, store/reader.h), provided that
  * the connection has no request in flight, this proxy has queued no write to the keys, and the
- * shards have executed every published cross-shard transaction. With `appendfsync always`, the keys
- * must also be durable. Anything unusual is left to the worker.
+ * shards have executed every published cross-shard transaction that could change them. With
+ * `appendfsync always`, the keys must also be durable. Anything unusual is left to the worker.
  * Reads are reported to it in batches, so that LRU and LFU know that the keys are in use.
  *
  * A long value is copied once this way, and three times through the worker. But any write to its
@@ -191,9 +191,7 @@ static bool begin_snapshot(struct read *r)
 			return false;
 	}
 	for (uint64_t left = r->shards; left != 0; left &= left - 1) {
-		unsigned s = (unsigned)__builtin_ctzll(left);
-		if (!arena_read_includes(&proxy.shards[s].view, shards_horizon(s)) ||
-		    shardpage_is_in_round(proxy.shards[s].page))
+		if (!shards_is_readable((unsigned)__builtin_ctzll(left)))
 			return false;
 	}
 	return true;

@@ -182,6 +182,8 @@ struct proxypage {
 	/* Of each shard, the arena_epoch in which it knows all subscriptions of this proxy. */
 	_Atomic uint64_t subscribed_epoch[BH_SHARDS_MAX];
 	_Atomic uint64_t client_writes; /* counted only during an import (ipc/import.h) */
+	/* It has no request in flight, and clears this before it reads a horizon for the next. */
+	_Alignas(64) _Atomic bool is_idle;
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");

@@ -445,6 +445,7 @@ struct shardpage {
 	_Atomic bool has_damaged_files; /* the last recovery has failed for that reason */
 	/* For direct reads: `done` as of the last commit, and the partitions' sequence locks. */
 	_Alignas(64) _Atomic uint64_t committed_done;
+	_Atomic bool has_orphans; /* the ring of a dead proxy may still hold requests */
 	struct {
 		_Alignas(64) _Atomic uint64_t seq;
 	} partition[BH_PARTITIONS];

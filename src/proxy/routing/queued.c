@@ -9,6 +9,10 @@
  *   a partition   for a script's declared keys, from which it usually derives the others;
  *   a shard       for a write or script that names no key, and for SCRIPT LOAD and FLUSH.
  *
+ * Keys that share a mark are mostly told apart by a few more bits of their hashes. One further mark
+ * follows the requests that can write keys which they do not name, such as scripts, and pushes that
+ * serve a blocked move.
+ *
  * Invariant: no mark is below the end of a queued request that it covers. The model is
  * tests/model/arrival.pml.
  */
@@ -21,26 +25,28 @@
 
 #define IN_GROUP UINT64_MAX
 
-/* With 20 writes queued for a shard, 1 % of the other reads take the ring. */
-enum { KEY_MARKS = 2048 };
+/* With 300 writes queued for a shard, 1 % of the other reads take the ring. */
+enum { KEY_MARKS = 2048, KEY_BITS = 16 };
 /* Of a request with more keys, the others are covered by their shards' marks. */
 enum { COLLECTED_MAX = 1024 };
 
 static struct marks {
 	uint64_t latest; /* of all others */
-	uint64_t shard;
+	uint64_t shard, unnamed;
 	uint64_t partitions[BH_PARTITIONS];
 	uint64_t keys[QUEUED_KINDS][KEY_MARKS];
+	uint16_t written[KEY_MARKS]; /* the key_bit() of each key under a QUEUED_WRITE mark */
 } marks[BH_SHARDS_MAX];
 
 struct mark_ref {
 	uint64_t *mark;
 	unsigned shard;
+	uint16_t key_bit; /* 0 unless it is a key's QUEUED_WRITE mark */
 };
 
 static struct {
 	unsigned count;
-	bool covers_shards;
+	bool covers_shards, has_unnamed;
 	struct mark_ref refs[COLLECTED_MAX];
 } collected;
 
@@ -51,6 +57,8 @@ void queued_reset(void)
 	for (unsigned s = 0; s < BH_SHARDS_MAX; s++) {
 		if (marks[s].latest != 0) /* else its pages take no memory yet */
 			marks[s] = (struct marks){ 0 };
+		else if (marks[s].unnamed != 0)
+			marks[s].unnamed = 0;
 	}
 }
 
@@ -71,12 +79,39 @@ static bool each_key(const struct command *cmd, uint32_t argc, const struct arg 
 	return n > 0;
 }
 
+static uint16_t key_bit(uint64_t hash)
+{
+	return (uint16_t)(1u << hash / KEY_MARKS % KEY_BITS);
+}
+
+static uint64_t key_mark(enum queued_kind kind, unsigned shard, uint64_t hash)
+{
+	const struct marks *m = &marks[shard];
+	const uint64_t at = hash % KEY_MARKS;
+	return kind != QUEUED_WRITE || (m->written[at] & key_bit(hash)) ? m->keys[kind][at] : 0;
+}
+
 /* ---- recording ---- */
+
+/* Call before the mark at `at` is advanced. */
+static void add_written(unsigned shard, size_t at, uint16_t bit)
+{
+	struct marks *m = &marks[shard];
+	const bool is_queued = m->keys[QUEUED_WRITE][at] > proxy.shards[shard].writer.consumed;
+	m->written[at] = (uint16_t)(is_queued ? m->written[at] | bit : bit);
+}
 
 static bool may_push(const struct command *cmd)
 {
 	return (cmd->acl & (ACL_LIST | ACL_SORTEDSET | ACL_GEO | ACL_STREAM | ACL_KEYSPACE)) &&
 	       (command_is_move(cmd) || (cmd->pop == POP_SYNTAX_NONE && !(cmd->flags & CMD_FREES)));
+}
+
+/* The blocked move then writes its destination. */
+static bool may_serve_move(const struct command *cmd)
+{
+	const bool has_one_key = cmd->last_key == 1 && !cmd->find_keys;
+	return (cmd->traits & TRAIT_SERVES_MOVE) || (!has_one_key && may_push(cmd));
 }
 
 static void mark_in_ring(uint64_t *mark, unsigned shard)
@@ -87,7 +122,7 @@ static void mark_in_ring(uint64_t *mark, unsigned shard)
 
 static void mark_in_group(uint64_t *mark, unsigned shard)
 {
-	const struct mark_ref ref = { mark, shard };
+	const struct mark_ref ref = { .mark = mark, .shard = shard };
 	if (*mark != IN_GROUP)
 		buf_append(&grouped, &ref, sizeof(ref));
 	*mark = IN_GROUP;
@@ -95,17 +130,25 @@ static void mark_in_group(uint64_t *mark, unsigned shard)
 
 void queued_note_key(const struct command *cmd, unsigned shard, const struct arg *key)
 {
-	const uint64_t at = hash_bytes(key->ptr, key->len) % KEY_MARKS;
+	const uint64_t hash = hash_bytes(key->ptr, key->len), at = hash % KEY_MARKS;
+	add_written(shard, at, key_bit(hash));
 	mark_in_ring(&marks[shard].latest, shard);
 	mark_in_ring(&marks[shard].keys[QUEUED_WRITE][at], shard);
 	if (may_push(cmd))
 		mark_in_ring(&marks[shard].keys[QUEUED_PUSH][at], shard);
+	if (cmd->traits & TRAIT_SERVES_MOVE)
+		queued_note_unnamed(shard);
 }
 
-static void collect(uint64_t *mark, unsigned shard)
+void queued_note_unnamed(unsigned shard)
+{
+	mark_in_ring(&marks[shard].unnamed, shard);
+}
+
+static void collect(uint64_t *mark, unsigned shard, uint16_t bit)
 {
 	if (collected.count < COLLECTED_MAX)
-		collected.refs[collected.count++] = (struct mark_ref){ mark, shard };
+		collected.refs[collected.count++] = (struct mark_ref){ mark, shard, bit };
 	else
 		collected.covers_shards = true;
 }
@@ -115,11 +158,11 @@ static void collect_key(const struct command *cmd, const struct key *k, void *un
 	const unsigned s = partition_shard(k->partition, proxy.shard_count);
 	(void)unused;
 	if (cmd->flags & CMD_SCRIPT)
-		collect(&marks[s].partitions[k->partition], s);
+		collect(&marks[s].partitions[k->partition], s, 0);
 	else
-		collect(&marks[s].keys[QUEUED_WRITE][k->hash % KEY_MARKS], s);
+		collect(&marks[s].keys[QUEUED_WRITE][k->hash % KEY_MARKS], s, key_bit(k->hash));
 	if (may_push(cmd))
-		collect(&marks[s].keys[QUEUED_PUSH][k->hash % KEY_MARKS], s);
+		collect(&marks[s].keys[QUEUED_PUSH][k->hash % KEY_MARKS], s, 0);
 }
 
 void queued_collect(const struct command *cmd, uint32_t argc, const struct arg *argv, void *unused)
@@ -129,6 +172,7 @@ void queued_collect(const struct command *cmd, uint32_t argc, const struct arg *
 			    (cmd->flags & (CMD_SCRIPT | CMD_READONLY)) == CMD_SCRIPT;
 	if (writes && !collected.covers_shards && !each_key(cmd, argc, argv, collect_key, unused))
 		collected.covers_shards = true;
+	collected.has_unnamed |= writes && ((cmd->flags & CMD_SCRIPT) || may_serve_move(cmd));
 }
 
 void queued_commit(uint64_t shards, bool is_in_group)
@@ -137,17 +181,25 @@ void queued_commit(uint64_t shards, bool is_in_group)
 	if (collected.count == 0 && !collected.covers_shards)
 		return;
 	for (unsigned i = 0; i < collected.count; i++) {
-		if (shards >> collected.refs[i].shard & 1)
-			set(collected.refs[i].mark, collected.refs[i].shard);
+		const struct mark_ref *ref = &collected.refs[i];
+		if (!(shards >> ref->shard & 1))
+			continue;
+		if (ref->key_bit != 0) {
+			const uint64_t *first = marks[ref->shard].keys[QUEUED_WRITE];
+			add_written(ref->shard, (size_t)(ref->mark - first), ref->key_bit);
+		}
+		set(ref->mark, ref->shard);
 	}
 	for (; shards != 0; shards &= shards - 1) {
 		const unsigned s = (unsigned)__builtin_ctzll(shards);
 		set(&marks[s].latest, s);
 		if (collected.covers_shards)
 			set(&marks[s].shard, s);
+		if (collected.covers_shards || collected.has_unnamed)
+			set(&marks[s].unnamed, s);
 	}
 	collected.count = 0;
-	collected.covers_shards = false;
+	collected.covers_shards = collected.has_unnamed = false;
 }
 
 void queued_note_group_sent(void)
@@ -178,8 +230,13 @@ static uint64_t wide_mark(unsigned shard, const struct key *k)
 /* Keys that a slow script has not written stay readable. */
 bool queued_has(enum queued_kind kind, unsigned shard, const struct key *k)
 {
-	return is_ahead_of_worker(marks[shard].keys[kind][k->hash % KEY_MARKS], shard) ||
+	return is_ahead_of_worker(key_mark(kind, shard, k->hash), shard) ||
 	       (is_ahead_of_worker(wide_mark(shard, k), shard) && !scripts_may_become_busy(shard));
+}
+
+bool queued_has_unnamed(unsigned shard)
+{
+	return is_ahead_of_worker(marks[shard].unnamed, shard);
 }
 
 bool queued_has_any(unsigned shard)
@@ -196,8 +253,8 @@ static void check_key(const struct command *cmd, const struct key *k, void *meet
 {
 	const unsigned s = partition_shard(k->partition, proxy.shard_count);
 	(void)cmd;
-	*(bool *)meets |= marks[s].keys[QUEUED_WRITE][k->hash % KEY_MARKS] == IN_GROUP ||
-			  wide_mark(s, k) == IN_GROUP;
+	*(bool *)meets |=
+		key_mark(QUEUED_WRITE, s, k->hash) == IN_GROUP || wide_mark(s, k) == IN_GROUP;
 }
 
 void queued_check_group(const struct command *cmd, uint32_t argc, const struct arg *argv,

@@ -23,11 +23,15 @@ void queued_collect(const struct command *cmd, uint32_t argc, const struct arg *
 /* Records what was collected as written by a request to `shards`, which is in their rings or in the
  * open group. With no shards, discards it. */
 void queued_commit(uint64_t shards, bool is_in_group);
+/* Records that the request just put into the shard's ring may write keys that have no mark. */
+void queued_note_unnamed(unsigned shard);
 /* Call when the open group has been put into the rings. */
 void queued_note_group_sent(void);
 
 /* Returns true if such a write to the key, which is on `shard`, is queued. */
 bool queued_has(enum queued_kind kind, unsigned shard, const struct key *k);
+/* Returns true if a queued request may write a key for which queued_has() is false. */
+bool queued_has_unnamed(unsigned shard);
 /* Returns true if any write is queued for the shard. */
 bool queued_has_any(unsigned shard);
 /* Returns true if the open group has a write. */

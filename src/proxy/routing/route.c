@@ -189,7 +189,7 @@ static inline struct pending *send_single(struct client *c, const struct command
 	*ret_head = head_for(c, cmd, flags, p);
 	ret_head->kind = REQUEST_SINGLE;
 	ret_head->shards = p->shard_mask = 1ull << d->shard;
-	ret_head->order = shards_horizon(d->shard);
+	ret_head->order = shards_stamp(d->shard);
 	if (cmd->flags & CMD_BLOCKING)
 		ret_head->arrival_us = blocked_arrival(c);
 	c->busy_shards |= p->shard_mask;
@@ -352,12 +352,13 @@ bool route_head(struct pending *p, unsigned shard, const struct request_head *gi
 		head.kind = REQUEST_SINGLE;
 		head.token = pending_token(p);
 		head.shards = 1ull << shard;
-		head.order = shards_horizon(shard);
+		head.order = shards_stamp(shard);
 		head.flags &= (uint16_t)~REQUEST_FENCED;
 		p->shard_mask |= head.shards;
 		if (p->parts_total == 1 && p->client)
 			p->client->busy_shards |= head.shards;
 		put(&d, &head);
+		queued_note_unnamed(shard);
 		take_over(p, NULL, &t);
 	}
 	if (d.args != few)
@@ -465,8 +466,10 @@ static void multi_send(const struct multi *m, struct request_head *head, struct 
 		if (m->parts > 1)
 			p->parts[i].shard = m->draft[i].shard;
 		put(&m->draft[i], head);
-		if (m->home == NO_HOME)
+		if (m->home == NO_HOME) {
 			batch_publish_shard_write(m->draft[i].shard, head->order);
+			queued_note_unnamed(m->draft[i].shard);
+		}
 		bakery_sent(proxy.page, m->draft[i].shard, head->order);
 	}
 	bakery_end(proxy.page);
@@ -837,9 +840,10 @@ struct pending *route_to_some(const struct command *cmd, uint64_t shards, uint32
 
 static void resend_single(const struct draft *d, struct request_head *head, struct pending *p)
 {
-	head->order = shards_horizon(d->shard);
+	head->order = shards_stamp(d->shard);
 	p->shard_mask = head->shards;
 	put(d, head);
+	queued_note_unnamed(d->shard);
 }
 
 bool route_again(struct pending *p, const struct request_head *first, uint32_t flags,

@@ -85,6 +85,47 @@ uint64_t shards_horizon(unsigned shard)
 	return horizon;
 }
 
+uint64_t shards_stamp(unsigned shard)
+{
+	if (atomic_load_explicit(&proxy.page->is_idle, memory_order_relaxed)) {
+		atomic_store_explicit(&proxy.page->is_idle, false, memory_order_relaxed);
+		atomic_thread_fence(memory_order_seq_cst); /* pairs with is_only_sender() */
+	}
+	return shards_horizon(shard);
+}
+
+void shards_note_idle(void)
+{
+	if (proxy.page_count > 1 && shards_in_flight() == 0 &&
+	    !atomic_load_explicit(&proxy.page->is_idle, memory_order_relaxed))
+		atomic_store_explicit(&proxy.page->is_idle, true, memory_order_release);
+}
+
+/* Returns true if no request of another proxy can run on the shard before this one's horizon. */
+static bool is_only_sender(const struct shard_link *l)
+{
+	if (proxy.page_count > 1)
+		atomic_thread_fence(memory_order_seq_cst);
+	for (unsigned i = 0; i < proxy.page_count; i++) {
+		const struct proxypage *other = proxy.pages[i];
+		if (i != proxy.slot &&
+		    (!atomic_load(&other->is_idle) ||
+		     !arena_read_includes(&l->view, atomic_load(&other->last_multi[l->index]))))
+			return false;
+	}
+	return !atomic_load(&l->page->has_orphans);
+}
+
+bool shards_is_readable(unsigned shard)
+{
+	const struct shard_link *l = &proxy.shards[shard];
+	/* In causal mode, a batch can depend on what the shard merges before it. */
+	return (arena_read_includes(&l->view, shards_horizon(shard)) ||
+		(!queued_has_unnamed(shard) && is_only_sender(l) &&
+		 !cluster_mode(&proxy.settings).merges_causally)) &&
+	       !shardpage_is_in_round(l->page);
+}
+
 bool shards_is_behind(unsigned shard)
 {
 	uint64_t done = atomic_load_explicit(&proxy.shards[shard].page->done, memory_order_acquire);

@@ -32,6 +32,13 @@ void shards_cron(void);
 uint64_t shards_absent(void);
 uint64_t shards_in_flight(void);
 uint64_t shards_horizon(unsigned shard);
+/* Returns the horizon for a request that is sent in this turn. */
+uint64_t shards_stamp(unsigned shard);
+/* Call between requests. Tells the other proxies if this one has none in flight. */
+void shards_note_idle(void);
+/* Returns true if no unfinished batch, cross-shard command or round can change a key that has no
+ * queued write (PROTOCOLS 3, "Direct reads"). Call it after loading the keys' sequence locks. */
+bool shards_is_readable(unsigned shard);
 /* Is the shard available, and yet to finish a cross-shard request, batch or round that has begun?
  * Its key counters may then lag behind what a client has seen on another shard. */
 bool shards_is_behind(unsigned shard);

@@ -48,6 +48,14 @@ static struct link *take_free(struct worker *w)
 	panic("more than %d request segments alive", WORKER_LINKS_MAX);
 }
 
+static void publish_orphans(struct worker *w)
+{
+	bool has_orphans = false;
+	for (unsigned i = 0; i < w->links_used; i++)
+		has_orphans |= w->links[i].in_use && w->links[i].is_dead;
+	atomic_store_explicit(&w->page->has_orphans, has_orphans, memory_order_release);
+}
+
 void links_add(struct worker *w, const struct control_segment *info,
 	       const struct request_segment *seg)
 {
@@ -60,6 +68,7 @@ void links_add(struct worker *w, const struct control_segment *info,
 	l->void_from = info->void_from;
 	l->seg = seg;
 	l->bytes = info->bytes;
+	publish_orphans(w);
 }
 
 static void drop(struct worker *w, struct link *l)
@@ -78,6 +87,7 @@ static void drop(struct worker *w, struct link *l)
 	munmap((void *)(uintptr_t)l->seg, l->bytes);
 	mem_free(l->multis);
 	l->in_use = false;
+	publish_orphans(w);
 	log_info("proxy %u generation %llu drained", l->slot, (unsigned long long)l->generation);
 }
 
@@ -88,6 +98,7 @@ void links_proxy_dead(struct worker *w, const struct control_proxy_dead *dead)
 		return;
 	l->is_dead = true;
 	l->void_from = dead->void_from;
+	publish_orphans(w);
 	w->shard.links_alive &= ~(1ull << links_number(l));
 	watch_remove_proxy(&w->shard, dead->slot, dead->generation);
 	waiters_remove_link(w, l);

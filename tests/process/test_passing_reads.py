@@ -1,0 +1,67 @@
+"""A direct read passes the unfinished batches of its proxy only if they cannot change its key (PROTOCOLS 3, "Direct reads")."""
+import pytest
+
+from harness import await_event
+from test_pipeline_order import allow_early_reply, call, connect, pipeline, stopped
+
+KEY, OTHER, FLAG = "b", "f", "a"  # in two partitions of shard 0; on shard 1
+
+
+def send_batch(writer, reader, *commands):
+    """Shard 1 runs its part, while shard 0 stands still."""
+    pipeline(writer, *commands, ("SET", FLAG, 1))
+    await_event("the flag is set", lambda: call(reader, "GET", FLAG) == b"1")
+
+
+@pytest.fixture
+def node(make_cluster):
+    return make_cluster(shards=2, proxies=2)
+
+
+@pytest.mark.parametrize("commands", [[("SET", KEY, 1)], [("GET", KEY), ("EXPIRE", KEY, 9)],
+                                      [("MULTI",), ("INCR", KEY), ("EXPIRE", KEY, 9), ("EXEC",)]], ids=lambda commands: commands[0][0])
+def test_other_keys_are_read_while_a_batch_is_unfinished(node, commands):
+    (writer, reader), _ = connect(node, 2)
+    call(reader, "SET", OTHER, "old")
+    with stopped(node, "worker", 0):
+        send_batch(writer, reader, *commands)
+        assert call(reader, "MGET", OTHER, FLAG) == [b"old", b"1"]
+
+
+@pytest.mark.parametrize("commands", [
+    [("SET", OTHER, 1)],
+    [("MULTI",), ("SET", KEY, 1), ("SET", OTHER, 1), ("EXEC",)],
+    [("RPUSH", KEY, "job")],
+    [("MULTI",), ("RPUSH", KEY, "job"), ("EXEC",)],
+    [("RENAME", "{b}new", KEY)],
+    [("COPY", "{b}new", KEY)],
+    [("LMOVE", "{b}new", KEY, "LEFT", "LEFT")],
+    [("SORT", "{b}new", "ALPHA", "STORE", KEY)],
+    [("EVAL", "return redis.call('RPUSH', KEYS[1], 'job')", 1, KEY)],
+], ids=lambda commands: "-".join(command[0] for command in commands))
+def test_a_read_waits_for_a_batch_that_changes_its_key(node, commands):
+    """A push changes the destination of a blocked move."""
+    (writer, reader, mover), _ = connect(node, 3)
+    call(writer, "RPUSH", "{b}new", "job")
+    for _ in range(2):  # a known script is sent ahead
+        call(writer, "EVAL", "return redis.call('RPUSH', KEYS[1], 'job')", 1, "{b}spare")
+    mover.send("BLMOVE", KEY, OTHER, "LEFT", "LEFT", 0)
+    await_event("it is blocked", lambda: b"blocked_clients:1" in call(reader, "INFO", "clients"))
+    call(writer, "KEYS", "")
+    with stopped(node, "worker", 0):
+        send_batch(writer, reader, *commands)
+        reader.send("EXISTS", OTHER)
+        allow_early_reply(reader)
+    assert reader.read() == 1
+
+
+def test_a_read_waits_for_a_batch_that_may_follow_a_write_of_another_proxy(node):
+    """If the batch sees that write, so must a client that has seen the batch's end."""
+    (writer, reader), (foreign, probe) = connect(node, 2)
+    with stopped(node, "worker", 0):
+        pipeline(foreign, ("MSET", KEY, 1, OTHER, 1))
+        await_event("it is queued", lambda: b"cmd=mset" in call(probe, "CLIENT", "LIST"))
+        send_batch(writer, reader, ("INCR", KEY))
+        reader.send("GET", OTHER)
+        allow_early_reply(reader)
+    assert reader.read() == b"1"
