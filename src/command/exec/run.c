@@ -293,6 +293,13 @@ static bool read_random_key(struct exec *y, unsigned shard)
 	return true;
 }
 
+/* Before the participants' keys are counted. Deferred checks of watched keys change none. */
+static void catch_up_on_keys(struct exec *y)
+{
+	if (y->home && y->home->is_behind && y->home->is_pending(NULL))
+		exec_catch_up(y);
+}
+
 /* All keys of a shard may have expired: then another one is asked. */
 static void run_randomkey(struct exec *x, struct exec *y)
 {
@@ -300,7 +307,7 @@ static void run_randomkey(struct exec *x, struct exec *y)
 	uint64_t asked = 0;
 	size_t at = y->reply->len;
 	int s;
-	exec_catch_up(y);
+	catch_up_on_keys(y);
 	resp_write_nil(y->reply, y->resp);
 	while (head.is_nil && !y->is_aborted && (s = random_shard(x, y, asked)) >= 0) {
 		asked |= 1ull << s;
@@ -319,7 +326,7 @@ static void run_dbsize(struct exec *x, struct exec *y)
 {
 	const struct key_scope *scope = scope_current();
 	uint64_t keys = 0;
-	exec_catch_up(y);
+	catch_up_on_keys(y);
 	if (y->is_aborted)
 		return;
 	for (unsigned s = 0; s < x->shards; s++)

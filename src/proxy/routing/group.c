@@ -258,7 +258,8 @@ static void stage_member(unsigned index, bool *follows_access)
 		stage_multi_shard(p, &head);
 		return;
 	}
-	if (head.home != group.home && command_table[head.command].where != RUN_CHANNEL)
+	if (head.home != group.home && command_table[head.command].where != RUN_CHANNEL &&
+	    head.command != COMMAND_shard_watch)
 		*follows_access = true;
 	p->shard_mask = head.shards;
 	pending_forget_marks(p->client);

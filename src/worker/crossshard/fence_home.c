@@ -52,7 +52,7 @@ static struct buf put_off[BH_SHARDS_MAX];
 static struct {
 	uint8_t places[PENDING_PLACES];
 	uint8_t round;
-	bool has_unknown_keys;
+	bool has_keys, has_unknown_keys;
 } pending;
 
 struct lead {
@@ -271,7 +271,8 @@ static uint8_t *pending_place(uint64_t hash)
 
 static bool is_pending(const struct key *k)
 {
-	return pending.has_unknown_keys || *pending_place(k->hash) == pending.round;
+	return pending.has_unknown_keys ||
+	       (pending.has_keys && (!k || *pending_place(k->hash) == pending.round));
 }
 
 static void note_pending(const struct command *cmd, uint32_t argc, const struct arg *argv)
@@ -281,6 +282,7 @@ static void note_pending(const struct command *cmd, uint32_t argc, const struct 
 		return; /* they leave the arena alone */
 	const bool names_keys = !(cmd->flags & CMD_INTERNAL) || cmd->id == COMMAND_shard_renamed;
 	int n = names_keys ? command_keys(cmd, argc, argv, keys, KEYS_ON_STACK) : 0;
+	pending.has_keys = true;
 	pending.has_unknown_keys |= n <= 0 || n > KEYS_ON_STACK;
 	for (int i = 0; i < n && !pending.has_unknown_keys; i++) {
 		const struct arg *name = &argv[keys[i].index];
@@ -290,7 +292,7 @@ static void note_pending(const struct command *cmd, uint32_t argc, const struct 
 
 static void forget_pending(void)
 {
-	pending.has_unknown_keys = false;
+	pending.has_keys = pending.has_unknown_keys = false;
 	if (++pending.round != 0)
 		return;
 	memset(pending.places, 0, sizeof(pending.places));
