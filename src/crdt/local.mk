@@ -88,6 +88,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/maintain.c \
 	src/crdt/merge/accesses.c \
 	src/crdt/merge/accesses.h \
+	src/crdt/merge/ahead.c \
+	src/crdt/merge/ahead.h \
 	src/crdt/merge/assembly.c \
 	src/crdt/merge/assembly.h \
 	src/crdt/merge/digest_key.c \

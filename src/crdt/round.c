@@ -14,6 +14,7 @@
 #include "cut.h"
 #include "joint.h"
 #include "library_set.h"
+#include "merge/ahead.h"
 #include "merge/assembly.h"
 #include "object/stamps.h"
 #include "replica-local.h"
@@ -231,7 +232,10 @@ static void merge_items(struct replica *r, bool is_skipped[BH_PARTITIONS], struc
 {
 	struct round_words *words = &r->sh->page->round;
 	struct wire in = wire_of((struct slice){ staging_area(r), words->bytes });
+	struct merge_ahead ahead = { .has_types = true };
 	while (in.left > 0) {
+		if (!r->config.is_strong)
+			merge_look_ahead(&ahead, r, in);
 		unsigned type = wire_u8(&in);
 		struct slice item = wire_bytes(&in);
 		if (progress != NULL)

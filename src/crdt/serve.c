@@ -23,6 +23,7 @@
 #include "in_place.h"
 #include "libraries.h"
 #include "merge/accesses.h"
+#include "merge/ahead.h"
 #include "merge/assembly.h"
 #include "merge/merge.h"
 #include "merge/transact.h"
@@ -66,7 +67,9 @@ void serve_put_refusal(const struct replica *r, enum worker_message request, uns
 static void serve_deltas(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out)
 {
 	bool is_refused[BH_PARTITIONS] = { 0 };
+	struct merge_ahead ahead = { 0 };
 	while (in->left > 0) {
+		merge_look_ahead(&ahead, r, *in);
 		struct slice delta = wire_bytes(in);
 		if (!wire_require(in, delta.len > 0) || is_refused[delta.ptr[0]])
 			continue;
