@@ -40,7 +40,7 @@ struct exec_home {
 			const struct arg *argv);
 	/* Has all that was put off run; an error goes to `reply`. */
 	enum exec_shipping (*catch_up)(struct exec *x, struct buf *reply);
-	/* May a command that was put off change the key? Only called while is_behind. */
+	/* May a command that was put off change the key, or with NULL any? Only while is_behind. */
 	bool (*is_pending)(const struct key *k);
 	void *arg;
 	uint64_t shipped; /* how many, also those that were put off */
