@@ -106,3 +106,20 @@ def test_one_call_with_an_undeclared_key_does_not_widen_the_others(make_cluster)
     assert call(wire, "EVALSHA", sha, "1", a, b) == 1
     with stopped(cluster, "worker", 1):
         assert call(wire, "EVALSHA", sha, "1", a) == 2
+
+
+@pytest.mark.parametrize("command", ["DBSIZE", "RANDOMKEY"])
+def test_watches_cost_a_look_at_all_keys_no_round_trip(make_cluster, command):
+    _, (a, b), wire, _ = start(make_cluster, shards=2)
+    watched = [("WATCH", a), *transaction((command,)), ("WATCH", b), *transaction((command,))]
+    adding = [("WATCH", a), *transaction(("SET", a, 1), ("SET", b, 1), ("DBSIZE",))]
+
+    def is_cheap():
+        call(wire, "DEL", a, b)
+        call(wire, "SET", b, 1)
+        replies, round_trips, _ = cost_of(wire, *watched * 15, ("DEL", b), *watched, *adding)
+        assert replies[3:120:4] == [[1 if command == "DBSIZE" else b.encode()]] * 30
+        assert replies[124:129:4] == [[0 if command == "DBSIZE" else None]] * 2 and replies[-1][-1] == 2
+        return round_trips < 10
+
+    await_event("30 transactions take few round trips", is_cheap)
