@@ -464,6 +464,32 @@ def test_a_search_judges_expiry_at_the_time_of_its_transaction(make_cluster, rem
     assert transact(call, "INCR calls; FT.SEARCH e * INKEYS 3 e:0 e:1 e:2")[1] == [1, "e:1", ["n", "1"]]
 
 
+@pytest.mark.parametrize("event", ["restart search", "kill"])
+def test_the_next_search_process_has_what_has_expired_since_a_transaction(make_cluster, event):
+    node = make_cluster(2, enable_debug_command="yes")
+    node.expect_errors("search 0 .*SIGKILL")
+    call, other = Client(node), Client(node)
+    call.many([f"FT.CREATE e PREFIX 1 e: SCHEMA n NUMERIC t TAG {VECTOR}", "DEBUG SET-ACTIVE-EXPIRE 0", "SET sent x",
+               *(f"HSET e:{i} n {i} t x u y v aaa{i}" for i in range(4))])
+    searches = [search.split(" ") for search in EXPIRING[:4]]
+    expected = [call.redis.execute_command(*search) for search in searches]
+    with socket.create_server(("127.0.0.1", 0)) as target, ThreadPoolExecutor(1) as pool:
+        pipe = call.redis.pipeline()
+        delay = f"MIGRATE 127.0.0.1 {target.getsockname()[1]} sent 0 600000 COPY"  # until its connection is closed
+        for command in *map(str.split, ["PEXPIRE e:0 50", "HPEXPIRE e:1 50 FIELDS 2 t v", "HPEXPIRE e:2 50 FIELDS 4 n t u v", delay]), *searches:
+            pipe.execute_command(*command)
+        replies = pool.submit(pipe.execute, raise_on_error=False)
+        with target.accept()[0]:
+            target.close()
+            await_event("the expiry", lambda: other("FT.SEARCH e @t:{x} NOCONTENT") == [1, "e:3"])
+            if event == "kill":
+                node.await_successor(node.kill("search", 0)[0])
+            else:
+                node.ctl(*event.split())
+            assert other("FT.SEARCH e @t:{x} NOCONTENT") == [1, "e:3"]
+        assert replies.result()[4:] == expected
+
+
 def test_a_long_transaction_shares_its_index(make_cluster):
     node = make_cluster(2, 2)
     call = prepared(node)

@@ -358,7 +358,7 @@ START_TEST(test_the_image_of_known_documents_stays_the_same)
 				 word_of_buf(&document));
 	}
 	struct buf image = host_save(index);
-	ck_assert_uint_eq(hash_xxh3(image.data, image.len), 3078807491361542983u);
+	ck_assert_uint_eq(hash_xxh3(image.data, image.len), 2785707340053175203u);
 	buf_free(&image);
 	buf_free(&document);
 	search_index_destroy(index);

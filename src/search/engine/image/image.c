@@ -4,7 +4,7 @@
  *   text       the words and then the stems with their postings, and the norms
  *   fields     of each: its tags, numbers or places, its missing values, sort ranks and vectors;
  *              then the order of the keys
- *   head       the last id, and the failures of the index and of each field
+ *   head       the last id, the failures of the index and of each field, and the expired records
  *
  * The head is loaded first. The others then write to separate structures, and so run in parallel.
  * Lists are in the order of their structures, so loading only appends to them.
@@ -31,43 +31,83 @@ struct __attribute__((packed)) saved_pair {
 
 /* ---- records ---- */
 
+/* `more_bytes` follow the document. */
+static void save_record(const struct record *r, uint32_t doc, size_t more_bytes, struct stream *s)
+{
+	const struct saved_record head = {
+		doc,      r->key.name.len,     r->document.len,    r->field_count,
+		r->state, r->language != NULL, r->key.deadline_ms, r->due_ms,
+		r->score,
+	};
+	stream_put(s, &head, sizeof(head));
+	stream_put(s, r->bytes, (size_t)head.key_len + head.document_len + more_bytes);
+	if (r->language)
+		stream_put_string(s, word_of(r->language));
+}
+
+static struct record *load_record(const struct saved_record *head, size_t more_bytes,
+				  struct stream *s)
+{
+	const size_t len = (size_t)head->key_len + head->document_len + more_bytes;
+	struct record *r = mem_alloc(sizeof(*r) + len);
+	*r = (struct record){
+		.key = { { r->bytes, head->key_len }, head->deadline_ms },
+		.document = { r->bytes + head->key_len, head->document_len },
+		.score = head->score,
+		.due_ms = head->due_ms,
+		.references = 1,
+		.field_count = head->field_count,
+		.state = head->state,
+	};
+	stream_get(s, r->bytes, len);
+	if (head->has_language)
+		r->language = schema_language(stream_get_string(s));
+	return r;
+}
+
 static void save_records(const struct table *t, uint32_t first, uint32_t last, struct stream *s)
 {
 	for (uint32_t doc = first; doc <= last && !s->has_failed; doc++) {
-		const struct record *r = t->rows[doc].record;
-		if (!r)
-			continue;
-		const struct saved_record head = {
-			doc,      r->key.name.len,     r->document.len,    r->field_count,
-			r->state, r->language != NULL, r->key.deadline_ms, r->due_ms,
-			r->score,
-		};
-		stream_put(s, &head, sizeof(head));
-		stream_put(s, r->bytes, (size_t)head.key_len + head.document_len);
-		if (r->language)
-			stream_put_string(s, word_of(r->language));
+		if (t->rows[doc].record)
+			save_record(t->rows[doc].record, doc, 0, s);
 	}
 	stream_put(s, &(struct saved_record){ 0 }, sizeof(struct saved_record));
 }
 
 static void load_records(struct table *t, struct stream *s)
 {
-	for (struct saved_record head; stream_get(s, &head, sizeof(head)), head.doc != 0;) {
-		const size_t len = (size_t)head.key_len + head.document_len;
-		struct record *r = mem_alloc(sizeof(*r) + len);
-		*r = (struct record){
-			.key = { { r->bytes, head.key_len }, head.deadline_ms },
-			.document = { r->bytes + head.key_len, head.document_len },
-			.score = head.score,
-			.due_ms = head.due_ms,
-			.references = 1,
-			.field_count = head.field_count,
-			.state = head.state,
-		};
-		stream_get(s, r->bytes, len);
-		if (head.has_language)
-			r->language = schema_language(stream_get_string(s));
-		t->rows[head.doc].record = r;
+	for (struct saved_record head; stream_get(s, &head, sizeof(head)), head.doc != 0;)
+		t->rows[head.doc].record = load_record(&head, 0, s);
+}
+
+/* A transaction from before the save may search for them afterwards. The length of its vectors
+ * precedes each. */
+static void save_expired(const struct search_index *index, struct stream *s)
+{
+	const struct table *t = &index->expired;
+	stream_put_number(s, t->by_hash.size);
+	for (uint32_t doc = 1; doc <= t->last_id && !s->has_failed; doc++) {
+		const struct record *r = t->rows[doc].record;
+		if (!r)
+			continue;
+		const size_t vector_bytes = index_expired_vector_bytes(index, r);
+		stream_put_number(s, vector_bytes);
+		save_record(r, doc, vector_bytes, s);
+	}
+}
+
+static void load_expired(struct table *t, struct stream *s)
+{
+	struct saved_record head;
+	for (uint64_t left = stream_get_number(s); left > 0; left--) {
+		const size_t vector_bytes = stream_get_number(s);
+		stream_get(s, &head, sizeof(head));
+		struct record *r = s->has_failed ? NULL : load_record(&head, vector_bytes, s);
+		if (s->has_failed) {
+			record_release(r);
+			return;
+		}
+		table_set(t, table_add(t, r->key.name), r);
 	}
 }
 
@@ -276,6 +316,7 @@ static void save_part(void *transfer, unsigned part)
 		save_failures(&index->failures, &s);
 		for (uint32_t i = 0; i < index->schema->field_count; i++)
 			save_failures(&index->fields[i].failures, &s);
+		save_expired(index, &s);
 	}
 	stream_flush(&s);
 	stream_fini(&s);
@@ -305,6 +346,7 @@ static void load_part(void *transfer, unsigned part)
 		load_failures(&index->failures, &s);
 		for (uint32_t i = 0; i < schema->field_count; i++)
 			load_failures(&index->fields[i].failures, &s);
+		load_expired(&index->expired, &s);
 	}
 	stream_fini(&s);
 	if (s.has_failed)

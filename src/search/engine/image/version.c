@@ -9,7 +9,7 @@
 
 /* Raise it with any change to the image, or to what an index or a worker derives from a key.
  * tests/unit/test_search_index.c notices most of them. */
-enum { IMAGE_FORMAT = 3 };
+enum { IMAGE_FORMAT = 4 };
 
 struct library {
 	uintptr_t address; /* of some of its data */

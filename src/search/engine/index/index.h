@@ -26,6 +26,8 @@ struct search_index {
 void index_clear(struct search_index *index);
 /* Gives the sort ranks the capacity of the table. */
 void index_resize_ranks(struct search_index *index);
+/* Returns the length of what follows the document of a record in `expired`. */
+size_t index_expired_vector_bytes(const struct search_index *index, const struct record *r);
 
 /* The working memory of writes, for one schema. */
 struct update *update_create(const struct schema *s);

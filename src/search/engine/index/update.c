@@ -544,6 +544,18 @@ static struct record *copy_with_vectors(const struct search_index *index, uint32
 	return copy;
 }
 
+size_t index_expired_vector_bytes(const struct search_index *index, const struct record *r)
+{
+	size_t bytes = 0;
+	for (uint32_t i = 0, count; i < r->field_count; i++) {
+		if (!index->fields[i].vectors)
+			continue;
+		memcpy(&count, r->document.ptr + r->document.len + bytes, sizeof(count));
+		bytes += sizeof(count) + (size_t)count * index->schema->fields[i].vector.bytes;
+	}
+	return bytes;
+}
+
 static void keep_expired(struct search_index *index, uint32_t doc, uint64_t now_ms)
 {
 	const struct record *r = index->table.rows[doc].record;
