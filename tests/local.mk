@@ -805,6 +805,7 @@ EXTRA_DIST += \
 	tests/process/test_search_drop.py \
 	tests/process/test_search_memory.py \
 	tests/process/test_search_multi.py \
+	tests/process/test_search_multi_large.py \
 	tests/process/test_search_multi_random.py \
 	tests/process/test_search_pipeline.py \
 	tests/process/test_search_process.py \

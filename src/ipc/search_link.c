@@ -52,7 +52,7 @@ enum search_link_read search_link_read(struct search_link *l)
 	if (l->in_at > 0)
 		buf_consume(&l->in, l->in_at);
 	l->in_at = 0;
-	if (l->in.len > sizeof(struct search_frame) + SEARCH_OVERLAY_BYTES_MAX)
+	if (l->in.len > sizeof(struct search_frame) + SEARCH_REQUEST_BYTES_MAX)
 		return LINK_ENDED;
 	buf_reserve(&l->in, READ_BYTES);
 	const ssize_t n = read(l->fd, l->in.data + l->in.len, READ_BYTES);

@@ -23,15 +23,18 @@ __all__ = ["make_node"]  # a fixture
 
 
 def test_a_search_that_a_transaction_cannot_answer(make_cluster):
-    call = prepared(make_cluster(1))
-    call("HSET d:0 u", "x" * (17 << 20))
-    assert "use NOCONTENT, or search outside MULTI" in str(transact(call, f"HSET d:0 n 8; {SEARCH}; DEL d:0"))
-    assert call(SEARCH)[0] == 4
-    assert transact(call, f"HSET d:0 n 8; {SEARCH} NOCONTENT SORTBY n; DEL d:0")[1] == [4, "d:1", "d:2", "d:3", "d:0"]
+    call, numbers = prepared(make_cluster(1, maxmemory=0, node_memory="256mb")), range(30)
+    for i in numbers:
+        call(f"HSET d:{i} u", os.urandom(1 << 20).hex())
+    writes, searches = "; ".join(f"HINCRBY d:{i} n 1" for i in numbers), [f"{SEARCH} INKEYS 1 d:{i}" for i in numbers]
+    assert "use NOCONTENT, or search outside MULTI" in str(transact(call, "; ".join([writes, *searches, writes])))
+    assert all(call(search)[0] == 1 for search in searches)
+    replies = transact(call, "; ".join([writes, *(f"{search} NOCONTENT" for search in searches), writes]))
+    assert replies[30:60] == [[1, f"d:{i}"] for i in numbers]
 
 
 def test_documents_that_a_transaction_cannot_copy(make_cluster):
-    """The names of the keys alone take more than an eighth of the free memory."""
+    """The copies of the keys' names alone take more than the free memory."""
     def execute(*commands):
         pipe = call.redis.pipeline(transaction=False)
         for words in ("MULTI",), *commands, ("EXEC",):
@@ -41,7 +44,7 @@ def test_documents_that_a_transaction_cannot_copy(make_cluster):
     call = prepared(make_cluster(1, maxmemory=0, node_memory="160mb"))
     script = "for i = 1, 2500 do redis.call('HSET', 'd:' .. ('x'):rep(8000) .. i, 'n', ARGV[1]) end"
     before, search, after = ("EVAL", script, 0, 7), "FT.SEARCH h @n:[7,7] LIMIT 0 0", ("EVAL", script, 0, 8)
-    assert "too large to be copied; search outside MULTI" in str(execute(before, search.split(), after))
+    assert "no room to copy the documents that it changes around a search; search outside MULTI" in str(execute(before, search.split(), after))
     assert (execute(before), call(search), execute(after)) == ([None], [2500], [None])
 
 

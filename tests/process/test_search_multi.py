@@ -90,6 +90,17 @@ def test_every_kind_of_write(make_cluster, shards):
     assert len(transact(call, f"DEL d:1; FT.CURSOR READ h {cursor} COUNT 9; DEL d:2")[1][0]) == 1 + 3
 
 
+@pytest.mark.parametrize("first", ["AUTH user secret", "ACL SETUSER default on", "CLIENT TRACKING ON; GET d:text"])
+def test_a_command_that_must_precede_the_writes_around_a_search(make_cluster, first):
+    call = prepared(make_cluster(3, enable_debug_command="yes"))
+    call("ACL SETUSER user on >secret ~* &* +@all")
+    for search, writes in CHANGES.items():
+        for write in writes:
+            check_like_a_pipeline(call, f"{first}; INCR calls; HSET d:3 n 5; {search}; {write}; {search}; CLIENT TRACKING OFF")
+    call.many([*SETUP, f"HSET d:0 u {'x' * (17 << 20)}"])
+    assert transact(call, f"{first}; {SEARCH} LIMIT 0 0; DEL d:0")[-2:] == [[4], 1]
+
+
 def test_a_large_cursor_is_read_at_its_place(make_cluster):
     call, keys = prepared(make_cluster()), " ".join(f"d:{i}" for i in range(1500))
     call.many([f"HSET {key} n 1" for key in keys.split()])
@@ -110,15 +121,22 @@ def test_a_cursor_shows_earlier_writes(make_cluster):
     assert transact(call, f"{read}; FT.ALTER h SCHEMA ADD more TAG")[0][0][1:] == [["n", "5"], ["n", "6"]]
 
 
+@pytest.mark.parametrize("later", ["FT.ALTER h SCHEMA ADD more TAG", "SWAPDB 0 1"])
+def test_a_cursor_that_holds_its_rows_stops_no_transaction(make_cluster, later):
+    call = prepared(make_cluster())
+    read = f"FT.CURSOR READ h {call('FT.AGGREGATE h * LOAD 1 n WITHCURSOR COUNT 2')[1]}"
+    assert transact(call, f"HSET d:0 n 9; {read}; {later}")[1][0][1:] == [["n", "2"], ["n", "3"]]
+
+
 def test_a_cursor_that_cannot_show_earlier_writes_stops_its_transaction(make_cluster):
     call = prepared(make_cluster())
     call.fill(1500)
     call("HSET d:1400 u", "x" * (17 << 20))
     read = f"FT.CURSOR READ h {call('FT.AGGREGATE h * LOAD 1 n WITHCURSOR COUNT 2')[1]}"
-    for later in "HSET d:1400 n 0", "FT.ALTER h SCHEMA ADD more TAG":
-        reply = transact(call, f"HSET d:2 n 22; {read}; {later}")
-        assert isinstance(reply, redis.exceptions.ExecAbortError) and "around reading its cursor" in str(reply) and call("HGET d:2 n") == "2"
-    assert transact(call, f"HSET d:2 n 22; {read}")[1][0][1:] == [["n", "22"], ["n", "3"]]
+    reply = transact(call, f"HSET d:2 n 22; {read}; FT.ALTER h SCHEMA ADD more TAG")
+    assert isinstance(reply, redis.exceptions.ExecAbortError) and "around reading its cursor" in str(reply) and call("HGET d:2 n") == "2"
+    assert transact(call, f"HSET d:2 n 22; {read}; HSET d:1400 n 0")[1][0][1:] == [["n", "22"], ["n", "3"]]
+    assert transact(call, f"HSET d:4 n 44; {read}")[1][0][1:] == [["n", "44"], ["n", "5"]]
 
 
 def test_an_index_that_exists_only_in_a_transaction(make_cluster):
@@ -126,14 +144,15 @@ def test_an_index_that_exists_only_in_a_transaction(make_cluster):
     assert transact(call, f"{HASHES}; HSET d:0 n 1; {SEARCH}; FT.DROPINDEX h DD") == ["OK", 1, [1, "d:0", ["n", "1"]], "OK"]
 
 
-def test_a_script_that_writes_the_time(make_cluster):
+@pytest.mark.parametrize("later", ["PING", "FT.ALTER h SCHEMA ADD more TAG"])
+def test_a_script_that_writes_the_time(make_cluster, later):
     call = prepared(make_cluster())
     script = "EVAL redis.call('HSET','d:0','u',table.concat(redis.call('TIME'))) 0"
-    _, (_, _, found), deleted = transact(call, f"{script}; {SEARCH} LIMIT 0 1 RETURN 1 u; DEL d:1")
+    _, (_, _, found), deleted, _ = transact(call, f"{script}; {SEARCH} LIMIT 0 1 RETURN 1 u; DEL d:1; {later}")
     assert (found, deleted) == (["u", call("HGET d:0 u")], 1)
 
 
-def test_documents_too_large_to_be_copied(make_cluster):
+def test_documents_with_large_values(make_cluster):
     call = prepared(make_cluster(2))
     call("HSET d:0 u", "x" * (17 << 20))
     call.many([f"HSET d:{i} u {'y' * 100_000} n {i}" for i in (1, 2, 3)])  # only their workers can read these
@@ -144,9 +163,8 @@ def test_documents_too_large_to_be_copied(make_cluster):
     assert transact(call, f"FT.ALTER h SCHEMA ADD b TAG; {SEARCH} NOCONTENT; HSET d:0 c d")[1] == [2, "d:0", "d:3"]
     configure, value = "FT.CONFIG SET MINPREFIX 1", "y" * 100_000
     assert transact(call, f"{configure}; HGET d:3 u; {SEARCH} LIMIT 0 0; HGET d:3 u; DEL d:3") == ["OK", value, [2], value, 1]
-    for script, reason in (f"HSET d:0 n 8; {SEARCH}; DEL d:0", "use NOCONTENT"), (f"{configure}; {SEARCH}; DEL d:0", "too large"):
-        reply = transact(call, script)
-        assert isinstance(reply, redis.exceptions.ExecAbortError) and reason in str(reply) and call("HGET d:0 n") == "9"
+    for script in f"HSET d:0 n 8; {SEARCH}; HSET d:0 n 7", f"{configure}; {SEARCH}; DEL d:0":
+        assert len(pairs(transact(call, script)[1][2])["u"]) == 17 << 20
 
 
 def test_no_other_search_sees_an_overlay(make_cluster):

@@ -21,12 +21,18 @@
 #define ERR_SNAPSHOT_LOST \
 	"SNAPSHOTLOST the transaction was executed, but the snapshot for this search was lost"
 
+#define ERR_NO_VALUE \
+	"OOM the transaction writes too much for this search to return those documents; use " \
+	"NOCONTENT, or search outside MULTI"
+
 enum { SEARCH_PLACE_INDEX_ARG = 1, SEARCH_PLACE_ARG = 2, SEARCH_PLACE_ARGC = 3 };
 
 enum search_order { SEARCH_MAY_LEAD, SEARCH_SHOULD_FOLLOW, SEARCH_MUST_FOLLOW };
 
 /* No attempt has these, so the next one makes new plans. */
 enum { SEARCH_VERSION_STALE = 2, SEARCH_VERSION_NEEDY = 4 };
+/* The cursor must hold its rows already, since it could not make them as of its place. */
+enum { SEARCH_VERSION_HELD = 6 };
 
 enum { SEARCH_NEEDS_MARK = '?' }; /* precedes them in an answer; no reply begins with it */
 

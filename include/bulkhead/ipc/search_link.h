@@ -15,7 +15,6 @@
 
 enum {
 	SEARCH_REQUEST_BYTES_MAX = 16 << 20, /* of a payload */
-	SEARCH_OVERLAY_BYTES_MAX = 65 << 20,
 	SEARCH_PART_BYTES = 128 << 10,
 };
 
@@ -32,7 +31,9 @@ enum search_frame_kind {
 	FRAME_CUT,       /* uint32_t `keep`, as in changes/reader.h */
 	FRAME_FOLLOWERS, /* before the REPLY: those to its first followers, each as a section */
 	/* From the proxy, with the id of a struct search_overlay (command/search_place.h). */
-	FRAME_OVERLAYS, /* the bytes after the plans, before the first request that needs them */
+	/* Before the first request that needs the bytes after the plans: their length as a
+	 * uint32_t, and the next part of them. */
+	FRAME_OVERLAYS,
 	FRAME_FORGET,
 };
 
@@ -56,9 +57,10 @@ struct search_request_head {
  * The command may be followed by a byte with these bits, and then by *followers*: the payloads of
  * later searches, each as a section of crdt/wire.h. Earlier releases neither send nor read them. */
 enum {
-	SEARCH_MAY_PAGE = 1,    /* a cursor need not show one moment, as it must in MULTI */
-	SEARCH_IS_EARLY = 2,    /* it precedes its transaction (command/search_place.h) */
-	SEARCH_HAS_OVERLAY = 4, /* a struct search_overlay takes the place of the followers */
+	SEARCH_MAY_PAGE = 1,     /* a cursor need not show one moment, as it must in MULTI */
+	SEARCH_IS_EARLY = 2,     /* it precedes its transaction (command/search_place.h) */
+	SEARCH_HAS_OVERLAY = 4,  /* a struct search_overlay takes the place of the followers */
+	SEARCH_EXPECTS_HELD = 8, /* SEARCH_VERSION_HELD */
 };
 
 /* One end of the socket, which never blocks. */

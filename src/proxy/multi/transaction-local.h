@@ -167,6 +167,9 @@ bool transaction_searches_take_plans(struct transaction *t, struct arg reply);
 /* Runs the searches that must precede the next attempt. Returns DISPATCH_NEXT once all have their
  * answers, and DISPATCH_DONE if it has answered EXEC with an error. */
 enum dispatch_result transaction_searches_run(struct client *c, transaction_run_fn run);
+/* Makes all searches wait for the commit, so that an undone attempt can be sent again at once.
+ * Returns false if one is of a cursor, which may have to hold its rows first. */
+bool transaction_searches_postpone(struct transaction *t);
 /* Returns true if the shards' reply asks for another attempt. Then that reply is empty, and the
  * client has t again. */
 bool transaction_searches_retry(struct client *c, struct transaction *t, struct buf *reply);

@@ -74,6 +74,8 @@ struct search_overlay;
 const struct search_overlay *transaction_overlay(const struct client *c);
 /* Returns the bytes to which that overlay refers. */
 struct search_overlays *transaction_overlays(const struct client *c);
+/* Returns true if that search precedes the commit with SEARCH_VERSION_HELD. */
+bool transaction_expects_held_cursor(const struct client *c);
 /* Has the client queued a write command? Scripts do not count. */
 bool transaction_has_write(const struct client *c);
 /* What CLIENT PAUSE takes an EXEC for. */

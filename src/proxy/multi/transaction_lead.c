@@ -231,7 +231,7 @@ static void bound_by_topics(struct plan *p, const struct transaction *t)
 	}
 }
 
-static void find_bounds(struct plan *p, const struct transaction *t)
+static void find_bounds(struct plan *p, struct transaction *t)
 {
 	struct transaction_item it;
 	bool are_events_on = proxy.settings.notify_keyspace_events != 0;
@@ -259,7 +259,9 @@ static void find_bounds(struct plan *p, const struct transaction *t)
 	buf_free(&p->uses);
 	if (p->c->watch.shards != 0)
 		follow(p, (struct bound){ p->first_effect, &command_table[COMMAND_watch] });
-	if (t->searches.has_write_after_search) /* it may be undone and sent again */
+	/* An early search repeats the whole EXEC, so no command may have run by then. */
+	if (t->searches.has_write_after_search &&
+	    (p->least.at == 0 || !transaction_searches_postpone(t)))
 		follow(p, (struct bound){ 0, &command_table[COMMAND_ft_search] });
 	for (size_t begin = 0, at = 0; begin < p->most.at && transaction_next(t, &at, &it);
 	     begin = at) {
@@ -302,7 +304,14 @@ static void on_reply(struct pending *p, void *unused)
 	(void)unused;
 	if (!p->client)
 		return;
-	p->client->answering->of_shards = p->reply;
+	struct transaction *t = p->client->answering;
+	const struct arg bytes = { (const uint8_t *)p->reply.data, (uint32_t)p->reply.len };
+	t->is_unsent = t->searches.place_count > 0 && transaction_searches_take_plans(t, bytes);
+	if (t->is_unsent) {
+		buf_free(&p->reply); /* a search needs a copy of its index */
+		return;
+	}
+	t->of_shards = p->reply;
 	p->reply = (struct buf){ 0 };
 	transaction_unwatch(p->client);
 }

@@ -128,6 +128,25 @@ struct search_overlays *transaction_overlays(const struct client *c)
 	return &executing(c)->searches.overlays;
 }
 
+bool transaction_expects_held_cursor(const struct client *c)
+{
+	const struct queued_search *s = executing(c) ? executing(c)->searches.running : NULL;
+	return s && !c->answering && s->plan.place.version == SEARCH_VERSION_HELD;
+}
+
+bool transaction_searches_postpone(struct transaction *t)
+{
+	struct transaction_searches *ts = &t->searches;
+	for (uint32_t i = 0; i < ts->place_count; i++) {
+		struct queued_search *s = search_at(t, i);
+		if (s->plan.place.is_of_cursor)
+			return false;
+		s->plan.place.order = SEARCH_MUST_FOLLOW;
+		buf_append(&s->needs, &(char){ SEARCH_NEEDS_MARK }, 1); /* no rehearsal */
+	}
+	return true;
+}
+
 bool transaction_searches_retry(struct client *c, struct transaction *t, struct buf *reply)
 {
 	struct transaction_searches *ts = &t->searches;

@@ -15,7 +15,6 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
-#include "bulkhead/search/changes/overlay.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/command/fingerprint.h"
 #include "bulkhead/command/search_place.h"
@@ -25,7 +24,6 @@
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/net/loop.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/search/schema/definition.h"
 #include "acl/acl_log.h"
 #include "budget.h"
 #include "control/outbox.h"
@@ -43,9 +41,6 @@
 #include "search/followers.h"
 #include "session/session.h"
 #include "util/request_text.h"
-
-_Static_assert(SEARCH_OVERLAY_BYTES_MAX > 2 * OVERLAY_LOG_BYTES_MAX + 2 * SCHEMA_BYTES_MAX,
-	       "a frame has room for any overlay");
 
 #define ERR_UNAVAILABLE "TRYAGAIN the search process is unavailable; see bulkheadctl health"
 
@@ -345,8 +340,15 @@ void searches_connect(int fd)
 
 static void send_overlays(struct search_overlays *o)
 {
-	if (o->connection != connections)
-		search_link_put(&peer, FRAME_OVERLAYS, o->id, o->bytes.data, o->bytes.len);
+	const uint32_t len = (uint32_t)o->bytes.len;
+	struct buf part = { 0 };
+	for (size_t at = 0; o->connection != connections && at < len; at += SEARCH_PART_BYTES) {
+		buf_clear(&part);
+		buf_append(&part, &len, sizeof(len));
+		buf_append(&part, o->bytes.data + at, MIN(len - at, SEARCH_PART_BYTES));
+		search_link_put(&peer, FRAME_OVERLAYS, o->id, part.data, part.len);
+	}
+	buf_free(&part);
 	o->connection = connections;
 }
 
@@ -514,6 +516,7 @@ static void encode(struct buf *out, const struct client *c, const struct command
 	request_text_write(out, argc, argv);
 	uint8_t bits = c->answering ? 0 : c->transaction ? SEARCH_IS_EARLY : SEARCH_MAY_PAGE;
 	bits |= overlay ? SEARCH_HAS_OVERLAY : 0;
+	bits |= transaction_expects_held_cursor(c) ? SEARCH_EXPECTS_HELD : 0;
 	buf_append(out, &bits, 1);
 	if (overlay)
 		buf_append(out, overlay, sizeof(*overlay));
@@ -535,8 +538,9 @@ static const char *first_refusal(const struct client *c, uint32_t argc, const st
 		bytes += ARGUMENT_OVERHEAD + (uint64_t)argv[i].len;
 	if (bytes > SEARCH_REQUEST_BYTES_MAX)
 		return "ERR the arguments of a search may take at most 16 MiB";
-	/* Each process has it in a socket buffer and in the request, and the engine copies it. */
-	bytes = 5 * bytes + (o && o->connection == 0 ? 4 * o->bytes.len : 0);
+	/* Each process has it in a socket buffer and in the request, and the engine copies it.
+	 * The overlays go through this process' buffer to the other's memory. */
+	bytes = 5 * bytes + (o && o->connection == 0 ? 2 * o->bytes.len : 0);
 	return budget_allows(POOL_REQUEST, bytes) ? NULL : ERR_OOM_NODE;
 }
 

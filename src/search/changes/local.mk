@@ -1,12 +1,16 @@
 # changes: how search indexes follow the shards. The source runs in workers, the reader in the search process.
 noinst_LIBRARIES += src/search/changes/libchanges.a
 src_search_changes_libchanges_a_SOURCES = \
+	include/bulkhead/search/changes/hash_map.h \
 	include/bulkhead/search/changes/overlay.h \
+	include/bulkhead/search/changes/packed.h \
 	include/bulkhead/search/changes/prefix_filter.h \
 	include/bulkhead/search/changes/projection.h \
 	include/bulkhead/search/changes/reader.h \
 	include/bulkhead/search/changes/source.h \
 	include/bulkhead/ipc/changes.h \
+	src/search/changes/hash_map.c \
+	src/search/changes/packed.c \
 	src/search/changes/projection-local.h \
 	src/search/changes/projection.c \
 	src/search/changes/protocol.h \

@@ -11,10 +11,6 @@
 #include "bulkhead/search/engine/cursors.h"
 #include "activity.h"
 
-#define ERR_NO_VALUE \
-	"OOM the transaction writes too much for this search to return those documents; use " \
-	"NOCONTENT, or search outside MULTI"
-
 /* For all followers of a job, which delay its reply and the index's writer. */
 enum { FOLLOWERS_MS = 2, FOLLOWER_REPLY_BYTES = 64 << 10, FOLLOWER_BYTES = 128 << 10 };
 
@@ -24,6 +20,7 @@ static bool read_trailer(struct job *job, struct arg rest)
 		return true;
 	job->may_page = rest.ptr[0] & SEARCH_MAY_PAGE;
 	job->is_early = rest.ptr[0] & SEARCH_IS_EARLY;
+	job->expects_held = rest.ptr[0] & SEARCH_EXPECTS_HELD;
 	if (!(rest.ptr[0] & SEARCH_HAS_OVERLAY))
 		job->followers = (struct arg){ rest.ptr + 1, rest.len - 1 };
 	else if (rest.len == 1 + sizeof(job->place))
@@ -147,6 +144,7 @@ static struct search_request *create_request(struct job *job)
 		.is_cancelled = &job->is_cancelled,
 		.may_page = job->may_page,
 		.only_holds = is_of_cursor && job->is_early,
+		.expects_held = job->expects_held,
 		.short_pages = job->short_pages,
 	};
 	struct search_error error;

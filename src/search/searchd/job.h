@@ -16,7 +16,7 @@ struct job {
 	struct arg selectors, index_name, followers;
 	struct arg *argv;
 	uint32_t argc;
-	bool may_page, is_early;
+	bool may_page, is_early, expects_held;
 	struct search_overlay place; /* in its transaction */
 	struct view *view;           /* NULL: it has no overlay, or goes without */
 	_Atomic bool is_cancelled;

@@ -12,12 +12,13 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
+#include "bulkhead/crdt/wire.h"
 #include "bulkhead/resp/writer.h"
 #include "activity.h"
 #include "heap.h"
 #include "writer.h"
 
-enum { HOLD_FACTOR = 8, IDLE_FACTOR = 2 };
+enum { HOLD_FACTOR = 8, IDLE_FACTOR = 2, RESERVE_STEP_BYTES = 256 << 10 };
 
 /* The bytes after the plans of one attempt (command/search_place.h). */
 struct overlay_set {
@@ -25,7 +26,7 @@ struct overlay_set {
 	unsigned proxy, views;
 	uint64_t id;
 	bool lacks_memory;
-	uint32_t len;
+	uint32_t len, cap; /* what has arrived, and what will */
 	uint8_t bytes[];
 };
 
@@ -48,15 +49,38 @@ static struct arg span_of(const struct overlay_set *set, struct search_span span
 
 /* ---- sets ---- */
 
-void overlays_add(unsigned proxy, uint64_t id, struct arg bytes)
+static struct overlay_set *find_set(unsigned proxy, uint64_t id)
 {
-	const bool fits =
-		bytes.len <= EXEMPT_BYTES || heap_room(NODE_FULL_PERCENT) >= 2ull * bytes.len;
-	const uint32_t len = fits ? bytes.len : 0;
-	struct overlay_set *set = mem_alloc(sizeof(*set) + len);
-	*set = (struct overlay_set){ .proxy = proxy, .id = id, .lacks_memory = !fits, .len = len };
-	memcpy(set->bytes, bytes.ptr, len);
+	list_each (it, &sets) {
+		if (set_at(it)->proxy == proxy && set_at(it)->id == id)
+			return set_at(it);
+	}
+	return NULL;
+}
+
+static struct overlay_set *create_set(unsigned proxy, uint64_t id, uint32_t len)
+{
+	const uint32_t reserved_bytes = len > EXEMPT_BYTES ? len : 0;
+	const bool fits = reserved_bytes == 0 || heap_reserve(NODE_FULL_PERCENT, reserved_bytes);
+	const uint32_t cap = fits ? len : 0;
+	struct overlay_set *set = mem_alloc(sizeof(*set) + cap);
+	heap_release(fits ? reserved_bytes : 0);
+	*set = (struct overlay_set){ .proxy = proxy, .id = id, .lacks_memory = !fits, .cap = cap };
 	list_append(&sets, &set->link);
+	return set;
+}
+
+void overlays_add(unsigned proxy, uint64_t id, struct arg payload)
+{
+	struct wire in = wire_of((struct slice){ payload.ptr, payload.len });
+	const uint32_t len = (uint32_t)wire_word(&in, sizeof(len));
+	struct overlay_set *set = find_set(proxy, id);
+	if (!set)
+		set = create_set(proxy, id, len);
+	if (in.left > set->cap - set->len)
+		return;
+	memcpy(set->bytes + set->len, in.at, in.left);
+	set->len += (uint32_t)in.left;
 }
 
 static void free_if_unused(struct overlay_set *set)
@@ -111,7 +135,7 @@ static struct view *find_or_create(struct overlay_set *set, const struct search_
 			return v;
 	}
 	struct view *v = mem_calloc(1, sizeof(*v));
-	if (!overlay_open(&v->overlay, span_of(set, place->head))) {
+	if (!overlay_open(&v->overlay, set->bytes, span_of(set, place->head))) {
 		mem_free(v);
 		return NULL;
 	}
@@ -123,11 +147,7 @@ static struct view *find_or_create(struct overlay_set *set, const struct search_
 
 struct view *view_join(unsigned proxy, const struct search_overlay *place, const char **ret_error)
 {
-	struct overlay_set *set = NULL;
-	list_each (it, &sets) {
-		if (set_at(it)->proxy == proxy && set_at(it)->id == place->id)
-			set = set_at(it);
-	}
+	struct overlay_set *set = find_set(proxy, place->id);
 	const bool is_within = set && end_of(place->head) <= set->len &&
 			       end_of(place->records) <= set->len &&
 			       end_of(place->content) <= set->len;
@@ -216,39 +236,49 @@ struct search_index *view_engine(const struct view *v)
 	return v->whole ? v->whole : v->index->writer.engine;
 }
 
-static void apply_key(struct view *v, struct overlay_key *k)
+static void apply_key(struct view *v, struct overlay_key *k, struct buf *room)
 {
 	const struct overlay_record *r = overlay_document(k);
-	const bool exists = r && r->exists && activity_blame_document(k->name, r->document);
+	const struct arg document = r ? packed_expand(r->document, room) : (struct arg){ 0 };
+	const bool exists = r && r->exists && activity_blame_document(k->name, document);
 	if (v->whole && exists)
-		search_index_put(v->whole, &(struct search_key){ .name = k->name }, r->document);
+		search_index_put(v->whole, &(struct search_key){ .name = k->name }, document);
 	else if (v->whole)
 		search_index_remove(v->whole, k->name);
 	else if (r)
-		search_index_try(view_engine(v), k->name, exists ? &r->document : NULL, &k->undo);
+		search_index_try(view_engine(v), k->name, exists ? &document : NULL, &k->undo);
 	else if (k->undo.len > 0)
 		search_index_revert(view_engine(v), &k->undo);
+	activity_blame_nothing();
 }
 
-/* Returns false, and changes nothing, if node-memory has no room for the documents. */
+/* Returns false if node-memory has no room for a document. Small ones share a reservation. */
 static bool apply_changed(struct view *v)
 {
-	uint64_t added_bytes = 0;
-	for (const struct overlay_key *k = v->overlay.changed; k; k = k->next_changed) {
-		added_bytes +=
-			overlay_document(k) ? k->name.len + overlay_document(k)->document.len : 0;
-		v->bytes += search_index_document_bytes(view_engine(v), k->name);
+	const uint64_t expansion = writer_expansion(v->overlay.schema);
+	uint64_t reserved_bytes = 0, unspent_bytes = EXEMPT_BYTES * expansion;
+	struct buf room = { 0 };
+	bool fits = true;
+	for (struct overlay_key *k; (k = overlay_take_changed(&v->overlay));) {
+		const struct overlay_record *r = overlay_document(k);
+		const uint64_t added = r ? (uint64_t)k->name.len + r->document.len : 0;
+		const uint64_t bytes = added + search_index_document_bytes(view_engine(v), k->name);
+		if (added * expansion > unspent_bytes) {
+			heap_release(reserved_bytes);
+			unspent_bytes = added * expansion + RESERVE_STEP_BYTES;
+			fits = heap_reserve(NODE_RECOVERY_PERCENT, unspent_bytes);
+			reserved_bytes = fits ? unspent_bytes : 0;
+		}
+		if (!fits)
+			break;
+		unspent_bytes -= added * expansion;
+		v->bytes += bytes;
+		activity_expect_end(clock_mono_ms() + bytes / SLOWEST_BYTES_PER_MS);
+		apply_key(v, k, &room);
 	}
-	v->bytes += added_bytes;
-	const uint64_t reserved_bytes =
-		added_bytes > EXEMPT_BYTES ? added_bytes * writer_expansion(v->overlay.schema) : 0;
-	if (reserved_bytes > 0 && !heap_reserve(NODE_RECOVERY_PERCENT, reserved_bytes))
-		return false;
-	activity_expect_end(clock_mono_ms() + v->bytes / SLOWEST_BYTES_PER_MS);
-	for (struct overlay_key *k; (k = overlay_take_changed(&v->overlay));)
-		apply_key(v, k);
+	buf_free(&room);
 	heap_release(reserved_bytes);
-	return true;
+	return fits;
 }
 
 /* Other searches go by the present time, so the index may have lost keys and fields that the

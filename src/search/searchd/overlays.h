@@ -27,7 +27,7 @@ struct view {
 };
 
 /* Takes a FRAME_OVERLAYS. */
-void overlays_add(unsigned proxy, uint64_t id, struct arg bytes);
+void overlays_add(unsigned proxy, uint64_t id, struct arg payload);
 /* Ends those overlays and their snapshot; with NULL, all of that proxy. */
 void overlays_forget(unsigned proxy, const uint64_t *id);
 /* As jobs_take_task(). The task gives an index back, or frees a view. */

@@ -12,7 +12,7 @@
  * is a hash of the overlay, and of the named documents as the transaction finds them.
  *
  * A search says what it needs of large values by running: an early one when a hit lacks its
- * content, and a late one in a *rehearsal* without documents, if whole values have not fit.
+ * content, and a late one in a *rehearsal* without documents, if whole values are too large.
  *
  * The attempt ends by opening a snapshot on all shards, which hides what other clients write from
  * then on. A transaction that names no document needs it too, since its reads and WATCH can tell.
@@ -37,23 +37,22 @@
 #include "bulkhead/command/search_place.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/crdt/wire.h"
+#include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/memory.h"
 
 #define REFUSED "EXECABORT Transaction discarded because "
 #define ERR_TOO_LARGE \
-	REFUSED "the documents that it changes around a search are too large to be copied; " \
-		"search outside MULTI"
+	REFUSED "of: OOM 'node-memory' has no room to copy the documents that it changes around " \
+		"a search; search outside MULTI"
 #define ERR_CURSOR REFUSED "it drops an index after reading its cursor; read that outside MULTI"
-#define ERR_CURSOR_BETWEEN \
-	REFUSED "it changes an index too much around reading its cursor; read that outside MULTI"
-#define ERR_TOO_MANY REFUSED "it searches too many different indexes"
+#define REPLY_BYTES_MAX (UINT32_MAX - 32) /* of one element, without its header */
 
 enum {
 	EXPIRING_MS = 1000, /* so short a TTL counts as a removal */
-	LOG_BYTES_MIN = 1 << 20,
-	MEMORY_SHARE = 8, /* a record is copied that often on its way */
+	/* A rehearsal costs an attempt, so it is for later values beyond this. */
+	UNREHEARSED_BYTES = 16 << 20,
 };
 
 /* A position is the number of places that the transaction has passed. An index is *redefined* when
@@ -74,9 +73,9 @@ struct searched_index {
 	struct search_span head; /* of its overlays; empty: it is not written yet */
 	struct buf
 		unrecorded; /* the keys that were named since its last place: key | is_spared u8 */
-	struct overlay_log earlier, later;
-	uint32_t earlier_at, later_at; /* in the plans' bytes; 0: that log is not there */
-	uint32_t last_overlaid;        /* the position after its last place with an overlay */
+	struct overlay_log earlier, later, content;
+	uint32_t earlier_at, later_at, content_at; /* in the plans' bytes; 0: it is not there */
+	uint32_t last_overlaid; /* the position after its last place with an overlay */
 };
 
 struct place {
@@ -101,22 +100,18 @@ struct key_state {
 	uint64_t stamp, expire_ms;
 };
 
-/* Hashes, with open addressing; 0 is a free slot. */
-struct hash_set {
-	uint64_t *slots;
-	size_t slot_count, count;
-};
-
 /* Static, because of longjmp(). search_places_forget() clears what a transaction has left. */
 static struct {
-	struct searched_index indexes[CATALOG_ENTRIES_MAX];
+	struct searched_index *indexes;
+	struct hash_map names; /* of each: 1 + its number in `indexes`, once it is there */
 	uint32_t index_count, position;
 	uint32_t last_write;      /* the position of the last command that may write */
 	struct buf places;        /* struct place */
 	struct buf heads;         /* and at the end, the logs that the plans need */
 	struct buf needs;         /* of all places */
-	struct hash_set recorded; /* since the last place: is_first_record() */
-	struct overlay_room earlier_room, later_room;
+	struct hash_map recorded; /* since the last place: is_first_record() */
+	struct overlay_room head_room, earlier_room, later_room;
+	bool lacks_content;                  /* that the needs of some place ask for */
 	size_t first_mark_at;                /* of its reply, in that of EXEC */
 	uint64_t last_stamps[BH_SHARDS_MAX]; /* before the transaction */
 } check;
@@ -144,55 +139,16 @@ static void read_stamps(const struct exec *x, uint64_t stamps[BH_SHARDS_MAX])
 
 /* ---- one record for each key and place ---- */
 
-static uint64_t *slot_of(const struct hash_set *set, uint64_t hash)
-{
-	size_t at = hash >> 1;
-	while (set->slots[at % set->slot_count] != 0 && set->slots[at % set->slot_count] != hash)
-		at++;
-	return &set->slots[at % set->slot_count];
-}
-
-static void make_room(struct hash_set *set)
-{
-	enum { SLOTS_MIN = 16 };
-	const struct hash_set old = *set;
-	if (2 * set->count < set->slot_count)
-		return;
-	set->slot_count = MAX(2 * old.slot_count, SLOTS_MIN);
-	set->slots = mem_calloc(set->slot_count, sizeof(*set->slots));
-	for (size_t i = 0; i < old.slot_count; i++) {
-		if (old.slots[i] != 0)
-			*slot_of(set, old.slots[i]) = old.slots[i];
-	}
-	mem_free(old.slots);
-}
-
-static void forget_recorded(void)
-{
-	mem_free(check.recorded.slots);
-	check.recorded = (struct hash_set){ 0 };
-}
-
-static uint64_t *recorded_slot(const struct overlay_log *log, const struct key *k, bool is_spared,
-			       uint64_t *ret_hash)
-{
-	const uint64_t identity[] = { (uintptr_t)log, k->hash, is_spared };
-	*ret_hash = hash_bytes(identity, sizeof(identity)) | 1;
-	return slot_of(&check.recorded, *ret_hash);
-}
-
 /* Returns true once between two places. A record with the document also serves for one without. */
 static bool is_first_record(const struct overlay_log *log, const struct key *k, bool is_spared)
 {
-	uint64_t hash;
-	make_room(&check.recorded);
-	if (is_spared && *recorded_slot(log, k, false, &hash) != 0)
+	enum { WITHOUT_DOCUMENT = 1, WITH_DOCUMENT = 2 };
+	const uint64_t identity[] = { (uintptr_t)log, k->hash };
+	const uint64_t kind = is_spared ? WITHOUT_DOCUMENT : WITH_DOCUMENT;
+	uint64_t *recorded = hash_map_at(&check.recorded, hash_bytes(identity, sizeof(identity)));
+	if (*recorded >= kind)
 		return false;
-	uint64_t *slot = recorded_slot(log, k, is_spared, &hash);
-	if (*slot != 0)
-		return false;
-	*slot = hash;
-	check.recorded.count++;
+	*recorded = kind;
 	return true;
 }
 
@@ -425,6 +381,7 @@ static void copy_index(const struct exec *x, struct searched_index *ix)
 	ix->base_at = (uint32_t)ix->earlier.records.len;
 	ix->earlier.digest = hash_bytes(c.definition.text.ptr, c.definition.text.len);
 	ix->earlier.is_sparing = !ix->has_follower; /* after the commit, no needs can be met */
+	ix->earlier.expansion = ix->has_follower ? SEARCH_EXPANSION : 0;
 	if (ix->earlier.quality == OVERLAY_LACKS_VALUES)
 		ix->earlier.quality = OVERLAY_EXACT;
 	ix->head.len = 0;
@@ -442,7 +399,7 @@ static void copy_index(const struct exec *x, struct searched_index *ix)
 	}
 }
 
-static void record_earlier(const struct exec *x, struct searched_index *ix)
+static void record_earlier(struct exec *x, struct searched_index *ix)
 {
 	struct wire names = wire_of(slice_of_buf(&ix->unrecorded));
 	const bool is_needed = ix->base != BASE_UNKNOWN && check.position <= check.last_write;
@@ -457,9 +414,9 @@ static void record_earlier(const struct exec *x, struct searched_index *ix)
 	if (ix->head.len > 0)
 		return;
 	ix->head.at = (uint32_t)check.heads.len;
-	overlay_write_head(&check.heads, &ix->source);
+	if (!overlay_write_head(&check.heads, &ix->source, &check.head_room))
+		exec_abort(x, ERR_TOO_LARGE);
 	ix->head.len = (uint32_t)check.heads.len - ix->head.at;
-	check.earlier_room.used_bytes += ix->head.len;
 }
 
 static struct arg needs_of(const struct place *p)
@@ -473,17 +430,18 @@ static struct arg needs_of(const struct place *p)
 /* Returns false if some of it does not fit. */
 static bool record_content(const struct exec *x, struct place *p)
 {
-	struct overlay_log log = { .room = &check.earlier_room };
+	struct overlay_log *log = &p->index->content;
+	const uint32_t at = (uint32_t)log->records.len;
 	if (p->needs.len == 0 || !p->has_index || p->base == BASE_UNKNOWN)
 		return true;
-	overlay_add_needed(&log, &p->index->source, needs_of(p), find_name, x);
-	p->content = (struct search_span){ (uint32_t)check.heads.len, (uint32_t)log.records.len };
-	p->digest += log.digest;
-	if (log.quality == OVERLAY_LACKS_KEYS)
+	log->digest = 0;
+	log->quality = OVERLAY_EXACT;
+	overlay_add_needed(log, &p->index->source, needs_of(p), find_name, x);
+	p->content = (struct search_span){ at, (uint32_t)log->records.len - at };
+	p->digest += log->digest;
+	if (log->quality == OVERLAY_LACKS_KEYS)
 		p->quality = OVERLAY_LACKS_KEYS;
-	buf_append(&check.heads, log.records.data, log.records.len);
-	buf_free(&log.records);
-	return log.quality == OVERLAY_EXACT;
+	return log->quality == OVERLAY_EXACT;
 }
 
 static void pass_place(struct exec *x, struct place *p)
@@ -503,6 +461,7 @@ static void pass_place(struct exec *x, struct place *p)
 					   (uint32_t)ix->earlier.records.len - ix->base_at };
 	p->later_at = (uint32_t)ix->later.records.len;
 	const bool has_content = record_content(x, p);
+	check.lacks_content |= !has_content;
 	/* A cursor must not keep rows of an attempt that may never commit. */
 	p->may_lead = p->given.order == SEARCH_MAY_LEAD && p->base != BASE_UNKNOWN &&
 		      p->quality != OVERLAY_LACKS_KEYS && has_content &&
@@ -510,12 +469,12 @@ static void pass_place(struct exec *x, struct place *p)
 	ix->needs_later |= !p->may_lead;
 	if (!p->may_lead && p->has_index)
 		overlay_want(&ix->later, &ix->source, needs_of(p));
-	forget_recorded();
+	hash_map_clear(&check.recorded);
 }
 
 /* ---- plans ---- */
 
-enum method { PLAIN, EARLY, LATE, LATE_COPY, HOLD, REHEARSE, ASK_FOR_COPY, REFUSE };
+enum method { PLAIN, EARLY, LATE, LATE_COPY, HOLD, EXPECT_HELD, REHEARSE, ASK_FOR_COPY, REFUSE };
 
 static enum method choose(const struct place *p, uint32_t position)
 {
@@ -533,21 +492,25 @@ static enum method choose(const struct place *p, uint32_t position)
 	if (p->base != BASE_EMPTY && !is_redefined && ix->later.quality == OVERLAY_EXACT)
 		return LATE;
 	if (p->base != BASE_EMPTY && !is_redefined && !is_of_cursor && p->has_index &&
-	    ix->later.quality == OVERLAY_LACKS_VALUES && p->needs.len == 0)
+	    p->needs.len == 0)
 		return REHEARSE;
 	if (ix->last_change <= position)
 		return LATE;
-	if (is_of_cursor) /* held rows would lack the earlier writes */
-		return p->was_named ? REFUSE : HOLD;
+	if (is_of_cursor && !p->was_named)
+		return HOLD;
+	if (is_of_cursor) /* rows that are made now would lack the earlier writes */
+		return is_redefined ? EXPECT_HELD : REFUSE;
 	if (p->base == BASE_EMPTY && p->quality == OVERLAY_EXACT)
 		return LATE_COPY;
+	/* After a redefinition all shards take part, as a copy needs them to. */
+	const bool may_copy = (is_redefined || p->base == BASE_UNKNOWN) && !p->given.needs_copy;
+	if (may_copy && p->given.order != SEARCH_MAY_LEAD)
+		return ASK_FOR_COPY;
 	/* If the search needs a value that was not copied, it fails before anything has changed. */
 	if (p->base != BASE_UNKNOWN && p->quality != OVERLAY_LACKS_KEYS &&
 	    p->given.order < SEARCH_MUST_FOLLOW)
 		return EARLY;
-	/* After a redefinition all shards take part, as a copy needs them to. */
-	return (is_redefined || p->base == BASE_UNKNOWN) && !p->given.needs_copy ? ASK_FOR_COPY
-										 : REFUSE;
+	return may_copy ? ASK_FOR_COPY : REFUSE;
 }
 
 /* Returns what the proxy should have sent. */
@@ -556,6 +519,8 @@ static struct search_place right_place(const struct place *p, enum method method
 	struct search_place right = p->given;
 	right.needs_copy |= method == ASK_FOR_COPY;
 	right.version = method == HOLD || method == REHEARSE;
+	if (method == EXPECT_HELD)
+		right.version = SEARCH_VERSION_HELD;
 	if (method == EARLY)
 		right.version = (p->digest + (p->base == BASE_INDEX ? p->index->version : 0)) | 1;
 	return right;
@@ -585,7 +550,8 @@ static struct search_overlay overlay_of(const struct place *p, uint32_t position
 		return o;
 	}
 	if (method != LATE) {
-		o.content = p->content;
+		if (p->content.len > 0)
+			o.content = send_log(&ix->content, &ix->content_at, p->content);
 		o.side = p->base == BASE_EMPTY ? SEARCH_WHOLE : SEARCH_EARLIER;
 		o.records = send_log(&ix->earlier, &ix->earlier_at, p->earlier);
 		return o;
@@ -601,12 +567,15 @@ static struct place *place_at(uint32_t position)
 	return (struct place *)(void *)check.places.data + position;
 }
 
+static const char *memory_refusal(void)
+{
+	return check.lacks_content ? REFUSED "of: " ERR_NO_VALUE : ERR_TOO_LARGE;
+}
+
 static const char *refusal(const struct place *p)
 {
-	if (!p->given.is_of_cursor)
-		return ERR_TOO_LARGE;
-	return p->lineage == p->index->source.definition.head.lineage ? ERR_CURSOR_BETWEEN
-								      : ERR_CURSOR;
+	const bool is_dropped = p->lineage != p->index->source.definition.head.lineage;
+	return p->given.is_of_cursor && is_dropped ? ERR_CURSOR : memory_refusal();
 }
 
 /* Returns true if the proxy has acted on these plans. */
@@ -629,7 +598,7 @@ static bool judge(struct exec *x)
 struct plans {
 	struct search_plan *all;
 	uint64_t id;
-	bool has_overlay, needs_overlay, needs_snapshot;
+	bool has_overlay, needs_overlay, needs_snapshot, needs_later, needs_copy;
 	bool needs_large; /* a search has failed without large values, or cannot be repeated */
 };
 
@@ -653,6 +622,8 @@ static void add_overlay(struct plans *plans, uint32_t position, enum method meth
 	ix->last_overlaid = position + 1;
 	plans->has_overlay = true;
 	plans->needs_overlay |= !o->is_optional;
+	plans->needs_later |= method == LATE && !o->is_optional;
+	plans->needs_copy |= method == LATE_COPY;
 	plans->needs_large |= method == LATE
 				      ? !o->is_optional
 				      : place_at(position)->given.version == SEARCH_VERSION_STALE;
@@ -721,21 +692,45 @@ static void reply_with_plans(struct exec *x, const struct plans *plans, size_t a
 
 /* ---- the transaction ---- */
 
-/* Returns NULL if there are too many. */
+static uint64_t *slot_of_name(struct arg name)
+{
+	return hash_map_at(&check.names, hash_bytes(name.ptr, name.len));
+}
+
+/* Returns false if no search has a place, or if it has aborted the transaction. */
+static bool allocate_indexes(struct exec *x, uint32_t command_count)
+{
+	enum { EXEMPT_BYTES = 1 << 20 };
+	for (uint32_t i = 0, at = TRANSACTION_ARGS; i < command_count; i++) {
+		const struct transaction_entry e = transaction_entry_at(x, i);
+		if (e.command == COMMAND_shard_search_cut)
+			(void)slot_of_name(x->argv[at + SEARCH_PLACE_INDEX_ARG]);
+		at += e.argc;
+	}
+	const size_t bytes = check.names.count * sizeof(*check.indexes);
+	if (bytes > EXEMPT_BYTES && !memory_allows_heap(x->sh, bytes))
+		exec_abort(x, REFUSED "of: " ERR_OOM_NODE);
+	else if (bytes > 0)
+		check.indexes = mem_alloc(bytes);
+	return check.indexes != NULL;
+}
+
 static struct searched_index *index_named(const struct shard *sh, struct arg name)
 {
-	for (struct searched_index *ix = check.indexes; ix < indexes_end(); ix++) {
-		if (word_equals(ix->name, name))
-			return ix;
-	}
-	if (check.index_count == CATALOG_ENTRIES_MAX)
-		return NULL;
-	struct searched_index *ix = &check.indexes[check.index_count++];
+	uint64_t *end = slot_of_name(name);
+	if (*end > 0)
+		return &check.indexes[*end - 1];
+	*end = ++check.index_count;
+	struct searched_index *ix = indexes_end() - 1;
 	*ix = (struct searched_index){ .name = name,
 				       .source.now_ms = shard_expiry_ms(sh),
 				       .earlier = { .room = &check.earlier_room,
 						    .is_sparing = true },
-				       .later.room = &check.later_room };
+				       .later = { .room = &check.later_room,
+						  .expansion = SEARCH_EXPANSION,
+						  .is_sparing = true,
+						  .credit_bytes = UNREHEARSED_BYTES },
+				       .content.room = &check.earlier_room };
 	(void)resolve(sh, ix);
 	ix->version = ix->definition;
 	return ix;
@@ -747,12 +742,14 @@ static void unite_aliases(void)
 {
 	struct place *places = (struct place *)(void *)check.places.data;
 	for (size_t i = 0; i < check.places.len / sizeof(*places); i++) {
-		struct searched_index *first = check.indexes, *own = places[i].index;
-		while (first < own && (!own->schema || first->definition != own->definition ||
+		struct searched_index *own = places[i].index;
+		struct searched_index *first = own->schema ? check.indexes : own;
+		while (first < own && (first->definition != own->definition ||
 				       !word_equals(first->schema->name, own->schema->name)))
 			first++;
 		first->last_place = MAX(first->last_place, own->last_place);
 		first->has_follower |= own->has_follower;
+		first->later.is_sparing &= own->later.is_sparing;
 		places[i].index = first;
 	}
 }
@@ -763,36 +760,47 @@ static void add_place(struct exec *x, const struct arg *argv)
 	const struct arg mark = argv[SEARCH_PLACE_ARG];
 	if (mark.len < sizeof(place.given)) {
 		x->is_foreign = true; /* of a proxy that breaks the rules */
-	} else if (!place.index) {
-		exec_abort(x, ERR_TOO_MANY);
 	} else {
 		memcpy(&place.given, mark.ptr, sizeof(place.given));
 		place.needs = (struct search_span){ (uint32_t)check.needs.len,
 						    mark.len - (uint32_t)sizeof(place.given) };
 		buf_append(&check.needs, mark.ptr + sizeof(place.given), place.needs.len);
 		place.index->has_follower |= place.given.order != SEARCH_MAY_LEAD;
+		place.index->later.is_sparing &= place.needs.len == 0 && !place.given.is_of_cursor;
 		place.index->last_place = (uint32_t)(check.places.len / sizeof(place));
 		buf_append(&check.places, &place, sizeof(place));
 	}
 }
 
+static void free_logs(void)
+{
+	for (struct searched_index *ix = check.indexes; ix < indexes_end(); ix++) {
+		overlay_log_fini(&ix->earlier);
+		overlay_log_fini(&ix->later);
+		overlay_log_fini(&ix->content);
+	}
+	buf_free(&check.earlier_room.plain);
+	buf_free(&check.later_room.plain);
+}
+
 void search_places_forget(void)
 {
-	if (check.index_count == 0)
+	if (check.names.count == 0)
 		return;
+	free_logs();
 	for (struct searched_index *ix = check.indexes; ix < indexes_end(); ix++) {
 		projection_destroy(ix->source.projection);
 		schema_release(ix->schema);
 		buf_free(&ix->unrecorded);
-		buf_free(&ix->earlier.records);
-		buf_free(&ix->later.records);
-		overlay_forget_wants(&ix->later);
 	}
+	mem_free(check.indexes);
+	check.indexes = NULL;
 	check.index_count = 0;
+	hash_map_clear(&check.names);
 	buf_free(&check.places);
 	buf_free(&check.heads);
 	buf_free(&check.needs);
-	forget_recorded();
+	hash_map_clear(&check.recorded);
 }
 
 static bool begin(struct exec *x)
@@ -801,11 +809,13 @@ static bool begin(struct exec *x)
 	bool may_move_alias = false;
 	search_places_forget();
 	(void)transaction_read_head(x, &head);
+	if (!allocate_indexes(x, head.count))
+		return false;
 	check.last_write = 0;
 	for (uint32_t i = 0, at = TRANSACTION_ARGS; i < head.count; i++) {
 		const struct transaction_entry e = transaction_entry_at(x, i);
 		const struct command *cmd = &command_table[e.command];
-		if (e.command == COMMAND_shard_search_cut && !x->is_aborted)
+		if (e.command == COMMAND_shard_search_cut)
 			add_place(x, &x->argv[at]);
 		may_move_alias |= (cmd->traits & TRAIT_DEFINES) != 0; /* no script can */
 		if (cmd->flags & (CMD_WRITE | CMD_SCRIPT))
@@ -816,10 +826,10 @@ static bool begin(struct exec *x)
 		return false;
 	if (!may_move_alias)
 		unite_aliases();
-	const uint64_t bytes = MAX(memory_room(x->sh) / MEMORY_SHARE, LOG_BYTES_MIN);
-	check.earlier_room = check.later_room =
-		(struct overlay_room){ .bytes_max = MIN(bytes, OVERLAY_LOG_BYTES_MAX) };
+	check.head_room = check.earlier_room = check.later_room =
+		(struct overlay_room){ .sh = x->sh };
 	check.position = 0;
+	check.lacks_content = false;
 	read_stamps(x, check.last_stamps);
 	return true;
 }
@@ -840,8 +850,8 @@ static void run(struct exec *x, struct exec *y, unsigned shard)
 		if (check.position == 0)
 			check.first_mark_at = x->reply->len;
 		pass_place(x, place_at(check.position++));
-		y->is_aborted = check.heads.len > OVERLAY_LOG_BYTES_MAX;
-		resp_write_ok(y->reply);
+		if (!x->is_aborted)
+			resp_write_ok(y->reply);
 	} else if (y->cmd->flags & CMD_WRITE) {
 		run_write(x, y, shard);
 	} else {
@@ -849,14 +859,23 @@ static void run(struct exec *x, struct exec *y, unsigned shard)
 	}
 }
 
+static bool has_room(struct exec *x, const struct plans *plans)
+{
+	const size_t bytes = plan_bytes() + check.heads.len;
+	return bytes <= REPLY_BYTES_MAX && memory_allows_reply(x->sh, x->reply, bytes) &&
+	       (!plans->needs_later || overlay_renew_room(&check.later_room)) &&
+	       (!plans->needs_copy || overlay_renew_room(&check.earlier_room));
+}
+
 static void send_plans(struct exec *x, bool commits)
 {
 	const struct plans plans = make_plans(x, commits);
 	if (commits && !plans.has_overlay)
 		return;
-	if (!memory_allows_reply(x->sh, x->reply, plan_bytes() + check.heads.len)) {
+	free_logs(); /* the plans have what they need of them */
+	if (!has_room(x, &plans)) {
 		if (!commits || plans.needs_overlay)
-			exec_abort(x, REFUSED "of: " ERR_OOM_NODE);
+			exec_abort(x, memory_refusal());
 		return;
 	}
 	if (plans.needs_snapshot)

@@ -3,7 +3,7 @@
  * changed since. The search process lays both over the index.
  *
  *   head      the transaction's time | first_stamp | stamps | the schema's stored form, if any
- *   record    key | overlay_kind u8 | section: its document | overlay_value u8 | section: that
+ *   record    key | overlay_kind u8 | packed: its document | overlay_value u8 | packed: that
  *   needs     a hash of the schema's stored form | selection | keys
  *
  * Earlier records were taken at places, so a key's last one counts. Later records were taken before
@@ -12,16 +12,18 @@
  * A value may be far larger than what a write changes and a search reads. So earlier records have
  * only small values, and a search whose hits lack theirs states its needs. Later records serve
  * searches that cannot be repeated, so they have whole values unless the needs of all are known.
+ *
+ * A log grows only as far as the worker can reserve node-memory for all copies of it.
  */
 #ifndef BULKHEAD_SEARCH_CHANGES_OVERLAY_H
 #define BULKHEAD_SEARCH_CHANGES_OVERLAY_H
 
+#include "bulkhead/search/changes/packed.h"
 #include "bulkhead/search/changes/projection.h"
 #include "bulkhead/store/catalog.h"
 
 struct entry;
-
-enum { OVERLAY_LOG_BYTES_MAX = 32 << 20 }; /* of the earlier records, and of the later ones */
+struct shard;
 
 enum overlay_kind {
 	OVERLAY_ABSENT,
@@ -33,16 +35,22 @@ enum overlay_value { OVERLAY_NO_VALUE, OVERLAY_WHOLE_VALUE, OVERLAY_SELECTED };
 
 /* ---- worker ---- */
 
-/* What some logs may take together. Values get only the first half. */
+/* The node-memory for the copies of some logs. It starts zeroed, except for `sh`. */
 struct overlay_room {
-	uint64_t used_bytes, bytes_max;
+	struct shard *sh;
+	uint64_t used_bytes, reserved_bytes;
+	struct buf plain; /* a document or value before it is packed */
 };
 
-/* It starts zeroed, except for `room` and `is_sparing`. */
+/* It starts zeroed, except for `room`, `expansion`, `is_sparing` and its credit. */
 struct overlay_log {
 	struct buf records;
+	struct hash_map chunks;
 	struct overlay_room *room;
-	uint64_t digest; /* a sum over the records, without deadlines */
+	/* If its searches follow the commit: the memory to index one byte of its documents. */
+	uint32_t expansion;
+	struct hash_map document_lens; /* for that: the longest of each key */
+	uint64_t digest;               /* a sum over the records, without deadlines */
 	enum overlay_quality { OVERLAY_EXACT, OVERLAY_LACKS_VALUES, OVERLAY_LACKS_KEYS } quality;
 	bool is_sparing;      /* its values take only a constant for each record, on average */
 	int64_t credit_bytes; /* for that */
@@ -61,7 +69,11 @@ struct overlay_index {
 /* A key of database 0, or NULL. */
 typedef const struct entry *(*overlay_find_fn)(const void *arg, struct arg key);
 
-void overlay_write_head(struct buf *out, const struct overlay_index *index);
+/* Reserves the room again, since writes may have taken it. Returns false if they have. */
+bool overlay_renew_room(struct overlay_room *room);
+/* Appends the head. Returns false if it has found no room. */
+bool overlay_write_head(struct buf *out, const struct overlay_index *index,
+			struct overlay_room *room);
 /* Returns true if any write leaves a key in the index, or out of it, as long as it exists. */
 bool overlay_ignores_stamps(const struct overlay_index *index);
 /* Returns true if a command of the index's type cannot change the document of `e`, which may be
@@ -75,6 +87,7 @@ void overlay_add(struct overlay_log *log, const struct overlay_index *index, str
  * are malformed, or of another definition, ask for whole values. */
 void overlay_want(struct overlay_log *log, const struct overlay_index *index, struct arg needs);
 void overlay_forget_wants(struct overlay_log *log);
+void overlay_log_fini(struct overlay_log *log);
 /* Appends a record with the selected content of each key in the needs. */
 void overlay_add_needed(struct overlay_log *log, const struct overlay_index *index,
 			struct arg needs, overlay_find_fn find, const void *arg);
@@ -86,7 +99,7 @@ struct overlay_record {
 	bool is_kept;   /* by the snapshot */
 	bool is_needed; /* it answers the search's needs */
 	enum overlay_value has;
-	struct arg document, value;
+	struct packed document, value;
 	/* The record that has the document: this one, unless it is spared. NULL: none of the
 	 * transaction's. */
 	const struct overlay_record *source;
@@ -107,6 +120,7 @@ struct overlay_key {
 
 /* It moves forward through the places of one index, and borrows the head and the records. */
 struct overlay {
+	const uint8_t *bytes; /* where all logs begin */
 	uint64_t now_ms;
 	struct catalog_entry definition; /* only its stamps and text */
 	struct schema *schema;           /* NULL: there is no index at those places */
@@ -118,7 +132,7 @@ struct overlay {
 };
 
 /* Returns false if the head is malformed. */
-bool overlay_open(struct overlay *o, struct arg head);
+bool overlay_open(struct overlay *o, const uint8_t *bytes, struct arg head);
 void overlay_close(struct overlay *o);
 /* Each moves to the place that has these records, and marks the keys that change. */
 void overlay_pass_earlier(struct overlay *o, struct arg records);

@@ -140,7 +140,8 @@ struct search_call {
 	uint64_t started_ms;              /* monotonic; the timeout counts from here */
 	const _Atomic bool *is_cancelled; /* optional; must outlive the request */
 	bool may_page;                    /* the pages of a cursor may show different moments */
-	bool only_holds; /* FT.CURSOR makes all remaining rows for later reads, and answers OK */
+	bool only_holds;   /* FT.CURSOR makes all remaining rows for later reads, and answers OK */
+	bool expects_held; /* with that: it fails if it has rows to make */
 	uint32_t short_pages; /* earlier attempts that ended with search_request_is_short() */
 };
 

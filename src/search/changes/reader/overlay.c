@@ -17,11 +17,11 @@ static struct wire wire_of_word(struct arg word)
 	return wire_of((struct slice){ word.ptr, word.len });
 }
 
-bool overlay_open(struct overlay *o, struct arg head)
+bool overlay_open(struct overlay *o, const uint8_t *bytes, struct arg head)
 {
 	struct wire in = wire_of_word(head);
 	struct search_error error;
-	*o = (struct overlay){ .now_ms = wire_u64(&in) };
+	*o = (struct overlay){ .bytes = bytes, .now_ms = wire_u64(&in) };
 	o->definition.head.first_stamp = wire_u64(&in);
 	const struct slice stamps = wire_bytes(&in);
 	o->definition.stamps = stamps.ptr;
@@ -119,15 +119,15 @@ const struct overlay_record *overlay_find(const struct overlay *o, struct arg na
 
 /* ---- the transaction's records ---- */
 
-static struct arg read_record(struct wire *in, struct overlay_record *ret)
+static struct arg read_record(const struct overlay *o, struct wire *in, struct overlay_record *ret)
 {
 	const struct arg name = read_word(in);
 	const enum overlay_kind kind = wire_u8(in);
 	*ret = (struct overlay_record){ .exists = kind != OVERLAY_ABSENT,
 					.source = kind != OVERLAY_SPARED ? ret : NULL };
-	ret->document = word_of_slice(wire_section(in));
+	ret->document = packed_read(in, o->bytes);
 	ret->has = wire_u8(in);
-	ret->value = word_of_slice(wire_section(in));
+	ret->value = packed_read(in, o->bytes);
 	return name;
 }
 
@@ -149,7 +149,7 @@ void overlay_pass_earlier(struct overlay *o, struct arg records)
 	struct wire in = between(o->at != NULL ? o->at : records.ptr, records.ptr + records.len);
 	while (in.left > 0) {
 		struct overlay_record *r = own(o, mem_alloc(sizeof(*r)));
-		struct overlay_key *k = find_or_add(o, read_record(&in, r));
+		struct overlay_key *k = find_or_add(o, read_record(o, &in, r));
 		if (r->source == NULL && k->own != NULL)
 			r->source = k->own->source;
 		set_own(o, k, r);
@@ -161,7 +161,7 @@ static void chain_later(struct overlay *o, struct arg records)
 {
 	for (struct wire in = wire_of_word(records); in.left > 0;) {
 		struct overlay_record *r = own(o, mem_alloc(sizeof(*r)));
-		struct overlay_key *k = find_or_add(o, read_record(&in, r));
+		struct overlay_key *k = find_or_add(o, read_record(o, &in, r));
 		*(k->own != NULL ? &k->last->next : &k->own) = r;
 		k->last = r;
 		k->sourceless = k->sourceless != NULL ? k->sourceless : r;
@@ -180,7 +180,7 @@ void overlay_pass_later(struct overlay *o, struct arg records)
 	if (o->at == NULL)
 		chain_later(o, records);
 	for (struct wire in = between(o->at, records.ptr); in.left > 0;) {
-		struct overlay_key *k = find_or_add(o, read_record(&in, &passed));
+		struct overlay_key *k = find_or_add(o, read_record(o, &in, &passed));
 		set_own(o, k, k->own != NULL ? k->own->next : NULL);
 	}
 	o->at = records.ptr;
@@ -193,7 +193,7 @@ void overlay_take_content(struct overlay *o, struct arg records)
 	o->content = records.len > 0 ? records : (struct arg){ 0 };
 	for (struct wire in = wire_of_word(records); in.left > 0;) {
 		struct overlay_record r;
-		struct overlay_key *k = find_or_add(o, read_record(&in, &r));
+		struct overlay_key *k = find_or_add(o, read_record(o, &in, &r));
 		k->needed = (struct overlay_record){ .is_needed = true,
 						     .has = r.has,
 						     .value = r.value };
@@ -209,7 +209,7 @@ void overlay_write_needs(const struct overlay *o, const struct document_selectio
 	wire_put_u64(out, hash_bytes(o->definition.text.ptr, o->definition.text.len));
 	put_selection(out, selection != NULL ? selection : &nothing);
 	for (struct wire in = wire_of_word(o->content); in.left > 0;)
-		put_word(out, read_record(&in, &r));
+		put_word(out, read_record(o, &in, &r));
 }
 
 void overlay_write_needed_key(struct arg key, struct buf *out)
@@ -230,8 +230,8 @@ static void project(struct overlay *o, const struct projection *p, uint32_t omit
 	r->exists =
 		projection_write(&exact, &value, CONTENT_BYTES_MAX, &document) <= CONTENT_BYTES_MAX;
 	buf_append(&document, "", 1);
-	r->document = (struct arg){ own(o, mem_memdup(document.data, document.len)),
-				    (uint32_t)document.len - 1 };
+	r->document = packed_plain((struct arg){ own(o, mem_memdup(document.data, document.len)),
+						 (uint32_t)document.len - 1 });
 	buf_free(&document);
 }
 
@@ -240,7 +240,7 @@ static bool find_document(const struct overlay *o, struct wire documents, struct
 	const uint64_t wanted = hash_bytes(o->definition.text.ptr, o->definition.text.len);
 	while (documents.left > 0 && !r->exists) {
 		r->exists = wire_u64(&documents) == wanted;
-		r->document = word_of_slice(wire_section(&documents));
+		r->document = packed_plain(word_of_slice(wire_section(&documents)));
 	}
 	return r->exists;
 }
@@ -258,7 +258,7 @@ static bool read_kept(struct overlay *o, const struct projection *p, struct wire
 		head.stamp = wire_u64(in);
 		const uint64_t deadline_ms = wire_u64(in);
 		stored.entry = deadline_ms == 0 || deadline_ms > o->now_ms ? &head : NULL;
-		r.value = word_of_slice(wire_section(in));
+		r.value = packed_plain(word_of_slice(wire_section(in)));
 		r.has = r.value.len > 0 ? OVERLAY_WHOLE_VALUE : OVERLAY_NO_VALUE;
 		documents = wire_of(wire_section(in));
 	}
@@ -271,11 +271,11 @@ static bool read_kept(struct overlay *o, const struct projection *p, struct wire
 	if (!definition_admits(&o->definition, p, &stored))
 		return true;
 	if (r.value.len > 0)
-		project(o, p, stored.omitted_names, r.value, k->kept);
+		project(o, p, stored.omitted_names, r.value.bytes, k->kept);
 	else if (!find_document(o, documents, k->kept))
 		return false;
 	else if (!p->is_json) /* leaves out the expired fields */
-		project(o, p, stored.omitted_names, k->kept->document, k->kept);
+		project(o, p, stored.omitted_names, k->kept->document.bytes, k->kept);
 	return true;
 }
 
@@ -297,9 +297,14 @@ bool overlay_take_kept(struct overlay *o, struct buf *records)
 bool overlay_content(const struct overlay *o, const struct overlay_record *record,
 		     const struct projection *p, struct buf *out)
 {
-	const struct projected_value value = { .image = record->value, .now_ms = o->now_ms };
+	struct buf room = { 0 };
+	const struct projected_value value = { .image = packed_expand(record->value, &room),
+					       .now_ms = o->now_ms };
+	bool is_found = record->has == OVERLAY_SELECTED;
 	if (record->has == OVERLAY_WHOLE_VALUE)
-		return projection_write(p, &value, CONTENT_BYTES_MAX, out) <= CONTENT_BYTES_MAX;
-	buf_append(out, record->value.ptr, record->value.len);
-	return record->has == OVERLAY_SELECTED;
+		is_found = projection_write(p, &value, CONTENT_BYTES_MAX, out) <= CONTENT_BYTES_MAX;
+	else
+		buf_append(out, value.image.ptr, value.image.len);
+	buf_free(&room);
+	return is_found;
 }

@@ -3,24 +3,56 @@
 #include <sys/param.h>
 
 #include "bulkhead/base/hash.h"
+#include "bulkhead/store/memory.h"
 #include "source/source-local.h"
 
 enum {
-	RECORD_BYTES = 32, /* at most, besides its key, document and value */
+	/* Of a log: in the plans, the reply, the arena, twice in the proxy, and in the search
+	 * process. The socket's buffer is filled after the first ones have been freed. */
+	COPIES = 6,
+	EXEMPT_BYTES = 1 << 20, /* so long a log or document fits even on a full node */
+	RESERVE_STEP_SHARE = 16,
 	/* For the values of a sparing log. Within these, no attempt is spent on needs. */
 	FIRST_CREDIT_BYTES = 256 << 10,
 	RECORD_CREDIT_BYTES = 1 << 10,
 	WANTED_NAMES_MAX = 2048,
 };
 
-void overlay_write_head(struct buf *out, const struct overlay_index *index)
+static bool has_room(struct overlay_room *room, uint64_t more_bytes)
 {
+	const uint64_t bytes = room->used_bytes + more_bytes;
+	if (bytes <= MAX(room->reserved_bytes, (uint64_t)COPIES * EXEMPT_BYTES))
+		return true;
+	if (!memory_allows_heap(room->sh, bytes + bytes / RESERVE_STEP_SHARE))
+		return false;
+	room->reserved_bytes = bytes + bytes / RESERVE_STEP_SHARE;
+	return true;
+}
+
+bool overlay_renew_room(struct overlay_room *room)
+{
+	room->reserved_bytes = 0;
+	return has_room(room, 0);
+}
+
+static bool take_room(struct overlay_room *room, uint64_t bytes)
+{
+	const bool fits = has_room(room, bytes);
+	room->used_bytes += fits ? bytes : 0;
+	return fits;
+}
+
+bool overlay_write_head(struct buf *out, const struct overlay_index *index,
+			struct overlay_room *room)
+{
+	const size_t begin = out->len;
 	const struct catalog_head *head = &index->definition.head;
 	wire_put_u64(out, index->now_ms);
 	wire_put_u64(out, head->first_stamp);
 	wire_put_bytes(out, (struct slice){ index->definition.stamps,
 					    head->stamp_count * sizeof(uint64_t) });
 	buf_append(out, index->definition.text.ptr, index->definition.text.len);
+	return take_room(room, COPIES * (out->len - begin));
 }
 
 static uint64_t digest_pair(struct arg a, uint64_t b)
@@ -38,83 +70,100 @@ static uint64_t digest_items(struct arg document)
 	return sum;
 }
 
-static struct arg end_section(struct buf *out, size_t begin)
-{
-	wire_end_section(out, begin);
-	return (struct arg){ (const uint8_t *)out->data + begin, (uint32_t)(out->len - begin) };
-}
-
-/* Returns what is left below `limit` after the record that began at `begin`. */
-static uint64_t room_below(const struct overlay_log *log, size_t begin, uint64_t limit)
-{
-	const uint64_t used = log->room->used_bytes + (log->records.len - begin) + RECORD_BYTES;
-	return used < limit ? limit - used : 0;
-}
-
 /* ---- records ---- */
 
-static bool begin_record(struct overlay_log *log, struct arg key, enum overlay_kind kind)
+/* Writes the selection, or with NULL the whole value, to the room's buffer, unless it is too long
+ * for `bytes_max` or the memory. Returns its length either way. */
+static uint64_t write_plain(struct overlay_room *room, const struct projection *p,
+			    const struct projected_value *value, uint64_t bytes_max, bool *ret_fits)
 {
-	if (key.len >= room_below(log, log->records.len, log->room->bytes_max))
-		log->quality = OVERLAY_LACKS_KEYS;
-	if (log->quality == OVERLAY_LACKS_KEYS)
-		return false;
-	put_word(&log->records, key);
-	wire_put_u8(&log->records, kind);
-	return true;
+	uint64_t bytes = MIN(MAX(room->plain.cap, EXEMPT_BYTES), bytes_max), tried;
+	buf_clear(&room->plain);
+	do {
+		tried = bytes;
+		bytes = p != NULL ? projection_write(p, value, tried, &room->plain)
+				  : projection_copy(value->entry, tried, &room->plain);
+		*ret_fits = bytes <= tried;
+	} while (!*ret_fits && bytes <= bytes_max && memory_allows_heap(room->sh, 2 * bytes));
+	return bytes;
 }
 
-static void end_record(struct overlay_log *log, size_t begin, struct arg key, uint64_t digest)
+/* Appends the byte and the room's buffer. Returns false, and drops all from `begin` on, if the
+ * copies of that and `more_bytes` do not fit. */
+static bool add_part(struct overlay_log *log, size_t begin, unsigned byte, uint64_t more_bytes)
 {
-	log->digest += digest_pair(key, digest);
-	log->room->used_bytes += log->records.len - begin;
+	wire_put_u8(&log->records, byte);
+	packed_write(&log->records, &log->chunks, word_of_buf(&log->room->plain));
+	if (take_room(log->room, COPIES * (log->records.len - begin) + more_bytes))
+		return true;
+	log->records.len = begin;
+	return false;
+}
+
+/* Begins a record with the room's buffer as its document. */
+static bool add_document(struct overlay_log *log, struct arg key, enum overlay_kind kind)
+{
+	const size_t begin = log->records.len;
+	uint64_t growth = 0;
+	if (log->expansion > 0 && kind == OVERLAY_PRESENT) {
+		uint64_t *longest = hash_map_at(&log->document_lens, hash_bytes(key.ptr, key.len));
+		growth = MAX(key.len + log->room->plain.len, *longest) - *longest;
+		*longest += growth;
+	}
+	put_word(&log->records, key);
+	if (!add_part(log, begin, kind, log->expansion * growth))
+		log->quality = OVERLAY_LACKS_KEYS;
+	return log->quality != OVERLAY_LACKS_KEYS;
+}
+
+static void add_no_value(struct overlay_log *log)
+{
+	wire_put_u8(&log->records, OVERLAY_NO_VALUE);
+	packed_write(&log->records, &log->chunks, (struct arg){ 0 });
 }
 
 static void add_absent(struct overlay_log *log, struct arg key)
 {
-	const size_t begin = log->records.len;
-	if (!begin_record(log, key, OVERLAY_ABSENT))
+	buf_clear(&log->room->plain);
+	if (!add_document(log, key, OVERLAY_ABSENT))
 		return;
-	(void)wire_begin_section(&log->records);
-	wire_put_u8(&log->records, OVERLAY_NO_VALUE);
-	(void)wire_begin_section(&log->records);
-	end_record(log, begin, key, 0);
+	add_no_value(log);
+	log->digest += digest_pair(key, 0);
 }
 
-/* Returns the length, as projection_write() does. A value that does not fit uses up the credit too,
- * because finding that out may have taken as long. */
-static uint64_t write_value(struct overlay_log *log, const struct projected_value *value,
-			    uint64_t bytes_max)
+/* Returns the length of the longest value that the log takes now. A sparing one leaves half of the
+ * memory to the documents. */
+static uint64_t value_bytes_max(struct overlay_log *log)
 {
-	const uint64_t bytes =
-		log->projection != NULL
-			? projection_write(log->projection, value, bytes_max, &log->records)
-			: projection_copy(value->entry, bytes_max, &log->records);
-	log->credit_bytes -= (int64_t)MIN(bytes, bytes_max);
-	return bytes;
+	if (!log->is_sparing)
+		return UINT32_MAX;
+	if (!has_room(log->room, log->room->used_bytes))
+		return 0;
+	return (uint64_t)MIN(MAX(FIRST_CREDIT_BYTES + log->credit_bytes, 0), UINT32_MAX);
 }
 
-/* Returns the value's digest. */
-static uint64_t add_value(struct overlay_log *log, size_t begin, const struct overlay_index *index,
+/* Returns the value's digest. A value that does not fit uses up the credit too, because finding
+ * that out may have taken as long. */
+static uint64_t add_value(struct overlay_log *log, const struct overlay_index *index,
 			  const struct entry *e)
 {
 	const struct projected_value value = { .entry = e, .now_ms = index->now_ms };
 	const bool is_json = index->projection->is_json;
-	uint64_t room = room_below(log, begin, log->room->bytes_max / 2);
+	bool fits;
 	log->credit_bytes += RECORD_CREDIT_BYTES;
-	if (log->is_sparing)
-		room = MIN(room, (uint64_t)MAX(FIRST_CREDIT_BYTES + log->credit_bytes, 0));
 	if (log->wants == OVERLAY_WANTS_SELECTION && log->projection == NULL)
 		log->projection = projection_create(&log->selection, is_json);
-	const size_t has_at = log->records.len;
-	wire_put_u8(&log->records, log->projection ? OVERLAY_SELECTED : OVERLAY_WHOLE_VALUE);
-	const size_t at = wire_begin_section(&log->records);
-	if (write_value(log, &value, room) > room) {
-		log->records.data[has_at] = OVERLAY_NO_VALUE;
+	const uint64_t bytes_max = value_bytes_max(log);
+	const uint64_t bytes = write_plain(log->room, log->projection, &value, bytes_max, &fits);
+	log->credit_bytes -= (int64_t)MIN(bytes, bytes_max);
+	if (!fits || !add_part(log, log->records.len,
+			       log->projection ? OVERLAY_SELECTED : OVERLAY_WHOLE_VALUE, 0)) {
+		add_no_value(log);
 		log->quality = OVERLAY_LACKS_VALUES;
+		return 0;
 	}
-	const struct arg bytes = end_section(&log->records, at);
-	return is_json ? hash_bytes(bytes.ptr, bytes.len) : digest_items(bytes);
+	const struct arg plain = word_of_buf(&log->room->plain);
+	return is_json ? hash_bytes(plain.ptr, plain.len) : digest_items(plain);
 }
 
 bool overlay_ignores_stamps(const struct overlay_index *index)
@@ -134,28 +183,23 @@ void overlay_add(struct overlay_log *log, const struct overlay_index *index, str
 		 const struct entry *e, bool is_spared)
 {
 	struct projected_value value = { .entry = e, .now_ms = index->now_ms };
-	const size_t begin = log->records.len;
+	const uint64_t bytes_max = source_document_bytes_max(&changes_source);
+	bool fits = true;
+	if (log->quality == OVERLAY_LACKS_KEYS)
+		return;
+	buf_clear(&log->room->plain);
+	/* No index takes a longer document. */
 	if (!definition_admits(&index->definition, index->projection, &value) ||
-	    !projection_is_alive(&value)) {
+	    !projection_is_alive(&value) ||
+	    (!is_spared &&
+	     write_plain(log->room, index->projection, &value, bytes_max, &fits) > bytes_max)) {
 		add_absent(log, key);
-		return;
-	}
-	if (!begin_record(log, key, is_spared ? OVERLAY_SPARED : OVERLAY_PRESENT))
-		return;
-	const uint64_t room = room_below(log, begin, log->room->bytes_max);
-	const size_t at = wire_begin_section(&log->records);
-	const uint64_t bytes =
-		is_spared ? 0 : projection_write(index->projection, &value, room, &log->records);
-	if (bytes <= room) {
-		const uint64_t digest = digest_items(end_section(&log->records, at)) + is_spared;
-		end_record(log, begin, key, digest + add_value(log, begin, index, e));
-		return;
-	}
-	log->records.len = begin;
-	if (bytes > source_document_bytes_max(&changes_source))
-		add_absent(log, key); /* no index takes it */
-	else
+	} else if (fits && add_document(log, key, is_spared ? OVERLAY_SPARED : OVERLAY_PRESENT)) {
+		const uint64_t digest = digest_items(word_of_buf(&log->room->plain)) + is_spared;
+		log->digest += digest_pair(key, digest + add_value(log, index, e));
+	} else {
 		log->quality = OVERLAY_LACKS_KEYS;
+	}
 }
 
 /* ---- needs ---- */
@@ -197,6 +241,14 @@ void overlay_forget_wants(struct overlay_log *log)
 	document_selection_fini(&log->selection);
 	log->selection = (struct document_selection){ 0 };
 	log->wants = OVERLAY_WANTS_UNKNOWN;
+}
+
+void overlay_log_fini(struct overlay_log *log)
+{
+	overlay_forget_wants(log);
+	buf_free(&log->records);
+	hash_map_clear(&log->chunks);
+	hash_map_clear(&log->document_lens);
 }
 
 void overlay_add_needed(struct overlay_log *log, const struct overlay_index *index,

@@ -365,6 +365,13 @@ struct search_request *search_cursors_command(struct search_cursors *table, stru
 			resp_write_errorf(out, "Cursor not found, id: %" PRId64, command.id);
 		return NULL;
 	}
+	if (call->expects_held) {
+		give_cursor(table, c);
+		resp_write_error(out,
+				 "The transaction changes an index too much around reading its "
+				 "cursor; read that outside MULTI");
+		return NULL;
+	}
 	c->page_rows = command.page_rows > 0 ? command.page_rows : c->page_rows;
 	if (command.kind == CURSOR_DEL) {
 		c->is_exhausted = true;

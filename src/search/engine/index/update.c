@@ -458,7 +458,9 @@ static void save_key(struct search_index *index, struct arg key, struct buf *und
 void search_index_try(struct search_index *index, struct arg key, const struct arg *document,
 		      struct buf *undo)
 {
-	save_key(index, key, undo);
+	const struct saved_key *last = undo->len > 0 ? (void *)(undo->data + undo->len) : NULL;
+	if (!last || !word_equals(last[-1].name, key))
+		save_key(index, key, undo);
 	index->update->is_trying = true;
 	if (document)
 		put(index, &(struct search_key){ .name = key }, *document, index->mark);
