@@ -458,7 +458,9 @@ static void save_key(struct search_index *index, struct arg key, struct buf *und
 void search_index_try(struct search_index *index, struct arg key, const struct arg *document,
 		      struct buf *undo)
 {
-	save_key(index, key, undo);
+	const struct saved_key *last = undo->len > 0 ? (void *)(undo->data + undo->len) : NULL;
+	if (!last || !word_equals(last[-1].name, key))
+		save_key(index, key, undo);
 	index->update->is_trying = true;
 	if (document)
 		put(index, &(struct search_key){ .name = key }, *document, index->mark);
@@ -542,6 +544,18 @@ static struct record *copy_with_vectors(const struct search_index *index, uint32
 	copy->key.name.ptr = copy->bytes;
 	copy->document.ptr = copy->bytes + r->key.name.len;
 	return copy;
+}
+
+size_t index_expired_vector_bytes(const struct search_index *index, const struct record *r)
+{
+	size_t bytes = 0;
+	for (uint32_t i = 0, count; i < r->field_count; i++) {
+		if (!index->fields[i].vectors)
+			continue;
+		memcpy(&count, r->document.ptr + r->document.len + bytes, sizeof(count));
+		bytes += sizeof(count) + (size_t)count * index->schema->fields[i].vector.bytes;
+	}
+	return bytes;
 }
 
 static void keep_expired(struct search_index *index, uint32_t doc, uint64_t now_ms)
