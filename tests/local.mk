@@ -276,6 +276,7 @@ MODEL_TESTS += tests/sim/test_copy tests/sim/test_diff
 MODEL_TESTS += tests/sim/test_json
 MODEL_TESTS += tests/sim/test_audit
 MODEL_TESTS += tests/sim/test_absence
+MODEL_TESTS += tests/sim/test_epochs
 MODEL_TESTS += tests/sim/test_members tests/sim/test_scale
 SIMULATOR = \
 	tests/sim/causal.c \
@@ -308,6 +309,8 @@ tests_sim_test_absence_SOURCES = tests/sim/test_absence.c $(SIMULATOR)
 tests_sim_test_absence_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_audit_SOURCES = tests/sim/test_audit.c $(SIMULATOR)
 tests_sim_test_audit_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
+tests_sim_test_epochs_SOURCES = tests/sim/test_epochs.c $(SIMULATOR)
+tests_sim_test_epochs_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_limits_SOURCES = tests/sim/test_limits.c $(SIMULATOR)
 tests_sim_test_limits_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_links_SOURCES = tests/sim/test_links.c $(SIMULATOR)

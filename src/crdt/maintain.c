@@ -32,8 +32,9 @@ enum {
 	GARBAGE_SHARE = 10,
 	PAUSE_MIN_MS = 50,
 	PAUSE_MAX_MS = 800,
-	/* While a peer stays away, every restart adds a span. Past the first number the newer ones
-	 * are merged once the peers that are there have had time to return lost writes. */
+	/* Every lost disk adds a span, and so does every restart while a peer stays away. Past the
+	 * first number the newer ones are merged, once the peers that are there have had time to
+	 * return lost writes. */
 	OWN_SPANS_MAX = 16,
 	OWN_SPANS_KEPT = 8,
 	FORCED_MERGE_MS = 60000,
@@ -41,25 +42,41 @@ enum {
 
 /* ---- epochs ---- */
 
-/* Returns how far back this node's span may be extended; 0: not at all. */
+/* A merge is *blind* if an absent or unknown member may have writes between the epochs. Its span
+ * begins where no other does, so that such a member notices (mesh/membership/unawaited.c). */
+static uint64_t blindly_from(const struct span *oldest, unsigned kept)
+{
+	while (kept > 0 && tx_stamp_ms(oldest[kept - 1].last) + 1 >= oldest[kept].first_ms)
+		kept--;
+	return oldest[kept].first_ms - 1;
+}
+
+/* Returns how far back this node's span may be extended; 0: not at all. The epochs of an earlier
+ * data directory stay apart, since it may have been alone in knowing of a member (ADR 216). */
 static uint64_t merge_from(const struct replica *r, unsigned partition)
 {
 	const struct vector *v = replicated_vector(r->sh, partition);
-	uint64_t epoch_start_ms = replicated_epoch_start_ms(r->sh, partition);
+	const uint64_t epoch_start_ms = replicated_epoch_start_ms(r->sh, partition);
+	const bool is_stable = retention_has_earlier_epochs(r, partition);
 	const struct span *oldest = NULL;
+	uint64_t known_ms = 0;
 	unsigned count = 0;
 	for (uint64_t i = v->count; i-- > 0;) {
 		if (stamp_node(v->span[i].last) == r->config.node_id &&
 		    v->span[i].epoch_start_ms < epoch_start_ms) {
 			oldest = &v->span[i];
+			known_ms = oldest->epoch_start_ms >= r->incarnation ? oldest->first_ms
+									    : known_ms;
 			count++;
 		}
 	}
-	if (count > 0 && r->has_peers && r->stable_ms >= epoch_start_ms &&
-	    !retention_holds_epochs(r, epoch_start_ms, v->count))
-		return oldest->first_ms;
-	if (count > OWN_SPANS_MAX && r->sh->now_ms > epoch_start_ms + FORCED_MERGE_MS)
-		return oldest[OWN_SPANS_KEPT].first_ms;
+	if (is_stable && known_ms != 0)
+		return known_ms;
+	if (is_stable && count > 0 && v->count >= VECTOR_SPANS_MAX / 2)
+		return blindly_from(oldest, 0);
+	if (count > OWN_SPANS_MAX &&
+	    (is_stable || r->sh->now_ms > epoch_start_ms + FORCED_MERGE_MS))
+		return blindly_from(oldest, OWN_SPANS_KEPT);
 	return 0;
 }
 

@@ -38,7 +38,6 @@ struct retention {
 	uint64_t base_bytes;          /* the least data since the shard began to wait */
 	uint64_t apart_stamp;         /* the clock when it last lost touch with a member */
 	bool is_dropping, is_apart, knows_members;
-	bool may_have_unknown_peers;
 	unsigned members;
 	struct known_member {
 		unsigned node_id;
@@ -81,6 +80,7 @@ struct replica {
 		uint64_t earlier_hlc; /* of the data that the shard started with */
 		uint64_t idle_hlc;    /* the shard's, as long as it has issued no stamp */
 	} trial;
+	bool is_clock_confirmed; /* by a peer */
 	/* recording */
 	struct prior prior;
 	size_t op_begin;
@@ -94,7 +94,7 @@ struct replica {
 	bool wants_wake, may_repeat_wake;
 	uint64_t wake_after, woken_ms;
 	uint64_t local_end; /* the backlog has only merged deltas after this position */
-	uint64_t received_ms, stable_ms;
+	uint64_t received_ms, stable_ms, incarnation;
 	bool has_peers;
 	uint64_t unsent;       /* backlog position, */
 	unsigned poll_flags;   /* and enum poll_flag, of the last WORKER_POLL */

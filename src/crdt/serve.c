@@ -109,6 +109,10 @@ static void serve_watermarks(struct replica *r, struct wire *in)
 {
 	retention_on_watermarks(r, in);
 	replica_hear_clock(r, wire_u64(in));
+	if (in->left > 0) { /* an older gossip sends neither */
+		replica_hear_lost_stamp(r, wire_u64(in));
+		r->incarnation = wire_u64(in);
+	}
 	retention_update(r);
 }
 

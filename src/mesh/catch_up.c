@@ -10,6 +10,8 @@
  * Earlier releases dropped a partition to make room for its state sync. While the member table
  * names one, consistency-wait does not apply: answers would be incomplete, not just old.
  *
+ * Nor does it apply while a peer with writes of this node shows that its clock is behind.
+ *
  * In strong mode the one goal is a cut of the present primary.
  *
  * Invariant: a node that knows another member becomes CAUGHT_UP only if it has reached a goal in
@@ -19,6 +21,7 @@
 
 #include <inttypes.h>
 
+#include "bulkhead/crdt/delta.h"
 #include "bulkhead/mesh/colocation.h"
 #include "bulkhead/mesh/user_sources.h"
 #include "membership/addresses.h"
@@ -40,6 +43,8 @@
 enum { ANSWER_US = PEER_DOWN_US };
 /* The same before the node admits clients without the users of any peer. */
 enum { FIRST_ANSWER_US = 5 * ANSWER_US };
+/* And to try again after a refusal. */
+enum { RETURN_US = 5 * ANSWER_US };
 
 static bool is_alone(const struct mesh *m)
 {
@@ -111,6 +116,21 @@ void catch_up_after_loss(struct mesh *m, unsigned shard, const char *cause)
 				       "shard %u of node %u %s; reconnecting", shard,
 				       m->self.node_id, cause);
 	}
+}
+
+void catch_up_note_clock(struct mesh *m, const struct mesh_stream *s, uint64_t wall_ms)
+{
+	if (wall_ms > m->now.wall_ms + CLOCK_SKEW_MAX_MS && s->remote.node_id != m->self.node_id &&
+	    nodeset_has(&s->origins.seen, m->self.node_id))
+		m->catch_up.clock_behind_us = m->now.mono_us;
+}
+
+/* That peer may have writes which this node has lost, stamped after its epoch begins. Any link
+ * confirms the clock, and so moves the epoch (ADR 167). */
+static bool may_reuse_stamps(const struct mesh *m)
+{
+	return m->links == 0 && m->catch_up.clock_behind_us != 0 &&
+	       elapsed_us(m, m->catch_up.clock_behind_us) < RETURN_US;
 }
 
 void mesh_note_loading(struct mesh *m)
@@ -246,7 +266,7 @@ static struct partset find_missing(struct mesh *m)
 		return m->consensus->log.held != 0 || is_alone(m) ? missing : partset_all();
 	for (unsigned i = 0; i < m->links; i++)
 		set_goals(m, m->link[i]);
-	if (expects_link(m, ANSWER_US))
+	if (expects_link(m, ANSWER_US) || may_reuse_stamps(m))
 		return partset_all();
 	for (unsigned p = 0; p < BH_PARTITIONS && !is_alone(m); p++) {
 		if (!has_partition(m, p))
@@ -283,7 +303,7 @@ static void note_progress(struct mesh *m)
 {
 	struct catch_up *c = &m->catch_up;
 	unsigned count = partset_count(&c->missing);
-	if (vetting_is_on(m))
+	if (vetting_is_on(m) || may_reuse_stamps(m))
 		c->progress_us = m->now.mono_us;
 	if (count < c->missing_min) {
 		c->missing_min = count;

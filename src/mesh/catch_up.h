@@ -18,6 +18,8 @@ void catch_up_after_loss(struct mesh *m, unsigned shard, const char *cause);
 /* Ahead of ownership_tick(), which acts on the result. */
 /* A worker has made a state, a piece or a diff for a peer. */
 void catch_up_note_dump(struct mesh *m, const struct dump *dump);
+/* Takes the clock in a HELLO, also if that is refused. */
+void catch_up_note_clock(struct mesh *m, const struct mesh_stream *s, uint64_t wall_ms);
 void catch_up_tick(struct mesh *m);
 
 #endif

@@ -132,6 +132,7 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	bool is_self = node_id == m->self.node_id && instance == m->self.instance;
 	if (s->dialed != NULL)
 		address_note_hello(m, s->dialed, &s->remote);
+	catch_up_note_clock(m, s, wall_ms);
 	if (factor != 0)
 		rule_note_peer(m, s, COLOCATE_NONE);
 	if (is_self)

@@ -137,36 +137,75 @@ def test_health_reports_the_writes_of_a_forgotten_node(make_mesh):
     assert "copied data from node 2" in new.ctl("health", check=False).stdout and new.ctl("health", "--strict", check=False).returncode != 0
 
 
-def test_a_member_that_nobody_remembers_keeps_its_writes_and_is_reported(make_mesh):
-    seed, other, stranger = mesh = make_mesh([1, 1, 1], start=False, relayed=True)
+def has_settled(node, since):
+    age_ms = node.cluster_status()["settled_ms_ago"]
+    return age_ms is not None and 0 <= age_ms < (time.monotonic() - since) * 1000
+
+
+def test_an_unknown_member_keeps_its_writes_and_is_reported(make_mesh):
+    seed, other, unknown = mesh = make_mesh([1, 1, 1], start=False, relayed=True)
     for node, peer in (seed, other), (other, seed):
         node.settings["peers"] = f"127.0.0.1:{mesh.relays[node, peer].port}"
         node.start()
     await_online([seed, other])
     seed.redis.set("{t}shared", 1)
     mesh.await_converged()
-    mesh.partition([seed, stranger], [other])
+    mesh.partition([seed, unknown], [other])
     await_event("the link has ended", lambda: members(seed)[2] == members(other)[1] == "down", every=0.05)
     seed.redis.set("{t}rescued", 1)
-    stranger.start()
-    await_event("it has copied both keys", lambda: stranger.redis.info("keyspace").get("db0", {}).get("keys") == 2, every=0.05)
+    unknown.start()
+    await_event("it has copied both keys", lambda: unknown.redis.info("keyspace").get("db0", {}).get("keys") == 2, every=0.05)
     assert seed.stop() == 0
     seed.lose_disk()
-    mesh.partition([seed, other], [stranger])
+    mesh.partition([seed, other], [unknown])
     seed.start()
     await_online([seed, other])
     since = time.monotonic() + 2  # by which the seed would merge its epochs
-
-    def has_settled(node):
-        age_ms = node.cluster_status()["settled_ms_ago"]
-        return age_ms is not None and 0 <= age_ms < (time.monotonic() - since) * 1000
-
-    await_event("nobody waits for the stranger", lambda: has_settled(seed) and has_settled(other), every=0.1)
+    await_event("nobody waits for the unknown member", lambda: has_settled(seed, since) and has_settled(other, since), every=0.1)
     mesh.heal()
     await_online(mesh)
     assert (0, b"{t}rescued") in mesh.await_converged()
     for node in seed, other:
         await_event("health says so", lambda: "forgotten_writes" in [c["condition"] for c in node.status()["conditions"]], every=0.05)
+
+
+def test_an_unknown_member_saves_the_writes_that_can_no_longer_be_merged(make_mesh):
+    """The seed loses more disks than its vectors have spans for. The first eight stay apart."""
+    seed, other, unknown = mesh = make_mesh([1, 1, 1], start=False, relayed=True)
+    for node, peer in (seed, other), (other, seed):
+        node.settings["peers"] = f"127.0.0.1:{mesh.relays[node, peer].port}"
+        node.start()
+
+    def write_and_lose_disk(times):
+        for _ in range(times):
+            await_online([seed, other])
+            seed.await_state("ready")
+            count = seed.client().incr("{t}count")
+            await_event("the write arrives", lambda count=count: other.redis.get("{t}count") == str(count), every=0.02)
+            assert seed.stop() == 0
+            seed.lose_disk()
+            seed.start()
+
+    write_and_lose_disk(9)
+    await_online([seed, other])
+    seed.await_state("ready")
+    mesh.partition([seed, unknown], [other])
+    await_event("the link has ended", lambda: members(seed)[2] == members(other)[1] == "down", every=0.05)
+    seed.client().set("{t}rescued", "precious")
+    unknown.start()
+    await_event("it has copied both keys", lambda: unknown.redis.info("keyspace").get("db0", {}).get("keys") == 2, every=0.05)
+    assert seed.stop() == 0
+    seed.lose_disk()
+    mesh.partition([seed, other], [unknown])
+    seed.start()
+    write_and_lose_disk(8)
+    since = time.monotonic() + 2  # by which the seed merges its epochs
+    await_event("nobody waits for the unknown member", lambda: has_settled(seed, since) and has_settled(other, since), every=0.1)
+    mesh.heal()
+    await_event("health says so", lambda: "unsent_writes" in [c["condition"] for c in unknown.status()["conditions"]], every=0.05)
+    await_online(mesh)
+    mesh.await_converged()
+    assert any(harness.resp("SET", "{t}rescued", "precious") in path.read_bytes() for path in unknown.directory.glob("**/unsent/*.resp"))
 
 
 def test_forgotten_node_returns_only_empty(make_mesh):

@@ -501,11 +501,15 @@ static void delete_key(struct worker *w, unsigned db, const struct key *k)
 	worker_leave(w);
 }
 
+/* The epochs of an earlier data directory stay apart. */
 static bool is_partition_clean(struct node *n, unsigned p)
 {
 	const struct vector *v = vector_of(n, p);
 	for (uint64_t i = 1; i < v->count; i++) {
-		if (stamp_node(v->span[i].last) == stamp_node(v->span[i - 1].last))
+		const unsigned id = stamp_node(v->span[i].last);
+		if (id == stamp_node(v->span[i - 1].last) &&
+		    (!sim.node[id - 1].was_emptied ||
+		     v->span[i - 1].epoch_start_ms >= sim.node[id - 1].members.incarnation))
 			return false;
 	}
 	if (replicated_has_staged(&node_worker(n, p)->h.sh, p))

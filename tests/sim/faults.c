@@ -127,8 +127,8 @@ static bool throttle(struct node *n)
 
 /* ---- clocks ---- */
 
-/* A node that recovers from files while its clock is behind its earlier stamps may reuse them. That
- * is refused for good (REFUSAL_OVERLAP), so wrong clocks and recoveries are kept apart. */
+/* A node that recovers with its clock behind, and writes before it hears a peer, may reuse stamps.
+ * The random workload would do that, so test_epochs.c has the recoveries with a wrong clock. */
 static bool may_recover(const struct node *n)
 {
 	return sim.now_us >= n->clock_safe_us;

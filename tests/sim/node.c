@@ -1,5 +1,6 @@
 /* The event loops of a node's gossip process and workers. */
 #include "bulkhead/base/mem.h"
+#include "bulkhead/mesh/unsent.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/upkeep.h"
@@ -294,12 +295,24 @@ static void send_requests(struct worker *w)
 		mesh_sent(w->stream, pipe_write_at(&w->requests, out, delay_us, w->bytes_per_s));
 }
 
+static bool save_unsent(struct node *n)
+{
+	struct slice text;
+	const uint64_t number = mesh_unsent_text(n->mesh, &text);
+	if (number == 0 || n->cannot_save)
+		return false;
+	buf_append(&n->unsent, text.ptr, text.len);
+	mesh_unsent_saved(n->mesh, number);
+	return true;
+}
+
 static void run_gossip(struct node *n)
 {
 	if (n->mesh == NULL)
 		start_gossip(n);
 	bool has_event = network_receive(n);
 	has_event |= file_finish_job(n);
+	has_event |= save_unsent(n);
 	EACH_WORKER (w, n)
 		has_event |= receive_answers(w);
 	if (has_event || sim.now_us >= n->step_us) {

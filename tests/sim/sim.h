@@ -124,6 +124,8 @@ struct node {
 	unsigned first_write; /* earlier ones have no acknowledgement left to check */
 	uint64_t acked_version, steps;
 	struct buf log;
+	struct buf unsent; /* the files of that directory */
+	bool cannot_save;  /* those */
 };
 
 enum write_kind { WRITE_INCREMENT, WRITE_CREATE, WRITE_DELETE, WRITE_PUBLISH };

@@ -96,105 +96,167 @@ START_TEST(test_audit_repairs_every_type)
 }
 END_TEST
 
-/* The stranger joins through the seed alone and copies a write. Then the seed loses its disk, so
- * nobody waits for the stranger. The caller has called sim_init() for three nodes. */
-static void lose_track_of(struct node *stranger, struct node *seed, uint64_t absence_us)
+static uint64_t spans_of(struct node *n, const struct node *origin)
+{
+	const unsigned p = sim.tag[TAG].partition;
+	const struct vector *v = replicated_vector(&node_worker(n, p)->h.sh, p);
+	uint64_t count = 0;
+	for (uint64_t i = 0; i < v->count; i++)
+		count += stamp_node(v->span[i].last) == origin->id;
+	return count;
+}
+
+static void restart_and_write(struct node *seed, enum loss loss)
+{
+	disk_fsync(seed);
+	disk_power_off(seed, loss, SECOND);
+	sim_run(8 * SECOND);
+	(void)run(seed, "SET @other v");
+	sim_run(5 * SECOND);
+}
+
+/* A node joins through the seed alone and copies a write. Then the seed loses its disk, so nobody
+ * waits for that unknown member. The caller has called sim_init() for three nodes. */
+static void lose_track_of(struct node *unknown, struct node *seed, unsigned earlier_disks)
 {
 	sim.has_diverged = true;
 	EACH_NODE (n) {
 		n->listed = 1u << seed->index;
 		n->has_partial_list = true;
 	}
-	stranger->resume_us = NEVER;
+	unknown->resume_us = NEVER;
 	sim_start();
 	sim_run(3 * SECOND);
+	for (unsigned i = 0; i < earlier_disks; i++)
+		restart_and_write(seed, LOSE_DISK);
 	(void)run(seed, "SET @deleted v");
 	(void)run(seed, "INCRBY @count 1");
 	sim_run(SECOND);
 	network_cut(seed, b);
-	network_cut(b, stranger);
+	network_cut(b, unknown);
 	sim_run(5 * SECOND);
 	(void)run(seed, "SET @lost v");
-	if (absence_us < sim.expire_hold_ms * MS) /* a tracked write has to survive */
+	if (earlier_disks == 0) /* a tracked write has to survive */
 		(void)workload_increment(seed, TAG);
-	stranger->resume_us = 0;
+	unknown->resume_us = 0;
 	sim_run(3 * SECOND);
-	ck_assert_str_eq(run(stranger, "EXISTS @lost @deleted"), ":2\r\n");
+	ck_assert_str_eq(run(unknown, "EXISTS @lost @deleted"), ":2\r\n");
 
-	network_cut(seed, stranger);
+	network_cut(seed, unknown);
 	disk_power_off(seed, LOSE_DISK, SECOND);
 	seed->blocked_until_us[b->index] = b->blocked_until_us[seed->index] = 0;
 	sim_run(2 * SECOND);
 	(void)run(b, "DEL @deleted");
 	(void)run(seed, "INCRBY @count 10");
 	(void)run(b, "INCRBY @count 100");
-	(void)run(stranger, "INCRBY @count 1000");
-	sim_run(absence_us);
+	(void)run(unknown, "INCRBY @count 1000");
+	sim_run(10 * SECOND);
 	ck_assert_uint_eq(node_status(b)->members, 2);
 }
 
-START_TEST(test_audit_reconciles_a_member_that_nobody_remembers)
+/* The seed loses disks until it has too many epochs to keep them apart. */
+static void merge_blindly(struct node *seed)
 {
-	for (uint64_t absence_s = 0; absence_s <= 60; absence_s += 60) {
-		sim_init(1, 3);
-		sim.audit_interval_ms = 1000;
-		lose_track_of(c, a, absence_s * SECOND);
-		faults_heal();
-		sim_run(10 * SECOND);
-		await_audit();
-		check_convergence();
-		ck_assert_str_eq(run(a, "EXISTS @deleted"), ":0\r\n");
-		ck_assert_str_eq(run(a, "GET @count"), "$4\r\n1111\r\n");
-		ck_assert_str_eq(run(a, "EXISTS @lost"), absence_s == 0 ? ":1\r\n" : ":0\r\n");
-		ck_assert_uint_eq(audit_of(a).divergences, absence_s != 0);
-		if (absence_s != 0)
-			assert_logged(c, "its old value is saved");
-		sim_finish();
+	for (uint64_t spans = 0; spans_of(b, seed) > spans;) {
+		spans = spans_of(b, seed);
+		ck_assert_uint_le(spans, 17);
+		restart_and_write(seed, LOSE_DISK);
 	}
 }
-END_TEST
 
-START_TEST(test_audit_is_not_needed_if_that_member_returns_within_the_hold)
+static bool has_saved(const struct node *n, const char *text)
+{
+	return n->unsent.len > 0 && memmem(n->unsent.data, n->unsent.len, text, strlen(text));
+}
+
+START_TEST(test_audit_is_not_needed_however_late_an_unknown_member_returns)
 {
 	sim_init(1, 3);
-	sim.expire_hold_ms = 600 * 1000;
-	lose_track_of(c, a, 250 * SECOND);
-	node_kill_gossip(a, 0);
-	worker_kill(a->worker, 0);
-	sim_run(250 * SECOND);
+	lose_track_of(c, a, 0);
+	for (unsigned i = 0; i < 20; i++) /* these epochs are merged */
+		restart_and_write(a, LOSE_NOTHING);
+	for (unsigned i = 0; i < 10; i++)
+		restart_and_write(a, LOSE_DISK);
+	sim_run(1000 * SECOND);
+	ck_assert_uint_eq(spans_of(b, a), 12);
 	faults_heal();
 	check_convergence();
 	ck_assert_str_eq(run(b, "MGET @lost @deleted @count"),
 			 "*3\r\n$1\r\nv\r\n$-1\r\n$4\r\n1111\r\n");
 	ck_assert_uint_ne(node_status(b)->revived_id, 0);
-	sim_run(100 * SECOND);
 	check_reclamation();
 	ck_assert_uint_ne(sim.write[0].must_report, 0);
+	ck_assert_uint_eq(c->unsent.len, 0);
 	sim_finish();
 }
 END_TEST
 
-/* The stranger has the highest id or the lowest. After a restart, only the data shows how far the
- * watermarks had got. */
-START_TEST(test_audit_begins_at_once_if_that_member_returns_later)
+/* The merge of the epochs reaches it as a delta, or by a state sync. It is written meanwhile. */
+START_TEST(test_audit_an_unknown_member_saves_its_keys_before_it_loses_any)
 {
 	for (unsigned i = 0; i < 4; i++) {
-		struct node *stranger = i & 1 ? a : c, *seed = i & 1 ? c : a;
+		sim_init(1, 3);
+		causal_enable(i & 2);
+		sim.audit_interval_ms = 1000;
+		sim.piece_bytes = 64;
+		lose_track_of(c, a, 10); /* the oldest epochs always stay apart */
+		for (unsigned number = 0; number < 100; number++)
+			(void)workload_command(c, TAG, "SET @key# v", number);
+		merge_blindly(a);
+		if (i & 1) {
+			restart_and_write(a, LOSE_NOTHING);
+			restart_and_write(b, LOSE_NOTHING);
+		}
+		c->cannot_save = true;
+		faults_heal();
+		sim_run(100 * SECOND);
+		ck_assert_str_eq(run(c, "EXISTS @lost"), ":1\r\n");
+		c->cannot_save = false;
+		for (unsigned number = 0; number < 200; number++, sim_run(MS)) {
+			if (workload_admits(c, TAG))
+				(void)workload_command(c, TAG, "SET @new# v", number);
+		}
+		sim_run(10 * SECOND);
+		await_audit();
+		check_convergence();
+		ck_assert_str_eq(run(a, "MGET @deleted @count"), "*2\r\n$-1\r\n$4\r\n1111\r\n");
+		ck_assert(has_saved(c, "}lost\r\n$1\r\nv\r\n") && has_saved(c, "}key99\r\n"));
+		ck_assert_uint_eq(a->unsent.len + b->unsent.len, 0);
+		assert_logged(c, "has saved its keys of partition");
+		sim_finish();
+	}
+}
+END_TEST
+
+/* The unknown member has the highest id or the lowest. After a restart, only the data shows how far
+ * the watermarks had got. Its shards may still be loading when it connects. */
+START_TEST(test_audit_begins_at_once_when_an_unknown_member_returns)
+{
+	for (unsigned i = 0; i < 6; i++) {
+		struct node *unknown = i & 1 ? a : c, *seed = i & 1 ? c : a;
 		sim_init(1, 3);
 		sim.audit_interval_ms = 1000ull * 3600 * 1000;
-		lose_track_of(stranger, seed, 60 * SECOND);
+		lose_track_of(unknown, seed, 0);
+		restart_and_write(seed, LOSE_NOTHING);
 		EACH_NODE (n) {
 			if (i & 2)
 				node_kill_gossip(n, 0);
 		}
 		faults_heal();
+		if (i & 4) {
+			disk_fsync(unknown);
+			disk_power_off(unknown, LOSE_NOTHING, 0);
+			EACH_WORKER (w, unknown)
+				w->resume_us = unknown->loading_until_us = sim.now_us + 5 * SECOND;
+			sim_run(5 * SECOND);
+			ck_assert_uint_eq(node_status(b)->members, 3);
+		}
 		sim_run(3 * SECOND);
-		ck_assert_uint_eq(node_status(b)->revived_id, stranger->id);
+		assert_logged(b, "no remaining member knew of that node");
 		sim_run(10 * SECOND);
 		check_convergence();
-		ck_assert_str_eq(run(b, "GET @count"), "$4\r\n1111\r\n");
-		ck_assert_uint_eq(audit_of(stranger).repairs, 1);
-		assert_logged(stranger, "its old value is saved");
+		ck_assert_str_eq(run(b, "MGET @lost @count"), "*2\r\n$1\r\nv\r\n$4\r\n1111\r\n");
+		ck_assert_uint_eq(audit_of(unknown).audits, 1);
 		sim_finish();
 	}
 }
@@ -503,9 +565,9 @@ int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_audit_repairs_every_type),
-		TEST_SLOW(test_audit_reconciles_a_member_that_nobody_remembers),
-		TEST_SLOW(test_audit_is_not_needed_if_that_member_returns_within_the_hold),
-		TEST_SLOW(test_audit_begins_at_once_if_that_member_returns_later),
+		TEST_SLOW(test_audit_is_not_needed_however_late_an_unknown_member_returns),
+		TEST_SLOW(test_audit_an_unknown_member_saves_its_keys_before_it_loses_any),
+		TEST_SLOW(test_audit_begins_at_once_when_an_unknown_member_returns),
 		TEST_SLOW(test_audit_saves_what_it_replaces),
 		TEST_SLOW(test_audit_repairs_a_large_key_by_a_copy),
 		TEST_SLOW(test_audit_advises_to_write_a_key_that_an_old_member_cannot_copy),

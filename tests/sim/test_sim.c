@@ -137,10 +137,17 @@ START_TEST(test_sim_merges_filters)
 END_TEST
 
 /* A node rejoins through one member, which then loses its disk. */
-START_TEST(test_sim_converges_with_a_member_that_nobody_remembers)
+START_TEST(test_sim_converges_with_an_unknown_member)
 {
 	(void)run_seed(1263670581);
 	ck_assert(sim.node[0].was_emptied && sim.node[2].members.is_doomed);
+}
+END_TEST
+
+START_TEST(test_sim_converges_when_the_clock_of_an_emptied_node_steps_back)
+{
+	(void)run_seed(183);
+	(void)run_seed(384);
 }
 END_TEST
 
@@ -255,7 +262,8 @@ int main(void)
 	const struct test_entry tests[] = {
 		{ "test_sim_converges_under_faults", test_sim_converges_under_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
-		TEST_SLOW(test_sim_converges_with_a_member_that_nobody_remembers),
+		TEST_SLOW(test_sim_converges_with_an_unknown_member),
+		TEST_SLOW(test_sim_converges_when_the_clock_of_an_emptied_node_steps_back),
 		TEST_SLOW(test_sim_merges_filters),
 		TEST_SLOW(test_sim_limits_exemptions),
 		TEST_SLOW(test_sim_replays_exactly),

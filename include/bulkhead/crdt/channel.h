@@ -31,14 +31,17 @@ enum worker_message {
 	WORKER_STATE_GET,
 	/* A state, to be merged in one transaction, or refused. */
 	WORKER_STATE_PUT,
-	/* received_ms u64, stable_ms u64, enum watermark_peers u8, heard_ms u64, cluster_ms u64.
+	/* received_ms u64, stable_ms u64, has_peers u8, heard_ms u64, cluster_ms u64, lost u64,
+	 * incarnation u64.
 	 * The shard has every write stamped before received_ms that a member has reported. Expired
 	 * keys are freed up to it.
 	 * No write stamped before stable_ms can ever arrive, not even one that its origin lost.
 	 * Metadata is dropped up to it and, if there are peers, epochs are merged.
 	 * heard_ms is like received_ms, but leaves out the members that are away.
 	 * cluster_ms is the latest clock that a connected peer has reported, or 0; on a node
-	 * without peers, its own. */
+	 * without peers, its own.
+	 * lost is the latest stamp of this node that a peer has and the shard lacks, or 0.
+	 * An epoch that began before `incarnation` is of an earlier data directory. */
 	WORKER_WATERMARKS,
 	/* The payload of a peer's BACKLOG_PUBLISH record. */
 	WORKER_PUBLISH,
@@ -185,12 +188,6 @@ enum poll_flag {
 	POLL_EXPECTS_STUBS = 1,    /* otherwise the pieces so far are of no more use */
 	POLL_TAKES_REFERENCES = 2, /* every connected peer does */
 	POLL_HAS_ONE_WRITER = 4,   /* per partition */
-};
-
-/* The second is set only with the first, so a worker of an earlier release may test for 0. */
-enum watermark_peers {
-	PEERS_EXIST = 1,
-	PEERS_MAY_BE_UNKNOWN = 2, /* the shard has writes that this node made with a lost disk */
 };
 
 enum refusal {

@@ -19,6 +19,8 @@ enum { WORKER_KNOWS_DIFFS = 128 };
 /* In place of may_spool in WORKER_DIFF_BEGIN: the diff is an earlier copy of the worker's own, and
  * begins in DIFF_COPYING (ADR 215). */
 enum { DIFF_OF_BASE = 2 };
+/* Likewise: there is no source. It begins in DIFF_SAVING, and saves every key (ADR 216). */
+enum { DIFF_OF_NOTHING = 3 };
 
 enum diff_stage {
 	DIFF_COMPARING, /* the status ends with the next query */

@@ -218,6 +218,8 @@ void source_serve_save(struct replica *r, struct wire *in, struct buf *out)
 		refusal = REFUSAL_GAP;
 	else if (c->doubts.is_complete)
 		c->stage = DIFF_SPOOLED;
+	else if (c->doubts.has_all_keys)
+		refusal = doubt_note_all(r, c);
 	else
 		refusal = save_piece(r, c);
 	compare_put_status(r, partition, attempt, refusal, (struct slice){ 0 }, out);

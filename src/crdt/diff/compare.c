@@ -513,7 +513,12 @@ static void begin(struct replica *r, unsigned partition, uint64_t attempt, struc
 		c->stage = DIFF_COPYING;
 		vector_copy(&c->saved, replicated_vector(r->sh, partition));
 	}
-	if (c->withdraws)
+	if (way == DIFF_OF_NOTHING) {
+		c->doubts.has_all_keys = true;
+		c->doubts.walk.table = (partition - r->first) * BH_MEMBER_DBS;
+		c->stage = DIFF_SAVING;
+	}
+	if (c->withdraws || c->doubts.has_all_keys)
 		return;
 	task_put(&c->tasks, TASK_WALK_RECEIVER, &keys, 0);
 	task_put(&c->tasks, TASK_WALK_SOURCE, &keys, 0);

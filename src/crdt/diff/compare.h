@@ -23,6 +23,8 @@ struct doubts {
 	unsigned db;       /* that the text has selected, unless it is empty */
 	struct buf dumped; /* the keys whose DUMP is due, likewise; each name is a byte string */
 	struct rdb_cursor cursor; /* in the first one's */
+	bool has_all_keys;        /* DIFF_OF_NOTHING */
+	struct walk walk;         /* over those */
 };
 
 struct comparison {

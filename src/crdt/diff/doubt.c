@@ -16,6 +16,7 @@
 #include "diff/unit.h"
 #include "history/commands.h"
 #include "object/key.h"
+#include "object/walk.h"
 
 enum {
 	FILE_SHARE = 4, /* of the largest whole object */
@@ -263,4 +264,40 @@ void doubt_dump_piece(const struct replica *r, struct comparison *c)
 		buf_consume(&d->dumped, d->dumped.len - in.left);
 		d->cursor = (struct rdb_cursor){ 0 };
 	}
+}
+
+/* ---- all keys ---- */
+
+/* Each value is saved whole, since it could change between two pieces. */
+static enum refusal save_bucket(const struct replica *r, struct doubts *d, const struct bucket *b)
+{
+	for (struct wire in = wire_of(slice_of_buf(b->names)); in.left > 0;) {
+		const struct slice name = wire_bytes(&in);
+		const struct key k = key_in_partition(b->partition, name);
+		const struct entry *value = keyspace_find(r->sh, b->db, &k);
+		const uint64_t bytes = value_bytes(r->sh, value, SAMPLES);
+		if (bytes > WORKER_MESSAGE_MAX / 2)
+			return REFUSAL_TOO_LARGE;
+		if (bytes > file_bytes(r) && !memory_allows_heap(r->sh, TEXT_COPIES * bytes))
+			return REFUSAL_MEMORY;
+		commands_of_value(name, value, text_for(d, b->db));
+	}
+	return REFUSAL_NONE;
+}
+
+enum refusal doubt_note_all(const struct replica *r, struct comparison *c)
+{
+	struct doubts *d = &c->doubts;
+	struct buf names = { 0 };
+	struct bucket b = { .names = &names };
+	const size_t len_max = d->text.len + r->config.piece_bytes;
+	enum refusal refusal = REFUSAL_NONE;
+	while (!d->is_complete && refusal == REFUSAL_NONE && d->text.len < len_max) {
+		d->is_complete =
+			!walk_next(r, &d->walk, WALK_VISIBLE, &b) || b.partition != c->partition;
+		if (!d->is_complete)
+			refusal = save_bucket(r, d, &b);
+	}
+	buf_free(&names);
+	return refusal;
 }

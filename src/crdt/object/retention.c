@@ -6,6 +6,7 @@
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/store/memory.h"
+#include "bulkhead/store/replicated.h"
 #include "replica-local.h"
 
 enum {
@@ -113,9 +114,7 @@ void retention_on_watermarks(struct replica *r, struct wire *in)
 	struct retention *t = &r->retention;
 	r->received_ms = wire_u64(in);
 	r->stable_ms = wire_u64(in);
-	const unsigned peers = wire_u8(in);
-	r->has_peers = peers != 0;
-	t->may_have_unknown_peers = (peers & PEERS_MAY_BE_UNKNOWN) != 0;
+	r->has_peers = wire_u8(in) != 0;
 	t->heard_ms = earlier(wire_u64(in), now(r));
 	t->last_stable_ms = r->stable_ms != 0 ? r->stable_ms : t->last_stable_ms;
 	t->last_heard_ms = t->heard_ms != 0 ? t->heard_ms : t->last_heard_ms;
@@ -156,8 +155,8 @@ uint64_t retention_range_limit(const struct replica *r)
 bool retention_drops_part(const struct replica *r, unsigned partition, uint64_t dot)
 {
 	const struct retention *t = &r->retention;
-	if (stamp_node(dot) == r->config.node_id)
-		return t->is_dropping; /* of an epoch that cannot be merged meanwhile */
+	if (stamp_node(dot) == r->config.node_id) /* of an epoch that stays apart */
+		return t->is_dropping || retention_has_earlier_epochs(r, partition);
 	for (unsigned i = 0; i < t->members; i++) {
 		const struct known_member *member = &t->member[i];
 		if (member->node_id == stamp_node(dot) &&
@@ -168,12 +167,9 @@ bool retention_drops_part(const struct replica *r, unsigned partition, uint64_t 
 	return t->knows_members;
 }
 
-/* Only the lost disk may have known of a member that holds more of its writes. A merged span would
- * cover those, and they would count as deleted. */
-bool retention_holds_epochs(const struct replica *r, uint64_t epoch_start_ms, uint64_t spans)
+bool retention_has_earlier_epochs(const struct replica *r, unsigned partition)
 {
-	return r->retention.may_have_unknown_peers && spans < VECTOR_SPANS_MAX / 2 &&
-	       r->stable_ms < epoch_start_ms + r->config.expire_hold_ms;
+	return r->has_peers && r->stable_ms >= replicated_epoch_start_ms(r->sh, partition);
 }
 
 bool retention_doubts_part(const struct replica *r, uint64_t dot)

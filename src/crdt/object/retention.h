@@ -23,9 +23,9 @@ bool retention_holds_ttl(const struct replica *r, uint64_t expire_ms);
 uint64_t retention_range_limit(const struct replica *r);
 /* Returns true if a fully reset part, which its owner cannot be expected to remove, may go. */
 bool retention_drops_part(const struct replica *r, unsigned partition, uint64_t dot);
-/* Returns true if this node's epochs stay apart in a vector of so many spans, although no known
- * member has a write between them (ADR 216). */
-bool retention_holds_epochs(const struct replica *r, uint64_t epoch_start_ms, uint64_t spans);
+/* Returns true if the partition has every write of this node's earlier epochs that a known member
+ * has. */
+bool retention_has_earlier_epochs(const struct replica *r, unsigned partition);
 /* Returns true if a peer that knows this part of ours may drop it without our hearing of that. */
 bool retention_doubts_part(const struct replica *r, uint64_t dot);
 /* Returns true if the shard has caught up enough to write unordered ranges again. */

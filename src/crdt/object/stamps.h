@@ -15,12 +15,15 @@ void replica_begin_epoch(struct replica *r);
 /* Like mut_membership(), but keeps the time of an epoch on trial out of the WAL. */
 void replica_mut_membership(struct replica *r, unsigned membership);
 
-/* These two run outside a transaction. */
+/* These three run outside a transaction. */
 /* Returns a time that all later stamps exceed, even if the clock goes back. While the epoch is on
  * trial, that holds only up to the wall clock. */
 uint64_t replica_promise_clock(struct replica *r);
 /* Takes the clock of the peers, or 0 if none is connected. Without peers it is the node's own. */
 void replica_hear_clock(struct replica *r, uint64_t other_ms);
+/* Takes a stamp of this node that a peer has and the shard lacks, or 0. Later writes belong to an
+ * epoch above it. */
+void replica_hear_lost_stamp(struct replica *r, uint64_t stamp);
 
 /* Returns how far the shard's stamps are ahead of the clock because it was set back, or 0. */
 uint64_t replica_set_back_ms(const struct shard *sh);

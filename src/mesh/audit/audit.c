@@ -1,6 +1,6 @@
 /* Coordinates audits, one partition at a time. Of the connected nodes that hold a partition, the
- * one with the lowest id does so. A stranger (membership/unawaited.c) does not know that an audit
- * is due, so its id is passed over for that pass.
+ * one with the lowest id does so. An unknown member (membership/unawaited.c) does not know that an
+ * audit is due, so its id is passed over for that pass.
  *
  *   SCAN → SUMS → END                          the copies agree
  *   SCAN → SUMS → LIST → (GET → PUT)… → END    some keys differ
@@ -118,7 +118,7 @@ static void begin_round(struct mesh *m, unsigned p)
 		const struct peer_link *l = m->link[i];
 		if (!ownership_shares(m, l, p))
 			continue;
-		if (l->peer->node_id < m->self.node_id && l->peer->node_id != m->audit.stranger_id)
+		if (l->peer->node_id < m->self.node_id && l->peer->node_id != m->audit.unknown_id)
 			return;
 		if (!l->report.has_arrived || partset_has(&l->repair.catching_up, p) ||
 		    report_shard(l, p)->is_stalled || l->report.refusal != REFUSAL_NONE)
@@ -185,19 +185,19 @@ static void schedule(struct mesh *m)
 		begin_round(m, (m->self.instance / 2 + a->passed++) % BH_PARTITIONS);
 }
 
-/* Audits all partitions without pauses once a stranger has appeared and all members are online. */
+/* Audits all partitions without pauses once an unknown member is back and all are online. */
 static void hurry(struct mesh *m)
 {
 	struct mesh_audit *a = &m->audit;
-	const unsigned stranger_id = unawaited_report_stranger(m);
-	if (stranger_id != 0) {
-		a->stranger_id = stranger_id;
+	const unsigned unknown_id = unawaited_report_member(m);
+	if (unknown_id != 0) {
+		a->unknown_id = unknown_id;
 		a->hurried = 0;
 	}
-	while (a->stranger_id != 0 && a->round.copies == 0 && unawaited_has_settled(m) &&
+	while (a->unknown_id != 0 && a->round.copies == 0 && unawaited_has_settled(m) &&
 	       members_hash(m) != 0) {
 		if (a->interval_ms == 0 || a->hurried == BH_PARTITIONS)
-			a->stranger_id = 0;
+			a->unknown_id = 0;
 		else
 			begin_round(m, a->hurried++);
 	}

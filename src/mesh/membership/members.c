@@ -355,7 +355,8 @@ struct peer *members_admit(struct mesh *m, const struct mesh_stream *s)
 	memcpy(peer->address, s->address, sizeof(peer->address));
 	peer->contact = m->now;
 	peer->incarnation = s->incarnation;
-	peer->is_stranger |= peer->protocol_max == 0 && unawaited_is_stranger(m, s);
+	if (peer->protocol_max == 0)
+		peer->acquaintance = unawaited_judge(m, s);
 	peer->protocol_max = s->protocol_max;
 	addresses_note_link(m, peer, &s->remote);
 	return peer;

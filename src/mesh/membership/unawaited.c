@@ -1,10 +1,13 @@
 /* The stable watermark waits for the members in the table, and promises that no older write will
  * arrive. Two kinds of nodes are not in the table and can still hold such writes (ADR 216):
  *
- *   a removed node   whose writes a new node has copied
- *   a stranger       a member that only nodes with lost disks knew of
+ *   a removed node      whose writes a new node has copied
+ *   an unknown member   one that only nodes with lost disks knew of
  *
  * Nothing tells that either exists until its data appears, so this file reports that moment.
+ *
+ * Such writes merge, unless a *blind* merge of epochs has covered their dots (crdt/maintain.c). A
+ * node that may hold some then saves the partition's keys, before it takes the merged span.
  *
  * Invariant: a partition's `settled_ms` is 0, or it has lost no write since it got that watermark.
  */
@@ -12,6 +15,7 @@
 
 #include "bulkhead/crdt/history.h"
 #include "bulkhead/store/tx.h"
+#include "membership/version.h"
 #include "state/lookup.h"
 #include "transport/channel.h"
 #include "util/events.h"
@@ -65,6 +69,73 @@ static void show_in_health(struct mesh *m, unsigned node_id)
 	m->members.revived = (struct revival){ node_id, m->now.mono_us };
 }
 
+/* ---- blind merges ---- */
+
+/* Returns true if `merged` is of a blind merge that `ours` lacks, and covers a span of it that
+ * `seen` does not. Any other merge begins where a span does that all members had. */
+static bool hides_writes(const struct vector *ours, const struct span *merged,
+			 const struct vector *seen)
+{
+	bool may_hide = false;
+	for (uint64_t i = 0; i < ours->count && merged->first_ms < merged->epoch_start_ms; i++) {
+		const struct span *s = &ours->span[i];
+		if (!span_covers(merged, s->last))
+			continue;
+		if (s->first_ms <= merged->first_ms)
+			return false;
+		may_hide |= s->epoch_start_ms < merged->epoch_start_ms &&
+			    (seen == NULL || !vector_covers_span(seen, s));
+	}
+	return may_hide;
+}
+
+static bool is_merged_blindly(const struct vector *ours, const struct vector *theirs)
+{
+	for (const struct span *s = theirs->span; s < theirs->span + theirs->count; s++) {
+		if (span_term(s) == 0 && hides_writes(ours, s, NULL))
+			return true;
+	}
+	return false;
+}
+
+static bool is_unsaved(const struct mesh *m, unsigned p)
+{
+	return !m->partition[p].is_saved && m->consensus == NULL &&
+	       m->partition[p].channel->knows_diffs && version_is_in_use(m, PEER_VERSION_3);
+}
+
+bool unawaited_blocks_vector(const struct mesh *m, unsigned p, const struct vector *v)
+{
+	return is_merged_blindly(stored_get(&m->partition[p].fed), v) && is_unsaved(m, p);
+}
+
+/* A merge is a delta without operations, whose context shows what its origin had. */
+bool unawaited_blocks_delta(const struct mesh *m, const struct delta *delta)
+{
+	const struct vector *fed = stored_get(&m->partition[delta->partition].fed);
+	return delta->ops.len == 0 && span_term(&delta->span) == 0 &&
+	       hides_writes(fed, &delta->span, &delta->context) && is_unsaved(m, delta->partition);
+}
+
+bool unawaited_must_save(const struct mesh *m, unsigned p)
+{
+	for (unsigned i = 0; i < m->links; i++) {
+		if (unawaited_blocks_vector(m, p, stored_get(&m->link[i]->report.latest[p])))
+			return true;
+	}
+	return false;
+}
+
+void unawaited_note_saved(struct mesh *m, unsigned p)
+{
+	m->partition[p].is_saved = true;
+	partset_add(&m->releasable, p);
+	events_log(m, true,
+		   "this node has saved its keys of partition %u in unsent/, since it may have "
+		   "writes that their origin has lost and that can no longer be merged",
+		   p);
+}
+
 /* ---- writes ---- */
 
 /* Returns true if the span's epoch is of a data directory that the id's last removal has banned. */
@@ -95,6 +166,8 @@ void unawaited_note_vector(struct mesh *m, unsigned p, const struct vector *v)
 {
 	struct mesh_partition *partition = &m->partition[p];
 	const struct vector *old = stored_get(&partition->applied);
+	if (partition->is_saved && is_merged_blindly(old, v))
+		partition->is_saved = false;
 	const bool is_new_copy = m->ownership.factor != 0 && old->count == 0;
 	if (is_new_copy || !partset_has(&m->ownership.wants, p) || !vector_includes(v, old))
 		partition->settled_ms = 0;
@@ -111,20 +184,36 @@ void unawaited_note_vector(struct mesh *m, unsigned p, const struct vector *v)
 	}
 }
 
-/* ---- strangers ---- */
+/* ---- unknown members ---- */
 
-/* A node that joins now has no data at its first HELLO, because it meets all members first. */
-bool unawaited_is_stranger(const struct mesh *m, const struct mesh_stream *s)
+static bool has_known_writes(const struct mesh *m, const struct mesh_stream *s)
 {
-	const struct awaited *awaited = &m->members.awaited[0];
-	if (m->consensus != NULL || awaited->rows == 1 || is_awaited(m, awaited, s->remote.node_id))
-		return false;
-	for (unsigned i = 0; i < awaited->rows; i++) {
+	for (unsigned i = 0; i < m->members.awaited[0].rows; i++) {
 		const unsigned node_id = m->members.table.row[i].node_id;
 		if (node_id != s->remote.node_id && nodeset_has(&s->origins.seen, node_id))
 			return true;
 	}
 	return false;
+}
+
+/* A node tells whether it had standalone data once its shards have loaded. */
+static enum acquaintance judge_data(const struct mesh *m, const struct mesh_stream *s)
+{
+	if (has_known_writes(m, s))
+		return ACQUAINTANCE_UNKNOWN;
+	return nodeset_has(&s->origins.with_data, s->remote.node_id) ||
+			       nodeset_has(&s->origins.without_data, s->remote.node_id)
+		       ? ACQUAINTANCE_KNOWN
+		       : ACQUAINTANCE_LOADING;
+}
+
+/* A node that joins now has no data at its first HELLO, because it meets all members first. */
+enum acquaintance unawaited_judge(const struct mesh *m, const struct mesh_stream *s)
+{
+	const struct awaited *awaited = &m->members.awaited[0];
+	if (m->consensus != NULL || awaited->rows == 1 || is_awaited(m, awaited, s->remote.node_id))
+		return ACQUAINTANCE_KNOWN;
+	return judge_data(m, s);
 }
 
 /* Returns the latest time that some member's stable watermark is known to have passed. Merged
@@ -144,12 +233,16 @@ static uint64_t latest_stable_ms(const struct mesh *m)
 	return latest_ms;
 }
 
-unsigned unawaited_report_stranger(struct mesh *m)
+unsigned unawaited_report_member(struct mesh *m)
 {
 	for (struct peer *peer = m->peer; peer < m->peer + m->peer_slots; peer++) {
-		if (peer->node_id == 0 || !peer->is_stranger || !channels_have_reported(m))
+		if (peer->node_id == 0)
 			continue;
-		peer->is_stranger = false;
+		if (peer->acquaintance == ACQUAINTANCE_LOADING && peer->link != NULL)
+			peer->acquaintance = judge_data(m, peer->link->stream);
+		if (peer->acquaintance != ACQUAINTANCE_UNKNOWN || !channels_have_reported(m))
+			continue;
+		peer->acquaintance = ACQUAINTANCE_KNOWN;
 		if (peer->incarnation >= latest_stable_ms(m))
 			continue;
 		events_log(m, true,
@@ -160,17 +253,4 @@ unsigned unawaited_report_stranger(struct mesh *m)
 		return peer->node_id;
 	}
 	return 0;
-}
-
-bool unawaited_follows_lost_disk(const struct mesh *m, const struct worker_channel *channel)
-{
-	PARTSET_RANGE (p, &m->written, channel->first, channel->end) {
-		const struct vector *v = stored_get(&m->partition[p].applied);
-		for (const struct span *s = v->span; s < v->span + v->count; s++) {
-			if (stamp_node(s->last) == m->self.node_id &&
-			    s->epoch_start_ms < m->members.table.incarnation)
-				return true;
-		}
-	}
-	return false;
 }

@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_MESH_MEMBERSHIP_UNAWAITED_H
 #define BULKHEAD_MESH_MEMBERSHIP_UNAWAITED_H
 
+#include "bulkhead/crdt/delta.h"
 #include "state/mesh.h"
 
 /* Takes the members of the saved table as the awaited ones. */
@@ -12,11 +13,16 @@ void unawaited_note_stable(struct mesh *m, const struct worker_channel *channel)
 bool unawaited_has_settled(const struct mesh *m);
 /* Compares a vector of the worker with the partition's `applied`, which it is about to replace. */
 void unawaited_note_vector(struct mesh *m, unsigned p, const struct vector *v);
-/* Returns true if the stream's node is not awaited, but its HELLO shows writes of a known node. */
-bool unawaited_is_stranger(const struct mesh *m, const struct mesh_stream *s);
-/* Reports the next stranger that a watermark has passed. Returns its id, or 0 if there is none. */
-unsigned unawaited_report_stranger(struct mesh *m);
-/* Returns true if the shard has writes that this node made before its data directory was new. */
-bool unawaited_follows_lost_disk(const struct mesh *m, const struct worker_channel *channel);
+/* Judges a node by the HELLO of its first link. */
+enum acquaintance unawaited_judge(const struct mesh *m, const struct mesh_stream *s);
+/* Reports the next unknown member that a watermark has passed. Returns its id, or 0. */
+unsigned unawaited_report_member(struct mesh *m);
+
+/* Return true if the partition must be saved before it takes that vector, delta, or any peer's. */
+bool unawaited_blocks_vector(const struct mesh *m, unsigned p, const struct vector *v);
+bool unawaited_blocks_delta(const struct mesh *m, const struct delta *delta);
+bool unawaited_must_save(const struct mesh *m, unsigned p);
+/* Records that the partition's keys are in durable files. */
+void unawaited_note_saved(struct mesh *m, unsigned p);
 
 #endif

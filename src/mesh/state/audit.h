@@ -57,9 +57,9 @@ struct mesh_audit {
 	unsigned passed; /* partitions of this pass */
 	struct audit_round round;
 
-	/* The additional pass after a stranger has appeared. */
-	unsigned stranger_id; /* 0: there is none */
-	unsigned hurried;     /* partitions so far */
+	/* The additional pass after an unknown member has appeared. */
+	unsigned unknown_id; /* 0: there is none */
+	unsigned hurried;    /* partitions so far */
 
 	struct partset relaying;
 	struct audit_relay relay[BH_PARTITIONS];

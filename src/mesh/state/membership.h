@@ -46,6 +46,13 @@ struct awaited {
 	uint64_t stable_ms;              /* 0: it has not advanced */
 };
 
+/* What a peer's first link has shown. */
+enum acquaintance {
+	ACQUAINTANCE_KNOWN,   /* or new, or reported */
+	ACQUAINTANCE_LOADING, /* no watermark waited for it, and its data is not known yet */
+	ACQUAINTANCE_UNKNOWN,
+};
+
 /* The last node whose discarded or unawaited data has appeared, and when this node noticed it. */
 struct revival {
 	unsigned node_id; /* 0: none */

@@ -127,7 +127,7 @@ struct peer {
 	uint64_t admitted_version;              /* of the member table */
 	uint64_t heard_instance, heard_version; /* reach.c */
 	bool has_other_rule;                    /* for placement, as of its latest handshake */
-	bool is_stranger;                       /* at its first link; unawaited.c */
+	enum acquaintance acquaintance;         /* unawaited.c */
 	uint64_t trusted_ms; /* when this node, being new, began to take its data; 0: never */
 	struct peer_link *link;
 	struct address announced;
@@ -418,6 +418,7 @@ struct repair {
 		REPAIR_AWAITS_ANSWER,
 		REPAIR_ASKS_SOURCE,
 		REPAIR_SAVES,
+		REPAIR_SAVES_ALL,     /* instead of a copy: unawaited_must_save() */
 		REPAIR_AWAITS_WRITES, /* those of a replacement, in `goal` */
 		REPAIR_REPLACES,
 		REPAIR_AWAITS_PARTS, /* before `reference` is adopted */
@@ -436,13 +437,16 @@ struct mesh_partition {
 	struct stored_vector applied; /* as the worker reported */
 	struct stored_vector fed;     /* once it has handled all that it was sent */
 	uint64_t own_last;            /* this node's latest stamp */
+	uint64_t own_reported;        /* and the latest that a peer had when it connected */
 	uint64_t settled_ms;          /* its latest stable watermark; unawaited.c */
 	uint64_t returned_lsn;        /* at which a dropped copy was back, or 0 */
+	bool is_saved;                /* before a blind merge arrives; unawaited.c */
 	unsigned release_turn;        /* rotates over the links, for fairness */
 	struct repair repair;
 };
 
 struct catch_up {
+	uint64_t clock_behind_us; /* catch_up_note_clock(); 0: never */
 	enum mesh_catch_up state;
 	struct partset missing; /* empty exactly in MESH_CAUGHT_UP */
 	unsigned missing_min;   /* the fewest so far */

@@ -17,8 +17,10 @@
 
 #include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/copy.h"
+#include "membership/unawaited.h"
 #include "sync/causal/room.h"
 #include "sync/inbox.h"
+#include "sync/late/displaced.h"
 #include "sync/late/fetch.h"
 #include "sync/late/terms.h"
 #include "sync/repair.h"
@@ -69,9 +71,25 @@ static bool take_status(const struct mesh *m, struct worker_channel *channel, st
 	return is_current(m, ret->partition, attempt);
 }
 
+/* The attempt ends with that, and the next one is the state sync. */
+static void begin_saving(struct mesh *m, unsigned p)
+{
+	struct buf *queue = &m->partition[p].channel->copy_requests.buf;
+	const size_t begin = worker_message_begin(queue, WORKER_DIFF_BEGIN);
+	wire_put_u8(queue, p);
+	wire_put_varint(queue, m->partition[p].repair.attempt);
+	wire_put_u8(queue, DIFF_OF_NOTHING);
+	wire_end_section(queue, begin);
+	m->partition[p].repair.copy = REPAIR_SAVES_ALL;
+}
+
 void copy_begin(struct mesh *m, unsigned p)
 {
 	m->partition[p].repair.attempt = ++m->copy_attempts;
+	if (unawaited_must_save(m, p)) {
+		begin_saving(m, p);
+		return;
+	}
 	m->partition[p].repair.copy = REPAIR_ASKS_WORKER;
 	m->partition[p].repair.has_compared = false;
 	queue_request(m, WORKER_COPY_ASK, p);
@@ -277,6 +295,18 @@ static void ask_for_spooled_copy(struct mesh *m, unsigned p, struct wire *progre
 	send_offset(r, p, true, id, offset);
 }
 
+static void continue_saving(struct mesh *m, unsigned p, unsigned stage, struct slice text)
+{
+	displaced_queue_text(m, text);
+	if (stage == DIFF_SAVING) {
+		queue_request(m, WORKER_DIFF_SAVE, p);
+		return;
+	}
+	if (stage == DIFF_SPOOLED)
+		unawaited_note_saved(m, p);
+	retry_soon(m, p);
+}
+
 void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct wire *in)
 {
 	struct status status;
@@ -292,6 +322,10 @@ void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct w
 	const unsigned stage = wire_u8(&rest);
 	const uint64_t id = wire_u64(&rest);
 	const struct slice spooled = wire_bytes(&rest);
+	if (r->copy == REPAIR_SAVES_ALL) {
+		continue_saving(m, p, stage, wire_bytes(&rest));
+		return;
+	}
 	if (spool_is_reserved(m, p))
 		spool_append(m, id, spooled, stage == DIFF_SPOOLED);
 	late_save_doubts(m, p, wire_bytes(&rest));
@@ -401,7 +435,8 @@ static void feed(struct mesh *m, struct worker_channel *channel)
 		unsigned type = wire_u8(&message);
 		const struct slice fields = { message.at, message.left };
 		unsigned p = wire_u8(&message);
-		if (spool_is_behind(m, p) || (spool_is_reserved(m, p) && late_is_saving(m)))
+		const bool awaits_files = spool_is_reserved(m, p) || type == WORKER_DIFF_SAVE;
+		if (spool_is_behind(m, p) || (awaits_files && late_is_saving(m)))
 			return;
 		if (is_current(m, p, wire_varint(&message))) {
 			channel_put(channel, type, fields);

@@ -17,6 +17,7 @@
  */
 #include "sync/inbox.h"
 
+#include "membership/unawaited.h"
 #include "sync/causal/cuts.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
@@ -42,7 +43,8 @@ static enum verdict judge(const struct mesh *m, const struct delta *delta)
 		return VERDICT_OVERLAP;
 	if (vector_covers(fed, delta->span.last))
 		return VERDICT_KNOWN;
-	if (!vector_includes(fed, &delta->context) || terms_hold_delta(m, delta))
+	if (!vector_includes(fed, &delta->context) || terms_hold_delta(m, delta) ||
+	    unawaited_blocks_delta(m, delta))
 		return VERDICT_EARLY;
 	return terms_refuse_delta(m, delta) ? VERDICT_LATE : VERDICT_USABLE;
 }

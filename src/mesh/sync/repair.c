@@ -14,6 +14,7 @@
 #include "bulkhead/store/tx.h"
 #include "membership/members.h"
 #include "membership/reach.h"
+#include "membership/unawaited.h"
 #include "membership/version.h"
 #include "state/lookup.h"
 #include "sync/causal/cuts.h"
@@ -241,7 +242,7 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 	repair_note_state(m, l, p);
 	if (vector_includes(stored_get(&part->fed), &v) && !replace_is_due(m, p))
 		return true;
-	if (!late_takes_state(m, l, &v, state))
+	if (!unawaited_blocks_vector(m, p, &v) && !late_takes_state(m, l, &v, state))
 		repair_feed_state(m, l, &v, state);
 	return true;
 }

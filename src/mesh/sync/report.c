@@ -130,15 +130,29 @@ static uint64_t cluster_clock_ms(const struct mesh *m, bool has_peers)
 	return clock_ms;
 }
 
-static void put_watermarks(struct worker_channel *channel, uint64_t stable_ms, unsigned peers,
-			   uint64_t cluster_ms)
+static uint64_t latest_lost_stamp(const struct mesh *m, const struct worker_channel *channel)
+{
+	uint64_t latest = 0;
+	PARTSET_RANGE (p, &m->ownership.wants, channel->first, channel->end) {
+		const struct mesh_partition *part = &m->partition[p];
+		if (part->own_reported > max_u64(latest, part->own_last))
+			latest = part->own_reported;
+	}
+	return latest;
+}
+
+static void put_watermarks(const struct mesh *m, struct worker_channel *channel, uint64_t stable_ms,
+			   bool has_peers, uint64_t cluster_ms)
 {
 	buf_clear(&channel->chunk);
 	wire_put_u64(&channel->chunk, channel->received_ms);
 	wire_put_u64(&channel->chunk, stable_ms);
-	wire_put_u8(&channel->chunk, peers);
+	wire_put_u8(&channel->chunk, has_peers);
 	wire_put_u64(&channel->chunk, channel->heard_ms);
 	wire_put_u64(&channel->chunk, cluster_ms);
+	wire_put_u64(&channel->chunk, channel->is_ready ? latest_lost_stamp(m, channel) : 0);
+	/* In strong mode only the primary's history counts. */
+	wire_put_u64(&channel->chunk, m->consensus == NULL ? m->members.table.incarnation : 0);
 	channel_put(channel, WORKER_WATERMARKS, slice_of_buf(&channel->chunk));
 	channel->is_withdrawn =
 		channel->received_ms == 0 && stable_ms == 0 && channel->heard_ms == 0;
@@ -152,7 +166,7 @@ void report_withdraw_watermarks(struct mesh *m, struct worker_channel *channel)
 	if (channel->is_withdrawn)
 		return;
 	channel->received_ms = channel->stable_ms = channel->heard_ms = 0;
-	put_watermarks(channel, 0, channel->had_peers ? PEERS_EXIST : 0, 0);
+	put_watermarks(m, channel, 0, channel->had_peers, 0);
 }
 
 void report_note_applied(const struct mesh *m, struct peer_link *l, unsigned p)
@@ -181,6 +195,17 @@ static void read_shard(struct remote_shard *shard, struct wire *in)
 	shard->membership_hash = membership_hash;
 }
 
+/* Only a link's first vector counts. A node with the same id would otherwise end an epoch of this
+ * one with each write, and go unnoticed. */
+static void note_own_stamps(struct mesh *m, unsigned p, const struct vector *v)
+{
+	struct mesh_partition *part = &m->partition[p];
+	for (const struct span *s = v->span; s < v->span + v->count; s++) {
+		if (stamp_node(s->last) == m->self.node_id)
+			part->own_reported = max_u64(part->own_reported, s->last);
+	}
+}
+
 void report_on_report(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	uint64_t wall_ms = wire_u64(in);
@@ -200,6 +225,8 @@ void report_on_report(struct mesh *m, struct peer_link *l, struct wire *in)
 			return;
 		bool is_dropped = m->ownership.factor != 0 && partset_has(&m->ownership.wants, p) &&
 				  !vector_includes(&v, stored_get(&l->report.latest[p]));
+		if (stored_get(&l->report.latest[p])->count == 0)
+			note_own_stamps(m, p, &v);
 		stored_set(&l->report.latest[p], &v);
 		if (is_dropped) {
 			await_later_reports(m, m->partition[p].channel);
@@ -261,14 +288,6 @@ static void advance_watermarks(struct mesh *m, struct worker_channel *channel,
 	unawaited_note_stable(m, channel);
 }
 
-/* Returns the bits of enum watermark_peers. */
-static unsigned describe_peers(const struct mesh *m, const struct worker_channel *channel)
-{
-	if (!channel->had_peers || FAULT_BREAKS("mesh.merge_epochs"))
-		return 0;
-	return PEERS_EXIST | (unawaited_follows_lost_disk(m, channel) ? PEERS_MAY_BE_UNKNOWN : 0);
-}
-
 void report_watermarks(struct mesh *m, struct worker_channel *channel, uint64_t membership_hash)
 {
 	/* At most one per poll, so that none pile up for a stopped worker. */
@@ -283,8 +302,9 @@ void report_watermarks(struct mesh *m, struct worker_channel *channel, uint64_t 
 	/* A copy that receives no writes must not expire keys or drop metadata. */
 	if (partset_next(&m->ownership.frozen, channel->first) >= channel->end)
 		advance_watermarks(m, channel, membership_hash);
-	put_watermarks(channel,
+	put_watermarks(m, channel,
 		       FAULT_BREAKS("mesh.stable") ? m->now.wall_ms - STABLE_MARGIN_MS
 						   : channel->stable_ms,
-		       describe_peers(m, channel), cluster_clock_ms(m, has_peers));
+		       has_peers && !FAULT_BREAKS("mesh.merge_epochs"),
+		       cluster_clock_ms(m, has_peers));
 }

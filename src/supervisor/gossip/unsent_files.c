@@ -238,7 +238,8 @@ static void on_written(struct disk_job *job, int result)
 	const bool is_released = result == 0 && !has_tags(&s->text);
 
 	if (is_released)
-		log_warn("writes of a former primary were not applied; they are saved in %s",
+		log_warn("writes of a former primary or of a lost disk were not applied; they are "
+			 "saved in %s",
 			 s->path);
 	else if (result != 0 && unsent_files_error() != -result)
 		log_error("cannot save the writes of a former primary in %s: %s", s->path,

@@ -559,12 +559,12 @@ static void check_unsent(struct health *h)
 {
 	if (unsent_files_error() != 0)
 		add(h, HEALTH_UNSENT_WRITES, strerror(unsent_files_error()),
-		    "a former primary cannot catch up, because its conflicting writes cannot be "
-		    "saved in " UNSENT_DIR "/");
+		    "a former primary or a returning member cannot catch up, because its "
+		    "conflicting writes cannot be saved in " UNSENT_DIR "/");
 	if (unsent_files_count() > 0)
 		add(h, HEALTH_UNSENT_WRITES, amount(unsent_files_count(), "files").text,
-		    "writes of a former primary were not applied; review the files in " UNSENT_DIR
-		    "/ of the data directory, and remove them");
+		    "writes of a former primary or of a lost disk were not applied; review the "
+		    "files in " UNSENT_DIR "/ of the data directory, and remove them");
 }
 
 static void check_catch_up(const struct mesh_status *mesh, bool is_current, struct health *h)

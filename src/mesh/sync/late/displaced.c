@@ -172,6 +172,14 @@ void displaced_tick(struct mesh *m)
 	}
 }
 
+void displaced_queue_text(struct mesh *m, struct slice text)
+{
+	if (text.len == 0)
+		return;
+	buf_append(&m->displaced.due, text.ptr, text.len);
+	displaced_tick(m);
+}
+
 /* ---- the commands ---- */
 
 static void put_bulk(struct buf *out, const void *bytes, size_t len)

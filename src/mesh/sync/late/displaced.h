@@ -18,6 +18,8 @@ void displaced_note_offer(const struct mesh *m, const struct peer_link *l,
 bool displaced_is_in_doubt(const struct mesh *m, const struct known_definition *e);
 void displaced_send(struct mesh *m, struct peer_link *l);
 void displaced_tick(struct mesh *m);
+/* Has the driver save other commands in the same way. */
+void displaced_queue_text(struct mesh *m, struct slice text);
 
 static inline bool displaced_lacks_offers(const struct peer_link *l)
 {

@@ -101,8 +101,7 @@ void late_save_doubts(struct mesh *m, unsigned p, struct slice text)
 		"this node saves the keys of partition %u that may have unsent writes, since the "
 		"primary can neither merge nor list those",
 		p);
-	buf_append(&m->displaced.due, text.ptr, text.len);
-	displaced_tick(m);
+	displaced_queue_text(m, text);
 }
 
 bool late_is_saving(const struct mesh *m)
