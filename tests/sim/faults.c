@@ -128,7 +128,7 @@ static bool throttle(struct node *n)
 /* ---- clocks ---- */
 
 /* A node that recovers with its clock behind, and writes before it hears a peer, may reuse stamps.
- * The random workload would do that, so test_epochs.c has the recoveries with a wrong clock. */
+ * So only power_off() combines the two, and the node then takes no writes until it has a peer. */
 static bool may_recover(const struct node *n)
 {
 	return sim.now_us >= n->clock_safe_us;
@@ -260,6 +260,8 @@ static bool power_off(struct node *n, enum loss loss)
 {
 	if (!may_recover(n) || (sim.is_strong && !strong_may_lose(n, loss)))
 		return false;
+	if (sim.sets_clocks_back && one_in(2))
+		n->awaits_peer |= set_clock(n, -(int64_t)below(one_in(2) ? 10000 : 200000), 0);
 	disk_power_off(n, loss, duration_us());
 	return true;
 }

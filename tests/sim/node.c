@@ -323,6 +323,8 @@ static void run_gossip(struct node *n)
 		n->steps++;
 		sim_check_invariants(n);
 		n->catch_up = mesh_catch_up(n->mesh);
+		n->awaits_peer = n->awaits_peer &&
+				 (n->catch_up != MESH_CAUGHT_UP || node_status(n)->members == 1);
 		check_catch_up(n);
 		check_acks(n);
 		moves_step(n);

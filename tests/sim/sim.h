@@ -97,6 +97,7 @@ struct node {
 	int64_t skew_ms, drift_ppm, jump_ms;
 	uint64_t frozen_ms; /* not 0: what its clock shows */
 	uint64_t clock_wrong_until_us, clock_safe_us;
+	bool awaits_peer; /* it has recovered with its clock behind, and not caught up since */
 
 	struct member_file members;
 	struct worker worker[SHARDS_MAX];
@@ -184,6 +185,7 @@ struct sim {
 	bool cuts_power_after_leave;
 	const char *answer; /* to the last membership_command() */
 	uint64_t audit_interval_ms, expire_hold_ms;
+	bool sets_clocks_back; /* at recoveries */
 	uint64_t unawaited_us; /* when a node last reported data that nobody waited for, or 0 */
 	bool is_exempt[EXEMPT__COUNT];
 	bool has_diverged; /* on purpose; until then an audit must find nothing */
@@ -341,7 +343,7 @@ bool membership_is_whole(void);
 
 static inline bool node_takes_writes(const struct node *n)
 {
-	return !n->members.is_read_only && !n->members.is_joining;
+	return !n->members.is_read_only && !n->members.is_joining && !n->awaits_peer;
 }
 
 /* ---- faults.c ---- */

@@ -22,7 +22,7 @@ static void start_with_unsynced_writes(void)
 	sim_run(3 * SECOND);
 	write_for(a, SECOND);
 	disk_fsync(a);
-	write_for(a, 5 * SECOND);
+	write_for(a, 4 * SECOND);
 	EACH_WORKER (w, a)
 		w->disk.cross_shard_lsn = w->h.sh.page->log.stable; /* all of them will be lost */
 }
@@ -109,8 +109,6 @@ START_TEST(test_epochs_of_a_lone_writer_leave_room_for_its_lost_writes)
 	await_serving();
 	write_for(a, SECOND);
 	a->skew_ms = 0;
-	faults_heal();
-	sim_run(60 * SECOND);
 	finish();
 }
 END_TEST

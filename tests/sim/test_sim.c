@@ -38,6 +38,9 @@ static void upgrade_next(unsigned burst)
 /* Seeds from here to twice as much also write filters. */
 #define FILTER_SEEDS_FROM 10000000000ull
 
+/* Seeds from here on also set clocks back at power failures. */
+#define CLOCK_SEEDS_FROM (2 * FILTER_SEEDS_FROM)
+
 static void begin_filters(void)
 {
 	sim_run(3 * SECOND); /* until the cluster uses version 4 */
@@ -49,6 +52,7 @@ static uint64_t run_seed(uint64_t seed)
 	static const unsigned sizes[] = { 3, 3, 4, 3, 5, 3, 4, 3, 6, 3, 4, 3, 5, 3, 3, 7 };
 	sim_init(seed, sizes[seed % COUNT_OF(sizes)]);
 	faults_configure();
+	sim.sets_clocks_back = seed >= CLOCK_SEEDS_FROM;
 	if (checks_eventual_mode)
 		causal_enable(false);
 	else if (seed % CAUSAL_EVERY == 0 || getenv("CAUSAL_SIM") != NULL)
@@ -133,6 +137,14 @@ START_TEST(test_sim_merges_filters)
 	signal(SIGABRT, seeds_print_current);
 	for (uint64_t i = 0; i < (test_is_long() ? 200 : 10) / SLOWDOWN; i++)
 		(void)run_seed(FILTER_SEEDS_FROM + i);
+}
+END_TEST
+
+START_TEST(test_sim_converges_when_clocks_go_back_at_power_failures)
+{
+	signal(SIGABRT, seeds_print_current);
+	for (uint64_t i = 0; i < (test_is_long() ? 400 : 20) / SLOWDOWN; i++)
+		(void)run_seed(CLOCK_SEEDS_FROM + i);
 }
 END_TEST
 
@@ -264,6 +276,7 @@ int main(void)
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_sim_converges_with_an_unknown_member),
 		TEST_SLOW(test_sim_converges_when_the_clock_of_an_emptied_node_steps_back),
+		TEST_SLOW(test_sim_converges_when_clocks_go_back_at_power_failures),
 		TEST_SLOW(test_sim_merges_filters),
 		TEST_SLOW(test_sim_limits_exemptions),
 		TEST_SLOW(test_sim_replays_exactly),

@@ -2,9 +2,9 @@
  * ahead a peer's stamp may be.
  *
  * An epoch begins at the present time, which only a peer can confirm (ADR 167). After a long pause,
- * or if the clock is behind the shard's data, the epoch is *on trial* until the shard issues a
- * stamp or hears a peer's clock. Until then neither the WAL nor a peer knows its time, so it can
- * begin again at an earlier one. A later epoch can begin at any moment.
+ * the epoch is *on trial* until the shard issues a stamp or hears a peer's clock. Until then
+ * neither the WAL nor a peer knows its time, so it can begin again at an earlier one. A later epoch
+ * can begin at any moment.
  *
  * An epoch that is too late delays this node's writes, but one that is too early can reuse dots. So
  * in doubt it is the later one. */
@@ -13,6 +13,8 @@
 #include "bulkhead/store/replicated.h"
 #include "object/retention.h"
 #include "replica-local.h"
+
+enum { LOST_TAIL_MS = 5000 }; /* several times what appendfsync everysec leaves unsynced */
 
 struct span replica_own_span(const struct replica *r, unsigned partition)
 {
@@ -85,14 +87,12 @@ void replica_begin_epoch(struct replica *r)
 	const unsigned membership = replicated_membership(sh);
 	const uint64_t data_ms = tx_stamp_ms(sh->page->hlc);
 	const bool converts_data = !(membership & MEMBERSHIP_CONVERTED) && sh->page->hlc != 0;
-	const bool is_set_back = replica_set_back_ms(sh) != 0;
 	r->trial.earlier_hlc = sh->page->hlc;
-	r->trial.is_open =
-		!converts_data && (is_set_back || sh->now_ms > data_ms + CLOCK_UNCHECKED_MS);
+	r->trial.is_open = !converts_data && sh->now_ms > data_ms + CLOCK_UNCHECKED_MS;
 	tx_begin(sh);
 	replica_mut_membership(r, membership | MEMBERSHIP_BEGUN);
-	if (r->trial.is_open && is_set_back)
-		tx_stamp_seen(sh, tx_stamp_at(data_ms + CLOCK_UNCHECKED_MS));
+	if ((membership & MEMBERSHIP_BEGUN) && replica_set_back_ms(sh) != 0)
+		tx_stamp_seen(sh, tx_stamp_at(data_ms + LOST_TAIL_MS));
 	raise_epoch(sh);
 	tx_commit(sh);
 	r->trial.idle_hlc = sh->page->hlc;
@@ -144,7 +144,7 @@ static void review_trial(struct replica *r, bool is_confirmed)
 	if (!r->trial.is_open || tx_stamp_ms(sh->page->hlc) <= wall_ms + lead_max_ms)
 		return;
 	const uint64_t latest = latest_stamp_of_data(r);
-	if (!is_confirmed && tx_stamp_ms(latest) > wall_ms)
+	if (tx_stamp_ms(latest) > wall_ms)
 		return; /* it is this clock that is wrong */
 	compare_clock(r, wall_ms);
 	tx_begin(sh);
