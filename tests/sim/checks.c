@@ -501,15 +501,22 @@ static void delete_key(struct worker *w, unsigned db, const struct key *k)
 	worker_leave(w);
 }
 
-/* The epochs of an earlier data directory stay apart. */
+/* Such epochs stay apart. */
+static bool is_of_lost_disk(const struct node *origin, const struct span *s)
+{
+	static struct member_table table;
+	return origin->was_emptied &&
+	       membership_decode(slice_of_buf(&origin->members.on_disk), &table) &&
+	       s->epoch_start_ms < table.incarnation;
+}
+
 static bool is_partition_clean(struct node *n, unsigned p)
 {
 	const struct vector *v = vector_of(n, p);
 	for (uint64_t i = 1; i < v->count; i++) {
 		const unsigned id = stamp_node(v->span[i].last);
 		if (id == stamp_node(v->span[i - 1].last) &&
-		    (!sim.node[id - 1].was_emptied ||
-		     v->span[i - 1].epoch_start_ms >= sim.node[id - 1].members.incarnation))
+		    !is_of_lost_disk(&sim.node[id - 1], &v->span[i - 1]))
 			return false;
 	}
 	if (replicated_has_staged(&node_worker(n, p)->h.sh, p))

@@ -1,5 +1,6 @@
 /* A node recovers with its clock behind the stamps that it has lost. All times are simulated. */
 #include "bulkhead/base/mem.h"
+#include "bulkhead/store/replicated.h"
 #include "../unit/test_base.h"
 #include "sim.h"
 
@@ -142,6 +143,21 @@ START_TEST(test_epochs_begin_above_the_stamps_that_peers_report)
 }
 END_TEST
 
+START_TEST(test_epochs_of_a_lost_disk_stay_apart_although_the_clock_was_behind)
+{
+	start_with_unsynced_writes();
+	a->skew_ms = -HOUR_MS;
+	recover(LOSE_DISK, -HOUR_MS);
+	sim_run(SECOND);
+	a->skew_ms = 0;
+	await_serving();
+	write_for(a, 10 * SECOND);
+	const unsigned p = sim.tag[TAG].partition;
+	ck_assert_uint_eq(replicated_vector(&node_worker(b, p)->h.sh, p)->count, 2);
+	sim_heal_and_finish();
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
@@ -150,6 +166,7 @@ int main(void)
 		TEST_SLOW(test_epochs_of_a_lone_writer_leave_room_for_its_lost_writes),
 		TEST_SLOW(test_epochs_of_an_emptied_node_stay_when_its_clock_steps_back),
 		TEST_SLOW(test_epochs_begin_above_the_stamps_that_peers_report),
+		TEST_SLOW(test_epochs_of_a_lost_disk_stay_apart_although_the_clock_was_behind),
 	};
 	mem_keep_freed();
 	return run_tests("epochs", tests, COUNT_OF(tests));

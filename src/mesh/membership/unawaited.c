@@ -69,6 +69,18 @@ static void show_in_health(struct mesh *m, unsigned node_id)
 	m->members.revived = (struct revival){ node_id, m->now.mono_us };
 }
 
+/* A node that has just met its first members has sent them nothing, so the epoch is of an earlier
+ * data directory. The present one is younger, whatever the clock showed at its creation. */
+void unawaited_note_lost_epoch(struct mesh *m, uint64_t epoch_start_ms)
+{
+	struct members *ms = &m->members;
+	if (ms->awaited[0].rows > 1 || ms->table.incarnation == 0 ||
+	    ms->table.incarnation > epoch_start_ms || member_is_removed(members_self(m)))
+		return;
+	ms->table.incarnation = epoch_start_ms + 1;
+	ms->version++;
+}
+
 /* ---- blind merges ---- */
 
 /* Returns true if `merged` is of a blind merge that `ours` lacks, and covers a span of it that

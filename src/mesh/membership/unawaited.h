@@ -13,6 +13,8 @@ void unawaited_note_stable(struct mesh *m, const struct worker_channel *channel)
 bool unawaited_has_settled(const struct mesh *m);
 /* Compares a vector of the worker with the partition's `applied`, which it is about to replace. */
 void unawaited_note_vector(struct mesh *m, unsigned p, const struct vector *v);
+/* Takes an epoch of this node that a peer has more of. */
+void unawaited_note_lost_epoch(struct mesh *m, uint64_t epoch_start_ms);
 /* Judges a node by the HELLO of its first link. */
 enum acquaintance unawaited_judge(const struct mesh *m, const struct mesh_stream *s);
 /* Reports the next unknown member that a watermark has passed. Returns its id, or 0. */
