@@ -777,6 +777,7 @@ EXTRA_DIST += \
 	tests/process/test_two_failures.py \
 	tests/process/test_withdrawal.py \
 	tests/process/test_history_bullmq.py \
+	tests/process/test_history_replicas.py \
 	tests/process/test_health_cluster.py \
 	tests/process/test_maelstrom.py \
 	tests/process/test_pubsub.py \

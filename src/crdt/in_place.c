@@ -9,6 +9,7 @@
 
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/gate.h"
+#include "bulkhead/store/memory.h"
 #include "copy/receiver.h"
 #include "copy/source.h"
 #include "diff/apply.h"
@@ -37,6 +38,7 @@ void in_place_reset(struct replica *r)
 	gate_set(r->sh->page, GATE_HOLDING, false);
 	buf_free(&r->spooled);
 	buf_free(&r->restarts);
+	buf_free(&r->forwarded);
 }
 
 /* Returns why the merge could not be completed. There is no way back once it has begun. */
@@ -77,6 +79,24 @@ static enum refusal put_mark(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
+/* After an earlier mark, the replicas lack changes that the diff leaves out. */
+static bool may_forward(const struct replica *r, const struct request *q,
+			const struct comparison *c)
+{
+	return !q->has_mark && !c->is_whole && forward_is_due(r, q->partition, &c->theirs) &&
+	       c->spooled_cost <= FORWARD_PIECES * r->config.piece_bytes;
+}
+
+static void keep_for_replicas(struct replica *r, struct slice bytes)
+{
+	if (memory_allows_heap(r->sh, MERGE_COPIES * (r->forwarded.len + bytes.len))) {
+		buf_append(&r->forwarded, bytes.ptr, bytes.len);
+		return;
+	}
+	buf_free(&r->forwarded);
+	r->forwarded_id = 0;
+}
+
 static enum refusal begin(struct replica *r, struct request *q)
 {
 	const struct comparison *c = compare_find(r, q->partition, q->id, DIFF_SPOOLED);
@@ -89,6 +109,7 @@ static enum refusal begin(struct replica *r, struct request *q)
 	}
 	if (refusal == REFUSAL_NONE) {
 		q->mark.id = q->id;
+		r->forwarded_id = may_forward(r, q, c) ? q->id : 0;
 		vector_copy(&q->mark.goal, &c->theirs);
 		if (c->is_base) /* a replay would pass the undone writes on */
 			backlog_reset(r->sh, r->config.backlog_bytes);
@@ -125,6 +146,8 @@ static enum refusal merge(struct replica *r, struct request *q)
 		r->spooled.len -= q->bytes.len; /* they come again */
 	else if (q->unmerged.left < r->spooled.len)
 		buf_consume(&r->spooled, r->spooled.len - q->unmerged.left);
+	if (refusal == REFUSAL_NONE && q->step == SPOOL_STEP_MERGE && r->forwarded_id == q->id)
+		keep_for_replicas(r, q->bytes);
 	return refusal;
 }
 
@@ -136,8 +159,13 @@ static enum refusal add_goal(struct replica *r, void *arg)
 
 static enum refusal finish(struct replica *r, struct request *q)
 {
+	const bool is_kept = q->step == SPOOL_STEP_FINISH && r->forwarded_id == q->id;
+	const struct forward forward = { is_kept ? FORWARD_DIFF : FORWARD_NOTHING,
+					 slice_of_buf(&r->forwarded), slice_of_buf(&r->restarts) };
+	struct state_merge last = { q->partition, &q->mark.goal, add_goal, q, forward };
 	round_note_drop(r); /* the new writes may depend on others that have not arrived */
-	const enum refusal refusal = replica_transact(r, add_goal, q);
+	const enum refusal refusal = replica_transact(r, forward_run, &last);
+	r->forwarded_id = 0;
 	unfinished_refresh(r);
 	in_place_reset(r);
 	return refusal;

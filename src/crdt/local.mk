@@ -52,6 +52,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/diff/compare.h \
 	src/crdt/diff/doubt.c \
 	src/crdt/diff/doubt.h \
+	src/crdt/diff/repeat.c \
+	src/crdt/diff/repeat.h \
 	src/crdt/diff/unfinished.c \
 	src/crdt/diff/unfinished.h \
 	src/crdt/diff/unit.c \
@@ -62,6 +64,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/diff/written.h \
 	src/crdt/history/commands.c \
 	src/crdt/history/commands.h \
+	src/crdt/history/forward.c \
+	src/crdt/history/forward.h \
 	src/crdt/history/marks.c \
 	src/crdt/history/marks.h \
 	src/crdt/history/revert.c \

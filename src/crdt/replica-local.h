@@ -73,6 +73,9 @@ struct replica {
 	struct tx_log log;
 	struct shard *sh;
 	const struct object_type *const *types; /* object_types, for the layers below them */
+	/* Likewise, of diff/repeat.h. */
+	enum refusal (*repeat_merge)(struct replica *r, const struct delta *d,
+				     const struct vector *ours);
 	struct replica_config config;
 	unsigned first, end; /* the shard's partitions */
 	/* An epoch that may still begin again; object/stamps.c */
@@ -121,6 +124,8 @@ struct replica {
 	bool is_unfinished[BH_PARTITIONS], has_reported_unfinished; /* diff/unfinished.h */
 	struct buf spooled;                                         /* not yet merged */
 	struct buf restarts;                                        /* of that diff: diff_merge() */
+	struct buf forwarded;                                       /* what is merged of it, */
+	uint64_t forwarded_id;                                      /* if it has this id */
 	struct {
 		uint64_t position, next;
 	} recent[RECENT_DEPTHS]; /* object/recent.c */

@@ -10,6 +10,7 @@
 #include "copy/source.h"
 #include "cut.h"
 #include "diff/compare.h"
+#include "diff/repeat.h"
 #include "diff/unfinished.h"
 #include "history/ruling.h"
 #include "history/touched.h"
@@ -43,6 +44,7 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	struct replica *r = mem_calloc(1, sizeof(*r));
 	r->sh = sh;
 	r->types = object_types;
+	r->repeat_merge = repeat_merge;
 	r->config = *config;
 	r->config.piece_bytes = config->piece_bytes != 0 ? config->piece_bytes : PIECE_BYTES;
 	r->config.copy_keep_ms = config->copy_keep_ms != 0 ? config->copy_keep_ms : COPY_KEEP_MS;
@@ -94,6 +96,7 @@ void replica_destroy(struct replica *r)
 	buf_free(&r->conflicts);
 	buf_free(&r->spooled);
 	buf_free(&r->restarts);
+	buf_free(&r->forwarded);
 	buf_free(&r->conversion.large);
 	audit_cancel_all(r);
 	mem_free(r);

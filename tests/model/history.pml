@@ -3,7 +3,7 @@
  * Its two unsent transactions wrote the keys A and B, and the key C. The primary's clients write any
  * key at any time. The primary may restart, which loses its record of those writes and its case, and
  * may fail for good; any other node can then be elected. Nodes merge each other's states whenever
- * their vectors allow it.
+ * their vectors allow it. A replica may instead get the merge as a delta, and then keeps its record.
  *
  * A state is the set of keys with a write of a successor, and the set with an unsent write in force.
  * `judged` says that its vector includes the unsent writes and a later term.
@@ -20,6 +20,7 @@
  *   NO_CLOSURE     a conflict rejects only its key
  *   NO_DOUBT       a lost record counts as empty
  *   LATE_SAVE      the merge does not wait for the file
+ *   BARE_FORWARD   the delta has the late state without the restores
  */
 #define A 1
 #define B 2
@@ -31,7 +32,8 @@
 byte written[NODES];  /* by a successor */
 byte undone[NODES];   /* of those, the keys that an unsent write has changed afterwards */
 byte accepted[NODES]; /* by the merge */
-bool has_term[NODES], judged[NODES], is_down[NODES], has_record[NODES];
+bool has_term[NODES], judged[NODES], is_down[NODES], has_record[NODES], has_delta[NODES];
+byte base[NODES];     /* of the delta that forwards it: `written` at that time */
 byte primary = 1, rejected, file, restarts, ever_written;
 bool has_ruling, has_failed;
 
@@ -108,6 +110,18 @@ end:	do
 		from = 0;
 		check(me)
 	}
+	:: atomic { /* the primary's stream, up to the delta that forwards its merge */
+		!is_down[me] && has_term[me] && !judged[me] && !is_down[primary] && has_delta[primary] ->
+		written[me] = written[me] | base[primary];
+#ifdef BARE_FORWARD
+		merge_unjudged(me);
+#else
+		accepted[me] = accepted[primary];
+		undone[me] = undone[me] | (written[me] & accepted[me]);
+		judged[me] = true;
+#endif
+		check(me)
+	}
 	:: atomic { /* a late node is not elected while another can lead */
 		is_down[primary] && !is_down[me] && has_term[me] -> primary = me
 	}
@@ -138,6 +152,8 @@ end:	do
 		accepted[primary] = ALL & ~rejected;
 		undone[primary] = written[primary] & ~rejected;
 		judged[primary] = true;
+		base[primary] = written[primary];
+		has_delta[primary] = true;
 		has_ruling = false;
 		check(primary)
 	}

@@ -2,6 +2,7 @@
  *
  * One transaction has a part in each of two partitions. The primary's shards commit them at different
  * times. The replica gets both in one live message, or, if the stream has skipped them, each by repair.
+ * The deltas that forward a joint round come like the latter.
  * It may give up waiting at any time, and the primary may fail at any time. A set of parts is a mask.
  *
  * WHOLE: a replica that is not torn has both parts or none. So has a reader, and a successor.

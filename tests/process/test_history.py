@@ -48,17 +48,20 @@ def crash_with_unsent(old, *commands):
 
 
 class Failover:
-    """Of two nodes, both lead while they are apart, so the former primary can take its time to write."""
+    """Both primaries lead while they are apart, so the former one can take its time to write. A third node stays with the successor."""
 
     def __init__(self, make_mesh, *before, shards=(2, 3), prepare=lambda node: None, **options):
-        self.mesh = make_mesh(shards, relayed=True, writers="primary", **options)
+        quorum = {"failover_quorum": 1} if len(shards) > 2 else {}
+        self.mesh = make_mesh(shards, relayed=True, writers="primary", **quorum, **options)
         self.old = primary_of(self.mesh)
-        self.new, = (node for node in self.mesh if node is not self.old)
+        rest = [node for node in self.mesh if node is not self.old]
         prepare(self.old)
         run(self.old, ("SET", "first", 1), *before)
-        confirm(self.old, 1)
-        self.mesh.partition([self.old], [self.new])
-        primary_of([self.new])
+        confirm(self.old, len(rest))
+        self.mesh.partition([self.old], rest)
+        self.new = primary_of(rest)
+        self.replica = next((node for node in rest if node is not self.new), None)
+        self.states = self.replica and states_received(self.replica)
 
     def restart_old(self):
         assert call(self.old, "WAITAOF", 1, 0, 60000)[0] == 1
@@ -66,10 +69,19 @@ class Failover:
         self.old.start()
 
     def heal(self):
-        """Returns the keys of database 0, on which both nodes agree."""
+        """Returns the keys of database 0, on which all nodes agree. The third one must get there without a state sync."""
         self.mesh.heal()
         assert primary_of(self.mesh) is self.new
-        return converged(self.mesh, self.new)
+        data = converged(self.mesh, self.new)
+        assert self.replica is None or states_received(self.replica) == self.states
+        return data
+
+
+WITH_REPLICA = (2, 3, 2)  # shards
+
+
+def states_received(node):
+    return sum(peer["states_received"] for peer in node.cluster_status()["peers"])
 
 
 def converged(mesh, primary):
@@ -181,7 +193,7 @@ def commands(cases, column):
 @pytest.mark.parametrize("way", ["live", "restart", "checkpoint"])
 def test_each_type(make_mesh, way):
     cases = CONFLICTS | COMPATIBLE
-    f = Failover(make_mesh, *commands(cases, 0))
+    f = Failover(make_mesh, *commands(cases, 0), shards=WITH_REPLICA)
     run(f.old, *commands(cases, 1))
     run(f.new, *commands(cases, 2))
     expected = {key.decode(): item for (_, key), item in cluster.contents(f.new.port).items() if key != b"first"}
@@ -266,7 +278,7 @@ def test_each_pair_of_commands(make_mesh):
     def states(data, run):
         return [[data.get((0, f"{key}:{{{n}}}:{run}".encode())) for key in "KSD"] for n in range(len(cases))]
 
-    f = Failover(make_mesh, column(0, "real") + column(3, "real"))
+    f = Failover(make_mesh, column(0, "real") + column(3, "real"), shards=WITH_REPLICA)
     pipeline(f.old, column(1, "real", 3))
     replies = pipeline(f.new, column(2, "real", 7))
     before = cluster.contents(f.new.port)
@@ -365,12 +377,13 @@ def test_each_pair_of_stream_commands(make_mesh):
     def create(node, run):
         pipeline(node, [words(text, key)[0] for key in keys(run) for text in STREAM])
 
-    f = Failover(make_mesh, prepare=lambda node: create(node, "real"))
+    f = Failover(make_mesh, prepare=lambda node: create(node, "real"), shards=WITH_REPLICA)
     pipeline(f.new, column(1, "real", 7))
     pipeline(f.old, column(0, "real", 3))  # later by the clock
     before = stream_states(f.new, keys("real"))
     f.heal()
     numbers = {int(t[0].split("{")[1].split("}")[0]) for t in saved(f.old)}
+    assert stream_states(f.replica, keys("real")) == stream_states(f.new, keys("real"))
     create(f.new, "serial")
     pipeline(f.new, column(0, "serial", 3) + column(1, "serial", 7))
     wrong = []
@@ -616,7 +629,7 @@ def test_a_large_collection_is_restored_where_it_has_changed(make_mesh, seed):
     keys = ["list", "hash", "set", "zset"]
     f = Failover(make_mesh, ("RPUSH", "list", *names), ("HSET", "hash", *(word for name in names for word in (name, 5))),
                  ("HPEXPIREAT", "hash", FAR, "FIELDS", 10, *names[:10]), ("SADD", "set", *names),
-                 ("ZADD", "zset", *(word for name in names for word in (5, name))), ("PEXPIREAT", "list", FAR), shards=(1, 1))
+                 ("ZADD", "zset", *(word for name in names for word in (5, name))), ("PEXPIREAT", "list", FAR), shards=(1, 1, 1))
     unsent = [("SET", "conflict", "old"), ("PERSIST", "list"), ("PEXPIREAT", "set", FAR), ("LPOP", "list", 7), ("RPOP", "list", 3)]
     for i, name in enumerate(names[:20] + rng.sample(names[20:-20], 100)):
         unsent += [rng.choice([("LREM", "list", 1, name), ("LPUSH", "list", i), ("RPUSH", "list", i)]),
@@ -633,7 +646,7 @@ def test_a_large_collection_is_restored_where_it_has_changed(make_mesh, seed):
     assert len(saved(f.old)) == 1
 
 
-@pytest.mark.parametrize("unsent_kb, way", [(1, "diff"), (6000, "copy")])
+@pytest.mark.parametrize("unsent_kb, way", [(1, "diff"), (20000, "copy")])
 def test_a_large_partition(make_mesh, unsent_kb, way):
     f = Failover(make_mesh, *(("RPUSH", "{p}jobs", "x" * 10000) for _ in range(60)), ("HSET", "{p}hash", "a", 1, "b", 1), shards=(1, 1))
     run(f.old, ("HSET", "{p}hash", "a", 2), *(("RPUSH", "{p}jobs", "y" * 10 * unsent_kb) for _ in range(100)))

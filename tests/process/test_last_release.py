@@ -165,6 +165,20 @@ def test_old_nodes_follow_a_new_successor(make_mesh, released, tmp_path):
     assert not any("malformed" in node.log() for node in mesh)
 
 
+def test_an_old_replica_gets_a_primarys_merge_by_state_sync(make_mesh, released, tmp_path):
+    """The former primary cannot reach it, so it has no other way to the unsent writes."""
+    mesh = make_mesh([2, 1, 2], start=False, relayed=True, writers="primary", failover_quorum=1)
+    replica = mesh[2]
+    replica.programs, replica.settings["replica_priority"] = install(tmp_path / "programs", released), 0
+    f = test_history.Failover(lambda *_, **__: mesh.start())
+    test_history.run(f.old, [("RPUSH", "jobs", "a"), ("SET", "n", 1)], ("SET", "session", "old"))
+    test_history.run(f.new, ("SET", "session", "new"))
+    mesh.partition([f.old, f.new], [f.new, replica])
+    await_event("the job arrives", lambda: try_call(replica, "LLEN", "jobs") == 1, every=0.05)
+    assert test_history.values(test_history.converged(mesh, f.new)) == {"n": b"1", "jobs": [b"a"], "session": b"new"}
+    assert not any("malformed" in node.log() for node in mesh)
+
+
 def test_the_last_release_replays_the_marks_of_a_primary(make_mesh, released):
     node, = make_mesh([2], writers="primary", appendfsync="always")
     test_history.run(primary_of([node]), ("RPUSH", "list", "a"), ("COPY", "list", "copy"), ("APPEND", "text", "a"), ("SETBIT", "text", 9, 1))

@@ -203,7 +203,7 @@ enum refusal {
 	REFUSAL_OVERLAP,   /* vector_conflicts() */
 	REFUSAL_EPOCHS,    /* the vector is full */
 	REFUSAL_MALFORMED,
-	REFUSAL_DIVERGED, /* the delta refers to a value that differs here; never sent to a peer */
+	REFUSAL_DIVERGED, /* only a state sync can give the delta's result; never sent to a peer */
 	REFUSAL__COUNT
 };
 

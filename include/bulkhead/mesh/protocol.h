@@ -32,6 +32,8 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 #define PEER_HELLO_PARTS (PEER_HELLO_LANES >> 14)
 /* Likewise if it pads PEER_ACK_PACE. */
 #define PEER_HELLO_PADDING (PEER_HELLO_LANES >> 15)
+/* Likewise if it accepts deltas that forward a merge (crdt/delta.h). */
+#define PEER_HELLO_FORWARDS (PEER_HELLO_LANES >> 16)
 
 /* Longest message before and after the handshake. */
 #define PEER_HANDSHAKE_MAX (32ull << 10)

@@ -359,7 +359,9 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 	if (refusal == REFUSAL_NONE)
 		refusal = rebase_finish(r, &c->rebase);
 	if (refusal == REFUSAL_NONE)
-		refusal = ruling_transact(r, partition, &c->theirs, adopt, c);
+		refusal =
+			ruling_transact(r, (struct state_merge){ partition, &c->theirs, adopt, c,
+								 .forward.form = FORWARD_NOTHING });
 	if (refusal == REFUSAL_NONE)
 		set_staged_bytes(r, partition, 0);
 	receiver_cancel(r, partition);

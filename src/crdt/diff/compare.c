@@ -23,6 +23,7 @@
 #include "diff/unit.h"
 #include "diff/whole.h"
 #include "diff/written.h"
+#include "history/forward.h"
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/scratch.h"
@@ -70,21 +71,25 @@ static bool overlap(const struct span *a, const struct span *b)
 	return span_covers(a, b->last) || span_covers(b, a->last);
 }
 
-/* Returns true if a write that the source had from the start may have arrived since the latest
- * answer. It can create a unit that the source has removed, behind the receiver's walk. */
-static bool has_gained(const struct replica *r, const struct comparison *c)
+bool compare_has_gained(const struct vector *now, const struct vector *before,
+			const struct vector *source)
 {
-	const struct vector *now = replicated_vector(r->sh, c->partition);
 	for (const struct span *s = now->span; s < now->span + now->count; s++) {
-		if (vector_covers_span(&c->ours, s))
+		if (vector_covers_span(before, s))
 			continue;
-		for (uint64_t i = 0; i < c->first.count; i++) {
-			const struct span *first = &c->first.span[i];
-			if (overlap(s, first) && !vector_covers_span(&c->ours, first))
+		for (const struct span *t = source->span; t < source->span + source->count; t++) {
+			if (overlap(s, t) && !vector_covers_span(before, t))
 				return true;
 		}
 	}
 	return false;
+}
+
+/* Returns true if a write that the source had from the start may have arrived since the latest
+ * answer. It can create a unit that the source has removed, behind the receiver's walk. */
+static bool has_gained(const struct replica *r, const struct comparison *c)
+{
+	return compare_has_gained(replicated_vector(r->sh, c->partition), &c->ours, &c->first);
 }
 
 static bool is_valid(const struct replica *r, const struct comparison *c)
@@ -424,13 +429,16 @@ static enum refusal sort_tasks(struct replica *r, struct comparison *c, struct w
 	return trial.is_complete ? REFUSAL_NONE : refusal;
 }
 
-static bool holds_too_much(const struct replica *r)
+/* A late state has a higher limit, because each replica would have to repeat a copy of it. */
+static bool holds_too_much(const struct replica *r, const struct comparison *c)
 {
+	const uint64_t pieces =
+		forward_is_due(r, c->partition, &c->theirs) ? FORWARD_PIECES : HELD_PIECES;
 	const uint64_t share = r->sh->node_part_bytes / HELD_SHARE;
 	uint64_t cost = 0;
 	for (unsigned p = r->first; p < r->end; p++)
 		cost += r->comparisons[p] != NULL ? r->comparisons[p]->cost : 0;
-	return cost > HELD_PIECES * r->config.piece_bytes || (share != 0 && cost > share);
+	return cost > pieces * r->config.piece_bytes || (share != 0 && cost > share);
 }
 
 /* REFUSAL_GAP: writes outrun the comparison. This also limits the spool, to the states that differ
@@ -486,7 +494,7 @@ static enum refusal take_answer(struct replica *r, struct comparison *c, struct 
 		refusal = sort_tasks(r, c, answer);
 	if (refusal != REFUSAL_NONE)
 		return refusal;
-	c->is_spooled |= c->cost > 0 && holds_too_much(r);
+	c->is_spooled |= c->cost > 0 && holds_too_much(r, c);
 	if (c->is_spooled && !c->may_spool)
 		return REFUSAL_TOO_LARGE;
 	return check_limits(r, c);
@@ -527,6 +535,7 @@ static void put_progress(const struct replica *r, struct comparison *c, struct s
 	wire_put_bytes(out, c->is_spooled ? slice_of_buf(&c->diff) : (struct slice){ 0 });
 	if (c->is_spooled) {
 		buf_free(&c->diff);
+		c->spooled_cost += c->cost;
 		c->cost = 0;
 	}
 	doubt_put_text(r, c, out);

@@ -42,6 +42,7 @@ struct comparison {
 	unsigned restart_count;
 	uint64_t voidable_bytes; /* of each TASK_STATE since the last one */
 	uint64_t cost;           /* of merging that, in bytes */
+	uint64_t spooled_cost;   /* of merging what gossip has */
 	int64_t growth;          /* of the data by each TASK_STATE */
 	uint64_t changed_bytes;  /* of TASK_CHANGE, and of states that may be void */
 	uint64_t their_bytes;    /* of the source's partition */
@@ -64,6 +65,9 @@ void compare_put_status(struct replica *r, unsigned partition, uint64_t attempt,
 /* Returns the partition's comparison if it has that id and stage, and its diff is still valid. */
 const struct comparison *compare_find(const struct replica *r, unsigned partition, uint64_t id,
 				      enum diff_stage stage);
+/* Returns true if `now` may have a write of `source` that `before` lacks. */
+bool compare_has_gained(const struct vector *now, const struct vector *before,
+			const struct vector *source);
 /* Returns about how many bytes a complete diff adds to the data. */
 int64_t compare_growth(const struct replica *r, const struct comparison *c);
 /* Returns true if the data may grow by that much in a merge in place. */

@@ -3,6 +3,7 @@
  *
  *   replacement   the replaced key, 0
  *   request       the empty key, the request's number + 1
+ *   forward       the empty key, FORWARD_NUMBER
  *   patch         the string's key, PATCH_FLAG | the first bit << WIDTH_BITS | the number of bits
  *
  * Invariant: only the WAL gets a mark, and it never gets half of one.
@@ -17,6 +18,7 @@
 enum { WIDTH_BITS = 7 };
 /* Above the bits of the longest string that a WAL takes, and far below any dot. */
 #define PATCH_FLAG (2 * 8 * EFFECT_BYTES_MAX << WIDTH_BITS)
+#define FORWARD_NUMBER (PATCH_FLAG - 1)
 
 static bool is_wanted(const struct replica *r)
 {
@@ -59,6 +61,11 @@ void marks_put_patch(struct replica *r, unsigned db, const struct key *k, uint64
 	put(r, db, k, PATCH_FLAG | first_bit << WIDTH_BITS | bits);
 }
 
+void marks_put_forward(struct replica *r, unsigned partition)
+{
+	put(r, 0, &(struct key){ .partition = (uint8_t)partition }, FORWARD_NUMBER);
+}
+
 /* Not through the sink, which may end the transaction. It leaves a frame room for this. */
 void marks_put_request(struct replica *r, unsigned number)
 {
@@ -87,6 +94,8 @@ struct wal_mark marks_read(const struct effect *e)
 		return (struct wal_mark){ MARK_PATCH, .key = { k.ptr, k.len },
 					  .first_bit = (number - PATCH_FLAG) >> WIDTH_BITS,
 					  .bits = (unsigned)(number % (1 << WIDTH_BITS)) };
+	if (number == FORWARD_NUMBER)
+		return (struct wal_mark){ .kind = MARK_FORWARD };
 	if (number > 0)
 		return (struct wal_mark){ MARK_REQUEST, .request = (unsigned)number - 1 };
 	return (struct wal_mark){ MARK_REPLACEMENT, .key = { k.ptr, k.len } };

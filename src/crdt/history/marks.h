@@ -4,7 +4,7 @@
 
 #include "replica-local.h"
 
-enum mark_kind { MARK_NONE, MARK_REPLACEMENT, MARK_REQUEST, MARK_PATCH };
+enum mark_kind { MARK_NONE, MARK_REPLACEMENT, MARK_REQUEST, MARK_PATCH, MARK_FORWARD };
 
 struct wal_mark {
 	enum mark_kind kind;
@@ -20,6 +20,8 @@ struct wal_mark {
 void marks_put_replacement(struct replica *r, unsigned db, const struct key *k);
 void marks_put_patch(struct replica *r, unsigned db, const struct key *k, uint64_t first_bit,
 		     unsigned bits);
+/* The partition's next span only forwards the merge that precedes it. */
+void marks_put_forward(struct replica *r, unsigned partition);
 void marks_put_request(struct replica *r, unsigned number);
 
 struct wal_mark marks_read(const struct effect *e);

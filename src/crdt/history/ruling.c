@@ -877,7 +877,7 @@ static enum refusal admit(struct replica *r, unsigned partition, const struct ve
 	*ret = NULL;
 	if (has_history && vector_is_late(ours, theirs))
 		return REFUSAL_GAP;
-	if (!has_history || !vector_is_late(theirs, ours)) {
+	if (!forward_is_due(r, partition, theirs)) {
 		touched_lose_track(r, partition);
 		return REFUSAL_NONE;
 	}
@@ -893,24 +893,27 @@ static enum refusal admit(struct replica *r, unsigned partition, const struct ve
 	return has_conflict ? REFUSAL_GAP : REFUSAL_NONE;
 }
 
-enum refusal ruling_transact(struct replica *r, unsigned partition, const struct vector *theirs,
-			     enum refusal (*merge)(struct replica *r, void *arg), void *arg)
+enum refusal ruling_transact(struct replica *r, struct state_merge merge)
 {
+	const unsigned partition = merge.partition;
+	const struct vector *theirs = merge.theirs;
 	struct merging m = {
-		.sink = { note_change }, .theirs = theirs, .merge = merge, .arg = arg
+		.sink = { note_change }, .theirs = theirs, .merge = merge.run, .arg = merge.arg
 	};
 	struct effect_sink *const sink = r->sh->sink;
 	enum refusal refusal = admit(r, partition, theirs, &m.ruling);
 	if (refusal != REFUSAL_NONE)
 		return refusal;
 	if (m.ruling == NULL)
-		return replica_transact(r, merge, arg);
+		return replica_transact(r, forward_run, &merge);
+	merge.run = merge_and_amend;
+	merge.arg = &m;
 	if (!explains_all(r, m.ruling, theirs))
 		refusal = find_strays(r, &m, theirs);
 	if (refusal == REFUSAL_NONE)
 		refusal = find_changes(r, &m);
 	if (refusal == REFUSAL_NONE)
-		refusal = replica_transact(r, merge_and_amend, &m);
+		refusal = replica_transact(r, forward_run, &merge);
 	reversal_end(&m.reversal);
 	r->sh->sink = sink; /* a shortage may have ended keep() */
 	if (refusal == REFUSAL_NONE && !r->sh->tx.is_open)

@@ -214,9 +214,9 @@ void touched_note(struct replica *r, unsigned partition, struct slice op)
 {
 	struct touched *t = r->touched;
 	struct wire in = wire_of(op);
-	if (t->since[partition] == 0)
-		return;
 	const unsigned head = wire_u8(&in), target = head & (BH_MEMBER_DBS - 1);
+	if (t->since[partition] == 0 || head == OP_MERGE)
+		return;
 	(void)wire_take(&in, 1 + sizeof(uint64_t));
 	const struct unit key = { head >> OP_DB_SHIFT, wire_bytes(&in), 0 };
 	if (target == OP_FLUSH) {

@@ -354,17 +354,25 @@ static void forget_partition(struct listing *l, unsigned partition)
 	l->is_dropped[partition] = true;
 }
 
-/* Sets the partitions in which the frame is unsent. Returns false if there are none. */
+/* Sets the partitions in which the frame is unsent. Returns false if there are none. A span that
+ * only forwards a merge is no write: the primary may have merged the same state itself. */
 static bool find_unsent(struct listing *l, struct wire in, bool is_unsent[BH_PARTITIONS])
 {
 	bool has_unsent = false, has_sent = false, has_own = false;
+	bool is_forwarded[BH_PARTITIONS] = { 0 };
 	unsigned adopted = BH_PARTITIONS;
 	for (struct effect e; next_effect(&in, &e);) {
 		if (e.kind == EFFECT_PARTITION_DROP)
 			forget_partition(l, e.partition);
+		if (marks_read(&e).kind == MARK_FORWARD)
+			is_forwarded[e.partition] = true;
 		if (e.kind != EFFECT_VECTOR_ADD)
 			continue;
 		const uint64_t stamp = replicated_span_of(&e).last;
+		if (is_forwarded[e.partition] && !primary_has(l, e.partition, stamp)) {
+			note_reached(l, e.partition, stamp);
+			continue;
+		}
 		l->stamp = stamp;
 		has_own |= stamp_node(stamp) == l->r->config.node_id;
 		if (primary_has(l, e.partition, stamp)) {

@@ -39,6 +39,7 @@ struct merge {
 	struct wire in;
 	struct slice bytes;
 	const struct span *span;         /* of a delta */
+	const struct delta *forwarder;   /* the same, if its merge has to be repeated; or NULL */
 	const struct key_filter *staged; /* NULL: the delta is for the partition itself */
 	enum refusal failure;            /* what it means if an operation is not applied */
 	/* A command raises its event once, not once per element. */
@@ -373,10 +374,22 @@ bool merge_staged_delta(struct replica *r, struct delta *d, const struct vector 
 static enum refusal apply_delta(struct replica *r, void *arg)
 {
 	struct merge *m = arg;
-	if (!add_span(m, m->span) || !vector_add(m->theirs, m->span))
+	const size_t events = notify_mark(r->sh);
+	const bool has_restores = m->forwarder != NULL && m->in.left > 0;
+	if (!add_span(m, m->span))
+		return REFUSAL_EPOCHS;
+	if (m->forwarder != NULL) {
+		const enum refusal refusal = r->repeat_merge(r, m->forwarder, &m->ours);
+		if (refusal != REFUSAL_NONE)
+			return refusal;
+		(void)vector_join(&m->ours, m->theirs); /* as the partition's has */
+	}
+	if (!vector_add(m->theirs, m->span))
 		return REFUSAL_EPOCHS;
 	if (!apply_ops(m))
 		return m->failure;
+	if (has_restores)
+		notify_drop(r->sh, events); /* they would tell of rejected writes */
 	const uint64_t end = r->sh->page->replica.end;
 	if (backlog_takes(r->sh, 1, r->merged_bytes + m->bytes.len))
 		backlog_append(r->sh, BACKLOG_MERGED, m->bytes);
@@ -394,11 +407,17 @@ static enum refusal merge_decoded(struct replica *r, struct delta *d, struct sli
 		return refusal;
 	if (r->is_unfinished[d->partition])
 		return REFUSAL_GAP;
-	if (!vector_includes(&m.ours, &d->context) && !FAULT_BREAKS("replica.causal"))
+	if (!delta_follows(d, &m.ours) && !FAULT_BREAKS("replica.causal"))
 		return REFUSAL_GAP;
-	if (d->form == DELTA_STUB && (refusal = assembly_find(r, d, &bytes)) != REFUSAL_NONE)
-		return refusal;
-	m.in = wire_of((struct slice){ bytes.ptr + d->head.len, bytes.len - d->head.len });
+	struct delta assembled;
+	if (d->form == DELTA_STUB) {
+		if ((refusal = assembly_find(r, d, &bytes)) != REFUSAL_NONE)
+			return refusal;
+		(void)delta_decode(bytes, &assembled);
+	}
+	const struct delta *whole = d->form == DELTA_STUB ? &assembled : d;
+	m.in = wire_of(whole->ops);
+	m.forwarder = d->base.len > 0 && !vector_includes(&m.ours, &d->context) ? whole : NULL;
 	m.bytes = bytes;
 	m.span = &d->span;
 	refusal = replica_transact(r, apply_delta, &m);
@@ -451,20 +470,30 @@ bool merge_add_vector(struct replica *r, unsigned partition, const struct vector
 	return true;
 }
 
-static enum refusal apply_state(struct replica *r, void *arg)
+enum refusal merge_databases(struct replica *r, unsigned partition, struct vector *theirs,
+			     struct slice databases)
 {
-	struct merge *m = arg;
-	struct wire in = m->in;
-	if (!merge_add_vector(r, m->partition, m->theirs))
+	struct wire in = wire_of(databases);
+	struct merge m;
+	merge_init(&m, r, partition, theirs);
+	if (!merge_add_vector(r, partition, theirs))
 		return REFUSAL_EPOCHS;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {
 		struct slice keys = wire_section(&in);
-		if (in.is_bad || !merge_db(m, db, wire_of(keys)))
+		if (in.is_bad || !merge_db(&m, db, wire_of(keys)))
 			return REFUSAL_MALFORMED;
 	}
-	r->sh->page->replica.states_merged++;
 	return REFUSAL_NONE;
+}
+
+static enum refusal apply_state(struct replica *r, void *arg)
+{
+	const struct merge *m = arg;
+	const enum refusal refusal =
+		merge_databases(r, m->partition, m->theirs, (struct slice){ m->in.at, m->in.left });
+	r->sh->page->replica.states_merged += refusal == REFUSAL_NONE;
+	return refusal;
 }
 
 enum refusal replica_merge_state(struct replica *r, struct slice state)
@@ -481,7 +510,9 @@ enum refusal replica_merge_state(struct replica *r, struct slice state)
 		return refusal;
 	if (r->is_unfinished[partition])
 		return REFUSAL_GAP;
-	return ruling_transact(r, partition, &theirs, apply_state, &m);
+	const struct forward forward = { FORWARD_STATE, .bytes = { m.in.at, m.in.left } };
+	return ruling_transact(r, (struct state_merge){ partition, &theirs, apply_state, &m,
+							forward });
 }
 
 enum refusal merge_load_state(struct replica *r, struct slice state)

@@ -80,10 +80,15 @@ void op_put_reference(const struct object *o, enum transfer_kind kind, unsigned 
 	object_op_end(o);
 }
 
+bool op_has_room(struct replica *r, uint64_t bytes)
+{
+	return bytes <= r->config.backlog_bytes / 2 ||
+	       (bytes <= DELTA_BYTES_MAX && memory_allows_heap(r->sh, 2 * bytes));
+}
+
 bool op_reserve(struct replica *r, uint64_t bytes)
 {
-	if (bytes <= r->config.backlog_bytes / 2 ||
-	    (bytes <= DELTA_BYTES_MAX && memory_allows_heap(r->sh, 2 * bytes)))
+	if (op_has_room(r, bytes))
 		return true;
 	r->omitted_tx = r->sh->tx.begun_id;
 	return false;

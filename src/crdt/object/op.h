@@ -19,6 +19,8 @@
  * or, if it removes a range of members from a sorted set,
  *
  *   OP_REFERENCE_RANGE u8 | their number varint | the first and the last: score u64, byte string
+ *
+ * A delta may begin with two operations whose first byte is OP_MERGE (history/forward.c).
  */
 #ifndef BULKHEAD_CRDT_OBJECT_OP_H
 #define BULKHEAD_CRDT_OBJECT_OP_H
@@ -30,6 +32,7 @@ struct prior;
 enum op_target { OP_REFERENCE = 13, OP_REMOVES_ONLY = 14, OP_FLUSH = 15 };
 enum { OP_DB_SHIFT = 4, OP_REASON_SHIFT = 6, ALL_TYPES = (1 << TYPE__COUNT) - 1 };
 enum { OP_REFERENCE_RANGE = TRANSFER_MOVE + 1 };
+enum { OP_MERGE = 255 };   /* a whole first byte; that of an OP_FLUSH has database 0 */
 enum { OP_ALL_DBS = 255 }; /* in the byte that names the database of an OP_FLUSH */
 _Static_assert(BH_MEMBER_DBS == 1 << OP_DB_SHIFT && (int)CORE_TYPES == (int)OP_REASON_SHIFT &&
 		       (int)TYPE__COUNT <= (int)OP_REFERENCE,
@@ -48,8 +51,10 @@ bool op_may_refer_to(const struct replica *r, const struct entry *value);
 /* Appends an OP_REFERENCE: the object gets the value of that key, which may be its own. */
 void op_put_reference(const struct object *o, enum transfer_kind kind, unsigned from_db,
 		      const struct key *from);
-/* Returns true if there is memory for operations of so many bytes. Otherwise the caller leaves them
- * out, and peers get the transaction by a state sync. */
+/* Returns true if there is memory for operations of so many bytes. */
+bool op_has_room(struct replica *r, uint64_t bytes);
+/* The same, but otherwise the caller leaves them out, and peers get the transaction by a state
+ * sync. */
 bool op_reserve(struct replica *r, uint64_t bytes);
 
 /* Starts an operation with any target; `removes` has a bit per type. object_op_end() ends it. */

@@ -5,7 +5,8 @@
  * not move either, they are discarded so that the other partitions go on. That is always safe: the
  * vectors still show the lag, and repair.c fetches the deltas again.
  *
- * A former primary's unsent deltas are dropped: the primary fetches its state instead (late/).
+ * A former primary's unsent deltas are dropped: the primary fetches its state instead (late/), and
+ * forwards the merge.
  *
  * Deltas that wait for a state get extra room, since fetching them again may take another state.
  *
@@ -42,7 +43,9 @@ static enum verdict judge(const struct mesh *m, const struct delta *delta)
 		return VERDICT_OVERLAP;
 	if (vector_covers(fed, delta->span.last))
 		return VERDICT_KNOWN;
-	if (!vector_includes(fed, &delta->context) || terms_hold_delta(m, delta))
+	const bool takes_forwards = m->partition[delta->partition].channel->knows_history;
+	if (!(takes_forwards ? delta_follows(delta, fed) : vector_includes(fed, &delta->context)) ||
+	    terms_hold_delta(m, delta))
 		return VERDICT_EARLY;
 	return terms_refuse_delta(m, delta) ? VERDICT_LATE : VERDICT_USABLE;
 }
@@ -71,7 +74,7 @@ static bool feed(struct mesh *m, struct peer_link *l, const struct delta *delta,
 	     !group_defer_delta(m, l, delta, bytes)))
 		channel_put_delta(part->channel, bytes);
 	if (verdict == VERDICT_USABLE) {
-		stored_add(&part->fed, &delta->span);
+		stored_add_delta(&part->fed, delta);
 		partset_add(&m->releasable, delta->partition);
 	}
 	partset_remove(&l->inbox.stuck, delta->partition);
@@ -87,6 +90,8 @@ static bool on_delta(struct mesh *m, struct peer_link *l, struct slice bytes, bo
 		return true;
 	if (is_part)
 		parts_on_part(l, &delta);
+	if (delta.base.len > 0 && delta.form != DELTA_PIECE)
+		parts_note_disorder(l); /* the stream does not mark the parts of a joint round */
 	struct fifo *held = &l->inbox.held[delta.partition];
 	uint64_t before = fifo_len(held);
 	if (before > 0 || !feed(m, l, &delta, bytes)) {

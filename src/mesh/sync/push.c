@@ -172,11 +172,11 @@ static bool replay_takes(const struct mesh *m, struct link_push *push, const str
 		return false;
 	const unsigned p = delta.partition;
 	const struct vector *theirs = stored_get(&push->theirs[p]);
-	if (!vector_includes(theirs, &delta.context)) {
+	if (!delta_follows(&delta, theirs)) {
 		push->resume[p] = min_u64(push->resume[p], r->cursor->position);
 		return false;
 	}
-	stored_add(&push->theirs[p], &delta.span);
+	stored_add_delta(&push->theirs[p], &delta);
 	return true;
 }
 
@@ -208,6 +208,17 @@ static bool is_full(const struct batch *b)
 static bool takes_pieces(const struct peer_link *l)
 {
 	return (l->stream->remote.recoveries & PEER_HELLO_DELTA_PIECES) != 0;
+}
+
+static bool takes_forwards(const struct peer_link *l)
+{
+	return (l->stream->remote.recoveries & PEER_HELLO_FORWARDS) != 0;
+}
+
+static bool knows_form(const struct peer_link *l, const struct delta *delta)
+{
+	return (delta->base.len == 0 || takes_forwards(l)) &&
+	       (takes_pieces(l) || !delta_has_reference(delta));
 }
 
 /* A replay may interrupt the pieces of a live transaction, which then go on where they were. */
@@ -246,7 +257,7 @@ static bool will_send(const struct batch *b, const struct cursor *c,
 	    partset_has(&b->link->ownership.wants, record->payload.ptr[0]))
 		return delta_decode(record->payload, ret);
 	return is_pulled(b->m, push, record->payload, ret) &&
-	       vector_includes(stored_get(&push->theirs[ret->partition]), &ret->context);
+	       delta_follows(ret, stored_get(&push->theirs[ret->partition]));
 }
 
 /* Sends the frame's next piece, or skips a delta. Returns false if that has been overwritten. */
@@ -257,7 +268,7 @@ static bool send_piece(struct batch *b, const struct reader *r, struct frame *f)
 	struct delta delta;
 	if (!backlog_read_part(page, f->next, 0, DELTA_HEAD_BYTES_MAX, &b->head, &record))
 		return false;
-	if (will_send(b, r->cursor, &record, &delta)) {
+	if (will_send(b, r->cursor, &record, &delta) && knows_form(b->link, &delta)) {
 		if (!backlog_read_part(page, f->next, f->offset, DELTA_PIECE_BYTES, &b->part,
 				       &record))
 			return false;
@@ -310,8 +321,8 @@ static bool suits_peer(const struct peer_link *l, const struct backlog_record *r
 	struct delta delta;
 	if (record->payload_bytes > item_bytes_max(l))
 		return false;
-	return takes_pieces(l) || !is_delta(record) ||
-	       (delta_decode(record->payload, &delta) && !delta_has_reference(&delta));
+	return (takes_pieces(l) && takes_forwards(l)) || !is_delta(record) ||
+	       (delta_decode(record->payload, &delta) && knows_form(l, &delta));
 }
 
 static void put_disorder(struct batch *b)
@@ -339,7 +350,7 @@ static void put_record(struct batch *b, struct reader *r)
 	if (r->cursor->position < r->cursor->live || record->kind == BACKLOG_MERGED)
 		put_disorder(b);
 	if (is_delta(record) && frame_at(r->cursor)->is_large) {
-		if (delta_decode(record->payload, &delta))
+		if (delta_decode(record->payload, &delta) && knows_form(b->link, &delta))
 			put_stub(b, item_of(b, r), &delta, record->payload_bytes);
 	} else if (suits_peer(b->link, record)) {
 		wire_put_u8(b->out, item_of(b, r));

@@ -298,6 +298,7 @@ static void abandon_round(struct mesh *m)
 	struct group *g = &m->group;
 	g->stage = GROUP_UNSETTLED;
 	g->has_open_round |= !partset_is_empty(&g->in_round);
+	g->has_open_joint_round |= m->late.stage == LATE_MERGING;
 	g->since_us = m->now.mono_us + 1;
 	drop(m);
 	late_end_round(m, false);
@@ -371,7 +372,7 @@ static void review_round(struct mesh *m)
 	if (g->stage != GROUP_UNSETTLED || !channels_have_settled(m, g->since_us, &g->round))
 		return;
 	g->stage = GROUP_IDLE;
-	g->has_open_round = false;
+	g->has_open_round = g->has_open_joint_round = false;
 	if (g->bytes == 0 && is_any_staged(m))
 		start_round(m);
 }

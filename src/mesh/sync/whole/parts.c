@@ -4,7 +4,7 @@
  * The primary finds them in its backlogs. Its live stream marks them, and has a whole transaction
  * in one message. Repair works per partition, so after a replay, a state or a gap in the stream the
  * receiver asks the sender for its vectors. The answer waits until the sender's shards have ended
- * the transactions that it had begun.
+ * the transactions that it had begun. The receiver also asks after a forwarded merge (ADR 219).
  *
  * A former primary takes back a rejected transaction partition by partition (sync/late/). So from
  * the first on, the successor's term counts as a part in each of its late partitions.
@@ -371,7 +371,7 @@ static void answer(struct mesh *m, struct peer_link *l)
 	}
 	/* The peer may have a part of a joint round that some shards have yet to report. */
 	if (own->answer != ANSWER_AWAITS_SHARDS || m->late.stage == LATE_MERGING ||
-	    !have_all_reached(m, own))
+	    m->group.has_open_joint_round || !have_all_reached(m, own))
 		return;
 	if (!parts->is_complete)
 		parts_assume(m, 0, BH_PARTITIONS);
