@@ -135,7 +135,7 @@ static void serve(struct worker *w)
 	pipe_read(&w->requests, &w->input);
 	struct wire in = wire_of(slice_of_buf(&w->input));
 	uint64_t left = in.left;
-	(void)worker_enter(w);
+	const bool was_merging = gate_has(worker_enter(w)->sh.page, GATE_MERGING);
 	for (struct slice message = wire_section(&in); !in.is_bad; message = wire_section(&in)) {
 		check_request(w, message);
 		causal_note_request(w, message);
@@ -157,6 +157,8 @@ static void serve(struct worker *w)
 		left = in.left;
 	}
 	buf_consume(&w->input, w->input.len - left);
+	if (was_merging && !gate_has(w->h.sh.page, GATE_MERGING)) /* as by log_hurry() */
+		lower(&w->node->fsync_us, sim.now_us + 4 * MS);
 	worker_leave(w);
 }
 
