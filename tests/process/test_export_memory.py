@@ -4,6 +4,7 @@ import itertools
 import os
 import random
 import shutil
+import socket
 import subprocess
 import tempfile
 
@@ -178,6 +179,19 @@ def test_a_node_just_below_its_limit(make_node, tmp_path, shape, appendonly, pol
     copy = make_node()
     copy.ctl("import", str(tmp_path / "x.rdb"))
     assert copy.client().execute_command("DEBUG", "DIGEST") == expected
+
+
+@pytest.mark.parametrize("shape", ["list", "string"])
+def test_a_value_that_is_mapped_from_disk_counts_for_nothing(make_mesh, shape):
+    """The exporter waits for its reader while it has the value and its encoding mapped. Either would fill the node."""
+    (node,) = make_mesh([1], node_memory="96mb", maxmemory=0)
+    for i in range(100):
+        node.redis.execute_command(*(("RPUSH", "k", *[VALUE] * 100) if shape == "list" else ("SETRANGE", "k", (99 - i) * 400000, VALUE * 100)))
+    with socket.create_connection(("127.0.0.1", node.port), timeout=60) as link, link.makefile("rb") as file:
+        link.sendall(b"SYNC\r\n")
+        assert len(file.read(MIB)) == MIB
+        assert measure(node, 96 * MIB + 1) < 80 * MIB and node.redis.set("session", VALUE)
+        assert len(file.read(36 * MIB)) == 36 * MIB
 
 
 # ---- rewrites at startup ----

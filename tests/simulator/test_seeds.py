@@ -21,11 +21,24 @@ def simulate(options):
     done = subprocess.run([sys.executable, "-m", "simulator", "--brief", "--programs", PROGRAMS, *options.split()],
                           env=os.environ | {"PYTHONPATH": str(launch.TESTS)}, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
 
 
 @pytest.mark.parametrize("options", RUNS + [f"--seeds {entry.seed}" for entry in waiting.read()])
 def test_seeds(options):
     simulate(options)
+
+
+def test_what_an_export_maps_from_disk_is_no_memory(tmp_path):
+    """Tasks stall so often that the node measures the exporter several times while it has the list mapped."""
+    planned = plan.draw(1)
+    planned["mode"] = "single"
+    planned["setup"] = dict.fromkeys(planned["setup"], False) | {"settings": {"node-memory": "96mb", "maxmemory": "48mb"}, "fill": "list"}
+    planned["machine"] |= {"preempt_one_in": 1, "stall_one_in": 3, "stall_max": 0.02}
+    planned["rounds"] = [{"seed": 1, "applications": ["ledger"], "steps": []}]
+    (tmp_path / "plan.json").write_text(json.dumps(planned))
+    log = simulate(f"--log --plan {tmp_path / 'plan.json'}")
+    assert "info: exported" in log and "warning: memory:" not in log
 
 
 def test_the_fixed_seeds_have_every_mode_step_and_application():

@@ -1,5 +1,5 @@
-/* What a program can learn about its machine: random bytes, CPUs, their load, and the memory
- * size. */
+/* What a program can learn about its machine: random bytes, CPUs, their load, and the size and use
+ * of the memory. */
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <inttypes.h>
@@ -9,9 +9,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/sysinfo.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "world.h"
@@ -88,6 +90,16 @@ REPLACE(FILE *, fopen, const char *path, const char *mode)
 	return file;
 }
 
+/* Closes a file of /proc, and returns one with this text instead. */
+static int replace_text(int fd, const char *text, ssize_t bytes)
+{
+	close(fd);
+	fd = memfd_create("proc", MFD_CLOEXEC);
+	if (fd >= 0 && REAL(pwrite)(fd, text, (size_t)bytes, 0) != bytes)
+		sim_fail("cannot copy a file of /proc");
+	return fd;
+}
+
 /* The kernel sees a task without the turn asleep, or by chance still running. Replaces a thread's
  * stat file by a copy that has the simulated state. */
 static int with_simulated_state(int fd)
@@ -103,11 +115,49 @@ static int with_simulated_state(int fd)
 		if (t->is_used && t->tid == tid && !world->process[t->process].is_stopped)
 			name_end[2] = t->due_ns <= world->c.now_ns ? 'R' : 'S';
 	}
-	close(fd);
-	fd = memfd_create("stat", MFD_CLOEXEC);
-	if (fd >= 0 && REAL(pwrite)(fd, text, (size_t)bytes, 0) != bytes)
-		sim_fail("cannot copy a stat file");
-	return fd;
+	return replace_text(fd, text, bytes);
+}
+
+/* Returns the resident size of the process's mappings of the host's disk. */
+static uint64_t mapped_disk_kib(long pid)
+{
+	char line[STAT_BYTES];
+	uint64_t sum = 0, kib;
+	unsigned major_number, minor_number;
+	bool is_on_disk = false;
+
+	snprintf(line, sizeof(line), "/proc/%ld/smaps", pid);
+	FILE *file = REAL(fopen)(line, "re");
+
+	if (!file)
+		return 0;
+	while (fgets(line, sizeof(line), file)) {
+		if (sscanf(line, "%*x-%*x %*s %*x %x:%x", &major_number, &minor_number) == 2)
+			is_on_disk = makedev(major_number, minor_number) == own_host()->disk_device;
+		else if (is_on_disk && sscanf(line, "Rss: %" SCNu64, &kib) == 1)
+			sum += kib;
+	}
+	fclose(file);
+	return sum;
+}
+
+/* The disk is a tmpfs, so the kernel reports its mapped files as shared memory, and not as page
+ * cache. Corrects the status of the exporter, since only its figure counts in node-memory. */
+static int without_mapped_disk(int fd, long pid)
+{
+	static const char label[] = "\nRssShmem:";
+	char text[STAT_BYTES] = "", *end;
+	const ssize_t bytes = REAL(pread)(fd, text, sizeof(text) - 1, 0);
+	char *figure = strstr(text, label);
+
+	if (!figure || !strstr(text, "Name:\tbulkhead-export\n"))
+		return fd;
+	figure += strlen(label);
+	const uint64_t kib = strtoull(figure, &end, 10), disk_kib = mapped_disk_kib(pid);
+
+	sprintf(figure, "%*" PRIu64, (int)(end - figure), kib - MIN(kib, disk_kib));
+	*end = ' ';
+	return replace_text(fd, text, bytes);
 }
 
 /* The kernel's scheduling statistics are in real time, so they read as empty. */
@@ -125,5 +175,7 @@ REPLACE(int, open, const char *path, int flags, ...)
 
 	if (self && fd >= 0 && fnmatch("/proc/*/task/*/stat", path, 0) == 0)
 		return with_simulated_state(fd);
+	if (self && fd >= 0 && fnmatch("/proc/*/status", path, FNM_PATHNAME) == 0)
+		return without_mapped_disk(fd, strtol(path + strlen("/proc/"), NULL, 10));
 	return fd;
 }
