@@ -261,8 +261,9 @@ static bool serve_requests(struct worker *w)
 static bool receive(struct worker *w)
 {
 	struct replication *r = &w->replication;
-	/* An answer of a comparison can have an element of any size. */
-	if (spill_is_due(r->in.len) && r->in.data[sizeof(uint32_t)] == WORKER_DIFF_STEP)
+	/* The messages of a comparison can have an element of any size. */
+	if (spill_is_due(r->in.len) && (r->in.data[sizeof(uint32_t)] == WORKER_DIFF_STEP ||
+					r->in.data[sizeof(uint32_t)] == WORKER_DIFF_QUERY))
 		(void)spill_reserve(&r->in, READ_BYTES);
 	buf_reserve(&r->in, READ_BYTES);
 	ssize_t n = read(r->channel.fd, r->in.data + r->in.len, READ_BYTES);

@@ -45,18 +45,18 @@ def await_copy(source, node):
     await_event("it has the data", lambda: digest(node) == expected, every=0.2)
 
 
-def lower_limit(node):
-    await_event("the buffers of the write are returned", lambda: node.redis.info("memory")["node_memory_used"] < LIMIT * 0.85, every=0.1)
-    measure(node, LIMIT)
+def lower_limit(node, limit=LIMIT):
+    await_event("the buffers of the write are returned", lambda: node.redis.info("memory")["node_memory_used"] < limit * 0.85, every=0.1)
+    measure(node, limit)
 
 
 @contextlib.contextmanager
-def within_limit(*nodes):
+def within_limit(*nodes, limit=LIMIT):
     watch = MemoryWatch(list(nodes), every=0.02)
     yield
     watch.ended.set()
     watch.join()
-    assert [watch.peaks[node] // MIB for node in nodes if not 0 < watch.peaks[node] < LIMIT] == []
+    assert [watch.peaks[node] // MIB for node in nodes if not 0 < watch.peaks[node] < limit] == []
 
 
 def await_empty_spill_files(node):
@@ -110,6 +110,38 @@ def test_a_comparison_needs_no_memory_on_either_side(make_mesh, kind, has_own_wr
         os.kill(gossip, signal.SIGCONT)
         await_event("the source has it", lambda: source.redis.exists("{q}own") == has_own_writes, every=0.05)
         await_copy(source, node)
+
+
+# The commands before and during a partition. O and E are two large elements.
+CHANGES = {"set add": ("SADD q 1", "SADD q E"), "set remove": ("SADD q O", "SREM q O"), "set replace": ("SADD q O", "SREM q O; SADD q E"),
+           "zset add": ("ZADD q 1 1", "ZADD q 1 E"), "zset score": ("ZADD q 1 O", "ZADD q 2 O"), "hash name": ("HSET q 1 1", "HSET q E 1"),
+           "hash replace": ("HSET q f O; EXPIRE q 99999", "HSET q f E"), "hash add": ("HSET q 1 1", "HSET q f E"),
+           "list add": ("RPUSH q 1", "RPUSH q E"), "stream add": ("XADD q * f 1", "XADD q * f E")}
+
+
+@pytest.mark.parametrize("change, mib", long_or_short(
+    [(change, 36) for change in CHANGES] + [(change, 130) for change in ("hash add", "list add", "stream add")],
+    [("set replace", 36), ("hash replace", 36), ("list add", 66)]))
+def test_a_large_element_is_merged_with_the_receivers_writes(make_mesh, change, mib):
+    """The partition does not fit twice. 66 MiB exceed a whole delta, and 130 MiB any other message between peers."""
+    source, node = mesh = make_mesh([1, 1], relayed=True, writers="any", **ROOMY)
+    limit, words = (mib + 39) * MIB * 8 // 7, {"O": "o" * mib * MIB, "E": "x" * mib * MIB}
+    before, during = ([[words.get(word, word) for word in command.split()] for command in commands.split(";")] for commands in CHANGES[change])
+    source.redis.set("{q}ballast", "b" * 16 * MIB)
+    for command in before:
+        source.redis.execute_command(*command)
+    await_copy(source, node)
+    mesh.partition([source], [node])
+    for command in during:
+        write_unsent(source, *command)
+    write_unsent(node, "SET", "{q}own", 1)
+    for member in mesh:
+        lower_limit(member, limit)
+    with within_limit(source, node, limit=limit):
+        mesh.heal()
+        await_event("the source has the node's write", lambda: try_call(source, "EXISTS", "{q}own") == 1, every=0.05)
+        await_copy(source, node)
+    assert not any("out of memory" in member.log() for member in mesh)
 
 
 def test_an_answer_for_a_peer_that_has_left_needs_no_memory(make_mesh):

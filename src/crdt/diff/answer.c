@@ -11,6 +11,7 @@
  */
 #include "diff/answer.h"
 
+#include "bulkhead/crdt/diff.h"
 #include "diff/unit.h"
 #include "diff/written.h"
 #include "object/key.h"
@@ -176,7 +177,7 @@ void answer_serve(struct replica *r, struct wire *in, struct buf *out)
 	const size_t start = out->len;
 	wire_put_u8(out, REFUSAL_NONE);
 	enum refusal refusal = answer(r, partition, wire_of(wire_take(in, in->left)), out);
-	if (out->len - start > WHOLE_DELTA_BYTES_MAX)
+	if (out->len - start > DIFF_ANSWER_BYTES_MAX)
 		refusal = REFUSAL_TOO_LARGE;
 	if (refusal != REFUSAL_NONE) {
 		out->len = start;

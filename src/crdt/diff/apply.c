@@ -18,13 +18,16 @@
 #include "merge/merge.h"
 #include "object/dirty.h"
 
-/* Any other state replaces what it removes, and Redis replicas must not see the key in between. */
+/* Any other state replaces what it removes, and Redis replicas must not see the key in between.
+ * But the old and the new value of a large member may not fit side by side. */
 static bool has_plain_removals(const struct replica *r, const struct task *task)
 {
 	if (task->state.len == 0 || unit_windows(task) != NULL)
 		return true;
 	const struct part_type *parts = task->part.len > 0 ? r->types[task->type]->parts : NULL;
-	return parts != NULL && parts->has_ranges && task->part.ptr[0] != PART_REST;
+	if (parts != NULL && !parts->has_ranges)
+		return task->state.len > unit_whole_bytes_max(r);
+	return parts != NULL && task->part.ptr[0] != PART_REST;
 }
 
 static bool is_void(const struct buf *restarts, unsigned partition, const struct task *unit,

@@ -18,6 +18,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/store/memory.h"
 #include "diff/doubt.h"
 #include "diff/unit.h"
@@ -196,7 +197,7 @@ static enum refusal put_tasks(struct replica *r, struct comparison *c, struct bu
 	c->tasks = deferred;
 	if (was_ending && query->len == empty && deferred.len == 0 && c->postponed.len == 0)
 		c->stage = c->is_spooled ? DIFF_SPOOLED : DIFF_HELD;
-	return query->len > TASKS_BYTES_MAX ? REFUSAL_TOO_LARGE : t.refusal;
+	return query->len > DIFF_QUERY_BYTES_MAX ? REFUSAL_TOO_LARGE : t.refusal;
 }
 
 /* Returns false if there is no spool for the source's copy. */
@@ -260,17 +261,16 @@ static bool take_untried(struct turn *t, struct comparison *c, const struct task
  * validates it. */
 static void take_oversized(struct turn *t, struct comparison *c, const struct task *task)
 {
-	const struct part_type *parts = t->r->types[task->type]->parts;
-	const uint64_t before = unit_bytes(t, task);
+	const uint64_t before = unit_bytes(t, task), after = task->part.len + task->state.len;
 	task_put(&c->diff, task->kind, task, task->number);
 	if (task->kind == TASK_STATE) {
-		c->growth += (int64_t)task->state.len - (int64_t)before;
-		c->voidable_bytes += MAX(task->state.len, before);
+		c->growth += (int64_t)after - (int64_t)before;
+		c->voidable_bytes += MAX(after, before);
 	} else {
-		c->changed_bytes += task->state.len;
+		c->changed_bytes += after;
 	}
-	/* A merge stores an element before it frees the old one, whereas a copy drops all first. */
-	if (before > unit_whole_bytes_max(t->r) && (task->part.len == 0 || !parts->has_ranges) &&
+	/* A merge stores an object before it frees the old one, whereas a copy drops all first. */
+	if (before > unit_whole_bytes_max(t->r) && task->part.len == 0 &&
 	    vector_includes(&c->theirs, &c->ours))
 		(void)prefer_whole(c);
 }
@@ -378,9 +378,6 @@ static enum refusal try_answer(struct replica *r, void *arg)
 	struct turn t = { .r = r, .partition = trial->c->partition };
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	for (struct task task; task_next(&trial->answer, t.partition, &task);) {
-		if (task.kind < TASK_STATE && task.part.len >= TASKS_BYTES_MAX &&
-		    prefer_whole(trial->c))
-			continue;
 		if (task.kind == TASK_POSTPONE)
 			postpone(trial->c, &task);
 		else if (task.kind == TASK_RESTART)
@@ -433,12 +430,30 @@ static bool holds_too_much(const struct replica *r)
 	return cost > HELD_PIECES * r->config.piece_bytes || (share != 0 && cost > share);
 }
 
+/* Returns the length of the tasks whose names are short enough to be kept in memory. */
+static uint64_t short_task_bytes(unsigned partition, const struct buf *tasks)
+{
+	struct wire in = wire_of(slice_of_buf(tasks));
+	uint64_t bytes = tasks->len;
+	for (struct task t; task_next(&in, partition, &t);)
+		bytes -= t.key.len + t.part.len > SPILL_BYTES_MIN ? t.key.len + t.part.len : 0;
+	return bytes;
+}
+
+static bool has_too_many_tasks(const struct comparison *c)
+{
+	return c->tasks.len + c->postponed.len > TASKS_BYTES_MAX &&
+	       short_task_bytes(c->partition, &c->tasks) +
+			       short_task_bytes(c->partition, &c->postponed) >
+		       TASKS_BYTES_MAX;
+}
+
 /* REFUSAL_GAP: writes outrun the comparison. This also limits the spool, to the states that differ
  * and their repetitions. */
 static enum refusal check_limits(const struct replica *r, const struct comparison *c)
 {
 	const uint64_t most = DIFF_MEMORIES * r->sh->node_part_bytes * r->config.shards;
-	if (c->tasks.len + c->postponed.len > TASKS_BYTES_MAX || c->restart_count > RESTARTS_MAX ||
+	if (has_too_many_tasks(c) || c->restart_count > RESTARTS_MAX ||
 	    (most != 0 && MAX(c->changed_bytes, c->copy.offset) > most))
 		return REFUSAL_GAP;
 	return most != 0 && c->growth > (int64_t)(most + c->changed_bytes) ? REFUSAL_MEMORY

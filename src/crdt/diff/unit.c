@@ -439,7 +439,8 @@ uint64_t unit_bytes(struct turn *t, const struct task *unit)
 		bytes += d.state.len;
 		(void)unit_advance(t, &rest, d.rest, part, mark);
 	}
-	return bytes > 0 ? UNIT_OVERHEAD + bytes : 0;
+	const uint64_t name_bytes = object_methods(&o)->parts->has_ranges ? 0 : unit->part.len;
+	return bytes > 0 ? UNIT_OVERHEAD + name_bytes + bytes : 0;
 }
 
 static bool merge_object(struct object o, const struct task *unit, const struct sides *sides)

@@ -314,7 +314,7 @@ void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct w
 		return;
 	}
 	end_request(r->source, p, true);
-	r->gaps = 0;
+	r->gaps = r->stalls = 0;
 	if (stage == DIFF_HELD) {
 		(void)wire_require(in, adopt(m, p, wire_take(&rest, rest.left)));
 	} else {

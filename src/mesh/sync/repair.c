@@ -393,10 +393,33 @@ static void review_pause(struct mesh *m, unsigned p)
 		resume(m, p);
 }
 
+/* Making an answer with a large element can itself stall the source, and would do so again. So each
+ * comparison that is given up lets the next one wait four times as long. */
+static void review_stalled_comparison(struct mesh *m, unsigned p)
+{
+	enum { STALLS_MAX = 3 };
+	struct repair *r = &m->partition[p].repair;
+	if (elapsed_us(m, r->source->transfer.chunk_us) < (uint64_t)SILENCE_US << 2 * r->stalls)
+		return;
+	r->stalls += r->stalls < STALLS_MAX;
+	repair_cancel(m, p);
+}
+
+static bool compares_with_stalled_worker(const struct mesh *m, unsigned p)
+{
+	const struct repair *r = &m->partition[p].repair;
+	return r->stage == REPAIR_STATE && r->attempt != 0 &&
+	       (r->copy == REPAIR_AWAITS_ANSWER || r->copy == REPAIR_COMPARES) &&
+	       report_shard(r->source, p)->is_stalled &&
+	       elapsed_us(m, r->source->stream->received_us) < SILENCE_US;
+}
+
 static void review(struct mesh *m, unsigned p)
 {
 	struct repair *r = &m->partition[p].repair;
-	if (r->stage != REPAIR_REPLAYED) {
+	if (compares_with_stalled_worker(m, p)) {
+		review_stalled_comparison(m, p);
+	} else if (r->stage != REPAIR_REPLAYED) {
 		/* A state that has been made no longer depends on the source's worker. */
 		bool is_arriving = r->stage == REPAIR_STATE &&
 				   elapsed_us(m, r->source->transfer.chunk_us) < SILENCE_US;

@@ -12,6 +12,7 @@
  */
 #include "transport/lanes.h"
 
+#include "bulkhead/crdt/diff.h"
 #include "transport/flow.h"
 
 /* A batch ends with the first delta beyond the window. That alone is not worth a fragment. */
@@ -89,13 +90,22 @@ void lanes_put_barrier(struct peer_link *l)
 		l->lanes.barrier_bytes = fifo_len(&l->lanes.queue);
 }
 
+/* Returns the limit for a message that begins like this. A comparison's have whole elements. */
+static uint64_t bytes_max(const struct buf *message)
+{
+	const unsigned type = message->len > 0 ? (uint8_t)message->data[0] : PEER_FRAGMENT;
+	if (type == PEER_DIFF_QUERY || type == PEER_DIFF_ANSWER)
+		return DIFF_ANSWER_BYTES_MAX + DIFF_HEAD_BYTES_MAX;
+	return PEER_MESSAGE_MAX;
+}
+
 bool lanes_on_fragment(struct peer_link *l, struct wire *in, struct buf *ret_message)
 {
 	struct buf *message = &l->lanes.incoming;
 	const bool is_last = wire_u8(in) != 0;
 	const struct slice bytes = wire_take(in, in->left);
 	if (!wire_require(in, l->lanes.is_on && bytes.len > 0 &&
-				      message->len + bytes.len <= PEER_MESSAGE_MAX))
+				      message->len + bytes.len <= bytes_max(message)))
 		return false;
 	buf_append(message, bytes.ptr, bytes.len);
 	if (!is_last)
