@@ -160,6 +160,13 @@ static void install(void)
 
 /* ---- the interface ---- */
 
+bool spill_file_covers(int fd, struct spill_range range)
+{
+	struct stat st;
+	return range.bytes == 0 ||
+	       (fstat(fd, &st) == 0 && (uint64_t)st.st_size >= range.offset + range.bytes);
+}
+
 uint8_t *spill_map(int fd, bool is_writable)
 {
 	void *base = mmap(NULL, SPILL_FILE_BYTES_MAX, PROT_READ | (is_writable ? PROT_WRITE : 0),

@@ -38,6 +38,7 @@ src_store_libstore_a_SOURCES = \
 	include/bulkhead/store/tracking.h \
 	include/bulkhead/store/tx.h \
 	include/bulkhead/store/unchanged.h \
+	include/bulkhead/store/undo_spill.h \
 	include/bulkhead/store/upkeep.h \
 	include/bulkhead/store/value.h \
 	include/bulkhead/store/vector.h \
@@ -122,5 +123,6 @@ src_store_libstore_a_SOURCES = \
 	src/store/tx/tx_recover.c \
 	src/store/tx/undo_check.c \
 	src/store/tx/undo_index.c \
-	src/store/tx/undo_index.h
+	src/store/tx/undo_index.h \
+	src/store/tx/undo_spill.c
 src_store_libstore_a_CPPFLAGS = $(STORE_CPPFLAGS)

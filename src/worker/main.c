@@ -131,7 +131,9 @@ static void start(struct worker *w)
 	sandbox_enter(ROLE_WORKER, w->settings.sandbox);
 	log_lock(w);
 	spill_file_ask(w);
+	spill_file_await_undo(w);
 	const bool has_lost_part = worker_take_over(w);
+	spill_file_release_undo(w);
 	w->was_started = true;
 	departed_start(w);
 	mem_keep_freed(); /* from here on, the timer returns what is idle */

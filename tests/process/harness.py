@@ -510,7 +510,8 @@ class Cluster:
         has_search = files.pop(("search", 0), None) is not None
         files["supervisor", 0] -= collections.Counter({"anon_inode:[pidfd]": has_search,
                                                        str(self.directory / "search.cache"): 1,
-                                                       str(self.directory / "search.saved"): 1})
+                                                       str(self.directory / "search.saved"): 1,
+                                                       str(self.directory / "spill.tmp"): sum(role == "worker" for role, _ in files)})
         for key in files:
             files[key] -= collections.Counter({"socket:": has_search and key[0] != "gossip"})
         counts = collections.Counter(role for role, _ in files)

@@ -1,11 +1,16 @@
 """A command that only removes data runs on a full node, and needs little memory beside its reply (ADR 188)."""
+import resource
+from pathlib import Path
+
 import pytest
 
 from cluster import await_equal
 from harness import await_event, long_or_short
+from memory_watch import MemoryWatch
 from test_export_memory import contents, loaded, measure, run_exporter
 from test_failover import try_call
 from test_history import files
+from test_large_elements import await_empty_spill_files
 from test_large_writes import MODES, assert_same, items, record_traffic, run, start, state_syncs, traffic
 from test_node_memory import OOM_NODE, answer_of
 
@@ -212,12 +217,110 @@ def test_the_error_names_a_reply_that_does_not_fit(make_cluster, words):
     assert digest(node) == before
 
 
-def test_the_error_names_undo_that_does_not_fit(make_cluster):
+@pytest.mark.parametrize("in_multi", [False, True], ids=["alone", "multi"])
+@pytest.mark.parametrize("words", [("SPOP", "k", 150), ("LPOP", "k", 150), ("ZPOPMAX", "k", 150)], ids=str)
+def test_a_reply_needs_room_only_once(make_cluster, words, in_multi):
     node = make_node(make_cluster)
     client = node.client()
-    push(client, [JOB, "x" * 100] * 300000)
+    for member in WIDE:
+        client.execute_command(*(("SADD", "k") if words[0] == "SPOP" else ("ZADD", "k", 0) if "Z" in words[0] else ("RPUSH", "k")), member)
+    leave_room(node, 24 * MIB)
+    (reply,) = client.pipeline(transaction=in_multi).execute_command(*words).execute()
+    assert len(set(WIDE).intersection(reply if "Z" not in words[0] else reply[::2])) == 150
+    await_empty_spill_files(node)
+
+
+# ---- undo records on disk ----
+
+SCATTERED = [element for i in range(200000) for element in (JOB, str(i).rjust(100, "x"))]
+
+
+def spill_bytes(node):
+    """Without a WAL the file has no name."""
+    return sum(fd.stat().st_size for fd in Path("/proc", str(node.pid("worker")), "fd").iterdir() if "/spill" in str(fd.resolve()))
+
+
+def used(node):
+    return node.client().info("memory")["used_memory_dataset"]
+
+
+@pytest.mark.parametrize("count, room, has_checkpoint", [(0, 8, False), (-150000, 8, True), (150000, -8, False)])
+def test_lrem_needs_no_memory_for_what_stays(make_cluster, count, room, has_checkpoint):
+    node = make_node(make_cluster)
+    client = node.client()
+    push(client, SCATTERED)
+    if has_checkpoint:
+        start_checkpoint(node)
+    before = used(node)
+    leave_room(node, room * MIB)
+    limit = node.status()["memory"]["used"] + 8 * MIB
+    watch = MemoryWatch([node], every=0.005)
+    assert client.lrem("k", count, JOB) == (abs(count) or 200000)
+    watch.ended.set()
+    watch.join()
+    assert watch.peaks[node] < limit and used(node) < before - 2 * MIB
+    await_empty_spill_files(node)
+    finish_and_restart(node)
+    expected = {0: SCATTERED[1::2], 150000: SCATTERED[1:300000:2] + SCATTERED[300000:], -150000: SCATTERED[:100000] + SCATTERED[100001::2]}
+    assert node.client().lrange("k", 0, -1) == expected[count]
+
+
+@pytest.mark.parametrize("count", [40000, 100000])
+def test_spop_needs_no_memory_for_what_stays(make_cluster, count):
+    """The first takes 8 MB of undo, and the second would split the table for 10 MB."""
+    node, members = make_node(make_cluster), [f"m{i}" for i in range(800000)]
+    client = node.client()
+    add(client, members)
+    leave_room(node, 6 * MIB)
+    popped = client.spop("k", count)
+    finish_and_restart(node)
+    client = node.client()
+    assert len(set(popped)) == count and client.scard("k") == 800000 - count and not any(client.smismember("k", popped))
+
+
+def test_spilled_undo_rolls_back(make_cluster):
+    node = make_node(make_cluster)
+    client = node.client()
+    push(client, SCATTERED)
+    client.sadd("s", *range(100000))
     before = digest(node)
     leave_room(node, 8 * MIB)
+    with pytest.raises(Exception, match="OOM"):
+        client.pipeline().lrem("k", -100000, JOB).spop("s", 3000).lrem("k", 0, JOB).lrange("k", 0, -1).execute()
+    assert digest(node) == before
+    await_empty_spill_files(node)
+    assert client.pipeline().lrem("k", -100000, JOB).lrem("k", 0, JOB).lindex("k", 100000).execute() == [100000, 100000, SCATTERED[200001]]
+
+
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_a_successor_rolls_spilled_undo_back(make_cluster, appendonly):
+    """The script keeps the transaction open. It runs again until it has ended three workers."""
+    node = make_node(make_cluster, appendonly=appendonly, busy_reply_threshold=100)
+    node.expect_errors("WORKERLOST")
+    client = node.client()
+    push(client, SCATTERED)
+    before = digest(node)
+    leave_room(node, 8 * MIB)
+    link = node.client().connection_pool.make_connection()
+    link.send_command("EVAL", "redis.call('LREM', KEYS[1], 0, ARGV[1]) while true do end", 1, "k", JOB)
+    for run_count in 1, 2, 3:
+        await_event("it loops", lambda count=run_count: node.log().count("a script has been running") == count, every=0.02)
+        assert spill_bytes(node) > 20 * MIB
+        node.kill("worker", 0)
+    with pytest.raises(Exception, match="WORKERLOST"):
+        link.read_response()
+    link.disconnect()
+    assert digest(node) == before and "rolled back the interrupted request" in node.log() and "cold start" not in node.log().lower()
+    await_event("the file is empty", lambda: spill_bytes(node) == 0)
+
+
+def test_the_error_names_undo_that_fits_neither_memory_nor_disk(make_cluster):
+    node = make_node(make_cluster, appendonly="no")
+    client = node.client()
+    push(client, SCATTERED)
+    before = digest(node)
+    leave_room(node, 8 * MIB)
+    resource.prlimit(node.pid("worker"), resource.RLIMIT_FSIZE, (8 * MIB, resource.RLIM_INFINITY))
     assert answer_of(client, "LREM", "k", 0, JOB) == OOM_NODE + " The undo log does not fit: remove less at a time."
     assert digest(node) == before and client.lrem("k", 10000, JOB) == 10000
 
@@ -249,6 +352,18 @@ def test_peers_follow_a_large_spop_and_lrem(make_mesh, mode):
     for key in ("s", "l"):
         assert_same(mesh, writer, key)
     assert (writer.redis.scard("s"), writer.redis.llen("l")) == (5001, 5001)
+
+
+@pytest.mark.parametrize("mode", long_or_short(MODES, ["any"]))
+def test_a_full_member_runs_a_scattered_lrem(make_mesh, mode):
+    mesh, writer = start(make_mesh, mode)
+    for first in range(0, len(SCATTERED), 20000):
+        run(mesh, writer, ("RPUSH", "k", *SCATTERED[first:first + 20000]))
+    leave_room(writer, 12 * MIB)
+    assert writer.redis.lrem("k", 0, JOB) == 200000
+    writer.redis.config_set("node-memory", "512mb")
+    await_equal(mesh)
+    assert writer.redis.lrange("k", 0, -1) == SCATTERED[1::2]
 
 
 @pytest.mark.parametrize("mode", long_or_short(MODES, ["any", "strong"]))

@@ -20,6 +20,12 @@ struct buf;
 enum { SPILL_BYTES_MIN = 1 << 20 }; /* every block is longer */
 #define SPILL_FILE_BYTES_MAX (16ull << 30)
 
+struct spill_range {
+	uint64_t offset, bytes;
+};
+
+/* Returns true if the file has all bytes of the range. Reading others raises SIGBUS. */
+bool spill_file_covers(int fd, struct spill_range range);
 /* Maps a spill file, which may be shorter than the mapping. Returns NULL on failure. */
 uint8_t *spill_map(int fd, bool is_writable);
 /* Takes the descriptor, and empties the file except for a predecessor's `kept_bytes` at

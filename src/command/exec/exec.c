@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "bulkhead/base/num.h"
+#include "bulkhead/base/spill.h"
+#include "bulkhead/command/transaction.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/gate.h"
@@ -464,9 +466,19 @@ bool exec_may_hold_string(struct exec *x, uint64_t len)
 	return false;
 }
 
-bool exec_may_reply(struct exec *x, uint64_t len)
+/* The reply of a removal may be built in the spill file. Then only its block in the arena takes
+ * memory, and the removed elements make room for any copy in the proxy. */
+bool exec_reserve_reply(struct exec *x, uint64_t len)
 {
 	if (memory_allows_reply(x->sh, x->reply, len))
+		return true;
+	return (exec_flags(x) & CMD_FREES) && len <= BUF_SIZE_MAX && memory_allows(x->sh, len) &&
+	       spill_reserve(x->reply, len) && memory_allows(x->sh, x->reply->len + len);
+}
+
+bool exec_may_reply(struct exec *x, uint64_t len)
+{
+	if (exec_reserve_reply(x, len))
 		return true;
 	buf_clear(x->reply);
 	exec_error(x, (x->cmd->flags & CMD_FREES) ? ERR_OOM_REPLY : ERR_OOM_NODE);

@@ -21,6 +21,7 @@
 #include "bulkhead/log/rule.h"
 #include "bulkhead/log/writer.h"
 #include "bulkhead/store/tx.h"
+#include "bulkhead/store/undo_spill.h"
 
 bool has_log(const struct agent *a, unsigned shard)
 {
@@ -125,13 +126,34 @@ static void publish(struct shardpage *page, bool commits)
 		      settled_word(page, &page->log.last_key, commits));
 }
 
+/* Publishes nothing new if the undo records in the spill file cannot be read. */
+static void publish_with_undo(const struct agent_shard *s, bool commits)
+{
+	const struct spill_range undo = undo_spill_find(s->page);
+	if (commits || undo.bytes == 0) {
+		publish(s->page, commits);
+		return;
+	}
+	const int fd = log_open_name(s->dir, SPILL_NAME, O_RDONLY);
+	if (fd < 0)
+		return;
+	uint8_t *base = spill_file_covers(fd, undo) ? spill_map(fd, false) : NULL;
+	close(fd);
+	if (base == NULL)
+		return;
+	undo_spill_use(base);
+	publish(s->page, false);
+	undo_spill_use(NULL);
+	munmap(base, SPILL_FILE_BYTES_MAX);
+}
+
 bool stand_in(struct agent *a, unsigned shard)
 {
 	struct agent_shard *s = &a->shard[shard];
 	struct log_words *log = &s->page->log;
 	if (!has_log(a, shard) || flock(s->dir, LOCK_EX | LOCK_NB) != 0)
 		return false;
-	publish(s->page, is_decided(a, shard) || FAULT_BREAKS("escrow.undo"));
+	publish_with_undo(s, is_decided(a, shard) || FAULT_BREAKS("escrow.undo"));
 	if (log->synced == log->committed)
 		log->disk_key = log->committed_key;
 	else if (!s->has_refused)

@@ -13,6 +13,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/store/undo_spill.h"
 
 static uint64_t round_up(uint64_t n, uint64_t unit)
 {
@@ -190,8 +191,12 @@ void arena_release(struct shard *sh, void *block)
 
 void arena_apply_frees(struct shard *sh)
 {
-	for (size_t i = 0; i < sh->tx.freed_count; i++)
+	const bool is_spilling = sh->tx.undo_len > TX_UNDO_KEEP_BYTES && undo_spill_bytes(sh) > 0;
+	for (size_t i = 0; i < sh->tx.freed_count; i++) {
 		arena_release(sh, sh->tx.freed[i]);
+		if (is_spilling)
+			(void)undo_spill_move(sh);
+	}
 }
 
 size_t arena_usable(const struct shard *sh, const void *block)

@@ -7,6 +7,7 @@
 #include "bulkhead/base/spill.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
+#include "bulkhead/store/undo_spill.h"
 
 enum {
 	REPLY_COPIES = 3,          /* built by the worker, lent in the arena, kept by the proxy */
@@ -48,10 +49,13 @@ bool memory_is_over(const struct shard *sh)
 static uint64_t bytes_outside_arena(const struct shard *sh)
 {
 	const struct buf *frame = &sh->journal.frame;
+	uint64_t undo = sh->tx.undo_len;
+	if (undo > TX_UNDO_KEEP_BYTES)
+		undo -= excess(undo_spill_bytes(sh), TX_UNDO_KEEP_BYTES);
 	if (frame->cap > SPILL_BYTES_MIN && spill_has(frame->data))
-		return excess(mem_used(), sh->account.heap_bytes) + sh->tx.undo_len;
+		return excess(mem_used(), sh->account.heap_bytes) + undo;
 	return excess(mem_used() - frame->cap, sh->account.heap_bytes) + frame->len +
-	       MIN(frame->len, (size_t)JOURNAL_COPY_BYTES_MAX) + sh->tx.undo_len;
+	       MIN(frame->len, (size_t)JOURNAL_COPY_BYTES_MAX) + undo;
 }
 
 uint64_t memory_taken_bytes(const struct shard *sh)

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/store/undo_spill.h"
 
 enum { PLACES = 512, PUSHERS = 7 };
 
@@ -28,7 +29,7 @@ struct refills {
 	struct refill places[PLACES];
 };
 
-#define REFILLS_OFFSET (SHARDPAGE_UNDO_OFFSET - sizeof(struct refills))
+#define REFILLS_OFFSET (UNDO_SPILL_WORDS_OFFSET - sizeof(struct refills))
 _Static_assert(sizeof(struct shardpage) <= REFILLS_OFFSET, "the table follows the page's words");
 
 static const struct shard *recorded;

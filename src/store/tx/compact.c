@@ -15,6 +15,7 @@
 #include "tx/undo_index.h"
 
 #include "bulkhead/store/memory.h"
+#include "bulkhead/store/undo_spill.h"
 
 enum {
 	STEP_BYTES_MIN = 2 << 20,
@@ -129,7 +130,7 @@ static void reclaim(struct shard *sh, const struct tx_scope *scope)
 	struct tx *tx = &sh->tx;
 	struct tx_refuge *refuge = tx->refuge;
 	struct undo_index index;
-	if (!undo_index_init(&index, sh, scope->begin.undo_len))
+	if (undo_spill_bytes(sh) > 0 || !undo_index_init(&index, sh, scope->begin.undo_len))
 		return;
 	tx->refuge = NULL;
 	dismantle_new(&index, scope);

@@ -29,6 +29,13 @@ bool tx_record_before(const struct shard *sh, uint64_t *at, struct tx_record *re
 bool tx_apply_undo(struct shard *sh, bool with_arena, uint64_t from);
 /* Drops the records from `len` on; the transaction stays open. */
 void tx_cut_undo(struct shard *sh, uint64_t len);
+/* Returns the start of the area that has the record or gap which ends at `end`: the page's, or its
+ * copy in the spill file. NULL: that file is missing. */
+const uint8_t *undo_spill_area(const struct shardpage *page, uint64_t end);
+/* Moves the records to the file once there are enough. Returns false if that has no room. */
+bool undo_spill_move(struct shard *sh);
+/* Drops the file's records from `len` on, after the page's undo_len has been lowered to that. */
+void undo_spill_cut(struct shard *sh, uint64_t len);
 /* Appends to tx.fresh. */
 void tx_fresh_add(struct shard *sh, const void *ptr, uint64_t len, bool is_block);
 /* Makes the shard's `seq` odd until the transaction ends. */

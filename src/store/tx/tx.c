@@ -29,6 +29,7 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/replicated.h"
+#include "bulkhead/store/undo_spill.h"
 #include "bulkhead/store/watch.h"
 
 /* Room for lists of freed blocks that is kept from one transaction to the next. */
@@ -219,7 +220,8 @@ void tx_fresh_add(struct shard *sh, const void *ptr, uint64_t len, bool is_block
 
 bool tx_is_full(const struct shard *sh)
 {
-	return sh->tx.undo_len > sh->tx.command_undo_len + TX_UNDO_SOFT_BYTES;
+	return sh->tx.undo_len > sh->tx.command_undo_len + TX_UNDO_SOFT_BYTES &&
+	       sh->tx.undo_len > undo_spill_bytes(sh) + TX_UNDO_SOFT_BYTES;
 }
 
 static void shrink_lists(struct tx *tx)
@@ -295,6 +297,7 @@ static void finish(struct shard *sh, bool is_committed)
 		shrink_lists(tx);
 	}
 	if (__builtin_expect(undo_len > TX_UNDO_KEEP_BYTES, 0)) {
+		undo_spill_cut(sh, 0);
 		(void)region_punch(sh->page, SHARDPAGE_UNDO_OFFSET + TX_UNDO_KEEP_BYTES,
 				   undo_len - TX_UNDO_KEEP_BYTES);
 		shrink_lists(tx);
@@ -360,6 +363,8 @@ void tx_cut_undo(struct shard *sh, uint64_t len)
 	atomic_store_explicit(&sh->page->undo_len, len, memory_order_relaxed);
 	atomic_signal_fence(memory_order_seq_cst);
 	tx->id++; /* the images are gone */
+	if (before > TX_UNDO_KEEP_BYTES)
+		undo_spill_cut(sh, len);
 	if (before > sh->page->stats.undo_bytes_peak)
 		sh->page->stats.undo_bytes_peak = before;
 	if (before > kept)

@@ -16,6 +16,8 @@
 static bool skip_gap(const uint8_t *undo, uint64_t *at)
 {
 	struct tx_foot foot;
+	if (undo == NULL)
+		return false;
 	if (*at < sizeof(foot))
 		return true;
 	memcpy(&foot, undo + *at - sizeof(foot), sizeof(foot));
@@ -30,10 +32,10 @@ static bool skip_gap(const uint8_t *undo, uint64_t *at)
 
 bool tx_record_before(const struct shard *sh, uint64_t *at, struct tx_record *ret)
 {
-	const uint8_t *undo = (const uint8_t *)sh->page + SHARDPAGE_UNDO_OFFSET;
+	const uint8_t *undo = undo_spill_area(sh->page, *at);
 	struct tx_foot foot;
 	uint64_t end = *at;
-	if (end < sizeof(foot) || end > SHARDPAGE_UNDO_BYTES || end % 8 != 0)
+	if (undo == NULL || end < sizeof(foot) || end > SHARDPAGE_UNDO_BYTES || end % 8 != 0)
 		return false;
 	end -= sizeof(foot);
 	memcpy(&foot, undo + end, sizeof(foot));
@@ -47,7 +49,7 @@ bool tx_record_before(const struct shard *sh, uint64_t *at, struct tx_record *re
 	ret->image = undo + end;
 	ret->len = foot.len;
 	*at = end;
-	return skip_gap(undo, at);
+	return skip_gap(undo_spill_area(sh->page, end), at);
 }
 
 /* Of a record that is not to be restored, because the arena is given up. */
@@ -90,6 +92,7 @@ static void close_undo(struct shard *sh)
 	atomic_signal_fence(memory_order_seq_cst);
 	atomic_store_explicit(&sh->page->undo_len, 0, memory_order_relaxed);
 	atomic_signal_fence(memory_order_seq_cst);
+	undo_spill_cut(sh, 0);
 	(void)region_punch(sh->page, SHARDPAGE_UNDO_OFFSET + TX_UNDO_KEEP_BYTES,
 			   SHARDPAGE_UNDO_BYTES - TX_UNDO_KEEP_BYTES);
 }

@@ -444,8 +444,23 @@ void logfiles_unlock(struct slot *worker)
 		(void)flock(worker->wal_lock, LOCK_UN);
 }
 
+/* The unnamed spill file of each shard without a WAL, plus 1. A worker's successor gets the same
+ * file, because that may have undo records. */
+static int kept_spills[BH_SHARDS_MAX];
+
+static void close_unused_spills(const struct supervisor *sup)
+{
+	for (uint32_t i = 0; i < BH_SHARDS_MAX; i++) {
+		if (kept_spills[i] != 0 && (i >= sup->shards || sup->worker[i].log != 0)) {
+			disk_release(DISK_DATA, kept_spills[i] - 1);
+			kept_spills[i] = 0;
+		}
+	}
+}
+
 void logfiles_tick(struct supervisor *sup)
 {
+	close_unused_spills(sup);
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		if (sup->worker[i].pid == 0)
 			logfiles_unlock(&sup->worker[i]);
@@ -499,6 +514,8 @@ static void dispose(const struct request *r, int fd, bool is_wanted)
 	if (r->answer.request == LOG_DIRECTORY && is_wanted) {
 		logfiles_forget_lock(worker);
 		worker->wal_lock = fd;
+	} else if (r->job.run == run_without_log && is_wanted && kept_spills[worker->index] == 0) {
+		kept_spills[worker->index] = fd + 1;
 	} else if (r->answer.request == LOG_REMOVE || r->answer.request == LOG_CHECKPOINT_DROP) {
 		disk_release(DISK_DATA, fd);
 	} else {
@@ -565,6 +582,8 @@ void logfiles_asked(struct slot *worker, const struct control_log *request)
 		answer_to(worker, &answer, -EWOULDBLOCK);
 	else if (request->request == LOG_REMOVE && exports_hold_files(worker->sup))
 		answer_to(worker, &answer, -EAGAIN);
+	else if (worker->log == 0 && kept_spills[worker->index] != 0)
+		answer_to(worker, &answer, kept_spills[worker->index] - 1);
 	else
 		submit(worker, &answer);
 }

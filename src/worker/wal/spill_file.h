@@ -10,6 +10,9 @@ void spill_file_ask(struct worker *w);
 bool spill_file_told(struct worker *w, struct control_message *msg);
 /* Waits for the answer. For recovery. */
 void spill_file_await(struct worker *w);
+/* Call these before and after taking over. The first waits if a rollback needs the file. */
+void spill_file_await_undo(struct worker *w);
+void spill_file_release_undo(const struct worker *w);
 /* Asks again from time to time if there was no file. */
 void spill_file_retry(struct worker *w);
 

@@ -10,6 +10,7 @@
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/refills.h"
 #include "bulkhead/store/tx.h"
+#include "bulkhead/store/undo_spill.h"
 #include "types/list/store/list-local.h"
 #include "types/list/store/mutate_list.h"
 
@@ -276,6 +277,7 @@ struct sweep {
 	uint64_t len, removed;
 	bool to_head;
 	uint64_t run_index, run_count; /* removed neighbours, whose effect is due */
+	struct list_node *squeezed;    /* the last node that was changed in place */
 };
 
 /* The elements of one pack that are to go: all equal ones from `first` to `last`. */
@@ -308,6 +310,11 @@ static void note_match(struct sweep *s, struct matches *m, const struct list_pla
 	m->bytes += pack_element_size(place->at);
 }
 
+static bool stays(const struct sweep *s, const struct matches *m, const uint8_t *at)
+{
+	return at < m->first || at > m->last || !pack_equal(at, s->bytes, s->len);
+}
+
 /* Removing them in place would save the whole pack for undo, and shrink it several times. */
 static struct pack *copy_without(const struct sweep *s, const struct pack *pk,
 				 const struct matches *m)
@@ -315,22 +322,89 @@ static struct pack *copy_without(const struct sweep *s, const struct pack *pk,
 	struct shard *sh = s->ed->sh;
 	struct pack *copy = pack_create(sh, pack_bytes(pk) - m->bytes, true);
 	for (const uint8_t *at = pack_first(pk); at != NULL; at = pack_next(pk, at)) {
-		if (at < m->first || at > m->last || !pack_equal(at, s->bytes, s->len))
+		if (stays(s, m, at))
 			pack_insert_elements(sh, &copy, NULL, at, pack_element_size(at), 1,
 					     PACK_TIGHT);
 	}
 	return copy;
 }
 
-static void remove_matches(const struct sweep *s, struct list_node *node, const struct matches *m)
+/* Saves the pack's whole block, and moves the elements that stay to its start. */
+static void squeeze(const struct sweep *s, struct pack *pk, const struct matches *m)
+{
+	const uint8_t *const end = (uint8_t *)pk + pk->end;
+	uint8_t *to = pk->rest;
+	tx_touch(s->ed->sh, pk, arena_usable(s->ed->sh, pk));
+	for (const uint8_t *at = pack_first(pk); at < end;) {
+		const uint64_t size = pack_element_size(at);
+		if (stays(s, m, at))
+			to = (uint8_t *)memmove(to, at, size) + size;
+		at += size;
+	}
+	*pk = (struct pack){ sizeof(*pk), (uint16_t)(pk->count - m->count),
+			     (uint32_t)(to - (uint8_t *)pk) };
+}
+
+/* Moves as many elements as fit from one squeezed pack to its squeezed neighbour. */
+static void pass_on(const struct sweep *s, struct pack *from, struct pack *to)
+{
+	const struct shard *sh = s->ed->sh;
+	const uint64_t room = arena_usable(sh, to) - to->end;
+	uint32_t bytes = 0;
+	uint16_t count = 0;
+	for (const uint8_t *at = s->to_head ? pack_last(from) : pack_first(from); at != NULL;
+	     at = s->to_head ? pack_prev(from, at) : pack_next(from, at), count++) {
+		const uint64_t more = bytes + pack_element_size(at);
+		if (more > room ||
+		    !list_pack_is_within(sh->limits.list_listpack_size, pack_bytes(to) + more,
+					 to->count + count + 1u, 1))
+			break;
+		bytes = (uint32_t)more;
+	}
+	const uint32_t left = pack_bytes(from) - bytes;
+	if (s->to_head) {
+		memmove(to->rest + bytes, to->rest, pack_bytes(to));
+		memcpy(to->rest, from->rest + left, bytes);
+	} else {
+		memcpy(to->rest + pack_bytes(to), from->rest, bytes);
+		memmove(from->rest, from->rest + bytes, left);
+	}
+	to->end += bytes;
+	to->count = (uint16_t)(to->count + count);
+	from->end -= bytes;
+	from->count = (uint16_t)(from->count - count);
+}
+
+/* Allocates nothing. The elements that stay close up, so that whole nodes become free. */
+static void remove_in_place(struct sweep *s, struct list_node *node, const struct matches *m)
+{
+	struct list_edit *ed = s->ed;
+	squeeze(s, node->pack, m);
+	if (s->squeezed != NULL && s->squeezed == (s->to_head ? node->next : node->prev)) {
+		pass_on(s, node->pack, s->squeezed->pack);
+		list_note_change(ed->sh, ed->list, 0);
+		list_count_move(ed->sh, ed->list);
+	}
+	if (node->pack->count > 0)
+		s->squeezed = node;
+	else
+		list_drop(ed->sh, ed->list, node);
+}
+
+static void remove_matches(struct sweep *s, struct list_node *node, const struct matches *m)
 {
 	struct list_edit *ed = s->ed;
 	struct pack *old = node != NULL ? node->pack : ed->pack, *pk = old;
+	const bool is_short = node != NULL && undo_spill_step(ed->sh);
 	if (m->count == pk->count) {
 		if (node != NULL && ed->list->nodes > 1)
 			list_drop(ed->sh, ed->list, node);
 		else
 			ed->rest = m->count;
+		return;
+	}
+	if (is_short) {
+		remove_in_place(s, node, m);
 		return;
 	}
 	if (m->first + m->bytes == m->last + pack_element_size(m->last)) {

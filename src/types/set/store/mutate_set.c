@@ -15,6 +15,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/tx.h"
+#include "bulkhead/store/undo_spill.h"
 #include "types/set/store/mutate_set.h"
 #include "types/set/store/set-local.h"
 
@@ -411,7 +412,7 @@ static bool pop_one(struct set_edit *ed, set_visit_fn visit, void *arg)
 
 /* A pop from a table needs some 200 bytes of undo, and a split about 13 for each member of the set.
  * So that is used from so many pops on, if they take 1/n of the members. */
-enum { SPLIT_POPS_MIN = 4096, SPLIT_SHARE = 16 };
+enum { SPLIT_POPS_MIN = 4096, SPLIT_SHARE = 16, SPLIT_MEMBER_BYTES = 13 };
 
 struct popping {
 	struct set_edit *ed;
@@ -446,9 +447,11 @@ bool mut_set_pop(struct set_edit *ed, uint64_t n, set_visit_fn visit, void *arg)
 {
 	const uint64_t count = mut_set_count(ed);
 	if (ed->encoding == ENCODING_HASHTABLE && n >= SPLIT_POPS_MIN && n >= count / SPLIT_SHARE &&
-	    n < count)
+	    n < count && !undo_spill_is_preferred(ed->sh, count * SPLIT_MEMBER_BYTES))
 		return pop_by_split(ed, n, visit, arg);
-	while (n > 0 && pop_one(ed, visit, arg))
-		n--;
+	while (n > 0 && pop_one(ed, visit, arg)) {
+		if (--n > 0)
+			(void)undo_spill_step(ed->sh);
+	}
 	return n == 0;
 }
