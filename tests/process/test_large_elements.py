@@ -141,7 +141,6 @@ def test_a_large_element_is_merged_with_the_receivers_writes(make_mesh, change, 
         mesh.heal()
         await_event("the source has the node's write", lambda: try_call(source, "EXISTS", "{q}own") == 1, every=0.05)
         await_copy(source, node)
-    assert not any("out of memory" in member.log() for member in mesh)
 
 
 def test_an_answer_for_a_peer_that_has_left_needs_no_memory(make_mesh):

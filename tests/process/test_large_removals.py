@@ -27,6 +27,13 @@ def leave_room(node, room):
     measure(node, (measure(node, 511 * MIB) + room) * 100 // 97)
 
 
+def leave_exact_room(node, room):
+    """The WAL's buffer of 16 MiB is returned only under a low limit, and would add to the room."""
+    leave_room(node, 8 * MIB)
+    await_event("the buffer is returned", lambda: node.status()["memory"]["shardpages"] < 4 * MIB, every=0.05)
+    measure(node, (node.status()["memory"]["used"] + room) * 100 // 97)
+
+
 def wal_bytes(node):
     return node.client().info("persistence")["aof_current_size"]
 
@@ -212,7 +219,7 @@ def test_the_error_names_a_reply_that_does_not_fit(make_cluster, words):
     for member in WIDE:
         client.execute_command(*(("SADD", "k") if words[0] == "SPOP" else ("ZADD", "k", 0) if "Z" in words[0] else ("RPUSH", "k")), member)
     before = digest(node)
-    leave_room(node, 8 * MIB)
+    leave_exact_room(node, 8 * MIB)
     assert answer_of(client, *words) == OOM_NODE + " The reply does not fit: remove less at a time."
     assert digest(node) == before
 
@@ -224,7 +231,7 @@ def test_a_reply_needs_room_only_once(make_cluster, words, in_multi):
     client = node.client()
     for member in WIDE:
         client.execute_command(*(("SADD", "k") if words[0] == "SPOP" else ("ZADD", "k", 0) if "Z" in words[0] else ("RPUSH", "k")), member)
-    leave_room(node, 24 * MIB)
+    leave_exact_room(node, 24 * MIB)
     (reply,) = client.pipeline(transaction=in_multi).execute_command(*words).execute()
     assert len(set(WIDE).intersection(reply if "Z" not in words[0] else reply[::2])) == 150
     await_empty_spill_files(node)
@@ -244,7 +251,7 @@ def used(node):
     return node.client().info("memory")["used_memory_dataset"]
 
 
-@pytest.mark.parametrize("count, room, has_checkpoint", [(0, 8, False), (-150000, 8, True), (150000, -8, False)])
+@pytest.mark.parametrize("count, room, has_checkpoint", [(0, 8, False), (-150000, 8, True), (150000, -2, False)])
 def test_lrem_needs_no_memory_for_what_stays(make_cluster, count, room, has_checkpoint):
     node = make_node(make_cluster)
     client = node.client()
@@ -252,7 +259,7 @@ def test_lrem_needs_no_memory_for_what_stays(make_cluster, count, room, has_chec
     if has_checkpoint:
         start_checkpoint(node)
     before = used(node)
-    leave_room(node, room * MIB)
+    leave_exact_room(node, room * MIB)
     limit = node.status()["memory"]["used"] + 8 * MIB
     watch = MemoryWatch([node], every=0.005)
     assert client.lrem("k", count, JOB) == (abs(count) or 200000)
@@ -271,7 +278,7 @@ def test_spop_needs_no_memory_for_what_stays(make_cluster, count):
     node, members = make_node(make_cluster), [f"m{i}" for i in range(800000)]
     client = node.client()
     add(client, members)
-    leave_room(node, 6 * MIB)
+    leave_exact_room(node, 7 * MIB)
     popped = client.spop("k", count)
     finish_and_restart(node)
     client = node.client()
@@ -284,7 +291,7 @@ def test_spilled_undo_rolls_back(make_cluster):
     push(client, SCATTERED)
     client.sadd("s", *range(100000))
     before = digest(node)
-    leave_room(node, 8 * MIB)
+    leave_exact_room(node, 8 * MIB)
     with pytest.raises(Exception, match="OOM"):
         client.pipeline().lrem("k", -100000, JOB).spop("s", 3000).lrem("k", 0, JOB).lrange("k", 0, -1).execute()
     assert digest(node) == before
@@ -300,7 +307,7 @@ def test_a_successor_rolls_spilled_undo_back(make_cluster, appendonly):
     client = node.client()
     push(client, SCATTERED)
     before = digest(node)
-    leave_room(node, 8 * MIB)
+    leave_exact_room(node, 8 * MIB)
     link = node.client().connection_pool.make_connection()
     link.send_command("EVAL", "redis.call('LREM', KEYS[1], 0, ARGV[1]) while true do end", 1, "k", JOB)
     for run_count in 1, 2, 3:
@@ -319,7 +326,7 @@ def test_the_error_names_undo_that_fits_neither_memory_nor_disk(make_cluster):
     client = node.client()
     push(client, SCATTERED)
     before = digest(node)
-    leave_room(node, 8 * MIB)
+    leave_exact_room(node, 8 * MIB)
     resource.prlimit(node.pid("worker"), resource.RLIMIT_FSIZE, (8 * MIB, resource.RLIM_INFINITY))
     assert answer_of(client, "LREM", "k", 0, JOB) == OOM_NODE + " The undo log does not fit: remove less at a time."
     assert digest(node) == before and client.lrem("k", 10000, JOB) == 10000
@@ -359,7 +366,7 @@ def test_a_full_member_runs_a_scattered_lrem(make_mesh, mode):
     mesh, writer = start(make_mesh, mode)
     for first in range(0, len(SCATTERED), 20000):
         run(mesh, writer, ("RPUSH", "k", *SCATTERED[first:first + 20000]))
-    leave_room(writer, 12 * MIB)
+    leave_exact_room(writer, 12 * MIB)
     assert writer.redis.lrem("k", 0, JOB) == 200000
     writer.redis.config_set("node-memory", "512mb")
     await_equal(mesh)

@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/spill.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
@@ -101,7 +102,8 @@ void reply_write(struct worker *w, struct link *l, struct reply_head *head,
 {
 	struct link_position *pos = link_position(w, l);
 	uint64_t room = room_of(w, l, pos);
-	if (payload->len >= REPLY_SPENT_BYTES)
+	/* A spilled reply is a removal's, and the removed elements make room for a copy. */
+	if (payload->len >= REPLY_SPENT_BYTES && !spill_has(payload->data))
 		memory_spend(&w->shard, payload->len); /* its copy in the proxy */
 	if (fits_inline(w, l, room, payload->len)) {
 		write_inline(w, l, head, payload->data, payload->len);
