@@ -4,6 +4,7 @@
 #include "bulkhead/base/mem.h"
 #include "acl/acl_log.h"
 #include "commands/commands.h"
+#include "commands/forecast.h"
 #include "control/relay.h"
 #include "drain.h"
 #include "feed/replicas.h"
@@ -74,6 +75,9 @@ static const struct client_hooks client_hooks = {
 	.keeps_time = transaction_keeps_time,
 	.await_barrier = searches_await_barrier,
 	.forget_overlays = searches_forget_overlays,
+	.foresee = forecast_pass,
+	.free_forecast = forecast_free,
+	.early_invalidations = transaction_early_invalidations,
 };
 
 /* The new proxy may know of a pause that is over, so it is told even if there is none. */

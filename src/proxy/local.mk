@@ -51,6 +51,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/debug_commands.c \
 	src/proxy/commands/failover_commands.c \
 	src/proxy/commands/failover_commands.h \
+	src/proxy/commands/forecast.c \
+	src/proxy/commands/forecast.h \
 	src/proxy/commands/info_command.c \
 	src/proxy/commands/latency_commands.c \
 	src/proxy/commands/latency_graph.c \
@@ -116,10 +118,13 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/memory/bigmem.h \
 	src/proxy/memory/slab.c \
 	src/proxy/memory/slab.h \
+	src/proxy/multi/forecast.h \
 	src/proxy/multi/transaction-local.h \
 	src/proxy/multi/transaction.c \
 	src/proxy/multi/transaction.h \
+	src/proxy/multi/transaction_forecast.c \
 	src/proxy/multi/transaction_lead.c \
+	src/proxy/multi/transaction_order.c \
 	src/proxy/multi/transaction_place.c \
 	src/proxy/multi/transaction_reply.c \
 	src/proxy/multi/transaction_search.c \

@@ -679,6 +679,150 @@ def test_tracking_begins_at_its_place(server, is_opt_in):
     assert listener.read() == [b"message", b"__redis__:invalidate", [B.encode()]]
 
 
+# Each keeps the later proxy commands from running before the key commands.
+OBSTACLE = pytest.mark.parametrize("obstacle", ["watch", "pause"])
+
+
+def behind(obstacle, wire, *commands):
+    if obstacle == "watch":
+        wire("WATCH", "watched")
+    got = transaction(wire, ("PING",) if obstacle == "watch" else ("CLIENT", "PAUSE", 0), *commands)
+    assert isinstance(got, list), got
+    return got[1:]
+
+
+def codes(replies):
+    return [str(reply).split()[0] for reply in replies]
+
+
+def with_users(server):
+    admin, wire = server.wire(), server.wire()
+    admin("ACL", "SETUSER", "wide", "reset", "on", "nopass", "+@all", "~*", "&*")
+    admin("ACL", "SETUSER", "narrow", "reset", "on", ">secret", "+@all", "-append", "~*", "&*")
+    wire("AUTH", "wide", "x")
+    return admin, wire
+
+
+def denials(admin):
+    return [(entry[1], entry[7], entry[9]) for entry in admin("ACL", "LOG")]
+
+
+@OBSTACLE
+@pytest.mark.parametrize("user, changes", [
+    (b"narrow", [("AUTH", "narrow", "secret")]),
+    (b"narrow", [("HELLO", 2, "SETNAME", "n", "AUTH", "narrow", "secret")]),
+    (b"wide", [("ACL", "SETUSER", "wide", "-append")]),
+    (b"new", [("ACL", "SETUSER", "new", "on", ">a", "+@all", "~*"), ("AUTH", "new", "a"), ("ACL", "SETUSER", "new", "-append")])])
+def test_rights_are_foreseen(server, obstacle, user, changes):
+    admin, wire = with_users(server)
+    script = ("EVAL", "return {redis.call('INCR', ARGV[1]), redis.pcall('APPEND', KEYS[1], 1)}", 1, A, D)
+    got = behind(obstacle, wire, ("APPEND", A, 1), *changes, ("APPEND", B, 1), ("SET", C, 1), script)
+    assert got[0] == 1 and codes(got[-3:-1]) == ["NOPERM", "OK"] and got[-1][0] == 1 and isinstance(got[-1][1], ReplyError)
+    assert admin("MGET", A, B, C, D) == [b"1", None, b"1", b"1"] and wire("ACL", "WHOAMI") == user
+    assert denials(admin) == [(1, b"append", user)] * 2
+
+
+@OBSTACLE
+def test_a_script_keeps_the_rules_of_its_place(server, obstacle):
+    _, wire = with_users(server)
+    script = ("EVAL", "return redis.call('APPEND', KEYS[1], 1)", 1, A)
+    assert behind(obstacle, wire, script, ("AUTH", "default", "x"), script, ("AUTH", "narrow", "secret"), ("GET", A)) == [1, "OK", 2, "OK", b"11"]
+    got = behind(obstacle, wire, script, ("ACL", "SETUSER", "narrow", ">other"), script, ("AUTH", "wide", "x"), ("GET", A))
+    assert [isinstance(reply, ReplyError) for reply in got] == [True, False, True, False, False]
+    wire("AUTH", "narrow", "secret")
+    assert behind(obstacle, wire, ("AUTH", "wide", "x"), script) == ["OK", 3]
+
+
+@pytest.mark.parametrize("changes", [
+    [("AUTH", "narrow", "wrong")], [("AUTH", "narrow", "secret", "more")], [("HELLO", 3, "AUTH", "narrow", "wrong")],
+    [("HELLO", 4, "AUTH", "narrow", "secret")], [("HELLO", 3, "AUTH", "narrow", "secret", "SETNAME", "a b")],
+    [("ACL", "SETUSER", "wide", "-append", "junk")], [("ACL", "SETUSER", "narrow", "off"), ("AUTH", "narrow", "secret")],
+    [("ACL", "DELUSER", "narrow"), ("AUTH", "narrow", "secret")]])
+def test_a_failure_is_foreseen(node, changes):
+    """Redis 8.8 leaves the reply to a wrong password out of EXEC's array."""
+    _, wire = with_users(node)
+    got = behind("watch", wire, *changes, ("APPEND", A, 1), ("HGETALL", B))
+    assert isinstance(got[-3], ReplyError) and got[-2:] == [1, []]
+
+
+def test_a_login_with_a_new_requirepass_is_foreseen(start, kind):
+    _, wire = with_users(start(kind))
+    got = behind("watch", wire, ("ACL", "SETUSER", "default", "-append"), ("CONFIG", "SET", "requirepass", "new"), ("APPEND", A, 1),
+                 ("AUTH", "new"), ("APPEND", A, 1))
+    assert codes(got) == ["OK", "OK", "1", "OK", "NOPERM"]
+
+
+def test_a_refusal_does_not_reveal_a_password(big_node):
+    _, wire = with_users(big_node)
+    wire("AUTH", "narrow", "secret")
+    big_node.wire()("ACL", "SETUSER", "wide", ">right")
+    for password in "right", "wrong":
+        assert "cannot run at its place" in str(transaction(wire, ("EVAL", "return 1", 0), ("AUTH", "wide", password), ("EVAL", "return 1", 0)))
+
+
+def test_a_failed_watch_leaves_the_connection_as_it_was(server):
+    admin, wire = with_users(server)
+    wire("WATCH", A)
+    admin("SET", A, 1)
+    assert transaction(wire, ("ACL", "SETUSER", "wide", "-get"), ("HELLO", 3, "AUTH", "narrow", "secret"), ("CLIENT", "TRACKING", "ON"),
+                       ("APPEND", B, 1), ("GET", B)) is None
+    assert wire.pipeline([("ACL", "WHOAMI"), ("CLIENT", "GETREDIR"), ("HGETALL", B), ("GET", B)]) == [b"wide", -1, [], None]
+    assert not denials(admin)
+
+
+@OBSTACLE
+def test_the_protocol_is_foreseen(server, obstacle):
+    got = behind(obstacle, server.wire(), ("HGETALL", A), ("HELLO", 3), ("HGETALL", B), ("HELLO", 2), ("HGETALL", C))
+    assert got[::2] == [[], {}, []]
+
+
+@OBSTACLE
+@pytest.mark.parametrize("options, later, expected", [
+    ((), ("PING",), [B, C]), (("NOLOOP",), ("PING",), [C]), (("OPTIN",), ("CLIENT", "CACHING", "YES"), [B, C]),
+    (("OPTIN",), ("PING",), []), (("OPTOUT",), ("CLIENT", "CACHING", "NO"), []), (("BCAST", "PREFIX", B), ("PING",), [B])])
+def test_tracking_is_foreseen(server, obstacle, options, later, expected):
+    """The change of B is reported before CLIENT TRACKING has run."""
+    wire, other = server.wire(), server.wire()
+    behind(obstacle, wire, ("GET", A), ("HELLO", 3), ("CLIENT", "TRACKING", "ON", *options), later, ("MGET", B, C), ("SET", B, 1))
+    other("MSET", A, 1, C, 1)
+    other("FLUSHALL")
+    told = []
+    while (keys := wire.read()[1]) is not None:
+        told += keys
+        assert len(told) <= len(expected)
+    assert sorted(told) == sorted(key.encode() for key in expected)
+
+
+def test_an_early_invalidation_reaches_the_new_target(big_node):
+    wire, old, new = big_node.wire(), big_node.wire(3), big_node.wire(3)
+    wire("CLIENT", "TRACKING", "ON", "REDIRECT", old("CLIENT", "ID"))
+    behind("watch", wire, ("CLIENT", "TRACKING", "ON", "REDIRECT", new("CLIENT", "ID")), ("GET", A), ("SET", A, 1))
+    assert new.read() == [b"invalidate", [A.encode()]]
+
+
+@OBSTACLE
+@pytest.mark.parametrize("commands, last", [
+    ([("PSUBSCRIBE", "x*"), ("PUBLISH", "y", 1)], 0),
+    ([("SUBSCRIBE", "x"), ("SPUBLISH", "x", 1)], 0),
+    ([("SUBSCRIBE", "x"), ("PUBSUB", "NUMSUB", "y"), ("PUBSUB", "CHANNELS", "y*"), ("PUBSUB", "NUMPAT")], 0),
+    ([("SUBSCRIBE", "x"), ("UNSUBSCRIBE", "x"), ("PUBLISH", "x", 1)], 0),
+    ([("UNSUBSCRIBE",), ("PUBLISH", "x", 1), ("EVAL", "return 1", 0)], 1),
+    ([("SUBSCRIBE", "_x"), ("PSUBSCRIBE", "_y*"), ("SUBSCRIBE", f"__keyspace@0__:{B}"), ("INCR", A)], 1)])
+def test_an_unrelated_subscription_may_follow(server, obstacle, commands, last):
+    server.config_set("notify-keyspace-events", "KA")
+    assert behind(obstacle, server.wire(), *commands)[-1] == last
+
+
+@OBSTACLE
+def test_an_unrelated_migrate_may_follow(server, start, obstacle):
+    wire, target = server.wire(), start("redis")
+    migrate = ("MIGRATE", "127.0.0.1", target.port, A, 0, 60000, "REPLACE")
+    wire("SET", A, 1)
+    assert behind(obstacle, wire, (*migrate, "COPY"), ("GET", A), ("DBSIZE",)) == ["OK", b"1", 1]
+    assert behind(obstacle, wire, migrate, ("PUBSUB", "NUMPAT"), ("SELECT", 1), ("SET", A, 2)) == ["OK", 0, "OK", "OK"]
+    assert [each(name, A) for each, name in ((wire, "GET"), (target.wire(), "GET"), (server.wire(), "EXISTS"))] == [b"2", b"1", 0]
+
+
 def test_a_subscription_begins_at_its_place(big_node):
     """Redis 7.0 puts the message into the reply of EXEC."""
     wire = big_node.wire()
@@ -702,9 +846,12 @@ def test_a_subscription_precedes_the_request_that_it_awaits(big_node):
     (False, [("CONFIG", "SET", "notify-keyspace-events", "KEA"), ("SET", A, 1), ("PSUBSCRIBE", "__key*"), ("SET", B, 2)]),
     (True, [("PSUBSCRIBE", "__key*"), ("CONFIG", "SET", "notify-keyspace-events", "KEA"), ("SET", B, 2)]),
     (False, [("SET", A, 1), ("PUBLISH", "x", 1), ("SUBSCRIBE", "x"), ("PUBLISH", "x", 2)]),
-    (False, [("EVAL", "return redis.call('SET', KEYS[1], 1)", 1, A), ("AUTH", "default", "x"), ("GET", A)]),
-    (False, [("CLIENT", "PAUSE", 1), ("HELLO", 3), ("SET", A, 1)]),
-    (True, [("CLIENT", "TRACKING", "ON"), ("SET", A, 1), ("GET", B)])])
+    (False, [("EVAL", "return redis.call('SET', KEYS[1], 1)", 1, A), ("ACL", "SETUSER", "default", "-get"), ("EVAL", "return 1", 0)]),
+    (False, [("CLIENT", "PAUSE", 1), ("PSUBSCRIBE", "x*"), ("SET", A, 1), ("PUBLISH", "xy", 1)]),
+    (True, [("SUBSCRIBE", "x"), ("SET", A, 1), ("PUBSUB", "NUMSUB", "y", "x")]),
+    (True, [("SUBSCRIBE", f"__keyspace@0__:{A}"), ("CONFIG", "SET", "notify-keyspace-events", "KA"), ("SET", A, 1)]),
+    (True, [("MIGRATE", "127.0.0.1", None, A, 0, 1000, "COPY"), ("SET", A, 2)]),
+    (True, [("MIGRATE", "127.0.0.1", None, A, 0, 1000, "AUTH", "copy"), ("GET", A)])])
 def test_a_transaction_without_a_right_order_is_refused(big_node, is_watching, commands):
     wire = big_node.wire()
     if is_watching:
@@ -756,7 +903,7 @@ def run_logged(server, other, commands):
     replies = wire.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]
     wire.close()
     if isinstance(replies, ReplyError):
-        assert "cannot run at its place" in str(replies)
+        assert "'subscribe' cannot run at its place" in str(replies)
         return None
     after = [("SLOWLOG", "GET", -1), ("INFO", "stats", "errorstats", "commandstats")]
     return [records(words, reply) for words, reply in zip(commands + after, replies + other.pipeline(after), strict=True)]

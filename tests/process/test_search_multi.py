@@ -101,6 +101,34 @@ def test_a_command_that_must_precede_the_writes_around_a_search(make_cluster, fi
     assert transact(call, f"{first}; {SEARCH} LIMIT 0 0; DEL d:0")[-2:] == [[4], 1]
 
 
+@pytest.mark.parametrize("change", ["AUTH user secret", "HELLO 2", "ACL SETUSER default on", "CLIENT TRACKING ON"])
+def test_the_connection_changes_after_a_search(make_cluster, change):
+    call = prepared(make_cluster(3, enable_debug_command="yes"))
+    call("ACL SETUSER user on >secret ~* &* +@all")
+    for write in "INCR calls", "DEL d:0", "FT.DROPINDEX h DD":
+        check_like_a_pipeline(call, f"{SEARCH}; {change}; GET d:text; {write}; {SEARCH}; CLIENT TRACKING OFF")
+    call.many(SETUP)
+    cursor = call("FT.AGGREGATE h * LOAD 1 n WITHCURSOR COUNT 1")[1]
+    got = transact(call, f"{change}; FT.CURSOR READ h {cursor} COUNT 9; GET d:text; DEL d:0 d:1 d:2 d:3")
+    assert (len(got[1][0]), got[2:]) == (1 + 3, ["x", 4])
+
+
+def test_an_unrelated_subscription_beside_a_cursor(make_cluster):
+    call = prepared(make_cluster(3))
+    cursor = call("FT.AGGREGATE h * LOAD 1 n WITHCURSOR COUNT 1")[1]
+    got = transact(call, f"UNSUBSCRIBE x; PUBLISH x 1; {SEARCH} LIMIT 0 0; FT.CURSOR READ h {cursor} COUNT 9; DEL d:0 d:1 d:2 d:3")
+    assert (got[1:3], len(got[3][0]), got[4]) == ([0, [4]], 1 + 3, 4)
+
+
+def test_a_repeated_transaction_changes_rights_once(make_cluster):
+    node = make_cluster(3)
+    call = prepared(node)
+    call("ACL SETUSER user on >secret ~* &* +@all -incr -ft.search")
+    got = transact(call, f"{SEARCH} LIMIT 0 0; INCR calls; AUTH user secret; INCR calls; DEL d:0; {SEARCH}")
+    assert (got[:2], got[4]) == ([[4], 1], 1) and all(isinstance(got[i], redis.exceptions.NoPermissionError) for i in (3, 5))
+    assert [(entry["object"], entry["count"]) for entry in map(pairs, Client(node)("ACL LOG"))] == [("ft.search", 1), ("incr", 1)]
+
+
 def test_a_large_cursor_is_read_at_its_place(make_cluster):
     call, keys = prepared(make_cluster()), " ".join(f"d:{i}" for i in range(1500))
     call.many([f"HSET {key} n 1" for key in keys.split()])

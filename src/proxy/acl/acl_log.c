@@ -11,6 +11,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
 #include "acl/audit.h"
+#include "multi/transaction.h"
 #include "proxy.h"
 #include "report/client_registry.h"
 #include "stats/slowlog.h"
@@ -134,7 +135,9 @@ void acl_log_from_shard(const struct pending *p, const struct reply_head *head,
 	memcpy(&denied, payload, sizeof(denied));
 	if (denied.command >= COMMAND__COUNT)
 		return;
-	const struct arg user = p->client ? p->client->user->name : slow_sender_user(p->sender);
+	struct arg user = transaction_rules_user(p);
+	if (user.len == 0)
+		user = p->client ? p->client->user->name : slow_sender_user(p->sender);
 	if (denied.verdict > ACL_DENIED_CHANNEL) {
 		audit_refused_option(p->client, &user, &command_table[denied.command]);
 		return;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/glob.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -196,6 +197,38 @@ static void destroy(struct user *u)
 	buf_free(&u->selectors);
 	mem_free((void *)(uintptr_t)u->name.ptr);
 	mem_free(u);
+}
+
+struct user *users_draft(const struct arg *name, const struct user *old, uint32_t n,
+			 const struct arg *rules, bool opens_channels)
+{
+	struct acl_user next;
+	struct buf text = { 0 };
+	uint64_t bytes = 0;
+	for (uint32_t i = 0; i < n; i++) {
+		const char *rule = (const char *)rules[i].ptr;
+		bytes += (uint64_t)rules[i].len + 1;
+		if (bytes > ACL_USER_BYTES_MAX ||
+		    (glob_is_too_costly(rule, rules[i].len, false) && *rule != '>' && *rule != '<'))
+			return NULL;
+	}
+	if (name->len == 0 || name->len > ACL_NAME_MAX || !acl_is_word(name->ptr, name->len))
+		return NULL;
+	acl_user_init(&next, !old && opens_channels);
+	if ((!old || !acl_user_parse(&next, old->rules.data, old->rules.len, false)) &&
+	    !acl_user_apply(&next, n, rules, opens_channels, NULL))
+		acl_user_describe(&next, &text);
+	acl_user_free(&next);
+	const struct arg line = { (const uint8_t *)text.data, (uint32_t)text.len };
+	struct user *u =
+		text.len > 0 && text.len <= ACL_USER_BYTES_MAX ? create(name, &line) : NULL;
+	buf_free(&text);
+	return u;
+}
+
+void users_free_draft(struct user *u)
+{
+	destroy(u);
 }
 
 /* Users between two sets. */

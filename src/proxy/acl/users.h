@@ -22,6 +22,12 @@ const struct user *users_at(size_t i);
 const struct user *users_find(const struct arg *name);
 const struct user *users_default(void);
 
+/* Returns the user that ACL SETUSER would make of `old`, which may be NULL, without adding it.
+ * Returns NULL if the rules are invalid. */
+struct user *users_draft(const struct arg *name, const struct user *old, uint32_t n,
+			 const struct arg *rules, bool opens_channels);
+void users_free_draft(struct user *u);
+
 /* From now on the client is this user's. */
 void users_assign(struct client *c, const struct user *u);
 

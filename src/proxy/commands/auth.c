@@ -11,6 +11,7 @@
 #include "acl/sentinel_access.h"
 #include "acl/users.h"
 #include "commands.h"
+#include "commands/forecast.h"
 #include "proxy.h"
 #include "redirect/primary.h"
 #include "reply/reply.h"
@@ -119,9 +120,8 @@ bool auth_is_missing(struct client *c)
 }
 
 /* The time it takes tells neither of the password nor whether there is such a user. */
-static const struct user *find_user(const struct arg *name, const struct arg *password)
+static const struct user *admit_user(const struct user *user, const struct arg *password)
 {
-	const struct user *user = users_find(name);
 	bool is_right = acl_user_has_password(&(user ? user : users_default())->rights, password);
 	return user && user->rights.is_on && (is_right || user->rights.has_nopass) ? user : NULL;
 }
@@ -129,8 +129,9 @@ static const struct user *find_user(const struct arg *name, const struct arg *pa
 static bool authenticate(struct client *c, const struct arg *name, const struct arg *password)
 {
 	static const struct arg object = { (const uint8_t *)"AUTH", 4 };
-	const struct user *user = needs_sentinel_password(c) ? sentinel_access_login(name, password)
-							     : find_user(name, password);
+	const struct user *user = needs_sentinel_password(c)
+					  ? sentinel_access_login(name, password)
+					  : admit_user(users_find(name), password);
 	if (user) {
 		users_assign(c, user);
 		set_authenticated(c, true);
@@ -256,4 +257,37 @@ void proxy_hello(struct client *c, uint32_t argc, const struct arg *argv)
 		client_set_name(c, o.name);
 	c->resp = (int)version;
 	reply_hello(c);
+}
+
+static bool forecast_login(struct forecast *f, const struct arg *name, const struct arg *password)
+{
+	const struct user *user = admit_user(forecast_find_user(f, name), password);
+	f->has_named_other |= acl_compare(name, &f->c->user->name) != 0;
+	if (user)
+		f->user = user;
+	return user != NULL;
+}
+
+void forecast_auth(struct forecast *f, uint32_t argc, const struct arg *argv)
+{
+	const struct arg *name = argc == 3 ? &argv[1] : &users_default()->name;
+	if (argc == 3 || (argc == 2 && !forecast_find_user(f, name)->rights.has_nopass))
+		(void)forecast_login(f, name, &argv[argc - 1]);
+}
+
+void forecast_hello(struct forecast *f, uint32_t argc, const struct arg *argv)
+{
+	int64_t version;
+	const struct arg *login = NULL;
+	if (argc == 1 || !arg_int(&argv[1], 2, 3, &version))
+		return;
+	for (uint32_t i = 2; i < argc; i += 2) {
+		if (arg_is(&argv[i], "auth") && argc - i > 2)
+			login = &argv[++i];
+		else if (!arg_is(&argv[i], "setname") || argc - i < 2 ||
+			 !client_name_is_valid(&argv[i + 1]) || argv[i + 1].len >= CLIENT_NAME_MAX)
+			return;
+	}
+	if (!login || forecast_login(f, &login[0], &login[1]))
+		f->resp = (int)version;
 }

@@ -7,6 +7,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
+#include "commands/forecast.h"
 #include "control/relay.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
@@ -75,9 +76,9 @@ static const char *parse(struct tracking_order *order, uint32_t argc, const stru
 	return NULL;
 }
 
-static const char *mode_refusal(const struct client *c, const struct tracking_order *order)
+static const char *mode_refusal(uint32_t old, const struct tracking_order *order)
 {
-	uint32_t old = c->tracking.options, wanted = order->options;
+	uint32_t wanted = order->options;
 	const uint32_t either = TRACKING_OPTIN | TRACKING_OPTOUT;
 	if (!(wanted & TRACKING_BCAST) && order->prefix_count > 0)
 		return "ERR PREFIX option requires BCAST mode to be enabled";
@@ -224,7 +225,7 @@ static void ask_others(struct client *c, const struct tracking_order *order)
 
 static void start(struct client *c, const struct tracking_order *order)
 {
-	const char *error = mode_refusal(c, order);
+	const char *error = mode_refusal(c->tracking.options, order);
 	if (error)
 		client_error(c, error);
 	else if (refuses_prefixes(c, order))
@@ -248,6 +249,33 @@ void proxy_client_tracking(struct client *c, uint32_t argc, const struct arg *ar
 		tracking_stop(c);
 	else
 		client_error(c, "ERR syntax error");
+	mem_free(order.prefixes);
+}
+
+/* Only the command itself finds out whether its prefixes overlap, and whether another proxy has its
+ * target. If it fails, reads that were tracked for it do no harm. */
+static void forecast_start(struct forecast *f, const struct tracking_order *order)
+{
+	const bool may_fail = order->prefix_count > 0 ||
+			      (order->redirect != 0 && !client_find_public(order->redirect));
+	f->tracks_all |= f->may_have_failed || (may_fail && (f->tracking & TRACKING_ON));
+	if (mode_refusal(f->tracking, order))
+		return;
+	f->may_have_failed |= may_fail;
+	f->tracking = order->options;
+}
+
+void forecast_tracking(struct forecast *f, uint32_t argc, const struct arg *argv)
+{
+	struct tracking_order order = { .prefixes = mem_alloc(argc * sizeof(struct arg)) };
+	const bool is_valid = !parse(&order, argc, argv);
+	if (is_valid && arg_is(&argv[2], "on")) {
+		forecast_start(f, &order);
+	} else if (is_valid && arg_is(&argv[2], "off")) {
+		f->tracking = 0;
+		f->flags &= ~(uint32_t)CLIENT_CACHING;
+		f->tracks_all = f->may_have_failed = false;
+	}
 	mem_free(order.prefixes);
 }
 

@@ -13,7 +13,8 @@ struct queued {
 	uint16_t db;
 	uint8_t shard; /* the one that runs it, NO_SHARD: that of its keys, or REFUSED */
 	uint8_t mode; /* that of the connection at its place; 0: the one when the request is sent */
-	bool is_placed; /* a proxy command for which the shards run and answer a command too */
+	bool is_placed;   /* a proxy command for which the shards run and answer a command too */
+	bool is_unlogged; /* a forecast has refused it, so ACL LOG lacks it until its turn */
 	uint32_t argc;
 	uint64_t bytes; /* of all of it */
 };
@@ -67,6 +68,12 @@ struct transaction {
 	bool has_set_up;   /* one of them has an effect, so EXEC cannot fail as a whole */
 	refusal_fn refuse; /* set if a command may change the rights for the later ones */
 	struct transaction_searches searches;
+	/* transaction_forecast.c */
+	bool needs_forecast;      /* a command may change the connection before a key command */
+	bool has_rules;           /* the request carries `rules`, not those of the present user */
+	bool tracks_early;        /* the request tracks reads by a forecast */
+	struct buf rules;         /* as user.selectors; empty for a user without limits */
+	struct buf invalidations; /* see invalid_tell_early() */
 	/* transaction_place.c */
 	struct settings *settings; /* before EXEC; NULL unless a CONFIG SET is placed */
 	size_t reset_at;           /* in the queue: the first placed CONFIG RESETSTAT */
@@ -109,6 +116,8 @@ void transaction_free(struct transaction *t);
 /* Marks the command, which begins at `at`, as REFUSED if `refuse` has an error for it. */
 void transaction_judge(struct client *c, struct transaction *t, struct transaction_item *it,
 		       size_t at, refusal_fn refuse);
+/* Returns the queued.mode for a client with that protocol and those flags. */
+uint8_t transaction_mode(int resp, uint32_t flags);
 /* Makes the key command that begins at `at` run in the mode that c has now. */
 void transaction_keep_mode(const struct client *c, struct transaction *t,
 			   struct transaction_item *it, size_t at);
@@ -126,8 +135,25 @@ enum dispatch_result transaction_send(struct client *c, const struct transaction
 /* Returns the transaction if p is the request of one that has proxy commands, and else NULL. */
 struct transaction *transaction_of_request(const struct pending *p);
 
+/* ---- transaction_forecast.c ---- */
+
+/* Finds the rules for the scripts. A request carries only one set, so this returns the command that
+ * gives two scripts different ones, or NULL. */
+const struct command *transaction_forecast_rules(const struct client *c, struct transaction *t);
+/* Judges the key commands from `from` on, and sets their modes. c has the state of that place. */
+void transaction_forecast(const struct client *c, struct transaction *t, size_t from);
+
+/* ---- transaction_order.c ---- */
+
+/* Returns true if no subscription, MIGRATE or setting affects a later key command. The last one
+ * ends at `last_key`. */
+bool transaction_keys_may_lead(const struct client *c, const struct transaction *t,
+			       size_t last_key);
+
 /* ---- transaction_lead.c ---- */
 
+/* Returns true for a login or an ACL SETUSER. */
+bool transaction_may_change_rights(const struct transaction_item *it);
 /* Decides which proxy commands run before the key commands. Returns false if no order is right, and
  * has then answered EXEC with an error. */
 bool transaction_lead_plan(struct client *c, struct transaction *t, refusal_fn refuse);
@@ -168,7 +194,7 @@ bool transaction_searches_take_plans(struct transaction *t, struct arg reply);
  * answers, and DISPATCH_DONE if it has answered EXEC with an error. */
 enum dispatch_result transaction_searches_run(struct client *c, transaction_run_fn run);
 /* Makes all searches wait for the commit, so that an undone attempt can be sent again at once.
- * Returns false if one is of a cursor, which may have to hold its rows first. */
+ * Returns false, and changes nothing, after an attempt or if a cursor may have to hold its rows. */
 bool transaction_searches_postpone(struct transaction *t);
 /* Returns true if the shards' reply asks for another attempt. Then that reply is empty, and the
  * client has t again. */

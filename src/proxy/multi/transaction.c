@@ -56,6 +56,8 @@ void transaction_free(struct transaction *t)
 	buf_free(&t->led);
 	buf_free(&t->steps);
 	buf_free(&t->views);
+	buf_free(&t->rules);
+	buf_free(&t->invalidations);
 	transaction_places_free(t);
 	proxy.page->commands[COMMAND_exec].calls += t->is_uncounted;
 	if (t->searches.all.len > 0)
@@ -371,18 +373,18 @@ void transaction_judge(struct client *c, struct transaction *t, struct transacti
 	memcpy(t->queue.data + at, &it->q, sizeof(it->q));
 }
 
-static uint8_t mode_of(const struct client *c)
+uint8_t transaction_mode(int resp, uint32_t flags)
 {
 	enum { IS_SET = 0x80 };
-	return (uint8_t)(IS_SET | (c->resp == 3 ? TRANSACTION_PROTOCOL : 0) |
-			 (c->flags & CLIENT_NO_TOUCH ? TRANSACTION_TOUCH : 0) |
-			 (c->flags & CLIENT_TRACKS ? TRANSACTION_TRACKING : 0));
+	return (uint8_t)(IS_SET | (resp == 3 ? TRANSACTION_PROTOCOL : 0) |
+			 (flags & CLIENT_NO_TOUCH ? TRANSACTION_TOUCH : 0) |
+			 (flags & CLIENT_TRACKS ? TRANSACTION_TRACKING : 0));
 }
 
 void transaction_keep_mode(const struct client *c, struct transaction *t,
 			   struct transaction_item *it, size_t at)
 {
-	it->q.mode = mode_of(c);
+	it->q.mode = transaction_mode(c->resp, c->flags);
 	memcpy(t->queue.data + at, &it->q, sizeof(it->q));
 }
 
@@ -628,7 +630,8 @@ struct request {
 
 static void request_init(struct request *r, const struct client *c, uint32_t args)
 {
-	*r = (struct request){ .argc = TRANSACTION_ARGS, .mode = mode_of(c) };
+	*r = (struct request){ .argc = TRANSACTION_ARGS,
+			       .mode = transaction_mode(c->resp, c->flags) };
 	r->argv = mem_alloc((args + TRANSACTION_ARGS) * sizeof(*r->argv));
 	buf_append(&r->table, &(struct transaction_head){ 0 }, sizeof(struct transaction_head));
 }
@@ -781,6 +784,24 @@ static void request_end(struct request *r, const struct client *c, const struct 
 	r->argv[1] = (struct arg){ (const uint8_t *)r->table.data, (uint32_t)r->table.len };
 }
 
+/* Routing takes the rules from the client's user, so the client has another one meanwhile. */
+static enum dispatch_result route_with_rules(struct client *c, const struct transaction *t,
+					     unsigned home, uint64_t shards,
+					     const struct request *r)
+{
+	const struct user *own = c->user, stand_in = { .selectors = t->rules };
+	const uint32_t restricted = c->flags & CLIENT_RESTRICTED;
+	if (t->has_rules) {
+		c->user = &stand_in;
+		c->flags = (c->flags ^ restricted) | (t->rules.len > 0 ? CLIENT_RESTRICTED : 0);
+	}
+	const enum dispatch_result result =
+		route_transaction(c, flags_of(t), home, shards, r->argc, r->argv);
+	c->user = own;
+	c->flags = (c->flags & ~(uint32_t)CLIENT_RESTRICTED) | restricted;
+	return result;
+}
+
 /* All of it for one shard, be it the home of others. */
 enum dispatch_result transaction_send(struct client *c, const struct transaction *t)
 {
@@ -801,8 +822,7 @@ enum dispatch_result transaction_send(struct client *c, const struct transaction
 	request_end(&r, c, t);
 	for (size_t at = 0; transaction_next(t, &at, &it);)
 		queued_collect(it.cmd, it.q.argc, it.argv, NULL);
-	enum dispatch_result result =
-		route_transaction(c, flags_of(t), home, shards, r.argc, r.argv);
+	enum dispatch_result result = route_with_rules(c, t, home, shards, &r);
 	request_free(&r);
 	if (c->last != before && c->last)
 		c->last->has_write = (t->flags & CMD_WRITE) != 0;

@@ -61,6 +61,13 @@ bool transaction_keeps_note(const struct pending *p, const struct reply_head *he
  * It does so before its cut, to log the command after the earlier key commands. */
 bool transaction_keeps_time(const struct client *c, const struct command *cmd, uint64_t ns);
 
+/* Returns where to keep invalidations for c, if its EXEC has tracked reads before its CLIENT
+ * TRACKING or HELLO has run. Otherwise returns NULL. */
+struct buf *transaction_early_invalidations(const struct client *c);
+
+/* Returns the name of the user whose rules p carries, if a forecast has chosen them, or nothing. */
+struct arg transaction_rules_user(const struct pending *p);
+
 /* What the searches of one attempt of a transaction share (command/search_place.h). */
 struct search_overlays {
 	uint64_t id; /* 0: none */

@@ -4,8 +4,8 @@
  *
  * The key commands stay one request, so they remain atomic, and the proxy commands keep their
  * order. A proxy command and a key command that share a *topic*, such as a key or a channel, bound
- * the cut from one side. If no cut is left, EXEC is refused. The connection's own state bounds it
- * only from below, because each key command takes its rights, protocol and tracking from its place.
+ * the cut from one side. If no cut is left and transaction_order.c confirms the conflict, EXEC is
+ * refused. The connection's own state is no topic, because of transaction_forecast.c.
  *
  * Invariant: an EXEC that fails as a whole has had no effect. So under WATCH no command with an
  * effect runs first. If the shards refuse their request after such a command, each key command gets
@@ -15,6 +15,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
@@ -30,7 +31,7 @@
 	"or after EXEC"
 
 /* Other topics are the hashes of keys, and the inverted hashes of channels. */
-enum { TOPIC_ANY_KEY, TOPIC_ANY_CHANNEL, TOPIC_SUBSCRIBERS, TOPIC_EVENTS, TOPIC_RULES };
+enum { TOPIC_ANY_KEY, TOPIC_ANY_CHANNEL, TOPIC_SUBSCRIBERS, TOPIC_EVENTS, TOPIC_READ_ONLY };
 
 /* A cut, and the proxy command that asks for it. */
 struct bound {
@@ -50,8 +51,9 @@ struct plan {
 	size_t first_effect;        /* of a proxy command */
 	size_t last_key, last_read; /* where those key commands end */
 	size_t first_key, first_write;
-	bool changes_rights;
-	bool has_events; /* a write may publish some */
+	bool changes_rights, changes_state, loads_users;
+	const struct command *blind_login; /* after ACL LOAD, whose users no forecast knows */
+	bool has_events;                   /* a write may publish some */
 	struct buf uses;
 };
 
@@ -69,14 +71,25 @@ static bool sets(const struct transaction_item *it, const char *setting)
 	return it->cmd->id == COMMAND_config_set && has_word(it, setting);
 }
 
+bool transaction_may_change_rights(const struct transaction_item *it)
+{
+	return it->cmd->id == COMMAND_acl_setuser || it->cmd->id == COMMAND_auth ||
+	       (it->cmd->id == COMMAND_hello && has_word(it, "auth"));
+}
+
 static bool changes_rights(const struct plan *p, const struct transaction_item *it)
 {
 	if (it->cmd->id != COMMAND_acl_setuser)
-		return it->cmd->id == COMMAND_auth ||
-		       (it->cmd->id == COMMAND_hello && has_word(it, "auth"));
+		return transaction_may_change_rights(it);
 	const struct arg *name = &it->argv[2], *own = &p->c->user->name;
 	return p->changes_rights || /* an earlier AUTH may have named that user */
 	       (name->len == own->len && memcmp(name->ptr, own->ptr, own->len) == 0);
+}
+
+static bool changes_mode(const struct command *cmd)
+{
+	return cmd->id == COMMAND_hello || cmd->id == COMMAND_client_tracking ||
+	       cmd->id == COMMAND_client_caching || cmd->id == COMMAND_client_no_touch;
 }
 
 static bool changes_subscriptions(const struct command *cmd)
@@ -148,8 +161,8 @@ static void note_key_command(struct plan *p, const struct transaction_item *it, 
 		use(p, TOPIC_SUBSCRIBERS, by);
 	if (flags & (CMD_WRITE | CMD_SCRIPT))
 		use(p, TOPIC_EVENTS, by);
-	if (flags & (CMD_SCRIPT | CMD_NEEDS_RULES)) /* the request carries one user's rules */
-		use(p, TOPIC_RULES, by);
+	if (flags & CMD_SCRIPT)
+		use(p, TOPIC_READ_ONLY, by);
 }
 
 static void precede(struct plan *p, struct bound by)
@@ -167,22 +180,18 @@ static void follow(struct plan *p, struct bound by)
 static void note_proxy_command(struct plan *p, const struct transaction_item *it, struct bound by)
 {
 	const struct command *cmd = it->cmd;
-	const bool tracks = cmd->id == COMMAND_client_caching ||
-			    (cmd->id == COMMAND_client_tracking && !arg_is(&it->argv[2], "off"));
 	const bool is_of_rights = changes_rights(p, it);
 	if (must_follow(it))
 		follow(p, by);
 	if (has_effect(cmd) && by.at < p->first_effect)
 		p->first_effect = by.at;
-	if (tracks ? by.at < p->last_read
-		   : by.at < p->last_key &&
-			     (is_of_rights || (cmd->id == COMMAND_hello && it->q.argc > 1)))
-		precede(p, by);
 	p->changes_rights |= is_of_rights;
-	if (is_of_rights)
-		use(p, TOPIC_RULES, by);
+	p->changes_state |= by.at < p->last_key && (is_of_rights || changes_mode(cmd));
+	p->loads_users |= cmd->id == COMMAND_acl_load && proxy.settings.aclfile[0] != '\0';
+	if (is_of_rights && p->loads_users && by.at < p->last_key)
+		p->blind_login = cmd;
 	if (sets(it, "replica-read-only") && proxy.settings.replicaof[0] != '\0')
-		use(p, TOPIC_RULES, by); /* a script's writes are checked as it runs */
+		use(p, TOPIC_READ_ONLY, by); /* a script's writes are checked as it runs */
 	if (changes_subscriptions(cmd))
 		use_channels(p, it, by);
 	if (cmd->id == COMMAND_migrate && use_keys(p, it, by))
@@ -190,14 +199,19 @@ static void note_proxy_command(struct plan *p, const struct transaction_item *it
 }
 
 /* Returns true if the command is better run first, where nothing requires either side. A subscriber
- * must not miss the answer to the transaction's writes, nor a change after its reads. */
+ * must not miss the answer to the transaction's writes, nor a change after its reads. A
+ * command that has run needs no forecast, which cannot know every reason for a failure. */
 static bool prefers_to_lead(const struct plan *p, const struct transaction_item *it, size_t at)
 {
 	const struct command *cmd = it->cmd;
 	if ((cmd->traits & TRAIT_SUBSCRIBES) || cmd->id == COMMAND_client_unblock)
 		return true;
-	if (cmd->id == COMMAND_client_no_touch)
+	if (cmd->id == COMMAND_client_tracking || cmd->id == COMMAND_client_caching) {
+		if (at < p->last_read && !arg_is(&it->argv[2], "off"))
+			return true;
+	} else if (changes_mode(cmd) || changes_rights(p, it)) {
 		return at < p->last_key;
+	}
 	return (cmd->traits & (TRAIT_SHOWS_EFFECTS | TRAIT_SETS_UP)) && at < p->last_key &&
 	       at < p->first_write;
 }
@@ -261,13 +275,20 @@ static void find_bounds(struct plan *p, struct transaction *t)
 		follow(p, (struct bound){ p->first_effect, &command_table[COMMAND_watch] });
 	/* An early search repeats the whole EXEC, so no command may have run by then. */
 	if (t->searches.has_write_after_search &&
-	    (p->least.at == 0 || !transaction_searches_postpone(t)))
+	    (p->least.at == 0 || p->least.at > p->most.at || !transaction_searches_postpone(t)))
 		follow(p, (struct bound){ 0, &command_table[COMMAND_ft_search] });
 	for (size_t begin = 0, at = 0; begin < p->most.at && transaction_next(t, &at, &it);
 	     begin = at) {
 		if (p->last_key > 0 && it.cmd->where == RUN_PROXY && prefers_to_lead(p, &it, begin))
 			p->wanted = begin + 1;
 	}
+}
+
+static bool refuse_order(struct client *c, const struct command *cmd, const struct command *other)
+{
+	client_errorf(c, ERR_NO_PLACE, cmd->name, other != cmd ? " because of " : "",
+		      other != cmd ? other->name : "");
+	return false;
 }
 
 bool transaction_lead_plan(struct client *c, struct transaction *t, refusal_fn refuse)
@@ -278,17 +299,22 @@ bool transaction_lead_plan(struct client *c, struct transaction *t, refusal_fn r
 			  .first_key = SIZE_MAX,
 			  .first_write = SIZE_MAX };
 	find_bounds(&p, t);
-	if (p.least.at > p.most.at) {
-		const bool has_other = p.most.cmd != p.least.cmd;
-		client_errorf(c, ERR_NO_PLACE, p.least.cmd->name, has_other ? " because of " : "",
-			      has_other ? p.most.cmd->name : "");
-		return false;
-	}
-	t->cut = p.least.at > p.wanted ? p.least.at : p.wanted;
+	const bool has_cut = p.least.at <= p.most.at;
+	if (!has_cut && !transaction_keys_may_lead(c, t, p.last_key))
+		return refuse_order(c, p.least.cmd, p.most.cmd);
+	if (p.blind_login)
+		return refuse_order(c, p.blind_login, &command_table[COMMAND_acl_load]);
+	const struct command *change = p.changes_rights ? transaction_forecast_rules(c, t) : NULL;
+	if (change)
+		return refuse_order(c, change, change);
+	t->cut = has_cut ? MAX(p.least.at, p.wanted) : 0;
+	t->needs_forecast = p.changes_state;
 	t->is_unsent = t->is_leading = t->cut > 0;
 	t->has_set_up = p.first_effect < t->cut;
 	t->refuse = p.changes_rights ? refuse : NULL;
 	transaction_places_plan(t, p.first_key, p.last_key);
+	if (t->needs_forecast && t->cut == 0)
+		transaction_forecast(c, t, 0);
 	return true;
 }
 
@@ -319,12 +345,8 @@ static void on_reply(struct pending *p, void *unused)
 void transaction_lead_send(struct client *c)
 {
 	struct transaction *t = c->answering;
-	struct transaction_item it;
-	for (size_t begin = t->at, at = begin; t->refuse && transaction_next(t, &at, &it);
-	     begin = at) {
-		if (!transaction_is_ours(&it) || it.q.is_placed)
-			transaction_judge(c, t, &it, begin, t->refuse);
-	}
+	if (t->needs_forecast)
+		transaction_forecast(c, t, t->at);
 	c->waits_for = 0; /* any shard's list is tried by the cron */
 	c->capture = &t->of_shards;
 	const enum dispatch_result r =

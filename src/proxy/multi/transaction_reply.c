@@ -18,6 +18,7 @@
 #include "multi/transaction-local.h"
 #include "multi/transaction.h"
 #include "pubsub/pubsub.h"
+#include "pubsub/tracking.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "stats/latency.h"
@@ -118,6 +119,7 @@ static void end(struct client *c)
 	struct transaction *t = c->answering;
 	struct pending *answer = t->answer;
 	transaction_apply_notes(c, t, UINT32_MAX);
+	invalid_tell_early(c, &t->invalidations);
 	c->exec_time_us = 0;
 	c->answering = NULL;
 	t->answer = NULL;
@@ -337,6 +339,8 @@ static void pass(struct client *c, struct transaction_item *it, size_t at, trans
 	}
 	transaction_apply_notes(c, t, t->elements);
 	transaction_count_errors(t);
+	if (t->refuse && it->q.is_unlogged)
+		(void)t->refuse(c, it->cmd, it->q.argc, it->argv);
 	if (t->refuse && !early)
 		transaction_judge(c, t, it, at, t->refuse);
 	if (early)

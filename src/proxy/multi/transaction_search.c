@@ -138,9 +138,11 @@ bool transaction_searches_postpone(struct transaction *t)
 {
 	struct transaction_searches *ts = &t->searches;
 	for (uint32_t i = 0; i < ts->place_count; i++) {
-		struct queued_search *s = search_at(t, i);
-		if (s->plan.place.is_of_cursor)
+		if (ts->attempts > 0 || search_at(t, i)->plan.place.is_of_cursor)
 			return false;
+	}
+	for (uint32_t i = 0; i < ts->place_count; i++) {
+		struct queued_search *s = search_at(t, i);
 		s->plan.place.order = SEARCH_MUST_FOLLOW;
 		buf_append(&s->needs, &(char){ SEARCH_NEEDS_MARK }, 1); /* no rehearsal */
 	}

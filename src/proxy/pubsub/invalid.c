@@ -8,6 +8,7 @@
 
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
 #include "proxy.h"
@@ -15,6 +16,7 @@
 #include "pubsub/pubsub.h"
 #include "pubsub/push.h"
 #include "pubsub/tracking.h"
+#include "session/hooks.h"
 #include "session/session.h"
 
 enum { KEEP_BYTES = 1 << 20 };
@@ -99,6 +101,59 @@ static void tell(struct client *c, const struct invalid *v, unsigned shard, enum
 		invalid_broken(c);
 }
 
+/* ---- before a transaction's CLIENT TRACKING has run ---- */
+
+/* The bytes of a struct invalid follow: one key, or none for all keys. */
+struct early {
+	uint64_t told; /* the id of the client that has got it already, or 0 */
+	uint32_t len;
+	uint32_t is_own;
+};
+
+static uint64_t recipient_of(const struct client *c)
+{
+	if (c->tracking.redirect != 0)
+		return c->tracking.redirect;
+	return c->resp == 3 ? c->id : 0;
+}
+
+static void keep_if_early(const struct client *c, const struct invalid *v, bool is_own,
+			  bool is_told)
+{
+	struct buf *kept = proxy.client_hooks->early_invalidations(c);
+	if (!kept)
+		return;
+	const struct early e = { is_told ? recipient_of(c) : 0, (uint32_t)v->len, is_own };
+	buf_append(kept, &e, sizeof(e));
+	if (v->keys)
+		buf_append(kept, v->keys, v->len);
+}
+
+static bool has_prefix_of(const struct client *c, const char *key, size_t len)
+{
+	struct arg *prefixes = pubsub_names(c, CHANNEL_PREFIX);
+	bool has = false;
+	for (unsigned i = 0; i < pubsub_count(c, CHANNEL_PREFIX) && !has; i++)
+		has = prefixes[i].len <= len && memcmp(prefixes[i].ptr, key, prefixes[i].len) == 0;
+	mem_free(prefixes);
+	return has;
+}
+
+void invalid_tell_early(struct client *c, const struct buf *kept)
+{
+	const uint32_t options = c->tracking.options;
+	struct early e;
+	for (size_t at = 0; (options & TRACKING_ON) && at < kept->len; at += sizeof(e) + e.len) {
+		memcpy(&e, kept->data + at, sizeof(e));
+		const char *keys = e.len > 0 ? kept->data + at + sizeof(e) : NULL;
+		if (e.told == recipient_of(c) || (e.is_own && (options & TRACKING_NOLOOP)))
+			continue;
+		if (!keys || !(options & TRACKING_BCAST) ||
+		    has_prefix_of(c, keys + sizeof(uint32_t), e.len - sizeof(uint32_t)))
+			tell(c, &(struct invalid){ keys, e.len, keys != NULL }, 0, PUSH_LAST);
+	}
+}
+
 /* ---- all keys ---- */
 
 /* `by` has done it, if not 0, as `shard` tells. */
@@ -108,7 +163,10 @@ static void tell_everybody(uint64_t by, unsigned shard, bool with_subscribers)
 	list_each_safe (it, &proxy.clients) {
 		struct client *c = list_container(it, struct client, all);
 		uint32_t options = c->tracking.options;
-		if ((options & TRACKING_ON) && (with_subscribers || !(options & TRACKING_BCAST)))
+		const bool is_told = (options & TRACKING_ON) &&
+				     (with_subscribers || !(options & TRACKING_BCAST));
+		keep_if_early(c, &all, false, is_told);
+		if (is_told)
 			tell(c, &all, shard, c->id == by ? PUSH_BEHIND_CAUSE : PUSH_LAST);
 	}
 }
@@ -154,13 +212,16 @@ static void take_invalid(unsigned shard, const struct message_cause *cause, cons
 		uint64_t id;
 		memcpy(&id, ids + at, sizeof(id));
 		struct client *c = id % BH_PROXIES_MAX == proxy.slot ? client_find(id) : NULL;
-		if (!c || !(c->tracking.options & TRACKING_ON) ||
-		    (c->tracking.options & TRACKING_BCAST))
+		if (!c)
 			continue;
 		bool is_own = id == cause->client;
-		if (is_own && !cause->is_forgotten && (c->tracking.options & TRACKING_NOLOOP))
-			continue;
-		tell(c, &v, shard, is_own ? PUSH_BEHIND_CAUSE : PUSH_IN_ORDER);
+		const bool is_loop = is_own && !cause->is_forgotten;
+		const uint32_t against = TRACKING_BCAST | (is_loop ? TRACKING_NOLOOP : 0);
+		const bool is_told = (c->tracking.options & (TRACKING_ON | against)) == TRACKING_ON;
+		if (!is_loop || !(c->tracking.options & TRACKING_NOLOOP))
+			keep_if_early(c, &v, is_loop, is_told);
+		if (is_told)
+			tell(c, &v, shard, is_own ? PUSH_BEHIND_CAUSE : PUSH_IN_ORDER);
 	}
 	if (packed.cap > KEEP_BYTES)
 		buf_free(&packed);

@@ -9,16 +9,20 @@
 #include "reply/reply.h"
 #include "session/session.h"
 
-/* Has what c reads next to be remembered? */
-static void decide(struct client *c)
+bool tracking_covers_reads(uint32_t options, bool is_said)
 {
-	uint32_t options = c->tracking.options;
-	bool is_said = (c->flags & CLIENT_CACHING) != 0;
 	bool tracks = (options & TRACKING_ON) && !(options & TRACKING_BCAST);
 	if (options & TRACKING_OPTIN)
 		tracks &= is_said;
 	if (options & TRACKING_OPTOUT)
 		tracks &= !is_said;
+	return tracks;
+}
+
+/* Has what c reads next to be remembered? */
+static void decide(struct client *c)
+{
+	bool tracks = tracking_covers_reads(c->tracking.options, (c->flags & CLIENT_CACHING) != 0);
 	c->flags = tracks ? c->flags | CLIENT_TRACKS : c->flags & ~(uint32_t)CLIENT_TRACKS;
 }
 

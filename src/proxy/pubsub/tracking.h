@@ -39,6 +39,8 @@ struct tracking_order {
 	struct arg *prefixes;
 };
 
+/* Returns true if reads are remembered with these options. `is_said`: after CLIENT CACHING. */
+bool tracking_covers_reads(uint32_t options, bool is_said);
 /* Sets the options without a reply. The prefixes of BCAST are subscriptions. */
 void tracking_set(struct client *c, uint32_t options, uint64_t redirect);
 /* Takes effect, and is answered. `target` is the id of the client that the order redirects to. */
@@ -68,6 +70,8 @@ struct invalid {
 
 /* A message of a kind from MESSAGE_CHANGED on. */
 void invalid_take(unsigned shard, const struct message_head *head, const char *payload, size_t len);
+/* Tells c what was kept during its EXEC, as far as its present options ask for it. */
+void invalid_tell_early(struct client *c, const struct buf *kept);
 /* Once a turn, when replies have been taken out: tells of changed keys with prefixes. */
 void invalid_step(void);
 /* Nothing is known of the keys of a shard. `with_subscribers`: nor of those with a prefix. */

@@ -4,6 +4,8 @@
 
 #include "proxy.h"
 
+struct forecast;
+
 /* All members are required. None is called for an ordinary command of an ordinary client. */
 struct client_hooks {
 	/* Authenticates a new client, before its first read. */
@@ -28,6 +30,12 @@ struct client_hooks {
 	/* For transactions: as in search/requests.h. */
 	bool (*await_barrier)(struct client *c);
 	void (*forget_overlays)(uint64_t id);
+	/* For transactions: as in commands/forecast.h. */
+	bool (*foresee)(struct forecast *f, const struct command *cmd, uint32_t argc,
+			const struct arg *argv);
+	void (*free_forecast)(struct forecast *f);
+	/* For tracking: as in multi/transaction.h. */
+	struct buf *(*early_invalidations)(const struct client *c);
 };
 
 #endif
