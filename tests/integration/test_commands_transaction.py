@@ -807,9 +807,11 @@ def test_an_early_invalidation_reaches_the_new_target(big_node):
     ([("SUBSCRIBE", "x"), ("PUBSUB", "NUMSUB", "y"), ("PUBSUB", "CHANNELS", "y*"), ("PUBSUB", "NUMPAT")], 0),
     ([("SUBSCRIBE", "x"), ("UNSUBSCRIBE", "x"), ("PUBLISH", "x", 1)], 0),
     ([("UNSUBSCRIBE",), ("PUBLISH", "x", 1), ("EVAL", "return 1", 0)], 1),
-    ([("SUBSCRIBE", "_x"), ("PSUBSCRIBE", "_y*"), ("SUBSCRIBE", f"__keyspace@0__:{B}"), ("INCR", A)], 1)])
+    ([("SUBSCRIBE", "_x"), ("PSUBSCRIBE", "_y*"), ("SUBSCRIBE", f"__keyspace@0__:{B}"), ("INCR", A)], 1),
+    ([("PSUBSCRIBE", "__keyspace@*__:other*"), ("SUBSCRIBE", "__keyevent@0__:expired"), ("INCR", A)], 1),
+    ([("CONFIG", "SET", "notify-keyspace-events", "KEx"), ("PSUBSCRIBE", "*"), ("INCR", A)], 1)])
 def test_an_unrelated_subscription_may_follow(server, obstacle, commands, last):
-    server.config_set("notify-keyspace-events", "KA")
+    server.config_set("notify-keyspace-events", "KEA")
     assert behind(obstacle, server.wire(), *commands)[-1] == last
 
 
@@ -850,6 +852,7 @@ def test_a_subscription_precedes_the_request_that_it_awaits(big_node):
     (False, [("CLIENT", "PAUSE", 1), ("PSUBSCRIBE", "x*"), ("SET", A, 1), ("PUBLISH", "xy", 1)]),
     (True, [("SUBSCRIBE", "x"), ("SET", A, 1), ("PUBSUB", "NUMSUB", "y", "x")]),
     (True, [("SUBSCRIBE", f"__keyspace@0__:{A}"), ("CONFIG", "SET", "notify-keyspace-events", "KA"), ("SET", A, 1)]),
+    (True, [("PSUBSCRIBE", "__subkey*"), ("CONFIG", "SET", "notify-keyspace-events", "Sh"), ("HSET", A, "f", 1)]),
     (True, [("MIGRATE", "127.0.0.1", None, A, 0, 1000, "COPY"), ("SET", A, 2)]),
     (True, [("MIGRATE", "127.0.0.1", None, A, 0, 1000, "AUTH", "copy"), ("GET", A)])])
 def test_a_transaction_without_a_right_order_is_refused(big_node, is_watching, commands):

@@ -72,6 +72,8 @@ def test_follow_and_cut_over(start, master):
     assert wire("SET", "local", 1) == "OK"
     read_only, script = ["CONFIG", "SET", "replica-read-only", "yes"], ["EVAL", "return redis.call('set', 'k', 1)", 0]
     assert "cannot run at its place" in str(wire.pipeline([["WATCH", "k"], ["MULTI"], read_only, script, ["EXEC"]])[4])
+    assert wire.pipeline([["WATCH", "k"], ["MULTI"], [*read_only[:3], "no"], script, ["EXEC"]])[4] == ["OK", "OK"]
+    wire("DEL", "k")
     wire(*read_only)
 
     # Whatever the master has acknowledged is there, even if the follower is behind.

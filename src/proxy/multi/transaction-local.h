@@ -122,6 +122,9 @@ uint8_t transaction_mode(int resp, uint32_t flags);
 void transaction_keep_mode(const struct client *c, struct transaction *t,
 			   struct transaction_item *it, size_t at);
 
+/* Changes s as that CONFIG SET would, if it is valid. */
+void transaction_apply_config_set(struct settings *s, const struct transaction_item *it);
+
 /* Counts a queued command for which the shards count an internal one, which INFO does not show. */
 void transaction_count_substitute(const struct command *cmd);
 

@@ -695,7 +695,7 @@ static void request_add_settings(struct request *r, const struct settings *s)
 	request_add_internal(r, COMMAND_shard_settings, 2, argv);
 }
 
-static void apply_config_set(struct settings *s, const struct transaction_item *it)
+void transaction_apply_config_set(struct settings *s, const struct transaction_item *it)
 {
 	char error[SETTINGS_REASON_MAX]; /* the command itself will answer it */
 	const uint32_t count = it->q.argc - 2;
@@ -753,7 +753,7 @@ static uint64_t request_add_all(struct request *r, const struct transaction *t, 
 		if (s && r->count == 0 && (search || it.q.is_placed || !transaction_is_ours(&it)))
 			request_add_settings(r, s);
 		if (s && it.cmd->id == COMMAND_config_set && it.q.shard != REFUSED)
-			apply_config_set(s, &it);
+			transaction_apply_config_set(s, &it);
 		if (search)
 			request_add_place(r, &it, search, home);
 		else if (it.q.is_placed)

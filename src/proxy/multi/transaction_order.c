@@ -31,7 +31,7 @@ struct moved_key {
 
 struct changes {
 	struct buf channels, keys;
-	bool are_events_on, is_read_only;
+	struct settings settings;
 	uint64_t work;
 };
 
@@ -119,15 +119,6 @@ static void migrate(struct changes *s, const struct transaction_item *it)
 	}
 }
 
-static void configure(struct changes *s, const struct transaction_item *it)
-{
-	for (const struct arg *name = it->argv + 2; name + 1 < it->argv + it->q.argc; name += 2) {
-		s->are_events_on |= arg_is(name, "notify-keyspace-events") && name[1].len > 0;
-		if (arg_is(name, "replica-read-only") && proxy.settings.replicaof[0] != '\0')
-			s->is_read_only = arg_is(&name[1], "yes");
-	}
-}
-
 static void note_change(struct changes *s, const struct transaction_item *it)
 {
 	const unsigned id = it->cmd->id;
@@ -140,10 +131,15 @@ static void note_change(struct changes *s, const struct transaction_item *it)
 	else if (id == COMMAND_migrate)
 		migrate(s, it);
 	else if (id == COMMAND_config_set)
-		configure(s, it);
+		transaction_apply_config_set(&s->settings, it);
 }
 
 /* ---- key commands ---- */
+
+static bool uses_two_dbs(const struct command *cmd)
+{
+	return cmd->id == COMMAND_move || cmd->id == COMMAND_copy;
+}
 
 static bool matches(struct changes *s, struct arg pattern, struct arg name)
 {
@@ -166,16 +162,49 @@ static bool may_begin_with(const struct listening *ch, const char *prefix)
 	return ch->kind != CHANNEL_SHARD;
 }
 
+static bool covers(struct changes *s, const struct listening *ch, struct arg name)
+{
+	return ch->kind == CHANNEL_PATTERN ? matches(s, ch->name, name)
+					   : is_same(s, ch->name, name);
+}
+
+static bool may_hear_keyspace(struct changes *s, const struct listening *ch,
+			      const struct transaction_item *it, struct keys keys)
+{
+	struct buf name = { 0 };
+	bool may = keys.count == 0 || uses_two_dbs(it->cmd);
+	for (uint32_t i = 0; i < keys.count && !may; i++) {
+		const struct arg key = it->argv[keys.at[i].index];
+		buf_clear(&name);
+		buf_printf(&name, "__keyspace@%u__:", (unsigned)it->q.db);
+		buf_append(&name, key.ptr, key.len);
+		s->work += name.len / BYTES_PER_WORK;
+		may = covers(s, ch, (struct arg){ (const uint8_t *)name.data, (uint32_t)name.len });
+	}
+	buf_free(&name);
+	return may;
+}
+
+static bool ends_with(struct arg name, const char *end)
+{
+	const size_t len = strlen(end);
+	return name.len >= len && memcmp(name.ptr + name.len - len, end, len) == 0;
+}
+
+/* Expiry and eviction have no place in a transaction: they may come at any time. */
 static bool may_hear_write(struct changes *s, const struct listening *ch,
 			   const struct transaction_item *it, struct keys keys)
 {
-	if (!may_begin_with(ch, "__keyspace@"))
-		return may_begin_with(ch, "__keyevent@");
-	const uint8_t *colon = memchr(ch->name.ptr, ':', ch->name.len);
-	if (ch->kind == CHANNEL_PATTERN || keys.count == 0 || !colon)
+	const uint64_t events = (uint64_t)s->settings.notify_keyspace_events;
+	if (!(events & ~(uint64_t)(NOTIFY_CHANNELS | NOTIFY_EXPIRED | NOTIFY_EVICTED)))
+		return false;
+	if ((events & NOTIFY_SUBKEY_CHANNELS) && may_begin_with(ch, "__subkey"))
 		return true;
-	const uint32_t head = (uint32_t)(colon + 1 - ch->name.ptr);
-	return names_key(s, it, keys, (struct arg){ colon + 1, ch->name.len - head });
+	if ((events & NOTIFY_KEYEVENT) && may_begin_with(ch, "__keyevent@") &&
+	    !ends_with(ch->name, ":expired") && !ends_with(ch->name, ":evicted"))
+		return true;
+	return (events & NOTIFY_KEYSPACE) && may_begin_with(ch, "__keyspace@") &&
+	       may_hear_keyspace(s, ch, it, keys);
 }
 
 static bool meets_channel(struct changes *s, const struct listening *ch,
@@ -187,12 +216,11 @@ static bool meets_channel(struct changes *s, const struct listening *ch,
 	if (it->cmd->flags & CMD_SCRIPT)
 		return true;
 	if (it->cmd->where != RUN_CHANNEL && it->cmd->parent != COMMAND_pubsub)
-		return (it->cmd->flags & CMD_WRITE) && s->are_events_on &&
-		       may_hear_write(s, ch, it, keys);
+		return (it->cmd->flags & CMD_WRITE) && may_hear_write(s, ch, it, keys);
 	if (is_of_shards != (ch->kind == CHANNEL_SHARD))
 		return false;
 	if (it->cmd->where == RUN_CHANNEL)
-		return (ch->kind == CHANNEL_PATTERN ? matches : is_same)(s, ch->name, it->argv[1]);
+		return covers(s, ch, it->argv[1]);
 	if (id == COMMAND_pubsub_numpat || ch->kind == CHANNEL_PATTERN)
 		return id == COMMAND_pubsub_numpat && ch->kind == CHANNEL_PATTERN;
 	if (id == COMMAND_pubsub_channels || id == COMMAND_pubsub_shardchannels)
@@ -216,8 +244,7 @@ static bool meets_key(struct changes *s, const struct moved_key *key,
 		return false;
 	if (keys.count == 0 || (cmd->flags & CMD_SCRIPT))
 		return true;
-	return (key->db == it->q.db || cmd->id == COMMAND_move || cmd->id == COMMAND_copy) &&
-	       names_key(s, it, keys, key->name);
+	return (key->db == it->q.db || uses_two_dbs(cmd)) && names_key(s, it, keys, key->name);
 }
 
 static bool meets_change(struct changes *s, const struct transaction_item *it)
@@ -235,14 +262,14 @@ static bool meets_change(struct changes *s, const struct transaction_item *it)
 		if (meets_key(s, &moved[i], it, keys))
 			return true;
 	}
-	return s->is_read_only != (bool)proxy.settings.replica_read_only &&
+	return s->settings.replica_read_only != proxy.settings.replica_read_only &&
+	       proxy.settings.replicaof[0] != '\0' &&
 	       scripts_may_write(it->cmd, it->q.argc, it->argv);
 }
 
 bool transaction_keys_may_lead(const struct client *c, const struct transaction *t, size_t last_key)
 {
-	struct changes s = { .are_events_on = proxy.settings.notify_keyspace_events != 0,
-			     .is_read_only = proxy.settings.replica_read_only };
+	struct changes s = { .settings = proxy.settings };
 	struct transaction_item it;
 	bool may = true;
 	add_present_channels(&s, c, CHANNEL_EXACT);
@@ -257,5 +284,6 @@ bool transaction_keys_may_lead(const struct client *c, const struct transaction 
 	}
 	buf_free(&s.channels);
 	buf_free(&s.keys);
+	settings_wipe(&s.settings);
 	return may;
 }
