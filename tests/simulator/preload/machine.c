@@ -118,12 +118,21 @@ static int with_simulated_state(int fd)
 	return replace_text(fd, text, bytes);
 }
 
+/* Returns the "major:minor" of a line of smaps, or NULL unless it begins a mapping. */
+static const char *device_of_mapping(const char *line)
+{
+	if (line[strcspn(line, "-:")] != '-')
+		return NULL;
+	for (unsigned field = 0; field < 3 && line; field++)
+		line = strchr(line + 1, ' ');
+	return line;
+}
+
 /* Returns the resident size of the process's mappings of the host's disk. */
 static uint64_t mapped_disk_kib(long pid)
 {
 	char line[STAT_BYTES];
-	uint64_t sum = 0, kib;
-	unsigned major_number, minor_number;
+	uint64_t sum = 0;
 	bool is_on_disk = false;
 
 	snprintf(line, sizeof(line), "/proc/%ld/smaps", pid);
@@ -132,10 +141,17 @@ static uint64_t mapped_disk_kib(long pid)
 	if (!file)
 		return 0;
 	while (fgets(line, sizeof(line), file)) {
-		if (sscanf(line, "%*x-%*x %*s %*x %x:%x", &major_number, &minor_number) == 2)
-			is_on_disk = makedev(major_number, minor_number) == own_host()->disk_device;
-		else if (is_on_disk && sscanf(line, "Rss: %" SCNu64, &kib) == 1)
-			sum += kib;
+		const char *device = device_of_mapping(line);
+		char *minor_text;
+
+		if (device) {
+			const unsigned long major_number = strtoul(device, &minor_text, 16);
+
+			is_on_disk = makedev(major_number, strtoul(minor_text + 1, NULL, 16)) ==
+				     own_host()->disk_device;
+		} else if (is_on_disk && strncmp(line, "Rss:", strlen("Rss:")) == 0) {
+			sum += strtoull(line + strlen("Rss:"), NULL, 10);
+		}
 	}
 	fclose(file);
 	return sum;
@@ -160,7 +176,8 @@ static int without_mapped_disk(int fd, long pid)
 	return replace_text(fd, text, bytes);
 }
 
-/* The kernel's scheduling statistics are in real time, so they read as empty. */
+/* The kernel's scheduling statistics are in real time, so they read as empty. So does vmstat, whose
+ * length varies, and with it the number of calls that read it. */
 REPLACE(int, open, const char *path, int flags, ...)
 {
 	va_list list;
@@ -169,7 +186,8 @@ REPLACE(int, open, const char *path, int flags, ...)
 	const mode_t mode = va_arg(list, mode_t);
 
 	va_end(list);
-	if (self && strcmp(path, "/proc/self/schedstat") == 0)
+	if (self &&
+	    (strcmp(path, "/proc/self/schedstat") == 0 || strcmp(path, "/proc/vmstat") == 0))
 		path = "/dev/null";
 	const int fd = REAL(open)(path, flags, mode);
 
