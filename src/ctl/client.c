@@ -21,7 +21,8 @@ enum {
 	REASON_BYTES = 200,
 	CONNECT_MS = 10000,
 	FOLLOWER_WAIT_MS = 1000,
-	REPLAY_BYTES_MAX = 64 << 20, /* unanswered, besides the last request */
+	/* Unanswered requests take the server's memory, which a full dataset needs. */
+	UNANSWERED_BYTES_MAX = 1 << 20,
 };
 
 #define KEY_EXISTS "BUSYKEY "
@@ -299,6 +300,7 @@ void client_follow(struct client *c, const struct client_follower *follower)
 
 static void send_bytes(struct client *c, const char *p, size_t n)
 {
+	c->taken_bytes += n;
 	if (c->follower.arg && !c->failure[0]) {
 		buf_append(&c->replay.bytes, p, n);
 		return; /* client_flush() sends whole requests */
@@ -359,6 +361,24 @@ void client_put(struct client *c, const void *bytes, size_t n)
 	send_bytes(c, bytes, n);
 }
 
+/* Returns how many of the newest unanswered requests fit into `bytes`. */
+static uint64_t requests_within(const struct client *c, uint64_t bytes)
+{
+	uint64_t first = c->answered;
+
+	while (first < c->sent &&
+	       c->request_bytes - c->requests[first % CLIENT_PENDING_MAX].begin > bytes)
+		first++;
+	return c->sent - first;
+}
+
+static bool has_too_many_bytes(const struct client *c)
+{
+	const struct client_request *oldest = &c->requests[c->answered % CLIENT_PENDING_MAX];
+
+	return !c->router.arg && c->request_bytes - oldest->begin > UNANSWERED_BYTES_MAX;
+}
+
 void client_sent(struct client *c, enum client_about about, uint32_t db, uint64_t position,
 		 const void *name, size_t name_len)
 {
@@ -367,14 +387,16 @@ void client_sent(struct client *c, enum client_about about, uint32_t db, uint64_
 	r->about = about;
 	r->db = db;
 	r->position = position;
+	r->begin = c->request_bytes;
+	c->request_bytes = c->taken_bytes + c->out.len;
 	r->name_len = (uint32_t)name_len;
 	if (name_len > 0)
 		memcpy(r->name, name, name_len < CLIENT_NAME_BYTES ? name_len : CLIENT_NAME_BYTES);
 	c->sent++;
-	if (c->replay.bytes.len - c->replay.answered > REPLAY_BYTES_MAX)
-		await_at_most(c, 0);
-	else if (c->sent - c->answered == CLIENT_PENDING_MAX)
+	if (c->sent - c->answered == CLIENT_PENDING_MAX)
 		await_at_most(c, CLIENT_PENDING_MAX / 2);
+	else if (has_too_many_bytes(c))
+		await_at_most(c, requests_within(c, UNANSWERED_BYTES_MAX / 2));
 	else if (c->out.len >= SEND_BYTES || c->replay.sent < c->replay.bytes.len)
 		client_flush(c);
 }

@@ -37,6 +37,7 @@ struct client_request {
 	enum client_about about;
 	uint32_t db;
 	uint64_t position; /* in what is imported: behind it */
+	uint64_t begin;    /* the bytes of all requests before it */
 	bool *is_refused;  /* of an attempt */
 	uint32_t name_len;
 	char name[CLIENT_NAME_BYTES]; /* its first bytes */
@@ -69,9 +70,11 @@ struct client {
 	uint64_t sent, answered; /* requests */
 	uint64_t applied;        /* position of the last one that was answered */
 	uint64_t refused_keys;
-	int timeout_ms;       /* for any progress; -1: none */
-	char failure[256];    /* "": none */
-	bool needs_all_slots; /* MOVED is a failure, not one loss */
+	uint64_t taken_bytes;   /* from `out`, or past it */
+	uint64_t request_bytes; /* of all complete requests */
+	int timeout_ms;         /* for any progress; -1: none */
+	char failure[256];      /* "": none */
+	bool needs_all_slots;   /* MOVED is a failure, not one loss */
 	struct client_follower follower;
 	struct client_router router;
 	struct replay replay;  /* with a follower */

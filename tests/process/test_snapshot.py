@@ -1,6 +1,7 @@
 """Saving with appendonly = no (ADR 37)."""
 import base64
 import contextlib
+import itertools
 import os
 import resource
 import shutil
@@ -260,6 +261,49 @@ def test_a_full_server_starts_from_its_own_save(make_cluster):
     assert client.dbsize() == 1001
     with pytest.raises(redis.ResponseError, match="maxmemory"):
         client.set("more", 1)
+
+
+def fill_node(client, shape):
+    value = os.urandom(1000)
+    for i in itertools.count():
+        try:
+            if shape == "strings":
+                client.set(f"k{i}", value * 50)
+            elif shape == "small":
+                client.mset({f"k{i}:{j}": value[:200] for j in range(250)})
+            else:
+                client.rpush("queue", *[value] * 50)
+        except redis.ResponseError as error:
+            assert "node-memory" in str(error)
+            return
+
+
+FULL_NODE = {"shards": 2, "appendonly": "no", "save": "3600 1", "maxmemory": 0, "node_memory": "200mb", "rdbcompression": "no"}
+
+
+def size_of(client):
+    return client.dbsize(), client.llen("queue")
+
+
+@pytest.mark.parametrize("shape, policy", [("strings", "noeviction"), ("strings", "allkeys-lru"), ("small", "noeviction"), ("list", "noeviction")])
+def test_a_node_at_node_memory_starts_from_its_own_save(make_cluster, shape, policy):
+    """The loader's requests must not take the room of the last keys."""
+    cluster = make_cluster(maxmemory_policy=policy, **FULL_NODE)
+    client = cluster.client()
+    client.config_set("maxmemory-policy", "noeviction")  # until the restart
+    fill_node(client, shape)
+    size = size_of(client)
+    client = restarted(cluster)
+    assert size_of(client) == size if policy == "noeviction" else client.dbsize() > size[0] * 0.98
+
+
+def test_a_replica_holds_the_data_of_a_master_at_node_memory(make_cluster):
+    master, replica = make_cluster(**FULL_NODE), make_cluster(**FULL_NODE).client()
+    fill_node(master.client(), "strings")
+    replica.replicaof("127.0.0.1", master.port)
+    await_event("the link is up", lambda: replica.info("replication")["master_link_status"] == "up")
+    replica.replicaof("NO", "ONE")
+    assert size_of(replica) == size_of(master.client())
 
 
 def test_a_crash_during_the_conversion_keeps_its_file(make_cluster, tmp_path):

@@ -37,6 +37,8 @@
 
 /* Above NODE_TIGHT_PERCENT, so that all data that a node accepts can be loaded again. */
 enum { LOAD_PERCENT = 95 };
+/* A replica must hold what a full node of its size holds, beside the requests that bring it. */
+enum { COPY_PERCENT = 94 };
 enum { LOAD_STEP_BYTES = 64 << 10 }; /* of growth between two checks */
 /* Up to here a shard may take pages before other shards have returned them (eviction.c). */
 enum { BORROW_PERCENT = 93 };
@@ -65,11 +67,18 @@ static int64_t room_below(const struct node_memory *m, unsigned percent, int64_t
 	return room == INT64_MAX ? room : room - correction;
 }
 
-/* The same for the 90 % line, less what is promised to data and reserved for indexes. */
-static int64_t room_for_data(const struct worker *w, const struct node_memory *m,
+static unsigned data_percent(const struct worker *w)
+{
+	if (w->clock->import.is_loading)
+		return LOAD_PERCENT;
+	return w->shard.takes_stored_data ? COPY_PERCENT : NODE_TIGHT_PERCENT;
+}
+
+/* The same, less what is promised to data and reserved for indexes. */
+static int64_t room_for_data(const struct worker *w, const struct node_memory *m, unsigned percent,
 			     int64_t correction)
 {
-	const int64_t room = room_below(m, NODE_TIGHT_PERCENT, correction);
+	const int64_t room = room_below(m, percent, correction);
 	if (room == INT64_MAX)
 		return room;
 	const uint64_t reserved = w->search_page ? w->search_page->reserved_bytes : 0;
@@ -81,7 +90,11 @@ static uint64_t data_to_keep(const struct worker *w, uint64_t part_bytes)
 {
 	const uint64_t allowance = w->clock->allowance_bytes[w->index];
 	const uint64_t grown = memory_data_bytes(&w->shard) + TIGHT_GROWTH_BYTES / w->shards;
-	const uint64_t keep = MIN(allowance, grown);
+	/* A copy cannot wait until other shards have returned their free pages. */
+	const uint64_t margin =
+		allowance / NODE_TIGHT_PERCENT * (data_percent(w) - NODE_TIGHT_PERCENT);
+	const uint64_t keep =
+		margin != 0 && !w->is_full ? allowance + margin : MIN(allowance, grown);
 	return w->is_full && allowance != 0 ? keep : MAX(keep, part_bytes);
 }
 
@@ -89,7 +102,9 @@ static void apply(struct worker *w, const struct node_memory *m)
 {
 	struct shard *sh = &w->shard;
 	const int64_t correction = claim_correction(w);
-	int64_t tight = room_for_data(w, m, correction);
+	int64_t tight = room_for_data(w, m, data_percent(w), correction);
+	const int64_t spare =
+		room_for_data(w, m, NODE_TIGHT_PERCENT, correction); /* for free pages */
 	int64_t full = room_below(m, NODE_FULL_PERCENT, correction);
 	const uint64_t held = arena_held_bytes(sh) - arena_slack_bytes(sh);
 	const uint64_t own = MAX(held, memory_data_bytes(sh));
@@ -103,7 +118,7 @@ static void apply(struct worker *w, const struct node_memory *m)
 	w->usage.held_bytes = w->is_tight ? sh->node_limit : own;
 	w->usage.room_bytes = tight > 0 && tight != INT64_MAX ? (uint64_t)tight : 0;
 	w->usage.is_current = false;
-	w->defragger.footprint_limit = limit_for(own, tight, w->shards, own, all);
+	w->defragger.footprint_limit = limit_for(own, spare, w->shards, own, all);
 	sh->node_part_bytes = atomic_load_explicit(&m->limit, memory_order_relaxed) / w->shards;
 	spill_set_node_memory(sh->node_part_bytes * w->shards);
 	sh->rest.spare_bytes_max =
@@ -114,7 +129,7 @@ static void apply(struct worker *w, const struct node_memory *m)
 	if (w->eviction.borrow_limit < own)
 		w->eviction.borrow_limit = own;
 	claim_restart(w, correction, held, full > 0 && w->shards > 1 ? (uint64_t)full / 2 : 0);
-	if (w->is_tight)
+	if (spare < 0)
 		sh->wants_trim = true;
 }
 

@@ -189,7 +189,8 @@ static bool has_room(const struct worker *w, uint64_t bytes)
 
 bool defragger_has_room_for_reserve(const struct worker *w)
 {
-	return has_room(w, RESERVE_BYTES);
+	/* A load fills one shard after the other, and the last may need these pages. */
+	return !w->shard.takes_stored_data && has_room(w, RESERVE_BYTES);
 }
 
 static void charge_growth(struct worker *w)

@@ -145,10 +145,10 @@ static uint64_t mapped_disk_kib(long pid)
 		char *minor_text;
 
 		if (device) {
-			const unsigned long major_number = strtoul(device, &minor_text, 16);
+			const unsigned major_number = (unsigned)strtoul(device, &minor_text, 16);
+			const unsigned minor_number = (unsigned)strtoul(minor_text + 1, NULL, 16);
 
-			is_on_disk = makedev(major_number, strtoul(minor_text + 1, NULL, 16)) ==
-				     own_host()->disk_device;
+			is_on_disk = makedev(major_number, minor_number) == own_host()->disk_device;
 		} else if (is_on_disk && strncmp(line, "Rss:", strlen("Rss:")) == 0) {
 			sum += strtoull(line + strlen("Rss:"), NULL, 10);
 		}
