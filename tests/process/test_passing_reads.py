@@ -1,4 +1,6 @@
 """A direct read passes the unfinished batches of its proxy only if they cannot change its key (PROTOCOLS 3, "Direct reads")."""
+import select
+
 import pytest
 
 from harness import await_event
@@ -63,5 +65,5 @@ def test_a_read_waits_for_a_batch_that_may_follow_a_write_of_another_proxy(node)
         await_event("it is queued", lambda: b"cmd=mset" in call(probe, "CLIENT", "LIST"))
         send_batch(writer, reader, ("INCR", KEY))
         reader.send("GET", OTHER)
-        allow_early_reply(reader)
-    assert reader.read() == b"1"
+        assert not select.select([reader.sock], [], [], 0.1)[0]
+    assert (writer.read(), reader.read()) in [(2, b"1"), (1, b"1"), (1, None)]  # proxies have no order among them

@@ -9,7 +9,7 @@
 enum member_hint {
 	/* The coordinator's whole reply may be a TRANSACTION_REFERENCE. */
 	MEMBER_TAKES_REFERENCE = 1u << 0,
-	/* Since the previous multi-shard member, the participants' members only publish or watch. */
+	/* Since the last multi-shard member, the participants' members only publish or watch. */
 	MEMBER_FOLLOWS_NO_ACCESS = 1u << 1,
 };
 
