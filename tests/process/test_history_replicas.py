@@ -125,41 +125,60 @@ def test_a_replica_that_misses_the_merge_gets_it_from_the_backlog(make_mesh, abs
     assert values(f.heal()).items() >= (dict.fromkeys(KEYS, b"unsent") | {"session": b"new"}).items()
 
 
+@pytest.mark.parametrize("way", ["held", "torn"])
 @pytest.mark.parametrize("victim", ["primary", "worker", "gossip", "replica"])
-def test_a_failure_between_the_shards_deltas_leaves_no_part(make_mesh, fault_programs, victim):
-    """The primary's workers stop after their commit, and only the first goes on."""
+def test_a_failure_between_the_shards_deltas_leaves_no_part(make_mesh, fault_programs, victim, way):
+    """The primary's workers stop after their commit, and only the first goes on. A replica of the fault build holds up to 8 KiB of parts."""
     mesh = make_mesh([2, 2, 2], start=False, relayed=True, writers="primary", failover_quorum=1, worker_frozen_ms=0, worker_stall_ms=600000)
     for node in mesh:
         node.programs, node.environment = fault_programs, {"BULKHEAD_FAULT": "joint.ended:1:stop"}
         node.expect_errors("killed by SIGKILL")
     f = Failover(lambda *_, **__: mesh.start(), mset("before"))
-    unsent = "u" * 50000
+    unsent = "u" * (600 if way == "held" else 50000)
     run(f.old, mset(unsent))
     pids = f.new.pids()
     first, second = pids["worker", 0], pids["worker", 1]
     mesh.heal()
     await_event("both workers have stopped", lambda: process_state(first) == process_state(second) == "T", every=0.01)
     f.old.crash()
-    received = f.replica.peer(f.new.node_id)["bytes_received"]
-    os.kill(first, signal.SIGCONT)
-    await_event("the first shard's delta has arrived", lambda: f.replica.peer(f.new.node_id)["bytes_received"] > received + len(unsent), every=0.005)
-    if victim == "primary":
-        f.new.crash()
-        assert set(call(primary_of([f.replica]), "MGET", *KEYS)) == {"before"}
-        return
-    if victim == "replica":
-        f.replica.crash()
-    else:
-        os.kill(second if victim == "worker" else pids["gossip", 0], signal.SIGKILL)
-    if victim != "worker":
-        os.kill(second, signal.SIGCONT)
-    if victim == "replica":
-        f.replica.start()
+
+    def received():
+        return f.replica.peer(f.new.node_id)["bytes_received"]
 
     def has_transaction():
         found = read(f.replica, "MGET", *KEYS)
         assert found == "LOADING" or len(set(found)) == 1
         return found[0] == unsent
+    before = received()
+    os.kill(first, signal.SIGCONT)
+    await_event("the first shard's delta has arrived", lambda: received() > before + len(unsent), every=0.005)
+    if way == "torn":
+        await_event("the replica has merged it", lambda: read(f.replica, "MGET", *KEYS) == "LOADING", every=0.02)
+    if victim == "primary":
+        f.new.crash()
+        if way == "torn":
+            await_event("the replica declines to lead", lambda: is_torn(f.replica), every=0.02)
+            fail_over(f.replica, "--force")
+        assert set(call(primary_of([f.replica]), "MGET", *KEYS)) == {"before"}
+        return
+    if victim == "replica":
+        f.replica.crash()
+    elif victim == "gossip":
+        os.kill(pids["gossip", 0], signal.SIGKILL)
+    else:
+        f.new.process.send_signal(signal.SIGSTOP)  # so the worker has no successor yet
+        try:
+            os.kill(second, signal.SIGKILL)
+            for _ in range(3):
+                before = received()
+                await_event("the primary sends more", lambda: received() > before, every=0.005)
+            assert not has_transaction()
+        finally:
+            f.new.process.send_signal(signal.SIGCONT)
+    if victim != "worker":
+        os.kill(second, signal.SIGCONT)
+    if victim == "replica":
+        f.replica.start()
     await_event("the replica has the transaction", has_transaction, every=0.005)
     assert states_received(f.replica) == (0 if victim == "replica" else f.states)
 

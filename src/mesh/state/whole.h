@@ -108,14 +108,15 @@ struct group {
 	uint64_t waiting_us;     /* since when, not counting a round; or 0 */
 	bool is_bypassed;        /* writes go straight to the workers */
 	bool must_drop, must_flush;
-	bool awaits_permit;        /* a flush is due once loose.c permits it */
-	bool is_split;             /* some shards have been flushed, and wait for no other */
-	bool has_refusal;          /* a worker has refused a write of the round */
-	bool has_open_round;       /* one with parts was abandoned, and may yet be merged */
-	bool has_open_joint_round; /* likewise one with late states */
-	unsigned leftover_rounds;  /* until the writes of closed links have reached the workers */
+	bool awaits_permit;       /* a flush is due once loose.c permits it */
+	bool is_split;            /* some shards have been flushed, and wait for no other */
+	bool has_refusal;         /* a worker has refused a write of the round */
+	bool has_open_round;      /* one with parts was abandoned, and may yet be merged */
+	unsigned leftover_rounds; /* until the writes of closed links have reached the workers */
 
 	enum { GROUP_UNSETTLED, GROUP_IDLE, GROUP_IN_ROUND } stage;
+	/* Of a joint round, until all shards have reported its outcome. It can outlast its case. */
+	enum { JOINT_NONE, JOINT_OPEN, JOINT_ENDED } joint;
 	uint64_t round, since_us;
 	uint64_t unanswered; /* a bit per shard */
 };

@@ -253,6 +253,7 @@ static void start_round(struct mesh *m)
 	struct group *g = &m->group;
 	const bool is_joint = g->bytes == 0 && late_begin_round(m);
 	g->stage = GROUP_IN_ROUND;
+	g->joint = is_joint ? JOINT_OPEN : JOINT_NONE;
 	g->round++;
 	g->since_us = m->now.mono_us;
 	g->in_round = g->partitions;
@@ -285,6 +286,7 @@ void group_on_shard_cut(struct mesh *m, const struct worker_channel *channel, ui
 	if (g->has_refusal)
 		m->undo.failure = "a shard has failed to merge its own";
 	g->stage = GROUP_IDLE;
+	g->joint = JOINT_NONE;
 	g->in_round = (struct partset){ 0 };
 	g->waiting_us = g->bytes > 0 ? m->now.mono_us : 0;
 	g->leftover_rounds -= g->leftover_rounds > 0;
@@ -298,7 +300,6 @@ static void abandon_round(struct mesh *m)
 	struct group *g = &m->group;
 	g->stage = GROUP_UNSETTLED;
 	g->has_open_round |= !partset_is_empty(&g->in_round);
-	g->has_open_joint_round |= m->late.stage == LATE_MERGING;
 	g->since_us = m->now.mono_us + 1;
 	drop(m);
 	late_end_round(m, false);
@@ -360,6 +361,19 @@ static bool is_any_staged(const struct mesh *m)
 	return is_staged && can_run_rounds(m);
 }
 
+/* Returns true if a shard has yet to report a joint round that an earlier process has started. */
+static bool inherits_joint_round(const struct mesh *m)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		const struct round_words *words = &m->channel[i].page->round;
+		const uint64_t staged = load_acquire(&words->staged);
+		if (!m->channel[i].has_reported && staged != 0 &&
+		    __atomic_load_n(&words->joint, __ATOMIC_RELAXED) == staged)
+			return true;
+	}
+	return false;
+}
+
 static void review_round(struct mesh *m)
 {
 	struct group *g = &m->group;
@@ -369,10 +383,20 @@ static void review_round(struct mesh *m)
 		g->is_bypassed = true;
 		abandon_round(m);
 	}
-	if (g->stage != GROUP_UNSETTLED || !channels_have_settled(m, g->since_us, &g->round))
+	if (g->stage != GROUP_UNSETTLED)
 		return;
+	if (inherits_joint_round(m))
+		g->joint = JOINT_OPEN;
+	if (!channels_have_settled(m, g->since_us, &g->round))
+		return;
+	if (g->joint == JOINT_OPEN) { /* a shard may have merged it after its latest report */
+		g->joint = JOINT_ENDED;
+		g->since_us = m->now.mono_us + 1;
+		return;
+	}
 	g->stage = GROUP_IDLE;
-	g->has_open_round = g->has_open_joint_round = false;
+	g->joint = JOINT_NONE;
+	g->has_open_round = false;
 	if (g->bytes == 0 && is_any_staged(m))
 		start_round(m);
 }

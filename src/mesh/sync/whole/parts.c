@@ -370,8 +370,8 @@ static void answer(struct mesh *m, struct peer_link *l)
 		own->answer = ANSWER_AWAITS_SHARDS;
 	}
 	/* The peer may have a part of a joint round that some shards have yet to report. */
-	if (own->answer != ANSWER_AWAITS_SHARDS || m->late.stage == LATE_MERGING ||
-	    m->group.has_open_joint_round || !have_all_reached(m, own))
+	if (own->answer != ANSWER_AWAITS_SHARDS || m->group.joint != JOINT_NONE ||
+	    !have_all_reached(m, own))
 		return;
 	if (!parts->is_complete)
 		parts_assume(m, 0, BH_PARTITIONS);
