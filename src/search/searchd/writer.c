@@ -310,10 +310,22 @@ static void estimate(struct index_writer *w, const struct change *c)
 	activity_blame_nothing();
 }
 
+/* Other processes book their growth in steps. On a small node, those alone could take it from the
+ * usual line to the one at which writes are refused. A cache evicts instead. */
+static unsigned new_index_line(void)
+{
+	const uint64_t limit = searchd.clock->memory.limit, unbooked = 4ull * LEDGER_STEP_BYTES;
+	unsigned line = NODE_LOAN_PERCENT;
+	while (limit != 0 && !settings_is_cache(&searchd.settings) &&
+	       line > NODE_TIGHT_PERCENT + 1 && limit / 100 * (NODE_FULL_PERCENT - line) < unbooked)
+		line--;
+	return line;
+}
+
 /* An index that has fit only catches up, and the removals that relieve it may be queued later. */
 unsigned writer_line(const struct index_state *state)
 {
-	return state->has_fit || state->is_overdue ? NODE_RECOVERY_PERCENT : NODE_LOAN_PERCENT;
+	return state->has_fit || state->is_overdue ? NODE_RECOVERY_PERCENT : new_index_line();
 }
 
 static void release(struct index_writer *w)
