@@ -67,3 +67,49 @@ def test_a_read_waits_for_a_batch_that_may_follow_a_write_of_another_proxy(node)
         reader.send("GET", OTHER)
         assert not select.select([reader.sock], [], [], 0.1)[0]
     assert (writer.read(), reader.read()) in [(2, b"1"), (1, b"1"), (1, None)]  # proxies have no order among them
+
+
+UNDECLARED = "return redis.call('SET', ARGV[1], 'new')"
+
+
+def introduce_script(wire, key):
+    """All shards are told of a script at its first call, and no read passes that request."""
+    sha = call(wire, "SCRIPT", "LOAD", UNDECLARED)
+    call(wire, "EVALSHA", sha, 1, key, key)
+    call(wire, "KEYS", "")
+    return sha
+
+
+def is_read_held(writer, reader, key, flag):
+    """Sends a batch that reads the key after the queued requests, and reads the key once the batch's end is seen."""
+    pipeline(writer, ("GET", key), ("SET", flag, 1))
+    await_event("the flag is set", lambda: call(reader, "GET", flag) == b"1")
+    reader.send("GET", key)
+    return not select.select([reader.sock], [], [], 0.1)[0]
+
+
+def test_a_read_waits_for_a_batch_that_follows_a_retry(make_cluster):
+    """The script learns only by running that it needs the stopped shard."""
+    node = make_cluster(shards=4, proxies=2)
+    (key,), (flag,), (declared,) = (node.keys_on(shard, 1) for shard in range(3))
+    (writer, reader, scripter), _ = connect(node, 3)
+    sha = introduce_script(scripter, flag)
+    with stopped(node, "worker", 0):
+        scripter.send("EVALSHA", sha, 1, declared, key)
+        for _ in range(2):  # these follow the first attempt in its ring
+            call(writer, "SET", declared, 1)
+        assert is_read_held(writer, reader, key, flag)
+    assert scripter.read() == "OK"
+
+
+def test_a_read_waits_for_a_batch_that_follows_a_group_with_a_script(make_cluster):
+    """The script can write on any shard of its group."""
+    node = make_cluster(shards=4, proxies=2)
+    (key, source), (flag,), (first, target), (second, _) = (node.keys_on(shard, n) for shard, n in enumerate([2, 1, 2, 2]))
+    (writer, reader, scripter), _ = connect(node, 3)
+    sha = introduce_script(scripter, flag)
+    with stopped(node, "worker", 0):
+        pipeline(scripter, ("SUNIONSTORE", target, source), ("EVALSHA", sha, 2, first, second, key))
+        call(writer, "PING")
+        assert is_read_held(writer, reader, key, flag)
+    assert [scripter.read(), scripter.read()] == [0, "OK"]

@@ -308,7 +308,7 @@ void group_publish(void)
 		for (unsigned i = 0; i < group.count; i++)
 			again_send_in_turn(members[i].pending);
 	}
-	queued_note_group_sent();
+	queued_note_group_sent(group.shards);
 	const uint64_t key = proxy.page->last_multi[group.home];
 	previous.home = group.home;
 	previous.key = key != key_before && is_multi_shard(group.shards) ? key : 0;

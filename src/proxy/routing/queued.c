@@ -51,6 +51,7 @@ static struct {
 } collected;
 
 static struct buf grouped; /* a struct mark_ref for each mark that is IN_GROUP */
+static bool group_has_unnamed;
 
 void queued_reset(void)
 {
@@ -180,6 +181,7 @@ void queued_commit(uint64_t shards, bool is_in_group)
 	void (*set)(uint64_t *mark, unsigned shard) = is_in_group ? mark_in_group : mark_in_ring;
 	if (collected.count == 0 && !collected.covers_shards)
 		return;
+	const bool has_unnamed = shards != 0 && (collected.covers_shards || collected.has_unnamed);
 	for (unsigned i = 0; i < collected.count; i++) {
 		const struct mark_ref *ref = &collected.refs[i];
 		if (!(shards >> ref->shard & 1))
@@ -195,19 +197,24 @@ void queued_commit(uint64_t shards, bool is_in_group)
 		set(&marks[s].latest, s);
 		if (collected.covers_shards)
 			set(&marks[s].shard, s);
-		if (collected.covers_shards || collected.has_unnamed)
-			set(&marks[s].unnamed, s);
+		if (has_unnamed && !is_in_group)
+			queued_note_unnamed(s);
 	}
+	group_has_unnamed |= has_unnamed && is_in_group;
 	collected.count = 0;
 	collected.covers_shards = collected.has_unnamed = false;
 }
 
-void queued_note_group_sent(void)
+void queued_note_group_sent(uint64_t shards)
 {
 	const struct mark_ref *refs = (const void *)grouped.data;
 	for (size_t i = 0; i < grouped.len / sizeof(*refs); i++)
 		*refs[i].mark = proxy.shards[refs[i].shard].writer.tail;
 	buf_clear(&grouped);
+	/* A script reaches all shards of its group, not only its own. */
+	for (; group_has_unnamed && shards != 0; shards &= shards - 1)
+		queued_note_unnamed((unsigned)__builtin_ctzll(shards));
+	group_has_unnamed = false;
 }
 
 /* ---- asking ---- */

@@ -25,8 +25,8 @@ void queued_collect(const struct command *cmd, uint32_t argc, const struct arg *
 void queued_commit(uint64_t shards, bool is_in_group);
 /* Records that the request just put into the shard's ring may write keys that have no mark. */
 void queued_note_unnamed(unsigned shard);
-/* Call when the open group has been put into the rings. */
-void queued_note_group_sent(void);
+/* Call when the open group has been put into the rings of `shards`. */
+void queued_note_group_sent(uint64_t shards);
 
 /* Returns true if such a write to the key, which is on `shard`, is queued. */
 bool queued_has(enum queued_kind kind, unsigned shard, const struct key *k);

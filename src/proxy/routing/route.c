@@ -466,10 +466,10 @@ static void multi_send(const struct multi *m, struct request_head *head, struct 
 		if (m->parts > 1)
 			p->parts[i].shard = m->draft[i].shard;
 		put(&m->draft[i], head);
-		if (m->home == NO_HOME) {
+		if (m->home == NO_HOME)
 			batch_publish_shard_write(m->draft[i].shard, head->order);
+		if (m->home == NO_HOME || m->is_retry) /* their keys have no marks */
 			queued_note_unnamed(m->draft[i].shard);
-		}
 		bakery_sent(proxy.page, m->draft[i].shard, head->order);
 	}
 	bakery_end(proxy.page);
