@@ -160,8 +160,7 @@ bool budget_grant_to_cache(struct worker *w)
 	if (!budget_can_evict(w) ||
 	    atomic_load_explicit(&w->clock->memory.is_stuck, memory_order_relaxed))
 		return false;
-	if (w->is_tight || arena_used_bytes(sh) + NODE_SMALL_WRITE_BYTES > sh->node_ceiling)
-		sh->account.granted_bytes = memory_taken_bytes(sh) + NODE_SMALL_WRITE_BYTES;
+	sh->account.granted_bytes = memory_taken_bytes(sh) + NODE_SMALL_WRITE_BYTES;
 	w->is_full = false;
 	return true;
 }
