@@ -142,6 +142,20 @@ def has_settled(node, since):
     return age_ms is not None and 0 <= age_ms < (time.monotonic() - since) * 1000
 
 
+def leave_a_write_with_the_unknown_member(mesh):
+    """It joins through the seed alone, and copies a write. Then the seed loses its disk."""
+    seed, other, unknown = mesh
+    mesh.partition([seed, unknown], [other])
+    await_event("the link has ended", lambda: members(seed)[2] == members(other)[1] == "down", every=0.05)
+    seed.client().set("{t}rescued", "precious")
+    unknown.start()
+    await_event("it has copied both keys", lambda: unknown.redis.info("keyspace").get("db0", {}).get("keys") == 2, every=0.05)
+    assert seed.stop() == 0
+    seed.lose_disk()
+    mesh.partition([seed, other], [unknown])
+    seed.start()
+
+
 def test_an_unknown_member_keeps_its_writes_and_is_reported(make_mesh):
     seed, other, unknown = mesh = make_mesh([1, 1, 1], start=False, relayed=True)
     for node, peer in (seed, other), (other, seed):
@@ -150,15 +164,7 @@ def test_an_unknown_member_keeps_its_writes_and_is_reported(make_mesh):
     await_online([seed, other])
     seed.redis.set("{t}shared", 1)
     mesh.await_converged()
-    mesh.partition([seed, unknown], [other])
-    await_event("the link has ended", lambda: members(seed)[2] == members(other)[1] == "down", every=0.05)
-    seed.redis.set("{t}rescued", 1)
-    unknown.start()
-    await_event("it has copied both keys", lambda: unknown.redis.info("keyspace").get("db0", {}).get("keys") == 2, every=0.05)
-    assert seed.stop() == 0
-    seed.lose_disk()
-    mesh.partition([seed, other], [unknown])
-    seed.start()
+    leave_a_write_with_the_unknown_member(mesh)
     await_online([seed, other])
     since = time.monotonic() + 2  # by which the seed would merge its epochs
     await_event("nobody waits for the unknown member", lambda: has_settled(seed, since) and has_settled(other, since), every=0.1)
@@ -189,15 +195,7 @@ def test_an_unknown_member_saves_the_writes_that_can_no_longer_be_merged(make_me
     write_and_lose_disk(9)
     await_online([seed, other])
     seed.await_state("ready")
-    mesh.partition([seed, unknown], [other])
-    await_event("the link has ended", lambda: members(seed)[2] == members(other)[1] == "down", every=0.05)
-    seed.client().set("{t}rescued", "precious")
-    unknown.start()
-    await_event("it has copied both keys", lambda: unknown.redis.info("keyspace").get("db0", {}).get("keys") == 2, every=0.05)
-    assert seed.stop() == 0
-    seed.lose_disk()
-    mesh.partition([seed, other], [unknown])
-    seed.start()
+    leave_a_write_with_the_unknown_member(mesh)
     write_and_lose_disk(8)
     since = time.monotonic() + 2  # by which the seed merges its epochs
     await_event("nobody waits for the unknown member", lambda: has_settled(seed, since) and has_settled(other, since), every=0.1)
