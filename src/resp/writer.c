@@ -135,10 +135,8 @@ static void end_error(struct buf *b, size_t from)
 
 void resp_write_error_n(struct buf *b, const char *text, size_t n)
 {
-	char *dst = room(b, n + 1);
-
-	*dst = '-';
-	wrote_up_to(b, put_bytes(dst + 1, text, n));
+	WRITE_LITERAL(b, "-");
+	buf_append(b, text, n);
 	end_error(b, b->len - n);
 }
 
