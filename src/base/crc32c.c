@@ -1,6 +1,10 @@
 /*
  * CRC-32C (Castagnoli), by the processor's instruction where it has one. Both ways give the same
  * value, so files can be read on other machines.
+ *
+ * The instruction takes three cycles, but one can start in each. So long input is taken in three
+ * adjacent lanes at once. A CRC is linear: that of two lanes is the first one's, continued over a
+ * lane of zeros, xor the second one's.
  */
 #include <endian.h>
 #include <string.h>
@@ -9,6 +13,7 @@
 
 #define POLY_REVERSED 0x82f63b78u
 #define SLICES 8
+#define LANE_BYTES ((size_t)1024)
 
 static uint32_t table[SLICES][256];
 
@@ -32,21 +37,58 @@ static uint32_t by_table(uint32_t crc, const unsigned char *at, size_t n)
 static uint32_t (*update)(uint32_t crc, const unsigned char *at, size_t n) = by_table;
 
 #if defined(__x86_64__)
+/* What each byte of a CRC becomes after a lane of zeros. */
+static uint32_t lane_table[4][256];
+
+static uint64_t skip_lane(uint64_t crc)
+{
+	return lane_table[0][crc & 0xff] ^ lane_table[1][(crc >> 8) & 0xff] ^
+	       lane_table[2][(crc >> 16) & 0xff] ^ lane_table[3][(crc >> 24) & 0xff];
+}
+
+__attribute__((target("sse4.2"))) static uint64_t add_word(uint64_t crc, const unsigned char *at)
+{
+	uint64_t word;
+
+	memcpy(&word, at, sizeof(word));
+	return __builtin_ia32_crc32di(crc, word);
+}
+
 __attribute__((target("sse4.2"))) static uint32_t by_instruction(uint32_t crc,
 								 const unsigned char *at, size_t n)
 {
 	uint64_t wide = crc;
 
-	for (; n >= 8; n -= 8, at += 8) {
-		uint64_t word;
+	for (; n >= 3 * LANE_BYTES; n -= 3 * LANE_BYTES, at += 3 * LANE_BYTES) {
+		uint64_t second = 0, third = 0;
 
-		memcpy(&word, at, sizeof(word));
-		wide = __builtin_ia32_crc32di(wide, word);
+		for (size_t i = 0; i < LANE_BYTES; i += 8) {
+			wide = add_word(wide, at + i);
+			second = add_word(second, at + LANE_BYTES + i);
+			third = add_word(third, at + 2 * LANE_BYTES + i);
+		}
+		wide = skip_lane(skip_lane(wide) ^ second) ^ third;
 	}
+	for (; n >= 8; n -= 8, at += 8)
+		wide = add_word(wide, at);
 	crc = (uint32_t)wide;
 	for (; n > 0; n--, at++)
 		crc = __builtin_ia32_crc32qi(crc, *at);
 	return crc;
+}
+
+static void fill_lane_table(void)
+{
+	static const unsigned char zeros[LANE_BYTES];
+
+	for (unsigned int bit = 0; bit < 32; bit++) {
+		const uint32_t skipped = by_instruction(1u << bit, zeros, sizeof(zeros));
+		const unsigned int high = 1u << bit % 8;
+		uint32_t *row = lane_table[bit / 8];
+
+		for (unsigned int low = 0; low < high; low++)
+			row[high + low] = row[low] ^ skipped;
+	}
 }
 #endif
 
@@ -65,8 +107,10 @@ __attribute__((constructor(101))) static void crc32c_init(void)
 	}
 #if defined(__x86_64__)
 	__builtin_cpu_init();
-	if (__builtin_cpu_supports("sse4.2"))
+	if (__builtin_cpu_supports("sse4.2")) {
+		fill_lane_table();
 		update = by_instruction;
+	}
 #endif
 }
 

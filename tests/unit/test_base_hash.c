@@ -140,6 +140,18 @@ START_TEST(test_crc32c)
 }
 END_TEST
 
+START_TEST(test_crc32c_of_long_input_equals_that_by_table)
+{
+	static unsigned char bytes[10000];
+
+	for (size_t i = 0; i < sizeof(bytes); i++)
+		bytes[i] = (unsigned char)(i * 0x9e3779b1u >> 13);
+	for (size_t n = 0; n + 8 < sizeof(bytes); n++)
+		ck_assert_uint_eq(crc32c((uint32_t)n, bytes + n % 7, n),
+				  crc32c_plain((uint32_t)n, bytes + n % 7, n));
+}
+END_TEST
+
 START_TEST(test_crc64)
 {
 	static const char check[] = "123456789";
@@ -295,6 +307,7 @@ int main(void)
 		TEST(test_seed_changes_the_hash),
 		TEST(test_crc16),
 		TEST(test_crc32c),
+		TEST(test_crc32c_of_long_input_equals_that_by_table),
 		TEST(test_crc64),
 		TEST(test_crc64_of_long_input_equals_that_of_its_bytes),
 		TEST(test_sha1_examples_of_the_standard),
