@@ -236,7 +236,7 @@ static void build(void)
 	for (unsigned i = 0; i < model.count; i++)
 		elements[i] = element_of(order[i]);
 	if (model.count > 0)
-		(void)mut_zset_build(&store.sh, 0, &key, elements, model.count);
+		(void)mut_zset_build(&store.sh, 0, &key, elements, model.count, NULL);
 }
 
 /* A copy with the same digest, which goes again. */

@@ -17,6 +17,12 @@ exec valgrind -q --tool=callgrind --vgdb=no --dump-before={marker} "--callgrind-
 MARKERS = {"proxy": "proxy_lolwut", "worker": "run_dump"}
 REQUESTS, VALUE = 2000, "v" * 64
 LIMITER = "local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('expire', KEYS[1], 900) end return n"
+LONG = "m" * 16000
+
+
+def copies_of(fill, *command):
+    return lambda i: fill if i == 0 else command
+
 
 # In the proxy and the worker together, in a pipeline and with the WAL. About a fifth above what gcc 12 gives at -O3.
 INSTRUCTIONS = {
@@ -25,6 +31,9 @@ INSTRUCTIONS = {
     "HSET": (9600, lambda i: ("HSET", f"hash:{i % 50}", f"field{i // 50 % 10}", "value")),
     "LPUSH": (8200, lambda i: ("LPUSH", "queue", VALUE)),
     "EVAL": (21000, lambda i: ("EVAL", LIMITER, 1, f"rate:{i % 200}")),
+    "ZRANGESTORE of a long member": (27000, copies_of(("ZADD", "zset", 1, LONG), "ZRANGESTORE", "copy", "zset", 0, -1)),
+    "COPY of a long member": (25000, copies_of(("SADD", "set", LONG), "COPY", "set", "copy", "REPLACE")),
+    "COPY of a long field": (25000, copies_of(("HSET", "hash", LONG, 1), "COPY", "hash", "copy", "REPLACE")),
 }
 
 # Requests with keys on two shards, of which a pipeline must share a few round trips between the workers. A is a set, and B a list.

@@ -15,9 +15,11 @@ struct item {
 static struct store store;
 static struct dict *dict;
 static struct item *items, *twins;
+static uint64_t hashed;
 
 static uint64_t hash_item(const void *item)
 {
+	hashed++;
 	return ((const struct item *)item)->hash;
 }
 
@@ -417,6 +419,74 @@ START_TEST(test_verify_finds_damage)
 }
 END_TEST
 
+static void *twin_of(const void *item, void *arg)
+{
+	const struct item *original = item;
+	(void)arg;
+	twins[original->number] = *original;
+	return &twins[original->number];
+}
+
+static struct dict *begin_copy(void)
+{
+	tx_begin(&store.sh);
+	struct dict *copy = arena_alloc(&store.sh, sizeof(*copy));
+	dict_init_new(&store.sh, copy);
+	hashed = 0;
+	return copy;
+}
+
+/* The check hashes every item, and compares that with its place. */
+static void end_copy(struct dict *copy, uint64_t count, uint64_t hashes)
+{
+	const char *why = "";
+	ck_assert_uint_eq(hashed, hashes);
+	ck_assert_uint_eq(copy->count, count);
+	ck_assert_msg(dict_verify(copy, &type, NULL, &why), "%s", why);
+	for (uint64_t i = 0; i < count; i++)
+		ck_assert(dict_holds(copy, items[i].hash, &twins[i]));
+	tx_rollback(&store.sh);
+}
+
+static void copy_some(uint64_t count, uint64_t room, uint64_t key_len, uint64_t hashes)
+{
+	struct dict *copy = begin_copy();
+	dict_reserve(&store.sh, copy, room);
+	for (uint64_t i = 0; i < count; i++)
+		dict_insert_copy(&store.sh, copy, &type, twin_of(&items[i], NULL), dict, &items[i],
+				 key_len);
+	end_copy(copy, count, hashes);
+}
+
+static void copy_in_all_ways(uint64_t count)
+{
+	enum { LONG = 1 << 20 };
+	struct dict *copy = begin_copy();
+	dict_copy(&store.sh, copy, dict, twin_of, NULL);
+	end_copy(copy, count, 0);
+	copy_some(count, count, LONG, 0);
+	copy_some(count / 3, count / 3, LONG, 0);
+	copy_some(count, count, 8, count);
+	copy_some(count, 2 * count + 20, LONG, count);
+}
+
+START_TEST(test_copies_are_not_hashed)
+{
+	enum { COUNT = 700, STEP = 7 };
+	setup();
+	for (uint64_t n = STEP; n <= COUNT; n += STEP) {
+		insert(n - STEP, n);
+		copy_in_all_ways(n);
+	}
+	for (uint64_t n = COUNT - STEP; n > 0; n -= STEP) {
+		remove_items(n, n + STEP);
+		copy_in_all_ways(n);
+	}
+	copy_some(STEP + 1, STEP + 1, 1 << 20, 1); /* the last one has no original */
+	teardown();
+}
+END_TEST
+
 int main(void)
 {
 	const struct test_entry tests[] = {
@@ -430,6 +500,7 @@ int main(void)
 		TEST(test_an_item_outside_the_arena_panics),
 		TEST(test_rollback),
 		TEST(test_shed),
+		TEST(test_copies_are_not_hashed),
 		TEST(test_scan_sees_each_once),
 		TEST(test_scan_with_any_cursor),
 		TEST(test_random_is_fair),

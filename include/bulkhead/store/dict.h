@@ -57,6 +57,15 @@ bool dict_holds(const struct dict *d, uint64_t hash, const void *item);
 /* The item must not be in the table. */
 void dict_insert(struct shard *sh, struct dict *d, const struct dict_type *type, uint64_t hash,
 		 void *item);
+/* Inserts a copy of `original`, whose key has `key_len` bytes. A long key is not hashed if `from`
+ * holds the original and has at least as many buckets. `from` may be NULL or in another arena, and
+ * `original` is only compared. */
+void dict_insert_copy(struct shard *sh, struct dict *d, const struct dict_type *type, void *item,
+		      const struct dict *from, const void *original, uint64_t key_len);
+/* Fills a table that dict_init_new() has just made with a copy of each item of `from`, which may be
+ * in another arena. Hashes nothing. */
+void dict_copy(struct shard *sh, struct dict *d, const struct dict *from,
+	       void *(*copy)(const void *item, void *arg), void *arg);
 /* Replaces the pointer `old_item`, which must be there, by `new_item` (same key). */
 void dict_replace(struct shard *sh, struct dict *d, uint64_t hash, const void *old_item,
 		  void *new_item);

@@ -26,6 +26,7 @@ enum {
 	DICT_SEGMENT_SHIFT = 6,
 	DICT_SEGMENT_BUCKETS = 1 << DICT_SEGMENT_SHIFT,
 	DICT_LEVEL_MAX = 31,
+	DICT_TAG_SHIFT = 56,
 };
 
 struct dict_bucket {
@@ -40,7 +41,7 @@ _Static_assert(BH_ARENA_BASE % BH_ARENA_STRIDE == 0, "a bucket's address gives i
 
 static inline uint64_t dict_tag(uint64_t hash)
 {
-	uint64_t tag = hash >> 56;
+	uint64_t tag = hash >> DICT_TAG_SHIFT;
 	return tag != 0 ? tag : 1;
 }
 

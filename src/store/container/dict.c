@@ -17,6 +17,9 @@
  * A split has to hash its items again and so to look at each of them. They are prefetched together:
  * one wait for memory per split, not one per item.
  *
+ * A copy of an item needs no hash. The original's tag and bucket number have all the bits of it
+ * that a table with no more buckets uses.
+ *
  * Panics: removing or replacing an item that is not there; an item outside the arena. */
 #include "container/dict-local.h"
 
@@ -31,6 +34,7 @@
  * later would save little, as chains take what buckets do not, and make lookups longer. */
 enum { GROW_ITEMS = 9, SHRINK_ITEMS = 6 };
 enum { DIRECTORY_CAP_MIN = 4 };
+enum { BUCKET_SEARCH_BYTES = 128 }; /* hashing so many takes longer than searching a bucket */
 
 /* --- chains --------------------------------------------------------------------------------- */
 
@@ -369,9 +373,14 @@ void dict_init_new(struct shard *sh, struct dict *d)
 	sh->new_dict.tx = sh->tx.id;
 }
 
+static uint64_t buckets_for(uint64_t n)
+{
+	return n > 0 ? howmany(n, GROW_ITEMS) : 1;
+}
+
 void dict_reserve(struct shard *sh, struct dict *d, uint64_t n)
 {
-	const uint64_t buckets = n / GROW_ITEMS + 1;
+	const uint64_t buckets = buckets_for(n);
 	const uint64_t segments = (buckets + DICT_SEGMENT_BUCKETS - 1) >> DICT_SEGMENT_SHIFT;
 	BH_ASSERT(is_new(sh, d) && d->table == NULL && buckets <= 1ull << DICT_LEVEL_MAX);
 	if (segments > 1) {
@@ -438,6 +447,52 @@ void dict_insert(struct shard *sh, struct dict *d, const struct dict_type *type,
 	d->count++;
 	if (d->count > dict_buckets(d) * GROW_ITEMS)
 		grow(sh, d, type);
+}
+
+/* Finds the item by its address, and returns the bits of its hash that its place shows. */
+static bool find_place(const struct dict *d, const void *item, uint64_t *ret_hash)
+{
+	for (uint64_t i = 0; i < dict_buckets(d); i++) {
+		for (struct dict_bucket *b = dict_bucket_at(d, i); b != NULL; b = dict_next(b)) {
+			for (uint64_t m = dict_used(b); m != 0; m &= m - 1) {
+				if (dict_item(b, dict_slot(m)) != item)
+					continue;
+				*ret_hash = (uint64_t)b->tag[dict_slot(m)] << DICT_TAG_SHIFT | i;
+				return true;
+			}
+		}
+	}
+	return false;
+}
+
+void dict_insert_copy(struct shard *sh, struct dict *d, const struct dict_type *type, void *item,
+		      const struct dict *from, const void *original, uint64_t key_len)
+{
+	uint64_t hash;
+	if (from == NULL || key_len / BUCKET_SEARCH_BYTES < dict_buckets(from) ||
+	    dict_buckets(d) > dict_buckets(from) || !find_place(from, original, &hash))
+		hash = type->hash(item);
+	dict_insert(sh, d, type, hash, item);
+}
+
+void dict_copy(struct shard *sh, struct dict *d, const struct dict *from,
+	       void *(*copy)(const void *item, void *arg), void *arg)
+{
+	if (from->count == 0)
+		return;
+	dict_reserve(sh, d, MIN(from->count, dict_buckets(from) * GROW_ITEMS));
+	for (uint64_t i = 0; i < dict_buckets(from); i++) {
+		const struct dict_bucket *b = dict_bucket_at(from, i);
+		struct dict_bucket *end = chain_open(sh, d, dict_bucket_of(d, i));
+		for (chain_prefetch(b); b != NULL; b = dict_next(b)) {
+			for (uint64_t m = dict_used(b); m != 0; m &= m - 1) {
+				void *item = copy(dict_item(b, dict_slot(m)), arg);
+				BH_ASSERT(fits_slot(sh, item));
+				end = chain_append(sh, d, end, b->tag[dict_slot(m)], item);
+			}
+		}
+	}
+	d->count = from->count;
 }
 
 void dict_replace(struct shard *sh, struct dict *d, uint64_t hash, const void *old_item,

@@ -199,3 +199,26 @@ struct hash_field *hash_table_retime(struct shard *sh, struct hash_table *t, con
 	index_add(sh, t, f);
 	return f;
 }
+
+struct copying {
+	struct shard *sh;
+	struct hash_table *to;
+};
+
+static void *copy_field(const void *field, void *arg)
+{
+	const struct copying *c = arg;
+	struct hash_item item;
+	hash_table_item(field, &item);
+	struct hash_field *f = field_create(c->sh, c->to, item.field, item.field_len, item.value,
+					    item.value_len, item.expire_ms);
+	index_add(c->sh, c->to, f);
+	return f;
+}
+
+struct hash_table *hash_table_copy(struct shard *sh, const struct hash_table *t, bool has_dots)
+{
+	struct copying c = { sh, hash_table_create(sh, has_dots) };
+	dict_copy(sh, &c.to->fields, &t->fields, copy_field, &c);
+	return c.to;
+}

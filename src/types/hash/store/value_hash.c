@@ -209,27 +209,6 @@ static uint64_t table_bytes(const struct shard *sh, const void *value, uint64_t 
 	       t->expiring.count * sizeof(struct hash_due);
 }
 
-struct copying {
-	struct shard *sh;
-	struct hash_table *to;
-};
-
-static void copy_field(void *field, void *arg)
-{
-	struct copying *c = arg;
-	struct hash_item item;
-	hash_table_item(field, &item);
-	(void)hash_table_put(c->sh, c->to, item.field, item.field_len, item.value, item.value_len,
-			     item.expire_ms);
-}
-
-struct hash_table *hash_table_copy(struct shard *sh, const struct hash_table *t, bool has_dots)
-{
-	struct copying c = { .sh = sh, .to = hash_table_create(sh, has_dots) };
-	table_each(t, copy_field, &c);
-	return c.to;
-}
-
 static void *table_copy(struct shard *sh, const void *value)
 {
 	const struct value_head *head = value;

@@ -45,12 +45,13 @@ static bool item_equals(const void *item, const void *key, size_t len)
 
 const struct dict_type set_dict_type = { hash_item, item_equals };
 
-static struct set_item *item_create(struct shard *sh, const struct set_member *m, uint64_t extra)
+static struct set_item *item_create(struct shard *sh, const struct set_table *t,
+				    const struct set_member *m, uint64_t dot)
 {
 	bool is_long = m->len >= SET_ITEM_LEN_LONG;
 	uint32_t len = (uint32_t)m->len;
-	struct set_item *item =
-		arena_alloc(sh, sizeof(*item) + (is_long ? sizeof(len) : 0) + m->len + extra);
+	struct set_item *item = arena_alloc(sh, sizeof(*item) + (is_long ? sizeof(len) : 0) +
+							m->len + dot_bytes(&t->head));
 	uint8_t *bytes = item->rest;
 	item->len = is_long ? SET_ITEM_LEN_LONG : (uint8_t)len;
 	if (is_long) {
@@ -59,6 +60,8 @@ static struct set_item *item_create(struct shard *sh, const struct set_member *m
 	}
 	if (len > 0)
 		memcpy(bytes, m->bytes, len);
+	if (t->head.has_dots)
+		dot_init(set_item_slot(item), dot);
 	return item;
 }
 
@@ -77,9 +80,7 @@ struct set_item *set_table_find(const struct set_table *t, struct set_member *m)
 
 void set_table_insert(struct shard *sh, struct set_table *t, struct set_member *m, uint64_t dot)
 {
-	struct set_item *item = item_create(sh, m, dot_bytes(&t->head));
-	if (t->head.has_dots)
-		dot_init(set_item_slot(item), dot);
+	struct set_item *item = item_create(sh, t, m, dot);
 	dict_insert(sh, &t->dict, &set_dict_type, set_member_hash(m), item);
 }
 
@@ -87,6 +88,25 @@ void set_table_remove(struct shard *sh, struct set_table *t, uint64_t hash, stru
 {
 	dict_remove(sh, &t->dict, hash, item);
 	arena_free(sh, item);
+}
+
+struct copying {
+	struct shard *sh;
+	struct set_table *to;
+};
+
+static void *copy_item(const void *item, void *arg)
+{
+	const struct copying *c = arg;
+	const struct set_member m = set_item_member(item);
+	return item_create(c->sh, c->to, &m, 0);
+}
+
+struct set_table *set_table_copy(struct shard *sh, const struct set_table *t, bool has_dots)
+{
+	struct copying c = { sh, set_table_create(sh, has_dots) };
+	dict_copy(sh, &c.to->dict, &t->dict, copy_item, &c);
+	return c.to;
 }
 
 /* ---- draws ---- */

@@ -188,28 +188,6 @@ static uint64_t bytes(const struct shard *sh, const void *value, uint64_t sample
 	return arena_usable(sh, t) + dict_bytes(&t->dict) + s.bytes;
 }
 
-struct filling {
-	struct shard *sh;
-	struct set_table *table;
-};
-
-static void copy_item(void *item, void *arg)
-{
-	struct filling *f = arg;
-	struct set_member m = set_item_member(item);
-	set_table_insert(f->sh, f->table, &m, 0);
-}
-
-struct set_table *set_table_copy(struct shard *sh, const struct set_table *t, bool has_dots)
-{
-	struct filling f = { .sh = sh, .table = set_table_create(sh, has_dots) };
-	uint64_t cursor = 0;
-	do
-		cursor = dict_scan(&t->dict, cursor, copy_item, &f);
-	while (cursor != 0);
-	return f.table;
-}
-
 static void *copy_table(struct shard *sh, const void *value)
 {
 	const struct value_head *head = value;

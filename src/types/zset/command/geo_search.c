@@ -354,7 +354,7 @@ static void store(struct exec *x, const struct search *s, struct finds *f, uint6
 	f->members.n = n;
 	zset_table_sort(&f->members);
 	exec_key(x, s->target, &target);
-	zset_store(x, &target, f->members.elements, n);
+	zset_store(x, &target, f->members.elements, n, s->e);
 	resp_write_int(x->reply, (int64_t)n);
 }
 

@@ -138,7 +138,7 @@ uint64_t zset_reply_bytes(uint64_t n, uint64_t bytes)
 }
 
 void zset_store(struct exec *x, const struct key *k, const struct zset_element *elements,
-		uint64_t n)
+		uint64_t n, const struct entry *source)
 {
 	struct entry *old = exec_lookup_write(x, k);
 	intent_replace(x->sh, x->db, k, old);
@@ -148,7 +148,7 @@ void zset_store(struct exec *x, const struct key *k, const struct zset_element *
 		mut_key_remove(x->sh, x->db, k, old, n > 0 ? REMOVE_OVERWRITTEN : REMOVE_DELETED);
 	if (n == 0)
 		return;
-	(void)mut_zset_build(x->sh, x->db, k, elements, n);
+	(void)mut_zset_build(x->sh, x->db, k, elements, n, source != old ? source : NULL);
 	/* Of the same name as the command, but for GEORADIUS and GEORADIUSBYMEMBER. */
 	bool is_radius = strncmp(x->cmd->name, "georadius", strlen("georadius")) == 0;
 	exec_notify(x, k, NOTIFY_ZSET, is_radius ? "georadiusstore" : x->cmd->name);

@@ -44,8 +44,9 @@ void zset_reply_element(struct exec *x, enum zset_form form, const struct zset_e
 /* Bytes that n members take at most in a reply, `bytes` in all themselves. */
 uint64_t zset_reply_bytes(uint64_t n, uint64_t bytes);
 
-/* Replaces the key, whatever it holds, by n members; 0 removes it. */
+/* Replaces the key, whatever it holds, by n members; 0 removes it. `source` is the entry that most
+ * of them come from, or NULL. */
 void zset_store(struct exec *x, const struct key *k, const struct zset_element *elements,
-		uint64_t n);
+		uint64_t n, const struct entry *source);
 
 #endif

@@ -284,7 +284,7 @@ static void run(struct exec *x, struct operation *op)
 		zset_table_sort(&op->result);
 		if (op->stores) {
 			exec_key(x, 1, &target);
-			zset_store(x, &target, op->result.elements, n);
+			zset_store(x, &target, op->result.elements, n, op->sources[0].e);
 		}
 		if (op->stores || op->only_count)
 			resp_write_int(x->reply, (int64_t)n);

@@ -186,14 +186,14 @@ void run_zrangestore(struct exec *x)
 	struct zset_span span = find_span(&q, e);
 	uint64_t n = span.end - span.first;
 	if (n == 0) {
-		zset_store(x, &target, NULL, 0);
+		zset_store(x, &target, NULL, 0, NULL);
 	} else {
 		uint64_t all = exec_value_bytes(x, e, REPLY_STEP);
 		uint64_t bytes = (uint64_t)((double)all * (double)n / (double)zset_count(e));
 		if (!exec_may_store(x, bytes, n))
 			return;
 		struct zset_element *elements = copy_span(e, span);
-		zset_store(x, &target, elements, n);
+		zset_store(x, &target, elements, n, e);
 		mem_free(elements);
 	}
 	resp_write_int(x->reply, (int64_t)n);

@@ -84,7 +84,7 @@ static bool store(struct rdb_target *t, struct members *m)
 		return false;
 	qsort(m->elements, m->n, sizeof(*m->elements), compare);
 	if (m->n > 0)
-		t->entry = mut_zset_build(t->sh, t->db, t->key, m->elements, m->n);
+		t->entry = mut_zset_build(t->sh, t->db, t->key, m->elements, m->n, NULL);
 	return true;
 }
 

@@ -244,7 +244,7 @@ static void create(struct target *t, const struct zset_element *element)
 		plan.block = pk;
 	} else {
 		plan.encoding = ENCODING_SKIPLIST;
-		plan.block = zset_tree_build(t->sh, element, 1, t->has_dots);
+		plan.block = zset_tree_build(t->sh, element, 1, NULL, t->has_dots);
 	}
 	t->e = dots_place_whole(t->sh, t->db, t->k, NULL, &plan, true);
 }
@@ -370,7 +370,8 @@ struct entry *mut_zset_add(struct shard *sh, unsigned db, const struct key *k, s
 }
 
 struct entry *mut_zset_build(struct shard *sh, unsigned db, const struct key *k,
-			     const struct zset_element *elements, uint64_t n)
+			     const struct zset_element *elements, uint64_t n,
+			     const struct entry *source)
 {
 	struct target t = target_of(sh, db, k, NULL);
 	struct entry_plan plan = { .type = TYPE_ZSET, .encoding = ENCODING_SKIPLIST };
@@ -387,7 +388,10 @@ struct entry *mut_zset_build(struct shard *sh, unsigned db, const struct key *k,
 		plan.encoding = ENCODING_LISTPACK;
 		plan.block = pk;
 	} else {
-		plan.block = zset_tree_build(sh, elements, n, t.has_dots);
+		const bool is_tree = source != NULL && entry_type(source) == TYPE_ZSET &&
+				     entry_encoding(source) == ENCODING_SKIPLIST;
+		plan.block = zset_tree_build(sh, elements, n, is_tree ? entry_value(source) : NULL,
+					     t.has_dots);
 	}
 	t.e = dots_place_whole(sh, db, k, NULL, &plan, true);
 	for (uint64_t i = 0; sh->sink != NULL && i < n; i++)

@@ -33,8 +33,10 @@ struct entry *mut_zset_remove(struct shard *sh, unsigned db, const struct key *k
 struct entry *mut_zset_remove_range(struct shard *sh, unsigned db, const struct key *k,
 				    struct entry *e, uint64_t rank, uint64_t n);
 /* Creates the key, which must be absent, with n > 0 members, in order and without duplicates. They
- * may lie in what this transaction removed. */
+ * may lie in what this transaction removed. Long members that lie in `source`, a live entry of any
+ * shard or NULL, need not be hashed again. */
 struct entry *mut_zset_build(struct shard *sh, unsigned db, const struct key *k,
-			     const struct zset_element *elements, uint64_t n);
+			     const struct zset_element *elements, uint64_t n,
+			     const struct entry *source);
 
 #endif

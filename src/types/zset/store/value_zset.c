@@ -143,7 +143,7 @@ struct zset *zset_tree_copy(struct shard *sh, const struct zset *z, bool has_dot
 	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
 	     pos = otree_next(&zset_order_type, pos))
 		elements[n++] = zset_member_element(member_at(pos));
-	struct zset *copy = zset_tree_build(sh, elements, n, has_dots);
+	struct zset *copy = zset_tree_build(sh, elements, n, z, has_dots);
 	mem_free(elements);
 	return copy;
 }

@@ -51,9 +51,9 @@ struct zset_element zset_member_element(const struct zset_member *m);
 /* A new member in a new block, put into both tables. `hash` is hash_bytes() of its name. */
 struct zset_member *zset_tree_add(struct shard *sh, struct zset *z,
 				  const struct zset_element *element, uint64_t hash);
-/* A set of n elements, in order, in new blocks. */
+/* A set of n elements, in order, in new blocks. `source` may hold them, or is NULL. */
 struct zset *zset_tree_build(struct shard *sh, const struct zset_element *elements, uint64_t n,
-			     bool has_dots);
+			     const struct zset *source, bool has_dots);
 /* Here and above, new members have the dot 0. */
 struct zset *zset_tree_copy(struct shard *sh, const struct zset *z, bool has_dots);
 

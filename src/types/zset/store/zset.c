@@ -130,8 +130,8 @@ struct zset_member *zset_find_member(const struct zset *z, const void *bytes, ui
 	return dict_find(&z->members, &zset_member_type, hash_bytes(bytes, len), bytes, len);
 }
 
-static struct zset_member *create_member(struct shard *sh, struct zset *z,
-					 const struct zset_element *element, uint64_t hash)
+static struct zset_member *create_member(struct shard *sh, const struct zset *z,
+					 const struct zset_element *element)
 {
 	struct zset_member *m =
 		arena_alloc(sh, ZSET_MEMBER_HEAD + element->len + dot_bytes(&z->head));
@@ -140,31 +140,35 @@ static struct zset_member *create_member(struct shard *sh, struct zset *z,
 	memcpy(m->bytes, element->bytes, element->len);
 	if (z->head.has_dots)
 		dot_init(zset_member_slot(m), 0);
-	dict_insert(sh, &z->members, &zset_member_type, hash, m);
 	return m;
 }
 
 struct zset_member *zset_tree_add(struct shard *sh, struct zset *z,
 				  const struct zset_element *element, uint64_t hash)
 {
-	const struct zset_item item = { element->score, create_member(sh, z, element, hash) };
+	const struct zset_item item = { element->score, create_member(sh, z, element) };
+	dict_insert(sh, &z->members, &zset_member_type, hash, item.member);
 	otree_insert(sh, &z->order, &zset_order_type, element, &item);
 	return item.member;
 }
 
 struct zset *zset_tree_build(struct shard *sh, const struct zset_element *elements, uint64_t n,
-			     bool has_dots)
+			     const struct zset *source, bool has_dots)
 {
+	const struct dict *from = source != NULL ? &source->members : NULL;
 	struct zset *z = arena_alloc(sh, sizeof(*z));
 	struct zset_item *items = mem_alloc(n * sizeof(*items));
 	memset(z, 0, sizeof(*z));
 	z->head.has_dots = has_dots;
 	otree_init(&z->order);
 	dict_init_new(sh, &z->members);
+	dict_reserve(sh, &z->members, n);
 	for (uint64_t i = 0; i < n; i++) {
 		const struct zset_element *e = &elements[i];
-		items[i].score = e->score;
-		items[i].member = create_member(sh, z, e, hash_bytes(e->bytes, e->len));
+		const void *original = (const void *)((uintptr_t)e->bytes - ZSET_MEMBER_HEAD);
+		items[i] = (struct zset_item){ e->score, create_member(sh, z, e) };
+		dict_insert_copy(sh, &z->members, &zset_member_type, items[i].member, from,
+				 original, e->len);
 	}
 	otree_build(sh, &z->order, &zset_order_type, items, n);
 	mem_free(items);
