@@ -20,6 +20,7 @@
 enum { MOVE_BYTES = 1 << 20 };
 enum { FRAME_SLACK_SHARE = 8 };        /* growing an expected frame would copy it */
 enum { SHORT_FRAME_BYTES = 64 << 10 }; /* too little to check against node-memory */
+enum { EFFECT_OVERHEAD_MAX = 256, STAGED_EFFECT_BYTES_MIN = 4 << 10 };
 
 /* Stands in the place of a long frame that is in the spill file. */
 struct stub {
@@ -46,14 +47,65 @@ static uint8_t *at_offset(const struct shardpage *page, uint64_t offset)
 	return (uint8_t *)(uintptr_t)page + offset;
 }
 
-static void copy_to_ring(struct shardpage *page, uint64_t lsn, const char *bytes, uint64_t len)
+static uint8_t *in_ring(const struct shardpage *page, uint64_t lsn)
 {
-	uint64_t offset = lsn % SHARDPAGE_LOG_BYTES;
-	uint64_t first = SHARDPAGE_LOG_BYTES - offset;
-	if (first > len)
-		first = len;
-	memcpy(at_offset(page, SHARDPAGE_LOG_OFFSET + offset), bytes, first);
-	memcpy(at_offset(page, SHARDPAGE_LOG_OFFSET), bytes + first, len - first);
+	return at_offset(page, SHARDPAGE_LOG_OFFSET + lsn % SHARDPAGE_LOG_BYTES);
+}
+
+static uint64_t bytes_before_wrap(uint64_t lsn)
+{
+	return SHARDPAGE_LOG_BYTES - lsn % SHARDPAGE_LOG_BYTES;
+}
+
+/* Copies what is not staged. The staged part never wraps. */
+static void put_ring_frame(struct shard *sh, uint64_t lsn)
+{
+	const struct journal *j = &sh->journal;
+	const uint64_t first = MIN(j->frame.len, bytes_before_wrap(lsn));
+	uint8_t *place = in_ring(sh->page, lsn), *start = in_ring(sh->page, 0);
+	if (j->staged > 0)
+		memcpy(place, j->frame.data, sizeof(struct wal_frame));
+	memcpy(place + j->staged, j->frame.data + j->staged, first - j->staged);
+	memcpy(start, j->frame.data + first, j->frame.len - first);
+	wal_frame_set_checksum(place, first, start, j->frame.len - first, lsn);
+}
+
+/* Brings the staged effects into sh->journal.frame. */
+static void unstage(struct shard *sh, uint64_t lsn)
+{
+	struct journal *j = &sh->journal;
+	const size_t head = sizeof(struct wal_frame);
+	if (j->staged > 0)
+		memcpy(j->frame.data + head, in_ring(sh->page, lsn) + head, j->staged - head);
+	j->staged = 0;
+}
+
+static uint64_t effect_bytes(const struct effect *e)
+{
+	return (uint64_t)e->key_len + e->value_len + e->member_len + e->delta_text_len;
+}
+
+/* Encodes a large effect in the ring, if that has room now. A scope's effects stay in the frame's
+ * buffer, where they can be pruned. A node that paces its writes must not touch the ring early. */
+static bool stage(const struct wal *wal, const struct effect *e)
+{
+	struct shard *sh = wal->sh;
+	struct journal *j = &sh->journal;
+	if (effect_bytes(e) < STAGED_EFFECT_BYTES_MIN || tx_has_scope(sh) ||
+	    wal->unwritten_max != UINT64_MAX || spill_has(j->frame.data))
+		return false;
+	const uint64_t lsn = load(&sh->page->log.end);
+	struct buf place = { .data = (char *)in_ring(sh->page, lsn),
+			     .len = j->frame.len,
+			     .cap = j->frame.len + effect_bytes(e) + EFFECT_OVERHEAD_MAX };
+	if (place.cap > MIN(WAL_RING_FRAME_MAX, bytes_before_wrap(lsn)) ||
+	    !wal_has_room(&sh->page->log, place.cap))
+		return false;
+	memcpy(place.data + j->staged, j->frame.data + j->staged, j->frame.len - j->staged);
+	effect_encode(e, &place);
+	buf_reserve(&j->frame, place.len - j->frame.len);
+	j->staged = j->frame.len = place.len;
+	return true;
 }
 
 /* Each piece returns to the kernel once it has been copied. Its bounds are those of pages. */
@@ -101,7 +153,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	static const struct wal_frame empty;
 	struct wal *wal = (struct wal *)(void *)sink;
 	struct buf *frame = &wal->sh->journal.frame;
-	uint64_t bytes = (uint64_t)e->key_len + e->value_len + e->member_len + e->delta_text_len;
+	const uint64_t bytes = effect_bytes(e);
 	BH_ASSERT(wal->sh->tx.is_open && !wal->sh->tx.is_prepared);
 	if (e->kind == EFFECT_ZSET_REMOVE_RANGE && !may_use_newer_effect(wal)) {
 		range_expand(wal->sh, e, sink);
@@ -110,13 +162,16 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	if (effect_is_too_long(e))
 		tx_out_of_room(wal->sh, TX_SHORT_OF_FORMAT,
 			       "the log takes no effect of this length");
-	if (frame->len + bytes + 256 > WAL_PAYLOAD_MAX)
+	if (frame->len + bytes + EFFECT_OVERHEAD_MAX > WAL_PAYLOAD_MAX)
 		tx_out_of_room(wal->sh, TX_SHORT_OF_UNDO, "the log takes no frame of this length");
 	if (frame->len + bytes > SHORT_FRAME_BYTES)
 		make_room(wal, e, bytes);
 	if (frame->len == 0)
 		buf_append(frame, &empty, sizeof(empty));
-	effect_encode(e->shorter != NULL && may_use_newer_effect(wal) ? e->shorter : e, frame);
+	const struct effect *logged =
+		e->shorter != NULL && may_use_newer_effect(wal) ? e->shorter : e;
+	if (!stage(wal, logged))
+		effect_encode(logged, frame);
 	if (wal->notes_keys)
 		unsynced_note(wal->sh, e);
 	wal->sh->page->log.changes++;
@@ -126,6 +181,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 static uint64_t prune(struct tx_log *log, const struct tx_savepoint *since)
 {
 	struct shard *sh = list_container(log, struct wal, log)->sh;
+	BH_ASSERT(sh->journal.staged <= since->journal_len);
 	effect_prune(sh, &sh->journal.frame,
 		     since->journal_len > 0 ? since->journal_len : sizeof(struct wal_frame));
 	return sh->journal.frame.len - since->journal_len;
@@ -155,11 +211,13 @@ static void add_part(struct shard *sh, const struct log_part *part)
 }
 
 /* An older release would take a stub for the frame. */
-static void put_long_frame(const struct wal *wal)
+static void put_long_frame(const struct wal *wal, uint64_t lsn)
 {
 	struct journal *j = &wal->sh->journal;
 	uint8_t *place = at_offset(wal->sh->page, SHARDPAGE_LONG_FRAME_OFFSET);
 	uint8_t *frame = (uint8_t *)j->frame.data;
+	unstage(wal->sh, lsn);
+	wal_frame_set_checksum(frame, j->frame.len, NULL, 0, lsn);
 	if (wal->spill != NULL && spill_has(frame) && may_use_newer_effect(wal)) {
 		const struct stub stub = { .mark = STUB_MARK,
 					   .offset = (uint64_t)(frame - wal->spill) };
@@ -185,8 +243,8 @@ static void append(struct shard *sh)
 	if (j->frame.len == 0)
 		buf_append(&j->frame, &empty, sizeof(empty));
 	uint64_t lsn = atomic_load_explicit(&log->end, memory_order_relaxed);
-	wal_frame_seal(&j->frame, lsn, load(&log->stable), part.shards ? part.key : log->last_key,
-		       part.shards);
+	wal_frame_close(&j->frame, load(&log->stable), part.shards ? part.key : log->last_key,
+			part.shards);
 	uint64_t len = j->frame.len;
 	const bool is_long =
 		len > WAL_RING_FRAME_MAX || (len > SPILL_BYTES_MIN && spill_has(j->frame.data));
@@ -199,12 +257,12 @@ static void append(struct shard *sh)
 	if (part.shards)
 		add_part(sh, &part);
 	if (is_long) {
-		put_long_frame(wal);
+		put_long_frame(wal, lsn);
 		tx_touch_quiet(sh, &log->long_begin, 2 * sizeof(uint64_t));
 		atomic_store_explicit(&log->long_begin, lsn, memory_order_relaxed);
 		atomic_store_explicit(&log->long_end, lsn + len, memory_order_relaxed);
 	} else {
-		copy_to_ring(sh->page, lsn, j->frame.data, len);
+		put_ring_frame(sh, lsn);
 	}
 	tx_touch_quiet(sh, &log->end, sizeof(log->end));
 	atomic_store_explicit(&log->end, lsn + len, memory_order_relaxed);
@@ -270,12 +328,11 @@ uint64_t wal_piece(const struct shardpage *page, const uint8_t *spill, uint64_t 
 		*ret = frame + (from - begin);
 		return (to < end ? to : end) - from;
 	}
-	uint64_t offset = from % SHARDPAGE_LOG_BYTES;
-	uint64_t len = SHARDPAGE_LOG_BYTES - offset;
+	uint64_t len = bytes_before_wrap(from);
 	if (len > to - from)
 		len = to - from;
 	if (from < begin && len > begin - from)
 		len = begin - from;
-	*ret = at_offset(page, SHARDPAGE_LOG_OFFSET + offset);
+	*ret = in_ring(page, from);
 	return len;
 }

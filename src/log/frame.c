@@ -10,14 +10,14 @@
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the log's files are little endian");
 
-/* `bytes`: of the whole frame. */
+/* Of the frame's first `bytes`. */
 static uint32_t checksum(const void *frame, uint64_t bytes, uint64_t lsn)
 {
 	uint32_t crc = crc32c(0, &lsn, sizeof(lsn));
 	return crc32c(crc, (const uint8_t *)frame + sizeof(crc), bytes - sizeof(crc));
 }
 
-void wal_frame_seal(struct buf *frame, uint64_t lsn, uint64_t stable, uint64_t key, uint64_t shards)
+void wal_frame_close(struct buf *frame, uint64_t stable, uint64_t key, uint64_t shards)
 {
 	static const uint8_t zeros[8];
 	uint64_t payload = frame->len - sizeof(struct wal_frame);
@@ -29,8 +29,21 @@ void wal_frame_seal(struct buf *frame, uint64_t lsn, uint64_t stable, uint64_t k
 	}
 	buf_append(frame, zeros, -frame->len % 8);
 	memcpy(frame->data, &head, sizeof(head));
-	head.crc = checksum(frame->data, frame->len, lsn);
-	memcpy(frame->data, &head, sizeof(head));
+}
+
+void wal_frame_set_checksum(void *frame, uint64_t bytes, const void *rest, uint64_t rest_bytes,
+			    uint64_t lsn)
+{
+	uint32_t crc = checksum(frame, bytes, lsn);
+	if (rest_bytes > 0)
+		crc = crc32c(crc, rest, rest_bytes);
+	memcpy(frame, &crc, sizeof(crc));
+}
+
+void wal_frame_seal(struct buf *frame, uint64_t lsn, uint64_t stable, uint64_t key, uint64_t shards)
+{
+	wal_frame_close(frame, stable, key, shards);
+	wal_frame_set_checksum(frame->data, frame->len, NULL, 0, lsn);
 }
 
 bool wal_frame_read(const void *p, uint64_t n, uint64_t lsn, struct wal_view *ret)

@@ -98,6 +98,34 @@ def test_killed_workers_lose_nothing(make_cluster, mode):
     load.stop_clean()
 
 
+def test_large_members_and_their_copies_survive_kills_and_a_restart(make_cluster):
+    """Their effects are encoded in the WAL buffer before the commit, and the copies are placed without a hash."""
+    rng = seeded()
+    cluster = make_cluster(shards=2, enable_debug_command="yes", **logged())
+    cluster.expect_errors("checkpoint abandoned because")
+    client = cluster.client(decode_responses=False)
+    keys = [cluster.keys_on(shard, 7, "k") for shard in range(2)]
+    for turn in range(long_or_short(40, 6)):
+        zset, members, fields, *_ = keys[turn % 2]
+        ranged, common, members_copy, fields_copy = keys[turn // 2 % 2][3:]
+        values = [rng.randbytes(rng.choice((10, 5000, 200000))) for _ in range(rng.randrange(1, 30))]
+        pipe = client.pipeline(transaction=False).delete(zset, members, fields)
+        pipe.zadd(zset, dict.fromkeys(values, 1)).sadd(members, *values).hset(fields, mapping=dict.fromkeys(values, 1))
+        pipe.zrangestore(zset, zset, 0, -1).zrangestore(ranged, zset, 0, -1).zinterstore(common, [zset, members])
+        pipe.copy(members, members_copy, replace=True).copy(fields, fields_copy, replace=True)
+        writer = threading.Thread(target=pipe.execute)
+        writer.start()
+        time.sleep(rng.random() * 0.02)  # the moment is what is random here
+        cluster.await_successor(cluster.kill("worker", rng.randrange(2))[0])
+        writer.join()
+        assert (client.zmscore(ranged, values), client.zmscore(common, values)) == ([1] * len(values), [2] * len(values))
+        assert all(client.smismember(members_copy, values)) and all(client.hmget(fields_copy, values))
+    before = digest(cluster)
+    assert cluster.stop() == 0
+    cluster.start_again()
+    assert digest(cluster) == before
+
+
 @pytest.mark.parametrize("mode", ["always", "everysec"])
 @pytest.mark.parametrize("_node", range(long_or_short(10, 1)))  # on one node the pauses would grow to a minute
 def test_a_crashed_worker_loses_its_request_only(make_cluster, mode, _node):

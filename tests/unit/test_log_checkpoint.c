@@ -630,6 +630,84 @@ START_TEST(test_a_long_wal_frame_is_whole_after_a_second_prepare)
 }
 END_TEST
 
+enum { STAGING_VALUE_MAX = WAL_RING_FRAME_MAX / 2, STAGING_EFFECTS = 4 };
+
+static void set_value(struct shard *sh, struct arg value)
+{
+	struct key k;
+	key_init(&k, "k", 1);
+	(void)mut_string_set(sh, 0, &k, keyspace_find(sh, 0, &k), value.ptr, value.len, 0);
+}
+
+/* Takes the only unwritten frame from the buffer, as the writer does. */
+static void assert_frame_sets(struct shardpage *page, const struct arg *values, unsigned count)
+{
+	const uint64_t lsn = page->log.written;
+	struct buf file_bytes = { 0 };
+	struct wal_view frame;
+	struct effect e;
+	while (page->log.written < page->log.end) {
+		const void *piece;
+		const uint64_t n = wal_piece(page, NULL, page->log.written, page->log.end, &piece);
+		buf_append(&file_bytes, piece, n);
+		page->log.written += n;
+	}
+	ck_assert(wal_frame_read(file_bytes.data, file_bytes.len, lsn, &frame));
+	uint64_t at = 0;
+	for (unsigned i = 0; i < count; i++) {
+		at += effect_decode(frame.payload + at, frame.payload_bytes - at, &e);
+		ck_assert(e.value_len == values[i].len &&
+			  memcmp(e.value, values[i].ptr, e.value_len) == 0);
+	}
+	ck_assert_uint_eq(at, frame.payload_bytes);
+	buf_free(&file_bytes);
+}
+
+/* Frames wrap, outgrow the ring, and lose effects before and after they are prepared. */
+START_TEST(test_large_effects_are_encoded_in_the_wal_buffer)
+{
+	static struct harness own;
+	static struct wal wal;
+	static uint8_t bytes[STAGING_VALUE_MAX];
+	struct shard *sh = &own.sh;
+	struct rng rng;
+	rng_seed(&rng, 1);
+	rand_bytes(bytes, sizeof(bytes));
+	harness_open_bytes(&own, 0, 1, 64 << 20);
+	wal_attach(&wal, sh, NULL);
+	tx_begin(sh);
+	set_value(sh, (struct arg){ bytes, STAGING_VALUE_MAX });
+	ck_assert_uint_gt(sh->journal.staged, STAGING_VALUE_MAX);
+	tx_rollback(sh);
+	while (sh->page->log.end < 6 * SHARDPAGE_LOG_BYTES) {
+		struct arg kept[STAGING_EFFECTS];
+		unsigned count = 0;
+		tx_begin(sh);
+		while (count < STAGING_EFFECTS) {
+			const struct tx_savepoint point = tx_save(sh);
+			const uint32_t skipped =
+				(uint32_t)(rng_u64(&rng) % (STAGING_VALUE_MAX / 8));
+			const uint32_t shift = rng_u64(&rng) % 2 ? 0 : 8;
+			kept[count] = (struct arg){ bytes + skipped,
+						    (STAGING_VALUE_MAX - skipped) >> shift };
+			set_value(sh, kept[count]);
+			const uint64_t fate = rng_u64(&rng) % 6;
+			if (fate == 0) {
+				tx_rollback_to(sh, &point);
+			} else if (fate == 1) {
+				tx_prepare(sh);
+				tx_unprepare(sh, &point);
+			} else {
+				count++;
+			}
+		}
+		tx_commit(sh);
+		assert_frame_sets(sh->page, kept, count);
+	}
+	harness_close(&own);
+}
+END_TEST
+
 START_TEST(test_a_spilled_wal_frame_stays_in_its_file_until_it_is_written)
 {
 	enum { BYTES = 5 << 20 };
@@ -678,6 +756,7 @@ int main(void)
 	const struct test_entry tests[] = {
 		TEST(test_all_that_a_shard_holds),
 		TEST(test_a_long_wal_frame_is_whole_after_a_second_prepare),
+		TEST(test_large_effects_are_encoded_in_the_wal_buffer),
 		TEST(test_a_spilled_wal_frame_stays_in_its_file_until_it_is_written),
 		TEST_SLOW(test_values_change_while_they_are_written),
 		TEST_SLOW(test_a_renamed_value_is_not_copied_in_memory),

@@ -7,6 +7,9 @@
  * so the commit makes the frame permanent together with what it tells of, and a rollback, by
  * whomever, takes it back.
  *
+ * A large effect is encoded straight into its place behind `end`, which saves a copy. The frame up
+ * to there is then staged: sh->journal.frame keeps room for it, but has only its header.
+ *
  * A long frame that was built in the spill file (base/spill.h) stays there until it is written, and
  * the buffer has only its offset.
  *

@@ -45,6 +45,12 @@ static inline uint64_t wal_frame_bytes(uint32_t word)
  * `shards` 0: it is no part. Any process. */
 void wal_frame_seal(struct buf *frame, uint64_t lsn, uint64_t stable, uint64_t key,
 		    uint64_t shards);
+/* The same without the checksum. It does not read the payload. */
+void wal_frame_close(struct buf *frame, uint64_t stable, uint64_t key, uint64_t shards);
+/* Sets the checksum of a closed frame, of which `bytes` lie at `frame` and the others at `rest`.
+ * `bytes` is at least 8. */
+void wal_frame_set_checksum(void *frame, uint64_t bytes, const void *rest, uint64_t rest_bytes,
+			    uint64_t lsn);
 
 /* What a valid frame holds; the payload lies in the frame. */
 struct wal_view {

@@ -181,6 +181,7 @@ struct journal {
 	/* Of an operation over several shards that may write: its key, and all that take part. */
 	uint64_t key, shards;
 	const void *moved_to; /* where append() has put the bytes that `frame` has lost, or NULL */
+	size_t staged; /* effects before this offset are only in the log buffer */
 };
 /* A longer frame is moved into the log buffer rather than copied, so it is in memory only once. */
 enum { JOURNAL_COPY_BYTES_MAX = 8 << 20 };

@@ -243,6 +243,8 @@ static void cut_journal(struct shard *sh, size_t len)
 	if (sh->journal.moved_to != NULL)
 		memcpy(b->data, sh->journal.moved_to, len);
 	sh->journal.moved_to = NULL;
+	if (sh->journal.staged > len)
+		sh->journal.staged = len;
 	b->len = len;
 	if (len == 0 && b->cap > JOURNAL_KEEP_BYTES)
 		buf_free(b);

@@ -398,7 +398,8 @@ static bool has_pages_to_release(const struct worker_log *log)
 static void release_buffer(struct worker_log *log, uint64_t bytes)
 {
 	struct worker *w = log->w;
-	const uint64_t size = SHARDPAGE_LOG_BYTES, end = load(&words(w)->end);
+	const uint64_t size = SHARDPAGE_LOG_BYTES;
+	const uint64_t end = load(&words(w)->end) + w->shard.journal.staged;
 	if (log->released + size < end) /* the ring has wrapped over these */
 		log->released = (end - size + RELEASE_BYTES - 1) / RELEASE_BYTES * RELEASE_BYTES;
 	for (; bytes >= RELEASE_BYTES && has_pages_to_release(log); bytes -= RELEASE_BYTES) {
