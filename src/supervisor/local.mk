@@ -275,6 +275,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/upgrade/upgrade.h \
 	src/supervisor/wal/damaged.c \
 	src/supervisor/wal/damaged.h \
+	src/supervisor/wal/kept_spills.c \
+	src/supervisor/wal/kept_spills.h \
 	src/supervisor/wal/logfiles.c \
 	src/supervisor/wal/logfiles.h \
 	src/supervisor/wal/restore.c \

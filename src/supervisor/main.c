@@ -81,6 +81,7 @@
 #include "systemd/unit.h"
 #include "upgrade/check.h"
 #include "upgrade/upgrade.h"
+#include "wal/kept_spills.h"
 #include "wal/logfiles.h"
 #include "wal/logswitch.h"
 #include "wal/restore.h"
@@ -185,6 +186,7 @@ static void open_memory(struct supervisor *sup)
 
 	handover_open(sup);
 	saved_indexes_adopt();
+	kept_spills_adopt(sup);
 	segments_open(sup, handover_keeps_link);
 	if (sup->is_adopted)
 		clock_page_resume(sup->segments.clock_map);

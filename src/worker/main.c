@@ -130,10 +130,9 @@ static void start(struct worker *w)
 	/* Before anything that a proxy has written is looked at. */
 	sandbox_enter(ROLE_WORKER, w->settings.sandbox);
 	log_lock(w);
-	spill_file_ask(w);
-	spill_file_await_undo(w);
+	spill_file_start(w);
 	const bool has_lost_part = worker_take_over(w);
-	spill_file_release_undo(w);
+	spill_file_end_rollback(w);
 	w->was_started = true;
 	departed_start(w);
 	mem_keep_freed(); /* from here on, the timer returns what is idle */

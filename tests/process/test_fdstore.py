@@ -56,10 +56,10 @@ def starts(cluster):
 def test_what_is_kept(service):
     cluster = service(shards=2, proxies=1)
     want = ["node", "clock-0", "crashes-0", "proxypage-0", "crash-proxy-0", "requests-0.1", "listen-0"]
-    want += [f"{kind}-{i}" for kind in ("arena", "shardpage", "replies", "crash-worker") for i in range(2)]
+    want += [f"{kind}-{i}" for kind in ("arena", "shardpage", "replies", "crash-worker", "spill") for i in range(2)]
     want += ["bulkheadd", "bulkheadctl", *(f"bulkhead-{name}" for name in (
         "worker proxy gossip search archiver dialer escrow export migrate monitor relay tracer").split())]
-    assert cluster.manager.names() == sorted(want)
+    await_event("the workers have their spill files", lambda: cluster.manager.names() == sorted(want))
     assert not cluster.status()["took_over"]
     cluster.ctl("restart", "proxy", "0")
     assert cluster.manager.names() == sorted(want), "the successor continues in the same segment"
@@ -374,6 +374,7 @@ def test_what_does_not_fit_is_refused_and_kept(service):
     cluster = service(shards=2, proxies=2, arena_gib=2)
     cluster.expect_errors(r".")
     cluster.client().mset({f"k{i}": i for i in range(100)})
+    await_event("the workers have their spill files", lambda: {"spill-0", "spill-1"} <= set(cluster.manager.names()))
     names = cluster.manager.names()
     assert cluster.stop() == 0
     cluster.shards = 3

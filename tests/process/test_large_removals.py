@@ -9,10 +9,13 @@ from harness import await_event, long_or_short
 from memory_watch import MemoryWatch
 from test_export_memory import contents, loaded, measure, run_exporter
 from test_failover import try_call
+from test_fdstore import kill_all, make_rng, service
 from test_history import files
 from test_large_elements import await_empty_spill_files
 from test_large_writes import MODES, assert_same, items, record_traffic, run, start, state_syncs, traffic
 from test_node_memory import OOM_NODE, answer_of
+
+__all__ = ["service"]  # a fixture
 
 MIB = 1 << 20
 WIDE = items(200, 100000)
@@ -319,6 +322,53 @@ def test_a_successor_rolls_spilled_undo_back(make_cluster, appendonly):
     link.disconnect()
     assert digest(node) == before and "rolled back the interrupted request" in node.log() and "cold start" not in node.log().lower()
     await_event("the file is empty", lambda: spill_bytes(node) == 0)
+
+
+def interrupt_removal(node):
+    """Leaves a transaction open whose undo records are in the file. Returns its connection and the digest before it."""
+    node.expect_errors("WORKERLOST")
+    push(node.client(), SCATTERED)
+    before = digest(node)
+    leave_exact_room(node, 8 * MIB)
+    link = node.client().connection_pool.make_connection()
+    link.send_command("EVAL", "redis.call('LREM', KEYS[1], 0, ARGV[1]) while true do end", 1, "k", JOB)
+    await_event("it loops", lambda: "a script has been running" in node.log(), every=0.02)
+    assert spill_bytes(node) > 20 * MIB
+    return link, before
+
+
+def assert_rolled_back(node, before):
+    """The script runs again until it has ended three workers."""
+    def is_idle():
+        if str(answer_of(node.client(), "EXISTS", "k")).startswith("BUSY"):
+            node.await_successor(node.kill("worker", 0)[0])
+            return False
+        return True
+    await_event("the script is given up", is_idle)
+    assert "cold start" not in node.log().lower() and "rolled back the interrupted request" in node.log() and digest(node) == before
+
+
+@pytest.mark.parametrize("appendonly, afterwards", [("no", "no"), ("no", "yes"), ("yes", "no")])
+def test_spilled_undo_outlives_the_supervisor(service, appendonly, afterwards):
+    node = make_node(service, appendonly=appendonly, busy_reply_threshold=100)
+    link, before = interrupt_removal(node)
+    kill_all(node, make_rng())
+    link.disconnect()
+    node.settings["appendonly"] = afterwards
+    node.start_again()
+    assert_rolled_back(node, before)
+    await_event("the store has the new worker's file", lambda: node.manager.names().count("spill-0") == 1)
+    await_event("the file is empty", lambda: spill_bytes(node) == 0)
+    if afterwards != appendonly:  # the node has other files than at its first start
+        assert node.stop() == 0
+
+
+def test_spilled_undo_outlives_an_upgrade(make_cluster):
+    node = make_node(make_cluster, appendonly="no", busy_reply_threshold=100)
+    link, before = interrupt_removal(node)
+    link.disconnect()
+    node.ctl("upgrade")
+    assert_rolled_back(node, before)
 
 
 def test_the_error_names_undo_that_fits_neither_memory_nor_disk(make_cluster):

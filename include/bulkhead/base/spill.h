@@ -20,6 +20,9 @@ struct buf;
 enum { SPILL_BYTES_MIN = 1 << 20 }; /* every block is longer */
 #define SPILL_FILE_BYTES_MAX (16ull << 30)
 
+/* The `number` of LOG_SPILL (ipc/control.h). The two files differ after a change of appendonly. */
+enum spill_owner { SPILL_OF_ASKER, SPILL_OF_PREDECESSOR };
+
 struct spill_range {
 	uint64_t offset, bytes;
 };

@@ -31,6 +31,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/pools.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/newer.h"
 #include "bulkhead/log/rule.h"
@@ -46,6 +47,7 @@
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "systemd/notify.h"
+#include "wal/kept_spills.h"
 #include "wal/logswitch.h"
 
 #define NEW_CHECKPOINT "checkpoint.new"
@@ -444,23 +446,9 @@ void logfiles_unlock(struct slot *worker)
 		(void)flock(worker->wal_lock, LOCK_UN);
 }
 
-/* The unnamed spill file of each shard without a WAL, plus 1. A worker's successor gets the same
- * file, because that may have undo records. */
-static int kept_spills[BH_SHARDS_MAX];
-
-static void close_unused_spills(const struct supervisor *sup)
-{
-	for (uint32_t i = 0; i < BH_SHARDS_MAX; i++) {
-		if (kept_spills[i] != 0 && (i >= sup->shards || sup->worker[i].log != 0)) {
-			disk_release(DISK_DATA, kept_spills[i] - 1);
-			kept_spills[i] = 0;
-		}
-	}
-}
-
 void logfiles_tick(struct supervisor *sup)
 {
-	close_unused_spills(sup);
+	kept_spills_trim(sup);
 	for (uint32_t i = 0; i < sup->shards; i++) {
 		if (sup->worker[i].pid == 0)
 			logfiles_unlock(&sup->worker[i]);
@@ -514,8 +502,6 @@ static void dispose(const struct request *r, int fd, bool is_wanted)
 	if (r->answer.request == LOG_DIRECTORY && is_wanted) {
 		logfiles_forget_lock(worker);
 		worker->wal_lock = fd;
-	} else if (r->job.run == run_without_log && is_wanted && kept_spills[worker->index] == 0) {
-		kept_spills[worker->index] = fd + 1;
 	} else if (r->answer.request == LOG_REMOVE || r->answer.request == LOG_CHECKPOINT_DROP) {
 		disk_release(DISK_DATA, fd);
 	} else {
@@ -523,17 +509,27 @@ static void dispose(const struct request *r, int fd, bool is_wanted)
 	}
 }
 
+/* Takes the descriptor. Returns the one that is kept, or a negative errno. */
+static int keep_spill(const struct slot *worker, int fd)
+{
+	if (!is_same_file(fd, kept_spills_get(worker)))
+		return kept_spills_replace(worker, fd);
+	close(fd);
+	return kept_spills_get(worker);
+}
+
 static void on_request_done(struct disk_job *job, int fd)
 {
 	struct request *r = (struct request *)job;
 	struct slot *worker = r->worker;
 	const bool is_wanted = worker->generation == r->generation && worker->is_granted;
+	const bool is_spill = is_wanted && fd >= 0 && r->answer.request == LOG_SPILL;
 
 	if (r->backlog.is_exceeded)
 		archiver_note_gap(worker->sup);
 	if (is_wanted)
-		answer_to(worker, &r->answer, fd);
-	if (fd >= 0)
+		answer_to(worker, &r->answer, is_spill ? keep_spill(worker, fd) : fd);
+	if (fd >= 0 && !is_spill)
 		dispose(r, fd, is_wanted);
 	if (r->lock >= 0)
 		close(r->lock);
@@ -577,13 +573,15 @@ void logfiles_asked(struct slot *worker, const struct control_log *request)
 		asked_about_log(worker, request);
 	else if (request->request == LOG_LOCK)
 		answer_lock(worker, &answer);
+	else if (request->request == LOG_SPILL && request->number == SPILL_OF_PREDECESSOR)
+		answer_to(worker, &answer, kept_spills_get(worker));
 	else if ((request->request == LOG_DIRECTORY || request->request == LOG_SPILL) &&
 		 early_exit_has_stuck(worker))
 		answer_to(worker, &answer, -EWOULDBLOCK);
 	else if (request->request == LOG_REMOVE && exports_hold_files(worker->sup))
 		answer_to(worker, &answer, -EAGAIN);
-	else if (worker->log == 0 && kept_spills[worker->index] != 0)
-		answer_to(worker, &answer, kept_spills[worker->index] - 1);
+	else if (worker->log == 0 && kept_spills_is_unnamed(worker))
+		answer_to(worker, &answer, kept_spills_get(worker));
 	else
 		submit(worker, &answer);
 }
