@@ -1,4 +1,5 @@
-/* Moves the undo records of a large removal to the spill file (base/spill.h, ADR 188). */
+/* Moves the undo records of a large removal or replacement to the spill file (base/spill.h,
+ * ADR 188). */
 #ifndef BULKHEAD_STORE_UNDO_SPILL_H
 #define BULKHEAD_STORE_UNDO_SPILL_H
 
@@ -25,6 +26,10 @@ struct spill_range undo_spill_find(const struct shardpage *page);
 bool undo_spill_step(struct shard *sh);
 /* Returns true if a removal should rather spill its undo than take so many bytes at once. */
 bool undo_spill_is_preferred(struct shard *sh, uint64_t bytes);
+/* Call it before allocating so many bytes in place of a large block, which the transaction has
+ * freed and no longer reads. If both do not fit, the block's contents become undo records on disk,
+ * and its memory is returned at once. */
+void undo_spill_make_room(struct shard *sh, void *freed, uint64_t bytes);
 /* Returns the length of the open transaction's records that are in the file. */
 uint64_t undo_spill_bytes(const struct shard *sh);
 

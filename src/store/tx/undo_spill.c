@@ -15,6 +15,7 @@
 
 #include <sys/param.h>
 
+#include "arena/arena-local.h"
 #include "tx/tx-local.h"
 
 #include "bulkhead/base/buf.h"
@@ -161,4 +162,25 @@ bool undo_spill_is_preferred(struct shard *sh, uint64_t bytes)
 {
 	enum { BLOCK_SHARE = 4 };
 	return file != NULL && bytes >= STEP_BYTES && bytes > memory_room(sh) / BLOCK_SHARE;
+}
+
+/* The first chunk stays, because it has the head of the value. A rollback also restores the
+ * residency table. */
+void undo_spill_make_room(struct shard *sh, void *freed, uint64_t bytes)
+{
+	const bool is_measured = sh->node_ceiling != 0; /* not during recovery */
+	if (file == NULL || (is_measured && memory_allows(sh, bytes)))
+		return;
+	memory_enforce(sh, bytes, 0); /* a client's write is refused instead */
+	struct arena_heap *h = heap_of(sh);
+	const uint32_t first = chunk_of(h, freed);
+	const uint32_t end = first + (uint32_t)(arena_usable(sh, freed) >> ARENA_CHUNK_SHIFT);
+	for (uint32_t i = first + 1; i < end && tx_undo_room(sh) > TX_UNDO_SOFT_BYTES; i++) {
+		tx_touch(sh, chunk_memory(h, i), ARENA_CHUNK_BYTES);
+		tx_touch_quiet(sh, resident_of(h, i), 1);
+		if (!undo_spill_move(sh) ||
+		    region_punch(h, (uint64_t)i << ARENA_CHUNK_SHIFT, ARENA_CHUNK_BYTES) != 0)
+			return;
+		*resident_of(h, i) = 0;
+	}
 }

@@ -13,6 +13,7 @@
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/store/fold.h"
 #include "bulkhead/store/notify.h"
 #include "cell/conflicts.h"
@@ -301,7 +302,7 @@ struct rewrite {
 	uint64_t index;   /* everything before it is final */
 	uint64_t dropped; /* elements from `index` on that are to be removed */
 	unsigned edits;
-	bool is_inside;    /* the list goes on behind the merged part, so all edits are in place */
+	bool is_in_place;  /* it never appends, as when the list goes on behind the merged part */
 	bool is_appending; /* all old elements from `index` on are dropped, and `tail` is open */
 	struct list_edit tail;
 };
@@ -315,10 +316,15 @@ static void rewrite_flush(struct rewrite *w)
 	w->edits++;
 }
 
+static struct slice rewrite_bytes(const struct rewrite *w, const struct element *e)
+{
+	return w->db == w->o->meta_db ? e->encoded_id : e->value;
+}
+
 static void rewrite_put(struct rewrite *w, const struct element *e, bool is_new)
 {
-	const struct slice bytes = w->db == w->o->meta_db ? e->encoded_id : e->value;
-	if (!w->is_appending && !w->is_inside && w->edits >= EDITS_IN_PLACE_MAX) {
+	const struct slice bytes = rewrite_bytes(w, e);
+	if (!w->is_appending && !w->is_in_place && w->edits >= EDITS_IN_PLACE_MAX) {
 		open_list(&w->tail, w->o, w->db);
 		w->is_appending = true;
 	}
@@ -336,16 +342,37 @@ static void rewrite_put(struct rewrite *w, const struct element *e, bool is_new)
 	w->index++;
 }
 
+/* Replaces the next old element. In place, the two values need not fit side by side. */
+static void rewrite_set(struct rewrite *w, const struct element *e)
+{
+	if (w->is_appending || (!w->is_in_place && w->edits >= EDITS_IN_PLACE_MAX)) {
+		w->dropped++;
+		rewrite_put(w, e, true);
+		return;
+	}
+	rewrite_flush(w);
+	set_at(w->o, w->db, w->index++, rewrite_bytes(w, e));
+	w->edits++;
+}
+
 struct merge {
 	struct wire ours, theirs; /* well-formed states */
 	const struct sides *sides;
 	uint64_t index; /* of the first element of our state */
-	bool is_inside;
+	bool is_in_place;
 };
+
+/* The pass that only removes has one vector for both sides, and must not make the list grow. */
+static bool takes_value(const struct merge *m, const struct element *ours,
+			const struct element *theirs)
+{
+	return theirs->id.set_stamp > ours->id.set_stamp &&
+	       (m->sides->ours != m->sides->theirs || theirs->value.len <= ours->value.len);
+}
 
 static void merge_into(struct object *o, unsigned db, struct merge m)
 {
-	struct rewrite w = { .o = o, .db = db, .index = m.index, .is_inside = m.is_inside };
+	struct rewrite w = { .o = o, .db = db, .index = m.index, .is_in_place = m.is_in_place };
 	struct element ours = { 0 }, theirs = { 0 };
 	bool has_ours = read_element(&m.ours, &ours), has_theirs = read_element(&m.theirs, &theirs);
 	while (has_ours || has_theirs) {
@@ -354,9 +381,8 @@ static void merge_into(struct object *o, unsigned db, struct merge m)
 		if (order < 0 && vector_covers(m.sides->theirs, ours.id.dot)) {
 			w.dropped++;
 			set_event(o, OP_LREM);
-		} else if (order == 0 && theirs.id.set_stamp > ours.id.set_stamp) {
-			w.dropped++;
-			rewrite_put(&w, &theirs, true);
+		} else if (order == 0 && takes_value(&m, &ours, &theirs)) {
+			rewrite_set(&w, &theirs);
 			set_event(o, OP_LSET);
 		} else if (order <= 0) {
 			rewrite_put(&w, &ours, false);
@@ -562,7 +588,8 @@ static bool merge_part(struct object *o, struct slice part, struct slice state,
 			(void)read_window(slice_of_buf(ours.taken), &w);
 		m.ours = wire_of(slice_of_buf(ours.state));
 		m.theirs = take_within(&theirs, &w);
-		m.is_inside = w.high.len > 0;
+		/* A rewrite would copy a large element. */
+		m.is_in_place = w.high.len > 0 || spill_is_due(ours.state->len);
 		merge_into(o, o->meta_db, m);
 		merge_into(o, o->data_db, m);
 		buf_clear(rest);

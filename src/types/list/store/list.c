@@ -17,8 +17,10 @@
 #include <sys/param.h>
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
+#include "bulkhead/store/undo_spill.h"
 
 enum {
 	REDIS_PACK_OVERHEAD = 7,    /* of head and end of Redis' listpack */
@@ -633,6 +635,11 @@ void list_replace(struct shard *sh, struct list *list, struct list_node *node, c
 	struct pack *pk = node->pack;
 	int fill = sh->limits.list_listpack_size;
 	uint64_t others = pack_bytes(pk) - pack_element_size(at);
+	if (pk->count == 1 && spill_is_due(pack_bytes(pk)) && spill_is_due(len)) {
+		at = pack_replace(sh, &pk, at, "", 0, PACK_TIGHT);
+		BH_ASSERT(pk != node->pack);
+		undo_spill_make_room(sh, node->pack, len);
+	}
 	if (pk->count == 1 ||
 	    (!is_large(sh, len) &&
 	     list_pack_is_within(fill, others + len + REDIS_ELEMENT_OVERHEAD, pk->count, 1))) {
