@@ -166,6 +166,8 @@ struct checkpoint {
 
 /* Appends a record. */
 void checkpoint_tell(struct checkpoint *c, const struct effect *e);
+/* Replaces the buffer's contents by the name. A long one goes to the spill file. */
+void checkpoint_keep_name(struct buf *b, const void *name, size_t len);
 void checkpoint_note(struct checkpoint *c, enum note_kind kind, const void *a, size_t a_len,
 		     const void *b, size_t b_len);
 /* Has the step done its part? */

@@ -429,14 +429,21 @@ bool checkpoint_write_whole(struct checkpoint *c, unsigned db, unsigned partitio
 	return write_image(c, db, partition, e, e);
 }
 
+void checkpoint_keep_name(struct buf *b, const void *name, size_t len)
+{
+	buf_clear(b);
+	if (spill_is_due(len))
+		(void)spill_reserve(b, len);
+	buf_append(b, name, len);
+}
+
 static void stand_at(struct checkpoint *c, const struct found *f)
 {
 	uint32_t len;
 	const uint8_t *key = entry_key(f->entry, &len);
 	c->position = f->position;
 	c->has_last = true;
-	buf_clear(&c->last);
-	buf_append(&c->last, key, len);
+	checkpoint_keep_name(&c->last, key, len);
 }
 
 /* Writes the bucket at the cursor, up to a value that takes more than this step. */

@@ -65,8 +65,7 @@ void piecemeal_begin(struct checkpoint *c, unsigned db, unsigned partition, cons
 		.state = v->state,
 		.name = v->name,
 	};
-	buf_clear(&v->key.name);
-	buf_append(&v->key.name, name, len);
+	checkpoint_keep_name(&v->key.name, name, len);
 	buf_clear(&v->name);
 	if (state_bytes > 0) {
 		buf_reserve(&v->state, state_bytes);

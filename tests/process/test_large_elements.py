@@ -1,6 +1,7 @@
 """One element that is larger than the free memory: every way of copying it stays within node-memory."""
 import contextlib
 import os
+import re
 import resource
 import signal
 
@@ -39,10 +40,10 @@ def digest(node):
     return None
 
 
-def await_copy(source, node):
+def await_copy(source, node, seconds=60):
     expected = digest(source)
     assert expected
-    await_event("it has the data", lambda: digest(node) == expected, every=0.2)
+    await_event("it has the data", lambda: digest(node) == expected, seconds, every=0.2)
 
 
 def lower_limit(node, limit=LIMIT):
@@ -116,17 +117,29 @@ def test_a_comparison_needs_no_memory_on_either_side(make_mesh, kind, has_own_wr
 CHANGES = {"set add": ("SADD q 1", "SADD q E"), "set remove": ("SADD q O", "SREM q O"), "set replace": ("SADD q O", "SREM q O; SADD q E"),
            "zset add": ("ZADD q 1 1", "ZADD q 1 E"), "zset score": ("ZADD q 1 O", "ZADD q 2 O"), "hash name": ("HSET q 1 1", "HSET q E 1"),
            "hash replace": ("HSET q f O; EXPIRE q 99999", "HSET q f E"), "hash add": ("HSET q 1 1", "HSET q f E"),
-           "list add": ("RPUSH q 1", "RPUSH q E"), "stream add": ("XADD q * f 1", "XADD q * f E")}
+           "list add": ("RPUSH q 1", "RPUSH q E"), "stream add": ("XADD q * f 1", "XADD q * f E"),
+           "list set": ("RPUSH q 1 O 2", "LSET q 1 E"), "list set elsewhere": ("RPUSH q 1; RPUSH {q}2 O", "DEL {q}2; LSET q 0 E"),
+           "list around": ("RPUSH q" + " 1 2" * 100 + " O", "LREM q 0 1"), "list replace": ("RPUSH q 1 O", "RPOP q; LPUSH q E"),
+           "string replace": ("SET q O", "SET q E"), "zset replace": ("ZADD q 1 O", "ZREM q O; ZADD q 1 E"),
+           "stream replace": ("XADD q * f O", "XADD q MAXLEN 1 * f E"), "type replace": ("RPUSH q O", "SET q E"),
+           "json replace": ('JSON.SET q $ {"f":"O"}', 'JSON.SET q $.f "E"'), "json new": ('JSON.SET q $ ["O"]', 'JSON.SET q $ ["E"]'),
+           "json name": ("JSON.SET q $ {}", 'JSON.MERGE q $ {"E":[1,2]}'), "json new name": ("SET {q}2 1", 'JSON.SET q $ {"a":1,"E":{"b":1}}'),
+           "json below name": ('JSON.SET q $ {"O":[1,2]}', "JSON.ARRAPPEND q $.* 3; JSON.NUMINCRBY q $.*[0] 1"),
+           "json replace name": ('JSON.SET q $ {"a":{"O":1}}', 'JSON.SET q $.a {"E":1}'),
+           "key name": ("SET {q}2 1", "HSET {q}E f " + "v" * 100)}
 
 
 @pytest.mark.parametrize("change, mib", long_or_short(
-    [(change, 36) for change in CHANGES] + [(change, 130) for change in ("hash add", "list add", "stream add")],
-    [("set replace", 36), ("hash replace", 36), ("list add", 66)]))
+    [(change, 36) for change in CHANGES] + [(change, 130) for change in ("hash add", "list add", "stream add")] + [("list add", 66), ("set add", 260)],
+    [("set replace", 36), ("hash replace", 36), ("list add", 66), ("list set", 36), ("json below name", 36)]))
 def test_a_large_element_is_merged_with_the_receivers_writes(make_mesh, change, mib):
-    """The partition does not fit twice. 66 MiB exceed a whole delta, and 130 MiB any other message between peers."""
-    source, node = mesh = make_mesh([1, 1], relayed=True, writers="any", **ROOMY)
-    limit, words = (mib + 39) * MIB * 8 // 7, {"O": "o" * mib * MIB, "E": "x" * mib * MIB}
-    before, during = ([[words.get(word, word) for word in command.split()] for command in commands.split(";")] for commands in CHANGES[change])
+    """The partition does not fit twice. 66 MiB exceed a whole delta, and 130 MiB any other message between peers.
+    A query has the name of a member, whatever its length."""
+    source, node = mesh = make_mesh([1, 1], relayed=True, writers="any", **{**ROOMY, "node_memory": "4gb"})
+    copies = 2 if change == "key name" else 1  # its metadata has the name too
+    limit, elements = (copies * mib + 39) * MIB * 8 // 7, {"O": "o" * (mib - 1) * MIB, "E": "x" * mib * MIB}
+    before, during = ([[re.sub(r"\b[OE]\b", lambda name: elements[name[0]], word) for word in command.split()]
+                       for command in commands.split(";")] for commands in CHANGES[change])
     source.redis.set("{q}ballast", "b" * 16 * MIB)
     for command in before:
         source.redis.execute_command(*command)
@@ -139,8 +152,44 @@ def test_a_large_element_is_merged_with_the_receivers_writes(make_mesh, change, 
         lower_limit(member, limit)
     with within_limit(source, node, limit=limit):
         mesh.heal()
-        await_event("the source has the node's write", lambda: try_call(source, "EXISTS", "{q}own") == 1, every=0.05)
-        await_copy(source, node)
+        await_event("the source has the node's write", lambda: try_call(source, "EXISTS", "{q}own") == 1, max(60, 2 * mib), every=0.05)
+        if change == "key name":  # DEBUG DIGEST copies the names of keys
+            await_event("the node has the key", lambda: try_call(node, "DBSIZE") == 4, every=0.05)
+        else:
+            await_copy(source, node, max(60, 2 * mib))
+    assert "is paused" not in source.log() + node.log()
+
+
+def test_recovery_replaces_an_element_that_does_not_fit_twice(make_cluster):
+    node = make_cluster(shards=1, appendonly="yes", node_memory="1gb", maxmemory=0, enable_debug_command="yes", auto_aof_rewrite_percentage=0)
+    node.redis = node.client()
+    fill(node, "list", "o")
+    node.redis.lset("q", -1, "x" * (ELEMENT + MIB))
+    expected = digest(node)
+    assert node.stop() == 0
+    node.settings["node_memory"] = LIMIT
+    with within_limit(node):
+        node.start_again()
+        node.await_all_up()
+    node.redis = node.client()
+    assert digest(node) == expected
+
+
+def test_a_value_changes_below_a_long_name(make_cluster):
+    """The value becomes a node of its own, and a part of the name's text again."""
+    node = make_cluster(shards=1, node_memory="1gb", maxmemory=0, enable_debug_command="yes", core_dump="no", worker_crash="verify")
+    node.expect_errors(r"worker\W0")
+    client = node.redis = node.client()
+    name = "x" * 40000
+    client.execute_command("JSON.SET", "q", "$", f'{{"a":1,"{name}":[1],"z":2}}')
+    for length in 1, 2030, 2040, 5000, 3:
+        value = f'["{"v" * length}"]'
+        assert client.execute_command("JSON.SET", "q", f"$.{name}", value) == "OK"
+        assert client.execute_command("JSON.ARRAPPEND", "q", "$.*", 1234) == [None, 2, None]
+        assert client.execute_command("JSON.GET", "q", "$.*") == f"[1,{value[:-1]},1234],2]"
+    before = digest(node)
+    node.await_successor(node.kill("worker", 0, signal.SIGSEGV)[0])  # which verifies the arena
+    assert digest(node) == before
 
 
 def test_an_answer_for_a_peer_that_has_left_needs_no_memory(make_mesh):

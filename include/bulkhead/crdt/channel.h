@@ -14,7 +14,7 @@ enum { PEER_VERSION_OLDEST = 2, PEER_VERSION_3, PEER_VERSION_4, PEER_VERSION = P
 
 /* Longest state that is sent whole, and longest message. */
 #define STATE_BYTES_MAX (960ull << 20)
-#define WORKER_MESSAGE_MAX (STATE_BYTES_MAX + 64)
+#define WORKER_MESSAGE_MAX (3840ull << 20) /* a comparison's status (crdt/diff.h) */
 
 enum worker_message {
 	/* ---- gossip to worker ---- */

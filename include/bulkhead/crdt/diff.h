@@ -13,13 +13,12 @@
 #ifndef BULKHEAD_CRDT_DIFF_H
 #define BULKHEAD_CRDT_DIFF_H
 
-/* An answer can have a whole element, and a query the name of a member. The worker's status has
- * both, and must fit WORKER_MESSAGE_MAX. The limits exclude the message's head. */
-enum {
-	DIFF_ANSWER_BYTES_MAX = 640 << 20,
-	DIFF_QUERY_BYTES_MAX = 256 << 20,
-	DIFF_HEAD_BYTES_MAX = 64,
-};
+/* A query can have a key and the name of a member, of 512 MiB each. An answer can have those with a
+ * value, and return a query's unanswered rest. The worker's status has both, and must fit
+ * WORKER_MESSAGE_MAX. The limits exclude the message's head. */
+#define DIFF_QUERY_BYTES_MAX (1088ull << 20)
+#define DIFF_ANSWER_BYTES_MAX (2688ull << 20)
+enum { DIFF_HEAD_BYTES_MAX = 64 };
 
 /* Added to the membership in WORKER_VECTORS by a worker that knows these messages. */
 enum { WORKER_KNOWS_DIFFS = 128 };

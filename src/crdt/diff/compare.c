@@ -262,11 +262,17 @@ static bool take_untried(struct turn *t, struct comparison *c, const struct task
 	return !state.is_bad;
 }
 
+/* Returns about how much memory the unit takes in that state. */
+static uint64_t state_bytes(const struct task *task)
+{
+	return (task->part.len > 0 ? task->part.len : task->key.len) + task->state.len;
+}
+
 /* There is no memory to try a large element beside the data that the diff removes. The merge
  * validates it. */
 static void take_oversized(struct turn *t, struct comparison *c, const struct task *task)
 {
-	const uint64_t before = unit_bytes(t, task), after = task->part.len + task->state.len;
+	const uint64_t before = unit_bytes(t, task), after = state_bytes(task);
 	task_put(&c->diff, task->kind, task, task->number);
 	if (task->kind == TASK_STATE) {
 		c->growth += (int64_t)after - (int64_t)before;
@@ -282,8 +288,8 @@ static void take_oversized(struct turn *t, struct comparison *c, const struct ta
 
 static bool is_oversized(struct replica *r, const struct task *task)
 {
-	const uint64_t bytes = task->part.len + task->state.len;
-	return task->type != UNIT_ANY_TYPE && unit_windows(task) == NULL && task->state.len > 0 &&
+	const uint64_t bytes = state_bytes(task);
+	return task->type != UNIT_ANY_TYPE && task->state.len > 0 &&
 	       bytes > unit_whole_bytes_max(r) && !memory_allows(r->sh, bytes);
 }
 
@@ -293,23 +299,24 @@ static bool try_state(struct turn *t, struct trial *trial, const struct task *ta
 	const struct sides sides = { &c->ours, &c->theirs };
 	if (unit_windows(task) != NULL && unit_windows(task)->growth != NULL)
 		return take_untried(t, c, task);
-	if (is_oversized(t->r, task)) {
+	const bool is_untried = is_oversized(t->r, task);
+	if (is_untried && unit_windows(task) == NULL) {
 		take_oversized(t, c, task);
 		return true;
 	}
 	/* A change may be undone by a later one, which would seem to free nothing. */
 	const bool is_weighed = task->kind == TASK_STATE;
-	trial->has_effect = task->kind == TASK_CHANGE;
+	trial->has_effect = task->kind == TASK_CHANGE || is_untried;
 	const uint64_t before = is_weighed ? unit_bytes(t, task) : 0;
 	/* A window is tried without those before it, so only its removals can be measured. */
 	const uint64_t added = is_weighed && unit_windows(task) != NULL
 				       ? unit_windows(task)->added_bytes(wire_of(task->state))
 				       : 0;
-	if (added > 0 &&
+	if ((added > 0 || is_untried) &&
 	    !unit_merge(t->r, c->partition, task, &(struct sides){ &c->theirs, &c->theirs }))
 		return false;
 	const uint64_t least = added > 0 ? unit_bytes(t, task) + added : 0;
-	if (!unit_merge(t->r, c->partition, task, &sides))
+	if (!is_untried && !unit_merge(t->r, c->partition, task, &sides))
 		return false;
 	if (!trial->has_effect && added == 0)
 		return true;

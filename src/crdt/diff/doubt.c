@@ -276,7 +276,7 @@ static enum refusal save_bucket(const struct replica *r, struct doubts *d, const
 		const struct key k = key_in_partition(b->partition, name);
 		const struct entry *value = keyspace_find(r->sh, b->db, &k);
 		const uint64_t bytes = value_bytes(r->sh, value, SAMPLES);
-		if (bytes > WORKER_MESSAGE_MAX / 2)
+		if (bytes > STATE_BYTES_MAX / 2)
 			return REFUSAL_TOO_LARGE;
 		if (bytes > file_bytes(r) && !memory_allows_heap(r->sh, TEXT_COPIES * bytes))
 			return REFUSAL_MEMORY;

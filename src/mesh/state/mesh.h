@@ -428,6 +428,7 @@ struct repair {
 	bool is_replacement; /* the attempt is for an audit, not for missing writes */
 	bool has_replaced;   /* the last such attempt has succeeded */
 	bool has_compared;   /* in this attempt, which then needs a copy */
+	bool has_outgrown;   /* a copy has not fitted, and the spool is still to be tried */
 	unsigned gaps;       /* comparisons that had to start over */
 	unsigned stalls;     /* those that were given up because the source's worker had stalled */
 	unsigned copy_node;  /* whose pieces came last; it can continue */

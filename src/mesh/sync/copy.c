@@ -349,6 +349,7 @@ void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct w
 	}
 	end_request(r->source, p, true);
 	r->gaps = r->stalls = 0;
+	r->has_outgrown = false;
 	if (stage == DIFF_HELD) {
 		(void)wire_require(in, adopt(m, p, wire_take(&rest, rest.left)));
 	} else {
@@ -367,6 +368,15 @@ static bool spares_clients(const struct mesh *m, unsigned p)
 	const struct repair *r = &m->partition[p].repair;
 	return r->copy == REPAIR_ASKS_WORKER && r->refusal == REFUSAL_MEMORY &&
 	       partset_has(&m->primary.active, p);
+}
+
+/* The node chooses a copy by the size of its own partition, but the source's may be much larger.
+ * That is no reason to pause. */
+static bool can_turn_to_spool(const struct mesh *m, unsigned p)
+{
+	const struct repair *r = &m->partition[p].repair;
+	return r->has_compared && !r->has_outgrown && r->refusal == REFUSAL_NONE &&
+	       m->spool.stage != SPOOL_NO_FILE;
 }
 
 void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire *in)
@@ -390,8 +400,8 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		stage == COPY_RECEIVING && crowded_bytes > m->node_memory / COPY_LARGE_SHARE;
 	const bool needs_spool = spool_blocks(m, p) || terms_saved(m, r->source, p) != NULL;
 	/* Such a late state would be refused from the spool too, even with more memory by now. */
-	const bool was_short =
-		r->refusal == REFUSAL_MEMORY && !late_needs_one_transaction(m, r->source, p);
+	const bool was_short = (r->refusal == REFUSAL_MEMORY || r->has_outgrown) &&
+			       !late_needs_one_transaction(m, r->source, p);
 	const bool lacks_room = is_crowded || refusal == REFUSAL_MEMORY || was_short || needs_spool;
 	/* A late node may still have a large value that this one has removed. */
 	const bool compares = needs_copy || needs_spool || late_awaits_state(m, r->source, p);
@@ -405,6 +415,10 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		end_replacement(m, p);
 	} else if (refusal == REFUSAL_GAP) {
 		repair_cancel(m, p);
+	} else if (refusal == REFUSAL_MEMORY && can_turn_to_spool(m, p)) {
+		end_request(r->source, p, true);
+		r->has_outgrown = true;
+		retry_soon(m, p);
 	} else if (refusal != REFUSAL_NONE || (is_crowded && spares_clients(m, p))) {
 		/* The source need not keep a copy that the worker has discarded. */
 		end_request(r->source, p, offset == 0 && r->copy == REPAIR_ASKS_SOURCE);

@@ -85,6 +85,7 @@ void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct
 		r->copy_node = 0;
 	}
 	r->refusal = refusal;
+	r->has_outgrown = false;
 	stored_join(&r->refused, refused);
 	partset_add(&m->paused, p);
 	events_log(m, true, "replication into shard %u is paused and will be retried: %s",

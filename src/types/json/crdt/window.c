@@ -31,7 +31,7 @@
 #include "types/json/crdt/document-local.h"
 
 enum {
-	ROOM_SHARE = 4,    /* of the largest state; the last step may exceed it */
+	ROOM_SHARE = 4,    /* of the largest state; a member's name may exceed that */
 	RECORD_BYTES = 64, /* in memory, without its prefix and a counter */
 };
 
@@ -222,6 +222,8 @@ static void outline_child(const struct level *l, struct walk *w, struct json_ite
 		item.name = child.name;
 	inside = json_enter(s, &item);
 	const struct json_value v = json_scope_value(&inside);
+	if (w->start.left > 0) /* or a long name would leave each window a single step */
+		w->room += (int64_t)item.name.len;
 	is_open |= (int64_t)v.len > room_left(w);
 	const struct json_value text = is_open ? emptied(v) : v;
 	const size_t begin =
@@ -475,6 +477,7 @@ static size_t outline_path(const struct scope *s, struct walk *w, unsigned depth
 	size_t len = 0;
 	if (!s->d->is_bad && json_item_find(s, &item)) {
 		const struct scope inside = json_enter(s, &item);
+		w->room += (int64_t)item.name.len;
 		const size_t entry =
 			begin_entry(&item, emptied(json_scope_value(&inside)), NULL, w->out);
 		len = outline_path(&inside, w, depth - 1, steps, name);
@@ -509,7 +512,7 @@ static bool dump_window(struct object *o, const struct vector *seen, struct valu
 	steps->from = w.stop->len > 0 ? pop_step(w.stop) : steps->to;
 	while (w.stop->len > 0)
 		wire_put_varint(within, pop_step(w.stop));
-	return !d.is_bad && out->len <= bytes_max;
+	return !d.is_bad;
 }
 
 static void list_written(struct wire op, uint64_t dot, struct buf *windows, struct buf *within)

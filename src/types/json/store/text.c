@@ -4,10 +4,17 @@
 #include "bulkhead/store/tx.h"
 #include "types/json/store/tree-local.h"
 
+struct text_block *json_block_alloc(struct shard *sh, size_t len)
+{
+	struct text_block *b =
+		arena_alloc(sh, sizeof(*b) + len + (len > LONG_RUN_BYTES ? TEXT_BYTES_MAX : 0));
+	b->len = (uint32_t)len;
+	return b;
+}
+
 struct text_block *json_block_create(struct shard *sh, struct json_value text)
 {
-	struct text_block *b = arena_alloc(sh, sizeof(*b) + text.len);
-	b->len = (uint32_t)text.len;
+	struct text_block *b = json_block_alloc(sh, text.len);
 	memcpy(b->bytes, text.text, text.len);
 	return b;
 }

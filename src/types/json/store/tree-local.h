@@ -63,6 +63,11 @@ static inline struct json_value text_view(const struct text_block *b)
 
 /* ---- text.c ---- */
 
+/* A longer run is one member with a long name. Its block has room for any value that is no node. */
+enum { LONG_RUN_BYTES = 16 * TEXT_BYTES_MAX };
+
+/* The caller writes the text. */
+struct text_block *json_block_alloc(struct shard *sh, size_t len);
 struct text_block *json_block_create(struct shard *sh, struct json_value text);
 /* Applies the splice in place, or returns a new block and frees the old one. */
 struct text_block *json_block_splice(struct shard *sh, struct text_block *b,

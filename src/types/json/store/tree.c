@@ -54,9 +54,8 @@ static void add_run(const struct filling *f, const char *from, const char *to, u
 		return;
 	const struct json_value empty = json_empty((char)f->node->opener);
 	const size_t len = (size_t)(to - from) + empty.len + (nested != NULL);
-	struct text_block *b = arena_alloc(f->sh, sizeof(*b) + len);
+	struct text_block *b = json_block_alloc(f->sh, len);
 	struct run *run = arena_alloc(f->sh, sizeof(*run));
-	b->len = (uint32_t)len;
 	b->bytes[0] = empty.text[0];
 	memcpy(b->bytes + 1, from, (size_t)(to - from));
 	if (nested != NULL)
@@ -168,6 +167,29 @@ static void drop_run(struct shard *sh, struct node *n, struct run *run)
 	rope_remove(sh, &n->runs, run);
 }
 
+/* Changes the value of a run's only member without copying its name, which may not fit in memory
+ * twice. Returns false if the block has no room. */
+static bool edit_value(struct shard *sh, struct run *run, const struct splice *s)
+{
+	struct text_block *b = run->text;
+	struct json_child member;
+	(void)json_child_at(text_view(b), 0, &member);
+	const size_t at = (size_t)(member.value.text - b->bytes);
+	const struct json_value value = json_splice_copy(member.value, s);
+	const bool is_nested = value.len >= TEXT_BYTES_MAX;
+	const struct json_value text = is_nested ? JSON_LITERAL("0") : value;
+	if (sizeof(*b) + at + text.len + 1 > arena_usable(sh, b))
+		return false;
+	value_release(sh, TREE_TYPE_ENC, run->nested);
+	tx_touch(sh, &run->nested, sizeof(run->nested));
+	run->nested = is_nested ? json_node_create(sh, value) : NULL;
+	tx_touch(sh, &b->len, sizeof(b->len));
+	b->len = (uint32_t)(at + text.len + 1);
+	tx_touch(sh, b->bytes + at, text.len + 1);
+	*(char *)mempcpy(b->bytes + at, text.text, text.len) = '}';
+	return true;
+}
+
 /* The run has `count` children afterwards. It is replaced if it would be too long. */
 static void edit_run(struct shard *sh, struct node *n, struct run *run, const struct splice *s,
 		     uint32_t count)
@@ -187,7 +209,8 @@ static void edit_run(struct shard *sh, struct node *n, struct run *run, const st
 
 void json_node_splice(struct shard *sh, struct node *n, struct run *run, const struct splice *s)
 {
-	edit_run(sh, n, run, s, run->link.weight);
+	if (run->text->len <= LONG_RUN_BYTES || !edit_value(sh, run, s))
+		edit_run(sh, n, run, s, run->link.weight);
 }
 
 static bool has_room(const struct run *run, size_t bytes)
