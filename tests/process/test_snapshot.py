@@ -297,6 +297,15 @@ def test_a_node_at_node_memory_starts_from_its_own_save(make_cluster, shape, pol
     assert size_of(client) == size if policy == "noeviction" else client.dbsize() > size[0] * 0.98
 
 
+@pytest.mark.parametrize("shape", ["strings", "small"])
+def test_an_empty_node_imports_the_export_of_one_at_node_memory(make_cluster, tmp_path, shape):
+    full, empty = make_cluster(**FULL_NODE), make_cluster(**FULL_NODE)
+    fill_node(full.client(), shape)
+    full.ctl("export", tmp_path / "full.rdb")
+    empty.ctl("import", tmp_path / "full.rdb")
+    assert size_of(empty.client()) == size_of(full.client())
+
+
 def test_a_replica_holds_the_data_of_a_master_at_node_memory(make_cluster):
     master, replica = make_cluster(**FULL_NODE), make_cluster(**FULL_NODE).client()
     fill_node(master.client(), "strings")

@@ -27,6 +27,8 @@ enum admin_answer {
 
 /* Request that suspends expiry until the connection is closed. The answer ends at once. */
 #define ADMIN_IMPORT_MODE "hold-import-mode"
+/* Likewise, but keys still expire: it only gives the data the higher limit of import mode. */
+#define ADMIN_IMPORT_ROOM "hold-import-room"
 
 /* "audit started|ok|failed NAME WORD...": records in the audit log an operation that bulkheadctl
  * runs as a client. */

@@ -89,6 +89,7 @@ struct node_import {
 	_Atomic uint32_t holders;      /* imports that need expiry suspended */
 	_Atomic uint32_t is_loading;   /* Redis files are being loaded at startup (ADR 30) */
 	_Atomic uint32_t holds_writes; /* of other clients, for a flush (ipc/import.h) */
+	_Atomic uint32_t fillers;      /* imports that only need the room of a whole dataset */
 };
 
 /* Saving without a WAL (ADR 37). A request is numbered by shard 0's checkpoint_words.wanted. Times

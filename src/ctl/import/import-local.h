@@ -69,6 +69,7 @@ struct import {
 	 * that may be pipelined. */
 	uint64_t string_max, argument_max, arguments_max, request_max;
 	int64_t selected_db;  /* of the connection; IMPORT_DB_NONE: not known */
+	int room_fd;          /* control connection that holds ADMIN_IMPORT_ROOM; -1: none */
 	int mode_fd;          /* control connection that holds import mode; -1: none */
 	bool is_flush_due;    /* the target is flushed once the source has been validated */
 	bool keeps_libraries; /* it has function libraries that this import must not flush */
@@ -119,6 +120,9 @@ bool import_await_wal(struct import *im);
  * empty, or is emptied if the operator said so; and nothing may expire meanwhile. Once; later calls
  * do nothing. */
 bool import_begin_commands(struct import *im);
+/* Lets an empty server take all that a full one with its settings holds. The import goes on
+ * without that if there is no control socket, or the server is older. */
+void import_ask_for_room(struct import *im);
 /* Returns once keys expire again. */
 void import_end_commands(struct import *im);
 

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/num.h"
@@ -81,6 +82,8 @@ static bool run(struct import *im, char *from, const char *path)
 
 	if (!import_connect(im, from != NULL))
 		return false;
+	if (!from)
+		import_ask_for_room(im);
 	is_good = from ? import_follow(im, from) : import_path(im, path);
 	client_finish(im->server);
 	import_progress_end(im);
@@ -90,6 +93,8 @@ static bool run(struct import *im, char *from, const char *path)
 		is_good = false;
 	}
 	import_end_commands(im);
+	if (im->room_fd >= 0)
+		close(im->room_fd);
 	if (is_good && im->awaits_wal)
 		is_good = import_await_wal(im);
 	if (im->is_replica)
@@ -103,6 +108,7 @@ static void init(struct import *im, const struct control_place *place)
 {
 	*im = (struct import){ .place = place,
 			       .only_db = IMPORT_DB_ALL,
+			       .room_fd = -1,
 			       .mode_fd = -1,
 			       .lag = -1,
 			       .doing = "importing" };

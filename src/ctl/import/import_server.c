@@ -191,6 +191,16 @@ static bool begin_import_mode(struct import *im)
 			   code == EX_USAGE ? "; it is older than bulkheadctl, so restart it" : "");
 }
 
+/* The answer is not awaited, since only the last keys need the room. */
+void import_ask_for_room(struct import *im)
+{
+	if (im->is_startup || im->cluster || (!im->flushes && has_keys(im)))
+		return;
+	im->room_fd = control_connect(im->place);
+	if (im->room_fd >= 0)
+		(void)send(im->room_fd, ADMIN_IMPORT_ROOM, strlen(ADMIN_IMPORT_ROOM), MSG_NOSIGNAL);
+}
+
 bool import_begin_commands(struct import *im)
 {
 	if (im->has_begun_commands)

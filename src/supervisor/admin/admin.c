@@ -96,6 +96,7 @@ static void free_client(struct admin_client *client)
 	drop_queue(client);
 	if (client->holds_import_mode && --client->sup->segments.clock_map->import.holders == 0)
 		log_info("import mode released: the last importer has disconnected");
+	client->sup->segments.clock_map->import.fillers -= client->holds_import_room;
 	if (client->fd >= 0)
 		close(client->fd);
 	if (client->job && client->operation.stage == OPERATION_RUNNING)
@@ -270,6 +271,11 @@ void admin_text(struct admin_client *client, const struct buf *text)
 	send_text(client, ADMIN_OUT, text->data, text->len);
 }
 
+static bool is_importer(const struct admin_client *client)
+{
+	return client->holds_import_mode || client->holds_import_room;
+}
+
 void admin_end(struct admin_client *client, int code)
 {
 	char text[16];
@@ -279,7 +285,7 @@ void admin_end(struct admin_client *client, int code)
 	send_datagram(client, ADMIN_END, text, (size_t)n);
 	client->is_ended = true;
 	client->waits_for_stop = false;
-	if (!client->is_gone && !client->holds_import_mode)
+	if (!client->is_gone && !is_importer(client))
 		set_idle_limit(client);
 }
 
@@ -296,6 +302,15 @@ void admin_hold_import_mode(struct admin_client *client)
 	if (import->holders++ == 0)
 		log_info("import mode: keys do not expire while an importer is connected");
 	admin_end(client, 0);
+}
+
+void admin_hold_import_room(struct admin_client *client)
+{
+	struct node_import *import = &client->sup->segments.clock_map->import;
+
+	client->holds_import_room = import->fillers < ADMIN_IMPORTS_MAX;
+	import->fillers += client->holds_import_room;
+	admin_end(client, client->holds_import_room ? 0 : EX_TEMPFAIL);
 }
 
 /* ---- requests
@@ -383,7 +398,7 @@ static void add_client(struct admin *admin, int fd)
 /* Nobody works for it: it has not asked yet, or has its whole answer. */
 static bool is_idle(const struct admin_client *client)
 {
-	return !client->has_request || (client->is_ended && !client->holds_import_mode) ||
+	return !client->has_request || (client->is_ended && !is_importer(client)) ||
 	       client->is_gone;
 }
 

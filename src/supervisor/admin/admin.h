@@ -40,7 +40,7 @@ struct admin_client {
 	struct cluster_command *cluster_command; /* NULL: none */
 	struct audit_event *audited;             /* logged again at its end; NULL: none */
 	bool waits_for_stop;
-	bool holds_import_mode;
+	bool holds_import_mode, holds_import_room;
 	bool may_drop_clients; /* upgrade --force */
 	struct operation_request operation;
 	struct admin_peer peer;  /* this client is that member, and has no socket */
@@ -107,5 +107,7 @@ void admin_send_to_peer(struct supervisor *sup, const struct admin_peer *peer, u
 
 /* Suspends expiry until this client disconnects, and ends its answer. */
 void admin_hold_import_mode(struct admin_client *client);
+/* Likewise for ADMIN_IMPORT_ROOM. */
+void admin_hold_import_room(struct admin_client *client);
 
 #endif

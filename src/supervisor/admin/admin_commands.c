@@ -397,6 +397,12 @@ static void run_import_mode(struct admin_client *client, const struct words *arg
 							     .refusal = "import refused" });
 }
 
+static void run_import_room(struct admin_client *client, const struct words *args)
+{
+	(void)args;
+	admin_hold_import_room(client);
+}
+
 static const struct {
 	const char *name;
 	command_fn run;
@@ -414,6 +420,7 @@ static const struct {
 	{ "quarantine", run_quarantine, 4, true },
 	{ "abi", run_version, 1, false },
 	{ ADMIN_IMPORT_MODE, run_import_mode, 1, true },
+	{ ADMIN_IMPORT_ROOM, run_import_room, 1, false },
 	{ "health", run_health, 2, false },
 	{ "upgrade", run_upgrade, 2, true },
 	{ "metrics", run_metrics, 1, false },

@@ -49,7 +49,8 @@ static void begin_run(struct clockpage *page)
 	page->start.catch_up = page->start.next_catch_up;
 	page->start.next_catch_up = 0;
 	page->is_resharding = false;
-	page->import.holders = 0; /* their connections ended with the previous supervisor */
+	/* Their connections ended with the previous supervisor. */
+	page->import.holders = page->import.fillers = 0;
 }
 
 void clock_page_init(struct clockpage *page)

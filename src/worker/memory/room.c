@@ -63,7 +63,8 @@ void upkeep_look_at_pause(struct worker *w)
 	w->shard.is_importing =
 		w->settings.import_mode ||
 		atomic_load_explicit(&w->clock->import.holders, memory_order_relaxed) > 0;
-	w->shard.takes_stored_data = w->shard.is_importing || copies_a_dataset(w);
+	w->shard.takes_stored_data =
+		w->shard.is_importing || w->clock->import.fillers > 0 || copies_a_dataset(w);
 }
 
 static bool is_all_fenced(const struct worker *w)
