@@ -345,6 +345,9 @@ tests_sim_test_unmerged_SOURCES = tests/sim/test_unmerged.c $(SIMULATOR)
 tests_sim_test_unmerged_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_whole_SOURCES = tests/sim/test_whole.c $(SIMULATOR)
 tests_sim_test_whole_LDADD = $(tests_sim_test_mesh_LDADD)
+UNIT_TESTS += tests/unit/test_mesh_joint
+tests_unit_test_mesh_joint_CPPFLAGS = $(src_mesh_libmesh_a_CPPFLAGS)
+tests_unit_test_mesh_joint_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_sim_SOURCES = tests/sim/test_sim.c $(SIMULATOR)
 tests_sim_test_sim_LDADD = $(tests_sim_test_mesh_LDADD)
 
