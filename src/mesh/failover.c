@@ -91,13 +91,14 @@ static bool leads_all_it_holds(const struct mesh *m, unsigned node_id)
 	       led == partset_count(is_self ? &m->ownership.serves : &l->ownership.serves);
 }
 
-/* Takes what no primary within reach can hand over. The quorum is waived until it is back. */
+/* Takes what no primary within reach can hand over; one that takes no writes may be waiting for a
+ * torn node. The quorum is waived until it is back. */
 static void force(struct mesh *m, struct partset *goal)
 {
 	struct primary *pr = &m->primary;
 	const bool is_torn = election_lacks_parts(m);
 	PARTSET_EACH (p, &m->ownership.serves) {
-		if (is_reachable(m, p) && !(is_torn && partset_has(&pr->named, p)))
+		if (is_reachable(m, p) && !(is_torn && !takes_writes(m, p)))
 			continue;
 		leaders_appoint(m, p, m->self.node_id, REASON_FORCED);
 		partset_add(goal, p);

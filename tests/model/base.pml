@@ -2,11 +2,12 @@
  *
  * Two transactions each have a part in two partitions. The replica merges one in a round, or its parts
  * loosely, each at any time or never. A round may be abandoned, and merged later. The replica may lose
- * its power, and with it what one shard's WAL has not synced. In the end the primary is gone, and the
- * replica leads, by force if need be. A set of parts is a mask.
+ * its power, and with it what one shard's WAL has not synced. It may also lose the file. In the end
+ * the primary is gone, and the replica leads unless it is stuck. A set of parts is a mask.
  *
  * WHOLE: the replica leads with both parts of each transaction, or with none.
  * KEPT:  and with each part that it has acknowledged, unless its power has failed.
+ * Not modelled: a forced failover of a stuck replica, which keeps the part and reports it.
  *
  * Mutants:
  *   NO_UNDO      a torn replica leads with what it has
@@ -15,6 +16,7 @@
  *   NO_WAL       a loose part is merged before the WAL has all that the bases have
  *   EARLY_CLOSE  the file is closed before the WAL is durable
  *   EARLY_ACK    the replica acknowledges a write that a base lacks
+ *   STUCK_LEADS  a torn replica leads although it has lost the file
  */
 #define A 5 /* the partitions */
 #define B 10
@@ -25,7 +27,7 @@
 
 byte data, durable, loose, staged, acked;
 byte saved, base, logged; /* logged: what the rounds had merged at the opening */
-bool is_open, is_used, has_failed;
+bool is_open, is_used, has_failed, is_void;
 
 #ifdef OPEN_ROUND
 #define IS_QUIET true
@@ -50,16 +52,21 @@ bool is_open, is_used, has_failed;
 #ifdef EARLY_ACK
 #define ACKED data
 #else
-#define ACKED (data & ~saved)
+#define ACKED (IS_STUCK -> 0 : data & ~saved)
+#endif
+#ifdef STUCK_LEADS
+#define IS_STUCK false
+#else
+#define IS_STUCK (is_void && !IS_WHOLE(data))
 #endif
 
 inline save(p) {
-	d_step { is_open && IS_QUIET && !(saved & p) ->
+	d_step { is_open && !is_void && IS_QUIET && !(saved & p) ->
 		saved = saved | p; base = base | (data & p); logged = data & ~loose }
 }
 
 inline feed(part) {
-	d_step { (saved & part) && IS_LOGGED && !(data & part) ->
+	d_step { (is_void || (saved & part) && IS_LOGGED) && !(data & part) ->
 		data = data | part; loose = loose | part; is_used = true }
 }
 
@@ -90,10 +97,11 @@ active proctype replica() {
 	:: d_step { durable = data }
 	:: d_step { acked = acked | ACKED }
 	:: d_step { is_open && IS_WHOLE(data) && IS_DURABLE ->
-		is_open = false; is_used = false; saved = 0; base = 0 }
+		is_open = false; is_used = false; is_void = false; saved = 0; base = 0 }
+	:: d_step { is_used && !is_void -> is_void = true; saved = 0; base = 0 }
 	:: fail(A)
 	:: fail(B)
-	:: staged == 0 -> break
+	:: staged == 0 && !IS_STUCK -> break
 	od;
 #ifndef NO_UNDO
 	data = (data & ~saved) | base;

@@ -849,16 +849,6 @@ def test_a_power_failure_leaves_a_replica_no_part(make_mesh):
     assert is_torn(replica) or len(set(call(replica, "MGET", *keys))) == 1
 
 
-def test_a_node_that_leads_with_a_part_reports_it(make_mesh):
-    replica, _, _ = tear(make_mesh)
-    replica.stop()
-    (replica.directory / "bulkhead.undo").unlink()
-    replica.start()
-    await_event("it knows that it is torn", lambda: is_torn(replica), every=0.05)
-    replica.ctl("cluster", "failover", "--force")
-    await_event("health reports it", lambda: "data_lost" in conditions(replica), every=0.05)
-
-
 def test_a_search_on_a_replica_shows_no_part_of_a_transaction(make_mesh):
     mesh = make_mesh([2, 2], writers="primary")
     primary = primary_of(mesh)

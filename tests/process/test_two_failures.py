@@ -1,5 +1,6 @@
 """A second failure, during a former primary's return or while a replica is torn, leaves each transaction whole and applies it at most once."""
 import os
+import re
 import shutil
 import signal
 
@@ -8,7 +9,7 @@ import pytest
 from harness import await_event
 from test_export_memory import measure
 from test_failover import call, primary_of, try_call
-from test_history import conditions, confirm, converged, files, read, replay, run, saved, tear, values
+from test_history import conditions, confirm, converged, files, is_torn, read, replay, run, saved, tear, values
 from test_withdrawal import CONFLICT, FILL, JOBS
 
 TRANSFER = [("INCR", "a"), ("RPUSH", "jobs", "job"), ("INCR", "b")]
@@ -112,12 +113,68 @@ def test_a_forced_failover_keeps_no_part(make_mesh):
     await_event("the unsent transaction arrives", lambda: read(replica, "MGET", *keys) == ["1", "1"], every=0.05)
 
 
-def test_a_part_whose_rest_is_lost_with_the_primarys_power_is_undone(make_mesh, tmp_path):
+def tear_for_good(make_mesh, tmp_path, *confirmed):
+    """The primary loses the rest of the transaction, and the `confirmed` commands before it, with its power."""
     def keep_wal(primary):
         shutil.copytree(primary.directory / "wal", tmp_path / "wal")
+        run(primary, *confirmed)
+        confirm(primary, 1)
     replica, primary, keys = tear(make_mesh, keep_wal)
     shutil.rmtree(primary.directory / "wal")
     shutil.copytree(tmp_path / "wal", primary.directory / "wal")
+    return replica, primary, keys
+
+
+def test_a_part_whose_rest_is_lost_with_the_primarys_power_is_undone(make_mesh, tmp_path):
+    replica, primary, keys = tear_for_good(make_mesh, tmp_path)
     mesh = [primary.start(), replica]
     assert values(converged(mesh, primary_of(mesh))) == dict.fromkeys(keys, b"0")
     assert not any("data_lost" in conditions(node) for node in mesh)
+
+
+def lose_undo_file(replica):
+    replica.stop()
+    (replica.directory / "bulkhead.undo").unlink()
+    run(replica.start(), ("CONFIG", "SET", "replica-priority", 1))
+    await_event("it knows that it is torn", lambda: is_torn(replica), every=0.05)
+
+
+@pytest.mark.parametrize("former_primary", ["down", "forgotten", "empty"])
+def test_a_replica_that_cannot_undo_its_part_leads_only_by_force(make_mesh, former_primary):
+    replica, primary, keys = tear(make_mesh)
+    lose_undo_file(replica)
+    if former_primary == "empty":
+        shutil.rmtree(primary.directory / "wal")
+        primary.start()
+        await_event("it hears all members", lambda: replica.cluster_status()["primary"]["members_heard"] == 2, every=0.05)
+    if former_primary == "forgotten":
+        replica.ctl("cluster", "forget", str(primary.node_id), "--force")
+    assert try_call(replica, "SET", "early", 1) != "OK"
+    advice = await_event("health advises", lambda: re.search(r"cannot undo it.*run (cluster .*--force)", conditions(replica).get("no_primary", "")), every=0.05)
+    replica.ctl(*advice[1].split())
+    await_event("health reports it", lambda: "data_lost" in conditions(replica), every=0.05)
+    assert call(replica, "SET", "late", 1) == "OK" and call(replica, "MGET", *keys) == ["1", "0"]
+
+
+@pytest.mark.parametrize("is_away", [False, True])
+def test_a_whole_peer_leads_and_the_replica_saves_what_only_it_has(make_mesh, tmp_path, is_away):
+    replica, primary, keys = tear_for_good(make_mesh, tmp_path, ("SET", "confirmed", 1))
+    lose_undo_file(replica)
+    if is_away:
+        replica.stop()
+        primary_of([primary.start()])
+    mesh = [primary, replica]
+    (replica if is_away else primary).start()
+    assert primary_of(mesh) is primary
+    await_event("health reports it", lambda: "unsent_writes" in conditions(replica), every=0.05)
+    assert values(converged(mesh, primary)) == dict.fromkeys(keys, b"0")
+    assert not any("data_lost" in conditions(node) for node in mesh)
+    assert not replay(primary, files(replica)) and call(primary, "GET", "confirmed") == "1"
+
+
+def test_a_replica_that_cannot_undo_its_part_takes_the_rest(make_mesh):
+    replica, primary, keys = tear(make_mesh)
+    lose_undo_file(replica)
+    mesh = [primary.start(), replica]
+    assert values(converged(mesh, primary_of(mesh))) == dict.fromkeys(keys, b"1")
+    assert not any("data_lost" in conditions(node) or files(node) for node in mesh)

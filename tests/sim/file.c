@@ -79,6 +79,12 @@ void file_close(struct node *n)
 	works[n->index] = (struct work){ 0 };
 }
 
+void file_lose_undo(struct node *n)
+{
+	struct file *f = &files[n->index][MESH_FILE_OF_UNDO];
+	f->durable = f->bytes.len = 0;
+}
+
 struct buf *file_bytes(struct node *n)
 {
 	return &files[n->index][MESH_FILE_OF_SYNC].bytes;

@@ -10,6 +10,8 @@ void file_attach(struct node *n);
 bool file_finish_job(struct node *n);
 /* After a step. */
 void file_start_job(struct node *n);
+/* While the node is down. */
+void file_lose_undo(struct node *n);
 /* Keeps half of what is not synced. */
 void file_power_off(struct node *n, enum loss loss);
 void file_close(struct node *n);

@@ -1,7 +1,10 @@
 /* `writers = primary`: no replica shows half of a transaction, or leads with it. */
+#include <stdio.h>
+
 #include "bulkhead/base/mem.h"
 #include "bulkhead/mesh/torn.h"
 #include "../unit/test_child.h"
+#include "file.h"
 #include "primary.h"
 #include "suite.h"
 
@@ -248,15 +251,20 @@ START_TEST(test_whole_a_primary_fails_at_any_point_of_a_repair)
 END_TEST
 
 /* The replica has given up waiting for a shard that cannot merge. */
-static void tear(void)
+static void tear_for(uint64_t down_us, enum loss loss)
 {
 	far_worker(replica)->pressure = REFUSAL_MEMORY;
 	far_worker(replica)->pressure_until_us = NEVER;
 	transact();
 	sim_run(12 * SECOND);
 	ck_assert(has_half(replica, 0));
-	disk_power_off(primary, LOSE_NOTHING, 60 * SECOND);
+	disk_power_off(primary, loss, down_us);
 	far_worker(replica)->pressure_until_us = 0;
+}
+
+static void tear(void)
+{
+	tear_for(60 * SECOND, LOSE_NOTHING);
 }
 
 static void wait_for_the_former_primary(void)
@@ -386,6 +394,155 @@ START_TEST(test_whole_a_part_whose_rest_is_lost_is_undone)
 }
 END_TEST
 
+static void set_barred(struct node *n, bool is_barred)
+{
+	primaries.preferences[n->index].is_barred = is_barred;
+	if (n->mesh != NULL)
+		node_configure(n);
+}
+
+/* Any third node has neither part. */
+static void get_stuck(unsigned nodes, uint64_t down_us, enum loss loss, bool may_others_lead)
+{
+	start(nodes, 0);
+	transact();
+	sim_run(SECOND);
+	disk_checkpoint(primary);
+	EACH_NODE (n) {
+		if (n != primary && n != replica)
+			disk_power_off(n, LOSE_NOTHING, 13 * SECOND);
+	}
+	tear_for(down_us, loss);
+	disk_fsync(replica);
+	disk_power_off(replica, LOSE_NOTHING, 10 * MS);
+	file_lose_undo(replica);
+	EACH_NODE (n)
+		set_barred(n, n != replica && !may_others_lead);
+}
+
+/* The replica hears all members that are left. */
+static void lead_only_by_force(unsigned nodes)
+{
+	char forget[32];
+	get_stuck(nodes, 600 * SECOND, LOSE_DISK, false);
+	sim_run(8 * SECOND);
+	snprintf(forget, sizeof(forget), "forget %u --force", primary->id);
+	for (uint64_t ms = 0; membership_command(replica, forget, ms) == MESH_PENDING; ms += 200)
+		sim_run(200 * MS);
+	sim_run(20 * SECOND);
+	ck_assert_uint_eq(node_status(replica)->members, nodes - 1);
+	sim_require(!has_primary(), "the successor has a part");
+	ck_assert_ptr_nonnull(strstr(node_status(replica)->primary.obstacle, "cannot undo"));
+	EACH_NODE (n)
+		ck_assert(n == primary || has_half(n, 0) == (n == replica));
+	ck_assert_int_eq(membership_command(replica, "failover --force", 0), MESH_PENDING);
+	sim_run(5 * SECOND);
+	ck_assert_ptr_eq(primary_of(0), replica);
+	ck_assert_uint_ne(node_status(replica)->torn_s_ago, 0);
+	sim_finish();
+}
+
+START_TEST(test_whole_a_stuck_replica_leads_only_by_force)
+{
+	lead_only_by_force(2);
+	lead_only_by_force(3);
+}
+END_TEST
+
+/* A simulated node has no unsent/, so the withdrawal that follows is left to the process tests. */
+static void find_whole_leader(unsigned nodes, uint64_t down_us, enum loss loss,
+			      bool may_others_lead)
+{
+	get_stuck(nodes, down_us, loss, may_others_lead);
+	for (const uint64_t end_us = sim.now_us + 20 * SECOND; !has_primary(); sim_run(MS))
+		sim_require(sim.now_us < end_us, "no successor");
+	sim_require(!has_half(primary_of(0), 0), "the successor has a part");
+	ck_assert(node_has(primary_of(0), 2) == (down_us == SECOND && loss == LOSE_NOTHING));
+	ck_assert_uint_eq(node_status(primary_of(0))->torn_s_ago, 0);
+	sim_heal_and_finish();
+}
+
+START_TEST(test_whole_a_stuck_replica_takes_the_rest_or_lets_a_whole_peer_lead)
+{
+	for (unsigned nodes = 2; nodes <= 3; nodes++) {
+		find_whole_leader(nodes, SECOND, LOSE_WAL, true);
+		find_whole_leader(nodes, SECOND, LOSE_NOTHING, false);
+	}
+	find_whole_leader(3, 60 * SECOND, LOSE_NOTHING, true);
+}
+END_TEST
+
+/* The other node has the rest, but may not lead. */
+START_TEST(test_whole_a_stuck_replica_leads_with_the_rest_from_a_peer)
+{
+	start(3, 0);
+	EACH_NODE (n)
+		set_barred(n, n != primary && n != replica);
+	tear();
+	disk_fsync(replica);
+	disk_power_off(replica, LOSE_NOTHING, 10 * MS);
+	file_lose_undo(replica);
+	sim_require(sim_run_until(has_successor, 12 * SECOND), "no successor");
+	ck_assert(primary_of(0) == replica && node_has(replica, 0) && node_has(replica, 1));
+	ck_assert_uint_eq(node_status(replica)->torn_s_ago, 0);
+	sim_heal_and_finish();
+}
+END_TEST
+
+/* The third node is slow to agree, so the forced process never leads. */
+START_TEST(test_whole_a_stuck_replica_hands_over_after_a_restart)
+{
+	get_stuck(3, 600 * SECOND, LOSE_NOTHING, false);
+	struct node *third = &sim.node[3 - primary->index - replica->index];
+	sim_run(8 * SECOND);
+	third->resume_us = sim.now_us + 500 * MS;
+	ck_assert_int_eq(membership_command(replica, "failover --force", 0), MESH_PENDING);
+	sim_run(300 * MS);
+	node_kill_gossip(replica, 500 * MS);
+	sim_run(SECOND);
+	set_barred(third, false);
+	for (const uint64_t end_us = sim.now_us + 20 * SECOND; !has_primary(); sim_run(MS))
+		sim_require(sim.now_us < end_us, "no successor");
+	ck_assert(primary_of(0) == third && !has_half(third, 0));
+	sim_heal_and_finish();
+}
+END_TEST
+
+START_TEST(test_whole_wait_does_not_count_a_stuck_replica)
+{
+	start(2, 0);
+	far_worker(replica)->pressure = REFUSAL_MEMORY;
+	far_worker(replica)->pressure_until_us = NEVER;
+	transact();
+	sim_run(12 * SECOND);
+	node_kill_gossip(replica, 10 * MS);
+	file_lose_undo(replica);
+	sim_run(2 * SECOND);
+	const unsigned write = workload_increment(primary, 0);
+	sim_run(5 * SECOND);
+	ck_assert(has_half(replica, 0) && node_has(replica, write));
+	ck_assert_uint_eq(sim.write[write].acked, 0);
+	far_worker(replica)->pressure_until_us = 0;
+	sim_run(10 * SECOND);
+	ck_assert_uint_ne(sim.write[write].acked, 0);
+	sim_heal_and_finish();
+}
+END_TEST
+
+/* It would otherwise replace all data of the replica by none. */
+START_TEST(test_whole_a_node_without_data_does_not_displace_a_stuck_replica)
+{
+	get_stuck(2, SECOND, LOSE_DISK, true);
+	sim_run(40 * SECOND);
+	ck_assert(!has_primary());
+	ck_assert_ptr_nonnull(strstr(node_status(replica)->primary.obstacle, "cannot undo"));
+	ck_assert_int_eq(membership_command(replica, "failover --force", 0), MESH_PENDING);
+	sim_run(10 * SECOND);
+	ck_assert(primary_of(0) == replica && node_has(replica, 0));
+	sim_heal_and_finish();
+}
+END_TEST
+
 static bool is_rolling_back(void)
 {
 	return memmem(replica->log.data, replica->log.len, "last whole", strlen("last whole")) !=
@@ -504,6 +661,12 @@ static void acknowledge_when_torn(void)
 	lose_the_rest(2, true, false);
 }
 
+static void lead_when_stuck(void)
+{
+	sim_plant_bug("whole.stuck", "the successor has a part");
+	lead_only_by_force(2);
+}
+
 START_TEST(test_whole_catches_planted_bugs)
 {
 	struct child child = { 0 };
@@ -520,6 +683,9 @@ START_TEST(test_whole_catches_planted_bugs)
 	ck_assert_msg(strstr(child.text, "the successor has a part") != NULL, "%s", child.text);
 	child = (struct child){ 0 };
 	child_run(&child, save_no_base);
+	ck_assert_msg(strstr(child.text, "the successor has a part") != NULL, "%s", child.text);
+	child = (struct child){ 0 };
+	child_run(&child, lead_when_stuck);
 	ck_assert_msg(strstr(child.text, "the successor has a part") != NULL, "%s", child.text);
 	child = (struct child){ 0 };
 	child_run(&child, acknowledge_when_torn);
@@ -543,6 +709,12 @@ int main(void)
 		TEST_SLOW(test_whole_a_power_failure_leaves_a_replica_no_part),
 		TEST_SLOW(test_whole_a_part_whose_rest_is_lost_is_undone),
 		TEST_SLOW(test_whole_a_rollback_outlasts_failures),
+		TEST_SLOW(test_whole_a_stuck_replica_leads_only_by_force),
+		TEST_SLOW(test_whole_a_stuck_replica_hands_over_after_a_restart),
+		TEST_SLOW(test_whole_wait_does_not_count_a_stuck_replica),
+		TEST_SLOW(test_whole_a_stuck_replica_leads_with_the_rest_from_a_peer),
+		TEST_SLOW(test_whole_a_node_without_data_does_not_displace_a_stuck_replica),
+		TEST_SLOW(test_whole_a_stuck_replica_takes_the_rest_or_lets_a_whole_peer_lead),
 		TEST_SLOW(test_whole_writes_to_one_partition_never_keep_a_replica_from_leading),
 		TEST_SLOW(test_whole_a_part_waits_for_a_shard_that_is_down),
 #ifdef BH_FAULT

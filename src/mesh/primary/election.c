@@ -93,18 +93,21 @@ static bool lags_behind(const struct mesh *m, const struct peer_link *l, unsigne
 }
 
 /* If every shard of every member is heard, the node gets the other parts before it leads, or else
- * they no longer exist, and it rolls back. */
+ * they no longer exist, and it rolls back. One that cannot would lead with a part, so an earlier
+ * process's forced failover does not count for it. */
 bool election_lacks_parts(const struct mesh *m)
 {
 	const bool is_forced = is_primary(m, 0) && leader_of(m, 0)->reason == REASON_FORCED;
 	bool hears_all = m->primary.heard >= members_count(m);
-	if (!parts_are_torn(m) || is_forced || !partset_is_empty(&m->primary.active))
+	if (!parts_are_torn(m) || !partset_is_empty(&m->primary.active))
 		return false;
+	if (parts_are_stuck(m))
+		return !is_forced || leader_of(m, 0)->instance != m->self.instance;
 	for (unsigned i = 0; i < m->links; i++) {
 		for (unsigned shard = 0; shard < m->link[i]->stream->remote.shards; shard++)
 			hears_all &= !m->link[i]->report.shard[shard].is_stalled;
 	}
-	return !hears_all && !FAULT_BREAKS("whole.lead");
+	return !hears_all && !is_forced && !FAULT_BREAKS("whole.lead");
 }
 
 /* Returns the partitions that this node could lead now. */

@@ -82,7 +82,7 @@ static unsigned for_health_failure(const struct mesh *m, unsigned p)
 			  elapsed_us(m, m->created_us) > PEER_DOWN_US;
 	bool lacks_writes = !partset_has(&m->primary.active, p) &&
 			    m->now.wall_ms > leader_of(m, p)->since_ms + MERGE_MS &&
-			    unmerged_blocker(m, p) != NULL;
+			    (unmerged_blocker(m, p) != NULL || election_lacks_parts(m));
 	if (m->primary.health_failure == NULL && !lacks_copy && !lacks_writes)
 		return 0;
 	return best_successor(m, p);

@@ -21,6 +21,7 @@
 #include "primary/unmerged.h"
 #include "state/lookup.h"
 #include "sync/ack.h"
+#include "sync/whole/parts.h"
 
 /* The routes tell clients where the primary is, also without cluster mode. */
 static void turn_on(struct mesh *m)
@@ -216,6 +217,13 @@ void primary_step(struct mesh *m, bool is_tick)
 
 /* ---- status ---- */
 
+#define TORN_ADVICE \
+	"this node may have half of a transaction: start the former primary, or run cluster " \
+	"failover --force"
+#define STUCK_ADVICE \
+	"this node may have half of a transaction, and cannot undo it: start a member that has " \
+	"the data, or run cluster failover --force to keep that half"
+
 static void describe_dissent(const struct mesh *m, char text[MESH_ERROR_SIZE])
 {
 	const unsigned node_id = mode_dissenter(m);
@@ -228,6 +236,13 @@ static void describe_dissent(const struct mesh *m, char text[MESH_ERROR_SIZE])
 		 version_is_in_use(m, PRIMARY_PROTOCOL)
 			 ? "connected and has that setting"
 			 : "upgraded, connected and has that setting");
+}
+
+/* A primary that has lost its data cannot get it from a stuck node. */
+static bool is_awaited_in_vain(const struct mesh *m)
+{
+	const struct peer_link *l = link_of_node(m, leader_of(m, 0)->node_id);
+	return parts_are_stuck(m) && l != NULL && partset_is_empty(&l->primary.stance.writing);
 }
 
 static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
@@ -248,10 +263,9 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 	else if (!partset_is_empty(&pr->vacant) &&
 		 priority_bars_all_heard(m, partset_next(&pr->vacant, 0)))
 		snprintf(text, MESH_ERROR_SIZE, ALL_BARRED_ADVICE);
-	else if ((!partset_is_empty(&pr->vacant) || p < BH_PARTITIONS) && election_lacks_parts(m))
-		snprintf(text, MESH_ERROR_SIZE,
-			 "this node may have half of a transaction: start the former primary, or "
-			 "run cluster failover --force");
+	else if ((!partset_is_empty(&pr->vacant) || p < BH_PARTITIONS || is_awaited_in_vain(m)) &&
+		 election_lacks_parts(m))
+		snprintf(text, MESH_ERROR_SIZE, parts_are_stuck(m) ? STUCK_ADVICE : TORN_ADVICE);
 	else if (!partset_is_empty(&pr->vacant))
 		snprintf(text, MESH_ERROR_SIZE,
 			 "%u partitions have no primary: no node that holds them is ready",

@@ -25,7 +25,6 @@ struct parts {
 	uint64_t version, changed[BH_PARTITIONS]; /* of `needed` */
 	bool is_complete; /* otherwise any write in the shards may be a part that `needed` lacks */
 	bool is_unknown;  /* a peer has sent writes, and was gone before it named their parts */
-	bool is_doubtful; /* and no member is known to have had all writes of this node */
 	bool is_settled;  /* this node leads, and has dealt with the debt that it began with */
 	uint64_t lost_us; /* when it last began to lead without a part; or 0 */
 	uint64_t key
@@ -43,7 +42,7 @@ struct link_parts {
 	bool must_ask, is_asking;
 	bool has_answered;
 	bool is_unknown;   /* as in its last answer */
-	bool may_undo;     /* likewise: its undo file is open */
+	bool may_undo;     /* likewise: its undo file is open, or it is stuck */
 	bool has_deferred; /* a write of the peer that may be a part is in `group` */
 	bool has_fed;      /* or has gone to a worker */
 	bool is_comparing; /* the request is to a primary, and its answer replaces a debt */
@@ -96,6 +95,7 @@ struct undo {
 	struct span excess;
 	unsigned excess_partition;
 	uint64_t excess_us;
+	uint64_t equal_us; /* since when a stuck node has had just the writes of a peer; or 0 */
 };
 
 /* Peers' writes that wait to be merged together. */

@@ -13,6 +13,7 @@
 #include "sync/ack.h"
 
 #include "state/causal.h"
+#include "sync/whole/parts.h"
 #include "transport/durable.h"
 #include "util/containers.h"
 
@@ -75,8 +76,9 @@ static void send_acks(const struct mesh *m, struct peer_link *l)
 {
 	struct buf *out = link_out(l);
 	size_t begin = 0;
+	const bool is_stuck = parts_are_stuck(m);
 	PARTSET_EACH (p, &l->ack.changed) {
-		if (undo_may_revert(m, p) && !FAULT_BREAKS("whole.ack"))
+		if ((is_stuck || undo_may_revert(m, p)) && !FAULT_BREAKS("whole.ack"))
 			continue;
 		partset_remove(&l->ack.changed, p);
 		const struct span *span =

@@ -5,6 +5,7 @@
  */
 #include "sync/late/answer.h"
 
+#include "sync/whole/parts.h"
 #include "sync/whole/undo.h"
 #include "transport/channel.h"
 
@@ -47,7 +48,7 @@ void answer_on_ask(struct mesh *m, struct peer_link *l, struct wire *in)
 	buf_append(&u->vectors, vectors.ptr, vectors.len);
 }
 
-static void send_answer(struct peer_link *l)
+static void send_answer(const struct mesh *m, struct peer_link *l)
 {
 	const struct link_unsent *u = &l->unsent;
 	const bool fits = u->writes.len < PEER_MESSAGE_MAX - 64;
@@ -55,6 +56,7 @@ static void send_answer(struct peer_link *l)
 	const size_t begin = peer_begin(out, PEER_UNSENT);
 	wire_put_varint(out, u->theirs);
 	wire_put_u8(out, fits ? u->extent : UNSENT_UNKNOWN);
+	wire_put_u8(out, parts_are_stuck(m));
 	buf_append(out, u->writes.data, fits ? u->writes.len : 0);
 	wire_end_section(out, begin);
 	answer_close_link(l);
@@ -78,7 +80,7 @@ void answer_on_worker(struct mesh *m, const struct worker_channel *channel, stru
 		buf_append(&u->writes, writes.ptr, writes.len);
 		u->unanswered &= ~shard;
 		if (u->unanswered == 0)
-			send_answer(m->link[i]);
+			send_answer(m, m->link[i]);
 	}
 }
 

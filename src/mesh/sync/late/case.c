@@ -249,6 +249,7 @@ void late_on_unsent(struct mesh *m, struct peer_link *l, struct wire *in)
 	struct late *c = &m->late;
 	const uint64_t number = wire_varint(in);
 	const enum unsent_extent extent = wire_u8(in);
+	const bool is_stuck = wire_u8(in) != 0;
 	const struct slice writes = wire_take(in, in->left);
 	if (c->link == l && c->stage == LATE_ASKING && number == c->cases && c->is_releasing) {
 		on_page(m, extent, writes);
@@ -268,6 +269,8 @@ void late_on_unsent(struct mesh *m, struct peer_link *l, struct wire *in)
 	else if (extent != UNSENT_ALL)
 		c->stray_rule = STRAYS_SURVEY;
 	withdraw_repeated(m);
+	if (is_stuck)
+		withdraw_parts(m);
 	recall(c);
 }
 

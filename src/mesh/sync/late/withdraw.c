@@ -1,6 +1,7 @@
 /* The primary may lack the memory to merge a late state, for example if it would have to restore a
  * queue that fills the node. Or a rejected write was too large for the list, and the merge might
- * discard it. The late node then *withdraws* its writes to that partition:
+ * discard it. Or the late node is a replica that may have half of a transaction, and cannot roll
+ * back. It then *withdraws* its writes to that partition:
  *
  *   1. The primary rejects every transaction that wrote the partition, and has them saved.
  *   2. It sends PEER_UNSENT_SAVED, with the late node's vector.
@@ -99,6 +100,18 @@ void withdraw_repeated(struct mesh *m)
 			continue;
 		transactions_recall_partition(&c->list, p);
 		request(m, p, "their origin has withdrawn");
+	}
+}
+
+void withdraw_parts(struct mesh *m)
+{
+	struct late *c = &m->late;
+	bool has_only_own = true;
+	PARTSET_EACH (p, &c->open)
+		has_only_own &= has_only_own_writes(m, c->link, p);
+	PARTSET_EACH (p, &c->open) {
+		if (!has_only_own)
+			request(m, p, "half of a transaction may be among");
 	}
 }
 

@@ -9,6 +9,9 @@
 void withdraw_request(struct mesh *m, unsigned p);
 /* Does so, but saves nothing, where the peer only has writes that their origin has withdrawn. */
 void withdraw_repeated(struct mesh *m);
+/* For a peer that may have half of a transaction. Does so everywhere, unless its list can show all
+ * transactions. */
+void withdraw_parts(struct mesh *m);
 /* Does so where the files lack a rejected write. Returns true if that is news. */
 bool withdraw_unsaved(struct mesh *m);
 /* Returns true while the partition's pause may be a short one. */

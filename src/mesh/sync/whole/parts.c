@@ -17,7 +17,6 @@
  */
 #include "sync/whole/parts.h"
 
-#include "membership/members.h"
 #include "state/lookup.h"
 #include "sync/late/terms.h"
 #include "transport/channel.h"
@@ -51,6 +50,18 @@ bool parts_are_torn(const struct mesh *m)
 	for (unsigned i = 0; i < m->links; i++)
 		is_torn |= m->link[i]->parts.has_fed;
 	return is_torn && parts_apply(m);
+}
+
+bool parts_are_stuck(const struct mesh *m)
+{
+	return (m->undo.stage == UNDO_VOID || m->undo.stage == UNDO_NO_FILE) && parts_are_torn(m) &&
+	       !FAULT_BREAKS("whole.stuck");
+}
+
+/* Returns true if the node may yet lose writes, by a rollback or a withdrawal. */
+static bool may_undo(const struct mesh *m)
+{
+	return undo_is_open(m) || parts_are_stuck(m);
 }
 
 struct partset parts_lacking(const struct mesh *m)
@@ -237,7 +248,6 @@ static void incur(struct mesh *m, struct peer_link *l)
 		need(m, p, stored_get(&theirs->of[p]));
 	theirs->open = (struct partset){ 0 };
 	m->parts.is_unknown |= l->parts.is_unknown;
-	m->parts.is_doubtful |= l->parts.is_unknown;
 	l->parts.has_fed = awaits_answer(l);
 }
 
@@ -252,7 +262,7 @@ void parts_forgive(struct mesh *m)
 	}
 	parts->needed.open = (struct partset){ 0 };
 	parts->is_complete &= !parts->is_unknown;
-	parts->is_unknown = parts->is_doubtful = false;
+	parts->is_unknown = false;
 }
 
 void parts_start_over(struct mesh *m)
@@ -260,7 +270,7 @@ void parts_start_over(struct mesh *m)
 	struct parts *parts = &m->parts;
 	parts_free(m);
 	parts->unapplied = (struct partset){ 0 };
-	parts->is_complete = parts->is_unknown = parts->is_doubtful = false;
+	parts->is_complete = parts->is_unknown = false;
 	for (unsigned i = 0; i < m->links; i++) {
 		m->link[i]->parts.has_fed = false;
 		parts_note_disorder(m->link[i]);
@@ -312,7 +322,7 @@ static void ask(struct mesh *m, struct peer_link *l)
 			      !partset_is_empty(&l->primary.stance.writing) &&
 			      l->report.has_arrived && channels_have_reported(m) &&
 			      elapsed_us(m, own->asked_us) > COMPARE_US;
-	const bool may_know_more = (own->is_unknown || own->may_undo || undo_is_open(m)) &&
+	const bool may_know_more = (own->is_unknown || own->may_undo || may_undo(m)) &&
 				   elapsed_us(m, own->asked_us) > COMPARE_US;
 	if (own->is_asking || !(own->must_ask || compares || may_know_more))
 		return;
@@ -378,7 +388,7 @@ static void answer(struct mesh *m, struct peer_link *l)
 	parts->is_complete = parts_apply(m);
 	struct buf *out = link_out(l);
 	const size_t begin = peer_begin(out, PEER_PARTS);
-	wire_put_u8(out, parts->is_unknown * FLAG_IS_UNKNOWN | undo_is_open(m) * FLAG_MAY_UNDO);
+	wire_put_u8(out, parts->is_unknown * FLAG_IS_UNKNOWN | may_undo(m) * FLAG_MAY_UNDO);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (parts->changed[p] <= own->sent_version)
 			continue;
@@ -392,30 +402,12 @@ static void answer(struct mesh *m, struct peer_link *l)
 
 /* ---- the steps ---- */
 
-static bool is_ahead_of_a_peer(const struct mesh *m)
-{
-	for (unsigned i = 0; i < m->links; i++) {
-		const struct peer_link *l = m->link[i];
-		for (unsigned p = 0; p < BH_PARTITIONS && l->report.has_arrived; p++) {
-			if (!report_shard(l, p)->is_stalled &&
-			    !stored_includes(&l->report.latest[p], &m->partition[p].applied))
-				return true;
-		}
-	}
-	return false;
-}
-
-/* A torn node leads only if it cannot roll back (undo.c), and then by force, or once it has all
- * that the members have. */
+/* A torn node leads only if it cannot roll back (undo.c), and then only by force. */
 static void review_loss(struct mesh *m)
 {
 	struct parts *parts = &m->parts;
 	const bool leads = parts_apply(m) && !partset_is_empty(&m->primary.active);
-	if (parts->is_unknown && !parts->is_doubtful)
-		parts->is_doubtful =
-			is_ahead_of_a_peer(m) || (leads && m->primary.heard < members_count(m));
-	if (leads && !parts->is_settled &&
-	    (parts->is_doubtful || !partset_is_empty(&parts->needed.open))) {
+	if (leads && !parts->is_settled && is_in_debt(parts)) {
 		events_log(
 			m, true,
 			"this node is the primary, and may have half of a transaction: no member "

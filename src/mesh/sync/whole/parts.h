@@ -7,6 +7,8 @@
 bool parts_apply(const struct mesh *m);
 bool parts_are_shared(const struct mesh *m, const struct peer_link *l);
 bool parts_are_torn(const struct mesh *m);
+/* Returns true if the node is torn, and cannot roll back. */
+bool parts_are_stuck(const struct mesh *m);
 /* Returns the partitions whose workers may lack a part. */
 struct partset parts_lacking(const struct mesh *m);
 

@@ -12,6 +12,9 @@
  * The node rolls back if it has a write that no whole peer has, since the rest of that transaction
  * may then be gone. Otherwise it gets the rest from such a peer.
  *
+ * A torn node without bases is *stuck*. It too acknowledges nothing and is no source. It leads only
+ * by force, and a primary has it save and withdraw the writes that the primary lacks (sync/late/).
+ *
  * Invariant: while the file is open, the bases and the other partitions have each transaction whole
  * or not at all. It is closed before the node leads.
  */
@@ -40,7 +43,7 @@ static void enter(struct mesh *m, enum undo_stage stage)
 	base_cancel(m);
 	m->undo.stage = stage;
 	m->undo.since_us = m->undo.asked_us = m->now.mono_us;
-	m->undo.excess_us = 0;
+	m->undo.excess_us = m->undo.equal_us = 0;
 	wake_in(m, 0);
 }
 
@@ -227,6 +230,37 @@ bool undo_permits_leading(struct mesh *m)
 	return !undo_is_open(m);
 }
 
+/* ---- without bases ---- */
+
+static bool has_same_writes(const struct mesh *m, const struct peer_link *l)
+{
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (!stored_includes(&m->partition[p].applied, &l->report.latest[p]) ||
+		    !stored_includes(&l->report.latest[p], &m->partition[p].fed))
+			return false;
+	}
+	return true;
+}
+
+/* A node that has just the writes of a whole peer is whole. Shards report at different times, and
+ * the peer may have become torn, so that has to last until the peer has answered again. */
+static void compare_with_peers(struct mesh *m, struct undo *u)
+{
+	const struct peer_link *twin = NULL;
+	for (unsigned i = 0; i < m->links && parts_are_stuck(m) && channels_have_reported(m); i++) {
+		if (is_whole(m, m->link[i]) && has_same_writes(m, m->link[i]))
+			twin = m->link[i];
+	}
+	if (twin == NULL || u->equal_us == 0) {
+		u->equal_us = twin != NULL ? m->now.mono_us : 0;
+		return;
+	}
+	const bool has_answered = !parts_are_shared(m, twin) ||
+				  (twin->parts.asked_us > u->equal_us && !twin->parts.is_asking);
+	if (has_answered && elapsed_us(m, u->equal_us) > PATIENCE_US)
+		parts_forgive(m);
+}
+
 /* ---- the steps ---- */
 
 bool undo_on_answer(struct mesh *m, const struct worker_channel *channel, enum worker_message type,
@@ -304,6 +338,8 @@ bool undo_step(struct mesh *m, bool is_tick)
 	if (u->failure != NULL)
 		give_up(m, u->failure);
 	u->failure = NULL;
+	if (is_tick)
+		compare_with_peers(m, u);
 	if (u->stage == UNDO_NO_FILE || u->file.state != FILE_IDLE)
 		return false;
 	if (u->stage == UNDO_SCANNING)
