@@ -16,6 +16,7 @@ src_command_libcommand_a_SOURCES = \
 	include/bulkhead/command/migrate.h \
 	include/bulkhead/command/modules.h \
 	include/bulkhead/command/observer.h \
+	include/bulkhead/command/overtaken.h \
 	include/bulkhead/command/permission.h \
 	include/bulkhead/command/redo.h \
 	include/bulkhead/command/run.h \
@@ -51,6 +52,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/exec/handlers.h \
 	src/command/exec/intents.c \
 	src/command/exec/intents.h \
+	src/command/exec/overtaken.c \
 	src/command/exec/redo.c \
 	src/command/exec/remote.c \
 	src/command/exec/remote.h \

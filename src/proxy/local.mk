@@ -127,6 +127,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/multi/transaction_order.c \
 	src/proxy/multi/transaction_place.c \
 	src/proxy/multi/transaction_reply.c \
+	src/proxy/multi/transaction_request.c \
 	src/proxy/multi/transaction_search.c \
 	src/proxy/persist/export.c \
 	src/proxy/persist/export.h \

@@ -752,12 +752,28 @@ def test_a_login_with_a_new_requirepass_is_foreseen(start, kind):
     assert codes(got) == ["OK", "OK", "1", "OK", "NOPERM"]
 
 
-def test_a_refusal_does_not_reveal_a_password(big_node):
-    _, wire = with_users(big_node)
-    wire("AUTH", "narrow", "secret")
-    big_node.wire()("ACL", "SETUSER", "wide", ">right")
-    for password in "right", "wrong":
-        assert "cannot run at its place" in str(transaction(wire, ("EVAL", "return 1", 0), ("AUTH", "wide", password), ("EVAL", "return 1", 0)))
+@OBSTACLE
+def test_each_script_has_the_rules_of_its_place(server, obstacle):
+    admin, wire = with_users(server)
+    script = ("EVAL", "return {redis.pcall('APPEND', KEYS[1], 1), redis.pcall('INCR', ARGV[1])}", 1, A, B)
+    got = behind(obstacle, wire, script, ("AUTH", "narrow", "secret"), script, ("AUTH", "wide", "x"), script, ("ACL", "SETUSER", "wide", "-incr"), script)
+    assert [[None if isinstance(each, ReplyError) else each for each in reply] for reply in got[::2]] == [[1, 1], [None, 2], [2, 3], [3, None]]
+    assert denials(admin) == [(1, b"incr", b"wide"), (1, b"append", b"narrow")]
+
+
+def test_scripts_around_a_login_that_runs_first_have_their_own_rules(server):
+    _, wire = with_users(server)
+    script = ("EVAL", "return redis.call('APPEND', KEYS[1], 1)", 1, A)
+    assert codes(transaction(wire, script, ("AUTH", "narrow", "secret"), script, ("AUTH", "wide", "x"), script)[::4]) == ["1", "2"]
+
+
+def test_a_refused_transaction_logs_a_wrong_password(big_node):
+    """With the right one, PUBLISH would be denied instead."""
+    admin, wire = with_users(big_node)
+    admin("ACL", "SETUSER", "narrow", "-publish")
+    wire("WATCH", C)
+    assert "cannot run at its place" in str(transaction(wire, ("SUBSCRIBE", "x"), ("AUTH", "narrow", "wrong"), ("PUBLISH", "x", 1)))
+    assert denials(admin) == [(1, b"AUTH", b"narrow")]
 
 
 def test_a_failed_watch_leaves_the_connection_as_it_was(server):
@@ -825,6 +841,48 @@ def test_an_unrelated_migrate_may_follow(server, start, obstacle):
     assert [each(name, A) for each, name in ((wire, "GET"), (target.wire(), "GET"), (server.wire(), "EXISTS"))] == [b"2", b"1", 0]
 
 
+@OBSTACLE
+@pytest.mark.parametrize("commands, last", [
+    ([("SUBSCRIBE", "x"), ("EVAL", "return redis.call('INCR', ARGV[1])", 1, A, B)], 1),
+    ([("PSUBSCRIBE", "x*"), ("EVAL", "return redis.call('PUBLISH', 'y', 1)", 0)], 0),
+    ([("EVAL", "return redis.call('PUBLISH', 'x', 1)", 0), ("SUBSCRIBE", "x"), ("EVAL", "return 1", 0)], 1),
+    ([("PSUBSCRIBE", "__key*"), ("DEL", A)], 0),
+    ([("SUBSCRIBE", "__keyevent@0__:del"), ("INCR", A)], 1),
+    ([("SUBSCRIBE", "busy"), ("PUBSUB", "CHANNELS", "b*")], [b"busy"])])
+def test_a_subscription_may_follow_what_it_would_not_hear(server, obstacle, commands, last):
+    server.config_set("notify-keyspace-events", "KEA")
+    other = server.wire()
+    other("SUBSCRIBE", "busy")
+    assert behind(obstacle, server.wire(), *commands)[-1] == last
+
+
+@OBSTACLE
+def test_migrate_may_follow_what_leaves_its_key_alone(server, start, obstacle):
+    wire, target = server.wire(), start("redis")
+    migrate = ("MIGRATE", "127.0.0.1", target.port, A, 0, 60000, "REPLACE")
+    wire("SET", A, 1)
+    script = ("EVAL", "return {redis.call('SETNX', KEYS[1], 2), redis.call('INCR', ARGV[1])}", 1, A, B)
+    assert behind(obstacle, wire, (*migrate, "COPY"), script) == ["OK", [0, 1]]
+    assert behind(obstacle, wire, migrate, ("EVAL", "return redis.call('INCR', ARGV[1])", 1, A, B), ("KEYS", B)) == ["OK", 2, [B.encode()]]
+    assert behind(obstacle, wire, migrate, ("GET", A), ("DBSIZE",)) == ["NOKEY", None, 1]
+    assert target.wire()("GET", A) == b"1"
+
+
+def test_a_failed_watch_precedes_a_refusal(server):
+    wire = server.wire()
+    wire("WATCH", A)
+    server.wire()("SET", A, 1)
+    assert transaction(wire, ("SUBSCRIBE", "x"), ("PUBLISH", "x", 1)) is None
+
+
+def test_an_unsubscription_cannot_follow_a_message(big_node):
+    wire = big_node.wire(3)
+    wire("SUBSCRIBE", "x")
+    wire("WATCH", A)
+    assert "'unsubscribe' cannot run at its place because of watch" in str(transaction(wire, ("UNSUBSCRIBE",), ("EVAL", "redis.call('PUBLISH', 'x', 1)", 0)))
+    assert wire("PING") == "PONG"
+
+
 def test_a_subscription_begins_at_its_place(big_node):
     """Redis 7.0 puts the message into the reply of EXEC."""
     wire = big_node.wire()
@@ -848,13 +906,21 @@ def test_a_subscription_precedes_the_request_that_it_awaits(big_node):
     (False, [("CONFIG", "SET", "notify-keyspace-events", "KEA"), ("SET", A, 1), ("PSUBSCRIBE", "__key*"), ("SET", B, 2)]),
     (True, [("PSUBSCRIBE", "__key*"), ("CONFIG", "SET", "notify-keyspace-events", "KEA"), ("SET", B, 2)]),
     (False, [("SET", A, 1), ("PUBLISH", "x", 1), ("SUBSCRIBE", "x"), ("PUBLISH", "x", 2)]),
-    (False, [("EVAL", "return redis.call('SET', KEYS[1], 1)", 1, A), ("ACL", "SETUSER", "default", "-get"), ("EVAL", "return 1", 0)]),
     (False, [("CLIENT", "PAUSE", 1), ("PSUBSCRIBE", "x*"), ("SET", A, 1), ("PUBLISH", "xy", 1)]),
     (True, [("SUBSCRIBE", "x"), ("SET", A, 1), ("PUBSUB", "NUMSUB", "y", "x")]),
     (True, [("SUBSCRIBE", f"__keyspace@0__:{A}"), ("CONFIG", "SET", "notify-keyspace-events", "KA"), ("SET", A, 1)]),
     (True, [("PSUBSCRIBE", "__subkey*"), ("CONFIG", "SET", "notify-keyspace-events", "Sh"), ("HSET", A, "f", 1)]),
     (True, [("MIGRATE", "127.0.0.1", None, A, 0, 1000, "COPY"), ("SET", A, 2)]),
-    (True, [("MIGRATE", "127.0.0.1", None, A, 0, 1000, "AUTH", "copy"), ("GET", A)])])
+    (True, [("SET", A, 1), ("MIGRATE", "127.0.0.1", None, A, 0, 1000, "AUTH", "copy"), ("GET", A)]),
+    (True, [("SET", A, 1), ("MIGRATE", "127.0.0.1", None, A, 0, 1000, "COPY"), ("EXPIRE", A, 100)]),
+    (True, [("SET", A, 1), ("MIGRATE", "127.0.0.1", None, A, 0, 1000), ("DBSIZE",)]),
+    (True, [("SET", A, 1), ("MIGRATE", "127.0.0.1", None, A, 0, 1000), ("RPUSH", B, 1), ("SORT", B, "GET", "*")]),
+    (True, [("SET", A, 1), ("MIGRATE", "127.0.0.1", None, A, 0, 1000), ("EVAL", "redis.call('SET', KEYS[1], 1) redis.pcall('GET', ARGV[1])", 1, B, A)]),
+    (True, [("MIGRATE", "127.0.0.1", None, A, 0, 1000), ("EVAL", "redis.call('MSET', KEYS[1], 1, ARGV[1], 1)", 1, B, A)]),
+    (True, [("PSUBSCRIBE", "x*"), ("PUBSUB", "NUMPAT")]),
+    (True, [("SUBSCRIBE", "x"), ("EVAL", "return redis.call('PUBSUB', 'CHANNELS')", 0)]),
+    (True, [("SUBSCRIBE", f"__keyspace@0__:{A}"), ("CONFIG", "SET", "notify-keyspace-events", "KA"), ("EVAL", "redis.call('SET', ARGV[1], 1)", 1, B, A)]),
+    *[(True, [("SUBSCRIBE", channel), ("EVAL", "redis.call('SET', KEYS[1], 1) redis.pcall('PUBLISH', ARGV[1], 1)", 1, A, channel)]) for channel in (A, B)]])
 def test_a_transaction_without_a_right_order_is_refused(big_node, is_watching, commands):
     wire = big_node.wire()
     if is_watching:

@@ -71,7 +71,8 @@ def test_follow_and_cut_over(start, master):
     wire("CONFIG", "SET", "replica-read-only", "no")
     assert wire("SET", "local", 1) == "OK"
     read_only, script = ["CONFIG", "SET", "replica-read-only", "yes"], ["EVAL", "return redis.call('set', 'k', 1)", 0]
-    assert "cannot run at its place" in str(wire.pipeline([["WATCH", "k"], ["MULTI"], read_only, script, ["EXEC"]])[4])
+    got = wire.pipeline([["WATCH", "k"], ["MULTI"], script, read_only, script, ["EVAL", "return 1", 0], ["EXEC"]])[-1]
+    assert got[:2] == ["OK", "OK"] and str(got[2]).startswith(READONLY) and got[3] == 1
     assert wire.pipeline([["WATCH", "k"], ["MULTI"], [*read_only[:3], "no"], script, ["EXEC"]])[4] == ["OK", "OK"]
     wire("DEL", "k")
     wire(*read_only)

@@ -16,8 +16,9 @@
  * scripts, for nobody else can run there what his proxy has not looked at. */
 struct permissions {
 	bool is_authenticated;
-	bool may_debug;    /* enable-debug-command, and where the client comes from */
-	bool is_read_only; /* a client of a read-only replica; proxies and scripts check it */
+	bool may_debug;        /* enable-debug-command, and where the client comes from */
+	bool is_read_only;     /* a client of a read-only replica; proxies and scripts check it */
+	bool has_placed_rules; /* `user` may not be the client's: it is from a shard_rules */
 	const struct acl_user *user; /* NULL: it may run everything */
 	struct arg user_name;        /* if there are rules */
 };

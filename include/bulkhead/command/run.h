@@ -31,6 +31,9 @@ bool command_run_or_abort(struct exec *x, uint16_t command, uint32_t argc, const
  * cannot be told what has become of it. */
 bool command_ship(struct exec *y, unsigned shard, bool as_home);
 
+/* Runs x on the other participants, and drops their replies. Returns false if x has failed. */
+bool command_run_on_others(struct exec *x);
+
 /* Counts a call of `y`, which began at `begin_ns` (monotonic). */
 void command_count(struct exec *y, uint64_t begin_ns);
 

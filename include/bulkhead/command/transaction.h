@@ -32,6 +32,8 @@ struct transaction_head {
 enum { TRANSACTION_PROTOCOL = 1, TRANSACTION_TOUCH = 2, TRANSACTION_TRACKING = 4 };
 /* In the same member: the coordinator waits for the reply, so that all notes are in order. */
 enum { TRANSACTION_IN_ORDER = 8 };
+/* Likewise: replica-read-only at a script's place, if a CONFIG SET may have changed it. */
+enum { TRANSACTION_READ_ONLY = 16, TRANSACTION_WRITABLE = 32 };
 
 struct transaction_entry {
 	uint16_t command; /* row */

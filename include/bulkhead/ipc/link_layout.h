@@ -173,7 +173,8 @@ enum reply_kind {
 	 * bytes. */
 	REPLY_CALLED = 7,
 	/* For ACL LOG: a script of the request whose reply comes next was denied a command. The
-	 * payload is a struct reply_denied, then the name of the key or channel. */
+	 * payload is a struct reply_denied, then the name of the key or channel. If the user may
+	 * not be the client's, its name of `usec` bytes follows. */
 	REPLY_DENIED = 8,
 	/* For INFO errorstats: a command of EXEC or of a script, which the request ran, has
 	 * answered an error, `usec` times. The payload is the error's begin, with its code. */

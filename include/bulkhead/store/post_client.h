@@ -17,5 +17,7 @@ typedef void post_observer(void *arg, const struct post_message *m);
 uint64_t post_from_client(struct shard *sh, const struct post_message *m);
 /* Sets the observer of this process, or removes it with NULL. */
 void post_observe(post_observer *fn, void *arg);
+/* The same for one that gets keyspace events too. Its argument is NULL. */
+void post_watch(post_observer *fn);
 
 #endif

@@ -8,6 +8,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/observer.h"
+#include "bulkhead/command/overtaken.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/tx.h"
 #include "exec/delegation.h"
@@ -67,6 +68,18 @@ bool command_ship(struct exec *y, unsigned shard, bool as_home)
 	}
 	y->is_aborted = true;
 	return false;
+}
+
+bool command_run_on_others(struct exec *x)
+{
+	const size_t reply_at = x->reply->len;
+	uint64_t others = x->home ? x->home->shards & ~(1ull << x->sh->index) : 0;
+	for (; others != 0; others &= others - 1) {
+		if (!command_ship(x, (unsigned)__builtin_ctzll(others), false) || x->is_error)
+			return false;
+		x->reply->len = reply_at;
+	}
+	return true;
 }
 
 static void add_digest(uint8_t sum[DIGEST_DIGITS], const struct buf *part)
@@ -403,6 +416,8 @@ void command_open_snapshot(uint64_t id, bool keeps_large)
 
 void command_run(struct exec *x, struct exec *y, unsigned shard)
 {
+	if (__builtin_expect(overtaken_is_watching, 0))
+		overtaken_note_command(y);
 	if (__builtin_expect(is_observed(x), 0))
 		observer->run(x, y, shard);
 	else

@@ -143,6 +143,29 @@ static void add_reply(struct exec *x, struct exec *y)
 	buf_append(x->reply, y->reply->data, y->reply->len);
 }
 
+static void take_mode(struct exec *y, unsigned differs)
+{
+	if (differs & TRANSACTION_PROTOCOL)
+		y->resp = y->resp == 2 ? 3 : 2;
+	y->no_touch ^= (differs & TRANSACTION_TOUCH) != 0;
+	y->tracks ^= (differs & TRANSACTION_TRACKING) != 0;
+	if (differs & (TRANSACTION_READ_ONLY | TRANSACTION_WRITABLE))
+		y->may.is_read_only = (differs & TRANSACTION_READ_ONLY) != 0;
+}
+
+/* Returns true if y has failed, and the other commands are wrong without it. */
+static bool is_fatal(const struct exec *y)
+{
+	return y->is_error && !y->is_aborted && !exec_lacked_memory(y) &&
+	       (y->cmd->id == COMMAND_shard_overtaken || y->cmd->id == COMMAND_shard_rules);
+}
+
+static void abort_with_reply(struct exec *x, struct exec *y)
+{
+	y->reply->data[y->reply->len - 2] = '\0'; /* in place of CR LF */
+	exec_abort(x, y->reply->data + 1);
+}
+
 /* With `may_refer`, a participant may send y's reply to the proxy. */
 static void run_queued(struct exec *x, struct exec *y, unsigned shard, bool may_refer)
 {
@@ -169,6 +192,7 @@ void run_shard_exec(struct exec *x)
 	const size_t type_at = x->reply->len;
 	resp_write_array_head(x->reply, h.count);
 	const struct exec_observer *observer = command_begin_observing(x);
+	struct permissions may = x->may;
 	struct tx_scope scope;
 	tx_scope_begin(x->sh, &scope);
 	for (uint32_t i = 0; i < h.count && !x->is_aborted && !x->is_foreign; i++) {
@@ -179,10 +203,8 @@ void run_shard_exec(struct exec *x)
 		y.argv = &x->argv[at];
 		y.argc = e.argc;
 		y.db = e.db;
-		if (e.differs & TRANSACTION_PROTOCOL)
-			y.resp = x->resp == 2 ? 3 : 2;
-		y.no_touch ^= (e.differs & TRANSACTION_TOUCH) != 0;
-		y.tracks ^= (e.differs & TRANSACTION_TRACKING) != 0;
+		y.may = may;
+		take_mode(&y, e.differs);
 		x->queued = i;
 		x->queued_at = at;
 		x->fingerprint = y.fingerprint = 0;
@@ -192,6 +214,12 @@ void run_shard_exec(struct exec *x)
 		tx_scope_step(x->sh, &scope);
 		uint64_t begin_ns = clock_mono_ns();
 		run_queued(x, &y, e.shard, !observer && !(e.differs & TRANSACTION_IN_ORDER));
+		if (e.command == COMMAND_shard_rules)
+			may = y.may;
+		if (is_fatal(&y)) {
+			abort_with_reply(x, &y);
+			break;
+		}
 		if (y.is_reply_direct)
 			x->reply->data[type_at] = TRANSACTION_PARTIAL;
 		/* A deferred command that fails must abort EXEC like any other. An optimistic

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "bulkhead/command/channels.h"
+#include "bulkhead/command/overtaken.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/channel_counts.h"
@@ -224,6 +225,8 @@ static void list(struct exec *x, enum channel_kind kind)
 	l.has_pattern = x->argc == 3;
 	if (l.has_pattern && !pattern_read(x, &x->argv[2], false, &l.pattern))
 		return;
+	if (overtaken_is_watching)
+		overtaken_note_listing(x, kind, l.has_pattern ? &x->argv[2] : NULL);
 	channels_each(x->sh, kind, list_one, &l);
 	each_on_peers(x, kind, list_remote, &l);
 	glob_fini(&l.pattern);
@@ -249,6 +252,8 @@ static void count_each(struct exec *x, enum channel_kind kind)
 	for (uint32_t i = 2; i < x->argc; i++) {
 		const struct arg *a = &x->argv[i];
 		uint64_t n = 0;
+		if (overtaken_is_watching)
+			overtaken_note_count(kind, a);
 		if (owns(x, kind, a->ptr, a->len))
 			n = channels_count(x->sh, kind, a->ptr, a->len, &links) +
 			    count_on_peers(x, kind, a);
@@ -286,6 +291,8 @@ static void add_remote(const struct channel_count *c, void *arg)
 void run_pubsub_numpat(struct exec *x)
 {
 	struct listing l = { .x = x };
+	if (overtaken_is_watching)
+		overtaken_note_listing(x, CHANNEL_PATTERN, NULL);
 	channels_each(x->sh, CHANNEL_PATTERN, add_one, &l);
 	each_on_peers(x, CHANNEL_PATTERN, add_remote, &l);
 	resp_write_int(x->reply, (int64_t)l.count);

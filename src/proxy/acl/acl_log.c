@@ -11,7 +11,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
 #include "acl/audit.h"
-#include "multi/transaction.h"
 #include "proxy.h"
 #include "report/client_registry.h"
 #include "stats/slowlog.h"
@@ -128,14 +127,15 @@ void acl_log_from_shard(const struct pending *p, const struct reply_head *head,
 			const uint8_t *payload)
 {
 	struct reply_denied denied;
-	if (head->len < sizeof(denied)) {
+	if (head->len < sizeof(denied) + (uint64_t)head->usec) {
 		log_warn("a shard sent a malformed denial");
 		return;
 	}
 	memcpy(&denied, payload, sizeof(denied));
 	if (denied.command >= COMMAND__COUNT)
 		return;
-	struct arg user = transaction_rules_user(p);
+	const uint32_t user_at = head->len - head->usec;
+	struct arg user = { payload + user_at, head->usec };
 	if (user.len == 0)
 		user = p->client ? p->client->user->name : slow_sender_user(p->sender);
 	if (denied.verdict > ACL_DENIED_CHANNEL) {
@@ -151,7 +151,7 @@ void acl_log_from_shard(const struct pending *p, const struct reply_head *head,
 	if (denied.verdict != ACL_DENIED_COMMAND) {
 		e.reason = denied.verdict == ACL_DENIED_KEY ? ACL_LOG_KEY : ACL_LOG_CHANNEL;
 		e.object = (struct arg){ payload + sizeof(denied),
-					 head->len - (uint32_t)sizeof(denied) };
+					 user_at - (uint32_t)sizeof(denied) };
 	}
 	acl_log_add(p->client, &user, &e);
 }

@@ -126,9 +126,17 @@ static const struct user *admit_user(const struct user *user, const struct arg *
 	return user && user->rights.is_on && (is_right || user->rights.has_nopass) ? user : NULL;
 }
 
-static bool authenticate(struct client *c, const struct arg *name, const struct arg *password)
+static void log_failed_login(const struct client *c, const struct arg *name,
+			     enum acl_log_context context)
 {
 	static const struct arg object = { (const uint8_t *)"AUTH", 4 };
+	acl_log_add(c, name,
+		    &(struct acl_event){
+			    .reason = ACL_LOG_AUTH, .context = context, .object = object });
+}
+
+static bool authenticate(struct client *c, const struct arg *name, const struct arg *password)
+{
 	const struct user *user = needs_sentinel_password(c)
 					  ? sentinel_access_login(name, password)
 					  : admit_user(users_find(name), password);
@@ -137,11 +145,7 @@ static bool authenticate(struct client *c, const struct arg *name, const struct 
 		set_authenticated(c, true);
 		return true;
 	}
-	acl_log_add(c, name,
-		    &(struct acl_event){ .reason = ACL_LOG_AUTH,
-					 .context =
-						 c->transaction ? ACL_LOG_MULTI : ACL_LOG_TOPLEVEL,
-					 .object = object });
+	log_failed_login(c, name, c->transaction ? ACL_LOG_MULTI : ACL_LOG_TOPLEVEL);
 	client_error(c, WRONG_PASSWORD);
 	return false;
 }
@@ -262,9 +266,10 @@ void proxy_hello(struct client *c, uint32_t argc, const struct arg *argv)
 static bool forecast_login(struct forecast *f, const struct arg *name, const struct arg *password)
 {
 	const struct user *user = admit_user(forecast_find_user(f, name), password);
-	f->has_named_other |= acl_compare(name, &f->c->user->name) != 0;
 	if (user)
 		f->user = user;
+	else if (f->logs_failed_logins)
+		log_failed_login(f->c, name, ACL_LOG_MULTI);
 	return user != NULL;
 }
 

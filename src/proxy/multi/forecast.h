@@ -13,8 +13,8 @@ struct forecast {
 	bool opens_channels;
 	bool may_have_failed; /* a CLIENT TRACKING ON */
 	bool tracks_all;      /* the options depend on that, so every read counts */
-	bool has_named_other; /* a login has named another user than the present one */
-	struct buf edited;    /* struct user *: as the commands so far would leave them */
+	bool logs_failed_logins;
+	struct buf edited; /* struct user *: as the commands so far would leave them */
 };
 
 #endif

@@ -46,6 +46,12 @@ struct transaction_searches {
 	struct buf exec;                     /* in RESP, under the name that the client has used */
 };
 
+/* The ACL rules of the scripts and index definitions from a place on. */
+struct placed_rules {
+	size_t at;       /* in the queue: the first of them */
+	struct buf text; /* as user.selectors; empty for a user without limits */
+};
+
 struct transaction {
 	struct buf queue; /* struct queued … */
 	uint32_t count, args;
@@ -67,12 +73,12 @@ struct transaction {
 	bool is_leading;   /* the shards' reply has yet to be looked at */
 	bool has_set_up;   /* one of them has an effect, so EXEC cannot fail as a whole */
 	refusal_fn refuse; /* set if a command may change the rights for the later ones */
+	const struct command *obstacle; /* if commands are overtaken: it rules out another cut */
 	struct transaction_searches searches;
 	/* transaction_forecast.c */
 	bool needs_forecast;      /* a command may change the connection before a key command */
-	bool has_rules;           /* the request carries `rules`, not those of the present user */
 	bool tracks_early;        /* the request tracks reads by a forecast */
-	struct buf rules;         /* as user.selectors; empty for a user without limits */
+	struct buf rules;         /* struct placed_rules, in the order of the queue */
 	struct buf invalidations; /* see invalid_tell_early() */
 	/* transaction_place.c */
 	struct settings *settings; /* before EXEC; NULL unless a CONFIG SET is placed */
@@ -91,6 +97,7 @@ struct transaction {
 	struct buf of_shards;   /* elements, up to `used` in the answer */
 	size_t used;
 	uint32_t elements;       /* that are used */
+	size_t rules_used;       /* in `rules` */
 	struct buf led;          /* the replies of the commands that ran before the request */
 	struct buf steps, views; /* struct step and struct view, until the reply is past the cut */
 	size_t step;             /* the current one */
@@ -122,8 +129,9 @@ uint8_t transaction_mode(int resp, uint32_t flags);
 void transaction_keep_mode(const struct client *c, struct transaction *t,
 			   struct transaction_item *it, size_t at);
 
-/* Changes s as that CONFIG SET would, if it is valid. */
-void transaction_apply_config_set(struct settings *s, const struct transaction_item *it);
+/* Returns the flags of the shards' commands together. */
+uint32_t transaction_flags_of(const struct transaction *t);
+struct watcher_id transaction_watcher_of(const struct client *c);
 
 /* Counts a queued command for which the shards count an internal one, which INFO does not show. */
 void transaction_count_substitute(const struct command *cmd);
@@ -132,33 +140,41 @@ void transaction_count_substitute(const struct command *cmd);
  * shards' reply (an array; NULL: they had nothing to do). The end of the turn begins with it. */
 void transaction_answer(struct client *c, struct transaction *t, struct buf *of_shards);
 
-/* Sends the shards' commands of t, which is c's. A refusal is c's next reply. */
-enum dispatch_result transaction_send(struct client *c, const struct transaction *t);
-
 /* Returns the transaction if p is the request of one that has proxy commands, and else NULL. */
 struct transaction *transaction_of_request(const struct pending *p);
 
+/* ---- transaction_request.c ---- */
+
+/* Sends the shards' commands of t, which is c's. A refusal is c's next reply. */
+enum dispatch_result transaction_send(struct client *c, const struct transaction *t);
+
 /* ---- transaction_forecast.c ---- */
 
-/* Finds the rules for the scripts. A request carries only one set, so this returns the command that
- * gives two scripts different ones, or NULL. */
-const struct command *transaction_forecast_rules(const struct client *c, struct transaction *t);
+/* Makes the key command that begins at `at` run with the rules of that user. */
+void transaction_keep_rules(struct transaction *t, const struct transaction_item *it, size_t at,
+			    const struct user *u);
+/* Returns the rules that begin at `at`, or NULL. Each walk starts with *used = 0. */
+const struct buf *transaction_rules_at(const struct transaction *t, size_t at, size_t *used);
+/* Forgets the rules from that place on. */
+void transaction_drop_rules(struct transaction *t, size_t from);
+/* For an EXEC that fails as a whole, which may depend on a foreseen login: logs those that fail. */
+void transaction_log_logins(const struct client *c, const struct transaction *t);
 /* Judges the key commands from `from` on, and sets their modes. c has the state of that place. */
 void transaction_forecast(const struct client *c, struct transaction *t, size_t from);
 
 /* ---- transaction_order.c ---- */
 
-/* Returns true if no subscription, MIGRATE or setting affects a later key command. The last one
- * ends at `last_key`. */
-bool transaction_keys_may_lead(const struct client *c, const struct transaction *t,
-			       size_t last_key);
+/* Returns true for MIGRATE, and for a change of subscriptions. */
+bool transaction_can_be_overtaken(const struct command *cmd);
+/* These append steps for a shard_overtaken. The second returns the shards that they need. */
+void transaction_order_begin(const struct client *c, struct buf *out);
+uint64_t transaction_order_add(const struct transaction_item *it, struct buf *out);
+void transaction_order_end(const struct transaction *t, struct buf *out);
 
 /* ---- transaction_lead.c ---- */
 
-/* Returns true for a login or an ACL SETUSER. */
-bool transaction_may_change_rights(const struct transaction_item *it);
-/* Decides which proxy commands run before the key commands. Returns false if no order is right, and
- * has then answered EXEC with an error. */
+/* Decides which proxy commands run before the key commands. Returns false if their rights cannot
+ * be known, and has then answered EXEC with an error. */
 bool transaction_lead_plan(struct client *c, struct transaction *t, refusal_fn refuse);
 /* Sends the key commands of c->answering, or parks c. Their reply arrives in of_shards. */
 void transaction_lead_send(struct client *c);

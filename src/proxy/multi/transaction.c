@@ -24,7 +24,6 @@
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
-#include "routing/queued.h"
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
@@ -56,6 +55,7 @@ void transaction_free(struct transaction *t)
 	buf_free(&t->led);
 	buf_free(&t->steps);
 	buf_free(&t->views);
+	transaction_drop_rules(t, 0);
 	buf_free(&t->rules);
 	buf_free(&t->invalidations);
 	transaction_places_free(t);
@@ -216,6 +216,8 @@ static uint32_t args_to_send(const struct command *cmd, uint32_t argc)
 {
 	if (cmd->traits & TRAIT_SEARCHES)
 		return SEARCH_PLACE_ARGC;
+	if (transaction_can_be_overtaken(cmd))
+		return 4; /* two shard_overtaken: at its place, and at the end */
 	return cmd->where == RUN_PROXY ? argc + 2 : argc; /* it may be placed */
 }
 
@@ -247,14 +249,14 @@ static void add_flags(struct transaction *t, uint32_t flags)
 		t->only_frees = false;
 }
 
-static uint32_t flags_of(const struct transaction *t)
+uint32_t transaction_flags_of(const struct transaction *t)
 {
 	return t->flags | (t->only_frees ? (uint32_t)CMD_FREES : 0);
 }
 
 uint32_t transaction_flags(const struct client *c)
 {
-	return flags_of(c->transaction);
+	return transaction_flags_of(c->transaction);
 }
 
 static void remember_select(struct transaction *t, const struct arg *argv)
@@ -430,7 +432,7 @@ struct watcher_id transaction_watcher(uint64_t client)
 	return (struct watcher_id){ client, 0, proxy.slot, proxy.link_generation };
 }
 
-static struct watcher_id watcher_of(const struct client *c)
+struct watcher_id transaction_watcher_of(const struct client *c)
 {
 	struct watcher_id id = transaction_watcher(c->id);
 	id.serial = c->watch.ended;
@@ -449,7 +451,8 @@ static struct watch_hold *hold_watcher(struct client *c)
 {
 	if (!c->watch.hold) {
 		c->watch.hold = mem_alloc(sizeof(*c->watch.hold));
-		*c->watch.hold = (struct watch_hold){ .id = watcher_of(c), .holders = 1 };
+		*c->watch.hold =
+			(struct watch_hold){ .id = transaction_watcher_of(c), .holders = 1 };
 	}
 	c->watch.hold->holders++;
 	return c->watch.hold;
@@ -513,7 +516,7 @@ static void watch_on(struct client *c, uint64_t shards)
 
 enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	struct watcher_id id = watcher_of(c);
+	struct watcher_id id = transaction_watcher_of(c);
 	const struct pending *before = c->last;
 	uint64_t shards = 0, bytes = 0;
 	for (uint32_t i = 1; i < argc; i++) {
@@ -585,7 +588,7 @@ void transaction_forget_watcher(const struct watcher_id *id, uint64_t shards)
 
 void transaction_unwatch(struct client *c)
 {
-	const struct watcher_id id = watcher_of(c);
+	const struct watcher_id id = transaction_watcher_of(c);
 	struct watch_hold *hold = c->watch.hold;
 	uint64_t shards = c->watch.shards;
 	proxy_stats()->watching_clients -= shards != 0;
@@ -616,218 +619,6 @@ void transaction_step(void)
 }
 
 /* ---- EXEC ---- */
-
-/* A request; its arguments lie in the queue. */
-struct request {
-	struct arg *argv;
-	uint32_t argc;
-	uint32_t count; /* commands */
-	uint8_t mode;
-	uint16_t order; /* TRANSACTION_IN_ORDER or 0 */
-	struct buf table;
-	struct buf texts; /* struct buf: of settings */
-};
-
-static void request_init(struct request *r, const struct client *c, uint32_t args)
-{
-	*r = (struct request){ .argc = TRANSACTION_ARGS,
-			       .mode = transaction_mode(c->resp, c->flags) };
-	r->argv = mem_alloc((args + TRANSACTION_ARGS) * sizeof(*r->argv));
-	buf_append(&r->table, &(struct transaction_head){ 0 }, sizeof(struct transaction_head));
-}
-
-static void request_free(struct request *r)
-{
-	mem_free(r->argv);
-	buf_free(&r->table);
-	for (size_t at = 0; at < r->texts.len; at += sizeof(struct buf))
-		buf_free((struct buf *)(void *)(r->texts.data + at));
-	buf_free(&r->texts);
-}
-
-static void request_add(struct request *r, const struct transaction_item *it)
-{
-	const struct transaction_entry e = { .command = it->q.command,
-					     .db = it->q.db,
-					     .shard = it->q.shard,
-					     .differs = (it->q.mode ? it->q.mode ^ r->mode : 0) |
-							r->order,
-					     .argc = it->q.argc };
-	buf_append(&r->table, &e, sizeof(e));
-	memcpy(r->argv + r->argc, it->argv, it->q.argc * sizeof(*it->argv));
-	r->argc += it->q.argc;
-	r->count++;
-}
-
-static void request_add_place(struct request *r, const struct transaction_item *search,
-			      const struct queued_search *s, unsigned home)
-{
-	const struct search_place *place = &s->plan.place;
-	struct buf text = { 0 };
-	buf_append(&text, place, sizeof(*place));
-	buf_append(&text, s->needs.data, s->needs.len);
-	buf_append(&r->texts, &text, sizeof(text));
-	const struct arg argv[SEARCH_PLACE_ARGC] = {
-		search->argv[0],
-		search->argv[place->is_of_cursor ? 2 : 1],
-		{ (const uint8_t *)text.data, (uint32_t)text.len },
-	};
-	const struct queued q = { .command = COMMAND_shard_search_cut,
-				  .shard = (uint8_t)home,
-				  .argc = SEARCH_PLACE_ARGC };
-	request_add(r, &(struct transaction_item){ .q = q, .argv = argv });
-}
-
-static void request_add_internal(struct request *r, enum command_id id, uint32_t argc,
-				 const struct arg *argv)
-{
-	const struct queued q = { .command = id, .shard = NO_SHARD, .argc = argc };
-	request_add(r, &(struct transaction_item){ .q = q, .argv = argv });
-}
-
-static void request_add_settings(struct request *r, const struct settings *s)
-{
-	struct buf text = { 0 };
-	settings_encode(s, SETTING_ROLE_WORKER, &text);
-	buf_append(&r->texts, &text, sizeof(text));
-	const struct arg argv[] = { { (const uint8_t *)"config", 6 },
-				    { (const uint8_t *)text.data, (uint32_t)text.len } };
-	request_add_internal(r, COMMAND_shard_settings, 2, argv);
-}
-
-void transaction_apply_config_set(struct settings *s, const struct transaction_item *it)
-{
-	char error[SETTINGS_REASON_MAX]; /* the command itself will answer it */
-	const uint32_t count = it->q.argc - 2;
-	struct settings_text *pairs = mem_alloc(count * sizeof(*pairs));
-	for (uint32_t i = 0; i < count; i++)
-		pairs[i] = (struct settings_text){ (const char *)it->argv[i + 2].ptr,
-						   it->argv[i + 2].len };
-	(void)settings_config_set(s, pairs, count, error);
-	mem_free(pairs);
-}
-
-static void request_add_report(struct request *r, const struct transaction_item *it,
-			       bool follows_reset)
-{
-	const struct transaction_report report = { it->q.shard == REFUSED ? COMMAND_exec
-									  : it->cmd->id,
-						   follows_reset };
-	const struct queued q = { .command = COMMAND_shard_info,
-				  .shard = NO_SHARD,
-				  .mode = it->q.mode,
-				  .argc = it->q.argc };
-	struct buf first = { 0 };
-	buf_append(&first, &report, sizeof(report));
-	buf_append(&r->texts, &first, sizeof(first));
-	request_add(r, &(struct transaction_item){ .q = q, .argv = it->argv });
-	r->argv[r->argc - q.argc] = (struct arg){ (const uint8_t *)first.data, sizeof(report) };
-}
-
-/* Adds one command for the placed one that begins at `at`. Returns the shards that it needs. */
-static uint64_t request_add_placed(struct request *r, const struct transaction *t,
-				   const struct transaction_item *it, size_t at,
-				   const struct settings *s)
-{
-	if (it->cmd->id == COMMAND_config_set) {
-		request_add_settings(r, s);
-	} else if (it->cmd->id == COMMAND_config_resetstat && it->q.shard != REFUSED) {
-		request_add_internal(r, COMMAND_shard_resetstat, 1, it->argv);
-		return route_all_shards();
-	} else {
-		request_add_report(r, it, at > t->reset_at);
-	}
-	return 0;
-}
-
-/* Returns the shards that the commands need besides those of their keys. */
-static uint64_t request_add_all(struct request *r, const struct transaction *t, unsigned home)
-{
-	struct transaction_item it;
-	struct settings *s = t->settings ? mem_memdup(t->settings, sizeof(*s)) : NULL;
-	uint32_t places = 0;
-	uint64_t shards = 0;
-	for (size_t begin = 0, at = 0; transaction_next(t, &at, &it); begin = at) {
-		const struct queued_search *search = transaction_searches_next(t, it.cmd, &places);
-		/* First the settings at the start, since a CONFIG SET may have run too early. */
-		if (s && r->count == 0 && (search || it.q.is_placed || !transaction_is_ours(&it)))
-			request_add_settings(r, s);
-		if (s && it.cmd->id == COMMAND_config_set && it.q.shard != REFUSED)
-			transaction_apply_config_set(s, &it);
-		if (search)
-			request_add_place(r, &it, search, home);
-		else if (it.q.is_placed)
-			shards |= request_add_placed(r, t, &it, begin, s);
-		else if (!transaction_is_ours(&it))
-			request_add(r, &it);
-	}
-	if (t->ends_with_place)
-		request_add_internal(r, COMMAND_shard_info, 1,
-				     &(struct arg){ (const uint8_t *)"", 0 });
-	if (s)
-		settings_wipe(s);
-	mem_free(s);
-	return shards;
-}
-
-static void request_end(struct request *r, const struct client *c, const struct transaction *t)
-{
-	struct transaction_head head = {
-		.flags = flags_of(t),
-		.count = r->count,
-		.watching = c->watch.shards,
-		.watched = c->watch.has_failed ? -1 : c->watch.named, /* no count matches -1 */
-		.watcher = watcher_of(c),
-	};
-	memcpy(r->table.data, &head, sizeof(head));
-	r->argv[0] = (struct arg){ (const uint8_t *)"exec", 4 };
-	r->argv[1] = (struct arg){ (const uint8_t *)r->table.data, (uint32_t)r->table.len };
-}
-
-/* Routing takes the rules from the client's user, so the client has another one meanwhile. */
-static enum dispatch_result route_with_rules(struct client *c, const struct transaction *t,
-					     unsigned home, uint64_t shards,
-					     const struct request *r)
-{
-	const struct user *own = c->user, stand_in = { .selectors = t->rules };
-	const uint32_t restricted = c->flags & CLIENT_RESTRICTED;
-	if (t->has_rules) {
-		c->user = &stand_in;
-		c->flags = (c->flags ^ restricted) | (t->rules.len > 0 ? CLIENT_RESTRICTED : 0);
-	}
-	const enum dispatch_result result =
-		route_transaction(c, flags_of(t), home, shards, r->argc, r->argv);
-	c->user = own;
-	c->flags = (c->flags & ~(uint32_t)CLIENT_RESTRICTED) | restricted;
-	return result;
-}
-
-/* All of it for one shard, be it the home of others. */
-enum dispatch_result transaction_send(struct client *c, const struct transaction *t)
-{
-	const struct pending *before = c->last;
-	struct request r;
-	struct transaction_item it;
-	uint64_t shards = t->shards | c->watch.shards;
-	if (shards == 0)
-		shards = 1ull << shards_any();
-	unsigned home = (unsigned)__builtin_ctzll(t->shards ? t->shards : shards);
-	if (t->home_votes > 0)
-		home = t->home;
-	request_init(&r, c, t->args);
-	r.order = t->has_places ? TRANSACTION_IN_ORDER : 0;
-	shards |= request_add_all(&r, t, home);
-	if (t->searches.place_count > 0)
-		shards |= shards_serving(); /* for a snapshot */
-	request_end(&r, c, t);
-	for (size_t at = 0; transaction_next(t, &at, &it);)
-		queued_collect(it.cmd, it.q.argc, it.argv, NULL);
-	enum dispatch_result result = route_with_rules(c, t, home, shards, &r);
-	request_free(&r);
-	if (c->last != before && c->last)
-		c->last->has_write = (t->flags & CMD_WRITE) != 0;
-	return result;
-}
 
 static void feed_monitors(struct client *c, const struct transaction *t)
 {
@@ -868,6 +659,8 @@ static void on_reply(struct pending *p, void *arg)
 	/* Not before: until now it might have been sent again. */
 	if (p->client)
 		transaction_unwatch(p->client);
+	if (p->client && p->reply.len > 0 && p->reply.data[0] == '-')
+		transaction_log_logins(p->client, t);
 	if (!p->client || !is_of_elements(&p->reply)) {
 		transaction_free(t);
 		return;

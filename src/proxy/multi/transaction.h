@@ -65,9 +65,6 @@ bool transaction_keeps_time(const struct client *c, const struct command *cmd, u
  * TRACKING or HELLO has run. Otherwise returns NULL. */
 struct buf *transaction_early_invalidations(const struct client *c);
 
-/* Returns the name of the user whose rules p carries, if a forecast has chosen them, or nothing. */
-struct arg transaction_rules_user(const struct pending *p);
-
 /* What the searches of one attempt of a transaction share (command/search_place.h). */
 struct search_overlays {
 	uint64_t id; /* 0: none */

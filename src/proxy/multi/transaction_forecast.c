@@ -22,56 +22,65 @@ static struct forecast present_state(const struct client *c)
 	};
 }
 
-static bool needs_rules(const struct transaction_item *it)
+static struct placed_rules *last_rules(const struct transaction *t)
 {
-	return !transaction_is_ours(it) && (it->cmd->flags & (CMD_SCRIPT | CMD_NEEDS_RULES));
+	return t->rules.len > 0 ? (struct placed_rules *)(void *)(t->rules.data + t->rules.len) - 1
+				: NULL;
 }
 
-static bool has_rules_of(const struct transaction *t, const struct user *u)
+void transaction_drop_rules(struct transaction *t, size_t from)
 {
-	if (u->is_unlimited)
-		return t->rules.len == 0;
-	return t->rules.len == u->selectors.len &&
-	       memcmp(t->rules.data, u->selectors.data, t->rules.len) == 0;
+	for (struct placed_rules *last; (last = last_rules(t)) && last->at >= from;) {
+		buf_free(&last->text);
+		t->rules.len -= sizeof(*last);
+	}
 }
 
-static void take_rules(struct transaction *t, const struct user *u)
+void transaction_keep_rules(struct transaction *t, const struct transaction_item *it, size_t at,
+			    const struct user *u)
 {
-	t->has_rules = true;
-	buf_clear(&t->rules);
-	if (!u->is_unlimited)
-		buf_append(&t->rules, u->selectors.data, u->selectors.len);
+	if (!t->refuse || transaction_is_ours(it) ||
+	    !(it->cmd->flags & (CMD_SCRIPT | CMD_NEEDS_RULES)))
+		return;
+	const struct placed_rules *last = last_rules(t);
+	const size_t len = u->is_unlimited ? 0 : u->selectors.len;
+	if (last && last->text.len == len &&
+	    (len == 0 || memcmp(last->text.data, u->selectors.data, len) == 0))
+		return;
+	struct placed_rules rules = { .at = at };
+	if (len > 0)
+		buf_append(&rules.text, u->selectors.data, len);
+	buf_append(&t->rules, &rules, sizeof(rules));
 }
 
-const struct command *transaction_forecast_rules(const struct client *c, struct transaction *t)
+const struct buf *transaction_rules_at(const struct transaction *t, size_t at, size_t *used)
+{
+	if (*used == t->rules.len)
+		return NULL;
+	const struct placed_rules *next = (const void *)(t->rules.data + *used);
+	if (next->at != at)
+		return NULL;
+	*used += sizeof(*next);
+	return &next->text;
+}
+
+void transaction_log_logins(const struct client *c, const struct transaction *t)
 {
 	struct forecast f = present_state(c);
 	struct transaction_item it;
-	const struct command *change = NULL;
-	bool has_script = false, has_conflict = false;
-	t->has_rules = false;
-	for (size_t at = 0; !has_conflict && transaction_next(t, &at, &it);) {
-		const bool runs = it.q.shard != REFUSED &&
-				  proxy.client_hooks->foresee(&f, it.cmd, it.q.argc, it.argv);
-		if (has_script && transaction_may_change_rights(&it))
-			change = it.cmd;
-		if (!needs_rules(&it))
-			continue;
-		has_script = true;
-		/* A refusal logs no login, so it must not tell whether a password is right. */
-		has_conflict = change && ((f.has_named_other && !c->user->is_unlimited) ||
-					  (runs && t->has_rules && !has_rules_of(t, f.user)));
-		if (runs)
-			take_rules(t, f.user);
+	f.logs_failed_logins = true;
+	for (size_t at = 0; t->refuse && t->needs_forecast && transaction_next(t, &at, &it);) {
+		if (it.q.shard != REFUSED)
+			(void)proxy.client_hooks->foresee(&f, it.cmd, it.q.argc, it.argv);
 	}
 	proxy.client_hooks->free_forecast(&f);
-	return has_conflict ? change : NULL;
 }
 
 void transaction_forecast(const struct client *c, struct transaction *t, size_t from)
 {
 	struct forecast f = present_state(c);
 	struct transaction_item it;
+	transaction_drop_rules(t, from);
 	for (size_t begin = from, at = from; transaction_next(t, &at, &it); begin = at) {
 		if (it.q.shard == REFUSED)
 			continue;
@@ -83,8 +92,7 @@ void transaction_forecast(const struct client *c, struct transaction *t, size_t 
 			it.q.shard = REFUSED;
 			it.q.is_unlogged = true;
 		}
-		if (needs_rules(&it))
-			take_rules(t, f.user);
+		transaction_keep_rules(t, &it, begin, f.user);
 		t->tracks_early |= (f.flags & CLIENT_TRACKS) != 0;
 		it.q.mode = transaction_mode(f.resp, f.flags);
 		memcpy(t->queue.data + begin, &it.q, sizeof(it.q));
@@ -98,13 +106,4 @@ struct buf *transaction_early_invalidations(const struct client *c)
 	if (!t && c->first)
 		t = transaction_of_request(c->first);
 	return t && t->tracks_early ? &t->invalidations : NULL;
-}
-
-struct arg transaction_rules_user(const struct pending *p)
-{
-	const struct transaction *t = transaction_of_request(p);
-	const char *blank = t && t->rules.len > 0 ? memchr(t->rules.data, ' ', t->rules.len) : NULL;
-	if (!blank)
-		return (struct arg){ 0 };
-	return (struct arg){ (const uint8_t *)t->rules.data, (uint32_t)(blank - t->rules.data) };
 }

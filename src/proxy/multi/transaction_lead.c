@@ -4,8 +4,9 @@
  *
  * The key commands stay one request, so they remain atomic, and the proxy commands keep their
  * order. A proxy command and a key command that share a *topic*, such as a key or a channel, bound
- * the cut from one side. If no cut is left and transaction_order.c confirms the conflict, EXEC is
- * refused. The connection's own state is no topic, because of transaction_forecast.c.
+ * the cut from one side. If no cut is left, the key commands run first, and the shards undo them if
+ * that changes a result (transaction_order.c). The connection's own state is no topic, because of
+ * transaction_forecast.c.
  *
  * Invariant: an EXEC that fails as a whole has had no effect. So under WATCH no command with an
  * effect runs first. If the shards refuse their request after such a command, each key command gets
@@ -21,17 +22,14 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/command/arg.h"
+#include "bulkhead/command/overtaken.h"
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "session/pause.h"
 #include "session/session.h"
 
-#define ERR_NO_PLACE \
-	"EXECABORT Transaction discarded: '%s' cannot run at its place%s%s; send it before MULTI " \
-	"or after EXEC"
-
 /* Other topics are the hashes of keys, and the inverted hashes of channels. */
-enum { TOPIC_ANY_KEY, TOPIC_ANY_CHANNEL, TOPIC_SUBSCRIBERS, TOPIC_EVENTS, TOPIC_READ_ONLY };
+enum { TOPIC_ANY_KEY, TOPIC_ANY_CHANNEL, TOPIC_SUBSCRIBERS, TOPIC_EVENTS };
 
 /* A cut, and the proxy command that asks for it. */
 struct bound {
@@ -46,7 +44,8 @@ struct use {
 
 struct plan {
 	const struct client *c;
-	struct bound least, most;
+	size_t least;
+	struct bound most;
 	size_t wanted;              /* the least cut that is also right for figures and encodings */
 	size_t first_effect;        /* of a proxy command */
 	size_t last_key, last_read; /* where those key commands end */
@@ -71,16 +70,11 @@ static bool sets(const struct transaction_item *it, const char *setting)
 	return it->cmd->id == COMMAND_config_set && has_word(it, setting);
 }
 
-bool transaction_may_change_rights(const struct transaction_item *it)
-{
-	return it->cmd->id == COMMAND_acl_setuser || it->cmd->id == COMMAND_auth ||
-	       (it->cmd->id == COMMAND_hello && has_word(it, "auth"));
-}
-
 static bool changes_rights(const struct plan *p, const struct transaction_item *it)
 {
 	if (it->cmd->id != COMMAND_acl_setuser)
-		return transaction_may_change_rights(it);
+		return it->cmd->id == COMMAND_auth ||
+		       (it->cmd->id == COMMAND_hello && has_word(it, "auth"));
 	const struct arg *name = &it->argv[2], *own = &p->c->user->name;
 	return p->changes_rights || /* an earlier AUTH may have named that user */
 	       (name->len == own->len && memcmp(name->ptr, own->ptr, own->len) == 0);
@@ -90,11 +84,6 @@ static bool changes_mode(const struct command *cmd)
 {
 	return cmd->id == COMMAND_hello || cmd->id == COMMAND_client_tracking ||
 	       cmd->id == COMMAND_client_caching || cmd->id == COMMAND_client_no_touch;
-}
-
-static bool changes_subscriptions(const struct command *cmd)
-{
-	return (cmd->flags & CMD_PUBSUB) && (cmd->traits & TRAIT_WHILE_SUBSCRIBED);
 }
 
 /* Returns true if the command could keep the key commands from running, as CLIENT PAUSE and
@@ -154,21 +143,19 @@ static void note_key_command(struct plan *p, const struct transaction_item *it, 
 	if (it->cmd->where == RUN_CHANNEL) {
 		use(p, ~hash_xxh3(it->argv[1].ptr, it->argv[1].len), by);
 		use(p, TOPIC_ANY_CHANNEL, by);
-	} else if (!use_keys(p, it, by) || (flags & CMD_SCRIPT)) {
+	} else if (!use_keys(p, it, by) || (flags & CMD_SCRIPT) ||
+		   command_unnamed_shards(it->cmd, it->q.argc, it->argv, proxy.shard_count) != 0) {
 		use(p, TOPIC_ANY_KEY, by);
 	}
 	if ((flags & CMD_SCRIPT) || it->cmd->parent == COMMAND_pubsub)
 		use(p, TOPIC_SUBSCRIBERS, by);
 	if (flags & (CMD_WRITE | CMD_SCRIPT))
 		use(p, TOPIC_EVENTS, by);
-	if (flags & CMD_SCRIPT)
-		use(p, TOPIC_READ_ONLY, by);
 }
 
 static void precede(struct plan *p, struct bound by)
 {
-	if (by.at >= p->least.at)
-		p->least = (struct bound){ by.at + 1, by.cmd };
+	p->least = MAX(p->least, by.at + 1);
 }
 
 static void follow(struct plan *p, struct bound by)
@@ -190,12 +177,10 @@ static void note_proxy_command(struct plan *p, const struct transaction_item *it
 	p->loads_users |= cmd->id == COMMAND_acl_load && proxy.settings.aclfile[0] != '\0';
 	if (is_of_rights && p->loads_users && by.at < p->last_key)
 		p->blind_login = cmd;
-	if (sets(it, "replica-read-only") && proxy.settings.replicaof[0] != '\0')
-		use(p, TOPIC_READ_ONLY, by); /* a script's writes are checked as it runs */
-	if (changes_subscriptions(cmd))
-		use_channels(p, it, by);
 	if (cmd->id == COMMAND_migrate && use_keys(p, it, by))
 		use(p, TOPIC_ANY_KEY, by);
+	else if (cmd->id != COMMAND_migrate && transaction_can_be_overtaken(cmd))
+		use_channels(p, it, by);
 }
 
 /* Returns true if the command is better run first, where nothing requires either side. A subscriber
@@ -275,20 +260,13 @@ static void find_bounds(struct plan *p, struct transaction *t)
 		follow(p, (struct bound){ p->first_effect, &command_table[COMMAND_watch] });
 	/* An early search repeats the whole EXEC, so no command may have run by then. */
 	if (t->searches.has_write_after_search &&
-	    (p->least.at == 0 || p->least.at > p->most.at || !transaction_searches_postpone(t)))
+	    (p->least == 0 || p->least > p->most.at || !transaction_searches_postpone(t)))
 		follow(p, (struct bound){ 0, &command_table[COMMAND_ft_search] });
 	for (size_t begin = 0, at = 0; begin < p->most.at && transaction_next(t, &at, &it);
 	     begin = at) {
 		if (p->last_key > 0 && it.cmd->where == RUN_PROXY && prefers_to_lead(p, &it, begin))
 			p->wanted = begin + 1;
 	}
-}
-
-static bool refuse_order(struct client *c, const struct command *cmd, const struct command *other)
-{
-	client_errorf(c, ERR_NO_PLACE, cmd->name, other != cmd ? " because of " : "",
-		      other != cmd ? other->name : "");
-	return false;
 }
 
 bool transaction_lead_plan(struct client *c, struct transaction *t, refusal_fn refuse)
@@ -299,15 +277,15 @@ bool transaction_lead_plan(struct client *c, struct transaction *t, refusal_fn r
 			  .first_key = SIZE_MAX,
 			  .first_write = SIZE_MAX };
 	find_bounds(&p, t);
-	const bool has_cut = p.least.at <= p.most.at;
-	if (!has_cut && !transaction_keys_may_lead(c, t, p.last_key))
-		return refuse_order(c, p.least.cmd, p.most.cmd);
-	if (p.blind_login)
-		return refuse_order(c, p.blind_login, &command_table[COMMAND_acl_load]);
-	const struct command *change = p.changes_rights ? transaction_forecast_rules(c, t) : NULL;
-	if (change)
-		return refuse_order(c, change, change);
-	t->cut = has_cut ? MAX(p.least.at, p.wanted) : 0;
+	const bool has_cut = p.least <= p.most.at;
+	if (p.blind_login) {
+		client_errorf(c, ERR_NO_PLACE, p.blind_login->name, " because of ",
+			      command_table[COMMAND_acl_load].name);
+		return false;
+	}
+	transaction_drop_rules(t, 0);
+	t->obstacle = has_cut ? NULL : p.most.cmd;
+	t->cut = has_cut ? MAX(p.least, p.wanted) : 0;
 	t->needs_forecast = p.changes_state;
 	t->is_unsent = t->is_leading = t->cut > 0;
 	t->has_set_up = p.first_effect < t->cut;

@@ -5,6 +5,7 @@
  *   SLOWLOG, other LATENCY            shard_info        only marks the place
  *   CONFIG SET                        shard_settings    applies to the rest of the request
  *   CONFIG RESETSTAT                  shard_resetstat
+ *   MIGRATE and subscriptions         shard_overtaken   only if no cut suits them
  *
  * The proxy still runs the command itself, in order with its other ones. What it records of the key
  * commands comes as notes, and takes effect in that order too. A REPLY_PLACE among them says which
@@ -71,10 +72,11 @@ void transaction_places_plan(struct transaction *t, size_t first_key, size_t las
 	for (size_t begin = 0, at = 0; transaction_next(t, &at, &it); begin = at) {
 		const bool is_reset = it.cmd->id == COMMAND_config_resetstat;
 		const bool is_set = it.cmd->id == COMMAND_config_set;
-		if (!is_set && !is_of_statistics(it.cmd))
+		const bool is_in_order = !t->obstacle && transaction_can_be_overtaken(it.cmd);
+		if (!is_set && !is_of_statistics(it.cmd) && !transaction_can_be_overtaken(it.cmd))
 			continue;
 		/* A shard that is down must fail only the reset. */
-		it.q.is_placed = it.q.shard != REFUSED &&
+		it.q.is_placed = it.q.shard != REFUSED && !is_in_order &&
 				 (begin < t->cut ? begin > first_key : begin < last_key) &&
 				 (!is_reset || shards_serving() == route_all_shards());
 		memcpy(t->queue.data + begin, &it.q, sizeof(it.q));

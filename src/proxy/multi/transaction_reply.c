@@ -128,12 +128,15 @@ static void end(struct client *c)
 	pubsub_release(c);
 }
 
-static void add_key_reply(struct transaction *t)
+/* For the command that begins at `at`. */
+static void add_key_reply(struct transaction *t, size_t at)
 {
 	if (!open_elements(t)) {
 		repeat_refusal(t);
 		return;
 	}
+	if (transaction_rules_at(t, at, &t->rules_used))
+		(void)next_element(t);
 	const struct arg reply = next_element(t);
 	if (reply.len > 0)
 		buf_append(&t->answer->reply, reply.ptr, reply.len);
@@ -240,6 +243,7 @@ static void lead(struct client *c, struct transaction_item *it, size_t at, trans
 	if (t->refuse)
 		transaction_judge(c, t, it, at, t->refuse);
 	transaction_keep_mode(c, t, it, at);
+	transaction_keep_rules(t, it, at, c->user);
 	if (waits_for_notes(it))
 		(void)stats_count_command(it->cmd, 0);
 	else if (it->q.is_placed)
@@ -258,8 +262,9 @@ static void end_second_walk(struct transaction *t)
 }
 
 /* The shards have answered a request that was sent at the cut. */
-static void begin_second_walk(struct transaction *t)
+static void begin_second_walk(struct client *c)
 {
+	struct transaction *t = c->answering;
 	struct buf *all = &t->answer->reply;
 	t->is_leading = false;
 	t->led = *all;
@@ -269,6 +274,8 @@ static void begin_second_walk(struct transaction *t)
 		resp_write_array_head(all, t->count);
 		return;
 	}
+	if (t->of_shards.len > 0 && t->of_shards.data[0] == '-')
+		transaction_log_logins(c, t);
 	buf_append(all, t->of_shards.data, t->of_shards.len);
 	t->at = t->queue.len;
 	end_second_walk(t);
@@ -293,7 +300,7 @@ static void follow(struct client *c, const struct transaction_item *it, transact
 	const struct arg own = { (const uint8_t *)t->led.data + step->reply_at,
 				 (uint32_t)(step[1].reply_at - step->reply_at) };
 	if (!transaction_is_ours(it)) {
-		add_key_reply(t);
+		add_key_reply(t, step->at);
 		return;
 	}
 	transaction_apply_notes(c, t, t->elements);
@@ -334,7 +341,7 @@ static void pass(struct client *c, struct transaction_item *it, size_t at, trans
 	c->exec_time_us = t->sent_us;
 	if (!transaction_is_ours(it)) {
 		transaction_count_substitute(it->cmd);
-		add_key_reply(t);
+		add_key_reply(t, at);
 		return;
 	}
 	transaction_apply_notes(c, t, t->elements);
@@ -359,7 +366,7 @@ void transaction_continue(struct client *c, transaction_run_fn run)
 		if (t->is_unsent)
 			add_step(c);
 		else if (t->is_leading)
-			begin_second_walk(t);
+			begin_second_walk(c);
 		const size_t at = t->at;
 		if (t->is_unsent && at >= t->cut) {
 			transaction_lead_send(c);

@@ -12,7 +12,7 @@ enum { LETTER_ALIGN = 8, KEEP_BYTES = 1 << 20 };
 enum { MESSAGE_COPIES = 3 }; /* at a time, on its way through the arena and a proxy */
 
 static struct post_stamps *given;
-static post_observer *observer;
+static post_observer *observer, *watcher;
 static void *observer_arg;
 
 void post_use_stamps(struct post_stamps *stamps)
@@ -53,6 +53,8 @@ uint64_t post_publish(struct shard *sh, enum channel_kind kind, const void *chan
 		      uint32_t channel_len, const void *message, size_t len)
 {
 	uint64_t links, by_pattern = 0;
+	if (watcher != NULL)
+		watcher(NULL, &(struct post_message){ kind, channel_len, channel, message, len });
 	uint64_t n = channels_count(sh, kind, channel, channel_len, &links);
 	if (kind == CHANNEL_EXACT)
 		n += channels_count_matching(sh, CHANNEL_PATTERN, channel, channel_len,
@@ -74,6 +76,11 @@ void post_observe(post_observer *fn, void *arg)
 {
 	observer = fn;
 	observer_arg = arg;
+}
+
+void post_watch(post_observer *fn)
+{
+	watcher = fn;
 }
 
 void post_deliver_all(struct shard *sh)

@@ -151,7 +151,8 @@ static void note_audited(struct worker *w, const struct exec *x)
 static void note_latency(struct worker *w, const struct command *cmd, uint64_t usec)
 {
 	if (cmd->id == COMMAND_shard_info || cmd->id == COMMAND_shard_settings ||
-	    cmd->id == COMMAND_shard_resetstat) {
+	    cmd->id == COMMAND_shard_resetstat || cmd->id == COMMAND_shard_overtaken ||
+	    cmd->id == COMMAND_shard_rules) {
 		note_place(w);
 		w->last_error_at = SIZE_MAX;
 		return;
@@ -195,7 +196,10 @@ void calls_note_denied(void *arg, const struct exec *x, enum acl_verdict verdict
 	if (index > 0)
 		buf_append(&payload, name->ptr,
 			   name->len < DENIED_NAME_MAX ? name->len : DENIED_NAME_MAX);
-	struct note n = { .kind = REPLY_DENIED, .len = (uint32_t)payload.len };
+	const uint32_t user_len = x->may.has_placed_rules ? x->may.user_name.len : 0;
+	if (user_len > 0)
+		buf_append(&payload, x->may.user_name.ptr, user_len);
+	struct note n = { .kind = REPLY_DENIED, .usec = user_len, .len = (uint32_t)payload.len };
 	note(w, &n, &payload);
 	buf_free(&payload);
 }

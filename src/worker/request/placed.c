@@ -2,11 +2,13 @@
 
 #include <string.h>
 
+#include "bulkhead/command/overtaken.h"
 #include "bulkhead/command/queries.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/script/script.h"
+#include "request/rules.h"
 
 static struct worker *worker;
 static void (*publish)(struct worker *w);
@@ -76,19 +78,6 @@ void placed_use_own_settings(struct worker *w)
 	w->placed_settings = NULL;
 }
 
-/* Runs x on the other participants, and drops their replies. Returns false if x has failed. */
-static bool run_on_others(struct exec *x)
-{
-	const size_t reply_at = x->reply->len;
-	uint64_t others = x->home ? x->home->shards & ~(1ull << x->sh->index) : 0;
-	for (; others != 0; others &= others - 1) {
-		if (!command_ship(x, (unsigned)__builtin_ctzll(others), false) || x->is_error)
-			return false;
-		x->reply->len = reply_at;
-	}
-	return true;
-}
-
 /* shard_settings TEXT. They last until the request ends: only the supervisor changes settings. */
 static void run_settings(struct exec *x)
 {
@@ -104,8 +93,21 @@ static void run_settings(struct exec *x)
 	}
 	use_settings(x->sh, &s);
 	worker->placed_settings = &s;
-	if (run_on_others(x))
+	if (command_run_on_others(x))
 		resp_write_ok(x->reply);
+}
+
+/* shard_rules TEXT, which is empty for a user without limits. EXEC passes x->may on. */
+static void run_rules(struct exec *x)
+{
+	const struct arg text = x->argv[1];
+	x->may.user = NULL;
+	x->may.user_name = (struct arg){ 0 };
+	x->may.has_placed_rules = true;
+	if (text.len == 0 || rules_read(worker, text.ptr, text.len, &x->may))
+		resp_write_ok(x->reply);
+	else
+		exec_error(x, ERR_MALFORMED_REQUEST);
 }
 
 /* Returns the command that x is to answer, or NULL. */
@@ -137,7 +139,7 @@ static void run_info(struct exec *x)
 	}
 	x->argv = &only_publish;
 	x->argc = 1;
-	const bool is_published = run_on_others(x);
+	const bool is_published = command_run_on_others(x);
 	x->argv = argv;
 	x->argc = argc;
 	exec_catch_up(x);
@@ -157,4 +159,6 @@ void placed_install(struct worker *w, void (*publish_memory)(struct worker *w))
 	worker = w;
 	command_set_handler(COMMAND_shard_settings, run_settings);
 	command_set_handler(COMMAND_shard_info, run_info);
+	command_set_handler(COMMAND_shard_rules, run_rules);
+	command_set_handler(COMMAND_shard_overtaken, overtaken_run);
 }

@@ -9,6 +9,8 @@
 bool rules_read(struct worker *w, const void *text, uint32_t len, struct permissions *ret)
 {
 	struct buf *known = &w->rules_text;
+	if (len > ACL_NAME_MAX + 1 + ACL_USER_BYTES_MAX)
+		return false;
 	bool is_known =
 		w->rules.selectors && known->len == len && memcmp(known->data, text, len) == 0;
 	if (!is_known) {

@@ -15,6 +15,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/command/overtaken.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/mutate.h"
@@ -88,8 +89,7 @@ static struct permissions permissions_of(const struct worker *w, const struct re
 static bool take_rules(struct worker *w, struct exec *x)
 {
 	const struct arg *rules = &x->argv[--x->argc];
-	return x->argc > 0 && rules->len <= ACL_NAME_MAX + 1 + ACL_USER_BYTES_MAX &&
-	       rules_read(w, rules->ptr, rules->len, &x->may);
+	return x->argc > 0 && rules_read(w, rules->ptr, rules->len, &x->may);
 }
 
 /* Private argument vector of the request; the worker checks again what it can, for the proxy is
@@ -426,6 +426,8 @@ void serve_request(struct worker *w, struct link *l, const struct request_head *
 	serve(w, l, head, position, is_void);
 	if (w->placed_settings)
 		placed_use_own_settings(w);
+	if (overtaken_is_watching)
+		overtaken_forget();
 	if (fenced_client != 0)
 		waiters_note_attempt(w, l, fenced_client);
 	if (is_read_only)
