@@ -13,3 +13,10 @@ def namespaces():
     from simulator import launch
     if obstacle := launch.obstacle():
         unavailable(obstacle)
+
+
+def pytest_sessionfinish(session, exitstatus):
+    """With this status, scripts/test reports the stage as one that the machine cannot run. CI still fails."""
+    from simulator import launch
+    if exitstatus == pytest.ExitCode.OK and launch.obstacle():
+        session.exitstatus = 77
