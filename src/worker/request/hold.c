@@ -31,8 +31,7 @@ static void give_up(struct worker *w, struct link *l)
 	const struct reply_ring *ring = &w->replies->ring[l->slot][l->index];
 	if (pos->generation != l->generation || ring->generation != l->generation)
 		return;
-	reply_ring_flag(w->replies, l->slot, l->index, ring->tail, pos->reply_tail,
-			REPLY_IS_UNCOMMITTED);
+	link_flag(w, l, ring->tail, pos->reply_tail, REPLY_IS_UNCOMMITTED);
 	l->held_count = 0;
 	if (ring->tail != pos->reply_tail)
 		link_hold(l, (struct held_replies){ GIVEN_UP, pos->applied, pos->reply_tail });
@@ -131,8 +130,7 @@ bool hold_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *r
 	uint64_t from = l->published_tail;
 	for (uint16_t flags; n < l->held_count && judge(w, &v, l->held[n].end, &flags); n++) {
 		if (flags != 0)
-			reply_ring_flag(w->replies, l->slot, l->index, from, l->held[n].reply_tail,
-					flags);
+			link_flag(w, l, from, l->held[n].reply_tail, flags);
 		from = l->held[n].reply_tail;
 	}
 	return link_release(l, n, applied, reply_tail);

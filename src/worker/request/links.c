@@ -66,6 +66,13 @@ void link_report(struct worker *w, unsigned slot, const char *why)
 	}
 }
 
+/* Nobody reads a dead proxy's ring, and an earlier worker may have released its pages. */
+void link_flag(struct worker *w, const struct link *l, uint64_t from, uint64_t to, uint16_t flags)
+{
+	if (!l->is_dead)
+		reply_ring_flag(w->replies, l->slot, l->index, from, to, flags);
+}
+
 void link_hold(struct link *l, struct held_replies now)
 {
 	struct held_replies *last = l->held_count > 0 ? &l->held[l->held_count - 1] : NULL;

@@ -17,6 +17,8 @@ void link_broken(struct worker *w, struct link *l, const char *why);
  * valid: what becomes of the rest is decided after its death, for all shards alike. */
 void link_report(struct worker *w, unsigned slot, const char *why);
 
+/* Adds flags to the link's replies between two positions of its ring. */
+void link_flag(struct worker *w, const struct link *l, uint64_t from, uint64_t to, uint16_t flags);
 /* Adds the link's positions to those that wait. Without a free place they replace the last. */
 void link_hold(struct link *l, struct held_replies now);
 /* Removes the oldest `count` of them and returns the last of those. False if `count` is 0. */

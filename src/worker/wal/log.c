@@ -602,8 +602,7 @@ bool log_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *re
 		n++;
 	if (n < l->held_count && log_words_refusal(words(w)) != 0) {
 		uint64_t from = n > 0 ? l->held[n - 1].reply_tail : l->published_tail;
-		reply_ring_flag(w->replies, l->slot, l->index, MAX(from, l->exempt_tail),
-				now.reply_tail, REPLY_IS_UNSAVED);
+		link_flag(w, l, MAX(from, l->exempt_tail), now.reply_tail, REPLY_IS_UNSAVED);
 		n = l->held_count;
 	}
 	return link_release(l, n, applied, reply_tail);
