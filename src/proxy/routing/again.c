@@ -126,7 +126,7 @@ void again_keep(struct pending *p, const struct request_head *head, uint32_t fla
 			a->args[i].data = slab_at(args[i].unit);
 			continue;
 		}
-		if (copied_bytes > 0)
+		if (copied_bytes > 0 && args[i].len > 0)
 			memcpy(at, args[i].data, args[i].len);
 		a->args[i].data = at;
 		at += args[i].len;
