@@ -25,6 +25,7 @@ class Round:
         self.faults = set()  # the kinds so far
         self.forgetful_hosts = set()  # may have lost writes that they had acknowledged
         self.has_lost_disk = False
+        self.exports = 0  # that are running
         self.is_over = False
         self.busy_until = 0  # clients are most active around the steps
         self._log_begin = report.log_size()

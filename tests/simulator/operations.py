@@ -37,8 +37,11 @@ def checkpoint(_deployment, node, _):
     return ctl(node, "checkpoint")
 
 
-def export(_deployment, node, _):
-    return ctl(node, "export", world.ROOT / "discarded.rdb")
+def export(deployment, node, _):
+    deployment.round.exports += 1
+    failure = ctl(node, "export", world.ROOT / "discarded.rdb")
+    deployment.round.exports -= 1
+    return failure
 
 
 def reload(_deployment, node, _):

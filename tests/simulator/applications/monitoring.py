@@ -15,6 +15,8 @@ class Monitoring(Application):
         while not self.round.is_over:
             node = self.rng.choice(self.deployment.nodes)
             for command in self.rng.sample(COMMANDS, 3):
+                if "KILL" in command and self.round.exports:
+                    continue  # an export is a replica's connection, as in Redis
                 node.ask(*command.split(), seconds=1)
             status, output = node.ctl(*(words := self.rng.choice(REPORTS).split()))
             try:
