@@ -184,7 +184,8 @@ static void run(struct exec *x, const struct compiled *c, uint32_t keys)
 	engine_run(push_script);
 }
 
-/* For a node with one shard. With several, the proxy stores texts and reports their use. */
+/* For a node with one shard. With several, the proxy stores texts and reports their use, but it
+ * does so before their transaction, and so before a flush in that. */
 static void cache_text(struct exec *x, const uint8_t sha[HASH_SHA1_SIZE], const struct arg *text)
 {
 	if (scripts_find(x->sh, sha) ||
@@ -206,7 +207,7 @@ void script_run_eval(struct exec *x)
 		return;
 	}
 	find_sha(x, text, sha);
-	if (x->shards == 1)
+	if (x->shards == 1 || scripts_were_just_flushed(x->sh))
 		cache_text(x, sha, text);
 	if (!x->is_error)
 		run(x, get_compiled(x, sha, text->ptr, text->len), keys);

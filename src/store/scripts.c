@@ -187,9 +187,21 @@ static void free_text(void *item, void *arg)
 	arena_free(arg, item);
 }
 
+static struct {
+	const struct shard *sh;
+	uint64_t tx;
+} last_flush;
+
+bool scripts_were_just_flushed(const struct shard *sh)
+{
+	return last_flush.sh == sh && last_flush.tx == sh->tx.begun_id;
+}
+
 void scripts_flush(struct shard *sh)
 {
 	struct scripts *s = touched(sh);
+	last_flush.sh = sh;
+	last_flush.tx = sh->tx.begun_id;
 	bool more = s->texts.table != NULL;
 	while (more)
 		(void)dict_shed(sh, &s->texts, free_text, sh, &more);

@@ -868,6 +868,23 @@ def test_migrate_may_follow_what_leaves_its_key_alone(server, start, obstacle):
     assert target.wire()("GET", A) == b"1"
 
 
+@OBSTACLE
+def test_migrate_may_follow_definitions(server, start, obstacle):
+    wire, target = server.wire(), start("redis")
+    wire("SET", A, 1)
+    library = "#!lua name=l\nredis.register_function('f', function() return 1 end)"
+    replies = behind(obstacle, wire, ("MIGRATE", "127.0.0.1", target.port, A, 0, 60000), ("FUNCTION", "LOAD", library), ("FUNCTION", "DELETE", "l"),
+                     ("FUNCTION", "FLUSH"), ("SCRIPT", "LOAD", "return 1"), ("SCRIPT", "FLUSH"))
+    assert replies[:4] == ["OK", b"l", "OK", "OK"] and target.wire()("GET", A) == b"1"
+
+
+def test_a_script_is_cached_after_a_flush_in_its_transaction(server):
+    wire, sha = server.wire(), "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
+    replies = transaction(wire, ("SCRIPT", "FLUSH"), ("EVAL", "return 1", 1, A), ("EVALSHA", sha, 1, B), ("SCRIPT", "EXISTS", sha))
+    assert replies == ["OK", 1, 1, [1]]
+    assert [wire("EVALSHA", sha, 1, key) for key in (A, B)] + [wire("SCRIPT", "EXISTS", sha)] == [1, 1, [1]]
+
+
 def test_a_failed_watch_precedes_a_refusal(server):
     wire = server.wire()
     wire("WATCH", A)

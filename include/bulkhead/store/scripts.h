@@ -94,6 +94,8 @@ const struct script_text *scripts_find(const struct shard *sh, const uint8_t sha
  * report their scripts again: old texts were dropped, or another tenth of the room is taken. */
 bool scripts_put(struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE], const void *text,
 		 uint32_t len, bool is_kept);
+/* Returns true if the open transaction has flushed the texts. */
+bool scripts_were_just_flushed(const struct shard *sh);
 /* For EVALSHA: makes the text the last to be dropped. */
 void scripts_use(struct shard *sh, const struct script_text *text);
 void scripts_flush(struct shard *sh);

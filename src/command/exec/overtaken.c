@@ -207,7 +207,9 @@ static bool has_unnamed_keys(const struct exec *y, int named)
 	const struct command *cmd = y->cmd;
 	if (named > 0)
 		return command_unnamed_shards(cmd, y->argc, y->argv, y->shards) != 0;
-	return (cmd->flags & (CMD_READONLY | CMD_WRITE)) && cmd->parent != COMMAND_function &&
+	const bool is_definition =
+		cmd->parent == COMMAND_function || cmd->id == COMMAND_shard_function_put;
+	return (cmd->flags & (CMD_READONLY | CMD_WRITE)) && !is_definition &&
 	       cmd->id != COMMAND_shard_search_cut;
 }
 
