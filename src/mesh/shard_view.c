@@ -28,6 +28,7 @@
 #include "sync/inbox.h"
 #include "sync/late/answer.h"
 #include "sync/late/case.h"
+#include "sync/late/terms.h"
 #include "sync/late/withdraw.h"
 #include "sync/libraries.h"
 #include "sync/push.h"
@@ -206,6 +207,8 @@ static void skip_scan(struct mesh *m, struct worker_channel *channel, uint64_t p
 
 static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 {
+	const struct vector *before = stored_get(&m->partition[p].applied);
+	const bool may_have_shrunk = before->count == 0 || !vector_includes(v, before);
 	withdraw_note_vector(m, p, v);
 	unawaited_note_vector(m, p, v);
 	stored_set(&m->partition[p].applied, v);
@@ -228,6 +231,8 @@ static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 	for (unsigned i = 0; i < m->links; i++) {
 		partset_add(&m->link[i]->ack.changed, p);
 		report_note_applied(m, m->link[i], p);
+		if (may_have_shrunk && terms_apply(m))
+			report_note_shrunk(m, m->link[i], p);
 	}
 }
 

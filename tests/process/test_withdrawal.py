@@ -6,6 +6,7 @@ import re
 import resource
 import signal
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
@@ -16,6 +17,7 @@ from harness import IS_LONG, await_event, long_or_short
 from test_export_memory import measure
 from test_failover import call, primary_of, try_call
 from test_history import FAR, Failover, conditions, confirm, converged, files, read, replay, run, saved, values
+from test_pipeline_order import stopped
 
 JOB, JOBS = "x" * 100_000, 220
 FILL = {"list": ("RPUSH", "{q}", JOB), "stream": ("XADD", "{q}", "*", "job", JOB), "string": ("APPEND", "{q}", JOB)}
@@ -406,6 +408,32 @@ def test_readers_see_no_part_after_a_restart_during_a_withdrawal(make_mesh):
     assert True not in shows(f.old)
     f.mesh.heal()
     watch_withdrawal(f.old, has_gone=True)
+
+
+def test_a_replica_drops_the_writes_that_their_origin_has_withdrawn_slowly(make_mesh):
+    """One shard has long finished, and would merge its epochs. The replica would then no longer look late."""
+    mesh = make_mesh([2, 2, 2], relayed=True, writers="primary", failover_quorum=1, peer_backlog_size="2mb")
+    old = primary_of(mesh)
+    new, replica = (node for node in mesh if node is not old)
+    keys = old.keys_on(0, 1) + old.keys_on(1, 60)
+    run(old, [("SET", key, "before") for key in keys])
+    confirm(old, 2)
+    mesh.partition([old, replica], [new])
+    primary_of([new])
+    run(old, [("SET", key, "unsent") for key in keys])
+    drop_wal(old)
+    for key in keys[:1] * 18 + keys[1:40]:  # each shard's list is full
+        run(old, ("SET", key, "x" * (1 << 20)))
+        confirm(old, 1)
+    run(old, [("SET", key, "unsent" * 1000) for key in keys])
+    confirm(old, 1)
+    run(new, ("SET", keys[-1], "new"))
+    mesh.heal()
+    await_event("the first shard has withdrawn",
+                lambda: any(int(p) < 128 for p in re.findall(r"partition (\d+) is merged\n", old.log())), every=0.001)
+    with stopped(old, "worker", 1):
+        time.sleep(3.5)  # the stable watermark lags by 2 s
+    assert values(converged(mesh, new)) == {**dict.fromkeys(keys, b"before"), keys[-1]: b"new"}
 
 
 @pytest.mark.parametrize("restarts", [False, True])

@@ -84,10 +84,13 @@ enum refusal whole_take_piece(const struct replica *r, struct comparison *c,
 	return REFUSAL_NONE;
 }
 
-/* Later writes of this node must not extend its span over those that are dropped here. */
+/* Later writes of this node must not extend its span over those that are dropped here, while a peer
+ * has them. So the next epoch begins now: no watermark from before the drop can merge the two. */
 static void drop(struct replica *r, unsigned partition)
 {
 	record_end_epoch(r, partition);
+	if (r->sh->now_ms > replicated_epoch_start_ms(r->sh, partition))
+		mut_partition_epoch(r->sh, partition, r->sh->now_ms);
 	staged_flush(r->sh, partition, EFFECT_ALL_DBS);
 	mut_partition_drop(r->sh, partition);
 	r->is_reported[partition] = false;

@@ -181,6 +181,12 @@ void report_note_applied(const struct mesh *m, struct peer_link *l, unsigned p)
 	}
 }
 
+void report_note_shrunk(const struct mesh *m, struct peer_link *l, unsigned p)
+{
+	if (!partset_has(&l->report.behind, p))
+		retarget(m, l, p, 0);
+}
+
 static void read_shard(struct remote_shard *shard, struct wire *in)
 {
 	shard->previous_ms = shard->clock_ms;

@@ -6,6 +6,8 @@
 void report_send(struct mesh *m, struct peer_link *l);
 void report_on_report(struct mesh *m, struct peer_link *l, struct wire *in);
 void report_note_applied(const struct mesh *m, struct peer_link *l, unsigned p);
+/* Call it when this node has dropped writes. The watermarks then wait for a peer that has them. */
+void report_note_shrunk(const struct mesh *m, struct peer_link *l, unsigned p);
 /* Forgets the link's target for the partition, and makes a new one if this node wants it. */
 void report_restart(const struct mesh *m, struct peer_link *l, unsigned p);
 /* The shard is about to receive a partition that its watermarks did not cover. */

@@ -11,7 +11,8 @@
  *   6. Its vector has shrunk, so it reconnects, like any node that has lost writes.
  *
  * The primary's vector never covers the withdrawn writes. So a replica that has some of them is
- * still late, and gets a case of its own, in which it drops them too.
+ * still late, and gets a case of its own, in which it drops them too. Until then the watermarks of
+ * their origin wait for it, since a merge of that node's epochs would cover them.
  *
  * Meanwhile the late node is torn, and closes its late partitions to readers (sync/whole/parts.c).
  *
