@@ -3,13 +3,13 @@
 #include "wal/kept_spills.h"
 
 #include <errno.h>
-#include <sys/stat.h>
 
 #include "disk/disk.h"
 #include "shm/segments.h"
 #include "systemd/fdstore.h"
 
-static int kept[BH_SHARDS_MAX]; /* descriptors plus 1 */
+static int kept[BH_SHARDS_MAX];           /* descriptors plus 1 */
+static struct stat status[BH_SHARDS_MAX]; /* as of their opening: the event loop asks no disk */
 
 static const char *store_name(uint32_t shard, char name[SEGMENT_NAME_BYTES])
 {
@@ -21,8 +21,11 @@ void kept_spills_adopt(const struct supervisor *sup)
 {
 	char name[SEGMENT_NAME_BYTES];
 
-	for (uint32_t i = 0; sup->is_adopted && i < sup->shards; i++)
+	for (uint32_t i = 0; sup->is_adopted && i < sup->shards; i++) {
 		kept[i] = fdstore_take(store_name(i, name)) + 1;
+		if (kept[i] != 0 && fstat(kept[i] - 1, &status[i]) != 0)
+			status[i] = (struct stat){ .st_nlink = 1 };
+	}
 }
 
 int kept_spills_get(const struct slot *worker)
@@ -32,9 +35,7 @@ int kept_spills_get(const struct slot *worker)
 
 bool kept_spills_is_unnamed(const struct slot *worker)
 {
-	struct stat st;
-
-	return fstat(kept_spills_get(worker), &st) == 0 && st.st_nlink == 0;
+	return kept[worker->index] != 0 && status[worker->index].st_nlink == 0;
 }
 
 /* No supervisor adopts a torn node, so its store does not matter. */
@@ -53,9 +54,15 @@ static int forget(const struct supervisor *sup, uint32_t shard)
 	return 0;
 }
 
-int kept_spills_replace(const struct slot *worker, int fd)
+int kept_spills_put(const struct slot *worker, int fd, const struct stat *st)
 {
+	struct stat *old = &status[worker->index];
 	char name[SEGMENT_NAME_BYTES];
+
+	if (kept[worker->index] != 0 && old->st_dev == st->st_dev && old->st_ino == st->st_ino) {
+		disk_release(DISK_DATA, fd);
+		return kept_spills_get(worker);
+	}
 	int err = forget(worker->sup, worker->index);
 
 	if (err == 0 && !nodepage_is_torn(worker->sup))
@@ -65,6 +72,7 @@ int kept_spills_replace(const struct slot *worker, int fd)
 		return err;
 	}
 	kept[worker->index] = fd + 1;
+	*old = *st;
 	return fd;
 }
 

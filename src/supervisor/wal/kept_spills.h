@@ -4,6 +4,8 @@
 #ifndef BULKHEAD_SUPERVISOR_WAL_KEPT_SPILLS_H
 #define BULKHEAD_SUPERVISOR_WAL_KEPT_SPILLS_H
 
+#include <sys/stat.h>
+
 #include "supervisor.h"
 
 /* Takes over the files of an adopted node. Once, before fdstore_discard(). */
@@ -14,9 +16,9 @@ int kept_spills_get(const struct slot *worker);
 /* Returns true if there is a file, and it belongs to no WAL. */
 bool kept_spills_is_unnamed(const struct slot *worker);
 
-/* Takes the descriptor, and returns it. Returns a negative errno if the service manager cannot be
- * told: the worker must then do without the file. */
-int kept_spills_replace(const struct slot *worker, int fd);
+/* Takes the descriptor, and returns the one that is kept for its file. Returns a negative errno if
+ * the service manager cannot be told: the worker must then do without the file. */
+int kept_spills_put(const struct slot *worker, int fd, const struct stat *st);
 
 /* Closes the files of the shards that a reshard has removed. */
 void kept_spills_trim(const struct supervisor *sup);

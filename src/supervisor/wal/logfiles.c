@@ -246,8 +246,9 @@ struct request {
 	struct disk_job job;
 	struct slot *worker;
 	uint32_t shard, generation;
-	int dir_fd; /* the server's */
-	int lock;   /* LOG_DIRECTORY: a copy of the slot's wal_lock, or -1 */
+	int dir_fd;        /* the server's */
+	int lock;          /* LOG_DIRECTORY: a copy of the slot's wal_lock, or -1 */
+	struct stat spill; /* LOG_SPILL: of the file */
 	struct archive_backlog backlog;
 	struct control_log answer;
 };
@@ -473,6 +474,17 @@ static void answer_lock(struct slot *worker, struct control_log *answer)
 	answer_to(worker, answer, fd);
 }
 
+/* Returns the result of the request. */
+static int identify_spill(struct request *r, int fd)
+{
+	if (r->answer.request != LOG_SPILL || fd < 0 || fstat(fd, &r->spill) == 0)
+		return fd;
+	const int err = -errno;
+
+	close(fd);
+	return err;
+}
+
 static int run_request(struct disk_job *job)
 {
 	struct request *r = (struct request *)job;
@@ -480,7 +492,7 @@ static int run_request(struct disk_job *job)
 
 	snprintf(name, sizeof(name), "%s/shard-%u", logswitch_dir(), r->shard);
 	const int dir = openat(r->dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	const int fd = dir < 0 ? -errno : perform(r, dir);
+	const int fd = dir < 0 ? -errno : identify_spill(r, perform(r, dir));
 
 	if (fd < 0 && !is_expected(r->answer.request, fd))
 		log_warn("%s/%s, file %" PRIu64 ": %s", r->worker->sup->dir, name, r->answer.number,
@@ -492,7 +504,9 @@ static int run_request(struct disk_job *job)
 
 static int run_without_log(struct disk_job *job)
 {
-	return log_open_unnamed_spill(((struct request *)job)->dir_fd);
+	struct request *r = (struct request *)job;
+
+	return identify_spill(r, log_open_unnamed_spill(r->dir_fd));
 }
 
 static void dispose(const struct request *r, int fd, bool is_wanted)
@@ -509,15 +523,6 @@ static void dispose(const struct request *r, int fd, bool is_wanted)
 	}
 }
 
-/* Takes the descriptor. Returns the one that is kept, or a negative errno. */
-static int keep_spill(const struct slot *worker, int fd)
-{
-	if (!is_same_file(fd, kept_spills_get(worker)))
-		return kept_spills_replace(worker, fd);
-	close(fd);
-	return kept_spills_get(worker);
-}
-
 static void on_request_done(struct disk_job *job, int fd)
 {
 	struct request *r = (struct request *)job;
@@ -528,7 +533,8 @@ static void on_request_done(struct disk_job *job, int fd)
 	if (r->backlog.is_exceeded)
 		archiver_note_gap(worker->sup);
 	if (is_wanted)
-		answer_to(worker, &r->answer, is_spill ? keep_spill(worker, fd) : fd);
+		answer_to(worker, &r->answer,
+			  is_spill ? kept_spills_put(worker, fd, &r->spill) : fd);
 	if (fd >= 0 && !is_spill)
 		dispose(r, fd, is_wanted);
 	if (r->lock >= 0)
