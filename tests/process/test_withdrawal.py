@@ -412,7 +412,7 @@ def test_readers_see_no_part_after_a_restart_during_a_withdrawal(make_mesh):
 
 def test_a_replica_drops_the_writes_that_their_origin_has_withdrawn_slowly(make_mesh):
     """One shard has long finished, and would merge its epochs. The replica would then no longer look late."""
-    mesh = make_mesh([2, 2, 2], relayed=True, writers="primary", failover_quorum=1, peer_backlog_size="2mb")
+    mesh = make_mesh([2, 2, 2], relayed=True, writers="primary", failover_quorum=1, peer_backlog_size="2mb", auto_aof_rewrite_percentage=0)
     old = primary_of(mesh)
     new, replica = (node for node in mesh if node is not old)
     keys = old.keys_on(0, 1) + old.keys_on(1, 60)
@@ -422,8 +422,8 @@ def test_a_replica_drops_the_writes_that_their_origin_has_withdrawn_slowly(make_
     primary_of([new])
     run(old, [("SET", key, "unsent") for key in keys])
     drop_wal(old)
-    for key in keys[:1] * 18 + keys[1:40]:  # each shard's list is full
-        run(old, ("SET", key, "x" * (1 << 20)))
+    for key in keys[1:31]:  # too much for the list
+        run(old, *(("SET", each, "x" * (1 << 20)) for each in (keys[0], key)))
         confirm(old, 1)
     run(old, [("SET", key, "unsent" * 1000) for key in keys])
     confirm(old, 1)
