@@ -172,7 +172,7 @@ int fdstore_remove(const char *name, bool may_wait)
 }
 
 /* FDPOLL=0: the store must not drop a descriptor for what it sees on it. */
-int fdstore_put(const char *name, int fd, bool may_wait)
+static int put(const char *name, int fd, const struct stat *st, bool may_wait)
 {
 	int stale = fdstore_take(name), err;
 
@@ -182,8 +182,20 @@ int fdstore_put(const char *name, int fd, bool may_wait)
 		if (err != 0)
 			return err;
 	}
-	inherit_note(name, fd);
+	inherit_note_file(name, fd, st);
 	return tell("FDSTORE=1\nFDPOLL=0", name, fd, may_wait);
+}
+
+int fdstore_put(const char *name, int fd, bool may_wait)
+{
+	struct stat st;
+
+	return fstat(fd, &st) == 0 ? put(name, fd, &st, may_wait) : -errno;
+}
+
+int fdstore_put_file(const char *name, int fd, const struct stat *st)
+{
+	return put(name, fd, st, false);
 }
 
 /* A second copy of something that is in use must not take the first one out of the store. */

@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/stat.h>
 
 #include "bulkhead/base/buf.h"
 
@@ -46,6 +47,8 @@ int fdstore_discard(bool may_wait);
  * (also without a manager, and then nothing is kept); -EAGAIN: try again later; or another negative
  * errno. may_wait: blocks for some seconds, for the start. */
 int fdstore_put(const char *name, int fd, bool may_wait);
+/* The same for a file on disk, whose status the caller has. Never blocks. */
+int fdstore_put_file(const char *name, int fd, const struct stat *st);
 
 /* Has the store close its copy. Returns like fdstore_put(). */
 int fdstore_remove(const char *name, bool may_wait);

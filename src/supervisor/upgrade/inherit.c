@@ -35,8 +35,12 @@ void inherit_note(const char *name, int fd)
 {
 	struct stat st;
 
-	if (fstat(fd, &st) != 0)
-		return;
+	if (fstat(fd, &st) == 0)
+		inherit_note_file(name, fd, &st);
+}
+
+void inherit_note_file(const char *name, int fd, const struct stat *st)
+{
 	if (fd >= note_count) {
 		int count = 2 * (fd + 1);
 
@@ -45,7 +49,7 @@ void inherit_note(const char *name, int fd)
 		note_count = count;
 	}
 	mem_free(notes[fd].name);
-	notes[fd] = (struct note){ mem_strdup(name), st.st_dev, st.st_ino };
+	notes[fd] = (struct note){ mem_strdup(name), st->st_dev, st->st_ino };
 }
 
 static bool is_noted(int fd)

@@ -7,10 +7,13 @@
 #define BULKHEAD_SUPERVISOR_UPGRADE_INHERIT_H
 
 #include <stdbool.h>
+#include <sys/stat.h>
 
 /* Passes `fd` to the successor under this name, unless it has been closed by then. The descriptor
  * stays the caller's. Names contain no blanks and need not be unique. */
 void inherit_note(const char *name, int fd);
+/* The same for a file whose status the caller has, since asking a disk for it can block. */
+void inherit_note_file(const char *name, int fd, const struct stat *st);
 
 /* Returns a descriptor that would be passed on under this name, or -1. It stays its owner's. */
 int inherit_find(const char *name);

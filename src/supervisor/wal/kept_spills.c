@@ -66,7 +66,7 @@ int kept_spills_put(const struct slot *worker, int fd, const struct stat *st)
 	int err = forget(worker->sup, worker->index);
 
 	if (err == 0 && !nodepage_is_torn(worker->sup))
-		err = fdstore_put(store_name(worker->index, name), fd, false);
+		err = fdstore_put_file(store_name(worker->index, name), fd, st);
 	if (err != 0) {
 		disk_release(DISK_DATA, fd);
 		return err;
