@@ -29,6 +29,7 @@
 #include "scheduling.h"
 #include "upkeep.h"
 #include "wal/log.h"
+#include "wal/spill_file.h"
 #include "worker.h"
 
 enum { EXPIRE_STEP_US = 500, LAZYFREE_STEP_US = 500 };
@@ -129,6 +130,7 @@ static void tick(void *arg)
 	waiters_tick(w);
 	links_tick(w);
 	log_tick(w);
+	spill_file_retry(w);
 	feed_host_tick();
 	search_host_tick(w);
 	saver_tick(w);

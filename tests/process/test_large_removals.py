@@ -245,9 +245,13 @@ def test_a_reply_needs_room_only_once(make_cluster, words, in_multi):
 SCATTERED = [element for i in range(200000) for element in (JOB, str(i).rjust(100, "x"))]
 
 
-def spill_bytes(node):
+def spill_files(node):
     """Without a WAL the file has no name."""
-    return sum(fd.stat().st_size for fd in Path("/proc", str(node.pid("worker")), "fd").iterdir() if "/spill" in str(fd.resolve()))
+    return [fd for fd in Path("/proc", str(node.pid("worker")), "fd").iterdir() if "/spill" in str(fd.resolve())]
+
+
+def spill_bytes(node):
+    return sum(fd.stat().st_size for fd in spill_files(node))
 
 
 def used(node):
@@ -330,6 +334,7 @@ def interrupt_removal(node):
     push(node.client(), SCATTERED)
     before = digest(node)
     leave_exact_room(node, 8 * MIB)
+    await_event("the worker has its file", lambda: spill_files(node), every=0.05)  # a busy service manager delays that
     link = node.client().connection_pool.make_connection()
     link.send_command("EVAL", "redis.call('LREM', KEYS[1], 0, ARGV[1]) while true do end", 1, "k", JOB)
     await_event("it loops", lambda: "a script has been running" in node.log(), every=0.02)

@@ -37,7 +37,6 @@
 #include "request/links.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
-#include "wal/spill_file.h"
 
 enum {
 	AWAIT_NS = 200000,
@@ -508,8 +507,6 @@ void log_turn(struct worker *w)
 	log_report(log);
 	if (wants_next(log))
 		log_ask_next(log);
-	if (log->wal.spill == NULL)
-		spill_file_retry(w);
 }
 
 void log_hurry(struct worker *w)
