@@ -547,6 +547,7 @@ static void check_programs(struct supervisor *sup, uint64_t client)
 	size_t argc = count_strings(origin.argv);
 	char **argv = mem_calloc(argc + 2, sizeof(*argv));
 
+	BH_ASSERT(argc > 0);
 	argv[0] = origin.program;
 	argv[1] = (char *)UPGRADE_CHECK_OPTION;
 	memcpy(argv + 2, origin.argv + 1, (argc - 1) * sizeof(*argv));
