@@ -344,13 +344,14 @@ def interrupt_removal(node):
 
 def assert_rolled_back(node, before):
     """The script runs again until it has ended three workers."""
-    def is_idle():
-        if str(answer_of(node.client(), "EXISTS", "k")).startswith("BUSY"):
+    def digest_between_runs():
+        reply = answer_of(node.client(), "DEBUG", "DIGEST")
+        if reply.startswith("BUSY"):
             node.await_successor(node.kill("worker", 0)[0])
-            return False
-        return True
-    await_event("the script is given up", is_idle)
-    assert "cold start" not in node.log().lower() and "rolled back the interrupted request" in node.log() and digest(node) == before
+            return None
+        return reply
+    assert await_event("the script is given up", digest_between_runs) == before
+    assert "cold start" not in node.log().lower() and "rolled back the interrupted request" in node.log()
 
 
 @pytest.mark.parametrize("appendonly, afterwards", [("no", "no"), ("no", "yes"), ("yes", "no")])
