@@ -665,5 +665,23 @@ static bool merge_part(struct object *o, struct slice part, struct slice state,
 	return true;
 }
 
-const struct part_type collection_parts = { list_parts, list_written, dump_part, merge_part,
-					    .has_ranges = false };
+static uint64_t known_bytes(struct object *o, struct slice part, struct slice state,
+			    const struct vector *seen)
+{
+	struct cell theirs = cell_make(o->r);
+	uint64_t bytes = 0;
+	bool has_new_item = false;
+	if (!cell_decode(&theirs, 0, state))
+		return 0;
+	CELL_EACH (item, &theirs) {
+		const bool is_known = vector_covers(seen, item->dot);
+		bytes += is_known ? item->value.len : 0;
+		has_new_item |= !is_known;
+	}
+	return has_new_item ? bytes : bytes + part.len;
+}
+
+const struct part_type collection_parts = {
+	list_parts,         list_written, dump_part, merge_part, .known_bytes = known_bytes,
+	.has_ranges = false
+};

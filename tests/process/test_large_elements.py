@@ -113,6 +113,10 @@ def test_a_comparison_needs_no_memory_on_either_side(make_mesh, kind, has_own_wr
         await_copy(source, node)
 
 
+def commands_with(elements, commands):
+    return [[re.sub(r"\b[OE]\b", lambda name: elements[name[0]], word) for word in command.split()] for command in commands.split(";")]
+
+
 # The commands before and during a partition. O and E are two large elements.
 CHANGES = {"set add": ("SADD q 1", "SADD q E"), "set remove": ("SADD q O", "SREM q O"), "set replace": ("SADD q O", "SREM q O; SADD q E"),
            "zset add": ("ZADD q 1 1", "ZADD q 1 E"), "zset score": ("ZADD q 1 O", "ZADD q 2 O"), "hash name": ("HSET q 1 1", "HSET q E 1"),
@@ -138,8 +142,7 @@ def test_a_large_element_is_merged_with_the_receivers_writes(make_mesh, change, 
     source, node = mesh = make_mesh([1, 1], relayed=True, writers="any", **{**ROOMY, "node_memory": "4gb"})
     copies = 2 if change == "key name" else 1  # its metadata has the name too
     limit, elements = (copies * mib + 39) * MIB * 8 // 7, {"O": "o" * (mib - 1) * MIB, "E": "x" * mib * MIB}
-    before, during = ([[re.sub(r"\b[OE]\b", lambda name: elements[name[0]], word) for word in command.split()]
-                       for command in commands.split(";")] for commands in CHANGES[change])
+    before, during = (commands_with(elements, commands) for commands in CHANGES[change])
     source.redis.set("{q}ballast", "b" * 16 * MIB)
     for command in before:
         source.redis.execute_command(*command)
@@ -158,6 +161,32 @@ def test_a_large_element_is_merged_with_the_receivers_writes(make_mesh, change, 
         else:
             await_copy(source, node, max(60, 2 * mib))
     assert "is paused" not in source.log() + node.log()
+
+
+REMOVED = {"set": ("SADD q 1 O", "SREM q O"), "zset": ("ZINCRBY q 1 O; ZADD q 1 1", "ZREM q O"), "hash name": ("HSET q 1 1 O 1", "HDEL q O"),
+           "hash value": ("HSET q f O", "HSET q f 1"), "list": ("RPUSH q 1 O", "RPOP q"), "string": ("SET q O", "SET q 1"),
+           "stream": ("XADD q * f O", "XADD q MAXLEN 1 * f 1"), "json": ('JSON.SET q $ {"f":"O"}', "JSON.SET q $.f 1"),
+           "json name": ('JSON.SET q $ {"a":{"O":1}}', "JSON.SET q $.a 1"), "whole set": ("SADD q 1 O", "DEL q")}
+
+
+@pytest.mark.parametrize("kind", long_or_short(list(REMOVED), ["set", "stream"]))
+def test_a_removed_element_needs_no_room_when_a_peer_still_has_it(make_mesh, kind):
+    """The peer cannot catch up first, because it has no room for the new string."""
+    node, peer = mesh = make_mesh([1, 1], relayed=True, writers="any", **ROOMY)
+    before, during = (commands_with({"O": "o" * 20 * MIB}, commands) for commands in REMOVED[kind])
+    for command in before:
+        node.redis.execute_command(*command)
+    await_copy(node, peer)
+    mesh.partition([node], [peer])
+    for command in *during, ("SET", "{q}new", "n" * 58 * MIB):
+        write_unsent(node, *command)
+    write_unsent(peer, "SET", "{q}own", 1)
+    lower_limit(node, 90 * MIB)
+    lower_limit(peer, 68 * MIB)
+    with within_limit(node, limit=90 * MIB):
+        mesh.heal()
+        await_event("the node has the peer's write", lambda: "is paused" in node.log() or try_call(node, "EXISTS", "{q}own") == 1, every=0.05)
+    assert "is paused" not in node.log()
 
 
 def test_recovery_replaces_an_element_that_does_not_fit_twice(make_cluster):

@@ -268,11 +268,24 @@ static uint64_t state_bytes(const struct task *task)
 	return (task->part.len > 0 ? task->part.len : task->key.len) + task->state.len;
 }
 
+/* Returns how much of a state can be new here. A peer that is behind still has the elements that
+ * this node has removed, and they do not return. */
+static uint64_t unknown_bytes(struct turn *t, const struct comparison *c, const struct task *task)
+{
+	struct key k;
+	struct object o = unit_object(t->r, t->partition, task, &k);
+	const struct part_type *parts = object_methods(&o)->parts;
+	if (task->part.len == 0 || parts->known_bytes == NULL)
+		return state_bytes(task);
+	return state_bytes(task) - parts->known_bytes(&o, task->part, task->state, &c->ours);
+}
+
 /* There is no memory to try a large element beside the data that the diff removes. The merge
  * validates it. */
 static void take_oversized(struct turn *t, struct comparison *c, const struct task *task)
 {
-	const uint64_t before = unit_bytes(t, task), after = state_bytes(task);
+	const uint64_t before = unit_bytes(t, task);
+	const uint64_t after = MIN(state_bytes(task), before + unknown_bytes(t, c, task));
 	task_put(&c->diff, task->kind, task, task->number);
 	if (task->kind == TASK_STATE) {
 		c->growth += (int64_t)after - (int64_t)before;

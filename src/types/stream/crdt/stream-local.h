@@ -123,6 +123,8 @@ bool stream_entries_merge(struct replicated_stream *s, struct slice state,
 /* Replaces `out` with the state of a range, which it narrows to one piece. */
 void stream_entries_dump_piece(const struct replicated_stream *s, struct stream_id low,
 			       struct stream_id *high, struct buf *out);
+/* Returns the length of the fields in a state whose dots `seen` covers. */
+uint64_t stream_entries_known_bytes(struct slice state, const struct vector *seen);
 /* Merges the state of a range, and copies only a piece of the stream at a time. */
 bool stream_entries_merge_range(struct replicated_stream *s, struct stream_id low,
 				struct stream_id high, struct slice state,

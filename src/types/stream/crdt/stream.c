@@ -653,8 +653,17 @@ static bool merge_part(struct object *o, struct slice part, struct slice state,
 		merge_range(o, STREAM_ID_MIN, STREAM_ID_MAX, wire_section(&entries), sides));
 }
 
-static const struct part_type parts = { list_parts, list_written, dump_part, merge_part,
-					.has_ranges = true };
+static uint64_t known_bytes(struct object *o, struct slice part, struct slice state,
+			    const struct vector *seen)
+{
+	(void)o;
+	return part.ptr[0] == PART_RANGE ? stream_entries_known_bytes(state, seen) : 0;
+}
+
+static const struct part_type parts = {
+	list_parts,        list_written, dump_part, merge_part, .known_bytes = known_bytes,
+	.has_ranges = true
+};
 
 /* The heads and groups come first. The entries then arrive like late ones. */
 static bool merge_piece(struct object *o, struct object *from, const struct sides *sides,

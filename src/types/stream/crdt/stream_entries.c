@@ -362,6 +362,19 @@ static bool check_state(struct slice state, const struct vector *seen)
 	return !in.is_bad;
 }
 
+uint64_t stream_entries_known_bytes(struct slice state, const struct vector *seen)
+{
+	struct wire in = wire_of(state);
+	uint64_t bytes = 0;
+	for (struct row row = { 0 }; next_row(&in, &row);) {
+		for (struct wire versions = wire_of(row.versions); versions.left > 0;) {
+			const struct version v = next_version(&versions);
+			bytes += vector_covers(seen, v.dot) ? v.fields.len : 0;
+		}
+	}
+	return bytes;
+}
+
 /* Turns the stream into the merged one, by ascending id. */
 struct rewrite {
 	struct replicated_stream *s;
