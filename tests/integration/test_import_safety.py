@@ -123,6 +123,14 @@ def test_the_old_data_is_kept_if_a_command_fails(node, tmp_path):
         import_ok(node, "--flush", backup)
 
 
+def test_a_flush_without_an_export_is_reported(node, tmp_path):
+    (tmp_path / "aof").write_bytes(SET)
+    node.wire()("SET", "old", 1)
+    code, _, err = ctl(node, "--flush", tmp_path / "aof", env={**os.environ, "TMPDIR": str(tmp_path / "absent")})
+    assert code == 0 and "warning: the old data is lost if this import fails: no file can be created in TMPDIR" in err, err
+    assert [node.wire()("EXISTS", name) for name in ("old", "a")] == [0, 1]
+
+
 def test_db_limits_the_flush(node, start, tmp_path):
     redis = start("redis", repl_diskless_sync_delay=0)
     redis.client(db=3).set("new", 1)

@@ -3,11 +3,14 @@ import contextlib
 import signal
 import socket
 import struct
+import subprocess
 
 import pytest
+import redis
 
 import harness
 from harness import await_event, receive, receive_line, resp
+from monitoring import program
 from test_connection_limits import FULL, STALLED, fixture_make_node, stopped_worker
 from test_discovery import await_primary, connect as connect_to, start
 from test_isolation import Outage
@@ -93,6 +96,26 @@ def test_replies_outlast_a_shutdown(make_node):
         assert [consume(consumer) for consumer, _ in consumers] == [count for _, count in consumers]
         assert node.process.wait(30) == 0
     assert "silent connections that had recent replies" in node.log()
+
+
+def test_redis_gives_a_silent_consumer_no_time_at_a_shutdown(tmp_path):
+    """It loses popped jobs there even if it reads to the end."""
+    port = harness.free_port()
+    admin = redis.Redis("127.0.0.1", port)
+
+    def is_up():
+        with contextlib.suppress(redis.ConnectionError):
+            return admin.ping()
+        return False
+
+    with subprocess.Popen([program("redis-server"), "--bind", "127.0.0.1", "--port", str(port), "--dir", tmp_path]) as server:
+        try:
+            await_event("it is up", is_up, every=0.05)
+            consumer = socket.create_connection(("127.0.0.1", port), 60)
+            prefetch(consumer, admin, MANY)
+        finally:
+            server.terminate()
+    assert server.returncode == 0 and consume(consumer) < MANY
 
 
 def test_a_client_that_does_not_read_holds_nothing_for_long(make_cluster):

@@ -183,6 +183,28 @@ def test_a_write_that_has_failed_does_not_run_when_the_shard_returns(make_cluste
     assert ask(links[0], ("INCRBY", there, 0), ("INCRBY", split, 0), ("INCRBY", here, 0)) == [":0", ":1", ":1"]
 
 
+@pytest.mark.parametrize("first", [0, 1])
+def test_a_split_write_that_has_failed_does_not_pass_a_later_write(make_cluster, tmp_path, first):
+    outage = Outage(make_cluster, tmp_path, shards=2, proxies=2, shard_timeout_ms=0)
+    cluster, client = outage.cluster, outage.cluster.client()
+    (there,), (here,) = cluster.keys_on(0, 1), cluster.keys_on(1, 1)
+    links = cluster.connect_to_proxies(1)
+    (early,), (late,) = links[first], links[1 - first]
+
+    def send(link, name, *arguments):
+        link.sendall(resp(name, *arguments))
+        await_event("it is queued", lambda: name in [c["cmd"] for c in client.client_list()])
+
+    outage.begin(0)
+    send(early, "mset", there, 1, here, 1)
+    client.config_set("shard-timeout-ms", 1)
+    assert replies(early, 1) == [MAY_TAKE_EFFECT]
+    client.config_set("shard-timeout-ms", 0)
+    send(late, "incrby", there, 10)
+    outage.end(0)
+    assert replies(late, 1) == [":11"]
+
+
 def test_a_write_whose_reply_died_with_its_worker_is_not_denied(make_cluster, tmp_path):
     state = tmp_path / "disk"
     state.write_text("g")

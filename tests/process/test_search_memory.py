@@ -59,6 +59,16 @@ def test_a_document_waits_alone_for_memory(make_cluster, text, room):
     assert "does not fit" not in node.log()
 
 
+def test_a_drop_deletes_a_key_that_is_too_large_to_index(make_cluster):
+    """It fits the schema, so Redis would have indexed and deleted it."""
+    node = make_cluster(shards=1, maxmemory=0, node_memory="128mb")
+    client = indexed(node)
+    client.hset("d:large", "t", " ".join(map(str, range(1000000, 2000000))))
+    assert client.execute_command(*COUNT) == [3] and figure(client, "indexing_failures") == 1
+    client.execute_command("FT.DROPINDEX", "i", "DD")
+    assert client.dbsize() == 0
+
+
 def test_a_document_that_there_is_no_memory_to_return(make_cluster):
     node = make_cluster(shards=1, maxmemory=0)
     client = indexed(node, 0)
