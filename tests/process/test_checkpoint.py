@@ -171,6 +171,26 @@ def test_a_damaged_checkpoint(make_cluster, tmp_path):
     assert digest(cluster) == before
 
 
+@pytest.mark.parametrize("wal", ["damaged", "removed"])
+def test_a_damaged_first_checkpoint_is_no_new_shard(make_cluster, wal):
+    """After a reshard, an import or a repair, the first file already holds data."""
+    cluster = make_cluster(shards=2, **logged("always"))
+    cluster.client().set("key", "value")
+    cluster.ctl("reshard", "1")
+    assert cluster.stop() == 0
+    (first,) = checkpoints(cluster, 0)
+    assert int(first.stem) == 1
+    for path in first, *segments(cluster, 0):
+        with open(path, "r+b") as file:
+            file.write(b"x" * 200)
+        if path != first and wal == "removed":
+            path.unlink()
+    cluster.expect_errors(r"is corrupt at offset", r"cannot start", r"is held", r"exit 78")
+    cluster.launch()
+    assert cluster.process.wait(60) == 78
+    assert f"{first.name} is corrupt at offset 0, and the WAL does not reach back" in cluster.log()
+
+
 def test_long_elements(make_cluster):
     """Longer than what a start reads at once: the first of a shard, and two in a row."""
     cluster = make_cluster(shards=1, enable_debug_command="yes", **logged())

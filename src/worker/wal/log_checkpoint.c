@@ -122,7 +122,7 @@ void log_check_reach(const struct worker_log *log, const struct wal_files *files
 {
 	bool is_there = index->count > 0;
 	/* Without a checkpoint nothing has ever been removed. */
-	bool is_new = !is_there && files->base == 0 && files->first <= 1;
+	bool is_new = !is_there && files->base == 0 && files->first <= 1 && log->damaged == 0;
 	/* No damage that could be cut off: every start would stop there again. */
 	if (index->end.verdict == WAL_DAMAGED)
 		log_refuse_files(log, 0,
