@@ -801,8 +801,10 @@ def test_tracking_is_foreseen(server, obstacle, options, later, expected):
     wire, other = server.wire(), server.wire()
     behind(obstacle, wire, ("GET", A), ("HELLO", 3), ("CLIENT", "TRACKING", "ON", *options), later, ("MGET", B, C), ("SET", B, 1))
     other("MSET", A, 1, C, 1)
-    other("FLUSHALL")
     told = []
+    while len(told) < len(expected):  # one shard's report of the flush could overtake another's of a key
+        told += wire.read()[1]
+    other("FLUSHALL")
     while (keys := wire.read()[1]) is not None:
         told += keys
         assert len(told) <= len(expected)
