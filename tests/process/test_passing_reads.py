@@ -4,7 +4,7 @@ import select
 import pytest
 
 from harness import await_event
-from test_pipeline_order import allow_early_reply, call, connect, pipeline, stopped
+from test_pipeline_order import Connection, allow_early_reply, call, connect, pipeline, stopped
 
 KEY, OTHER, FLAG = "b", "f", "a"  # in two partitions of shard 0; on shard 1
 
@@ -23,7 +23,8 @@ def node(make_cluster):
 @pytest.mark.parametrize("commands", [[("SET", KEY, 1)], [("GET", KEY), ("EXPIRE", KEY, 9)],
                                       [("MULTI",), ("INCR", KEY), ("EXPIRE", KEY, 9), ("EXEC",)]], ids=lambda commands: commands[0][0])
 def test_other_keys_are_read_while_a_batch_is_unfinished(node, commands):
-    (writer, reader), _ = connect(node, 2)
+    (writer, reader), (foreign, _) = connect(node, 2)
+    call(foreign, "PING")  # the other proxy declares itself idle only after it has sent its last reply
     call(reader, "SET", OTHER, "old")
     with stopped(node, "worker", 0):
         send_batch(writer, reader, *commands)
@@ -106,8 +107,9 @@ def test_a_read_waits_for_a_batch_that_follows_a_group_with_a_script(make_cluste
     """The script can write on any shard of its group."""
     node = make_cluster(shards=4, proxies=2)
     (key, source), (flag,), (first, target), (second, _) = (node.keys_on(shard, n) for shard, n in enumerate([2, 1, 2, 2]))
-    (writer, reader, scripter), _ = connect(node, 3)
-    sha = introduce_script(scripter, flag)
+    (writer, reader), _ = connect(node, 2)
+    sha = introduce_script(writer, flag)
+    scripter = Connection(0, timeout=60, sock=node.connect_to_proxies(1)[0][0])  # a slow request would keep its next one out of a group
     with stopped(node, "worker", 0):
         pipeline(scripter, ("SUNIONSTORE", target, source), ("EVALSHA", sha, 2, first, second, key))
         call(writer, "PING")
