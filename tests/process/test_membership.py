@@ -185,7 +185,7 @@ def test_an_unknown_member_saves_the_writes_that_can_no_longer_be_merged(make_me
     def write_and_lose_disk(times):
         for _ in range(times):
             await_online([seed, other])
-            seed.await_state("ready")
+            seed.await_catch_up()  # it is ready without the data if its peer is slow
             count = seed.client().incr("{t}count")
             await_event("the write arrives", lambda count=count: other.redis.get("{t}count") == str(count), every=0.02)
             assert seed.stop() == 0
@@ -194,7 +194,7 @@ def test_an_unknown_member_saves_the_writes_that_can_no_longer_be_merged(make_me
 
     write_and_lose_disk(9)
     await_online([seed, other])
-    seed.await_state("ready")
+    seed.await_catch_up()
     leave_a_write_with_the_unknown_member(mesh)
     write_and_lose_disk(8)
     since = time.monotonic() + 2  # by which the seed merges its epochs
