@@ -1,11 +1,10 @@
 """A command that only removes data runs on a full node, and needs little memory beside its reply (ADR 188)."""
 import resource
-from pathlib import Path
 
 import pytest
 
 from cluster import await_equal
-from harness import await_event, long_or_short
+from harness import await_event, descriptors, long_or_short
 from memory_watch import MemoryWatch
 from test_export_memory import contents, loaded, measure, run_exporter
 from test_failover import try_call
@@ -247,11 +246,16 @@ SCATTERED = [element for i in range(200000) for element in (JOB, str(i).rjust(10
 
 def spill_files(node):
     """Without a WAL the file has no name."""
-    return [fd for fd in Path("/proc", str(node.pid("worker")), "fd").iterdir() if "/spill" in str(fd.resolve())]
+    return [fd for fd, name in descriptors(node.pid("worker")).items() if "/spill" in name]
 
 
 def spill_bytes(node):
     return sum(fd.stat().st_size for fd in spill_files(node))
+
+
+def await_spilled_undo(node):
+    """A script that is held up counts as slow before its first command."""
+    await_event("the undo records are in the file", lambda: spill_bytes(node) > 20 * MIB, every=0.02)
 
 
 def used(node):
@@ -315,11 +319,12 @@ def test_a_successor_rolls_spilled_undo_back(make_cluster, appendonly):
     push(client, SCATTERED)
     before = digest(node)
     leave_exact_room(node, 8 * MIB)
+    await_event("the worker has its file", lambda: spill_files(node), every=0.05)
     link = node.client().connection_pool.make_connection()
     link.send_command("EVAL", "redis.call('LREM', KEYS[1], 0, ARGV[1]) while true do end", 1, "k", JOB)
     for run_count in 1, 2, 3:
         await_event("it loops", lambda count=run_count: node.log().count("a script has been running") == count, every=0.02)
-        assert spill_bytes(node) > 20 * MIB
+        await_spilled_undo(node)
         node.kill("worker", 0)
     with pytest.raises(Exception, match="WORKERLOST"):
         link.read_response()
@@ -338,7 +343,7 @@ def interrupt_removal(node):
     link = node.client().connection_pool.make_connection()
     link.send_command("EVAL", "redis.call('LREM', KEYS[1], 0, ARGV[1]) while true do end", 1, "k", JOB)
     await_event("it loops", lambda: "a script has been running" in node.log(), every=0.02)
-    assert spill_bytes(node) > 20 * MIB
+    await_spilled_undo(node)
     return link, before
 
 
