@@ -47,19 +47,30 @@ def crash_with_unsent(old, *commands):
     old.crash()
 
 
+def allow_failover(nodes, is_allowed):
+    """A primary that a loaded machine holds up is not replaced while one of its peers refuses that."""
+    for node in nodes:
+        run(node, ("CONFIG", "SET", "down-after-milliseconds", 2000 if is_allowed else 120000))
+
+
 class Failover:
-    """Both primaries lead while they are apart, so the former one can take its time to write. A third node stays with the successor."""
+    """Both primaries lead while they are apart, so the former one can take its time to write. A third node stays with the successor,
+    and allows no further failover."""
 
     def __init__(self, make_mesh, *before, shards=(2, 3), prepare=lambda node: None, **options):
         quorum = {"failover_quorum": 1} if len(shards) > 2 else {}
         self.mesh = make_mesh(shards, relayed=True, writers="primary", **quorum, **options)
         self.old = primary_of(self.mesh)
         rest = [node for node in self.mesh if node is not self.old]
+        patient = rest if quorum else []
+        allow_failover(patient, False)
         prepare(self.old)
         run(self.old, ("SET", "first", 1), *before)
         confirm(self.old, len(rest))
+        allow_failover(patient, True)
         self.mesh.partition([self.old], rest)
         self.new = primary_of(rest)
+        allow_failover(set(patient) - {self.new}, False)
         self.replica = next((node for node in rest if node is not self.new), None)
         self.states = self.replica and states_received(self.replica)
 

@@ -7,8 +7,10 @@ import signal
 import pytest
 
 from harness import await_event, process_state
+from test_export_memory import measure
 from test_failover import ask, call, connection, fail_over, primary_of, try_call
-from test_history import WITH_REPLICA, Failover, confirm, converged, crash_with_unsent, is_torn, read, run, saved, states_received, values
+from test_history import (WITH_REPLICA, Failover, allow_failover, confirm, converged, crash_with_unsent, is_torn, read, run, saved,
+                          states_received, values)
 from test_large_family import await_same_data
 
 KEYS = [f"k{i}" for i in range(8)]  # on all shards
@@ -33,6 +35,7 @@ def test_a_replica_stays_whole_and_in_service(make_mesh, options):
     crash_with_unsent(old, [("RPUSH", QUEUE, "unsent"), mset("unsent")], [("SET", "session", "old"), ("SET", "token", "old")])
     new = primary_of([node for node in mesh if node is not old])
     replica, = (node for node in mesh if node not in (old, new))
+    allow_failover([replica], False)
     run(new, ("SET", "session", "new"))
     before, busy, numbers = states_received(replica), [f"busy{i}" for i in range(8)], itertools.count()
     old.launch()
@@ -78,7 +81,7 @@ def test_a_large_merge_is_forwarded(make_mesh, way):
 
 def test_a_replica_without_room_for_the_delta_takes_a_state_sync(make_mesh):
     f = fail_with_jobs(make_mesh, 3000, 1500, node_memory="1gb", peer_backlog_size="2mb")
-    run(f.replica, ("CONFIG", "SET", "node-memory", "80mb"))
+    measure(f.replica, 80 << 20)
     f.mesh.heal()
     await_event("the jobs arrive", lambda: read(f.replica, "LLEN", QUEUE) == 4500, every=0.02)
     await_same_data(f.mesh)
@@ -134,6 +137,8 @@ def test_a_failure_between_the_shards_deltas_leaves_no_part(make_mesh, fault_pro
         node.programs, node.environment = fault_programs, {"BULKHEAD_FAULT": "joint.ended:1:stop"}
         node.expect_errors("killed by SIGKILL")
     f = Failover(lambda *_, **__: mesh.start(), mset("before"))
+    if victim in ("gossip", "replica"):
+        allow_failover([f.replica], False)
     unsent = "u" * (600 if way == "held" else 50000)
     run(f.old, mset(unsent))
     pids = f.new.pids()
@@ -189,6 +194,7 @@ def test_a_merge_that_no_replica_got_is_no_unsent_write(make_mesh):
     run(f.old, ("XADD", "stream", "2-1", "f", "unsent"))
     run(f.new, ("SET", "other", 1))
     assert call(f.new, "WAITAOF", 1, 1, 60000) == [1, 1]
+    allow_failover([f.replica], True)  # the setting outlasts the crash
     f.replica.crash()
     f.old.crash()
     disk = shutil.copytree(f.old.directory, f.old.directory.with_name("disk"), ignore=shutil.ignore_patterns("*.ctl", f.old.log_path.name))

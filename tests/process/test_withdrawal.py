@@ -16,7 +16,7 @@ import redis
 from harness import IS_LONG, await_event, long_or_short
 from test_export_memory import measure
 from test_failover import call, primary_of, try_call
-from test_history import FAR, Failover, conditions, confirm, converged, files, read, replay, run, saved, values
+from test_history import FAR, Failover, allow_failover, conditions, confirm, converged, files, read, replay, run, saved, values
 from test_pipeline_order import stopped
 
 JOB, JOBS = "x" * 100_000, 220
@@ -415,6 +415,7 @@ def test_a_replica_drops_the_writes_that_their_origin_has_withdrawn_slowly(make_
     mesh = make_mesh([2, 2, 2], relayed=True, writers="primary", failover_quorum=1, peer_backlog_size="2mb", auto_aof_rewrite_percentage=0)
     old = primary_of(mesh)
     new, replica = (node for node in mesh if node is not old)
+    allow_failover([replica], False)
     keys = old.keys_on(0, 1) + old.keys_on(1, 60)
     run(old, [("SET", key, "before") for key in keys])
     confirm(old, 2)
