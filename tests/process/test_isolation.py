@@ -1,6 +1,7 @@
 """A shard that is frozen or down does not affect the others, and operators and clients are told about it."""
 import os
 import re
+import select
 import signal
 import time
 
@@ -190,19 +191,23 @@ def test_a_split_write_that_has_failed_does_not_pass_a_later_write(make_cluster,
     (there,), (here,) = cluster.keys_on(0, 1), cluster.keys_on(1, 1)
     links = cluster.connect_to_proxies(1)
     (early,), (late,) = links[first], links[1 - first]
+    increment = ("INCRBY", there, 10)
 
-    def send(link, name, *arguments):
-        link.sendall(resp(name, *arguments))
-        await_event("it is queued", lambda: name in [c["cmd"] for c in client.client_list()])
+    def is_queued():
+        """A proxy refuses it until its next tick has applied the setting."""
+        late.sendall(resp(*increment))
+        return not select.select([late], [], [], 0.3)[0] or replies(late, 1) != [NOT_EXECUTED]
 
     outage.begin(0)
-    send(early, "mset", there, 1, here, 1)
+    early.sendall(resp("MSET", there, 1, here, 1))
+    await_event("it is queued", lambda: "mset" in [c["cmd"] for c in client.client_list()])
     client.config_set("shard-timeout-ms", 1)
     assert replies(early, 1) == [MAY_TAKE_EFFECT]
     client.config_set("shard-timeout-ms", 0)
-    send(late, "incrby", there, 10)
+    await_event("the later write is queued", is_queued)
     outage.end(0)
-    assert replies(late, 1) == [":11"]
+    reply = replies(late, 1)
+    assert (ask(late, increment) if reply == [NOT_EXECUTED] else reply) == [":11"]
 
 
 def test_a_write_whose_reply_died_with_its_worker_is_not_denied(make_cluster, tmp_path):

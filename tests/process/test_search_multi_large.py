@@ -76,8 +76,8 @@ def test_many_large_documents(make_cluster, first, index, shards):
 
 @pytest.mark.parametrize("first", FIRSTS)
 def test_many_small_documents(make_cluster, first):
-    call, count = indexed(make_cluster(2)), 100_000
-    script = f"for i = 1, {count} do redis.call('HSET', 'd:' .. i, 'n', ARGV[1], 'body', ('.'):rep(350), 'u', ARGV[1]) end"
+    call, count = indexed(make_cluster(2)), long_or_short(100_000, 25_000)
+    script = f"for i = 1, {count} do redis.call('HSET', 'd:' .. i, 'n', ARGV[1], 'body', ('.'):rep({35_000_000 // count}), 'u', ARGV[1]) end"
     total = "FT.AGGREGATE h * LOAD 1 u GROUPBY 0 REDUCE SUM 1 @n AS n REDUCE SUM 1 @u AS u"
     assert searches_of(call, first, [["EVAL", script, 0, 2], total, ["EVAL", script, 0, 3]]) == [[1, ["n", str(2 * count), "u", str(2 * count)]]]
 
