@@ -35,6 +35,7 @@ bool publish_has_new_acks(const struct gossip *g)
 	const struct gossip_definition_acks *acks =
 		&g->page->definition_acks[g->page->acks_version & 1];
 	return mesh_acked_version(g->mesh) != g->acked_version ||
+	       mesh_depositions(g->mesh) != g->depositions ||
 	       mesh_users_committed(g->mesh) != acks->users_committed;
 }
 
@@ -44,6 +45,10 @@ void publish_acks(struct gossip *g)
 	struct gossip_acks *acks = &g->page->acks[version & 1];
 	struct gossip_definition_acks *definitions = &g->page->definition_acks[version & 1];
 	unsigned peers = 0;
+	if (mesh_depositions(g->mesh) != g->depositions) {
+		g->page->depositions += mesh_depositions(g->mesh) - g->depositions;
+		g->depositions = mesh_depositions(g->mesh);
+	}
 	for (unsigned slot = 0; slot < MESH_PEERS_MAX; slot++) {
 		if (mesh_slot_node(g->mesh, slot) == 0)
 			continue;

@@ -267,6 +267,7 @@ struct written {
 	struct partset earlier;     /* before that */
 	unsigned earlier_count;     /* the reply of that WAIT */
 	bool has_scripts;           /* since its last WAIT */
+	uint16_t reign;             /* of its first write that no peer is known to have; 0: none */
 	uint64_t undeclared_writes; /* of all shards, before the first of those scripts */
 };
 

@@ -110,6 +110,7 @@ struct primary {
 	struct leadership_record shown[BH_PARTITIONS]; /* to clients, while unconfirmed */
 	struct leadership_record previous[BH_PARTITIONS];
 	uint64_t revoked_us;
+	uint64_t depositions; /* mesh_depositions() */
 	struct handover handover;
 	enum handover_kind handover_kind; /* as in the routes */
 

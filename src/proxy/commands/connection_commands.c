@@ -113,7 +113,10 @@ void proxy_wait(struct client *c, uint32_t argc, const struct arg *argv)
 		return;
 	struct peer_wait *wait = peer_wait_create(c, replicas, false);
 	if (c->capture || peer_wait_is_over(wait)) {
-		reply_int(c, peer_wait_count(wait));
+		if (peer_wait_error(wait) != NULL)
+			client_error(c, peer_wait_error(wait));
+		else
+			reply_int(c, peer_wait_count(wait));
 		peer_wait_destroy(wait);
 		return;
 	}
@@ -150,6 +153,11 @@ void proxy_waitaof(struct client *c, uint32_t argc, const struct arg *argv)
 		return;
 	}
 	saving_begin(&saving, c, local > 0, replicas);
+	if ((refusal = peer_wait_error(saving.peers)) != NULL) {
+		client_error(c, refusal);
+		saving_end(&saving);
+		return;
+	}
 	if (c->capture || saving_is_over(&saving)) {
 		saving_write(&saving, c, client_reply(c));
 		saving_end(&saving);

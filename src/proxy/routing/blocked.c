@@ -419,11 +419,19 @@ static void suspend(const struct blocked *b, struct client *c)
 	buf_free(&command);
 }
 
+static const char *error_of(const struct blocked *b)
+{
+	struct peer_wait *wait = b->saving ? b->saving->peers : b->peers;
+	if (b->ending == ENDS_BY_ERROR || b->ending == ENDS_BY_DENIAL)
+		return b->ending == ENDS_BY_ERROR ? UNBLOCKED : b->denial;
+	return wait ? peer_wait_error(wait) : NULL;
+}
+
 static void write_ending(const struct blocked *b)
 {
 	struct pending *p = b->pending;
-	if (b->ending == ENDS_BY_ERROR || b->ending == ENDS_BY_DENIAL) {
-		const char *text = b->ending == ENDS_BY_ERROR ? UNBLOCKED : b->denial;
+	const char *text = error_of(b);
+	if (text) {
 		resp_write_error(&p->reply, text);
 		stats_count_error(text, strlen(text));
 	} else if (b->saving) {

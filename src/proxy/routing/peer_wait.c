@@ -7,9 +7,14 @@
 #include "routing/feed_node.h"
 #include "session/session.h"
 
+#define ERR_DEPOSED \
+	"UNCERTAIN another node has taken over by a failover, so this connection's last writes " \
+	"may be lost"
+
 struct peer_wait {
 	int64_t wanted;
 	bool is_durable;
+	bool is_deposed;
 	uint64_t client;
 	struct written written;
 	struct feed_status feed; /* on a standalone node, which counts its Redis replicas */
@@ -20,6 +25,7 @@ struct peer_wait {
 
 static uint32_t waits;
 static int gossip_bell = -1;
+static uint16_t noted_reign = 1;
 
 void peer_wait_attach(int bell)
 {
@@ -52,8 +58,20 @@ static uint64_t undeclared_writes(void)
 	return sum;
 }
 
+static uint16_t current_reign(void)
+{
+	return (uint16_t)(atomic_load(&proxy.gossip->depositions) % UINT16_MAX + 1);
+}
+
+void peer_wait_note_reign(void)
+{
+	noted_reign = current_reign();
+}
+
 void peer_wait_note(struct client *c, const struct partset *partitions, bool is_script)
 {
+	if (c->written.reign == 0)
+		c->written.reign = noted_reign;
 	partset_join(&c->written.recent, partitions);
 	if (is_script && !c->written.has_scripts) {
 		c->written.has_scripts = true;
@@ -80,6 +98,8 @@ struct peer_wait *peer_wait_create(struct client *c, int64_t wanted, bool is_dur
 	w->is_durable = is_durable;
 	w->client = c->id;
 	w->written = c->written;
+	if (w->written.reign == 0)
+		w->written.reign = noted_reign;
 	if (proxy.gossip == NULL)
 		w->feed = feed_status(feed_node());
 	if (is_durable) /* what an earlier WAIT has counted may not be on disk */
@@ -100,6 +120,8 @@ void peer_wait_destroy(struct peer_wait *w)
 	if (w == NULL)
 		return;
 	struct client *c = client_find(w->client);
+	if (c != NULL && (w->is_deposed || (w->count > 0 && w->count >= w->wanted)))
+		c->written.reign = 0;
 	if (c != NULL && !w->is_durable) {
 		partset_join(&c->written.earlier, &c->written.recent);
 		c->written.recent = (struct partset){ 0 };
@@ -156,7 +178,9 @@ static uint64_t redis_acks_version(void)
 unsigned peer_wait_count(struct peer_wait *w)
 {
 	unsigned count = proxy.gossip != NULL ? count_now(w) : count_redis_replicas(w);
-	if (count > w->count)
+	if (proxy.gossip != NULL && w->written.reign != current_reign())
+		w->is_deposed |= w->count == 0 || w->count < w->wanted;
+	else if (count > w->count)
 		w->count = count;
 	return w->count;
 }
@@ -168,7 +192,13 @@ int64_t peer_wait_wanted(const struct peer_wait *w)
 
 bool peer_wait_is_over(struct peer_wait *w)
 {
-	return peer_wait_count(w) >= w->wanted;
+	return peer_wait_count(w) >= w->wanted || w->is_deposed;
+}
+
+const char *peer_wait_error(struct peer_wait *w)
+{
+	(void)peer_wait_count(w);
+	return w->is_deposed ? ERR_DEPOSED : NULL;
 }
 
 bool peer_wait_has_news(void)

@@ -6,6 +6,10 @@
  *
  * Under a replication factor each partition has its own peers, so the proxy notes which partitions
  * a connection has written. The count is then the smallest for any one of them.
+ *
+ * After a failover, peers also acknowledge the writes that their new primary has rejected. So
+ * acknowledgements count only in the reign of the write. A reign ends when this node loses any
+ * partition other than by a handover.
  */
 #ifndef BULKHEAD_PROXY_ROUTING_PEER_WAIT_H
 #define BULKHEAD_PROXY_ROUTING_PEER_WAIT_H
@@ -21,6 +25,9 @@ struct peer_wait;
 void peer_wait_attach(int bell);
 void peer_wait_ring_gossip(void);
 
+/* Call it before reading the routes by which writes are admitted. */
+void peer_wait_note_reign(void);
+
 /* In cluster mode: the client is about to write to these partitions. A script may write
  * to others too. If any script does before the WAIT, that covers all partitions of this node. */
 void peer_wait_note(struct client *c, const struct partset *partitions, bool is_script);
@@ -34,6 +41,8 @@ void peer_wait_destroy(struct peer_wait *w);
 unsigned peer_wait_count(struct peer_wait *w);
 int64_t peer_wait_wanted(const struct peer_wait *w);
 bool peer_wait_is_over(struct peer_wait *w);
+/* Returns the error that replaces the count if the reign has ended first, or NULL. */
+const char *peer_wait_error(struct peer_wait *w);
 
 /* True if a wait exists and acknowledgements have changed since this last returned true. */
 bool peer_wait_has_news(void);
