@@ -74,27 +74,35 @@ def fill(bench: ModuleType, servers: list[Any], data: Data, elements: int) -> No
                 await_replies(server, connection)
 
 
+def start_member(bench: ModuleType, options: argparse.Namespace) -> Any:
+    """A member needs the WAL. The default backlog would fill up, and hide the cost per element."""
+    settings = {"node-id": 1, "peer-port": bench.free_port(), "cluster-secret": "a secret for benchmarks",
+                "peer-backlog-size": "1mb"}
+    return bench.bulkhead(options, "everysec", settings=settings)
+
+
 def measure(bench: ModuleType, options: argparse.Namespace, data: Data) -> None:
     elements = max(1000, int(data.elements * options.scale))
     with contextlib.ExitStack() as stack:
         servers = []
-        for name in ("redis", "valkey", None):
-            servers.append(shapes.start_peer(bench, name) if name else bench.bulkhead(options))
+        for start in (lambda: shapes.start_peer(bench, "redis"), lambda: shapes.start_peer(bench, "valkey"),
+                      lambda: bench.bulkhead(options), lambda: start_member(bench, options)):
+            servers.append(start())
             stack.callback(servers[-1].stop)
         time.sleep(bench.REST_SECONDS)
         before = [server.pss() for server in servers]
         fill(bench, servers, data, elements)
         time.sleep(bench.REST_SECONDS)
         after = [server.pss() for server in servers]
-        allocated = bench.used_memory(servers[-1]) / elements
+        allocated = bench.used_memory(servers[2]) / elements
     each = [(b - a) / elements for a, b in zip(before, after)]
-    print(f"| {elements:,} {data.title} | {each[0]:.1f} | {each[1]:.1f} | {each[2]:.1f} "
-          f"| {each[2] / min(each[:2]):.2f} × | {allocated:.1f} | "
+    print(f"| {elements:,} {data.title} | {each[0]:.1f} | {each[1]:.1f} | "
+          + "".join(f"{own:.1f} | {own / min(each[:2]):.2f} × | " for own in each[2:]) + f"{allocated:.1f} | "
           + " / ".join(f"{total / 2**20:.0f}" for total in after) + " |", flush=True)
 
 
 def run(bench: ModuleType, options: argparse.Namespace, rows: list[Data]) -> None:
-    print("\n| data | Redis 8.8: bytes each | Valkey 9.1 | Bulkhead | to the smaller | allocated "
-          "| whole server, MiB |\n" + "|---" * 7 + "|")
+    print("\n| data | Redis 8.8: bytes each | Valkey 9.1 | Bulkhead | to the smaller | a member | to the smaller | allocated "
+          "| whole server, MiB |\n" + "|---" * 9 + "|")
     for data in rows:
         measure(bench, options, data)
