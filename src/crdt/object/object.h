@@ -88,8 +88,8 @@ struct part_type {
 		      const struct sides *sides);
 	/* Optional. Appends the state without the values that a node with that vector ignores. */
 	void (*omit_known)(struct slice state, const struct vector *seen, struct buf *out);
-	/* For a type without that. Returns how much of the name and the state belongs to writes that
-	 * the vector covers. A node with that vector has them or has removed them. */
+	/* For a type without that. Returns how much of the name and the state belongs to writes
+	 * that the vector covers. A node with that vector has them or has removed them. */
 	uint64_t (*known_bytes)(struct object *o, struct slice part, struct slice state,
 				const struct vector *seen);
 	bool has_ranges; /* one call of list() covers every value of the type */
