@@ -186,6 +186,7 @@ def test_adopting_a_rule_checks_the_configuration(make_mesh):
     await_event("the restart is refused", lambda: "restart for the colocate rule refused" in joining.log())
     (joining.directory / "bulkhead.conf").write_text("")
     await_event("it restarts", lambda: "restarting to adopt it" in joining.log())
+    first.await_peers(1)  # the restart ends a control connection to the other node
     joining.await_peers(1)
 
 
