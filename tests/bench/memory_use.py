@@ -77,7 +77,7 @@ def fill(bench: ModuleType, servers: list[Any], data: Data, elements: int) -> No
 def start_member(bench: ModuleType, options: argparse.Namespace) -> Any:
     """A member needs the WAL. The default backlog would fill up, and hide the cost per element."""
     settings = {"node-id": 1, "peer-port": bench.free_port(), "cluster-secret": "a secret for benchmarks",
-                "peer-backlog-size": "1mb"}
+                "peer-backlog-size": "1mb", "writers": "any"}
     return bench.bulkhead(options, "everysec", settings=settings)
 
 

@@ -26,7 +26,8 @@ class Bench:
 
         def start():
             settings = {"node-id": len(nodes) + 1, "peer-port": ports[len(nodes)], "cluster-secret": "a secret for benchmarks",
-                        "peers": " ".join(f"127.0.0.1:{port}" for port in ports), "consistency": consistency}
+                        "peers": " ".join(f"127.0.0.1:{port}" for port in ports), "consistency": consistency,
+                        "writers": "primary" if consistency == "strong" else "any"}
             nodes.append(self.bench.bulkhead(self.options, "everysec", settings=settings))
             return nodes[-1]
         try:

@@ -251,7 +251,7 @@ class Cluster:
     """One bulkheadd with its roles, in a directory of its own."""
 
     def __init__(self, directory, shards=2, proxies=1, *, config="", rlimits=None, cgroup=None,
-                 manager=None, programs=None, environment=None, **settings):
+                 manager=None, programs=None, environment=None, has_member_defaults=False, **settings):
         self.directory = Path(directory)
         self.directory.mkdir(parents=True, exist_ok=True)
         self.shards = shards
@@ -271,6 +271,7 @@ class Cluster:
         self.manager = manager
         self.programs = programs or BIN  # another build's
         self.environment = environment  # of all roles; None: this process'
+        self.has_member_defaults = has_member_defaults  # see _member_environment()
         self.port = 0
         self.process = None
         self.log_path = self.directory / "log"
@@ -310,9 +311,22 @@ class Cluster:
                 return self
         raise AssertionError("no free port found in five tries")
 
+    def _member_environment(self):
+        """Most tests write to any member and give each its own users, so that is what a member gets unless the test names
+        something else or sets has_member_defaults. These are variables, because older releases ignore those that they do not know."""
+        settings = self.settings
+        if self.has_member_defaults or "node_id" not in settings:
+            return {}
+        has_primary = settings.get("consistency") == "strong" or (
+            settings.get("replication_factor") and not settings.get("replication_factor_max"))
+        values = {"replicate_users": "no"} | ({} if has_primary else {"writers": "any"})
+        return {f"BULKHEAD_{name.upper()}": value for name, value in values.items()
+                if name not in settings and name.replace("_", "-") not in self.config}
+
     def launch(self):
         """Starts the supervisor and waits for nothing."""
-        options = {"env": {**os.environ, **self.environment}} if self.environment else {}
+        environment = {**self._member_environment(), **(self.environment or {})}
+        options = {"env": {**os.environ, **environment}} if environment else {}
         with open(self.log_path, "ab") as log:
             self.process = (self.manager or subprocess).Popen(
                 self._command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log,

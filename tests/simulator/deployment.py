@@ -68,6 +68,7 @@ class Deployment:
     def _settings_of(self, host):
         settings = dict(self.settings)
         if self.mode.is_cluster:
+            settings = {"replicate-users": "no"} | ({} if self.mode.has_primary else {"writers": "any"}) | settings
             settings |= {"node-id": host, "peer-bind": world.address(host), "cluster-secret": "5e" * 32,
                          "peers": " ".join(f"{world.address(peer + 1)}:{PEER_PORT}" for peer in range(self.mode.nodes))}
         if self.setup["archive"]:
