@@ -471,3 +471,22 @@ def test_changing_the_mode_loses_nothing(make_mesh):
         counter.join()
     total = str(sum(len(counter.numbers) for counter in counters))
     await_event("every increment counts", lambda: all(call(node, "GET", "n") == total for node in mesh))
+
+
+def test_a_successor_waits_for_a_busy_replica_that_has_confirmed_writes(make_mesh):
+    mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", worker_stall_ms=600000, peer_backlog_size="1mb")
+    old = primary_of(mesh)
+    lagging, busy = (node for node in mesh if node is not old)
+    mesh.partition([lagging], [old, busy])
+    with connection(old.port) as link:
+        assert ask(link, "SET", "order", "paid") == "OK"
+        for _ in range(40):  # gossip would pass on what the backlog still holds
+            assert ask(link, "SET", "page", "x" * 50000) == "OK" and ask(link, "WAIT", 1, 0) == 1
+    os.kill(busy.pid("worker", 0), signal.SIGSTOP)  # to gossip, that is a slow read
+    time.sleep(3)  # it reports the shard as stalled after 2 s
+    old.crash()
+    mesh.partition([old], [lagging, busy])
+    await_event("it leads, or says why not", lambda: try_call(lagging, "ROLE")[0] == "master" and try_call(lagging, "SET", "new", 1) == "OK"
+                or f"node {busy.node_id} has writes that this node lacks" in lagging._admin("health")[1], every=0.1)
+    os.kill(busy.pid("worker", 0), signal.SIGCONT)
+    assert call(primary_of([lagging, busy]), "GET", "order") == "paid"

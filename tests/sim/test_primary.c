@@ -520,7 +520,6 @@ static void elect_a_lagging_node(void)
 	finish(1);
 }
 
-/* The old primary still has the quorum, and learns of the new record through node 3. */
 /* The first successor's workers are too slow to mark its term, and it gives the role up. */
 static void hand_over_before_leading(void)
 {
@@ -543,6 +542,7 @@ static void hand_over_before_leading(void)
 	finish(2);
 }
 
+/* The old primary still has the quorum, and learns of the new record through node 3. */
 static void force_beside_a_primary(void)
 {
 	start_with_a(3);
@@ -633,7 +633,7 @@ static void reload_a_shard(void)
 	sim_heal_and_finish();
 }
 
-/* The primary loses writes that only a peer's dead shard has, and cannot wait for them. */
+/* The primary loses writes that only a peer's dead shard has, and waits for them. */
 static void resume_beside_a_dead_shard(void)
 {
 	start_with_a(2);
@@ -642,8 +642,9 @@ static void resume_beside_a_dead_shard(void)
 	sim_run(300 * MS);
 	disk_power_off(a, LOSE_TAIL, 10 * MS);
 	sim_run(10 * SECOND);
-	ck_assert_ptr_eq(primary_of(0), a);
-	ck_assert_int_eq(node_status(a)->primary.own.reason, REASON_RESTART);
+	ck_assert_ptr_null(primary_of(0));
+	sim_run(15 * SECOND);
+	ck_assert(primary_of(0) != NULL && node_has(primary_of(0), sim.writes - 1));
 	sim_heal_and_finish();
 }
 

@@ -1,5 +1,5 @@
 /* `writers = primary` while a peer's writes cannot be merged: memory and disk are short, or
- * it is loading. */
+ * it is loading or busy. */
 #include "bulkhead/base/mem.h"
 #include "../unit/test_child.h"
 #include "causal.h"
@@ -267,6 +267,42 @@ START_TEST(test_unmerged_a_loading_node_is_awaited_only_after_an_absence)
 }
 END_TEST
 
+/* Only one replica has the last write, and its worker is busy when the primary dies. Returns the
+ * other replica. */
+static struct node *lose_the_primary_beside_a_busy_node(enum setup setup)
+{
+	start(setup);
+	set_memory(800);
+	struct node *old = primary_of(0), *lagging = &sim.node[old->index == 0],
+		    *busy = &sim.node[old->index == 2 ? 1 : 2];
+	isolate(lagging);
+	push_jobs(40); /* more than the backlog holds */
+	(void)workload_increment(old, 0);
+	sim_run(100 * MS);
+	ck_assert(node_has(busy, sim.writes - 1) && !node_has(lagging, sim.writes - 1));
+	node_worker(busy, sim.tag[0].partition)->resume_us = sim.now_us + 12 * SECOND;
+	sim_run(3 * SECOND);
+	node_kill_gossip(old, 60 * SECOND);
+	lagging->blocked_until_us[busy->index] = busy->blocked_until_us[lagging->index] = 0;
+	sim_run(5 * SECOND);
+	sim_require(!has_primary() || node_has(primary_of(0), sim.writes - 1),
+		    "the new primary is behind");
+	return lagging;
+}
+
+START_TEST(test_unmerged_a_busy_replica_with_confirmed_writes_is_awaited)
+{
+	for (enum setup setup = SOLE; setup <= SPREAD; setup++) {
+		struct node *lagging = lose_the_primary_beside_a_busy_node(setup);
+		ck_assert_ptr_nonnull(
+			strstr(node_status(lagging)->primary.obstacle, "busy or down"));
+		sim_run(10 * SECOND);
+		ck_assert(has_primary() && node_has(primary_of(0), sim.writes - 1));
+		finish();
+	}
+}
+END_TEST
+
 #ifdef BH_FAULT
 static void ignore_a_loading_node(void)
 {
@@ -303,6 +339,7 @@ int main(void)
 		TEST_SLOW(test_unmerged_retries_neither_end_the_pause_nor_fill_the_primary),
 		TEST_SLOW(test_unmerged_a_primary_that_cannot_merge_names_a_successor),
 		TEST_SLOW(test_unmerged_a_loading_node_is_awaited_only_after_an_absence),
+		TEST_SLOW(test_unmerged_a_busy_replica_with_confirmed_writes_is_awaited),
 #ifdef BH_FAULT
 		TEST_SLOW(test_unmerged_catches_a_planted_old_primary),
 #endif

@@ -73,12 +73,43 @@ static const char *find_health_failure(struct mesh *m)
 	return pr->host.has_no_proxy ? "no proxy runs" : NULL;
 }
 
-/* Returns true if the peer's writes cannot arrive, so that waiting would prevent a failover. */
+/* Returns true if the peer has writes of a third node, or of this one, that this node lacks. WAIT
+ * may have confirmed those because of that peer alone. It never counts the node that took a write,
+ * so the peer's own writes are either on another node too, or unconfirmed. */
+static bool may_have_confirmed(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	const struct vector *ours = stored_get(&m->partition[p].applied),
+			    *theirs = stored_get(&l->report.latest[p]);
+	for (const struct span *s = theirs->span; s < theirs->span + theirs->count; s++) {
+		if (stamp_node(s->last) != l->peer->node_id && !vector_covers_span(ours, s))
+			return true;
+	}
+	return false;
+}
+
+/* Returns true if this node may lead without the peer's writes, because they cannot arrive.
+ *
+ * A shard that is busy, down or loading sends nothing. This node still waits for it, however long
+ * that takes, if it may have the only copy of confirmed writes. In strong mode, Raft's election
+ * protects those. */
 static bool is_unobtainable(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	const bool stays_torn = l->parts.may_undo && partset_has(&l->report.behind, p) &&
 				elapsed_us(m, l->report.target[p].since_us) > UNDO_PATIENCE_US;
-	return report_shard(l, p)->is_stalled || partset_has(&l->primary.deferred, p) || stays_torn;
+	const bool is_dispensable = report_shard(l, p)->is_stalled &&
+				    (m->consensus != NULL || !may_have_confirmed(m, l, p));
+	return is_dispensable || partset_has(&l->primary.deferred, p) || stays_torn;
+}
+
+const struct peer_link *election_stalled_peer(const struct mesh *m, unsigned p)
+{
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		if (reach_hears(m, l) && report_shard(l, p)->is_stalled &&
+		    !is_unobtainable(m, l, p))
+			return l;
+	}
+	return NULL;
 }
 
 /* Returns true if this node would have to fetch the peer's writes while clients wait. A former

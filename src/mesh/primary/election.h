@@ -17,6 +17,8 @@ unsigned election_best_peer(const struct mesh *m, unsigned p);
 unsigned election_best_peer_within(const struct mesh *m, unsigned p, uint64_t silence_us);
 /* Returns a peer whose agreement or writes this node needs before it leads, or NULL. */
 const struct peer_link *election_awaited(const struct mesh *m, unsigned p);
+/* Returns a peer whose stalled shard has writes that this node needs before it leads, or NULL. */
+const struct peer_link *election_stalled_peer(const struct mesh *m, unsigned p);
 /* Claims the vacant partitions for which this node is the best, and activates its records. */
 void election_step(struct mesh *m);
 

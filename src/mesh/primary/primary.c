@@ -245,6 +245,22 @@ static bool is_awaited_in_vain(const struct mesh *m)
 	return parts_are_stuck(m) && l != NULL && partset_is_empty(&l->primary.stance.writing);
 }
 
+/* Returns a peer whose stalled shard keeps this node from a partition that nobody writes. */
+static const struct peer_link *find_stalled_peer(const struct mesh *m)
+{
+	struct partset unwritten = partset_without(m->ownership.serves, &m->primary.active);
+	for (unsigned i = 0; i < m->links; i++) {
+		if (reach_hears(m, m->link[i]))
+			unwritten = partset_without(unwritten, &m->link[i]->primary.stance.writing);
+	}
+	PARTSET_EACH (p, &unwritten) {
+		const struct peer_link *l = election_stalled_peer(m, p);
+		if (l != NULL)
+			return l;
+	}
+	return NULL;
+}
+
 static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 {
 	const struct primary *pr = &m->primary;
@@ -252,6 +268,7 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 	const unsigned p = partset_next(&waiting, 0);
 	const struct peer_link *l = p < BH_PARTITIONS ? election_awaited(m, p) : NULL;
 	const struct peer_link *blocker = p < BH_PARTITIONS ? unmerged_blocker(m, p) : NULL;
+	const struct peer_link *stalled = find_stalled_peer(m);
 	if (pr->stance.has_resigned)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "this node hears %u of the %u members that failover-quorum requires",
@@ -263,6 +280,12 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 	else if (!partset_is_empty(&pr->vacant) &&
 		 priority_bars_all_heard(m, partset_next(&pr->vacant, 0)))
 		snprintf(text, MESH_ERROR_SIZE, ALL_BARRED_ADVICE);
+	else if (stalled != NULL)
+		snprintf(
+			text, MESH_ERROR_SIZE,
+			"node %u has writes that this node lacks, in a shard that is busy or down: "
+			"wait, or stop that node to go on without them",
+			stalled->peer->node_id);
 	else if ((!partset_is_empty(&pr->vacant) || p < BH_PARTITIONS || is_awaited_in_vain(m)) &&
 		 election_lacks_parts(m))
 		snprintf(text, MESH_ERROR_SIZE, parts_are_stuck(m) ? STUCK_ADVICE : TORN_ADVICE);
