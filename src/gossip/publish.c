@@ -1,4 +1,5 @@
 /* The writer of the gossip page (mesh/page.h). */
+#include "bulkhead/base/clock.h"
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/mesh/barrier.h"
 #include "bulkhead/mesh/clock_check.h"
@@ -46,7 +47,7 @@ void publish_acks(struct gossip *g)
 	struct gossip_definition_acks *definitions = &g->page->definition_acks[version & 1];
 	unsigned peers = 0;
 	if (mesh_depositions(g->mesh) != g->depositions) {
-		g->page->depositions += mesh_depositions(g->mesh) - g->depositions;
+		g->page->deposed_ms = clock_mono_ms();
 		g->depositions = mesh_depositions(g->mesh);
 	}
 	for (unsigned slot = 0; slot < MESH_PEERS_MAX; slot++) {

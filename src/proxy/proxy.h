@@ -263,11 +263,13 @@ enum grouping {
 
 /* The partitions that a client has written, for WAIT in cluster mode. */
 struct written {
-	struct partset recent;      /* since its last WAIT */
-	struct partset earlier;     /* before that */
-	unsigned earlier_count;     /* the reply of that WAIT */
-	bool has_scripts;           /* since its last WAIT */
-	uint16_t reign;             /* of its first write that no peer is known to have; 0: none */
+	struct partset recent;   /* since its last WAIT */
+	struct partset earlier;  /* before that */
+	unsigned earlier_count;  /* the reply of that WAIT */
+	bool has_scripts;        /* since its last WAIT */
+	bool is_uncertain;       /* a failover may have lost the unconfirmed writes */
+	bool is_warned;          /* a WAIT has said so since its last write */
+	uint64_t unconfirmed_ms; /* the time of its first write that no WAIT has confirmed, or 0 */
 	uint64_t undeclared_writes; /* of all shards, before the first of those scripts */
 };
 

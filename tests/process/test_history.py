@@ -777,8 +777,8 @@ def test_cluster_mode(make_mesh):
     assert saved(old) == [["SET {t}session two", "SET {t}other 1"]]
 
 
-@pytest.mark.parametrize("wait", ["WAIT 1", "WAITAOF 1 1"])
-def test_a_wait_confirms_no_write_that_the_successor_rejects(make_mesh, wait):
+@pytest.mark.parametrize("wait, restart", [("WAIT 1", None), ("WAITAOF 1 1", None), ("WAIT 1", "restart proxy 0"), ("WAIT 1", "upgrade")])
+def test_a_wait_confirms_no_write_that_the_successor_rejects(make_mesh, wait, restart):
     """In cluster mode the connections outlast the failover. One waits through it, and one only afterwards."""
     mesh = make_mesh([1, 2, 1], relayed=True, writers="primary", cluster_enabled="yes", failover_quorum=1)
     await_spread(mesh)
@@ -795,7 +795,11 @@ def test_a_wait_confirms_no_write_that_the_successor_rejects(make_mesh, wait):
         await_event("the slot is back", lambda: call(old, "EXISTS", "{t}session") == 0, every=0.05)
         with pytest.raises(redis.ResponseError, match="UNCERTAIN"):
             early.read_response()
-        assert "UNCERTAIN" in str(ask(late, *wait.split(), 0))
+        if restart:
+            old.ctl(*restart.split())
+        for link in late, late, early:  # clients repeat a WAIT that has failed
+            assert "UNCERTAIN" in str(ask(link, *wait.split(), 0))
+        assert ask(safe, *wait.split(), 0) in confirmed
         for link in early, late, safe:
             await_event("it takes a write", lambda link=link: ask(link, "SET", "{t}new", 1) == "OK", every=0.05)
             assert ask(link, *wait.split(), 0) in confirmed

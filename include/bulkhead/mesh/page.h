@@ -93,9 +93,9 @@ struct gossippage {
 	struct gossip_definition_acks definition_acks[2];
 	_Atomic uint64_t term_ms; /* mesh_term_ms(); stored before the routes of that term */
 	_Alignas(64) struct gossip_closed closed;
-	/* The sum of mesh_depositions() of all gossip processes. It is stored after the routes that
-	 * show the loss, and before the acknowledgements that follow it. */
-	_Alignas(64) _Atomic uint64_t depositions;
+	/* clock_mono_ms() when mesh_depositions() last rose, or 0. The clock is read after the
+	 * routes that show the loss are published, and stored before the next acknowledgements. */
+	_Alignas(64) _Atomic uint64_t deposed_ms;
 };
 _Static_assert(sizeof(struct gossippage) <= GOSSIPPAGE_BYTES, "fits its segment");
 

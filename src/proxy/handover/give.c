@@ -31,6 +31,7 @@
 #include "pubsub/pubsub.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
+#include "routing/peer_wait.h"
 #include "search/requests.h"
 #include "session/ending.h"
 #include "session/loader.h"
@@ -237,7 +238,9 @@ static struct record_head head_of(const struct client *c)
 		.flags = record_pack_flags(c->flags),
 		.marks = (c->is_unix ? MARK_UNIX : 0u) | (c->is_holding ? MARK_BEGUN : 0u) |
 			 (c->transaction ? MARK_MULTI : 0u) | (c->is_pinned ? MARK_PINNED : 0u) |
-			 (transaction_is_spoilt(c) ? MARK_MULTI_FAILED : 0u),
+			 (transaction_is_spoilt(c) ? MARK_MULTI_FAILED : 0u) |
+			 (c->written.unconfirmed_ms != 0 ? MARK_UNCONFIRMED : 0u) |
+			 (peer_wait_is_uncertain(&c->written) ? MARK_UNCERTAIN : 0u),
 		.tracking = c->tracking.options,
 		.db = c->db,
 		.resp = (uint32_t)c->resp,

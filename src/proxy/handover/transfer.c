@@ -201,9 +201,11 @@ static const char *read_record(struct transfer *t, const uint8_t *bytes, size_t 
 	}
 	if (error)
 		return error;
-	if ((head->marks & ~(uint32_t)MARK_UNIX) ||
+	const struct written *written = &t->offer.written;
+	if ((head->marks & ~(uint32_t)(MARK_UNIX | MARK_UNCONFIRMED | MARK_UNCERTAIN)) ||
 	    (record_unpack_flags(head->flags) & CLIENT_MONITOR) ||
-	    *(const uint8_t *)&t->offer.written.has_scripts > 1)
+	    (*(const uint8_t *)&written->has_scripts | *(const uint8_t *)&written->is_uncertain |
+	     *(const uint8_t *)&written->is_warned) > 1)
 		return "flags";
 	if (fstat(t->fd, &st) != 0 || !S_ISSOCK(st.st_mode) ||
 	    !(fcntl(t->fd, F_GETFL) & O_NONBLOCK))

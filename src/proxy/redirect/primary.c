@@ -13,7 +13,6 @@
 #include "reply/outage.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
-#include "routing/peer_wait.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
 #include "session/ending.h"
@@ -205,7 +204,6 @@ static bool is_stalled(void)
 
 bool primary_step(void)
 {
-	peer_wait_note_reign();
 	/* A joining node does not know the mode yet, and takes no writes. Gossip publishes its
 	 * first routes before it ends the sync, so they are read second. */
 	const bool is_joining = !proxy.page->was_writer && shards_catch_up() == MESH_SYNCING;

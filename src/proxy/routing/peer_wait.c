@@ -25,7 +25,6 @@ struct peer_wait {
 
 static uint32_t waits;
 static int gossip_bell = -1;
-static uint16_t noted_reign = 1;
 
 void peer_wait_attach(int bell)
 {
@@ -58,20 +57,26 @@ static uint64_t undeclared_writes(void)
 	return sum;
 }
 
-static uint16_t current_reign(void)
+bool peer_wait_is_uncertain(const struct written *written)
 {
-	return (uint16_t)(atomic_load(&proxy.gossip->depositions) % UINT16_MAX + 1);
+	/* A write that the old routes admitted has a time from before they were read. */
+	return written->is_uncertain ||
+	       (proxy.gossip != NULL && written->unconfirmed_ms != 0 &&
+		written->unconfirmed_ms <= atomic_load(&proxy.gossip->deposed_ms));
 }
 
-void peer_wait_note_reign(void)
+static void forget_unconfirmed(struct written *written)
 {
-	noted_reign = current_reign();
+	written->is_uncertain = written->is_warned = false;
+	written->unconfirmed_ms = 0;
 }
 
 void peer_wait_note(struct client *c, const struct partset *partitions, bool is_script)
 {
-	if (c->written.reign == 0)
-		c->written.reign = noted_reign;
+	if (c->written.is_warned)
+		forget_unconfirmed(&c->written);
+	if (c->written.unconfirmed_ms == 0)
+		c->written.unconfirmed_ms = proxy.mono_ms;
 	partset_join(&c->written.recent, partitions);
 	if (is_script && !c->written.has_scripts) {
 		c->written.has_scripts = true;
@@ -98,8 +103,8 @@ struct peer_wait *peer_wait_create(struct client *c, int64_t wanted, bool is_dur
 	w->is_durable = is_durable;
 	w->client = c->id;
 	w->written = c->written;
-	if (w->written.reign == 0)
-		w->written.reign = noted_reign;
+	if (w->written.unconfirmed_ms == 0) /* it also covers other connections' writes */
+		w->written.unconfirmed_ms = proxy.mono_ms;
 	if (proxy.gossip == NULL)
 		w->feed = feed_status(feed_node());
 	if (is_durable) /* what an earlier WAIT has counted may not be on disk */
@@ -120,8 +125,10 @@ void peer_wait_destroy(struct peer_wait *w)
 	if (w == NULL)
 		return;
 	struct client *c = client_find(w->client);
-	if (c != NULL && (w->is_deposed || (w->count > 0 && w->count >= w->wanted)))
-		c->written.reign = 0;
+	if (c != NULL && w->is_deposed)
+		c->written.is_warned = true;
+	else if (c != NULL && w->count > 0 && w->count >= w->wanted)
+		forget_unconfirmed(&c->written);
 	if (c != NULL && !w->is_durable) {
 		partset_join(&c->written.earlier, &c->written.recent);
 		c->written.recent = (struct partset){ 0 };
@@ -178,7 +185,7 @@ static uint64_t redis_acks_version(void)
 unsigned peer_wait_count(struct peer_wait *w)
 {
 	unsigned count = proxy.gossip != NULL ? count_now(w) : count_redis_replicas(w);
-	if (proxy.gossip != NULL && w->written.reign != current_reign())
+	if (peer_wait_is_uncertain(&w->written))
 		w->is_deposed |= w->count == 0 || w->count < w->wanted;
 	else if (count > w->count)
 		w->count = count;

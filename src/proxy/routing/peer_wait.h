@@ -7,9 +7,10 @@
  * Under a replication factor each partition has its own peers, so the proxy notes which partitions
  * a connection has written. The count is then the smallest for any one of them.
  *
- * After a failover, peers also acknowledge the writes that their new primary has rejected. So
- * acknowledgements count only in the reign of the write. A reign ends when this node loses any
- * partition other than by a handover.
+ * After a failover, peers also acknowledge the writes that their new primary has rejected. So if
+ * this node loses any partition other than by a handover, the writes that no WAIT has confirmed
+ * until then are uncertain, and WAIT answers with an error. It does so until the client has had
+ * that error and has written again, because clients repeat a WAIT that has failed.
  */
 #ifndef BULKHEAD_PROXY_ROUTING_PEER_WAIT_H
 #define BULKHEAD_PROXY_ROUTING_PEER_WAIT_H
@@ -20,13 +21,14 @@
 struct client;
 struct partset;
 struct peer_wait;
+struct written;
 
 /* Takes the doorbell of the gossip process. */
 void peer_wait_attach(int bell);
 void peer_wait_ring_gossip(void);
 
-/* Call it before reading the routes by which writes are admitted. */
-void peer_wait_note_reign(void);
+/* Returns true if a failover may have lost some of a connection's writes. */
+bool peer_wait_is_uncertain(const struct written *written);
 
 /* In cluster mode: the client is about to write to these partitions. A script may write
  * to others too. If any script does before the WAIT, that covers all partitions of this node. */
@@ -41,7 +43,7 @@ void peer_wait_destroy(struct peer_wait *w);
 unsigned peer_wait_count(struct peer_wait *w);
 int64_t peer_wait_wanted(const struct peer_wait *w);
 bool peer_wait_is_over(struct peer_wait *w);
-/* Returns the error that replaces the count if the reign has ended first, or NULL. */
+/* Returns the error that replaces the count if the writes have become uncertain first, or NULL. */
 const char *peer_wait_error(struct peer_wait *w);
 
 /* True if a wait exists and acknowledgements have changed since this last returned true. */
