@@ -692,7 +692,9 @@ EXTRA_DIST += \
 	tests/process/slow_link.py \
 	tests/process/test_arrival_order.py \
 	tests/process/test_holds.py \
+	tests/process/test_leaks.py \
 	tests/process/test_peer_subscribers.py \
+	tests/process/test_protective_settings.py \
 	tests/process/test_shard_repair.py \
 	tests/process/test_shared_reads.py \
 	tests/process/test_strain.py \

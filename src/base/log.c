@@ -29,6 +29,7 @@
 enum { TIME_BYTES = 64, ESCAPE_MAX = 6 };
 
 enum log_level log_threshold = LOG_LEVEL_INFO;
+bool log_hides_user_data;
 
 static char log_ident[LOG_IDENT_MAX] = "bulkhead";
 static char log_role[LOG_IDENT_MAX] = "bulkhead";

@@ -9,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/net.h"
 #include "bulkhead/ipc/import.h"
@@ -142,6 +143,8 @@ static void take_error(struct client *c, const struct client_request *r, const c
 		snprintf(why, sizeof(why), "the key exists already (--replace overwrites)");
 	else
 		snprintf(why, sizeof(why), "%.*s", (int)n, error);
+	if (log_hides_user_data) /* an error quotes the arguments that it is about */
+		why[strcspn(why, "'\"`")] = '\0';
 	losses_add(c->losses, what, why);
 }
 

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/log.h"
+
 static void count_reason(struct losses *l, const char *why)
 {
 	unsigned i;
@@ -51,6 +53,10 @@ char *losses_quote(char *out, size_t out_size, const void *bytes, size_t n, size
 	const unsigned char *p = bytes;
 	size_t at = 0;
 
+	if (log_hides_user_data) {
+		snprintf(out, out_size, LOG_HIDDEN);
+		return out;
+	}
 	for (size_t i = 0; i < n && i < max && at + 8 < out_size; i++) {
 		if (isprint(p[i]) && p[i] != '\\')
 			out[at++] = (char)p[i];

@@ -30,7 +30,7 @@ void losses_add_named(struct losses *l, const char *what, const char *why);
 void losses_print(const struct losses *l);
 
 /* Writes n bytes for a person into `out`, at most `max` characters and "..." for the rest; returns
- * `out`. */
+ * `out`. An import whose output is the server's log obeys hide-user-data-from-log here. */
 char *losses_quote(char *out, size_t out_size, const void *bytes, size_t n, size_t max);
 
 #endif

@@ -27,7 +27,7 @@ struct ev_loop *loop_create(void)
 	if (lowest_free >= 0)
 		close(lowest_free);
 	ev_set_syserr_cb(on_system_error);
-	struct ev_loop *loop = ev_default_loop(EVFLAG_AUTO);
+	struct ev_loop *loop = ev_default_loop(EVFLAG_AUTO | EVFLAG_NOENV);
 
 	if (!loop)
 		fatal(EX_OSERR, "cannot create the event loop");

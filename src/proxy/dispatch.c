@@ -11,6 +11,8 @@
 #include "bulkhead/command/exec.h"
 #include "bulkhead/command/fingerprint.h"
 #include "bulkhead/command/permission.h"
+#include "bulkhead/info/replication.h"
+#include "bulkhead/ipc/follower.h"
 #include "bulkhead/redis_cluster/min_replicas.h"
 #include "acl/audit.h"
 #include "acl/users.h"
@@ -35,6 +37,7 @@
 #include "redirect/torn.h"
 #include "reply/reply.h"
 #include "report/hotkeys.h"
+#include "report/figures.h"
 #include "routing/admit.h"
 #include "routing/barriers.h"
 #include "routing/blocked.h"
@@ -66,6 +69,7 @@ enum { UNKNOWN_NAME_MAX = 128, UNKNOWN_ARGS_MAX = 128, HTTP_LOG_PERIOD_MS = 6000
 enum { LOADING_PATIENCE_MS = 1000 };
 /* Some clients match Redis' words. */
 #define ERR_LOADING "LOADING Redis is loading the dataset in memory" /* clients match it */
+#define ERR_STALE "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
 #define ERR_SYNCING ERR_LOADING ": catching up with peers"
 
 /* Redis quotes the name and the first arguments, cut, so that the user sees the typing error. */
@@ -598,6 +602,37 @@ __attribute__((noinline)) static enum dispatch_result await_parts(struct client 
 	return DISPATCH_PARK;
 }
 
+enum { LINK_STATUS_MS = 10 };
+
+/* Returns true if INFO would say master_link_status:down. A member finds that in a copy of gossip's
+ * whole status, which is too large to be made for each command. */
+static bool is_stale_replica(void)
+{
+	static uint64_t known_until_ms;
+	static bool is_link_down;
+	const struct mesh_routes *routes = primary_roles();
+	if (routes == NULL)
+		return proxy.settings.replicaof[0] != '\0' &&
+		       proxy.clock->follower.state != FOLLOWER_CONNECTED;
+	if (routes_sole_primary(routes) == routes->node)
+		return false;
+	if (proxy.mono_ms >= known_until_ms) {
+		is_link_down = member_replication(stats_view())->link != MASTER_LINK_UP;
+		known_until_ms = proxy.mono_ms + LINK_STATUS_MS;
+	}
+	return is_link_down;
+}
+
+/* For replica-serve-stale-data no. EXEC and scripts have CMD_STALE, unlike most that they run. */
+static bool refuses_as_stale(const struct client *c, const struct command *cmd)
+{
+	const bool runs_queue = cmd->id == COMMAND_exec && c->transaction;
+	const bool needs_data =
+		runs_queue ? transaction_flags(c) & (CMD_READONLY | CMD_WRITE | CMD_SCRIPT)
+			   : !(cmd->flags & CMD_STALE) || (cmd->flags & CMD_SCRIPT);
+	return needs_data && c->user != &loader_user && !c->is_sentinel && is_stale_replica();
+}
+
 /* Checks that this node has the data and may serve it. Refusals apply in MULTI too, but the waits
  * that admit() asks for are left to schedule(). */
 static enum dispatch_result check_node(struct client *c, struct call *call)
@@ -629,6 +664,8 @@ static enum dispatch_result check_node(struct client *c, struct call *call)
 		if (r != DISPATCH_NEXT)
 			return r;
 	}
+	if (!proxy.settings.replica_serve_stale_data && refuses_as_stale(c, cmd))
+		return reject_with(c, cmd, ERR_STALE);
 	if (throttle_refuses(c, cmd, call->argc, call->argv) && c->user != &loader_user)
 		return reject_with(c, cmd, ERR_OOM_NODE);
 	/* Last, because the node that the client is sent to may have enough replicas. */

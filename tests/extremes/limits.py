@@ -18,7 +18,7 @@ LEFT_ALONE = re.compile(r""".*port | .*-port | tls-(cluster|auth-clients.*) | pr
     | replication-factor.* | cluster-enabled | consistency.* | sandbox | huge-pages | loglevel | archive.*
     | log-format | otlp-.*
     | worker-stall.* | worker-frozen-ms | publish-stall-ms | .*-deadline-ms | shard-timeout-ms | busy-reply-threshold
-    | spin-usec | writers | min-replicas-to-write""", re.X)
+    | [bc]f-.* | spin-usec | writers | min-replicas-to-write""", re.X)
 
 
 def _number(text):

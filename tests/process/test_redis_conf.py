@@ -90,13 +90,14 @@ def test_modules_that_are_built_in(make_cluster):
     node = make_cluster(config="""search-timeout 7
         loadmodule "/opt/redis.so/my modules/redisearch.so" NOGC default_dialect 2 OSS_GLOBAL_PASSWORD hunter TIMEOUT 9 MAXSEARCHRESULTS 50
         loadmodule ./modules/redisjson/rejson.so
-        loadmodule redisbloom.Linux-x86_64.2.8.so ERROR_RATE 0.1
+        loadmodule redisbloom.Linux-x86_64.2.8.so ERROR_RATE 0.1 initial_size 300 CF_MAX_EXPANSIONS 4
         search-workers 4
-        bf-error-rate 0.1
+        bf-error-rate 0.2
         """)
-    expected = {"search-timeout": "7", "search-default-dialect": "2", "search-max-search-results": "50"}
+    expected = {"search-timeout": "7", "search-default-dialect": "2", "search-max-search-results": "50",
+                "bf-error-rate": "0.2", "bf-initial-size": "300", "cf-max-expansions": "4"}
     assert node.client().config_get(*expected) == expected
-    for warning in "arguments: NOGC OSS_GLOBAL_PASSWORD\n", "arguments: ERROR_RATE 0.1\n", "bf-* is ignored", "search-workers":
+    for warning in "arguments: NOGC OSS_GLOBAL_PASSWORD\n", "search-workers":
         assert warning in node.log()
     node.client().config_set("search-default-dialect", 1)
     assert restart_from_rewritten_file(node).count("loadmodule") == 3
@@ -120,7 +121,9 @@ def test_settings_that_config_get_hides(tmp_path):
     ("loadmodule redisearch.so DEFAULT_DIALECT 3", "loadmodule: bad value for DEFAULT_DIALECT"),
     ("loadmodule redisearch.so TIMEOUT", "loadmodule: bad value for TIMEOUT"),
     ("search-ext-load scorer.so", "use the built-in scorers"),
-    ("slave-serve-stale-data no", "only 'yes' is supported. Clients would read stale data"),
+    ("aof-load-truncated no", "only 'yes' is supported. An incomplete last command"),
+    ("loadmodule redisbloom.so ERROR_RATE 1", "bf-error-rate: argument must be a number between 0 and 1"),
+    ("cf-bucket-size 8\ncf-initial-size 15", "at least twice cf-bucket-size"),
     ("reported-redis-version 8.4.x", "three numbers"),
     ("appenddirname wal", "keeps its WAL under that name"),
     ('user bob "~a b"', "cannot contain spaces"),

@@ -11,10 +11,11 @@ SETTINGS = {name: values.split("|") for name, values in (line.split(" ", 1) for 
 # Starting without these would lose data or protection.
 REFUSED = {
     "aof-load-truncated no": "would be dropped",
+    "aof-timestamp-enabled yes": "set archive",
     "bind-source-addr 127.0.0.1": "would leave from another address",
     "proto-max-bulk-len 9223372036854775807": "needs slab-bytes of at least",
-    "replica-serve-stale-data no": "would read stale data",
-    "slave-serve-stale-data no": "would read stale data",
+    "propagation-error-behavior panic": "a replica goes on",
+    "propagation-error-behavior panic-on-replicas": "a replica goes on",
     "socket-mark-id 4294967295": "Firewall rules would miss",
     "tls-cluster yes": "tls-cert-file and tls-key-file are required",
     "tls-port 65535": "tls-cert-file and tls-key-file are required",
@@ -64,7 +65,7 @@ def test_config_reads_back_what_has_no_effect(make_cluster):
     wanted = {"lazyfree-lazy-expire": "yes", "lazyfree-lazy-eviction": "yes", "repl-backlog-size": "2097152", "replica-priority": "7",
               "hz": "500", "repl-diskless-load": "disabled"}
     assert client.config_get(*wanted) == wanted
-    for name, value, reason in (("lazyfree-lazy-expire", "maybe", "'yes' or 'no'"), ("replica-serve-stale-data", "no", "stale data")):
+    for name, value, reason in (("lazyfree-lazy-expire", "maybe", "'yes' or 'no'"), ("aof-load-truncated", "no", "would be dropped")):
         with pytest.raises(redis.ResponseError, match=reason):
             client.config_set(name, value)
     client.config_rewrite()

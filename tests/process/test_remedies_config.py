@@ -47,6 +47,8 @@ CASES = [
     (CLUSTER, "cluster-port 7000", "use peer-port", "peer-port 7000"),
     (MEMBER + "writers primary\n", "cluster-replica-no-failover yes", "use replica-priority 0", "replica-priority 0"),
     (CLUSTER, "cluster-replica-no-failover yes", "use replica-priority 0", "replica-priority 0"),
+    (CLUSTER, "cluster-replica-validity-factor 1", "limit the loss with min-replicas-to-write", "min-replicas-to-write 1"),
+    (MEMBER + "replica-serve-stale-data no\n", "writers any", "only with writers = primary", "writers primary"),
 ]
 
 
@@ -76,13 +78,12 @@ def test_one_port_for_tls_and_plaintext(tmp_path):
 
 
 def test_ignored_defaults_of_modules(make_cluster):
-    node = make_cluster(shards=1, config="bf-initial-size 5000\ncf-initial-size 4096\nsearch-default-scorer DOCSCORE\n")
+    node = make_cluster(shards=1, config="search-default-scorer DOCSCORE\n")
     client = node.client()
     client.response_callbacks.clear()
-    assert all(advice in node.log() for advice in ("with BF.RESERVE", "with CF.RESERVE", "give each search a SCORER"))
-    for line in "BF.RESERVE b 0.01 5000", "CF.RESERVE c 4096", "FT.CREATE i SCORE 0.25 SCHEMA t TEXT", "HSET d t word":
+    assert "give each search a SCORER" in node.log()
+    for line in "FT.CREATE i SCORE 0.25 SCHEMA t TEXT", "HSET d t word":
         client.execute_command(*line.split())
-    assert client.execute_command("BF.INFO", "b", "CAPACITY") == [5000] and client.execute_command("CF.INFO", "c")[2:4] == ["Number of buckets", 2048]
     assert client.execute_command(*"FT.SEARCH i word NOCONTENT WITHSCORES SCORER DOCSCORE".split()) == [1, "d", "0.25"]
 
 

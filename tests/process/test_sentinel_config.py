@@ -2,6 +2,7 @@
 import subprocess
 
 import pytest
+import redis
 
 import harness
 from cluster import SECRET
@@ -82,14 +83,16 @@ def test_the_configuration_file_comes_first(tmp_path):
 
 
 def test_settings_for_safety_and_routing_work_or_warn(make_mesh, tmp_path):
-    asked = {"cluster-replica-no-failover": "yes", "cluster-node-timeout": 5000, "cluster-require-full-coverage": "yes",
-             "hide-user-data-from-log": "yes", "replica-priority": 5, "replica-announce-ip": "localhost", "replica-read-only": "no"}
+    asked = {"cluster-node-timeout": 5000, "cluster-require-full-coverage": "yes",
+             "replica-priority": 5, "replica-announce-ip": "localhost", "replica-read-only": "no"}
     log = check_member(tmp_path, "--cluster-enabled=yes", "--cluster-announce-client-port=7", *(f"--{k}={v}" for k, v in asked.items())).stderr
     assert all(f"{name} {value} is ignored: " in log for name, value in asked.items()) and "cluster-announce-client-*" in log
     assert "is ignored: " not in check_member(tmp_path, "--replica-priority=5", "--replica-announce-ip=localhost", "--io-threads=4").stderr
     (node,) = make_mesh([1])
-    node.redis.config_set("cluster-slave-no-failover", "yes")
-    await_event("CONFIG SET warns too", lambda: "use replica-priority 0" in node.log())
+    node.redis.config_set("cluster-node-timeout", 5000)
+    await_event("CONFIG SET warns too", lambda: "use down-after-milliseconds" in node.log())
+    with pytest.raises(redis.ResponseError, match="use replica-priority 0"):
+        node.redis.config_set("cluster-slave-no-failover", "yes")
 
 
 def test_a_file_that_an_older_release_has_rewritten_still_loads(tmp_path):

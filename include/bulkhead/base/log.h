@@ -51,6 +51,17 @@ static inline bool log_enabled(enum log_level level)
 	return level >= log_threshold;
 }
 
+/* The setting hide-user-data-from-log; written by settings_apply_log_level() only. While it is
+ * true, LOG_HIDDEN stands for keys and arguments in log lines and crash reports. */
+extern bool log_hides_user_data;
+#define LOG_HIDDEN "*redacted*"
+
+/* Returns the text of a key or argument as it may be logged. */
+static inline const char *log_user_data(const char *text)
+{
+	return log_hides_user_data ? LOG_HIDDEN : text;
+}
+
 /* The arguments are evaluated only if the line is written. */
 #define log_at(level, ...) (log_enabled(level) ? log_write((level), __VA_ARGS__) : (void)0)
 #define log_debug(...) log_at(LOG_LEVEL_DEBUG, __VA_ARGS__)

@@ -306,7 +306,7 @@ uint64_t settings_node_memory_min(const struct settings *s);
 /* Overwrites the struct, so that its secrets do not stay in memory. */
 void settings_wipe(struct settings *s);
 
-/* Makes the log of this process follow the setting loglevel; any role. */
+/* Makes the log of this process follow loglevel and hide-user-data-from-log; any role. */
 void settings_apply_log_level(const struct settings *s);
 
 /* ---- Between processes; any role ---------------------------------------------------------- */

@@ -146,7 +146,7 @@ struct evict_candidate {
 };
 enum { SHARD_EVICT_POOL = 16 };
 
-/* When values change their encoding: the settings of these names. */
+/* When values change their encoding, and how new ones are made: the settings of these names. */
 struct encoding_limits {
 	uint32_t hash_listpack_entries, hash_listpack_value;
 	uint32_t set_intset_entries, set_listpack_entries, set_listpack_value;
@@ -155,11 +155,16 @@ struct encoding_limits {
 	uint32_t stream_node_bytes, stream_node_entries;
 	uint32_t hll_sparse_bytes;
 	uint32_t stream_idmp_duration_s, stream_idmp_max_size; /* defaults for XADD IDMP */
+	double bf_error_rate;
+	uint32_t bf_initial_size, bf_expansion_factor;
+	uint32_t cf_initial_size, cf_bucket_size, cf_max_iterations, cf_expansion_factor;
+	uint32_t cf_max_expansions;
 };
 #define ENCODING_LIMITS_DEFAULT \
 	(struct encoding_limits) \
 	{ \
-		128, 64, 512, 128, 64, 128, 64, -2, 4096, 100, 3000, 100, 100 \
+		128, 64, 512, 128, 64, 128, 64, -2, 4096, 100, 3000, 100, 100, 0.01, 100, 2, 1024, \
+			2, 20, 1, 32 \
 	}
 
 struct shard;

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/colocate.h"
+#include "bulkhead/base/num.h"
 #include <string.h>
 
 /* What the roles need to work at all: shards begin with 2.2 MiB of arena, and there are their
@@ -143,6 +144,21 @@ static bool is_version(const struct settings *s, char *reason)
 				       "such as 8.4.0");
 }
 
+static bool is_error_rate(const struct settings *s, char *reason)
+{
+	double rate;
+
+	return (num_parse_double(s->bf_error_rate, strlen(s->bf_error_rate), &rate) && rate > 0 &&
+		rate < 1) ||
+	       settings_refuse(reason, "argument must be a number between 0 and 1, such as 0.001");
+}
+
+static bool has_two_buckets(const struct settings *s, char *reason)
+{
+	return s->cf_initial_size >= 2 * s->cf_bucket_size ||
+	       settings_refuse(reason, "cf-initial-size must be at least twice cf-bucket-size");
+}
+
 static const struct check {
 	enum settings_id id; /* of the setting that is blamed */
 	int other;           /* another one on which it depends, or -1 */
@@ -153,6 +169,8 @@ static const struct check {
 	{ SETTING_ID_reported_redis_version, -1, is_version },
 	{ SETTING_ID_node_memory, -1, node_memory_is_enough },
 	{ SETTING_ID_proto_max_bulk_len, SETTING_ID_slab_bytes, longest_argument_fits },
+	{ SETTING_ID_bf_error_rate, -1, is_error_rate },
+	{ SETTING_ID_cf_initial_size, SETTING_ID_cf_bucket_size, has_two_buckets },
 	{ SETTING_ID_save, -1, save_points_are_good },
 	{ SETTING_ID_proto_max_bulk_len, SETTING_ID_appendonly, log_takes_longest },
 	{ SETTING_ID_dbfilename, -1, is_file_name },
@@ -208,5 +226,5 @@ int settings_check(const struct settings *old, const struct settings *next,
 		if (!c->is_good(next, reason))
 			return (int)c->id;
 	}
-	return -1;
+	return settings_check_protections(next, reason);
 }

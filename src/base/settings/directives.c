@@ -32,9 +32,7 @@ static const char ignored[] =
 	"repl-mptcp repl-rdb-channel slot-migration-max-failover-repl-bytes use-exit-on-panic "
 	"watchdog-period "
 	/* Of the modules that are built in. */
-	"bf-error-rate bf-expansion-factor bf-initial-size cf-bucket-size cf-expansion-factor "
-	"cf-initial-size cf-max-expansions cf-max-iterations search-_bg-index-mem-pct-thr "
-	"search-_bg-index-oom-pause-time "
+	"search-_bg-index-mem-pct-thr search-_bg-index-oom-pause-time "
 	"search-_fallback-to-main-thread-when-block-client-unavailable "
 	"search-_free-resource-on-thread search-_info-on-zero-indexes search-_max-trim-delay-ms "
 	"search-_min-trim-delay-ms search-_numeric-compress search-_numeric-ranges-parents "
@@ -72,8 +70,6 @@ static const struct {
 	  "availability-zone is ignored: clients cannot prefer the replicas of their zone" },
 	{ "cluster-announce-client-",
 	  "cluster-announce-client-* is ignored: use cluster-announce-ip, -port and -tls-port" },
-	{ "bf-", "bf-* is ignored: create filters with BF.RESERVE" },
-	{ "cf-", "cf-* is ignored: create filters with CF.RESERVE" },
 	{ "search-bm25std-tanh-factor",
 	  "search-bm25std-tanh-factor is ignored: scores may differ" },
 	{ "search-default-scorer", "search-default-scorer is ignored: give each search a SCORER" },

@@ -1,5 +1,7 @@
-/* Warns about settings that are accepted for Redis' sake, have no effect, and concern safety or
- * routing. The other settings without effect only tune something, and are listed in one notice. */
+/* Settings that are accepted for Redis' sake and have no effect. A value that asks for a protection
+ * of data or access is refused, because the operator would rely on it. One that concerns routing,
+ * availability or logging gets a warning. The others only tune something, and are listed in one
+ * notice. */
 #include "settings-local.h"
 
 #include <string.h>
@@ -35,8 +37,6 @@ static const struct rule {
 	bool (*applies)(const struct settings *); /* NULL: always */
 	const char *advice;
 } rules[] = {
-	{ SETTING_ID_inert_aof_timestamp_enabled, "no", NULL,
-	  "for point-in-time recovery, set archive" },
 	{ SETTING_ID_inert_cluster_allow_pubsubshard_when_down, "yes", is_cluster,
 	  "a slot's channels do not depend on other slots" },
 	{ SETTING_ID_inert_cluster_allow_reads_when_down, "no", is_cluster,
@@ -45,19 +45,11 @@ static const struct rule {
 	{ SETTING_ID_inert_cluster_node_timeout, "15000", is_member,
 	  "use down-after-milliseconds" },
 	{ SETTING_ID_inert_cluster_port, "0", is_member, "use peer-port" },
-	{ SETTING_ID_inert_cluster_replica_no_failover, "no", is_member,
-	  "this node can become a primary; use replica-priority 0" },
 	{ SETTING_ID_inert_cluster_replica_validity_factor, "10", is_member,
 	  "any node that has caught up with the remaining ones can take over" },
 	{ SETTING_ID_inert_cluster_require_full_coverage, "no", is_cluster,
 	  "the other slots are served while some have no node" },
-	{ SETTING_ID_inert_hide_user_data_from_log, "no", NULL,
-	  "the log and crash reports can name keys" },
 	{ SETTING_ID_inert_oom_score_adj, "no", NULL, "use OOMScoreAdjust= in the systemd unit" },
-	{ SETTING_ID_inert_propagation_error_behavior, "ignore", NULL,
-	  "a replication error stops no process; watch bulkheadctl health" },
-	{ SETTING_ID_inert_rdb_del_sync_files, "no", NULL,
-	  "a cluster member always keeps its data on disk" },
 	{ SETTING_ID_inert_replica_ignore_maxmemory, "yes", is_member,
 	  "only a primary evicts keys" },
 	{ SETTING_ID_inert_stop_writes_on_bgsave_error, "no", has_only_snapshots,
@@ -90,4 +82,68 @@ void settings_warn_ineffective(const struct settings *old, const struct settings
 		    (!r->applies || r->applies(next)))
 			log_warn("%s %s is ignored: %s", row->name, value, r->advice);
 	}
+}
+
+/* ---- refusals ---- */
+
+static bool lacks_recovery_points(const struct settings *s)
+{
+	return s->inert_aof_timestamp_enabled && !s->archive[0];
+}
+
+static bool may_fail_over(const struct settings *s)
+{
+	return s->inert_cluster_replica_no_failover && is_member(s) && s->replica_priority != 0;
+}
+
+/* 0 is no limit, and 10 is Redis' default. */
+static bool limits_replica_age(const struct settings *s)
+{
+	const int64_t factor = s->inert_cluster_replica_validity_factor;
+
+	return is_member(s) && factor > 0 && factor < 10;
+}
+
+static bool expects_panic(const struct settings *s)
+{
+	return s->inert_propagation_error_behavior != 0;
+}
+
+static bool lacks_sole_primary(const struct settings *s)
+{
+	const struct cluster_mode mode = cluster_mode(s);
+
+	return !s->replica_serve_stale_data && mode.is_member &&
+	       !(mode.has_one_role && mode.prefers_primary);
+}
+
+static const struct refusal {
+	enum settings_id id;
+	bool (*applies)(const struct settings *);
+	const char *reason;
+} refusals[] = {
+	{ SETTING_ID_inert_aof_timestamp_enabled, lacks_recovery_points,
+	  "the WAL cannot be cut at a time; for point-in-time recovery, set archive" },
+	{ SETTING_ID_inert_cluster_replica_no_failover, may_fail_over,
+	  "this node could become a primary all the same; use replica-priority 0" },
+	{ SETTING_ID_inert_cluster_replica_validity_factor, limits_replica_age,
+	  "any node that has caught up with the remaining ones can take over; remove it, and limit "
+	  "the loss with min-replicas-to-write" },
+	{ SETTING_ID_inert_propagation_error_behavior, expects_panic,
+	  "a replica goes on after a write that it cannot apply; remove it, and watch bulkheadctl "
+	  "health for replica_incomplete" },
+	{ SETTING_ID_replica_serve_stale_data, lacks_sole_primary,
+	  "a member obeys it only with writers = primary and outside cluster mode; remove it, or "
+	  "change the mode" },
+};
+
+int settings_check_protections(const struct settings *s, char *reason)
+{
+	for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
+		if (refusals[i].applies(s)) {
+			settings_refuse(reason, "%s", refusals[i].reason);
+			return (int)refusals[i].id;
+		}
+	}
+	return -1;
 }

@@ -26,25 +26,42 @@ const struct search_option search_options[] = {
 	{ 0 },
 };
 
+static const struct search_option bloom_options[] = {
+	{ "ERROR_RATE", SETTING_ID_bf_error_rate },
+	{ "INITIAL_SIZE", SETTING_ID_bf_initial_size },
+	{ "CF_MAX_EXPANSIONS", SETTING_ID_cf_max_expansions },
+	{ 0 },
+};
+
 /* The files of Redis' and Valkey's modules, without "lib", a platform or version, and ".so". */
 static const struct module {
 	const char *file;
-	bool has_search_options;
+	const struct search_option *options; /* or NULL */
 } modules[] = {
-	{ "rejson", false },     { "redisjson", false },    { "json", false },
-	{ "redisbloom", false }, { "valkey_bloom", false },
+	{ "rejson", NULL },
+	{ "redisjson", NULL },
+	{ "json", NULL },
+	{ "redisbloom", bloom_options },
+	{ "valkey_bloom", NULL },
 #ifdef BH_SEARCH
-	{ "redisearch", true },  { "search", false },
+	{ "redisearch", search_options },
+	{ "search", NULL },
 #endif
 };
 
-const struct search_option *search_option_find(const char *name, size_t len)
+static const struct search_option *find_option(const struct search_option *options,
+					       const char *name, size_t len)
 {
-	for (const struct search_option *o = search_options; o->name; o++) {
+	for (const struct search_option *o = options; o && o->name; o++) {
 		if (strlen(o->name) == len && strncasecmp(o->name, name, len) == 0)
 			return o;
 	}
 	return NULL;
+}
+
+const struct search_option *search_option_find(const char *name, size_t len)
+{
+	return find_option(search_options, name, len);
 }
 
 static const struct module *find_module(const char *file)
@@ -103,8 +120,7 @@ bool settings_load_module(struct settings *s, const char *words, char reason[SET
 				       "if no client uses it, or keep its data in Redis");
 	for (const char *word = next_word(file); *word && is_good; word = next_word(word)) {
 		const size_t len = strcspn(word, " ");
-		const struct search_option *o =
-			module->has_search_options ? search_option_find(word, len) : NULL;
+		const struct search_option *o = find_option(module->options, word, len);
 
 		if (o) {
 			word = next_word(word);

@@ -11,4 +11,5 @@ void settings_apply_log_level(const struct settings *s)
 	};
 
 	log_set_level(levels[s->loglevel]);
+	log_hides_user_data = s->hide_user_data_from_log;
 }

@@ -222,6 +222,9 @@ void settings_resolve_for(struct settings *s, const struct settings_machine *m);
  * user does not fit a line. */
 bool settings_rewrite_users(const struct buf *users, const struct buf *text, struct buf *out);
 
+/* ineffective.c: for settings_check(), whose result it has. */
+int settings_check_protections(const struct settings *s, char *reason);
+
 /* tls.c: for settings_check(). */
 bool settings_check_tls_port(const struct settings *s, char *reason);
 bool settings_check_unixsocketperm(const struct settings *s, char *reason);

@@ -12,6 +12,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/log.h"
 #include "bulkhead/base/settings.h"
 #include "bulkhead/ipc/admin.h"
 
@@ -83,6 +84,11 @@ static bool connect_server(struct import *im)
 					    sizeof(error));
 	if (!im->server)
 		return import_fail(im, code, "%s", error);
+	/* The output of an import that the server has started goes to its log. */
+	log_hides_user_data =
+		im->is_startup &&
+		strcmp(client_setting(im->server, "hide-user-data-from-log", error, sizeof(error)),
+		       "yes") == 0;
 	im->selected_db = 0;
 	im->databases = read_size(im, "databases", 0);
 	if (im->server->answer.len >= strlen(unknown) &&

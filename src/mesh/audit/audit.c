@@ -14,6 +14,7 @@
 
 #include "audit/audit_compare.h"
 #include "audit/audit_relay.h"
+#include "bulkhead/base/log.h"
 #include "membership/members.h"
 #include "membership/unawaited.h"
 #include "membership/version.h"
@@ -240,7 +241,7 @@ static void close_finding(struct mesh *m, const char *obstacle)
 	struct buf text = { 0 };
 	char name[NAME_SIZE];
 	printable_copy(name, sizeof(name), f->name);
-	buf_printf(&text, "key \"%s%s\" in database %u differs between nodes ", name,
+	buf_printf(&text, "key \"%s%s\" in database %u differs between nodes ", log_user_data(name),
 		   f->name.len < NAME_SIZE ? "" : "...", f->db);
 	append_versions(round, &text);
 	if (obstacle != NULL)

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "audit/audit.h"
+#include "bulkhead/base/log.h"
 #include "state/lookup.h"
 #include "sync/repair.h"
 #include "transport/channel.h"
@@ -67,7 +68,7 @@ static void note_end(struct mesh *m, unsigned p, struct wire *in)
 	events_log(m, true,
 		   "audit of partition %u: divergent keys: %" PRIu64 ", not repaired: %" PRIu64
 		   "; %s",
-		   p, divergent, unrepaired, status->last_divergence);
+		   p, divergent, unrepaired, log_user_data(status->last_divergence));
 }
 
 void audit_relay_on_request(struct mesh *m, unsigned node_id, struct wire *in)
@@ -102,7 +103,7 @@ static void note_repair(struct mesh *m, struct wire fields)
 	m->audit.status.repairs++;
 	if (name[0] != '\0')
 		events_log(m, true, "audit: replaced a key; its old value is saved as \"%s\"",
-			   name);
+			   log_user_data(name));
 }
 
 void audit_relay_on_answer(struct mesh *m, const struct worker_channel *channel, struct wire *in)

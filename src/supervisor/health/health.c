@@ -346,8 +346,8 @@ static void check_master(const struct supervisor *sup, struct health *h)
 		    sup->settings.replicaof);
 	else if (link->state != FOLLOWER_CONNECTED)
 		add(h, HEALTH_MASTER_LINK_DOWN, follower_failure(sup),
-		    "the link to the master %s is down, clients read old data",
-		    sup->settings.replicaof);
+		    "the link to the master %s is down, clients %s", sup->settings.replicaof,
+		    sup->settings.replica_serve_stale_data ? "read old data" : "get MASTERDOWN");
 	if (link->skipped > 0)
 		add(h, HEALTH_REPLICA_INCOMPLETE, amount(link->skipped, "keys or commands").text,
 		    "data of the master %s was skipped, a promotion would lose it",

@@ -459,7 +459,8 @@ void crash_request_text(const struct crash_request *r, char *dst, size_t size)
 	crash_escape(r->command, strnlen(r->command, sizeof(r->command)), command, sizeof(command));
 	crash_escape(r->key, r->key_len < sizeof(r->key) ? r->key_len : sizeof(r->key), key,
 		     sizeof(key));
-	snprintf(dst, size, "'%s' with %u arguments, key '%s'", command, r->argc, key);
+	snprintf(dst, size, "'%s' with %u arguments, key '%s'", command, r->argc,
+		 log_user_data(key));
 }
 
 static void format_time(uint64_t ms, char dst[32])

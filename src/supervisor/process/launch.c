@@ -48,8 +48,9 @@ static void set_limits(const struct slot *slot)
 	const struct settings *s = &slot->sup->settings;
 	struct rlimit core;
 
-	if (getrlimit(RLIMIT_CORE, &core) == 0) {
-		core.rlim_cur = s->core_dump ? core.rlim_max : 0;
+	/* A dump can contain passwords and data, so the operator's limit is never raised. */
+	if (!s->core_dump && getrlimit(RLIMIT_CORE, &core) == 0) {
+		core.rlim_cur = 0;
 		if (setrlimit(RLIMIT_CORE, &core) != 0)
 			log_warn("cannot configure core dumps for %s: %m",
 				 spawn_program_name(slot->role));

@@ -1,5 +1,6 @@
 #include "request/placed.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "bulkhead/command/overtaken.h"
@@ -56,6 +57,14 @@ static struct encoding_limits limits_of(const struct settings *s)
 		.hll_sparse_bytes = (uint32_t)s->hll_sparse_max_bytes,
 		.stream_idmp_duration_s = (uint32_t)s->stream_idmp_duration,
 		.stream_idmp_max_size = (uint32_t)s->stream_idmp_maxsize,
+		.bf_error_rate = strtod(s->bf_error_rate, NULL),
+		.bf_initial_size = (uint32_t)s->bf_initial_size,
+		.bf_expansion_factor = (uint32_t)s->bf_expansion_factor,
+		.cf_initial_size = (uint32_t)s->cf_initial_size,
+		.cf_bucket_size = (uint32_t)s->cf_bucket_size,
+		.cf_max_iterations = (uint32_t)s->cf_max_iterations,
+		.cf_expansion_factor = (uint32_t)s->cf_expansion_factor,
+		.cf_max_expansions = (uint32_t)s->cf_max_expansions,
 	};
 }
 

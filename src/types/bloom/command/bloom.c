@@ -15,7 +15,13 @@ struct parameters {
 	bool is_nonscaling, must_exist;
 };
 
-static const struct parameters defaults = { .error = 0.01, .capacity = 100, .expansion = 2 };
+static struct parameters defaults_of(const struct exec *x)
+{
+	const struct encoding_limits *l = &x->sh->limits;
+	return (struct parameters){ .error = l->bf_error_rate,
+				    .capacity = l->bf_initial_size,
+				    .expansion = l->bf_expansion_factor };
+}
 
 /* ---- writing ---- */
 
@@ -69,7 +75,7 @@ static bool parse_reserve(struct exec *x, struct parameters *p)
 
 void run_bf_reserve(struct exec *x)
 {
-	struct parameters p = defaults;
+	struct parameters p = defaults_of(x);
 	struct filter_change c;
 	if (!parse_reserve(x, &p) || !filter_open(x, TYPE_BLOOM, NULL, &c) ||
 	    !filter_require(x, c.ed.entry == NULL, ERR_FILTER_EXISTS) || !create(x, &c.ed, &p))
@@ -107,12 +113,14 @@ static void add_items(struct exec *x, const struct parameters *p, uint32_t first
 
 void run_bf_add(struct exec *x)
 {
-	add_items(x, &defaults, 2, false);
+	const struct parameters p = defaults_of(x);
+	add_items(x, &p, 2, false);
 }
 
 void run_bf_madd(struct exec *x)
 {
-	add_items(x, &defaults, 2, true);
+	const struct parameters p = defaults_of(x);
+	add_items(x, &p, 2, true);
 }
 
 /* Leaves *i at the option's last argument. */
@@ -139,7 +147,7 @@ static bool parse_insert_option(struct exec *x, uint32_t *i, struct parameters *
 
 void run_bf_insert(struct exec *x)
 {
-	struct parameters p = defaults;
+	struct parameters p = defaults_of(x);
 	uint32_t i = 2;
 	for (; i < x->argc && !exec_arg_is(&x->argv[i], "items"); i++) {
 		if (!parse_insert_option(x, &i, &p))

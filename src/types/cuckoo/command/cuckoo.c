@@ -12,9 +12,14 @@ struct parameters {
 	bool must_exist;
 };
 
-static const struct parameters defaults = {
-	.capacity = 1024, .bucket_size = 2, .iterations = 20, .expansion = 1
-};
+static struct parameters defaults_of(const struct exec *x)
+{
+	const struct encoding_limits *l = &x->sh->limits;
+	return (struct parameters){ .capacity = l->cf_initial_size,
+				    .bucket_size = l->cf_bucket_size,
+				    .iterations = l->cf_max_iterations,
+				    .expansion = l->cf_expansion_factor };
+}
 
 /* ---- writing ---- */
 
@@ -69,7 +74,7 @@ static bool parse_reserve(struct exec *x, struct parameters *p)
 
 void run_cf_reserve(struct exec *x)
 {
-	struct parameters p = defaults;
+	struct parameters p = defaults_of(x);
 	struct filter_change c;
 	if (!parse_reserve(x, &p) || !filter_open(x, TYPE_CUCKOO, NULL, &c) ||
 	    !filter_require(x, c.ed.entry == NULL, ERR_FILTER_EXISTS) || !create(x, &c.ed, &p))
@@ -84,14 +89,15 @@ static bool open_for_items(struct exec *x, const struct parameters *p, struct fi
 		return false;
 	if (c->ed.entry == NULL)
 		return create(x, &c->ed, p);
-	return filter_require(x, cuckoo_layers(c->ed.value) < CUCKOO_LAYERS_REFUSING,
+	return filter_require(x, cuckoo_layers(c->ed.value) < x->sh->limits.cf_max_expansions,
 			      "Maximum expansions reached");
 }
 
 static void add(struct exec *x, bool if_absent)
 {
+	const struct parameters p = defaults_of(x);
 	struct filter_change c;
-	if (!open_for_items(x, &defaults, &c))
+	if (!open_for_items(x, &p, &c))
 		return;
 	const enum cuckoo_result result =
 		cuckoo_add(&c.ed, x->argv[2].ptr, x->argv[2].len, if_absent);
@@ -130,7 +136,7 @@ static bool parse_insert_option(struct exec *x, uint32_t *i, struct parameters *
 
 static void insert(struct exec *x, bool if_absent)
 {
-	struct parameters p = defaults;
+	struct parameters p = defaults_of(x);
 	struct filter_change c;
 	uint32_t i = 2;
 	for (; i < x->argc && !exec_arg_is(&x->argv[i], "items"); i++) {
