@@ -203,6 +203,24 @@ def test_two_crashes_leave_no_half_of_a_split_write(make_cluster, tmp_path, reme
     assert losses(node) == []
 
 
+def test_no_count_leaves_out_a_shard_that_is_down(make_cluster):
+    node = make_cluster(shards=2, appendonly="yes", **OPTIONS)
+    node.expect_errors(*CRASH, "corrupt", "held", "exit 78")
+    assert call(node, "SET", node.keys_on(1, 1)[0], "x" * 1000) == "OK" and call(node, "SAVE") == "OK"
+    await_event("the old WAL is gone", lambda: not list(node.directory.glob("wal/shard-1/*1.log")))
+    (checkpoint,) = node.directory.glob("wal/shard-1/*.checkpoint")
+    intact = checkpoint.read_bytes()
+    checkpoint.write_bytes(intact.replace(b"x" * 100, b"y" * 100))
+    node.kill("worker", 1, signal.SIGSEGV)
+    await_event("the shard is held", lambda: node.slot("worker", 1)["state"] == "held")
+    for command in "DBSIZE", "RANDOMKEY":
+        assert "WORKERLOST" in str(call(node, command))
+    assert call(node, "SET", node.keys_on(0, 1)[0], 1) == "OK" and call(node, "RANDOMKEY") == node.keys_on(0, 1)[0]
+    checkpoint.write_bytes(intact)
+    node.ctl("restart", "worker", "1")
+    assert call(node, "DBSIZE") == 2
+
+
 def test_health_reports_the_part_that_recover_truncate_gives_up(make_cluster, tmp_path):
     node, keys, error = crash_twice_in_a_part(make_cluster, tmp_path, recover="truncate")
     assert "crashed twice" in error

@@ -1,5 +1,6 @@
 /* RANDOMKEY: a shard is chosen with the weight of its keys and asked for one; a shard whose keys
- * have all expired meanwhile answers nil, and the next one is asked.
+ * have all expired meanwhile answers nil, and the next one is asked. The reply is nil only if
+ * every shard is known to have no key.
  */
 #include <string.h>
 
@@ -29,7 +30,8 @@ static uint64_t keys_of(unsigned db, uint64_t except, unsigned shard)
 {
 	if (except >> shard & 1 || shards_refusal(shard))
 		return 0;
-	bool is_behind = shards_is_behind(shard) || cluster_mode(&proxy.settings).holds_replies;
+	bool is_behind = proxy.shards[shard].state != SHARD_UP || shards_is_behind(shard) ||
+			 cluster_mode(&proxy.settings).holds_replies;
 	uint64_t keys = proxy.shards[shard].page->keys[db];
 	return keys == 0 && is_behind ? 1 : keys;
 }
@@ -91,13 +93,27 @@ static bool is_nil(const struct buf *reply)
 	return resp_read_head(reply->data, reply->len, &head) == RESP_READ_DONE && head.is_nil;
 }
 
+/* Returns the error of a shard that cannot be asked, or NULL. */
+static const char *any_refusal(void)
+{
+	const char *error = NULL;
+	for (unsigned s = 0; s < proxy.shard_count && !error; s++)
+		error = shards_refusal(s);
+	return error;
+}
+
 static void on_answer(struct pending *p, void *arg)
 {
 	struct random_ask *a = arg;
 	int shard = is_nil(&p->reply) ? choose_shard(a->db, a->asked) : -1;
 	if (shard >= 0 && ask(a, (unsigned)shard))
 		return;
-	if (pending_wants_reply(a->reply)) {
+	const char *error = shard >= 0          ? "TRYAGAIN a shard's queue of requests is full"
+			    : is_nil(&p->reply) ? any_refusal()
+						: NULL;
+	if (pending_wants_reply(a->reply) && error) {
+		resp_write_error(&a->reply->reply, error);
+	} else if (pending_wants_reply(a->reply)) {
 		buf_append(&a->reply->reply, p->reply.data, p->reply.len);
 		a->reply->big = p->big;
 		p->big = NULL;
@@ -115,6 +131,11 @@ void proxy_randomkey(struct client *c, uint32_t argc, const struct arg *argv)
 	a->resp = c->resp;
 	a->accepts_stale = (c->flags & CLIENT_READS_REPLICAS) != 0;
 	int shard = choose_shard(a->db, a->asked);
+	if (shard < 0 && any_refusal()) {
+		mem_free(a);
+		client_error(c, any_refusal());
+		return;
+	}
 	if (shard < 0) {
 		mem_free(a);
 		resp_write_nil(client_reply(c), c->resp);

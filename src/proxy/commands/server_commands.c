@@ -75,10 +75,8 @@ static bool count_keys(unsigned db, uint64_t *ret)
 		return false; /* the counts in their pages include copies, or uncommitted keys */
 	*ret = 0;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		if (proxy.shards[s].state != SHARD_UP || shards_refusal(s)) {
-			*ret = stats_keys(db);
-			return true;
-		}
+		if (proxy.shards[s].state != SHARD_UP || shards_refusal(s))
+			return false; /* its count may be partial, so the request waits or fails */
 		is_exact =
 			is_exact && arena_read_key_count(&proxy.shards[s].view, db, ret, &seq[s]);
 	}

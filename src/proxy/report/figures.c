@@ -57,14 +57,6 @@ const struct node_view *stats_view(void)
 	return &node;
 }
 
-uint64_t stats_keys(unsigned db)
-{
-	uint64_t n = 0;
-	for (unsigned s = 0; s < proxy.shard_count; s++)
-		n += proxy.shards[s].page->keys[db];
-	return n;
-}
-
 /* ---- own figures and samples ---- */
 
 static uint64_t micros(const struct timeval *t)

@@ -8,7 +8,6 @@
 
 /* Returns this proxy's current view of the node, in static storage. */
 const struct node_view *stats_view(void);
-uint64_t stats_keys(unsigned db);
 
 /* Samples and own figures, ten times per second. */
 void stats_start(void);
