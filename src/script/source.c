@@ -1,7 +1,7 @@
 /* Compiling Lua 5.1 source with the compiler of Lua 5.3. One pass over the tokens makes a copy with
  * the same line numbers, in which
  *
- *   - an escape that 5.3 would reject loses its backslash: "\." is ".";
+ *   - an escape that 5.1 does not know loses its backslash: "\." is ".", and "\x41" is "x41";
  *   - a vararg function that names `arg` begins with a declaration of it.
  *
  * `goto` is an ordinary name unless the source has a label. Nothing is validated here: malformed
@@ -59,11 +59,7 @@ static void copy(struct source *s, size_t len)
 static bool is_known_escape(const struct source *s)
 {
 	int c = peek(s, 1);
-	if (c == 'x')
-		return isxdigit(peek(s, 2)) && isxdigit(peek(s, 3));
-	if (c == 'u')
-		return peek(s, 2) == '{' && isxdigit(peek(s, 3));
-	return isdigit(c) || (c != 0 && strchr("abfnrtvz\\\"'\r\n", c) != NULL);
+	return isdigit(c) || (c != 0 && strchr("abfnrtv\\\"'\r\n", c) != NULL);
 }
 
 static void copy_string(struct source *s)

@@ -116,12 +116,18 @@ START_TEST(test_table_order_is_fixed)
 }
 END_TEST
 
+/* Scripts build the names of keys from such strings, so they must be those of Redis. */
+START_TEST(test_escapes_are_those_of_lua_51)
+{
+	assert_answer("return '\\x41\\u{42}\\z C\\068'", "x41u{42}z CD");
+}
+END_TEST
+
 START_TEST(test_syntax_of_lua_53_still_works)
 {
 	assert_answer("loadstring('local goto') "
 		      "return loadstring('goto x do return 1 end ::x:: return 2')()",
 		      "2");
-	assert_answer("return '\\x41\\u{42}\\z \n C'", "ABC");
 	assert_answer("local function f(arg, ...) return arg .. ... end return f(1, 2)", "12");
 	assert_answer("local arg = 1 return (function(...) return arg + ... end)(2)", "3");
 }
@@ -140,9 +146,8 @@ END_TEST
 int main(void)
 {
 	const struct test_entry tests[] = {
-		TEST(test_scripts_answer_as_with_redis),
-		TEST(test_table_order_is_fixed),
-		TEST(test_syntax_of_lua_53_still_works),
+		TEST(test_scripts_answer_as_with_redis), TEST(test_table_order_is_fixed),
+		TEST(test_syntax_of_lua_53_still_works), TEST(test_escapes_are_those_of_lua_51),
 		TEST(test_malformed_source_is_rejected),
 	};
 
