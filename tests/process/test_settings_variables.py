@@ -37,6 +37,10 @@ def test_variables_override_the_file_and_stay_out_of_it(make_cluster):
     assert status.returncode == 0
 
 
+def test_the_variable_of_libev_has_no_effect(make_cluster):
+    assert make_cluster(environment={"LIBEV_FLAGS": "2"}).client().info("server")["multiplexing_api"] == "epoll"
+
+
 def test_a_reload_reads_the_value_file_again(make_cluster, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     secret = tmp_path / "secret"
@@ -59,8 +63,8 @@ def test_a_reload_reads_the_value_file_again(make_cluster, tmp_path, monkeypatch
     ({"BULKHEAD_REQUIREPASS_FILE": "missing"}, 78, "BULKHEAD_REQUIREPASS_FILE: /missing cannot be read"),
     ({"BULKHEAD_REQUIREPASS_FILE": "lines"}, 78, "must hold one line"),
     ({"BULKHEAD_REQUIREPASS_FILE": "port", "BULKHEAD_REQUIREPASS": "hunter"}, 78, "another variable sets requirepass"),
-    ({"BULKHEAD_REQUIRE_PASS": "hunter"}, 0, "BULKHEAD_REQUIRE_PASS names no setting and is ignored; is requirepass meant?"),
-    ({"BULKHEAD_REQUIRE_PASS_FILE": "port"}, 0, "is requirepass meant?"),
+    ({"BULKHEAD_REQUIRE_PASS": "hunter"}, 78, "BULKHEAD_REQUIRE_PASS: names no setting; is requirepass meant?"),
+    ({"BULKHEAD_REQUIRE_PASS_FILE": "port"}, 78, "is requirepass meant?"),
     ({"BULKHEAD_IO_THREADS": "4"}, 0, "BULKHEAD_IO_THREADS has no effect"),
     ({"BULKHEAD_LOADMODULE": "x.so"}, 78, "this module is not built in"),
 ])

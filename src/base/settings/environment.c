@@ -3,7 +3,8 @@
  * BULKHEAD_REQUIREPASS_FILE names a file that holds the value of requirepass.
  *
  * The prefix is not ours alone. bulkheadctl has variables of its own, and Kubernetes derives
- * variables from the name of every Service. So a variable that names no setting is no error.
+ * variables from the name of every Service. So a variable that names no setting is no error,
+ * unless it nearly does: ignoring a misspelled password or appendfsync would be unsafe.
  */
 #include "settings-local.h"
 
@@ -83,7 +84,7 @@ static bool is_near(const char *a, const char *b, int edits)
 			     is_near(a + 1, b + 1, edits - 1));
 }
 
-static void warn_about_typo(const struct variable *v)
+static void refuse_typo(const struct variable *v, struct buf *errors)
 {
 	char name[NAME_MAX_BYTES];
 
@@ -92,8 +93,9 @@ static void warn_about_typo(const struct variable *v)
 			 v->is_file ? FILE_SUFFIX : "");
 		if (is_near(v->name, name, TYPO_EDITS_MAX) ||
 		    is_near(v->name, settings_rows[id].name, TYPO_EDITS_MAX)) {
-			log_warn("the variable %.*s names no setting and is ignored; is %s meant?",
-				 v->text_name_len, v->text, settings_rows[id].name);
+			buf_printf(errors,
+				   "%.*s: names no setting; is %s meant? Correct or unset it\n",
+				   v->text_name_len, v->text, settings_rows[id].name);
 			return;
 		}
 	}
@@ -167,7 +169,7 @@ bool settings_apply_environment(struct settings *s, char *const *variables, cons
 		if (!parse_variable(*variables, &v))
 			continue;
 		if (!find_directive(&v))
-			warn_about_typo(&v);
+			refuse_typo(&v, errors);
 		else if (v.directive.id >= 0 &&
 			 (s->sources[v.directive.id] & SETTING_FROM_ENVIRONMENT))
 			buf_printf(errors, "%.*s: another variable sets %s too; keep one of them\n",
