@@ -2,6 +2,7 @@
 import re
 
 import pytest
+import redis
 
 import harness
 from harness import await_event
@@ -82,3 +83,14 @@ def test_cluster_clients_add_up_the_nodes_themselves(make_mesh):
         assert b.redis.publish("news", "arrived") == 1
         harness.receive(here, lambda data: b"arrived" in data)
         assert a.redis.pubsub_numsub("news")[0][1] == 1
+
+
+def test_a_message_that_cannot_reach_the_peers_is_refused(make_mesh):
+    a, b = make_mesh([1, 1], writers="any", peer_backlog_size="1mb")
+    sockets = [subscribe(node, "SUBSCRIBE", "news") for node in (a, b)]
+    await_count([a], "news", 2)
+    with pytest.raises(redis.ResponseError, match="too long to reach the other nodes"):
+        a.redis.publish("news", "x" * 600_000)
+    assert a.redis.publish("news", "short") == 2
+    for s in sockets:
+        assert b"xx" not in harness.receive(s, lambda data: data.endswith(b"short\r\n"))

@@ -74,18 +74,19 @@ static void add_if_matching(const struct channel_count *pattern, void *arg)
 		r->count += pattern->clients;
 }
 
-/* Returns how many clients of peers will get the message. */
-static uint64_t forward(struct exec *x, enum channel_kind kind)
+/* Returns how many clients of peers will get the message, or -1 if it is too long for them. */
+static int64_t forward(struct exec *x, enum channel_kind kind)
 {
 	const struct arg *channel = &x->argv[1], *message = &x->argv[2];
-	if (!replicated_is_recording(x->sh) ||
-	    !x->sh->recording.recorder->published(x->sh, kind, channel->ptr, channel->len,
-						  message->ptr, message->len))
+	if (!replicated_is_recording(x->sh))
 		return 0;
+	if (!x->sh->recording.recorder->published(x->sh, kind, channel->ptr, channel->len,
+						  message->ptr, message->len))
+		return -1;
 	struct receivers r = { channel, count_on_peers(x, kind, channel) };
 	if (kind == CHANNEL_EXACT)
 		each_on_peers(x, CHANNEL_PATTERN, add_if_matching, &r);
-	return r.count;
+	return (int64_t)r.count;
 }
 
 static void publish(struct exec *x, enum channel_kind kind)
@@ -97,10 +98,15 @@ static void publish(struct exec *x, enum channel_kind kind)
 	}
 	if (!may_publish(x, message->len))
 		return;
-	uint64_t n = forward(x, kind);
-	n += post_from_client(x->sh, &(struct post_message){ kind, channel->len, channel->ptr,
-							     message->ptr, message->len });
-	resp_write_int(x->reply, (int64_t)n);
+	const int64_t on_peers = forward(x, kind);
+	if (on_peers < 0) {
+		exec_error(x, "ERR the message is too long to reach the other nodes: the limit is "
+			      "16 MiB, and half of a shard's part of 'peer-backlog-size'");
+		return;
+	}
+	const struct post_message posted = { kind, channel->len, channel->ptr, message->ptr,
+					     message->len };
+	resp_write_int(x->reply, on_peers + (int64_t)post_from_client(x->sh, &posted));
 }
 
 void run_publish(struct exec *x)
