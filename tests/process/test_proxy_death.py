@@ -7,6 +7,8 @@ import random
 import signal
 import time
 
+import pytest
+
 import harness
 from harness import await_event, describe, environment_seed, long_or_short, step_kill
 
@@ -136,3 +138,17 @@ def test_a_successor_feeds_monitor_from_its_first_command(make_cluster):
         harness.receive(monitor, lambda data: b'"first%d"' % i in data)
         s.close()
     monitor.close()
+
+
+@pytest.mark.parametrize("slot, command", [(1, ("ECHO", "x" * (2 << 20))), (0, ("EVAL", "redis.call('ECHO', ('x'):rep(2e6))", 0)),
+                                           (0, ("EVAL", "for i = 1, 300 do redis.call('ECHO', ('x'):rep(1e4)) end", 0))],
+                         ids=["another proxy", "a large call", "many calls"])
+def test_monitor_says_where_it_omits_commands(make_cluster, slot, command):
+    connections = make_cluster(proxies=2).connect_to_proxies(2)
+    monitor, s = connections[0][0], connections[slot][1]
+    monitor.sendall(harness.resp("MONITOR"))
+    assert harness.receive_line(monitor).startswith(b"+OK")
+    s.sendall(harness.resp(*command))
+    harness.receive(s, lambda data: data.endswith(b"\r\n"))
+    s.sendall(harness.resp("ECHO", "end"))
+    assert harness.receive(monitor, lambda data: data.endswith(b'"end"\r\n')).count(b'] "(commands omitted)"\r\n') == 1

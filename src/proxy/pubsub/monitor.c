@@ -2,8 +2,8 @@
  *
  * Nothing happens here unless proxy.is_monitored. Lines for MONITOR clients of another proxy
  * collect in that proxy's feed, and go as one message at the end of the loop's turn, if the last
- * has been taken. A feed that is full loses lines: commands never wait for somebody who watches
- * them.
+ * has been taken. Commands never wait for somebody who watches them, so a feed that is full loses
+ * lines. One line in their place says so.
  */
 #include "pubsub/monitor.h"
 
@@ -20,9 +20,14 @@
 #include "util/quote.h"
 #include "util/redact.h"
 
+/* Stands for missing lines. It is shown as a command, because libraries parse every line as one. */
+#define GAP_TEXT "(commands omitted)"
+static const struct arg gap = { (const uint8_t *)GAP_TEXT, sizeof(GAP_TEXT) - 1 };
+
 struct feed {
 	struct buf lines;
-	bool is_under_way; /* a message has not been taken yet */
+	bool is_under_way;  /* a message has not been taken yet */
+	bool ends_with_gap; /* the last line that was added says that some are missing */
 	uint64_t dropped;
 };
 
@@ -108,6 +113,7 @@ static void send_lines(unsigned slot)
 		return;
 	f->is_under_way = true;
 	buf_consume(&f->lines, n);
+	f->ends_with_gap &= f->lines.len > 0; /* a client that attaches later must be told too */
 }
 
 static void on_before_sleep(struct ev_loop *loop, struct ev_prepare *w, int events)
@@ -122,13 +128,14 @@ static void on_before_sleep(struct ev_loop *loop, struct ev_prepare *w, int even
 static void add_to_feed(unsigned slot, const struct buf *line)
 {
 	struct feed *f = &feeds[slot];
-	if (!line || f->lines.len + line->len > MONITOR_BACKLOG_BYTES) {
-		if (f->dropped++ % 100000 == 0)
-			log_warn("MONITOR clients of proxy %u are too slow: lines are dropped",
-				 slot);
-		return;
-	}
-	buf_append(&f->lines, line->data, line->len);
+	const bool fits = line && f->lines.len + line->len <= MONITOR_BACKLOG_BYTES;
+	if (!fits && f->dropped++ % 100000 == 0)
+		log_warn("MONITOR clients of proxy %u are too slow: lines are dropped", slot);
+	if (fits)
+		buf_append(&f->lines, line->data, line->len);
+	else if (!f->ends_with_gap)
+		monitor_line(&f->lines, clock_real_us(), 0, "0.0.0.0:0", 1, &gap);
+	f->ends_with_gap = !fits;
 	if (!ev_is_active(&before_sleep)) {
 		ev_prepare_init(&before_sleep, on_before_sleep);
 		ev_prepare_start(proxy.loop, &before_sleep);
@@ -214,6 +221,8 @@ void monitor_take_called(const uint8_t *payload, size_t len)
 		argc <= len / sizeof(uint32_t) ? mem_alloc((argc + 1) * sizeof(*argv)) : NULL;
 	if (argv && argc > 0 && read_args(payload + begin, len - begin, argc, argv))
 		feed(head.time_us, (unsigned)head.db, "lua", argc, argv);
+	else if (argc == 0 && len == begin) /* the worker has omitted some of a script's calls */
+		feed(clock_real_us(), 0, "lua", 1, &gap);
 	else
 		log_warn("a shard sent a malformed line for MONITOR");
 	mem_free(argv);
@@ -252,7 +261,7 @@ void monitor_peer_started(unsigned slot)
 {
 	struct feed *f = &feeds[slot];
 	buf_free(&f->lines);
-	f->is_under_way = false;
+	f->is_under_way = f->ends_with_gap = false;
 	buf_free(&partial[slot]);
 	monitor_recount();
 }

@@ -31,7 +31,8 @@ struct note {
 static uint64_t dropped[AUDIT_COMMAND + 1], untold[AUDIT_COMMAND + 1];
 
 static struct reply_place next_place;
-static uint32_t last_place; /* the number of its command in EXEC */
+static uint32_t last_place;     /* the number of its command in EXEC */
+static size_t omitted_call_end; /* in w->notes */
 
 static void count_dropped(uint16_t kind)
 {
@@ -55,15 +56,17 @@ void calls_pack_slow(struct buf *out, const struct exec *x)
 	pack(out, x, SLOW_ARGS_MAX, SLOW_ARG_BYTES);
 }
 
-static void note(struct worker *w, const struct note *n, const struct buf *payload)
+/* Returns false if the request's notes have no room for it. */
+static bool note(struct worker *w, const struct note *n, const struct buf *payload)
 {
 	const size_t bytes_max = n->kind == REPLY_AUDITED ? 2 * NOTES_BYTES_MAX : NOTES_BYTES_MAX;
 	if (w->notes.len + sizeof(*n) + payload->len > bytes_max) {
 		count_dropped(n->kind);
-		return;
+		return false;
 	}
 	buf_append(&w->notes, n, sizeof(*n));
 	buf_append(&w->notes, payload->data, payload->len);
+	return true;
 }
 
 static void note_place(struct worker *w)
@@ -89,6 +92,20 @@ static void note_slow(struct worker *w, const struct exec *x, uint64_t usec)
 	buf_free(&line);
 }
 
+/* A call without arguments tells MONITOR that calls are missing at its place. It may exceed the
+ * limit on the notes, because another one follows only after a note that was within it. */
+static void note_omitted_call(struct worker *w)
+{
+	const struct note n = { .kind = REPLY_CALLED,
+				.len = sizeof(struct reply_called) + sizeof(uint32_t) };
+	if (w->notes.len > 0 && w->notes.len == omitted_call_end)
+		return;
+	buf_append(&w->notes, &n, sizeof(n));
+	buf_append(&w->notes, &(struct reply_called){ 0 }, sizeof(struct reply_called));
+	buf_append(&w->notes, &(uint32_t){ 0 }, sizeof(uint32_t));
+	omitted_call_end = w->notes.len;
+}
+
 static void note_called(struct worker *w, const struct exec *x)
 {
 	struct buf line = { 0 };
@@ -96,12 +113,17 @@ static void note_called(struct worker *w, const struct exec *x)
 	uint64_t bytes = 0;
 	for (uint32_t i = 0; i < x->argc; i++)
 		bytes += x->argv[i].len;
-	if (bytes > NOTES_BYTES_MAX)
+	if (bytes > NOTES_BYTES_MAX) {
+		note_omitted_call(w);
 		return;
+	}
 	buf_append(&line, &head, sizeof(head));
 	pack(&line, x, UINT32_MAX, UINT32_MAX);
 	struct note n = { .kind = REPLY_CALLED, .len = (uint32_t)line.len };
-	note(w, &n, &line);
+	if (note(w, &n, &line))
+		omitted_call_end = 0;
+	else
+		note_omitted_call(w);
 	buf_free(&line);
 }
 
