@@ -158,6 +158,14 @@ static enum acl_verdict ask_about_sort(const struct acl_user *u, const struct li
 	return ACL_ALLOWED;
 }
 
+/* Rules that were written for Redis deny CONFIG by name, and must cover the commands that have the
+ * effect of a setting. CRDT.IMPORT has that of import-mode, on all members. */
+static bool is_like_config_set(const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	return cmd->id == COMMAND_crdt_import ||
+	       (cmd->id == COMMAND_ft_config && argc > 1 && acl_arg_is(&argv[1], "set"));
+}
+
 enum acl_verdict acl_check(const struct acl_user *u, const struct command *cmd, uint32_t argc,
 			   const struct arg *argv, uint32_t *ret_index)
 {
@@ -171,8 +179,7 @@ enum acl_verdict acl_check(const struct acl_user *u, const struct command *cmd, 
 	enum acl_verdict verdict = ask_selectors(u, &l, ret_index);
 	if (verdict == ACL_ALLOWED && (cmd->traits & TRAIT_KEY_PATTERNS))
 		verdict = ask_about_sort(u, &l);
-	if (verdict == ACL_ALLOWED && cmd->id == COMMAND_ft_config && argc > 1 &&
-	    acl_arg_is(&argv[1], "set")) /* CONFIG SET under another name */
+	if (verdict == ACL_ALLOWED && is_like_config_set(cmd, argc, argv))
 		verdict = acl_check(u, &command_table[COMMAND_config_set], argc, argv, ret_index);
 	if (keys != few)
 		mem_free(keys);
